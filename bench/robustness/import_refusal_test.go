@@ -120,3 +120,19 @@ func TestImportIdentifiesValkeyAndItsLibraries(t *testing.T) {
 		t.Errorf("the output does not identify the source:\n%s", text)
 	}
 }
+
+func TestImportNeverPrintsPassword(t *testing.T) {
+	t.Parallel()
+	node := startNode(t).Addr
+	const source = "redis://:it's@secret/w#rd@127.0.0.1:1"
+	troupeImport(t, node, 1, "must be percent-encoded", source)
+	for _, args := range [][]string{
+		{"import", source, "extra"}, {"import", "check", source}, {"import", "user:secret@127.0.0.1:1"},
+		{"restore", source}, {source},
+	} {
+		p := launch(t, nil, args...)
+		if code := p.exitCode(t); code != 1 || strings.Contains(p.stdout.String()+p.stderr.String(), "secret") {
+			t.Errorf("%q exited with %d:\n%s%s", args, code, p.stdout.String(), p.stderr.String())
+		}
+	}
+}

@@ -27,7 +27,8 @@ func importCommand() *cobra.Command {
 		Long: "Replaces all data in the cluster with that of SOURCE. The existing data is removed only after all " +
 			"of SOURCE has been read, so the node temporarily needs disk space for both.\n\n" +
 			"SOURCE can be redis://[[user]:password@]host[:port] (rediss:// for TLS), naming a Redis server or any " +
-			"node of a Redis Cluster. The cluster copies its keys and then replicates every change, even after this " +
+			"node of a Redis Cluster. Percent-encode special characters in the password, such as %40 for @. " +
+			"The cluster copies its keys and then replicates every change, even after this " +
 			"command exits. Clients can read from the cluster during that time, and can write after `troupe import " +
 			"switch`.\n\nSOURCE can also be local files: an RDB file, an AOF, an appendonlydir, or several " +
 			"files that have no key in common.",

@@ -96,6 +96,9 @@ func (r *importRun) upload(in io.Reader, size int64) (st upstream.Status, err er
 func openRedisFile(file upstream.File) (f *os.File, size int64, err error) {
 	path := file.Name
 	if f, err = os.Open(path); err != nil {
+		if at := strings.LastIndexByte(path, '@'); at >= 0 { // It may be a mistyped URL with a password.
+			err = fmt.Errorf("open ***%s: %w", path[at:], errors.Unwrap(err))
+		}
 		return nil, 0, fmt.Errorf("%w; the source must be a file or redis://HOST:PORT", err)
 	}
 	head := make([]byte, len("VALKEY"))

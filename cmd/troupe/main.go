@@ -30,7 +30,7 @@ func main() {
 		}
 		if !errors.Is(err, context.Canceled) {
 			out := cmd.ErrOrStderr()
-			fmt.Fprint(out, wrapForTerminal(formatError(err), out))
+			fmt.Fprint(out, wrapForTerminal(hideURLCredentials(formatError(err), os.Args), out))
 		}
 		os.Exit(1)
 	}

@@ -8,11 +8,13 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"unsafe"
 
 	"github.com/spf13/pflag"
 	"github.com/troupedb/troupe/actors/nodeauth"
+	"github.com/troupedb/troupe/bench/terminal"
 )
 
 // loadSecret returns the cluster secret. In order of precedence, it comes from --cluster-secret or
@@ -54,6 +56,19 @@ var (
 	// userRules matches the value of a node's --user flag and captures the ACL rules that follow the user name.
 	userRules = regexp.MustCompile(`(?s)^\s*\S+\s(.*)`)
 )
+
+// hideURLCredentials removes the credentials of any URL in args from an error message. Many errors quote a misplaced
+// argument, such as a URL where a file is expected.
+func hideURLCredentials(message string, args []string) string {
+	for _, arg := range args {
+		if urlCredentials.MatchString(arg) {
+			hidden := urlCredentials.ReplaceAllString(arg, "://***@")
+			message = strings.NewReplacer(terminal.Quote(arg), hidden, strconv.Quote(arg), hidden, arg, hidden,
+				filepath.Clean(arg), hidden).Replace(message)
+		}
+	}
+	return message
+}
 
 // secretSpan returns the byte range of the secret in arg, or an empty range if there is none. A secret is the value of
 // a secret flag, the ACL rules in --user, or the credentials in a URL. The previous argument is needed to recognize the

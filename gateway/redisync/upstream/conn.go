@@ -25,10 +25,23 @@ import (
 // replyTimeout is how long a source has to accept a connection or reply to a command.
 const replyTimeout = 10 * time.Second
 
-// ParseURL parses redis://[[user]:password@]host[:port], or rediss://… for TLS. The result always has a port.
+var errUnencodedCredentials = errors.New("special characters in the URL's user name and password must be " +
+	"percent-encoded, such as %40 for @, %2F for /, %23 for #, %3F for ? and %25 for %; or leave them out of the URL " +
+	"and set masteruser and masterauth")
+
+// ParseURL parses redis://[[user]:password@]host[:port], or rediss://… for TLS. The result always has a port. Errors
+// never quote the text, because it may contain a password.
 func ParseURL(text string) (*url.URL, error) {
+	// Check the credentials first, because url.Parse would take a part of an unencoded password for the host.
+	_, rest, _ := strings.Cut(text, "://")
+	if at := strings.LastIndexByte(rest, '@'); at >= 0 {
+		if _, err := url.Parse("//" + rest[:at] + "@host"); err != nil || strings.ContainsAny(rest[:at], "/?#") {
+			return nil, errUnencodedCredentials
+		}
+	}
 	u, err := url.Parse(text)
-	if err != nil || u.Scheme != "redis" && u.Scheme != "rediss" || u.Hostname() == "" || u.RawQuery != "" {
+	if err != nil || u.Scheme != "redis" && u.Scheme != "rediss" || u.Hostname() == "" ||
+		strings.ContainsAny(rest, "?#") {
 		return nil,
 			errors.New("the source must have the form redis://[[user]:password@]host[:port], or rediss://… for TLS")
 	}

@@ -1,8 +1,10 @@
 package upstream
 
 import (
+	"errors"
 	"io"
 	"net"
+	"net/url"
 	"strings"
 	"sync"
 	"testing"
@@ -161,6 +163,18 @@ func TestParseURL(t *testing.T) {
 	} {
 		if u, err := ParseURL(in); (err != nil) != (want == "") || err == nil && u.Host != want {
 			t.Errorf("ParseURL(%q) = %v, %v, want host %q", in, u, err, want)
+		}
+	}
+}
+
+func TestPasswordMustBeEncoded(t *testing.T) {
+	for _, password := range []string{"p@ss/w#rd", "p@ss#rd", "12#34", "12/34", "a?b", "100%", "a b", "a[b", "ä"} {
+		if u, err := ParseURL("redis://user:" + password + "@host"); !errors.Is(err, errUnencodedCredentials) {
+			t.Errorf("%q: got %v and error %v", password, u, err)
+		}
+		credentials := url.UserPassword("user", password).String()
+		if u, err := ParseURL("redis://" + credentials + "@host"); err != nil || u.User.String() != credentials {
+			t.Errorf("%q: got %v and error %v", credentials, u, err)
 		}
 	}
 }
