@@ -117,7 +117,11 @@ func TestImportFollowsRedisClusterTopology(t *testing.T) {
 			awaitReply(t, promoted.Addr, replica.id, "CLUSTER", "REPLICAS", promoted.id)
 			awaitField(t, replica.Addr, "master_replid", infoField(t, promoted.Addr, "master_replid"))
 			troupeImport(t, node, 0, "are equal", "check")
-			troupeImport(t, node, 0, "promoted: "+tc.host+":"+redisSetting(t, replica.Addr, "tls-port"), "switch")
+			blocked := tc.host + ":" + redisSetting(t, replica.Addr, "tls-port")
+			text := troupeImport(t, node, 0, "promoted: "+blocked, "switch")
+			if !strings.Contains(text, "shut them down: "+tc.host+":"+port) {
+				t.Errorf("the switch did not warn about the former master:\n%s", text)
+			}
 			expectReply(t, promoted.Addr, "NOREPLICAS", "SET", "b", "late")
 		})
 	}

@@ -338,6 +338,10 @@ func (masters sourceMasters) shutdownAdvice() string {
 		advice += "\nWarning: writes could not be blocked on these replicas, so shut them down before their master: " +
 			strings.Join(unblocked, ", ") + "."
 	}
+	if others := masters[0].link.dialer.known.Load().idleNodes(); len(others) > 0 {
+		advice += "\nWarning: writes are not blocked on these failed or unused nodes, which could become masters " +
+			"later, so shut them down: " + strings.Join(others, ", ") + "."
+	}
 	if monitored {
 		advice += "\nStop the Sentinels first, before you shut down the source, or they will promote a replica."
 	}

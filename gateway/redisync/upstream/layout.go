@@ -143,6 +143,20 @@ func (c *clusterLayout) owner(key []byte) int {
 	return int(c.owners[slot.Of(key)])
 }
 
+// idleNodes returns the addresses of the nodes that neither serve slots nor replicate a node that does, such as a
+// failed master that has been replaced. A nil layout has none.
+func (c *clusterLayout) idleNodes() (addrs []string) {
+	if c == nil {
+		return nil
+	}
+	for _, n := range c.nodes {
+		if !slices.ContainsFunc(c.masters, func(m *clusterNode) bool { return m == n || m.id == n.masterID }) {
+			addrs = append(addrs, cmp.Or(n.addr, n.id))
+		}
+	}
+	return addrs
+}
+
 // sameOwners reports whether both layouts assign each slot to the same node.
 func (c *clusterLayout) sameOwners(other *clusterLayout) bool {
 	return c.owners == other.owners &&
