@@ -7,8 +7,8 @@ import (
 	"os"
 	"sync"
 
+	"github.com/troupedb/troupe/actors/certs"
 	"github.com/troupedb/troupe/actors/network"
-	"github.com/troupedb/troupe/gateway/auth"
 	"github.com/troupedb/troupe/gateway/connlimit"
 	"github.com/troupedb/troupe/gateway/eventloop"
 	"github.com/troupedb/troupe/gateway/session"
@@ -142,9 +142,9 @@ func (l *Listeners) open(kind listener, flag string, port int, tryNext bool) (*n
 
 // TLSConfig configures the listeners that use TLS.
 type TLSConfig struct {
-	Certs         *auth.TLSSource // may be nil unless ListenInfo.UsesTLS
-	MaxHandshakes int             // limit on concurrent handshakes, for all listeners together
-	Logger        *slog.Logger    // receives failed handshakes
+	Certs         *certs.Source // may be nil unless ListenInfo.UsesTLS
+	MaxHandshakes int           // limit on concurrent handshakes, for all listeners together
+	Logger        *slog.Logger  // receives failed handshakes
 }
 
 // Serve starts accepting clients on all listeners, and opens their sessions on the loops of d.
@@ -159,7 +159,7 @@ func (l *Listeners) Serve(d eventloop.Driver, ports *session.Ports, tls TLSConfi
 		}
 		if ln.tls {
 			server := eventloop.TLSServer{
-				Config: tls.Certs.Config, Open: port.Open, OpenVerified: port.OpenVerified, Pending: handshakes,
+				Config: tls.Certs.ForClients, Open: port.Open, OpenVerified: port.OpenVerified, Pending: handshakes,
 				OnError: func(remote string, err error) {
 					tls.Logger.Info("client TLS handshake failed", "client", remote, "error", err)
 				},

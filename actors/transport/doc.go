@@ -11,6 +11,6 @@
 // On loopback, a 128-byte request and its response take about 0.1 ms and 100 allocations across both nodes. That is
 // fine for control traffic, but too expensive for the data path.
 //
-// Every connection is authenticated with the cluster secret (see package nodeauth). Connections also use mutual TLS 1.3
-// (see TLS, NewAuthority and NewCertificate), except on loopback or if the operator disables encryption.
+// Every connection is authenticated with the cluster secret (see package nodeauth). Connections also use mutual TLS
+// (see package certs), except on loopback or if the operator disables encryption.
 package transport

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/troupedb/troupe/actors/certs"
 	"github.com/troupedb/troupe/actors/nodeauth"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
@@ -29,7 +30,7 @@ var (
 // connection before gRPC does. It limits, counts and authenticates connections, checks that they speak HTTP/2, and
 // closes unfinished handshakes when the transport stops.
 type connGuard struct {
-	tls    *TLS // nil for plaintext
+	tls    *certs.Source // nil for plaintext
 	auth   *nodeauth.Server
 	refuse func(reason string, from string, err error)
 
@@ -40,7 +41,7 @@ type connGuard struct {
 	open        atomic.Int64 // connections that have completed the handshake
 }
 
-func newConnGuard(t *TLS, server *nodeauth.Server, refuse func(string, string, error)) *connGuard {
+func newConnGuard(t *certs.Source, server *nodeauth.Server, refuse func(string, string, error)) *connGuard {
 	return &connGuard{tls: t, auth: server, refuse: refuse, handshaking: map[net.Conn]struct{}{}, limit: maxConnections}
 }
 
@@ -53,7 +54,7 @@ func (g *connGuard) ClientHandshake(
 		if err != nil {
 			host = authority
 		}
-		conn = tls.Client(conn, g.tls.ClientConfig(host))
+		conn = tls.Client(conn, g.tls.ToNode(host))
 	}
 	if err := g.auth.Secret.Connect(ctx, conn, nodeauth.Control, authority); err != nil {
 		return nil, nil, err
@@ -86,7 +87,7 @@ func (g *connGuard) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInf
 
 func (g *connGuard) handshake(conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	if g.tls != nil {
-		conn = tls.Server(conn, g.tls.ServerConfig())
+		conn = tls.Server(conn, g.tls.FromNodes())
 	}
 	// No cancellable context is needed, because connGuard.close interrupts Accept by closing the socket.
 	if err := g.auth.Accept(context.Background(), conn); err != nil {

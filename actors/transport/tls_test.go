@@ -9,11 +9,13 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/troupedb/troupe/actors/certs"
 	"github.com/troupedb/troupe/actors/nodeauth"
 )
 
@@ -26,8 +28,8 @@ func newTestAuthority(t testing.TB, name string) KeyPair {
 	return ca
 }
 
-// writeTLSFiles writes a node's TLS files: a certificate signed by issuer, its private key, and the certificate of the
-// trusted CA.
+// writeTLSFiles writes a node's TLS files: a certificate signed by issuer, its private key, and the certificates of
+// the issuer and of another trusted CA.
 func writeTLSFiles(t testing.TB, dir string, issuer, trusted KeyPair, hosts ...string) [3]string {
 	t.Helper()
 	pair, err := NewCertificate(issuer, hosts...)
@@ -35,7 +37,7 @@ func writeTLSFiles(t testing.TB, dir string, issuer, trusted KeyPair, hosts ...s
 		t.Fatal(err)
 	}
 	names := [3]string{filepath.Join(dir, "node.pem"), filepath.Join(dir, "node.key"), filepath.Join(dir, "ca.pem")}
-	for i, b := range [][]byte{pair.Cert, pair.Key, trusted.Cert} {
+	for i, b := range [][]byte{pair.Cert, pair.Key, slices.Concat(issuer.Cert, trusted.Cert)} {
 		if err := os.WriteFile(names[i], b, 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -43,9 +45,14 @@ func writeTLSFiles(t testing.TB, dir string, issuer, trusted KeyPair, hosts ...s
 	return names
 }
 
-func mustLoadTLS(t testing.TB, names [3]string) *TLS {
+func loadTLS(names [3]string) (*certs.Source, error) {
+	files := &certs.NodeOptions{CertFile: names[0], KeyFile: names[1], CAFile: names[2]}
+	return certs.NewSource(certs.Usage{Nodes: files}, certs.Options{})
+}
+
+func mustLoadTLS(t testing.TB, names [3]string) *certs.Source {
 	t.Helper()
-	loaded, err := LoadTLS(names[0], names[1], names[2])
+	loaded, err := loadTLS(names)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -105,7 +112,7 @@ func TestSecretIsRequired(t *testing.T) {
 		t.Fatal(err)
 	}
 	shared := newTestAuthority(t, "shared")
-	for _, certificate := range []*TLS{
+	for _, certificate := range []*certs.Source{
 		nil, mustLoadTLS(t, writeTLSFiles(t, t.TempDir(), shared, shared, "127.0.0.1")),
 	} {
 		member := start(t, "a", func(c *Config) { c.TLS = certificate })
@@ -164,20 +171,20 @@ func TestTLSConfigs(t *testing.T) {
 	ca := newTestAuthority(t, "ours")
 	names := writeTLSFiles(t, t.TempDir(), ca, ca, "127.0.0.1", "localhost")
 	creds := mustLoadTLS(t, names)
-	if err := handshake(t, creds.ServerConfig(), creds.ClientConfig("localhost")); err != nil {
+	if err := handshake(t, creds.FromNodes(), creds.ToNode("localhost")); err != nil {
 		t.Error(err)
 	}
-	if handshake(t, creds.ServerConfig(), creds.ClientConfig("other")) == nil {
+	if handshake(t, creds.FromNodes(), creds.ToNode("other")) == nil {
 		t.Error("a certificate for another host was accepted")
 	}
-	noCert := creds.ClientConfig("localhost")
+	noCert := creds.ToNode("localhost")
 	noCert.GetClientCertificate = nil
-	if handshake(t, creds.ServerConfig(), noCert) == nil {
+	if handshake(t, creds.FromNodes(), noCert) == nil {
 		t.Error("a client without a certificate was accepted")
 	}
-	old := creds.ClientConfig("localhost")
+	old := creds.ToNode("localhost")
 	old.MinVersion, old.MaxVersion = tls.VersionTLS12, tls.VersionTLS12
-	if handshake(t, creds.ServerConfig(), old) == nil {
+	if handshake(t, creds.FromNodes(), old) == nil {
 		t.Error("TLS 1.2 was accepted")
 	}
 }
@@ -187,32 +194,23 @@ func TestTLSFilesAreReloaded(t *testing.T) {
 	oldCA, newCA := newTestAuthority(t, "ours"), newTestAuthority(t, "theirs")
 	dir := t.TempDir()
 	creds := mustLoadTLS(t, writeTLSFiles(t, dir, oldCA, oldCA, "localhost"))
-	server := creds.ServerConfig()
+	server := creds.FromNodes()
 	outsider := mustLoadTLS(t, writeTLSFiles(t, t.TempDir(), newCA, newCA, "localhost"))
-	if handshake(t, server, outsider.ClientConfig("localhost")) == nil {
+	if handshake(t, server, outsider.ToNode("localhost")) == nil {
 		t.Fatal("a certificate from another CA was accepted")
 	}
-	// File timestamps may be too coarse to show the change, so set them explicitly.
-	advanceModTime := func(names [3]string, offset time.Duration) {
-		for _, name := range names {
-			if err := os.Chtimes(name, time.Time{}, time.Now().Add(offset)); err != nil {
-				t.Fatal(err)
-			}
-		}
-	}
-	advanceModTime(writeTLSFiles(t, dir, newCA, newCA, "localhost"), time.Minute)
-	if err := handshake(t, server, outsider.ClientConfig("localhost")); err != nil {
+	writeTLSFiles(t, dir, newCA, newCA, "localhost")
+	if err := handshake(t, server, outsider.ToNode("localhost")); err != nil {
 		t.Errorf("after the change: %v", err)
 	}
-	if err := handshake(t, outsider.ServerConfig(), creds.ClientConfig("localhost")); err != nil {
+	if err := handshake(t, outsider.FromNodes(), creds.ToNode("localhost")); err != nil {
 		t.Errorf("in the other direction: %v", err)
 	}
 	names := writeTLSFiles(t, dir, oldCA, oldCA, "localhost")
-	advanceModTime(names, 2*time.Minute)
 	if err := os.WriteFile(names[1], []byte("half a k"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if err := handshake(t, server, outsider.ClientConfig("localhost")); err != nil {
+	if err := handshake(t, server, outsider.ToNode("localhost")); err != nil {
 		t.Errorf("with unreadable files: %v", err)
 	}
 }
@@ -228,8 +226,8 @@ func TestLoadTLSRejectsBadFiles(t *testing.T) {
 		for _, name := range []string{empty, empty + "-missing"} {
 			bad := good
 			bad[i] = name
-			if _, err := LoadTLS(bad[0], bad[1], bad[2]); err == nil {
-				t.Errorf("LoadTLS accepted %v", bad)
+			if _, err := loadTLS(bad); err == nil {
+				t.Errorf("loadTLS accepted %v", bad)
 			}
 		}
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 	"github.com/asynkron/protoactor-go/remote"
+	"github.com/troupedb/troupe/actors/certs"
 	"github.com/troupedb/troupe/actors/network"
 	"github.com/troupedb/troupe/actors/nodeauth"
 	"github.com/troupedb/troupe/actors/system"
@@ -59,7 +60,7 @@ type Config struct {
 	// Secret authenticates every connection, with or without TLS.
 	Secret nodeauth.Secret
 	// TLS is nil if messages are not encrypted. The caller decides whether that is allowed.
-	TLS    *TLS
+	TLS    *certs.Source
 	Logger *slog.Logger
 }
 

@@ -2,6 +2,7 @@ package server
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
@@ -34,11 +35,14 @@ import (
 )
 
 // assemble creates the components that do not depend on the cluster, each after its dependencies.
-func (n *Node) assemble(cfg *Config) (err error) {
+func (n *Node) assemble(ctx context.Context, cfg *Config) (err error) {
 	if n.storage, err = lifecycle.NewStorage(n.storageOptions(cfg)); err != nil {
 		return err
 	}
 	if err := n.loadSettings(cfg); err != nil {
+		return err
+	}
+	if err := n.loadTLS(ctx, cfg); err != nil {
 		return err
 	}
 	lease := admission.NewLease(cfg.Clock)
@@ -178,13 +182,16 @@ func (n *Node) startConsole(cfg *Config) (err error) {
 	c := console.Config{
 		Network: cfg.Network,
 		Bind:    cfg.internalHost(n.listeners.Hosts), Port: cfg.Console.Port, PortGiven: cfg.Console.Explicit,
-		Certs: n.certs, CertExpiry: n.certExpiry(cfg.Cluster), MaxConns: n.files.Console,
-		Server: n.Server, Settings: n.Settings, Info: n.Info, Importer: n.upstream, Watchdog: n.Watchdog,
+		MaxConns: n.files.Console,
+		Server:   n.Server, Settings: n.Settings, Info: n.Info, Importer: n.upstream, Watchdog: n.Watchdog,
 		Log: n.log, Connect: n.connect, Disk: cfg.Disk, Dir: n.storage.Dir(),
 		Publish: func(channel, message string) { n.hub.Announce(channel, message) },
 	}
 	if n.listeners.Addr.Port == 0 && !c.PortGiven { // A TCP console would bypass the Unix socket's permissions.
 		c.Port = 0
+	}
+	if n.listeners.UsesTLS() {
+		c.Certs = n.Settings.TLS()
 	}
 	if cfg.Cluster != nil {
 		c.Secret = cfg.Cluster.Secret

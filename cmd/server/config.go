@@ -1,17 +1,16 @@
 package server
 
 import (
-	"crypto/tls"
 	"fmt"
 	"log/slog"
 	"net"
 	"runtime"
 	"time"
 
+	"github.com/troupedb/troupe/actors/certs"
 	"github.com/troupedb/troupe/actors/clock"
 	"github.com/troupedb/troupe/actors/network"
 	"github.com/troupedb/troupe/actors/nodeauth"
-	"github.com/troupedb/troupe/actors/transport"
 	"github.com/troupedb/troupe/coordinator/cluster"
 	"github.com/troupedb/troupe/coordinator/migrate/mover"
 	"github.com/troupedb/troupe/coordinator/saga"
@@ -56,8 +55,6 @@ type Config struct {
 	// PeerListener accepts connections from other nodes. It is nil if there are no peers, or if the listener is opened
 	// from the Cluster configuration.
 	PeerListener net.Listener
-	// PeerTLS configures mutual TLS for peer connections. If it is nil, they are not encrypted.
-	PeerTLS *PeerTLS
 	// Cluster configures cluster membership. If it is nil, the node does not join a cluster.
 	Cluster *ClusterConfig
 	// Clock is the node's source of time. If it is nil, the node uses the operating system's.
@@ -185,7 +182,7 @@ type ClusterConfig struct {
 	Witness                         bool
 	Discoverable                    bool // see cluster.Options
 	Secret                          nodeauth.Secret
-	TLS                             *transport.TLS
+	TLS                             *certs.NodeOptions // nil if traffic between nodes is not encrypted
 	// Isolated makes the node form a single-node cluster. This is how a standalone node keeps a log and a catalog in
 	// Dir.
 	Isolated bool
@@ -196,12 +193,6 @@ type ClusterConfig struct {
 	NeededDiskSpace int64
 
 	memoryLog cluster.MemoryLog // set by RejoinConfig
-}
-
-// PeerTLS configures mutual TLS for connections between nodes.
-type PeerTLS struct {
-	Client func(host string) *tls.Config
-	Server *tls.Config
 }
 
 // DumpConfig configures the Redis-compatible RDB file in which a node saves the cluster's keys. The zero value disables

@@ -4,7 +4,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/troupedb/troupe/gateway"
 )
@@ -63,26 +62,9 @@ func (c *Config) internalHost(hosts []string) string {
 	return hosts[0]
 }
 
-// certExpiry returns a function that reports the earliest expiry time of the node's certificates. It returns nil if the
-// node has no certificates.
-func (n *Node) certExpiry(c *ClusterConfig) func() time.Time {
-	peerTLS := c != nil && c.TLS != nil
-	switch {
-	case n.certs != nil && peerTLS:
-		return func() time.Time {
-			return slices.MinFunc([]time.Time{n.certs.NotAfter(), c.TLS.NotAfter()}, time.Time.Compare)
-		}
-	case n.certs != nil:
-		return n.certs.NotAfter
-	case peerTLS:
-		return c.TLS.NotAfter
-	}
-	return nil
-}
-
 // acceptClients starts accepting clients on all listeners.
 func (n *Node) acceptClients() error {
-	tls := gateway.TLSConfig{Certs: n.certs, MaxHandshakes: n.files.Handshakes, Logger: n.log}
+	tls := gateway.TLSConfig{Certs: n.Settings.TLS(), MaxHandshakes: n.files.Handshakes, Logger: n.log}
 	return n.listeners.Serve(n.driver, &n.Server.Ports, tls)
 }
 

@@ -16,7 +16,6 @@ import (
 	"github.com/troupedb/troupe/coordinator/migrate/mover"
 	"github.com/troupedb/troupe/gateway"
 	"github.com/troupedb/troupe/gateway/admin/console"
-	"github.com/troupedb/troupe/gateway/auth"
 	"github.com/troupedb/troupe/gateway/commands/info"
 	"github.com/troupedb/troupe/gateway/config"
 	"github.com/troupedb/troupe/gateway/control"
@@ -65,7 +64,6 @@ type Node struct {
 	upstream       *upstream.Importer
 	memoryReporter *memory.Reporter
 	shutdown       *lifecycle.Shutdown
-	certs          *auth.TLSSource // nil if no client port uses TLS
 	gateways       *gateway.Supervisor
 	driver         eventloop.Driver // the event loops of the gateways
 
@@ -120,7 +118,7 @@ func Join(ctx context.Context, cfg Config) (*Node, error) {
 func (n *Node) start(ctx context.Context, cfg *Config) error {
 	// 1. Build everything that does not depend on the cluster. There are no shards yet, because the cluster determines
 	// their number.
-	if err := n.assemble(cfg); err != nil {
+	if err := n.assemble(ctx, cfg); err != nil {
 		return err
 	}
 

@@ -32,8 +32,8 @@ func (n *Node) newPeerNetwork(
 	if cfg.Cluster != nil {
 		opts.Secret = cfg.Cluster.Secret
 	}
-	if t := cfg.PeerTLS; t != nil {
-		opts.ClientTLS, opts.ServerTLS = t.Client, t.Server
+	if t := n.nodeTLS(cfg); t != nil {
+		opts.ClientTLS, opts.ServerTLS = t.ToNode, t.FromNodes()
 	}
 	peers := peer.New(opts)
 	n.sagas.SetPeers(peers)

@@ -2,7 +2,6 @@ package server
 
 import (
 	"cmp"
-	"crypto/tls"
 	"maps"
 	"os"
 	"slices"
@@ -10,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/troupedb/troupe/coordinator"
-	"github.com/troupedb/troupe/gateway/auth"
 	"github.com/troupedb/troupe/gateway/config"
 	"github.com/troupedb/troupe/gateway/config/apply"
 	"github.com/troupedb/troupe/gateway/filebudget"
@@ -33,18 +31,13 @@ func (n *Node) loadSettings(cfg *Config) error {
 }
 
 // applySettings puts the node's settings, and all later changes to them, into effect on its components.
-func (n *Node) applySettings(cfg *Config) (err error) {
-	n.certs, err = apply.Follow(n.Settings, apply.Targets{
+func (n *Node) applySettings(cfg *Config) error {
+	apply.Follow(n.Settings, apply.Targets{
 		Server: n.Server, Storage: n.storage, Saver: n.saver, Upstream: n.upstream, Memory: n.memoryReporter,
-		TLS: n.listeners.UsesTLS(), Level: cfg.Level, Logger: n.log,
+		Level: cfg.Level, Logger: n.log,
 	})
-	if err != nil {
-		return err
-	}
 	if n.Settings.Value("tls-cluster") == "yes" { // MIGRATE then uses TLS, as in Redis.
-		n.Server.Env.Dial = coordinator.DialTLS(cfg.Network, func() (*tls.Config, error) {
-			return auth.ClientTLSConfig(n.Settings.Value)
-		})
+		n.Server.Env.Dial = coordinator.DialTLS(cfg.Network, n.Settings.TLS().ToServer)
 	}
 	return cfg.Users.Apply(n.Server, n.Settings)
 }

@@ -80,6 +80,7 @@ func (n *Node) RejoinConfig(cfg Config) (Config, bool) {
 	if l.ClusterModeAddr == l.Addr || l.ClusterModeAddr.Port == l.TLSPort {
 		cfg.ClusterModePort = 0
 	}
+	cfg.Settings = n.withCurrentTLS(cfg.Settings)
 	c := *cfg.Cluster
 	topo := n.cluster.Topology()
 	if me := topo.LocalMember(); me != nil {

@@ -12,7 +12,6 @@ import (
 	"github.com/spf13/pflag"
 	"github.com/troupedb/troupe/actors/network"
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/actors/transport"
 	"github.com/troupedb/troupe/cmd/server"
 	"github.com/troupedb/troupe/gateway"
 )
@@ -120,21 +119,14 @@ func (m *memberFlags) apply(cfg *server.Config, cmd *cobra.Command) error {
 		// Accept clients from anywhere, but nodes only from this machine.
 		c.Host, ip = "127.0.0.1", net.IPv4(127, 0, 0, 1)
 	}
-	if m.cert != "" || m.key != "" || m.ca != "" {
-		if err := m.checkTLSFiles(); err != nil {
-			return err
-		}
-		if c.TLS, err = transport.LoadTLS(m.cert, m.key, m.ca); err != nil {
-			return fmt.Errorf("--tls-cert, --tls-key, --tls-ca: %w", err)
-		}
-		c.TLS.Name = m.tlsName
-		cfg.PeerTLS = &server.PeerTLS{Client: c.TLS.ClientConfig, Server: c.TLS.ServerConfig()}
+	if c.TLS, err = m.nodeTLS(cfg); err != nil {
+		return err
 	}
 	loopback := c.Host == "localhost" || ip != nil && ip.IsLoopback()
 	if !loopback && !m.insecure && c.TLS == nil {
 		return errTLSRequired
 	}
-	c.JoinOptions = m.joinOptions(loopback)
+	c.JoinOptions = m.joinOptions(cfg, loopback)
 	cfg.Cluster = &c
 	if c.Isolated { // An isolated node keeps the zero Secret, with which no other process can authenticate.
 		return nil

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/spf13/pflag"
+	"github.com/troupedb/troupe/actors/certs"
 	"github.com/troupedb/troupe/actors/nodeauth"
 	"github.com/troupedb/troupe/cmd/server"
 )
@@ -32,17 +33,13 @@ func addTLSFlags(f *pflag.FlagSet, cfg *server.Config, m *memberFlags) {
 		"tls-auth-clients", "client certificate `mode`: yes (required), no or optional (default: yes)",
 		"tls-protocols", "allowed TLS `versions`: TLSv1.2, TLSv1.3 or both (default: both)",
 		"tls-cluster", "enable TLS on --cluster-mode-port (`yes|no`)\n"+
-			"nodes then also use these files with each other, unless --tls-cert is set. A node needs the cluster "+
-			"secret as well as a certificate")
+			"nodes then also use the tls-* settings with each other, but --tls-cert or --tls-dir overrides the "+
+			"files. A node needs the cluster secret as well as a certificate")
 }
 
-// resolveTLSFiles fills in the file paths that --tls-dir and --tls-cluster imply. Explicit paths take precedence.
+// resolveTLSFiles fills in the file paths that --tls-dir implies. Explicit paths take precedence.
 func (m *memberFlags) resolveTLSFiles(cfg *server.Config) error {
 	if m.tlsDir == "" {
-		if strings.EqualFold(cfg.Settings["tls-cluster"], "yes") && m.cert == "" {
-			m.cert, m.key, m.ca =
-				cfg.Settings["tls-cert-file"], cfg.Settings["tls-key-file"], cfg.Settings["tls-ca-cert-file"]
-		}
 		return nil
 	}
 	path := func(name string) string { return filepath.Join(m.tlsDir, name) }
@@ -59,6 +56,22 @@ func (m *memberFlags) resolveTLSFiles(cfg *server.Config) error {
 	}
 	cfg.TLSOnly = cmp.Or(cfg.Settings["tls-port"], "0") == "0"
 	return err
+}
+
+func usesClusterTLS(cfg *server.Config) bool {
+	return strings.EqualFold(cfg.Settings["tls-cluster"], "yes")
+}
+
+// nodeTLS returns the options for TLS between nodes, or nil if it is off.
+func (m *memberFlags) nodeTLS(cfg *server.Config) (*certs.NodeOptions, error) {
+	switch {
+	case m.isolated:
+	case m.cert != "" || m.key != "" || m.ca != "":
+		return &certs.NodeOptions{CertFile: m.cert, KeyFile: m.key, CAFile: m.ca, Name: m.tlsName}, m.checkTLSFiles()
+	case usesClusterTLS(cfg):
+		return &certs.NodeOptions{Name: m.tlsName}, nil
+	}
+	return nil, nil
 }
 
 // clientTLS holds the flags for connecting to a node with TLS: redis-cli's TLS flags, plus --tls-dir.

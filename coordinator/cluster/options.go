@@ -10,13 +10,13 @@ import (
 	"strings"
 	"time"
 
+	"github.com/troupedb/troupe/actors/certs"
 	"github.com/troupedb/troupe/actors/clock"
 	"github.com/troupedb/troupe/actors/membership"
 	"github.com/troupedb/troupe/actors/network"
 	"github.com/troupedb/troupe/actors/nodeauth"
 	"github.com/troupedb/troupe/actors/system"
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/actors/transport"
 	"github.com/troupedb/troupe/coordinator/catalog"
 	"github.com/troupedb/troupe/coordinator/recovery"
 	"github.com/troupedb/troupe/shard/storage/vfs"
@@ -45,7 +45,7 @@ type Options struct {
 	Discoverable bool
 	// Secret authenticates the nodes to each other. TLS, if it is not nil, encrypts control messages.
 	Secret nodeauth.Secret
-	TLS    *transport.TLS
+	TLS    *certs.Source
 	BootstrapOptions
 	System *system.System
 	Clock  *clock.Clock

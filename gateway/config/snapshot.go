@@ -3,8 +3,8 @@ package config
 import (
 	"log/slog"
 
+	"github.com/troupedb/troupe/actors/certs"
 	"github.com/troupedb/troupe/gateway/admission"
-	"github.com/troupedb/troupe/gateway/auth"
 	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/shard/command/acl"
 	"github.com/troupedb/troupe/shard/engine"
@@ -18,7 +18,7 @@ type Snapshot struct {
 	Engine      *engine.Config
 	Level       slog.Level // from loglevel
 	Persistence *Persistence
-	TLS         auth.TLSOptions
+	TLS         certs.Options
 	Users       acl.Stored // the subscriber derives Limits.Users from this
 	// Ineffective lists the settings that have just changed but have no effect. CONFIG SET accepts them for
 	// compatibility with existing tools. The command's reply cannot carry a warning, so the node logs one instead.

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/troupedb/troupe/actors/certs"
 	"github.com/troupedb/troupe/coordinator/catalog"
 	"github.com/troupedb/troupe/shard/data/glob"
 	"github.com/troupedb/troupe/shard/engine"
@@ -25,6 +26,7 @@ type Store struct {
 	clientCapacity func(n int64) int64
 	subscribers    []func(*Snapshot)
 	file           fileState
+	certs          *certs.Source // set by LoadTLS
 }
 
 // New returns a Store with the default settings, overridden by initial, which may name any parameter. It returns a

@@ -6,20 +6,19 @@ import (
 	"strings"
 	"time"
 
-	"github.com/troupedb/troupe/gateway/auth"
+	"github.com/troupedb/troupe/actors/certs"
 )
 
 const reasonNoPassphrase = "passphrase-protected keys are not supported"
 
-// tlsParameters lists the TLS parameters for client connections. Most are node-local, because each node has its own
-// certificate files.
+// tlsParameters lists the TLS parameters. Most are node-local, because each node has its own certificate files.
 var tlsParameters = []parameter{
 	{name: "tls-port", scope: scopeNode, kind: integer{max: 65535}, defaultValue: "0", fixedReason: reasonFixedAddress,
 		doc: "The port for TLS clients; 0 means none."},
 	{name: "tls-cluster", scope: scopeNode, kind: boolean{}, defaultValue: "no",
 		fixedReason: "ports cannot change while the node is running",
-		doc: "Whether cluster-mode-port and MIGRATE use TLS; unless --tls-cert is set, nodes then also use " +
-			"tls-cert-file with each other."},
+		doc: "Whether cluster-mode-port and MIGRATE use TLS; the tls-* settings then also apply between nodes, " +
+			"except that --tls-cert or --tls-dir overrides the files."},
 	{name: "tls-cert-file", scope: scopeNode, kind: plainText{},
 		doc: "The PEM file with the certificate that the node presents to clients."},
 	{name: "tls-key-file", scope: scopeNode, kind: plainText{},
@@ -29,8 +28,8 @@ var tlsParameters = []parameter{
 	{name: "tls-ca-cert-dir", scope: scopeNode, kind: plainText{},
 		doc: "A directory of PEM files that are trusted like tls-ca-cert-file."},
 	{name: "tls-client-cert-file", scope: scopeNode, kind: plainText{},
-		doc: "The PEM file with the certificate that the node presents to other servers, for imports and MIGRATE; " +
-			"empty means tls-cert-file."},
+		doc: "The PEM file with the certificate that the node presents when it connects, for imports, MIGRATE " +
+			"and tls-cluster; empty means tls-cert-file."},
 	{name: "tls-client-key-file", scope: scopeNode, kind: plainText{},
 		doc: "The PEM file with the private key for tls-client-cert-file."},
 	// Cluster-wide, because any node may connect to the upstream server.
@@ -58,11 +57,15 @@ var tlsParameters = []parameter{
 	{name: "tls-client-key-file-pass", scope: scopeNode, kind: plainText{}, noEffectReason: reasonNoPassphrase},
 }
 
-func (s *Store) tlsOptions(values map[*parameter]value) auth.TLSOptions {
+func (s *Store) tlsOptions(values map[*parameter]value) certs.Options {
 	get := func(name string) value { return values[s.params["tls-"+name]] }
-	return auth.TLSOptions{
-		CertFile: get("cert-file").text, KeyFile: get("key-file").text, CACertFile: get("ca-cert-file").text,
-		CACertDir:   get("ca-cert-dir").text,
+	return certs.Options{
+		Files: certs.Files{
+			CertFile: get("cert-file").text, KeyFile: get("key-file").text,
+			ClientCertFile: get("client-cert-file").text, ClientKeyFile: get("client-key-file").text,
+			CACertFile: get("ca-cert-file").text, CACertDir: get("ca-cert-dir").text,
+		},
+		Cluster: get("cluster").n != 0, Replication: get("replication").n != 0,
 		AuthClients: get("auth-clients").text, Protocols: get("protocols").text, Ciphers: get("ciphers").text,
 		Ciphersuites:        get("ciphersuites").text,
 		SessionCaching:      get("session-caching").n != 0,
@@ -71,16 +74,27 @@ func (s *Store) tlsOptions(values map[*parameter]value) auth.TLSOptions {
 }
 
 // validateTLS checks that the new TLS settings can be loaded. It returns the name of the offending setting and the
-// reason, or two empty strings. The check is skipped if the node does not use TLS or no TLS setting is changing.
+// reason, or two empty strings. The check is skipped before LoadTLS, and if no TLS setting is changing.
 func (s *Store) validateTLS(changes []*parameter, values map[*parameter]value) (name, reason string) {
-	if !s.enabled("tls-port") && !s.enabled("tls-cluster") ||
+	if s.certs == nil ||
 		!slices.ContainsFunc(changes, func(p *parameter) bool { return strings.HasPrefix(p.name, "tls-") }) {
 		return "", ""
 	}
-	o := s.tlsOptions(values)
-	_, err := o.Load()
-	if certErr, ok := errors.AsType[*auth.TLSError](err); ok {
+	if certErr, ok := errors.AsType[*certs.Error](s.certs.Validate(s.tlsOptions(values))); ok {
 		return certErr.Setting, "Unable to update TLS configuration: " + oneLine(certErr.Reason)
 	}
 	return "", ""
 }
+
+// LoadTLS loads the node's certificates, which follow the settings from then on. It must be called once, before the
+// Store is shared.
+func (s *Store) LoadTLS(usage certs.Usage) (err error) {
+	if s.certs, err = certs.NewSource(usage, s.tlsOptions(s.values)); err != nil {
+		return err
+	}
+	s.Subscribe(func(snapshot *Snapshot) { s.certs.Set(snapshot.TLS) })
+	return nil
+}
+
+// TLS returns the certificates that LoadTLS has loaded.
+func (s *Store) TLS() *certs.Source { return s.certs }

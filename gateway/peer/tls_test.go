@@ -10,13 +10,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupedb/troupe/actors/certs"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/actors/transport"
 	"github.com/troupedb/troupe/bench/slowtest"
 )
 
 // newNodeTLS returns the TLS configuration of a node whose certificate is signed by authority.
-func newNodeTLS(t *testing.T, authority transport.KeyPair) *transport.TLS {
+func newNodeTLS(t *testing.T, authority transport.KeyPair) *certs.Source {
 	t.Helper()
 	pair, err := transport.NewCertificate(authority, "127.0.0.1")
 	if err != nil {
@@ -32,7 +33,8 @@ func newNodeTLS(t *testing.T, authority transport.KeyPair) *transport.TLS {
 	for _, name := range []string{"cert", "key", "ca"} {
 		names = append(names, filepath.Join(dir, name))
 	}
-	c, err := transport.LoadTLS(names[0], names[1], names[2])
+	files := &certs.NodeOptions{CertFile: names[0], KeyFile: names[1], CAFile: names[2]}
+	c, err := certs.NewSource(certs.Usage{Nodes: files}, certs.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -49,8 +51,8 @@ func newAuthority(t *testing.T) transport.KeyPair {
 }
 
 // withTLS returns an option that enables mutual TLS with c.
-func withTLS(c *transport.TLS) func(*Options) {
-	return func(o *Options) { o.ClientTLS, o.ServerTLS = c.ClientConfig, c.ServerConfig() }
+func withTLS(c *certs.Source) func(*Options) {
+	return func(o *Options) { o.ClientTLS, o.ServerTLS = c.ToNode, c.FromNodes() }
 }
 
 func TestTLS(t *testing.T) {
@@ -109,17 +111,17 @@ func TestTLSRejectsUnauthorizedPeers(t *testing.T) {
 	if err := sendHello(c, kindHello, helloFrom(n, topo, 2, 1)); err == nil {
 		t.Error("a client without a certificate was accepted")
 	}
-	c = tls.Client(dialUnauthenticated(t, n).Conn, other.ClientConfig("127.0.0.1"))
+	c = tls.Client(dialUnauthenticated(t, n).Conn, other.ToNode("127.0.0.1"))
 	if err := sendHello(c, kindHello, helloFrom(n, topo, 2, 1)); err == nil {
 		t.Error("a client of another CA accepted the server")
 	}
-	config := other.ClientConfig("127.0.0.1")
+	config := other.ToNode("127.0.0.1")
 	config.InsecureSkipVerify = true
 	c = tls.Client(dialUnauthenticated(t, n).Conn, config)
 	if err := sendHello(c, kindHello, helloFrom(n, topo, 2, 1)); err == nil {
 		t.Error("a certificate from another CA was accepted")
 	}
-	c = tls.Client(dialUnauthenticated(t, n).Conn, newNodeTLS(t, authority).ClientConfig("127.0.0.1"))
+	c = tls.Client(dialUnauthenticated(t, n).Conn, newNodeTLS(t, authority).ToNode("127.0.0.1"))
 	if err := sendHello(c, kindHello, helloFrom(n, topo, 2, 1)); err == nil {
 		t.Error("a certificate was accepted without the cluster secret")
 	}
@@ -130,7 +132,7 @@ func TestTLSRejectsUnauthorizedPeers(t *testing.T) {
 	clientTLS := newNodeTLS(t, authority)
 	h := helloFrom(n, topo, 2, 1)
 	h.clusterID = strings.Repeat("f", 40)
-	c = tls.Client(dialUnauthenticated(t, n).Conn, clientTLS.ClientConfig("127.0.0.1"))
+	c = tls.Client(dialUnauthenticated(t, n).Conn, clientTLS.ToNode("127.0.0.1"))
 	if err := authenticate(t, c, n); err != nil {
 		t.Fatal(err)
 	}
@@ -146,7 +148,7 @@ func TestTLSRejectsUnauthorizedPeers(t *testing.T) {
 		t.Errorf("the log does not identify the remote address: %q", n.log.all())
 	}
 	silent, afterHandshake := dialUnauthenticated(t, n), dialUnauthenticated(t, n)
-	c = tls.Client(afterHandshake.Conn, clientTLS.ClientConfig("127.0.0.1"))
+	c = tls.Client(afterHandshake.Conn, clientTLS.ToNode("127.0.0.1"))
 	if err := c.Handshake(); err != nil {
 		t.Fatal(err)
 	}
@@ -173,7 +175,7 @@ func TestAcceptResumesAfterErrors(t *testing.T) {
 	case <-time.After(waitTimeout):
 		t.Fatal("the node has stopped accepting")
 	}
-	c := tls.Client(far, newNodeTLS(t, authority).ClientConfig("127.0.0.1"))
+	c := tls.Client(far, newNodeTLS(t, authority).ToNode("127.0.0.1"))
 	if err := authenticate(t, c, n); err != nil {
 		t.Fatal(err)
 	}

@@ -15,12 +15,12 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/troupedb/troupe/actors/certs"
 	"github.com/troupedb/troupe/actors/network"
 	"github.com/troupedb/troupe/actors/nodeauth"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/admin/health"
 	"github.com/troupedb/troupe/gateway/admin/metrics"
-	"github.com/troupedb/troupe/gateway/auth"
 	"github.com/troupedb/troupe/gateway/commands/info"
 	"github.com/troupedb/troupe/gateway/config"
 	"github.com/troupedb/troupe/gateway/connlimit"
@@ -52,24 +52,23 @@ const (
 
 // Config holds the options for Start.
 type Config struct {
-	Network    network.Network
-	Bind       string
-	Port       int  // 0 disables the HTTP server; alerts still run
-	PortGiven  bool // if false, listen on any free port instead of Port
-	MaxConns   int  // maximum open connections; at least 2
-	Server     *session.Server
-	Settings   *config.Store
-	Info       *info.Reporter
-	Importer   *upstream.Importer
-	Watchdog   *watchdog.Watchdog
-	Secret     nodeauth.Secret                          // signs login tokens; if zero, a random key is used
-	Certs      *auth.TLSSource                          // enables HTTPS unless nil
-	Connect    func(eventloop.Opener) (net.Conn, error) // opens a client connection to this node
-	Log        *slog.Logger
-	Disk       vfs.Disk                      // holds Dir
-	Dir        string                        // directory of the node's change log, or "" if the node has no log
-	CertExpiry func() time.Time              // nil if the node has no certificate
-	Publish    func(channel, message string) // publishes to this node's subscribers
+	Network   network.Network
+	Bind      string
+	Port      int  // 0 disables the HTTP server; alerts still run
+	PortGiven bool // if false, listen on any free port instead of Port
+	MaxConns  int  // maximum open connections; at least 2
+	Server    *session.Server
+	Settings  *config.Store
+	Info      *info.Reporter
+	Importer  *upstream.Importer
+	Watchdog  *watchdog.Watchdog
+	Secret    nodeauth.Secret                          // signs login tokens; if zero, a random key is used
+	Certs     *certs.Source                            // enables HTTPS unless nil
+	Connect   func(eventloop.Opener) (net.Conn, error) // opens a client connection to this node
+	Log       *slog.Logger
+	Disk      vfs.Disk                      // holds Dir
+	Dir       string                        // directory of the node's change log, or "" if the node has no log
+	Publish   func(channel, message string) // publishes to this node's subscribers
 }
 
 // Console is a node's running console server.

@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/troupedb/troupe/actors/certs"
 	"github.com/troupedb/troupe/actors/nodeauth"
-	"github.com/troupedb/troupe/gateway/auth"
 	"github.com/troupedb/troupe/gateway/config"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/command/acl"
@@ -21,14 +21,14 @@ import (
 type guard struct {
 	srv      *session.Server
 	settings *config.Store
-	certs    *auth.TLSSource
+	certs    *certs.Source
 	secret   nodeauth.Secret
 }
 
 // tlsConfigForClient returns the node's TLS configuration with client certificates made optional, because monitoring
 // systems do not present them. checkAccess enforces the certificate requirement for all non-public paths.
 func (g *guard) tlsConfigForClient(*tls.ClientHelloInfo) (*tls.Config, error) {
-	c := g.certs.Config().Clone()
+	c := g.certs.ForClients().Clone()
 	c.ClientAuth, c.SessionTicketsDisabled = min(c.ClientAuth, tls.VerifyClientCertIfGiven), true
 	return c, nil
 }

@@ -134,8 +134,8 @@ func (w *watcher) sampleDiskAndCert() {
 	if w.cfg.Dir != "" {
 		w.srv.Samples.DiskUsage.Store(int64(1000 * w.cfg.Disk.Usage(w.cfg.Dir)))
 	}
-	if w.cfg.CertExpiry != nil {
-		w.srv.Samples.CertExpiry.Store(w.cfg.CertExpiry().UnixMilli())
+	if expiry := w.cfg.Settings.TLS().Status().Expiry; !expiry.IsZero() {
+		w.srv.Samples.CertExpiry.Store(expiry.UnixMilli())
 	}
 }
 

@@ -2,12 +2,10 @@
 package apply
 
 import (
-	"fmt"
 	"log/slog"
 	"time"
 
 	"github.com/troupedb/troupe/coordinator/lifecycle"
-	"github.com/troupedb/troupe/gateway/auth"
 	"github.com/troupedb/troupe/gateway/config"
 	"github.com/troupedb/troupe/gateway/memory"
 	"github.com/troupedb/troupe/gateway/redisync/upstream"
@@ -25,30 +23,15 @@ type Targets struct {
 	Saver    *snapshot.Saver
 	Upstream *upstream.Importer
 	Memory   *memory.Reporter
-	TLS      bool           // at least one client port uses TLS
 	Level    *slog.LevelVar // nil if the log level cannot be changed
 	Logger   *slog.Logger
 }
 
-// Follow applies the current settings of store, and all later changes, to t. If t.TLS is set, it returns the
-// certificates of the client ports, which follow the settings as well.
-func Follow(store *config.Store, t Targets) (certs *auth.TLSSource, err error) {
-	a := &applier{Targets: t}
-	store.Subscribe(a.apply)
-	if t.TLS {
-		if a.certs, err = auth.NewTLSSource(a.tls, t.Logger); err != nil {
-			return nil, fmt.Errorf("--%w", err) // the error starts with the name of a setting, which is also a flag
-		}
-	}
-	return a.certs, nil
-}
+// Follow applies the current settings of store, and all later changes, to t.
+func Follow(store *config.Store, t Targets) { store.Subscribe((&applier{t}).apply) }
 
 // applier is the subscriber of a config.Store.
-type applier struct {
-	Targets
-	tls   auth.TLSOptions // the latest TLS settings
-	certs *auth.TLSSource // nil if no client port uses TLS
-}
+type applier struct{ Targets }
 
 // syncPolicies maps the values of appendfsync to sync policies.
 var syncPolicies = map[string]persist.Policy{
@@ -63,9 +46,6 @@ func (a *applier) apply(s *config.Snapshot) {
 	}
 	for _, setting := range s.Ineffective {
 		a.Logger.Warn("setting has no effect", "name", setting.Name, "reason", setting.NoEffectReason)
-	}
-	if a.tls = s.TLS; a.certs != nil {
-		a.certs.Set(s.TLS)
 	}
 	a.Saver.ApplySettings(s.Persistence)
 	log := s.Persistence.Log

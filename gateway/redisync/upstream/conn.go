@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/actors/network"
-	"github.com/troupedb/troupe/gateway/auth"
 	"github.com/troupedb/troupe/gateway/client"
 	"github.com/troupedb/troupe/gateway/config"
 	"github.com/troupedb/troupe/gateway/session"
@@ -104,7 +103,7 @@ func (d *dialer) connect(ctx context.Context, addr string) (net.Conn, error) {
 	if d.url.Scheme != "rediss" && d.settings.Value("tls-replication") != "yes" {
 		return network.DialTimeout(ctx, d.network, addr, replyTimeout)
 	}
-	tlsConfig, err := auth.ClientTLSConfig(d.settings.Value)
+	tlsConfig, err := d.settings.TLS().ToServer()
 	if err != nil {
 		return nil, err
 	}
