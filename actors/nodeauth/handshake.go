@@ -35,6 +35,16 @@ var (
 	ErrWrongRecipient = errors.New("the connection was meant for another node")
 )
 
+// IsRejection reports whether Connect failed because one side rejected the other's secret, certificate or TLS settings,
+// as opposed to a failure of the network or of a process.
+func IsRejection(err error) bool {
+	_, badCertificate := errors.AsType[*tls.CertificateVerificationError](err)
+	_, notTLS := errors.AsType[tls.RecordHeaderError](err)
+	op, _ := errors.AsType[*net.OpError](err)
+	alert := op != nil && op.Op == "remote error" // This is how crypto/tls reports an alert from the other side.
+	return badCertificate || notTLS || alert || errors.Is(err, ErrMismatch) || errors.Is(err, ErrProtocol)
+}
+
 // Connect runs the client's side of the handshake, after the TLS handshake if conn is a *tls.Conn. recipient names the
 // node that conn is meant to reach. Connect reads nothing beyond the handshake. It closes conn if it fails.
 func (s Secret) Connect(ctx context.Context, conn net.Conn, purpose Purpose, recipient string) error {

@@ -33,16 +33,14 @@ type connGuard struct {
 	tls    *certs.Source // nil for plaintext
 	auth   *nodeauth.Server
 	refuse func(reason string, from string, err error)
+	// rejected is called if an outgoing connection fails because of the credentials of either side.
+	rejected func(addr string, err error)
 
 	mu          sync.Mutex
 	handshaking map[net.Conn]struct{}
 	closed      bool
 	limit       int
 	open        atomic.Int64 // connections that have completed the handshake
-}
-
-func newConnGuard(t *certs.Source, server *nodeauth.Server, refuse func(string, string, error)) *connGuard {
-	return &connGuard{tls: t, auth: server, refuse: refuse, handshaking: map[net.Conn]struct{}{}, limit: maxConnections}
 }
 
 // ClientHandshake implements credentials.TransportCredentials.
@@ -57,6 +55,9 @@ func (g *connGuard) ClientHandshake(
 		conn = tls.Client(conn, g.tls.ToNode(host))
 	}
 	if err := g.auth.Secret.Connect(ctx, conn, nodeauth.Control, authority); err != nil {
+		if nodeauth.IsRejection(err) {
+			g.rejected(authority, err)
+		}
 		return nil, nil, err
 	}
 	return conn, authenticated{}, nil

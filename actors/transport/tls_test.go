@@ -123,7 +123,8 @@ func TestSecretIsRequired(t *testing.T) {
 				t.Errorf("TLS %t: got %v, want ErrUnreachable", certificate != nil, err)
 			}
 			eventually(t, "the mismatch is logged", func() bool {
-				return strings.Contains(pair[1].log.String(), nodeauth.ErrMismatch.Error())
+				return strings.Contains(pair[0].log.String(), "handshake with node failed") &&
+					strings.Contains(pair[1].log.String(), nodeauth.ErrMismatch.Error())
 			})
 		}
 	}

@@ -93,6 +93,7 @@ type Transport struct {
 	sequence                 atomic.Uint64
 	refused, dropped, panics atomic.Uint64
 	lastRefusalLog           atomic.Int64 // nanoseconds since startedAt
+	lastRejectionLog         atomic.Int64 // nanoseconds since startedAt
 	startedAt                time.Time
 }
 
@@ -128,9 +129,11 @@ func newTransport(system *actor.ActorSystem, config Config, host string, port in
 		startedAt:    time.Now(),
 	}
 	t.ctx, t.cancel = context.WithCancel(context.Background())
-	t.guard = newConnGuard(config.TLS,
-		&nodeauth.Server{Secret: config.Secret, Purpose: nodeauth.Control, IsRecipient: t.isOwnAddr},
-		t.refuse)
+	t.guard = &connGuard{
+		auth: &nodeauth.Server{Secret: config.Secret, Purpose: nodeauth.Control, IsRecipient: t.isOwnAddr},
+		tls:  config.TLS, refuse: t.refuse, rejected: t.logRejection,
+		handshaking: map[net.Conn]struct{}{}, limit: maxConnections,
+	}
 	t.peers.known = map[string]*peer{}
 	t.requests.byID = map[uint64]*pendingRequest{}
 	// Start the counters at the current time. If this transport replaces an earlier one, peers then do not mistake its
@@ -138,6 +141,7 @@ func newTransport(system *actor.ActorSystem, config Config, host string, port in
 	t.sequence.Store(uint64(t.startedAt.UnixNano()))
 	t.requests.next = uint64(t.startedAt.UnixNano())
 	t.lastRefusalLog.Store(-int64(refusalLogInterval))
+	t.lastRejectionLog.Store(-int64(refusalLogInterval))
 	return t
 }
 
@@ -230,10 +234,26 @@ func (t *Transport) refuse(kind, from string, err error) {
 		return // Connections are expected to fail during shutdown.
 	}
 	total := t.refused.Add(1)
-	now := int64(time.Since(t.startedAt))
-	last := t.lastRefusalLog.Load()
-	if now-last >= int64(refusalLogInterval) && t.lastRefusalLog.CompareAndSwap(last, now) {
+	if t.mayLog(&t.lastRefusalLog) {
 		t.config.Logger.Warn("input refused on control port",
 			"kind", kind, "from", from, "error", err, "total", total)
 	}
+}
+
+// logRejection logs a failed handshake of an outgoing connection, at most once per refusalLogInterval.
+func (t *Transport) logRejection(addr string, err error) {
+	if p, unknown := t.peer(addr); unknown == nil {
+		p.mu.Lock()
+		p.unreachableSince = time.Time{} // The node has responded, so connectionLost must not blame the network.
+		p.mu.Unlock()
+	}
+	if t.mayLog(&t.lastRejectionLog) {
+		t.config.Logger.Warn("handshake with node failed", "address", addr, "error", err)
+	}
+}
+
+// mayLog reports whether refusalLogInterval has passed since the time in lastLog, and updates lastLog if so.
+func (t *Transport) mayLog(lastLog *atomic.Int64) bool {
+	now, last := int64(time.Since(t.startedAt)), lastLog.Load()
+	return now-last >= int64(refusalLogInterval) && lastLog.CompareAndSwap(last, now)
 }

@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"net"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -101,6 +100,7 @@ type Network struct {
 	conns   [topology.MaxMembers + 1]atomic.Pointer[[]*outboundConn]
 
 	reachability
+	rejections [topology.MaxMembers + 1]atomic.Pointer[rejection]
 
 	listeners map[Topic]Listener // set before any connections are opened
 	inbound   sync.Map           // the open inbound connections, from hello.conn to *eventloop.Conn
@@ -349,16 +349,8 @@ func (n *Network) openConn(ctx context.Context, m *topology.Member, worker any) 
 
 // dialAndHandshake dials a member, authenticates, and exchanges the hello and the welcome. id is for hello.conn.
 func dialAndHandshake(ctx context.Context, n *Network, m *topology.Member, k frameKind, id uint64) (net.Conn, error) {
-	c, err := network.DialTimeout(ctx, n.Dialer, net.JoinHostPort(m.Host, strconv.Itoa(m.PeerPort)), handshakeTimeout)
-	if err != nil {
-		return nil, err
-	}
-	if n.ClientTLS != nil {
-		c = eventloop.TLSClient(c, n.ClientTLS(m.Host))
-	}
-	handshakeCtx, cancel := context.WithTimeout(ctx, handshakeTimeout)
-	defer cancel()
-	if err := n.Secret.Connect(handshakeCtx, c, nodeauth.Peer, recipientName(m)); err != nil {
+	c, err := n.dialAuthenticated(ctx, m, n.Secret)
+	if n.recordHandshake(m, err); err != nil {
 		return nil, err
 	}
 	topo := n.env.Topology.Load()
