@@ -207,7 +207,6 @@ func (c Config) serfConfig(port int, transport memberlist.Transport, logger *log
 	m.LogOutput = nil
 	m.BindAddr, m.BindPort = c.Bind, port
 	m.AdvertisePort = port
-	m.SecretKey = c.Secret.Key(nodeauth.GossipEncryption)
 	m.ProbeInterval, m.ProbeTimeout = probeInterval, probeTimeout
 	m.SuspicionMult, m.SuspicionMaxTimeoutMult = suspicionMult, suspicionMaxMult
 	m.AwarenessMaxMultiplier = awarenessMax

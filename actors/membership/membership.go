@@ -75,23 +75,26 @@ func Start(c Config) (*Membership, error) {
 		admission: &admission{conf: &conf, log: logs, ownClusterID: conf.ClusterID},
 		changed:   make(chan struct{}, 1), notifierDone: make(chan struct{}),
 	}
-	m.ctx, m.cancel = context.WithCancel(context.Background())
 	sc, err := conf.serfConfig(port, transport, logger)
 	if err != nil {
 		_ = transport.Shutdown()
 		return nil, err
 	}
+	m.ctx, m.cancel = context.WithCancel(context.Background())
+	sc.MemberlistConfig.Keyring = m.newKeyring()
 	events := make(chan serf.Event, eventBuffer)
 	sc.EventCh = events
 	sc.Merge = m.admission
 	sc.Tags = conf.tags(conf.ClusterID, Recovery{})
 	if m.serf, err = serf.Create(sc); err != nil {
+		m.cancel()
 		_ = transport.Shutdown()
 		return nil, fmt.Errorf("start serf: %w", err)
 	}
 	local := m.serf.LocalMember()
 	self, err := parseMember(&local)
 	if err != nil {
+		m.cancel()
 		_ = m.serf.Shutdown()
 		return nil, err
 	}

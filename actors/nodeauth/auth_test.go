@@ -57,7 +57,7 @@ func (r *recorder) Write(b []byte) (int, error) {
 }
 
 func TestHandshake(t *testing.T) {
-	ours, theirs := Secret{value: Generate()}, Secret{value: Generate()}
+	ours, theirs := secretOf(Generate()), secretOf(Generate())
 	for name, c := range map[string]struct {
 		server *Server
 		want   error
@@ -78,7 +78,7 @@ func TestHandshake(t *testing.T) {
 }
 
 func TestReplayIsRefused(t *testing.T) {
-	secret := Secret{value: Generate()}
+	secret := secretOf(Generate())
 	s := newServer(secret, Peer, "b")
 	clientConn, serverConn := socketPair(t)
 	client, server := &recorder{Conn: clientConn}, &recorder{Conn: serverConn}
@@ -87,7 +87,7 @@ func TestReplayIsRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, wire := range [][]byte{client.written, server.written} {
-		if bytes.Contains(wire, []byte(secret.value)) || bytes.Contains(wire, secret.Key(Peer)) {
+		if bytes.Contains(wire, []byte(secret.values()[0])) || bytes.Contains(wire, secret.Key(Peer)) {
 			t.Error("the secret was sent over the connection")
 		}
 	}
@@ -171,7 +171,7 @@ func TestConcurrentDefaultCreatesOneSecret(t *testing.T) {
 	}
 	nodes.Wait()
 	for _, s := range secrets {
-		if s != secrets[0] || s.value == "" {
+		if !s.Equal(secrets[0]) || s.Equal(Secret{}) {
 			t.Fatal("the nodes have different secrets")
 		}
 	}
@@ -180,7 +180,7 @@ func TestConcurrentDefaultCreatesOneSecret(t *testing.T) {
 		t.Errorf("got files %v, %v; want one file with mode 0600", files, err)
 	}
 	if text := fmt.Sprintf("%v %+v %v", secrets[0], secrets[0], secrets[0].Mismatch()); strings.Contains(text,
-		secrets[0].value) {
+		secrets[0].values()[0]) {
 		t.Errorf("formatted output reveals the secret: %s", text)
 	}
 }
@@ -199,7 +199,7 @@ func TestDefaultWithoutHome(t *testing.T) {
 		if err != nil || first.file != filepath.Join(dir, FileName) {
 			t.Errorf("home %q: %v, %v", home, first, err)
 		}
-		if later, err := Default(t.TempDir(), dir); err != nil || later != first {
+		if later, err := Default(t.TempDir(), dir); err != nil || !later.Equal(first) {
 			t.Errorf("the secret changed after the user got a home directory: %v, %v", later, err)
 		}
 	}
@@ -224,6 +224,26 @@ func TestUnsafeFilesAreRefused(t *testing.T) {
 		}
 		if _, err := Default(t.TempDir(), dir); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%d bytes with mode %o: got %v, want %q", len(c.text), c.mode, err, c.want)
+		}
+	}
+}
+
+func secretOf(values ...string) Secret { return Secret{shared: &sharedValues{values: values}} }
+
+// Two nodes can connect exactly if they are at most one step of a rotation apart.
+func TestRotation(t *testing.T) {
+	steps := []Secret{secretOf("old"), secretOf("old", "new"), secretOf("new", "old"), secretOf("new")}
+	running := secretOf("old")
+	s := newServer(running, Peer, "b")
+	for i, step := range steps {
+		running.Adopt(step)
+		for j, other := range steps {
+			client, server := socketPair(t)
+			accepted := acceptAsync(t, s, server)
+			err := errors.Join(other.Connect(t.Context(), client, Peer, "b"), <-accepted)
+			if adjacent := max(i-j, j-i) <= 1; adjacent != (err == nil) {
+				t.Errorf("server at step %d, client at step %d: %v", i, j, err)
+			}
 		}
 	}
 }

@@ -14,6 +14,9 @@
 // port cannot relay the handshake to a running node. The TLS binding (RFC 9266) prevents relaying the handshake from
 // one TLS session into another.
 //
+// During a rotation a node has two secrets. Each side makes its proof with its first secret and accepts either, just as
+// with gossip packets. A successful handshake therefore shows that the two nodes can also read each other's gossip.
+//
 // The handshake is required with TLS too, so a certificate alone never makes its holder a node, even if one authority
 // signs the certificates of both nodes and clients. Without TLS only the start of a connection is authenticated: an
 // attacker who can read or change packets in transit can read or take over the connection.

@@ -56,7 +56,7 @@ func (s Secret) Connect(ctx context.Context, conn net.Conn, purpose Purpose, rec
 			return err
 		}
 		request := append(binary.BigEndian.AppendUint16(nil, uint16(len(recipient))), recipient...)
-		if _, err := conn.Write(append(request, h.proof("client", recipient)...)); err != nil {
+		if _, err := conn.Write(append(request, h.proof(h.keys[0], "client", recipient)...)); err != nil {
 			return err
 		}
 		var response [1 + sha256.Size]byte
@@ -66,7 +66,7 @@ func (s Secret) Connect(ctx context.Context, conn net.Conn, purpose Purpose, rec
 		switch {
 		case response[0] == statusWrongRecipient:
 			return ErrWrongRecipient
-		case response[0] != statusAccepted || !hmac.Equal(response[1:], h.proof("server", recipient)):
+		case response[0] != statusAccepted || !h.verify(response[1:], "server", recipient):
 			return s.Mismatch()
 		}
 		return nil
@@ -98,12 +98,12 @@ func (s Secret) accept(ctx context.Context, conn net.Conn, purpose Purpose, isRe
 		var response [1 + sha256.Size]byte
 		var refusal error
 		switch {
-		case !hmac.Equal(request[n:], h.proof("client", recipient)):
+		case !h.verify(request[n:], "client", recipient):
 			response[0], refusal = statusMismatch, s.Mismatch()
 		case !isRecipient(recipient):
 			response[0], refusal = statusWrongRecipient, fmt.Errorf("%w (%s)", ErrWrongRecipient, recipient)
 		default:
-			copy(response[1:], h.proof("server", recipient))
+			copy(response[1:], h.proof(h.keys[0], "server", recipient))
 		}
 		if _, err := conn.Write(response[:]); refusal == nil {
 			return err
@@ -115,7 +115,7 @@ func (s Secret) accept(ctx context.Context, conn net.Conn, purpose Purpose, isRe
 // handshake is the state of one side of a handshake.
 type handshake struct {
 	conn                     net.Conn
-	key                      []byte
+	keys                     [][]byte // see Secret.Keys
 	clientNonce, serverNonce [nonceSize]byte
 	tlsBinding               [32]byte // zero without TLS
 }
@@ -123,7 +123,7 @@ type handshake struct {
 // handshake calls exchange, and closes conn if exchange fails or ctx is done first.
 func (s Secret) handshake(ctx context.Context, conn net.Conn, purpose Purpose, exchange func(*handshake) error) error {
 	stop := context.AfterFunc(ctx, func() { conn.Close() })
-	h := &handshake{conn: conn, key: s.Key(purpose)}
+	h := &handshake{conn: conn, keys: s.Keys(purpose)}
 	err := h.bindTLS()
 	if err == nil {
 		err = exchange(h)
@@ -170,8 +170,15 @@ func (h *handshake) readNonce(nonce []byte) error {
 }
 
 // proof returns the MAC of one role. The encoding is unambiguous because only the last field varies in length.
-func (h *handshake) proof(role, recipient string) []byte {
-	mac := hmac.New(sha256.New, h.key)
+func (h *handshake) proof(key []byte, role, recipient string) []byte {
+	mac := hmac.New(sha256.New, key)
 	mac.Write(slices.Concat([]byte(role), h.clientNonce[:], h.serverNonce[:], h.tlsBinding[:], []byte(recipient)))
 	return mac.Sum(nil)
+}
+
+// verify reports whether the other side made its proof with one of the keys that this side accepts.
+func (h *handshake) verify(proof []byte, role, recipient string) bool {
+	return slices.ContainsFunc(h.keys, func(key []byte) bool {
+		return hmac.Equal(proof, h.proof(key, role, recipient))
+	})
 }

@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 )
@@ -35,11 +36,16 @@ const (
 	ConsoleTokens    Purpose = "console tokens"
 )
 
-// Secret is a cluster secret. The zero value is a random secret that is private to this process, so a node without a
-// configured secret accepts only nodes in the same process.
+// Secret is a cluster secret, or two of them during a rotation. A node signs and encrypts with the first, and accepts
+// both. Copies of a Secret share their values, so Adopt affects all of them. A Secret is safe for concurrent use.
+//
+// The zero value is a random secret that is private to this process, so a node without a configured secret accepts only
+// nodes in the same process.
 type Secret struct {
-	value string
-	file  string // absolute path, or "" if the value was given directly
+	shared *sharedValues
+	file   string // absolute path, or "" if the value was given directly
+	// reread reads the secret as the next start would. It is nil unless the secret came from a regular file.
+	reread func() (Secret, error)
 }
 
 var processSecret = sync.OnceValue(Generate)
@@ -47,27 +53,41 @@ var processSecret = sync.OnceValue(Generate)
 // Generate returns the text of a new secret with at least 256 random bits.
 func Generate() string { return rand.Text() + rand.Text() }
 
-// Parse returns the secret with the given text. Surrounding white space is ignored.
+// Parse returns the secret with the given text, which has one line, or two during a rotation. Empty lines and the white
+// space around a line are ignored.
 func Parse(text string) (Secret, error) {
-	text = strings.TrimSpace(text)
-	if len(text) < minSecretLength || len(text) > maxSecretLength {
+	var values []string
+	for line := range strings.Lines(text) {
+		if line = strings.TrimSpace(line); line != "" && !slices.Contains(values, line) {
+			values = append(values, line)
+		}
+	}
+	badLength := func(v string) bool { return len(v) < minSecretLength || len(v) > maxSecretLength }
+	if len(values) == 0 || slices.ContainsFunc(values, badLength) {
 		return Secret{}, fmt.Errorf("the cluster secret must be %d to %d characters long; generate one with `openssl "+
 			"rand -base64 32`", minSecretLength, maxSecretLength)
 	}
-	return Secret{value: text}, nil
+	if len(values) > maxSecrets {
+		return Secret{}, errors.New("the cluster secret must be one line, or two lines during a rotation")
+	}
+	return Secret{shared: &sharedValues{values: values}}, nil
 }
 
-// Key derives the 32-byte key for a purpose.
-func (s Secret) Key(purpose Purpose) []byte {
-	value := s.value
-	if value == "" {
-		value = processSecret()
+// Key derives the 32-byte key that this node signs or encrypts with for a purpose.
+func (s Secret) Key(purpose Purpose) []byte { return s.Keys(purpose)[0] }
+
+// Keys derives all keys that this node accepts for a purpose. The first is the result of Key.
+func (s Secret) Keys(purpose Purpose) [][]byte { return deriveKeys(s.values(), purpose) }
+
+func deriveKeys(values []string, purpose Purpose) (keys [][]byte) {
+	for _, value := range values {
+		key, err := hkdf.Key(sha256.New, []byte(value), nil, "troupe "+string(purpose), sha256.Size)
+		if err != nil {
+			panic(err) // HKDF fails only for key lengths far larger than sha256.Size.
+		}
+		keys = append(keys, key)
 	}
-	key, err := hkdf.Key(sha256.New, []byte(value), nil, "troupe "+string(purpose), sha256.Size)
-	if err != nil {
-		panic(err) // HKDF fails only for key lengths far larger than sha256.Size.
-	}
-	return key
+	return keys
 }
 
 // String describes where the secret came from. It never includes the secret, so a Secret is safe to log.
@@ -116,7 +136,7 @@ func ReadFile(path string) (Secret, error) {
 		return Secret{}, fmt.Errorf("other users can access the cluster secret (mode %04o): run `chmod 600 %s`",
 			info.Mode().Perm(), path)
 	}
-	text, err := io.ReadAll(io.LimitReader(f, 2*maxSecretLength))
+	text, err := io.ReadAll(io.LimitReader(f, (maxSecrets+1)*maxSecretLength))
 	if err != nil {
 		return Secret{}, err
 	}
@@ -124,7 +144,9 @@ func ReadFile(path string) (Secret, error) {
 	if err != nil {
 		return Secret{}, fmt.Errorf("%s: %w", path, err)
 	}
-	s.file = path
+	if s.file = path; info.Mode().IsRegular() {
+		s.reread = func() (Secret, error) { return ReadFile(path) }
+	}
 	return s, nil
 }
 
@@ -136,7 +158,11 @@ func ReadFile(path string) (Secret, error) {
 //  3. A new secret file in dataDir, as in a container or a service without a home directory.
 func Default(home, dataDir string) (Secret, error) {
 	inDataDir := filepath.Join(dataDir, FileName)
-	if _, err := os.Stat(inDataDir); dataDir != "" && err == nil {
+	existsInDataDir := func() bool {
+		_, err := os.Stat(inDataDir)
+		return dataDir != "" && err == nil
+	}
+	if existsInDataDir() {
 		return readOwnFile(inDataDir)
 	}
 	inHome := filepath.Join(home, ".troupe", FileName)
@@ -144,7 +170,14 @@ func Default(home, dataDir string) (Secret, error) {
 	if info, statErr := os.Stat(home); statErr != nil || ownerOf(info) != os.Geteuid() {
 		err = errors.New("this user has no home directory")
 	} else if err = create(inHome); err == nil {
-		return readOwnFile(inHome)
+		s, err := readOwnFile(inHome)
+		s.reread = func() (Secret, error) {
+			if existsInDataDir() {
+				return readOwnFile(inDataDir)
+			}
+			return readOwnFile(inHome)
+		}
+		return s, err
 	}
 	if dataDir != "" {
 		if err = create(inDataDir); err == nil {
@@ -162,7 +195,11 @@ func readOwnFile(path string) (Secret, error) {
 		return Secret{}, fmt.Errorf("the cluster secret %s belongs to another user: change its owner, or specify it "+
 			"with --cluster-secret-file", path)
 	}
-	return ReadFile(path)
+	s, err := ReadFile(path)
+	if s.reread != nil {
+		s.reread = func() (Secret, error) { return readOwnFile(path) }
+	}
+	return s, err
 }
 
 // create writes a new secret to path unless the file exists. The file is created atomically and is never replaced, so

@@ -53,7 +53,11 @@ func (c *Console) handleLogin(w http.ResponseWriter, r *http.Request) {
 // self-contained, so nodes do not store them. A token is revoked when its user is disabled or deleted, or when the
 // user's passwords change.
 func (g *guard) newToken(users *acl.Users, u *acl.User, expiry int64) string {
-	mac := hmac.New(sha256.New, users.SigningKey(g.secret.Key(nodeauth.ConsoleTokens), u))
+	return signToken(g.secret.Key(nodeauth.ConsoleTokens), users, u, expiry)
+}
+
+func signToken(key []byte, users *acl.Users, u *acl.User, expiry int64) string {
+	mac := hmac.New(sha256.New, users.SigningKey(key, u))
 	fmt.Fprint(mac, expiry)
 	return fmt.Sprintf("%d.%x.%s", expiry, u.Name, hex.EncodeToString(mac.Sum(nil)))
 }
@@ -70,8 +74,11 @@ func (g *guard) authenticate(r *http.Request) *acl.User {
 	users, token := g.users(), strings.TrimPrefix(r.Header.Get("Authorization"), "Bearer ")
 	expiry, name := int64(0), ""
 	if _, err := fmt.Sscanf(token, "%d.%x.", &expiry, &name); err == nil && validExpiry(expiry, g.srv.Env.Clock.Now()) {
-		if u := users.Find(name); u != nil && hmac.Equal([]byte(token), []byte(g.newToken(users, u, expiry))) {
-			return u
+		u := users.Find(name)
+		for _, key := range g.secret.Keys(nodeauth.ConsoleTokens) {
+			if u != nil && hmac.Equal([]byte(token), []byte(signToken(key, users, u, expiry))) {
+				return u
+			}
 		}
 	}
 	if users.NoAuthRequired() && isTrusted(r) {
