@@ -1,11 +1,14 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"log/slog"
 	"maps"
 
 	"github.com/troupedb/troupe/actors/certs"
+	"github.com/troupedb/troupe/gateway/credentials"
 )
 
 // loadTLS loads and verifies the node's certificates.
@@ -46,4 +49,12 @@ func (n *Node) withCurrentTLS(startup map[string]string) map[string]string {
 		}
 	}
 	return settings
+}
+
+func (n *Node) watchCredentials(cfg *Config) {
+	o := credentials.Options{Server: n.Server, Settings: n.Settings, Logger: cmp.Or(n.log, slog.Default())}
+	if cfg.Cluster != nil {
+		o.Secret = cfg.Cluster.Secret
+	}
+	n.credentials = credentials.Start(o)
 }

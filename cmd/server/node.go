@@ -19,6 +19,7 @@ import (
 	"github.com/troupedb/troupe/gateway/commands/info"
 	"github.com/troupedb/troupe/gateway/config"
 	"github.com/troupedb/troupe/gateway/control"
+	"github.com/troupedb/troupe/gateway/credentials"
 	"github.com/troupedb/troupe/gateway/eventloop"
 	"github.com/troupedb/troupe/gateway/filebudget"
 	"github.com/troupedb/troupe/gateway/memory"
@@ -72,6 +73,7 @@ type Node struct {
 	cluster     *cluster.Cluster // nil if the node is not in a cluster
 	movers      *mover.Manager
 	maintenance *gateway.Maintenance
+	credentials *credentials.Monitor
 	test        TestHooks
 }
 
@@ -122,7 +124,8 @@ func (n *Node) start(ctx context.Context, cfg *Config) error {
 		return err
 	}
 
-	// 2. Start the console, so that it is available while the node waits for its peers.
+	// 2. Start the console and watch the credentials, because both are needed while the node waits for its peers.
+	n.watchCredentials(cfg)
 	n.Server.Loading.SetReason("looking for the cluster")
 	if err := n.startConsole(cfg); err != nil {
 		return err
@@ -176,6 +179,9 @@ func (n *Node) Stop() {
 	// 1. Stop the background work, because it uses the components that are stopped below.
 	if n.Watchdog != nil {
 		n.Watchdog.Stop()
+	}
+	if n.credentials != nil {
+		n.credentials.Stop()
 	}
 	if n.maintenance != nil {
 		if err := n.maintenance.Stop(); err != nil {

@@ -63,7 +63,8 @@ func (m *memberFlags) add(f *pflag.FlagSet) {
 	f.StringVar(&m.secretFile, "cluster-secret-file", "",
 		"`file` with the secret shared by all nodes of the cluster\n"+
 			"it must be accessible only to its owner. The default is ~/.troupe/cluster.secret, which is created on "+
-			"first use, or cluster.secret in --dir if there is no writable home directory")
+			"first use, or cluster.secret in --dir if there is no writable home directory. The file is reloaded when "+
+			"it changes, and holds a second secret on a second line during a rotation")
 	f.StringVar(&m.secret, "cluster-secret", "", "cluster `secret`, instead of a file; at least 16 characters, "+
 		"such as the output of openssl rand -base64 32")
 	setSection(f, "Node-to-node authentication", "cluster-secret-file", "cluster-secret")

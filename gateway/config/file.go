@@ -41,7 +41,7 @@ func All() (all []Description) {
 // fileState tracks the values that the node's configuration file is assumed to contain.
 type fileState struct {
 	mu     sync.Mutex           // held while the file is being written
-	values map[*parameter]value // the values at startup or at the last rewrite
+	values map[*parameter]value // the values at startup or at the last rewrite; changing them needs Store.mu too
 }
 
 // Rewrite calls write with the result of Changes. Concurrent calls are serialized.
@@ -52,6 +52,8 @@ func (s *Store) Rewrite(write func(changes []conf.Change) error) error {
 	if err := write(changes); err != nil {
 		return err
 	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	s.file.values = current
 	return nil
 }

@@ -98,3 +98,18 @@ func (s *Store) LoadTLS(usage certs.Usage) (err error) {
 
 // TLS returns the certificates that LoadTLS has loaded.
 func (s *Store) TLS() *certs.Source { return s.certs }
+
+// CheckTLSSaved returns an error if CONFIG SET has replaced TLS files that a restart would load again.
+func (s *Store) CheckTLSSaved() error {
+	s.mu.Lock()
+	saved, current := s.tlsOptions(s.file.values).Files, s.tlsOptions(s.values).Files
+	s.mu.Unlock()
+	if saved == current || saved.Digest() == current.Digest() {
+		return nil
+	}
+	if s.Value(ConfigFile) != "" {
+		return errors.New("CONFIG SET has changed their paths; run CONFIG REWRITE on this node")
+	}
+	return errors.New("CONFIG SET has changed their paths; copy the new files over the old ones, or change the " +
+		"node's flags and restart it")
+}

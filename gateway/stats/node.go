@@ -25,6 +25,7 @@ type Node struct {
 type Vitals struct {
 	Trend
 	Connectivity
+	Credentials
 	Import          *Import `json:"import,omitempty"` // nil if no import is in progress
 	MaxClients      int     `json:"max_clients"`
 	MaxOutputBuffer int64   `json:"max_output_buffer"` // the largest client output buffer, in bytes
@@ -76,10 +77,25 @@ type MemoryVitals struct {
 
 // Connectivity describes a node's ability to reach the other nodes.
 type Connectivity struct {
-	CertExpiry int64 `json:"cert_expiry"` // earliest expiry of the node's certificates in Unix milliseconds, or 0
+	// Rejections maps node numbers to the reason why the last handshake with that node was rejected.
+	Rejections map[int]string `json:"rejections,omitempty"`
 	// Unreachable lists the nodes that this node cannot reach although they are not marked down. It maps each node
 	// number to the length of the outage in milliseconds.
 	Unreachable map[int]int64 `json:"unreachable,omitempty"`
+}
+
+// Credentials describes a node's certificates and cluster secret. It holds nothing that is derived from a secret.
+type Credentials struct {
+	// CertExpiry is the earliest expiry of the node's certificates and their CAs in Unix milliseconds, or 0. CertFile
+	// holds that certificate.
+	CertExpiry int64  `json:"cert_expiry"`
+	CertFile   string `json:"cert_file,omitempty"`
+	// NodeCAs and ClientCAs are fingerprints of the CAs that are trusted for nodes and for clients, or "" if unused.
+	NodeCAs    string `json:"node_cas,omitempty"`
+	ClientCAs  string `json:"client_cas,omitempty"`
+	TwoSecrets bool   `json:"two_secrets,omitempty"` // the cluster secret is being rotated
+	// Problems describes the credentials that are invalid, or that differ between the disk and the running node.
+	Problems []string `json:"credential_problems,omitempty"`
 }
 
 // Job is a long-running operation on a node.

@@ -29,8 +29,9 @@ type Sampler struct {
 	ShardRates Rates // commands per second, by shard
 	Survey     Surveyor
 
-	DiskUsage  atomic.Int64 // usage of the log's disk in thousandths; probed outside the event loops
-	CertExpiry atomic.Int64 // earliest certificate expiry in Unix milliseconds; probed outside the event loops
+	DiskUsage atomic.Int64 // usage of the log's disk in thousandths; probed outside the event loops
+	// Credentials is nil until the first check by package credentials.
+	Credentials atomic.Pointer[Credentials]
 
 	previous counterSnapshot
 }

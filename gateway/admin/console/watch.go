@@ -116,8 +116,8 @@ func (w *watcher) publishEvents(before, after *topology.Topology) {
 // alerts one second later. Only the catalog leader, a standalone node or a node that has lost quorum raises alerts. The
 // node that raised an alert also reports its resolution.
 func (w *watcher) checkAlerts(ctx context.Context, topo *topology.Topology, tick int) {
-	if tick == 0 {
-		w.sampleDiskAndCert()
+	if tick == 0 && w.cfg.Dir != "" {
+		w.srv.Samples.DiskUsage.Store(int64(1000 * w.cfg.Disk.Usage(w.cfg.Dir)))
 	}
 	switch mayRaise := topo.Leader == topo.Self || len(topo.Members) < 2 || w.srv.Lease.Fenced(); {
 	case !mayRaise && w.alerts.idle():
@@ -126,16 +126,6 @@ func (w *watcher) checkAlerts(ctx context.Context, topo *topology.Topology, tick
 	case tick == ticksPerSecond:
 		notifyAlerts(w.alerts.update(w.currentView(ctx).Findings, w.srv.Env.Clock.Now(), mayRaise), topo.ClusterName,
 			w.cfg.Settings.Value("alert-webhook"), w.cfg.Network, w.cfg.Log)
-	}
-}
-
-// sampleDiskAndCert samples the disk usage and the certificate's expiry time.
-func (w *watcher) sampleDiskAndCert() {
-	if w.cfg.Dir != "" {
-		w.srv.Samples.DiskUsage.Store(int64(1000 * w.cfg.Disk.Usage(w.cfg.Dir)))
-	}
-	if expiry := w.cfg.Settings.TLS().Status().Expiry; !expiry.IsZero() {
-		w.srv.Samples.CertExpiry.Store(expiry.UnixMilli())
 	}
 }
 

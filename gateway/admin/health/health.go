@@ -131,7 +131,7 @@ var checks = []func(*Cluster) *Finding{
 	perNode(checkUnloadedSnapshot), checkMemoryPressure, checkHotKey, checkHotShard, perNode(checkLatency),
 	perNode(checkClients), perNode(checkOutputBuffers), perNode(checkDiskUsage), perNode(checkFsyncTime),
 	perNode(checkCertificate), perNode(checkLargeKey), checkStalledTasks, perNode(checkPanics), checkShardCount,
-	checkVersions, checkImport,
+	checkVersions, checkImport, perNode(checkHandshakes), perNode(checkCredentials), checkRotation,
 }
 
 // report returns the stats of a node, or nil if it has not reported recently.

@@ -161,20 +161,6 @@ func checkUnloadedSnapshot(n *nodeStats) *Finding {
 			suggest.Quote(file.Path)))
 }
 
-func checkCertificate(n *nodeStats) *Finding {
-	left := n.Vitals.CertExpiry - n.At
-	if n.Vitals.CertExpiry == 0 || left > certExpiryWarning.Milliseconds() {
-		return nil
-	}
-	expiry := "has expired"
-	if left > 0 {
-		expiry = "expires in " + FormatSeconds(left/1000)
-	}
-	return warning("certificate", fmt.Sprintf("The certificate of %s %s.", n.name, expiry),
-		"Other nodes will not connect to a node whose certificate has expired. Replace the --tls-cert and --tls-key "+
-			"files. No restart is needed.")
-}
-
 func checkLargeKey(n *nodeStats) *Finding {
 	k := &n.Vitals.LargestKey
 	if k.Bytes <= maxKeyBytes {

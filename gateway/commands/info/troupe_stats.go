@@ -164,7 +164,8 @@ func (rp *Reporter) vitals(saves *snapshot.SaveStatus) stats.Vitals {
 		MemoryOnlyReplicas: replicationStats(rp.Server).MemoryOnly,
 		Memory:             rp.memoryVitals(),
 		Unloaded:           saves.Unloaded,
-		Connectivity:       stats.Connectivity{CertExpiry: s.CertExpiry.Load(), Unreachable: unreachablePeers(srv)},
+		Connectivity:       stats.Connectivity{Rejections: rejections(srv), Unreachable: unreachablePeers(srv)},
+		Credentials:        *cmp.Or(s.Credentials.Load(), &stats.Credentials{}),
 	}
 }
 
@@ -180,6 +181,19 @@ func unreachablePeers(srv *session.Server) map[int]int64 {
 		}
 	}
 	return millisByPeer
+}
+
+// rejections returns the reasons for rejected handshakes with the peers that are not marked down.
+func rejections(srv *session.Server) map[int]string {
+	topo, reasons := srv.Env.Topology.Load(), map[int]string{}
+	for i := range topo.Members {
+		if m := &topo.Members[i]; m.State != topology.Down && srv.PeerNet != nil {
+			if err := srv.PeerNet.Rejection(m); err != nil {
+				reasons[int(m.Number)] = err.Error()
+			}
+		}
+	}
+	return reasons
 }
 
 // backgroundJobs returns the node's long-running tasks. Shard moves are omitted, because the catalog tracks them.
