@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -11,12 +12,15 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"text/tabwriter"
+	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/troupedb/troupe/actors/certs"
 	"github.com/troupedb/troupe/actors/nodeauth"
-	"github.com/troupedb/troupe/actors/transport"
 	"github.com/troupedb/troupe/bench/terminal"
 	"github.com/troupedb/troupe/cmd/server"
+	"github.com/troupedb/troupe/gateway/config/conf"
 	"github.com/troupedb/troupe/gateway/suggest"
 )
 
@@ -28,8 +32,15 @@ of them. A node that is advertised by name also needs its IP address. The defaul
     troupe cert 10.0.0.1 10.0.0.2 db3.example.com,10.0.0.3
 
 The first run also creates the cluster secret, which only nodes receive, and two certificate authorities: one for
-nodes and one for clients, so that a client cannot impersonate a node. Later runs reuse them to add nodes or clients
-and to renew certificates, which are valid for two years. A running node reloads changed certificates automatically.`
+nodes and one for clients, so that a client cannot impersonate a node. Every later run adds the given nodes and
+clients, and renews all certificates in the directory for two years. A running node reloads its files when they change.
+
+Renewal does not revoke the old certificates. To do that, or to change the cluster secret, rotate in three steps.
+After each step, copy the directories to all nodes and clients:
+
+    troupe cert --rotate secret --step 1  # accept the new one too
+    troupe cert --rotate secret --step 2  # use the new one
+    troupe cert --rotate secret --step 3  # revoke the old one`
 
 // Names of the files in a directory created by `troupe cert`.
 const (
@@ -45,24 +56,25 @@ const (
 func certCommand() *cobra.Command {
 	var out string
 	var clients []string
+	var r rotation
 	cmd := &cobra.Command{
 		Use:   "cert [HOST]...",
-		Short: "Create certificates and keys for an encrypted cluster",
+		Short: "Create, renew and rotate certificates and the cluster secret",
 		Long:  certHelp,
 		Args:  cobra.ArbitraryArgs,
 		RunE: func(c *cobra.Command, hosts []string) error {
 			if err := requireLocalPath(out); err != nil {
 				return fmt.Errorf("--out: %w", err)
 			}
-			if len(hosts)+len(clients) == 0 {
-				hosts = []string{"127.0.0.1"}
-			}
-			return makeCerts(c.OutOrStdout(), out, hosts, clients)
+			return makeCerts(c.OutOrStdout(), out, hosts, clients, r)
 		},
 	}
 	cmd.Flags().StringVar(&out, "out", "troupe-tls", "output `directory`")
 	cmd.Flags().StringSliceVar(&clients, "client", nil, "comma-separated `names` of clients to create certificates "+
 		"for; by default the first run creates one named "+defaultClientName)
+	cmd.Flags().StringSliceVar(&r.names, "rotate", nil,
+		"comma-separated `credentials` to replace: node-ca, client-ca or secret")
+	cmd.Flags().IntVar(&r.step, "step", 0, "`step` of --rotate: 1, 2 or 3")
 	return cmd
 }
 
@@ -70,106 +82,158 @@ var hostName = regexp.MustCompile(`^(\*\.)?\w[\w.-]*$`)
 
 // checkNames rejects names that are invalid in a certificate or whose directories would collide.
 func checkNames(out string, hosts, clients []string) error {
-	for name := range strings.SplitSeq(strings.Join(slices.Concat(hosts, clients), ","), ",") {
+	names := slices.Clone(clients)
+	for _, list := range hosts {
+		names = append(names, strings.Split(list, ",")...)
+	}
+	for _, name := range names {
 		if net.ParseIP(name) == nil && !hostName.MatchString(name) || name == authorityDir {
 			return fmt.Errorf("%s: expected an IP address or a name, without a port", terminal.Quote(name))
 		}
 	}
+	for _, list := range hosts {
+		name, _, _ := strings.Cut(list, ",")
+		if dir := filepath.Join(out, name); pathExists(dir, certFile) && !isNodeDir(dir) {
+			return fmt.Errorf("%s: a client's directory already has this name; choose another", name)
+		}
+	}
 	for _, name := range clients {
-		_, err := os.Stat(filepath.Join(out, name, nodeauth.FileName))
-		if err == nil || slices.ContainsFunc(hosts, func(h string) bool { return strings.HasPrefix(h+",", name+",") }) {
+		if isNodeDir(filepath.Join(out, name)) ||
+			slices.ContainsFunc(hosts, func(h string) bool { return strings.HasPrefix(h+",", name+",") }) {
 			return fmt.Errorf("--client %s: a node's directory already has this name; choose another", name)
 		}
 	}
 	return nil
 }
 
-func makeCerts(w io.Writer, out string, hosts, clients []string) error {
-	_, err := os.Stat(filepath.Join(out, authorityDir))
-	firstRun := errors.Is(err, fs.ErrNotExist)
+func pathExists(elements ...string) bool {
+	_, err := os.Stat(filepath.Join(elements...))
+	return !errors.Is(err, fs.ErrNotExist)
+}
+
+// isNodeDir reports whether `troupe cert` created dir for a node.
+func isNodeDir(dir string) bool {
+	return pathExists(dir, nodeauth.FileName) || pathExists(dir, clientCAFile)
+}
+
+func makeCerts(w io.Writer, out string, hosts, clients []string, r rotation) error {
+	a := authority(filepath.Join(out, authorityDir))
+	firstRun := !pathExists(string(a))
 	if firstRun && len(clients) == 0 {
-		clients = []string{defaultClientName}
+		if clients = []string{defaultClientName}; len(hosts) == 0 {
+			hosts = []string{"127.0.0.1"}
+		}
 	}
-	if err := checkNames(out, hosts, clients); err != nil {
+	if err := cmp.Or(checkNames(out, hosts, clients), r.check(a)); err != nil {
 		return err
 	}
-	a, err := openAuthority(out, firstRun)
+	holders, err := findHolders(out, hosts, clients)
 	if err != nil {
 		return err
 	}
-	var hostDirs []string
-	for _, list := range hosts {
-		names := strings.Split(list, ",")
-		hostDirs = append(hostDirs, names[0])
-		extraFiles := map[string][]byte{caFile: a.nodes.Cert, clientCAFile: a.clients.Cert, nodeauth.FileName: a.secret}
-		if err := issue(out, a.nodes, append(names, "localhost", "127.0.0.1", "::1"), extraFiles); err != nil {
-			return err
-		}
+	if firstRun {
+		err = a.create()
+	} else {
+		err = a.checkSecrets(holders)
 	}
-	for _, name := range clients {
-		if err := issue(out, a.clients, []string{name}, map[string][]byte{caFile: a.nodes.Cert}); err != nil {
-			return err
-		}
+	if err != nil {
+		return err
 	}
-	printCertInstructions(w, out, hostDirs, clients, firstRun)
+	if err := r.apply(a); err != nil {
+		return err
+	}
+	if err := issueAll(w, a, holders); err != nil {
+		return err
+	}
+	printCertInstructions(w, out, hosts, clients, firstRun)
+	a.printNextSteps(w)
 	return nil
 }
 
-// authority holds a cluster's certificate authorities and its cluster secret.
-type authority struct {
-	nodes, clients transport.KeyPair
-	secret         []byte
+// holder is a node or a client that has a directory.
+type holder struct {
+	dir   string
+	names []string // the names and addresses in its certificate
+	node  bool
 }
 
-// openAuthority loads the authority from the output directory. If create is set, it generates and saves a new authority
-// instead, unless the directory already holds certificates from an earlier one.
-func openAuthority(out string, create bool) (a authority, err error) {
-	dir := filepath.Join(out, authorityDir)
-	files := map[string]*[]byte{
-		caFile: &a.nodes.Cert, "ca-key.pem": &a.nodes.Key, clientCAFile: &a.clients.Cert,
-		"clients-ca-key.pem": &a.clients.Key, nodeauth.FileName: &a.secret,
+// findHolders returns the given nodes and clients, followed by all others that have a directory in out.
+func findHolders(out string, hosts, clients []string) (holders []holder, err error) {
+	for _, list := range hosts {
+		names := append(strings.Split(list, ","), "localhost", "127.0.0.1", "::1")
+		holders = append(holders, holder{filepath.Join(out, names[0]), names, true})
 	}
-	if !create {
-		for name, contents := range files {
-			if *contents, err = os.ReadFile(filepath.Join(dir, name)); err != nil {
-				break
-			}
+	for _, name := range clients {
+		holders = append(holders, holder{filepath.Join(out, name), []string{name}, false})
+	}
+	entries, err := os.ReadDir(out)
+	if err != nil && pathExists(out) {
+		return nil, err
+	}
+	for _, e := range entries {
+		dir := filepath.Join(out, e.Name())
+		if _, err := os.Stat(filepath.Join(dir, caFile)); err != nil || e.Name() == authorityDir ||
+			slices.ContainsFunc(holders, func(h holder) bool { return h.dir == dir }) {
+			continue
 		}
-		return a, err
-	}
-	if existing, _ := filepath.Glob(filepath.Join(out, "*", caFile)); len(existing) > 0 {
-		return a, fmt.Errorf("%s is missing; restore it, or use a different --out for a new cluster", dir)
-	}
-	a.secret = []byte(nodeauth.Generate() + "\n")
-	if a.nodes, err = transport.NewAuthority("Troupe nodes"); err == nil {
-		a.clients, err = transport.NewAuthority("Troupe clients")
-	}
-	for name, text := range files {
-		if err == nil {
-			err = writeSecret(dir, name, *text)
+		h, err := readHolder(dir)
+		if err != nil {
+			return nil, err
 		}
+		holders = append(holders, h)
 	}
-	return a, err
+	return holders, nil
 }
 
-// issue creates a certificate that is valid for all of the names. It writes the certificate, its key and the given
-// files to a subdirectory of the output directory, which is named after the first name.
-func issue(out string, signer transport.KeyPair, names []string, files map[string][]byte) error {
-	pair, err := transport.NewCertificate(signer, names...)
-	files[certFile], files[keyFile] = pair.Cert, pair.Key
-	for name, text := range files {
-		if err == nil {
-			err = writeSecret(filepath.Join(out, names[0]), name, text)
-		}
+// readHolder returns the owner of an existing directory. A node keeps the names that are in its certificate.
+func readHolder(dir string) (holder, error) {
+	h := holder{dir, []string{filepath.Base(dir)}, isNodeDir(dir)}
+	if !h.node {
+		return h, nil
 	}
-	return err
+	text, _ := os.ReadFile(filepath.Join(dir, certFile))
+	found := certs.Parse(text)
+	if len(found) == 0 || found[0].Subject.CommonName != h.names[0] {
+		return h, fmt.Errorf("%s has no certificate for %s; pass that node's names as a HOST, or move the directory "+
+			"elsewhere", dir, h.names[0])
+	}
+	names := found[0].DNSNames
+	for _, ip := range found[0].IPAddresses {
+		names = append(names, ip.String())
+	}
+	h.names = append(h.names, slices.DeleteFunc(names, func(name string) bool { return name == h.names[0] })...)
+	return h, nil
 }
 
+// issueAll writes the directories of the holders with new keys and certificates, and prints the expiry dates.
+func issueAll(w io.Writer, a authority, holders []holder) error {
+	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	defer table.Flush()
+	files := []string{a.path(caFile), a.path(clientCAFile)}
+	for _, h := range holders {
+		if err := a.issue(h); err != nil {
+			return err
+		}
+		files = append(files, filepath.Join(h.dir, certFile))
+	}
+	for _, name := range files {
+		text, err := os.ReadFile(name)
+		if err != nil {
+			return err
+		}
+		for _, c := range certs.Parse(text) {
+			fmt.Fprintf(table, "%s\texpires %s\n", name, c.NotAfter.Format(time.DateOnly))
+		}
+	}
+	return nil
+}
+
+// writeSecret replaces a file atomically, because a running node may read it at any time.
 func writeSecret(dir, name string, text []byte) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
-	return os.WriteFile(filepath.Join(dir, name), text, 0o600)
+	return conf.ReplaceFile(filepath.Join(dir, name), string(text), 0o600)
 }
 
 // printCertInstructions explains how to use the generated directories.
@@ -178,6 +242,10 @@ func printCertInstructions(w io.Writer, out string, hosts, clients []string, fir
 		fmt.Fprintf(w, "  %s\n", terminal.StyleOf(w).Bold(fmt.Sprintf(format, args...)))
 	}
 	quotedPath := func(names ...string) string { return terminal.Quote(filepath.Join(out, filepath.Join(names...))) }
+	hosts = slices.Clone(hosts)
+	for i := range hosts {
+		hosts[i], _, _ = strings.Cut(hosts[i], ",")
+	}
 	join, node := "", "HOST"
 	if firstRun && len(hosts) > 1 {
 		join = fmt.Sprintf(" --join %s --bootstrap-expect %d", strings.Join(hosts, ","), len(hosts))
@@ -193,7 +261,7 @@ func printCertInstructions(w io.Writer, out string, hosts, clients []string, fir
 		fmt.Fprintln(w, "Add --dir DIR to keep the node's data on disk.")
 	}
 	if len(hosts) > 0 && !firstRun {
-		fmt.Fprintln(w, "A new node also needs --join. A running node reloads its files without a restart.")
+		fmt.Fprintln(w, "A new node also needs --join.")
 	}
 	for _, name := range clients {
 		fmt.Fprintf(w, "Clients connect with the files in %s:\n", quotedPath(name))
@@ -206,5 +274,8 @@ func printCertInstructions(w io.Writer, out string, hosts, clients []string, fir
 	if firstRun {
 		fmt.Fprintf(w, "Keep %s secret and do not copy it to the nodes. You need it to add nodes and to renew "+
 			"certificates.\n", quotedPath(authorityDir))
+	} else {
+		fmt.Fprintln(w, "All certificates were renewed. Copy each directory to its node or client. A running node "+
+			"reloads its files without a restart.")
 	}
 }

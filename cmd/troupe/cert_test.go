@@ -1,0 +1,60 @@
+package main
+
+import (
+	"crypto/x509"
+	"fmt"
+	"os"
+	"testing"
+	"time"
+
+	"github.com/troupedb/troupe/actors/certs"
+	"github.com/troupedb/troupe/actors/nodeauth"
+)
+
+func readCertificate(t *testing.T, dir string) *x509.Certificate {
+	t.Helper()
+	text, err := os.ReadFile("troupe-tls/" + dir + "/cert.pem")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return certs.Parse(text)[0]
+}
+
+func TestCertRenewsEverything(t *testing.T) {
+	t.Chdir(t.TempDir())
+	expectOutput(t, "--join a,b ", "cert a,127.0.0.2 b --client app")
+	identity := func(c *x509.Certificate) string { return fmt.Sprint(c.Issuer, c.Subject, c.DNSNames, c.IPAddresses) }
+	for dir, line := range map[string]string{"a": "cert", "b": "cert --client app", "app": "cert b"} {
+		before := readCertificate(t, dir)
+		expectOutput(t, dir+"/cert.pem ", "%s", line)
+		if after := readCertificate(t, dir); after.Equal(before) || identity(after) != identity(before) {
+			t.Errorf("%s did not renew %s: got %s", line, identity(before), identity(after))
+		}
+	}
+	ca, _ := os.ReadFile("troupe-tls/a/ca.pem")
+	expectOutput(t, "expires "+certs.Parse(ca)[0].NotAfter.Format(time.DateOnly), "cert")
+	if pathExists("troupe-tls/127.0.0.1") {
+		t.Error("a renewal added a node")
+	}
+}
+
+func TestCertRefusesMistakes(t *testing.T) {
+	t.Chdir(t.TempDir())
+	expectOutput(t, "is missing", "cert --rotate secret --step 1")
+	expectOutput(t, "Keep", "cert a b")
+	expectOutput(t, "a client's directory", "cert client")
+	expectOutput(t, "needs both", "cert --rotate secret")
+	expectOutput(t, "expected node-ca", "cert --rotate ca --step 1")
+	for range 2 {
+		expectOutput(t, "--rotate secret --step 2", "cert --rotate secret --step 1")
+	}
+	expectOutput(t, "out of order", "cert --rotate secret --step 3")
+	if err := writeSecret("troupe-tls/a", nodeauth.FileName, []byte(nodeauth.Generate())); err != nil {
+		t.Fatal(err)
+	}
+	expectOutput(t, "a/cluster.secret differs", "cert")
+	if err := os.Rename("troupe-tls/b/cert.pem", "troupe-tls/a/cert.pem"); err != nil {
+		t.Fatal(err)
+	}
+	expectOutput(t, "has no certificate for a", "cert b")
+}
