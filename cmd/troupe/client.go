@@ -86,6 +86,8 @@ func (n *nodeClient) dial() (c net.Conn, err error) {
 	case errors.As(err, &verifyErr):
 		return nil, fmt.Errorf("the certificate of the node at %s is not trusted (%w); check --cacert or --tls-dir, "+
 			"and --host", n.addr(), verifyErr.Err)
+	case isTLSAlert(err): // With TLS 1.3, the alert arrives only with the first reply.
+		return nil, n.tls.explainRejection(n.addr(), err)
 	case errors.Is(err, syscall.ECONNREFUSED):
 		return nil, fmt.Errorf("no node is listening at %s; start that node, or select another with --host and "+
 			"--port", n.addr())
@@ -121,10 +123,9 @@ func (n *nodeClient) do(args ...string) (string, error) {
 		n.close()
 		return "", fmt.Errorf("the node at %s did not reply within %v; try another with --host and --port",
 			n.addr(), replyTimeout)
-	case err != nil && strings.Contains(err.Error(), "remote error: tls"):
+	case isTLSAlert(err):
 		n.close()
-		return "", fmt.Errorf("the node at %s requires a client certificate (%w); set --tls-dir, or --cert and --key",
-			n.addr(), err)
+		return "", n.tls.explainRejection(n.addr(), err)
 	case err != nil:
 		n.close()
 		return "",

@@ -111,7 +111,28 @@ func (c clientTLS) config() (*tls.Config, error) {
 		if err != nil {
 			return nil, fmt.Errorf("--cert and --key, or --tls-dir: %w", err)
 		}
-		config.Certificates = []tls.Certificate{pair}
+		// Like redis-cli, present the certificate even if the node asks for another CA, so that the node logs why.
+		config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &pair, nil }
 	}
 	return config, nil
+}
+
+// isTLSAlert reports whether err means that the node ended the TLS handshake.
+func isTLSAlert(err error) bool {
+	return err != nil && strings.Contains(err.Error(), "remote error: tls")
+}
+
+// explainRejection adds advice to a TLS alert from the node at addr.
+func (c clientTLS) explainRejection(addr string, err error) error {
+	switch {
+	case c.dir == "" && c.cert == "":
+		return fmt.Errorf("the node at %s requires a client certificate (%w); set --tls-dir, or --cert and --key",
+			addr, err)
+	case c.cert == "" && isNodeDir(c.dir):
+		return fmt.Errorf("--tls-dir %s is a node's directory, and the node at %s does not accept its certificate "+
+			"from a client; use a client's directory from `troupe cert`, such as troupe-tls/%s",
+			c.dir, addr, defaultClientName)
+	}
+	return fmt.Errorf("the node at %s rejected the client certificate %s (%w); check that it has not expired, and "+
+		"that the node trusts its CA", addr, cmp.Or(c.cert, filepath.Join(c.dir, certFile)), err)
 }

@@ -149,7 +149,9 @@ func TestTLSDirectives(t *testing.T) {
 	expectReply(t, anonymous, "PING", refused)
 	expectReply(t, plain, "CONFIG SET tls-auth-clients optional", "OK")
 	expectReply(t, anonymous, "PING", "PONG")
-	expectReply(t, untrusted, "PING", refused)
+	expectReply(t, plain, "CONFIG SET tls-protocols TLSv1.2", "OK") // The client then always sees the alert.
+	expectReply(t, untrusted, "PING", "rejected the client certificate b/client/cert.pem")
+	expectReply(t, clientWith(clientTLS{dir: "a/127.0.0.1"}), "PING", "is a node's directory")
 	for _, invalidSetting := range []string{"tls-key-file b/127.0.0.1/key.pem", "tls-protocols TLSv1",
 		"tls-ciphers HIGH:!AES128", "tls-ciphers RC4-MD5", "tls-ca-cert-dir nowhere"} {
 		expectReply(t, plain, "CONFIG SET "+invalidSetting, "Unable to update TLS configuration")
