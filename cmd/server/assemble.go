@@ -185,7 +185,8 @@ func (n *Node) startConsole(cfg *Config) (err error) {
 		MaxConns: n.files.Console,
 		Server:   n.Server, Settings: n.Settings, Info: n.Info, Importer: n.upstream, Watchdog: n.Watchdog,
 		Log: n.log, Connect: n.connect, Disk: cfg.Disk, Dir: n.storage.Dir(),
-		Publish: func(channel, message string) { n.hub.Announce(channel, message) },
+		UsersDifference: func() string { return cfg.Users.Difference(n.Server, cfg.RequirePass) },
+		Publish:         func(channel, message string) { n.hub.Announce(channel, message) },
 	}
 	if n.listeners.Addr.Port == 0 && !c.PortGiven { // A TCP console would bypass the Unix socket's permissions.
 		c.Port = 0

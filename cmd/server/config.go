@@ -192,6 +192,7 @@ type ClusterConfig struct {
 	// NeededDiskSpace, if not 0, delays the start until Dir can be written and has this many free bytes.
 	NeededDiskSpace int64
 
+	rejoining bool              // set by RejoinConfig; the password may have changed since the process started
 	memoryLog cluster.MemoryLog // set by RejoinConfig
 }
 

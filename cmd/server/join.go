@@ -112,9 +112,13 @@ func (n *Node) joinCluster(ctx context.Context, cfg *Config) error {
 // bootstrapOptions returns what the node contributes to a cluster that it bootstraps.
 func (n *Node) bootstrapOptions(cfg *Config) cluster.BootstrapOptions {
 	initial := append(catalogSettings(cfg), users.BootstrapSettings(n.Server)...)
+	passwordHash := users.PasswordHash(n.Server)
+	if cfg.Cluster.rejoining {
+		passwordHash = ""
+	}
 	return cluster.BootstrapOptions{
 		Witness: cfg.Cluster.Witness, Isolated: cfg.Cluster.Isolated, Shards: cfg.Shards,
-		Settings:        n.requiredSettings(),
+		PasswordHash: passwordHash, CheckPassword: users.PasswordChecker(n.Server.Table),
 		InitialSettings: func() []string { return slices.Concat(initial, n.saver.BootstrapSettings()) },
 		Prepare: func(ctx context.Context, epochs []uint64) (bool, error) {
 			return n.saver.Load(ctx, epochs, cfg.Progress)
@@ -143,30 +147,23 @@ func (n *Node) joinProgress(report func(string)) func(cluster.PendingNode, strin
 	return func(pending cluster.PendingNode, status string) {
 		if !known && pending.Topology() != nil {
 			known = true
-			_ = n.Settings.Adopt(pending.Settings()) // rejected settings are logged once the node has joined
+			n.Server.AdoptUsers(func() {
+				_ = n.Settings.Adopt(pending.Settings()) // rejected settings are logged once the node has joined
+			})
 			n.membership.SetWaiting(member.Waiting{PendingNode: pending})
 		}
 		report(status)
 	}
 }
 
-// requiredSettings returns the startup settings that must match across the cluster, because access control must not
-// depend on which node a client connects to.
-func (n *Node) requiredSettings() (pairs []string) {
-	if pass := n.Settings.Value("requirepass"); pass != "" {
-		pairs = append(pairs, "requirepass", pass)
-	}
-	return pairs
-}
-
 // joinError turns a password mismatch with the cluster into an actionable error. It returns other errors unchanged.
 func joinError(err error) error {
 	switch {
-	case errors.Is(err, catalog.SettingDiffers):
+	case errors.Is(err, catalog.WrongPassword):
 		return errors.New("--requirepass does not match the cluster's password: " +
-			"omit the flag to use the cluster's password, " +
+			"use a current password of the default user, omit the flag, " +
 			"or run CONFIG SET requirepass on any member to change it on all nodes")
-	case errors.Is(err, catalog.SettingMissing):
+	case errors.Is(err, catalog.NoPassword):
 		return errors.New("--requirepass is set, but the cluster has no password: " +
 			"omit the flag, or run CONFIG SET requirepass on any member to protect all nodes")
 	}

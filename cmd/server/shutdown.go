@@ -92,7 +92,7 @@ func (n *Node) RejoinConfig(cfg Config) (Config, bool) {
 			c.Join = append(c.Join, net.JoinHostPort(m.Host, strconv.Itoa(m.GossipPort)))
 		}
 	}
-	c.Expect = 0 // the cluster already exists
+	c.Expect, c.rejoining = 0, true // the cluster already exists
 	c.NeededDiskSpace, c.memoryLog = neededDiskSpace, n.cluster.MemoryLog()
 	cfg.Cluster = &c
 	return cfg, true

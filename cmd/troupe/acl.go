@@ -1,11 +1,15 @@
 package main
 
 import (
+	"cmp"
 	"errors"
+	"os"
+	"path/filepath"
 
 	"github.com/spf13/pflag"
 	"github.com/troupedb/troupe/cmd/server"
 	"github.com/troupedb/troupe/gateway/config"
+	"github.com/troupedb/troupe/gateway/config/conf"
 )
 
 // settingFlag is a flag that sets the initial value of the setting with the same name.
@@ -54,4 +58,66 @@ func addUserFlags(f *pflag.FlagSet, cfg *server.Config) {
 		"acllog-max-len", "maximum `number` of ACL LOG entries per node (default: 128)",
 		"auth-max-failures",
 		"maximum `number` of distinct wrong passwords per address per minute; 0 means unlimited (default: 30)")
+}
+
+// userSources records where a node's password and user directives come from.
+type userSources struct {
+	dir        string // the working directory at startup
+	configFile string
+	// These values come from the command line or the environment, and override configFile.
+	password, passwordFile string
+	lines                  []string
+}
+
+// usersRereader returns the value of users.Config.Reread. It must be called before readSecrets and chooseDir.
+func usersRereader(flags *pflag.FlagSet, cfg *server.Config) func() (string, []string, error) {
+	s := &userSources{dir: absPath("."), configFile: cfg.Settings[config.ConfigFile]}
+	passwordFile := flags.Lookup("requirepass-file")
+	if isPipe(s.configFile) || isPipe(passwordFile.Value.String()) {
+		return nil
+	}
+	if !setInConfigFile(flags.Lookup("requirepass")) {
+		s.password = cfg.RequirePass
+	}
+	if !setInConfigFile(passwordFile) {
+		s.passwordFile = passwordFile.Value.String()
+	}
+	if !setInConfigFile(flags.Lookup("user")) {
+		s.lines = cfg.Users.Lines
+	}
+	return s.read
+}
+
+// isPipe reports whether path is a pipe or another special file that can be read only once.
+func isPipe(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && !info.Mode().IsRegular()
+}
+
+// read returns the password and the user directives that the sources contain now.
+func (s *userSources) read() (password string, lines []string, err error) {
+	var directives []conf.Directive
+	if s.configFile != "" {
+		if directives, err = conf.ReadFrom(s.dir, s.configFile); err != nil {
+			return "", nil, err
+		}
+	}
+	last := map[string]string{}
+	for _, d := range directives {
+		if last[d.Name] = d.Value(); d.Name == "user" {
+			lines = append(lines, d.Value())
+		}
+	}
+	if len(s.lines) > 0 {
+		lines = s.lines
+	}
+	file := cmp.Or(s.passwordFile, last["requirepass-file"])
+	if s.password != "" || file == "" {
+		return cmp.Or(s.password, last["requirepass"]), lines, nil
+	}
+	if !filepath.IsAbs(file) {
+		file = filepath.Join(s.dir, file)
+	}
+	password, err = readSecretFile(file)
+	return password, lines, err
 }

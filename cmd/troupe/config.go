@@ -145,7 +145,7 @@ func flagOrigin(f *pflag.Flag) string {
 	return "--" + f.Name
 }
 
-// readSecrets sets each secret flag from its --NAME-file. Trailing line breaks are not part of a secret.
+// readSecrets sets each secret flag from its --NAME-file.
 func readSecrets(flags *pflag.FlagSet, cfg *server.Config) error {
 	for _, name := range secretFlags {
 		f, file := flags.Lookup(name), flags.Lookup(name+"-file")
@@ -158,17 +158,23 @@ func readSecrets(flags *pflag.FlagSet, cfg *server.Config) error {
 		case f.Changed && setInConfigFile(file): // --NAME overrides NAME-file in the configuration file.
 			continue
 		}
-		text, err := os.ReadFile(file.Value.String())
-		secret := strings.TrimRight(string(text), "\r\n")
-		if err == nil && secret == "" {
-			err = fmt.Errorf("%s is empty", file.Value)
-		}
+		secret, err := readSecretFile(file.Value.String())
 		if err := cmp.Or(err, flags.Set(name, secret)); err != nil {
 			return fmt.Errorf("--%s: %w", file.Name, err)
 		}
 		cfg.Settings[config.SecretsInFiles] += " " + name
 	}
 	return nil
+}
+
+// readSecretFile returns the secret in a file. Trailing line breaks are not part of a secret.
+func readSecretFile(path string) (string, error) {
+	text, err := os.ReadFile(path)
+	secret := strings.TrimRight(string(text), "\r\n")
+	if err == nil && secret == "" {
+		err = fmt.Errorf("%s is empty", path)
+	}
+	return secret, err
 }
 
 // ignoredSettings returns a message for each setting that was specified but has no effect. It also deletes the fixed
@@ -188,8 +194,8 @@ func ignoredSettings(flags *pflag.FlagSet, cfg *server.Config) (notes []string) 
 // overriddenSettings returns a message for each specified setting that is overridden by the cluster's existing value.
 func overriddenSettings(flags *pflag.FlagSet, node *server.Node) (notes []string) {
 	for _, c := range node.Settings.Changes() {
-		// The node reports a replication factor mismatch itself.
-		if f := flags.Lookup(c.Name); f.Changed && c.Name != "replication-factor" {
+		// The node reports a replication factor mismatch itself, and requirepass may be any current password.
+		if f := flags.Lookup(c.Name); f.Changed && c.Name != "replication-factor" && c.Name != "requirepass" {
 			notes = append(notes,
 				flagOrigin(f)+" has no effect: the cluster already has a different value; use CONFIG SET to change it")
 		}

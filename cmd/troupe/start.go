@@ -46,6 +46,7 @@ func (n *nodeOptions) run(cmd *cobra.Command, args []string) (err error) {
 	if hasFile || n.daemon { // running as a service, not interactively
 		signal.Ignore(syscall.SIGHUP)
 	}
+	cfg.Users.Reread = usersRereader(flags, cfg)
 	if err := readSecrets(flags, cfg); err != nil {
 		return err
 	}
@@ -140,6 +141,10 @@ func (n *nodeOptions) serve(cmd *cobra.Command) error {
 		pid.write()
 		for _, note := range overriddenSettings(cmd.Flags(), node) {
 			cfg.Notify(note)
+		}
+		if difference := cfg.Users.Difference(node.Server, cfg.RequirePass); difference != "" {
+			cfg.Notify("Warning: " + difference + ". The cluster's users and passwords apply; change them with ACL " +
+				"SETUSER, or update this node's configuration.")
 		}
 		if printStarted(cmd, cfg, node, n.child); n.daemon {
 			fmt.Print(readySignal)

@@ -40,11 +40,10 @@ func NewLead(term uint64) *Entry {
 }
 
 // NewJoin returns an entry that adds m to the cluster, or readmits it. The catalog assigns the member's number and
-// state. keys holds the last key counts of m's previous incarnation, which are used to report any data loss. settings
-// holds the name-value pairs that m requires, and the entry is refused if the cluster's values differ.
-func NewJoin(m Member, keys []KeyCount, at int64, settings ...string) *Entry {
+// state. keys holds the last key counts of m's previous incarnation, which are used to report any data loss.
+func NewJoin(m Member, keys []KeyCount, at int64) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_Join{Join: &troupev1.CatalogJoin{
-		Member: m.encodeSelf(), At: at, Keys: encodeKeys(keys), Claims: claimsOf(m.ID, settings),
+		Member: m.encodeSelf(), At: at, Keys: encodeKeys(keys),
 	}}}
 }
 

@@ -58,7 +58,7 @@ func (m *Member) setState(down bool, at int64, epoch uint64) {
 // applyJoin adds a new member or readmits an existing one.
 func (s *State) applyJoin(e *troupev1.CatalogJoin) Result {
 	m, ok := newMember(e.GetMember(), e.GetAt())
-	if !ok || m.Incarnation == 0 || len(e.GetClaims()) > MaxSettings || len(e.GetStoredShards()) > MaxShards {
+	if !ok || m.Incarnation == 0 || len(e.GetStoredShards()) > MaxShards {
 		return refuse(Malformed)
 	}
 	if !supports(e.GetMember(), s.clusterVersion) {
@@ -70,11 +70,6 @@ func (s *State) applyJoin(e *troupev1.CatalogJoin) Result {
 	}
 	if other := s.ByName(m.Name); other != nil && other != existing {
 		return refuse(NameTaken)
-	}
-	if existing == nil || existing.Incarnation != m.Incarnation { // Each incarnation's settings are checked only once.
-		if refused := s.checkClaims(m.ID, e.GetClaims()); refused != Accepted {
-			return refuse(refused)
-		}
 	}
 	if existing != nil {
 		return s.rejoin(existing, m, e)

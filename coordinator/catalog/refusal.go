@@ -31,8 +31,8 @@ const (
 	IneligibleTarget
 	TooManySettings
 	TooManyScripts
-	SettingDiffers
-	SettingMissing
+	WrongPassword
+	NoPassword
 	NameTaken
 	PreviousMayServe
 	DataAbandoned
@@ -77,8 +77,8 @@ var refusals = [numRefusals]string{
 	IneligibleTarget: "target member cannot accept the shard",
 	TooManySettings:  "settings exceed the count or size limit",
 	TooManyScripts:   "script cache is full: run SCRIPT FLUSH to empty it",
-	SettingDiffers:   "a setting differs from the cluster's value",
-	SettingMissing:   "a setting is not set in the cluster",
+	WrongPassword:    "the node's password is not a password of the default user",
+	NoPassword:       "the node has a password, but the cluster has none",
 	NameTaken:        "name is used by another member",
 	PreviousMayServe: "member's previous incarnation may still be serving",
 	DataAbandoned:    "cluster has abandoned this node's data",

@@ -55,10 +55,10 @@ func (s *State) applySettings(e []*troupev1.CatalogSetting) Result {
 	return r
 }
 
-// digest hashes a setting, so that a node can prove that it knows the value without revealing it.
-func digest(node string, name, value []byte) []byte {
+// digest hashes a setting, so that an entry can refer to a large value without containing it.
+func digest(name, value []byte) []byte {
 	h := sha256.New()
-	for _, part := range [][]byte{[]byte("troupe setting"), []byte(node), name, value} {
+	for _, part := range [][]byte{[]byte("troupe setting"), name, value} {
 		h.Write(binary.AppendUvarint(nil, uint64(len(part))))
 		h.Write(part)
 	}

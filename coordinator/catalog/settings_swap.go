@@ -10,21 +10,21 @@ const UsersSetting = "acl-users"
 // StaleEpoch, unless the settings already have the new values.
 func NewSettingsSwap(oldPairs, newPairs []string) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_SettingsSwap{SettingsSwap: &troupev1.CatalogSettingsSwap{
-		Claims: claimsOf("", oldPairs), Settings: encodeSettings(newPairs),
+		Claims: claimsOf(oldPairs), Settings: encodeSettings(newPairs),
 	}}}
 }
 
 // claimsOf encodes name-value pairs as claims: settings whose values are replaced by their digests.
-func claimsOf(node string, pairs []string) []*troupev1.CatalogSetting {
+func claimsOf(pairs []string) []*troupev1.CatalogSetting {
 	claims := encodeSettings(pairs)
 	for _, c := range claims {
-		c.Value = digest(node, c.GetName(), c.GetValue())
+		c.Value = digest(c.GetName(), c.GetValue())
 	}
 	return claims
 }
 
 func (s *State) applySettingsSwap(e *troupev1.CatalogSettingsSwap) Result {
-	if s.checkClaims("", e.GetClaims()) == Accepted {
+	if s.matchesClaims(e.GetClaims()) {
 		return s.applySettings(e.GetSettings())
 	}
 	for _, v := range e.GetSettings() {

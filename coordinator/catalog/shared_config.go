@@ -73,19 +73,12 @@ func (cfg *sharedConfig) findScript(sha string) (int, bool) {
 	return slices.BinarySearchFunc(cfg.scripts, sha, func(v script, sha string) int { return cmp.Compare(v.sha, sha) })
 }
 
-// checkClaims compares a node's claims (see claimsOf) with the cluster's settings, and returns a refusal if any value
-// differs.
-func (cfg *sharedConfig) checkClaims(node string, claims []*troupev1.CatalogSetting) Refusal {
-	for _, c := range claims {
-		switch value, _ := cfg.Setting(string(c.GetName())); {
-		case bytes.Equal(digest(node, c.GetName(), []byte(value)), c.GetValue()):
-		case value == "":
-			return SettingMissing
-		default:
-			return SettingDiffers
-		}
-	}
-	return Accepted
+// matchesClaims reports whether the settings have the claimed values; see claimsOf.
+func (cfg *sharedConfig) matchesClaims(claims []*troupev1.CatalogSetting) bool {
+	return !slices.ContainsFunc(claims, func(c *troupev1.CatalogSetting) bool {
+		value, _ := cfg.Setting(string(c.GetName()))
+		return !bytes.Equal(digest(c.GetName(), []byte(value)), c.GetValue())
+	})
 }
 
 func (cfg *sharedConfig) checkValues() error {

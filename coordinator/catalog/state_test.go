@@ -463,9 +463,7 @@ func FuzzApply(f *testing.F) {
 	})
 }
 
-// TestClaims verifies that a node's startup settings must match the cluster's settings when it joins, and that each
-// incarnation is checked only once.
-func TestClaims(t *testing.T) {
+func TestInitialSettings(t *testing.T) {
 	s := New()
 	index := uint64(0)
 	apply := func(e *Entry) Refusal {
@@ -483,28 +481,5 @@ func TestClaims(t *testing.T) {
 	apply(NewBootstrap(id("c"), "c", 4, testMember("a", 1, 'a'), 1, "pass", "x"))
 	if v, _ := s.Setting("pass"); v != "x" || s.SettingsEpoch() != 1 {
 		t.Fatalf("the initial setting is %q at epoch %d", v, s.SettingsEpoch())
-	}
-	for _, c := range []struct {
-		want        Refusal
-		letter      string
-		incarnation uint64
-		claims      []string
-	}{
-		{SettingDiffers, "b", 1, []string{"pass", "y"}},
-		{SettingMissing, "b", 1, []string{"pass", "x", "other", "y"}},
-		{Accepted, "b", 1, []string{"pass", "x", "other", ""}},
-		{Accepted, "c", 1, nil},
-	} {
-		if r := apply(NewJoin(testMember(c.letter, c.incarnation, uint64(c.letter[0])), nil, 1, c.claims...)); r !=
-			c.want {
-			t.Errorf("%s with %v: got %v, want %v", c.letter, c.claims, r, c.want)
-		}
-	}
-	apply(NewSettings("pass", "y"))
-	if r := apply(NewJoin(testMember("b", 1, 'b'), nil, 1, "pass", "x")); r != Accepted {
-		t.Errorf("delayed duplicate of an accepted join: %v", r)
-	}
-	if r := apply(NewJoin(testMember("b", 2, 'b'), nil, 1, "pass", "x")); r != SettingDiffers {
-		t.Errorf("new incarnation with an outdated setting: %v", r)
 	}
 }

@@ -103,7 +103,7 @@ func (j *joiner) register(ctx context.Context, bootstrap bool) error {
 		}
 		if acceptedAt.IsZero() || time.Since(acceptedAt) > joinRetryInterval {
 			var refusal catalog.Refusal
-			switch err := j.tryRegister(ctx, bootstrap, j.opts.Settings); {
+			switch err := j.tryRegister(ctx, bootstrap, j.opts.PasswordHash); {
 			case err == nil:
 				acceptedAt = time.Now()
 			case errors.Is(err, catalog.NameTaken):
@@ -150,9 +150,8 @@ func (j *joiner) register(ctx context.Context, bootstrap bool) error {
 
 var errNoMemberReachable = errors.New("no member is reachable")
 
-// tryRegister makes one attempt to bootstrap or join. When bootstrapping, settings holds the cluster's initial
-// settings. When joining, it holds the settings that the cluster must already have.
-func (j *joiner) tryRegister(ctx context.Context, bootstrap bool, settings []string) error {
+// tryRegister makes one attempt to bootstrap or join. The leader checks passwordHash unless it is empty.
+func (j *joiner) tryRegister(ctx context.Context, bootstrap bool, passwordHash string) error {
 	var searched []int
 	if !bootstrap {
 		searched = j.data.claimSwitchoverShards(ctx)
@@ -164,7 +163,7 @@ func (j *joiner) tryRegister(ctx context.Context, bootstrap bool, settings []str
 		if j.net.clusterID() != "" {
 			return nil // An earlier attempt has succeeded.
 		}
-		initialSettings := slices.Concat(settings, j.opts.extraSettings())
+		initialSettings := j.opts.initialSettings()
 		e := catalog.NewBootstrap(newID(), j.opts.Cluster, j.opts.Shards, j.net.selfMember(), at, initialSettings...)
 		if j.opts.Disk != nil {
 			j.opts.Disk.RestartInfo().AddTo(e)
@@ -177,7 +176,8 @@ func (j *joiner) tryRegister(ctx context.Context, bootstrap bool, settings []str
 		return ctx.Err()
 	case <-time.After(time.Until(j.previous.exclusiveSince.Add(catalog.MinRestartTime * time.Millisecond))):
 	}
-	join := catalog.NewJoin(j.net.selfMember(), j.data.previousKeys, at, settings...)
+	join := catalog.NewJoin(j.net.selfMember(), j.data.previousKeys, at)
+	join.GetJoin().PasswordHash = []byte(passwordHash)
 	join.GetJoin().Ended = j.endedIncarnation()
 	catalog.AddStoredShards(join, j.data.storedShardsAfterSearch(searched))
 	if j.opts.Disk != nil {
@@ -274,7 +274,7 @@ func (j *joiner) rejoin() {
 	if node := j.net.recoveredClusterNode(); node != nil {
 		err = j.recoverer.joinRecoveredCluster(j.tasks.ctx, node)
 	} else {
-		err = j.tryRegister(j.tasks.ctx, false, nil)
+		err = j.tryRegister(j.tasks.ctx, false, "")
 	}
 	switch {
 	case err == nil || j.tasks.ctx.Err() != nil || errors.Is(err, errNoMemberReachable):

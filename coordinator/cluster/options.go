@@ -94,11 +94,15 @@ type BootstrapOptions struct {
 	Isolated bool
 	// Shards is the number of shards in a new cluster.
 	Shards int
-	// Settings holds name-value pairs. If the node joins an existing cluster whose values differ, Start returns
-	// catalog.SettingDiffers or catalog.SettingMissing.
-	Settings []string
-	// InitialSettings returns additional settings for a cluster that this node bootstraps. It is called after Prepare,
-	// and may be nil.
+	// PasswordHash is the hash of the password that the node was started with, or "". If the leader's CheckPassword
+	// refuses it, Start returns the refusal.
+	PasswordHash string
+	// CheckPassword decides on the leader whether a node with the given PasswordHash may join. setting returns the
+	// value of a cluster-wide setting, and returning is true for a member that has kept its catalog log. It is
+	// required if any node sets PasswordHash.
+	CheckPassword func(setting func(name string) string, hash string, returning bool) catalog.Refusal
+	// InitialSettings returns the settings of a cluster that this node bootstraps, as name-value pairs. It is called
+	// after Prepare, and may be nil.
 	InitialSettings func() []string
 	// Prepare, if not nil, is called before the node bootstraps or joins a cluster. If it fails, so does Start.
 	//
@@ -108,8 +112,8 @@ type BootstrapOptions struct {
 	Prepare func(ctx context.Context, epochs []uint64) (loaded bool, err error)
 }
 
-// extraSettings returns the result of InitialSettings, or nil if InitialSettings is nil.
-func (o *BootstrapOptions) extraSettings() []string {
+// initialSettings returns the result of InitialSettings, or nil if InitialSettings is nil.
+func (o *BootstrapOptions) initialSettings() []string {
 	if o.InitialSettings == nil {
 		return nil
 	}

@@ -83,6 +83,9 @@ func (p *proposer) proposeAt(
 // failover before a join, it proposes that first. An entry that the leader refuses, or that would change nothing, may
 // never reach the log.
 func (p *proposer) proposeLocally(ctx context.Context, e *catalog.Entry) (catalog.Result, error) {
+	if refused, err := p.checkPassword(ctx, e.GetJoin()); err != nil || refused != catalog.Accepted {
+		return catalog.Result{Refused: refused}, err
+	}
 	if prerequisite, refused := p.reports.screenProposal(e); refused != catalog.Accepted {
 		return catalog.Result{Refused: refused}, nil
 	} else if prerequisite != nil {
@@ -115,6 +118,27 @@ func (p *proposer) proposeLocally(ctx context.Context, e *catalog.Entry) (catalo
 	default:
 		return catalog.Result{}, consensus.ErrUnknown // The entry was applied as part of a snapshot.
 	}
+}
+
+// checkPassword checks the password hash of a join entry, if there is one, and removes it once it is accepted. The
+// catalog cannot do this when it applies the entry, because it treats the users as opaque text.
+func (p *proposer) checkPassword(ctx context.Context, join *troupev1.CatalogJoin) (refused catalog.Refusal, err error) {
+	if len(join.GetPasswordHash()) == 0 {
+		return catalog.Accepted, nil
+	}
+	if err := p.raft.runner().ReadIndex(ctx); err != nil { // A new leader may not have applied the latest change yet.
+		return catalog.Accepted, err
+	}
+	settings, returning := map[string]string{}, false
+	p.store.read(func(s *catalog.State) {
+		s.EachSetting(func(name, value string) { settings[name] = value })
+		returning = s.ByRaftID(join.GetMember().GetRaftId()) != nil
+	})
+	setting := func(name string) string { return settings[name] }
+	if refused = p.opts.CheckPassword(setting, string(join.GetPasswordHash()), returning); refused == catalog.Accepted {
+		join.PasswordHash = nil
+	}
+	return refused, nil
 }
 
 var errNotOwnJoin = errors.New("a join request may carry only the sender's own join")

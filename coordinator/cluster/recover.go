@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"slices"
 	"strconv"
 	"time"
 
@@ -253,7 +252,7 @@ func (rc *recoverer) rebuildCatalog() error {
 	}
 	stored, at := rc.data.storedShards(), rc.opts.Clock.UnixMilli()
 	bootstrap := catalog.NewBootstrap(newID(), rc.opts.Cluster, rc.self.id.Shards, rc.net.selfMember(), at,
-		slices.Concat(rc.opts.Settings, rc.opts.extraSettings())...)
+		rc.opts.initialSettings()...)
 	r, err := rc.raft.runner().ForceNewGroup(func() (applied uint64, err error) {
 		rc.store.mutate(func(s *catalog.State) {
 			var next *catalog.State

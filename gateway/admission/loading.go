@@ -51,16 +51,22 @@ func (l *Loading) Release() { l.mu.RUnlock() }
 
 // Finish calls open, which installs the node's shards and settings, while nobody holds l. If open succeeds, the node
 // stops loading.
-func (l *Loading) Finish(open func() error) error {
+func (l *Loading) Finish(open func() error) (err error) {
+	l.Exclusively(func() {
+		if err = open(); err == nil {
+			l.reason.Store(nil)
+		}
+	})
+	return err
+}
+
+// Exclusively calls f while nobody holds l.
+func (l *Loading) Exclusively(f func()) {
 	l.entry.Lock()
 	defer l.entry.Unlock()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if err := open(); err != nil {
-		return err
-	}
-	l.reason.Store(nil)
-	return nil
+	f()
 }
 
 // RejectedWhileLoading reports whether a command is rejected while the node is loading, either because it lacks the

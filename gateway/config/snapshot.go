@@ -29,7 +29,7 @@ func (s *Store) snapshot() *Snapshot {
 	return &Snapshot{
 		Limits: s.limits(), Engine: s.engine(), Level: logLevels[s.number("loglevel")].level,
 		Persistence: s.persistence(),
-		Users:       s.storedUsers(), TLS: s.tlsOptions(s.values),
+		Users:       StoredUsers(s.text), TLS: s.tlsOptions(s.values),
 	}
 }
 

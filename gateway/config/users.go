@@ -20,9 +20,10 @@ func UserSettings(s acl.Stored) []string {
 	return []string{catalog.UsersSetting, s.Text, "requirepass", s.RequirePass, requirepassSuperseded, flag}
 }
 
-func (s *Store) storedUsers() acl.Stored {
-	return acl.Stored{Text: s.text(catalog.UsersSetting), RequirePass: s.text("requirepass"),
-		Superseded: s.text(requirepassSuperseded) != ""}
+// StoredUsers is the inverse of UserSettings. setting returns the value of a setting.
+func StoredUsers(setting func(name string) string) acl.Stored {
+	return acl.Stored{Text: setting(catalog.UsersSetting), RequirePass: setting("requirepass"),
+		Superseded: setting(requirepassSuperseded) != ""}
 }
 
 // SwapSettings implements control.SettingsSwapper for a node that has no catalog or has not joined yet.

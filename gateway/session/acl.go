@@ -96,6 +96,19 @@ func (s *Session) closeDeletedUser() {
 	}
 }
 
+// AdoptUsers calls adopt, which gives a loading node the users of its cluster, and then checks the clients that have
+// already logged in. They may have used a password from the node's configuration that the cluster has revoked.
+func (srv *Server) AdoptUsers(adopt func()) {
+	srv.Loading.Exclusively(func() {
+		adopt()
+		for _, s := range srv.Clients.List() {
+			if s.Authed {
+				s.revalidateLogin(srv.Admission.Limits().Users)
+			}
+		}
+	})
+}
+
 // revalidateLogin checks a client that connected before the node knew the cluster's users. The client keeps its login
 // only if those users would have allowed it. It keeps its subscriptions, tracking or MONITOR only if its user is
 // unrestricted. Otherwise it is disconnected.

@@ -49,10 +49,17 @@ type Vitals struct {
 	MemoryOnlyReplicas []topology.MemberNumber `json:"memory_only_replicas,omitempty"`
 
 	Memory MemoryVitals `json:"memory"`
+	Access *Access      `json:"access,omitempty"` // nil if the node has only just started
 
 	// Unloaded is a snapshot file on the node whose data the cluster has not loaded. It is nil if there is no such
 	// file.
 	Unloaded *SnapshotFile `json:"unloaded_snapshot,omitempty"`
+}
+
+// Access describes problems with the users and their passwords.
+type Access struct {
+	// UsersDifference says how the node's configured password or users differ from those in force, if they do.
+	UsersDifference string `json:"users_difference,omitempty"`
 }
 
 // SnapshotFile is an RDB file on a node.

@@ -28,6 +28,7 @@ type Sampler struct {
 	History    History
 	ShardRates Rates // commands per second, by shard
 	Survey     Surveyor
+	Access     atomic.Pointer[Access] // probed outside the event loops; nil until then
 
 	DiskUsage atomic.Int64 // usage of the log's disk in thousandths; probed outside the event loops
 	// Credentials is nil until the first check by package credentials.

@@ -16,10 +16,13 @@ import (
 	"github.com/troupedb/troupe/shard/command/acl"
 )
 
-// Config holds the ACL users that a node starts with. At most one of its fields may be set.
+// Config holds the ACL users that a node starts with. File and Lines cannot both be set.
 type Config struct {
 	File  string   // path of the aclfile
 	Lines []string // each line is a name followed by rules, as in the "user" directive
+	// Reread returns the requirepass and the Lines that the node would get if it were restarted now. It is nil if they
+	// cannot have changed.
+	Reread func() (password string, lines []string, err error)
 }
 
 func (c *Config) isSet() bool { return c.File != "" || len(c.Lines) > 0 }
@@ -55,7 +58,7 @@ func (c *Config) Apply(srv *session.Server, settings *config.Store) error {
 
 // BootstrapSettings returns the settings that seed a new cluster with this node's users.
 func BootstrapSettings(srv *session.Server) []string {
-	if users := srv.Admission.Limits().Users; users.Epoch > 0 {
+	if users := srv.Admission.Limits().Users; users.Stored != (acl.Stored{}) {
 		return config.UserSettings(users.Stored)
 	}
 	return nil

@@ -69,6 +69,9 @@ type Config struct {
 	Disk      vfs.Disk                      // holds Dir
 	Dir       string                        // directory of the node's change log, or "" if the node has no log
 	Publish   func(channel, message string) // publishes to this node's subscribers
+
+	// UsersDifference returns the value of stats.Access.UsersDifference. It may read files.
+	UsersDifference func() string
 }
 
 // Console is a node's running console server.

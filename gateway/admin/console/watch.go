@@ -15,6 +15,7 @@ import (
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/command/acl"
 	"github.com/troupedb/troupe/shard/reply"
 )
 
@@ -39,6 +40,7 @@ type watcher struct {
 	statsCommand *command.Info
 	journal      health.Journal
 	alerts       alertState
+	sampledUsers *acl.Users    // the users at the last sample of sampleUsers
 	done         chan struct{} // closed when run has returned
 
 	mu      sync.Mutex
@@ -91,6 +93,7 @@ func (w *watcher) run(ctx context.Context) {
 			}
 		}
 		if !w.srv.Loading.Active() {
+			w.sampleUsers(tick)
 			w.checkAlerts(ctx, topo, tick%(alertIntervalSeconds*ticksPerSecond))
 		}
 	}
@@ -126,6 +129,15 @@ func (w *watcher) checkAlerts(ctx context.Context, topo *topology.Topology, tick
 	case tick == ticksPerSecond:
 		notifyAlerts(w.alerts.update(w.currentView(ctx).Findings, w.srv.Env.Clock.Now(), mayRaise), topo.ClusterName,
 			w.cfg.Settings.Value("alert-webhook"), w.cfg.Network, w.cfg.Log)
+	}
+}
+
+// sampleUsers compares the node's configured users with those in force, once per alert interval and after each change.
+func (w *watcher) sampleUsers(tick int) {
+	users := w.srv.Admission.Limits().Users
+	if users != w.sampledUsers || tick%(alertIntervalSeconds*ticksPerSecond) == 0 {
+		w.sampledUsers = users
+		w.srv.Samples.Access.Store(&stats.Access{UsersDifference: w.cfg.UsersDifference()})
 	}
 }
 

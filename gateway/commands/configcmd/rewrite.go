@@ -52,8 +52,14 @@ func (h *handlers) rewriteFile(srv *session.Server, path string, changes []conf.
 	// Secrets that were read from separate files are not written to the configuration file.
 	secrets := strings.Fields(h.settings.Value(config.SecretsInFiles))
 	changes = slices.DeleteFunc(changes, func(c conf.Change) bool { return slices.Contains(secrets, c.Name) })
+	users, draft := aclcmd.DraftUsers(srv)
+	// As in Redis, requirepass keeps its value when ACL SETUSER changes the passwords. An outdated value must not
+	// replace the password in the file.
+	if users.Superseded && !users.Default.NoPass() && !users.Default.HasPassword(users.RequirePass) {
+		changes = slices.DeleteFunc(changes, func(c conf.Change) bool { return c.Name == "requirepass" })
+	}
 	// Without an aclfile, the users are written as "user" directives. At epoch 0 no user has been defined.
-	if users, draft := aclcmd.DraftUsers(srv); users.Epoch > 0 && h.settings.Value("aclfile") == "" {
+	if users.Epoch > 0 && h.settings.Value("aclfile") == "" {
 		if err := draft.Load(path, users.File()); err != nil {
 			return fmt.Errorf("the saved users would not be loadable: %w", err)
 		}

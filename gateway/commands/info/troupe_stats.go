@@ -162,6 +162,7 @@ func (rp *Reporter) vitals(saves *snapshot.SaveStatus) stats.Vitals {
 		AlertSilence: rp.Settings.Value("alert-silence"),
 		ReplaceAfter: replaceAfter, SaveBlocksWrites: limits.CannotSave,
 		MemoryOnlyReplicas: replicationStats(rp.Server).MemoryOnly,
+		Access:             s.Access.Load(),
 		Memory:             rp.memoryVitals(),
 		Unloaded:           saves.Unloaded,
 		Connectivity:       stats.Connectivity{Rejections: rejections(srv), Unreachable: unreachablePeers(srv)},

@@ -35,12 +35,15 @@ func (d *Directive) Location() string { return fmt.Sprintf("%s:%d", d.File, d.Li
 // Read returns the directives in a file, with each include replaced by the directives of the included files. The
 // arguments of save and client-output-buffer-limit accumulate across lines, so the last such directive holds the
 // complete value. Errors include the file name and line number.
-func Read(path string) ([]Directive, error) {
+func Read(path string) ([]Directive, error) { return ReadFrom("", path) }
+
+// ReadFrom is like Read, but resolves the relative paths in the file as if dir were the working directory.
+func ReadFrom(dir, path string) ([]Directive, error) {
 	text, err := readFile(path)
 	if err != nil {
 		return nil, err
 	}
-	r := &reader{accumulated: map[string][]string{}}
+	r := &reader{accumulated: map[string][]string{}, dir: dir}
 	if err := r.read(path, text); err != nil {
 		return nil, err
 	}

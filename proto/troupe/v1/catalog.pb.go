@@ -7,11 +7,12 @@
 package troupev1
 
 import (
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -667,9 +668,9 @@ type CatalogJoin struct {
 	At     int64                  `protobuf:"varint,2,opt,name=at,proto3" json:"at,omitempty"`
 	// The last reported key counts of the member's shards. These keys are lost if the incarnation is new.
 	Keys []*CatalogKeys `protobuf:"bytes,3,rep,name=keys,proto3" json:"keys,omitempty"`
-	// Settings that the node was started with and that must match the cluster's. The values are digests, so that a wrong
-	// password is never stored in the log.
-	Claims []*CatalogSetting `protobuf:"bytes,4,rep,name=claims,proto3" json:"claims,omitempty"`
+	// The hash of the password that the node was started with, if any. The leader checks and removes it, so it is never
+	// stored in the log.
+	PasswordHash []byte `protobuf:"bytes,4,opt,name=password_hash,json=passwordHash,proto3" json:"password_hash,omitempty"`
 	// The member's previous incarnation, if it is known to have stopped. Otherwise that incarnation may still be
 	// serving, and it must be declared down first.
 	Ended uint64 `protobuf:"varint,5,opt,name=ended,proto3" json:"ended,omitempty"`
@@ -736,9 +737,9 @@ func (x *CatalogJoin) GetKeys() []*CatalogKeys {
 	return nil
 }
 
-func (x *CatalogJoin) GetClaims() []*CatalogSetting {
+func (x *CatalogJoin) GetPasswordHash() []byte {
 	if x != nil {
-		return x.Claims
+		return x.PasswordHash
 	}
 	return nil
 }
@@ -4019,12 +4020,12 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\x02at\x18\x05 \x01(\x03R\x02at\x125\n" +
 	"\bsettings\x18\x06 \x03(\v2\x19.troupe.v1.CatalogSettingR\bsettings\"!\n" +
 	"\vCatalogLead\x12\x12\n" +
-	"\x04term\x18\x01 \x01(\x04R\x04term\"\xf5\x02\n" +
+	"\x04term\x18\x01 \x01(\x04R\x04term\"\xe7\x02\n" +
 	"\vCatalogJoin\x120\n" +
 	"\x06member\x18\x01 \x01(\v2\x18.troupe.v1.CatalogMemberR\x06member\x12\x0e\n" +
 	"\x02at\x18\x02 \x01(\x03R\x02at\x12*\n" +
-	"\x04keys\x18\x03 \x03(\v2\x16.troupe.v1.CatalogKeysR\x04keys\x121\n" +
-	"\x06claims\x18\x04 \x03(\v2\x19.troupe.v1.CatalogSettingR\x06claims\x12\x14\n" +
+	"\x04keys\x18\x03 \x03(\v2\x16.troupe.v1.CatalogKeysR\x04keys\x12#\n" +
+	"\rpassword_hash\x18\x04 \x01(\fR\fpasswordHash\x12\x14\n" +
 	"\x05ended\x18\x05 \x01(\x04R\x05ended\x12B\n" +
 	"\rstored_shards\x18\x06 \x03(\v2\x1d.troupe.v1.CatalogStoredShardR\fstoredShards\x12!\n" +
 	"\freplica_logs\x18( \x03(\rR\vreplicaLogs\x12%\n" +
@@ -4383,50 +4384,49 @@ var file_troupe_v1_catalog_proto_depIdxs = []int32{
 	19, // 29: troupe.v1.CatalogBootstrap.settings:type_name -> troupe.v1.CatalogSetting
 	37, // 30: troupe.v1.CatalogJoin.member:type_name -> troupe.v1.CatalogMember
 	35, // 31: troupe.v1.CatalogJoin.keys:type_name -> troupe.v1.CatalogKeys
-	19, // 32: troupe.v1.CatalogJoin.claims:type_name -> troupe.v1.CatalogSetting
-	7,  // 33: troupe.v1.CatalogJoin.stored_shards:type_name -> troupe.v1.CatalogStoredShard
-	5,  // 34: troupe.v1.CatalogRecoveryPoint.positions:type_name -> troupe.v1.CatalogPosition
-	35, // 35: troupe.v1.CatalogDown.keys:type_name -> troupe.v1.CatalogKeys
-	35, // 36: troupe.v1.CatalogRemove.keys:type_name -> troupe.v1.CatalogKeys
-	36, // 37: troupe.v1.CatalogRemove.primaries:type_name -> troupe.v1.CatalogPrimary
-	19, // 38: troupe.v1.CatalogSettings.settings:type_name -> troupe.v1.CatalogSetting
-	19, // 39: troupe.v1.CatalogSettingsSwap.claims:type_name -> troupe.v1.CatalogSetting
-	19, // 40: troupe.v1.CatalogSettingsSwap.settings:type_name -> troupe.v1.CatalogSetting
-	24, // 41: troupe.v1.CatalogFunctionSwap.libraries:type_name -> troupe.v1.CatalogLibrary
-	24, // 42: troupe.v1.CatalogFunctions.libraries:type_name -> troupe.v1.CatalogLibrary
-	25, // 43: troupe.v1.CatalogLibrary.functions:type_name -> troupe.v1.CatalogFunction
-	27, // 44: troupe.v1.CatalogReplicaAdd.primary:type_name -> troupe.v1.CatalogIncarnation
-	27, // 45: troupe.v1.CatalogReplicaAdd.replica:type_name -> troupe.v1.CatalogIncarnation
-	7,  // 46: troupe.v1.CatalogReplicaAdd.shards:type_name -> troupe.v1.CatalogStoredShard
-	27, // 47: troupe.v1.CatalogReplicaDrop.primary:type_name -> troupe.v1.CatalogIncarnation
-	27, // 48: troupe.v1.CatalogReplicaDrop.replica:type_name -> troupe.v1.CatalogIncarnation
-	27, // 49: troupe.v1.CatalogMarkReplicated.primary:type_name -> troupe.v1.CatalogIncarnation
-	7,  // 50: troupe.v1.CatalogMarkReplicated.shards:type_name -> troupe.v1.CatalogStoredShard
-	27, // 51: troupe.v1.CatalogFailover.dead:type_name -> troupe.v1.CatalogIncarnation
-	27, // 52: troupe.v1.CatalogFailover.candidate:type_name -> troupe.v1.CatalogIncarnation
-	35, // 53: troupe.v1.CatalogFailover.keys:type_name -> troupe.v1.CatalogKeys
-	27, // 54: troupe.v1.CatalogRaiseVersion.members:type_name -> troupe.v1.CatalogIncarnation
-	27, // 55: troupe.v1.CatalogGracefulRestart.incarnation:type_name -> troupe.v1.CatalogIncarnation
-	27, // 56: troupe.v1.CatalogSwitchover.primary:type_name -> troupe.v1.CatalogIncarnation
-	27, // 57: troupe.v1.CatalogSwitchover.to:type_name -> troupe.v1.CatalogIncarnation
-	7,  // 58: troupe.v1.CatalogSwitchover.shards:type_name -> troupe.v1.CatalogStoredShard
-	38, // 59: troupe.v1.CatalogMember.announced:type_name -> troupe.v1.CatalogAnnounced
-	39, // 60: troupe.v1.CatalogMember.in_sync:type_name -> troupe.v1.CatalogReplica
-	39, // 61: troupe.v1.CatalogMember.stale:type_name -> troupe.v1.CatalogReplica
-	37, // 62: troupe.v1.CatalogSnapshot.members:type_name -> troupe.v1.CatalogMember
-	40, // 63: troupe.v1.CatalogSnapshot.shards:type_name -> troupe.v1.CatalogShard
-	19, // 64: troupe.v1.CatalogSnapshot.settings:type_name -> troupe.v1.CatalogSetting
-	23, // 65: troupe.v1.CatalogSnapshot.functions:type_name -> troupe.v1.CatalogFunctions
-	45, // 66: troupe.v1.CatalogSnapshot.previous_incarnations:type_name -> troupe.v1.CatalogPreviousIncarnation
-	44, // 67: troupe.v1.CatalogSnapshot.failovers:type_name -> troupe.v1.CatalogFailoverEvent
-	4,  // 68: troupe.v1.CatalogSnapshot.recovery_point:type_name -> troupe.v1.CatalogRecoveryPoint
-	40, // 69: troupe.v1.CatalogSnapshot.recovery_point_shards:type_name -> troupe.v1.CatalogShard
-	42, // 70: troupe.v1.CatalogSnapshot.losses:type_name -> troupe.v1.CatalogLoss
-	71, // [71:71] is the sub-list for method output_type
-	71, // [71:71] is the sub-list for method input_type
-	71, // [71:71] is the sub-list for extension type_name
-	71, // [71:71] is the sub-list for extension extendee
-	0,  // [0:71] is the sub-list for field type_name
+	7,  // 32: troupe.v1.CatalogJoin.stored_shards:type_name -> troupe.v1.CatalogStoredShard
+	5,  // 33: troupe.v1.CatalogRecoveryPoint.positions:type_name -> troupe.v1.CatalogPosition
+	35, // 34: troupe.v1.CatalogDown.keys:type_name -> troupe.v1.CatalogKeys
+	35, // 35: troupe.v1.CatalogRemove.keys:type_name -> troupe.v1.CatalogKeys
+	36, // 36: troupe.v1.CatalogRemove.primaries:type_name -> troupe.v1.CatalogPrimary
+	19, // 37: troupe.v1.CatalogSettings.settings:type_name -> troupe.v1.CatalogSetting
+	19, // 38: troupe.v1.CatalogSettingsSwap.claims:type_name -> troupe.v1.CatalogSetting
+	19, // 39: troupe.v1.CatalogSettingsSwap.settings:type_name -> troupe.v1.CatalogSetting
+	24, // 40: troupe.v1.CatalogFunctionSwap.libraries:type_name -> troupe.v1.CatalogLibrary
+	24, // 41: troupe.v1.CatalogFunctions.libraries:type_name -> troupe.v1.CatalogLibrary
+	25, // 42: troupe.v1.CatalogLibrary.functions:type_name -> troupe.v1.CatalogFunction
+	27, // 43: troupe.v1.CatalogReplicaAdd.primary:type_name -> troupe.v1.CatalogIncarnation
+	27, // 44: troupe.v1.CatalogReplicaAdd.replica:type_name -> troupe.v1.CatalogIncarnation
+	7,  // 45: troupe.v1.CatalogReplicaAdd.shards:type_name -> troupe.v1.CatalogStoredShard
+	27, // 46: troupe.v1.CatalogReplicaDrop.primary:type_name -> troupe.v1.CatalogIncarnation
+	27, // 47: troupe.v1.CatalogReplicaDrop.replica:type_name -> troupe.v1.CatalogIncarnation
+	27, // 48: troupe.v1.CatalogMarkReplicated.primary:type_name -> troupe.v1.CatalogIncarnation
+	7,  // 49: troupe.v1.CatalogMarkReplicated.shards:type_name -> troupe.v1.CatalogStoredShard
+	27, // 50: troupe.v1.CatalogFailover.dead:type_name -> troupe.v1.CatalogIncarnation
+	27, // 51: troupe.v1.CatalogFailover.candidate:type_name -> troupe.v1.CatalogIncarnation
+	35, // 52: troupe.v1.CatalogFailover.keys:type_name -> troupe.v1.CatalogKeys
+	27, // 53: troupe.v1.CatalogRaiseVersion.members:type_name -> troupe.v1.CatalogIncarnation
+	27, // 54: troupe.v1.CatalogGracefulRestart.incarnation:type_name -> troupe.v1.CatalogIncarnation
+	27, // 55: troupe.v1.CatalogSwitchover.primary:type_name -> troupe.v1.CatalogIncarnation
+	27, // 56: troupe.v1.CatalogSwitchover.to:type_name -> troupe.v1.CatalogIncarnation
+	7,  // 57: troupe.v1.CatalogSwitchover.shards:type_name -> troupe.v1.CatalogStoredShard
+	38, // 58: troupe.v1.CatalogMember.announced:type_name -> troupe.v1.CatalogAnnounced
+	39, // 59: troupe.v1.CatalogMember.in_sync:type_name -> troupe.v1.CatalogReplica
+	39, // 60: troupe.v1.CatalogMember.stale:type_name -> troupe.v1.CatalogReplica
+	37, // 61: troupe.v1.CatalogSnapshot.members:type_name -> troupe.v1.CatalogMember
+	40, // 62: troupe.v1.CatalogSnapshot.shards:type_name -> troupe.v1.CatalogShard
+	19, // 63: troupe.v1.CatalogSnapshot.settings:type_name -> troupe.v1.CatalogSetting
+	23, // 64: troupe.v1.CatalogSnapshot.functions:type_name -> troupe.v1.CatalogFunctions
+	45, // 65: troupe.v1.CatalogSnapshot.previous_incarnations:type_name -> troupe.v1.CatalogPreviousIncarnation
+	44, // 66: troupe.v1.CatalogSnapshot.failovers:type_name -> troupe.v1.CatalogFailoverEvent
+	4,  // 67: troupe.v1.CatalogSnapshot.recovery_point:type_name -> troupe.v1.CatalogRecoveryPoint
+	40, // 68: troupe.v1.CatalogSnapshot.recovery_point_shards:type_name -> troupe.v1.CatalogShard
+	42, // 69: troupe.v1.CatalogSnapshot.losses:type_name -> troupe.v1.CatalogLoss
+	70, // [70:70] is the sub-list for method output_type
+	70, // [70:70] is the sub-list for method input_type
+	70, // [70:70] is the sub-list for extension type_name
+	70, // [70:70] is the sub-list for extension extendee
+	0,  // [0:70] is the sub-list for field type_name
 }
 
 func init() { file_troupe_v1_catalog_proto_init() }

@@ -21,8 +21,9 @@ func formatFile(byName map[string]*User) string {
 }
 
 // Load replaces all users with those in an ACL file. If the file does not define the default user, that user is
-// unrestricted and uses the requirepass password. The error lists every invalid line along with the file's name, and
-// never contains a password. Rules that name commands from newer Redis or Valkey versions are ignored; see Skipped.
+// unrestricted and, if requirepass is set, keeps its passwords. The error lists every invalid line along with the
+// file's name, and never contains a password. Rules that name commands from newer Redis or Valkey versions are ignored;
+// see Skipped.
 func (d *Draft) Load(name, text string) error {
 	clear(d.byName)
 	d.skipped = nil
@@ -38,11 +39,18 @@ func (d *Draft) Load(name, text string) error {
 	if len(problems) > 0 {
 		return errors.New(strings.Join(problems, " "))
 	}
-	if d.byName[DefaultName] == nil {
-		d.byName[DefaultName] = withPassword(unrestrictedUser(DefaultName), d.base.RequirePass)
+	if d.loadedDefault = d.byName[DefaultName] != nil; !d.loadedDefault {
+		u := withPassword(unrestrictedUser(DefaultName), d.base.RequirePass)
+		if !u.noPass && !d.base.Default.noPass {
+			u.Passwords = d.base.Default.Passwords // ACL SETUSER may have revoked the value of requirepass.
+		}
+		d.byName[DefaultName] = u
 	}
 	return nil
 }
+
+// LoadedDefault reports whether Load has found a definition of the default user, which overrides requirepass.
+func (d *Draft) LoadedDefault() bool { return d.loadedDefault }
 
 // loadLine adds the user defined by one line, or returns a description of the problem.
 func (d *Draft) loadLine(file string, number int, args []string) (problem string) {

@@ -77,7 +77,7 @@ func disabledUser(name string) *User {
 // empty password means that none is required.
 func withPassword(u *User, password string) *User {
 	if u.noPass, u.Passwords = password == "", nil; !u.noPass {
-		u.Passwords = []string{hashPassword(password)}
+		u.Passwords = []string{HashPassword(password)}
 	}
 	return u
 }

@@ -86,7 +86,7 @@ func (u *User) apply(rc RuleContext, rule string) error {
 		*u = *rc.newUser(u.Name, u.Created)
 		u.sanitize = "sanitize-payload"
 	case rule[0] == '>' || rule[0] == '<':
-		return u.setPassword(hashPassword(rule[1:]), rule[0] == '>')
+		return u.setPassword(HashPassword(rule[1:]), rule[0] == '>')
 	case rule[0] == '#' || rule[0] == '!':
 		return u.setPassword(rule[1:], rule[0] == '#')
 	case rule[0] == '(' && rule[len(rule)-1] == ')':
@@ -124,7 +124,8 @@ func joinSelectors(args []string) (rules []string, unmatched string) {
 	return rules, ""
 }
 
-func hashPassword(password string) string {
+// HashPassword returns a password in the form of User.Passwords.
+func HashPassword(password string) string {
 	sum := sha256.Sum256([]byte(password))
 	return hex.EncodeToString(sum[:])
 }
@@ -151,6 +152,15 @@ func (u *User) accepts(hashed string) bool {
 		same |= subtle.ConstantTimeCompare([]byte(p), []byte(hashed))
 	}
 	return u.enabled && (u.noPass || same == 1)
+}
+
+// CanLogIn reports whether there is any password with which the user can log in.
+func (u *User) CanLogIn() bool { return u.enabled && (u.noPass || len(u.Passwords) > 0) }
+
+// HasPassword reports whether password is one of the user's passwords. It does not take constant time, so clients are
+// checked with Users.Authenticate instead.
+func (u *User) HasPassword(password string) bool {
+	return slices.Contains(u.Passwords, HashPassword(password))
 }
 
 // NoPass reports whether the user accepts any password.

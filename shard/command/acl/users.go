@@ -49,7 +49,7 @@ func (us *Users) NoAuthRequired() bool { return us.Default.enabled && us.Default
 
 // Authenticate returns the named user if it is enabled and accepts password, and nil otherwise.
 func (us *Users) Authenticate(name, password string) *User {
-	hashed := hashPassword(password) // hash even for an unknown name, so that timing does not reveal which users exist
+	hashed := HashPassword(password) // hash even for an unknown name, so that timing does not reveal which users exist
 	if u := us.byName[name]; u != nil && u.accepts(hashed) {
 		return u
 	}
@@ -72,6 +72,8 @@ type Draft struct {
 	base    *Users
 	byName  map[string]*User
 	skipped []string // see Skipped
+
+	loadedDefault bool // see LoadedDefault
 }
 
 // Draft starts a change to the users.
