@@ -1,6 +1,7 @@
 package server
 
 import (
+	"errors"
 	"fmt"
 	"log/slog"
 	"net"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/certs"
 	"github.com/troupedb/troupe/actors/clock"
+	"github.com/troupedb/troupe/actors/membership"
 	"github.com/troupedb/troupe/actors/network"
 	"github.com/troupedb/troupe/actors/nodeauth"
 	"github.com/troupedb/troupe/coordinator/cluster"
@@ -141,6 +143,10 @@ func (c *Config) Validate() error {
 		return fmt.Errorf("--maxclients %d: must be between 1 and %d", c.MaxClients, maxMaxClients)
 	case c.EnableDebug != "no" && c.EnableDebug != "yes" && c.EnableDebug != "local":
 		return fmt.Errorf("--enable-debug-command %s: must be no, yes or local", c.EnableDebug)
+	case c.Users.ResetLabel != "" && (!membership.IsValidName(c.Users.ResetLabel) || c.Users.ResetLabel[0] == '-'):
+		return fmt.Errorf("--reset-access needs a label, such as today's date, which %w", membership.ErrInvalidName)
+	case c.Users.ResetLabel != "" && c.RequirePass == "":
+		return errors.New("--reset-access needs the default user's new password in --requirepass or --requirepass-file")
 	case c.MaxMemory != "" && config.Validate("maxmemory", c.MaxMemory) != "":
 		return fmt.Errorf("--maxmemory %s: must be a size such as 2gb, or 0 for no limit", c.MaxMemory)
 	}

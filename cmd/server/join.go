@@ -112,8 +112,11 @@ func (n *Node) joinCluster(ctx context.Context, cfg *Config) error {
 // bootstrapOptions returns what the node contributes to a cluster that it bootstraps.
 func (n *Node) bootstrapOptions(cfg *Config) cluster.BootstrapOptions {
 	initial := append(catalogSettings(cfg), users.BootstrapSettings(n.Server)...)
+	if label := cfg.Users.ResetLabel; label != "" { // A new cluster has nothing to reset.
+		initial = append(initial, config.AccessResets, label)
+	}
 	passwordHash := users.PasswordHash(n.Server)
-	if cfg.Cluster.rejoining {
+	if cfg.Cluster.rejoining || cfg.Users.ResetLabel != "" {
 		passwordHash = ""
 	}
 	return cluster.BootstrapOptions{
@@ -141,15 +144,17 @@ func catalogSettings(cfg *Config) (pairs []string) {
 
 // joinProgress returns the callback that reports progress while the node joins. Once the node knows its cluster, the
 // callback applies the cluster's settings, including the password, and lets operators see the missing members and
-// recover without them.
+// recover without them. A node that is about to reset access keeps its own settings instead, because a locked-out
+// operator could otherwise not recover from a loss of quorum.
 func (n *Node) joinProgress(report func(string)) func(cluster.PendingNode, string) {
 	known := false
 	return func(pending cluster.PendingNode, status string) {
 		if !known && pending.Topology() != nil {
 			known = true
-			n.Server.AdoptUsers(func() {
-				_ = n.Settings.Adopt(pending.Settings()) // rejected settings are logged once the node has joined
-			})
+			if settings := pending.Settings(); !n.accessReset.Pending(settings) {
+				// Rejected settings are logged once the node has joined.
+				n.Server.AdoptUsers(func() { _ = n.Settings.Adopt(settings) })
+			}
 			n.membership.SetWaiting(member.Waiting{PendingNode: pending})
 		}
 		report(status)

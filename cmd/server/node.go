@@ -32,6 +32,7 @@ import (
 	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/gateway/suggest"
 	"github.com/troupedb/troupe/gateway/tracking"
+	"github.com/troupedb/troupe/gateway/users"
 	"github.com/troupedb/troupe/gateway/watchdog"
 	"github.com/troupedb/troupe/shard/storage/vfs"
 )
@@ -55,6 +56,7 @@ type Node struct {
 	// These components are created by assemble, before the node knows its cluster.
 	storage        *lifecycle.Storage
 	files          filebudget.Budget
+	accessReset    *users.Reset
 	sagas          *coordinator.Coordinators
 	peers          *peer.Network
 	hub            *pubsub.Hub

@@ -13,6 +13,7 @@ import (
 	"github.com/troupedb/troupe/gateway/config/apply"
 	"github.com/troupedb/troupe/gateway/filebudget"
 	"github.com/troupedb/troupe/gateway/memory"
+	"github.com/troupedb/troupe/gateway/users"
 	"github.com/troupedb/troupe/shard/command/acl"
 )
 
@@ -39,6 +40,7 @@ func (n *Node) applySettings(cfg *Config) error {
 	if n.Settings.Value("tls-cluster") == "yes" { // MIGRATE then uses TLS, as in Redis.
 		n.Server.Env.Dial = coordinator.DialTLS(cfg.Network, n.Settings.TLS().ToServer)
 	}
+	n.accessReset = users.NewReset(cfg.Users.ResetLabel, n.Settings)
 	return cfg.Users.Apply(n.Server, n.Settings)
 }
 
@@ -81,8 +83,13 @@ func (n *Node) initialSettings(cfg *Config, maxClients int64) map[string]string 
 // no value for a catalog-only setting, the defaults apply instead of this node's startup values.
 func (n *Node) adoptClusterSettings(pairs []string) {
 	pairs = slices.Concat(config.UserSettings(acl.Stored{}), config.Defaults(config.CatalogOnly), pairs)
+	resets := n.Settings.Value(config.AccessResets)
 	if err := n.Settings.Adopt(pairs); err != nil {
 		n.log.Warn("cannot apply some cluster settings on this node", "error", err)
+	}
+	if labels := n.Settings.Value(config.AccessResets); labels != resets && !n.Server.Loading.Active() {
+		n.log.Warn("access reset: a node with --reset-access has replaced the default user",
+			"label", labels[strings.LastIndex(labels, " ")+1:])
 	}
 }
 

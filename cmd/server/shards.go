@@ -76,7 +76,10 @@ func (n *Node) openShards(cfg *Config, libraries *functions.Store) error {
 	n.followCatalog(m, libraries)
 	n.warnIgnoredReplicationFactor(cfg.Cluster.ReplicationFactor)
 	n.storage.RetainHandedOff(n.Coordinator.Env.Topology.Load(), m.replication)
-	return cfg.Users.Reconcile(n.Server, n.Settings, len(n.cluster.Topology().Members), n.log)
+	if err := cfg.Users.Reconcile(n.Server, n.Settings, len(n.cluster.Topology().Members), n.log); err != nil {
+		return err
+	}
+	return n.accessReset.Apply(n.Server, n.cluster, n.log)
 }
 
 // assembleMember creates the components that need both the cluster and the shards.

@@ -51,7 +51,10 @@ func addUserFlags(f *pflag.FlagSet, cfg *server.Config) {
 	f.StringArrayVar(&cfg.Users.Lines, "user", nil, "user name and ACL `rules`, instead of --aclfile\n"+
 		"for example 'app on >password ~app:* +@all'. Repeat for each user. This flag has no environment variable")
 	_ = f.SetAnnotation("user", noEnvAnnotation, nil) // TROUPE_USER is the login name for the client commands
-	setSection(f, "Users", "aclfile", "user")
+	f.StringVar(&cfg.Users.ResetLabel, "reset-access", "", "end a lock-out, once for each `label`, such as a date\n"+
+		"after joining with the cluster secret, the node gives the default user all permissions and the password in "+
+		"--requirepass, and restores the limits on clients")
+	setSection(f, "Users", "aclfile", "user", "reset-access")
 	addSettings(f, cfg, "Users",
 		"acl-pubsub-default",
 		"default channel `permission` of new users: allchannels or resetchannels (default: resetchannels)",

@@ -101,6 +101,7 @@ var parameters = slices.Concat([]parameter{
 		doc: "The password of the default user."},
 	{name: requirepassSuperseded, kind: plainText{}, internal: true},
 	{name: catalog.UsersSetting, kind: plainText{}, internal: true},
+	{name: AccessResets, kind: plainText{}, internal: true},
 	{name: "aclfile", scope: scopeNode, kind: plainText{}, immutable: true,
 		doc: "The file that the node reads users from at startup and on ACL LOAD, and writes on ACL SAVE."},
 	{name: "acl-pubsub-default", kind: enum{"allchannels", "resetchannels"}, defaultValue: "resetchannels",

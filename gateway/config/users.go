@@ -11,6 +11,9 @@ import (
 // it.
 const requirepassSuperseded = "requirepass-superseded"
 
+// AccessResets is the internal setting that holds the used labels of --reset-access, separated by spaces.
+const AccessResets = "access-resets"
+
 // UserSettings returns the settings that store the ACL users, as alternating names and values.
 func UserSettings(s acl.Stored) []string {
 	flag := ""

@@ -60,6 +60,8 @@ type Vitals struct {
 type Access struct {
 	// UsersDifference says how the node's configured password or users differ from those in force, if they do.
 	UsersDifference string `json:"users_difference,omitempty"`
+	// NoAdministrator is true if no user can log in and change the users.
+	NoAdministrator bool `json:"no_administrator,omitempty"`
 }
 
 // SnapshotFile is an RDB file on a node.

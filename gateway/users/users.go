@@ -20,6 +20,8 @@ import (
 type Config struct {
 	File  string   // path of the aclfile
 	Lines []string // each line is a name followed by rules, as in the "user" directive
+	// ResetLabel is the value of --reset-access; see Reset.
+	ResetLabel string
 	// Reread returns the requirepass and the Lines that the node would get if it were restarted now. It is nil if they
 	// cannot have changed.
 	Reread func() (password string, lines []string, err error)

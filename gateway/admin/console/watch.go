@@ -137,7 +137,9 @@ func (w *watcher) sampleUsers(tick int) {
 	users := w.srv.Admission.Limits().Users
 	if users != w.sampledUsers || tick%(alertIntervalSeconds*ticksPerSecond) == 0 {
 		w.sampledUsers = users
-		w.srv.Samples.Access.Store(&stats.Access{UsersDifference: w.cfg.UsersDifference()})
+		w.srv.Samples.Access.Store(&stats.Access{
+			UsersDifference: w.cfg.UsersDifference(), NoAdministrator: !users.HasAdministrator(w.srv.Table),
+		})
 	}
 }
 

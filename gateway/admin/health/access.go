@@ -10,3 +10,12 @@ func checkConfiguredUsers(n *nodeStats) *Finding {
 			"password file, or save the users with ACL SAVE or CONFIG REWRITE. If the value comes from a flag or an "+
 			"environment variable, change it and restart the node.")
 }
+
+func checkAdministrator(n *nodeStats) *Finding {
+	if n.Vitals.Access == nil || !n.Vitals.Access.NoAdministrator {
+		return nil
+	}
+	return warning("no_administrator", "No user can log in and change the users.",
+		"If an administrator is still connected, run ACL SETUSER there. Otherwise restart one node with "+
+			"--reset-access LABEL and --requirepass-file FILE.")
+}

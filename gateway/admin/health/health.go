@@ -127,7 +127,7 @@ func (f *Finding) withAction(label, command string) *Finding {
 var checks = []func(*Cluster) *Finding{
 	checkQuorum, checkStalledNodes, checkUnavailableShards, checkPartitions, checkDataLoss, perNode(checkDiskFull),
 	checkOutOfMemory, perNode(checkMinReplicas), perNode(checkShardCapacity), checkDownNodes, checkRestartingNodes,
-	perNode(checkConfiguredUsers),
+	perNode(checkAdministrator), perNode(checkConfiguredUsers),
 	checkUnderReplicated, checkNodeCount, perNode(checkReplicasOnDisk), perNode(checkLastSave),
 	perNode(checkUnloadedSnapshot), checkMemoryPressure, checkHotKey, checkHotShard, perNode(checkLatency),
 	perNode(checkClients), perNode(checkOutputBuffers), perNode(checkDiskUsage), perNode(checkFsyncTime),

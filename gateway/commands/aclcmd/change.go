@@ -127,7 +127,8 @@ func ChangeUsers(ctx context.Context, srv *session.Server, settings *config.Stor
 			return err
 		}
 		after := d.Store(rand.Text())
-		if len(after.Text) > catalog.MaxUsersBytes {
+		d.ResetDefault("any") // The users must leave room for --reset-access.
+		if max(len(after.Text), len(d.Store(rand.Text()).Text)) > catalog.MaxUsersBytes {
 			return fmt.Errorf("the rules of all users are limited to %d KiB in total; delete users or shorten "+
 				"their rules", catalog.MaxUsersBytes>>10)
 		}

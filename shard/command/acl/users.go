@@ -9,6 +9,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/troupedb/troupe/shard/command"
 )
 
 // Users is an immutable snapshot of all users of a cluster. Read builds it from the Stored form.
@@ -46,6 +48,17 @@ func sortedUsers(byName map[string]*User) []*User {
 
 // NoAuthRequired reports whether clients can run commands without logging in.
 func (us *Users) NoAuthRequired() bool { return us.Default.enabled && us.Default.noPass }
+
+// HasAdministrator reports whether any user can log in and change the users.
+func (us *Users) HasAdministrator(table *command.Table) bool {
+	setUser, load := table.ByFullName([]byte("acl|setuser")), table.ByFullName([]byte("acl|load"))
+	for _, u := range us.byName {
+		if u.CanLogIn() && (u.MayRun(setUser, nil) || u.MayRun(load, nil)) {
+			return true
+		}
+	}
+	return false
+}
 
 // Authenticate returns the named user if it is enabled and accepts password, and nil otherwise.
 func (us *Users) Authenticate(name, password string) *User {
@@ -153,6 +166,11 @@ func (d *Draft) applyRules(u *User, rules []string) (badRule string, err error) 
 	}
 	u.Selectors[0].describe(d.rules.Table)
 	return "", nil
+}
+
+// ResetDefault enables the default user, gives it all permissions, and makes password its only password.
+func (d *Draft) ResetDefault(password string) {
+	d.byName[DefaultName] = withPassword(unrestrictedUser(DefaultName), password)
 }
 
 // Delete implements ACL DELUSER. It returns the number of users that were deleted.
