@@ -36,7 +36,8 @@ The server must be empty. The benchmark writes keys and deletes them at the end.
 
 func benchCommand() *cobra.Command {
 	cfg := load.DefaultConfig()
-	host, port := "127.0.0.1", 6379
+	var host string
+	var port int
 	var addrs []string
 	cmd := &cobra.Command{
 		Use:   "bench",
@@ -66,8 +67,7 @@ func benchCommand() *cobra.Command {
 	}
 	f := cmd.Flags()
 	f.SortFlags = false
-	f.StringVar(&host, "host", host, "`address` of the server under test")
-	f.IntVar(&port, "port", port, "its `port`")
+	addConnectionFlags(f, &host, &port, &cfg.Username, &cfg.Password)
 	f.StringSliceVar(&addrs, "addrs", nil,
 		"comma-separated host:port `addresses`, instead of --host and --port\nclients are spread evenly across them")
 	serverFlags(f, &cfg)
@@ -148,17 +148,13 @@ func (p peerList) Set(text string) error {
 }
 
 func serverFlags(f *pflag.FlagSet, cfg *load.Config) {
-	f.StringVar(&cfg.Username, "user", cfg.Username, "user `name` to authenticate as")
-	f.StringVar(&cfg.Password, "pass", cfg.Password, "`password` to authenticate with")
-	addAskPass(f)
 	f.IntVar(&cfg.TargetNodes, "target-cluster", cfg.TargetNodes,
 		"start a temporary cluster of `n` Troupe nodes and benchmark that")
 	f.IntVar(&cfg.TargetPID, "target-pid", cfg.TargetPID,
 		"process `id` of the server; by default it is taken from INFO")
 	f.BoolVar(&cfg.Flush, "flush", cfg.Flush, "delete all data on the server before each workload")
 	f.BoolVar(&cfg.KeepKeys, "keep", cfg.KeepKeys, "do not delete the benchmark's keys at the end")
-	setSection(f, "Target", "host", "port", "addrs", "user", "pass", "askpass", "target-cluster", "target-pid", "flush",
-		"keep")
+	setSection(f, "Target", "addrs", "target-cluster", "target-pid", "flush", "keep")
 }
 
 func peerFlags(f *pflag.FlagSet, cfg *load.Config) {

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"os"
 	"strconv"
 	"strings"
 	"syscall"
@@ -30,6 +31,7 @@ type nodeClient struct {
 	host       string
 	port       int
 	user, pass string
+	passFile   fmt.Stringer // the value of --pass-file; may be nil
 	socket     string
 	tls        clientTLS
 	conn       *client.Conn
@@ -37,13 +39,10 @@ type nodeClient struct {
 
 // addFlags adds the connection and authentication flags.
 func (n *nodeClient) addFlags(f *pflag.FlagSet) {
-	f.StringVar(&n.host, "host", "127.0.0.1", "`address` of a node")
-	f.IntVar(&n.port, "port", 6379, "`port` of the node")
-	f.StringVar(&n.socket, "socket", "", "`path` of the node's Unix socket, instead of --host and --port")
-	f.StringVar(&n.user, "user", "", "user `name` to authenticate as (default: the default user)")
-	f.StringVar(&n.pass, "pass", "", "`password` of --user, or the cluster's requirepass")
-	addAskPass(f)
-	setSection(f, "Connection", "host", "port", "socket", "user", "pass", "askpass")
+	addConnectionFlags(f, &n.host, &n.port, &n.user, &n.pass)
+	n.passFile = f.Lookup("pass-file").Value
+	f.StringVarP(&n.socket, "socket", "s", "", "`path` of the node's Unix socket, instead of --host and --port")
+	setSection(f, "Connection", "socket")
 	n.tls.addFlags(f)
 }
 
@@ -97,7 +96,13 @@ func (n *nodeClient) dial() (c net.Conn, err error) {
 	return c, nil
 }
 
-func (n *nodeClient) connect() error {
+// connect connects and logs in. It reads --pass-file each time, so that a long-running command follows a rotation.
+func (n *nodeClient) connect() (err error) {
+	if n.passFile != nil && n.passFile.String() != "" {
+		if n.pass, err = readSecretFile(n.passFile.String()); err != nil {
+			return fmt.Errorf("--pass-file: %w", err)
+		}
+	}
 	c, err := n.dial()
 	if err != nil {
 		return err
@@ -106,6 +111,9 @@ func (n *nodeClient) connect() error {
 	switch {
 	case n.user != "":
 		_, err = n.do("AUTH", n.user, n.pass)
+	case n.pass != "" && n.pass == os.Getenv(redisCLIAuthEnv):
+		// The variable may be meant for another server. This form also succeeds if the node has no password.
+		_, err = n.do("AUTH", "default", n.pass)
 	case n.pass != "":
 		_, err = n.do("AUTH", n.pass)
 	}

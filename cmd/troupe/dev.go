@@ -62,7 +62,7 @@ func devCommand() *cobra.Command {
 	f := cmd.Flags()
 	f.SortFlags = false
 	f.IntVar(&nodes, "nodes", 3, "number of nodes")
-	f.IntVar(&port, "port", 6379, "client `port` of the first node; the others use the following ports")
+	f.IntVarP(&port, "port", "p", 6379, "client `port` of the first node; the others use the following ports")
 	f.IntVar(&clusterModePort, "cluster-mode-port", 0, "cluster-mode `port` of the first node; the others use the "+
 		"following ports. The default is --port + 1200, and 0 picks free ports")
 	f.StringVar(&dir, "dir", "",

@@ -98,6 +98,10 @@ func flagError(cmd *cobra.Command, err error) error {
 	var valueErr *pflag.InvalidValueError
 	var missingErr *pflag.ValueRequiredError
 	switch {
+	case errors.As(err, &missingErr) && missingErr.GetSpecifiedShortnames() == "h":
+		return pflag.ErrHelp
+	case errors.Is(err, errNoHost):
+		return &usageError{cmd, errNoHost.Error()}
 	case errors.As(err, &unknownErr) && unknownErr.GetSpecifiedShortnames() != "":
 		return &usageError{cmd, "unknown flag -" + unknownErr.GetSpecifiedShortnames()}
 	case errors.As(err, &unknownErr):
@@ -189,7 +193,7 @@ func withOrigins(flags *pflag.FlagSet, err error) error {
 		if !f.Changed || !regexp.MustCompile(`--`+f.Name+`\b[^-]`).MatchString(err.Error()+" ") {
 			return
 		}
-		if _, fromEnv := f.Annotations[fromEnvAnnotation]; fromEnv {
+		if setInEnvironment(f) {
 			variables = append(variables, envName(f.Name))
 		}
 		lines = append(lines, f.Annotations[fromFileAnnotation]...)

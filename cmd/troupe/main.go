@@ -64,17 +64,13 @@ func rootCommand() *cobra.Command {
 	cmd.AddCommand(node, benchCommand(), certCommand(), clusterCommand(), devCommand(), topCommand(), metricsCommand(),
 		importCommand(),
 		backupCommand(), restoreCommand(), repairCommand(), versionCommand())
-	cmd.PersistentPreRunE = func(c *cobra.Command, _ []string) error {
-		if err := fromEnvironment(c.Flags()); err != nil {
-			return err
-		}
-		return askPass(c)
-	}
+	cmd.PersistentPreRunE = func(c *cobra.Command, _ []string) error { return resolveFlags(c) }
 	cmd.CompletionOptions.HiddenDefaultCmd = true
 	cmd.SetVersionTemplate("{{.Version}}\n")
 	cmd.SetUsageFunc(showUsage)
 	cmd.SetHelpFunc(showHelp)
 	cmd.SetHelpCommand(helpCommand())
+	reserveHostShorthand(cmd)
 	installUsageErrors(cmd)
 	completeSuggestions(cmd)
 	return cmd

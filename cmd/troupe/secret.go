@@ -74,6 +74,9 @@ func hideURLCredentials(message string, args []string) string {
 // a secret flag, the ACL rules in --user, or the credentials in a URL. The previous argument is needed to recognize the
 // form `--flag value`.
 func secretSpan(previous, arg string) (start, end int) {
+	if previous == "-a" {
+		return 0, len(arg)
+	}
 	flag, isValue := strings.CutPrefix(previous, "--")
 	if !isValue || !isSecretFlag(flag) && flag != "user" {
 		flag = ""
@@ -85,6 +88,8 @@ func secretSpan(previous, arg string) (start, end int) {
 	switch {
 	case isSecretFlag(flag):
 		return start, len(arg)
+	case strings.HasPrefix(arg, "-a"):
+		return len("-a"), len(arg)
 	case flag == "user":
 		pattern = userRules
 	}

@@ -71,6 +71,8 @@ func TestSecretSpan(t *testing.T) {
 	for _, c := range []struct{ previous, arg, want string }{
 		{"--requirepass", "a=b c", "*****"},
 		{"node", "--masterauth=abc", "--masterauth=***"},
+		{"-a", "abc", "***"},
+		{"top", "-aabc", "-a***"},
 		{"--primaryauth", "abc", "***"},
 		{"--pass", "--port=1", "********"},
 		{"node", "--cluster-secret=abc", "--cluster-secret=***"},

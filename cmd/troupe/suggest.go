@@ -39,8 +39,9 @@ func targetOf(flags *pflag.FlagSet) suggest.Target {
 	value := func(name string) string { return flags.Lookup(name).Value.String() }
 	port, _ := flags.GetInt("port") // The flag exists and is an integer.
 	t := suggest.Target{
-		Host: value("host"), Port: port, Socket: value("socket"), User: value("user"), Password: value("pass") != "",
-		Files: suggest.Files{CACert: value("cacert"), Cert: value("cert"), Key: value("key")},
+		Host: value("host"), Port: port, Socket: value("socket"), User: value("user"),
+		Password: value("pass") != "" && value("pass") != os.Getenv(redisCLIAuthEnv),
+		Files:    suggest.Files{CACert: value("cacert"), Cert: value("cert"), Key: value("key")},
 	}
 	if dir := value("tls-dir"); dir != "" {
 		t.Files = filesIn(dir)
@@ -140,23 +141,6 @@ func (w completingWriter) Write(p []byte) (int, error) {
 
 // Unwrap lets package terminal find out whether the output is a terminal.
 func (w completingWriter) Unwrap() io.Writer { return w.out }
-
-// addAskPass adds --askpass to a command that has --pass.
-func addAskPass(f *pflag.FlagSet) {
-	f.Bool("askpass", false, "prompt for the password, unless --pass or TROUPE_PASS provides it")
-}
-
-// askPass reads the password from standard input if --askpass is set and --pass is empty.
-func askPass(c *cobra.Command) error {
-	if ask, _ := c.Flags().GetBool("askpass"); !ask || c.Flags().Lookup("pass").Value.String() != "" {
-		return nil
-	}
-	password, err := readPassword(c)
-	if err != nil {
-		return fmt.Errorf("--askpass: cannot read the password: %w", err)
-	}
-	return c.Flags().Set("pass", password)
-}
 
 func readPassword(c *cobra.Command) (string, error) {
 	if f, ok := c.InOrStdin().(*os.File); ok && terminal.IsTerminal(f) {
