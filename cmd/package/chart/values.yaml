@@ -18,7 +18,9 @@ config: {}
 # Secrets that you do not provide are generated on the first install and then reused. Tools that only render the chart
 # (helm template, Argo CD) would generate new ones each time, so set both existingSecret values for them.
 auth:
+  # Changing this does not change the password of a running cluster; see "Rotate a password" in the security guide.
   password: ""
+  user: "" # if you disable the default user, an administrator with this password, for scaling down and `kubectl exec`
   existingSecret: "" # must contain the key "password"
 # Authentication and encryption between nodes.
 tls:

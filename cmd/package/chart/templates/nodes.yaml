@@ -68,9 +68,10 @@ spec:
             - {name: POD_IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}
             - name: TROUPE_CLUSTER_SECRET
               valueFrom: {secretKeyRef: {name: {{ include "troupe.tlsSecret" . }}, key: cluster-secret}}
-            # Lets `kubectl exec POD -- troupe cluster status` authenticate.
-            - name: TROUPE_PASS
-              valueFrom: {secretKeyRef: {name: {{ include "troupe.authSecret" . }}, key: password}}
+            # Lets `kubectl exec POD -- troupe cluster status` authenticate. Unlike a variable, the file follows changes
+            # to the secret.
+            - {name: TROUPE_PASS_FILE, value: /secrets/auth/password}
+            - {name: TROUPE_USER, value: {{ .Values.auth.user | default "" | quote }}}
           ports:
             {{- range $port, $number := .Values.ports }}
             - {name: {{ kebabcase $port }}, containerPort: {{ $number }}}

@@ -25,6 +25,7 @@ spec:
           {{- include "troupe.container" . | nindent 10 }}
           args: [cluster, shrink, {{ quote .Values.replicas }}, --host={{ $name }}, --port={{ .Values.ports.redis }}]
           env:
+            - {name: TROUPE_USER, value: {{ .Values.auth.user | default "" | quote }}}
             - name: TROUPE_PASS
               valueFrom: {secretKeyRef: {name: {{ include "troupe.authSecret" . }}, key: password}}
 {{- end }}
