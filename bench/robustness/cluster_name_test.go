@@ -1,6 +1,11 @@
 package robustness
 
-import "testing"
+import (
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+)
 
 // TestClusterNameInUse checks that a node is rejected immediately, without leaving any state, if a live node has the
 // same name. Once the live node has crashed, a new node can take its name and its place in the cluster.
@@ -22,4 +27,30 @@ func TestClusterNameInUse(t *testing.T) {
 	duplicate.name = original.name
 	c.start(duplicate)
 	c.awaitBalanced(c.nodes[0], duplicate)
+}
+
+// TestReplacementSuggestsAnotherNode runs the command that is suggested at a node that waits for its name.
+func TestReplacementSuggestsAnotherNode(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 3, "--replication-factor", "1", "--shards", "3")
+	lost := c.nodes[2]
+	c.pass, c.expectedError, lost.dir = "password", "data lost", t.TempDir()
+	c.start(c.nodes...)
+	c.awaitBalanced(c.nodes...)
+	lost.kill()
+	lost.dir = t.TempDir()
+	lost.start()
+	env := []string{"TROUPE_PASS=" + c.pass}
+	c.await("the suggested command to succeed", func() string {
+		time.Sleep(10 * pollInterval)
+		p := launch(t, env, "cluster", "status", "-h", lost.addr())
+		p.exitCode(t)
+		if match := regexp.MustCompile("cluster remove [^`]*").FindString(p.stderr.String()); match != "" {
+			if p = launch(t, env, strings.Fields(match+" --yes")...); p.exitCode(t) == 0 {
+				return ""
+			}
+		}
+		return p.stdout.String() + p.stderr.String()
+	})
+	lost.awaitStart()
 }

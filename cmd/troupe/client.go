@@ -138,6 +138,8 @@ func (n *nodeClient) do(args ...string) (string, error) {
 		n.close()
 		return "",
 			fmt.Errorf("the node at %s closed the connection (%w); try another with --host and --port", n.addr(), err)
+	case v.Kind == client.Error && strings.HasPrefix(string(v.Text), "LOADING "):
+		return "", errors.New(suggest.StripLogin(string(v.Text)))
 	case v.Kind == client.Error:
 		return "", n.explainError(suggest.Strip(string(v.Text)))
 	}

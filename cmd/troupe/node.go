@@ -306,7 +306,7 @@ func printBanner(w io.Writer, node *server.Node, cfg *server.Config) {
 		}
 	}
 	fmt.Fprintf(w, "  Data:     %s\n", describePersistence(cfg))
-	if !target.Password && l.Remote && !requiresClientCert {
+	if node.Server.Admission.Limits().Users.NoAuthRequired() && l.Remote && !requiresClientCert {
 		fmt.Fprintln(w, "  No password is set, so remote clients are refused (protected mode). Set one with CONFIG "+
 			"SET requirepass.")
 	}

@@ -132,7 +132,15 @@ func (m *Member) QuorumWarning() string {
 	until := "the failed node returns"
 	disklessVoter := func(n topology.Member) bool { return n.DiskID == 0 && slices.Contains(topo.Voters, n.Number) }
 	if slices.ContainsFunc(topo.Members, disklessVoter) {
-		until = "you run `troupe cluster recover`" // a voter without a disk loses its vote on exit
+		survivor := &topo.Members[0]
+		if survivor.Name == criticalNode {
+			survivor = &topo.Members[1]
+		}
+		// A voter without a disk loses its vote on exit.
+		until = fmt.Sprintf("you run `troupe cluster recover --host %s --port %d`", survivor.Host, survivor.ClientPort)
+		if len(topo.Voters) > 1 {
+			until = "you run `troupe cluster recover --host HOST --port PORT` against the other node"
+		}
 	}
 	witness := m.opts.JoinCommand + " --witness"
 	return m.srv.Target().Complete(fmt.Sprintf(

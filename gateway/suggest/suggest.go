@@ -1,6 +1,7 @@
 package suggest
 
 import (
+	"cmp"
 	"net"
 	"regexp"
 	"slices"
@@ -106,7 +107,7 @@ var remoteCommand = regexp.MustCompile("`troupe ((?:cluster|import|backup|restor
 var addressOption = regexp.MustCompile(` --(?:host|port|socket) `)
 
 // addressOnly matches a command that names a node by its address and has no other connection options.
-var addressOnly = regexp.MustCompile(` --host \S+ --port \d+$`)
+var addressOnly = regexp.MustCompile(` --host \S+ --port \w+$`)
 
 // Mentions reports whether text may contain a suggested command. It is a cheap test that avoids building a Target.
 func Mentions(text string) bool { return strings.Contains(text, "`troupe ") }
@@ -131,6 +132,17 @@ func (t Target) Complete(text string) string {
 // options, because the node does not know which address and credentials the client uses.
 func Strip(text string) string {
 	return rewrite(text, func(subcommand string) string { return "troupe " + addressOption.Split(subcommand, 2)[0] })
+}
+
+// throughAddress matches a command up to the end of its --host and --port options.
+var throughAddress = regexp.MustCompile(`^.*? --host \S+ --port \w+`)
+
+// StripLogin is like Strip, but keeps the addresses. It is for the messages of a node that has not joined yet, which
+// suggest commands that only another node can run.
+func StripLogin(text string) string {
+	return rewrite(text, func(subcommand string) string {
+		return "troupe " + cmp.Or(throughAddress.FindString(subcommand), addressOption.Split(subcommand, 2)[0])
+	})
 }
 
 func rewrite(text string, replace func(subcommand string) string) string {

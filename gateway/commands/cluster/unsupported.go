@@ -19,7 +19,7 @@ const (
 	errNoReplication reply.Error = "ERR a node cannot be made a replica, because shards are spread over all nodes: " +
 		"see `troupe cluster status`"
 	errNoReset reply.Error = "ERR a running node cannot be reset: run `troupe cluster drain NODE`, stop the " +
-		"node, run `troupe cluster remove NODE`, and restart it with an empty --dir"
+		"node, which then leaves the cluster, and restart it with an empty --dir"
 )
 
 // clusterMeet rejects CLUSTER MEET with an error that contains the command line for adding a node to this cluster.
