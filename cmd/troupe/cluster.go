@@ -24,7 +24,8 @@ func clusterCommand() *cobra.Command {
 		Use:   "cluster",
 		Short: "Inspect and manage a cluster",
 		Long: "Inspects or changes the cluster through any one of its nodes.\n" +
-			"A NODE is a node's name, its ID or a prefix of it, or its host:port, as shown by `status`.",
+			"A NODE is a node's name, ID, host or host:port, as shown by `status`, or a unique prefix of its " +
+			"name, ID or host.",
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
@@ -154,8 +155,9 @@ func removeNode(c *cobra.Command, node *nodeClient, nodeArg string, confirmer *c
 		return err
 	}
 	args := []string{"TROUPE", "REMOVE", nodeArg}
-	n := findNode(st, nodeArg)
+	n := st.FindNode(nodeArg)
 	if n != nil {
+		nodeArg = nodeName(n)
 		args[2] = n.ID // unlike a name or address, the ID cannot be reassigned
 	}
 	result := "It held no keys."
@@ -223,26 +225,6 @@ func moveCommand(node *nodeClient) *cobra.Command {
 			return nil
 		},
 	}
-}
-
-// findNode looks up a node by name, ID, ID prefix or address, as the server does. It returns nil if there is no unique
-// match.
-func findNode(st *control.ClusterStatus, query string) *control.NodeStatus {
-	const minPrefixLen = 4
-	var found []*control.NodeStatus
-	for i := range st.Nodes {
-		n := &st.Nodes[i]
-		if n.ID == query || n.Name == query {
-			return n
-		}
-		if len(query) >= minPrefixLen && strings.HasPrefix(n.ID, query) || nodeAddress(n) == query {
-			found = append(found, n)
-		}
-	}
-	if len(found) != 1 {
-		return nil
-	}
-	return found[0]
 }
 
 // progressLine shows a line of changing text. On a terminal it updates the line in place; otherwise it prints each

@@ -40,7 +40,7 @@ func drainCommand(node *nodeClient) *cobra.Command {
 				return err
 			}
 			id := args[0] // If no node matches, the server explains why.
-			if n := findNode(st, id); n != nil {
+			if n := st.FindNode(id); n != nil {
 				id = n.ID // Unlike a name or an address, the ID cannot be reassigned.
 			}
 			return drain(c.Context(), node, st, []string{id}, c.OutOrStdout())
@@ -115,7 +115,7 @@ func awaitDrain(ctx context.Context, node *nodeClient, id string, out io.Writer)
 		if err != nil {
 			return p.finish(err)
 		}
-		n := findNode(st, id)
+		n := st.FindNode(id)
 		if n == nil {
 			return p.finish(nil, "The node has left the cluster.")
 		}

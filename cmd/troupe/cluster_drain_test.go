@@ -73,12 +73,3 @@ func TestDrainWarnings(t *testing.T) {
 		}
 	}
 }
-
-func TestFindNodePrefersNameToIDPrefixes(t *testing.T) {
-	st := &control.ClusterStatus{Nodes: []control.NodeStatus{{ID: "abcd1"}, {ID: "abcd2"}, {ID: "ffff3", Name: "abcd"}}}
-	for query, want := range map[string]*control.NodeStatus{"abcd": &st.Nodes[2], "abcd2": &st.Nodes[1], "f": nil} {
-		if got := findNode(st, query); got != want {
-			t.Errorf("findNode(%q) = %+v, want %+v", query, got, want)
-		}
-	}
-}

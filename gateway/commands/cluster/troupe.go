@@ -46,7 +46,7 @@ var troupeHelpLines = []string{
 	"    Restarts the cluster from the surviving nodes after a permanent loss of quorum.",
 	"STATUS",
 	"    Returns the status of nodes, shards and moves as JSON.",
-	"<node> is a node name, a node ID, a prefix of a node ID, or host:port.",
+	"<node> is a node's name, ID or host, a unique prefix of one of them, or host:port.",
 }
 
 func troupeHelp(_ *session.Session, r *session.LocalCall) { handler.WriteHelp(r, troupeHelpLines) }

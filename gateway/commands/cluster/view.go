@@ -2,10 +2,8 @@ package cluster
 
 import (
 	"fmt"
-	"net"
 	"net/netip"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/troupedb/troupe/actors/topology"
@@ -67,26 +65,14 @@ func (v *clusterView) findMember(match func(*topology.Member) bool) *topology.Me
 	return nil
 }
 
-// resolve finds a member by name, ID, ID prefix or address. It returns nil if there is no match or the match is
-// ambiguous.
+// resolve finds a member as control.ClusterStatus.FindNode does. It returns nil if there is no unique match.
 func (v *clusterView) resolve(arg []byte) *topology.Member {
-	const minPrefixLen = 4 // minimum length of an ID prefix
-	query := string(arg)
-	var found []*topology.Member
-	for i := range v.members {
-		m := &v.members[i]
-		switch {
-		case m.ID == query || m.Name == query && query != "":
-			return m
-		case clientAddress(m) == query, net.JoinHostPort(m.Host, strconv.Itoa(m.ClientPort)) == query,
-			len(query) >= minPrefixLen && strings.HasPrefix(m.ID, query):
-			found = append(found, m)
-		}
+	topo := *v.topo
+	topo.Members = v.members
+	if n := control.StatusOf(&topo).FindNode(string(arg)); n != nil {
+		return topo.Member(n.Number)
 	}
-	if len(found) != 1 {
-		return nil
-	}
-	return found[0]
+	return nil
 }
 
 func clientAddress(m *topology.Member) string { return fmt.Sprintf("%s:%d", m.Host, m.ClientPort) }
