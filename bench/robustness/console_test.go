@@ -38,7 +38,7 @@ func TestConsoleReportsFailures(t *testing.T) {
 	a.mustDo("SET", "k", "v")
 	page := openTab(t, a.consoleURL())
 	page.awaitText("h1", "The cluster is healthy. No action is needed.")
-	page.awaitText(".detail", "on 3 of 3 nodes. Any one node can fail without data loss.")
+	page.awaitText(".detail", "factor of 2. Any one node can fail without data loss.")
 
 	sentinel := b.client(1).PSubscribe(t.Context(), "+*")
 	defer sentinel.Close()

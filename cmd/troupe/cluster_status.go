@@ -210,9 +210,9 @@ func nodeState(st *control.ClusterStatus, n *control.NodeStatus, now time.Time) 
 		return "drained"
 	}
 	if n.State == topology.Up.String() || n.Since == 0 {
-		return n.State
+		return n.DisplayState()
 	}
-	state := n.State + " for " + formatDuration(now.Sub(time.UnixMilli(n.Since)))
+	state := n.DisplayState() + " for " + formatDuration(now.Sub(time.UnixMilli(n.Since)))
 	if n.State == topology.Down.String() && n.OnDisk && n.Shards > 0 {
 		state += ", data on disk"
 	}

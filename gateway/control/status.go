@@ -283,6 +283,18 @@ func needsFullSync(topo *topology.Topology, m, replica *topology.Member) bool {
 // the catalog needs that node's vote or because the failure is too recent.
 const Unreachable = "unreachable"
 
+// DisplayState returns the state to show to operators. The catalog calls a node in a graceful restart leaving, both
+// while the node hands off its shards and after it has exited.
+func (n *NodeStatus) DisplayState() string {
+	switch {
+	case n.Restarting && n.Shards == 0:
+		return "stopped"
+	case n.Restarting && n.State == topology.Leaving.String():
+		return "stopping"
+	}
+	return n.State
+}
+
 // ApplyLocalView updates the status with this node's own observations: whether it has quorum, and which nodes do not
 // respond to it.
 func (st *ClusterStatus) ApplyLocalView(quorum bool, unresponsive func(topology.MemberNumber) bool) {

@@ -211,7 +211,7 @@ func clusterBaseline(nodes []stats.Node) *stats.Baseline {
 
 func newNodeView(st *control.ClusterStatus, m *control.NodeStatus) nodeView {
 	n := nodeView{
-		Number: m.Number, Name: health.DisplayName(m), Zone: m.Zone, State: m.State, Since: m.Since,
+		Number: m.Number, Name: health.DisplayName(m), Zone: m.Zone, State: m.DisplayState(), Since: m.Since,
 		IsLeader: m.Number == st.Leader, Witness: m.Witness,
 		Shards: m.Shards, InSync: m.InSync, Syncing: m.Syncing, nodeReport: nodeReport{Age: -1},
 	}

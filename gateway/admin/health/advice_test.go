@@ -21,6 +21,14 @@ func withoutShards(st *control.ClusterStatus, number topology.MemberNumber, stat
 	}
 }
 
+// replicateEverywhere raises the replication factor of a three-node cluster to 3.
+func replicateEverywhere(st *control.ClusterStatus) {
+	st.ReplicationFactor = 3
+	for i := range st.Nodes {
+		st.Nodes[i].InSync = append(st.Nodes[i].InSync, topology.MemberNumber((i+2)%3+1))
+	}
+}
+
 // oversizedReplica chooses the third node as a replica of the first, whose shards do not fit there.
 func oversizedReplica(c *Cluster) {
 	c.Status.Nodes[0].Syncing, c.Nodes[0].Shards[0].Bytes = []topology.MemberNumber{3}, 56
@@ -85,7 +93,30 @@ func TestAdviceFitsTheSituation(t *testing.T) {
 		"a new node has no data": {func(_ *Cluster, st *control.ClusterStatus) {
 			withoutShards(st, 1, topology.Up)
 			st.Nodes[2].InSync = []topology.MemberNumber{2}
-		}, []string{"replicated on 2 of 3 nodes"}, "warn"},
+		}, []string{"1 node is still empty"}, "warn"},
+		"time since the last heartbeat, after a failover": {func(c *Cluster, st *control.ClusterStatus) {
+			withoutShards(st, 1, topology.Down)
+			st.Nodes[0].Since = c.Now
+			st.Failovers = []control.FailoverStatus{{From: 1, At: c.Now, UnresponsiveMillis: 3000}}
+		}, []string{"a stopped responding 3 s ago"}, " 0 s"},
+		"last heartbeat is unknown": {func(c *Cluster, st *control.ClusterStatus) {
+			withoutShards(st, 1, topology.Down)
+			st.Nodes[0].Since = c.Now
+		}, []string{"a stopped responding."}, " 0 s"},
+		"factor 3 with three voters": {func(_ *Cluster, st *control.ClusterStatus) {
+			replicateEverywhere(st)
+		}, []string{"replication factor of 3", "could lose quorum"}, "Any two"},
+		"factor 3 with five voters": {func(_ *Cluster, st *control.ClusterStatus) {
+			replicateEverywhere(st)
+			st.Voters = append(st.Voters, 4, 5)
+			for _, number := range st.Voters[3:] {
+				st.Nodes = append(st.Nodes,
+					control.NodeStatus{Number: number, State: "up", NodeData: control.NodeData{Witness: true}})
+			}
+		}, []string{"Any two nodes can fail"}, "Any one"},
+		"no administrator": {func(c *Cluster, _ *control.ClusterStatus) {
+			c.Nodes[0].Vitals.Access = &stats.Access{NoAdministrator: true}
+		}, []string{"--reset-access"}, reassurance},
 		"primary on a full disk": {func(c *Cluster, _ *control.ClusterStatus) {
 			c.Nodes[1].Vitals.DiskFull = true
 		}, []string{"Drain b: `troupe cluster drain b`"}, reassurance},

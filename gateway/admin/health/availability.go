@@ -120,7 +120,7 @@ func checkDownNodes(c *Cluster) *Finding {
 	// then looks as if it had failed. Removal is therefore not suggested while any node is restarting.
 	restarting := selectNodes(st, func(n *control.NodeStatus) bool { return n.Restarting })
 	for _, n := range down {
-		f.Detail += DisplayName(n) + " has not responded" + forSuffix(c, n) + ". "
+		f.Detail += DisplayName(n) + " stopped responding" + agoSuffix(c, n) + ". "
 		if len(restarting) == 0 {
 			f.suggestRemoval("Remove "+DisplayName(n), n)
 		}

@@ -99,24 +99,27 @@ func promotionCandidates(st *control.ClusterStatus, n *control.NodeStatus) strin
 	return joinNames(candidates)
 }
 
-// unresponsiveSeconds returns how long a node has been unresponsive, or -1 if that is unknown.
-func unresponsiveSeconds(c *Cluster, n *control.NodeStatus) int64 {
-	if at := cmp.Or(n.LastHeartbeat, n.Since); at > 0 {
-		return max(c.Now-at, 0) / 1000
+// unresponsiveTime says how long a node has been unresponsive, or returns "" if that is unknown or under a second. If
+// its last heartbeat is unknown, the time at which it was marked down gives only a lower bound.
+func unresponsiveTime(c *Cluster, n *control.NodeStatus) string {
+	at, qualifier := n.LastHeartbeat, ""
+	for _, f := range c.Status.Failovers {
+		if at == 0 && f.From == n.Number && n.Since > 0 && f.At >= n.Since && f.UnresponsiveMillis > 0 {
+			at = f.At - f.UnresponsiveMillis
+		}
 	}
-	return -1
+	if at == 0 {
+		at, qualifier = n.Since, "more than "
+	}
+	if at == 0 || c.Now-at < 1000 {
+		return ""
+	}
+	return qualifier + FormatSeconds((c.Now-at)/1000)
 }
 
 func agoSuffix(c *Cluster, n *control.NodeStatus) string {
-	if s := unresponsiveSeconds(c, n); s >= 0 {
-		return " " + FormatSeconds(s) + " ago"
-	}
-	return ""
-}
-
-func forSuffix(c *Cluster, n *control.NodeStatus) string {
-	if s := unresponsiveSeconds(c, n); s >= 0 {
-		return " for " + FormatSeconds(s)
+	if text := unresponsiveTime(c, n); text != "" {
+		return " " + text + " ago"
 	}
 	return ""
 }

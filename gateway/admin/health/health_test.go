@@ -65,7 +65,7 @@ func TestEvaluate(t *testing.T) {
 		action            string
 	}{
 		"healthy": {2, func(*control.ClusterStatus) {}, OK,
-			[]string{"No action is needed", "12 shards are available and replicated on 3 of 3 nodes"}, ""},
+			[]string{"No action is needed", "12 shards are available, with a replication factor of 2"}, ""},
 		"one voter": {2, func(st *control.ClusterStatus) {
 			st.Voters = []topology.MemberNumber{2}
 		}, OK, []string{"Losing b would lose quorum"}, ""},
@@ -85,7 +85,7 @@ func TestEvaluate(t *testing.T) {
 				st.Shards[i].Primary = topology.MemberNumber(i%2 + 1)
 			}
 		}, OK,
-			[]string{"on 2 of 2 nodes", "Any one node can fail"}, ""},
+			[]string{"factor of 2", "Any one node can fail"}, ""},
 		"replication off": {1, func(*control.ClusterStatus) {}, OK,
 			[]string{"but replication is off"}, "CONFIG SET replication-factor 2"},
 		"failed with a replica": {2, failSecondNode, Critical, []string{"4 of 12 shards are unavailable",

@@ -15,7 +15,10 @@ func healthyFinding(c *Cluster) Finding {
 	const available = "All data is available."
 	st := c.Status
 	shards, nodes := countIs(len(st.Shards), "shard"), len(nodesWithData(st))
-	replicated := fmt.Sprintf("%s available and replicated on %d of %d nodes.", shards, nodes, dataNodeCount(st))
+	replicated := fmt.Sprintf("%s available, with a replication factor of %d.", shards, st.ReplicationFactor)
+	if empty := dataNodeCount(st) - nodes; empty > 0 {
+		replicated += " " + countIs(empty, "node") + " still empty."
+	}
 	f := Finding{Name: "healthy", Level: OK, Summary: "The cluster is healthy. No action is needed."}
 	switch voter, zone := quorumCriticalNode(st), quorumCriticalZone(st); {
 	case drainMessage(st) != "":
@@ -42,16 +45,31 @@ func healthyFinding(c *Cluster) Finding {
 		f.Detail = fmt.Sprintf("%s Add a third node, or a witness with `%s --witness`.", replicated, st.JoinCommand)
 	case zone != "":
 		f.Summary = "The cluster is healthy, but losing zone " + zone + " would lose quorum."
-		f.Detail = replicated + " Any one node can fail without data loss. To tolerate the loss of a zone, spread " +
+		f.Detail = replicated + faultTolerance(st) + " To tolerate the loss of a zone, spread " +
 			"the nodes evenly over at least three zones."
 	default:
-		f.Detail = replicated + " Any one node can fail without data loss."
+		f.Detail = replicated + faultTolerance(st)
 	}
 	if unreported := c.unreportedNodes(); len(unreported) > 0 {
 		f.Summary = "No problems were found, but some checks are incomplete."
 		f.Detail += " There is no recent report on memory, disk and clients from " + joinNames(unreported) + "."
 	}
 	return f
+}
+
+// faultTolerance says how many nodes of a healthy, replicated cluster can fail at once. Both the replicas and the
+// voters limit that number. It is at most two, because there are at most five voters.
+func faultTolerance(st *control.ClusterStatus) string {
+	const one = " Any one node can fail without data loss."
+	hasOneReplica := func(n control.NodeStatus) bool { return n.Shards > 0 && len(n.InSync) < 2 }
+	switch spareVoters := (len(st.Voters) - 1) / 2; {
+	case st.ReplicationFactor < 3 || slices.ContainsFunc(st.Nodes, hasOneReplica):
+		return one
+	case spareVoters < 2:
+		return fmt.Sprintf("%s Two failures would leave a copy of every key, but could lose quorum, because the "+
+			"cluster has %d voters and would need five.", one, len(st.Voters))
+	}
+	return " Any two nodes can fail without data loss."
 }
 
 // nodesWithData returns the nodes that are up and hold a shard, either as its primary or as an in-sync replica.

@@ -50,6 +50,10 @@ func removeNode(s *session.Session, r *session.LocalCall, m *topology.Member, co
 	case m.State != topology.Down && s.Server.Lease.Fenced(): // Without quorum, no node can be marked as down.
 		r.Out.Error(s.Server.Suggest(errRemoveWithoutQuorum))
 		return
+	case m.State != topology.Down && m.Restarting:
+		r.Out.Error(reply.Error("ERR node " + displayName(m) + " is shutting down or has just stopped, and can be " +
+			"removed only when it is down: retry in a few seconds"))
+		return
 	case m.State != topology.Down:
 		r.Out.Error(s.Server.Suggest(reply.Error(fmt.Sprintf("ERR node %s is %s and can be removed only when it is "+
 			"down: run `troupe cluster drain %[1]s`, then stop it. If it has just failed, retry in a few seconds",

@@ -16,7 +16,7 @@ const LOAD_THRESHOLDS = [0.6, 1.1, 1.9, 8] // multiples of the mean command rate
 
 const selectedShard = signal(0)
 
-export const isResponsive = node => node.state == 'up' || node.state == 'leaving'
+export const isResponsive = node => ['up', 'leaving', 'stopping'].includes(node.state)
 const nodeByNumber = number => view.value.nodes.find(node => node.number == number)
 const cpuFraction = node => node.last_second.cpu / (node.processors || 1)
 
@@ -60,13 +60,14 @@ function describeNode(node, down, shardCount) {
     node.zone && 'zone ' + node.zone,
     node.witness && 'witness (votes, stores no keys)',
     node.is_leader && 'catalog leader',
+    node.state == 'stopping' && 'stopping',
     node.state == 'leaving' && (shardCount ? 'draining' : 'drained'),
   ].filter(Boolean).join(', ')
 }
 
 function NodeCard({ node, styles }) {
   const { nodes, shards, replication_factor: replicationFactor } = view.value, stats = node.last_second
-  const down = node.state == 'down' || node.state == 'unreachable'
+  const down = !isResponsive(node)
   const shardsOf = primaries => [...shards.keys()].filter(i => primaries.some(p => p.number == shards[i].primary))
   const served = shardsOf([node]), replicated = shardsOf(nodes.filter(other => other.in_sync.includes(node.number)))
   const syncingFrom = nodes.filter(other => other.syncing.includes(node.number)).map(other => other.name).join(', ')
