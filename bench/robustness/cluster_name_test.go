@@ -1,6 +1,7 @@
 package robustness
 
 import (
+	"os"
 	"regexp"
 	"strings"
 	"testing"
@@ -53,4 +54,23 @@ func TestReplacementSuggestsAnotherNode(t *testing.T) {
 		return p.stdout.String() + p.stderr.String()
 	})
 	lost.awaitStart()
+}
+
+// TestCopiedDirectory checks that a node with a copy of a running node's directory says so.
+func TestCopiedDirectory(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 3, "--shards", "3")
+	original := c.nodes[2]
+	original.dir = t.TempDir()
+	c.start(c.nodes...)
+	c.awaitBalanced(c.nodes...)
+	for _, name := range []string{"other", original.name} {
+		n := c.addNode()
+		n.name = name
+		eventually(t, "a copy during which no file is deleted", func() bool {
+			n.dir = t.TempDir()
+			return os.CopyFS(n.dir, os.DirFS(original.dir)) == nil
+		})
+		n.expectStartupFailure("is a copy of the directory of node n3", original.addr(), "empty --dir")
+	}
 }

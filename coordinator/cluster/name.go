@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net"
@@ -20,19 +21,35 @@ import (
 // a process that misses the deadline can lose its membership and its data.
 const nameCheckTimeout = time.Second
 
-// nameTakenError aborts the start of a node whose name is in use.
-type nameTakenError struct{ name, addr string }
+// nameTakenError aborts the start of a node whose name or ID is in use.
+type nameTakenError struct {
+	name, addr string // of the other node
+	copiedDir  string // this node's directory, if it has the other node's ID
+}
 
-// newNameTakenError returns a nameTakenError, with the other node's address if gossip knows it.
+// newNameTakenError returns a nameTakenError, with the other node's address if gossip or the local catalog knows it.
 func (j *joiner) newNameTakenError() error {
-	e := &nameTakenError{j.opts.Name, "another address"}
+	e, otherID := &nameTakenError{name: j.opts.Name, addr: "another address"}, ""
+	j.store.read(func(s *catalog.State) {
+		if m := cmp.Or(s.ByName(j.opts.Name), s.ByID(j.self.id.ID)); m != nil {
+			e.name, e.addr, otherID = m.Name, net.JoinHostPort(m.Host, strconv.Itoa(m.ClientPort)), m.ID
+		}
+	})
 	if other := j.net.gossip.ConflictingNode(); other != nil {
-		e.addr = net.JoinHostPort(other.Addr, strconv.Itoa(other.ClientPort))
+		e.name, e.addr, otherID = other.Name, net.JoinHostPort(other.Addr, strconv.Itoa(other.ClientPort)), other.ID
+	}
+	if otherID == j.self.id.ID {
+		e.copiedDir = j.opts.Dir
 	}
 	return e
 }
 
 func (e *nameTakenError) Error() string {
+	if e.copiedDir != "" {
+		return fmt.Sprintf("--dir %s is a copy of the directory of node %s, which is running at %s: to add a node, "+
+			"start it with an empty --dir and its own name, and it receives its data from the cluster; to move that "+
+			"node, stop it before you copy its directory", e.copiedDir, e.name, e.addr)
+	}
 	return fmt.Sprintf("node %s is already running at %s: start this node with a different --name and, if it uses "+
 		"one, a different --dir", e.name, e.addr)
 }
