@@ -75,8 +75,12 @@ func showLoad(w io.Writer, st *control.ClusterStatus, nodes []stats.Node) {
 	fmt.Fprintln(w, "\nNODE\tCOMMANDS/S\tP99\tMEMORY\tCPU\tCLIENTS")
 	var total stats.Sample
 	line := func(name string, sample *stats.Sample, processors int) {
-		fmt.Fprintf(w, "%s\t%.0f\t%v\t%s\t%.0f %%\t%.0f\n",
-			name, sample.Values[stats.Commands], sample.Latency.Quantile(0.99).Round(time.Microsecond),
+		p99 := "-"
+		if latency := sample.Latency.Quantile(0.99); latency > 0 {
+			p99 = latency.Round(time.Microsecond).String()
+		}
+		fmt.Fprintf(w, "%s\t%.0f\t%s\t%s\t%.0f %%\t%.0f\n",
+			name, sample.Values[stats.Commands], p99,
 			formatBytes(float64(sample.Values[stats.Memory])), 100*sample.Values[stats.CPU]/float32(max(processors, 1)),
 			sample.Values[stats.Clients])
 	}

@@ -8,7 +8,7 @@ import {
 } from './state.js'
 import { CommandLine, outputOpen } from './command-line.js'
 import { Prose, StatusIcon, Tabs, onEnter } from './components.js'
-import { capitalize, formatBytes, formatCount, formatMillis, formatRate, formatSeconds } from './format.js'
+import { capitalize, formatBytes, formatCount, formatLatency, formatRate, formatSeconds } from './format.js'
 import { Overview, ShardMap, FindingActions } from './overview.js'
 import { Cluster } from './cluster.js'
 import { Performance } from './performance.js'
@@ -78,7 +78,7 @@ function Sparkline({ metric }) {
 const Vitals = ({ stats }) => html`
   <div class="vitals">
     <span><${Sparkline} metric="commands"/><b>${formatRate(stats.commands)}/s</b></span>
-    <span><b>${formatMillis(stats.p99)}</b>p99</span>
+    <span><b>${formatLatency(stats.p99)}</b>p99</span>
     <span><${Sparkline} metric="memory"/><b>${formatBytes(stats.memory)}</b></span>
     <span><b>${formatCount(stats.clients)}</b>${stats.clients == 1 ? 'client' : 'clients'}</span>
   </div>`

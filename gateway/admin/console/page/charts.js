@@ -4,7 +4,7 @@ import { useEffect, useRef } from 'preact/hooks'
 import { html } from './html.js'
 import { view, history, darkMode, selectedRange, navigate } from './state.js'
 import { chartFont, themeColor } from './components.js'
-import { formatBytes, formatMillis, formatPercent, formatRate } from './format.js'
+import { formatBytes, formatLatency, formatMillis, formatPercent, formatRate } from './format.js'
 import { percentile } from './histogram.js'
 
 const MIN_LATENCY_MILLIS = 0.001 // the bottom of the logarithmic axis
@@ -26,8 +26,8 @@ const CHARTS = [
   },
   {
     name: 'Latency, p99', baseline: 'p99', logarithmic: true, lines: data => [data.p99, data.p50], format: formatMillis,
-    value: stats => formatMillis(stats.p99),
-    caption: stats => 'p50 ' + formatMillis(stats.p50),
+    value: stats => formatLatency(stats.p99),
+    caption: stats => stats.p50 ? 'p50 ' + formatMillis(stats.p50) : 'no commands',
   },
   {
     name: 'Memory', filled: true, lines: data => [data.values.memory], format: formatBytes,

@@ -22,6 +22,9 @@ export function formatMillis(millis) {
   return millis < 999.5 ? threeDigits(millis) + ' ms' : threeDigits(millis / 1000) + ' s'
 }
 
+// formatLatency formats a percentile, which is 0 if there were no commands.
+export const formatLatency = millis => millis ? formatMillis(millis) : '–'
+
 export function formatSeconds(seconds) {
   if (seconds < 120) return Math.round(seconds) + ' s'
   if (seconds < 2 * 3600) return Math.round(seconds / 60) + ' min'
@@ -48,3 +51,16 @@ export function quoteArgument(text) {
 }
 
 export const withoutPort = address => address.replace(/:\d+$/, '')
+
+// shortNames abbreviates names to at most limit characters. It drops the words with which all of them end, then those
+// with which all of them begin, and only then the middle of a name.
+export function shortNames(names, limit) {
+  const words = names.map(name => name.split(/(?=[.-])/))
+  const tooLong = () => words.some(list => list.join('').length > limit)
+  const shared = i => words.every(list => list.length > 1 && list.at(i) == words[0].at(i))
+  if (tooLong()) while (shared(-1) && (names.length > 1 || tooLong())) words.forEach(list => list.pop())
+  while (tooLong() && shared(0)) words.forEach(list => list.shift())
+  const half = Math.floor((limit - 1) / 2)
+  return words.map(list => list.join('').replace(/^[.-]/, '…'))
+    .map(name => name.length > limit ? name.slice(0, half) + '…' + name.slice(-half) : name)
+}

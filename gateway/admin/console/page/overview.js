@@ -5,10 +5,11 @@ import { CommandButton, PrefillButton, runAndShow } from './command-line.js'
 import { Charts } from './charts.js'
 import { isResponsive } from './cluster.js'
 import { EventRow, ProgressBar, Prose, StatusIcon, squareGrid } from './components.js'
-import { formatSeconds, formatTimeOrDate } from './format.js'
+import { formatSeconds, formatTimeOrDate, shortNames } from './format.js'
 import { sumOf } from './lists.js'
 
 const MAX_DETAILED_NODES = 4 // In a larger cluster, each square of the shard map is a node.
+const LABEL_CHARACTER_PIXELS = 7.5
 
 // fittedGrid draws a grid with the largest square size at which capacity squares fit into the width.
 function fittedGrid(items, capacity, width, classOf) {
@@ -26,10 +27,12 @@ export function ShardMap() {
     return shard.rate > 8 * meanRate && meanRate > 50 ? 'load-4' : 'load-1'
   }
   const width = 345 / Math.max(nodes.length, 3)
+  const labels = shortNames(nodes.map(node => node.name), Math.floor((width - 6) / LABEL_CHARACTER_PIXELS))
   const nodeShards = (node, i) => html`
     <svg x=${i * width} width=${width - 6}>
       ${fittedGrid(shards.filter(shard => shard.primary == node.number), mostShards, width - 14, shardClass)}
-      <text y="96">${node.name}</text>
+      <title>${node.name}</title>
+      <text y="96">${labels[i]}</text>
       ${node.state != 'up' && html`<text y="109" class="node-state">${node.state}</text>`}
     </svg>`
   return html`

@@ -5,7 +5,7 @@ import { html } from './html.js'
 import { view, history, selectedRange, getJSON, runCommand } from './state.js'
 import { PrefillButton } from './command-line.js'
 import { EventRow, HotKeys, InlineBar, KeyLink, ScreenHeader, Tabs, usePolling } from './components.js'
-import { formatMillis, formatPercent, formatRate, formatTime, withoutPort } from './format.js'
+import { formatLatency, formatMillis, formatPercent, formatRate, formatTime, withoutPort } from './format.js'
 import { Heatmap } from './heatmap.js'
 import { percentile } from './histogram.js'
 import { pairs, sumOf } from './lists.js'
@@ -95,7 +95,7 @@ function LoadTable() {
           <th><${Tabs} options=${Object.keys(LOAD_ROWS)} selected=${groupBy}/></th>
           <th class="right">Calls/s</th>
           <th class="wide-only">Share of ${hasLatency ? 'time' : 'commands'}</th>
-          ${hasLatency && html`<th class="right wide-only">p50 ms</th><th class="right">p99 ms</th>`}
+          ${hasLatency && html`<th class="right wide-only">p50</th><th class="right">p99</th>`}
         </tr>
       </thead>
       <tbody>
@@ -105,8 +105,8 @@ function LoadTable() {
             <td class="right">${formatRate(row.calls)}</td>
             <td class="wide-only"><${InlineBar} fraction=${row.load / total}/>${formatPercent(row.load / total)}</td>
             ${hasLatency && html`
-              <td class="right wide-only">${row.p50.toFixed(2)}</td>
-              <td class="right">${row.p99.toFixed(2)}</td>`}
+              <td class="right wide-only">${formatLatency(row.p50)}</td>
+              <td class="right">${formatLatency(row.p99)}</td>`}
           </tr>`)}
       </tbody>
     </table>`
