@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -33,12 +34,13 @@ func (n *Network) Listen(t Topic, f Listener) {
 // Query sends a query to a node. callback is called exactly once, on any goroutine. ok is false if the query cannot be
 // sent, the connection breaks, or no response arrives within queryTimeout.
 func (n *Network) Query(to topology.MemberNumber, t Topic, content []byte, callback func(response []byte, ok bool)) {
-	time.AfterFunc(queryTimeout, n.StartQuery(to, t, content, callback))
+	time.AfterFunc(queryTimeout, n.StartQuery(to, t, content, nil, callback))
 }
 
-// StartQuery is like Query, but has no timeout. Calling cancel fails the query unless it has already ended.
+// StartQuery is like Query, but has no timeout, and sends the concatenation of head and rest. Calling cancel fails the
+// query unless it has already ended.
 func (n *Network) StartQuery(
-	to topology.MemberNumber, t Topic, content []byte, callback func(response []byte, ok bool),
+	to topology.MemberNumber, t Topic, head, rest []byte, callback func(response []byte, ok bool),
 ) (cancel func()) {
 	c := n.pickConn(to, 0)
 	id := n.queries.add(c, callback)
@@ -47,7 +49,7 @@ func (n *Network) StartQuery(
 			q.callback(nil, false)
 		}
 	}
-	if c == nil || !c.post(kindQuery, id, append([]byte{byte(t)}, content...)) {
+	if c == nil || !c.post(kindQuery, id, slices.Concat([]byte{byte(t)}, head, rest)) {
 		cancel()
 	}
 	return cancel

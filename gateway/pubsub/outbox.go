@@ -46,20 +46,31 @@ type outbox struct {
 
 // batch is a sequence of messages that are sent and acknowledged together.
 type batch struct {
-	content               []byte // the encoded messages; once the batch is sealed, a batchHeader precedes them
-	sealed                bool
-	bytes, unawaitedBytes int
-	publishers            []*eventloop.Conn // each is corked once for this entry
+	header         []byte // a batchHeader and drop notices; nil until the batch is first sent, and more messages may join
+	content        []byte // the encoded messages
+	unawaitedBytes int
+	publishers     []*eventloop.Conn // each is corked once for this entry
 }
 
 func (b *batch) releasePublishers() {
 	for _, conn := range b.publishers {
 		conn.Uncork()
 	}
-	b.publishers = nil
+	clear(b.publishers)
+	b.publishers = b.publishers[:0]
 }
 
-// dropNotices describes the messages that have been dropped since the last batch was sealed.
+var batchPool = sync.Pool{New: func() any { return &batch{} }}
+
+// recycle keeps the memory of an acknowledged batch for reuse, unless it is large.
+func (b *batch) recycle() {
+	if cap(b.content) <= maxBatchBytes {
+		*b = batch{content: b.content[:0], publishers: b.publishers}
+		batchPool.Put(b)
+	}
+}
+
+// dropNotices describes the messages that have been dropped since the last new batch was sent.
 type dropNotices struct {
 	encoded  []byte // messages with the dropped flag
 	listed   map[string]bool
@@ -116,18 +127,18 @@ func (o *outbox) enqueue(m *message, awaited bool) *batch {
 	if n == 0 {
 		o.timer.Reset(confirmTimeout)
 	}
-	if n == 0 || o.batches[n-1].sealed || o.batches[n-1].bytes >= maxBatchBytes {
-		o.batches = append(o.batches, &batch{})
+	if n == 0 || o.batches[n-1].header != nil || len(o.batches[n-1].content) >= maxBatchBytes {
+		o.batches = append(o.batches, batchPool.Get().(*batch))
 	}
 	b := o.batches[len(o.batches)-1]
 	if o.bytes >= maxOutboxBytes || !awaited && o.unawaitedBytes >= maxUnawaitedBytes {
 		o.drops.add(*m)
 		return b
 	}
+	before := len(b.content)
 	b.content = m.append(b.content)
-	size := len(b.content) - b.bytes
-	b.bytes, o.bytes = b.bytes+size, o.bytes+size
-	if !awaited {
+	size := len(b.content) - before
+	if o.bytes += size; !awaited {
 		b.unawaitedBytes, o.unawaitedBytes = b.unawaitedBytes+size, o.unawaitedBytes+size
 	}
 	return b
@@ -141,21 +152,20 @@ func (o *outbox) Emit() {
 		return
 	}
 	b := o.batches[0]
-	if !b.sealed {
+	if b.header == nil {
 		header := batchHeader{o.incarnation, o.hub.lastBatch.Add(1), o.drops.unlisted}
-		b.content, b.sealed = slices.Concat(header.append(nil), o.drops.encoded, b.content), true
-		o.drops = dropNotices{}
+		b.header, o.drops = append(header.append(nil), o.drops.encoded...), dropNotices{}
 	}
 	o.inFlight = true
 	o.mu.Unlock()
-	o.hub.net.StartQuery(o.to, topicMessages, b.content, o.onResponse)
+	o.hub.net.StartQuery(o.to, topicMessages, b.header, b.content, o.onResponse)
 }
 
 func (o *outbox) onResponse(_ []byte, acknowledged bool) {
 	o.mu.Lock()
 	if o.inFlight = false; acknowledged && len(o.batches) > 0 {
 		o.late = false
-		o.removeOldest()
+		o.removeOldest().recycle()
 	}
 	o.mu.Unlock()
 	switch {
@@ -166,15 +176,16 @@ func (o *outbox) onResponse(_ []byte, acknowledged bool) {
 	}
 }
 
-func (o *outbox) removeOldest() {
+func (o *outbox) removeOldest() *batch {
 	b := o.batches[0]
 	b.releasePublishers()
-	o.bytes, o.unawaitedBytes = o.bytes-b.bytes, o.unawaitedBytes-b.unawaitedBytes
+	o.bytes, o.unawaitedBytes = o.bytes-len(b.content), o.unawaitedBytes-b.unawaitedBytes
 	if o.batches = slices.Delete(o.batches, 0, 1); len(o.batches) == 0 {
 		o.timer.Stop()
 	} else {
 		o.timer.Reset(confirmTimeout)
 	}
+	return b
 }
 
 // setLate makes publishers stop or start waiting for the peer.
