@@ -122,7 +122,9 @@ func (c *cluster) injectFaults() {
 type period struct{ from, to time.Time }
 
 func (c *cluster) duringOutage(op *history.Op) bool {
-	return slices.ContainsFunc(c.outages, func(p period) bool { return !op.End.Before(p.from) && !op.Start.After(p.to) })
+	return slices.ContainsFunc(c.outages, func(p period) bool {
+		return !op.End.Before(p.from) && !op.Start.After(p.to)
+	})
 }
 
 // checkHistory fails the run if the history has anomalies, or if the cluster reports a loss that the scenario does not

@@ -46,7 +46,7 @@ type outbox struct {
 
 // batch is a sequence of messages that are sent and acknowledged together.
 type batch struct {
-	header         []byte // a batchHeader and drop notices; nil until the batch is first sent, and more messages may join
+	header         []byte // a batchHeader and drop notices; nil until the batch is first sent
 	content        []byte // the encoded messages
 	unawaitedBytes int
 	publishers     []*eventloop.Conn // each is corked once for this entry
