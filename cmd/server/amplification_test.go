@@ -161,3 +161,11 @@ func skipLargeRequests(t *testing.T) {
 		t.Skip("large requests are too slow under the race detector")
 	}
 }
+
+func TestLongKeyWithManyArgumentsIsRefused(t *testing.T) {
+	t.Parallel()
+	_, clients := startStaticCluster(t, 1, 4, false)
+	push := []any{"RPUSH", strings.Repeat("k", 1<<20)}
+	expect(t, clients[0], "100", repeated(push, 100, "")...)
+	wantError(t, clients[0], "ERR the key is too long", repeated(push, 5000, "")...)
+}

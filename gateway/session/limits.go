@@ -170,3 +170,18 @@ func (srv *Server) ReapIdle(now int64) {
 
 // PauseReaping disables or re-enables ReapIdle.
 func (srv *Server) PauseReaping(paused bool) { srv.reapingPaused.Store(paused) }
+
+// A shard reports each changed element together with its key, for example to snapshots and to client-side caching. The
+// cost of a write can therefore be the length of its key times the number of its arguments.
+const (
+	// maxKeyWork limits that product.
+	maxKeyWork = 1 << 32
+	// maxArgsForAnyKey is the number of arguments up to which even a key of 512 MiB is within the limit.
+	maxArgsForAnyKey = 8
+
+	errKeyWork reply.Error = "ERR the key is too long for a command with so many arguments"
+)
+
+func exceedsKeyWork(info *command.Info, args [][]byte) bool {
+	return info.KeyPos > 0 && info.Flags&command.Write != 0 && len(args[info.KeyPos])*len(args) > maxKeyWork
+}

@@ -168,6 +168,8 @@ func (s *Session) resolve(args [][]byte) (*command.Info, reply.Error) {
 		return info, reply.ErrNoAuth
 	case s.tx.queue != nil && info.Flags&command.NoMulti != 0:
 		return info, errNotInMulti
+	case len(args) > maxArgsForAnyKey && exceedsKeyWork(info, args):
+		return info, errKeyWork
 	}
 	if s.User.Restricted {
 		if err := s.checkACL(info, args); err != "" {

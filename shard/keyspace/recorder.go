@@ -17,9 +17,13 @@ type Recorder struct {
 	MinPatchBytes int
 
 	writer
-	oldValues     []byte             // see keyChanges.before
-	keys          map[touchedKey]int // indexes into touched; used only with more than maxUnindexedKeys keys
-	touched       []keyChanges
+	oldValues []byte             // see keyChanges.before
+	keys      map[touchedKey]int // indexes into touched; used only with more than maxUnindexedKeys keys
+	touched   []keyChanges
+	// lastObject, if not nil, is the large value that changed last, and lastChanges points to its element of touched.
+	// They save comparing the name of its key, which can be very long, for each changed element.
+	lastObject    Object
+	lastChanges   *keyChanges
 	sized         int // number of elements of touched that are included in pendingBytes
 	pendingBytes  int // approximate size of the operations that the touched keys will produce
 	stopObserving func()
@@ -40,13 +44,13 @@ type keyChanges struct {
 	key       Key // owns the memory of its name
 	fullValue bool
 	expiry    bool
-	from, to  int       // the changed byte range of a string, if to > 0
-	before    span      // range of Recorder.oldValues that holds the old small collection, if it will be patched
-	elements  nameQueue // changed elements of a table
-	edits     [][]byte  // operations on a list
-	object    Object    // the value to which elements or edits apply
-	locked    bool      // the changes belong to a running saga
-	written   bool      // writeKey has already written the changes
+	ranges    byteRanges // the changed parts of a string
+	before    span       // range of Recorder.oldValues that holds the old small collection, if it will be patched
+	elements  nameQueue  // changed elements of a table
+	edits     [][]byte   // operations on a list
+	object    Object     // the value to which elements or edits apply
+	locked    bool       // the changes belong to a running saga
+	written   bool       // writeKey has already written the changes
 }
 
 // NewRecorder starts recording the changes to ks. The first Drain returns all of the keyspace's current data.
@@ -99,6 +103,7 @@ func (r *Recorder) EachTouched(f func(k *Key)) {
 // writePending writes the operations for all touched keys. It skips keys with uncommitted changes from a running saga,
 // unless that saga holds the lock on all keys.
 func (r *Recorder) writePending() {
+	r.lastObject = nil
 	kept, includeLocked := 0, r.locked == nil || r.locked(nil)
 	for i := range r.touched {
 		switch t := &r.touched[i]; {
@@ -112,10 +117,10 @@ func (r *Recorder) writePending() {
 	}
 	for i := kept; i < len(r.touched); i++ {
 		t := &r.touched[i]
-		name, elements := t.key.Name, t.elements
+		name, elements, ranges := t.key.Name, t.elements, t.ranges
 		if *t = (keyChanges{}); i < maxUnindexedKeys { // keep the buffers of the first entries for reuse
 			elements.clear()
-			t.key.Name, t.elements = name, elements
+			t.key.Name, t.elements, t.ranges = name, elements, ranges.emptied()
 		}
 	}
 	r.touched, r.sized, r.pendingBytes = r.touched[:kept], kept, 0
@@ -132,7 +137,7 @@ func (r *Recorder) writePending() {
 func (r *Recorder) writeKey(k *Key, locked bool) {
 	if t := r.find(k); t != nil && t.locked == locked {
 		r.write(t)
-		*t = keyChanges{written: true}
+		*t, r.lastObject = keyChanges{written: true}, nil
 		delete(r.keys, touchedKey{k.DB, string(k.Name)})
 	}
 }
@@ -151,7 +156,7 @@ func (r *Recorder) estimatePending() int {
 		if t.written {
 			continue
 		}
-		r.pendingBytes += partOverheadBytes + t.to - t.from
+		r.pendingBytes += partOverheadBytes + t.ranges.bytes()
 		if ref := r.ks.lookup(&t.key); t.fullValue && ref != 0 {
 			r.pendingBytes += int(r.ks.MemBytes(ref))
 		}
@@ -195,6 +200,7 @@ func (r *Recorder) index(from int) {
 }
 
 func (r *Recorder) touch(k *Key) *keyChanges {
+	r.lastObject = nil
 	if t := r.find(k); t != nil {
 		return t
 	}
@@ -232,10 +238,8 @@ func (r *Recorder) Expiry(k *Key) { r.touch(k).expiry = true }
 // Bytes implements Observer.
 func (r *Recorder) Bytes(k *Key, from, to int) {
 	t := r.touch(k)
-	if t.to == 0 {
-		t.from = from
-	}
-	t.from, t.to = min(t.from, from), max(t.to, to)
+	t.ranges.add(span{from, to})
+	r.pendingBytes += partOverheadBytes
 }
 
 // Renamed implements Observer.
@@ -247,7 +251,11 @@ func (r *Recorder) Renamed(from, to *Key) {
 
 // objectChanges returns the pending changes to the key's large value, or nil if the whole value will be written.
 func (r *Recorder) objectChanges(k *Key, obj Object) *keyChanges {
-	t := r.touch(k)
+	if r.lastObject != obj {
+		r.lastChanges = r.touch(k)
+		r.lastObject = obj
+	}
+	t := r.lastChanges
 	if t.fullValue = t.fullValue || t.before.to > 0 || t.object != nil && t.object != obj; t.fullValue {
 		return nil
 	}
@@ -324,13 +332,13 @@ func (r *Recorder) write(t *keyChanges) {
 	case ref == 0:
 		r.appendHeader(opDelete, &t.key)
 	case r.postpone != nil && r.postpone(t, ref):
-	case t.fullValue, t.object != nil && ks.Object(ref) != t.object, t.to > 0 && ks.IsInt(ref),
+	case t.fullValue, t.object != nil && ks.Object(ref) != t.object, len(t.ranges) > 0 && ks.IsInt(ref),
 		t.before.to > 0 && !ks.IsPacked(ref):
 		r.put(&t.key, ref)
 	case t.before.to > 0:
 		r.appendHeader(opPatch, &t.key)
 		r.ops = appendPatch(ks.appendAttributes(r.ops, ref), r.oldValues[t.before.from:t.before.to], ks.Arena.Val(ref))
-	case t.object == nil && t.to == 0:
+	case t.object == nil && len(t.ranges) == 0:
 		r.appendHeader(opExpire, &t.key)
 		r.ops = binary.AppendUvarint(r.ops, uint64(ks.Arena.Expiry(ref)))
 	default:
@@ -338,7 +346,7 @@ func (r *Recorder) write(t *keyChanges) {
 	}
 }
 
-// writeParts writes the changed elements of a large value, or the changed byte range of a string.
+// writeParts writes the changed elements of a large value, or the changed byte ranges of a string.
 func (r *Recorder) writeParts(t *keyChanges, ref data.Ref) {
 	ks := r.ks
 	r.open(&t.key, ref, 0)
@@ -360,7 +368,9 @@ func (r *Recorder) writeParts(t *keyChanges, ref data.Ref) {
 		}
 	default:
 		val := ks.Arena.Val(ref)
-		r.ops = binary.AppendUvarint(append(r.ops, opBytes), uint64(t.from))
-		r.ops = appendText(r.ops, val[min(t.from, len(val)):min(t.to, len(val))])
+		for _, s := range t.ranges.merged() {
+			r.ops = binary.AppendUvarint(append(r.ops, opBytes), uint64(s.from))
+			r.ops = appendText(r.ops, val[min(s.from, len(val)):min(s.to, len(val))])
+		}
 	}
 }

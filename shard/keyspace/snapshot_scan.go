@@ -273,7 +273,7 @@ func (s *SnapshotScan) exceeds(size int, r data.Ref) bool {
 
 // postpone makes a key pending if its change is too large to copy in one go, and reports whether it did.
 func (s *SnapshotScan) postpone(t *keyChanges, r data.Ref) bool {
-	if t.to-t.from <= maxInlineCopyBytes && !(t.fullValue && s.exceeds(maxInlineCopyBytes, r)) {
+	if t.ranges.bytes() <= maxInlineCopyBytes && !(t.fullValue && s.exceeds(maxInlineCopyBytes, r)) {
 		return false
 	}
 	if s.inValue(&t.key) {

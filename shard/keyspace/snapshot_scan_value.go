@@ -30,7 +30,7 @@ func newValueCursor(ks *Keyspace, k Key, r data.Ref) *valueCursor {
 // scanValue copies the next piece of a large value, until the operation buffer is end bytes long. Each piece starts
 // with the key and its expiry.
 func (s *SnapshotScan) scanValue(end int) {
-	vc, r, hasMore := s.value, s.changes, false
+	vc, r, hasMore := s.value, s.changes, true
 	ref := s.ks.lookup(&vc.key)
 	fresh := byte(1)
 	if vc.started {
@@ -42,6 +42,20 @@ func (s *SnapshotScan) scanValue(end int) {
 	}
 	r.open(destKey, ref, fresh)
 	vc.started = true
+	// A piece is at least as long as the key, so that repeating a very long key at most doubles the cost.
+	minEnd := len(r.ops) + max(len(vc.key.Name), len(destKey.Name), 1)
+	for hasMore && len(r.ops) < minEnd {
+		hasMore = s.readPiece(ref, max(end, minEnd))
+	}
+	if !hasMore {
+		s.value = nil
+		s.sent++
+	}
+}
+
+// readPiece copies the next elements or bytes of the value in record ref, and reports whether more remain.
+func (s *SnapshotScan) readPiece(ref data.Ref, end int) (hasMore bool) {
+	vc, r := s.value, s.changes
 	switch o := s.ks.Object(ref).(type) {
 	case ListObject:
 		o.Items(vc.offset, func(text []byte) bool {
@@ -61,10 +75,7 @@ func (s *SnapshotScan) scanValue(end int) {
 		vc.offset += len(part)
 		hasMore = vc.offset < len(val)
 	}
-	if !hasMore {
-		s.value = nil
-		s.sent++
-	}
+	return hasMore
 }
 
 // readElements copies the next elements of a table and reports whether more remain.
