@@ -20,6 +20,9 @@ const (
 	// burstWindow is how many bytes of replies one node sends for one burst, not counting the reply that crosses the
 	// limit.
 	burstWindow = 8 << 20
+	// burstTime is the execution time that counts as much as burstWindow bytes. It applies to the requests that are too
+	// slow to run inline, and keeps a pipeline of them from occupying a shard without interruption.
+	burstTime = 50 * time.Millisecond
 	// minCountedReply is the size below which replies are not counted, so that a typical request needs no bookkeeping.
 	// The forwarding node's limit on in-flight requests bounds the total size of such replies.
 	minCountedReply = 8 << 10
@@ -47,6 +50,9 @@ func (b *burst) count(n int) {
 		b.replyBytes.Add(int64(n))
 	}
 }
+
+// countTime adds the execution time of a request. Any goroutine may call it.
+func (b *burst) countTime(d time.Duration) { b.count(int(min(d, burstTime) * burstWindow / burstTime)) }
 
 // bursts holds the bursts of one connection by client. It belongs to the connection's event loop.
 type bursts struct {

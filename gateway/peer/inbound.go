@@ -329,10 +329,16 @@ func (c *inboundConn) postToShard(h *shard.Handle, f *frame) {
 	if b != nil {
 		b.posted++
 	}
-	run.Admit = func() bool { return !c.closed.Load() && b.withinWindow() }
+	var started time.Time
+	run.Admit = func() bool {
+		started = time.Now()
+		return !c.closed.Load() && b.withinWindow()
+	}
 	run.Done = func() { // runs with the shard's mailbox lock held
 		deferred := run.Refused && !b.withinWindow()
-		if b.count(len(out.Buf)); run.Refused && !deferred {
+		if b.count(len(out.Buf)); !run.Refused {
+			b.countTime(time.Since(started))
+		} else if !deferred {
 			c.barrier.raise(h.Index, generation)
 		}
 		c.conn.Post(func() {
