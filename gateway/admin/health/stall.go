@@ -7,7 +7,8 @@ func checkStalledNodes(c *Cluster) (found *Finding) {
 			found = found.merge(&Finding{
 				Name: "node_stalled", Level: Critical, Summary: DisplayName(n) + " is stalled: " + n.Stall + ".",
 				Detail: "Commands that need it are blocked. After stall-timeout seconds the node gives up its lease " +
-					"and its replicas take over, unless it is the only voter. Restart it if it does not recover.",
+					"and its replicas take over, unless it is the only voter. If it does not recover, restart it, " +
+					"but only if it has --dir or an in-sync replica, because its keys would otherwise be lost.",
 			})
 		}
 	}
