@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"context"
 	"errors"
 	"slices"
 	"testing"
@@ -142,10 +143,11 @@ func TestPartitionedNodeFailsOver(t *testing.T) {
 	number, refused := n.Topology().Self, false
 	g.wait("the failover", func() bool {
 		// On a slow machine the leader may have changed or missed heartbeats, in which case the leader allows the drop.
+		// A request can also time out during an election.
 		switch err := n.DropReplica(testContext(t), replica.asReplica(), true, false); {
 		case errors.Is(err, catalog.ReplicaRequired):
 			refused = true
-		case err == nil || errors.Is(err, errIncarnationEnded):
+		case err == nil || errors.Is(err, errIncarnationEnded) || errors.Is(err, context.DeadlineExceeded):
 			_ = n.AddReplica(testContext(t), replica.asReplica(), n.shards())
 		default:
 			t.Fatal(err)
