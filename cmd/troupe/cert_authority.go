@@ -153,6 +153,16 @@ func (a authority) lastStep(c credential) int {
 	return 0
 }
 
+// namesAtStep returns the names of the credentials for which lastStep returns step.
+func (a authority) namesAtStep(step int) (names []string) {
+	for _, c := range allCredentials {
+		if a.lastStep(c) == step {
+			names = append(names, c.name)
+		}
+	}
+	return names
+}
+
 // promote makes the next credential the current one. It can be repeated if it was interrupted.
 func (a authority) promote(c credential) error {
 	if !pathExists(a.path(previousPrefix + c.file)) {
@@ -180,13 +190,7 @@ func (a authority) rotateCommand(step int, names ...string) string {
 // printNextSteps prints the commands that continue the rotations in progress.
 func (a authority) printNextSteps(w io.Writer) {
 	for step := 1; step <= 2; step++ {
-		var names []string
-		for _, c := range allCredentials {
-			if a.lastStep(c) == step {
-				names = append(names, c.name)
-			}
-		}
-		if len(names) > 0 {
+		if names := a.namesAtStep(step); len(names) > 0 {
 			fmt.Fprintf(w, "Once all nodes and clients use these files, continue the rotation:\n  %s\n",
 				a.rotateCommand(step+1, names...))
 		}
@@ -210,15 +214,29 @@ func (r rotation) check(a authority) error {
 		return fmt.Errorf("%s is missing; set --out to the directory of the first run", a)
 	}
 	for _, name := range r.names {
-		i := slices.IndexFunc(allCredentials, func(c credential) bool { return c.name == name })
-		if i < 0 {
+		if !slices.ContainsFunc(allCredentials, func(c credential) bool { return c.name == name }) {
 			return fmt.Errorf("--rotate %s: expected node-ca, client-ca or secret", terminal.Quote(name))
 		}
-		if last := a.lastStep(allCredentials[i]); r.step != last && r.step != last+1 {
-			return fmt.Errorf("--step %d is out of order; the next step is `%s`", r.step, a.rotateCommand(last+1, name))
+	}
+	return r.checkOrder(a)
+}
+
+// checkOrder returns an error that gives the next step of every credential for which the step is out of order.
+func (r rotation) checkOrder(a authority) error {
+	var commands []string
+	for last := range 3 {
+		names := slices.DeleteFunc(slices.Clone(r.names), func(name string) bool {
+			return !slices.Contains(a.namesAtStep(last), name)
+		})
+		if len(names) > 0 && r.step != last && r.step != last+1 {
+			commands = append(commands, a.rotateCommand(last+1, names...))
 		}
 	}
-	return nil
+	if len(commands) == 0 {
+		return nil
+	}
+	return fmt.Errorf("--step %d is out of order; continue with `%s`. A node that has missed a step needs only the "+
+		"current files", r.step, strings.Join(commands, "` and `"))
 }
 
 // apply carries out the step in the authority's directory.

@@ -45,10 +45,13 @@ func TestCertRefusesMistakes(t *testing.T) {
 	expectOutput(t, "a client's directory", "cert client")
 	expectOutput(t, "needs both", "cert --rotate secret")
 	expectOutput(t, "expected node-ca", "cert --rotate ca --step 1")
+	expectOutput(t, "secret,node-ca,client-ca --step 1`", "cert --rotate secret,node-ca,client-ca --step 2")
 	for range 2 {
 		expectOutput(t, "--rotate secret --step 2", "cert --rotate secret --step 1")
 	}
-	expectOutput(t, "out of order", "cert --rotate secret --step 3")
+	for _, want := range []string{"out of order", "--rotate node-ca --step 1`", "--rotate secret --step 2`"} {
+		expectOutput(t, want, "cert --rotate secret,node-ca --step 3")
+	}
 	if err := writeSecret("troupe-tls/a", nodeauth.FileName, []byte(nodeauth.Generate())); err != nil {
 		t.Fatal(err)
 	}
