@@ -51,6 +51,8 @@ func TestPassFileIsReadForEachConnection(t *testing.T) {
 			t.Fatal(err)
 		}
 		expectOutput(t, "ADDRESS", "cluster status -p %s", port)
+		expectOutput(t, "`troupe import switch --host 127.0.0.1 --port "+port+" --pass-file "+file+"`",
+			"import swich -p %s", port)
 		if _, err := node.call("CONFIG", "SET", "requirepass", "new"); err != nil {
 			t.Fatal(err)
 		}

@@ -43,6 +43,7 @@ func targetOf(flags *pflag.FlagSet) suggest.Target {
 		Password: value("pass") != "" && value("pass") != os.Getenv(redisCLIAuthEnv),
 		Files:    suggest.Files{CACert: value("cacert"), Cert: value("cert"), Key: value("key")},
 	}
+	t.PassFile = value("pass-file")
 	if dir := value("tls-dir"); dir != "" {
 		t.Files = filesIn(dir)
 	}

@@ -18,6 +18,7 @@ type Target struct {
 	// Password is true if the node requires a password. Suggested commands then use --askpass, because output must
 	// never contain the password.
 	Password bool
+	PassFile string // The path of a file with the password. Troupe's own commands use it instead of --askpass.
 	TLS      bool
 	Files
 }
@@ -33,7 +34,11 @@ type Files struct {
 // Troupe returns the command line that runs a troupe subcommand against the target. The subcommand is inserted
 // verbatim, so the caller must quote its arguments.
 func (t Target) Troupe(subcommand string) string {
+	t.Password = t.Password && t.PassFile == ""
 	options := t.options("--host", "--port", "--socket")
+	if t.PassFile != "" {
+		options = append(options, "--pass-file", t.PassFile)
+	}
 	if t.Dir != "" {
 		options = append(options, "--tls-dir", t.Dir)
 	} else {
