@@ -138,7 +138,7 @@ func checkDownNodes(c *Cluster) *Finding {
 		f.Detail += " Until then, one more failure could lose quorum."
 	}
 	f.Detail += " A node that is running but cannot rejoin logs the reason. If it has lost its data directory, it " +
-		"can rejoin only after you remove it."
+		"rejoins empty by itself, provided that all shards are available."
 	return f
 }
 
