@@ -56,7 +56,8 @@ func backupCommand() *cobra.Command {
 	}
 	cmd.Flags().DurationVar(&b.interval, "every", 0, "keep running and take a backup at this `interval`, such as 15m")
 	cmd.Flags().IntVar(&b.keep, "keep", 0,
-		"keep only this `number` of the newest backups in DIR, and the newest that has keys; by default all are kept")
+		"keep only this `number` of the newest backups in DIR, and the last one before a sharp drop in the number "+
+			"of keys; by default all are kept")
 	node.addFlags(cmd.Flags())
 	return cmd
 }
@@ -204,9 +205,9 @@ func (b *backupRun) prune() error {
 	for _, e := range deleted {
 		b.printf("Deleted %s (%s) because of --keep %d.", filepath.Join(b.dir, e.File), formatKeys(e.Keys), b.keep)
 	}
-	if spared != nil {
-		b.printf("Kept %s (%s) despite --keep %d, because all newer backups are empty.",
-			filepath.Join(b.dir, spared.File), formatKeys(spared.Keys), b.keep)
+	for _, e := range spared {
+		b.printf("Kept %s (%s) despite --keep %d, because the number of keys dropped sharply after it. If that was "+
+			"intended, delete the file.", filepath.Join(b.dir, e.File), formatKeys(e.Keys), b.keep)
 	}
 	return err
 }
@@ -273,6 +274,7 @@ func restore(run *importRun, path string) error {
 			"load any other RDB file", path))
 	}
 	e := entries[len(entries)-1]
+	warnOfDrops(run, dir, entries[:len(entries)-1])
 	if earlier := backup.NewestWithKeys(entries); e.Keys == 0 && earlier != nil {
 		return fmt.Errorf("nothing was restored, because the newest backup, %s, has no keys; to restore the newest "+
 			"one with keys (%s), run `troupe restore %s`", filepath.Join(dir, e.File), formatCount(earlier.Keys),
@@ -295,6 +297,17 @@ func restore(run *importRun, path string) error {
 			"and lose every write since the backup, run `troupe import %s`. To restore only some shards, see "+
 			"\"Restore lost shards\" in docs/operating/backup.md", suggest.Quote(path))
 	})
+}
+
+// warnOfDrops names those of the earlier backups that precede a sharp drop in the number of keys.
+func warnOfDrops(run *importRun, dir string, earlier []backup.Entry) {
+	for _, e := range earlier {
+		if e.BeforeDrop && e.Exists(dir) {
+			run.printf("WARNING: the number of keys dropped sharply after an earlier backup with %s. To replace all "+
+				"keys with those, run `troupe import %s`.",
+				formatKeys(e.Keys), suggest.Quote(filepath.Join(dir, e.File)))
+		}
+	}
 }
 
 // hasKeys reports whether any node may hold keys.

@@ -13,7 +13,7 @@ import (
 	"github.com/troupedb/troupe/gateway/snapshot/backup"
 )
 
-// An empty backup neither displaces nor hides the last one with keys, and deleted backups are named.
+// An empty or much smaller backup neither displaces nor hides the last full one, and deleted backups are named.
 func TestEmptyBackupKeepsLastData(t *testing.T) {
 	port, dir := startTestNode(t, nil), t.TempDir()
 	node := &nodeClient{host: "127.0.0.1"}
@@ -26,6 +26,12 @@ func TestEmptyBackupKeepsLastData(t *testing.T) {
 		{"PING", "restore DIR", "to restore the newest one with keys (1)"},
 		{"PING", "import DIR", "is a directory of backups"},
 		{"SET k v", "backup DIR --keep 1", "(1 key) because of --keep 1"},
+		{"MSET a 1 b 1 c 1 d 1", "backup DIR --keep 1", "Saved 5 keys"},
+		{"DEL a b c d", "backup DIR --keep 1", "(5 keys) despite --keep 1"},
+		{"MSET a 1 b 1", "backup DIR --keep 1", "(5 keys) despite --keep 1"},
+		{"FLUSHALL", "restore DIR", "after an earlier backup with 5 keys"},
+		{"FLUSHALL", "backup DIR --keep 1", "(5 keys) despite --keep 1"},
+		{"MSET a 1 b 1 c 1 d 1 e 1", "backup DIR --keep 1", "(5 keys) because of --keep 1"},
 	} {
 		time.Sleep(time.Millisecond) // Backups are named after the millisecond in which they start.
 		if _, err := node.call(strings.Fields(step.redis)...); err != nil {

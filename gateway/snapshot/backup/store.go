@@ -21,6 +21,9 @@ const (
 	indexName = "index.json"
 	// tempName is a file's temporary name until it is durable.
 	tempName = "unfinished"
+	// A sharp drop leaves a backup with less than dropPercent of the keys of the previous one. It lasts until a backup
+	// has recoveredPercent of them.
+	dropPercent, recoveredPercent = 50, 90
 )
 
 // Entry describes a backup in the index. Its JSON field names are a stable interface.
@@ -33,6 +36,8 @@ type Entry struct {
 	SHA256  string    `json:"sha256"`
 	// AfterLoss is true if the cluster had an unacknowledged data loss, so the backup may lack the lost data.
 	AfterLoss bool `json:"after_loss,omitempty"`
+	// BeforeDrop is true if a sharp drop in the number of keys followed this backup, and still lasts.
+	BeforeDrop bool `json:"before_drop,omitempty"`
 }
 
 // List returns the backups in a directory, oldest first.
@@ -71,6 +76,7 @@ func (e *Entry) Verify(dir string) error {
 // Store is a backup directory that this process has locked for writing.
 type Store struct {
 	fs      *vfs.LockedDir
+	dir     string
 	entries []Entry
 }
 
@@ -84,7 +90,7 @@ func Open(dir string) (*Store, error) {
 	if err != nil {
 		return nil, errors.Join(err, fs.Close())
 	}
-	return &Store{fs, entries}, nil
+	return &Store{fs, dir, entries}, nil
 }
 
 // Close unlocks the directory.
@@ -108,7 +114,24 @@ func (s *Store) Add(cluster string, started time.Time, afterLoss bool, file io.R
 	if err != nil {
 		return e, err
 	}
-	return e, s.writeIndex(append(s.entries, e))
+	return e, s.writeIndex(append(markDrops(s.entries, e.Keys), e))
+}
+
+// markDrops returns a copy of entries in which BeforeDrop accounts for a new backup with the given number of keys.
+func markDrops(entries []Entry, keys int64) []Entry {
+	entries = slices.Clone(entries)
+	for i := range entries {
+		e := &entries[i]
+		dropped := i == len(entries)-1 && 100*keys < dropPercent*e.Keys
+		e.BeforeDrop = dropped || e.BeforeDrop && 100*keys < recoveredPercent*e.Keys
+	}
+	return entries
+}
+
+// Exists reports whether the backup's file is still in dir. It returns true if that cannot be determined.
+func (e *Entry) Exists(dir string) bool {
+	_, err := os.Stat(filepath.Join(dir, e.File))
+	return !errors.Is(err, os.ErrNotExist)
 }
 
 // NewestWithKeys returns the last of the entries that has any keys, or nil if none does.
@@ -132,21 +155,16 @@ func (s *Store) NewestBeforeLoss(at time.Time) *Entry {
 	return nil
 }
 
-// Prune removes all but the newest keep backups, and returns those that it has deleted. If the backups to keep are all
-// empty, it also spares the newest one with keys, because that one is needed to undo an accidental FLUSHALL.
-func (s *Store) Prune(keep int) (deleted []Entry, spared *Entry, err error) {
+// Prune removes all but the newest keep backups, and returns those that it has deleted. It spares those that are marked
+// BeforeDrop, because they are needed to undo an accidental FLUSHALL, unless the operator has deleted their files.
+func (s *Store) Prune(keep int) (deleted, spared []Entry, err error) {
 	old := s.entries[:max(0, len(s.entries)-keep)]
-	kept := s.entries[len(old):]
-	if NewestWithKeys(kept) == nil {
-		if spared = NewestWithKeys(old); spared != nil {
-			kept = append([]Entry{*spared}, kept...)
-		}
-	}
-	if err := s.writeIndex(kept); err != nil {
+	spared = slices.DeleteFunc(slices.Clone(old), func(e Entry) bool { return !e.BeforeDrop || !e.Exists(s.dir) })
+	if err := s.writeIndex(slices.Concat(spared, s.entries[len(old):])); err != nil {
 		return nil, nil, err
 	}
 	for _, e := range old {
-		if spared != nil && e.File == spared.File {
+		if e.BeforeDrop {
 			continue
 		}
 		if err := s.fs.Remove(e.File); err != nil && !errors.Is(err, os.ErrNotExist) {
