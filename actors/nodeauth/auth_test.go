@@ -247,3 +247,21 @@ func TestRotation(t *testing.T) {
 		}
 	}
 }
+
+// A secret that is only on disk passes a FileCheck, but never yields a connection.
+func TestFileCheckGrantsNoAccess(t *testing.T) {
+	inUse, onDisk := secretOf(Generate()), secretOf(Generate())
+	inUse.reread = func() (Secret, error) { return onDisk, nil }
+	for i, c := range []struct {
+		secret  Secret
+		purpose Purpose
+		want    error
+	}{{onDisk, FileCheck, nil}, {onDisk, Peer, ErrMismatch}, {inUse, FileCheck, ErrMismatch}} {
+		client, server := socketPair(t)
+		accepted := acceptAsync(t, newServer(inUse, Peer, "b"), server)
+		clientErr := c.secret.Connect(t.Context(), client, c.purpose, "b")
+		if serverErr := <-accepted; !errors.Is(clientErr, c.want) || serverErr == nil {
+			t.Errorf("case %d: client %v, server %v", i, clientErr, serverErr)
+		}
+	}
+}

@@ -17,6 +17,9 @@
 // During a rotation a node has two secrets. Each side makes its proof with its first secret and accepts either, just as
 // with gossip packets. A successful handshake therefore shows that the two nodes can also read each other's gossip.
 //
+// The peer port also answers a handshake for the purpose FileCheck. It uses the secret on its disk for that, and then
+// closes the connection. Nodes thus learn that their files agree without trusting a file that only one of them has.
+//
 // The handshake is required with TLS too, so a certificate alone never makes its holder a node, even if one authority
 // signs the certificates of both nodes and clients. Without TLS only the start of a connection is authenticated: an
 // attacker who can read or change packets in transit can read or take over the connection.

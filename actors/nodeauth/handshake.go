@@ -99,6 +99,11 @@ func (s Secret) accept(ctx context.Context, conn net.Conn, purpose Purpose, isRe
 		var refusal error
 		switch {
 		case !h.verify(request[n:], "client", recipient):
+			if purpose == Peer && h.isFileCheck(s, request[n:], recipient) {
+				copy(response[1:], h.proof(h.keys[0], "server", recipient))
+				refusal = io.EOF // The check is complete, and the connection must not be used.
+				break
+			}
 			response[0], refusal = statusMismatch, s.Mismatch()
 		case !isRecipient(recipient):
 			response[0], refusal = statusWrongRecipient, fmt.Errorf("%w (%s)", ErrWrongRecipient, recipient)
@@ -181,4 +186,14 @@ func (h *handshake) verify(proof []byte, role, recipient string) bool {
 	return slices.ContainsFunc(h.keys, func(key []byte) bool {
 		return hmac.Equal(proof, h.proof(key, role, recipient))
 	})
+}
+
+// isFileCheck switches to the FileCheck keys of the secret on disk, and reports whether the client has used one.
+func (h *handshake) isFileCheck(s Secret, proof []byte, recipient string) bool {
+	onDisk, err := s.OnDisk()
+	if err != nil {
+		return false
+	}
+	h.keys = onDisk.Keys(FileCheck)
+	return h.verify(proof, "client", recipient)
 }

@@ -8,6 +8,9 @@ import (
 // maxSecrets is the number of secrets that a node accepts during a rotation.
 const maxSecrets = 2
 
+// maxCatchUpSecrets is the number of secrets that a node accepts while it makes up for missed steps of a rotation.
+const maxCatchUpSecrets = 2 * maxSecrets
+
 // sharedValues is the state that all copies of a Secret share.
 type sharedValues struct {
 	mu        sync.Mutex
@@ -42,6 +45,19 @@ func (s Secret) OnDisk() (Secret, error) {
 		return s, nil
 	}
 	return s.reread()
+}
+
+// StepsTo returns the two intermediate states of a rotation from s to next. Both add the first value of next to the
+// values of s, but only the second signs with it. ok is false if they would exceed maxCatchUpSecrets.
+func (s Secret) StepsTo(next Secret) (accepting, signing Secret, ok bool) {
+	values, first := slices.Clone(s.values()), next.values()[0]
+	if !slices.Contains(values, first) {
+		values = append(values, first)
+	}
+	i := slices.Index(values, first)
+	accepting.shared = &sharedValues{values: values}
+	signing.shared = &sharedValues{values: slices.Concat([]string{first}, values[:i], values[i+1:])}
+	return accepting, signing, len(values) <= maxCatchUpSecrets
 }
 
 // Adopt gives s, which must not be the zero value, the values of next. Open connections are not affected.

@@ -32,7 +32,8 @@ const (
 	GossipEncryption Purpose = "gossip encryption"
 	Gossip           Purpose = "gossip connection"
 	Control          Purpose = "control connection"
-	Peer             Purpose = "peer connection" // includes replication links, which use the same port
+	Peer             Purpose = "peer connection"   // includes replication links, which use the same port
+	FileCheck        Purpose = "secret file check" // compares secret files on the peer port, and grants no access
 	ConsoleTokens    Purpose = "console tokens"
 )
 
@@ -108,8 +109,8 @@ func (s Secret) Mismatch() error {
 			"member's secret file (by default ~/.troupe/%s) and pass it with --cluster-secret-file", ErrMismatch,
 			FileName)
 	}
-	return fmt.Errorf("%w: this node uses %s; to form one cluster, copy that file from a member to the joining node",
-		ErrMismatch, s.file)
+	return fmt.Errorf("%w: this node uses %s; to form one cluster, copy that file from a member to the joining node. "+
+		"If the files are already equal, check the members for the alert \"credentials\"", ErrMismatch, s.file)
 }
 
 // ReadFile reads a secret from a file. It refuses a file that other users can access. As an exception, a root-owned

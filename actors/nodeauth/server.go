@@ -39,7 +39,8 @@ type Server struct {
 }
 
 // Accept runs the server's side of the handshake, after the TLS handshake if conn is a *tls.Conn. It reads nothing
-// beyond the handshake, and closes conn on failure. The error is io.EOF if the client hung up between two messages.
+// beyond the handshake, and closes conn on failure. The error is io.EOF if the client hung up between two messages, or
+// only made a FileCheck.
 //
 // If MaxPending connections are already unauthenticated, Accept closes the oldest rather than the new one. Otherwise
 // anyone could lock out legitimate nodes by holding idle connections.

@@ -282,3 +282,31 @@ func TestCredentialsFollowConfigSet(t *testing.T) {
 	c.restart(c.nodes[0])
 	c.awaitNoProblems()
 }
+
+// A node that has missed all steps of a rotation needs only the final files, and clients notice nothing.
+func TestCredentialStepsMissed(t *testing.T) {
+	t.Parallel()
+	c := startEncrypted(t, tlsDirFlags)
+	c.copyFiles("n1/*", "old-node")
+	c.copyFiles("troupe-tls/client/*", "old-client")
+	tr := startCustomTraffic(t, 1, 1, func(n *node) *redis.Client { return n.client(1) }, len(trafficSteps), c.nodes...)
+	for step := 1; step <= 3; step++ {
+		c.cert(fmt.Sprint("--rotate node-ca,client-ca,secret --step ", step))
+		c.distribute(c.nodes[:2]...)
+		c.awaitStatus("accepted by n1, n2.")
+	}
+	c.awaitStatus("the cluster secret on disk differs")
+	c.distribute(c.nodes[2])
+	c.awaitLogged(c.nodes[2], "cluster secret reloaded", 1)
+	c.awaitNoProblems()
+	for _, n := range c.nodes {
+		for name, err := range c.tryCredentials(n) {
+			if err == nil {
+				t.Errorf("%s still accepts the old %s", n.name, name)
+			}
+		}
+	}
+	tr.stop()
+	c.restart(c.nodes[2])
+	tr.verify(c.nodes[0])
+}

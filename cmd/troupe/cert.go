@@ -40,7 +40,9 @@ After each step, copy the directories to all nodes and clients:
 
     troupe cert --rotate secret --step 1  # accept the new one too
     troupe cert --rotate secret --step 2  # use the new one
-    troupe cert --rotate secret --step 3  # revoke the old one`
+    troupe cert --rotate secret --step 3  # revoke the old one
+
+If a node has missed a step, copy the current directories to all nodes. They catch up without a restart.`
 
 // Names of the files in a directory created by `troupe cert`.
 const (

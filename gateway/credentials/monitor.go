@@ -43,6 +43,7 @@ type Monitor struct {
 	problems   []string        // the problems at the last check, which have been logged
 	candidate  nodeauth.Secret // the secret on disk that was last tried
 	refusal    error           // why candidate was not adopted, or nil if there is no candidate
+	catchingUp bool            // the peers have candidate on disk too, so it is tried at every check
 }
 
 // Start starts a Monitor.
@@ -126,28 +127,49 @@ func (m *Monitor) reloadSecret(ctx context.Context) error {
 		m.refusal = nil
 		return err
 	}
-	if m.refusal != nil && next.Equal(m.candidate) && m.checks%probeEvery != 0 {
+	if m.refusal != nil && !m.catchingUp && next.Equal(m.candidate) && m.checks%probeEvery != 0 {
 		return m.refusal
 	}
-	if m.candidate, m.refusal = next, m.trySecret(ctx, next); m.refusal == nil {
+	if m.candidate, m.refusal = next, m.trySecret(ctx, next, nodeauth.Peer); m.refusal == nil {
 		m.Secret.Adopt(next)
 		m.Logger.Warn("cluster secret reloaded", "file", next.String(), "two_secrets", next.Rotating())
+		return nil
+	}
+	m.refusal = m.trySecret(ctx, next, nodeauth.FileCheck)
+	if m.catchingUp = m.refusal == nil; m.catchingUp {
+		m.refusal = m.catchUp(ctx, next)
 	}
 	return m.refusal
 }
 
+// catchUp makes up for missed steps of a rotation to next, which the peers have on disk too. The node accepts next at
+// once, and signs with it when all peers accept it. reloadSecret drops the old secret when all peers have done the
+// same. The result says why next is not in effect yet.
+func (m *Monitor) catchUp(ctx context.Context, next nodeauth.Secret) error {
+	accepting, signing, ok := m.Secret.StepsTo(next)
+	if !ok {
+		return fmt.Errorf("%s has changed too often during one rotation; restore its previous contents", next)
+	}
+	m.Secret.Adopt(accepting)
+	if m.trySecret(ctx, signing, nodeauth.Peer) == nil {
+		m.Secret.Adopt(signing)
+	}
+	return fmt.Errorf("the nodes are changing over to %s; wait for that before you restart one", next)
+}
+
 // trySecret returns nil if next works with every peer that is not down. Unlike a certificate, a wrong secret would cut
 // the node off immediately, because every gossip packet depends on it.
-func (m *Monitor) trySecret(ctx context.Context, next nodeauth.Secret) error {
+func (m *Monitor) trySecret(ctx context.Context, next nodeauth.Secret, purpose nodeauth.Purpose) error {
 	var probes sync.WaitGroup
 	peers := m.peers()
 	errs := make([]error, len(peers))
 	for i, p := range peers {
 		probes.Go(func() {
-			switch err := m.Server.PeerNet.TrySecret(ctx, &p, next); {
+			switch err := m.Server.PeerNet.TrySecret(ctx, &p, next, purpose); {
+			case errors.Is(err, nodeauth.ErrWrongRecipient): // The peer has restarted, and accepts next.
 			case errors.Is(err, nodeauth.ErrMismatch):
-				errs[i] = fmt.Errorf("%s would cut this node off from %s; complete each step of a rotation on all "+
-					"nodes before the next (see `troupe cert --help`)", next, p.Name)
+				errs[i] = fmt.Errorf("%s would cut this node off from %s; give all nodes the same file, and "+
+					"they adopt it without a restart", next, p.Name)
 			case err != nil && p.State != topology.Down:
 				errs[i] = fmt.Errorf("%s cannot be tested until this node can connect to %s", next, p.Name)
 			}

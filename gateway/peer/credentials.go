@@ -18,7 +18,9 @@ type rejection struct {
 }
 
 // dialAuthenticated dials a member and authenticates with the given secret.
-func (n *Network) dialAuthenticated(ctx context.Context, m *topology.Member, s nodeauth.Secret) (net.Conn, error) {
+func (n *Network) dialAuthenticated(
+	ctx context.Context, m *topology.Member, s nodeauth.Secret, p nodeauth.Purpose,
+) (net.Conn, error) {
 	c, err := network.DialTimeout(ctx, n.Dialer, net.JoinHostPort(m.Host, strconv.Itoa(m.PeerPort)), handshakeTimeout)
 	if err != nil {
 		return nil, err
@@ -28,7 +30,7 @@ func (n *Network) dialAuthenticated(ctx context.Context, m *topology.Member, s n
 	}
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
-	if err := s.Connect(ctx, c, nodeauth.Peer, recipientName(m)); err != nil {
+	if err := s.Connect(ctx, c, p, recipientName(m)); err != nil {
 		return nil, err
 	}
 	return c, nil
@@ -58,12 +60,12 @@ func (n *Network) Rejection(m *topology.Member) error {
 
 // Probe makes a new handshake with a member, in order to update Rejection.
 func (n *Network) Probe(ctx context.Context, m *topology.Member) {
-	n.recordHandshake(m, n.TrySecret(ctx, m, n.Secret))
+	n.recordHandshake(m, n.TrySecret(ctx, m, n.Secret, nodeauth.Peer))
 }
 
-// TrySecret returns nil if this node could connect to a member with the given secret.
-func (n *Network) TrySecret(ctx context.Context, m *topology.Member, s nodeauth.Secret) error {
-	c, err := n.dialAuthenticated(ctx, m, s)
+// TrySecret returns nil if a handshake with a member succeeds with the given secret and purpose.
+func (n *Network) TrySecret(ctx context.Context, m *topology.Member, s nodeauth.Secret, p nodeauth.Purpose) error {
+	c, err := n.dialAuthenticated(ctx, m, s, p)
 	if err == nil {
 		c.Close()
 	}
