@@ -52,6 +52,8 @@ type Config struct {
 	Advertise string
 	// Secret authenticates connections and encrypts all gossip.
 	Secret nodeauth.Secret
+	// OnRejection, if set, is called when a seed or a known member turns out to have another secret. It must not block.
+	OnRejection func(addr string, err error)
 	// Cluster is the cluster's name. ClusterID is its ID, or "" if that is not yet known.
 	Cluster, ClusterID string
 	// ID is the node ID. Incarnation changes every time the process starts.

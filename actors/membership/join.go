@@ -170,6 +170,9 @@ func (m *Membership) joinAll(addrs []string) (joined []string, err error) {
 	wg.Wait()
 	var errs []error
 	for i, err := range results {
+		if errors.Is(err, nodeauth.ErrMismatch) && m.conf.OnRejection != nil {
+			m.conf.OnRejection(triedAddrs[i], err)
+		}
 		if err == nil {
 			joined = append(joined, triedAddrs[i])
 		} else {

@@ -59,6 +59,8 @@ type Config struct {
 	Epoch func() uint64
 	// Secret authenticates every connection, with or without TLS.
 	Secret nodeauth.Secret
+	// OnRejection, if set, is called when a dial fails because of the credentials of either side. It must not block.
+	OnRejection func(addr string, err error)
 	// TLS is nil if messages are not encrypted. The caller decides whether that is allowed.
 	TLS    *certs.Source
 	Logger *slog.Logger
@@ -246,6 +248,9 @@ func (t *Transport) logRejection(addr string, err error) {
 		p.mu.Lock()
 		p.unreachableSince = time.Time{} // The node has responded, so connectionLost must not blame the network.
 		p.mu.Unlock()
+	}
+	if t.config.OnRejection != nil {
+		t.config.OnRejection(addr, err)
 	}
 	if t.mayLog(&t.lastRejectionLog) {
 		t.config.Logger.Warn("handshake with node failed", "address", addr, "error", err)

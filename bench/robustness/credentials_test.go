@@ -310,3 +310,28 @@ func TestCredentialStepsMissed(t *testing.T) {
 	c.restart(c.nodes[2])
 	tr.verify(c.nodes[0])
 }
+
+// A node whose peers reject its credentials neither suggests nor allows a recovery.
+func TestCredentialRejectionPreventsRecovery(t *testing.T) {
+	t.Parallel()
+	c := startEncrypted(t, tlsDirFlags)
+	n := c.nodes[0]
+	c.cert("--out other " + n.host)
+	c.seeds = append(c.seeds, "127.0.0.1:1") // The node would exit if all of its seeds refused it.
+	for files, reason := range map[string]string{nodeauth.FileName: "secrets differ", "*.pem": "unknown authority"} {
+		n.kill()
+		c.distribute(n)
+		c.copyFiles("other/"+n.host+"/"+files, n.name)
+		n.start()
+		c.awaitStatus(reason)
+		for _, command := range []string{"status", "recover --yes"} {
+			out, _ := c.troupe(fmt.Sprintf("cluster %s --host %s --port %d", command, n.host, n.port))
+			if strings.Contains(out, "cluster recover") || !strings.Contains(out, "the handshake with it fails") {
+				t.Errorf("%s with wrong %s: %s", command, files, out)
+			}
+		}
+		if v, err := n.do("TROUPE", "RECOVER", "YES"); !strings.Contains(string(v.Text), "split brain") {
+			t.Errorf("recovery with wrong %s: %s %v", files, v.Format(), err)
+		}
+	}
+}

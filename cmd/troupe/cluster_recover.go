@@ -50,6 +50,9 @@ func recoverCluster(c *cobra.Command, node *nodeClient, confirmer *confirmation)
 		return errors.New("this node has quorum, so there is nothing to recover; to remove a node that is " +
 			"permanently down, run `troupe cluster remove NODE`")
 	}
+	if m.Rejection != "" {
+		return errors.New("a recovery could cause a split brain: " + m.Rejection)
+	}
 	if err := confirmer.confirm(c,
 		fmt.Sprintf("Missing nodes: %s, with %s and %s that no other node has.\n"+
 			"Recovering without them permanently loses these keys, even if the nodes come back.\n"+

@@ -211,6 +211,9 @@ func (j *joiner) tryRegister(ctx context.Context, bootstrap bool, passwordHash s
 
 // joinProgress explains why the node is not a member yet.
 func (j *joiner) joinProgress(err error) string {
+	if advice := j.net.rejections.advice(); advice != "" {
+		return "trying to join the cluster: " + advice
+	}
 	progress := j.raft.quorumProgress()
 	namesMissingNodes := progress != ""
 	if j.data.isOrphan() {

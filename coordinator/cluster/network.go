@@ -25,9 +25,10 @@ type nodeNetwork struct {
 	self  *localNode
 	store *store
 
-	transport *transport.Transport   // nil until startTransport
-	gossip    *membership.Membership // nil until startGossip
-	nodes     addressBook
+	transport  *transport.Transport   // nil until startTransport
+	gossip     *membership.Membership // nil until startGossip
+	nodes      addressBook
+	rejections rejections
 	// joining is the ID of the cluster that this node is trying to join.
 	joining atomic.Pointer[string]
 }
@@ -52,7 +53,8 @@ func (n *nodeNetwork) startTransport() error {
 	for port := first; port < first+tries; port++ {
 		var err error
 		n.transport, err = transport.Start(n.opts.System, transport.Config{
-			Network: n.opts.Network, Bind: n.opts.Bind, Port: port, Advertise: n.opts.Host, ClusterID: n.clusterID,
+			OnRejection: n.rejections.record,
+			Network:     n.opts.Network, Bind: n.opts.Bind, Port: port, Advertise: n.opts.Host, ClusterID: n.clusterID,
 			Self:  func() (string, uint64) { return id, n.self.incarnation },
 			Epoch: n.store.epoch, Secret: n.opts.Secret, TLS: n.opts.TLS, Logger: n.opts.Logger,
 		})
@@ -73,8 +75,9 @@ func (n *nodeNetwork) startTransport() error {
 // startGossip starts gossip. origin is the original ID of this node's cluster, or "" if it has none.
 func (n *nodeNetwork) startGossip(origin string) (err error) {
 	n.gossip, err = membership.Start(membership.Config{
-		Network: n.opts.Network,
-		Name:    n.opts.Name, Bind: n.opts.Bind, Port: n.opts.GossipPort, BasePort: n.opts.basePort,
+		OnRejection: n.rejections.record,
+		Network:     n.opts.Network,
+		Name:        n.opts.Name, Bind: n.opts.Bind, Port: n.opts.GossipPort, BasePort: n.opts.basePort,
 		Advertise: n.opts.Host, Discoverable: n.opts.Discoverable, Secret: n.opts.Secret,
 		Cluster: n.opts.Cluster, ClusterID: origin, ID: n.self.id.ID, Incarnation: n.self.incarnation,
 		ClientPort: n.opts.ClientPort, ActorPort: n.transport.Port(), PeerPort: n.opts.PeerPort, Zone: n.opts.Zone,

@@ -214,6 +214,9 @@ func (g *raftGroup) quorumProgress() string {
 	if id, _ := g.store.cluster(); st.Leader != 0 || len(st.Conf.Voters) == 0 || id == "" {
 		return ""
 	}
+	if advice := g.net.rejections.advice(); advice != "" {
+		return "waiting for quorum: " + advice
+	}
 	var absent []string
 	g.store.read(func(s *catalog.State) {
 		for _, id := range st.Conf.Voters {

@@ -36,6 +36,8 @@ type Missing struct {
 	Nodes  []string
 	Shards int
 	Keys   int64 // Unknown if some shards have no reported count
+	// Rejection describes a failing handshake with a running node, which rules out a recovery. It is usually empty.
+	Rejection string
 }
 
 // recoverer forces a cluster that has lost quorum to continue. If another node performed the recovery, recoverer moves
@@ -53,6 +55,7 @@ type recoverer struct {
 
 // missing returns the nodes and data that a recovery would abandon.
 func (rc *recoverer) missing() (m Missing) {
+	m.Rejection = rc.net.rejections.advice()
 	rc.store.read(func(s *catalog.State) {
 		rc.reports.withLoads(func(loads *catalog.Loads) {
 			known := false
@@ -75,6 +78,9 @@ func (rc *recoverer) run(ctx context.Context) error {
 		return errRecoveryInProgress
 	}
 	defer rc.raft.replacing.Unlock()
+	if advice := rc.net.rejections.advice(); advice != "" && !rc.lease.valid() {
+		return errors.New("a recovery could cause a split brain: " + advice)
+	}
 	if rc.data.isOrphan() {
 		return rc.rebuildCatalog()
 	}

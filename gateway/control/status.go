@@ -87,6 +87,8 @@ type MissingStatus struct {
 	Nodes  []string `json:"nodes"` // node names
 	Shards int      `json:"shards"`
 	Keys   int64    `json:"keys"` // Unknown if any node's count is unknown
+	// Rejection describes a failing handshake with a running node, which rules out a recovery.
+	Rejection string `json:"rejection,omitempty"`
 }
 
 // NodeStatus describes one member.

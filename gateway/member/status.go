@@ -31,7 +31,9 @@ func (m *Member) Status(ctx context.Context) (*control.ClusterStatus, error) {
 
 // addMissing records the missing nodes and their shards in st.
 func addMissing(st *control.ClusterStatus, missing cluster.Missing) {
-	st.Missing = &control.MissingStatus{Nodes: missing.Nodes, Shards: missing.Shards, Keys: missing.Keys}
+	st.Missing = &control.MissingStatus{
+		Nodes: missing.Nodes, Shards: missing.Shards, Keys: missing.Keys, Rejection: missing.Rejection,
+	}
 	for i := range st.Nodes { // a new incarnation of a missing node may be running without its data
 		if n := &st.Nodes[i]; slices.Contains(missing.Nodes, n.Name) && n.State != topology.Down.String() {
 			n.State, n.Since = control.Unreachable, 0

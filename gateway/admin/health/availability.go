@@ -20,6 +20,10 @@ func checkQuorum(c *Cluster) *Finding {
 		missing = strings.Join(st.Missing.Nodes, ", ")
 	}
 	const summary = "This node has lost quorum."
+	if st.Missing != nil && st.Missing.Rejection != "" {
+		return &Finding{Name: "no_quorum", Level: Critical, Summary: summary,
+			Detail: "It is not serving any keys: " + st.Missing.Rejection + "."}
+	}
 	if missing == "" {
 		return &Finding{Name: "no_quorum", Level: Critical, Summary: summary,
 			Detail: "It is not serving any keys. No node is known to be down, so a leader election is in progress or " +

@@ -39,9 +39,8 @@ func (h *handlers) troupeRemove(s *session.Session, r *session.LocalCall) {
 	}
 }
 
-const errRemoveWithoutQuorum reply.Error = "ERR no node can be removed, because this node has lost quorum: restart " +
-	"the nodes that `troupe cluster status` shows as unreachable. Only if they are permanently lost, run `troupe " +
-	"cluster recover`"
+const errRemoveWithoutQuorum reply.Error = "ERR no node can be removed, because this node has lost quorum: " +
+	"`troupe cluster status` shows the reason, and how to restore it"
 
 // removeNode removes a member from the cluster. The member must be down. If the removal would lose keys, confirmed must
 // be true.
@@ -104,7 +103,7 @@ func troupeRecover(s *session.Session, r *session.LocalCall) {
 		if !confirmed {
 			if st, err := c.Status(ctx); err != nil {
 				return nil, err
-			} else if m := st.Missing; m != nil && m.Shards > 0 {
+			} else if m := st.Missing; m != nil && m.Shards > 0 && m.Rejection == "" {
 				return nil, reply.Error(fmt.Sprintf("ERR %s had %s keys in %d shards, which will be permanently lost "+
 					"by a recovery: restart the missing nodes, or run TROUPE RECOVER YES to confirm. If they are "+
 					"still running, there will be two clusters (split brain)",
