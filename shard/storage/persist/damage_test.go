@@ -63,19 +63,13 @@ func TestDamage(t *testing.T) {
 			}
 		}
 	}
-	newest := ""
-	for _, name := range names {
-		if strings.HasSuffix(name, ".log") {
-			newest = name // a missing last segment is indistinguishable from a log that ended earlier
-		}
-	}
 	for _, name := range names { // missing files
 		damaged := n.fs.AfterProcessExit()
 		if err := damaged.Remove(name); err != nil {
 			t.Fatal(err)
 		}
 		if _, _, err := persist.Open(n.options(damaged)); !errors.Is(err, persist.ErrCorrupt) && name != "identity" &&
-			name != newest {
+			name != "bounds" {
 			t.Errorf("without %s: %v", name, err)
 		}
 	}

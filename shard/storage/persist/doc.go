@@ -7,7 +7,8 @@
 //
 // Both kinds of file are sequences of checksummed frames. A crash may leave a torn write at the end of the log, which
 // Open truncates. Any other damage is an error. To tell the two apart, each log frame records the log's durable
-// position at the time of writing: a bad frame before that position is corruption, not a torn write.
+// position at the time of writing: a bad frame before that position is corruption, not a torn write. A separate
+// file records the range of positions that the log must cover, so that Open also detects missing segments.
 //
 // A Spool uses the same frame format to store the data that a replica receives from its primary.
 package persist

@@ -31,6 +31,9 @@ func Open(opts Options) (*Store, *Restored, error) {
 	if err := l.find(names); err != nil {
 		return nil, nil, err
 	}
+	if l.bounds, err = readBounds(opts.FS, names); err != nil {
+		return nil, nil, err
+	}
 	if err := l.readCheckpoints(); err != nil {
 		return nil, nil, err
 	}
@@ -44,7 +47,7 @@ func Open(opts Options) (*Store, *Restored, error) {
 	if err := l.makeDurable(); err != nil {
 		return nil, nil, err
 	}
-	s, err := start(opts, l.segments, l.end)
+	s, err := start(opts, restored.ID, l.segments, l.end)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -80,6 +83,7 @@ type loader struct {
 	opts        Options
 	checkpoints map[int]uint64 // position of the newest checkpoint, by shard
 	segments    []segment
+	bounds      logBounds
 	shards      map[int]*loadedShard
 	promoted    map[int]*keyspace.Keyspace // the results of Options.PromotedData
 	end         uint64                     // position up to which the log has been read
@@ -230,17 +234,28 @@ func (l *loader) readLog(restored *Restored) error {
 			break
 		}
 	}
-	for n, s := range l.shards {
-		if s.position > l.end {
-			return fmt.Errorf("%s is %w: the log ends at position %d, before this checkpoint",
-				checkpointName(n, s.position), ErrCorrupt, l.end)
-		}
+	if err := l.checkComplete(); err != nil {
+		return err
 	}
 	state, err := r.Finish()
 	if err != nil {
 		return errors.Join(ErrCorrupt, err)
 	}
 	restored.State, restored.TruncatedBytes = *state, l.truncated
+	return nil
+}
+
+// checkComplete returns ErrCorrupt if the log that has been read does not cover its bounds and all checkpoints.
+func (l *loader) checkComplete() error {
+	if err := l.bounds.check(l.segments, l.end); err != nil {
+		return err
+	}
+	for n, s := range l.shards {
+		if s.position > l.end {
+			return fmt.Errorf("%s is %w: the log ends at position %d, before this checkpoint",
+				checkpointName(n, s.position), ErrCorrupt, l.end)
+		}
+	}
 	return nil
 }
 
@@ -308,6 +323,9 @@ func (l *loader) truncateTail(i int) error {
 		}
 		l.truncated += int64(len(rest))
 	}
+	if err := l.bounds.check(l.segments[:i+1], l.end); err != nil {
+		return err
+	}
 	for _, seg := range slices.Backward(l.segments[i+1:]) {
 		if err := l.opts.FS.Remove(seg.name()); err != nil {
 			return err
@@ -315,7 +333,7 @@ func (l *loader) truncateTail(i int) error {
 	}
 	seg := l.segments[i]
 	l.segments = l.segments[:i+1]
-	if seg.size < int64(magicBytes) {
+	if seg.size < int64(magicBytes) && i > 0 { // The only segment is kept, because its name records the position.
 		l.segments = l.segments[:i]
 		return l.opts.FS.Remove(seg.name())
 	}

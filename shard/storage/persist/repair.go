@@ -3,8 +3,10 @@ package persist
 import (
 	"bytes"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"hash/crc32"
+	"math"
 	"slices"
 	"strings"
 
@@ -29,15 +31,14 @@ type Damage struct {
 // from checkpoints. The damaged files are kept under another name. With dryRun, it changes nothing and only reports
 // what would be lost. No process may be using the directory.
 func Repair(fs vfs.FS, dryRun bool) ([]Damage, error) {
-	r := &repair{fs: fs, dryRun: dryRun}
+	r := &repair{fs: fs, dryRun: dryRun, neededFrom: math.MaxUint64}
 	names, err := fs.List()
 	if err != nil {
 		return nil, err
 	}
 	l := &loader{opts: Options{FS: fs}}
-	if err := l.find(slices.DeleteFunc(names, func(n string) bool {
-		return strings.HasSuffix(n, tempSuffix)
-	})); err != nil {
+	names = slices.DeleteFunc(names, func(n string) bool { return strings.HasSuffix(n, tempSuffix) })
+	if err := l.find(names); err != nil {
 		return nil, err
 	}
 	for n, position := range l.checkpoints { // iteration order does not matter
@@ -46,7 +47,7 @@ func Repair(fs vfs.FS, dryRun bool) ([]Damage, error) {
 		}
 	}
 	slices.SortFunc(r.damage, func(a, b Damage) int { return strings.Compare(a.File, b.File) })
-	if err := r.repairLog(l.segments); err != nil {
+	if err := r.repairLogAndBounds(l.segments, names); err != nil {
 		return r.damage, err
 	}
 	if dryRun {
@@ -61,6 +62,8 @@ type repair struct {
 	damage []Damage
 	// maxCheckpointPos is the highest position of any checkpoint. The log must continue from there.
 	maxCheckpointPos uint64
+	// neededFrom is the position at which the log must start, or math.MaxUint64 if the directory needs no log.
+	neededFrom uint64
 }
 
 // intactFrames returns the readable frames of a file and the number of unreadable bytes between them. sequential means
@@ -109,7 +112,7 @@ func (r *repair) repairCheckpoint(n int, position uint64) error {
 	if err != nil {
 		return err
 	}
-	r.maxCheckpointPos = max(r.maxCheckpointPos, position)
+	r.maxCheckpointPos, r.neededFrom = max(r.maxCheckpointPos, position), min(r.neededFrom, position)
 	frames, lost := intactFrames(b, checkpointMagic, true)
 	if lost == 0 && len(frames) > 2 && frames[len(frames)-1].end == uint64(len(frames)) &&
 		len(frames[len(frames)-2].body) == 0 {
@@ -173,16 +176,64 @@ func (r *repair) replace(name string, write func(w *checkpointFile) error) error
 	return err
 }
 
-// repairLog truncates the log at the first damage. It leaves a torn write in the last segment for Open to remove.
-func (r *repair) repairLog(segments []segment) error {
-	end, truncated := uint64(0), false
-	if len(segments) > 0 {
-		end = segments[0].start
+// repairLogAndBounds repairs the log, and sets its bounds aside if they are unreadable or no longer true.
+func (r *repair) repairLogAndBounds(segments []segment, names []string) error {
+	bounds, err := readBounds(r.fs, names)
+	unreadable := errors.Is(err, ErrCorrupt)
+	if err != nil && !unreadable {
+		return err
 	}
+	if bounds.directory != 0 {
+		r.neededFrom = min(r.neededFrom, bounds.start)
+	}
+	if len(segments) > 0 {
+		r.neededFrom = min(r.neededFrom, segments[0].start)
+	}
+	reported := len(r.damage)
+	kept, end, err := r.repairLog(segments)
+	if err != nil {
+		return err
+	}
+	outOfBounds := bounds.check(kept, end) != nil
+	tooShort := end < r.maxCheckpointPos || len(kept) == 0 && r.neededFrom != math.MaxUint64
+	if (outOfBounds || tooShort) && len(r.damage) == reported {
+		r.damage = append(r.damage, Damage{"*.log",
+			fmt.Sprintf("an unknown number of changes are lost, because the log is missing from position %d", end)})
+	}
+	if unreadable {
+		r.damage = append(r.damage, Damage{boundsName, "no data is lost, but missing segments cannot be detected"})
+	}
+	if r.dryRun {
+		return nil
+	}
+	if tooShort {
+		err = r.extendToCheckpoints(kept, end)
+	}
+	if err == nil && (unreadable || outOfBounds) {
+		err = r.fs.Rename(boundsName, boundsName+damagedSuffix)
+	}
+	return err
+}
+
+// extendToCheckpoints adds a segment without records, which continues the log from end to the latest checkpoint.
+func (r *repair) extendToCheckpoints(kept []segment, end uint64) error {
+	if n := len(kept); n > 0 { // Open accepts a torn write only at the end of the log.
+		if err := r.fs.Truncate(kept[n-1].name(), kept[n-1].size); err != nil {
+			return err
+		}
+	}
+	name, data := segment{start: end}.name(), appendFrame([]byte(logMagic), max(end, r.maxCheckpointPos), 0)
+	return vfs.WriteAtomic(r.fs, name, name+tempSuffix, vfs.Contents(data))
+}
+
+// repairLog truncates the log at the first damage. It leaves a torn write in the last segment for Open to remove. It
+// returns the segments that remain, with their readable sizes, and the position at which they end.
+func (r *repair) repairLog(segments []segment) (kept []segment, end uint64, err error) {
+	end, truncated := r.neededFrom, false
 	for i, seg := range segments {
 		b, err := r.fs.ReadFile(seg.name())
 		if err != nil {
-			return err
+			return nil, 0, err
 		}
 		if truncated || seg.start != end {
 			truncated = true
@@ -193,12 +244,13 @@ func (r *repair) repairLog(segments []segment) error {
 			})
 			if !r.dryRun {
 				if err := r.fs.Rename(seg.name(), seg.name()+damagedSuffix); err != nil {
-					return err
+					return nil, 0, err
 				}
 			}
 			continue
 		}
 		intactLen, last := intactPrefix(b, end)
+		kept = append(kept, segment{start: seg.start, size: int64(intactLen)})
 		if end = last; intactLen == len(b) || i == len(segments)-1 && isTornWrite(b[intactLen:], end) {
 			continue
 		}
@@ -207,10 +259,11 @@ func (r *repair) repairLog(segments []segment) error {
 			Damage{seg.name(),
 				fmt.Sprintf("%d bytes of changes are lost, starting at byte %d", len(b)-intactLen, intactLen)})
 		if err := r.truncate(seg, b[:intactLen], end); err != nil {
-			return err
+			return nil, 0, err
 		}
+		end = max(end, r.maxCheckpointPos)
 	}
-	return nil
+	return kept, end, nil
 }
 
 // intactPrefix returns the length of the readable prefix of a segment, and the log position at its end.

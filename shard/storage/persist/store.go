@@ -75,6 +75,7 @@ type Store struct {
 	full        atomic.Bool // the disk cannot accept the log at the moment
 	syncer      syncer
 	checkpoints checkpointState
+	bounds      logBounds // guarded by syncer.syncMu
 
 	mu       sync.Mutex
 	segments []segment // the last one is being written
@@ -104,7 +105,7 @@ func (s *Store) SetPolicy(p Policy) {
 }
 
 // start creates a Store that continues the log at position end, and starts writing.
-func start(opts Options, segments []segment, end uint64) (*Store, error) {
+func start(opts Options, id uint64, segments []segment, end uint64) (*Store, error) {
 	opts.SegmentSize = cmp.Or(opts.SegmentSize, segmentBytes)
 	s := &Store{opts: opts, log: opts.Log, segments: segments, end: end}
 	s.policy.Store(int32(opts.Policy))
@@ -114,6 +115,7 @@ func start(opts Options, segments []segment, end uint64) (*Store, error) {
 	if err := opts.FS.SyncDir(); err != nil {
 		return nil, err
 	}
+	s.bounds = logBounds{directory: id, start: s.segments[0].start}
 	s.log.StartAt(end)
 	s.syncer.start(s, end)
 	s.reader = s.log.AddReader(s.consume)
@@ -129,13 +131,19 @@ func (s *Store) SwitchDirectory(fs vfs.FS) (id uint64, err error) {
 	if err := s.Sync(); err != nil {
 		return 0, err
 	}
+	s.syncer.syncMu.Lock()
+	defer s.syncer.syncMu.Unlock()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.opts.FS, s.segments = fs, nil
 	if err := s.startSegment(); err != nil {
 		return 0, err
 	}
-	return id, fs.SyncDir()
+	if err := fs.SyncDir(); err != nil {
+		return 0, err
+	}
+	s.bounds = logBounds{directory: id, start: s.end}
+	return id, nil
 }
 
 // startSegment starts a new segment. The caller must hold s.mu if s is already shared.
@@ -247,6 +255,9 @@ func (s *Store) Close() error {
 	s.log.Flush()
 	s.syncer.stop()
 	s.reader.Close()
+	s.syncer.syncMu.Lock()
+	s.extendBounds(s.syncer.durable.Load())
+	s.syncer.syncMu.Unlock()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.failed.err != nil {
@@ -305,8 +316,11 @@ func (s *Store) removeSegments(upTo uint64) error {
 	for n < len(s.segments)-1 && s.segments[n+1].start <= upTo {
 		n++
 	}
-	old := slices.Clone(s.segments[:n])
+	old, first := slices.Clone(s.segments[:n]), s.segments[n]
 	s.mu.Unlock()
+	if err := s.shrinkBounds(first.start); err != nil {
+		return err
+	}
 	for _, seg := range old { // oldest first, so that an interruption leaves no gap
 		if err := s.opts.FS.Remove(seg.name()); err != nil {
 			return err

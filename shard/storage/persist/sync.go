@@ -142,6 +142,10 @@ func (s *Store) Sync() error {
 	defer sy.syncMu.Unlock()
 	s.mu.Lock()
 	file, end, err := s.file, s.end, s.failed.err
+	var last segment
+	if n := len(s.segments); n > 0 { // There is no segment after a failed SwitchDirectory.
+		last = s.segments[n-1]
+	}
 	s.mu.Unlock()
 	if err != nil {
 		return err
@@ -150,6 +154,7 @@ func (s *Store) Sync() error {
 	if state == stateFailed {
 		return ErrSyncFailed
 	}
+	defer s.extendBounds(last.start) // This writes only until the bounds include a record of the last segment.
 	if end == sy.durable.Load() && len(retired) == 0 {
 		sy.lastDuration.Store(0)
 		return nil

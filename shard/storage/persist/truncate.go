@@ -23,6 +23,14 @@ func Truncate(fs vfs.FS, position, end uint64) error {
 	if len(l.segments) == 0 || l.segments[0].start > position {
 		return fmt.Errorf("the log no longer contains position %d", position)
 	}
+	if slices.Contains(names, boundsName) { // The next Open records new bounds.
+		if err := fs.Remove(boundsName); err != nil {
+			return err
+		}
+	}
+	if err := fs.SyncDir(); err != nil {
+		return err
+	}
 	// Only the checkpoint of a promoted shard can be newer than a recovery point, and it has replaced no other file.
 	for _, name := range names {
 		if _, at, ok := parseCheckpointName(name); ok && at > position {
