@@ -63,3 +63,20 @@ func TestAcknowledgeLossKeepsLaterLosses(t *testing.T) {
 		t.Errorf("losses %+v", s.losses)
 	}
 }
+
+// TestRecoveryReportsALossOnce recovers a cluster on a member that rejoins only afterwards. A member without a disk may
+// have served the emptied shards in between, so its restart is a second loss.
+func TestRecoveryReportsALossOnce(t *testing.T) {
+	for disk, want := range map[uint64]int{7: 1, 0: 2} {
+		s, apply := bootstrapped(t, 2, "a", "b")
+		s.ByID(id("b")).DiskID = disk
+		if err := s.Recover(id("d"), func(m *Member) bool { return m.ID == id("b") }, &Loads{}, 5); err != nil {
+			t.Fatal(err)
+		}
+		join := rejoinEntry("b", 2, 'b', nil, 6)
+		join.GetJoin().Member.DiskId = disk
+		if err := apply(join).Err(); err != nil || len(s.losses) != want || s.shards[0].LostAt != s.losses[want-1].At {
+			t.Errorf("disk %d: losses %+v, error %v", disk, s.losses, err)
+		}
+	}
+}

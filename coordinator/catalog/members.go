@@ -200,12 +200,19 @@ func matchingShards(shards []shard, stored []*troupev1.CatalogStoredShard) map[i
 func (s *State) discardMemoryState(n topology.MemberNumber, e *troupev1.CatalogJoin, at int64) {
 	present := matchingShards(s.shards, e.GetStoredShards())
 	loss := topology.Loss{Kind: topology.LossEmptied, At: at, Node: s.ByNumber(n).Name}
+	sameDisk := s.ByNumber(n).DiskID != 0 && s.ByNumber(n).DiskID == e.GetMember().GetDiskId()
 	for i := range s.shards {
 		sh := &s.shards[i]
 		if sh.MoveTarget == n || sh.Primary == n {
 			sh.MoveTarget, sh.MoveID = 0, 0
 		}
 		if sh.Primary != n {
+			continue
+		}
+		if sameDisk && !present[i] && sh.justEmptied() {
+			// The member never opened the shard, or else its disk would have it, so nothing more has been lost.
+			sh.Epoch++
+			sh.startEmpty()
 			continue
 		}
 		resumePromotion := !present[i] && s.promotionInterrupted(e, sh)
@@ -226,9 +233,19 @@ func (s *State) discardMemoryState(n topology.MemberNumber, e *troupev1.CatalogJ
 // resetEmpty restarts the shard empty at its current epoch, and adds it to loss.
 func (sh *shard) resetEmpty(loss *topology.Loss) {
 	loss.Shards, loss.Keys = loss.Shards+1, loss.Keys+sh.keys
+	sh.startEmpty()
+	sh.recordLostKeys(loss.At)
+}
+
+// justEmptied reports whether the shard restarted empty at its current epoch, and has reported no keys since.
+func (sh *shard) justEmptied() bool {
+	return sh.LostBefore == sh.Epoch && sh.SinceEpoch == sh.Epoch && sh.keys == 0
+}
+
+// startEmpty makes all data from before the shard's current epoch obsolete.
+func (sh *shard) startEmpty() {
 	sh.SinceEpoch, sh.SourceMoveID, sh.PromotedFrom, sh.UnderReplicated, sh.PreferredPrimary = sh.Epoch, 0, 0, false, 0
 	sh.SurvivingReplicas, sh.LostBefore = incarnationSet{}, sh.Epoch
-	sh.recordLostKeys(loss.At)
 }
 
 // recordLostKeys records that the shard lost its data. A node may crash repeatedly, so the loss of an empty shard does

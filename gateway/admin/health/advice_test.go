@@ -154,7 +154,7 @@ func TestAdviceFitsTheSituation(t *testing.T) {
 		}, []string{"Affected shards: 1-2, 11 (slots 10-29, 110-119)."}, reassurance},
 		"lost shards are not all known": {func(_ *Cluster, st *control.ClusterStatus) {
 			st.Losses, st.Shards[1].LostAt = []control.LossStatus{{ID: 1, At: 7, Shards: 3}}, 7
-		}, []string{"Data was lost."}, "Affected shards"},
+		}, []string{"Data was lost.", "an unknown number of keys"}, "Affected shards"},
 	} {
 		c := reporting(threeNodeStatus(2))
 		tc.change(c, c.Status)

@@ -82,5 +82,5 @@ func DescribeLoss(loss control.LossStatus) string {
 	case loss.Keys > 0:
 		return fmt.Sprintf("%s restarted empty, losing about %s", shards, Plural(FormatCount(loss.Keys), "key"))
 	}
-	return shards + " restarted empty; no keys had been reported there"
+	return shards + " restarted empty, losing an unknown number of keys"
 }
