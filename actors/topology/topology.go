@@ -122,7 +122,10 @@ type Status struct {
 	// Restarting is set during a graceful restart: the member is stopping or has stopped, and will soon return with the
 	// same disk. The cluster does not replace it in the meantime.
 	Restarting bool
-	Since      int64 // when State last changed, in Unix milliseconds
+	// BadDisk is set from when the member begins to give up its shards because its disk is full or failing, until it
+	// is up again.
+	BadDisk bool
+	Since   int64 // when State last changed, in Unix milliseconds
 	// DiskReplica is a former in-sync replica of this member that has since restarted, but still has on its disk the
 	// whole log of this member's current incarnation. The field is 0 if there is no such replica.
 	DiskReplica MemberNumber

@@ -117,7 +117,9 @@ func (v *statusView) printNodes(w io.Writer, st *control.ClusterStatus, reports 
 		if n.Stall != "" {
 			state += ", " + v.style.Bad("stalled")
 		}
-		if n.Restarting {
+		if n.BadDisk {
+			state += ", " + v.style.Bad("disk full or failing")
+		} else if n.Restarting {
 			state += ", restart expected"
 		}
 		if n.Witness {

@@ -46,7 +46,7 @@ func (s *State) applyGracefulRestart(e *troupev1.CatalogGracefulRestart) Result 
 	case e.GetBadDisk() && !s.canSpare(m):
 		return refuse(CannotSpare)
 	}
-	m.badDisk = e.GetBadDisk()
+	m.BadDisk = e.GetBadDisk() || m.BadDisk && m.State == topology.Down
 	if m.Restarting = !e.GetExpired(); !m.Restarting && m.State == topology.Down {
 		s.clearPreferredPrimary(m.Number)
 	}
@@ -157,7 +157,7 @@ func (c *Controller) restartActions(s *State, v View) (actions []Action) {
 			continue
 		}
 		if since, down := c.downSince[m.RaftID]; down &&
-			(v.Now-since >= 1000*s.replaceAfterSeconds() || m.badDisk || s.blocksHandoff(m)) {
+			(v.Now-since >= 1000*s.replaceAfterSeconds() || m.BadDisk || s.blocksHandoff(m)) {
 			actions = append(actions, Propose{
 				NewGracefulRestart(m, true, v.At), fmt.Sprint("stop waiting for member ", m.Number, " to restart"),
 			})

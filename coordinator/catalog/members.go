@@ -50,6 +50,7 @@ func (m *Member) setState(down bool, at int64, epoch uint64) {
 	if down != (m.State == topology.Down) {
 		m.livenessEpoch = epoch
 	}
+	m.BadDisk = m.BadDisk && (down || m.Restarting)
 	if m.State != state {
 		m.State, m.Since = state, at
 	}

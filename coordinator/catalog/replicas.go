@@ -272,6 +272,7 @@ func (s *State) applyFailover(e *troupev1.CatalogFailover) Result {
 	// Until it rejoins, the member gets an ID that no process uses, so that its old ID counts as ended (see
 	// Topology.IncarnationEnded).
 	failed.IncarnationID, failed.Incarnation = s.nextIncarnationID(), 0
+	failed.BadDisk = failed.BadDisk || e.GetBadDisk()
 	failed.setState(true, e.GetAt(), s.epoch+1)
 	return changed()
 }

@@ -46,7 +46,7 @@ func (m *Member) encode() *troupev1.CatalogMember {
 		DiskId: m.DiskID, InSyncVersion: m.inSyncVersion, Restarting: m.Restarting, Witness: m.Witness,
 		Announced:   encodeAnnounced(m.Announced),
 		DiskReplica: uint32(m.DiskReplica), TruncateAt: m.TruncateAt, ConsolePort: uint32(m.ConsolePort),
-		BootId: m.bootID, SyncsAlways: m.syncsAlways, BadDisk: m.badDisk,
+		BootId: m.bootID, SyncsAlways: m.syncsAlways, BadDisk: m.BadDisk,
 	}
 	e.InSync, e.Stale = encodeReplicas(m.InSync), encodeReplicas(m.Stale)
 	return e
@@ -98,7 +98,7 @@ func (s *State) Restore(data []byte) error {
 		m.livenessEpoch, m.IncarnationID, m.inSyncVersion =
 			v.GetLivenessEpoch(), topology.IncarnationID(v.GetIncarnationId()), v.GetInSyncVersion()
 		m.DiskReplica, m.TruncateAt = topology.MemberNumber(v.GetDiskReplica()), v.GetTruncateAt()
-		m.badDisk = v.GetBadDisk()
+		m.BadDisk = v.GetBadDisk()
 		if !restoreReplicas(&m.InSync, v.GetInSync()) || !restoreReplicas(&m.Stale, v.GetStale()) {
 			return errors.New("restore catalog: invalid replica set")
 		}

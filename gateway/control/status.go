@@ -123,6 +123,8 @@ type NodeData struct {
 	// Restarting is true during a graceful restart. The node is expected back, so its replicas are not re-created
 	// elsewhere.
 	Restarting bool `json:"restarting"`
+	// BadDisk is true if the node is stopping or has stopped because its disk is full or failing.
+	BadDisk bool `json:"bad_disk"`
 	// InSync lists the nodes that hold a replica of all of this node's shards. Syncing lists those that are receiving a
 	// full sync.
 	InSync  []topology.MemberNumber `json:"in_sync"`
@@ -236,7 +238,7 @@ func StatusOf(topo *topology.Topology) *ClusterStatus {
 			ActorPort: m.ActorPort,
 			PeerPort:  m.PeerPort, ConsolePort: m.ConsolePort, Incarnation: m.Incarnation,
 			NodeData: NodeData{Shards: shardCounts[m.Number], Keys: Unknown, OnDisk: m.DiskID != 0, Witness: m.Witness,
-				Restarting: m.Restarting},
+				Restarting: m.Restarting, BadDisk: m.BadDisk},
 		}
 		st.Nodes[i].InSync, st.Nodes[i].Syncing = replicasOf(topo, m)
 		// m.Stale lists the most recent replica first, so iterating backwards leaves the most recent usable one.

@@ -90,6 +90,10 @@ func TestAdviceFitsTheSituation(t *testing.T) {
 			withoutShards(st, 2, topology.Down)
 			st.Nodes[0].Zone, st.Nodes[1].Zone, st.Nodes[2].Zone, st.Nodes[1].Restarting = "x", "y", "x", true
 		}, []string{"a is down. All data", "Restart a.", "so that b could shut down"}, "cluster remove"},
+		"a node has stopped because of its disk": {func(_ *Cluster, st *control.ClusterStatus) {
+			withoutShards(st, 1, topology.Down)
+			st.Nodes[0].BadDisk = true
+		}, []string{"a has given up its shards, because its disk is full or failing."}, "stopped responding"},
 		"a new node has no data": {func(_ *Cluster, st *control.ClusterStatus) {
 			withoutShards(st, 1, topology.Up)
 			st.Nodes[2].InSync = []topology.MemberNumber{2}
@@ -197,6 +201,10 @@ func TestGracefulShutdownIsNotCalledADrainOrAFailure(t *testing.T) {
 		after := &topology.Member{Status: topology.Status{State: state, Restarting: true}}
 		if got := describeChange(before, after); got != want {
 			t.Errorf("%v: got %q, want %q", state, got, want)
+		}
+		after.BadDisk = true
+		if got := describeChange(before, after); !strings.Contains(got, "disk") {
+			t.Errorf("%v: %q does not name the disk", state, got)
 		}
 	}
 }

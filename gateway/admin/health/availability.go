@@ -110,7 +110,7 @@ func (f *Finding) suggestRemoval(label string, n *control.NodeStatus) {
 func checkDownNodes(c *Cluster) *Finding {
 	st := c.Status
 	down := slices.DeleteFunc(unresponsiveNodes(st), func(n *control.NodeStatus) bool {
-		return n.Shards > 0 || n.Restarting || c.partitionedFrom(n.Number)
+		return n.Shards > 0 || n.Restarting || n.BadDisk || c.partitionedFrom(n.Number)
 	})
 	if len(down) == 0 || !st.Quorum {
 		return nil
@@ -146,6 +146,31 @@ func checkDownNodes(c *Cluster) *Finding {
 	return f
 }
 
+// stoppedForDisk reports whether n, which may be nil, has given up all of its shards because of its disk.
+func stoppedForDisk(n *control.NodeStatus) bool { return n != nil && n.BadDisk && n.Shards == 0 }
+
+// checkDisks reports the nodes that cannot write to their disks. Those that have given up their shards send no stats,
+// so only the catalog knows about them.
+func checkDisks(c *Cluster) *Finding {
+	found := perNode(checkDiskFull)(c)
+	for _, n := range selectNodes(c.Status, stoppedForDisk) {
+		name := DisplayName(n)
+		f := &Finding{Name: "disk_full", Level: Critical,
+			Summary: name + " has given up its shards, because its disk is full or failing.",
+			Detail: "Free up space on the disk of " + name + " or repair it. The node then rejoins by itself, if its " +
+				"process is still running. Remove it only if the disk must be replaced."}
+		if c.Status.Quorum {
+			f.Summary += dataSummary(c)
+			f.suggestRemoval("Remove "+name, n)
+			if quorumCriticalNode(c.Status) != nil {
+				f.Detail += " Until it returns, one more failure could lose quorum."
+			}
+		}
+		found = found.merge(f)
+	}
+	return found
+}
+
 // dataSummary returns the sentences that tell the operator how the absence of a node affects the data. They mention
 // under-replication because a summary is often read without the findings that follow it.
 func dataSummary(c *Cluster) (text string) {
@@ -175,7 +200,7 @@ func downZones(st *control.ClusterStatus, nodes []*control.NodeStatus) (zones []
 // checkRestartingNodes reports nodes that shut down gracefully and whose shards other nodes serve until they return.
 func checkRestartingNodes(c *Cluster) *Finding {
 	st := c.Status
-	stopped := selectNodes(st, func(n *control.NodeStatus) bool { return n.Restarting && n.Shards == 0 })
+	stopped := selectNodes(st, func(n *control.NodeStatus) bool { return n.Restarting && !n.BadDisk && n.Shards == 0 })
 	if len(stopped) == 0 || !st.Quorum {
 		return nil
 	}

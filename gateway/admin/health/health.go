@@ -125,7 +125,7 @@ func (f *Finding) withAction(label, command string) *Finding {
 
 // checks lists the health checks. Findings of equal severity are shown in this order.
 var checks = []func(*Cluster) *Finding{
-	checkQuorum, checkStalledNodes, checkUnavailableShards, checkPartitions, checkDataLoss, perNode(checkDiskFull),
+	checkQuorum, checkStalledNodes, checkUnavailableShards, checkPartitions, checkDataLoss, checkDisks,
 	checkOutOfMemory, perNode(checkMinReplicas), perNode(checkShardCapacity), checkDownNodes, checkRestartingNodes,
 	perNode(checkAdministrator), perNode(checkConfiguredUsers),
 	checkUnderReplicated, checkNodeCount, perNode(checkReplicasOnDisk), perNode(checkLastSave),

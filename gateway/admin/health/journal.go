@@ -97,6 +97,10 @@ func describeChange(before, after *topology.Member) string {
 		return "restarted"
 	case before.State == after.State:
 		return ""
+	case after.State == topology.Down && after.BadDisk:
+		return "stopped because its disk is full or failing"
+	case after.BadDisk:
+		return "began to give up its shards because its disk is full or failing"
 	case after.State == topology.Down && after.Restarting:
 		return "stopped"
 	case after.State == topology.Down:

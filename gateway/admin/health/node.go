@@ -85,7 +85,7 @@ func checkOutputBuffers(n *nodeStats) *Finding {
 }
 
 func checkDiskFull(n *nodeStats) *Finding {
-	if !n.Vitals.DiskFull {
+	if status := n.status.Node(topology.MemberNumber(n.Number)); !n.Vitals.DiskFull || stoppedForDisk(status) {
 		return nil
 	}
 	if len(n.Shards) == 0 {
