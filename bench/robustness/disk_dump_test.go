@@ -56,7 +56,7 @@ func TestDumpIsLoadedIntoLog(t *testing.T) {
 			continue
 		}
 		// Keep only dump.rdb, as if it had been copied here.
-		for _, other := range []string{"log", "node.json", "incarnation.json"} {
+		for _, other := range []string{"catalog", "node.json", "incarnation.json"} {
 			if err := os.RemoveAll(filepath.Join(dir, other)); err != nil {
 				t.Fatal(err)
 			}

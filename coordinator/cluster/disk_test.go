@@ -308,7 +308,7 @@ func TestLogMissing(t *testing.T) {
 		voter = 1
 	}
 	lost, other := old[1-voter].opts, old[voter].opts
-	if err := os.RemoveAll(filepath.Join(lost.Dir, logDir)); err != nil {
+	if err := os.RemoveAll(filepath.Join(lost.Dir, catalogDir)); err != nil {
 		t.Fatal(err)
 	}
 	g.nodes = nil
@@ -392,7 +392,7 @@ func TestRebuild(t *testing.T) {
 	before := n.Topology()
 	n.stop()
 	g.nodes = nil
-	if err := os.RemoveAll(filepath.Join(o.Dir, logDir)); err != nil {
+	if err := os.RemoveAll(filepath.Join(o.Dir, catalogDir)); err != nil {
 		t.Fatal(err)
 	}
 	n = newNode(o)

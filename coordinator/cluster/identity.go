@@ -30,7 +30,7 @@ type identity struct {
 
 const (
 	identityFile = "node.json"
-	logDir       = "log"
+	catalogDir   = "catalog"
 	// tempSuffix ends the name of a file that is still being written.
 	tempSuffix = ".new"
 )
@@ -74,7 +74,7 @@ func openNodeDir(opts *Options) (id identity, nd *nodeDir, err error) {
 		return openMemoryDir(opts)
 	}
 	nd = &nodeDir{dir: opts.Dir, files: vfs.Dir(opts.Files, opts.Dir)}
-	nd.lock, err = vfs.LockDir(opts.Files, filepath.Join(opts.Dir, logDir))
+	nd.lock, err = vfs.LockDir(opts.Files, filepath.Join(opts.Dir, catalogDir))
 	if errors.Is(err, vfs.ErrInUse) {
 		return id, nil, fmt.Errorf("--dir %s is in use by another node: give each node its own --dir", opts.Dir)
 	}
@@ -85,7 +85,7 @@ func openNodeDir(opts *Options) (id identity, nd *nodeDir, err error) {
 		nd.close()
 		return id, nil,
 			fmt.Errorf("cannot read the catalog log in %s (%w): move that directory away to rejoin with a new log",
-				filepath.Join(opts.Dir, logDir), err)
+				filepath.Join(opts.Dir, catalogDir), err)
 	}
 	if id, err = nd.loadIdentity(opts.Disk != nil && len(opts.Disk.StoredShards()) > 0); err != nil {
 		nd.close()

@@ -147,7 +147,7 @@ func TestLostLog(t *testing.T) {
 	g.waitVoters(3)
 	before := n.self.id
 	n.stop()
-	if err := os.RemoveAll(filepath.Join(o.Dir, logDir)); err != nil {
+	if err := os.RemoveAll(filepath.Join(o.Dir, catalogDir)); err != nil {
 		t.Fatal(err)
 	}
 	n = g.start(g.restartOptions(n, false))
