@@ -338,7 +338,11 @@ func (masters sourceMasters) shutdownAdvice() string {
 		advice += "\nWarning: writes could not be blocked on these replicas, so shut them down before their master: " +
 			strings.Join(unblocked, ", ") + "."
 	}
-	if others := masters[0].link.dialer.known.Load().idleNodes(); len(others) > 0 {
+	// A layout that was read just after a failover can still show a replica under its previous master.
+	others := slices.DeleteFunc(masters[0].link.dialer.known.Load().idleNodes(), func(addr string) bool {
+		return slices.Contains(blocked, addr)
+	})
+	if len(others) > 0 {
 		advice += "\nWarning: writes are not blocked on these failed or unused nodes, which could become masters " +
 			"later, so shut them down: " + strings.Join(others, ", ") + "."
 	}
