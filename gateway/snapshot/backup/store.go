@@ -96,8 +96,13 @@ func Open(dir string) (*Store, error) {
 // Close unlocks the directory.
 func (s *Store) Close() error { return s.fs.Close() }
 
-// Add stores an RDB file as a new backup. It fails unless the whole file can be decoded.
+// Add stores an RDB file as a new backup. It fails unless the whole file can be decoded. It also fails if the
+// directory has backups of a cluster with another name, because pruning and restoring would confuse the two.
 func (s *Store) Add(cluster string, started time.Time, afterLoss bool, file io.Reader) (Entry, error) {
+	if n := len(s.entries); n > 0 && s.entries[n-1].Cluster != cluster {
+		return Entry{}, fmt.Errorf("%s holds backups of the cluster %q, but this cluster is named %q; use a separate "+
+			"directory for each cluster", s.dir, s.entries[n-1].Cluster, cluster)
+	}
 	e := Entry{File: started.UTC().Format("2006-01-02T150405.000Z") + ".rdb", Cluster: cluster,
 		Started: started.UTC().Truncate(time.Millisecond), AfterLoss: afterLoss}
 	err := s.writeFile(e.File, func(w io.Writer) error {
