@@ -5,6 +5,7 @@ import (
 	"net"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/troupedb/troupe/actors/topology"
@@ -184,6 +185,13 @@ func (w *watcher) buildView(st *control.ClusterStatus, now time.Time) *view {
 	v.Tasks, c.Stalled = w.tasks.update(jobsOf(st, c.Nodes), now)
 	v.StopAdvice[0], v.StopAdvice[1] = health.StopAdvice(&c)
 	v.Second, v.Findings, v.Hot = newSecondStats(&total), health.Evaluate(&c), health.HotKeys(c.Nodes)
+	if reason := w.srv.Loading.Err(); reason != "" && v.Findings[0].Level == health.Unused {
+		// A node that has not joined knows nothing about the cluster, which must not look as if it were empty.
+		v.Findings[0] = health.Finding{
+			Name: "loading", Level: health.Critical, Summary: "This node is not serving yet.",
+			Detail: strings.TrimPrefix(string(reason), "LOADING "),
+		}
+	}
 	return v
 }
 
