@@ -78,7 +78,7 @@ func Start(opts Options) (*Node, error) {
 	if n.System == nil {
 		n.System = system.New(opts.Logger)
 	}
-	n.Env = saga.NewEnv(table, topology.EvenSlots(0), nil, multiShard)
+	n.Env = saga.NewEnv(table, &topology.Slots{}, nil, multiShard)
 	n.Env.Clock, n.Env.Log, n.Env.KeyCounters.ID = opts.Clock, opts.Log, opts.Seed
 	n.Env.Scripts = script.New(script.Options{Log: scriptLog(opts.Logger)})
 	n.Env.Config.Store(opts.Config)
@@ -88,7 +88,7 @@ func Start(opts Options) (*Node, error) {
 		})
 	}
 	if opts.Shards > 0 {
-		return n, n.Open(opts.Shards, nil, opts.Observers)
+		return n, n.Open(topology.EvenSlots(opts.Shards), nil, opts.Observers)
 	}
 	return n, nil
 }

@@ -20,15 +20,15 @@ type Observers struct {
 // Open starts the shards of a node that was started without any. If data is not nil, it holds the initial keyspace of
 // each shard, and a clustered node must then be the primary of all shards. The node's Env must not be used
 // concurrently.
-func (n *Node) Open(count int, data []*keyspace.Keyspace, o Observers) (err error) {
+func (n *Node) Open(slots *topology.Slots, data []*keyspace.Keyspace, o Observers) (err error) {
 	if n.preloaded = data != nil; !n.preloaded {
-		data = make([]*keyspace.Keyspace, count)
+		data = make([]*keyspace.Keyspace, slots.Shards())
 	}
-	shards, counter := make([]*shard.Handle, count), &engine.KeyCounter{}
+	shards, counter := make([]*shard.Handle, slots.Shards()), &engine.KeyCounter{}
 	for i := range shards {
-		first, slots := topology.SlotRange(i, count)
+		first, count := slots.Range(i)
 		e := engine.New(engine.Options{
-			FirstSlot: first, Slots: slots, Seed: n.opts.Seed + uint64(i), Handlers: n.handlers,
+			FirstSlot: first, Slots: count, Seed: n.opts.Seed + uint64(i), Handlers: n.handlers,
 			Makers: shard.Makers(), Effects: o.Effects,
 			Config: n.Env.Config.Load(), Recorder: n.newRecorder(), Changelog: n.opts.Log.Shard(i),
 			Closed:   n.opts.RecoverShard != nil,
@@ -51,7 +51,7 @@ func (n *Node) Open(count int, data []*keyspace.Keyspace, o Observers) (err erro
 		}
 	}
 	n.Env.LiveKeyCounter, n.Env.Tracking = counter, o.Tracking
-	n.Env.Open(topology.EvenSlots(count), shards)
+	n.Env.Open(slots, shards)
 	n.Env.Cold.Store(n.coldKeys < 0)
 	return nil
 }

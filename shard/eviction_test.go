@@ -55,7 +55,7 @@ func newLimitedNode(t rapid.TB, count int, policy keyspace.Policy, limit int64, 
 	n.actors = system.New(slog.New(slog.DiscardHandler))
 	handlers := engine.Handlers(table, commands)
 	for i := range count {
-		first, slots := topology.SlotRange(i, count)
+		first, slots := topology.EvenSlots(count).Range(i)
 		e := engine.New(engine.Options{
 			FirstSlot: first, Slots: slots, Seed: uint64(i), Handlers: handlers, Effects: n,
 			Config: n.cfg, Memory: &n.memory.Memory, Changelog: log.Shard(i),

@@ -1,25 +1,76 @@
 package topology
 
+import (
+	"errors"
+	"slices"
+)
+
 // SlotCount is the number of hash slots, as in Redis Cluster.
 const SlotCount = 16384
 
-// Slots maps hash slots to shards. It is immutable.
-type Slots struct{ shards int }
+// Slots maps hash slots to shards. It is immutable. The zero value has no shards.
+//
+// Each shard has one non-empty range of slots, and the ranges partition the slots. They can have any size, and need not
+// be in the order of the shards' numbers.
+type Slots struct {
+	firsts []uint32 // the first slot of each shard
+	counts []int
+	shards [SlotCount]uint16
+}
 
-// EvenSlots returns a mapping that divides the slots into n contiguous ranges of nearly equal size. n must be between 1
-// and SlotCount.
-func EvenSlots(n int) *Slots { return &Slots{shards: n} }
+var errRanges = errors.New("the ranges of the shards do not partition the slots")
 
-// SlotRange returns the range of slots that belongs to shard i of n.
-func SlotRange(i, n int) (first, count int) {
-	first = i * SlotCount / n
-	return first, (i+1)*SlotCount/n - first
+// NewSlots returns the mapping in which shard i begins at slot firsts[i] and ends where the next range begins. It
+// returns an error unless the values are distinct slots that include 0.
+func NewSlots(firsts []uint32) (*Slots, error) {
+	bounds := slices.Compact(slices.Sorted(slices.Values(firsts)))
+	if len(bounds) == 0 || len(bounds) < len(firsts) || bounds[0] != 0 || bounds[len(bounds)-1] >= SlotCount {
+		return nil, errRanges
+	}
+	bounds = append(bounds, SlotCount)
+	s := &Slots{firsts: slices.Clone(firsts), counts: make([]int, len(firsts))}
+	for shard, first := range firsts {
+		at, _ := slices.BinarySearch(bounds, first)
+		s.counts[shard] = int(bounds[at+1] - first)
+		for slot := first; slot < bounds[at+1]; slot++ {
+			s.shards[slot] = uint16(shard)
+		}
+	}
+	return s, nil
+}
+
+// EvenSlots returns a mapping that divides the slots into n ascending ranges of nearly equal size. It panics unless n
+// is between 1 and SlotCount.
+func EvenSlots(n int) *Slots {
+	firsts := make([]uint32, n)
+	for i := range firsts {
+		firsts[i] = uint32(i * SlotCount / n)
+	}
+	s, err := NewSlots(firsts)
+	if err != nil {
+		panic(err)
+	}
+	return s
 }
 
 // Shards returns the number of shards.
-func (s *Slots) Shards() int { return s.shards }
+func (s *Slots) Shards() int { return len(s.firsts) }
 
-// Shard returns the shard that owns slot. It is the inverse of SlotRange.
-func (s *Slots) Shard(slot uint16) int {
-	return max((int(slot&(SlotCount-1))+1)*s.shards-1, 0) / SlotCount
+// Shard returns the shard that owns slot.
+func (s *Slots) Shard(slot uint16) int { return int(s.shards[slot&(SlotCount-1)]) }
+
+// Range returns the slots of a shard.
+func (s *Slots) Range(shard int) (first, count int) { return int(s.firsts[shard]), s.counts[shard] }
+
+// Firsts returns the argument of NewSlots, or nil if s is nil. The caller must not modify the result.
+func (s *Slots) Firsts() []uint32 {
+	if s == nil {
+		return nil
+	}
+	return s.firsts
+}
+
+// SameRanges reports whether two mappings are equal. Either may be nil.
+func (s *Slots) SameRanges(other *Slots) bool {
+	return s == other || slices.Equal(s.Firsts(), other.Firsts())
 }

@@ -15,7 +15,7 @@ func TestEvenSlots(t *testing.T) {
 		}
 		next := 0
 		for i := range n {
-			first, count := SlotRange(i, n)
+			first, count := s.Range(i)
 			if first != next || count < SlotCount/n || count > SlotCount/n+1 {
 				t.Fatalf("shard %d of %d has %d slots starting at %d, want start %d", i, n, count, first, next)
 			}
@@ -161,5 +161,23 @@ func TestStoreAdvances(t *testing.T) {
 	}
 	if accepted[writers-1] == 0 {
 		t.Error("no update was accepted")
+	}
+}
+
+func TestUnevenSlots(t *testing.T) {
+	s, err := NewSlots([]uint32{100, SlotCount - 1, 0})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for shard, want := range [][2]int{{100, SlotCount - 101}, {SlotCount - 1, 1}, {0, 100}} {
+		first, count := s.Range(shard)
+		if [2]int{first, count} != want || s.Shard(uint16(first)) != shard || s.Shard(uint16(first+count-1)) != shard {
+			t.Errorf("shard %d has %d slots from %d, want %v", shard, count, first, want)
+		}
+	}
+	for _, bad := range [][]uint32{nil, {1}, {0, 5, 5}, {0, SlotCount}} {
+		if _, err := NewSlots(bad); err == nil {
+			t.Errorf("%v was accepted", bad)
+		}
 	}
 }

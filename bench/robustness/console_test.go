@@ -219,7 +219,7 @@ func TestConsoleScreenshot(t *testing.T) {
 const manyNodesScript = `(async () => {
 	const { view } = await import('/state.js'), one = view.value.nodes[0]
 	const nodes = Array.from({ length: 64 }, (_, i) => ({ ...one, number: i + 1, name: 'node-' + String(i + 1).padStart(2, '0'), in_sync: [(i + 1) % 64 + 1] }))
-	const shards = () => Array.from({ length: 1024 }, (_, i) => ({ primary: i % 64 + 1, up: true, keys: 100, bytes: 1e6 * Math.random(), rate: 100 * Math.random() }))
+	const shards = () => Array.from({ length: 1024 }, (_, i) => ({ slots: [16 * i, 16 * i + 15], primary: i % 64 + 1, up: true, keys: 100, bytes: 1e6 * Math.random(), rate: 100 * Math.random() }))
 	const drawn = () => new Promise(done => requestAnimationFrame(() => setTimeout(done)))
 	view.value = { ...view.value, nodes, shards: shards() }
 	await drawn()

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/bench/history"
 	"github.com/troupedb/troupe/bench/sim/memnet"
 	"github.com/troupedb/troupe/gateway/control"
@@ -31,7 +32,7 @@ type cluster struct {
 	runNode     RunNode
 	journal     *journal
 	random      *rand.Rand
-	shards      int
+	slots       *topology.Slots
 	sharedLoops int // see Node.SharedLoops
 	net         *memnet.Net
 	clients     *memnet.Process // the network of the clients and the operator, which no fault affects
@@ -41,11 +42,28 @@ type cluster struct {
 	processes   sync.WaitGroup     // includes crashed processes that are still stopping
 }
 
+// unevenSlots returns n shards whose ranges differ in size and are in a random order.
+func unevenSlots(seed uint64, n int) *topology.Slots {
+	r, size := rand.New(rand.NewPCG(seed, 1)), topology.SlotCount/n
+	firsts := make([]uint32, n)
+	for shard, position := range r.Perm(n) {
+		if position > 0 {
+			firsts[shard] = uint32(position*size + r.IntN(size*3/4))
+		}
+	}
+	slots, err := topology.NewSlots(firsts)
+	if err != nil {
+		panic(err)
+	}
+	return slots
+}
+
 // newCluster creates the machines without starting their nodes.
 func newCluster(o Options, j *journal) *cluster {
 	r := rand.New(rand.NewPCG(o.Seed, 0))
 	s := o.Scenario
-	c := &cluster{scenario: s, runNode: o.RunNode, journal: j, random: r, shards: pick(r, []int{5, 8, 16})}
+	c := &cluster{scenario: s, runNode: o.RunNode, journal: j, random: r}
+	c.slots = unevenSlots(o.Seed, pick(r, []int{5, 8, 16}))
 	latency := pick(r, []time.Duration{time.Millisecond, 4 * time.Millisecond, 10 * time.Millisecond})
 	c.net = memnet.New(o.Seed, latency)
 	// The addresses are on loopback, so that code that bypasses the simulated network cannot reach another machine.
@@ -59,7 +77,7 @@ func newCluster(o Options, j *journal) *cluster {
 	}
 	c.sharedLoops = int(o.Seed % 3)
 	j.event("scenario %s, seed %d: %d data nodes, %d shards, %d shared loops, latency %v",
-		s.Name, o.Seed, nodes, c.shards, c.sharedLoops, latency)
+		s.Name, o.Seed, nodes, c.slots.Shards(), c.sharedLoops, latency)
 	return c
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/clock"
 	"github.com/troupedb/troupe/actors/network"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/bench/sim/memnet"
 	"github.com/troupedb/troupe/shard/storage/vfs"
 )
@@ -34,7 +35,7 @@ type Node struct {
 	Name, Host        string
 	Join              []string
 	Expect            int
-	Shards            int
+	Slots             *topology.Slots
 	ReplicationFactor int
 	Witness           bool
 	Dir, Sync         string // both are empty if the node keeps nothing on disk
@@ -95,7 +96,7 @@ func (m *machine) start(expect int) {
 	m.process = p
 	m.setClock(m.offset, m.drift)
 	n := Node{
-		Name: m.name, Host: m.host.IP().String(), Expect: expect, Shards: c.shards,
+		Name: m.name, Host: m.host.IP().String(), Expect: expect, Slots: c.slots,
 		ReplicationFactor: c.scenario.ReplicationFactor, Witness: m.witness,
 		Network: p.network, Disk: m.disk.Disk(), Clock: p.clock.Clock(),
 		Logger: c.journal.nodeLogger(ctx, m.name), Terminate: p.terminate,

@@ -20,6 +20,7 @@ func runNode(ctx context.Context, n sim.Node) error {
 	}
 	var current atomic.Pointer[server.Node]
 	cfg.Test = stallHooks(n, &current)
+	cfg.Test.Slots = n.Slots
 	for restart := true; restart; {
 		node, err := server.Join(ctx, cfg)
 		if err != nil {
@@ -92,7 +93,7 @@ func serverConfig(n sim.Node) (server.Config, error) {
 	cfg := server.DefaultConfig()
 	cfg.Network, cfg.Disk, cfg.Clock, cfg.Logger = n.Network, n.Disk, n.Clock, n.Logger
 	cfg.Bind, cfg.Port, cfg.PortExplicit = n.Host, sim.ClientPort, true
-	cfg.Shards, cfg.Loops, cfg.Portable = n.Shards, max(n.SharedLoops, 1), true
+	cfg.Loops, cfg.Portable = max(n.SharedLoops, 1), true
 	cfg.Dump = server.DumpConfig{Dir: n.Dir, Sync: n.Sync}
 	cfg.Notify = func(message string) { n.Logger.Info(message) }
 	status := ""

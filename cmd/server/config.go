@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -13,6 +14,7 @@ import (
 	"github.com/troupedb/troupe/actors/membership"
 	"github.com/troupedb/troupe/actors/network"
 	"github.com/troupedb/troupe/actors/nodeauth"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/cluster"
 	"github.com/troupedb/troupe/coordinator/migrate/mover"
 	"github.com/troupedb/troupe/coordinator/saga"
@@ -66,6 +68,8 @@ type Config struct {
 
 // TestHooks changes the behavior of a node for tests. The zero value changes nothing.
 type TestHooks struct {
+	// Slots, if not nil, holds the shards of a new cluster, instead of Config.Shards ranges of equal size.
+	Slots *topology.Slots
 	// CommitDelay, if not nil, gives the node a log and delays the commit of every change, which simulates a disk or a
 	// replica. With a delay of 0, changes commit immediately.
 	CommitDelay *time.Duration
@@ -215,4 +219,9 @@ type DumpConfig struct {
 	// file. Otherwise Sync is the appendfsync policy, with "" meaning the default.
 	NoLog bool
 	Sync  string
+}
+
+// initialSlots returns the shards of a new cluster, or of a node without one.
+func (c *Config) initialSlots() *topology.Slots {
+	return cmp.Or(c.Test.Slots, topology.EvenSlots(c.Shards))
 }

@@ -39,7 +39,8 @@ func (n *Node) joinAndLoad(ctx context.Context, cfg *Config) (accepting bool, er
 	go func() {
 		if cfg.Cluster == nil {
 			// Without a catalog, every shard is in epoch 1.
-			_, err := n.saver.Load(ctx, slices.Repeat([]uint64{1}, cfg.Shards), cfg.Progress)
+			slots := cfg.initialSlots()
+			_, err := n.saver.Load(ctx, slots, slices.Repeat([]uint64{1}, slots.Shards()), cfg.Progress)
 			joined <- err
 		} else {
 			joined <- n.joinCluster(ctx, cfg)
@@ -63,8 +64,7 @@ func (n *Node) joinAndLoad(ctx context.Context, cfg *Config) (accepting bool, er
 	}
 }
 
-// joinCluster makes the node a cluster member, and updates cfg with the cluster's number of shards and the listener for
-// peers.
+// joinCluster makes the node a cluster member, and updates cfg with the listener for peers.
 func (n *Node) joinCluster(ctx context.Context, cfg *Config) error {
 	c := cfg.Cluster
 	if c.NeededDiskSpace > 0 {
@@ -105,7 +105,7 @@ func (n *Node) joinCluster(ctx context.Context, cfg *Config) error {
 		l.Close()
 		return joinError(err)
 	}
-	cfg.Shards, cfg.PeerListener = n.cluster.Topology().Shards(), l
+	cfg.PeerListener = l
 	return nil
 }
 
@@ -120,11 +120,11 @@ func (n *Node) bootstrapOptions(cfg *Config) cluster.BootstrapOptions {
 		passwordHash = ""
 	}
 	return cluster.BootstrapOptions{
-		Witness: cfg.Cluster.Witness, Isolated: cfg.Cluster.Isolated, Shards: cfg.Shards,
+		Witness: cfg.Cluster.Witness, Isolated: cfg.Cluster.Isolated, Slots: cfg.initialSlots(),
 		PasswordHash: passwordHash, CheckPassword: users.PasswordChecker(n.Server.Table),
 		InitialSettings: func() []string { return slices.Concat(initial, n.saver.BootstrapSettings()) },
-		Prepare: func(ctx context.Context, epochs []uint64) (bool, error) {
-			return n.saver.Load(ctx, epochs, cfg.Progress)
+		Prepare: func(ctx context.Context, slots *topology.Slots, epochs []uint64) (bool, error) {
+			return n.saver.Load(ctx, slots, epochs, cfg.Progress)
 		},
 	}
 }

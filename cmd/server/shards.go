@@ -63,7 +63,11 @@ func (n *Node) awaitRecoveryPoint(ctx context.Context) error {
 // catalog. libraries is nil if the node is not in a cluster.
 func (n *Node) openShards(cfg *Config, libraries *functions.Store) error {
 	observers := coordinator.Observers{Effects: n.hub, Tracking: &n.tracker.Tracking}
-	if err := n.Coordinator.Open(cfg.Shards, n.saver.TakeKeyspaces(), observers); err != nil {
+	slots := cfg.initialSlots()
+	if n.cluster != nil {
+		slots = n.cluster.Topology().Slots
+	}
+	if err := n.Coordinator.Open(slots, n.saver.TakeKeyspaces(), observers); err != nil {
 		return fmt.Errorf("start node: %w", err)
 	}
 	n.sagas.AttachShards()

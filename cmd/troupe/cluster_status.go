@@ -274,7 +274,7 @@ func showShards(w io.Writer, st *control.ClusterStatus, reports []stats.Node, no
 		first, last := &st.Shards[i], &st.Shards[i]
 		keys, epoch := first.Keys, first.Epoch
 		for i++; len(st.Shards) > maxUngroupedShards && i < len(st.Shards) &&
-			sameShardState(first, &st.Shards[i]); i++ {
+			st.Shards[i].FirstSlot == last.LastSlot+1 && sameShardState(first, &st.Shards[i]); i++ {
 			last = &st.Shards[i]
 			epoch = max(epoch, last.Epoch)
 			if keys += last.Keys; last.Keys < 0 {

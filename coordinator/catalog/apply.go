@@ -3,6 +3,7 @@ package catalog
 import (
 	"slices"
 
+	"github.com/troupedb/troupe/actors/topology"
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
 
@@ -110,13 +111,14 @@ func (s *State) dispatch(e *Entry) Result {
 }
 
 func (s *State) applyBootstrap(e *troupev1.CatalogBootstrap) Result {
-	id, name, shards := string(e.GetClusterId()), string(e.GetCluster()), e.GetShards()
+	id, name := string(e.GetClusterId()), string(e.GetCluster())
+	slots, err := topology.NewSlots(e.GetFirstSlots())
 	switch {
 	case s.clusterID == id && id != "":
 		return unchanged()
 	case s.clusterID != "":
 		return refuse(OtherCluster)
-	case !isID(id) || len(name) > MaxText || shards < 1 || shards > MaxShards:
+	case !isID(id) || len(name) > MaxText || err != nil || slots.Shards() > MaxShards:
 		return refuse(Malformed)
 	}
 	m, ok := newMember(e.GetMember(), e.GetAt())
@@ -126,7 +128,7 @@ func (s *State) applyBootstrap(e *troupev1.CatalogBootstrap) Result {
 	m.Number, m.IncarnationID = 1, s.nextIncarnationID()
 	s.clusterID, s.clusterName, s.members, s.clusterVersion =
 		id, name, []Member{m}, e.GetMember().GetMaxClusterVersion()
-	s.shards = make([]shard, shards)
+	s.slots, s.shards = slots, make([]shard, slots.Shards())
 	for i := range s.shards {
 		s.shards[i].Primary, s.shards[i].Epoch, s.shards[i].SinceEpoch = m.Number, 1, 1
 	}

@@ -23,6 +23,8 @@ func (s *State) check() error {
 		return errors.New("invalid cluster ID or epoch")
 	case len(s.members) == 0 || len(s.members) > MaxMembers || len(s.shards) == 0 || len(s.shards) > MaxShards:
 		return fmt.Errorf("invalid size: %d members, %d shards", len(s.members), len(s.shards))
+	case s.slots.Shards() != len(s.shards):
+		return fmt.Errorf("%d slot ranges for %d shards", s.slots.Shards(), len(s.shards))
 	case len(s.settings) > MaxSettings || len(s.scripts) > MaxScripts:
 		return fmt.Errorf("invalid size: %d settings, %d scripts", len(s.settings), len(s.scripts))
 	case max(s.settingsEpoch, s.scriptsEpoch, s.flushEpoch) > s.epoch:

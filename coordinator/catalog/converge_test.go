@@ -51,7 +51,8 @@ func newClusterWorld(t *testing.T, seed uint64) *clusterWorld {
 		w.weights = append(w.weights, minSizeImbalance*w.rng.Int64N(100))
 	}
 	first := w.nodes[0]
-	w.apply(NewBootstrap(id("c"), "", shards, first.m, 0, "replication-factor", fmt.Sprint(1+w.rng.IntN(3))))
+	w.apply(NewBootstrap(id("c"), "", topology.EvenSlots(shards),
+		first.m, 0, "replication-factor", fmt.Sprint(1+w.rng.IntN(3))))
 	w.peers = []Peer{{ID: first.m.RaftID, Voter: true}}
 	return w
 }

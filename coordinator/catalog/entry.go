@@ -20,9 +20,9 @@ type KeyCount struct {
 
 // NewBootstrap returns an entry that creates a cluster with m as its first member. m.Number is ignored. settings holds
 // the initial cluster-wide settings as name-value pairs.
-func NewBootstrap(id, name string, shards int, m Member, at int64, settings ...string) *Entry {
+func NewBootstrap(id, name string, slots *topology.Slots, m Member, at int64, settings ...string) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_Bootstrap{Bootstrap: &troupev1.CatalogBootstrap{
-		ClusterId: []byte(id), Cluster: []byte(name), Shards: uint32(shards), Member: m.encodeSelf(), At: at,
+		ClusterId: []byte(id), Cluster: []byte(name), FirstSlots: slots.Firsts(), Member: m.encodeSelf(), At: at,
 		Settings: encodeSettings(settings),
 	}}}
 }

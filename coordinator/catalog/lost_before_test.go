@@ -71,7 +71,7 @@ func TestLostBeforeAfterFailover(t *testing.T) {
 // TestLostBeforeAfterRebuild verifies that only the missing shards count as lost, and that their epochs are later than
 // those of the stored shards.
 func TestLostBeforeAfterRebuild(t *testing.T) {
-	bootstrap := NewBootstrap(id("c"), "the cluster", 2, testMember("a", 1, 'a'), 1)
+	bootstrap := NewBootstrap(id("c"), "the cluster", topology.EvenSlots(2), testMember("a", 1, 'a'), 1)
 	s, err := Rebuild(bootstrap, id("d"), 0, []topology.StoredShard{{Shard: 1, Epoch: 40}})
 	if err != nil {
 		t.Fatal(err)

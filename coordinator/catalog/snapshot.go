@@ -24,7 +24,7 @@ func (s *State) Snapshot() []byte {
 	for i := range s.members {
 		e.Members = append(e.Members, s.members[i].encode())
 	}
-	e.Shards = encodeShards(s.shards)
+	e.Shards, e.FirstSlots = encodeShards(s.shards), s.slots.Firsts()
 	for _, v := range s.settings {
 		e.Settings = append(e.Settings, &troupev1.CatalogSetting{Name: []byte(v.name), Value: []byte(v.value)})
 	}
@@ -104,7 +104,7 @@ func (s *State) Restore(data []byte) error {
 		}
 		next.members = append(next.members, m)
 	}
-	if next.shards, err = decodeShards(e.GetShards()); err != nil {
+	if err := next.restoreShards(e); err != nil {
 		return err
 	}
 	for _, v := range e.GetSettings() {
@@ -119,6 +119,16 @@ func (s *State) Restore(data []byte) error {
 		return fmt.Errorf("restore catalog: %w", err)
 	}
 	*s = *next
+	return nil
+}
+
+func (s *State) restoreShards(e *troupev1.CatalogSnapshot) (err error) {
+	if s.shards, err = decodeShards(e.GetShards()); err != nil || len(s.shards) == 0 {
+		return err
+	}
+	if s.slots, err = topology.NewSlots(e.GetFirstSlots()); err != nil {
+		return fmt.Errorf("restore catalog: %w", err)
+	}
 	return nil
 }
 

@@ -40,6 +40,7 @@ type State struct {
 	clusterName string
 	memberList
 	incarnationHistory
+	slots  *topology.Slots // the ranges of the shards; nil until the cluster is bootstrapped
 	shards []shard
 	sharedConfig
 	lossLog
@@ -72,6 +73,9 @@ func (s *State) Origin() (id string, recoveries int) {
 // Shards returns the number of shards.
 func (s *State) Shards() int { return len(s.shards) }
 
+// Slots returns the mapping from slots to shards, or nil before bootstrap.
+func (s *State) Slots() *topology.Slots { return s.slots }
+
 // Assignment returns the assignment of shard i.
 func (s *State) Assignment(i int) topology.Assignment { return s.shards[i].Assignment }
 
@@ -88,14 +92,10 @@ func (s *State) ShardCount(n topology.MemberNumber) (count int) {
 	return count
 }
 
-// Topology returns a routing snapshot of the state for the node with ID self. leader and voters are Raft IDs. slots
-// must have the same number of shards as the catalog.
-func (s *State) Topology(slots *topology.Slots, self string, leader uint64, voters []uint64) *topology.Topology {
-	if slots.Shards() != len(s.shards) {
-		panic("catalog: slot map has the wrong number of shards")
-	}
+// Topology returns a routing snapshot of the state for the node with ID self. leader and voters are Raft IDs.
+func (s *State) Topology(self string, leader uint64, voters []uint64) *topology.Topology {
 	topo := &topology.Topology{
-		Slots: slots, Epoch: s.epoch, ClusterID: s.clusterID, ClusterName: s.clusterName,
+		Slots: s.slots, Epoch: s.epoch, ClusterID: s.clusterID, ClusterName: s.clusterName,
 		LastIncarnationID: s.lastIncarnationID, PreviousIncarnations: s.previous, Failovers: s.failovers,
 		ReplicationFactor: s.ReplicationFactor(), ClusterVersion: s.clusterVersion, Losses: s.losses,
 		Members: make([]topology.Member, len(s.members)), Assignments: make([]topology.Assignment, len(s.shards)),

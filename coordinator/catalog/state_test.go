@@ -71,7 +71,8 @@ func randomEntry(t *rapid.T, s *State) *Entry {
 	}
 	return rapid.SampledFrom([]*Entry{
 		NewSettings("a", "1", "b", "2"), NewSettings("a", "2"), NewScriptLoad([]byte("x")), NewScriptLoad([]byte("y")),
-		NewScriptFlush(), NewBalance(true), NewBalance(false), NewBootstrap(id("c"), "c", 4, testMember("a", 1, 1), 0),
+		NewScriptFlush(), NewBalance(true), NewBalance(false), NewBootstrap(id("c"), "c", topology.EvenSlots(4),
+			testMember("a", 1, 1), 0),
 	}).Draw(t, "value")
 }
 
@@ -149,7 +150,7 @@ func TestRandomEntriesPreserveInvariants(t *testing.T) {
 			}
 			return r
 		}
-		apply(3, NewBootstrap(id("c"), "c", 4, testMember("a", 1, 'a'), 1))
+		apply(3, NewBootstrap(id("c"), "c", topology.EvenSlots(4), testMember("a", 1, 'a'), 1))
 		index := uint64(3)
 		for range rapid.IntRange(1, 60).Draw(t, "entries") {
 			index += uint64(rapid.IntRange(1, 3).Draw(t, "gap"))
@@ -211,7 +212,8 @@ func bootstrapped(t *testing.T, shards int, letters ...string) (s *State, apply 
 		}
 		return r
 	}
-	apply(NewBootstrap(id("c"), "the cluster", shards, testMember(letters[0], 1, uint64(letters[0][0])), 1))
+	apply(NewBootstrap(id("c"), "the cluster", topology.EvenSlots(shards),
+		testMember(letters[0], 1, uint64(letters[0][0])), 1))
 	for _, l := range letters[1:] {
 		if err := apply(NewJoin(testMember(l, 1, uint64(l[0])), nil, 1)).Err(); err != nil {
 			t.Fatal(err)
@@ -226,7 +228,7 @@ func TestTopology(t *testing.T) {
 	move := apply(NewMoveBegin(1, 1, id("b"))).Move
 	apply(NewDown(s.ByID(id("c")), 7, nil, 30))
 	slots := topology.EvenSlots(2)
-	got := s.Topology(slots, id("b"), 'a', []uint64{'c', 'a', 99})
+	got := s.Topology(id("b"), 'a', []uint64{'c', 'a', 99})
 	member := func(n topology.MemberNumber, l string) topology.Member {
 		m := testMember(l, 1, 0).Member
 		m.Number, m.IncarnationID, m.Since = n, topology.IncarnationID(n), 1
@@ -403,7 +405,7 @@ func TestRestoreRejectsInvalidState(t *testing.T) {
 func TestMachineReportsResults(t *testing.T) {
 	var got []Result
 	m := &Machine{State: New(), Done: func(_ uint64, r Result) { got = append(got, r) }}
-	m.Apply(1, NewBootstrap(id("c"), "", 1, testMember("a", 1, 1), 0).Encode())
+	m.Apply(1, NewBootstrap(id("c"), "", topology.EvenSlots(1), testMember("a", 1, 1), 0).Encode())
 	m.Apply(2, NewLeft(id("a")).Encode())
 	if len(got) != 2 || !got[0].Changed || !errors.Is(got[1].Err(), NotLeaving) {
 		t.Errorf("unexpected results: %+v", got)
@@ -427,7 +429,8 @@ func TestEveryRefusalHasMessage(t *testing.T) {
 // FuzzApply verifies that no log entry can corrupt the catalog.
 func FuzzApply(f *testing.F) {
 	for _, e := range []*Entry{
-		NewBootstrap(id("c"), "c", 4, testMember("a", 1, 1), 0), NewJoin(testMember("b", 2, 9), []KeyCount{{1, 2}}, 3),
+		NewBootstrap(id("c"), "c", topology.EvenSlots(4),
+			testMember("a", 1, 1), 0), NewJoin(testMember("b", 2, 9), []KeyCount{{1, 2}}, 3),
 		NewLead(3),
 		NewLeaving(id("a"), 1), NewMoveBegin(1, 1, id("b")), NewMoveCommit(1, 12), NewSettings("a", "b"),
 		NewScriptFlush(),
@@ -445,7 +448,7 @@ func FuzzApply(f *testing.F) {
 		for _, hasCluster := range []bool{false, true} {
 			s := New()
 			if hasCluster {
-				s.Apply(9, NewBootstrap(id("c"), "c", 2, testMember("a", 1, 1), 0).Encode())
+				s.Apply(9, NewBootstrap(id("c"), "c", topology.EvenSlots(2), testMember("a", 1, 1), 0).Encode())
 				s.Apply(10, NewJoin(testMember("b", 1, 2), nil, 0).Encode())
 				s.Apply(11, NewMoveBegin(1, 1, id("b")).Encode())
 			}
@@ -474,11 +477,12 @@ func TestInitialSettings(t *testing.T) {
 		}
 		return r.Refused
 	}
-	if r := apply(NewBootstrap(id("c"), "c", 4, testMember("a", 1, 'a'), 1, "", "x")); r != Malformed ||
+	if r := apply(NewBootstrap(id("c"), "c", topology.EvenSlots(4),
+		testMember("a", 1, 'a'), 1, "", "x")); r != Malformed ||
 		s.clusterID != "" {
 		t.Fatalf("bootstrap with an unnamed setting: %v", r)
 	}
-	apply(NewBootstrap(id("c"), "c", 4, testMember("a", 1, 'a'), 1, "pass", "x"))
+	apply(NewBootstrap(id("c"), "c", topology.EvenSlots(4), testMember("a", 1, 'a'), 1, "pass", "x"))
 	if v, _ := s.Setting("pass"); v != "x" || s.SettingsEpoch() != 1 {
 		t.Fatalf("the initial setting is %q at epoch %d", v, s.SettingsEpoch())
 	}

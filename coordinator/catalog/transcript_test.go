@@ -133,7 +133,11 @@ func (tr *transcript) entry(command string, a args) *Entry {
 	subject.inSyncVersion = a.number("in-sync-version", current.inSyncVersion)
 	switch command {
 	case "bootstrap":
-		return NewBootstrap(id(a.values["id"]), "c", int(a.number("shards", 4)), tr.member(a), at)
+		slots := &topology.Slots{}
+		if n := int(a.number("shards", 4)); n > 0 {
+			slots = topology.EvenSlots(n)
+		}
+		return NewBootstrap(id(a.values["id"]), "c", slots, tr.member(a), at)
 	case "lead":
 		return NewLead(a.number("term", 0))
 	case "join":

@@ -249,7 +249,7 @@ func TestStartFails(t *testing.T) {
 		{"give each node its own", func(o *Options) { o.Dir = n.Dir }},
 		{"--bootstrap-expect requires --join", func(o *Options) { o.Join, o.Expect = nil, 2 }},
 		{"1 to 1023 nodes", func(o *Options) { o.Expect = topology.MaxMembers + 1 }},
-		{"0 shards", func(o *Options) { o.Shards = 0 }},
+		{"0 shards", func(o *Options) { o.Slots = &topology.Slots{} }},
 	} {
 		o := g.joiner()
 		c.change(&o)

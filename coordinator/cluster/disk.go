@@ -114,23 +114,24 @@ func (ld *localData) isOrphan() bool {
 	return id == "" && ld.self.id.Cluster != "" && len(ld.storedShards()) > 0
 }
 
-// initialEpochs returns the shard epochs to pass to Options.Prepare, or nil if Prepare must not load saved data.
+// initialShards returns the arguments of Options.Prepare, or nil if Prepare must not load saved data.
 // Loading is allowed if the node bootstraps the cluster, or if it is the only member and has no shards on its Disk.
-func (ld *localData) initialEpochs(bootstrap bool) (epochs []uint64) {
+func (ld *localData) initialShards(bootstrap bool) (slots *topology.Slots, epochs []uint64) {
 	if bootstrap {
-		return slices.Repeat([]uint64{1}, ld.opts.Shards)
+		return ld.opts.Slots, slices.Repeat([]uint64{1}, ld.opts.Slots.Shards())
 	}
 	if ld.opts.Disk != nil && len(ld.opts.Disk.StoredShards()) > 0 {
-		return nil
+		return nil, nil
 	}
 	ld.store.read(func(s *catalog.State) {
 		if m := s.Members(); len(m) == 1 && m[0].ID == ld.self.id.ID {
+			slots = s.Slots()
 			for i := range s.Shards() {
 				epochs = append(epochs, s.Assignment(i).Epoch)
 			}
 		}
 	})
-	return epochs
+	return slots, epochs
 }
 
 // diskMissingError explains what to do when the node's directory does not contain the data that the catalog expects.

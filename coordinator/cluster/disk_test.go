@@ -411,6 +411,9 @@ func TestRebuild(t *testing.T) {
 	}
 	g.add(n)
 	after := n.Topology()
+	if !after.SameRanges(testSlots) {
+		t.Errorf("the shards begin at slots %v, want %v", after.Firsts(), testSlots.Firsts())
+	}
 	if id, r := n.store.origin(); id != before.ClusterID || r.Count != 1 || after.ClusterID == before.ClusterID {
 		t.Errorf("cluster ID is %s, was %s; %d recoveries from origin %s",
 			after.ClusterID, before.ClusterID, r.Count, id)

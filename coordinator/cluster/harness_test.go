@@ -117,7 +117,7 @@ func (g *group) options() Options {
 		Network: network.OS{}, Clock: clock.System(),
 		Name: fmt.Sprint("n", len(g.nodes)+1), Cluster: g.name, Bind: "127.0.0.1", Host: "127.0.0.1",
 		ClientPort: 6000 + len(g.nodes), GossipPort: freePort(g.t), ActorPort: freePort(g.t),
-		Storage: Storage{Files: vfs.OS{}}, BootstrapOptions: BootstrapOptions{Shards: 12},
+		Storage: Storage{Files: vfs.OS{}}, BootstrapOptions: BootstrapOptions{Slots: testSlots},
 	}
 }
 
@@ -351,3 +351,6 @@ func (g *group) leader() (leader *node) {
 	})
 	return leader
 }
+
+// testSlots holds the 12 shards of the tests' clusters. Their ranges are uneven and out of order.
+var testSlots, _ = topology.NewSlots([]uint32{9000, 0, 7, 16000, 300, 4000, 12000, 1, 5000, 15000, 2000, 8000})

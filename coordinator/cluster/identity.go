@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"sync/atomic"
 
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/consensus/wal"
 	"github.com/troupedb/troupe/shard/storage/vfs"
 )
@@ -22,10 +23,25 @@ type identity struct {
 	ID     string `json:"id"`      // 40 hexadecimal digits
 	RaftID uint64 `json:"raft_id"` // changes whenever the node starts a new Raft log
 	// Cluster is the original ID of the node's cluster. It ties the shard data to that cluster even if the Raft log is
-	// lost. Recoveries is how many times the cluster has been recovered, and Shards is the cluster's number of shards.
-	Cluster    string `json:"cluster,omitempty"`
-	Recoveries int    `json:"recoveries,omitempty"`
-	Shards     int    `json:"shards,omitempty"`
+	// lost. Recoveries is how many times the cluster has been recovered, and Ranges holds the slots of its shards.
+	Cluster    string     `json:"cluster,omitempty"`
+	Recoveries int        `json:"recoveries,omitempty"`
+	Ranges     slotRanges `json:"first_slots,omitzero"`
+}
+
+// slotRanges stores a topology.Slots as a JSON array of the shards' first slots.
+type slotRanges struct{ *topology.Slots }
+
+// MarshalJSON implements json.Marshaler.
+func (r slotRanges) MarshalJSON() ([]byte, error) { return json.Marshal(r.Firsts()) }
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (r *slotRanges) UnmarshalJSON(text []byte) (err error) {
+	var firsts []uint32
+	if err = json.Unmarshal(text, &firsts); err == nil {
+		r.Slots, err = topology.NewSlots(firsts)
+	}
+	return err
 }
 
 const (
@@ -118,6 +134,9 @@ func openMemoryDir(opts *Options) (id identity, nd *nodeDir, err error) {
 // data belongs to an existing identity.
 func (nd *nodeDir) loadIdentity(hasData bool) (identity, error) {
 	id, err := nd.readIdentity()
+	if err == nil && id.Cluster != "" && id.Ranges.Slots == nil {
+		err = errors.New("the field first_slots is missing")
+	}
 	if err != nil {
 		return id, fmt.Errorf("cannot read %s (%w): move it away to start as a new node",
 			filepath.Join(nd.dir, identityFile),
@@ -155,12 +174,12 @@ func (nd *nodeDir) resetLog(id identity) (identity, error) {
 	return id, nil
 }
 
-// recordCluster saves which cluster the node belongs to.
-func (nd *nodeDir) recordCluster(id *identity, cluster string, recoveries, shards int) error {
-	if nd.dir == "" || id.Cluster == cluster && id.Recoveries == recoveries {
+// recordCluster saves which cluster the node belongs to, and the slots of its shards.
+func (nd *nodeDir) recordCluster(id *identity, cluster string, recoveries int, slots *topology.Slots) error {
+	if nd.dir == "" || id.Cluster == cluster && id.Recoveries == recoveries && slots.SameRanges(id.Ranges.Slots) {
 		return nil
 	}
-	id.Cluster, id.Recoveries, id.Shards = cluster, recoveries, shards
+	id.Cluster, id.Recoveries, id.Ranges = cluster, recoveries, slotRanges{slots}
 	return nd.writeIdentity(*id)
 }
 

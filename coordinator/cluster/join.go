@@ -55,7 +55,8 @@ func (j *joiner) joinOrBootstrap(ctx, searchCtx context.Context) error {
 			return err
 		}
 		if j.opts.Prepare != nil {
-			if j.data.restored, err = j.opts.Prepare(ctx, j.data.initialEpochs(bootstrap)); err != nil {
+			slots, epochs := j.data.initialShards(bootstrap)
+			if j.data.restored, err = j.opts.Prepare(ctx, slots, epochs); err != nil {
 				return err
 			}
 		}
@@ -164,7 +165,7 @@ func (j *joiner) tryRegister(ctx context.Context, bootstrap bool, passwordHash s
 			return nil // An earlier attempt has succeeded.
 		}
 		initialSettings := j.opts.initialSettings()
-		e := catalog.NewBootstrap(newID(), j.opts.Cluster, j.opts.Shards, j.net.selfMember(), at, initialSettings...)
+		e := catalog.NewBootstrap(newID(), j.opts.Cluster, j.opts.Slots, j.net.selfMember(), at, initialSettings...)
 		if j.opts.Disk != nil {
 			j.opts.Disk.RestartInfo().AddTo(e)
 		}

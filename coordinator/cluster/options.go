@@ -92,8 +92,8 @@ type BootstrapOptions struct {
 	Witness bool
 	// Isolated makes the node a single-node cluster: it joins no other node, and no other node can join it.
 	Isolated bool
-	// Shards is the number of shards in a new cluster.
-	Shards int
+	// Slots holds the shards of a new cluster.
+	Slots *topology.Slots
 	// PasswordHash is the hash of the password that the node was started with, or "". If the leader's CheckPassword
 	// refuses it, Start returns the refusal.
 	PasswordHash string
@@ -106,10 +106,10 @@ type BootstrapOptions struct {
 	InitialSettings func() []string
 	// Prepare, if not nil, is called before the node bootstraps or joins a cluster. If it fails, so does Start.
 	//
-	// If epochs is not nil, it holds the epoch of each shard, and Prepare may load saved data into the shards. Prepare
+	// If epochs is not nil, it holds the epoch of each shard in slots, and Prepare may load data into them. Prepare
 	// reports whether it did. Loading is allowed in two cases: the node is about to bootstrap (other nodes wait in the
 	// meantime), or it is returning as the only member and has nothing on its Disk.
-	Prepare func(ctx context.Context, epochs []uint64) (loaded bool, err error)
+	Prepare func(ctx context.Context, slots *topology.Slots, epochs []uint64) (loaded bool, err error)
 }
 
 // initialSettings returns the result of InitialSettings, or nil if InitialSettings is nil.
@@ -213,8 +213,8 @@ func (o *Options) checkAndSetDefaults() error {
 	case o.Expect < 0 || o.Expect > topology.MaxMembers:
 		return fmt.Errorf("invalid --bootstrap-expect %d: a cluster has 1 to %d nodes", o.Expect, topology.MaxMembers)
 	}
-	if o.Shards < 1 || o.Shards > catalog.MaxShards {
-		return fmt.Errorf("cannot use %d shards: the number must be between 1 and %d", o.Shards, catalog.MaxShards)
+	if n := o.Slots.Shards(); n < 1 || n > catalog.MaxShards {
+		return fmt.Errorf("cannot use %d shards: the number must be between 1 and %d", n, catalog.MaxShards)
 	}
 	// Avoid the standard discovery ports, because other nodes that probe them would warn about a different secret.
 	if o.Isolated {

@@ -20,9 +20,9 @@ func (p PendingNode) Topology() *topology.Topology {
 	self := p.c.net.selfMember().Member
 	self.Number = 1
 	topo := &topology.Topology{
-		Slots: topology.EvenSlots(p.c.self.id.Shards), ClusterID: p.c.self.id.Cluster, ClusterName: p.c.opts.Cluster,
+		Slots: p.c.self.id.Ranges.Slots, ClusterID: p.c.self.id.Cluster, ClusterName: p.c.opts.Cluster,
 		Self: self.Number, Members: []topology.Member{self},
-		Assignments: make([]topology.Assignment, p.c.self.id.Shards),
+		Assignments: make([]topology.Assignment, p.c.self.id.Ranges.Shards()),
 	}
 	for _, stored := range p.c.data.storedShards() {
 		if stored.Shard < len(topo.Assignments) {
@@ -35,8 +35,10 @@ func (p PendingNode) Topology() *topology.Topology {
 // Missing returns the nodes and data that Recover would abandon.
 func (p PendingNode) Missing() Missing {
 	if p.c.data.isOrphan() {
-		return Missing{Nodes: []string{"all other nodes"}, Shards: p.c.self.id.Shards - len(p.c.data.storedShards()),
-			Keys: Unknown, Rejection: p.c.net.rejections.advice()}
+		return Missing{
+			Nodes: []string{"all other nodes"}, Shards: p.c.self.id.Ranges.Shards() - len(p.c.data.storedShards()),
+			Keys: Unknown, Rejection: p.c.net.rejections.advice(),
+		}
 	}
 	return p.c.Missing()
 }

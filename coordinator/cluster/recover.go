@@ -257,7 +257,7 @@ func (rc *recoverer) rebuildCatalog() error {
 		return errNoCatalog
 	}
 	stored, at := rc.data.storedShards(), rc.opts.Clock.UnixMilli()
-	bootstrap := catalog.NewBootstrap(newID(), rc.opts.Cluster, rc.self.id.Shards, rc.net.selfMember(), at,
+	bootstrap := catalog.NewBootstrap(newID(), rc.opts.Cluster, rc.self.id.Ranges.Slots, rc.net.selfMember(), at,
 		rc.opts.initialSettings()...)
 	r, err := rc.raft.runner().ForceNewGroup(func() (applied uint64, err error) {
 		rc.store.mutate(func(s *catalog.State) {
@@ -273,6 +273,6 @@ func (rc *recoverer) rebuildCatalog() error {
 	}
 	rc.raft.replace(r)
 	rc.opts.Logger.Warn("catalog rebuilt from this node's data at operator request", "shards", len(stored),
-		"total_shards", rc.self.id.Shards)
+		"total_shards", rc.self.id.Ranges.Shards())
 	return nil
 }

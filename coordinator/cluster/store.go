@@ -19,7 +19,6 @@ type store struct {
 	state   *catalog.State
 	machine catalog.Machine
 	waiters map[uint64]chan catalog.Result // by request ID
-	slots   *topology.Slots
 	status  consensus.Status
 	// nextClusterID is the ID of the recovered cluster that this node is switching to. It is cleared when that
 	// cluster's snapshot arrives.
@@ -169,10 +168,7 @@ func (s *store) topology() *topology.Topology {
 	if s.state.Shards() == 0 {
 		return nil
 	}
-	if s.slots == nil || s.slots.Shards() != s.state.Shards() {
-		s.slots = topology.EvenSlots(s.state.Shards())
-	}
-	return s.state.Topology(s.slots, s.selfID, s.status.Leader, s.status.Conf.Voters)
+	return s.state.Topology(s.selfID, s.status.Leader, s.status.Conf.Voters)
 }
 
 // selfMember returns this node's member record, if it has one.

@@ -17,7 +17,7 @@ func TestTopologyFollowsShardCountAfterReset(t *testing.T) {
 	for _, shards := range []int{4, 8} {
 		s.reset()
 		s.mutate(func(state *catalog.State) {
-			entry := catalog.NewBootstrap(newID(), "test", shards, self, 1)
+			entry := catalog.NewBootstrap(newID(), "test", topology.EvenSlots(shards), self, 1)
 			if err := state.Apply(1, entry.Encode()).Err(); err != nil {
 				t.Fatal(err)
 			}

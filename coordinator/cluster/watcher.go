@@ -59,12 +59,12 @@ func (w *catalogWatcher) poll() {
 	}
 	w.syncSettings() // Settings go first, so that a lease is never used with outdated ACL users.
 	if w.last == nil || topo.Epoch > w.last.Epoch {
-		if w.last == nil || topo.ClusterID != w.last.ClusterID {
+		if w.last == nil || topo.ClusterID != w.last.ClusterID || !topo.SameRanges(w.last.Slots) {
 			origin, r := w.store.origin()
 			if r.Count > 0 {
 				w.net.gossip.SetRecovery(r)
 			}
-			if err := w.self.dir.recordCluster(&w.self.id, origin, r.Count, topo.Shards()); err != nil {
+			if err := w.self.dir.recordCluster(&w.self.id, origin, r.Count, topo.Slots); err != nil {
 				w.opts.Logger.Error("cannot record cluster ID in --dir", "error", err)
 			}
 		}

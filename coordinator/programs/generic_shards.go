@@ -3,7 +3,6 @@ package programs
 import (
 	"slices"
 
-	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/command"
@@ -421,7 +420,7 @@ func scanFrom(t *saga.Tx, cursor uint64, o *scanOptions) (next uint64, pages [][
 					},
 				})
 			}
-			first, count := topology.SlotRange(shard, t.Shards())
+			first, count := t.Env().Slots.Range(shard)
 			from = uint64(first+count) << data.ScanBits
 			if len(steps) == 0 {
 				cursor = from

@@ -86,7 +86,7 @@ func newLocalNode(t testing.TB, shards int) *localNode {
 		t.Fatal(err)
 	}
 	for i := range shards {
-		first, count := topology.SlotRange(i, shards)
+		first, count := topology.EvenSlots(shards).Range(i)
 		e := engine.New(engine.Options{
 			FirstSlot: first, Slots: count, Seed: uint64(i + 1), Effects: (*localEffects)(n),
 			Handlers: engine.Handlers(table, shard.Commands()), Config: n.config,

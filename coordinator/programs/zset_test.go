@@ -53,7 +53,7 @@ func newZsetNode(t testing.TB, shards int) *zsetNode {
 		t.Fatal(err)
 	}
 	for i := range shards {
-		first, count := topology.SlotRange(i, shards)
+		first, count := topology.EvenSlots(shards).Range(i)
 		e := engine.New(engine.Options{
 			FirstSlot: first, Slots: count, Seed: uint64(i + 1), Effects: (*zsetEffects)(n),
 			Handlers: engine.Handlers(table, shard.Commands()), Config: n.config,

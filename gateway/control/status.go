@@ -212,7 +212,7 @@ func StatusOf(topo *topology.Topology) *ClusterStatus {
 	}
 	shardCounts := map[topology.MemberNumber]int{}
 	for i, assignment := range topo.Assignments {
-		first, count := topology.SlotRange(i, topo.Shards())
+		first, count := topo.Range(i)
 		primary := topo.Member(assignment.Primary)
 		st.Shards[i] = ShardStatus{
 			Shard: i, FirstSlot: first, LastSlot: first + count - 1, Primary: assignment.Primary,

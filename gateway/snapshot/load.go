@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/catalog"
 	"github.com/troupedb/troupe/coordinator/functions"
 	"github.com/troupedb/troupe/coordinator/lifecycle"
@@ -25,7 +26,9 @@ import (
 //
 // The caller passes nil epochs if it finds that other nodes hold the shards. Load then discards any keyspaces that are
 // still waiting for TakeKeyspaces.
-func (sv *Saver) Load(ctx context.Context, epochs []uint64, progress func(string)) (loaded bool, err error) {
+func (sv *Saver) Load(
+	ctx context.Context, slots *topology.Slots, epochs []uint64, progress func(string),
+) (loaded bool, err error) {
 	switch {
 	case epochs == nil && sv.content != nil:
 		sv.content.Close()
@@ -53,7 +56,7 @@ func (sv *Saver) Load(ctx context.Context, epochs []uint64, progress func(string
 		}
 	}
 	began, now := time.Now(), sv.env.Clock.Now()
-	sv.content, err = sv.file.ReadFile(ctx, len(epochs), sv.env.Config.Load(), now, func(read, total int64) {
+	sv.content, err = sv.file.ReadFile(ctx, slots, sv.env.Config.Load(), now, func(read, total int64) {
 		sv.loadProgress.Store(&LoadProgress{Began: began, Read: read, Total: total})
 		progress(fmt.Sprintf("loading %s, %d%%", sv.opts.Name, 100*read/max(total, 1)))
 	})

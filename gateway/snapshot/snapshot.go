@@ -118,7 +118,7 @@ func (svc *Service) attempt(ctx context.Context, begin request) (*Snapshot, *Sou
 			return n != topo.Self && !slices.ContainsFunc(topo.Assignments, owns)
 		})
 	}
-	keys, err := dump.NewSpool(svc.disk, svc.settings.Value("dir"), len(svc.srv.Env.Shards))
+	keys, err := dump.NewSpool(svc.disk, svc.settings.Value("dir"), topo.Slots)
 	if err != nil {
 		return nil, nil, err
 	}

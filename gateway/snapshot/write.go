@@ -77,7 +77,7 @@ func (s *Snapshot) WriteRDB(ctx context.Context, out io.Writer, o WriteOptions) 
 
 // eachShard calls f with the keys of each shard in turn, until f fails. The keys are valid during the call.
 func (s *Snapshot) eachShard(ctx context.Context, f func(*keyspace.Keyspace) error) (err error) {
-	for i := 0; s.Keys != nil && i < len(s.svc.srv.Env.Shards) && err == nil; i++ {
+	for i := 0; s.Keys != nil && i < s.Keys.Shards() && err == nil; i++ {
 		err = s.Keys.WithShard(ctx, i, func(ks *keyspace.Keyspace) error {
 			// Account for the rebuilt shard as transit memory, which does not count toward maxmemory.
 			transit, size := &s.svc.srv.Env.Memory.Transit, ks.Arena.Footprint()

@@ -84,6 +84,7 @@ type nodeReport struct {
 // shardView describes one shard. Replicas are tracked per node, so a shard's replicas are listed in its primary's
 // nodeView.
 type shardView struct {
+	Slots   [2]int                `json:"slots"` // the first and the last slot
 	Primary topology.MemberNumber `json:"primary"`
 	Up      bool                  `json:"up"`
 	To      topology.MemberNumber `json:"to,omitempty"` // destination of a move in progress
@@ -179,6 +180,7 @@ func (w *watcher) buildView(st *control.ClusterStatus, now time.Time) *view {
 	})
 	for i := range st.Shards {
 		s := &v.Shards[i]
+		s.Slots = [2]int{st.Shards[i].FirstSlot, st.Shards[i].LastSlot}
 		s.Primary, s.Up, s.To = st.Shards[i].Primary, st.Shards[i].Up, st.Shards[i].To
 	}
 	v.Baseline = clusterBaseline(c.Nodes)

@@ -51,7 +51,7 @@ func lostRanges(st *control.ClusterStatus) (shards, slots string) {
 			continue
 		}
 		first := i
-		for lost(i + 1) {
+		for lost(i+1) && st.Shards[i+1].FirstSlot == st.Shards[i].LastSlot+1 {
 			i++
 		}
 		unlisted -= i - first + 1

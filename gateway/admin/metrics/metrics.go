@@ -175,7 +175,7 @@ func (c *collector) collectCluster(s sink) {
 		states[topo.Members[i].State]++
 	}
 	for i := range topo.Assignments {
-		_, n := topology.SlotRange(i, topo.Shards())
+		_, n := topo.Range(i)
 		slots += n
 		if m := topo.Member(topo.Assignments[i].Primary); m == nil || m.State == topology.Down {
 			down += n

@@ -96,8 +96,10 @@ type slotRange struct {
 
 // slotRanges returns the maximal slot ranges in slot order.
 func (v *clusterView) slotRanges() (list []slotRange) {
-	for i, assignment := range v.topo.Assignments {
-		first, count := topology.SlotRange(i, len(v.topo.Assignments))
+	for first, count := 0, 0; first < topology.SlotCount && v.topo.Shards() > 0; first += count {
+		shard := v.topo.Shard(uint16(first))
+		assignment := &v.topo.Assignments[shard]
+		_, count = v.topo.Range(shard)
 		if n := len(list); n > 0 && list[n-1].primary == assignment.Primary {
 			list[n-1].last = first + count - 1
 			continue

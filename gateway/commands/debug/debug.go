@@ -193,7 +193,7 @@ func debugLocalNode(srv *session.Server, args [][]byte) {
 	// The remaining subcommands are RELOAD and LOADAOF.
 	for i, h := range srv.Env.Shards {
 		h.Reload(func(ks *keyspace.Keyspace) *keyspace.Keyspace {
-			reloaded, err := dump.RoundTrip(ks, i, len(srv.Env.Shards), srv.Env.Config.Load(), srv.Env.Clock.Now())
+			reloaded, err := dump.RoundTrip(ks, i, srv.Env.Slots, srv.Env.Config.Load(), srv.Env.Clock.Now())
 			if err != nil {
 				slog.Error("DEBUG RELOAD round trip failed; shard left unchanged", "shard", i, "error", err)
 				srv.Stats.RecordPanic(err)

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/snapshot/dump"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
@@ -48,17 +49,18 @@ func encodeRDB(t *testing.T, parts ...*keyspace.Keyspace) []byte {
 // silently lose a value.
 func TestReadAllOrNothing(t *testing.T) {
 	complete := encodeRDB(t, keyspaceWith("a", "b"), keyspaceWith("c"))
-	c, err := dump.Read(bytes.NewReader(complete), 16, engine.DefaultConfig(), time.Now())
+	slots := topology.EvenSlots(16)
+	c, err := dump.Read(bytes.NewReader(complete), slots, engine.DefaultConfig(), time.Now())
 	if err != nil || c.Keys != 3 {
 		t.Fatalf("%+v, %v", c, err)
 	}
 	c.Close()
 	for n := range complete {
-		if _, err := dump.Read(bytes.NewReader(complete[:n]), 16, engine.DefaultConfig(), time.Now()); err == nil {
+		if _, err := dump.Read(bytes.NewReader(complete[:n]), slots, engine.DefaultConfig(), time.Now()); err == nil {
 			t.Errorf("the first %d of %d bytes were accepted as a file", n, len(complete))
 		}
 	}
-	if _, err := dump.Read(bytes.NewReader(encodeRDB(t, keyspaceWith("a"), keyspaceWith("a"))), 16,
+	if _, err := dump.Read(bytes.NewReader(encodeRDB(t, keyspaceWith("a"), keyspaceWith("a"))), slots,
 		engine.DefaultConfig(), time.Now()); err == nil || !strings.Contains(err.Error(), "twice") {
 		t.Errorf("duplicate key: %v", err)
 	}
@@ -98,7 +100,7 @@ func TestFailedWriteKeepsOldFile(t *testing.T) {
 func TestRoundTripKeepsDigests(t *testing.T) {
 	ks := keyspaceWith("a")
 	defer ks.Close()
-	reloaded, err := dump.RoundTrip(ks, 0, 1, engine.DefaultConfig(), time.Now())
+	reloaded, err := dump.RoundTrip(ks, 0, topology.EvenSlots(1), engine.DefaultConfig(), time.Now())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -39,10 +39,10 @@ func (c *Content) Close() {
 	}
 }
 
-// ReadFile loads the whole file for a cluster with the given number of shards; now is passed to Read. If progress is
+// ReadFile loads the whole file for a cluster with the given shards; now is passed to Read. If progress is
 // not nil, it is called periodically with the bytes read so far and the file size.
 func (f *File) ReadFile(
-	ctx context.Context, shards int, cfg *engine.Config, now time.Time, progress func(read, total int64),
+	ctx context.Context, slots *topology.Slots, cfg *engine.Config, now time.Time, progress func(read, total int64),
 ) (*Content, error) {
 	in, err := vfs.Open(f.disk, f.path(0))
 	if err != nil {
@@ -53,7 +53,7 @@ func (f *File) ReadFile(
 	if err != nil {
 		return nil, err
 	}
-	c, err := Read(&progressReader{Reader: in, ctx: ctx, total: before.Size(), report: progress}, shards, cfg, now)
+	c, err := Read(&progressReader{Reader: in, ctx: ctx, total: before.Size(), report: progress}, slots, cfg, now)
 	if err != nil {
 		return nil, err
 	}
@@ -85,16 +85,18 @@ func (r *progressReader) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// Read loads an RDB file for a cluster with the given number of shards. Expiry times are compared with the
+// Read loads an RDB file for a cluster with the given shards. Expiry times are compared with the
 // wall-clock time at. The caller must close the result.
-func Read(in io.Reader, shards int, cfg *engine.Config, at time.Time) (*Content, error) {
-	return read(in, shards, cfg, at, rand.Uint64)
+func Read(in io.Reader, slots *topology.Slots, cfg *engine.Config, at time.Time) (*Content, error) {
+	return read(in, slots, cfg, at, rand.Uint64)
 }
 
 // read implements Read. newSeed returns the hash seed of each keyspace.
-func read(in io.Reader, shards int, cfg *engine.Config, at time.Time, newSeed func() uint64) (*Content, error) {
+func read(
+	in io.Reader, slots *topology.Slots, cfg *engine.Config, at time.Time, newSeed func() uint64,
+) (*Content, error) {
 	now := at.UnixMilli()
-	l, slots := newLoader(shards, cfg, now, newSeed), topology.EvenSlots(shards)
+	l, shards := newLoader(slots, cfg, now, newSeed), slots.Shards()
 	sum, err := rdb.Read(in, rdb.Options{Config: cfg, Now: now, Shards: shards, Shard: slots.Shard, Emit: l.enqueue})
 	keys, loadErr := l.finish()
 	c := &Content{Summary: sum, Shards: l.data}
@@ -131,7 +133,8 @@ type batch struct {
 	ops   []byte
 }
 
-func newLoader(shards int, cfg *engine.Config, now int64, newSeed func() uint64) *loader {
+func newLoader(slots *topology.Slots, cfg *engine.Config, now int64, newSeed func() uint64) *loader {
+	shards := slots.Shards()
 	l := &loader{
 		data: make([]*keyspace.Keyspace, shards), imports: make([]*keyspace.Import, shards),
 		queues:      make([]chan batch, min(shards, runtime.NumCPU())),
@@ -139,7 +142,7 @@ func newLoader(shards int, cfg *engine.Config, now int64, newSeed func() uint64)
 	}
 	makers := shard.Makers()
 	for i := range l.data {
-		first, count := topology.SlotRange(i, shards)
+		first, count := slots.Range(i)
 		l.data[i] = keyspace.New(first, count, newSeed())
 		l.data[i].SetAccessPolicy(cfg.AccessPolicy)
 		l.data[i].Advance(now)

@@ -5,16 +5,17 @@ import (
 	"context"
 	"time"
 
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
 // RoundTrip encodes one shard's keys as RDB and loads them into a new keyspace, which the caller must close. index is
-// the shard's number, and shards is the number of shards in the cluster. now is the node's wall-clock time.
+// the shard's number in slots. now is the node's wall-clock time.
 //
 // The result has the same hash seed as ks, because the shard's replicas keep that seed and compare digests with it.
 func RoundTrip(
-	ks *keyspace.Keyspace, index, shards int, cfg *engine.Config, now time.Time,
+	ks *keyspace.Keyspace, index int, slots *topology.Slots, cfg *engine.Config, now time.Time,
 ) (*keyspace.Keyspace, error) {
 	var file bytes.Buffer
 	w := NewWriter(&file, "", false, now)
@@ -25,7 +26,7 @@ func RoundTrip(
 		return nil, err
 	}
 	_, _, seed := ks.Params()
-	c, err := read(&file, shards, cfg, now, func() uint64 { return seed })
+	c, err := read(&file, slots, cfg, now, func() uint64 { return seed })
 	if err != nil {
 		return nil, err
 	}

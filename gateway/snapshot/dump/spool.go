@@ -17,7 +17,8 @@ import (
 // Spool stores the contents of all shards in a temporary file, as operations for a keyspace.Import, so that only one
 // shard at a time needs to be in memory.
 type Spool struct {
-	file vfs.Handle
+	file  vfs.Handle
+	slots *topology.Slots
 
 	mu      sync.Mutex
 	size    int64
@@ -46,13 +47,13 @@ func TempFile(disk vfs.Disk, dir string) (vfs.Handle, error) {
 	return f, nil
 }
 
-// NewSpool returns an empty spool, backed by a TempFile, for a cluster with the given number of shards.
-func NewSpool(disk vfs.Disk, dir string, shards int) (*Spool, error) {
+// NewSpool returns an empty spool, backed by a TempFile, for a cluster with the given shards.
+func NewSpool(disk vfs.Disk, dir string, slots *topology.Slots) (*Spool, error) {
 	f, err := TempFile(disk, dir)
 	if err != nil {
 		return nil, err
 	}
-	return &Spool{file: f, extents: make([][]extent, shards)}, nil
+	return &Spool{file: f, slots: slots, extents: make([][]extent, slots.Shards())}, nil
 }
 
 // Add appends operations for a shard. It is safe for concurrent use.
@@ -71,6 +72,9 @@ func (s *Spool) Add(index int, ops []byte) error {
 	return nil
 }
 
+// Shards returns the number of shards.
+func (s *Spool) Shards() int { return s.slots.Shards() }
+
 // Size returns the number of bytes added.
 func (s *Spool) Size() int64 {
 	s.mu.Lock()
@@ -81,7 +85,7 @@ func (s *Spool) Size() int64 {
 // WithShard rebuilds a shard's keyspace and passes it to f. Call it only after the last Add. The keyspace is valid only
 // during the call, and its clock is 0 so that no key counts as expired.
 func (s *Spool) WithShard(ctx context.Context, index int, f func(*keyspace.Keyspace) error) error {
-	first, count := topology.SlotRange(index, len(s.extents))
+	first, count := s.slots.Range(index)
 	ks := keyspace.New(first, count, rand.Uint64())
 	defer ks.Close()
 	importer := keyspace.NewImport(ks, shard.Makers())

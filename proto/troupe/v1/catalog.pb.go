@@ -535,9 +535,10 @@ type CatalogBootstrap struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	ClusterId []byte                 `protobuf:"bytes,1,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
 	Cluster   []byte                 `protobuf:"bytes,2,opt,name=cluster,proto3" json:"cluster,omitempty"`
-	Shards    uint32                 `protobuf:"varint,3,opt,name=shards,proto3" json:"shards,omitempty"`
-	Member    *CatalogMember         `protobuf:"bytes,4,opt,name=member,proto3" json:"member,omitempty"`
-	At        int64                  `protobuf:"varint,5,opt,name=at,proto3" json:"at,omitempty"`
+	// The first slot of each shard. A range ends where the next one begins.
+	FirstSlots []uint32       `protobuf:"varint,3,rep,packed,name=first_slots,json=firstSlots,proto3" json:"first_slots,omitempty"`
+	Member     *CatalogMember `protobuf:"bytes,4,opt,name=member,proto3" json:"member,omitempty"`
+	At         int64          `protobuf:"varint,5,opt,name=at,proto3" json:"at,omitempty"`
 	// The initial cluster-wide settings.
 	Settings      []*CatalogSetting `protobuf:"bytes,6,rep,name=settings,proto3" json:"settings,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -588,11 +589,11 @@ func (x *CatalogBootstrap) GetCluster() []byte {
 	return nil
 }
 
-func (x *CatalogBootstrap) GetShards() uint32 {
+func (x *CatalogBootstrap) GetFirstSlots() []uint32 {
 	if x != nil {
-		return x.Shards
+		return x.FirstSlots
 	}
-	return 0
+	return nil
 }
 
 func (x *CatalogBootstrap) GetMember() *CatalogMember {
@@ -3459,8 +3460,10 @@ type CatalogSnapshot struct {
 	// The shards as of the recovery point.
 	RecoveryPointShards []*CatalogShard `protobuf:"bytes,41,rep,name=recovery_point_shards,json=recoveryPointShards,proto3" json:"recovery_point_shards,omitempty"`
 	// The unacknowledged data losses, oldest first, and the ID of the latest loss.
-	Losses        []*CatalogLoss `protobuf:"bytes,20,rep,name=losses,proto3" json:"losses,omitempty"`
-	LastLoss      uint64         `protobuf:"varint,21,opt,name=last_loss,json=lastLoss,proto3" json:"last_loss,omitempty"`
+	Losses   []*CatalogLoss `protobuf:"bytes,20,rep,name=losses,proto3" json:"losses,omitempty"`
+	LastLoss uint64         `protobuf:"varint,21,opt,name=last_loss,json=lastLoss,proto3" json:"last_loss,omitempty"`
+	// The first slot of each shard, as in CatalogBootstrap.
+	FirstSlots    []uint32 `protobuf:"varint,22,rep,packed,name=first_slots,json=firstSlots,proto3" json:"first_slots,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3661,6 +3664,13 @@ func (x *CatalogSnapshot) GetLastLoss() uint64 {
 		return x.LastLoss
 	}
 	return 0
+}
+
+func (x *CatalogSnapshot) GetFirstSlots() []uint32 {
+	if x != nil {
+		return x.FirstSlots
+	}
+	return nil
 }
 
 // CatalogLoss is the encoding of a topology.Loss.
@@ -4010,12 +4020,13 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\btruncate\x18) \x01(\v2\x1a.troupe.v1.CatalogTruncateH\x00R\btruncate\x12E\n" +
 	"\rsettings_swap\x18< \x01(\v2\x1e.troupe.v1.CatalogSettingsSwapH\x00R\fsettingsSwap\x12N\n" +
 	"\x10acknowledge_loss\x18\x19 \x01(\v2!.troupe.v1.CatalogAcknowledgeLossH\x00R\x0facknowledgeLossB\b\n" +
-	"\x06change\"\xdc\x01\n" +
+	"\x06change\"\xe5\x01\n" +
 	"\x10CatalogBootstrap\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\fR\tclusterId\x12\x18\n" +
-	"\acluster\x18\x02 \x01(\fR\acluster\x12\x16\n" +
-	"\x06shards\x18\x03 \x01(\rR\x06shards\x120\n" +
+	"\acluster\x18\x02 \x01(\fR\acluster\x12\x1f\n" +
+	"\vfirst_slots\x18\x03 \x03(\rR\n" +
+	"firstSlots\x120\n" +
 	"\x06member\x18\x04 \x01(\v2\x18.troupe.v1.CatalogMemberR\x06member\x12\x0e\n" +
 	"\x02at\x18\x05 \x01(\x03R\x02at\x125\n" +
 	"\bsettings\x18\x06 \x03(\v2\x19.troupe.v1.CatalogSettingR\bsettings\"!\n" +
@@ -4233,7 +4244,7 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"lostBefore\x12-\n" +
 	"\x12surviving_replicas\x18( \x03(\rR\x11survivingReplicas\x12\x1f\n" +
 	"\vmove_reason\x182 \x01(\rR\n" +
-	"moveReason\"\x92\b\n" +
+	"moveReason\"\xb3\b\n" +
 	"\x0fCatalogSnapshot\x12\x18\n" +
 	"\aapplied\x18\x01 \x01(\x04R\aapplied\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x12\n" +
@@ -4263,7 +4274,9 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\x0erecovery_point\x18( \x01(\v2\x1f.troupe.v1.CatalogRecoveryPointR\rrecoveryPoint\x12K\n" +
 	"\x15recovery_point_shards\x18) \x03(\v2\x17.troupe.v1.CatalogShardR\x13recoveryPointShards\x12.\n" +
 	"\x06losses\x18\x14 \x03(\v2\x16.troupe.v1.CatalogLossR\x06losses\x12\x1b\n" +
-	"\tlast_loss\x18\x15 \x01(\x04R\blastLoss\"\x81\x01\n" +
+	"\tlast_loss\x18\x15 \x01(\x04R\blastLoss\x12\x1f\n" +
+	"\vfirst_slots\x18\x16 \x03(\rR\n" +
+	"firstSlots\"\x81\x01\n" +
 	"\vCatalogLoss\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\rR\x04kind\x12\x0e\n" +

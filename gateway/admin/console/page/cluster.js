@@ -8,7 +8,6 @@ import { ProgressBar, ScreenHeader, squareGrid } from './components.js'
 import { formatBytes, formatPercent, formatRate, formatSeconds, plural } from './format.js'
 import { sumOf } from './lists.js'
 
-const SLOTS = 16384
 const CELL_PIXELS = 27
 const MAX_DETAILED_NODES = 8 // A larger cluster is shown as a grid of thumbnails.
 const STALE_MILLIS = 4000
@@ -105,10 +104,9 @@ function NodeCard({ node, styles }) {
 function ShardCard() {
   const { shards, nodes } = view.value, number = selectedShard.value, shard = shards[number]
   const primary = nodeByNumber(shard.primary), replicas = primary?.in_sync.map(n => nodeByNumber(n)?.name).join(', ')
-  const firstSlot = n => Math.ceil(n * SLOTS / shards.length)
   return html`
     <div class="card minor">
-      <h3>Shard ${number}<span class="muted">slots ${firstSlot(number)} to ${firstSlot(number + 1) - 1}</span></h3>
+      <h3>Shard ${number}<span class="muted">slots ${shard.slots[0]} to ${shard.slots[1]}</span></h3>
       <p>
         ${shard.up ? `Primary: ${primary?.name}` : `Unavailable: ${primary?.name || 'its primary'} is not responding`}
         ${replicas ? `. Replicas: ${replicas}.` : '. No replicas.'}
