@@ -29,7 +29,7 @@ func NewCoordinators(s *actor.ActorSystem, env *saga.Env) (*Coordinators, error)
 // AttachShards makes the shards send their responses to these Coordinators. Call it after the shards are opened and
 // before they are used.
 func (cs *Coordinators) AttachShards() {
-	for _, h := range cs.env.Shards {
+	for _, h := range cs.env.Shards.All() {
 		h.AttachCoordinators(cs)
 	}
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/clock"
 	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/coordinator/shardtable"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
@@ -56,7 +57,7 @@ func newLoggingFixture(t testing.TB, shards int, log *changelog.Log, programs ..
 	node, err := Start(Options{
 		Clock: clock.System(),
 		Log:   log, Shards: shards, Seed: 1, Locals: []*command.Spec{&selectSpec}, Programs: programs,
-		Observers: Observers{Effects: noEffects{}},
+		Observers: shardtable.Observers{Effects: noEffects{}},
 		Config:    engine.DefaultConfig(), Logger: slog.New(slog.DiscardHandler),
 	})
 	if err != nil {
@@ -70,7 +71,7 @@ func newLoggingFixture(t testing.TB, shards int, log *changelog.Log, programs ..
 		served: make(chan string, 64), background: &sync.Mutex{}}
 	t.Cleanup(func() {
 		var keyspaces []*keyspace.Keyspace
-		for _, h := range node.Env.Shards {
+		for _, h := range node.Shards.All() {
 			h.TestingCall(func(e *engine.Engine) { keyspaces = append(keyspaces, e.KS) })
 		}
 		node.Stop()
@@ -176,7 +177,7 @@ func (f *fixture) runSingleKey(argv ...string) string {
 	out := &reply.Writer{}
 	done := make(chan struct{})
 	keySlot := slot.Of(args[info.KeyPos])
-	f.node.Env.Shards[f.node.Env.Slots.Shard(keySlot)].SendRequest(&engine.Request{
+	f.node.Shards.Get(f.node.Env.Slots.Shard(keySlot)).SendRequest(&engine.Request{
 		Cmd: info, DB: f.db, Slot: keySlot, Key: info.KeyPos, Args: args, Out: out, Now: f.now, Done: func() {
 			close(done)
 		},
@@ -188,7 +189,7 @@ func (f *fixture) runSingleKey(argv ...string) string {
 // onShard runs fn on a shard and waits for it to finish.
 func (f *fixture) onShard(shardIndex int, fn func(e *engine.Engine)) {
 	done := make(chan struct{})
-	f.node.Env.Shards[shardIndex].TestingSend(func(e *engine.Engine) { fn(e); close(done) })
+	f.node.Shards.Get(shardIndex).TestingSend(func(e *engine.Engine) { fn(e); close(done) })
 	<-done
 }
 
@@ -211,7 +212,7 @@ func (f *fixture) settle() {
 
 // leftovers describes the saga state that the shards and coordinators still hold. It returns "" if there is none.
 func (f *fixture) leftovers() (report string) {
-	for i := range f.node.Env.Shards {
+	for i := range f.node.Shards.All() {
 		f.onShard(i, func(e *engine.Engine) {
 			if e.SagaCount() != 0 || e.AnyLocked() {
 				report += fmt.Sprintf("shard %d: %d sagas, locked %v\n", i, e.SagaCount(), e.AnyLocked())

@@ -208,7 +208,7 @@ func (c *testClient) unwatch() {
 // dump returns a sorted description of all keys.
 func (f *fixture) dump() string {
 	var lines []string
-	for i := range f.node.Env.Shards {
+	for i := range f.node.Shards.All() {
 		f.onShard(i, func(e *engine.Engine) {
 			for db := range keyspace.Databases {
 				var keys []string

@@ -17,7 +17,7 @@ func newBatchFixture(t *testing.T) (*fixture, *fakePeers, *loop) {
 	topo := *f.node.Env.Topology.Load()
 	topo.Epoch, topo.Members = topo.Epoch+1, slices.Clone(topo.Members)
 	topo.Members[2].State = topology.Up
-	f.node.ApplyTopology(&topo, nil)
+	f.node.Shards.Apply(&topo, nil)
 	l := &loop{posted: make(chan func(), 1024)}
 	batcher := f.sagas.NewBatcher()
 	batcher.queues[planReads].maxCalls = 2
@@ -85,7 +85,7 @@ func TestBatchingWithDeadMember(t *testing.T) {
 	topo := *f.node.Env.Topology.Load()
 	topo.Epoch, topo.Assignments = topo.Epoch+1, slices.Clone(topo.Assignments)
 	topo.Assignments[downShard] = topology.Assignment{Primary: 2, Epoch: 2}
-	if f.node.ApplyTopology(&topo, nil); !batched(downShard) {
+	if f.node.Shards.Apply(&topo, nil); !batched(downShard) {
 		t.Error("a call was not batched after its shard failed over")
 	}
 }

@@ -11,7 +11,7 @@ import (
 // This file routes the messages of the commit protocol, which are addressed to shards, by the node's topology.
 
 // ShardCount implements txn.Catalog.
-func (cs *Coordinators) ShardCount() int { return len(cs.env.Shards) }
+func (cs *Coordinators) ShardCount() int { return cs.env.Shards.Len() }
 
 // LostBefore implements txn.Catalog.
 func (cs *Coordinators) LostBefore(shard int) uint64 {
@@ -83,7 +83,7 @@ func (cs *Coordinators) postMessage(m *txn.Message) {
 			Kind: engine.TaskMessage, Message: m, Now: cs.runtime.Now(),
 			Work: engine.Work{Shard: to.Shard, Epoch: to.Epoch},
 		}
-		cs.env.Shards[to.Shard].SendTask(t.CloneForSend())
+		cs.env.Shards.Get(to.Shard).SendTask(t.CloneForSend())
 	}
 }
 

@@ -1,20 +1,22 @@
 package coordinator
 
 import (
-	"cmp"
 	"fmt"
 	"log/slog"
 
 	"github.com/asynkron/protoactor-go/actor"
 	"github.com/troupedb/troupe/actors/clock"
+	"github.com/troupedb/troupe/actors/invariants"
 	"github.com/troupedb/troupe/actors/system"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/programs"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/coordinator/script"
+	"github.com/troupedb/troupe/coordinator/shardtable"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/slot"
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
@@ -25,14 +27,7 @@ type Node struct {
 	System *actor.ActorSystem
 	Table  *command.Table
 	Env    *saga.Env
-
-	opts     Options
-	handlers []engine.Handler
-	coldKeys int64
-	// promoted holds the recovered state of each failed primary that this node has replaced. ApplyTopology uses it.
-	promoted map[topology.IncarnationID]*RecoveredState
-	// preloaded is set if the shards were loaded from a file and no topology has been applied yet.
-	preloaded bool
+	Shards *shardtable.Table
 }
 
 // Options configures a Node.
@@ -47,20 +42,17 @@ type Options struct {
 	Programs []saga.Command
 	// ShardCommands are commands that run on shards, in addition to the built-in ones.
 	ShardCommands []engine.Command
-	// Shadows keeps a copy of each shard that is built only from its change records, and compares the two after every
-	// command. It is meant for tests, and is always on in a build with the invariants tag.
-	Shadows bool
 	// Observers is passed to Open if Shards is not 0.
-	Observers Observers
+	Observers shardtable.Observers
 	Config    *engine.Config
 	Clock     *clock.Clock
 	Logger    *slog.Logger
-	// ColdKeys is the number of keys on the node above which lookups are prefetched (see shard.Prefetcher). Zero means
-	// shard.PrefetchMinKeys, and -1 means always.
-	ColdKeys int
-	// Log receives the shards' changes. It may be nil. If it starts out disabled, EnableLog enables it.
+
+	// The remaining fields are described in shardtable.Options. The invariants build tag always turns Shadows on.
+	Shadows      bool
+	ColdKeys     int
 	Log          *changelog.Log
-	RecoverShard func(shard int) RecoveredShard // see RecoveredShard; nil if the node has no disk
+	RecoverShard func(shard int) shardtable.RecoveredShard
 }
 
 // Start builds the command table and, if opts.Shards is not 0, starts the shards.
@@ -71,26 +63,33 @@ func Start(opts Options) (*Node, error) {
 	if err != nil {
 		return nil, fmt.Errorf("command table: %w", err)
 	}
-	n := &Node{
-		System: opts.System, Table: table, opts: opts, handlers: engine.Handlers(table, engineCommands),
-		coldKeys: int64(cmp.Or(opts.ColdKeys, shard.PrefetchMinKeys)),
-	}
+	n, handlers := &Node{System: opts.System, Table: table}, engine.Handlers(table, engineCommands)
 	if n.System == nil {
 		n.System = system.New(opts.Logger)
 	}
-	n.Env = saga.NewEnv(table, &topology.Slots{}, nil, multiShard)
-	n.Env.Clock, n.Env.Log, n.Env.KeyCounters.ID = opts.Clock, opts.Log, opts.Seed
+	n.Shards = shardtable.New(shardtable.Options{
+		System: n.System, Handlers: handlers, Seed: opts.Seed, Clock: opts.Clock, Log: opts.Log,
+		RecoverShard: opts.RecoverShard, Shadows: opts.Shadows || invariants.Enabled, ColdKeys: opts.ColdKeys,
+	})
+	n.Env = saga.NewEnv(table, n.Shards, multiShard)
+	n.Env.Clock, n.Env.Log = opts.Clock, opts.Log
 	n.Env.Scripts = script.New(script.Options{Log: scriptLog(opts.Logger)})
 	n.Env.Config.Store(opts.Config)
 	n.Env.NewWorkspace = func() *engine.Engine {
 		return engine.New(engine.Options{
-			Slots: slot.Count, Seed: opts.Seed, Handlers: n.handlers, Effects: noopEffects{},
+			Slots: slot.Count, Seed: opts.Seed, Handlers: handlers, Effects: noopEffects{},
 		})
 	}
 	if opts.Shards > 0 {
 		return n, n.Open(topology.EvenSlots(opts.Shards), nil, opts.Observers)
 	}
 	return n, nil
+}
+
+// Open starts the shards of a node that was started without any; see shardtable.Table.Open.
+func (n *Node) Open(slots *topology.Slots, data []*keyspace.Keyspace, o shardtable.Observers) error {
+	n.Env.Slots = slots
+	return n.Shards.Open(slots, data, n.Env.Config.Load(), o)
 }
 
 // noopEffects discards the side effects of commands that run in workspaces.

@@ -136,8 +136,8 @@ func newPeerFixture(t *testing.T) (*fixture, *fakePeers) {
 		Assignments: []topology.Assignment{localShard: {Primary: 1, Epoch: 1}, remoteShard: {Primary: 2, Epoch: 1},
 			downShard: {Primary: 3, Epoch: 1}, unassignedShard: {}},
 	}
-	f.node.ApplyTopology(topo, nil)
-	for i := range f.node.Env.Shards {
+	f.node.Shards.Apply(topo, nil)
+	for i := range f.node.Shards.All() {
 		f.onShard(i, func(*engine.Engine) {})
 	}
 	return f, p

@@ -21,7 +21,7 @@ func BenchmarkRequest(b *testing.B) {
 			for i := range benchKeys {
 				f.inline(f.call([]string{"MSET", fmt.Sprint("key", i), "value"}))
 			}
-			f.node.Env.Cold.Store(true)
+			f.node.Shards.Cold.Store(true)
 			attempt := uint32(0)
 			for _, name := range []string{"GET", "SET"} {
 				b.Run(name, func(b *testing.B) { benchmarkRequest(b, f, name, &attempt) })
@@ -92,7 +92,7 @@ func processCPU(b *testing.B) time.Duration {
 // request returns a saga request that reads or writes random keys.
 func (f *fixture) request(rng *rand.Rand, name string, keys, keyCount int) engine.SagaRequest {
 	req := engine.SagaRequest{Kind: engine.RequestRun, Round: 1, Proto: 2, Now: f.now, ReadOnly: name == "GET"}
-	work := make([]engine.Work, len(f.node.Env.Shards))
+	work := make([]engine.Work, f.node.Shards.Len())
 	for range keys {
 		argv := []string{name, fmt.Sprint("key", rng.IntN(keyCount))}
 		if name == "SET" {

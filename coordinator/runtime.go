@@ -65,7 +65,7 @@ type actorRuntime struct {
 
 // Do implements Runtime.
 func (a *actorRuntime) Do(t *engine.Task) {
-	if s := a.env.Shards[t.Shard]; !s.TryTask(t) {
+	if s := a.env.Shards.Get(t.Shard); !s.TryTask(t) {
 		s.SendTask(t.CloneForSend())
 		t.Result = engine.Waiting
 	}
@@ -73,7 +73,7 @@ func (a *actorRuntime) Do(t *engine.Task) {
 
 // Prefetch implements Runtime.
 func (a *actorRuntime) Prefetch(id engine.SagaID, work []engine.Work) int {
-	if !a.env.Cold.Load() {
+	if !a.env.Shards.Cold.Load() {
 		return len(work)
 	}
 	prefetcher, _ := a.prefetchers.Get().(*shard.Prefetcher)
@@ -81,11 +81,11 @@ func (a *actorRuntime) Prefetch(id engine.SagaID, work []engine.Work) int {
 		prefetcher = &shard.Prefetcher{}
 	}
 	defer a.prefetchers.Put(prefetcher)
-	return prefetcher.FetchWork(a.env.Shards, id, work)
+	return prefetcher.FetchWork(a.env.Shards.All(), id, work)
 }
 
 // Send implements Runtime.
-func (a *actorRuntime) Send(index int, m shard.Message) { a.env.Shards[index].Send(m) }
+func (a *actorRuntime) Send(index int, m shard.Message) { a.env.Shards.Get(index).Send(m) }
 
 // Spawn implements Runtime.
 func (a *actorRuntime) Spawn(s Saga) { a.sendToSupervisor(s) }

@@ -49,7 +49,7 @@ func (tr *transcript) changeTopology(change func(*topology.Topology)) {
 	topo.Epoch++
 	topo.Members, topo.Assignments = slices.Clone(topo.Members), slices.Clone(topo.Assignments)
 	change(&topo)
-	tr.node.ApplyTopology(&topo, nil)
+	tr.node.Shards.Apply(&topo, nil)
 }
 
 // connectedLoop is a loop with its own connections to the other nodes, without which it would send no probes.

@@ -386,6 +386,14 @@ func (t *Topology) LayoutVersion() (sum uint64) {
 // LocalMember returns the local node's member record, or nil if the node has not joined yet.
 func (t *Topology) LocalMember() *Member { return t.Member(t.Self) }
 
+// LocalIncarnation returns the incarnation ID of the local node, or 0 if the node has not joined yet.
+func (t *Topology) LocalIncarnation() IncarnationID {
+	if self := t.LocalMember(); self != nil {
+		return self.IncarnationID
+	}
+	return 0
+}
+
 // IsLocal reports whether the local node is the shard's primary.
 func (t *Topology) IsLocal(shard int) bool { return t.Assignments[shard].Primary == t.Self }
 

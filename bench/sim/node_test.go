@@ -63,7 +63,7 @@ func stallHooks(n sim.Node, current *atomic.Pointer[server.Node]) server.TestHoo
 
 // stallShard blocks one of the shards that a node serves.
 func stallShard(node *server.Node, d time.Duration) {
-	shards := node.Coordinator.Env.Shards
+	shards := node.Coordinator.Shards.All()
 	for _, i := range rand.Perm(len(shards)) {
 		if shards[i].RemotePrimary() == 0 {
 			shards[i].TestingSend(func(*engine.Engine) { time.Sleep(d) })

@@ -16,17 +16,17 @@ const ticksPerSecond = 10
 // number of the tick.
 func (n *Node) tick(at time.Time, seq int) {
 	now := at.UnixMilli()
-	n.Coordinator.Tick(now, gateway.TickInterval/4) // the same share of time that Redis spends on active expiry
+	n.Coordinator.Shards.Tick(now, gateway.TickInterval/4) // the same share of time that Redis spends on active expiry
 	n.sagas.Tick(now)
 	if n.Server.Lease.Fenced() {
 		n.sagas.Fence()
-		for _, h := range n.Coordinator.Env.Shards {
+		for _, h := range n.Coordinator.Shards.All() {
 			h.RejectWaiters()
 		}
 	}
 	n.tracker.Tick()
 	n.Memory.Sample(now)
-	n.Coordinator.Env.Memory.EnforceLimit(&n.Coordinator.Env.Config.Load().Eviction, gateway.TickInterval/2)
+	n.Coordinator.Shards.Memory.EnforceLimit(&n.Coordinator.Env.Config.Load().Eviction, gateway.TickInterval/2)
 	n.Server.WatchScripts(now)
 	if m := n.member(); m != nil {
 		replicas := m.replication
@@ -40,7 +40,7 @@ func (n *Node) tick(at time.Time, seq int) {
 	}
 	if seq%ticksPerSecond == 0 {
 		n.shutdown.CheckDisk()
-		n.storage.Maintain(n.Coordinator.Env, n.CommandCount)
+		n.storage.Maintain(n.Coordinator.Shards, n.CommandCount)
 		n.Server.ReapIdle(now)
 		n.saver.Tick(at)
 	}

@@ -227,7 +227,7 @@ func TestReplayingLogReproducesShards(t *testing.T) {
 	for i, node := range nodes {
 		node.Log().Flush()
 		copies := make([]*keyspace.Keyspace, shards)
-		for n, h := range node.Coordinator.Env.Shards {
+		for n, h := range node.Coordinator.Shards.All() {
 			h.TestingCall(func(e *engine.Engine) {
 				_, _, seed := e.KS.Params()
 				copies[n] = e.KS.NewReplacement(seed)
@@ -248,7 +248,7 @@ func TestReplayingLogReproducesShards(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for n, h := range node.Coordinator.Env.Shards {
+		for n, h := range node.Coordinator.Shards.All() {
 			done := make(chan string)
 			h.TestingSend(func(e *engine.Engine) { done <- e.KS.FirstDifference(copies[n], 1<<20) })
 			if diff := <-done; diff != "" {
@@ -260,7 +260,7 @@ func TestReplayingLogReproducesShards(t *testing.T) {
 
 // activeSagas returns the number of saga branches and transaction table entries on a node's shards.
 func activeSagas(node *server.Node) (n int) {
-	for _, h := range node.Coordinator.Env.Shards {
+	for _, h := range node.Coordinator.Shards.All() {
 		counts := make(chan int)
 		h.TestingSend(func(e *engine.Engine) { counts <- e.SagaCount() + e.KS.Txns.Len() })
 		n += <-counts

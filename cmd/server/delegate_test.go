@@ -22,7 +22,7 @@ func TestCallsAreDelegated(t *testing.T) {
 		shardIndex := nodes[0].Coordinator.Env.Slots.Shard(slot.Of([]byte("limiter")))
 		primary := shardIndex % len(nodes)
 		commands := func() (n uint64) {
-			nodes[primary].Coordinator.Env.Shards[shardIndex].TestingCall(func(e *engine.Engine) { n = e.Commands })
+			nodes[primary].Coordinator.Shards.Get(shardIndex).TestingCall(func(e *engine.Engine) { n = e.Commands })
 			return n
 		}
 		earlierIncrs := 0

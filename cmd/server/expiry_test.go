@@ -21,7 +21,7 @@ func TestTickUsesItsWholeBudget(t *testing.T) {
 		expect(t, c, "OK", "EVAL", fill, 0, batch*1000)
 	}
 	expect(t, c, "1", "UNLINK", "set")
-	nodes[0].Coordinator.Tick(time.Now().Add(time.Hour).UnixMilli(), longTimeout)
+	nodes[0].Coordinator.Shards.Tick(time.Now().Add(time.Hour).UnixMilli(), longTimeout)
 	if got := fmt.Sprint(infoInt(t, c, "expired_keys"), infoInt(t, c, "lazyfree_pending_objects")); got != "20000 0" {
 		t.Errorf("expired keys and pending lazy frees: got %s, want 20000 0", got)
 	}

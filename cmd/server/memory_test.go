@@ -249,7 +249,7 @@ func TestFullShardRefusesWrites(t *testing.T) {
 	nodes, clients := startStaticCluster(t, 2, 4, false)
 	env, oom := nodes[0].Coordinator.Env, string(reply.ErrShardFull)
 	shard := env.ShardOf([]byte("{full}"))
-	nodes[shard%2].Coordinator.Env.Shards[shard].TestingCall(func(e *engine.Engine) { e.KS.Arena.SetMaxPages(64) })
+	nodes[shard%2].Coordinator.Shards.Get(shard).TestingCall(func(e *engine.Engine) { e.KS.Arena.SetMaxPages(64) })
 	var others []string // one key in each of the other shards
 	for i, seen := 0, map[int]bool{shard: true}; len(others) < 3; i++ {
 		if key := fmt.Sprint("other", i); !seen[env.ShardOf([]byte(key))] {

@@ -227,7 +227,7 @@ func (s *moveFixture) moveRandomly(pause time.Duration, stop chan struct{}) {
 func (s *moveFixture) blockedKeys(index int) (n int) {
 	node := s.nodes[s.assignment(index).Primary-1]
 	done := make(chan struct{})
-	node.Coordinator.Env.Shards[index].TestingSend(func(e *engine.Engine) {
+	node.Coordinator.Shards.Get(index).TestingSend(func(e *engine.Engine) {
 		n = e.BlockedKeyCount()
 		close(done)
 	})

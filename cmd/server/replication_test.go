@@ -89,7 +89,7 @@ func TestReplicasCountTowardMaxMemory(t *testing.T) {
 	}
 	replicaBytes := func() (n int64) {
 		for _, node := range nodes {
-			m := node.Coordinator.Env.Memory
+			m := node.Coordinator.Shards.Memory
 			if n += m.Replicas.Load(); m.Used() < m.Replicas.Load() {
 				t.Error("replica memory is not included in used memory")
 			}
@@ -120,7 +120,7 @@ func TestReplicasNeedMemoryHeadroom(t *testing.T) {
 	next := placement.Replicas(topo.Members, topo.Self, 1)[0]
 	replicaMemory := nodes[slices.IndexFunc(nodes, func(node *server.Node) bool {
 		return node.Coordinator.Env.Topology.Load().Self == next
-	})].Coordinator.Env.Memory
+	})].Coordinator.Shards.Memory
 	key := func(primary topology.MemberNumber, i int) string {
 		for tag := 0; ; tag++ {
 			if k := fmt.Sprint("{", tag, "}",
@@ -181,7 +181,7 @@ func TestSupersededPrimaryKeepsReplicaIntact(t *testing.T) {
 		topo.Assignments[i].Primary = successor.Coordinator.Env.Topology.Load().Self
 	}
 	primary.ApplyTopology(&topo)
-	for _, h := range primary.Coordinator.Env.Shards {
+	for _, h := range primary.Coordinator.Shards.All() {
 		h.TestingCall(func(*engine.Engine) {})
 	}
 	primary.Log().Flush()
@@ -219,7 +219,7 @@ func TestReplicasMatchPrimaries(t *testing.T) {
 		if err != nil || promoted == nil {
 			t.Fatal("no replica to promote: ", err)
 		}
-		for n, h := range node.Coordinator.Env.Shards {
+		for n, h := range node.Coordinator.Shards.All() {
 			if topo.Assignments[n].Primary != topo.Members[i].Number {
 				continue
 			}

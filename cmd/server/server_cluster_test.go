@@ -354,7 +354,7 @@ func TestClusterWideDebug(t *testing.T) {
 	for arg, off := range map[string]bool{"0": true, "1": false} {
 		expect(t, clients[2], "OK", "DEBUG", "SET-ACTIVE-EXPIRE", arg)
 		for i, node := range nodes {
-			for _, h := range node.Coordinator.Env.Shards {
+			for _, h := range node.Coordinator.Shards.All() {
 				h.TestingCall(func(e *engine.Engine) {
 					if e.KS.ActiveExpiryOff != off {
 						t.Errorf("node %d, shard %d: ActiveExpiryOff is %v", i+1, h.Index, !off)

@@ -9,13 +9,13 @@ import (
 	"strconv"
 
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/coordinator"
 	"github.com/troupedb/troupe/coordinator/catalog"
 	"github.com/troupedb/troupe/coordinator/cluster"
 	"github.com/troupedb/troupe/coordinator/functions"
 	"github.com/troupedb/troupe/coordinator/lifecycle"
 	"github.com/troupedb/troupe/coordinator/recovery"
 	"github.com/troupedb/troupe/coordinator/replication"
+	"github.com/troupedb/troupe/coordinator/shardtable"
 	"github.com/troupedb/troupe/gateway/eventloop"
 	"github.com/troupedb/troupe/gateway/member"
 	"github.com/troupedb/troupe/gateway/peer"
@@ -62,7 +62,7 @@ func (n *Node) awaitRecoveryPoint(ctx context.Context) error {
 // openShards opens the node's shards and resumes recovered transactions. A cluster member then starts following the
 // catalog. libraries is nil if the node is not in a cluster.
 func (n *Node) openShards(cfg *Config, libraries *functions.Store) error {
-	observers := coordinator.Observers{Effects: n.hub, Tracking: &n.tracker.Tracking}
+	observers := shardtable.Observers{Effects: n.hub, Tracking: &n.tracker.Tracking}
 	slots := cfg.initialSlots()
 	if n.cluster != nil {
 		slots = n.cluster.Topology().Slots
@@ -94,7 +94,7 @@ func (n *Node) assembleMember(cfg *Config, libraries *functions.Store) *memberPa
 		m.incarnation = me.Incarnation
 	}
 	m.recovery = recovery.NewDriver(recovery.DriverOptions{
-		Storage: n.storage, Cluster: cluster.RecoveryPoints{Cluster: n.cluster}, Env: env,
+		Storage: n.storage, Cluster: cluster.RecoveryPoints{Cluster: n.cluster}, Shards: env.Shards,
 		CommandCount: n.CommandCount, Logger: n.log,
 		// The recovery driver and the replication manager depend on each other, so m.replication is still nil here.
 		// That is safe because no sync is requested before followCatalog.
@@ -105,20 +105,20 @@ func (n *Node) assembleMember(cfg *Config, libraries *functions.Store) *memberPa
 	m.loop = peer.NewReplicationLoop(func(h eventloop.Handler) eventloop.Driver { return n.replicationDriver(cfg, h) })
 	m.replication = replication.New(replication.Options{
 		Catalog: lifecycle.ReplicationCatalog{Cluster: n.cluster, Applied: env.Topology},
-		Disk:    n.storage.ReplicaDisk(m.recovery), Log: n.storage.Log(), Topology: env.Topology, Shards: env.Shards,
-		Network: m.loop, Suspected: n.peers.Suspected, Partitioned: n.partitioned,
+		Disk:    n.storage.ReplicaDisk(m.recovery), Log: n.storage.Log(), Topology: env.Topology,
+		Shards: env.Shards.All(), Network: m.loop, Suspected: n.peers.Suspected, Partitioned: n.partitioned,
 		CommandCount: n.CommandCount, Clock: cfg.Clock, Logger: n.log,
 		Dial: func(ctx context.Context, to *topology.Member) (net.Conn, error) {
 			return peer.DialReplica(ctx, n.peers, to)
 		},
-		EnableLog: n.Coordinator.EnableLog,
+		EnableLog: n.Coordinator.Shards.EnableLog,
 		Memory: replication.Memory{
 			HasHeadroom: func(member topology.MemberNumber) bool { return !n.Server.Admission.PeerFull(member) },
 			Headroom:    n.memoryReporter.ReplicaHeadroom,
-			Node:        &env.Memory.Memory,
+			Node:        &env.Shards.Memory.Memory,
 		},
 	})
-	env.Memory.SetReplicaCollector(m.replication.FreeDeleted)
+	env.Shards.Memory.SetReplicaCollector(m.replication.FreeDeleted)
 	m.promoter = lifecycle.NewPromoter(m.replication, n.log)
 	n.movers = n.newMovers(n.cluster, m.replication)
 	joinCommand := ""
@@ -195,7 +195,7 @@ func (n *Node) ApplyTopology(topo *topology.Topology) {
 		n.test.BeforeTopology()
 	}
 	m, before := n.member(), n.Coordinator.Env.Topology.Load()
-	var replicas coordinator.Replicas
+	var replicas shardtable.Replicas
 	if m != nil {
 		replicas = m.promoter
 		prev, cur := before.LocalMember(), topo.LocalMember()
@@ -205,7 +205,7 @@ func (n *Node) ApplyTopology(topo *topology.Topology) {
 			m.replication.CloseLinks()
 		}
 	}
-	if !n.Coordinator.ApplyTopology(topo, replicas) {
+	if !n.Coordinator.Shards.Apply(topo, replicas) {
 		return
 	}
 	if m != nil {

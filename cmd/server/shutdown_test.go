@@ -13,7 +13,7 @@ import (
 // function that unlocks the mailbox.
 func lockOneShard(t *testing.T, node *server.Node) (release func()) {
 	t.Helper()
-	for _, h := range node.Coordinator.Env.Shards {
+	for _, h := range node.Coordinator.Shards.All() {
 		if h.RemotePrimary() == 0 {
 			eventually(t, "an idle shard", h.TryLock)
 			return h.Unlock

@@ -56,7 +56,7 @@ func TestSingleNodeRecoversFromStall(t *testing.T) {
 	resumed := make(chan struct{})
 	resume := sync.OnceFunc(func() { close(resumed) })
 	defer resume()
-	c.nodes[0].Coordinator.Env.Shards[0].TestingSend(func(*engine.Engine) { <-resumed })
+	c.nodes[0].Coordinator.Shards.Get(0).TestingSend(func(*engine.Engine) { <-resumed })
 	eventually(t, "the stall to appear in the status", func() bool {
 		f := c.finding(0, "node_stalled")
 		return f != nil && strings.Contains(f.Summary, "shard 0")

@@ -200,7 +200,7 @@ func overriddenSettings(flags *pflag.FlagSet, node *server.Node) (notes []string
 				flagOrigin(f)+" has no effect: the cluster already has a different value; use CONFIG SET to change it")
 		}
 	}
-	if f, shards := flags.Lookup("shards"), len(node.Coordinator.Env.Shards); f.Changed &&
+	if f, shards := flags.Lookup("shards"), node.Coordinator.Shards.Len(); f.Changed &&
 		f.Value.String() != strconv.Itoa(shards) {
 		notes = append(notes,
 			fmt.Sprintf("%s has no effect: the cluster was created with %d shards", flagOrigin(f), shards))

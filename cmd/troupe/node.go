@@ -211,7 +211,7 @@ func restartReason(cfg *server.Config) string {
 func printStarted(cmd *cobra.Command, cfg *server.Config, node *server.Node, child bool) {
 	addrs := strings.Join(listenAddresses(node.ListenInfo()), ", ")
 	fmt.Fprintf(cmd.OutOrStdout(), "Troupe is listening on %s with %d shards.\n",
-		addrs, len(node.Coordinator.Env.Shards))
+		addrs, node.Coordinator.Shards.Len())
 	if !child {
 		printBanner(cmd.OutOrStdout(), node, cfg)
 	}

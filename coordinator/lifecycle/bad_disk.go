@@ -60,7 +60,7 @@ func (s *Shutdown) CheckDisk() {
 		return
 	}
 	ctx, cancel := context.WithCancel(s.storage.ctx)
-	b.cancel, b.neededBytes = cancel, minFreeBytes+s.env.Memory.Used()
+	b.cancel, b.neededBytes = cancel, minFreeBytes+s.shards.Memory.Used()
 	go func() { s.finishBadDisk(ctx, s.giveUpShards(ctx, m)) }()
 }
 

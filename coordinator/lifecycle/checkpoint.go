@@ -4,16 +4,16 @@ import (
 	"context"
 	"errors"
 
-	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/coordinator/shardtable"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/storage/persist"
 )
 
 // Maintain starts whichever background work is due: a checkpoint, and the removal of outdated data directories.
 // It is called about once a second.
-func (s *Storage) Maintain(env *saga.Env, commandCount func() uint64) {
-	s.checkpointIfDue(env.Shards, commandCount)
-	s.pruneSetAside(env.Topology.Load())
+func (s *Storage) Maintain(shards *shardtable.Table, commandCount func() uint64) {
+	s.checkpointIfDue(shards.All(), commandCount)
+	s.pruneSetAside(shards.Topology.Load())
 }
 
 // checkpointIfDue starts a checkpoint of the shards if the log has grown large enough.

@@ -6,15 +6,15 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/coordinator"
 	"github.com/troupedb/troupe/coordinator/cluster"
 	"github.com/troupedb/troupe/coordinator/replication"
+	"github.com/troupedb/troupe/coordinator/shardtable"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/storage/replay"
 )
 
 // Promoter turns this node's replicas into open shards after a failover or a switchover. It implements
-// coordinator.Replicas.
+// shardtable.Replicas.
 type Promoter struct {
 	replicas *replication.Manager
 	log      *slog.Logger
@@ -26,8 +26,8 @@ func NewPromoter(r *replication.Manager, l *slog.Logger) *Promoter {
 }
 
 // Promote returns the shards recovered from this node's replica of a failed primary, or nil
-// if there is no usable replica. It implements coordinator.Replicas.
-func (p *Promoter) Promote(primary topology.IncarnationID) *coordinator.RecoveredState {
+// if there is no usable replica. It implements shardtable.Replicas.
+func (p *Promoter) Promote(primary topology.IncarnationID) *shardtable.RecoveredState {
 	found, err := p.replicas.Promote(primary)
 	if err != nil {
 		p.log.Error("failover failed: local replica is unusable; shards remain closed", "error", err)
@@ -35,11 +35,11 @@ func (p *Promoter) Promote(primary topology.IncarnationID) *coordinator.Recovere
 	if found == nil {
 		return nil
 	}
-	return coordinator.NewRecoveredState(found)
+	return shardtable.NewRecoveredState(found)
 }
 
 // AcceptSwitchover returns the given shards from this node's replica of the primary that handed them over. It
-// implements coordinator.Replicas.
+// implements shardtable.Replicas.
 func (p *Promoter) AcceptSwitchover(primary topology.IncarnationID, shards []int) map[int]replay.Shard {
 	found, err := p.replicas.AcceptSwitchover(primary, shards)
 	if err != nil {
@@ -48,7 +48,7 @@ func (p *Promoter) AcceptSwitchover(primary topology.IncarnationID, shards []int
 	return found
 }
 
-// Retain implements coordinator.Replicas.
+// Retain implements shardtable.Replicas.
 func (p *Promoter) Retain(shard int, epoch uint64, ks *keyspace.Keyspace) {
 	p.replicas.Retain(shard, epoch, ks)
 }

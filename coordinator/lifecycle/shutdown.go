@@ -12,7 +12,7 @@ import (
 	"github.com/troupedb/troupe/coordinator/cluster"
 	"github.com/troupedb/troupe/coordinator/notice"
 	"github.com/troupedb/troupe/coordinator/replication"
-	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/coordinator/shardtable"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/reply"
 )
@@ -20,7 +20,7 @@ import (
 // Shutdown stops a node after a signal or a SHUTDOWN command, first handing its shards off to other nodes. It is safe
 // for concurrent use.
 type Shutdown struct {
-	env     *saga.Env
+	shards  *shardtable.Table
 	storage *Storage
 	saver   Saver
 	clients Clients
@@ -75,7 +75,7 @@ type Member struct {
 
 // Node holds the parts of a node that a Shutdown acts on.
 type Node struct {
-	Env     *saga.Env
+	Shards  *shardtable.Table
 	Storage *Storage
 	Saver   Saver
 	Clients Clients
@@ -87,8 +87,9 @@ type Node struct {
 // NewShutdown returns the Shutdown of a node.
 func NewShutdown(n Node) *Shutdown {
 	return &Shutdown{
-		env: n.Env, storage: n.Storage, saver: n.Saver, clients: n.Clients, member: n.Member, notices: n.Notices,
-		done: make(chan struct{}),
+		shards: n.Shards, storage: n.Storage, saver: n.Saver, clients: n.Clients, member: n.Member,
+		notices: n.Notices,
+		done:    make(chan struct{}),
 	}
 }
 
@@ -253,7 +254,7 @@ func (s *Shutdown) run(ctx context.Context, h *handoff, m *Member) {
 	reason := errShutdown
 	if !errors.Is(context.Cause(ctx), errAborted) {
 		reason = reply.Error(fmt.Sprintf("ERR Shutdown cancelled because this node cannot hand off its data (%v). "+
-			"SHUTDOWN FORCE stops it anyway and loses %s", err, notice.Count(KeyCount(s.env.Shards), "key")))
+			"SHUTDOWN FORCE stops it anyway and loses %s", err, notice.Count(s.shards.ApproximateKeys(), "key")))
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -330,7 +331,7 @@ func (s *Shutdown) finalSave(ctx context.Context, m *Member) error {
 	for began := time.Now(); m != nil && ctx.Err() == nil && time.Since(began) < shardOpenTimeout; {
 		topo := m.Topology()
 		closed := func(h *shard.Handle) bool { return topo.IsLocal(h.Index) && h.RemotePrimary() != 0 }
-		if !slices.ContainsFunc(s.env.Shards, closed) {
+		if !slices.ContainsFunc(s.shards.All(), closed) {
 			break
 		}
 		time.Sleep(time.Millisecond)
@@ -361,22 +362,22 @@ func (s *Shutdown) finish(ctx context.Context, h *handoff, result outcome, shard
 			notice.Count(int64(shards), "shard"))
 	case err == nil && result == retained:
 		s.notices.Printf("This node's data (%s) is on disk and will be served again when the node restarts.",
-			notice.Count(KeyCount(s.env.Shards), "key"))
+			notice.Count(s.shards.ApproximateKeys(), "key"))
 	case err == nil:
 	case errors.Is(context.Cause(ctx), errAborted):
 		s.notices.Printf("Shutdown aborted. This node keeps running with its remaining shards.")
 		h.cancelled = true
 	case errors.As(err, new(saveError)) && h.options.IgnoreSaveError:
 		s.notices.Printf("Could not save the keys (%v): %s lost.",
-			err, notice.CountIs(KeyCount(s.env.Shards), "key"))
+			err, notice.CountIs(s.shards.ApproximateKeys(), "key"))
 	case errors.As(err, new(saveError)):
 		s.notices.Printf("Shutdown cancelled because the keys could not be saved: %v. "+
 			"Press Ctrl-C again within %.0f s to stop anyway and lose %s.",
-			err, forceWindow.Seconds(), notice.Count(KeyCount(s.env.Shards), "key"))
+			err, forceWindow.Seconds(), notice.Count(s.shards.ApproximateKeys(), "key"))
 		h.cancelled = true
 	case h.options.Force:
 		s.notices.Printf("Could not hand off all shards (%v): %s lost.",
-			err, notice.CountIs(KeyCount(s.env.Shards), "key"))
+			err, notice.CountIs(s.shards.ApproximateKeys(), "key"))
 	default:
 		s.notices.Printf("Shutdown cancelled because this node cannot hand off its data: %v.", err)
 		h.cancelled = true
@@ -439,14 +440,4 @@ func (s *Shutdown) reportRemaining(shards int, first bool, me *topology.Member) 
 	if shards > 0 {
 		s.notices.Printf("%s", text)
 	}
-}
-
-// KeyCount returns the number of keys in the given shards, counting only shards that are open on this node.
-func KeyCount(shards []*shard.Handle) (keys int64) {
-	for _, h := range shards {
-		if h.RemotePrimary() == 0 {
-			keys += h.Stats().Keys.Load()
-		}
-	}
-	return keys
 }

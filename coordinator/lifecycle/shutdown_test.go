@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/coordinator/shardtable"
 	"github.com/troupedb/troupe/shard/reply"
 )
 
@@ -46,7 +46,8 @@ func newShutdown(t *testing.T, saver Saver) (*Shutdown, *fakeClients) {
 	}
 	clients := &fakeClients{}
 	notJoined := func() *Member { return nil }
-	node := Node{Env: &saga.Env{}, Storage: storage, Saver: saver, Clients: clients, Member: notJoined}
+	shards := shardtable.New(shardtable.Options{})
+	node := Node{Shards: shards, Storage: storage, Saver: saver, Clients: clients, Member: notJoined}
 	return NewShutdown(node), clients
 }
 

@@ -12,8 +12,8 @@ import (
 
 	"github.com/troupedb/troupe/actors/clock"
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/coordinator"
 	"github.com/troupedb/troupe/coordinator/replication"
+	"github.com/troupedb/troupe/coordinator/shardtable"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/storage/changelog"
@@ -217,19 +217,19 @@ func Repair(disk vfs.Disk, dir string, dryRun bool) ([]persist.Damage, error) {
 
 // TakeShard returns a shard's restored data, which the caller then owns. It implements
 // coordinator.Options.RecoverShard.
-func (s *Storage) TakeShard(shard int) coordinator.RecoveredShard {
+func (s *Storage) TakeShard(shard int) shardtable.RecoveredShard {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.restored == nil {
-		return coordinator.RecoveredShard{}
+		return shardtable.RecoveredShard{}
 	}
 	restored, ok := s.restored.Shards[shard]
 	if !ok {
-		return coordinator.RecoveredShard{}
+		return shardtable.RecoveredShard{}
 	}
 	delete(s.restored.Shards, shard)
 	stored := topology.StoredShard{Shard: shard, Epoch: restored.Epoch, MoveID: restored.Move}
-	return coordinator.RecoveredShard{StoredShard: stored, Data: restored.KS}
+	return shardtable.RecoveredShard{StoredShard: stored, Data: restored.KS}
 }
 
 // Sync makes everything in the log durable. It does nothing if the node has no on-disk log.

@@ -208,7 +208,7 @@ func restoreLimit(t *saga.Tx) int64 {
 		return 0
 	}
 	if cfg.Policy == keyspace.NoEviction {
-		available -= t.Env().Memory.Used()
+		available -= t.Env().Shards.Memory.Used()
 	}
 	return max(available, restoreGrowth*int64(len(t.Args[3]))+restoreSlack)
 }

@@ -58,7 +58,7 @@ var dbsizeSpec = command.Spec{
 // dbsizeFastPath executes DBSIZE without a saga. It succeeds only if this node holds all shards and no key is being
 // added or removed.
 func dbsizeFastPath(e *saga.Env, call *saga.Call) bool {
-	n, ok := e.LiveKeyCounter.Keys(call.DB, len(e.Shards))
+	n, ok := e.Shards.Keys.Keys(call.DB, e.Shards.Len())
 	if ok {
 		call.Out.Int(n)
 	}

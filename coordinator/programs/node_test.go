@@ -10,6 +10,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/coordinator/shardtable"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/data/num"
@@ -53,23 +54,28 @@ func (localConn) RunLocal(_ *command.Info, args [][]byte, db *int, out *reply.Wr
 	out.OK()
 }
 
-// spawnShards starts an actor for each engine and waits until all of them are idle.
-func spawnShards(t testing.TB, engines []*engine.Engine) (handles []*shard.Handle) {
+// openShards starts n shards and waits until all of them are idle. It returns their environment and their engines.
+func openShards(
+	t testing.TB, table *command.Table, n int, config *engine.Config, effects engine.Effects,
+) (env *saga.Env, engines []*engine.Engine) {
 	t.Helper()
 	system := actor.NewActorSystem()
-	t.Cleanup(system.Shutdown)
-	for i, e := range engines {
-		h, err := shard.Spawn(system, i, e)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for !h.TryLock() { // The actor has to process its start message first.
+	shards := shardtable.New(shardtable.Options{
+		System: system, Handlers: engine.Handlers(table, shard.Commands()), Seed: 1,
+	})
+	if err := shards.Open(topology.EvenSlots(n), nil, config, shardtable.Observers{Effects: effects}); err != nil {
+		t.Fatal(err)
+	}
+	for i, h := range shards.All() {
+		h.TestingCall(func(e *engine.Engine) { engines = append(engines, e) })
+		t.Cleanup(engines[i].KS.Close)
+		for !h.TryLock() { // The actor has to finish its message first.
 			runtime.Gosched()
 		}
 		h.Unlock()
-		handles = append(handles, h)
 	}
-	return handles
+	t.Cleanup(system.Shutdown)
+	return saga.NewEnv(table, shards, Commands()), engines
 }
 
 func newLocalNode(t testing.TB, shards int) *localNode {
@@ -85,16 +91,7 @@ func newLocalNode(t testing.TB, shards int) *localNode {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for i := range shards {
-		first, count := topology.EvenSlots(shards).Range(i)
-		e := engine.New(engine.Options{
-			FirstSlot: first, Slots: count, Seed: uint64(i + 1), Effects: (*localEffects)(n),
-			Handlers: engine.Handlers(table, shard.Commands()), Config: n.config,
-		})
-		t.Cleanup(e.KS.Close)
-		n.engines = append(n.engines, e)
-	}
-	n.env = saga.NewEnv(table, topology.EvenSlots(shards), spawnShards(t, n.engines), Commands())
+	n.env, n.engines = openShards(t, table, shards, n.config, (*localEffects)(n))
 	n.env.Config.Store(n.config)
 	n.runner = n.env.NewRunner()
 	return n

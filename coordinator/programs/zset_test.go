@@ -6,7 +6,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/command"
@@ -52,16 +51,7 @@ func newZsetNode(t testing.TB, shards int) *zsetNode {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for i := range shards {
-		first, count := topology.EvenSlots(shards).Range(i)
-		e := engine.New(engine.Options{
-			FirstSlot: first, Slots: count, Seed: uint64(i + 1), Effects: (*zsetEffects)(n),
-			Handlers: engine.Handlers(table, shard.Commands()), Config: n.config,
-		})
-		t.Cleanup(e.KS.Close)
-		n.engines = append(n.engines, e)
-	}
-	n.env = saga.NewEnv(table, topology.EvenSlots(shards), spawnShards(t, n.engines), Commands())
+	n.env, n.engines = openShards(t, table, shards, n.config, (*zsetEffects)(n))
 	n.runner = n.env.NewRunner()
 	return n
 }

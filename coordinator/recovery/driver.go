@@ -10,7 +10,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/catalog"
-	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/coordinator/shardtable"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/storage/changelog"
 	"github.com/troupedb/troupe/shard/storage/persist"
@@ -34,7 +34,7 @@ type Storage interface {
 type DriverOptions struct {
 	Storage Storage
 	Cluster Cluster
-	Env     *saga.Env
+	Shards  *shardtable.Table
 	// SyncReplicas makes the node's replicas durable up to a recovery point; see Disk.SyncTo.
 	SyncReplicas func(context.Context, *catalog.RecoveryPoint) (bool, error)
 	// CommandCount returns the number of commands served. A checkpoint slows down while it rises.
@@ -88,7 +88,7 @@ func (dr *Driver) ApplyTopology(prev, topo *topology.Topology) {
 	for i, a := range topo.Assignments {
 		if a.Primary == topo.Self && a.PromotedFrom != 0 &&
 			(i >= len(prev.Assignments) || prev.Assignments[i].Epoch != a.Epoch) {
-			promoted = append(promoted, dr.opts.Env.Shards[i])
+			promoted = append(promoted, dr.opts.Shards.Get(i))
 		}
 	}
 	if len(promoted) > 0 {
@@ -128,10 +128,10 @@ func (dr *Driver) checkpointPromoted(promoted []*shard.Handle) {
 // ShardsDurable reports whether all of this node's primary shards in the given layout version are stored in its own
 // data directory.
 func (dr *Driver) ShardsDurable(layout uint64) bool {
-	topo := dr.opts.Env.Topology.Load()
+	topo := dr.opts.Shards.Topology.Load()
 	closed := func(h *shard.Handle) bool { return topo.IsLocal(h.Index) && h.RemotePrimary() != 0 }
 	return dr.layout.Load() == layout && dr.checkpointing.Load() == 0 &&
-		!slices.ContainsFunc(dr.opts.Env.Shards, closed)
+		!slices.ContainsFunc(dr.opts.Shards.All(), closed)
 }
 
 // RecoveryPointsEnabled implements Disk.
@@ -141,13 +141,13 @@ func (dr *Driver) RecoveryPointsEnabled() bool {
 
 // Ready implements Disk.
 func (dr *Driver) Ready(incarnation topology.IncarnationID, layout uint64) bool {
-	return dr.opts.Storage.Durable() && dr.opts.Env.Incarnation() == incarnation && dr.ShardsDurable(layout)
+	return dr.opts.Storage.Durable() && dr.incarnation() == incarnation && dr.ShardsDurable(layout)
 }
 
 // SyncTo implements Disk.
 func (dr *Driver) SyncTo(ctx context.Context, point *catalog.RecoveryPoint) (replicasDurable bool, err error) {
 	dr.opts.Logger.Debug("syncing log for recovery point", "position",
-		point.PositionOf(dr.opts.Env.Incarnation()).Position)
+		point.PositionOf(dr.incarnation()).Position)
 	if err := dr.opts.Storage.Sync(); err != nil {
 		return false, err
 	}
@@ -156,7 +156,7 @@ func (dr *Driver) SyncTo(ctx context.Context, point *catalog.RecoveryPoint) (rep
 
 // flush implements Flusher.Flush.
 func (dr *Driver) flush() Durability {
-	durable, err := Flush(dr.ctx, dr.opts.Cluster, dr.opts.Env.Topology.Load())
+	durable, err := Flush(dr.ctx, dr.opts.Cluster, dr.opts.Shards.Topology.Load())
 	if err != nil {
 		dr.opts.Logger.Debug("cannot make changes durable yet", "error", err)
 	}
@@ -165,3 +165,7 @@ func (dr *Driver) flush() Durability {
 
 // Flusher returns the Flusher that clients use to wait for their writes to become durable.
 func (dr *Driver) Flusher() *Flusher { return &dr.flusher }
+
+func (dr *Driver) incarnation() topology.IncarnationID {
+	return dr.opts.Shards.Topology.Load().LocalIncarnation()
+}

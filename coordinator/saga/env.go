@@ -9,7 +9,7 @@ import (
 	"github.com/troupedb/troupe/actors/clock"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/script"
-	"github.com/troupedb/troupe/shard"
+	"github.com/troupedb/troupe/coordinator/shardtable"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/command/acl"
 	"github.com/troupedb/troupe/shard/engine"
@@ -30,21 +30,15 @@ type Env struct {
 	// Data placement.
 	Slots    *topology.Slots
 	Topology *topology.Store // the latest topology, which maps shards to their primaries
-	Shards   []*shard.Handle
+	Shards   *shardtable.Table
 	Liveness Liveness
 
 	// State shared by this node's shards.
-	Config         atomic.Pointer[engine.Config]
-	Log            *changelog.Log      // the node's change log, or nil
-	Memory         *shard.Memory       // keeps the node within its maxmemory
-	LiveKeyCounter *engine.KeyCounter  // counts the keys in the shards; may be nil
-	KeyCounters    engine.NodeCounters // accumulates the counters of the shards that this node has closed
-	Tracking       *engine.Tracking    // sends invalidations for client-side caching; nil if no client can cache keys
+	Config atomic.Pointer[engine.Config]
+	Log    *changelog.Log // the node's change log, or nil
 
 	// Chunks limits how much of a large value a command handles at a time.
 	Chunks ChunkLimits
-	// Cold is set when the node holds so many keys that prefetching pays off. See shard.PrefetchMinKeys.
-	Cold atomic.Bool
 
 	// Scripts and their workspaces.
 	Scripts       *script.Engine
@@ -80,30 +74,21 @@ type Env struct {
 }
 
 // NewEnv returns an Env that binds the commands in the table to their programs.
-func NewEnv(table *command.Table, slots *topology.Slots, shards []*shard.Handle, commands []Command) *Env {
+func NewEnv(table *command.Table, shards *shardtable.Table, commands []Command) *Env {
 	e := &Env{
 		Table:    table,
-		Topology: &topology.Store{},
-		Memory:   shard.NewMemory(),
-		Chunks:   DefaultChunkLimits,
-		Scripts:  script.New(script.Options{}), ScriptTracker: &ScriptTracker{},
+		Topology: shards.Topology, Shards: shards, Slots: shards.Topology.Load().Slots,
+		Chunks:  DefaultChunkLimits,
+		Scripts: script.New(script.Options{}), ScriptTracker: &ScriptTracker{},
 		registry:   newRegistry(table, commands),
 		workspaces: make(chan *workspace, maxIdleWorkspaces),
 	}
 	e.DBSize = e.registry.byName["dbsize"]
-	e.Open(slots, shards)
 	return e
 }
 
 // Register binds commands whose specs are in the table to their programs. It must be called before any saga runs.
 func (e *Env) Register(commands []Command) { e.registry.bind(e.Table, commands) }
-
-// Open sets the node's shards. While it runs, other goroutines may use only e.Topology.
-func (e *Env) Open(slots *topology.Slots, shards []*shard.Handle) {
-	e.Slots, e.Shards = slots, shards
-	e.Topology.Reset(topology.SingleNode(slots))
-	e.Memory.SetShards(shards)
-}
 
 // A saga ID consists of the milliseconds since idEpoch, a sequence number within that millisecond, and the
 // coordinator's incarnation. IDs are never reused: they increase within one incarnation, and other incarnations differ
@@ -135,12 +120,7 @@ func (e *Env) topology() *topology.Topology {
 }
 
 // Incarnation returns the incarnation ID of this process, or 0 until the node has joined a cluster.
-func (e *Env) Incarnation() topology.IncarnationID {
-	if self := e.topology().LocalMember(); self != nil {
-		return self.IncarnationID
-	}
-	return 0
-}
+func (e *Env) Incarnation() topology.IncarnationID { return e.topology().LocalIncarnation() }
 
 // IncarnationOf returns the incarnation that coordinates a saga.
 func IncarnationOf(id engine.SagaID) topology.IncarnationID {

@@ -29,7 +29,7 @@ type Runner struct {
 
 // NewRunner returns a Runner for use by one goroutine.
 func (e *Env) NewRunner() *Runner {
-	return &Runner{footprint: e.newFootprint(), txn: shard.NewInlineTxn(e.Shards, e.Tracking)}
+	return &Runner{footprint: e.newFootprint(), txn: shard.NewInlineTxn(e.Shards.All(), e.Shards.Tracking)}
 }
 
 // maxScratchBytes is the largest step reply buffer that is kept between calls.
@@ -162,7 +162,7 @@ func (r *Runner) begin(writes bool) bool {
 func (r *Runner) needsRemoteShard() bool {
 	for w, set := range r.shards {
 		for ; set != 0; set &= set - 1 {
-			if r.env.Shards[w*64+bits.TrailingZeros64(set)].RemotePrimary() != 0 {
+			if r.env.Shards.Get(w*64+bits.TrailingZeros64(set)).RemotePrimary() != 0 {
 				return true
 			}
 		}
@@ -195,7 +195,7 @@ func (r *Runner) do(t *Tx, steps []Step, w *reply.Writer) {
 		w.Limit(t.ReplyLimit())
 	}
 	for i := range steps {
-		if i%keyspace.MaxPrefetch == 0 && len(steps)-i > 1 && r.env.Cold.Load() {
+		if i%keyspace.MaxPrefetch == 0 && len(steps)-i > 1 && r.env.Shards.Cold.Load() {
 			r.prefetch(t, steps[i:])
 		}
 		s := &steps[i]
@@ -263,7 +263,7 @@ func (r *Runner) step(t *Tx, s *Step, w *reply.Writer) (ran bool) {
 func (r *Runner) lockedShards(t *Tx) []shard.View {
 	r.txn.DependOn(r.logEnd())
 	r.views = r.views[:0]
-	for i, h := range r.env.Shards {
+	for i, h := range r.env.Shards.All() {
 		switch {
 		case !t.Call.includesShard(t.Cmd, i):
 		case !r.wholeShards.Has(i):

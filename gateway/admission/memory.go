@@ -12,7 +12,7 @@ import (
 // EvictAndCheckOOM evicts keys if the node is over maxmemory, and reports whether it is still over the limit with
 // nothing left to evict. A caller that holds a shard's mailbox lock passes that shard, and other callers pass nil.
 func (c *Controller) EvictAndCheckOOM(locked *shard.Handle) bool {
-	m := c.env.Memory
+	m := c.env.Shards.Memory
 	return m.OverLimit() && m.Reclaim(locked, &c.env.Config.Load().Eviction) == shard.OutOfMemory
 }
 

@@ -62,7 +62,7 @@ func New(c *cluster.Cluster, srv *session.Server, o Options) *Member {
 // yet open are omitted, so the previous primary's last report stays in effect.
 func (m *Member) ShardLoads() (loads []catalog.ShardLoad) {
 	topo := m.srv.Env.Topology.Load()
-	for i, h := range m.srv.Env.Shards {
+	for i, h := range m.srv.Env.Shards.All() {
 		if topo.IsLocal(i) && h.RemotePrimary() == 0 {
 			resident := h.Stats().Resident.Load()
 			loads = append(loads, catalog.ShardLoad{

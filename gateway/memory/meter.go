@@ -49,17 +49,18 @@ func (m *Meter) Overhead() Overhead {
 	env := m.srv.Env
 	return Overhead{
 		Clients: m.srv.ClientBytes(), Downstream: m.downstream.BufferedBytes(), Backlog: m.backlog.Load(),
-		Transit: env.Memory.Transit.Load(), Scripts: int64(env.Scripts.Stats().Bytes + env.Scripts.Functions().Bytes()),
+		Transit: env.Shards.Memory.Transit.Load(),
+		Scripts: int64(env.Scripts.Stats().Bytes + env.Scripts.Functions().Bytes()),
 	}
 }
 
 // Used returns the value of used_memory, which is the node's data plus its overhead.
-func (m *Meter) Used() int64 { return m.srv.Env.Memory.Used() + m.Overhead().Total() }
+func (m *Meter) Used() int64 { return m.srv.Env.Shards.Memory.Used() + m.Overhead().Total() }
 
 // Sample records the node's memory usage and rates. It is called a few times per second, and calls must not overlap.
 // now is in Unix milliseconds.
 func (m *Meter) Sample(now int64) {
-	if m.srv.Env.Memory.Limited() {
+	if m.srv.Env.Shards.Memory.Limited() {
 		m.srv.RecountClientMemory()
 	}
 	m.srv.Samples.Sample(now, m.Used(), m.srv.Clients.Count())

@@ -68,7 +68,7 @@ func (r *Reporter) Observe(now time.Time) { r.age.observe(r.env.Topology.Load(),
 func (r *Reporter) Broadcast(periodic bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	m, topo := r.env.Memory, r.env.Topology.Load()
+	m, topo := r.env.Shards.Memory, r.env.Topology.Load()
 	full, shards := m.OverLimit() && !m.Freeing() && !r.canEvict(), r.findFullShards()
 	changed := full != r.full || !slices.Equal(shards, r.fullShards)
 	if changed || periodic { // The periodic call also expires the reports of failed nodes.
@@ -95,7 +95,7 @@ func (r *Reporter) Broadcast(periodic bool) {
 
 // findFullShards returns the shards of this node that had reached data.Capacity at their last tick.
 func (r *Reporter) findFullShards() (shards []int) {
-	for i, h := range r.env.Shards {
+	for i, h := range r.env.Shards.All() {
 		if h.RemotePrimary() == 0 && h.Stats().Utilization.Load() >= 1000 { // in thousandths
 			shards = append(shards, i)
 		}
@@ -105,14 +105,14 @@ func (r *Reporter) findFullShards() (shards []int) {
 
 // canEvict reports whether the node can free memory by evicting keys.
 func (r *Reporter) canEvict() bool {
-	return !r.env.Memory.NothingToEvict() && r.env.Config.Load().Policy != keyspace.NoEviction
+	return !r.env.Shards.Memory.NothingToEvict() && r.env.Config.Load().Policy != keyspace.NoEviction
 }
 
 // ReplicaHeadroom returns how many more bytes of replica data the node accepts. A node with an eviction policy evicts
 // its own keys to make space, because a cache is always full and could otherwise never accept a new replica. It does so
 // only after the topology has settled, because until then the shortage may be temporary.
 func (r *Reporter) ReplicaHeadroom() int64 {
-	switch m := r.env.Memory; {
+	switch m := r.env.Shards.Memory; {
 	case m.Limit() == 0:
 		return math.MaxInt64
 	case r.canEvict() && r.age.settled.Load():

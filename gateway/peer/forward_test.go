@@ -133,7 +133,7 @@ func TestRefusedRequestIsNotOvertaken(t *testing.T) {
 func TestRefusedRequestIsNotOvertakenInMailbox(t *testing.T) {
 	nodes, topo := startCluster(t, 2, options{})
 	n := nodes[0]
-	h := n.node.Env.Shards[2]
+	h := n.node.Shards.Get(2)
 	r := dialAsMember(t, n, topo, 2, 1)
 	for !h.TryLock() {
 		time.Sleep(time.Millisecond)
@@ -159,7 +159,7 @@ func TestRefusedRequestIsNotOvertakenInMailbox(t *testing.T) {
 func TestFencingRefusesQueuedRequests(t *testing.T) {
 	nodes, topo := startCluster(t, 2, options{})
 	n := nodes[0]
-	h := n.node.Env.Shards[2]
+	h := n.node.Shards.Get(2)
 	r := dialAsMember(t, n, topo, 2, 1)
 	for !h.TryLock() {
 		time.Sleep(time.Millisecond)

@@ -77,7 +77,7 @@ func TestHostileFrames(t *testing.T) {
 
 // awaitShards waits until the shards have processed all queued messages.
 func (n *node) awaitShards() {
-	for _, h := range n.node.Env.Shards {
+	for _, h := range n.node.Shards.All() {
 		done := make(chan struct{})
 		h.Ping(func() { close(done) })
 		<-done
@@ -143,7 +143,7 @@ func TestMisroutedSagaRequests(t *testing.T) {
 		if p := n.panics.Load(); p != 0 {
 			t.Fatalf("%s: the node recovered from a panic", name)
 		}
-		for i, h := range n.node.Env.Shards {
+		for i, h := range n.node.Shards.All() {
 			if p := h.Panics(); p != 0 {
 				t.Fatalf("%s: shard %d recovered from a panic", name, i)
 			}

@@ -168,7 +168,7 @@ func (c *inboundConn) handleHello(f *frame) error {
 	}
 	c.conn.W.Buf = appendWelcome(c.conn.W.Buf, err)
 	if err == nil {
-		c.from, c.messages, c.barrier = h.number, c.net.sequenceOf(h), newBarrier(len(c.net.env.Shards))
+		c.from, c.messages, c.barrier = h.number, c.net.sequenceOf(h), newBarrier(c.net.env.Shards.Len())
 		c.incarnation, c.id = h.incarnation, h.conn
 		c.net.inbound.Store(c.id, c.conn)
 		c.helloTimer.Stop()
@@ -225,7 +225,7 @@ func (c *inboundConn) handleRequest(f *frame) error {
 		c.endFrame(start)
 		return nil
 	}
-	h := c.net.env.Shards[index]
+	h := c.net.env.Shards.Get(index)
 	if h != c.locked && !c.lockShard(h) {
 		c.postToShard(h, f)
 		return nil
@@ -391,7 +391,7 @@ func (c *inboundConn) handleKeyRemoval(f *frame) error {
 	if err != nil {
 		return err
 	}
-	c.net.env.Shards[removal.shard].Send(removal.message(f.kind))
+	c.net.env.Shards.Get(removal.shard).Send(removal.message(f.kind))
 	return nil
 }
 

@@ -27,7 +27,7 @@ func (l *Loop) RequestKeyCounts(to topology.MemberNumber, handler ReplyHandler, 
 func (c *inboundConn) handleKeyCounts(f *frame) {
 	out, start := beginFrame(c.conn.W.Buf, kindReply, f.id)
 	epoch := c.net.env.Topology.Load().Epoch
-	if v, ok := c.net.env.LiveKeyCounter.Snapshot(); ok && !c.fenced {
+	if v, ok := c.net.env.Shards.Keys.Snapshot(); ok && !c.fenced {
 		c.net.env.Log.ConfirmRead()
 		out = binary.AppendUvarint(out, epoch)
 		out = binary.AppendUvarint(out, uint64(v.Open))

@@ -48,7 +48,7 @@ func TestPeerRestarts(t *testing.T) {
 			t.Fatal(o)
 		}
 		// Keep the key's shard busy, so that the request stays queued.
-		h := nodes[1].node.Env.Shards[1]
+		h := nodes[1].node.Shards.Get(1)
 		for !h.TryLock() {
 			time.Sleep(time.Millisecond)
 		}

@@ -39,7 +39,8 @@ func (c *inboundConn) nextFrame(in []byte, limit int) (f frame, n int, err error
 	batch := &c.prefetched
 	if batch.current = nil; batch.next == batch.n {
 		f, n, err = parseFrame(in, limit)
-		if err != nil || n == 0 || n == len(in) || f.kind != kindRequest || c.from == 0 || !c.net.env.Cold.Load() {
+		if err != nil || n == 0 || n == len(in) || f.kind != kindRequest || c.from == 0 ||
+			!c.net.env.Shards.Cold.Load() {
 			return f, n, err
 		}
 		if c.prefetch(in); batch.n == 0 {
@@ -67,7 +68,7 @@ func (c *inboundConn) prefetch(in []byte) {
 			break
 		}
 		r := &parsed.request
-		batch.keys.Add(c.net.env.Shards[c.net.env.Slots.Shard(r.Slot)], r.DB, r.Slot, r.Args[r.Cmd.KeyPos])
+		batch.keys.Add(c.net.env.Shards.Get(c.net.env.Slots.Shard(r.Slot)), r.DB, r.Slot, r.Args[r.Cmd.KeyPos])
 		batch.n++
 		in = in[n:]
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/troupedb/troupe/actors/nodeauth"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator"
+	"github.com/troupedb/troupe/coordinator/shardtable"
 	"github.com/troupedb/troupe/gateway/eventloop"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/command"
@@ -151,7 +152,7 @@ func startNode(t testing.TB, o options) *node {
 	var err error
 	n.node, err = coordinator.Start(coordinator.Options{
 		Clock:  clock.System(),
-		Shards: shards, Seed: 1, Observers: coordinator.Observers{Effects: noEffects{}}, Config: engine.DefaultConfig(),
+		Shards: shards, Seed: 1, Observers: shardtable.Observers{Effects: noEffects{}}, Config: engine.DefaultConfig(),
 		Logger:   slog.New(slog.DiscardHandler),
 		ColdKeys: -1, // enables prefetching even with few keys
 	})
@@ -235,8 +236,8 @@ func (n *node) applyTopology(topo *topology.Topology, self topology.MemberNumber
 	n.t.Helper()
 	local := *topo
 	local.Self = self
-	n.node.ApplyTopology(&local, nil)
-	for _, h := range n.node.Env.Shards {
+	n.node.Shards.Apply(&local, nil)
+	for _, h := range n.node.Shards.All() {
 		done := make(chan struct{})
 		h.Ping(func() { close(done) })
 		<-done
@@ -384,7 +385,7 @@ func (n *node) getLocal(key string) string {
 	done := make(chan struct{})
 	run := r.ToEngine(out, time.Now().UnixMilli())
 	run.Done = func() { close(done) }
-	n.node.Env.Shards[n.node.Env.Slots.Shard(r.Slot)].SendRequest(&run)
+	n.node.Shards.Get(n.node.Env.Slots.Shard(r.Slot)).SendRequest(&run)
 	<-done
 	if run.Refused {
 		return "refused"

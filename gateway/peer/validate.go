@@ -30,13 +30,13 @@ func stepCommands(table *command.Table, extra []engine.Command) []bool {
 //   - A step that only adds a waiter (Wait) runs no command.
 //   - A step that lists its keys in Each is checked against that list instead of Args.
 func (n *Network) validSagaRequest(req *engine.SagaRequest) bool {
-	unknown := func(s txn.ShardEpoch) bool { return s.Shard >= len(n.env.Shards) }
-	return req.Txn.Home < len(n.env.Shards) && !slices.ContainsFunc(req.Participants, unknown) &&
+	unknown := func(s txn.ShardEpoch) bool { return s.Shard >= n.env.Shards.Len() }
+	return req.Txn.Home < n.env.Shards.Len() && !slices.ContainsFunc(req.Participants, unknown) &&
 		!slices.ContainsFunc(req.Work, func(w engine.Work) bool { return !n.validShardWork(&w) })
 }
 
 func (n *Network) validShardWork(w *engine.Work) bool {
-	if w.Shard >= len(n.env.Shards) {
+	if w.Shard >= n.env.Shards.Len() {
 		return false
 	}
 	inShard := func(key []byte) bool { return n.env.Slots.Shard(slot.Of(key)) == w.Shard }

@@ -77,7 +77,7 @@ func (sizer *dbSizer) poll() {
 			}
 		case !l.fenced:
 			l.env.Log.ConfirmRead()
-			if v, ok := l.env.LiveKeyCounter.Snapshot(); ok {
+			if v, ok := l.env.Shards.Keys.Snapshot(); ok {
 				tally.epoch, tally.counts = topo.Epoch, v
 			}
 		}

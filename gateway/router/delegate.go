@@ -54,14 +54,14 @@ func (rt *Router) resendCall(r *retry) {
 func (l *Loop) soleRemotePrimary(call *saga.Call) (primary topology.MemberNumber, keySlot uint16) {
 	env := l.env
 	if keySlot, ok := env.StartSlot(call); ok {
-		return env.Shards[env.Slots.Shard(keySlot)].RemotePrimary(), keySlot
+		return env.Shards.Get(env.Slots.Shard(keySlot)).RemotePrimary(), keySlot
 	}
 	if call.Cmd.Route != command.RouteSaga {
 		return 0, 0
 	}
 	for _, k := range l.KeysOf(call.Cmd, call.Args) {
 		keySlot = slot.Of(call.Args[k.Pos])
-		switch node := env.Shards[env.Slots.Shard(keySlot)].RemotePrimary(); {
+		switch node := env.Shards.Get(env.Slots.Shard(keySlot)).RemotePrimary(); {
 		case node == 0 || primary != 0 && node != primary:
 			return 0, 0
 		default:

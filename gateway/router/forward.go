@@ -267,7 +267,7 @@ func (rt *Router) resend(r *retry) (reason reply.Error, sent bool) {
 	}
 	l := rt.loop
 	index := rt.env.Slots.Shard(r.slot)
-	assigned, h := &rt.topo.Assignments[index], rt.env.Shards[index]
+	assigned, h := &rt.topo.Assignments[index], rt.env.Shards.Get(index)
 	now, remote := l.Now(), assigned.Primary != rt.topo.Self
 	switch {
 	case remote && rt.node.isDown(rt.topo, assigned.Primary):

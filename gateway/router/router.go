@@ -105,7 +105,7 @@ func (rt *Router) RunSingle(info *command.Info, args [][]byte, db int, client en
 	env, l := rt.env, rt.loop
 	key := info.KeyPos
 	keySlot := slot.Of(args[key])
-	h := env.Shards[env.Slots.Shard(keySlot)]
+	h := env.Shards.Get(env.Slots.Shard(keySlot))
 	if primary := h.RemotePrimary(); primary != 0 {
 		rt.UnlockShard()
 		rt.forward(primary, keyCommand{info, db, keySlot, args, client})

@@ -54,7 +54,7 @@ func (s *Session) block(waitStart int64, call *saga.Call, block *saga.Blocked) {
 			// A list move may wake another client when the shard of its destination key, Args[2], commits. The handoff
 			// must last until then.
 			if b.rerunDone(); block.Resume && othersBlocked {
-				afterQueued(env.Shards[env.ShardOf(b.call.Args[2])], func() {
+				afterQueued(env.Shards.Get(env.ShardOf(b.call.Args[2])), func() {
 					s.Server.routing.Handoffs.End(handoff)
 				})
 			} else {

@@ -62,7 +62,7 @@ func (srv *Server) WatchScripts(now int64) {
 		srv.reportBusy()
 	}
 	if srv.Env.ScriptTracker.Busy() {
-		for _, h := range srv.Env.Shards {
+		for _, h := range srv.Env.Shards.All() {
 			h.RejectWaiters() // fail the commands that are waiting for the script's keys
 		}
 	}

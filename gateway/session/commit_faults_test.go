@@ -71,7 +71,7 @@ func TestTransactionIsAtomicAfterEachNodeWasDown(t *testing.T) {
 	first.send(encodeCommand("MSET", local, "written", remote, "written"))
 	tc.await("the remote participant to lock its key", func() bool {
 		locked := make(chan bool)
-		tc.nodes[1].Coordinator.Env.Shards[1].TestingSend(func(e *engine.Engine) { locked <- e.AnyLocked() })
+		tc.nodes[1].Coordinator.Shards.Get(1).TestingSend(func(e *engine.Engine) { locked <- e.AnyLocked() })
 		return <-locked
 	})
 

@@ -30,7 +30,7 @@ func TestDrainClientsWaitsForReplies(t *testing.T) {
 	tc := newTestCluster(t, 2, false)
 	slow, idle, busy := tc.dial(0), tc.dial(0), make(chan struct{})
 	idle.expect("MULTI", "+OK")
-	tc.nodes[1].Coordinator.Env.Shards[1].TestingSend(func(*engine.Engine) {
+	tc.nodes[1].Coordinator.Shards.Get(1).TestingSend(func(*engine.Engine) {
 		close(busy)
 		_, _ = idle.tryRead() // blocks until the connection is closed
 		time.Sleep(200 * time.Millisecond)

@@ -88,7 +88,7 @@ func checkMixedPipeline(c *rawClient, seed, n int) {
 // withLockedShard calls f while holding the mailbox lock of the given shard on the given node. f can call awaitQueued
 // to wait until n requests are queued on the shard.
 func (tc *testCluster) withLockedShard(node, shardIndex int, f func(awaitQueued func(n int))) {
-	h := tc.nodes[node].Coordinator.Env.Shards[shardIndex]
+	h := tc.nodes[node].Coordinator.Shards.Get(shardIndex)
 	for !h.TryLock() {
 		runtime.Gosched()
 	}

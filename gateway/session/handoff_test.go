@@ -42,7 +42,7 @@ func TestWokenClientsAreServedFirstAtBusyShards(t *testing.T) {
 	tc := newTestCluster(t, 1, false)
 	var busy sync.WaitGroup
 	t.Cleanup(busy.Wait)
-	for _, h := range tc.nodes[0].Coordinator.Env.Shards[1:3] {
+	for _, h := range tc.nodes[0].Coordinator.Shards.All()[1:3] {
 		busy.Go(func() {
 			for t.Context().Err() == nil {
 				h.TestingCall(func(*engine.Engine) { time.Sleep(time.Millisecond) })

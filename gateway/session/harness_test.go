@@ -125,7 +125,7 @@ func (tc *testCluster) changeTopology(f func(topo *topology.Topology)) {
 // syncShard waits until the given shard on the given node has processed all messages sent to it so far.
 func (tc *testCluster) syncShard(node, shardIndex int) {
 	done := make(chan struct{})
-	tc.nodes[node].Coordinator.Env.Shards[shardIndex].Ping(func() { close(done) })
+	tc.nodes[node].Coordinator.Shards.Get(shardIndex).Ping(func() { close(done) })
 	<-done
 }
 

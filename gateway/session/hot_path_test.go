@@ -10,6 +10,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/clock"
 	"github.com/troupedb/troupe/coordinator"
+	"github.com/troupedb/troupe/coordinator/shardtable"
 	"github.com/troupedb/troupe/gateway/admission"
 	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/eventloop"
@@ -41,7 +42,7 @@ func newClientWithColdKeys(t testing.TB, coldKeys int) *client {
 	node, err := coordinator.Start(coordinator.Options{
 		Clock:  clock.System(),
 		Shards: 16, Seed: 1, Locals: session.Specs(session.Commands),
-		Observers: coordinator.Observers{Effects: noEffects{}},
+		Observers: shardtable.Observers{Effects: noEffects{}},
 		Config:    engine.DefaultConfig(), Logger: slog.New(slog.DiscardHandler),
 		ColdKeys: coldKeys,
 	})
@@ -49,7 +50,7 @@ func newClientWithColdKeys(t testing.TB, coldKeys int) *client {
 		t.Fatal(err)
 	}
 	t.Cleanup(node.Stop)
-	for _, shard := range node.Env.Shards { // wait for the shards to finish starting
+	for _, shard := range node.Shards.All() { // wait for the shards to finish starting
 		for !shard.TryLock() {
 			runtime.Gosched()
 		}
@@ -64,7 +65,7 @@ func newClientWithColdKeys(t testing.TB, coldKeys int) *client {
 		Access: openAccess(), MaxClients: 1, MaxBulk: 1 << 20, MaxQuery: 1 << 20, Slow: stats.SlowLimits{Micros: 10000},
 	})
 	c := &client{conn: &eventloop.Conn{Remote: "127.0.0.1:1"}, server: server, worker: server.NewWorker()}
-	c.tick = func() { node.Tick(time.Now().UnixMilli(), 0) }
+	c.tick = func() { node.Shards.Tick(time.Now().UnixMilli(), 0) }
 	if c.session = server.Ports.Main.Open(c.conn, c.worker); c.session == nil {
 		t.Fatalf("connection rejected: %s", c.conn.W.Buf)
 	}
@@ -139,7 +140,7 @@ func TestPipelinesDoNotAllocate(t *testing.T) {
 
 func TestPrefetchAcrossClientsDoesNotAllocate(t *testing.T) {
 	c := newClientWithColdKeys(t, -1)
-	if !c.server.Env.Cold.Load() {
+	if !c.server.Env.Shards.Cold.Load() {
 		t.Fatal("prefetching is not enabled")
 	}
 	in := []byte(encodeLine("SET key:1 value"))

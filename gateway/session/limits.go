@@ -101,7 +101,7 @@ func (s *Session) checkMemory(info *command.Info, args [][]byte) reply.Error {
 	checkedByPrimary := info.Route == command.RouteSingle && s.tx.queue == nil
 	for _, k := range keys {
 		index := env.Slots.Shard(slot.Of(args[k.Pos]))
-		switch primary := env.Shards[index].RemotePrimary(); {
+		switch primary := env.Shards.Get(index).RemotePrimary(); {
 		case primary == 0 && s.current.outOfMemory,
 			primary != 0 && !checkedByPrimary && controller.PeerFullAt(primary, now):
 			return reply.ErrOOM

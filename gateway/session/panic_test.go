@@ -30,7 +30,7 @@ func (panicOnExpiry) Expired(*keyspace.Key) { panic("injected panic") }
 func (tc *testCluster) armPanic(i int, key string) {
 	tc.t.Helper()
 	index := tc.nodes[i].Coordinator.Env.ShardOf([]byte(key))
-	tc.nodes[i].Coordinator.Env.Shards[index].TestingSend(func(e *engine.Engine) {
+	tc.nodes[i].Coordinator.Shards.Get(index).TestingSend(func(e *engine.Engine) {
 		e.KS.ActiveExpiryOff, e.KS.Events = true, panicOnExpiry{}
 	})
 	tc.syncShard(i, index)

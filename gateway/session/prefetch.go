@@ -64,7 +64,7 @@ func (s *Session) nextCommand(in []byte) (args [][]byte, n int, err *resp.Protoc
 		return next.args, next.size, nil
 	}
 	args, n, err = s.input.parser.Next(in, &s.input.limits)
-	if n < len(in) && len(args) > 0 && s.Server.Env.Cold.Load() && s.tx.queue == nil &&
+	if n < len(in) && len(args) > 0 && s.Server.Env.Shards.Cold.Load() && s.tx.queue == nil &&
 		l.addKey(s.Server.Env, s.DB, args) {
 		l.parse(s, in[n:])
 		s.router.UnlockShard()
@@ -102,7 +102,7 @@ func (l *lookahead) addKey(env *saga.Env, db int, args [][]byte) bool {
 	}
 	key := args[info.KeyPos]
 	keySlot := slot.Of(key)
-	if h := env.Shards[env.Slots.Shard(keySlot)]; h.RemotePrimary() == 0 {
+	if h := env.Shards.Get(env.Slots.Shard(keySlot)); h.RemotePrimary() == 0 {
 		l.keys.Add(h, db, keySlot, key)
 	}
 	return true
@@ -110,7 +110,7 @@ func (l *lookahead) addKey(env *saga.Env, db int, args [][]byte) bool {
 
 // Prefetch implements eventloop.Handler. It prefetches the keys of the first command of each client that has input.
 func (srv *Server) Prefetch(w any, list []eventloop.Input) {
-	if !srv.Env.Cold.Load() {
+	if !srv.Env.Shards.Cold.Load() {
 		return
 	}
 	l := &w.(*worker).lookahead

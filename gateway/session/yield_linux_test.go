@@ -45,7 +45,7 @@ func TestMayYield(t *testing.T) {
 		t.Fatal(err)
 	}
 	tc := &testCluster{t: t}
-	h := srv.Env.Shards[srv.Env.ShardOf([]byte("k"))]
+	h := srv.Env.Shards.Get(srv.Env.ShardOf([]byte("k")))
 	for _, disconnects := range []bool{false, true} {
 		c, err := net.DialTCP("tcp", nil, addr)
 		if err != nil {

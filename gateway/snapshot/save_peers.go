@@ -134,7 +134,7 @@ func (sv *Saver) peerChanges() (sum uint64) {
 
 // localChanges returns the total change count of this node's shards, as of their last tick.
 func (sv *Saver) localChanges() (n uint64) {
-	for _, h := range sv.env.Shards {
+	for _, h := range sv.env.Shards.All() {
 		if h.RemotePrimary() == 0 {
 			n += h.Stats().ChangeCount.Load()
 		}

@@ -151,7 +151,7 @@ var errNoDirectory = errors.New("no directory is configured for the snapshot fil
 // previous file is preserved, and the new one gets another name.
 func (sv *Saver) SealAndSave(ctx context.Context) (err error) {
 	var shards []*shard.Handle
-	for _, h := range sv.env.Shards {
+	for _, h := range sv.env.Shards.All() {
 		if h.RemotePrimary() == 0 {
 			shards = append(shards, h)
 		}
@@ -165,7 +165,7 @@ func (sv *Saver) SealAndSave(ctx context.Context) (err error) {
 		return err
 	}
 	sv.stopSaving() // The running save has an older snapshot, and no later save can snapshot the sealed shards.
-	complete := len(shards) == len(sv.env.Shards)
+	complete := len(shards) == sv.env.Shards.Len()
 	if !complete && shardsEmpty(shards) {
 		return nil // another node shut down at the same time and saved all keys
 	}
@@ -188,7 +188,7 @@ func shardsEmpty(shards []*shard.Handle) bool {
 
 // progressReporter returns a callback that reports the progress of a save to the operator at most once per second.
 func (sv *Saver) progressReporter() func(keys int) {
-	lastReport, total := time.Now(), lifecycle.KeyCount(sv.env.Shards)
+	lastReport, total := time.Now(), sv.env.Shards.ApproximateKeys()
 	return func(keys int) {
 		if time.Since(lastReport) >= time.Second {
 			lastReport = time.Now()

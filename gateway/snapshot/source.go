@@ -69,7 +69,7 @@ func (svc *Service) startSource(name string, withFeed bool) error {
 	if withFeed {
 		opts.Feed = &svc.feed
 	}
-	for _, h := range svc.srv.Env.Shards {
+	for _, h := range svc.srv.Env.Shards.All() {
 		if scan := h.BeginScan(opts); scan != nil {
 			s.scans = append(s.scans, scan)
 		}
@@ -196,7 +196,7 @@ func (s *source) close(name string) {
 	}
 	if s.reader != nil {
 		s.reader().Close()
-		for _, h := range s.svc.srv.Env.Shards {
+		for _, h := range s.svc.srv.Env.Shards.All() {
 			h.EndUnusedFeed(&s.svc.feed)
 		}
 	}

@@ -80,7 +80,7 @@ func (s *Snapshot) eachShard(ctx context.Context, f func(*keyspace.Keyspace) err
 	for i := 0; s.Keys != nil && i < s.Keys.Shards() && err == nil; i++ {
 		err = s.Keys.WithShard(ctx, i, func(ks *keyspace.Keyspace) error {
 			// Account for the rebuilt shard as transit memory, which does not count toward maxmemory.
-			transit, size := &s.svc.srv.Env.Memory.Transit, ks.Arena.Footprint()
+			transit, size := &s.svc.srv.Env.Shards.Memory.Transit, ks.Arena.Footprint()
 			transit.Add(size)
 			defer transit.Add(-size)
 			return f(ks)

@@ -79,8 +79,8 @@ func (s *Sampler) recordHistory(now int64, clients int) {
 		Errors:  float64(totals.Errors.Load()),
 		BytesIn: float64(totals.NetIn.Load()), BytesOut: float64(totals.NetOut.Load()), CPU: (system + user).Seconds(),
 	}
-	shardCommands := make([]uint64, len(s.env.Shards))
-	for i, h := range s.env.Shards {
+	shardCommands := make([]uint64, s.env.Shards.Len())
+	for i, h := range s.env.Shards.All() {
 		shardCommands[i] = h.Stats().CommandCount.Load()
 	}
 	s.ShardRates.Update(shardCommands, float64(max(now-before.at, 1))/1000)
@@ -91,7 +91,7 @@ func (s *Sampler) recordHistory(now int64, clients int) {
 		}
 		entry.Values[i] = float32((n - before.counts[i]) * 1000 / float64(max(now-before.at, 1)))
 	}
-	entry.Values[Memory], entry.Values[Clients] = float32(s.env.Memory.Used()), float32(clients)
+	entry.Values[Memory], entry.Values[Clients] = float32(s.env.Shards.Memory.Used()), float32(clients)
 	next.latency = s.metrics.LatencyCounts()
 	for i := range entry.Latency {
 		entry.Latency[i] = uint32(next.latency[i] - min(before.latency[i], next.latency[i]))

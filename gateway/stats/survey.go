@@ -59,7 +59,7 @@ func (s *Surveyor) scan(env *saga.Env) {
 	var found surveyResult
 	var local []*shard.Handle
 	topo, total := env.Topology.Load(), int64(0)
-	for i, h := range env.Shards {
+	for i, h := range env.Shards.All() {
 		if topo.IsLocal(i) {
 			local, total = append(local, h), total+h.Stats().Keys.Load()
 		}

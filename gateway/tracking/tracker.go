@@ -277,8 +277,8 @@ func (t *Tracker) updateTrackAll(done func()) {
 		return
 	}
 	var pendingShards countdown
-	pendingShards.start(len(t.env.Shards), done)
-	for _, h := range t.env.Shards {
+	pendingShards.start(t.env.Shards.Len(), done)
+	for _, h := range t.env.Shards.All() {
 		h.SyncBroadcastTracking(pendingShards.done)
 	}
 }

@@ -8,8 +8,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/troupedb/troupe/actors/clock"
 	"github.com/troupedb/troupe/coordinator/cluster"
-	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/coordinator/shardtable"
 	"github.com/troupedb/troupe/gateway/config"
 	"github.com/troupedb/troupe/gateway/eventloop"
 )
@@ -26,7 +27,8 @@ const (
 // function runs, so it adds no cost to commands. It counts its own ticks instead of reading a clock, so that a pause of
 // the whole process is not blamed on an individual loop.
 type Watchdog struct {
-	env      *saga.Env
+	shards   *shardtable.Table
+	clock    *clock.Clock
 	settings *config.Store
 	log      *slog.Logger
 	stop     chan struct{}
@@ -46,9 +48,11 @@ type probe struct {
 // Loops lists a group of event loops. It is called before each round of probes.
 type Loops func() []eventloop.PostFunc
 
-// New returns a watchdog for the shards of env. log may be nil.
-func New(env *saga.Env, settings *config.Store, log *slog.Logger) *Watchdog {
-	return &Watchdog{env: env, settings: settings, log: log, stop: make(chan struct{}), probes: map[string]*probe{}}
+// New returns a watchdog for a node's shards. log may be nil.
+func New(shards *shardtable.Table, c *clock.Clock, settings *config.Store, log *slog.Logger) *Watchdog {
+	return &Watchdog{
+		shards: shards, clock: c, settings: settings, log: log, stop: make(chan struct{}), probes: map[string]*probe{},
+	}
 }
 
 // Start starts watching the shards and the given event loops. replication may be nil. The watchdog has its own
@@ -68,7 +72,7 @@ func (w *Watchdog) Stall() cluster.Stall {
 func (w *Watchdog) Stop() { close(w.stop) }
 
 func (w *Watchdog) run(clients, replication Loops) {
-	ticker := w.env.Clock.NewTicker(probeInterval)
+	ticker := w.clock.NewTicker(probeInterval)
 	defer ticker.Stop()
 	for {
 		select {
@@ -91,10 +95,7 @@ func (w *Watchdog) probeAll(clients, replication Loops) {
 			w.probe("the replication event loop", post)
 		}
 	}
-	for i, h := range w.env.Shards {
-		if h.RemotePrimary() != 0 {
-			continue
-		}
+	for i, h := range w.shards.Local() {
 		w.probe("shard "+strconv.Itoa(i), func(f func()) bool {
 			h.Ping(f)
 			return true

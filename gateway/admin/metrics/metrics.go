@@ -215,7 +215,7 @@ func (c *collector) collectCluster(s sink) {
 // collectShards exports the metrics of the shards that this node serves.
 func (c *collector) collectShards(s sink) {
 	topo, moving := c.srv.Env.Topology.Load(), 0.0
-	for i, h := range c.srv.Env.Shards {
+	for i, h := range c.srv.Env.Shards.All() {
 		if topo.IsLocal(i) {
 			if topo.Assignments[i].MoveTarget != 0 {
 				moving++

@@ -118,8 +118,8 @@ func (h *handlers) resetLocalStats(srv *session.Server) {
 	srv.Stats.Reset()
 	srv.Metrics.Reset()
 	srv.Env.Scripts.ResetStats()
-	resets := srv.Env.KeyCounters.Reset()
-	for _, shard := range srv.Env.Shards {
+	resets := srv.Env.Shards.Counters.Reset()
+	for _, shard := range srv.Env.Shards.All() {
 		shard.ResetCounters(resets)
 	}
 	h.info.ResetKeyCounters()

@@ -191,7 +191,7 @@ func debugLocalNode(srv *session.Server, args [][]byte) {
 		return
 	}
 	// The remaining subcommands are RELOAD and LOADAOF.
-	for i, h := range srv.Env.Shards {
+	for i, h := range srv.Env.Shards.All() {
 		h.Reload(func(ks *keyspace.Keyspace) *keyspace.Keyspace {
 			reloaded, err := dump.RoundTrip(ks, i, srv.Env.Slots, srv.Env.Config.Load(), srv.Env.Clock.Now())
 			if err != nil {
@@ -204,7 +204,7 @@ func debugLocalNode(srv *session.Server, args [][]byte) {
 }
 
 func setActiveExpire(srv *session.Server, on bool) {
-	for _, h := range srv.Env.Shards {
+	for _, h := range srv.Env.Shards.All() {
 		h.SetActiveExpiry(on)
 	}
 }

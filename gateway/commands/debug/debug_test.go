@@ -82,7 +82,7 @@ func TestActiveExpiryCanBeSuspended(t *testing.T) {
 	node := servertest.Start(t)
 	c := servertest.Dial(t, node)
 	c.Expect("DEBUG SET-ACTIVE-EXPIRE 0", "+OK")
-	for _, h := range node.Coordinator.Env.Shards {
+	for _, h := range node.Coordinator.Shards.All() {
 		var off bool
 		h.TestingCall(func(e *engine.Engine) { off = e.KS.ActiveExpiryOff })
 		if !off {

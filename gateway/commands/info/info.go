@@ -85,7 +85,8 @@ func (w *infoReport) keyCounters() keyspace.Counters {
 		history = &w.node.nodeHistory
 	}
 	sum := w.portStats.Clone()
-	sum.AddReport(w.srv.Env.KeyCounters.Report()) // added directly, because the node may have no shard to report them
+	// The node's counters are added directly, because it may have no shard to report them.
+	sum.AddReport(w.srv.Env.Shards.Counters.Report())
 	return history.Totals(&sum)
 }
 
@@ -200,7 +201,7 @@ func (rp *Reporter) infoFenced(s *session.Session, r *session.LocalCall, replies
 		out: make([]byte, 0, typicalInfoBytes),
 	}
 	topo := s.Server.Env.Topology.Load()
-	for i, h := range s.Server.Env.Shards {
+	for i, h := range s.Server.Env.Shards.All() {
 		if topo.IsLocal(i) && h.TryLockSpin() {
 			h.View().AddStatsTo(&w.portStats)
 			h.Unlock()

@@ -15,7 +15,7 @@ func (rp *Reporter) LocalFields() map[string]string {
 		node: rp, srv: srv, port: &srv.Ports.ClusterModePort, log: srv.Env.Log, out: make([]byte, 0, typicalInfoBytes),
 	}
 	topo := srv.Env.Topology.Load()
-	for i, h := range srv.Env.Shards {
+	for i, h := range srv.Env.Shards.All() {
 		if topo.IsLocal(i) && tryLockShard(h) {
 			h.View().AddStatsTo(&w.nodeStats)
 			h.Unlock()

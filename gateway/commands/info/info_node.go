@@ -24,7 +24,7 @@ func serverSection(w *infoReport) {
 	w.fields(
 		"redis_version", version.Redis, "redis_git_sha1", "00000000", "redis_git_dirty", 0, "redis_build_id", 0,
 		"redis_mode", w.port.Mode(),
-		"troupe_version", version.Number, "troupe_shards", len(w.srv.Env.Shards),
+		"troupe_version", version.Number, "troupe_shards", w.srv.Env.Shards.Len(),
 		"troupe_recovered_panics", recoveredPanics(w.srv),
 		"os", runtime.GOOS+" "+runtime.GOARCH, "arch_bits", strconv.IntSize,
 		"go_version", runtime.Version(), "process_id", process.ID(), "process_supervised", "no",
@@ -43,7 +43,7 @@ const lruClockMask = 1<<24 - 1
 // handlers.
 func recoveredPanics(srv *session.Server) uint64 {
 	n := srv.Stats.RecoveredPanics.Load() + rejectedTraffic(srv).ControlPanic
-	for _, h := range srv.Env.Shards {
+	for _, h := range srv.Env.Shards.All() {
 		n += h.Panics()
 	}
 	return n

@@ -107,5 +107,5 @@ func totalsSection(w *infoReport) {
 		keys, volatile = keys+db.Keys, volatile+db.Volatile
 	}
 	w.fields("cluster_keys", keys, "cluster_expires", volatile,
-		"cluster_shards", len(w.srv.Env.Shards), "cluster_shards_down", w.shardsDown)
+		"cluster_shards", w.srv.Env.Shards.Len(), "cluster_shards_down", w.shardsDown)
 }

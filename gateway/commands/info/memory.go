@@ -23,7 +23,7 @@ type memoryUsage struct {
 
 func (w *infoReport) memory() memoryUsage {
 	m := memoryUsage{
-		replicas: w.srv.Env.Memory.Replicas.Load(), overhead: w.node.Memory.Overhead(),
+		replicas: w.srv.Env.Shards.Memory.Replicas.Load(), overhead: w.node.Memory.Overhead(),
 		resident: process.Sample().resident,
 	}
 	m.used = w.nodeStats.Used + m.replicas + m.overhead.Total()
@@ -142,7 +142,7 @@ func (rp *Reporter) memoryDoctor(s *session.Session, r *session.LocalCall) {
 		problems = append(problems, "Client buffers: one client has "+humanBytes(max(maxInput, maxOutput))+
 			" of unread input or unsent output. Run CLIENT LIST to identify it.")
 	}
-	if counted := s.Server.Env.Memory.Used(); limit > 0 && counted > limit/10*9 {
+	if counted := s.Server.Env.Shards.Memory.Used(); limit > 0 && counted > limit/10*9 {
 		problems = append(problems, "Limit: data uses "+humanBytes(counted)+" of maxmemory "+humanBytes(limit)+
 			". Above the limit, keys are evicted or writes are rejected, depending on maxmemory-policy.")
 	}

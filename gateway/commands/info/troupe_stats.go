@@ -137,7 +137,7 @@ func (rp *Reporter) NodeStats(args [][]byte) *stats.Node {
 	if req.commands {
 		n.Commands = commandStats(srv)
 	}
-	for i, h := range srv.Env.Shards {
+	for i, h := range srv.Env.Shards.All() {
 		if topo.IsLocal(i) {
 			n.Shards = append(n.Shards, stats.Shard{Shard: i, Keys: h.Stats().Keys.Load(),
 				Bytes: h.Stats().Resident.Load(), Rate: int64(srv.Samples.ShardRates.Rate(i))})
@@ -231,10 +231,10 @@ func (rp *Reporter) memoryVitals() stats.MemoryVitals {
 	v := stats.MemoryVitals{
 		MaxMemory: srv.Admission.Limits().MaxMemory, Policy: rp.Settings.Value("maxmemory-policy"),
 		Container: rp.Memory.ContainerLimit(), Resident: process.Sample().resident,
-		Exhausted: srv.Env.Memory.Exhausted(&srv.Env.Config.Load().Eviction),
+		Exhausted: srv.Env.Shards.Memory.Exhausted(&srv.Env.Config.Load().Eviction),
 	}
 	topo := srv.Env.Topology.Load()
-	for i, h := range srv.Env.Shards {
+	for i, h := range srv.Env.Shards.All() {
 		if u := float64(h.Stats().Utilization.Load()) / 1000; topo.IsLocal(i) && u > v.ShardUtilization {
 			v.FullestShard, v.ShardUtilization = i, u
 		}

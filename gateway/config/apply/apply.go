@@ -62,15 +62,15 @@ func (a *applier) apply(s *config.Snapshot) {
 		srv.UsersChanged()
 	}
 	env.Config.Store(s.Engine)
-	env.Memory.SetLimit(s.Engine.MaxMemory)
-	env.Memory.SetLatencyHook(nil)
+	env.Shards.Memory.SetLimit(s.Engine.MaxMemory)
+	env.Shards.Memory.SetLatencyHook(nil)
 	if threshold, l := s.Limits.Slow.SpikeMillis, &srv.Metrics.Latency; threshold > 0 {
-		env.Memory.SetLatencyHook(func(total, longest time.Duration) {
+		env.Shards.Memory.SetLatencyHook(func(total, longest time.Duration) {
 			l.Record(stats.EvictionCycleEvent, total, threshold)
 			l.Record(stats.EvictionDelEvent, longest, threshold)
 		})
 	}
-	for _, h := range env.Shards {
+	for _, h := range env.Shards.All() {
 		h.SetConfig(s.Engine)
 	}
 	a.Upstream.Changed()

@@ -40,7 +40,7 @@ func runLoadShard(t *saga.Tx) {
 // rdbOptions returns the options for decoding a snapshot for this cluster.
 func rdbOptions(srv *session.Server, emit func(index int, ops []byte) ([]byte, error)) rdb.Options {
 	env := srv.Env
-	return rdb.Options{Config: env.Config.Load(), Now: env.Clock.UnixMilli(), Shards: len(env.Shards),
+	return rdb.Options{Config: env.Config.Load(), Now: env.Clock.UnixMilli(), Shards: env.Shards.Len(),
 		Shard: env.Slots.Shard, Emit: emit}
 }
 
@@ -96,7 +96,7 @@ var errOutOfMemory = fatalError{
 
 // hasHeadroom reports whether the primary of a shard is below maxmemory. Nodes do not evict during an import.
 func hasHeadroom(srv *session.Server, shard int) bool {
-	if primary := srv.Env.Shards[shard].RemotePrimary(); primary != 0 {
+	if primary := srv.Env.Shards.Get(shard).RemotePrimary(); primary != 0 {
 		return !srv.Admission.PeerFull(primary)
 	}
 	return srv.Admission.CheckForwarded(command.DenyOOM) == ""

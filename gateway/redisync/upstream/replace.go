@@ -68,7 +68,7 @@ func (s *stagedData) verify(origin string, in io.Reader, skip func([]byte) bool)
 	}
 	s.libraries = append(s.libraries, sourceLibraries{origin, set})
 	for i, bytes := range sum.Memory {
-		if srv.Env.Shards[i].RemotePrimary() == 0 {
+		if srv.Env.Shards.Get(i).RemotePrimary() == 0 {
 			s.memory += bytes
 		}
 	}

@@ -1,4 +1,4 @@
-package coordinator
+package shardtable
 
 import (
 	"github.com/troupedb/troupe/actors/topology"
@@ -27,19 +27,19 @@ type Replicas interface {
 	Retain(shard int, epoch uint64, ks *keyspace.Keyspace)
 }
 
-// ApplyTopology installs a new topology. It opens the shards for which this node is the primary, at their new epochs,
+// Apply installs a new topology. It opens the shards for which this node is the primary, at their new epochs,
 // and closes all others. If topo is not newer than the current topology, it does nothing and returns false. It must not
 // be called concurrently. replicas is nil if the node does not replicate.
-func (n *Node) ApplyTopology(topo *topology.Topology, replicas Replicas) bool {
-	prev := n.Env.Topology.Load()
-	if !n.Env.Topology.Advance(topo) {
+func (tb *Table) Apply(topo *topology.Topology, replicas Replicas) bool {
+	prev := tb.Topology.Load()
+	if !tb.Topology.Advance(topo) {
 		return false
 	}
-	if n.Env.Log != nil {
-		n.Env.Log.EnablePatches(keyspace.MinPatchBytes)
+	if tb.opts.Log != nil {
+		tb.opts.Log.EnablePatches(keyspace.MinPatchBytes)
 	}
 	first := (prev.ClusterID == "") != (topo.ClusterID == "") || prev.Self != topo.Self
-	for i, h := range n.Env.Shards {
+	for i, h := range tb.handles {
 		assigned := topo.Assignments[i]
 		// Topologies can be skipped, so the switchover's target may already have failed over, even back to this node.
 		switchedOver := !first && prev.IsLocal(i) && topo.LocalMember() != nil &&
@@ -47,28 +47,28 @@ func (n *Node) ApplyTopology(topo *topology.Topology, replicas Replicas) bool {
 		if switchedOver || assigned.Primary != topo.Self && (first || prev.Assignments[i] != assigned) {
 			primary := remotePrimary(assigned.Primary)
 			h.SetRemotePrimary(primary) // Set the primary immediately, so that no more commands are sent to the shard.
-			if n.opts.RecoverShard != nil && topo.Self == 0 &&
+			if tb.opts.RecoverShard != nil && topo.Self == 0 &&
 				migrate.OutcomeOf(prev.Assignments[i], assigned) != migrate.Committed {
 				continue // The node was removed from the cluster, and its disk must keep the data.
 			}
-			h.Reassign(func(t shard.Transition) { n.closeShard(h, t, primary, switchedOver, replicas) })
+			h.Reassign(func(t shard.Transition) { tb.closeShard(h, t, primary, switchedOver, replicas) })
 		}
 	}
 	// Accept switchovers before failovers, because a failover consumes the replica. Accept them only after the shards
 	// have been told to close, because this node's replicas may be waiting for those shards to close.
-	switchedOver := n.switchoverStates(prev, topo, replicas)
-	for i, h := range n.Env.Shards {
+	switchedOver := tb.switchoverStates(prev, topo, replicas)
+	for i, h := range tb.handles {
 		if assigned := topo.Assignments[i]; assigned.Primary == topo.Self &&
 			(first || prev.Assignments[i] != assigned) {
 			state := switchedOver[assigned.PromotedFrom]
 			if !assigned.FromSwitchover() {
-				state = n.promotedState(topo, assigned.PromotedFrom, replicas)
+				state = tb.promotedState(topo, assigned.PromotedFrom, replicas)
 			}
-			arrival := shardArrival{assigned, first, n.preloaded, state}
-			h.Reassign(func(t shard.Transition) { n.openShard(h, t, arrival) })
+			arrival := shardArrival{assigned, first, tb.preloaded, state}
+			h.Reassign(func(t shard.Transition) { tb.openShard(h, t, arrival) })
 		}
 	}
-	n.preloaded = false
+	tb.preloaded = false
 	return true
 }
 
@@ -99,8 +99,8 @@ type shardArrival struct {
 //
 // If the assignment's epoch has been superseded by the time openShard runs, the shard is not opened, because the
 // message for the newer topology will follow.
-func (n *Node) openShard(h *shard.Handle, t shard.Transition, arrival shardArrival) {
-	if n.Env.Topology.Load().Assignments[h.Index].Epoch != arrival.Epoch {
+func (tb *Table) openShard(h *shard.Handle, t shard.Transition, arrival shardArrival) {
+	if tb.Topology.Load().Assignments[h.Index].Epoch != arrival.Epoch {
 		t.AbortImport(arrival.SourceMoveID)
 		if arrival.FromSwitchover() {
 			recovered := arrival.promoted.ClaimShard(h.Index)
@@ -113,7 +113,7 @@ func (n *Node) openShard(h *shard.Handle, t shard.Transition, arrival shardArriv
 		return
 	}
 	t.Close() // If the shard is still open from an earlier epoch, it has missed the changes since.
-	recovered, origin := n.claimRecovered(h.Index), changelog.Retained
+	recovered, origin := tb.claimRecovered(h.Index), changelog.Retained
 	if arrival.promoted != nil {
 		recovered.discard() // The data on disk is out of date.
 		recovered, origin = arrival.promoted.ClaimShard(h.Index), changelog.Promoted
@@ -128,21 +128,21 @@ func (n *Node) openShard(h *shard.Handle, t shard.Transition, arrival shardArriv
 	switch {
 	case arrival.preloaded:
 	case recovered.Data != nil:
-		err = t.Adopt(recovered.Data, origin, n.Env.Clock.UnixMilli())
+		err = t.Adopt(recovered.Data, origin, tb.opts.Clock.UnixMilli())
 	case t.HasImported(arrival.SourceMoveID):
-		err = t.FinishImport(n.Env.Clock.UnixMilli())
+		err = t.FinishImport(tb.opts.Clock.UnixMilli())
 	case arrival.FromStaleReplica():
-		n.System.Logger().Error("stale replica does not hold this shard; shard restarts empty", "shard", h.Index)
+		tb.opts.System.Logger().Error("stale replica does not hold this shard; shard restarts empty", "shard", h.Index)
 		fallthrough
 	case !resumes && (arrival.SourceMoveID == 0 || arrival.firstTopology):
 		t.Clear()
 	default:
-		n.System.Logger().Error("data of assigned shard is missing; shard stays closed",
+		tb.opts.System.Logger().Error("data of assigned shard is missing; shard stays closed",
 			"shard", h.Index, "epoch", arrival.Epoch, "move", arrival.SourceMoveID, "bytes", t.ImportedBytes())
 		return
 	}
 	if err != nil {
-		n.System.Logger().Error("cannot restore prepared transactions; shard stays closed", "shard", h.Index,
+		tb.opts.System.Logger().Error("cannot restore prepared transactions; shard stays closed", "shard", h.Index,
 			"error", err)
 		return
 	}
@@ -151,22 +151,22 @@ func (n *Node) openShard(h *shard.Handle, t shard.Transition, arrival shardArriv
 }
 
 // claimRecovered returns the data that the node's disk holds for a shard. Later calls return nothing.
-func (n *Node) claimRecovered(shard int) RecoveredShard {
-	if n.opts.RecoverShard == nil {
+func (tb *Table) claimRecovered(shard int) RecoveredShard {
+	if tb.opts.RecoverShard == nil {
 		return RecoveredShard{}
 	}
-	return n.opts.RecoverShard(shard)
+	return tb.opts.RecoverShard(shard)
 }
 
 // closeShard closes a shard whose primary is now another node, and frees its data incrementally. After a switchover,
 // the data is kept to seed this node's replica instead. closeShard sets the remote primary again, because openShard may
-// have cleared it since ApplyTopology set it.
-func (n *Node) closeShard(
+// have cleared it since Apply set it.
+func (tb *Table) closeShard(
 	h *shard.Handle, t shard.Transition, primary topology.MemberNumber, switchedOver bool, replicas Replicas,
 ) {
 	h.SetRemotePrimary(primary)
 	// If the disk still holds data for the shard, the shard moved away before the previous incarnation exited.
-	if recovered := n.claimRecovered(h.Index); recovered.Data != nil {
+	if recovered := tb.claimRecovered(h.Index); recovered.Data != nil {
 		recovered.Data.Close()
 		t.LogClosed()
 	}

@@ -1,4 +1,4 @@
-package coordinator
+package shardtable
 
 import (
 	"sync"
@@ -40,18 +40,18 @@ func (r *RecoveredState) ClaimShard(shard int) RecoveredShard {
 
 // promotedState returns the recovered state of a failed primary that this node replaces in topo. It returns nil if
 // incarnation is 0.
-func (n *Node) promotedState(
+func (tb *Table) promotedState(
 	topo *topology.Topology, incarnation topology.IncarnationID, replicas Replicas,
 ) *RecoveredState {
-	if r, known := n.promoted[incarnation]; known || incarnation == 0 || replicas == nil {
+	if r, known := tb.promoted[incarnation]; known || incarnation == 0 || replicas == nil {
 		return r
 	}
 	// The result is nil if a previous incarnation of this node performed the failover.
 	r := replicas.Promote(incarnation)
-	if n.promoted == nil {
-		n.promoted = map[topology.IncarnationID]*RecoveredState{}
+	if tb.promoted == nil {
+		tb.promoted = map[topology.IncarnationID]*RecoveredState{}
 	}
-	n.promoted[incarnation] = r
+	tb.promoted[incarnation] = r
 	if r != nil {
 		r.DiscardUnassigned(topo, incarnation)
 	}
@@ -70,7 +70,7 @@ func (r *RecoveredState) DiscardUnassigned(topo *topology.Topology, incarnation 
 
 // switchoverStates returns the shards that were switched over to this node between prev and topo, grouped by previous
 // primary.
-func (n *Node) switchoverStates(
+func (tb *Table) switchoverStates(
 	prev, topo *topology.Topology, replicas Replicas,
 ) map[topology.IncarnationID]*RecoveredState {
 	shards := map[topology.IncarnationID][]int{}

@@ -1,4 +1,4 @@
-package coordinator
+package shardtable
 
 import (
 	"runtime"
@@ -12,10 +12,10 @@ import (
 // Tick gives every shard one step of background work. Shards that have more to do then take turns until budget is used
 // up. Each step takes about 100 µs, and clients can run between steps. A shard that is busy on the first pass is also
 // sent a tick message.
-func (n *Node) Tick(now int64, budget time.Duration) {
+func (tb *Table) Tick(now int64, budget time.Duration) {
 	end := time.Now().Add(budget)
 	keys, unfinished := int64(0), []*shard.Handle(nil)
-	for _, h := range n.Env.Shards {
+	for _, h := range tb.handles {
 		ran, hasMore := h.TryTick(now)
 		if !ran {
 			h.SendTick(now)
@@ -37,7 +37,7 @@ func (n *Node) Tick(now int64, budget time.Duration) {
 			time.Sleep(busyRetryDelay)
 		}
 	}
-	n.Env.Cold.Store(keys >= n.coldKeys)
+	tb.Cold.Store(keys >= int64(tb.opts.ColdKeys))
 	data.Reclaim()
 }
 

@@ -1,4 +1,4 @@
-package coordinator
+package shardtable
 
 import (
 	"context"
@@ -13,12 +13,12 @@ const enableLogPollInterval = 5 * time.Millisecond
 
 // EnableLog enables the node's change log, so that shards and sagas start appending to it. It returns once all earlier
 // sagas have ended, because the log lacks their changes.
-func (n *Node) EnableLog(ctx context.Context) error {
-	n.opts.Log.Enable()
-	for _, h := range n.Env.Shards {
+func (tb *Table) EnableLog(ctx context.Context) error {
+	tb.opts.Log.Enable()
+	for _, h := range tb.handles {
 		h.EnableLog()
 	}
-	for slices.ContainsFunc(n.Env.Shards, (*shard.Handle).HasUnloggedSagas) {
+	for slices.ContainsFunc(tb.handles, (*shard.Handle).HasUnloggedSagas) {
 		select {
 		case <-ctx.Done():
 			return context.Cause(ctx)

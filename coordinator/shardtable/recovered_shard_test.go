@@ -1,19 +1,20 @@
-package coordinator
+package shardtable
 
 import (
 	"testing"
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/enginetest"
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
 // newStoredKeyspace returns a shard's data with two keys: one without a TTL and one that has since expired.
 func newStoredKeyspace(f *fixture) *keyspace.Keyspace {
 	var ks *keyspace.Keyspace
-	f.onShard(0, func(e *engine.Engine) { ks = e.KS.NewReplacement(5) })
-	ks.Advance(startTime)
-	for name, expiry := range map[string]int64{"stays": 0, "ends": startTime + 1000} {
+	f.onShard(func(e *engine.Engine) { ks = e.KS.NewReplacement(5) })
+	ks.Advance(enginetest.StartTime)
+	for name, expiry := range map[string]int64{"stays": 0, "ends": enginetest.StartTime + 1000} {
 		var k keyspace.Key
 		ks.Key(&k, 0, []byte(name))
 		copy(ks.PutString(&k, 0, keyspace.Raw, 5, expiry), "value")
@@ -42,16 +43,16 @@ func TestOpenRecoveredShard(t *testing.T) {
 		{"moved away", topology.StoredShard{Epoch: 4}, topology.Assignment{Primary: 2, Epoch: 5, SinceEpoch: 5}, -1},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			f := &topologyFixture{fixture: newFixture(t, 1)}
+			f := &topologyFixture{fixture: newFixture(t, nil)}
 			onDisk := []RecoveredShard{{StoredShard: c.onDisk, Data: newStoredKeyspace(f.fixture)}}
-			f.node.opts.RecoverShard = func(int) (k RecoveredShard) {
+			f.table.opts.RecoverShard = func(int) (k RecoveredShard) {
 				if len(onDisk) > 0 {
 					k, onDisk = onDisk[0], nil
 				}
 				return k
 			}
 			f.topo = topology.Topology{
-				Slots: f.node.Env.Slots, Epoch: 2, ClusterID: "c", Self: 1,
+				Slots: topology.EvenSlots(1), Epoch: 2, ClusterID: "c", Self: 1,
 				Members: []topology.Member{
 					{Number: 1, IncarnationID: 1, Incarnation: 1}, {Number: 2, IncarnationID: 2, Incarnation: 1},
 				},
@@ -68,8 +69,8 @@ func TestOpenRecoveredShard(t *testing.T) {
 func TestShardStaysClosedWithoutRecoveredData(t *testing.T) {
 	f := newTopologyFixture(t, remoteAssignment)
 	// Set this on the shard's goroutine, which reads it.
-	f.onShard(0, func(*engine.Engine) {
-		f.node.opts.RecoverShard = func(int) RecoveredShard { return RecoveredShard{} }
+	f.onShard(func(*engine.Engine) {
+		f.table.opts.RecoverShard = func(int) RecoveredShard { return RecoveredShard{} }
 	})
 	f.assign(topology.Assignment{Primary: 1, Epoch: 7, SinceEpoch: 6})
 	f.expect(false, 0, 0)
@@ -79,19 +80,19 @@ func TestShardStaysClosedWithoutRecoveredData(t *testing.T) {
 func TestRemovedNodeKeepsData(t *testing.T) {
 	f := newTopologyFixture(t, localAssignment)
 	// Set this on the shard's goroutine, which reads it.
-	f.onShard(0, func(*engine.Engine) {
-		f.node.opts.RecoverShard = func(int) RecoveredShard { return RecoveredShard{} }
+	f.onShard(func(*engine.Engine) {
+		f.table.opts.RecoverShard = func(int) RecoveredShard { return RecoveredShard{} }
 	})
 	f.put()
 	f.applyNext(func(topo *topology.Topology) {
 		topo.Self, topo.Assignments[0] = 0, topology.Assignment{Primary: 2, Epoch: 6, SinceEpoch: 6}
 	})
-	f.onShard(0, func(e *engine.Engine) {
+	f.onShard(func(e *engine.Engine) {
 		if e.Closed() || e.KS.Len(0) != 1 {
 			t.Error("the removed node has lost its data")
 		}
 	})
-	if primary := f.node.Env.Shards[0].RemotePrimary(); primary != 2 {
+	if primary := f.table.Get(0).RemotePrimary(); primary != 2 {
 		t.Errorf("commands are routed to node %d", primary)
 	}
 }

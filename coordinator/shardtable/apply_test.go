@@ -1,4 +1,4 @@
-package coordinator
+package shardtable
 
 import (
 	"runtime"
@@ -20,9 +20,9 @@ type topologyFixture struct {
 
 // newTopologyFixture returns node 1 of a two-node cluster. The cluster's only shard has the given assignment.
 func newTopologyFixture(t *testing.T, assignment topology.Assignment) *topologyFixture {
-	f := &topologyFixture{fixture: newFixture(t, 1)}
+	f := &topologyFixture{fixture: newFixture(t, nil)}
 	f.topo = topology.Topology{
-		Slots: f.node.Env.Slots, Epoch: 2, ClusterID: "c", Self: 1,
+		Slots: topology.EvenSlots(1), Epoch: 2, ClusterID: "c", Self: 1,
 		Members: []topology.Member{
 			{Number: 1, IncarnationID: 1, Incarnation: 1}, {Number: 2, IncarnationID: 2, Incarnation: 1},
 		},
@@ -39,7 +39,7 @@ func (f *topologyFixture) applyNext(fn func(topo *topology.Topology)) {
 	topo.Assignments = append([]topology.Assignment(nil), topo.Assignments...)
 	fn(&topo)
 	f.topo = topo
-	if !f.node.ApplyTopology(&topo, nil) || f.node.ApplyTopology(&topo, nil) {
+	if !f.table.Apply(&topo, nil) || f.table.Apply(&topo, nil) {
 		f.t.Error("a topology must be accepted exactly once")
 	}
 }
@@ -51,20 +51,20 @@ func (f *topologyFixture) assign(assignment topology.Assignment) {
 // expect checks whether the shard is open and, if so, its epoch and key count.
 func (f *topologyFixture) expect(open bool, epoch uint64, keys int) {
 	f.t.Helper()
-	f.onShard(0, func(e *engine.Engine) {
+	f.onShard(func(e *engine.Engine) {
 		if e.Closed() == open || open && (e.Epoch() != epoch || e.KS.Len(0) != keys) {
 			f.t.Errorf("closed: %v, epoch %d, %d keys; want closed: %v, epoch %d, %d keys",
 				e.Closed(), e.Epoch(), e.KS.Len(0), !open, epoch, keys)
 		}
 	})
-	if primary := f.node.Env.Shards[0].RemotePrimary(); open != (primary == 0) {
+	if primary := f.table.Get(0).RemotePrimary(); open != (primary == 0) {
 		f.t.Errorf("commands are routed to node %d, open: %v", primary, open)
 	}
 }
 
 // put sets a key.
 func (f *topologyFixture) put() {
-	if out := f.runSingleKey("SET", "key", "value"); out != "+OK" {
+	if out := f.run("SET", "key", "value"); out != "+OK" {
 		f.t.Errorf("SET: %q", out)
 	}
 }
@@ -89,9 +89,9 @@ func TestShardKeepsDataDuringMove(t *testing.T) {
 
 // exportChunks exports a shard with one key and returns the chunks that the source of a move would send.
 func exportChunks(t *testing.T, move uint64) (list [][]byte) {
-	f := &topologyFixture{fixture: newFixture(t, 1)}
+	f := &topologyFixture{fixture: newFixture(t, nil)}
 	f.put()
-	f.onShard(0, func(e *engine.Engine) {
+	f.onShard(func(e *engine.Engine) {
 		e.BeginExport(move)
 		e.Seal()
 		for done := false; !done; {
@@ -104,7 +104,7 @@ func exportChunks(t *testing.T, move uint64) (list [][]byte) {
 }
 
 func (f *topologyFixture) importChunks(move uint64, chunks [][]byte) {
-	f.onShard(0, func(e *engine.Engine) {
+	f.onShard(func(e *engine.Engine) {
 		e.BeginImport(move, shard.Makers())
 		for _, c := range chunks {
 			if err := e.ImportChunk(c); err != nil {
@@ -150,7 +150,7 @@ func TestShardOpensAfterMove(t *testing.T) {
 				c.then(topo)
 			})
 			f.expect(c.open, 6, c.keys)
-			if n := f.node.Env.Shards[0].Stats().Keys.Load(); n != int64(c.keys) {
+			if n := f.table.Get(0).Stats().Keys.Load(); n != int64(c.keys) {
 				t.Errorf("the published key count is %d", n)
 			}
 			// The shard then moves away and is lost there.
@@ -175,7 +175,7 @@ func TestShardDiscardsStaleData(t *testing.T) {
 // applyBatch applies several topologies before the shard gets to run.
 func (f *topologyFixture) applyBatch(list ...topology.Assignment) {
 	f.t.Helper()
-	h := f.node.Env.Shards[0]
+	h := f.table.Get(0)
 	for !h.TryLock() {
 		runtime.Gosched()
 	}
@@ -217,7 +217,7 @@ func TestRapidTopologyChanges(t *testing.T) {
 	f.importChunks(7, exportChunks(t, 7))
 	f.applyBatch(topology.Assignment{Primary: 1, Epoch: 6, SinceEpoch: 6, SourceMoveID: 7}, remote(7))
 	f.expect(false, 0, 0)
-	f.onShard(0, func(e *engine.Engine) {
+	f.onShard(func(e *engine.Engine) {
 		if e.Importing(7) || e.Epoch() == 6 {
 			t.Errorf("importing: %v, epoch %d", e.Importing(7), e.Epoch())
 		}
@@ -227,22 +227,22 @@ func TestRapidTopologyChanges(t *testing.T) {
 // TestLogUsesPatches checks that a change to a small collection is logged as a patch, not as the whole value.
 func TestLogUsesPatches(t *testing.T) {
 	log := changelog.New()
-	f := &topologyFixture{fixture: newLoggingFixture(t, 1, log)}
+	f := &topologyFixture{fixture: newFixture(t, log)}
 	f.topo = topology.Topology{
-		Slots: f.node.Env.Slots, Epoch: 2, ClusterID: "c", Self: 1,
+		Slots: topology.EvenSlots(1), Epoch: 2, ClusterID: "c", Self: 1,
 		Assignments: []topology.Assignment{{Primary: 1, Epoch: 1}},
 		Members:     []topology.Member{{Number: 1, IncarnationID: 1, Incarnation: 1}},
 	}
 	set := func(field int) uint64 {
 		before := log.Last()
-		f.submit(f.call(fields("EXEC"), []string{"HSET", "h", strconv.Itoa(field), strings.Repeat("x", 60)}))
+		f.run("HSET", "h", strconv.Itoa(field), strings.Repeat("x", 60))
 		return log.Last() - before
 	}
 	f.applyNext(func(topo *topology.Topology) {})
 	for field := range 100 {
 		set(field)
 	}
-	if patch := set(100); patch > 400 {
+	if patch := set(100); patch == 0 || patch > 400 {
 		t.Errorf("HSET logged %d bytes, want at most 400", patch)
 	}
 }

@@ -1,0 +1,8 @@
+// Package shardtable holds the shards of a node.
+//
+// A Table has a handle for each shard of the cluster. Only the shards for which the node is the primary are open. The
+// table opens and closes them as the topology changes. After a restart, a failover or a switchover, it opens them with
+// the data in a RecoveredState.
+//
+// No other package creates, opens or closes a shard. A test in bench/lint enforces that.
+package shardtable

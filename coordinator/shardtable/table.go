@@ -1,0 +1,89 @@
+package shardtable
+
+import (
+	"cmp"
+	"iter"
+	"sync/atomic"
+
+	"github.com/asynkron/protoactor-go/actor"
+	"github.com/troupedb/troupe/actors/clock"
+	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/shard"
+	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/storage/changelog"
+)
+
+// Options configures a Table.
+type Options struct {
+	System   *actor.ActorSystem
+	Handlers []engine.Handler // indexed by command ID
+	Seed     uint64           // for the shards' hash functions and random numbers
+	Clock    *clock.Clock
+	// Log receives the shards' changes. It may be nil. If it starts out disabled, EnableLog enables it.
+	Log *changelog.Log
+	// RecoverShard is nil if the node has no disk; see RecoveredShard.
+	RecoverShard func(shard int) RecoveredShard
+	// Shadows keeps a copy of each shard that is built only from its change records, and compares the two after every
+	// command. It is meant for tests.
+	Shadows bool
+	// ColdKeys is the number of keys on the node above which lookups are prefetched (see shard.Prefetcher). Zero means
+	// shard.PrefetchMinKeys, and -1 means always.
+	ColdKeys int
+}
+
+// Table holds a node's shards, and the state that they share. Unless noted otherwise, it is safe for concurrent use.
+type Table struct {
+	// Topology holds the latest topology that was applied. Only the table changes it.
+	Topology *topology.Store
+	// Cold is set when the node holds so many keys that prefetching pays off.
+	Cold    atomic.Bool
+	handles []*shard.Handle // indexed by shard number
+
+	Memory   *shard.Memory        // keeps the node within its maxmemory
+	Keys     *engine.KeyCounter   // counts the keys in the shards; nil before Open
+	Counters *engine.NodeCounters // accumulates the counters of the shards that this node has closed
+	Tracking *engine.Tracking     // see Observers
+
+	opts Options
+	// promoted holds the recovered state of each failed primary that this node has replaced. Only Apply uses it.
+	promoted map[topology.IncarnationID]*RecoveredState
+	// preloaded is set if the shards were loaded from a file and no topology has been applied yet.
+	preloaded bool
+}
+
+// New returns a table without shards. Open adds them once the node knows its cluster.
+func New(opts Options) *Table {
+	opts.ColdKeys = cmp.Or(opts.ColdKeys, shard.PrefetchMinKeys)
+	return &Table{
+		Topology: topology.NewStore(topology.SingleNode(&topology.Slots{})),
+		Memory:   shard.NewMemory(), Counters: &engine.NodeCounters{ID: opts.Seed}, opts: opts,
+	}
+}
+
+// Len returns the number of shards in the cluster.
+func (tb *Table) Len() int { return len(tb.handles) }
+
+// Get returns the handle of a shard, which must be less than Len.
+func (tb *Table) Get(index int) *shard.Handle { return tb.handles[index] }
+
+// All returns the handles of all shards, indexed by shard number. The caller must not modify the result.
+func (tb *Table) All() []*shard.Handle { return tb.handles }
+
+// Local iterates over the numbers and handles of the shards whose commands run on this node.
+func (tb *Table) Local() iter.Seq2[int, *shard.Handle] {
+	return func(yield func(int, *shard.Handle) bool) {
+		for i, h := range tb.handles {
+			if h.RemotePrimary() == 0 && !yield(i, h) {
+				return
+			}
+		}
+	}
+}
+
+// ApproximateKeys returns the number of keys in the local shards, as the shards last published it.
+func (tb *Table) ApproximateKeys() (keys int64) {
+	for _, h := range tb.Local() {
+		keys += h.Stats().Keys.Load()
+	}
+	return keys
+}
