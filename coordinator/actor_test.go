@@ -177,7 +177,7 @@ func (f *fixture) runSingleKey(argv ...string) string {
 	out := &reply.Writer{}
 	done := make(chan struct{})
 	keySlot := slot.Of(args[info.KeyPos])
-	f.node.Shards.Get(f.node.Env.Slots.Shard(keySlot)).SendRequest(&engine.Request{
+	f.node.Shards.Get(f.node.Env.Topology.Load().Shard(keySlot)).SendRequest(&engine.Request{
 		Cmd: info, DB: f.db, Slot: keySlot, Key: info.KeyPos, Args: args, Out: out, Now: f.now, Done: func() {
 			close(done)
 		},

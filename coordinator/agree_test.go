@@ -196,7 +196,7 @@ func (c *testClient) watch(argv []string) {
 
 func (c *testClient) unwatch() {
 	for _, w := range c.watches {
-		c.onShard(c.node.Env.ShardOf(w.Key), func(e *engine.Engine) {
+		c.onShard(c.node.Env.Topology.Load().Shard(slot.Of(w.Key)), func(e *engine.Engine) {
 			var k keyspace.Key
 			e.KS.Key(&k, w.DB, w.Key)
 			e.Unwatch(&k)

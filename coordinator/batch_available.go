@@ -6,6 +6,7 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/slot"
 )
 
 // maxKeptKeyPositions bounds the scratch space that a shardAvailability keeps between calls.
@@ -61,7 +62,7 @@ func (a *shardAvailability) allowsCommand(cs *Coordinators, cmd *command.Info, a
 }
 
 func (a *shardAvailability) allowsKey(cs *Coordinators, key []byte) bool {
-	primary := a.topo.Member(a.topo.Assignments[cs.env.ShardOf(key)].Primary)
+	primary := a.topo.Member(a.topo.Assignments[a.topo.Shard(slot.Of(key))].Primary)
 	return primary != nil && (primary.Number == a.topo.Self || !cs.unavailable(primary))
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/locks"
+	"github.com/troupedb/troupe/shard/slot"
 )
 
 // stuckLoop is an event loop whose calls on the key "held" wait for the lock of an older saga.
@@ -31,7 +32,7 @@ func newStuckLoop(t *testing.T) *stuckLoop {
 
 func (l *stuckLoop) sendLockTask(kind engine.TaskKind) {
 	work := engine.Work{Locks: []engine.Lock{{Key: locks.Key{Name: "held"}}}}
-	l.fixture.onShard(l.fixture.node.Env.ShardOf([]byte("held")), func(e *engine.Engine) {
+	l.fixture.onShard(l.fixture.node.Env.Topology.Load().Shard(slot.Of([]byte("held"))), func(e *engine.Engine) {
 		e.HandleTask(&engine.Task{Kind: kind, Saga: 2, Attempt: 1, First: true, Now: l.fixture.now, Work: work})
 	})
 }

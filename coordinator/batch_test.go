@@ -11,6 +11,7 @@ import (
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
+	"github.com/troupedb/troupe/shard/slot"
 	"github.com/troupedb/troupe/shard/txn"
 )
 
@@ -160,7 +161,7 @@ func (panicOnExpiry) Expired(*keyspace.Key) { panic("injected panic") }
 func TestBatchIsolatesFailure(t *testing.T) {
 	f := newFixture(t, 5)
 	bad := "bad"
-	shardIndex := f.node.Env.ShardOf([]byte(bad))
+	shardIndex := f.node.Env.Topology.Load().Shard(slot.Of([]byte(bad)))
 	f.onShard(shardIndex, func(e *engine.Engine) { e.KS.ActiveExpiryOff = true })
 	f.submit(f.call([]string{"EXEC"}, []string{"SET", bad, "x", "PX", "10"}))
 	f.onShard(shardIndex, func(e *engine.Engine) { e.KS.Events = panicOnExpiry{} })
@@ -256,7 +257,7 @@ func (s *panicOnceOnExpiry) Expired(*keyspace.Key) {
 func TestRepeatedCallsKeepOrderAfterSplit(t *testing.T) {
 	f := newFixture(t, 5)
 	f.submit(f.call(fields("EXEC"), fields("RPUSH l 1 2 3 4 5 6 7 8 9"), fields("SET gone x PX 10")))
-	shardIndex, once := f.node.Env.ShardOf([]byte("gone")), &panicOnceOnExpiry{}
+	shardIndex, once := f.node.Env.Topology.Load().Shard(slot.Of([]byte("gone"))), &panicOnceOnExpiry{}
 	f.onShard(shardIndex, func(e *engine.Engine) { e.KS.ActiveExpiryOff, e.KS.Events = true, once })
 	f.now += 20
 	batcher := f.sagas.NewBatcher()

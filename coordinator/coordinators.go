@@ -46,7 +46,7 @@ func (cs *Coordinators) Submit(driver Driver, call *saga.Call, done func()) {
 // callback runs the call again as a saga with the given ID. done has the same meaning as in Submit.
 func (cs *Coordinators) Handoff(id engine.SagaID, call *saga.Call, done func()) func(db int, key []byte) {
 	return func(db int, key []byte) {
-		handoff := &saga.Handoff{Shard: cs.env.ShardOf(key), DB: db, Key: slices.Clone(key)}
+		handoff := &saga.Handoff{DB: db, Key: slices.Clone(key)}
 		cs.start(&instance{coords: cs, id: id, call: call, done: done}, handoff)
 	}
 }

@@ -88,7 +88,6 @@ func Start(opts Options) (*Node, error) {
 
 // Open starts the shards of a node that was started without any; see shardtable.Table.Open.
 func (n *Node) Open(slots *topology.Slots, data []*keyspace.Keyspace, o shardtable.Observers) error {
-	n.Env.Slots = slots
 	return n.Shards.Open(slots, data, n.Env.Config.Load(), o)
 }
 

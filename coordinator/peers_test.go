@@ -13,6 +13,7 @@ import (
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
+	"github.com/troupedb/troupe/shard/slot"
 	"github.com/troupedb/troupe/shard/txn"
 )
 
@@ -146,7 +147,7 @@ func newPeerFixture(t *testing.T) (*fixture, *fakePeers) {
 // keyOnShard returns a key that belongs to the given shard.
 func (f *fixture) keyOnShard(index int) string {
 	for i := 0; ; i++ {
-		if k := fmt.Sprint("name", i); f.node.Env.ShardOf([]byte(k)) == index {
+		if k := fmt.Sprint("name", i); f.node.Env.Topology.Load().Shard(slot.Of([]byte(k))) == index {
 			return k
 		}
 	}

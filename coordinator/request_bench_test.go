@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/slot"
 	"github.com/troupedb/troupe/shard/txn"
 	"github.com/troupedb/troupe/shard/wire"
 )
@@ -99,7 +100,7 @@ func (f *fixture) request(rng *rand.Rand, name string, keys, keyCount int) engin
 			argv = append(argv, "value")
 		}
 		call := f.call(argv)
-		w := &work[f.node.Env.ShardOf(call.Args[1])]
+		w := &work[f.node.Env.Topology.Load().Shard(slot.Of(call.Args[1]))]
 		w.Steps = append(w.Steps, engine.SagaStep{Cmd: call.Cmd, Key: 1, Args: call.Args})
 	}
 	for i := range work {

@@ -3,6 +3,7 @@ package shard
 import (
 	"math/bits"
 
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/argbuf"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/feed"
@@ -62,25 +63,35 @@ func (t *InlineTxn) TryBegin(shards Set, writes bool) bool {
 // Holds reports whether the transaction has locked a shard.
 func (t *InlineTxn) Holds(shard int) bool { return t.held.Has(shard) }
 
-// TryAdd extends the transaction to a shard that it does not hold yet. It returns false if the shard is busy or is not
-// served by this node, in which case the transaction must roll back. A shard that turns out to be closed stays locked
-// until End.
-func (t *InlineTxn) TryAdd(shard int) bool {
+// TryAdd extends the transaction to a shard that it does not hold yet. It returns false if the shard is busy or does
+// not match slots (see Matches), in which case the transaction must roll back. The shard may stay locked until End.
+func (t *InlineTxn) TryAdd(shard int, slots *topology.Slots) bool {
 	h := t.shards[shard]
 	if h.RemotePrimary() != 0 || !h.TryLockSpin() {
 		return false
 	}
 	t.held.Add(shard)
-	return !h.engine.Closed()
+	return t.shardMatches(shard, slots)
 }
 
 func (t *InlineTxn) engine(shard int) *engine.Engine { return t.shards[shard].lockedEngine() }
 
-// AnyClosed reports whether any of the transaction's shards is closed, which happens when a shard has just moved to
-// another node.
-func (t *InlineTxn) AnyClosed() (closed bool) {
-	t.held.Each(func(i int) { closed = closed || t.engine(i).Closed() })
-	return closed
+// Matches reports whether all of the transaction's shards are open and have the ranges that slots gives them. An inline
+// transaction has no epochs, so this is how it detects that it was planned with another topology than its shards have.
+func (t *InlineTxn) Matches(slots *topology.Slots) bool {
+	matches := true
+	t.held.Each(func(i int) { matches = matches && t.shardMatches(i, slots) })
+	return matches
+}
+
+func (t *InlineTxn) shardMatches(shard int, slots *topology.Slots) bool {
+	e := t.engine(shard)
+	if e.Closed() {
+		return false
+	}
+	first, count, _ := e.KS.Params()
+	wantFirst, wantCount := slots.Range(shard)
+	return first == wantFirst && count == wantCount
 }
 
 // ShardBlocked reports whether a saga's lock prevents the transaction from using all keys of a shard.

@@ -86,11 +86,11 @@ func (m Unwatch) apply(e *engine.Engine) {
 }
 
 // resolveKey returns the key with the given name. It fails if the shard is closed, which has removed all waiters and
-// watchers.
-func resolveKey(e *engine.Engine, db int, name []byte) (k keyspace.Key, open bool) {
+// watchers, or if it lacks the key's slot.
+func resolveKey(e *engine.Engine, db int, name []byte) (k keyspace.Key, ok bool) {
 	if e.Closed() {
 		return k, false
 	}
 	e.KS.Key(&k, db, name)
-	return k, true
+	return k, e.KS.Covers(k.Slot)
 }

@@ -74,6 +74,11 @@ func (p *Prefetcher) prefetchLookups() {
 	}
 	p.prefetchTasks(1)
 	for i := range p.lookups {
+		if l := &p.lookups[i]; !l.h.engine.KS.Covers(l.key.Slot) {
+			return // The key was routed with another topology than its shard has.
+		}
+	}
+	for i := range p.lookups {
 		l := &p.lookups[i]
 		ks := l.h.engine.KS
 		ks.KeyInSlot(&l.key, int(l.key.DB), l.key.Slot, l.key.Name)

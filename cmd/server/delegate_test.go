@@ -19,7 +19,7 @@ func TestCallsAreDelegated(t *testing.T) {
 	t.Parallel()
 	withBothDrivers(t, func(t *testing.T, nodes []*server.Node, clients []*redis.Client) {
 		const incr = "return redis.call('INCR', KEYS[1])"
-		shardIndex := nodes[0].Coordinator.Env.Slots.Shard(slot.Of([]byte("limiter")))
+		shardIndex := nodes[0].Coordinator.Env.Topology.Load().Shard(slot.Of([]byte("limiter")))
 		primary := shardIndex % len(nodes)
 		commands := func() (n uint64) {
 			nodes[primary].Coordinator.Shards.Get(shardIndex).TestingCall(func(e *engine.Engine) { n = e.Commands })
@@ -27,7 +27,7 @@ func TestCallsAreDelegated(t *testing.T) {
 		}
 		earlierIncrs := 0
 		for key := "x"; ; key += "x" { // find a key on a different node than "limiter"
-			if shard := nodes[0].Coordinator.Env.Slots.Shard(slot.Of([]byte(key))); shard%len(nodes) != primary {
+			if shard := nodes[0].ShardOf(key); shard%len(nodes) != primary {
 				expect(t, clients[0], "OK", "SET", key, 0)
 				for i, c := range clients {
 					// The script accesses an undeclared key on another node.

@@ -4,6 +4,7 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/eventloop"
 	"github.com/troupedb/troupe/gateway/pubsub"
+	"github.com/troupedb/troupe/shard/slot"
 	"github.com/troupedb/troupe/shard/storage/changelog"
 	"github.com/troupedb/troupe/shard/storage/replay"
 )
@@ -33,3 +34,8 @@ func (n *Node) ActiveMovers() int { return n.movers.Active() }
 
 // Driver returns the driver of the node's event loops.
 func (n *Node) Driver() eventloop.Driver { return n.driver }
+
+// ShardOf returns the shard that holds key in the node's topology.
+func (n *Node) ShardOf(key string) int {
+	return n.Coordinator.Env.Topology.Load().Shard(slot.Of([]byte(key)))
+}

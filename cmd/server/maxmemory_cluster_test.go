@@ -15,7 +15,7 @@ func keysOn(nodes []*server.Node, seed int) []string {
 	keys := make([]string, len(nodes))
 	for n, left := 0, len(nodes); left > 0; n++ {
 		key := fmt.Sprint("key", seed, ":", n)
-		if nodeIndex := nodes[0].Coordinator.Env.ShardOf([]byte(key)) % len(nodes); keys[nodeIndex] == "" {
+		if nodeIndex := nodes[0].ShardOf(key) % len(nodes); keys[nodeIndex] == "" {
 			keys[nodeIndex] = key
 			left--
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/troupedb/troupe/cmd/server"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"
+	"github.com/troupedb/troupe/shard/slot"
 )
 
 // setKeys writes n keys with values of the given size.
@@ -248,12 +249,12 @@ func TestFullShardRefusesWrites(t *testing.T) {
 	t.Parallel()
 	nodes, clients := startStaticCluster(t, 2, 4, false)
 	env, oom := nodes[0].Coordinator.Env, string(reply.ErrShardFull)
-	shard := env.ShardOf([]byte("{full}"))
+	shard := env.Topology.Load().Shard(slot.Of([]byte("{full}")))
 	nodes[shard%2].Coordinator.Shards.Get(shard).TestingCall(func(e *engine.Engine) { e.KS.Arena.SetMaxPages(64) })
 	var others []string // one key in each of the other shards
 	for i, seen := 0, map[int]bool{shard: true}; len(others) < 3; i++ {
-		if key := fmt.Sprint("other", i); !seen[env.ShardOf([]byte(key))] {
-			seen[env.ShardOf([]byte(key))], others = true, append(others, key)
+		if key := fmt.Sprint("other", i); !seen[env.Topology.Load().Shard(slot.Of([]byte(key)))] {
+			seen[env.Topology.Load().Shard(slot.Of([]byte(key)))], others = true, append(others, key)
 		}
 	}
 

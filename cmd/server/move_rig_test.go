@@ -217,7 +217,7 @@ func (s *moveFixture) moveRandomly(pause time.Duration, stop chan struct{}) {
 		case <-stop:
 			return
 		case <-time.After(rand.N(2 * pause)):
-			s.begin(rand.IntN(s.nodes[0].Coordinator.Env.Slots.Shards()),
+			s.begin(rand.IntN(s.nodes[0].Coordinator.Env.Shards.Len()),
 				topology.MemberNumber(rand.IntN(len(s.nodes))+1))
 		}
 	}
@@ -236,4 +236,6 @@ func (s *moveFixture) blockedKeys(index int) (n int) {
 }
 
 // shardOf returns the shard of a key.
-func (s *moveFixture) shardOf(key string) int { return s.nodes[0].Coordinator.Env.ShardOf([]byte(key)) }
+func (s *moveFixture) shardOf(key string) int {
+	return s.nodes[0].ShardOf(key)
+}

@@ -124,7 +124,7 @@ func TestReplicasNeedMemoryHeadroom(t *testing.T) {
 	key := func(primary topology.MemberNumber, i int) string {
 		for tag := 0; ; tag++ {
 			if k := fmt.Sprint("{", tag, "}",
-				i); topo.Assignments[nodes[0].Coordinator.Env.ShardOf([]byte(k))].Primary == primary {
+				i); topo.Assignments[nodes[0].ShardOf(k)].Primary == primary {
 				return k
 			}
 		}

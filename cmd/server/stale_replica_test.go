@@ -93,7 +93,7 @@ func (c *observedCluster) index(n topology.MemberNumber) int {
 // fill writes ten keys whose primary is node i, and returns them. Each key's value is its name.
 func (c *observedCluster) fill(i int) (keys []string) {
 	for n := 0; len(keys) < 10; n++ {
-		if key := fmt.Sprint("key", n); c.topologyOf(i).IsLocal(c.nodes[i].Coordinator.Env.ShardOf([]byte(key))) {
+		if key := fmt.Sprint("key", n); c.topologyOf(i).IsLocal(c.nodes[i].ShardOf(key)) {
 			expect(c.t, c.clients[i], "OK", "SET", key, key)
 			keys = append(keys, key)
 		}

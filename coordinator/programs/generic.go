@@ -195,7 +195,7 @@ func renameKey(t *saga.Tx, nx bool) {
 		writeReply(false)
 		return
 	}
-	if t.Env().ShardOf(src) == t.Env().ShardOf(dst) {
+	if t.ShardOf(src) == t.ShardOf(dst) {
 		args := t.Args
 		if nx {
 			args = append(args[:3:3], []byte("NX"))

@@ -58,7 +58,9 @@ var dbsizeSpec = command.Spec{
 // dbsizeFastPath executes DBSIZE without a saga. It succeeds only if this node holds all shards and no key is being
 // added or removed.
 func dbsizeFastPath(e *saga.Env, call *saga.Call) bool {
-	n, ok := e.Shards.Keys.Keys(call.DB, e.Shards.Len())
+	slots := e.Topology.Load().Slots
+	n, ok := e.Shards.Keys.Keys(call.DB, slots.Shards())
+	ok = ok && e.Topology.Load().SameRanges(slots)
 	if ok {
 		call.Out.Int(n)
 	}
@@ -411,7 +413,7 @@ func scanFrom(t *saga.Tx, cursor uint64, o *scanOptions) (next uint64, pages [][
 	for remaining, fanOut := o.count, 1; remaining > 0 && cursor < keyspace.ScanEnd; fanOut *= growth {
 		var steps []saga.Step
 		for from := cursor; len(steps) < fanOut && from < keyspace.ScanEnd; {
-			shard := t.Env().Slots.Shard(uint16(from >> data.ScanBits))
+			shard := t.Slots().Shard(uint16(from >> data.ScanBits))
 			if t.IncludesShard(shard) {
 				steps = append(steps, saga.Step{
 					Cmd: step, Shard: shard,
@@ -420,7 +422,7 @@ func scanFrom(t *saga.Tx, cursor uint64, o *scanOptions) (next uint64, pages [][
 					},
 				})
 			}
-			first, count := t.Env().Slots.Range(shard)
+			first, count := t.Slots().Range(shard)
 			from = uint64(first+count) << data.ScanBits
 			if len(steps) == 0 {
 				cursor = from

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/shard/slot"
 )
 
 // keyPairs holds two pairs of keys. With four shards, the first pair shares a shard and the second does not.
@@ -15,7 +16,8 @@ var keyPairs = [][2]string{{"{t}from", "{t}to"}, {"a", "b"}}
 func TestKeyPairsShardPlacement(t *testing.T) {
 	n := newLocalNode(t, 4)
 	for i, p := range keyPairs {
-		if same := n.env.ShardOf([]byte(p[0])) == n.env.ShardOf([]byte(p[1])); same != (i == 0) {
+		topo := n.env.Topology.Load()
+		if same := topo.Shard(slot.Of([]byte(p[0]))) == topo.Shard(slot.Of([]byte(p[1]))); same != (i == 0) {
 			t.Errorf("%v: same shard = %v", p, same)
 		}
 	}

@@ -147,7 +147,7 @@ func (n *localNode) single(info *command.Info, args [][]byte, out *reply.Writer)
 	at := n.env.KeyAt(info, args)
 	keySlot := slot.Of(args[at])
 	r := engine.Request{Cmd: info, DB: n.db, Slot: keySlot, Key: at, Args: args, Out: out, Now: n.now}
-	n.engines[n.env.Slots.Shard(keySlot)].Handle(&r)
+	n.engines[n.env.Topology.Load().Shard(keySlot)].Handle(&r)
 }
 
 func (n *localNode) inline(call *saga.Call) {

@@ -269,7 +269,7 @@ func encodingOf(oracle *redistest.Conn, key string) string {
 }
 
 func (n *zsetNode) encoding(key string) string {
-	ks := n.engines[n.env.ShardOf([]byte(key))].KS
+	ks := n.engines[n.env.Topology.Load().Shard(slot.Of([]byte(key)))].KS
 	var k keyspace.Key
 	ks.KeyInSlot(&k, 0, slot.Of([]byte(key)), []byte(key))
 	r := ks.Peek(&k)

@@ -88,7 +88,7 @@ func (n *zsetNode) raw(fields ...string) []byte {
 	if info.Route == command.RouteSingle {
 		r := engine.Request{Cmd: info, Key: n.env.KeyAt(info, args), Args: args, Out: &out, Now: n.now}
 		r.Slot = slot.Of(args[r.Key])
-		n.engines[n.env.ShardOf(args[r.Key])].Handle(&r)
+		n.engines[n.env.Topology.Load().Shard(slot.Of(args[r.Key]))].Handle(&r)
 		return out.Buf
 	}
 	call := saga.Call{Cmd: info, Args: args, Now: n.now, Out: &out}

@@ -143,7 +143,9 @@ func batchSteps(t *Tx) []Step {
 	batch.heads.Buf, batch.heads.Proto = batch.heads.Buf[:0], t.Out.Proto
 	batch.steps, batch.parts = batch.steps[:0], batch.parts[:0]
 	t.scratch.Proto = t.Out.Proto // The replies that plans parse are the same in both RESP versions.
-	callTx := Tx{env: t.env, DB: t.DB, Now: t.Now, Out: &batch.heads, buffers: buffers{steps: batch.stepScratch}}
+	callTx := Tx{
+		env: t.env, slots: t.slots, DB: t.DB, Now: t.Now, Out: &batch.heads, buffers: buffers{steps: batch.stepScratch},
+	}
 	for i := range batch.Calls {
 		call := &batch.Calls[i]
 		callTx.Args, callTx.Cmd, callTx.Call = call.Args, call.Cmd, call
@@ -167,7 +169,7 @@ func batchSteps(t *Tx) []Step {
 // batchReplies writes the replies of a batch's calls in order.
 func batchReplies(t *Tx, steps []Step) {
 	batch := t.Call.Batch
-	callTx := Tx{env: t.env, DB: t.DB, Now: t.Now, Out: t.Out}
+	callTx := Tx{env: t.env, slots: t.slots, DB: t.DB, Now: t.Now, Out: t.Out}
 	head, from := 0, 0
 	batch.Ends = batch.Ends[:0]
 	for i, p := range batch.parts {

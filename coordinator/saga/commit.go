@@ -103,7 +103,7 @@ func (c *Coordinator) recordHomeResponse(resp *engine.SagaResponse) {
 
 // decide asks the home to commit the transaction, for which all shards have voted yes.
 func (c *Coordinator) decide() {
-	req, latest := c.newRequest(engine.RequestDecide), c.env.topology()
+	req, latest := c.newRequest(engine.RequestDecide), c.env.Topology.Load()
 	req.Txn = c.txn
 	for _, s := range c.shards {
 		switch {

@@ -40,9 +40,8 @@ type Escalator interface {
 
 // Handoff identifies the key that a shard has locked on behalf of a resumed blocking call.
 type Handoff struct {
-	Shard int
-	DB    int
-	Key   []byte
+	DB  int
+	Key []byte
 }
 
 // Coordinator runs one call as a distributed transaction. It is a state machine that does no I/O. It is driven by
@@ -140,24 +139,25 @@ func (c *Coordinator) Start() {
 func (c *Coordinator) beginAttempt() {
 	c.phase.to(running)
 	c.noteFailedNodes()
-	c.attempt, c.topo = c.env.lastAttempt.Add(1), c.env.topology()
+	c.attempt, c.topo = c.env.lastAttempt.Add(1), c.env.Topology.Load()
 	c.nodes, c.attemptState, c.round =
 		c.nodes[:0], attemptState{began: c.env.Liveness.now()}, round{locations: c.locations[:0]}
 	if c.shards = c.shards[:0]; len(c.shardSet) != len(c.topo.Assignments) {
 		c.shardSet = make([]bool, len(c.topo.Assignments))
 	}
 	clear(c.shardSet)
+	c.call.renewScope(c.topo)
 	if plan := c.env.plan(c.call); plan != nil && c.handoff == nil {
 		c.run = &c.planRun
-		c.run.resetForPlan(c.env, c.call, plan)
+		c.run.resetForPlan(c.env, c.call, c.topo.Slots, plan)
 		return
 	}
 	spec := &c.env.registry.commands[c.call.Cmd.ID]
-	c.run = c.env.newRun(c.call, c.escalator != nil,
+	c.run = c.env.newRun(c.call, c.topo.Slots, c.escalator != nil,
 		c.env.NewWorkspace != nil && spec.Workspace && c.handoff == nil && !c.noWorkspace)
 	c.sharedLocks = c.env.sharesLocks(c.call)
-	f := c.env.newFootprint()
-	f.collect(c.call)
+	f := footprint{env: c.env}
+	f.collect(c.call, c.topo.Slots)
 	c.knownKeys, c.wholeShards = f.keys, f.wholeShards
 }
 

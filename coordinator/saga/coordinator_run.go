@@ -3,6 +3,7 @@ package saga
 import (
 	"iter"
 
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/data/rng"
@@ -52,14 +53,14 @@ type abandoned struct{}
 
 // newRun returns a run of the call's program, which starts when run.next is first called. On an event loop, a slow run
 // escalates instead of blocking the loop.
-func (e *Env) newRun(call *Call, onEventLoop, withWorkspace bool) *run {
+func (e *Env) newRun(call *Call, slots *topology.Slots, onEventLoop, withWorkspace bool) *run {
 	r := &run{}
-	e.resetRun(r, call, onEventLoop, withWorkspace)
+	e.resetRun(r, call, slots, onEventLoop, withWorkspace)
 	return r
 }
 
 // resetRun initializes r as a run of the call's program, reusing its buffers. r must be new or have finished.
-func (e *Env) resetRun(r *run, call *Call, onEventLoop, withWorkspace bool) {
+func (e *Env) resetRun(r *run, call *Call, slots *topology.Slots, onEventLoop, withWorkspace bool) {
 	*r = run{
 		call: *call, out: reply.Writer{Proto: call.Out.Proto, Buf: r.out.Buf[:0]}, onEventLoop: onEventLoop,
 		useWorkspace: withWorkspace,
@@ -73,7 +74,7 @@ func (e *Env) resetRun(r *run, call *Call, onEventLoop, withWorkspace bool) {
 	}
 	r.tx = Tx{
 		Args: call.Args, Cmd: call.Cmd, DB: call.DB, Now: call.Now, Out: &r.out, Call: &r.call,
-		env: e, exec: r, buffers: r.tx.buffers, random: *rng.New(call.Seed),
+		env: e, slots: slots, exec: r, buffers: r.tx.buffers, random: *rng.New(call.Seed),
 	}
 	r.out.Limit(r.tx.ReplyLimit())
 	r.resume, r.cancel = iter.Pull(func(yield func(struct{}) bool) {
@@ -103,12 +104,12 @@ func (e *Env) resetRun(r *run, call *Call, onEventLoop, withWorkspace bool) {
 }
 
 // resetForPlan makes r a run of a plan, reusing its buffers.
-func (r *run) resetForPlan(e *Env, call *Call, plan *Plan) {
+func (r *run) resetForPlan(e *Env, call *Call, slots *topology.Slots, plan *Plan) {
 	r.plan, r.steps, r.dest = plan, nil, nil
 	r.out = reply.Writer{Proto: call.Out.Proto, Buf: r.out.Buf[:0]}
 	r.tx = Tx{
 		Args: call.Args, Cmd: call.Cmd, DB: call.DB, Now: call.Now, Out: &r.out, Call: call,
-		env: e, buffers: buffers{
+		env: e, slots: slots, buffers: buffers{
 			scratch: reply.Writer{Proto: reply.RESP2, Buf: r.tx.scratch.Buf[:0]}, steps: r.tx.steps[:0],
 		},
 	}

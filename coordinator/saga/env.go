@@ -27,8 +27,8 @@ type Env struct {
 	// Clock is the node's clock. Sagas do not read it, because their time comes from their calls and from Liveness.
 	Clock *clock.Clock
 
-	// Data placement.
-	Slots    *topology.Slots
+	// Data placement. A command must take a slot's shard and that shard's epoch from one topology, because a slot
+	// can belong to different shards in different topologies.
 	Topology *topology.Store // the latest topology, which maps shards to their primaries
 	Shards   *shardtable.Table
 	Liveness Liveness
@@ -77,7 +77,7 @@ type Env struct {
 func NewEnv(table *command.Table, shards *shardtable.Table, commands []Command) *Env {
 	e := &Env{
 		Table:    table,
-		Topology: shards.Topology, Shards: shards, Slots: shards.Topology.Load().Slots,
+		Topology: shards.Topology, Shards: shards,
 		Chunks:  DefaultChunkLimits,
 		Scripts: script.New(script.Options{}), ScriptTracker: &ScriptTracker{},
 		registry:   newRegistry(table, commands),
@@ -111,16 +111,8 @@ func (e *Env) NewID(now int64) engine.SagaID {
 	}
 }
 
-// topology returns the latest topology.
-func (e *Env) topology() *topology.Topology {
-	if e.Topology == nil {
-		return topology.SingleNode(e.Slots) // This happens only in unit tests of a coordinator.
-	}
-	return e.Topology.Load()
-}
-
 // Incarnation returns the incarnation ID of this process, or 0 until the node has joined a cluster.
-func (e *Env) Incarnation() topology.IncarnationID { return e.topology().LocalIncarnation() }
+func (e *Env) Incarnation() topology.IncarnationID { return e.Topology.Load().LocalIncarnation() }
 
 // IncarnationOf returns the incarnation that coordinates a saga.
 func IncarnationOf(id engine.SagaID) topology.IncarnationID {
@@ -137,19 +129,12 @@ func (e *Env) Find(name string) *command.Info {
 	return info
 }
 
-// ShardOf returns the index of the shard that holds key.
-func (e *Env) ShardOf(key []byte) int { return e.Slots.Shard(slot.Of(key)) }
-
 // hasUnsupportedSteps reports whether any step would go to a node that does not support its command.
-func (e *Env) hasUnsupportedSteps(steps []Step) bool {
-	if e.Topology == nil {
-		return false
-	}
-	topo := e.Topology.Load()
+func hasUnsupportedSteps(topo *topology.Topology, steps []Step) bool {
 	return topo.MixedVersions && slices.ContainsFunc(steps, func(s Step) bool {
 		shardIndex := s.Shard
 		if s.Key > 0 && s.Each == nil {
-			shardIndex = e.ShardOf(s.Args[s.Key])
+			shardIndex = topo.Shard(slot.Of(s.Args[s.Key]))
 		}
 		return s.Cmd != nil && topo.LacksCommand(topo.Assignments[shardIndex].Primary, s.Cmd.Number)
 	})

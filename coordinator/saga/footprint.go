@@ -3,25 +3,23 @@ package saga
 import (
 	"slices"
 
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/data/num"
 	"github.com/troupedb/troupe/shard/keyspace"
+	"github.com/troupedb/troupe/shard/slot"
 )
 
 // footprint holds the keys and shards that a call is known to use before it runs.
 type footprint struct {
 	env    *Env
+	slots  *topology.Slots // the mapping with which the footprint was computed
 	keys   []keyRef
 	shards shard.Set
 	// wholeShards holds the shards that the call locks in their entirety.
 	wholeShards shard.Set
 	keyScratch  []command.KeyPos
-}
-
-func (e *Env) newFootprint() footprint {
-	shards := e.Slots.Shards()
-	return footprint{env: e, shards: shard.NewSet(shards), wholeShards: shard.NewSet(shards)}
 }
 
 // keyRef is a key of a call, along with its shard.
@@ -32,7 +30,10 @@ type keyRef struct {
 }
 
 // collect computes the footprint of a call or a batch.
-func (f *footprint) collect(call *Call) {
+func (f *footprint) collect(call *Call, slots *topology.Slots) {
+	if f.slots != slots {
+		f.slots, f.shards, f.wholeShards = slots, shard.NewSet(slots.Shards()), shard.NewSet(slots.Shards())
+	}
 	clear(f.shards)
 	clear(f.wholeShards)
 	f.keys = f.keys[:0]
@@ -65,7 +66,7 @@ func (f *footprint) add(call *Call) {
 		f.addKey(w.Key, w.DB)
 	}
 	if f.mayUseAnyShard(call) {
-		for i := range f.env.Slots.Shards() {
+		for i := range f.slots.Shards() {
 			f.shards.Add(i)
 		}
 	}
@@ -106,12 +107,12 @@ func selectedDB(args [][]byte, db int) int {
 func (f *footprint) collectKeys(call *Call, cmd *command.Info, args [][]byte, db int) {
 	if cmd == call.Cmd && f.env.registry.commands[cmd.ID].StartSlot != nil {
 		if start, ok := f.env.StartSlot(call); ok {
-			f.shards.Add(f.env.Slots.Shard(start))
+			f.shards.Add(f.slots.Shard(start))
 		}
 		return
 	}
 	if cmd.Route == command.RouteBroadcast || cmd.Route == command.RouteCatalog {
-		for i := range f.env.Slots.Shards() {
+		for i := range f.slots.Shards() {
 			if call.includesShard(cmd, i) {
 				f.wholeShards.Add(i)
 			}
@@ -135,7 +136,7 @@ func (f *footprint) collectKeys(call *Call, cmd *command.Info, args [][]byte, db
 }
 
 func (f *footprint) addKey(name []byte, db int) {
-	shard := f.env.ShardOf(name)
+	shard := f.slots.Shard(slot.Of(name))
 	f.shards.Add(shard)
 	f.keys = append(f.keys, keyRef{name, db, shard})
 }

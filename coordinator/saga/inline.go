@@ -29,7 +29,7 @@ type Runner struct {
 
 // NewRunner returns a Runner for use by one goroutine.
 func (e *Env) NewRunner() *Runner {
-	return &Runner{footprint: e.newFootprint(), txn: shard.NewInlineTxn(e.Shards.All(), e.Shards.Tracking)}
+	return &Runner{footprint: footprint{env: e}, txn: shard.NewInlineTxn(e.Shards.All(), e.Shards.Tracking)}
 }
 
 // maxScratchBytes is the largest step reply buffer that is kept between calls.
@@ -51,7 +51,9 @@ func (r *Runner) Inline(call *Call) (done bool) {
 		call.Out.WaitForPosition = max(call.Out.WaitForPosition, r.env.Log.ConfirmRead(), r.logEnd())
 		return true
 	}
-	r.collect(call)
+	topo := r.env.Topology.Load()
+	call.renewScope(topo)
+	r.collect(call, topo.Slots)
 	if r.needsRemoteShard() || !r.begin(mayWrite(call)) {
 		return false
 	}
@@ -99,7 +101,7 @@ func (e *Env) isDynamic(cmd *command.Info, args [][]byte) bool {
 // returns false. It also rolls back if the program panics.
 func (r *Runner) run(call *Call) (ok bool) {
 	t := &r.tx
-	t.env, t.exec, t.random = r.env, r, *rng.New(call.Seed)
+	t.env, t.slots, t.exec, t.random = r.env, r.slots, r, *rng.New(call.Seed)
 	t.Call, t.Cmd, t.Args, t.DB, t.Now, t.Out = call, call.Cmd, call.Args, call.DB, call.Now, call.Out
 	t.Nested, t.deferred, t.deferredBytes, t.nextCommand = false, t.deferred[:0], 0, Queued{}
 	t.scratch = reply.Writer{Buf: t.scratch.Buf[:0], Proto: reply.RESP2}
@@ -171,9 +173,9 @@ func (r *Runner) needsRemoteShard() bool {
 }
 
 // mustWait reports whether a saga has locked a key that the call needs, or one of its shards has just moved to another
-// node.
+// node or changed its slots.
 func (r *Runner) mustWait(now int64) bool {
-	wait := r.txn.AnyClosed()
+	wait := !r.txn.Matches(r.slots)
 	r.wholeShards.Each(func(i int) { wait = wait || r.txn.ShardBlocked(i) })
 	if wait {
 		return true
@@ -222,7 +224,7 @@ func (r *Runner) prefetch(t *Tx, steps []Step) {
 			continue
 		}
 		keySlot := slot.Of(s.Args[s.Key])
-		r.txn.QueuePrefetch(r.env.Slots.Shard(keySlot), t.DB, keySlot, s.Args[s.Key])
+		r.txn.QueuePrefetch(r.slots.Shard(keySlot), t.DB, keySlot, s.Args[s.Key])
 	}
 	r.txn.Prefetch()
 }
@@ -232,10 +234,10 @@ func (r *Runner) step(t *Tx, s *Step, w *reply.Writer) (ran bool) {
 	shardIndex, keySlot := s.Shard, uint16(0)
 	if s.Key > 0 && s.Each == nil {
 		keySlot = slot.Of(s.Args[s.Key])
-		shardIndex = r.env.Slots.Shard(keySlot)
+		shardIndex = r.slots.Shard(keySlot)
 	}
 	// A computed key can lead to a shard that is not locked yet.
-	if !r.txn.Holds(shardIndex) && !r.txn.TryAdd(shardIndex) {
+	if !r.txn.Holds(shardIndex) && !r.txn.TryAdd(shardIndex, r.slots) {
 		return false
 	}
 	r.request = engine.Request{
@@ -263,13 +265,13 @@ func (r *Runner) step(t *Tx, s *Step, w *reply.Writer) (ran bool) {
 func (r *Runner) lockedShards(t *Tx) []shard.View {
 	r.txn.DependOn(r.logEnd())
 	r.views = r.views[:0]
-	for i, h := range r.env.Shards.All() {
+	for i := range r.slots.Shards() {
 		switch {
 		case !t.Call.includesShard(t.Cmd, i):
 		case !r.wholeShards.Has(i):
 			return nil
 		default:
-			r.views = append(r.views, h.View())
+			r.views = append(r.views, r.env.Shards.Get(i).View())
 		}
 	}
 	return r.views

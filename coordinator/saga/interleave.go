@@ -87,7 +87,7 @@ func (b *Batch) startInterleaved(t *Tx, onEventLoop bool) {
 			continue
 		}
 		entry.done = false
-		t.env.resetRun(entry.run, call, onEventLoop, false)
+		t.env.resetRun(entry.run, call, t.slots, onEventLoop, false)
 		entry.run.interleaved = true
 	}
 }

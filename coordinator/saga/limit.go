@@ -91,7 +91,7 @@ func (c *Coordinator) noteFailedNodes() {
 	if len(c.nodes) == 0 {
 		return
 	}
-	topo := c.env.topology()
+	topo := c.env.Topology.Load()
 	failed := func(node nodeState) bool {
 		m := topo.Member(node.member)
 		return node.stepsSent && node.member != topo.Self &&

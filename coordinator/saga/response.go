@@ -118,7 +118,7 @@ func (c *Coordinator) abortUndelivered(reason engine.ResponseKind) {
 	c.mustAbort = true
 	switch {
 	case reason == engine.ResponseUnsent, reason == engine.ResponseRejected,
-		reason == engine.ResponseLost && c.env.topology().Epoch != c.topo.Epoch:
+		reason == engine.ResponseLost && c.env.Topology.Load().Epoch != c.topo.Epoch:
 		c.delayRetry = true
 	case c.failure == "":
 		c.failure = ErrDown
@@ -168,7 +168,7 @@ func (c *Coordinator) mayStillCommit() bool {
 	if !slices.ContainsFunc(c.nodes, func(node nodeState) bool { return node.mayBePrepared }) {
 		return c.stillPrepared
 	}
-	topo := c.env.topology()
+	topo := c.env.Topology.Load()
 	home := &topo.Assignments[c.txn.Home]
 	primary := topo.Member(home.Primary)
 	durable := primary != nil && (primary.DiskID != 0 || topo.CanFailOver(home.Primary))
@@ -194,7 +194,7 @@ func (c *Coordinator) finishAbort() {
 		c.reply()
 		c.phase.to(ended)
 		c.run.blocked.Retry()
-	case c.delayRetry && c.env.topology().Epoch == c.topo.Epoch:
+	case c.delayRetry && c.env.Topology.Load().Epoch == c.topo.Epoch:
 		c.phase.to(backingOff)
 	default:
 		c.noWorkspace = c.noWorkspace || c.run.diverged

@@ -8,6 +8,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/locks"
 	"github.com/troupedb/troupe/shard/reply"
+	"github.com/troupedb/troupe/shard/slot"
 	"github.com/troupedb/troupe/shard/txn"
 )
 
@@ -53,7 +54,7 @@ func (c *Coordinator) nodeFor(shard int) int {
 // assignNodes assigns each step to its node. It fails the attempt and returns false if a node does
 // not support its step's command.
 func (c *Coordinator) assignNodes() bool {
-	if c.env.hasUnsupportedSteps(c.steps) {
+	if hasUnsupportedSteps(c.topo, c.steps) {
 		c.failure, c.mustAbort = ErrUnsupported, true
 		return false
 	}
@@ -62,7 +63,7 @@ func (c *Coordinator) assignNodes() bool {
 		s := &c.steps[i]
 		shard := s.Shard
 		if s.Key > 0 && s.Each == nil {
-			shard = c.env.ShardOf(s.Args[s.Key])
+			shard = c.shardOf(s.Args[s.Key])
 		}
 		c.locations = append(c.locations,
 			stepLocation{node: int32(c.nodeFor(shard)), shard: int32(shard)})
@@ -112,7 +113,7 @@ func (c *Coordinator) addKnownNodes() {
 	}
 	c.wholeShards.Each(func(shard int) { c.nodeFor(shard) })
 	if c.handoff != nil {
-		c.nodeFor(c.handoff.Shard)
+		c.nodeFor(c.shardOf(c.handoff.Key))
 	}
 }
 
@@ -142,8 +143,8 @@ func (c *Coordinator) buildRunRequest(i int) *engine.SagaRequest {
 		req.Txn, req.Participants = c.txn, append(req.Participants, c.shards...)
 		req.SharesLog = c.sharesHomeLog(node.member)
 	}
-	if len(c.work) != c.env.Slots.Shards() {
-		c.work = make([]int32, c.env.Slots.Shards())
+	if len(c.work) != c.topo.Shards() {
+		c.work = make([]int32, c.topo.Shards())
 	}
 	for n := range c.locations {
 		if loc := &c.locations[n]; int(loc.node) == i {
@@ -211,8 +212,8 @@ func (c *Coordinator) lockKnown(req *engine.SagaRequest, i int) {
 			w.Locks = append(w.Locks, engine.Lock{Key: locks.Key{DB: uint8(k.db), Name: string(k.name)}})
 		}
 	}
-	if h := c.handoff; h != nil && c.nodeFor(h.Shard) == i {
-		w := c.workFor(req, h.Shard)
+	if h := c.handoff; h != nil && c.nodeFor(c.shardOf(h.Key)) == i {
+		w := c.workFor(req, c.shardOf(h.Key))
 		w.Locks = append(w.Locks, engine.Lock{Key: locks.Key{DB: uint8(h.DB), Name: string(h.Key)}, Serve: true})
 	}
 }
@@ -316,3 +317,6 @@ func (c *Coordinator) appendShardsOf(dst []txn.ShardEpoch, member topology.Membe
 	}
 	return dst
 }
+
+// shardOf returns the shard that holds key in the attempt's topology.
+func (c *Coordinator) shardOf(key []byte) int { return c.topo.Shard(slot.Of(key)) }

@@ -9,6 +9,7 @@ import (
 	"github.com/troupedb/troupe/shard/data/rng"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"
+	"github.com/troupedb/troupe/shard/slot"
 )
 
 // Program implements one command that spans shards. It parses t.Args, runs steps, and writes exactly one reply to
@@ -115,6 +116,18 @@ type Call struct {
 	Limits engine.LimitClass
 }
 
+// renewScope replaces a NodeScope whose shards are not those of topo, with which the call is about to be routed.
+func (c *Call) renewScope(topo *topology.Topology) {
+	if c.NodeScope != nil && !c.NodeScope.SameRanges(topo.Slots) {
+		c.NodeScope = topo
+	}
+	if c.Batch != nil {
+		for i := range c.Batch.Calls {
+			c.Batch.Calls[i].renewScope(topo)
+		}
+	}
+}
+
 // includesShard reports whether an all-shard command covers the given shard. Cluster-mode clients send such a command
 // to every node, so it covers only this node's shards. A write also covers the shards that are moving to this node, so
 // that none is missed during a move.
@@ -191,8 +204,9 @@ type Tx struct {
 	// Nested means that the program runs inside EXEC or a script and must not block.
 	Nested bool
 
-	env  *Env
-	exec executor
+	env   *Env
+	slots *topology.Slots // see Slots
+	exec  executor
 	buffers
 	deferred      []func()
 	deferredBytes int               // see ReserveDeferred
@@ -320,7 +334,13 @@ func (t *Tx) Steps(n int) []Step {
 func (t *Tx) Find(name string) *command.Info { return t.env.Find(name) }
 
 // Shards returns the number of shards in the cluster.
-func (t *Tx) Shards() int { return t.env.Slots.Shards() }
+func (t *Tx) Shards() int { return t.slots.Shards() }
+
+// Slots returns the mapping from slots to shards with which the attempt is routed. It does not change during a run.
+func (t *Tx) Slots() *topology.Slots { return t.slots }
+
+// ShardOf returns the shard that holds key.
+func (t *Tx) ShardOf(key []byte) int { return t.slots.Shard(slot.Of(key)) }
 
 // IncludesShard reports whether the running all-shard command covers the given shard.
 func (t *Tx) IncludesShard(shard int) bool { return t.Call.includesShard(t.Cmd, shard) }

@@ -211,7 +211,7 @@ func (c *inboundConn) handleRequest(f *frame) error {
 		return nil
 	}
 	c.large.offer(r.Args)
-	index := c.net.env.Slots.Shard(r.Slot)
+	index := c.net.env.Topology.Load().Shard(r.Slot)
 	if c.fenced {
 		c.refuse(f, index, generation)
 		return nil
@@ -387,7 +387,7 @@ func (c *inboundConn) handleSagaRequest(content []byte) error {
 
 // handleKeyRemoval removes a waiter or a watch that one of the peer's clients no longer needs.
 func (c *inboundConn) handleKeyRemoval(f *frame) error {
-	removal, err := parseKeyRemoval(f.content, c.net.env.Slots)
+	removal, err := parseKeyRemoval(f.content, c.net.env.Topology.Load().Slots)
 	if err != nil {
 		return err
 	}

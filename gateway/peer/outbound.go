@@ -313,7 +313,7 @@ func (c *outboundConn) handleFrame(f *frame) error {
 // handleSagaResponse decodes and delivers a node's response to a saga request. It runs on an event loop.
 func (n *Network) handleSagaResponse(content []byte, loop *Loop) error {
 	resp := &loop.response
-	err := wire.ParseSagaResponseInto(resp, content, n.env.Slots.Shards())
+	err := wire.ParseSagaResponseInto(resp, content, n.env.Shards.Len())
 	if err == nil {
 		n.sagas.HandleResponseOn(loop, resp)
 	}

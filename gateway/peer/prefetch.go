@@ -68,7 +68,8 @@ func (c *inboundConn) prefetch(in []byte) {
 			break
 		}
 		r := &parsed.request
-		batch.keys.Add(c.net.env.Shards.Get(c.net.env.Slots.Shard(r.Slot)), r.DB, r.Slot, r.Args[r.Cmd.KeyPos])
+		h := c.net.env.Shards.Get(c.net.env.Topology.Load().Shard(r.Slot))
+		batch.keys.Add(h, r.DB, r.Slot, r.Args[r.Cmd.KeyPos])
 		batch.n++
 		in = in[n:]
 	}

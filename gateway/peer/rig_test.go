@@ -385,7 +385,7 @@ func (n *node) getLocal(key string) string {
 	done := make(chan struct{})
 	run := r.ToEngine(out, time.Now().UnixMilli())
 	run.Done = func() { close(done) }
-	n.node.Shards.Get(n.node.Env.Slots.Shard(r.Slot)).SendRequest(&run)
+	n.node.Shards.Get(n.node.Env.Topology.Load().Shard(r.Slot)).SendRequest(&run)
 	<-done
 	if run.Refused {
 		return "refused"

@@ -39,7 +39,8 @@ func (n *Network) validShardWork(w *engine.Work) bool {
 	if w.Shard >= n.env.Shards.Len() {
 		return false
 	}
-	inShard := func(key []byte) bool { return n.env.Slots.Shard(slot.Of(key)) == w.Shard }
+	topo := n.env.Topology.Load()
+	inShard := func(key []byte) bool { return topo.Shard(slot.Of(key)) == w.Shard }
 	for i := range w.Locks {
 		if l := &w.Locks[i]; (!l.All || l.Serve) && !inShard([]byte(l.Name)) {
 			return false

@@ -103,16 +103,15 @@ func (sizer *dbSizer) onResponse() {
 	}
 }
 
-// coversAllShards reports whether the responses cover every shard and were all made under the same topology epoch.
+// coversAllShards reports whether the responses cover every shard and were all made under this node's topology epoch.
 func (sizer *dbSizer) coversAllShards() bool {
-	openShards := int64(0)
+	topo, openShards := sizer.loop.env.Topology.Load(), int64(0)
 	for i := range sizer.tallies {
-		if openShards += sizer.tallies[i].counts.Open; sizer.tallies[i].epoch == 0 ||
-			sizer.tallies[i].epoch != sizer.tallies[0].epoch {
+		if openShards += sizer.tallies[i].counts.Open; sizer.tallies[i].epoch != topo.Epoch {
 			return false
 		}
 	}
-	return openShards == int64(sizer.loop.env.Slots.Shards())
+	return openShards == int64(topo.Shards())
 }
 
 // takeCurrent removes and returns the requests that were waiting for this round.

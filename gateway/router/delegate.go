@@ -19,13 +19,13 @@ func (rt *Router) delegate(call *saga.Call, ticket uint64) bool {
 		return false
 	}
 	l, conn := rt.loop, rt.conn
-	primary, keySlot := l.soleRemotePrimary(call)
+	primary, keySlot := l.soleRemotePrimary(call, rt.topo.Slots)
 	if primary == 0 {
 		return false
 	}
 	l.remote = wire.Request{
 		Cmd: call.Cmd, DB: call.DB, Proto: conn.W.Proto, Slot: keySlot, Args: call.Args,
-		Epoch: rt.topo.Assignments[l.env.Slots.Shard(keySlot)].Epoch, Client: call.Client, Seed: call.Seed,
+		Epoch: rt.topo.Assignments[rt.topo.Shard(keySlot)].Epoch, Client: call.Client, Seed: call.Seed,
 	}
 	if call.User != nil {
 		l.remote.User = []byte(call.User.Name)
@@ -51,17 +51,19 @@ func (rt *Router) resendCall(r *retry) {
 
 // soleRemotePrimary checks whether all of a call's keys have the same remote primary. If so, it returns that node and
 // one key's slot. Otherwise it returns node 0. For SCAN, it considers the keys that the call is likely to read.
-func (l *Loop) soleRemotePrimary(call *saga.Call) (primary topology.MemberNumber, keySlot uint16) {
+func (l *Loop) soleRemotePrimary(
+	call *saga.Call, slots *topology.Slots,
+) (primary topology.MemberNumber, keySlot uint16) {
 	env := l.env
 	if keySlot, ok := env.StartSlot(call); ok {
-		return env.Shards.Get(env.Slots.Shard(keySlot)).RemotePrimary(), keySlot
+		return env.Shards.Get(slots.Shard(keySlot)).RemotePrimary(), keySlot
 	}
 	if call.Cmd.Route != command.RouteSaga {
 		return 0, 0
 	}
 	for _, k := range l.KeysOf(call.Cmd, call.Args) {
 		keySlot = slot.Of(call.Args[k.Pos])
-		switch node := env.Shards.Get(env.Slots.Shard(keySlot)).RemotePrimary(); {
+		switch node := env.Shards.Get(slots.Shard(keySlot)).RemotePrimary(); {
 		case node == 0 || primary != 0 && node != primary:
 			return 0, 0
 		default:

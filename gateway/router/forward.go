@@ -67,7 +67,7 @@ func (rt *Router) forward(primary topology.MemberNumber, c keyCommand) {
 	}
 	ticket := rt.begin(rt.client.CurrentCommand())
 	rt.keys.add(c.args[c.cmd.KeyPos])
-	assigned := &rt.topo.Assignments[rt.env.Slots.Shard(c.slot)]
+	assigned := &rt.topo.Assignments[rt.topo.Shard(c.slot)]
 	if assigned.Primary == primary && !rt.retries.pending() && !rt.topo.LacksCommand(primary, c.cmd.Number) &&
 		rt.send(assigned, &c, ticket) {
 		return
@@ -266,7 +266,7 @@ func (rt *Router) resend(r *retry) (reason reply.Error, sent bool) {
 		return "", true
 	}
 	l := rt.loop
-	index := rt.env.Slots.Shard(r.slot)
+	index := rt.topo.Shard(r.slot)
 	assigned, h := &rt.topo.Assignments[index], rt.env.Shards.Get(index)
 	now, remote := l.Now(), assigned.Primary != rt.topo.Self
 	switch {

@@ -19,11 +19,11 @@ func (rt *Router) readFromReplica(c keyCommand) bool {
 		return false
 	}
 	env := rt.env
-	return replicas.ViewReplica(env.Slots.Shard(c.slot), func(ks *keyspace.Keyspace) bool {
+	return replicas.ViewReplica(rt.topology().Shard(c.slot), func(ks *keyspace.Keyspace) bool {
 		rt.loop.req = engine.Request{
 			Cmd: c.cmd, DB: c.db, Slot: c.slot, Key: c.cmd.KeyPos, Args: c.args, Out: rt.replies.Out(),
 			Now: rt.loop.Now(),
 		}
-		return env.ReadFromReplica(ks, &rt.loop.req)
+		return ks.Covers(c.slot) && env.ReadFromReplica(ks, &rt.loop.req)
 	})
 }

@@ -105,7 +105,7 @@ func (rt *Router) RunSingle(info *command.Info, args [][]byte, db int, client en
 	env, l := rt.env, rt.loop
 	key := info.KeyPos
 	keySlot := slot.Of(args[key])
-	h := env.Shards.Get(env.Slots.Shard(keySlot))
+	h := env.Shards.Get(rt.topology().Shard(keySlot))
 	if primary := h.RemotePrimary(); primary != 0 {
 		rt.UnlockShard()
 		rt.forward(primary, keyCommand{info, db, keySlot, args, client})
@@ -151,6 +151,14 @@ func (rt *Router) RunSingle(info *command.Info, args [][]byte, db int, client en
 		}
 	}
 	return true
+}
+
+// topology returns the topology with which the client's next command is routed.
+func (rt *Router) topology() *topology.Topology {
+	if rt.topo != nil {
+		return rt.topo
+	}
+	return rt.env.Topology.Load()
 }
 
 // Outcome tells what RunCall did with a call.

@@ -9,6 +9,7 @@ import (
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/reply"
+	"github.com/troupedb/troupe/shard/slot"
 )
 
 // blockedCommand is the session's side of a blocked command. Several events can end the wait: a shard receiving an
@@ -39,7 +40,7 @@ type waitQueue struct {
 func (s *Session) block(waitStart int64, call *saga.Call, block *saga.Blocked) {
 	env := s.Server.Env
 	topo := env.Topology.Load() // a shard cannot move while a saga holds one of its keys
-	b := &blockedCommand{s: s, block: block, waitStart: waitStart, queues: waitQueuesOf(env, topo, block.Keys)}
+	b := &blockedCommand{s: s, block: block, waitStart: waitStart, queues: waitQueuesOf(topo, block.Keys)}
 	w := block.Waiter
 	w.Claim = func() bool { return b.claimed.CompareAndSwap(false, true) }
 	w.Done = func(out []byte) { b.reply(append([]byte(nil), out...)) }
@@ -54,7 +55,8 @@ func (s *Session) block(waitStart int64, call *saga.Call, block *saga.Blocked) {
 			// A list move may wake another client when the shard of its destination key, Args[2], commits. The handoff
 			// must last until then.
 			if b.rerunDone(); block.Resume && othersBlocked {
-				afterQueued(env.Shards.Get(env.ShardOf(b.call.Args[2])), func() {
+				destination := env.Topology.Load().Shard(slot.Of(b.call.Args[2]))
+				afterQueued(env.Shards.Get(destination), func() {
 					s.Server.routing.Handoffs.End(handoff)
 				})
 			} else {

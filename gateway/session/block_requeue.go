@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/shard/slot"
 )
 
 // A shard's queues of blocked clients are lost when the shard moves or its node fails. Each client's gateway detects
@@ -14,9 +14,9 @@ import (
 // A command that blocks again regains its position (saga.Blocked.Positions), so the clients of all nodes stay in order.
 
 // waitQueuesOf returns one waitQueue for each shard that holds some of the keys.
-func waitQueuesOf(env *saga.Env, topo *topology.Topology, keys [][]byte) (queues []waitQueue) {
+func waitQueuesOf(topo *topology.Topology, keys [][]byte) (queues []waitQueue) {
 	for _, key := range keys {
-		shard := env.ShardOf(key)
+		shard := topo.Shard(slot.Of(key))
 		if !slices.ContainsFunc(queues, func(q waitQueue) bool { return q.shard == shard }) {
 			queues = append(queues, waitQueue{shard, topo.Assignments[shard].Epoch, key})
 		}

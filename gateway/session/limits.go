@@ -100,7 +100,7 @@ func (s *Session) checkMemory(info *command.Info, args [][]byte) reply.Error {
 	env, keys := s.Server.Env, s.w.routing.KeysOf(info, args)
 	checkedByPrimary := info.Route == command.RouteSingle && s.tx.queue == nil
 	for _, k := range keys {
-		index := env.Slots.Shard(slot.Of(args[k.Pos]))
+		index := env.Topology.Load().Shard(slot.Of(args[k.Pos]))
 		switch primary := env.Shards.Get(index).RemotePrimary(); {
 		case primary == 0 && s.current.outOfMemory,
 			primary != 0 && !checkedByPrimary && controller.PeerFullAt(primary, now):

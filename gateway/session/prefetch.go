@@ -102,7 +102,7 @@ func (l *lookahead) addKey(env *saga.Env, db int, args [][]byte) bool {
 	}
 	key := args[info.KeyPos]
 	keySlot := slot.Of(key)
-	if h := env.Shards.Get(env.Slots.Shard(keySlot)); h.RemotePrimary() == 0 {
+	if h := env.Shards.Get(env.Topology.Load().Shard(keySlot)); h.RemotePrimary() == 0 {
 		l.keys.Add(h, db, keySlot, key)
 	}
 	return true

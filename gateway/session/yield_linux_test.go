@@ -8,6 +8,7 @@ import (
 	"github.com/troupedb/troupe/gateway/admission"
 	"github.com/troupedb/troupe/gateway/eventloop"
 	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/shard/slot"
 )
 
 // yieldRecorder wraps a server and records the latest result of EndIteration, which reports whether the event loop may
@@ -45,7 +46,7 @@ func TestMayYield(t *testing.T) {
 		t.Fatal(err)
 	}
 	tc := &testCluster{t: t}
-	h := srv.Env.Shards.Get(srv.Env.ShardOf([]byte("k")))
+	h := srv.Env.Shards.Get(srv.Env.Topology.Load().Shard(slot.Of([]byte("k"))))
 	for _, disconnects := range []bool{false, true} {
 		c, err := net.DialTCP("tcp", nil, addr)
 		if err != nil {

@@ -151,8 +151,8 @@ type Request struct {
 	// Epoch is the shard's epoch as known to the sender. Zero matches any epoch.
 	Epoch uint64
 	// Refused reports that the request was not executed, because the shard is not on this node, its epoch differs from
-	// Epoch, or the key is in doubt. A request that is waiting for a lock is also refused by Admit and by
-	// Engine.RejectWaiters. It is set before Handle returns or before Done is called.
+	// Epoch, it lacks the slot, or the key is in doubt. A request that is waiting for a lock is also refused by Admit
+	// and by Engine.RejectWaiters. It is set before Handle returns or before Done is called.
 	Refused bool
 }
 
@@ -162,7 +162,7 @@ type Request struct {
 // If the key is locked and r.Done is set, the request is queued on the lock and runs later, so it must own its memory.
 // If r.Done is nil, the request is not queued and is left unexecuted.
 func (e *Engine) Handle(r *Request) (waits bool) {
-	if !e.assignment.serves(r.Epoch) {
+	if !e.assignment.serves(r.Epoch) || r.Key > 0 && !e.KS.Covers(r.Slot) {
 		r.Refused = true
 		return false
 	}

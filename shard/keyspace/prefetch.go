@@ -30,9 +30,9 @@ type lookup struct {
 }
 
 // Add queues a key for the next Fetch without copying its name. It does nothing if MaxPrefetch keys are already queued,
-// or if the database has fewer than prefetchMinKeys keys.
+// if the database has fewer than prefetchMinKeys keys, or if the keyspace lacks the slot.
 func (p *Prefetcher) Add(ks *Keyspace, db int, keySlot uint16, name []byte) {
-	if p.n == MaxPrefetch || ks.dbs[db].keys < prefetchMinKeys {
+	if p.n == MaxPrefetch || ks.dbs[db].keys < prefetchMinKeys || !ks.Covers(keySlot) {
 		return
 	}
 	l := &p.list[p.n]

@@ -193,7 +193,7 @@ func TestReplicaCounts(t *testing.T) {
 	c.Expect("WAIT 1 10", ":0") // the third node has no replica
 	c.Expect("CONFIG SET min-replicas-to-write 1", "+OK")
 	key := "key"
-	for i := 0; node.Server.Env.ShardOf([]byte(key)) > 1; i++ {
+	for i := 0; node.Server.Env.Topology.Load().Shard(slot.Of([]byte(key))) > 1; i++ {
 		key = fmt.Sprint("key", i)
 	}
 	c.Expect("SET "+key+" v", "-NOREPLICAS Not enough good replicas to write.")
@@ -345,7 +345,8 @@ func TestIsolatedNodeClusterReplies(t *testing.T) {
 		n.Keys != 2 || n.Shards != 4 {
 		t.Errorf("nodes %+v, want node 1 with the run ID, both client ports, 2 keys and 4 shards", st.Nodes)
 	}
-	if shardIndex := node.Coordinator.Env.ShardOf([]byte("a")); st.Shards[shardIndex].Keys != 1 ||
+	shardIndex := node.Coordinator.Env.Topology.Load().Shard(slot.Of([]byte("a")))
+	if st.Shards[shardIndex].Keys != 1 ||
 		!st.Shards[shardIndex].Up {
 		t.Errorf("shard %d: %+v", shardIndex, st.Shards[shardIndex])
 	}

@@ -62,6 +62,6 @@ func getKeysInSlot(t *saga.Tx) {
 
 func slotStep(t *saga.Tx, name string, keySlot uint16, args ...[]byte) []saga.Step {
 	steps := t.Steps(1)
-	steps[0] = saga.Step{Cmd: t.Find(name), Args: args, Shard: t.Env().Slots.Shard(keySlot)}
+	steps[0] = saga.Step{Cmd: t.Find(name), Args: args, Shard: t.Slots().Shard(keySlot)}
 	return steps
 }

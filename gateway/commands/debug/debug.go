@@ -193,7 +193,8 @@ func debugLocalNode(srv *session.Server, args [][]byte) {
 	// The remaining subcommands are RELOAD and LOADAOF.
 	for i, h := range srv.Env.Shards.All() {
 		h.Reload(func(ks *keyspace.Keyspace) *keyspace.Keyspace {
-			reloaded, err := dump.RoundTrip(ks, i, srv.Env.Slots, srv.Env.Config.Load(), srv.Env.Clock.Now())
+			slots := srv.Env.Topology.Load().Slots
+			reloaded, err := dump.RoundTrip(ks, i, slots, srv.Env.Config.Load(), srv.Env.Clock.Now())
 			if err != nil {
 				slog.Error("DEBUG RELOAD round trip failed; shard left unchanged", "shard", i, "error", err)
 				srv.Stats.RecordPanic(err)

@@ -40,8 +40,9 @@ func runLoadShard(t *saga.Tx) {
 // rdbOptions returns the options for decoding a snapshot for this cluster.
 func rdbOptions(srv *session.Server, emit func(index int, ops []byte) ([]byte, error)) rdb.Options {
 	env := srv.Env
-	return rdb.Options{Config: env.Config.Load(), Now: env.Clock.UnixMilli(), Shards: env.Shards.Len(),
-		Shard: env.Slots.Shard, Emit: emit}
+	slots := env.Topology.Load().Slots
+	return rdb.Options{Config: env.Config.Load(), Now: env.Clock.UnixMilli(), Shards: slots.Shards(),
+		Shard: slots.Shard, Emit: emit}
 }
 
 // load adds the keys of a snapshot to the cluster, and then selects the database in which the commands after the
