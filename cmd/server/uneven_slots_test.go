@@ -45,6 +45,7 @@ func expectAllSlotsAndKeys(t *testing.T, node *server.Node, c *redis.Client, n i
 	t.Helper()
 	clusterMode := redis.NewClient(&redis.Options{Addr: node.ClusterModeAddr().String(), ReadTimeout: clusterTimeout})
 	defer clusterMode.Close()
+	//nolint:staticcheck // Cluster clients still route by CLUSTER SLOTS, so its reply is what the test must check.
 	ranges, err := clusterMode.ClusterSlots(t.Context()).Result()
 	if err != nil {
 		t.Fatal(err)
