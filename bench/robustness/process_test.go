@@ -188,7 +188,7 @@ func TestNextFreePort(t *testing.T) {
 
 func TestSettingsFromEnvironment(t *testing.T) {
 	occupied, _ := occupyPort(t, 0)
-	p := launch(t, []string{"TROUPE_PORT=0", "TROUPE_Shards=3", "TROUPE_REQUIREPASS=secret", "TROUPE_MAXCLIENTS=7"})
+	p := launch(t, []string{"TROUPE_PORT=0", "TROUPE_SHARDS=3", "TROUPE_REQUIREPASS=secret", "TROUPE_MAXCLIENTS=7"})
 	c := dial(t, p.addr(t))
 	if got := do(t, c, "GET", "x"); !strings.Contains(got, "NOAUTH") {
 		t.Errorf("TROUPE_REQUIREPASS: GET replied %s", got)
@@ -198,7 +198,7 @@ func TestSettingsFromEnvironment(t *testing.T) {
 		t.Errorf("TROUPE_MAXCLIENTS: %s", got)
 	}
 	if !strings.Contains(p.stdout.String(), "3 shards") {
-		t.Errorf("TROUPE_Shards:\n%s", p.stdout.String())
+		t.Errorf("TROUPE_SHARDS:\n%s", p.stdout.String())
 	}
 	// A flag overrides the environment, so the occupied port is not tried.
 	second := launch(t, []string{"TROUPE_PORT=" + strconv.Itoa(occupied)}, "--port", "0")

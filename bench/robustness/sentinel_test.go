@@ -49,7 +49,7 @@ func TestAnnouncedAddresses(t *testing.T) {
 	expect(do(t, plain, "SENTINEL", "SENTINELS", "any"), `"ip" "192.0.2.1" "port" "7002"`)
 	do(t, plain, "CONFIG", "SET", "cluster-preferred-endpoint-type", "hostname")
 	expect(do(t, clusterMode, "CLUSTER", "SLOTS"), `"db.example" :7001`)
-	expect(do(t, clusterMode, "CLUSTER", "Shards"), `"endpoint" "db.example"`)
+	expect(do(t, clusterMode, "CLUSTER", "SHARDS"), `"endpoint" "db.example"`)
 }
 
 func TestBrowserOnClientPort(t *testing.T) {

@@ -104,7 +104,7 @@ func (v *statusView) printNodes(w io.Writer, st *control.ClusterStatus, reports 
 		}
 		return "\t" + orDash(text)
 	}
-	fmt.Fprintf(w, "\nNODE\tADDRESS%s\tShards\tKEYS%s\tSTATE\n", zoneColumn("ZONE"), replicasColumn("REPLICAS"))
+	fmt.Fprintf(w, "\nNODE\tADDRESS%s\tSHARDS\tKEYS%s\tSTATE\n", zoneColumn("ZONE"), replicasColumn("REPLICAS"))
 	for _, n := range sortedNodes(st.Nodes) {
 		state := nodeState(st, n, now)
 		if n.State == topology.Down.String() || n.State == control.Unreachable {

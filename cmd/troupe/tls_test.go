@@ -237,7 +237,7 @@ func TestUnixSocket(t *testing.T) {
 		t.Errorf("%v, %v", info, err)
 	}
 	expectOutput(t, "in use by another server", "node --isolated --port 0 --unixsocket s")
-	expectOutput(t, "Shards", "cluster status --socket s")
+	expectOutput(t, "SHARDS", "cluster status --socket s")
 	node := nodeClient{socket: "s"}
 	expectReply(t, node, "CLIENT INFO", "addr=s:0 laddr=s:0")
 	expectReply(t, node, "CLIENT INFO", "flags=U")

@@ -70,7 +70,7 @@ func exerciseClusterClient(t *testing.T, c *redis.ClusterClient) {
 	}
 	shards, err := c.ClusterShards(ctx).Result()
 	if err != nil || len(shards) != 1 || len(shards[0].Slots) != 1 || shards[0].Nodes[0].Health != "online" {
-		t.Errorf("CLUSTER Shards: %v %v", shards, err)
+		t.Errorf("CLUSTER SHARDS: %v %v", shards, err)
 	}
 	if links, err := c.ClusterLinks(ctx).Result(); err != nil || len(links) != 0 {
 		t.Errorf("CLUSTER LINKS: %v %v", links, err)

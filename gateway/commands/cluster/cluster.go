@@ -108,7 +108,7 @@ var clusterHelpLines = []string{
 	"    <id> <ip:port> <flags> <master> <pings> <pongs> <epoch> <link> <slot> ...",
 	"REPLICAS <node-id>",
 	"    Lists the in-sync replicas of a node. Each is also the master of its own slots.",
-	"Shards",
+	"SHARDS",
 	"    Lists the nodes and their slot ranges.",
 	"SLOTS",
 	"    Lists the slot ranges and the node that serves each.",
@@ -130,7 +130,7 @@ func (h *handlers) clusterMyid(s *session.Session, r *session.LocalCall) {
 }
 
 // clusterReplicas implements CLUSTER REPLICAS and CLUSTER SLAVES. These are the only subcommands that list replicas.
-// CLUSTER NODES, SLOTS and Shards omit them, because clients assume that a node is either a master or a replica,
+// CLUSTER NODES, SLOTS and SHARDS omit them, because clients assume that a node is either a master or a replica,
 // whereas a Troupe node is both.
 func (h *handlers) clusterReplicas(s *session.Session, r *session.LocalCall) {
 	v := h.newClusterView(s)

@@ -143,7 +143,7 @@ func TestThreeNodeClusterReplies(t *testing.T) {
 			`[:0 :8191 ["10.0.0.1" :7001 "`+nodeID(1)+`" []]] `+
 			`[:8192 :12287 ["10.0.0.2" :7002 "`+nodeID(2)+`" []]] `+
 			`[:12288 :16383 ["10.0.0.3" :6381 "`+nodeID(3)+`" []]]]`)
-		c.Expect("CLUSTER Shards", "["+
+		c.Expect("CLUSTER SHARDS", "["+
 			shardsEntry(1, 7001, ":0 :8191", "online")+" "+shardsEntry(2, 7002, ":8192 :12287", "online")+" "+
 			shardsEntry(3, 6381, ":12288 :16383", "fail")+"]")
 		link := func(since int, events string, unsent int) string {

@@ -94,7 +94,7 @@ func (h *handlers) clusterNodes(s *session.Session, r *session.LocalCall) {
 }
 
 // clusterSlots implements CLUSTER SLOTS. As in Redis, the slots of a node that is down are still listed under that
-// node. CLUSTER Shards and CLUSTER NODES report the failure.
+// node. CLUSTER SHARDS and CLUSTER NODES report the failure.
 func (h *handlers) clusterSlots(s *session.Session, r *session.LocalCall) {
 	v := h.newClusterView(s)
 	ranges := slices.DeleteFunc(v.slotRanges(), func(span slotRange) bool { return v.member(span.primary) == nil })
@@ -108,7 +108,7 @@ func (h *handlers) clusterSlots(s *session.Session, r *session.LocalCall) {
 	}
 }
 
-// clusterShards implements CLUSTER Shards. In Redis a "shard" is a master with its replicas and all its slots, so the
+// clusterShards implements CLUSTER SHARDS. In Redis a "shard" is a master with its replicas and all its slots, so the
 // reply has one entry per node.
 func (h *handlers) clusterShards(s *session.Session, r *session.LocalCall) {
 	v := h.newClusterView(s)

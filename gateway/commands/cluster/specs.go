@@ -260,5 +260,5 @@ var clusterSlotsSpec = command.Spec{
 		{Since: "7.0.0", Description: "Shows additional node metadata."},
 	},
 	Deprecated: "7.0.0",
-	ReplacedBy: "`CLUSTER Shards`",
+	ReplacedBy: "`CLUSTER SHARDS`",
 }
