@@ -3,6 +3,7 @@ package cluster
 import (
 	"os"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -59,7 +60,8 @@ func TestRestartWithDirectory(t *testing.T) {
 		}
 		n = g.start(o)
 		after := n.Topology()
-		if n.self.id != originalID || after.ClusterID != before.ClusterID || after.Epoch <= before.Epoch {
+		if !reflect.DeepEqual(n.self.id, originalID) || after.ClusterID != before.ClusterID ||
+			after.Epoch <= before.Epoch {
 			t.Fatalf("identity is %+v, was %+v; epoch is %d, was %d", n.self.id, originalID, after.Epoch, before.Epoch)
 		}
 		if after.LocalMember().Incarnation == before.LocalMember().Incarnation ||
