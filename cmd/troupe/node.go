@@ -55,7 +55,7 @@ func nodeCommand() *cobra.Command {
 	f := cmd.Flags()
 	f.SortFlags = false
 	f.IntVarP(&cfg.Port, "port", "p", cfg.Port, "`port` that clients connect to\nif the default is in use, the node "+
-		"takes the next free port. The defaults of the other ports are derived from this one")
+		"takes the next free port. The other ports default to fixed offsets from --port")
 	f.IntVar(&cfg.ClusterModePort, "cluster-mode-port", 0, "`port` for cluster-mode (Redis Cluster) clients "+
 		"(default: --port + 1200, so 7579)\n0 picks a free port, which the node prints at startup")
 	f.Var((*yesNo)(&cfg.ClusterEnabled), "cluster-enabled", "also put --port in cluster mode (`yes|no`)")

@@ -27,7 +27,7 @@ const (
 // outbox delivers messages to one peer, in order and exactly once. One batch is in flight at a time, and it is resent
 // until the peer acknowledges it. An outbox is safe for concurrent use.
 //
-// If a message does not fit, the peer is told of that before it receives any later message.
+// If the outbox is full, it drops the message and reports the loss to the peer before delivering any later message.
 type outbox struct {
 	hub         *Hub
 	to          topology.MemberNumber

@@ -10,7 +10,7 @@ func (srv *Server) Target() suggest.Target {
 	t := srv.Ports.target
 	if limits := srv.Admission.Limits(); limits != nil && limits.Users != nil {
 		t.Password = !limits.Users.NoAuthRequired()
-		// The name is a placeholder, because clients that have not logged in can see some suggestions.
+		// Suggestions show USER instead of a real user name, because unauthenticated clients can see some of them.
 		if u := limits.Users.Default; !u.CanLogIn() ||
 			u.Restricted && !u.MayRun(srv.Table.ByFullName([]byte("troupe|status")), nil) {
 			t.User, t.Password = "USER", true
