@@ -8,6 +8,9 @@ import (
 // SlotCount is the number of hash slots, as in Redis Cluster.
 const SlotCount = 16384
 
+// MaxShards limits the number of shards, which keeps topologies small and shards large enough to be worth moving.
+const MaxShards = 1024
+
 // Slots maps hash slots to shards. It is immutable. The zero value has no shards.
 //
 // Each shard has one non-empty range of slots, and the ranges partition the slots. They can have any size, and need not

@@ -159,6 +159,9 @@ type Assignment struct {
 	MoveTarget MemberNumber
 	// MoveID identifies the move in progress, so that frames from an earlier move can be rejected.
 	MoveID uint64
+	// SplitAt is 0 unless the move in progress is a split. The slots from SplitAt onward then move to a new shard,
+	// whose number is the current number of shards. MoveTarget may be the primary. A cluster runs one split at a time.
+	SplitAt int
 	// LostAt is when the shard last lost its data because its primary stopped, in Unix milliseconds, or 0 if it never
 	// has. LostKeys is the approximate number of keys that it held. Promoting a stale replica also counts as a loss,
 	// with LostKeys set to 0.
@@ -394,8 +397,21 @@ func (t *Topology) LocalIncarnation() IncarnationID {
 	return 0
 }
 
-// IsLocal reports whether the local node is the shard's primary.
-func (t *Topology) IsLocal(shard int) bool { return t.Assignments[shard].Primary == t.Self }
+// IsLocal reports whether the local node is the shard's primary. It is false for a shard that is newer than t.
+func (t *Topology) IsLocal(shard int) bool {
+	return shard < len(t.Assignments) && t.Assignments[shard].Primary == t.Self
+}
+
+// AssignmentOf returns a shard's assignment, or the zero value if the shard is newer than t. It must be used instead of
+// Assignments for a number that comes from a peer, a log or another topology. The caller must not modify the result.
+func (t *Topology) AssignmentOf(shard int) *Assignment {
+	if shard >= len(t.Assignments) {
+		return &unassigned
+	}
+	return &t.Assignments[shard]
+}
+
+var unassigned Assignment
 
 // SingleNode returns the topology of a standalone node that is the primary of every shard.
 func SingleNode(slots *Slots) *Topology {

@@ -5,8 +5,8 @@ import "github.com/troupedb/troupe/actors/topology"
 // Catalog limits. Every node keeps the whole catalog in memory, and a snapshot must fit in one message of about 3.6
 // MiB. The largest possible member list takes 1 MiB of that.
 const (
-	// MaxShards limits the number of shards, which keeps topologies small and shards large enough to be worth moving.
-	MaxShards = 1024
+	// MaxShards limits the number of shards.
+	MaxShards = topology.MaxShards
 	// MaxMembers is the largest member number that fits in ten bits.
 	MaxMembers = topology.MaxMembers
 	// MaxText limits the length of member, zone and cluster names.
