@@ -25,6 +25,8 @@ func (s *State) check() error {
 		return fmt.Errorf("invalid size: %d members, %d shards", len(s.members), len(s.shards))
 	case s.slots.Shards() != len(s.shards):
 		return fmt.Errorf("%d slot ranges for %d shards", s.slots.Shards(), len(s.shards))
+	case len(s.pointShards) > 0 && len(s.pointShards) != len(s.shards):
+		return errors.New("recovery point predates a split")
 	case len(s.settings) > MaxSettings || len(s.scripts) > MaxScripts:
 		return fmt.Errorf("invalid size: %d settings, %d scripts", len(s.settings), len(s.scripts))
 	case max(s.settingsEpoch, s.scriptsEpoch, s.flushEpoch) > s.epoch:
@@ -105,11 +107,15 @@ func (s *State) checkShards() error {
 			return fmt.Errorf("shard %d: invalid preferred primary %d", i, sh.PreferredPrimary)
 		case sh.SinceEpoch > sh.Epoch || sh.SourceMoveID > s.applied:
 			return fmt.Errorf("shard %d: starting epoch or source move is in the future", i)
-		case sh.MoveTarget == 0 && sh.MoveID == 0:
+		case sh.SplitAt != 0 && (!s.divides(i, sh.SplitAt) || s.splitting() != i || len(s.shards) == MaxShards ||
+			sh.PreferredPrimary != 0):
+			return fmt.Errorf("shard %d: invalid split at slot %d", i, sh.SplitAt)
+		case sh.MoveTarget == 0 && sh.MoveID == 0 && sh.SplitAt == 0:
 			continue
 		case sh.MoveTarget == 0 || sh.MoveID == 0 || sh.MoveID > s.applied || moves[sh.MoveID]:
 			return fmt.Errorf("shard %d: invalid move", i)
-		case sh.MoveTarget == sh.Primary || s.ByNumber(sh.MoveTarget) == nil || s.ByNumber(sh.MoveTarget).Witness:
+		case sh.MoveTarget == sh.Primary && sh.SplitAt == 0 ||
+			s.ByNumber(sh.MoveTarget) == nil || s.ByNumber(sh.MoveTarget).Witness:
 			return fmt.Errorf("shard %d: invalid move target %d", i, sh.MoveTarget)
 		}
 		moves[sh.MoveID] = true

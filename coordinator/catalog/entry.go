@@ -105,7 +105,7 @@ func (s *State) NewRemove(id string, keys []KeyCount, at int64) (*Entry, error) 
 	for i := range s.shards {
 		p := &s.shards[i]
 		shards[i] = placement.Shard{Primary: p.Primary, Load: p.keys}
-		if p.MoveTarget != 0 && p.MoveTarget != m.Number {
+		if p.MoveTarget != 0 && p.MoveTarget != m.Number && p.SplitAt == 0 {
 			shards[i].Primary = p.MoveTarget
 		}
 		if p.Primary == m.Number {
@@ -152,7 +152,7 @@ func NewMoveBegin(shard int, epoch uint64, targetID string) *Entry {
 }
 
 // NewMoveCommit returns an entry that makes the move's target the shard's primary. The target must hold all of the
-// data, and no node may be serving the shard.
+// data, and no node may be serving the shard. If the move is a split, the target becomes the primary of the new shard.
 func NewMoveCommit(shard int, move uint64) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_MoveCommit{MoveCommit: &troupev1.CatalogMoveCommit{
 		Shard: uint32(shard), Move: move,

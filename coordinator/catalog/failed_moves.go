@@ -30,7 +30,7 @@ func (h *moveHistory) observe(s *State, v View) {
 			h.failedAt[r] = v.Now
 		}
 		delete(h.running, i)
-		if sh.MoveTarget != 0 {
+		if sh.MoveTarget != 0 && sh.SplitAt == 0 {
 			h.running[i] = route{sh.Primary, sh.MoveTarget}
 		}
 	}
@@ -50,7 +50,7 @@ func (h *moveHistory) target(s *State, v View, m placement.Move) topology.Member
 	best := m.To
 	for i := range s.members {
 		other := &s.members[i]
-		usable := other.AcceptsShards() && v.alive(other) && v.Loads.fits(s, m.Shard, other) &&
+		usable := other.AcceptsShards() && v.alive(other) && v.Loads.fits(s, m.Shard, 0, other) &&
 			!h.failed(route{m.From, other.Number})
 		if usable && (best == m.To || s.ShardCount(other.Number) < s.ShardCount(best)) {
 			best = other.Number

@@ -107,7 +107,8 @@ func (s *State) applySwitchover(e *troupev1.CatalogSwitchover) Result {
 		sh := &s.shards[stored.GetShard()]
 		sh.SurvivingReplicas = holdersAfterSwitchover(sh, primary, target)
 		sh.Epoch++
-		sh.Primary, sh.MoveTarget, sh.MoveID, sh.PreferredPrimary = target.Number, 0, 0, 0
+		sh.Primary, sh.PreferredPrimary = target.Number, 0
+		sh.endMove()
 		sh.SinceEpoch, sh.SourceMoveID, sh.PromotedFrom, sh.UnderReplicated =
 			sh.Epoch, s.applied, primary.IncarnationID, true
 		if e.GetTemporary() {

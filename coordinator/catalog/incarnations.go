@@ -101,8 +101,7 @@ func (h *incarnationHistory) restore(e *troupev1.CatalogSnapshot) bool {
 		return false
 	}
 	var err error
-	if h.pointShards, err = decodeShards(e.GetRecoveryPointShards()); err != nil ||
-		len(h.pointShards) > 0 && len(h.pointShards) != len(e.GetShards()) {
+	if h.pointShards, err = decodeShards(e.GetRecoveryPointShards()); err != nil {
 		return false
 	}
 	h.lastIncarnationID = topology.IncarnationID(e.GetLastIncarnationId())

@@ -59,7 +59,7 @@ func (s *State) remove(m *Member) {
 			panic("catalog: removing a member that still has shards")
 		}
 		if sh.MoveTarget == n {
-			sh.MoveTarget, sh.MoveID = 0, 0
+			sh.endMove()
 		}
 	}
 	s.clearPreferredPrimary(n)

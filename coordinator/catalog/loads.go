@@ -38,8 +38,8 @@ func (l *Loads) Report(s *State, id string, incarnation uint64, loads []ShardLoa
 	if m == nil || m.Incarnation != incarnation {
 		return
 	}
-	if len(l.shards) != len(s.shards) {
-		l.shards = make([]loadReport, len(s.shards))
+	if added := len(s.shards) - len(l.shards); added > 0 {
+		l.shards = append(l.shards, make([]loadReport, added)...)
 	}
 	for _, load := range loads {
 		if load.Shard >= 0 && load.Shard < len(s.shards) && s.shards[load.Shard].Primary == m.Number {
@@ -65,20 +65,32 @@ func (l *Loads) opsPerSec(shard int) int64 {
 }
 
 // fits reports whether a shard would fit within a member's maxmemory, based on the known loads. The shards that are
-// moving to the member count too.
-func (l *Loads) fits(s *State, shard int, target *Member) bool {
+// moving to the member count too. If splitAt is not 0, only the slots from there onward must fit. They need room even
+// on the shard's own primary, which holds them twice until the split commits.
+func (l *Loads) fits(s *State, shard, splitAt int, target *Member) bool {
 	text, _ := s.Setting("maxmemory")
 	limit, err := strconv.ParseInt(text, 10, 64)
 	if err != nil || limit <= 0 {
 		return true
 	}
-	load := l.Load(shard)
+	load := l.movingLoad(s, shard, splitAt)
 	for i := range s.shards {
-		if s.shards[i].Primary == target.Number || s.shards[i].MoveTarget == target.Number {
+		if s.shards[i].Primary == target.Number {
 			load += l.Load(i)
+		}
+		if s.shards[i].MoveTarget == target.Number {
+			load += l.movingLoad(s, i, s.shards[i].SplitAt)
 		}
 	}
 	return load <= limit/LoadUnit
+}
+
+// movingLoad estimates the load that a move of the shard transfers. splitAt is 0 unless the move is a split.
+func (l *Loads) movingLoad(s *State, shard, splitAt int) int64 {
+	if splitAt == 0 {
+		return l.Load(shard)
+	}
+	return s.upperShare(shard, splitAt, l.Load(shard))
 }
 
 // Keys returns the key counts that member n's current incarnation has reported for its shards. For a shard that has

@@ -205,7 +205,7 @@ func (s *State) discardMemoryState(n topology.MemberNumber, e *troupev1.CatalogJ
 	for i := range s.shards {
 		sh := &s.shards[i]
 		if sh.MoveTarget == n || sh.Primary == n {
-			sh.MoveTarget, sh.MoveID = 0, 0
+			sh.endMove()
 		}
 		if sh.Primary != n {
 			continue

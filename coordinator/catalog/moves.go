@@ -6,29 +6,38 @@ import (
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
 
-// applyMoveBegin starts moving a shard. The move's ID is the index of its entry, which makes it unique.
+// applyMoveBegin starts moving or splitting a shard. The move's ID is the index of its entry, which makes it unique.
 func (s *State) applyMoveBegin(e *troupev1.CatalogMoveBegin) Result {
 	if int(e.GetShard()) >= len(s.shards) {
 		return refuse(UnknownShard)
 	}
 	sh, target := &s.shards[e.GetShard()], s.ByID(string(e.GetTo()))
+	splitAt := int(e.GetSplitAt())
 	switch {
 	case sh.Epoch != e.GetEpoch():
 		return refuse(StaleEpoch)
 	case target == nil:
 		return refuse(UnknownMember)
-	case sh.MoveTarget == target.Number:
+	case sh.MoveTarget == target.Number && sh.SplitAt == splitAt:
 		return Result{Move: sh.MoveID}
 	case sh.MoveTarget != 0:
 		return refuse(Moving)
-	case !target.AcceptsShards() || target.Number == sh.Primary:
+	case !target.AcceptsShards() || target.Number == sh.Primary && splitAt == 0:
 		return refuse(IneligibleTarget)
 	case s.ByNumber(sh.Primary).State == topology.Down:
 		return refuse(SourceDown)
 	}
-	sh.MoveTarget, sh.MoveID, sh.MoveReason = target.Number, s.applied, uint8(e.GetReason())
+	if splitAt != 0 {
+		if refused := s.checkSplit(int(e.GetShard()), splitAt); refused != Accepted {
+			return refuse(refused)
+		}
+	}
+	sh.MoveTarget, sh.MoveID, sh.SplitAt, sh.MoveReason = target.Number, s.applied, splitAt, uint8(e.GetReason())
 	return Result{Changed: true, Move: sh.MoveID}
 }
+
+// endMove forgets the move or split in progress, if there is one. That cancels it, unless the caller has committed it.
+func (sh *shard) endMove() { sh.MoveTarget, sh.MoveID, sh.SplitAt = 0, 0, 0 }
 
 // findMove returns shard i if the given move is in progress on it.
 func (s *State) findMove(i uint32, move uint64) (*shard, Refusal) {
@@ -50,6 +59,8 @@ func (s *State) applyMoveCommit(e *troupev1.CatalogMoveCommit) Result {
 		return refuse(refused)
 	case s.ByNumber(sh.MoveTarget).State == topology.Down:
 		return refuse(IneligibleTarget)
+	case sh.SplitAt != 0:
+		return s.commitSplit(int(e.GetShard()))
 	}
 	// The shard is fully replicated. The target's log contains all of the shard's data, and a replica that missed the
 	// start of the move cannot join the target's in-sync set.
@@ -57,7 +68,8 @@ func (s *State) applyMoveCommit(e *troupev1.CatalogMoveCommit) Result {
 	sh.SurvivingReplicas = incarnationSet{}
 	sh.Epoch++
 	sh.SinceEpoch, sh.SourceMoveID = sh.Epoch, sh.MoveID
-	sh.Primary, sh.MoveTarget, sh.MoveID = sh.MoveTarget, 0, 0
+	sh.Primary = sh.MoveTarget
+	sh.endMove()
 	return changed()
 }
 
@@ -67,7 +79,7 @@ func (s *State) applyMoveAbort(e *troupev1.CatalogMoveAbort) Result {
 	if refused != Accepted {
 		return refuse(refused)
 	}
-	sh.MoveTarget, sh.MoveID = 0, 0
+	sh.endMove()
 	return changed()
 }
 

@@ -17,7 +17,7 @@ type proposedMove struct {
 	at    int64
 }
 
-// abortMoves proposes to abort the moves that cannot finish.
+// abortMoves proposes to abort the moves that cannot finish, and a split that would delay a drain or a restart.
 func (c *Controller) abortMoves(s *State, v View) (actions []Action) {
 	for i := range s.shards {
 		sh := &s.shards[i]
@@ -25,7 +25,7 @@ func (c *Controller) abortMoves(s *State, v View) (actions []Action) {
 			continue
 		}
 		from, to := s.ByNumber(sh.Primary), s.ByNumber(sh.MoveTarget)
-		if from.State == topology.Down || to.State != topology.Up {
+		if from.State == topology.Down || to.State != topology.Up || sh.SplitAt != 0 && from.State != topology.Up {
 			actions = append(actions,
 				Propose{NewMoveAbort(i, sh.MoveID), fmt.Sprint("abort move ", sh.MoveID, " of shard ", i)})
 		}
@@ -58,7 +58,7 @@ func (c *Controller) beginMoves(s *State, v View) (actions []Action) {
 		}
 		m.To = c.moves.target(s, v, m)
 		from, to := s.ByNumber(m.From), s.ByNumber(m.To)
-		if from.DiskID != 0 && !v.Loads.fits(s, m.Shard, to) {
+		if from.DiskID != 0 && !v.Loads.fits(s, m.Shard, 0, to) {
 			// The shard does not fit on the target. The source can keep it on disk, even if the source shuts down.
 			continue
 		}
@@ -145,7 +145,8 @@ func (c *Controller) placementShards(s *State, v View) ([]placement.Shard, *acti
 		}
 		active.add(sh.Primary, sh.MoveTarget)
 		shards[i].Pinned = true
-		if s.ByNumber(sh.MoveTarget).State == topology.Up && s.ByNumber(sh.Primary).State != topology.Down {
+		if sh.SplitAt == 0 && s.ByNumber(sh.MoveTarget).State == topology.Up &&
+			s.ByNumber(sh.Primary).State != topology.Down {
 			shards[i].Primary = sh.MoveTarget
 		}
 	}

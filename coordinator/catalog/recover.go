@@ -42,18 +42,21 @@ func Rebuild(bootstrap *Entry, origin string, recoveries int, stored []topology.
 		sh := &next.shards[i]
 		sh.Epoch, sh.SinceEpoch, sh.LostBefore = lostBefore, lostBefore, lostBefore
 	}
+	missing := len(next.shards)
 	for _, storedShard := range stored {
+		next.applied = max(next.applied, storedShard.MoveID)
 		if storedShard.Shard >= len(next.shards) {
-			return nil, Malformed
+			if storedShard.Epoch == 0 {
+				continue // The member never saw this split commit, so the slots still belong to the parent.
+			}
+			return nil, UnknownShard
 		}
+		missing--
 		sh := &next.shards[storedShard.Shard]
 		sh.SinceEpoch, sh.LostBefore = max(storedShard.Epoch, 1), 0
 		sh.Epoch, sh.SourceMoveID = sh.SinceEpoch+1, storedShard.MoveID
-		next.applied = max(next.applied, storedShard.MoveID)
 	}
-	next.recordLoss(topology.Loss{
-		Kind: topology.LossEmptied, At: bootstrap.GetBootstrap().GetAt(), Shards: len(next.shards) - len(stored),
-	})
+	next.recordLoss(topology.Loss{Kind: topology.LossEmptied, At: bootstrap.GetBootstrap().GetAt(), Shards: missing})
 	return next, next.check()
 }
 

@@ -207,7 +207,12 @@ func (s *State) rollBackToRecoveryPoint() {
 	}
 	s.recordLoss(loss)
 	s.undoMoves()
-	s.recoveryPoint, s.pointShards = RecoveryPoint{Number: last.Number + 1}, nil
+	s.voidRecoveryPoint()
+}
+
+// voidRecoveryPoint invalidates the recovery point, and any that are still being taken.
+func (s *State) voidRecoveryPoint() {
+	s.recoveryPoint, s.pointShards = RecoveryPoint{Number: s.recoveryPoint.Number + 1}, nil
 }
 
 // undoMoves gives each shard that has moved since the recovery point back to its primary of that time, in a new epoch.
@@ -216,7 +221,8 @@ func (s *State) undoMoves() {
 		if sh := &s.shards[i]; sh.Epoch != then.Epoch {
 			sh.Epoch++
 			sh.Primary, sh.SinceEpoch, sh.SourceMoveID = then.Primary, then.SinceEpoch, then.SourceMoveID
-			sh.PromotedFrom, sh.PreferredPrimary, sh.MoveTarget, sh.MoveID = 0, 0, 0, 0
+			sh.PromotedFrom, sh.PreferredPrimary = 0, 0
+			sh.endMove()
 			sh.UnderReplicated, sh.SurvivingReplicas = then.UnderReplicated, incarnationSet{}
 		}
 	}

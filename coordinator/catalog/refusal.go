@@ -48,6 +48,12 @@ const (
 	UnclaimedShards
 	UnknownLoss
 	CannotSpare
+	SingleSlot
+	TooManyShards
+	Splitting
+	HandoffPending
+	NotReplicated
+	TargetFull
 
 	numRefusals
 )
@@ -95,6 +101,12 @@ var refusals = [numRefusals]string{
 	UnclaimedShards:    "member must check its disk for shards that its previous incarnation received by switchover",
 	UnknownLoss:        "no data loss has this ID",
 	CannotSpare:        "cluster needs this member for its quorum or its shards, or another member is not up",
+	SingleSlot:         "shard has only one slot and cannot be split",
+	TooManyShards:      "cluster has reached the limit of 1,024 shards",
+	Splitting:          "another shard is being split: retry when that split has finished",
+	HandoffPending:     "shard is about to change nodes because of a drain or a restart: retry when that has finished",
+	NotReplicated:      "shard is not fully replicated: retry when its replicas are in sync",
+	TargetFull:         "target node lacks the memory for the new shard: choose another node or raise maxmemory",
 }
 
 func (r Refusal) Error() string {

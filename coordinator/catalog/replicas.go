@@ -239,7 +239,7 @@ func (s *State) applyFailover(e *troupev1.CatalogFailover) Result {
 	for i := range s.shards {
 		sh := &s.shards[i]
 		if sh.MoveTarget == failed.Number || sh.Primary == failed.Number {
-			sh.MoveTarget, sh.MoveID = 0, 0
+			sh.endMove()
 		}
 		if sh.Primary != failed.Number {
 			continue

@@ -159,6 +159,7 @@ func encodeShards(shards []shard) (e []*troupev1.CatalogShard) {
 			MoveReason:        uint32(sh.MoveReason),
 			StaleEpoch:        sh.StaleEpoch,
 			LostBefore:        sh.LostBefore,
+			SplitAt:           uint32(sh.SplitAt),
 		})
 	}
 	return e
@@ -177,7 +178,7 @@ func decodeShards(e []*troupev1.CatalogShard) (shards []shard, err error) {
 			LostAt: v.GetLostAt(), LostKeys: v.GetLostKeys(), SinceEpoch: v.GetSince(), SourceMoveID: v.GetSourceMove(),
 			PromotedFrom: topology.IncarnationID(v.GetPromotedFrom()), UnderReplicated: v.GetUnderReplicated(),
 			PreferredPrimary: topology.MemberNumber(v.GetPreferredPrimary()), SurvivingReplicas: surviving,
-			MoveReason: uint8(v.GetMoveReason()),
+			MoveReason: uint8(v.GetMoveReason()), SplitAt: int(v.GetSplitAt()),
 			StaleEpoch: v.GetStaleEpoch(), LostBefore: v.GetLostBefore(),
 		}})
 	}

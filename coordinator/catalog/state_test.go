@@ -19,6 +19,9 @@ import (
 func randomEntry(t *rapid.T, s *State) *Entry {
 	letter := func(name string) string { return id(rapid.SampledFrom([]string{"a", "b", "c", "d"}).Draw(t, name)) }
 	shard := rapid.IntRange(0, 4).Draw(t, "shard")
+	if s.splitting() >= 0 && rapid.Bool().Draw(t, "the splitting shard") {
+		shard = s.splitting()
+	}
 	assigned := topology.Assignment{}
 	if shard < s.Shards() {
 		assigned = s.Assignment(shard)
@@ -62,7 +65,11 @@ func randomEntry(t *rapid.T, s *State) *Entry {
 			return e
 		}
 		return NewLeft(member.ID)
-	case 9, 10, 11:
+	case 9:
+		middle, _ := s.MiddleSlot(shard)
+		splitAt := rapid.SampledFrom([]int{middle, middle, 4096, topology.SlotCount}).Draw(t, "split at")
+		return NewSplitBegin(shard, maybeStale(assigned.Epoch, "epoch"), splitAt, letter("to"))
+	case 10, 11:
 		return NewMoveBegin(shard, maybeStale(assigned.Epoch, "epoch"), letter("to"))
 	case 12, 13:
 		return NewMoveCommit(shard, maybeStale(assigned.MoveID, "move"))
@@ -367,6 +374,8 @@ func TestRestoreRejectsInvalidState(t *testing.T) {
 		"move to the primary":   func(e *troupev1.CatalogSnapshot) { e.Shards[0].MoveTarget = 1 },
 		"move without an ID":    func(e *troupev1.CatalogSnapshot) { e.Shards[0].Move = 0 },
 		"move ID in the future": func(e *troupev1.CatalogSnapshot) { e.Shards[0].Move = 99 },
+		"split without a move":  func(e *troupev1.CatalogSnapshot) { e.Shards[1].SplitAt = 9000 },
+		"split out of range":    func(e *troupev1.CatalogSnapshot) { e.Shards[0].SplitAt = 9000 },
 		"duplicate number":      func(e *troupev1.CatalogSnapshot) { e.Members[1].Number = 1 },
 		"number out of range":   func(e *troupev1.CatalogSnapshot) { e.Members[1].Number = 1024 },
 		"duplicate node ID":     func(e *troupev1.CatalogSnapshot) { e.Members[1].Id = e.Members[0].Id },
@@ -433,7 +442,7 @@ func FuzzApply(f *testing.F) {
 			testMember("a", 1, 1), 0), NewJoin(testMember("b", 2, 9), []KeyCount{{1, 2}}, 3),
 		NewLead(3),
 		NewLeaving(id("a"), 1), NewMoveBegin(1, 1, id("b")), NewMoveCommit(1, 12), NewSettings("a", "b"),
-		NewScriptFlush(),
+		NewScriptFlush(), NewSplitBegin(0, 1, 100, id("a")),
 		{Change: &troupev1.CatalogEntry_Remove{
 			Remove: &troupev1.CatalogRemove{Id: []byte(id("b")), Primaries: []*troupev1.CatalogPrimary{{Shard: 9}}},
 		}},

@@ -73,9 +73,34 @@ func (c *Cluster) Move(ctx context.Context, shard int, to topology.MemberNumber)
 	if err != nil {
 		return err
 	}
+	return c.beginMove(ctx, func(s *catalog.State) (*catalog.Entry, error) { return newMove(s, shard, 0, id) })
+}
+
+// Split starts moving the upper half of a shard's slots to a new shard on member to, which may be the shard's primary.
+// If to is 0, it chooses the member with the fewest slots. Like Move, it waits a few seconds for replicas, and returns
+// once the split has begun. A catalog.Refusal says why the shard cannot be split.
+func (c *Cluster) Split(ctx context.Context, shard int, to topology.MemberNumber) error {
+	return c.beginMove(ctx, func(s *catalog.State) (*catalog.Entry, error) {
+		at, err := s.MiddleSlot(shard)
+		if err != nil {
+			return nil, err
+		}
+		target := s.ByNumber(to)
+		if to == 0 {
+			c.reports.withLoads(func(loads *catalog.Loads) { target = s.SplitTarget(shard, at, loads) })
+		}
+		if target == nil {
+			return nil, errUnknownMember
+		}
+		return newMove(s, shard, at, target.ID)
+	})
+}
+
+// beginMove proposes the entry that build returns. It retries for a few seconds if the target lacks replicas.
+func (c *Cluster) beginMove(ctx context.Context, build func(*catalog.State) (*catalog.Entry, error)) (err error) {
 	for deadline := time.Now().Add(catalog.ReplicaWaitTimeout * time.Millisecond); ; time.Sleep(pollInterval) {
 		var e *catalog.Entry
-		c.store.read(func(s *catalog.State) { e, err = newMove(s, shard, id) })
+		c.store.read(func(s *catalog.State) { e, err = build(s) })
 		if err == nil {
 			_, err = c.Propose(ctx, e)
 		}
@@ -85,8 +110,9 @@ func (c *Cluster) Move(ctx context.Context, shard int, to topology.MemberNumber)
 	}
 }
 
-// newMove returns the entry that starts moving a shard to the member with the given ID.
-func newMove(s *catalog.State, shard int, id string) (*catalog.Entry, error) {
+// newMove returns the entry that starts moving a shard to the member with the given ID. If splitAt is not 0, only the
+// slots from there onward move.
+func newMove(s *catalog.State, shard, splitAt int, id string) (*catalog.Entry, error) {
 	if shard < 0 || shard >= s.Shards() {
 		return nil, catalog.UnknownShard
 	}
@@ -95,7 +121,7 @@ func newMove(s *catalog.State, shard int, id string) (*catalog.Entry, error) {
 		s.MoveReducesReplication(s.ByNumber(a.Primary), to) {
 		return nil, errReducesReplication
 	}
-	return catalog.NewMoveBegin(shard, a.Epoch, id), nil
+	return catalog.NewSplitBegin(shard, a.Epoch, splitAt, id), nil
 }
 
 // EndMove commits or aborts a move. It returns nil once the catalog has applied the decision. It returns

@@ -36,7 +36,7 @@ func (p PendingNode) Topology() *topology.Topology {
 func (p PendingNode) Missing() Missing {
 	if p.c.data.isOrphan() {
 		return Missing{
-			Nodes: []string{"all other nodes"}, Shards: p.c.self.id.Ranges.Shards() - len(p.c.data.storedShards()),
+			Nodes: []string{"all other nodes"}, Shards: shardCount(p.Topology(), 0),
 			Keys: Unknown, Rejection: p.c.net.rejections.advice(),
 		}
 	}

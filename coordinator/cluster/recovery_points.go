@@ -36,6 +36,9 @@ func (rp RecoveryPoints) LeaderTopology() *topology.Topology {
 	return rp.Cluster.store.topology()
 }
 
+// Voided implements recovery.Cluster.
+func (rp RecoveryPoints) Voided() <-chan struct{} { return rp.Cluster.store.split }
+
 // Send implements recovery.Cluster.
 func (rp RecoveryPoints) Send(
 	ctx context.Context, to *topology.Member, req recovery.Request,

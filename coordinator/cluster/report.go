@@ -225,6 +225,9 @@ func (rs *reports) screenProposal(e *catalog.Entry) (prerequisite *catalog.Entry
 		if prerequisite.GetTruncate() == nil && s.MustAwaitPeers(e, v) {
 			refused = catalog.AwaitingPeers
 		}
+		if s.SplitExceedsMemory(e, v.Loads) {
+			refused = catalog.TargetFull
+		}
 		if prerequisite != nil || refused != catalog.Accepted {
 			return
 		}

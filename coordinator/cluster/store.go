@@ -24,11 +24,13 @@ type store struct {
 	// cluster's snapshot arrives.
 	nextClusterID string
 	changed       chan struct{} // capacity 1; wakes the catalogWatcher
+	split         chan struct{} // capacity 1; signals that a split has committed
 }
 
 func newStore(self string) *store {
 	s := &store{
 		selfID: self, state: catalog.New(), waiters: map[uint64]chan catalog.Result{}, changed: make(chan struct{}, 1),
+		split: make(chan struct{}, 1),
 	}
 	s.machine = catalog.Machine{State: s.state, Done: s.onApplied}
 	return s
@@ -38,7 +40,11 @@ func newStore(self string) *store {
 func (s *store) Apply(index uint64, data []byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	before := s.state.Shards()
 	s.machine.Apply(index, data)
+	if before > 0 && s.state.Shards() > before {
+		notify(s.split)
+	}
 }
 
 // Snapshot implements consensus.Machine.
@@ -69,9 +75,12 @@ func (s *store) onApplied(_ uint64, r catalog.Result) {
 }
 
 // wake signals the catalogWatcher.
-func (s *store) wake() {
+func (s *store) wake() { notify(s.changed) }
+
+// notify sends a signal on c, unless one is already pending.
+func notify(c chan<- struct{}) {
 	select {
-	case s.changed <- struct{}{}:
+	case c <- struct{}{}:
 	default:
 	}
 }

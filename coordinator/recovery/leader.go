@@ -27,6 +27,8 @@ type Cluster interface {
 	Catalog
 	// LeaderTopology returns the topology if this node leads the catalog, and nil otherwise.
 	LeaderTopology() *topology.Topology
+	// Voided returns a channel that receives a value after a split has invalidated the recovery point.
+	Voided() <-chan struct{}
 	// Send calls Node.Handle on a member.
 	Send(ctx context.Context, to *topology.Member, r Request) (Response, error)
 }
@@ -63,6 +65,7 @@ func RunLeader(ctx context.Context, c Cluster, log *slog.Logger) {
 		case <-ctx.Done():
 			return
 		case <-time.After(pause):
+		case <-c.Voided():
 		}
 		began, topo := time.Now(), c.LeaderTopology()
 		if pause = pointInterval; topo == nil {

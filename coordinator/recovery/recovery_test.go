@@ -42,6 +42,8 @@ func (fc *fakeCluster) SyncTo(context.Context, *catalog.RecoveryPoint) (bool, er
 }
 func (fc *fakeCluster) LeaderTopology() *topology.Topology { return fc.topo }
 
+func (fc *fakeCluster) Voided() <-chan struct{} { return nil }
+
 func (fc *fakeCluster) Send(ctx context.Context, to *topology.Member, r Request) (Response, error) {
 	fc.beforeStep(int(to.IncarnationID-1), r)
 	return fc.nodes[to.IncarnationID-1].Handle(ctx, r)

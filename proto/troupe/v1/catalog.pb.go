@@ -1389,7 +1389,7 @@ func (x *CatalogRemove) GetPrimaries() []*CatalogPrimary {
 	return nil
 }
 
-// CatalogMoveBegin starts moving a shard to another member.
+// CatalogMoveBegin starts moving a shard to another member, or starts splitting it.
 type CatalogMoveBegin struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Shard uint32                 `protobuf:"varint,1,opt,name=shard,proto3" json:"shard,omitempty"`
@@ -1397,6 +1397,8 @@ type CatalogMoveBegin struct {
 	Epoch uint64 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	// The ID of the target member.
 	To []byte `protobuf:"bytes,3,opt,name=to,proto3" json:"to,omitempty"`
+	// If it is not 0, only the slots from this one onward move, and they become a new shard.
+	SplitAt uint32 `protobuf:"varint,4,opt,name=split_at,json=splitAt,proto3" json:"split_at,omitempty"`
 	// Why the shard moves, for display only. It is 0 if an operator requested the move.
 	Reason        uint32 `protobuf:"varint,50,opt,name=reason,proto3" json:"reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1454,6 +1456,13 @@ func (x *CatalogMoveBegin) GetTo() []byte {
 	return nil
 }
 
+func (x *CatalogMoveBegin) GetSplitAt() uint32 {
+	if x != nil {
+		return x.SplitAt
+	}
+	return 0
+}
+
 func (x *CatalogMoveBegin) GetReason() uint32 {
 	if x != nil {
 		return x.Reason
@@ -1461,7 +1470,7 @@ func (x *CatalogMoveBegin) GetReason() uint32 {
 	return 0
 }
 
-// CatalogMoveCommit makes the target of a move the shard's primary.
+// CatalogMoveCommit makes the target of a move the shard's primary. After a split, it adds the new shard instead.
 type CatalogMoveCommit struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Shard         uint32                 `protobuf:"varint,1,opt,name=shard,proto3" json:"shard,omitempty"`
@@ -3276,6 +3285,8 @@ type CatalogShard struct {
 	StaleEpoch uint64 `protobuf:"varint,13,opt,name=stale_epoch,json=staleEpoch,proto3" json:"stale_epoch,omitempty"`
 	// The epoch in which the shard last reopened after it may have lost committed records.
 	LostBefore uint64 `protobuf:"varint,14,opt,name=lost_before,json=lostBefore,proto3" json:"lost_before,omitempty"`
+	// The first slot of the new shard if the move in progress is a split, and 0 otherwise.
+	SplitAt uint32 `protobuf:"varint,15,opt,name=split_at,json=splitAt,proto3" json:"split_at,omitempty"`
 	// The incarnation IDs of the replicas that do hold an under-replicated shard.
 	SurvivingReplicas []uint32 `protobuf:"varint,40,rep,packed,name=surviving_replicas,json=survivingReplicas,proto3" json:"surviving_replicas,omitempty"`
 	// The reason for the shard's last move.
@@ -3408,6 +3419,13 @@ func (x *CatalogShard) GetStaleEpoch() uint64 {
 func (x *CatalogShard) GetLostBefore() uint64 {
 	if x != nil {
 		return x.LostBefore
+	}
+	return 0
+}
+
+func (x *CatalogShard) GetSplitAt() uint32 {
+	if x != nil {
+		return x.SplitAt
 	}
 	return 0
 }
@@ -4079,11 +4097,12 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x0e\n" +
 	"\x02at\x18\x02 \x01(\x03R\x02at\x12*\n" +
 	"\x04keys\x18\x03 \x03(\v2\x16.troupe.v1.CatalogKeysR\x04keys\x127\n" +
-	"\tprimaries\x18\x04 \x03(\v2\x19.troupe.v1.CatalogPrimaryR\tprimaries\"f\n" +
+	"\tprimaries\x18\x04 \x03(\v2\x19.troupe.v1.CatalogPrimaryR\tprimaries\"\x81\x01\n" +
 	"\x10CatalogMoveBegin\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x0e\n" +
-	"\x02to\x18\x03 \x01(\fR\x02to\x12\x16\n" +
+	"\x02to\x18\x03 \x01(\fR\x02to\x12\x19\n" +
+	"\bsplit_at\x18\x04 \x01(\rR\asplitAt\x12\x16\n" +
 	"\x06reason\x182 \x01(\rR\x06reason\"=\n" +
 	"\x11CatalogMoveCommit\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x12\n" +
@@ -4220,7 +4239,7 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\btls_port\x18\x05 \x01(\rR\atlsPort\"O\n" +
 	"\x0eCatalogReplica\x12\x16\n" +
 	"\x06member\x18\x01 \x01(\rR\x06member\x12%\n" +
-	"\x0eincarnation_id\x18\x02 \x01(\rR\rincarnationId\"\x83\x04\n" +
+	"\x0eincarnation_id\x18\x02 \x01(\rR\rincarnationId\"\x9e\x04\n" +
 	"\fCatalogShard\x12\x18\n" +
 	"\aprimary\x18\x01 \x01(\rR\aprimary\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x1f\n" +
@@ -4240,7 +4259,8 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\vstale_epoch\x18\r \x01(\x04R\n" +
 	"staleEpoch\x12\x1f\n" +
 	"\vlost_before\x18\x0e \x01(\x04R\n" +
-	"lostBefore\x12-\n" +
+	"lostBefore\x12\x19\n" +
+	"\bsplit_at\x18\x0f \x01(\rR\asplitAt\x12-\n" +
 	"\x12surviving_replicas\x18( \x03(\rR\x11survivingReplicas\x12\x1f\n" +
 	"\vmove_reason\x182 \x01(\rR\n" +
 	"moveReason\"\xb3\b\n" +

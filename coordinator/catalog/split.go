@@ -1,0 +1,128 @@
+package catalog
+
+import (
+	"slices"
+
+	"github.com/troupedb/troupe/actors/topology"
+)
+
+// A split is a move of a shard's upper slots. The parent keeps its number and its lower slots. The child receives the
+// next unused number when the split commits, so only one split runs at a time, and an abort leaves no gap.
+
+// NewSplitBegin returns an entry that starts moving a shard's slots from at onward to a new shard on the member
+// targetID, provided that the shard is still at the given epoch. NewMoveCommit or NewMoveAbort ends the split.
+func NewSplitBegin(shard int, epoch uint64, at int, targetID string) *Entry {
+	e := NewMoveBegin(shard, epoch, targetID)
+	e.GetMoveBegin().SplitAt = uint32(at)
+	return e
+}
+
+// MiddleSlot returns the slot that halves a shard's range. It returns UnknownShard, or SingleSlot if there is none.
+func (s *State) MiddleSlot(shard int) (int, error) {
+	if shard < 0 || shard >= len(s.shards) {
+		return 0, UnknownShard
+	}
+	first, count := s.slots.Range(shard)
+	if count == 1 {
+		return 0, SingleSlot
+	}
+	return first + count/2, nil
+}
+
+// divides reports whether splitting a shard at the given slot leaves slots on both sides.
+func (s *State) divides(shard, at int) bool {
+	first, count := s.slots.Range(shard)
+	return first < at && at < first+count
+}
+
+// upperShare returns the part of a shard's total that its slots from at onward would have if all slots were equal.
+func (s *State) upperShare(shard, at int, total int64) int64 {
+	first, count := s.slots.Range(shard)
+	upper, all := int64(first+count-at), int64(count)
+	return total/all*upper + total%all*upper/all // Dividing first avoids an overflow.
+}
+
+// splitting returns the shard that is being split, or -1 if there is none.
+func (s *State) splitting() int {
+	return slices.IndexFunc(s.shards, func(sh shard) bool { return sh.SplitAt != 0 })
+}
+
+// checkSplit returns the reason, if any, why shard i cannot be split at the given slot now.
+func (s *State) checkSplit(i, at int) Refusal {
+	switch sh := &s.shards[i]; {
+	case !s.divides(i, at):
+		return Malformed
+	case len(s.shards) >= MaxShards:
+		return TooManyShards
+	case s.splitting() >= 0:
+		return Splitting
+	case sh.PreferredPrimary != 0 || s.ByNumber(sh.Primary).State != topology.Up:
+		return HandoffPending
+	case s.awaitsReplicas(sh):
+		return NotReplicated
+	}
+	return Accepted
+}
+
+// awaitsReplicas reports whether sh must be replicated before it is split. The commit forgets the shard's last
+// promotion, which the replicas must therefore have completed. A stale replica would never receive the child, and would
+// discard the child's keys if it were promoted. If there can be no replicas, there is nothing to wait for.
+func (s *State) awaitsReplicas(sh *shard) bool {
+	primary := s.ByNumber(sh.Primary)
+	possible := primary.hasReplicas() ||
+		s.ReplicationFactor() > 1 && s.find(func(m *Member) bool { return m != primary && !m.Witness }) != nil
+	return possible && (sh.UnderReplicated || primary.Stale != replicaSet{})
+}
+
+// commitSplit narrows shard i and adds its child. Both get the parent's next epoch, so the catalog refuses a switchover
+// or a new in-sync replica that was proposed for the undivided shard. The child is fully replicated, as after a move.
+func (s *State) commitSplit(i int) Result {
+	parent := &s.shards[i]
+	slots, err := topology.NewSlots(append(slices.Clone(s.slots.Firsts()), uint32(parent.SplitAt)))
+	if err != nil {
+		return refuse(Malformed)
+	}
+	parent.Epoch++
+	child := shard{keys: s.upperShare(i, parent.SplitAt, parent.keys), Assignment: topology.Assignment{
+		Primary: parent.MoveTarget, Epoch: parent.Epoch, SinceEpoch: parent.Epoch, SourceMoveID: parent.MoveID,
+		MoveReason: parent.MoveReason, LostAt: parent.LostAt,
+	}}
+	parent.keys -= child.keys
+	// In a later epoch, PromotedFrom would make an earlier switchover look like a failover from a running incarnation.
+	parent.PromotedFrom = 0
+	parent.endMove()
+	s.slots, s.shards = slots, append(s.shards, child)
+	s.voidRecoveryPoint() // A rollback cannot undo a split, because shards never merge.
+	return changed()
+}
+
+// SplitTarget returns the member that should receive a shard's slots from at onward: the suitable member with the
+// fewest other slots. The shard's primary wins ties, and is the result if no other member is suitable.
+func (s *State) SplitTarget(shard, at int, loads *Loads) *Member {
+	slots := map[topology.MemberNumber]int{}
+	for i := range s.shards {
+		first, count := s.slots.Range(i)
+		if i == shard {
+			count = at - first
+		}
+		slots[s.shards[i].Primary] += count
+	}
+	primary := s.ByNumber(s.shards[shard].Primary)
+	best := primary
+	for i := range s.members {
+		if m := &s.members[i]; m.AcceptsShards() && slots[m.Number] < slots[best.Number] &&
+			!s.MoveReducesReplication(primary, m) && loads.fits(s, shard, at, m) {
+			best = m
+		}
+	}
+	return best
+}
+
+// SplitExceedsMemory reports whether e begins a split whose child would not fit within its target's maxmemory. The
+// leader checks this before it proposes e, because loads are not part of the replicated state.
+func (s *State) SplitExceedsMemory(e *Entry, loads *Loads) bool {
+	begin := e.GetMoveBegin()
+	i, at, target := int(begin.GetShard()), int(begin.GetSplitAt()), s.ByID(string(begin.GetTo()))
+	return target != nil && i < len(s.shards) && s.divides(i, at) && s.shards[i].MoveTarget == 0 &&
+		!loads.fits(s, i, at, target)
+}

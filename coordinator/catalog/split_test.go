@@ -1,0 +1,126 @@
+package catalog
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/troupedb/troupe/actors/topology"
+)
+
+func TestSplitCommit(t *testing.T) {
+	s, apply := bootstrapped(t, 2, "a", "b", "c")
+	addReplicas(t, s, apply, "ab ba")
+	a, b, c := s.ByID(id("a")), s.ByID(id("b")), s.ByID(id("c"))
+	apply(NewSwitchover(a, b.incarnationRef(), []topology.StoredShard{{Epoch: 1}}, false))
+	begin, undivided := NewSplitBegin(0, 2, 100, a.ID), []topology.StoredShard{{Epoch: 2}}
+	if r := apply(begin); r.Refused != NotReplicated {
+		t.Fatalf("splitting an under-replicated shard: %+v", r)
+	}
+	apply(NewMarkReplicated(b, undivided))
+	before, move := s.Topology("", 0, nil), apply(begin).Move
+	if r := apply(begin); r.Changed || r.Move != move {
+		t.Errorf("repeating the entry: %+v", r)
+	}
+	apply(NewMoveCommit(0, move))
+	want := []topology.Assignment{
+		{Primary: 2, Epoch: 3, SinceEpoch: 2, SourceMoveID: before.Assignments[0].SourceMoveID},
+		before.Assignments[1],
+		{Primary: 1, Epoch: 3, SinceEpoch: 3, SourceMoveID: move},
+	}
+	if got := s.Topology("", 0, nil); !slices.Equal(got.Assignments, want) || before.Shards() != 2 ||
+		!slices.Equal(got.Firsts(), []uint32{0, 8192, 100}) {
+		t.Errorf("ranges %v, assignments %+v", got.Firsts(), got.Assignments)
+	}
+	for name, late := range map[string]*Entry{
+		"begin":                 begin,
+		"commit":                NewMoveCommit(0, move),
+		"switchover":            NewSwitchover(b, a.incarnationRef(), undivided, false),
+		"replica of the source": NewReplicaAdd(b, c.incarnationRef(), undivided),
+		"replica of the target": NewReplicaAdd(a, c.incarnationRef(), []topology.StoredShard{{Shard: 1, Epoch: 1}}),
+	} {
+		if apply(late).Refused == Accepted {
+			t.Errorf("%s: an entry from before the commit was accepted", name)
+		}
+	}
+}
+
+func TestSplitRefusals(t *testing.T) {
+	for want, prepare := range map[Refusal]*Entry{
+		Splitting:        NewSplitBegin(1, 1, 9000, id("a")),
+		Moving:           NewMoveBegin(0, 1, id("b")),
+		HandoffPending:   NewLeaving(id("a"), 1),
+		IneligibleTarget: NewLeaving(id("b"), 1),
+	} {
+		_, apply := bootstrapped(t, 2, "a", "b")
+		apply(prepare)
+		if got := apply(NewSplitBegin(0, 1, 1, id("b"))).Refused; got != want {
+			t.Errorf("got %v, want %v", got, want)
+		}
+	}
+	s, apply := bootstrapped(t, MaxShards-1, "a")
+	apply(NewMoveCommit(0, apply(NewSplitBegin(0, 1, 1, id("a"))).Move))
+	if _, err := s.MiddleSlot(0); !errors.Is(err, SingleSlot) {
+		t.Errorf("halving one slot: %v", err)
+	}
+	if r := apply(NewSplitBegin(1, 1, 20, id("a"))); r.Refused != TooManyShards {
+		t.Errorf("splitting at the limit: %+v", r)
+	}
+}
+
+func TestSplitNeedsMemory(t *testing.T) {
+	s, apply := bootstrapped(t, 1, "a", "b")
+	apply(NewSettings("maxmemory", fmt.Sprint(100*LoadUnit)))
+	var loads Loads
+	loads.Report(s, id("a"), 1, []ShardLoad{{Load: 80}, {Shard: 1, Load: 40}}) // Shard 1 is newer than s.
+	for target, want := range map[string]bool{"a": true, "b": false} {
+		if got := s.SplitExceedsMemory(NewSplitBegin(0, 1, 8192, id(target)), &loads); got != want {
+			t.Errorf("target %s: exceeds memory = %v", target, got)
+		}
+	}
+	if got := s.SplitTarget(0, 8192, &loads); got.ID != id("b") {
+		t.Errorf("the chosen target is %s", got.Name)
+	}
+}
+
+// TestRestartWithStoredChild verifies that the catalog decides whether a child on a restarted member's disk counts.
+func TestRestartWithStoredChild(t *testing.T) {
+	for _, committed := range []bool{false, true} {
+		s, apply := bootstrapped(t, 1, "a")
+		move := apply(NewSplitBegin(0, 1, 100, id("a"))).Move
+		if committed {
+			apply(NewMoveCommit(0, move))
+		}
+		join, stored := rejoinEntry("a", 2, 'a', nil, 1), []topology.StoredShard{{Epoch: 1}, {Shard: 1, MoveID: move}}
+		AddStoredShards(join, stored)
+		if r := apply(join); !r.Changed || len(s.losses) > 0 || s.splitting() >= 0 || (s.Shards() == 2) != committed {
+			t.Errorf("committed %v: result %+v, losses %v, shards %+v", committed, r, s.losses, s.shards)
+		}
+		rebuilt, err := Rebuild(NewBootstrap(id("d"), "", s.slots, testMember("a", 3, 1), 1), id("c"), 0, stored)
+		if err != nil || len(rebuilt.losses) > 0 {
+			t.Errorf("committed %v: rebuilt %+v, error %v", committed, rebuilt, err)
+		}
+	}
+}
+
+// TestPowerLossAfterSplit verifies that no log is truncated to a point before a split, and that the loss is reported.
+func TestPowerLossAfterSplit(t *testing.T) {
+	s, apply := withRecoveryPoint(t, "abc")
+	inFlight := NewRecoveryPoint(s.LastRecoveryPoint())
+	apply(NewMoveCommit(0, apply(NewSplitBegin(0, 1, 100, id("b"))).Move))
+	if r := apply(inFlight); r.Refused != StaleEpoch || len(s.LastRecoveryPoint().Positions) > 0 {
+		t.Fatalf("result %+v, recovery point %+v", r, s.LastRecoveryPoint())
+	}
+	for i := range s.members {
+		apply(NewDown(&s.members[i], 0, nil, 1))
+	}
+	join := restartEntry("b", RestartInfo{BootID: 8})
+	AddStoredShards(join, []topology.StoredShard{{Shard: 2, Epoch: 2}})
+	if e := s.Prerequisite(join, View{}); e != nil {
+		t.Fatalf("unexpected prerequisite %v", e)
+	}
+	if apply(join); len(s.losses) != 1 || s.losses[0].Kind != topology.LossPowerFailure {
+		t.Errorf("losses: %+v", s.losses)
+	}
+}
