@@ -17,6 +17,12 @@ func (h *Handle) BeginExport(epoch, move uint64) {
 	h.inEpoch(epoch, func(e *engine.Engine) { e.BeginExport(move) })
 }
 
+// BeginSplit is like BeginExport, but exports only the slots from at onward, without the transaction tables. Both parts
+// must have at least one slot. The last chunk is produced only once the shard is sealed and no transaction is prepared.
+func (h *Handle) BeginSplit(epoch, move uint64, at int) {
+	h.inEpoch(epoch, func(e *engine.Engine) { e.BeginSplit(move, at) })
+}
+
 // SealForMove starts holding back commands so that the export can finish, and then calls started on the shard.
 func (h *Handle) SealForMove(epoch uint64, started func()) {
 	h.inEpoch(epoch, func(e *engine.Engine) {

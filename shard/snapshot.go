@@ -9,11 +9,14 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// ErrShardMoved means that the shard is no longer on this node, or that its data has been replaced.
-var ErrShardMoved = errors.New("the shard is on another node")
+// ErrShardMoved means that the shard is no longer on this node, or that its data has been replaced or split.
+var ErrShardMoved = errors.New("the shard has moved or has been split")
 
 // SnapshotOptions configures Handle.Snapshot.
 type SnapshotOptions struct {
+	// Begin, if not nil, is called before the first Write. It receives the shard's state at the start of the snapshot,
+	// whose slots and seed are those of the snapshot.
+	Begin func(State) error
 	// Write receives the snapshot's contents as encoded operations for a keyspace.Import. ops is valid only during the
 	// call.
 	Write func(ops []byte) error
@@ -52,19 +55,24 @@ const (
 )
 
 // Snapshot copies the shard's data while the shard keeps serving, and returns once the snapshot is consistent. The
-// error is ErrShardMoved or comes from ctx or opts.Write.
+// error is ErrShardMoved or comes from ctx, opts.Begin or opts.Write.
 func (h *Handle) Snapshot(ctx context.Context, opts SnapshotOptions) error {
 	run := snapshotRun{SnapshotOptions: opts, h: h}
-	err := ErrShardMoved
+	state, err := State{}, ErrShardMoved
 	h.call(func(e *engine.Engine) {
 		if !e.Closed() {
-			run.scan, err = engine.NewSnapshotScan(e), nil
+			run.scan, state, err = engine.NewSnapshotScan(e), stateOf(e), nil
 		}
 	})
 	if err != nil {
 		return err
 	}
 	defer h.call(func(*engine.Engine) { run.scan.End() })
+	if opts.Begin != nil {
+		if err := opts.Begin(state); err != nil {
+			return err
+		}
+	}
 	for !run.done {
 		if err := ctx.Err(); err != nil {
 			return err

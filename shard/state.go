@@ -42,10 +42,10 @@ func (h *Handle) UsedMemory() (bytes int64) {
 }
 
 // Digest computes the digest of one slot and calls report on the shard, so that no change comes in between. It does
-// nothing if the shard is closed or has any saga locks. It blocks.
+// nothing if the shard is closed, lacks the slot or has any saga locks. It blocks.
 func (h *Handle) Digest(slot int, report func(epoch, digest uint64)) {
 	h.call(func(e *engine.Engine) {
-		if !e.Closed() && !e.AnyLocked() {
+		if !e.Closed() && e.KS.Covers(uint16(slot)) && !e.AnyLocked() {
 			report(e.Epoch(), e.KS.Digest(slot))
 		}
 	})

@@ -51,11 +51,20 @@ func (t Transition) AbortImport(move uint64) {
 
 func (t Transition) importing(move uint64) bool { return move != 0 && t.e.Importing(move) }
 
-// Clear drops the data of a closed shard, including any that is being imported.
-func (t Transition) Clear() {
-	t.e.AbortImport()
-	t.e.EndExport(false)
+// Clear drops the data of a closed shard, including any that is being imported, and gives it the slots
+// [first, first+count).
+func (t Transition) Clear(first, count int) { t.e.Clear(first, count) }
+
+// WasSplit reports whether the shard is the parent of a split that leaves it count slots under the given epoch: it is
+// open under the previous epoch and has more slots than that.
+func (t Transition) WasSplit(epoch uint64, count int) bool {
+	_, slots, _ := t.e.KS.Params()
+	return t.Serves(epoch-1) && slots > count
 }
+
+// Narrow stops the sealed parent of a split from serving, and drops all but its first count slots. Open must follow.
+// Clients are affected as by Close, but replicas keep their data; see engine.Engine.Narrow.
+func (t Transition) Narrow(count int) { t.e.Narrow(count) }
 
 // Open makes the shard serve its data under the given epoch.
 func (t Transition) Open(epoch uint64) {

@@ -135,7 +135,7 @@ func (tb *Table) openShard(h *shard.Handle, t shard.Transition, arrival shardArr
 		tb.opts.System.Logger().Error("stale replica does not hold this shard; shard restarts empty", "shard", h.Index)
 		fallthrough
 	case !resumes && (arrival.SourceMoveID == 0 || arrival.firstTopology):
-		t.Clear()
+		t.Clear(tb.Topology.Load().Range(h.Index))
 	default:
 		tb.opts.System.Logger().Error("data of assigned shard is missing; shard stays closed",
 			"shard", h.Index, "epoch", arrival.Epoch, "move", arrival.SourceMoveID, "bytes", t.ImportedBytes())

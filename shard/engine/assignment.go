@@ -93,6 +93,11 @@ func (e *Engine) Close() {
 	if e.outbox.log != nil && !e.assignment.closed {
 		e.outbox.log.LogClosed()
 	}
+	e.stopServing()
+}
+
+// stopServing closes the shard without logging that.
+func (e *Engine) stopServing() {
 	e.assignment.closed = true
 	e.counters.retire(e.KS)
 	e.breakFeed()

@@ -38,6 +38,8 @@ type export struct {
 	scan  *SnapshotScan
 	ops   []byte // produced by scan but not sent yet
 	done  bool
+	// splitAt is the first slot to export in a split, and 0 if the whole shard moves.
+	splitAt int
 }
 
 // Progress describes the progress of a move.
@@ -79,6 +81,8 @@ func (e *Engine) ExportChunk(move uint64, maxSize int) (chunk []byte, done bool)
 		x.ops = nil
 	case !e.Sealed():
 		return nil, false
+	case x.splitAt != 0 && e.KS.Txns.HasPrepared():
+		return nil, false // A transaction in doubt may have keys on both sides of the boundary.
 	default:
 		x.done = true
 		chunk = e.appendState(x.newChunk(chunkEnd, 0))
@@ -132,13 +136,20 @@ func (x *export) finishChunk(b []byte) []byte {
 
 func (e *Engine) appendParams(b []byte) []byte {
 	first, count, seed := e.KS.Params()
+	if at := e.transfers.export.splitAt; at != 0 {
+		first, count = at, first+count-at
+	}
 	b = binary.LittleEndian.AppendUint16(b, uint16(first))
 	b = binary.LittleEndian.AppendUint16(b, uint16(count))
 	return binary.LittleEndian.AppendUint64(b, seed)
 }
 
 func (e *Engine) appendState(b []byte) []byte {
-	for _, n := range []uint64{e.rand.Uint64(), e.watches.version, e.blocked.lastPosition, e.Changes} {
+	changes := e.Changes
+	if e.transfers.export.splitAt != 0 {
+		changes = 0 // The parent keeps the count.
+	}
+	for _, n := range []uint64{e.rand.Uint64(), e.watches.version, e.blocked.lastPosition, changes} {
 		b = binary.LittleEndian.AppendUint64(b, n)
 	}
 	return b

@@ -28,7 +28,7 @@ func (e *Engine) EndFeed() {
 	}
 }
 
-var errReplaced = errors.New("a shard moved or its data was replaced")
+var errReplaced = errors.New("a shard moved, was split or had its data replaced")
 
 // breakFeed breaks the feed when the shard's data is replaced or moves to another node.
 func (e *Engine) breakFeed() {

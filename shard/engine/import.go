@@ -8,6 +8,7 @@ import (
 
 	"github.com/troupedb/troupe/shard/data/rng"
 	"github.com/troupedb/troupe/shard/keyspace"
+	"github.com/troupedb/troupe/shard/slot"
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
@@ -41,7 +42,7 @@ type importState struct {
 }
 
 // BeginImport prepares a closed shard to receive the data of a move. It drops the shard's old data and aborts any
-// import in progress.
+// import in progress. The data determines the shard's slots, because splits may have changed them.
 func (e *Engine) BeginImport(move uint64, makers *keyspace.Makers) {
 	if !e.assignment.closed {
 		panic("engine: cannot import into an open shard")
@@ -123,10 +124,10 @@ func (e *Engine) importParams(imp *importState, body []byte) error {
 		return errChunk
 	}
 	first, count := int(binary.LittleEndian.Uint16(body)), int(binary.LittleEndian.Uint16(body[2:]))
-	if f, c, _ := e.KS.Params(); first != f || count != c {
-		return fmt.Errorf("%w: the %d slots starting at %d do not match this shard", errChunk, count, first)
+	if count == 0 || first+count > slot.Count {
+		return fmt.Errorf("%w: the %d slots starting at %d are not a valid range", errChunk, count, first)
 	}
-	imp.ks = e.KS.NewReplacement(binary.LittleEndian.Uint64(body[4:]))
+	imp.ks = e.KS.NewReplacementFor(first, count, binary.LittleEndian.Uint64(body[4:]))
 	imp.data = keyspace.NewImport(imp.ks, imp.makers)
 	if e.outbox.log != nil {
 		e.outbox.log.LogMoveStarted(imp.move, imp.ks)

@@ -120,12 +120,13 @@ func (a *arrival) expire(now int64) {
 //
 // The source and the target apply the cutover at different times, and either may hold the other's replica. Such a node
 // briefly has the shard twice, which must not cause eviction. The source therefore stops counting the shard when it is
-// sealed, and the target starts counting the imported data only after a grace period.
+// sealed, and the target starts counting the imported data only after a grace period. The parent of a split counts
+// again once it has freed the keys that it dropped, because their size is unknown until then.
 func (e *Engine) cutoverBytes() int64 {
 	switch {
 	case !e.memory.limited || e.assignment.closed:
 		return 0
-	case e.assignment.sealers&SealForMove != 0:
+	case e.assignment.sealers&SealForMove != 0, e.KS.HasDropped():
 		return e.KS.Arena.Footprint()
 	case e.transfers.arrival.bytes == 0:
 		return 0

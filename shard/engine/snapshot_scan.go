@@ -47,7 +47,7 @@ func (s *SnapshotScan) End() {
 	}
 }
 
-// Invalidated reports whether the shard has been closed or the keyspace being scanned has been replaced.
+// Invalidated reports whether the shard has been closed or the keyspace being scanned has been replaced or narrowed.
 func (s *SnapshotScan) Invalidated() bool { return s.e.assignment.closed || s.e.KS != s.ks }
 
 // CanFinish reports whether the scan can be finished now. All keys must have been copied, leaving only pending changes,

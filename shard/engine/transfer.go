@@ -33,6 +33,13 @@ func (t *transfers) discard(ks *keyspace.Keyspace) {
 	t.retired = append(t.retired, ks)
 }
 
+// endScans ends all scans, which invalidates them.
+func (t *transfers) endScans() {
+	for len(t.scans) > 0 {
+		t.scans[0].End()
+	}
+}
+
 // collectRetired frees a bounded part of the retired keyspaces and reports whether more remains.
 func (t *transfers) collectRetired() (hasMore bool) {
 	if len(t.retired) == 0 {
@@ -133,9 +140,7 @@ func (e *Engine) DetachKeyspace() *keyspace.Keyspace {
 	if !e.assignment.closed {
 		return nil
 	}
-	for len(e.transfers.scans) > 0 {
-		e.transfers.scans[0].End()
-	}
+	e.transfers.endScans()
 	_, _, seed := e.KS.Params()
 	old := e.replaceKeyspace(e.newEmptyKeyspace(seed))
 	old.Events = nil

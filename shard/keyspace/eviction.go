@@ -81,7 +81,7 @@ func (ks *Keyspace) Sample(p Policy, n int, random func() uint64, f func(db int,
 	}
 	for tries := 0; n > 0 && tries < maxSampled; tries++ {
 		i, d := ks.pickDB(p, int(random()%uint64(total)))
-		t := &d.volatile
+		t := &d.volatile.table
 		if !p.volatile() {
 			t = d.pickTable(random())
 		}
@@ -90,9 +90,11 @@ func (ks *Keyspace) Sample(p Policy, n int, random func() uint64, f func(db int,
 			ks.Arena.Prefetch(r)
 		}
 		for _, r := range list {
-			f(i, r, ks.evictionScore(p, r))
+			if !d.volatile.isDropped(ks, r) {
+				f(i, r, ks.evictionScore(p, r))
+				n--
+			}
 		}
-		n -= len(list)
 	}
 }
 
@@ -149,6 +151,9 @@ func (d *db) pickTable(x uint64) *data.Table {
 
 // Evict removes a key if its score is still at least minScore, and reports whether it did.
 func (ks *Keyspace) Evict(p Policy, k *Key, minScore uint64) bool {
+	if !ks.Covers(k.Slot) { // The key was sampled before a split.
+		return false
+	}
 	r := ks.Peek(k)
 	if r == 0 || p.volatile() && ks.Arena.Expiry(r) == 0 || ks.evictionScore(p, r) < minScore {
 		return false

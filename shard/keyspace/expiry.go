@@ -40,7 +40,10 @@ func (ks *Keyspace) expireSomeIn(db, n int, skip func(*Key) bool) (expired int) 
 	d := &ks.dbs[db]
 	ks.expiredScratch = ks.expiredScratch[:0]
 	var totalTTL, alive int64
-	next, done := d.volatile.Scan(ks.Arena, ks.hash, d.expiryCursor, n, func(r data.Ref) {
+	next, done := d.volatile.table.Scan(ks.Arena, ks.hash, d.expiryCursor, n, func(r data.Ref) {
+		if d.volatile.isDropped(ks, r) {
+			return
+		}
 		if ttl := ks.Arena.Expiry(r) - ks.now; ttl <= 0 {
 			ks.expiredScratch = append(ks.expiredScratch, r)
 		} else {

@@ -19,13 +19,18 @@ func (ks *Keyspace) discardObject(o Object) {
 }
 
 // HasGarbage reports whether Collect has anything to free.
-func (ks *Keyspace) HasGarbage() bool { return len(ks.garbage) > 0 }
+func (ks *Keyspace) HasGarbage() bool { return len(ks.garbage) > 0 || ks.HasDropped() }
 
 // GarbageLen returns the number of large values and flushed databases that are waiting to be freed.
 func (ks *Keyspace) GarbageLen() int { return len(ks.garbage) }
 
-// Collect frees up to n elements of deleted large values and databases.
+// Collect frees up to n elements of deleted large values and databases, and a similar amount of dropped slots.
 func (ks *Keyspace) Collect(n int) {
+	ks.collectDropped(n)
+	ks.collectDeleted(n)
+}
+
+func (ks *Keyspace) collectDeleted(n int) {
 	last := len(ks.garbage) - 1
 	if last < 0 {
 		return
@@ -96,7 +101,8 @@ func (ks *Keyspace) allKeys(db int) []Key {
 	return keys
 }
 
-// flushedDB frees the records and objects of a flushed database. It implements Object so that a journal can retain it.
+// flushedDB frees the records and objects of a flushed database, or of the slots that Narrow has dropped from a
+// database. It implements Object so that a journal can retain it.
 type flushedDB struct {
 	Link
 	ks   *Keyspace
@@ -114,10 +120,15 @@ func (*flushedDB) MemBytes() int64  { return 0 }
 // wholeSegmentScanSize is a count large enough to make data.Table.Scan read whole segments.
 const wholeSegmentScanSize = 512
 
-// Release frees the database's records and objects, one table segment at a time. Table.Scan reads the keys of a
-// segment's records, so the records are freed only after Scan returns.
+// Release frees the expiry index, and about n records and objects.
 func (d *flushedDB) Release(n int) bool {
-	d.db.volatile.Clear(d.ks.Arena)
+	d.db.volatile.clear(d.ks)
+	return d.releaseRecords(n)
+}
+
+// releaseRecords frees about n records and objects, one table segment at a time, and reports whether none remain.
+// Table.Scan reads the keys of a segment's records, so the records are freed only after Scan returns.
+func (d *flushedDB) releaseRecords(n int) bool {
 	for n = max(n, wholeSegmentScanSize); n > 0 && d.slot < len(d.db.tables); {
 		t := &d.db.tables[d.slot]
 		d.refs = d.refs[:0]
@@ -128,6 +139,7 @@ func (d *flushedDB) Release(n int) bool {
 			if d.ks.isLinked(r) {
 				d.ks.discardObject(d.ks.detachObject(r))
 			}
+			d.db.volatile.removeDropped(d.ks, r)
 			d.ks.Arena.Free(r)
 		}
 		d.pos = next

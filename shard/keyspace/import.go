@@ -24,6 +24,8 @@ type Import struct {
 	current openValue
 	puts    []pendingPut // see put
 	keys    int
+	// sinceCollect is the number of bytes applied since dropped slots were last freed.
+	sinceCollect int
 	// committing is set while the changes of a prepared transaction are being applied.
 	committing bool
 }
@@ -43,6 +45,9 @@ const (
 	maxText = 1 << 30
 	// importCollect is the number of garbage elements that each call of Apply frees.
 	importCollect = 2000
+	// collectDroppedBytes is how many bytes of operations are applied for each batch of dropped keys that is freed. A
+	// batch per call would stall a replica after a split, and with it the writes on its primary.
+	collectDroppedBytes = 16 << 10
 )
 
 var (
@@ -71,7 +76,11 @@ func (imp *Import) Apply(ops []byte) error {
 			return errShardFull
 		}
 	}
-	imp.ks.Collect(importCollect)
+	imp.ks.collectDeleted(importCollect)
+	if imp.sinceCollect += len(ops); imp.sinceCollect >= collectDroppedBytes {
+		imp.sinceCollect = 0
+		imp.ks.collectDropped(importCollect)
+	}
 	return nil
 }
 

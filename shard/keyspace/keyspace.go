@@ -106,7 +106,7 @@ type Keyspace struct {
 	DirtyCounts       uint32
 	BeforeCountChange func()
 
-	// The slot range and the hash function never change.
+	// Only Narrow changes the slot range. The hash function never changes.
 	first, count int
 	seed         uint64
 	hash         data.Hasher
@@ -131,7 +131,8 @@ type Keyspace struct {
 	cachedKey      Key    // the key of cachedObject
 
 	// The data. PrefetchFields covers everything up to the first database, so rarely used fields belong after dbs.
-	garbage          []garbage // deleted data that Collect has yet to free
+	garbage          []garbage    // deleted data that Collect has yet to free
+	dropped          []*flushedDB // slots that Narrow has dropped and Collect has yet to free
 	dbs              [Databases]db
 	objects          []Object // the large values
 	objectFree       []uint32 // unused indexes of objects
@@ -149,10 +150,10 @@ type db struct {
 	tables       []data.Table // indexed by slot - first; nil until the first key is added
 	occupied     []uint64     // bit set of the tables that are not empty
 	keys         int
-	volatile     data.Table  // the records that have an expiry
-	expiryCursor uint64      // where the next ExpireSome continues
-	meanTTL      int64       // in milliseconds, over the keys that ExpireSome checked last
-	slotWeights  slotWeights // see pickTable
+	volatile     *expiryIndex // nil while tables is nil
+	expiryCursor uint64       // where the next ExpireSome continues
+	meanTTL      int64        // in milliseconds, over the keys that ExpireSome checked last
+	slotWeights  slotWeights  // see pickTable
 }
 
 // New returns an empty keyspace for the slots [first, first+count). seed is the seed of its hash function.
@@ -293,6 +294,7 @@ func (ks *Keyspace) insert(k *Key, t byte, vlen int, expiry int64) data.Ref {
 	if d.tables == nil {
 		d.tables = make([]data.Table, ks.count)
 		d.occupied = make([]uint64, (ks.count+63)/64)
+		d.volatile = &expiryIndex{}
 	}
 	r := ks.Arena.Alloc(t, k.Name, vlen, expiry)
 	ks.Arena.SetClock(r, ks.newClock())
@@ -302,7 +304,7 @@ func (ks *Keyspace) insert(k *Key, t byte, vlen int, expiry int64) data.Ref {
 	ks.willChangeCount(int(k.DB))
 	d.keys++
 	if expiry != 0 {
-		d.volatile.Insert(ks.Arena, ks.hash, k.Hash, r)
+		d.volatile.insert(ks, k, r)
 	}
 	return r
 }
@@ -311,7 +313,7 @@ func (ks *Keyspace) insert(k *Key, t byte, vlen int, expiry int64) data.Ref {
 func (ks *Keyspace) drop(k *Key, r data.Ref) {
 	d := &ks.dbs[k.DB]
 	if ks.Arena.Expiry(r) != 0 {
-		d.volatile.Remove(ks.Arena, ks.hash, k.Hash, r)
+		d.volatile.remove(ks, k, r)
 	}
 	t := d.table(ks, k)
 	t.Remove(ks.Arena, ks.hash, k.Hash, r)
@@ -332,7 +334,7 @@ func (ks *Keyspace) updateRef(k *Key, r, newRef data.Ref, wasVolatile bool) {
 	d := &ks.dbs[k.DB]
 	d.table(ks, k).Replace(k.Hash, r, newRef)
 	if wasVolatile {
-		d.volatile.Replace(k.Hash, r, newRef)
+		d.volatile.table.Replace(k.Hash, r, newRef)
 	}
 }
 

@@ -156,12 +156,12 @@ func (ks *Keyspace) SetExpiry(k *Key, r data.Ref, expiry int64) {
 func (ks *Keyspace) changeExpiry(k *Key, r data.Ref, oldExpiry, expiry int64) data.Ref {
 	d := &ks.dbs[k.DB]
 	if oldExpiry != 0 && expiry == 0 {
-		d.volatile.Remove(ks.Arena, ks.hash, k.Hash, r)
+		d.volatile.remove(ks, k, r)
 	}
 	newRef := ks.Arena.SetExpiry(r, expiry)
 	ks.updateRef(k, r, newRef, oldExpiry != 0 && expiry != 0)
 	if oldExpiry == 0 {
-		d.volatile.Insert(ks.Arena, ks.hash, k.Hash, newRef)
+		d.volatile.insert(ks, k, newRef)
 	}
 	ks.relink(newRef)
 	return newRef

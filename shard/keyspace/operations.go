@@ -84,7 +84,12 @@ type Makers [Stream + 1]Maker
 // NewReplacement returns an empty keyspace with the same slots and settings as ks, for use as its replacement. The new
 // keyspace's time is not set.
 func (ks *Keyspace) NewReplacement(seed uint64) *Keyspace {
-	fresh := New(ks.first, ks.count, seed)
+	return ks.NewReplacementFor(ks.first, ks.count, seed)
+}
+
+// NewReplacementFor is like NewReplacement, but the result has the slots [first, first+count).
+func (ks *Keyspace) NewReplacementFor(first, count int, seed uint64) *Keyspace {
+	fresh := New(first, count, seed)
 	fresh.ActiveExpiryOff, fresh.accessPolicy, fresh.uses = ks.ActiveExpiryOff, ks.accessPolicy, ks.uses
 	fresh.Paused = ks.Paused
 	return fresh

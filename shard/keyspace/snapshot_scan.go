@@ -18,6 +18,7 @@ import (
 type SnapshotScan struct {
 	ks      *Keyspace
 	changes *Recorder // changes behind the cursor; also buffers the scan's own operations
+	start   uint64    // the first position to copy; 0 unless StartAt was called
 	dbs     [Databases]*cursor
 	value   *valueCursor // position inside the large value being copied, or nil
 	// locked reports whether a running saga may have changed the key or, if k is nil, all keys.
@@ -77,8 +78,16 @@ func NewSnapshotScan(ks *Keyspace, locked func(k *Key) bool) *SnapshotScan {
 	return s
 }
 
-// Close stops the scan.
-func (s *SnapshotScan) Close() { s.stopObserving() }
+// Close stops the scan. Later calls do nothing.
+func (s *SnapshotScan) Close() {
+	if !s.Closed() {
+		s.stopObserving()
+		s.stopObserving = nil
+	}
+}
+
+// Closed reports whether Close or Keyspace.Narrow has stopped the scan. It must not be continued then.
+func (s *SnapshotScan) Closed() bool { return s.stopObserving == nil }
 
 // CommandDone must be called after each command. It limits the memory used to track changes.
 func (s *SnapshotScan) CommandDone() {
@@ -155,7 +164,7 @@ func (s *SnapshotScan) Next(targetBytes int, frozen bool) (ops []byte, hasMore b
 	}
 	r := s.changes
 	r.writePending()
-	if frozen && s.txnsVersion != s.ks.Txns.Version() {
+	if frozen && s.start == 0 && s.txnsVersion != s.ks.Txns.Version() {
 		r.ops, s.txnsVersion = AppendTxnOps(r.ops, s.ks.Txns.AppendSnapshot(nil)), s.ks.Txns.Version()
 	}
 	end := len(r.ops) + min(max(targetBytes, len(r.ops)), maxInlineCopyBytes)
@@ -296,7 +305,8 @@ func (s *SnapshotScan) postpone(t *keyChanges, r data.Ref) bool {
 func (s *SnapshotScan) copied(k *Key) bool {
 	d := s.dbs[k.DB]
 	_, locked := d.locked[string(k.Name)]
-	return k.position() < d.pos && !locked && !d.pending.has(k.Name) && !d.deferred.has(k.Name)
+	at := k.position()
+	return s.start <= at && at < d.pos && !locked && !d.pending.has(k.Name) && !d.deferred.has(k.Name)
 }
 
 // inValue reports whether the cursor is inside the key's value.

@@ -115,7 +115,7 @@ func (s scanObserver) Replaced(k *Key, obj ListObject, i int, val []byte) {
 // Flushed implements Observer. The scan of that database starts over.
 func (s scanObserver) Flushed(db int) {
 	s.changes.Flushed(db)
-	s.dbs[db] = &cursor{}
+	s.dbs[db] = &cursor{pos: s.start}
 	s.flushes++
 	if s.value != nil && int(s.value.key.DB) == db {
 		s.value = nil

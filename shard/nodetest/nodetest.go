@@ -110,6 +110,17 @@ func (n *Node) change(i int) {
 	n.Clients[i].Engine.Handle(&r) // does nothing if a saga has locked the key
 }
 
+// Narrow ends all transactions, and then narrows shard i to count slots under its next epoch, as a split does. RandomOp
+// must not be used afterwards, but Change may be.
+func (n *Node) Narrow(i, count int) {
+	n.ResolveAll(true)
+	defer n.lockShards()()
+	e := n.Clients[i].Engine
+	e.Seal()
+	e.Narrow(count)
+	e.Open(e.Epoch() + 1)
+}
+
 // request returns a random write command.
 func (n *Node) request(i int) engine.Request {
 	k, v, c := n.Rand.IntN(40), n.Rand.IntN(1000), n.Clients[i]

@@ -127,6 +127,16 @@ func (t *Tables) Len() int {
 	return n
 }
 
+// HasPrepared reports whether any transaction is prepared.
+func (t *Tables) HasPrepared() bool { return len(t.prepared) > 0 }
+
+// DropPrepared deletes all prepared transactions without applying them. It is only for data that has lost writes.
+func (t *Tables) DropPrepared() {
+	for id := range t.prepared { // iteration order does not matter
+		t.deletePrepared(id)
+	}
+}
+
 // PreparedBytes returns the total size of the changes of the prepared transactions.
 func (t *Tables) PreparedBytes() (n int) {
 	for _, entry := range t.prepared {

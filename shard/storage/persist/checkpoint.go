@@ -71,6 +71,18 @@ func parseCheckpointName(name string) (shard int, position uint64, ok bool) {
 func (s *Store) checkpoint(
 	ctx context.Context, h *shard.Handle, commandCount func() uint64,
 ) (meta checkpointMeta, size int64, err error) {
+	for {
+		// A split invalidates the snapshot, although the shard stays here and still needs a checkpoint.
+		meta, size, err = s.tryCheckpoint(ctx, h, commandCount)
+		if !errors.Is(err, shard.ErrShardMoved) || h.State().Closed {
+			return meta, size, err
+		}
+	}
+}
+
+func (s *Store) tryCheckpoint(
+	ctx context.Context, h *shard.Handle, commandCount func() uint64,
+) (meta checkpointMeta, size int64, err error) {
 	name := tempName(h.Index)
 	f, err := s.opts.FS.Create(name)
 	if err != nil {
@@ -146,14 +158,13 @@ func (w *checkpointFile) writeShard(
 	ctx context.Context, h *shard.Handle, opts shard.SnapshotOptions,
 ) (meta checkpointMeta, err error) {
 	meta.Shard = h.Index
-	state := h.State()
-	meta.First, meta.Slots, meta.Seed = state.FirstSlot, state.Slots, state.Seed
-	meta.Epoch, meta.Time = state.Epoch, state.Time
-	if _, err = w.Write([]byte(checkpointMagic)); err != nil {
-		return meta, err
-	}
-	if err = w.write(meta.encode()); err != nil {
-		return meta, err
+	opts.Begin = func(state shard.State) error {
+		meta.First, meta.Slots, meta.Seed = state.FirstSlot, state.Slots, state.Seed
+		meta.Epoch, meta.Time = state.Epoch, state.Time
+		if _, err := w.Write([]byte(checkpointMagic)); err != nil {
+			return err
+		}
+		return w.write(meta.encode())
 	}
 	var last []byte
 	opts.Write = w.write

@@ -11,7 +11,8 @@ type Accounts struct {
 	// Data is charged with the size of the shards that the primary serves. The primary is the node whose log is
 	// replayed.
 	Data *atomic.Int64
-	// Transit is charged with the size of the shards that are moving to the primary or have been handed off by it.
+	// Transit is charged with the size of the shards that are moving to the primary or have been handed off by it. It
+	// is also charged with the parent of a split until the child's keys are freed, so that they cause no eviction.
 	Transit *atomic.Int64
 	// Freeing counts the shards charged to Data that are still freeing deleted values.
 	Freeing *atomic.Int64
@@ -84,7 +85,7 @@ const chargeGranularity = 16 << 10
 // charge updates the ledger if the size of the data has changed by at least granularity bytes.
 func (d *Data) charge(l *ledger, granularity int64) {
 	current := usage{data: d.KS.Arena.Footprint()}
-	if d.inTransit {
+	if d.inTransit || d.KS.HasDropped() {
 		current = usage{transit: current.data}
 	} else if d.KS.HasGarbage() {
 		current.freeing = 1

@@ -365,6 +365,7 @@ func (r *Replay) drop(n int, d **Data) {
 
 // applyOpened applies an Opened record. The shard keeps its data if the record says that the data was retained, or if
 // the data of this promotion has already been installed. Otherwise the record's origin determines the new data.
+// Either may predate a split, so it is narrowed to the record's slots.
 func (r *Replay) applyOpened(s *shard, p *changelog.Part) error {
 	info, err := changelog.ParseOpenInfo(p.Operations)
 	if err != nil {
@@ -372,15 +373,17 @@ func (r *Replay) applyOpened(s *shard, p *changelog.Part) error {
 	}
 	promoted := info.From == changelog.Promoted && s.epoch == p.Epoch
 	if s.epoch = p.Epoch; s.data != nil && (info.From == changelog.Retained || promoted) {
+		r.narrow(p.Shard, s.data, info.Slots)
 		return nil
 	}
 	r.drop(p.Shard, &s.data)
 	r.drop(p.Shard, &s.handedOff)
+	mayBeMissing := r.partial || s.missing && info.From == changelog.Retained
 	s.missing, s.changesWithoutData = false, false
 	switch {
 	case info.From == changelog.Empty:
 		s.data = NewData(r.makers, info.First, info.Slots, info.Seed)
-	case info.From == changelog.Promoted, s.finishedMove == 0 && r.partial:
+	case info.From == changelog.Promoted, s.finishedMove == 0 && mayBeMissing:
 		if r.PromotedData != nil && info.From == changelog.Promoted {
 			if ks := r.PromotedData(p.Shard, p.Epoch-1); ks != nil {
 				s.data = adopt(ks, r.makers)
@@ -395,5 +398,18 @@ func (r *Replay) applyOpened(s *shard, p *changelog.Part) error {
 	}
 	r.drop(p.Shard, &s.arriving)
 	s.finishedMove = 0
+	r.narrow(p.Shard, s.data, info.Slots)
 	return nil
+}
+
+// narrow drops the slots that shard n has lost in splits. d may be nil.
+func (r *Replay) narrow(n int, d *Data, slots int) {
+	if d == nil {
+		return
+	}
+	r.workers.send(n, change{fn: func() {
+		d.Finish()
+		d.KS.Narrow(slots)
+		d.charge(&r.workers.ledger, 1)
+	}})
 }

@@ -24,12 +24,10 @@ const fullSyncPauseFactor = 20
 // records must already be going to the standby over the same link. commandCount is used as
 // shard.SnapshotOptions.CommandCount. The error is shard.ErrShardMoved or comes from ctx or the link.
 func FullSync(ctx context.Context, h *shard.Handle, link Link, commandCount func() uint64) error {
-	if err := link.Send(SnapshotBeginFrame(h.Index, h.State())); err != nil {
-		return err
-	}
 	var buf []byte
 	return h.Snapshot(ctx, shard.SnapshotOptions{
 		CommandCount: commandCount, PauseFactor: fullSyncPauseFactor,
+		Begin: func(state shard.State) error { return link.Send(SnapshotBeginFrame(h.Index, state)) },
 		Write: func(ops []byte) error {
 			buf = AppendSnapshotData(buf[:0], h.Index, ops)
 			return link.Send(buf)

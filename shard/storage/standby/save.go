@@ -47,7 +47,11 @@ func (s *Standby) Save() (frame []byte, err error) {
 		return s.beginSaving()
 	}
 	frame = appendHeader(nil, frameLocal, 0)
+	narrowed := false
 	s.err = s.replay.DoAndWait(st.shard, func() {
+		if narrowed = st.scan.Closed(); narrowed {
+			return
+		}
 		st.data.Finish()
 		if st.scan.Remaining() > 0 {
 			ops, _ := st.scan.Next(saveChunk, false)
@@ -59,6 +63,9 @@ func (s *Standby) Save() (frame []byte, err error) {
 		st.scan.Finish(func(ops []byte) { frame = append(frame, ops...) })
 		st.data.Unsaved, st.data.NeverSaved = false, false
 	})
+	if s.err == nil && narrowed {
+		return s.beginSaving()
+	}
 	if !st.data.Unsaved {
 		s.endSaving()
 	}

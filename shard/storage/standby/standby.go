@@ -112,11 +112,8 @@ func (s *Standby) checkDigest(n int, f *frame) {
 		return
 	}
 	ks, slot, want := d.KS, int(f.fields[2]), f.fields[3]
-	if first, slots, _ := ks.Params(); slot < first || slot >= first+slots {
-		return
-	}
-	s.replay.Do(n, func() {
-		if ks.Digest(slot) != want {
+	s.replay.Do(n, func() { // Only the worker may read the range, because it narrows the keyspace.
+		if first, slots, _ := ks.Params(); slot >= first && slot < first+slots && ks.Digest(slot) != want {
 			s.Diverged.Store(true)
 		}
 	})

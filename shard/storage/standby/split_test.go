@@ -1,0 +1,67 @@
+package standby_test
+
+import (
+	"errors"
+	"math"
+	"math/rand/v2"
+	"testing"
+
+	"github.com/troupedb/troupe/shard"
+	"github.com/troupedb/troupe/shard/enginetest"
+	"github.com/troupedb/troupe/shard/nodetest"
+	"github.com/troupedb/troupe/shard/storage/changelog"
+	"github.com/troupedb/troupe/shard/storage/standby"
+)
+
+// TestSplit narrows a shard during its full sync, and again while the standby saves it.
+func TestSplit(t *testing.T) {
+	log, s := changelog.New(), standby.New(shard.Makers())
+	n := nodetest.New(t, rand.New(rand.NewPCG(1, 7)), log, 1, func(_ int, c *enginetest.Harness) { c.Engine.Open(1) })
+	link := &directLink{t, s}
+	log.AddReader(func(r *changelog.Reader, records []byte, end uint64) {
+		link.Enqueue(append(standby.AppendRecordsHeader(nil, end), records...))
+		r.Commit(end)
+	})
+	work := func() {
+		for range 300 {
+			n.Change(0)
+		}
+		log.Flush()
+	}
+	work()
+	err := standby.FullSync(t.Context(), n.Shards[0], link, func() uint64 {
+		work()
+		n.Narrow(0, 10_000)
+		work()
+		return 0
+	})
+	if !errors.Is(err, shard.ErrShardMoved) {
+		t.Fatalf("a full sync across a split returned %v, want ErrShardMoved", err)
+	}
+	if err := standby.FullSync(t.Context(), n.Shards[0], link, nil); err != nil {
+		t.Fatal(err)
+	}
+	s.MarkUnsaved()
+	loader := standby.NewLoader(shard.Makers(), 0)
+	for i := 0; s.UnsavedCount() > 0; i++ {
+		if frame, err := s.Save(); err != nil || loader.Apply(frame) != nil {
+			t.Fatalf("cannot save and load frame %d: %v", i, err)
+		}
+		if i == 1 {
+			work()
+			n.Narrow(0, 5000)
+			work()
+			standby.SendDigest(n.Shards[0], 6000, log, link)
+		}
+	}
+	for _, replica := range []*standby.Standby{s, loader.IntoStandby(false)} {
+		state, err := replica.Finish()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if d := n.Clients[0].Engine.KS.FirstDifference(state.Shards[0].KS, math.MaxInt); d != "" {
+			t.Error(d)
+		}
+		state.Close()
+	}
+}
