@@ -29,6 +29,8 @@ type Handle struct {
 	root          *actor.RootContext
 	remotePrimary atomic.Uint32
 	queuedTick    atomic.Pointer[int64] // the time for the tick in the mailbox, or nil if there is none
+
+	busy atomic.Uint64 // the bits of the float64 that Busy returns
 }
 
 // RemotePrimary returns the member number of the shard's primary, or 0 if this node is the primary. The result is only

@@ -16,6 +16,7 @@ func (tb *Table) Tick(now int64, budget time.Duration) {
 	end := time.Now().Add(budget)
 	keys, unfinished := int64(0), []*shard.Handle(nil)
 	for _, h := range tb.handles {
+		h.SampleBusy()
 		ran, hasMore := h.TryTick(now)
 		if !ran {
 			h.SendTick(now)

@@ -41,6 +41,7 @@ func (e *Engine) Open(epoch uint64) {
 		e.outbox.log.LogOpened(epoch, e.transfers.origin.source, e.transfers.origin.move)
 	}
 	e.watches.skipTo(min(epoch, maxEpoch) << epochShift)
+	e.samples.count = 0
 }
 
 // Seal starts sealing the shard for a move. It holds back new commands and sagas, and wounds the running sagas, so that

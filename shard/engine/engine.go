@@ -44,6 +44,8 @@ type Engine struct {
 	plainHandlers  []Handler                          // the original handlers, saved by BeginFeed
 	lookupNotifier func(k *keyspace.Key, missed bool) // see keyspace.Keyspace.OnNewOrMiss
 	rand           *rng.Rand
+	nextSample     uint64 // the value of Commands at which a command is added to samples
+	samples        *commandSamples
 	ctx            Ctx
 
 	// Sagas and their locks.
@@ -91,6 +93,7 @@ func New(opts Options) *Engine {
 		cfg:        opts.Config,
 		handlers:   opts.Handlers,
 		rand:       rng.New(opts.Seed),
+		samples:    &commandSamples{rand: *rng.New(opts.Seed)},
 		locks:      locks.Table{Seed: opts.Seed},
 		branches:   branchTable{scratch: &scratch{}, makers: opts.Makers},
 		tracking:   trackingTable{node: opts.Tracking},
@@ -226,7 +229,9 @@ func (e *Engine) run(r *Request) {
 	} else {
 		c.Key = keyspace.Key{DB: uint8(r.DB)}
 	}
-	e.Commands++
+	if e.Commands++; e.Commands >= e.nextSample && r.Key > 0 {
+		e.nextSample = e.samples.add(&c.Key, e.Commands)
+	}
 	reads := r.Cmd.Flags&command.ReadOnly != 0
 	e.KS.CountLookups, e.KS.NoTouch = reads && !isInternalLookup(r.Args), r.Client.NoTouch
 	e.tracking.writer = r.Client.noLoopID(reads)
@@ -402,6 +407,7 @@ func (e *Engine) Tick(now int64) (hasMore bool) {
 	e.tracking.updateObserver(e.KS)
 	hasMore = e.transfers.collectRetired() || hasMore
 	e.transfers.arrival.expire(now)
+	e.tickSampling(now)
 	e.publishStats()
 	return hasMore || e.KS.HasGarbage()
 }

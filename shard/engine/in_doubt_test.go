@@ -121,3 +121,24 @@ func TestMoveWhileInDoubt(t *testing.T) {
 		expectOutcome(s.Harness, commits)
 	}
 }
+
+// A saga in doubt cannot be divided between two shards, so it holds up a split.
+func TestSplitWhileInDoubt(t *testing.T) {
+	s := newShardInDoubt(t)
+	s.Engine.BeginSplit(9, 8000)
+	finishes := func() bool {
+		s.Engine.Seal()
+		defer s.Engine.Unseal()
+		for {
+			if chunk, done := s.Engine.ExportChunk(9, 1000); done || chunk == nil {
+				return done
+			}
+		}
+	}
+	if finishes() {
+		t.Fatal("the split finished with a prepared transaction")
+	}
+	if s.Resolve(7, true); !finishes() {
+		t.Error("the split did not finish after the transaction")
+	}
+}

@@ -88,3 +88,13 @@ func TestDroppedKeysAreFreed(t *testing.T) {
 		}
 	}
 }
+
+func BenchmarkSplitPointByBytes(b *testing.B) {
+	ks, random := newKeyspace(b), rng.New(1).Uint64
+	for i := range 1_000_000 {
+		put(ks, 0, fmt.Sprint("k", i), "v", 0)
+	}
+	for b.Loop() {
+		ks.SplitPointByBytes(random)
+	}
+}
