@@ -8,20 +8,21 @@ import (
 	"github.com/troupedb/troupe/shard/txn"
 )
 
-// This file routes the messages of the commit protocol, which are addressed to shards, by the node's topology.
+// This file routes the messages of the commit protocol, which are addressed to shards, by the node's topology. A
+// message for a shard that this node does not know yet is dropped, and its sender repeats it.
 
 // ShardCount implements txn.Catalog.
 func (cs *Coordinators) ShardCount() int { return cs.env.Shards.Len() }
 
 // LostBefore implements txn.Catalog.
 func (cs *Coordinators) LostBefore(shard int) uint64 {
-	return cs.env.Topology.Load().Assignments[shard].LostBefore
+	return cs.env.Topology.Load().AssignmentOf(shard).LostBefore
 }
 
 // CanFailOver implements txn.Catalog.
 func (cs *Coordinators) CanFailOver(shard int) bool {
 	topo := cs.env.Topology.Load()
-	return topo.CanFailOver(topo.Assignments[shard].Primary)
+	return topo.CanFailOver(topo.AssignmentOf(shard).Primary)
 }
 
 // SendMessage implements engine.Coordinators.
@@ -53,12 +54,12 @@ func (cs *Coordinators) sendMessage(driver Driver, m *txn.Message) {
 // only that member's shards.
 func splitByPrimary(topo *topology.Topology, m *txn.Message, f func(topology.MemberNumber, *txn.Message)) {
 	if m.Kind.ToHome() {
-		f(topo.Assignments[m.Home.Shard].Primary, m)
+		f(topo.AssignmentOf(m.Home.Shard).Primary, m)
 		return
 	}
 	for len(m.Shards) > 0 {
-		to := topo.Assignments[m.Shards[0].Shard].Primary
-		elsewhere := func(s txn.ShardEpoch) bool { return topo.Assignments[s.Shard].Primary != to }
+		to := topo.AssignmentOf(m.Shards[0].Shard).Primary
+		elsewhere := func(s txn.ShardEpoch) bool { return topo.AssignmentOf(s.Shard).Primary != to }
 		if !slices.ContainsFunc(m.Shards, elsewhere) {
 			f(to, m)
 			return

@@ -65,6 +65,10 @@ type actorRuntime struct {
 
 // Do implements Runtime.
 func (a *actorRuntime) Do(t *engine.Task) {
+	if t.Shard >= a.env.Shards.Len() { // The sender knows of a split that this node does not.
+		t.FinishWithoutShard()
+		return
+	}
 	if s := a.env.Shards.Get(t.Shard); !s.TryTask(t) {
 		s.SendTask(t.CloneForSend())
 		t.Result = engine.Waiting

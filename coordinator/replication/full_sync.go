@@ -64,7 +64,7 @@ func (r *remoteReplica) shardsOpen() bool {
 func (r *remoteReplica) missingShards(inventory shardInventory) (list []*shard.Handle, wait bool) {
 	topo := r.mgr.opts.Topology.Load()
 	for i, s := range r.mgr.opts.Shards {
-		a := &topo.Assignments[i]
+		a := topo.AssignmentOf(i)
 		switch state := s.State(); {
 		case !r.switchbackOnly && state.Closed && state.Importing && !inventory.importing[i]:
 			// The catalog assumes that in-sync replicas hold the shard once the move commits.

@@ -368,7 +368,7 @@ func (r *localReplica) extractShards(shards []int) (result map[int]replay.Shard,
 	result = map[int]replay.Shard{}
 	topo, latest := r.mgr.opts.Topology.Load(), uint64(0)
 	for _, n := range shards {
-		latest = max(latest, topo.Assignments[n].SourceMoveID)
+		latest = max(latest, topo.AssignmentOf(n).SourceMoveID)
 	}
 	r.whenAppliedUpTo(latest, func() {
 		var frames []byte // the primary logs the switchover too, but that record may never arrive
@@ -399,7 +399,7 @@ func (r *localReplica) dropMovedShards(topo *topology.Topology) {
 	}
 	if !r.closed {
 		r.standby.FreeHandedOff(func(n int) uint64 {
-			a := topo.Assignments[n]
+			a := topo.AssignmentOf(n)
 			if mustKeepBase(topo, n, a.SinceEpoch-1) || a.UnderReplicated && a.FromSwitchover() &&
 				a.PromotedFrom == r.primary.IncarnationID && replicates(topo, a.Primary) {
 				return a.SinceEpoch - 1 // see takeBase
@@ -407,7 +407,7 @@ func (r *localReplica) dropMovedShards(topo *topology.Topology) {
 			return a.Epoch
 		})
 		latest := r.mgr.opts.Topology.Load() // Calls for successive topologies may run out of order.
-		r.standby.MarkServedElsewhere(func(n int) bool { return latest.Assignments[n].Primary != r.primary.Member })
+		r.standby.MarkServedElsewhere(func(n int) bool { return latest.AssignmentOf(n).Primary != r.primary.Member })
 	}
 }
 

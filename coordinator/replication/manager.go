@@ -301,7 +301,7 @@ func (mgr *Manager) Expire() {
 func (mgr *Manager) prune(topo *topology.Topology) {
 	me := topo.LocalMember()
 	for n, prev := range mgr.retained {
-		a := topo.Assignments[n]
+		a := topo.AssignmentOf(n)
 		if a.Epoch <= prev.epoch || mustKeepBase(topo, n, prev.epoch) {
 			continue
 		}
@@ -419,7 +419,7 @@ func (mgr *Manager) AcceptSwitchover(primary topology.IncarnationID, shards []in
 // returns false if the replica is busy or unavailable, or if f returns false. See session.ReplicaSource.
 func (mgr *Manager) Peek(shard int, f func(*keyspace.Keyspace) bool) bool {
 	topo := mgr.opts.Topology.Load()
-	a, me := &topo.Assignments[shard], topo.LocalMember()
+	a, me := topo.AssignmentOf(shard), topo.LocalMember()
 	primary := topo.Member(a.Primary)
 	if me == nil || primary == nil || !primary.HasInSyncReplica(me) {
 		return false

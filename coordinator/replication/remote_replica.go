@@ -265,7 +265,7 @@ func (r *remoteReplica) joinInSyncSet(ctx context.Context, l *replicaLink) (adde
 func (r *remoteReplica) syncedShards(inventory shardInventory) (shards []topology.StoredShard) {
 	topo := r.mgr.opts.Topology.Load()
 	for _, n := range slices.Sorted(maps.Keys(inventory.epochs)) {
-		if n < len(topo.Assignments) && topo.IsLocal(n) {
+		if topo.IsLocal(n) {
 			shards = append(shards, topology.StoredShard{Shard: n, Epoch: inventory.epochs[n]})
 		}
 	}

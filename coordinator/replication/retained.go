@@ -7,6 +7,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/placement"
+	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/storage/replay"
 )
@@ -31,7 +32,7 @@ func (mgr *Manager) Retain(shard int, epoch uint64, ks *keyspace.Keyspace) {
 	topo := mgr.opts.Topology.Load()
 	mgr.mu.Lock()
 	defer mgr.mu.Unlock()
-	if a := topo.Assignments[shard]; mgr.retained == nil ||
+	if a := topo.AssignmentOf(shard); mgr.retained == nil ||
 		!replicates(topo, a.Primary) && a.PreferredPrimary != topo.Self && !mustKeepBase(topo, shard, epoch) {
 		go ks.Close() // freeing a large keyspace is slow
 		return
@@ -44,7 +45,7 @@ func (mgr *Manager) Retain(shard int, epoch uint64, ks *keyspace.Keyspace) {
 
 // mustKeepBase reports whether the catalog relies on this node to have the data that a shard had at the end of epoch.
 func mustKeepBase(topo *topology.Topology, shard int, epoch uint64) bool {
-	a, me := &topo.Assignments[shard], topo.LocalMember()
+	a, me := topo.AssignmentOf(shard), topo.LocalMember()
 	if me == nil || !a.UnderReplicated || !a.ContinuesFrom(epoch) {
 		return false
 	}
@@ -63,7 +64,7 @@ func (b baseID) switchedOverAfter(topo *topology.Topology, index uint64) bool {
 	if b.epoch == 0 {
 		return false
 	}
-	a := &topo.Assignments[b.shard]
+	a := topo.AssignmentOf(b.shard)
 	return a.Epoch <= b.epoch || a.ContinuesFrom(b.epoch) && a.SourceMoveID > index
 }
 
@@ -96,7 +97,10 @@ func (r *localReplica) setAwaitedBase(base baseID) {
 // takeBase removes a base from the retained shards or from a local replica other than except. If it finds none, pending
 // reports whether a newer topology may change that.
 func (mgr *Manager) takeBase(base baseID, except *localReplica) (ks *keyspace.Keyspace, pending bool) {
-	state := mgr.opts.Shards[base.shard].State() // If the shard has been told to close, this waits for Retain.
+	state := shard.State{Closed: true}
+	if base.shard < mgr.opts.Topology.Load().Shards() {
+		state = mgr.opts.Shards[base.shard].State() // If the shard has been told to close, this waits for Retain.
+	}
 	mgr.mu.Lock()
 	if prev, ok := mgr.retained[base.shard]; ok && prev.epoch == base.epoch {
 		delete(mgr.retained, base.shard)
@@ -109,10 +113,10 @@ func (mgr *Manager) takeBase(base baseID, except *localReplica) (ks *keyspace.Ke
 	case ks != nil:
 	case !state.Closed && state.Epoch == base.epoch:
 		return nil, true
-	case topo.Assignments[base.shard].Epoch <= base.epoch:
+	case topo.AssignmentOf(base.shard).Epoch <= base.epoch:
 		return nil, len(others) > 0
 	case mustKeepBase(topo, base.shard, base.epoch) || replicatesOldPrimary(topo, base):
-		ks = detachBase(others, base, topo.Assignments[base.shard].SourceMoveID)
+		ks = detachBase(others, base, topo.AssignmentOf(base.shard).SourceMoveID)
 	}
 	if ks != nil {
 		mgr.counters.reused.Add(1)
@@ -122,7 +126,7 @@ func (mgr *Manager) takeBase(base baseID, except *localReplica) (ks *keyspace.Ke
 
 // replicatesOldPrimary reports whether this node is an in-sync replica of the node that has switched base over.
 func replicatesOldPrimary(topo *topology.Topology, base baseID) bool {
-	a := &topo.Assignments[base.shard]
+	a := topo.AssignmentOf(base.shard)
 	from, me := topo.ByIncarnation(a.PromotedFrom), topo.LocalMember()
 	return a.FromSwitchover() && a.ContinuesFrom(base.epoch) && from != nil && me != nil && from.HasInSyncReplica(me)
 }
@@ -150,7 +154,7 @@ func detachBase(replicas []*localReplica, base baseID, index uint64) (ks *keyspa
 // Opened record never reached this node. No change to them can have been acknowledged, so their bases are current.
 func (mgr *Manager) addUnopened(topo *topology.Topology, epochs map[int]uint64, state *replay.State) {
 	for n := range epochs { // iteration order does not matter
-		base := baseID{n, topo.Assignments[n].SinceEpoch - 1}
+		base := baseID{n, topo.AssignmentOf(n).SinceEpoch - 1}
 		mgr.mu.Lock()
 		opened := mgr.openedAfter[n] >= base.epoch
 		mgr.mu.Unlock()
@@ -158,7 +162,7 @@ func (mgr *Manager) addUnopened(topo *topology.Topology, epochs map[int]uint64, 
 			continue
 		}
 		found := state.Shards[n]
-		if topo.Assignments[n].Matches(topology.StoredShard{Epoch: found.Epoch, MoveID: found.Move}) {
+		if topo.AssignmentOf(n).Matches(topology.StoredShard{Epoch: found.Epoch, MoveID: found.Move}) {
 			continue
 		}
 		if ks, _ := mgr.takeBase(base, nil); ks != nil {

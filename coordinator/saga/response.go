@@ -169,7 +169,7 @@ func (c *Coordinator) mayStillCommit() bool {
 		return c.stillPrepared
 	}
 	topo := c.env.Topology.Load()
-	home := &topo.Assignments[c.txn.Home]
+	home := topo.AssignmentOf(c.txn.Home)
 	primary := topo.Member(home.Primary)
 	durable := primary != nil && (primary.DiskID != 0 || topo.CanFailOver(home.Primary))
 	return c.stillPrepared || !durable || c.txn.Epoch < home.LostBefore

@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"errors"
 	"sync/atomic"
 	"time"
 
@@ -9,6 +10,7 @@ import (
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"
+	"github.com/troupedb/troupe/shard/slot"
 	"github.com/troupedb/troupe/shard/wire"
 )
 
@@ -24,7 +26,7 @@ type inboundConn struct {
 	id          uint64                // see hello.conn
 	closed      atomic.Bool           // requests that are waiting on a shard must no longer run
 	messages    *messageSequence
-	barrier     barrier
+	barriers    barriers
 	piggyback   piggybackState
 
 	request      wire.Request
@@ -168,7 +170,7 @@ func (c *inboundConn) handleHello(f *frame) error {
 	}
 	c.conn.W.Buf = appendWelcome(c.conn.W.Buf, err)
 	if err == nil {
-		c.from, c.messages, c.barrier = h.number, c.net.sequenceOf(h), newBarrier(c.net.env.Shards.Len())
+		c.from, c.messages, c.barriers = h.number, c.net.sequenceOf(h), newBarriers(c.net.env.Shards.Len())
 		c.incarnation, c.id = h.incarnation, h.conn
 		c.net.inbound.Store(c.id, c.conn)
 		c.helloTimer.Stop()
@@ -212,8 +214,9 @@ func (c *inboundConn) handleRequest(f *frame) error {
 	}
 	c.large.offer(r.Args)
 	index := c.net.env.Topology.Load().Shard(r.Slot)
+	barrier := c.barriers.forRequest(index, generation)
 	if c.fenced {
-		c.refuse(f, index, generation)
+		c.refuse(f, barrier, generation)
 		return nil
 	}
 	w := &c.conn.W
@@ -227,11 +230,11 @@ func (c *inboundConn) handleRequest(f *frame) error {
 	}
 	h := c.net.env.Shards.Get(index)
 	if h != c.locked && !c.lockShard(h) {
-		c.postToShard(h, f)
+		c.postToShard(h, barrier, f)
 		return nil
 	}
-	if c.barrier.blocks(index, generation) {
-		c.refuse(f, index, generation)
+	if barrier.blocks(generation) {
+		c.refuse(f, barrier, generation)
 		return nil
 	}
 	var start int
@@ -247,11 +250,11 @@ func (c *inboundConn) handleRequest(f *frame) error {
 		w.Error(reply.ErrInternal)
 	case c.run.Refused:
 		w.Buf = w.Buf[:start]
-		c.refuse(f, index, generation)
+		c.refuse(f, barrier, generation)
 		return nil
 	case c.run.Waits:
 		w.Buf = w.Buf[:start]
-		c.postToShard(h, f)
+		c.postToShard(h, barrier, f)
 		return nil
 	}
 	if !c.leased {
@@ -263,8 +266,8 @@ func (c *inboundConn) handleRequest(f *frame) error {
 }
 
 // refuse returns a request to its sender without running it, and raises the shard's barrier.
-func (c *inboundConn) refuse(f *frame, index int, generation uint64) {
-	c.barrier.raise(index, generation)
+func (c *inboundConn) refuse(f *frame, b *barrier, generation uint64) {
+	b.raise(generation)
 	c.writeFrame(kindRefused, f.id, f.content)
 }
 
@@ -314,7 +317,7 @@ func clearArgs(r *wire.Request) {
 const maxRetainedArgs = 64
 
 // postToShard copies a request and sends it to its shard's mailbox.
-func (c *inboundConn) postToShard(h *shard.Handle, f *frame) {
+func (c *inboundConn) postToShard(h *shard.Handle, barrier *barrier, f *frame) {
 	c.unlockShard()
 	id, content := f.id, append([]byte(nil), f.content...)
 	generation, request, _ := readUvarint(content, true)
@@ -339,7 +342,7 @@ func (c *inboundConn) postToShard(h *shard.Handle, f *frame) {
 		if b.count(len(out.Buf)); !run.Refused {
 			b.countTime(time.Since(started))
 		} else if !deferred {
-			c.barrier.raise(h.Index, generation)
+			barrier.raise(generation)
 		}
 		c.conn.Post(func() {
 			if b != nil {
@@ -358,7 +361,7 @@ func (c *inboundConn) postToShard(h *shard.Handle, f *frame) {
 		})
 	}
 	message.Guard = func() bool {
-		return !c.barrier.blocks(h.Index, generation) && !c.net.Fenced() && run.Admit()
+		return !barrier.blocks(generation) && !c.net.Fenced() && run.Admit()
 	}
 	h.Send(message)
 }
@@ -370,13 +373,22 @@ func (c *inboundConn) handleSagaRequest(content []byte) error {
 	if err != nil {
 		return err
 	}
-	if !c.net.validSagaRequest(req) {
-		return errFrame
+	var resp *engine.SagaResponse
+	switch err := c.net.checkSagaRequest(req); {
+	case err == nil:
+		if req.Now = c.now; req.Kind == engine.RequestRun {
+			c.net.checkCommand(0) // called only to evict keys if memory is short
+		}
+		resp = c.net.sagas.HandleRequest(req)
+	case !errors.Is(err, errOtherTopology):
+		return err
+	case req.Kind == engine.RequestRun:
+		resp = &engine.SagaResponse{
+			Kind: engine.ResponseRejected, Saga: req.Saga, Attempt: req.Attempt, Round: req.Round,
+			From: c.net.env.Topology.Load().LocalIncarnation(),
+		}
 	}
-	if req.Now = c.now; req.Kind == engine.RequestRun {
-		c.net.checkCommand(0) // called only to evict keys if memory is short
-	}
-	if resp := c.net.sagas.HandleRequest(req); resp != nil {
+	if resp != nil {
 		out, start := beginFrame(c.conn.W.Buf, kindSagaResponse, 0)
 		c.conn.W.Buf = wire.AppendSagaResponse(out, resp)
 		c.conn.AwaitCommit()
@@ -387,11 +399,14 @@ func (c *inboundConn) handleSagaRequest(content []byte) error {
 
 // handleKeyRemoval removes a waiter or a watch that one of the peer's clients no longer needs.
 func (c *inboundConn) handleKeyRemoval(f *frame) error {
-	removal, err := parseKeyRemoval(f.content, c.net.env.Topology.Load().Slots)
+	removal, err := parseKeyRemoval(f.content)
 	if err != nil {
 		return err
 	}
-	c.net.env.Shards.Get(removal.shard).Send(removal.message(f.kind))
+	// If the nodes disagree about the key's shard, a split has dropped the waiter or the watch, or is about to.
+	if c.net.env.Topology.Load().Shard(slot.Of(removal.key)) == removal.shard {
+		c.net.env.Shards.Get(removal.shard).Send(removal.message(f.kind))
+	}
 	return nil
 }
 

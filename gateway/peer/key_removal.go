@@ -7,7 +7,6 @@ import (
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
-	"github.com/troupedb/troupe/shard/slot"
 	"github.com/troupedb/troupe/shard/wire"
 )
 
@@ -26,14 +25,14 @@ func (r *keyRemoval) append(dst []byte) []byte {
 }
 
 // parseKeyRemoval decodes and validates a keyRemoval. The result does not alias b.
-func parseKeyRemoval(b []byte, slots *topology.Slots) (*keyRemoval, error) {
+func parseKeyRemoval(b []byte) (*keyRemoval, error) {
 	index, b, ok := readUvarint(b, true)
-	if !ok || index >= uint64(slots.Shards()) || len(b) == 0 || b[0] >= keyspace.Databases {
+	if !ok || index >= topology.MaxShards || len(b) == 0 || b[0] >= keyspace.Databases {
 		return nil, errFrame
 	}
 	db := int(b[0])
 	saga, b, ok := readUvarint(b[1:], true)
-	if !ok || slots.Shard(slot.Of(b)) != int(index) {
+	if !ok {
 		return nil, errFrame
 	}
 	return &keyRemoval{int(index), db, engine.SagaID(saga), append([]byte(nil), b...)}, nil

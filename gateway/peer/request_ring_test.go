@@ -93,7 +93,8 @@ func TestRequestRingDoesNotAllocate(t *testing.T) {
 }
 
 func TestBarrier(t *testing.T) {
-	b := newBarrier(2)
+	all := newBarriers(2)
+	b, other := all.forRequest(1, 0), all.forRequest(0, 0)
 	steps := []struct {
 		raise int // the generation to raise, or -1 for none
 		want  [5]bool
@@ -107,15 +108,23 @@ func TestBarrier(t *testing.T) {
 	}
 	for i, s := range steps {
 		if s.raise >= 0 {
-			b.raise(1, uint64(s.raise))
+			b.raise(uint64(s.raise))
 		}
 		for generation, want := range s.want {
-			if got := b.blocks(1, uint64(generation)); got != want {
+			if got := b.blocks(uint64(generation)); got != want {
 				t.Errorf("step %d: generation %d blocked: %v", i, generation, got)
 			}
-			if b.blocks(0, uint64(generation)) {
+			if other.blocks(uint64(generation)) {
 				t.Errorf("step %d: generation %d is blocked on another shard", i, generation)
 			}
 		}
+	}
+}
+
+func TestBarrierOfNewShardStartsRaised(t *testing.T) {
+	all := newBarriers(1)
+	all.forRequest(0, 7) // The parent has not refused this request yet.
+	if child := all.forRequest(1, 7); !child.blocks(7) || child.blocks(8) {
+		t.Error("only requests that were sent after a refusal may pass")
 	}
 }

@@ -31,7 +31,7 @@ func (l *Loop) SendTxnMessage(to topology.MemberNumber, m *txn.Message) bool {
 // response, if there is one, which is valid until the loop's next message.
 func (n *Network) handleTxnMessage(content []byte, loop *Loop, now int64) (response *txn.Message, err error) {
 	m := &loop.txnMessage
-	if err := m.Parse(content, n.env.Shards.Len()); err != nil || !n.sagas.HandleMessage(m, now) {
+	if err := m.Parse(content, topology.MaxShards); err != nil || !n.sagas.HandleMessage(m, now) {
 		return nil, err
 	}
 	return m, nil

@@ -1,8 +1,10 @@
 package peer
 
 import (
+	"errors"
 	"slices"
 
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/engine"
@@ -24,23 +26,47 @@ func stepCommands(table *command.Table, extra []engine.Command) []bool {
 	return steps
 }
 
-// validSagaRequest reports whether a request runs only shard commands and addresses every key to the right shard. A
-// misrouted key would be looked up in the wrong shard. There are three special cases:
-//   - A lock on all keys (All) names no key to check, unless it must also serve a key's waiters (Serve).
-//   - A step that only adds a waiter (Wait) runs no command.
-//   - A step that lists its keys in Each is checked against that list instead of Args.
-func (n *Network) validSagaRequest(req *engine.SagaRequest) bool {
-	unknown := func(s txn.ShardEpoch) bool { return s.Shard >= n.env.Shards.Len() }
-	return req.Txn.Home < n.env.Shards.Len() && !slices.ContainsFunc(req.Participants, unknown) &&
-		!slices.ContainsFunc(req.Work, func(w engine.Work) bool { return !n.validShardWork(&w) })
-}
+// errOtherTopology means that a saga request was planned with shards or slot ranges that this node does not have. That
+// is no fault of the peer, because nodes learn of a split at different times.
+var errOtherTopology = errors.New("the request was planned with another topology")
 
-func (n *Network) validShardWork(w *engine.Work) bool {
-	if w.Shard >= n.env.Shards.Len() {
-		return false
+// checkSagaRequest checks that a request runs only shard commands and addresses every key to the right shard, because
+// a misrouted key would be looked up in the wrong shard. It returns nil, errOtherTopology or errFrame.
+func (n *Network) checkSagaRequest(req *engine.SagaRequest) (err error) {
+	invalid := func(s txn.ShardEpoch) bool { return s.Shard >= topology.MaxShards }
+	if req.Txn.Home >= topology.MaxShards || slices.ContainsFunc(req.Participants, invalid) {
+		return errFrame
 	}
 	topo := n.env.Topology.Load()
-	inShard := func(key []byte) bool { return topo.Shard(slot.Of(key)) == w.Shard }
+	for i := range req.Work {
+		switch w := &req.Work[i]; {
+		case w.Shard >= topology.MaxShards || !n.runsOnShards(w.Steps):
+			return errFrame
+		case w.Shard < topo.Shards() && keysInShard(w, topo.Slots):
+		case w.Epoch == topo.AssignmentOf(w.Shard).Epoch:
+			return errFrame
+		default:
+			err = errOtherTopology
+		}
+	}
+	return err
+}
+
+// runsOnShards reports whether every step runs a shard command or only adds a waiter.
+func (n *Network) runsOnShards(steps []engine.SagaStep) bool {
+	for i := range steps {
+		if s := &steps[i]; s.Wait == nil && !n.steps[s.Cmd.ID] {
+			return false
+		}
+	}
+	return true
+}
+
+// keysInShard reports whether all keys of w belong to its shard. There are two special cases:
+//   - A lock on all keys (All) names no key to check, unless it must also serve a key's waiters (Serve).
+//   - A step that lists its keys in Each is checked against that list instead of Args.
+func keysInShard(w *engine.Work, slots *topology.Slots) bool {
+	inShard := func(key []byte) bool { return slots.Shard(slot.Of(key)) == w.Shard }
 	for i := range w.Locks {
 		if l := &w.Locks[i]; (!l.All || l.Serve) && !inShard([]byte(l.Name)) {
 			return false
@@ -48,7 +74,7 @@ func (n *Network) validShardWork(w *engine.Work) bool {
 	}
 	for i := range w.Steps {
 		s := &w.Steps[i]
-		if s.Wait == nil && !n.steps[s.Cmd.ID] || s.Key > 0 && s.Each == nil && !inShard(s.Args[s.Key]) {
+		if s.Key > 0 && s.Each == nil && !inShard(s.Args[s.Key]) {
 			return false
 		}
 		for name, rest := []byte(nil), s.Each; len(rest) > 0; {

@@ -29,7 +29,7 @@ func waitQueuesOf(topo *topology.Topology, keys [][]byte) (queues []waitQueue) {
 func (b *blockedCommand) movedQueue(topo *topology.Topology) *waitQueue {
 	for i := range b.queues {
 		q := &b.queues[i]
-		assignment := &topo.Assignments[q.shard]
+		assignment := topo.AssignmentOf(q.shard)
 		if m := topo.Member(assignment.Primary); assignment.Epoch != q.epoch || m == nil ||
 			m.State == topology.Down && !topo.CanFailOver(m.Number) {
 			return q

@@ -122,6 +122,15 @@ func (t *Task) finish(r TaskResult) {
 	}
 }
 
+// FinishWithoutShard gives a task the result that a closed shard would, on a node that does not know the shard yet.
+func (t *Task) FinishWithoutShard() {
+	if t.Kind == TaskAbort || t.Kind == TaskRetry {
+		t.finish(Ran)
+	} else {
+		t.finish(Rejected)
+	}
+}
+
 // locksAllKeys reports whether the work needs a lock on all keys of the shard.
 func (w *Work) locksAllKeys() bool {
 	for i := range w.Locks {

@@ -45,7 +45,7 @@ func (h *Home) tickSweep(out *Actions) {
 // recordReport adds a report to the running sweep, and completes the sweep once all shards have reported.
 func (h *Home) recordReport(m *Message, out *Actions) {
 	s, from := h.sweep, m.Shards[0]
-	if s == nil || m.Home != h.self || s.reports[from.Shard] != nil {
+	if s == nil || m.Home != h.self || from.Shard >= h.catalog.ShardCount() || s.reports[from.Shard] != nil {
 		return
 	}
 	r := &report{epoch: from.Epoch, lostBefore: m.LostBefore, prepared: map[ID][]ShardEpoch{}, done: map[ID]bool{}}

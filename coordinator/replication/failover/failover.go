@@ -132,7 +132,7 @@ func missingShards(topo *topology.Topology, replica Replica, epochs map[int]uint
 	rest := maps.Clone(epochs)
 	replica.WithLog(func(l Log) {
 		maps.DeleteFunc(rest, func(n int, _ uint64) bool {
-			return topo.Assignments[n].Matches(l.Standby().StoredShard(n))
+			return topo.AssignmentOf(n).Matches(l.Standby().StoredShard(n))
 		})
 	})
 	return rest
