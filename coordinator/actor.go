@@ -16,7 +16,7 @@ func NewCoordinators(s *actor.ActorSystem, env *saga.Env) (*Coordinators, error)
 	rt := &actorRuntime{env: env}
 	cs := New(env, rt)
 	env.Liveness.Clock = func() int64 { return env.Clock.Elapsed().Milliseconds() }
-	cs.AttachShards()
+	env.Shards.AttachCoordinators(cs)
 	props := actor.PropsFromProducer(func() actor.Actor { return supervisor{} }, system.AlwaysRestart())
 	pid, err := s.Root.SpawnNamed(props, "coordinators")
 	if err != nil {
@@ -24,14 +24,6 @@ func NewCoordinators(s *actor.ActorSystem, env *saga.Env) (*Coordinators, error)
 	}
 	rt.sendToSupervisor = func(message any) { s.Root.Send(pid, message) }
 	return cs, nil
-}
-
-// AttachShards makes the shards send their responses to these Coordinators. Call it after the shards are opened and
-// before they are used.
-func (cs *Coordinators) AttachShards() {
-	for _, h := range cs.env.Shards.All() {
-		h.AttachCoordinators(cs)
-	}
 }
 
 // OnPanic implements Runtime.

@@ -46,8 +46,9 @@ func newLimitedNode(t rapid.TB, count int, policy keyspace.Policy, limit int64, 
 	if err != nil {
 		t.Fatal(err)
 	}
+	list := shard.NewList()
 	n := &limitedNode{
-		t: t, table: table, cfg: engine.DefaultConfig(), memory: shard.NewMemory(),
+		t: t, table: table, cfg: engine.DefaultConfig(), memory: shard.NewMemory(list),
 		slots: topology.EvenSlots(count), now: enginetest.StartTime, events: map[string]int{},
 	}
 	n.cfg.MaxMemory, n.cfg.Policy, n.cfg.Notify = limit, policy, ^(engine.NotifyNew | engine.NotifyMiss)
@@ -65,8 +66,8 @@ func newLimitedNode(t rapid.TB, count int, policy keyspace.Policy, limit int64, 
 			t.Fatal(err)
 		}
 		n.shards, n.engines = append(n.shards, h), append(n.engines, e)
+		list.Append(h)
 	}
-	n.memory.SetShards(n.shards)
 	n.memory.SetLimit(limit)
 	return n
 }

@@ -19,7 +19,8 @@ import (
 // a method that takes a shard number requires the transaction to have locked that shard. An InlineTxn can be reused,
 // but is not safe for concurrent use.
 type InlineTxn struct {
-	shards   []*Handle
+	list     *List
+	shards   []*Handle // the contents of list when the transaction began
 	tracking *engine.Tracking
 	held     Set
 	writes   bool               // the transaction may write, so its steps are journaled
@@ -36,15 +37,16 @@ type InlineTxn struct {
 }
 
 // NewInlineTxn returns an InlineTxn for a node's shards. tracking is nil if no client can cache keys.
-func NewInlineTxn(shards []*Handle, tracking *engine.Tracking) InlineTxn {
-	return InlineTxn{
-		shards: shards, tracking: tracking, held: NewSet(len(shards)), journals: make([]keyspace.Journal, len(shards)),
-	}
+func NewInlineTxn(shards *List, tracking *engine.Tracking) InlineTxn {
+	return InlineTxn{list: shards, tracking: tracking}
 }
 
 // TryBegin locks the given shards in ascending order and reports whether it succeeded. On failure, it leaves no shard
 // locked. The transaction can roll back its changes only if writes is true.
 func (t *InlineTxn) TryBegin(shards Set, writes bool) bool {
+	if all := t.list.All(); len(all) != len(t.shards) {
+		t.shards, t.held, t.journals = all, NewSet(len(all)), make([]keyspace.Journal, len(all))
+	}
 	t.writes, t.replyPosition, t.events = writes, 0, t.events[:0]
 	clear(t.held)
 	for w, word := range shards {

@@ -17,7 +17,7 @@ import (
 // data.
 type Memory struct {
 	engine.Memory
-	shards       []*Handle
+	shards       *List
 	idleEvictors chan *evictor
 	latencyHook  atomic.Pointer[func(all, longest time.Duration)]
 
@@ -41,11 +41,10 @@ func (m *Memory) SetLatencyHook(f func(total, longest time.Duration)) {
 // maxIdleEvictors is the number of evictors kept for reuse. Each event loop that evicts concurrently needs its own.
 const maxIdleEvictors = 64
 
-// NewMemory returns a Memory without shards. Call SetShards to add them.
-func NewMemory() *Memory { return &Memory{idleEvictors: make(chan *evictor, maxIdleEvictors)} }
-
-// SetShards sets the node's shards. It must not be called concurrently with any other use of m.
-func (m *Memory) SetShards(shards []*Handle) { m.shards = shards }
+// NewMemory returns a Memory for the given shards.
+func NewMemory(shards *List) *Memory {
+	return &Memory{shards: shards, idleEvictors: make(chan *evictor, maxIdleEvictors)}
+}
 
 // MemoryState describes a node's memory use relative to maxmemory.
 type MemoryState uint8
@@ -125,7 +124,7 @@ var freeDeletedBatch = operation(func(e *engine.Engine) { e.FreeDeleted() })
 
 // freeShards frees one batch of deleted values in each shard that is not busy.
 func (m *Memory) freeShards(lockedShard *Handle) (freed, busy bool) {
-	for _, h := range m.shards {
+	for _, h := range m.shards.All() {
 		switch {
 		case !h.Stats().Freeing.Load():
 		case h == lockedShard:
@@ -240,9 +239,10 @@ func (ev *evictor) evictOne() bool {
 // pickShard returns a random shard, weighted by the approximate number of evictable keys.
 func (ev *evictor) pickShard() int {
 	if ev.drawsLeft == 0 {
-		ev.cumulativeKeys, ev.drawsLeft = ev.cumulativeKeys[:0], len(ev.shards)
+		shards := ev.shards.All()
+		ev.cumulativeKeys, ev.drawsLeft = ev.cumulativeKeys[:0], len(shards)
 		n := int64(0)
-		for _, h := range ev.shards {
+		for _, h := range shards {
 			if h.RemotePrimary() == 0 {
 				n += 1 + max(h.Stats().Evictable.Load(), 0) // the count is stale, so it may be too low or even negative
 			}
@@ -252,14 +252,14 @@ func (ev *evictor) pickShard() int {
 	ev.drawsLeft--
 	target := int64(ev.random() >> 1 % uint64(max(ev.cumulativeKeys[len(ev.cumulativeKeys)-1], 1)))
 	return min(sort.Search(len(ev.cumulativeKeys), func(i int) bool { return ev.cumulativeKeys[i] > target }),
-		len(ev.shards)-1)
+		len(ev.cumulativeKeys)-1)
 }
 
 // visit runs f on a shard and reports whether it did. It gives up if the shard is on another node or is still busy
 // after the given number of tries.
 func (ev *evictor) visit(index int, f operation, tries int) (visited bool) {
 	ev.shardIndex, ev.progressed = index, false
-	h := ev.shards[index]
+	h := ev.shards.Get(index)
 	switch {
 	case h == ev.lockedShard:
 	case h.RemotePrimary() != 0 || !tryLock(h, tries):
@@ -301,7 +301,7 @@ func (ev *evictor) evict(e *engine.Engine) {
 // answer for NothingToEvict.
 func (ev *evictor) sampleAllShards() bool {
 	ev.SetNothingToEvict()
-	for i, h := range ev.shards {
+	for i, h := range ev.shards.All() {
 		if !ev.visit(i, func(e *engine.Engine) {
 			ev.progressed = e.SampleForEviction(i, &ev.pool, ev.random)
 		}, fullPassLockAttempts) {

@@ -70,7 +70,6 @@ func (n *Node) openShards(cfg *Config, libraries *functions.Store) error {
 	if err := n.Coordinator.Open(slots, n.saver.TakeKeyspaces(), observers); err != nil {
 		return fmt.Errorf("start node: %w", err)
 	}
-	n.sagas.AttachShards()
 	if n.cluster == nil {
 		n.movers = n.newMovers(cfg.Test.MoveCommitter, nil)
 		return nil
@@ -106,7 +105,7 @@ func (n *Node) assembleMember(cfg *Config, libraries *functions.Store) *memberPa
 	m.replication = replication.New(replication.Options{
 		Catalog: lifecycle.ReplicationCatalog{Cluster: n.cluster, Applied: env.Topology},
 		Disk:    n.storage.ReplicaDisk(m.recovery), Log: n.storage.Log(), Topology: env.Topology,
-		Shards: env.Shards.All(), Network: m.loop, Suspected: n.peers.Suspected, Partitioned: n.partitioned,
+		Shards: env.Shards.List(), Network: m.loop, Suspected: n.peers.Suspected, Partitioned: n.partitioned,
 		CommandCount: n.CommandCount, Clock: cfg.Clock, Logger: n.log,
 		Dial: func(ctx context.Context, to *topology.Member) (net.Conn, error) {
 			return peer.DialReplica(ctx, n.peers, to)
@@ -153,7 +152,7 @@ func (n *Node) replicationDriver(cfg *Config, h eventloop.Handler) eventloop.Dri
 	return driver
 }
 
-// unreachable reports whether this node has no open connection to any other member.
+// partitioned reports whether this node has no open connection to any other member.
 func (n *Node) partitioned() bool {
 	topo := n.Coordinator.Env.Topology.Load()
 	return !slices.ContainsFunc(topo.Members, func(m topology.Member) bool {

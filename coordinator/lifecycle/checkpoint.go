@@ -12,12 +12,12 @@ import (
 // Maintain starts whichever background work is due: a checkpoint, and the removal of outdated data directories.
 // It is called about once a second.
 func (s *Storage) Maintain(shards *shardtable.Table, commandCount func() uint64) {
-	s.checkpointIfDue(shards.All(), commandCount)
+	s.checkpointIfDue(shards.List(), commandCount)
 	s.pruneSetAside(shards.Topology.Load())
 }
 
 // checkpointIfDue starts a checkpoint of the shards if the log has grown large enough.
-func (s *Storage) checkpointIfDue(shards []*shard.Handle, commandCount func() uint64) {
+func (s *Storage) checkpointIfDue(shards *shard.List, commandCount func() uint64) {
 	if cfg := s.settings.Load(); s.store != nil && s.store.CheckpointDue(cfg.GrowthPercent, cfg.MinBytes) {
 		s.StartCheckpoint(shards, commandCount)
 	}
@@ -25,7 +25,7 @@ func (s *Storage) checkpointIfDue(shards []*shard.Handle, commandCount func() ui
 
 // StartCheckpoint checkpoints the shards in the background, so that older log segments can be deleted. It returns false
 // if a checkpoint is already running. Without an on-disk log, it does nothing and returns true.
-func (s *Storage) StartCheckpoint(shards []*shard.Handle, commandCount func() uint64) bool {
+func (s *Storage) StartCheckpoint(shards *shard.List, commandCount func() uint64) bool {
 	if s.store == nil {
 		return true
 	}

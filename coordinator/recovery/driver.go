@@ -86,8 +86,7 @@ func (dr *Driver) ApplyTopology(prev, topo *topology.Topology) {
 	}
 	var promoted []*shard.Handle
 	for i, a := range topo.Assignments {
-		if a.Primary == topo.Self && a.PromotedFrom != 0 &&
-			(i >= len(prev.Assignments) || prev.Assignments[i].Epoch != a.Epoch) {
+		if a.Primary == topo.Self && a.PromotedFrom != 0 && prev.AssignmentOf(i).Epoch != a.Epoch {
 			promoted = append(promoted, dr.opts.Shards.Get(i))
 		}
 	}

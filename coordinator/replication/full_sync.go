@@ -54,7 +54,7 @@ func (r *remoteReplica) fullSync(ctx context.Context, l *replicaLink) (shardInve
 // shardsOpen reports whether all shards that the topology assigns to this node are open.
 func (r *remoteReplica) shardsOpen() bool {
 	topo := r.mgr.opts.Topology.Load()
-	return !slices.ContainsFunc(r.mgr.opts.Shards, func(s *shard.Handle) bool {
+	return !slices.ContainsFunc(r.mgr.opts.Shards.All(), func(s *shard.Handle) bool {
 		return topo.IsLocal(s.Index) && s.RemotePrimary() != 0
 	})
 }
@@ -63,7 +63,7 @@ func (r *remoteReplica) shardsOpen() bool {
 // may also need a full sync.
 func (r *remoteReplica) missingShards(inventory shardInventory) (list []*shard.Handle, wait bool) {
 	topo := r.mgr.opts.Topology.Load()
-	for i, s := range r.mgr.opts.Shards {
+	for i, s := range r.mgr.opts.Shards.All() {
 		a := topo.AssignmentOf(i)
 		switch state := s.State(); {
 		case !r.switchbackOnly && state.Closed && state.Importing && !inventory.importing[i]:

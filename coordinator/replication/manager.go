@@ -36,7 +36,7 @@ type Options struct {
 	Catalog  Catalog
 	Log      *changelog.Log
 	Topology *topology.Store
-	Shards   []*shard.Handle
+	Shards   *shard.List
 	// EnableLog makes the node's shards and transactions start appending to Log, if they do not already.
 	EnableLog func(context.Context) error
 	// Dial opens a replication link to a member.

@@ -119,7 +119,7 @@ func (g *growthBaseline) exceeded(r *remoteReplica) bool {
 		return false
 	}
 	size := growthBaseline(1)
-	for _, s := range r.mgr.opts.Shards {
+	for _, s := range r.mgr.opts.Shards.All() {
 		size += growthBaseline(s.Stats().Resident.Load())
 	}
 	if *g == 0 {

@@ -318,7 +318,7 @@ func (r *remoteReplica) sendDigest(l *replicaLink, slot int) int {
 	for range topology.SlotCount {
 		shard, next := topo.Shard(uint16(slot)), (slot+1)%topology.SlotCount
 		if topo.IsLocal(shard) {
-			standby.SendDigest(r.mgr.opts.Shards[shard], slot, r.mgr.opts.Log, l)
+			standby.SendDigest(r.mgr.opts.Shards.Get(shard), slot, r.mgr.opts.Log, l)
 			return next
 		}
 		slot = next

@@ -19,6 +19,7 @@ import (
 	"github.com/troupedb/troupe/actors/clock"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/bench/slowtest"
+	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/enginetest"
 	"github.com/troupedb/troupe/shard/nodetest"
@@ -114,7 +115,7 @@ func newPair(t *testing.T, seed uint64, change ...func(*Options)) *pair {
 	}
 	o := Options{
 		Clock:   clock.System(),
-		Catalog: p, Log: log, Topology: p.topo, Shards: p.node.Shards,
+		Catalog: p, Log: log, Topology: p.topo, Shards: shard.NewList(p.node.Shards...),
 		Suspected: func(topology.MemberNumber) bool { return true },
 		Memory: Memory{HasHeadroom: func(topology.MemberNumber) bool { return true }, Headroom: func() int64 {
 			return math.MaxInt64

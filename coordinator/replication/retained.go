@@ -99,7 +99,7 @@ func (r *localReplica) setAwaitedBase(base baseID) {
 func (mgr *Manager) takeBase(base baseID, except *localReplica) (ks *keyspace.Keyspace, pending bool) {
 	state := shard.State{Closed: true}
 	if base.shard < mgr.opts.Topology.Load().Shards() {
-		state = mgr.opts.Shards[base.shard].State() // If the shard has been told to close, this waits for Retain.
+		state = mgr.opts.Shards.Get(base.shard).State() // If the shard has been told to close, this waits for Retain.
 	}
 	mgr.mu.Lock()
 	if prev, ok := mgr.retained[base.shard]; ok && prev.epoch == base.epoch {

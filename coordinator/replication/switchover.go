@@ -184,8 +184,8 @@ func (r *remoteReplica) switchover(ctx context.Context, l *replicaLink, indexes 
 	began := time.Now()
 	shards, epochs := make([]*shard.Handle, len(indexes)), make([]topology.StoredShard, len(indexes))
 	for i, n := range indexes {
-		shards[i], epochs[i] =
-			r.mgr.opts.Shards[n], topology.StoredShard{Shard: n, Epoch: r.mgr.opts.Topology.Load().Assignments[n].Epoch}
+		shards[i] = r.mgr.opts.Shards.Get(n)
+		epochs[i] = topology.StoredShard{Shard: n, Epoch: r.mgr.opts.Topology.Load().Assignments[n].Epoch}
 	}
 	err := shard.Seal(ctx, sealTimeout, shards)
 	if err == nil {

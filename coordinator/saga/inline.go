@@ -29,7 +29,7 @@ type Runner struct {
 
 // NewRunner returns a Runner for use by one goroutine.
 func (e *Env) NewRunner() *Runner {
-	return &Runner{footprint: footprint{env: e}, txn: shard.NewInlineTxn(e.Shards.All(), e.Shards.Tracking)}
+	return &Runner{footprint: footprint{env: e}, txn: shard.NewInlineTxn(e.Shards.List(), e.Shards.Tracking)}
 }
 
 // maxScratchBytes is the largest step reply buffer that is kept between calls.

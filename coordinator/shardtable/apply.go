@@ -1,6 +1,8 @@
 package shardtable
 
 import (
+	"cmp"
+
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/migrate"
 	"github.com/troupedb/troupe/shard"
@@ -32,23 +34,27 @@ type Replicas interface {
 // be called concurrently. replicas is nil if the node does not replicate.
 func (tb *Table) Apply(topo *topology.Topology, replicas Replicas) bool {
 	prev := tb.Topology.Load()
-	if !tb.Topology.Advance(topo) {
+	if topo.Epoch <= prev.Epoch {
 		return false
 	}
+	if err := tb.grow(topo); err != nil { // This happens only while the node is stopping.
+		tb.opts.System.Logger().Error("cannot start a new shard; topology not applied", "error", err)
+		return false
+	}
+	tb.Topology.Advance(topo)
 	if tb.opts.Log != nil {
 		tb.opts.Log.EnablePatches(keyspace.MinPatchBytes)
 	}
 	first := (prev.ClusterID == "") != (topo.ClusterID == "") || prev.Self != topo.Self
-	for i, h := range tb.handles {
-		assigned := topo.Assignments[i]
+	for i, assigned := range topo.Assignments {
+		h, before := tb.Get(i), *prev.AssignmentOf(i)
 		// Topologies can be skipped, so the switchover's target may already have failed over, even back to this node.
-		switchedOver := !first && prev.IsLocal(i) && topo.LocalMember() != nil &&
-			assigned.ContinuesFrom(prev.Assignments[i].Epoch)
-		if switchedOver || assigned.Primary != topo.Self && (first || prev.Assignments[i] != assigned) {
-			primary := remotePrimary(assigned.Primary)
+		switchedOver := !first && prev.IsLocal(i) && topo.LocalMember() != nil && assigned.ContinuesFrom(before.Epoch)
+		if switchedOver || assigned.Primary != topo.Self && (first || before != assigned) {
+			primary := cmp.Or(assigned.Primary, notServed)
 			h.SetRemotePrimary(primary) // Set the primary immediately, so that no more commands are sent to the shard.
 			if tb.opts.RecoverShard != nil && topo.Self == 0 &&
-				migrate.OutcomeOf(prev.Assignments[i], assigned) != migrate.Committed {
+				migrate.OutcomeOf(before, assigned) != migrate.Committed {
 				continue // The node was removed from the cluster, and its disk must keep the data.
 			}
 			h.Reassign(func(t shard.Transition) { tb.closeShard(h, t, primary, switchedOver, replicas) })
@@ -57,9 +63,8 @@ func (tb *Table) Apply(topo *topology.Topology, replicas Replicas) bool {
 	// Accept switchovers before failovers, because a failover consumes the replica. Accept them only after the shards
 	// have been told to close, because this node's replicas may be waiting for those shards to close.
 	switchedOver := tb.switchoverStates(prev, topo, replicas)
-	for i, h := range tb.handles {
-		if assigned := topo.Assignments[i]; assigned.Primary == topo.Self &&
-			(first || prev.Assignments[i] != assigned) {
+	for i, assigned := range topo.Assignments {
+		if h := tb.Get(i); assigned.Primary == topo.Self && (first || *prev.AssignmentOf(i) != assigned) {
 			state := switchedOver[assigned.PromotedFrom]
 			if !assigned.FromSwitchover() {
 				state = tb.promotedState(topo, assigned.PromotedFrom, replicas)
@@ -72,14 +77,8 @@ func (tb *Table) Apply(topo *topology.Topology, replicas Replicas) bool {
 	return true
 }
 
-// remotePrimary returns the primary to store in a shard.Handle. A Handle treats 0 as local, so a shard without a
-// primary gets topology.MaxMembers instead.
-func remotePrimary(primary topology.MemberNumber) topology.MemberNumber {
-	if primary == 0 {
-		return topology.MaxMembers
-	}
-	return primary
-}
+// notServed is the remote primary of a shard that no node is known to serve. A shard.Handle treats 0 as local.
+const notServed topology.MemberNumber = topology.MaxMembers
 
 // shardArrival describes how a shard came to this node.
 type shardArrival struct {

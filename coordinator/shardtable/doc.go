@@ -4,5 +4,7 @@
 // table opens and closes them as the topology changes. After a restart, a failover or a switchover, it opens them with
 // the data in a RecoveredState.
 //
+// The table grows when a shard splits. A handle exists before any topology that names its shard is published.
+//
 // No other package creates, opens or closes a shard. A test in bench/lint enforces that.
 package shardtable

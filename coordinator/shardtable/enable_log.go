@@ -15,10 +15,8 @@ const enableLogPollInterval = 5 * time.Millisecond
 // sagas have ended, because the log lacks their changes.
 func (tb *Table) EnableLog(ctx context.Context) error {
 	tb.opts.Log.Enable()
-	for _, h := range tb.handles {
-		h.EnableLog()
-	}
-	for slices.ContainsFunc(tb.handles, (*shard.Handle).HasUnloggedSagas) {
+	tb.configure(logSetting, (*shard.Handle).EnableLog)
+	for slices.ContainsFunc(tb.All(), (*shard.Handle).HasUnloggedSagas) {
 		select {
 		case <-ctx.Done():
 			return context.Cause(ctx)

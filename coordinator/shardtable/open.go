@@ -1,6 +1,8 @@
 package shardtable
 
 import (
+	"slices"
+
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/engine"
@@ -18,24 +20,18 @@ type Observers struct {
 
 // Open starts the shards, and must be called once. If data is not nil, it holds the initial keyspace of each shard, and
 // a clustered node must then be the primary of all shards. While Open runs, other goroutines may use only tb.Topology.
-func (tb *Table) Open(slots *topology.Slots, data []*keyspace.Keyspace, cfg *engine.Config, o Observers) (err error) {
+func (tb *Table) Open(slots *topology.Slots, data []*keyspace.Keyspace, cfg *engine.Config, o Observers) error {
 	if tb.preloaded = data != nil; !tb.preloaded {
 		data = make([]*keyspace.Keyspace, slots.Shards())
 	}
-	shards, counter := make([]*shard.Handle, slots.Shards()), &engine.KeyCounter{}
-	for i := range shards {
+	tb.Keys, tb.Tracking, tb.effects = &engine.KeyCounter{}, o.Tracking, o.Effects
+	if cfg != nil {
+		tb.SetConfig(cfg)
+	}
+	for i, ks := range data {
 		first, count := slots.Range(i)
-		e := engine.New(engine.Options{
-			FirstSlot: first, Slots: count, Seed: tb.opts.Seed + uint64(i), Handlers: tb.opts.Handlers,
-			Makers: shard.Makers(), Effects: o.Effects,
-			Config: cfg, Recorder: tb.newRecorder(), Changelog: tb.opts.Log.Shard(i),
-			Closed:   tb.opts.RecoverShard != nil,
-			Memory:   &tb.Memory.Memory,
-			Counters: tb.Counters,
-			Tracking: o.Tracking,
-		})
-		counter.Register(i, e)
-		if ks := data[i]; ks != nil {
+		e := tb.newEngine(first, count, cfg, tb.opts.RecoverShard != nil)
+		if ks != nil {
 			if !e.Closed() {
 				e.Close()
 			}
@@ -44,14 +40,61 @@ func (tb *Table) Open(slots *topology.Slots, data []*keyspace.Keyspace, cfg *eng
 			e.Open(e.Epoch())
 			e.FlushEffects()
 		}
-		if shards[i], err = shard.Spawn(tb.opts.System, i, e); err != nil {
+		if err := tb.add(e, 0); err != nil {
 			return err
 		}
 	}
-	tb.handles, tb.Keys, tb.Tracking = shards, counter, o.Tracking
 	tb.Topology.Reset(topology.SingleNode(slots))
-	tb.Memory.SetShards(shards)
 	tb.Cold.Store(tb.opts.ColdKeys < 0)
+	return nil
+}
+
+// grow adds closed shards until the table has every shard of topo, and the child of a running split. A shard gets its
+// slots along with its data.
+func (tb *Table) grow(topo *topology.Topology) error {
+	wanted := topo.Shards()
+	if slices.ContainsFunc(topo.Assignments, func(a topology.Assignment) bool { return a.SplitAt != 0 }) {
+		wanted++
+	}
+	for len(tb.All()) < wanted {
+		if err := tb.add(tb.newEngine(0, 1, nil, true), notServed); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// newEngine returns the engine for the table's next shard. If cfg is nil, the engine gets its configuration from add.
+func (tb *Table) newEngine(first, count int, cfg *engine.Config, closed bool) *engine.Engine {
+	index := len(tb.All())
+	e := engine.New(engine.Options{
+		FirstSlot: first, Slots: count, Seed: tb.opts.Seed + uint64(index), Closed: closed, Config: cfg,
+		Handlers: tb.opts.Handlers, Makers: shard.Makers(), Recorder: tb.newRecorder(),
+		Changelog: tb.opts.Log.Shard(index), Effects: tb.effects, Tracking: tb.Tracking,
+		Memory: &tb.Memory.Memory, Counters: tb.Counters,
+	})
+	tb.Keys.Register(index, e)
+	return e
+}
+
+// add starts the table's next shard with the node's current settings. primary is as in shard.Handle.SetRemotePrimary.
+func (tb *Table) add(e *engine.Engine, primary topology.MemberNumber) error {
+	tb.mu.Lock()
+	defer tb.mu.Unlock()
+	h, err := shard.Spawn(tb.opts.System, len(tb.All()), e)
+	if err != nil {
+		return err
+	}
+	h.SetRemotePrimary(primary)
+	for _, apply := range tb.settings {
+		if apply != nil {
+			apply(h)
+		}
+	}
+	tb.handles.Append(h)
+	if tb.Tracking != nil {
+		h.SyncBroadcastTracking(func() {}) // The tracker passes on later changes, because it now finds the shard.
+	}
 	return nil
 }
 

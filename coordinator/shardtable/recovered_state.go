@@ -75,8 +75,7 @@ func (tb *Table) switchoverStates(
 ) map[topology.IncarnationID]*RecoveredState {
 	shards := map[topology.IncarnationID][]int{}
 	for i, a := range topo.Assignments {
-		if a.Primary == topo.Self && a.FromSwitchover() &&
-			(i >= len(prev.Assignments) || prev.Assignments[i].Epoch != a.Epoch) {
+		if a.Primary == topo.Self && a.FromSwitchover() && prev.AssignmentOf(i).Epoch != a.Epoch {
 			shards[a.PromotedFrom] = append(shards[a.PromotedFrom], i)
 		}
 	}

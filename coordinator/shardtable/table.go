@@ -3,6 +3,7 @@ package shardtable
 import (
 	"cmp"
 	"iter"
+	"sync"
 	"sync/atomic"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -37,14 +38,20 @@ type Table struct {
 	Topology *topology.Store
 	// Cold is set when the node holds so many keys that prefetching pays off.
 	Cold    atomic.Bool
-	handles []*shard.Handle // indexed by shard number
+	handles *shard.List
 
 	Memory   *shard.Memory        // keeps the node within its maxmemory
 	Keys     *engine.KeyCounter   // counts the keys in the shards; nil before Open
 	Counters *engine.NodeCounters // accumulates the counters of the shards that this node has closed
 	Tracking *engine.Tracking     // see Observers
 
-	opts Options
+	opts    Options
+	effects engine.Effects
+
+	// mu is held while a shard is added, so that the shard misses no change to the settings.
+	mu       sync.Mutex
+	settings [settingCount]func(*shard.Handle)
+
 	// promoted holds the recovered state of each failed primary that this node has replaced. Only Apply uses it.
 	promoted map[topology.IncarnationID]*RecoveredState
 	// preloaded is set if the shards were loaded from a file and no topology has been applied yet.
@@ -54,25 +61,30 @@ type Table struct {
 // New returns a table without shards. Open adds them once the node knows its cluster.
 func New(opts Options) *Table {
 	opts.ColdKeys = cmp.Or(opts.ColdKeys, shard.PrefetchMinKeys)
+	handles := shard.NewList()
 	return &Table{
 		Topology: topology.NewStore(topology.SingleNode(&topology.Slots{})),
-		Memory:   shard.NewMemory(), Counters: &engine.NodeCounters{ID: opts.Seed}, opts: opts,
+		Memory:   shard.NewMemory(handles), Counters: &engine.NodeCounters{ID: opts.Seed}, opts: opts, handles: handles,
 	}
 }
 
-// Len returns the number of shards in the cluster.
-func (tb *Table) Len() int { return len(tb.handles) }
+// Len returns the number of shards in the latest topology.
+func (tb *Table) Len() int { return tb.Topology.Load().Shards() }
 
-// Get returns the handle of a shard, which must be less than Len.
-func (tb *Table) Get(index int) *shard.Handle { return tb.handles[index] }
+// Get returns the handle of a shard that is in one of the topologies applied so far.
+func (tb *Table) Get(index int) *shard.Handle { return tb.handles.Get(index) }
 
-// All returns the handles of all shards, indexed by shard number. The caller must not modify the result.
-func (tb *Table) All() []*shard.Handle { return tb.handles }
+// All returns all handles, indexed by shard number. It may include shards that are in no topology yet, such as the
+// child of a running split. The caller must not modify the result.
+func (tb *Table) All() []*shard.Handle { return tb.handles.All() }
+
+// List returns the growing list behind Get and All. The caller must not append to it.
+func (tb *Table) List() *shard.List { return tb.handles }
 
 // Local iterates over the numbers and handles of the shards whose commands run on this node.
 func (tb *Table) Local() iter.Seq2[int, *shard.Handle] {
 	return func(yield func(int, *shard.Handle) bool) {
-		for i, h := range tb.handles {
+		for i, h := range tb.All() {
 			if h.RemotePrimary() == 0 && !yield(i, h) {
 				return
 			}

@@ -15,7 +15,7 @@ import (
 func (tb *Table) Tick(now int64, budget time.Duration) {
 	end := time.Now().Add(budget)
 	keys, unfinished := int64(0), []*shard.Handle(nil)
-	for _, h := range tb.handles {
+	for _, h := range tb.All() {
 		h.SampleBusy()
 		ran, hasMore := h.TryTick(now)
 		if !ran {

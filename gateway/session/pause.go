@@ -52,9 +52,7 @@ func (srv *Server) UnpauseClients() {
 
 // syncShardPause propagates the pause state to the shards, because keys do not expire during a pause.
 func (srv *Server) syncShardPause() {
-	for _, h := range srv.Env.Shards.All() {
-		h.SyncPause(func() bool { return srv.pause.current.Load() != nil })
-	}
+	srv.Env.Shards.SyncPause(func() bool { return srv.pause.current.Load() != nil })
 }
 
 func (srv *Server) resumePaused() {

@@ -202,7 +202,7 @@ func (sv *Saver) Status() SaveStatus {
 // StartCheckpoint starts compacting the node's on-disk log, for BGREWRITEAOF. It returns false if a checkpoint is
 // already in progress.
 func (sv *Saver) StartCheckpoint() bool {
-	return sv.opts.Storage.StartCheckpoint(sv.env.Shards.All(), sv.opts.CommandCount)
+	return sv.opts.Storage.StartCheckpoint(sv.env.Shards.List(), sv.opts.CommandCount)
 }
 
 // saveRetryDelay is how long save points are suspended after a failed save.

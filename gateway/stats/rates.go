@@ -17,8 +17,8 @@ type Rates struct {
 func (r *Rates) Update(counts []uint64, seconds float64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if len(r.counts) != len(counts) {
-		r.counts, r.rates = counts, make([]float64, len(counts))
+	for i := len(r.counts); i < len(counts); i++ {
+		r.counts, r.rates = append(r.counts, counts[i]), append(r.rates, 0)
 	}
 	for i, n := range counts {
 		r.rates[i] += smoothing * (float64(n-min(n, r.counts[i]))/seconds - r.rates[i])

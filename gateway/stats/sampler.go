@@ -79,8 +79,9 @@ func (s *Sampler) recordHistory(now int64, clients int) {
 		Errors:  float64(totals.Errors.Load()),
 		BytesIn: float64(totals.NetIn.Load()), BytesOut: float64(totals.NetOut.Load()), CPU: (system + user).Seconds(),
 	}
-	shardCommands := make([]uint64, s.env.Shards.Len())
-	for i, h := range s.env.Shards.All() {
+	shards := s.env.Shards.All()
+	shardCommands := make([]uint64, len(shards))
+	for i, h := range shards {
 		shardCommands[i] = h.Stats().CommandCount.Load()
 	}
 	s.ShardRates.Update(shardCommands, float64(max(now-before.at, 1))/1000)

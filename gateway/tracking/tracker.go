@@ -277,8 +277,9 @@ func (t *Tracker) updateTrackAll(done func()) {
 		return
 	}
 	var pendingShards countdown
-	pendingShards.start(t.env.Shards.Len(), done)
-	for _, h := range t.env.Shards.All() {
+	shards := t.env.Shards.All()
+	pendingShards.start(len(shards), done)
+	for _, h := range shards {
 		h.SyncBroadcastTracking(pendingShards.done)
 	}
 }

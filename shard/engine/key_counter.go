@@ -40,8 +40,8 @@ func (c *KeyCounter) Keys(db, wantOpen int) (n int64, ok bool) {
 		return 0, false
 	}
 	for range maxReadAttempts {
-		if n, ok = c.trySum(db); ok {
-			return n, c.open.Load() == int64(wantOpen)
+		if n, open, ok := c.trySum(db); ok {
+			return n, open == int64(wantOpen)
 		}
 	}
 	return 0, false
@@ -90,23 +90,24 @@ func (c *KeyCounter) trySnapshot() (counts KeyCounts, ok bool) {
 	return counts, changes() == counts.Changes
 }
 
-// trySum adds up the stripes' counts for one database. Like a seqlock reader, it reads each stripe's state before and
-// after, and ok is true only if all were clean and none has changed.
-func (c *KeyCounter) trySum(db int) (n int64, ok bool) {
+// trySum adds up the stripes' counts for one database, and counts the open shards. Like a seqlock reader, it reads each
+// stripe's state before and after, and ok is true only if all were clean and none has changed.
+func (c *KeyCounter) trySum(db int) (n, open int64, ok bool) {
 	var seen [keyCounterStripes]uint64
 	for i := range c.stripes {
 		stripe := &c.stripes[i]
 		if seen[i] = stripe.state.Load(); seen[i]&dirtyMask != 0 {
-			return 0, false
+			return 0, 0, false
 		}
 		n += stripe.keys[db].Load()
 	}
+	open = c.open.Load()
 	for i := range c.stripes {
 		if c.stripes[i].state.Load() != seen[i] {
-			return 0, false
+			return 0, 0, false
 		}
 	}
-	return n, true
+	return n, open, true
 }
 
 // shardKeyCounts is a shard's contribution to the node's KeyCounter.
@@ -118,10 +119,12 @@ type shardKeyCounts struct {
 	keys    [keyspace.Databases]int64
 }
 
-// Register adds a shard to the counter. The shard must be open and empty.
+// Register adds a shard to the counter. The shard must be empty.
 func (c *KeyCounter) Register(shard int, e *Engine) {
-	e.keyCounts = shardKeyCounts{stripe: &c.stripes[shard%keyCounterStripes], counter: c, open: true}
-	c.open.Add(1)
+	e.keyCounts = shardKeyCounts{stripe: &c.stripes[shard%keyCounterStripes], counter: c, open: !e.Closed()}
+	if !e.Closed() {
+		c.open.Add(1)
+	}
 	e.KS.DirtyCounts, e.KS.BeforeCountChange = 0, e.keyCounts.markDirty
 }
 

@@ -47,7 +47,7 @@ type Disk interface {
 
 // Options holds the dependencies of a Manager.
 type Options struct {
-	Shards    []*shard.Handle
+	Shards    *shard.List
 	Peers     Peers
 	Disk      Disk
 	Clock     *clock.Clock

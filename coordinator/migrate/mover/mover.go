@@ -34,7 +34,7 @@ type mover struct {
 }
 
 func newMover(m *Manager, shard int) *mover {
-	mv := &mover{Manager: m, shard: shard, handle: m.opts.Shards[shard]}
+	mv := &mover{Manager: m, shard: shard, handle: m.opts.Shards.Get(shard)}
 	mv.in.wake = make(chan struct{}, 1)
 	return mv
 }

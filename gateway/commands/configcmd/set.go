@@ -118,9 +118,6 @@ func (h *handlers) resetLocalStats(srv *session.Server) {
 	srv.Stats.Reset()
 	srv.Metrics.Reset()
 	srv.Env.Scripts.ResetStats()
-	resets := srv.Env.Shards.Counters.Reset()
-	for _, shard := range srv.Env.Shards.All() {
-		shard.ResetCounters(resets)
-	}
+	srv.Env.Shards.ResetCounters()
 	h.info.ResetKeyCounters()
 }

@@ -172,7 +172,7 @@ func debugForPeer(srv *session.Server, args [][]byte, w *reply.Writer) {
 // debugLocalNode applies a cluster-wide DEBUG subcommand to this node. See debugIsClusterWide.
 func debugLocalNode(srv *session.Server, args [][]byte) {
 	if handler.EqualFold(args[1], "set-active-expire") {
-		setActiveExpire(srv, leadingInt(args[2]) != 0)
+		srv.Env.Shards.SetActiveExpiry(leadingInt(args[2]) != 0)
 		return
 	}
 	if handler.EqualFold(args[1], "set-disable-deny-scripts") {
@@ -182,7 +182,7 @@ func debugLocalNode(srv *session.Server, args [][]byte) {
 	if handler.EqualFold(args[1], "pause-cron") {
 		paused := leadingInt(args[2]) != 0
 		srv.PauseReaping(paused)
-		setActiveExpire(srv, !paused)
+		srv.Env.Shards.SetActiveExpiry(!paused)
 		return
 	}
 	if handler.EqualFold(args[1], packedThresholdName) {
@@ -191,9 +191,13 @@ func debugLocalNode(srv *session.Server, args [][]byte) {
 		return
 	}
 	// The remaining subcommands are RELOAD and LOADAOF.
-	for i, h := range srv.Env.Shards.All() {
+	for i, h := range srv.Env.Shards.Local() {
 		h.Reload(func(ks *keyspace.Keyspace) *keyspace.Keyspace {
 			slots := srv.Env.Topology.Load().Slots
+			_, have, _ := ks.Params()
+			if _, want := slots.Range(i); have != want { // The shard is about to apply a split.
+				return nil
+			}
 			reloaded, err := dump.RoundTrip(ks, i, slots, srv.Env.Config.Load(), srv.Env.Clock.Now())
 			if err != nil {
 				slog.Error("DEBUG RELOAD round trip failed; shard left unchanged", "shard", i, "error", err)
@@ -201,12 +205,6 @@ func debugLocalNode(srv *session.Server, args [][]byte) {
 			}
 			return reloaded
 		})
-	}
-}
-
-func setActiveExpire(srv *session.Server, on bool) {
-	for _, h := range srv.Env.Shards.All() {
-		h.SetActiveExpiry(on)
 	}
 }
 

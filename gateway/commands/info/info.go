@@ -201,7 +201,7 @@ func (rp *Reporter) infoFenced(s *session.Session, r *session.LocalCall, replies
 		out: make([]byte, 0, typicalInfoBytes),
 	}
 	topo := s.Server.Env.Topology.Load()
-	for i, h := range s.Server.Env.Shards.All() {
+	for i, h := range s.Server.Env.Shards.All()[:topo.Shards()] {
 		if topo.IsLocal(i) && h.TryLockSpin() {
 			h.View().AddStatsTo(&w.portStats)
 			h.Unlock()

@@ -70,9 +70,7 @@ func (a *applier) apply(s *config.Snapshot) {
 			l.Record(stats.EvictionDelEvent, longest, threshold)
 		})
 	}
-	for _, h := range env.Shards.All() {
-		h.SetConfig(s.Engine)
-	}
+	env.Shards.SetConfig(s.Engine)
 	a.Upstream.Changed()
 	srv.EvictClients()
 	a.Memory.Broadcast(false)

@@ -58,7 +58,7 @@ var ErrRunning = errors.New("a checkpoint is already in progress")
 // Checkpoint takes a checkpoint of each shard on this node in turn, while the shards keep serving, and then removes the
 // part of the log that is no longer needed. If a shard arrives or leaves during the round, nothing is removed.
 // commandCount is used as shard.SnapshotOptions.CommandCount.
-func (s *Store) Checkpoint(ctx context.Context, shards []*shard.Handle, commandCount func() uint64) error {
+func (s *Store) Checkpoint(ctx context.Context, shards *shard.List, commandCount func() uint64) error {
 	state := &s.checkpoints
 	if !state.running.TryLock() {
 		return ErrRunning
@@ -96,7 +96,7 @@ func CheckpointPromoted(ctx context.Context, s *Store, shards []*shard.Handle, c
 }
 
 func (s *Store) checkpointAll(
-	ctx context.Context, shards []*shard.Handle, commandCount func() uint64,
+	ctx context.Context, shards *shard.List, commandCount func() uint64,
 ) (bytes int64, keys int, err error) {
 	complete := false               // every shard has a checkpoint from this round
 	failed := s.syncer.syncFailed() // checked before rotating, so that the last segment is newer than the failure
@@ -117,8 +117,8 @@ func (s *Store) checkpointAll(
 		}
 	}
 	var written []checkpointMeta
-	done := make([]bool, len(shards))
-	for _, h := range shards {
+	done := map[int]bool{}
+	for _, h := range shards.All() {
 		meta, size, err := s.checkpoint(ctx, h, commandCount)
 		switch {
 		case errors.Is(err, shard.ErrShardMoved):
@@ -139,7 +139,7 @@ func (s *Store) checkpointAll(
 	if err != nil {
 		return 0, 0, err
 	}
-	for _, h := range shards {
+	for _, h := range shards.All() { // A split may have added a shard in the meantime.
 		if state := h.State(); state.Closed == done[h.Index] || state.Importing {
 			// The shard has closed since its checkpoint, is open without one, or is arriving. Its data may be only in
 			// the log.

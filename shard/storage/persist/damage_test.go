@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/bench/slowtest"
+	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/storage/changelog"
 	"github.com/troupedb/troupe/shard/storage/persist"
 	"github.com/troupedb/troupe/shard/storage/vfs"
@@ -182,7 +183,7 @@ func failSync(t *testing.T, dropped bool) {
 	if dropped {
 		zeroLogTail(n.fs)
 	}
-	if err := n.store.Checkpoint(t.Context(), n.Shards, func() uint64 {
+	if err := n.store.Checkpoint(t.Context(), shard.NewList(n.Shards...), func() uint64 {
 		if dropped && n.Log.Committed() != committed {
 			t.Error("the log was committed before all shards were on disk")
 		}

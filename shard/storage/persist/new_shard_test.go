@@ -1,0 +1,34 @@
+package persist_test
+
+import (
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"testing"
+
+	"github.com/troupedb/troupe/shard"
+	"github.com/troupedb/troupe/shard/storage/vfs"
+)
+
+// A shard that is added during a checkpoint round has no checkpoint, so the round must keep the log.
+func TestShardAddedDuringCheckpointSurvivesCrash(t *testing.T) {
+	n := &node{t: t, rand: rand.New(rand.NewPCG(1, 1)), fs: vfs.NewMemory()}
+	n.start()
+	for range 400 {
+		n.RandomOp()
+	}
+	n.ResolveAll(true)
+	list := shard.NewList(slices.Clone(n.Shards[:shards-1])...)
+	addShard := sync.OnceValue(func() uint64 {
+		list.Append(n.Shards[shards-1])
+		return 0
+	})
+	if err := n.store.Checkpoint(t.Context(), list, addShard); err != nil {
+		t.Fatal(err)
+	}
+	defer n.store.Close()
+	n.Log.Flush()
+	n.committed, n.fs = n.Log.Committed(), n.fs.AfterProcessExit()
+	n.start()
+	n.store.Close()
+}
