@@ -23,7 +23,7 @@ const (
 	NotIsolated       Kind = "not isolated"       // a key changed within a transaction, or after its WATCH
 	StaleRead         Kind = "stale read"         // a string was read after it had been overwritten
 	Cycle             Kind = "dependency cycle"   // no serial order agrees with the replies and with real time
-	WrongTotal        Kind = "wrong total"        // the accounts do not add up
+	WrongTotal        Kind = "wrong total"        // the accounts or the keys do not add up
 	NotAPrefix        Kind = "not a prefix"       // a rollback undid a write but kept a later one
 	MissedMessage     Kind = "missed message"     // a subscriber stayed connected but did not receive a message
 	MessageOrder      Kind = "message order"      // a message arrived after one that was published after its reply

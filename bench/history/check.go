@@ -51,6 +51,7 @@ func (h *History) Check(options CheckOptions) []Anomaly {
 	c.checkQueues()
 	c.checkRing()
 	c.checkGroups()
+	c.checkGenerations()
 	c.checkCycles()
 	return c.anomalies
 }

@@ -73,6 +73,14 @@ var checkCases = []struct {
 	want     Kind
 	build    func(b *builder)
 }{
+	{name: "a flush misses a shard", want: Torn, build: func(b *builder) {
+		b.done(step{kind: stepReplaceKeys, key: "1"})
+		b.end(saw(stepKeys, "1", "", "old:1 new:1"))
+	}},
+	{name: "a count misses a shard", want: WrongTotal, build: func(b *builder) {
+		b.done(step{kind: stepReplaceKeys, key: "1"})
+		b.end(step{kind: stepKeyCount, key: "1", version: generationKeys - 1, observed: true})
+	}},
 	{name: "unknown writes happen late or never", build: func(b *builder) {
 		b.add(Unknown, app("x", "late"), app("y", "late"))
 		b.add(Unknown, app("x", "never"))

@@ -155,6 +155,11 @@ const (
 	stepMove     // moves an element to key; the reply gives value, which is "" after a timeout
 	stepContents // the reply gives all values
 
+	// Steps on a whole database, whose number is in key.
+	stepReplaceKeys // replaces all keys
+	stepKeys        // the reply gives all keys in values
+	stepKeyCount    // the reply gives the number of keys in version
+
 	// The step on a channel.
 	stepPublish // publishes value; the reply gives the number of receivers in version
 
@@ -172,7 +177,7 @@ func (s *step) appends() bool {
 
 func (s *step) writes() bool {
 	switch s.kind {
-	case stepIncrement, stepSet, stepPush, stepMove, stepDeliver, stepAck:
+	case stepIncrement, stepSet, stepPush, stepMove, stepDeliver, stepAck, stepReplaceKeys:
 		return true
 	default:
 		return s.appends()

@@ -37,6 +37,7 @@ func runOnRedis(t *testing.T, addr string, requests int64, fault func(net.Conn, 
 	defer cancel()
 	var writes atomic.Int64
 	run, err := Start(ctx, Options{Seed: rand.Uint64(), Addrs: []string{addr}, Clients: 24, ThinkTime: time.Millisecond,
+		Workloads: AllWorkloads(),
 		Dial: func(ctx context.Context, addr string) (net.Conn, error) {
 			conn, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
 			return faultyConn{conn, &writes, fault}, err

@@ -25,7 +25,7 @@ type Options struct {
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
 	// Clients is the number of concurrent clients. The default is 12.
 	Clients int
-	// Workloads lists the workloads among which every client chooses. The default is all of them.
+	// Workloads lists the workloads among which every client chooses. The default is all except AllShards.
 	Workloads []Workload
 	// ThinkTime is the mean time between a client's operations. The default is 10 ms.
 	ThinkTime time.Duration
@@ -40,7 +40,7 @@ func (o Options) withDefaults() Options {
 		}
 	}
 	if len(o.Workloads) == 0 {
-		o.Workloads = AllWorkloads()
+		o.Workloads = defaultWorkloads()
 	}
 	o.Clients = cmp.Or(o.Clients, 12)
 	o.ThinkTime = cmp.Or(o.ThinkTime, 10*time.Millisecond)

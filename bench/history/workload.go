@@ -31,6 +31,8 @@ const (
 	ConsumerGroups Workload = "consumer-groups"
 	// PubSub publishes unique messages on a channel that has a subscriber at every node.
 	PubSub Workload = "pubsub"
+	// AllShards runs FLUSHDB, SWAPDB, KEYS, DBSIZE and SCAN in databases 1 to 3, whose contents it replaces.
+	AllShards Workload = "all-shards"
 )
 
 // A generator produces the operations of a workload.
@@ -54,7 +56,14 @@ var workloads = map[Workload]generator{
 	Ring:           {turn: ringTurn, setUp: createRing, audit: auditRing},
 	ConsumerGroups: {turn: consumerGroupsTurn, setUp: createGroups, audit: auditGroups},
 	PubSub:         {turn: publishTurn},
+	AllShards:      {turn: allShardsTurn, setUp: createGenerations, audit: auditGenerations},
 }
 
 // AllWorkloads returns every workload, in alphabetical order.
 func AllWorkloads() []Workload { return slices.Sorted(maps.Keys(workloads)) }
+
+// defaultWorkloads omits AllShards, because its commands stop a client whenever any shard is unavailable. Few other
+// operations would then run during a fault.
+func defaultWorkloads() []Workload {
+	return slices.DeleteFunc(AllWorkloads(), func(w Workload) bool { return w == AllShards })
+}
