@@ -35,6 +35,7 @@ var allowedInfoDifferences = map[string]string{
 	"troupe|help":             "Troupe only",
 	"troupe|import":           "Troupe only",
 	"troupe|move":             "Troupe only",
+	"troupe|split":            "Troupe only",
 	"troupe|rebalance":        "Troupe only",
 	"troupe|recover":          "Troupe only",
 	"troupe|status":           "Troupe only",

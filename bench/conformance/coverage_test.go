@@ -30,6 +30,7 @@ var uncoveredCommands = map[string]string{
 	"troupe|help":             "Troupe only; has its own unit test",
 	"troupe|import":           "Troupe only; tested in bench/robustness",
 	"troupe|move":             "Troupe only; has its own unit test",
+	"troupe|split":            "Troupe only; has its own unit test",
 	"troupe|rebalance":        "Troupe only; has its own unit test",
 	"troupe|recover":          "Troupe only; has its own unit test",
 	"troupe|status":           "Troupe only; has its own unit test",

@@ -32,8 +32,9 @@ type cluster struct {
 	runNode     RunNode
 	journal     *journal
 	random      *rand.Rand
-	slots       *topology.Slots
-	sharedLoops int // see Node.SharedLoops
+	slots       *topology.Slots // the initial ranges
+	shards      int             // the number of shards when the cluster last settled
+	sharedLoops int             // see Node.SharedLoops
 	net         *memnet.Net
 	clients     *memnet.Process // the network of the clients and the operator, which no fault affects
 	machines    []*machine
@@ -161,7 +162,7 @@ func (c *cluster) settle() bool {
 		for _, m := range c.running() {
 			status, err := c.status(m)
 			if err == nil {
-				err = c.checkSettled(status)
+				c.shards, err = len(status.Shards), c.checkSettled(status)
 			}
 			if err != nil {
 				return fmt.Errorf("%s reports: %w", m, err)

@@ -65,7 +65,7 @@ func moveShards(c *cluster) {
 
 // requestMove asks for a random shard to be moved to a random node, and returns that node.
 func (c *cluster) requestMove() (target *machine) {
-	shard, target := c.random.IntN(c.slots.Shards()), pick(c.random, c.dataNodes())
+	shard, target := c.random.IntN(c.shards), pick(c.random, c.dataNodes())
 	c.request(target, "TROUPE", "MOVE", strconv.Itoa(shard), target.name)
 	return target
 }

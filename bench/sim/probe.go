@@ -56,7 +56,15 @@ type layout struct {
 // balancedLayout rebalances the cluster, so that every data node has shards, and returns its layout. It returns false
 // if the run has failed.
 func (c *cluster) balancedLayout() (l layout, ok bool) {
-	ok = c.rebalance() && c.retry("the status", func() (err error) {
+	if !c.rebalance() {
+		return l, false
+	}
+	return c.currentLayout()
+}
+
+// currentLayout is like balancedLayout, but moves no shards.
+func (c *cluster) currentLayout() (l layout, ok bool) {
+	ok = c.retry("the status", func() (err error) {
 		l.status, err = c.status(c.running()[0])
 		return err
 	})

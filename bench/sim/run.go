@@ -40,7 +40,9 @@ type Options struct {
 	Scenario *Scenario
 	Seed     uint64
 	RunNode  RunNode
-	Dir      string // an existing directory on the real file system, for FaultsFile, LogFile and HistoryFile
+	// Splits makes a shard split before the first fault, and another as each fault begins.
+	Splits bool
+	Dir    string // an existing directory on the real file system, for FaultsFile, LogFile and HistoryFile
 }
 
 // Run starts a cluster, injects faults while clients use it, and checks the clients' history. It returns an error if
@@ -77,6 +79,9 @@ func (c *cluster) runWorkload(o Options) error {
 		Seed: o.Seed, Dial: c.clients.Dial, ThinkTime: thinkTime, Timeout: clientTimeout,
 		Clients: cmp.Or(c.scenario.clients, defaultClients),
 	}
+	if c.scenario.allShards {
+		options.Workloads = history.AllWorkloads()
+	}
 	for _, m := range c.machines {
 		options.Addrs = append(options.Addrs, m.addr(ClientPort))
 	}
@@ -86,7 +91,7 @@ func (c *cluster) runWorkload(o Options) error {
 	if err != nil {
 		return fmt.Errorf("start the clients: %w", err)
 	}
-	c.injectFaults()
+	c.injectFaults(o.Splits)
 	ctx, cancel := context.WithTimeout(context.Background(), settleTimeout)
 	defer cancel()
 	if c.journal.err() != nil {
@@ -100,11 +105,18 @@ func (c *cluster) runWorkload(o Options) error {
 }
 
 // injectFaults injects one fault at a time, and lets the cluster recover after each.
-func (c *cluster) injectFaults() {
+func (c *cluster) injectFaults(splits bool) {
+	inject := anyOf(c.scenario.faults...)
+	if splits {
+		if completeSplit(c); !c.settle() {
+			return
+		}
+		inject = splitAnd(inject)
+	}
 	for range cmp.Or(c.scenario.faultCount, defaultFaultCount) {
 		time.Sleep(c.between(200*time.Millisecond, time.Second))
 		began := time.Now()
-		pick(c.random, c.scenario.faults)(c)
+		inject(c)
 		recovered := c.journal.err() == nil && c.settle()
 		if !c.scenario.staysHealthy {
 			c.outages = append(c.outages, period{began, time.Now().Add(redialTime)})

@@ -17,6 +17,7 @@ type Scenario struct {
 
 	faults       []fault
 	staysHealthy bool     // none of the faults is a failure, so no published message may be lost or reordered
+	allShards    bool     // the clients also run history.AllShards
 	refusals     []string // see history.CheckOptions
 	// faultCount and clients override the defaults if they are not 0.
 	faultCount, clients int
@@ -33,6 +34,11 @@ var (
 	}
 	changes   = []fault{gracefulRestart, onSlowLinks(gracefulRestart), moveShards, addNode, drainNode, crashDuringMove}
 	oneAtOnce = slices.Concat(crashes, partitions, changes)
+
+	crashesInSplits = []fault{
+		crashSourceOfSplit, crashTargetOfSplit, onSlowLinks(crashSourceOfSplit), onSlowLinks(crashTargetOfSplit),
+	}
+	allCrashesInSplits = append([]fault{splitAnd(crashAll), afterCheckpoint(splitAnd(crashAll))}, crashesInSplits...)
 )
 
 // Scenarios lists all scenarios.
@@ -167,6 +173,29 @@ var Scenarios = []*Scenario{
 	{
 		Name: "shutdown-without-quorum", Nodes: []int{5}, ReplicationFactor: 2, Sync: "everysec",
 		faults: []fault{loseQuorumDuringShutdown}, clients: 2, faultCount: 1,
+	},
+	{
+		Name: "splits", Nodes: []int{1, 3, 4}, ReplicationFactor: 2, staysHealthy: true, allShards: true,
+		faults: []fault{splitShards, splitBehindStall}, clients: 16, faultCount: 2,
+	},
+	{Name: "splits-and-crashes", Nodes: []int{3, 4}, ReplicationFactor: 2, faults: crashesInSplits, allShards: true},
+	{Name: "splits-factor-3", Nodes: []int{3, 4}, ReplicationFactor: 3, faults: crashesInSplits},
+	{
+		Name: "splits-on-disk", Nodes: []int{3}, ReplicationFactor: 2, Sync: "always",
+		faults: allCrashesInSplits, allShards: true,
+	},
+	{Name: "splits-unreplicated", Nodes: []int{3}, ReplicationFactor: 1, Sync: "always", faults: allCrashesInSplits},
+	{
+		Name: "splits-on-one-node", Nodes: []int{1}, ReplicationFactor: 2, Sync: "everysec", allShards: true,
+		faults: []fault{crashSourceOfSplit, afterCheckpoint(crashSourceOfSplit), splitAnd(addNode)},
+	},
+	{
+		Name: "splits-during-recovery", Nodes: []int{3, 4}, ReplicationFactor: 2, Sync: "everysec",
+		faults: []fault{splitThroughout(anyOf(oneAtOnce...)), splitThroughout(failOverInTurn)}, faultCount: 2,
+	},
+	{
+		Name: "splits-and-blackouts", Nodes: []int{3}, ReplicationFactor: 2, Sync: "everysec", MayLoseLogTails: true,
+		faults: []fault{blackoutDuringSplit}, faultCount: 1,
 	},
 	// A node without replicas returns from a partition with prepared transactions. WATCH also fails here for long
 	// enough to show whether the next EXEC commits unguarded.

@@ -22,6 +22,7 @@ import (
 var (
 	firstSeed = flag.Uint64("seed", 1, "the first seed of each scenario")
 	seeds     = flag.Uint64("seeds", 2, "the number of seeds of each scenario")
+	splits    = flag.Bool("splits", false, "split shards in every run, instead of only in those with even seeds")
 	keep      = flag.Bool("keep", false, "keep the files of runs that pass")
 	outputDir = flag.String("out", os.TempDir(), "the `directory` in which each run gets a directory for its files")
 	hangAfter = flag.Duration("hang-after", 3*time.Minute, "the real time after which a run's goroutines are dumped")
@@ -70,7 +71,7 @@ func runSeed(t *testing.T, s *sim.Scenario, seed uint64) {
 	}
 	if runErr != nil {
 		t.Errorf("%v\n%s\nTo run this seed again:\n\tgo test ./bench/sim -run 'TestScenarios/^%s$' -seed %d -seeds 1 "+
-			"-count 10", runErr, output[:min(len(output), maxReport)], s.Name, seed)
+			"-splits=%t -count 10", runErr, output[:min(len(output), maxReport)], s.Name, seed, *splits)
 	}
 	t.Log("The history, the faults and the logs are in ", dir)
 }
@@ -78,7 +79,7 @@ func runSeed(t *testing.T, s *sim.Scenario, seed uint64) {
 // childCommand returns the command that runs TestChild. When ctx is done, the process dumps its goroutines and exits.
 func childCommand(ctx context.Context, s *sim.Scenario, seed uint64, dir string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, os.Args[0], "-test.run=^TestChild$", "-child", s.Name, "-seed", fmt.Sprint(seed),
-		"-out", dir)
+		"-out", dir, fmt.Sprint("-splits=", *splits))
 	if coverDir := flag.Lookup("test.gocoverdir").Value.String(); coverDir != "" {
 		cmd.Args = append(cmd.Args, "-test.gocoverdir", coverDir)
 	}
@@ -101,7 +102,10 @@ func TestChild(t *testing.T) {
 		}
 	}()
 	synctest.Test(t, func(t *testing.T) {
-		err := sim.Run(sim.Options{Scenario: sim.Scenarios[i], Seed: *firstSeed, RunNode: runNode, Dir: *outputDir})
+		err := sim.Run(sim.Options{
+			Scenario: sim.Scenarios[i], Seed: *firstSeed, RunNode: runNode, Dir: *outputDir,
+			Splits: *splits || *firstSeed%2 == 0,
+		})
 		if err != nil {
 			t.Error(err)
 		} else {

@@ -63,7 +63,7 @@ func (p movePeers) SendFrame(to topology.MemberNumber, header, body []byte) {
 // the first topology is applied. switcher is nil if the node does not replicate.
 func (n *Node) newMovers(committer mover.Committer, switcher mover.Switcher) *mover.Manager {
 	m := mover.New(mover.Options{
-		Shards: n.Coordinator.Shards.List(), Peers: movePeers{n.peers}, Disk: n.storage,
+		Shards: n.Coordinator.Shards.List(), Peers: movePeers{n.peers}, Disk: n.storage, Log: n.storage.Log(),
 		Committer: committer, Switcher: switcher, Clock: n.Coordinator.Env.Clock,
 		CommandCount: n.CommandCount, OnPanic: n.Server.Stats.RecordPanic, Logger: n.log,
 	})

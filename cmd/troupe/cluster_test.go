@@ -257,6 +257,11 @@ func (f *fakeCluster) Recover(context.Context) error {
 func (f *fakeCluster) Move(_ context.Context, shard int, to topology.MemberNumber) error {
 	return f.record("move %d to %d", shard, to)
 }
+
+func (f *fakeCluster) Split(_ context.Context, shard int, to topology.MemberNumber) error {
+	return f.record("split %d to %d", shard, to)
+}
+
 func (f *fakeCluster) Links() []control.PeerLink { return nil }
 
 // startTestNode starts an in-process node and returns its port. If c is not nil, the node uses it as its cluster.

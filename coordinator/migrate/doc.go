@@ -20,4 +20,7 @@
 // the abort has been applied, because the commit may have been applied first. Both sides derive the decision from the
 // shard's assignment (see OutcomeOf). As a result, at most one side serves at any time, and however a move ends, the
 // primary has all acknowledged writes.
+//
+// A split is a move of a shard's upper slots to a new shard, which may be on the same node. In step 4, the source then
+// keeps the lower slots and reopens them at the new epoch.
 package migrate

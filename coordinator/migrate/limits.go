@@ -34,6 +34,9 @@ const (
 	ProposeInterval = 200
 	// SealTimeout is how long a shard may stay sealed before the move is aborted.
 	SealTimeout = 2000
+	// SplitWaitTimeout is how long the sealed parent of a split waits for its transactions to end. Unlike a move, a
+	// split cannot take along a transaction that is in doubt.
+	SplitWaitTimeout = 250
 	// StallTimeout is how long the source waits for an acknowledgement before it aborts the move.
 	StallTimeout = 20_000
 	// FirstResponseTimeout applies instead of StallTimeout until the target has responded, so that a node that is

@@ -105,6 +105,9 @@ func (s *Source) Chunk(chunk []byte, done bool, err error, p engine.Progress, no
 	case err != nil:
 		s.abort(err.Error(), now)
 		return s.takeActions()
+	case chunk == nil && s.phase == sealed && s.initial.SplitAt != 0 && now-s.sealedAt >= SplitWaitTimeout:
+		s.abort("a script or transaction on the shard has not finished", now)
+		return s.takeActions()
 	case chunk == nil:
 		s.nextRequestAt = now + PollInterval
 	default:

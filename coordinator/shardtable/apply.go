@@ -41,6 +41,7 @@ func (tb *Table) Apply(topo *topology.Topology, replicas Replicas) bool {
 		tb.opts.System.Logger().Error("cannot start a new shard; topology not applied", "error", err)
 		return false
 	}
+	tb.holdParents(prev, topo)
 	tb.Topology.Advance(topo)
 	if tb.opts.Log != nil {
 		tb.opts.Log.EnablePatches(keyspace.MinPatchBytes)
@@ -73,8 +74,22 @@ func (tb *Table) Apply(topo *topology.Topology, replicas Replicas) bool {
 			h.Reassign(func(t shard.Transition) { tb.openShard(h, t, arrival) })
 		}
 	}
+	if first { // The disk may hold the child of a split that the restart has aborted.
+		unfinished := tb.claimRecovered(topo.Shards())
+		unfinished.discard()
+	}
 	tb.preloaded = false
 	return true
+}
+
+// holdParents stops routing commands to the local shards that have split between prev and topo, until they reopen.
+// Otherwise a parent could refuse one command of the new epoch and then run the client's next.
+func (tb *Table) holdParents(prev, topo *topology.Topology) {
+	for i, before := range prev.Assignments {
+		if before.SplitAt != 0 && prev.IsLocal(i) && topo.AssignmentOf(i).Epoch != before.Epoch {
+			tb.Get(i).SetRemotePrimary(notServed)
+		}
+	}
 }
 
 // notServed is the remote primary of a shard that no node is known to serve. A shard.Handle treats 0 as local.
@@ -88,18 +103,13 @@ type shardArrival struct {
 	promoted      *RecoveredState // the state of the previous primary after a failover or switchover, or nil
 }
 
-// openShard opens a shard for which this node has become the primary. The shard starts with recovered data, with data
-// imported by a move, or empty.
-//
-// If expected data is missing, the shard stays closed and clients get errors, because an empty shard would return wrong
-// results. Three invariants should prevent that: only the source proposes to commit a move, it does so only once the
-// target holds all data, and nodes report only what is on their disks. The remedy is to restart the node, after which
-// the catalog treats the data as lost.
+// openShard opens a shard for which this node has become the primary, or reopens the parent of a split.
 //
 // If the assignment's epoch has been superseded by the time openShard runs, the shard is not opened, because the
 // message for the newer topology will follow.
 func (tb *Table) openShard(h *shard.Handle, t shard.Transition, arrival shardArrival) {
-	if tb.Topology.Load().Assignments[h.Index].Epoch != arrival.Epoch {
+	topo := tb.Topology.Load()
+	if topo.Assignments[h.Index].Epoch != arrival.Epoch {
 		t.AbortImport(arrival.SourceMoveID)
 		if arrival.FromSwitchover() {
 			recovered := arrival.promoted.ClaimShard(h.Index)
@@ -107,11 +117,30 @@ func (tb *Table) openShard(h *shard.Handle, t shard.Transition, arrival shardArr
 		}
 		return
 	}
-	if t.Serves(arrival.Epoch) {
-		h.SetRemotePrimary(0)
-		return
+	switch _, count := topo.Range(h.Index); {
+	case t.Serves(arrival.Epoch):
+	case !arrival.firstTopology && arrival.SinceEpoch < arrival.Epoch && t.WasSplit(arrival.Epoch, count):
+		t.Narrow(count)
+		t.Open(arrival.Epoch)
+	default:
+		t.Close() // If the shard is still open from an earlier epoch, it has missed the changes since.
+		if !tb.installData(h, t, arrival, topo.Slots) {
+			return
+		}
+		t.Open(arrival.Epoch)
 	}
-	t.Close() // If the shard is still open from an earlier epoch, it has missed the changes since.
+	h.SetRemotePrimary(0)
+}
+
+// installData gives a closed shard its recovered data or the data imported by a move, or clears it. It reports whether
+// the shard may open.
+//
+// If expected data is missing, the shard stays closed and clients get errors, because an empty shard would return wrong
+// results. Three invariants should prevent that: only the source proposes to commit a move, it does so only once the
+// target holds all data, and nodes report only what is on their disks. The remedy is to restart the node, after which
+// the catalog treats the data as lost.
+func (tb *Table) installData(h *shard.Handle, t shard.Transition, arrival shardArrival, slots *topology.Slots) bool {
+	first, count := slots.Range(h.Index)
 	recovered, origin := tb.claimRecovered(h.Index), changelog.Retained
 	if arrival.promoted != nil {
 		recovered.discard() // The data on disk is out of date.
@@ -127,6 +156,7 @@ func (tb *Table) openShard(h *shard.Handle, t shard.Transition, arrival shardArr
 	switch {
 	case arrival.preloaded:
 	case recovered.Data != nil:
+		recovered.Data.Narrow(count) // The data may be from before a split.
 		err = t.Adopt(recovered.Data, origin, tb.opts.Clock.UnixMilli())
 	case t.HasImported(arrival.SourceMoveID):
 		err = t.FinishImport(tb.opts.Clock.UnixMilli())
@@ -134,19 +164,17 @@ func (tb *Table) openShard(h *shard.Handle, t shard.Transition, arrival shardArr
 		tb.opts.System.Logger().Error("stale replica does not hold this shard; shard restarts empty", "shard", h.Index)
 		fallthrough
 	case !resumes && (arrival.SourceMoveID == 0 || arrival.firstTopology):
-		t.Clear(tb.Topology.Load().Range(h.Index))
+		t.Clear(first, count)
 	default:
 		tb.opts.System.Logger().Error("data of assigned shard is missing; shard stays closed",
 			"shard", h.Index, "epoch", arrival.Epoch, "move", arrival.SourceMoveID, "bytes", t.ImportedBytes())
-		return
+		return false
 	}
 	if err != nil {
 		tb.opts.System.Logger().Error("cannot restore prepared transactions; shard stays closed", "shard", h.Index,
 			"error", err)
-		return
 	}
-	t.Open(arrival.Epoch)
-	h.SetRemotePrimary(0)
+	return err == nil
 }
 
 // claimRecovered returns the data that the node's disk holds for a shard. Later calls return nothing.

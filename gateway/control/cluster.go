@@ -25,6 +25,9 @@ type Cluster interface {
 	Remove(ctx context.Context, node topology.MemberNumber) error
 	// Move starts moving a shard to another node.
 	Move(ctx context.Context, shard int, to topology.MemberNumber) error
+	// Split starts moving the upper half of a shard's slots to a new shard on the given node, which may be the shard's
+	// primary. If to is 0, the cluster chooses the node.
+	Split(ctx context.Context, shard int, to topology.MemberNumber) error
 	// Links returns the connections between this node and its peers. It does not block.
 	Links() []PeerLink
 }

@@ -13,7 +13,7 @@ func (m *mover) execute(actions []migrate.Action) {
 	for _, a := range actions {
 		switch a := a.(type) {
 		case migrate.Send:
-			m.send(&a.Frame)
+			m.send(a.Frame)
 		case migrate.ProposeCommit:
 			if m.proposedAt == 0 {
 				m.proposedAt = time.Since(m.started)
@@ -28,25 +28,33 @@ func (m *mover) execute(actions []migrate.Action) {
 }
 
 // send sends a frame to the other side of the move. Delivery is not guaranteed.
-func (m *mover) send(f *migrate.Frame) {
+func (m *mover) send(f migrate.Frame) {
 	to := m.initial.Primary
-	body := f.Body
+	f.Shard = uint16(m.peerShard)
 	switch f.Kind {
 	case migrate.FrameChunk:
 		to = m.initial.MoveTarget
 	case migrate.FrameAck:
-		body = m.appendCommandCount(nil)
+		f.Body = m.appendCommandCount(nil)
 	}
-	m.opts.Peers.SendFrame(to, f.AppendHeader(nil), body)
+	if m.withinNode() {
+		m.deliver(to, f)
+	} else {
+		m.opts.Peers.SendFrame(to, f.AppendHeader(nil), f.Body)
+	}
 }
 
 // applyToShard performs an action on the shard. The shard may already have applied a newer topology in which this move
-// has ended (see coordinator.Node.ApplyTopology); in that case the shard is left unchanged.
+// has ended (see shardtable.Table.Apply); in that case the shard is left unchanged.
 func (m *mover) applyToShard(a migrate.Action) {
 	move, epoch := m.initial.MoveID, m.initial.Epoch
 	switch a := a.(type) {
 	case migrate.BeginExport:
-		m.handle.BeginExport(epoch, a.Move)
+		if at := m.initial.SplitAt; at != 0 {
+			m.handle.BeginSplit(epoch, a.Move, at)
+		} else {
+			m.handle.BeginExport(epoch, a.Move)
+		}
 	case migrate.ExportChunk:
 		m.pacer.pending = &a // see exportChunk
 	case migrate.Seal:

@@ -35,10 +35,13 @@ type events struct {
 	results     []shardResult
 }
 
-// assignmentUpdate holds a shard's assignment in the latest topology, together with this node's number.
+// assignmentUpdate holds a shard's assignment in the latest topology, and this node's role in its move.
 type assignmentUpdate struct {
 	topology.Assignment
-	self topology.MemberNumber
+	isSource, isTarget bool
+	// peerShard is the shard to which the other side's mover belongs. It differs from this side's only in a split,
+	// where the source's mover belongs to the parent and the target's to the child.
+	peerShard int
 }
 
 // receivedFrame is a frame received from another node.
@@ -54,7 +57,7 @@ type shardResult struct {
 
 	// Set by an import.
 	imported, complete bool
-	durable            bool // the imported data has been synced to disk
+	durable            bool // the imported data is on the disk and on the replicas
 
 	// Set by an export.
 	chunk    []byte

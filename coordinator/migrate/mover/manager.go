@@ -14,6 +14,7 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/migrate"
 	"github.com/troupedb/troupe/shard"
+	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
 // Committer records the outcome of shard moves in the catalog.
@@ -50,6 +51,7 @@ type Options struct {
 	Shards    *shard.List
 	Peers     Peers
 	Disk      Disk
+	Log       *changelog.Log // may be nil
 	Clock     *clock.Clock
 	Committer Committer // nil if the node is not in a cluster
 	Switcher  Switcher  // nil if the node does not replicate
@@ -116,16 +118,31 @@ func (m *Manager) ApplyTopology(topo *topology.Topology) {
 	if m.ctx.Err() != nil {
 		return
 	}
+	child, ofChild := topo.Shards(), assignmentUpdate{}
 	for i, a := range topo.Assignments {
-		mv := m.active[i]
-		if mv == nil && a.MoveTarget != 0 && (a.Primary == topo.Self || a.MoveTarget == topo.Self) {
-			mv = newMover(m, i)
-			m.active[i] = mv
-			m.wg.Go(mv.run)
+		update := assignmentUpdate{Assignment: a, peerShard: i}
+		if a.MoveTarget != 0 {
+			update.isSource, update.isTarget = a.Primary == topo.Self, a.MoveTarget == topo.Self
 		}
-		if mv != nil {
-			mv.in.setAssignment(assignmentUpdate{a, topo.Self})
+		if a.SplitAt != 0 {
+			ofChild = assignmentUpdate{Assignment: a, isTarget: update.isTarget, peerShard: i}
+			update.isTarget, update.peerShard = false, child
 		}
+		m.assign(i, update)
+	}
+	m.assign(child, ofChild)
+}
+
+// assign passes an update to a shard's mover, which it starts if necessary. The caller must hold m.mu.
+func (m *Manager) assign(shard int, update assignmentUpdate) {
+	mv := m.active[shard]
+	if mv == nil && (update.isSource || update.isTarget) {
+		mv = newMover(m, shard)
+		m.active[shard] = mv
+		m.wg.Go(mv.run)
+	}
+	if mv != nil {
+		mv.in.setAssignment(update)
 	}
 }
 
@@ -136,13 +153,17 @@ func (m *Manager) HandleFrame(from topology.MemberNumber, content []byte) error 
 	if err != nil {
 		return err
 	}
+	m.deliver(from, f)
+	return nil
+}
+
+func (m *Manager) deliver(from topology.MemberNumber, f migrate.Frame) {
 	m.mu.Lock()
 	mv := m.active[int(f.Shard)]
 	m.mu.Unlock()
 	if mv != nil {
 		mv.in.addFrame(from, f)
 	}
-	return nil
 }
 
 // PeerConnected is called on an event loop when a connection to a peer is established.

@@ -1,6 +1,7 @@
 package mover
 
 import (
+	"log/slog"
 	"sync/atomic"
 	"time"
 
@@ -26,6 +27,7 @@ type mover struct {
 	source     *migrate.Source // at most one of source and target is non-nil
 	target     *migrate.Target
 	initial    topology.Assignment // the shard's assignment when the move began
+	peerShard  int                 // see assignmentUpdate
 	startedAt  time.Time
 	sealedAt   atomic.Int64  // when the shard was sealed, in nanoseconds since Manager.started; 0 if not sealed
 	proposedAt time.Duration // when the commit was first proposed, relative to Manager.started; 0 if not proposed
@@ -75,7 +77,7 @@ func (m *mover) step(ev events) {
 		m.handleResult(&ev.results[i])
 	}
 	if s := m.source; s != nil {
-		if m.opts.Peers.Suspected(m.initial.MoveTarget) {
+		if !m.withinNode() && m.opts.Peers.Suspected(m.initial.MoveTarget) {
 			m.execute(s.Suspected(m.now()))
 		}
 		m.execute(s.Tick(m.now(), int(m.handle.Stats().ExportPendingBytes.Load())))
@@ -97,38 +99,53 @@ func (m *mover) handleAssignment(update assignmentUpdate) {
 			m.finish(update.Assignment)
 		}
 	}
-	if update.MoveTarget == 0 || m.source != nil || m.target != nil {
+	if m.source != nil || m.target != nil {
 		return
 	}
-	switch update.self {
-	case update.Primary:
-		m.begin(update.Assignment)
-		if switcher := m.opts.Switcher; switcher != nil && switcher.SwapRoles(m.ctx, m.shard, update.MoveTarget) {
+	switch {
+	case update.isSource:
+		m.begin(update)
+		switcher := m.opts.Switcher
+		if switcher != nil && update.SplitAt == 0 && switcher.SwapRoles(m.ctx, m.shard, update.MoveTarget) {
 			return // The switchover is done and the new topology has been applied.
 		}
 		m.source = migrate.NewSource(m.shard, update.Assignment, m.now())
 		m.execute(m.source.Begin(m.now()))
-	case update.MoveTarget:
-		m.begin(update.Assignment)
+	case update.isTarget:
+		m.begin(update)
 		m.target = migrate.NewTarget(m.shard, update.Assignment)
 		m.execute(m.target.Begin())
 	}
 }
 
-func (m *mover) begin(assignment topology.Assignment) {
-	m.initial, m.startedAt = assignment, time.Now()
+func (m *mover) begin(update assignmentUpdate) {
+	m.initial, m.peerShard, m.startedAt = update.Assignment, update.peerShard, time.Now()
 	m.sealedAt.Store(0)
 	m.proposedAt, m.pacer = 0, pacer{}
 	m.commandDelta() // Ignore commands that ran before the move.
-	m.opts.Logger.Info("shard move started", "shard", m.shard, "move", assignment.MoveID, "from", assignment.Primary,
-		"to", assignment.MoveTarget)
+	log, subject := m.logger()
+	log.Info(subject + " started")
+}
+
+// withinNode reports whether the current move is a split whose child stays on this node.
+func (m *mover) withinNode() bool { return m.initial.Primary == m.initial.MoveTarget }
+
+// logger returns a logger with the fields of the current move, and the words with which its messages begin.
+func (m *mover) logger() (log *slog.Logger, subject string) {
+	// A child always has a higher number than its parent.
+	log = m.opts.Logger.With("shard", min(m.shard, m.peerShard), "move", m.initial.MoveID, "from", m.initial.Primary,
+		"to", m.initial.MoveTarget)
+	if m.initial.SplitAt == 0 {
+		return log, "shard move"
+	}
+	return log.With("new_shard", max(m.shard, m.peerShard), "slot", m.initial.SplitAt), "shard split"
 }
 
 // finish logs the outcome of the current move and clears its state.
 func (m *mover) finish(current topology.Assignment) {
 	outcome := migrate.OutcomeOf(m.initial, current)
-	log := m.opts.Logger.With("shard", m.shard, "move", m.initial.MoveID, "from", m.initial.Primary,
-		"to", m.initial.MoveTarget, "outcome", outcome.String(), "duration", time.Since(m.startedAt))
+	log, subject := m.logger()
+	log = log.With("outcome", outcome.String(), "duration", time.Since(m.startedAt))
 	if s := m.source; s != nil {
 		st := s.Status()
 		log = log.With("keys", st.Keys, "bytes", st.Bytes)
@@ -146,9 +163,9 @@ func (m *mover) finish(current topology.Assignment) {
 	case m.target != nil && m.target.Err() != nil:
 		log.Error("shard moved without its data and remains closed", "error", m.target.Err())
 	case outcome == migrate.Committed || outcome == migrate.SwitchedOver:
-		log.Info("shard move complete")
+		log.Info(subject + " complete")
 	default:
-		log.Warn("shard move did not complete")
+		log.Warn(subject + " did not complete")
 	}
 	m.cancelProposal()
 	m.source, m.target = nil, nil
@@ -178,7 +195,7 @@ func (m *mover) handleFrame(received *receivedFrame) {
 }
 
 func (m *mover) handleResult(r *shardResult) {
-	if r.imported && r.complete && r.err == nil && !r.durable && m.opts.Disk.Durable() {
+	if r.imported && r.complete && r.err == nil && !r.durable && (m.opts.Disk.Durable() || m.withinNode()) {
 		m.syncImport(*r)
 		return
 	}
@@ -192,11 +209,19 @@ func (m *mover) handleResult(r *shardResult) {
 
 // syncImport syncs a completed import to disk and then queues its result again. The source drops its data once the move
 // commits, so without the sync a power loss could lose the whole shard instead of only the latest writes.
+//
+// Frames between nodes pass the output gate, so the target's replicas have the import before the source learns that it
+// is complete. Within one node there is no gate, so syncImport also waits for the replicas.
 func (m *mover) syncImport(r shardResult) {
 	r.durable = true
+	log := m.opts.Log
+	awaitReplicas := m.withinNode() && !log.Disabled()
 	m.wg.Go(func() {
-		if err := m.opts.Disk.Sync(); err != nil {
-			r.err = err
+		if m.opts.Disk.Durable() {
+			r.err = m.opts.Disk.Sync()
+		}
+		if r.err == nil && awaitReplicas {
+			r.err = log.AwaitCommit(m.ctx, log.Last())
 		}
 		m.in.addResult(r)
 	})

@@ -62,6 +62,7 @@ var allowedKeylessCommands = map[string]bool{
 	"acl|genpass":   true,
 	"script|exists": true, "script|flush": true, "script|kill": true, "function|kill": true,
 	"troupe|status": true, "troupe|drain": true, "troupe|remove": true, "troupe|move": true, "troupe|rebalance": true,
+	"troupe|split":   true,
 	"troupe|recover": true,
 }
 

@@ -81,6 +81,11 @@ func (f *fakeCluster) Recover(context.Context) error { return f.record("recover"
 func (f *fakeCluster) Move(_ context.Context, shard int, to topology.MemberNumber) error {
 	return f.record("move %d to %d", shard, to)
 }
+
+func (f *fakeCluster) Split(_ context.Context, shard int, to topology.MemberNumber) error {
+	return f.record("split %d to %d", shard, to)
+}
+
 func (f *fakeCluster) Links() []control.PeerLink { return f.links }
 
 func nodeID(n int) string { return strings.Repeat(strconv.Itoa(n), 40) }
@@ -271,6 +276,12 @@ func TestTroupeSubcommands(t *testing.T) {
 		{"TROUPE MOVE 3 node-1", "-ERR shard 3 cannot be moved because its node is down", ""},
 		{"TROUPE MOVE 4 node-1", "-ERR no such shard", ""},
 		{"TROUPE MOVE x node-1", "-ERR no such shard", ""},
+		{"TROUPE SPLIT 0", `\+OK`, "split 0 to 0"},
+		{"TROUPE SPLIT 0 node-1", `\+OK`, "split 0 to 1"},
+		{"TROUPE SPLIT 0 node-3", "-ERR node node-3 is down and cannot accept shards", ""},
+		{"TROUPE SPLIT 3", "-ERR shard 3 cannot be split because its node is down", ""},
+		{"TROUPE SPLIT 4", "-ERR no such shard", ""},
+		{"TROUPE SPLIT 0 node-1 node-2", "-ERR syntax error", ""},
 		{"TROUPE MOVE 1", `-ERR wrong number of arguments for 'troupe\|move' command`, ""},
 		{"TROUPE JUGGLE", "-ERR unknown subcommand 'JUGGLE'. Try TROUPE HELP.", ""},
 	} {

@@ -24,6 +24,7 @@ var troupeSpec = command.Spec{
 		&troupeHelpSpec,
 		&upstream.ImportSpec,
 		&troupeMoveSpec,
+		&troupeSplitSpec,
 		&troupeRebalanceSpec,
 		&troupeRecoverSpec,
 		&troupeStatusSpec,
@@ -89,6 +90,22 @@ var troupeMoveSpec = command.Spec{
 	Args: []command.Arg{
 		{Name: "shard", Type: command.ArgInteger},
 		{Name: "node", Type: command.ArgString},
+	},
+}
+
+var troupeSplitSpec = command.Spec{
+	Name:       "split",
+	Number:     611,
+	Group:      command.GroupServer,
+	Since:      version.First,
+	Summary:    "Moves the upper half of a shard's slots to a new shard while it continues to serve",
+	Complexity: "O(1) plus O(N) in the background, where N is the number of keys in the shard",
+	Arity:      -3,
+	Flags:      troupeFlags,
+	Route:      command.RouteLocal,
+	Args: []command.Arg{
+		{Name: "shard", Type: command.ArgInteger},
+		{Name: "node", Type: command.ArgString, Optional: true},
 	},
 }
 

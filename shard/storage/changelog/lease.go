@@ -72,6 +72,11 @@ func (l *Log) AwaitConfirmation(ctx context.Context) error {
 	if position == 0 {
 		return nil
 	}
+	return l.AwaitCommit(ctx, position)
+}
+
+// AwaitCommit flushes the log, and blocks until position is committed or ctx is done.
+func (l *Log) AwaitCommit(ctx context.Context, position uint64) error {
 	l.Flush()
 	for committed := l.Committed(); committed < position; committed = l.Committed() {
 		advanced := make(chan struct{})

@@ -1,0 +1,114 @@
+package sim
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/gateway/control"
+)
+
+// splitRequest is a split that the operator is about to ask for.
+type splitRequest struct {
+	source, target *machine
+	shard, shards  int // the shard to split, and the number of shards before the split
+}
+
+func (r splitRequest) command() []string {
+	return []string{"TROUPE", "SPLIT", strconv.Itoa(r.shard), r.target.name}
+}
+
+// chooseSplit chooses a shard and a node for its child, which may be the shard's primary. It prefers large shards,
+// because they have more of the clients' keys. It returns false if the run has failed.
+func (c *cluster) chooseSplit() (r splitRequest, ok bool) {
+	l, ok := c.currentLayout()
+	if !ok {
+		return r, false
+	}
+	slot, shards := c.random.IntN(topology.SlotCount), l.status.Shards
+	i := slices.IndexFunc(shards, func(s control.ShardStatus) bool { return s.FirstSlot <= slot && slot <= s.LastSlot })
+	return splitRequest{l.machines[shards[i].Primary], pick(c.random, c.dataNodes()), i, len(shards)}, true
+}
+
+// completeSplit splits a shard, and fails the run if no attempt succeeds.
+func completeSplit(c *cluster) {
+	r, ok := c.chooseSplit()
+	if !ok {
+		return
+	}
+	c.retry("a shard to split", func() error {
+		status, err := c.status(r.target)
+		if err != nil || len(status.Shards) > r.shards {
+			return err
+		}
+		if len(status.Moves) == 0 {
+			c.request(r.target, r.command()...)
+		}
+		return fmt.Errorf("there are still %d shards", r.shards)
+	})
+}
+
+func splitShards(c *cluster) {
+	for range 3 {
+		completeSplit(c)
+	}
+}
+
+// duringSplit starts a split, and calls f while it runs or just after it has ended.
+func (c *cluster) duringSplit(f func(splitRequest)) {
+	if r, ok := c.chooseSplit(); ok {
+		c.journal.event("shard %d of %d is on %s", r.shard, r.shards, r.source)
+		c.request(r.target, r.command()...)
+		time.Sleep(c.between(0, pick(c.random, []time.Duration{20, 60, 200})*time.Millisecond))
+		f(r)
+	}
+}
+
+// splitAnd returns a fault that injects f during a split.
+func splitAnd(f fault) fault {
+	return func(c *cluster) { c.duringSplit(func(splitRequest) { f(c) }) }
+}
+
+func crashSourceOfSplit(c *cluster) {
+	c.duringSplit(func(r splitRequest) { c.stopAndRestart([]*machine{r.source}, c.kill) })
+}
+
+func crashTargetOfSplit(c *cluster) {
+	c.duringSplit(func(r splitRequest) { c.stopAndRestart([]*machine{r.target}, c.kill) })
+}
+
+// splitBehindStall splits shards while one node is slow to learn of it.
+func splitBehindStall(c *cluster) {
+	c.stall(c.shuffled()[0], CatalogWatcher, c.between(0, 1500*time.Millisecond))
+	splitShards(c)
+}
+
+// blackoutDuringSplit cuts the power of all machines at a time when the cluster may have no recovery point.
+func blackoutDuringSplit(c *cluster) {
+	time.Sleep(3 * time.Second) // The initial data must be durable.
+	c.duringSplit(func(splitRequest) { c.stopAndRestart(c.shuffled(), c.cutPower) })
+}
+
+// splitThroughout returns a fault that asks for splits at random times during f and the recovery from it.
+func splitThroughout(f fault) fault {
+	return func(c *cluster) {
+		var requests sync.WaitGroup
+		for range 8 {
+			if r, ok := c.chooseSplit(); ok {
+				delay := c.between(0, 6*time.Second)
+				requests.Go(func() {
+					time.Sleep(delay)
+					c.request(r.target, r.command()...)
+				})
+			}
+		}
+		f(c)
+		requests.Wait()
+	}
+}
+
+// anyOf returns a fault that injects one of the given faults.
+func anyOf(faults ...fault) fault { return func(c *cluster) { pick(c.random, faults)(c) } }
