@@ -32,7 +32,10 @@ func TestUnevenSlotRanges(t *testing.T) {
 	for i := range keys {
 		expect(t, c, "OK", "SET", i, i)
 	}
-	eventually(t, "the shards to be balanced", func() bool { return status(t, c).Nodes[0].Shards == 3 })
+	eventually(t, "the shards to be balanced", func() bool {
+		st := status(t, c)
+		return len(st.Nodes) == 2 && st.Nodes[1].Shards > 0 && len(st.Planned)+len(st.Moves) == 0
+	})
 	expectAllSlotsAndKeys(t, node, c, keys)
 	expect(t, c, "OK", "SAVE")
 	node, c = start(1, 5, 11111, 0)

@@ -87,7 +87,7 @@ func rebalanceCommand(node *nodeClient) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "rebalance",
 		Short: "Spread the shards evenly across the nodes",
-		Long: "Starts a rebalance now. It evens out the number of shards per node first, then data size, then " +
+		Long: "Starts a rebalance now. It evens out the number of slots per node first, then data size, then " +
 			"command load.\nThe cluster also rebalances automatically when it has been uneven for a while.",
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {

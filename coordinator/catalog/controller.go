@@ -10,7 +10,7 @@ import (
 
 // Controller timings, in milliseconds on the leader's monotonic clock.
 const (
-	// settleTime is how long membership must be stable before shards are moved to even out their counts. Several nodes
+	// settleTime is how long membership must be stable before shards are moved to even out the slots. Several nodes
 	// that start in quick succession then cause a single round of moves, and a quick restart causes none.
 	settleTime = 3000
 	// loadMoveInterval is the minimum time between rounds of load-balancing moves, so that the reported loads reflect

@@ -221,19 +221,19 @@ func TestMovesBegin(t *testing.T) {
 	expectAt(0, "")
 	expectAt(settleTime-1, "")
 	// Only one shard at a time moves between two members.
-	begin := expectAt(settleTime, "move shard 0 at epoch 1 from member 1 to member 2: shard_count")
+	begin := expectAt(settleTime, "move shard 0 at epoch 1 from member 1 to member 2: slot_count")
 	expectAt(settleTime+1, "")
 	apply(begin[0].(Propose).Entry)
 	expectAt(settleTime+reproposeInterval, "")
 	commit(0)
-	begin = expectAt(settleTime+reproposeInterval+1, "move shard 1 at epoch 1 from member 1 to member 2: shard_count")
+	begin = expectAt(settleTime+reproposeInterval+1, "move shard 1 at epoch 1 from member 1 to member 2: slot_count")
 	apply(begin[0].(Propose).Entry)
 	// A third member receives its share after settleTime.
 	apply(NewJoin(testMember("c", 1, 'c'), nil, 1))
 	raft = parseRaftGroup("a", "a-b.c")
 	expectAt(10_000, "")
 	expectAt(10_000+settleTime-1, "")
-	begin = expectAt(10_000+settleTime, "move shard 2 at epoch 1 from member 1 to member 3: shard_count")
+	begin = expectAt(10_000+settleTime, "move shard 2 at epoch 1 from member 1 to member 3: slot_count")
 	apply(begin[0].(Propose).Entry)
 	// The target fails.
 	apply(NewDown(s.ByID(id("c")), 0, nil, 1))
@@ -259,7 +259,7 @@ func TestMovesBegin(t *testing.T) {
 	commit(4)
 	expectAt(30_000, "")
 	apply(NewBalance(false))
-	begin = expectAt(30_001, "move shard 3 at epoch 1 from member 1 to member 3: shard_count")
+	begin = expectAt(30_001, "move shard 3 at epoch 1 from member 1 to member 3: slot_count")
 	apply(begin[0].(Propose).Entry)
 	commit(3)
 	expectAt(30_002, "") // a has 3 shards, b has 3 and c has 2.

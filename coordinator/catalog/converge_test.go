@@ -48,7 +48,7 @@ func newClusterWorld(t *testing.T, seed uint64) *clusterWorld {
 	w.start()
 	shards := 1 + w.rng.IntN(40)
 	for range shards {
-		w.weights = append(w.weights, minSizeImbalance*w.rng.Int64N(100))
+		w.weights = append(w.weights, minSizeImbalance*w.rng.Int64N(100)*int64(seed%2)) // Even seeds have no data.
 	}
 	first := w.nodes[0]
 	w.apply(NewBootstrap(id("c"), "", topology.EvenSlots(shards),
@@ -409,7 +409,7 @@ func TestClusterConverges(t *testing.T) {
 			}
 		}
 		for w.now < 150_000 {
-			if w.now%10_000 == 0 && w.leader != nil {
+			if w.now%3000 == 0 && w.leader != nil {
 				w.controller.Rebalance(w.now) // Load balancing would otherwise take minutes.
 			}
 			w.tick()
@@ -448,7 +448,10 @@ func (w *clusterWorld) checkConverged(seed uint64) {
 		owned := w.s.ShardCount(m.Number)
 		minShards, maxShards = min(minShards, owned), max(maxShards, owned)
 	}
-	if maxShards-minShards > 1 {
+	if plan := w.s.Plan(&w.loads); len(plan) > 0 {
+		t.Errorf("seed %d: moves remain: %v", seed, plan)
+	}
+	if maxShards-minShards > 1 && slices.Max(w.weights) == 0 {
 		t.Errorf("seed %d: members have between %d and %d shards", seed, minShards, maxShards)
 	}
 	for i := range w.s.Shards() {

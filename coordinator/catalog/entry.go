@@ -104,7 +104,7 @@ func (s *State) NewRemove(id string, keys []KeyCount, at int64) (*Entry, error) 
 	shards, members := make([]placement.Shard, len(s.shards)), s.placementMembers()
 	for i := range s.shards {
 		p := &s.shards[i]
-		shards[i] = placement.Shard{Primary: p.Primary, Load: p.keys}
+		shards[i] = s.placementShard(i, nil)
 		if p.MoveTarget != 0 && p.MoveTarget != m.Number && p.SplitAt == 0 {
 			shards[i].Primary = p.MoveTarget
 		}
@@ -125,6 +125,14 @@ func (s *State) NewRemove(id string, keys []KeyCount, at int64) (*Entry, error) 
 		return nil, NoEligibleMember
 	}
 	return &Entry{Change: &troupev1.CatalogEntry_Remove{Remove: e}}, nil
+}
+
+// placementShard returns shard i in the form that placement.Plan expects. loads may be nil.
+func (s *State) placementShard(i int, loads *Loads) placement.Shard {
+	_, count := s.slots.Range(i)
+	return placement.Shard{
+		Primary: s.shards[i].Primary, Slots: int64(count), Load: loads.Load(i), OpsPerSec: loads.opsPerSec(i),
+	}
 }
 
 // placementMembers returns the members in the form that placement.Plan expects.

@@ -42,7 +42,7 @@ func (h *moveHistory) failed(r route) bool {
 }
 
 // target returns the destination of a planned move. If the source is draining and a recent move from it to m.To has
-// failed, target chooses the eligible member with the fewest shards instead, provided that there is one.
+// failed, target chooses the eligible member with the fewest slots instead, provided that there is one.
 func (h *moveHistory) target(s *State, v View, m placement.Move) topology.MemberNumber {
 	if m.Reason != placement.Evacuate || !h.failed(route{m.From, m.To}) {
 		return m.To
@@ -52,7 +52,7 @@ func (h *moveHistory) target(s *State, v View, m placement.Move) topology.Member
 		other := &s.members[i]
 		usable := other.AcceptsShards() && v.alive(other) && v.Loads.fits(s, m.Shard, 0, other) &&
 			!h.failed(route{m.From, other.Number})
-		if usable && (best == m.To || s.ShardCount(other.Number) < s.ShardCount(best)) {
+		if usable && (best == m.To || s.slotCount(other.Number) < s.slotCount(best)) {
 			best = other.Number
 		}
 	}

@@ -44,7 +44,7 @@ func (a *activeMoves) add(from, to topology.MemberNumber) {
 	a.pairs[route{from, to}] = true
 }
 
-// beginMoves proposes new moves. Draining starts immediately. Moves that even out shard counts wait until membership
+// beginMoves proposes new moves. Draining starts immediately. Moves that even out slot counts wait until membership
 // has been stable for settleTime. Load-balancing moves also require a sustained imbalance and no other moves in
 // progress.
 func (c *Controller) beginMoves(s *State, v View) (actions []Action) {
@@ -84,7 +84,7 @@ func (c *Controller) beginMoves(s *State, v View) (actions []Action) {
 	return actions
 }
 
-// planMoves returns the moves that are worth making. It balances command rates only once shard counts and sizes are
+// planMoves returns the moves that are worth making. It balances command rates only once slot counts and sizes are
 // balanced.
 func (s *State) planMoves(shards []placement.Shard) []placement.Move {
 	minOps := int64(topology.DefaultRebalanceOps)
@@ -118,12 +118,12 @@ func (c *Controller) mayBegin(reason placement.Reason, s *State, v View, noActiv
 	case placement.Evacuate:
 		return true
 	case placement.Even:
-		return settled
+		return settled && s.splitting() < 0 // The plan does not know where the slots of a split will end up.
 	case placement.Load, placement.Busy:
 		sustained := v.Now-c.imbalancedSince >= opsImbalanceTime ||
 			reason == placement.Load && v.Now-c.imbalancedSince >= sizeImbalanceTime
-		// Load-balancing moves come in pairs and do not overlap with other moves. All moves of a round start in the
-		// same call, which is why lastLoadMoveAt may equal v.Now.
+		// Load-balancing moves may come in pairs, and do not overlap with other moves. All moves of a round start
+		// in the same call, which is why lastLoadMoveAt may equal v.Now.
 		return settled && noActiveMoves && sustained &&
 			(!c.movedForLoad || c.lastLoadMoveAt == v.Now || v.Now-c.lastLoadMoveAt >= loadMoveInterval)
 	}
@@ -136,7 +136,7 @@ func (c *Controller) placementShards(s *State, v View) ([]placement.Shard, *acti
 	shards, active := make([]placement.Shard, len(s.shards)), &activeMoves{pairs: map[route]bool{}}
 	for i := range s.shards {
 		sh := &s.shards[i]
-		shards[i] = placement.Shard{Primary: sh.Primary, Load: v.Loads.Load(i), OpsPerSec: v.Loads.opsPerSec(i)}
+		shards[i] = s.placementShard(i, v.Loads)
 		if sh.PreferredPrimary != 0 { // The shard will return to its preferred primary by switchover, without a move.
 			shards[i].Primary, shards[i].Pinned = sh.PreferredPrimary, true
 		}

@@ -128,8 +128,7 @@ func TestSmallImbalanceIsTolerated(t *testing.T) {
 	r.report(1, 1, 33, 34)
 	r.expectActions(2*loadMoveInterval, "")
 	r.expectActions(2*loadMoveInterval+sizeImbalanceTime,
-		"move shard 2 at epoch 1 from member 1 to member 2: data_size; move shard "+
-			"0 at epoch 2 from member 2 to member 1: data_size")
+		"move shard 2 at epoch 1 from member 1 to member 2: data_size")
 }
 
 // reportOps reports equal-sized shards with the given rates, in thousands of commands per second.

@@ -92,6 +92,16 @@ func (s *State) ShardCount(n topology.MemberNumber) (count int) {
 	return count
 }
 
+// slotCount returns the number of slots in member n's shards.
+func (s *State) slotCount(n topology.MemberNumber) (slots int) {
+	for i := range s.shards {
+		if _, count := s.slots.Range(i); s.shards[i].Primary == n {
+			slots += count
+		}
+	}
+	return slots
+}
+
 // Topology returns a routing snapshot of the state for the node with ID self. leader and voters are Raft IDs.
 func (s *State) Topology(self string, leader uint64, voters []uint64) *topology.Topology {
 	topo := &topology.Topology{

@@ -352,5 +352,7 @@ func (g *group) leader() (leader *node) {
 	return leader
 }
 
-// testSlots holds the 12 shards of the tests' clusters. Their ranges are uneven and out of order.
-var testSlots, _ = topology.NewSlots([]uint32{9000, 0, 7, 16000, 300, 4000, 12000, 1, 5000, 15000, 2000, 8000})
+// testSlots holds the 12 shards of the tests' clusters. Their ranges are uneven and out of order, but similar
+// enough that balanced nodes have the same number of shards.
+var testSlots, _ = topology.NewSlots(
+	[]uint32{9500, 0, 2750, 15000, 4100, 6800, 12300, 1400, 8200, 13650, 5450, 10900})

@@ -5,13 +5,15 @@
 // Plan's goals, in order of priority, are:
 //
 //  1. A member that is leaving or has been removed has no shards.
-//  2. The shard counts of the members that are up differ by at most one.
-//  3. There are as few moves as possible. A new member receives its share, and no other shard moves.
-//  4. If the shards do not divide evenly, the remainder is spread across zones in proportion to their sizes.
-//  5. If the members' data sizes (loads) still differ by more than LoadSlack allows, and by enough to justify a move,
-//     members swap shards. Swapping keeps the counts even.
-//  6. If one member handles many more commands than another, they also swap shards (see PlanOpsBalance), unless that
-//     would violate goal 5.
+//  2. No member's data (its load) exceeds the mean by more than a tenth, unless the difference is too small to justify
+//     a move.
+//  3. The members that are up have about the same number of slots. Slots predict future data and traffic.
+//  4. If the slots do not divide evenly, the remainder is spread across zones in proportion to their sizes.
+//  5. If one member handles many more commands than another, they swap shards (see PlanOpsBalance), unless that would
+//     violate an earlier goal.
+//
+// Balancing always ends: a move or swap for goal 2 reduces the members' excess data, and a move for goal 3 evens out
+// their slots without adding to that excess.
 //
 // A member that is down keeps its shards, because it cannot send their data.
 package placement

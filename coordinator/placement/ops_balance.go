@@ -5,6 +5,9 @@ import (
 	"slices"
 )
 
+// opsTolerance sets the tolerated difference between two members' command rates, which is 1/opsTolerance of the mean.
+const opsTolerance = 4
+
 // Limits on the search for a swap.
 const (
 	maxBusyNodes  = 4 // busiest nodes to consider
@@ -18,19 +21,12 @@ const (
 // It should be called only when Plan, given minLoadDiff, finds no moves. It rejects any swap that would make Plan find
 // moves, because the two functions would otherwise undo each other's work forever.
 func PlanOpsBalance(shards []Shard, members []Member, minLoadDiff, minOpsDiff int64) []Move {
-	p := newPlanner(shards, members)
-	if p.assignCurrent(members); len(p.nodes) < 2 {
+	p := newPlanner(shards, members, minLoadDiff)
+	if len(p.nodes) < 2 {
 		return nil
 	}
-	total := int64(0)
-	for _, n := range p.nodes {
-		for _, i := range n.shards {
-			n.opsPerSec += p.shards[i].OpsPerSec
-		}
-		total += n.opsPerSec
-	}
-	slices.SortStableFunc(p.nodes, func(a, b *node) int { return cmp.Compare(b.opsPerSec, a.opsPerSec) })
-	idle, slack := p.nodes[len(p.nodes)-1], max(minOpsDiff, total/int64(len(p.nodes))/LoadSlack)
+	slices.SortFunc(p.nodes, func(a, b *node) int { return byOps(b, a) })
+	idle, slack := p.nodes[len(p.nodes)-1], max(minOpsDiff, p.mean.opsPerSec/opsTolerance)
 	for _, busy := range p.nodes[:min(len(p.nodes), maxBusyNodes)] {
 		if busy.opsPerSec-idle.opsPerSec <= slack {
 			break
@@ -39,7 +35,9 @@ func PlanOpsBalance(shards []Shard, members []Member, minLoadDiff, minOpsDiff in
 			after := slices.Clone(shards)
 			after[s.give].Primary, after[s.take].Primary = idle.Number, busy.Number
 			if len(Plan(after, members, minLoadDiff)) == 0 {
-				return []Move{{s.give, busy.Number, idle.Number, Busy}, {s.take, idle.Number, busy.Number, Busy}}
+				p.move(s.give, busy, idle, Busy)
+				p.move(s.take, idle, busy, Busy)
+				return p.moves
 			}
 		}
 	}
@@ -54,10 +52,10 @@ type swap struct {
 
 // candidateSwaps returns swaps that reduce the difference in command rates by at least gain, best first.
 func (p *planner) candidateSwaps(busy, idle *node, gain int64) (swaps []swap) {
-	byOps := func(a, b int) int { return cmp.Compare(p.shards[a].OpsPerSec, p.shards[b].OpsPerSec) }
-	gives, takes := p.byLoad(busy), p.byLoad(idle)
-	slices.SortStableFunc(gives, byOps)
-	slices.SortStableFunc(takes, byOps)
+	byRate := func(a, b int) int { return cmp.Compare(p.shards[a].OpsPerSec, p.shards[b].OpsPerSec) }
+	gives, takes := p.lightestFirst(busy), p.lightestFirst(idle)
+	slices.SortStableFunc(gives, byRate)
+	slices.SortStableFunc(takes, byRate)
 	gap := busy.opsPerSec - idle.opsPerSec
 	for _, give := range gives[max(0, len(gives)-maxCandidates):] {
 		for _, take := range takes[:min(len(takes), maxCandidates)] {

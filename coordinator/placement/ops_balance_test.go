@@ -16,7 +16,7 @@ func TestOpsBalanceTerminates(t *testing.T) {
 			members[i].Number = topology.MemberNumber(i + 1)
 		}
 		for i := range shards {
-			shards[i] = Shard{Primary: 1, Load: rapid.Int64Range(50, 150).Draw(t, "load"),
+			shards[i] = Shard{Primary: 1, Slots: 1024, Load: rapid.Int64Range(50, 150).Draw(t, "load"),
 				OpsPerSec: rapid.Int64Range(0, 1000).Draw(t, "ops per second")}
 		}
 		apply := func(moves []Move) bool {

@@ -20,6 +20,19 @@ func apply(shards []Shard, moves []Move) []Shard {
 	return shards
 }
 
+// settle returns the shards after Plan has run out of moves.
+func settle(t rapid.TB, shards []Shard, members []Member, minDiff int64) []Shard {
+	for range 1000 {
+		moves := Plan(shards, members, minDiff)
+		if len(moves) == 0 {
+			return shards
+		}
+		shards = apply(shards, moves)
+	}
+	t.Fatalf("the shards keep moving: %v", shards)
+	return nil
+}
+
 func counts(shards []Shard) map[topology.MemberNumber]int {
 	c := map[topology.MemberNumber]int{}
 	for _, s := range shards {
@@ -56,7 +69,7 @@ func upMembers(zones ...string) (members []Member) {
 
 func shardsOn(primaries ...int) (shards []Shard) {
 	for _, primary := range primaries {
-		shards = append(shards, Shard{Primary: topology.MemberNumber(primary)})
+		shards = append(shards, Shard{Primary: topology.MemberNumber(primary), Slots: 100})
 	}
 	return shards
 }
@@ -82,8 +95,8 @@ func TestPlan(t *testing.T) {
 		{"no members", shardsOn(1, 1), nil, ""},
 		{"single member", shardsOn(1, 1, 1), upMembers(""), ""},
 		{"no member is up", shardsOn(1, 1), withState(upMembers(""), 1, topology.Down), ""},
-		{"second member joins", shardsOn(1, 1, 1, 1), upMembers("", ""), "0:1>2 shard_count, 1:1>2 shard_count"},
-		{"third member joins", shardsOn(1, 1, 2, 2), upMembers("", "", ""), "2:2>3 shard_count"},
+		{"second member joins", shardsOn(1, 1, 1, 1), upMembers("", ""), "0:1>2 slot_count, 1:1>2 slot_count"},
+		{"third member joins", shardsOn(1, 1, 2, 2), upMembers("", "", ""), "2:2>3 slot_count"},
 		{"already even", shardsOn(1, 2, 2, 3), upMembers("", "", ""), ""},
 		{"leaving", shardsOn(1, 2, 2, 3), withState(upMembers("", "", ""), 2, topology.Leaving),
 			"1:2>1 evacuate, 2:2>3 evacuate"},
@@ -91,19 +104,22 @@ func TestPlan(t *testing.T) {
 			""},
 		{"orphans move first", shardsOn(2, 7, 7, 0, 2, 2, 2), upMembers("", ""),
 			"1:7>1 orphan, 2:7>1 orphan, 3:0>1 orphan"},
-		{"pinned shard stays", pinned(shardsOn(1, 1, 1, 2), 0), upMembers("", "", ""), "1:1>3 shard_count"},
+		{"pinned shard stays", pinned(shardsOn(1, 1, 1, 2), 0), upMembers("", "", ""), "1:1>3 slot_count"},
 		{"pinned shard on a leaving member", pinned(shardsOn(1, 1, 2, 2), 0),
 			withState(upMembers("", ""), 1, topology.Leaving),
 			"1:1>2 evacuate"},
 		{"heaviest first", withLoads(shardsOn(0, 0, 0, 0), 1, 9, 2, 8), upMembers("", ""),
 			"1:0>1 orphan, 3:0>2 orphan, 2:0>2 orphan, 0:0>1 orphan"},
-		{"best-fitting shard", withLoads(shardsOn(1, 1, 1, 2), 9, 3, 3, 3), upMembers("", ""), "0:1>2 shard_count"},
+		{"best-fitting shard", withLoads(shardsOn(1, 1, 1, 2), 9, 3, 3, 3), upMembers("", ""), "0:1>2 slot_count"},
 		{"swap", withLoads(shardsOn(1, 1, 2, 2), 9, 9, 1, 1), upMembers("", ""), "0:1>2 data_size, 2:2>1 data_size"},
 		{"extra shard moves alone", withLoads(shardsOn(1, 1, 2), 6, 6, 1), upMembers("", ""), "0:1>2 data_size"},
 		{"small imbalance", withLoads(shardsOn(1, 1, 2, 2), 11, 10, 10, 9), upMembers("", ""), ""},
 		{"one huge shard", withLoads(shardsOn(1, 1, 2, 2), 1000, 0, 10, 10), upMembers("", ""), ""},
+		{"uneven ranges", []Shard{{Primary: 1, Slots: 300}, {Primary: 1, Slots: 100}, {Primary: 2, Slots: 100},
+			{Primary: 2, Slots: 100}}, upMembers("", ""), "1:1>2 slot_count"},
+		{"data outweighs slots", withLoads(shardsOn(1, 2, 2, 2), 90, 30, 30, 30), upMembers("", ""), ""},
 		{"zones share extras", shardsOn(0, 0, 0, 0, 0, 0), upMembers("a", "a", "b", "b"),
-			"0:0>1 orphan, 1:0>3 orphan, 2:0>1 orphan, 3:0>2 orphan, 4:0>3 orphan, 5:0>4 orphan"},
+			"0:0>1 orphan, 1:0>3 orphan, 2:0>2 orphan, 3:0>4 orphan, 4:0>1 orphan, 5:0>3 orphan"},
 	} {
 		var got []string
 		for _, m := range Plan(c.shards, c.members, 0) {
@@ -115,7 +131,8 @@ func TestPlan(t *testing.T) {
 	}
 }
 
-// drawCluster generates random members, and shards with random primaries.
+// drawCluster generates random members, and shards with random primaries. Unless loaded is set, the shards are
+// empty and have equal ranges.
 func drawCluster(t *rapid.T, loaded bool) ([]Shard, []Member) {
 	n := rapid.IntRange(1, 12).Draw(t, "members")
 	members := make([]Member, n)
@@ -130,7 +147,9 @@ func drawCluster(t *rapid.T, loaded bool) ([]Shard, []Member) {
 	shards := make([]Shard, rapid.IntRange(1, 64).Draw(t, "shards"))
 	for i := range shards {
 		shards[i].Primary = topology.MemberNumber(rapid.IntRange(0, 2*n+1).Draw(t, "primary"))
+		shards[i].Slots = 100
 		if loaded {
+			shards[i].Slots = rapid.Int64Range(1, 1000).Draw(t, "slots")
 			shards[i].Load = int64(rapid.IntRange(0, 1000).Draw(t, "load"))
 		}
 	}
@@ -155,9 +174,10 @@ func stateOf(members []Member, n topology.MemberNumber) (topology.State, bool) {
 	return 0, false
 }
 
-func TestPlanIsEvenFinalAndDeterministic(t *testing.T) {
+func TestPlanSettlesAndIsDeterministic(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		shards, members := drawCluster(t, true)
+		uneven := rapid.Bool().Draw(t, "uneven")
+		shards, members := drawCluster(t, uneven)
 		minDiff := drawMinDiff(t)
 		moves := Plan(shards, members, minDiff)
 		if !anyUp(members) {
@@ -188,7 +208,7 @@ func TestPlanIsEvenFinalAndDeterministic(t *testing.T) {
 			}
 		}
 		after := apply(shards, moves)
-		if d := spread(counts(after), members); d > 1 {
+		if d := spread(counts(after), members); d > 1 && !uneven {
 			t.Fatalf("shard counts differ by %d: %v", d, counts(after))
 		}
 		for i, s := range after {
@@ -196,32 +216,25 @@ func TestPlanIsEvenFinalAndDeterministic(t *testing.T) {
 				t.Fatalf("shard %d remains on member %d", i, s.Primary)
 			}
 		}
-		if extraMoves := Plan(after, members, minDiff); len(extraMoves) > 0 {
+		if extraMoves := Plan(after, members, minDiff); len(extraMoves) > 0 && !uneven {
 			t.Fatalf("a second plan found more moves: %v", extraMoves)
 		}
+		settle(t, after, members, minDiff)
 	})
 }
 
 func TestJoinAndLeaveMoveNoMoreThanTheirShare(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		shards, members := drawCluster(t, true)
+		shards, members := drawCluster(t, false)
 		for i := range members {
 			members[i].State = topology.Up
 		}
 		shards = apply(shards, Plan(shards, members, 0))
-		countMoves := func(moves []Move) (n int) {
-			for _, m := range moves {
-				if m.Reason != Load {
-					n++
-				}
-			}
-			return n
-		}
 
 		joined := append(slices.Clone(members),
 			Member{Number: 2, Zone: rapid.SampledFrom([]string{"a", "b", "z"}).Draw(t, "new zone")})
 		share := (len(shards) + len(joined) - 1) / len(joined)
-		if moves := Plan(shards, joined, 0); countMoves(moves) > share {
+		if moves := Plan(shards, joined, 0); len(moves) > share {
 			t.Fatalf("a join causes moves %v, but its share is %d", moves, share)
 		}
 
@@ -232,7 +245,7 @@ func TestJoinAndLeaveMoveNoMoreThanTheirShare(t *testing.T) {
 		leaver := rapid.IntRange(0, len(left)-1).Draw(t, "leaver")
 		left[leaver].State = topology.Leaving
 		if moves, shardCount :=
-			Plan(shards, left, 0), counts(shards)[left[leaver].Number]; countMoves(moves) != shardCount {
+			Plan(shards, left, 0), counts(shards)[left[leaver].Number]; len(moves) != shardCount {
 			t.Fatalf("a leave causes moves %v, but the member had %d shards", moves, shardCount)
 		}
 	})
@@ -246,7 +259,7 @@ func TestZonesShareInProportion(t *testing.T) {
 		for i := range members {
 			members[i].State = topology.Up
 		}
-		shards := make([]Shard, rapid.IntRange(1, 100).Draw(t, "shards"))
+		shards := slices.Repeat(shardsOn(0), rapid.IntRange(1, 100).Draw(t, "shards"))
 		size, zoneShards := map[string]int{}, map[string]int{}
 		for _, m := range members {
 			size[m.Zone]++
@@ -271,12 +284,7 @@ func TestLoadIsBalanced(t *testing.T) {
 			members[i].State = topology.Up
 		}
 		minDiff := drawMinDiff(t)
-		placed := apply(shards, Plan(shards, members, minDiff))
-		withoutLoads := slices.Clone(shards)
-		for i := range withoutLoads {
-			withoutLoads[i].Load = 0
-		}
-		placedWithoutLoads := apply(shards, Plan(withoutLoads, members, minDiff))
+		placed := settle(t, shards, members, minDiff)
 		heaviest := int64(0)
 		for _, s := range shards {
 			heaviest = max(heaviest, s.Load)
@@ -285,11 +293,11 @@ func TestLoadIsBalanced(t *testing.T) {
 		for _, s := range shards {
 			total += s.Load
 		}
-		slack := max(minDiff, total/int64(len(members))/LoadSlack)
-		loadAware, loadBlind := spread(loads(placed), members), spread(loads(placedWithoutLoads), members)
-		if loadAware > max(loadBlind, heaviest)+slack {
-			t.Fatalf("loads differ by %d, or by %d when planning ignores them; the heaviest shard is %d",
-				loadAware, loadBlind, heaviest)
+		mean := total / int64(len(members))
+		for n, load := range loads(placed) {
+			if load > mean+heaviest+max(minDiff, mean/tolerance) {
+				t.Fatalf("member %d has load %d; the mean is %d and the heaviest shard %d", n, load, mean, heaviest)
+			}
 		}
 	})
 }
@@ -318,7 +326,7 @@ func TestSmallImbalanceIsTolerated(t *testing.T) {
 		}
 		minDiff := drawMinDiff(t)
 		diff, moves := spread(loads(shards), members), Plan(shards, members, minDiff)
-		if diff <= minDiff && len(moves) > 0 {
+		if diff <= minDiff && slices.ContainsFunc(moves, func(m Move) bool { return m.Reason == Load }) {
 			t.Fatalf("loads differ by %d with minDiff %d: %v", diff, minDiff, moves)
 		}
 	})
@@ -332,4 +340,35 @@ func TestHugeLoadsDoNotOverflow(t *testing.T) {
 	if d := spread(counts(apply(shards, Plan(shards, upMembers("", ""), 0))), upMembers("", "")); d != 0 {
 		t.Errorf("shard counts differ by %d", d)
 	}
+}
+
+// TestEveryMoveReducesImbalance verifies that a move helps even if the caller has skipped some of the earlier ones.
+func TestEveryMoveReducesImbalance(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		shards, members := drawCluster(t, true)
+		for i := range members {
+			members[i].State = topology.Up
+		}
+		for i := range shards {
+			shards[i].Primary = members[int(shards[i].Primary)%len(members)].Number
+		}
+		minDiff := drawMinDiff(t)
+		imbalance := func(shards []Shard) []int64 {
+			p, squares := newPlanner(shards, members, minDiff), make([]int64, 2)
+			for _, n := range p.nodes {
+				excess := max(0, n.load-p.loadLimit())
+				squares[0], squares[1] = squares[0]+excess*excess, squares[1]+n.slots*n.slots
+			}
+			return squares
+		}
+		for moves := Plan(shards, members, minDiff); len(moves) > 0; moves = Plan(shards, members, minDiff) {
+			if moves[0].Reason == Even {
+				moves = []Move{rapid.SampledFrom(moves).Draw(t, "move")}
+			}
+			before := imbalance(shards)
+			if shards = apply(shards, moves); slices.Compare(imbalance(shards), before) >= 0 {
+				t.Fatalf("%v changed the imbalance from %v to %v", moves, before, imbalance(shards))
+			}
+		}
+	})
 }

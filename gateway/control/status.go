@@ -159,7 +159,7 @@ type MoveStatus struct {
 	Shard int                   `json:"shard"`
 	From  topology.MemberNumber `json:"from"`
 	To    topology.MemberNumber `json:"to"`
-	// "evacuate", "shard_count", "data_size", "command_load", or "" for a manual move.
+	// "evacuate", "slot_count", "data_size", "command_load", or "" for a manual move.
 	Reason    string `json:"reason"`
 	Phase     string `json:"phase"`
 	Started   int64  `json:"started"`

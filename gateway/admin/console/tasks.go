@@ -67,7 +67,7 @@ func movesOf(st *control.ClusterStatus) (jobs []stats.Job) {
 	}
 	for _, m := range st.Planned {
 		// Skip planned load-balancing moves, which happen only if the imbalance persists.
-		if (m.Reason == "evacuate" || m.Reason == "shard_count") && m.Shard < len(st.Shards) &&
+		if (m.Reason == "evacuate" || m.Reason == "slot_count") && m.Shard < len(st.Shards) &&
 			st.Shards[m.Shard].To == 0 {
 			add(m.Reason, m.From, 0, st.Shards[m.Shard].Keys)
 		}

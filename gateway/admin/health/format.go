@@ -158,7 +158,7 @@ var moveReasons = map[string]string{
 	"evacuate":     "a node is leaving",
 	"restart":      "a node is restarting",
 	"switchback":   "moving back after a restart",
-	"shard_count":  "evening out the number of shards per node",
+	"slot_count":   "evening out the number of slots per node",
 	"data_size":    "evening out data size",
 	"command_load": "evening out command load",
 }
