@@ -320,3 +320,17 @@ func FuzzParse(f *testing.F) {
 		}
 	})
 }
+
+func TestSplitDoesNotWaitForTransactionInDoubt(t *testing.T) {
+	s := NewSource(0, topology.Assignment{Primary: 1, Epoch: 5, MoveTarget: 1, MoveID: 7, SplitAt: 100}, 0)
+	s.Begin(0)
+	s.Frame(&Frame{Kind: FrameReady, Move: 7}, 0)
+	for _, c := range []struct {
+		now   int64
+		phase string
+	}{{0, "sealed"}, {SplitWaitTimeout - 1, "sealed"}, {SplitWaitTimeout, "aborting"}} {
+		if s.Chunk(nil, false, nil, engine.Progress{}, c.now); s.Status().Phase != c.phase {
+			t.Errorf("after %d ms: phase %s, want %s", c.now, s.Status().Phase, c.phase)
+		}
+	}
+}
