@@ -12,7 +12,7 @@ import (
 )
 
 // RecoveredShard is one shard's data, recovered from a previous incarnation. Options.RecoverShard returns it only once,
-// and must be called with the shard's mailbox lock held.
+// and must be safe for concurrent use.
 type RecoveredShard struct {
 	topology.StoredShard
 	Data *keyspace.Keyspace

@@ -45,8 +45,8 @@ func TestOpenRecoveredShard(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			f := &topologyFixture{fixture: newFixture(t, nil)}
 			onDisk := []RecoveredShard{{StoredShard: c.onDisk, Data: newStoredKeyspace(f.fixture)}}
-			f.table.opts.RecoverShard = func(int) (k RecoveredShard) {
-				if len(onDisk) > 0 {
+			f.table.opts.RecoverShard = func(shard int) (k RecoveredShard) {
+				if shard == 0 && len(onDisk) > 0 {
 					k, onDisk = onDisk[0], nil
 				}
 				return k
