@@ -150,7 +150,7 @@ func runNode(cmd *cobra.Command, cfg server.Config, started func(*server.Config,
 		}
 		started(&cfg, node)
 		notifySystemd("READY=1\nSTATUS=Serving clients.")
-		gc := gcpolicy.Start(node.CommandCount, cfg.Cluster != nil && cfg.Cluster.Witness)
+		gc := gcpolicy.Start(node.CommandCount, node.Memory.Used, cfg.Cluster != nil && cfg.Cluster.Witness)
 		waitForShutdown(cmd.Context(), node)
 		gc.Stop()
 		if err := stopNode(node); err != nil {

@@ -193,14 +193,20 @@ func (r *localReplica) applyQueued() {
 	r.idle.Broadcast()
 }
 
-// collect frees some of the values that the primary has deleted, and reports whether more remain. It does nothing if
-// the replica is busy.
-func (r *localReplica) collect() (hasMore bool) {
+// collect does one step of freeing the values that the primary has deleted, or else of compacting the replica. It does
+// not run if the replica is busy. now is in Unix milliseconds.
+func (r *localReplica) collect(now int64) (ran, hasMore bool) {
 	if !r.mu.TryLock() {
-		return false
+		return false, false
 	}
 	defer r.mu.Unlock()
-	return !r.applying && !r.closed && r.standby.Collect()
+	switch {
+	case r.applying || r.closed:
+		return false, false
+	case r.standby.Collect():
+		return true, true
+	}
+	return r.standby.Compact(now)
 }
 
 // resumeFrom takes over the data, position and files of prev, the same primary's replica from an earlier link.

@@ -349,14 +349,28 @@ func (mgr *Manager) Tick() (backlogBytes int64) {
 	return backlogBytes + mgr.backlog.size()
 }
 
-// Collect spends at most budget freeing deleted values in the local replicas. It works in small steps, so that it does
-// not delay reading from the links.
+// collectRetryDelay is how long Collect sleeps when all replicas with remaining work are busy.
+const collectRetryDelay = time.Millisecond
+
+// Collect spends at most budget freeing deleted values and compacting memory in the local replicas. It works in small
+// steps, so that it does not delay reading from the links. It waits for a busy replica only if that has work left.
 func (mgr *Manager) Collect(budget time.Duration) {
 	mgr.mu.Lock()
 	replicas := slices.Collect(maps.Values(mgr.local))
 	mgr.mu.Unlock()
-	for end := time.Now().Add(budget); len(replicas) > 0 && time.Now().Before(end); runtime.Gosched() {
-		replicas = slices.DeleteFunc(replicas, func(replica *localReplica) bool { return !replica.collect() })
+	start := time.Now()
+	for first := true; len(replicas) > 0 && time.Since(start) < budget; first = false {
+		worked := first
+		replicas = slices.DeleteFunc(replicas, func(replica *localReplica) bool {
+			ran, hasMore := replica.collect(start.UnixMilli())
+			worked = worked || ran
+			return (ran || first) && !hasMore
+		})
+		if worked {
+			runtime.Gosched()
+		} else {
+			time.Sleep(collectRetryDelay)
+		}
 	}
 }
 

@@ -43,7 +43,7 @@ var ignoredParameters = slices.Concat(
 		{name: "use-exit-on-panic", kind: boolean{}, defaultValue: "no", hidden: true},
 		{name: "loading-process-events-interval-bytes", kind: anyInt, defaultValue: "2097152", hidden: true},
 	}),
-	unsupported("Troupe does not use jemalloc or defragment memory", []parameter{
+	unsupported("Troupe has its own allocator, which always compacts memory in the background", []parameter{
 		{name: "activedefrag", kind: boolean{}, defaultValue: "no"},
 		{name: "jemalloc-bg-thread", kind: boolean{}, defaultValue: "yes"},
 		{name: "active-defrag-cycle-min", kind: anyInt, defaultValue: "1"},

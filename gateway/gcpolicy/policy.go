@@ -35,6 +35,11 @@ const (
 	// operating system if it holds at least minReleaseBytes more than it needs.
 	idleAfter       = time.Second
 	minReleaseBytes = 4 << 20
+	// Even a busy node returns memory once its usage has stayed below its peak for shrunkAfter, by at least
+	// minShrinkBytes and 1/shrinkDivisor of the peak.
+	shrunkAfter    = 10 * time.Second
+	minShrinkBytes = 1 << 20
+	shrinkDivisor  = 32
 	// minimalPercent is the GC percentage used when Start is asked to minimize the heap.
 	minimalPercent = 50
 )
@@ -47,6 +52,7 @@ type sample struct {
 	heap         uint64 // current heap bytes, including garbage
 	retained     uint64 // heap bytes obtained from the operating system and not released
 	commandCount uint64 // commands served so far
+	used         int64  // bytes that the node accounts for, on and off the heap
 }
 
 // policy decides the GC percentage and when to force a collection. The zero value is ready to use.
@@ -61,13 +67,35 @@ type policy struct {
 	live               uint64        // live bytes after the last collection
 	heapAtForcedGC     uint64        // heap size before the forced collection being evaluated; 0 if none
 	idle               idleDetector
+	shrink             shrinkDetector
 	minimizeHeap       bool // always use minimalPercent
 }
 
-// shouldRelease reports whether the node has just become idle and holds more memory than it needs. It updates the idle
-// detector, so it must be called exactly once for each sample.
+// shouldRelease reports whether the node has just become idle or lost data, and holds more memory than it needs. It
+// updates the detectors, so it must be called exactly once for each sample.
 func (p *policy) shouldRelease(s *sample) bool {
-	return p.idle.observe(s, s.now.Sub(p.lastGC) >= costFactor*p.lastForcedDuration)
+	cost := costFactor * p.lastForcedDuration
+	shrunk := p.shrink.observe(s, max(shrunkAfter, cost))
+	return p.idle.observe(s, s.now.Sub(p.lastGC) >= cost) || shrunk
+}
+
+// shrinkDetector detects that data has left the node. The heap does not show this until the next collection, and
+// expiry, compaction and shard moves need no commands that would cause one.
+type shrinkDetector struct {
+	peak     int64     // the highest usage since the last release
+	nearPeak time.Time // when usage was last close to peak
+}
+
+// observe processes a sample, and reports whether usage has now been well below its peak for the given time.
+func (d *shrinkDetector) observe(s *sample, wait time.Duration) bool {
+	if d.peak = max(d.peak, s.used); d.peak-s.used < max(minShrinkBytes, d.peak/shrinkDivisor) {
+		d.nearPeak = s.now
+	}
+	if s.now.Sub(d.nearPeak) < wait {
+		return false
+	}
+	d.peak, d.nearPeak = s.used, s.now
+	return true
 }
 
 // idleDetector detects when a node becomes idle after activity.

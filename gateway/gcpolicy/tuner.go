@@ -18,16 +18,18 @@ type Tuner struct {
 	policy       policy
 	executable   executablePages
 	commandCount func() uint64
+	usedMemory   func() int64
 	stop         chan struct{}
 	done         chan struct{}
 }
 
 // Start starts a Tuner. commandCount returns the number of commands served so far; periodic collections are forced only
-// if that number has changed. minimizeHeap trades CPU for a smaller heap, which suits a mostly idle process. If GOGC is
-// set in the environment, the Tuner does nothing.
-func Start(commandCount func() uint64, minimizeHeap bool) *Tuner {
-	t := &Tuner{policy: policy{minimizeHeap: minimizeHeap}, commandCount: commandCount, stop: make(chan struct{}),
-		done: make(chan struct{})}
+// if that number has changed. usedMemory returns the bytes in use; memory is released after that number has fallen.
+// minimizeHeap trades CPU for a smaller heap, which suits a mostly idle process. If GOGC is set in the environment, the
+// Tuner does nothing.
+func Start(commandCount func() uint64, usedMemory func() int64, minimizeHeap bool) *Tuner {
+	t := &Tuner{policy: policy{minimizeHeap: minimizeHeap}, commandCount: commandCount, usedMemory: usedMemory,
+		stop: make(chan struct{}), done: make(chan struct{})}
 	if _, ok := os.LookupEnv("GOGC"); ok {
 		close(t.done)
 		return t
@@ -59,7 +61,7 @@ func (t *Tuner) run() {
 		}
 		metrics.Read(readings[:])
 		s := sample{
-			now: time.Now(), commandCount: t.commandCount(),
+			now: time.Now(), commandCount: t.commandCount(), used: t.usedMemory(),
 			cycles: readings[0].Value.Uint64(), live: readings[1].Value.Uint64(), heap: readings[2].Value.Uint64(),
 		}
 		s.retained = s.heap + readings[3].Value.Uint64() + readings[4].Value.Uint64()

@@ -139,11 +139,31 @@ func TestReleasesMemoryAfterBurst(t *testing.T) {
 
 func TestForcedCollectionRecordsCostAndPause(t *testing.T) {
 	t.Setenv("GOGC", "")
-	tuner := Start(func() uint64 { return 0 }, false)
+	tuner := Start(func() uint64 { return 0 }, func() int64 { return 0 }, false)
 	tuner.apply(&sample{now: time.Unix(1, 0), live: mb})
 	tuner.apply(&sample{now: time.Unix(1000, 0), live: mb, heap: minForcedHeap, commandCount: 1})
 	tuner.Stop()
 	if tuner.policy.lastForcedDuration == 0 || LongestPause() == 0 {
 		t.Errorf("cost %v, longest pause %v", tuner.policy.lastForcedDuration, LongestPause())
+	}
+}
+
+func TestBusyNodeReleasesOnceAfterLosingData(t *testing.T) {
+	var p policy
+	s := sample{now: time.Unix(1, 0)}
+	for _, phase := range []struct {
+		usedMiB           int64
+		seconds, releases int
+	}{{1000, 60, 0}, {990, 60, 0}, {500, 5, 0}, {1000, 5, 0}, {500, 60, 1}} {
+		releases := 0
+		for range phase.seconds {
+			s.now, s.commandCount, s.used = s.now.Add(time.Second), s.commandCount+1, phase.usedMiB<<20
+			if p.shouldRelease(&s) {
+				releases++
+			}
+		}
+		if releases != phase.releases {
+			t.Errorf("%+v: memory was released %d times", phase, releases)
+		}
 	}
 }

@@ -27,6 +27,7 @@ type Stats struct {
 	Changes                   uint64
 	Used, Resident            int64 // see engine.Engine.MemoryUsage
 	Waiting, Watched, Garbage int
+	Compacting                int // shards whose memory is being compacted
 	DBs                       [keyspace.Databases]DB
 	TrackedKeys, TrackedItems uint64 // keys cached by clients, and (key, client) pairs
 
@@ -56,7 +57,7 @@ func (s *Stats) Write(w *reply.Writer) {
 	w.Array(fixedStatCount + 3*len(s.DBs) + len(report.Open) + len(report.Closed))
 	for _, n := range [fixedStatCount]int64{
 		int64(s.Changes), s.Used, s.Resident, int64(s.Waiting), int64(s.Watched), int64(s.Garbage),
-		int64(s.TrackedKeys), int64(s.TrackedItems), int64(report.Node), int64(report.Resets),
+		int64(s.TrackedKeys), int64(s.TrackedItems), int64(report.Node), int64(report.Resets), int64(s.Compacting),
 	} {
 		w.Int(n)
 	}
@@ -72,7 +73,7 @@ func (s *Stats) Write(w *reply.Writer) {
 }
 
 // fixedStatCount is the number of values that precede the per-database statistics.
-const fixedStatCount = 10
+const fixedStatCount = 11
 
 // AddEngine adds one shard's statistics to s. The caller must have exclusive access to e. Average TTLs are weighted by
 // the number of keys with an expiry.
@@ -86,6 +87,9 @@ func (s *Stats) AddEngine(e *engine.Engine) {
 	s.Waiting += waiting
 	s.Watched += watched
 	s.Garbage += e.KS.GarbageLen()
+	if e.KS.Compacting() {
+		s.Compacting++
+	}
 	tracked, items := e.TrackingStats()
 	s.TrackedKeys, s.TrackedItems = s.TrackedKeys+uint64(tracked), s.TrackedItems+uint64(items)
 	for db := range s.DBs {
@@ -107,6 +111,7 @@ func (s *Stats) AddReply(encoded []byte) {
 	}
 	s.TrackedKeys += uint64(n[6])
 	s.TrackedItems += uint64(n[7])
+	s.Compacting += int(n[10])
 	for i := range s.DBs {
 		d := n[fixedStatCount+3*i:]
 		s.DBs[i].add(d[0], d[1], d[2])

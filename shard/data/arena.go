@@ -35,7 +35,7 @@ type page struct {
 	live       uint16 // number of allocated blocks
 	bump       uint16 // first unit that has never been allocated
 	free       uint16 // first free block, or noBlock
-	next, prev int32  // links in the class's list of pages with free blocks
+	next, prev int32  // links in the class's list of pages with free blocks, or to itself while draining
 }
 
 // full reports whether the page has no space for another block of the given number of units.
@@ -67,6 +67,10 @@ type Arena struct {
 	largeFree []uint32
 	// largeIndexBytes is the number of bytes currently charged for large and largeFree.
 	largeIndexBytes int64
+
+	draining    bool   // some pages may be draining; see Drain
+	repackRound uint32 // the last round that Repack has begun
+	repackLeft  int    // Repack has yet to examine the pages below this number
 }
 
 // arenaCounters holds an arena's memory counters and other frequently read fields.
@@ -187,8 +191,14 @@ func (a *Arena) unlink(i int32, class uint8) {
 	}
 }
 
-// addPage assigns an empty page to class and returns its number.
+// addPage assigns an empty page to class and returns its number. An arena that is short of pages prefers a page that
+// it was draining, so that compaction cannot exhaust it.
 func (a *Arena) addPage(class int8) int32 {
+	if a.draining && a.Full() {
+		if a.StopDraining(); a.partial[class] != noPage {
+			return a.partial[class]
+		}
+	}
 	size := uint8(fullSize)
 	if !a.RetainPages {
 		size = nextPageSize(class, a.classPageUnits[class])

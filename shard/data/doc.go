@@ -1,6 +1,7 @@
 // Package data manages the memory of a shard.
 //
-//   - An Arena allocates blocks that the garbage collector neither scans nor moves.
+//   - An Arena allocates blocks that the garbage collector neither scans nor moves. Its owner compacts it; see
+//     Arena.Drain and Arena.Repack.
 //   - A record stores a key and a small value in one block, and is identified by a 32-bit Ref.
 //   - An Extent is separately mapped memory for one large value.
 //   - A Table is a hash table of Refs. It grows one small segment at a time, so an insert never causes a long pause,

@@ -44,12 +44,15 @@ func (b *block) rank() int {
 	case n > 0:
 		return n + 1
 	case b.idle:
-		return 1
+		return idleRank
 	}
 	return 0
 }
 
-const fullRank = blockPages + 1
+const (
+	idleRank = 1
+	fullRank = blockPages + 1
+)
 
 func (b *block) bytes() []byte { return unsafe.Slice((*byte)(b.base), blockBytes) }
 
@@ -127,31 +130,28 @@ func (p *pagePool) put(page unsafe.Pointer) {
 // 100 µs.
 const maxReclaimBlocks = 16
 
-// Reclaim releases the free memory of mostly empty blocks and of idle extents. Call it a few times per second. This
-// work is not done on every free, because a mostly empty block is often about to be emptied or refilled anyway.
+// Reclaim releases the free memory of mostly empty blocks and of idle blocks and extents, and decides when arenas
+// repack. Call it about ten times per second. This work is not done on every free, because a mostly empty block is
+// often about to be emptied or refilled anyway.
 func Reclaim() {
-	pool.reclaim()
+	reclaimer.reclaim()
 	extents.reclaim()
 }
 
 // MappedBytes returns the memory outside the Go heap that the process uses for pages and extents.
 func MappedBytes() int64 {
-	pages := 0
-	pool.mu.Lock()
-	for inUse := 1; inUse <= blockPages; inUse++ {
-		pages += inUse * len(pool.byRank[inUse+1])
-	}
-	pool.mu.Unlock()
+	pages, _, _ := pool.usage()
 	extents.mu.Lock()
 	defer extents.mu.Unlock()
-	return int64(pages)*pageBytes + int64(extents.inUse)
+	return pages + int64(extents.inUse)
 }
 
-func (p *pagePool) reclaim() {
+// reclaim makes some of the blocks sparse that have fewer than the given number of pages in use.
+func (p *pagePool) reclaim(below int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	next, reclaimed := p.fullest(), 0
-	for rank := 2; rank <= sparseBelow; rank++ { // 1 to sparseBelow-1 pages are in use
+	for rank := 2; rank <= below; rank++ { // 1 to below-1 pages are in use
 		for _, b := range p.byRank[rank] {
 			if b.sparse || b == next {
 				continue

@@ -63,7 +63,7 @@ func TestPoolNeverAllocatesPageTwice(t *testing.T) {
 			free(r.IntN(len(held)))
 		}
 		if step%500 == 0 {
-			p.reclaim()
+			p.reclaim(sparseBelow)
 			if inUse, _, _ := p.checkLists(t); inUse != len(held) {
 				t.Fatalf("%d pages in use, want %d", inUse, len(held))
 			}
@@ -94,7 +94,7 @@ func TestPoolMakesBlocksSparseAndDenseAgain(t *testing.T) {
 			p.put(second[i])
 		}
 	}
-	p.reclaim()
+	p.reclaim(sparseBelow)
 	if _, sparse, _ := p.checkLists(t); sparse != 1 || !p.byAddr[uintptr(first[0])/blockBytes].sparse {
 		t.Fatalf("%d sparse blocks, want only the emptier block, not the one that serves allocations", sparse)
 	}

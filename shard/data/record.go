@@ -96,7 +96,7 @@ func (a *Arena) Expiry(r Ref) int64 {
 	return *(*int64)(unsafe.Add(p, smallHeader))
 }
 
-// Key returns the record's key. The slice aliases the record and is valid until the record is freed.
+// Key returns the record's key. The slice aliases the record and is valid until the record is freed or moved.
 func (a *Arena) Key(r Ref) []byte {
 	if r&largeBit != 0 {
 		return a.largeAt(r).key
@@ -110,7 +110,7 @@ func (a *Arena) Key(r Ref) []byte {
 }
 
 // Val returns the record's value. The slice aliases the record, may be written to, and is valid until the record is
-// freed or resized.
+// freed, resized or moved.
 func (a *Arena) Val(r Ref) []byte {
 	if r&largeBit != 0 {
 		return a.largeAt(r).val

@@ -44,6 +44,12 @@ type subpageClass struct {
 	nonEmpty uint64 // one bit per non-empty list in byInUse
 }
 
+// fullest returns the page to allocate from next. The class must have a page.
+func (s *subpageClass) fullest() *splitPage {
+	list := s.byInUse[bits.Len64(s.nonEmpty)-1]
+	return list[len(list)-1]
+}
+
 // get returns a page or subpage of the given size. Its memory may be dirty.
 func (p *subpagePool) get(size uint8) unsafe.Pointer {
 	if size == fullSize {
@@ -57,8 +63,7 @@ func (p *subpagePool) get(size uint8) unsafe.Pointer {
 		page = &splitPage{base: p.pages.get(), free: allSubpagesFree(size)}
 		p.byAddr[uintptr(page.base)/pageBytes] = page
 	} else {
-		inUse := bits.Len64(class.nonEmpty) - 1
-		page = class.byInUse[inUse][len(class.byInUse[inUse])-1]
+		page = class.fullest()
 		class.unlist(page, size)
 	}
 	i := bits.TrailingZeros64(page.free)

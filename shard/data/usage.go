@@ -7,7 +7,7 @@ import "unsafe"
 func (a *Arena) Footprint() int64 { return a.used + a.heap + int64(unsafe.Sizeof(*a)) }
 
 // ResidentFootprint returns Footprint plus the unused parts of the arena's pages.
-func (a *Arena) ResidentFootprint() int64 { return a.Footprint() + a.Resident() - a.used }
+func (a *Arena) ResidentFootprint() int64 { return a.Footprint() + a.Unused() }
 
 // AddHeapBytes charges n bytes on Go's heap to the arena, or credits them if n is negative. It is for structures that
 // belong to the arena's data but are not records, such as tables and list nodes.

@@ -398,6 +398,7 @@ func (e *Engine) Tick(now int64) (hasMore bool) {
 	hasMore = e.KS.ExpireSome(expirePerTick, e.isLocked) > expirePerTick/4
 	e.notifyRecorders()
 	e.KS.Collect(collectPerTick)
+	hasMore = !e.assignment.closed && e.KS.Compact(now) || hasMore
 	e.KS.Trim()
 	if len(e.blocked.ready) > 0 {
 		e.ServeReady()

@@ -142,6 +142,11 @@ func (d *Dict) Release(n int) bool {
 	return d.table.Len() == 0
 }
 
+// Relocate implements Relocator.
+func (d *Dict) Relocate(pos uint64) (next uint64, visited int) {
+	return d.table.Relocate(d.ks.Arena, pos, nil)
+}
+
 // Table implements TableObject.
 func (d *Dict) Table() *data.Table { return &d.table }
 

@@ -140,6 +140,7 @@ type Keyspace struct {
 
 	expiredScratch []data.Ref // scratch for ExpireSome
 	packedScratch  []byte     // scratch for GrowPacked
+	compaction     compaction
 
 	// Txns holds the shard's transaction tables. They are kept here so that they go wherever the keys go. Journals and
 	// observers do not see their changes; see AppendTxnOps.

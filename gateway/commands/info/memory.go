@@ -131,12 +131,12 @@ func (rp *Reporter) memoryDoctor(s *session.Session, r *session.LocalCall) {
 	var problems []string
 	if float64(peak) > doctorMaxRatio*float64(used) {
 		problems = append(problems, "Peak memory: usage reached "+humanBytes(peak)+" and is now "+humanBytes(used)+
-			". Free memory is reused or returned to the system gradually; run MEMORY PURGE to return it "+
-			"immediately.")
+			". The memory of deleted keys is compacted and returned to the system in the background.")
 	}
 	if float64(resident-runtimeResidentBytes) > doctorMaxRatio*float64(used) {
 		problems = append(problems, "Resident memory: the process occupies "+humanBytes(resident)+", but only "+
-			humanBytes(used)+" is in use. Run MEMORY PURGE to return free memory to the system.")
+			humanBytes(used)+" is in use. The memory of deleted keys is compacted in the background. "+
+			"Run MEMORY PURGE to return the free part of the Go heap to the system now.")
 	}
 	if max(maxInput, maxOutput) > doctorMaxClientBuffer {
 		problems = append(problems, "Client buffers: one client has "+humanBytes(max(maxInput, maxOutput))+

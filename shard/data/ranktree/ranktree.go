@@ -131,6 +131,22 @@ func (t *Tree) Update(old float64, member []byte, score float64) (ok bool) {
 	return true
 }
 
+// Replace makes ref the reference of the element that has the given score and the same member as ref. The element must
+// be in the tree, and its previous reference must still be resolvable.
+func (t *Tree) Replace(score float64, ref uint32) {
+	var p path
+	leaf, i, found := t.locate(score, t.members.Member(ref), &p)
+	if !found {
+		panic("ranktree: the element to replace is missing")
+	}
+	leaf.refs[i] = ref
+	for d := p.depth - 1; d >= 0 && i == 0; d-- {
+		s := p.steps[d]
+		s.n.refs[s.i] = ref
+		i = s.i
+	}
+}
+
 // fitsBetween reports whether (score, member) can replace element i of leaf without violating the order.
 func (t *Tree) fitsBetween(leaf *node, i int, score float64, member []byte) bool {
 	prev, next := Iterator{leaf, i}, Iterator{leaf, i}

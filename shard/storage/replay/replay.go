@@ -280,6 +280,20 @@ func (r *Replay) Collect() (hasMore bool) {
 	return hasMore
 }
 
+// Compact runs keyspace.Keyspace.Compact on the calling goroutine until it finds a shard that has more to do. now is in
+// Unix milliseconds. It does not run while records are being applied.
+func (r *Replay) Compact(now int64) (ran, hasMore bool) {
+	if r.closed || !r.workers.idle() || r.workers.err() != nil {
+		return false, false
+	}
+	for _, s := range r.shards { // iteration order does not matter
+		if s.data != nil && s.data.KS.Compact(now) {
+			return true, true
+		}
+	}
+	return true, false
+}
+
 // Flush sends the buffered operations to the workers and returns any error that they have encountered so far.
 func (r *Replay) Flush() error {
 	r.workers.flush()

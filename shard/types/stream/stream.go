@@ -64,6 +64,16 @@ func (s *Stream) chargeGroup(g *group, oldBytes int64) {
 	s.charge()
 }
 
+// Relocate implements keyspace.Relocator. pos is the index of a node.
+func (s *Stream) Relocate(pos uint64) (next uint64, visited int) {
+	const nodeCost = 8 // A node takes about as long to move as this many ordinary records.
+	if pos >= uint64(len(s.entries.list)) {
+		return 0, 0
+	}
+	s.ks.Arena.Relocate(&s.entries.list[pos].ref, nil)
+	return pos + 1, nodeCost
+}
+
 // Release implements keyspace.Object.
 func (s *Stream) Release(n int) bool {
 	s.groups = nil

@@ -14,7 +14,7 @@ import (
 const ScoreBytes = 8
 
 // large is the large encoding of a sorted set. Member records are indexed by name in a table, and ordered by a tree
-// that refers to them by Ref. A record never moves, because its value has a fixed length.
+// that refers to them by Ref. Only Relocate moves a record, because its value has a fixed length.
 type large struct {
 	keyspace.Link
 	ks      *keyspace.Keyspace
@@ -127,4 +127,9 @@ func (l *large) Release(n int) (done bool) {
 	l.members.Clear(l.arena)
 	l.ranks.DeleteRange(0, n, func(_ float64, ref uint32) { l.free(data.Ref(ref)) })
 	return l.ranks.Len() == 0
+}
+
+// Relocate implements keyspace.Relocator.
+func (l *large) Relocate(pos uint64) (next uint64, visited int) {
+	return l.members.Relocate(l.arena, pos, func(_, to data.Ref) { l.ranks.Replace(l.score(to), uint32(to)) })
 }
