@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"path/filepath"
 	"slices"
 
 	"github.com/troupedb/troupe/actors/topology"
@@ -112,6 +113,29 @@ func unclaimedShards(
 func (ld *localData) isOrphan() bool {
 	id, _ := ld.store.cluster()
 	return id == "" && ld.self.id.Cluster != "" && len(ld.storedShards()) > 0
+}
+
+// shardsInRanges returns the stored shards whose data covers their slots in ranges, which come from the identity file.
+// It leaves out the child of a split that the node never saw commit, whose number another split may have used since.
+//
+// A node records new ranges before it opens shards with them. If that write failed, a shard that the node has served
+// may not fit. The error then reports it, because a catalog with these ranges would misplace its keys.
+func (ld *localData) shardsInRanges(ranges *topology.Slots) (usable []topology.StoredShard, err error) {
+	for _, stored := range ld.storedShards() {
+		fits := stored.Shard < ranges.Shards()
+		if fits && ld.opts.Disk != nil {
+			first, count := ranges.Range(stored.Shard)
+			fits = ld.opts.Disk.HoldsSlots(stored.Shard, first, count)
+		}
+		if fits {
+			usable = append(usable, stored)
+		} else if stored.Epoch != 0 {
+			err = fmt.Errorf("the slot ranges in %s are older than the data of shard %d: copy first_slots from "+
+				"that file on another node, and restart this node",
+				filepath.Join(ld.opts.Dir, identityFile), stored.Shard)
+		}
+	}
+	return usable, err
 }
 
 // initialShards returns the arguments of Options.Prepare, or nil if Prepare must not load saved data.

@@ -459,3 +459,24 @@ func TestLeaveKeepsShardsThatDoNotFit(t *testing.T) {
 		t.Errorf("the other node has %d shards, and the leaving node has %d", g.nodes[0].ShardCount(), n.ShardCount())
 	}
 }
+
+// A rebuilt catalog must not assign slots to data that lacks them.
+func TestShardsInRanges(t *testing.T) {
+	disk, ranges := newFakeDisk(), topology.EvenSlots(3)
+	ld := &localData{opts: &Options{}, self: &localNode{}}
+	ld.opts.Disk = disk
+	disk.shards = map[int]topology.StoredShard{
+		0: {Shard: 0, Epoch: 2},
+		1: {Shard: 1, MoveID: 7}, // The split committed, but the node crashed before it opened the child.
+		2: {Shard: 2, MoveID: 8}, // The split aborted, and another one used the number.
+		3: {Shard: 3, MoveID: 9}, // The split is undecided.
+	}
+	disk.otherSlots = []int{2}
+	if got, err := ld.shardsInRanges(ranges); err != nil || len(got) != 2 || max(got[0].Shard, got[1].Shard) != 1 {
+		t.Errorf("got %+v and %v, want shards 0 and 1", got, err)
+	}
+	disk.otherSlots = []int{0}
+	if _, err := ld.shardsInRanges(ranges); err == nil {
+		t.Error("ranges that are older than the data were accepted")
+	}
+}

@@ -19,7 +19,8 @@ type fakeDisk struct {
 	shards map[int]topology.StoredShard
 	// arrived holds, by shard, the incoming moves whose data is on the disk but whose commit the node has not seen yet.
 	arrived    map[int]topology.Assignment
-	movedAside int // number of calls to MoveAside
+	movedAside int   // number of calls to MoveAside
+	otherSlots []int // the shards whose data does not have the expected slots
 	// replicaLogs lists the incarnations whose logs are fully replicated on this disk.
 	replicaLogs []topology.IncarnationID
 }
@@ -43,6 +44,8 @@ func (d *fakeDisk) StoredShards() []topology.StoredShard {
 	}
 	return slices.Collect(maps.Values(shards))
 }
+
+func (d *fakeDisk) HoldsSlots(shard, _, _ int) bool { return !slices.Contains(d.otherSlots, shard) }
 
 func (d *fakeDisk) MoveAside() (string, error) {
 	d.mu.Lock()

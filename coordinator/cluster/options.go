@@ -74,6 +74,8 @@ type Disk interface {
 	ID() uint64
 	// StoredShards returns the shards that are currently on disk, each at most once.
 	StoredShards() []topology.StoredShard
+	// HoldsSlots reports whether the data of a stored shard begins at slot first and has at least count slots.
+	HoldsSlots(shard, first, count int) bool
 	// MoveAside sets aside data that the cluster has abandoned, and returns its new path. The disk is then empty and
 	// has a new ID. MoveAside is called before any shard is opened.
 	MoveAside() (path string, err error)

@@ -24,10 +24,9 @@ func (p PendingNode) Topology() *topology.Topology {
 		Self: self.Number, Members: []topology.Member{self},
 		Assignments: make([]topology.Assignment, p.c.self.id.Ranges.Shards()),
 	}
-	for _, stored := range p.c.data.storedShards() {
-		if stored.Shard < len(topo.Assignments) {
-			topo.Assignments[stored.Shard] = topology.Assignment{Primary: self.Number, Epoch: stored.Epoch}
-		}
+	usable, _ := p.c.data.shardsInRanges(topo.Slots) // Recover reports the error.
+	for _, stored := range usable {
+		topo.Assignments[stored.Shard] = topology.Assignment{Primary: self.Number, Epoch: stored.Epoch}
 	}
 	return topo
 }

@@ -256,7 +256,11 @@ func (rc *recoverer) rebuildCatalog() error {
 	if rc.raft.runner() == nil {
 		return errNoCatalog
 	}
-	stored, at := rc.data.storedShards(), rc.opts.Clock.UnixMilli()
+	stored, err := rc.data.shardsInRanges(rc.self.id.Ranges.Slots)
+	if err != nil {
+		return err
+	}
+	at := rc.opts.Clock.UnixMilli()
 	bootstrap := catalog.NewBootstrap(newID(), rc.opts.Cluster, rc.self.id.Ranges.Slots, rc.net.selfMember(), at,
 		rc.opts.initialSettings()...)
 	r, err := rc.raft.runner().ForceNewGroup(func() (applied uint64, err error) {

@@ -38,6 +38,18 @@ func (s *Storage) StoredShards() (shards []topology.StoredShard) {
 	return shards
 }
 
+// HoldsSlots implements cluster.Disk.
+func (s *Storage) HoldsSlots(shard, first, count int) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	restored, ok := s.restored.Shards[shard]
+	if !ok {
+		return false
+	}
+	storedFirst, storedCount, _ := restored.KS.Params()
+	return storedFirst == first && storedCount >= count
+}
+
 // MoveAside implements cluster.Disk.
 func (s *Storage) MoveAside() (path string, err error) {
 	s.mu.Lock()
