@@ -2,6 +2,7 @@ package shardtable
 
 import (
 	"cmp"
+	"sync"
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/migrate"
@@ -33,6 +34,8 @@ type Replicas interface {
 // and closes all others. If topo is not newer than the current topology, it does nothing and returns false. It must not
 // be called concurrently. replicas is nil if the node does not replicate.
 func (tb *Table) Apply(topo *topology.Topology, replicas Replicas) bool {
+	tb.applying.Lock()
+	defer tb.applying.Unlock()
 	prev := tb.Topology.Load()
 	if topo.Epoch <= prev.Epoch {
 		return false
@@ -80,6 +83,20 @@ func (tb *Table) Apply(topo *topology.Topology, replicas Replicas) bool {
 	}
 	tb.preloaded = false
 	return true
+}
+
+// Settled returns the latest topology, once all shards have been opened, closed or narrowed accordingly. It blocks.
+func (tb *Table) Settled() *topology.Topology {
+	tb.applying.Lock()
+	topo := tb.Topology.Load()
+	tb.applying.Unlock()
+	var pending sync.WaitGroup
+	for _, h := range tb.All() {
+		pending.Add(1)
+		h.Ping(pending.Done)
+	}
+	pending.Wait()
+	return topo
 }
 
 // holdParents stops routing commands to the local shards that have split between prev and topo, until they reopen.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 	"github.com/troupedb/troupe/actors/clock"
+	"github.com/troupedb/troupe/actors/syncutil"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/engine"
@@ -52,6 +53,7 @@ type Table struct {
 	mu       sync.Mutex
 	settings [settingCount]func(*shard.Handle)
 
+	applying syncutil.LongMutex // held during Apply
 	// promoted holds the recovered state of each failed primary that this node has replaced. Only Apply uses it.
 	promoted map[topology.IncarnationID]*RecoveredState
 	// preloaded is set if the shards were loaded from a file and no topology has been applied yet.

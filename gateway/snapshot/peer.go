@@ -120,6 +120,7 @@ func (s *Sources) requestOne(
 }
 
 var (
+	errSplit       = errors.New("a shard was split")
 	errFenced      = errors.New("this node has lost quorum")
 	errUnconfirmed = errors.New("this node cannot reach its replicas, and may have been failed over")
 )
@@ -127,8 +128,8 @@ var (
 // confirmTimeout limits the wait for replicas without a read lease. It is long enough to drop one that has failed.
 const confirmTimeout = 5 * time.Second
 
-// checkUnmoved returns an error if any shard's primary may have changed. The check is needed because a former primary
-// may not know about the change.
+// checkUnmoved returns an error if any shard's slots or primary may have changed. The check is needed because a former
+// primary may not know about the change.
 func (s *Sources) checkUnmoved(ctx context.Context) error {
 	if s.svc.srv.Lease.Fenced() {
 		return errFenced
@@ -139,6 +140,9 @@ func (s *Sources) checkUnmoved(ctx context.Context) error {
 		return err
 	}
 	if current := s.svc.srv.Env.Topology.Load(); current != s.topo {
+		if !current.SameRanges(s.topo.Slots) {
+			return errSplit
+		}
 		for i := range current.Assignments {
 			if current.Assignments[i].Epoch != s.topo.Assignments[i].Epoch {
 				return fmt.Errorf("shard %d has a new primary", i)
@@ -151,8 +155,11 @@ func (s *Sources) checkUnmoved(ctx context.Context) error {
 // Nodes returns the number of participating nodes.
 func (s *Sources) Nodes() int { return len(s.nodes) }
 
+// Shards returns the number of shards at the cut.
+func (s *Sources) Shards() int { return s.topo.Shards() }
+
 // Feeds returns each node's new change feed entries since the last call, or since the cut on the first call. It fails
-// if a shard has moved or a node does not respond.
+// if a shard has moved or split, or if a node does not respond.
 func (s *Sources) Feeds(ctx context.Context) ([][]byte, error) { return s.requestAll(ctx, reqFeed) }
 
 // Close closes the sources. A source that does not receive the request closes itself after sourceIdleTimeout.

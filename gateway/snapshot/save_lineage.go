@@ -20,7 +20,7 @@ import (
 // the cluster's data does not descend from a file, the file is reported and never overwritten.
 
 // lineageSetting returns the name and value of the setting that starts a new run (see dump.Origin) from the data that
-// this node loaded. The value has the form seed/losses/ancestors, where losses is the current result of sumOfLosses.
+// this node loaded. The value has the form seed/losses/ancestors, where losses is the current result of LossMarker.
 func (sv *Saver) lineageSetting(losses int64) []string {
 	return []string{config.SnapshotLineage, fmt.Sprintf("%s/%d/%s", sv.runID, losses, sv.ancestors)}
 }
@@ -28,10 +28,14 @@ func (sv *Saver) lineageSetting(losses int64) []string {
 // BootstrapSettings returns the initial settings for a cluster that this node bootstraps, as name-value pairs.
 func (sv *Saver) BootstrapSettings() []string { return sv.lineageSetting(0) }
 
-// sumOfLosses returns a number that changes whenever a shard loses its data.
-func sumOfLosses(topo *topology.Topology) (sum int64) {
+// LossMarker returns a number that changes whenever a shard loses its data. It counts each time of loss once, because
+// the child of a split inherits its parent's.
+func LossMarker(topo *topology.Topology) (sum int64) {
+	counted := map[int64]bool{}
 	for i := range topo.Assignments {
-		sum += topo.Assignments[i].LostAt
+		if at := topo.Assignments[i].LostAt; at != 0 && !counted[at] {
+			sum, counted[at] = sum+at, true
+		}
 	}
 	return sum
 }
@@ -48,7 +52,7 @@ func runName(seed string, n int64) string {
 func (sv *Saver) lineage() dump.Lineage {
 	seed, rest, _ := strings.Cut(sv.settings.Load().Lineage, "/")
 	lossesAtStart, ancestors, _ := strings.Cut(rest, "/")
-	losses := sumOfLosses(sv.env.Topology.Load())
+	losses := LossMarker(sv.env.Topology.Load())
 	if lossesAtStart != strconv.FormatInt(losses, 10) {
 		ancestors = ""
 	}

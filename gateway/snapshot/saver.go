@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/cluster"
 	"github.com/troupedb/troupe/coordinator/lifecycle"
 	"github.com/troupedb/troupe/coordinator/notice"
@@ -121,7 +122,7 @@ func (sv *Saver) BeginRun(ctx context.Context, c *cluster.Cluster) {
 	var catalog control.ClusterSettings
 	losses := int64(0)
 	if c != nil {
-		catalog, losses = c, sumOfLosses(c.Topology())
+		catalog, losses = c, LossMarker(c.Topology())
 	}
 	last := config.SaveRecord{Changes: sv.env.Scripts.Functions().Version}
 	sv.publishTo(ctx, catalog, append(sv.lineageSetting(losses), config.LastSave, last.String())...)
@@ -149,12 +150,21 @@ var errNoDirectory = errors.New("no directory is configured for the snapshot fil
 // SealAndSave saves the keys when the cluster's last node shuts down. It seals the shards first, so clients cannot make
 // changes that the file would miss, and unseals them if the save fails. If this node does not have all shards, the
 // previous file is preserved, and the new one gets another name.
-func (sv *Saver) SealAndSave(ctx context.Context) (err error) {
-	var shards []*shard.Handle
-	for _, h := range sv.env.Shards.All() {
-		if h.RemotePrimary() == 0 {
-			shards = append(shards, h)
+func (sv *Saver) SealAndSave(ctx context.Context) error {
+	for {
+		// A split that was about to commit when its parent was sealed still does, and leaves both parts unsealed.
+		topo := sv.env.Shards.Settled()
+		if err := sv.sealAndSave(ctx, topo); sv.env.Shards.Settled().SameRanges(topo.Slots) {
+			return err
 		}
+	}
+}
+
+// sealAndSave makes one attempt at SealAndSave. It leaves the file unchanged if a shard has been split since topo.
+func (sv *Saver) sealAndSave(ctx context.Context, topo *topology.Topology) (err error) {
+	var shards []*shard.Handle
+	for _, h := range sv.env.Shards.Local() {
+		shards = append(shards, h)
 	}
 	defer func() {
 		if err != nil {
@@ -165,11 +175,12 @@ func (sv *Saver) SealAndSave(ctx context.Context) (err error) {
 		return err
 	}
 	sv.stopSaving() // The running save has an older snapshot, and no later save can snapshot the sealed shards.
-	complete := len(shards) == sv.env.Shards.Len()
+	complete := len(shards) == topo.Shards()
 	if !complete && shardsEmpty(shards) {
 		return nil // another node shut down at the same time and saved all keys
 	}
 	snap := sv.opts.Snapshots.Sealed(shards)
+	snap.slots = topo.Slots
 	keys, err := sv.write(ctx, snap, sv.sequence(snap), complete, sv.progressReporter())
 	if err == nil {
 		sv.opts.Notices.Printf("Saved %s to %s.", notice.Count(int64(keys), "key"), filepath.Base(sv.file.Path()))

@@ -70,7 +70,7 @@ type UnavailableError struct{ Cause error }
 func (e UnavailableError) Error() string { return e.Cause.Error() }
 func (e UnavailableError) Unwrap() error { return e.Cause }
 
-// Take returns a snapshot of the whole cluster. It starts over if a shard moves or fails over during the snapshot.
+// Take returns a snapshot of the whole cluster. It starts over if a shard moves, splits or fails over meanwhile.
 func (svc *Service) Take(ctx context.Context) (*Snapshot, error) {
 	snap, sources, err := svc.retry(ctx, reqSnapshot)
 	if err == nil {

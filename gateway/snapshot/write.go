@@ -5,6 +5,7 @@ import (
 	"io"
 	"time"
 
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/snapshot/dump"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/keyspace"
@@ -24,6 +25,7 @@ type Snapshot struct {
 
 	svc    *Service
 	sealed []*shard.Handle // holds the keys if the snapshot came from Service.Sealed
+	slots  *topology.Slots // if not nil, the ranges that must still be current once sealed has been read
 }
 
 // Sealed returns a snapshot of the given local shards, which the caller must keep sealed until the snapshot has been
@@ -88,6 +90,9 @@ func (s *Snapshot) eachShard(ctx context.Context, f func(*keyspace.Keyspace) err
 	}
 	for i := 0; i < len(s.sealed) && err == nil; i++ {
 		err = s.sealed[i].ReadSealed(f)
+	}
+	if err == nil && s.slots != nil && !s.svc.srv.Env.Shards.Settled().SameRanges(s.slots) {
+		return errSplit
 	}
 	return err
 }

@@ -62,7 +62,7 @@ type roundEnd struct {
 // pump polls the change feeds and appends their commands to the stream until the stream ends. functionsVersion is the
 // version of the function libraries in the snapshot.
 func (s *stream) pump(srv *session.Server, sources *snapshot.Sources, functionsVersion uint64) error {
-	merger := feed.NewMerger(sources.Nodes(), srv.Env.Shards.Len())
+	merger := feed.NewMerger(sources.Nodes(), sources.Shards())
 	for pause, lastPing := minPollInterval, time.Now(); ; time.Sleep(pause) {
 		s.rounds.Add(1)
 		feeds, err := sources.Feeds(s.ctx)

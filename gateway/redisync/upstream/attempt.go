@@ -10,6 +10,7 @@ import (
 
 	"github.com/troupedb/troupe/gateway/redisync"
 	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/snapshot"
 )
 
 // lagPollInterval is how often the masters are polled for their replication offsets.
@@ -163,12 +164,7 @@ func (a *attempt) monitorLag(l *masterLink) error {
 }
 
 // lossMarker returns a number that changes whenever a shard loses its data.
-func lossMarker(srv *session.Server) (sum int64) {
-	for _, a := range srv.Env.Topology.Load().Assignments {
-		sum += a.LostAt
-	}
-	return sum
-}
+func lossMarker(srv *session.Server) int64 { return snapshot.LossMarker(srv.Env.Topology.Load()) }
 
 var errDataLost = errors.New("a node failure lost imported keys, so a new full sync is needed")
 

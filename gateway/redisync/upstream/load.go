@@ -8,10 +8,13 @@ import (
 	"strconv"
 	"sync"
 
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/data/num"
+	"github.com/troupedb/troupe/shard/keyspace"
+	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/storage/rdb"
 )
 
@@ -25,22 +28,56 @@ const (
 // Programs lists the commands of this package that run as sagas.
 var Programs = []saga.Command{{Spec: &loadShardSpec, Run: runLoadShard, Dynamic: true}}
 
-// loadShardSpec describes ~loadshard <shard> <operations>, which loads keys from a snapshot into a shard. Because it is
-// a saga, it reaches the shard on any node, and the keys are logged and replicated like any other change.
+// loadShardSpec describes ~loadshard <shard> <slots> <operations>, which loads keys from a snapshot into a shard that
+// had the given number of slots when the load began. Because it is a saga, it reaches the shard on any node, and the
+// keys are logged and replicated like any other change.
 var loadShardSpec = command.Spec{
-	Name: "~loadshard", Number: 596, Group: command.GroupServer, Arity: 3,
+	Name: "~loadshard", Number: 596, Group: command.GroupServer, Arity: 4,
 	Flags: command.Write | command.Internal, Route: command.RouteSaga,
 }
 
 func runLoadShard(t *saga.Tx) {
 	index, _ := num.ParseInt(t.Args[1])
-	t.DoAndReply([]saga.Step{{Cmd: t.Find("~import"), Args: t.Args[1:], Shard: int(index)}})
+	planned, _ := num.ParseInt(t.Args[2])
+	if _, count := t.Slots().Range(int(index)); count != int(planned) {
+		loadSplitShard(t, t.Args[3])
+		return
+	}
+	t.DoAndReply([]saga.Step{importStep(t, int(index), t.Args[3])})
 }
 
-// rdbOptions returns the options for decoding a snapshot for this cluster.
-func rdbOptions(srv *session.Server, emit func(index int, ops []byte) ([]byte, error)) rdb.Options {
+func importStep(t *saga.Tx, shard int, ops []byte) saga.Step {
+	return saga.Step{Cmd: t.Find("~import"), Args: [][]byte{nil, ops}, Shard: shard}
+}
+
+// loadSplitShard applies the operations for a shard that has been split to the shards that now hold their keys.
+func loadSplitShard(t *saga.Tx, ops []byte) {
+	parts, err := keyspace.Partition(ops, t.Shards(), t.Slots().Shard)
+	if err != nil {
+		t.Out.Error(reply.Error("ERR " + err.Error()))
+		return
+	}
+	var steps []saga.Step
+	for shard, part := range parts {
+		if len(part) > 0 {
+			steps = append(steps, importStep(t, shard, part))
+		}
+	}
+	t.Do(steps)
+	for i := range steps {
+		if v, _ := reply.Parse(steps[i].Reply); v.IsError() {
+			t.Out.Error(reply.Error(v.Bulk))
+			return
+		}
+	}
+	t.Out.OK()
+}
+
+// rdbOptions returns the options for decoding a snapshot into shards with the given slots.
+func rdbOptions(
+	srv *session.Server, slots *topology.Slots, emit func(index int, ops []byte) ([]byte, error),
+) rdb.Options {
 	env := srv.Env
-	slots := env.Topology.Load().Slots
 	return rdb.Options{Config: env.Config.Load(), Now: env.Clock.UnixMilli(), Shards: slots.Shards(),
 		Shard: slots.Shard, Emit: emit}
 }
@@ -75,8 +112,9 @@ func loadKeys(
 			}
 		})
 	}
-	opts := rdbOptions(j.Server, func(index int, ops []byte) ([]byte, error) {
-		queues[index%numLoaders] <- func() error { return sendOps(ctx, j, index, ops, fromSource) }
+	slots := j.Server.Env.Topology.Load().Slots
+	opts := rdbOptions(j.Server, slots, func(index int, ops []byte) ([]byte, error) {
+		queues[index%numLoaders] <- func() error { return sendOps(ctx, j, slots, index, ops, fromSource) }
 		return make([]byte, 0, len(ops)+len(ops)/8), context.Cause(ctx)
 	})
 	opts.Skip = skip
@@ -103,20 +141,36 @@ func hasHeadroom(srv *session.Server, shard int) bool {
 	return srv.Admission.CheckForwarded(command.DenyOOM) == ""
 }
 
-// sendOps applies operations to a shard. If mustFit is set, it fails if the shard's primary has reached maxmemory.
-func sendOps(ctx context.Context, j *job, index int, ops []byte, mustFit bool) error {
+// rangeHasHeadroom reports whether hasHeadroom holds for all shards that now have the slots [first, first+count).
+func rangeHasHeadroom(srv *session.Server, first, count int) bool {
+	topo := srv.Env.Topology.Load()
+	for next := first; next < first+count; {
+		shard := topo.Shard(uint16(next))
+		if !hasHeadroom(srv, shard) {
+			return false
+		}
+		start, n := topo.Range(shard)
+		next = start + n
+	}
+	return true
+}
+
+// sendOps applies operations to one of the shards in slots, or to its parts if it has been split since. If mustFit is
+// set, it fails if one of their primaries has reached maxmemory.
+func sendOps(ctx context.Context, j *job, slots *topology.Slots, index int, ops []byte, mustFit bool) error {
 	if err := j.awaitActive(ctx); err != nil {
 		return err
 	}
 	srv := j.Server
-	if mustFit && !hasHeadroom(srv, index) {
+	first, count := slots.Range(index)
+	if mustFit && !rangeHasHeadroom(srv, first, count) {
 		return errOutOfMemory
 	}
 	if errReply := srv.Admission.CheckForwarded(command.Write); errReply != "" {
 		return classifyError(errReply)
 	}
 	if err := session.RunProgram(j.Importer.ctx, srv, loadShardSpec.Name, num.AppendInt(nil, int64(index)),
-		ops); err != nil {
+		num.AppendInt(nil, int64(count)), ops); err != nil {
 		return classifyError(err)
 	}
 	log := srv.Env.Log

@@ -53,7 +53,8 @@ func (s *stagedData) replay() io.Reader { return io.NewSectionReader(s.file, 0, 
 // verify decodes a whole RDB file and discards the keys. origin names its master or file, and skip is rdb.Options.Skip.
 func (s *stagedData) verify(origin string, in io.Reader, skip func([]byte) bool) (*rdb.Summary, error) {
 	srv := s.job.Server
-	opts := rdbOptions(srv, func(_ int, ops []byte) ([]byte, error) { return ops, nil })
+	slots := srv.Env.Topology.Load().Slots
+	opts := rdbOptions(srv, slots, func(_ int, ops []byte) ([]byte, error) { return ops, nil })
 	opts.Strict, opts.MaxValue, opts.Skip = true, opts.Config.MaxMemory, skip
 	opts.Progress = func(keys int) { s.job.updateStatus(func(st *Status) { st.Verified += int64(keys) }) }
 	sum, err := rdb.Read(in, opts)
