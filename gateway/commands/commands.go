@@ -41,6 +41,7 @@ type Deps struct {
 // Register installs a handler in srv for each command in Specs. The handlers use the components in d.
 func Register(srv *session.Server, d Deps) {
 	srv.Register(d.commands())
+	srv.RedirectAddress = cluster.RedirectAddress(d.Settings)
 	srv.Env.Register(d.programs())
 }
 

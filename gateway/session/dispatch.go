@@ -47,6 +47,9 @@ func (s *Session) dispatch(info *command.Info, args [][]byte) {
 	info = s.Server.Env.SingleKeyCommand(info, len(args))
 	switch info.Route {
 	case command.RouteSingle:
+		if s.slotMap != nil && s.redirect(info, args) {
+			return
+		}
 		var client engine.Client
 		if s.Tracking != nil || s.NoTouch {
 			client = s.engineClient()

@@ -19,6 +19,7 @@ type input struct {
 	size          int                 // bytes of input in the current iteration
 	heldArgs      [][]byte            // a command with large arguments that CLIENT PAUSE has held, or nil
 	held          bool                // a command is being held by CLIENT PAUSE
+	drained       bool                // no input follows the running command
 	lastActive    int64               // time of the last input, in Unix milliseconds
 }
 

@@ -100,6 +100,8 @@ func (p *Port) open(c *eventloop.Conn, w any, trusted bool, user *acl.User) even
 	if user != nil {
 		s.User, s.Authed = user, true
 		s.UpdateInfo(0)
+	} else if p.ClusterMode { // The node's own connections do not follow redirections.
+		s.slotMap = srv.Env.Topology.Load()
 	}
 	if !srv.Clients.admit(s, limits, s.w.routing.Now()) {
 		srv.Stats.Rejected.Add(1)

@@ -89,6 +89,7 @@ func (s *Session) runCommands(in []byte) (consumed int, done bool) {
 			return consumed, true
 		}
 		pos = replyPosition{len(s.Replies.Out().Buf), s.Replies.NextTicket()}
+		s.input.drained = consumed == len(in)
 		s.handleCommand(args)
 		if len(s.input.extents) > 0 {
 			s.input.releaseLargeArgs()

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/gateway/admission"
 	"github.com/troupedb/troupe/gateway/auth"
@@ -68,6 +69,8 @@ type Server struct {
 	Samples *stats.Sampler
 	Denials *auth.DenialLog // the entries of ACL LOG
 	Ports   Ports
+	// RedirectAddress returns the "host:port" of a member for a MOVED reply to s. It is set along with the commands.
+	RedirectAddress func(s *Session, m *topology.Member) string
 
 	earlyFailovers earlyFailovers
 	Started        time.Time // by the node's clock

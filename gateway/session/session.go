@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/eventloop"
 	"github.com/troupedb/troupe/gateway/redisync"
 	"github.com/troupedb/troupe/gateway/replies"
@@ -34,6 +35,8 @@ type Session struct {
 	blocked *blockedCommand // the command that the client is blocked in, or nil
 	last    *command.Info   // the running command, or else the previous one
 	timing  *stats.Timing   // timing of the command that the client is waiting for, or nil
+	// slotMap is the topology that the client is assumed to know, or nil if the client is never redirected.
+	slotMap *topology.Topology
 	// overSoftLimitSince is when the output exceeded its soft limit, in Unix milliseconds, or 0 if it is within it.
 	overSoftLimitSince int64
 

@@ -12,7 +12,7 @@ import (
 )
 
 // clusterCommands returns CLUSTER and the related commands that cluster-mode clients send. Any node can execute any
-// command, so Troupe never replies with MOVED. Routing by slot only saves a client the hop through another node.
+// command, so routing by slot only saves a client the hop through another node.
 func (h *handlers) clusterCommands() []session.Command {
 	return requireClusterMode([]session.Command{
 		{Spec: &askingSpec, Run: clusterOK},

@@ -2,9 +2,11 @@ package cluster
 
 import (
 	"cmp"
+	"fmt"
 	"net/netip"
 
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/gateway/config"
 	"github.com/troupedb/troupe/gateway/session"
 )
 
@@ -53,4 +55,12 @@ func (h *handlers) advertisedEndpoint(s *session.Session, m *topology.Member) st
 		return ""
 	}
 	return h.advertisedHost(s, m)
+}
+
+// RedirectAddress returns the implementation of session.Server.RedirectAddress, which agrees with CLUSTER SLOTS.
+func RedirectAddress(settings *config.Store) func(*session.Session, *topology.Member) string {
+	h := &handlers{settings: settings}
+	return func(s *session.Session, m *topology.Member) string {
+		return fmt.Sprintf("%s:%d", h.advertisedEndpoint(s, m), advertisedPort(s, m))
+	}
 }
