@@ -30,7 +30,9 @@ type Handle struct {
 	remotePrimary atomic.Uint32
 	queuedTick    atomic.Pointer[int64] // the time for the tick in the mailbox, or nil if there is none
 
-	busy atomic.Uint64 // the bits of the float64 that Busy returns
+	busy        atomic.Uint64               // the bits of the float64 that Busy returns
+	splitPoints atomic.Pointer[SplitPoints] // nil until the first measurement
+	measuring   atomic.Bool                 // a measurement is waiting for the shard
 }
 
 // RemotePrimary returns the member number of the shard's primary, or 0 if this node is the primary. The result is only

@@ -14,7 +14,7 @@ import (
 func TestSplitPoints(t *testing.T) {
 	c := enginetest.New(t, shard.Commands())
 	h := spawn(t, c.Engine)
-	run := func(n int, command func(i int) string) (p shard.SplitPoints) {
+	run := func(n int, command func(i int) string) shard.SplitPoints {
 		locked(h, func() {
 			for i := range n {
 				if c.Do(command(i)); i%100 == 0 {
@@ -23,10 +23,11 @@ func TestSplitPoints(t *testing.T) {
 				}
 			}
 		})
-		p, _ = h.SplitPoints()
-		return p
+		h.RefreshSplitPoints(c.Now)
+		h.UsedMemory() // This waits for the measurement.
+		return h.SplitPoints(1)
 	}
-	if p := run(0, nil); p != (shard.SplitPoints{Epoch: 1}) {
+	if p := run(0, nil); p != (shard.SplitPoints{}) {
 		t.Errorf("empty shard: %+v", p)
 	}
 	p := run(12_000, func(i int) string {

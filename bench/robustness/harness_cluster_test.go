@@ -44,6 +44,8 @@ type cluster struct {
 	seeds       []string // gossip addresses of the nodes that bootstrap the cluster
 	// expectedError is the beginning of the only error message that the nodes may log.
 	expectedError string
+	// autoSplit leaves auto-split on. Most tests rely on the number of shards, so the default is to turn it off.
+	autoSplit bool
 }
 
 // A node is one member of a test cluster, together with its current process.
@@ -143,6 +145,9 @@ func (n *node) args() []string {
 	}
 	if n.bootstraps {
 		args = append(args, "--bootstrap-expect", strconv.Itoa(len(n.c.seeds)))
+	}
+	if !n.c.autoSplit {
+		args = append(args, "--auto-split", "no")
 	}
 	if n.dir != "" {
 		args = append(args, "--dir", n.dir)

@@ -65,6 +65,9 @@ func newCluster(o Options, j *journal) *cluster {
 	s := o.Scenario
 	c := &cluster{scenario: s, runNode: o.RunNode, journal: j, random: r}
 	c.slots = unevenSlots(o.Seed, pick(r, []int{5, 8, 16}))
+	if s.autoSplit {
+		c.slots = topology.EvenSlots(1)
+	}
 	latency := pick(r, []time.Duration{time.Millisecond, 4 * time.Millisecond, 10 * time.Millisecond})
 	c.net = memnet.New(o.Seed, latency)
 	// The addresses are on loopback, so that code that bypasses the simulated network cannot reach another machine.

@@ -110,5 +110,28 @@ func splitThroughout(f fault) fault {
 	}
 }
 
+// growAndCrash adds a node, and crashes one while the cluster is moving and splitting shards for it. The slots must end
+// up balanced.
+func growAndCrash(c *cluster) {
+	if addNode(c); !c.settle() {
+		return
+	}
+	c.request(c.shuffled()[0], "TROUPE", "REBALANCE")
+	time.Sleep(c.between(0, 1500*time.Millisecond))
+	if crashOne(c); !c.settle() {
+		return
+	}
+	l, ok := c.balancedLayout()
+	if !ok {
+		return
+	}
+	slots, limit := map[topology.MemberNumber]int{}, topology.SlotCount/len(l.status.Nodes)*11/10
+	for _, s := range l.status.Shards {
+		if slots[s.Primary] += s.LastSlot - s.FirstSlot + 1; slots[s.Primary] > limit {
+			c.journal.fail(fmt.Errorf("%s has more than %d slots", l.machines[s.Primary], limit))
+		}
+	}
+}
+
 // anyOf returns a fault that injects one of the given faults.
 func anyOf(faults ...fault) fault { return func(c *cluster) { pick(c.random, faults)(c) } }

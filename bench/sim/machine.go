@@ -38,6 +38,7 @@ type Node struct {
 	Slots             *topology.Slots
 	ReplicationFactor int
 	Witness           bool
+	AutoSplit         bool
 	Dir, Sync         string // both are empty if the node keeps nothing on disk
 	Network           network.Network
 	Disk              vfs.Disk
@@ -97,7 +98,7 @@ func (m *machine) start(expect int) {
 	m.setClock(m.offset, m.drift)
 	n := Node{
 		Name: m.name, Host: m.host.IP().String(), Expect: expect, Slots: c.slots,
-		ReplicationFactor: c.scenario.ReplicationFactor, Witness: m.witness,
+		ReplicationFactor: c.scenario.ReplicationFactor, Witness: m.witness, AutoSplit: c.scenario.autoSplit,
 		Network: p.network, Disk: m.disk.Disk(), Clock: p.clock.Clock(),
 		Logger: c.journal.nodeLogger(ctx, m.name), Terminate: p.terminate,
 		SharedLoops: c.sharedLoops, Stall: p.beginStall,

@@ -95,6 +95,9 @@ func serverConfig(n sim.Node) (server.Config, error) {
 	cfg.Bind, cfg.Port, cfg.PortExplicit = n.Host, sim.ClientPort, true
 	cfg.Loops, cfg.Portable = max(n.SharedLoops, 1), true
 	cfg.Dump = server.DumpConfig{Dir: n.Dir, Sync: n.Sync}
+	if !n.AutoSplit {
+		cfg.Settings = map[string]string{"auto-split": "no"}
+	}
 	cfg.Notify = func(message string) { n.Logger.Info(message) }
 	status := ""
 	cfg.Progress = func(message string) {

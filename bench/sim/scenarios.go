@@ -17,6 +17,7 @@ type Scenario struct {
 
 	faults       []fault
 	staysHealthy bool     // none of the faults is a failure, so no published message may be lost or reordered
+	autoSplit    bool     // the cluster starts with one shard, and splits it by itself
 	allShards    bool     // the clients also run history.AllShards
 	refusals     []string // see history.CheckOptions
 	// faultCount and clients override the defaults if they are not 0.
@@ -177,6 +178,10 @@ var Scenarios = []*Scenario{
 	{
 		Name: "splits", Nodes: []int{1, 3, 4}, ReplicationFactor: 2, staysHealthy: true, allShards: true,
 		faults: []fault{splitShards, splitBehindStall}, clients: 16, faultCount: 2,
+	},
+	{
+		Name: "automatic-splits", Nodes: []int{3}, ReplicationFactor: 2, Sync: "everysec", autoSplit: true,
+		faults: []fault{growAndCrash}, faultCount: 2,
 	},
 	{Name: "splits-and-crashes", Nodes: []int{3, 4}, ReplicationFactor: 2, faults: crashesInSplits, allShards: true},
 	{Name: "splits-factor-3", Nodes: []int{3, 4}, ReplicationFactor: 3, faults: crashesInSplits},

@@ -200,11 +200,19 @@ func (k *kubernetes) client() *redis.Client {
 func (k *kubernetes) awaitBalanced(client *redis.Client) {
 	k.t.Helper()
 	await(k.t, func() error {
-		var st struct{ Nodes []struct{ Shards int } }
+		var st struct {
+			Nodes   []struct{ Shards int }
+			Planned []struct {
+				SplitAt int `json:"split_at"`
+			}
+			Moves []struct{}
+		}
 		text, err := client.Do(k.t.Context(), "TROUPE", "STATUS").Text()
 		err = errors.Join(err, json.Unmarshal([]byte(text), &st))
+		// Planned moves come before splits, which may be delayed for minutes.
+		moving := len(st.Moves) > 0 || len(st.Planned) > 0 && st.Planned[0].SplitAt == 0
 		for _, n := range st.Nodes {
-			if len(st.Nodes) != len(k.pods) || n.Shards < 16/len(k.pods) {
+			if len(st.Nodes) != len(k.pods) || n.Shards == 0 || moving {
 				return fmt.Errorf("%d pods, but the nodes are %+v", len(k.pods), st.Nodes)
 			}
 		}

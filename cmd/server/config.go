@@ -160,20 +160,8 @@ func (c *Config) Validate() error {
 	return nil
 }
 
-// DefaultShards is the default number of shards. It was chosen by benchmarking.
+// DefaultShards is the number of shards with which a cluster starts by default. It was chosen by benchmarking.
 const DefaultShards = 16
-
-// ShardsFor returns the number of shards for a cluster that starts with the given number of nodes. The result is a
-// power of two that gives each node at least four shards, up to maxShards, so that load can be balanced and the cluster
-// can grow fourfold.
-func ShardsFor(nodes int) int {
-	const perNode = 4
-	shards := DefaultShards
-	for shards < maxShards && shards/perNode < nodes {
-		shards *= 2
-	}
-	return shards
-}
 
 // DefaultLoops returns the default number of event loops, which is one per two CPUs. With fewer loops than CPUs, each
 // loop handles more work per wakeup.

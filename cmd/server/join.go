@@ -111,7 +111,7 @@ func (n *Node) joinCluster(ctx context.Context, cfg *Config) error {
 
 // bootstrapOptions returns what the node contributes to a cluster that it bootstraps.
 func (n *Node) bootstrapOptions(cfg *Config) cluster.BootstrapOptions {
-	initial := append(catalogSettings(cfg), users.BootstrapSettings(n.Server)...)
+	initial := append(n.catalogSettings(cfg), users.BootstrapSettings(n.Server)...)
 	if label := cfg.Users.ResetLabel; label != "" { // A new cluster has nothing to reset.
 		initial = append(initial, config.AccessResets, label)
 	}
@@ -130,13 +130,13 @@ func (n *Node) bootstrapOptions(cfg *Config) cluster.BootstrapOptions {
 }
 
 // catalogSettings returns, as name-value pairs, the catalog-only settings for a cluster that this node bootstraps.
-func catalogSettings(cfg *Config) (pairs []string) {
-	if n := cfg.Cluster.ReplicationFactor; n != 0 {
-		pairs = append(pairs, "replication-factor", strconv.Itoa(n))
+func (n *Node) catalogSettings(cfg *Config) (pairs []string) {
+	if factor := cfg.Cluster.ReplicationFactor; factor != 0 {
+		pairs = append(pairs, "replication-factor", strconv.Itoa(factor))
 	}
 	for _, name := range config.CatalogOnly {
-		if value, given := cfg.Settings[name]; given {
-			pairs = append(pairs, name, value)
+		if _, given := cfg.Settings[name]; given {
+			pairs = append(pairs, name, n.Settings.Value(name)) // The catalog reads only canonical values.
 		}
 	}
 	return pairs

@@ -85,6 +85,7 @@ func bootstrapConfigs(t testing.TB, n int) (configs []server.Config) {
 	for i := range n {
 		cfg := server.DefaultConfig()
 		cfg.Port, cfg.PortExplicit, cfg.Shards, cfg.Logger = 0, true, 12, slog.New(slog.DiscardHandler)
+		cfg.Settings = map[string]string{"auto-split": "no"} // Most tests rely on the number of shards.
 		cfg.Cluster = &server.ClusterConfig{
 			Name: fmt.Sprint("n", i+1), Cluster: strings.ReplaceAll(t.Name(), "/", "-"), Host: "127.0.0.1", Join: join,
 			Expect:     n,

@@ -88,7 +88,8 @@ func rebalanceCommand(node *nodeClient) *cobra.Command {
 		Use:   "rebalance",
 		Short: "Spread the shards evenly across the nodes",
 		Long: "Starts a rebalance now. It evens out the number of slots per node first, then data size, then " +
-			"command load.\nThe cluster also rebalances automatically when it has been uneven for a while.",
+			"command load, and splits shards if moves are not enough.\n" +
+			"The cluster also rebalances automatically when it has been uneven for a while.",
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			defer node.close()
@@ -125,6 +126,11 @@ func previewRebalance(node *nodeClient, out io.Writer) error {
 		fmt.Fprintln(out, noMovesMessage)
 	}
 	for _, m := range st.Planned {
+		if m.SplitAt != 0 {
+			fmt.Fprintf(out, "Shard %d on %s would split at slot %d, with the new shard on %s: %s.\n",
+				m.Shard, nameOf(st, m.From), m.SplitAt, nameOf(st, m.To), health.MoveReason(m.Reason))
+			continue
+		}
 		fmt.Fprintf(out, "Shard %d would move from %s to %s: %s.\n",
 			m.Shard, nameOf(st, m.From), nameOf(st, m.To), health.MoveReason(m.Reason))
 	}

@@ -200,10 +200,11 @@ func overriddenSettings(flags *pflag.FlagSet, node *server.Node) (notes []string
 				flagOrigin(f)+" has no effect: the cluster already has a different value; use CONFIG SET to change it")
 		}
 	}
-	if f, shards := flags.Lookup("shards"), node.Coordinator.Shards.Len(); f.Changed &&
-		f.Value.String() != strconv.Itoa(shards) {
+	// A smaller number is not reported, because the cluster may have started with it and split since.
+	f, shards := flags.Lookup("shards"), node.Coordinator.Env.Topology.Load().Shards()
+	if initial, _ := strconv.Atoi(f.Value.String()); f.Changed && initial > shards {
 		notes = append(notes,
-			fmt.Sprintf("%s has no effect: the cluster was created with %d shards", flagOrigin(f), shards))
+			fmt.Sprintf("%s has no effect: the cluster already exists, and has %d shards", flagOrigin(f), shards))
 	}
 	return notes
 }

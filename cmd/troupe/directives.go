@@ -160,7 +160,9 @@ var conditionalFlags = []struct {
 	applies func(value func(name string) string) bool
 }{
 	{
-		names:   []string{"cluster", "name", "zone", "gossip-port", "actor-port", "peer-port"},
+		names: []string{
+			"cluster", "name", "zone", "gossip-port", "actor-port", "peer-port", "auto-split", "auto-split-size",
+		},
 		reason:  "the node is isolated, so it is not part of a cluster",
 		applies: func(value func(string) string) bool { return value("isolated") != "true" || usesChangeLog(value) },
 	},

@@ -45,8 +45,8 @@ func TestBootstrapOptions(t *testing.T) {
 	first, _ := startNodeInBackground(t, node+"--bootstrap-expect 1 --rebalance-min-ops 7", ports[0], ports[2],
 		ports[2])
 	first.await(t, "Connect:")
-	second, _ := startNodeInBackground(t, node+"--rebalance-min-ops 8 --replace-after 9 --shards 4", ports[1], ports[3],
-		ports[2])
+	second, _ := startNodeInBackground(t, node+"--rebalance-min-ops 8 --replace-after 9 --shards 40",
+		ports[1], ports[3], ports[2])
 	for _, name := range []string{"rebalance-min-ops", "replace-after", "shards"} {
 		second.await(t, "--"+name+" has no effect")
 	}

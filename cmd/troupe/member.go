@@ -40,8 +40,7 @@ func (m *memberFlags) add(f *pflag.FlagSet) {
 	f.StringVar(&m.Name, "name", "", "`name` of this node (default: its address and port)")
 	f.StringVar(&m.Zone, "zone", "", "`name` of this node's rack or data center; shards are spread across zones")
 	f.IntVar(&m.shards, "shards", server.DefaultShards,
-		"`number` of shards in a new cluster, 1 to 1024; it cannot be changed later\n"+
-			"at most this many nodes can serve keys. With --bootstrap-expect, the default is at least four per node")
+		"initial `number` of shards in a new cluster, 1 to 1024\nshards split as the cluster and its data grow")
 	f.IntVar(&m.ReplicationFactor, "replication-factor", 0,
 		fmt.Sprintf("`number` of nodes that store each key in a new cluster, including the primary, 1 to %d "+
 			"(default: %d)\nCONFIG SET replication-factor changes it later", topology.MaxReplicationFactor,
@@ -88,9 +87,6 @@ var errTLSRequired = errors.New("nodes that communicate over a network need --tl
 // apply builds the node's cluster configuration from the flags.
 func (m *memberFlags) apply(cfg *server.Config, cmd *cobra.Command) error {
 	cfg.Shards, cfg.Progress = m.shards, startupReporter(cmd.OutOrStdout(), time.Now)
-	if !cmd.Flags().Changed("shards") {
-		cfg.Shards = server.ShardsFor(m.Expect)
-	}
 	binds, err := gateway.BindAddresses(network.OS{}, cfg.Bind)
 	if err := cmp.Or(err, m.resolveTLSFiles(cfg)); err != nil {
 		return err

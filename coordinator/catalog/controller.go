@@ -130,6 +130,7 @@ type Controller struct {
 	issuedAt         map[string]int64 // when each recent action was returned
 	proposedMoves    []proposedMove
 	moves            moveHistory
+	splits           splitTimers
 }
 
 // memberState holds the member fields that must stay unchanged for settleTime before shards are rebalanced.
@@ -145,6 +146,7 @@ func NewController(now int64) *Controller {
 	return &Controller{
 		membersChangedAt: now, downSince: map[uint64]int64{}, nonMemberSince: map[uint64]int64{},
 		issuedAt: map[string]int64{}, moves: moveHistory{running: map[int]route{}, failedAt: map[route]int64{}},
+		splits: splitTimers{stableSince: now, attempts: map[int]splitAttempt{}},
 	}
 }
 
@@ -165,14 +167,16 @@ func (c *Controller) Decide(s *State, v View) (actions []Action) {
 	actions = append(actions, raiseVersionActions(s, v)...)
 	actions = append(actions, c.abortMoves(s, v)...)
 	actions = append(actions, c.beginMoves(s, v)...)
+	actions = append(actions, c.beginSplit(s, v)...)
 	return slices.DeleteFunc(actions, func(a Action) bool { return c.suppressRepeat(a, v.Now) })
 }
 
-// Rebalance lets the next call to Decide start balancing moves without the usual delays.
+// Rebalance lets the next call to Decide start balancing moves and splits without the usual delays.
 func (c *Controller) Rebalance(now int64) {
 	c.membersChangedAt = now - settleTime
 	c.movedForLoad = false
 	c.imbalanced, c.imbalancedSince = true, now-opsImbalanceTime
+	c.splits.expire(now)
 }
 
 // observe updates the controller's timers from the current state.
@@ -185,7 +189,7 @@ func (c *Controller) observe(s *State, v View) {
 		down[m.RaftID] = m.State == topology.Down
 	}
 	if !slices.Equal(members, c.members) {
-		c.members, c.membersChangedAt = members, v.Now
+		c.members, c.membersChangedAt, c.splits.stableSince = members, v.Now, v.Now
 	}
 	nonMember := map[uint64]bool{}
 	for _, p := range v.Raft.Peers {

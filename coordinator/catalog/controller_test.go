@@ -282,8 +282,8 @@ func TestLoads(t *testing.T) {
 		t.Error("nil Loads returned data")
 	}
 	var l Loads
-	l.Report(s, id("a"), 1, []ShardLoad{{0, 5, 50, 0}, {1, 6, 60, 0}, {-1, 1, 1, 0}, {9, 1, 1, 0}})
-	l.Report(s, id("e"), 1, []ShardLoad{{0, 1, 1, 0}})
+	l.Report(s, id("a"), 1, []ShardLoad{sized(0, 5, 50), sized(1, 6, 60), sized(-1, 1, 1), sized(9, 1, 1)})
+	l.Report(s, id("e"), 1, []ShardLoad{sized(0, 1, 1)})
 	if l.Load(0) != 50 || l.Load(9) != 0 || fmt.Sprint(l.Keys(s, 1)) != "[{0 5} {1 6}]" {
 		t.Errorf("unexpected loads: %+v", l)
 	}
@@ -302,7 +302,7 @@ func TestLoads(t *testing.T) {
 	if fmt.Sprint(l.Keys(s, 2)) != "[{1 6}]" {
 		t.Errorf("after the previous primary restarted: %v", l.Keys(s, 2))
 	}
-	l.Report(s, id("b"), 1, []ShardLoad{{1, 7, 70, 0}})
+	l.Report(s, id("b"), 1, []ShardLoad{sized(1, 7, 70)})
 	if fmt.Sprint(l.Keys(s, 2)) != "[{1 7}]" {
 		t.Errorf("after the new primary reported: %v", l.Keys(s, 2))
 	}
@@ -313,7 +313,7 @@ func TestLoads(t *testing.T) {
 func TestKeysOfMovedShard(t *testing.T) {
 	s, apply := bootstrapped(t, 2, "a", "b")
 	var l Loads
-	l.Report(s, id("a"), 1, []ShardLoad{{0, 5, 5, 0}, {1, 6, 6, 0}})
+	l.Report(s, id("a"), 1, []ShardLoad{sized(0, 5, 5), sized(1, 6, 6)})
 	l.Report(s, id("b"), 1, nil)
 	for i := range 2 {
 		apply(NewMoveBegin(i, s.Assignment(i).Epoch, id("b")))

@@ -31,6 +31,7 @@ type clusterWorld struct {
 	moves      map[uint64]int64 // completion time, by move ID
 	weights    []int64          // load, by shard
 	actions    int
+	splits     bool // auto-split is on
 }
 
 type process struct {
@@ -53,6 +54,9 @@ func newClusterWorld(t *testing.T, seed uint64) *clusterWorld {
 	first := w.nodes[0]
 	w.apply(NewBootstrap(id("c"), "", topology.EvenSlots(shards),
 		first.m, 0, "replication-factor", fmt.Sprint(1+w.rng.IntN(3))))
+	if w.splits = seed%4 >= 2; !w.splits {
+		w.apply(NewSettings("auto-split", "no"))
+	}
 	w.peers = []Peer{{ID: first.m.RaftID, Voter: true}}
 	return w
 }
@@ -67,7 +71,12 @@ func (w *clusterWorld) start() {
 }
 
 func (w *clusterWorld) apply(e *Entry) {
+	parent := w.s.splitting()
 	w.s.Apply(w.s.Applied()+1, e.Encode())
+	if w.s.Shards() > len(w.weights) {
+		w.weights[parent] /= 2
+		w.weights = append(w.weights, w.weights[parent])
+	}
 	if err := w.s.check(); err != nil {
 		w.t.Fatal(err)
 	}
@@ -200,7 +209,8 @@ func (w *clusterWorld) runProcesses() {
 				w.propose(NewLeft(p.m.ID)) // as a real node does when it shuts down
 			}
 			for i := range w.s.Shards() {
-				w.loads.Report(w.s, p.m.ID, p.m.Incarnation, []ShardLoad{{i, w.weights[i], w.weights[i], 0}})
+				load := ShardLoad{Shard: i, Load: w.weights[i], Epoch: w.s.Assignment(i).Epoch}
+				w.loads.Report(w.s, p.m.ID, p.m.Incarnation, []ShardLoad{load})
 			}
 		case m == nil && w.node(p.m.RaftID) != nil && p.m.Leaving:
 			p.removed, p.up = true, false
@@ -451,7 +461,7 @@ func (w *clusterWorld) checkConverged(seed uint64) {
 	if plan := w.s.Plan(&w.loads); len(plan) > 0 {
 		t.Errorf("seed %d: moves remain: %v", seed, plan)
 	}
-	if maxShards-minShards > 1 && slices.Max(w.weights) == 0 {
+	if maxShards-minShards > 1 && slices.Max(w.weights) == 0 && !w.splits {
 		t.Errorf("seed %d: members have between %d and %d shards", seed, minShards, maxShards)
 	}
 	for i := range w.s.Shards() {

@@ -129,9 +129,10 @@ func (s *State) NewRemove(id string, keys []KeyCount, at int64) (*Entry, error) 
 
 // placementShard returns shard i in the form that placement.Plan expects. loads may be nil.
 func (s *State) placementShard(i int, loads *Loads) placement.Shard {
-	_, count := s.slots.Range(i)
+	first, count := s.slots.Range(i)
 	return placement.Shard{
-		Primary: s.shards[i].Primary, Slots: int64(count), Load: loads.Load(i), OpsPerSec: loads.opsPerSec(i),
+		Primary: s.shards[i].Primary, FirstSlot: first, Slots: int64(count),
+		Load: loads.Load(i), OpsPerSec: loads.opsPerSec(i),
 	}
 }
 

@@ -114,9 +114,9 @@ func TestLeaseManager(t *testing.T) {
 	heartbeat("e", 1, 1100, UnknownIncarnation)
 	heartbeat("a", 2, 1100, UnknownIncarnation)
 	heartbeat("b", 1, 1200, Ack)
-	loads.Report(s, id("a"), 1, []ShardLoad{{0, 7, 70, 0}, {5, 1, 1, 0}})
-	loads.Report(s, id("a"), 2, []ShardLoad{{0, 8, 70, 0}})
-	loads.Report(s, id("b"), 1, []ShardLoad{{0, 9, 70, 0}})
+	loads.Report(s, id("a"), 1, []ShardLoad{sized(0, 7, 70), sized(5, 1, 1)})
+	loads.Report(s, id("a"), 2, []ShardLoad{sized(0, 8, 70)})
+	loads.Report(s, id("b"), 1, []ShardLoad{sized(0, 9, 70)})
 	tick(1100+DownAfter-1, "")
 	down := tick(1100+DownAfter, "down")
 	if d := down[0].GetDown(); string(d.GetId()) != id("a") || d.GetAt() != 1000+1100+DownAfter ||

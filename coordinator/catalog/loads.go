@@ -18,6 +18,12 @@ type ShardLoad struct {
 	Load int64
 	// OpsPerSec is the shard's recent rate of commands.
 	OpsPerSec int64
+	// Epoch is the shard epoch that the report describes.
+	Epoch uint64
+	// Hot is set if the shard uses more than half a CPU core.
+	Hot bool
+	// DataMedian and OpsMedian are as in placement.Shard.
+	DataMedian, OpsMedian int
 }
 
 // Loads holds the latest load reports for all shards, on the leader. The zero value is empty. Loads are not part of the
@@ -62,6 +68,14 @@ func (l *Loads) opsPerSec(shard int) int64 {
 		return 0
 	}
 	return l.shards[shard].OpsPerSec
+}
+
+// current returns a shard's report, unless there is none from the shard's current epoch.
+func (l *Loads) current(s *State, shard int) (load ShardLoad, ok bool) {
+	if l == nil || shard >= len(l.shards) || l.shards[shard].Epoch != s.shards[shard].Epoch {
+		return ShardLoad{}, false
+	}
+	return l.shards[shard].ShardLoad, true
 }
 
 // fits reports whether a shard would fit within a member's maxmemory, based on the known loads. The shards that are

@@ -87,6 +87,7 @@ func (s *State) applyJoin(e *troupev1.CatalogJoin) Result {
 	}
 	m.Number, m.IncarnationID = topology.MemberNumber(pos+1), s.nextIncarnationID()
 	s.members = slices.Insert(s.members, pos, m)
+	s.peakDataNodes = max(s.peakDataNodes, s.dataNodes())
 	return Result{Changed: true, Number: m.Number}
 }
 

@@ -160,8 +160,8 @@ func (c *Controller) placementShards(s *State, v View) ([]placement.Shard, *acti
 	return shards, active
 }
 
-// Plan returns the moves that a rebalance would make in addition to those in progress. loads may be nil.
+// Plan returns the next moves and splits of a rebalance, other than those in progress. loads may be nil.
 func (s *State) Plan(loads *Loads) []placement.Move {
 	shards, _ := new(Controller).placementShards(s, View{Loads: loads})
-	return s.planMoves(shards)
+	return append(s.planMoves(shards), s.planSplits(shards, loads)...)
 }

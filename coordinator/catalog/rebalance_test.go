@@ -22,10 +22,16 @@ func newBalanceTest(t *testing.T) *balanceTest {
 	return &balanceTest{t: t, s: s, apply: apply, controller: NewController(0), raft: parseRaftGroup("a", "a-b")}
 }
 
+// sized returns the report of an idle shard.
+func sized(shard int, keys, load int64) ShardLoad {
+	return ShardLoad{Shard: shard, Keys: keys, Load: load}
+}
+
 // report reports each shard's size, in MiB.
 func (b *balanceTest) report(sizes ...int64) {
 	for i, n := range sizes {
-		b.loads.Report(b.s, b.s.ByNumber(b.s.Assignment(i).Primary).ID, 1, []ShardLoad{{i, n, n << 20 / LoadUnit, 0}})
+		b.loads.Report(b.s, b.s.ByNumber(b.s.Assignment(i).Primary).ID, 1,
+			[]ShardLoad{sized(i, n, n<<20/LoadUnit)})
 	}
 }
 

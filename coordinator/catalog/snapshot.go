@@ -16,8 +16,8 @@ func (s *State) Snapshot() []byte {
 		Applied: s.applied, Epoch: s.epoch, Term: s.term, ClusterId: []byte(s.clusterID),
 		Cluster:       []byte(s.clusterName),
 		SettingsEpoch: s.settingsEpoch, ScriptsEpoch: s.scriptsEpoch, FlushEpoch: s.flushEpoch, Paused: s.paused,
-		Functions: s.functions,
-		Origin:    []byte(s.origin), Recoveries: s.recoveries, ClusterVersion: s.clusterVersion,
+		Functions: s.functions, PeakDataNodes: s.peakDataNodes,
+		Origin: []byte(s.origin), Recoveries: s.recoveries, ClusterVersion: s.clusterVersion,
 	}
 	s.incarnationHistory.encode(e)
 	s.encodeLosses(e)
@@ -76,7 +76,7 @@ func (s *State) Restore(data []byte) error {
 		applied: e.GetApplied(), epoch: e.GetEpoch(), term: e.GetTerm(),
 		clusterID: string(e.GetClusterId()), clusterName: string(e.GetCluster()),
 		paused: e.GetPaused(), origin: string(e.GetOrigin()), recoveries: e.GetRecoveries(),
-		clusterVersion: e.GetClusterVersion(),
+		clusterVersion: e.GetClusterVersion(), peakDataNodes: e.GetPeakDataNodes(),
 	}
 	next.settingsEpoch, next.scriptsEpoch, next.flushEpoch =
 		e.GetSettingsEpoch(), e.GetScriptsEpoch(), e.GetFlushEpoch()

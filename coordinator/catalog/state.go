@@ -45,6 +45,8 @@ type State struct {
 	sharedConfig
 	lossLog
 	paused bool
+	// peakDataNodes is the largest number of data nodes that a join has resulted in.
+	peakDataNodes uint32
 	// clusterVersion is the cluster version in force. See ClusterVersion.
 	clusterVersion uint32
 }

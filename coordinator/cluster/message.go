@@ -125,22 +125,17 @@ type heartbeat struct {
 }
 
 func (h *heartbeat) encode() []byte {
-	timedOut := byte(0)
-	if h.stall.TimedOut {
-		timedOut = 1
-	}
-	b := append(appendStallText(binary.AppendUvarint(nil, h.seq), h.stall.Description), timedOut)
+	b := appendBool(appendStallText(binary.AppendUvarint(nil, h.seq), h.stall.Description), h.stall.TimedOut)
 	b = binary.AppendUvarint(b, uint64(len(h.loads)))
 	for _, l := range h.loads {
-		b = binary.AppendUvarint(b, uint64(l.Shard))
-		b = binary.AppendUvarint(b, uint64(max(0, l.Keys)))
-		b = binary.AppendUvarint(b, uint64(max(0, l.Load)))
+		for _, v := range []int64{
+			int64(l.Shard), l.Keys, l.Load, l.OpsPerSec, int64(l.DataMedian), int64(l.OpsMedian),
+		} {
+			b = binary.AppendUvarint(b, uint64(max(0, v)))
+		}
+		b = appendBool(binary.AppendUvarint(b, l.Epoch), l.Hot)
 	}
-	b = binary.AppendUvarint(appendMoves(b, h.moves), uint64(h.maxClusterVersion))
-	for _, l := range h.loads {
-		b = binary.AppendUvarint(b, uint64(max(0, l.OpsPerSec)))
-	}
-	return b
+	return binary.AppendUvarint(appendMoves(b, h.moves), uint64(h.maxClusterVersion))
 }
 
 func parseHeartbeat(b []byte) (h heartbeat, err error) {
@@ -148,15 +143,22 @@ func parseHeartbeat(b []byte) (h heartbeat, err error) {
 	h.seq = d.uint()
 	h.stall = Stall{Description: d.text(maxStallText), TimedOut: d.intBelow(2) == 1}
 	for range d.intBelow(catalog.MaxShards + 1) {
-		h.loads = append(h.loads,
-			catalog.ShardLoad{Shard: d.intBelow(catalog.MaxShards), Keys: d.count(), Load: d.count()})
+		h.loads = append(h.loads, catalog.ShardLoad{
+			Shard: d.intBelow(catalog.MaxShards), Keys: d.count(), Load: d.count(), OpsPerSec: d.count(),
+			DataMedian: d.intBelow(topology.SlotCount), OpsMedian: d.intBelow(topology.SlotCount),
+			Epoch: d.uint(), Hot: d.intBelow(2) == 1,
+		})
 	}
 	h.moves = d.moves()
 	h.maxClusterVersion = uint32(d.intBelow(1 << 16))
-	for i := range h.loads {
-		h.loads[i].OpsPerSec = d.count()
-	}
 	return h, d.finish()
+}
+
+func appendBool(b []byte, v bool) []byte {
+	if v {
+		return append(b, 1)
+	}
+	return append(b, 0)
 }
 
 func appendStallText(b []byte, text string) []byte {
@@ -241,7 +243,7 @@ func (r *Report) encode() []byte {
 	}
 	b = binary.AppendUvarint(appendMoves(b, r.Moves), uint64(len(r.Plan)))
 	for _, m := range r.Plan {
-		for _, v := range []uint64{uint64(m.Shard), uint64(m.From), uint64(m.To), uint64(m.Reason)} {
+		for _, v := range []uint64{uint64(m.Shard), uint64(m.From), uint64(m.To), uint64(m.Reason), uint64(m.SplitAt)} {
 			b = binary.AppendUvarint(b, v)
 		}
 	}
@@ -257,10 +259,10 @@ func parseReport(b []byte) (r Report, err error) {
 		r.Keys = append(r.Keys, d.count()-1)
 	}
 	r.Moves = d.moves()
-	for range d.intBelow(catalog.MaxShards + 1) {
+	for range d.intBelow(2*catalog.MaxShards + 1) { // A shard can have both a move and a split planned.
 		r.Plan = append(r.Plan,
 			placement.Move{Shard: d.intBelow(catalog.MaxShards), From: d.member(), To: d.member(),
-				Reason: placement.Reason(d.intBelow(1 << 8))})
+				Reason: placement.Reason(d.intBelow(1 << 8)), SplitAt: d.intBelow(topology.SlotCount)})
 	}
 	return r, d.finish()
 }

@@ -13,7 +13,10 @@ import (
 func TestMessages(t *testing.T) {
 	moves := []Move{{Shard: 1023, ID: 1 << 63, Phase: "tail", Age: 5, Keys: 6, Bytes: 1 << 50, KeysLeft: 0}, {}}
 	h := heartbeat{
-		1 << 63, []catalog.ShardLoad{{Shard: 0, Keys: 0, Load: 7, OpsPerSec: 900}, {Shard: 1023, Keys: 1 << 40}}, moves,
+		1 << 63, []catalog.ShardLoad{
+			{Load: 7, OpsPerSec: 900, Epoch: 3, Hot: true, DataMedian: 5, OpsMedian: 16383},
+			{Shard: 1023, Keys: 1 << 40},
+		}, moves,
 		3, Stall{"shard 1", true},
 	}
 	if got, err := parseHeartbeat(h.encode()); err != nil || !reflect.DeepEqual(got, h) {
@@ -28,7 +31,7 @@ func TestMessages(t *testing.T) {
 		t.Errorf("round trip returned %+v, %v", got, err)
 	}
 	report := Report{[]HeartbeatAge{{1, 0, ""}, {1023, 1 << 30, "shard 1"}}, []int64{Unknown, 0, 1 << 40}, moves,
-		[]placement.Move{{Shard: 1023, From: 1, To: 1023, Reason: placement.Busy}}}
+		[]placement.Move{{Shard: 1023, From: 1, To: 1023, Reason: placement.Hot, SplitAt: 9}}}
 	if got, err := parseReport(report.encode()); err != nil || !reflect.DeepEqual(got, report) {
 		t.Errorf("round trip returned %+v, %v", got, err)
 	}

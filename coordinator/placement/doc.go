@@ -15,5 +15,7 @@
 // Balancing always ends: a move or swap for goal 2 reduces the members' excess data, and a move for goal 3 evens out
 // their slots without adding to that excess.
 //
+// PlanSplits divides shards that are too large or too busy, or too coarse for moves to meet goals 2 and 3.
+//
 // A member that is down keeps its shards, because it cannot send their data.
 package placement

@@ -34,7 +34,7 @@ func PlanOpsBalance(shards []Shard, members []Member, minLoadDiff, minOpsDiff in
 		for _, s := range p.candidateSwaps(busy, idle, max(1, slack/2)) {
 			after := slices.Clone(shards)
 			after[s.give].Primary, after[s.take].Primary = idle.Number, busy.Number
-			if len(Plan(after, members, minLoadDiff)) == 0 {
+			if len(Plan(after, members, minLoadDiff)) == 0 && p.keepsSlotLimit(s, busy, idle) {
 				p.move(s.give, busy, idle, Busy)
 				p.move(s.take, idle, busy, Busy)
 				return p.moves
@@ -48,6 +48,12 @@ func PlanOpsBalance(shards []Shard, members []Member, minLoadDiff, minOpsDiff in
 type swap struct {
 	give, take int
 	gap        int64
+}
+
+// keepsSlotLimit reports whether a swap avoids pushing either node beyond the slot limit, which would cause a split.
+func (p *planner) keepsSlotLimit(s swap, busy, idle *node) bool {
+	shift := p.shards[s.give].Slots - p.shards[s.take].Slots
+	return max(busy.slots-shift, idle.slots+shift) <= max(p.slotLimit(), busy.slots+1, idle.slots+1)
 }
 
 // candidateSwaps returns swaps that reduce the difference in command rates by at least gain, best first.

@@ -21,29 +21,39 @@ type Member struct {
 // Shard describes a shard to Plan. For a moving shard, Primary should be the move's target.
 type Shard struct {
 	Primary topology.MemberNumber // the shard is unassigned if no member has this number
-	// Slots is the number of slots in the shard's range. It must be positive.
-	Slots int64
+	// FirstSlot and Slots are the shard's range, which must not be empty.
+	FirstSlot int
+	Slots     int64
 	// Load is the shard's size in any unit, or 0 if it is unknown.
 	Load int64
 	// OpsPerSec is the shard's command rate.
 	OpsPerSec int64
 	// Pinned prevents the shard from being moved, for example because it is already moving.
 	Pinned bool
+	// Oversized is set if the shard holds too much data, and Hot if it uses too much of a CPU core.
+	Oversized, Hot bool
+	// DataMedian and OpsMedian are the slots at which a split would about halve the shard's data and its commands. Each
+	// is 0 if no such slot is known.
+	DataMedian, OpsMedian int
 }
 
-// Reason is why a shard is moved.
+// Reason is why a shard is moved or split.
 type Reason uint8
 
 // Reasons for a move, most urgent first.
 const (
-	Orphan   Reason = iota // the shard has no primary
-	Evacuate               // its primary is leaving
-	Even                   // its primary has too many slots
-	Load                   // its primary has too much data
-	Busy                   // its primary handles too many commands
+	Orphan    Reason = iota // the shard has no primary
+	Evacuate                // its primary is leaving
+	Even                    // its primary has too many slots
+	Load                    // its primary has too much data
+	Busy                    // its primary handles too many commands
+	Oversized               // it holds too much data; only for splits
+	Hot                     // it uses too much of a CPU core; only for splits
 )
 
-var reasonNames = [...]string{"orphan", "evacuate", "slot_count", "data_size", "command_load"}
+var reasonNames = [...]string{
+	"orphan", "evacuate", "slot_count", "data_size", "command_load", "shard_size", "shard_load",
+}
 
 // String returns the reason's machine-readable name, or "" for a reason that this version does not know.
 func (r Reason) String() string {
@@ -58,6 +68,8 @@ type Move struct {
 	Shard    int
 	From, To topology.MemberNumber
 	Reason   Reason
+	// SplitAt is 0 unless the move is a split, which transfers only the slots from there onward. To may equal From.
+	SplitAt int
 }
 
 // Plan returns the next moves to make, most urgent first. A caller may skip moves, and must call Plan again until it

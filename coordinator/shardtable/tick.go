@@ -38,6 +38,11 @@ func (tb *Table) Tick(now int64, budget time.Duration) {
 			time.Sleep(busyRetryDelay)
 		}
 	}
+	for _, h := range tb.All() {
+		if h.RefreshSplitPoints(now) {
+			break // One measurement per tick spreads out the pauses.
+		}
+	}
 	tb.Cold.Store(keys >= int64(tb.opts.ColdKeys))
 	data.Reclaim()
 }

@@ -64,7 +64,7 @@ const DefaultStallTimeout = 20
 
 // CatalogOnly lists the settings that only the catalog uses. A value given at startup takes effect only on the node
 // that bootstraps the cluster.
-var CatalogOnly = []string{"replace-after", "rebalance-min-ops"}
+var CatalogOnly = []string{"replace-after", "rebalance-min-ops", "auto-split", "auto-split-size"}
 
 // Defaults returns the default values of the named settings, as alternating names and values.
 func Defaults(names []string) (pairs []string) {
@@ -316,6 +316,11 @@ var parameters = slices.Concat([]parameter{
 		doc: "Seconds for which an event loop or shard may be blocked before its node fails over; 0 means never."},
 	{name: "rebalance-min-ops", kind: anyLong, defaultValue: strconv.Itoa(topology.DefaultRebalanceOps),
 		doc: "The difference between nodes, in commands per second, at which shards move; 0 means never."},
+	{name: "auto-split", kind: boolean{}, defaultValue: "yes",
+		doc: "Whether shards split automatically when they are too large, too busy, or too few to balance the nodes."},
+	{name: "auto-split-size", kind: integer{min: catalog.LoadUnit, max: math.MaxInt64, memory: true},
+		defaultValue: strconv.FormatInt(catalog.DefaultSplitSize, 10),
+		doc:          "The size in bytes at which a shard splits automatically; at least 1mb."},
 	{name: "min-replicas-to-write", alias: "min-slaves-to-write", kind: anyInt, defaultValue: "0",
 		doc: "The number of in-sync replicas, not counting the primary, that every shard needs for writes to be " +
 			"accepted."},

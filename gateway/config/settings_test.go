@@ -146,7 +146,7 @@ func TestCurrentValueIsAlwaysAccepted(t *testing.T) {
 // readOnDemand lists the parameters that are not part of a Snapshot. Their users, such as the catalog, the console and
 // INFO, read them directly when needed.
 var readOnDemand = map[string]bool{"replication-factor": true, "replace-after": true, "alert-webhook": true,
-	"alert-silence": true, "rebalance-min-ops": true,
+	"alert-silence": true, "rebalance-min-ops": true, "auto-split": true, "auto-split-size": true,
 	"stall-timeout": true, "failover-timeout": true,
 	"rdbcompression":     true,
 	"shutdown-on-sigint": true, "shutdown-on-sigterm": true, "cluster-preferred-endpoint-type": true,

@@ -159,7 +159,7 @@ type MoveStatus struct {
 	Shard int                   `json:"shard"`
 	From  topology.MemberNumber `json:"from"`
 	To    topology.MemberNumber `json:"to"`
-	// "evacuate", "slot_count", "data_size", "command_load", or "" for a manual move.
+	// "evacuate", "slot_count", "data_size", "command_load", "shard_size", "shard_load", or "" for a manual move.
 	Reason    string `json:"reason"`
 	Phase     string `json:"phase"`
 	Started   int64  `json:"started"`
@@ -175,6 +175,8 @@ type PlannedMove struct {
 	From   topology.MemberNumber `json:"from"`
 	To     topology.MemberNumber `json:"to"`
 	Reason string                `json:"reason"` // as in MoveStatus
+	// SplitAt is the first slot of the new shard if the move is a split, and 0 otherwise.
+	SplitAt int `json:"split_at"`
 }
 
 // MoveReason returns the reason for a shard's latest move, in the format of MoveStatus.Reason.

@@ -64,10 +64,12 @@ func (m *Member) ShardLoads() (loads []catalog.ShardLoad) {
 	topo := m.srv.Env.Topology.Load()
 	for i, h := range m.srv.Env.Shards.All() {
 		if topo.IsLocal(i) && h.RemotePrimary() == 0 {
-			resident := h.Stats().Resident.Load()
+			epoch := topo.Assignments[i].Epoch
+			points := h.SplitPoints(epoch)
 			loads = append(loads, catalog.ShardLoad{
-				Shard: i, Keys: h.Stats().Keys.Load(), Load: resident / catalog.LoadUnit,
-				OpsPerSec: int64(m.srv.Samples.ShardRates.Rate(i)),
+				Shard: i, Keys: h.Stats().Keys.Load(), Load: h.Stats().Used.Load() / catalog.LoadUnit,
+				OpsPerSec: int64(m.srv.Samples.ShardRates.Rate(i)), Epoch: epoch, Hot: h.Hot(),
+				DataMedian: points.ByBytes.Median(), OpsMedian: points.ByCommands.Median(),
 			})
 		}
 	}

@@ -58,7 +58,7 @@ func addReport(st *control.ClusterStatus, r *cluster.Report, now int64) {
 	}
 	for _, m := range r.Plan {
 		st.Planned = append(st.Planned,
-			control.PlannedMove{Shard: m.Shard, From: m.From, To: m.To, Reason: m.Reason.String()})
+			control.PlannedMove{Shard: m.Shard, From: m.From, To: m.To, Reason: m.Reason.String(), SplitAt: m.SplitAt})
 	}
 	for _, move := range r.Moves {
 		// An ID of 0 marks a full sync rather than a shard move. Its end is extrapolated from its speed so far.

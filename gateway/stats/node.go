@@ -141,6 +141,16 @@ type Shard struct {
 	Keys  int64 `json:"keys"`
 	Bytes int64 `json:"bytes"`
 	Rate  int64 `json:"rate"` // commands per second, including steps of multi-key commands
+	// HotSlot and LargeSlot are set if the shard is busy or large enough to split, but one slot is the cause.
+	HotSlot   *HeavySlot `json:"hot_slot,omitempty"`
+	LargeSlot *HeavySlot `json:"large_slot,omitempty"`
+}
+
+// HeavySlot is a slot that has most of its shard's commands or data.
+type HeavySlot struct {
+	Slot  int     `json:"slot"`
+	Share float64 `json:"share"` // from 0.5 to 1
+	Key   string  `json:"key"`   // one of the slot's keys, possibly truncated
 }
 
 // Add adds the counts of another node.

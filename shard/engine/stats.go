@@ -12,6 +12,7 @@ type Stats struct {
 	Keys         atomic.Int64  // keys in all databases
 	Evictable    atomic.Int64  // keys that may be evicted
 	Resident     atomic.Int64  // size of the shard's keys and values in memory, in bytes
+	Used         atomic.Int64  // Resident without fragmentation
 	Utilization  atomic.Int64  // data.Arena.Utilization, in thousandths
 	ChangeCount  atomic.Uint64 // Engine.Changes
 	CommandCount atomic.Uint64 // Engine.Commands
@@ -26,6 +27,7 @@ type Stats struct {
 // publishStats updates the statistics that other goroutines may read.
 func (e *Engine) publishStats() {
 	e.Stats.Resident.Store(e.KS.Arena.ResidentFootprint())
+	e.Stats.Used.Store(e.KS.Arena.Footprint())
 	e.Stats.Utilization.Store(int64(1000 * e.KS.Arena.Utilization()))
 	e.PublishKeyCount()
 	e.Stats.ChangeCount.Store(e.Changes)

@@ -21,6 +21,17 @@ type SplitPoint struct {
 	HotKey   string
 }
 
+// Dominated reports whether one slot has most of the weight, so that no split can halve it.
+func (p SplitPoint) Dominated() bool { return p.HotShare > 0.5 }
+
+// Median returns At, or 0 if p is Dominated.
+func (p SplitPoint) Median() int {
+	if p.Dominated() {
+		return 0
+	}
+	return p.At
+}
+
 // NewSplitPoint returns the SplitPoint for the weights of the slots from first onward. It leaves HotKey empty.
 func NewSplitPoint(first int, weights []int64) (p SplitPoint) {
 	total, hot := int64(0), 0

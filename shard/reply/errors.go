@@ -119,5 +119,5 @@ func oneLine(arg []byte) string {
 }
 
 // ErrShardFull is returned for a command that may add data when its shard has reached data.Capacity.
-const ErrShardFull Error = "OOM command not allowed because the key's shard is full. Delete keys, or migrate the " +
-	"data to a cluster with a higher --shards."
+const ErrShardFull Error = "OOM command not allowed because the key's shard is full. Delete keys, or split the " +
+	"shard with TROUPE SPLIT."

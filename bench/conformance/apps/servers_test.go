@@ -31,7 +31,7 @@ func startServers(t *testing.T) (redis, troupe string) {
 		flags := fmt.Sprintf("--isolated=false --enable-debug-command yes --console-port 0 --gossip-port %d "+
 			"--cluster apps%d --join 127.0.0.1:%[2]d", port, gossip[0])
 		if i == 0 {
-			flags += " --bootstrap-expect 1"
+			flags += " --bootstrap-expect 1 --auto-split no" // A split would abort the suites' WATCH transactions.
 		}
 		node := target.Start(t, target.Options{Args: strings.Fields(flags)})
 		t.Cleanup(node.Kill) // skip the graceful handoff

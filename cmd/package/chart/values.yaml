@@ -8,7 +8,7 @@ image:
   pullPolicy: IfNotPresent
   pullSecrets: []
 
-# Both values apply only when the cluster is bootstrapped. The number of shards limits how many nodes can serve keys.
+# Both values apply only when the cluster is bootstrapped. Shards split as the cluster grows.
 shards: 16
 replicationFactor: 2
 

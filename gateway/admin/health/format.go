@@ -161,6 +161,8 @@ var moveReasons = map[string]string{
 	"slot_count":   "evening out the number of slots per node",
 	"data_size":    "evening out data size",
 	"command_load": "evening out command load",
+	"shard_size":   "the shard is too large",
+	"shard_load":   "the shard is too busy",
 }
 
 // MoveReason describes why a shard moves, as a sentence fragment. code is a reason code from control.MoveStatus.

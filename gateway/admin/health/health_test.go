@@ -111,7 +111,7 @@ func TestEvaluate(t *testing.T) {
 		}, Warn, []string{"b is down. All data is available."}, "TROUPE REMOVE b"},
 		"more nodes than shards": {2, func(st *control.ClusterStatus) {
 			st.Shards = st.Shards[:2]
-		}, Warn, []string{"1 of 3 nodes cannot be the primary", "--shards"}, ""},
+		}, Warn, []string{"1 of 3 nodes cannot be the primary", "auto-split"}, ""},
 		"replica missing": {2, func(st *control.ClusterStatus) {
 			st.Nodes[0].InSync = nil
 		}, Warn, []string{"4 shards are under-replicated", "Re-replication is automatic"}, ""},
@@ -219,6 +219,9 @@ func TestVitals(t *testing.T) {
 		"No action is needed.": func(n *node) {
 			n.HotKeys, n.Vitals.KeyTime = []stats.HotKey{{Name: "waited for", Busy: 1}}, 4
 		},
+		"Slot 7 has 90% of the commands of busy shard 4": func(n *node) {
+			n.Shards = []stats.Shard{{Shard: 4, Rate: 50_000, HotSlot: &stats.HeavySlot{Slot: 7, Share: 0.9}}}
+		},
 		"Shard 4 runs 12.0 times": func(n *node) {
 			n.Shards = []stats.Shard{{Shard: 4, Rate: 50_000}}
 		},
@@ -281,7 +284,7 @@ func TestJournal(t *testing.T) {
 		got = append(got, e.Message)
 	}
 	want := "a took over 3 shards from b, which had been unresponsive for 2.6 s; b went down; 3 shards moved from a " +
-		"to b: evening out the number of shards per node"
+		"to b: evening out the number of slots per node"
 	if s := strings.Join(got, "; "); s != want {
 		t.Errorf("got  %s\nwant %s", s, want)
 	}

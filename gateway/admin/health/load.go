@@ -61,13 +61,43 @@ func checkHotShard(c *Cluster) *Finding {
 	}
 	mean := float64(total) / float64(max(len(c.Status.Shards), 1))
 	if busiest.Rate < topology.DefaultRebalanceOps || float64(busiest.Rate) <= hotShardFactor*mean ||
-		len(c.Nodes) < len(upDataNodes(c.Status)) || checkHotKey(c) != nil {
+		len(c.Nodes) < len(upDataNodes(c.Status)) || checkHotKey(c) != nil || busiest.HotSlot != nil {
 		return nil
 	}
 	return warning("hot_shard", fmt.Sprintf("Shard %d runs %.1f times the average number of commands.",
 		busiest.Shard, float64(busiest.Rate)/mean),
-		"A shard can use at most one CPU core. Other busy shards are moved off its node automatically. If many keys "+
+		"A shard can use at most one CPU core. If auto-split is on, it splits once it uses half a core. If many keys "+
 			"share one {tag}, spread them across several tags.")
+}
+
+// checkHotSlot reports a hot shard that a split would not relieve, unless a hot key already explains the load.
+func checkHotSlot(c *Cluster) *Finding {
+	for i := range c.Nodes {
+		for _, s := range c.Nodes[i].Shards {
+			if s.HotSlot != nil && checkHotKey(c) == nil {
+				return heavySlotFinding("hot_slot", "commands of busy", s.Shard, s.HotSlot)
+			}
+		}
+	}
+	return nil
+}
+
+// checkLargeSlot reports an oversized shard that a split would not halve.
+func checkLargeSlot(n *nodeStats) *Finding {
+	for _, s := range n.Shards {
+		if s.LargeSlot != nil {
+			return heavySlotFinding("large_slot", "data of oversized", s.Shard, s.LargeSlot)
+		}
+	}
+	return nil
+}
+
+func heavySlotFinding(name, what string, shard int, s *stats.HeavySlot) *Finding {
+	f := warning(name, fmt.Sprintf("Slot %d has %.0f%% of the %s shard %d.", s.Slot, 100*s.Share, what, shard),
+		fmt.Sprintf("A slot cannot be split, so adding nodes will not help. It holds %q. If that key has a hash tag "+
+			"in braces, spread the keys with that tag across several tags. Otherwise, divide the key.", s.Key))
+	f.Key = s.Key
+	return f
 }
 
 func checkStalledTasks(c *Cluster) *Finding {

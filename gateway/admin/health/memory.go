@@ -119,7 +119,7 @@ func checkShardCapacity(n *nodeStats) *Finding {
 	m := &n.Vitals.Memory
 	detail := fmt.Sprintf("A shard holds at most %d GiB of keys and small values. A full shard refuses writes with an "+
 		"OOM error, "+
-		"and still serves reads and deletions. Delete keys, or move the data to a cluster with a higher --shards.",
+		"and still serves reads and deletions. Delete keys, or split the shard with TROUPE SPLIT.",
 		data.Capacity>>30)
 	switch {
 	case m.ShardUtilization >= 1:

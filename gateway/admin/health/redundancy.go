@@ -133,17 +133,17 @@ func checkReplicasOnDisk(n *nodeStats) *Finding {
 			"repair the disk, and the replica is written again automatically.")
 }
 
-// checkShardCount reports a cluster with more data nodes than shards.
+// checkShardCount reports a cluster with more data nodes than shards, unless it is still rebalancing.
 func checkShardCount(c *Cluster) *Finding {
 	shards, nodes := len(c.Status.Shards), dataNodeCount(c.Status)
-	if shards == 0 || nodes <= shards {
+	if shards == 0 || nodes <= shards || len(c.Status.Planned)+len(c.Status.Moves) > 0 {
 		return nil
 	}
 	return &Finding{
 		Name: "too_few_shards", Level: Warn,
 		Summary: fmt.Sprintf("There are more nodes than shards: %d of %d nodes cannot be the primary of any shard.",
 			nodes-shards, nodes),
-		Detail: "The number of shards cannot be changed. Create a new cluster with a higher --shards, run `troupe " +
-			"backup DIR`, and load the backup into the new cluster with `troupe restore DIR --host HOST --port PORT`.",
+		Detail: "Shards split automatically only while auto-split is on and all nodes are up. Turn it on with " +
+			"CONFIG SET auto-split yes, or split shards with TROUPE SPLIT.",
 	}
 }

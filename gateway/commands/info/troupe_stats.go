@@ -13,8 +13,10 @@ import (
 	"github.com/troupedb/troupe/gateway/snapshot"
 	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/gateway/version"
+	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/data/num"
+	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/reply"
 )
 
@@ -139,8 +141,7 @@ func (rp *Reporter) NodeStats(args [][]byte) *stats.Node {
 	}
 	for i, h := range srv.Env.Shards.All() {
 		if topo.IsLocal(i) {
-			n.Shards = append(n.Shards, stats.Shard{Shard: i, Keys: h.Stats().Keys.Load(),
-				Bytes: h.Stats().Resident.Load(), Rate: int64(srv.Samples.ShardRates.Rate(i))})
+			n.Shards = append(n.Shards, rp.shardStats(srv, h, i, topo.Assignments[i].Epoch))
 		}
 	}
 	return n
@@ -256,4 +257,28 @@ func (rp *Reporter) configuredMemoryLimit() int64 {
 // configured.
 func (rp *Reporter) MemoryLimit() int64 {
 	return cmp.Or(rp.configuredMemoryLimit(), process.SystemBytes())
+}
+
+// shardStats returns the statistics of shard i, which this node serves in the given epoch.
+func (rp *Reporter) shardStats(srv *session.Server, h *shard.Handle, i int, epoch uint64) stats.Shard {
+	s := stats.Shard{
+		Shard: i, Keys: h.Stats().Keys.Load(), Bytes: h.Stats().Resident.Load(),
+		Rate: int64(srv.Samples.ShardRates.Rate(i)),
+	}
+	if h.Hot() {
+		s.HotSlot = heavySlot(h.SplitPoints(epoch).ByCommands)
+	}
+	limit, _ := strconv.ParseInt(rp.Settings.Value("auto-split-size"), 10, 64) // Validation accepts only integers.
+	if h.Stats().Used.Load() >= limit {
+		s.LargeSlot = heavySlot(h.SplitPoints(epoch).ByBytes)
+	}
+	return s
+}
+
+// heavySlot returns the slot that dominates p, or nil if there is none.
+func heavySlot(p keyspace.SplitPoint) *stats.HeavySlot {
+	if !p.Dominated() {
+		return nil
+	}
+	return &stats.HeavySlot{Slot: p.HotSlot, Share: p.HotShare, Key: p.HotKey}
 }

@@ -3480,7 +3480,9 @@ type CatalogSnapshot struct {
 	Losses   []*CatalogLoss `protobuf:"bytes,20,rep,name=losses,proto3" json:"losses,omitempty"`
 	LastLoss uint64         `protobuf:"varint,21,opt,name=last_loss,json=lastLoss,proto3" json:"last_loss,omitempty"`
 	// The first slot of each shard, as in CatalogBootstrap.
-	FirstSlots    []uint32 `protobuf:"varint,22,rep,packed,name=first_slots,json=firstSlots,proto3" json:"first_slots,omitempty"`
+	FirstSlots []uint32 `protobuf:"varint,22,rep,packed,name=first_slots,json=firstSlots,proto3" json:"first_slots,omitempty"`
+	// The largest number of data nodes that the cluster has had.
+	PeakDataNodes uint32 `protobuf:"varint,23,opt,name=peak_data_nodes,json=peakDataNodes,proto3" json:"peak_data_nodes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3688,6 +3690,13 @@ func (x *CatalogSnapshot) GetFirstSlots() []uint32 {
 		return x.FirstSlots
 	}
 	return nil
+}
+
+func (x *CatalogSnapshot) GetPeakDataNodes() uint32 {
+	if x != nil {
+		return x.PeakDataNodes
+	}
+	return 0
 }
 
 // CatalogLoss is the encoding of a topology.Loss.
@@ -4263,7 +4272,7 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\bsplit_at\x18\x0f \x01(\rR\asplitAt\x12-\n" +
 	"\x12surviving_replicas\x18( \x03(\rR\x11survivingReplicas\x12\x1f\n" +
 	"\vmove_reason\x182 \x01(\rR\n" +
-	"moveReason\"\xb3\b\n" +
+	"moveReason\"\xdb\b\n" +
 	"\x0fCatalogSnapshot\x12\x18\n" +
 	"\aapplied\x18\x01 \x01(\x04R\aapplied\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x12\n" +
@@ -4295,7 +4304,8 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\x06losses\x18\x14 \x03(\v2\x16.troupe.v1.CatalogLossR\x06losses\x12\x1b\n" +
 	"\tlast_loss\x18\x15 \x01(\x04R\blastLoss\x12\x1f\n" +
 	"\vfirst_slots\x18\x16 \x03(\rR\n" +
-	"firstSlots\"\x81\x01\n" +
+	"firstSlots\x12&\n" +
+	"\x0fpeak_data_nodes\x18\x17 \x01(\rR\rpeakDataNodes\"\x81\x01\n" +
 	"\vCatalogLoss\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\rR\x04kind\x12\x0e\n" +
