@@ -111,6 +111,16 @@ func swapShards(c *cluster) {
 // checkpointFile matches the path of a checkpoint that is being written.
 var checkpointFile = regexp.MustCompile(`/\d{4}\.\w+$`)
 
+// delayCheckpoints delays each write to a checkpoint on m.
+func delayCheckpoints(m *machine, delay time.Duration) {
+	m.disk.SetFail(func(op, path string) error {
+		if op == "write" && checkpointFile.MatchString(path) {
+			time.Sleep(delay)
+		}
+		return nil
+	})
+}
+
 // switchOverDuringCheckpoint moves a shard while a slow checkpoint is scanning it, and then crashes the target.
 func switchOverDuringCheckpoint(c *cluster) {
 	l, ok := c.balancedLayout()
@@ -120,12 +130,7 @@ func switchOverDuringCheckpoint(c *cluster) {
 	source, target := c.dataNodes()[0], c.dataNodes()[1]
 	// The checkpoint writes during its scan only if the shard is larger than its buffer.
 	c.insist(source, "SETRANGE", l.keyOn(source), strconv.Itoa(2<<20), "x")
-	source.disk.SetFail(func(op, path string) error {
-		if op == "write" && checkpointFile.MatchString(path) {
-			time.Sleep(500 * time.Millisecond)
-		}
-		return nil
-	})
+	delayCheckpoints(source, 500*time.Millisecond)
 	c.request(source, "BGREWRITEAOF")
 	c.moveShard(l, source, target)
 	time.Sleep(c.between(0, 100*time.Millisecond))

@@ -86,6 +86,22 @@ func splitBehindStall(c *cluster) {
 	splitShards(c)
 }
 
+// splitBeforeCheckpoint switches a shard over and splits it while the new primary is still writing its first checkpoint
+// of the shard. Then all nodes crash.
+func splitBeforeCheckpoint(c *cluster) {
+	l, ok := c.balancedLayout()
+	if !ok {
+		return
+	}
+	source, target := c.dataNodes()[0], c.dataNodes()[1]
+	delayCheckpoints(target, 5*time.Second)
+	c.moveShard(l, source, target)
+	c.insist(target, "TROUPE", "SPLIT", strconv.Itoa(l.shardOn(source).Shard), target.name)
+	time.Sleep(c.between(0, time.Second))
+	target.disk.SetFail(nil)
+	crashAll(c)
+}
+
 // blackoutDuringSplit cuts the power of all machines at a time when the cluster may have no recovery point.
 func blackoutDuringSplit(c *cluster) {
 	time.Sleep(3 * time.Second) // The initial data must be durable.

@@ -199,6 +199,10 @@ var Scenarios = []*Scenario{
 		faults: []fault{splitThroughout(anyOf(oneAtOnce...)), splitThroughout(failOverInTurn)}, faultCount: 2,
 	},
 	{
+		Name: "splits-after-switchovers", Nodes: []int{2}, Witness: true, ReplicationFactor: 2, Sync: "always",
+		faults: []fault{splitBeforeCheckpoint}, faultCount: 1,
+	},
+	{
 		Name: "splits-and-blackouts", Nodes: []int{3}, ReplicationFactor: 2, Sync: "everysec", MayLoseLogTails: true,
 		faults: []fault{blackoutDuringSplit}, faultCount: 1,
 	},

@@ -124,12 +124,15 @@ func (dr *Driver) checkpointPromoted(promoted []*shard.Handle) {
 	}
 }
 
+// CheckpointPending reports whether a promoted shard still lacks its first checkpoint.
+func (dr *Driver) CheckpointPending() bool { return dr.checkpointing.Load() > 0 }
+
 // ShardsDurable reports whether all of this node's primary shards in the given layout version are stored in its own
 // data directory.
 func (dr *Driver) ShardsDurable(layout uint64) bool {
 	topo := dr.opts.Shards.Topology.Load()
 	closed := func(h *shard.Handle) bool { return topo.IsLocal(h.Index) && h.RemotePrimary() != 0 }
-	return dr.layout.Load() == layout && dr.checkpointing.Load() == 0 &&
+	return dr.layout.Load() == layout && !dr.CheckpointPending() &&
 		!slices.ContainsFunc(dr.opts.Shards.All(), closed)
 }
 

@@ -123,8 +123,9 @@ func (m *mover) begin(update assignmentUpdate) {
 	m.sealedAt.Store(0)
 	m.proposedAt, m.pacer = 0, pacer{}
 	m.commandDelta() // Ignore commands that ran before the move.
-	log, subject := m.logger()
-	log.Info(subject + " started")
+	if log, subject := m.logger(); update.isSource || !m.withinNode() {
+		log.Info(subject + " started")
+	}
 }
 
 // withinNode reports whether the current move is a split whose child stays on this node.
@@ -162,6 +163,7 @@ func (m *mover) finish(current topology.Assignment) {
 	switch {
 	case m.target != nil && m.target.Err() != nil:
 		log.Error("shard moved without its data and remains closed", "error", m.target.Err())
+	case m.target != nil && m.withinNode(): // The source logs the outcome.
 	case outcome == migrate.Committed || outcome == migrate.SwitchedOver:
 		log.Info(subject + " complete")
 	default:

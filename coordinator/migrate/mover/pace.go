@@ -69,6 +69,11 @@ func (m *mover) mayExport() bool {
 	if p.sealing {
 		return true
 	}
+	// The commit of a split makes the catalog forget the parent's promotion. A restart could then not complete that
+	// promotion, so the parent must first be in the node's own files.
+	if m.initial.SplitAt != 0 && m.initial.PromotedFrom != 0 && m.opts.CheckpointPending() {
+		return false
+	}
 	p.recentCommands += m.commandDelta()
 	backlogged := m.handle.Stats().ExportPendingBytes.Load() > migrate.SealBelow
 	limit := 1
