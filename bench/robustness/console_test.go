@@ -144,6 +144,30 @@ func TestConsoleIsReadOnlyUntilUnlocked(t *testing.T) {
 	page.awaitText("main", "command=SET k … from=127.0.0.1:")
 }
 
+// TestConsoleSplitsShard checks that the console's button and the command-line tool both split a shard, and that each
+// shows the other's split.
+func TestConsoleSplitsShard(t *testing.T) {
+	slowtest.Nightly(t)
+	t.Parallel()
+	a := startCluster(t, 2, "--replication-factor", "1").nodes[0]
+	port := fmt.Sprint(a.port)
+	page := openTab(t, a.consoleURL()+"#cluster")
+	page.awaitText("#lock", "Read-only")
+	page.do(chromedp.KeyEvent("u"))
+	page.awaitText("#lock", "Write access")
+	page.click(".button", "Split shard")
+	page.do(chromedp.KeyEvent("\r"))
+	page.awaitText(".card h3", "slots 0 to 511")
+	if out := outputOf(t, "cluster", "split", "1", "--port", port); !strings.Contains(out, "new shard 17") {
+		t.Errorf("troupe cluster split: %s", out)
+	}
+	if out := outputOf(t, "cluster", "status", "--port", port); !strings.Contains(out, "split off shard 16") {
+		t.Errorf("troupe cluster status: %s", out)
+	}
+	page.open("tasks")
+	page.awaitText("main", "split off shard 17")
+}
+
 // TestConsoleFindsKeysAndSlowCommands checks that searching for an exact key name opens the key, and that keyboard
 // shortcuts reach the slow commands and the other screens.
 func TestConsoleFindsKeysAndSlowCommands(t *testing.T) {
@@ -212,14 +236,14 @@ func TestConsoleScreenshot(t *testing.T) {
 	}
 }
 
-// manyNodesScript feeds a cluster of 64 nodes and 1,024 shards to the console's Cluster screen. It returns the number
+// manyNodesScript feeds a cluster of 100 nodes and 1,024 shards to the console's Cluster screen. It returns the number
 // of node names shown and the median update time in milliseconds.
 //
 //nolint:lll // The lines of a raw string literal cannot be wrapped.
 const manyNodesScript = `(async () => {
 	const { view } = await import('/state.js'), one = view.value.nodes[0]
-	const nodes = Array.from({ length: 64 }, (_, i) => ({ ...one, number: i + 1, name: 'node-' + String(i + 1).padStart(2, '0'), in_sync: [(i + 1) % 64 + 1] }))
-	const shards = () => Array.from({ length: 1024 }, (_, i) => ({ slots: [16 * i, 16 * i + 15], primary: i % 64 + 1, up: true, keys: 100, bytes: 1e6 * Math.random(), rate: 100 * Math.random() }))
+	const nodes = Array.from({ length: 100 }, (_, i) => ({ ...one, number: i + 1, name: 'node-' + (i + 1), in_sync: [(i + 1) % 100 + 1] }))
+	const shards = () => Array.from({ length: 1024 }, (_, i) => ({ slots: [16 * i, 16 * i + 15], primary: i % 100 + 1, up: true, keys: 100, bytes: 1e6 * Math.random(), rate: 100 * Math.random() }))
 	const drawn = () => new Promise(done => requestAnimationFrame(() => setTimeout(done)))
 	view.value = { ...view.value, nodes, shards: shards() }
 	await drawn()
@@ -245,8 +269,8 @@ func TestConsoleManyNodes(t *testing.T) {
 	page := openTab(t, c.nodes[0].consoleURL()+"#cluster")
 	page.awaitText(".card h3", c.nodes[1].name)
 	names, millis, _ := strings.Cut(page.awaitPromise(manyNodesScript), " ")
-	if t.Logf("an update of 64 nodes with 1,024 shards takes %s ms", millis); names != "64" {
-		t.Errorf("%s of 64 names are shown", names)
+	if t.Logf("an update of 100 nodes with 1,024 shards takes %s ms", millis); names != "100" {
+		t.Errorf("%s of 100 names are shown", names)
 	}
 
 	// The console must load no external resources and must be smaller than 100 KB.

@@ -209,6 +209,7 @@ func (n *Node) ApplyTopology(topo *topology.Topology) {
 	}
 	if m != nil {
 		m.recovery.ApplyTopology(before, topo)
+		m.RecordSplits(before, topo)
 	}
 	n.hub.ApplyTopology(topo)
 	n.tracker.ApplyTopology(topo)

@@ -31,17 +31,17 @@ func clusterCommand() *cobra.Command {
 	}
 	node.addFlags(cmd.PersistentFlags())
 	cmd.AddCommand(statusCommand(node), rebalanceCommand(node), drainCommand(node), shrinkCommand(node),
-		removeCommand(node), moveCommand(node), recoverCommand(node),
+		removeCommand(node), moveCommand(node), splitCommand(node), recoverCommand(node),
 		acknowledgeLossCommand(node))
 	return cmd
 }
 
 func statusCommand(node *nodeClient) *cobra.Command {
-	var asJSON, watch, shards bool
+	var asJSON, watch, shards, allNodes bool
 	cmd := &cobra.Command{
 		Use:   "status",
-		Short: "Show cluster health, nodes and shard moves",
-		Long: "Shows the cluster's health, its nodes, and shard moves in progress.\n" +
+		Short: "Show cluster health, nodes, shard moves and splits",
+		Long: "Shows the cluster's health, its nodes, shard moves in progress, and running and recent splits.\n" +
 			"The exit code is 0 if all keys are available, 2 if some are not, and 1 if the node cannot be reached.",
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -49,6 +49,7 @@ func statusCommand(node *nodeClient) *cobra.Command {
 			out := c.OutOrStdout()
 			view := statusView{
 				node: node, out: out, style: terminal.StyleOf(out), target: targetOf(c.Flags()), listShards: shards,
+				allNodes: allNodes,
 			}
 			show := view.show
 			if asJSON {
@@ -71,6 +72,8 @@ func statusCommand(node *nodeClient) *cobra.Command {
 		},
 	}
 	cmd.Flags().BoolVar(&shards, "shards", false, "also show each shard, and the catalog's leader and voters")
+	cmd.Flags().BoolVar(&allNodes, "nodes", false,
+		fmt.Sprintf("show every node, even if there are more than %d", maxListedNodes))
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print the status as JSON")
 	cmd.Flags().BoolVar(&watch, "watch", false, "refresh every second until Ctrl-C")
 	return cmd
@@ -219,8 +222,8 @@ func moveCommand(node *nodeClient) *cobra.Command {
 		Short: "Move a shard to another node without downtime",
 		Args:  cobra.ExactArgs(2),
 		RunE: func(c *cobra.Command, args []string) error {
-			if _, err := strconv.Atoi(args[0]); err != nil {
-				return fmt.Errorf("%q is not a shard number; see `troupe cluster status --shards`", args[0])
+			if _, err := parseShard(args[0]); err != nil {
+				return err
 			}
 			defer node.close()
 			if _, err := node.call("TROUPE", "MOVE", args[0], args[1]); err != nil {
@@ -231,6 +234,14 @@ func moveCommand(node *nodeClient) *cobra.Command {
 			return nil
 		},
 	}
+}
+
+func parseShard(arg string) (int, error) {
+	shard, err := strconv.Atoi(arg)
+	if err != nil || shard < 0 {
+		return 0, fmt.Errorf("%q is not a shard number; see `troupe cluster status --shards`", arg)
+	}
+	return shard, nil
 }
 
 // progressLine shows a line of changing text. On a terminal it updates the line in place; otherwise it prints each

@@ -26,9 +26,10 @@ type statusView struct {
 	style      terminal.Style
 	target     suggest.Target // the node to connect to in any suggested command
 	listShards bool           // also show each shard and the catalog
+	allNodes   bool           // show every node, even beyond maxListedNodes
 }
 
-// show writes the health summary, followed by the nodes, moves and recent failovers.
+// show writes the health summary, followed by the nodes, moves, and recent splits and failovers.
 func (v *statusView) show(w io.Writer, st *control.ClusterStatus, now time.Time) error {
 	var nodes []stats.Node
 	var err error
@@ -43,6 +44,7 @@ func (v *statusView) show(w io.Writer, st *control.ClusterStatus, now time.Time)
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	v.printNodes(t, st, nodes, now)
 	showMoves(t, st)
+	showSplits(t, st, nodes, now)
 	showFailovers(t, st, now)
 	if v.listShards {
 		showCatalog(t, st)
@@ -105,13 +107,13 @@ func (v *statusView) printNodes(w io.Writer, st *control.ClusterStatus, reports 
 		return "\t" + orDash(text)
 	}
 	fmt.Fprintf(w, "\nNODE\tADDRESS%s\tSHARDS\tKEYS%s\tSTATE\n", zoneColumn("ZONE"), replicasColumn("REPLICAS"))
-	for _, n := range sortedNodes(st.Nodes) {
+	listed, omitted := v.selectNodes(st, reports)
+	for _, n := range listed {
 		state := nodeState(st, n, now)
 		if n.State == topology.Down.String() || n.State == control.Unreachable {
 			state = v.style.Bad(state)
 		}
-		if n.State == topology.Up.String() && !n.Witness && len(reports) > 0 &&
-			!slices.ContainsFunc(reports, func(r stats.Node) bool { return r.Number == int(n.Number) }) {
+		if lacksReport(n, reports) {
 			state += ", no recent report"
 		}
 		if n.Stall != "" {
@@ -131,6 +133,7 @@ func (v *statusView) printNodes(w io.Writer, st *control.ClusterStatus, reports 
 		fmt.Fprintf(w, "%s\t%s%s\t%d\t%s%s\t%s\n", nodeName(n), nodeAddress(n), zoneColumn(n.Zone), n.Shards,
 			formatCount(n.Keys), replicasColumn(replicaList(st, reports, n)), state)
 	}
+	summarizeNodes(w, omitted)
 }
 
 // replicaList names a node's in-sync replicas, the replicas that are still syncing and, if the node is down, its
@@ -171,13 +174,13 @@ func replicaList(st *control.ClusterStatus, reports []stats.Node, n *control.Nod
 	return strings.Join(names, ", ")
 }
 
-// failoverDisplayPeriod is how long a failover stays in the status output.
-const failoverDisplayPeriod = 24 * time.Hour
+// eventDisplayPeriod is how long a failover or a split stays in the status output.
+const eventDisplayPeriod = 24 * time.Hour
 
 func showFailovers(w io.Writer, st *control.ClusterStatus, now time.Time) {
 	lines := 0
 	for _, failover := range st.Failovers {
-		if now.Sub(time.UnixMilli(failover.At)) > failoverDisplayPeriod {
+		if now.Sub(time.UnixMilli(failover.At)) > eventDisplayPeriod {
 			continue
 		}
 		if lines++; lines == 1 {
@@ -225,11 +228,15 @@ func showMoves(w io.Writer, st *control.ClusterStatus) {
 	if len(st.Moves) == 0 {
 		return
 	}
-	fmt.Fprintln(w, "\nMOVE\tFROM\tTO\tPROGRESS\t\tKEYS LEFT")
+	fmt.Fprintln(w, "\nMOVE\tFROM\tTO\tPROGRESS\t\tKEYS LEFT\tREASON")
 	for i := range st.Moves {
 		m := &st.Moves[i]
-		fmt.Fprintf(w, "shard %d\t%s\t%s\t%s\t%s\t%s\n", m.Shard, nameOf(st, m.From), nameOf(st, m.To),
-			moveBar(m), movePercent(m), formatCount(m.KeysLeft))
+		subject := fmt.Sprint("shard ", m.Shard)
+		if m.SplitAt != 0 {
+			subject = "split of " + subject
+		}
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", subject, nameOf(st, m.From), nameOf(st, m.To),
+			moveBar(m), movePercent(m), formatCount(m.KeysLeft), health.MoveReason(m.Reason))
 	}
 }
 
@@ -319,7 +326,9 @@ func shardState(st *control.ClusterStatus, s *control.ShardStatus, now time.Time
 	if s.UnderReplicated {
 		state += ", under-replicated"
 	}
-	if s.To != 0 {
+	if s.SplitAt != 0 {
+		state += fmt.Sprintf(", splitting off slots %d-%d to %s", s.SplitAt, s.LastSlot, nameOf(st, s.To))
+	} else if s.To != 0 {
 		state += ", moving to " + nameOf(st, s.To)
 	}
 	switch {

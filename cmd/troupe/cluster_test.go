@@ -59,7 +59,8 @@ const wantStatus = "1 of 4 shards are unavailable.\nnode-3 stopped responding 5 
 	"NODE    ADDRESS        ZONE  SHARDS  KEYS       STATE\nnode-1  10.0.0.1:6379  b     2       1,234,567  up, this " +
 	"node\nnode-2  10.0.0.2:6380  c     1       10         leaving for 60 min\n" +
 	"node-3  10.0.0.3:6381  d     1       187,497    down for 60 min\n\n" +
-	"MOVE     FROM    TO      PROGRESS             KEYS LEFT\nshard 2  node-2  node-1  [#####-------]  45%  550\n"
+	"MOVE     FROM    TO      PROGRESS             KEYS LEFT  REASON\n" +
+	"shard 2  node-2  node-1  [#####-------]  45%  550        requested by an operator\n"
 
 const wantShards = `
 Cluster shop (99999999), epoch 40, catalog leader node-2; voters: node-1, node-2, node-3

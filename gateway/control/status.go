@@ -27,7 +27,8 @@ type ClusterStatus struct {
 	Missing *MissingStatus `json:"missing,omitempty"`
 	Nodes   []NodeStatus   `json:"nodes"`
 	Shards  []ShardStatus  `json:"shards"`
-	Moves   []MoveStatus   `json:"moves"`
+	Moves   []MoveStatus   `json:"moves"`   // running moves and splits
+	Splits  []SplitStatus  `json:"splits"`  // recent splits that the responding node has seen end, oldest first
 	Planned []PlannedMove  `json:"planned"` // moves that a rebalance would add to Moves
 	Links   []PeerLink     `json:"links"`   // the responding node's peer connections
 	// JoinCommand is the command line that adds a node to the cluster. It is empty if the node was started with
@@ -149,16 +150,19 @@ type ShardStatus struct {
 	Keys            int64                 `json:"keys"`             // total over all databases; may be Unknown
 	LostAt          int64                 `json:"lost_at"`          // time of the shard's most recent data loss
 	LostKeys        int64                 `json:"lost_keys"`        // approximate number of keys lost then
-	To              topology.MemberNumber `json:"to"`               // destination of the current move, or 0
+	To              topology.MemberNumber `json:"to"`               // destination of the current move or split, or 0
+	SplitAt         int                   `json:"split_at"`         // as in MoveStatus
 	UnderReplicated bool                  `json:"under_replicated"` // the primary's replicas do not hold this shard yet
 }
 
-// MoveStatus describes the progress of a shard move. Its totals grow while clients write to the shard.
+// MoveStatus describes the progress of a shard move or split. Its totals grow while clients write to the shard.
 type MoveStatus struct {
 	ID    uint64                `json:"id"`
 	Shard int                   `json:"shard"`
 	From  topology.MemberNumber `json:"from"`
 	To    topology.MemberNumber `json:"to"`
+	// SplitAt is 0 unless the move is a split. The slots from SplitAt onward then form a new shard on To.
+	SplitAt int `json:"split_at"`
 	// "evacuate", "slot_count", "data_size", "command_load", "shard_size", "shard_load", or "" for a manual move.
 	Reason    string `json:"reason"`
 	Phase     string `json:"phase"`
@@ -202,7 +206,7 @@ func StatusOf(topo *topology.Topology) *ClusterStatus {
 		Quorum: true,
 		Voters: append([]topology.MemberNumber{}, topo.Voters...),
 		Nodes:  make([]NodeStatus, len(topo.Members)), Shards: make([]ShardStatus, len(topo.Assignments)),
-		Moves: []MoveStatus{}, Planned: []PlannedMove{}, Links: []PeerLink{},
+		Moves: []MoveStatus{}, Splits: []SplitStatus{}, Planned: []PlannedMove{}, Links: []PeerLink{},
 		ReplicationStatus: ReplicationStatus{ReplicationFactor: topo.ReplicationFactor, Failovers: []FailoverStatus{}},
 	}
 	for _, failover := range topo.Failovers {
@@ -221,14 +225,14 @@ func StatusOf(topo *topology.Topology) *ClusterStatus {
 			Epoch: assignment.Epoch,
 			Up:    primary != nil && primary.State != topology.Down, Keys: Unknown,
 			LostAt: assignment.LostAt, LostKeys: assignment.LostKeys, To: assignment.MoveTarget,
-			UnderReplicated: assignment.UnderReplicated,
+			UnderReplicated: assignment.UnderReplicated, SplitAt: assignment.SplitAt,
 		}
 		shardCounts[assignment.Primary]++
 		if assignment.MoveTarget != 0 {
 			st.Moves = append(st.Moves, MoveStatus{
 				ID: assignment.MoveID, Shard: i, From: assignment.Primary, To: assignment.MoveTarget,
 				Reason: MoveReason(&assignment), KeysLeft: Unknown,
-				BytesLeft: Unknown,
+				BytesLeft: Unknown, SplitAt: assignment.SplitAt,
 			})
 		}
 	}

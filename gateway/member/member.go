@@ -5,6 +5,7 @@ package member
 import (
 	"context"
 
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/catalog"
 	"github.com/troupedb/troupe/coordinator/cluster"
 	"github.com/troupedb/troupe/coordinator/functions"
@@ -34,13 +35,15 @@ type Options struct {
 // Member implements control.Cluster, and the optional interfaces that commands look for in it.
 type Member struct {
 	*cluster.Cluster
-	srv  *session.Server
-	opts Options
+	srv    *session.Server
+	opts   Options
+	splits control.SplitHistory
 }
 
 // Commands look for these interfaces with type assertions, so a missing method would otherwise go unnoticed.
 var _ interface {
 	control.Cluster
+	control.AbortSource
 	control.CatalogLog
 	control.ClusterSettings
 	control.FlusherSource
@@ -87,6 +90,14 @@ func (m *Member) MoveProgress() (moves []cluster.Move) {
 	}
 	return append(moves, m.opts.Replication.SyncProgress()...)
 }
+
+// RecordSplits remembers, for Status, the splits that ended between two successive topologies.
+func (m *Member) RecordSplits(before, after *topology.Topology) {
+	m.splits.Observe(before, after, m.srv.Env.Clock.UnixMilli())
+}
+
+// LastAbort implements control.AbortSource.
+func (m *Member) LastAbort() (move uint64, cause string) { return m.opts.Moves.LastAbort() }
 
 // JoinCommand implements control.Joinable.
 func (m *Member) JoinCommand() string { return m.opts.JoinCommand }

@@ -25,7 +25,7 @@ func (m *Member) Status(ctx context.Context) (*control.ClusterStatus, error) {
 	if !st.Quorum {
 		addMissing(st, m.Missing())
 	}
-	st.Links, st.JoinCommand = m.Links(), m.opts.JoinCommand
+	st.Links, st.JoinCommand, st.Splits = m.Links(), m.opts.JoinCommand, m.splits.Recent()
 	return st, nil
 }
 
@@ -57,6 +57,9 @@ func addReport(st *control.ClusterStatus, r *cluster.Report, now int64) {
 		st.Nodes[i].Keys = nodeKeyCount(st, st.Nodes[i].Number)
 	}
 	for _, m := range r.Plan {
+		if m.Shard >= len(st.Shards) { // The leader has seen a split that this node has not.
+			continue
+		}
 		st.Planned = append(st.Planned,
 			control.PlannedMove{Shard: m.Shard, From: m.From, To: m.To, Reason: m.Reason.String(), SplitAt: m.SplitAt})
 	}

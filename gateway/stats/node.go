@@ -18,7 +18,14 @@ type Node struct {
 	HotKeys        []HotKey `json:"hot_keys"` // the keys with the largest share of command time
 	Vitals         Vitals   `json:"vitals"`
 	Jobs           []Job    `json:"jobs"`
+	LastAbort      Abort    `json:"last_abort,omitzero"`
 	Details
+}
+
+// Abort says why a node gave up moving or splitting one of its shards.
+type Abort struct {
+	Move  uint64 `json:"move"`  // the ID of the move or split
+	Cause string `json:"cause"` // a sentence fragment
 }
 
 // Vitals holds the inputs to a node's health checks, other than the load in Node.History.

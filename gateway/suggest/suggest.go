@@ -87,7 +87,7 @@ func (t Target) tlsOptions() []string {
 var subcommands = map[string]string{
 	"DRAIN": "cluster drain", "REMOVE": "cluster remove", "MOVE": "cluster move", "REBALANCE": "cluster rebalance",
 	"RECOVER": "cluster recover", "STATUS": "cluster status", "IMPORT": "import",
-	"ACKNOWLEDGE-LOSS": "cluster acknowledge-loss",
+	"ACKNOWLEDGE-LOSS": "cluster acknowledge-loss", "SPLIT": "cluster split",
 }
 
 // Shell returns the command line that sends a Redis command to the target. It prefers troupe's own subcommands to

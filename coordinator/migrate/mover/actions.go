@@ -20,6 +20,7 @@ func (m *mover) execute(actions []migrate.Action) {
 			}
 			m.propose(a.Move, true)
 		case migrate.ProposeAbort:
+			m.recordAbort(a.Move, a.Reason)
 			m.propose(a.Move, false)
 		default:
 			m.applyToShard(a)

@@ -84,6 +84,9 @@ type Manager struct {
 
 	mu     sync.Mutex
 	active map[int]*mover
+	// abortedMove is the last move that this node gave up as its source, and abortCause says why.
+	abortedMove uint64
+	abortCause  string
 }
 
 // New returns a Manager. The caller must pass frames from other nodes to HandleFrame, and report new connections to
@@ -201,4 +204,18 @@ func (m *Manager) Moves() []Progress {
 	}
 	slices.SortFunc(moves, func(a, b Progress) int { return cmp.Compare(a.Shard, b.Shard) })
 	return moves
+}
+
+// LastAbort returns the ID of the last move or split that this node gave up as its source, and the cause. It returns
+// zero values if there has been none.
+func (m *Manager) LastAbort() (move uint64, cause string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.abortedMove, m.abortCause
+}
+
+func (m *Manager) recordAbort(move uint64, cause string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.abortedMove, m.abortCause = move, cause
 }

@@ -40,12 +40,11 @@ func jobsOf(st *control.ClusterStatus, nodes []stats.Node) []stats.Job {
 	return jobs
 }
 
-// movesOf summarizes shard moves as jobs. Each draining node gets its own job, and the remaining moves are grouped by
-// reason. Planned moves that have not started yet are included.
+// movesOf summarizes shard moves as jobs. Each split and each draining node gets its own job, and the remaining moves
+// are grouped by reason. Planned moves that have not started yet are included.
 func movesOf(st *control.ClusterStatus) (jobs []stats.Job) {
 	add := func(reasonCode string, from topology.MemberNumber, done, left int64) {
-		reason := health.MoveReason(reasonCode)
-		job := stats.Job{Name: "Move shards", Reason: strings.ToUpper(reason[:1]) + reason[1:], Unit: "keys"}
+		job := stats.Job{Name: "Move shards", Reason: jobReason(reasonCode), Unit: "keys"}
 		if reasonCode == "evacuate" {
 			job.Name, job.Reason = "Drain "+
 				health.NameOf(st, from), "The node is leaving, so its shards are moving to other nodes"
@@ -59,20 +58,31 @@ func movesOf(st *control.ClusterStatus) (jobs []stats.Job) {
 	}
 	for i := range st.Moves {
 		m := &st.Moves[i]
-		if m.KeysLeft == control.Unknown {
+		switch {
+		case m.SplitAt != 0:
+			jobs = append(jobs, stats.Job{
+				Name:   fmt.Sprintf("Split shard %d to %s", m.Shard, health.NameOf(st, m.To)),
+				Reason: jobReason(m.Reason), Unit: "keys", Done: m.KeysSent, Left: max(m.KeysLeft, 0),
+			})
+		case m.KeysLeft == control.Unknown:
 			add(m.Reason, m.From, 0, st.Shards[m.Shard].Keys)
-		} else {
+		default:
 			add(m.Reason, m.From, m.KeysSent, m.KeysLeft)
 		}
 	}
 	for _, m := range st.Planned {
-		// Skip planned load-balancing moves, which happen only if the imbalance persists.
+		// Skip planned splits and load-balancing moves, which happen only if the imbalance persists.
 		if (m.Reason == "evacuate" || m.Reason == "slot_count") && m.Shard < len(st.Shards) &&
-			st.Shards[m.Shard].To == 0 {
+			st.Shards[m.Shard].To == 0 && m.SplitAt == 0 {
 			add(m.Reason, m.From, 0, st.Shards[m.Shard].Keys)
 		}
 	}
 	return jobs
+}
+
+func jobReason(code string) string {
+	reason := health.MoveReason(code)
+	return strings.ToUpper(reason[:1]) + reason[1:]
 }
 
 // taskTracker tracks the progress of jobs over time, to estimate how long they will take.

@@ -35,3 +35,15 @@ func TestDrainIsOneTask(t *testing.T) {
 		}
 	}
 }
+
+// A planned split can wait for minutes, so it must not become a task that would be reported as stalled.
+func TestOnlyRunningSplitIsTask(t *testing.T) {
+	jobs := movesOf(&control.ClusterStatus{
+		Nodes: []control.NodeStatus{{Number: 2, Name: "b"}}, Shards: make([]control.ShardStatus, 2),
+		Moves:   []control.MoveStatus{{Shard: 0, To: 2, SplitAt: 100, Reason: "shard_size"}},
+		Planned: []control.PlannedMove{{Shard: 1, To: 2, SplitAt: 9000, Reason: "slot_count"}},
+	})
+	if len(jobs) != 1 || jobs[0].Name != "Split shard 0 to b" || jobs[0].Reason != "The shard is too large" {
+		t.Errorf("got %+v", jobs)
+	}
+}

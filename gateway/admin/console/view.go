@@ -87,7 +87,8 @@ type shardView struct {
 	Slots   [2]int                `json:"slots"` // the first and the last slot
 	Primary topology.MemberNumber `json:"primary"`
 	Up      bool                  `json:"up"`
-	To      topology.MemberNumber `json:"to,omitempty"` // destination of a move in progress
+	To      topology.MemberNumber `json:"to,omitempty"`       // destination of a move or split in progress
+	SplitAt int                   `json:"split_at,omitempty"` // see control.MoveStatus
 	Keys    int64                 `json:"keys"`
 	Bytes   int64                 `json:"bytes"`
 	Rate    int64                 `json:"rate"` // commands per second
@@ -181,7 +182,7 @@ func (w *watcher) buildView(st *control.ClusterStatus, now time.Time) *view {
 	for i := range st.Shards {
 		s := &v.Shards[i]
 		s.Slots = [2]int{st.Shards[i].FirstSlot, st.Shards[i].LastSlot}
-		s.Primary, s.Up, s.To = st.Shards[i].Primary, st.Shards[i].Up, st.Shards[i].To
+		s.Primary, s.Up, s.To, s.SplitAt = st.Shards[i].Primary, st.Shards[i].Up, st.Shards[i].To, st.Shards[i].SplitAt
 	}
 	v.Baseline = clusterBaseline(c.Nodes)
 	v.Tasks, c.Stalled = w.tasks.update(jobsOf(st, c.Nodes), now)

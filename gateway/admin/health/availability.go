@@ -48,17 +48,17 @@ func checkUnavailableShards(c *Cluster) *Finding {
 	f := &Finding{Name: "shards_unavailable", Level: Critical,
 		Summary: fmt.Sprintf("%d of %d shards are unavailable.", down, len(st.Shards))}
 	var details []string
-	for _, n := range unresponsiveNodes(st) {
-		if n.Shards == 0 || c.partitionedFrom(n.Number) {
-			continue
-		}
+	primaries := slices.DeleteFunc(unresponsiveNodes(st), func(n *control.NodeStatus) bool {
+		return n.Shards == 0 || c.partitionedFrom(n.Number)
+	})
+	for _, n := range primaries[:min(len(primaries), maxDetailedNodes)] {
 		advice, removal := recoveryAdvice(st, n)
 		details = append(details, DisplayName(n)+" stopped responding"+agoSuffix(c, n)+". "+advice)
 		if removal != "" {
 			f.suggestRemoval(removal, n)
 		}
 	}
-	f.Detail = strings.Join(details, " ")
+	f.Detail = strings.Join(details, " ") + alsoAffected(len(primaries))
 	return f
 }
 
@@ -123,7 +123,7 @@ func checkDownNodes(c *Cluster) *Finding {
 	// The catalog ends a node's graceful restart early if it blocks the handoff of a second node, and the first node
 	// then looks as if it had failed. Removal is therefore not suggested while any node is restarting.
 	restarting := selectNodes(st, func(n *control.NodeStatus) bool { return n.Restarting })
-	for _, n := range down {
+	for _, n := range down[:min(len(down), maxDetailedNodes)] {
 		f.Detail += DisplayName(n) + " stopped responding" + agoSuffix(c, n) + ". "
 		if len(restarting) == 0 {
 			f.suggestRemoval("Remove "+DisplayName(n), n)

@@ -48,6 +48,18 @@ func joinNames(nodes []*control.NodeStatus) string {
 	return joinWords(names)
 }
 
+// maxDetailedNodes is the number of nodes that one finding describes individually.
+const maxDetailedNodes = 4
+
+// alsoAffected returns a sentence, with a leading space, that counts the affected nodes beyond maxDetailedNodes. It
+// returns "" if there are none.
+func alsoAffected(nodes int) string {
+	if nodes <= maxDetailedNodes {
+		return ""
+	}
+	return " " + countIs(nodes-maxDetailedNodes, "more node") + " affected."
+}
+
 // namesAre returns the names of the nodes, followed by "is" or "are".
 func namesAre(nodes []*control.NodeStatus) string {
 	if len(nodes) == 1 {

@@ -1,7 +1,6 @@
 package health
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"sync"
@@ -82,6 +81,9 @@ func (j *Journal) Observe(topo *topology.Topology, now int64) []Event {
 		}
 	}
 	j.recordMoves(before, topo, now)
+	for _, split := range control.SplitsBetween(before, topo, now) {
+		j.add(Event{At: now, Message: DescribeSplit(&split, nil)})
+	}
 	if before.ReplicationFactor != topo.ReplicationFactor {
 		j.add(Event{At: now, Message: fmt.Sprintf("Replication factor changed to %d", topo.ReplicationFactor)})
 	}
@@ -128,13 +130,6 @@ func describeFailover(failover *topology.Failover) string {
 	return summary
 }
 
-func memberName(after, before *topology.Topology, n topology.MemberNumber) string {
-	if m := cmp.Or(after.Member(n), before.Member(n)); m != nil && m.Name != "" {
-		return m.Name
-	}
-	return topology.RemovedMemberName
-}
-
 // recordMoves records the shards that were moved or switched over between live nodes. It skips shards that failed over
 // or lost data, which have their own events.
 func (j *Journal) recordMoves(before, after *topology.Topology, now int64) {
@@ -173,8 +168,9 @@ func (j *Journal) recordMoves(before, after *topology.Topology, now int64) {
 			subject = fmt.Sprintf("Shard %d", m.shard)
 		}
 		j.add(Event{
-			At: now, Message: fmt.Sprintf("%s moved from %s to %s: %s", subject, memberName(after, before, m.from),
-				memberName(after, before, m.to), MoveReason(m.reason)), move: m,
+			At: now, Message: fmt.Sprintf("%s moved from %s to %s: %s", subject,
+				control.MemberName(after, before, m.from), control.MemberName(after, before, m.to),
+				MoveReason(m.reason)), move: m,
 		})
 	}
 }

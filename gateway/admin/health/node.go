@@ -3,6 +3,7 @@ package health
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/troupedb/troupe/actors/topology"
@@ -33,17 +34,33 @@ type nodeStats struct {
 
 // perNode turns a per-node check into a cluster check that merges the findings for all nodes.
 func perNode(check func(*nodeStats) *Finding) func(*Cluster) *Finding {
-	return func(c *Cluster) (found *Finding) {
+	return func(c *Cluster) *Finding {
+		var findings []*Finding
 		for i := range c.Nodes {
 			n := nodeStats{Node: &c.Nodes[i], status: c.Status}
 			n.name = NameOf(c.Status, topology.MemberNumber(n.Number))
 			if last := n.History.Last(); last != nil {
 				n.last = last.Values
 			}
-			found = found.merge(check(&n))
+			if f := check(&n); f != nil {
+				findings = append(findings, f)
+			}
 		}
-		return found
+		return mergeWorst(findings)
 	}
+}
+
+// mergeWorst merges the findings of one check for several nodes. Beyond maxDetailedNodes, it only counts the less
+// severe ones. It returns nil if there are none.
+func mergeWorst(findings []*Finding) (merged *Finding) {
+	slices.SortStableFunc(findings, func(a, b *Finding) int { return severityRank[b.Level] - severityRank[a.Level] })
+	for _, f := range findings[:min(len(findings), maxDetailedNodes)] {
+		merged = merged.merge(f)
+	}
+	if slices.ContainsFunc(findings, func(f *Finding) bool { return !strings.Contains(merged.Summary, f.Summary) }) {
+		merged.Summary += alsoAffected(len(findings))
+	}
+	return merged
 }
 
 func warning(name, summary, detail string) *Finding {

@@ -24,6 +24,7 @@ var overview = []panel{
 	{"Busiest shards", "ops", "shard {{shard}}", `topk(10, sum by (shard) (rate(troupe_shard_commands_total{}[])))`},
 	{"Keys", "short", "{{instance}}", `sum by (instance) (troupe_shard_keys{})`},
 	{"Shard moves in progress", "none", "from {{instance}}", `troupe_moves_running{}`},
+	{"Shards", "none", "shards", `max(troupe_cluster_shards{})`},
 }
 
 // panel returns the metric's chart. prefix is "redis_" or "troupe_".

@@ -1,6 +1,7 @@
 package metrics
 
 import (
+	"cmp"
 	"net/http"
 	"regexp"
 	"runtime"
@@ -13,6 +14,7 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/admin/health"
 	"github.com/troupedb/troupe/gateway/commands/info"
+	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/version"
 	"github.com/troupedb/troupe/gateway/watchdog"
@@ -208,6 +210,7 @@ func (c *collector) collectCluster(s sink) {
 	s.emit(gauge, "troupe_catalog_epoch", "The latest catalog epoch that this node has seen", float64(topo.Epoch))
 	s.emit(gauge, "troupe_open_data_loss_incidents", "Incidents of data loss that an operator has yet to acknowledge",
 		float64(len(topo.Losses)))
+	s.emit(gauge, "troupe_cluster_shards", "Shards in the cluster; each split adds one", float64(topo.Shards()))
 	s.emit(counter, "troupe_failovers_total", "Failovers in the cluster that this node has seen",
 		float64(c.failovers.observe(topo)))
 }
@@ -217,7 +220,10 @@ func (c *collector) collectShards(s sink) {
 	topo, moving := c.srv.Env.Topology.Load(), 0.0
 	for i, h := range c.srv.Env.Shards.All() {
 		if topo.IsLocal(i) {
-			if topo.Assignments[i].MoveTarget != 0 {
+			if a := &topo.Assignments[i]; a.SplitAt != 0 {
+				s.emit(gauge, "troupe_shard_splitting", "1 while the shard is being split", 1,
+					"shard", strconv.Itoa(i), "reason", cmp.Or(control.MoveReason(a), "manual"))
+			} else if a.MoveTarget != 0 {
 				moving++
 			}
 			shard := strconv.Itoa(i)

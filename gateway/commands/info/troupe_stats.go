@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/snapshot"
 	"github.com/troupedb/troupe/gateway/stats"
@@ -132,6 +133,9 @@ func (rp *Reporter) NodeStats(args [][]byte) *stats.Node {
 	saves := rp.Saver.Status()
 	n.Vitals, n.Jobs = rp.vitals(&saves), rp.backgroundJobs(&saves)
 	n.HotKeys, n.Vitals.KeyTime = srv.Metrics.HotKeys.Between(req.since, req.until)
+	if c, ok := srv.Membership.Cluster().(control.AbortSource); ok {
+		n.LastAbort.Move, n.LastAbort.Cause = c.LastAbort()
+	}
 	if req.patterns {
 		survey := srv.Samples.Survey.Survey(srv.Env)
 		n.KeySurvey = &survey

@@ -3,17 +3,19 @@ import { signal } from '@preact/signals'
 import { html } from './html.js'
 import { view, screenArgument } from './state.js'
 import { CommandButton, PrefillButton } from './command-line.js'
-import { RebalanceLink } from './rebalance.js'
+import { RebalanceLink, describePlan } from './rebalance.js'
 import { ProgressBar, ScreenHeader, squareGrid } from './components.js'
 import { formatBytes, formatPercent, formatRate, formatSeconds, plural } from './format.js'
 import { sumOf } from './lists.js'
 
 const CELL_PIXELS = 27
 const MAX_DETAILED_NODES = 8 // A larger cluster is shown as a grid of thumbnails.
+const MAX_LARGE_THUMBNAILS = 48
 const STALE_MILLIS = 4000
 const LOAD_THRESHOLDS = [0.6, 1.1, 1.9, 8] // multiples of the mean command rate at which a shard's color changes
 
 const selectedShard = signal(0)
+let selectionPinned = false // A click pins the selection, so that it survives the way to the shard's buttons.
 
 export const isResponsive = node => ['up', 'leaving', 'stopping'].includes(node.state)
 const nodeByNumber = number => view.value.nodes.find(node => node.number == number)
@@ -41,12 +43,14 @@ function ShardGrid({ numbers, styleOf }) {
   const { shards } = view.value, columns = shards.length > 64 ? 16 : 8
   const rows = Math.max(1, Math.ceil(numbers.length / columns))
   const select = event => {
+    if (event.type == 'click') selectionPinned = true
+    else if (selectionPinned) return
     const box = event.currentTarget.getBoundingClientRect(), cell = box.width / columns
     const row = Math.floor((event.clientY - box.top) / cell), column = Math.floor((event.clientX - box.left) / cell)
     selectedShard.value = numbers[row * columns + column] ?? selectedShard.value
   }
   return html`
-    <svg viewBox=${`0 0 ${CELL_PIXELS * columns} ${CELL_PIXELS * rows}`} onPointerMove=${select}>
+    <svg viewBox=${`0 0 ${CELL_PIXELS * columns} ${CELL_PIXELS * rows}`} onPointerMove=${select} onClick=${select}>
       ${squareGrid(numbers, columns, CELL_PIXELS, i => styleOf(shards[i]), numbers.indexOf(selectedShard.value))}
     </svg>`
 }
@@ -102,7 +106,8 @@ function NodeCard({ node, styles }) {
 }
 
 function ShardCard() {
-  const { shards, nodes } = view.value, number = selectedShard.value, shard = shards[number]
+  const { shards, nodes } = view.value
+  const number = Math.min(selectedShard.value, shards.length - 1), shard = shards[number] // The node may lag a split.
   const primary = nodeByNumber(shard.primary), replicas = primary?.in_sync.map(n => nodeByNumber(n)?.name).join(', ')
   return html`
     <div class="card minor">
@@ -112,8 +117,17 @@ function ShardCard() {
         ${replicas ? `. Replicas: ${replicas}.` : '. No replicas.'}
       </p>
       <p class="muted">${plural(shard.keys, 'key')}, ${formatBytes(shard.bytes)}, ${formatRate(shard.rate)}/s</p>
-      ${nodes.length > 1 && shard.up && html`
-        <div class="actions"><${PrefillButton} command=${`TROUPE MOVE ${number} `}>Move shard…<//></div>`}
+      ${shard.to && html`
+        <p>
+          ${shard.split_at ? `Splitting off slots ${shard.split_at} to ${shard.slots[1]}` : 'Moving'}
+          ${` to ${nodeByNumber(shard.to)?.name}.`}
+        </p>`}
+      ${shard.up && html`
+        <div class="actions">
+          ${nodes.length > 1 && html`<${PrefillButton} command=${`TROUPE MOVE ${number} `}>Move shard…<//>`}
+          ${shard.slots[0] < shard.slots[1] && html`
+            <${PrefillButton} command=${`TROUPE SPLIT ${number} `}>Split shard…<//>`}
+        </div>`}
     </div>`
 }
 
@@ -131,11 +145,11 @@ function CatalogCard() {
     </div>`
 }
 
-const BalanceCard = ({ moves }) => html`
+const BalanceCard = ({ planned }) => html`
   <div class="card minor">
     <h3>Balance</h3>
-    <p>${moves ? `A rebalance would move ${plural(moves, 'shard')}.` : 'The shards are balanced.'}</p>
-    <p class="muted">Shards move automatically and stay available.</p>
+    <p>${planned.length ? `A rebalance would ${describePlan(planned)}.` : 'The shards are balanced.'}</p>
+    <p class="muted">Shards stay available while they move or split.</p>
     <div class="actions"><${RebalanceLink}/></div>
   </div>`
 
@@ -143,7 +157,12 @@ const BalanceCard = ({ moves }) => html`
 function NodeThumbnails({ nodes, styles }) {
   const isUp = node => node.state == 'up'
   const sorted = [...nodes].sort((a, b) => isUp(a) - isUp(b) || b.last_second.cpu - a.last_second.cpu)
-  const firstShards = node => view.value.shards.filter(shard => shard.primary == node.number).slice(0, 16)
+  const shardsOf = node => view.value.shards.filter(shard => shard.primary == node.number)
+  const columns = nodes.length > MAX_LARGE_THUMBNAILS ? 12 : 8
+  const grid = shards => html`
+    <svg viewBox=${`0 0 ${19 * columns} ${19 * Math.max(1, Math.ceil(shards.length / columns))}`}>
+      ${squareGrid(shards, columns, 19, styles.primary)}
+    </svg>`
   return html`
     <div class="thumbnails">
       ${sorted.map(node => html`
@@ -154,14 +173,15 @@ function NodeThumbnails({ nodes, styles }) {
               ${isUp(node) ? formatPercent(cpuFraction(node)) : node.state}
             </span>
           </p>
-          <svg viewBox="0 0 152 38">${squareGrid(firstShards(node), 8, 19, styles.primary)}</svg>
+          ${grid(shardsOf(node))}
         </a>`)}
     </div>`
 }
 
 export function Cluster() {
   const { nodes, shards, planned, commands, stop_advice: [advice, reason] } = view.value, styles = shardStyles(shards)
-  const matching = nodes.filter(node => node.name.includes(screenArgument.value))
+  const exact = nodes.filter(node => node.name == screenArgument.value) // node-1 must not also select node-10.
+  const matching = exact.length ? exact : nodes.filter(node => node.name.includes(screenArgument.value))
   const shown = matching.length ? matching : nodes, compact = shown.length > MAX_DETAILED_NODES
   return html`
     <${ScreenHeader} summary=${advice} hint=${compact ? 'Busiest nodes first' : reason}><${Legend}/><//>
@@ -169,6 +189,6 @@ export function Cluster() {
       <div class="columns" style=${{ gridTemplateColumns: `repeat(${shown.length > 3 ? 4 : 3}, 1fr)` }}>
         ${shown.map(node => html`<${NodeCard} key=${node.number} node=${node} styles=${styles}/>`)}
       </div>
-      <div class="columns thirds"><${ShardCard}/><${CatalogCard}/><${BalanceCard} moves=${planned.length}/></div>`}
+      <div class="columns thirds"><${ShardCard}/><${CatalogCard}/><${BalanceCard} planned=${planned}/></div>`}
     ${commands.join && html`<p class="muted padded">Add a node: <code>${commands.join}</code></p>`}`
 }

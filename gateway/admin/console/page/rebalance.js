@@ -6,16 +6,34 @@ import { InlineBar, ScreenHeader } from './components.js'
 import { formatBytes, formatCount, formatRate, plural } from './format.js'
 import { sumOf } from './lists.js'
 
+// describePlan says what a rebalance would do, such as 'move 2 shards and split 1 shard'.
+export function describePlan(planned) {
+  const splits = planned.filter(move => move.split_at).length, moves = planned.length - splits
+  return [moves && `move ${plural(moves, 'shard')}`, splits && `split ${plural(splits, 'shard')}`]
+    .filter(Boolean).join(' and ')
+}
+
+// transferredFraction estimates the fraction of a shard that a move or split transfers, from its number of slots.
+const transferredFraction = ({ slots: [first, last] }, move) =>
+  move.split_at ? (last + 1 - move.split_at) / (last + 1 - first) : 1
+
+// shardsAfter returns the shards as they would be after the running and planned moves and splits.
+const shardsAfter = (shards, planned) => shards.flatMap((shard, i) => {
+  const move = planned.find(move => move.shard == i) || shard, moved = transferredFraction(shard, move)
+  const part = (primary, fraction) => ({ primary, bytes: shard.bytes * fraction, rate: shard.rate * fraction })
+  return move.split_at ? [part(shard.primary, 1 - moved), part(move.to, moved)] : part(move.to || shard.primary, 1)
+})
+
 export const RebalanceLink = () => html`
   <a class="button safe" href="#tasks/rebalance" data-command=${view.value.commands.preview}>Preview rebalance</a>`
 
 // NodeChanges shows each node's share of the shards before and after the planned moves.
 function NodeChanges() {
   const { nodes, shards, planned } = view.value, totalRate = sumOf(shards, 'rate') || 1
-  const destinations = new Map(planned.map(move => [move.shard, move.to]))
+  const future = shardsAfter(shards, planned)
   const row = node => {
     const before = shards.filter(shard => shard.primary == node.number)
-    const after = shards.filter((shard, i) => (destinations.get(i) || shard.to || shard.primary) == node.number)
+    const after = future.filter(shard => shard.primary == node.number)
     const change = measure => measure(before) == measure(after) ? measure(before) :
       html`<span class="muted">${measure(before)} →</span> <b>${measure(after)}</b>`
     return html`
@@ -48,7 +66,7 @@ function PlannedMoves() {
         ${planned.map(move => html`
           <tr key=${move.shard}>
             <td>${move.shard}</td>
-            <td>${nameOf(move.from)} → ${nameOf(move.to)}</td>
+            <td>${nameOf(move.from)} → ${nameOf(move.to)}${move.split_at > 0 && ' (split)'}</td>
             <td class="right wide-only">${formatCount(shards[move.shard].keys)}</td>
             <td class="wrap">${move.reason}</td>
           </tr>`)}
@@ -57,14 +75,16 @@ function PlannedMoves() {
 }
 
 export function RebalancePreview() {
-  const { shards, planned } = view.value, bytes = sumOf(planned.map(move => shards[move.shard]), 'bytes')
+  const { shards, planned } = view.value
+  const bytesOf = move => shards[move.shard].bytes * transferredFraction(shards[move.shard], move)
+  const bytes = planned.reduce((sum, move) => sum + bytesOf(move), 0)
   return html`
     ${planned.length ? html`
-      <${ScreenHeader} summary=${`A rebalance would move ${plural(planned.length, 'shard')} (${formatBytes(bytes)}).`}
+      <${ScreenHeader} summary=${`A rebalance would ${describePlan(planned)} (${formatBytes(bytes)}).`}
           hint="Shards stay available while they move. This happens automatically if the imbalance persists">
         <${CommandButton} command="TROUPE REBALANCE">Rebalance now<//>
       <//>` : html`
       <${ScreenHeader} summary="The shards are balanced."
-        hint="No move would significantly improve the balance of shard count, memory or load"/>`}
+        hint="No move would significantly improve the balance of slots, memory or load"/>`}
     <div class="columns halves"><${NodeChanges}/>${planned.length > 0 && html`<${PlannedMoves}/>`}</div>`
 }

@@ -1,0 +1,62 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/gateway/control"
+	"github.com/troupedb/troupe/gateway/stats"
+)
+
+// maxListedNodes is the largest cluster for which the status lists every node by default. A longer table would push the
+// findings off the screen.
+const maxListedNodes = 32
+
+// selectNodes divides the nodes into those that get a line of their own and those that are only summarized.
+func (v *statusView) selectNodes(
+	st *control.ClusterStatus, reports []stats.Node,
+) (listed, omitted []*control.NodeStatus) {
+	for _, n := range sortedNodes(st.Nodes) {
+		ordinary := n.State == topology.Up.String() && n.Stall == "" && !n.BadDisk && !n.Restarting && n.Shards > 0 &&
+			len(n.Syncing) == 0 && len(n.InSync) >= st.ReplicationFactor-1 && !lacksReport(n, reports)
+		if ordinary && n.Number != st.Self && len(st.Nodes) > maxListedNodes && !v.allNodes {
+			omitted = append(omitted, n)
+		} else {
+			listed = append(listed, n)
+		}
+	}
+	return listed, omitted
+}
+
+// lacksReport reports whether n should be among the nodes that have reported, but is not.
+func lacksReport(n *control.NodeStatus, reports []stats.Node) bool {
+	return n.State == topology.Up.String() && !n.Witness && len(reports) > 0 &&
+		!slices.ContainsFunc(reports, func(r stats.Node) bool { return r.Number == int(n.Number) })
+}
+
+// summarizeNodes writes one line for the nodes that the table omits.
+func summarizeNodes(w io.Writer, nodes []*control.NodeStatus) {
+	if len(nodes) == 0 {
+		return
+	}
+	var shards, keys []int64
+	for _, n := range nodes {
+		shards, keys = append(shards, int64(n.Shards)), append(keys, n.Keys)
+	}
+	fmt.Fprintf(w, "Also up: %s with %s shards and %s keys each. Add --nodes to list them.\n",
+		plural(len(nodes), "node"), formatSpread(shards), formatSpread(keys))
+}
+
+// formatSpread formats the lowest and the highest of some counts, which may be control.Unknown.
+func formatSpread(counts []int64) string {
+	switch low, high := slices.Min(counts), slices.Max(counts); low {
+	case control.Unknown:
+		return "an unknown number of"
+	case high:
+		return formatCount(low)
+	default:
+		return formatCount(low) + " to " + formatCount(high)
+	}
+}
