@@ -74,7 +74,7 @@ func Start(opts Options) (*Node, error) {
 	n.Env = saga.NewEnv(table, n.Shards, multiShard)
 	n.Env.Clock, n.Env.Log = opts.Clock, opts.Log
 	n.Env.Scripts = script.New(script.Options{Log: scriptLog(opts.Logger)})
-	n.Env.Config.Store(opts.Config)
+	n.Shards.SetConfig(opts.Config)
 	n.Env.NewWorkspace = func() *engine.Engine {
 		return engine.New(engine.Options{
 			Slots: slot.Count, Seed: opts.Seed, Handlers: handlers, Effects: noopEffects{},
@@ -88,7 +88,7 @@ func Start(opts Options) (*Node, error) {
 
 // Open starts the shards of a node that was started without any; see shardtable.Table.Open.
 func (n *Node) Open(slots *topology.Slots, data []*keyspace.Keyspace, o shardtable.Observers) error {
-	return n.Shards.Open(slots, data, n.Env.Config.Load(), o)
+	return n.Shards.Open(slots, data, n.Shards.Config(), o)
 }
 
 // noopEffects discards the side effects of commands that run in workspaces.

@@ -26,7 +26,7 @@ func (n *Node) tick(at time.Time, seq int) {
 	}
 	n.tracker.Tick()
 	n.Memory.Sample(now)
-	n.Coordinator.Shards.Memory.EnforceLimit(&n.Coordinator.Env.Config.Load().Eviction, gateway.TickInterval/2)
+	n.Coordinator.Shards.Memory.EnforceLimit(&n.Coordinator.Shards.Config().Eviction, gateway.TickInterval/2)
 	n.Server.WatchScripts(now)
 	if m := n.member(); m != nil {
 		replicas := m.replication

@@ -27,7 +27,7 @@ func TestConsoleAddressesAreInTheCatalog(t *testing.T) {
 	}
 	for i, c := range clients {
 		eventually(t, "both nodes to join", func() bool {
-			return len(nodes[i].Coordinator.Env.Topology.Load().Members) == 2
+			return len(nodes[i].Coordinator.Shards.Topology.Load().Members) == 2
 		})
 		for _, n := range status(t, c).Nodes {
 			if want := ports[n.Name[1]-'1']; n.ConsolePort != want {

@@ -19,7 +19,7 @@ func TestCallsAreDelegated(t *testing.T) {
 	t.Parallel()
 	withBothDrivers(t, func(t *testing.T, nodes []*server.Node, clients []*redis.Client) {
 		const incr = "return redis.call('INCR', KEYS[1])"
-		shardIndex := nodes[0].Coordinator.Env.Topology.Load().Shard(slot.Of([]byte("limiter")))
+		shardIndex := nodes[0].Coordinator.Shards.Topology.Load().Shard(slot.Of([]byte("limiter")))
 		primary := shardIndex % len(nodes)
 		commands := func() (n uint64) {
 			nodes[primary].Coordinator.Shards.Get(shardIndex).TestingCall(func(e *engine.Engine) { n = e.Commands })

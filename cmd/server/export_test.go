@@ -37,5 +37,5 @@ func (n *Node) Driver() eventloop.Driver { return n.driver }
 
 // ShardOf returns the shard that holds key in the node's topology.
 func (n *Node) ShardOf(key string) int {
-	return n.Coordinator.Env.Topology.Load().Shard(slot.Of([]byte(key)))
+	return n.Coordinator.Shards.Topology.Load().Shard(slot.Of([]byte(key)))
 }

@@ -83,7 +83,7 @@ func TestClientMemoryIsBounded(t *testing.T) {
 	t.Parallel()
 	nodes, clients := startStaticCluster(t, 1, 4, false)
 	expect(t, clients[0], "OK", "CONFIG", "SET", "maxmemory", "1mb")
-	if limit := nodes[0].Coordinator.Env.Config.Load().MaxClientBytes; limit != 64<<20 {
+	if limit := nodes[0].Coordinator.Shards.Config().MaxClientBytes; limit != 64<<20 {
 		t.Errorf("client memory limit is %d bytes, want 64 MiB", limit)
 	}
 	expect(t, clients[0], "OK", "CONFIG", "SET", "maxmemory-clients", "200kb") // Tracking prefixes may total 256 KiB.
@@ -141,7 +141,7 @@ func TestWritesAreAcceptedRightAfterDelete(t *testing.T) {
 func awaitBalanced(t *testing.T, node *server.Node, nodes int) {
 	t.Helper()
 	eventually(t, "the shards to be balanced and replicated", func() bool {
-		topo, owned := node.Coordinator.Env.Topology.Load(), map[topology.MemberNumber]int{}
+		topo, owned := node.Coordinator.Shards.Topology.Load(), map[topology.MemberNumber]int{}
 		for _, a := range topo.Assignments {
 			if owned[a.Primary]++; a.MoveTarget != 0 || a.UnderReplicated || len(topo.InSyncReplicas(a.Primary)) != 1 ||
 				owned[a.Primary] > len(topo.Assignments)/nodes {

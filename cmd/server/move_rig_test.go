@@ -45,7 +45,7 @@ func newMoveFixture(t testing.TB, n, shards int) *moveFixture {
 		clients[i] = redis.NewClient(&o)
 		t.Cleanup(func() { clients[i].Close() })
 	}
-	topo := *nodes[0].Coordinator.Env.Topology.Load()
+	topo := *nodes[0].Coordinator.Shards.Topology.Load()
 	ctx, cancel := context.WithCancel(context.Background())
 	s.nodes, s.clients, s.topo, s.ctx = nodes, clients, &topo, ctx
 	for i := range nodes {
@@ -181,7 +181,7 @@ func (s *moveFixture) settle() {
 			}
 		}
 		for _, node := range s.nodes {
-			if node.ActiveMovers() > 0 || node.Coordinator.Env.Topology.Load().Epoch != s.topo.Epoch {
+			if node.ActiveMovers() > 0 || node.Coordinator.Shards.Topology.Load().Epoch != s.topo.Epoch {
 				return false
 			}
 		}
@@ -217,7 +217,7 @@ func (s *moveFixture) moveRandomly(pause time.Duration, stop chan struct{}) {
 		case <-stop:
 			return
 		case <-time.After(rand.N(2 * pause)):
-			s.begin(rand.IntN(s.nodes[0].Coordinator.Env.Shards.Len()),
+			s.begin(rand.IntN(s.nodes[0].Coordinator.Shards.Len()),
 				topology.MemberNumber(rand.IntN(len(s.nodes))+1))
 		}
 	}

@@ -42,7 +42,7 @@ func (n *Node) newPeerNetwork(
 
 // Connected reports whether the given member is this node or has an open peer connection.
 func (n *Node) Connected(number topology.MemberNumber) bool {
-	return number == n.Coordinator.Env.Topology.Load().Self || n.peers.Reachable(number)
+	return number == n.Coordinator.Shards.Topology.Load().Self || n.peers.Reachable(number)
 }
 
 // CommandCount returns how many client commands the node has run, including forwarded ones. Background work slows down

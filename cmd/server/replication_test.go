@@ -28,7 +28,7 @@ func setReplicationFactor(t testing.TB, nodes []*server.Node, n int) {
 		t.Fatal(err)
 	}
 	eventually(t, "all replicas to be in sync", func() bool {
-		topo := nodes[0].Coordinator.Env.Topology.Load()
+		topo := nodes[0].Coordinator.Shards.Topology.Load()
 		for i := range topo.Members {
 			if topo.Members[i].InSync[n-2].Member == 0 {
 				return false
@@ -44,7 +44,7 @@ func awaitStableTopology(t testing.TB, node *server.Node) {
 	var last *topology.Topology
 	var since time.Time
 	eventually(t, "the shards to be balanced", func() bool {
-		topo, owned := node.Coordinator.Env.Topology.Load(), 0
+		topo, owned := node.Coordinator.Shards.Topology.Load(), 0
 		if topo != last {
 			last, since = topo, time.Now()
 		}
@@ -108,10 +108,10 @@ func TestReplicasNeedMemoryHeadroom(t *testing.T) {
 	t.Parallel()
 	nodes, clients := startCluster(t, 3)
 	const mb = 1 << 20
-	c, topo := clients[0], nodes[0].Coordinator.Env.Topology.Load()
+	c, topo := clients[0], nodes[0].Coordinator.Shards.Topology.Load()
 	eventually(t, "the shards to be balanced", func() bool {
 		var owned [4]int
-		topo = nodes[0].Coordinator.Env.Topology.Load()
+		topo = nodes[0].Coordinator.Shards.Topology.Load()
 		for _, a := range topo.Assignments {
 			owned[a.Primary]++
 		}
@@ -119,7 +119,7 @@ func TestReplicasNeedMemoryHeadroom(t *testing.T) {
 	})
 	next := placement.Replicas(topo.Members, topo.Self, 1)[0]
 	replicaMemory := nodes[slices.IndexFunc(nodes, func(node *server.Node) bool {
-		return node.Coordinator.Env.Topology.Load().Self == next
+		return node.Coordinator.Shards.Topology.Load().Self == next
 	})].Coordinator.Shards.Memory
 	key := func(primary topology.MemberNumber, i int) string {
 		for tag := 0; ; tag++ {
@@ -133,7 +133,7 @@ func TestReplicasNeedMemoryHeadroom(t *testing.T) {
 		expect(t, c, "1048576", "SETRANGE", key(primary, i), mb-1, "x")
 	}
 	replicated := func(n topology.MemberNumber) bool {
-		return nodes[0].Coordinator.Env.Topology.Load().Member(n).InSync[0].Member != 0
+		return nodes[0].Coordinator.Shards.Topology.Load().Member(n).InSync[0].Member != 0
 	}
 	expect(t, c, "OK", "CONFIG", "SET", "replication-factor", 1, "maxmemory", replicaMemory.Used()+160*mb)
 	eventually(t, "the replicas to be removed", func() bool { return !replicated(topo.Self) && !replicated(next) })
@@ -172,13 +172,13 @@ func TestSupersededPrimaryKeepsReplicaIntact(t *testing.T) {
 	setReplicationFactor(t, nodes, 2)
 	primary, successor := nodes[0], nodes[1]
 	awaitStableTopology(t, primary) // calls to ApplyTopology must not overlap
-	before := primary.Coordinator.Env.Topology.Load()
+	before := primary.Coordinator.Shards.Topology.Load()
 	topo := *before
 	topo.Epoch += 1000
 	topo.Members, topo.Assignments = slices.Clone(topo.Members), slices.Clone(topo.Assignments)
 	topo.LocalMember().IncarnationID, topo.LocalMember().Incarnation = topo.LastIncarnationID+1, 0
 	for i := range topo.Assignments {
-		topo.Assignments[i].Primary = successor.Coordinator.Env.Topology.Load().Self
+		topo.Assignments[i].Primary = successor.Coordinator.Shards.Topology.Load().Self
 	}
 	primary.ApplyTopology(&topo)
 	for _, h := range primary.Coordinator.Shards.All() {
@@ -209,7 +209,7 @@ func TestReplicasMatchPrimaries(t *testing.T) {
 	}
 	wg.Wait()
 	time.Sleep(200 * time.Millisecond) // let the remaining keys expire
-	topo := nodes[0].Coordinator.Env.Topology.Load()
+	topo := nodes[0].Coordinator.Shards.Topology.Load()
 	for i, node := range nodes {
 		eventually(t, "the log to be committed", func() bool {
 			node.Log().Flush()

@@ -78,7 +78,7 @@ func (n *Node) openShards(cfg *Config, libraries *functions.Store) error {
 	n.membership.SetJoined(m)
 	n.followCatalog(m, libraries)
 	n.warnIgnoredReplicationFactor(cfg.Cluster.ReplicationFactor)
-	n.storage.RetainHandedOff(n.Coordinator.Env.Topology.Load(), m.replication)
+	n.storage.RetainHandedOff(n.Coordinator.Shards.Topology.Load(), m.replication)
 	if err := cfg.Users.Reconcile(n.Server, n.Settings, len(n.cluster.Topology().Members), n.log); err != nil {
 		return err
 	}
@@ -154,7 +154,7 @@ func (n *Node) replicationDriver(cfg *Config, h eventloop.Handler) eventloop.Dri
 
 // partitioned reports whether this node has no open connection to any other member.
 func (n *Node) partitioned() bool {
-	topo := n.Coordinator.Env.Topology.Load()
+	topo := n.Coordinator.Shards.Topology.Load()
 	return !slices.ContainsFunc(topo.Members, func(m topology.Member) bool {
 		return m.Number != topo.Self && n.peers.Reachable(m.Number)
 	})
@@ -193,7 +193,7 @@ func (n *Node) ApplyTopology(topo *topology.Topology) {
 	if n.test.BeforeTopology != nil {
 		n.test.BeforeTopology()
 	}
-	m, before := n.member(), n.Coordinator.Env.Topology.Load()
+	m, before := n.member(), n.Coordinator.Shards.Topology.Load()
 	var replicas shardtable.Replicas
 	if m != nil {
 		replicas = m.promoter

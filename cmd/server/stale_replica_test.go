@@ -80,13 +80,13 @@ func startObserved(t *testing.T, n, replicationFactor int) *observedCluster {
 }
 
 func (c *observedCluster) topologyOf(i int) *topology.Topology {
-	return c.nodes[i].Coordinator.Env.Topology.Load()
+	return c.nodes[i].Coordinator.Shards.Topology.Load()
 }
 
 // index returns the position of a member in nodes.
 func (c *observedCluster) index(n topology.MemberNumber) int {
 	return slices.IndexFunc(c.nodes, func(node *server.Node) bool {
-		return node.Coordinator.Env.Topology.Load().Self == n
+		return node.Coordinator.Shards.Topology.Load().Self == n
 	})
 }
 

@@ -201,7 +201,7 @@ func overriddenSettings(flags *pflag.FlagSet, node *server.Node) (notes []string
 		}
 	}
 	// A smaller number is not reported, because the cluster may have started with it and split since.
-	f, shards := flags.Lookup("shards"), node.Coordinator.Env.Topology.Load().Shards()
+	f, shards := flags.Lookup("shards"), node.Coordinator.Shards.Topology.Load().Shards()
 	if initial, _ := strconv.Atoi(f.Value.String()); f.Changed && initial > shards {
 		notes = append(notes,
 			fmt.Sprintf("%s has no effect: the cluster already exists, and has %d shards", flagOrigin(f), shards))

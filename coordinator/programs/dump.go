@@ -166,7 +166,7 @@ func restore(t *saga.Tx) {
 	t.Out.OK()
 	finalArgs := append([][]byte{num.AppendInt(nil, ttl), num.AppendInt(nil, opts.accessInfo(t))}, t.Args[4:]...)
 	switch {
-	case entry.Expiry != 0 && entry.Expiry <= t.Now && !t.Env().Config.Load().NoExpiry:
+	case entry.Expiry != 0 && entry.Expiry <= t.Now && !t.Env().Shards.Config().NoExpiry:
 		if exists {
 			t.DoAtPrepare([]saga.Step{{Cmd: t.Find("~drop"), Args: [][]byte{nil, key, []byte("del")}, Key: 1}})
 		}
@@ -183,7 +183,7 @@ func restore(t *saga.Tx) {
 // otherwise the caller must ignore onlyChunk. Multiple chunks are not kept, because a payload may expand to far more
 // than its own size.
 func validatePayload(t *saga.Tx, entry *keyspace.Entry) (onlyChunk []byte, chunks int, err error) {
-	err = rdb.ReadPayload(t.Args[3], entry, t.Env().Config.Load(), restoreLimit(t), false, func(ops []byte) []byte {
+	err = rdb.ReadPayload(t.Args[3], entry, t.Env().Shards.Config(), restoreLimit(t), false, func(ops []byte) []byte {
 		onlyChunk = ops
 		if chunks++; chunks == 2 {
 			t.Mode().RestartIfOnEventLoop() // a short payload can expand to a large value
@@ -202,7 +202,7 @@ const (
 
 // restoreLimit returns the number of bytes of memory that the restored value may use, or 0 if there is no limit.
 func restoreLimit(t *saga.Tx) int64 {
-	cfg := t.Env().Config.Load()
+	cfg := t.Env().Shards.Config()
 	available := cfg.MaxMemory
 	if available == 0 {
 		return 0
@@ -215,7 +215,7 @@ func restoreLimit(t *saga.Tx) int64 {
 
 // loadChunks stores a value that consists of several chunks. The payload must already have been validated.
 func loadChunks(t *saga.Tx, entry *keyspace.Entry, chunks int, finalArgs [][]byte) {
-	_ = rdb.ReadPayload(t.Args[3], entry, t.Env().Config.Load(), 0, true, func(ops []byte) []byte {
+	_ = rdb.ReadPayload(t.Args[3], entry, t.Env().Shards.Config(), 0, true, func(ops []byte) []byte {
 		args := [][]byte{nil, entry.Name, ops}
 		if chunks--; chunks == 0 {
 			args = append(args, finalArgs...)
@@ -232,7 +232,7 @@ type restoreOptions struct {
 
 // accessInfo returns the access argument of ~load: the frequency under an LFU policy, and the idle time otherwise.
 func (o *restoreOptions) accessInfo(t *saga.Tx) int64 {
-	if t.Env().Config.Load().LFU {
+	if t.Env().Shards.Config().LFU {
 		return o.frequency
 	}
 	return o.idle

@@ -92,7 +92,6 @@ func newLocalNode(t testing.TB, shards int) *localNode {
 		t.Fatal(err)
 	}
 	n.env, n.engines = openShards(t, table, shards, n.config, (*localEffects)(n))
-	n.env.Config.Store(n.config)
 	n.runner = n.env.NewRunner()
 	return n
 }

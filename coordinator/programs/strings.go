@@ -170,7 +170,7 @@ func lcs(t *saga.Tx) {
 		t.Out.Error(errLCSType)
 		return
 	}
-	if l, ok := str.NewLCS(a.Bulk, b.Bulk, t.Args[3:], t.Env().Config.Load().MaxBulkLen, t.Out); ok {
+	if l, ok := str.NewLCS(a.Bulk, b.Bulk, t.Args[3:], t.Env().Shards.Config().MaxBulkLen, t.Out); ok {
 		t.Mode().RestartIfLarge(l.Cost())
 		l.Write(t.Out)
 	}

@@ -17,7 +17,7 @@ import (
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
-// Env holds the state that all sagas of a node share.
+// Env holds the state that all sagas of a node share. Only the packages that run sagas have access to it.
 type Env struct {
 	// The commands and their programs.
 	Table    *command.Table
@@ -33,9 +33,7 @@ type Env struct {
 	Shards   *shardtable.Table
 	Liveness Liveness
 
-	// State shared by this node's shards.
-	Config atomic.Pointer[engine.Config]
-	Log    *changelog.Log // the node's change log, or nil
+	Log *changelog.Log // the node's change log, or nil
 
 	// Chunks limits how much of a large value a command handles at a time.
 	Chunks ChunkLimits

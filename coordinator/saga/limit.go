@@ -16,7 +16,7 @@ import (
 type tooLarge struct{}
 
 // ReplyLimit returns the maximum size of the running program's reply in bytes, or 0 if there is no limit.
-func (t *Tx) ReplyLimit() int { return t.env.Config.Load().ReplyLimit(t.Call.Limits) }
+func (t *Tx) ReplyLimit() int { return t.env.Shards.Config().ReplyLimit(t.Call.Limits) }
 
 // CheckReplyLimit aborts the saga with the error of its limit class if n bytes exceed the reply limit. Programs call it
 // before any allocation that a small request could make arbitrarily large.

@@ -34,7 +34,7 @@ func (e *Env) ReadFromReplica(replica *keyspace.Keyspace, r *engine.Request) boo
 		ks.SetJournal(nil)
 	}
 	start := len(r.Out.Buf)
-	r.Out.Limit(e.Config.Load().ReplyLimit(engine.Normal))
+	r.Out.Limit(e.Shards.Config().ReplyLimit(engine.Normal))
 	ws.engine.Step(r, &ws.journal)
 	if ws.executing = false; r.Out.EndLimit() {
 		r.Out.Buf = r.Out.Buf[:start]

@@ -84,7 +84,7 @@ func (e *Env) openWorkspace(now int64) *workspace {
 		ws = &workspace{engine: e.NewWorkspace()}
 		ws.engine.KS.Arena.RetainPages = true
 	}
-	ws.engine.SetConfig(e.Config.Load())
+	ws.engine.SetConfig(e.Shards.Config())
 	return ws
 }
 

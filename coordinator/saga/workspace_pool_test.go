@@ -3,14 +3,15 @@ package saga
 import (
 	"testing"
 
+	"github.com/troupedb/troupe/coordinator/shardtable"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/enginetest"
 	"github.com/troupedb/troupe/shard/slot"
 )
 
 func workspaceEnv() *Env {
-	env := &Env{workspaces: make(chan *workspace, maxIdleWorkspaces)}
-	env.Config.Store(engine.DefaultConfig())
+	env := &Env{Shards: shardtable.New(shardtable.Options{}), workspaces: make(chan *workspace, maxIdleWorkspaces)}
+	env.Shards.SetConfig(engine.DefaultConfig())
 	env.NewWorkspace = func() *engine.Engine { return engine.New(engine.Options{Slots: slot.Count}) }
 	return env
 }

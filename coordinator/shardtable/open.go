@@ -25,12 +25,10 @@ func (tb *Table) Open(slots *topology.Slots, data []*keyspace.Keyspace, cfg *eng
 		data = make([]*keyspace.Keyspace, slots.Shards())
 	}
 	tb.Keys, tb.Tracking, tb.effects = &engine.KeyCounter{}, o.Tracking, o.Effects
-	if cfg != nil {
-		tb.SetConfig(cfg)
-	}
+	tb.SetConfig(cfg)
 	for i, ks := range data {
 		first, count := slots.Range(i)
-		e := tb.newEngine(first, count, cfg, tb.opts.RecoverShard != nil)
+		e := tb.newEngine(first, count, tb.opts.RecoverShard != nil)
 		if ks != nil {
 			if !e.Closed() {
 				e.Close()
@@ -57,18 +55,18 @@ func (tb *Table) grow(topo *topology.Topology) error {
 		wanted++
 	}
 	for len(tb.All()) < wanted {
-		if err := tb.add(tb.newEngine(0, 1, nil, true), notServed); err != nil {
+		if err := tb.add(tb.newEngine(0, 1, true), notServed); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// newEngine returns the engine for the table's next shard. If cfg is nil, the engine gets its configuration from add.
-func (tb *Table) newEngine(first, count int, cfg *engine.Config, closed bool) *engine.Engine {
+// newEngine returns the engine for the table's next shard.
+func (tb *Table) newEngine(first, count int, closed bool) *engine.Engine {
 	index := len(tb.All())
 	e := engine.New(engine.Options{
-		FirstSlot: first, Slots: count, Seed: tb.opts.Seed + uint64(index), Closed: closed, Config: cfg,
+		FirstSlot: first, Slots: count, Seed: tb.opts.Seed + uint64(index), Closed: closed, Config: tb.Config(),
 		Handlers: tb.opts.Handlers, Makers: shard.Makers(), Recorder: tb.newRecorder(),
 		Changelog: tb.opts.Log.Shard(index), Effects: tb.effects, Tracking: tb.Tracking,
 		Memory: &tb.Memory.Memory, Counters: tb.Counters,

@@ -29,8 +29,12 @@ func (tb *Table) configure(s setting, apply func(*shard.Handle)) {
 	}
 }
 
+// Config returns the latest configuration of the shards.
+func (tb *Table) Config() *engine.Config { return tb.config.Load() }
+
 // SetConfig replaces the configuration of all shards.
 func (tb *Table) SetConfig(cfg *engine.Config) {
+	tb.config.Store(cfg)
 	tb.configure(configSetting, func(h *shard.Handle) { h.SetConfig(cfg) })
 }
 

@@ -40,6 +40,7 @@ type Table struct {
 	// Cold is set when the node holds so many keys that prefetching pays off.
 	Cold    atomic.Bool
 	handles *shard.List
+	config  atomic.Pointer[engine.Config]
 
 	Memory   *shard.Memory        // keeps the node within its maxmemory
 	Keys     *engine.KeyCounter   // counts the keys in the shards; nil before Open

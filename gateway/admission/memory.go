@@ -13,7 +13,7 @@ import (
 // nothing left to evict. A caller that holds a shard's mailbox lock passes that shard, and other callers pass nil.
 func (c *Controller) EvictAndCheckOOM(locked *shard.Handle) bool {
 	m := c.env.Shards.Memory
-	return m.OverLimit() && m.Reclaim(locked, &c.env.Config.Load().Eviction) == shard.OutOfMemory
+	return m.OverLimit() && m.Reclaim(locked, &c.env.Shards.Config().Eviction) == shard.OutOfMemory
 }
 
 // fullNodes tracks the peers that are out of memory. Each entry is the Unix time in milliseconds at which the peer's

@@ -105,7 +105,7 @@ func (r *Reporter) findFullShards() (shards []int) {
 
 // canEvict reports whether the node can free memory by evicting keys.
 func (r *Reporter) canEvict() bool {
-	return !r.env.Shards.Memory.NothingToEvict() && r.env.Config.Load().Policy != keyspace.NoEviction
+	return !r.env.Shards.Memory.NothingToEvict() && r.env.Shards.Config().Policy != keyspace.NoEviction
 }
 
 // ReplicaHeadroom returns how many more bytes of replica data the node accepts. A node with an eviction policy evicts

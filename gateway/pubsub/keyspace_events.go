@@ -62,7 +62,7 @@ func (h *Hub) flushEvents() {
 		if len(list) == 0 {
 			return
 		}
-		flags := h.env.Config.Load().Notify
+		flags := h.env.Shards.Config().Notify
 		var name []byte
 		for i := range list {
 			ev := &list[i]

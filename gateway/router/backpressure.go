@@ -59,7 +59,7 @@ func (rt *Router) admitSagaReply(size int) bool {
 		return true
 	}
 	buffered := rt.replies.Buffered()
-	if rt.conn.Closing() || min(before, buffered) <= 2*rt.env.Config.Load().ReplyLimit(engine.Normal) {
+	if rt.conn.Closing() || min(before, buffered) <= 2*rt.env.Shards.Config().ReplyLimit(engine.Normal) {
 		return true
 	}
 	rt.node.Stats.OutputDisconnects.Add(1)

@@ -168,7 +168,7 @@ func (s *Session) runLocal(info *command.Info, args [][]byte) {
 		return
 	}
 	out, start := &s.Conn.W, len(s.Conn.W.Buf)
-	out.Limit(s.Server.Env.Config.Load().ReplyLimit(engine.Normal))
+	out.Limit(s.Server.Env.Shards.Config().ReplyLimit(engine.Normal))
 	if s.Server.commands[info.ID].Run(s, c); out.EndLimit() {
 		s.router.ReplaceWithError(out, start, reply.ErrTooLarge)
 	}

@@ -30,7 +30,7 @@ func (panicOnExpiry) Expired(*keyspace.Key) { panic("injected panic") }
 // armPanic arranges for the next access to a key on node i to panic.
 func (tc *testCluster) armPanic(i int, key string) {
 	tc.t.Helper()
-	index := tc.nodes[i].Coordinator.Env.Topology.Load().Shard(slot.Of([]byte(key)))
+	index := tc.nodes[i].Coordinator.Shards.Topology.Load().Shard(slot.Of([]byte(key)))
 	tc.nodes[i].Coordinator.Shards.Get(index).TestingSend(func(e *engine.Engine) {
 		e.KS.ActiveExpiryOff, e.KS.Events = true, panicOnExpiry{}
 	})

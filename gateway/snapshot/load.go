@@ -56,7 +56,7 @@ func (sv *Saver) Load(
 		}
 	}
 	began, now := time.Now(), sv.env.Clock.Now()
-	sv.content, err = sv.file.ReadFile(ctx, slots, sv.env.Config.Load(), now, func(read, total int64) {
+	sv.content, err = sv.file.ReadFile(ctx, slots, sv.env.Shards.Config(), now, func(read, total int64) {
 		sv.loadProgress.Store(&LoadProgress{Began: began, Read: read, Total: total})
 		progress(fmt.Sprintf("loading %s, %d%%", sv.opts.Name, 100*read/max(total, 1)))
 	})

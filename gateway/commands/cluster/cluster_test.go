@@ -356,7 +356,7 @@ func TestIsolatedNodeClusterReplies(t *testing.T) {
 		n.Keys != 2 || n.Shards != 4 {
 		t.Errorf("nodes %+v, want node 1 with the run ID, both client ports, 2 keys and 4 shards", st.Nodes)
 	}
-	shardIndex := node.Coordinator.Env.Topology.Load().Shard(slot.Of([]byte("a")))
+	shardIndex := node.Coordinator.Shards.Topology.Load().Shard(slot.Of([]byte("a")))
 	if st.Shards[shardIndex].Keys != 1 ||
 		!st.Shards[shardIndex].Up {
 		t.Errorf("shard %d: %+v", shardIndex, st.Shards[shardIndex])

@@ -106,7 +106,7 @@ func clientList(s *session.Session, r *session.LocalCall) {
 			lines = append(lines, parseClientLines(v.Bulk)...)
 		})
 		slices.SortFunc(lines, func(a, b clientLine) int { return cmp.Compare(a.id, b.id) })
-		if joined, ok := filter.join(lines, s.Server.Env.Config.Load().ReplyLimit(engine.Normal)); ok {
+		if joined, ok := filter.join(lines, s.Server.Env.Shards.Config().ReplyLimit(engine.Normal)); ok {
 			r.Out.Verbatim("txt", joined)
 		} else {
 			r.Out.Error(reply.ErrTooLarge)

@@ -198,7 +198,7 @@ func debugLocalNode(srv *session.Server, args [][]byte) {
 			if _, want := slots.Range(i); have != want { // The shard is about to apply a split.
 				return nil
 			}
-			reloaded, err := dump.RoundTrip(ks, i, slots, srv.Env.Config.Load(), srv.Env.Clock.Now())
+			reloaded, err := dump.RoundTrip(ks, i, slots, srv.Env.Shards.Config(), srv.Env.Clock.Now())
 			if err != nil {
 				slog.Error("DEBUG RELOAD round trip failed; shard left unchanged", "shard", i, "error", err)
 				srv.Stats.RecordPanic(err)

@@ -236,7 +236,7 @@ func (rp *Reporter) memoryVitals() stats.MemoryVitals {
 	v := stats.MemoryVitals{
 		MaxMemory: srv.Admission.Limits().MaxMemory, Policy: rp.Settings.Value("maxmemory-policy"),
 		Container: rp.Memory.ContainerLimit(), Resident: process.Sample().resident,
-		Exhausted: srv.Env.Shards.Memory.Exhausted(&srv.Env.Config.Load().Eviction),
+		Exhausted: srv.Env.Shards.Memory.Exhausted(&srv.Env.Shards.Config().Eviction),
 	}
 	topo := srv.Env.Topology.Load()
 	for i, h := range srv.Env.Shards.All() {

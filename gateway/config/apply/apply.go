@@ -61,7 +61,7 @@ func (a *applier) apply(s *config.Snapshot) {
 	if srv.Admission.SetLimits(s.Limits); changed {
 		srv.UsersChanged()
 	}
-	env.Config.Store(s.Engine)
+	env.Shards.SetConfig(s.Engine)
 	env.Shards.Memory.SetLimit(s.Engine.MaxMemory)
 	env.Shards.Memory.SetLatencyHook(nil)
 	if threshold, l := s.Limits.Slow.SpikeMillis, &srv.Metrics.Latency; threshold > 0 {
@@ -70,7 +70,6 @@ func (a *applier) apply(s *config.Snapshot) {
 			l.Record(stats.EvictionDelEvent, longest, threshold)
 		})
 	}
-	env.Shards.SetConfig(s.Engine)
 	a.Upstream.Changed()
 	srv.EvictClients()
 	a.Memory.Broadcast(false)

@@ -78,7 +78,7 @@ func rdbOptions(
 	srv *session.Server, slots *topology.Slots, emit func(index int, ops []byte) ([]byte, error),
 ) rdb.Options {
 	env := srv.Env
-	return rdb.Options{Config: env.Config.Load(), Now: env.Clock.UnixMilli(), Shards: slots.Shards(),
+	return rdb.Options{Config: env.Shards.Config(), Now: env.Clock.UnixMilli(), Shards: slots.Shards(),
 		Shard: slots.Shard, Emit: emit}
 }
 

@@ -114,7 +114,7 @@ func (j *job) checkStaged(parts []*stagedData) error {
 	for _, p := range parts {
 		keys, memory, modules = keys+p.keys, memory+p.memory, append(modules, p.modules...)
 	}
-	if limit := j.Server.Env.Config.Load().MaxMemory; limit > 0 && memory > limit {
+	if limit := j.Server.Env.Shards.Config().MaxMemory; limit > 0 && memory > limit {
 		return errOutOfMemory
 	}
 	if slices.Sort(modules); len(modules) > 0 {
