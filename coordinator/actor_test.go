@@ -99,7 +99,7 @@ func (f *fixture) call(argv []string, queue ...[]string) *saga.Call {
 	call := &saga.Call{Args: toArgs(argv), DB: f.db, Now: f.now, Out: &reply.Writer{}, Local: f}
 	call.Post = func(fn func()) { go fn() }
 	if argv[0] == "EXEC" {
-		call.Cmd = f.node.Env.Find(saga.ExecName)
+		call.Cmd = f.node.Env.Table.Find(saga.ExecName)
 		for _, q := range queue {
 			call.Queue = append(call.Queue, saga.Queued{Cmd: f.resolve(q), Args: toArgs(q)})
 		}

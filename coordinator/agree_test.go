@@ -184,7 +184,7 @@ func (c *testClient) appendServed(out string) string {
 
 func (c *testClient) watch(argv []string) {
 	out := &reply.Writer{}
-	call := &saga.Call{Cmd: c.node.Env.Find(saga.WatchName), Args: toArgs(argv), DB: c.db, Now: c.now, Out: out}
+	call := &saga.Call{Cmd: c.node.Env.Table.Find(saga.WatchName), Args: toArgs(argv), DB: c.db, Now: c.now, Out: out}
 	c.run(call)
 	_, rest := reply.Parse(out.Buf)
 	for _, key := range argv[1:] {

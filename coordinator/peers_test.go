@@ -342,7 +342,7 @@ func TestRemoveWaiterAndUnwatch(t *testing.T) {
 	if call := f.call([]string{"MGET", name}); f.inline(call) == "" {
 		t.Fatal("no reply")
 	}
-	watch := &saga.Call{Cmd: f.node.Env.Find(saga.WatchName), Args: toArgs([]string{"WATCH", name}), Now: f.now,
+	watch := &saga.Call{Cmd: f.node.Env.Table.Find(saga.WatchName), Args: toArgs([]string{"WATCH", name}), Now: f.now,
 		Out: f.call([]string{"MGET", name}).Out}
 	for !f.runner.Inline(watch) { // The shard may still be busy.
 		runtime.Gosched()

@@ -261,7 +261,7 @@ func BenchmarkMoveElement(b *testing.B) {
 		n.do(fmt.Sprintf("RPUSH a element:%d", i))
 	}
 	out := &reply.Writer{}
-	call := saga.Call{Cmd: n.env.Find("lmove"), Now: n.now, Out: out}
+	call := saga.Call{Cmd: n.env.Table.Find("lmove"), Now: n.now, Out: out}
 	forward := [][]byte{nil, []byte("a"), []byte("b"), []byte("LEFT"), []byte("RIGHT")}
 	back := [][]byte{nil, []byte("b"), []byte("a"), []byte("LEFT"), []byte("RIGHT")}
 	b.ReportAllocs()
@@ -281,11 +281,11 @@ func BenchmarkBlockingPopWithoutWait(b *testing.B) {
 	out := &reply.Writer{}
 	push := [][]byte{nil, []byte("a"), []byte("element")}
 	pop := [][]byte{nil, []byte("a"), []byte("0")}
-	call := saga.Call{Cmd: n.env.Find("blpop"), Args: pop, Now: n.now, Out: out, Block: func(*saga.Blocked) {}}
+	call := saga.Call{Cmd: n.env.Table.Find("blpop"), Args: pop, Now: n.now, Out: out, Block: func(*saga.Blocked) {}}
 	b.ReportAllocs()
 	for b.Loop() {
 		out.Buf = out.Buf[:0]
-		n.single(n.env.Find("rpush"), push, out)
+		n.single(n.env.Table.Find("rpush"), push, out)
 		n.runner.Inline(&call)
 	}
 }

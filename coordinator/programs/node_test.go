@@ -175,8 +175,8 @@ func (n *localNode) expectEvents(want ...string) {
 func (n *localNode) exec(watches []saga.Watch, lines ...string) string {
 	n.t.Helper()
 	out := &reply.Writer{Proto: n.proto}
-	call := &saga.Call{Cmd: n.env.Find(saga.ExecName), Args: [][]byte{[]byte("EXEC")}, DB: n.db, Now: n.now, Out: out,
-		Watches: watches, Local: localConn{}}
+	call := &saga.Call{Cmd: n.env.Table.Find(saga.ExecName), Args: [][]byte{[]byte("EXEC")}, DB: n.db, Now: n.now,
+		Out: out, Watches: watches, Local: localConn{}}
 	for _, line := range lines {
 		var args [][]byte
 		for _, w := range strings.Fields(line) {
@@ -199,7 +199,7 @@ func (n *localNode) watch(db int, key string) saga.Watch {
 	args := [][]byte{nil, []byte(key)}
 	savedDB := n.db
 	n.db = db
-	n.single(n.env.Find("~watch"), args, out)
+	n.single(n.env.Table.Find("~watch"), args, out)
 	n.db = savedDB
 	v, _ := reply.Parse(out.Buf)
 	return saga.Watch{DB: db, Key: []byte(key), Version: v.Int}

@@ -152,7 +152,7 @@ func TestBitopModel(t *testing.T) {
 			rt.Fatalf("got reply %s, want %d", got, longest)
 		}
 		out := &reply.Writer{}
-		n.single(n.env.Find("get"), [][]byte{nil, []byte("dst")}, out)
+		n.single(n.env.Table.Find("get"), [][]byte{nil, []byte("dst")}, out)
 		if v, _ := reply.Parse(out.Buf); longest > 0 && !bytes.Equal(v.Bulk, want) {
 			rt.Fatalf("got %x, want %x", v.Bulk, want)
 		}

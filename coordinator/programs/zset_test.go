@@ -204,7 +204,7 @@ func TestZsetStoreRollback(t *testing.T) {
 		[]byte("\x00\x00\x00\x00\x00\x00\xf0\x3f"),
 	}
 	e.Step(&engine.Request{
-		Cmd: n.env.Find("~zstore"), Slot: slot.Of(args[1]), Key: 1, Args: args, Out: &out, Now: n.now,
+		Cmd: n.env.Table.Find("~zstore"), Slot: slot.Of(args[1]), Key: 1, Args: args, Out: &out, Now: n.now,
 	}, &j)
 	n.expect("ZRANGE dst 0 -1 WITHSCORES", "*2 $1 m $1 1")
 	e.KS.Rollback(&j)

@@ -30,7 +30,7 @@ func (e *Env) ScriptKeys(call *Call) int {
 }
 
 // SetScripts marks the batch as consisting of scripts (see ScriptKeys). call is the Call returned by Reset.
-func (b *Batch) SetScripts(e *Env, call *Call) { call.Cmd = e.registry.byName[scriptsName] }
+func (b *Batch) SetScripts(e *Env, call *Call) { call.Cmd = e.Table.Named(scriptsName) }
 
 // runScripts is the program of a batch of scripts. If a script stops the batch, Batch.Ends holds only the replies of
 // the scripts before it.

@@ -81,7 +81,7 @@ func NewEnv(table *command.Table, shards *shardtable.Table, commands []Command) 
 		registry:   newRegistry(table, commands),
 		workspaces: make(chan *workspace, maxIdleWorkspaces),
 	}
-	e.DBSize = e.registry.byName["dbsize"]
+	e.DBSize = e.Table.Named("dbsize")
 	return e
 }
 
@@ -115,16 +115,6 @@ func (e *Env) Incarnation() topology.IncarnationID { return e.Topology.Load().Lo
 // IncarnationOf returns the incarnation that coordinates a saga.
 func IncarnationOf(id engine.SagaID) topology.IncarnationID {
 	return topology.IncarnationID(id & (1<<idIncarnationBits - 1))
-}
-
-// Find returns the command with the given full name. It panics if there is none, because names come from the code and
-// not from clients.
-func (e *Env) Find(name string) *command.Info {
-	info := e.registry.byName[name]
-	if info == nil {
-		panic("saga: command " + name + " is not in the table")
-	}
-	return info
 }
 
 // hasUnsupportedSteps reports whether any step would go to a node that does not support its command.

@@ -10,8 +10,7 @@ type registry struct {
 	singleKey     []*command.Info          // see Plan.SingleKey
 	fastPaths     []func(*Env, *Call) bool // see Command.FastPath
 	commands      []Command
-	workspaceSafe []bool // see isWorkspaceSafe
-	byName        map[string]*command.Info
+	workspaceSafe []bool        // see isWorkspaceSafe
 	batchCmd      *command.Info // nil if it is not in the table
 	repeatCmd     *command.Info // nil if it is not in the table
 }
@@ -25,12 +24,11 @@ func newRegistry(table *command.Table, commands []Command) registry {
 		fastPaths:     make([]func(*Env, *Call) bool, table.Len()),
 		commands:      make([]Command, table.Len()),
 		workspaceSafe: make([]bool, table.Len()),
-		byName:        map[string]*command.Info{},
 	}
 	for _, info := range table.All() {
-		r.byName[info.FullName], r.workspaceSafe[info.ID] = info, isWorkspaceSafe(info)
+		r.workspaceSafe[info.ID] = isWorkspaceSafe(info)
 	}
-	r.batchCmd, r.repeatCmd = r.byName[batchName], r.byName[repeatName]
+	r.batchCmd, r.repeatCmd = table.Named(batchName), table.Named(repeatName)
 	r.bind(table, commands)
 	return r
 }
@@ -51,7 +49,7 @@ func (r *registry) bind(table *command.Table, commands []Command) {
 			r.programs[info.ID] = c.Plan.run
 		}
 		if c.Plan != nil && c.Plan.SingleKey != "" {
-			r.singleKey[info.ID] = r.byName[c.Plan.SingleKey]
+			r.singleKey[info.ID] = table.Named(c.Plan.SingleKey)
 		}
 	}
 }

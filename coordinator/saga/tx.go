@@ -331,7 +331,7 @@ func (t *Tx) Steps(n int) []Step {
 
 // Find returns the command with the given name, and panics if there is none. It also finds internal commands, whose
 // names start with "~" and which clients cannot call.
-func (t *Tx) Find(name string) *command.Info { return t.env.Find(name) }
+func (t *Tx) Find(name string) *command.Info { return t.env.Table.Find(name) }
 
 // Shards returns the number of shards in the cluster.
 func (t *Tx) Shards() int { return t.slots.Shards() }

@@ -113,7 +113,7 @@ func TestMisroutedSagaRequests(t *testing.T) {
 		"a step for another shard": {step(engine.SagaStep{Cmd: get, Key: 1, Args: [][]byte{nil, remoteKey}}),
 			false},
 		"a step that is not a shard command": {
-			step(engine.SagaStep{Cmd: n.node.Env.Find("~exec"), Args: [][]byte{nil}}), false},
+			step(engine.SagaStep{Cmd: n.node.Env.Table.Find("~exec"), Args: [][]byte{nil}}), false},
 		"a waiter": {step(engine.SagaStep{Wait: waiter, Key: 1, Args: [][]byte{nil, localKey}}),
 			true},
 		"a waiter for another shard": {

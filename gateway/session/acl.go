@@ -175,7 +175,7 @@ func (s *Session) checkQueueACL(queue []saga.Queued) {
 	for i, q := range queue {
 		if d := s.User.Check(q.Cmd, q.Args, &s.w.keys); d.Reason != acl.Allowed {
 			s.logDenial(d, denialContext(true), s.User.Name)
-			queue[i] = saga.Queued{Cmd: s.Server.Env.Find(deniedSpec.Name),
+			queue[i] = saga.Queued{Cmd: s.Server.Env.Table.Find(deniedSpec.Name),
 				Args: [][]byte{[]byte(deniedSpec.Name), []byte(deniedInExec[d.Reason])}}
 		}
 	}

@@ -26,7 +26,7 @@ var busySpec = command.Spec{
 // reportBusy tells the other nodes whether this node is running a slow script. The channel is closed when they have
 // responded or the query has timed out.
 func (srv *Server) reportBusy() <-chan struct{} {
-	cmd, topo, report := srv.Env.Find(busyName), srv.Env.Topology.Load(), srv.Env.ScriptTracker.NextReport()
+	cmd, topo, report := srv.Env.Table.Find(busyName), srv.Env.Topology.Load(), srv.Env.ScriptTracker.NextReport()
 	peers := slices.DeleteFunc(srv.Peers(), func(n topology.MemberNumber) bool {
 		return topo.LacksCommand(n, cmd.Number)
 	})

@@ -55,7 +55,7 @@ func (s *Session) dispatch(info *command.Info, args [][]byte) {
 			client = s.engineClient()
 		}
 		if !s.router.RunSingle(info, args, s.DB, client) {
-			s.runCall(&saga.Call{Cmd: s.Server.Env.Find(programs.LongRead), Args: args, DB: s.DB}, nil)
+			s.runCall(&saga.Call{Cmd: s.Server.Env.Table.Find(programs.LongRead), Args: args, DB: s.DB}, nil)
 		}
 	case command.RouteLocal:
 		s.runLocal(info, args)

@@ -123,7 +123,7 @@ func exec(s *Session, r *LocalCall) {
 	watches, db := t.watches, s.DB
 	t.watches = nil
 	call := &s.w.call
-	*call = saga.Call{Cmd: s.Server.Env.Find(saga.ExecName), Args: r.Args, DB: s.DB, Queue: q.commands,
+	*call = saga.Call{Cmd: s.Server.Env.Table.Find(saga.ExecName), Args: r.Args, DB: s.DB, Queue: q.commands,
 		Watches: watches, OnSelect: t.setDB}
 	postponedCmds := t.postpone(q.commands)
 	t.recordCommands(q.commands)
@@ -207,7 +207,7 @@ func watch(s *Session, r *LocalCall) {
 	}
 	db, keys := s.DB, argbuf.Clone(r.Args[1:])
 	call := &s.w.call
-	*call = saga.Call{Cmd: s.Server.Env.Find(saga.WatchName), Args: r.Args, DB: db}
+	*call = saga.Call{Cmd: s.Server.Env.Table.Find(saga.WatchName), Args: r.Args, DB: db}
 	s.runCall(call, func(out *reply.Writer) {
 		var failure reply.Error
 		if v, _ := reply.Parse(out.Buf); v.IsError() {

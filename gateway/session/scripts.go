@@ -97,7 +97,7 @@ func (srv *Server) HasScriptFor(cmd *command.Info, args [][]byte) bool {
 func (srv *Server) fetchScripts(shas map[string]bool, done func()) {
 	var remaining atomic.Int64
 	remaining.Store(int64(len(shas)))
-	generation, cmd := srv.Env.Scripts.Generation(), srv.Env.Find(scriptBodyName)
+	generation, cmd := srv.Env.Scripts.Generation(), srv.Env.Table.Find(scriptBodyName)
 	found := func(v reply.Value) bool { return v.Kind == '$' && !v.Null() }
 	for sha := range shas {
 		srv.Query(srv.Peers(), cmd, [][]byte{nil, []byte(sha)}, found, func(replies PeerReplies) {

@@ -88,7 +88,7 @@ func (srv *Server) UpstreamOpener(remote string) eventloop.Opener {
 // called on an event loop. If ctx is done first, the saga may still be using args after RunProgram returns.
 func RunProgram(ctx context.Context, srv *Server, name string, args ...[]byte) error {
 	call := &saga.Call{
-		Cmd: srv.Env.Find(name), Args: append([][]byte{nil}, args...), Now: srv.Env.Clock.UnixMilli(),
+		Cmd: srv.Env.Table.Find(name), Args: append([][]byte{nil}, args...), Now: srv.Env.Clock.UnixMilli(),
 		Out: &reply.Writer{Proto: reply.RESP2}, Post: func(f func()) { go f() },
 	}
 	done := make(chan struct{})

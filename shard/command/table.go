@@ -36,6 +36,7 @@ type Table struct {
 	top      []*Info // commands that clients can call, excluding subcommands
 	names    nameIndex
 	internal map[string]*Info
+	byName   map[string]*Info // all commands, by their exact full names
 }
 
 // NewTable builds a table from lists of specs. IDs are assigned in list order, with subcommands following their
@@ -45,7 +46,7 @@ func NewTable(lists ...[]*Spec) (*Table, error) {
 	for _, list := range lists {
 		count += len(list)
 	}
-	t := &Table{names: newNameIndex(count), internal: map[string]*Info{}}
+	t := &Table{names: newNameIndex(count), internal: map[string]*Info{}, byName: map[string]*Info{}}
 	for _, list := range lists {
 		for _, spec := range list {
 			if err := t.add(spec); err != nil {
@@ -152,6 +153,7 @@ func (t *Table) register(spec *Spec, parent *Info) (*Info, error) {
 	if err := spec.check(container); err != nil {
 		return nil, fmt.Errorf("command %q: %w", info.FullName, err)
 	}
+	t.byName[info.FullName] = info
 	info.cats = spec.Categories()
 	info.legacy, _ = spec.legacy()
 	info.KeyPos = spec.fixedKey()
@@ -172,6 +174,18 @@ func (i *Info) Sub(name []byte) *Info { return i.subs.find(name) }
 
 // Internal returns the internal command with the given name, or nil.
 func (t *Table) Internal(name string) *Info { return t.internal[name] }
+
+// Named returns the command, subcommand or internal command with exactly the given full name, or nil.
+func (t *Table) Named(name string) *Info { return t.byName[name] }
+
+// Find is like Named for a name that comes from the code and not from a client. It panics if there is no such command.
+func (t *Table) Find(name string) *Info {
+	info := t.byName[name]
+	if info == nil {
+		panic("command: " + name + " is not in the table")
+	}
+	return info
+}
 
 // ByID returns the command with the given ID, where 0 <= id < Len().
 func (t *Table) ByID(id int) *Info { return t.all[id] }

@@ -171,7 +171,7 @@ func (rp *Reporter) infoWithTotals(s *session.Session, r *session.LocalCall, rep
 		r.Out.Verbatim("txt", w.out)
 		return
 	}
-	cmd, args := s.Server.Env.Find(infoProgramName(s, wantsTotals(r.Args))),
+	cmd, args := s.Server.Env.Table.Find(infoProgramName(s, wantsTotals(r.Args))),
 		append([][]byte{nil, sumTotals(replies).encode()}, r.Args[1:]...)
 	if r.Tx != nil {
 		r.Tx.Then(cmd, args)

@@ -41,7 +41,7 @@ func (m *memoryUsage) active(w *infoReport) int64 {
 const memoryStatsArg = "stats"
 
 func memoryStats(s *session.Session, r *session.LocalCall) {
-	cmd, args := s.Server.Env.Find(infoProgramName(s, false)), [][]byte{[]byte(memoryStatsArg), totals{}.encode()}
+	cmd, args := s.Server.Env.Table.Find(infoProgramName(s, false)), [][]byte{[]byte(memoryStatsArg), totals{}.encode()}
 	if r.Tx != nil {
 		r.Tx.Then(cmd, args)
 		return

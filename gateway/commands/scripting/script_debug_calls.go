@@ -105,7 +105,7 @@ func (e *debugExecutor) sendToSaga(call *debuggedCall) bool {
 	}
 	s := &debuggedSaga{proceed: make(chan struct{}, 1), served: make(chan bool, 1)}
 	e.saga = s
-	e.request.submit(&saga.Call{Cmd: e.env.Find(debuggedSpec.Name), Args: [][]byte{nil}, DB: e.db, Out: &s.out},
+	e.request.submit(&saga.Call{Cmd: e.env.Table.Find(debuggedSpec.Name), Args: [][]byte{nil}, DB: e.db, Out: &s.out},
 		func() { s.served <- false })
 	return <-s.served
 }
