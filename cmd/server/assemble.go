@@ -102,7 +102,8 @@ func (n *Node) startCoordinators(cfg *Config, lease *admission.Lease) (err error
 // assembleSessions creates the session server and the components that sessions use.
 func (n *Node) assembleSessions(cfg *Config, lease *admission.Lease) {
 	env, l := n.Coordinator.Env, n.listeners
-	controller, clients, counters := admission.NewController(env), &session.Clients{}, &stats.Counters{}
+	controller := admission.NewController(env.Shards, env.Clock)
+	clients, counters := &session.Clients{}, &stats.Counters{}
 	n.peers = n.newPeerNetwork(cfg, controller, lease, counters)
 	n.hub = pubsub.New(env, n.peers, controller)
 	n.tracker = tracking.New(env, n.peers, clients)

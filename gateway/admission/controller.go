@@ -3,15 +3,17 @@ package admission
 import (
 	"sync/atomic"
 
+	"github.com/troupedb/troupe/actors/clock"
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/coordinator/shardtable"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/reply"
 )
 
 // Controller holds a node's Limits, together with the state of the cluster that they are checked against.
 type Controller struct {
-	env        *saga.Env
+	shards     *shardtable.Table
+	clock      *clock.Clock
 	limits     atomic.Pointer[Limits]
 	draining   atomic.Bool
 	minInSync  atomic.Int32 // fewest in-sync replicas of any shard, from the topology
@@ -19,9 +21,11 @@ type Controller struct {
 	fullShards fullShards
 }
 
-// NewController returns the Controller of the node that env belongs to. It has no limits until the node's settings are
+// NewController returns the Controller for a node's shards. It has no limits until the node's settings are
 // applied.
-func NewController(env *saga.Env) *Controller { return &Controller{env: env} }
+func NewController(shards *shardtable.Table, c *clock.Clock) *Controller {
+	return &Controller{shards: shards, clock: c}
+}
 
 // Limits returns the current limits, which the caller must not modify.
 func (c *Controller) Limits() *Limits { return c.limits.Load() }

@@ -12,8 +12,8 @@ import (
 // EvictAndCheckOOM evicts keys if the node is over maxmemory, and reports whether it is still over the limit with
 // nothing left to evict. A caller that holds a shard's mailbox lock passes that shard, and other callers pass nil.
 func (c *Controller) EvictAndCheckOOM(locked *shard.Handle) bool {
-	m := c.env.Shards.Memory
-	return m.OverLimit() && m.Reclaim(locked, &c.env.Shards.Config().Eviction) == shard.OutOfMemory
+	m := c.shards.Memory
+	return m.OverLimit() && m.Reclaim(locked, &c.shards.Config().Eviction) == shard.OutOfMemory
 }
 
 // fullNodes tracks the peers that are out of memory. Each entry is the Unix time in milliseconds at which the peer's
@@ -30,7 +30,7 @@ const fullReportTTLMillis = 5000
 func (c *Controller) ReportFull(node topology.MemberNumber, full bool) {
 	f, until := &c.full, int64(0)
 	if full {
-		until = c.env.Clock.UnixMilli() + fullReportTTLMillis
+		until = c.clock.UnixMilli() + fullReportTTLMillis
 		f.latestExpiry.Store(until)
 	}
 	f.expiries[node].Store(until)
@@ -38,7 +38,7 @@ func (c *Controller) ReportFull(node topology.MemberNumber, full bool) {
 
 // PeerFull reports whether a peer has recently run out of memory, according to its own reports.
 func (c *Controller) PeerFull(node topology.MemberNumber) bool {
-	return c.PeerFullAt(node, c.env.Clock.UnixMilli())
+	return c.PeerFullAt(node, c.clock.UnixMilli())
 }
 
 // PeerFullAt is like PeerFull, for a caller that has already read the clock. The time is in Unix milliseconds.
@@ -68,7 +68,7 @@ type fullShardsReport struct {
 // ReportFullShards records which of a node's shards are full, and updates Limits.FullShards. It may be called from any
 // goroutine. A report expires unless it is repeated, because its node may have failed.
 func (c *Controller) ReportFullShards(node topology.MemberNumber, shards []int) {
-	f, now := &c.fullShards, c.env.Clock.UnixMilli()
+	f, now := &c.fullShards, c.clock.UnixMilli()
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.reports == nil {

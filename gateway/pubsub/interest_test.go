@@ -23,7 +23,7 @@ type hubPair struct {
 // newUnconnectedHub returns a hub whose peer network has no connections.
 func newUnconnectedHub() *Hub {
 	env := &saga.Env{Table: &command.Table{}}
-	return New(env, peer.New(peer.Options{Env: env}), admission.NewController(env))
+	return New(env, peer.New(peer.Options{Env: env}), admission.NewController(env.Shards, env.Clock))
 }
 
 func newHubPair(t *testing.T) *hubPair {

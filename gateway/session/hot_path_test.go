@@ -57,7 +57,8 @@ func newClientWithColdKeys(t testing.TB, coldKeys int) *client {
 		shard.Unlock()
 	}
 	server := session.NewServer(session.Options{
-		Env: node.Env, Admission: admission.NewController(node.Env), Lease: admission.NewLease(node.Env.Clock),
+		Env: node.Env, Admission: admission.NewController(node.Env.Shards, node.Env.Clock),
+		Lease:   admission.NewLease(node.Env.Clock),
 		Loading: &admission.Loading{}, Membership: &control.Membership{}, Clients: &session.Clients{},
 		Stats: &stats.Counters{},
 	})

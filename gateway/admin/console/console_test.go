@@ -78,7 +78,8 @@ func TestTokens(t *testing.T) {
 		"unsigned":                          {token[:strings.LastIndex(token, ".")+1], "secret"},
 	} {
 		env := &saga.Env{Clock: clock.System()}
-		g := guard{srv: &session.Server{Env: env, Admission: admission.NewController(env)}, secret: secret}
+		srv := &session.Server{Env: env, Admission: admission.NewController(nil, env.Clock)}
+		g := guard{srv: srv, secret: secret}
 		r := httptest.NewRequest("GET", "/view", nil)
 		var limits admission.Limits
 		limits.Users = usersWithPassword(c.password)

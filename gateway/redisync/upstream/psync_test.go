@@ -49,7 +49,7 @@ func scriptedMaster(t *testing.T, credentials string, script ...exchange) (*dial
 	if err != nil {
 		t.Fatal(err)
 	}
-	srv, limits := &session.Server{Admission: admission.NewController(nil)}, &admission.Limits{}
+	srv, limits := &session.Server{Admission: admission.NewController(nil, nil)}, &admission.Limits{}
 	limits.Timeout = time.Minute
 	srv.Admission.SetLimits(limits)
 	settings, err := config.New(nil, func(n int64) int64 { return n })
