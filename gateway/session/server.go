@@ -107,7 +107,7 @@ func NewServer(o Options) *Server {
 	srv := &Server{
 		Env: env, Sagas: o.Sagas, PeerNet: o.PeerNet, Admission: o.Admission, Lease: o.Lease, Loading: o.Loading,
 		Membership: o.Membership, Clients: o.Clients, Stats: o.Stats,
-		Table: env.Table, Metrics: metrics, Samples: stats.NewSampler(o.Stats, metrics, env),
+		Table: env.Table, Metrics: metrics, Samples: stats.NewSampler(o.Stats, metrics, env.Shards, env.Clock),
 		Denials: &auth.DenialLog{}, Started: env.Clock.Now(), RunID: newRunID(),
 		hub: o.Hub, tracker: o.Tracker, describeClient: o.DescribeClient,
 		commands: make([]Command, env.Table.Len()),

@@ -5,7 +5,8 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/actors/clock"
+	"github.com/troupedb/troupe/coordinator/shardtable"
 )
 
 // sampleCount is the number of samples over which rates are averaged, as in Redis. At ten samples per second, this
@@ -16,7 +17,8 @@ const sampleCount = 16
 type Sampler struct {
 	totals  *Counters
 	metrics *CommandMetrics
-	env     *saga.Env
+	shards  *shardtable.Table
+	clock   *clock.Clock
 
 	peak           atomic.Int64
 	unread, unsent atomic.Int64 // see Buffers
@@ -46,9 +48,9 @@ type sample struct {
 // Throughput holds per-second rates of commands, bytes read and bytes written.
 type Throughput struct{ Commands, In, Out float64 }
 
-// NewSampler returns a sampler of the given counters and of the shards in env.
-func NewSampler(totals *Counters, metrics *CommandMetrics, env *saga.Env) *Sampler {
-	return &Sampler{totals: totals, metrics: metrics, env: env}
+// NewSampler returns a sampler of the given counters and shards.
+func NewSampler(totals *Counters, metrics *CommandMetrics, shards *shardtable.Table, c *clock.Clock) *Sampler {
+	return &Sampler{totals: totals, metrics: metrics, shards: shards, clock: c}
 }
 
 // Sample records the node's memory usage in bytes, its number of clients and its counters. It is called a few times per
@@ -79,7 +81,7 @@ func (s *Sampler) recordHistory(now int64, clients int) {
 		Errors:  float64(totals.Errors.Load()),
 		BytesIn: float64(totals.NetIn.Load()), BytesOut: float64(totals.NetOut.Load()), CPU: (system + user).Seconds(),
 	}
-	shards := s.env.Shards.All()
+	shards := s.shards.All()
 	shardCommands := make([]uint64, len(shards))
 	for i, h := range shards {
 		shardCommands[i] = h.Stats().CommandCount.Load()
@@ -92,7 +94,7 @@ func (s *Sampler) recordHistory(now int64, clients int) {
 		}
 		entry.Values[i] = float32((n - before.counts[i]) * 1000 / float64(max(now-before.at, 1)))
 	}
-	entry.Values[Memory], entry.Values[Clients] = float32(s.env.Shards.Memory.Used()), float32(clients)
+	entry.Values[Memory], entry.Values[Clients] = float32(s.shards.Memory.Used()), float32(clients)
 	next.latency = s.metrics.LatencyCounts()
 	for i := range entry.Latency {
 		entry.Latency[i] = uint32(next.latency[i] - min(before.latency[i], next.latency[i]))

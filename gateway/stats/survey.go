@@ -4,7 +4,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/actors/clock"
+	"github.com/troupedb/troupe/coordinator/shardtable"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/keyspace"
 )
@@ -27,12 +28,12 @@ type Surveyor struct {
 
 // Survey returns the latest completed survey or, if there is none, the progress so far. If the result is older than
 // surveyMaxAge, Survey also starts a new scan in the background.
-func (s *Surveyor) Survey(env *saga.Env) Survey {
+func (s *Surveyor) Survey(shards *shardtable.Table, c *clock.Clock) Survey {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.running && env.Clock.UnixMilli()-s.last.At > surveyMaxAge.Milliseconds() {
+	if !s.running && c.UnixMilli()-s.last.At > surveyMaxAge.Milliseconds() {
 		s.running, s.last.Seen = true, 0
-		go s.scan(env)
+		go s.scan(shards, c)
 	}
 	return s.last
 }
@@ -55,11 +56,11 @@ type surveyResult struct {
 }
 
 // scan visits every key once. If a shard moves away during the scan, only the keys visited so far are counted.
-func (s *Surveyor) scan(env *saga.Env) {
+func (s *Surveyor) scan(shards *shardtable.Table, c *clock.Clock) {
 	var found surveyResult
 	var local []*shard.Handle
-	topo, total := env.Topology.Load(), int64(0)
-	for i, h := range env.Shards.All() {
+	topo, total := shards.Topology.Load(), int64(0)
+	for i, h := range shards.All() {
 		if topo.IsLocal(i) {
 			local, total = append(local, h), total+h.Stats().Keys.Load()
 		}
@@ -80,7 +81,7 @@ func (s *Surveyor) scan(env *saga.Env) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.last.At, s.last.Patterns, s.last.Largest, s.running =
-		env.Clock.UnixMilli(), found.patterns.List(), found.largest, false
+		c.UnixMilli(), found.patterns.List(), found.largest, false
 }
 
 // surveyBatch visits a batch of keys starting at pos and returns the next position. It returns pos unchanged if the

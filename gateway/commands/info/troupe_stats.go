@@ -137,7 +137,7 @@ func (rp *Reporter) NodeStats(args [][]byte) *stats.Node {
 		n.LastAbort.Move, n.LastAbort.Cause = c.LastAbort()
 	}
 	if req.patterns {
-		survey := srv.Samples.Survey.Survey(srv.Env)
+		survey := srv.Samples.Survey.Survey(srv.Env.Shards, srv.Env.Clock)
 		n.KeySurvey = &survey
 	}
 	if req.commands {
