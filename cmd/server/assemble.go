@@ -106,7 +106,8 @@ func (n *Node) assembleSessions(cfg *Config, lease *admission.Lease) {
 	clients, counters := &session.Clients{}, &stats.Counters{}
 	n.peers = n.newPeerNetwork(cfg, controller, lease, counters)
 	n.hub = pubsub.New(env, n.peers, controller)
-	n.tracker = tracking.New(env, n.peers, clients)
+	n.tracker = tracking.New(env.Shards, n.peers, clients)
+	env.InvalidateAll = n.tracker.InvalidateAll
 	var sagas session.Sagas = n.sagas
 	if wrap := cfg.Test.WrapSagas; wrap != nil {
 		sagas = wrap(sagas)
@@ -138,7 +139,7 @@ func (n *Node) assembleServices(cfg *Config) {
 		Server:  n.Server, Settings: n.Settings, Snapshots: n.snapshots, Log: log, Connect: n.connect,
 	})
 	n.Memory = memory.NewMeter(n.Server, n.downstream, cfg.ContainerMemory)
-	n.memoryReporter = memory.NewReporter(env, n.peers, n.Server.Admission)
+	n.memoryReporter = memory.NewReporter(env.Shards, n.peers, n.Server.Admission)
 	n.Info = &info.Reporter{
 		Server: n.Server, Settings: n.Settings, Saver: n.saver, Importer: n.upstream, Exporter: n.downstream,
 		Hub: n.hub, Tracker: n.tracker, Memory: n.Memory, RecentLog: n.logLines,

@@ -46,11 +46,10 @@ func (m *Meter) SetBacklog(bytes int64) { m.backlog.Store(bytes) }
 
 // Overhead returns the node's overhead.
 func (m *Meter) Overhead() Overhead {
-	env := m.srv.Env
 	return Overhead{
 		Clients: m.srv.ClientBytes(), Downstream: m.downstream.BufferedBytes(), Backlog: m.backlog.Load(),
-		Transit: env.Shards.Memory.Transit.Load(),
-		Scripts: int64(env.Scripts.Stats().Bytes + env.Scripts.Functions().Bytes()),
+		Transit: m.srv.Env.Shards.Memory.Transit.Load(),
+		Scripts: int64(m.srv.Env.Scripts.Stats().Bytes + m.srv.Env.Scripts.Functions().Bytes()),
 	}
 }
 

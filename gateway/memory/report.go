@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/coordinator/shardtable"
 	"github.com/troupedb/troupe/gateway/admission"
 	"github.com/troupedb/troupe/gateway/peer"
 	"github.com/troupedb/troupe/shard/keyspace"
@@ -43,7 +43,7 @@ func (r *Reporter) handleReport(from topology.MemberNumber, content []byte, _ fu
 // Reporter exchanges memory status with the node's peers.
 type Reporter struct {
 	admission *admission.Controller
-	env       *saga.Env
+	shards    *shardtable.Table
 	peers     *peer.Network
 	age       topologyAge
 
@@ -53,22 +53,22 @@ type Reporter struct {
 }
 
 // NewReporter returns a Reporter. It must be called before peer connections are opened.
-func NewReporter(env *saga.Env, peers *peer.Network, controller *admission.Controller) *Reporter {
-	r := &Reporter{admission: controller, env: env, peers: peers}
+func NewReporter(shards *shardtable.Table, peers *peer.Network, controller *admission.Controller) *Reporter {
+	r := &Reporter{admission: controller, shards: shards, peers: peers}
 	peers.Listen(topicMemory, r.handleReport)
 	return r
 }
 
 // Observe must be called on every tick of a cluster member, so that ReplicaHeadroom can tell whether the topology has
 // settled. Calls must not overlap.
-func (r *Reporter) Observe(now time.Time) { r.age.observe(r.env.Topology.Load(), now) }
+func (r *Reporter) Observe(now time.Time) { r.age.observe(r.shards.Topology.Load(), now) }
 
 // Broadcast sends the node's memory status to its peers if the status has changed. If periodic is set, it also resends
 // an unchanged status while the node or one of its shards is full.
 func (r *Reporter) Broadcast(periodic bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	m, topo := r.env.Shards.Memory, r.env.Topology.Load()
+	m, topo := r.shards.Memory, r.shards.Topology.Load()
 	full, shards := m.OverLimit() && !m.Freeing() && !r.canEvict(), r.findFullShards()
 	changed := full != r.full || !slices.Equal(shards, r.fullShards)
 	if changed || periodic { // The periodic call also expires the reports of failed nodes.
@@ -95,7 +95,7 @@ func (r *Reporter) Broadcast(periodic bool) {
 
 // findFullShards returns the shards of this node that had reached data.Capacity at their last tick.
 func (r *Reporter) findFullShards() (shards []int) {
-	for i, h := range r.env.Shards.All() {
+	for i, h := range r.shards.All() {
 		if h.RemotePrimary() == 0 && h.Stats().Utilization.Load() >= 1000 { // in thousandths
 			shards = append(shards, i)
 		}
@@ -105,14 +105,14 @@ func (r *Reporter) findFullShards() (shards []int) {
 
 // canEvict reports whether the node can free memory by evicting keys.
 func (r *Reporter) canEvict() bool {
-	return !r.env.Shards.Memory.NothingToEvict() && r.env.Shards.Config().Policy != keyspace.NoEviction
+	return !r.shards.Memory.NothingToEvict() && r.shards.Config().Policy != keyspace.NoEviction
 }
 
 // ReplicaHeadroom returns how many more bytes of replica data the node accepts. A node with an eviction policy evicts
 // its own keys to make space, because a cache is always full and could otherwise never accept a new replica. It does so
 // only after the topology has settled, because until then the shortage may be temporary.
 func (r *Reporter) ReplicaHeadroom() int64 {
-	switch m := r.env.Shards.Memory; {
+	switch m := r.shards.Memory; {
 	case m.Limit() == 0:
 		return math.MaxInt64
 	case r.canEvict() && r.age.settled.Load():

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/coordinator/shardtable"
 	"github.com/troupedb/troupe/gateway/peer"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/engine"
@@ -18,7 +18,7 @@ import (
 // Tracker holds a node's client-side caching state. It is safe for concurrent use.
 type Tracker struct {
 	engine.Tracking
-	env      *saga.Env
+	shards   *shardtable.Table
 	net      *peer.Network
 	sessions *session.Clients // all clients of the node
 
@@ -38,14 +38,13 @@ type Tracker struct {
 }
 
 // New returns a tracker without clients. It must be called before peer connections are opened.
-func New(env *saga.Env, net *peer.Network, sessions *session.Clients) *Tracker {
+func New(shards *shardtable.Table, net *peer.Network, sessions *session.Clients) *Tracker {
 	t := &Tracker{
-		env: env, net: net, sessions: sessions,
+		shards: shards, net: net, sessions: sessions,
 		clients: map[*session.Session]*session.Tracking{}, byID: map[uint64]*session.Session{},
 		peers: map[topology.MemberNumber]*peerState{},
 	}
 	t.Invalidate, t.flush = t.onChanges, t.notifyClients
-	env.InvalidateAll = t.InvalidateAll
 	net.Listen(topicTracking, t.receive)
 	return t
 }
@@ -277,7 +276,7 @@ func (t *Tracker) updateTrackAll(done func()) {
 		return
 	}
 	var pendingShards countdown
-	shards := t.env.Shards.All()
+	shards := t.shards.All()
 	pendingShards.start(len(shards), done)
 	for _, h := range shards {
 		h.SyncBroadcastTracking(pendingShards.done)
