@@ -105,7 +105,7 @@ func (n *Node) assembleSessions(cfg *Config, lease *admission.Lease) {
 	controller := admission.NewController(env.Shards, env.Clock)
 	clients, counters := &session.Clients{}, &stats.Counters{}
 	n.peers = n.newPeerNetwork(cfg, controller, lease, counters)
-	n.hub = pubsub.New(env, n.peers, controller)
+	n.hub = pubsub.New(env.Shards, env.Clock, n.peers, controller, &env.Monitored)
 	n.tracker = tracking.New(env.Shards, n.peers, clients)
 	env.InvalidateAll = n.tracker.InvalidateAll
 	var sagas session.Sagas = n.sagas

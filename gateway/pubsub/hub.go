@@ -6,8 +6,9 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/troupedb/troupe/actors/clock"
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/coordinator/shardtable"
 	"github.com/troupedb/troupe/gateway/admission"
 	"github.com/troupedb/troupe/gateway/peer"
 	"github.com/troupedb/troupe/gateway/session"
@@ -42,7 +43,9 @@ func (t *topic) indexOf(node topology.MemberNumber) int {
 
 // Hub holds a node's pub/sub state. It implements session.Hub and engine.Effects, and is safe for concurrent use.
 type Hub struct {
-	env       *saga.Env
+	shards    *shardtable.Table
+	clock     *clock.Clock
+	monitored *atomic.Bool
 	net       *peer.Network
 	admission *admission.Controller
 	// listeners is the number of topics plus len(unfilteredPeers). Keyspace events are not queued while it is zero.
@@ -72,8 +75,12 @@ type Hub struct {
 }
 
 // New returns a hub without subscribers. It must be called before peer connections are opened.
-func New(env *saga.Env, net *peer.Network, controller *admission.Controller) *Hub {
-	h := &Hub{env: env, net: net, admission: controller,
+// The hub keeps monitored set while any node has a MONITOR client.
+func New(
+	shards *shardtable.Table, c *clock.Clock, net *peer.Network, controller *admission.Controller,
+	monitored *atomic.Bool,
+) *Hub {
+	h := &Hub{shards: shards, clock: c, monitored: monitored, net: net, admission: controller,
 		sessions: map[*session.Session]*subscriber{}, mailboxes: map[any]*mailbox{},
 		peers: map[topology.MemberNumber]*peerNode{}}
 	for k := range h.topics {
@@ -148,7 +155,7 @@ func (h *Hub) addTopic(k kind, name string) *topic {
 		t.glob, t.sequence = &compiled, h.patternSequence
 		h.patterns = append(h.patterns, t)
 	case monitorKind:
-		h.env.Monitored.Store(true)
+		h.monitored.Store(true)
 	}
 	return t
 }
@@ -168,7 +175,7 @@ func (h *Hub) releaseTopic(t *topic) {
 			h.patterns = slices.DeleteFunc(h.patterns, func(t *topic) bool { return t.glob == nil })
 		}
 	case monitorKind:
-		h.env.Monitored.Store(false)
+		h.monitored.Store(false)
 	}
 }
 

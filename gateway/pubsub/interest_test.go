@@ -6,6 +6,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
+	"sync/atomic"
 	"testing"
 
 	"github.com/troupedb/troupe/coordinator/saga"
@@ -23,7 +24,7 @@ type hubPair struct {
 // newUnconnectedHub returns a hub whose peer network has no connections.
 func newUnconnectedHub() *Hub {
 	env := &saga.Env{Table: &command.Table{}}
-	return New(env, peer.New(peer.Options{Env: env}), admission.NewController(env.Shards, env.Clock))
+	return New(nil, nil, peer.New(peer.Options{Env: env}), admission.NewController(nil, nil), new(atomic.Bool))
 }
 
 func newHubPair(t *testing.T) *hubPair {

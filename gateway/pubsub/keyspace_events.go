@@ -62,7 +62,7 @@ func (h *Hub) flushEvents() {
 		if len(list) == 0 {
 			return
 		}
-		flags := h.env.Shards.Config().Notify
+		flags := h.shards.Config().Notify
 		var name []byte
 		for i := range list {
 			ev := &list[i]

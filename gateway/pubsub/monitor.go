@@ -54,7 +54,7 @@ func (h *Hub) monitor(s *session.Session, r *session.LocalCall) {
 
 // FeedMonitors implements session.Hub.
 func (h *Hub) FeedMonitors(client *session.Session, db int, args [][]byte) {
-	now, source := h.env.Clock.Now(), "lua"
+	now, source := h.clock.Now(), "lua"
 	if client != nil {
 		source = client.Conn.Remote
 	}

@@ -228,7 +228,7 @@ func (h *Hub) nextUpdate(p *peerNode) (update interestUpdate, version uint64) {
 		if topic := h.topics[key.kind][key.name]; topic != nil {
 			count = topic.advertisedCount()
 		}
-		if key.kind != monitorKind || !h.env.Topology.Load().LacksCommand(p.number, monitorSpec.Number) {
+		if key.kind != monitorKind || !h.shards.Topology.Load().LacksCommand(p.number, monitorSpec.Number) {
 			update.entries = appendEntry(update.entries, key, uint32(count))
 		}
 		if delete(out.dirty, key); len(update.entries) >= maxUpdateBytes {

@@ -84,7 +84,7 @@ func (h *Hub) deliverLocal(m *message, d delivery) (receivers, steps int) {
 
 // maxFanOut returns the number of bytes that the copies of one message may occupy on this node, excluding the first
 // copy. Each subscriber's connection gets its own copy, so the copies together are subject to the reply size limit.
-func (h *Hub) maxFanOut() int { return h.env.Shards.Config().ReplyLimit(engine.Normal) }
+func (h *Hub) maxFanOut() int { return h.shards.Config().ReplyLimit(engine.Normal) }
 
 // delivery holds the state for delivering one message to the subscribers on this node.
 type delivery struct {
