@@ -16,8 +16,11 @@ import (
 func (n *Node) newPeerNetwork(
 	cfg *Config, controller *admission.Controller, lease *admission.Lease, counters *stats.Counters,
 ) *peer.Network {
+	env := n.Coordinator.Env
 	opts := peer.Options{
-		Dialer: cfg.Network, Env: n.Coordinator.Env, Sagas: n.sagas, LoopOf: session.LoopOf, Logger: n.log,
+		Table: env.Table, Shards: env.Shards, Log: env.Log, Clock: env.Clock,
+		MaxInlineElements: env.Chunks.MaxInline, NewRunner: env.NewRunner,
+		Dialer: cfg.Network, Sagas: n.sagas, LoopOf: session.LoopOf, Logger: n.log,
 		CheckCommand: controller.CheckForwarded, Fenced: lease.Fenced, OnPanic: counters.RecordPanic,
 		User: func(name string) *acl.User { return controller.Limits().Users.Find(name) },
 		AcceptReplication: func(from *topology.Member, c net.Conn) {

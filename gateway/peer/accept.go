@@ -17,13 +17,13 @@ func recipientName(m *topology.Member) string { return fmt.Sprintf("%s/%d", m.ID
 
 // isRecipient reports whether name identifies this incarnation. It returns false on a node that is not a member yet.
 func (n *Network) isRecipient(name string) bool {
-	me := n.env.Topology.Load().LocalMember()
+	me := n.Shards.Topology.Load().LocalMember()
 	return me != nil && name == recipientName(me)
 }
 
 // inCluster reports whether this node has learned that it is a member.
 func (n *Network) inCluster() bool {
-	topo := n.env.Topology.Load()
+	topo := n.Shards.Topology.Load()
 	return topo.ClusterID != "" && topo.LocalMember() != nil
 }
 

@@ -35,7 +35,7 @@ func (c *inboundConn) handleCall(f *frame) error {
 		return errFrame
 	}
 	r := &c.request
-	if err := wire.ParseCall(content, c.net.env.Table, r); err != nil {
+	if err := wire.ParseCall(content, c.net.Table, r); err != nil {
 		return err
 	}
 	if !c.bursts.find(r.Burst).withinWindow() {
@@ -84,7 +84,7 @@ func (c *inboundConn) runInline(r *wire.Request, bodyStart int) (done bool) {
 		}
 	}
 	if c.loop.runner == nil {
-		c.loop.runner = c.net.env.NewRunner()
+		c.loop.runner = c.net.NewRunner()
 	}
 	return c.loop.runner.Inline(&saga.Call{
 		Cmd: r.Cmd, Args: r.Args, DB: r.DB, Now: c.now, Out: &c.conn.W, Policy: policy,

@@ -67,7 +67,7 @@ func (f *Fence) run() bool {
 	ctx, cancel := context.WithTimeout(n.ctx, fenceTimeout)
 	defer cancel()
 	for refusals := n.refusedDials[f.to].Load(); ctx.Err() == nil; sleep(ctx, fenceRetryInterval) {
-		m := n.env.Topology.Load().Member(f.to)
+		m := n.Shards.Topology.Load().Member(f.to)
 		if m == nil || m.Incarnation != f.incarnation || n.refusedDials[f.to].Load() != refusals {
 			return true
 		}

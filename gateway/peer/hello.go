@@ -93,7 +93,7 @@ var errNotMember = errors.New("node has not joined a cluster yet")
 
 // checkHello returns an error if the sender of h must not connect to this node.
 func (n *Network) checkHello(h *hello) error {
-	topo := n.env.Topology.Load()
+	topo := n.Shards.Topology.Load()
 	me := topo.LocalMember()
 	if topo.ClusterID == "" || me == nil {
 		return errNotMember

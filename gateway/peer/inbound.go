@@ -50,7 +50,7 @@ func (c *inboundConn) peerRestarted() bool {
 	if c.from == 0 {
 		return false
 	}
-	m := c.net.env.Topology.Load().Member(c.from)
+	m := c.net.Shards.Topology.Load().Member(c.from)
 	return m != nil && m.Incarnation != c.incarnation
 }
 
@@ -75,7 +75,7 @@ func (c *inboundConn) Data(in []byte) (consumed int) {
 		return len(in)
 	}
 	now := time.Now()
-	c.now, c.fenced, c.leased = c.net.env.Clock.WallAt(now).UnixMilli(), c.net.Fenced(), c.net.env.Log.LeasedAt(now)
+	c.now, c.fenced, c.leased = c.net.Clock.WallAt(now).UnixMilli(), c.net.Fenced(), c.net.Log.LeasedAt(now)
 	c.piggyback.begin(c.net.hooks.Piggybacker, c.from)
 	defer c.finishInput()
 	defer func() {
@@ -170,7 +170,7 @@ func (c *inboundConn) handleHello(f *frame) error {
 	}
 	c.conn.W.Buf = appendWelcome(c.conn.W.Buf, err)
 	if err == nil {
-		c.from, c.messages, c.barriers = h.number, c.net.sequenceOf(h), newBarriers(c.net.env.Shards.Len())
+		c.from, c.messages, c.barriers = h.number, c.net.sequenceOf(h), newBarriers(c.net.Shards.Len())
 		c.incarnation, c.id = h.incarnation, h.conn
 		c.net.inbound.Store(c.id, c.conn)
 		c.helloTimer.Stop()
@@ -213,7 +213,7 @@ func (c *inboundConn) handleRequest(f *frame) error {
 		return nil
 	}
 	c.large.offer(r.Args)
-	index := c.net.env.Topology.Load().Shard(r.Slot)
+	index := c.net.Shards.Topology.Load().Shard(r.Slot)
 	barrier := c.barriers.forRequest(index, generation)
 	if c.fenced {
 		c.refuse(f, barrier, generation)
@@ -228,7 +228,7 @@ func (c *inboundConn) handleRequest(f *frame) error {
 		c.endFrame(start)
 		return nil
 	}
-	h := c.net.env.Shards.Get(index)
+	h := c.net.Shards.Get(index)
 	if h != c.locked && !c.lockShard(h) {
 		c.postToShard(h, barrier, f)
 		return nil
@@ -241,7 +241,7 @@ func (c *inboundConn) handleRequest(f *frame) error {
 	w.Buf, start = beginFrame(w.Buf, kindReply, f.id)
 	bodyStart := len(w.Buf)
 	c.run = r.ToEngine(w, c.now)
-	c.run.MaxElements = c.net.env.Chunks.MaxInline
+	c.run.MaxElements = c.net.MaxInlineElements
 	switch ok := h.Execute(&c.run); {
 	case !ok:
 		c.unlockShard()
@@ -258,7 +258,7 @@ func (c *inboundConn) handleRequest(f *frame) error {
 		return nil
 	}
 	if !c.leased {
-		c.net.env.Log.HoldUnconfirmed(w)
+		c.net.Log.HoldUnconfirmed(w)
 	}
 	c.bursts.count(r.Burst, len(w.Buf)-bodyStart, c.now)
 	c.endFrame(start)
@@ -322,10 +322,10 @@ func (c *inboundConn) postToShard(h *shard.Handle, barrier *barrier, f *frame) {
 	id, content := f.id, append([]byte(nil), f.content...)
 	generation, request, _ := readUvarint(content, true)
 	var req wire.Request
-	if err := wire.ParseRequest(request, c.net.env.Table, &req); err != nil {
+	if err := wire.ParseRequest(request, c.net.Table, &req); err != nil {
 		panic("peer: a request changed while it was copied") // the same bytes were parsed successfully before
 	}
-	out := &reply.Writer{Proto: req.Proto, WaitForPosition: c.net.env.Log.ConfirmRead()}
+	out := &reply.Writer{Proto: req.Proto, WaitForPosition: c.net.Log.ConfirmRead()}
 	message := &shard.GuardedRequest{Request: req.ToEngine(out, c.now)}
 	run := &message.Request
 	b := c.bursts.track(req.Burst, c.now)
@@ -369,7 +369,7 @@ func (c *inboundConn) postToShard(h *shard.Handle, barrier *barrier, f *frame) {
 // handleSagaRequest executes a saga request. If the response is available immediately, it is sent back on this
 // connection.
 func (c *inboundConn) handleSagaRequest(content []byte) error {
-	req, err := c.sagaRequests.Parse(content, c.net.env.Table)
+	req, err := c.sagaRequests.Parse(content, c.net.Table)
 	if err != nil {
 		return err
 	}
@@ -385,7 +385,7 @@ func (c *inboundConn) handleSagaRequest(content []byte) error {
 	case req.Kind == engine.RequestRun:
 		resp = &engine.SagaResponse{
 			Kind: engine.ResponseRejected, Saga: req.Saga, Attempt: req.Attempt, Round: req.Round,
-			From: c.net.env.Topology.Load().LocalIncarnation(),
+			From: c.net.Shards.Topology.Load().LocalIncarnation(),
 		}
 	}
 	if resp != nil {
@@ -404,8 +404,8 @@ func (c *inboundConn) handleKeyRemoval(f *frame) error {
 		return err
 	}
 	// If the nodes disagree about the key's shard, a split has dropped the waiter or the watch, or is about to.
-	if c.net.env.Topology.Load().Shard(slot.Of(removal.key)) == removal.shard {
-		c.net.env.Shards.Get(removal.shard).Send(removal.message(f.kind))
+	if c.net.Shards.Topology.Load().Shard(slot.Of(removal.key)) == removal.shard {
+		c.net.Shards.Get(removal.shard).Send(removal.message(f.kind))
 	}
 	return nil
 }

@@ -26,9 +26,9 @@ func (l *Loop) RequestKeyCounts(to topology.MemberNumber, handler ReplyHandler, 
 // read right now.
 func (c *inboundConn) handleKeyCounts(f *frame) {
 	out, start := beginFrame(c.conn.W.Buf, kindReply, f.id)
-	epoch := c.net.env.Topology.Load().Epoch
-	if v, ok := c.net.env.Shards.Keys.Snapshot(); ok && !c.fenced {
-		c.net.env.Log.ConfirmRead()
+	epoch := c.net.Shards.Topology.Load().Epoch
+	if v, ok := c.net.Shards.Keys.Snapshot(); ok && !c.fenced {
+		c.net.Log.ConfirmRead()
 		out = binary.AppendUvarint(out, epoch)
 		out = binary.AppendUvarint(out, uint64(v.Open))
 		out = binary.AppendUvarint(out, v.Changes)

@@ -12,15 +12,18 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/troupedb/troupe/actors/clock"
 	"github.com/troupedb/troupe/actors/network"
 	"github.com/troupedb/troupe/actors/nodeauth"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/coordinator/shardtable"
 	"github.com/troupedb/troupe/gateway/eventloop"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/command/acl"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"
+	"github.com/troupedb/troupe/shard/storage/changelog"
 	"github.com/troupedb/troupe/shard/txn"
 )
 
@@ -41,8 +44,15 @@ type Sagas interface {
 type Options struct {
 	// Dialer is the network on which connections to peers are dialed.
 	Dialer network.Network
-	Env    *saga.Env
-	Sagas  Sagas
+	Table  *command.Table
+	Shards *shardtable.Table
+	Log    *changelog.Log // may be nil
+	Clock  *clock.Clock
+	// MaxInlineElements limits the work of a command that runs on an event loop; see saga.ChunkLimits.
+	MaxInlineElements int
+	// NewRunner returns the runner with which an event loop executes the calls that peers delegate.
+	NewRunner func() *saga.Runner
+	Sagas     Sagas
 	// ShardCommands are the commands that run on shards, in addition to the built-in ones.
 	ShardCommands []engine.Command
 	// LoopOf returns the Loop that belongs to an event loop's worker.
@@ -83,7 +93,6 @@ type Hooks struct {
 type Network struct {
 	Options
 	hooks    Hooks
-	env      *saga.Env
 	sagas    Sagas
 	steps    []bool // indexed by command ID: whether the command may be a saga step
 	driver   eventloop.Driver
@@ -111,8 +120,8 @@ type Network struct {
 // New returns a Network with no connections.
 func New(o Options) *Network {
 	n := &Network{
-		Options: o, env: o.Env, sagas: o.Sagas,
-		steps:   stepCommands(o.Env.Table, o.ShardCommands),
+		Options: o, sagas: o.Sagas,
+		steps:   stepCommands(o.Table, o.ShardCommands),
 		dialers: map[topology.MemberNumber]*peerDialer{}, listeners: map[Topic]Listener{},
 	}
 	n.Listen(topicFence, n.handleFence)
@@ -335,7 +344,7 @@ func (n *Network) openConn(ctx context.Context, m *topology.Member, worker any) 
 	done = make(chan struct{})
 	err = n.driver.Adopt(c, worker, func(c *eventloop.Conn, worker any) eventloop.Session {
 		outbound := &outboundConn{
-			net: n, loop: n.LoopOf(worker), to: m.Number, conn: c, since: n.Env.Clock.UnixMilli(), fence: fence,
+			net: n, loop: n.LoopOf(worker), to: m.Number, conn: c, since: n.Clock.UnixMilli(), fence: fence,
 		}
 		if c.Framed = true; !n.addConn(ctx, outbound) {
 			return nil
@@ -353,7 +362,7 @@ func dialAndHandshake(ctx context.Context, n *Network, m *topology.Member, k fra
 	if n.recordHandshake(m, err); err != nil {
 		return nil, err
 	}
-	topo := n.env.Topology.Load()
+	topo := n.Shards.Topology.Load()
 	me := topo.LocalMember()
 	if me == nil {
 		c.Close()

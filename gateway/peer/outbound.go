@@ -296,7 +296,7 @@ func (c *outboundConn) handleFrame(f *frame) error {
 	case kindSagaResponse:
 		return c.net.handleSagaResponse(f.content, c.loop)
 	case kindTxnMessage:
-		_, err := c.net.handleTxnMessage(f.content, c.loop, c.net.env.Clock.Now().UnixMilli())
+		_, err := c.net.handleTxnMessage(f.content, c.loop, c.net.Clock.Now().UnixMilli())
 		return err
 	case kindPart:
 		return c.parts.add(f, c.handleFrame)
@@ -313,7 +313,7 @@ func (c *outboundConn) handleFrame(f *frame) error {
 // handleSagaResponse decodes and delivers a node's response to a saga request. It runs on an event loop.
 func (n *Network) handleSagaResponse(content []byte, loop *Loop) error {
 	resp := &loop.response
-	err := wire.ParseSagaResponseInto(resp, content, n.env.Shards.Len())
+	err := wire.ParseSagaResponseInto(resp, content, n.Shards.Len())
 	if err == nil {
 		n.sagas.HandleResponseOn(loop, resp)
 	}

@@ -8,7 +8,7 @@ import (
 
 // resetOutput prepares the output buffer for reuse after all frames have been sent.
 func (c *outboundConn) resetOutput() {
-	if c.sent = 0; !c.midFrame && c.net.env.Topology.Load().ReplicationFactor > 1 {
+	if c.sent = 0; !c.midFrame && c.net.Shards.Topology.Load().ReplicationFactor > 1 {
 		c.out = c.history.retain(c.out, &c.pending)
 	}
 	if c.out, c.midFrame = c.out[:0], false; cap(c.out) > maxRetainedOutput {
@@ -38,7 +38,7 @@ func (c *outboundConn) retryableRequests(unanswered []unansweredRequest) map[uin
 			handler = wrapper.handler
 		}
 		var r wire.Request
-		request, table := requests[q.id], c.net.env.Table
+		request, table := requests[q.id], c.net.Table
 		if wire.ParseCall(request, table, &r) == nil && r.Cmd.CannotWrite() {
 			continue // a call shares no keys with the other in-flight requests
 		}

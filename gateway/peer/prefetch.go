@@ -40,7 +40,7 @@ func (c *inboundConn) nextFrame(in []byte, limit int) (f frame, n int, err error
 	if batch.current = nil; batch.next == batch.n {
 		f, n, err = parseFrame(in, limit)
 		if err != nil || n == 0 || n == len(in) || f.kind != kindRequest || c.from == 0 ||
-			!c.net.env.Shards.Cold.Load() {
+			!c.net.Shards.Cold.Load() {
 			return f, n, err
 		}
 		if c.prefetch(in); batch.n == 0 {
@@ -68,7 +68,7 @@ func (c *inboundConn) prefetch(in []byte) {
 			break
 		}
 		r := &parsed.request
-		h := c.net.env.Shards.Get(c.net.env.Topology.Load().Shard(r.Slot))
+		h := c.net.Shards.Get(c.net.Shards.Topology.Load().Shard(r.Slot))
 		batch.keys.Add(h, r.DB, r.Slot, r.Args[r.Cmd.KeyPos])
 		batch.n++
 		in = in[n:]
@@ -91,5 +91,5 @@ func (c *inboundConn) parse(f *frame, r *wire.Request) (generation uint64, err e
 	if !ok {
 		return 0, errFrame
 	}
-	return generation, wire.ParseRequest(content, c.net.env.Table, r)
+	return generation, wire.ParseRequest(content, c.net.Table, r)
 }

@@ -30,7 +30,7 @@ func (c *inboundConn) detachForReplication(h *hello) error {
 		c.conn.W.Buf = appendWelcome(c.conn.W.Buf, errNoReplication)
 		return errNoReplication
 	}
-	from := *c.net.env.Topology.Load().ByID(h.id)
+	from := *c.net.Shards.Topology.Load().ByID(h.id)
 	sock, err := c.conn.Detach()
 	if err == nil {
 		sock, err = c.net.spliceTLS(sock)

@@ -163,8 +163,11 @@ func startNode(t testing.TB, o options) *node {
 	if err != nil {
 		t.Fatal(err)
 	}
+	env := n.node.Env
 	po := Options{
-		Dialer: network.OS{}, Env: n.node.Env, Sagas: sagas, Logger: logger,
+		Table: env.Table, Shards: env.Shards, Log: env.Log, Clock: env.Clock,
+		MaxInlineElements: env.Chunks.MaxInline, NewRunner: env.NewRunner,
+		Dialer: network.OS{}, Sagas: sagas, Logger: logger,
 		LoopOf:       func(w any) *Loop { return w.(*nodeLoop).loop },
 		CheckCommand: func(command.Flag) reply.Error { return "" },
 		Fenced:       n.fenced.Load,

@@ -37,7 +37,7 @@ func (n *Network) checkSagaRequest(req *engine.SagaRequest) (err error) {
 	if req.Txn.Home >= topology.MaxShards || slices.ContainsFunc(req.Participants, invalid) {
 		return errFrame
 	}
-	topo := n.env.Topology.Load()
+	topo := n.Shards.Topology.Load()
 	for i := range req.Work {
 		switch w := &req.Work[i]; {
 		case w.Shard >= topology.MaxShards || !n.runsOnShards(w.Steps):

@@ -9,7 +9,6 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/gateway/admission"
 	"github.com/troupedb/troupe/gateway/peer"
 	"github.com/troupedb/troupe/shard/command"
@@ -23,8 +22,8 @@ type hubPair struct {
 
 // newUnconnectedHub returns a hub whose peer network has no connections.
 func newUnconnectedHub() *Hub {
-	env := &saga.Env{Table: &command.Table{}}
-	return New(nil, nil, peer.New(peer.Options{Env: env}), admission.NewController(nil, nil), new(atomic.Bool))
+	net := peer.New(peer.Options{Table: &command.Table{}})
+	return New(nil, nil, net, admission.NewController(nil, nil), new(atomic.Bool))
 }
 
 func newHubPair(t *testing.T) *hubPair {
