@@ -53,7 +53,7 @@ func Start(o Options) (*Supervisor, error) {
 	// Wait for the children, because spawning reads the actor system's address, which changes when the node joins a
 	// cluster.
 	<-started
-	s.stopTicker = startTicker(o.Server.Env.Clock, s.root, s.pid)
+	s.stopTicker = startTicker(o.Server.Clock, s.root, s.pid)
 	return s, nil
 }
 

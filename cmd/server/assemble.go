@@ -133,6 +133,7 @@ func (n *Node) assembleServices(cfg *Config) {
 		Settings: n.Settings, Snapshots: n.snapshots, Peers: n.peers, Storage: n.storage,
 		CommandCount: n.CommandCount, Notices: cfg.Notify, Logger: n.log,
 	})
+	env.OnFlushAll = n.saver.OnFlushAll
 	n.downstream = downstream.New(n.Server, n.Settings, log, n.snapshots)
 	n.upstream = upstream.New(upstream.Node{
 		Network: cfg.Network,

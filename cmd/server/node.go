@@ -143,7 +143,7 @@ func (n *Node) start(ctx context.Context, cfg *Config) error {
 	// 4. Tell the cluster what the RDB file contained.
 	var libraries *functions.Store
 	if n.cluster != nil {
-		libraries = functions.NewStore(n.cluster, n.Server.Env.Scripts, n.log)
+		libraries = functions.NewStore(n.cluster, n.Server.Scripts, n.log)
 	}
 	if err := n.saver.PublishFunctions(ctx, libraries); err != nil {
 		return err
@@ -233,7 +233,7 @@ func (n *Node) interruptWork() {
 	n.storage.Stop()
 	n.saver.Cancel()
 	n.snapshots.Stop()
-	n.Server.Env.ScriptTracker.KillAll()
+	n.Server.ScriptTracker.KillAll()
 	if n.movers != nil {
 		n.movers.Stop()
 	}

@@ -236,7 +236,7 @@ func TestClusterWideCommandsWithUnresponsiveNode(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
 	nodes, clients := startStaticCluster(t, 3, 16, false)
-	topoStore := nodes[0].Server.Env.Topology
+	topoStore := nodes[0].Server.Topology
 	applyTopology := func(change func(topo *topology.Topology)) {
 		topo := *topoStore.Load()
 		topo.Epoch++

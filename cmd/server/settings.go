@@ -38,7 +38,7 @@ func (n *Node) applySettings(cfg *Config) error {
 		Level: cfg.Level, Logger: n.log,
 	})
 	if n.Settings.Value("tls-cluster") == "yes" { // MIGRATE then uses TLS, as in Redis.
-		n.Server.Env.Dial = coordinator.DialTLS(cfg.Network, n.Settings.TLS().ToServer)
+		n.Coordinator.Env.Dial = coordinator.DialTLS(cfg.Network, n.Settings.TLS().ToServer)
 	}
 	n.accessReset = users.NewReset(cfg.Users.ResetLabel, n.Settings)
 	return cfg.Users.Apply(n.Server, n.Settings)

@@ -281,14 +281,14 @@ func startTestNode(t *testing.T, c control.Cluster, change ...func(*server.Confi
 	t.Cleanup(node.Stop)
 	if c != nil {
 		node.Server.Membership.SetJoined(c)
-		topo := *node.Server.Env.Topology.Load()
+		topo := *node.Server.Topology.Load()
 		topo.Epoch, topo.Members = 2, nil
 		for i := 1; i <= 3; i++ {
 			topo.Members = append(topo.Members,
 				topology.Member{Number: topology.MemberNumber(i), ID: testID(i), Name: fmt.Sprint("node-", i)})
 		}
 		topo.Members[2].State = topology.Down
-		node.Server.Env.Topology.Advance(&topo)
+		node.Server.Topology.Advance(&topo)
 	}
 	return strconv.Itoa(node.Addr().Port)
 }

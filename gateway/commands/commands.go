@@ -42,7 +42,7 @@ type Deps struct {
 func Register(srv *session.Server, d Deps) {
 	srv.Register(d.commands())
 	srv.RedirectAddress = cluster.RedirectAddress(d.Settings)
-	srv.Env.Register(d.programs())
+	srv.RegisterPrograms(d.programs())
 }
 
 // Specs returns the specs of all commands that Register provides. They are separate from the handlers because the

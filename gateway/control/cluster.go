@@ -86,7 +86,7 @@ type ScriptStore interface {
 	// LoadScript stores a script.
 	LoadScript(ctx context.Context, body []byte) error
 	// FlushScripts removes all scripts and returns the catalog epoch at which they were removed. Each node empties its
-	// cache (Env.Scripts.Flush) when it reaches that epoch.
+	// cache (script.Engine.Flush) when it reaches that epoch.
 	FlushScripts(ctx context.Context) (epoch uint64, err error)
 	// Script returns the body of the script with the given lower-case SHA1. It does not block.
 	Script(sha string) (body string, ok bool)
@@ -96,6 +96,6 @@ type ScriptStore interface {
 type FunctionStore interface {
 	// SwapFunctions replaces the cluster's libraries with next, provided that their version still equals was.Version.
 	// It returns false if another change committed first. Each node installs the new libraries
-	// (Env.Scripts.SetFunctions) shortly afterwards, and always before its lease is renewed.
+	// (script.Engine.SetFunctions) shortly afterwards, and always before its lease is renewed.
 	SwapFunctions(ctx context.Context, was, next *script.Functions) (swapped bool, err error)
 }

@@ -98,7 +98,7 @@ func (m *Monitor) check(ctx context.Context) {
 
 // peers returns the other members.
 func (m *Monitor) peers() []topology.Member {
-	topo := m.Server.Env.Topology.Load()
+	topo := m.Server.Topology.Load()
 	return slices.DeleteFunc(slices.Clone(topo.Members), func(p topology.Member) bool { return p.Number == topo.Self })
 }
 

@@ -64,8 +64,8 @@ func New(c *cluster.Cluster, srv *session.Server, o Options) *Member {
 // ShardLoads returns the size and load of the shards that are open on this node. Shards that are assigned here but not
 // yet open are omitted, so the previous primary's last report stays in effect.
 func (m *Member) ShardLoads() (loads []catalog.ShardLoad) {
-	topo := m.srv.Env.Topology.Load()
-	for i, h := range m.srv.Env.Shards.All() {
+	topo := m.srv.Topology.Load()
+	for i, h := range m.srv.Shards.All() {
 		if topo.IsLocal(i) && h.RemotePrimary() == 0 {
 			epoch := topo.Assignments[i].Epoch
 			points := h.SplitPoints(epoch)
@@ -81,7 +81,7 @@ func (m *Member) ShardLoads() (loads []catalog.ShardLoad) {
 
 // MoveProgress returns the progress of this node's outgoing shard moves and full syncs.
 func (m *Member) MoveProgress() (moves []cluster.Move) {
-	now := m.srv.Env.Clock.UnixMilli()
+	now := m.srv.Clock.UnixMilli()
 	for _, move := range m.opts.Moves.Moves() {
 		moves = append(moves, cluster.Move{
 			Shard: move.Shard, ID: move.ID, Phase: move.Phase, Age: now - move.Started,
@@ -93,7 +93,7 @@ func (m *Member) MoveProgress() (moves []cluster.Move) {
 
 // RecordSplits remembers, for Status, the splits that ended between two successive topologies.
 func (m *Member) RecordSplits(before, after *topology.Topology) {
-	m.splits.Observe(before, after, m.srv.Env.Clock.UnixMilli())
+	m.splits.Observe(before, after, m.srv.Clock.UnixMilli())
 }
 
 // LastAbort implements control.AbortSource.

@@ -17,7 +17,7 @@ import (
 func (m *Member) Status(ctx context.Context) (*control.ClusterStatus, error) {
 	r, _ := m.Report(ctx)
 	st := control.StatusOf(m.Topology())
-	addReport(st, &r, m.srv.Env.Clock.UnixMilli())
+	addReport(st, &r, m.srv.Clock.UnixMilli())
 	if self := st.Node(st.Self); self != nil {
 		self.Stall = m.opts.Watchdog.Stall().Description
 	}

@@ -48,18 +48,18 @@ func (m *Meter) SetBacklog(bytes int64) { m.backlog.Store(bytes) }
 func (m *Meter) Overhead() Overhead {
 	return Overhead{
 		Clients: m.srv.ClientBytes(), Downstream: m.downstream.BufferedBytes(), Backlog: m.backlog.Load(),
-		Transit: m.srv.Env.Shards.Memory.Transit.Load(),
-		Scripts: int64(m.srv.Env.Scripts.Stats().Bytes + m.srv.Env.Scripts.Functions().Bytes()),
+		Transit: m.srv.Shards.Memory.Transit.Load(),
+		Scripts: int64(m.srv.Scripts.Stats().Bytes + m.srv.Scripts.Functions().Bytes()),
 	}
 }
 
 // Used returns the value of used_memory, which is the node's data plus its overhead.
-func (m *Meter) Used() int64 { return m.srv.Env.Shards.Memory.Used() + m.Overhead().Total() }
+func (m *Meter) Used() int64 { return m.srv.Shards.Memory.Used() + m.Overhead().Total() }
 
 // Sample records the node's memory usage and rates. It is called a few times per second, and calls must not overlap.
 // now is in Unix milliseconds.
 func (m *Meter) Sample(now int64) {
-	if m.srv.Env.Shards.Memory.Limited() {
+	if m.srv.Shards.Memory.Limited() {
 		m.srv.RecountClientMemory()
 	}
 	m.srv.Samples.Sample(now, m.Used(), m.srv.Clients.Count())

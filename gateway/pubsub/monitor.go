@@ -36,7 +36,7 @@ const errMonitorInMulti reply.Error = "ERR MONITOR isn't allowed for DENY BLOCKI
 const monitorLinePrefix = '+'
 
 func (h *Hub) monitor(s *session.Session, r *session.LocalCall) {
-	topo := s.Server.Env.Topology.Load()
+	topo := s.Server.Topology.Load()
 	switch {
 	case r.Tx != nil:
 		r.Out.Error(errMonitorInMulti)

@@ -175,7 +175,7 @@ func (s *Session) checkQueueACL(queue []saga.Queued) {
 	for i, q := range queue {
 		if d := s.User.Check(q.Cmd, q.Args, &s.w.keys); d.Reason != acl.Allowed {
 			s.logDenial(d, denialContext(true), s.User.Name)
-			queue[i] = saga.Queued{Cmd: s.Server.Env.Table.Find(deniedSpec.Name),
+			queue[i] = saga.Queued{Cmd: s.Server.Table.Find(deniedSpec.Name),
 				Args: [][]byte{[]byte(deniedSpec.Name), []byte(deniedInExec[d.Reason])}}
 		}
 	}
@@ -199,6 +199,6 @@ func (s *Session) logDenial(d acl.Denial, context, user string) {
 	}
 	s.Server.Denials.Add(auth.LogEntry{
 		Denial: auth.Denial{Reason: d.Reason.String(), Context: context, Object: d.Object, User: user},
-		Count:  1, At: s.Server.Env.Clock.UnixMilli(), Client: s.Server.describeClient(s),
+		Count:  1, At: s.Server.Clock.UnixMilli(), Client: s.Server.describeClient(s),
 	}, s.Server.Admission.Limits().LogEntries)
 }

@@ -38,7 +38,7 @@ type waitQueue struct {
 // blocked, in Unix milliseconds. block runs on the session's event loop while the saga still holds the key locks, so
 // the waiter cannot be served yet.
 func (s *Session) block(waitStart int64, call *saga.Call, block *saga.Blocked) {
-	env := s.Server.Env
+	env := s.Server.env
 	topo := env.Topology.Load() // a shard cannot move while a saga holds one of its keys
 	b := &blockedCommand{s: s, block: block, waitStart: waitStart, queues: waitQueuesOf(topo, block.Keys)}
 	w := block.Waiter
@@ -118,7 +118,7 @@ func (b *blockedCommand) start() {
 	s.Conn.CloseOnHangup = true
 	s.Conn.Pause()
 	if b.block.Timeout > 0 {
-		remaining := time.Duration(b.waitStart+b.block.Timeout-s.Server.Env.Clock.UnixMilli()) * time.Millisecond
+		remaining := time.Duration(b.waitStart+b.block.Timeout-s.Server.Clock.UnixMilli()) * time.Millisecond
 		b.timer = time.AfterFunc(remaining, func() {
 			if b.block.Waiter.Claim() {
 				b.reply(b.block.TimedOut)

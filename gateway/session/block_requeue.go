@@ -55,7 +55,7 @@ func rerunBlocked(waits []*blockedCommand) {
 			return
 		}
 		b.removeWaiter()
-		b.call.Now = b.s.Server.Env.Clock.UnixMilli()
+		b.call.Now = b.s.Server.Clock.UnixMilli()
 		b.s.Server.Sagas.Submit(nil, b.call, b.rerunDone)
 	})
 }

@@ -26,7 +26,7 @@ var busySpec = command.Spec{
 // reportBusy tells the other nodes whether this node is running a slow script. The channel is closed when they have
 // responded or the query has timed out.
 func (srv *Server) reportBusy() <-chan struct{} {
-	cmd, topo, report := srv.Env.Table.Find(busyName), srv.Env.Topology.Load(), srv.Env.ScriptTracker.NextReport()
+	cmd, topo, report := srv.Table.Find(busyName), srv.Topology.Load(), srv.ScriptTracker.NextReport()
 	peers := slices.DeleteFunc(srv.Peers(), func(n topology.MemberNumber) bool {
 		return topo.LacksCommand(n, cmd.Number)
 	})
@@ -45,7 +45,7 @@ func busyForPeer(srv *Server, args [][]byte, w *reply.Writer) {
 			kind, _ := num.ParseInt(args[2])
 			serial, _ := num.ParseInt(args[3])
 			report := saga.BusyReport{Kind: saga.ScriptKind(kind), Serial: serial}
-			srv.Env.ScriptTracker.SetPeerBusy(topology.MemberNumber(node), report)
+			srv.ScriptTracker.SetPeerBusy(topology.MemberNumber(node), report)
 		}
 	}
 	w.OK()
@@ -54,15 +54,15 @@ func busyForPeer(srv *Server, args [][]byte, w *reply.Writer) {
 // WatchScripts detects scripts that have run for longer than busy-reply-threshold. Most commands are rejected until
 // those scripts end. It is called a few times per second. now is in Unix milliseconds.
 func (srv *Server) WatchScripts(now int64) {
-	for _, slow := range srv.Env.ScriptTracker.Tick(now, srv.Admission.Limits().BusyMillis) {
+	for _, slow := range srv.ScriptTracker.Tick(now, srv.Admission.Limits().BusyMillis) {
 		slog.Warn("slow script detected", "client", slow.Client, "elapsed_ms", slow.Millis,
 			"stop_with", slow.Kind.KillCommand())
 	}
-	if srv.Env.ScriptTracker.ReportDue() {
+	if srv.ScriptTracker.ReportDue() {
 		srv.reportBusy()
 	}
-	if srv.Env.ScriptTracker.Busy() {
-		for _, h := range srv.Env.Shards.All() {
+	if srv.ScriptTracker.Busy() {
+		for _, h := range srv.Shards.All() {
 			h.RejectWaiters() // fail the commands that are waiting for the script's keys
 		}
 	}

@@ -44,7 +44,7 @@ func (s *Session) accountMemory() {
 	if !s.setMemoryUsage(n-announced) && announced == 0 {
 		return
 	}
-	if limit := s.Server.Env.Shards.Config().MaxClientBytes; limit > 0 && s.Server.ClientBytes()+announced > limit {
+	if limit := s.Server.Shards.Config().MaxClientBytes; limit > 0 && s.Server.ClientBytes()+announced > limit {
 		s.Server.evictClients(s, n)
 	}
 }
@@ -56,7 +56,7 @@ func (srv *Server) EvictClients() { srv.evictClients(nil, 0) }
 // evictClients implements EvictClients. If current is not nil, it is a session that has just been measured, and
 // currentBytes is its size including the output of the current iteration.
 func (srv *Server) evictClients(current *Session, currentBytes int64) {
-	limit := srv.Env.Shards.Config().MaxClientBytes
+	limit := srv.Shards.Config().MaxClientBytes
 	if limit == 0 {
 		return
 	}

@@ -105,7 +105,7 @@ const clientNodeBits = 10
 // newUniqueID returns an ID for a client or a slow log entry. The ID is unique in the cluster and greater than all IDs
 // that this node has issued before.
 func (srv *Server) newUniqueID() uint64 {
-	return srv.Clients.nextID.Add(1)<<clientNodeBits | uint64(srv.Env.Topology.Load().Self)
+	return srv.Clients.nextID.Add(1)<<clientNodeBits | uint64(srv.Topology.Load().Self)
 }
 
 // NodeOfClient returns the number of the node that a client is connected to.

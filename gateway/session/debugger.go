@@ -57,7 +57,7 @@ func (s *Session) Submitter() func(call *saga.Call, done func()) {
 			return
 		}
 		call.Now, call.Client, call.NodeScope, call.Policy =
-			s.Server.Env.Clock.UnixMilli(), template.Client, template.NodeScope, template.Policy
+			s.Server.Clock.UnixMilli(), template.Client, template.NodeScope, template.Policy
 		call.Local, call.Post, call.Seed = s, s.poster.PostAlways, template.Seed
 		s.Server.Sagas.Submit(nil, call, done)
 	}

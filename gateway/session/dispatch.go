@@ -44,7 +44,7 @@ func (s *Session) run(info *command.Info, args [][]byte) {
 // dispatch runs a command according to its route. The session runs local commands itself, and passes commands that need
 // shards to its router.
 func (s *Session) dispatch(info *command.Info, args [][]byte) {
-	info = s.Server.Env.SingleKeyCommand(info, len(args))
+	info = s.Server.env.SingleKeyCommand(info, len(args))
 	switch info.Route {
 	case command.RouteSingle:
 		if s.slotMap != nil && s.redirect(info, args) {
@@ -55,7 +55,7 @@ func (s *Session) dispatch(info *command.Info, args [][]byte) {
 			client = s.engineClient()
 		}
 		if !s.router.RunSingle(info, args, s.DB, client) {
-			s.runCall(&saga.Call{Cmd: s.Server.Env.Table.Find(programs.LongRead), Args: args, DB: s.DB}, nil)
+			s.runCall(&saga.Call{Cmd: s.Server.Table.Find(programs.LongRead), Args: args, DB: s.DB}, nil)
 		}
 	case command.RouteLocal:
 		s.runLocal(info, args)
@@ -117,7 +117,7 @@ func (s *Session) prepareCall(call *saga.Call, out *reply.Writer) {
 		call.Limits = engine.Unlimited
 	}
 	if s.Port.ClusterMode {
-		call.NodeScope = s.Server.Env.Topology.Load()
+		call.NodeScope = s.Server.Topology.Load()
 	}
 	if s.input.settings.HasRestrictions() {
 		call.Admit = s.scriptCheck()
@@ -168,7 +168,7 @@ func (s *Session) runLocal(info *command.Info, args [][]byte) {
 		return
 	}
 	out, start := &s.Conn.W, len(s.Conn.W.Buf)
-	out.Limit(s.Server.Env.Shards.Config().ReplyLimit(engine.Normal))
+	out.Limit(s.Server.Shards.Config().ReplyLimit(engine.Normal))
 	if s.Server.commands[info.ID].Run(s, c); out.EndLimit() {
 		s.router.ReplaceWithError(out, start, reply.ErrTooLarge)
 	}

@@ -24,7 +24,7 @@ func (srv *Server) DownPeersFencedIn() time.Duration {
 	e := &srv.earlyFailovers
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	topo, now := srv.Env.Topology.Load(), srv.Env.Clock.Elapsed()
+	topo, now := srv.Topology.Load(), srv.Clock.Elapsed()
 	for _, f := range slices.Backward(topo.Failovers) {
 		if !f.Early {
 			continue

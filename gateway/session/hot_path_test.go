@@ -141,7 +141,7 @@ func TestPipelinesDoNotAllocate(t *testing.T) {
 
 func TestPrefetchAcrossClientsDoesNotAllocate(t *testing.T) {
 	c := newClientWithColdKeys(t, -1)
-	if !c.server.Env.Shards.Cold.Load() {
+	if !c.server.Shards.Cold.Load() {
 		t.Fatal("prefetching is not enabled")
 	}
 	in := []byte(encodeLine("SET key:1 value"))

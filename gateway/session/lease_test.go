@@ -15,7 +15,7 @@ func TestLeaseIsCheckedAfterEachRead(t *testing.T) {
 	if got := string(c.conn.W.Buf); got != "$-1\r\n" {
 		t.Fatalf("with a valid lease: got %q", got)
 	}
-	c.server.RenewLease(c.server.Env.Clock.Elapsed() - time.Millisecond)
+	c.server.RenewLease(c.server.Clock.Elapsed() - time.Millisecond)
 	c.conn.W.Buf = c.conn.W.Buf[:0]
 	c.session.Data(get)
 	if got := string(c.conn.W.Buf); !strings.HasPrefix(got, "-CLUSTERDOWN") {

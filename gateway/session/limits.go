@@ -97,7 +97,7 @@ func (s *Session) checkMemory(info *command.Info, args [][]byte) reply.Error {
 	if !s.current.outOfMemory && !controller.AnyPeerFullAt(now) && fullShards == nil {
 		return ""
 	}
-	env, keys := s.Server.Env, s.w.routing.KeysOf(info, args)
+	env, keys := s.Server.env, s.w.routing.KeysOf(info, args)
 	checkedByPrimary := info.Route == command.RouteSingle && s.tx.queue == nil
 	for _, k := range keys {
 		index := env.Topology.Load().Shard(slot.Of(args[k.Pos]))

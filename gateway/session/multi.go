@@ -123,7 +123,7 @@ func exec(s *Session, r *LocalCall) {
 	watches, db := t.watches, s.DB
 	t.watches = nil
 	call := &s.w.call
-	*call = saga.Call{Cmd: s.Server.Env.Table.Find(saga.ExecName), Args: r.Args, DB: s.DB, Queue: q.commands,
+	*call = saga.Call{Cmd: s.Server.Table.Find(saga.ExecName), Args: r.Args, DB: s.DB, Queue: q.commands,
 		Watches: watches, OnSelect: t.setDB}
 	postponedCmds := t.postpone(q.commands)
 	t.recordCommands(q.commands)
@@ -165,7 +165,7 @@ func (s *Session) countQueue(queue []saga.Queued, db int) {
 	for i := range queue {
 		s.w.stats.Count(queue[i].Cmd)
 	}
-	if s.Server.Env.Monitored.Load() {
+	if s.Server.env.Monitored.Load() {
 		s.monitorQueue(queue, db)
 	}
 }
@@ -186,7 +186,7 @@ func (s *Session) checkQueueRestrictions(q *multiQueue) reply.Error {
 	}
 	for i := range q.commands {
 		c := &q.commands[i]
-		flags := s.Server.Env.FlagsOf(c.Cmd, c.Args)
+		flags := s.Server.env.FlagsOf(c.Cmd, c.Args)
 		if flags&command.DenyOOM != 0 {
 			if reason := s.checkMemory(c.Cmd, c.Args); reason != "" {
 				return reason
@@ -207,7 +207,7 @@ func watch(s *Session, r *LocalCall) {
 	}
 	db, keys := s.DB, argbuf.Clone(r.Args[1:])
 	call := &s.w.call
-	*call = saga.Call{Cmd: s.Server.Env.Table.Find(saga.WatchName), Args: r.Args, DB: db}
+	*call = saga.Call{Cmd: s.Server.Table.Find(saga.WatchName), Args: r.Args, DB: db}
 	s.runCall(call, func(out *reply.Writer) {
 		var failure reply.Error
 		if v, _ := reply.Parse(out.Buf); v.IsError() {

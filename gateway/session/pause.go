@@ -52,7 +52,7 @@ func (srv *Server) UnpauseClients() {
 
 // syncShardPause propagates the pause state to the shards, because keys do not expire during a pause.
 func (srv *Server) syncShardPause() {
-	srv.Env.Shards.SyncPause(func() bool { return srv.pause.current.Load() != nil })
+	srv.Shards.SyncPause(func() bool { return srv.pause.current.Load() != nil })
 }
 
 func (srv *Server) resumePaused() {
@@ -107,9 +107,9 @@ func (p *pause) blocks(s *Session, args [][]byte) bool {
 	if err != "" || info.FullName == "client|unpause" || s.Link.Is(redisync.RoleDownstream) {
 		return false
 	}
-	flags := s.Server.Env.FlagsOf(info, args)
+	flags := s.Server.env.FlagsOf(info, args)
 	if info.Spec == &execSpec && s.tx.queue != nil {
-		flags |= s.tx.queue.flags(s.Server.Env)
+		flags |= s.tx.queue.flags(s.Server.env)
 	}
 	return !p.writesOnly || flags&(command.Write|command.MayReplicate) != 0
 }

@@ -101,7 +101,7 @@ func (p *Port) open(c *eventloop.Conn, w any, trusted bool, user *acl.User) even
 		s.User, s.Authed = user, true
 		s.UpdateInfo(0)
 	} else if p.ClusterMode { // The node's own connections do not follow redirections.
-		s.slotMap = srv.Env.Topology.Load()
+		s.slotMap = srv.Topology.Load()
 	}
 	if !srv.Clients.admit(s, limits, s.w.routing.Now()) {
 		srv.Stats.Rejected.Add(1)

@@ -64,8 +64,8 @@ func (s *Session) nextCommand(in []byte) (args [][]byte, n int, err *resp.Protoc
 		return next.args, next.size, nil
 	}
 	args, n, err = s.input.parser.Next(in, &s.input.limits)
-	if n < len(in) && len(args) > 0 && s.Server.Env.Shards.Cold.Load() && s.tx.queue == nil &&
-		l.addKey(s.Server.Env, s.DB, args) {
+	if n < len(in) && len(args) > 0 && s.Server.Shards.Cold.Load() && s.tx.queue == nil &&
+		l.addKey(s.Server.env, s.DB, args) {
 		l.parse(s, in[n:])
 		s.router.UnlockShard()
 		l.keys.Fetch()
@@ -80,7 +80,7 @@ func (l *lookahead) parse(s *Session, in []byte) {
 		parsed, size := resp.ParseComplete(l.args, in, &s.input.limits)
 		l.peakArgs = max(l.peakArgs, len(parsed))
 		args := parsed[len(l.args):len(parsed):len(parsed)]
-		if size == 0 || !l.addKey(s.Server.Env, s.DB, args) {
+		if size == 0 || !l.addKey(s.Server.env, s.DB, args) {
 			break
 		}
 		l.args = parsed
@@ -110,7 +110,7 @@ func (l *lookahead) addKey(env *saga.Env, db int, args [][]byte) bool {
 
 // Prefetch implements eventloop.Handler. It prefetches the keys of the first command of each client that has input.
 func (srv *Server) Prefetch(w any, list []eventloop.Input) {
-	if !srv.Env.Shards.Cold.Load() {
+	if !srv.Shards.Cold.Load() {
 		return
 	}
 	l := &w.(*worker).lookahead
@@ -122,7 +122,7 @@ func (srv *Server) Prefetch(w any, list []eventloop.Input) {
 		args, size := resp.ParseComplete(l.args[:0], list[i].In, &s.input.limits)
 		l.peakArgs = max(l.peakArgs, len(args))
 		if l.args = args[:0]; size > 0 {
-			l.addKey(srv.Env, s.DB, args)
+			l.addKey(srv.env, s.DB, args)
 		}
 	}
 	l.releaseArgs()

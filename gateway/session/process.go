@@ -123,7 +123,7 @@ func (s *Session) handleCommand(args [][]byte) {
 	} else if err != "" {
 		s.reject(info, err)
 		info = nil
-	} else if s.Server.Env.Monitored.Load() {
+	} else if s.Server.env.Monitored.Load() {
 		s.runMonitored(info, args)
 	} else {
 		s.run(info, args)
@@ -182,8 +182,8 @@ func (s *Session) resolve(args [][]byte) (*command.Info, reply.Error) {
 		return info, errSubscribed(info.FullName)
 	case s.Server.Loading.Active() && admission.RejectedWhileLoading(info):
 		return info, s.Server.Loading.Err()
-	case s.Server.Env.ScriptTracker.Busy() && info.Flags&command.AllowBusy == 0:
-		return info, s.Server.Env.ScriptTracker.BusyWith().BusyError()
+	case s.Server.ScriptTracker.Busy() && info.Flags&command.AllowBusy == 0:
+		return info, s.Server.ScriptTracker.BusyWith().BusyError()
 	case s.input.settings.HasRestrictions():
 		return info, s.checkRestrictions(info, args)
 	}

@@ -64,7 +64,7 @@ func (srv *Server) Unresponsive(replies PeerReplies) string {
 			continue
 		}
 		name := strconv.Itoa(int(replies[i].From))
-		if m := srv.Env.Topology.Load().Member(replies[i].From); m != nil && m.Name != "" {
+		if m := srv.Topology.Load().Member(replies[i].From); m != nil && m.Name != "" {
 			name = m.Name
 		}
 		names = append(names, name)
@@ -74,7 +74,7 @@ func (srv *Server) Unresponsive(replies PeerReplies) string {
 
 // Peers returns the other nodes of the cluster, excluding those that are down.
 func (srv *Server) Peers() (peers []topology.MemberNumber) {
-	topo := srv.Env.Topology.Load()
+	topo := srv.Topology.Load()
 	if len(topo.Members) < 2 || srv.PeerNet == nil {
 		return nil
 	}
@@ -88,7 +88,7 @@ func (srv *Server) Peers() (peers []topology.MemberNumber) {
 
 // unsupportedByPeer reports whether cmd must run on all nodes but is not supported by one of them.
 func (srv *Server) unsupportedByPeer(cmd *command.Info) bool {
-	topo := srv.Env.Topology.Load()
+	topo := srv.Topology.Load()
 	return topo.MixedVersions && srv.commands[cmd.ID].ForPeer != nil &&
 		slices.ContainsFunc(srv.Peers(), func(n topology.MemberNumber) bool { return topo.LacksCommand(n, cmd.Number) })
 }

@@ -18,7 +18,7 @@ import (
 
 // redirect replies with MOVED if the rules above call for it, and reports whether it did. s.slotMap must not be nil.
 func (s *Session) redirect(info *command.Info, args [][]byte) bool {
-	topo, known := s.Server.Env.Topology.Load(), s.slotMap
+	topo, known := s.Server.Topology.Load(), s.slotMap
 	if topo == known || info.Flags&command.ReadOnly == 0 || !s.mayRedirect() {
 		return false
 	}

@@ -27,7 +27,7 @@ var scriptBodySpec = command.Spec{
 
 func scriptBodyForPeer(srv *Server, args [][]byte, w *reply.Writer) {
 	if len(args) == 2 {
-		if body, _, ok := srv.Env.Scripts.Script(args[1]); ok {
+		if body, _, ok := srv.Scripts.Script(args[1]); ok {
 			w.BulkString(body)
 			return
 		}
@@ -68,16 +68,16 @@ func (s *Session) fetchScripts(cmd *command.Info, args [][]byte, queue []saga.Qu
 // HasScript reports whether this node has a script, either in its cache or in the catalog. A script that is only in the
 // catalog is added to the cache.
 func (srv *Server) HasScript(sha []byte) bool {
-	if _, _, ok := srv.Env.Scripts.Script(sha); ok {
+	if _, _, ok := srv.Scripts.Script(sha); ok {
 		return true
 	}
 	store, ok := srv.Membership.Cluster().(control.ScriptStore)
 	if !ok || len(sha) != script.SHALength {
 		return false
 	}
-	generation := srv.Env.Scripts.Generation()
+	generation := srv.Scripts.Generation()
 	body, ok := store.Script(strings.ToLower(string(sha)))
-	return ok && srv.Env.Scripts.AddFromPeer([]byte(body), generation, true)
+	return ok && srv.Scripts.AddFromPeer([]byte(body), generation, true)
 }
 
 // HasScriptFor reports whether this node has the script needed by a call from a peer. It returns true for calls that
@@ -97,7 +97,7 @@ func (srv *Server) HasScriptFor(cmd *command.Info, args [][]byte) bool {
 func (srv *Server) fetchScripts(shas map[string]bool, done func()) {
 	var remaining atomic.Int64
 	remaining.Store(int64(len(shas)))
-	generation, cmd := srv.Env.Scripts.Generation(), srv.Env.Table.Find(scriptBodyName)
+	generation, cmd := srv.Scripts.Generation(), srv.Table.Find(scriptBodyName)
 	found := func(v reply.Value) bool { return v.Kind == '$' && !v.Null() }
 	for sha := range shas {
 		srv.Query(srv.Peers(), cmd, [][]byte{nil, []byte(sha)}, found, func(replies PeerReplies) {
@@ -106,7 +106,7 @@ func (srv *Server) fetchScripts(shas map[string]bool, done func()) {
 					continue
 				}
 				if v, _ := reply.Parse(replies[i].Reply); found(v) {
-					srv.Env.Scripts.AddFromPeer(v.Bulk, generation, false)
+					srv.Scripts.AddFromPeer(v.Bulk, generation, false)
 					break
 				}
 			}

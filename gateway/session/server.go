@@ -6,8 +6,11 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/troupedb/troupe/actors/clock"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/coordinator/script"
+	"github.com/troupedb/troupe/coordinator/shardtable"
 	"github.com/troupedb/troupe/gateway/admission"
 	"github.com/troupedb/troupe/gateway/auth"
 	"github.com/troupedb/troupe/gateway/control"
@@ -16,6 +19,7 @@ import (
 	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
 // Sagas runs calls as message-driven sagas, and manages the waiters and watches that they leave on shards.
@@ -54,7 +58,6 @@ type Options struct {
 // Components that only commands need are not here; their handlers receive them from package commands.
 type Server struct {
 	// These dependencies are described in Options.
-	Env        *saga.Env
 	Sagas      Sagas
 	PeerNet    *peer.Network
 	Admission  *admission.Controller
@@ -64,7 +67,15 @@ type Server struct {
 	Clients    *Clients
 	Stats      *stats.Counters
 
-	Table   *command.Table
+	// Command handlers use these parts of the node.
+	Table         *command.Table
+	Clock         *clock.Clock
+	Topology      *topology.Store
+	Shards        *shardtable.Table
+	Log           *changelog.Log // may be nil
+	Scripts       *script.Engine
+	ScriptTracker *saga.ScriptTracker
+
 	Metrics *stats.CommandMetrics
 	Samples *stats.Sampler
 	Denials *auth.DenialLog // the entries of ACL LOG
@@ -77,6 +88,7 @@ type Server struct {
 	// RunID identifies this run of the node. It consists of 40 random hexadecimal digits.
 	RunID string
 
+	env            *saga.Env
 	hub            Hub
 	tracker        Tracker
 	describeClient func(*Session) string
@@ -105,9 +117,11 @@ type Hub interface {
 func NewServer(o Options) *Server {
 	env, metrics := o.Env, stats.NewCommandMetrics(o.Env.Table, o.Env.Clock)
 	srv := &Server{
-		Env: env, Sagas: o.Sagas, PeerNet: o.PeerNet, Admission: o.Admission, Lease: o.Lease, Loading: o.Loading,
+		env: env, Sagas: o.Sagas, PeerNet: o.PeerNet, Admission: o.Admission, Lease: o.Lease, Loading: o.Loading,
 		Membership: o.Membership, Clients: o.Clients, Stats: o.Stats,
-		Table: env.Table, Metrics: metrics, Samples: stats.NewSampler(o.Stats, metrics, env.Shards, env.Clock),
+		Table: env.Table, Clock: env.Clock, Topology: env.Topology, Shards: env.Shards, Log: env.Log,
+		Scripts: env.Scripts, ScriptTracker: env.ScriptTracker,
+		Metrics: metrics, Samples: stats.NewSampler(o.Stats, metrics, env.Shards, env.Clock),
 		Denials: &auth.DenialLog{}, Started: env.Clock.Now(), RunID: newRunID(),
 		hub: o.Hub, tracker: o.Tracker, describeClient: o.DescribeClient,
 		commands: make([]Command, env.Table.Len()),
@@ -130,6 +144,12 @@ func NewServer(o Options) *Server {
 	}
 	return srv
 }
+
+// RegisterPrograms binds multi-shard commands to their programs. It must be called before any client connects.
+func (srv *Server) RegisterPrograms(commands []saga.Command) { srv.env.Register(commands) }
+
+// AllowDebugInScripts sets whether scripts may call DEBUG.
+func (srv *Server) AllowDebugInScripts(allow bool) { srv.env.ScriptsDebug.Store(allow) }
 
 // newRunID returns 20 random bytes as hexadecimal digits.
 func newRunID() string {

@@ -116,7 +116,7 @@ func newSession(p *Port, c *eventloop.Conn, w *worker) *Session {
 		ClusterMode: p.ClusterMode,
 	})
 	s.tx.s = s
-	s.input.lastActive, s.shared.info.Since = w.routing.Now(), p.server.Env.Clock.Now()
+	s.input.lastActive, s.shared.info.Since = w.routing.Now(), p.server.Clock.Now()
 	s.resetSettings()
 	return s
 }

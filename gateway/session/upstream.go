@@ -38,7 +38,7 @@ func (s *Session) writesForbidden() bool {
 func (s *Session) upstreamDown() bool {
 	l := s.input.settings
 	return l.Upstream != nil && !l.ServeStale && !s.Link.Is(redisync.RoleUpstream) &&
-		l.Upstream.EffectiveState(s.Server.Env.Topology.Load()) != redisync.UpstreamUp
+		l.Upstream.EffectiveState(s.Server.Topology.Load()) != redisync.UpstreamUp
 }
 
 // checkImport returns an error if the session must not run the command during an import, and "" otherwise.
@@ -47,7 +47,7 @@ func (s *Session) checkImport(info *command.Info, args [][]byte) reply.Error {
 	if l.Upstream == nil || s.Link.Is(redisync.RoleUpstream) {
 		return ""
 	}
-	switch flags := s.Server.Env.FlagsOf(info, args); {
+	switch flags := s.Server.env.FlagsOf(info, args); {
 	case l.ReadOnly && flags&command.Write != 0:
 		return errReadOnly
 	case s.upstreamDown() && flags&command.Stale == 0:
@@ -88,7 +88,7 @@ func (srv *Server) UpstreamOpener(remote string) eventloop.Opener {
 // called on an event loop. If ctx is done first, the saga may still be using args after RunProgram returns.
 func RunProgram(ctx context.Context, srv *Server, name string, args ...[]byte) error {
 	call := &saga.Call{
-		Cmd: srv.Env.Table.Find(name), Args: append([][]byte{nil}, args...), Now: srv.Env.Clock.UnixMilli(),
+		Cmd: srv.Table.Find(name), Args: append([][]byte{nil}, args...), Now: srv.Clock.UnixMilli(),
 		Out: &reply.Writer{Proto: reply.RESP2}, Post: func(f func()) { go f() },
 	}
 	done := make(chan struct{})

@@ -46,7 +46,7 @@ func TestMayYield(t *testing.T) {
 		t.Fatal(err)
 	}
 	tc := &testCluster{t: t}
-	h := srv.Env.Shards.Get(srv.Env.Topology.Load().Shard(slot.Of([]byte("k"))))
+	h := srv.Shards.Get(srv.Topology.Load().Shard(slot.Of([]byte("k"))))
 	for _, disconnects := range []bool{false, true} {
 		c, err := net.DialTCP("tcp", nil, addr)
 		if err != nil {

@@ -55,8 +55,8 @@ func (sv *Saver) Load(
 				sv.opts.Dir, aofName, sv.opts.Name, suggest.Quote(filepath.Join(sv.opts.Dir, aofName)))
 		}
 	}
-	began, now := time.Now(), sv.env.Clock.Now()
-	sv.content, err = sv.file.ReadFile(ctx, slots, sv.env.Shards.Config(), now, func(read, total int64) {
+	began, now := time.Now(), sv.srv.Clock.Now()
+	sv.content, err = sv.file.ReadFile(ctx, slots, sv.srv.Shards.Config(), now, func(read, total int64) {
 		sv.loadProgress.Store(&LoadProgress{Began: began, Read: read, Total: total})
 		progress(fmt.Sprintf("loading %s, %d%%", sv.opts.Name, 100*read/max(total, 1)))
 	})
@@ -102,7 +102,7 @@ func (sv *Saver) TakeKeyspaces() []*keyspace.Keyspace {
 // readFunctions validates the function libraries in the loaded RDB file. It runs before any of the file's keys are
 // stored.
 func (sv *Saver) readFunctions() (err error) {
-	sv.functions, err = sv.env.Scripts.ReadLibraries(sv.content.Libraries)
+	sv.functions, err = sv.srv.Scripts.ReadLibraries(sv.content.Libraries)
 	if err == nil && sv.opts.Clustered && !functions.Fit(sv.functions) {
 		err = fmt.Errorf("its function libraries exceed %d KiB", catalog.MaxLibraryBytes>>10)
 	}
@@ -117,7 +117,7 @@ func (sv *Saver) readFunctions() (err error) {
 // on-disk log and the catalog already holds libraries, the catalog's libraries are newer and are kept. store is nil if
 // the node is not in a cluster.
 func (sv *Saver) PublishFunctions(ctx context.Context, store *functions.Store) error {
-	scripts := sv.env.Scripts
+	scripts := sv.srv.Scripts
 	if sv.functions == nil {
 		return nil
 	}

@@ -136,10 +136,10 @@ func (s *Sources) checkUnmoved(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, confirmTimeout, errUnconfirmed)
 	defer cancel()
-	if err := s.svc.srv.Env.Log.AwaitConfirmation(ctx); err != nil {
+	if err := s.svc.srv.Log.AwaitConfirmation(ctx); err != nil {
 		return err
 	}
-	if current := s.svc.srv.Env.Topology.Load(); current != s.topo {
+	if current := s.svc.srv.Topology.Load(); current != s.topo {
 		if !current.SameRanges(s.topo.Slots) {
 			return errSplit
 		}

@@ -67,7 +67,7 @@ func (sv *Saver) finishSave(ctx context.Context, job *saveJob, saved config.Save
 	if err != nil && ctx.Err() == nil && reason != sv.lastError {
 		sv.opts.Logger.Error("snapshot save failed", "file", sv.Path(), "error", err)
 	}
-	if sv.running, sv.lastAttempt, sv.lastError = nil, sv.env.Clock.Now(), reason; err == nil {
+	if sv.running, sv.lastAttempt, sv.lastError = nil, sv.srv.Clock.Now(), reason; err == nil {
 		sv.lastDuration = time.Since(job.began)
 		sv.saveCount++
 	}
@@ -202,7 +202,7 @@ func (sv *Saver) Status() SaveStatus {
 // StartCheckpoint starts compacting the node's on-disk log, for BGREWRITEAOF. It returns false if a checkpoint is
 // already in progress.
 func (sv *Saver) StartCheckpoint() bool {
-	return sv.opts.Storage.StartCheckpoint(sv.env.Shards.List(), sv.opts.CommandCount)
+	return sv.opts.Storage.StartCheckpoint(sv.srv.Shards.List(), sv.opts.CommandCount)
 }
 
 // saveRetryDelay is how long save points are suspended after a failed save.
@@ -225,7 +225,7 @@ func (sv *Saver) Tick(now time.Time) {
 // saveDue reports whether a save point requires this node to save. The lowest-numbered node that is up is responsible
 // for save points.
 func (sv *Saver) saveDue(now time.Time) bool {
-	settings, topo := sv.settings.Load(), sv.env.Topology.Load()
+	settings, topo := sv.settings.Load(), sv.srv.Topology.Load()
 	lowerNumbered := func(m topology.Member) bool { return m.AcceptsShards() && m.Number < topo.Self }
 	if sv.srv.Lease.Fenced() || sv.unavailableShards() > 0 || slices.ContainsFunc(topo.Members, lowerNumbered) {
 		return false
@@ -246,7 +246,7 @@ func (sv *Saver) saveDue(now time.Time) bool {
 	if blocked || minChanges == math.MaxUint64 {
 		return false
 	}
-	changes := sv.localChanges() + sv.peerChanges() + sv.env.Scripts.Functions().Version
+	changes := sv.localChanges() + sv.peerChanges() + sv.srv.Scripts.Functions().Version
 	return changesSince(changes, settings.Last.Changes) >= minChanges
 }
 

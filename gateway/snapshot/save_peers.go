@@ -49,7 +49,7 @@ func (sv *Saver) handleRequest(_ topology.MemberNumber, request []byte, respond 
 
 // unavailableShards returns the number of shards that no node serves, as far as this node knows.
 func (sv *Saver) unavailableShards() (n int) {
-	topo := sv.env.Topology.Load()
+	topo := sv.srv.Topology.Load()
 	for _, a := range topo.Assignments {
 		m := topo.Member(a.Primary)
 		if m == nil || m.State == topology.Down || a.Primary != topo.Self && sv.opts.Peers.Suspected(a.Primary) {
@@ -72,10 +72,10 @@ func (sv *Saver) queryPeers(request byte) (peers []topology.MemberNumber, respon
 	return peers, responses
 }
 
-// onFlushAll implements saga.Env.OnFlushAll. With save points, Redis replaces its file before it replies to FLUSHALL,
+// OnFlushAll implements saga.Env.OnFlushAll. With save points, Redis replaces its file before it replies to FLUSHALL,
 // so that a crash cannot bring the keys back. In Troupe any node may have a file, and any node may be the first to
 // start after a crash, so every node that has a file replaces it.
-func (sv *Saver) onFlushAll(call *saga.Call) (beforeReply func(done func())) {
+func (sv *Saver) OnFlushAll(call *saga.Call) (beforeReply func(done func())) {
 	if s, ok := call.Local.(*session.Session); ok && s.Link.Is(redisync.RoleUpstream) {
 		return nil // An import is about to replace the keys. If it fails, the file is the only copy of the old keys.
 	}
@@ -102,7 +102,7 @@ func (sv *Saver) savePeersAfterFlush() {
 		if response == nil && sv.HasSavePoints() && sv.ctx.Err() == nil {
 			sv.opts.Logger.Warn(
 				"peer did not confirm its save after FLUSHALL; its snapshot file may still hold the deleted keys",
-				"node", sv.env.Topology.Load().NameOf(peers[i]))
+				"node", sv.srv.Topology.Load().NameOf(peers[i]))
 		}
 	}
 }
@@ -134,7 +134,7 @@ func (sv *Saver) peerChanges() (sum uint64) {
 
 // localChanges returns the total change count of this node's shards, as of their last tick.
 func (sv *Saver) localChanges() (n uint64) {
-	for _, h := range sv.env.Shards.All() {
+	for _, h := range sv.srv.Shards.All() {
 		if h.RemotePrimary() == 0 {
 			n += h.Stats().ChangeCount.Load()
 		}

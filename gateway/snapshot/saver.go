@@ -15,7 +15,6 @@ import (
 	"github.com/troupedb/troupe/coordinator/cluster"
 	"github.com/troupedb/troupe/coordinator/lifecycle"
 	"github.com/troupedb/troupe/coordinator/notice"
-	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/coordinator/script"
 	"github.com/troupedb/troupe/gateway/config"
 	"github.com/troupedb/troupe/gateway/control"
@@ -45,7 +44,6 @@ type Saver struct {
 
 	opts SaverOptions
 	srv  *session.Server
-	env  *saga.Env
 
 	ctx    context.Context // cancelled when the node stops
 	cancel context.CancelFunc
@@ -90,13 +88,12 @@ type SaverOptions struct {
 
 // NewSaver returns a Saver. It must be called before peer connections are opened.
 func NewSaver(srv *session.Server, o SaverOptions) *Saver {
-	sv := &Saver{opts: o, srv: srv, env: srv.Env, runID: strconv.FormatUint(rand.Uint64(), 16)}
+	sv := &Saver{opts: o, srv: srv, runID: strconv.FormatUint(rand.Uint64(), 16)}
 	sv.ctx, sv.cancel = context.WithCancel(context.Background())
 	if o.Dir != "" {
 		sv.file = dump.NewFile(o.Disk, o.Dir, o.Name)
 	}
 	o.Peers.Listen(topicSave, sv.handleRequest)
-	sv.env.OnFlushAll = sv.onFlushAll
 	return sv
 }
 
@@ -124,7 +121,7 @@ func (sv *Saver) BeginRun(ctx context.Context, c *cluster.Cluster) {
 	if c != nil {
 		catalog, losses = c, LossMarker(c.Topology())
 	}
-	last := config.SaveRecord{Changes: sv.env.Scripts.Functions().Version}
+	last := config.SaveRecord{Changes: sv.srv.Scripts.Functions().Version}
 	sv.publishTo(ctx, catalog, append(sv.lineageSetting(losses), config.LastSave, last.String())...)
 }
 
@@ -153,8 +150,8 @@ var errNoDirectory = errors.New("no directory is configured for the snapshot fil
 func (sv *Saver) SealAndSave(ctx context.Context) error {
 	for {
 		// A split that was about to commit when its parent was sealed still does, and leaves both parts unsealed.
-		topo := sv.env.Shards.Settled()
-		if err := sv.sealAndSave(ctx, topo); sv.env.Shards.Settled().SameRanges(topo.Slots) {
+		topo := sv.srv.Shards.Settled()
+		if err := sv.sealAndSave(ctx, topo); sv.srv.Shards.Settled().SameRanges(topo.Slots) {
 			return err
 		}
 	}
@@ -163,7 +160,7 @@ func (sv *Saver) SealAndSave(ctx context.Context) error {
 // sealAndSave makes one attempt at SealAndSave. It leaves the file unchanged if a shard has been split since topo.
 func (sv *Saver) sealAndSave(ctx context.Context, topo *topology.Topology) (err error) {
 	var shards []*shard.Handle
-	for _, h := range sv.env.Shards.Local() {
+	for _, h := range sv.srv.Shards.Local() {
 		shards = append(shards, h)
 	}
 	defer func() {
@@ -199,7 +196,7 @@ func shardsEmpty(shards []*shard.Handle) bool {
 
 // progressReporter returns a callback that reports the progress of a save to the operator at most once per second.
 func (sv *Saver) progressReporter() func(keys int) {
-	lastReport, total := time.Now(), sv.env.Shards.ApproximateKeys()
+	lastReport, total := time.Now(), sv.srv.Shards.ApproximateKeys()
 	return func(keys int) {
 		if time.Since(lastReport) >= time.Second {
 			lastReport = time.Now()

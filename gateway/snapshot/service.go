@@ -34,7 +34,7 @@ func New(srv *session.Server, settings *config.Store, disk vfs.Disk, redisVersio
 	svc := &Service{
 		srv: srv, settings: settings, disk: disk, redisVersion: redisVersion, sources: map[string]*source{},
 	}
-	svc.feed.Now = func() int64 { return srv.Env.Clock.Now().UnixNano() }
+	svc.feed.Now = func() int64 { return srv.Clock.Now().UnixNano() }
 	svc.ctx, svc.cancel = context.WithCancel(context.Background())
 	srv.PeerNet.Listen(topic, svc.handlePeerMessage)
 	return svc

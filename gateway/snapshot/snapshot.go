@@ -89,7 +89,7 @@ func (svc *Service) TakeAndFollow(ctx context.Context) (*Snapshot, *Sources, err
 // limit. The begin request is reqSnapshot or reqStream.
 func (svc *Service) retry(ctx context.Context, begin request) (*Snapshot, *Sources, error) {
 	for attempts, sameLayout := 1, 0; ; attempts++ {
-		layout := svc.srv.Env.Topology.Load().LayoutVersion()
+		layout := svc.srv.Topology.Load().LayoutVersion()
 		snap, sources, err := svc.attempt(ctx, begin)
 		if !errors.As(err, new(UnavailableError)) {
 			return snap, sources, err
@@ -99,7 +99,7 @@ func (svc *Service) retry(ctx context.Context, begin request) (*Snapshot, *Sourc
 			return nil, nil, context.Cause(ctx)
 		case <-time.After(retryDelay):
 		}
-		if svc.srv.Env.Topology.Load().LayoutVersion() == layout {
+		if svc.srv.Topology.Load().LayoutVersion() == layout {
 			sameLayout++
 		}
 		if sameLayout == maxAttempts || attempts == maxAttemptsWhileMoving {
@@ -110,7 +110,7 @@ func (svc *Service) retry(ctx context.Context, begin request) (*Snapshot, *Sourc
 
 // attempt makes one attempt at a snapshot.
 func (svc *Service) attempt(ctx context.Context, begin request) (*Snapshot, *Sources, error) {
-	topo := svc.srv.Env.Topology.Load()
+	topo := svc.srv.Topology.Load()
 	s := &Sources{svc: svc, name: newName(), topo: topo, nodes: append(svc.srv.Peers(), topo.Self)}
 	if begin == reqSnapshot { // Skip nodes without shards. They only contribute pub/sub messages to the change feeds.
 		s.nodes = slices.DeleteFunc(s.nodes, func(n topology.MemberNumber) bool {
@@ -185,7 +185,7 @@ func (s *Sources) copyAll(ctx context.Context, snap *Snapshot) error {
 	if err := session.RunProgram(ctx, s.svc.srv, snapshotSpec.Name, []byte(s.name)); err != nil {
 		return err
 	}
-	snap.Time = s.svc.srv.Env.Clock.Now()
+	snap.Time = s.svc.srv.Clock.Now()
 	_, err := s.copyNext(ctx, spool)
 	return err
 }

@@ -69,7 +69,7 @@ func (svc *Service) startSource(name string, withFeed bool) error {
 	if withFeed {
 		opts.Feed = &svc.feed
 	}
-	for _, h := range svc.srv.Env.Shards.All() {
+	for _, h := range svc.srv.Shards.All() {
 		if scan := h.BeginScan(opts); scan != nil {
 			s.scans = append(s.scans, scan)
 		}
@@ -84,7 +84,7 @@ func (s *source) onCut(exact bool) {
 	if exact && s.reader != nil {
 		s.reader()
 	}
-	functions := s.svc.srv.Env.Scripts.Functions()
+	functions := s.svc.srv.Scripts.Functions()
 	s.functionsMu.Lock()
 	defer s.functionsMu.Unlock()
 	if functions != nil && functions.Version > s.functions.Version {
@@ -196,7 +196,7 @@ func (s *source) close(name string) {
 	}
 	if s.reader != nil {
 		s.reader().Close()
-		for _, h := range s.svc.srv.Env.Shards.All() {
+		for _, h := range s.svc.srv.Shards.All() {
 			h.EndUnusedFeed(&s.svc.feed)
 		}
 	}

@@ -31,9 +31,9 @@ type Snapshot struct {
 // Sealed returns a snapshot of the given local shards, which the caller must keep sealed until the snapshot has been
 // written. If shards is empty, the snapshot holds only the function libraries.
 func (svc *Service) Sealed(shards []*shard.Handle) *Snapshot {
-	functions := svc.srv.Env.Scripts.Functions()
+	functions := svc.srv.Scripts.Functions()
 	s := &Snapshot{
-		Time: svc.srv.Env.Clock.Now(), Libraries: functions.Sources(), LibrariesVersion: functions.Version,
+		Time: svc.srv.Clock.Now(), Libraries: functions.Sources(), LibrariesVersion: functions.Version,
 		svc: svc, sealed: shards,
 	}
 	for _, h := range shards {
@@ -63,7 +63,7 @@ type WriteOptions struct {
 // WriteRDB writes the snapshot as an RDB file, and returns the number of keys in it.
 func (s *Snapshot) WriteRDB(ctx context.Context, out io.Writer, o WriteOptions) (keys int, err error) {
 	compress := s.svc.settings.Value("rdbcompression") == "yes"
-	w := dump.NewWriter(out, s.svc.redisVersion, compress, s.svc.srv.Env.Clock.Now())
+	w := dump.NewWriter(out, s.svc.redisVersion, compress, s.svc.srv.Clock.Now())
 	if o.Progress != nil {
 		w.AfterChunk = func() { o.Progress(w.Keys()) }
 	}
@@ -82,7 +82,7 @@ func (s *Snapshot) eachShard(ctx context.Context, f func(*keyspace.Keyspace) err
 	for i := 0; s.Keys != nil && i < s.Keys.Shards() && err == nil; i++ {
 		err = s.Keys.WithShard(ctx, i, func(ks *keyspace.Keyspace) error {
 			// Account for the rebuilt shard as transit memory, which does not count toward maxmemory.
-			transit, size := &s.svc.srv.Env.Shards.Memory.Transit, ks.Arena.Footprint()
+			transit, size := &s.svc.srv.Shards.Memory.Transit, ks.Arena.Footprint()
 			transit.Add(size)
 			defer transit.Add(-size)
 			return f(ks)
@@ -91,7 +91,7 @@ func (s *Snapshot) eachShard(ctx context.Context, f func(*keyspace.Keyspace) err
 	for i := 0; i < len(s.sealed) && err == nil; i++ {
 		err = s.sealed[i].ReadSealed(f)
 	}
-	if err == nil && s.slots != nil && !s.svc.srv.Env.Shards.Settled().SameRanges(s.slots) {
+	if err == nil && s.slots != nil && !s.svc.srv.Shards.Settled().SameRanges(s.slots) {
 		return errSplit
 	}
 	return err

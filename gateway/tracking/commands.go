@@ -122,7 +122,7 @@ func (t *Tracker) clientTracking(s *session.Session, r *session.LocalCall) {
 		r.Out.Error(err)
 		return
 	}
-	if target := mode.Redirect; target != 0 && r.Tx == nil && nodeOf(target) != s.Server.Env.Topology.Load().Self {
+	if target := mode.Redirect; target != 0 && r.Tx == nil && nodeOf(target) != s.Server.Topology.Load().Self {
 		r.QueryNodes(s,
 			slices.DeleteFunc(s.Server.Peers(), func(n topology.MemberNumber) bool { return n != nodeOf(target) }),
 			r.Args,
@@ -136,7 +136,7 @@ func (t *Tracker) clientTracking(s *session.Session, r *session.LocalCall) {
 			})
 		return
 	}
-	t.applyTracking(s, r, mode, r.Tx != nil && nodeOf(mode.Redirect) != s.Server.Env.Topology.Load().Self)
+	t.applyTracking(s, r, mode, r.Tx != nil && nodeOf(mode.Redirect) != s.Server.Topology.Load().Self)
 }
 
 // redirectExistsForPeer replies with 1 if the command's redirect target is connected to this node, and with 0

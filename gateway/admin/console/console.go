@@ -178,7 +178,7 @@ func (c *Console) handleReady(w http.ResponseWriter, _ *http.Request) {
 }
 
 // now returns the node's wall-clock time.
-func (c *Console) now() time.Time { return c.cfg.Server.Env.Clock.Now() }
+func (c *Console) now() time.Time { return c.cfg.Server.Clock.Now() }
 
 // handleLive streams a view every second as server-sent events.
 func (c *Console) handleLive(w http.ResponseWriter, r *http.Request) {
@@ -315,7 +315,7 @@ type logEntry struct {
 // handleLog sends the logs of all nodes and the cluster events, newest first.
 func (c *Console) handleLog(w http.ResponseWriter, r *http.Request) {
 	list := []logEntry{}
-	topo := c.cfg.Server.Env.Topology.Load()
+	topo := c.cfg.Server.Topology.Load()
 	for _, n := range c.watcher.gather(r.Context(), 60, c.now().AddDate(0, 0, -logDays).Unix(), "LOG") {
 		name := strconv.Itoa(n.Number)
 		if m := topo.Member(topology.MemberNumber(n.Number)); m != nil {

@@ -15,7 +15,6 @@ import (
 	"github.com/troupedb/troupe/actors/clock"
 	"github.com/troupedb/troupe/actors/network"
 	"github.com/troupedb/troupe/actors/nodeauth"
-	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/gateway/admin/health"
 	"github.com/troupedb/troupe/gateway/admission"
 	"github.com/troupedb/troupe/gateway/session"
@@ -77,8 +76,7 @@ func TestTokens(t *testing.T) {
 		"no token":                          {"", "secret"},
 		"unsigned":                          {token[:strings.LastIndex(token, ".")+1], "secret"},
 	} {
-		env := &saga.Env{Clock: clock.System()}
-		srv := &session.Server{Env: env, Admission: admission.NewController(nil, env.Clock)}
+		srv := &session.Server{Clock: clock.System(), Admission: admission.NewController(nil, clock.System())}
 		g := guard{srv: srv, secret: secret}
 		r := httptest.NewRequest("GET", "/view", nil)
 		var limits admission.Limits

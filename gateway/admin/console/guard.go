@@ -107,7 +107,7 @@ func (w *watcher) isConsoleOrigin(origin string) bool {
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" {
 		return false
 	}
-	for _, m := range w.srv.Env.Topology.Load().Members {
+	for _, m := range w.srv.Topology.Load().Members {
 		if m.ConsolePort == 0 || strconv.Itoa(m.ConsolePort) != u.Port() {
 			continue
 		}

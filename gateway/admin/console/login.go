@@ -73,7 +73,7 @@ func validExpiry(expiry int64, now time.Time) bool {
 func (g *guard) authenticate(r *http.Request) *acl.User {
 	users, token := g.users(), strings.TrimPrefix(r.Header.Get("Authorization"), "Bearer ")
 	expiry, name := int64(0), ""
-	if _, err := fmt.Sscanf(token, "%d.%x.", &expiry, &name); err == nil && validExpiry(expiry, g.srv.Env.Clock.Now()) {
+	if _, err := fmt.Sscanf(token, "%d.%x.", &expiry, &name); err == nil && validExpiry(expiry, g.srv.Clock.Now()) {
 		u := users.Find(name)
 		for _, key := range g.secret.Keys(nodeauth.ConsoleTokens) {
 			if u != nil && hmac.Equal([]byte(token), []byte(signToken(key, users, u, expiry))) {

@@ -139,7 +139,7 @@ func auditText(info *command.Info, args [][]byte) string {
 
 // confirmFlush runs FLUSHALL or FLUSHDB only if the last argument is the cluster's name, to prevent accidents.
 func (c *Console) confirmFlush(req *runRequest, info *command.Info, args [][]byte) runResult {
-	topo := c.cfg.Server.Env.Topology.Load()
+	topo := c.cfg.Server.Topology.Load()
 	name := cmp.Or(topo.ClusterName, "troupe")
 	if last := len(args) - 1; string(args[last]) == name {
 		return c.send(req, args[:last])

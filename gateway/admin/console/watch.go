@@ -70,21 +70,21 @@ func newWatcher(cfg *Config) *watcher {
 // disconnects or the catalog changes.
 func (w *watcher) run(ctx context.Context) {
 	defer close(w.done)
-	t := w.srv.Env.Clock.NewTicker(time.Second / ticksPerSecond)
+	t := w.srv.Clock.NewTicker(time.Second / ticksPerSecond)
 	defer t.Stop()
-	before, disconnected := w.srv.Env.Topology.Load(), 0
+	before, disconnected := w.srv.Topology.Load(), 0
 	for tick := 1; ; tick++ {
 		select {
 		case <-ctx.Done():
 			return
 		case <-t.C:
 		}
-		topo, hasViewers, wasDisconnected := w.srv.Env.Topology.Load(), w.viewerCount() > 0, disconnected
+		topo, hasViewers, wasDisconnected := w.srv.Topology.Load(), w.viewerCount() > 0, disconnected
 		w.publishEvents(before, topo)
 		changed := before.Epoch != topo.Epoch
 		before = topo
 		if tick%ticksPerSecond == 0 && hasViewers {
-			w.pollNodes(w.srv.Env.Clock.Now())
+			w.pollNodes(w.srv.Clock.Now())
 		}
 		if hasViewers {
 			if disconnected = len(w.disconnectedNodes()); tick%ticksPerSecond == 1 || changed ||
@@ -102,13 +102,13 @@ func (w *watcher) run(ctx context.Context) {
 // publishEvents reports the changes between two topologies to the journal, the log and Sentinel subscribers. It also
 // moves the importer's events into the journal.
 func (w *watcher) publishEvents(before, after *topology.Topology) {
-	for _, e := range w.journal.Observe(after, w.srv.Env.Clock.UnixMilli()) {
+	for _, e := range w.journal.Observe(after, w.srv.Clock.UnixMilli()) {
 		if e.IsLoadBalancing() && after.Leader == after.Self {
 			w.cfg.Log.Warn("shards rebalanced", "detail", e.Message)
 		}
 	}
 	for _, text := range w.cfg.Importer.TakeEvents() {
-		w.journal.Record(health.Event{At: w.srv.Env.Clock.UnixMilli(), Message: text, Label: "import"})
+		w.journal.Record(health.Event{At: w.srv.Clock.UnixMilli(), Message: text, Label: "import"})
 	}
 	for _, m := range health.SentinelEvents(before, after) {
 		w.cfg.Publish(m.Channel, m.Text)
@@ -125,9 +125,9 @@ func (w *watcher) checkAlerts(ctx context.Context, topo *topology.Topology, tick
 	switch mayRaise := topo.Leader == topo.Self || len(topo.Members) < 2 || w.srv.Lease.Fenced(); {
 	case !mayRaise && w.alerts.idle():
 	case tick == 0:
-		w.pollNodes(w.srv.Env.Clock.Now())
+		w.pollNodes(w.srv.Clock.Now())
 	case tick == ticksPerSecond:
-		notifyAlerts(w.alerts.update(w.currentView(ctx).Findings, w.srv.Env.Clock.Now(), mayRaise), topo.ClusterName,
+		notifyAlerts(w.alerts.update(w.currentView(ctx).Findings, w.srv.Clock.Now(), mayRaise), topo.ClusterName,
 			w.cfg.Settings.Value("alert-webhook"), w.cfg.Network, w.cfg.Log)
 	}
 }
@@ -148,7 +148,7 @@ func (w *watcher) sampleUsers(tick int) {
 func (w *watcher) disconnectedNodes() (nodes []topology.MemberNumber) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	topo := w.srv.Env.Topology.Load()
+	topo := w.srv.Topology.Load()
 	for n, report := range w.reports {
 		if m := topo.Member(n); m != nil && n != topo.Self && m.IncarnationID == report.incarnation &&
 			!w.srv.PeerNet.Reachable(n) {
@@ -192,7 +192,7 @@ func (w *watcher) pollNodes(now time.Time) {
 func (w *watcher) refreshReports(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
-	w.pollNodes(w.srv.Env.Clock.Now())
+	w.pollNodes(w.srv.Clock.Now())
 	w.mu.Lock()
 	requests := slices.Collect(maps.Values(w.pending))
 	w.mu.Unlock()
@@ -218,8 +218,8 @@ func eachNode(replies session.PeerReplies, f func(*stats.Node)) {
 func (w *watcher) storeReport(node *stats.Node) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	next := &statsReport{at: w.srv.Env.Clock.Now(), node: node}
-	if m := w.srv.Env.Topology.Load().Member(topology.MemberNumber(node.Number)); m != nil && !w.srv.Loading.Active() {
+	next := &statsReport{at: w.srv.Clock.Now(), node: node}
+	if m := w.srv.Topology.Load().Member(topology.MemberNumber(node.Number)); m != nil && !w.srv.Loading.Active() {
 		next.incarnation = m.IncarnationID
 	}
 	w.reports[topology.MemberNumber(node.Number)] = next
@@ -227,7 +227,7 @@ func (w *watcher) storeReport(node *stats.Node) {
 
 // currentView builds a view from the latest reports.
 func (w *watcher) currentView(ctx context.Context) *view {
-	now := w.srv.Env.Clock.Now()
+	now := w.srv.Clock.Now()
 	st := w.status(ctx)
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -246,7 +246,7 @@ func (w *watcher) status(ctx context.Context) *control.ClusterStatus {
 			return st
 		}
 	}
-	topo := *w.srv.Env.Topology.Load()
+	topo := *w.srv.Topology.Load()
 	if len(topo.Members) == 0 { // a standalone node
 		topo.Members = []topology.Member{
 			{Number: topo.Self, Name: "this node", Status: topology.Status{State: topology.Up}},

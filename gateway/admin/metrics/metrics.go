@@ -171,7 +171,7 @@ func collectLabelled(s sink, name, value string) {
 
 // collectCluster exports the cluster state from this node's topology, without contacting other nodes.
 func (c *collector) collectCluster(s sink) {
-	topo := c.srv.Env.Topology.Load()
+	topo := c.srv.Topology.Load()
 	states, slots, down := map[topology.State]int{}, 0, 0
 	for i := range topo.Members {
 		states[topo.Members[i].State]++
@@ -217,8 +217,8 @@ func (c *collector) collectCluster(s sink) {
 
 // collectShards exports the metrics of the shards that this node serves.
 func (c *collector) collectShards(s sink) {
-	topo, moving := c.srv.Env.Topology.Load(), 0.0
-	for i, h := range c.srv.Env.Shards.All() {
+	topo, moving := c.srv.Topology.Load(), 0.0
+	for i, h := range c.srv.Shards.All() {
 		if topo.IsLocal(i) {
 			if a := &topo.Assignments[i]; a.SplitAt != 0 {
 				s.emit(gauge, "troupe_shard_splitting", "1 while the shard is being split", 1,

@@ -209,7 +209,7 @@ func (h *handlers) saveUsers(srv *session.Server) reply.Error {
 	} else if err = conf.ReplaceFile(name, users.File(), 0o600); err == nil {
 		return ""
 	}
-	node := cmp.Or(srv.Env.Topology.Load().LocalMember(), &topology.Member{}).Name
+	node := cmp.Or(srv.Topology.Load().LocalMember(), &topology.Member{}).Name
 	return handler.ClientError(srv,
 		fmt.Errorf("%s at %s: %w", "There was an error trying to save the ACLs", cmp.Or(node, "this node"), err))
 }

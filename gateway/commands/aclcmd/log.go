@@ -32,7 +32,7 @@ func aclLog(s *session.Session, r *session.LocalCall) {
 			aclLogForPeer(s.Server, r.Args, r.Out)
 		default:
 			list := mergeDenials(s.Server, replies)
-			writeDenials(r.Out, list[:min(int64(len(list)), max(n, 0))], s.Server.Env.Clock.UnixMilli())
+			writeDenials(r.Out, list[:min(int64(len(list)), max(n, 0))], s.Server.Clock.UnixMilli())
 		}
 	})
 }

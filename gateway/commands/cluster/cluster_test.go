@@ -94,7 +94,7 @@ func nodeID(n int) string { return strings.Repeat(strconv.Itoa(n), 40) }
 // is up, and member 3 is down.
 func startWithFakeCluster(t *testing.T) (*server.Node, *fakeCluster) {
 	node := servertest.Start(t)
-	topo := node.Server.Env.Topology
+	topo := node.Server.Topology
 	next := *topo.Load()
 	next.Epoch, next.ClusterID, next.ClusterName, next.Self, next.Leader = 40, nodeID(9), "test", 1, 2
 	next.Voters = []topology.MemberNumber{1, 2, 3}
@@ -169,12 +169,12 @@ func TestThreeNodeClusterReplies(t *testing.T) {
 func TestReplicaCounts(t *testing.T) {
 	node, _ := startWithFakeCluster(t)
 	applyChange := func(change func(topo *topology.Topology)) {
-		before := node.Server.Env.Topology.Load()
+		before := node.Server.Topology.Load()
 		topo := *before
 		topo.Epoch++
 		topo.Members, topo.Assignments = slices.Clone(topo.Members), slices.Clone(topo.Assignments)
 		change(&topo)
-		node.Server.Env.Topology.Advance(&topo)
+		node.Server.Topology.Advance(&topo)
 		node.Server.Admission.ApplyTopology(&topo)
 		node.Server.TopologyChanged(before, &topo)
 	}
@@ -198,7 +198,7 @@ func TestReplicaCounts(t *testing.T) {
 	c.Expect("WAIT 1 10", ":0") // the third node has no replica
 	c.Expect("CONFIG SET min-replicas-to-write 1", "+OK")
 	key := "key"
-	for i := 0; node.Server.Env.Topology.Load().Shard(slot.Of([]byte(key))) > 1; i++ {
+	for i := 0; node.Server.Topology.Load().Shard(slot.Of([]byte(key))) > 1; i++ {
 		key = fmt.Sprint("key", i)
 	}
 	c.Expect("SET "+key+" v", "-NOREPLICAS Not enough good replicas to write.")
@@ -242,7 +242,7 @@ func TestClusterForget(t *testing.T) {
 	failedOver := *f.topology()
 	failedOver.Epoch, failedOver.Assignments = failedOver.Epoch+1, slices.Clone(failedOver.Assignments)
 	failedOver.Assignments[3].Primary = 2
-	node.Server.Env.Topology.Advance(&failedOver)
+	node.Server.Topology.Advance(&failedOver)
 	c.Expect("CLUSTER FORGET "+nodeID(3), "+OK")
 	c.Expect("MULTI", "+OK")
 	c.Expect("CLUSTER FORGET "+nodeID(3), "+QUEUED")

@@ -53,7 +53,7 @@ func (h *handlers) clusterInfo(s *session.Session, r *session.LocalCall) {
 
 // isUnreachable reports whether this node suspects that m has failed, regardless of m's state in the catalog.
 func isUnreachable(srv *session.Server, m *topology.Member) bool {
-	return srv.PeerNet != nil && m.Number != srv.Env.Topology.Load().Self && srv.PeerNet.Suspected(m.Number)
+	return srv.PeerNet != nil && m.Number != srv.Topology.Load().Self && srv.PeerNet.Suspected(m.Number)
 }
 
 // clusterNodes implements CLUSTER NODES. A shard that is being moved is listed under the node that currently serves it,

@@ -36,7 +36,7 @@ func (h *handlers) role(s *session.Session, r *session.LocalCall) {
 		r.Out.BulkString("slave")
 		r.Out.BulkString(m.Host)
 		r.Out.Int(int64(m.Port))
-		r.Out.BulkString(string(m.EffectiveState(s.Server.Env.Topology.Load())))
+		r.Out.BulkString(string(m.EffectiveState(s.Server.Topology.Load())))
 		r.Out.Int(h.importer.Offset())
 		return
 	}
@@ -64,6 +64,6 @@ func (h *handlers) role(s *session.Session, r *session.LocalCall) {
 
 // inSyncReplicas returns the members that hold an in-sync replica of all of this node's shards.
 func inSyncReplicas(s *session.Session) []*topology.Member {
-	topo := s.Server.Env.Topology.Load()
+	topo := s.Server.Topology.Load()
 	return topo.InSyncReplicas(topo.Self)
 }

@@ -25,7 +25,7 @@ type clusterView struct {
 // newClusterView returns the view for a session. If the node has no catalog, its topology lacks the node's own ID and
 // address, so they are filled in here. The address is the one that the client connected to.
 func (h *handlers) newClusterView(s *session.Session) clusterView {
-	v := clusterView{topo: s.Server.Env.Topology.Load()}
+	v := clusterView{topo: s.Server.Topology.Load()}
 	v.members = slices.Clone(v.topo.Members)
 	if c := s.Server.Membership.Cluster(); c != nil {
 		v.links = c.Links()

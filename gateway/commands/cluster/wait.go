@@ -66,7 +66,7 @@ func (h *handlers) wait(s *session.Session, r *session.LocalCall) {
 	}
 	downstreamAcks := h.exporter.RequestAcks()
 	count := func() int64 {
-		topo := s.Server.Env.Topology.Load()
+		topo := s.Server.Topology.Load()
 		if s.Port.ClusterMode {
 			return int64(len(topo.InSyncReplicas(topo.Self)) + downstreamAcks())
 		}
@@ -118,7 +118,7 @@ func waitAOF(s *session.Session, r *session.LocalCall) {
 	if !ok {
 		return
 	}
-	if wanted.Primaries && slices.ContainsFunc(s.Server.Env.Topology.Load().Members, func(m topology.Member) bool {
+	if wanted.Primaries && slices.ContainsFunc(s.Server.Topology.Load().Members, func(m topology.Member) bool {
 		return m.DiskID == 0 && !m.Witness
 	}) {
 		r.Out.Error(errNoAOF)

@@ -117,7 +117,7 @@ func (h *handlers) configResetstatForPeer(srv *session.Server, _ [][]byte, w *re
 func (h *handlers) resetLocalStats(srv *session.Server) {
 	srv.Stats.Reset()
 	srv.Metrics.Reset()
-	srv.Env.Scripts.ResetStats()
-	srv.Env.Shards.ResetCounters()
+	srv.Scripts.ResetStats()
+	srv.Shards.ResetCounters()
 	h.info.ResetKeyCounters()
 }

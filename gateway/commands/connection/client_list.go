@@ -73,7 +73,7 @@ const errInvalidClientID reply.Error = "ERR Invalid client ID"
 
 func clientInfo(s *session.Session, r *session.LocalCall) {
 	s.UpdateInfo(0)
-	r.Out.Verbatim("txt", appendClientLine(nil, s, r, s.Server.Env.Clock.Now()))
+	r.Out.Verbatim("txt", appendClientLine(nil, s, r, s.Server.Clock.Now()))
 }
 
 func clientList(s *session.Session, r *session.LocalCall) {
@@ -106,7 +106,7 @@ func clientList(s *session.Session, r *session.LocalCall) {
 			lines = append(lines, parseClientLines(v.Bulk)...)
 		})
 		slices.SortFunc(lines, func(a, b clientLine) int { return cmp.Compare(a.id, b.id) })
-		if joined, ok := filter.join(lines, s.Server.Env.Shards.Config().ReplyLimit(engine.Normal)); ok {
+		if joined, ok := filter.join(lines, s.Server.Shards.Config().ReplyLimit(engine.Normal)); ok {
 			r.Out.Verbatim("txt", joined)
 		} else {
 			r.Out.Error(reply.ErrTooLarge)
@@ -167,7 +167,7 @@ func (l *listFilter) lines(
 	for _, id := range l.ids {
 		wantedIDs[id] = true
 	}
-	clients, now := srv.Clients.List(), srv.Env.Clock.Now()
+	clients, now := srv.Clients.List(), srv.Clock.Now()
 	text = slices.Grow(text, typicalLineBytes*len(clients))
 	lines = make([]clientLine, 0, len(clients))
 	for _, c := range clients {
@@ -326,5 +326,5 @@ func clientEvents(info session.ClientInfo) string {
 
 // DescribeClient returns a client's CLIENT LIST line without the trailing newline.
 func DescribeClient(c *session.Session) string {
-	return strings.TrimSuffix(string(appendClientLine(nil, c, nil, c.Server.Env.Clock.Now())), "\n")
+	return strings.TrimSuffix(string(appendClientLine(nil, c, nil, c.Server.Clock.Now())), "\n")
 }

@@ -172,17 +172,17 @@ func debugForPeer(srv *session.Server, args [][]byte, w *reply.Writer) {
 // debugLocalNode applies a cluster-wide DEBUG subcommand to this node. See debugIsClusterWide.
 func debugLocalNode(srv *session.Server, args [][]byte) {
 	if handler.EqualFold(args[1], "set-active-expire") {
-		srv.Env.Shards.SetActiveExpiry(leadingInt(args[2]) != 0)
+		srv.Shards.SetActiveExpiry(leadingInt(args[2]) != 0)
 		return
 	}
 	if handler.EqualFold(args[1], "set-disable-deny-scripts") {
-		srv.Env.ScriptsDebug.Store(leadingInt(args[2]) != 0)
+		srv.AllowDebugInScripts(leadingInt(args[2]) != 0)
 		return
 	}
 	if handler.EqualFold(args[1], "pause-cron") {
 		paused := leadingInt(args[2]) != 0
 		srv.PauseReaping(paused)
-		srv.Env.Shards.SetActiveExpiry(!paused)
+		srv.Shards.SetActiveExpiry(!paused)
 		return
 	}
 	if handler.EqualFold(args[1], packedThresholdName) {
@@ -191,14 +191,14 @@ func debugLocalNode(srv *session.Server, args [][]byte) {
 		return
 	}
 	// The remaining subcommands are RELOAD and LOADAOF.
-	for i, h := range srv.Env.Shards.Local() {
+	for i, h := range srv.Shards.Local() {
 		h.Reload(func(ks *keyspace.Keyspace) *keyspace.Keyspace {
-			slots := srv.Env.Topology.Load().Slots
+			slots := srv.Topology.Load().Slots
 			_, have, _ := ks.Params()
 			if _, want := slots.Range(i); have != want { // The shard is about to apply a split.
 				return nil
 			}
-			reloaded, err := dump.RoundTrip(ks, i, slots, srv.Env.Shards.Config(), srv.Env.Clock.Now())
+			reloaded, err := dump.RoundTrip(ks, i, slots, srv.Shards.Config(), srv.Clock.Now())
 			if err != nil {
 				slog.Error("DEBUG RELOAD round trip failed; shard left unchanged", "shard", i, "error", err)
 				srv.Stats.RecordPanic(err)

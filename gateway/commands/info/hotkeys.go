@@ -291,7 +291,7 @@ func hotkeysGet(s *session.Session, r *session.LocalCall) {
 			}
 		})
 		keys = stats.SumKeys(keys, totalSeconds)
-		writeHotKeys(r.Out, &tracking, keys[:min(len(keys), tracking.Count)], totalSeconds, s.Server.Env.Clock)
+		writeHotKeys(r.Out, &tracking, keys[:min(len(keys), tracking.Count)], totalSeconds, s.Server.Clock)
 	})
 }
 

@@ -86,7 +86,7 @@ func (w *infoReport) keyCounters() keyspace.Counters {
 	}
 	sum := w.portStats.Clone()
 	// The node's counters are added directly, because it may have no shard to report them.
-	sum.AddReport(w.srv.Env.Shards.Counters.Report())
+	sum.AddReport(w.srv.Shards.Counters.Report())
 	return history.Totals(&sum)
 }
 
@@ -171,7 +171,7 @@ func (rp *Reporter) infoWithTotals(s *session.Session, r *session.LocalCall, rep
 		r.Out.Verbatim("txt", w.out)
 		return
 	}
-	cmd, args := s.Server.Env.Table.Find(infoProgramName(s, wantsTotals(r.Args))),
+	cmd, args := s.Server.Table.Find(infoProgramName(s, wantsTotals(r.Args))),
 		append([][]byte{nil, sumTotals(replies).encode()}, r.Args[1:]...)
 	if r.Tx != nil {
 		r.Tx.Then(cmd, args)
@@ -200,8 +200,8 @@ func (rp *Reporter) infoFenced(s *session.Session, r *session.LocalCall, replies
 		node: rp, srv: s.Server, port: s.Port, log: s.Conn.Log(), totals: sumTotals(replies),
 		out: make([]byte, 0, typicalInfoBytes),
 	}
-	topo := s.Server.Env.Topology.Load()
-	for i, h := range s.Server.Env.Shards.All()[:topo.Shards()] {
+	topo := s.Server.Topology.Load()
+	for i, h := range s.Server.Shards.All()[:topo.Shards()] {
 		if topo.IsLocal(i) && h.TryLockSpin() {
 			h.View().AddStatsTo(&w.portStats)
 			h.Unlock()
@@ -217,7 +217,7 @@ func (rp *Reporter) infoFenced(s *session.Session, r *session.LocalCall, replies
 // unavailableShards returns the set of shards whose primary is down or suspected to have failed.
 func unavailableShards(srv *session.Server) map[int]bool {
 	unavailable := map[int]bool{}
-	topo := srv.Env.Topology.Load()
+	topo := srv.Topology.Load()
 	for i := range topo.Assignments {
 		primary := topo.Assignments[i].Primary
 		if m := topo.Member(primary); m == nil || m.State == topology.Down ||
@@ -272,7 +272,7 @@ func (w *infoReport) queryShards(t *saga.Tx, unavailable map[int]bool) {
 		}
 	}
 	t.Do(steps)
-	topo := w.srv.Env.Topology.Load()
+	topo := w.srv.Topology.Load()
 	for i := range steps {
 		w.clusterStats.AddReply(steps[i].Reply)
 		if topo.IsLocal(steps[i].Shard) {

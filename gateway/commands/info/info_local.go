@@ -12,10 +12,10 @@ import (
 func (rp *Reporter) LocalFields() map[string]string {
 	srv := rp.Server
 	w := infoReport{
-		node: rp, srv: srv, port: &srv.Ports.ClusterModePort, log: srv.Env.Log, out: make([]byte, 0, typicalInfoBytes),
+		node: rp, srv: srv, port: &srv.Ports.ClusterModePort, log: srv.Log, out: make([]byte, 0, typicalInfoBytes),
 	}
-	topo := srv.Env.Topology.Load()
-	for i, h := range srv.Env.Shards.All() {
+	topo := srv.Topology.Load()
+	for i, h := range srv.Shards.All() {
 		if topo.IsLocal(i) && tryLockShard(h) {
 			h.View().AddStatsTo(&w.nodeStats)
 			h.Unlock()

@@ -19,12 +19,12 @@ import (
 const ticksPerSecond = 10
 
 func serverSection(w *infoReport) {
-	now := w.srv.Env.Clock.Now()
+	now := w.srv.Clock.Now()
 	uptime := int64(now.Sub(w.srv.Started) / time.Second)
 	w.fields(
 		"redis_version", version.Redis, "redis_git_sha1", "00000000", "redis_git_dirty", 0, "redis_build_id", 0,
 		"redis_mode", w.port.Mode(),
-		"troupe_version", version.Number, "troupe_shards", w.srv.Env.Shards.Len(),
+		"troupe_version", version.Number, "troupe_shards", w.srv.Shards.Len(),
 		"troupe_recovered_panics", recoveredPanics(w.srv),
 		"os", runtime.GOOS+" "+runtime.GOARCH, "arch_bits", strconv.IntSize,
 		"go_version", runtime.Version(), "process_id", process.ID(), "process_supervised", "no",
@@ -43,7 +43,7 @@ const lruClockMask = 1<<24 - 1
 // handlers.
 func recoveredPanics(srv *session.Server) uint64 {
 	n := srv.Stats.RecoveredPanics.Load() + rejectedTraffic(srv).ControlPanic
-	for _, h := range srv.Env.Shards.All() {
+	for _, h := range srv.Shards.All() {
 		n += h.Panics()
 	}
 	return n
@@ -67,7 +67,7 @@ func memorySection(w *infoReport) {
 	m := w.memory()
 	used, rss, peak := m.used, m.resident, m.peak
 	limit := w.srv.Admission.Limits().MaxMemory
-	system, scripts := process.SystemBytes(), w.srv.Env.Scripts
+	system, scripts := process.SystemBytes(), w.srv.Scripts
 	cache, functions := scripts.Stats(), scripts.Functions().Bytes()
 	w.fields(
 		"used_memory", used, "used_memory_human", humanBytes(used),

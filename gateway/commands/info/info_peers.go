@@ -66,9 +66,9 @@ const shardLockAttempts = 16
 // localShardStats returns the summed statistics of this node's shards, and the epoch of the topology that assigns those
 // shards to it. ok is false if a shard is busy or has just moved, or if the node is fenced.
 func localShardStats(srv *session.Server) (sum admin.Stats, epoch uint64, ok bool) {
-	topo := srv.Env.Topology.Load()
-	sum.AddReport(srv.Env.Shards.Counters.Report()) // added directly, because the node may have no shard to report them
-	for i, h := range srv.Env.Shards.All() {
+	topo := srv.Topology.Load()
+	sum.AddReport(srv.Shards.Counters.Report()) // added directly, because the node may have no shard to report them
+	for i, h := range srv.Shards.All() {
 		if !topo.IsLocal(i) {
 			continue
 		}

@@ -14,7 +14,7 @@ import (
 var noReplID = strings.Repeat("0", 40)
 
 func replicationSection(w *infoReport) {
-	topo := w.srv.Env.Topology.Load()
+	topo := w.srv.Topology.Load()
 	inSync := topo.InSyncReplicas(topo.Self)
 	last, committed := LogOffsets(w.log)
 	downstream, _ := w.node.Exporter.Status()
@@ -67,7 +67,7 @@ func writeRoleFields(w *infoReport) {
 		return
 	}
 	link, asInt := "down", map[bool]int{true: 1}
-	if upstream.EffectiveState(w.srv.Env.Topology.Load()) == redisync.UpstreamUp {
+	if upstream.EffectiveState(w.srv.Topology.Load()) == redisync.UpstreamUp {
 		link = "up"
 	}
 	w.fields("role", "slave", "master_host", upstream.Host, "master_port", upstream.Port, "master_link_status", link,

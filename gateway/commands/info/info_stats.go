@@ -19,7 +19,7 @@ import (
 // node's snapshots and on-disk log.
 func persistenceSection(w *infoReport) {
 	st := w.node.Saver.Status()
-	changes := w.portStats.Changes + w.srv.Env.Scripts.Functions().Version
+	changes := w.portStats.Changes + w.srv.Scripts.Functions().Version
 	if changes >= st.Changes { // otherwise the counters were reset when nodes restarted
 		changes -= st.Changes
 	}
@@ -52,7 +52,7 @@ func persistenceSection(w *infoReport) {
 	if r := st.Loading; w.srv.Loading.Active() && r.Read > 0 {
 		remaining := time.Duration(float64(time.Since(r.Began)) * float64(r.Total-r.Read) / float64(r.Read))
 		w.fields(
-			"loading_start_time", w.srv.Env.Clock.WallAt(r.Began).Unix(),
+			"loading_start_time", w.srv.Clock.WallAt(r.Began).Unix(),
 			"loading_total_bytes", r.Total, "loading_loaded_bytes", r.Read,
 			"loading_loaded_perc", fmt.Sprintf("%.2f", 100*float64(r.Read)/float64(max(r.Total, 1))),
 			"loading_eta_seconds", int64(remaining/time.Second),
@@ -99,7 +99,7 @@ func statsSection(w *infoReport) {
 		"sync_partial_ok", repl.Resumed+repl.Adopted+downstream.Resumed, "sync_partial_err",
 		repl.ResumeFailures+downstream.ResumeFailures,
 		"expired_keys", keys[keyspace.CountExpired], "evicted_keys", keys[keyspace.CountEvicted],
-		"evicted_clients", st.EvictedClients.Load(), "evicted_scripts", w.srv.Env.Scripts.Stats().Evicted,
+		"evicted_clients", st.EvictedClients.Load(), "evicted_scripts", w.srv.Scripts.Stats().Evicted,
 		"keyspace_hits", keys[keyspace.CountHits], "keyspace_misses", keys[keyspace.CountMisses],
 		"pubsub_channels", channels, "pubsub_patterns", patterns, "pubsubshard_channels", shardChannels,
 		"latest_fork_usec", 0, "total_forks", 0, "migrate_cached_sockets", 0,
@@ -156,7 +156,7 @@ func clusterSection(w *infoReport) {
 	}
 	w.fields(
 		"cluster_enabled", clusterEnabled, "troupe_cluster_mode_port", w.srv.Ports.ClusterModePort.Number,
-		"troupe_cluster_id", w.srv.Env.Topology.Load().ClusterID,
+		"troupe_cluster_id", w.srv.Topology.Load().ClusterID,
 		"troupe_peer_port_refused", w.srv.PeerNet.Refused(),
 		"troupe_gossip_port_refused", rejected.GossipNodes, "troupe_gossip_port_bad_input", rejected.GossipInput,
 		"troupe_actor_port_refused", rejected.Control, "troupe_actor_messages_dropped", rejected.ControlLost,

@@ -91,7 +91,7 @@ func decodeTotals(arg []byte) (t totals) {
 // totalsSection adds this node's values to the peers' totals and reports the result. The key counts come from the shard
 // statistics rather than from the totals.
 func totalsSection(w *infoReport) {
-	topo, down := w.srv.Env.Topology.Load(), 0
+	topo, down := w.srv.Topology.Load(), 0
 	for i := range topo.Members {
 		if topo.Members[i].State == topology.Down {
 			down++
@@ -107,5 +107,5 @@ func totalsSection(w *infoReport) {
 		keys, volatile = keys+db.Keys, volatile+db.Volatile
 	}
 	w.fields("cluster_keys", keys, "cluster_expires", volatile,
-		"cluster_shards", w.srv.Env.Shards.Len(), "cluster_shards_down", w.shardsDown)
+		"cluster_shards", w.srv.Shards.Len(), "cluster_shards_down", w.shardsDown)
 }

@@ -151,7 +151,7 @@ func latencyGraph(s *session.Session, r *session.LocalCall) {
 			return
 		}
 		h.Spikes = h.Spikes[max(0, len(h.Spikes)-graphWidth):]
-		r.Out.Verbatim("txt", drawSpikes(string(r.Args[2]), &h, s.Server.Env.Clock.Now().Unix()))
+		r.Out.Verbatim("txt", drawSpikes(string(r.Args[2]), &h, s.Server.Clock.Now().Unix()))
 	})
 }
 

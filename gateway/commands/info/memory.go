@@ -23,7 +23,7 @@ type memoryUsage struct {
 
 func (w *infoReport) memory() memoryUsage {
 	m := memoryUsage{
-		replicas: w.srv.Env.Shards.Memory.Replicas.Load(), overhead: w.node.Memory.Overhead(),
+		replicas: w.srv.Shards.Memory.Replicas.Load(), overhead: w.node.Memory.Overhead(),
 		resident: process.Sample().resident,
 	}
 	m.used = w.nodeStats.Used + m.replicas + m.overhead.Total()
@@ -41,7 +41,7 @@ func (m *memoryUsage) active(w *infoReport) int64 {
 const memoryStatsArg = "stats"
 
 func memoryStats(s *session.Session, r *session.LocalCall) {
-	cmd, args := s.Server.Env.Table.Find(infoProgramName(s, false)), [][]byte{[]byte(memoryStatsArg), totals{}.encode()}
+	cmd, args := s.Server.Table.Find(infoProgramName(s, false)), [][]byte{[]byte(memoryStatsArg), totals{}.encode()}
 	if r.Tx != nil {
 		r.Tx.Then(cmd, args)
 		return
@@ -66,8 +66,8 @@ func (w *infoReport) writeMemoryStats(out *reply.Writer) {
 		"clients.normal", m.overhead.Clients,
 		"cluster.links", int64(0),
 		"aof.buffer", int64(0),
-		"lua.caches", int64(w.srv.Env.Scripts.Stats().Bytes),
-		"functions.caches", int64(w.srv.Env.Scripts.Functions().Bytes()),
+		"lua.caches", int64(w.srv.Scripts.Stats().Bytes),
+		"functions.caches", int64(w.srv.Scripts.Functions().Bytes()),
 	}
 	for i, db := range w.nodeStats.DBs {
 		if db.Keys > 0 {
@@ -142,7 +142,7 @@ func (rp *Reporter) memoryDoctor(s *session.Session, r *session.LocalCall) {
 		problems = append(problems, "Client buffers: one client has "+humanBytes(max(maxInput, maxOutput))+
 			" of unread input or unsent output. Run CLIENT LIST to identify it.")
 	}
-	if counted := s.Server.Env.Shards.Memory.Used(); limit > 0 && counted > limit/10*9 {
+	if counted := s.Server.Shards.Memory.Used(); limit > 0 && counted > limit/10*9 {
 		problems = append(problems, "Limit: data uses "+humanBytes(counted)+" of maxmemory "+humanBytes(limit)+
 			". Above the limit, keys are evicted or writes are rejected, depending on maxmemory-policy.")
 	}

@@ -19,7 +19,7 @@ var timeSpec = command.Spec{
 }
 
 func timeNow(s *session.Session, r *session.LocalCall) {
-	micros := s.Server.Env.Clock.Now().UnixMicro()
+	micros := s.Server.Clock.Now().UnixMicro()
 	r.Out.Array(2)
 	r.Out.BulkInt(micros / 1e6)
 	r.Out.BulkInt(micros % 1e6)

@@ -116,9 +116,9 @@ func parseStatsRequest(args [][]byte) (req statsRequest, ok bool) {
 func (rp *Reporter) NodeStats(args [][]byte) *stats.Node {
 	srv := rp.Server
 	req, _ := parseStatsRequest(args)
-	topo := srv.Env.Topology.Load()
+	topo := srv.Topology.Load()
 	n := &stats.Node{
-		Number: int(topo.Self), At: srv.Env.Clock.UnixMilli(), Started: srv.Started.UnixMilli(),
+		Number: int(topo.Self), At: srv.Clock.UnixMilli(), Started: srv.Started.UnixMilli(),
 		Version: version.Number, ConsolePort: int(srv.Ports.Console.Load()),
 		Processors: runtime.NumCPU(), MemoryLimit: rp.configuredMemoryLimit(), MachineMemory: process.SystemBytes(),
 		BlockedClients: srv.Stats.Blocked.Load(), Shards: []stats.Shard{},
@@ -137,13 +137,13 @@ func (rp *Reporter) NodeStats(args [][]byte) *stats.Node {
 		n.LastAbort.Move, n.LastAbort.Cause = c.LastAbort()
 	}
 	if req.patterns {
-		survey := srv.Samples.Survey.Survey(srv.Env.Shards, srv.Env.Clock)
+		survey := srv.Samples.Survey.Survey(srv.Shards, srv.Clock)
 		n.KeySurvey = &survey
 	}
 	if req.commands {
 		n.Commands = commandStats(srv)
 	}
-	for i, h := range srv.Env.Shards.All() {
+	for i, h := range srv.Shards.All() {
 		if topo.IsLocal(i) {
 			n.Shards = append(n.Shards, rp.shardStats(srv, h, i, topo.Assignments[i].Epoch))
 		}
@@ -155,7 +155,7 @@ func (rp *Reporter) vitals(saves *snapshot.SaveStatus) stats.Vitals {
 	srv := rp.Server
 	limits, s := srv.Admission.Limits(), srv.Samples
 	_, unsent := s.Buffers()
-	now := srv.Env.Clock.Now()
+	now := srv.Clock.Now()
 	replaceAfter, _ := strconv.Atoi(rp.Settings.Value("replace-after")) // The setting accepts only integers.
 	return stats.Vitals{
 		Import: rp.Importer.Stats(), TooFewReplicas: srv.Admission.TooFewReplicas(limits),
@@ -178,7 +178,7 @@ func (rp *Reporter) vitals(saves *snapshot.SaveStatus) stats.Vitals {
 // unreachablePeers returns how long each unreachable peer has been unreachable, in milliseconds. Peers that are marked
 // down are omitted.
 func unreachablePeers(srv *session.Server) map[int]int64 {
-	topo, millisByPeer := srv.Env.Topology.Load(), map[int]int64{}
+	topo, millisByPeer := srv.Topology.Load(), map[int]int64{}
 	for i := range topo.Members {
 		if m := &topo.Members[i]; m.Number != topo.Self && m.State != topology.Down && srv.PeerNet != nil {
 			if ms := srv.PeerNet.UnreachableMillis(m.Number); ms > 0 {
@@ -191,7 +191,7 @@ func unreachablePeers(srv *session.Server) map[int]int64 {
 
 // rejections returns the reasons for rejected handshakes with the peers that are not marked down.
 func rejections(srv *session.Server) map[int]string {
-	topo, reasons := srv.Env.Topology.Load(), map[int]string{}
+	topo, reasons := srv.Topology.Load(), map[int]string{}
 	for i := range topo.Members {
 		if m := &topo.Members[i]; m.State != topology.Down && srv.PeerNet != nil {
 			if err := srv.PeerNet.Rejection(m); err != nil {
@@ -236,10 +236,10 @@ func (rp *Reporter) memoryVitals() stats.MemoryVitals {
 	v := stats.MemoryVitals{
 		MaxMemory: srv.Admission.Limits().MaxMemory, Policy: rp.Settings.Value("maxmemory-policy"),
 		Container: rp.Memory.ContainerLimit(), Resident: process.Sample().resident,
-		Exhausted: srv.Env.Shards.Memory.Exhausted(&srv.Env.Shards.Config().Eviction),
+		Exhausted: srv.Shards.Memory.Exhausted(&srv.Shards.Config().Eviction),
 	}
-	topo := srv.Env.Topology.Load()
-	for i, h := range srv.Env.Shards.All() {
+	topo := srv.Topology.Load()
+	for i, h := range srv.Shards.All() {
 		if u := float64(h.Stats().Utilization.Load()) / 1000; topo.IsLocal(i) && u > v.ShardUtilization {
 			v.FullestShard, v.ShardUtilization = i, u
 		}

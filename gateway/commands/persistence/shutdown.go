@@ -66,8 +66,8 @@ func (h *handlers) shutdown(s *session.Session, r *session.LocalCall) {
 		r.Out.Error(reply.ErrSyntax)
 	case abort:
 		h.abortShutdown(s)
-	case !opts.NoSave && s.Server.Env.ScriptTracker.Busy():
-		r.Out.Error(s.Server.Env.ScriptTracker.BusyWith().BusyError())
+	case !opts.NoSave && s.Server.ScriptTracker.Busy():
+		r.Out.Error(s.Server.ScriptTracker.BusyWith().BusyError())
 	default:
 		respond := s.ReplyLater()
 		h.stopper.Begin(opts, func(reason reply.Error) {

@@ -57,7 +57,7 @@ func VisibleFunctions(s *session.Session, r *session.LocalCall) *script.Function
 	if r.Tx != nil {
 		return r.Tx.Functions()
 	}
-	return s.Server.Env.Scripts.Functions()
+	return s.Server.Scripts.Functions()
 }
 
 func functionDump(s *session.Session, r *session.LocalCall) {
@@ -124,12 +124,12 @@ func writeLibrary(w *reply.Writer, l *script.Library, withCode bool) {
 
 // functionStats implements FUNCTION STATS. It reports the longest-running function among the nodes that respond.
 func functionStats(s *session.Session, r *session.LocalCall) {
-	if busy := s.Server.Env.ScriptTracker.BusyWith(); busy == saga.EvalScript {
+	if busy := s.Server.ScriptTracker.BusyWith(); busy == saga.EvalScript {
 		r.Out.Error(busy.BusyError())
 		return
 	}
 	r.QueryPeers(s, func(r *session.LocalCall, replies session.PeerReplies) {
-		call, millis := s.Server.Env.ScriptTracker.Function()
+		call, millis := s.Server.ScriptTracker.Function()
 		for _, peerReply := range replies {
 			if other, otherMillis := parseFunctionCall(peerReply.Reply); other != nil && otherMillis >= millis {
 				call, millis = other, otherMillis
@@ -167,7 +167,7 @@ func functionStats(s *session.Session, r *session.LocalCall) {
 // functionStatsForPeer replies with this node's oldest running function call: its elapsed time in milliseconds, its
 // name and its arguments. It replies with an empty array if no function is running.
 func functionStatsForPeer(srv *session.Server, _ [][]byte, w *reply.Writer) {
-	call, millis := srv.Env.ScriptTracker.Function()
+	call, millis := srv.ScriptTracker.Function()
 	if call == nil {
 		w.Array(0)
 		return

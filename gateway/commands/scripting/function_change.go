@@ -50,7 +50,7 @@ func codeReader(srv *session.Server, code string) libraryReader {
 		if len(code) > catalog.MaxLibraryBytes {
 			return nil, errLibrariesFull
 		}
-		return srv.Env.Scripts.ReadLibraries([]string{code})
+		return srv.Scripts.ReadLibraries([]string{code})
 	})
 }
 
@@ -68,7 +68,7 @@ func payloadReader(srv *session.Server, payload []byte) libraryReader {
 		if size > catalog.MaxLibraryBytes {
 			return nil, errLibrariesFull
 		}
-		return srv.Env.Scripts.RestoreLibraries(codes)
+		return srv.Scripts.RestoreLibraries(codes)
 	})
 }
 
@@ -223,7 +223,7 @@ func swapFunctions(ctx context.Context, srv *session.Server, edit libraryEdit) (
 		if srv.Lease.Fenced() { // this node's libraries may be stale
 			continue
 		}
-		current := srv.Env.Scripts.Functions()
+		current := srv.Scripts.Functions()
 		next, err := edit(current)
 		if err != nil || slices.Equal(current.Sources(), next.Sources()) {
 			return current.Version, err
@@ -236,7 +236,7 @@ func swapFunctions(ctx context.Context, srv *session.Server, edit libraryEdit) (
 		if c, ok := srv.Membership.Cluster().(control.FunctionStore); ok {
 			swapped, err = c.SwapFunctions(ctx, current, next)
 		} else {
-			swapped = srv.Env.Scripts.SetFunctions(current.Version+1, next)
+			swapped = srv.Scripts.SetFunctions(current.Version+1, next)
 		}
 		if swapped || err != nil {
 			return current.Version + 1, err
@@ -247,7 +247,7 @@ func swapFunctions(ctx context.Context, srv *session.Server, edit libraryEdit) (
 
 // functionVersionForPeer replies with the version of this node's libraries.
 func functionVersionForPeer(srv *session.Server, _ [][]byte, w *reply.Writer) {
-	w.Int(int64(srv.Env.Scripts.Functions().Version))
+	w.Int(int64(srv.Scripts.Functions().Version))
 }
 
 // libraryError converts the error from a library change to an error reply.

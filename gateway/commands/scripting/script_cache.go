@@ -49,7 +49,7 @@ func scriptExists(s *session.Session, r *session.LocalCall) {
 func scriptExistsForPeer(srv *session.Server, args [][]byte, w *reply.Writer) {
 	found := make([]bool, len(args)-2)
 	for i, sha := range args[2:] {
-		_, _, found[i] = srv.Env.Scripts.Script(sha)
+		_, _, found[i] = srv.Scripts.Script(sha)
 	}
 	writeBoolsAsInts(w, found)
 }
@@ -94,18 +94,18 @@ func scriptFlush(s *session.Session, r *session.LocalCall) {
 // from the catalog.
 func flushScriptCaches(s *session.Session, r *session.LocalCall, epoch uint64) {
 	if len(s.Server.Peers()) == 0 || r.Tx != nil {
-		s.Server.Env.Scripts.Flush()
+		s.Server.Scripts.Flush()
 		r.Out.OK()
 		return
 	}
-	topo := s.Server.Env.Topology
+	topo := s.Server.Topology
 	flushed := func(replies session.PeerReplies) bool {
 		caughtUp := topo.Load().Epoch >= epoch
 		replies.Each(func(_ topology.MemberNumber, v reply.Value) { caughtUp = caughtUp && uint64(v.Int) >= epoch })
 		return caughtUp
 	}
 	r.QueryUntil(s, r.Args, flushed, func(r *session.LocalCall, replies session.PeerReplies) {
-		s.Server.Env.Scripts.Flush()
+		s.Server.Scripts.Flush()
 		if unresponsive := s.Server.Unresponsive(replies); unresponsive != "" {
 			r.Out.Error(handler.ErrUnresponsive(unresponsive, "its script cache may not have been flushed"))
 			return
@@ -116,8 +116,8 @@ func flushScriptCaches(s *session.Session, r *session.LocalCall, epoch uint64) {
 
 // scriptFlushForPeer empties this node's script cache. It replies with the topology epoch as of just before the flush.
 func scriptFlushForPeer(srv *session.Server, _ [][]byte, w *reply.Writer) {
-	w.Int(int64(srv.Env.Topology.Load().Epoch))
-	srv.Env.Scripts.Flush()
+	w.Int(int64(srv.Topology.Load().Epoch))
+	srv.Scripts.Flush()
 }
 
 // loadResult is the outcome of compiling and caching a script.
@@ -127,14 +127,14 @@ type loadResult struct {
 }
 
 func loadScript(srv *session.Server, body []byte) (result loadResult) {
-	result.sha, result.err = srv.Env.Scripts.Load(body)
+	result.sha, result.err = srv.Scripts.Load(body)
 	return result
 }
 
 // prepareScriptLoad returns a function that loads the script off the event loop. It returns nil if the script compiles
 // quickly enough to be loaded inline.
 func prepareScriptLoad(srv *session.Server, args [][]byte) func() any {
-	if !srv.Env.Scripts.CompilesSlowly(args[2]) {
+	if !srv.Scripts.CompilesSlowly(args[2]) {
 		return nil
 	}
 	body := bytes.Clone(args[2])
@@ -188,7 +188,7 @@ func distributeScript(s *session.Session, r *session.LocalCall, loaded loadResul
 
 // scriptLoadForPeer caches a script that a peer has compiled. This node compiles the script when it first runs it.
 func scriptLoadForPeer(srv *session.Server, args [][]byte, w *reply.Writer) {
-	scripts := srv.Env.Scripts
+	scripts := srv.Scripts
 	scripts.AddFromPeer(args[2], scripts.Generation(), true)
 	w.OK()
 }

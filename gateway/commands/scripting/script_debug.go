@@ -75,7 +75,7 @@ func (d *debugger) Handle(s *session.Session, r *session.LocalCall) {
 		request := debugRequest{submit: s.Submitter(), done: done}
 		if d.requests == nil {
 			d.requests, d.request = make(chan debugRequest, 1), request
-			d.executor = debugExecutor{debugger: d, env: s.Server.Env, db: s.DB, user: s.User}
+			d.executor = debugExecutor{debugger: d, srv: s.Server, db: s.DB, user: s.User}
 			go d.run(&saga.Call{Cmd: r.Cmd, Args: argbuf.Clone(r.Args), Out: &reply.Writer{Proto: r.Out.Proto}})
 			return
 		}
@@ -105,7 +105,7 @@ func (d *debugger) run(eval *saga.Call) {
 	executor.req = script.Request{Body: eval.Args[1], Caller: executor, Kill: &d.disconnected, Seed: rand.Uint64()}
 	if reason := saga.ParseScriptArgs(&executor.req, eval.Cmd, eval.Args); reason != "" {
 		out.Error(reason)
-	} else if err := executor.finish(executor.env.Scripts.Debug(&executor.req, d, &executor.log, out)); err != nil {
+	} else if err := executor.finish(executor.srv.Scripts.Debug(&executor.req, d, &executor.log, out)); err != nil {
 		out.Buf = out.Buf[:0]
 		out.Error(reply.Error(err.Error()))
 	}

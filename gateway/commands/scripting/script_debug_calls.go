@@ -41,7 +41,7 @@ const (
 // The script's goroutine and the saga's goroutine take turns using the executor.
 type debugExecutor struct {
 	*debugger
-	env  *saga.Env
+	srv  *session.Server
 	db   int
 	user *acl.User
 	req  script.Request
@@ -93,7 +93,7 @@ func (e *debugExecutor) Call(args [][]byte, w *reply.Writer, _ bool) {
 
 // CheckACL implements script.ACLChecker.
 func (e *debugExecutor) CheckACL(args [][]byte) (known, allowed bool) {
-	return saga.Allows(e.env.Table, e.user, args, new([]command.KeyPos))
+	return saga.Allows(e.srv.Table, e.user, args, new([]command.KeyPos))
 }
 
 // sendToSaga passes call to the saga and waits for the result. A nil call ends the saga. If no saga is running,
@@ -105,7 +105,7 @@ func (e *debugExecutor) sendToSaga(call *debuggedCall) bool {
 	}
 	s := &debuggedSaga{proceed: make(chan struct{}, 1), served: make(chan bool, 1)}
 	e.saga = s
-	e.request.submit(&saga.Call{Cmd: e.env.Table.Find(debuggedSpec.Name), Args: [][]byte{nil}, DB: e.db, Out: &s.out},
+	e.request.submit(&saga.Call{Cmd: e.srv.Table.Find(debuggedSpec.Name), Args: [][]byte{nil}, DB: e.db, Out: &s.out},
 		func() { s.served <- false })
 	return <-s.served
 }
@@ -155,7 +155,7 @@ func debugSagaProgram(t *saga.Tx) {
 		call := executor.next
 		call.out.Buf = nil
 		proxy.Call(call.args, &call.out)
-		if info, _ := executor.env.Table.Resolve(call.args); executor.syncMode ||
+		if info, _ := executor.srv.Table.Resolve(call.args); executor.syncMode ||
 			info != nil && info.Flags&command.ReadOnly == 0 {
 			executor.history = append(executor.history, *call)
 			executor.historyBytes += call.size()

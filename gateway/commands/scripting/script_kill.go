@@ -21,7 +21,7 @@ func (k scriptKiller) run(s *session.Session, r *session.LocalCall) {
 		return
 	}
 	r.QueryNodes(s, peers, [][]byte{killSlow}, func(r *session.LocalCall, replies session.PeerReplies) {
-		local := s.Server.Env.ScriptTracker.KillSlow(k.kind)
+		local := s.Server.ScriptTracker.KillSlow(k.kind)
 		// oldest is the start time of the longest-running script. oldestNode is 0 while that script is on this node.
 		running, slow, killed, oldest, oldestNode :=
 			local.Running, local.Slow, local.Killed, local.Oldest, topology.MemberNumber(0)
@@ -55,12 +55,12 @@ func (k scriptKiller) run(s *session.Session, r *session.LocalCall) {
 
 // killLocal kills scripts on this node only and writes the reply.
 func (k scriptKiller) killLocal(s *session.Session, r *session.LocalCall) {
-	running, killed := s.Server.Env.ScriptTracker.Kill(k.kind)
+	running, killed := s.Server.ScriptTracker.Kill(k.kind)
 	k.writeReply(s, r, running, killed)
 }
 
 func (k scriptKiller) writeReply(s *session.Session, r *session.LocalCall, running, killed int) {
-	switch busy := s.Server.Env.ScriptTracker.BusyWith(); {
+	switch busy := s.Server.ScriptTracker.BusyWith(); {
 	case running == 0 && busy != saga.NoScript && busy != k.kind:
 		r.Out.Error(busy.BusyError())
 	case running == 0:
@@ -94,9 +94,9 @@ func parseKillResult(b []byte) (k killResult) {
 func (k scriptKiller) forPeer(srv *session.Server, args [][]byte, w *reply.Writer) {
 	var result killResult
 	if len(args) == 1 && handler.EqualFold(args[0], string(killOldest)) {
-		result.running, result.killed = srv.Env.ScriptTracker.Kill(k.kind)
+		result.running, result.killed = srv.ScriptTracker.Kill(k.kind)
 	} else {
-		local := srv.Env.ScriptTracker.KillSlow(k.kind)
+		local := srv.ScriptTracker.KillSlow(k.kind)
 		result = killResult{local.Running, local.Slow, local.Killed, local.Oldest}
 	}
 	w.Array(4)

@@ -40,7 +40,7 @@ var syncPolicies = map[string]persist.Policy{
 
 // apply puts a complete set of settings into effect.
 func (a *applier) apply(s *config.Snapshot) {
-	srv, env := a.Server, a.Server.Env
+	srv := a.Server
 	if a.Level != nil {
 		a.Level.Set(s.Level)
 	}
@@ -61,11 +61,11 @@ func (a *applier) apply(s *config.Snapshot) {
 	if srv.Admission.SetLimits(s.Limits); changed {
 		srv.UsersChanged()
 	}
-	env.Shards.SetConfig(s.Engine)
-	env.Shards.Memory.SetLimit(s.Engine.MaxMemory)
-	env.Shards.Memory.SetLatencyHook(nil)
+	srv.Shards.SetConfig(s.Engine)
+	srv.Shards.Memory.SetLimit(s.Engine.MaxMemory)
+	srv.Shards.Memory.SetLatencyHook(nil)
 	if threshold, l := s.Limits.Slow.SpikeMillis, &srv.Metrics.Latency; threshold > 0 {
-		env.Shards.Memory.SetLatencyHook(func(total, longest time.Duration) {
+		srv.Shards.Memory.SetLatencyHook(func(total, longest time.Duration) {
 			l.Record(stats.EvictionCycleEvent, total, threshold)
 			l.Record(stats.EvictionDelEvent, longest, threshold)
 		})

@@ -87,7 +87,7 @@ func (x *Exporter) psync(s *session.Session, call *session.LocalCall) {
 		call.Out.Error(reply.ErrNotInteger)
 	case len(call.Args) > 3 && engine.IsKeyword(call.Args[3], "FAILOVER"):
 		call.Out.Error(s.Server.Suggest(errFailover))
-	case master != nil && master.EffectiveState(s.Server.Env.Topology.Load()) != redisync.UpstreamUp:
+	case master != nil && master.EffectiveState(s.Server.Topology.Load()) != redisync.UpstreamUp:
 		call.Out.Error(errNoMaster)
 	default:
 		// PSYNC names the next byte that it wants, counting from 1, so the follower has next-1 bytes.

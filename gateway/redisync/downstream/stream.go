@@ -78,7 +78,7 @@ func (s *stream) pump(srv *session.Server, sources *snapshot.Sources, functionsV
 		}) {
 			pause = minPollInterval
 		}
-		if current := srv.Env.Scripts.Functions(); current.Version > functionsVersion {
+		if current := srv.Scripts.Functions(); current.Version > functionsVersion {
 			functionsVersion = current.Version
 			commands = feed.AppendCommand(commands, "FUNCTION", []byte("RESTORE"),
 				rdb.LibrariesPayload(current.Sources()),

@@ -164,7 +164,7 @@ func (a *attempt) monitorLag(l *masterLink) error {
 }
 
 // lossMarker returns a number that changes whenever a shard loses its data.
-func lossMarker(srv *session.Server) int64 { return snapshot.LossMarker(srv.Env.Topology.Load()) }
+func lossMarker(srv *session.Server) int64 { return snapshot.LossMarker(srv.Topology.Load()) }
 
 var errDataLost = errors.New("a node failure lost imported keys, so a new full sync is needed")
 

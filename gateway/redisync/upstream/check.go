@@ -200,7 +200,7 @@ func (c *checker) findExtraKeys(keys []probe, sourceHasDB bool) error {
 // compare runs probes against one source and the cluster. If deep is set, each matching probe also queues its follow-up
 // probes, which read the key's value.
 func (c *checker) compare(source int, queue []probe, deep bool) error {
-	now := c.job.Server.Env.Clock.UnixMilli
+	now := c.job.Server.Clock.UnixMilli
 	for len(queue) > 0 {
 		batch := queue[:min(len(queue), probesPerBatch)]
 		queue = queue[len(batch):]

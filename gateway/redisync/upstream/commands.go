@@ -103,9 +103,9 @@ func (im *Importer) replicaof(s *session.Session, r *session.LocalCall) {
 		runAsync(s, r, func() error { return im.setMaster("") }, (*reply.Writer).OK)
 	case !ok || port < 0 || port > math.MaxUint16:
 		r.Out.Error(errPort)
-	case isMemberAddress(s.Server.Env.Topology.Load(), u.Hostname(), int(port)):
+	case isMemberAddress(s.Server.Topology.Load(), u.Hostname(), int(port)):
 		r.Out.Error(reply.Error("ERR " + ownNodeError(u.Host).Error()))
-	case m != nil && m.EffectiveState(s.Server.Env.Topology.Load()) == redisync.UpstreamUp &&
+	case m != nil && m.EffectiveState(s.Server.Topology.Load()) == redisync.UpstreamUp &&
 		m.Host == u.Hostname() && m.Port == int(port):
 		r.Out.Simple("OK Already connected to specified master")
 	default:

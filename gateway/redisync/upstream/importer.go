@@ -128,7 +128,7 @@ func (im *Importer) reconcile() {
 		}
 		j.stop()
 	}
-	if m != nil && m.Node == im.Server.Env.Topology.Load().Self {
+	if m != nil && m.Node == im.Server.Topology.Load().Self {
 		j = newJob(im, m)
 		im.job.Store(j)
 		im.running.Go(j.run)
@@ -160,7 +160,7 @@ func (im *Importer) setClusterSetting(ctx context.Context, name, value string) e
 // follow makes the cluster follow the source u, replacing any current source. If u is nil, the source is an upload of
 // files. requestedBy describes the client.
 func (im *Importer) follow(u *url.URL, requestedBy string) error {
-	topo := im.Server.Env.Topology.Load()
+	topo := im.Server.Topology.Load()
 	if topo.MixedVersions && slices.ContainsFunc(im.Server.Peers(), func(n topology.MemberNumber) bool {
 		return topo.LacksCommand(n, replicaofSpec.Number)
 	}) {
@@ -193,7 +193,7 @@ func (im *Importer) setMaster(master string) error {
 		_, err := im.callJobNode(opStop)
 		m := im.master()
 		return err == nil || m == nil || m.State != redisync.UpstreamLoading ||
-			m.Orphaned(im.Server.Env.Topology.Load()) || im.Server.Lease.Fenced()
+			m.Orphaned(im.Server.Topology.Load()) || im.Server.Lease.Fenced()
 	})
 	return im.setClusterSetting(im.ctx, config.Upstream, master)
 }

@@ -99,7 +99,7 @@ func (s *sourceConn) requireStandalone() error {
 
 // isOwnNode reports whether a reply to INFO comes from a node of this cluster. A standalone node has no cluster ID.
 func (d *dialer) isOwnNode(info map[string]string) bool {
-	id := d.srv.Env.Topology.Load().ClusterID
+	id := d.srv.Topology.Load().ClusterID
 	return info["run_id"] == d.srv.RunID || id != "" && info["troupe_cluster_id"] == id
 }
 

@@ -87,7 +87,7 @@ func (j *job) compileLibraries(codes []string) (*script.Functions, error) {
 	if len(all)-len(codes) >= catalog.MaxLibraryBytes {
 		return nil, fatalError{errLibrariesTooLarge}
 	}
-	set, err := j.Server.Env.Scripts.RestoreLibraries(codes)
+	set, err := j.Server.Scripts.RestoreLibraries(codes)
 	if err == nil {
 		return set, nil
 	}

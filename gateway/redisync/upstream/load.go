@@ -77,8 +77,7 @@ func loadSplitShard(t *saga.Tx, ops []byte) {
 func rdbOptions(
 	srv *session.Server, slots *topology.Slots, emit func(index int, ops []byte) ([]byte, error),
 ) rdb.Options {
-	env := srv.Env
-	return rdb.Options{Config: env.Shards.Config(), Now: env.Clock.UnixMilli(), Shards: slots.Shards(),
+	return rdb.Options{Config: srv.Shards.Config(), Now: srv.Clock.UnixMilli(), Shards: slots.Shards(),
 		Shard: slots.Shard, Emit: emit}
 }
 
@@ -112,7 +111,7 @@ func loadKeys(
 			}
 		})
 	}
-	slots := j.Server.Env.Topology.Load().Slots
+	slots := j.Server.Topology.Load().Slots
 	opts := rdbOptions(j.Server, slots, func(index int, ops []byte) ([]byte, error) {
 		queues[index%numLoaders] <- func() error { return sendOps(ctx, j, slots, index, ops, fromSource) }
 		return make([]byte, 0, len(ops)+len(ops)/8), context.Cause(ctx)
@@ -135,7 +134,7 @@ var errOutOfMemory = fatalError{
 
 // hasHeadroom reports whether the primary of a shard is below maxmemory. Nodes do not evict during an import.
 func hasHeadroom(srv *session.Server, shard int) bool {
-	if primary := srv.Env.Shards.Get(shard).RemotePrimary(); primary != 0 {
+	if primary := srv.Shards.Get(shard).RemotePrimary(); primary != 0 {
 		return !srv.Admission.PeerFull(primary)
 	}
 	return srv.Admission.CheckForwarded(command.DenyOOM) == ""
@@ -143,7 +142,7 @@ func hasHeadroom(srv *session.Server, shard int) bool {
 
 // rangeHasHeadroom reports whether hasHeadroom holds for all shards that now have the slots [first, first+count).
 func rangeHasHeadroom(srv *session.Server, first, count int) bool {
-	topo := srv.Env.Topology.Load()
+	topo := srv.Topology.Load()
 	for next := first; next < first+count; {
 		shard := topo.Shard(uint16(next))
 		if !hasHeadroom(srv, shard) {
@@ -173,7 +172,7 @@ func sendOps(ctx context.Context, j *job, slots *topology.Slots, index int, ops 
 		num.AppendInt(nil, int64(count)), ops); err != nil {
 		return classifyError(err)
 	}
-	log := srv.Env.Log
+	log := srv.Log
 	if log == nil {
 		return nil
 	}

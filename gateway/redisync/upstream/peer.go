@@ -40,7 +40,7 @@ func (im *Importer) callJobNode(op string) (Status, error) {
 		return Status{Phase: None}, nil
 	case m == nil:
 		return Status{}, errNoImport
-	case m.Node == im.Server.Env.Topology.Load().Self:
+	case m.Node == im.Server.Topology.Load().Self:
 		return im.handleRequest(peerRequest{Op: op})
 	default:
 		return im.callNode(im.ctx, m.Node, peerRequest{Op: op})
@@ -56,7 +56,7 @@ func (im *Importer) callNode(ctx context.Context, node topology.MemberNumber, re
 	}
 	if err != nil {
 		return Status{}, fmt.Errorf("the import is stalled, because it runs on %s (%w); restart that node, or run "+
-			"`troupe import stop` and start over", im.Server.Env.Topology.Load().NameOf(node), err)
+			"`troupe import stop` and start over", im.Server.Topology.Load().NameOf(node), err)
 	}
 	var response peerResponse
 	if err = json.Unmarshal(text, &response); err == nil && response.Error != "" {
@@ -111,7 +111,7 @@ func (im *Importer) currentJob() (j *job, err error) {
 	isLocal := false
 	err = waitUntil(im.ctx, func() bool {
 		m := im.master()
-		j, isLocal = im.job.Load(), m != nil && m.Node == im.Server.Env.Topology.Load().Self
+		j, isLocal = im.job.Load(), m != nil && m.Node == im.Server.Topology.Load().Self
 		return !isLocal || j != nil && j.master.ID == m.ID
 	})
 	if !isLocal {

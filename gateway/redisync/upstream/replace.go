@@ -53,7 +53,7 @@ func (s *stagedData) replay() io.Reader { return io.NewSectionReader(s.file, 0, 
 // verify decodes a whole RDB file and discards the keys. origin names its master or file, and skip is rdb.Options.Skip.
 func (s *stagedData) verify(origin string, in io.Reader, skip func([]byte) bool) (*rdb.Summary, error) {
 	srv := s.job.Server
-	slots := srv.Env.Topology.Load().Slots
+	slots := srv.Topology.Load().Slots
 	opts := rdbOptions(srv, slots, func(_ int, ops []byte) ([]byte, error) { return ops, nil })
 	opts.Strict, opts.MaxValue, opts.Skip = true, opts.Config.MaxMemory, skip
 	opts.Progress = func(keys int) { s.job.updateStatus(func(st *Status) { st.Verified += int64(keys) }) }
@@ -69,7 +69,7 @@ func (s *stagedData) verify(origin string, in io.Reader, skip func([]byte) bool)
 	}
 	s.libraries = append(s.libraries, sourceLibraries{origin, set})
 	for i, bytes := range sum.Memory {
-		if srv.Env.Shards.Get(i).RemotePrimary() == 0 {
+		if srv.Shards.Get(i).RemotePrimary() == 0 {
 			s.memory += bytes
 		}
 	}
@@ -114,7 +114,7 @@ func (j *job) checkStaged(parts []*stagedData) error {
 	for _, p := range parts {
 		keys, memory, modules = keys+p.keys, memory+p.memory, append(modules, p.modules...)
 	}
-	if limit := j.Server.Env.Shards.Config().MaxMemory; limit > 0 && memory > limit {
+	if limit := j.Server.Shards.Config().MaxMemory; limit > 0 && memory > limit {
 		return errOutOfMemory
 	}
 	if slices.Sort(modules); len(modules) > 0 {

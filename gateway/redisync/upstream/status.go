@@ -78,10 +78,10 @@ func (im *Importer) Stats() *stats.Import {
 	if m == nil {
 		return nil
 	}
-	state := m.EffectiveState(im.Server.Env.Topology.Load())
+	state := m.EffectiveState(im.Server.Topology.Load())
 	report := &stats.Import{Source: m.Address(), Following: state == redisync.UpstreamUp}
 	if j == nil || j.master.ID != m.ID {
-		if m.Orphaned(im.Server.Env.Topology.Load()) {
+		if m.Orphaned(im.Server.Topology.Load()) {
 			report.Problem = "the node that was running the import is unavailable"
 		}
 		return report

@@ -10,7 +10,7 @@ import (
 
 // RunProgram runs the named saga program, passing it the arguments that follow the subcommand.
 func RunProgram(s *session.Session, r *session.LocalCall, name string) {
-	cmd := s.Server.Env.Table.Find(name)
+	cmd := s.Server.Table.Find(name)
 	if r.Tx != nil {
 		r.Tx.Then(cmd, r.Args[1:])
 		return
