@@ -30,8 +30,8 @@ func (ks *Keyspace) Narrow(count int) {
 		}
 	}
 	ks.count, ks.cachedObject = count, nil
-	// A split commits only while nothing is prepared, so data with a prepared transaction predates the seal and has lost
-	// writes. The transaction cannot be restored, because it may name dropped keys.
+	// A split commits only while nothing is prepared, so data with a prepared transaction predates the seal and has
+	// lost writes. The transaction cannot be restored, because it may name dropped keys.
 	ks.Txns.DropPrepared()
 }
 

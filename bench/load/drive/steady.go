@@ -16,7 +16,7 @@ import (
 
 const (
 	// slotRefreshInterval is how often the slot-aware clients of a steady load refresh the slot map. They have to poll,
-	// because a server that forwards commands never replies with MOVED.
+	// because a server that forwards commands rarely replies with MOVED.
 	slotRefreshInterval = 5 * time.Second
 	// maxErrorTexts is the number of distinct errors that are kept for the report.
 	maxErrorTexts = 8
