@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/troupedb/troupe/coordinator/shardtable"
 	"github.com/troupedb/troupe/gateway/admission"
 	"github.com/troupedb/troupe/gateway/peer"
 	"github.com/troupedb/troupe/shard/command"
@@ -23,7 +24,8 @@ type hubPair struct {
 // newUnconnectedHub returns a hub whose peer network has no connections.
 func newUnconnectedHub() *Hub {
 	net := peer.New(peer.Options{Table: &command.Table{}})
-	return New(nil, nil, net, admission.NewController(nil, nil), new(atomic.Bool))
+	shards := shardtable.New(shardtable.Options{})
+	return New(shards, nil, net, admission.NewController(nil, nil), new(atomic.Bool))
 }
 
 func newHubPair(t *testing.T) *hubPair {
