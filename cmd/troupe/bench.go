@@ -113,6 +113,9 @@ func configureLaunch(cfg *load.Config) error {
 			"--peer-port={peer-port}",
 			"--cluster-mode-port=0", "--console-port=0", "--join={join}", "--bootstrap-expect={nodes}", "--dir={dir}"},
 	}
+	if cfg.SlotAware { // Such clients keep one slot map for a whole measurement.
+		cfg.Launch.Args = append(cfg.Launch.Args, "--auto-split=no")
+	}
 	return nil
 }
 

@@ -72,7 +72,7 @@ func (p *pipe) received(b []byte, now time.Time, h *hdrhistogram.Histogram) (req
 func errorWithHint(text string) error {
 	word, _, _ := strings.Cut(text, " ")
 	hint := map[string]string{
-		"MOVED":     "; this server requires --slot-aware",
+		"MOVED":     "; this server requires --slot-aware, and slots that do not move",
 		"CROSSSLOT": "; this server requires --hash-tags for multi-key commands",
 	}[word]
 	return fmt.Errorf("the server replied %q%s", text, hint)
