@@ -118,9 +118,8 @@ const shardWarnUtilization = 0.75
 func checkShardCapacity(n *nodeStats) *Finding {
 	m := &n.Vitals.Memory
 	detail := fmt.Sprintf("A shard holds at most %d GiB of keys and small values. A full shard refuses writes with an "+
-		"OOM error, "+
-		"and still serves reads and deletions. Delete keys, or split the shard with TROUPE SPLIT.",
-		data.Capacity>>30)
+		"OOM error, and still serves reads and deletions. Delete keys, or split the shard with TROUPE SPLIT %d.",
+		data.Capacity>>30, m.FullestShard)
 	switch {
 	case m.ShardUtilization >= 1:
 		return &Finding{Name: "shard_full", Level: Critical,

@@ -144,6 +144,6 @@ func checkShardCount(c *Cluster) *Finding {
 		Summary: fmt.Sprintf("There are more nodes than shards: %d of %d nodes cannot be the primary of any shard.",
 			nodes-shards, nodes),
 		Detail: "Shards split automatically only while auto-split is on and all nodes are up. Turn it on with " +
-			"CONFIG SET auto-split yes, or split shards with TROUPE SPLIT.",
+			"CONFIG SET auto-split yes, or split shards one by one, as in TROUPE SPLIT 0.",
 	}
 }
