@@ -102,6 +102,54 @@ func splitBeforeCheckpoint(c *cluster) {
 	crashAll(c)
 }
 
+// reuseChildNumber pauses the target of a split until another split has taken the child's number. The paused node and
+// its replicas may still hold the first child when they receive the second, and when a node then crashes.
+func reuseChildNumber(c *cluster) {
+	first, ok := c.chooseSplit()
+	if !ok {
+		return
+	}
+	c.request(first.target, first.command()...)
+	time.Sleep(c.between(0, 20*time.Millisecond))
+	resume := c.pause(first.target)
+	time.Sleep(5 * time.Second)
+	other := slices.DeleteFunc(c.shuffled(), func(m *machine) bool { return m == first.target })[0]
+	c.request(other, "TROUPE", "SPLIT", strconv.Itoa(c.random.IntN(first.shards)), other.name)
+	time.Sleep(c.between(0, 300*time.Millisecond))
+	if resume(); c.settle() {
+		c.request(other, "TROUPE", "MOVE", strconv.Itoa(first.shards), first.target.name)
+		if c.settle() {
+			crashOne(c)
+		}
+	}
+}
+
+// splitWhileInDoubt asks for splits while transactions wait for a home that has crashed.
+func splitWhileInDoubt(c *cluster) {
+	c.delayAllLinks()
+	home := c.shuffled()[0]
+	c.kill(home)
+	c.repairLinks()
+	time.Sleep(4 * time.Second)
+	for range 4 {
+		c.duringSplit(func(splitRequest) { time.Sleep(500 * time.Millisecond) })
+	}
+	c.restart(home)
+}
+
+// moveHalvesBehindStall moves both halves of a shard before one node has learned of the split. Then a node crashes.
+func moveHalvesBehindStall(c *cluster) {
+	c.stall(c.shuffled()[0], CatalogWatcher, c.between(500*time.Millisecond, 1500*time.Millisecond))
+	c.duringSplit(func(r splitRequest) {
+		time.Sleep(100 * time.Millisecond)
+		for _, shard := range []int{r.shards, r.shard} {
+			c.request(r.target, "TROUPE", "MOVE", strconv.Itoa(shard), c.shuffled()[0].name)
+		}
+		time.Sleep(c.between(0, 200*time.Millisecond))
+		crashOne(c)
+	})
+}
+
 // blackoutDuringSplit cuts the power of all machines at a time when the cluster may have no recovery point.
 func blackoutDuringSplit(c *cluster) {
 	time.Sleep(3 * time.Second) // The initial data must be durable.

@@ -203,6 +203,18 @@ var Scenarios = []*Scenario{
 		faults: []fault{splitBeforeCheckpoint}, faultCount: 1,
 	},
 	{
+		Name: "splits-after-aborts", Nodes: []int{3, 4}, ReplicationFactor: 2, Sync: "always",
+		faults: []fault{reuseChildNumber}, faultCount: 1,
+	},
+	{
+		Name: "splits-in-doubt", Nodes: []int{3, 4}, ReplicationFactor: 1, Sync: "always",
+		faults: []fault{splitWhileInDoubt}, clients: 24, faultCount: 1,
+	},
+	{
+		Name: "splits-before-switchovers", Nodes: []int{3}, ReplicationFactor: 3,
+		faults: []fault{moveHalvesBehindStall}, faultCount: 2,
+	},
+	{
 		Name: "splits-and-blackouts", Nodes: []int{3}, ReplicationFactor: 2, Sync: "everysec", MayLoseLogTails: true,
 		faults: []fault{blackoutDuringSplit}, faultCount: 1,
 	},
