@@ -70,4 +70,6 @@ func fillAllDisks(c *cluster) {
 	time.Sleep(maxDiskOutage)
 	c.expectAvailable(l, "GET")
 	c.repairDisks()
+	// A node notices the repair only when it retries its replica's files. Until then it may still restart.
+	time.Sleep(maxDiskOutage)
 }
