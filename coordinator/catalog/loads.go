@@ -96,7 +96,27 @@ func (l *Loads) fits(s *State, shard, splitAt int, target *Member) bool {
 			load += l.movingLoad(s, i, s.shards[i].SplitAt)
 		}
 	}
-	return load <= limit/LoadUnit
+	return load <= limit/LoadUnit && (splitAt == 0 || l.childFits(s, shard, splitAt, target, limit/LoadUnit))
+}
+
+// childFits reports whether the members that gain data in a split stay within limit, which is in LoadUnits and covers
+// their replicas too. They are the target and its replicas, unless they already hold the parent.
+func (l *Loads) childFits(s *State, parent, splitAt int, target *Member, limit int64) bool {
+	holds := func(m, primary *Member) bool {
+		return m.Number == primary.Number || primary.HasInSyncReplica(&m.Member)
+	}
+	return s.find(func(m *Member) bool {
+		if !holds(m, target) || holds(m, s.ByNumber(s.shards[parent].Primary)) {
+			return false
+		}
+		load := l.movingLoad(s, parent, splitAt)
+		for i := range s.shards {
+			if holds(m, s.ByNumber(s.shards[i].Primary)) {
+				load += l.Load(i)
+			}
+		}
+		return load > limit
+	}) == nil
 }
 
 // movingLoad estimates the load that a move of the shard transfers. splitAt is 0 unless the move is a split.

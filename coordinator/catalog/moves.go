@@ -57,10 +57,10 @@ func (s *State) applyMoveCommit(e *troupev1.CatalogMoveCommit) Result {
 	switch {
 	case refused != Accepted:
 		return refuse(refused)
-	case s.ByNumber(sh.MoveTarget).State == topology.Down:
-		return refuse(IneligibleTarget)
 	case sh.SplitAt != 0:
 		return s.commitSplit(int(e.GetShard()))
+	case s.ByNumber(sh.MoveTarget).State != topology.Up: // A stopping node may already have handed off its shards.
+		return refuse(IneligibleTarget)
 	}
 	// The shard is fully replicated. The target's log contains all of the shard's data, and a replica that missed the
 	// start of the move cannot join the target's in-sync set.

@@ -76,8 +76,16 @@ func (s *State) awaitsReplicas(sh *shard) bool {
 
 // commitSplit narrows shard i and adds its child. Both get the parent's next epoch, so the catalog refuses a switchover
 // or a new in-sync replica that was proposed for the undivided shard. The child is fully replicated, as after a move.
+//
+// It aborts the split instead if a replica has become stale, because its promotion would empty the child, or if the
+// target is stopping, because it may already have handed off its shards.
 func (s *State) commitSplit(i int) Result {
 	parent := &s.shards[i]
+	target := s.ByNumber(parent.MoveTarget)
+	if s.awaitsReplicas(parent) || target.Stale != (replicaSet{}) || target.State != topology.Up {
+		parent.endMove()
+		return changed()
+	}
 	slots, err := topology.NewSlots(append(slices.Clone(s.slots.Firsts()), uint32(parent.SplitAt)))
 	if err != nil {
 		return refuse(Malformed)

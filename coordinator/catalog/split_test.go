@@ -124,3 +124,34 @@ func TestPowerLossAfterSplit(t *testing.T) {
 		t.Errorf("losses: %+v", s.losses)
 	}
 }
+
+func TestSplitAbortsIfChildWouldBeAtRisk(t *testing.T) {
+	for name, change := range map[string]func(a, b *Member){
+		"the source has a stale replica": func(a, _ *Member) { a.Stale, a.InSync = a.InSync, replicaSet{} },
+		"the target has a stale replica": func(_, b *Member) { b.Stale, b.InSync = b.InSync, replicaSet{} },
+		"the target is stopping":         func(_, b *Member) { b.State, b.Leaving = topology.Leaving, true },
+	} {
+		s, apply := bootstrapped(t, 1, "a", "b")
+		addReplicas(t, s, apply, "ab ba")
+		move := apply(NewSplitBegin(0, 1, 100, id("b"))).Move
+		change(s.ByID(id("a")), s.ByID(id("b")))
+		if apply(NewMoveCommit(0, move)); s.Shards() != 1 || s.splitting() >= 0 {
+			t.Errorf("%s: the split was not aborted", name)
+		}
+	}
+}
+
+func TestSplitNeedsMemoryBesideReplicas(t *testing.T) {
+	s, apply := bootstrapped(t, 2, "a", "b", "c")
+	apply(NewMoveCommit(1, apply(NewMoveBegin(1, 1, id("b"))).Move))
+	addReplicas(t, s, apply, "ab bc ca")
+	apply(NewSettings("maxmemory", fmt.Sprint(100*LoadUnit)))
+	var loads Loads
+	loads.Report(s, id("a"), 1, []ShardLoad{{Load: 40}})
+	loads.Report(s, id("b"), 1, []ShardLoad{{Shard: 1, Load: 90}})
+	for target, want := range map[string]bool{"a": false, "c": true} {
+		if got := s.SplitExceedsMemory(NewSplitBegin(0, 1, 4096, id(target)), &loads); got != want {
+			t.Errorf("to %s: exceeds memory = %t, want %t", target, got, want)
+		}
+	}
+}
