@@ -30,6 +30,7 @@ const (
 
 var (
 	errNoReplica  = errors.New("no in-sync replica is available")
+	errNotOpen    = errors.New("this node has not opened all of its shards yet")
 	errIncomplete = errors.New("replica does not hold all shards yet")
 )
 
@@ -181,11 +182,14 @@ func (r *remoteReplica) switchBack(ctx context.Context, l *replicaLink) error {
 // switchover makes the replica the primary of the listed shards, which it must already hold. It returns once this node
 // has applied the new topology.
 func (r *remoteReplica) switchover(ctx context.Context, l *replicaLink, indexes []int, temporary bool) error {
-	began := time.Now()
+	began, topo := time.Now(), r.mgr.opts.Topology.Load()
 	shards, epochs := make([]*shard.Handle, len(indexes)), make([]topology.StoredShard, len(indexes))
 	for i, n := range indexes {
+		if !topo.IsLocal(n) { // The caller may have read the catalog, which is ahead of the applied topology.
+			return errNotOpen
+		}
 		shards[i] = r.mgr.opts.Shards.Get(n)
-		epochs[i] = topology.StoredShard{Shard: n, Epoch: r.mgr.opts.Topology.Load().Assignments[n].Epoch}
+		epochs[i] = topology.StoredShard{Shard: n, Epoch: topo.Assignments[n].Epoch}
 	}
 	err := shard.Seal(ctx, sealTimeout, shards)
 	if err == nil {
