@@ -28,7 +28,8 @@ func splitCommand(node *nodeClient) *cobra.Command {
 		Short: "Split a shard in two without downtime",
 		Long: "Moves the upper half of a shard's slots to a new shard on NODE, and waits until that is done. NODE " +
 			"may be the shard's own node; the default is the node with the fewest slots. A split that is refused or " +
-			"aborted changes nothing. A completed split cannot be undone, because shards never merge.\n" +
+			"aborted changes nothing. A completed split cannot be undone, because shards never merge. If the " +
+			"nodes end up uneven, the cluster rebalances at once, which can move the new shard again.\n" +
 			"Ctrl-C stops only this command; the split continues.",
 		Args: cobra.RangeArgs(1, 2),
 		RunE: func(c *cobra.Command, args []string) error {

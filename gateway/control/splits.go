@@ -25,6 +25,12 @@ type SplitStatus struct {
 	AbortCause string `json:"abort_cause,omitempty"`
 }
 
+// SplitSource is implemented by a Cluster that keeps a SplitHistory.
+type SplitSource interface {
+	// RecentSplits returns the result of SplitHistory.Recent.
+	RecentSplits() []SplitStatus
+}
+
 // AbortSource is implemented by a Cluster that remembers why this node last gave up a move or a split.
 type AbortSource interface {
 	// LastAbort returns the move's ID and the cause, or zero values if there has been none.
@@ -86,6 +92,8 @@ func abortCause(before, after *topology.Topology, a *topology.Assignment) string
 			return name + " began to drain or shut down"
 		case m.Incarnation != before.Member(n).Incarnation:
 			return name + " restarted"
+		case m.Stale[0].Member != 0:
+			return "a replica of " + name + " fell out of sync"
 		}
 	}
 	return ""

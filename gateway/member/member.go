@@ -91,6 +91,9 @@ func (m *Member) MoveProgress() (moves []cluster.Move) {
 	return append(moves, m.opts.Replication.SyncProgress()...)
 }
 
+// RecentSplits implements control.SplitSource.
+func (m *Member) RecentSplits() []control.SplitStatus { return m.splits.Recent() }
+
 // RecordSplits remembers, for Status, the splits that ended between two successive topologies.
 func (m *Member) RecordSplits(before, after *topology.Topology) {
 	m.splits.Observe(before, after, m.srv.Clock.UnixMilli())

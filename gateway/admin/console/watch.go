@@ -102,7 +102,11 @@ func (w *watcher) run(ctx context.Context) {
 // publishEvents reports the changes between two topologies to the journal, the log and Sentinel subscribers. It also
 // moves the importer's events into the journal.
 func (w *watcher) publishEvents(before, after *topology.Topology) {
-	for _, e := range w.journal.Observe(after, w.srv.Clock.UnixMilli()) {
+	var splits []control.SplitStatus
+	if source, ok := w.srv.Membership.Cluster().(control.SplitSource); ok {
+		splits = source.RecentSplits()
+	}
+	for _, e := range w.journal.Observe(after, w.srv.Clock.UnixMilli(), splits...) {
 		if e.IsLoadBalancing() && after.Leader == after.Self {
 			w.cfg.Log.Warn("shards rebalanced", "detail", e.Message)
 		}

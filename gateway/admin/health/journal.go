@@ -48,8 +48,9 @@ type shardMove struct {
 	shard    int // the first shard in the group, shown if it is the only one
 }
 
-// Observe records and returns the events since the previous call. now is in Unix milliseconds.
-func (j *Journal) Observe(topo *topology.Topology, now int64) []Event {
+// Observe records and returns the events since the previous call. now is in Unix milliseconds. The details of a
+// split come from known if it is listed there, because topo no longer shows them once the child has moved.
+func (j *Journal) Observe(topo *topology.Topology, now int64, known ...control.SplitStatus) []Event {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	before := j.previous
@@ -81,9 +82,7 @@ func (j *Journal) Observe(topo *topology.Topology, now int64) []Event {
 		}
 	}
 	j.recordMoves(before, topo, now)
-	for _, split := range control.SplitsBetween(before, topo, now) {
-		j.add(Event{At: now, Message: DescribeSplit(&split, nil)})
-	}
+	j.recordSplits(control.SplitsBetween(before, topo, now), known)
 	if before.ReplicationFactor != topo.ReplicationFactor {
 		j.add(Event{At: now, Message: fmt.Sprintf("Replication factor changed to %d", topo.ReplicationFactor)})
 	}
@@ -128,6 +127,16 @@ func describeFailover(failover *topology.Failover) string {
 		summary += fmt.Sprintf(", which had been unresponsive for %.1f s", float64(failover.UnresponsiveMillis)/1000)
 	}
 	return summary
+}
+
+func (j *Journal) recordSplits(splits, known []control.SplitStatus) {
+	for _, split := range splits {
+		at, sameChild := split.At, func(s control.SplitStatus) bool { return s.NewShard == split.NewShard }
+		if i := slices.IndexFunc(known, sameChild); i >= 0 && !split.Aborted {
+			split = known[i]
+		}
+		j.add(Event{At: at, Message: DescribeSplit(&split, nil)})
+	}
 }
 
 // recordMoves records the shards that were moved or switched over between live nodes. It skips shards that failed over
