@@ -80,6 +80,16 @@ func crashTargetOfSplit(c *cluster) {
 	c.duringSplit(func(r splitRequest) { c.stopAndRestart([]*machine{r.target}, c.kill) })
 }
 
+// terminateTargetOfSplit stops the target gracefully, possibly before it has applied the commit.
+func terminateTargetOfSplit(c *cluster) {
+	if r, ok := c.chooseSplit(); ok {
+		c.request(r.target, r.command()...)
+		c.stall(r.target, CatalogWatcher, c.between(0, 1500*time.Millisecond))
+		time.Sleep(c.between(0, 200*time.Millisecond))
+		c.stopAndRestart([]*machine{r.target}, c.terminate)
+	}
+}
+
 // splitBehindStall splits shards while one node is slow to learn of it.
 func splitBehindStall(c *cluster) {
 	c.stall(c.shuffled()[0], CatalogWatcher, c.between(0, 1500*time.Millisecond))

@@ -215,6 +215,10 @@ var Scenarios = []*Scenario{
 		faults: []fault{moveHalvesBehindStall}, faultCount: 2,
 	},
 	{
+		Name: "splits-and-shutdowns", Nodes: []int{3}, ReplicationFactor: 2, Sync: "always",
+		faults: []fault{terminateTargetOfSplit}, faultCount: 2,
+	},
+	{
 		Name: "splits-and-blackouts", Nodes: []int{3}, ReplicationFactor: 2, Sync: "everysec", MayLoseLogTails: true,
 		faults: []fault{blackoutDuringSplit}, faultCount: 1,
 	},
