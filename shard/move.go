@@ -90,3 +90,13 @@ func (h *Handle) ImportChunk(chunk []byte, done func(complete bool, err error)) 
 
 // AbortImport cancels the import, if there is one, and drops its data.
 func (h *Handle) AbortImport() { h.runOrSend((*engine.Engine).AbortImport) }
+
+// LogMoveAborted makes the node's replicas drop what they have received of an incoming move. The catalog must have
+// aborted the move. AbortImport does not log, because a replica may be promoted with an import that this node drops.
+func (h *Handle) LogMoveAborted(move uint64) {
+	h.runOrSend(func(e *engine.Engine) {
+		if log := e.Changelog(); log != nil {
+			log.LogMoveAborted(move)
+		}
+	})
+}

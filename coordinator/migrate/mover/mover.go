@@ -145,6 +145,9 @@ func (m *mover) logger() (log *slog.Logger, subject string) {
 // finish logs the outcome of the current move and clears its state.
 func (m *mover) finish(current topology.Assignment) {
 	outcome := migrate.OutcomeOf(m.initial, current)
+	if m.target != nil && outcome == migrate.Aborted {
+		m.handle.LogMoveAborted(m.initial.MoveID)
+	}
 	log, subject := m.logger()
 	log = log.With("outcome", outcome.String(), "duration", time.Since(m.startedAt))
 	if s := m.source; s != nil {

@@ -37,6 +37,8 @@ const (
 	MoveData
 	// MoveFinished records that all data of a move has arrived. The part's epoch field holds the move number.
 	MoveFinished
+	// MoveAborted records that the latest move will never commit. The part's epoch field holds the move number.
+	MoveAborted
 	numKinds
 )
 

@@ -118,6 +118,11 @@ func (s *Shard) LogMoveData(move uint64, now int64, ops []byte) {
 	s.log.write(MoveData, []Part{{Shard: s.number, Epoch: move, Time: now, Operations: ops}})
 }
 
+// LogMoveAborted logs that the data of the move is no longer needed.
+func (s *Shard) LogMoveAborted(move uint64) {
+	s.log.write(MoveAborted, []Part{{Shard: s.number, Epoch: move}})
+}
+
 // LogMoveFinished logs that all data of the move has arrived.
 func (s *Shard) LogMoveFinished(move uint64) {
 	s.log.write(MoveFinished, []Part{{Shard: s.number, Epoch: move}})

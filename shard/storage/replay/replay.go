@@ -339,6 +339,9 @@ func (r *Replay) applyPart(kind changelog.Kind, p *changelog.Part, position uint
 		if s.arriving != nil {
 			s.finishedMove = p.Epoch
 		}
+	case changelog.MoveAborted:
+		r.drop(p.Shard, &s.arriving)
+		s.finishedMove = 0
 	}
 	return nil
 }
