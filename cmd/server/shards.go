@@ -166,6 +166,7 @@ func (n *Node) followCatalog(m *memberParts, libraries *functions.Store) {
 		TopologyChanged: n.ApplyTopology,
 		Suspect:         n.peers.Suspect,
 		LeaseChanged:    n.Server.RenewLease,
+		MaxMemory:       func() int64 { return n.Coordinator.Shards.Config().MaxMemory },
 		Loads:           m.ShardLoads,
 		Moves:           m.MoveProgress,
 		RecoveryPoint:   m.recovery.Node().Handle,

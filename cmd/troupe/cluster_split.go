@@ -57,7 +57,8 @@ func awaitSplit(ctx context.Context, node *nodeClient, shard int, earlier []cont
 	for seenAt := time.Now(); time.Since(seenAt) < splitVisibleTimeout; {
 		st, err := node.status()
 		if err != nil {
-			return p.finish(fmt.Errorf("the split has begun, but its outcome is unknown: %w", err))
+			return p.finish(fmt.Errorf("the split has begun, but its outcome is unknown; see "+
+				"`troupe cluster status` before you split the shard again: %w", err))
 		}
 		for _, s := range st.Splits {
 			if s.Shard == shard && !slices.Contains(earlier, s) {

@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"math"
 	"slices"
 	"strconv"
 
@@ -28,7 +29,10 @@ type ShardLoad struct {
 
 // Loads holds the latest load reports for all shards, on the leader. The zero value is empty. Loads are not part of the
 // replicated state, because they go out of date quickly.
-type Loads struct{ shards []loadReport }
+type Loads struct {
+	shards    []loadReport
+	maxMemory map[topology.MemberNumber]int64 // in bytes
+}
 
 type loadReport struct {
 	ShardLoad
@@ -52,6 +56,28 @@ func (l *Loads) Report(s *State, id string, incarnation uint64, loads []ShardLoa
 			l.shards[load.Shard] = loadReport{load, m.Number, incarnation, s.shards[load.Shard].Assignment}
 		}
 	}
+}
+
+// ReportMaxMemory records a member's maxmemory in bytes, which may come from its own flags. Zero means no limit.
+func (l *Loads) ReportMaxMemory(n topology.MemberNumber, bytes int64) {
+	if l.maxMemory == nil {
+		l.maxMemory = map[topology.MemberNumber]int64{}
+	}
+	l.maxMemory[n] = bytes
+}
+
+// limit returns a member's maxmemory in LoadUnits. Unless the cluster has that setting, only splits are limited,
+// because refusing a move can keep a node from draining.
+func (l *Loads) limit(s *State, m *Member, forSplit bool) int64 {
+	text, set := s.Setting("maxmemory")
+	bytes, _ := strconv.ParseInt(text, 10, 64) // validated by CONFIG SET
+	if !set && forSplit && l != nil {
+		bytes = l.maxMemory[m.Number]
+	}
+	if bytes <= 0 {
+		return math.MaxInt64
+	}
+	return bytes / LoadUnit
 }
 
 // Load returns a shard's load, or 0 if it is unknown.
@@ -82,11 +108,6 @@ func (l *Loads) current(s *State, shard int) (load ShardLoad, ok bool) {
 // moving to the member count too. If splitAt is not 0, only the slots from there onward must fit. They need room even
 // on the shard's own primary, which holds them twice until the split commits.
 func (l *Loads) fits(s *State, shard, splitAt int, target *Member) bool {
-	text, _ := s.Setting("maxmemory")
-	limit, err := strconv.ParseInt(text, 10, 64)
-	if err != nil || limit <= 0 {
-		return true
-	}
 	load := l.movingLoad(s, shard, splitAt)
 	for i := range s.shards {
 		if s.shards[i].Primary == target.Number {
@@ -96,12 +117,12 @@ func (l *Loads) fits(s *State, shard, splitAt int, target *Member) bool {
 			load += l.movingLoad(s, i, s.shards[i].SplitAt)
 		}
 	}
-	return load <= limit/LoadUnit && (splitAt == 0 || l.childFits(s, shard, splitAt, target, limit/LoadUnit))
+	return load <= l.limit(s, target, splitAt != 0) && (splitAt == 0 || l.childFits(s, shard, splitAt, target))
 }
 
-// childFits reports whether the members that gain data in a split stay within limit, which is in LoadUnits and covers
+// childFits reports whether the members that gain data in a split stay within their maxmemory, which covers
 // their replicas too. They are the target and its replicas, unless they already hold the parent.
-func (l *Loads) childFits(s *State, parent, splitAt int, target *Member, limit int64) bool {
+func (l *Loads) childFits(s *State, parent, splitAt int, target *Member) bool {
 	holds := func(m, primary *Member) bool {
 		return m.Number == primary.Number || primary.HasInSyncReplica(&m.Member)
 	}
@@ -115,7 +136,7 @@ func (l *Loads) childFits(s *State, parent, splitAt int, target *Member, limit i
 				load += l.Load(i)
 			}
 		}
-		return load > limit
+		return load > l.limit(s, m, true)
 	}) == nil
 }
 

@@ -145,8 +145,10 @@ func TestSplitNeedsMemoryBesideReplicas(t *testing.T) {
 	s, apply := bootstrapped(t, 2, "a", "b", "c")
 	apply(NewMoveCommit(1, apply(NewMoveBegin(1, 1, id("b"))).Move))
 	addReplicas(t, s, apply, "ab bc ca")
-	apply(NewSettings("maxmemory", fmt.Sprint(100*LoadUnit)))
 	var loads Loads
+	for _, m := range s.Members() {
+		loads.ReportMaxMemory(m.Number, 100*LoadUnit)
+	}
 	loads.Report(s, id("a"), 1, []ShardLoad{{Load: 40}})
 	loads.Report(s, id("b"), 1, []ShardLoad{{Shard: 1, Load: 90}})
 	for target, want := range map[string]bool{"a": false, "c": true} {

@@ -76,7 +76,7 @@ func (hs *heartbeatSender) send(seq uint64, stalled bool) {
 	}
 	h := heartbeat{seq: seq, maxClusterVersion: catalog.ClusterVersion}
 	if hooks := hs.self.hooks.Load(); hooks != nil {
-		h.loads, h.moves = hooks.Loads(), hooks.Moves()
+		h.loads, h.moves, h.maxMemory = hooks.Loads(), hooks.Moves(), hooks.MaxMemory()
 		h.stall = Stall{Description: hooks.Stall().Description, TimedOut: stalled}
 	}
 	if stalled {

@@ -3,6 +3,7 @@ package cluster
 import (
 	"encoding/binary"
 	"errors"
+	"math"
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/actors/transport"
@@ -118,6 +119,7 @@ func (d *decoder) finish() error {
 // heartbeat is a node's lease request and status report.
 type heartbeat struct {
 	seq               uint64
+	maxMemory         int64
 	loads             []catalog.ShardLoad
 	moves             []Move
 	maxClusterVersion uint32 // the sender's catalog.ClusterVersion
@@ -126,6 +128,7 @@ type heartbeat struct {
 
 func (h *heartbeat) encode() []byte {
 	b := appendBool(appendStallText(binary.AppendUvarint(nil, h.seq), h.stall.Description), h.stall.TimedOut)
+	b = binary.AppendUvarint(b, uint64(h.maxMemory))
 	b = binary.AppendUvarint(b, uint64(len(h.loads)))
 	for _, l := range h.loads {
 		for _, v := range []int64{
@@ -142,6 +145,7 @@ func parseHeartbeat(b []byte) (h heartbeat, err error) {
 	d := decoder{b: b}
 	h.seq = d.uint()
 	h.stall = Stall{Description: d.text(maxStallText), TimedOut: d.intBelow(2) == 1}
+	h.maxMemory = int64(min(d.uint(), math.MaxInt64))
 	for range d.intBelow(catalog.MaxShards + 1) {
 		h.loads = append(h.loads, catalog.ShardLoad{
 			Shard: d.intBelow(catalog.MaxShards), Keys: d.count(), Load: d.count(), OpsPerSec: d.count(),

@@ -132,6 +132,8 @@ type Hooks struct {
 	Suspect func(n topology.MemberNumber, suspected bool)
 	// LeaseChanged receives the time until which the node may serve its shards, as measured by Clock.Elapsed.
 	LeaseChanged func(until time.Duration)
+	// MaxMemory returns this node's maxmemory in bytes, or 0 if it has no limit.
+	MaxMemory func() int64
 	// Loads returns the loads of this node's shards, and Moves returns the progress of its outgoing shard moves.
 	Loads func() []catalog.ShardLoad
 	Moves func() []Move
@@ -168,6 +170,9 @@ func (h *Hooks) setDefaults() {
 	}
 	if h.LeaseChanged == nil {
 		h.LeaseChanged = func(time.Duration) {}
+	}
+	if h.MaxMemory == nil {
+		h.MaxMemory = func() int64 { return 0 }
 	}
 	if h.Loads == nil {
 		h.Loads = func() []catalog.ShardLoad { return nil }

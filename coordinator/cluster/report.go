@@ -84,6 +84,7 @@ func (rs *reports) record(s *catalog.State, from transport.From, h *heartbeat) {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
 	rs.loads.Report(s, from.ID, from.Incarnation, h.loads)
+	rs.loads.ReportMaxMemory(m.Number, h.maxMemory)
 	if len(rs.heartbeats) > len(s.Members())+topology.MaxMembers {
 		maps.DeleteFunc(rs.heartbeats, func(id string, _ lastHeartbeat) bool { return s.ByID(id) == nil })
 	}
