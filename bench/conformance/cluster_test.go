@@ -28,9 +28,9 @@ func clusterFiles(t *testing.T) []*File {
 }
 
 // startRedisCluster starts a single-node Redis Cluster that serves all slots.
-func startRedisCluster(t *testing.T) string {
+func startRedisCluster(t *testing.T, start startFunc) string {
 	t.Helper()
-	addr := target.StartRedis(t, "--cluster-enabled", "yes", "--cluster-announce-ip", "127.0.0.1").Addr
+	addr := start(t, "--cluster-enabled", "yes", "--cluster-announce-ip", "127.0.0.1").Addr
 	c, err := client.Dial(addr, replyTimeout)
 	if err != nil {
 		t.Fatal(err)
@@ -66,12 +66,5 @@ func TestTargetEqualsClusterGolden(t *testing.T) {
 
 func TestClusterGoldenEqualsLiveRedis(t *testing.T) {
 	slowtest.Skip(t)
-	addr := startRedisCluster(t)
-	if !*rewrite {
-		Run(t, NewPool(addr), clusterFiles(t))
-		return
-	}
-	if err := Record(addr, clusterFiles(t)); err != nil {
-		t.Fatal(err)
-	}
+	checkGoldenFiles(t, clusterFiles(t), 1, startRedisCluster)
 }

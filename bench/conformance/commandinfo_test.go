@@ -12,17 +12,16 @@ import (
 	"github.com/troupedb/troupe/gateway/client"
 )
 
-var commandInfoGolden = filepath.Join(testdata, "command_info.golden")
+// commandInfoGolden returns the path of the file that holds the COMMAND table of a release of Redis.
+func commandInfoGolden(version string) string {
+	return filepath.Join(testdata, "command_info_"+version+".golden")
+}
 
 // allowedInfoDifferences maps each command whose COMMAND INFO may differ from Redis's to the reason. Subcommands are
 // written as "config|get". An entry that no longer differs fails the test, so that the list cannot go stale.
 var allowedInfoDifferences = map[string]string{
-	"client|no-touch":         "added in Redis 7.2",
 	"waitaof":                 "added in Redis 7.2",
-	"client|setinfo":          "added in Redis 7.2",
-	"hotkeys":                 "added in Redis 8.6",
 	"hotkeys|get":             "added in Redis 8.6",
-	"hotkeys|help":            "added in Redis 8.6",
 	"hotkeys|reset":           "added in Redis 8.6",
 	"hotkeys|start":           "added in Redis 8.6",
 	"hotkeys|stop":            "added in Redis 8.6",
@@ -151,24 +150,23 @@ func fetchCommandSpecs(t *testing.T, addr string) map[string]commandSpec {
 	return specs
 }
 
-func formatSpecs(specs map[string]commandSpec) string {
+func formatSpecs(version string, specs map[string]commandSpec) string {
 	names := make([]string, 0, len(specs))
 	for name := range specs {
 		names = append(names, name)
 	}
 	sort.Strings(names)
 	var b strings.Builder
-	b.WriteString("# COMMAND of redis-server " + target.RedisVersion +
-		", recorded by: go test ./bench/conformance -rewrite\n")
+	b.WriteString("# COMMAND of redis-server " + version + ", recorded by: go test ./bench/conformance -rewrite\n")
 	for _, name := range names {
 		b.WriteString(name + "\n" + specs[name].text)
 	}
 	return b.String()
 }
 
-func readCommandGolden(t *testing.T) map[string]string {
+func readCommandGolden(t *testing.T, version string) map[string]string {
 	t.Helper()
-	src, err := os.ReadFile(commandInfoGolden)
+	src, err := os.ReadFile(commandInfoGolden(version))
 	if err != nil {
 		t.Fatalf("%v (record it with -rewrite)", err)
 	}
@@ -191,7 +189,7 @@ func TestCommandInfoEqualsGolden(t *testing.T) {
 	if *rewrite {
 		t.Skip("skipped with -rewrite")
 	}
-	want := readCommandGolden(t)
+	old, want := readCommandGolden(t, target.RedisVersion), readCommandGolden(t, target.Redis8Version)
 	got := fetchCommandSpecs(t, <-configurations[0].targets(t, 1))
 	for name, spec := range got {
 		expected, known := want[name]
@@ -199,7 +197,7 @@ func TestCommandInfoEqualsGolden(t *testing.T) {
 		switch {
 		case allowed && known && spec.text == expected:
 			t.Errorf("%s no longer differs (%s): remove it from allowedInfoDifferences", name, reason)
-		case allowed:
+		case allowed, spec.text == old[name]:
 		case !known:
 			t.Errorf("%s: Redis has no such command", name)
 		case spec.text != expected:
@@ -209,19 +207,23 @@ func TestCommandInfoEqualsGolden(t *testing.T) {
 }
 
 func TestCommandGoldenEqualsLiveRedis(t *testing.T) {
-	redis := target.StartRedis(t, configurations[0].redisArgs...)
-	live := formatSpecs(fetchCommandSpecs(t, redis.Addr))
-	if *rewrite {
-		if err := os.WriteFile(commandInfoGolden, []byte(live), 0o644); err != nil {
-			t.Fatal(err)
-		}
-		return
-	}
-	recorded, err := os.ReadFile(commandInfoGolden)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if live != string(recorded) {
-		t.Errorf("%s is stale: record it with -rewrite", commandInfoGolden)
+	for version, start := range oracles {
+		t.Run(version, func(t *testing.T) {
+			path := commandInfoGolden(version)
+			live := formatSpecs(version, fetchCommandSpecs(t, start(t, configurations[0].redisArgs...).Addr))
+			if *rewrite {
+				if err := os.WriteFile(path, []byte(live), 0o644); err != nil {
+					t.Fatal(err)
+				}
+				return
+			}
+			recorded, err := os.ReadFile(path)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if live != string(recorded) {
+				t.Errorf("%s is stale: record it with -rewrite", path)
+			}
+		})
 	}
 }

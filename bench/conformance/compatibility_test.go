@@ -39,7 +39,7 @@ func TestCompatibilityPageListsCommands(t *testing.T) {
 	if !found || !foundEnd {
 		t.Fatalf("%s has no markers for the command list", path)
 	}
-	want := listCommands(grammar, readCommandGolden(t))
+	want := listCommands(grammar, readCommandGolden(t, target.RedisVersion))
 	if want == listed {
 		return
 	}

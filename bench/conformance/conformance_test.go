@@ -127,19 +127,48 @@ func TestGoldenEqualsLiveRedis(t *testing.T) {
 	slowtest.Skip(t)
 	for _, c := range configurations {
 		t.Run(c.name, func(t *testing.T) {
-			files := c.files(t)
+			checkGoldenFiles(t, c.files(t), c.servers, func(t *testing.T, start startFunc) string {
+				return start(t, c.redisArgs...).Addr
+			})
+		})
+	}
+}
+
+// A startFunc starts one release of redis-server with the given arguments.
+type startFunc func(t testing.TB, args ...string) *target.Server
+
+// oracles maps each release of Redis that golden files are recorded from to the function that starts it.
+var oracles = map[string]startFunc{target.RedisVersion: target.StartRedis, target.Redis8Version: target.StartRedis8}
+
+// checkGoldenFiles compares each golden file with the release of Redis that it was recorded from, on the given number
+// of servers. With -rewrite it records the files instead. setUp starts one server and returns its address.
+func checkGoldenFiles(t *testing.T, all []*File, servers int, setUp func(*testing.T, startFunc) string) {
+	for version, start := range oracles {
+		files := slices.DeleteFunc(slices.Clone(all), func(f *File) bool { return oracleVersion(f) != version })
+		if len(files) == 0 {
+			continue
+		}
+		t.Run(version, func(t *testing.T) {
+			addrs := []string{setUp(t, start)}
 			if *rewrite {
-				redis := target.StartRedis(t, c.redisArgs...)
-				if err := Record(redis.Addr, files); err != nil {
-					t.Fatal(err)
-				}
+				recordFiles(t, addrs[0], files)
 				return
 			}
-			var addrs []string
-			for range c.servers {
-				addrs = append(addrs, target.StartRedis(t, c.redisArgs...).Addr)
+			for len(addrs) < servers {
+				addrs = append(addrs, setUp(t, start))
 			}
 			Run(t, NewPool(addrs...), files)
+		})
+	}
+}
+
+// recordFiles records each file in a subtest of its own, so that -run can select it.
+func recordFiles(t *testing.T, addr string, files []*File) {
+	for _, f := range files {
+		t.Run(f.Group+"/"+f.Name, func(t *testing.T) {
+			if err := Record(addr, []*File{f}); err != nil {
+				t.Fatal(err)
+			}
 		})
 	}
 }

@@ -1,18 +1,23 @@
-// Package conformance compares Troupe's replies, byte for byte, with those of redis-server 7.0.15.
+// Package conformance compares Troupe's replies, byte for byte, with those of redis-server.
 //
 // Each testdata/<group>/<command>.case file contains named cases, which are scripts of commands on one or more
 // connections. The <command>.golden file next to it contains the replies of redis-server. Golden files are never edited
 // by hand. To record them from an installed redis-server, run:
 //
 //	go test ./bench/conformance -rewrite
+//	go test ./bench/conformance -rewrite -run GoldenEqualsLiveRedis/debug/8.8.0/string/get    # one file
+//
+// The oracle is changing from Redis 7.0.15, which is found on PATH, to Redis 8.8.0, which TROUPE_REDIS8_SERVER names.
+// The first line of a golden file says which of them it is recorded from. A new golden file is recorded from Redis 8.8,
+// so deleting an old one and recording it again switches it.
 //
 // A normal run compares a Troupe process with the golden files. If redis-server is installed, it also compares the
 // golden files with the live server so that they cannot go stale; set TROUPE_REQUIRE_REDIS=1 to fail if it is missing.
 // Set TROUPE_TARGET=host:port to test a running server instead of a new Troupe process.
 //
 // Servers run with Redis's default configuration and DEBUG enabled, except in the "defaults" group, which sets nothing.
-// testdata/command_info.golden contains Redis's full COMMAND table, and every command that the target lists is checked
-// against it.
+// testdata/command_info_*.golden contain the full COMMAND table of each release, and every command that the target
+// lists must match one of them.
 //
 // Every case runs once in RESP2 and once in RESP3, on new connections, after FLUSHALL, SCRIPT FLUSH and FUNCTION FLUSH.
 //

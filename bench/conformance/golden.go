@@ -17,14 +17,26 @@ type transcript struct {
 // goldenPath returns the path of the golden file for f.
 func goldenPath(f *File) string { return strings.TrimSuffix(f.Path, ".case") + ".golden" }
 
-const goldenHeader = "# Recorded from redis-server " + target.RedisVersion +
-	" by: go test ./bench/conformance -rewrite\n" +
-	"# Answers that differ between protocols are marked 2 and 3.\n"
+// goldenHeader returns the first lines of a golden file that is recorded from the given release of Redis.
+func goldenHeader(version string) string {
+	return "# Recorded from redis-server " + version + " by: go test ./bench/conformance -rewrite\n" +
+		"# Answers that differ between protocols are marked 2 and 3.\n"
+}
+
+// oracleVersion returns the release of Redis that f's golden file is recorded from. That is Redis 8.8, unless a golden
+// file from Redis 7.0 exists.
+func oracleVersion(f *File) string {
+	src, err := os.ReadFile(goldenPath(f))
+	if err == nil && strings.HasPrefix(string(src), goldenHeader(target.RedisVersion)) {
+		return target.RedisVersion
+	}
+	return target.Redis8Version
+}
 
 // writeGolden writes the transcripts of f's cases to its golden file, in case order.
 func writeGolden(f *File, got map[string]*transcript) error {
 	var b strings.Builder
-	b.WriteString(goldenHeader)
+	b.WriteString(goldenHeader(oracleVersion(f)))
 	for _, c := range f.Cases {
 		fmt.Fprintf(&b, "\n=== %s\n", c.Name)
 		t := got[c.Name]

@@ -10,8 +10,11 @@ import (
 	"github.com/troupedb/troupe/bench/redistest"
 )
 
-// RedisVersion is the Redis release used for golden files and live comparisons.
-const RedisVersion = "7.0.15"
+// The releases of Redis that golden files and live comparisons use. The tests are moving from the first to the second.
+const (
+	RedisVersion  = "7.0.15"
+	Redis8Version = "8.8.0"
+)
 
 // StartRedis runs redis-server without persistence on a free loopback port, with args appended to its command line. If
 // RedisVersion is not installed, it skips or fails the test; see redistest.Require.
