@@ -5,17 +5,12 @@ import (
 
 	"github.com/troupedb/troupe/shard/admin"
 	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/types"
 	"github.com/troupedb/troupe/shard/types/bitmap"
 	"github.com/troupedb/troupe/shard/types/generic"
 	"github.com/troupedb/troupe/shard/types/geo"
-	"github.com/troupedb/troupe/shard/types/hash"
 	"github.com/troupedb/troupe/shard/types/hyperloglog"
-	"github.com/troupedb/troupe/shard/types/list"
-	"github.com/troupedb/troupe/shard/types/set"
 	"github.com/troupedb/troupe/shard/types/sort"
-	"github.com/troupedb/troupe/shard/types/str"
-	"github.com/troupedb/troupe/shard/types/stream"
-	"github.com/troupedb/troupe/shard/types/zset"
 )
 
 // Commands returns all commands that operate on one key or on one whole shard.
@@ -25,14 +20,11 @@ func Commands() []engine.Command {
 		bitmap.Commands,
 		generic.Commands(Makers()),
 		geo.Commands,
-		hash.Commands,
 		hyperloglog.Commands,
-		list.Commands,
-		set.Commands,
 		sort.Commands,
-		str.Commands,
-		stream.Commands,
-		zset.Commands,
 	)
+	for _, t := range types.All() {
+		all = append(all, t.Commands...)
+	}
 	return append(all, engine.NewReadSliceCommand(all))
 }

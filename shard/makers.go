@@ -2,22 +2,16 @@ package shard
 
 import (
 	"github.com/troupedb/troupe/shard/keyspace"
-	"github.com/troupedb/troupe/shard/types/hash"
-	"github.com/troupedb/troupe/shard/types/list"
-	"github.com/troupedb/troupe/shard/types/set"
-	"github.com/troupedb/troupe/shard/types/stream"
-	"github.com/troupedb/troupe/shard/types/zset"
+	"github.com/troupedb/troupe/shard/types"
 )
 
 // Makers returns a constructor for each collection type. They are used to rebuild values during an import.
 func Makers() *keyspace.Makers {
-	return &keyspace.Makers{
-		keyspace.Hash:      hash.Maker(),
-		keyspace.List:      list.Maker(),
-		keyspace.Set:       set.Maker(),
-		keyspace.SortedSet: zset.Maker(),
-		keyspace.Stream:    stream.Maker(),
+	var all keyspace.Makers
+	for kind, t := range types.All() {
+		all[kind] = t.Maker
 	}
+	return &all
 }
 
 var makers = Makers()

@@ -309,7 +309,7 @@ func (r *streamRead) clientError(t *saga.Tx, key, text []byte) reply.Error {
 	errReply := reply.Error(text)
 	if t.Call.Resumed != nil && r.group != nil {
 		errReply = stream.ErrKeyDeleted
-		if v, _ := reply.Parse(t.DoOne(t.Find("type"), nil, key)); string(v.Bulk) == keyspace.Stream.String() {
+		if v, _ := reply.Parse(t.DoOne(t.Find("type"), nil, key)); string(v.Bulk) == stream.Type.Name {
 			errReply = stream.ErrGroupDeleted
 		}
 	}

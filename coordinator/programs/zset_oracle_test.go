@@ -10,6 +10,7 @@ import (
 	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/slot"
+	"github.com/troupedb/troupe/shard/types/zset"
 )
 
 // zsetGrammar generates random sorted set commands, most of them valid.
@@ -279,5 +280,5 @@ func (n *zsetNode) encoding(key string) string {
 	case ks.Kind(r) == keyspace.String:
 		return "embstr"
 	}
-	return ks.Encoding(r)
+	return zset.Type.Encoding(ks, r)
 }

@@ -175,7 +175,7 @@ func (h *Harness) describe(r data.Ref) string {
 	if o := ks.Object(r); o != nil {
 		return fmt.Sprintf("%q %v %s %d %d elements", key, o.Kind(), o.Encoding(), expiry, o.Len())
 	}
-	return fmt.Sprintf("%q %v %s %d %q", key, ks.Kind(r), ks.Encoding(r), expiry, ks.Arena.Val(r))
+	return fmt.Sprintf("%q %v %d %q", key, ks.Kind(r), expiry, ks.Arena.Val(r))
 }
 
 func (h *Harness) resolve(args [][]byte) (*command.Info, reply.Error) {

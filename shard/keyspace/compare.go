@@ -24,7 +24,7 @@ func (ks *Keyspace) Difference(other *Keyspace, k *Key, limit int) string {
 		return fmt.Sprintf("key %d %q: tag is %#x, but %#x in the copy",
 			k.DB, k.Name, ks.Arena.Tag(a), other.Arena.Tag(b))
 	case ks.length(a) != other.length(b), ks.length(a) <= limit && !ks.sameValue(other, a, b):
-		return fmt.Sprintf("key %d %q: the %v differs in the copy", k.DB, k.Name, ks.Kind(a))
+		return fmt.Sprintf("key %d %q: the value differs in the copy", k.DB, k.Name)
 	}
 	return ""
 }

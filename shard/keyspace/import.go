@@ -212,7 +212,7 @@ func formOf(t byte) (a attributes, ok bool) {
 	if a.kind == String {
 		return a, a.form <= Edited
 	}
-	return a, a.kind <= Stream && a.form <= formElements
+	return a, a.form <= formElements
 }
 
 // pendingPut is an opPut that has been read but not applied yet.

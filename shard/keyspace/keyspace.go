@@ -16,7 +16,8 @@ const Databases = 16
 // Kind is the type of a value.
 type Kind byte
 
-// The kinds. Their values are encoded in operations, and so must never change.
+// The kinds that several packages use. Any other data type declares its kind in its own package; see package types. The
+// values are encoded in operations, and so must never change.
 const (
 	String Kind = iota
 	List
@@ -26,10 +27,8 @@ const (
 	Stream
 )
 
-// kindNames holds the replies of the TYPE command.
-var kindNames = [...]string{"string", "list", "set", "zset", "hash", "stream"}
-
-func (k Kind) String() string { return kindNames[k] }
+// MaxKinds is the number of kinds that a record's tag can distinguish.
+const MaxKinds = 1 << kindBits
 
 // String encodings, which are stored in a record's tag. Small collections are also tagged Raw. Large values have the
 // separate encoding named linked.

@@ -78,8 +78,8 @@ type Maker struct {
 	List  func(fill int) ListObject
 }
 
-// Makers holds the Maker for each Kind except String.
-type Makers [Stream + 1]Maker
+// Makers holds the Maker for each Kind except String. The Maker of an unknown kind is zero, and rejects every value.
+type Makers [MaxKinds]Maker
 
 // NewReplacement returns an empty keyspace with the same slots and settings as ks, for use as its replacement. The new
 // keyspace's time is not set.

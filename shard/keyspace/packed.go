@@ -16,11 +16,6 @@ const linked = Edited + 1
 // objectNumberBytes is the size of an Object's number in a record.
 const objectNumberBytes = 4
 
-// packedEncodings holds the names that OBJECT ENCODING reports for small collections.
-var packedEncodings = [...]string{
-	List: "quicklist", Set: "intset", SortedSet: "listpack", Hash: "listpack", Stream: "stream",
-}
-
 func (ks *Keyspace) isLinked(r data.Ref) bool { return ks.Arena.Tag(r)>>kindBits == linked }
 
 // IsPacked reports whether the value in record r is a small collection. If so, Arena.Val returns its bytes.
@@ -88,14 +83,6 @@ func (ks *Keyspace) ConvertToObject(k *Key, r data.Ref, o Object) data.Ref {
 	ks.updateRef(k, r, newRef, volatile)
 	binary.LittleEndian.PutUint32(ks.Arena.Val(newRef), ks.addObject(o, newRef))
 	return newRef
-}
-
-// Encoding returns the name that OBJECT ENCODING reports for the collection in record r.
-func (ks *Keyspace) Encoding(r data.Ref) string {
-	if ks.isLinked(r) {
-		return ks.Object(r).Encoding()
-	}
-	return packedEncodings[ks.Kind(r)]
 }
 
 // MemBytes returns the memory used by record r and its value, in bytes.

@@ -37,7 +37,7 @@ func TestShadow(t *testing.T) {
 		t.Fatal(diffs)
 	}
 	h.Engine.KS.Arena.Val(h.Record("s"))[0] = '9'
-	if h.Do("GET s"); len(diffs) != 1 || !strings.Contains(diffs[0], `"s": the string differs`) {
+	if h.Do("GET s"); len(diffs) != 1 || !strings.Contains(diffs[0], `"s": the value differs`) {
 		t.Errorf("differences after an unreported change: %q", diffs)
 	}
 }

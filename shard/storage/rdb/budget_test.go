@@ -2,6 +2,7 @@ package rdb
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"slices"
 	"strings"
@@ -11,13 +12,32 @@ import (
 	"github.com/troupedb/troupe/shard/data/listpack"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
-	"github.com/troupedb/troupe/shard/types/stream"
+	"github.com/troupedb/troupe/shard/storage/rdb/codec"
 )
+
+// The parts of the format that these tests use.
+const (
+	typeString, typeList, typeSet, typeHash, typeSortedSet, typeStream, typeStream2 = 0, 1, 2, 4, 5, 15, 19
+
+	entrySameFields = 2
+	markerLZF       = 0xC3
+)
+
+func appendNumbers(dst []byte, numbers ...uint64) []byte {
+	for _, n := range numbers {
+		dst = codec.AppendLength(dst, n)
+	}
+	return dst
+}
+
+func appendID(dst []byte, ms, seq int) []byte {
+	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(dst, uint64(ms)), uint64(seq))
+}
 
 // craftStream returns an encoded stream in which every entry has the given fields with empty values.
 func craftStream(nodes, entries int, fields ...[]byte) []byte {
-	var e Encoder
-	value := appendLength([]byte{typeStream}, uint64(nodes))
+	var e codec.Encoder
+	value := appendNumbers([]byte{typeStream}, uint64(nodes))
 	for i := range nodes {
 		p := listpack.Init(nil).AppendInt(int64(entries)).AppendInt(0).AppendInt(int64(len(fields)))
 		for _, name := range fields {
@@ -31,7 +51,7 @@ func craftStream(nodes, entries int, fields ...[]byte) []byte {
 			}
 			p = p.AppendInt(int64(len(fields) + 3))
 		}
-		value = e.text(e.text(value, appendID(nil, stream.ID{Ms: uint64(i + 1)})), p)
+		value = e.Text(e.Text(value, appendID(nil, i+1, 0)), p)
 	}
 	return appendNumbers(value, uint64(nodes*entries), uint64(nodes), uint64(entries), 0)
 }
@@ -39,18 +59,18 @@ func craftStream(nodes, entries int, fields ...[]byte) []byte {
 // craftPendingStream returns an encoded stream with one group. Each pending entry repeats the group's name when it is
 // decoded.
 func craftPendingStream(name []byte, pending int) []byte {
-	w := groupWriter{e: &Encoder{}, dst: appendNumbers([]byte{typeStream2}, 0, 0, 1, 1, 0, 0, 0, 0, 0)}
-	w.Count(1)
-	w.Group(string(name), stream.ID{}, 0, pending)
+	var e codec.Encoder
+	value := e.Text(appendNumbers([]byte{typeStream2}, 0, 0, 1, 1, 0, 0, 0, 0, 0, 1), name)
+	value = appendNumbers(value, 0, 0, 0, uint64(pending))
 	for i := range pending {
-		w.Pending(stream.ID{Seq: uint64(i + 1)}, 1, 1)
+		value = appendNumbers(binary.LittleEndian.AppendUint64(appendID(value, 0, i+1), 1), 1)
 	}
-	w.Consumers(1)
-	w.Consumer("c", 1, pending)
+	value = binary.LittleEndian.AppendUint64(e.Text(appendNumbers(value, 1), []byte("c")), 1)
+	value = appendNumbers(value, uint64(pending))
 	for i := range pending {
-		w.ConsumerPending(stream.ID{Seq: uint64(i + 1)})
+		value = appendID(value, 0, i+1)
 	}
-	return w.dst
+	return value
 }
 
 // TestOneBudgetPerValue verifies that the size limit applies to a value as a whole, even if each of its parts is small.
@@ -58,33 +78,35 @@ func TestOneBudgetPerValue(t *testing.T) {
 	slowtest.Skip(t)
 	const limit = 2 << 20
 	collection := func(kind byte, texts int) []byte {
-		var e Encoder
-		value := appendLength([]byte{kind}, 40)
+		var e codec.Encoder
+		value := appendNumbers([]byte{kind}, 40)
 		for i := range 40 * texts {
-			value = e.text(value, bytes.Repeat([]byte{byte(i)}, 100_000))
+			value = e.Text(value, bytes.Repeat([]byte{byte(i)}, 100_000))
 			if kind == typeSortedSet {
 				value = append(value, make([]byte, 8)...)
 			}
 		}
 		return value
 	}
-	packed := new(compressor).append(nil, make([]byte, 2*limit), 0)
+	// In LZF, this is one literal zero followed by repeated references to the previous 264 bytes.
+	const references = 2 * limit / 264
+	packed := append([]byte{0, 0}, bytes.Repeat([]byte{0xE0, 0xFF, 0}, references)...)
 	longName := bytes.Repeat([]byte("n"), 10_000)
 	for name, c := range map[string]struct {
 		value []byte
 		limit int64
 		want  error
 	}{
-		"string": {append(appendNumbers([]byte{typeString, special | textLZF}, uint64(len(packed)),
-			2*limit), packed...), limit, ErrTooLarge},
+		"string": {append(appendNumbers([]byte{typeString, markerLZF}, uint64(len(packed)),
+			1+264*references), packed...), limit, ErrTooLarge},
 		"list":                {collection(typeList, 1), limit, ErrTooLarge},
 		"set":                 {collection(typeSet, 1), limit, ErrTooLarge},
 		"hash":                {collection(typeHash, 2), limit, ErrTooLarge},
 		"sorted set":          {collection(typeSortedSet, 1), limit, ErrTooLarge},
 		"stream":              {craftStream(250, 100, longName), limit, ErrTooLarge},
 		"many fields":         {craftStream(1, 1, make([][]byte, 100_000)...), limit, ErrTooLarge},
-		"stream, no limit":    {craftStream(250, 100, longName), 0, errExpansion},
-		"pending, no limit":   {craftPendingStream(bytes.Repeat(longName, 10), 1000), 0, errExpansion},
+		"stream, no limit":    {craftStream(250, 100, longName), 0, codec.ErrExpansion},
+		"pending, no limit":   {craftPendingStream(bytes.Repeat(longName, 10), 1000), 0, codec.ErrExpansion},
 		"list, no limit":      {collection(typeList, 1), 0, nil},
 		"stream within limit": {craftStream(10, 100, longName[:100]), limit, nil},
 	} {
@@ -94,7 +116,7 @@ func TestOneBudgetPerValue(t *testing.T) {
 		if !errors.Is(err, c.want) {
 			t.Errorf("%s as a payload: got %v, want %v", name, err, c.want)
 		}
-		if c.want == errExpansion { // ordinary commands can create such a value, so a snapshot of it must load
+		if c.want == codec.ErrExpansion { // ordinary commands can create such a value, so a snapshot of it must load
 			c.want = nil
 		}
 		if _, err = readFile("REDIS0004"+string(c.value[:1])+"\x01k"+string(c.value[1:])+"\xff",

@@ -1,5 +1,6 @@
 // Package rdb reads and writes keys and values in the format of Redis RDB files and DUMP payloads. It does not open
-// files or sockets; it works on an io.Reader or an io.Writer.
+// files or sockets; it works on an io.Reader or an io.Writer. Each data type encodes its own values; see
+// package codec.
 //
 // To write, use an Encoder to serialize the records of a keyspace. Several goroutines can encode at once if each has
 // its own Encoder. A large value is encoded in chunks, and the shard may serve other commands between chunks as long as

@@ -3,6 +3,8 @@ package rdb
 import (
 	"errors"
 	"fmt"
+
+	"github.com/troupedb/troupe/shard/storage/rdb/codec"
 )
 
 // maxLibraries and maxLibraryBytes limit the function libraries in a file or payload.
@@ -22,12 +24,12 @@ func (w *Writer) Libraries(sources []string) { w.write(encodeLibraries(&w.e, sou
 
 // LibrariesPayload returns the FUNCTION DUMP payload for libraries with the given source code.
 func LibrariesPayload(sources []string) []byte {
-	return AppendFooter(encodeLibraries(&Encoder{}, sources))
+	return AppendFooter(encodeLibraries(&codec.Encoder{}, sources))
 }
 
-func encodeLibraries(e *Encoder, sources []string) (b []byte) {
+func encodeLibraries(e *codec.Encoder, sources []string) (b []byte) {
 	for _, code := range sources {
-		b = e.text(append(b, opFunction), []byte(code))
+		b = e.Text(append(b, opFunction), []byte(code))
 	}
 	return b
 }
@@ -38,37 +40,37 @@ func ReadLibraries(payload []byte) (sources []string, err error) {
 	if !hasFooter(payload) {
 		return nil, ErrFooter
 	}
-	d := decoder{source: source{buf: payload[:len(payload)-footerBytes], budget: budget{limit: maxLibraryBytes}}}
-	for d.err == nil && d.pos < len(d.buf) {
-		op := d.byte()
+	d := codec.NewPayloadDecoder(payload[:len(payload)-footerBytes], maxLibraryBytes, false)
+	for d.Err() == nil && len(d.Rest()) > 0 {
+		op := d.Byte()
 		if op != opFunction && op != opOldFunction {
 			return nil, errNoLibrary
 		}
-		sources = appendLibrary(sources, &d, op)
+		sources = appendLibrary(sources, d, op)
 	}
-	if errors.Is(d.err, ErrTooLarge) {
+	if errors.Is(d.Err(), ErrTooLarge) {
 		return nil, errLibraries
 	}
-	return sources, d.err
+	return sources, d.Err()
 }
 
 // appendLibrary reads the library that follows op.
-func appendLibrary(sources []string, d *decoder, op byte) []string {
+func appendLibrary(sources []string, d *codec.Decoder, op byte) []string {
 	shebang := ""
 	if op == opOldFunction { // the Redis 7.0 release candidates wrote name, engine and description separately
-		name := string(d.text())
-		shebang = "#!" + string(d.text()) + " name=" + name + "\n"
-		if d.length() != 0 {
-			d.text()
+		name := string(d.Text())
+		shebang = "#!" + string(d.Text()) + " name=" + name + "\n"
+		if d.Length() != 0 {
+			d.Text()
 		}
 	}
-	sources = append(sources, shebang+string(d.text()))
+	sources = append(sources, shebang+string(d.Text()))
 	size := 0
 	for _, code := range sources {
 		size += len(code)
 	}
 	if len(sources) > maxLibraries || size > maxLibraryBytes {
-		d.fail("%w", errLibraries)
+		d.Fail("%w", errLibraries)
 	}
 	return sources
 }

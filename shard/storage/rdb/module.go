@@ -25,24 +25,24 @@ const (
 // skipModuleData reads the data that a module stores outside of keys, and records the module's name. Modules write such
 // data even if they were never used, so it must not prevent the keys from loading.
 func (r *reader) skipModuleData() {
-	name := moduleName(r.length())
+	name := moduleName(r.Length())
 	if !slices.Contains(r.SkippedModules, name) && len(r.SkippedModules) < maxProperties {
 		r.SkippedModules = append(r.SkippedModules, name)
 	}
-	for r.err == nil {
-		switch tag := r.length(); tag {
+	for r.Err() == nil {
+		switch tag := r.Length(); tag {
 		case moduleEnd:
 			return
 		case moduleSigned, moduleUnsigned:
-			r.length()
+			r.Length()
 		case moduleFloat:
-			r.bytes(4)
+			r.Decoder.Bytes(4)
 		case moduleDouble:
-			r.bytes(8)
+			r.Decoder.Bytes(8)
 		case moduleString:
-			r.text()
+			r.Text()
 		default:
-			r.fail("the data of the module %s contains an item with unknown tag %d", name, tag)
+			r.Fail("the data of the module %s contains an item with unknown tag %d", name, tag)
 		}
 	}
 }

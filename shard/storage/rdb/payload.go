@@ -6,6 +6,7 @@ import (
 
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
+	"github.com/troupedb/troupe/shard/storage/rdb/codec"
 )
 
 // A DUMP payload is an RDB-encoded value followed by a footer, which holds the format version and a checksum.
@@ -17,14 +18,14 @@ var ErrFooter = errors.New("invalid payload version or checksum")
 // AppendFooter turns a value written by Encoder.Value into a DUMP payload.
 func AppendFooter(value []byte) []byte {
 	value = binary.LittleEndian.AppendUint16(value, Version)
-	return binary.LittleEndian.AppendUint64(value, checksum(0, value))
+	return binary.LittleEndian.AppendUint64(value, codec.Checksum(0, value))
 }
 
 // hasFooter reports whether a payload ends with a supported version and a correct checksum.
 func hasFooter(payload []byte) bool {
 	end := len(payload) - footerBytes
 	return end >= 0 && supportedVersion(int(binary.LittleEndian.Uint16(payload[end:]))) &&
-		binary.LittleEndian.Uint64(payload[end+2:]) == checksum(0, payload[:end+2])
+		binary.LittleEndian.Uint64(payload[end+2:]) == codec.Checksum(0, payload[:end+2])
 }
 
 // ReadPayload decodes a DUMP payload as the value of key. It supports the same versions as Read.
@@ -42,27 +43,25 @@ func ReadPayload(
 	if !validated && (end < 1 || !hasFooter(payload)) {
 		return ErrFooter
 	}
-	d := decoder{
-		source: source{buf: payload[:end]}, valueBuilder: valueBuilder{Entry: *key, cfg: cfg, strict: !validated},
-	}
-	d.budget = budget{limit: limit, atomic: true}
-	d.valkey = binary.LittleEndian.Uint16(payload[end:]) >= firstValkey
-	d.flush = func() {
-		if len(d.ops) >= batchBytes {
-			d.ops = d.AppendMore(emit(d.ops)[:0], d.kind, cfg.ListMaxSize)
+	d := codec.NewPayloadDecoder(payload[:end], limit, true)
+	d.Entry, d.Config, d.Strict = *key, cfg, !validated
+	d.Flush = func() {
+		if len(d.Ops) >= codec.BatchBytes {
+			d.Reopen(emit(d.Ops)[:0])
 		}
 	}
-	empty := d.value(d.byte())
+	formats, rdbType := formatsOf(int(binary.LittleEndian.Uint16(payload[end:]))), d.Byte()
+	empty := formats.read(d, rdbType)
 	switch {
-	case d.err != nil:
+	case d.Err() != nil:
 	case empty:
-		d.fail("empty %v", d.kind)
-	case d.pos < len(d.buf):
-		d.fail("unexpected bytes after the value")
+		d.Fail("empty %s", formats[rdbType].typeName)
+	case len(d.Rest()) > 0:
+		d.Fail("unexpected bytes after the value")
 	}
-	if d.err != nil {
-		return &Error{Offset: d.offset(), DB: int(key.DB), Key: string(key.Name), Err: d.err}
+	if d.Err() != nil {
+		return &Error{Offset: d.Offset(), DB: int(key.DB), Key: string(key.Name), Err: d.Err()}
 	}
-	emit(d.ops)
+	emit(d.Ops)
 	return nil
 }

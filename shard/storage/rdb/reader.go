@@ -10,6 +10,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/slot"
+	"github.com/troupedb/troupe/shard/storage/rdb/codec"
 )
 
 // maxProperties and maxProperty limit the number and the size of the auxiliary fields in Summary.Properties.
@@ -18,10 +19,12 @@ const (
 	maxProperty   = 1 << 10
 )
 
-// ErrUnsupported is wrapped by errors about features that Troupe does not support yet, such as certain value types.
-//
-//nolint:staticcheck // The text begins with a proper noun.
-var ErrUnsupported = errors.New("Troupe does not support yet")
+var (
+	// ErrUnsupported is wrapped by errors about features that Troupe does not support yet, such as certain value types.
+	ErrUnsupported = codec.ErrUnsupported
+	// ErrTooLarge is wrapped by the error for a value that needs more memory than the caller allows.
+	ErrTooLarge = codec.ErrTooLarge
+)
 
 // Options configures Read.
 type Options struct {
@@ -80,9 +83,10 @@ func (e *Error) Unwrap() error { return e.Err }
 
 // reader reads an RDB file.
 type reader struct {
-	decoder
-	Options
+	*codec.Decoder
 	Summary
+	opts      Options
+	formats   *formatTable
 	batches   [][]byte // pending operations, by shard
 	shard     int      // shard of the current key
 	keyStart  int      // offset of the current key's operations in its batch
@@ -96,27 +100,26 @@ type reader struct {
 // Read reads an RDB file written by Redis 2.4 to 8.8 or by Valkey up to 9.1. It may read past the end of the file; see
 // Summary.Rest. Errors from Options.Emit are returned unchanged, and all others are of type *Error.
 func Read(in io.Reader, opts Options) (*Summary, error) {
-	r := &reader{Options: opts, batches: make([][]byte, opts.Shards)}
-	r.cfg, r.in, r.buf = opts.Config, in, make([]byte, 0, readBuffer)
-	r.flush, r.strict, r.budget.limit = r.flushPartial, opts.Strict, opts.MaxValue
+	r := &reader{Decoder: codec.NewFileDecoder(in, opts.MaxValue), opts: opts, batches: make([][]byte, opts.Shards)}
+	r.Config, r.Flush, r.Strict = opts.Config, r.flushPartial, opts.Strict
 	r.Memory = make([]int64, opts.Shards)
 	r.Properties = map[string]string{}
 	r.readHeader()
-	for r.err == nil && r.next() {
+	for r.Err() == nil && r.next() {
 	}
 	for i := range r.batches {
 		r.flushShard(i)
 	}
-	r.Bytes = r.offset()
-	if r.err == nil {
-		r.Rest = r.buf[r.pos:]
+	r.Summary.Bytes = r.Offset()
+	if r.Err() == nil {
+		r.Summary.Rest = r.Decoder.Rest()
 		return &r.Summary, nil
 	}
 	var emitErr emitError
-	if errors.As(r.err, &emitErr) {
+	if errors.As(r.Err(), &emitErr) {
 		return &r.Summary, emitErr.error
 	}
-	return &r.Summary, &Error{Offset: r.Bytes, DB: int(r.DB), Key: string(r.key), Err: r.err}
+	return &r.Summary, &Error{Offset: r.Offset(), DB: int(r.DB), Key: string(r.key), Err: r.Err()}
 }
 
 // emitError marks an error returned by Options.Emit.
@@ -124,8 +127,8 @@ type emitError struct{ error }
 
 // readHeader reads the magic string and the version.
 func (r *reader) readHeader() {
-	head := string(r.raw(len("REDIS0010")))
-	if r.err != nil {
+	head := string(r.Raw(len("REDIS0010")))
+	if r.Err() != nil {
 		return
 	}
 	digits, ok := strings.CutPrefix(head, "REDIS")
@@ -135,60 +138,60 @@ func (r *reader) readHeader() {
 	version, err := strconv.Atoi(digits)
 	switch {
 	case !ok || err != nil:
-		r.fail("not an RDB file")
+		r.Fail("not an RDB file")
 	case !supportedVersion(version):
-		r.fail("unsupported RDB version %d; the newest supported version is %d", version, Newest)
+		r.Fail("unsupported RDB version %d; the newest supported version is %d", version, Newest)
 	}
-	r.Version, r.valkey = version, version >= firstValkey
+	r.Version, r.formats = version, formatsOf(version)
 	r.resetKey()
 }
 
 // resetKey clears the state of the previous key.
 func (r *reader) resetKey() {
 	r.Expiry, r.idle, r.frequency, r.key = 0, -1, -1, r.key[:0]
-	r.resetBudget()
+	r.ResetBudget()
 }
 
 // next reads one opcode or key, and reports whether more may follow.
 func (r *reader) next() bool {
-	switch op := r.byte(); op {
+	switch op := r.Byte(); op {
 	case opEnd:
 		r.verifyChecksum()
 		return false
 	case opDatabase:
-		db := r.length()
+		db := r.Length()
 		if db >= keyspace.Databases {
-			r.fail("database %d is out of range; there are only %d databases", db, keyspace.Databases)
+			r.Fail("database %d is out of range; there are only %d databases", db, keyspace.Databases)
 			return false
 		}
 		r.DB = uint8(db)
 	case opResize:
-		r.length()
-		r.length()
+		r.Length()
+		r.Length()
 	case opSlotInfo:
-		r.length()
-		r.length()
-		r.length()
+		r.Length()
+		r.Length()
+		r.Length()
 	case opAux:
 		r.readAux()
 	case opExpiryMillis:
-		r.setExpiry(int64(r.uint64()))
+		r.setExpiry(int64(r.Uint64()))
 	case opExpiry:
-		b := r.bytes(4)
+		b := r.Decoder.Bytes(4)
 		r.setExpiry(1000 * int64(int32(uint32(b[0])|uint32(b[1])<<8|uint32(b[2])<<16|uint32(b[3])<<24)))
 	case opIdle:
-		r.idle = int64(min(r.length(), 1<<32))
+		r.idle = int64(min(r.Length(), 1<<32))
 	case opFrequency:
-		r.frequency = int(r.byte())
+		r.frequency = int(r.Byte())
 	case opFunction, opOldFunction:
-		r.Libraries = appendLibrary(r.Libraries, &r.decoder, op)
+		r.Libraries = appendLibrary(r.Libraries, r.Decoder, op)
 	case opModuleAux:
 		r.skipModuleData()
 	case opVendor:
-		if r.valkey {
-			r.fail("%w", ErrSlotMigration)
+		if r.Version >= codec.FirstValkey {
+			r.Fail("%w", ErrSlotMigration)
 		} else {
-			r.fail("module metadata attached to a key, which %w", ErrUnsupported)
+			r.Fail("module metadata attached to a key, which %w", ErrUnsupported)
 		}
 	default:
 		r.entry(op)
@@ -203,8 +206,8 @@ var ErrSlotMigration = errors.New("the source was in the middle of a slot migrat
 func (r *reader) setExpiry(expiry int64) { r.Expiry = max(expiry, 1) }
 
 func (r *reader) readAux() {
-	name := string(r.text())
-	value := r.text()
+	name := string(r.Text())
+	value := r.Text()
 	if len(name) <= maxProperty && len(value) <= maxProperty && len(r.Properties) < maxProperties {
 		r.Properties[name] = string(value)
 	}
@@ -216,82 +219,82 @@ func (r *reader) verifyChecksum() {
 	if r.Version < 5 {
 		return
 	}
-	r.updateChecksum()
-	want := r.crc
-	if got := r.uint64(); r.err == nil && got != 0 && got != want {
-		r.fail("the file is damaged: stored checksum is %x, computed checksum is %x", got, want)
+	want := r.Checksum()
+	if got := r.Uint64(); r.Err() == nil && got != 0 && got != want {
+		r.Fail("the file is damaged: stored checksum is %x, computed checksum is %x", got, want)
 	}
 }
 
 // entry reads a key and its value.
 func (r *reader) entry(rdbType byte) {
-	r.key = append(r.key[:0], r.text()...)
+	r.key = append(r.key[:0], r.Text()...)
 	r.Name = r.key
-	if r.err != nil {
+	if r.Err() != nil {
 		return
 	}
 	switch {
 	case r.Config.LFU:
-		r.Clock = keyspace.FrequencyClock(r.Now, keyspace.InitialFrequency)
+		r.Clock = keyspace.FrequencyClock(r.opts.Now, keyspace.InitialFrequency)
 		if r.frequency >= 0 {
-			r.Clock = keyspace.FrequencyClock(r.Now, uint8(r.frequency))
+			r.Clock = keyspace.FrequencyClock(r.opts.Now, uint8(r.frequency))
 		}
 	default:
-		r.Clock = keyspace.IdleClock(r.Now, max(r.idle, 0))
+		r.Clock = keyspace.IdleClock(r.opts.Now, max(r.idle, 0))
 	}
-	r.skipped = r.Skip != nil && r.Skip(r.key)
-	r.shard = r.Shard(slot.Of(r.key))
-	r.ops = r.batches[r.shard]
-	r.keyStart = len(r.ops)
-	switch empty := r.value(rdbType); {
+	r.skipped = r.opts.Skip != nil && r.opts.Skip(r.key)
+	r.shard = r.opts.Shard(slot.Of(r.key))
+	r.Ops = r.batches[r.shard]
+	r.keyStart = len(r.Ops)
+	switch empty := r.formats.read(r.Decoder, rdbType); {
 	case empty:
 		r.Empty++
 	case r.skipped:
-		r.ops = r.ops[:r.keyStart]
+		r.Ops = r.Ops[:r.keyStart]
 	case r.expired():
-		r.ops = r.ops[:r.keyStart]
+		r.Ops = r.Ops[:r.keyStart]
 		r.Expired++
 	default:
 		r.Keys++
-		r.Memory[r.shard] += int64(len(r.key)) + tableOverhead + r.budget.stored
+		r.Memory[r.shard] += int64(len(r.key)) + codec.TableOverhead + r.Stored()
 	}
-	if r.batches[r.shard] = r.ops; len(r.ops) >= batchBytes {
+	if r.batches[r.shard] = r.Ops; len(r.Ops) >= codec.BatchBytes {
 		r.flushShard(r.shard)
 	}
-	r.releaseBuffers()
-	if r.err == nil {
+	r.ReleaseBuffers()
+	if r.Err() == nil {
 		r.resetKey()
 	}
 }
 
 // expired reports whether the current key has expired.
-func (r *reader) expired() bool { return r.Expiry != 0 && r.Expiry <= r.Now && !r.Config.NoExpiry }
+func (r *reader) expired() bool { return r.Expiry != 0 && r.Expiry <= r.opts.Now && !r.Config.NoExpiry }
 
 // flushPartial emits the operations produced so far for a large value, or discards them if the key is left out.
 func (r *reader) flushPartial() {
 	switch {
 	case r.skipped, r.expired():
-		r.ops = r.ops[:r.keyStart]
-	case len(r.ops) >= batchBytes:
-		r.batches[r.shard] = r.ops
+		r.Ops = r.Ops[:r.keyStart]
+	case len(r.Ops) >= codec.BatchBytes:
+		r.batches[r.shard] = r.Ops
 		r.flushShard(r.shard)
-		r.ops, r.keyStart = r.AppendMore(r.batches[r.shard], r.kind, r.cfg.ListMaxSize), 0
+		r.Reopen(r.batches[r.shard])
+		r.keyStart = 0
 	}
 }
 
 // flushShard emits a shard's pending operations.
 func (r *reader) flushShard(shard int) {
 	ops := r.batches[shard]
-	if r.err != nil || len(ops) == 0 {
+	if r.Err() != nil || len(ops) == 0 {
 		return
 	}
-	if r.Progress != nil {
-		r.Progress(r.Keys - r.reported)
+	if r.opts.Progress != nil {
+		r.opts.Progress(r.Keys - r.reported)
 		r.reported = r.Keys
 	}
-	next, err := r.Emit(shard, ops)
+	next, err := r.opts.Emit(shard, ops)
 	if err != nil {
-		r.fail("%w", emitError{err})
+		r.Fail("%w", emitError{err})
 	}
 	r.batches[shard] = next[:0]
 }

@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
+
+	"github.com/troupedb/troupe/shard/storage/rdb/codec"
 )
 
 // Writer writes an RDB file. It does not buffer, so each call writes directly to the underlying writer.
@@ -12,7 +14,7 @@ type Writer struct {
 	crc uint64
 	n   int64
 	err error
-	e   Encoder
+	e   codec.Encoder
 }
 
 // NewWriter writes the file header to out and returns a Writer for the rest.
@@ -27,21 +29,21 @@ func (w *Writer) write(b []byte) {
 		var n int
 		n, w.err = w.out.Write(b)
 		w.n += int64(n)
-		w.crc = checksum(w.crc, b)
+		w.crc = codec.Checksum(w.crc, b)
 	}
 }
 
 // Aux writes an auxiliary field, such as redis-ver, redis-bits, ctime or used-mem. Readers skip fields that they do not
 // know.
 func (w *Writer) Aux(name, value string) {
-	w.write(w.e.text(w.e.text([]byte{opAux}, []byte(name)), []byte(value)))
+	w.write(w.e.Text(w.e.Text([]byte{opAux}, []byte(name)), []byte(value)))
 }
 
 // Database starts the keys of database db. keys and volatile are size hints: the total number of keys, and the number
 // of keys with an expiry.
 func (w *Writer) Database(db, keys, volatile int) {
-	b := append(appendLength([]byte{opDatabase}, uint64(db)), opResize)
-	w.write(appendLength(appendLength(b, uint64(keys)), uint64(volatile)))
+	b := append(codec.AppendLength([]byte{opDatabase}, uint64(db)), opResize)
+	w.write(codec.AppendLength(codec.AppendLength(b, uint64(keys)), uint64(volatile)))
 }
 
 // Write writes Encoder output for keys of the current database. The chunks of different keys must not be interleaved.

@@ -20,8 +20,8 @@ import (
 
 func newHarness(t testing.TB) *enginetest.Harness {
 	makers := keyspace.Makers{
-		keyspace.List: list.Maker(), keyspace.Set: set.Maker(), keyspace.SortedSet: zset.Maker(),
-		keyspace.Hash: hash.Maker(),
+		keyspace.List: list.Type.Maker, keyspace.Set: set.Type.Maker, keyspace.SortedSet: zset.Type.Maker,
+		keyspace.Hash: hash.Type.Maker,
 	}
 	return enginetest.New(t, slices.Concat(generic.Commands(&makers), str.Commands, list.Commands, set.Commands,
 		zset.Commands, hash.Commands))

@@ -6,6 +6,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/reply"
+	"github.com/troupedb/troupe/shard/types"
 )
 
 var objectSpec = command.Spec{
@@ -150,7 +151,7 @@ func objectEncoding(c *engine.Ctx) {
 func Encoding(c *engine.Ctx, r data.Ref) string {
 	switch {
 	case c.KS.Kind(r) != keyspace.String:
-		return c.KS.Encoding(r)
+		return types.Of(c.KS.Kind(r)).Encoding(c.KS, r)
 	case c.KS.IsInt(r):
 		return "int"
 	case c.KS.IsEdited(r) || len(c.KS.Arena.Val(r)) > maxEmbedded:

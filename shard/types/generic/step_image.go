@@ -8,6 +8,7 @@ import (
 	"github.com/troupedb/troupe/shard/data/num"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
+	"github.com/troupedb/troupe/shard/types"
 )
 
 // imageHeader is the size of the header that precedes an image (a value serialized by keyspace.AppendImage). The header
@@ -15,9 +16,9 @@ import (
 const imageHeader = 8
 
 // ~image <key> [<limit> <min-ttl>] replies with the image of the key's value, or with null if the key does not exist.
-// With the optional arguments, it replies with 0 if the value is a stream, uses more than limit bytes or expires in
-// less than min-ttl milliseconds. In that form the header holds the remaining TTL instead of the expiry, because the
-// image is meant for a node whose clock may differ.
+// With the optional arguments, it replies with 0 if the value depends on the time, uses more than limit bytes or
+// expires in less than min-ttl milliseconds. In that form the header holds the remaining TTL instead of the expiry,
+// because the image is meant for a node whose clock may differ.
 var stepImageSpec = keyStep(283, "~image", -2, command.ReadOnly, command.RO|command.Access)
 
 func stepImage(c *engine.Ctx) {
@@ -44,13 +45,13 @@ func SetImageExpiry(image []byte, expiry int64) { binary.LittleEndian.PutUint64(
 
 // withinImageLimits reports whether a key satisfies the size and TTL arguments of ~image.
 func withinImageLimits(c *engine.Ctx, r data.Ref) bool {
+	if dependsOnTime := types.Of(c.KS.Kind(r)).DependsOnTime; dependsOnTime != nil && dependsOnTime(c.KS, r) {
+		return false
+	}
 	limit, _ := num.ParseInt(c.Args[2]) // generated internally, so always valid
 	minTTL, _ := num.ParseInt(c.Args[3])
 	size := int64(len(c.KS.Arena.Val(r)))
 	if o := c.KS.Object(r); o != nil {
-		if o.Kind() == keyspace.Stream {
-			return false // most stream commands depend on the current time
-		}
 		size = o.MemBytes()
 	}
 	expiry := c.KS.Expiry(r)

@@ -7,6 +7,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/reply"
+	"github.com/troupedb/troupe/shard/types"
 )
 
 // ~keycount replies with two integers: the number of keys in the database, and a non-negative random number from the
@@ -88,7 +89,7 @@ func stepScan(c *engine.Ctx) {
 
 // sameType reports whether name is the name of kind. Like SCAN, it ignores case.
 func sameType(name []byte, kind keyspace.Kind) bool {
-	kindName := kind.String()
+	kindName := types.Of(kind).Name
 	if len(name) != len(kindName) {
 		return false
 	}

@@ -3,6 +3,7 @@ package generic
 import (
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/types"
 )
 
 var typeSpec = command.Spec{
@@ -28,5 +29,5 @@ func typeOf(c *engine.Ctx) {
 		c.Out.Simple("none")
 		return
 	}
-	c.Out.Simple(c.KS.Kind(r).String())
+	c.Out.Simple(types.Of(c.KS.Kind(r)).Name)
 }

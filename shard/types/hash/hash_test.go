@@ -135,7 +135,7 @@ func TestEncodings(t *testing.T) {
 	encoding := func(line, want string) {
 		t.Helper()
 		h.Do(line)
-		if got := h.Engine.KS.Encoding(h.Record(strings.Fields(line)[1])); got != want {
+		if got := hash.Type.Encoding(h.Engine.KS, h.Record(strings.Fields(line)[1])); got != want {
 			t.Errorf("%s: encoding %s, want %s", line, got, want)
 		}
 	}

@@ -31,7 +31,7 @@ func state(h *enginetest.Harness) string {
 		h.Engine.KS.Key(&k, 0, []byte(key))
 		if r := h.Engine.KS.Peek(&k); r != 0 {
 			o := hash.At(h.Engine.KS, &k, r)
-			s += fmt.Sprintln(contents(o, h.Engine.KS.Encoding(r)))
+			s += fmt.Sprintln(contents(o, hash.Type.Encoding(h.Engine.KS, r)))
 			if n := len(pairsOf(o)); n != o.Len() {
 				s += fmt.Sprintf("Len %d but %d pairs\n", o.Len(), n)
 			}

@@ -156,7 +156,7 @@ func TestServesWaiters(t *testing.T) {
 // TestImage verifies that lists with various fill settings and element sizes round-trip through an image, and that the
 // copy does not alias the image.
 func TestImage(t *testing.T) {
-	makers := &keyspace.Makers{keyspace.List: Maker()}
+	makers := &keyspace.Makers{keyspace.List: Type.Maker}
 	for _, fill := range []int{-5, -2, -1, 1, 3, 128} {
 		h := enginetest.New(t, Commands)
 		h.Config.ListMaxSize = fill

@@ -1,20 +1,11 @@
 package list
 
 import (
-	"github.com/troupedb/troupe/shard/data/listpack"
 	"github.com/troupedb/troupe/shard/data/num"
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
 // This file implements the interfaces used to transfer a list to another node. See keyspace.SnapshotScan.
-
-// Maker returns the constructors that rebuild lists received from another node.
-func Maker() keyspace.Maker {
-	return keyspace.Maker{
-		Packed: func(content []byte) bool { return listpack.Valid(content) && listpack.Pack(content).Len() > 0 },
-		List:   func(fill int) keyspace.ListObject { return New(fill) },
-	}
-}
 
 // Fill implements keyspace.ListObject.
 func (l *Long) Fill() int { return l.items.Fill() }
@@ -57,13 +48,4 @@ func (l *Long) ReplaceAt(ks *keyspace.Keyspace, i int, val []byte) {
 	ks.WillReplace(l, i, val)
 	l.items.Replace(l.items.Index(i), val)
 	l.charge(ks)
-}
-
-// Nodes returns the number of quicklist nodes.
-func (l *Long) Nodes() int { return l.items.Nodes() }
-
-// EachNode calls f with each quicklist node, starting at the node whose first element has index i. A plain node is a
-// single unencoded element.
-func (l *Long) EachNode(i int, f func(entries []byte, n int, plain bool) bool) {
-	l.items.EachNode(i, f)
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/troupedb/troupe/shard/enginetest"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/types/sample"
+	"github.com/troupedb/troupe/shard/types/set"
 )
 
 // bulks splits a flat RESP2 array of bulk strings.
@@ -134,7 +135,7 @@ func TestPopByRebuildingConvertsToIntset(t *testing.T) {
 	h.Config.SetMaxIntset = 10
 	addMany(h, "", 100)
 	h.Do("SPOP s 99")
-	if got := h.Engine.KS.Encoding(h.Record("s")); got != "intset" {
+	if got := set.Type.Encoding(h.Engine.KS, h.Record("s")); got != "intset" {
 		t.Errorf("encoding %s, want intset", got)
 	}
 }

@@ -1,6 +1,6 @@
 package stream
 
-// This file exposes the stream internals that package rdb needs to dump and load a stream.
+// This file converts between the internals of a stream and what its RDB format contains; see rdb.go.
 
 // Nodes returns the number of stream nodes, which are the blocks that hold the entries.
 func (s *Stream) Nodes() int { return len(s.entries.list) }

@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"encoding/binary"
 	"slices"
-
-	"github.com/troupedb/troupe/shard/keyspace"
 )
 
 // For snapshots and the change log, a stream is a sequence of named parts; see keyspace.OrderedObject. The first byte
@@ -374,9 +372,4 @@ func (s *Stream) Drop(name []byte) {
 	case g.pending.get(p.id) != nil:
 		s.acknowledge(g, p.id)
 	}
-}
-
-// Maker returns the constructor that rebuilds streams received from another node. See keyspace.SnapshotScan.
-func Maker() keyspace.Maker {
-	return keyspace.Maker{Table: func(ks *keyspace.Keyspace) keyspace.NamedObject { return newStream(ks) }}
 }

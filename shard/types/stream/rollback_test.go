@@ -54,7 +54,7 @@ func contents(h *enginetest.Harness) string {
 func TestRecordAndRollback(t *testing.T) {
 	outer := t
 	rapid.Check(t, func(t *rapid.T) {
-		replica := shadow.New(&keyspace.Makers{keyspace.Stream: Maker()}, func(diff string) { t.Fatal(diff) })
+		replica := shadow.New(&keyspace.Makers{keyspace.Stream: Type.Maker}, func(diff string) { t.Fatal(diff) })
 		h := enginetest.New(outer, Commands, func(o *engine.Options) { o.Recorder = replica })
 		h.Config.StreamMaxEntries = rapid.IntRange(1, 9).Draw(t, "entriesPerNode")
 		step := func() {

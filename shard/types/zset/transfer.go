@@ -14,16 +14,6 @@ import (
 
 var _ keyspace.TableObject = (*large)(nil)
 
-// Maker returns the constructors that rebuild sorted sets received from another node.
-func Maker() keyspace.Maker {
-	return keyspace.Maker{
-		Packed: func(content []byte) bool {
-			return listpack.Valid(content) && listpack.Pack(content).Len() > 0 && validPack(content)
-		},
-		Table: func(ks *keyspace.Keyspace) keyspace.NamedObject { return newLarge(ks) },
-	}
-}
-
 // validPack reports whether p consists of member and score pairs in the correct order.
 func validPack(p listpack.Pack) bool {
 	if p.Len()%2 != 0 {

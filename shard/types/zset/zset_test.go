@@ -23,7 +23,9 @@ func byteArgs(strs ...string) (args [][]byte) {
 }
 
 // encoding returns the encoding of the value at key.
-func encoding(h *enginetest.Harness, key string) string { return h.Engine.KS.Encoding(h.Record(key)) }
+func encoding(h *enginetest.Harness, key string) string {
+	return zset.Type.Encoding(h.Engine.KS, h.Record(key))
+}
 
 // bothEncodings runs f once with the listpack encoding and once with the skiplist encoding.
 func bothEncodings(t *testing.T, f func(t *testing.T, h *enginetest.Harness)) {

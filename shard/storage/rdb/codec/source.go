@@ -1,4 +1,4 @@
-package rdb
+package codec
 
 import (
 	"encoding/binary"
@@ -15,8 +15,8 @@ const (
 	readBuffer = 256 << 10
 	// maxText is the maximum length of a string in the input. It exceeds what Redis allows.
 	maxText = 1 << 30
-	// maxRetainedBuffer is the maximum size of a string buffer that is kept for reuse.
-	maxRetainedBuffer = 1 << 20
+	// MaxRetainedBuffer is the maximum size in bytes of a buffer that is kept for reuse.
+	MaxRetainedBuffer = 1 << 20
 )
 
 var errTruncated = errors.New("the input ends too early")
@@ -38,13 +38,26 @@ type source struct {
 	expandBuf []byte // holds a decompressed string
 }
 
-// offset returns the position of the next byte in the input.
-func (s *source) offset() int64 { return s.base + int64(s.pos) }
+// Offset returns the position of the next byte in the input.
+func (s *source) Offset() int64 { return s.base + int64(s.pos) }
 
-func (s *source) fail(format string, args ...any) {
+// Err returns the first error, or nil.
+func (s *source) Err() error { return s.err }
+
+// Rest returns the bytes that have been taken from the input but not consumed.
+func (s *source) Rest() []byte { return s.buf[s.pos:] }
+
+// Checksum returns the checksum of the bytes consumed so far.
+func (s *source) Checksum() uint64 {
+	s.updateChecksum()
+	return s.crc
+}
+
+// Fail ends the read with an error, unless it has failed already. The arguments are those of fmt.Errorf.
+func (s *source) Fail(format string, args ...any) {
 	if s.err == nil {
 		s.err = fmt.Errorf(format, args...)
-		s.base = s.offset()
+		s.base = s.Offset()
 		s.in, s.buf, s.pos, s.checksummed = nil, nil, 0, 0
 	}
 }
@@ -54,7 +67,7 @@ func (s *source) ensure(n int) bool { return len(s.buf)-s.pos >= n || s.fill(n) 
 
 func (s *source) fill(n int) bool {
 	if s.in == nil {
-		s.fail("%w", errTruncated)
+		s.Fail("%w", errTruncated)
 		return false
 	}
 	s.updateChecksum()
@@ -66,20 +79,21 @@ func (s *source) fill(n int) bool {
 	switch {
 	case err == io.EOF || err == io.ErrUnexpectedEOF:
 		s.pos = len(s.buf)
-		s.fail("%w", errTruncated)
+		s.Fail("%w", errTruncated)
 	case err != nil:
-		s.fail("%w", err)
+		s.Fail("%w", err)
 	}
 	return err == nil
 }
 
 // updateChecksum adds the bytes consumed so far to crc.
 func (s *source) updateChecksum() {
-	s.crc = checksum(s.crc, s.buf[s.checksummed:s.pos])
+	s.crc = Checksum(s.crc, s.buf[s.checksummed:s.pos])
 	s.checksummed = s.pos
 }
 
-func (s *source) byte() byte {
+// Byte reads one byte.
+func (s *source) Byte() byte {
 	if !s.ensure(1) {
 		return 0
 	}
@@ -87,8 +101,8 @@ func (s *source) byte() byte {
 	return s.buf[s.pos-1]
 }
 
-// bytes returns the next n bytes. n must not exceed 8.
-func (s *source) bytes(n int) []byte {
+// Bytes returns the next n bytes. n must not exceed 8.
+func (s *source) Bytes(n int) []byte {
 	if !s.ensure(n) {
 		return make([]byte, n)
 	}
@@ -96,32 +110,33 @@ func (s *source) bytes(n int) []byte {
 	return s.buf[s.pos-n : s.pos]
 }
 
-func (s *source) uint64() uint64 { return binary.LittleEndian.Uint64(s.bytes(8)) }
+// Uint64 reads a little-endian number of 8 bytes.
+func (s *source) Uint64() uint64 { return binary.LittleEndian.Uint64(s.Bytes(8)) }
 
 // lengthOrEncoding reads a length. If special is true, n is a string encoding instead.
 func (s *source) lengthOrEncoding() (n uint64, special bool) {
-	switch b := s.byte(); {
+	switch b := s.Byte(); {
 	case b&lengthMask == length6:
 		return uint64(b), false
 	case b&lengthMask == length14:
-		return uint64(b&^lengthMask)<<8 | uint64(s.byte()), false
+		return uint64(b&^lengthMask)<<8 | uint64(s.Byte()), false
 	case b&lengthMask == lengthMask:
 		return uint64(b &^ lengthMask), true
 	case b == length32:
-		return uint64(binary.BigEndian.Uint32(s.bytes(4))), false
+		return uint64(binary.BigEndian.Uint32(s.Bytes(4))), false
 	case b == length64:
-		return binary.BigEndian.Uint64(s.bytes(8)), false
+		return binary.BigEndian.Uint64(s.Bytes(8)), false
 	default:
-		s.fail("invalid length prefix %#x", b)
+		s.Fail("invalid length prefix %#x", b)
 		return 0, false
 	}
 }
 
-// length reads a length-encoded number.
-func (s *source) length() uint64 {
+// Length reads a length-encoded number.
+func (s *source) Length() uint64 {
 	n, special := s.lengthOrEncoding()
 	if special {
-		s.fail("expected a number but found a string encoding")
+		s.Fail("expected a number but found a string encoding")
 		return 0
 	}
 	return n
@@ -129,7 +144,7 @@ func (s *source) length() uint64 {
 
 // textLength reads the length of a string.
 func (s *source) textLength() int {
-	n := s.length()
+	n := s.Length()
 	if !s.checkLength(n) {
 		return 0
 	}
@@ -138,53 +153,53 @@ func (s *source) textLength() int {
 
 func (s *source) checkLength(n uint64) bool {
 	if n > maxText {
-		s.fail("string of %d bytes exceeds the limit of %d", n, maxText)
+		s.Fail("string of %d bytes exceeds the limit of %d", n, maxText)
 	}
 	return n <= maxText
 }
 
-// text reads a string in any encoding.
-func (s *source) text() []byte {
+// Text reads a string in any encoding.
+func (s *source) Text() []byte {
 	n, special := s.lengthOrEncoding()
 	if !special {
 		if !s.checkLength(n) {
 			return nil
 		}
-		return s.raw(int(n))
+		return s.Raw(int(n))
 	}
 	switch n {
 	case textInt8:
-		return num.AppendInt(s.digits[:0], int64(int8(s.byte())))
+		return num.AppendInt(s.digits[:0], int64(int8(s.Byte())))
 	case textInt16:
-		return num.AppendInt(s.digits[:0], int64(int16(binary.LittleEndian.Uint16(s.bytes(2)))))
+		return num.AppendInt(s.digits[:0], int64(int16(binary.LittleEndian.Uint16(s.Bytes(2)))))
 	case textInt32:
-		return num.AppendInt(s.digits[:0], int64(int32(binary.LittleEndian.Uint32(s.bytes(4)))))
+		return num.AppendInt(s.digits[:0], int64(int32(binary.LittleEndian.Uint32(s.Bytes(4)))))
 	case textLZF:
 		return s.compressed()
 	}
-	s.fail("unknown string encoding %d", n)
+	s.Fail("unknown string encoding %d", n)
 	return nil
 }
 
 func (s *source) compressed() []byte {
 	compressedLen, n := s.textLength(), s.textLength()
 	if n > compressedLen*lzfGrowth {
-		s.fail("uncompressed length %d is impossible for compressed length %d", n, compressedLen)
+		s.Fail("uncompressed length %d is impossible for compressed length %d", n, compressedLen)
 		return nil
 	}
-	packed := s.raw(compressedLen)
-	if !s.checkFits(n) {
+	packed := s.Raw(compressedLen)
+	if !s.CheckFits(n) {
 		return nil
 	}
 	var ok bool
 	if s.expandBuf, ok = decompress(slices.Grow(s.expandBuf[:0], n), packed, n); !ok {
-		s.fail("corrupt compressed string")
+		s.Fail("corrupt compressed string")
 	}
 	return s.expandBuf
 }
 
-// raw reads n bytes. It allocates memory only as the data arrives.
-func (s *source) raw(n int) []byte {
+// Raw reads n bytes. It allocates memory only as the data arrives.
+func (s *source) Raw(n int) []byte {
 	if n <= len(s.buf)-s.pos || s.in != nil && n <= cap(s.buf) {
 		if !s.ensure(n) {
 			return nil
@@ -201,12 +216,12 @@ func (s *source) raw(n int) []byte {
 	return s.longBuf
 }
 
-// releaseBuffers drops the buffers that have grown beyond maxRetainedBuffer.
-func (s *source) releaseBuffers() {
-	if cap(s.longBuf) > maxRetainedBuffer {
+// ReleaseBuffers drops the buffers that have grown beyond MaxRetainedBuffer.
+func (s *source) ReleaseBuffers() {
+	if cap(s.longBuf) > MaxRetainedBuffer {
 		s.longBuf = nil
 	}
-	if cap(s.expandBuf) > maxRetainedBuffer {
+	if cap(s.expandBuf) > MaxRetainedBuffer {
 		s.expandBuf = nil
 	}
 }

@@ -1,4 +1,4 @@
-package rdb
+package codec
 
 import (
 	"encoding/binary"
@@ -11,18 +11,18 @@ import (
 // The encodings of a sequence. Redis 7 writes listpacks, earlier versions wrote ziplists, and very old versions wrote
 // zipmaps.
 const (
-	formListpack = iota
-	formZiplist
-	formZipmap
+	Listpack = iota
+	Ziplist
+	Zipmap
 )
 
-// sequence iterates over the strings of a compactly encoded collection. A returned string stays valid across one
-// further call to next, so that a field and its value can be used together.
-type sequence struct {
+// Sequence iterates over the strings of a compactly encoded collection. A returned string stays valid across one
+// further call to Next, so that a field and its value can be used together.
+type Sequence struct {
 	rest      []byte
 	head      []byte // the header; needed only for ziplists and zipmaps
 	form      byte
-	malformed bool // the input is malformed
+	Malformed bool // set by Next, or by a caller that rejects a string
 	parity    int
 	digits    [2][num.MaxIntLen]byte
 
@@ -32,59 +32,69 @@ type sequence struct {
 }
 
 // headerSizes is the header size in bytes of each encoding.
-var headerSizes = [...]int{formListpack: listpack.Start, formZiplist: 10, formZipmap: 1}
+var headerSizes = [...]int{Listpack: listpack.Start, Ziplist: 10, Zipmap: 1}
 
 // terminator is the last byte in every encoding.
 const terminator = 0xFF
 
-// newSequence returns an iterator over the strings in b, which may be malformed.
-func newSequence(form byte, b []byte) *sequence {
-	s := &sequence{form: form}
-	s.malformed = len(b) <= headerSizes[form] || b[len(b)-1] != terminator
+// NewSequence returns an iterator over the strings in b, which may be malformed.
+func NewSequence(form byte, b []byte) *Sequence {
+	s := &Sequence{form: form}
+	s.Malformed = len(b) <= headerSizes[form] || b[len(b)-1] != terminator
 	switch {
-	case s.malformed:
-	case form == formListpack:
-		s.malformed = !listpack.Valid(b)
-	case form == formZiplist:
-		s.malformed = binary.LittleEndian.Uint32(b) != uint32(len(b))
+	case s.Malformed:
+	case form == Listpack:
+		s.Malformed = !listpack.Valid(b)
+	case form == Ziplist:
+		s.Malformed = binary.LittleEndian.Uint32(b) != uint32(len(b))
 	}
-	if !s.malformed {
+	if !s.Malformed {
 		s.head, s.rest, s.prevOffset = b[:headerSizes[form]], b[headerSizes[form]:len(b)-1], headerSizes[form]
 	}
 	return s
 }
 
-// complete reports whether the sequence was well-formed and consistent with its header. Call it after reading the last
+// Complete reports whether the sequence was well-formed and consistent with its header. Call it after reading the last
 // string.
-func (s *sequence) complete() bool {
+func (s *Sequence) Complete() bool {
 	switch {
-	case s.malformed:
+	case s.Malformed:
 		return false
-	case s.form == formZiplist:
+	case s.form == Ziplist:
 		count := int(binary.LittleEndian.Uint16(s.head[8:]))
 		return int(binary.LittleEndian.Uint32(s.head[4:])) == s.prevOffset && (count == s.n || count == math.MaxUint16)
-	case s.form == formZipmap:
+	case s.form == Zipmap:
 		return s.n%2 == 0 && (int(s.head[0]) == s.n/2 || s.head[0] >= longLength)
 	}
 	return true
 }
 
-// next returns the next string. ok is false at the end, or if the input is malformed.
-func (s *sequence) next() (text []byte, ok bool) {
-	if len(s.rest) == 0 || s.malformed {
+// Remaining returns the number of bytes that have not been read yet.
+func (s *Sequence) Remaining() int { return len(s.rest) }
+
+// Require returns the next string. If there is none, the sequence is malformed.
+func (s *Sequence) Require() (text []byte, ok bool) {
+	text, ok = s.Next()
+	s.Malformed = s.Malformed || !ok
+	return text, ok
+}
+
+// Next returns the next string. ok is false at the end, or if the input is malformed.
+func (s *Sequence) Next() (text []byte, ok bool) {
+	if len(s.rest) == 0 || s.Malformed {
 		return nil, false
 	}
 	s.parity = 1 - s.parity
 	s.n++
 	switch s.form {
-	case formListpack:
+	case Listpack:
 		v := listpack.ValueAt(s.rest)
 		s.rest = s.rest[listpack.SizeAt(s.rest):]
 		if v.IsInt() {
 			return s.integer(v.Int), true
 		}
 		return v.Str, true
-	case formZiplist:
+	case Ziplist:
 		left := len(s.rest)
 		s.prevOffset += s.prevLen
 		text = s.ziplistEntry()
@@ -92,16 +102,16 @@ func (s *sequence) next() (text []byte, ok bool) {
 	default:
 		text = s.zipmapEntry()
 	}
-	return text, !s.malformed
+	return text, !s.Malformed
 }
 
-func (s *sequence) integer(n int64) []byte { return num.AppendInt(s.digits[s.parity][:0], n) }
+func (s *Sequence) integer(n int64) []byte { return num.AppendInt(s.digits[s.parity][:0], n) }
 
 // cut consumes and returns the next n bytes. If fewer remain, it marks the sequence as malformed and returns up to 8
 // zeros, so that callers can decode an integer without a check.
-func (s *sequence) cut(n uint64) []byte {
+func (s *Sequence) cut(n uint64) []byte {
 	if n > uint64(len(s.rest)) {
-		s.malformed, s.rest = true, nil
+		s.Malformed, s.rest = true, nil
 		return make([]byte, min(n, 8))
 	}
 	b := s.rest[:n:n]
@@ -125,14 +135,14 @@ const longLength = 254
 
 // ziplistEntry reads a ziplist entry, which consists of the previous entry's length, the encoding and length, and the
 // data.
-func (s *sequence) ziplistEntry() []byte {
+func (s *Sequence) ziplistEntry() []byte {
 	prevLen := int(s.cut(1)[0])
 	if prevLen == longLength {
 		prevLen = int(binary.LittleEndian.Uint32(s.cut(4)))
 	}
-	s.malformed = s.malformed || prevLen != s.prevLen
+	s.Malformed = s.Malformed || prevLen != s.prevLen
 	switch b := s.cut(1)[0]; {
-	case s.malformed:
+	case s.Malformed:
 		return nil
 	case b < 0x40:
 		return s.cut(uint64(b))
@@ -154,18 +164,18 @@ func (s *sequence) ziplistEntry() []byte {
 	case b >= zipShort && b < zipInt8:
 		return s.integer(int64(b - zipShort))
 	}
-	s.malformed = true
+	s.Malformed = true
 	return nil
 }
 
 // zipmapEntry reads a zipmap string. Every value is preceded by a byte that gives the number of unused bytes after it.
-func (s *sequence) zipmapEntry() []byte {
+func (s *Sequence) zipmapEntry() []byte {
 	n := uint64(s.cut(1)[0])
 	switch {
 	case n == longLength:
 		n = uint64(binary.LittleEndian.Uint32(s.cut(4)))
 	case n > longLength:
-		s.malformed = true
+		s.Malformed = true
 	}
 	if s.parity == 1 {
 		return s.cut(n)

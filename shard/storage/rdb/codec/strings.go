@@ -1,4 +1,4 @@
-package rdb
+package codec
 
 import (
 	"encoding/binary"
@@ -7,8 +7,26 @@ import (
 	"github.com/troupedb/troupe/shard/data/num"
 )
 
-// appendLength appends n in RDB length encoding.
-func appendLength(dst []byte, n uint64) []byte {
+// The first two bits of a length select its encoding.
+const (
+	length6    = 0 << 6
+	length14   = 1 << 6
+	length32   = 0x80
+	length64   = 0x81
+	lengthMask = 3 << 6
+	special    = 3 << 6 // not a length; the other bits select a string encoding
+)
+
+// String encodings that follow the special marker.
+const (
+	textInt8 = iota
+	textInt16
+	textInt32
+	textLZF // compressed length, uncompressed length, data
+)
+
+// AppendLength appends n in RDB length encoding.
+func AppendLength(dst []byte, n uint64) []byte {
 	switch {
 	case n < 1<<6:
 		return append(dst, length6|byte(n))
@@ -27,30 +45,30 @@ const (
 	// compression must save. Both match Redis.
 	minCompressed = 21
 	minSavings    = 4
-	// maxCompressed is the maximum length of a string that is compressed. Compressing a longer string in one call would
+	// MaxCompressed is the maximum length of a string that is compressed. Compressing a longer string in one call would
 	// take too long.
-	maxCompressed = 1 << 20
+	MaxCompressed = 1 << 20
 )
 
-// text appends a string, encoded as an integer or compressed if that is shorter.
-func (e *Encoder) text(dst, b []byte) []byte {
+// Text appends a string, encoded as an integer or compressed if that is shorter.
+func (e *Encoder) Text(dst, b []byte) []byte {
 	if len(b) <= maxShortInt {
 		if n, ok := num.ParseInt(b); ok {
-			return e.integer(dst, n)
+			return e.Integer(dst, n)
 		}
 	}
-	if !e.NoCompression && len(b) >= minCompressed && len(b) <= maxCompressed {
+	if !e.NoCompression && len(b) >= minCompressed && len(b) <= MaxCompressed {
 		if compressed := e.lzf.append(e.compressBuf[:0], b, minSavings); compressed != nil {
 			e.compressBuf = compressed
-			dst = appendLength(append(dst, special|textLZF), uint64(len(compressed)))
-			return append(appendLength(dst, uint64(len(b))), compressed...)
+			dst = AppendLength(append(dst, special|textLZF), uint64(len(compressed)))
+			return append(AppendLength(dst, uint64(len(b))), compressed...)
 		}
 	}
-	return append(appendLength(dst, uint64(len(b))), b...)
+	return append(AppendLength(dst, uint64(len(b))), b...)
 }
 
-// integer appends an integer as an RDB string.
-func (e *Encoder) integer(dst []byte, n int64) []byte {
+// Integer appends an integer as an RDB string.
+func (e *Encoder) Integer(dst []byte, n int64) []byte {
 	switch {
 	case math.MinInt8 <= n && n <= math.MaxInt8:
 		return append(dst, special+textInt8, byte(n))

@@ -1,4 +1,4 @@
-package rdb
+package codec
 
 import "errors"
 
@@ -12,14 +12,15 @@ const (
 	freeExpansion = 8 << 20
 
 	// The estimated per-element memory overhead in a compact encoding and in a table.
-	packedOverhead = 2
-	tableOverhead  = 16
+	PackedOverhead = 2
+	TableOverhead  = 16
 )
 
 // ErrTooLarge is wrapped by the error for a value that needs more memory than the caller allows.
 var ErrTooLarge = errors.New("the value does not fit within maxmemory")
 
-var errExpansion = errors.New("the value expands to far more than its encoded size")
+// ErrExpansion is wrapped by the error for a payload that exceeds maxExpansion.
+var ErrExpansion = errors.New("the value expands to far more than its encoded size")
 
 // budget tracks the memory cost of the value that is being read.
 type budget struct {
@@ -32,28 +33,31 @@ type budget struct {
 	stored   int64 // the estimated memory of the value in a keyspace
 }
 
-// resetBudget starts accounting for the next value.
-func (s *source) resetBudget() { s.budget.start, s.budget.expanded, s.budget.stored = s.offset(), 0, 0 }
+// ResetBudget starts accounting for the next value.
+func (s *source) ResetBudget() { s.budget.start, s.budget.expanded, s.budget.stored = s.Offset(), 0, 0 }
 
-// charge adds to the current value's cost and reports whether reading may continue. expanded is the number of bytes
+// Stored returns the estimated memory of the current value in a keyspace, in bytes.
+func (s *source) Stored() int64 { return s.budget.stored }
+
+// Charge adds to the current value's cost and reports whether reading may continue. expanded is the number of bytes
 // decoded, and stored is their estimated memory in a keyspace.
-func (s *source) charge(expanded, stored int) bool {
+func (s *source) Charge(expanded, stored int) bool {
 	b := &s.budget
 	if b.atomic {
 		stored = max(stored, expanded)
 	}
 	b.expanded += int64(expanded)
 	b.stored += int64(stored)
-	if b.atomic && b.expanded > freeExpansion+maxExpansion*(s.offset()-b.start) {
-		s.fail("%w", errExpansion)
+	if b.atomic && b.expanded > freeExpansion+maxExpansion*(s.Offset()-b.start) {
+		s.Fail("%w", ErrExpansion)
 	}
-	return s.checkFits(0)
+	return s.CheckFits(0)
 }
 
-// checkFits reports whether the budget allows n more temporary bytes. If it does not, reading fails.
-func (s *source) checkFits(n int) bool {
+// CheckFits reports whether the budget allows n more temporary bytes. If it does not, reading fails.
+func (s *source) CheckFits(n int) bool {
 	if b := &s.budget; b.limit > 0 && b.stored+int64(n) > b.limit {
-		s.fail("%w", ErrTooLarge)
+		s.Fail("%w", ErrTooLarge)
 	}
 	return s.err == nil
 }

@@ -1,4 +1,4 @@
-package rdb
+package codec
 
 import (
 	"bytes"
@@ -8,11 +8,11 @@ import (
 )
 
 func TestChecksum(t *testing.T) {
-	if got := checksum(0, []byte("123456789")); got != 0xe9c6d914c4b8d9ca {
+	if got := Checksum(0, []byte("123456789")); got != 0xe9c6d914c4b8d9ca {
 		t.Errorf("wrong checksum: %x", got)
 	}
 	long := bytes.Repeat([]byte("0123456789"), 1000)
-	if whole, parts := checksum(0, long), checksum(checksum(0, long[:17]), long[17:]); whole != parts {
+	if whole, parts := Checksum(0, long), Checksum(Checksum(0, long[:17]), long[17:]); whole != parts {
 		t.Errorf("checksum is %x in one call and %x in two", whole, parts)
 	}
 }

@@ -1,4 +1,4 @@
-package rdb
+package codec
 
 import "hash/crc64"
 
@@ -7,6 +7,6 @@ const polynomial = 0x95ac9329ac4bc9b5
 
 var crcTable = crc64.MakeTable(polynomial)
 
-// checksum updates crc with the bytes of b. Unlike the standard library, Redis does not invert the value before and
+// Checksum updates crc with the bytes of b. Unlike the standard library, Redis does not invert the value before and
 // after the update.
-func checksum(crc uint64, b []byte) uint64 { return ^crc64.Update(^crc, crcTable, b) }
+func Checksum(crc uint64, b []byte) uint64 { return ^crc64.Update(^crc, crcTable, b) }

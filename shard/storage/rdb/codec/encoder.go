@@ -1,0 +1,72 @@
+package codec
+
+import (
+	"github.com/troupedb/troupe/shard/data"
+	"github.com/troupedb/troupe/shard/data/listpack"
+	"github.com/troupedb/troupe/shard/keyspace"
+)
+
+// Encoder appends strings and other parts of values. The zero value is ready for use. It is not safe for concurrent
+// use.
+type Encoder struct {
+	// NoCompression disables LZF compression of strings.
+	NoCompression bool
+	// Pack is a buffer in which a Codec may build a listpack.
+	Pack listpack.Pack
+
+	lzf         compressor
+	compressBuf []byte
+	refs        []data.Ref
+}
+
+// Cursor tracks the progress of encoding a large value. The value must not change until it is fully encoded.
+type Cursor struct {
+	KS     *keyspace.Keyspace
+	Text   []byte          // the value, if it is a string
+	Object keyspace.Object // the value, if it is a collection
+	Pos    uint64          // defined by the Codec; it starts at 0 and stays below 1<<63 - 1
+}
+
+// PackedOr returns a Codec.TypeOf for a data type that writes small collections in one format and large ones in
+// another.
+func PackedOr(packed, large byte) func(*keyspace.Keyspace, data.Ref) byte {
+	return func(ks *keyspace.Keyspace, r data.Ref) byte {
+		if ks.IsPacked(r) {
+			return packed
+		}
+		return large
+	}
+}
+
+// Always returns a Codec.TypeOf for a data type that writes only one format.
+func Always(rdbType byte) func(*keyspace.Keyspace, data.Ref) byte { return PackedOr(rdbType, rdbType) }
+
+// WritePackedOrLen is a Codec.Write that writes a small collection as one string, and starts a large one with its
+// number of elements.
+func WritePackedOrLen(e *Encoder, dst []byte, ks *keyspace.Keyspace, r data.Ref) (out []byte, more bool) {
+	if o := ks.Object(r); o != nil {
+		return AppendLength(dst, uint64(o.Len())), true
+	}
+	return e.Text(dst, ks.Arena.Val(r)), false
+}
+
+// scanBatch is the number of table elements that are encoded at a time.
+const scanBatch = 128
+
+// WriteElements returns a Codec.WriteMore for a keyspace.TableObject, which calls element for each element.
+func WriteElements(
+	element func(e *Encoder, dst, name, val []byte) []byte,
+) func(*Encoder, []byte, *Cursor, int) ([]byte, bool) {
+	return func(e *Encoder, dst []byte, c *Cursor, end int) ([]byte, bool) {
+		table, arena, done := c.Object.(keyspace.TableObject).Table(), c.KS.Arena, false
+		for !done && len(dst) < end {
+			e.refs = e.refs[:0]
+			c.Pos, done = table.Scan(arena, c.KS.Hasher(), c.Pos, scanBatch,
+				func(r data.Ref) { e.refs = append(e.refs, r) })
+			for _, r := range e.refs {
+				dst = element(e, dst, arena.Key(r), arena.Val(r))
+			}
+		}
+		return dst, !done
+	}
+}
