@@ -9,6 +9,6 @@
 //
 // The keyspace and all large hashes, sets and sorted sets are Tables over their shard's Arena. Neither type is safe for
 // concurrent use; both are protected by the shard's mailbox lock. This package knows nothing about time, Redis types or
-// replies. Its subpackages provide the other data structures (listpack, intset, quicklist, ranktree, hll, geohash) and
-// small utilities (num, glob, rng, bulk).
+// replies. Its subpackages provide the other data structures (listpack, intset, quicklist, ranktree, sparse, hll,
+// geohash) and small utilities (num, glob, regex, rng, bulk).
 package data
