@@ -173,7 +173,7 @@ func (f *follower) waitWithKeepAlive(result <-chan error) error {
 
 // writeSnapshot takes a snapshot and writes it to file. If the follower also wants subsequent changes, writeSnapshot
 // starts its stream.
-func (f *follower) writeSnapshot(file io.Writer) (err error) {
+func (f *follower) writeSnapshot(file vfs.Handle) (err error) {
 	var snap *snapshot.Snapshot
 	var sources *snapshot.Sources
 	switch {

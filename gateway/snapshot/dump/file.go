@@ -165,12 +165,25 @@ const fileMode = 0o644
 // writeBuffer is the size of the write buffer in bytes.
 const writeBuffer = 256 << 10
 
+// bufferedFile adds io.WriterAt to a buffered writer, so that rdb.Writer can overwrite the header.
+type bufferedFile struct {
+	*bufio.Writer
+	file io.WriterAt
+}
+
+func (b bufferedFile) WriteAt(p []byte, offset int64) (int, error) {
+	if err := b.Flush(); err != nil {
+		return 0, err
+	}
+	return b.file.WriteAt(p, offset)
+}
+
 func writeAndSync(f vfs.Handle, write func(io.Writer) error) error {
 	if err := f.Chmod(fileMode); err != nil {
 		return err
 	}
 	buffer := bufio.NewWriterSize(f, writeBuffer)
-	if err := write(buffer); err != nil {
+	if err := write(bufferedFile{buffer, f}); err != nil {
 		return err
 	}
 	if err := buffer.Flush(); err != nil {

@@ -28,7 +28,8 @@ type Writer struct {
 	AfterChunk func()
 }
 
-// NewWriter starts an RDB file with the auxiliary fields that Redis writes, including the given Redis version.
+// NewWriter starts an RDB file with the auxiliary fields that Redis writes, including the given Redis version. See
+// rdb.NewWriter for how out affects the version of the file.
 func NewWriter(out io.Writer, version string, compress bool, created time.Time) *Writer {
 	w := &Writer{file: rdb.NewWriter(out), encoder: rdb.Encoder{NoCompression: !compress}}
 	w.file.Aux("redis-ver", version)
@@ -104,4 +105,4 @@ func (w *Writer) flush() error {
 }
 
 // Close writes the end of the RDB file.
-func (w *Writer) Close() error { return w.file.Close() }
+func (w *Writer) Close() error { return w.file.Close(w.encoder.Version()) }

@@ -10,7 +10,7 @@
 //	w.Aux("redis-ver", "7.0.15")
 //	w.Database(0, keys, volatile)
 //	w.Write(encoder.Key(nil, ks, record)) // or Begin, followed by More
-//	err := w.Close()
+//	err := w.Close(encoder.Version())
 //
 // Read converts a file into operations for a keyspace.Import and passes them to Options.Emit in per-shard batches, so
 // that shards can apply them on other goroutines. ReadPayload does the same for a DUMP payload, which is produced by

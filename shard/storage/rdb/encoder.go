@@ -17,8 +17,12 @@ type Encoder struct {
 	// If Access is set, the output includes each key's idle time or, if LFU is also set, its access frequency.
 	Access, LFU bool
 
-	values codec.Encoder
+	values  codec.Encoder
+	version int
 }
+
+// Version returns the oldest RDB version that can hold every value that the Encoder has begun.
+func (e *Encoder) Version() int { return max(Version, e.version) }
 
 // codec returns the encoder for strings and values.
 func (e *Encoder) codec() *codec.Encoder {
@@ -65,18 +69,22 @@ func (e *Encoder) Begin(dst []byte, ks *keyspace.Keyspace, r data.Ref) ([]byte, 
 	case e.Access:
 		dst = codec.AppendLength(append(dst, opIdle), uint64(ks.IdleSeconds(r)))
 	}
-	dst = e.codec().Text(append(dst, typeOf(ks, r)), ks.Arena.Key(r))
+	dst = e.codec().Text(e.appendType(dst, ks, r), ks.Arena.Key(r))
 	return e.value(dst, ks, r)
 }
 
 // Value appends the type and value of record r, without the key. As with Begin, a non-nil Cursor means that the value
 // is large and must be completed with More.
 func (e *Encoder) Value(dst []byte, ks *keyspace.Keyspace, r data.Ref) ([]byte, *Cursor) {
-	return e.value(append(dst, typeOf(ks, r)), ks, r)
+	return e.value(e.appendType(dst, ks, r), ks, r)
 }
 
-// typeOf returns the RDB type of the value in record r.
-func typeOf(ks *keyspace.Keyspace, r data.Ref) byte { return types.Of(ks.Kind(r)).RDB.TypeOf(ks, r) }
+// appendType appends the RDB type of the value in record r.
+func (e *Encoder) appendType(dst []byte, ks *keyspace.Keyspace, r data.Ref) []byte {
+	rdbType := types.Of(ks.Kind(r)).RDB.TypeOf(ks, r)
+	e.version = max(e.version, versionOf(rdbType))
+	return append(dst, rdbType)
+}
 
 // value appends the value of record r, or only its start if it is large.
 func (e *Encoder) value(dst []byte, ks *keyspace.Keyspace, r data.Ref) ([]byte, *Cursor) {

@@ -2,8 +2,10 @@ package rdb
 
 import "github.com/troupedb/troupe/shard/storage/rdb/codec"
 
-// Version is the RDB version that this package writes (Redis 7.0), and Newest is the newest version that it reads
-// (Redis 8.8). Valkey 9 started its own numbering, which is supported up to newestValkey.
+// Version is the RDB version that this package writes (Redis 7.0), unless a value needs a newer one. Newest is the
+// newest version that it reads (Redis 8.8).
+//
+// Valkey 9 started its own numbering, which is supported up to newestValkey.
 const (
 	Version      = 10
 	Newest       = 14

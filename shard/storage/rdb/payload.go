@@ -15,9 +15,13 @@ const footerBytes = 2 + 8
 // ErrFooter means that a payload is corrupt or has an unsupported version.
 var ErrFooter = errors.New("invalid payload version or checksum")
 
-// AppendFooter turns a value written by Encoder.Value into a DUMP payload.
+// AppendFooter turns a value written by Encoder.Value into a DUMP payload, with the oldest version that can hold it.
 func AppendFooter(value []byte) []byte {
-	value = binary.LittleEndian.AppendUint16(value, Version)
+	version := Version
+	if len(value) > 0 { // A payload of function libraries can be empty.
+		version = versionOf(value[0])
+	}
+	value = binary.LittleEndian.AppendUint16(value, uint16(version))
 	return binary.LittleEndian.AppendUint64(value, codec.Checksum(0, value))
 }
 

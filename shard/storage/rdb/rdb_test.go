@@ -17,10 +17,17 @@ import (
 	"github.com/troupedb/troupe/shard/storage/rdb"
 )
 
+// memoryFile is a buffer that can be overwritten, like a file.
+type memoryFile struct{ bytes.Buffer }
+
+func (f *memoryFile) WriteAt(b []byte, offset int64) (int, error) {
+	return copy(f.Bytes()[offset:], b), nil
+}
+
 // save encodes all keys of a keyspace as an RDB file, writing large values in chunks of the given size.
 func save(t testing.TB, ks *keyspace.Keyspace, e *rdb.Encoder, chunk int) []byte {
 	t.Helper()
-	var file bytes.Buffer
+	var file memoryFile
 	w := rdb.NewWriter(&file)
 	w.Aux("redis-ver", "7.0.15")
 	for db := range keyspace.Databases {
@@ -39,7 +46,7 @@ func save(t testing.TB, ks *keyspace.Keyspace, e *rdb.Encoder, chunk int) []byte
 			})
 		}
 	}
-	if err := w.Close(); err != nil || int(w.Bytes()) != file.Len() {
+	if err := w.Close(e.Version()); err != nil || int(w.Bytes()) != file.Len() {
 		t.Fatal(w.Bytes(), err)
 	}
 	return file.Bytes()

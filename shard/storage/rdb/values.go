@@ -50,6 +50,14 @@ func formatsOf(version int) *formatTable {
 	return redisFormats
 }
 
+// versionOf returns the version in which a value of the given type is written.
+func versionOf(rdbType byte) int {
+	if f := redisFormats[rdbType].Format; f != nil {
+		return max(Version, f.Version)
+	}
+	return Version
+}
+
 // read reads a value of the given type. empty reports whether it is a collection with no elements.
 func (t *formatTable) read(d *codec.Decoder, rdbType byte) (empty bool) {
 	switch f := &t[rdbType]; {

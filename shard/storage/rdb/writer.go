@@ -10,19 +10,28 @@ import (
 
 // Writer writes an RDB file. It does not buffer, so each call writes directly to the underlying writer.
 type Writer struct {
-	out io.Writer
-	crc uint64
-	n   int64
-	err error
-	e   codec.Encoder
+	out     io.Writer
+	version int // in the header
+	crc     uint64
+	n       int64
+	err     error
+	e       codec.Encoder
 }
 
-// NewWriter writes the file header to out and returns a Writer for the rest.
+// NewWriter writes the file header to out and returns a Writer for the rest. out must be empty.
+//
+// A file has the oldest version that can hold its values, so that old servers can read it. That version is known only
+// at the end, so Close may have to overwrite the header. If out is not an io.WriterAt, the file has version Newest.
 func NewWriter(out io.Writer) *Writer {
-	w := &Writer{out: out}
-	w.write(fmt.Appendf(nil, "REDIS%04d", Version))
+	w := &Writer{out: out, version: Newest}
+	if _, ok := out.(io.WriterAt); ok {
+		w.version = Version
+	}
+	w.write(header(w.version))
 	return w
 }
+
+func header(version int) []byte { return fmt.Appendf(nil, "REDIS%04d", version) }
 
 func (w *Writer) write(b []byte) {
 	if w.err == nil {
@@ -56,7 +65,12 @@ func (w *Writer) Write(keys []byte) (int, error) {
 func (w *Writer) Bytes() int64 { return w.n }
 
 // Close writes the end of the file and returns the first write error, if any. It does not close the underlying writer.
-func (w *Writer) Close() error {
+// version is the highest Encoder.Version among the Encoders that produced the keys.
+func (w *Writer) Close(version int) error {
+	if version > w.version && w.err == nil {
+		_, w.err = w.out.(io.WriterAt).WriteAt(header(version), 0)
+		w.crc = codec.ReplacePrefix(w.crc, w.n, header(w.version), header(version))
+	}
 	w.write([]byte{opEnd})
 	w.write(binary.LittleEndian.AppendUint64(nil, w.crc))
 	return w.err

@@ -40,6 +40,8 @@ type Handle interface {
 	File
 	io.Reader
 	io.ReaderAt
+	// WriteAt may only overwrite bytes that have not been synced yet, in a file that is not open for appending.
+	io.WriterAt
 	Name() string
 	Stat() (fs.FileInfo, error)
 	Chmod(mode fs.FileMode) error

@@ -77,6 +77,17 @@ func (h *memHandle) Write(b []byte) (n int, err error) {
 	return n, err
 }
 
+func (h *memHandle) WriteAt(b []byte, offset int64) (n int, err error) {
+	err = h.modify("write", func() error {
+		if h.flag&os.O_APPEND != 0 || offset < int64(h.file.synced) || offset+int64(len(b)) > h.file.size() {
+			return syscall.EINVAL
+		}
+		n, h.file.modified = copy(h.file.data[offset:], b), h.process.m.now()
+		return nil
+	})
+	return n, err
+}
+
 func (h *memHandle) Read(b []byte) (n int, err error) {
 	err = h.use("read", func() (err error) {
 		n, err = h.copyAt(b, h.offset)
