@@ -94,28 +94,26 @@ func hasChainedReplicas(topo *topology.Topology, m *topology.Member) bool {
 	return len(wanted) < 2
 }
 
-// ring returns the members in order of number, interleaved so that each zone is spread evenly around the ring.
+// ring arranges the members so that neighbors are in different zones, which is possible unless one zone has more than
+// half of them. It deals the members out to rows, one zone after another, and joins the rows. There is one row for each
+// member of the largest zone, which is dealt first, so no row has two members of a zone or ends with the largest one.
 func ring(members []topology.Member) []*topology.Member {
-	zones := map[string]int{}
-	for _, m := range members {
-		zones[m.Zone]++
-	}
-	type place struct {
-		*topology.Member
-		at float64 // position on the ring, from 0 to 1
-	}
-	places, seen := make([]place, len(members)), map[string]int{}
+	sizes, largest := map[string]int{}, 0
+	sorted := make([]*topology.Member, len(members))
 	for i := range members {
 		m := &members[i]
-		places[i] = place{m, (float64(seen[m.Zone]) + 0.5) / float64(zones[m.Zone])}
-		seen[m.Zone]++
+		sizes[m.Zone]++
+		sorted[i], largest = m, max(largest, sizes[m.Zone])
 	}
-	slices.SortFunc(places, func(a, b place) int {
-		return cmp.Or(cmp.Compare(a.at, b.at), cmp.Compare(a.Zone, b.Zone), cmp.Compare(a.Number, b.Number))
+	slices.SortFunc(sorted, func(a, b *topology.Member) int {
+		return cmp.Or(cmp.Compare(sizes[b.Zone], sizes[a.Zone]), cmp.Compare(a.Zone, b.Zone),
+			cmp.Compare(a.Number, b.Number))
 	})
-	order := make([]*topology.Member, len(places))
-	for i, p := range places {
-		order[i] = p.Member
+	order := make([]*topology.Member, 0, len(members))
+	for row := range largest {
+		for i := row; i < len(sorted); i += largest {
+			order = append(order, sorted[i])
+		}
 	}
 	return order
 }

@@ -3,6 +3,7 @@ package placement
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/troupedb/troupe/actors/topology"
@@ -41,10 +42,11 @@ func TestReplicas(t *testing.T) {
 		{"aAa", 1, "[[3] [3] [1]]"},
 		{"aa-a", 1, "[[3] [3] [1]]"},
 		{"aabb", 1, "[[3] [4] [2] [1]]"}, // the ring is 1 3 2 4
+		{"abca", 1, "[[2] [4] [1] [3]]"}, // the ring is 1 2 4 3
 		{"abc", 1, "[[2] [3] [1]]"},
 		// The other zone is preferred, no matter how many replicas its member then hosts.
-		{"aaab", 1, "[[4] [4] [4] [3]]"},
-		{"aaab", 2, "[[4 2] [4 3] [4 1] [3 1]]"},
+		{"aaab", 1, "[[4] [4] [4] [2]]"},
+		{"aaab", 2, "[[4 2] [4 3] [4 1] [2 3]]"},
 		{"aabbcc", 2, "[[3 5] [4 6] [5 2] [6 1] [2 4] [1 3]]"},
 	} {
 		members := parseMembers(c.members)
@@ -103,6 +105,26 @@ func TestReplicasAreSpread(t *testing.T) {
 		}
 		if changed > replicaCount {
 			t.Fatalf("%s: adding a member changed the replicas of %d members", text, changed)
+		}
+	})
+}
+
+// TestUnequalZonesShareReplicas verifies that with replication factor 2, every member hosts exactly one replica,
+// provided that no zone has more than half of the members.
+func TestUnequalZonesShareReplicas(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		text := rapid.StringMatching(`[a-d]{2,16}`).Draw(t, "zones")
+		for _, zone := range text {
+			if 2*strings.Count(text, string(zone)) > len(text) {
+				t.Skip("one zone has most of the members")
+			}
+		}
+		members, hosted := parseMembers(text), map[topology.MemberNumber]int{}
+		for _, m := range members {
+			hosted[Replicas(members, m.Number, 1)[0]]++
+		}
+		if len(hosted) != len(members) {
+			t.Fatalf("%s: the members host these numbers of replicas: %v", text, hosted)
 		}
 	})
 }
