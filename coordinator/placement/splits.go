@@ -46,22 +46,32 @@ func (p *planner) split(shard, at int, from, to *node, reason Reason) {
 }
 
 // splitIfExcessive plans to halve shard i if it is oversized or hot. The child stays on the same node, unless moving it
-// improves the balance.
+// improves the balance and it would not be moved back.
 func (p *planner) splitIfExcessive(i int, from *node) {
 	switch s := p.shards[i]; {
 	case s.Oversized && s.DataMedian != 0:
 		to := slices.MinFunc(p.nodes, byLoad)
-		if !narrows(from.load-to.load, s.Load/2) {
+		if !narrows(from.load-to.load, s.Load/2) || p.wouldReturn(s, s.DataMedian, from, to) {
 			to = from
 		}
 		p.split(i, s.DataMedian, from, to, Oversized)
 	case s.Hot && s.OpsMedian != 0 && len(p.shards) < maxShardsForHeat:
 		to := slices.MinFunc(p.nodes, byOps)
-		if !narrows(from.opsPerSec-to.opsPerSec, s.OpsPerSec/2) {
+		if !narrows(from.opsPerSec-to.opsPerSec, s.OpsPerSec/2) || p.wouldReturn(s, s.OpsMedian, from, to) {
 			to = from
 		}
 		p.split(i, s.OpsMedian, from, to, Hot)
 	}
+}
+
+// wouldReturn reports whether evening out the slots could move the child of s back to from, if s were halved at the
+// given slot and to received the child.
+func (p *planner) wouldReturn(s Shard, at int, from, to *node) bool {
+	child := Shard{Slots: s.Slots - int64(at-s.FirstSlot), Load: s.Load / 2, OpsPerSec: s.OpsPerSec / 2}
+	source, target := *from, *to
+	source.weight.add(child, -1)
+	target.weight.add(child, 1)
+	return p.evensSlots(child, &target, &source)
 }
 
 // slotLimit returns the number of slots above which a node justifies a split.

@@ -140,3 +140,20 @@ func TestHotHalvesStayApart(t *testing.T) {
 		t.Errorf("unexpected moves: %v", moves)
 	}
 }
+
+// TestChildStaysIfItWouldMoveBack verifies that the child of an oversized shard is not copied to a node with less data
+// if evening out the slots would then return it.
+func TestChildStaysIfItWouldMoveBack(t *testing.T) {
+	for _, c := range []struct {
+		minDiff int64
+		want    topology.MemberNumber
+	}{{minDiff: 64, want: 1}, {minDiff: 0, want: 2}} {
+		shards := []Shard{
+			{Primary: 1, Slots: 800, Load: 10, Oversized: true, DataMedian: 400},
+			{Primary: 2, FirstSlot: 800, Slots: 800},
+		}
+		if got := PlanSplits(shards, upMembers("", ""), c.minDiff); len(got) == 0 || got[0].To != c.want {
+			t.Errorf("tolerating a difference of %d: got %v, want a child on member %d", c.minDiff, got, c.want)
+		}
+	}
+}
