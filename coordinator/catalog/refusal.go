@@ -106,7 +106,7 @@ var refusals = [numRefusals]string{
 	Splitting:          "another shard is being split: retry when that split has finished",
 	HandoffPending:     "shard is about to change nodes because of a drain or a restart: retry when that has finished",
 	NotReplicated:      "shard is not fully replicated: retry when its replicas are in sync",
-	TargetFull:         "target node lacks the memory for the new shard: choose another node or raise maxmemory",
+	TargetFull:         "target node or its replica lacks the memory: choose another node or raise maxmemory",
 }
 
 func (r Refusal) Error() string {

@@ -70,10 +70,13 @@ func (v *clusterView) checkSource(r *session.LocalCall, shard int, verb string) 
 
 // checkTarget replies with an error and returns false unless m is up.
 func checkTarget(r *session.LocalCall, m *topology.Member) bool {
-	switch m.State {
-	case topology.Up:
+	switch {
+	case m.State == topology.Up:
 		return true
-	case topology.Leaving:
+	case m.Restarting:
+		r.Out.Error(reply.Error(fmt.Sprintf("ERR node %s is stopped or restarting and cannot accept shards",
+			displayName(m))))
+	case m.State == topology.Leaving:
 		r.Out.Error(reply.Error(fmt.Sprintf("ERR node %s is leaving and cannot accept shards: restart it to undo the "+
 			"drain", displayName(m))))
 	default:
