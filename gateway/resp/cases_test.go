@@ -87,11 +87,10 @@ var bulkCases = []streamCase{
 	{name: "no bulk high byte", in: "*1\r\n\x80\r\n"},
 	{name: "no bulk count", in: "*1\r\n*1\r\n"},
 	{name: "payload too long", in: "*3\r\n$3\r\nSET\r\n$1\r\nx\r\nfooz\r\n"},
-	{name: "bulk line never ends", in: "*1\r\n$" + strings.Repeat("1", MaxInlineSize)},
 	{name: "bulk line incomplete at the limit", in: "*1\r\n$" + strings.Repeat("1", MaxInlineSize-1)},
-	{name: "bulk hidden by NUL", in: "*1\r\n$\x004\r\nPING\r\n"},
+	{name: "NUL in bulk length", in: "*1\r\n$\x004\r\nPING\r\n"},
 	{name: "no bulk but NUL", in: "*1\r\n\x004\r\nPING\r\n"},
-	{name: "bulk hidden by NUL too long", in: "*1\r\n\x00" + strings.Repeat("\r\n", MaxInlineSize/2)},
+	{name: "no bulk but NUL and empty lines", in: "*1\r\n\x00" + strings.Repeat("\r\n", MaxInlineSize/2)},
 	{name: "error after commands", in: ping + ping + "*1\r\n$-5\r\n" + ping},
 	{name: "big bulk", in: enc("ECHO", strings.Repeat("x", 300_000)) + ping},
 	{name: "many arguments", in: enc(

@@ -8,6 +8,6 @@
 //
 // For any input, each byte is examined a bounded number of times, and memory use is proportional to the bytes received,
 // never to an announced length. The result does not depend on how the input is split into reads. The parser accepts,
-// ignores and rejects the same input as redis-server 7.0.15, with the same error messages. The two exceptions are
+// ignores and rejects the same input as redis-server 8.8.0, with the same error messages. The two exceptions are
 // described at [Limits].
 package resp

@@ -2,7 +2,7 @@ package resp
 
 import "math"
 
-// These limits match those of redis-server 7.0.15.
+// These limits match those of redis-server 8.8.0.
 const (
 	// MaxMultibulk is the largest argument count that a header may announce. A large count costs nothing by itself,
 	// because storage only grows as arguments arrive.
@@ -26,7 +26,8 @@ const (
 //
 // There are two differences from Redis, which keep memory bounded and make the result independent of how the input is
 // split into reads:
-//   - A line longer than MaxInline is always rejected. Redis accepts it if its terminator arrives in the same read.
+//   - A line longer than MaxInline is always rejected. Redis accepts it if its terminator arrives in the same read, and
+//     does not limit the length of a bulk header at all.
 //   - MaxQuery applies to a whole command. Redis counts only the bytes that it has not yet split into arguments.
 type Limits struct {
 	// MaxArgs is the largest argument count that a header may announce.

@@ -9,7 +9,7 @@ import (
 )
 
 // model is the reference implementation of the parser, written for clarity. It sees the whole stream at once, starts
-// over for each command, and treats lines as C strings, as redis-server does.
+// over for each command, and treats its first line as a C string, as redis-server does.
 func model(stream []byte, lim *Limits) (o outcome) {
 	for len(stream) > 0 {
 		var args []string
@@ -84,7 +84,7 @@ func modelMultibulk(s []byte, lim *Limits) (args []string, size int, errText str
 
 func modelBulk(s []byte, pos int, lim *Limits) (arg string, next int, errText string) {
 	line := s[pos:]
-	end := strchr(line, '\r', lim)
+	end := bytes.IndexByte(line[:min(len(line), lim.MaxInline+1)], '\r')
 	if end < 0 && len(line) > lim.MaxInline {
 		return "", 0, "Protocol error: too big bulk count string"
 	}

@@ -261,7 +261,7 @@ func (p *Parser) length(
 }
 
 // lineEnd returns the index of the line's terminator, or -1 if there is none yet. It remembers how far it has searched.
-// As in Redis, whose strchr stops at a NUL, a line that contains a NUL never ends and eventually exceeds the limit.
+// As in Redis, the first line of a command never ends if it contains a NUL, and eventually exceeds the limit.
 func (p *Parser) lineEnd(line []byte, terminator byte, maxLen int, tooLong *ProtocolError) (int, *ProtocolError) {
 	window := line
 	if len(line) > maxLen {
@@ -273,7 +273,7 @@ func (p *Parser) lineEnd(line []byte, terminator byte, maxLen int, tooLong *Prot
 		if i >= 0 {
 			segment = fresh[:i]
 		}
-		p.sawNUL = bytes.IndexByte(segment, 0) >= 0
+		p.sawNUL = p.pos == 0 && bytes.IndexByte(segment, 0) >= 0
 		p.scanned += len(segment)
 		if i >= 0 && !p.sawNUL {
 			return p.scanned, nil

@@ -284,3 +284,11 @@ func TestDefaultLimits(t *testing.T) {
 		t.Errorf("DefaultLimits() = %+v, want %+v", got, want)
 	}
 }
+
+// Redis 8.8 waits indefinitely for the end of a bulk header, so there is no recorded case.
+func TestEndlessBulkHeaderIsRejected(t *testing.T) {
+	lim := DefaultLimits()
+	if o := feed([]byte("*1\r\n$"+strings.Repeat("1", MaxInlineSize)), &lim); o.err != ErrBulkHeader.Error() {
+		t.Errorf("got %v, want %v", o, ErrBulkHeader)
+	}
+}

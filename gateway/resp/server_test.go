@@ -14,13 +14,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/troupedb/troupe/bench/redistest"
+	"github.com/troupedb/troupe/bench/conformance/target"
 )
 
-var rewrite = flag.Bool("rewrite", false, "record testdata/redis-7.0.15.txt from a live redis-server")
+var rewrite = flag.Bool("rewrite", false, "record testdata/redis-8.8.0.txt from a live redis-server")
 
 const (
-	recordedPath = "testdata/redis-7.0.15.txt"
+	recordedPath = "testdata/redis-8.8.0.txt"
 	password     = "secret"
 	// redisTimeout bounds waits for redis-server. Only a failing test reaches it.
 	redisTimeout = 10 * time.Second
@@ -46,7 +46,7 @@ func predictReply(args []string, unauth bool) (reply string, closes, known bool)
 	bare := name == "PING" && len(args) == 1
 	switch {
 	case name == "" || name == "$4":
-		return "-ERR unknown command '" + args[0] + "', with args beginning with: \r\n", false, len(args) == 1
+		return "-ERR unknown command '" + args[0] + "'\r\n", false, len(args) == 1
 	case unauth:
 		return "-NOAUTH Authentication required.\r\n", false, echo || eval || bare
 	case bare:
@@ -144,12 +144,15 @@ type redisServer struct{ noAuth, withAuth string }
 
 func startRedis(t *testing.T) *redisServer {
 	t.Helper()
-	return &redisServer{noAuth: redistest.Start(t), withAuth: redistest.Start(t, "--requirepass", password)}
+	return &redisServer{
+		noAuth: target.StartRedis8(t).Addr, withAuth: target.StartRedis8(t, "--requirepass", password).Addr,
+	}
 }
 
-// send writes the stream to the server and collects its reply. If expectClose is set, the server must close the
-// connection on its own. Otherwise the client half-closes it.
-func (r *redisServer) send(t *testing.T, in string, unauth, expectClose bool) (x exchange) {
+// send writes the stream to the server and collects its reply. If want.closed is set, the server must close the
+// connection on its own. Otherwise the client half-closes it. It first waits for a reply of the expected length,
+// because Redis drops its unsent output when the input ends.
+func (r *redisServer) send(t *testing.T, in string, unauth bool, want exchange) (x exchange) {
 	t.Helper()
 	addr := r.noAuth
 	if unauth {
@@ -166,15 +169,15 @@ func (r *redisServer) send(t *testing.T, in string, unauth, expectClose bool) (x
 		defer close(written)
 		// The write fails if the server closes early, which the reply reveals.
 		_, _ = io.WriteString(conn, in)
-		if !expectClose {
-			_ = conn.(*net.TCPConn).CloseWrite()
-		}
 	}()
 	var b bytes.Buffer
+	_, _ = io.CopyN(&b, conn, int64(len(want.reply))) // A shorter reply fails the comparison.
+	if <-written; !want.closed {
+		_ = conn.(*net.TCPConn).CloseWrite()
+	}
 	_, err = b.ReadFrom(conn)
-	<-written
 	timeout := errors.Is(err, os.ErrDeadlineExceeded)
-	return exchange{b.String(), expectClose && !timeout}
+	return exchange{b.String(), want.closed && !timeout}
 }
 
 func TestLiveRecorded(t *testing.T) {
@@ -186,7 +189,7 @@ func TestLiveRecorded(t *testing.T) {
 		if !known {
 			t.Errorf("%v: no prediction", c)
 		}
-		got := server.send(t, c.in, c.unauth, want.closed)
+		got := server.send(t, c.in, c.unauth, want)
 		if got != want {
 			t.Errorf("%v\nredis-server %v\n      parser %v", c, got, want)
 		}
@@ -214,7 +217,7 @@ func TestLiveMutated(t *testing.T) {
 			continue
 		}
 		compared++
-		if got := server.send(t, c.in, false, want.closed); got != want {
+		if got := server.send(t, c.in, false, want); got != want {
 			t.Errorf("%q\nredis-server %v\n      parser %v", c.in, got, want)
 		}
 	}
