@@ -101,19 +101,19 @@ func newRequester(t *testing.T, s *target.Server) func(args ...string) client.Va
 }
 
 // TestACLModel applies the same random rules to Troupe and to a live redis-server, and compares the results of ACL
-// DRYRUN for random commands.
+// GETUSER, and those of ACL DRYRUN for random commands.
 func TestACLModel(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
-	redis, troupe := newRequester(t, target.StartRedis(t)), newRequester(t, target.Start(t, target.Options{}))
-	m := &aclModel{arity: arities(redis("COMMAND").Elems, map[string]int{})}
-	for name := range arities(troupe("COMMAND").Elems, map[string]int{}) {
+	redis, troupe := newRequester(t, target.StartRedis8(t)), newRequester(t, target.Start(t, target.Options{}))
+	m := &aclModel{arity: arities(troupe("COMMAND").Elems, map[string]int{})}
+	for name := range arities(redis("COMMAND").Elems, map[string]int{}) {
 		if m.arity[name] != 0 {
 			m.commands = append(m.commands, name)
 		}
 	}
 	slices.Sort(m.commands)
-	for _, c := range redis("ACL", "CAT").Elems {
+	for _, c := range troupe("ACL", "CAT").Elems {
 		m.categories = append(m.categories, string(c.Text))
 	}
 	outcomes := map[string]int{} // keyed by the last word of the reply
@@ -131,6 +131,7 @@ func TestACLModel(t *testing.T) {
 		expectSame("DELUSER")
 		for range 4 {
 			expectSame("SETUSER", m.rules()...)
+			expectSame("GETUSER")
 			for range 30 {
 				args := m.command()
 				if keys := redis(append([]string{"COMMAND", "GETKEYS"}, args...)...); strings.HasPrefix(

@@ -58,7 +58,7 @@ type Step struct {
 type normalization struct {
 	unordered, pairs, mask, size, scanall bool
 	near, tolerance                       int64 // used only if tolerance > 0
-	grep, hide                            *regexp.Regexp
+	grep, hide, omit                      *regexp.Regexp
 	capture                               string
 }
 
@@ -209,6 +209,8 @@ func (s *Step) directive(word string, rest []token) (int, error) {
 		s.Normalize.grep, err = regexp.Compile(arg)
 	case "hide":
 		s.Normalize.hide, err = regexp.Compile(arg)
+	case "omit":
+		s.Normalize.omit, err = regexp.Compile("^(" + arg + ")$")
 	case "capture":
 		s.Normalize.capture = arg
 	case "repeat":

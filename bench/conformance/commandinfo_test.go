@@ -20,7 +20,6 @@ func commandInfoGolden(version string) string {
 // allowedInfoDifferences maps each command whose COMMAND INFO may differ from Redis's to the reason. Subcommands are
 // written as "config|get". An entry that no longer differs fails the test, so that the list cannot go stale.
 var allowedInfoDifferences = map[string]string{
-	"waitaof":                 "added in Redis 7.2",
 	"hotkeys|get":             "added in Redis 8.6",
 	"hotkeys|reset":           "added in Redis 8.6",
 	"hotkeys|start":           "added in Redis 8.6",
@@ -157,7 +156,7 @@ func formatSpecs(version string, specs map[string]commandSpec) string {
 	}
 	sort.Strings(names)
 	var b strings.Builder
-	b.WriteString("# COMMAND of redis-server " + version + ", recorded by: go test ./bench/conformance -rewrite\n")
+	b.WriteString("# COMMAND of " + serverName(version) + ", recorded by: go test ./bench/conformance -rewrite\n")
 	for _, name := range names {
 		b.WriteString(name + "\n" + specs[name].text)
 	}
@@ -190,6 +189,11 @@ func TestCommandInfoEqualsGolden(t *testing.T) {
 		t.Skip("skipped with -rewrite")
 	}
 	old, want := readCommandGolden(t, target.RedisVersion), readCommandGolden(t, target.Redis8Version)
+	for name, text := range readCommandGolden(t, target.ValkeyVersion) {
+		if _, inRedis := want[name]; !inRedis {
+			want[name] = text
+		}
+	}
 	got := fetchCommandSpecs(t, <-configurations[0].targets(t, 1))
 	for name, spec := range got {
 		expected, known := want[name]
@@ -199,7 +203,7 @@ func TestCommandInfoEqualsGolden(t *testing.T) {
 			t.Errorf("%s no longer differs (%s): remove it from allowedInfoDifferences", name, reason)
 		case allowed, spec.text == old[name]:
 		case !known:
-			t.Errorf("%s: Redis has no such command", name)
+			t.Errorf("%s: neither Redis nor Valkey has such a command", name)
 		case spec.text != expected:
 			t.Errorf("COMMAND INFO %s\n got:\n%swant:\n%s", name, spec.text, expected)
 		}

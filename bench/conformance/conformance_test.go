@@ -137,8 +137,11 @@ func TestGoldenEqualsLiveRedis(t *testing.T) {
 // A startFunc starts one release of redis-server with the given arguments.
 type startFunc func(t testing.TB, args ...string) *target.Server
 
-// oracles maps each release of Redis that golden files are recorded from to the function that starts it.
-var oracles = map[string]startFunc{target.RedisVersion: target.StartRedis, target.Redis8Version: target.StartRedis8}
+// oracles maps each release that golden files are recorded from to the function that starts it.
+var oracles = map[string]startFunc{
+	target.RedisVersion: target.StartRedis, target.Redis8Version: target.StartRedis8,
+	target.ValkeyVersion: target.StartValkey,
+}
 
 // checkGoldenFiles compares each golden file with the release of Redis that it was recorded from, on the given number
 // of servers. With -rewrite it records the files instead. setUp starts one server and returns its address.

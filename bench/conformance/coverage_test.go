@@ -15,9 +15,6 @@ import (
 var uncoveredCommands = map[string]string{
 	"sentinel":                "not available in redis-server; tested by TestSentinelClients in bench/robustness",
 	"shutdown":                "stops the server; has its own unit test",
-	"client|no-touch":         "added in Redis 7.2; has its own unit test",
-	"waitaof":                 "added in Redis 7.2; tested in bench/robustness",
-	"client|setinfo":          "added in Redis 7.2; has its own unit test",
 	"hotkeys|get":             "added in Redis 8.6; tested with a real client in bench/robustness",
 	"hotkeys|help":            "added in Redis 8.6; tested with a real client in bench/robustness",
 	"hotkeys|reset":           "added in Redis 8.6; tested with a real client in bench/robustness",

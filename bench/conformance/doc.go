@@ -9,7 +9,8 @@
 //
 // The oracle is changing from Redis 7.0.15, which is found on PATH, to Redis 8.8.0, which TROUPE_REDIS8_SERVER names.
 // The first line of a golden file says which of them it is recorded from. A new golden file is recorded from Redis 8.8,
-// so deleting an old one and recording it again switches it.
+// so deleting an old one and recording it again switches it. The "valkey" group covers what only Valkey has, and is
+// recorded from Valkey 9.1, which TROUPE_VALKEY_SERVER names.
 //
 // A normal run compares a Troupe process with the golden files. If redis-server is installed, it also compares the
 // golden files with the live server so that they cannot go stale; set TROUPE_REQUIRE_REDIS=1 to fail if it is missing.
@@ -52,6 +53,7 @@
 //   - near n tolerance accepts an integer that is at most tolerance below n.
 //   - grep "re" compares the sorted matches in a bulk string.
 //   - hide "re" replaces matches with *.
+//   - omit "re" removes the fields whose whole names match, with their values, from maps and flat arrays.
 //   - scanall iterates a SCAN-like command until cursor 0 and compares the sorted, distinct elements.
 //   - capture name saves the reply as $name.
 //   - repeat n sends the command n times, with {i} counting from 0, and compares only the last reply.

@@ -17,15 +17,29 @@ type transcript struct {
 // goldenPath returns the path of the golden file for f.
 func goldenPath(f *File) string { return strings.TrimSuffix(f.Path, ".case") + ".golden" }
 
-// goldenHeader returns the first lines of a golden file that is recorded from the given release of Redis.
+// goldenHeader returns the first lines of a golden file that is recorded from the given release.
 func goldenHeader(version string) string {
-	return "# Recorded from redis-server " + version + " by: go test ./bench/conformance -rewrite\n" +
+	return "# Recorded from " + serverName(version) + " by: go test ./bench/conformance -rewrite\n" +
 		"# Answers that differ between protocols are marked 2 and 3.\n"
 }
 
-// oracleVersion returns the release of Redis that f's golden file is recorded from. That is Redis 8.8, unless a golden
-// file from Redis 7.0 exists.
+// serverName returns the program and version of a release, such as "redis-server 8.8.0".
+func serverName(version string) string {
+	if version == target.ValkeyVersion {
+		return "valkey-server " + version
+	}
+	return "redis-server " + version
+}
+
+// valkeyGroup holds the cases for the commands and options that only Valkey has.
+const valkeyGroup = "valkey"
+
+// oracleVersion returns the release that f's golden file is recorded from. Outside valkeyGroup that is Redis 8.8,
+// unless a golden file from Redis 7.0 exists.
 func oracleVersion(f *File) string {
+	if f.Group == valkeyGroup {
+		return target.ValkeyVersion
+	}
 	src, err := os.ReadFile(goldenPath(f))
 	if err == nil && strings.HasPrefix(string(src), goldenHeader(target.RedisVersion)) {
 		return target.RedisVersion

@@ -16,7 +16,7 @@ func (norm normalization) render(v client.Value) string {
 	if v.Kind == client.Error {
 		return hide(norm.hide, v).Format()
 	}
-	v = hide(norm.hide, v)
+	v = hide(norm.hide, omit(norm.omit, v))
 	switch {
 	case norm.tolerance > 0:
 		return norm.renderNear(v)
@@ -127,6 +127,24 @@ func hide(re *regexp.Regexp, v client.Value) client.Value {
 	}
 	v = clone(v)
 	eachScalar(&v, func(leaf *client.Value) { leaf.Text = re.ReplaceAll(leaf.Text, []byte("*")) })
+	return v
+}
+
+// omit returns v without the fields whose names match re. A field is a name followed by its value, in a map or an array
+// at any depth.
+func omit(re *regexp.Regexp, v client.Value) client.Value {
+	if re == nil || !v.IsAggregate() {
+		return v
+	}
+	elems := v.Elems
+	v.Elems = nil
+	for i := 0; i < len(elems); i++ {
+		if i%2 == 0 && i+1 < len(elems) && !elems[i].IsAggregate() && re.Match(elems[i].Text) {
+			i++
+			continue
+		}
+		v.Elems = append(v.Elems, omit(re, elems[i]))
+	}
 	return v
 }
 

@@ -106,7 +106,7 @@ func TestClusterWideUsers(t *testing.T) {
 	checkScriptACLs(t, nodes)
 
 	admin.expect("ACL SAVE", "OK")
-	if text, _ := os.ReadFile(configs[2].Users.File); !strings.Contains(string(text), "user app on #") ||
+	if text, _ := os.ReadFile(configs[2].Users.File); !strings.Contains(string(text), "user app on ") ||
 		strings.Contains(string(text), "user old") {
 		t.Errorf("another node's file after ACL SAVE:\n%s", text)
 	}
@@ -153,13 +153,13 @@ func checkScriptACLs(t *testing.T, nodes []*server.Node) {
 		c := dialAs(t, nodes[i%2], "app", "p")
 		wg.Go(func() {
 			key := fmt.Sprint("app:", i)
-			c.expect(steal+" 1 "+key, "can't access")
-			c.expect(steal+" 3 "+key+" app:x app:y", "can't access")
+			c.expect(steal+" 1 "+key, "No permissions to access a key")
+			c.expect(steal+" 3 "+key+" app:x app:y", "No permissions to access a key")
 			c.expect("MULTI\r\n"+steal+" 1 "+key+"\r\nEXEC", "OK")
 			c.expect("", "QUEUED")
-			c.expect("", "can't access")
+			c.expect("", "No permissions to access a key")
 			c.expect("GET "+key, "3")
-			c.expect("FCALL steal 1 "+key, "can't access")
+			c.expect("FCALL steal 1 "+key, "No permissions to access a key")
 			c.expect(`EVAL "return tostring(redis.acl_check_cmd('get', 'other'))" 1 `+key, "false")
 			c.expect("SORT "+key+"l GET {"+key+"l}*", "insufficient ACL")
 		})
@@ -220,12 +220,28 @@ func TestACLFile(t *testing.T) {
 	c := dialAs(t, startStandalone(t, cfg))
 	c.expect("PING", "NOAUTH") // a file without the default user does not disable authentication
 	c.expect("AUTH secret", "OK")
-	before := c.expect("ACL LIST", "user a on %RW~* ~x resetchannels -@all (~y resetchannels -@all +get)")
+	before := c.expect("ACL LIST",
+		"user a on sanitize-payload %RW~* ~x resetchannels -@all (~y resetchannels -@all +get)")
 	c.expect("ACL SAVE", "OK")
 	c.expect(`ACL SETUSER odd "(~a) +get)"`, "OK")
 	c.expect("ACL SAVE", "would not be loadable")
 	c.expect("ACL LOAD", "OK")
 	c.expect("ACL LIST", before)
+}
+
+// TestExecChecksKeysAgain checks that a user who loses access to a key cannot use it through a command that is already
+// queued. Redis 8.8 allows that, so there is no differential case.
+func TestExecChecksKeysAgain(t *testing.T) {
+	t.Parallel()
+	cfg := standaloneConfig()
+	cfg.Users.Lines = []string{"app on nopass +@all ~k"}
+	node := startStandalone(t, cfg)
+	admin, c := dialAs(t, node, "default", "x"), dialAs(t, node, "app", "x")
+	c.expect("MULTI", "OK")
+	c.expect("SET k v", "QUEUED")
+	admin.expect("ACL SETUSER app resetkeys", "OK")
+	c.expect("EXEC", "no permission to touch the specified keys")
+	admin.expect("EXISTS k", "0")
 }
 
 // TestACLChecksAllKeys covers commands that redis-server 7.0.15 allows because its key specs miss a key.

@@ -53,9 +53,9 @@ var foreignDirectives = []struct {
 		"hide-user-data-from-log",
 	}},
 	{reason: "log timestamps have a fixed format", names: []string{"log-timestamp-format"}},
-	{reason: "only slow commands are logged, and their arguments are shortened as in Redis 7.0", names: []string{
+	{reason: "only slow commands are logged", names: []string{
 		"commandlog-large-reply-max-len", "commandlog-large-request-max-len", "commandlog-reply-larger-than",
-		"commandlog-request-larger-than", "slowlog-entry-max-argc", "slowlog-entry-max-string-len",
+		"commandlog-request-larger-than",
 	}},
 	{reason: "it tunes an implementation detail of Redis or Valkey", names: []string{
 		"active-defrag-cycle-us", "aof-load-corrupt-tail-max-size", "events-per-io-thread", "hash-seed", "lookahead",
@@ -100,14 +100,13 @@ var foreignValues = map[string]map[string]string{
 	"log-level":          {"nothing": "warning"},
 	"log-format":         {"legacy": "text", "logfmt": "text"},
 	"repl-diskless-load": {"flush-before-load": "disabled", "flushdb": "disabled"},
-	"maxmemory-policy":   {"allkeys-lrm": "allkeys-lru", "volatile-lrm": "volatile-lru"},
 	// A node always hands off its shards before it stops, which is what these two options request in Valkey.
 	"shutdown-on-sigint":  {"safe": "default", "failover": "default"},
 	"shutdown-on-sigterm": {"safe": "default", "failover": "default"},
 }
 
-// foreignEventClasses holds the notify-keyspace-events letters that were added after Redis 7.0.
-const foreignEventClasses = "ocaSTIV"
+// foreignEventClasses holds the notify-keyspace-events letters of Redis 8.8 that Troupe lacks.
+const foreignEventClasses = "ocSTIV"
 
 // closestArgs returns a directive's arguments, with each foreign value replaced by the closest supported value. For
 // notify-keyspace-events, it removes the foreign event classes.

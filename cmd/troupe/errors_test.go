@@ -63,8 +63,8 @@ func TestEnvironmentVariables(t *testing.T) {
 			"--maxmemory much: must be a size such as 2gb, or 0 for no limit (from the environment: TROUPE_MAXMEMORY)"},
 		{"TROUPE_MAXMEMORY_POLICY", "all",
 			"--maxmemory-policy all: argument(s) must be one of the following: volatile-lru, volatile-lfu, " +
-				"volatile-random, volatile-ttl, allkeys-lru, allkeys-lfu, allkeys-random, noeviction (from the " +
-				"environment: TROUPE_MAXMEMORY_POLICY)"},
+				"volatile-random, volatile-ttl, volatile-lrm, allkeys-lru, allkeys-lfu, allkeys-random, " +
+				"allkeys-lrm, noeviction (from the environment: TROUPE_MAXMEMORY_POLICY)"},
 		{"TROUPE_BIND", "nosuchhost.invalid", "(from the environment: TROUPE_BIND)"},
 	} {
 		t.Run(c.name+"="+c.value, func(t *testing.T) {

@@ -69,7 +69,7 @@ func nodeCommand() *cobra.Command {
 			"CONFIG SET changes it on all nodes")
 	f.StringVar(&cfg.MaxMemoryPolicy, "maxmemory-policy", cfg.MaxMemoryPolicy,
 		"eviction `policy` at maxmemory\nnoeviction refuses writes. The others are allkeys-lru, allkeys-lfu, "+
-			"allkeys-random, volatile-lru, volatile-lfu, volatile-random and volatile-ttl")
+			"allkeys-lrm, allkeys-random, volatile-lru, volatile-lfu, volatile-lrm, volatile-random and volatile-ttl")
 	f.StringVar(&cfg.EnableDebug, "enable-debug-command", cfg.EnableDebug,
 		"`who` may use DEBUG: no, yes, or local (clients on this machine)")
 	f.StringVar(&n.save, "save", config.DefaultSave,

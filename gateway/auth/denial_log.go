@@ -21,9 +21,11 @@ type Denial struct{ Reason, Context, Object, User string }
 // LogEntry is an entry of ACL LOG.
 type LogEntry struct {
 	Denial
-	Count  int64
-	At     int64  // time of the latest occurrence, in Unix milliseconds
-	Client string // CLIENT LIST line of the most recently denied client
+	ID      uint64 // unique in the cluster, and increasing on each node
+	Count   int64
+	Created int64  // time of the first occurrence, in Unix milliseconds
+	At      int64  // time of the latest occurrence, in Unix milliseconds
+	Client  string // CLIENT LIST line of the most recently denied client
 }
 
 // DenialLog holds the most recent denials. The zero value is an empty log, and a DenialLog is safe for concurrent use.
@@ -39,7 +41,7 @@ func (l *DenialLog) Add(e LogEntry, limit int64) {
 	defer l.mu.Unlock()
 	for i := max(0, len(l.entries)-mergeDepth); i < len(l.entries); i++ {
 		if old := &l.entries[i]; old.Denial == e.Denial && e.At-old.At <= mergeWindowMillis {
-			e.Count += old.Count
+			e.ID, e.Created, e.Count = old.ID, old.Created, e.Count+old.Count
 			l.entries = slices.Delete(l.entries, i, i+1)
 			break
 		}

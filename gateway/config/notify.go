@@ -18,7 +18,7 @@ var eventClasses = []struct {
 }{
 	{'g', engine.NotifyGeneric}, {'$', engine.NotifyString}, {'l', engine.NotifyList}, {'s', engine.NotifySet},
 	{'h', engine.NotifyHash}, {'z', engine.NotifyZSet}, {'x', engine.NotifyExpired}, {'e', engine.NotifyEvicted},
-	{'t', engine.NotifyStream}, {'d', notifyModule},
+	{'t', engine.NotifyStream}, {'d', notifyModule}, {'a', engine.NotifyArray},
 }
 
 var eventTargets = []struct {
@@ -40,7 +40,7 @@ func (keyspaceEvents) parse(_ value, text string) (value, string) {
 	for _, letter := range text {
 		class := eventClass(letter)
 		if class == 0 {
-			return value{}, "Invalid event class character. Use 'Ag$lshzxeKEtmdn'."
+			return value{}, "Invalid event class character. Use 'Ag$lshzxeKEtmdna'."
 		}
 		set |= class
 	}

@@ -101,7 +101,7 @@ func TestInvalidValuesAreRejected(t *testing.T) {
 		{[]string{"loglevel", "x"},
 			failed("loglevel", "argument(s) must be one of the following: debug, verbose, notice, warning")},
 		{[]string{"notify-keyspace-events", "KQ"},
-			failed("notify-keyspace-events", "Invalid event class character. Use 'Ag$lshzxeKEtmdn'.")},
+			failed("notify-keyspace-events", "Invalid event class character. Use 'Ag$lshzxeKEtmdna'.")},
 		{[]string{"appendonly", "yes"}, failed("appendonly", "restart the node with --appendonly yes or no")},
 		{[]string{"save", "900"}, failed("save", "Invalid save parameters")},
 		{[]string{"save", "0 1"}, failed("save", "Invalid save parameters")},
@@ -114,8 +114,8 @@ func TestInvalidValuesAreRejected(t *testing.T) {
 		{[]string{"port", "1"}, failed("port", "Unable to listen on this port: "+reasonFixedAddress)},
 		{[]string{"maxmemory", "1gb", "maxmemory-policy", "all"},
 			failed("maxmemory-policy", "argument(s) must be one of the following: "+
-				"volatile-lru, volatile-lfu, volatile-random, volatile-ttl, allkeys-lru, allkeys-lfu, allkeys-random, "+
-				"noeviction")},
+				"volatile-lru, volatile-lfu, volatile-random, volatile-ttl, volatile-lrm, allkeys-lru, allkeys-lfu, "+
+				"allkeys-random, allkeys-lrm, noeviction")},
 		{[]string{"maxmemory-eviction-tenacity", "101"},
 			failed("maxmemory-eviction-tenacity", "argument must be between 0 and 100 inclusive")},
 	} {
@@ -249,7 +249,7 @@ func TestMemoryValues(t *testing.T) {
 
 func TestEventFlags(t *testing.T) {
 	for text, want := range map[string]string{
-		"": "", "KEA": "AKE", "Elg": "glE", "Kg$lshzxetd": "AK", "KEn": "nKE", "AKEm": "AKEm", "ng": "gn", "d": "d",
+		"": "", "KEA": "AKE", "Elg": "glE", "Kg$lshzxetda": "AK", "KEn": "nKE", "AKEm": "AKEm", "ng": "gn", "d": "d",
 	} {
 		v, reason := keyspaceEvents{}.parse(value{}, text)
 		if reason != "" || v.text != want {

@@ -54,6 +54,9 @@ func (s *Store) limits() *admission.Limits {
 		Output:        parseOutputLimits(s.text("client-output-buffer-limit")),
 		Slow: stats.SlowLimits{
 			Micros: s.number("slowlog-log-slower-than"), Entries: s.number("slowlog-max-len"),
+			ArgLimits: stats.ArgLimits{
+				Args: int(s.number("slowlog-entry-max-argc")), Bytes: int(s.number("slowlog-entry-max-string-len")),
+			},
 			SpikeMillis: s.number("latency-monitor-threshold"), Tracking: s.enabled("latency-tracking"),
 		},
 	}
@@ -105,7 +108,7 @@ func (s *Store) maxReply() int {
 
 func (s *Store) engine() *engine.Config {
 	policy := keyspace.ParsePolicy(s.text("maxmemory-policy"))
-	lfu, importing := policy.LFU(), s.upstream() != nil
+	lfu, lrm, importing := policy.LFU(), policy.LRM(), s.upstream() != nil
 	if importing { // the upstream server decides what to evict
 		policy = keyspace.ParsePolicy("noeviction")
 	}
@@ -124,7 +127,7 @@ func (s *Store) engine() *engine.Config {
 		TrackedKeys:      s.number("tracking-table-max-keys"),
 		Notify:           engine.Class(s.number("notify-keyspace-events")),
 		AccessPolicy: keyspace.AccessPolicy{
-			LFU: lfu, NoExpiry: importing,
+			LFU: lfu, LRM: lrm, NoExpiry: importing,
 			LogFactor: int(s.number("lfu-log-factor")), DecayMinutes: int(s.number("lfu-decay-time")),
 		},
 		Eviction: engine.Eviction{

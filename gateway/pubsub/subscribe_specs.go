@@ -12,8 +12,9 @@ var subscribeSpec = command.Spec{
 	Summary:    "Subscribes to channels",
 	Complexity: "O(N), where N is the number of channels given",
 	Arity:      -2,
-	Flags:      command.PubSub | command.WhileSubscribed | command.NoScript | command.Loading | command.Stale,
-	Route:      command.RouteLocal,
+	Flags: command.PubSub | command.WhileSubscribed | command.NoScript | command.Loading | command.Stale |
+		command.DenyOOM,
+	Route: command.RouteLocal,
 	Args: []command.Arg{
 		{Name: "channel", Type: command.ArgString, Multiple: true},
 	},
@@ -42,8 +43,9 @@ var psubscribeSpec = command.Spec{
 	Summary:    "Subscribes to all channels that match the given glob patterns",
 	Complexity: "O(N), where N is the number of patterns of the client",
 	Arity:      -2,
-	Flags:      command.PubSub | command.WhileSubscribed | command.NoScript | command.Loading | command.Stale,
-	Route:      command.RouteLocal,
+	Flags: command.PubSub | command.WhileSubscribed | command.NoScript | command.Loading | command.Stale |
+		command.DenyOOM,
+	Route: command.RouteLocal,
 	Args: []command.Arg{
 		{Name: "pattern", Type: command.ArgBlock, Multiple: true, Args: []command.Arg{
 			{Name: "pattern", Type: command.ArgPattern},
@@ -75,7 +77,8 @@ var ssubscribeSpec = command.Spec{
 	Summary:    "Subscribes to shard channels",
 	Complexity: "O(N), where N is the number of shard channels given",
 	Arity:      -2,
-	Flags:      command.PubSub | command.WhileSubscribed | command.NoScript | command.Loading | command.Stale,
+	Flags: command.PubSub | command.WhileSubscribed | command.NoScript | command.Loading | command.Stale |
+		command.DenyOOM,
 	Keys: []command.KeySpec{
 		{Access: command.NotKey, Begin: command.Begin{Index: 1}, Find: command.Find{Last: -1, Step: 1}},
 	},

@@ -200,6 +200,7 @@ func (sub *subscriber) writeMessage(msg []byte) {
 		w.Buf = append(w.Buf, '*')
 	}
 	w.Buf = append(w.Buf, msg...)
+	sub.s.Replies.OutputBytes += uint64(len(msg)) + 1
 	sub.s.Server.Stats.NetOut.Add(uint64(len(msg)) + 1)
 }
 
@@ -239,6 +240,7 @@ func (mb *mailbox) drain() {
 			conn.BorrowBuffer()
 			sub.flushQueue()
 			conn.Flush()
+			sub.s.UpdateInfo(0)
 		}
 	}
 	clear(due)

@@ -9,6 +9,9 @@ import (
 
 // Queue sends replies to a client in command order, suppressing them as CLIENT REPLY requests.
 type Queue struct {
+	// OutputBytes is the size of all output that has been written for the client.
+	OutputBytes uint64
+
 	// Mode is the client's current CLIENT REPLY mode.
 	Mode Mode
 
@@ -68,7 +71,13 @@ func (q *Queue) Write(replies []byte) {
 	q.ProtectOutput()
 	q.conn.W.Buf = bulk.Append(q.conn.W.Buf, replies)
 	q.conn.W.WaitForPosition = max(q.conn.W.WaitForPosition, q.immediate.WaitForPosition)
-	q.stats.NetOut += uint64(len(replies))
+	q.CountOutput(len(replies))
+}
+
+// CountOutput counts n bytes of output, for the client and for the node.
+func (q *Queue) CountOutput(n int) {
+	q.OutputBytes += uint64(n)
+	q.stats.NetOut += uint64(n)
 }
 
 // ProtectOutput exempts everything written so far from suppression by CLIENT REPLY, which does not apply to push

@@ -136,11 +136,7 @@ func (s *Session) checkACL(info *command.Info, args [][]byte) reply.Error {
 	}
 	s.last = info
 	s.logDenial(d, denialContext(s.tx.queue != nil), s.User.Name)
-	if d.Reason == acl.DeniedCommand {
-		return reply.Error("NOPERM this user has no permissions to run the '" + d.Object + "' command")
-	}
-	return reply.Error("NOPERM this user has no permissions to access one of the " + d.Reason.String() +
-		"s used as arguments")
+	return reply.Error("NOPERM " + d.Message(s.User.Name))
 }
 
 // deniedByACL reports whether checkACL would reject the command, without recording anything.
@@ -197,8 +193,10 @@ func (s *Session) logDenial(d acl.Denial, context, user string) {
 	if !s.poster.Closed() { // after the connection has closed, this may run off the event loop
 		s.UpdateInfo(0)
 	}
+	s.Server.Stats.Denials[d.Reason].Add(1)
+	now := s.Server.Clock.UnixMilli()
 	s.Server.Denials.Add(auth.LogEntry{
 		Denial: auth.Denial{Reason: d.Reason.String(), Context: context, Object: d.Object, User: user},
-		Count:  1, At: s.Server.Clock.UnixMilli(), Client: s.Server.describeClient(s),
+		ID:     s.Server.newUniqueID(), Count: 1, Created: now, At: now, Client: s.Server.describeClient(s),
 	}, s.Server.Admission.Limits().LogEntries)
 }

@@ -102,8 +102,8 @@ func (c *Clients) renumber(f func(*Session)) {
 // clientNodeBits is the number of low bits of a client ID that hold the node number.
 const clientNodeBits = 10
 
-// newUniqueID returns an ID for a client or a slow log entry. The ID is unique in the cluster and greater than all IDs
-// that this node has issued before.
+// newUniqueID returns an ID for a client or a log entry. The ID is unique in the cluster and greater than all IDs that
+// this node has issued before.
 func (srv *Server) newUniqueID() uint64 {
 	return srv.Clients.nextID.Add(1)<<clientNodeBits | uint64(srv.Topology.Load().Self)
 }

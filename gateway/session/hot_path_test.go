@@ -63,7 +63,8 @@ func newClientWithColdKeys(t testing.TB, coldKeys int) *client {
 		Stats: &stats.Counters{},
 	})
 	server.Admission.SetLimits(&admission.Limits{
-		Access: openAccess(), MaxClients: 1, MaxBulk: 1 << 20, MaxQuery: 1 << 20, Slow: stats.SlowLimits{Micros: 10000},
+		Access: openAccess(), MaxClients: 1, MaxBulk: 1 << 20, MaxQuery: 1 << 20,
+		Slow: stats.SlowLimits{Micros: 10000, ArgLimits: stats.DefaultArgLimits},
 	})
 	c := &client{conn: &eventloop.Conn{Remote: "127.0.0.1:1"}, server: server, worker: server.NewWorker()}
 	c.tick = func() { node.Shards.Tick(time.Now().UnixMilli(), 0) }

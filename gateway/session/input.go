@@ -44,20 +44,20 @@ func (in *input) beginLargeArg(s *Session, rest []byte) (consumed int) {
 	if size == 0 {
 		return 0
 	}
-	s.w.stats.NetIn -= uint64(len(prefix)) // both finishLargeArg and the caller count these bytes
+	s.countInput(-len(prefix)) // both finishLargeArg and the caller count these bytes
 	in.largeArg.Begin(s.Conn, prefix, size+crlfLen, &s.Server.Stats.PartialArgBytes)
 	return len(rest)
 }
 
 // finishLargeArg passes the large argument to the parser. It returns false if the argument is still incomplete.
-func (in *input) finishLargeArg(c *eventloop.Conn, w *worker) bool {
-	if !in.largeArg.TryFinish(c) {
+func (in *input) finishLargeArg(s *Session) bool {
+	if !in.largeArg.TryFinish(s.Conn) {
 		return false
 	}
 	e, arg := in.largeArg.Take()
 	in.extents = append(in.extents, e)
 	in.largeArgBytes += len(arg)
-	w.stats.NetIn += uint64(len(arg))
+	s.countInput(len(arg))
 	n := len(arg) - crlfLen
 	in.parser.Attach(e.Offer(arg[:n:n]))
 	return true

@@ -110,7 +110,7 @@ func (s *Session) flushInvalidations() {
 	for i := range list {
 		list[i].write(out, s.Subs > 0)
 	}
-	s.w.stats.NetOut += uint64(len(out.Buf) - start)
+	s.Replies.CountOutput(len(out.Buf) - start)
 	if s.Replies.MarkImmediate(); s.Replies.Len() == 0 {
 		s.Replies.ProtectOutput()
 	}

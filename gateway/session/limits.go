@@ -74,9 +74,6 @@ func (s *Session) checkRestrictions(info *command.Info, args [][]byte) reply.Err
 			s.flushInvalidations() // invalidations for evicted keys precede the reply
 		}
 		switch {
-		case s.current.outOfMemory && s.tx.queue != nil && info.Flags&command.Immediate == 0:
-			// Queuing any command consumes memory.
-			return reply.ErrOOM
 		case info.Flags&command.DenyOOM != 0:
 			if reason := s.checkMemory(info, args); reason != "" {
 				return reason

@@ -121,7 +121,7 @@ func exec(s *Session, r *LocalCall) {
 		t.setDB = func(db int) { s.DB = db }
 	}
 	watches, db := t.watches, s.DB
-	t.watches = nil
+	t.forgetWatches()
 	call := &s.w.call
 	*call = saga.Call{Cmd: s.Server.Table.Find(saga.ExecName), Args: r.Args, DB: s.DB, Queue: q.commands,
 		Watches: watches, OnSelect: t.setDB}
@@ -135,7 +135,9 @@ func exec(s *Session, r *LocalCall) {
 			t.countFailed(r.Out.Buf[replyStart:])
 		}
 		if s.input.settings.Slow.Enabled() {
-			s.submitSlowlog(ticket, start, time.Since(start), q.appendSlowlogArgs)
+			s.submitSlowlog(ticket, start, time.Since(start), func(dst argbuf.Packed) argbuf.Packed {
+				return s.input.settings.Slow.AppendLoggedQueue(dst, q.commands)
+			})
 		}
 		s.w.recycleQueue(q)
 		return
@@ -149,7 +151,7 @@ func exec(s *Session, r *LocalCall) {
 			t.countFailed(out.Buf)
 		}
 		if s.input.settings.Slow.Enabled() {
-			s.finishTiming(&stats.Timing{Start: start, Args: q.appendSlowlogArgs(nil)})
+			s.finishTiming(&stats.Timing{Start: start, Args: s.input.settings.Slow.AppendLoggedQueue(nil, q.commands)})
 		}
 		if len(postponedCmds) == 0 {
 			s.Conn.W.Raw(out.Buf)
@@ -234,9 +236,18 @@ func watch(s *Session, r *LocalCall) {
 func (t *transaction) addWatch(w saga.Watch) {
 	if len(t.watches) == 0 {
 		t.watchBytes = 0
+		t.s.Server.Stats.Watching.Add(1)
 	}
 	t.watches = append(t.watches, w)
 	t.watchBytes += len(w.Key)
+}
+
+// forgetWatches clears the list of watches. The caller must remove them from their shards.
+func (t *transaction) forgetWatches() {
+	if len(t.watches) > 0 {
+		t.s.Server.Stats.Watching.Add(-1)
+	}
+	t.watches = nil
 }
 
 func unwatchAll(s *Session, r *LocalCall) {
@@ -247,18 +258,14 @@ func unwatchAll(s *Session, r *LocalCall) {
 // unwatch removes all watches.
 func (t *transaction) unwatch() {
 	t.s.Server.unwatch(t.watches)
-	t.watches, t.watchError = nil, ""
+	t.forgetWatches()
+	t.watchError = ""
 }
 
 func (srv *Server) unwatch(watches []saga.Watch) {
 	if len(watches) > 0 {
 		srv.Sagas.Unwatch(watches)
 	}
-}
-
-// appendSlowlogArgs appends the transaction's arguments for SLOWLOG.
-func (q *multiQueue) appendSlowlogArgs(dst argbuf.Packed) argbuf.Packed {
-	return stats.AppendLoggedQueue(dst, q.commands)
 }
 
 // recordCommands saves the commands of a transaction that is about to run, for use by countFailed.

@@ -33,13 +33,19 @@ func (s *Session) Data(in []byte) (consumed int) {
 		s.Conn.Close()
 		return 0
 	}
-	if s.input.largeArg.Active() && !s.input.finishLargeArg(s.Conn, s.w) {
+	if s.input.largeArg.Active() && !s.input.finishLargeArg(s) {
 		return 0
 	}
+	s.traffic.Reads++
+	earlier := s.traffic.Commands
 	for done := false; !done; {
 		n := 0
 		n, done = s.runCommands(in[consumed:])
 		consumed += n
+	}
+	if s.traffic.Commands > earlier {
+		s.traffic.Pipelines++
+		s.w.stats.Pipelines++
 	}
 	if s.Replies.Len() > 0 {
 		s.Replies.PauseUntilDrained() // bounds the commands in flight, and lets a half-closed client get its replies
@@ -47,8 +53,8 @@ func (s *Session) Data(in []byte) (consumed int) {
 	if s.Server.Admission.Draining() && consumed == len(in) && len(s.Conn.W.Buf) > 0 {
 		s.closeIfDone()
 	}
-	s.w.stats.NetIn += uint64(consumed)
-	s.w.stats.NetOut += uint64(max(0, len(s.Conn.W.Buf)-start))
+	s.countInput(consumed)
+	s.Replies.CountOutput(max(0, len(s.Conn.W.Buf)-start))
 	s.router.UnlockShard()
 	s.w.lookahead.reset()
 	s.input.size = 0
@@ -91,6 +97,7 @@ func (s *Session) runCommands(in []byte) (consumed int, done bool) {
 		pos = replyPosition{len(s.Replies.Out().Buf), s.Replies.NextTicket()}
 		s.input.drained = consumed == len(in)
 		s.handleCommand(args)
+		s.traffic.Commands++
 		if len(s.input.extents) > 0 {
 			s.input.releaseLargeArgs()
 		}

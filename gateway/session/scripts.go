@@ -129,7 +129,7 @@ func (s *Session) redispatch(cmd *command.Info, args [][]byte) {
 	if w.Errs > errs {
 		s.w.stats.CountErrors(cmd, w.Buf[start:], w.Errs-errs)
 	}
-	s.w.stats.NetOut += uint64(max(0, len(w.Buf)-start))
+	s.Replies.CountOutput(max(0, len(w.Buf)-start))
 	s.router.UnlockShard()
 	if !s.Conn.Paused() {
 		s.Replies.ApplyMode()

@@ -37,6 +37,7 @@ type Session struct {
 	timing  *stats.Timing   // timing of the command that the client is waiting for, or nil
 	// slotMap is the topology that the client is assumed to know, or nil if the client is never redirected.
 	slotMap *topology.Topology
+	traffic Traffic // BytesOut is counted by Replies instead
 	// overSoftLimitSince is when the output exceeded its soft limit, in Unix milliseconds, or 0 if it is within it.
 	overSoftLimitSince int64
 
@@ -103,8 +104,18 @@ type ClientInfo struct {
 	ArgBytes, LargeArgSize, LargeArgReceived int
 	Watches, WatchBytes                      int   // the number of watched keys, and the total length of their names
 	LastActive                               int64 // time of the last input, in Unix milliseconds
+	Traffic                                  Traffic
 	// authStart is when the client connected or was logged out by RESET, in Unix milliseconds.
 	authStart int64
+}
+
+// Traffic holds a client's totals since it connected.
+type Traffic struct {
+	BytesIn, BytesOut uint64
+	Commands          uint64
+	// Reads is the number of times that the session has received input. Pipelines counts those in which the input held
+	// a complete command.
+	Reads, Pipelines uint64
 }
 
 func newSession(p *Port, c *eventloop.Conn, w *worker) *Session {
@@ -192,12 +203,22 @@ func (s *Session) UpdateInfo(minUnread int) {
 	info.Blocked, info.Proto, info.LastActive = s.blocked != nil || s.input.held, s.Conn.W.Proto, s.input.lastActive
 	info.Unread = max(s.Conn.Unread(), s.input.size, minUnread)
 	info.ArgBytes, info.LargeArgSize, info.Watches = s.input.largeArgBytes, s.input.largeArg.Size(), len(s.tx.watches)
-	info.QueuedArgs = queuedArgs
+	info.QueuedArgs, info.Traffic = queuedArgs, s.traffic
+	info.Traffic.BytesOut = s.Replies.OutputBytes
 	if info.WatchBytes = 0; info.Watches > 0 {
 		info.WatchBytes = s.tx.watchBytes
 	}
 	shared.blocked = s.blocked
 	shared.mu.Unlock()
+}
+
+// LoopNumber returns the number of the session's event loop, counted from 0. It may be called from any goroutine.
+func (s *Session) LoopNumber() int { return s.w.number }
+
+// countInput counts n bytes of input, for the client and for the node. A negative n corrects an earlier count.
+func (s *Session) countInput(n int) {
+	s.traffic.BytesIn += uint64(n)
+	s.w.stats.NetIn += uint64(n)
 }
 
 // InputBytes returns the number of input bytes that the session received in this iteration.

@@ -12,7 +12,7 @@ import (
 func (s *Session) runTimed(info *command.Info, args [][]byte) {
 	var loggedArgs argbuf.Packed // copied first, because a shard may take ownership of large arguments
 	if len(s.input.extents) > 0 {
-		loggedArgs = stats.AppendLoggedArgs(nil, info, args)
+		loggedArgs = s.input.settings.Slow.AppendLoggedArgs(nil, info, args)
 	}
 	loop := s.w.stats
 	ticket, start := s.Replies.NextTicket(), loop.StartTimer()
@@ -28,7 +28,7 @@ func (s *Session) runTimed(info *command.Info, args [][]byte) {
 		if loggedArgs != nil {
 			return append(dst, loggedArgs...)
 		}
-		return stats.AppendLoggedArgs(dst, info, args)
+		return s.input.settings.Slow.AppendLoggedArgs(dst, info, args)
 	})
 }
 

@@ -50,13 +50,14 @@ const (
 
 // CommandMetrics holds the node's command statistics, slow log, hot keys and latency history.
 type CommandMetrics struct {
-	clock   *clock.Clock
-	table   *command.Table
-	byID    []commandCounter
-	fast    []bool // result of isFast, indexed by command ID
-	SlowLog SlowLog
-	HotKeys HotKeys
-	Latency LatencyMonitor
+	clock      *clock.Clock
+	table      *command.Table
+	byID       []commandCounter
+	fast       []bool // result of isFast, indexed by command ID
+	SlowLog    SlowLog
+	SlowTotals SlowTotals
+	HotKeys    HotKeys
+	Latency    LatencyMonitor
 
 	mu     sync.Mutex
 	errors map[string]uint64 // counts by error code
@@ -72,6 +73,14 @@ func NewCommandMetrics(table *command.Table, c *clock.Clock) *CommandMetrics {
 		m.fast[info.ID] = isFast(info)
 	}
 	return m
+}
+
+// TotalTime returns the estimated time that all commands have taken.
+func (m *CommandMetrics) TotalTime() (sum time.Duration) {
+	for id := range m.byID {
+		sum += time.Duration(m.byID[id].nanos.Load())
+	}
+	return sum
 }
 
 // average returns the mean duration of a call.
@@ -157,6 +166,7 @@ func (m *CommandMetrics) Reset() {
 	m.mu.Lock()
 	clear(m.errors)
 	m.mu.Unlock()
+	m.SlowTotals.reset()
 	for id := range m.byID {
 		c := &m.byID[id]
 		c.histogram.Store(nil)

@@ -4,6 +4,8 @@ import (
 	"log/slog"
 	"runtime/debug"
 	"sync/atomic"
+
+	"github.com/troupedb/troupe/shard/command/acl"
 )
 
 // Counters holds the counters reported by INFO. Event loops update them once per iteration.
@@ -12,10 +14,15 @@ type Counters struct {
 	Commands, Errors      atomic.Uint64
 	NetIn, NetOut         atomic.Uint64
 	RecoveredPanics       atomic.Uint64
-	Blocked               atomic.Int64
+	Blocked, Watching     atomic.Int64 // numbers of clients
 	OutputDisconnects     atomic.Uint64
 	QueryDisconnects      atomic.Uint64
 	EvictedClients        atomic.Uint64
+	// Iterations counts the event loop iterations that ran commands. IterationNanos sums their durations from the first
+	// command on. Pipelines counts the batches of commands that clients sent together.
+	Iterations, IterationNanos, Pipelines atomic.Uint64
+	// Denials counts the requests that access control has denied, by reason.
+	Denials [acl.DeniedAuth + 1]atomic.Uint64
 	// CommandsRunInline counts the single-key commands that an event loop ran directly on a local shard. It is
 	// unrelated to the protocol's inline command syntax. PostedCommands counts those that were posted to the shard's
 	// mailbox instead.
@@ -31,8 +38,12 @@ func (c *Counters) Reset() {
 	for _, n := range []*atomic.Uint64{
 		&c.Connections, &c.Rejected, &c.Commands, &c.Errors, &c.CommandsRunInline, &c.CoordinatedSagas,
 		&c.PostedCommands, &c.NetIn, &c.NetOut, &c.OutputDisconnects, &c.QueryDisconnects, &c.EvictedClients,
+		&c.Iterations, &c.IterationNanos, &c.Pipelines,
 	} {
 		n.Store(0)
+	}
+	for i := range c.Denials {
+		c.Denials[i].Store(0)
 	}
 }
 

@@ -12,20 +12,21 @@ import (
 // Reading the clock twice per command would reduce pipelined throughput by about 10%. For each fast command (see
 // isFast), Loop therefore times only the first call in an iteration, and assumes the same duration for the other calls.
 type Loop struct {
-	// CommandsRunInline, NetIn and NetOut are added to the Counters of the same names by Flush.
-	CommandsRunInline, NetIn, NetOut uint64
-	commands, errors                 uint64
+	// CommandsRunInline, NetIn, NetOut and Pipelines are added to the Counters of the same names by Flush.
+	CommandsRunInline, NetIn, NetOut, Pipelines uint64
+	commands, errors                            uint64
 
 	totals  *Counters
 	metrics *CommandMetrics
 
-	fast      []bool        // result of isFast, indexed by command ID
-	byID      []loopCounter // indexed by command ID
-	touched   []int         // IDs of the non-zero counters
-	pending   []pendingSample
-	free      []*Timing // finished timings, kept for reuse
-	hot       hotKeySampler
-	lastStart time.Time // start time of the most recently timed command
+	fast       []bool        // result of isFast, indexed by command ID
+	byID       []loopCounter // indexed by command ID
+	touched    []int         // IDs of the non-zero counters
+	pending    []pendingSample
+	free       []*Timing // finished timings, kept for reuse
+	hot        hotKeySampler
+	lastStart  time.Time // start time of the most recently timed command
+	firstStart time.Time // start time of the first command of this iteration, or zero if there is none
 }
 
 // NewLoop returns a Loop that flushes its counts to totals and metrics.
@@ -64,13 +65,23 @@ func (l *Loop) Flush(limits *SlowLimits) {
 	l.totals.CommandsRunInline.Add(l.CommandsRunInline)
 	l.totals.NetIn.Add(l.NetIn)
 	l.totals.NetOut.Add(l.NetOut)
+	l.totals.Pipelines.Add(l.Pipelines)
 	if l.errors > 0 {
 		l.totals.Errors.Add(l.errors)
 	}
-	l.commands, l.errors, l.CommandsRunInline, l.NetIn, l.NetOut = 0, 0, 0, 0, 0
+	l.commands, l.errors, l.CommandsRunInline, l.NetIn, l.NetOut, l.Pipelines = 0, 0, 0, 0, 0, 0
 	l.flushCommands(limits.Tracking)
 	if len(l.hot.samples) > 0 {
 		l.hot.aggregate(l.metrics, l.lastStart)
+	}
+}
+
+// EndIteration counts an iteration of the event loop, if it has run a command.
+func (l *Loop) EndIteration() {
+	if !l.firstStart.IsZero() {
+		l.totals.Iterations.Add(1)
+		l.totals.IterationNanos.Add(uint64(time.Since(l.firstStart)))
+		l.firstStart = time.Time{}
 	}
 }
 

@@ -20,7 +20,7 @@ type Sampler struct {
 	shards  *shardtable.Table
 	clock   *clock.Clock
 
-	peak           atomic.Int64
+	peak, peakTime atomic.Int64 // see UpdatePeak and PeakTime
 	unread, unsent atomic.Int64 // see Buffers
 
 	mu   sync.Mutex
@@ -135,7 +135,15 @@ func (s *Sampler) SetBuffers(unread, unsent int64) {
 }
 
 // UpdatePeak records a memory usage and returns the highest usage recorded so far.
-func (s *Sampler) UpdatePeak(used int64) (peak int64) { return storeMax(&s.peak, used) }
+func (s *Sampler) UpdatePeak(used int64) (peak int64) {
+	if used > s.peak.Load() {
+		s.peakTime.Store(s.clock.Now().Unix())
+	}
+	return storeMax(&s.peak, used)
+}
+
+// PeakTime returns when the highest memory usage was recorded, in Unix seconds.
+func (s *Sampler) PeakTime() int64 { return s.peakTime.Load() }
 
 // storeMax atomically raises peak to n if n is greater, and returns the resulting value.
 func storeMax(peak *atomic.Int64, n int64) int64 {

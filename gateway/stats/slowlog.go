@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/argbuf"
@@ -26,6 +28,7 @@ type SlowLimits struct {
 	Entries     int64 // slowlog-max-len
 	SpikeMillis int64 // latency-monitor-threshold; 0 disables monitoring
 	Tracking    bool  // latency-tracking, which enables per-command histograms
+	ArgLimits
 }
 
 const (
@@ -106,11 +109,29 @@ func (l *SlowLog) Reset() {
 	l.list = nil
 }
 
-// These constants limit how much of a command an entry shows, as in Redis.
-const (
-	maxLoggedArgs     = 32
-	maxLoggedArgBytes = 128 // per argument
-)
+// SlowTotals sums up the commands that have entered the slow log. Durations are in nanoseconds.
+type SlowTotals struct{ Count, Sum, Max atomic.Int64 }
+
+func (t *SlowTotals) add(took time.Duration) {
+	t.Count.Add(1)
+	t.Sum.Add(int64(took))
+	storeMax(&t.Max, int64(took))
+}
+
+func (t *SlowTotals) reset() {
+	t.Count.Store(0)
+	t.Sum.Store(0)
+	t.Max.Store(0)
+}
+
+// ArgLimits limits how much of a command is logged.
+type ArgLimits struct {
+	Args  int // slowlog-entry-max-argc; at least 2
+	Bytes int // slowlog-entry-max-string-len, which applies to each argument
+}
+
+// DefaultArgLimits holds the defaults of the settings. They also apply to the node's own log.
+var DefaultArgLimits = ArgLimits{Args: 32, Bytes: 128}
 
 // secretArgs maps a command name to the keywords that precede secrets, and each keyword to the number of secret
 // arguments that follow it.
@@ -126,15 +147,15 @@ var secretArgs = map[string]map[string]int{
 
 // AppendLoggedArgs appends a command's arguments in the form in which they are logged: truncated, and with secrets
 // redacted.
-func AppendLoggedArgs(dst argbuf.Packed, info *command.Info, args [][]byte) argbuf.Packed {
-	for i, arg := range Redacted(info, args[:min(len(args), maxLoggedArgs)]) {
+func (l ArgLimits) AppendLoggedArgs(dst argbuf.Packed, info *command.Info, args [][]byte) argbuf.Packed {
+	for i, arg := range Redacted(info, args[:min(len(args), l.Args)]) {
 		switch {
-		case i == maxLoggedArgs-1 && len(args) > maxLoggedArgs:
+		case i == l.Args-1 && len(args) > l.Args:
 			dst = dst.Add(fmt.Appendf(nil, "... (%d more arguments)", len(args)-i))
-		case len(arg) > maxLoggedArgBytes:
+		case len(arg) > l.Bytes:
 			var buf [32]byte
-			dst = dst.Add(arg[:maxLoggedArgBytes], strconv.AppendInt(append(buf[:0], "... ("...),
-				int64(len(arg)-maxLoggedArgBytes), 10), []byte(" more bytes)"))
+			dst = dst.Add(arg[:l.Bytes], strconv.AppendInt(append(buf[:0], "... ("...),
+				int64(len(arg)-l.Bytes), 10), []byte(" more bytes)"))
 		default:
 			dst = dst.Add(arg)
 		}
@@ -161,21 +182,21 @@ func Redacted(info *command.Info, args [][]byte) [][]byte {
 
 // AppendLoggedQueue appends the slow log arguments for a transaction's queued commands. A transaction with one command
 // is logged as that command. Otherwise the entry is EXEC, followed by one argument per command.
-func AppendLoggedQueue(dst argbuf.Packed, queue []saga.Queued) argbuf.Packed {
+func (l ArgLimits) AppendLoggedQueue(dst argbuf.Packed, queue []saga.Queued) argbuf.Packed {
 	if len(queue) == 1 {
-		return AppendLoggedArgs(dst, queue[0].Cmd, queue[0].Args)
+		return l.AppendLoggedArgs(dst, queue[0].Cmd, queue[0].Args)
 	}
 	var buf [8][]byte
 	args := append(buf[:0], []byte("EXEC"))
-	for i := range queue[:min(len(queue), maxLoggedArgs)] {
+	for i := range queue[:min(len(queue), l.Args)] {
 		c := &queue[i]
 		// This uses the spare capacity of dst as scratch space.
-		args = append(args, joinArgs(AppendLoggedArgs(dst[len(dst):], c.Cmd, c.Args)))
+		args = append(args, joinArgs(l.AppendLoggedArgs(dst[len(dst):], c.Cmd, c.Args)))
 	}
-	for range len(queue) - maxLoggedArgs {
+	for range len(queue) - l.Args {
 		args = append(args, nil) // only the number of these commands is logged
 	}
-	return AppendLoggedArgs(dst, &command.Info{}, args)
+	return l.AppendLoggedArgs(dst, &command.Info{}, args)
 }
 
 // joinArgs joins arguments with spaces.
@@ -190,5 +211,5 @@ func joinArgs(args argbuf.Packed) []byte {
 
 // FormatCommand formats a command as a single line for logging, truncated and with secrets redacted.
 func FormatCommand(info *command.Info, args [][]byte) string {
-	return string(joinArgs(AppendLoggedArgs(nil, info, args)))
+	return string(joinArgs(DefaultArgLimits.AppendLoggedArgs(nil, info, args)))
 }

@@ -39,7 +39,9 @@ func (l *Loop) AlreadySampled(info *command.Info) bool { return l.byID[info.ID].
 
 // StartTimer reads the clock at the start of a timed command.
 func (l *Loop) StartTimer() time.Time {
-	l.lastStart = time.Now()
+	if l.lastStart = time.Now(); l.firstStart.IsZero() {
+		l.firstStart = l.lastStart
+	}
 	return l.lastStart
 }
 
@@ -112,6 +114,10 @@ func (m *CommandMetrics) ObserveLatency(limits *SlowLimits, took time.Duration) 
 func (m *CommandMetrics) LogSlow(
 	limits *SlowLimits, client SlowClient, start time.Time, took time.Duration, args argbuf.Packed,
 ) {
+	if limits.Entries == 0 { // As in Redis, this disables the log and keeps the existing entries.
+		return
+	}
+	m.SlowTotals.add(took)
 	c := SlowCommand{Began: m.clock.WallAt(start).UnixMicro(), Took: took.Microseconds(), Args: args}
 	c.ID, c.Client, c.Name = client.SlowLogOrigin()
 	m.SlowLog.add(c, limits.Entries)

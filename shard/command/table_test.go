@@ -140,7 +140,7 @@ func TestResolveErrors(t *testing.T) {
 		{"CONFIG GET", "ERR wrong number of arguments for 'config|get' command"},
 		{"CONFIG x", "ERR unknown subcommand 'x'. Try CONFIG HELP."},
 		{"config|get x", "ERR unknown command 'config|get', with args beginning with: 'x' "},
-		{"nosuch", "ERR unknown command 'nosuch', with args beginning with: "},
+		{"nosuch", "ERR unknown command 'nosuch'"},
 		{"nosuch a b", "ERR unknown command 'nosuch', with args beginning with: 'a' 'b' "},
 	} {
 		info, errReply := table.Resolve(splitArgs(c.line))

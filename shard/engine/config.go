@@ -71,4 +71,5 @@ const (
 	NotifyStream                     // t
 	NotifyMiss                       // m
 	NotifyNew                        // n
+	NotifyArray                      // a
 )

@@ -108,6 +108,7 @@ func Object[T keyspace.Object](c *Ctx) (o T, r data.Ref, ok bool) {
 // Changed records that the key's value has changed, for WATCH and for Engine.Changes, and publishes a keyspace event.
 func (c *Ctx) Changed(class Class, event string) {
 	c.engine.keyChanged(&c.Key)
+	c.KS.MarkModified(&c.Key)
 	c.Notify(class, event)
 }
 

@@ -7,6 +7,7 @@ import (
 
 // Each record has a 24-bit access clock, as in Redis. Normally it holds the time of the last access in seconds. Under
 // an LFU policy, it holds the time of the last decay in minutes (16 bits) and a logarithmic access counter (8 bits).
+// Under an LRM policy, it holds the time of the last modification.
 const (
 	lfuCounterBits = 8
 	lfuCounterMax  = 1<<lfuCounterBits - 1
@@ -21,6 +22,7 @@ const (
 // AccessPolicy configures how access clocks are maintained.
 type AccessPolicy struct {
 	LFU bool // clocks hold access frequencies instead of access times
+	LRM bool // clocks hold modification times instead of access times; see MarkModified
 	// LogFactor controls how slowly counters grow. With 10, a counter saturates after about a million accesses.
 	LogFactor int
 	// DecayMinutes is the number of idle minutes after which a counter is decremented. Zero disables decay.
@@ -36,6 +38,19 @@ func DefaultAccessPolicy() AccessPolicy { return AccessPolicy{LogFactor: 10, Dec
 // SetAccessPolicy sets the access policy. As in Redis, existing clocks are misinterpreted for a while after switching
 // to or from LFU.
 func (ks *Keyspace) SetAccessPolicy(a AccessPolicy) { ks.accessPolicy = a }
+
+// MarkModified records that a command has changed the key, which need not exist. It matters only under an LRM policy.
+func (ks *Keyspace) MarkModified(k *Key) {
+	if ks.accessPolicy.LRM {
+		ks.resetClock(k)
+	}
+}
+
+func (ks *Keyspace) resetClock(k *Key) {
+	if r := ks.lookup(k); r != 0 {
+		ks.Arena.SetClock(r, ks.clock)
+	}
+}
 
 // IdleSeconds returns the number of seconds since the record was last accessed. The result is meaningless under LFU.
 func (ks *Keyspace) IdleSeconds(r data.Ref) int64 {

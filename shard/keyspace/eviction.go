@@ -17,15 +17,17 @@ const (
 	AllKeysLRU
 	AllKeysLFU
 	AllKeysRandom
+	AllKeysLRM
 	VolatileLRU
 	VolatileLFU
 	VolatileRandom
 	VolatileTTL
+	VolatileLRM
 )
 
 // policyNames holds the names that CONFIG uses for the policies.
-var policyNames = [...]string{"noeviction", "allkeys-lru", "allkeys-lfu", "allkeys-random", "volatile-lru",
-	"volatile-lfu", "volatile-random", "volatile-ttl"}
+var policyNames = [...]string{"noeviction", "allkeys-lru", "allkeys-lfu", "allkeys-random", "allkeys-lrm",
+	"volatile-lru", "volatile-lfu", "volatile-random", "volatile-ttl", "volatile-lrm"}
 
 func (p Policy) String() string { return policyNames[p] }
 
@@ -35,8 +37,13 @@ func ParsePolicy(name string) Policy { return Policy(slices.Index(policyNames[:]
 // LFU reports whether access clocks hold access frequencies under p.
 func (p Policy) LFU() bool { return p == AllKeysLFU || p == VolatileLFU }
 
+// LRM reports whether access clocks hold modification times under p, which evicts the least recently modified keys.
+func (p Policy) LRM() bool { return p == AllKeysLRM || p == VolatileLRM }
+
 // UsesAccessClock reports whether p ranks keys by their access clocks.
-func (p Policy) UsesAccessClock() bool { return p.LFU() || p == AllKeysLRU || p == VolatileLRU }
+func (p Policy) UsesAccessClock() bool {
+	return p.LFU() || p.LRM() || p == AllKeysLRU || p == VolatileLRU
+}
 
 // Random reports whether p evicts keys at random.
 func (p Policy) Random() bool { return p == AllKeysRandom || p == VolatileRandom }

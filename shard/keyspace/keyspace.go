@@ -241,7 +241,7 @@ func (ks *Keyspace) Find(k *Key) data.Ref {
 	r := ks.Peek(k)
 	if r != 0 {
 		switch {
-		case ks.NoTouch:
+		case ks.NoTouch, ks.accessPolicy.LRM:
 		case ks.accessPolicy.LFU:
 			ks.countUse(r)
 		default:

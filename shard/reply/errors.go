@@ -64,7 +64,10 @@ func UnknownCommand(args [][]byte) Error {
 	var b strings.Builder
 	b.WriteString("ERR unknown command '")
 	b.WriteString(echo(untilNUL(args[0])))
-	b.WriteString("', with args beginning with: ")
+	b.WriteByte('\'')
+	if len(args) > 1 {
+		b.WriteString(", with args beginning with: ")
+	}
 	echoed := 0
 	for _, arg := range args[1:] {
 		if echoed >= maxEcho {

@@ -16,6 +16,9 @@ const (
 	Redis8Version = "8.8.0"
 )
 
+// ValkeyVersion is the release of Valkey that is the oracle for what Valkey has added to Redis.
+const ValkeyVersion = "9.1.0"
+
 // StartRedis runs redis-server without persistence on a free loopback port, with args appended to its command line. If
 // RedisVersion is not installed, it skips or fails the test; see redistest.Require.
 func StartRedis(t testing.TB, args ...string) *Server {

@@ -118,12 +118,9 @@ func aclDryrun(s *session.Session, r *session.LocalCall) {
 		r.Out.Error(err)
 		return
 	}
-	switch d := u.Check(info, args, new([]command.KeyPos)); d.Reason {
-	case acl.Allowed:
-		r.Out.OK()
-	case acl.DeniedCommand:
-		r.Out.BulkString("This user has no permissions to run the '" + d.Object + "' command")
-	default:
-		r.Out.BulkString("This user has no permissions to access the '" + d.Object + "' " + d.Reason.String())
+	if d := u.Check(info, args, new([]command.KeyPos)); d.Reason != acl.Allowed {
+		r.Out.BulkString(d.Explain(u.Name))
+		return
 	}
+	r.Out.OK()
 }

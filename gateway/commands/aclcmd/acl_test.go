@@ -23,3 +23,14 @@ func TestACLFileRejectsLongUserName(t *testing.T) {
 	}
 	c.Match("ACL LOAD", "be longer than 1024 bytes")
 }
+
+// Redis never resets these counters, so there is no differential case.
+func TestDenialsAreCounted(t *testing.T) {
+	node := servertest.Start(t)
+	admin, c := servertest.Dial(t, node), servertest.Dial(t, node)
+	admin.Expect("ACL SETUSER u on nopass +get +publish", "+OK")
+	for _, line := range []string{"AUTH nobody x", "AUTH u x", "SET k v", "SET k v", "GET k", "PUBLISH c m"} {
+		c.Do(line)
+	}
+	admin.Match("INFO stats", `denied_auth:1\\r.*denied_cmd:2\\r.*denied_key:1\\r.*denied_channel:1\\r`)
+}

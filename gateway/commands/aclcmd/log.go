@@ -38,7 +38,7 @@ func aclLog(s *session.Session, r *session.LocalCall) {
 }
 
 // denialFields is the number of values that aclLogForPeer writes for each entry.
-const denialFields = 7
+const denialFields = 9
 
 func aclLogForPeer(srv *session.Server, args [][]byte, w *reply.Writer) {
 	if isLogReset(args) {
@@ -52,6 +52,8 @@ func aclLogForPeer(srv *session.Server, args [][]byte, w *reply.Writer) {
 		w.Int(e.Count)
 		w.Int(e.At)
 		handler.WriteStrings(w, e.Reason, e.Context, e.Object, e.User, e.Client)
+		w.Int(int64(e.ID))
+		w.Int(e.Created)
 	}
 }
 
@@ -64,7 +66,10 @@ func mergeDenials(srv *session.Server, replies session.PeerReplies) []auth.LogEn
 		for ; len(v) >= denialFields; v = v[denialFields:] {
 			denial := auth.Denial{Reason: string(v[2].Bulk), Context: string(v[3].Bulk), Object: string(v[4].Bulk),
 				User: string(v[5].Bulk)}
-			list = append(list, auth.LogEntry{Count: v[0].Int, At: v[1].Int, Denial: denial, Client: string(v[6].Bulk)})
+			list = append(list, auth.LogEntry{
+				Count: v[0].Int, At: v[1].Int, Denial: denial, Client: string(v[6].Bulk), ID: uint64(v[7].Int),
+				Created: v[8].Int,
+			})
 		}
 	}
 	slices.SortStableFunc(list, func(a, b auth.LogEntry) int { return cmp.Compare(a.At, b.At) })
@@ -75,12 +80,17 @@ func mergeDenials(srv *session.Server, replies session.PeerReplies) []auth.LogEn
 func writeDenials(w *reply.Writer, list []auth.LogEntry, now int64) {
 	w.Array(len(list))
 	for _, e := range list {
-		w.Map(7)
+		w.Map(10)
 		w.BulkString("count")
 		w.Int(e.Count)
 		handler.WriteStrings(w, "reason", e.Reason, "context", e.Context, "object", e.Object, "username", e.User,
 			"age-seconds")
 		w.Double(float64(max(now-e.At, 0)) / 1000)
-		handler.WriteStrings(w, "client-info", e.Client)
+		handler.WriteStrings(w, "client-info", e.Client, "entry-id")
+		w.Int(int64(e.ID))
+		w.BulkString("timestamp-created")
+		w.Int(e.Created)
+		w.BulkString("timestamp-last-updated")
+		w.Int(e.At)
 	}
 }

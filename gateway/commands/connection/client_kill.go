@@ -24,11 +24,11 @@ var clientKillSpec = command.Spec{
 	Route:      command.RouteLocal,
 	Args: []command.Arg{
 		{Name: "filter", Type: command.ArgOneOf, Args: []command.Arg{
-			{Name: "ip:port", Type: command.ArgString, Deprecated: "2.8.12"},
+			{Name: "old-format", Type: command.ArgString, Deprecated: "2.8.12"},
 			{Name: "new-format", Type: command.ArgOneOf, Multiple: true, Args: []command.Arg{
 				{Name: "client-id", Type: command.ArgInteger, Token: "ID", Since: "2.8.12", Optional: true},
-				{Name: "normal_master_slave_pubsub", Type: command.ArgOneOf, Token: "TYPE", Since: "2.8.12",
-					Optional: true, Args: []command.Arg{
+				{Name: "client-type", Type: command.ArgOneOf, Token: "TYPE", Since: "2.8.12", Optional: true,
+					Args: []command.Arg{
 						{Name: "normal", Type: command.ArgPureToken, Token: "NORMAL"},
 						{Name: "master", Type: command.ArgPureToken, Token: "MASTER", Since: "3.2.0"},
 						{Name: "slave", Type: command.ArgPureToken, Token: "SLAVE"},
@@ -36,9 +36,13 @@ var clientKillSpec = command.Spec{
 						{Name: "pubsub", Type: command.ArgPureToken, Token: "PUBSUB"},
 					}},
 				{Name: "username", Type: command.ArgString, Token: "USER", Optional: true},
-				{Name: "ip:port", Type: command.ArgString, Token: "ADDR", Optional: true},
-				{Name: "ip:port", Type: command.ArgString, Token: "LADDR", Since: "6.2.0", Optional: true},
-				{Name: "yes/no", Type: command.ArgString, Token: "SKIPME", Optional: true},
+				{Name: "addr", Type: command.ArgString, Token: "ADDR", Optional: true},
+				{Name: "laddr", Type: command.ArgString, Token: "LADDR", Since: "6.2.0", Optional: true},
+				{Name: "skipme", Type: command.ArgOneOf, Token: "SKIPME", Optional: true, Args: []command.Arg{
+					{Name: "yes", Type: command.ArgPureToken, Token: "YES"},
+					{Name: "no", Type: command.ArgPureToken, Token: "NO"},
+				}},
+				{Name: "maxage", Type: command.ArgInteger, Token: "MAXAGE", Since: "7.4.0", Optional: true},
 			}},
 		}},
 	},
@@ -48,6 +52,7 @@ var clientKillSpec = command.Spec{
 		{Since: "3.2.0", Description: "`TYPE` accepts `master`."},
 		{Since: "5.0.0", Description: "`TYPE` accepts `replica` as well as `slave`."},
 		{Since: "6.2.0", Description: "Adds the `LADDR` option."},
+		{Since: "7.4.0", Description: "Adds the `MAXAGE` option."},
 	},
 }
 
@@ -56,14 +61,6 @@ const (
 	errNoSuchClient     reply.Error = "ERR No such client"
 )
 
-// killFilter selects the clients that CLIENT KILL closes. An empty field matches every client.
-type killFilter struct {
-	id                int64
-	addr, laddr, kind string
-	user              []byte // nil matches every user
-	skipMe, legacy    bool
-}
-
 func clientKill(s *session.Session, r *session.LocalCall) {
 	// Sentinel follows its REPLICAOF, which is refused, with a CLIENT KILL that would disconnect every client.
 	if s.IsSentinel() {
@@ -71,22 +68,23 @@ func clientKill(s *session.Session, r *session.LocalCall) {
 		return
 	}
 	f, err := parseKillFilter(r.Args)
-	if err == "" && f.user != nil && s.Server.Admission.Limits().Users.Find(string(f.user)) == nil {
-		err = reply.Error("ERR No such user '" + handler.OneLine(f.user) + "'")
+	if err == "" {
+		err = f.checkUsers(s.Server)
 	}
 	if err != "" {
 		r.Out.Error(err)
 		return
 	}
+	legacy := isLegacyKill(r.Args)
 	respond := func(r *session.LocalCall, replies session.PeerReplies) {
 		killed := replies.Sum() + killMatching(s.Server, f, s)
 		unresponsive := s.Server.Unresponsive(replies)
 		switch {
 		// The legacy form names one address, so an unresponsive node does not matter once that client has been found.
-		case unresponsive != "" && (f.legacy && killed == 0 || !f.legacy):
+		case unresponsive != "" && (killed == 0 || !legacy):
 			r.Out.Error(handler.ErrUnresponsive(unresponsive, "its clients were not checked; "+
 				strconv.FormatInt(killed, 10)+" connections were closed on other nodes"))
-		case !f.legacy:
+		case !legacy:
 			r.Out.Int(killed)
 		case killed == 0:
 			r.Out.Error(errNoSuchClient)
@@ -94,8 +92,8 @@ func clientKill(s *session.Session, r *session.LocalCall) {
 			r.Out.OK()
 		}
 	}
-	if f.id > 0 {
-		r.QueryNodes(s, remoteNodeOfClient(s, f.id), r.Args, respond)
+	if len(f.ids) == 1 {
+		r.QueryNodes(s, remoteNodeOfClient(s, f.ids[0]), r.Args, respond)
 	} else {
 		r.QueryPeers(s, respond)
 	}
@@ -121,65 +119,34 @@ func remoteNodeOfClient(s *session.Session, id int64) (nodes []topology.MemberNu
 	return nodes
 }
 
-// parseKillFilter parses the arguments of CLIENT KILL. The legacy single-address form does not skip the caller.
-func parseKillFilter(args [][]byte) (*killFilter, reply.Error) {
-	if len(args) == 3 {
-		return &killFilter{legacy: true, addr: string(args[2])}, ""
-	}
-	f := &killFilter{skipMe: true}
-	for i := 2; i < len(args); i += 2 {
-		if i+1 == len(args) {
-			return nil, reply.ErrSyntax
-		}
-		if err := f.parseOption(args[i], args[i+1]); err != "" {
-			return nil, err
-		}
-	}
-	return f, ""
-}
+// isLegacyKill reports whether args is the form of CLIENT KILL that consists of a single address.
+func isLegacyKill(args [][]byte) bool { return len(args) == 3 }
 
-func (f *killFilter) parseOption(name, value []byte) (err reply.Error) {
-	switch {
-	case handler.EqualFold(name, "id"):
-		n, ok := num.ParseInt(value)
-		if !ok || n < 1 {
-			return errClientIDPositive
-		}
-		f.id = n
-	case handler.EqualFold(name, "type"):
-		f.kind, err = parseClientType(value)
-	case handler.EqualFold(name, "addr"):
-		f.addr = string(value)
-	case handler.EqualFold(name, "laddr"):
-		f.laddr = string(value)
-	case handler.EqualFold(name, "user"):
-		f.user = append([]byte{}, value...)
-	case handler.EqualFold(name, "skipme") && handler.EqualFold(value, "yes"):
-		f.skipMe = true
-	case handler.EqualFold(name, "skipme") && handler.EqualFold(value, "no"):
-		f.skipMe = false
-	default:
-		err = reply.ErrSyntax
+// parseKillFilter parses the arguments of CLIENT KILL. The legacy form does not skip the caller.
+func parseKillFilter(args [][]byte) (*clientFilter, reply.Error) {
+	f, filters := &clientFilter{skipMe: true}, args[2:]
+	if isLegacyKill(args) {
+		f.skipMe, filters = false, [][]byte{[]byte("addr"), args[2]}
 	}
-	return err
-}
-
-func (f *killFilter) matches(c *session.Session) bool {
-	return (f.id == 0 || uint64(f.id) == c.ID) && (f.addr == "" || f.addr == c.Conn.Remote) &&
-		(f.laddr == "" || f.laddr == c.Conn.Local) && (f.kind == "" || f.kind == clientType(c)) &&
-		(f.user == nil || string(f.user) == c.Info().User.Name)
+	return f, f.parse(filters, func(arg []byte) (int64, reply.Error) {
+		if id, ok := num.ParseInt(arg); ok && id > 0 {
+			return id, ""
+		}
+		return 0, errClientIDPositive
+	})
 }
 
 // killMatching closes the local clients that match the filter and returns how many it closed. sender is the client that
 // issued the command, or nil if the command came from another node. If sender matches, it is closed after its reply is
 // sent.
-func killMatching(srv *session.Server, f *killFilter, sender *session.Session) (killed int64) {
+func killMatching(srv *session.Server, f *clientFilter, sender *session.Session) (killed int64) {
 	if sender != nil {
 		sender.UpdateInfo(0)
 	}
+	now := srv.Clock.Now()
 	for _, c := range srv.Clients.List() {
 		switch {
-		case !f.matches(c) || c == sender && f.skipMe:
+		case !f.matches(c, sender, now):
 			continue
 		case c == sender:
 			c.Conn.CloseAfterReply()

@@ -78,6 +78,9 @@ func clientInfo(s *session.Session, r *session.LocalCall) {
 
 func clientList(s *session.Session, r *session.LocalCall) {
 	filter, err := parseListFilter(r.Args)
+	if err == "" {
+		err = filter.checkUsers(s.Server)
+	}
 	if err != "" {
 		r.Out.Error(err)
 		return
@@ -96,7 +99,7 @@ func clientList(s *session.Session, r *session.LocalCall) {
 		s.UpdateInfo(input)
 		buf := listBuffers.Get().(*[]byte)
 		defer listBuffers.Put(buf)
-		lines, text := filter.lines((*buf)[:0], s.Server, r)
+		lines, text := filter.lines((*buf)[:0], s.Server, s, r)
 		*buf = text
 		if len(replies) == 0 && filter.ids == nil {
 			r.Out.Verbatim("txt", text)
@@ -120,33 +123,18 @@ func clientListForPeer(srv *session.Server, args [][]byte, w *reply.Writer) {
 		w.Error(err)
 		return
 	}
-	_, text := filter.lines(nil, srv, nil)
+	_, text := filter.lines(nil, srv, nil, nil)
 	w.Bulk(text)
 }
 
-// listFilter selects the clients that CLIENT LIST returns: all of them, those of one type, or those with the given IDs.
-type listFilter struct {
-	kind string
-	ids  []int64 // in argument order, including duplicates
-}
-
-func parseListFilter(args [][]byte) (l listFilter, err reply.Error) {
-	switch {
-	case len(args) == 2:
-	case len(args) == 4 && handler.EqualFold(args[2], "type"):
-		l.kind, err = parseClientType(args[3])
-	case len(args) > 3 && handler.EqualFold(args[2], "id"):
-		for _, arg := range args[3:] {
-			id, ok := num.ParseInt(arg)
-			if !ok {
-				return l, errInvalidClientID
-			}
-			l.ids = append(l.ids, id)
+func parseListFilter(args [][]byte) (*clientFilter, reply.Error) {
+	f := &clientFilter{}
+	return f, f.parse(args[2:], func(arg []byte) (int64, reply.Error) {
+		if id, ok := num.ParseInt(arg); ok {
+			return id, ""
 		}
-	default:
-		err = reply.ErrSyntax
-	}
-	return l, err
+		return 0, errInvalidClientID
+	})
 }
 
 // clientLine is one line of CLIENT LIST output.
@@ -159,19 +147,15 @@ type clientLine struct {
 var listBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
 // lines appends one line to text for each matching local client, in ID order. It returns the individual lines and the
-// extended text.
-func (l *listFilter) lines(
-	text []byte, srv *session.Server, r *session.LocalCall,
+// extended text. sender and r are nil if the request came from a peer node.
+func (f *clientFilter) lines(
+	text []byte, srv *session.Server, sender *session.Session, r *session.LocalCall,
 ) (lines []clientLine, extended []byte) {
-	wantedIDs := map[int64]bool{}
-	for _, id := range l.ids {
-		wantedIDs[id] = true
-	}
 	clients, now := srv.Clients.List(), srv.Clock.Now()
 	text = slices.Grow(text, typicalLineBytes*len(clients))
 	lines = make([]clientLine, 0, len(clients))
 	for _, c := range clients {
-		if (l.kind == "" || clientType(c) == l.kind) && (l.ids == nil || wantedIDs[int64(c.ID)]) {
+		if f.matches(c, sender, now) {
 			start := len(text)
 			text = appendClientLine(text, c, r, now)
 			lines = append(lines, clientLine{int64(c.ID), text[start:]})
@@ -181,7 +165,7 @@ func (l *listFilter) lines(
 }
 
 // typicalLineBytes is the space preallocated for each client's line.
-const typicalLineBytes = 400
+const typicalLineBytes = 512
 
 // parseClientLines splits a peer's CLIENT LIST output into lines. Each line starts with "id=".
 func parseClientLines(text []byte) (lines []clientLine) {
@@ -194,14 +178,14 @@ func parseClientLines(text []byte) (lines []clientLine) {
 
 // join concatenates lines, which must be sorted by ID, in the order that the client requested. It returns false if
 // repeated IDs make the output longer than limit bytes.
-func (l *listFilter) join(lines []clientLine, limit int) (out []byte, ok bool) {
-	if l.ids == nil {
+func (f *clientFilter) join(lines []clientLine, limit int) (out []byte, ok bool) {
+	if f.ids == nil {
 		for i := range lines {
 			out = append(out, lines[i].text...)
 		}
 		return out, true
 	}
-	for _, id := range l.ids {
+	for _, id := range f.ids {
 		if len(out) > limit {
 			return nil, false
 		}
@@ -211,38 +195,6 @@ func (l *listFilter) join(lines []clientLine, limit int) (out []byte, ok bool) {
 		}
 	}
 	return out, true
-}
-
-// These are the client types of CLIENT LIST and CLIENT KILL.
-const (
-	typeNormal = "normal"
-	typePubSub = "pubsub"
-	typeSlave  = "slave"
-	typeMaster = "master"
-)
-
-func parseClientType(arg []byte) (string, reply.Error) {
-	for _, kind := range []string{typeNormal, typePubSub, typeSlave, typeMaster} {
-		if handler.EqualFold(arg, kind) {
-			return kind, ""
-		}
-	}
-	if handler.EqualFold(arg, "replica") {
-		return typeSlave, ""
-	}
-	return "", reply.Error("ERR Unknown client type '" + handler.OneLine(arg) + "'")
-}
-
-func clientType(c *session.Session) string {
-	switch i := c.Info(); {
-	case i.Link.Is(redisync.RoleDownstream):
-		return typeSlave
-	case i.Link.Is(redisync.RoleUpstream):
-		return typeMaster
-	case i.Subs > 0:
-		return typePubSub
-	}
-	return typeNormal
 }
 
 // appendClientLine appends the CLIENT LIST line for c. r is the calling command, or nil if the request came from a peer
@@ -275,6 +227,7 @@ func appendClientLine(dst []byte, c *session.Session, r *session.LocalCall, now 
 	number("psub", int64(info.SubKinds[1]))
 	number("ssub", int64(info.SubKinds[2]))
 	number("multi", int64(queued))
+	number("watch", int64(info.Watches))
 	number("qbuf", int64(info.Unread+info.LargeArgReceived))
 	number("qbuf-free", int64(info.LargeArgSize-info.LargeArgReceived))
 	number("argv-mem", int64(info.ArgBytes))
@@ -284,16 +237,23 @@ func appendClientLine(dst []byte, c *session.Session, r *session.LocalCall, now 
 	number("obl", 0)
 	number("oll", int64(min(info.Unsent, 1)))
 	number("omem", int64(info.Unsent))
+	number("omem-shared", 0) // Replies never share memory with the stored values.
+	number("omem-unshared", int64(info.Unsent))
 	number("tot-mem", info.Bytes())
 	text("events", clientEvents(info))
 	text("cmd", info.Command)
 	text("user", info.User.Name)
 	number("redir", tracking.RedirectID(info.Tracking))
 	number("resp", int64(info.Proto))
-	if info.Library != [2]string{} { // omitted when unset, because Redis 7.0 does not have these fields
-		text("lib-name", info.Library[0])
-		text("lib-ver", info.Library[1])
-	}
+	text("lib-name", info.Library[0])
+	text("lib-ver", info.Library[1])
+	number("io-thread", int64(c.LoopNumber()))
+	number("tot-net-in", int64(info.Traffic.BytesIn))
+	number("tot-net-out", int64(info.Traffic.BytesOut))
+	number("tot-cmds", int64(info.Traffic.Commands))
+	number("read-events", int64(info.Traffic.Reads))
+	number("avg-pipeline-len-sum", int64(info.Traffic.Commands))
+	number("avg-pipeline-len-cnt", int64(info.Traffic.Pipelines))
 	return append(dst, '\n')
 }
 

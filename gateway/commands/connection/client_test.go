@@ -28,8 +28,10 @@ func TestClientListAndInfo(t *testing.T) {
 	c.Expect("SELECT 3", "+OK")
 	c.Match("CLIENT INFO",
 		`^"id=\d+ addr=127.0.0.1:\d+ laddr=127.0.0.1:\d+ fd=\d+ name= age=0 idle=0 flags=N db=3 sub=0 psub=0 ssub=0 `+
-			`multi=-1 qbuf=\d+ qbuf-free=0 argv-mem=0 multi-mem=0 rbs=0 rbp=0 obl=0 oll=0 omem=0 tot-mem=\d+ events=r `+
-			`cmd=client\|info user=default redir=-1 resp=2\\n"$`)
+			`multi=-1 watch=0 qbuf=\d+ qbuf-free=0 argv-mem=0 multi-mem=0 rbs=0 rbp=0 obl=0 oll=0 omem=0 `+
+			`omem-shared=0 omem-unshared=0 tot-mem=\d+ events=r cmd=client\|info user=default redir=-1 resp=2 `+
+			`lib-name= lib-ver= io-thread=\d+ tot-net-in=23 tot-net-out=5 tot-cmds=1 read-events=2 `+
+			`avg-pipeline-len-sum=1 avg-pipeline-len-cnt=1\\n"$`)
 	other.Expect("MULTI", "+OK")
 	other.Expect("SET key value", "+QUEUED")
 	c.Match("CLIENT LIST ID "+lookupID(other, c),
@@ -172,13 +174,13 @@ func TestOutputLimitClosesClient(t *testing.T) {
 
 func TestClientSetinfo(t *testing.T) {
 	c := servertest.Dial(t, servertest.Start(t))
-	if line := c.Do("CLIENT INFO"); strings.Contains(line, "lib-name") {
+	if line := c.Do("CLIENT INFO"); !strings.Contains(line, " lib-name= lib-ver= ") {
 		t.Errorf("CLIENT INFO shows a library before CLIENT SETINFO: %s", line)
 	}
 	c.Expect("CLIENT SETINFO lib-name redis-py(x)", "+OK")
 	c.Expect("CLIENT SETINFO LIB-VER 5.0", "+OK")
 	c.Expect("RESET", "+RESET")
-	c.Match("CLIENT INFO", ` lib-name=redis-py\(x\) lib-ver=5.0\\n`)
+	c.Match("CLIENT INFO", ` lib-name=redis-py\(x\) lib-ver=5.0 `)
 	c.Expect("CLIENT SETINFO lib-x 1", "-ERR Unrecognized option 'lib-x'")
 	c.SendArgs("CLIENT", "SETINFO", "lib-ver", "a b")
 	if got := c.Read(); got != "-ERR lib-ver cannot contain spaces, newlines or special characters." {
@@ -213,7 +215,7 @@ func TestPauseLogsACLDenialOnce(t *testing.T) {
 	admin.Expect("ACL SETUSER limited on nopass +ping", "+OK")
 	limited.Expect("AUTH limited any", "+OK")
 	admin.Expect("CLIENT PAUSE 100000 WRITE", "+OK")
-	limited.Expect("SET k 1", "-NOPERM this user has no permissions to run the 'set' command")
+	limited.Expect("SET k 1", "-NOPERM User limited has no permissions to run the 'set' command")
 	if log := admin.Do("ACL LOG"); !strings.Contains(log, `"count" :1 `) {
 		t.Errorf("want one denial in ACL LOG, got %s", log)
 	}

@@ -40,7 +40,7 @@ const (
 	errProtocolNumber reply.Error = "ERR Protocol version is not an integer or out of range"
 	errNoProto        reply.Error = "NOPROTO unsupported protocol version"
 	errHelloNoAuth    reply.Error = "NOAUTH HELLO must be called with the client already authenticated, " +
-		"otherwise the HELLO AUTH <user> <pass> option can be used to authenticate the client and " +
+		"otherwise the HELLO <proto> AUTH <user> <pass> option can be used to authenticate the client and " +
 		"select the RESP protocol version at the same time"
 )
 

@@ -65,16 +65,17 @@ const typicalInfoBytes = 5 << 10
 
 // infoReport holds the inputs and output of one INFO command.
 type infoReport struct {
-	node         *Reporter
-	srv          *session.Server
-	port         *session.Port  // the port that received the command
-	log          *changelog.Log // this node's log, or nil if it is not in use
-	clusterStats admin.Stats    // sum over all shards
-	portStats    admin.Stats    // nodeStats on the cluster-mode port, and clusterStats otherwise
-	nodeStats    admin.Stats    // sum over this node's shards
-	shardsDown   int            // number of shards that could not be queried
-	totals       totals
-	out          []byte
+	node          *Reporter
+	srv           *session.Server
+	port          *session.Port  // the port that received the command
+	log           *changelog.Log // this node's log, or nil if it is not in use
+	clusterStats  admin.Stats    // sum over all shards
+	portStats     admin.Stats    // nodeStats on the cluster-mode port, and clusterStats otherwise
+	nodeStats     admin.Stats    // sum over this node's shards
+	shardsDown    int            // number of shards that could not be queried
+	hasShardStats bool           // a wanted section needs the statistics of shards, so they have been collected
+	totals        totals
+	out           []byte
 }
 
 // keyCounters returns the cumulative key counters. They cover this node on the cluster-mode port, and the whole cluster
@@ -282,6 +283,7 @@ func (w *infoReport) queryShards(t *saga.Tx, unavailable map[int]bool) {
 }
 
 func (w *infoReport) writeSections(wanted func(*section) bool) {
+	w.hasShardStats = needsShardStats(wanted)
 	for i := range sections {
 		if !wanted(&sections[i]) {
 			continue

@@ -59,8 +59,12 @@ func clientsSection(w *infoReport) {
 		"maxclients", w.srv.Admission.Limits().MaxClients,
 		"client_recent_max_input_buffer", maxInput, "client_recent_max_output_buffer", maxOutput,
 		"blocked_clients", w.srv.Stats.Blocked.Load(), "tracking_clients", tracking, "clients_in_timeout_table", 0,
-		"pubsub_clients", subscribed,
+		"pubsub_clients", subscribed, "watching_clients", w.srv.Stats.Watching.Load(),
 	)
+	// This section does not query the shards by itself, so that it stays available while they are not.
+	if w.hasShardStats {
+		w.fields("total_watched_keys", w.portStats.Watched, "total_blocking_keys", w.portStats.Waiting)
+	}
 }
 
 func memorySection(w *infoReport) {
@@ -73,7 +77,7 @@ func memorySection(w *infoReport) {
 		"used_memory", used, "used_memory_human", humanBytes(used),
 		"used_memory_rss", rss, "used_memory_rss_human", humanBytes(rss),
 		"used_memory_peak", peak, "used_memory_peak_human", humanBytes(peak),
-		"used_memory_peak_perc", percent(used, peak),
+		"used_memory_peak_time", w.srv.Samples.PeakTime(), "used_memory_peak_perc", percent(used, peak),
 		"used_memory_overhead", used-w.nodeStats.Used, "used_memory_dataset", w.nodeStats.Used,
 		"used_memory_dataset_perc", percent(w.nodeStats.Used, used),
 		"allocator_allocated", used, "allocator_active", m.active(w), "allocator_resident", rss,

@@ -12,6 +12,7 @@ import (
 	"github.com/troupedb/troupe/gateway/commands/persistence"
 	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/shard/command/acl"
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
@@ -108,9 +109,29 @@ func statsSection(w *infoReport) {
 		"client_output_buffer_limit_disconnections", st.OutputDisconnects.Load(),
 		"client_query_buffer_limit_disconnections", st.QueryDisconnects.Load(),
 		"total_error_replies", st.Errors.Load(), "unexpected_error_replies", 0,
+		"acl_access_denied_auth", st.Denials[acl.DeniedAuth].Load(),
+		"acl_access_denied_cmd", st.Denials[acl.DeniedCommand].Load(),
+		"acl_access_denied_key", st.Denials[acl.DeniedKey].Load(),
+		"acl_access_denied_channel", st.Denials[acl.DeniedChannel].Load(),
 		"troupe_commands_inline", st.CommandsRunInline.Load(), "troupe_commands_posted", st.PostedCommands.Load(),
 		"troupe_sagas_coordinated", st.CoordinatedSagas.Load(),
 		"troupe_watched_keys", w.portStats.Watched, "troupe_blocking_keys", w.portStats.Waiting,
+	)
+	writeLoopStats(w)
+}
+
+// writeLoopStats writes the fields of the stats section that describe how the event loops spend their time.
+func writeLoopStats(w *infoReport) {
+	st, slow := w.srv.Stats, &w.srv.Metrics.SlowTotals
+	commands, pipelines := int64(st.Commands.Load()), int64(st.Pipelines.Load())
+	w.fields(
+		"eventloop_cycles", st.Iterations.Load(), "eventloop_duration_sum", st.IterationNanos.Load()/1000,
+		"eventloop_duration_cmd_sum", w.srv.Metrics.TotalTime().Microseconds(),
+		"avg_pipeline_length_sum", commands, "avg_pipeline_length_cnt", pipelines,
+		"avg_pipeline_length", ratio(commands, pipelines),
+		"slowlog_commands_count", slow.Count.Load(),
+		"slowlog_commands_time_ms_max", ratio(slow.Max.Load(), int64(time.Millisecond)),
+		"slowlog_commands_time_ms_sum", ratio(slow.Sum.Load(), int64(time.Millisecond)),
 	)
 }
 

@@ -62,8 +62,11 @@ func (w *infoReport) writeMemoryStats(out *reply.Writer) {
 		"total.allocated", m.used,
 		"startup.allocated", int64(0),
 		"replication.backlog", m.overhead.Backlog,
+		"replica.fullsync.buffer", int64(0),
 		"clients.slaves", m.overhead.Downstream,
 		"clients.normal", m.overhead.Clients,
+		"clients.normal.shared", int64(0),
+		"clients.normal.unshared", m.overhead.Clients,
 		"cluster.links", int64(0),
 		"aof.buffer", int64(0),
 		"lua.caches", int64(w.srv.Scripts.Stats().Bytes),
@@ -75,6 +78,7 @@ func (w *infoReport) writeMemoryStats(out *reply.Writer) {
 		}
 	}
 	fields = append(fields,
+		"overhead.db.hashtable.lut", keys*data.TableBytes,
 		"overhead.total", m.used-w.nodeStats.Used,
 		"keys.count", keys,
 		"keys.bytes-per-key", w.nodeStats.Used/max(keys, 1),
@@ -84,6 +88,7 @@ func (w *infoReport) writeMemoryStats(out *reply.Writer) {
 		"allocator.allocated", m.used,
 		"allocator.active", m.active(w),
 		"allocator.resident", m.resident,
+		"allocator.muzzy", int64(0),
 		"allocator-fragmentation.ratio", fraction(m.active(w), m.used),
 		"allocator-fragmentation.bytes", m.active(w)-m.used,
 		"allocator-rss.ratio", fraction(m.resident, m.active(w)),
@@ -101,12 +106,11 @@ func (w *infoReport) writeMemoryStats(out *reply.Writer) {
 		case int64:
 			out.Int(v)
 		case admin.DB:
-			out.Map(3)
-			for i, name := range []string{"main", "expires", "slot-to-keys"} {
-				out.BulkString("overhead.hashtable." + name)
-				// One hash table serves as the main, expires and slot-to-keys tables.
-				out.Int([]int64{v.Keys * data.TableBytes, 0, 0}[i])
-			}
+			out.Map(2)
+			out.BulkString("overhead.hashtable.main")
+			out.Int(v.Keys * data.TableBytes)
+			out.BulkString("overhead.hashtable.expires")
+			out.Int(0) // A key's expiry is stored in its record.
 		case float64:
 			out.Double(v)
 		}

@@ -33,6 +33,23 @@ type Denial struct {
 	Object string // the denied command's full name, or the denied key or channel
 }
 
+// Explain returns the sentence with which ACL DRYRUN reports the denial for the named user.
+func (d Denial) Explain(user string) string {
+	if d.Reason == DeniedCommand {
+		return "User " + user + " has no permissions to run the '" + d.Object + "' command"
+	}
+	return "User " + user + " has no permissions to access the '" + d.Object + "' " + d.Reason.String()
+}
+
+// Message returns the text of the error for the denied client, without an error code. Unlike Explain, it does not name
+// a key or channel, so it contains no line break.
+func (d Denial) Message(user string) string {
+	if d.Reason == DeniedCommand {
+		return d.Explain(user)
+	}
+	return "No permissions to access a " + d.Reason.String()
+}
+
 // Check returns why the user may not run a command, or the zero Denial if it is allowed. args is the whole command and
 // must satisfy its arity. scratch is a buffer for key positions, which Check grows as needed and the caller may reuse.
 func (u *User) Check(info *command.Info, args [][]byte, scratch *[]command.KeyPos) Denial {

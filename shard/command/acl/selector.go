@@ -38,7 +38,7 @@ type Selector struct {
 	channels     []string
 	allKeys      bool
 	allChannels  bool
-	commandRules string // cached result of Commands
+	commandRules []string // the rules for commands since the last +@all or -@all, in lower case
 }
 
 // permission is the set of operations allowed on a key.
@@ -94,6 +94,7 @@ func InCategory(table *command.Table, category command.Category) (list []*comman
 func (s *Selector) clone() *Selector {
 	c := *s
 	c.firstArgs, c.keys, c.channels = maps.Clone(s.firstArgs), slices.Clone(s.keys), slices.Clone(s.channels)
+	c.commandRules = slices.Clone(s.commandRules)
 	return &c
 }
 
@@ -111,9 +112,9 @@ func (s *Selector) apply(table *command.Table, rule string) error {
 	case "resetchannels":
 		s.allChannels, s.channels = false, nil
 	case "allcommands", "+@all":
-		s.commands, s.firstArgs = allCommands, nil
+		s.commands, s.firstArgs, s.commandRules = allCommands, nil, nil
 	case "nocommands", "-@all":
-		s.commands, s.firstArgs = commandSet{}, nil
+		s.commands, s.firstArgs, s.commandRules = commandSet{}, nil, nil
 	case "alldbs": // Valkey writes this rule for every user. In Troupe, every user has access to all databases.
 	case "resetdbs":
 		return errDatabases
@@ -127,7 +128,11 @@ func (s *Selector) apply(table *command.Table, rule string) error {
 		case '&':
 			return s.addChannels(rule[1:])
 		case '+', '-':
-			return s.setCommands(table, rule[1:], rule[0] == '+')
+			if err := s.setCommands(table, rule[1:], rule[0] == '+'); err != nil {
+				return err
+			}
+			s.recordCommandRule(rule)
+			return nil
 		}
 		return errSyntax
 	}
@@ -195,6 +200,27 @@ func (s *Selector) setCommands(table *command.Table, name string, allowed bool) 
 		delete(s.firstArgs, info.ID)
 	}
 	return nil
+}
+
+// recordCommandRule adds a rule to s.commandRules. It removes the earlier rules for the same name and for that name's
+// subcommands or first arguments, because the new rule overrides them.
+func (s *Selector) recordCommandRule(rule string) {
+	rule = lowerASCII(rule)
+	s.commandRules = append(slices.DeleteFunc(s.commandRules, func(earlier string) bool {
+		rest, ok := strings.CutPrefix(earlier[1:], rule[1:])
+		return ok && (rest == "" || rest[0] == '|')
+	}), rule)
+}
+
+// lowerASCII is like strings.ToLower, but preserves all other bytes, because a first argument need not be UTF-8.
+func lowerASCII(text string) string {
+	b := []byte(text)
+	for i, c := range b {
+		if 'A' <= c && c <= 'Z' {
+			b[i] = c + 'a' - 'A'
+		}
+	}
+	return string(b)
 }
 
 // addFirstArg applies a rule such as +select|0.

@@ -70,7 +70,7 @@ func Read(table *command.Table, s Stored) (*Users, error) {
 }
 
 func disabledUser(name string) *User {
-	return &User{Name: name, Restricted: true, Selectors: []*Selector{{commandRules: "-@all"}}}
+	return &User{Name: name, Restricted: true, Selectors: []*Selector{{}}}
 }
 
 // withPassword makes password the only password of the newly created user u, and returns u. As with requirepass, an
@@ -97,19 +97,15 @@ func readUser(table *command.Table, line string) (*User, error) {
 	u.Selectors = nil
 	for _, rules := range fields[2:] {
 		s := rc.newSelector()
-		var commands []string
 		for rule := range strings.SplitSeq(rules, " ") {
 			// An unknown name is skipped, because a node with a newer version may have written the rule.
 			if err := s.apply(table, rule); errors.Is(err, errUnknown) {
 				u.hasUnknownCommands = true
+				s.recordCommandRule(rule)
 			} else if err != nil {
 				return u, err
 			}
-			if rule[0] == '+' || rule[0] == '-' {
-				commands = append(commands, rule)
-			}
 		}
-		s.commandRules = strings.Join(commands, " ")
 		u.Selectors = append(u.Selectors, s)
 	}
 	u.Restricted = !slices.ContainsFunc(u.Selectors, func(s *Selector) bool {

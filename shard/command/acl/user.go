@@ -29,8 +29,8 @@ type User struct {
 	Passwords []string
 
 	enabled, noPass    bool
-	sanitize           string // the last sanitize-payload rule; for display only, because payloads are always checked
-	hasUnknownCommands bool   // the rules name commands that this version does not support
+	skipSanitize       bool // set by skip-sanitize-payload; for display only, because payloads are always checked
+	hasUnknownCommands bool // the rules name commands that this version does not support
 }
 
 var (
@@ -42,7 +42,7 @@ var (
 )
 
 func unrestrictedUser(name string) *User {
-	all := &Selector{commands: allCommands, allKeys: true, allChannels: true, commandRules: "+@all"}
+	all := &Selector{commands: allCommands, allKeys: true, allChannels: true}
 	return &User{Name: name, enabled: true, noPass: true, Selectors: []*Selector{all}}
 }
 
@@ -79,12 +79,11 @@ func (u *User) apply(rc RuleContext, rule string) error {
 	case word == "nopass" || word == "resetpass":
 		u.noPass, u.Passwords = word == "nopass", nil
 	case word == "sanitize-payload" || word == "skip-sanitize-payload":
-		u.sanitize = word
+		u.skipSanitize = word == "skip-sanitize-payload"
 	case word == "clearselectors":
 		u.Selectors = u.Selectors[:1]
 	case word == "reset":
 		*u = *rc.newUser(u.Name, u.Created)
-		u.sanitize = "sanitize-payload"
 	case rule[0] == '>' || rule[0] == '<':
 		return u.setPassword(HashPassword(rule[1:]), rule[0] == '>')
 	case rule[0] == '#' || rule[0] == '!':
@@ -104,7 +103,6 @@ func (u *User) addSelector(rc RuleContext, rules string) error {
 			return err
 		}
 	}
-	s.describe(rc.Table)
 	u.Selectors = append(u.Selectors, s)
 	return nil
 }
@@ -175,10 +173,10 @@ func (u *User) Flags() []string {
 	if u.noPass {
 		flags = append(flags, "nopass")
 	}
-	if u.sanitize != "" {
-		flags = append(flags, u.sanitize)
+	if u.skipSanitize {
+		return append(flags, "skip-sanitize-payload")
 	}
-	return flags
+	return append(flags, "sanitize-payload")
 }
 
 // LoginRules returns the user's name followed by the rules that govern authentication, separated by spaces.

@@ -164,7 +164,6 @@ func (d *Draft) applyRules(u *User, rules []string) (badRule string, err error) 
 			return rule, errTooMany
 		}
 	}
-	u.Selectors[0].describe(d.rules.Table)
 	return "", nil
 }
 

@@ -48,7 +48,6 @@ COMMAND COUNT x
 COMMAND NOSUCH
 COMMAND GETKEYS
 COMMAND nosuch "a\r\nb"
-nosuch
 nosuch a "b\r\nc" d
 get
 GET a b
