@@ -73,7 +73,7 @@ func Start(opts Options) (*Node, error) {
 	})
 	n.Env = saga.NewEnv(table, n.Shards, multiShard)
 	n.Env.Clock, n.Env.Log = opts.Clock, opts.Log
-	n.Env.Scripts = script.New(script.Options{Log: scriptLog(opts.Logger)})
+	n.Env.Scripts = script.New(script.Options{Log: scriptLog(opts.Logger), Elapsed: opts.Clock.Elapsed})
 	n.Shards.SetConfig(opts.Config)
 	n.Env.NewWorkspace = func() *engine.Engine {
 		return engine.New(engine.Options{

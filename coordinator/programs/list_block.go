@@ -18,7 +18,7 @@ var blpopSpec = command.Spec{
 	Summary:    "Pops the head of the first non-empty list, blocking until an element is available",
 	Complexity: "O(N), where N is the number of keys",
 	Arity:      -3,
-	Flags:      command.Write | command.NoScript | command.Blocking,
+	Flags:      command.Write | command.Blocking,
 	ACL:        command.CatList,
 	Keys: []command.KeySpec{
 		{Access: command.RW | command.Access | command.Delete, Begin: command.Begin{Index: 1},
@@ -42,7 +42,7 @@ var brpopSpec = command.Spec{
 	Summary:    "Pops the tail of the first non-empty list, blocking until an element is available",
 	Complexity: "O(N), where N is the number of keys",
 	Arity:      -3,
-	Flags:      command.Write | command.NoScript | command.Blocking,
+	Flags:      command.Write | command.Blocking,
 	ACL:        command.CatList,
 	Keys: []command.KeySpec{
 		{Access: command.RW | command.Access | command.Delete, Begin: command.Begin{Index: 1},
@@ -66,7 +66,7 @@ var blmoveSpec = command.Spec{
 	Summary:    "Blocking variant of LMOVE",
 	Complexity: "O(1)",
 	Arity:      6,
-	Flags:      command.Write | command.DenyOOM | command.NoScript | command.Blocking,
+	Flags:      command.Write | command.DenyOOM | command.Blocking,
 	ACL:        command.CatList,
 	Keys: []command.KeySpec{
 		{Access: command.RW | command.Access | command.Delete, Begin: command.Begin{Index: 1},
@@ -97,7 +97,7 @@ var brpoplpushSpec = command.Spec{
 	Summary:    "Blocking variant of RPOPLPUSH",
 	Complexity: "O(1)",
 	Arity:      4,
-	Flags:      command.Write | command.DenyOOM | command.NoScript | command.Blocking,
+	Flags:      command.Write | command.DenyOOM | command.Blocking,
 	ACL:        command.CatList,
 	Keys: []command.KeySpec{
 		{Access: command.RW | command.Access | command.Delete, Begin: command.Begin{Index: 1},

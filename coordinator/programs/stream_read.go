@@ -98,11 +98,6 @@ func (r *streamRead) parse(t *saga.Tx, grouped bool) (ok bool) {
 }
 
 func (r *streamRead) parseTimeout(t *saga.Tx, text []byte) (ok bool) {
-	if t.Mode().Scripted() {
-		t.Out.Error("ERR " + reply.Error(reply.Text(t.Args[0])) +
-			" command is not allowed with BLOCK option from scripts")
-		return false
-	}
 	r.blocks = true
 	if r.timeout, ok = num.ParseInt(text); !ok {
 		t.Out.Error(errTimeoutInt)

@@ -18,7 +18,7 @@ var bzpopminSpec = command.Spec{
 	Summary:    "Pops the lowest-scoring member of the first non-empty sorted set, blocking until one is available",
 	Complexity: "O(log(N)), where N is the size of the sorted set",
 	Arity:      -3,
-	Flags:      command.Write | command.NoScript | command.Blocking | command.Fast,
+	Flags:      command.Write | command.Blocking | command.Fast,
 	ACL:        command.CatSortedSet,
 	Keys: []command.KeySpec{
 		{Access: command.RW | command.Access | command.Delete, Begin: command.Begin{Index: 1},
@@ -42,7 +42,7 @@ var bzpopmaxSpec = command.Spec{
 	Summary:    "Pops the highest-scoring member of the first non-empty sorted set, blocking until one is available",
 	Complexity: "O(log(N)), where N is the size of the sorted set",
 	Arity:      -3,
-	Flags:      command.Write | command.NoScript | command.Blocking | command.Fast,
+	Flags:      command.Write | command.Blocking | command.Fast,
 	ACL:        command.CatSortedSet,
 	Keys: []command.KeySpec{
 		{Access: command.RW | command.Access | command.Delete, Begin: command.Begin{Index: 1},

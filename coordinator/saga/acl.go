@@ -24,13 +24,6 @@ type Policy struct {
 // maxDenials is the maximum number of denials that one call reports to ACL LOG.
 const maxDenials = 1024
 
-var deniedInScript = [...]reply.Error{
-	acl.DeniedCommand: "ERR The user executing the script can't run this command or subcommand",
-	acl.DeniedKey: "ERR The user executing the script can't access at least one of the keys mentioned in the " +
-		"command arguments",
-	acl.DeniedChannel: "ERR The user executing the script can't publish to the channel mentioned in the command",
-}
-
 // checkPermission returns the error for a command that the script's user may not run, or "" if it is allowed.
 func (c *scriptCaller) checkPermission(info *command.Info, args [][]byte) reply.Error {
 	user, client := c.t.Call.User, c.t.Call.Local
@@ -40,29 +33,29 @@ func (c *scriptCaller) checkPermission(info *command.Info, args [][]byte) reply.
 	denial := user.Check(info, args, &c.t.script.keys)
 	switch log := c.t.env.OnDenied; {
 	case denial.Reason == acl.Allowed:
+		return ""
 	case client == nil: // The client's own node runs the script again and logs the denial.
 		panic(script.Abort{Reason: &unwinding{escalate{}}})
 	case len(c.t.deferred) < maxDenials: // Defer logging, because the script may be rolled back and run again.
 		c.t.Defer(func() { log(client, user, denial) })
 	}
-	return deniedInScript[denial.Reason]
+	return reply.Error("ERR ACL failure in script: " + denial.Message(user.Name))
 }
 
 // CheckACL implements script.ACLChecker.
-func (c *scriptCaller) CheckACL(args [][]byte) (known, allowed bool) {
-	return Allows(c.t.env.Table, c.t.Call.User, args, &c.t.script.keys)
+func (c *scriptCaller) CheckACL(args [][]byte) script.ACLVerdict {
+	return CheckACL(c.t.env.Table, c.t.Call.User, args, &c.t.script.keys)
 }
 
-// Allows implements redis.acl_check_cmd. A nil user may do everything. If the command has the wrong number of
-// arguments, only its name is checked. keys is scratch space.
-func Allows(table *command.Table, user *acl.User, args [][]byte, keys *[]command.KeyPos) (known, allowed bool) {
-	info, err := table.Resolve(args)
-	switch {
-	case info == nil || user == nil:
-		return info != nil, true
+// CheckACL implements redis.acl_check_cmd. A nil user may do everything. keys is scratch space.
+func CheckACL(table *command.Table, user *acl.User, args [][]byte, keys *[]command.KeyPos) script.ACLVerdict {
+	switch info, err := table.Resolve(args); {
+	case info == nil:
+		return script.ACLUnknownCommand
 	case err != "":
-		return true, user.MayRun(info, args)
-	default:
-		return true, user.Check(info, args, keys).Reason == acl.Allowed
+		return script.ACLWrongArity
+	case user != nil && user.Check(info, args, keys).Reason != acl.Allowed:
+		return script.ACLDenied
 	}
+	return script.ACLAllowed
 }

@@ -103,7 +103,7 @@ func (r *Runner) run(call *Call) (ok bool) {
 	t := &r.tx
 	t.env, t.slots, t.exec, t.random = r.env, r.slots, r, *rng.New(call.Seed)
 	t.Call, t.Cmd, t.Args, t.DB, t.Now, t.Out = call, call.Cmd, call.Args, call.DB, call.Now, call.Out
-	t.Nested, t.deferred, t.deferredBytes, t.nextCommand = false, t.deferred[:0], 0, Queued{}
+	t.Nested, t.deferred, t.deferredBytes, t.nextCommand, t.frozenTime = false, t.deferred[:0], 0, Queued{}, 0
 	t.scratch = reply.Writer{Buf: t.scratch.Buf[:0], Proto: reply.RESP2}
 	if cap(t.scratch.Buf) > maxScratchBytes {
 		t.scratch.Buf = nil

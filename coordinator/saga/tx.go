@@ -216,6 +216,7 @@ type Tx struct {
 	replyUnused bool // The script ignores that program's reply.
 	script      *scriptRun
 	random      rng.Rand // starts from Call.Seed
+	frozenTime  int64    // see FreezeTime
 	// Prepared is the result of the current connection-level command's slow work. See Preparer.
 	Prepared any
 
@@ -348,6 +349,15 @@ func (t *Tx) IncludesShard(shard int) bool { return t.Call.includesShard(t.Cmd, 
 // LockedShards returns views of the shards that an all-shard command covers, if this goroutine has locked all of them.
 // If the result is nil, the program must use steps.
 func (t *Tx) LockedShards() []shard.View { return t.exec.lockedShards(t) }
+
+// FreezeTime returns the value that was passed to its first call in this run. It gives TIME the same result throughout
+// a transaction or script. now must not be 0.
+func (t *Tx) FreezeTime(now int64) int64 {
+	if t.frozenTime == 0 {
+		t.frozenTime = now
+	}
+	return t.frozenTime
+}
 
 // Env returns the state that all sagas of the node share.
 func (t *Tx) Env() *Env { return t.env }

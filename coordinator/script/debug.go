@@ -75,11 +75,11 @@ func (d *debugger) Call(args [][]byte, w *reply.Writer, _ bool) {
 }
 
 // CheckACL implements ACLChecker.
-func (d *debugger) CheckACL(args [][]byte) (known, allowed bool) {
+func (d *debugger) CheckACL(args [][]byte) ACLVerdict {
 	if checker, ok := d.req.Caller.(ACLChecker); ok {
 		return checker.CheckACL(args)
 	}
-	return false, false
+	return ACLUnknownCommand
 }
 
 // activeDebugger returns the debugger of the current run, or nil if there is none.

@@ -63,16 +63,18 @@ func compareWithRedis(t *testing.T, s *server, e *Engine, name, body string) {
 	}
 }
 
-// TestGlobals compares the names and types of the globals with those in Redis.
+// TestGlobals compares the names and types of the globals with those in Redis. It leaves out the version numbers, and
+// Valkey's name for the redis library.
 func TestGlobals(t *testing.T) {
 	s := startRedis(t)
 	body := `local out={}
 		for k,v in pairs(_G) do
-			out[#out+1]=k..' '..type(v)
-			if type(v)=='table' and k~='_G' and k~='KEYS' and k~='ARGV' then
+			if k~='server' then out[#out+1]=k..' '..type(v) end
+			if type(v)=='table' and k~='server' and k~='_G' and k~='KEYS' and k~='ARGV' then
 				for k2,v2 in pairs(v) do
 					local shown = type(v2)=='function' and '' or ' '..tostring(v2)
 					if type(v2)=='userdata' then shown=' userdata' end
+					if k2:find('^REDIS_VERSION') then shown='' end
 					out[#out+1]=k..'.'..k2..' '..type(v2)..shown
 				end
 			end

@@ -2,6 +2,7 @@ package script
 
 import (
 	"sync/atomic"
+	"time"
 
 	lua "github.com/yuin/gopher-lua"
 )
@@ -27,6 +28,9 @@ type Options struct {
 	// Log receives the messages of redis.log, with a Redis log level from 0 (debug) to 3 (warning). It may be called
 	// concurrently. If it is nil, the messages are dropped.
 	Log func(level int, message string)
+	// Elapsed returns the monotonic time that os.clock reports. It may be called concurrently. If it is nil, the clock
+	// stands still.
+	Elapsed func() time.Duration
 }
 
 // Engine is a script cache and a pool of interpreters. It is safe for concurrent use.

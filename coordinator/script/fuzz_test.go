@@ -150,7 +150,7 @@ func FuzzScript(f *testing.F) {
 var sandboxCorpus = map[string][][2]string{
 	"escape through libraries (CVE-2022-0543)": {
 		{"return package.loadlib('liblua5.1.so.0','luaopen_io')", "nonexistent global variable 'package'"},
-		{"return loadstring('return os')()", "nonexistent global variable 'os'"},
+		{"return loadstring('return os.execute()')()", "attempt to call"},
 		{"return loadstring(string.dump(function() end))()", "attempt to call a nil value"},
 	},
 	"code injection for later users (CVE-2022-24735, CVE-2025-46818)": {

@@ -62,7 +62,9 @@ func newHost(m *vm) *host {
 	}
 	m.rejectUnknownFields(api)
 	m.rejectUnknownFields(h.loadGlobals)
-	h.loadGlobals.RawSetString("redis", m.protect(api))
+	proxy := m.protect(api)
+	h.loadGlobals.RawSetString("redis", proxy)
+	h.loadGlobals.RawSetString(valkeyName, proxy)
 	return h
 }
 

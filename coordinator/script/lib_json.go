@@ -33,7 +33,11 @@ type jsonConfig struct {
 	decodeInvalid           bool
 	precision               int
 	keepBuffer              bool
+	markArrays              bool // Decoded arrays get the metatable vm.jsonArray.
 }
+
+// jsonArrayField is the field of a metatable that makes cjson.encode treat a table as an array, even an empty table.
+const jsonArrayField = "__is_cjson_array"
 
 func defaultJSON() jsonConfig {
 	return jsonConfig{
@@ -54,6 +58,8 @@ func (m *vm) jsonLibrary(cfg *jsonConfig) *lua.LTable {
 		"encode_keep_buffer":      m.jsonBool(&cfg.keepBuffer),
 		"decode_invalid_numbers":  m.jsonBool(&cfg.decodeInvalid),
 		"encode_invalid_numbers":  func(L *lua.LState) int { return m.jsonInvalid(L, cfg) },
+
+		"decode_array_with_array_mt": m.jsonBool(&cfg.markArrays),
 		"new": func(L *lua.LState) int {
 			m.charge(L, sizeField*16)
 			newCfg := defaultJSON()
@@ -287,11 +293,17 @@ func (w *jsonWriter) table(t *lua.LTable, depth int) {
 	if depth > w.cfg.encodeDepth || depth > maxUnpackDepth {
 		w.m.fail(w.L, 1, fmt.Sprintf("Cannot serialise, excessive nesting (%d)", depth))
 	}
-	n := w.arrayLen(t)
-	if n <= 0 {
+	if meta, ok := t.Metatable.(*lua.LTable); ok && lua.LVAsBool(meta.RawGetString(jsonArrayField)) {
+		w.array(t, t.Len(), depth)
+	} else if n := w.arrayLen(t); n > 0 {
+		w.array(t, n, depth)
+	} else {
 		w.object(t, depth)
-		return
 	}
+}
+
+// array encodes the first n elements of t.
+func (w *jsonWriter) array(t *lua.LTable, n, depth int) {
 	w.out = append(w.out, '[')
 	for i := 1; i <= n; i++ {
 		if i > 1 {

@@ -340,6 +340,9 @@ func (r *jsonReader) object() lua.LValue {
 
 func (r *jsonReader) array() lua.LValue {
 	t := r.m.L.CreateTable(4, 0)
+	if r.cfg.markArrays {
+		t.Metatable = r.m.jsonArray
+	}
 	r.next()
 	if r.kind == jsonArrayEnd {
 		return t

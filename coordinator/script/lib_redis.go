@@ -94,7 +94,7 @@ func (m *vm) redisLog(L *lua.LState) int {
 	}
 	level := int(truncate(f))
 	if level < 0 || level > logWarning {
-		m.raiseRedisError(L, "Invalid debug level.")
+		m.raiseRedisError(L, "Invalid log level.")
 	}
 	if m.engine.opts.Log == nil {
 		return 0
@@ -131,7 +131,7 @@ func (m *vm) redisSetresp(L *lua.LState) int {
 // redisSetRepl only validates its argument, because a script's writes are always replicated.
 func (m *vm) redisSetRepl(L *lua.LState) int {
 	if L.GetTop() != 1 {
-		m.raiseRedisError(L, "redis.set_repl() requires two arguments.") // The count is wrong in Redis too.
+		m.raiseRedisError(L, "redis.set_repl() requires one argument.")
 	}
 	f, _ := toNumber(L.Get(1))
 	if truncate(f)&^replAll != 0 {
@@ -145,14 +145,18 @@ func (m *vm) redisCheckACL(L *lua.LState) int {
 	if message != "" {
 		m.raise(L, m.errorTable(message))
 	}
-	known, allowed := false, false
+	verdict := ACLUnknownCommand
 	if checker, ok := m.req.Caller.(ACLChecker); ok {
-		known, allowed = checker.CheckACL(args)
+		verdict = checker.CheckACL(args)
 	}
-	if !known {
+	switch verdict {
+	case ACLUnknownCommand:
 		m.raiseRedisError(L, "Invalid command passed to redis.acl_check_cmd()")
+	case ACLWrongArity:
+		m.raiseRedisError(L, "Wrong number of args for redis.acl_check_cmd()")
+	default:
+		L.Push(lua.LBool(verdict == ACLAllowed))
 	}
-	L.Push(lua.LBool(allowed))
 	return 1
 }
 

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"testing"
 
+	"github.com/troupedb/troupe/bench/conformance/target"
 	"github.com/troupedb/troupe/bench/redistest"
 	"github.com/troupedb/troupe/shard/reply"
 )
@@ -16,7 +17,7 @@ type server struct {
 
 func startRedis(t testing.TB) *server {
 	t.Helper()
-	return &server{t, redistest.Start(t)}
+	return &server{t, target.StartRedis8(t).Addr}
 }
 
 // conn is a connection to a server, with a fixed RESP version.
@@ -47,7 +48,7 @@ func (s *server) forwarder() *forwarder {
 }
 
 func (f *forwarder) Call(args [][]byte, w *reply.Writer, _ bool) {
-	if name := string(args[0]); name == "eval" || name == "blpop" {
+	if string(args[0]) == "eval" {
 		w.Error("ERR This Redis command is not allowed from script")
 		return
 	}
@@ -62,7 +63,13 @@ func (f *forwarder) Call(args [][]byte, w *reply.Writer, _ bool) {
 	}
 }
 
-func (f *forwarder) CheckACL(args [][]byte) (known, allowed bool) {
-	out := f.conns[2].do([]byte("COMMAND"), []byte("INFO"), args[0])
-	return string(out) != "*1\r\n*-1\r\n" && string(out) != "*1\r\n$-1\r\n", true
+func (f *forwarder) CheckACL(args [][]byte) ACLVerdict {
+	out := f.conns[2].do(append([][]byte{[]byte("ACL"), []byte("DRYRUN"), []byte("default")}, args...)...)
+	switch {
+	case bytes.HasPrefix(out, []byte("-ERR wrong number of arguments")):
+		return ACLWrongArity
+	case out[0] == '-':
+		return ACLUnknownCommand
+	}
+	return ACLAllowed
 }

@@ -16,11 +16,21 @@ type Caller interface {
 	Call(args [][]byte, w *reply.Writer, replyUsed bool)
 }
 
-// ACLChecker is implemented by a Caller that supports redis.acl_check_cmd. CheckACL sets known to false if the command
-// does not exist.
+// ACLChecker is implemented by a Caller that supports redis.acl_check_cmd.
 type ACLChecker interface {
-	CheckACL(args [][]byte) (known, allowed bool)
+	CheckACL(args [][]byte) ACLVerdict
 }
+
+// ACLVerdict says whether the script's user may run a command.
+type ACLVerdict uint8
+
+// The verdicts. The first two mean that the arguments are not a valid command.
+const (
+	ACLUnknownCommand ACLVerdict = iota
+	ACLWrongArity
+	ACLDenied
+	ACLAllowed
+)
 
 // Abort is the value that a Caller panics with to terminate the script immediately. Lua's pcall cannot catch it, and
 // Run returns it as its error.

@@ -39,6 +39,7 @@ type vm struct {
 	builtins   addressTable
 	helpers    map[string]*lua.Upvalue
 	json       *jsonConfig
+	jsonArray  *lua.LTable    // the read-only metatable that marks a table as a JSON array
 	null       *lua.LUserData // cjson.null
 	rawReply   *lua.LUserData // a sentinel result that means m.callReply is the script's reply
 	trampoline *lua.LFunction
@@ -127,6 +128,9 @@ func (m *vm) openBase() {
 
 func (m *vm) openLibraries() {
 	m.null, m.rawReply = &lua.LUserData{Metatable: lua.LNil}, &lua.LUserData{Metatable: lua.LNil}
+	m.jsonArray = m.L.CreateTable(0, 1)
+	m.jsonArray.RawSetString(jsonArrayField, lua.LTrue)
+	m.protect(m.jsonArray)
 	m.json = new(jsonConfig)
 	*m.json = defaultJSON()
 	open := func(name string, t *lua.LTable) { m.realGlobals.RawSetString(name, m.protect(t)) }
@@ -138,8 +142,13 @@ func (m *vm) openLibraries() {
 	open("struct", m.table(m.structFunctions()))
 	open("cmsgpack", m.msgpackLibrary())
 	open("cjson", m.jsonLibrary(m.json))
+	open("os", m.table(m.osFunctions()))
 	open("redis", m.redisLibrary())
+	m.realGlobals.RawSetString(valkeyName, m.realGlobals.RawGetString("redis"))
 }
+
+// valkeyName is a second global name for the redis library. Scripts that are written for Valkey use it.
+const valkeyName = "server"
 
 // table returns a table of functions. It inserts them in the order of their names, because pairs reveals that order.
 func (m *vm) table(functions library) *lua.LTable {

@@ -281,3 +281,27 @@ return {struct.unpack('i16',string.rep('\255',16))}
 return {struct.unpack('c0','',1) }
 ---
 return {pcall(struct.unpack,'i',nil)}
+---
+local start = os.clock() return {type(start), os.clock() >= start, type(os.time)}
+---
+os.clock = nil
+---
+local c = cjson.new() return {tostring(c.decode_array_with_array_mt()), tostring(c.decode_array_with_array_mt('on'))}
+---
+local c = cjson.new() c.decode_array_with_array_mt(true)
+return {c.encode(c.decode('[[],{},[1,[]]]')), cjson.encode(c.decode('[]')), cjson.encode(cjson.decode('[]'))}
+---
+local c = cjson.new() c.decode_array_with_array_mt(true)
+local t = c.decode('[1]') t.x = 2
+return {c.encode(t), next(getmetatable(t))}
+---
+local c = cjson.new() c.decode_array_with_array_mt(true)
+getmetatable(c.decode('[]')).x = 1
+---
+return {cjson.encode(setmetatable({}, {__is_cjson_array = 0})), cjson.encode(setmetatable({}, {__is_cjson_array = false}))}
+---
+return cjson.decode_array_with_array_mt('x')
+---
+return redis.acl_check_cmd('get')
+---
+return redis.set_repl()

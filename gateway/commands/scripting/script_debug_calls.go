@@ -92,8 +92,8 @@ func (e *debugExecutor) Call(args [][]byte, w *reply.Writer, _ bool) {
 }
 
 // CheckACL implements script.ACLChecker.
-func (e *debugExecutor) CheckACL(args [][]byte) (known, allowed bool) {
-	return saga.Allows(e.srv.Table, e.user, args, new([]command.KeyPos))
+func (e *debugExecutor) CheckACL(args [][]byte) script.ACLVerdict {
+	return saga.CheckACL(e.srv.Table, e.user, args, new([]command.KeyPos))
 }
 
 // sendToSaga passes call to the saga and waits for the result. A nil call ends the saga. If no saga is running,
