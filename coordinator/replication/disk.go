@@ -284,7 +284,13 @@ func (dm diskManager) rewriteDue(replica *localReplica) bool {
 
 // rewrite starts writing a replica to new files. It first records whether the current files hold all shards, so that a
 // switchover need not wait for the new files. It must be called from whenApplied.
+//
+// It does nothing while a shard is moving to the primary. Such a shard cannot be saved until it has opened, so the new
+// files would lack it when its move commits.
 func (dm diskManager) rewrite(replica *localReplica, topo *topology.Topology) {
+	if replica.disk.files != nil && len(replica.standby.Arriving()) > 0 {
+		return
+	}
 	if replica.disk.files != nil && hasAllShards(topo, replica) && replica.standby.UnsavedCount() == 0 {
 		replica.disk.completeLayout = topo.LayoutVersion()
 	}

@@ -8,11 +8,14 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync/atomic"
 	"testing"
 
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/enginetest"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/storage/persist"
 	"github.com/troupedb/troupe/shard/storage/replay"
@@ -130,6 +133,62 @@ func TestSwitchedOverShardStaysOnDisk(t *testing.T) {
 	if names, _ := filepath.Glob(filepath.Join(dir, "1", "*.copy")); len(names) != 1 {
 		t.Errorf("after the checkpoint: got files %v, want one", names)
 	}
+}
+
+// TestArrivingShardStaysOnDisk verifies that a replica's files hold a shard as soon as its move has committed, even if
+// a rewrite became due during the move.
+func TestArrivingShardStaysOnDisk(t *testing.T) {
+	const move = 10
+	dir := t.TempDir()
+	p := newPair(t, 1, onDisk(dir))
+	p.work(1000)
+	p.primary.ApplyTopology(p.topo.Load())
+	p.workUntil("the replica to be in sync", p.synced)
+	p.node.ResolveAll(true)
+	var chunks [][]byte
+	var err error
+	p.node.Shards[0].TestingCall(func(e *engine.Engine) {
+		e.BeginExport(move)
+		e.Seal()
+		for done := false; !done; {
+			var chunk []byte
+			if chunk, done = e.ExportChunk(move, 1000); chunk != nil {
+				chunks = append(chunks, slices.Clone(chunk))
+			}
+		}
+		e.Close()
+		e.EndExport(false)
+		e.BeginImport(move, shard.Makers())
+		err = e.ImportChunk(chunks[0])
+	})
+	p.awaitCommit()
+
+	dm, replica := diskManager{p.replica}, p.replica.findLocal(1)
+	replica.whenApplied(func() { dm.rewrite(replica, p.topo.Load()) })
+	dm.save(replica, p.topo.Load())
+
+	p.node.Shards[0].TestingCall(func(e *engine.Engine) {
+		for _, chunk := range chunks[1:] {
+			err = errors.Join(err, e.ImportChunk(chunk))
+		}
+		err = errors.Join(err, e.EndImport(enginetest.StartTime))
+		e.Open(2)
+	})
+	p.awaitCommit()
+	crashed := t.TempDir()
+	replica.whenApplied(func() { err = errors.Join(err, os.CopyFS(crashed, os.DirFS(dir))) })
+	if err != nil {
+		t.Fatal(err)
+	}
+	f, l, err := loadFiles(vfs.OS{}, replicaDir(crashed, 1), 0)
+	if err = errors.Join(err, f.close()); err != nil {
+		t.Fatal(err)
+	}
+	loaded := l.IntoStandby(false)
+	if epoch := loaded.Epochs()[0]; epoch != 2 {
+		t.Fatalf("after a restart, the replica has the shard at epoch %d, want 2", epoch)
+	}
+	p.compare(loaded.Finish())
 }
 
 // TestSwitchoverWithoutFinalRecord verifies that a switched-over shard is found after a restart, even if the link

@@ -55,13 +55,14 @@ func (r *Replay) LastEpoch(n int) uint64 {
 	return 0
 }
 
-// MarkUnsaved sets Data.Unsaved on all shards, including those that are arriving.
+// MarkUnsaved sets Data.Unsaved on all shards. On those that are arriving, it also sets Data.NeverSaved.
 func (r *Replay) MarkUnsaved() {
 	for _, s := range r.shards { // iteration order does not matter
-		for _, d := range []*Data{s.data, s.arriving} {
-			if d != nil {
-				d.Unsaved = true
-			}
+		if s.data != nil {
+			s.data.Unsaved = true
+		}
+		if s.arriving != nil {
+			s.arriving.Unsaved, s.arriving.NeverSaved = true, true
 		}
 	}
 }

@@ -42,7 +42,8 @@ type Data struct {
 	Lenient bool
 	// Unsaved means that the data cannot be rebuilt from the frames on disk; see standby.Standby.Save.
 	Unsaved bool
-	// NeverSaved means that the data did not come from the log, so that not even older frames on disk hold it.
+	// NeverSaved means that not even older frames on disk can be relied on to hold the data, for example because it did
+	// not come from the log.
 	NeverSaved bool
 	importer   *keyspace.Import
 	// inTransit and charged belong to the worker that applies the shard's operations. See charge.

@@ -27,12 +27,13 @@ type saveState struct {
 func (s *Standby) PositionFrame() []byte { return appendHeader(nil, framePosition, s.position) }
 
 // MarkUnsaved marks all shards as unsaved, so that Save snapshots them again. Once Save has finished and PositionFrame
-// has been written, the frames from before the call are no longer needed.
+// has been written, the frames from before the call are no longer needed. Save skips a shard that is still being
+// received, so such a shard counts as never saved.
 func (s *Standby) MarkUnsaved() {
 	s.endSaving()
 	s.replay.MarkUnsaved()
 	for _, d := range s.snapshots { // iteration order does not matter
-		d.Unsaved = true
+		d.Unsaved, d.NeverSaved = true, true
 	}
 }
 
