@@ -179,13 +179,23 @@ func (r *remoteReplica) switchBack(ctx context.Context, l *replicaLink) error {
 	}
 }
 
+// serves reports whether shard n is open on this node in the epoch that topo gives it. The catalog can be ahead of the
+// applied topology, and the topology ahead of the shard, whose seal would be undone when it opens in the new epoch.
+func (mgr *Manager) serves(topo *topology.Topology, n int) bool {
+	if !topo.IsLocal(n) {
+		return false
+	}
+	state := mgr.opts.Shards.Get(n).State()
+	return !state.Closed && state.Epoch == topo.Assignments[n].Epoch
+}
+
 // switchover makes the replica the primary of the listed shards, which it must already hold. It returns once this node
 // has applied the new topology.
 func (r *remoteReplica) switchover(ctx context.Context, l *replicaLink, indexes []int, temporary bool) error {
 	began, topo := time.Now(), r.mgr.opts.Topology.Load()
 	shards, epochs := make([]*shard.Handle, len(indexes)), make([]topology.StoredShard, len(indexes))
 	for i, n := range indexes {
-		if !topo.IsLocal(n) { // The caller may have read the catalog, which is ahead of the applied topology.
+		if !r.mgr.serves(topo, n) {
 			return errNotOpen
 		}
 		shards[i] = r.mgr.opts.Shards.Get(n)
