@@ -166,6 +166,22 @@ func blackoutDuringSplit(c *cluster) {
 	c.duringSplit(func(splitRequest) { c.stopAndRestart(c.shuffled(), c.cutPower) })
 }
 
+// splitDuringCheckpoints returns a fault that injects f during a split, while slow checkpoints are running and the
+// replicas keep rewriting their files.
+func splitDuringCheckpoints(f fault) fault {
+	return func(c *cluster) {
+		c.insist(c.running()[0], "CONFIG", "SET", "auto-aof-rewrite-min-size", "1")
+		for _, m := range c.dataNodes() {
+			delayCheckpoints(m, c.between(0, 300*time.Millisecond))
+			c.request(m, "BGREWRITEAOF")
+		}
+		splitAnd(f)(c)
+		for _, m := range c.machines {
+			m.disk.SetFail(nil)
+		}
+	}
+}
+
 // splitThroughout returns a fault that asks for splits at random times during f and the recovery from it.
 func splitThroughout(f fault) fault {
 	return func(c *cluster) {

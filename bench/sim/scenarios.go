@@ -219,6 +219,10 @@ var Scenarios = []*Scenario{
 		faults: []fault{terminateTargetOfSplit}, faultCount: 2,
 	},
 	{
+		Name: "splits-and-checkpoints", Nodes: []int{3, 4}, ReplicationFactor: 2, Sync: "always",
+		faults: []fault{splitDuringCheckpoints(terminateAll), splitDuringCheckpoints(crashAll)}, faultCount: 2,
+	},
+	{
 		Name: "splits-and-blackouts", Nodes: []int{3}, ReplicationFactor: 2, Sync: "everysec", MayLoseLogTails: true,
 		faults: []fault{blackoutDuringSplit}, faultCount: 1,
 	},

@@ -227,10 +227,10 @@ func (n *Node) Stop() {
 func (n *Node) interruptWork() {
 	n.upstream.Stop()
 	n.downstream.Stop()
+	n.storage.Stop() // The recovery driver may be waiting for a checkpoint, which this cancels.
 	if m := n.member(); m != nil {
 		m.recovery.Stop()
 	}
-	n.storage.Stop()
 	n.saver.Cancel()
 	n.snapshots.Stop()
 	n.Server.ScriptTracker.KillAll()
