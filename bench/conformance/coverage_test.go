@@ -162,13 +162,17 @@ func TestKeysEqualLiveRedis(t *testing.T) {
 	if *rewrite {
 		t.Skip("skipped with -rewrite")
 	}
-	redis := target.StartRedis(t).Addr
-	grammar, err := sequences.ReadGrammar(redis)
+	redis, troupe := target.StartRedis8(t).Addr, <-configurations[0].targets(t, 1)
+	grammar, err := sequences.ReadGrammar(troupe)
 	if err != nil {
 		t.Fatal(err)
 	}
+	inRedis := fetchCommandSpecs(t, redis)
+	grammar = slices.DeleteFunc(grammar, func(c sequences.Command) bool {
+		return inRedis[strings.ToLower(c.Tokens[0])].name == ""
+	})
 	var servers [2]*client.Conn
-	for i, addr := range []string{redis, <-configurations[0].targets(t, 1)} {
+	for i, addr := range []string{redis, troupe} {
 		c, err := client.Dial(addr, replyTimeout)
 		if err != nil {
 			t.Fatal(err)

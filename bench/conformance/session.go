@@ -268,7 +268,7 @@ func (s *session) scanAll(c *client.Conn, st *Step) (string, error) {
 	name := strings.ToUpper(string(args[0]))
 	cursorIndex, width := 2, 1
 	switch name {
-	case "SCAN":
+	case "SCAN", "CLUSTERSCAN":
 		cursorIndex = 1
 	case "HSCAN", "ZSCAN":
 		width = 2

@@ -19,7 +19,7 @@ import (
 // replies.
 func TestBlockingMatchesRedis(t *testing.T) {
 	first := testSeed(t)
-	redisAddr := target.StartRedis(t).Addr
+	redisAddr := target.StartRedis8(t).Addr
 	addr := startNode(t).Addr
 	served := 0
 	for i := range uint64(*scripts) {

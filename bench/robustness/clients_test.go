@@ -134,7 +134,7 @@ func TestJobQueues(t *testing.T) {
 	slowtest.Nightly(t)
 	t.Parallel()
 	cl := startCluster(t, 3)
-	redisAddr := target.StartRedis(t).Addr
+	redisAddr := target.StartRedis8(t).Addr
 	for _, script := range []string{"bullmq.js", "queues_rq.py"} {
 		name, _, _ := strings.Cut(script, ".")
 		t.Run(name, func(t *testing.T) {

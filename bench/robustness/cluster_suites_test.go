@@ -32,7 +32,7 @@ func TestClusterBehavesLikeSingleRedis(t *testing.T) {
 		}
 	})
 	t.Run("matches redis-server", func(t *testing.T) {
-		redisAddr := target.StartRedis(t).Addr
+		redisAddr := target.StartRedis8(t).Addr
 		for i := range uint64(rounds) {
 			addr := c.nodes[i%3].addr()
 			compareBlockingScript(t, redisAddr, addr, seed+i)

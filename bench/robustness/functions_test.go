@@ -100,7 +100,7 @@ func checkRemoteFunctionKill(t *testing.T, c *cluster) {
 // redis-server in that state.
 func TestScriptFlagsOnAReplica(t *testing.T) {
 	t.Parallel()
-	troupeConn, redisConn := dial(t, startNode(t).Addr), dial(t, target.StartRedis(t).Addr)
+	troupeConn, redisConn := dial(t, startNode(t).Addr), dial(t, target.StartRedis8(t).Addr)
 	expectSame := func(args ...string) {
 		t.Helper()
 		if got, want := do(t, troupeConn, args...), do(t, redisConn, args...); got != want {

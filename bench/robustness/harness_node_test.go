@@ -71,7 +71,7 @@ func infoField(t testing.TB, addr, field string) string {
 // onRedisAndTroupe runs a test against redis-server and against a Troupe node. The redis-server run validates the test
 // itself.
 func onRedisAndTroupe(t *testing.T, test func(t *testing.T, addr string)) {
-	t.Run("redis", func(t *testing.T) { test(t, target.StartRedis(t).Addr) })
+	t.Run("redis", func(t *testing.T) { test(t, target.StartRedis8(t).Addr) })
 	t.Run("troupe", func(t *testing.T) { test(t, startNode(t).Addr) })
 }
 

@@ -49,7 +49,7 @@ func testSeed(t *testing.T) uint64 {
 func TestLinearizable(t *testing.T) {
 	first := testSeed(t)
 	t.Run("redis", func(t *testing.T) { // validates the model
-		checkHistories(t, target.StartRedis(t).Addr, 1, first, max(1, *histories/4))
+		checkHistories(t, target.StartRedis8(t).Addr, 1, first, max(1, *histories/4))
 	})
 	for _, shards := range []int{16, 3, 64} {
 		t.Run(fmt.Sprintf("%d shards", shards), func(t *testing.T) {

@@ -41,7 +41,7 @@ func runRedisTool(t *testing.T, name, addr, stdin string, args ...string) string
 
 // TestRedisCLI checks that redis-cli prints the same output for a session with Troupe as with redis-server.
 func TestRedisCLI(t *testing.T) {
-	redisAddr, addr := target.StartRedis(t).Addr, startNode(t).Addr
+	redisAddr, addr := target.StartRedis8(t).Addr, startNode(t).Addr
 	const session = `SET greeting "hello\nworld"
 GET greeting
 INCR n

@@ -23,7 +23,7 @@ const (
 // turns according to a random script, so every reply must match redis-server's.
 func TestWatchAcrossShards(t *testing.T) {
 	first := testSeed(t)
-	redisAddr := target.StartRedis(t).Addr
+	redisAddr := target.StartRedis8(t).Addr
 	for _, shards := range []int{16, 3} {
 		t.Run(fmt.Sprintf("%d shards", shards), func(t *testing.T) {
 			addr := startNode(t, "--shards", fmt.Sprint(shards)).Addr

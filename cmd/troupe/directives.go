@@ -17,16 +17,10 @@ import (
 
 // directiveAliases maps alternative names of a directive to the name of its flag.
 var directiveAliases = map[string]string{
-	"loglevel":                          "log-level",
-	"availability-zone":                 "zone",
-	"primaryauth":                       "masterauth",
-	"primaryuser":                       "masteruser",
-	"commandlog-execution-slower-than":  "slowlog-log-slower-than",
-	"commandlog-slow-execution-max-len": "slowlog-max-len",
-	"server-cpulist":                    "server_cpulist",
-	"bio-cpulist":                       "bio_cpulist",
-	"aof-rewrite-cpulist":               "aof_rewrite_cpulist",
-	"bgsave-cpulist":                    "bgsave_cpulist",
+	"loglevel":          "log-level",
+	"availability-zone": "zone",
+	"primaryauth":       "masterauth",
+	"primaryuser":       "masteruser",
 }
 
 // foreignDirectives lists the foreign directives that Troupe does not implement, grouped by the reason that is reported
@@ -43,37 +37,26 @@ var foreignDirectives = []struct {
 	{reason: "sets of strings are always stored in hash tables", names: []string{
 		"set-max-listpack-entries", "set-max-listpack-value",
 	}},
-	{reason: "strings are always compared byte by byte", names: []string{"locale-collate"}},
 	{reason: "Troupe does not support this Redis 8 feature", names: []string{
 		"array-slice-size", "array-sparse-kmax", "array-sparse-kmin", "stream-idmp-duration", "stream-idmp-maxsize",
-		"vset-force-single-threaded-execution", "key-memory-histograms", "lua-enable-deprecated-api",
+		"vset-force-single-threaded-execution", "lua-enable-deprecated-api",
 		"lazyexpire-nested-arbitrary-keys",
 	}},
-	{reason: "the log may always contain key and user names", names: []string{
-		"hide-user-data-from-log",
-	}},
 	{reason: "log timestamps have a fixed format", names: []string{"log-timestamp-format"}},
-	{reason: "only slow commands are logged", names: []string{
-		"commandlog-large-reply-max-len", "commandlog-large-request-max-len", "commandlog-reply-larger-than",
-		"commandlog-request-larger-than",
-	}},
 	{reason: "it tunes an implementation detail of Redis or Valkey", names: []string{
-		"active-defrag-cycle-us", "aof-load-corrupt-tail-max-size", "events-per-io-thread", "hash-seed", "lookahead",
-		"max-new-connections-per-cycle", "max-new-tls-connections-per-cycle", "min-io-threads-avoid-copy-reply",
+		"active-defrag-cycle-us", "events-per-io-thread", "hash-seed",
+		"min-io-threads-avoid-copy-reply",
 		"min-string-size-avoid-copy-reply", "min-string-size-avoid-copy-reply-threaded", "prefetch-batch-max-size",
 		"rdb-version-check", "debug-context", "enable-debug-assert",
 	}},
 	{reason: "Troupe always identifies itself as Redis", names: []string{"extended-redis-compatibility"}},
 	{reason: "Troupe replicates between its nodes with its own protocol", names: []string{
-		"dual-channel-replication-enabled", "repl-rdb-channel", "replica-full-sync-buffer-limit",
+		"dual-channel-replication-enabled", "repl-rdb-channel",
 	}},
 	{reason: "Troupe manages membership, failover and slot migration with its own protocol", names: []string{
-		"cluster-announce-human-nodename", "cluster-blacklist-ttl", "cluster-compatibility-sample-ratio",
-		"cluster-config-save-behavior", "cluster-manual-failover-timeout", "cluster-ping-interval",
-		"cluster-slot-migration-handoff-max-lag-bytes", "cluster-slot-migration-log-max-len",
-		"cluster-slot-migration-max-archived-tasks", "cluster-slot-migration-sync-buffer-drain-timeout",
-		"cluster-slot-migration-write-pause-timeout", "cluster-slot-stats-enabled",
-		"slot-migration-max-failover-repl-bytes",
+		"cluster-blacklist-ttl", "cluster-config-save-behavior", "cluster-manual-failover-timeout",
+		"cluster-ping-interval", "cluster-slot-migration-log-max-len", "cluster-slot-migration-max-archived-tasks",
+		"cluster-slot-migration-sync-buffer-drain-timeout", "slot-migration-max-failover-repl-bytes",
 	}},
 	{reason: "there are always 16 databases", names: []string{"cluster-databases"}},
 	{reason: "use cluster-announce-ip and cluster-announce-port to set the address that clients see", names: []string{

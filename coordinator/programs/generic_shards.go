@@ -12,6 +12,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/reply"
+	"github.com/troupedb/troupe/shard/slot"
 )
 
 // broadcastCommands are the commands that run on all shards.
@@ -281,7 +282,7 @@ var randomkeySpec = command.Spec{
 	Arity:      1,
 	Flags:      command.ReadOnly,
 	ACL:        command.CatKeyspace,
-	Tips:       []string{"request_policy:all_shards", "nondeterministic_output"},
+	Tips:       []string{"request_policy:all_shards", "response_policy:special", "nondeterministic_output"},
 	Route:      command.RouteBroadcast,
 	NodeScoped: true,
 }
@@ -343,7 +344,7 @@ var scanSpec = command.Spec{
 	Arity:      -2,
 	Flags:      command.ReadOnly,
 	ACL:        command.CatKeyspace,
-	Tips:       []string{"nondeterministic_output", "request_policy:special"},
+	Tips:       []string{"nondeterministic_output", "request_policy:special", "response_policy:special"},
 	Route:      command.RouteBroadcast,
 	NodeScoped: true,
 	Args: []command.Arg{
@@ -374,11 +375,11 @@ func scan(t *saga.Tx) {
 		t.Out.Error(reply.ErrInvalidCursor)
 		return
 	}
-	o, ok := parseScan(t)
+	o, ok := parseScan(t, t.Args[2:])
 	if !ok {
 		return
 	}
-	cursor, pages, found := scanFrom(t, cursor, &o)
+	cursor, pages, found := scanFrom(t, cursor, keyspace.ScanEnd, &o)
 	if cursor >= keyspace.ScanEnd {
 		cursor = 0
 	}
@@ -388,6 +389,26 @@ func scan(t *saga.Tx) {
 	for _, page := range pages {
 		t.Out.Raw(page)
 	}
+}
+
+// ScanRange continues a scan of the slots between two keyspace scan positions. end is exclusive and must be the start
+// of a slot. options holds the options of SCAN. The scan is complete if next is at least end. If an option is invalid,
+// ScanRange writes an error reply and returns false.
+func ScanRange(t *saga.Tx, from, end uint64, options [][]byte) (next uint64, keys [][]byte, ok bool) {
+	o, ok := parseScan(t, options)
+	if !ok {
+		return 0, nil, false
+	}
+	next, pages, _ := scanFrom(t, from, end, &o)
+	for _, page := range pages {
+		for len(page) > 0 {
+			var key reply.Value
+			if key, page = reply.Parse(page); uint64(slot.Of(key.Bulk))<<data.ScanBits < end {
+				keys = append(keys, key.Bulk)
+			}
+		}
+	}
+	return next, keys, true
 }
 
 // scanStartSlot returns the slot at which a SCAN resumes.
@@ -401,8 +422,8 @@ const maxBatchedScanCount = 1 << 14
 
 // scanFrom scans from cursor and returns the next cursor, the encoded key names and the number of keys found. If a
 // round finds too few keys and the saga is coordinated, the next round queries twice as many shards, so that a sparse
-// keyspace takes few round trips.
-func scanFrom(t *saga.Tx, cursor uint64, o *scanOptions) (next uint64, pages [][]byte, found int) {
+// keyspace takes few round trips. The scan stops at the position limit, although the last shard may scan beyond it.
+func scanFrom(t *saga.Tx, cursor, limit uint64, o *scanOptions) (next uint64, pages [][]byte, found int) {
 	step, growth := t.Find("~scan"), 1
 	if t.Mode().Coordinated() {
 		growth = 2
@@ -410,9 +431,9 @@ func scanFrom(t *saga.Tx, cursor uint64, o *scanOptions) (next uint64, pages [][
 	if o.count > maxBatchedScanCount {
 		t.Mode().RestartIfInterleaved()
 	}
-	for remaining, fanOut := o.count, 1; remaining > 0 && cursor < keyspace.ScanEnd; fanOut *= growth {
+	for remaining, fanOut := o.count, 1; remaining > 0 && cursor < limit; fanOut *= growth {
 		var steps []saga.Step
-		for from := cursor; len(steps) < fanOut && from < keyspace.ScanEnd; {
+		for from := cursor; len(steps) < fanOut && from < limit; {
 			shard := t.Slots().Shard(uint16(from >> data.ScanBits))
 			if t.IncludesShard(shard) {
 				steps = append(steps, saga.Step{
@@ -445,13 +466,13 @@ func scanFrom(t *saga.Tx, cursor uint64, o *scanOptions) (next uint64, pages [][
 	return cursor, pages, found
 }
 
-func parseScan(t *saga.Tx) (o scanOptions, ok bool) {
+func parseScan(t *saga.Tx, args [][]byte) (o scanOptions, ok bool) {
 	o = scanOptions{count: defaultScanCount, pattern: []byte("*")}
-	for i := 2; i < len(t.Args); i += 2 {
-		last := i+1 == len(t.Args)
+	for i := 0; i < len(args); i += 2 {
+		last := i+1 == len(args)
 		switch {
-		case engine.IsKeyword(t.Args[i], "COUNT") && !last:
-			if o.count, ok = num.ParseInt(t.Args[i+1]); !ok {
+		case engine.IsKeyword(args[i], "COUNT") && !last:
+			if o.count, ok = num.ParseInt(args[i+1]); !ok {
 				t.Out.Error(reply.ErrNotInteger)
 				return o, false
 			}
@@ -459,13 +480,13 @@ func parseScan(t *saga.Tx) (o scanOptions, ok bool) {
 				t.Out.Error(reply.ErrSyntax)
 				return o, false
 			}
-		case engine.IsKeyword(t.Args[i], "MATCH") && !last:
-			if o.pattern = t.Args[i+1]; glob.TooComplex(o.pattern) {
+		case engine.IsKeyword(args[i], "MATCH") && !last:
+			if o.pattern = args[i+1]; glob.TooComplex(o.pattern) {
 				t.Out.Error(reply.ErrPatternTooComplex)
 				return o, false
 			}
-		case engine.IsKeyword(t.Args[i], "TYPE") && !last:
-			o.kind = t.Args[i+1]
+		case engine.IsKeyword(args[i], "TYPE") && !last:
+			o.kind = args[i+1]
 		default:
 			t.Out.Error(reply.ErrSyntax)
 			return o, false

@@ -66,7 +66,7 @@ var sinterstoreSpec = command.Spec{
 	Flags:      command.Write | command.DenyOOM,
 	ACL:        command.CatSet,
 	Keys: []command.KeySpec{
-		{Access: command.RW | command.Update, Begin: command.Begin{Index: 1}, Find: command.Find{Step: 1}},
+		{Access: command.OW | command.Update, Begin: command.Begin{Index: 1}, Find: command.Find{Step: 1}},
 		{Access: command.RO | command.Access, Begin: command.Begin{Index: 2}, Find: command.Find{Last: -1, Step: 1}},
 	},
 	Route: command.RouteSaga,

@@ -101,7 +101,6 @@ var msetnxSpec = command.Spec{
 	Keys: []command.KeySpec{
 		{Access: command.OW | command.Insert, Begin: command.Begin{Index: 1}, Find: command.Find{Last: -1, Step: 2}},
 	},
-	Tips:  []string{"request_policy:multi_shard", "response_policy:agg_min"},
 	Route: command.RouteSaga,
 	Args: []command.Arg{
 		{Name: "key_value", Type: command.ArgBlock, Multiple: true, Args: []command.Arg{

@@ -16,10 +16,10 @@ var ignoredParameters = slices.Concat(
 	unsupported("use the service manager instead, for example OOMScoreAdjust and CPUAffinity in systemd", []parameter{
 		{name: "oom-score-adj", kind: enum{"no", "yes", "relative", "absolute"}, defaultValue: "no"},
 		{name: "oom-score-adj-values", kind: plainText{}, defaultValue: "0 200 800"},
-		{name: "server_cpulist", kind: plainText{}, immutable: true},
-		{name: "bio_cpulist", kind: plainText{}, immutable: true},
-		{name: "aof_rewrite_cpulist", kind: plainText{}, immutable: true},
-		{name: "bgsave_cpulist", kind: plainText{}, immutable: true},
+		{name: "server_cpulist", alias: "server-cpulist", kind: plainText{}, immutable: true},
+		{name: "bio_cpulist", alias: "bio-cpulist", kind: plainText{}, immutable: true},
+		{name: "aof_rewrite_cpulist", alias: "aof-rewrite-cpulist", kind: plainText{}, immutable: true},
+		{name: "bgsave_cpulist", alias: "bgsave-cpulist", kind: plainText{}, immutable: true},
 	}),
 	unsupported("Troupe never forks, so transparent huge pages only improve performance", []parameter{
 		{name: "disable-thp", kind: boolean{}, defaultValue: "yes", immutable: true},
@@ -58,6 +58,7 @@ var ignoredParameters = slices.Concat(
 	}),
 	unsupported("Troupe's on-disk log does not use the AOF format", []parameter{
 		{name: "aof-timestamp-enabled", kind: boolean{}, defaultValue: "no"},
+		{name: "aof-load-corrupt-tail-max-size", kind: anyLong, defaultValue: "0"},
 		{name: "aof-disable-auto-gc", kind: boolean{}, defaultValue: "no"},
 	}),
 	unsupported("files are always checksummed", []parameter{
@@ -83,6 +84,7 @@ var ignoredParameters = slices.Concat(
 		{name: "replica-lazy-flush", alias: "slave-lazy-flush", kind: boolean{}, defaultValue: "no"},
 		{name: "replica-ignore-maxmemory", alias: "slave-ignore-maxmemory", kind: boolean{}, defaultValue: "yes"},
 		{name: "replica-ignore-disk-write-errors", kind: boolean{}, defaultValue: "no"},
+		{name: "replica-full-sync-buffer-limit", kind: anyBytes, defaultValue: "0"},
 		{name: "replica-announced", kind: boolean{}, defaultValue: "yes"},
 		{name: "replica-priority", alias: "slave-priority", kind: anyInt, defaultValue: "100"},
 		{name: "propagation-error-behavior", kind: enum{"ignore", "panic", "panic-on-replicas"},
@@ -92,6 +94,33 @@ var ignoredParameters = slices.Concat(
 		{name: "cluster-port", kind: anyPort, defaultValue: "0", immutable: true},
 		{name: "cluster-announce-bus-port", kind: anyPort, defaultValue: "0"},
 		{name: "cluster-link-sendbuf-limit", kind: anyBytes, defaultValue: "0"},
+	}),
+	unsupported("Troupe moves whole shards with its own protocol", []parameter{
+		{name: "cluster-slot-migration-handoff-max-lag-bytes", kind: anyBytes, defaultValue: "1048576"},
+		{name: "cluster-slot-migration-write-pause-timeout", kind: anyLong, defaultValue: "10000"},
+	}),
+	unsupported("CLUSTER SLOT-STATS counts only keys; `troupe top` shows the load of shards and keys", []parameter{
+		{name: "cluster-slot-stats-enabled", kind: plainText{}, defaultValue: "no"},
+	}),
+	unsupported("commands may use keys in any slots", []parameter{
+		{name: "cluster-compatibility-sample-ratio", kind: anyInt, defaultValue: "0"},
+	}),
+	unsupported("a node's name is set with --name", []parameter{
+		{name: "cluster-announce-human-nodename", kind: plainText{}},
+	}),
+	unsupported("strings are always compared byte by byte", []parameter{
+		{name: "locale-collate", kind: plainText{}},
+	}),
+	unsupported("the log may always contain key and user names", []parameter{
+		{name: "hide-user-data-from-log", kind: boolean{}, defaultValue: "no"},
+	}),
+	unsupported("INFO has no histograms of key sizes", []parameter{
+		{name: "key-memory-histograms", kind: boolean{}, defaultValue: "no"},
+	}),
+	unsupported("it tunes the event loop of Redis", []parameter{
+		{name: "lookahead", kind: anyInt, defaultValue: "16"},
+		{name: "max-new-connections-per-cycle", kind: anyInt, defaultValue: "10"},
+		{name: "max-new-tls-connections-per-cycle", kind: anyInt, defaultValue: "1"},
 	}),
 	unsupported("a node stores its cluster state in dir", []parameter{
 		{name: "cluster-config-file", kind: plainText{}, defaultValue: "nodes.conf", immutable: true},

@@ -57,6 +57,13 @@ func (s *Store) limits() *admission.Limits {
 			ArgLimits: stats.ArgLimits{
 				Args: int(s.number("slowlog-entry-max-argc")), Bytes: int(s.number("slowlog-entry-max-string-len")),
 			},
+			LargeRequests: stats.SizeLimits{
+				Bytes:   s.number("commandlog-request-larger-than"),
+				Entries: s.number("commandlog-large-request-max-len"),
+			},
+			LargeReplies: stats.SizeLimits{
+				Bytes: s.number("commandlog-reply-larger-than"), Entries: s.number("commandlog-large-reply-max-len"),
+			},
 			SpikeMillis: s.number("latency-monitor-threshold"), Tracking: s.enabled("latency-tracking"),
 		},
 	}

@@ -47,9 +47,7 @@ var psubscribeSpec = command.Spec{
 		command.DenyOOM,
 	Route: command.RouteLocal,
 	Args: []command.Arg{
-		{Name: "pattern", Type: command.ArgBlock, Multiple: true, Args: []command.Arg{
-			{Name: "pattern", Type: command.ArgPattern},
-		}},
+		{Name: "pattern", Type: command.ArgPattern, Multiple: true},
 	},
 }
 

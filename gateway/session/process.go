@@ -96,7 +96,7 @@ func (s *Session) runCommands(in []byte) (consumed int, done bool) {
 		}
 		pos = replyPosition{len(s.Replies.Out().Buf), s.Replies.NextTicket()}
 		s.input.drained = consumed == len(in)
-		s.handleCommand(args)
+		s.handleCommand(args, n+s.input.largeArgBytes)
 		s.traffic.Commands++
 		if len(s.input.extents) > 0 {
 			s.input.releaseLargeArgs()
@@ -120,11 +120,15 @@ func (s *Session) protocolError(err *resp.ProtocolError) {
 	s.Conn.CloseAfterReply()
 }
 
-// handleCommand runs one command. CLIENT REPLY determines whether the client receives the reply.
-func (s *Session) handleCommand(args [][]byte) {
+// handleCommand runs one command, whose request had size bytes. CLIENT REPLY determines whether the client receives the
+// reply.
+func (s *Session) handleCommand(args [][]byte, size int) {
 	out := s.Replies.StartCommand()
 	start, errs := len(out.Buf), out.Errs
 	info, err := s.resolve(args)
+	if s.input.settings.Slow.LargeRequests.ExceededBy(size) && err == "" {
+		s.logLargeRequest(info, args, size)
+	}
 	if s.Debugger != nil && s.routeToDebugger(info, args, err) {
 		info = nil
 	} else if err != "" {
@@ -137,6 +141,9 @@ func (s *Session) handleCommand(args [][]byte) {
 	}
 	if out.Errs > errs {
 		s.w.stats.CountErrors(info, out.Buf[start:], out.Errs-errs)
+	}
+	if n := len(out.Buf) - start; s.input.settings.Slow.LargeReplies.ExceededBy(n) && info != nil {
+		s.logLargeInlineReply(info, args, n)
 	}
 	if !s.Conn.Paused() { // otherwise replyAndResume applies the mode
 		s.Replies.ApplyMode()

@@ -54,10 +54,12 @@ type CommandMetrics struct {
 	table      *command.Table
 	byID       []commandCounter
 	fast       []bool // result of isFast, indexed by command ID
-	SlowLog    SlowLog
+	SlowLog    CommandLog
 	SlowTotals SlowTotals
 	HotKeys    HotKeys
 	Latency    LatencyMonitor
+
+	LargeRequests, LargeReplies CommandLog
 
 	mu     sync.Mutex
 	errors map[string]uint64 // counts by error code

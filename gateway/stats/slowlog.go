@@ -22,13 +22,14 @@ import (
 // Reading the clock twice per command would reduce pipelined throughput by about 10%. Fast commands (see isFast) are
 // therefore normally timed only once per event loop iteration, as a sample for INFO.
 
-// SlowLimits holds the settings for SLOWLOG and LATENCY.
+// SlowLimits holds the settings for SLOWLOG, COMMANDLOG and LATENCY.
 type SlowLimits struct {
 	Micros      int64 // slowlog-log-slower-than; a negative value disables the log
 	Entries     int64 // slowlog-max-len
 	SpikeMillis int64 // latency-monitor-threshold; 0 disables monitoring
 	Tracking    bool  // latency-tracking, which enables per-command histograms
 	ArgLimits
+	LargeRequests, LargeReplies SizeLimits
 }
 
 const (
@@ -47,24 +48,25 @@ func isFast(info *command.Info) bool {
 // Enabled reports whether the slow log or the latency monitor is on.
 func (l *SlowLimits) Enabled() bool { return l.Micros >= 0 || l.SpikeMillis > 0 }
 
-// SlowCommand is an entry of SLOWLOG.
-type SlowCommand struct {
+// LoggedCommand is an entry of SLOWLOG or COMMANDLOG.
+type LoggedCommand struct {
 	ID           uint64 // unique in the cluster, and increasing on each node
 	Began        int64  // Unix microseconds
-	Took         int64  // microseconds
+	Took         int64  // microseconds; 0 in a log of large commands
+	Bytes        int64  // the size of the request or reply; 0 in the slow log
 	Args         argbuf.Packed
 	Client, Name string // the client's address, and its name from CLIENT SETNAME
 }
 
-// SlowLog holds the most recent slow commands of this node's clients. It is safe for concurrent use.
-type SlowLog struct {
+// CommandLog holds the most recent slow or large commands of this node's clients. It is safe for concurrent use.
+type CommandLog struct {
 	mu   sync.Mutex
-	list []SlowCommand // in order of completion
+	list []LoggedCommand // in order of completion
 }
 
 // add appends an entry with a copy of its arguments. Under overload every command is slow, so the copy reuses the
 // memory of the evicted entry.
-func (l *SlowLog) add(c SlowCommand, limit int64) {
+func (l *CommandLog) add(c LoggedCommand, limit int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	var reused argbuf.Packed
@@ -80,13 +82,13 @@ func (l *SlowLog) add(c SlowCommand, limit int64) {
 }
 
 // Latest returns the last n entries, newest first, or all entries if n is negative.
-func (l *SlowLog) Latest(n int64) []SlowCommand {
+func (l *CommandLog) Latest(n int64) []LoggedCommand {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if n < 0 || n > int64(len(l.list)) {
 		n = int64(len(l.list))
 	}
-	latest := make([]SlowCommand, 0, n)
+	latest := make([]LoggedCommand, 0, n)
 	for i := range int(n) {
 		c := l.list[len(l.list)-1-i]
 		c.Args = slices.Clone(c.Args)
@@ -96,14 +98,14 @@ func (l *SlowLog) Latest(n int64) []SlowCommand {
 }
 
 // Len returns the number of entries.
-func (l *SlowLog) Len() int {
+func (l *CommandLog) Len() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return len(l.list)
 }
 
 // Reset removes all entries.
-func (l *SlowLog) Reset() {
+func (l *CommandLog) Reset() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.list = nil

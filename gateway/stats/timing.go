@@ -118,7 +118,7 @@ func (m *CommandMetrics) LogSlow(
 		return
 	}
 	m.SlowTotals.add(took)
-	c := SlowCommand{Began: m.clock.WallAt(start).UnixMicro(), Took: took.Microseconds(), Args: args}
+	c := LoggedCommand{Began: m.clock.WallAt(start).UnixMicro(), Took: took.Microseconds(), Args: args}
 	c.ID, c.Client, c.Name = client.SlowLogOrigin()
 	m.SlowLog.add(c, limits.Entries)
 }

@@ -1,6 +1,10 @@
 package command
 
-import "github.com/troupedb/troupe/shard/reply"
+import (
+	"cmp"
+
+	"github.com/troupedb/troupe/shard/reply"
+)
 
 // WriteDocs writes the reply to COMMAND DOCS for the named commands, skipping unknown ones, or for all commands if
 // names is empty.
@@ -85,10 +89,13 @@ func writeArgs(w *reply.Writer, args []Arg) {
 
 func (a *Arg) write(w *reply.Writer) {
 	flags := a.flagNames()
-	w.Map(2 + countTrue(a.showsKeySpec(), a.showsToken(), a.Since != "", a.Deprecated != "",
+	w.Map(2 + countTrue(len(a.Args) == 0, a.showsKeySpec(), a.showsToken(), a.Since != "", a.Deprecated != "",
 		len(flags) > 0, len(a.Args) > 0))
 	writeText(w, "name", a.Name)
 	writeText(w, "type", string(a.Type))
+	if len(a.Args) == 0 {
+		writeText(w, "display_text", cmp.Or(a.Display, a.Name))
+	}
 	if a.showsKeySpec() {
 		writeField(w, "key_spec_index", a.KeySpec)
 	}

@@ -47,8 +47,8 @@ func TestDocsFormat(t *testing.T) {
 	table.WriteDocs(w, splitArgs("nosuch OLD"))
 	want := "%1 old %9 summary s since 1.0.0 group generic complexity c doc_flags ~2 +deprecated +syscmd " +
 		"deprecated_since 2.0.0 replaced_by `NEW` history ~1 *2 1.2.0 w arguments *2 " +
-		"%3 name key type key key_spec_index :0 " +
-		"%4 name empty type pure-token token  flags ~3 +optional +multiple +multiple_token "
+		"%4 name key type key display_text key key_spec_index :0 " +
+		"%5 name empty type pure-token display_text empty token  flags ~3 +optional +multiple +multiple_token "
 	if got := flattenRESP(w.Buf); got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}

@@ -1,5 +1,9 @@
 package command
 
+import (
+	"slices"
+)
+
 // keyFinder appends a command's keys to dst. It is needed when the command's key specs cannot fully describe them. args
 // has at least as many elements as the command's arity requires.
 type keyFinder func(args [][]byte, dst []KeyPos) []KeyPos
@@ -11,7 +15,9 @@ var keyFinders = map[string]keyFinder{
 	"sort_ro":  sortReadKeys,
 	"migrate":  migrateKeys,
 	"set":      setKeys,
+	"delex":    delexKeys,
 	"bitfield": bitfieldKeys,
+	"pfmerge":  pfmergeKeys,
 }
 
 // sortReadKeys finds the key being sorted. The keys that BY and GET read depend on the sorted elements, so they cannot
@@ -70,14 +76,32 @@ func migrateKeys(args [][]byte, dst []KeyPos) []KeyPos {
 	return dst
 }
 
-// setKeys finds the key of SET, whose access flags depend on the GET option.
+// setKeys finds the key of SET, whose access flags depend on the GET option and on comparisons.
 func setKeys(args [][]byte, dst []KeyPos) []KeyPos {
+	access := OW | Update
 	for _, option := range args[3:] {
 		if equalFold(option, "get") {
 			return append(dst, KeyPos{1, RW | Access | Update})
 		}
+		if isComparison(option) {
+			access = RW | Update
+		}
 	}
-	return append(dst, KeyPos{1, OW | Update})
+	return append(dst, KeyPos{1, access})
+}
+
+// delexKeys finds the key of DELEX, whose value is read only for a comparison.
+func delexKeys(args [][]byte, dst []KeyPos) []KeyPos {
+	if slices.ContainsFunc(args[2:], isComparison) {
+		return append(dst, KeyPos{1, RW | Delete})
+	}
+	return append(dst, KeyPos{1, RM | Delete})
+}
+
+// isComparison reports whether an option of SET or DELEX compares the key's value with an argument.
+func isComparison(option []byte) bool {
+	return equalFold(option, "ifeq") || equalFold(option, "ifne") || equalFold(option, "ifdeq") ||
+		equalFold(option, "ifdne")
 }
 
 // bitfieldKeys finds the key of BITFIELD, which is read-only if no operation can write.
@@ -94,4 +118,13 @@ func bitfieldKeys(args [][]byte, dst []KeyPos) []KeyPos {
 		}
 	}
 	return append(dst, KeyPos{1, RO | Access})
+}
+
+// pfmergeKeys finds the destination of PFMERGE and its sources. The key specs do not suffice if there are no sources.
+func pfmergeKeys(args [][]byte, dst []KeyPos) []KeyPos {
+	dst = append(dst, KeyPos{1, RW | Access | Insert})
+	for pos := 2; pos < len(args); pos++ {
+		dst = append(dst, KeyPos{pos, RO | Access})
+	}
+	return dst
 }

@@ -30,9 +30,8 @@ func (s *Spec) HasKeys() bool {
 // len(args) must satisfy info's arity. Every returned position is a valid index into args, even if args is malformed.
 //
 // Keys returns ErrInvalidArgs if the command requires keys but args does not fully determine them. It still appends the
-// keys that it could determine. The error does not imply an invalid command: PFMERGE with only a destination is legal,
-// yet Keys returns the error for it. A router should therefore use the returned keys and leave any rejection to the
-// handler.
+// keys that it could determine. A router should use those keys and leave the rejection to the handler, which knows the
+// right error.
 func Keys(info *Info, args [][]byte, dst []KeyPos) ([]KeyPos, error) {
 	if info.KeyPos > 0 && info.find == nil {
 		if info.KeyPos >= len(args) {
@@ -116,12 +115,11 @@ func (s *KeySpec) bounds(args [][]byte, begin int) (first, last int, ok bool) {
 			return 0, 0, false
 		}
 		count, isNumber := num.ParseInt(args[at])
-		if !isNumber || count < 0 {
+		if !isNumber || count < 0 || count > int64(len(args)) {
 			return 0, 0, false
 		}
 		first += s.Find.First
-		// Redis truncates the count to 32 bits, which is visible in GETKEYS.
-		last = first + int(int32(count)) - 1
+		last = first + (int(count)-1)*s.Find.Step
 	case s.Find.Last >= 0:
 		last = first + s.Find.Last
 	case s.Find.Limit == 0:
@@ -143,7 +141,7 @@ func (s *Spec) lenientKeys(args [][]byte, dst []KeyPos) []KeyPos {
 			store = s.Keys[i].Begin.Index
 		}
 	}
-	if counted == nil {
+	if counted == nil || counted.Find.Step != 1 { // MSETEX has no such fallback.
 		return dst
 	}
 	first := counted.Begin.Index + counted.Find.First
@@ -152,11 +150,11 @@ func (s *Spec) lenientKeys(args [][]byte, dst []KeyPos) []KeyPos {
 		return dst
 	}
 	count := int(leadingInt(args[at]))
-	if count < 1 || count > (len(args)-first)/counted.Find.Step {
+	if count < 1 || count > len(args)-first {
 		return dst
 	}
 	for i := range count {
-		dst = append(dst, KeyPos{Pos: first + i*counted.Find.Step})
+		dst = append(dst, KeyPos{Pos: first + i})
 	}
 	if store > 0 {
 		dst = append(dst, KeyPos{Pos: store})

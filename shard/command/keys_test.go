@@ -90,11 +90,10 @@ func TestKeysAreWithinHostileArguments(t *testing.T) {
 }
 
 // TestKeysOfInvalidArguments verifies that Keys still returns the keys it can determine when it reports an error. A
-// router needs them, because rejecting the command is left to the handler, and "pfmerge d" is in fact legal.
+// router needs them, because rejecting the command is left to the handler.
 func TestKeysOfInvalidArguments(t *testing.T) {
 	table := recordedTable(t)
 	for line, want := range map[string][]int{
-		"pfmerge d":               {1},
 		"zunionstore d 5 a b":     {1},
 		"zunionstore d x a":       {1},
 		"zunion -1 a b":           nil,

@@ -208,6 +208,7 @@ const (
 // Arg documents one argument. Arguments of type ArgOneOf and ArgBlock have nested arguments.
 type Arg struct {
 	Name          string
+	Display       string // how a synopsis shows the argument, if that differs from Name
 	Type          ArgType
 	KeySpec       int // index into Spec.Keys; 0 means none unless Type is ArgKey
 	Token         string

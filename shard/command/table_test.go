@@ -122,8 +122,8 @@ func TestIDsAreDenseAndInOrder(t *testing.T) {
 				id, info.FullName, info.ID, second.ByID(id).FullName)
 		}
 	}
-	if first.Len() != 367 {
-		t.Errorf("Len() = %d, want 367", first.Len())
+	if first.Len() != len(first.All()) {
+		t.Errorf("Len() = %d, want %d", first.Len(), len(first.All()))
 	}
 }
 

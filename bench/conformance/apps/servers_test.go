@@ -22,7 +22,7 @@ const (
 // startServers starts a redis-server and a Troupe cluster. It returns the redis-server's port and one cluster node's
 // port.
 func startServers(t *testing.T) (redis, troupe string) {
-	redis = target.StartRedis(t, "--enable-debug-command", "yes").Addr
+	redis = target.StartRedis8(t, "--enable-debug-command", "yes").Addr
 	gossip, err := freeport.Find(nodes)
 	if err != nil {
 		t.Fatal(err)

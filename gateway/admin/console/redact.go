@@ -52,7 +52,7 @@ func redactView(u *acl.User, text []byte) []byte {
 // The replies to these commands either contain no key names or are filtered by redactReply. Every other keyless command
 // is refused, so that a newly added command cannot leak key names by default.
 var allowedKeylessCommands = map[string]bool{
-	"keys": true, "scan": true, "randomkey": true, "slowlog": true, "cluster": true,
+	"keys": true, "scan": true, "randomkey": true, "slowlog": true, "commandlog": true, "cluster": true,
 	"ping": true, "echo": true, "time": true, "info": true, "dbsize": true, "select": true, "lolwut": true,
 	"role":    true,
 	"command": true, "config": true, "client": true, "latency": true, "sentinel": true, "lastsave": true, "wait": true,
@@ -102,9 +102,9 @@ func redactReply(u *acl.User, table *command.Table, args [][]byte, v *client.Val
 	switch info.FullName {
 	case "keys", "cluster|getkeysinslot":
 		v.Elems = filterReadable(u, v.Elems, name)
-	case "scan":
+	case "scan", "clusterscan":
 		v.Elems[1].Elems = filterReadable(u, v.Elems[1].Elems, name)
-	case "slowlog|get":
+	case "slowlog|get", "commandlog|get":
 		const argsIndex = 3 // position of the arguments in a SLOWLOG entry
 		v.Elems = slices.DeleteFunc(v.Elems, func(e client.Value) bool {
 			return !mayShowSlowlogEntry(u, table, e.Elems[argsIndex].Elems)

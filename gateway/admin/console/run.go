@@ -112,8 +112,8 @@ func (c *Console) execute(req *runRequest) runResult {
 // readOnlyAdminCommands lists the administrative commands that modify nothing.
 var readOnlyAdminCommands = map[string]bool{
 	"config|get": true, "slowlog|get": true, "slowlog|len": true, "client|list": true, "troupe|status": true,
-	"troupe|stats": true,
-	"acl|whoami":   true, "acl|users": true, "acl|list": true, "acl|getuser": true, "acl|cat": true, "acl|dryrun": true,
+	"troupe|stats": true, "commandlog|get": true, "commandlog|len": true,
+	"acl|whoami": true, "acl|users": true, "acl|list": true, "acl|getuser": true, "acl|cat": true, "acl|dryrun": true,
 	"acl|genpass":    true,
 	"latency|latest": true, "latency|history": true, "latency|histogram": true, "latency|doctor": true, "role": true,
 	"lastsave": true,

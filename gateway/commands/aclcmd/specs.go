@@ -60,7 +60,7 @@ var aclCatSpec = command.Spec{
 	Flags:      aclFlags,
 	Route:      command.RouteLocal,
 	Args: []command.Arg{
-		{Name: "categoryname", Type: command.ArgString, Optional: true},
+		{Name: "category", Type: command.ArgString, Optional: true},
 	},
 }
 
@@ -73,6 +73,7 @@ var aclDeluserSpec = command.Spec{
 	Complexity: "O(N), where N is the number of users",
 	Arity:      -3,
 	Flags:      aclFlags | command.Admin,
+	Tips:       []string{"request_policy:all_nodes", "response_policy:all_succeeded"},
 	Route:      command.RouteLocal,
 	Args: []command.Arg{
 		{Name: "username", Type: command.ArgString, Multiple: true},
@@ -183,6 +184,9 @@ var aclLogSpec = command.Spec{
 			{Name: "reset", Type: command.ArgPureToken, Token: "RESET"},
 		}},
 	},
+	History: []command.Change{
+		{Since: "7.2.0", Description: "Shows the ID and the timestamps of each entry."},
+	},
 }
 
 var aclSaveSpec = command.Spec{
@@ -194,6 +198,7 @@ var aclSaveSpec = command.Spec{
 	Complexity: "O(N), where N is the number of users",
 	Arity:      2,
 	Flags:      aclFlags | command.Admin,
+	Tips:       []string{"request_policy:all_nodes", "response_policy:all_succeeded"},
 	Route:      command.RouteLocal,
 }
 
@@ -206,6 +211,7 @@ var aclSetuserSpec = command.Spec{
 	Complexity: "O(N), where N is the number of users",
 	Arity:      -3,
 	Flags:      aclFlags | command.Admin,
+	Tips:       []string{"request_policy:all_nodes", "response_policy:all_succeeded"},
 	Route:      command.RouteLocal,
 	Args: []command.Arg{
 		{Name: "username", Type: command.ArgString},

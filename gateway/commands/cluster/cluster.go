@@ -22,7 +22,7 @@ func (h *handlers) clusterCommands() []session.Command {
 		{Spec: &clusterAddslotsSpec, Run: handler.RejectWith(errSlotsFixed)},
 		{Spec: &clusterAddslotsrangeSpec, Run: handler.RejectWith(errSlotsFixed)},
 		{Spec: &clusterBumpepochSpec, Run: handler.RejectWith(errEpochs)},
-		{Spec: &clusterCountFailureReportsSpec, Run: h.clusterFailureReports},
+		{Spec: &clusterCountFailureReportsSpec, Run: afterLoading(h.clusterFailureReports)},
 		{Spec: &clusterCountkeysinslotSpec, Run: programHandler(countKeysName)},
 		{Spec: &clusterDelslotsSpec, Run: handler.RejectWith(errSlotsFixed)},
 		{Spec: &clusterDelslotsrangeSpec, Run: handler.RejectWith(errSlotsFixed)},
@@ -31,21 +31,27 @@ func (h *handlers) clusterCommands() []session.Command {
 		{Spec: &clusterForgetSpec, Run: h.clusterForget},
 		{Spec: &clusterGetkeysinslotSpec, Run: programHandler(getKeysName)},
 		{Spec: &clusterHelpSpec, Run: clusterHelp},
-		{Spec: &clusterInfoSpec, Run: h.clusterInfo},
+		{Spec: &clusterInfoSpec, Run: afterLoading(h.clusterInfo)},
 		{Spec: &clusterKeyslotSpec, Run: clusterKeyslot},
-		{Spec: &clusterLinksSpec, Run: h.clusterLinks},
+		{Spec: &clusterLinksSpec, Run: afterLoading(h.clusterLinks)},
 		{Spec: &clusterMeetSpec, Run: clusterMeet},
-		{Spec: &clusterMyidSpec, Run: h.clusterMyid},
-		{Spec: &clusterNodesSpec, Run: h.clusterNodes},
-		{Spec: &clusterReplicasSpec, Run: h.clusterReplicas},
+		{Spec: &clusterMigrationSpec, Run: handler.RejectWith(errSlotMigration)},
+		{Spec: &clusterMyidSpec, Run: afterLoading(h.clusterMyid)},
+		{Spec: &clusterMyshardidSpec, Run: afterLoading(h.clusterMyid)},
+		{Spec: &clusterNodesSpec, Run: afterLoading(h.clusterNodes)},
+		{Spec: &clusterReplicasSpec, Run: afterLoading(h.clusterReplicas)},
 		{Spec: &clusterReplicateSpec, Run: handler.RejectWith(errNoReplication)},
 		{Spec: &clusterResetSpec, Run: handler.RejectWith(errNoReset)},
 		{Spec: &clusterSaveconfigSpec, Run: clusterOK},
 		{Spec: &clusterSetConfigEpochSpec, Run: handler.RejectWith(errEpochs)},
 		{Spec: &clusterSetslotSpec, Run: handler.RejectWith(errSlotsFixed)},
-		{Spec: &clusterShardsSpec, Run: h.clusterShards},
-		{Spec: &clusterSlavesSpec, Run: h.clusterReplicas},
-		{Spec: &clusterSlotsSpec, Run: h.clusterSlots},
+		{Spec: &clusterShardsSpec, Run: afterLoading(h.clusterShards)},
+		{Spec: &clusterSlavesSpec, Run: afterLoading(h.clusterReplicas)},
+		{Spec: &clusterSlotStatsSpec, Run: afterLoading(programHandler(slotStatsName))},
+		{Spec: &clusterSlotsSpec, Run: afterLoading(h.clusterSlots)},
+		{Spec: &clusterSyncslotsSpec, Run: handler.RejectWith(errSyncSlots)},
+		{Spec: &clusterscanSpec, Run: clusterscan},
+		{Spec: &trimslotsSpec, Run: handler.RejectWith(errTrimSlots)},
 	})
 }
 
@@ -70,10 +76,24 @@ func requireClusterMode(commands []session.Command) []session.Command {
 	return commands
 }
 
-// clusterPrograms lists the CLUSTER subcommands that read shards, which may be on any node.
+// afterLoading wraps a handler that describes the cluster. Redis runs such a command while it is loading, but a loading
+// Troupe node does not know its cluster yet, and a client would mistake the reply for a cluster without slots.
+func afterLoading(run session.LocalHandler) session.LocalHandler {
+	return func(s *session.Session, r *session.LocalCall) {
+		if reason := s.Server.Loading.Err(); reason != "" {
+			r.Out.Error(reason)
+			return
+		}
+		run(s, r)
+	}
+}
+
+// clusterPrograms lists the commands that read shards, which may be on any node.
 var clusterPrograms = []saga.Command{
 	{Spec: &countKeysSpec, Run: countKeysInSlot},
 	{Spec: &getKeysSpec, Run: getKeysInSlot},
+	{Spec: &scanSlotsSpec, Run: scanSlots},
+	{Spec: &slotStatsSpec, Run: slotStats},
 }
 
 const (
@@ -103,6 +123,8 @@ var clusterHelpLines = []string{
 	"    Lists the connections between this node and its peers.",
 	"MYID",
 	"    Returns the ID of this node.",
+	"MYSHARDID",
+	"    Returns the ID of this node too, because CLUSTER SHARDS shows each node as one shard.",
 	"NODES",
 	"    Lists all nodes and their slots, one node per line:",
 	"    <id> <ip:port> <flags> <master> <pings> <pongs> <epoch> <link> <slot> ...",
@@ -110,9 +132,11 @@ var clusterHelpLines = []string{
 	"    Lists the in-sync replicas of a node. Each is also the master of its own slots.",
 	"SHARDS",
 	"    Lists the nodes and their slot ranges.",
+	"SLOT-STATS (SLOTSRANGE <first> <last> | ORDERBY KEY-COUNT [LIMIT <count>] [ASC|DESC])",
+	"    Returns the number of keys in each of this node's slots.",
 	"SLOTS",
 	"    Lists the slot ranges and the node that serves each.",
-	"ADDSLOTS, BUMPEPOCH, DELSLOTS, FAILOVER, MEET, REPLICATE, RESET, SETSLOT, ...",
+	"ADDSLOTS, BUMPEPOCH, DELSLOTS, FAILOVER, MEET, MIGRATION, REPLICATE, RESET, SETSLOT, ...",
 	"    Not supported: nodes join and shards move automatically. See TROUPE HELP and",
 	"    `troupe cluster --help`.",
 }
@@ -125,6 +149,7 @@ func clusterOK(_ *session.Session, r *session.LocalCall) { r.Out.OK() }
 
 func clusterKeyslot(_ *session.Session, r *session.LocalCall) { r.Out.Int(int64(slot.Of(r.Args[2]))) }
 
+// clusterMyid implements CLUSTER MYID and MYSHARDID. In Redis's sense of the word, each node is a shard of its own.
 func (h *handlers) clusterMyid(s *session.Session, r *session.LocalCall) {
 	r.Out.BulkString(h.newClusterView(s).self.ID)
 }

@@ -30,7 +30,9 @@ var clusterSpec = command.Spec{
 		&clusterKeyslotSpec,
 		&clusterLinksSpec,
 		&clusterMeetSpec,
+		&clusterMigrationSpec,
 		&clusterMyidSpec,
+		&clusterMyshardidSpec,
 		&clusterNodesSpec,
 		&clusterReplicasSpec,
 		&clusterReplicateSpec,
@@ -40,7 +42,9 @@ var clusterSpec = command.Spec{
 		&clusterSetslotSpec,
 		&clusterShardsSpec,
 		&clusterSlavesSpec,
+		&clusterSlotStatsSpec,
 		&clusterSlotsSpec,
+		&clusterSyncslotsSpec,
 	},
 }
 
@@ -52,7 +56,7 @@ var clusterCountFailureReportsSpec = command.Spec{
 	Summary:    "Returns 1 if the node is marked as down, and 0 otherwise",
 	Complexity: "O(1)",
 	Arity:      3,
-	Flags:      command.Admin | command.Stale,
+	Flags:      command.Admin | command.Loading | command.Stale,
 	Tips:       []string{"nondeterministic_output"},
 	Route:      command.RouteLocal,
 	Args: []command.Arg{
@@ -127,7 +131,7 @@ var clusterInfoSpec = command.Spec{
 	Summary:    "Returns the cluster state and statistics",
 	Complexity: "O(N), where N is the number of shards",
 	Arity:      2,
-	Flags:      command.Stale,
+	Flags:      command.Loading | command.Stale,
 	Tips:       []string{"nondeterministic_output"},
 	Route:      command.RouteLocal,
 }
@@ -140,7 +144,7 @@ var clusterKeyslotSpec = command.Spec{
 	Summary:    "Returns the slot of a key",
 	Complexity: "O(N), where N is the number of bytes in the key",
 	Arity:      3,
-	Flags:      command.Stale,
+	Flags:      command.Loading | command.Stale,
 	Route:      command.RouteLocal,
 	Args: []command.Arg{
 		{Name: "key", Type: command.ArgString},
@@ -155,7 +159,7 @@ var clusterLinksSpec = command.Spec{
 	Summary:    "Lists the connections between this node and its peers",
 	Complexity: "O(N), where N is the number of nodes",
 	Arity:      2,
-	Flags:      command.Stale,
+	Flags:      command.Loading | command.Stale,
 	Tips:       []string{"nondeterministic_output"},
 	Route:      command.RouteLocal,
 }
@@ -168,7 +172,7 @@ var clusterMyidSpec = command.Spec{
 	Summary:    "Returns the ID of this node",
 	Complexity: "O(1)",
 	Arity:      2,
-	Flags:      command.Stale,
+	Flags:      command.Loading | command.Stale,
 	Route:      command.RouteLocal,
 }
 
@@ -180,7 +184,7 @@ var clusterNodesSpec = command.Spec{
 	Summary:    "Lists all nodes and their slots, one node per line",
 	Complexity: "O(N), where N is the number of shards",
 	Arity:      2,
-	Flags:      command.Stale,
+	Flags:      command.Loading | command.Stale,
 	Tips:       []string{"nondeterministic_output"},
 	Route:      command.RouteLocal,
 }
@@ -193,7 +197,7 @@ var clusterReplicasSpec = command.Spec{
 	Summary:    "Lists the in-sync replicas of a node",
 	Complexity: "O(1)",
 	Arity:      3,
-	Flags:      command.Admin | command.Stale,
+	Flags:      command.Admin | command.Loading | command.Stale,
 	Tips:       []string{"nondeterministic_output"},
 	Route:      command.RouteLocal,
 	Args: []command.Arg{
@@ -221,7 +225,7 @@ var clusterShardsSpec = command.Spec{
 	Summary:    "Lists the nodes and their slot ranges",
 	Complexity: "O(N), where N is the number of shards",
 	Arity:      2,
-	Flags:      command.Stale,
+	Flags:      command.Loading | command.Stale,
 	Tips:       []string{"nondeterministic_output"},
 	Route:      command.RouteLocal,
 }
@@ -234,7 +238,7 @@ var clusterSlavesSpec = command.Spec{
 	Summary:    "Lists the in-sync replicas of a node",
 	Complexity: "O(1)",
 	Arity:      3,
-	Flags:      command.Admin | command.Stale,
+	Flags:      command.Admin | command.Loading | command.Stale,
 	Tips:       []string{"nondeterministic_output"},
 	Route:      command.RouteLocal,
 	Args: []command.Arg{
@@ -252,7 +256,7 @@ var clusterSlotsSpec = command.Spec{
 	Summary:    "Lists the slot ranges and the node that serves each",
 	Complexity: "O(N), where N is the number of shards",
 	Arity:      2,
-	Flags:      command.Stale,
+	Flags:      command.Loading | command.Stale,
 	Tips:       []string{"nondeterministic_output"},
 	Route:      command.RouteLocal,
 	History: []command.Change{
@@ -261,4 +265,17 @@ var clusterSlotsSpec = command.Spec{
 	},
 	Deprecated: "7.0.0",
 	ReplacedBy: "`CLUSTER SHARDS`",
+}
+
+var clusterMyshardidSpec = command.Spec{
+	Name:       "myshardid",
+	Number:     660,
+	Group:      command.GroupCluster,
+	Since:      "7.2.0",
+	Summary:    "Returns the ID of the group of slots that this node serves",
+	Complexity: "O(1)",
+	Arity:      2,
+	Flags:      command.Loading | command.Stale,
+	Tips:       []string{"nondeterministic_output"},
+	Route:      command.RouteLocal,
 }

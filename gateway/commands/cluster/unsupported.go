@@ -12,6 +12,12 @@ import (
 const (
 	errSlotsFixed reply.Error = "ERR slots are permanently assigned to shards, which move between nodes " +
 		"automatically: use `troupe cluster move SHARD NODE` or `troupe cluster rebalance`"
+	errSlotMigration reply.Error = "ERR Troupe moves whole shards instead of slots: use `troupe cluster move SHARD " +
+		"NODE` or `troupe cluster rebalance`, and follow the progress with `troupe cluster status`"
+	errSyncSlots reply.Error = "ERR Troupe does not take part in Redis's slot migration: use `troupe cluster move " +
+		"SHARD NODE` within the cluster, or `troupe import` to copy a Redis Cluster"
+	errTrimSlots reply.Error = "ERR a node deletes its keys of a shard automatically once the shard has moved: see " +
+		"`troupe cluster move SHARD NODE`"
 	errEpochs reply.Error = "ERR epochs are managed by the cluster's catalog and cannot be set: see `troupe " +
 		"cluster status`"
 	errNoFailover reply.Error = "ERR all nodes are masters, and a node hands off its shards automatically when it " +
@@ -58,7 +64,7 @@ var clusterAddslotsrangeSpec = command.Spec{
 	Flags:      command.Admin | command.Stale | command.NoAsyncLoading,
 	Route:      command.RouteLocal,
 	Args: []command.Arg{
-		{Name: "start-slot_end-slot", Type: command.ArgBlock, Multiple: true, Args: []command.Arg{
+		{Name: "range", Type: command.ArgBlock, Multiple: true, Args: []command.Arg{
 			{Name: "start-slot", Type: command.ArgInteger},
 			{Name: "end-slot", Type: command.ArgInteger},
 		}},
@@ -104,7 +110,7 @@ var clusterDelslotsrangeSpec = command.Spec{
 	Flags:      command.Admin | command.Stale | command.NoAsyncLoading,
 	Route:      command.RouteLocal,
 	Args: []command.Arg{
-		{Name: "start-slot_end-slot", Type: command.ArgBlock, Multiple: true, Args: []command.Arg{
+		{Name: "range", Type: command.ArgBlock, Multiple: true, Args: []command.Arg{
 			{Name: "start-slot", Type: command.ArgInteger},
 			{Name: "end-slot", Type: command.ArgInteger},
 		}},
@@ -154,7 +160,7 @@ var clusterMeetSpec = command.Spec{
 	Args: []command.Arg{
 		{Name: "ip", Type: command.ArgString},
 		{Name: "port", Type: command.ArgInteger},
-		{Name: "cluster_bus_port", Type: command.ArgInteger, Since: "4.0.0", Optional: true},
+		{Name: "cluster-bus-port", Type: command.ArgInteger, Since: "4.0.0", Optional: true},
 	},
 	History: []command.Change{
 		{Since: "4.0.0", Description: "Accepts the cluster bus port."},
@@ -187,7 +193,7 @@ var clusterResetSpec = command.Spec{
 	Flags:      command.Admin | command.NoScript | command.Stale,
 	Route:      command.RouteLocal,
 	Args: []command.Arg{
-		{Name: "hard_soft", Type: command.ArgOneOf, Optional: true, Args: []command.Arg{
+		{Name: "reset-type", Type: command.ArgOneOf, Optional: true, Args: []command.Arg{
 			{Name: "hard", Type: command.ArgPureToken, Token: "HARD"},
 			{Name: "soft", Type: command.ArgPureToken, Token: "SOFT"},
 		}},
@@ -222,9 +228,9 @@ var clusterSetslotSpec = command.Spec{
 	Args: []command.Arg{
 		{Name: "slot", Type: command.ArgInteger},
 		{Name: "subcommand", Type: command.ArgOneOf, Args: []command.Arg{
-			{Name: "node-id", Type: command.ArgString, Token: "IMPORTING"},
-			{Name: "node-id", Type: command.ArgString, Token: "MIGRATING"},
-			{Name: "node-id", Type: command.ArgString, Token: "NODE"},
+			{Name: "importing", Type: command.ArgString, Display: "node-id", Token: "IMPORTING"},
+			{Name: "migrating", Type: command.ArgString, Display: "node-id", Token: "MIGRATING"},
+			{Name: "node", Type: command.ArgString, Display: "node-id", Token: "NODE"},
 			{Name: "stable", Type: command.ArgPureToken, Token: "STABLE"},
 		}},
 	},
@@ -267,4 +273,90 @@ var readwriteSpec = command.Spec{
 	Flags:      command.Loading | command.Stale | command.Fast,
 	ACL:        command.CatConnection,
 	Route:      command.RouteLocal,
+}
+
+var clusterMigrationSpec = command.Spec{
+	Name:       "migration",
+	Number:     662,
+	Group:      command.GroupCluster,
+	Since:      "8.4.0",
+	Summary:    "Not supported: Troupe moves whole shards",
+	Complexity: "O(1)",
+	Arity:      -4,
+	Flags:      command.Admin | command.Stale | command.NoAsyncLoading,
+	Route:      command.RouteLocal,
+	Args: []command.Arg{
+		{Name: "subcommand", Type: command.ArgOneOf, Args: []command.Arg{
+			{Name: "import", Type: command.ArgBlock, Token: "IMPORT", Multiple: true, Args: []command.Arg{
+				{Name: "start-slot", Type: command.ArgInteger},
+				{Name: "end-slot", Type: command.ArgInteger},
+			}},
+			{Name: "cancel", Type: command.ArgOneOf, Token: "CANCEL", Args: []command.Arg{
+				{Name: "task-id", Type: command.ArgString, Token: "ID"},
+				{Name: "all", Type: command.ArgPureToken, Token: "ALL"},
+			}},
+			{Name: "status", Type: command.ArgOneOf, Token: "STATUS", Args: []command.Arg{
+				{Name: "task-id", Type: command.ArgString, Token: "ID", Optional: true},
+				{Name: "all", Type: command.ArgPureToken, Token: "ALL", Optional: true},
+			}},
+		}},
+	},
+}
+
+var clusterSyncslotsSpec = command.Spec{
+	Name:       "syncslots",
+	Number:     663,
+	Group:      command.GroupCluster,
+	Since:      "8.4.0",
+	Summary:    "Not supported: nodes transfer shards with their own protocol",
+	Complexity: "O(1)",
+	Arity:      -3,
+	Flags:      command.Admin | command.Stale | command.NoAsyncLoading,
+	Tips:       []string{"nondeterministic_output"},
+	Route:      command.RouteLocal,
+	Args: []command.Arg{
+		{Name: "subcommand", Type: command.ArgOneOf, Args: []command.Arg{
+			{Name: "sync", Type: command.ArgBlock, Token: "SYNC", Args: []command.Arg{
+				{Name: "task-id", Type: command.ArgString},
+				{Name: "slot-range", Type: command.ArgBlock, Multiple: true, Args: []command.Arg{
+					{Name: "start-slot", Type: command.ArgInteger},
+					{Name: "end-slot", Type: command.ArgInteger},
+				}},
+			}},
+			{Name: "task-id", Type: command.ArgString, Token: "RDBCHANNEL"},
+			{Name: "snapshot-eof", Type: command.ArgPureToken, Token: "SNAPSHOT-EOF"},
+			{Name: "stream-eof", Type: command.ArgPureToken, Token: "STREAM-EOF"},
+			{Name: "ack", Type: command.ArgBlock, Token: "ACK", Args: []command.Arg{
+				{Name: "state", Type: command.ArgString},
+				{Name: "offset", Type: command.ArgInteger},
+			}},
+			{Name: "error", Type: command.ArgString, Token: "FAIL"},
+			{Name: "conf", Type: command.ArgBlock, Token: "CONF", Args: []command.Arg{
+				{Name: "option", Type: command.ArgString, Multiple: true},
+				{Name: "value", Type: command.ArgString, Multiple: true},
+			}},
+		}},
+	},
+}
+
+var trimslotsSpec = command.Spec{
+	Name:       "trimslots",
+	Number:     664,
+	Group:      command.GroupServer,
+	Since:      "8.4.0",
+	Summary:    "Not supported: a node frees a shard that has moved automatically",
+	Complexity: "O(1)",
+	Arity:      -5,
+	Flags:      command.Write,
+	ACL:        command.CatKeyspace | command.CatDangerous,
+	Route:      command.RouteLocal,
+	Args: []command.Arg{
+		{Name: "ranges", Type: command.ArgBlock, Token: "RANGES", Args: []command.Arg{
+			{Name: "numranges", Type: command.ArgInteger},
+			{Name: "slots", Type: command.ArgBlock, Multiple: true, Args: []command.Arg{
+				{Name: "startslot", Type: command.ArgInteger},
+				{Name: "endslot", Type: command.ArgInteger},
+			}},
+		}},
+	},
 }

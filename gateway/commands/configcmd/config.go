@@ -42,9 +42,7 @@ var configGetSpec = command.Spec{
 	Flags:      command.Admin | command.NoScript | command.Loading | command.Stale,
 	Route:      command.RouteLocal,
 	Args: []command.Arg{
-		{Name: "parameter", Type: command.ArgBlock, Multiple: true, Args: []command.Arg{
-			{Name: "parameter", Type: command.ArgString},
-		}},
+		{Name: "parameter", Type: command.ArgString, Multiple: true},
 	},
 	History: []command.Change{
 		{Since: "7.0.0", Description: "Accepts multiple patterns."},
@@ -72,6 +70,7 @@ var configResetstatSpec = command.Spec{
 	Complexity: "O(1)",
 	Arity:      2,
 	Flags:      command.Admin | command.NoScript | command.Loading | command.Stale,
+	Tips:       []string{"request_policy:all_nodes", "response_policy:all_succeeded"},
 	Route:      command.RouteLocal,
 }
 
@@ -84,6 +83,7 @@ var configRewriteSpec = command.Spec{
 	Complexity: "O(1)",
 	Arity:      2,
 	Flags:      command.Admin | command.NoScript | command.Loading | command.Stale,
+	Tips:       []string{"request_policy:all_nodes", "response_policy:all_succeeded"},
 	Route:      command.RouteLocal,
 }
 
@@ -99,7 +99,7 @@ var configSetSpec = command.Spec{
 	Tips:       []string{"request_policy:all_nodes", "response_policy:all_succeeded"},
 	Route:      command.RouteLocal,
 	Args: []command.Arg{
-		{Name: "parameter_value", Type: command.ArgBlock, Multiple: true, Args: []command.Arg{
+		{Name: "data", Type: command.ArgBlock, Multiple: true, Args: []command.Arg{
 			{Name: "parameter", Type: command.ArgString},
 			{Name: "value", Type: command.ArgString},
 		}},

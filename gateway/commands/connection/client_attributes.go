@@ -82,7 +82,7 @@ var clientReplySpec = command.Spec{
 	ACL:        command.CatConnection,
 	Route:      command.RouteLocal,
 	Args: []command.Arg{
-		{Name: "on_off_skip", Type: command.ArgOneOf, Args: []command.Arg{
+		{Name: "action", Type: command.ArgOneOf, Args: []command.Arg{
 			{Name: "on", Type: command.ArgPureToken, Token: "ON"},
 			{Name: "off", Type: command.ArgPureToken, Token: "OFF"},
 			{Name: "skip", Type: command.ArgPureToken, Token: "SKIP"},
@@ -100,6 +100,7 @@ var clientSetnameSpec = command.Spec{
 	Arity:      3,
 	Flags:      command.NoScript | command.Loading | command.Stale,
 	ACL:        command.CatConnection,
+	Tips:       []string{"request_policy:all_nodes", "response_policy:all_succeeded"},
 	Route:      command.RouteLocal,
 	Args: []command.Arg{
 		{Name: "connection-name", Type: command.ArgString},

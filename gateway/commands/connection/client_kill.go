@@ -24,7 +24,7 @@ var clientKillSpec = command.Spec{
 	Route:      command.RouteLocal,
 	Args: []command.Arg{
 		{Name: "filter", Type: command.ArgOneOf, Args: []command.Arg{
-			{Name: "old-format", Type: command.ArgString, Deprecated: "2.8.12"},
+			{Name: "old-format", Type: command.ArgString, Display: "ip:port", Deprecated: "2.8.12"},
 			{Name: "new-format", Type: command.ArgOneOf, Multiple: true, Args: []command.Arg{
 				{Name: "client-id", Type: command.ArgInteger, Token: "ID", Since: "2.8.12", Optional: true},
 				{Name: "client-type", Type: command.ArgOneOf, Token: "TYPE", Since: "2.8.12", Optional: true,
@@ -36,8 +36,9 @@ var clientKillSpec = command.Spec{
 						{Name: "pubsub", Type: command.ArgPureToken, Token: "PUBSUB"},
 					}},
 				{Name: "username", Type: command.ArgString, Token: "USER", Optional: true},
-				{Name: "addr", Type: command.ArgString, Token: "ADDR", Optional: true},
-				{Name: "laddr", Type: command.ArgString, Token: "LADDR", Since: "6.2.0", Optional: true},
+				{Name: "addr", Type: command.ArgString, Display: "ip:port", Token: "ADDR", Optional: true},
+				{Name: "laddr", Type: command.ArgString, Display: "ip:port", Token: "LADDR", Since: "6.2.0",
+					Optional: true},
 				{Name: "skipme", Type: command.ArgOneOf, Token: "SKIPME", Optional: true, Args: []command.Arg{
 					{Name: "yes", Type: command.ArgPureToken, Token: "YES"},
 					{Name: "no", Type: command.ArgPureToken, Token: "NO"},

@@ -48,16 +48,14 @@ var clientListSpec = command.Spec{
 	Route:      command.RouteLocal,
 	NodeScoped: true,
 	Args: []command.Arg{
-		{Name: "normal_master_replica_pubsub", Type: command.ArgOneOf, Token: "TYPE", Since: "5.0.0", Optional: true,
+		{Name: "client-type", Type: command.ArgOneOf, Token: "TYPE", Since: "5.0.0", Optional: true,
 			Args: []command.Arg{
 				{Name: "normal", Type: command.ArgPureToken, Token: "NORMAL"},
 				{Name: "master", Type: command.ArgPureToken, Token: "MASTER"},
 				{Name: "replica", Type: command.ArgPureToken, Token: "REPLICA"},
 				{Name: "pubsub", Type: command.ArgPureToken, Token: "PUBSUB"},
 			}},
-		{Name: "id", Type: command.ArgBlock, Token: "ID", Since: "6.2.0", Optional: true, Args: []command.Arg{
-			{Name: "client-id", Type: command.ArgInteger, Multiple: true},
-		}},
+		{Name: "client-id", Type: command.ArgInteger, Token: "ID", Since: "6.2.0", Optional: true, Multiple: true},
 	},
 	History: []command.Change{
 		{Since: "2.8.12", Description: "Shows `id`."},
@@ -66,6 +64,9 @@ var clientListSpec = command.Spec{
 		{Since: "6.2.0", Description: "Shows `argv-mem`, `tot-mem`, `laddr` and `redir`; takes `ID`."},
 		{Since: "7.0.0", Description: "Shows `resp`, `multi-mem`, `rbs` and `rbp`."},
 		{Since: "7.0.3", Description: "Shows `ssub`."},
+		{Since: "7.2.0", Description: "Shows `lib-name` and `lib-ver`."},
+		{Since: "7.4.0", Description: "Shows `watch`."},
+		{Since: "8.0.0", Description: "Shows `io-thread`."},
 	},
 }
 

@@ -13,7 +13,7 @@ var clientPauseSpec = command.Spec{
 	Name:       "pause",
 	Number:     397,
 	Group:      command.GroupConnection,
-	Since:      "2.9.50",
+	Since:      "3.0.0",
 	Summary:    "Pauses client commands for a given time",
 	Complexity: "O(1)",
 	Arity:      -3,

@@ -20,7 +20,7 @@ var clientUnblockSpec = command.Spec{
 	Route:      command.RouteLocal,
 	Args: []command.Arg{
 		{Name: "client-id", Type: command.ArgInteger},
-		{Name: "timeout_error", Type: command.ArgOneOf, Optional: true, Args: []command.Arg{
+		{Name: "unblock-type", Type: command.ArgOneOf, Optional: true, Args: []command.Arg{
 			{Name: "timeout", Type: command.ArgPureToken, Token: "TIMEOUT"},
 			{Name: "error", Type: command.ArgPureToken, Token: "ERROR"},
 		}},

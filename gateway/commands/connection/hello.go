@@ -23,7 +23,7 @@ var helloSpec = command.Spec{
 	Args: []command.Arg{
 		{Name: "arguments", Type: command.ArgBlock, Optional: true, Args: []command.Arg{
 			{Name: "protover", Type: command.ArgInteger},
-			{Name: "username_password", Type: command.ArgBlock, Token: "AUTH", Optional: true, Args: []command.Arg{
+			{Name: "auth", Type: command.ArgBlock, Token: "AUTH", Optional: true, Args: []command.Arg{
 				{Name: "username", Type: command.ArgString},
 				{Name: "password", Type: command.ArgString},
 			}},

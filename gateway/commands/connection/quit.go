@@ -15,8 +15,10 @@ var quitSpec = command.Spec{
 	Arity:      -1,
 	Flags: command.NoScript | command.Loading | command.Stale | command.Fast | command.NoAuth |
 		command.AllowBusy | command.Immediate | command.WhileSubscribed,
-	ACL:   command.CatConnection,
-	Route: command.RouteLocal,
+	ACL:        command.CatConnection,
+	Route:      command.RouteLocal,
+	Deprecated: "7.2.0",
+	ReplacedBy: "closing the connection",
 }
 
 func quit(s *session.Session, r *session.LocalCall) {

@@ -65,10 +65,14 @@ var commandGetkeysSpec = command.Spec{
 	Since:      "2.8.13",
 	Summary:    "Returns the keys among a command's arguments",
 	Complexity: "O(N), where N is the number of arguments",
-	Arity:      -4,
+	Arity:      -3,
 	Flags:      command.Loading | command.Stale,
 	ACL:        command.CatConnection,
 	Route:      command.RouteLocal,
+	Args: []command.Arg{
+		{Name: "command", Type: command.ArgString},
+		{Name: "arg", Type: command.ArgString, Optional: true, Multiple: true},
+	},
 }
 
 var commandGetkeysandflagsSpec = command.Spec{
@@ -78,10 +82,14 @@ var commandGetkeysandflagsSpec = command.Spec{
 	Since:      "7.0.0",
 	Summary:    "Returns the keys among a command's arguments, with their access flags",
 	Complexity: "O(N), where N is the number of arguments",
-	Arity:      -4,
+	Arity:      -3,
 	Flags:      command.Loading | command.Stale,
 	ACL:        command.CatConnection,
 	Route:      command.RouteLocal,
+	Args: []command.Arg{
+		{Name: "command", Type: command.ArgString},
+		{Name: "arg", Type: command.ArgString, Optional: true, Multiple: true},
+	},
 }
 
 var commandHelpSpec = command.Spec{

@@ -124,7 +124,7 @@ var latencyResetSpec = command.Spec{
 	Complexity: "O(1)",
 	Arity:      -2,
 	Flags:      command.Admin | command.NoScript | command.Loading | command.Stale,
-	Tips:       []string{"request_policy:all_nodes", "response_policy:all_succeeded"},
+	Tips:       []string{"request_policy:all_nodes", "response_policy:agg_sum"},
 	NodeScoped: true,
 	Route:      command.RouteLocal,
 	Args: []command.Arg{

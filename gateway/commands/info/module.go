@@ -83,9 +83,7 @@ var moduleLoadexSpec = command.Spec{
 				{Name: "name", Type: command.ArgString},
 				{Name: "value", Type: command.ArgString},
 			}},
-		{Name: "args", Type: command.ArgBlock, Token: "ARGS", Optional: true, Multiple: true, Args: []command.Arg{
-			{Name: "arg", Type: command.ArgString},
-		}},
+		{Name: "args", Type: command.ArgString, Token: "ARGS", Optional: true, Multiple: true},
 	},
 }
 

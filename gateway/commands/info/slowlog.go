@@ -107,31 +107,64 @@ const errSlowlogCount reply.Error = "ERR count should be greater than or equal t
 // defaultSlowlogCount is the number of entries that SLOWLOG GET returns by default.
 const defaultSlowlogCount = 10
 
+// A logSelector returns the log that a command's arguments refer to, or nil if they name none. Its methods are the
+// handlers that SLOWLOG and COMMANDLOG share.
+type logSelector func(m *stats.CommandMetrics, args [][]byte) *stats.CommandLog
+
+var slowLog logSelector = func(m *stats.CommandMetrics, _ [][]byte) *stats.CommandLog { return &m.SlowLog }
+
+// query collects the replies of all peers, and calls respond with this node's log.
+func (selectLog logSelector) query(
+	s *session.Session, r *session.LocalCall, respond func(*session.LocalCall, *stats.CommandLog, session.PeerReplies),
+) {
+	log := selectLog(s.Server.Metrics, r.Args)
+	if log == nil {
+		r.Out.Error(errLogType)
+		return
+	}
+	r.QueryPeers(s, func(r *session.LocalCall, replies session.PeerReplies) { respond(r, log, replies) })
+}
+
+// forPeer returns a handler that calls write with the log that a peer's query selects.
+func (selectLog logSelector) forPeer(write func(*stats.CommandLog, [][]byte, *reply.Writer)) session.PeerHandler {
+	return func(srv *session.Server, args [][]byte, w *reply.Writer) {
+		if log := selectLog(srv.Metrics, args); log != nil {
+			write(log, args, w)
+		} else {
+			w.Error(errLogType)
+		}
+	}
+}
+
 func slowlogGet(s *session.Session, r *session.LocalCall) {
-	n := int64(defaultSlowlogCount)
 	if len(r.Args) > 3 {
 		r.Out.Error(handler.ErrBadSubcommand("SLOWLOG", r.Args[1]))
 		return
 	}
-	if len(r.Args) == 3 {
+	slowLog.get(s, r)
+}
+
+func (selectLog logSelector) get(s *session.Session, r *session.LocalCall) {
+	n := int64(defaultSlowlogCount)
+	if len(r.Args) > 2 {
 		var ok bool
 		if n, ok = num.ParseInt(r.Args[2]); !ok || n < -1 {
 			r.Out.Error(errSlowlogCount)
 			return
 		}
 	}
-	r.QueryPeers(s, func(r *session.LocalCall, replies session.PeerReplies) {
+	selectLog.query(s, r, func(r *session.LocalCall, log *stats.CommandLog, replies session.PeerReplies) {
 		if unresponsive := s.Server.Unresponsive(replies); unresponsive != "" {
 			r.Out.Error(handler.ErrUnresponsive(unresponsive, "its slow log is unavailable"))
 			return
 		}
-		list := s.Server.Metrics.SlowLog.Latest(n)
+		list := log.Latest(n)
 		for i := range replies {
 			list = append(list, parseSlowlogEntries(replies[i].Reply)...)
 		}
 		if len(replies) > 0 {
 			// Order the entries by completion time, newest first, as in each node's own log.
-			slices.SortStableFunc(list, func(a, b stats.SlowCommand) int {
+			slices.SortStableFunc(list, func(a, b stats.LoggedCommand) int {
 				return cmp.Compare(b.Began+b.Took, a.Began+a.Took)
 			})
 		}
@@ -145,11 +178,11 @@ func slowlogGet(s *session.Session, r *session.LocalCall) {
 	})
 }
 
-func writeSlowlogEntry(w *reply.Writer, c *stats.SlowCommand) {
+func writeSlowlogEntry(w *reply.Writer, c *stats.LoggedCommand) {
 	w.Array(6)
 	w.Int(int64(c.ID))
 	w.Int(c.Began / 1e6)
-	w.Int(c.Took)
+	w.Int(cmp.Or(c.Bytes, c.Took))
 	args := c.Args.Args()
 	w.Array(len(args))
 	for _, arg := range args {
@@ -160,15 +193,15 @@ func writeSlowlogEntry(w *reply.Writer, c *stats.SlowCommand) {
 }
 
 // slowlogEntryFields is the number of values that precede an entry's arguments in the reply of slowlogGetForPeer.
-const slowlogEntryFields = 6
+const slowlogEntryFields = 7
 
 // slowlogGetForPeer replies with a flat array that contains the fields of each entry, followed by its arguments.
-func slowlogGetForPeer(srv *session.Server, args [][]byte, w *reply.Writer) {
+func slowlogGetForPeer(log *stats.CommandLog, args [][]byte, w *reply.Writer) {
 	n := int64(defaultSlowlogCount)
 	if len(args) > 2 {
 		n = handler.ParseValidatedInt(args[2])
 	}
-	list := srv.Metrics.SlowLog.Latest(n)
+	list := log.Latest(n)
 	values := 0
 	for i := range list {
 		values += slowlogEntryFields + len(list[i].Args.Args())
@@ -176,7 +209,7 @@ func slowlogGetForPeer(srv *session.Server, args [][]byte, w *reply.Writer) {
 	w.Array(values)
 	for i := range list {
 		c, shown := &list[i], list[i].Args.Args()
-		for _, n := range []int64{int64(c.ID), c.Began, c.Took, int64(len(shown))} {
+		for _, n := range []int64{int64(c.ID), c.Began, c.Took, int64(len(shown)), c.Bytes} {
 			w.Int(n)
 		}
 		w.BulkString(c.Client)
@@ -188,13 +221,13 @@ func slowlogGetForPeer(srv *session.Server, args [][]byte, w *reply.Writer) {
 }
 
 // parseSlowlogEntries parses a response written by slowlogGetForPeer.
-func parseSlowlogEntries(response []byte) (list []stats.SlowCommand) {
+func parseSlowlogEntries(response []byte) (list []stats.LoggedCommand) {
 	var values []reply.Value
 	reply.Elements(response, func(v reply.Value) { values = append(values, v) })
 	for len(values) >= slowlogEntryFields {
-		c := stats.SlowCommand{
+		c := stats.LoggedCommand{
 			ID: uint64(values[0].Int), Began: values[1].Int, Took: values[2].Int,
-			Client: string(values[4].Bulk), Name: string(values[5].Bulk),
+			Bytes: values[4].Int, Client: string(values[5].Bulk), Name: string(values[6].Bulk),
 		}
 		args := values[slowlogEntryFields:][:values[3].Int]
 		for i := range args {
@@ -205,23 +238,23 @@ func parseSlowlogEntries(response []byte) (list []stats.SlowCommand) {
 	return list
 }
 
-func slowlogLen(s *session.Session, r *session.LocalCall) {
-	r.QueryPeers(s, func(r *session.LocalCall, replies session.PeerReplies) {
+func (selectLog logSelector) length(s *session.Session, r *session.LocalCall) {
+	selectLog.query(s, r, func(r *session.LocalCall, log *stats.CommandLog, replies session.PeerReplies) {
 		if unresponsive := s.Server.Unresponsive(replies); unresponsive != "" {
 			r.Out.Error(handler.ErrUnresponsive(unresponsive, "its slow log is unavailable"))
 			return
 		}
-		r.Out.Int(int64(s.Server.Metrics.SlowLog.Len()) + replies.Sum())
+		r.Out.Int(int64(log.Len()) + replies.Sum())
 	})
 }
 
-func slowlogLenForPeer(srv *session.Server, _ [][]byte, w *reply.Writer) {
-	w.Int(int64(srv.Metrics.SlowLog.Len()))
+func slowlogLenForPeer(log *stats.CommandLog, _ [][]byte, w *reply.Writer) {
+	w.Int(int64(log.Len()))
 }
 
-func slowlogReset(s *session.Session, r *session.LocalCall) {
-	r.QueryPeers(s, func(r *session.LocalCall, replies session.PeerReplies) {
-		s.Server.Metrics.SlowLog.Reset()
+func (selectLog logSelector) reset(s *session.Session, r *session.LocalCall) {
+	selectLog.query(s, r, func(r *session.LocalCall, log *stats.CommandLog, replies session.PeerReplies) {
+		log.Reset()
 		if unresponsive := s.Server.Unresponsive(replies); unresponsive != "" {
 			r.Out.Error(handler.ErrUnresponsive(unresponsive, "its slow log may not have been reset"))
 			return
@@ -230,7 +263,7 @@ func slowlogReset(s *session.Session, r *session.LocalCall) {
 	})
 }
 
-func slowlogResetForPeer(srv *session.Server, _ [][]byte, w *reply.Writer) {
-	srv.Metrics.SlowLog.Reset()
+func slowlogResetForPeer(log *stats.CommandLog, _ [][]byte, w *reply.Writer) {
+	log.Reset()
 	w.OK()
 }

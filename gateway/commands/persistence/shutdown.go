@@ -21,7 +21,7 @@ var shutdownSpec = command.Spec{
 		command.AllowBusy,
 	Route: command.RouteLocal,
 	Args: []command.Arg{
-		{Name: "nosave_save", Type: command.ArgOneOf, Optional: true, Args: []command.Arg{
+		{Name: "save-selector", Type: command.ArgOneOf, Optional: true, Args: []command.Arg{
 			{Name: "nosave", Type: command.ArgPureToken, Token: "NOSAVE"},
 			{Name: "save", Type: command.ArgPureToken, Token: "SAVE"},
 		}},

@@ -39,7 +39,7 @@ var functionFlushSpec = command.Spec{
 	Tips:       []string{"request_policy:all_shards", "response_policy:all_succeeded"},
 	Route:      command.RouteLocal,
 	Args: []command.Arg{
-		{Name: "async", Type: command.ArgOneOf, Optional: true, Args: []command.Arg{
+		{Name: "flush-type", Type: command.ArgOneOf, Optional: true, Args: []command.Arg{
 			{Name: "async", Type: command.ArgPureToken, Token: "ASYNC"},
 			{Name: "sync", Type: command.ArgPureToken, Token: "SYNC"},
 		}},

@@ -23,6 +23,7 @@ var scriptSpec = command.Spec{
 		&scriptHelpSpec,
 		&scriptKillSpec,
 		&scriptLoadSpec,
+		&scriptShowSpec,
 	},
 }
 
@@ -76,7 +77,7 @@ var scriptFlushSpec = command.Spec{
 	Tips:       []string{"request_policy:all_nodes", "response_policy:all_succeeded"},
 	Route:      command.RouteLocal,
 	Args: []command.Arg{
-		{Name: "async", Type: command.ArgOneOf, Since: "6.2.0", Optional: true, Args: []command.Arg{
+		{Name: "flush-type", Type: command.ArgOneOf, Since: "6.2.0", Optional: true, Args: []command.Arg{
 			{Name: "async", Type: command.ArgPureToken, Token: "ASYNC"},
 			{Name: "sync", Type: command.ArgPureToken, Token: "SYNC"},
 		}},
@@ -151,6 +152,8 @@ var scriptHelpLines = []string{
 	"    the longest-running script. A script that has written cannot be killed.",
 	"LOAD <script>",
 	"    Adds a script to the script cache without running it, and returns its SHA1.",
+	"SHOW <sha1>",
+	"    Returns the source of a script in the script cache.",
 }
 
 func scriptHelp(_ *session.Session, r *session.LocalCall) { handler.WriteHelp(r, scriptHelpLines) }

@@ -16,6 +16,7 @@ var Commands = slices.Concat(functionCommands, []session.Command{
 	{Spec: &scriptHelpSpec, Run: scriptHelp},
 	{Spec: &scriptKillSpec, Run: scriptKill.run, ForPeer: scriptKill.forPeer},
 	{Spec: &scriptLoadSpec, Run: scriptLoad, ForPeer: scriptLoadForPeer, AlsoInTx: true, Prepare: prepareScriptLoad},
+	{Spec: &scriptShowSpec, Run: scriptShow, ForPeer: scriptShowForPeer},
 })
 
 // Programs lists the saga programs that these commands use to access shards.

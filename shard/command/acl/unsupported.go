@@ -18,10 +18,8 @@ var unsupportedCommands = strings.Fields(`
 	vadd vcard vdim vemb vgetattr vinfo vismember vlinks vrandmember vrange vrem vsetattr vsim
 	xackdel xcfgset xdelex xidmprecord xnack
 	delex delifeq digest increx msetex
-	client|capa client|import-source script|show
-	commandlog commandlog|get commandlog|help commandlog|len commandlog|reset
-	clusterscan trimslots cluster|cancelslotmigrations cluster|flushslot cluster|getslotmigrations cluster|migrateslots
-	cluster|migration cluster|myshardid cluster|slot-stats cluster|syncslots`)
+	client|capa client|import-source
+	cluster|cancelslotmigrations cluster|flushslot cluster|getslotmigrations cluster|migrateslots`)
 
 // modulePrefixes are the command prefixes of the modules that ship with Redis 8.
 var modulePrefixes = []string{"bf", "cf", "cms", "ft", "json", "tdigest", "topk", "ts"}

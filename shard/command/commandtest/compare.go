@@ -9,7 +9,7 @@ import (
 )
 
 // CompareRecorded checks that every command in table has the same COMMAND INFO and COMMAND DOCS replies as in
-// redis-server 7.0.15. Commands that table lacks are ignored. allowed lists the intentional differences, as a map from
+// redis-server 8.8.0. Commands that table lacks are ignored. allowed lists the intentional differences, as a map from
 // full command name to reason. To keep that list accurate, the test also fails if a listed command does not differ.
 func CompareRecorded(t testing.TB, table *command.Table, allowed map[string]string) {
 	t.Helper()

@@ -82,9 +82,16 @@ func sortNames(names []Value) {
 	slices.SortFunc(names, func(a, b Value) int { return strings.Compare(a.Text, b.Text) })
 }
 
-// masked returns v with its prose replaced by mask.
+// masked returns v with its prose replaced by mask. It removes the summaries of arguments, which Troupe does not have.
 func masked(v Value) Value {
 	v.Elems = slices.Clone(v.Elems)
+	if _, isArg := v.Get("type"); isArg {
+		for i := 0; i < len(v.Elems); i += 2 {
+			if v.Elems[i].Text == "summary" {
+				v.Elems = slices.Delete(v.Elems, i, i+2)
+			}
+		}
+	}
 	for i := range v.Elems {
 		v.Elems[i] = masked(v.Elems[i])
 		if v.Kind != '%' || i%2 == 0 {

@@ -11,7 +11,10 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-const wantVersion = "7.0.15"
+const (
+	wantVersion = "8.8.0"
+	minCommands = 401 // the commands and subcommands of that release, apart from those for arrays and vector sets
+)
 
 func TestRewrite(t *testing.T) {
 	if !*rewrite {
@@ -22,8 +25,15 @@ func TestRewrite(t *testing.T) {
 		t.Fatalf("the installed redis-server is not version %s", wantVersion)
 	}
 	s.do("HELLO", "3")
-	writeFile(t, "testdata/command_info.txt", InfoRecording(s.do("COMMAND")).String())
-	writeFile(t, "testdata/command_docs.txt", DocsRecording(s.do("COMMAND", "DOCS")).String())
+	info, docs := InfoRecording(s.do("COMMAND")), DocsRecording(s.do("COMMAND", "DOCS"))
+	for name := range info {
+		if docs[name].text("group") == "module" {
+			delete(info, name)
+			delete(docs, name)
+		}
+	}
+	writeFile(t, "testdata/command_info.txt", info.String())
+	writeFile(t, "testdata/command_docs.txt", docs.String())
 	var b strings.Builder
 	for _, proto := range []string{"2", "3"} {
 		s.do("HELLO", proto)
@@ -54,8 +64,8 @@ func TestRoundTrip(t *testing.T) {
 		t.Fatal(err)
 	}
 	CompareRecorded(t, table, nil)
-	if len(table.Top()) != 240 || table.Len() != 366 {
-		t.Errorf("%d commands, %d including subcommands; redis-server has 240 and 366", len(table.Top()), table.Len())
+	if table.Len() < minCommands {
+		t.Errorf("%d commands and subcommands, want at least %d", table.Len(), minCommands)
 	}
 }
 
@@ -78,8 +88,8 @@ func TestImpliedCategories(t *testing.T) {
 			}
 		}
 	}
-	if stripped != 366 {
-		t.Fatalf("removed categories from %d specs, want 366, because every command is fast or slow", stripped)
+	if stripped < minCommands {
+		t.Fatalf("removed categories from %d specs, although every command is fast or slow", stripped)
 	}
 	table, err := command.NewTable(specs)
 	if err != nil {

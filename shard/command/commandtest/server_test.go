@@ -5,10 +5,11 @@ import (
 	"os"
 	"testing"
 
+	"github.com/troupedb/troupe/bench/conformance/target"
 	"github.com/troupedb/troupe/bench/redistest"
 )
 
-var rewrite = flag.Bool("rewrite", false, "regenerate testdata from an installed redis-server 7.0.15")
+var rewrite = flag.Bool("rewrite", false, "regenerate testdata from an installed redis-server 8.8.0")
 
 // server is a connection to a redis-server that the test started.
 type server struct {
@@ -18,7 +19,7 @@ type server struct {
 
 func startServer(t *testing.T) *server {
 	t.Helper()
-	return &server{t, redistest.Dial(t, redistest.Start(t))}
+	return &server{t, redistest.Dial(t, target.StartRedis8(t).Addr)}
 }
 
 func (s *server) do(args ...string) Value {

@@ -9,16 +9,18 @@ import (
 	"github.com/troupedb/troupe/shard/command"
 )
 
-// Specs builds specs for all commands of redis-server 7.0.15 from the recordings, for tests that need a complete table
+// Specs builds specs for all commands of redis-server 8.8.0 from the recordings, for tests that need a complete table
 // without depending on Troupe's own specs. Properties that the recordings do not contain, such as routes and hidden
-// flags, are not reproduced, and all prose is "…".
+// flags, are not reproduced, and all prose is "…". A command is left out if package command lacks its ACL category.
 func Specs(t testing.TB) []*command.Spec {
 	t.Helper()
 	info, docs := recordings(t)
 	specs := map[string]*command.Spec{}
 	var names []string
 	for name := range info {
-		names = append(names, name)
+		if !slices.ContainsFunc(info[name].Elems[infoCategories].Elems, isUnknownCategory) {
+			names = append(names, name)
+		}
 	}
 	slices.Sort(names) // sorts each container before its subcommands
 	var top []*command.Spec
@@ -35,6 +37,8 @@ func Specs(t testing.TB) []*command.Spec {
 	}
 	return top
 }
+
+func isUnknownCategory(name Value) bool { return command.ParseCategory([]byte(name.Text[1:])) == 0 }
 
 // Indexes of the fields in a COMMAND INFO entry.
 const (
@@ -109,6 +113,7 @@ func argsOf(v Value) (args []command.Arg) {
 	for _, elem := range v.Elems {
 		arg := command.Arg{
 			Name:       elem.text("name"),
+			Display:    elem.text("display_text"),
 			Type:       command.ArgType(elem.text("type")),
 			KeySpec:    elem.field("key_spec_index"),
 			Token:      elem.text("token"),

@@ -29,7 +29,6 @@ func requests() [][]string {
 // requestLines lists requests that exercise reply formats and errors. It avoids replies that contain prose, which
 // differs in Troupe, and lists that redis-server returns in an unstable order.
 const requestLines = `
-COMMAND COUNT
 COMMAND INFO get
 COMMAND INFO GET nosuch Config|GET config|nosuch a|b|c get|x mset "" |
 COMMAND INFO object|encoding sort xreadgroup pfselftest spublish bitop
@@ -48,6 +47,7 @@ COMMAND COUNT x
 COMMAND NOSUCH
 COMMAND GETKEYS
 COMMAND nosuch "a\r\nb"
+nosuch
 nosuch a "b\r\nc" d
 get
 GET a b

@@ -54,6 +54,7 @@ func Commands(makers *keyspace.Makers) []engine.Command {
 		{Spec: &stepScanSpec, Run: stepScan},
 		{Spec: &stepRandomKeySpec, Run: stepRandomKey},
 		{Spec: &stepSlotLenSpec, Run: stepSlotLen},
+		{Spec: &stepSlotLensSpec, Run: stepSlotLens},
 		{Spec: &stepSlotKeysSpec, Run: stepSlotKeys},
 	}
 }

@@ -4,12 +4,14 @@ import (
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/data"
 	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/slot"
 )
 
-// Names of the steps that operate on one slot of a shard.
+// Names of the steps that operate on the slots of a shard.
 const (
 	SlotLenName  = "~slotlen"
+	SlotLensName = "~slotlens"
 	SlotKeysName = "~slotkeys"
 )
 
@@ -22,6 +24,25 @@ func stepSlotLen(c *engine.Ctx) {
 		return
 	}
 	c.Out.Int(int64(c.KS.SlotLen(int(c.Key.DB), uint16(slotNum))))
+}
+
+// ~slotlens <first> <last> replies with an array that holds the result of ~slotlen for each slot in a range.
+var stepSlotLensSpec = shardStep(666, SlotLensName, 3, command.ReadOnly)
+
+func stepSlotLens(c *engine.Ctx) {
+	first, okFirst := c.Int(1)
+	last, okLast := c.Int(2)
+	if !okFirst || !okLast {
+		return
+	}
+	if first < 0 || first > last || last >= slot.Count {
+		c.Out.Error(reply.ErrSyntax)
+		return
+	}
+	c.Out.Array(int(last - first + 1))
+	for n := first; n <= last; n++ {
+		c.Out.Int(int64(c.KS.SlotLen(int(c.Key.DB), uint16(n))))
+	}
 }
 
 // ~slotkeys <slot> <count> replies with up to count unexpired keys that the database holds in a slot of this shard.
