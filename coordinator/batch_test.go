@@ -153,7 +153,7 @@ func TestIncompatibleCallsUseSeparateBatches(t *testing.T) {
 func fields(line string) []string { return strings.Fields(line) }
 
 // panicOnExpiry makes a shard panic whenever one of its keys expires.
-type panicOnExpiry struct{}
+type panicOnExpiry struct{ keyspace.Events }
 
 func (panicOnExpiry) Expired(*keyspace.Key) { panic("injected panic") }
 
@@ -244,7 +244,10 @@ func TestRepeatedMatchesSequential(t *testing.T) {
 }
 
 // panicOnceOnExpiry makes a shard panic the first time that one of its keys expires.
-type panicOnceOnExpiry struct{ done bool }
+type panicOnceOnExpiry struct {
+	keyspace.Events
+	done bool
+}
 
 func (s *panicOnceOnExpiry) Expired(*keyspace.Key) {
 	if !s.done {

@@ -24,7 +24,8 @@ PEXPIREAT key:N 9999999999999|EXPIRETIME key:N|PEXPIRETIME key:N|TTL key:N|PTTL 
 	"list": `LLEN list|LPUSH list x;LPOP list|RPUSH list x;RPOP list|LPUSHX list x;RPOP list|RPUSHX list x;LPOP ` +
 		`list|LRANGE list 0 9|LRANGE list -10 -1`,
 	"hash": `HGET hash f:N|HSET hash f:N 1|HSET hash new 1;HDEL hash new|HSETNX hash f:N 1|HEXISTS hash f:N|HINCRBY hash f:N 1|HINCRBYFLOAT hash f:N 1
-HLEN hash|HSTRLEN hash f:N|HMGET hash f:N f:N|HRANDFIELD hash|HSCAN hash 0`,
+HLEN hash|HSTRLEN hash f:N|HMGET hash f:N f:N|HRANDFIELD hash|HSCAN hash 0|HEXPIRE hash 100 FIELDS 1 f:N|HTTL hash FIELDS 1 f:N
+HSETEX hash EX 100 FIELDS 1 new 1;HGETEX hash EX 200 FIELDS 1 new;HPERSIST hash FIELDS 1 new;HGETDEL hash FIELDS 1 new`,
 	"set": `SISMEMBER set m:N|SADD set m:N|SADD set new;SREM set new|SCARD set|SMISMEMBER set m:N m:N|SRANDMEMBER set|SADD set new;SPOP set|SSCAN set 0
 SISMEMBER ints N|SADD ints N`,
 	"zset": `ZSCORE zset m:N|ZADD zset N m:N|ZADD zset N new;ZREM zset new|ZINCRBY zset 1 m:N|ZCARD zset|ZCOUNT zset N +inf|ZLEXCOUNT zset [m:N +|ZMSCORE zset m:N

@@ -49,6 +49,16 @@ func TestMoveOfChangingLargeValue(t *testing.T) {
 			}
 			return []string{"HSET", "big", elementName(m.rand.Intn(2 * elementCount)), fmt.Sprint("changed ", i)}
 		}, 3},
+		{"expiring fields", func(from, to int) []string {
+			pairs := bigKeyCommand("HSETEX", from, to, func(i int) []string { return []string{elementName(i), "v"} })
+			return slices.Insert(pairs, 2, "EX", fmt.Sprint(1e6+from), "FIELDS", fmt.Sprint(to-from))
+		}, func(m *shardFixture, i int) []string {
+			field := elementName(m.rand.Intn(elementCount))
+			return [][]string{
+				{"HEXPIRE", "big", fmt.Sprint(1e6 + i), "FIELDS", "1", field}, {"HSET", "big", field, "changed"},
+				{"HPEXPIRE", "big", "1", "FIELDS", "1", field}, {"HPERSIST", "big", "FIELDS", "1", field},
+			}[i%4]
+		}, 3},
 		{"set", func(from, to int) []string {
 			return bigKeyCommand("SADD", from, to, func(i int) []string { return []string{elementName(i)} })
 		}, func(m *shardFixture, i int) []string {

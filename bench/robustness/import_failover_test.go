@@ -185,9 +185,6 @@ func TestImportHashWithoutFieldExpiry(t *testing.T) {
 			runLines(t, source, "HGETEX small PERSIST FIELDS 1 a|HPERSIST large FIELDS 1 a|SET done yes")
 			awaitReply(t, node, "yes", "GET", "done")
 			compare("live import")
-			troupeImport(t, node, 0, "accepts writes", "stop")
-			runLines(t, source, "HEXPIRE large 9000 FIELDS 1 a")
-			expectReply(t, node, "ERR", "RESTORE", "k", "0", string(mustDoAt(t, source, "DUMP", "large").Text))
 		})
 	}
 }

@@ -114,11 +114,9 @@ func TestFailedImportKeepsData(t *testing.T) {
 // the existing data survives.
 func TestImportNamesUnsupportedData(t *testing.T) {
 	t.Parallel()
-	fieldExpiry := [2]string{"HSET k f v|HEXPIRE k 90000 FIELDS 1 f", "a hash whose fields expire"}
 	for name, cases := range map[string][][2]string{
-		"Valkey9.1": {fieldExpiry},
 		"Redis8.8": {
-			fieldExpiry, {"ARSET k 0 a", "an array"}, {"VADD k VALUES 1 1 e", "a value of the module vectorset"},
+			{"ARSET k 0 a", "an array"}, {"VADD k VALUES 1 1 e", "a value of the module vectorset"},
 			{"XADD k IDMP p i * a 1", "a stream with idempotent producers"},
 			{"XADD k 1 a 1|XGROUP CREATE k g 0|XREADGROUP GROUP g c STREAMS k >|XNACK k g FAIL IDS 1 1",
 				"a stream with entries released by XNACK"},

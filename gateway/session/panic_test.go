@@ -23,7 +23,7 @@ const (
 )
 
 // panicOnExpiry makes a shard panic when one of its keys expires.
-type panicOnExpiry struct{}
+type panicOnExpiry struct{ keyspace.Events }
 
 func (panicOnExpiry) Expired(*keyspace.Key) { panic("injected panic") }
 

@@ -22,6 +22,8 @@ type Snapshot struct {
 	Changes uint64
 	// Keys holds the keys if the snapshot came from Take or TakeAndFollow. Otherwise it is nil.
 	Keys *dump.Spool
+	// Version is the RDB version that the last call of WriteRDB has required, or 0.
+	Version int
 
 	svc    *Service
 	sealed []*shard.Handle // holds the keys if the snapshot came from Service.Sealed
@@ -58,13 +60,15 @@ type WriteOptions struct {
 	// Progress, if not nil, receives the number of keys written so far after about every 64 KiB. It may sleep to slow
 	// the writer down.
 	Progress func(keys int)
+	// MinVersion is the lowest RDB version that the file may have.
+	MinVersion int
 }
 
 // WriteRDB writes the snapshot as an RDB file, and returns the number of keys in it.
 func (s *Snapshot) WriteRDB(ctx context.Context, out io.Writer, o WriteOptions) (keys int, err error) {
 	compress := s.svc.settings.Value("rdbcompression") == "yes"
 	w := dump.NewWriter(out, s.svc.redisVersion, compress, s.svc.srv.Clock.Now())
-	if o.Progress != nil {
+	if w.MinVersion = o.MinVersion; o.Progress != nil {
 		w.AfterChunk = func() { o.Progress(w.Keys()) }
 	}
 	w.WriteLineage(o.Lineage)
@@ -74,6 +78,7 @@ func (s *Snapshot) WriteRDB(ctx context.Context, out io.Writer, o WriteOptions) 
 			return 0, err
 		}
 	}
+	s.Version = w.Version()
 	return w.Keys(), w.Close()
 }
 

@@ -34,9 +34,12 @@ type Stats struct {
 	reports []engine.CounterReport // one per node; History turns them into totals
 }
 
-// DB holds the statistics of one database: the number of keys, the number of those that have an expiry, and their
-// average time to live in milliseconds.
-type DB struct{ Keys, Volatile, TTL int64 }
+// DB holds the statistics of one database: the number of keys, the number of those that have an expiry, their
+// average time to live in milliseconds, and the number of hashes with expiring fields.
+type DB struct{ Keys, Volatile, TTL, ExpiringHashes int64 }
+
+// dbStatCount is the number of values in a DB.
+const dbStatCount = 4
 
 // statsSpec declares the command that returns Stats as a flat array of integers.
 var statsSpec = command.Spec{
@@ -54,7 +57,7 @@ func stats(c *engine.Ctx) {
 // report.
 func (s *Stats) Write(w *reply.Writer) {
 	report := &s.reports[0]
-	w.Array(fixedStatCount + 3*len(s.DBs) + len(report.Open) + len(report.Closed))
+	w.Array(fixedStatCount + dbStatCount*len(s.DBs) + len(report.Open) + len(report.Closed))
 	for _, n := range [fixedStatCount]int64{
 		int64(s.Changes), s.Used, s.Resident, int64(s.Waiting), int64(s.Watched), int64(s.Garbage),
 		int64(s.TrackedKeys), int64(s.TrackedItems), int64(report.Node), int64(report.Resets), int64(s.Compacting),
@@ -65,6 +68,7 @@ func (s *Stats) Write(w *reply.Writer) {
 		w.Int(d.Keys)
 		w.Int(d.Volatile)
 		w.Int(d.TTL)
+		w.Int(d.ExpiringHashes)
 	}
 	for i := range report.Open {
 		w.Int(int64(report.Open[i]))
@@ -95,6 +99,7 @@ func (s *Stats) AddEngine(e *engine.Engine) {
 	for db := range s.DBs {
 		if n := e.KS.Len(db); n > 0 {
 			s.DBs[db].add(int64(n), int64(e.KS.Volatile(db)), e.KS.AverageTTL(db))
+			s.DBs[db].ExpiringHashes += int64(e.KS.ExpiringHashes(db))
 		}
 	}
 }
@@ -113,10 +118,12 @@ func (s *Stats) AddReply(encoded []byte) {
 	s.TrackedItems += uint64(n[7])
 	s.Compacting += int(n[10])
 	for i := range s.DBs {
-		d := n[fixedStatCount+3*i:]
+		d := n[fixedStatCount+dbStatCount*i:]
 		s.DBs[i].add(d[0], d[1], d[2])
+		s.DBs[i].ExpiringHashes += d[3]
 	}
-	report, counters := engine.CounterReport{Node: uint64(n[8]), Resets: uint64(n[9])}, n[fixedStatCount+3*len(s.DBs):]
+	report := engine.CounterReport{Node: uint64(n[8]), Resets: uint64(n[9])}
+	counters := n[fixedStatCount+dbStatCount*len(s.DBs):]
 	for i := range report.Open {
 		report.Open[i], report.Closed[i] = uint64(counters[2*i]), uint64(counters[2*i+1])
 	}

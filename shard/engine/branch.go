@@ -205,7 +205,7 @@ func (e *Engine) upgradeExpiredLocks(b *branch, t *Task) (waits bool) {
 		return false
 	}
 	t.eachKey(func(s *SagaStep, key locks.Key) {
-		if e.KS.Volatile(s.DB) == 0 {
+		if !e.KS.MayExpire(s.DB) {
 			return
 		}
 		var k keyspace.Key
@@ -231,7 +231,7 @@ func (e *Engine) expireSharedKeys(t *Task) {
 	}
 	for i := range t.Steps {
 		s := &t.Steps[i]
-		if e.KS.Volatile(s.DB) == 0 {
+		if !e.KS.MayExpire(s.DB) {
 			continue
 		}
 		if s.Each == nil {

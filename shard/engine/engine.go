@@ -423,6 +423,27 @@ func (e *Engine) isLocked(k *keyspace.Key) bool { return e.Locked(int(k.DB), k.N
 
 // Expired implements keyspace.Events.
 func (e *Engine) Expired(k *keyspace.Key) {
+	e.keyExpired(k)
+	e.notifyIfEnabled(k, NotifyExpired, "expired")
+}
+
+// HashExpired implements keyspace.Events.
+func (e *Engine) HashExpired(k *keyspace.Key) {
+	e.keyExpired(k)
+	e.notifyIfEnabled(k, NotifyHash, "hexpired")
+	e.notifyIfEnabled(k, NotifyGeneric, "del")
+}
+
+// FieldsExpired implements keyspace.Events.
+func (e *Engine) FieldsExpired(k *keyspace.Key, names [][]byte, changes int) {
+	if e.keyChanged(k); e.outbox.feed != nil {
+		e.outbox.feed.AddFieldRemoval(k, names, changes)
+	}
+	e.notifyIfEnabled(k, NotifyHash, "hexpired")
+}
+
+// keyExpired accounts for the removal of a key that has expired, or whose fields have all expired.
+func (e *Engine) keyExpired(k *keyspace.Key) {
 	if e.keyChanged(k); e.outbox.feed != nil {
 		e.outbox.feed.AddRemoval(k)
 	}
@@ -431,8 +452,11 @@ func (e *Engine) Expired(k *keyspace.Key) {
 		key.Name = slices.Clone(k.Name)
 		b.expired = append(b.expired, key)
 	}
-	if e.cfg != nil && e.cfg.Notify&NotifyExpired != 0 {
-		e.notify(k, NotifyExpired, "expired")
+}
+
+func (e *Engine) notifyIfEnabled(k *keyspace.Key, class Class, event string) {
+	if e.cfg != nil && e.cfg.Notify&class != 0 {
+		e.notify(k, class, event)
 	}
 }
 

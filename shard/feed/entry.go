@@ -42,8 +42,9 @@ const (
 	// AllShards marks a command that affects whole databases. Every shard reports such a command, but it is sent
 	// downstream only once.
 	AllShards
-	removal // deletes an expired or evicted key; removals alone need no MULTI
-	undone  // the command was rolled back and is skipped
+	removal     // deletes what has expired or been evicted; removals alone need no MULTI
+	undone      // the command was rolled back and is skipped
+	requirement // not a command; its only argument is a byte with an RDB version
 )
 
 type entry struct {

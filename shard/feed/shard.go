@@ -48,11 +48,22 @@ func (s *Shard) Add(flag Flag, db uint8, name string, args ...[]byte) {
 	}
 }
 
+// RequireVersion records that the current change can be applied only by a server that reads the given RDB version. See
+// Merger.RequiredVersion.
+func (s *Shard) RequireVersion(version int) { s.Add(requirement, 0, "", []byte{byte(version)}) }
+
 // AddRemoval adds a DEL for a key that has expired or been evicted. The DEL accounts for the observed removal, which is
 // therefore subtracted from Count.
 func (s *Shard) AddRemoval(k *keyspace.Key) {
 	s.Count, s.Expired = s.Count-1, s.Expired+1
 	s.Add(removal, k.DB, "DEL", k.Name)
+}
+
+// AddFieldRemoval is like AddRemoval for expired fields of a hash, whose removal was observed as the given number of
+// changes.
+func (s *Shard) AddFieldRemoval(k *keyspace.Key, names [][]byte, changes int) {
+	s.Count, s.Expired = s.Count-changes, s.Expired+1
+	s.Add(removal, k.DB, "HDEL", append([][]byte{k.Name}, names...)...)
 }
 
 // MarkPropagated records that the commands added so far account for every observed change.

@@ -9,7 +9,7 @@ import (
 // Touched records what a command changes. It implements keyspace.Observer.
 type Touched struct {
 	Count     int    // number of changes
-	Expired   uint64 // number of expired or evicted keys, which Count excludes
+	Expired   uint64 // number of removals by expiry or eviction, which Count excludes
 	Databases bool   // whole databases have changed
 	// Detailed enables recording of Keys and Parts. A key may be listed more than once.
 	Detailed bool

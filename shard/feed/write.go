@@ -14,14 +14,15 @@ var errPartialFlush = errors.New("databases were flushed or swapped on only some
 
 // writer encodes transactions the way a redis-server does in its replication stream.
 type writer struct {
-	shards int
-	db     int // the database selected in the stream, or -1
-	stream []byte
-	err    error
+	shards  int
+	db      int // the database selected in the stream, or -1
+	stream  []byte
+	version int // see Merger.RequiredVersion
+	err     error
 }
 
 func (w *writer) transaction(list []command) {
-	if list = mergeCommands(w.sortCommands(list)); len(list) == 0 {
+	if list = mergeCommands(w.sortCommands(w.takeRequirements(list))); len(list) == 0 {
 		return
 	}
 	multi := len(list) > 1 && slices.ContainsFunc(list, func(c command) bool { return c.flag != removal })
@@ -35,6 +36,20 @@ func (w *writer) transaction(list []command) {
 	if multi {
 		w.stream = AppendCommand(w.stream, "EXEC")
 	}
+}
+
+// takeRequirements removes the requirements from list and records the highest version among them.
+func (w *writer) takeRequirements(list []command) []command {
+	return slices.DeleteFunc(list, func(c command) bool {
+		if c.flag != requirement {
+			return false
+		}
+		_, _, args := splitCommand(c.text)
+		if version, _ := reply.Parse(args); len(version.Bulk) == 1 {
+			w.version = max(w.version, int(version.Bulk[0]))
+		}
+		return true
+	})
 }
 
 func (w *writer) selectDB(db uint8) {

@@ -71,6 +71,14 @@ func AppendElement(ops, name, val []byte) []byte {
 	return appendText(appendText(append(ops, opElement), name), val)
 }
 
+// AppendField is like AppendElement for a field of a hash with an expiry in Unix milliseconds, or 0 for none.
+func AppendField(ops, name, val []byte, expiry int64) []byte {
+	if expiry == 0 {
+		return AppendElement(ops, name, val)
+	}
+	return binary.AppendUvarint(appendText(appendText(append(ops, opField), name), val), uint64(expiry))
+}
+
 // AppendItem appends an operation that adds an element to the end of the open list.
 func AppendItem(ops, text []byte) []byte { return appendText(append(ops, opItem), text) }
 

@@ -37,7 +37,7 @@ type compaction struct {
 	peakKeys int   // the most keys seen since the last pass
 
 	db    int    // Databases stands for the large values
-	index int    // index of the table or large value; the table of expiring keys follows those of the slots
+	index int    // index of the table or large value; the two expiry indexes follow the tables of the slots
 	pos   uint64 // position within that table or value
 }
 
@@ -112,8 +112,14 @@ func (ks *Keyspace) compactDatabase(d *db) (visited int) {
 		c.db, c.index, c.pos = c.db+1, 0, 0
 		return 0
 	}
-	if c.index >= len(d.tables) {
+	if c.index == len(d.tables) {
 		if c.pos, visited = d.volatile.table.Shrink(ks.Arena, ks.hash, c.pos); c.pos == 0 {
+			c.index++
+		}
+		return visited
+	}
+	if c.index > len(d.tables) {
+		if c.pos, visited = d.fieldIndex.table.Shrink(ks.Arena, ks.hash, c.pos); c.pos == 0 {
 			c.db, c.index = c.db+1, 0
 		}
 		return visited
@@ -123,6 +129,9 @@ func (ks *Keyspace) compactDatabase(d *db) (visited int) {
 	c.pos, visited = t.Relocate(ks.Arena, c.pos, func(from, to data.Ref) {
 		if ks.Arena.Expiry(to) != 0 {
 			d.volatile.table.Replace(ks.HashOf(ks.Arena.Key(to)), from, to)
+		}
+		if ks.HasExpiringFields(to) {
+			d.fieldIndex.table.Replace(ks.HashOf(ks.Arena.Key(to)), from, to)
 		}
 		ks.relink(to)
 	})

@@ -49,7 +49,8 @@ func (ks *Keyspace) sameValue(other *Keyspace, a, b data.Ref) (same bool) {
 		o.Table().Each(func(r data.Ref) bool {
 			name := ks.Arena.Key(r)
 			e := copied.Table().Find(other.Arena, other.hash(name), name)
-			same = same && e != 0 && bytes.Equal(ks.Arena.Val(r), other.Arena.Val(e))
+			same = same && e != 0 && bytes.Equal(ks.Arena.Val(r), other.Arena.Val(e)) &&
+				ks.Arena.Expiry(r) == other.Arena.Expiry(e)
 			return same
 		})
 		return same
@@ -85,6 +86,9 @@ func (ks *Keyspace) FirstDifference(other *Keyspace, limit int) string {
 		}
 		if a, b := ks.Volatile(db), other.Volatile(db); a != b {
 			return fmt.Sprintf("database %d: %d keys with an expiry, but %d in the copy", db, a, b)
+		}
+		if a, b := ks.ExpiringHashes(db), other.ExpiringHashes(db); a != b {
+			return fmt.Sprintf("database %d: %d hashes with expiring fields, but %d in the copy", db, a, b)
 		}
 		for _, k := range ks.allKeys(db) {
 			if d := ks.Difference(other, &k, limit); d != "" {

@@ -3,7 +3,7 @@ package keyspace
 import "github.com/troupedb/troupe/shard/data"
 
 // counters holds the counts since the last ResetCounters.
-type counters struct{ hits, misses, expired, evicted, collected uint64 }
+type counters struct{ hits, misses, expired, evicted, collected, expiredFields, activelyExpiredFields uint64 }
 
 func (ks *Keyspace) countLookup(r data.Ref) {
 	if r != 0 {
@@ -24,7 +24,7 @@ func (ks *Keyspace) Lookups() (hits, misses uint64) { return ks.counters.hits, k
 func (ks *Keyspace) EvictedTotal() uint64 { return ks.counters.evicted }
 
 // Counters holds the cumulative counters of one or more keyspaces, indexed by the constants below.
-type Counters [5]uint64
+type Counters [7]uint64
 
 // The indexes of Counters.
 const (
@@ -33,6 +33,8 @@ const (
 	CountExpired
 	CountEvicted
 	CountCollected // large values, and keys of flushed databases, that Collect has freed
+	CountExpiredFields
+	CountActivelyExpiredFields // the part of CountExpiredFields that ExpireSome has removed
 )
 
 // Plus returns the element-wise sum of c and other.
@@ -64,7 +66,8 @@ func (ks *Keyspace) Counters() Counters {
 	c := &ks.counters
 	return Counters{
 		CountHits: c.hits, CountMisses: c.misses, CountExpired: c.expired, CountEvicted: c.evicted,
-		CountCollected: c.collected,
+		CountCollected: c.collected, CountExpiredFields: c.expiredFields,
+		CountActivelyExpiredFields: c.activelyExpiredFields,
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"unsafe"
 
 	"github.com/troupedb/troupe/shard/data"
+	"github.com/troupedb/troupe/shard/data/ranktree"
 )
 
 // Dict is a large hash or set, stored as a table of records. For a hash, each record holds a field and its value. For a
@@ -12,14 +13,15 @@ type Dict struct {
 	Link
 	ks    *Keyspace
 	table data.Table
-	kind  Kind
+	// expiries orders the records that have an expiry by that time. It is nil if there are none.
+	expiries *ranktree.Tree
 }
 
 var _ TableObject = (*Dict)(nil)
 
 // NewDict returns an empty hash or set that allocates from the arena of ks.
 func NewDict(ks *Keyspace, kind Kind) *Dict {
-	d := &Dict{ks: ks, kind: kind}
+	d := &Dict{Link: Link{kind: kind}, ks: ks}
 	ks.SetHeapBytes(&d.Link, data.HeapSize(unsafe.Sizeof(*d)))
 	return d
 }
@@ -44,8 +46,11 @@ func (d *Dict) MemBytes() int64 {
 		bytes += d.ks.Arena.Bytes(r)
 		return seen < memSampleSize
 	})
-	return int64(unsafe.Sizeof(*d)) + d.table.MemBytes() + bytes*int64(d.table.Len())/max(seen, 1)
+	return d.heapBytes + d.table.MemBytes() + bytes*int64(d.table.Len())/max(seen, 1)
 }
+
+// Find returns an element's record, or 0 if the element does not exist.
+func (d *Dict) Find(name []byte) data.Ref { return d.table.Find(d.ks.Arena, d.ks.HashOf(name), name) }
 
 // Get returns an element's value as a view that is valid until the next change.
 func (d *Dict) Get(name []byte) (val []byte, ok bool) {
@@ -86,9 +91,12 @@ func (d *Dict) Add(name, val []byte) (added bool) {
 	return true
 }
 
-// Set sets the value of an element and reports whether the element is new. An existing value of about the same length
-// is overwritten in place.
+// Set sets the value of an element, removes its expiry, and reports whether the element is new. An existing value of
+// about the same length is overwritten in place.
 func (d *Dict) Set(name, val []byte) (created bool) {
+	if d.expiries != nil {
+		return d.SetWithExpiry(name, val, 0)
+	}
 	a, sum := d.ks.Arena, d.ks.HashOf(name)
 	r := d.table.Find(a, sum, name)
 	d.ks.WillSet(d, sum, name, r)
@@ -96,9 +104,7 @@ func (d *Dict) Set(name, val []byte) (created bool) {
 		d.add(sum, name, val)
 		return true
 	}
-	if newRef := a.SetVal(r, val); newRef != r {
-		d.table.Replace(sum, r, newRef)
-	}
+	d.replace(sum, r, a.SetVal(r, val))
 	return false
 }
 
@@ -116,6 +122,10 @@ func (d *Dict) Delete(name []byte) bool {
 		return false
 	}
 	d.ks.WillSet(d, sum, name, r)
+	if d.expiries != nil {
+		d.untrack(r)
+		d.settle()
+	}
 	d.remove(r, sum)
 	return true
 }
@@ -127,6 +137,7 @@ func (d *Dict) remove(r data.Ref, sum uint64) {
 
 // Release implements Object.
 func (d *Dict) Release(n int) bool {
+	d.expiries = nil
 	refs := make([]data.Ref, 0, min(n, d.table.Len()))
 	d.table.Each(func(r data.Ref) bool {
 		if len(refs) == n {
@@ -144,7 +155,11 @@ func (d *Dict) Release(n int) bool {
 
 // Relocate implements Relocator.
 func (d *Dict) Relocate(pos uint64) (next uint64, visited int) {
-	return d.table.Relocate(d.ks.Arena, pos, nil)
+	return d.table.Relocate(d.ks.Arena, pos, func(_, to data.Ref) {
+		if expiry := d.ks.Arena.Expiry(to); expiry != 0 {
+			d.expiries.Replace(float64(expiry), uint32(to))
+		}
+	})
 }
 
 // Table implements TableObject.

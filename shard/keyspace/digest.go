@@ -64,7 +64,7 @@ func (ks *Keyspace) digestValue(r data.Ref) (sum uint64) {
 		})
 	case TableObject:
 		o.Table().Each(func(e data.Ref) bool {
-			part(ks.Arena.Key(e), ks.Arena.Val(e))
+			sum += xxh3.HashSeed(ks.Arena.Val(e), ks.HashOf(ks.Arena.Key(e))+uint64(ks.Arena.Expiry(e)))
 			return true
 		})
 	}

@@ -7,6 +7,7 @@
 // produce the same keyspace on every replica.
 //
 // Lookups treat an expired key as missing, unless AccessPolicy.NoExpiry is set. The key is removed by the next lookup
-// or by ExpireSome. Collect frees large values and flushed databases incrementally. SnapshotScan and Import copy a
-// keyspace incrementally too, while the shard keeps serving.
+// or by ExpireSome. The fields of a hash can expire as well; see field_expiry.go. Collect frees large values and
+// flushed databases incrementally. SnapshotScan and Import copy a keyspace incrementally too, while the shard keeps
+// serving.
 package keyspace

@@ -2,9 +2,18 @@ package keyspace
 
 import "github.com/troupedb/troupe/shard/data"
 
+// hasExpired reports whether the key in record r, or all of its fields, have expired by now.
+func (ks *Keyspace) hasExpired(r data.Ref) bool {
+	return hasPassed(ks.Arena.Expiry(r), ks.now) || ks.allFieldsExpired(r, ks.now)
+}
+
 // expire removes an expired key. The removal is journaled like any other, because earlier journal entries may refer to
 // the key's object.
 func (ks *Keyspace) expire(k *Key, r data.Ref) {
+	if !hasPassed(ks.Arena.Expiry(r), ks.now) {
+		ks.expireAllFields(k, r)
+		return
+	}
 	ks.Remove(k, r)
 	ks.counters.expired++
 	if ks.Events != nil {
@@ -12,25 +21,32 @@ func (ks *Keyspace) expire(k *Key, r data.Ref) {
 	}
 }
 
-// ExpiredTotal returns the number of keys that have expired.
-func (ks *Keyspace) ExpiredTotal() uint64 { return ks.counters.expired }
+// ExpiredTotal returns the number of keys and hash fields that have expired.
+func (ks *Keyspace) ExpiredTotal() uint64 { return ks.counters.expired + ks.counters.expiredFields }
+
+// MayExpire reports whether any key or hash field of a database has an expiry.
+func (ks *Keyspace) MayExpire(db int) bool { return ks.Volatile(db) > 0 || ks.ExpiringHashes(db) > 0 }
 
 // ExpireSome checks about n keys that have an expiry, continuing where the previous call stopped. It removes the keys
-// that have expired and returns how many it removed. Keys for which skip returns true, such as keys locked by a saga,
-// are left in place. ExpireSome does nothing while ActiveExpiryOff, Paused or AccessPolicy.NoExpiry is set.
+// that have expired, does the same for hashes with expiring fields, and returns how many keys and fields it removed.
+// Keys for which skip returns true, such as keys locked by a saga, are left unchanged. ExpireSome does nothing while
+// ActiveExpiryOff, Paused or AccessPolicy.NoExpiry is set.
 func (ks *Keyspace) ExpireSome(n int, skip func(*Key) bool) (expired int) {
 	if ks.ActiveExpiryOff || ks.Paused || ks.accessPolicy.NoExpiry {
 		return 0
 	}
 	volatile := 0
 	for i := range ks.dbs {
-		if ks.dbs[i].volatile.Len() > 0 {
+		if ks.MayExpire(i) {
 			volatile++
 		}
 	}
 	for i := range ks.dbs {
 		if ks.dbs[i].volatile.Len() > 0 {
 			expired += ks.expireSomeIn(i, (n+volatile-1)/volatile, skip)
+		}
+		if ks.ExpiringHashes(i) > 0 {
+			expired += ks.expireSomeFieldsIn(i, (n+volatile-1)/volatile, skip)
 		}
 	}
 	return expired
@@ -88,7 +104,7 @@ func (ks *Keyspace) FreezeExpiry(cutoff int64) (restore func()) {
 func (ks *Keyspace) ScanExpiring(db int, pos uint64, want int, f func(data.Ref)) (next uint64) {
 	var expired []Key
 	next = ks.dbs[db].scan(ks, pos, want, func(r data.Ref) {
-		if at := ks.Arena.Expiry(r); at == 0 || at > ks.now {
+		if !ks.hasExpired(r) {
 			f(r)
 		} else {
 			expired = append(expired, ks.keyOf(db, r))

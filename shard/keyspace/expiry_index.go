@@ -5,8 +5,9 @@ import (
 	"github.com/troupedb/troupe/shard/slot"
 )
 
-// expiryIndex holds the records of one database that have an expiry. All slots share it, so it also holds the records
-// that Narrow has dropped until Collect frees them. Code that iterates over it must skip those; see isDropped.
+// expiryIndex holds the records of one database that have an expiry, or those that have expiring fields. All slots
+// share it, so it also holds the records that Narrow has dropped until Collect frees them. Code that iterates over it
+// must skip those; see isDropped.
 type expiryIndex struct {
 	table   data.Table
 	bySlot  []uint32 // number of records, indexed like db.tables; nil until the first record is added
@@ -56,10 +57,10 @@ func (x *expiryIndex) isDropped(ks *Keyspace, r data.Ref) bool {
 	return x.dropped > 0 && !ks.Covers(slot.Of(ks.Arena.Key(r)))
 }
 
-// removeDropped removes a dropped record that is about to be freed. It does nothing if the record has no expiry or the
-// index has been cleared.
+// removeDropped removes a dropped record of the index that is about to be freed. It does nothing if the index has been
+// cleared.
 func (x *expiryIndex) removeDropped(ks *Keyspace, r data.Ref) {
-	if x.dropped > 0 && ks.Arena.Expiry(r) != 0 {
+	if x.dropped > 0 {
 		x.table.Remove(ks.Arena, ks.hash, ks.HashOf(ks.Arena.Key(r)), r)
 		x.dropped--
 	}

@@ -120,9 +120,10 @@ func (*flushedDB) MemBytes() int64  { return 0 }
 // wholeSegmentScanSize is a count large enough to make data.Table.Scan read whole segments.
 const wholeSegmentScanSize = 512
 
-// Release frees the expiry index, and about n records and objects.
+// Release frees the expiry indexes, and about n records and objects.
 func (d *flushedDB) Release(n int) bool {
 	d.db.volatile.clear(d.ks)
+	d.db.fieldIndex.clear(d.ks)
 	return d.releaseRecords(n)
 }
 
@@ -139,7 +140,12 @@ func (d *flushedDB) releaseRecords(n int) bool {
 			if d.ks.isLinked(r) {
 				d.ks.discardObject(d.ks.detachObject(r))
 			}
-			d.db.volatile.removeDropped(d.ks, r)
+			if d.ks.Expiry(r) != 0 {
+				d.db.volatile.removeDropped(d.ks, r)
+			}
+			if d.ks.HasExpiringFields(r) {
+				d.db.fieldIndex.removeDropped(d.ks, r)
+			}
 			d.ks.Arena.Free(r)
 		}
 		d.pos = next

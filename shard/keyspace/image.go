@@ -26,13 +26,13 @@ func (ks *Keyspace) PutImage(k *Key, makers *Makers, image []byte, expiry int64)
 }
 
 // AppendSmallImage appends the image of a key's value to dst and returns the key's expiry. It appends nothing if the
-// key does not exist, and does not remove the key if it has expired. ok is false if the value is an Object or is larger
-// than maxBytes.
+// key does not exist, and does not remove the key if it has expired. ok is false if the value is an Object, is larger
+// than maxBytes or has expiring fields.
 func AppendSmallImage(dst []byte, ks *Keyspace, k *Key, maxBytes int) (image []byte, expiry int64, ok bool) {
 	switch r := ks.lookup(k); {
 	case r == 0:
 		return dst, 0, true
-	case ks.Object(r) != nil || len(ks.Arena.Val(r)) > maxBytes:
+	case ks.Object(r) != nil || len(ks.Arena.Val(r)) > maxBytes || ks.HasExpiringFields(r):
 		return dst, 0, false
 	default:
 		return ks.AppendImage(dst, r), ks.Expiry(r), true

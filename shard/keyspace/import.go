@@ -212,14 +212,14 @@ func formOf(t byte) (a attributes, ok bool) {
 	if a.kind == String {
 		return a, a.form <= Edited
 	}
-	return a, a.form <= formElements
+	return a, a.form <= formElements || a.kind == Hash && a.form == formFields
 }
 
 // pendingPut is an opPut that has been read but not applied yet.
 type pendingPut struct {
 	attributes
 	key     Key
-	content []byte // nil for formElements, whose elements are still unread
+	content []byte // nil for a large value, whose elements are still unread
 }
 
 // put applies an opPut together with any opPut operations that directly follow it, so that their lookups can be
@@ -327,7 +327,7 @@ func (imp *Import) putObject(k *Key, a attributes) data.Ref {
 	case maker.List != nil:
 		o, ok = imp.readList(maker)
 	case maker.Table != nil:
-		o, ok = imp.readTable(maker)
+		o, ok = imp.readTable(maker, a.form)
 	}
 	if !ok || o.Len() == 0 {
 		return 0
@@ -347,11 +347,14 @@ func (imp *Import) readList(maker *Maker) (Object, bool) {
 
 func (imp *Import) fill() int { return int(int32(imp.in.number())) }
 
-func (imp *Import) readTable(maker *Maker) (Object, bool) {
+func (imp *Import) readTable(maker *Maker, form byte) (Object, bool) {
 	t := maker.Table(imp.ks)
 	for n := imp.in.number(); n > 0 && !imp.in.failed; n-- {
-		name, val := imp.in.byteString(), imp.in.byteString()
-		if !imp.in.failed && !t.Put(name, val) {
+		name, val, expiry := imp.in.byteString(), imp.in.byteString(), uint64(0)
+		if form == formFields {
+			expiry = imp.in.number()
+		}
+		if !imp.in.failed && !putElement(t, name, val, expiry) {
 			return t, false
 		}
 	}

@@ -14,7 +14,7 @@ func (imp *Import) open() bool {
 	}
 	a, ok := imp.attributes()
 	fresh := imp.in.byte() != 0
-	if !ok || imp.in.failed || a.kind == String && a.form == Int || a.kind != String && a.form != formElements {
+	if !ok || imp.in.failed || a.kind == String && a.form == Int || a.kind != String && a.form == formPacked {
 		return false
 	}
 	maker, fill := &imp.makers[a.kind], 0
@@ -105,6 +105,9 @@ func (imp *Import) element(op byte) bool {
 	case opElement:
 		val := imp.in.byteString()
 		return !imp.in.failed && imp.current.table.Put(name, val)
+	case opField:
+		val, expiry := imp.in.byteString(), imp.in.number()
+		return !imp.in.failed && putElement(imp.current.table, name, val, expiry)
 	case opDrop:
 		if !imp.in.failed {
 			imp.current.table.Drop(name)

@@ -76,7 +76,8 @@ func (ks *Keyspace) Rollback(j *Journal) {
 		case u.kind == undoKey:
 			ks.restore(u, j)
 		case u.existed:
-			j.elements[u.clock].Put(j.nameAndValue(u))
+			name, val := j.nameAndValue(u)
+			putElement(j.elements[u.clock], name, val, uint64(u.expiry))
 		default:
 			name, _ := j.nameAndValue(u)
 			j.elements[u.clock].Drop(name)
@@ -130,9 +131,9 @@ func (j *Journal) addInsert(ks *Keyspace, obj ListObject, i int) {
 	ks.AddUndo(func() { r.list.RemoveAt(ks, r.at, r.n) })
 }
 
-// addElement adds an entry that restores an element's value, or removes the element if it did not exist.
-func (j *Journal) addElement(obj NamedObject, name, val []byte, existed bool) {
-	j.add(undoEntry{kind: undoElement, clock: uint32(len(j.elements)), existed: existed}, name, val)
+// addElement adds an entry that restores an element's value and expiry, or removes the element if it did not exist.
+func (j *Journal) addElement(obj NamedObject, name, val []byte, expiry int64, existed bool) {
+	j.add(undoEntry{kind: undoElement, clock: uint32(len(j.elements)), expiry: expiry, existed: existed}, name, val)
 	j.elements = append(j.elements, obj)
 }
 

@@ -57,6 +57,7 @@ type Object interface {
 // Link points from a large value back to the record of its key.
 type Link struct {
 	ref       data.Ref // 0 while the value is not stored under a key
+	kind      Kind     // used only by Dict, which would otherwise grow by a size class
 	heapBytes int64    // see SetHeapBytes
 }
 
@@ -74,6 +75,11 @@ type Key struct {
 type Events interface {
 	// Expired is called after an expired key has been removed.
 	Expired(k *Key)
+	// HashExpired is called after a hash has been removed because all of its fields had expired.
+	HashExpired(k *Key)
+	// FieldsExpired is called after expired fields have been removed from a hash that has other fields. changes is the
+	// number of reports that each Observer has received for the removal.
+	FieldsExpired(k *Key, names [][]byte, changes int)
 }
 
 // Keyspace holds the data of one shard: the keys in the slots [first, first+count). It is not safe for concurrent use.
@@ -154,6 +160,8 @@ type db struct {
 	expiryCursor uint64       // where the next ExpireSome continues
 	meanTTL      int64        // in milliseconds, over the keys that ExpireSome checked last
 	slotWeights  slotWeights  // see pickTable
+	fieldIndex   *expiryIndex // the hashes with expiring fields; nil while tables is nil
+	fieldCursor  uint64       // like expiryCursor, for fieldIndex
 }
 
 // New returns an empty keyspace for the slots [first, first+count). seed is the seed of its hash function.
@@ -214,7 +222,8 @@ func (ks *Keyspace) Peek(k *Key) data.Ref {
 	if r == 0 {
 		return 0
 	}
-	if at := ks.Arena.Expiry(r); at != 0 && at <= ks.expiryCutoff && !ks.accessPolicy.NoExpiry {
+	if (hasPassed(ks.Arena.Expiry(r), ks.expiryCutoff) ||
+		ks.HasExpiringFields(r) && ks.allFieldsExpired(r, ks.expiryCutoff)) && !ks.accessPolicy.NoExpiry {
 		if !ks.HideExpired {
 			ks.expire(k, r)
 		}
@@ -226,14 +235,15 @@ func (ks *Keyspace) Peek(k *Key) data.Ref {
 // PeekIncludingExpired returns the key's record even if the key has expired, or 0 if there is none. It changes nothing.
 func (ks *Keyspace) PeekIncludingExpired(k *Key) data.Ref { return ks.lookup(k) }
 
-// IsExpired reports whether the key is still stored but has expired.
+// IsExpired reports whether the key, or one of its fields, is still stored but has expired. If so, even a read may
+// change the key.
 func (ks *Keyspace) IsExpired(k *Key) bool {
 	r := ks.lookup(k)
-	if r == 0 {
+	if r == 0 || ks.accessPolicy.NoExpiry {
 		return false
 	}
-	at := ks.Arena.Expiry(r)
-	return at != 0 && at <= ks.expiryCutoff && !ks.accessPolicy.NoExpiry
+	return hasPassed(ks.Arena.Expiry(r), ks.expiryCutoff) ||
+		ks.HasExpiringFields(r) && hasPassed(ks.FirstFieldExpiry(r), ks.expiryCutoff)
 }
 
 // Find returns the key's record, or 0 if the key does not exist or has expired. Unlike Peek, it counts as an access.
@@ -294,7 +304,7 @@ func (ks *Keyspace) insert(k *Key, t byte, vlen int, expiry int64) data.Ref {
 	if d.tables == nil {
 		d.tables = make([]data.Table, ks.count)
 		d.occupied = make([]uint64, (ks.count+63)/64)
-		d.volatile = &expiryIndex{}
+		d.volatile, d.fieldIndex = &expiryIndex{}, &expiryIndex{}
 	}
 	r := ks.Arena.Alloc(t, k.Name, vlen, expiry)
 	ks.Arena.SetClock(r, ks.newClock())
@@ -306,6 +316,9 @@ func (ks *Keyspace) insert(k *Key, t byte, vlen int, expiry int64) data.Ref {
 	if expiry != 0 {
 		d.volatile.insert(ks, k, r)
 	}
+	if t&expiringTag != 0 {
+		d.fieldIndex.insert(ks, k, r)
+	}
 	return r
 }
 
@@ -314,6 +327,9 @@ func (ks *Keyspace) drop(k *Key, r data.Ref) {
 	d := &ks.dbs[k.DB]
 	if ks.Arena.Expiry(r) != 0 {
 		d.volatile.remove(ks, k, r)
+	}
+	if ks.HasExpiringFields(r) {
+		d.fieldIndex.remove(ks, k, r)
 	}
 	t := d.table(ks, k)
 	t.Remove(ks.Arena, ks.hash, k.Hash, r)
@@ -335,6 +351,9 @@ func (ks *Keyspace) updateRef(k *Key, r, newRef data.Ref, wasVolatile bool) {
 	d.table(ks, k).Replace(k.Hash, r, newRef)
 	if wasVolatile {
 		d.volatile.table.Replace(k.Hash, r, newRef)
+	}
+	if ks.HasExpiringFields(newRef) {
+		d.fieldIndex.table.Replace(k.Hash, r, newRef)
 	}
 }
 
@@ -405,8 +424,7 @@ func (ks *Keyspace) RandomKey(db int, random func() uint64) data.Ref {
 	for d.keys > 0 {
 		at := int(random() % uint64(d.keys))
 		r := d.randomRecord(at, random)
-		expiry := ks.Arena.Expiry(r)
-		if expiry == 0 || expiry > ks.now || ks.accessPolicy.NoExpiry {
+		if !ks.hasExpired(r) || ks.accessPolicy.NoExpiry {
 			return r
 		}
 		k := ks.keyOf(db, r)
@@ -443,7 +461,7 @@ const ScanEnd = uint64(slot.Count) << data.ScanBits
 // expired keys, and stops early at the end of the shard's slots. f must not modify the keyspace.
 func (ks *Keyspace) Scan(db int, pos uint64, want int, f func(data.Ref)) (next uint64) {
 	return ks.dbs[db].scan(ks, pos, want, func(r data.Ref) {
-		if e := ks.Arena.Expiry(r); e == 0 || e > ks.now {
+		if !ks.hasExpired(r) {
 			f(r)
 		}
 	})

@@ -243,6 +243,9 @@ func TestExpiry(t *testing.T) {
 
 type expiredNames []string
 
+func (*expiredNames) HashExpired(*keyspace.Key)                  {}
+func (*expiredNames) FieldsExpired(*keyspace.Key, [][]byte, int) {}
+
 func (e *expiredNames) Expired(k *keyspace.Key) { *e = append(*e, string(k.Name)) }
 
 func TestActiveExpiry(t *testing.T) {

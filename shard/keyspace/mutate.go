@@ -27,6 +27,9 @@ func (ks *Keyspace) put(k *Key, r data.Ref, t byte, n int, expiry int64) data.Re
 	if ks.isLinked(r) {
 		ks.dispose(ks.detachObject(r))
 	}
+	if ks.HasExpiringFields(r) {
+		ks.unindexFields(k, r)
+	}
 	if oldExpiry := ks.Arena.Expiry(r); oldExpiry != expiry {
 		r = ks.changeExpiry(k, r, oldExpiry, expiry)
 	}
@@ -101,6 +104,9 @@ func (ks *Keyspace) PutObject(k *Key, r data.Ref, o Object, expiry int64) data.R
 	}
 	newRef := ks.insert(k, tag(o.Kind(), linked), objectNumberBytes, expiry)
 	binary.LittleEndian.PutUint32(ks.Arena.Val(newRef), ks.addObject(o, newRef))
+	if o.Kind() == Hash {
+		ks.IndexFields(k, newRef)
+	}
 	return newRef
 }
 

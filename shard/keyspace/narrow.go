@@ -35,9 +35,9 @@ func (ks *Keyspace) Narrow(count int) {
 	ks.Txns.DropPrepared()
 }
 
-// narrow keeps the first count slots and returns the others. Both parts share the expiry index.
+// narrow keeps the first count slots and returns the others. Both parts share the expiry indexes.
 func (d *db) narrow(count int) (dropped db) {
-	dropped = db{tables: d.tables[count:], volatile: d.volatile}
+	dropped = db{tables: d.tables[count:], volatile: d.volatile, fieldIndex: d.fieldIndex}
 	for i := count; i < len(d.tables); i++ {
 		dropped.keys += d.tables[i].Len()
 		d.occupied[i/64] &^= 1 << (i % 64)
@@ -45,6 +45,7 @@ func (d *db) narrow(count int) (dropped db) {
 	d.tables, d.occupied = d.tables[:count], d.occupied[:(count+63)/64]
 	d.keys, d.slotWeights = d.keys-dropped.keys, slotWeights{}
 	d.volatile.narrow(count)
+	d.fieldIndex.narrow(count)
 	return dropped
 }
 

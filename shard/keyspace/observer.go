@@ -58,13 +58,18 @@ func (ks *Keyspace) Observe(o Observer) (end func()) {
 // keyForObservers returns the key under which obj is stored. The result is valid until the next change is reported. It
 // is nil if there are no observers or obj is not stored under a key.
 func (ks *Keyspace) keyForObservers(obj Object) *Key {
-	r := obj.link().ref
-	if len(ks.observers) == 0 || r == 0 {
+	if len(ks.observers) == 0 || obj.link().ref == 0 {
 		return nil
 	}
+	return ks.keyOfObject(obj)
+}
+
+// keyOfObject is like keyForObservers for a value that is stored under a key, whether or not there are observers.
+func (ks *Keyspace) keyOfObject(obj Object) *Key {
 	if ks.cachedObject == obj {
 		return &ks.cachedKey
 	}
+	r := obj.link().ref
 	for db := range ks.dbs {
 		if ks.dbs[db].keys == 0 {
 			continue
@@ -139,11 +144,11 @@ func (ks *Keyspace) WillSet(obj TableObject, h uint64, name []byte, r data.Ref) 
 
 func (ks *Keyspace) reportElement(obj TableObject, h uint64, name []byte, r data.Ref) {
 	if j := ks.journal; j != nil && Object(obj) != j.created {
-		var val []byte
 		if r != 0 {
-			val = ks.Arena.Val(r)
+			j.addElement(obj, name, ks.Arena.Val(r), ks.Arena.Expiry(r), true)
+		} else {
+			j.addElement(obj, name, nil, 0, false)
 		}
-		j.addElement(obj, name, val, r != 0)
 	}
 	if k := ks.keyForObservers(obj); k != nil {
 		part := ks.copyElement(name)

@@ -21,7 +21,7 @@ const (
 	opPut = 4
 	// opOpen is followed by a key, kind and form, expiry, access clock, a byte that is 1 to start a fresh value, and,
 	// for a list, its ListObject.Fill. It opens the key: subsequent operations from opBytes to opReplace, as well as
-	// opCount, apply to its value.
+	// opCount and opField, apply to its value.
 	opOpen    = 5
 	opBytes   = 6  // string: offset, bytes
 	opElement = 8  // table: name, value
@@ -37,6 +37,8 @@ const (
 	// the output of appendPatch. See Recorder.MinPatchBytes.
 	opPatch = 17
 	opTxns  = 18 // operations for txn.Tables.Apply
+	// opField is an opElement for a field of a large hash that has an expiry. It is followed by name, value and expiry.
+	opField = 19
 )
 
 // AppendTxnOps appends an operation that makes an Import pass ops to txn.Tables.Apply.
@@ -46,6 +48,7 @@ func AppendTxnOps(dst, ops []byte) []byte { return appendText(append(dst, opTxns
 const (
 	formPacked   = iota // a small collection, as stored in its record
 	formElements        // the elements of a table or a list
+	formFields          // like formElements, with an expiry after each element
 )
 
 // emptyDB stands for an empty database in opDatabases.

@@ -28,7 +28,7 @@ func (ks *Keyspace) WillSetPart(obj OrderedObject, name []byte) {
 	}
 	if j := ks.journal; j != nil && Object(obj) != j.created {
 		val, existed := obj.Part(name)
-		j.addElement(obj, name, val, existed)
+		j.addElement(obj, name, val, 0, existed)
 	}
 	k := ks.keyForObservers(obj)
 	if k == nil {

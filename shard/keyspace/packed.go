@@ -16,7 +16,9 @@ const linked = Edited + 1
 // objectNumberBytes is the size of an Object's number in a record.
 const objectNumberBytes = 4
 
-func (ks *Keyspace) isLinked(r data.Ref) bool { return ks.Arena.Tag(r)>>kindBits == linked }
+func (ks *Keyspace) isLinked(r data.Ref) bool {
+	return ks.Arena.Tag(r)&^expiringTag>>kindBits == linked
+}
 
 // IsPacked reports whether the value in record r is a small collection. If so, Arena.Val returns its bytes.
 func (ks *Keyspace) IsPacked(r data.Ref) bool { return ks.Kind(r) != String && !ks.isLinked(r) }
@@ -26,6 +28,9 @@ func (ks *Keyspace) IsPacked(r data.Ref) bool { return ks.Kind(r) != String && !
 func (ks *Keyspace) PutPacked(k *Key, r data.Ref, kind Kind, b []byte, expiry int64) data.Ref {
 	newRef := ks.put(k, r, tag(kind, Raw), len(b), expiry)
 	copy(ks.Arena.Val(newRef), b)
+	if kind == Hash {
+		ks.IndexFields(k, newRef)
+	}
 	return newRef
 }
 
@@ -77,11 +82,14 @@ func (ks *Keyspace) StorePacked(k *Key, r data.Ref, b []byte) (newRef data.Ref, 
 // ConvertToObject replaces the small collection in record r with the large value o, and returns the new record. It must
 // be preceded by EditPacked.
 func (ks *Keyspace) ConvertToObject(k *Key, r data.Ref, o Object) data.Ref {
-	ks.Arena.SetTag(r, tag(o.Kind(), linked))
+	ks.Arena.SetTag(r, tag(o.Kind(), linked)|ks.Arena.Tag(r)&expiringTag)
 	volatile := ks.Arena.Expiry(r) != 0
 	newRef := ks.Arena.Resize(r, objectNumberBytes)
 	ks.updateRef(k, r, newRef, volatile)
 	binary.LittleEndian.PutUint32(ks.Arena.Val(newRef), ks.addObject(o, newRef))
+	if o.Kind() == Hash {
+		ks.IndexFields(k, newRef)
+	}
 	return newRef
 }
 

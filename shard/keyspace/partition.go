@@ -17,6 +17,10 @@ func Partition(ops []byte, shards int, shardOf func(slot uint16) int) ([][]byte,
 		case opElement:
 			in.byteString()
 			in.byteString()
+		case opField:
+			in.byteString()
+			in.byteString()
+			in.number()
 		case opItem:
 			in.byteString()
 		case opCount:

@@ -137,7 +137,9 @@ func (imp *Import) patch() bool {
 		return false
 	}
 	imp.ks.EditPacked(&k, r)
-	r, _ = imp.ks.StorePacked(&k, r, b)
+	if r, _ = imp.ks.StorePacked(&k, r, b); a.kind == Hash {
+		imp.ks.IndexFields(&k, r)
+	}
 	if imp.ks.Arena.Expiry(r) != a.expiry {
 		imp.ks.SetExpiry(&k, r, a.expiry)
 		r = imp.ks.lookup(&k)

@@ -361,7 +361,7 @@ func (r *Recorder) writeParts(t *keyChanges, ref data.Ref) {
 		for t.elements.len() > 0 {
 			name := t.elements.pop()
 			if e := o.Table().Find(ks.Arena, ks.hash(name), name); e != 0 {
-				r.element(name, ks.Arena.Val(e))
+				r.tableElement(e)
 			} else {
 				r.ops = appendText(append(r.ops, opDrop), name)
 			}

@@ -84,7 +84,7 @@ func (s *SnapshotScan) readElements(o TableObject) (hasMore bool) {
 	s.refs = s.refs[:0]
 	next, done := o.Table().Scan(a, s.ks.hash, vc.pos, vc.batch, func(r data.Ref) { s.refs = append(s.refs, r) })
 	for _, r := range s.refs {
-		s.changes.element(a.Key(r), a.Val(r))
+		s.changes.tableElement(r)
 	}
 	vc.pos = next
 	return !done

@@ -37,6 +37,12 @@ func (w *writer) element(name, val []byte) {
 	w.ops = appendText(appendText(append(w.ops, opElement), name), val)
 }
 
+// tableElement writes the element in record r of a table.
+func (w *writer) tableElement(r data.Ref) {
+	a := w.ks.Arena
+	w.ops = AppendField(w.ops, a.Key(r), a.Val(r), a.Expiry(r))
+}
+
 // appendValue appends the attributes and the value of record r.
 func (ks *Keyspace) appendValue(dst []byte, r data.Ref) []byte {
 	return ks.appendContent(ks.appendAttributes(dst, r), r)
@@ -65,9 +71,12 @@ func appendElements(arena *data.Arena, dst []byte, o Object) []byte {
 	if p, ok := o.(OrderedObject); ok {
 		return appendParts(dst, p)
 	}
-	t := o.(TableObject).Table()
+	t, withExpiry := o.(TableObject).Table(), expiring(o) != nil
 	t.Each(func(r data.Ref) bool {
 		dst = appendText(appendText(dst, arena.Key(r)), arena.Val(r))
+		if withExpiry {
+			dst = binary.AppendUvarint(dst, uint64(arena.Expiry(r)))
+		}
 		return true
 	})
 	return dst
@@ -86,6 +95,8 @@ func (ks *Keyspace) form(r data.Ref) byte {
 		return ks.Arena.Tag(r)
 	case ks.IsPacked(r):
 		return tag(kind, formPacked)
+	case ks.HasExpiringFields(r):
+		return tag(kind, formFields)
 	default:
 		return tag(kind, formElements)
 	}

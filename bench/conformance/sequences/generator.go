@@ -39,6 +39,10 @@ func (g *generator) chance(p float64) bool { return g.r.Float64() < p }
 // excludedCommands are never generated, because they need another server, block forever, or have a server-specific
 // reply.
 var excludedCommands = map[string]bool{
+	// The generator cannot build FIELDS yet.
+	"hexpire": true, "hpexpire": true, "hexpireat": true, "hpexpireat": true, "hexpiretime": true, "hpexpiretime": true,
+	"httl": true, "hpttl": true, "hpersist": true, "hgetex": true, "hsetex": true, "hgetdel": true,
+
 	"migrate": true, "wait": true, "object help": true, "xgroup help": true, "xinfo help": true, "pfselftest": true,
 	"object freq": true, // fails unless an LFU policy is set
 }

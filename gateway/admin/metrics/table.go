@@ -73,6 +73,7 @@ var redisMetrics = []metric{
 	{"total_net_input_bytes", "net_input_bytes_total", counter, "Bytes received from clients"},
 	{"total_net_output_bytes", "net_output_bytes_total", counter, "Bytes sent to clients"},
 	{"rejected_connections", "rejected_connections_total", counter, "Client connections rejected"},
+	{"expired_subkeys", "expired_subkeys_total", counter, "Hash fields that expired"},
 	{"expired_keys", "expired_keys_total", counter, "Keys that expired"},
 	{"evicted_keys", "evicted_keys_total", counter, "Keys evicted because of the memory limit"},
 	{"evicted_clients", "evicted_clients_total", counter, "Clients disconnected because of the memory limit"},

@@ -99,6 +99,8 @@ func statsSection(w *infoReport) {
 		"rejected_connections", st.Rejected.Load(), "sync_full", repl.FullSyncs+downstream.Full,
 		"sync_partial_ok", repl.Resumed+repl.Adopted+downstream.Resumed, "sync_partial_err",
 		repl.ResumeFailures+downstream.ResumeFailures,
+		"expired_subkeys", keys[keyspace.CountExpiredFields],
+		"expired_subkeys_active", keys[keyspace.CountActivelyExpiredFields],
 		"expired_keys", keys[keyspace.CountExpired], "evicted_keys", keys[keyspace.CountEvicted],
 		"evicted_clients", st.EvictedClients.Load(), "evicted_scripts", w.srv.Scripts.Stats().Evicted,
 		"keyspace_hits", keys[keyspace.CountHits], "keyspace_misses", keys[keyspace.CountMisses],
@@ -207,7 +209,8 @@ func rejectedTraffic(srv *session.Server) (t cluster.RejectionStats) {
 func keyspaceSection(w *infoReport) {
 	for i, db := range w.portStats.DBs {
 		if db.Keys > 0 {
-			w.field(fmt.Sprintf("db%d", i), fmt.Sprintf("keys=%d,expires=%d,avg_ttl=%d", db.Keys, db.Volatile, db.TTL))
+			w.field(fmt.Sprintf("db%d", i), fmt.Sprintf("keys=%d,expires=%d,avg_ttl=%d,subexpiry=%d",
+				db.Keys, db.Volatile, db.TTL, db.ExpiringHashes))
 		}
 	}
 }

@@ -29,7 +29,8 @@ func TestInfoKeyspaceIsExact(t *testing.T) {
 	c.Expect("SELECT 3", "+OK")
 	c.Expect("SET x v", "+OK")
 	c.Match("INFO keyspace",
-		`^"# Keyspace\\r\\ndb0:keys=51,expires=1,avg_ttl=\d+\\r\\ndb3:keys=1,expires=0,avg_ttl=0\\r\\n"$`)
+		`^"# Keyspace\\r\\ndb0:keys=51,expires=1,avg_ttl=\d+,subexpiry=0\\r\\n`+
+			`db3:keys=1,expires=0,avg_ttl=0,subexpiry=0\\r\\n"$`)
 }
 
 func TestInfoSections(t *testing.T) {

@@ -191,8 +191,14 @@ func (f *follower) writeSnapshot(file vfs.Handle) (err error) {
 	if sources != nil {
 		f.exporter.spawn(func() { f.exporter.runStream(f.stream, sources, snap.LibrariesVersion) })
 	}
-	_, err = snap.WriteRDB(f.ctx, file, snapshot.WriteOptions{NoKeys: f.link.NoKeys})
-	return err
+	opts := snapshot.WriteOptions{NoKeys: f.link.NoKeys}
+	if f.stream != nil {
+		opts.MinVersion = int(f.exporter.minVersion.Load())
+	}
+	if _, err = snap.WriteRDB(f.ctx, file, opts); err != nil || f.stream == nil {
+		return err
+	}
+	return f.stream.checkVersions(0, snap.Version)
 }
 
 // runStream feeds a stream until the stream ends. Meanwhile the stream is registered under its replication ID, so that
@@ -201,7 +207,7 @@ func (x *Exporter) runStream(s *stream, sources *snapshot.Sources, functionsVers
 	x.mu.Lock()
 	x.streams[s.id] = s
 	x.mu.Unlock()
-	s.cancel(s.pump(x.srv, sources, functionsVersion))
+	s.cancel(s.pump(x, sources, functionsVersion))
 	sources.Close()
 	x.mu.Lock()
 	defer x.mu.Unlock()

@@ -9,7 +9,6 @@ import (
 	"github.com/troupedb/troupe/gateway/resp"
 	"github.com/troupedb/troupe/shard/data/num"
 	"github.com/troupedb/troupe/shard/engine"
-	"github.com/troupedb/troupe/shard/feed"
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
@@ -86,9 +85,6 @@ func (r *batchReader) next() (*batch, error) {
 			continue
 		}
 		encoded := rest[:n]
-		if translated := translate(args); translated != nil {
-			args, encoded = translated, feed.AppendCommand(nil, string(translated[0]), translated[1:]...)
-		}
 		wanted, err := r.filter(args)
 		if err != nil {
 			return b, err

@@ -45,7 +45,6 @@ func TestBatchReader(t *testing.T) {
 	for _, tc := range []struct{ name, in, want string }{
 		{"filtered commands", "SET a 1; PING; DEL a; PING", "SET a 1; DEL a"},
 		{"transaction", "MULTI; SET a 1; SET b 2; EXEC", "SET a 1; SET b 2"},
-		{"translation", "HSETEX h KEEPTTL FIELDS 1 f 1.5", "HSET h f 1.5"},
 		{"unused database", "SELECT 9999; FLUSHDB; PUBLISH c m; SELECT 1; DEL a", "PUBLISH c m; SELECT 1; DEL a"},
 	} {
 		in := encodeCommands(tc.in)
@@ -73,21 +72,6 @@ func TestInvalidStreamIsFatal(t *testing.T) {
 	for _, in := range []string{"SET a 1\r\n", "*1\r\n:1\r\n", encodeCommands("SELECT 9999; SET a 1")} {
 		if text, _, err := readBatches(strings.NewReader(in)); text != "" || !isFatal(err) {
 			t.Errorf("%q: got %q and error %v, want only a fatal error", in, text, err)
-		}
-	}
-}
-
-func TestTranslate(t *testing.T) {
-	for in, want := range map[string]string{
-		"hsetex h fields 2 a 1 b 2":     "HSET h a 1 b 2",
-		"HSETEX h KEEPTTL FIELDS 1 a 1": "HSET h a 1",
-		"HSETEX h PXAT 5 FIELDS 1 a 1":  "", // HSET would lose the expiry
-		"HSETEX h FIELDS 2 a 1":         "",
-		"HSETEX h":                      "",
-		"HSET h FIELDS 1 a 1":           "",
-	} {
-		if got := bytes.Join(translate(bytes.Fields([]byte(in))), []byte(" ")); string(got) != want {
-			t.Errorf("%s: got %q, want %q", in, got, want)
 		}
 	}
 }

@@ -66,13 +66,14 @@ func (j *job) beginCheck() error {
 // checker is a check in progress.
 type checker struct {
 	*attempt
-	local       *checkConn
-	sources     []*checkConn // in the order of the links
-	relativeTTL bool         // the source is older than Redis 7.0 and reports only relative TTLs
-	db          int
-	differing   map[string]bool // differing keys in db
-	slots       map[uint16]bool // slots with differing keys
-	result      Check
+	local         *checkConn
+	sources       []*checkConn // in the order of the links
+	relativeTTL   bool         // the source is older than Redis 7.0 and reports only relative TTLs
+	noFieldExpiry bool         // the source is older than Redis 7.4 or Valkey 9
+	db            int
+	differing     map[string]bool // differing keys in db
+	slots         map[uint16]bool // slots with differing keys
+	result        Check
 }
 
 func (c *checker) run() error {
@@ -108,12 +109,14 @@ func (c *checker) connect(ctx context.Context) error {
 	}
 	for _, cc := range append([]*checkConn{c.local}, c.sources...) {
 		// Servers before Redis 7.2 reject NO-TOUCH, in which case the check counts as an access to each key.
-		// PEXPIRETIME is sent only to find out whether the server has that command.
-		replies, err := cc.do(request{"CLIENT", "NO-TOUCH", "ON"}, request{"PEXPIRETIME", ""})
+		// The other two commands are sent only to find out whether the server has them.
+		replies, err := cc.do(request{"CLIENT", "NO-TOUCH", "ON"}, request{"PEXPIRETIME", ""},
+			request{"HPEXPIRETIME", "", "FIELDS", "1", ""})
 		if err != nil {
 			return err
 		}
 		c.relativeTTL = c.relativeTTL || isUnknownCommand(replies[1])
+		c.noFieldExpiry = c.noFieldExpiry || isUnknownCommand(replies[2])
 	}
 	return nil
 }
@@ -219,7 +222,7 @@ func (c *checker) compare(source int, queue []probe, deep bool) error {
 			if difference != "" {
 				err = c.report(p, difference)
 			} else if deep {
-				queue = append(queue, p.next(sourceReply[i])...)
+				queue = append(queue, p.next(sourceReply[i], !c.noFieldExpiry)...)
 			}
 			if err != nil {
 				return err

@@ -25,11 +25,12 @@ const (
 
 // The ways in which a key can differ.
 const (
-	diffMissing   = "is missing from the cluster"
-	diffExtra     = "exists only in the cluster"
-	diffValue     = "has a different value"
-	diffExpiry    = "has a different expiry"
-	diffLibraries = "the function libraries differ"
+	diffMissing     = "is missing from the cluster"
+	diffExtra       = "exists only in the cluster"
+	diffValue       = "has a different value"
+	diffExpiry      = "has a different expiry"
+	diffFieldExpiry = "has a field with a different expiry"
+	diffLibraries   = "the function libraries differ"
 )
 
 // probeKind identifies what a probe reads.
@@ -41,6 +42,7 @@ const (
 	probeList
 	probeSet
 	probeHash
+	probeFieldExpiry // the expiries of the fields in one page of a hash
 	probeSortedSet
 	probeStream // the counters and the consumer groups
 	probeEntries
@@ -57,9 +59,10 @@ var probeKinds = map[string]probeKind{
 
 // probe is one bounded read of a key. The source and the cluster must return the same result for it.
 type probe struct {
-	kind  probeKind
-	key   string
-	group string // the consumer group, for probePending
+	kind   probeKind
+	key    string
+	group  string   // the consumer group, for probePending
+	fields []string // for probeFieldExpiry
 	// cursor is the start of the page in a hash, set or stream. lastID is the stream's last ID as of its first probe.
 	cursor, lastID string
 	// offset is the start of the page in a string, list or sorted set. length is the value's length as of its first
@@ -88,6 +91,8 @@ func (p probe) sourceRequests(relativeTTL bool) []request {
 		return []request{{"SCARD", k}, {"SSCAN", k, cmp.Or(p.cursor, "0"), "COUNT", count}}
 	case probeHash:
 		return []request{{"HLEN", k}, {"HSCAN", k, cmp.Or(p.cursor, "0"), "COUNT", count}}
+	case probeFieldExpiry:
+		return []request{append(request{"HPEXPIRETIME", k, "FIELDS", strconv.Itoa(len(p.fields))}, p.fields...)}
 	case probeStream:
 		return []request{{"XINFO", "STREAM", k}, {"XINFO", "GROUPS", k}}
 	case probeEntries:
@@ -131,6 +136,10 @@ func (p probe) difference(sourceReply, localReply []client.Value, relativeTTL bo
 		if sourceReply[0].Kind != localReply[0].Kind {
 			return diffValue
 		}
+	case p.kind == probeFieldExpiry:
+		if !sameFieldExpiries(sourceReply[0].Elems, localReply[0].Elems, now) {
+			return diffFieldExpiry
+		}
 	case !p.samePage(sourceReply, localReply):
 		return diffValue
 	}
@@ -160,6 +169,16 @@ func keyDifference(sourceReply, localReply []client.Value, relativeTTL bool, now
 		return diffExpiry
 	}
 	return ""
+}
+
+// sameFieldExpiries compares two replies to HPEXPIRETIME. The source hides an expired field, which the cluster keeps
+// until the source deletes it.
+func sameFieldExpiries(source, local []client.Value, now int64) bool {
+	const noField = -2
+	return slices.EqualFunc(source, local, func(a, b client.Value) bool {
+		expiry := replyInt(b)
+		return replyInt(a) == expiry || replyInt(a) == noField && expiry >= 0 && expiry <= now
+	})
 }
 
 func (p probe) samePage(sourceReply, localReply []client.Value) bool {
@@ -202,8 +221,12 @@ func (p probe) hasAll(page, found []client.Value) bool {
 	return 2*len(found) == len(page)
 }
 
-// next returns the follow-up probes, given the source's replies.
-func (p probe) next(sourceReply []client.Value) []probe {
+// next returns the follow-up probes, given the source's replies. fieldExpiry is set if the source's hash fields can
+// expire.
+func (p probe) next(sourceReply []client.Value, fieldExpiry bool) (probes []probe) {
+	if p.kind == probeHash && fieldExpiry {
+		probes = p.fieldExpiryProbes(replyElem(sourceReply[1], 1).Elems)
+	}
 	hasNext := false
 	switch p.kind {
 	case probeKey:
@@ -226,9 +249,21 @@ func (p probe) next(sourceReply []client.Value) []probe {
 		}
 	}
 	if !hasNext {
+		return probes
+	}
+	return append(probes, p)
+}
+
+// fieldExpiryProbes returns the probes for the expiries of the fields in a page of HSCAN.
+func (p probe) fieldExpiryProbes(page []client.Value) []probe {
+	if len(page) == 0 {
 		return nil
 	}
-	return []probe{p}
+	expiries := probe{kind: probeFieldExpiry, key: p.key}
+	for i := 0; i < len(page); i += 2 {
+		expiries.fields = append(expiries.fields, string(page[i].Text))
+	}
+	return []probe{expiries}
 }
 
 func (p probe) streamProbes(sourceReply []client.Value) []probe {

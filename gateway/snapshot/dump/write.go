@@ -26,6 +26,8 @@ type Writer struct {
 	keys    int
 	// AfterChunk, if not nil, is called after each chunk is written.
 	AfterChunk func()
+	// MinVersion is the lowest RDB version that the file may have.
+	MinVersion int
 }
 
 // NewWriter starts an RDB file with the auxiliary fields that Redis writes, including the given Redis version. See
@@ -104,5 +106,8 @@ func (w *Writer) flush() error {
 	return err
 }
 
+// Version returns the RDB version that the keys so far and MinVersion require.
+func (w *Writer) Version() int { return max(w.encoder.Version(), w.MinVersion) }
+
 // Close writes the end of the RDB file.
-func (w *Writer) Close() error { return w.file.Close(w.encoder.Version()) }
+func (w *Writer) Close() error { return w.file.Close(w.Version()) }

@@ -118,6 +118,9 @@ func emitRestore(c *call, options ...[]byte) {
 	for hasMore := rest != nil; hasMore; {
 		value, hasMore = e.More(value, rest, math.MaxInt32)
 	}
+	if e.Version() > rdb.Version {
+		c.RequireVersion(e.Version())
+	}
 	args := append([][]byte{formatInt(c.ks.Expiry(r)), rdb.AppendFooter(value)}, options...)
 	if c.ks.Expiry(r) != 0 && !slices.ContainsFunc(options, isKeyword("ABSTTL")) {
 		args = append(args, []byte("ABSTTL"))

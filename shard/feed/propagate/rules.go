@@ -7,6 +7,7 @@ import (
 	"github.com/troupedb/troupe/shard/data/num"
 	"github.com/troupedb/troupe/shard/feed"
 	"github.com/troupedb/troupe/shard/reply"
+	"github.com/troupedb/troupe/shard/types/hash"
 	"github.com/troupedb/troupe/shard/types/set"
 	"github.com/troupedb/troupe/shard/types/stream"
 	"github.com/troupedb/troupe/shard/types/zset"
@@ -25,7 +26,14 @@ var rules = map[string]rule{
 	"expireat":     {emit: emitExpiry},
 	"pexpireat":    {emit: emitExpiry},
 	"incrbyfloat":  {emit: func(c *call) { c.emit("SET", bulkStrings(c.reply)[0], []byte("KEEPTTL")) }},
-	"hincrbyfloat": {emit: func(c *call) { c.emit("HSET", c.args[2], bulkStrings(c.reply)[0]) }},
+	"hincrbyfloat": {emit: emitFields},
+	"hexpire":      {emit: emitFields},
+	"hpexpire":     {emit: emitFields},
+	"hexpireat":    {emit: emitFields},
+	"hpexpireat":   {emit: emitFields},
+	"hgetdel":      {emit: emitFields},
+	"hgetex":       {emit: emitFields},
+	"hsetex":       {emit: emitFields},
 	"spop":         {emit: func(c *call) { c.emit("SREM", bulkStrings(c.reply)...) }},
 	"xadd":         {emit: func(c *call) { c.emit("XADD", streamOf(c).ExactAddArgs(c.args[2:])...) }},
 	"xtrim":        {emit: func(c *call) { c.emit("XTRIM", streamOf(c).ExactTrimArgs()...) }},
@@ -100,6 +108,14 @@ func emitExpiry(c *call) {
 	default:
 		c.emit("PEXPIREAT", append([][]byte{formatInt(c.ks.Expiry(r))}, c.args[3:]...)...)
 	}
+}
+
+func emitFields(c *call) {
+	h := hash.At(c.ks, &c.key, c.record())
+	if h.Exists() && c.ks.HasExpiringFields(c.record()) {
+		c.RequireVersion(hash.FieldExpiryVersion)
+	}
+	h.Propagate(c.name, c.args, c.emit)
 }
 
 // pop returns the emit function for a pop step. The step's arguments are a key, the end to pop from and an optional

@@ -85,7 +85,9 @@ var malformedValues = map[string]string{
 		"\xff\x00",
 	"unknown type":             "\x63\x01",
 	"a module":                 "\x07\x81\x00\x00\x00\x00\x00\x00\x00\x00",
-	"hash whose fields expire": "\x16\x01\x05\x01a\x01b",
+	"negative field expiry":    "\x17\x10\x10\x00\x00\x00\x03\x00\x81a\x02\x81b\x02\xdf\xff\x02\xff",
+	"overflowing field expiry": "\x18\xff\xff\xff\xff\xff\xff\xff\x7f\x01\x05\x01a\x01b",
+	"duplicate expiring field": "\x16\x02\x05\x01a\x01b\x00\x01a\x01b",
 	"field without its expiry": "\x17\x0d\x0d\x00\x00\x00\x02\x00\x81a\x02\x81b\x02\xff",
 }
 
@@ -99,8 +101,7 @@ func TestMalformedPayloads(t *testing.T) {
 			t.Errorf("%s: not rejected cleanly: %v", name, err)
 		}
 		t.Logf("%s: %v", name, err)
-		if unsupported := strings.HasPrefix(name, "a module") ||
-			strings.HasSuffix(name, "expire"); unsupported != errors.Is(err, rdb.ErrUnsupported) {
+		if unsupported := strings.HasPrefix(name, "a module"); unsupported != errors.Is(err, rdb.ErrUnsupported) {
 			t.Errorf("%s: wrong kind of error: %v", name, err)
 		}
 	}

@@ -68,8 +68,9 @@ func stepLoad(c *engine.Ctx, makers *keyspace.Makers) {
 	if len(c.Args) < 5 {
 		return
 	}
-	if ttl, _ := num.ParseInt(c.Args[3]); ttl > 0 {
-		c.KS.SetExpiry(&c.Key, c.KS.Peek(&c.Key), c.KS.Now()+ttl)
+	// The key may be a hash whose fields have all expired. It is left for the next lookup.
+	if ttl, _ := num.ParseInt(c.Args[3]); ttl > 0 && c.KS.PeekIncludingExpired(&c.Key) != 0 {
+		c.KS.SetExpiry(&c.Key, c.KS.PeekIncludingExpired(&c.Key), c.KS.Now()+ttl)
 	}
 	access, _ := num.ParseInt(c.Args[4])
 	clock := keyspace.IdleClock(c.KS.Now(), max(access, 0))
@@ -79,7 +80,7 @@ func stepLoad(c *engine.Ctx, makers *keyspace.Makers) {
 		}
 		clock = keyspace.FrequencyClock(c.KS.Now(), uint8(access))
 	}
-	if r := c.KS.Peek(&c.Key); r != 0 {
+	if r := c.KS.PeekIncludingExpired(&c.Key); r != 0 {
 		c.KS.Arena.SetClock(r, clock)
 	}
 	notifyStored(c, c.Key, "restore")

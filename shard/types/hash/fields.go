@@ -21,7 +21,7 @@ func fieldsOf(c *engine.Ctx) {
 	if r != 0 && c.KS.Kind(r) != keyspace.Hash {
 		r = 0
 	}
-	h := At(c.KS, &c.Key, r)
+	h := openToRead(c, r)
 	for _, field := range c.Args[2:] {
 		writeField(c, &h, field)
 	}

@@ -15,12 +15,17 @@ type Hash struct {
 	ref  data.Ref       // the key's record, or 0 if the key does not exist
 	pack listpack.Pack  // small encoding: alternating fields and values, stored in the record
 	dict *keyspace.Dict // large encoding
+	// hidden is the number of fields in dict that have expired and that the view leaves out.
+	hidden int
+	// triples means that pack has an expiry after each value.
+	triples bool
 }
 
 // Value is a field name or a value. It is either bytes or an integer from a listpack.
 type Value = listpack.Value
 
 // At returns the hash stored in record r. If r is 0, it returns an empty hash, and the first write creates the key.
+// The view includes fields that have expired.
 func At(ks *keyspace.Keyspace, key *keyspace.Key, r data.Ref) Hash {
 	h := Hash{ks: ks, key: key, ref: r}
 	if r == 0 {
@@ -29,7 +34,7 @@ func At(ks *keyspace.Keyspace, key *keyspace.Key, r data.Ref) Hash {
 	if o := ks.Object(r); o != nil {
 		h.dict = o.(*keyspace.Dict)
 	} else {
-		h.pack = ks.Arena.Val(r)
+		h.pack, h.triples = keyspace.HashPack(ks.Arena.Val(r))
 	}
 	return h
 }
@@ -41,18 +46,31 @@ func (h *Hash) Exists() bool { return h.ref != 0 }
 func (h *Hash) Len() int {
 	switch {
 	case h.dict != nil:
-		return h.dict.Len()
+		return h.dict.Len() - h.hidden
 	case h.pack == nil:
 		return 0
+	case h.triples:
+		return h.pack.Len() / keyspace.TripleWidth
 	}
 	return h.pack.Len() / 2
+}
+
+// width returns the number of listpack elements per field.
+func (h *Hash) width() int {
+	if h.triples {
+		return keyspace.TripleWidth
+	}
+	return 2
 }
 
 // Get returns a field's value. The result aliases the hash and is valid until the next modification.
 func (h *Hash) Get(field []byte) (v Value, ok bool) {
 	if h.dict != nil {
-		v.Str, ok = h.dict.Get(field)
-		return v, ok
+		r := h.findRecord(field)
+		if r == 0 {
+			return v, false
+		}
+		return Value{Str: h.ks.Arena.Val(r)}, true
 	}
 	off := h.find(field)
 	if off == listpack.None {
@@ -66,7 +84,15 @@ func (h *Hash) find(field []byte) int {
 	if h.pack == nil {
 		return listpack.None
 	}
-	return h.pack.Find(h.pack.First(), field, 1)
+	return h.pack.Find(h.pack.First(), field, h.width()-1)
+}
+
+// findRecord returns the record of a field in the table, or 0.
+func (h *Hash) findRecord(field []byte) data.Ref {
+	if r := h.dict.Find(field); r != 0 && !h.hides(r) {
+		return r
+	}
+	return 0
 }
 
 // Has reports whether the hash contains field.
@@ -78,7 +104,7 @@ func (h *Hash) Has(field []byte) bool {
 // Each calls f with every field and value until f returns false. f must not modify the hash.
 func (h *Hash) Each(f func(field, value Value) bool) {
 	if h.dict != nil {
-		h.dict.Each(func(field, value []byte) bool { return f(Value{Str: field}, Value{Str: value}) })
+		h.dict.Table().Each(func(r data.Ref) bool { return h.hides(r) || f(h.record(r)) })
 		return
 	}
 	if h.pack == nil {
@@ -90,18 +116,29 @@ func (h *Hash) Each(f func(field, value Value) bool) {
 		if !f(p.Get(off), p.Get(valueOff)) {
 			return
 		}
-		off = p.Next(valueOff)
+		if off = p.Next(valueOff); h.triples {
+			off = p.Next(off)
+		}
 	}
 }
 
-// Set stores the given field and value pairs and returns the number of new fields. A hash that exceeds the limits in
-// cfg is converted to a table.
+// Set stores the given field and value pairs, removes their expiries, and returns the number of new fields. A hash that
+// exceeds the limits in cfg is converted to a table.
 func (h *Hash) Set(cfg *engine.Config, pairs ...[]byte) (created int64) {
+	return h.setAll(cfg, pairs, false)
+}
+
+// Update is like Set, but an existing field keeps its expiry.
+func (h *Hash) Update(cfg *engine.Config, pairs ...[]byte) (created int64) {
+	return h.setAll(cfg, pairs, true)
+}
+
+func (h *Hash) setAll(cfg *engine.Config, pairs [][]byte, keepExpiry bool) (created int64) {
 	if h.dict == nil {
 		h.edit()
 	}
 	for i := 0; i < len(pairs); i += 2 {
-		if h.set(cfg, pairs[i], pairs[i+1]) {
+		if h.set(cfg, pairs[i], pairs[i+1], keepExpiry) {
 			created++
 		}
 	}
@@ -111,15 +148,22 @@ func (h *Hash) Set(cfg *engine.Config, pairs ...[]byte) (created int64) {
 	return created
 }
 
-func (h *Hash) set(cfg *engine.Config, field, value []byte) (created bool) {
+func (h *Hash) set(cfg *engine.Config, field, value []byte, keepExpiry bool) (created bool) {
 	if h.dict == nil && (len(field) > cfg.HashMaxValue || len(value) > cfg.HashMaxValue ||
 		!h.pack.Fits(len(field)+len(value)+pairOverhead)) {
 		h.convertToDict()
 	}
-	if h.dict != nil {
+	switch {
+	case h.dict != nil && keepExpiry && h.ks.HasExpiringFields(h.ref):
+		expiry, _ := h.Expiry(field)
+		return h.dict.SetWithExpiry(field, value, expiry)
+	case h.dict != nil:
 		return h.dict.Set(field, value)
+	case h.triples:
+		created = h.setTriple(field, value, keepExpiry)
+	default:
+		created = h.setPacked(field, value)
 	}
-	created = h.setPacked(field, value)
 	if h.Len() > cfg.HashMaxEntries {
 		h.convertToDict()
 	}
@@ -144,7 +188,7 @@ func (h *Hash) Delete(fields ...[]byte) (deleted int64) {
 		if deleted == 0 {
 			h.edit()
 		}
-		h.pack = h.pack.Delete(off, 2)
+		h.pack = h.pack.Delete(off, h.width())
 		deleted++
 	}
 	if deleted > 0 {

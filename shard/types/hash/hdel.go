@@ -27,16 +27,13 @@ var hdelSpec = command.Spec{
 }
 
 func hdel(c *engine.Ctx) {
-	h, ok := find(c)
+	h, ok := findToWrite(c, c.Args[2:], 1)
 	if !ok {
 		return
 	}
 	deleted := h.Delete(c.Args[2:]...)
 	if deleted > 0 {
-		c.Changed(engine.NotifyHash, "hdel")
-		if h.Len() == 0 {
-			c.DeleteEmpty()
-		}
+		h.notifyDeleted(c)
 	}
 	c.Out.Int(deleted)
 }

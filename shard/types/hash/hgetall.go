@@ -99,8 +99,9 @@ func writeFields(c *engine.Ctx, withFields, withValues bool) {
 // more fields follow.
 func (h *Hash) eachInChunk(chunk *engine.Slice, f func(field, value Value) bool) {
 	next, done := h.dict.Table().Scan(h.ks.Arena, h.ks.Hasher(), chunk.From, chunk.MaxElements, func(r data.Ref) {
-		name, val := h.dict.Record(r)
-		f(Value{Str: name}, Value{Str: val})
+		if !h.hides(r) {
+			f(h.record(r))
+		}
 	})
 	if !done {
 		chunk.Next = next

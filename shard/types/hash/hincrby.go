@@ -33,7 +33,7 @@ func hincrby(c *engine.Ctx) {
 	if !ok {
 		return
 	}
-	h, ok := find(c)
+	h, ok := findToWrite(c, c.Args[2:3], 1)
 	if !ok {
 		return
 	}
@@ -48,7 +48,7 @@ func hincrby(c *engine.Ctx) {
 		return
 	}
 	var digits [num.MaxIntLen]byte
-	h.Set(c.Cfg, c.Args[2], num.AppendInt(digits[:0], sum))
+	h.Update(c.Cfg, c.Args[2], num.AppendInt(digits[:0], sum))
 	c.Changed(engine.NotifyHash, "hincrby")
 	c.Out.Int(sum)
 }

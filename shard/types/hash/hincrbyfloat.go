@@ -41,7 +41,7 @@ func hincrbyfloat(c *engine.Ctx) {
 		c.Out.Error(errFloatNotFinite)
 		return
 	}
-	h, ok := find(c)
+	h, ok := findToWrite(c, c.Args[2:3], 1)
 	if !ok {
 		return
 	}
@@ -56,7 +56,7 @@ func hincrbyfloat(c *engine.Ctx) {
 		c.Out.Error(reply.ErrNaNOrInfinity)
 		return
 	}
-	h.Set(c.Cfg, c.Args[2], sum)
+	h.Update(c.Cfg, c.Args[2], sum)
 	c.Changed(engine.NotifyHash, "hincrbyfloat")
 	c.Out.Bulk(sum)
 }

@@ -45,7 +45,7 @@ func hrandfield(c *engine.Ctx) {
 		c.Out.Null()
 		return
 	}
-	field, _ := h.random(c.Rand.Intn, c.Rand.Uint64)
+	field, _ := h.random(c.Rand.Intn, c.Rand.Uint64, h.visibleRecords())
 	write(c, field)
 }
 
@@ -105,13 +105,29 @@ func (w *fieldWriter) pair(field, value Value) {
 	}
 }
 
+// visibleRecords returns the records of the table that the view does not hide, or nil if it hides none.
+func (h *Hash) visibleRecords() (visible []data.Ref) {
+	if h.hidden > 0 {
+		h.dict.Table().Each(func(r data.Ref) bool {
+			if !h.hides(r) {
+				visible = append(visible, r)
+			}
+			return true
+		})
+	}
+	return visible
+}
+
 // random returns a random field and its value. For a table, the choice is only approximately uniform. intn and next are
-// the Intn and Uint64 methods of the engine's random number generator.
-func (h *Hash) random(intn func(int) int, next func() uint64) (field, value Value) {
+// the Intn and Uint64 methods of the engine's random number generator, and visible is the result of visibleRecords.
+func (h *Hash) random(intn func(int) int, next func() uint64, visible []data.Ref) (field, value Value) {
+	if visible != nil {
+		return h.record(visible[intn(len(visible))])
+	}
 	if h.dict != nil {
 		return h.record(h.dict.Table().Random(next))
 	}
-	off := h.pack.Seek(2 * intn(h.Len()))
+	off := h.pack.Seek(h.width() * intn(h.Len()))
 	return h.pack.Get(off), h.pack.Get(h.pack.Next(off))
 }
 
@@ -121,19 +137,19 @@ func (h *Hash) writeWithRepeats(w *fieldWriter, n int64) {
 	if !ok {
 		return
 	}
-	intn, next := w.c.Rand.Intn, w.c.Rand.Uint64
+	intn, next, visible := w.c.Rand.Intn, w.c.Rand.Uint64, h.visibleRecords()
 	if w.c.Slice.IsFirst() {
 		w.header(int(n))
 	}
 	for draws.Next() {
-		w.pair(h.random(intn, next))
+		w.pair(h.random(intn, next, visible))
 	}
 }
 
 // writeDistinct writes n distinct random fields. n must be less than the size of the hash.
 func (h *Hash) writeDistinct(w *fieldWriter, n int) {
 	w.header(n)
-	if h.dict != nil && sample.PreferDraws(n, h.Len()) {
+	if h.dict != nil && h.hidden == 0 && sample.PreferDraws(n, h.Len()) {
 		next := w.c.Rand.Uint64
 		drawn := make(map[data.Ref]bool, n) // never iterated, so the result stays deterministic
 		for len(drawn) < n {

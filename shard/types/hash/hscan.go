@@ -1,6 +1,8 @@
 package hash
 
 import (
+	"slices"
+
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/data/num"
 	"github.com/troupedb/troupe/shard/engine"
@@ -26,6 +28,7 @@ var hscanSpec = command.Spec{
 		{Name: "cursor", Type: command.ArgInteger},
 		{Name: "pattern", Type: command.ArgPattern, Token: "MATCH", Optional: true},
 		{Name: "count", Type: command.ArgInteger, Token: "COUNT", Optional: true},
+		{Name: "novalues", Type: command.ArgPureToken, Token: "NOVALUES", Optional: true},
 	},
 }
 
@@ -52,10 +55,18 @@ func hscan(c *engine.Ctx) {
 		return
 	}
 	next, found := opts.ScanTable(c, h.dict.Table(), cursor)
-	scan.WriteHeader(c, next, 2*len(found))
+	if h.hidden > 0 {
+		found = slices.DeleteFunc(found, h.hides)
+	}
+	if opts.NamesOnly {
+		scan.WriteHeader(c, next, len(found))
+	} else {
+		scan.WriteHeader(c, next, 2*len(found))
+	}
 	for _, r := range found {
-		c.Out.Bulk(c.KS.Arena.Key(r))
-		c.Out.Bulk(c.KS.Arena.Val(r))
+		if c.Out.Bulk(c.KS.Arena.Key(r)); !opts.NamesOnly {
+			c.Out.Bulk(c.KS.Arena.Val(r))
+		}
 	}
 }
 
@@ -64,7 +75,11 @@ func (h *Hash) scanPack(c *engine.Ctx, opts *scan.Options) {
 	var found []Value
 	var scratch [num.MaxIntLen]byte
 	h.Each(func(field, value Value) bool {
-		if opts.Matches(text(field, &scratch)) {
+		switch {
+		case !opts.Matches(text(field, &scratch)):
+		case opts.NamesOnly:
+			found = append(found, field)
+		default:
 			found = append(found, field, value)
 		}
 		return true

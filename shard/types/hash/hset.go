@@ -72,7 +72,7 @@ func setFields(c *engine.Ctx) (created int64, ok bool) {
 		c.Out.Error(reply.WrongArity(c.Name))
 		return 0, false
 	}
-	h, ok := find(c)
+	h, ok := findToWrite(c, c.Args[2:], 2)
 	if !ok {
 		return 0, false
 	}

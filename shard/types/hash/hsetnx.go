@@ -25,7 +25,7 @@ var hsetnxSpec = command.Spec{
 }
 
 func hsetnx(c *engine.Ctx) {
-	h, ok := find(c)
+	h, ok := findToWrite(c, c.Args[2:3], 1)
 	if !ok {
 		return
 	}

@@ -1,8 +1,13 @@
 package hash
 
 import (
+	"encoding/binary"
+
+	"github.com/troupedb/troupe/shard/data"
 	"github.com/troupedb/troupe/shard/data/listpack"
+	"github.com/troupedb/troupe/shard/data/num"
 	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/storage/rdb/codec"
 )
 
@@ -21,23 +26,72 @@ const (
 	rdbValkeyExpiringTable = 22
 )
 
+// FieldExpiryVersion is the first RDB version in which fields can expire, that of Redis 7.4.
+const FieldExpiryVersion = 12
+
 var rdbCodec = codec.Codec{
 	Formats: []codec.Format{
 		{Type: rdbTable, Version: 1, Read: codec.Collection[packer](readTable)},
 		{Type: rdbZipmap, Version: 2, Read: codec.Collection[packer](readSequence(codec.Zipmap))},
 		{Type: rdbZiplist, Version: 4, Read: codec.Collection[packer](readSequence(codec.Ziplist))},
 		{Type: rdbListpack, Version: 10, Read: codec.Collection[packer](readSequence(codec.Listpack))},
-		{Type: rdbOldExpiringTable, Version: 12, Read: codec.Collection[packer](readExpiringTable)},
-		{Type: rdbOldExpiringListpack, Version: 12, Read: codec.Collection[packer](readExpiringListpack)},
-		{Type: rdbExpiringTable, Version: 12, Read: codec.Collection[packer](afterEarliest(readExpiringTable))},
-		{Type: rdbExpiringListpack, Version: 12, Read: codec.Collection[packer](afterEarliest(readExpiringListpack))},
-		{Type: rdbValkeyExpiringTable, Version: 80, Read: codec.Collection[packer](readValkeyExpiringTable)},
+		{Type: rdbOldExpiringTable, Version: 12, Read: codec.Collection[triplePacker](readOldExpiringTable)},
+		{Type: rdbOldExpiringListpack, Version: 12, Read: codec.Collection[triplePacker](readTriples)},
+		{Type: rdbExpiringTable, Version: 12, Read: codec.Collection[triplePacker](readExpiringTable)},
+		{Type: rdbExpiringListpack, Version: 12, Read: codec.Collection[triplePacker](readExpiringListpack)},
+		{Type: rdbValkeyExpiringTable, Version: 80, Read: codec.Collection[triplePacker](readValkeyTable)},
 	},
-	TypeOf: codec.PackedOr(rdbListpack, rdbTable),
-	Write:  codec.WritePackedOrLen,
-	WriteMore: codec.WriteElements(func(e *codec.Encoder, dst, field, value []byte) []byte {
-		return e.Text(e.Text(dst, field), value)
-	}),
+	TypeOf:    rdbTypeOf,
+	Write:     writeRDB,
+	WriteMore: writeTable,
+}
+
+// rdbTypeOf chooses a type with expiries only if a field has one, so that old servers can read all other hashes.
+func rdbTypeOf(ks *keyspace.Keyspace, r data.Ref) byte {
+	switch packed, expires := ks.IsPacked(r), ks.HasExpiringFields(r); {
+	case packed && expires:
+		return rdbExpiringListpack
+	case packed:
+		return rdbListpack
+	case expires:
+		return rdbExpiringTable
+	}
+	return rdbTable
+}
+
+func writeRDB(e *codec.Encoder, dst []byte, ks *keyspace.Keyspace, r data.Ref) (out []byte, more bool) {
+	h, expires := At(ks, nil, r), ks.HasExpiringFields(r)
+	if expires {
+		dst = binary.LittleEndian.AppendUint64(dst, uint64(ks.FirstFieldExpiry(r)))
+	}
+	switch {
+	case h.dict != nil:
+		return codec.AppendLength(dst, uint64(h.Len())), true
+	case h.triples && !expires:
+		return e.Text(dst, h.pairs()), false
+	}
+	return e.Text(dst, h.pack), false
+}
+
+// pairs returns a listpack of the fields and values.
+func (h *Hash) pairs() listpack.Pack {
+	var f, v [num.MaxIntLen]byte
+	p := listpack.Init(make([]byte, 0, len(h.pack)))
+	h.Each(func(field, value Value) bool {
+		p = p.Append(text(field, &f)).Append(text(value, &v))
+		return true
+	})
+	return p
+}
+
+func writeTable(e *codec.Encoder, dst []byte, c *codec.Cursor, end int) (out []byte, more bool) {
+	arena, earliest := c.KS.Arena, c.Object.(*keyspace.Dict).FirstExpiry()
+	return e.Records(dst, c, end, func(dst []byte, r data.Ref) []byte {
+		if earliest != 0 {
+			dst = codec.AppendLength(dst, relativeExpiry(arena.Expiry(r), earliest))
+		}
+		return e.Text(e.Text(dst, arena.Key(r)), arena.Val(r))
+	})
 }
 
 func readTable(d *codec.Decoder) {
@@ -55,45 +109,6 @@ func readSequence(form byte) func(*codec.Decoder) {
 			}
 		})
 	}
-}
-
-// rejectExpiry fails the read if a field has an expiry, because field expiry is not supported. The type alone is no
-// reason to fail, because Redis keeps it after the last expiry is removed.
-func rejectExpiry(d *codec.Decoder, expires bool) {
-	if expires {
-		d.Fail("a hash whose fields expire, which %w", codec.ErrUnsupported)
-	}
-}
-
-// afterEarliest returns a function that skips the hash's earliest expiry, which may be out of date, and calls read.
-func afterEarliest(read func(*codec.Decoder)) func(*codec.Decoder) {
-	return func(d *codec.Decoder) {
-		d.Uint64()
-		read(d)
-	}
-}
-
-func readExpiringTable(d *codec.Decoder) {
-	for n := d.Length(); n > 0 && d.Err() == nil; n-- {
-		rejectExpiry(d, d.Length() != 0)
-		d.Add(d.ElementName(), d.Text())
-	}
-}
-
-func readValkeyExpiringTable(d *codec.Decoder) {
-	for n := d.Length(); n > 0 && d.Err() == nil; n-- {
-		d.Add(d.ElementName(), d.Text())
-		rejectExpiry(d, int64(d.Uint64()) != -1)
-	}
-}
-
-func readExpiringListpack(d *codec.Decoder) {
-	d.Tuples(codec.Listpack, d.Text(), func(field []byte, s *codec.Sequence) {
-		value, _ := s.Require()
-		d.Add(field, value)
-		expiry, ok := s.Require()
-		rejectExpiry(d, ok && string(expiry) != "0")
-	})
 }
 
 // packer implements codec.Packer.

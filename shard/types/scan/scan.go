@@ -13,10 +13,14 @@ import (
 // defaultCount is the number of elements that a call examines if COUNT is not given.
 const defaultCount = 10
 
+// ErrNoValues is the error for the option NOVALUES in any command other than HSCAN.
+const ErrNoValues reply.Error = "ERR NOVALUES option can only be used in HSCAN"
+
 // Options holds the options that follow the cursor.
 type Options struct {
-	Count   int64
-	pattern []byte // nil matches everything
+	Count     int64
+	NamesOnly bool   // leave out the values
+	pattern   []byte // nil matches everything
 }
 
 // ParseCursor parses b as Redis does with C's strtoul: an optional sign followed by digits, up to the first NUL byte.
@@ -50,6 +54,12 @@ func Parse(c *engine.Ctx, i int) (o Options, ok bool) {
 	o.Count = defaultCount
 	for ; i < len(c.Args); i += 2 {
 		switch {
+		case c.ArgIs(i, "NOVALUES"):
+			if o.NamesOnly = c.Name == "hscan"; !o.NamesOnly {
+				c.Out.Error(ErrNoValues)
+				return o, false
+			}
+			i-- // The option has no argument.
 		case i+1 == len(c.Args):
 			c.Out.Error(reply.ErrSyntax)
 			return o, false

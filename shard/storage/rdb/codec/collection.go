@@ -1,6 +1,7 @@
 package codec
 
 import (
+	"encoding/binary"
 	"errors"
 	"slices"
 
@@ -30,6 +31,8 @@ type Packer interface {
 type collection struct {
 	packers   [keyspace.MaxKinds]Packer // kept for reuse
 	large     bool
+	expiring  bool     // every value ends with an expiry; see AddExpiring
+	value     []byte   // buffer for such a value
 	n         int      // number of elements
 	names     []uint64 // hashes of the element names
 	nextCheck int      // len(names) at which to check for duplicates next
@@ -64,7 +67,7 @@ func (d *Decoder) Add(name, val []byte) {
 	if !d.Charge(size, stored) {
 		return
 	}
-	if d.n++; d.kind != keyspace.List && (d.Strict || !d.large) {
+	if d.n++; d.kind != keyspace.List && d.checksDuplicates() {
 		if d.names = append(d.names, xxh3.Hash(name)); len(d.names) >= d.nextCheck && d.hasDuplicate() {
 			d.Fail("%w", errDuplicate)
 			return
@@ -82,6 +85,34 @@ func (d *Decoder) Add(name, val []byte) {
 	d.Put(name, val)
 }
 
+// expiryBytes is the size of the expiry at the end of a value; see AddExpiring.
+const expiryBytes = 8
+
+// AddExpiring is like Add for a hash whose fields can expire, and must then be used for all of its fields. expiry is in
+// Unix milliseconds, or 0 for none. The Packer receives it at the end of the value; see CutExpiry.
+func (d *Decoder) AddExpiring(name, value []byte, expiry int64) {
+	if d.expiring = true; expiry < 0 {
+		d.Fail("invalid expiry of a hash field")
+	}
+	d.value = AppendExpiry(append(d.value[:0], value...), expiry)
+	d.Add(name, d.value)
+}
+
+// AppendExpiry appends an expiry to a value, as AddExpiring does for a Packer.
+func AppendExpiry(value []byte, expiry int64) []byte {
+	return binary.LittleEndian.AppendUint64(value, uint64(expiry))
+}
+
+// CutExpiry reverses AppendExpiry.
+func CutExpiry(val []byte) (value []byte, expiry int64) {
+	end := len(val) - expiryBytes
+	return val[:end], int64(binary.LittleEndian.Uint64(val[end:]))
+}
+
+// checksDuplicates reports whether the Decoder looks for duplicates itself. Otherwise keyspace.Import detects them by
+// counting the elements, which is impossible if fields may expire between two batches.
+func (d *Decoder) checksDuplicates() bool { return d.Strict || !d.large || d.expiring }
+
 // hasDuplicate reports whether any element occurs twice. It is also called periodically while a collection is read, so
 // that input with endlessly repeated elements is rejected before it uses much memory.
 func (c *collection) hasDuplicate() bool {
@@ -98,11 +129,11 @@ func (c *collection) hasDuplicate() bool {
 // finish ends a collection, which must not be empty.
 func (d *Decoder) finish() {
 	switch {
-	case (d.Strict || !d.large) && d.hasDuplicate():
+	case d.checksDuplicates() && d.hasDuplicate():
 		d.Fail("%w", errDuplicate)
 	case !d.large:
 		d.Ops = d.AppendPacked(d.Ops, d.kind, d.packers[d.kind].Pack())
-	case d.kind != keyspace.List:
+	case d.kind != keyspace.List && !d.expiring:
 		d.Ops = keyspace.AppendCount(d.Ops, d.n)
 	}
 }

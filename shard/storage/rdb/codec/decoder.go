@@ -48,8 +48,11 @@ func NewPayloadDecoder(payload []byte, limit int64, atomic bool) *Decoder {
 // Value reads a value of the given kind in format f. typeName is used in errors. empty reports whether the value is a
 // collection with no elements, for which there are no operations.
 func (d *Decoder) Value(kind keyspace.Kind, typeName string, f *Format) (empty bool) {
-	d.kind, d.typeName, d.empty = kind, typeName, false
+	d.kind, d.typeName, d.empty, d.expiring = kind, typeName, false, false
 	f.Read(d)
+	if cap(d.value) > MaxRetainedBuffer {
+		d.value = nil
+	}
 	return d.empty
 }
 
@@ -62,9 +65,13 @@ func (d *Decoder) Reopen(ops []byte) { d.Ops = d.AppendMore(ops, d.kind, d.Confi
 // Put adds an element to the value that Open has started. name and val are the arguments of keyspace.NamedObject.Put.
 // The element of a list is name. Put does not charge the budget.
 func (d *Decoder) Put(name, val []byte) {
-	if d.kind == keyspace.List {
+	switch {
+	case d.kind == keyspace.List:
 		d.Ops = keyspace.AppendItem(d.Ops, name)
-	} else {
+	case d.expiring:
+		val, expiry := CutExpiry(val)
+		d.Ops = keyspace.AppendField(d.Ops, name, val, expiry)
+	default:
 		d.Ops = keyspace.AppendElement(d.Ops, name, val)
 	}
 	if len(d.Ops) >= BatchBytes {

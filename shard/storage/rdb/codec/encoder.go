@@ -58,15 +58,24 @@ func WriteElements(
 	element func(e *Encoder, dst, name, val []byte) []byte,
 ) func(*Encoder, []byte, *Cursor, int) ([]byte, bool) {
 	return func(e *Encoder, dst []byte, c *Cursor, end int) ([]byte, bool) {
-		table, arena, done := c.Object.(keyspace.TableObject).Table(), c.KS.Arena, false
-		for !done && len(dst) < end {
-			e.refs = e.refs[:0]
-			c.Pos, done = table.Scan(arena, c.KS.Hasher(), c.Pos, scanBatch,
-				func(r data.Ref) { e.refs = append(e.refs, r) })
-			for _, r := range e.refs {
-				dst = element(e, dst, arena.Key(r), arena.Val(r))
-			}
-		}
-		return dst, !done
+		return e.Records(dst, c, end, func(dst []byte, r data.Ref) []byte {
+			return element(e, dst, c.KS.Arena.Key(r), c.KS.Arena.Val(r))
+		})
 	}
+}
+
+// Records is like the result of WriteElements, but passes each element to write as a record.
+func (e *Encoder) Records(
+	dst []byte, c *Cursor, end int, write func(dst []byte, r data.Ref) []byte,
+) (out []byte, more bool) {
+	table, done := c.Object.(keyspace.TableObject).Table(), false
+	for !done && len(dst) < end {
+		e.refs = e.refs[:0]
+		c.Pos, done = table.Scan(c.KS.Arena, c.KS.Hasher(), c.Pos, scanBatch,
+			func(r data.Ref) { e.refs = append(e.refs, r) })
+		for _, r := range e.refs {
+			dst = write(dst, r)
+		}
+	}
+	return dst, !done
 }

@@ -1,0 +1,143 @@
+package hash
+
+import (
+	"slices"
+
+	"github.com/troupedb/troupe/shard/data"
+	"github.com/troupedb/troupe/shard/data/listpack"
+	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/keyspace"
+)
+
+// A command first removes the expired fields of its hash. The view hides any that remain, which happens in two cases:
+//
+//   - A large hash loses at most maxLazyFields per command, so that many fields with the same expiry stall no client.
+//   - A read removes nothing during CLIENT PAUSE, or in a saga, which may share its lock.
+//
+// A write also removes the expired fields that it names, so it never changes a hidden field.
+
+// maxLazyFields is the number of expired fields that one command removes from a large hash, besides those it names.
+const maxLazyFields = 64
+
+// openToRead returns the hash in record r, which may be 0, for a command that only reads.
+func openToRead(c *engine.Ctx, r data.Ref) Hash {
+	if r == 0 || !c.KS.HasExpiringFields(r) {
+		return At(c.KS, &c.Key, r)
+	}
+	if !c.KS.HideExpired && !c.KS.Journaling() {
+		r, _ = c.KS.ExpireFields(&c.Key, r, maxLazyFields)
+	}
+	h := At(c.KS, &c.Key, r)
+	h.hideExpired()
+	return h
+}
+
+// openToWrite returns the hash in record r, which may be 0, for a command that may change the given fields. They are
+// every step-th element of args, starting with the first.
+func openToWrite(c *engine.Ctx, r data.Ref, args [][]byte, step int) Hash {
+	if r == 0 || !c.KS.HasExpiringFields(r) {
+		return At(c.KS, &c.Key, r)
+	}
+	r, removed := c.KS.ExpireFields(&c.Key, r, maxLazyFields)
+	h := At(c.KS, &c.Key, r)
+	if h.dict != nil && removed == maxLazyFields {
+		for i := 0; i < len(args); i += step {
+			c.KS.ExpireField(&c.Key, h.dict, args[i])
+		}
+		h.hideExpired()
+	}
+	return h
+}
+
+// hideExpired makes the view leave out the fields that have expired. The view of a small hash becomes read-only.
+func (h *Hash) hideExpired() {
+	if h.dict != nil {
+		h.hidden = h.dict.ExpiredLen(h.ks.FieldCutoff())
+	} else if n := keyspace.ExpiredTriples(h.pack, h.ks.FieldCutoff()); n > 0 {
+		h.pack = slices.Clone(h.pack).Delete(listpack.Start, n*keyspace.TripleWidth)
+	}
+}
+
+// hides reports whether the view leaves out the field in record r of the table.
+func (h *Hash) hides(r data.Ref) bool {
+	return h.hidden > 0 && h.ks.Expiry(r) != 0 && h.ks.Expiry(r) <= h.ks.FieldCutoff()
+}
+
+// Expiry returns a field's expiry in Unix milliseconds, or 0 if it has none.
+func (h *Hash) Expiry(field []byte) (expiry int64, exists bool) {
+	if h.dict != nil {
+		r := h.findRecord(field)
+		if r == 0 {
+			return 0, false
+		}
+		return h.ks.Expiry(r), true
+	}
+	off := h.find(field)
+	if off == listpack.None || !h.triples {
+		return 0, off != listpack.None
+	}
+	return keyspace.TripleExpiry(h.pack, off), true
+}
+
+// SetExpiry sets the expiry of an existing field in Unix milliseconds, or removes it if expiry is 0.
+func (h *Hash) SetExpiry(field []byte, expiry int64) {
+	if h.dict == nil {
+		if h.edit(); !h.pack.Fits(h.Len() * maxExpiryBytes) {
+			h.convertToDict()
+		}
+	}
+	if h.dict != nil {
+		h.dict.SetExpiry(h.dict.Find(field), expiry)
+		return
+	}
+	if !h.triples {
+		h.convertToTriples()
+	}
+	h.setTripleExpiry(field, expiry)
+	h.store()
+}
+
+// persist removes a field's expiry and reports whether it had one.
+func (h *Hash) persist(field []byte) bool {
+	expiry, _ := h.Expiry(field)
+	if expiry != 0 {
+		h.SetExpiry(field, 0)
+	}
+	return expiry != 0
+}
+
+// hasPassed reports whether giving a field the expiry deletes it. While the cluster follows an upstream server, that
+// server decides when fields expire.
+func hasPassed(c *engine.Ctx, expiry int64) bool {
+	return expiry == 0 || expiry <= c.Now() && !c.Cfg.NoExpiry
+}
+
+// expire gives an existing field an expiry, or deletes the field if that time has passed.
+func (h *Hash) expire(c *engine.Ctx, field []byte, expiry int64) {
+	if hasPassed(c, expiry) {
+		h.Delete(field)
+	} else {
+		h.SetExpiry(field, expiry)
+	}
+}
+
+// notifyExpire reports that expire has been called for at least one field.
+func (h *Hash) notifyExpire(c *engine.Ctx, expiry int64) {
+	if hasPassed(c, expiry) {
+		h.notifyDeleted(c)
+	} else {
+		c.Changed(engine.NotifyHash, "hexpire")
+	}
+}
+
+// notifyDeleted reports that fields have been deleted, and removes the key if it has no fields left.
+func (h *Hash) notifyDeleted(c *engine.Ctx) {
+	c.Changed(engine.NotifyHash, "hdel")
+	switch {
+	case h.Len() > 0:
+	case h.hidden > 0:
+		c.KS.Peek(&c.Key) // Only expired fields remain, so the lookup removes the key.
+	default:
+		c.DeleteEmpty()
+	}
+}

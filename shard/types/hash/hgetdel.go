@@ -1,0 +1,40 @@
+package hash
+
+import (
+	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/engine"
+)
+
+var hgetdelSpec = command.Spec{
+	Name:       "hgetdel",
+	Number:     623,
+	Group:      command.GroupHash,
+	Since:      "8.0.0",
+	Summary:    "Returns the values of hash fields and removes the fields",
+	Complexity: "O(N), where N is the number of fields given",
+	Arity:      -5,
+	Flags:      command.Write | command.Fast,
+	ACL:        command.CatHash,
+	Keys:       command.Key1(command.RW | command.Access | command.Delete),
+	Route:      command.RouteSingle,
+	Args: []command.Arg{
+		{Name: "key", Type: command.ArgKey},
+		fieldsArg,
+	},
+}
+
+func hgetdel(c *engine.Ctx) {
+	r, fields, ok := findFields(c)
+	if !ok {
+		return
+	}
+	h, deleted := openToWrite(c, r, fields, 1), int64(0)
+	c.Out.Array(len(fields))
+	for _, field := range fields {
+		writeField(c, &h, field)
+		deleted += h.Delete(field)
+	}
+	if deleted > 0 {
+		h.notifyDeleted(c)
+	}
+}
