@@ -82,16 +82,12 @@ func (h *Hash) Expiry(field []byte) (expiry int64, exists bool) {
 // SetExpiry sets the expiry of an existing field in Unix milliseconds, or removes it if expiry is 0.
 func (h *Hash) SetExpiry(field []byte, expiry int64) {
 	if h.dict == nil {
-		if h.edit(); !h.pack.Fits(h.Len() * maxExpiryBytes) {
-			h.convertToDict()
-		}
+		h.edit()
+		h.allowExpiries()
 	}
 	if h.dict != nil {
 		h.dict.SetExpiry(h.dict.Find(field), expiry)
 		return
-	}
-	if !h.triples {
-		h.convertToTriples()
 	}
 	h.setTripleExpiry(field, expiry)
 	h.store()
@@ -121,7 +117,7 @@ func (h *Hash) expire(c *engine.Ctx, field []byte, expiry int64) {
 	}
 }
 
-// notifyExpire reports that expire has been called for at least one field.
+// notifyExpire reports that at least one field has been given the expiry, or has been deleted because it has passed.
 func (h *Hash) notifyExpire(c *engine.Ctx, expiry int64) {
 	if hasPassed(c, expiry) {
 		h.notifyDeleted(c)

@@ -1,6 +1,7 @@
 package hash_test
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
 	"maps"
@@ -133,6 +134,27 @@ func TestValkeyKeyConditions(t *testing.T) {
 	h.Expect("HSETEX h NX FIELDS 1 b 1", ":0")
 	h.Expect("HSETEX h XX FNX FIELDS 1 b 1", ":1")
 	h.Expect("HSETEX h NX XX FIELDS 1 b 1", "-ERR syntax error")
+}
+
+// TestExpiryDoesNotAllocate matters for memory as well as speed, because garbage enlarges the process.
+func TestExpiryDoesNotAllocate(t *testing.T) {
+	h := newHarness(t)
+	h.Config.Notify = 0
+	var commands [][][]byte
+	for _, line := range []string{
+		"HSETEX h EX 100 FIELDS 2 a 1 b 2", "HGETEX h EX 200 FIELDS 1 a", "HTTL h FIELDS 1 a", "HGETDEL h FIELDS 2 a b",
+		"HSET h a 1 b 2", "HEXPIRE h 100 FIELDS 1 a", "HPERSIST h FIELDS 1 a", "HDEL h a b",
+	} {
+		commands = append(commands, bytes.Fields([]byte(line)))
+	}
+	h.Do("HSETEX {h}other EX 100 FIELDS 1 a 1") // This keeps the tables of the slot and the field index allocated.
+	if allocs := testing.AllocsPerRun(100, func() {
+		for _, args := range commands {
+			h.Raw(args)
+		}
+	}); allocs > 0 {
+		t.Errorf("%v allocations", allocs)
+	}
 }
 
 // modelField is a field in the model of TestExpiryModel.

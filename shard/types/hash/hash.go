@@ -125,20 +125,26 @@ func (h *Hash) Each(f func(field, value Value) bool) {
 // Set stores the given field and value pairs, removes their expiries, and returns the number of new fields. A hash that
 // exceeds the limits in cfg is converted to a table.
 func (h *Hash) Set(cfg *engine.Config, pairs ...[]byte) (created int64) {
-	return h.setAll(cfg, pairs, false)
+	return h.setAll(cfg, pairs, 0)
 }
 
 // Update is like Set, but an existing field keeps its expiry.
 func (h *Hash) Update(cfg *engine.Config, pairs ...[]byte) (created int64) {
-	return h.setAll(cfg, pairs, true)
+	return h.setAll(cfg, pairs, keepExpiry)
 }
 
-func (h *Hash) setAll(cfg *engine.Config, pairs [][]byte, keepExpiry bool) (created int64) {
+// keepExpiry stands for the expiry that a field already has, if any.
+const keepExpiry = -1
+
+// setAll implements Set. expiry is in Unix milliseconds, 0 for none, or keepExpiry.
+func (h *Hash) setAll(cfg *engine.Config, pairs [][]byte, expiry int64) (created int64) {
 	if h.dict == nil {
-		h.edit()
+		if h.edit(); expiry > 0 {
+			h.allowExpiries()
+		}
 	}
 	for i := 0; i < len(pairs); i += 2 {
-		if h.set(cfg, pairs[i], pairs[i+1], keepExpiry) {
+		if h.set(cfg, pairs[i], pairs[i+1], expiry) {
 			created++
 		}
 	}
@@ -148,19 +154,16 @@ func (h *Hash) setAll(cfg *engine.Config, pairs [][]byte, keepExpiry bool) (crea
 	return created
 }
 
-func (h *Hash) set(cfg *engine.Config, field, value []byte, keepExpiry bool) (created bool) {
+func (h *Hash) set(cfg *engine.Config, field, value []byte, expiry int64) (created bool) {
 	if h.dict == nil && (len(field) > cfg.HashMaxValue || len(value) > cfg.HashMaxValue ||
 		!h.pack.Fits(len(field)+len(value)+pairOverhead)) {
 		h.convertToDict()
 	}
 	switch {
-	case h.dict != nil && keepExpiry && h.ks.HasExpiringFields(h.ref):
-		expiry, _ := h.Expiry(field)
-		return h.dict.SetWithExpiry(field, value, expiry)
 	case h.dict != nil:
-		return h.dict.Set(field, value)
+		return h.setInDict(field, value, expiry)
 	case h.triples:
-		created = h.setTriple(field, value, keepExpiry)
+		created = h.setTriple(field, value, expiry)
 	default:
 		created = h.setPacked(field, value)
 	}
@@ -168,6 +171,16 @@ func (h *Hash) set(cfg *engine.Config, field, value []byte, keepExpiry bool) (cr
 		h.convertToDict()
 	}
 	return created
+}
+
+func (h *Hash) setInDict(field, value []byte, expiry int64) (created bool) {
+	if expiry == keepExpiry && h.ks.HasExpiringFields(h.ref) {
+		expiry, _ = h.Expiry(field)
+	}
+	if expiry > 0 {
+		return h.dict.SetWithExpiry(field, value, expiry)
+	}
+	return h.dict.Set(field, value)
 }
 
 // Delete removes fields and returns how many of them existed.

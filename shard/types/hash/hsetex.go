@@ -54,12 +54,18 @@ func hsetex(c *engine.Ctx) {
 		c.Out.Int(0)
 		return
 	}
-	h.setAll(c.Cfg, o.fields, o.timed || o.keepTTL)
-	c.Changed(engine.NotifyHash, "hset")
-	if o.timed {
+	switch {
+	case o.keepTTL:
+		h.Update(c.Cfg, o.fields...)
+	case o.timed && hasPassed(c, o.expiry): // As in Redis, the fields are set and then deleted.
+		h.Set(c.Cfg, o.fields...)
 		for i := 0; i < len(o.fields); i += 2 {
-			h.expire(c, o.fields[i], o.expiry)
+			h.Delete(o.fields[i])
 		}
+	default:
+		h.setAll(c.Cfg, o.fields, o.expiry)
+	}
+	if c.Changed(engine.NotifyHash, "hset"); o.timed {
 		h.notifyExpire(c, o.expiry)
 	}
 	c.Out.Int(1)

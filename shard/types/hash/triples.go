@@ -15,34 +15,46 @@ import (
 const maxExpiryBytes = 10
 
 func (h *Hash) storeTriples() {
-	var content []byte
-	h.ref, content = h.ks.StorePacked(h.key, h.ref, keyspace.MarkTriples(h.ks.GrowPacked(h.pack, 1)))
-	h.pack, _ = keyspace.HashPack(content)
-	h.ks.IndexFields(h.key, h.ref)
+	content := keyspace.MarkTriples(h.ks.GrowPacked(h.pack, 1))
+	if h.ref != 0 {
+		h.ref, _ = h.ks.StorePacked(h.key, h.ref, content)
+		h.ks.IndexFields(h.key, h.ref)
+	} else {
+		h.ref = h.ks.PutPacked(h.key, 0, keyspace.Hash, content, 0)
+	}
+	h.pack, _ = keyspace.HashPack(h.ks.Arena.Val(h.ref))
 }
 
-// convertToTriples converts the listpack from pairs to triples.
-func (h *Hash) convertToTriples() {
-	p := listpack.Init(make([]byte, 0, len(h.pack)+h.Len()*maxExpiryBytes+1))
+// allowExpiries converts the listpack that is being edited from pairs to triples, or to a table if it would be too
+// large.
+func (h *Hash) allowExpiries() {
+	if !h.pack.Fits(h.Len() * maxExpiryBytes) {
+		h.convertToDict()
+		return
+	}
+	if h.triples {
+		return
+	}
+	var buf [initialPackBytes]byte
 	var f, v [num.MaxIntLen]byte
-	h.Each(func(field, value Value) bool {
-		p = p.Append(text(field, &f)).Append(text(value, &v)).AppendInt(0)
-		return true
-	})
-	h.pack, h.triples = p, true
+	p := listpack.Init(buf[:0])
+	for pairs, off := h.pack, h.pack.First(); off != listpack.None; off = pairs.Next(pairs.Next(off)) {
+		p = p.Append(text(pairs.Get(off), &f)).Append(text(pairs.Get(pairs.Next(off)), &v)).AppendInt(0)
+	}
+	h.pack, h.triples = append(h.ks.GrowPacked(h.pack[:0], len(p)), p...), true
 }
 
-// setTriple sets the value of a field and reports whether the field is new.
-func (h *Hash) setTriple(field, value []byte, keepExpiry bool) (created bool) {
+// setTriple sets the value and the expiry of a field, and reports whether the field is new.
+func (h *Hash) setTriple(field, value []byte, expiry int64) (created bool) {
 	off := h.find(field)
 	if off != listpack.None {
-		if keepExpiry || keyspace.TripleExpiry(h.pack, off) == 0 {
+		if expiry == keepExpiry || expiry == 0 && keyspace.TripleExpiry(h.pack, off) == 0 {
 			h.replaceValue(off, listpack.Str(value))
 			return false
 		}
 		h.pack = h.pack.Delete(off, keyspace.TripleWidth)
 	}
-	h.insertTriple(field, value, 0)
+	h.insertTriple(field, value, max(expiry, 0))
 	return off == listpack.None
 }
 
