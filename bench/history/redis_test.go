@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/troupedb/troupe/bench/redistest"
+	"github.com/troupedb/troupe/bench/conformance/target"
 )
 
 // A faultyConn counts its writes, and applies a fault to some of them.
@@ -56,7 +56,7 @@ func runOnRedis(t *testing.T, addr string, requests int64, fault func(net.Conn, 
 
 func TestRedisHasNoAnomalies(t *testing.T) {
 	t.Parallel()
-	h := runOnRedis(t, redistest.Start(t), 4000, nil)
+	h := runOnRedis(t, target.StartRedis8(t).Addr, 4000, nil)
 	start := time.Now()
 	for _, a := range h.Check(CheckOptions{}) {
 		t.Error(a)
@@ -74,7 +74,7 @@ func TestRedisHasNoAnomalies(t *testing.T) {
 
 func TestRedisHasNoAnomaliesWhenConnectionsBreak(t *testing.T) {
 	t.Parallel()
-	h := runOnRedis(t, redistest.Start(t), 4000, func(conn net.Conn, _ []byte) { _ = conn.Close() })
+	h := runOnRedis(t, target.StartRedis8(t).Addr, 4000, func(conn net.Conn, _ []byte) { _ = conn.Close() })
 	for _, a := range h.Check(CheckOptions{}) {
 		t.Error(a)
 	}
@@ -86,7 +86,7 @@ func TestRedisHasNoAnomaliesWhenConnectionsBreak(t *testing.T) {
 // TestResentRequestsAreDetected sends some requests a second time on another connection, as a proxy that retries would.
 func TestResentRequestsAreDetected(t *testing.T) {
 	t.Parallel()
-	addr := redistest.Start(t)
+	addr := target.StartRedis8(t).Addr
 	h := runOnRedis(t, addr, 4000, func(_ net.Conn, request []byte) {
 		if conn, err := net.Dial("tcp", addr); err == nil {
 			defer conn.Close()

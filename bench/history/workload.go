@@ -15,6 +15,8 @@ const (
 	ListAppend Workload = "list-append"
 	// Registers overwrites groups of strings with MSET and reads them with MGET.
 	Registers Workload = "registers"
+	// ExpiringFields is like Registers with the expiries of hash fields, while other fields of those hashes expire.
+	ExpiringFields Workload = "expiring-fields"
 	// Transfers moves money between accounts under WATCH, and audits the total.
 	Transfers Workload = "transfers"
 	// WriteSkew reads one key of a pair and writes the other, in transactions, in scripts and under WATCH.
@@ -48,6 +50,7 @@ type generator struct {
 var workloads = map[Workload]generator{
 	ListAppend:     {turn: listAppendTurn},
 	Registers:      {turn: registersTurn},
+	ExpiringFields: {turn: expiringFieldsTurn, audit: auditExpiries},
 	Transfers:      {turn: transfersTurn, audit: auditLedgers},
 	WriteSkew:      {turn: writeSkewTurn},
 	Counters:       {turn: countersTurn, setUp: loadCounterLibrary},
