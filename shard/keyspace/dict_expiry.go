@@ -24,6 +24,11 @@ func (d *Dict) ExpiredLen(cutoff int64) int {
 	return d.expiries.RankScore(float64(cutoff), true)
 }
 
+// HasExpired reports whether the element in record r has expired.
+func (d *Dict) HasExpired(r data.Ref) bool {
+	return hasPassed(d.ks.Arena.Expiry(r), d.ks.FieldCutoff())
+}
+
 // expiryAt returns the expiry with the given rank, where 0 is the earliest and -1 the latest. It returns 0 if no
 // element has an expiry.
 func (d *Dict) expiryAt(rank int) int64 {

@@ -152,7 +152,7 @@ func (ks *Keyspace) ExpireFields(k *Key, r data.Ref, limit int) (newRef data.Ref
 
 // ExpireField removes one field of the key's Dict if it has expired. The Dict must have another field.
 func (ks *Keyspace) ExpireField(k *Key, d *Dict, name []byte) {
-	if r := d.Find(name); r != 0 && hasPassed(ks.Arena.Expiry(r), ks.FieldCutoff()) {
+	if r := d.Find(name); r != 0 && d.HasExpired(r) {
 		d.Delete(name)
 		ks.reportExpiredFields(k, [][]byte{name}, 1)
 	}

@@ -44,7 +44,10 @@ func find(c *engine.Ctx) (h Hash, ok bool) {
 	if !ok {
 		return h, false
 	}
-	return openToRead(c, r), true
+	if r != 0 && c.KS.HasExpiringFields(r) {
+		return openToRead(c, r), true
+	}
+	return At(c.KS, &c.Key, r), true // The common case avoids a call.
 }
 
 // findToWrite is like find for a command that may change fields; see openToWrite.
@@ -53,7 +56,10 @@ func findToWrite(c *engine.Ctx, args [][]byte, step int) (h Hash, ok bool) {
 	if !ok {
 		return h, false
 	}
-	return openToWrite(c, r, args, step), true
+	if r != 0 && c.KS.HasExpiringFields(r) {
+		return openToWrite(c, r, args, step), true
+	}
+	return At(c.KS, &c.Key, r), true // The common case avoids a call.
 }
 
 // writeField replies with a field's value, or with null if the field does not exist.

@@ -59,15 +59,13 @@ func (h *Hash) hideExpired() {
 }
 
 // hides reports whether the view leaves out the field in record r of the table.
-func (h *Hash) hides(r data.Ref) bool {
-	return h.hidden > 0 && h.ks.Expiry(r) != 0 && h.ks.Expiry(r) <= h.ks.FieldCutoff()
-}
+func (h *Hash) hides(r data.Ref) bool { return h.hidden > 0 && h.dict.HasExpired(r) }
 
 // Expiry returns a field's expiry in Unix milliseconds, or 0 if it has none.
 func (h *Hash) Expiry(field []byte) (expiry int64, exists bool) {
 	if h.dict != nil {
-		r := h.findRecord(field)
-		if r == 0 {
+		r := h.dict.Find(field)
+		if r == 0 || h.hides(r) {
 			return 0, false
 		}
 		return h.ks.Expiry(r), true

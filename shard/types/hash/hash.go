@@ -66,8 +66,8 @@ func (h *Hash) width() int {
 // Get returns a field's value. The result aliases the hash and is valid until the next modification.
 func (h *Hash) Get(field []byte) (v Value, ok bool) {
 	if h.dict != nil {
-		r := h.findRecord(field)
-		if r == 0 {
+		r := h.dict.Find(field)
+		if r == 0 || h.hides(r) {
 			return v, false
 		}
 		return Value{Str: h.ks.Arena.Val(r)}, true
@@ -85,14 +85,6 @@ func (h *Hash) find(field []byte) int {
 		return listpack.None
 	}
 	return h.pack.Find(h.pack.First(), field, h.width()-1)
-}
-
-// findRecord returns the record of a field in the table, or 0.
-func (h *Hash) findRecord(field []byte) data.Ref {
-	if r := h.dict.Find(field); r != 0 && !h.hides(r) {
-		return r
-	}
-	return 0
 }
 
 // Has reports whether the hash contains field.
@@ -160,6 +152,8 @@ func (h *Hash) set(cfg *engine.Config, field, value []byte, expiry int64) (creat
 		h.convertToDict()
 	}
 	switch {
+	case h.dict != nil && expiry == 0:
+		return h.dict.Set(field, value)
 	case h.dict != nil:
 		return h.setInDict(field, value, expiry)
 	case h.triples:
@@ -173,14 +167,15 @@ func (h *Hash) set(cfg *engine.Config, field, value []byte, expiry int64) (creat
 	return created
 }
 
+// setInDict sets a field of the table with an expiry, which may be keepExpiry.
 func (h *Hash) setInDict(field, value []byte, expiry int64) (created bool) {
 	if expiry == keepExpiry && h.ks.HasExpiringFields(h.ref) {
 		expiry, _ = h.Expiry(field)
 	}
-	if expiry > 0 {
-		return h.dict.SetWithExpiry(field, value, expiry)
+	if expiry <= 0 {
+		return h.dict.Set(field, value)
 	}
-	return h.dict.Set(field, value)
+	return h.dict.SetWithExpiry(field, value, expiry)
 }
 
 // Delete removes fields and returns how many of them existed.
