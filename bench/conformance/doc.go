@@ -10,7 +10,8 @@
 // The oracle is changing from Redis 7.0.15, which is found on PATH, to Redis 8.8.0, which TROUPE_REDIS8_SERVER names.
 // The first line of a golden file says which of them it is recorded from. A new golden file is recorded from Redis 8.8,
 // so deleting an old one and recording it again switches it. The "valkey" group covers what only Valkey has, and is
-// recorded from Valkey 9.1, which TROUPE_VALKEY_SERVER names.
+// recorded from Valkey 9.1, which TROUPE_VALKEY_SERVER names. The "redis7" group stays with Redis 7.0.15, because it
+// covers the cases in which Troupe deliberately keeps the behavior of that release.
 //
 // A normal run compares a Troupe process with the golden files. If redis-server is installed, it also compares the
 // golden files with the live server so that they cannot go stale; set TROUPE_REQUIRE_REDIS=1 to fail if it is missing.

@@ -8,11 +8,11 @@ import (
 	"os"
 	"reflect"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/redis/go-redis/v9"
-
 	"github.com/troupedb/troupe/bench/conformance/target"
 	"github.com/troupedb/troupe/bench/slowtest"
 )
@@ -91,7 +91,7 @@ func TestLuaDifferential(t *testing.T) {
 	if troupe == "" {
 		troupe = target.Start(t, configurations[0].troupe).Addr
 	}
-	for _, addr := range []string{target.StartRedis(t).Addr, troupe} {
+	for _, addr := range []string{target.StartRedis8(t).Addr, troupe} {
 		c := redis.NewClient(&redis.Options{Addr: addr, Protocol: 2, MaxRetries: -1, ReadTimeout: 2 * time.Minute})
 		defer c.Close()
 		clients = append(clients, c)
@@ -108,12 +108,19 @@ func TestLuaDifferential(t *testing.T) {
 		}
 		want, got := runLua(t, clients[0], batch), runLua(t, clients[1], batch)
 		for i, c := range batch {
-			if !reflect.DeepEqual(want[i], got[i]) && !withinULPs(want[i], got[i], c.ulps) {
+			if !reflect.DeepEqual(want[i], got[i]) && !withinULPs(want[i], got[i], c.ulps) &&
+				!isLogOfNegative(c.code, want[i], got[i]) {
 				differences++
 				t.Errorf("%s\n Redis: %.400q\nTroupe: %.400q", c.code, fmt.Sprint(want[i]), fmt.Sprint(got[i]))
 			}
 		}
 	}
+}
+
+// isLogOfNegative reports whether two results differ only in the sign of the NaN that a logarithm has returned. That
+// sign depends on the C library that Redis was linked with.
+func isLogOfNegative(code string, want, got any) bool {
+	return strings.Contains(code, "math.log") && fmt.Sprint(want) == strings.ReplaceAll(fmt.Sprint(got), "-nan", "nan")
 }
 
 // newLuaGenerator returns a generator for the seed that -lua.seed selects.

@@ -111,7 +111,7 @@ func TestRDBFilesInteroperate(t *testing.T) {
 	slowtest.Skip(t)
 	troupeDir, redisDir := t.TempDir(), t.TempDir()
 	debug := []string{"--enable-debug-command", "yes", "--save", "3600 1"}
-	redis := dialServer(t, target.StartRedis(t, append(debug, "--dir", redisDir)...))
+	redis := dialServer(t, target.StartRedis8(t, append(debug, "--dir", redisDir)...))
 	redis.populate()
 	redis.do("SAVE")
 	want := redis.contents()
@@ -131,7 +131,7 @@ func TestRDBFilesInteroperate(t *testing.T) {
 			t.Fatal(err)
 		}
 		expectSameKeys(t, "Redis loading Troupe's file",
-			dialServer(t, target.StartRedis(t, append(debug, "--dir", copied)...)).contents(), want)
+			dialServer(t, target.StartRedis8(t, append(debug, "--dir", copied)...)).contents(), want)
 		node.do("FLUSHALL")
 		node.populate()
 	}

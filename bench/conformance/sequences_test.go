@@ -16,7 +16,7 @@ func TestRandomSequences(t *testing.T) {
 	if *rewrite {
 		t.Skip("skipped with -rewrite")
 	}
-	redis := target.StartRedis(t, configurations[0].redisArgs...)
+	redis := target.StartRedis8(t, configurations[0].redisArgs...)
 	troupe := os.Getenv(targetEnv)
 	if troupe == "" {
 		troupe = target.Start(t, configurations[0].troupe).Addr

@@ -30,7 +30,8 @@ var allowedImporters = map[string][]string{
 	"github.com/tidwall/redcon":               {"shard/reply"},
 	"github.com/yuin/gopher-lua":              {"coordinator/script"},
 	"github.com/zeebo/xxh3": {
-		"shard/keyspace", "shard/locks", "shard/storage/rdb/codec", "coordinator/programs",
+		"shard/keyspace", "shard/locks", "shard/storage/rdb/codec", "shard/types/str", "shard/types/stream",
+		"coordinator/programs",
 	},
 	"go.etcd.io/raft/v3": {"coordinator/consensus"},
 	"golang.org/x/sys": {

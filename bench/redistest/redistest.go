@@ -59,7 +59,25 @@ func Program(t testing.TB, name string) string {
 // the server's loopback address once the server has loaded its data. It may skip the test; see Require.
 func Start(t testing.TB, args ...string) (addr string) {
 	t.Helper()
-	path := Program(t, "redis-server")
+	return start(t, Program(t, "redis-server"), args)
+}
+
+// Redis8Env names the environment variable that holds the path of redis-server 8.8.
+const Redis8Env = "TROUPE_REDIS8_SERVER"
+
+// Start8 is like Start for Redis 8.8.
+func Start8(t testing.TB, args ...string) (addr string) {
+	t.Helper()
+	path, missing := os.Getenv(Redis8Env), ""
+	if path == "" {
+		missing = Redis8Env + " is not set"
+	}
+	Require(t, missing)
+	return start(t, path, args)
+}
+
+func start(t testing.TB, path string, args []string) (addr string) {
+	t.Helper()
 	ports, err := freeport.Find(1)
 	if err != nil {
 		t.Fatal(err)

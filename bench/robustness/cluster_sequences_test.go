@@ -11,7 +11,7 @@ import (
 // commands sent to varying nodes. See package sequences.
 func TestClusterRandomSequences(t *testing.T) {
 	t.Parallel()
-	redis := target.StartRedis(t, "--enable-debug-command", "yes")
+	redis := target.StartRedis8(t, "--enable-debug-command", "yes")
 	var addrs []string
 	for _, n := range startCluster(t, 3, "--enable-debug-command", "yes").nodes {
 		addrs = append(addrs, n.addr())

@@ -2,6 +2,7 @@ package robustness
 
 import (
 	"context"
+	"crypto/sha256"
 	"fmt"
 	"io"
 	"maps"
@@ -88,7 +89,7 @@ func contents(t *testing.T, addrs ...string) map[string]string {
 			keys, _ := c.Do(waitTimeout, "KEYS", "*")
 			for _, key := range keys.Elems {
 				k := string(key.Text)
-				info := do(t, c, "DEBUG", "DIGEST-VALUE", k) + do(t, c, "PEXPIRETIME", k)
+				info := digestOf(t, c, k) + do(t, c, "PEXPIRETIME", k)
 				groups, _ := c.Do(waitTimeout, "XINFO", "GROUPS", k)
 				for _, g := range groups.Elems { // omit entries-read and lag, which Redis does not replicate
 					info += g.Elems[7].Format() + do(t, c, "XPENDING", k, string(g.Elems[1].Text))
@@ -121,6 +122,22 @@ func awaitEqual(t *testing.T, desc, replica string, masters ...string) {
 				desc, fmt.Sprint(want), fmt.Sprint(got))
 		}
 	}
+}
+
+// digestOf returns a digest of a key's value. It parses the scores of a sorted set, because DEBUG DIGEST-VALUE hashes
+// their text, which is different in Redis 7.0.
+func digestOf(t *testing.T, c *client.Conn, key string) string {
+	t.Helper()
+	sortedSet, err := c.Do(waitTimeout, "ZRANGE", key, "0", "-1", "WITHSCORES")
+	if err != nil || sortedSet.Kind == client.Error {
+		return do(t, c, "DEBUG", "DIGEST-VALUE", key)
+	}
+	sum := sha256.New()
+	for pair := range slices.Chunk(sortedSet.Elems, 2) {
+		score, _ := strconv.ParseFloat(string(pair[1].Text), 64)
+		fmt.Fprintf(sum, "%q %v ", pair[0].Text, score+0)
+	}
+	return fmt.Sprintf("%x", sum.Sum(nil))
 }
 
 const library = "#!lua name=lib\nredis.register_function('one', function() return 1 end)"

@@ -195,7 +195,7 @@ func TestImportExplainsNewerCommands(t *testing.T) {
 	source := target.StartRedis8(t, immediateSync...).Addr
 	file := filepath.Join(t.TempDir(), "appendonly.aof")
 	for line, named := range map[string]string{
-		"XDELEX x DELREF IDS 1 1-1": `"XDELEX"`, "BITOP DIFF d a b": `"BITOP DIFF"`,
+		"VADD v VALUES 1 1 e": `"VADD"`,
 	} {
 		var args [][]byte
 		for _, word := range strings.Fields(line) {
@@ -210,7 +210,7 @@ func TestImportExplainsNewerCommands(t *testing.T) {
 		troupeImport(t, node, 0, "replicates every change", "redis://"+source, "--yes")
 		runLines(t, source, line)
 		eventuallySlow(t, "the import to fail", func() bool { return importStatus(t, node).Phase == upstream.Failed })
-		live := troupeImport(t, node, 1, "only the commands and options of Redis 7.0", "status")
+		live := troupeImport(t, node, 1, "only the commands and options that Troupe supports", "status")
 		if !strings.Contains(fromFile, named) || !strings.Contains(live, named) {
 			t.Errorf("the errors do not mention %s:\n%s\n%s", named, fromFile, live)
 		}

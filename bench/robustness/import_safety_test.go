@@ -117,9 +117,6 @@ func TestImportNamesUnsupportedData(t *testing.T) {
 	for name, cases := range map[string][][2]string{
 		"Redis8.8": {
 			{"ARSET k 0 a", "an array"}, {"VADD k VALUES 1 1 e", "a value of the module vectorset"},
-			{"XADD k IDMP p i * a 1", "a stream with idempotent producers"},
-			{"XADD k 1 a 1|XGROUP CREATE k g 0|XREADGROUP GROUP g c STREAMS k >|XNACK k g FAIL IDS 1 1",
-				"a stream with entries released by XNACK"},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

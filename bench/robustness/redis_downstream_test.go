@@ -7,12 +7,14 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/troupedb/troupe/bench/conformance/sequences"
+	"github.com/troupedb/troupe/bench/conformance/target"
 )
 
 // TestRedisReplicationRandomSequences runs random commands with replication in both directions: a redis-server follows
@@ -24,7 +26,11 @@ func TestRedisReplicationRandomSequences(t *testing.T) {
 	for _, n := range startCluster(t, 3, withDebug...).nodes {
 		addrs = append(addrs, n.addr())
 	}
-	source, downstream, importing := startRedis(t).Addr, startRedis(t).Addr, startNode(t, withDebug...).Addr
+	args := slices.Concat(withDebug, immediateSync, []string{"--propagation-error-behavior", "panic"})
+	source, downstream := target.StartRedis8(t, args...).Addr, target.StartRedis8(t, args...).Addr
+	importing := startNode(t, withDebug...).Addr
+	// A snapshot with a released entry has the newest RDB version. Otherwise XNACK would cause another full sync.
+	runLines(t, addrs[0], "XADD x 1 f v|XGROUP CREATE x g 0|XNACK x g FAIL IDS 1 1 FORCE")
 	replicate(t, downstream, addrs[0])
 	replicate(t, importing, source)
 	id := infoField(t, downstream, "master_replid")
@@ -153,6 +159,36 @@ func TestPropagationMatchesRedis(t *testing.T) {
 	}
 	if want, got := streamOf(startRedis(t).Addr), streamOf(startNode(t).Addr); got != want {
 		t.Errorf("redis-server propagated:%s\nTroupe propagated:%s", want, got)
+	}
+}
+
+// TestIdempotentIDsAreReplicated checks that idempotent IDs pass from a Redis server through a node, which imports them,
+// to a downstream server, both in snapshots and as commands.
+func TestIdempotentIDsAreReplicated(t *testing.T) {
+	t.Parallel()
+	args := slices.Concat(withDebug, immediateSync, []string{"--propagation-error-behavior", "panic"})
+	source, downstream := target.StartRedis8(t, args...).Addr, target.StartRedis8(t, args...).Addr
+	node := startNode(t, withDebug...).Addr
+	add := func(addr, iid string) string {
+		return string(mustDoAt(t, addr, "XADD", "s", "MAXLEN", "2", "IDMP", "p", iid, "*", "f", "v").Text)
+	}
+	runLines(t, source, "XADD s 1 f v|XCFGSET s IDMP-DURATION 5000")
+	entries := map[string]string{"before": add(source, "before")}
+	replicate(t, node, source)
+	entries["during"] = add(source, "during")
+	add(source, "before")
+	awaitEqual(t, "import", node, source)
+	mustDoAt(t, node, "REPLICAOF", "NO", "ONE")
+	replicate(t, downstream, node)
+	entries["after"] = add(node, "after")
+	awaitEqual(t, "downstream", downstream, node)
+	mustDoAt(t, downstream, "REPLICAOF", "NO", "ONE")
+	for iid, want := range entries {
+		for _, addr := range []string{node, downstream} {
+			if got := add(addr, iid); got != want {
+				t.Errorf("a repetition of %q at %s returned entry %s, want %s", iid, addr, got, want)
+			}
+		}
 	}
 }
 

@@ -146,8 +146,8 @@ func TestBlockedConsumersOnAllNodes(t *testing.T) {
 		t.Fatal(err)
 	}
 	for range consumers {
-		if reason, want :=
-			<-ended, "NOGROUP the consumer group this client was blocked on no longer exists"; reason != want {
+		want := "NOGROUP No such key '" + streams[3] + "' or consumer group 'group' in XREADGROUP with GROUP option"
+		if reason := <-ended; reason != want {
 			t.Errorf("got %s, want %s", reason, want)
 		}
 	}

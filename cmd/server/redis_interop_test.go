@@ -59,7 +59,7 @@ func randomValues(r *rand.Rand) (all [][]any) {
 // startWithRedis starts a three-node cluster and a redis-server, and returns a client for each.
 func startWithRedis(t *testing.T) (troupeClient, redisClient *redis.Client) {
 	t.Helper()
-	real := target.StartRedis(t, "--enable-debug-command", "yes")
+	real := target.StartRedis8(t, "--enable-debug-command", "yes")
 	_, clients := startStaticCluster(t, 3, 16, false)
 	redisClient = redis.NewClient(&redis.Options{
 		Addr: real.Addr, Protocol: 2, MaxRetries: -1, ReadTimeout: clusterTimeout,
@@ -103,7 +103,8 @@ func TestDumpPayloadsAreCompatible(t *testing.T) {
 			if err != nil || digests[0] != digests[1] || digests[0] != digests[2] {
 				t.Errorf("seed %d, %s: the values differ: %v, %v", seed, key, digests, err)
 			}
-			want := redisClient.ObjectEncoding(ctx, key).Val()
+			restore(redisClient, key, redisClient, "own") // A value with duplicates in its command may become compact.
+			want := redisClient.ObjectEncoding(ctx, "own").Val()
 			if a, b := redisClient.ObjectEncoding(ctx, "ours").Val(),
 				troupeClient.ObjectEncoding(ctx, "theirs").Val(); a != want ||
 				b != want {

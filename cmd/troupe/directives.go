@@ -34,11 +34,8 @@ var foreignDirectives = []struct {
 	{reason: "it was removed before Redis 7.0", names: []string{
 		"list-max-ziplist-entries", "list-max-ziplist-value", "lua-replicate-commands", "gopher-enabled",
 	}},
-	{reason: "sets of strings are always stored in hash tables", names: []string{
-		"set-max-listpack-entries", "set-max-listpack-value",
-	}},
 	{reason: "Troupe does not support this Redis 8 feature", names: []string{
-		"array-slice-size", "array-sparse-kmax", "array-sparse-kmin", "stream-idmp-duration", "stream-idmp-maxsize",
+		"array-slice-size", "array-sparse-kmax", "array-sparse-kmin",
 		"vset-force-single-threaded-execution", "lua-enable-deprecated-api",
 		"lazyexpire-nested-arbitrary-keys",
 	}},

@@ -3,6 +3,7 @@ package programs
 import (
 	"crypto/subtle"
 	"encoding/binary"
+	"math"
 	"slices"
 
 	"github.com/troupedb/troupe/coordinator/saga"
@@ -19,7 +20,7 @@ var bitopSpec = command.Spec{
 	Number:     7,
 	Group:      command.GroupBitmap,
 	Since:      "2.6.0",
-	Summary:    "Computes the bitwise AND, OR, XOR or NOT of strings and stores the result",
+	Summary:    "Combines strings bit by bit and stores the result",
 	Complexity: "O(N), where N is the length of the longest string",
 	Arity:      -4,
 	Flags:      command.Write | command.DenyOOM,
@@ -30,13 +31,116 @@ var bitopSpec = command.Spec{
 	},
 	Route: command.RouteSaga,
 	Args: []command.Arg{
-		{Name: "operation", Type: command.ArgString},
+		{Name: "operation", Type: command.ArgOneOf, Args: []command.Arg{
+			{Name: "and", Type: command.ArgPureToken, Token: "AND"},
+			{Name: "or", Type: command.ArgPureToken, Token: "OR"},
+			{Name: "xor", Type: command.ArgPureToken, Token: "XOR"},
+			{Name: "not", Type: command.ArgPureToken, Token: "NOT"},
+			{Name: "diff", Type: command.ArgPureToken, Token: "DIFF"},
+			{Name: "diff1", Type: command.ArgPureToken, Token: "DIFF1"},
+			{Name: "andor", Type: command.ArgPureToken, Token: "ANDOR"},
+			{Name: "one", Type: command.ArgPureToken, Token: "ONE"},
+		}},
 		{Name: "destkey", Type: command.ArgKey},
 		{Name: "key", Type: command.ArgKey, KeySpec: 1, Multiple: true},
 	},
 }
 
 const errBitopNot reply.Error = "ERR BITOP NOT must be called with a single source key."
+
+// bitOperation is an operation of BITOP.
+type bitOperation struct {
+	name string
+	// compute fills result, which is as long as the longest source. It may reorder sources.
+	compute func(result []byte, sources [][]byte)
+	// occurrences returns how often a source that is named n times must be read to get the same result.
+	occurrences func(n int) int
+	// contrastsFirst is set if the operation combines the first source with the union of the others.
+	contrastsFirst bool
+}
+
+var bitOperations = []bitOperation{
+	{name: "AND", compute: bitFold(foldAnd).apply, occurrences: once},
+	{name: "OR", compute: bitFold(foldOr).apply, occurrences: once},
+	// Pairs cancel out, but still count for the length.
+	{name: "XOR", compute: bitFold(foldXor).apply, occurrences: func(n int) int { return 2 - n%2 }},
+	{name: "NOT", compute: negate, occurrences: once},
+	{name: "DIFF", compute: contrast(0, math.MaxUint64), occurrences: atMostTwice, contrastsFirst: true},
+	{name: "DIFF1", compute: contrast(math.MaxUint64, 0), occurrences: atMostTwice, contrastsFirst: true},
+	{name: "ANDOR", compute: contrast(0, 0), occurrences: atMostTwice, contrastsFirst: true},
+	{name: "ONE", compute: exactlyOne, occurrences: atMostTwice},
+}
+
+func once(int) int { return 1 }
+
+func atMostTwice(n int) int { return min(n, 2) }
+
+// parseBitOperation returns the operation of a BITOP, or nil after writing the error reply.
+func parseBitOperation(t *saga.Tx) *bitOperation {
+	i := slices.IndexFunc(bitOperations, func(op bitOperation) bool { return engine.IsKeyword(t.Args[1], op.name) })
+	switch single := len(t.Args) == 4; {
+	case i < 0:
+		t.Out.Error(reply.ErrSyntax)
+	case bitOperations[i].name == "NOT" && !single:
+		t.Out.Error(errBitopNot)
+	case bitOperations[i].contrastsFirst && single:
+		t.Out.Error(reply.Error("ERR BITOP " + bitOperations[i].name + " must be called with at least two source keys."))
+	default:
+		return &bitOperations[i]
+	}
+	return nil
+}
+
+func negate(result []byte, sources [][]byte) {
+	for i, b := range sources[0] {
+		result[i] = ^b
+	}
+}
+
+// contrast returns the operation that computes the AND of the first source and the union of the others, after XORing
+// each of the two with a mask.
+func contrast(firstMask, othersMask uint64) func(result []byte, sources [][]byte) {
+	return func(result []byte, sources [][]byte) {
+		bitFold(foldOr).apply(result, sources[1:])
+		first, le := sources[0], binary.LittleEndian
+		for ; len(first) >= 8; first, result = first[8:], result[8:] {
+			le.PutUint64(result, (le.Uint64(first)^firstMask)&(le.Uint64(result)^othersMask))
+		}
+		for i, b := range first {
+			result[i] = (b ^ byte(firstMask)) & (result[i] ^ byte(othersMask))
+		}
+		if firstMask == 0 { // beyond its end, the first source is all zeros
+			clear(result[len(first):])
+		}
+	}
+}
+
+// exactlyOne sets the bits that are set in exactly one source.
+func exactlyOne(result []byte, sources [][]byte) {
+	sortLongestFirst(sources)
+	var several [foldBlock]byte // the bits of the block that are set in more than one source
+	le := binary.LittleEndian
+	for from := 0; from < len(result); from += foldBlock {
+		block := blockOf(result, from)
+		clear(block)
+		clear(several[:len(block)])
+		for _, source := range sources {
+			if len(source) <= from {
+				break
+			}
+			one, many, s := block, several[:], blockOf(source, from)
+			for ; len(s) >= 8; one, many, s = one[8:], many[8:], s[8:] {
+				repeated := le.Uint64(many) | le.Uint64(one)&le.Uint64(s)
+				le.PutUint64(many, repeated)
+				le.PutUint64(one, (le.Uint64(one)|le.Uint64(s))&^repeated)
+			}
+			for i, b := range s {
+				many[i] |= one[i] & b
+				one[i] = (one[i] | b) &^ many[i]
+			}
+		}
+	}
+}
 
 // bitFold combines one more source into result, which is as long as the longest source. A shorter source is treated as
 // if it were padded with zeros.
@@ -45,15 +149,21 @@ type bitFold func(result, source []byte)
 // foldBlock is the number of result bytes computed at a time, chosen so that they stay in the L1 cache.
 const foldBlock = 4 << 10
 
+// blockOf returns the part of b that belongs to the block at the given offset.
+func blockOf(b []byte, from int) []byte { return b[min(from, len(b)):min(from+foldBlock, len(b))] }
+
+func sortLongestFirst(sources [][]byte) {
+	slices.SortFunc(sources, func(a, b []byte) int { return len(b) - len(a) })
+}
+
 // apply folds all sources into result. It reorders sources.
 func (fold bitFold) apply(result []byte, sources [][]byte) {
-	slices.SortFunc(sources, func(a, b []byte) int { return len(b) - len(a) })
+	sortLongestFirst(sources)
 	for from := 0; from < len(result); from += foldBlock {
-		part := func(b []byte) []byte { return b[min(from, len(b)):min(from+foldBlock, len(b))] }
-		block := part(result)
-		clear(block[copy(block, part(sources[0])):])
+		block := blockOf(result, from)
+		clear(block[copy(block, blockOf(sources[0], from)):])
 		for _, s := range sources[1:] {
-			fold(block, part(s))
+			fold(block, blockOf(s, from))
 			if len(s) <= from {
 				break // the remaining sources have ended too, and folding zeros again changes nothing
 			}
@@ -62,27 +172,11 @@ func (fold bitFold) apply(result []byte, sources [][]byte) {
 }
 
 func bitop(t *saga.Tx) {
-	var fold bitFold
-	negate, occurrences := false, func(int) int { return 1 }
-	switch op := t.Args[1]; {
-	case engine.IsKeyword(op, "AND"):
-		fold = foldAnd
-	case engine.IsKeyword(op, "OR"):
-		fold = foldOr
-	case engine.IsKeyword(op, "XOR"):
-		fold = foldXor
-		occurrences = func(n int) int { return 2 - n%2 } // pairs cancel out, but still count for the length
-	case engine.IsKeyword(op, "NOT"):
-		negate = true
-	default:
-		t.Out.Error(reply.ErrSyntax)
+	op := parseBitOperation(t)
+	if op == nil {
 		return
 	}
-	if negate && len(t.Args) != 4 {
-		t.Out.Error(errBitopNot)
-		return
-	}
-	sources, longest, ok := readSources(t, reduceRepeats(t.Args[3:], occurrences))
+	sources, longest, ok := readSources(t, reduceRepeats(t.Args[3:], op.occurrences))
 	if !ok {
 		return
 	}
@@ -101,13 +195,7 @@ func bitop(t *saga.Tx) {
 		defer extent.Withdraw()
 		result = extent.Offer(extent.Bytes()[:longest])
 	}
-	// For NOT, fold is nil. It is never called, because there is only one source.
-	fold.apply(result, sources)
-	if negate {
-		for i := range result {
-			result[i] = ^result[i]
-		}
-	}
+	op.compute(result, sources)
 	t.DoAtPrepare([]saga.Step{{Cmd: t.Find("~setrawstring"), Args: [][]byte{nil, t.Args[2], result}, Key: 1}})
 	t.Out.Int(int64(longest))
 }

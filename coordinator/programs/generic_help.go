@@ -20,7 +20,7 @@ func objectHelp(t *saga.Tx) {
 		"    Return the number of references of the value associated with the specified",
 		"    <key>.",
 		"HELP",
-		"    Prints this help.",
+		"    Print this help.",
 	})
 }
 

@@ -370,7 +370,7 @@ const defaultScanCount = 10
 // scan visits the slots in order, regardless of which shard holds them. The cursor is a keyspace scan position whose
 // high bits are the slot, so it stays valid when slots move. Cursor 0 starts a scan and, in a reply, marks its end.
 func scan(t *saga.Tx) {
-	cursor, ok := parseCursor(t.Args[1])
+	cursor, ok := num.ParseUint(t.Args[1])
 	if !ok {
 		t.Out.Error(reply.ErrInvalidCursor)
 		return
@@ -413,7 +413,7 @@ func ScanRange(t *saga.Tx, from, end uint64, options [][]byte) (next uint64, key
 
 // scanStartSlot returns the slot at which a SCAN resumes.
 func scanStartSlot(args [][]byte) (start uint16, ok bool) {
-	cursor, ok := parseCursor(args[1])
+	cursor, ok := num.ParseUint(args[1])
 	return uint16(cursor >> data.ScanBits), ok && cursor < keyspace.ScanEnd
 }
 
@@ -494,3 +494,6 @@ func parseScan(t *saga.Tx, args [][]byte) (o scanOptions, ok bool) {
 	}
 	return o, true
 }
+
+// SCAN cursors must stay below 2^53, because some clients store them as doubles.
+const _ = uint64(1<<53) - uint64(slot.Count)<<data.ScanBits

@@ -213,7 +213,7 @@ func TestScanArgumentErrors(t *testing.T) {
 	for _, s := range [][2]string{
 		{"SCAN x", "-ERR invalid cursor"}, {"SCAN 1x", "-ERR invalid cursor"}, {"SCAN -", "-ERR invalid cursor"},
 		{"SCAN 18446744073709551616", "-ERR invalid cursor"}, {"SCAN 18446744073709551615", "*2 $1 0 *0"},
-		{"SCAN -1", "*2 $1 0 *0"},
+		{"SCAN -1", "-ERR invalid cursor"},
 		{"SCAN 0 COUNT 0", "-ERR syntax error"}, {"SCAN 0 COUNT x", "-ERR value is not an integer or out of range"},
 		{"SCAN 0 COUNT", "-ERR syntax error"}, {"SCAN 0 FOO 1", "-ERR syntax error"}, {"SCAN +0", "*2 $1 0 *1 $1 k"},
 	} {

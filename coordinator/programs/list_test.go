@@ -227,17 +227,17 @@ func TestTimeouts(t *testing.T) {
 		{"-1", invalid, reply.ErrTimeoutNeg},
 		{"9000000000", 9000000000000, ""},
 		{"9223372036854775", maxTimeout, ""},
-		{"9223372036854776", invalid, reply.ErrTimeoutNeg},
-		{"1e400", invalid, reply.ErrTimeoutNeg},
+		{"9223372036854776", invalid, "ERR timeout is out of range"},
+		{"1e400", invalid, "ERR timeout is out of range"},
 		{"-1e400", invalid, reply.ErrTimeoutNeg},
-		{"inf", invalid, reply.ErrTimeoutNeg},
+		{"inf", invalid, "ERR timeout is out of range"},
 		{"-inf", invalid, reply.ErrTimeoutNeg},
 		{"1e5000", invalid, reply.ErrTimeoutNum},
 		{"nan", invalid, reply.ErrTimeoutNum},
 		{"", invalid, reply.ErrTimeoutNum},
 		{" 1", invalid, reply.ErrTimeoutNum},
 		{"1x", invalid, reply.ErrTimeoutNum},
-		{strings.Repeat("9", 400), invalid, reply.ErrTimeoutNeg},
+		{strings.Repeat("9", 400), invalid, "ERR timeout is out of range"},
 	} {
 		out := &reply.Writer{}
 		ms, ok := timeoutArg(&saga.Tx{Args: [][]byte{[]byte(c.text)}, Out: out}, 0)

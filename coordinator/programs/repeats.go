@@ -34,7 +34,7 @@ func countKeys(keys [][]byte) map[string]int {
 }
 
 // distinctKeys returns the first occurrence of each key, in order. It does not modify keys.
-func distinctKeys(keys [][]byte) [][]byte { return reduceRepeats(keys, func(int) int { return 1 }) }
+func distinctKeys(keys [][]byte) [][]byte { return reduceRepeats(keys, once) }
 
 // reduceRepeats returns keys in order, with a key that occurs n times reduced to its first keep(n) occurrences.
 func reduceRepeats(keys [][]byte, keep func(n int) int) [][]byte {

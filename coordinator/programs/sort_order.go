@@ -136,22 +136,16 @@ func btoi(b bool) int {
 	return 0
 }
 
-// sortScore parses a number like C's strtod, which skips leading white space and stops at a NUL byte. The empty string
-// is 0.
+// sortScore parses the number that an element is sorted by. b is nil if the key of a BY pattern is missing.
 func sortScore(b []byte) (score float64, ok bool) {
+	if b == nil {
+		return 0, true
+	}
 	if n, isInt := num.ParseInt(b); isInt {
 		return float64(n), true
 	}
-	b = trimAtNUL(b)
-	if len(b) == 0 {
-		return 0, true
-	}
-	score, ok = num.ParseFloat(bytes.TrimLeft(b, " \t\n\v\f\r"))
-	return score, ok && (score == 0 || math.Abs(score) >= smallestNormal)
+	return num.ParseFloat(b)
 }
-
-// smallestNormal is the smallest positive number that strtod parses without reporting underflow.
-const smallestNormal = 0x1p-1022
 
 // scoreKey maps a score to an integer key that sorts in the same order.
 func scoreKey(score float64) uint64 {

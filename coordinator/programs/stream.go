@@ -56,12 +56,13 @@ var xreadgroupSpec = command.Spec{
 	},
 	Route: command.RouteSaga,
 	Args: []command.Arg{
-		{Name: "group_consumer", Type: command.ArgBlock, Token: "GROUP", Args: []command.Arg{
+		{Name: "group-block", Type: command.ArgBlock, Token: "GROUP", Args: []command.Arg{
 			{Name: "group", Type: command.ArgString},
 			{Name: "consumer", Type: command.ArgString},
 		}},
 		{Name: "count", Type: command.ArgInteger, Token: "COUNT", Optional: true},
 		{Name: "milliseconds", Type: command.ArgInteger, Token: "BLOCK", Optional: true},
+		{Name: "min-idle-time", Type: command.ArgInteger, Token: "CLAIM", Optional: true},
 		{Name: "noack", Type: command.ArgPureToken, Token: "NOACK", Optional: true},
 		{Name: "streams", Type: command.ArgBlock, Token: "STREAMS", Args: []command.Arg{
 			{Name: "key", Type: command.ArgKey, Multiple: true},
@@ -105,7 +106,7 @@ func xgroupHelp(t *saga.Tx) {
 		"SETID <key> <groupname> <id|$> [ENTRIESREAD entries_read]",
 		"    Set the current group ID and entries_read counter.",
 		"HELP",
-		"    Prints this help.",
+		"    Print this help.",
 	})
 }
 
@@ -119,6 +120,6 @@ func xinfoHelp(t *saga.Tx) {
 		"STREAM <key> [FULL [COUNT <count>]",
 		"    Show information about the stream.",
 		"HELP",
-		"    Prints this help.",
+		"    Print this help.",
 	})
 }

@@ -3,6 +3,7 @@ package programs
 import (
 	"bytes"
 	"math"
+	"slices"
 
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/data/num"
@@ -13,27 +14,36 @@ import (
 )
 
 const (
-	errUnbalanced reply.Error = "ERR Unbalanced XREAD list of streams: for each stream key an ID or '$' must be " +
-		"specified."
-	errGroupOnly     reply.Error = "ERR The GROUP option is only supported by XREADGROUP. You called XREAD instead."
-	errNoAckOnly     reply.Error = "ERR The NOACK option is only supported by XREADGROUP. You called XREAD instead."
-	errMissingGroup  reply.Error = "ERR Missing GROUP option for XREADGROUP"
-	errLastIDInGroup reply.Error = "ERR The $ ID is meaningless in the context of XREADGROUP: you want to read the " +
-		"history of " +
-		"this consumer by specifying a proper ID, or use the > ID to get new messages. The $ ID would just return an " +
-		"empty result set."
-	errNewOnly reply.Error = "ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> " +
+	errUnbalanced reply.Error = "ERR Unbalanced 'xread' list of streams: for each stream key an ID, '+', or '$' must " +
+		"be specified."
+	errUnbalancedGroup reply.Error = "ERR Unbalanced 'xreadgroup' list of streams: for each stream key an ID or '>' " +
+		"must be specified."
+	errClaimOnly    reply.Error = "ERR The CLAIM option is only supported by XREADGROUP. You called XREAD instead."
+	errMinIdleInt   reply.Error = "ERR min-idle-time is not an integer or out of range"
+	errMinIdleNeg   reply.Error = "ERR min-idle-time must be a positive integer"
+	errGroupOnly    reply.Error = "ERR The GROUP option is only supported by XREADGROUP. You called XREAD instead."
+	errNoAckOnly    reply.Error = "ERR The NOACK option is only supported by XREADGROUP. You called XREAD instead."
+	errMissingGroup reply.Error = "ERR Missing GROUP option for XREADGROUP"
+	errNewOnly      reply.Error = "ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> " +
 		"<consumer> option."
 	errTimeoutInt reply.Error = "ERR timeout is not an integer or out of range"
 )
 
+// errMeaningless returns the error for an ID of XREAD that is given to XREADGROUP.
+func errMeaningless(id []byte) reply.Error {
+	return reply.Error("ERR The " + string(id) + " ID is meaningless in the context of XREADGROUP: you want to read " +
+		"the history of this consumer by specifying a proper ID, or use the > ID to get new messages. The " +
+		string(id) + " ID would just return an empty result set.")
+}
+
 // streamRead holds the parsed arguments of XREAD or XREADGROUP.
 type streamRead struct {
-	keys, ids [][]byte // each ID is explicit, lastIDArg or stream.NewEntries
+	keys, ids [][]byte // each ID is explicit, lastIDArg, stream.LastEntry or stream.NewEntries
 	count     int64    // maximum entries per stream; 0 means all
 	blocks    bool
 	timeout   int64    // in milliseconds; 0 means no timeout
-	group     [][]byte // group name, consumer name and optionally NOACK; nil for XREAD
+	group     [][]byte // group name, consumer name and the options of the step; nil for XREAD
+	claim     [][]byte // the CLAIM option and its argument, or nil
 }
 
 // lastIDArg is the argument that stands for the ID of a stream's last entry.
@@ -80,6 +90,10 @@ func (r *streamRead) parse(t *saga.Tx, grouped bool) (ok bool) {
 				t.Out.Error(errGroupOnly)
 				return false
 			}
+		case len(rest) > 0 && engine.IsKeyword(arg, "CLAIM"):
+			r.claim = t.Args[i : i+2]
+			i++
+			ok = checkMinIdle(t, rest[0], grouped)
 		case engine.IsKeyword(arg, "NOACK"):
 			if noAck = t.Args[i : i+1]; !grouped {
 				t.Out.Error(errNoAckOnly)
@@ -101,15 +115,32 @@ func (r *streamRead) parseTimeout(t *saga.Tx, text []byte) (ok bool) {
 	r.blocks = true
 	if r.timeout, ok = num.ParseInt(text); !ok {
 		t.Out.Error(errTimeoutInt)
-	} else if r.timeout < 0 {
-		t.Out.Error(reply.ErrTimeoutNeg)
 		return false
 	}
-	r.timeout = min(r.timeout, maxTimeout)
+	r.timeout, ok = checkTimeout(t, r.timeout)
 	return ok
 }
 
+// checkMinIdle validates the argument of CLAIM. On failure it writes the error reply.
+func checkMinIdle(t *saga.Tx, text []byte, grouped bool) bool {
+	switch ms, ok := num.ParseInt(text); {
+	case !grouped:
+		t.Out.Error(errClaimOnly)
+	case !ok:
+		t.Out.Error(errMinIdleInt)
+	case ms < 0:
+		t.Out.Error(errMinIdleNeg)
+	default:
+		return true
+	}
+	return false
+}
+
 func (r *streamRead) parseKeys(t *saga.Tx, args [][]byte, grouped bool, noAck [][]byte) bool {
+	if len(args)%2 != 0 && grouped {
+		t.Out.Error(errUnbalancedGroup)
+		return false
+	}
 	if len(args)%2 != 0 {
 		t.Out.Error(errUnbalanced)
 		return false
@@ -124,7 +155,7 @@ func (r *streamRead) parseKeys(t *saga.Tx, args [][]byte, grouped bool, noAck []
 			t.Out.Error(stream.ErrLongName)
 			return false
 		}
-		r.group = append(r.group, noAck...)
+		r.group = append(append(r.group, r.claim...), noAck...)
 	}
 	return true
 }
@@ -138,9 +169,9 @@ func (r *streamRead) check(t *saga.Tx) bool {
 			return true
 		}
 	}
-	for i, resp := range r.lastIDs(t, r.keys[:n]) {
+	for _, resp := range r.lastIDs(t, r.keys[:n]) {
 		if v, _ := reply.Parse(resp); v.IsError() {
-			t.Out.Error(r.clientError(t, r.keys[i], v.Bulk))
+			t.Out.Error(reply.Error(v.Bulk))
 			return false
 		}
 	}
@@ -155,9 +186,9 @@ func (r *streamRead) check(t *saga.Tx) bool {
 func (r *streamRead) firstInvalidID() (keys int, errReply reply.Error) {
 	for i, id := range r.ids {
 		switch string(id) {
-		case lastIDArg:
+		case lastIDArg, stream.LastEntry:
 			if r.group != nil {
-				return i + 1, errLastIDInGroup
+				return i + 1, errMeaningless(id)
 			}
 		case stream.NewEntries:
 			if r.group == nil {
@@ -212,6 +243,9 @@ func (r *streamRead) tryRead(t *saga.Tx) bool {
 			count = share + 1 // read one extra entry to detect that the share is exceeded
 		}
 		steps = append(steps, saga.Step{Cmd: t.Find(name), Args: r.args(key, r.ids[i], count), Key: 1})
+		if r.claim != nil && string(r.ids[i]) != stream.NewEntries { // as in Redis, later streams ignore CLAIM too
+			r.group, r.claim = slices.Delete(r.group, 2, 4), nil
+		}
 	}
 	replies := reply.Writer{Proto: t.Out.Proto}
 	t.DoIn(&replies, steps)
@@ -230,7 +264,7 @@ func (r *streamRead) tryRead(t *saga.Tx) bool {
 			steps[i].Reply = nil
 		default:
 			v, _ := reply.Parse(resp)
-			t.Out.Error(r.clientError(t, r.keys[i], v.Bulk))
+			t.Out.Error(reply.Error(v.Bulk))
 			return true
 		}
 	}
@@ -260,7 +294,7 @@ func (r *streamRead) rereads() map[int]bool {
 	seen := map[string]bool{}
 	for i, key := range r.keys {
 		switch {
-		case string(r.ids[i]) == stream.NewEntries: // a new entry is delivered only once
+		case string(r.ids[i]) == stream.NewEntries && r.claim == nil: // a new entry is delivered only once
 		case !seen[string(key)]:
 			seen[string(key)] = true
 		case positions == nil:
@@ -298,19 +332,6 @@ func (r *streamRead) tryReadOne(t *saga.Tx, name string) bool {
 	return true
 }
 
-// clientError converts a step's error into the error for the client. If the client was blocked, its stream and group
-// existed earlier, so the error says which of them was deleted.
-func (r *streamRead) clientError(t *saga.Tx, key, text []byte) reply.Error {
-	errReply := reply.Error(text)
-	if t.Call.Resumed != nil && r.group != nil {
-		errReply = stream.ErrKeyDeleted
-		if v, _ := reply.Parse(t.DoOne(t.Find("type"), nil, key)); string(v.Bulk) == stream.Type.Name {
-			errReply = stream.ErrGroupDeleted
-		}
-	}
-	return errReply
-}
-
 // args returns the arguments of a step that reads one stream.
 func (r *streamRead) args(key, id []byte, count int64) [][]byte {
 	return append([][]byte{nil, key, id, num.AppendInt(nil, count)}, r.group...)
@@ -334,8 +355,26 @@ func (r *streamRead) block(t *saga.Tx) {
 			Probe: t.Find("~xprobe"), Args: func(key []byte) [][]byte {
 				return saved.args(key, afterID[string(key)], saved.count)
 			}},
-		Timeout: r.timeout, Args: again,
+		Timeout: r.timeout, RetryAfter: r.claimDelay(t), Args: again,
 	})
+}
+
+// claimDelay returns the number of milliseconds after which an entry may have become claimable, or 0 without CLAIM.
+func (r *streamRead) claimDelay(t *saga.Tx) int64 {
+	if r.claim == nil {
+		return 0
+	}
+	steps := make([]saga.Step, len(r.keys))
+	for i, key := range r.keys {
+		steps[i] = saga.Step{Cmd: t.Find("~xclaimdelay"), Args: r.args(key, r.ids[i], 0), Key: 1}
+	}
+	t.Do(steps)
+	delay := maxTimeout
+	for i := range steps {
+		v, _ := reply.Parse(steps[i].Reply)
+		delay = min(delay, v.Int)
+	}
+	return delay
 }
 
 // resolveLastIDs replaces each lastIDArg with the stream's current last ID. It returns the call's arguments with these

@@ -12,6 +12,7 @@ var stringCommands = []saga.Command{
 	{Spec: &lcsSpec, Run: lcs, SharesLocks: alwaysShared},
 	{Spec: &mgetSpec, Plan: &saga.Plan{Steps: mget, AppendReplies: true}},
 	{Spec: &msetSpec, Plan: &saga.Plan{Steps: mset, Reply: func(t *saga.Tx, _ []saga.Step) { t.Out.OK() }}},
+	{Spec: &msetexSpec, Run: msetex},
 	{Spec: &msetnxSpec, Run: msetnx},
 }
 
@@ -74,18 +75,30 @@ func mset(t *saga.Tx) []saga.Step {
 		t.Out.Error(reply.WrongArity(t.Cmd.FullName))
 		return nil
 	}
-	return setAll(t)
+	return setAll(t, "~set", t.Args)
 }
 
-// setAll returns the steps that set the key-value pairs in the command's arguments.
-func setAll(t *saga.Tx) []saga.Step {
-	set := t.Find("~set")
-	steps := t.Steps(len(t.Args) / 2)
+// setAll returns one step of the given name for each of the key-value pairs that follow args[0].
+func setAll(t *saga.Tx, name string, args [][]byte) []saga.Step {
+	set := t.Find(name)
+	steps := t.Steps(len(args) / 2)
 	for i := range steps {
 		s := &steps[i]
-		s.Cmd, s.Args, s.Key = set, t.Args[2*i:2*i+3], 1
+		s.Cmd, s.Args, s.Key = set, args[2*i:2*i+3], 1
 	}
 	return steps
+}
+
+// countExisting returns how many of the key-value pairs that follow args[0] name an existing key.
+func countExisting(t *saga.Tx, args [][]byte) int64 {
+	exists := t.Find("~exists")
+	steps := t.Steps(len(args) / 2)
+	for i := range steps {
+		s := &steps[i]
+		s.Cmd, s.Args, s.Key = exists, [][]byte{engine.InternalLookup, args[2*i+1]}, 1
+	}
+	t.Do(steps)
+	return saga.SumReplies(steps)
 }
 
 var msetnxSpec = command.Spec{
@@ -115,17 +128,11 @@ func msetnx(t *saga.Tx) {
 		t.Out.Error(reply.WrongArity(t.Cmd.FullName))
 		return
 	}
-	exists := t.Find("~exists")
-	steps := t.Steps(len(t.Args) / 2)
-	for i := range steps {
-		s := &steps[i]
-		s.Cmd, s.Args, s.Key = exists, [][]byte{engine.InternalLookup, t.Args[2*i+1]}, 1
-	}
-	if t.Do(steps); saga.SumReplies(steps) > 0 {
+	if countExisting(t, t.Args) > 0 {
 		t.Out.Int(0)
 		return
 	}
-	t.DoAtPrepare(setAll(t))
+	t.DoAtPrepare(setAll(t, "~set", t.Args))
 	t.Out.Int(1)
 }
 

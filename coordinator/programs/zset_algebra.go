@@ -258,10 +258,18 @@ func (in *zsetInput) appendElements(dst []zsetElement) []zsetElement {
 	return dst
 }
 
+// product multiplies a score by the input's weight. The result may be NaN.
+func (in *zsetInput) product(score float64) float64 {
+	if in.counted {
+		return in.weight
+	}
+	return score * in.weight
+}
+
 // weighted multiplies a score by the input's weight. It returns 0 instead of NaN, which is the product of 0 and an
 // infinity.
 func (in *zsetInput) weighted(score float64) float64 {
-	if score *= in.weight; math.IsNaN(score) {
+	if score = in.product(score); math.IsNaN(score) {
 		return 0
 	}
 	return score

@@ -29,9 +29,11 @@ var zinterSpec = command.Spec{
 			{Name: "sum", Type: command.ArgPureToken, Token: "SUM"},
 			{Name: "min", Type: command.ArgPureToken, Token: "MIN"},
 			{Name: "max", Type: command.ArgPureToken, Token: "MAX"},
+			{Name: "count", Type: command.ArgPureToken, Token: "COUNT", Since: "8.8.0"},
 		}},
 		{Name: "withscores", Type: command.ArgPureToken, Token: "WITHSCORES", Optional: true},
 	},
+	History: aggregateHistory,
 }
 
 var zinterstoreSpec = command.Spec{
@@ -60,8 +62,10 @@ var zinterstoreSpec = command.Spec{
 			{Name: "sum", Type: command.ArgPureToken, Token: "SUM"},
 			{Name: "min", Type: command.ArgPureToken, Token: "MIN"},
 			{Name: "max", Type: command.ArgPureToken, Token: "MAX"},
+			{Name: "count", Type: command.ArgPureToken, Token: "COUNT", Since: "8.8.0"},
 		}},
 	},
+	History: aggregateHistory,
 }
 
 var zintercardSpec = command.Spec{
@@ -100,7 +104,7 @@ func (q *zsetQuery) inter(t *saga.Tx) []zsetElement {
 	found := make([]int, len(elements))
 	q.match(t, q.inputs[1:], elements, func(in *zsetInput, at int, score float64) {
 		found[at]++
-		elements[at].score = q.aggregate(elements[at].score, score*in.weight)
+		elements[at].score = q.aggregate(elements[at].score, in.product(score))
 	})
 	kept := elements[:0]
 	for i, e := range elements {

@@ -10,7 +10,7 @@ import (
 	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/slot"
-	"github.com/troupedb/troupe/shard/types/zset"
+	"github.com/troupedb/troupe/shard/types"
 )
 
 // zsetGrammar generates random sorted set commands, most of them valid.
@@ -228,7 +228,7 @@ func unsignedZero(b []byte) string {
 // byte. It uses both protocol versions, and limits low enough that sorted sets often change encoding.
 func TestZsetAgainstRedis(t *testing.T) {
 	slowtest.Skip(t)
-	oracle := redistest.Dial(t, redistest.Start(t))
+	oracle := redistest.Dial(t, redistest.Start8(t))
 	for seed := range uint64(12) {
 		proto := 2 + int(seed%2)
 		oracle.Raw("HELLO", strconv.Itoa(proto))
@@ -280,5 +280,5 @@ func (n *zsetNode) encoding(key string) string {
 	case ks.Kind(r) == keyspace.String:
 		return "embstr"
 	}
-	return zset.Type.Encoding(ks, r)
+	return types.Of(ks.Kind(r)).Encoding(ks, r)
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/data/num"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"
@@ -29,6 +30,7 @@ type zsetQuery struct {
 
 	inputs     []zsetInput
 	aggregate  func(a, b float64) float64
+	counts     bool // AGGREGATE COUNT was given
 	withScores bool
 	limit      int64 // the LIMIT of ZINTERCARD; 0 means no limit
 }
@@ -39,6 +41,8 @@ type zsetInput struct {
 	size   int64
 	isSet  bool
 	weight float64
+	// counted is set by AGGREGATE COUNT, which treats every score as 1.
+	counted bool
 
 	entries []byte // the elements as returned by a step; nil until fetched from the shard
 
@@ -100,6 +104,9 @@ func (q *zsetQuery) parse(t *saga.Tx) (ok bool) {
 		}
 		i += used
 	}
+	for i := range q.inputs {
+		q.inputs[i].counted = q.counts
+	}
 	return true
 }
 
@@ -120,6 +127,7 @@ func (q *zsetQuery) parseOption(args [][]byte) (used int, errReply reply.Error) 
 		if q.aggregate == nil {
 			return 0, reply.ErrSyntax
 		}
+		q.counts = engine.IsKeyword(args[1], "COUNT")
 		return 2, ""
 	case !q.stores() && !q.card && engine.IsKeyword(args[0], "WITHSCORES"):
 		q.withScores = true
@@ -134,9 +142,11 @@ func (q *zsetQuery) parseOption(args [][]byte) (used int, errReply reply.Error) 
 	return 0, reply.ErrSyntax
 }
 
+var aggregateHistory = []command.Change{{Since: "8.8.0", Description: "Adds `AGGREGATE COUNT`."}}
+
 func zsetAggregate(arg []byte) func(a, b float64) float64 {
 	switch {
-	case engine.IsKeyword(arg, "SUM"):
+	case engine.IsKeyword(arg, "SUM"), engine.IsKeyword(arg, "COUNT"):
 		return zsetSum
 	case engine.IsKeyword(arg, "MIN"):
 		return zsetMin

@@ -28,9 +28,11 @@ var zunionSpec = command.Spec{
 			{Name: "sum", Type: command.ArgPureToken, Token: "SUM"},
 			{Name: "min", Type: command.ArgPureToken, Token: "MIN"},
 			{Name: "max", Type: command.ArgPureToken, Token: "MAX"},
+			{Name: "count", Type: command.ArgPureToken, Token: "COUNT", Since: "8.8.0"},
 		}},
 		{Name: "withscores", Type: command.ArgPureToken, Token: "WITHSCORES", Optional: true},
 	},
+	History: aggregateHistory,
 }
 
 var zunionstoreSpec = command.Spec{
@@ -58,8 +60,10 @@ var zunionstoreSpec = command.Spec{
 			{Name: "sum", Type: command.ArgPureToken, Token: "SUM"},
 			{Name: "min", Type: command.ArgPureToken, Token: "MIN"},
 			{Name: "max", Type: command.ArgPureToken, Token: "MAX"},
+			{Name: "count", Type: command.ArgPureToken, Token: "COUNT", Since: "8.8.0"},
 		}},
 	},
+	History: aggregateHistory,
 }
 
 func zunion(t *saga.Tx)      { zsetAlgebra(t, zsetQuery{op: zsetUnion, numkeysAt: 1}) }

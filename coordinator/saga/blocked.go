@@ -11,6 +11,8 @@ type Blocked struct {
 	Keys    [][]byte
 	DB      int
 	Timeout int64 // milliseconds from the call's start, or 0 for none
+	// RetryAfter, if not 0, is the number of milliseconds after which the command runs again even if no key is ready.
+	RetryAfter int64
 	// Positions holds the waiter's place in the queue of each key.
 	Positions []uint64
 	// Resume makes the command run again as a new saga once a key of Waiter.Kind is ready, instead of being served by

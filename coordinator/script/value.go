@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/troupedb/troupe/shard/data/num"
 	lua "github.com/yuin/gopher-lua"
 )
 
@@ -208,10 +209,13 @@ func truncate(f float64) int64 {
 	return math.MinInt64
 }
 
-// appendArg formats a number as redis.call passes it to a command, with "%.17g".
+// appendArg formats a number as redis.call passes it to a command. Unlike in a reply, zero has no sign and NaN has one.
 func appendArg(dst []byte, f float64) []byte {
-	if i := int64(f); float64(i) == f && -1e17 < f && f < 1e17 && !(i == 0 && math.Signbit(f)) {
-		return strconv.AppendInt(dst, i, 10)
+	switch {
+	case f == 0:
+		return append(dst, '0')
+	case math.IsNaN(f):
+		return appendG(dst, f, 17, false)
 	}
-	return appendG(dst, f, 17, false)
+	return num.AppendDouble(dst, f)
 }

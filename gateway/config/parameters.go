@@ -7,6 +7,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/catalog"
+	"github.com/troupedb/troupe/shard/types/stream"
 )
 
 // parameter defines one setting.
@@ -228,10 +229,18 @@ var parameters = slices.Concat([]parameter{
 	{name: "list-compress-depth", kind: anyInt, defaultValue: "0", noEffectReason: "lists are never compressed"},
 	{name: "set-max-intset-entries", kind: anyLong, defaultValue: "512",
 		doc: "The maximum number of members in a set of integers that uses the compact intset encoding."},
+	{name: "set-max-listpack-entries", kind: anyLong, defaultValue: "128",
+		doc: "The maximum number of members in a set that uses the compact listpack encoding."},
+	{name: "set-max-listpack-value", kind: anyLong, defaultValue: "64",
+		doc: "The maximum size in bytes of a member of a set that uses the compact listpack encoding."},
 	{name: "zset-max-listpack-entries", alias: "zset-max-ziplist-entries", kind: anyLong, defaultValue: "128",
 		doc: "The maximum number of members in a sorted set that uses the compact listpack encoding."},
 	{name: "zset-max-listpack-value", alias: "zset-max-ziplist-value", kind: anyBytes, defaultValue: "64",
 		doc: "The maximum size in bytes of a member of a sorted set that uses the compact listpack encoding."},
+	{name: "stream-idmp-duration", kind: integer{min: 1, max: stream.MaxDedupSeconds}, defaultValue: "100",
+		doc: "The number of seconds for which a new stream remembers an idempotent ID of `XADD`."},
+	{name: "stream-idmp-maxsize", kind: integer{min: 1, max: stream.MaxDedupSize}, defaultValue: "100",
+		doc: "The number of idempotent IDs that a new stream remembers for each producer."},
 	{name: "stream-node-max-bytes", kind: anyBytes, defaultValue: "4096",
 		doc: "The size in bytes at which a stream starts a new block of entries."},
 	{name: "stream-node-max-entries", kind: anyLong, defaultValue: "100",

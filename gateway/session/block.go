@@ -16,15 +16,16 @@ import (
 // element, the timeout, CLIENT UNBLOCK, the connection closing, or a shard moving. They race to set claimed, and the
 // winner is responsible for the reply.
 type blockedCommand struct {
-	s         *Session
-	block     *saga.Blocked
-	call      *saga.Call // the command, kept so that it can be rerun
-	waitStart int64      // when the client first blocked, in Unix milliseconds
-	began     time.Time  // start of the current wait; a rerun command may block again
-	queues    []waitQueue
-	next      func() // called after the command has been rerun
-	claimed   atomic.Bool
-	timer     *time.Timer
+	s          *Session
+	block      *saga.Blocked
+	call       *saga.Call // the command, kept so that it can be rerun
+	waitStart  int64      // when the client first blocked, in Unix milliseconds
+	began      time.Time  // start of the current wait; a rerun command may block again
+	queues     []waitQueue
+	next       func() // called after the command has been rerun
+	claimed    atomic.Bool
+	timer      *time.Timer
+	retryTimer *time.Timer
 }
 
 // waitQueue identifies a shard on which the waiter is queued.
@@ -125,6 +126,9 @@ func (b *blockedCommand) start() {
 			}
 		})
 	}
+	if b.block.RetryAfter > 0 {
+		b.retryTimer = time.AfterFunc(time.Duration(b.block.RetryAfter)*time.Millisecond, b.block.Retry)
+	}
 	s.UpdateInfo(0)
 }
 
@@ -158,6 +162,9 @@ func (b *blockedCommand) cleanUp() {
 	s.Server.Stats.Blocked.Add(-1)
 	if b.timer != nil {
 		b.timer.Stop()
+	}
+	if b.retryTimer != nil {
+		b.retryTimer.Stop()
 	}
 	b.removeWaiter()
 }

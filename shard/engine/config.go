@@ -10,12 +10,16 @@ type Config struct {
 	HashMaxValue     int   // hash-max-listpack-value, bytes
 	ListMaxSize      int   // list-max-listpack-size: entries, or -1..-5 for 4..64 KiB
 	SetMaxIntset     int   // set-max-intset-entries
+	SetMaxEntries    int   // set-max-listpack-entries
+	SetMaxValue      int   // set-max-listpack-value, bytes
 	ZSetMaxEntries   int   // zset-max-listpack-entries
 	ZSetMaxValue     int   // zset-max-listpack-value, bytes
 	HLLSparseMax     int   // hll-sparse-max-bytes
 	StreamMaxEntries int   // stream-node-max-entries; 0 means no limit
 	StreamMaxBytes   int   // stream-node-max-bytes; 0 means no limit
 	Notify           Class // notify-keyspace-events
+	// StreamDedupSeconds and StreamDedupSize are stream-idmp-duration and stream-idmp-maxsize.
+	StreamDedupSeconds, StreamDedupSize int64
 	// TrackedKeys is the maximum number of keys that a node tracks for client-side caching, or 0 for no limit.
 	TrackedKeys           int64
 	keyspace.AccessPolicy // maxmemory-policy, lfu-log-factor, lfu-decay-time
@@ -42,12 +46,14 @@ func DefaultConfig() *Config {
 		MaxBulkLen:     512 << 20,
 		MaxReply:       DefaultMaxReply,
 		HashMaxEntries: 512, HashMaxValue: 64,
+		SetMaxEntries: 128, SetMaxValue: 64,
 		ListMaxSize:    -2,
 		SetMaxIntset:   512,
 		TrackedKeys:    1_000_000,
 		HLLSparseMax:   3000,
 		ZSetMaxEntries: 128, ZSetMaxValue: 64,
 		StreamMaxEntries: 100, StreamMaxBytes: 4096,
+		StreamDedupSeconds: 100, StreamDedupSize: 100,
 		AccessPolicy: keyspace.DefaultAccessPolicy(),
 		Eviction:     Eviction{Samples: 5, Tenacity: 10},
 	}

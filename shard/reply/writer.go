@@ -179,17 +179,12 @@ func (w *Writer) aggregate(kind byte, n int) {
 
 // Double appends a double, formatted as Redis does. In RESP2 it is a bulk string.
 func (w *Writer) Double(f float64) {
-	var scratch [40]byte
-	w.double(num.AppendFloat17(scratch[:0], f))
+	var scratch [num.MaxDoubleLen]byte
+	w.DoubleText(num.AppendDouble(scratch[:0], f))
 }
 
-// Coordinate appends a double, formatted the way GEOPOS formats a longitude or latitude.
-func (w *Writer) Coordinate(f float64) {
-	var scratch [40]byte
-	w.double(num.AppendHuman(scratch[:0], f))
-}
-
-func (w *Writer) double(text []byte) {
+// DoubleText appends a double that has already been formatted.
+func (w *Writer) DoubleText(text []byte) {
 	if !w.Resp3() {
 		w.Bulk(text)
 		return

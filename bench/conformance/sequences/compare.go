@@ -64,6 +64,8 @@ func equivalent(args []string, want, got client.Value) bool {
 	switch name {
 	case "object refcount": // Redis returns more than 1 while a transaction still references the argument
 		return len(want.Text) == 1 && len(got.Text) == 1
+	case "object encoding": // a list that has shrunk remains a quicklist in Redis until it fills only half a node
+		return string(want.Text) == "quicklist" && string(got.Text) == "listpack"
 	case "zrange":
 		return args[1][0] == 'd' && floatsClose(want, got, 0)
 	case "sort", "sort_ro":
@@ -72,7 +74,7 @@ func equivalent(args []string, want, got client.Value) bool {
 			return false
 		}
 		return hasOption("GET") || equal(sorted(want, 1), sorted(got, 1))
-	case "xpending", "xinfo stream", "xinfo consumers", "xinfo groups":
+	case "xpending", "xreadgroup", "xinfo stream", "xinfo consumers", "xinfo groups":
 		return equal(stripVolatile(want), stripVolatile(got))
 	}
 	return false
@@ -118,7 +120,7 @@ func sorted(v client.Value, width int) client.Value {
 	return v
 }
 
-// stripVolatile removes storage details and wall-clock times from an XPENDING or XINFO reply. It removes each
+// stripVolatile removes storage details and wall-clock times from a reply about consumer groups. It removes each
 // consumer's idle time and each pending entry's delivery time, which is the entry's second-to-last field.
 func stripVolatile(v client.Value) client.Value {
 	v.Elems = slices.Clone(v.Elems)
@@ -132,7 +134,7 @@ func stripVolatile(v client.Value) client.Value {
 		}
 		if i > 0 && v.Elems[i-1].Kind == client.Bulk {
 			switch string(v.Elems[i-1].Text) {
-			case "idle", "seen-time", "inactive", "radix-tree-keys", "radix-tree-nodes":
+			case "idle", "seen-time", "active-time", "inactive", "radix-tree-keys", "radix-tree-nodes":
 				e.Text = nil
 			}
 		}

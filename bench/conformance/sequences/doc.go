@@ -1,7 +1,9 @@
 // Package sequences compares Troupe with redis-server on randomly generated command sequences.
 //
-// A Grammar describes the options, alternatives and repetitions of each data command, as reported by COMMAND DOCS. A
-// Sequence is generated deterministically from the grammar and a seed. It runs commands for every data type on a few
+// A Grammar describes the options, alternatives and repetitions of each data command, as reported by COMMAND DOCS. It
+// is read from Troupe, so that only implemented commands are generated, and the oracle is Redis 8.8.
+//
+// A Sequence is generated deterministically from the grammar and a seed. It runs commands for every data type on a few
 // keys, often with boundary or invalid values. Commands are sent directly, in transactions or from scripts. A Comparer
 // sends the sequence to both servers. Every reply must match, and so must the final keys, including their encodings,
 // expiry times and consumer groups. Random results (SPOP) and implementation-defined results (the order of SMEMBERS,

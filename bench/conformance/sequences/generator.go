@@ -45,6 +45,8 @@ var excludedCommands = map[string]bool{
 
 	"migrate": true, "wait": true, "object help": true, "xgroup help": true, "xinfo help": true, "pfselftest": true,
 	"object freq": true, // fails unless an LFU policy is set
+	"delifeq":     true, // only Valkey has it
+	"xidmprecord": true, // an idempotent ID expires at once if its entry has a small ID
 }
 
 // mayBlock reports whether c can block, which makes it much slower than other commands.
@@ -186,11 +188,14 @@ func (g *generator) appendArg(a *Arg) {
 	}
 }
 
+// countedCommands repeat an argument other than a key, and need the number of repetitions elsewhere in the command.
+var countedCommands = split("xread xreadgroup msetex xdelex xackdel xnack")
+
 func (g *generator) repetitions(a *Arg) int {
 	switch {
 	case !a.Multiple:
 		return 1
-	case a.Type == "key", g.command.Name == "xread", g.command.Name == "xreadgroup":
+	case a.Type == "key", slices.Contains(countedCommands, g.command.Name):
 		return g.keyCount
 	case g.chance(0.02):
 		return 20 + g.r.IntN(120)
@@ -257,8 +262,16 @@ func (g *generator) fixUp() {
 		}
 		g.redirectDistances()
 	case "xadd", "xtrim":
+		if g.chance(0.9) { // these options require a generated ID
+			g.dropOption("IDMP", 3)
+			g.dropOption("IDMPAUTO", 2)
+		}
 		if g.hasToken("LIMIT") && !g.hasToken("~") && g.chance(0.9) {
 			g.dropOption("LIMIT", 2)
+		}
+	case "set":
+		if g.hasToken("IFDEQ") || g.hasToken("IFDNE") {
+			g.dropToken("GET") // Redis 8.8 would send two replies for a malformed digest
 		}
 	case "xgroup create":
 		if g.chance(0.8) && !g.hasToken("MKSTREAM") {
@@ -359,4 +372,6 @@ var neverCorrupted = map[string]bool{"blpop": true, "brpop": true, "bzpopmin": t
 	"set":     true,
 	"getex":   true,
 	"restore": true, "geosearchstore": true, "georadius": true, "georadiusbymember": true, "spop": true, "xclaim": true,
-	"xautoclaim": true}
+	"xautoclaim": true, "msetex": true, "increx": true, "lset": true,
+	"bitcount": true, // Troupe also accepts a start without an end, like Valkey
+}

@@ -190,7 +190,9 @@ func scanAll(request requester, args []string) (found []string, err client.Value
 	case "scan":
 		cursorIndex = 1
 	case "hscan", "zscan":
-		width = 2
+		if !slices.Contains(args[2:], "NOVALUES") {
+			width = 2
+		}
 	}
 	args = slices.Clone(args)
 	for range maxScans {

@@ -40,6 +40,7 @@ type Sequence struct {
 var defaults = [][2]string{{"hash-max-listpack-entries", "512"}, {"hash-max-listpack-value", "64"},
 	{"zset-max-listpack-entries", "128"},
 	{"zset-max-listpack-value", "64"}, {"set-max-intset-entries", "512"}, {"list-max-listpack-size", "-2"},
+	{"set-max-listpack-entries", "128"}, {"set-max-listpack-value", "64"},
 	{"stream-node-max-entries", "100"}, {"stream-node-max-bytes", "4096"}, {"hll-sparse-max-bytes", "3000"}}
 
 // setups lists the configurations that sequences run with. All but the first lower the limits on collection length or
@@ -47,10 +48,10 @@ var defaults = [][2]string{{"hash-max-listpack-entries", "512"}, {"hash-max-list
 var setups = [][][2]string{
 	nil,
 	{{"hash-max-listpack-entries", "4"}, {"zset-max-listpack-entries", "4"}, {"set-max-intset-entries", "4"},
-		{"list-max-listpack-size", "4"},
+		{"list-max-listpack-size", "4"}, {"set-max-listpack-entries", "4"},
 		{"stream-node-max-entries", "4"}, {"hll-sparse-max-bytes", "40"}},
 	{{"hash-max-listpack-value", "8"}, {"zset-max-listpack-value", "8"}, {"list-max-listpack-size", "-1"},
-		{"stream-node-max-bytes", "100"}},
+		{"set-max-listpack-value", "8"}, {"stream-node-max-bytes", "100"}},
 }
 
 // seedsPerSetup is the number of consecutive seeds that share a setup, because reconfiguring a cluster is slow compared

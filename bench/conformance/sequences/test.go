@@ -27,7 +27,7 @@ func Test(t testing.TB, redis string, troupe []string, defaultCount uint64) {
 // calls the function that before returned, while both servers still hold the sequence's keys.
 func TestWith(t testing.TB, redis string, troupe []string, defaultCount uint64, before func(Sequence) (after func())) {
 	t.Helper()
-	grammar, err := ReadGrammar(redis)
+	grammar, err := ReadGrammar(troupe[0])
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -61,6 +61,7 @@ var (
 	idleTimes     = pool{split("0 0 0 1000000"), split("-1 abc 9223372036854775807 -9223372036854775808 1.0")}
 	durations     = pool{split("0.001 0.002"), split("-1 abc nan -0.1")}
 	blockTimeouts = pool{split("1 2"), split("-1 abc 1.0")}
+	digests       = pool{split("e6c632b61e964e1f 65CD25028F98F158"), []string{"abc", ""}} // of "a" and "1"
 	groupNames    = pool{split("g1 g2"), []string{"none", ""}}
 	consumers     = pool{split("c1 c2 c3"), []string{""}}
 )
@@ -116,6 +117,12 @@ var values = map[string]pool{
 	"xadd threshold": {split("0 1 3 10 5"), edgeIntegers}, "xtrim threshold": {split("0 1 3 10 5"), edgeIntegers},
 	"pfdebug subcommand": {split("GETREG DECODE ENCODING TODENSE"), split("abc")},
 	"object freq":        integers,
+
+	"ifeq-value": texts, "ifne-value": texts, "ifdeq-digest": digests, "ifdne-digest": digests,
+	"lowerbound": integers, "upperbound": integers,
+	"idmp-duration": {split("100 5000"), edgeIntegers}, "idmp-maxsize": counts,
+	// Redis 8.8 truncates the index to 32 bits, and so overwrites the wrong element.
+	"lset index": {indexBounds.common, split("2147483647 -2147483648 abc 1.0")},
 }
 
 func split(text string) []string { return strings.Fields(text) }
@@ -144,7 +151,7 @@ func (g *generator) draw(p pool) string {
 // returns nil for other arguments.
 func (g *generator) specialGenerator(a *Arg) func() string {
 	switch a.Name {
-	case "numkeys":
+	case "numkeys", "numids":
 		return func() string {
 			if g.chance(0.04) {
 				return pick(g, split("0 -1 abc 1 2 9223372036854775807"))
@@ -222,7 +229,7 @@ func (g *generator) id() string {
 		return g.newID()
 	case "xread":
 		if g.chance(0.2) {
-			return "$"
+			return pick(g, split("$ +"))
 		}
 	case "xreadgroup":
 		if g.chance(0.7) {

@@ -82,7 +82,7 @@ func (a *applier) apply(b *batch, from, to boundary) error {
 		if strings.Contains(string(errReply), "DB index is out of range") { // MOVE, COPY or SWAPDB
 			return fatalError{fmt.Errorf("%w: %s", err, databaseAdvice)}
 		}
-		return fatalError{fmt.Errorf("%w; it may use an option that is newer than Redis 7.0: %s", err, a.advice())}
+		return fatalError{fmt.Errorf("%w; it may use an option that Troupe does not support: %s", err, a.advice())}
 	}
 	return err
 }
@@ -99,7 +99,7 @@ func (a *applier) advice() string {
 	if a.job.upload != nil {
 		return "run BGREWRITEAOF on the source and import the rewritten AOF, or import its RDB file instead"
 	}
-	return "change the source's clients to use only the commands and options of Redis 7.0, and import again"
+	return "change the source's clients to use only the commands and options that Troupe supports, and import again"
 }
 
 // run executes n commands, optionally as a transaction, and returns the first error.

@@ -24,12 +24,13 @@ func latDistance(a, b float64) float64 {
 	return earthRadius * math.Abs(float64(b*degree)-float64(a*degree))
 }
 
-// Shape is a search area: a circle or, if Box is set, a rectangle. Lengths are in meters.
+// Shape is a search area: a circle, a rectangle if Box is set, or a polygon if it has vertices. Lengths are in meters.
 type Shape struct {
 	Center        Point
 	Radius        float64
 	Box           bool
 	Width, Height float64
+	Polygon       Polygon
 }
 
 // Ruler measures the distance of points from a shape's center.
@@ -53,6 +54,12 @@ func (s *Shape) Ruler() Ruler {
 // Distance returns the distance from the center to p. ok is false if p is outside the shape.
 func (r *Ruler) Distance(p Point) (d float64, ok bool) {
 	s := r.s
+	if s.Polygon != nil {
+		if !s.Polygon.contains(p) {
+			return 0, false
+		}
+		return Distance(s.Center, p), true
+	}
 	if s.Box {
 		if latDistance(p.Lat, s.Center.Lat) > s.Height/2 || Distance(p, Point{s.Center.Lon, p.Lat}) > s.Width/2 {
 			return 0, false
@@ -120,6 +127,10 @@ var neighbors = [9][2]int{{0, 0}, {0, 1}, {0, -1}, {1, 0}, {-1, 0}, {1, 1}, {-1,
 // Ranges calls f with half-open score ranges that together contain every point in the shape. It stops early if f
 // returns false.
 func (s *Shape) Ranges(f func(min, max float64) bool) {
+	if s.Polygon != nil {
+		s.Polygon.ranges(f)
+		return
+	}
 	b, steps := s.bounds(), s.steps()
 	center := encode(s.Center, MaxLatitude, steps)
 	if steps > 1 && (center.move(0, 1).area().north < b.north || center.move(0, -1).area().south > b.south ||

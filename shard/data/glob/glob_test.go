@@ -222,7 +222,7 @@ func oddPatterns() *rapid.Generator[string] {
 }
 
 func TestMatchAgainstRedisKeys(t *testing.T) {
-	conn := redistest.Dial(t, redistest.Start(t))
+	conn := redistest.Dial(t, redistest.Start8(t))
 	keys := []string{
 		"", "a", "b", "ab", "ba", "abc", "acb", "aab", "A", "Ab", "Z", "-", "^", "]", "[", "\\", "*", "a*", "a-", "[a",
 		"[]", "a]", "_",
@@ -251,7 +251,7 @@ func TestMatchAgainstRedisKeys(t *testing.T) {
 }
 
 func TestMatchNoCaseAgainstRedisCommandList(t *testing.T) {
-	conn := redistest.Dial(t, redistest.Start(t))
+	conn := redistest.Dial(t, redistest.Start8(t))
 	conn.Send([]string{"COMMAND", "LIST"})
 	names := readStrings(conn)
 	gen := rapid.StringMatching(

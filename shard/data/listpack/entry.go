@@ -148,8 +148,8 @@ func putInt(dst []byte, v int64, enc int) {
 	}
 }
 
-// backLen returns the size of the trailer that stores the length enc. As in Redis, each multi-byte threshold is one
-// less than the largest value that would fit at 7 bits per byte.
+// backLen returns the size of the trailer that stores the length enc. As in Redis 7.0, each multi-byte threshold is
+// one less than the largest value that would fit at 7 bits per byte. See WidenTrailers for later versions.
 func backLen(enc int) int {
 	switch {
 	case enc <= 1<<7-1:

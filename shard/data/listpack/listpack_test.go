@@ -295,7 +295,7 @@ func TestFits(t *testing.T) {
 // TestLayoutAgainstRedisDump compares packs with Redis's DUMP of a small hash, which holds a type byte, a length and
 // the listpack.
 func TestLayoutAgainstRedisDump(t *testing.T) {
-	conn := redistest.Dial(t, redistest.Start(t, "--rdbcompression", "no"))
+	conn := redistest.Dial(t, redistest.Start8(t, "--rdbcompression", "no"))
 	const hashListpack = 16
 	conn.Send([]string{"CONFIG", "SET", "hash-max-listpack-value", "100000"})
 	conn.Text()
@@ -315,8 +315,10 @@ func TestLayoutAgainstRedisDump(t *testing.T) {
 		if dump[0] != hashListpack {
 			t.Fatalf("unexpected RDB type %d", dump[0])
 		}
-		if !bytes.Contains(dump, p) {
-			t.Fatalf("%.30q: Redis's encoding differs from % x", fields, []byte(p))
+		const footer = 10
+		header := map[byte]int{0: 2, 1: 3, 2: 6}[dump[1]>>6] // the type, and a length of 1, 2 or 5 bytes
+		if !bytes.Equal(WidenTrailers(dump[header:len(dump)-footer]), p) {
+			t.Fatalf("%.30q: Redis's encoding differs from %.100x", fields, []byte(p))
 		}
 	}
 }

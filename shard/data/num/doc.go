@@ -1,10 +1,9 @@
-// Package num parses and formats numbers exactly as Redis 7.0 does.
+// Package num parses and formats numbers exactly as Redis 8.8 does.
 //
 // Redis exposes three kinds of numbers to clients:
 //
 //   - Integers (INCR, list and set encodings): ParseInt, AppendInt and IntLen.
-//   - Doubles (scores, coordinates): ParseFloat, with AppendFloat17 for replies, AppendDouble for the stored form and
-//     AppendHuman for plain decimals.
+//   - Doubles (scores, coordinates): ParseFloat and AppendDouble.
 //   - Long doubles (INCRBYFLOAT, HINCRBYFLOAT): LongDouble, the x87 80-bit format, whose 64-bit mantissa determines the
 //     digits that a client reads back.
 //

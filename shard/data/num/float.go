@@ -25,7 +25,7 @@ const maxExp = 1 << 40
 
 // ParseFloat parses b the way Redis parses a score. It accepts anything that strtod consumes entirely, including signs,
 // "inf" and "infinity" in any case, hexadecimal, and a leading or trailing decimal point. It rejects NaN, leading white
-// space, trailing bytes, overflow, and non-zero numbers that underflow to zero.
+// space, trailing bytes, overflow, and non-zero numbers that underflow to zero; but see floatText.saturates.
 func ParseFloat(b []byte) (v float64, ok bool) {
 	if i, ok := ParseInt(b); ok && -exactIntFloat <= i && i <= exactIntFloat {
 		return float64(i), true
@@ -45,10 +45,18 @@ func ParseFloat(b []byte) (v float64, ok bool) {
 		s += "p0" // strconv requires an exponent, but strtod does not
 	}
 	v, err := strconv.ParseFloat(s, 64)
-	if err != nil || (v == 0 && !t.isZero()) {
+	if (err != nil || v == 0 && !t.isZero()) && !t.saturates() {
 		return 0, false
 	}
 	return v, true
+}
+
+// saturates reports whether Redis turns the number into an infinity or zero if it is out of range, instead of rejecting
+// it. Redis does so for short decimal numbers that are only slightly out of range, such as 2e308.
+func (t *floatText) saturates() bool {
+	const maxDigits, minExp, maxExp = 19, -342, 308
+	exp := t.exp - len(t.frac)
+	return !t.hex && len(t.intDigits)+len(t.frac) <= maxDigits && minExp <= exp && exp <= maxExp
 }
 
 // isZero reports whether every digit of the mantissa is zero.
@@ -149,27 +157,57 @@ func equalFold(b []byte, s string) bool {
 	return true
 }
 
-// AppendFloat17 appends v in the format that Redis uses for doubles in RESP2 and RESP3 replies: 17 significant digits,
-// like C's %.17g, or inf and -inf.
-func AppendFloat17(dst []byte, v float64) []byte {
-	// An integer below 1e17 has at most 17 digits, so %.17g prints it without an exponent.
-	if v == math.Trunc(v) && math.Abs(v) < 1e17 && !isNegZero(v) {
-		return AppendInt(dst, int64(v))
-	}
-	return appendG17(dst, v)
-}
+// MaxDoubleLen is the maximum length of the text that AppendDouble and AppendFloat17 append.
+const MaxDoubleLen = 25
 
-// AppendDouble appends v in the format that Redis uses for scores in compact encodings. The format differs from
-// AppendFloat17 only in that integers up to 2^62 are written without an exponent.
+// AppendDouble appends v in the format that Redis uses for doubles in replies and in compact encodings: the few digits
+// that identify it, or inf, -inf or nan. Integers up to 2^62 are written in full.
 func AppendDouble(dst []byte, v float64) []byte {
 	const limit = 1 << 62
-	if -limit <= v && v <= limit && v == math.Trunc(v) && !isNegZero(v) {
+	switch {
+	case -limit <= v && v <= limit && v == math.Trunc(v) && !isNegZero(v):
 		return AppendInt(dst, int64(v))
+	case v == 0 || math.IsInf(v, 0) || math.IsNaN(v):
+		return AppendFloat17(dst, v)
+	case v < 0:
+		dst, v = append(dst, '-'), -v
 	}
-	return appendG17(dst, v)
+	var buf [MaxIntLen]byte
+	digits, exp := grisu2(v)
+	return appendDecimal(dst, strconv.AppendUint(buf[:0], digits, 10), exp)
 }
 
-func appendG17(dst []byte, v float64) []byte {
+// appendDecimal appends the number digits × 10^exp, in scientific notation if it is very large or small, or if it has
+// many digits on both sides of the point.
+func appendDecimal(dst, digits []byte, exp int) []byte {
+	const zeros = "0000000"
+	point := len(digits) + exp // the number of digits before the decimal point
+	magnitude := max(point-1, 1-point)
+	switch {
+	case exp >= 0 && exp <= len(zeros):
+		return append(append(dst, digits...), zeros[:exp]...)
+	case exp >= 0 || exp <= -7 && magnitude >= 4:
+		return appendScientific(dst, digits, point-1)
+	case point <= 0:
+		return append(append(append(dst, "0."...), zeros[:-point]...), digits...)
+	}
+	return append(append(append(dst, digits[:point]...), '.'), digits[point:]...)
+}
+
+// appendScientific appends digits with a point after the first one, followed by the exponent.
+func appendScientific(dst, digits []byte, exp int) []byte {
+	if dst = append(dst, digits[0]); len(digits) > 1 {
+		dst = append(append(dst, '.'), digits[1:]...)
+	}
+	if dst = append(dst, 'e'); exp >= 0 {
+		dst = append(dst, '+')
+	}
+	return AppendInt(dst, int64(exp))
+}
+
+// AppendFloat17 appends v with 17 significant digits, like C's %.17g. Redis uses this format for the scores of a large
+// sorted set in ZSCAN.
+func AppendFloat17(dst []byte, v float64) []byte {
 	switch {
 	case math.IsInf(v, 1):
 		return append(dst, "inf"...)
@@ -179,16 +217,6 @@ func appendG17(dst []byte, v float64) []byte {
 		return append(dst, "nan"...)
 	}
 	return strconv.AppendFloat(dst, v, 'g', 17, 64)
-}
-
-// AppendHuman appends v in fixed-point notation with 17 fractional digits and trailing zeros removed. This is the
-// format of GEOPOS and, for long doubles, of INCRBYFLOAT. Infinities are written as inf and -inf.
-func AppendHuman(dst []byte, v float64) []byte {
-	if math.IsInf(v, 0) || math.IsNaN(v) {
-		return appendG17(dst, v)
-	}
-	start := len(dst)
-	return trimHuman(strconv.AppendFloat(dst, v, 'f', humanDigits, 64), start)
 }
 
 // humanDigits is the number of fractional digits before trailing zeros are removed.

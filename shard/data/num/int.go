@@ -1,6 +1,7 @@
 package num
 
 import (
+	"bytes"
 	"math"
 	"strconv"
 )
@@ -72,4 +73,32 @@ func IntLen(v int64) int {
 		return n + 1
 	}
 	return n
+}
+
+// ParseUint parses a cursor or a part of a stream ID. Redis uses C's strtoull for these, which accepts leading white
+// space and a sign, and stops at a NUL byte.
+func ParseUint(text []byte) (n uint64, ok bool) {
+	if i := bytes.IndexByte(text, 0); i >= 0 {
+		text = text[:i]
+	}
+	leadingMinus := len(text) > 0 && text[0] == '-'
+	text = bytes.TrimLeft(text, " \t\n\v\f\r")
+	negative := len(text) > 0 && text[0] == '-'
+	if negative || len(text) > 0 && text[0] == '+' {
+		text = text[1:]
+	}
+	if len(text) == 0 || text[0] < '0' || text[0] > '9' {
+		return 0, false
+	}
+	n, err := strconv.ParseUint(string(text), 10, 64)
+	if err != nil {
+		return 0, false
+	}
+	if negative {
+		if leadingMinus && text[0] != '0' && n <= 1<<63 {
+			return 0, false // Redis parses the text as a signed number first, and rejects negative values
+		}
+		n = -n
+	}
+	return n, true
 }

@@ -2,6 +2,7 @@ package num
 
 import (
 	"errors"
+	"math"
 	"math/big"
 	"math/bits"
 	"strconv"
@@ -68,17 +69,49 @@ func LongDoubleFromInt(n int64) LongDouble {
 // IsInf reports whether v is infinite.
 func (v *LongDouble) IsInf() bool { return v.inf }
 
+// MaxLongDouble returns the largest finite value.
+func MaxLongDouble() LongDouble {
+	return LongDouble{mant: math.MaxUint64, exp: longMaxExp - longMantissa}
+}
+
+// Neg returns -v.
+func (v LongDouble) Neg() LongDouble {
+	v.neg = !v.neg
+	return v
+}
+
+// Add returns v+w, rounded like x87 arithmetic. The sum is infinite if it overflows or if an operand is infinite.
+func (v LongDouble) Add(w LongDouble) LongDouble {
+	switch {
+	case v.inf:
+		return v
+	case w.inf:
+		return w
+	}
+	sum := v.add(&w)
+	if sum.exp+longMantissa > longMaxExp {
+		return LongDouble{neg: sum.neg, inf: true}
+	}
+	return sum
+}
+
+// Less reports whether v < w.
+func (v LongDouble) Less(w LongDouble) bool {
+	if v.inf && w.inf {
+		return v.neg && !w.neg
+	}
+	difference := v.Add(w.Neg())
+	return difference.neg && (difference.inf || difference.mant != 0)
+}
+
 // AddLong appends a+b, rounded like x87 arithmetic and formatted like Redis, with 17 fractional digits and trailing
 // zeros removed. It returns ErrNaNOrInf if the sum is not finite.
 func AddLong(dst []byte, a, b *LongDouble) ([]byte, error) {
-	if a.inf || b.inf {
+	sum := a.Add(*b)
+	if sum.inf {
 		return dst, ErrNaNOrInf
 	}
-	sum := a.add(b)
-	if sum.exp+longMantissa > longMaxExp {
-		return dst, ErrNaNOrInf
-	}
-	return sum.append(dst), nil
+	return sum.Append(dst), nil
 }
 
 // AddLongDouble parses the old value a and the increment b, and appends their sum as INCRBYFLOAT stores it. It returns
@@ -161,9 +194,9 @@ func (v *LongDouble) round(m uint64, roundUp bool) {
 // tenTo17 is 10^humanDigits.
 const tenTo17 = 1e17
 
-// append appends a finite v with humanDigits fractional digits, rounded to nearest even and with trailing zeros
+// Append appends a finite v with 17 fractional digits, rounded to nearest even and with trailing zeros
 // removed.
-func (v *LongDouble) append(dst []byte) []byte {
+func (v LongDouble) Append(dst []byte) []byte {
 	if v.exp > 0 {
 		n := new(big.Int).SetUint64(v.mant)
 		if n.Lsh(n, uint(v.exp)); v.neg {

@@ -106,31 +106,28 @@ func TestParseFloat(t *testing.T) {
 
 func TestAppendFloats(t *testing.T) {
 	for _, c := range []struct {
-		v                    float64
-		reply, stored, human string
+		v              float64
+		short, precise string
 	}{
-		{0, "0", "0", "0"},
-		{math.Copysign(0, -1), "-0", "-0", "0"},
-		{3, "3", "3", "3"},
-		{-12.5, "-12.5", "-12.5", "-12.5"},
-		{0.1, "0.10000000000000001", "0.10000000000000001", "0.10000000000000001"},
-		{1e16, "10000000000000000", "10000000000000000", "10000000000000000"},
-		{1e17, "1e+17", "100000000000000000", "100000000000000000"},
-		{-1e18, "-1e+18", "-1000000000000000000", "-1000000000000000000"},
-		{1 << 62, "4.6116860184273879e+18", "4611686018427387904", "4611686018427387904"},
-		{1 << 63, "9.2233720368547758e+18", "9.2233720368547758e+18", "9223372036854775808"},
-		{1e-5, "1.0000000000000001e-05", "1.0000000000000001e-05", "0.00001"},
-		{1e100, "1e+100", "1e+100",
-			"10000000000000000159028911097599180468360808563945281389781327557747838772170381060813469985856815104"},
-		{1e-300, "1e-300", "1e-300", "0"},
-		{-1e-300, "-1e-300", "-1e-300", "0"},
-		{math.Inf(1), "inf", "inf", "inf"},
-		{math.Inf(-1), "-inf", "-inf", "-inf"},
+		{0, "0", "0"},
+		{math.Copysign(0, -1), "-0", "-0"},
+		{3, "3", "3"},
+		{-12.5, "-12.5", "-12.5"},
+		{0.1, "0.1", "0.10000000000000001"},
+		{1e17, "100000000000000000", "1e+17"},
+		{1 << 62, "4611686018427387904", "4.6116860184273879e+18"},
+		{1 << 63, "9223372036854776000", "9.2233720368547758e+18"},
+		{1e-6, "0.000001", "9.9999999999999995e-07"},
+		{1e-7, "1e-7", "9.9999999999999995e-08"},
+		{-123456789.987654321, "-1.2345678998765433e+8", "-123456789.98765433"},
+		{1e23, "99999999999999990000000", "9.9999999999999992e+22"}, // the shortest form would be 1e+23
+		{1e100, "1e+100", "1e+100"},
+		{math.SmallestNonzeroFloat64, "5e-324", "4.9406564584124654e-324"},
+		{math.Inf(1), "inf", "inf"},
+		{math.Inf(-1), "-inf", "-inf"},
 	} {
-		got := [3]string{
-			string(AppendFloat17(nil, c.v)), string(AppendDouble(nil, c.v)), string(AppendHuman([]byte("x"), c.v)),
-		}
-		if want := [3]string{c.reply, c.stored, "x" + c.human}; got != want {
+		got := [2]string{string(AppendDouble(nil, c.v)), string(AppendFloat17(nil, c.v))}
+		if want := [2]string{c.short, c.precise}; got != want {
 			t.Errorf("%v: got %q, want %q", c.v, got, want)
 		}
 	}
@@ -144,7 +141,7 @@ func TestDoubleRoundTrip(t *testing.T) {
 		}
 		for _, text := range [][]byte{AppendFloat17(nil, v), AppendDouble(nil, v)} {
 			got, ok := ParseFloat(text)
-			if !ok || math.Float64bits(got) != math.Float64bits(v) {
+			if !ok || math.Float64bits(got) != math.Float64bits(v) || len(text) > MaxDoubleLen {
 				t.Fatalf("%x reads back from %q as %x, %v", v, text, got, ok)
 			}
 		}
@@ -272,13 +269,13 @@ func BenchmarkParseFloat(b *testing.B) {
 	}
 }
 
-func BenchmarkAppendFloat17(b *testing.B) {
+func BenchmarkAppendDouble(b *testing.B) {
 	buf := make([]byte, 0, 32)
 	for _, v := range []float64{42, 3.14159} {
 		b.Run(strconv.FormatFloat(v, 'g', -1, 64), func(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
-				AppendFloat17(buf, v)
+				AppendDouble(buf, v)
 			}
 		})
 	}

@@ -1,6 +1,9 @@
 package num_test
 
 import (
+	"math"
+	"math/rand/v2"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -26,7 +29,7 @@ func numberTexts() *rapid.Generator[string] {
 const oracleBatch = 200
 
 func TestFloatAgainstRedis(t *testing.T) {
-	conn := redistest.Dial(t, redistest.Start(t))
+	conn := redistest.Dial(t, redistest.Start8(t))
 	gen := rapid.SliceOfN(numberTexts(), oracleBatch, oracleBatch)
 	// A member longer than 64 bytes keeps Redis from using a listpack, which would drop the sign of a zero score.
 	member := strings.Repeat("m", 65)
@@ -41,15 +44,40 @@ func TestFloatAgainstRedis(t *testing.T) {
 			v, ok := num.ParseFloat([]byte(s))
 			if ok != (added == "1") {
 				t.Errorf("ParseFloat(%q): ok = %v, but Redis replied %q", s, ok, added)
-			} else if got := string(num.AppendFloat17(nil, v)); ok && got != score {
+			} else if got := string(num.AppendDouble(nil, v)); ok && got != score {
 				t.Errorf("%q: got score %q, Redis has %q", s, got, score)
 			}
 		}
 	}
 }
 
+// TestDigitsAgainstRedis checks that doubles of every magnitude are printed with the same digits as in Redis.
+func TestDigitsAgainstRedis(t *testing.T) {
+	conn := redistest.Dial(t, redistest.Start8(t))
+	random := rand.New(rand.NewPCG(1, 2))
+	for range 200 {
+		values := make([]float64, oracleBatch)
+		for i := range values {
+			values[i] = [...]float64{
+				math.Float64frombits(random.Uint64N(math.Float64bits(math.MaxFloat64))),
+				math.Ldexp(1, random.IntN(2098)-1074),
+				random.NormFloat64() * math.Pow10(random.IntN(40)-12),
+				float64(random.IntN(1e6)+1) * math.Pow10(random.IntN(40)-15),
+			}[i%4]
+			text := strconv.FormatFloat(values[i], 'g', -1, 64)
+			conn.Send([]string{"ZADD", "z", text, "m"}, []string{"ZSCORE", "z", "m"})
+		}
+		for _, v := range values {
+			conn.Text()
+			if got, want := string(num.AppendDouble(nil, v)), conn.Text(); got != want {
+				t.Fatalf("%v is printed as %s, but Redis prints %s", v, got, want)
+			}
+		}
+	}
+}
+
 func TestLongDoubleAgainstRedis(t *testing.T) {
-	conn := redistest.Dial(t, redistest.Start(t))
+	conn := redistest.Dial(t, redistest.Start8(t))
 	gen := rapid.SliceOfN(numberTexts(), oracleBatch, oracleBatch)
 	for seed := range 25 {
 		texts := gen.Example(seed)

@@ -82,6 +82,18 @@ func (l *List) MemBytes() int { return listBytes + l.mem }
 // Nodes returns the number of nodes.
 func (l *List) Nodes() int { return int(l.nodes) }
 
+// FitsOneNode reports whether all elements would fit in a single listpack within the limits of a node. The result does
+// not depend on how the elements are currently divided among nodes.
+func (l *List) FitsOneNode() bool {
+	size := listpack.Start + 1 // the header and the terminator
+	for n := l.head; n != nil; n = n.next {
+		if size += n.used(); n.plain || size > int(l.limit.bytes) {
+			return false
+		}
+	}
+	return l.length <= int(l.limit.count)
+}
+
 // EachNode calls f with each node's encoded entries and entry count, until f returns false. It starts at the node whose
 // first element has index i. For a plain node, entries is a single unencoded element.
 func (l *List) EachNode(i int, f func(entries []byte, n int, plain bool) bool) {

@@ -1,6 +1,7 @@
 package propagate
 
 import (
+	"encoding/binary"
 	"slices"
 
 	"github.com/troupedb/troupe/shard/argbuf"
@@ -9,6 +10,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/types/hash"
 	"github.com/troupedb/troupe/shard/types/set"
+	"github.com/troupedb/troupe/shard/types/str"
 	"github.com/troupedb/troupe/shard/types/stream"
 	"github.com/troupedb/troupe/shard/types/zset"
 )
@@ -16,10 +18,13 @@ import (
 // rules is keyed by the full names of commands and saga steps.
 var rules = map[string]rule{
 	"set":          {emit: setString},
-	"setex":        {emit: setWithExpiry(3)},
-	"psetex":       {emit: setWithExpiry(3)},
+	"setex":        {emit: emitString},
+	"psetex":       {emit: emitString},
 	"getset":       {emit: renamedTo("SET", 2, feed.Plain)},
 	"getdel":       {emit: renamedTo("DEL", 1, feed.Plain)},
+	"delex":        {emit: renamedTo("DEL", 1, feed.Plain)},
+	"delifeq":      {emit: renamedTo("DEL", 1, feed.Plain)},
+	"increx":       {emit: emitString},
 	"getex":        {emit: emitExpiry},
 	"expire":       {emit: emitExpiry},
 	"pexpire":      {emit: emitExpiry},
@@ -35,14 +40,20 @@ var rules = map[string]rule{
 	"hgetex":       {emit: emitFields},
 	"hsetex":       {emit: emitFields},
 	"spop":         {emit: func(c *call) { c.emit("SREM", bulkStrings(c.reply)...) }},
-	"xadd":         {emit: func(c *call) { c.emit("XADD", streamOf(c).ExactAddArgs(c.args[2:])...) }},
-	"xtrim":        {emit: func(c *call) { c.emit("XTRIM", streamOf(c).ExactTrimArgs()...) }},
+	"xadd":         {emit: func(c *call) { streamPropagator(c).Add(c.args[2:]) }, detailed: true},
+	"xtrim":        {emit: func(c *call) { streamPropagator(c).Trim() }, detailed: true},
+	"xdelex":       {emit: func(c *call) { streamPropagator(c).Delete() }, detailed: true},
+	"xackdel":      {emit: func(c *call) { streamPropagator(c).Delete() }, detailed: true},
+	"xidmprecord":  {emit: verbatimSince(stream.DedupVersion)},
+	"xcfgset":      {emit: verbatimSince(stream.DedupVersion)},
+	"xnack":        {emit: verbatimSince(stream.ReleaseVersion)},
 	"xclaim":       {emit: emitDeliveries, detailed: true},
 	"xautoclaim":   {emit: emitDeliveries, detailed: true},
 	"~xreadgroup":  {emit: emitDeliveries, detailed: true},
 	"~xserve":      {emit: emitDeliveries, detailed: true},
 
 	"~set":          {emit: renamedTo("MSET", 2, feed.Mergeable)},
+	"~setex":        {emit: emitString},
 	"~setrawstring": {emit: renamedTo("SET", 2, feed.Plain)},
 	"~del":          {emit: renamedTo("DEL", 1, feed.Mergeable)},
 	"~rename":       {emit: renamedTo("RENAME", 2, feed.Plain)},
@@ -69,6 +80,14 @@ func renamedTo(name string, n int, flag feed.Flag) func(*call) {
 	return func(c *call) { c.Add(flag, c.key.DB, name, c.args[1:1+n]...) }
 }
 
+// verbatimSince returns the emit function for a command that only servers with the given RDB version know.
+func verbatimSince(version int) func(*call) {
+	return func(c *call) {
+		c.RequireVersion(version)
+		emitVerbatim(c)
+	}
+}
+
 // bulkStrings returns the bulk strings in a reply.
 func bulkStrings(b []byte) (values [][]byte) {
 	for len(b) > 0 {
@@ -81,20 +100,34 @@ func bulkStrings(b []byte) (values [][]byte) {
 }
 
 func setString(c *call) {
-	switch options := c.args[3:]; {
-	case len(options) == 0:
+	if len(c.args) == 3 {
 		emitVerbatim(c)
-	case c.ks.Expiry(c.record()) != 0 && !slices.ContainsFunc(options, isKeyword("KEEPTTL")):
-		setWithExpiry(2)(c)
-	default:
-		c.emit("SET", slices.Insert(slices.DeleteFunc(slices.Clone(options), isKeyword("GET")), 0, c.args[2])...)
+		return
 	}
+	options := str.SetOptionsForReplay(c.args[3:])
+	if r := c.record(); r == 0 || c.ks.Expiry(r) != 0 && !slices.ContainsFunc(options, isKeyword("KEEPTTL")) {
+		emitString(c)
+		return
+	}
+	c.emit("SET", slices.Insert(options, 0, c.args[2])...)
 }
 
-// setWithExpiry returns the emit function for a command that sets a string and a time to live. valuePos is the position
-// of the string among the arguments.
-func setWithExpiry(valuePos int) func(*call) {
-	return func(c *call) { c.emit("SET", c.args[valuePos], []byte("PXAT"), formatInt(c.ks.Expiry(c.record()))) }
+// emitString emits the key's string and expiry as a SET, or a DEL if the key no longer exists.
+func emitString(c *call) {
+	r := c.record()
+	if r == 0 {
+		c.emit("DEL")
+		return
+	}
+	value := c.ks.Arena.Val(r)
+	if c.ks.IsInt(r) {
+		value = formatInt(int64(binary.LittleEndian.Uint64(value)))
+	}
+	if expiry := c.ks.Expiry(r); expiry != 0 {
+		c.emit("SET", value, []byte("PXAT"), formatInt(expiry))
+		return
+	}
+	c.emit("SET", value)
 }
 
 func emitExpiry(c *call) {
@@ -173,10 +206,12 @@ func afterLoad(c *call) {
 	}
 }
 
-func streamOf(c *call) *stream.Stream { return c.ks.Object(c.record()).(*stream.Stream) }
-
-func emitDeliveries(c *call) {
-	streamOf(c).PropagateDeliveries(c.key.Name, c.Parts, func(name string, args ...[]byte) {
-		c.Add(feed.Plain, c.key.DB, name, args...)
-	})
+func streamPropagator(c *call) *stream.Propagator {
+	return &stream.Propagator{
+		Stream: c.ks.Object(c.record()).(*stream.Stream), Key: c.key.Name, Changed: c.Parts,
+		Emit:    func(name string, args ...[]byte) { c.Add(feed.Plain, c.key.DB, name, args...) },
+		Require: c.RequireVersion,
+	}
 }
+
+func emitDeliveries(c *call) { streamPropagator(c).Deliveries() }

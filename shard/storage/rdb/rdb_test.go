@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -15,6 +16,7 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/slot"
 	"github.com/troupedb/troupe/shard/storage/rdb"
+	"github.com/troupedb/troupe/shard/types/set"
 )
 
 // memoryFile is a buffer that can be overwritten, like a file.
@@ -89,12 +91,32 @@ func checkSameKeys(t *testing.T, ks *keyspace.Keyspace, keyspaces []*keyspace.Ke
 			pos = ks.Scan(db, pos, 100, func(r data.Ref) {
 				var k keyspace.Key
 				ks.Key(&k, db, ks.Arena.Key(r))
-				if d := ks.Difference(keyspaces[shardOf(k.Slot)], &k, 1<<30); d != "" {
+				other := keyspaces[shardOf(k.Slot)]
+				if d := ks.Difference(other, &k, 1<<30); d != "" && !isSameSmallSet(ks, other, &k) {
 					t.Error(d)
 				}
 			})
 		}
 	}
+}
+
+// isSameSmallSet reports whether a key holds a small set with the same members and expiry in both keyspaces. The order
+// of a listpack's members changes when they pass through a hash table of Redis 7.0.
+func isSameSmallSet(a, b *keyspace.Keyspace, k *keyspace.Key) bool {
+	var found [2][]string
+	for i, ks := range []*keyspace.Keyspace{a, b} {
+		r := ks.Peek(k)
+		if r == 0 || ks.Kind(r) != keyspace.Set || !ks.IsPacked(r) {
+			return false
+		}
+		s := set.At(ks, k, r)
+		for member := range s.Each {
+			found[i] = append(found[i], string(member))
+		}
+		slices.Sort(found[i])
+		found[i] = append(found[i], fmt.Sprint(ks.Expiry(r)))
+	}
+	return slices.Equal(found[0], found[1])
 }
 
 type seedCommand struct {
@@ -170,7 +192,8 @@ func fill(h *enginetest.Harness) {
 func deliver(h *enginetest.Harness) {
 	h.Do("~xreadgroup stream > 20 g alice")
 	h.Do("~xreadgroup stream > 200 g bob")
-	h.Do("XGROUP CREATECONSUMER stream g carol")
+	// RDB version 10 cannot say that a consumer has never been active, so carol has had an entry.
+	h.Do("XCLAIM stream g carol 0 18446744073709551615-1 FORCE")
 	h.Do("XCLAIM stream g bob 0 18446744073709551615-1 FORCE IDLE 7000 RETRYCOUNT 70000")
 }
 

@@ -23,7 +23,7 @@ func TestStreamFormatVersions(t *testing.T) {
 	seen := string(value[strings.Index(string(value), "alice")+5:][:8])
 	older := strings.Replace(string(value), counters, counters[:3], 1)
 	older = strings.Replace(older, "\x05group\x01\x01\x01", "\x05group\x01\x01", 1)
-	newer := strings.Replace(string(value), "alice"+seen, "alice"+seen+"12345678", 1)
+	newer := strings.Replace(string(value), "alice"+seen, "alice"+seen+seen, 1)
 	if len(older) != len(value)-6 || len(newer) != len(value)+8 {
 		t.Fatalf("cannot derive the other formats from %q", value)
 	}

@@ -35,79 +35,82 @@ var bitcountSpec = command.Spec{
 }
 
 func bitcount(c *engine.Ctx) {
+	s, ok := parseCountSpan(c)
+	if !ok {
+		return
+	}
 	r, ok := c.FindString()
 	if !ok {
 		return
 	}
-	if r == 0 {
-		c.Out.Int(0)
-		return
-	}
 	var scratch [20]byte
 	val := text(c, r, &scratch)
-	if c.ExceedsBudget(len(val) / bytesPerElementCost) {
-		return
-	}
-	switch len(c.Args) {
-	case 2:
-		c.Out.Int(popcount(val))
-	case 4, 5:
-		countRange(c, val)
-	default:
-		c.Out.Error(reply.ErrSyntax)
+	switch from, to := s.bits(len(val)); {
+	case s.start < 0 && s.end < 0 && s.start > s.end: // both would otherwise be clamped to the first unit
+		c.Out.Int(0)
+	case !c.ExceedsBudget(int((to - from) / 8 / bytesPerElementCost)):
+		c.Out.Int(countBits(val, from, to))
 	}
 }
 
-func countRange(c *engine.Ctx, val []byte) {
-	start, ok := c.Int(2)
-	if !ok {
-		return
+// parseCountSpan parses [start [end [BYTE|BIT]]]. Redis requires an end after a start, but Valkey does not. On failure
+// it writes the error reply.
+func parseCountSpan(c *engine.Ctx) (s span, ok bool) {
+	if len(c.Args) > 5 {
+		c.Out.Error(reply.ErrSyntax)
+		return s, false
 	}
-	end, ok := c.Int(3)
-	if !ok {
-		return
-	}
-	if start < 0 && end < 0 && start > end { // as in Redis, this is checked before the unit is parsed
-		c.Out.Int(0)
-		return
-	}
-	unit, ok := bitsPerUnit(c, 4)
-	if !ok {
-		return
-	}
-	from, to := bitRange(start, end, unit, len(val))
-	c.Out.Int(countBits(val, from, to))
+	s = wholeString
+	ok = optionalInt(c, 2, &s.start) && optionalInt(c, 3, &s.end) && s.parseUnit(c, 4)
+	return s, ok
 }
 
 // bytesPerElementCost converts bytes to the unit of ExceedsBudget. Scanning this many bytes takes about as long as
 // reading one collection element.
 const bytesPerElementCost = 256
 
-// bitsPerUnit parses argument i as BIT or BYTE. The default is BYTE.
-func bitsPerUnit(c *engine.Ctx, i int) (unit int64, ok bool) {
-	switch {
-	case i >= len(c.Args) || c.ArgIs(i, "BYTE"):
-		return 8, true
-	case c.ArgIs(i, "BIT"):
-		return 1, true
-	}
-	c.Out.Error(reply.ErrSyntax)
-	return 0, false
+// span is an inclusive range of bytes or bits. Negative indexes count from the end of the string.
+type span struct {
+	start, end int64
+	unit       int64 // bits per index
 }
 
-// bitRange converts an inclusive range of units into the bit range [from, to) of a string of n bytes. Negative indexes
-// count from the end.
-func bitRange(start, end, unit int64, n int) (from, to int64) {
-	total := int64(n) * 8 / unit
-	if start < 0 {
-		start = max(start+total, 0)
+var wholeString = span{start: 0, end: -1, unit: 8}
+
+// optionalInt parses argument i into n, if there is such an argument. On failure it writes the error reply.
+func optionalInt(c *engine.Ctx, i int, n *int64) (ok bool) {
+	if i >= len(c.Args) {
+		return true
 	}
-	if end < 0 {
-		end = max(end+total, 0)
+	*n, ok = c.Int(i)
+	return ok
+}
+
+// parseUnit parses argument i as BIT or BYTE, if there is such an argument. On failure it writes the error reply.
+func (s *span) parseUnit(c *engine.Ctx, i int) bool {
+	switch {
+	case i >= len(c.Args) || c.ArgIs(i, "BYTE"):
+	case c.ArgIs(i, "BIT"):
+		s.unit = 1
+	default:
+		c.Out.Error(reply.ErrSyntax)
+		return false
 	}
-	end = min(end, total-1)
-	if start > end {
+	return true
+}
+
+// bits returns the bit range [from, to) that the span selects in a string of n bytes.
+func (s span) bits(n int) (from, to int64) {
+	total := int64(n) * 8 / s.unit
+	if s.start < 0 {
+		s.start = max(s.start+total, 0)
+	}
+	if s.end < 0 {
+		s.end = max(s.end+total, 0)
+	}
+	s.end = min(s.end, total-1)
+	if s.start > s.end {
 		return 0, 0
 	}
-	return start * unit, (end + 1) * unit
+	return s.start * s.unit, (s.end + 1) * s.unit
 }

@@ -46,6 +46,10 @@ func bitpos(c *engine.Ctx) {
 		c.Out.Error(errBitArg)
 		return
 	}
+	s, ok := parsePosSpan(c)
+	if !ok {
+		return
+	}
 	r, ok := c.FindString()
 	if !ok {
 		return
@@ -56,8 +60,8 @@ func bitpos(c *engine.Ctx) {
 	}
 	var scratch [20]byte
 	val := text(c, r, &scratch)
-	from, to, ok := posRange(c, len(val))
-	if !ok || c.ExceedsBudget(int((to-from)/8/bytesPerElementCost)) {
+	from, to := s.bits(len(val))
+	if c.ExceedsBudget(int((to - from) / 8 / bytesPerElementCost)) {
 		return
 	}
 	pos := findBit(val, from, to, bit == 1)
@@ -68,29 +72,14 @@ func bitpos(c *engine.Ctx) {
 	c.Out.Int(pos)
 }
 
-// posRange parses [start [end [BIT|BYTE]]] into the bit range [from, to) of a string of n bytes.
-func posRange(c *engine.Ctx, n int) (from, to int64, ok bool) {
-	switch {
-	case len(c.Args) == 3:
-		return 0, int64(n) * 8, true
-	case len(c.Args) > 6:
+// parsePosSpan parses [start [end [BYTE|BIT]]]. On failure it writes the error reply. Unlike BITCOUNT, BITPOS checks
+// the unit before the end.
+func parsePosSpan(c *engine.Ctx) (s span, ok bool) {
+	if len(c.Args) > 6 {
 		c.Out.Error(reply.ErrSyntax)
-		return 0, 0, false
+		return s, false
 	}
-	start, ok := c.Int(3)
-	if !ok {
-		return 0, 0, false
-	}
-	unit, ok := bitsPerUnit(c, 5)
-	if !ok {
-		return 0, 0, false
-	}
-	end := int64(-1)
-	if len(c.Args) > 4 {
-		if end, ok = c.Int(4); !ok {
-			return 0, 0, false
-		}
-	}
-	from, to = bitRange(start, end, unit, n)
-	return from, to, true
+	s = wholeString
+	ok = optionalInt(c, 3, &s.start) && s.parseUnit(c, 5) && optionalInt(c, 4, &s.end)
+	return s, ok
 }

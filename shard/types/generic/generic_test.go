@@ -76,14 +76,14 @@ func TestExpireEvents(t *testing.T) {
 func TestObject(t *testing.T) {
 	h := newHarness(t)
 	h.Do("RPUSH l a")
-	long := strings.Repeat("x", 45)
+	long := strings.Repeat("x", 41)
 	for _, s := range [][2]string{
 		{"SET k 12", "+OK"}, {"OBJECT ENCODING k", "$3 int"}, {"OBJECT REFCOUNT k", ":2147483647"},
 		{"SET k 10000", "+OK"}, {"OBJECT REFCOUNT k", ":1"}, {"SET k abc", "+OK"}, {"OBJECT ENCODING k", "$6 embstr"},
 		{"APPEND k d", ":4"}, {"OBJECT ENCODING k", "$3 raw"}, {"SET k abc", "+OK"}, {"OBJECT ENCODING k", "$6 embstr"},
-		{"SET k " + long, "+OK"}, {"OBJECT ENCODING k", "$3 raw"}, {"SET k " + long[:44], "+OK"},
+		{"SET k " + long, "+OK"}, {"OBJECT ENCODING k", "$3 raw"}, {"SET k " + long[:40], "+OK"},
 		{"OBJECT ENCODING k", "$6 embstr"},
-		{"OBJECT ENCODING l", "$9 quicklist"}, {"OBJECT ENCODING none", "$-1"}, {"OBJECT IDLETIME k", ":0"},
+		{"OBJECT ENCODING l", "$8 listpack"}, {"OBJECT ENCODING none", "$-1"}, {"OBJECT IDLETIME k", ":0"},
 		{"OBJECT REFCOUNT none", "$-1"},
 		{"OBJECT FREQ k", "-ERR An LFU maxmemory policy is not selected, access frequency not tracked. Please note " +
 			"that when switching between policies at runtime LRU and LFU data will take some time to adjust."},

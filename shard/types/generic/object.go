@@ -130,8 +130,8 @@ const (
 		"time to adjust."
 )
 
-// maxEmbedded is the maximum length, in bytes, of a string that Redis stores with the embstr encoding.
-const maxEmbedded = 44
+// maxEmbedded is the maximum total length, in bytes, of a key and a string that Redis stores with the embstr encoding.
+const maxEmbedded = 41
 
 // peekOrNull returns the key's record without counting an access. If the key does not exist, it replies with null.
 func peekOrNull(c *engine.Ctx) (r data.Ref, ok bool) {
@@ -154,7 +154,7 @@ func Encoding(c *engine.Ctx, r data.Ref) string {
 		return types.Of(c.KS.Kind(r)).Encoding(c.KS, r)
 	case c.KS.IsInt(r):
 		return "int"
-	case c.KS.IsEdited(r) || len(c.KS.Arena.Val(r)) > maxEmbedded:
+	case c.KS.IsEdited(r) || len(c.KS.Arena.Key(r))+len(c.KS.Arena.Val(r)) > maxEmbedded:
 		return "raw"
 	}
 	return "embstr"

@@ -100,6 +100,7 @@ func chunk(c *engine.Ctx) {
 
 // searchChunk writes the matches among the next limit members and returns the cursor to resume from, or nil at the end.
 func (o *options) searchChunk(c *engine.Ctx, z *zset.ZSet, from searchCursor, limit int) (next *searchCursor) {
+	limit = max(limit*candidateCost/o.costPerCandidate(), 1)
 	ruler, cell := o.shape.Ruler(), uint64(0)
 	var scratch [zset.ScoreBytes]byte
 	o.shape.Ranges(func(min, max float64) bool {

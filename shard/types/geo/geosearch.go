@@ -11,7 +11,7 @@ var geosearchSpec = command.Spec{
 	Number:  375,
 	Group:   command.GroupGeo,
 	Since:   "6.2.0",
-	Summary: "Returns the members inside a circle or a box",
+	Summary: "Returns the members inside a circle, a box or a polygon",
 	Complexity: "O(N+log(M)), where N is the number of members in the cells that cover the shape and M is the size " +
 		"of the sorted set",
 	Arity: -7,

@@ -20,6 +20,9 @@ const (
 	errStoreWith   reply.Error = "ERR STORE option in GEORADIUS is not compatible with WITHDIST, WITHHASH and " +
 		"WITHCOORD options"
 	errSearchWith     reply.Error = "ERR GEOSEARCHSTORE is not compatible with WITHDIST, WITHHASH and WITHCOORD options"
+	errVertexCount    reply.Error = "ERR invalid number of vertices"
+	errFewVertices    reply.Error = "ERR GEOSEARCH BYPOLYGON must have at least 3 vertices"
+	errManyVertices   reply.Error = "ERR GEOSEARCH BYPOLYGON may have at most 10000 vertices"
 	errCenterRequired             = "ERR exactly one of FROMMEMBER or FROMLONLAT can be specified for "
 	errShapeRequired              = "ERR exactly one of BYRADIUS and BYBOX can be specified for "
 )
@@ -131,6 +134,33 @@ func (o *options) parseBox(c *engine.Ctx, i int) bool {
 	return ok
 }
 
+// maxVertices limits the size of a polygon, because every candidate is tested against every edge.
+const maxVertices = 10_000
+
+// parsePolygon parses the BYPOLYGON option at argument i and returns the number of arguments that it consumed.
+func (o *options) parsePolygon(c *engine.Ctx, i int) (consumed int, ok bool) {
+	n, ok := num.ParseInt(c.Args[i+1])
+	switch {
+	case !ok || n != int64(int32(n)):
+		c.Out.Error(errVertexCount)
+		return 0, false
+	case n < 3 || 2*n > int64(len(c.Args)-i-2):
+		c.Out.Error(errFewVertices)
+		return 0, false
+	case n > maxVertices:
+		c.Out.Error(errManyVertices)
+		return 0, false
+	}
+	polygon := make(geohash.Polygon, n)
+	for v := range polygon {
+		if polygon[v], ok = parsePoint(c, i+2+2*v); !ok {
+			return 0, false
+		}
+	}
+	o.shape.Polygon, o.shape.Center, o.meters = polygon, polygon.Center(), 1
+	return 2 + 2*len(polygon), true
+}
+
 func parseLength(c *engine.Ctx, i int, errReply reply.Error) (float64, bool) {
 	f, ok := num.ParseFloat(c.Args[i])
 	if !ok {
@@ -176,10 +206,15 @@ func (o *options) parseOption(c *engine.Ctx, z *zset.ZSet, exists bool, i int) (
 }
 
 // parseArea parses an option that sets the center or shape of a GEOSEARCH. An option may be repeated, but FROMMEMBER
-// cannot be combined with FROMLONLAT, nor BYRADIUS with BYBOX.
+// cannot be combined with FROMLONLAT, nor BYRADIUS with BYBOX, nor Valkey's BYPOLYGON with any of them.
 func (o *options) parseArea(c *engine.Ctx, z *zset.ZSet, exists bool, i, remaining int) (consumed int, ok bool) {
 	byMember, box := o.byMember, o.shape.Box
+	polygon := o.shape.Polygon != nil
 	switch {
+	case c.ArgIs(i, "BYPOLYGON") && remaining >= 2 && (polygon || !o.hasCenter && !o.hasShape):
+		o.hasCenter, o.hasShape = true, true
+		return o.parsePolygon(c, i)
+	case polygon:
 	case c.ArgIs(i, "FROMMEMBER") && remaining >= 1 && (!o.hasCenter || byMember):
 		o.hasCenter, o.byMember = true, true
 		return 2, !exists || o.parseMember(c, z, i+1)

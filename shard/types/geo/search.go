@@ -58,14 +58,14 @@ func search(c *engine.Ctx, o options) {
 // collect finds all members inside the shape. With ANY, it stops after COUNT matches. It returns false if the search is
 // too slow to run on an event loop.
 func (r *results) collect(c *engine.Ctx, z *zset.ZSet, o *options) (ok bool) {
-	visited := 0
+	visited, cost := 0, o.costPerCandidate()
 	ok = true
 	enough := func() bool { return o.any && int64(len(r.list)) >= o.count }
 	scores := z.ScoreSeeker(make([]zset.ScoreOffset, 0, 128))
 	ruler := o.shape.Ruler()
 	o.shape.Ranges(func(min, max float64) bool {
 		for it := scores.Seek(min); it.Valid() && it.Score() < max; it.Next() {
-			if visited++; visited%costCheckInterval == 0 && c.ExceedsBudget(visited*candidateCost) {
+			if visited++; visited*cost >= minCheckedCost && c.ExceedsBudget(visited*cost) {
 				ok = false
 				return false
 			}
@@ -85,11 +85,16 @@ func (r *results) collect(c *engine.Ctx, z *zset.ZSet, o *options) (ok bool) {
 }
 
 const (
-	// costCheckInterval is how many members collect visits between checks of its time budget.
-	costCheckInterval = 1024
 	// candidateCost is the cost of testing one member, measured in element reads.
 	candidateCost = 16
+	// edgesPerRead is the number of a polygon's edges that can be tested in the time of one element read.
+	edgesPerRead = 8
+	// minCheckedCost is the cost below which a search always completes on the event loop.
+	minCheckedCost = 1024 * candidateCost
 )
+
+// costPerCandidate returns the cost of testing one member against the shape, measured in element reads.
+func (o *options) costPerCandidate() int { return candidateCost + len(o.shape.Polygon)/edgesPerRead }
 
 func (r *results) write(c *engine.Ctx, o *options) {
 	parts := 1
@@ -134,8 +139,8 @@ func (r *results) writeEntries(c *engine.Ctx, o *options) {
 
 func writePoint(c *engine.Ctx, p geohash.Point) {
 	c.Out.Array(2)
-	c.Out.Coordinate(p.Lon)
-	c.Out.Coordinate(p.Lat)
+	c.Out.Double(p.Lon)
+	c.Out.Double(p.Lat)
 }
 
 // writeDistance writes d with four decimal places.

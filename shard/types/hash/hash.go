@@ -134,6 +134,9 @@ func (h *Hash) setAll(cfg *engine.Config, pairs [][]byte, expiry int64) (created
 		if h.edit(); expiry > 0 {
 			h.allowExpiries()
 		}
+		if len(pairs)/2 > cfg.HashMaxEntries { // As in Redis, this assumes that the fields are distinct.
+			h.convertToDict()
+		}
 	}
 	for i := 0; i < len(pairs); i += 2 {
 		if h.set(cfg, pairs[i], pairs[i+1], expiry) {

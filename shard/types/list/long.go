@@ -21,8 +21,14 @@ func New(fill int) *Long { return &Long{items: *quicklist.New(fill)} }
 // Kind implements keyspace.Object.
 func (*Long) Kind() keyspace.Kind { return keyspace.List }
 
-// Encoding implements keyspace.Object.
-func (*Long) Encoding() string { return "quicklist" }
+// Encoding implements keyspace.Object. Redis keeps a list in one listpack until it outgrows a quicklist node, which is
+// larger than a record.
+func (l *Long) Encoding() string {
+	if l.items.FitsOneNode() {
+		return "listpack"
+	}
+	return "quicklist"
+}
 
 // Len implements keyspace.Object.
 func (l *Long) Len() int { return l.items.Len() }

@@ -1,6 +1,8 @@
 package list
 
 import (
+	"math"
+
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/data/num"
 	"github.com/troupedb/troupe/shard/engine"
@@ -90,22 +92,26 @@ func posOptions(c *engine.Ctx) (q posQuery, ok bool) {
 	return q, true
 }
 
-// parseRank parses the RANK argument, whose sign gives the direction. math.MinInt64 cannot be negated and stays
-// negative. As in Redis, LPOS then returns every match and ignores COUNT, because the comparison with COUNT overflows.
-func (q *posQuery) parseRank(c *engine.Ctx, i int) bool {
-	rank, ok := c.Int(i)
-	if !ok {
-		return false
-	}
-	if rank == 0 {
+// parseRank parses the RANK argument. On failure it writes the error reply.
+func (q *posQuery) parseRank(c *engine.Ctx, i int) (ok bool) {
+	if q.rank, q.from, ok = directedArg(c, i); ok && q.rank == 0 {
 		c.Out.Error(errPosRank)
 		return false
 	}
-	q.rank, q.from = rank, left
-	if rank < 0 {
-		q.rank, q.from = -rank, right
+	return ok
+}
+
+// directedArg parses argument i as an integer whose sign selects the end to start from, and returns its magnitude. On
+// failure it writes the error reply.
+func directedArg(c *engine.Ctx, i int) (n int64, from end, ok bool) {
+	if n, ok = c.Int(i); ok && n == math.MinInt64 {
+		c.Out.Error(errNotNegatable)
+		return 0, left, false
 	}
-	return true
+	if n < 0 {
+		return -n, right, ok
+	}
+	return n, left, ok
 }
 
 // nonNegativeArg parses argument i as a non-negative integer. On failure it writes errReply.

@@ -25,7 +25,7 @@ var lremSpec = command.Spec{
 }
 
 func lrem(c *engine.Ctx) {
-	count, ok := c.Int(2)
+	count, from, ok := directedArg(c, 2)
 	if !ok {
 		return
 	}
@@ -36,11 +36,6 @@ func lrem(c *engine.Ctx) {
 	if r == 0 {
 		c.Out.Int(0)
 		return
-	}
-	from := left
-	if count < 0 {
-		// math.MinInt64 cannot be negated and stays negative, which means no limit.
-		from, count = right, -count
 	}
 	removed := l.Remove(c.Args[3], from, count)
 	if removed > 0 {

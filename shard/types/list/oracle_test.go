@@ -15,7 +15,7 @@ import (
 // invalid ones.
 func TestRepliesMatchRedis(t *testing.T) {
 	slowtest.Skip(t)
-	conn := redistest.Dial(t, redistest.Start(t))
+	conn := redistest.Dial(t, redistest.Start8(t))
 	outer := t
 	rapid.Check(t, func(t *rapid.T) {
 		h := enginetest.New(outer, Commands)
@@ -24,7 +24,8 @@ func TestRepliesMatchRedis(t *testing.T) {
 		conn.Raw("DEL", "a", "b")
 		for range rapid.IntRange(1, 40).Draw(t, "commands") {
 			args := drawCommand(t)
-			if args[0][0] == '~' {
+			// Redis 8.8 truncates the index of LSET to 32 bits, and so overwrites the wrong element.
+			if args[0][0] == '~' || args[0] == "LSET" && len(args[2]) > len("-2147483648") {
 				continue
 			}
 			if rapid.IntRange(0, 20).Draw(t, "corrupt") == 0 {

@@ -15,7 +15,7 @@ var Type = datatype.Descriptor{
 		Packed: func(content []byte) bool { return listpack.Valid(content) && listpack.Pack(content).Len() > 0 },
 		List:   func(fill int) keyspace.ListObject { return New(fill) },
 	},
-	PackedEncoding: datatype.Named("quicklist"),
+	PackedEncoding: datatype.Named("listpack"),
 	RDB:            rdbCodec,
 	RedisType:      1,
 	Digest: func(d *datatype.Digest, read datatype.Reader) {

@@ -23,37 +23,17 @@ type Options struct {
 	pattern   []byte // nil matches everything
 }
 
-// ParseCursor parses b as Redis does with C's strtoul: an optional sign followed by digits, up to the first NUL byte.
-// An empty string is 0, and a negative number wraps around.
-func ParseCursor(b []byte) (cursor uint64, ok bool) {
-	for i, c := range b {
-		if c == 0 {
-			b = b[:i]
-			break
-		}
-	}
-	if len(b) == 0 {
-		return 0, true
-	}
-	neg := b[0] == '-'
-	if neg || b[0] == '+' {
-		b = b[1:]
-	}
-	cursor, err := strconv.ParseUint(string(b), 10, 64)
-	if err != nil {
-		return 0, false
-	}
-	if neg {
-		cursor = -cursor
-	}
-	return cursor, true
-}
+// ParseCursor parses a cursor as Redis does; see num.ParseUint.
+func ParseCursor(b []byte) (cursor uint64, ok bool) { return num.ParseUint(b) }
 
 // Parse parses the options starting at argument i. On failure it writes the error reply.
 func Parse(c *engine.Ctx, i int) (o Options, ok bool) {
 	o.Count = defaultCount
 	for ; i < len(c.Args); i += 2 {
 		switch {
+		case c.Name == "zscan" && c.ArgIs(i, "NOSCORES"): // only Valkey has this option
+			o.NamesOnly = true
+			i--
 		case c.ArgIs(i, "NOVALUES"):
 			if o.NamesOnly = c.Name == "hscan"; !o.NamesOnly {
 				c.Out.Error(ErrNoValues)

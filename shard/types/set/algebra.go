@@ -134,6 +134,6 @@ func extend(c *engine.Ctx) {
 func (s *Set) addAll(c *engine.Ctx, members Reader) {
 	for members.Remaining > 0 {
 		member, _ := members.Next()
-		s.add(c.Cfg.SetMaxIntset, member)
+		s.add(c.Cfg, member)
 	}
 }

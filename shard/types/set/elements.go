@@ -2,6 +2,7 @@ package set
 
 import (
 	"github.com/troupedb/troupe/shard/data"
+	"github.com/troupedb/troupe/shard/data/listpack"
 	"github.com/troupedb/troupe/shard/reply"
 )
 
@@ -12,8 +13,11 @@ const scanBatch = 1024
 // stops early after about limit bytes. It returns the number written and the next position, which is 0 at the end.
 // Positions are valid until the set is modified.
 func (s *Set) WriteChunk(w *reply.Writer, pos uint64, n, limit int) (written int, next uint64) {
+	if s.pack != nil {
+		return s.writePackChunk(w, pos, n)
+	}
 	if s.dict == nil {
-		for i := int(pos); i < s.ints.Len(); i++ {
+		for i := int(pos); i < s.Len(); i++ {
 			if written == n {
 				return written, uint64(i)
 			}
@@ -34,4 +38,20 @@ func (s *Set) WriteChunk(w *reply.Writer, pos uint64, n, limit int) (written int
 		}
 	}
 	return written, pos
+}
+
+// writePackChunk implements WriteChunk for a listpack, whose positions are offsets.
+func (s *Set) writePackChunk(w *reply.Writer, pos uint64, n int) (written int, next uint64) {
+	for off := max(int(pos), listpack.Start); off != listpack.None; off = s.pack.Next(off) {
+		if written == n {
+			return written, uint64(off)
+		}
+		if v := s.pack.Get(off); v.IsInt() {
+			w.BulkInt(v.Int)
+		} else {
+			w.Bulk(v.Str)
+		}
+		written++
+	}
+	return written, 0
 }

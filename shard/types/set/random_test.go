@@ -128,15 +128,15 @@ func TestPopCountKeepsRemainingMembers(t *testing.T) {
 	}
 }
 
-// TestPopByRebuildingConvertsToIntset verifies that, as in Redis, popping most members of a hash table can convert the
-// set back to an intset.
-func TestPopByRebuildingConvertsToIntset(t *testing.T) {
+// TestPopByRebuildingConvertsToListpack verifies that, as in Redis, popping most members of a hash table can convert the
+// set to a listpack.
+func TestPopByRebuildingConvertsToListpack(t *testing.T) {
 	h := newHarness(t)
-	h.Config.SetMaxIntset = 10
+	h.Config.SetMaxIntset, h.Config.SetMaxEntries = 10, 10
 	addMany(h, "", 100)
 	h.Do("SPOP s 99")
-	if got := set.Type.Encoding(h.Engine.KS, h.Record("s")); got != "intset" {
-		t.Errorf("encoding %s, want intset", got)
+	if got := set.Type.Encoding(h.Engine.KS, h.Record("s")); got != "listpack" {
+		t.Errorf("encoding %s, want listpack", got)
 	}
 }
 

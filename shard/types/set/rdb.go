@@ -1,9 +1,12 @@
 package set
 
 import (
+	"github.com/troupedb/troupe/shard/data"
 	"github.com/troupedb/troupe/shard/data/intset"
+	"github.com/troupedb/troupe/shard/data/listpack"
 	"github.com/troupedb/troupe/shard/data/num"
 	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/storage/rdb/codec"
 )
 
@@ -20,9 +23,30 @@ var rdbCodec = codec.Codec{
 		{Type: rdbIntset, Version: 2, Read: codec.Collection[packer](readIntset)},
 		{Type: rdbListpack, Version: 11, Read: codec.Collection[packer](readListpack)},
 	},
-	TypeOf:    codec.PackedOr(rdbIntset, rdbTable),
-	Write:     codec.WritePackedOrLen,
+	TypeOf:    rdbTypeOf,
+	Write:     writeRDB,
 	WriteMore: codec.WriteElements(func(e *codec.Encoder, dst, member, _ []byte) []byte { return e.Text(dst, member) }),
+}
+
+// rdbTypeOf never chooses rdbListpack, because Redis 7.0 cannot read it and loses nothing without it.
+func rdbTypeOf(ks *keyspace.Keyspace, r data.Ref) byte {
+	if s := At(ks, nil, r); s.ints != nil {
+		return rdbIntset
+	}
+	return rdbTable
+}
+
+func writeRDB(e *codec.Encoder, dst []byte, ks *keyspace.Keyspace, r data.Ref) (out []byte, more bool) {
+	s := At(ks, nil, r)
+	if s.pack == nil {
+		return codec.WritePackedOrLen(e, dst, ks, r)
+	}
+	dst = codec.AppendLength(dst, uint64(s.Len()))
+	s.Each(func(member []byte) bool {
+		dst = e.Text(dst, member)
+		return true
+	})
+	return dst, false
 }
 
 func readListpack(d *codec.Decoder) { d.AddMembers(codec.Listpack, d.Text()) }
@@ -40,25 +64,43 @@ func readIntset(d *codec.Decoder) {
 	})
 }
 
-// packer implements codec.Packer.
-type packer struct{ ints intset.Set }
+// packer implements codec.Packer. It builds an intset until it meets a member that is not an integer.
+type packer struct {
+	ints intset.Set
+	pack listpack.Pack // nil while the set is an intset
+}
 
-func (p *packer) Reset()       { p.ints = intset.Init(p.ints) }
-func (p *packer) Pack() []byte { return p.ints }
-
-func (p *packer) Add(cfg *engine.Config, member, _ []byte) bool {
-	v, ok := num.ParseInt(member)
-	if !ok || p.ints.Len() >= min(cfg.SetMaxIntset, intset.MaxLen) {
-		return false
+func (p *packer) view() *Set {
+	if p.pack != nil {
+		return &Set{pack: p.pack}
 	}
-	p.ints, _ = p.ints.Add(v)
-	return true
+	return &Set{ints: p.ints}
+}
+
+func (p *packer) Reset()       { p.ints, p.pack = intset.Init(p.ints), nil }
+func (p *packer) Pack() []byte { return p.view().content() }
+
+func (p *packer) Add(cfg *engine.Config, member, _ []byte) (ok bool) {
+	if p.pack == nil {
+		if v, isInt := num.ParseInt(member); isInt {
+			if ok = fitsIntset(cfg, p.ints.Len()+1); ok {
+				p.ints, _ = p.ints.Add(v)
+			}
+			return ok
+		}
+		if p.pack = intsetToPack(cfg, p.ints); p.pack == nil {
+			return false
+		}
+	}
+	if ok = fitsPack(cfg, p.pack, member); ok {
+		p.pack = p.pack.Append(member)
+	}
+	return ok
 }
 
 func (p *packer) Each(f func(member, _ []byte)) {
-	var digits [num.MaxIntLen]byte
-	p.ints.All(func(v int64) bool {
-		f(num.AppendInt(digits[:0], v), nil)
+	p.view().Each(func(member []byte) bool {
+		f(member, nil)
 		return true
 	})
 }

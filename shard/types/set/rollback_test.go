@@ -66,6 +66,7 @@ func TestRollbackProperty(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		h := newHarness(t)
 		h.Config.SetMaxIntset = rapid.IntRange(0, 6).Draw(rt, "ints")
+		h.Config.SetMaxEntries = rapid.SampledFrom([]int{0, 4, 100}).Draw(rt, "entries")
 		for range rapid.IntRange(0, 8).Draw(rt, "before") {
 			h.DoArgs(randomCommand(rt)...)
 		}
@@ -104,6 +105,7 @@ func TestModel(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		h := newHarness(t)
 		h.Config.SetMaxIntset = rapid.SampledFrom([]int{0, 3, 100}).Draw(rt, "ints")
+		h.Config.SetMaxEntries = rapid.SampledFrom([]int{0, 4, 100}).Draw(rt, "entries")
 		model := map[string]bool{}
 		word := rapid.SampledFrom(sampleMembers)
 		for range rapid.IntRange(1, 40).Draw(rt, "steps") {

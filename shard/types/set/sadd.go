@@ -31,7 +31,7 @@ func sadd(c *engine.Ctx) {
 	if !ok {
 		return
 	}
-	added := s.Add(c.Cfg.SetMaxIntset, c.Args[2:]...)
+	added := s.Add(c.Cfg, c.Args[2:]...)
 	if added > 0 {
 		c.Changed(engine.NotifySet, "sadd")
 	}

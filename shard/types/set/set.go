@@ -3,6 +3,7 @@ package set
 import (
 	"github.com/troupedb/troupe/shard/data"
 	"github.com/troupedb/troupe/shard/data/intset"
+	"github.com/troupedb/troupe/shard/data/listpack"
 	"github.com/troupedb/troupe/shard/data/num"
 	"github.com/troupedb/troupe/shard/data/rng"
 	"github.com/troupedb/troupe/shard/keyspace"
@@ -11,12 +12,14 @@ import (
 // Set is a command's view of a set key. It is valid until the key is modified other than through this view. A missing
 // key appears as an empty Set, and adding the first member creates the key.
 type Set struct {
-	ks   *keyspace.Keyspace
-	key  *keyspace.Key
-	ref  data.Ref       // the key's record, or 0 if the key does not exist
-	ints intset.Set     // small encoding, stored in the record
-	dict *keyspace.Dict // large encoding, used once the members no longer fit in an intset
-	// edited is true while ints has changes that must be stored.
+	ks  *keyspace.Keyspace
+	key *keyspace.Key
+	ref data.Ref // the key's record, or 0 if the key does not exist
+	// At most one of the encodings is not nil. The two small ones are stored in the record.
+	ints intset.Set
+	pack listpack.Pack
+	dict *keyspace.Dict
+	// edited is true while a small encoding has changes that must be stored.
 	edited bool
 }
 
@@ -28,8 +31,10 @@ func At(ks *keyspace.Keyspace, key *keyspace.Key, r data.Ref) Set {
 	}
 	if o := ks.Object(r); o != nil {
 		s.dict = o.(*keyspace.Dict)
+	} else if content := ks.Arena.Val(r); isIntset(content) {
+		s.ints = content
 	} else {
-		s.ints = ks.Arena.Val(r)
+		s.pack = content
 	}
 	return s
 }
@@ -42,6 +47,8 @@ func (s *Set) Len() int {
 	switch {
 	case s.dict != nil:
 		return s.dict.Len()
+	case s.pack != nil:
+		return s.pack.Len()
 	case s.ints == nil:
 		return 0
 	}
@@ -54,12 +61,18 @@ func (s *Set) Has(member []byte) bool {
 		_, ok := s.dict.Get(member)
 		return ok
 	}
+	if s.pack != nil {
+		return s.offsetOf(member) != listpack.None
+	}
 	if s.ints == nil {
 		return false
 	}
 	v, ok := num.ParseInt(member)
 	return ok && s.ints.Has(v)
 }
+
+// offsetOf returns the offset of member in the listpack, or listpack.None.
+func (s *Set) offsetOf(member []byte) int { return s.pack.Find(s.pack.First(), member, 0) }
 
 // Each calls f with every member until f returns false. The member is valid only during the call, and f must not modify
 // the set.
@@ -68,11 +81,22 @@ func (s *Set) Each(f func(member []byte) bool) {
 		s.dict.Each(func(member, _ []byte) bool { return f(member) })
 		return
 	}
-	if s.ints == nil {
+	var digits [num.MaxIntLen]byte
+	if s.ints != nil {
+		s.ints.All(func(v int64) bool { return f(num.AppendInt(digits[:0], v)) })
+	}
+	if s.pack == nil {
 		return
 	}
-	var digits [num.MaxIntLen]byte
-	s.ints.All(func(v int64) bool { return f(num.AppendInt(digits[:0], v)) })
+	for off := s.pack.First(); off != listpack.None; off = s.pack.Next(off) {
+		v := s.pack.Get(off)
+		if v.IsInt() {
+			v.Str = num.AppendInt(digits[:0], v.Int)
+		}
+		if !f(v.Str) {
+			return
+		}
+	}
 }
 
 // Random returns a random member, which is valid until the next modification. For a table, the choice is only
@@ -80,6 +104,9 @@ func (s *Set) Each(f func(member []byte) bool) {
 func (s *Set) Random(r *rng.Rand) []byte {
 	if s.dict != nil {
 		return s.ks.Arena.Key(s.dict.Table().Random(r.Uint64))
+	}
+	if s.pack != nil {
+		return s.pack.Get(s.pack.Seek(r.Intn(s.pack.Len()))).Append(nil)
 	}
 	return num.AppendInt(nil, s.ints.Random(r))
 }

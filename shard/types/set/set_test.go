@@ -81,17 +81,21 @@ func TestEncodings(t *testing.T) {
 	encoding("SADD n 4", "hashtable")
 	encoding("SREM n 4 3 2", "hashtable")
 	h.Expect("SMEMBERS n", "*1 $1 1")
-	encoding("SADD s a", "hashtable")
+	encoding("SADD s a", "listpack")
 	encoding("SADD i -9223372036854775808", "intset")
 	encoding("SADD i 9223372036854775807", "intset")
-	encoding("SADD i 9223372036854775808", "hashtable")
+	encoding("SADD i 9223372036854775808", "listpack")
 	h.Expect("SMISMEMBER i -9223372036854775808 9223372036854775807 9223372036854775808", "*3 :1 :1 :1")
 	encoding("SADD k 1 2 3", "intset")
 	h.Config.SetMaxIntset = 2 // a lower limit takes effect when the next member is added
 	encoding("SADD k 3", "intset")
 	encoding("SADD k 4", "hashtable")
 	h.Config.SetMaxIntset = 0
-	encoding("SADD z 1", "hashtable")
+	encoding("SADD z 1", "listpack")
+	h.Config.SetMaxEntries, h.Config.SetMaxValue = 2, 3
+	encoding("SADD z abc", "listpack")
+	encoding("SADD z d", "hashtable")
+	encoding("SADD s abcd", "hashtable")
 }
 
 func TestMemoryAndRelease(t *testing.T) {

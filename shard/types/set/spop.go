@@ -100,16 +100,19 @@ func (s *Set) popRandom(c *engine.Ctx) {
 }
 
 // popByRebuilding replies with n random members and replaces the key's value with a new set of the remaining ones. As
-// in Redis, the new set may be an intset even if the old one was not.
+// in Redis, the new set may be a listpack even if the old one was a table.
 func (s *Set) popByRebuilding(c *engine.Ctx, n int) {
 	c.Out.Set(n)
 	rest := At(c.KS, &c.Key, 0)
+	if s.ints == nil {
+		rest.startPack()
+	}
 	chooser := sample.Choose(c.Rand, n, s.Len())
 	s.Each(func(member []byte) bool {
 		if chooser.Select() {
 			c.Out.Bulk(member)
 		} else {
-			rest.add(c.Cfg.SetMaxIntset, member)
+			rest.add(c.Cfg, member)
 		}
 		return true
 	})

@@ -49,7 +49,7 @@ func sscan(c *engine.Ctx) {
 		return
 	}
 	if s.dict == nil {
-		s.scanInts(c, &opts)
+		s.scanSmall(c, &opts)
 		return
 	}
 	next, found := opts.ScanTable(c, s.dict.Table(), cursor)
@@ -59,8 +59,8 @@ func sscan(c *engine.Ctx) {
 	}
 }
 
-// scanInts replies with all matching members of an intset.
-func (s *Set) scanInts(c *engine.Ctx, opts *scan.Options) {
+// scanSmall replies with all matching members of an intset or a listpack.
+func (s *Set) scanSmall(c *engine.Ctx, opts *scan.Options) {
 	var found [][]byte
 	s.Each(func(member []byte) bool {
 		if opts.Matches(member) {

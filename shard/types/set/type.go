@@ -1,7 +1,6 @@
 package set
 
 import (
-	"github.com/troupedb/troupe/shard/data/intset"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/types/datatype"
@@ -12,10 +11,10 @@ var Type = datatype.Descriptor{
 	Name:     "set",
 	Commands: Commands,
 	Maker: keyspace.Maker{
-		Packed: func(content []byte) bool { return intset.Valid(content) && intset.Set(content).Len() > 0 },
+		Packed: validPacked,
 		Table:  func(ks *keyspace.Keyspace) keyspace.NamedObject { return keyspace.NewDict(ks, keyspace.Set) },
 	},
-	PackedEncoding: datatype.Named("intset"),
+	PackedEncoding: packedEncoding,
 	RDB:            rdbCodec,
 	RedisType:      2,
 	Digest: func(d *datatype.Digest, read datatype.Reader) {

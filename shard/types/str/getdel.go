@@ -30,7 +30,6 @@ func getdel(c *engine.Ctx) {
 	}
 	writeString(c, r)
 	if r != 0 {
-		c.KS.Remove(&c.Key, r)
-		c.Changed(engine.NotifyGeneric, "del")
+		remove(c, r)
 	}
 }

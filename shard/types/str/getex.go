@@ -53,10 +53,8 @@ func getex(c *engine.Ctx) {
 	}
 	writeString(c, r)
 	switch {
-	case expire.absolute && expiry <= c.Now():
-		c.KS.Remove(&c.Key, r)
-		c.Changed(engine.NotifyGeneric, "del")
-	case expire.unit != 0:
+	case deleteIfPast(c, r, expiry):
+	case expire.Given():
 		c.KS.SetExpiry(&c.Key, r, expiry)
 		c.Changed(engine.NotifyGeneric, "expire")
 	case persist && c.KS.Expiry(r) != 0:
@@ -65,12 +63,12 @@ func getex(c *engine.Ctx) {
 	}
 }
 
-func parseGetex(c *engine.Ctx) (expire expireOption, persist, ok bool) {
+func parseGetex(c *engine.Ctx) (expire ExpireOption, persist, ok bool) {
 	for i := 2; i < len(c.Args); i++ {
 		switch {
-		case c.ArgIs(i, "PERSIST") && expire.unit == 0:
+		case c.ArgIs(i, "PERSIST") && !expire.Given():
 			persist = true
-		case !persist && expire.parse(c, i):
+		case !persist && expire.Parse(c.Args[i:]):
 			i++
 		default:
 			c.Out.Error(reply.ErrSyntax)

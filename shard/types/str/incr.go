@@ -73,11 +73,7 @@ func addInt(c *engine.Ctx, delta int64) {
 	if r != 0 && c.KS.IsInt(r) {
 		binary.LittleEndian.PutUint64(c.KS.EditString(&c.Key, r, 0, 8), uint64(sum))
 	} else {
-		expiry := int64(0)
-		if r != 0 {
-			expiry = c.KS.Expiry(r)
-		}
-		putInt(c, r, sum, expiry)
+		putInt(c, r, sum, expiryOf(c, r))
 	}
 	c.Changed(engine.NotifyString, "incrby")
 	c.Out.Int(sum)

@@ -25,10 +25,10 @@ var setSpec = command.Spec{
 	Args: []command.Arg{
 		{Name: "key", Type: command.ArgKey},
 		{Name: "value", Type: command.ArgString},
-		{Name: "condition", Type: command.ArgOneOf, Since: "2.6.12", Optional: true, Args: []command.Arg{
+		{Name: "condition", Type: command.ArgOneOf, Since: "2.6.12", Optional: true, Args: append([]command.Arg{
 			{Name: "nx", Type: command.ArgPureToken, Token: "NX"},
 			{Name: "xx", Type: command.ArgPureToken, Token: "XX"},
-		}},
+		}, conditionArgs("8.4.0")...)},
 		{Name: "get", Type: command.ArgPureToken, Token: "GET", Since: "6.2.0", Optional: true},
 		{Name: "expiration", Type: command.ArgOneOf, Optional: true, Args: []command.Arg{
 			{Name: "seconds", Type: command.ArgInteger, Token: "EX", Since: "2.6.12"},
@@ -43,13 +43,15 @@ var setSpec = command.Spec{
 		{Since: "6.0.0", Description: "Adds the `KEEPTTL` option."},
 		{Since: "6.2.0", Description: "Adds the `GET`, `EXAT` and `PXAT` options."},
 		{Since: "7.0.0", Description: "`NX` and `GET` can be combined."},
+		{Since: "8.4.0", Description: "Adds the `IFEQ`, `IFNE`, `IFDEQ` and `IFDNE` options."},
 	},
 }
 
 // setOptions holds the options that follow the key and value of SET.
 type setOptions struct {
 	nx, xx, get, keepTTL bool
-	expire               expireOption
+	expire               ExpireOption
+	condition            condition
 }
 
 func set(c *engine.Ctx) {
@@ -73,30 +75,36 @@ func set(c *engine.Ctx) {
 func setWith(c *engine.Ctx, o *setOptions, expiry int64) {
 	c.KS.CountLookups = o.get
 	r := c.Find()
-	if o.get && r != 0 && c.KS.Kind(r) != keyspace.String {
+	shouldWrite := !(o.nx && r != 0 || o.xx && r == 0)
+	compares := shouldWrite && o.condition.given
+	if (o.get || compares) && r != 0 && c.KS.Kind(r) != keyspace.String {
 		c.Out.Error(reply.ErrWrongType)
 		return
 	}
-	shouldWrite := !(o.nx && r != 0 || o.xx && r == 0)
-	if o.get {
-		writeString(c, r)
-	}
-	if !shouldWrite {
-		if !o.get {
-			c.Out.Null()
+	if compares {
+		var ok bool
+		if shouldWrite, ok = o.condition.test(c, r); !ok {
+			return
 		}
+	}
+	switch {
+	case o.get:
+		writeString(c, r)
+	case shouldWrite:
+		c.Out.OK()
+	default:
+		c.Out.Null()
+	}
+	if !shouldWrite || deleteIfPast(c, r, expiry) {
 		return
 	}
-	if o.keepTTL && r != 0 {
-		expiry = c.KS.Expiry(r)
+	if o.keepTTL {
+		expiry = expiryOf(c, r)
 	}
 	Put(c, r, c.Args[2], expiry)
 	c.Changed(engine.NotifyString, "set")
-	if o.expire.unit != 0 {
+	if o.expire.Given() {
 		c.Notify(engine.NotifyGeneric, "expire")
-	}
-	if !o.get {
-		c.Out.OK()
 	}
 }
 
@@ -109,9 +117,11 @@ func parseSet(c *engine.Ctx) (o setOptions, ok bool) {
 			o.xx = true
 		case c.ArgIs(i, "GET"):
 			o.get = true
-		case c.ArgIs(i, "KEEPTTL") && o.expire.unit == 0:
+		case c.ArgIs(i, "KEEPTTL") && !o.expire.Given():
 			o.keepTTL = true
-		case !o.keepTTL && o.expire.parse(c, i):
+		case !o.keepTTL && o.expire.Parse(c.Args[i:]):
+			i++
+		case !o.nx && !o.xx && o.condition.parse(c.Args[i:]):
 			i++
 		default:
 			c.Out.Error(reply.ErrSyntax)
@@ -119,4 +129,18 @@ func parseSet(c *engine.Ctx) (o setOptions, ok bool) {
 		}
 	}
 	return o, true
+}
+
+// SetOptionsForReplay returns the options of a successful SET without those that a downstream server does not need:
+// comparisons, which older servers do not know, and GET.
+func SetOptionsForReplay(options [][]byte) (kept [][]byte) {
+	for i := 0; i < len(options); i++ {
+		switch {
+		case parseComparison(options[i]).given:
+			i++
+		case !engine.IsKeyword(options[i], "GET"):
+			kept = append(kept, options[i])
+		}
+	}
+	return kept
 }

@@ -49,7 +49,7 @@ func psetex(c *engine.Ctx) { setWithTTL(c, 1) }
 
 // setWithTTL stores a string with a TTL of ttl*unit milliseconds, where ttl is c.Args[2].
 func setWithTTL(c *engine.Ctx, unit int64) {
-	expire := expireOption{unit: unit, arg: c.Args[2]}
+	expire := ExpireOption{unit: unit, arg: c.Args[2]}
 	expiry, ok := expire.expiry(c)
 	if !ok {
 		return

@@ -3,11 +3,12 @@ package str
 import (
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/data"
+	"github.com/troupedb/troupe/shard/data/num"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
-// This file implements the steps (internal single-key commands) behind MGET, MSET, MSETNX, LCS and BITOP. Each step
+// This file implements the steps (internal single-key commands) behind MGET, the MSET family, LCS and BITOP. Each step
 // takes its key from argument 1 and ignores argument 0. The calling command can therefore pass a subslice of its own
 // arguments instead of building a new list.
 
@@ -38,6 +39,28 @@ var plainSetSpec = command.Spec{
 // plainSet stores a string as SET does without options, but writes no reply.
 func plainSet(c *engine.Ctx) {
 	Put(c, c.Find(), c.Args[2], 0)
+	c.Changed(engine.NotifyString, "set")
+}
+
+// ~setex key value [expiry] is like ~set, but gives the key an expiry in Unix milliseconds. Without that argument, the
+// key keeps the expiry that it has.
+var setExpiringSpec = command.Spec{
+	Name: "~setex", Number: 645, Group: command.GroupString, Arity: -3,
+	Flags: command.Write | command.DenyOOM | command.Fast | command.Internal,
+	Keys:  command.Key1(command.OW | command.Update),
+	Route: command.RouteSingle,
+}
+
+func setExpiring(c *engine.Ctx) {
+	r := c.Find()
+	expiry := expiryOf(c, r)
+	if len(c.Args) > 3 {
+		expiry, _ = num.ParseInt(c.Args[3]) // generated internally, so always valid
+	}
+	Put(c, r, c.Args[2], expiry)
+	if len(c.Args) > 3 {
+		c.Notify(engine.NotifyGeneric, "expire")
+	}
 	c.Changed(engine.NotifyString, "set")
 }
 

@@ -14,6 +14,9 @@ var Commands = []engine.Command{
 	{Spec: &appendSpec, Run: appendTo},
 	{Spec: &decrSpec, Run: decr},
 	{Spec: &decrbySpec, Run: decrby},
+	{Spec: &delexSpec, Run: delex},
+	{Spec: &delifeqSpec, Run: delifeq},
+	{Spec: &digestSpec, Run: digest},
 	{Spec: &getSpec, Run: get},
 	{Spec: &getdelSpec, Run: getdel},
 	{Spec: &getexSpec, Run: getex},
@@ -22,6 +25,7 @@ var Commands = []engine.Command{
 	{Spec: &incrSpec, Run: incr},
 	{Spec: &incrbySpec, Run: incrby},
 	{Spec: &incrbyfloatSpec, Run: incrbyfloat},
+	{Spec: &increxSpec, Run: increx},
 	{Spec: &psetexSpec, Run: psetex},
 	{Spec: &setSpec, Run: set},
 	{Spec: &setexSpec, Run: setex},
@@ -32,6 +36,7 @@ var Commands = []engine.Command{
 
 	{Spec: &plainGetSpec, Run: plainGet},
 	{Spec: &plainSetSpec, Run: plainSet},
+	{Spec: &setExpiringSpec, Run: setExpiring},
 	{Spec: &setRawStringSpec, Run: setRawString},
 	{Spec: &getStringSpec, Run: getString},
 }

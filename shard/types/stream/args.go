@@ -20,9 +20,19 @@ func find(c *engine.Ctx) (s *Stream, ok bool) {
 	return s, ok
 }
 
+// findWithGroup returns the key's stream and the group named by argument i. Either is nil if it does not exist. If the
+// key holds another type, findWithGroup writes the error.
+func findWithGroup(c *engine.Ctx, i int) (s *Stream, g *group, ok bool) {
+	if s, ok = find(c); s != nil {
+		g = s.groups.find(c.Args[i])
+	}
+	return s, g, ok
+}
+
 // create stores an empty stream at the key, which must not exist.
 func create(c *engine.Ctx) *Stream {
 	s := newStream(c.KS)
+	s.dedup = newDedupState(c.Cfg)
 	c.KS.PutObject(&c.Key, 0, s, 0)
 	return s
 }
@@ -35,15 +45,14 @@ func parseIDArg(c *engine.Ctx, i int) (id ID, ok bool) {
 	return id, ok
 }
 
-// parseIDArgs parses all arguments starting at i as IDs. On failure it writes the error reply.
-func parseIDArgs(c *engine.Ctx, i int) (ids []ID, ok bool) {
-	ids = make([]ID, 0, len(c.Args)-i)
-	for ; i < len(c.Args); i++ {
-		id, ok := parseIDArg(c, i)
-		if !ok {
+// parseIDs parses a list of IDs. On failure it writes the error reply.
+func parseIDs(c *engine.Ctx, args [][]byte) (ids []ID, ok bool) {
+	ids = make([]ID, len(args))
+	for i, text := range args {
+		if ids[i], ok = ParseID(text, 0); !ok {
+			c.Out.Error(ErrID)
 			return nil, false
 		}
-		ids = append(ids, id)
 	}
 	return ids, true
 }

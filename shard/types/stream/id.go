@@ -6,6 +6,8 @@ import (
 	"encoding/binary"
 	"math"
 	"strconv"
+
+	"github.com/troupedb/troupe/shard/data/num"
 )
 
 // ID identifies an entry. It consists of a Unix time in milliseconds and a sequence number.
@@ -78,11 +80,11 @@ func ParseID(text []byte, seq uint64) (id ID, ok bool) {
 		return id, false
 	}
 	ms, rest, hasSeq := bytes.Cut(text, []byte{'-'})
-	if id.Ms, ok = parseUint(ms); !ok {
+	if id.Ms, ok = num.ParseUint(ms); !ok {
 		return id, false
 	}
 	if id.Seq = seq; hasSeq {
-		id.Seq, ok = parseUint(rest)
+		id.Seq, ok = num.ParseUint(rest)
 	}
 	return id, ok
 }
@@ -96,31 +98,4 @@ func parseBound(text []byte, seq uint64) (id ID, ok bool) {
 		return maxID, true
 	}
 	return ParseID(text, seq)
-}
-
-// parseUint parses a number like C's strtoull, which accepts leading white space and a sign.
-func parseUint(text []byte) (n uint64, ok bool) {
-	if i := bytes.IndexByte(text, 0); i >= 0 {
-		text = text[:i]
-	}
-	leadingMinus := len(text) > 0 && text[0] == '-'
-	text = bytes.TrimLeft(text, " \t\n\v\f\r")
-	negative := len(text) > 0 && text[0] == '-'
-	if negative || len(text) > 0 && text[0] == '+' {
-		text = text[1:]
-	}
-	if len(text) == 0 || text[0] < '0' || text[0] > '9' {
-		return 0, false
-	}
-	n, err := strconv.ParseUint(string(text), 10, 64)
-	if err != nil {
-		return 0, false
-	}
-	if negative {
-		if leadingMinus && text[0] != '0' && n <= 1<<63 {
-			return 0, false // Redis parses the text as a signed number first, and rejects negative values
-		}
-		n = -n
-	}
-	return n, true
 }

@@ -88,6 +88,18 @@ func (x *index[T]) last() ID {
 	return b[len(b)-1].id
 }
 
+// before returns the greatest ID that is less than id, if there is one.
+func (x *index[T]) before(id ID) (previous ID, found bool) {
+	switch p, _ := x.seek(id); {
+	case p.offset > 0:
+		return x.blocks[p.block][p.offset-1].id, true
+	case p.block > 0:
+		b := x.blocks[p.block-1]
+		return b[len(b)-1].id, true
+	}
+	return ID{}, false
+}
+
 // put sets the value for id.
 func (x *index[T]) put(id ID, val T) {
 	p, found := x.seek(id)

@@ -11,17 +11,19 @@ import (
 // transferred.
 //
 //	Name                              Value
-//	state                             last, deleted, added
+//	state                             last, deleted, added, and the fields of dedupState
 //	entry, ID                         field names and values
 //	group, name, groupState           last delivered ID, entries read + 1
-//	group, name, groupConsumer, name  time last seen
-//	group, name, groupPending, ID     consumer name, delivery time, delivery count
+//	group, name, groupConsumer, name  time last seen, time last active + 1
+//	group, name, groupPending, ID     delivery time, count and order, then the consumer's name unless it is released
+//	record, producer's name, number   entry ID, idempotent ID
 //
-// Group names are encoded so that part names sort in the order of the group names; see appendName.
+// The names of groups and producers are encoded so that part names sort in the same order; see appendName.
 const (
 	partState = iota
 	partEntry
 	partGroup
+	partRecord
 )
 
 const (
@@ -82,6 +84,11 @@ func (enc *partEncoder) pendingName(g *group, id ID) []byte {
 	return enc.name
 }
 
+func (enc *partEncoder) recordName(producer []byte, number uint64) []byte {
+	enc.name = binary.BigEndian.AppendUint64(appendName(append(enc.name[:0], partRecord), producer), number)
+	return enc.name
+}
+
 // part is a decoded part name.
 type part struct {
 	kind     byte
@@ -89,6 +96,8 @@ type part struct {
 	group    []byte // name of the group
 	subkind  byte   // groupState, groupConsumer or groupPending
 	consumer []byte
+	producer []byte
+	number   uint64 // number of a producer's record
 }
 
 func parsePart(name []byte) (p part, ok bool) {
@@ -102,6 +111,11 @@ func parsePart(name []byte) (p part, ok bool) {
 	case p.kind == partEntry && len(rest) == idBytes:
 		p.id = unpackID(rest)
 		return p, true
+	case p.kind == partRecord:
+		if p.producer, rest, ok = cutName(rest); ok && len(rest) == 8 {
+			p.number = binary.BigEndian.Uint64(rest)
+			return p, true
+		}
 	case p.kind == partGroup:
 		if p.group, rest, ok = cutName(rest); !ok || len(rest) == 0 {
 			return p, false
@@ -129,7 +143,8 @@ func appendNumbers(dst []byte, numbers ...uint64) []byte {
 }
 
 func (enc *partEncoder) stateValue(st *state) []byte {
-	enc.val = appendNumbers(enc.val[:0], st.last.Ms, st.last.Seq, st.deleted.Ms, st.deleted.Seq, uint64(st.added))
+	enc.val = appendNumbers(enc.val[:0], st.last.Ms, st.last.Seq, st.deleted.Ms, st.deleted.Seq, uint64(st.added),
+		uint64(st.dedup.seconds), uint64(st.dedup.size), uint64(st.dedup.added), uint64(st.dedup.duplicates))
 	return enc.val
 }
 
@@ -152,14 +167,24 @@ func (enc *partEncoder) groupValue(g *group) []byte {
 }
 
 func (enc *partEncoder) consumerValue(c *consumer) []byte {
-	enc.val = appendNumbers(enc.val[:0], uint64(c.seenTime))
+	enc.val = appendNumbers(enc.val[:0], uint64(c.seenTime), uint64(c.activeTime+1))
 	return enc.val
 }
 
 func (enc *partEncoder) pendingValue(g *group, d *delivery) []byte {
-	enc.val = appendNumbers(appendText(enc.val[:0], []byte(g.byNumber[d.consumerNum].name)), uint64(d.time),
-		uint64(d.count))
+	enc.val = appendNumbers(enc.val[:0], uint64(d.time), uint64(d.count), d.order)
+	if !d.isReleased() {
+		enc.val = appendText(enc.val, []byte(g.owner(d)))
+	}
 	return enc.val
+}
+
+func (enc *partEncoder) recordValue(r *iidRecord) []byte {
+	b := append(appendNumbers(enc.val[:0], r.entry.Ms, r.entry.Seq), r.iid...)
+	if cap(b) <= maxRetainedValue {
+		enc.val = b
+	}
+	return b
 }
 
 // Part implements keyspace.OrderedObject.
@@ -176,6 +201,12 @@ func (s *Stream) Part(name []byte) (val []byte, ok bool) {
 			return nil, false
 		}
 		return s.scratch.entryValue(&e), true
+	case p.kind == partRecord:
+		r := s.producers.find(p.producer).record(p.number)
+		if r == nil {
+			return nil, false
+		}
+		return s.scratch.recordValue(r), true
 	}
 	g := s.groups.find(p.group)
 	switch {
@@ -207,15 +238,33 @@ func (s *Stream) Parts(from []byte, f func(name, val []byte) bool) {
 			return more
 		})
 	}
-	i, _ := s.groups.search(p.group)
-	for _, g := range s.groups[i:] {
-		if !more {
-			return
+	if p.kind <= partGroup {
+		i, _ := s.groups.search(p.group)
+		for ; more && i < len(s.groups); i++ {
+			if string(p.group) != s.groups[i].name {
+				p = part{}
+			}
+			more = s.groupParts(s.groups[i], &p, f)
 		}
-		if string(p.group) != g.name {
-			p = part{}
+	}
+	if more {
+		s.recordParts(&p, f)
+	}
+}
+
+// recordParts calls f with the records of the producers, starting at p.
+func (s *Stream) recordParts(p *part, f func(name, val []byte) bool) {
+	i, _ := s.producers.search(p.producer)
+	for _, pr := range s.producers.list[i:] {
+		first := 0
+		if pr.name == string(p.producer) {
+			first, _ = pr.search(p.number)
 		}
-		more = s.groupParts(g, &p, f)
+		for _, r := range pr.records[first:] {
+			if !f(s.scratch.recordName([]byte(pr.name), r.number), s.scratch.recordValue(&r)) {
+				return
+			}
+		}
 	}
 }
 
@@ -280,6 +329,7 @@ func (s *Stream) Put(name, val []byte) bool {
 	case partState:
 		newState := state{
 			last: ID{v.number(), v.number()}, deleted: ID{v.number(), v.number()}, added: int64(v.number()),
+			dedup: dedupState{int64(v.number()), int64(v.number()), int64(v.number()), int64(v.number())},
 		}
 		if !v.complete() {
 			return false
@@ -288,6 +338,12 @@ func (s *Stream) Put(name, val []byte) bool {
 		return true
 	case partEntry:
 		return s.putEntry(p.id, &v)
+	case partRecord:
+		entry := ID{v.number(), v.number()}
+		if !v.malformed {
+			s.putRecord(p.producer, iidRecord{number: p.number, iid: string(v.rest), entry: entry})
+		}
+		return !v.malformed
 	}
 	return s.putGroup(&p, &v)
 }
@@ -322,23 +378,34 @@ func (s *Stream) putGroup(p *part, v *valueReader) bool {
 			s.setGroup(p.group, last, entriesRead)
 		}
 	case groupConsumer:
-		if seen := int64(v.number()); v.complete() {
-			s.touchConsumer(s.ensureGroup(p.group), p.consumer, seen)
+		if times := (activity{int64(v.number()), int64(v.number()) - 1}); v.complete() {
+			s.setConsumer(s.ensureGroup(p.group), p.consumer, times)
 		}
 	default:
-		consumerName := slices.Clone(v.text())
-		d := delivery{time: int64(v.number()), count: int64(v.number())}
-		if v.complete() {
-			g := s.ensureGroup(p.group)
-			c := g.consumer(consumerName)
-			if c == nil {
-				c = s.touchConsumer(g, consumerName, 0)
-			}
-			d.consumerNum = c.number
-			s.deliver(g, p.id, d)
-		}
+		s.putPending(p, v)
 	}
 	return v.complete()
+}
+
+func (s *Stream) putPending(p *part, v *valueReader) {
+	d := delivery{time: int64(v.number()), count: int64(v.number()), order: v.number(), consumerNum: noConsumer}
+	var consumerName []byte
+	hasConsumer := len(v.rest) > 0
+	if hasConsumer {
+		consumerName = slices.Clone(v.text())
+	}
+	if !v.complete() {
+		return
+	}
+	g := s.ensureGroup(p.group)
+	if hasConsumer {
+		c := g.consumer(consumerName)
+		if c == nil {
+			c = s.setConsumer(g, consumerName, activity{})
+		}
+		d.consumerNum = c.number
+	}
+	s.setDelivery(g, p.id, d)
 }
 
 func (s *Stream) ensureGroup(name []byte) *group {
@@ -357,6 +424,12 @@ func (s *Stream) Drop(name []byte) {
 	if p.kind == partEntry {
 		if _, exists := s.entries.get(p.id); exists {
 			s.remove(p.id)
+		}
+		return
+	}
+	if p.kind == partRecord {
+		if s.producers.find(p.producer).record(p.number) != nil {
+			s.dropRecord(p.producer, p.number)
 		}
 		return
 	}

@@ -1,67 +1,131 @@
 package stream
 
 import (
+	"slices"
+
 	"github.com/troupedb/troupe/shard/data/num"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/feed"
 )
 
-// This file rewrites stream commands for downstream Redis servers, which replicate from Troupe. A downstream server has
-// its own clock and its own stream node sizes, so IDs, times and trim lengths must be made explicit.
-
-// ExactTrimArgs returns the XTRIM options that trim a stream to exactly the current length of s.
-func (s *Stream) ExactTrimArgs() [][]byte {
-	return [][]byte{[]byte("MAXLEN"), []byte("="), num.AppendInt(nil, int64(s.entries.n))}
+// Propagator rewrites the stream command that has just run for downstream Redis servers, which replicate from Troupe. A
+// downstream server has its own clock and its own stream node sizes, so IDs, times and trim lengths must be made
+// explicit. The result uses the commands of Redis 7.0 wherever they can express the change.
+type Propagator struct {
+	Stream  *Stream
+	Key     []byte
+	Changed []feed.Part // the parts that the command has changed
+	Emit    func(name string, args ...[]byte)
+	// Require declares that only a server that reads the given RDB version can apply the change.
+	Require func(version int)
 }
 
-// ExactAddArgs rewrites the arguments of an XADD that was just applied to s, so that replaying it gives the same
-// result. It substitutes the generated ID and an exact trim length. Both argument lists start after the key.
-func (s *Stream) ExactAddArgs(args [][]byte) (exact [][]byte) {
+// trimArgs returns the options that trim a stream to exactly its current length.
+func (p *Propagator) trimArgs() [][]byte {
+	return [][]byte{[]byte("MAXLEN"), []byte("="), num.AppendInt(nil, int64(p.Stream.entries.n))}
+}
+
+// Add propagates an XADD. args are its arguments after the key.
+func (p *Propagator) Add(args [][]byte) {
+	isEntry := func(c feed.Part) bool { return c.Name[0] == partEntry }
+	if !slices.ContainsFunc(p.Changed, isEntry) { // the entry was a duplicate
+		return
+	}
+	fields, trims, policy := splitAddArgs(args)
+	add, id := [][]byte{p.Key}, p.Stream.last.Append(nil)
+	producer, record := p.addedRecord()
+	if trims && policy <= keepReferences && record == nil {
+		add, trims = append(add, p.trimArgs()...), false
+	}
+	p.Emit("XADD", append(append(add, id), fields...)...)
+	if record != nil {
+		// This is a separate command, so that the entry is added even if the server still remembers the ID.
+		p.Require(DedupVersion)
+		p.Emit("XIDMPRECORD", p.Key, producer, []byte(record.iid), id)
+	}
+	if trims {
+		p.Trim()
+	}
+}
+
+// addedRecord returns the idempotent ID that an XADD has recorded and its producer, or nil.
+func (p *Propagator) addedRecord() (producer []byte, record *iidRecord) {
+	for _, c := range p.Changed {
+		if changed, _ := parsePart(c.Name); changed.kind == partRecord {
+			if record = p.Stream.producers.find(changed.producer).record(changed.number); record != nil {
+				return changed.producer, record
+			}
+		}
+	}
+	return nil, nil
+}
+
+// splitAddArgs returns the fields and values among the valid arguments of an XADD, and whether and how it trims.
+func splitAddArgs(args [][]byte) (fields [][]byte, trims bool, policy referencePolicy) {
 	for {
 		switch arg := args[0]; {
-		case engine.IsKeyword(arg, "NOMKSTREAM"):
+		case engine.IsKeyword(arg, "NOMKSTREAM"), policy.parse(arg):
 			args = args[1:]
-		case engine.IsKeyword(arg, "LIMIT"):
+		case engine.IsKeyword(arg, "LIMIT"), engine.IsKeyword(arg, "IDMPAUTO"):
 			args = args[2:]
+		case engine.IsKeyword(arg, "IDMP"):
+			args = args[3:]
 		case engine.IsKeyword(arg, "MAXLEN"), engine.IsKeyword(arg, "MINID"):
 			if sign := string(args[1]); sign == "~" || sign == "=" {
 				args = args[1:]
 			}
-			exact, args = s.ExactTrimArgs(), args[2:]
+			trims, args = true, args[2:]
 		default:
-			return append(append(exact, s.last.Append(nil)), args[1:]...)
+			return args[1:], trims, policy
 		}
 	}
 }
 
-// PropagateDeliveries calls emit with the commands that reproduce a read or claim by one consumer. changed lists the
-// stream parts that the read or claim modified.
-func (s *Stream) PropagateDeliveries(key []byte, changed []feed.Part, emit func(name string, args ...[]byte)) {
-	var implied [][][]byte // XGROUP arguments that are unnecessary if an XCLAIM is emitted
-	claimed := false
-	for _, c := range changed {
-		p, _ := parsePart(c.Name)
-		switch g := s.groups.find(p.group); {
-		case p.subkind == groupState:
-			implied = append(implied, [][]byte{[]byte("SETID"), key, p.group, g.lastDelivered.Append(nil),
-				[]byte("ENTRIESREAD"), num.AppendInt(nil, g.entriesRead)})
-		case p.subkind == groupConsumer:
-			if c.New {
-				implied = append(implied, [][]byte{[]byte("CREATECONSUMER"), key, p.group, p.consumer})
-			}
-		case g.pending.get(p.id) == nil:
-			emit("XACK", key, p.group, p.id.Append(nil))
-		default:
-			d := g.pending.get(p.id)
-			claimed = true
-			emit("XCLAIM", key, p.group, []byte(g.byNumber[d.consumerNum].name), []byte("0"), p.id.Append(nil),
-				[]byte("TIME"), num.AppendInt(nil, d.time), []byte("RETRYCOUNT"), num.AppendInt(nil, d.count),
-				[]byte("FORCE"), []byte("JUSTID"), []byte("LASTID"), g.lastDelivered.Append(nil))
+// Trim propagates the trimming by an XTRIM or XADD. With ACKED, that may have removed entries after the first.
+func (p *Propagator) Trim() {
+	if p.Stream.entries.n > 0 {
+		p.removalsAfter(p.Stream.entries.edgeID(false))
+	} else {
+		p.removalsAfter(maxID)
+	}
+	p.Emit("XTRIM", append([][]byte{p.Key}, p.trimArgs()...)...)
+}
+
+// Delete propagates an XDELEX or XACKDEL.
+func (p *Propagator) Delete() { p.removalsAfter(ID{}) }
+
+// removalsAfter propagates the removal of pending entries, and of the entries whose IDs are greater than first.
+func (p *Propagator) removalsAfter(first ID) {
+	for _, c := range p.Changed {
+		changed, _ := parsePart(c.Name)
+		switch {
+		case changed.kind == partGroup:
+			p.Emit("XACK", p.Key, changed.group, changed.id.Append(nil))
+		case changed.kind == partEntry && !c.New && changed.id.Compare(first) > 0:
+			p.Emit("XDEL", p.Key, changed.id.Append(nil))
 		}
 	}
-	if !claimed {
-		for _, args := range implied {
-			emit("XGROUP", args...)
+}
+
+// Deliveries propagates a read or a claim by one consumer.
+func (p *Propagator) Deliveries() {
+	for _, c := range p.Changed {
+		changed, _ := parsePart(c.Name)
+		switch g := p.Stream.groups.find(changed.group); {
+		case changed.subkind == groupState:
+			p.Emit("XGROUP", []byte("SETID"), p.Key, changed.group, g.lastDelivered.Append(nil), []byte("ENTRIESREAD"),
+				num.AppendInt(nil, g.entriesRead))
+		case changed.subkind == groupConsumer:
+			if c.New {
+				p.Emit("XGROUP", []byte("CREATECONSUMER"), p.Key, changed.group, changed.consumer)
+			}
+		case g.pending.get(changed.id) == nil:
+			p.Emit("XACK", p.Key, changed.group, changed.id.Append(nil))
+		default:
+			d := g.pending.get(changed.id)
+			p.Emit("XCLAIM", p.Key, changed.group, []byte(g.owner(d)), []byte("0"), changed.id.Append(nil),
+				[]byte("TIME"), num.AppendInt(nil, d.time), []byte("RETRYCOUNT"), num.AppendInt(nil, d.count),
+				[]byte("FORCE"), []byte("JUSTID"), []byte("LASTID"), g.lastDelivered.Append(nil))
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/troupedb/troupe/shard/data"
 	"github.com/troupedb/troupe/shard/data/listpack"
 	"github.com/troupedb/troupe/shard/data/num"
+	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/storage/rdb/codec"
 )
@@ -21,17 +22,37 @@ const (
 	rdbStream5 = 27 // Redis 8.8 adds the entries that XNACK has released
 )
 
+// The first RDB versions that can hold idempotent IDs and released entries.
+const (
+	DedupVersion   = 13
+	ReleaseVersion = 14
+)
+
 var rdbCodec = codec.Codec{
 	Formats: []codec.Format{
-		rdbFormat(rdbStream, 9), rdbFormat(rdbStream2, 10), rdbFormat(rdbStream3, 11), rdbFormat(rdbStream4, 13),
-		rdbFormat(rdbStream5, 14),
+		rdbFormat(rdbStream, 9), rdbFormat(rdbStream2, 10), rdbFormat(rdbStream3, 11),
+		rdbFormat(rdbStream4, DedupVersion), rdbFormat(rdbStream5, ReleaseVersion),
 	},
-	TypeOf: codec.Always(rdbStream2),
+	TypeOf: func(ks *keyspace.Keyspace, r data.Ref) byte { return ks.Object(r).(*Stream).rdbType() },
 	Write: func(_ *codec.Encoder, dst []byte, ks *keyspace.Keyspace, r data.Ref) ([]byte, bool) {
-		return codec.AppendLength(dst, uint64(ks.Object(r).(*Stream).Nodes())), true
+		return codec.AppendLength(dst, uint64(len(ks.Object(r).(*Stream).entries.list))), true
 	},
 	WriteMore: writeMoreRDB,
 }
+
+// rdbType returns the oldest type that can hold the stream. The consumers' active times and the counters of dedupState do
+// not justify a newer type, because it would keep older servers from reading any stream.
+func (s *Stream) rdbType() byte {
+	switch {
+	case slices.ContainsFunc(s.groups, func(g *group) bool { return g.released > 0 }):
+		return rdbStream5
+	case s.producers.n > 0 || s.dedup.seconds != defaultDedup.seconds || s.dedup.size != defaultDedup.size:
+		return rdbStream4
+	}
+	return rdbStream2
+}
+
+var defaultDedup = newDedupState(engine.DefaultConfig())
 
 func rdbFormat(rdbType byte, version int) codec.Format {
 	return codec.Format{Type: rdbType, Version: version, Read: func(d *codec.Decoder) { readRDB(d, rdbType) }}
@@ -40,7 +61,7 @@ func rdbFormat(rdbType byte, version int) codec.Format {
 // writeMoreRDB continues a stream. The cursor's position is the index of the next node.
 func writeMoreRDB(e *codec.Encoder, dst []byte, c *codec.Cursor, end int) (out []byte, more bool) {
 	s := c.Object.(*Stream)
-	for ; c.Pos < uint64(s.Nodes()); c.Pos++ {
+	for ; c.Pos < uint64(len(s.entries.list)); c.Pos++ {
 		if len(dst) >= end {
 			return dst, true
 		}
@@ -69,10 +90,6 @@ const (
 	partOverhead = 48
 )
 
-func appendRawID(dst []byte, id ID) []byte {
-	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(dst, id.Ms), id.Seq)
-}
-
 func appendLengths(dst []byte, numbers ...uint64) []byte {
 	for _, n := range numbers {
 		dst = codec.AppendLength(dst, n)
@@ -80,9 +97,26 @@ func appendLengths(dst []byte, numbers ...uint64) []byte {
 	return dst
 }
 
+// nodeContents returns the base ID, the header's field names, and the entries of node i. The field names come from the first
+// entry that was added to the node.
+func (s *Stream) nodeContents(i int) (base ID, names [][]byte, entries []Entry) {
+	n := &s.entries.list[i]
+	r := s.entries.read(n)
+	head := r.names
+	for range uvarint(&head) {
+		var name []byte
+		name, head = cutText(head)
+		names = append(names, name)
+	}
+	for e, ok := r.next(); ok; e, ok = r.next() {
+		entries = append(entries, e)
+	}
+	return n.base, names, entries
+}
+
 // appendRDBNode appends node i of the stream.
 func appendRDBNode(e *codec.Encoder, dst []byte, s *Stream, i int) []byte {
-	base, names, entries := s.Node(i)
+	base, names, entries := s.nodeContents(i)
 	p := listpack.Init(e.Pack).AppendInt(int64(len(entries))).AppendInt(0).AppendInt(int64(len(names)))
 	for _, name := range names {
 		p = p.Append(name)
@@ -91,15 +125,15 @@ func appendRDBNode(e *codec.Encoder, dst []byte, s *Stream, i int) []byte {
 	for i := range entries {
 		entry := &entries[i]
 		flags, size := int64(entrySameFields), int64(entry.Fields+3)
-		if !entry.SameFields() {
+		if entry.names == nil {
 			flags, size = 0, int64(2*entry.Fields+4)
 		}
 		p = p.AppendInt(flags).AppendInt(int64(entry.ID.Ms - base.Ms)).AppendInt(int64(entry.ID.Seq - base.Seq))
-		if !entry.SameFields() {
+		if entry.names == nil {
 			p = p.AppendInt(int64(entry.Fields))
 		}
 		entry.Each(func(name, val []byte) {
-			if !entry.SameFields() {
+			if entry.names == nil {
 				p = p.Append(name)
 			}
 			p = p.Append(val)
@@ -107,49 +141,70 @@ func appendRDBNode(e *codec.Encoder, dst []byte, s *Stream, i int) []byte {
 		p = p.AppendInt(size)
 	}
 	e.Pack = p
-	return e.Text(e.Text(dst, appendRawID(nil, base)), p)
+	return e.Text(e.Text(dst, base.pack(nil)), p)
 }
 
 // appendRDBTrailer appends the stream's metadata and consumer groups, which follow the nodes.
 func appendRDBTrailer(e *codec.Encoder, dst []byte, s *Stream) []byte {
-	state := s.State()
-	w := groupWriter{e: e, dst: appendLengths(dst, uint64(state.Entries), state.Last.Ms, state.Last.Seq,
-		state.First.Ms, state.First.Seq, state.Deleted.Ms, state.Deleted.Seq, uint64(state.Added))}
-	s.VisitGroups(&w)
-	return w.dst
+	first, rdbType := s.entries.edgeID(false), s.rdbType()
+	dst = appendLengths(dst, uint64(s.entries.n), s.last.Ms, s.last.Seq, first.Ms, first.Seq, s.deleted.Ms,
+		s.deleted.Seq, uint64(s.added), uint64(len(s.groups)))
+	for _, g := range s.groups {
+		dst = appendRDBGroup(e, dst, g, rdbType)
+	}
+	if rdbType >= rdbStream4 {
+		dst = appendRDBProducers(e, dst, s)
+	}
+	return dst
 }
 
-// groupWriter appends consumer groups.
-type groupWriter struct {
-	e   *codec.Encoder
-	dst []byte
+func appendRDBGroup(e *codec.Encoder, dst []byte, g *group, rdbType byte) []byte {
+	le := binary.LittleEndian
+	dst = appendLengths(e.Text(dst, []byte(g.name)), g.lastDelivered.Ms, g.lastDelivered.Seq, uint64(g.entriesRead),
+		uint64(g.pending.n))
+	g.pending.each(ID{}, func(id ID, d *delivery) bool {
+		dst = appendLengths(le.AppendUint64(id.pack(dst), uint64(d.time)), uint64(d.count))
+		return true
+	})
+	dst = appendLengths(dst, uint64(len(g.consumers)))
+	for _, c := range g.consumers {
+		if dst = le.AppendUint64(e.Text(dst, []byte(c.name)), uint64(c.seenTime)); rdbType >= rdbStream3 {
+			dst = le.AppendUint64(dst, uint64(c.activeTime))
+		}
+		dst = appendLengths(dst, uint64(c.pending.n))
+		c.pending.each(ID{}, func(id ID, _ *struct{}) bool {
+			dst = id.pack(dst)
+			return true
+		})
+	}
+	if rdbType >= rdbStream5 {
+		dst = appendLengths(dst, uint64(g.released))
+		g.byIdle.each(ID{}, func(_ ID, id *ID) bool {
+			released := g.pending.get(*id).isReleased()
+			if released {
+				dst = id.pack(dst)
+			}
+			return released
+		})
+	}
+	return dst
 }
 
-var _ GroupVisitor = (*groupWriter)(nil)
-
-func (w *groupWriter) Count(groups int) { w.dst = appendLengths(w.dst, uint64(groups)) }
-
-func (w *groupWriter) Group(name string, last ID, read int64, pending int) {
-	w.dst = appendLengths(w.e.Text(w.dst, []byte(name)), last.Ms, last.Seq, uint64(read), uint64(pending))
+func appendRDBProducers(e *codec.Encoder, dst []byte, s *Stream) []byte {
+	dst = appendLengths(dst, uint64(s.dedup.seconds), uint64(s.dedup.size), uint64(len(s.producers.list)))
+	for _, p := range s.producers.list {
+		dst = appendLengths(e.Text(dst, []byte(p.name)), uint64(len(p.records)))
+		for _, r := range p.records {
+			dst = appendLengths(e.Text(dst, []byte(r.iid)), r.entry.Ms, r.entry.Seq)
+		}
+	}
+	return appendLengths(dst, uint64(s.dedup.added), uint64(s.dedup.duplicates))
 }
-
-func (w *groupWriter) Pending(id ID, time, count int64) {
-	w.dst = appendLengths(binary.LittleEndian.AppendUint64(appendRawID(w.dst, id), uint64(time)), uint64(count))
-}
-
-func (w *groupWriter) Consumers(n int) { w.dst = appendLengths(w.dst, uint64(n)) }
-
-func (w *groupWriter) Consumer(name string, seen int64, pending int) {
-	w.dst = binary.LittleEndian.AppendUint64(w.e.Text(w.dst, []byte(name)), uint64(seen))
-	w.dst = appendLengths(w.dst, uint64(pending))
-}
-
-func (w *groupWriter) ConsumerPending(id ID) { w.dst = appendRawID(w.dst, id) }
 
 // rdbReader reads a stream.
 type rdbReader struct {
 	*codec.Decoder
-	build Builder
+	enc   partEncoder
 	first ID // ID of the first entry read
 	last  ID
 	n     int      // number of entries read
@@ -177,22 +232,28 @@ func readRDB(d *codec.Decoder, rdbType byte) {
 		r.group(rdbType, &state, r.uniqueName("group", groups))
 	}
 	if rdbType >= rdbStream4 {
-		r.producers()
+		r.producers(&state.dedup)
 	}
+	r.part(stateName, r.enc.stateValue(&state))
 }
 
-// producers reads the state of idempotent producers, which Redis 8.6 and later write even if XADD IDMP was never used.
-func (r *rdbReader) producers() {
-	r.Length() // how long an idempotency key is kept
-	r.Length() // how many idempotency keys are kept
-	if r.Length() > 0 {
-		r.Fail("a stream with idempotent producers (XADD IDMP), which %w", codec.ErrUnsupported)
+// producers reads the deduplication state, which Redis 8.6 and later write even if XADD IDMP was never used.
+func (r *rdbReader) producers(dedup *dedupState) {
+	if dedup.seconds, dedup.size = int64(r.Length()), int64(r.Length()); !dedup.valid() {
+		r.Fail("invalid deduplication settings of a stream")
 	}
-	r.Length() // how many idempotent entries were added
-	r.Length() // how many duplicates were refused
+	names := map[string]bool{}
+	for n := r.Length(); n > 0 && r.Err() == nil; n-- {
+		name, iids := []byte(r.uniqueName("producer", names)), map[string]bool{}
+		for number, count := uint64(0), r.Length(); number < count && r.Err() == nil; number++ {
+			record := iidRecord{iid: r.uniqueName("idempotent ID", iids), entry: r.id()}
+			r.part(r.enc.recordName(name, number), r.enc.recordValue(&record))
+		}
+	}
+	dedup.added, dedup.duplicates = int64(r.Length()), int64(r.Length())
 }
 
-// uniqueName reads the name of a group or a consumer, which must not be in seen, and adds it to seen.
+// uniqueName reads the name of a group, a consumer or the like, which must not be in seen, and adds it to seen.
 func (r *rdbReader) uniqueName(kind string, seen map[string]bool) string {
 	text := r.Text()
 	if !r.Charge(0, len(text)) {
@@ -206,7 +267,7 @@ func (r *rdbReader) uniqueName(kind string, seen map[string]bool) string {
 	return name
 }
 
-// part charges for and emits a non-entry element of the stream: its metadata, a group, a consumer or a pending entry.
+// part charges for and emits a part of the stream that is not an entry.
 func (r *rdbReader) part(name, val []byte) {
 	if r.Charge(len(name)+len(val), partOverhead) {
 		r.Put(name, val)
@@ -257,7 +318,7 @@ func (r *rdbReader) node(base ID, seq *codec.Sequence) {
 		r.last = id
 		r.n++
 		live--
-		r.Put(r.build.Entry(id, r.texts))
+		r.Put(r.enc.entryName(id), r.texts)
 	}
 	if s.Malformed || live != 0 || deleted != 0 {
 		r.Fail("corrupt stream node")
@@ -282,16 +343,16 @@ func (r *rdbReader) entry(s items, sameFields bool) (fields, stored int) {
 	nameBytes := 0
 	for i := 0; i < fields && !s.Malformed; i++ {
 		if sameFields {
-			r.texts = AppendText(r.texts, r.names[i])
+			r.texts = appendText(r.texts, r.names[i])
 			nameBytes += len(r.names[i])
 		} else {
 			name, ok := s.Next()
 			s.Malformed = s.Malformed || !ok
-			r.texts = AppendText(r.texts, name)
+			r.texts = appendText(r.texts, name)
 		}
 		val, ok := s.Next()
 		s.Malformed = s.Malformed || !ok
-		r.texts = AppendText(r.texts, val)
+		r.texts = appendText(r.texts, val)
 	}
 	stored = len(r.texts) - nameBytes + codec.PackedOverhead
 	if perNode := min(max((nodeBytes-nameBytes)/stored, 1), nodeEntries); r.sameFieldsRun%perNode == 0 {
@@ -305,22 +366,18 @@ func (r *rdbReader) entry(s items, sameFields bool) (fields, stored int) {
 
 func (r *rdbReader) id() ID { return ID{Ms: r.Length(), Seq: r.Length()} }
 
-func (r *rdbReader) state(rdbType byte) (state State) {
+func (r *rdbReader) state(rdbType byte) state {
 	entries := r.Length()
-	state.Entries, state.Last, state.Added = r.n, r.id(), int64(r.n)
+	st := state{last: r.id(), added: int64(r.n), dedup: newDedupState(r.Config)}
 	if rdbType != rdbStream {
 		r.id() // the first entry's ID
-		state.Deleted, state.Added = r.id(), int64(r.Length())
+		st.deleted, st.added = r.id(), int64(r.Length())
 	}
-	if entries != uint64(r.n) || state.Added < int64(r.n) || r.n > 0 && state.Last.Compare(r.last) < 0 {
+	if entries != uint64(r.n) || st.added < int64(r.n) || r.n > 0 && st.last.Compare(r.last) < 0 {
 		r.Fail("stream metadata does not match its entries")
 	}
-	r.part(r.build.State(&state))
-	return state
+	return st
 }
-
-// loadedDelivery holds the last delivery time and the delivery count of a pending entry.
-type loadedDelivery struct{ time, count int64 }
 
 func (r *rdbReader) rawID() ID {
 	var b [idBytes]byte
@@ -331,10 +388,10 @@ func (r *rdbReader) rawID() ID {
 
 // estimateEntriesRead returns the number of entries that a group has read, given its last delivered ID, or -1 if that
 // cannot be determined.
-func (r *rdbReader) estimateEntriesRead(last ID, state *State) int64 {
+func (r *rdbReader) estimateEntriesRead(last ID, st *state) int64 {
 	switch {
-	case last == state.Last:
-		return state.Added
+	case last == st.last:
+		return st.added
 	case last.Compare(r.first) < 0:
 		return 0
 	case last == r.first:
@@ -343,45 +400,62 @@ func (r *rdbReader) estimateEntriesRead(last ID, state *State) int64 {
 	return -1
 }
 
-func (r *rdbReader) group(rdbType byte, state *State, name string) {
-	last := r.id()
-	entriesRead := r.estimateEntriesRead(last, state)
+func (r *rdbReader) group(rdbType byte, st *state, name string) {
+	g := &group{name: name, lastDelivered: r.id()}
+	g.entriesRead = r.estimateEntriesRead(g.lastDelivered, st)
 	if rdbType != rdbStream {
-		entriesRead = int64(r.Length())
+		g.entriesRead = max(int64(r.Length()), unknown)
 	}
-	r.part(r.build.Group(name, last, max(entriesRead, -1)))
-	pending := map[ID]loadedDelivery{}
+	r.part(r.enc.groupName([]byte(name)), r.enc.groupValue(g))
+	unassigned := r.pendingEntries()
+	consumers := map[string]bool{}
+	for n := r.Length(); n > 0 && r.Err() == nil; n-- {
+		c := &consumer{name: r.uniqueName("consumer", consumers)}
+		c.seenTime = int64(r.Uint64())
+		if c.activeTime = c.seenTime; rdbType >= rdbStream3 {
+			c.activeTime = int64(r.Uint64())
+		}
+		g.byNumber = []*consumer{c}
+		r.part(r.enc.consumerName(g, []byte(c.name)), r.enc.consumerValue(c))
+		r.assign(g, unassigned, c.number)
+	}
+	if rdbType >= rdbStream5 {
+		r.assign(g, unassigned, noConsumer)
+	}
+	if len(unassigned) > 0 {
+		r.Fail("pending entry belongs to no consumer")
+	}
+}
+
+// pendingEntries reads a group's pending entries, which do not yet say whom they belong to.
+func (r *rdbReader) pendingEntries() map[ID]delivery {
+	pending, perTime := map[ID]delivery{}, map[int64]uint64{}
 	for n := r.Length(); n > 0 && r.Err() == nil; n-- {
 		id := r.rawID()
 		if _, duplicate := pending[id]; duplicate {
 			r.Fail("duplicate pending entry in a consumer group")
 		}
-		pending[id] = loadedDelivery{int64(r.Uint64()), int64(min(r.Length(), math.MaxInt64))}
+		d := delivery{time: max(int64(r.Uint64()), 0), count: int64(min(r.Length(), math.MaxInt64))}
+		d.order = perTime[d.time]
+		pending[id], perTime[d.time] = d, d.order+1
 		r.CheckFits(len(pending) * partOverhead)
 	}
-	consumers := map[string]bool{}
-	for n := r.Length(); n > 0 && r.Err() == nil; n-- {
-		name := r.uniqueName("consumer", consumers)
-		seenTime := int64(r.Uint64())
-		if rdbType >= rdbStream3 {
-			r.Uint64() // the consumer's last active time
+	return pending
+}
+
+// assign reads the IDs of the entries that belong to a consumer of g or to noConsumer, and takes them from unassigned.
+func (r *rdbReader) assign(g *group, unassigned map[ID]delivery, consumerNum int) {
+	for i, n := uint64(0), r.Length(); i < n && r.Err() == nil; i++ {
+		id := r.rawID()
+		d, exists := unassigned[id]
+		if !exists {
+			r.Fail("consumer has an entry that is not pending or belongs to another consumer")
+			return
 		}
-		r.part(r.build.Consumer(name, seenTime))
-		for n := r.Length(); n > 0 && r.Err() == nil; n-- {
-			id := r.rawID()
-			d, exists := pending[id]
-			if !exists {
-				r.Fail("consumer has an entry that is not pending or belongs to another consumer")
-				return
-			}
-			delete(pending, id)
-			r.part(r.build.Pending(id, d.time, d.count))
+		delete(unassigned, id)
+		if d.consumerNum = consumerNum; d.isReleased() {
+			d.time, d.order = 0, i
 		}
-	}
-	if rdbType >= rdbStream5 && r.Length() > 0 {
-		r.Fail("a stream with entries released by XNACK, which %w", codec.ErrUnsupported)
-	}
-	if len(pending) > 0 {
-		r.Fail("pending entry belongs to no consumer")
+		r.part(r.enc.pendingName(g, id), r.enc.pendingValue(g, &d))
 	}
 }

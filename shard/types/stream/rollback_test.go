@@ -17,7 +17,7 @@ func drawCommand(t *rapid.T) []string {
 	pick := func(choices ...string) string { return rapid.SampledFrom(choices).Draw(t, "word") }
 	id := func() string { return fmt.Sprint(rapid.IntRange(0, 40).Draw(t, "id")) }
 	key, group, consumer := pick("a", "b"), pick("g", "h", "g\x00"), pick("x", "y", "")
-	switch rapid.IntRange(0, 12).Draw(t, "command") {
+	switch rapid.IntRange(0, 20).Draw(t, "command") {
 	case 0, 1, 2, 3:
 		return []string{"XADD", key, "MAXLEN", pick("3", "50"), pick("*", "*", id()), pick("f", "e"), id(), "g", "v"}
 	case 4:
@@ -36,6 +36,20 @@ func drawCommand(t *rapid.T) []string {
 		return []string{"XAUTOCLAIM", key, group, consumer, "0", id(), "COUNT", "3"}
 	case 11:
 		return []string{"XGROUP", pick("DESTROY", "DELCONSUMER", "CREATECONSUMER"), key, group, consumer}
+	case 12:
+		return []string{"XNACK", key, group, pick("SILENT", "FAIL", "FATAL"), "IDS", "2", id(), id(), "FORCE"}
+	case 13:
+		return []string{"~xreadgroup", key, ">", pick("0", "2"), group, consumer, "CLAIM", pick("0", "10")}
+	case 14:
+		return []string{"XDELEX", key, pick("DELREF", "ACKED"), "IDS", "2", id(), id()}
+	case 15:
+		return []string{"XACKDEL", key, group, pick("DELREF", "ACKED"), "IDS", "2", id(), id()}
+	case 16:
+		return []string{"XTRIM", key, "MAXLEN", pick("0", "2"), pick("DELREF", "ACKED")}
+	case 17, 18:
+		return []string{"XADD", key, "IDMP", pick("p", "q"), pick("1", "2", "3", "4"), "*", "f", "v"}
+	case 19:
+		return []string{"XCFGSET", key, "IDMP-MAXSIZE", pick("1", "2", "100")}
 	default:
 		return []string{"XSETID", key, id(), "ENTRIESADDED", "100"}
 	}
@@ -81,4 +95,23 @@ func TestRecordAndRollback(t *testing.T) {
 			t.Fatalf("after rollback\n%.3000s\nbefore\n%.3000s", got, before)
 		}
 	})
+}
+
+// TestIdempotentIDsExpire verifies that an idempotent ID is forgotten after the stream's duration, and that any XADD
+// frees it.
+func TestIdempotentIDsExpire(t *testing.T) {
+	h := enginetest.New(t, Commands)
+	h.Config.StreamDedupSeconds = 2
+	first := h.Do("XADD s IDMP p i * f v")
+	h.Now += 1999
+	h.Expect("XADD s IDMP p i * f v", first)
+	h.Now++
+	if h.Do("XADD s IDMP p i * f v") == first {
+		t.Error("the idempotent ID has not expired")
+	}
+	h.Now += 2000
+	h.Do("XADD s * f v")
+	if s := h.Engine.KS.Object(h.Record("s")).(*Stream); len(s.producers.list) > 0 || s.producers.bytes != 0 {
+		t.Errorf("%d producers and %d bytes remain", len(s.producers.list), s.producers.bytes)
+	}
 }

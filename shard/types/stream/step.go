@@ -1,6 +1,7 @@
 package stream
 
 import (
+	"cmp"
 	"math"
 
 	"github.com/troupedb/troupe/shard/command"
@@ -38,8 +39,8 @@ func errNoGroupRead(key, group []byte) reply.Error {
 	return errNoGroup(key, group) + " in XREADGROUP with GROUP option"
 }
 
-// ~xread key id count replies with up to count entries after id, where a count of 0 means all. It writes nothing if
-// there are no such entries.
+// ~xread key id count replies with up to count entries after id, where a count of 0 means all, or with the last
+// entry if id is LastEntry. It writes nothing if there are no such entries.
 var readSpec = command.Spec{
 	Name: "~xread", Number: 357, Group: command.GroupStream, Arity: 4,
 	Flags: command.ReadOnly | command.Internal,
@@ -47,29 +48,33 @@ var readSpec = command.Spec{
 	Route: command.RouteSingle,
 }
 
+// LastEntry is the XREAD ID that requests only the last entry.
+const LastEntry = "+"
+
 func read(c *engine.Ctx) {
-	if s, ok := find(c); ok && s != nil {
-		s.readAfter(c, c.Args[2], countArg(c))
+	s, _ := find(c)
+	switch after, _ := ParseID(c.Args[2], 0); {
+	case s == nil || !s.hasEntriesAfter(after):
+	case string(c.Args[2]) == LastEntry:
+		s.entries.writeRange(c.Out, ID{}, maxID, true, 1)
+	default:
+		from, _ := after.Next()
+		s.entries.writeRange(c.Out, from, maxID, false, countArg(c))
 	}
 }
 
+// countArg returns the maximum number of entries that a step may write.
 func countArg(c *engine.Ctx) int64 {
 	count, _ := num.ParseInt(c.Args[3])
-	return count
+	return cmp.Or(count, math.MaxInt64)
 }
 
-func (s *Stream) readAfter(c *engine.Ctx, id []byte, count int64) (found bool) {
-	after, _ := ParseID(id, 0)
-	from, ok := after.Next()
-	if !ok || s.entries.n == 0 || s.entries.edgeID(true).Compare(after) <= 0 {
-		return false
-	}
-	s.entries.writeRange(c.Out, from, maxID, false, count)
-	return true
+func (s *Stream) hasEntriesAfter(id ID) bool {
+	return s.entries.n > 0 && s.entries.edgeID(true).Compare(id) > 0
 }
 
-// ~xreadgroup key id count group consumer [NOACK] is like ~xread for a consumer. If id is ">", it replies with entries
-// that the group has not read yet, and otherwise with the consumer's pending entries.
+// ~xreadgroup key id count group consumer [CLAIM min-idle] [NOACK] is like ~xread for a consumer. If id is ">", it
+// replies with entries that the group has not read yet, and otherwise with the consumer's pending entries.
 var readGroupSpec = command.Spec{
 	Name: "~xreadgroup", Number: 358, Group: command.GroupStream, Arity: -6,
 	Flags: command.Write | command.Internal | command.Nondeterministic,
@@ -77,98 +82,77 @@ var readGroupSpec = command.Spec{
 	Route: command.RouteSingle,
 }
 
+// NewEntries is the XREADGROUP ID that requests entries not yet delivered to any consumer.
+const NewEntries = ">"
+
 func readGroup(c *engine.Ctx) {
-	s, ok := find(c)
+	s, g, ok := findWithGroup(c, 4)
 	if !ok {
 		return
-	}
-	var g *group
-	if s != nil {
-		g = s.groups.find(c.Args[4])
 	}
 	if g == nil {
 		c.Out.Error(errNoGroupRead(c.Args[1], c.Args[4]))
 		return
 	}
+	r := groupRead{s: s, g: g, consumer: s.markSeen(c, g, c.Args[5]), limit: countArg(c)}
+	r.parseOptions(c.Args[6:])
+	start := len(c.Out.Buf)
 	// Redis represents ">" as the greatest ID, so that ID also requests new entries.
 	if after, _ := ParseID(c.Args[2], 0); string(c.Args[2]) != NewEntries && after != maxID {
-		s.readPending(c, g, after, countArg(c))
+		r.readPending(c, after)
+		c.Out.ArrayAt(start, int(r.n))
 		return
 	}
-	if s.entries.n > 0 && s.entries.edgeID(true).Compare(g.lastDelivered) > 0 {
-		s.readNew(c, g, countArg(c))
+	if !r.hasWork(c.Now()) {
+		return
 	}
+	if r.claims {
+		r.claimIdle(c)
+	}
+	r.readNew(c)
+	c.Out.ArrayAt(start, int(r.n))
 }
 
-// NewEntries is the XREADGROUP ID that requests entries not yet delivered to any consumer.
-const NewEntries = ">"
-
-// readNew delivers new entries to the consumer and writes them to the reply.
-func (s *Stream) readNew(c *engine.Ctx, g *group, count int64) {
-	cons := s.markSeen(c, g, c.Args[5])
-	if count == 0 {
-		count = math.MaxInt64
-	}
-	last, entriesRead := g.lastDelivered, g.entriesRead
-	from, _ := last.Next()
-	d := delivery{time: c.Now(), count: 1, consumerNum: cons.number}
-	n, start := int64(0), len(c.Out.Buf)
-	s.entries.each(from, maxID, false, func(e *Entry) bool {
-		if entriesRead != unknown && !s.hasTombstonesFrom(e.ID) {
-			entriesRead++
-		} else if s.added != 0 {
-			entriesRead = s.entriesAddedUpTo(e.ID)
-		}
-		last = e.ID
-		writeEntry(c.Out, e)
-		if len(c.Args) == 6 { // NOACK was not given
-			s.deliver(g, e.ID, d)
-		}
-		n++
-		return n < count
-	})
-	c.Out.ArrayAt(start, int(n))
-	s.setGroup([]byte(g.name), last, entriesRead)
+// ~xclaimdelay takes the arguments of an ~xreadgroup with CLAIM that has found nothing. It replies with the number of
+// milliseconds after which an entry may have become idle for long enough.
+var claimDelaySpec = command.Spec{
+	Name: "~xclaimdelay", Number: 651, Group: command.GroupStream, Arity: -8,
+	Flags: command.ReadOnly | command.Internal | command.Nondeterministic,
+	Keys:  command.Key1(command.RO | command.Access),
+	Route: command.RouteSingle,
 }
 
-// readPending redelivers the consumer's pending entries after the given ID and writes them to the reply. For a deleted
-// entry it writes only the ID.
-func (s *Stream) readPending(c *engine.Ctx, g *group, after ID, count int64) {
-	cons := s.markSeen(c, g, c.Args[5])
-	if count == 0 {
-		count = math.MaxInt64
-	}
-	n, start := int64(0), len(c.Out.Buf)
-	from, ok := after.Next()
-	if !ok {
-		from = ID{}
-	}
-	cons.pending.each(from, func(id ID, _ *struct{}) bool {
-		if n == count {
-			return false
+// minClaimDelay is the shortest interval, in milliseconds, at which a group without pending entries is checked again.
+const minClaimDelay = 100
+
+func claimDelay(c *engine.Ctx) {
+	r := peekGroupRead(c)
+	delay := max(r.minIdle, minClaimDelay)
+	if r.g != nil {
+		if d := r.longestIdle(); d != nil {
+			delay = max(r.minIdle-max(c.Now()-d.time, 0), 1)
 		}
-		n++
-		if e, exists := s.entries.get(id); exists {
-			writeEntry(c.Out, &e)
-			d := *g.pending.get(id)
-			d.time = c.Now()
-			d.count++
-			s.deliver(g, id, d)
-			return true
-		}
-		c.Out.Array(2)
-		writeID(c.Out, id)
-		c.Out.NullArray()
-		return true
-	})
-	c.Out.ArrayAt(start, int(n))
+	}
+	c.Out.Int(delay)
 }
 
-// Errors that unblock a client waiting in XREADGROUP.
-const (
-	ErrKeyDeleted   reply.Error = "UNBLOCKED the stream key no longer exists"
-	ErrGroupDeleted reply.Error = "NOGROUP the consumer group this client was blocked on no longer exists"
-)
+// peekStream returns the key's stream without counting an access, or nil if the key holds no stream.
+func peekStream(c *engine.Ctx) *Stream {
+	if r := c.KS.Peek(&c.Key); r != 0 && c.KS.Kind(r) == keyspace.Stream {
+		return c.KS.Object(r).(*Stream)
+	}
+	return nil
+}
+
+// peekGroupRead returns the stream, the group and the options of an ~xreadgroup. The first two are nil if they are
+// missing.
+func peekGroupRead(c *engine.Ctx) (r groupRead) {
+	if r.s = peekStream(c); r.s != nil {
+		r.g = r.s.groups.find(c.Args[4])
+	}
+	r.parseOptions(c.Args[6:])
+	return r
+}
 
 // ~xserve runs ~xread or ~xreadgroup, depending on its arguments, for a blocked client. Its output is the client's
 // complete reply, or nothing if the client must keep waiting.
@@ -181,15 +165,6 @@ var serveSpec = command.Spec{
 
 func serve(c *engine.Ctx) {
 	start := len(c.Out.Buf)
-	if len(c.Args) > 4 {
-		if r := c.KS.Peek(&c.Key); r == 0 || c.KS.Kind(r) != keyspace.Stream {
-			c.Out.Error(ErrKeyDeleted)
-			return
-		} else if c.KS.Object(r).(*Stream).groups.find(c.Args[4]) == nil {
-			c.Out.Error(ErrGroupDeleted)
-			return
-		}
-	}
 	WriteReadHeader(c.Out, 1)
 	WriteKey(c.Out, c.Args[1])
 	before := len(c.Out.Buf)
@@ -198,8 +173,8 @@ func serve(c *engine.Ctx) {
 	} else {
 		readGroup(c)
 	}
-	if len(c.Out.Buf) == before {
-		c.Out.Buf = c.Out.Buf[:start]
+	if len(c.Out.Buf) == before || c.Out.Buf[before] == '-' { // an error has no header
+		c.Out.Buf = append(c.Out.Buf[:start], c.Out.Buf[before:]...)
 	}
 }
 
@@ -212,18 +187,16 @@ var probeSpec = command.Spec{
 }
 
 func probe(c *engine.Ctx) {
-	var s *Stream
-	if r := c.KS.Peek(&c.Key); r != 0 && c.KS.Kind(r) == keyspace.Stream {
-		s = c.KS.Object(r).(*Stream)
-	}
-	after, _ := ParseID(c.Args[2], 0)
-	groupGone := false
+	var ready bool
 	if len(c.Args) > 4 {
-		if groupGone = s == nil || s.groups.find(c.Args[4]) == nil; !groupGone {
-			after = s.groups.find(c.Args[4]).lastDelivered
-		}
+		r := peekGroupRead(c)
+		ready = r.g == nil || r.hasWork(c.Now())
+	} else {
+		s := peekStream(c)
+		after, _ := ParseID(c.Args[2], 0)
+		ready = s != nil && s.hasEntriesAfter(after)
 	}
-	if groupGone || s != nil && s.entries.n > 0 && s.entries.edgeID(true).Compare(after) > 0 {
+	if ready {
 		c.Out.Int(1)
 	}
 }

@@ -18,6 +18,7 @@ type Stream struct {
 	groups        groups
 	numGroupParts int   // total number of groups, consumers and pending entries
 	groupBytes    int64 // the sum of heapBytes over the groups
+	producers     producers
 	scratch       partEncoder
 }
 
@@ -26,6 +27,7 @@ type state struct {
 	last    ID    // last ID added
 	deleted ID    // greatest ID deleted
 	added   int64 // total number of entries ever added
+	dedup   dedupState
 }
 
 var _ keyspace.OrderedObject = (*Stream)(nil)
@@ -43,8 +45,8 @@ func (*Stream) Kind() keyspace.Kind { return keyspace.Stream }
 func (*Stream) Encoding() string { return "stream" }
 
 // Len implements keyspace.Object. It is not the XLEN length. It counts the parts that are logged separately: the
-// metadata, and each entry, group, consumer and pending entry.
-func (s *Stream) Len() int { return 1 + s.entries.n + s.numGroupParts }
+// metadata, and each entry, group, consumer, pending entry and idempotent ID.
+func (s *Stream) Len() int { return 1 + s.entries.n + s.numGroupParts + s.producers.n }
 
 // MemBytes implements keyspace.Object.
 func (s *Stream) MemBytes() int64 { return s.heapBytes() + s.entries.bytes }
@@ -52,7 +54,7 @@ func (s *Stream) MemBytes() int64 { return s.heapBytes() + s.entries.bytes }
 // heapBytes returns the memory used by everything except the entries, which are in the arena.
 func (s *Stream) heapBytes() int64 {
 	return data.HeapSize(unsafe.Sizeof(*s)) + s.entries.heapBytes() + int64(cap(s.groups))*pointerBytes + s.groupBytes +
-		int64(cap(s.scratch.name)+cap(s.scratch.val))
+		s.producers.heapBytes() + int64(cap(s.scratch.name)+cap(s.scratch.val))
 }
 
 // charge reports the stream's memory usage to its keyspace. Every method that changes the usage calls charge last.
@@ -76,7 +78,7 @@ func (s *Stream) Relocate(pos uint64) (next uint64, visited int) {
 
 // Release implements keyspace.Object.
 func (s *Stream) Release(n int) bool {
-	s.groups = nil
+	s.groups, s.producers = nil, producers{}
 	return s.entries.release(n)
 }
 
@@ -154,6 +156,9 @@ func (s *Stream) destroyGroup(g *group) {
 	for len(g.consumers) > 0 {
 		s.removeConsumer(g, g.consumers[len(g.consumers)-1])
 	}
+	for g.pending.n > 0 {
+		s.acknowledge(g, g.pending.last())
+	}
 	s.ks.WillSetPart(s, s.scratch.groupName([]byte(g.name)))
 	i, _ := s.groups.search([]byte(g.name))
 	s.groups = slices.Delete(s.groups, i, i+1)
@@ -162,11 +167,11 @@ func (s *Stream) destroyGroup(g *group) {
 	s.charge()
 }
 
-// touchConsumer creates a consumer if necessary and sets its last-seen time.
-func (s *Stream) touchConsumer(g *group, name []byte, now int64) *consumer {
+// setConsumer creates or updates a consumer.
+func (s *Stream) setConsumer(g *group, name []byte, times activity) *consumer {
 	s.ks.WillSetPart(s, s.scratch.consumerName(g, name))
 	c := s.findOrAddConsumer(g, name)
-	c.seenTime = now
+	c.activity = times
 	return c
 }
 
@@ -191,8 +196,13 @@ func (s *Stream) removeConsumer(g *group, c *consumer) {
 	s.chargeGroup(g, oldBytes)
 }
 
-// deliver marks an entry as pending, or updates its delivery state.
+// deliver marks an entry as pending, or updates its delivery state. It chooses d.order.
 func (s *Stream) deliver(g *group, id ID, d delivery) {
+	d.order = g.nextOrder(&d)
+	s.setDelivery(g, id, d)
+}
+
+func (s *Stream) setDelivery(g *group, id ID, d delivery) {
 	s.ks.WillSetPart(s, s.scratch.pendingName(g, id))
 	oldCount, oldBytes := g.pending.n, g.heapBytes()
 	g.deliver(id, d)

@@ -31,6 +31,7 @@ type trim struct {
 	minID    ID
 	limit    int64 // approximate maximum number of entries to remove; 0 means no limit
 	hasLimit bool  // LIMIT was given
+	policy   referencePolicy
 }
 
 // Without LIMIT, an approximate trim removes at most limitNodes × stream-node-max-entries entries, and never more than
@@ -68,6 +69,8 @@ func (t *trim) parseOption(c *engine.Ctx, i int) (next int, ok bool) {
 			return i, false
 		}
 		return i + 2, ok
+	case t.policy.parse(c.Args[i]):
+		return i + 1, true
 	}
 	return i, true
 }
@@ -110,6 +113,9 @@ func (t *trim) check(c *engine.Ctx) bool {
 
 // run trims the stream and returns the number of entries removed.
 func (t *trim) run(s *Stream) (removed int64) {
+	if t.strategy != trimNone && t.policy > keepReferences {
+		return t.runByEntry(s)
+	}
 	for len(s.entries.list) > 0 &&
 		(t.strategy == trimMinID || t.strategy == trimMaxLen && int64(s.entries.n) > t.maxLen) {
 		n := &s.entries.list[0]
@@ -133,6 +139,49 @@ func (t *trim) run(s *Stream) (removed int64) {
 		}
 	}
 	return removed
+}
+
+// runByEntry implements run for the policies that examine each entry. An entry that must be spared does not end the
+// trimming, so entries can be removed from the middle of the stream. As in Redis, "~" only enables the limit.
+func (t *trim) runByEntry(s *Stream) (removed int64) {
+	var ids []ID
+	for i := 0; i < len(s.entries.list); {
+		n, nodes := &s.entries.list[i], len(s.entries.list)
+		if t.limit > 0 && removed+int64(n.count) > t.limit {
+			break
+		}
+		ids = s.entries.appendIDs(ids[:0], n)
+		for _, id := range ids {
+			if t.isReached(s, id) || t.policy == onlyAcknowledged && s.isUnread(id) {
+				return removed
+			}
+			if s.prepareDeletion(id, t.policy) {
+				s.remove(id)
+				removed++
+			}
+		}
+		if len(s.entries.list) == nodes {
+			i++
+		}
+	}
+	return removed
+}
+
+// isReached reports whether trimming ends before the entry with the given ID.
+func (t *trim) isReached(s *Stream, id ID) bool {
+	if t.strategy == trimMinID {
+		return id.Compare(t.minID) >= 0
+	}
+	return int64(s.entries.n) <= t.maxLen
+}
+
+// appendIDs appends the IDs of a node's entries.
+func (s *nodes) appendIDs(dst []ID, n *node) []ID {
+	r := s.read(n)
+	for e, ok := r.next(); ok; e, ok = r.next() {
+		dst = append(dst, e.ID)
+	}
+	return dst
 }
 
 // countBefore returns the number of entries in a node whose IDs are less than id.

@@ -13,6 +13,10 @@ func writeID(w *reply.Writer, id ID) {
 
 func writeEntry(w *reply.Writer, e *Entry) {
 	w.Array(2)
+	writeIDAndFields(w, e)
+}
+
+func writeIDAndFields(w *reply.Writer, e *Entry) {
 	writeID(w, e.ID)
 	w.Array(2 * e.Fields)
 	e.Each(func(name, val []byte) {

@@ -25,19 +25,15 @@ var xackSpec = command.Spec{
 }
 
 func xack(c *engine.Ctx) {
-	s, ok := find(c)
+	s, g, ok := findWithGroup(c, 2)
 	if !ok {
 		return
-	}
-	var g *group
-	if s != nil {
-		g = s.groups.find(c.Args[2])
 	}
 	if g == nil {
 		c.Out.Int(0)
 		return
 	}
-	ids, ok := parseIDArgs(c, 3)
+	ids, ok := parseIDs(c, c.Args[3:])
 	if !ok {
 		return
 	}

@@ -90,6 +90,7 @@ func xautoclaim(c *engine.Ctx) {
 		return
 	}
 	cl.minIdle, cl.justID = idle, justID
+	cl.consumer = cl.s.markSeen(c, cl.group, c.Args[3])
 	cl.autoClaim(c, from, count)
 }
 
@@ -111,7 +112,7 @@ func (cl *claim) autoClaim(c *engine.Ctx, from ID, count int64) {
 			cl.s.acknowledge(cl.group, from)
 			deleted = append(deleted, from)
 			count--
-		} else if cl.minIdle <= 0 || c.Now()-i.val.time >= cl.minIdle {
+		} else if i.val.idleFor(c.Now(), cl.minIdle) {
 			cl.claimEntry(c, from, &i.val)
 			n++
 			count--

@@ -47,12 +47,12 @@ const (
 type claim struct {
 	s        *Stream
 	group    *group
-	consumer *consumer // nil until the first entry is claimed
-	minIdle  int64     // in milliseconds
-	time     int64     // delivery time to record, in Unix milliseconds
-	count    int64     // delivery count to record; if negative, the current count is incremented
-	force    bool      // also claim entries that are not pending
-	justID   bool      // reply with IDs only and do not increment the delivery count
+	consumer *consumer
+	minIdle  int64 // in milliseconds
+	time     int64 // delivery time to record, in Unix milliseconds
+	count    int64 // delivery count to record; if negative, the current count is incremented
+	force    bool  // also claim entries that are not pending
+	justID   bool  // reply with IDs only and do not increment the delivery count
 }
 
 func xclaim(c *engine.Ctx) {
@@ -79,6 +79,7 @@ func xclaim(c *engine.Ctx) {
 	if last.Compare(cl.group.lastDelivered) > 0 {
 		cl.s.setGroup(c.Args[2], last, cl.group.entriesRead)
 	}
+	cl.consumer = cl.s.markSeen(c, cl.group, c.Args[3])
 	n, start := 0, len(c.Out.Buf)
 	for _, id := range ids {
 		if c.Out.Exceeded() {
@@ -91,7 +92,7 @@ func xclaim(c *engine.Ctx) {
 			}
 			continue
 		}
-		if d == nil && !cl.force || d != nil && cl.minIdle > 0 && c.Now()-d.time < cl.minIdle {
+		if d == nil && !cl.force || d != nil && !d.idleFor(c.Now(), cl.minIdle) {
 			continue
 		}
 		cl.claimEntry(c, id, d)
@@ -116,11 +117,8 @@ func (s *Stream) writeEntries(w *reply.Writer, ids []ID) {
 
 // newClaim returns a claim on the group named in the arguments. On failure it writes the error reply.
 func newClaim(c *engine.Ctx) (cl claim, ok bool) {
-	if cl.s, ok = find(c); !ok || !checkName(c, 3) {
+	if cl.s, cl.group, ok = findWithGroup(c, 2); !ok || !checkName(c, 3) {
 		return cl, false
-	}
-	if cl.s != nil {
-		cl.group = cl.s.groups.find(c.Args[2])
 	}
 	if cl.group == nil {
 		c.Out.Error(errNoGroup(c.Args[1], c.Args[2]))
@@ -169,9 +167,7 @@ func (cl *claim) parseOptions(c *engine.Ctx, i int) (last ID, ok bool) {
 // claimEntry assigns an existing entry to the consumer and writes it to the reply. d is the entry's previous delivery
 // state, or nil if it was not pending.
 func (cl *claim) claimEntry(c *engine.Ctx, id ID, d *delivery) {
-	if cl.consumer == nil {
-		cl.consumer = cl.s.markSeen(c, cl.group, c.Args[3])
-	}
+	cl.s.markActive(cl.group, cl.consumer, c.Now())
 	updated := delivery{time: cl.time, consumerNum: cl.consumer.number, count: 1}
 	if d != nil {
 		updated.count = d.count
@@ -180,7 +176,7 @@ func (cl *claim) claimEntry(c *engine.Ctx, id ID, d *delivery) {
 	case cl.count >= 0:
 		updated.count = cl.count
 	case !cl.justID:
-		updated.count++
+		updated.count = updated.repeated()
 	}
 	cl.s.deliver(cl.group, id, updated)
 	if cl.justID {
@@ -194,10 +190,20 @@ func (cl *claim) claimEntry(c *engine.Ctx, id ID, d *delivery) {
 // markSeen sets the last-seen time of the named consumer and returns the consumer. It creates a missing consumer and
 // emits the keyspace event for that.
 func (s *Stream) markSeen(c *engine.Ctx, g *group, name []byte) *consumer {
-	isNew := g.consumer(name) == nil
-	result := s.touchConsumer(g, name, c.Now())
-	if isNew {
+	switch old := g.consumer(name); {
+	case old == nil:
 		c.Notify(engine.NotifyStream, "xgroup-createconsumer")
+		return s.setConsumer(g, name, activity{seenTime: c.Now(), activeTime: unknown})
+	case old.seenTime == c.Now():
+		return old
+	default:
+		return s.setConsumer(g, name, activity{seenTime: c.Now(), activeTime: old.activeTime})
 	}
-	return result
+}
+
+// markActive sets the time at which an entry last became pending for a consumer.
+func (s *Stream) markActive(g *group, cons *consumer, now int64) {
+	if cons.activeTime != now {
+		s.setConsumer(g, []byte(cons.name), activity{seenTime: cons.seenTime, activeTime: now})
+	}
 }

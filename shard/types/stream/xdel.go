@@ -32,22 +32,31 @@ func xdel(c *engine.Ctx) {
 		c.Out.Int(0)
 		return
 	}
-	ids, ok := parseIDArgs(c, 2)
+	ids, ok := parseIDs(c, c.Args[2:])
 	if !ok {
 		return
 	}
-	removed, newState := int64(0), s.state
+	removed := int64(0)
 	for _, id := range ids {
-		if _, exists := s.entries.get(id); !exists {
-			continue
-		}
-		s.remove(id)
-		if removed++; id.Compare(newState.deleted) > 0 {
-			newState.deleted = id
+		if s.delete(id) {
+			removed++
 		}
 	}
-	if s.setState(newState); removed > 0 {
+	if removed > 0 {
 		c.Changed(engine.NotifyStream, "xdel")
 	}
 	c.Out.Int(removed)
+}
+
+// delete removes an entry and reports whether it existed. Unlike trimming, it updates the greatest deleted ID.
+func (s *Stream) delete(id ID) bool {
+	if _, exists := s.entries.get(id); !exists {
+		return false
+	}
+	s.remove(id)
+	if newState := s.state; id.Compare(newState.deleted) > 0 {
+		newState.deleted = id
+		s.setState(newState)
+	}
+	return true
 }

@@ -257,7 +257,7 @@ func xgroupCreate(c *engine.Ctx) {
 	} else {
 		c.Notify(engine.NotifyStream, "xgroup-create")
 	}
-	s.setGroup(c.Args[3], id, o.entriesRead)
+	s.setGroup(c.Args[3], id, min(o.entriesRead, s.added))
 	c.Out.OK()
 }
 
@@ -278,7 +278,7 @@ func xgroupSetid(c *engine.Ctx) {
 	if !ok {
 		return
 	}
-	s.setGroup([]byte(g.name), id, o.entriesRead)
+	s.setGroup([]byte(g.name), id, min(o.entriesRead, s.added))
 	c.Out.OK()
 	c.Notify(engine.NotifyStream, "xgroup-setid")
 }

@@ -101,13 +101,19 @@ func xinfoConsumers(c *engine.Ctx) {
 	}
 	c.Out.Array(len(g.consumers))
 	for _, cons := range g.consumers {
-		c.Out.Map(3)
+		c.Out.Map(4)
 		c.Out.BulkString("name")
 		c.Out.BulkString(cons.name)
 		c.Out.BulkString("pending")
 		c.Out.Int(int64(cons.pending.n))
 		c.Out.BulkString("idle")
 		c.Out.Int(max(c.Now()-cons.seenTime, 0))
+		c.Out.BulkString("inactive")
+		if cons.activeTime == unknown {
+			c.Out.Int(unknown)
+		} else {
+			c.Out.Int(max(c.Now()-cons.activeTime, 0))
+		}
 	}
 }
 

@@ -45,7 +45,7 @@ func xinfoStream(c *engine.Ctx) {
 		return
 	}
 	if len(c.Args) == 3 {
-		s.writeInfo(c.Out, 10)
+		s.writeInfo(c.Out, c.Now(), 3)
 		c.Out.BulkString("groups")
 		c.Out.Int(int64(len(s.groups)))
 		c.Out.BulkString("first-entry")
@@ -68,7 +68,7 @@ func xinfoStream(c *engine.Ctx) {
 			count = defaultFullCount
 		}
 	}
-	s.writeInfo(c.Out, 9)
+	s.writeInfo(c.Out, c.Now(), 2)
 	c.Out.BulkString("entries")
 	s.entries.writeRange(c.Out, ID{}, maxID, false, count)
 	c.Out.BulkString("groups")
@@ -78,10 +78,10 @@ func xinfoStream(c *engine.Ctx) {
 	}
 }
 
-// writeInfo starts the XINFO STREAM reply. It writes a map header for the given number of fields, followed by the seven
-// fields that are present with and without FULL.
-func (s *Stream) writeInfo(w *reply.Writer, fields int) {
-	w.Map(fields)
+// writeInfo starts the XINFO STREAM reply with the fields that are present with and without FULL. The caller must write
+// the given number of further fields.
+func (s *Stream) writeInfo(w *reply.Writer, now int64, moreFields int) {
+	w.Map(13 + moreFields)
 	w.BulkString("length")
 	w.Int(int64(s.entries.n))
 	w.BulkString("radix-tree-keys")
@@ -96,12 +96,25 @@ func (s *Stream) writeInfo(w *reply.Writer, fields int) {
 	w.Int(s.added)
 	w.BulkString("recorded-first-entry-id")
 	writeID(w, s.entries.edgeID(false))
+	names, records := s.countLive(now)
+	w.BulkString("idmp-duration")
+	w.Int(s.dedup.seconds)
+	w.BulkString("idmp-maxsize")
+	w.Int(s.dedup.size)
+	w.BulkString("pids-tracked")
+	w.Int(names)
+	w.BulkString("iids-tracked")
+	w.Int(records)
+	w.BulkString("iids-added")
+	w.Int(s.dedup.added)
+	w.BulkString("iids-duplicates")
+	w.Int(s.dedup.duplicates)
 }
 
 // writeGroup writes a group for XINFO STREAM FULL, with up to count pending entries for the group and for each
 // consumer. A count of 0 means all.
 func (s *Stream) writeGroup(w *reply.Writer, g *group, count int64) {
-	w.Map(7)
+	w.Map(8)
 	w.BulkString("name")
 	w.BulkString(g.name)
 	w.BulkString("last-delivered-id")
@@ -109,22 +122,26 @@ func (s *Stream) writeGroup(w *reply.Writer, g *group, count int64) {
 	s.writeProgress(w, g)
 	w.BulkString("pel-count")
 	w.Int(int64(g.pending.n))
+	w.BulkString("nacked-count")
+	w.Int(int64(g.released))
 	w.BulkString("pending")
 	writeFirstN(w, &g.pending, count, func(id ID, d *delivery) {
 		w.Array(4)
 		writeID(w, id)
-		w.BulkString(g.byNumber[d.consumerNum].name)
+		w.BulkString(g.owner(d))
 		w.Int(d.time)
 		w.Int(d.count)
 	})
 	w.BulkString("consumers")
 	w.Array(len(g.consumers))
 	for _, cons := range g.consumers {
-		w.Map(4)
+		w.Map(5)
 		w.BulkString("name")
 		w.BulkString(cons.name)
 		w.BulkString("seen-time")
 		w.Int(cons.seenTime)
+		w.BulkString("active-time")
+		w.Int(cons.activeTime)
 		w.BulkString("pel-count")
 		w.Int(int64(cons.pending.n))
 		w.BulkString("pending")

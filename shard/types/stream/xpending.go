@@ -51,13 +51,9 @@ func xpending(c *engine.Ctx) {
 	} else if n > 3 && !f.parse(c) {
 		return
 	}
-	s, ok := find(c)
+	_, g, ok := findWithGroup(c, 2)
 	if !ok {
 		return
-	}
-	var g *group
-	if s != nil {
-		g = s.groups.find(c.Args[2])
 	}
 	switch {
 	case g == nil:
@@ -103,15 +99,18 @@ func (f *pendingFilter) write(c *engine.Ctx, g *group) {
 		if id.Compare(f.to) > 0 || n == f.count {
 			return false
 		}
-		idle := c.Now() - d.time
-		if f.minIdle != 0 && idle < f.minIdle {
+		idle := max(c.Now()-d.time, 0)
+		if d.isReleased() {
+			idle = -1
+		}
+		if !d.idleFor(c.Now(), f.minIdle) {
 			return true
 		}
 		n++
 		c.Out.Array(4)
 		writeID(c.Out, id)
-		c.Out.BulkString(g.byNumber[d.consumerNum].name)
-		c.Out.Int(max(idle, 0))
+		c.Out.BulkString(g.owner(d))
+		c.Out.Int(idle)
 		c.Out.Int(d.count)
 		return true
 	}

@@ -33,6 +33,7 @@ const (
 	errAdded              reply.Error = "ERR entries_added must be positive"
 	errMaxDeletedTooLarge reply.Error = "ERR The ID specified in XSETID is smaller than the provided " +
 		"max_deleted_entry_id"
+	errBelowDeleted  reply.Error = "ERR The ID specified in XSETID is smaller than current max_deleted_entry_id"
 	errSetSmall      reply.Error = "ERR The ID specified in XSETID is smaller than the target stream top item"
 	errAddedTooSmall reply.Error = "ERR The entries_added specified in XSETID is smaller than the target " +
 		"stream length"
@@ -48,6 +49,8 @@ func xsetid(c *engine.Ctx) {
 	case !ok:
 	case s == nil:
 		c.Out.Error(reply.ErrNoSuchKey)
+	case newState.last.Compare(s.deleted) < 0 && !c.Cfg.HasUpstream(): // Redis 7.0 allows this
+		c.Out.Error(errBelowDeleted)
 	case s.entries.n > 0 && newState.last.Compare(s.entries.edgeID(true)) < 0:
 		c.Out.Error(errSetSmall)
 	case s.entries.n > 0 && newState.added != unknown && int64(s.entries.n) > newState.added:
@@ -59,6 +62,7 @@ func xsetid(c *engine.Ctx) {
 		if newState.deleted == (ID{}) {
 			newState.deleted = s.deleted
 		}
+		newState.dedup = s.dedup
 		s.setState(newState)
 		c.Out.OK()
 		c.Notify(engine.NotifyStream, "xsetid")

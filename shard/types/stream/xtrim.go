@@ -32,10 +32,12 @@ var xtrimSpec = command.Spec{
 			}},
 			{Name: "threshold", Type: command.ArgString},
 			{Name: "count", Type: command.ArgInteger, Token: "LIMIT", Since: "6.2.0", Optional: true},
+			policyArg,
 		}},
 	},
 	History: []command.Change{
 		{Since: "6.2.0", Description: "Adds the `MINID` and `LIMIT` options."},
+		{Since: "8.2.0", Description: "Adds the `KEEPREF`, `DELREF` and `ACKED` options."},
 	},
 }
 

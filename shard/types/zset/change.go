@@ -3,6 +3,7 @@ package zset
 import (
 	"github.com/troupedb/troupe/shard/data"
 	"github.com/troupedb/troupe/shard/data/listpack"
+	"github.com/troupedb/troupe/shard/data/num"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
 )
@@ -77,7 +78,7 @@ const initialPackBytes = 512
 
 // insert adds an element to the listpack.
 func (z *ZSet) insert(member []byte, score float64) {
-	var scratch [maxScoreText]byte
+	var scratch [num.MaxDoubleLen]byte
 	text := appendScoreText(scratch[:0], score)
 	m, s := listpack.Str(member), listpack.Str(text)
 	z.pack = packInsert(z.ks.GrowPacked(z.pack, m.Size()+s.Size()), member, score, text)
@@ -132,7 +133,7 @@ func put(c *engine.Ctx, r data.Ref, pairs [][]byte) {
 		return
 	}
 	pack := listpack.Init(c.KS.GrowPacked(nil, total))
-	var scratch [maxScoreText]byte
+	var scratch [num.MaxDoubleLen]byte
 	for i := 0; i < len(pairs); i += 2 {
 		pack = pack.Append(pairs[i]).Append(appendScoreText(scratch[:0], ScoreOf(pairs[i+1])))
 	}

@@ -10,10 +10,6 @@ import (
 // The small encoding is a listpack of elements in order, each a member followed by its score. The offset of an element
 // is the offset of its member.
 
-// maxScoreText is the length of the longest score as text: a sign, 17 digits, a
-// point, and an exponent with a sign and three digits.
-const maxScoreText = 24
-
 func packNext(p listpack.Pack, off int) int { return p.Next(off + listpack.SizeAt(p[off:])) }
 
 func packScore(p listpack.Pack, off int) float64 {

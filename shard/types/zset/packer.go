@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/troupedb/troupe/shard/data/listpack"
+	"github.com/troupedb/troupe/shard/data/num"
 	"github.com/troupedb/troupe/shard/engine"
 )
 
@@ -56,7 +57,7 @@ func (p *Packer) Pack() []byte {
 		return bytes.Compare(p.names[a.from:a.to], p.names[b.from:b.to])
 	})
 	p.pack = listpack.Init(p.pack)
-	var text [maxScoreText]byte
+	var text [num.MaxDoubleLen]byte
 	for _, e := range p.elements {
 		p.pack = p.pack.Append(p.names[e.from:e.to]).Append(appendScoreText(text[:0], e.score))
 	}

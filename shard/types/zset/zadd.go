@@ -118,6 +118,10 @@ func (o *addOptions) check(argc int) reply.Error {
 
 // addAll assigns scores[i] to the member pairs[2*i+1] and writes the reply.
 func (o *addOptions) addAll(c *engine.Ctx, z *ZSet, scores []float64, pairs [][]byte) {
+	// As in Redis, the encoding is chosen on the assumption that the members are distinct.
+	if z.large == nil && len(scores) > c.Cfg.ZSetMaxEntries && (z.ref != 0 || !o.xx) {
+		z.convertToLarge()
+	}
 	added, updated := 0, 0
 	last := skipped
 	var score float64

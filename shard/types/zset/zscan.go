@@ -54,6 +54,13 @@ func zscan(c *engine.Ctx) {
 	}
 }
 
+func valuesPerMember(o *scan.Options) int {
+	if o.NamesOnly {
+		return 1
+	}
+	return 2
+}
+
 func scanPack(c *engine.Ctx, o *scan.Options, p listpack.Pack) {
 	var scratch [num.MaxIntLen]byte
 	matching := 0
@@ -62,23 +69,25 @@ func scanPack(c *engine.Ctx, o *scan.Options, p listpack.Pack) {
 			matching++
 		}
 	}
-	scan.WriteHeader(c, 0, 2*matching)
+	scan.WriteHeader(c, 0, matching*valuesPerMember(o))
 	for off := p.First(); off != listpack.None; off = packNext(p, off) {
 		if member := textOf(p.Get(off), &scratch); o.Matches(member) {
-			c.Out.Bulk(member)
-			c.Out.Bulk(textOf(p.Get(p.Next(off)), &scratch))
+			if c.Out.Bulk(member); !o.NamesOnly {
+				c.Out.Bulk(textOf(p.Get(p.Next(off)), &scratch))
+			}
 		}
 	}
 }
 
-// scanLarge replies with one page of a large sorted set. As in Redis, the scores are bulk strings in both RESP2 and
-// RESP3.
+// scanLarge replies with one page of a large sorted set. As in Redis, the scores have 17 digits, and are bulk
+// strings in both RESP2 and RESP3.
 func scanLarge(c *engine.Ctx, o *scan.Options, l *large, cursor uint64) {
 	next, found := o.ScanTable(c, &l.members, cursor)
-	scan.WriteHeader(c, next, 2*len(found))
-	var scratch [maxScoreText]byte
+	scan.WriteHeader(c, next, len(found)*valuesPerMember(o))
+	var scratch [num.MaxDoubleLen]byte
 	for _, r := range found {
-		c.Out.Bulk(l.arena.Key(r))
-		c.Out.Bulk(num.AppendFloat17(scratch[:0], l.score(r)))
+		if c.Out.Bulk(l.arena.Key(r)); !o.NamesOnly {
+			c.Out.Bulk(num.AppendFloat17(scratch[:0], l.score(r)))
+		}
 	}
 }

@@ -44,7 +44,10 @@ func NewSequence(form byte, b []byte) *Sequence {
 	switch {
 	case s.Malformed:
 	case form == Listpack:
-		s.Malformed = !listpack.Valid(b)
+		if !listpack.Valid(b) {
+			b = listpack.WidenTrailers(b)
+			s.Malformed = !listpack.Valid(b)
+		}
 	case form == Ziplist:
 		s.Malformed = binary.LittleEndian.Uint32(b) != uint32(len(b))
 	}
