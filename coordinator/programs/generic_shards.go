@@ -487,6 +487,9 @@ func parseScan(t *saga.Tx, args [][]byte) (o scanOptions, ok bool) {
 			}
 		case engine.IsKeyword(args[i], "TYPE") && !last:
 			o.kind = args[i+1]
+		case engine.IsKeyword(args[i], "NOVALUES"):
+			t.Out.Error(reply.ErrNoValues)
+			return o, false
 		default:
 			t.Out.Error(reply.ErrSyntax)
 			return o, false

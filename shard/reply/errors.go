@@ -41,6 +41,7 @@ const (
 	ErrTimeoutNeg    Error = "ERR timeout is negative"
 	ErrNumKeys       Error = "ERR numkeys should be greater than 0"
 	ErrInvalidCursor Error = "ERR invalid cursor"
+	ErrNoValues      Error = "ERR NOVALUES option can only be used in HSCAN"
 	ErrOOM           Error = "OOM command not allowed when used memory > 'maxmemory'."
 	ErrNoSubcommand  Error = "ERR no such subcommand"
 )

@@ -16,7 +16,8 @@ import (
 const timeTolerance = 60_000
 
 // timeUnits maps each command that returns a time to the unit of its reply, in milliseconds.
-var timeUnits = map[string]int64{"ttl": 1000, "pttl": 1, "expiretime": 1000, "pexpiretime": 1, "object idletime": 1000}
+var timeUnits = map[string]int64{"ttl": 1000, "pttl": 1, "expiretime": 1000, "pexpiretime": 1, "object idletime": 1000,
+	"httl": 1000, "hpttl": 1, "hexpiretime": 1000, "hpexpiretime": 1}
 
 // unorderedCommands maps each command with an unordered reply to the number of RESP2 elements per entry.
 var unorderedCommands = map[string]int{"smembers": 1, "sinter": 1, "sunion": 1, "sdiff": 1, "keys": 1, "hkeys": 1,
@@ -64,8 +65,10 @@ func equivalent(args []string, want, got client.Value) bool {
 	switch name {
 	case "object refcount": // Redis returns more than 1 while a transaction still references the argument
 		return len(want.Text) == 1 && len(got.Text) == 1
-	case "object encoding": // a list that has shrunk remains a quicklist in Redis until it fills only half a node
-		return string(want.Text) == "quicklist" && string(got.Text) == "listpack"
+	case "object encoding":
+		// In Redis, a list that has shrunk remains a quicklist until it fills only half a node, and a hash becomes a
+		// listpackex even if the command sets no expiry.
+		return (string(want.Text) == "quicklist" || string(want.Text) == "listpackex") && string(got.Text) == "listpack"
 	case "zrange":
 		return args[1][0] == 'd' && floatsClose(want, got, 0)
 	case "sort", "sort_ro":
@@ -86,6 +89,11 @@ func equal(a, b client.Value) bool {
 }
 
 func timesClose(a, b client.Value, unit int64) bool {
+	if a.Kind == client.Array {
+		return slices.EqualFunc(a.Elems, b.Elems, func(a, b client.Value) bool {
+			return equal(a, b) || timesClose(a, b, unit)
+		})
+	}
 	x, err1 := strconv.ParseInt(string(a.Text), 10, 64)
 	y, err2 := strconv.ParseInt(string(b.Text), 10, 64)
 	if err1 != nil || err2 != nil || x < 0 || y < 0 {

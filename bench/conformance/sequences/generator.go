@@ -39,10 +39,6 @@ func (g *generator) chance(p float64) bool { return g.r.Float64() < p }
 // excludedCommands are never generated, because they need another server, block forever, or have a server-specific
 // reply.
 var excludedCommands = map[string]bool{
-	// The generator cannot build FIELDS yet.
-	"hexpire": true, "hpexpire": true, "hexpireat": true, "hpexpireat": true, "hexpiretime": true, "hpexpiretime": true,
-	"httl": true, "hpttl": true, "hpersist": true, "hgetex": true, "hsetex": true, "hgetdel": true,
-
 	"migrate": true, "wait": true, "object help": true, "xgroup help": true, "xinfo help": true, "pfselftest": true,
 	"object freq": true, // fails unless an LFU policy is set
 	"delifeq":     true, // only Valkey has it
@@ -189,7 +185,8 @@ func (g *generator) appendArg(a *Arg) {
 }
 
 // countedCommands repeat an argument other than a key, and need the number of repetitions elsewhere in the command.
-var countedCommands = split("xread xreadgroup msetex xdelex xackdel xnack")
+var countedCommands = split("xread xreadgroup msetex xdelex xackdel xnack hexpire hpexpire hexpireat hpexpireat " +
+	"httl hpttl hexpiretime hpexpiretime hpersist hgetex hsetex hgetdel")
 
 func (g *generator) repetitions(a *Arg) int {
 	switch {
@@ -373,5 +370,6 @@ var neverCorrupted = map[string]bool{"blpop": true, "brpop": true, "bzpopmin": t
 	"getex":   true,
 	"restore": true, "geosearchstore": true, "georadius": true, "georadiusbymember": true, "spop": true, "xclaim": true,
 	"xautoclaim": true, "msetex": true, "increx": true, "lset": true,
+	"hexpire": true, "hpexpire": true, "hgetex": true, "hsetex": true,
 	"bitcount": true, // Troupe also accepts a start without an end, like Valkey
 }

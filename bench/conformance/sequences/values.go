@@ -151,7 +151,7 @@ func (g *generator) draw(p pool) string {
 // returns nil for other arguments.
 func (g *generator) specialGenerator(a *Arg) func() string {
 	switch a.Name {
-	case "numkeys", "numids":
+	case "numkeys", "numids", "numfields":
 		return func() string {
 			if g.chance(0.04) {
 				return pick(g, split("0 -1 abc 1 2 9223372036854775807"))

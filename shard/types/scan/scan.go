@@ -13,9 +13,6 @@ import (
 // defaultCount is the number of elements that a call examines if COUNT is not given.
 const defaultCount = 10
 
-// ErrNoValues is the error for the option NOVALUES in any command other than HSCAN.
-const ErrNoValues reply.Error = "ERR NOVALUES option can only be used in HSCAN"
-
 // Options holds the options that follow the cursor.
 type Options struct {
 	Count     int64
@@ -36,7 +33,7 @@ func Parse(c *engine.Ctx, i int) (o Options, ok bool) {
 			i--
 		case c.ArgIs(i, "NOVALUES"):
 			if o.NamesOnly = c.Name == "hscan"; !o.NamesOnly {
-				c.Out.Error(ErrNoValues)
+				c.Out.Error(reply.ErrNoValues)
 				return o, false
 			}
 			i-- // The option has no argument.
