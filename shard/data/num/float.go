@@ -164,9 +164,16 @@ const MaxDoubleLen = 25
 // that identify it, or inf, -inf or nan. Integers up to 2^62 are written in full.
 func AppendDouble(dst []byte, v float64) []byte {
 	const limit = 1 << 62
-	switch {
-	case -limit <= v && v <= limit && v == math.Trunc(v) && !isNegZero(v):
+	if -limit <= v && v <= limit && v == math.Trunc(v) && !isNegZero(v) {
 		return AppendInt(dst, int64(v))
+	}
+	return AppendShortest(dst, v)
+}
+
+// AppendShortest is like AppendDouble, but gives integers no special treatment, so that 100000000 becomes 1e+8. Redis
+// uses this format for the scores in a digest.
+func AppendShortest(dst []byte, v float64) []byte {
+	switch {
 	case v == 0 || math.IsInf(v, 0) || math.IsNaN(v):
 		return AppendFloat17(dst, v)
 	case v < 0:

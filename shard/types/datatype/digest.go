@@ -1,10 +1,6 @@
 package datatype
 
-import (
-	"crypto/sha1"
-
-	"github.com/troupedb/troupe/shard/reply"
-)
+import "crypto/sha1"
 
 // Reader runs a read-only command on one key and returns the reply in RESP2. command is in lower case, and args are
 // the arguments after the key. The reply is valid until the next call.
@@ -25,17 +21,4 @@ func (d *Digest) Add(b []byte) {
 func (d *Digest) Mix(b []byte) {
 	d.Add(b)
 	*d = sha1.Sum(d[:])
-}
-
-// AddPairs folds a reply of alternating names and values into the digest, regardless of the order of the pairs.
-func (d *Digest) AddPairs(response []byte) {
-	var pair Digest
-	n := 0
-	reply.Elements(response, func(v reply.Value) {
-		pair.Mix(v.Bulk)
-		if n++; n%2 == 0 {
-			d.Add(pair[:])
-			pair = Digest{}
-		}
-	})
 }

@@ -4,6 +4,7 @@ import (
 	"math"
 
 	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/data/num"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"
 )
@@ -123,6 +124,10 @@ func (r *release) parseOption(c *engine.Ctx, i int) (last int, ok bool) {
 		r.force = true
 		return i, true
 	case hasValue && c.ArgIs(i, "IDS"):
+		if n, _ := num.ParseInt(c.Args[i+1]); n > math.MaxInt32 { // XDELEX and XACKDEL have no such limit.
+			c.Out.Error(errNackIDCount)
+			return i, false
+		}
 		r.ids = parseIDList(c, c.Args[i+1:], errNackIDCount, errNackMissingIDs)
 		return i + 1 + len(r.ids), r.ids != nil
 	case hasValue && c.ArgIs(i, "RETRYCOUNT"):
