@@ -51,7 +51,7 @@ func newLimitedNode(t rapid.TB, count int, policy keyspace.Policy, limit int64, 
 		t: t, table: table, cfg: engine.DefaultConfig(), memory: shard.NewMemory(list),
 		slots: topology.EvenSlots(count), now: enginetest.StartTime, events: map[string]int{},
 	}
-	n.cfg.MaxMemory, n.cfg.Policy, n.cfg.Notify = limit, policy, ^(engine.NotifyNew | engine.NotifyMiss)
+	n.cfg.MaxMemory, n.cfg.Policy, n.cfg.Notify = limit, policy, ^engine.NotifyOptIn
 	n.cfg.LFU = policy.LFU()
 	n.actors = system.New(slog.New(slog.DiscardHandler))
 	handlers := engine.Handlers(table, commands)

@@ -86,7 +86,7 @@ var foreignValues = map[string]map[string]string{
 }
 
 // foreignEventClasses holds the notify-keyspace-events letters of Redis 8.8 that Troupe lacks.
-const foreignEventClasses = "ocSTIV"
+const foreignEventClasses = "STIV"
 
 // closestArgs returns a directive's arguments, with each foreign value replaced by the closest supported value. For
 // notify-keyspace-events, it removes the foreign event classes.

@@ -81,7 +81,7 @@ func openShards(
 func newLocalNode(t testing.TB, shards int) *localNode {
 	t.Helper()
 	n := &localNode{t: t, config: engine.DefaultConfig(), now: enginetest.StartTime, proto: reply.RESP2}
-	n.config.Notify = ^(engine.NotifyNew | engine.NotifyMiss)
+	n.config.Notify = ^engine.NotifyOptIn
 	var specs []*command.Spec
 	for _, c := range Commands() {
 		specs = append(specs, c.Spec)

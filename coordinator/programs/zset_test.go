@@ -39,7 +39,7 @@ func (n *zsetEffects) Wound(engine.SagaID) {}
 func newZsetNode(t testing.TB, shards int) *zsetNode {
 	t.Helper()
 	n := &zsetNode{t: t, config: engine.DefaultConfig(), proto: reply.RESP2, now: 1e12}
-	n.config.Notify = ^(engine.NotifyNew | engine.NotifyMiss)
+	n.config.Notify = ^engine.NotifyOptIn
 	var specs []*command.Spec
 	for _, c := range shard.Commands() {
 		specs = append(specs, c.Spec)

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/troupedb/troupe/shard/engine"
@@ -8,29 +9,30 @@ import (
 
 // notifyModule is the class of module events, "d". Troupe has no modules, but it accepts and reports the class because
 // clients set it.
-const notifyModule engine.Class = 1 << 15
+const notifyModule engine.Class = 1 << 31
 
-// eventClasses lists the classes that "A" stands for, in the order in which CONFIG GET prints them. The remaining
-// flags, which are printed after them, are in eventTargets.
-var eventClasses = []struct {
+// eventLetter is a letter of notify-keyspace-events.
+type eventLetter struct {
 	letter rune
 	class  engine.Class
-}{
+}
+
+// eventLetters lists the letters other than "A", in the order in which CONFIG GET prints them.
+var eventLetters = []eventLetter{
 	{'g', engine.NotifyGeneric}, {'$', engine.NotifyString}, {'l', engine.NotifyList}, {'s', engine.NotifySet},
 	{'h', engine.NotifyHash}, {'z', engine.NotifyZSet}, {'x', engine.NotifyExpired}, {'e', engine.NotifyEvicted},
 	{'t', engine.NotifyStream}, {'d', notifyModule}, {'a', engine.NotifyArray},
-}
-
-var eventTargets = []struct {
-	letter rune
-	class  engine.Class
-}{
+	{'n', engine.NotifyNew}, {'o', engine.NotifyOverwritten}, {'c', engine.NotifyTypeChanged},
 	{'K', engine.NotifyKeyspace}, {'E', engine.NotifyKeyevent}, {'m', engine.NotifyMiss},
 }
 
-// newKeyLetter selects new-key events. It is the only class that is printed along with eventClasses but is not included
-// in "A".
-const newKeyLetter = 'n'
+// allEvents holds the classes that "A" stands for.
+var allEvents = func() (all engine.Class) {
+	for _, l := range eventLetters {
+		all |= l.class
+	}
+	return all &^ (engine.NotifyOptIn | engine.NotifyKeyspace | engine.NotifyKeyevent)
+}()
 
 // keyspaceEvents is the kind for notify-keyspace-events.
 type keyspaceEvents struct{}
@@ -38,47 +40,23 @@ type keyspaceEvents struct{}
 func (keyspaceEvents) parse(_ value, text string) (value, string) {
 	var set engine.Class
 	for _, letter := range text {
-		class := eventClass(letter)
-		if class == 0 {
-			return value{}, "Invalid event class character. Use 'Ag$lshzxeKEtmdna'."
+		switch i := slices.IndexFunc(eventLetters, func(l eventLetter) bool { return l.letter == letter }); {
+		case i >= 0:
+			set |= eventLetters[i].class
+		case letter == 'A':
+			set |= allEvents
+		default:
+			return value{}, "Invalid event class character. Use 'Ag$lshzxeKEtmdnoca'."
 		}
-		set |= class
 	}
 	return value{formatEvents(set), int64(set)}, ""
 }
 
-func eventClass(letter rune) engine.Class {
-	switch letter {
-	case 'A':
-		return allEvents()
-	case newKeyLetter:
-		return engine.NotifyNew
-	}
-	for _, c := range eventClasses {
-		if c.letter == letter {
-			return c.class
-		}
-	}
-	for _, c := range eventTargets {
-		if c.letter == letter {
-			return c.class
-		}
-	}
-	return 0
-}
-
-func allEvents() (all engine.Class) {
-	for _, c := range eventClasses {
-		all |= c.class
-	}
-	return all
-}
-
-// displayEvents returns the text that CONFIG GET reports. Like Redis, it omits "n" next to "A", although new-key events
-// stay enabled.
+// displayEvents returns the text that CONFIG GET reports. Like Redis, it omits "n", "o" and "c" next to "A", although
+// those events stay enabled.
 func displayEvents(set engine.Class) string {
-	if all := allEvents(); set&all == all {
-		set &^= engine.NotifyNew
+	if set&allEvents == allEvents {
+		set &^= engine.NotifyNew | engine.NotifyOverwritten | engine.NotifyTypeChanged
 	}
 	return formatEvents(set)
 }
@@ -86,21 +64,13 @@ func displayEvents(set engine.Class) string {
 // formatEvents returns a text that parses to the same set.
 func formatEvents(set engine.Class) string {
 	var b strings.Builder
-	if all := allEvents(); set&all == all {
+	if set&allEvents == allEvents {
 		b.WriteByte('A')
-	} else {
-		for _, c := range eventClasses {
-			if set&c.class != 0 {
-				b.WriteRune(c.letter)
-			}
-		}
+		set &^= allEvents
 	}
-	if set&engine.NotifyNew != 0 {
-		b.WriteRune(newKeyLetter)
-	}
-	for _, c := range eventTargets {
-		if set&c.class != 0 {
-			b.WriteRune(c.letter)
+	for _, l := range eventLetters {
+		if set&l.class != 0 {
+			b.WriteRune(l.letter)
 		}
 	}
 	return b.String()

@@ -39,6 +39,7 @@ type branch struct {
 	recheck       []keyspace.Key // keys whose waiters must be checked on commit and on abort
 	deferredReady []keyspace.Key // ready keys whose waiters are served after this saga ends; see precedingSaga
 	events        []pendingEvent
+	held          *heldValue     // see Engine.heldSlot
 	waiters       []addedWaiter  // removed again if the saga aborts
 	expired       []keyspace.Key // keys that expired during the saga
 }

@@ -60,22 +60,27 @@ func DefaultConfig() *Config {
 }
 
 // Class is a set of keyspace event classes, as configured by notify-keyspace-events.
-type Class uint16
+type Class uint32
 
 // The classes, with their letters in notify-keyspace-events.
 const (
-	NotifyKeyspace Class = 1 << iota // K
-	NotifyKeyevent                   // E
-	NotifyGeneric                    // g
-	NotifyString                     // $
-	NotifyList                       // l
-	NotifySet                        // s
-	NotifyHash                       // h
-	NotifyZSet                       // z
-	NotifyExpired                    // x
-	NotifyEvicted                    // e
-	NotifyStream                     // t
-	NotifyMiss                       // m
-	NotifyNew                        // n
-	NotifyArray                      // a
+	NotifyKeyspace    Class = 1 << iota // K
+	NotifyKeyevent                      // E
+	NotifyGeneric                       // g
+	NotifyString                        // $
+	NotifyList                          // l
+	NotifySet                           // s
+	NotifyHash                          // h
+	NotifyZSet                          // z
+	NotifyExpired                       // x
+	NotifyEvicted                       // e
+	NotifyStream                        // t
+	NotifyMiss                          // m
+	NotifyNew                           // n
+	NotifyArray                         // a
+	NotifyOverwritten                   // o
+	NotifyTypeChanged                   // c
 )
+
+// NotifyOptIn holds the classes that "A" does not include.
+const NotifyOptIn = NotifyMiss | NotifyNew | NotifyOverwritten | NotifyTypeChanged

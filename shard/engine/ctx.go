@@ -25,8 +25,9 @@ type Ctx struct {
 	Slice *Slice
 
 	engine      *Engine
-	maxElements int  // see Request.MaxElements
-	abandoned   bool // see ExceedsBudget
+	maxElements int        // see Request.MaxElements
+	abandoned   bool       // see ExceedsBudget
+	prior       priorValue // see NotePriorValue
 }
 
 // ExceedsBudget reports whether reading n elements would take too long while an event loop is waiting for the command.
@@ -109,6 +110,10 @@ func Object[T keyspace.Object](c *Ctx) (o T, r data.Ref, ok bool) {
 func (c *Ctx) Changed(class Class, event string) {
 	c.engine.keyChanged(&c.Key)
 	c.KS.MarkModified(&c.Key)
+	if c.Cfg.Notify&notifyReplaced != 0 {
+		c.notifyWithReplacement(class, event)
+		return
+	}
 	c.Notify(class, event)
 }
 

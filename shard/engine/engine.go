@@ -43,6 +43,7 @@ type Engine struct {
 	handlers       []Handler
 	plainHandlers  []Handler                          // the original handlers, saved by BeginFeed
 	lookupNotifier func(k *keyspace.Key, missed bool) // see keyspace.Keyspace.OnNewOrMiss
+	held           *heldValue                         // see heldSlot
 	rand           *rng.Rand
 	nextSample     uint64 // the value of Commands at which a command is added to samples
 	samples        *commandSamples
@@ -236,6 +237,9 @@ func (e *Engine) run(r *Request) {
 	e.KS.CountLookups, e.KS.NoTouch = reads && !isInternalLookup(r.Args), r.Client.NoTouch
 	e.tracking.writer = r.Client.noLoopID(reads)
 	e.KS.OnNewOrMiss, e.KS.HideExpired = e.lookupNotifier, e.KS.Paused && reads
+	if e.cfg.Notify&notifyReplaced != 0 && !reads && r.Key > 0 {
+		c.NotePriorValue(&c.Key)
+	}
 	e.handlers[r.Cmd.ID](c)
 	if e.KS.OnNewOrMiss, e.KS.HideExpired = nil, false; c.abandoned {
 		e.Commands--

@@ -45,7 +45,7 @@ func New(t testing.TB, commands []engine.Command, configure ...func(*engine.Opti
 		t.Fatal(err)
 	}
 	h := &Harness{Table: table, Config: engine.DefaultConfig(), Now: StartTime, Proto: reply.RESP2, t: t}
-	h.Config.Notify = ^(engine.NotifyNew | engine.NotifyMiss)
+	h.Config.Notify = ^engine.NotifyOptIn
 	opts := engine.Options{
 		Slots: slot.Count, Seed: 1, Handlers: engine.Handlers(table, commands),
 		Makers: &keyspace.Makers{}, Effects: (*effects)(h), Config: h.Config,

@@ -48,5 +48,7 @@ func stepImportChunk(c *engine.Ctx, makers *keyspace.Makers) {
 	}
 	if imp.Finish(); len(c.Args) > 3 {
 		notifyStored(c, c.Key, string(c.Args[3]))
+	} else {
+		c.HoldPriorValue()
 	}
 }

@@ -66,6 +66,7 @@ func stepLoad(c *engine.Ctx, makers *keyspace.Makers) {
 	}
 	imp.Finish()
 	if len(c.Args) < 5 {
+		c.HoldPriorValue()
 		return
 	}
 	// The key may be a hash whose fields have all expired. It is left for the next lookup.

@@ -54,6 +54,7 @@ func stepRename(c *engine.Ctx) {
 	}
 	var dst keyspace.Key
 	c.KS.Key(&dst, int(c.Key.DB), c.Args[2])
+	c.NotePriorValue(&dst)
 	existing := c.KS.Peek(&dst)
 	if existing != 0 {
 		if len(c.Args) > 3 {
