@@ -77,9 +77,8 @@ var foreignDirectives = []struct {
 
 // foreignValues lists, by directive, the values that only newer servers accept, each with Troupe's closest equivalent.
 var foreignValues = map[string]map[string]string{
-	"log-level":          {"nothing": "warning"},
 	"log-format":         {"legacy": "text", "logfmt": "text"},
-	"repl-diskless-load": {"flush-before-load": "disabled", "flushdb": "disabled"},
+	"repl-diskless-load": {"flush-before-load": "disabled"},
 	// A node always hands off its shards before it stops, which is what these two options request in Valkey.
 	"shutdown-on-sigint":  {"safe": "default", "failover": "default"},
 	"shutdown-on-sigterm": {"safe": "default", "failover": "default"},

@@ -79,7 +79,8 @@ var ignoredParameters = slices.Concat(
 	unsupported("replication between nodes is automatic: see replication-factor", []parameter{
 		{name: "rdb-del-sync-files", kind: boolean{}, defaultValue: "no"},
 		{name: "repl-disable-tcp-nodelay", kind: boolean{}, defaultValue: "no"},
-		{name: "repl-diskless-load", kind: enum{"disabled", "on-empty-db", "swapdb"}, defaultValue: "disabled"},
+		{name: "repl-diskless-load", kind: enum{"disabled", "on-empty-db", "swapdb", "flushdb"},
+			defaultValue: "disabled"},
 		{name: "repl-diskless-sync-max-replicas", kind: anyInt, defaultValue: "0"},
 		{name: "replica-lazy-flush", alias: "slave-lazy-flush", kind: boolean{}, defaultValue: "no"},
 		{name: "replica-ignore-maxmemory", alias: "slave-ignore-maxmemory", kind: boolean{}, defaultValue: "yes"},

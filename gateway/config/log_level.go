@@ -8,6 +8,7 @@ var logLevels = [...]struct {
 	level slog.Level
 }{
 	{"debug", slog.LevelDebug}, {"verbose", slog.LevelInfo}, {"notice", slog.LevelInfo}, {"warning", slog.LevelWarn},
+	{"nothing", slog.LevelError + 1},
 }
 
 // LogLevel returns the slog level for a loglevel value. It also accepts the slog names "info" and "warn".

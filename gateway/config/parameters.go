@@ -148,7 +148,8 @@ var parameters = slices.Concat([]parameter{
 	{name: "databases", kind: integer{min: 1, max: 16}, defaultValue: "16", immutable: true,
 		fixedReason: reasonDatabases, noEffectReason: reasonDatabases},
 	{name: "loglevel", scope: scopeNode, kind: levelNames(), defaultValue: "notice",
-		doc: "The lowest severity that is logged: debug, notice (or verbose, which is the same) or warning."},
+		doc: "The lowest severity that is logged: debug, notice (or verbose, which is the same), warning or " +
+			"nothing."},
 	{name: "io-threads", scope: scopeNode, kind: integer{min: 1, max: 1024}, defaultValue: "1", immutable: true,
 		doc: "The number of event loops; unless it is set, a node starts one for every two CPU cores."},
 	{name: "cluster-enabled", scope: scopeNode, kind: boolean{}, defaultValue: "no", immutable: true,

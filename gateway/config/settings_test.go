@@ -99,7 +99,7 @@ func TestInvalidValuesAreRejected(t *testing.T) {
 		{[]string{"maxmemory", ""}, failed("maxmemory", "argument must be a memory value")},
 		{[]string{"protected-mode", "maybe"}, failed("protected-mode", "argument must be 'yes' or 'no'")},
 		{[]string{"loglevel", "x"},
-			failed("loglevel", "argument(s) must be one of the following: debug, verbose, notice, warning")},
+			failed("loglevel", "argument(s) must be one of the following: debug, verbose, notice, warning, nothing")},
 		{[]string{"notify-keyspace-events", "KQ"},
 			failed("notify-keyspace-events", "Invalid event class character. Use 'Ag$lshzxeKEtmdnoca'.")},
 		{[]string{"appendonly", "yes"}, failed("appendonly", "restart the node with --appendonly yes or no")},

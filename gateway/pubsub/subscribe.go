@@ -38,11 +38,17 @@ var (
 	}
 )
 
+const errShardChannelInMulti reply.Error = "ERR SSUBSCRIBE isn't allowed for a DENY BLOCKING client"
+
 // subscribeHandler returns the handler for SUBSCRIBE, PSUBSCRIBE or SSUBSCRIBE, which writes one reply per name. In a
 // transaction the subscription takes effect immediately, because it has no partial state that other clients could
 // observe.
 func (h *Hub) subscribeHandler(k kind) session.LocalHandler {
 	return func(s *session.Session, r *session.LocalCall) {
+		if k == shardChannelKind && r.Tx != nil {
+			r.Out.Error(errShardChannelInMulti)
+			return
+		}
 		if k == patternKind {
 			if reason := h.checkPatterns(s, r.Args[1:]); reason != "" {
 				r.Out.Error(reason)

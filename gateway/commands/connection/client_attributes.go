@@ -118,10 +118,12 @@ func clientGetname(s *session.Session, r *session.LocalCall) {
 }
 
 func clientSetname(s *session.Session, r *session.LocalCall) {
-	if err := setClientName(s, r.Args[2]); err != "" {
+	name, err := parseClientName(r.Args[2])
+	if err != "" {
 		r.Out.Error(err)
 		return
 	}
+	s.Name = name
 	r.Out.OK()
 }
 
@@ -134,15 +136,14 @@ func errAttributeTooLong(attribute string) reply.Error {
 }
 
 // setClientName sets the client's name, or returns an error if the name is invalid.
-func setClientName(s *session.Session, name []byte) reply.Error {
+func parseClientName(name []byte) (string, reply.Error) {
 	switch {
 	case len(name) > maxClientAttribute:
-		return errAttributeTooLong("Client names")
+		return "", errAttributeTooLong("Client names")
 	case !validName(name):
-		return errInvalidClientName
+		return "", errInvalidClientName
 	}
-	s.Name = string(name)
-	return ""
+	return string(name), ""
 }
 
 // validName reports whether name consists only of visible ASCII characters, as the CLIENT LIST format requires.

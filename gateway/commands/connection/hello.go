@@ -44,8 +44,7 @@ const (
 		"select the RESP protocol version at the same time"
 )
 
-// hello implements HELLO. As in Redis, options are applied in order, and those before an invalid option remain in
-// effect.
+// hello implements HELLO. It changes nothing unless all options are valid and the client is authenticated.
 func hello(s *session.Session, r *session.LocalCall) {
 	version := int64(0)
 	if len(r.Args) > 1 {
@@ -59,39 +58,45 @@ func hello(s *session.Session, r *session.LocalCall) {
 			return
 		}
 	}
-	if err := helloOptions(s, r); err != "" {
+	o, err := parseHelloOptions(r, s.Name)
+	if err == "" && o.credentials != nil {
+		err = s.Login(r, string(o.credentials[0]), string(o.credentials[1]))
+	}
+	if err == "" && !s.Authed && !s.Server.Admission.Limits().Users.NoAuthRequired() {
+		err = errHelloNoAuth
+	}
+	if err != "" {
 		r.Out.Error(err)
 		return
 	}
-	if !s.Authed && !s.Server.Admission.Limits().Users.NoAuthRequired() {
-		r.Out.Error(errHelloNoAuth)
-		return
-	}
+	s.Name = o.name
 	if version != 0 {
 		s.Conn.W.Proto, r.Out.Proto = uint8(version), uint8(version)
 	}
 	helloReply(s, r.Out)
 }
 
-func helloOptions(s *session.Session, r *session.LocalCall) reply.Error {
-	for i := 2; i < len(r.Args); i++ {
-		remaining := len(r.Args) - 1 - i
-		switch {
-		case handler.ArgIs(r, i, "auth") && remaining >= 2:
-			if err := s.Login(r, string(r.Args[i+1]), string(r.Args[i+2])); err != "" {
-				return err
-			}
-			i += 2
-		case handler.ArgIs(r, i, "setname") && remaining >= 1:
-			if err := setClientName(s, r.Args[i+1]); err != "" {
-				return err
-			}
+// helloOptions holds the options that follow the protocol version.
+type helloOptions struct {
+	credentials [][]byte // the user name and password, or nil
+	name        string
+}
+
+// parseHelloOptions parses the options. name is the client's current name, which SETNAME replaces.
+func parseHelloOptions(r *session.LocalCall, name string) (o helloOptions, err reply.Error) {
+	o.name = name
+	for i := 2; i < len(r.Args) && err == ""; i++ {
+		switch rest := r.Args[i+1:]; {
+		case handler.ArgIs(r, i, "auth") && len(rest) >= 2:
+			o.credentials, i = rest[:2], i+2
+		case handler.ArgIs(r, i, "setname") && len(rest) >= 1:
+			o.name, err = parseClientName(rest[0])
 			i++
 		default:
-			return reply.Error("ERR Syntax error in HELLO option '" + handler.OneLine(r.Args[i]) + "'")
+			err = reply.Error("ERR Syntax error in HELLO option '" + handler.OneLine(r.Args[i]) + "'")
 		}
 	}
-	return ""
+	return o, err
 }
 
 func helloReply(s *session.Session, w *reply.Writer) {

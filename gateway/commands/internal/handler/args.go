@@ -1,6 +1,9 @@
 package handler
 
 import (
+	"math"
+	"time"
+
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/data/num"
 	"github.com/troupedb/troupe/shard/reply"
@@ -42,6 +45,7 @@ func IntArg(r *session.LocalCall, i int, parseErr reply.Error) (int64, bool) {
 }
 
 const (
+	errTimeoutRange    reply.Error = "ERR timeout is out of range"
 	errTimeout         reply.Error = "ERR timeout is not an integer or out of range"
 	errNegativeTimeout reply.Error = "ERR timeout is negative"
 )
@@ -55,6 +59,8 @@ func TimeoutArg(r *session.LocalCall, i int) (int64, bool) {
 		r.Out.Error(errTimeout)
 	case ms < 0:
 		r.Out.Error(errNegativeTimeout)
+	case ms > math.MaxInt64-time.Now().UnixMilli():
+		r.Out.Error(errTimeoutRange)
 	default:
 		return ms, true
 	}
