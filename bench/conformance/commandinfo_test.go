@@ -20,10 +20,10 @@ func commandInfoGolden(version string) string {
 // allowedInfoDifferences maps each command whose COMMAND INFO may differ from Redis's to the reason. Subcommands are
 // written as "config|get". An entry that no longer differs fails the test, so that the list cannot go stale.
 var allowedInfoDifferences = map[string]string{
-	"hotkeys|get":             "added in Redis 8.6",
-	"hotkeys|reset":           "added in Redis 8.6",
-	"hotkeys|start":           "added in Redis 8.6",
-	"hotkeys|stop":            "added in Redis 8.6",
+	"hotkeys|get":             "not allowed in a transaction, and tracks only CPU time",
+	"hotkeys|reset":           "not allowed in a transaction, and tracks only CPU time",
+	"hotkeys|start":           "not allowed in a transaction, and tracks only CPU time",
+	"hotkeys|stop":            "not allowed in a transaction, and tracks only CPU time",
 	"sentinel":                "a Redis Sentinel command",
 	"troupe":                  "Troupe only",
 	"troupe|acknowledge-loss": "Troupe only",
@@ -188,7 +188,7 @@ func TestCommandInfoEqualsGolden(t *testing.T) {
 	if *rewrite {
 		t.Skip("skipped with -rewrite")
 	}
-	old, want := readCommandGolden(t, target.RedisVersion), readCommandGolden(t, target.Redis8Version)
+	want := readCommandGolden(t, target.Redis8Version)
 	for name, text := range readCommandGolden(t, target.ValkeyVersion) {
 		if _, inRedis := want[name]; !inRedis {
 			want[name] = text
@@ -201,7 +201,7 @@ func TestCommandInfoEqualsGolden(t *testing.T) {
 		switch {
 		case allowed && known && spec.text == expected:
 			t.Errorf("%s no longer differs (%s): remove it from allowedInfoDifferences", name, reason)
-		case allowed, spec.text == old[name]:
+		case allowed:
 		case !known:
 			t.Errorf("%s: neither Redis nor Valkey has such a command", name)
 		case spec.text != expected:
@@ -211,8 +211,9 @@ func TestCommandInfoEqualsGolden(t *testing.T) {
 }
 
 func TestCommandGoldenEqualsLiveRedis(t *testing.T) {
-	for version, start := range oracles {
+	for _, version := range []string{target.Redis8Version, target.ValkeyVersion} {
 		t.Run(version, func(t *testing.T) {
+			start := oracles[version]
 			path := commandInfoGolden(version)
 			live := formatSpecs(version, fetchCommandSpecs(t, start(t, configurations[0].redisArgs...).Addr))
 			if *rewrite {

@@ -39,7 +39,7 @@ func TestCompatibilityPageListsCommands(t *testing.T) {
 	if !found || !foundEnd {
 		t.Fatalf("%s has no markers for the command list", path)
 	}
-	want := listCommands(grammar, readCommandGolden(t, target.RedisVersion))
+	want := listCommands(grammar, readCommandGolden(t, target.Redis8Version))
 	if want == listed {
 		return
 	}
@@ -73,6 +73,7 @@ func listCommands(grammar sequences.Grammar, redis map[string]string) string {
 	}
 	var missing []string
 	for name := range redis {
+		name = strings.ToLower(name) // The commands of a module have names in upper case.
 		container, _, isSub := strings.Cut(name, "|")
 		if !supported[name] && (!isSub || supported[container]) {
 			missing = append(missing, strings.ToUpper(strings.ReplaceAll(name, "|", " ")))
@@ -80,7 +81,7 @@ func listCommands(grammar sequences.Grammar, redis map[string]string) string {
 	}
 	slices.Sort(missing)
 	if len(missing) > 0 {
-		fmt.Fprintf(&b, "\nUnsupported Redis %s commands: %s.\n", target.RedisVersion, strings.Join(missing, ", "))
+		fmt.Fprintf(&b, "\nUnsupported Redis %s commands: %s.\n", target.Redis8Version, strings.Join(missing, ", "))
 	}
 	return b.String()
 }

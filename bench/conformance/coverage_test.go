@@ -133,13 +133,9 @@ func TestArgumentsEqualLiveRedis(t *testing.T) {
 	if *rewrite {
 		t.Skip("skipped with -rewrite")
 	}
-	var known []sequences.Command // Redis 8.8's descriptions, followed by those of Redis 7.0
-	for _, start := range []startFunc{target.StartRedis8, target.StartRedis} {
-		grammar, err := sequences.ReadGrammar(start(t).Addr)
-		if err != nil {
-			t.Fatal(err)
-		}
-		known = append(known, grammar...)
+	want, err := sequences.ReadGrammar(target.StartRedis8(t).Addr)
+	if err != nil {
+		t.Fatal(err)
 	}
 	got, err := sequences.ReadGrammar(<-configurations[0].targets(t, 1))
 	if err != nil {
@@ -149,9 +145,9 @@ func TestArgumentsEqualLiveRedis(t *testing.T) {
 		if allowedInfoDifferences[strings.ReplaceAll(cmd.Name, " ", "|")] != "" {
 			continue
 		}
-		at := slices.IndexFunc(known, func(c sequences.Command) bool { return c.Name == cmd.Name })
-		if at >= 0 && !slices.ContainsFunc(known, func(c sequences.Command) bool { return reflect.DeepEqual(c, cmd) }) {
-			t.Errorf("COMMAND DOCS %s\n got: %+v\nwant: %+v", cmd.Name, cmd, known[at])
+		at := slices.IndexFunc(want, func(c sequences.Command) bool { return c.Name == cmd.Name })
+		if at >= 0 && !reflect.DeepEqual(cmd, want[at]) {
+			t.Errorf("COMMAND DOCS %s\n got: %+v\nwant: %+v", cmd.Name, cmd, want[at])
 		}
 	}
 }

@@ -7,19 +7,17 @@
 //	go test ./bench/conformance -rewrite
 //	go test ./bench/conformance -rewrite -run GoldenEqualsLiveRedis/debug/8.8.0/string/get    # one file
 //
-// The oracle is changing from Redis 7.0.15, which is found on PATH, to Redis 8.8.0, which TROUPE_REDIS8_SERVER names.
-// The first line of a golden file says which of them it is recorded from. A new golden file is recorded from Redis 8.8,
-// so deleting an old one and recording it again switches it. The "valkey" group covers what only Valkey has, and is
-// recorded from Valkey 9.1, which TROUPE_VALKEY_SERVER names. The "redis7" group stays with Redis 7.0.15, because it
-// covers the cases in which Troupe deliberately keeps the behavior of that release.
+// The oracle is Redis 8.8.0, which TROUPE_REDIS8_SERVER names. Two groups have other oracles. The "valkey" group covers
+// what only Valkey has, and is recorded from Valkey 9.1, which TROUPE_VALKEY_SERVER names. The "redis7" group covers
+// what Troupe still does as Redis 7.0.15 does, and is recorded from the redis-server on PATH.
 //
 // A normal run compares a Troupe process with the golden files. If redis-server is installed, it also compares the
 // golden files with the live server so that they cannot go stale; set TROUPE_REQUIRE_REDIS=1 to fail if it is missing.
 // Set TROUPE_TARGET=host:port to test a running server instead of a new Troupe process.
 //
 // Servers run with Redis's default configuration and DEBUG enabled, except in the "defaults" group, which sets nothing.
-// testdata/command_info_*.golden contain the full COMMAND table of each release, and every command that the target
-// lists must match one of them.
+// testdata/command_info_*.golden contain the full COMMAND tables of Redis and Valkey. Every command that the target
+// lists must match Redis's entry or, if there is none, Valkey's.
 //
 // Every case runs once in RESP2 and once in RESP3, on new connections, after FLUSHALL, SCRIPT FLUSH and FUNCTION FLUSH.
 //

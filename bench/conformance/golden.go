@@ -31,17 +31,12 @@ func serverName(version string) string {
 	return "redis-server " + version
 }
 
-// valkeyGroup holds the cases for the commands and options that only Valkey has.
-const valkeyGroup = "valkey"
-
-// oracleVersion returns the release that f's golden file is recorded from. Outside valkeyGroup that is Redis 8.8,
-// unless a golden file from Redis 7.0 exists.
+// oracleVersion returns the release that f's golden file is recorded from. See the package comment.
 func oracleVersion(f *File) string {
-	if f.Group == valkeyGroup {
+	switch f.Group {
+	case "valkey":
 		return target.ValkeyVersion
-	}
-	src, err := os.ReadFile(goldenPath(f))
-	if err == nil && strings.HasPrefix(string(src), goldenHeader(target.RedisVersion)) {
+	case "redis7":
 		return target.RedisVersion
 	}
 	return target.Redis8Version

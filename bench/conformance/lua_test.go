@@ -76,7 +76,7 @@ var luaRegressions = []string{
 	`local function f(...) local function g() arg = arg.n end g() return arg end return f(1, 2)`,
 }
 
-// TestLuaDifferential runs random Lua expressions, library calls and programs on Redis 7.0 and on Troupe, and compares
+// TestLuaDifferential runs random Lua expressions, library calls and programs on Redis 8.8 and on Troupe, and compares
 // the replies. For a long run:
 //
 //	go test ./bench/conformance -run LuaDifferential -lua.seed 0 -lua.cases 1000000 -timeout 1h
@@ -136,7 +136,6 @@ func newLuaGenerator(t *testing.T) *luaGenerator {
 // runLua returns the reply to each case.
 func runLua(t *testing.T, c *redis.Client, cases []luaCase) []any {
 	pipeline := c.Pipeline()
-	pipeline.ScriptFlush(t.Context()) // Redis 7.0 never evicts cached scripts.
 	calls := make([]*redis.Cmd, len(cases))
 	for i, c := range cases {
 		script := c.code

@@ -117,7 +117,7 @@ var flushdbSpec = command.Spec{
 	NodeScoped: true,
 	Merge:      command.MergeOK,
 	Args: []command.Arg{
-		{Name: "async", Type: command.ArgOneOf, Optional: true, Args: []command.Arg{
+		{Name: "flush-type", Type: command.ArgOneOf, Optional: true, Args: []command.Arg{
 			{Name: "async", Type: command.ArgPureToken, Token: "ASYNC", Since: "4.0.0"},
 			{Name: "sync", Type: command.ArgPureToken, Token: "SYNC", Since: "6.2.0"},
 		}},
@@ -143,7 +143,7 @@ var flushallSpec = command.Spec{
 	NodeScoped: true,
 	Merge:      command.MergeOK,
 	Args: []command.Arg{
-		{Name: "async", Type: command.ArgOneOf, Optional: true, Args: []command.Arg{
+		{Name: "flush-type", Type: command.ArgOneOf, Optional: true, Args: []command.Arg{
 			{Name: "async", Type: command.ArgPureToken, Token: "ASYNC", Since: "4.0.0"},
 			{Name: "sync", Type: command.ArgPureToken, Token: "SYNC", Since: "6.2.0"},
 		}},

@@ -32,7 +32,7 @@ var georadiusSpec = command.Spec{
 	ACL:        command.CatGeo,
 	Keys:       geoStoreKeys(6),
 	Route:      command.RouteSaga,
-	Args:       append(geo.RadiusArgs(false, "6.2.0"), geoStoreArgs...),
+	Args:       append(geo.RadiusArgs(false, "6.2.0"), geoStoreArg),
 	Deprecated: "6.2.0",
 	ReplacedBy: "`GEOSEARCH` and `GEOSEARCHSTORE` with the `BYRADIUS` argument",
 	History: []command.Change{
@@ -54,18 +54,19 @@ var georadiusbymemberSpec = command.Spec{
 	ACL:        command.CatGeo,
 	Keys:       geoStoreKeys(5),
 	Route:      command.RouteSaga,
-	Args:       append(geo.RadiusArgs(true, ""), geoStoreArgs...),
+	Args:       append(geo.RadiusArgs(true, ""), geoStoreArg),
 	Deprecated: "6.2.0",
 	ReplacedBy: "`GEOSEARCH` and `GEOSEARCHSTORE` with the `BYRADIUS` and `FROMMEMBER` arguments",
 	History: []command.Change{
+		{Since: "6.2.0", Description: "Adds the `ANY` option to `COUNT`."},
 		{Since: "7.0.0", Description: "Accepts uppercase units."},
 	},
 }
 
-var geoStoreArgs = []command.Arg{
-	{Name: "key", Type: command.ArgKey, KeySpec: 1, Token: "STORE", Optional: true},
-	{Name: "key", Type: command.ArgKey, KeySpec: 2, Token: "STOREDIST", Optional: true},
-}
+var geoStoreArg = command.Arg{Name: "store", Type: command.ArgOneOf, Optional: true, Args: []command.Arg{
+	{Name: "storekey", Type: command.ArgKey, Display: "key", KeySpec: 1, Token: "STORE"},
+	{Name: "storedistkey", Type: command.ArgKey, Display: "key", KeySpec: 2, Token: "STOREDIST"},
+}}
 
 // geoStoreKeys returns the key specs of GEORADIUS and GEORADIUSBYMEMBER, whose options start at argument firstOption.
 func geoStoreKeys(firstOption int) []command.KeySpec {

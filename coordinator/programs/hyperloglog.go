@@ -76,7 +76,7 @@ var pfmergeSpec = command.Spec{
 	Route: command.RouteSaga,
 	Args: []command.Arg{
 		{Name: "destkey", Type: command.ArgKey},
-		{Name: "sourcekey", Type: command.ArgKey, KeySpec: 1, Multiple: true},
+		{Name: "sourcekey", Type: command.ArgKey, KeySpec: 1, Optional: true, Multiple: true},
 	},
 }
 

@@ -34,23 +34,23 @@ var migrateSpec = command.Spec{
 	Args: []command.Arg{
 		{Name: "host", Type: command.ArgString},
 		{Name: "port", Type: command.ArgInteger},
-		{Name: "key_or_empty_string", Type: command.ArgOneOf, Args: []command.Arg{
+		{Name: "key-selector", Type: command.ArgOneOf, Args: []command.Arg{
 			{Name: "key", Type: command.ArgKey},
-			{Name: "empty_string", Type: command.ArgPureToken, Token: ""},
+			{Name: "empty-string", Type: command.ArgPureToken},
 		}},
 		{Name: "destination-db", Type: command.ArgInteger},
 		{Name: "timeout", Type: command.ArgInteger},
 		{Name: "copy", Type: command.ArgPureToken, Token: "COPY", Since: "3.0.0", Optional: true},
 		{Name: "replace", Type: command.ArgPureToken, Token: "REPLACE", Since: "3.0.0", Optional: true},
 		{Name: "authentication", Type: command.ArgOneOf, Optional: true, Args: []command.Arg{
-			{Name: "password", Type: command.ArgString, Token: "AUTH", Since: "4.0.7", Optional: true},
-			{Name: "username_password", Type: command.ArgBlock, Token: "AUTH2", Since: "6.0.0", Optional: true,
-				Args: []command.Arg{
-					{Name: "username", Type: command.ArgString},
-					{Name: "password", Type: command.ArgString},
-				}},
+			{Name: "auth", Type: command.ArgString, Display: "password", Token: "AUTH", Since: "4.0.7"},
+			{Name: "auth2", Type: command.ArgBlock, Token: "AUTH2", Since: "6.0.0", Args: []command.Arg{
+				{Name: "username", Type: command.ArgString},
+				{Name: "password", Type: command.ArgString},
+			}},
 		}},
-		{Name: "key", Type: command.ArgKey, KeySpec: 1, Token: "KEYS", Since: "3.0.6", Optional: true, Multiple: true},
+		{Name: "keys", Type: command.ArgKey, Display: "key", KeySpec: 1, Token: "KEYS", Since: "3.0.6", Optional: true,
+			Multiple: true},
 	},
 	History: []command.Change{
 		{Since: "3.0.0", Description: "Adds the `COPY` and `REPLACE` options."},

@@ -63,13 +63,13 @@ var (
 
 var sortArgs = []command.Arg{
 	{Name: "key", Type: command.ArgKey},
-	{Name: "pattern", Type: command.ArgPattern, KeySpec: 1, Token: "BY", Optional: true},
-	{Name: "offset_count", Type: command.ArgBlock, Token: "LIMIT", Optional: true, Args: []command.Arg{
+	{Name: "by-pattern", Type: command.ArgPattern, Display: "pattern", KeySpec: 1, Token: "BY", Optional: true},
+	{Name: "limit", Type: command.ArgBlock, Token: "LIMIT", Optional: true, Args: []command.Arg{
 		{Name: "offset", Type: command.ArgInteger},
 		{Name: "count", Type: command.ArgInteger},
 	}},
-	{Name: "pattern", Type: command.ArgPattern, KeySpec: 1, Token: "GET", Optional: true, Multiple: true,
-		MultipleToken: true},
+	{Name: "get-pattern", Type: command.ArgPattern, Display: "pattern", KeySpec: 1, Token: "GET", Optional: true,
+		Multiple: true, MultipleToken: true},
 	{Name: "order", Type: command.ArgOneOf, Optional: true, Args: []command.Arg{
 		{Name: "asc", Type: command.ArgPureToken, Token: "ASC"},
 		{Name: "desc", Type: command.ArgPureToken, Token: "DESC"},

@@ -63,7 +63,7 @@ var msetSpec = command.Spec{
 	Tips:  []string{"request_policy:multi_shard", "response_policy:all_succeeded"},
 	Route: command.RouteSaga,
 	Args: []command.Arg{
-		{Name: "key_value", Type: command.ArgBlock, Multiple: true, Args: []command.Arg{
+		{Name: "data", Type: command.ArgBlock, Multiple: true, Args: []command.Arg{
 			{Name: "key", Type: command.ArgKey},
 			{Name: "value", Type: command.ArgString},
 		}},
@@ -116,7 +116,7 @@ var msetnxSpec = command.Spec{
 	},
 	Route: command.RouteSaga,
 	Args: []command.Arg{
-		{Name: "key_value", Type: command.ArgBlock, Multiple: true, Args: []command.Arg{
+		{Name: "data", Type: command.ArgBlock, Multiple: true, Args: []command.Arg{
 			{Name: "key", Type: command.ArgKey},
 			{Name: "value", Type: command.ArgString},
 		}},
@@ -155,7 +155,7 @@ var lcsSpec = command.Spec{
 		{Name: "key2", Type: command.ArgKey},
 		{Name: "len", Type: command.ArgPureToken, Token: "LEN", Optional: true},
 		{Name: "idx", Type: command.ArgPureToken, Token: "IDX", Optional: true},
-		{Name: "len", Type: command.ArgInteger, Token: "MINMATCHLEN", Optional: true},
+		{Name: "min-match-len", Type: command.ArgInteger, Token: "MINMATCHLEN", Optional: true},
 		{Name: "withmatchlen", Type: command.ArgPureToken, Token: "WITHMATCHLEN", Optional: true},
 	},
 }

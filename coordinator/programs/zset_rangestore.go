@@ -32,7 +32,7 @@ var zrangestoreSpec = command.Spec{
 			{Name: "bylex", Type: command.ArgPureToken, Token: "BYLEX"},
 		}},
 		{Name: "rev", Type: command.ArgPureToken, Token: "REV", Optional: true},
-		{Name: "offset_count", Type: command.ArgBlock, Token: "LIMIT", Optional: true, Args: []command.Arg{
+		{Name: "limit", Type: command.ArgBlock, Token: "LIMIT", Optional: true, Args: []command.Arg{
 			{Name: "offset", Type: command.ArgInteger},
 			{Name: "count", Type: command.ArgInteger},
 		}},

@@ -75,7 +75,6 @@ func Generate(g Grammar, payloads []string, seed uint64, length, nodes int) Sequ
 		case isNondeterministic(call.Args):
 		case gen.chance(0.02):
 			call = gen.transaction(call)
-		case mayBlock(gen.command), slices.Contains(call.Args, "BLOCK"): // Redis 7.0 rejects these in scripts.
 		case gen.chance(0.03):
 			call.Mode = ScriptDeclared
 		case gen.chance(0.03):

@@ -26,7 +26,8 @@ var (
 	// make its next SORT fail.
 	doubles = pool{split("0 0 1 2 3 -1 1.5 2.5 10 1000 -0.5 0.1"),
 		append(split(`inf -inf +inf nan -nan infinity 1e308 1.7976931348623157e308
-		0x1p3 3.0000000000000004 17179869184.5 9007199254740993 -0 abc 1e5 (1 .5 5. 1e-7 123456789012345678 0.30000000000000004`),
+		0x1p3 3.0000000000000004 17179869184.5 9007199254740993 -0 abc 1e5 (1 .5 5. 1e-7
+		123456789012345678 0.30000000000000004`),
 			"", " 1", "1 ")}
 	scoreBounds = pool{split("-inf +inf (1 (2 0 1 2 3 (0 -1 1000 (-inf 1.5"), doubles.rare}
 	lexBounds   = pool{
@@ -73,8 +74,8 @@ var values = map[string]pool{
 	"value": texts, "min": scoreBounds, "max": scoreBounds, "start": indexBounds, "stop": indexBounds,
 	"end":       indexBounds,
 	"longitude": longitude, "latitude": latitude, "radius": radius, "width": radius, "height": radius,
-	"timeout": durations, "min-idle-time": idleTimes, "group": groupNames, "groupname": groupNames,
-	"consumer": consumers, "consumername": consumers,
+	"timeout": durations, "min-idle-time": idleTimes, "group": groupNames,
+	"consumer":  consumers,
 	"encoding":  {split("u1 u8 i8 u16 i5 i64 u63 u2 i16 i32"), split("u64 i65 u0 i0 x8 u i abc u-1 U8 i1")},
 	"operation": {split("AND OR XOR NOT and"), split("NAND abc")},
 	"type":      {split("string list set zset hash stream"), split("abc STRING")},
@@ -84,10 +85,10 @@ var values = map[string]pool{
 
 	"destination-db":    {split("1 1 0"), split("16 -1 abc")},
 	"srandmember count": sampleCounts, "hrandfield count": sampleCounts, "zrandmember count": sampleCounts,
-	"spop count":                 sampleCounts,
-	"xgroup create entries_read": {split("0 1 2 5 -1"), edgeIntegers},
-	"xgroup setid entries_read":  {split("0 1 2 5 -1"), edgeIntegers},
-	"geoadd member":              geoMembers, "geodist member1": geoMembers, "geodist member2": geoMembers,
+	"spop count":                sampleCounts,
+	"xgroup create entriesread": {split("0 1 2 5 -1"), edgeIntegers},
+	"xgroup setid entriesread":  {split("0 1 2 5 -1"), edgeIntegers},
+	"geoadd member":             geoMembers, "geodist member1": geoMembers, "geodist member2": geoMembers,
 	"geosearch member": geoMembers, "geosearchstore member": geoMembers,
 	"georadiusbymember member": geoMembers, "georadiusbymember_ro member": geoMembers, "geopos member": geoMembers,
 	"geohash member":  geoMembers,
@@ -110,7 +111,7 @@ var values = map[string]pool{
 	"zlexcount max": lexBounds,
 	"zrange start":  indexBounds, "zrange stop": indexBounds, "zrangestore min": indexBounds,
 	"zrangestore max": indexBounds,
-	"sort pattern":    sortPatterns, "sort_ro pattern": sortPatterns, "setrange value": texts, "getset value": texts,
+	"by-pattern":      sortPatterns, "get-pattern": sortPatterns, "setrange value": texts, "getset value": texts,
 	"xread milliseconds": blockTimeouts, "xreadgroup milliseconds": blockTimeouts, "xclaim ms": idleTimes,
 	"xadd value": members, "hset value": texts, "lpos rank": {split("1 1 2 -1 -2 3"), edgeIntegers},
 	"xadd count": {split("0 1 100"), split("-1 abc")}, "xtrim count": {split("0 1 100"), split("-1 abc")},
@@ -173,7 +174,7 @@ func (g *generator) specialGenerator(a *Arg) func() string {
 		return func() string { return g.timestamp(1000) }
 	case "serialized-value":
 		return func() string { return pick(g, g.payloads) }
-	case "id", "last-id", "max_deleted_entry_id":
+	case "id", "last-id", "lastid", "max-deleted-id":
 		return g.id
 	}
 	if g.command.Group == "stream" && (a.Name == "start" || a.Name == "end") {

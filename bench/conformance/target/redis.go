@@ -10,7 +10,7 @@ import (
 	"github.com/troupedb/troupe/bench/redistest"
 )
 
-// The releases of Redis that golden files and live comparisons use. The tests are moving from the first to the second.
+// The releases of Redis that tests use. The second is the oracle. The first tests interoperation with an old server.
 const (
 	RedisVersion  = "7.0.15"
 	Redis8Version = "8.8.0"

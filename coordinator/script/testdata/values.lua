@@ -26,7 +26,7 @@ return {double=1e20}
 ---
 return {double=1/0}
 ---
-return {double=0.5}
+return {double=0.1}
 ---
 return {map={a=1}}
 ---
@@ -88,7 +88,7 @@ redis.call('set',KEYS[1],ARGV[1]) return redis.call('get',KEYS[1])
 ---
 return redis.call('set','k1','v').ok
 ---
-redis.call('rpush','k1',1,2.5,1e15,1e16,1e20,-0.5,2^53) return redis.call('lrange','k1',0,-1)
+redis.call('rpush','k1',1,2.5,1e15,1e16,1e17,1e20,-0.1,1/3,2^53,0.1) return redis.call('lrange','k1',0,-1)
 ---
 redis.call('rpush','k1',1/0,-1/0) return redis.call('lrange','k1',0,-1)
 ---

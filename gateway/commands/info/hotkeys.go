@@ -59,7 +59,7 @@ var hotkeysHelpSpec = command.Spec{
 	Name:       "help",
 	Number:     502,
 	Group:      command.GroupServer,
-	Since:      "8.6.0",
+	Since:      "8.6.1",
 	Summary:    "Describes the HOTKEYS subcommands",
 	Complexity: "O(1)",
 	Arity:      2,

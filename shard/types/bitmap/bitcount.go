@@ -20,10 +20,10 @@ var bitcountSpec = command.Spec{
 	Route:      command.RouteSingle,
 	Args: []command.Arg{
 		{Name: "key", Type: command.ArgKey},
-		{Name: "index", Type: command.ArgBlock, Optional: true, Args: []command.Arg{
+		{Name: "range", Type: command.ArgBlock, Optional: true, Args: []command.Arg{
 			{Name: "start", Type: command.ArgInteger},
 			{Name: "end", Type: command.ArgInteger},
-			{Name: "index_unit", Type: command.ArgOneOf, Since: "7.0.0", Optional: true, Args: []command.Arg{
+			{Name: "unit", Type: command.ArgOneOf, Since: "7.0.0", Optional: true, Args: []command.Arg{
 				{Name: "byte", Type: command.ArgPureToken, Token: "BYTE"},
 				{Name: "bit", Type: command.ArgPureToken, Token: "BIT"},
 			}},

@@ -27,23 +27,24 @@ var bitfieldSpec = command.Spec{
 	Args: []command.Arg{
 		{Name: "key", Type: command.ArgKey},
 		{Name: "operation", Type: command.ArgOneOf, Optional: true, Multiple: true, Args: []command.Arg{
-			{Name: "encoding_offset", Type: command.ArgBlock, Token: "GET", Args: []command.Arg{
+			{Name: "get-block", Type: command.ArgBlock, Token: "GET", Args: []command.Arg{
 				{Name: "encoding", Type: command.ArgString},
 				{Name: "offset", Type: command.ArgInteger},
 			}},
 			{Name: "write", Type: command.ArgBlock, Args: []command.Arg{
-				{Name: "wrap_sat_fail", Type: command.ArgOneOf, Token: "OVERFLOW", Optional: true, Args: []command.Arg{
-					{Name: "wrap", Type: command.ArgPureToken, Token: "WRAP"},
-					{Name: "sat", Type: command.ArgPureToken, Token: "SAT"},
-					{Name: "fail", Type: command.ArgPureToken, Token: "FAIL"},
-				}},
-				{Name: "write_operation", Type: command.ArgOneOf, Args: []command.Arg{
-					{Name: "encoding_offset_value", Type: command.ArgBlock, Token: "SET", Args: []command.Arg{
+				{Name: "overflow-block", Type: command.ArgOneOf, Token: "OVERFLOW", Optional: true,
+					Args: []command.Arg{
+						{Name: "wrap", Type: command.ArgPureToken, Token: "WRAP"},
+						{Name: "sat", Type: command.ArgPureToken, Token: "SAT"},
+						{Name: "fail", Type: command.ArgPureToken, Token: "FAIL"},
+					}},
+				{Name: "write-operation", Type: command.ArgOneOf, Args: []command.Arg{
+					{Name: "set-block", Type: command.ArgBlock, Token: "SET", Args: []command.Arg{
 						{Name: "encoding", Type: command.ArgString},
 						{Name: "offset", Type: command.ArgInteger},
 						{Name: "value", Type: command.ArgInteger},
 					}},
-					{Name: "encoding_offset_increment", Type: command.ArgBlock, Token: "INCRBY", Args: []command.Arg{
+					{Name: "incrby-block", Type: command.ArgBlock, Token: "INCRBY", Args: []command.Arg{
 						{Name: "encoding", Type: command.ArgString},
 						{Name: "offset", Type: command.ArgInteger},
 						{Name: "increment", Type: command.ArgInteger},
@@ -68,8 +69,8 @@ var bitfieldRoSpec = command.Spec{
 	Route:      command.RouteSingle,
 	Args: []command.Arg{
 		{Name: "key", Type: command.ArgKey},
-		{Name: "encoding_offset", Type: command.ArgBlock, Token: "GET", Optional: true, Multiple: true,
-			MultipleToken: true, Args: []command.Arg{
+		{Name: "get-block", Type: command.ArgBlock, Token: "GET", Optional: true, Multiple: true, MultipleToken: true,
+			Args: []command.Arg{
 				{Name: "encoding", Type: command.ArgString},
 				{Name: "offset", Type: command.ArgInteger},
 			}},

@@ -21,11 +21,11 @@ var bitposSpec = command.Spec{
 	Args: []command.Arg{
 		{Name: "key", Type: command.ArgKey},
 		{Name: "bit", Type: command.ArgInteger},
-		{Name: "index", Type: command.ArgBlock, Optional: true, Args: []command.Arg{
+		{Name: "range", Type: command.ArgBlock, Optional: true, Args: []command.Arg{
 			{Name: "start", Type: command.ArgInteger},
-			{Name: "end_index", Type: command.ArgBlock, Optional: true, Args: []command.Arg{
+			{Name: "end-unit-block", Type: command.ArgBlock, Optional: true, Args: []command.Arg{
 				{Name: "end", Type: command.ArgInteger},
-				{Name: "index_unit", Type: command.ArgOneOf, Since: "7.0.0", Optional: true, Args: []command.Arg{
+				{Name: "unit", Type: command.ArgOneOf, Since: "7.0.0", Optional: true, Args: []command.Arg{
 					{Name: "byte", Type: command.ArgPureToken, Token: "BYTE"},
 					{Name: "bit", Type: command.ArgPureToken, Token: "BIT"},
 				}},

@@ -30,7 +30,7 @@ var geoaddSpec = command.Spec{
 			{Name: "xx", Type: command.ArgPureToken, Token: "XX"},
 		}},
 		{Name: "change", Type: command.ArgPureToken, Token: "CH", Since: "6.2.0", Optional: true},
-		{Name: "longitude_latitude_member", Type: command.ArgBlock, Multiple: true, Args: []command.Arg{
+		{Name: "data", Type: command.ArgBlock, Multiple: true, Args: []command.Arg{
 			{Name: "longitude", Type: command.ArgDouble},
 			{Name: "latitude", Type: command.ArgDouble},
 			{Name: "member", Type: command.ArgString},

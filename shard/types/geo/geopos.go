@@ -19,7 +19,7 @@ var geoposSpec = command.Spec{
 	Route:      command.RouteSingle,
 	Args: []command.Arg{
 		{Name: "key", Type: command.ArgKey},
-		{Name: "member", Type: command.ArgString, Multiple: true},
+		{Name: "member", Type: command.ArgString, Optional: true, Multiple: true},
 	},
 }
 

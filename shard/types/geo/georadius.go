@@ -24,6 +24,7 @@ var georadiusRoSpec = command.Spec{
 	ReplacedBy: "`GEOSEARCH` with the `BYRADIUS` argument",
 	History: []command.Change{
 		{Since: "6.2.0", Description: "Adds the `ANY` option to `COUNT`."},
+		{Since: "7.0.0", Description: "Accepts uppercase units."},
 	},
 }
 
@@ -43,6 +44,10 @@ var georadiusbymemberRoSpec = command.Spec{
 	Args:       RadiusArgs(true, ""),
 	Deprecated: "6.2.0",
 	ReplacedBy: "`GEOSEARCH` with the `BYRADIUS` and `FROMMEMBER` arguments",
+	History: []command.Change{
+		{Since: "6.2.0", Description: "Adds the `ANY` option to `COUNT`."},
+		{Since: "7.0.0", Description: "Accepts uppercase units."},
+	},
 }
 
 // RadiusArgs documents the arguments of GEORADIUS or GEORADIUSBYMEMBER, excluding STORE and STOREDIST. anySince is the

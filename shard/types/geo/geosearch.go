@@ -32,7 +32,7 @@ var (
 	ShapeArgs = []command.Arg{
 		{Name: "from", Type: command.ArgOneOf, Args: []command.Arg{
 			{Name: "member", Type: command.ArgString, Token: "FROMMEMBER"},
-			{Name: "longitude_latitude", Type: command.ArgBlock, Token: "FROMLONLAT", Args: []command.Arg{
+			{Name: "fromlonlat", Type: command.ArgBlock, Token: "FROMLONLAT", Args: []command.Arg{
 				{Name: "longitude", Type: command.ArgDouble},
 				{Name: "latitude", Type: command.ArgDouble},
 			}},
@@ -65,7 +65,7 @@ var (
 )
 
 func countArgs(anySince string) []command.Arg {
-	return []command.Arg{{Name: "count", Type: command.ArgBlock, Optional: true, Args: []command.Arg{
+	return []command.Arg{{Name: "count-block", Type: command.ArgBlock, Optional: true, Args: []command.Arg{
 		{Name: "count", Type: command.ArgInteger, Token: "COUNT"},
 		{Name: "any", Type: command.ArgPureToken, Token: "ANY", Since: anySince, Optional: true},
 	}}}

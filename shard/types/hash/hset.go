@@ -20,7 +20,7 @@ var hsetSpec = command.Spec{
 	Route:      command.RouteSingle,
 	Args: []command.Arg{
 		{Name: "key", Type: command.ArgKey},
-		{Name: "field_value", Type: command.ArgBlock, Multiple: true, Args: []command.Arg{
+		{Name: "data", Type: command.ArgBlock, Multiple: true, Args: []command.Arg{
 			{Name: "field", Type: command.ArgString},
 			{Name: "value", Type: command.ArgString},
 		}},
@@ -44,7 +44,7 @@ var hmsetSpec = command.Spec{
 	Route:      command.RouteSingle,
 	Args: []command.Arg{
 		{Name: "key", Type: command.ArgKey},
-		{Name: "field_value", Type: command.ArgBlock, Multiple: true, Args: []command.Arg{
+		{Name: "data", Type: command.ArgBlock, Multiple: true, Args: []command.Arg{
 			{Name: "field", Type: command.ArgString},
 			{Name: "value", Type: command.ArgString},
 		}},

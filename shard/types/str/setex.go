@@ -22,6 +22,8 @@ var setexSpec = command.Spec{
 		{Name: "seconds", Type: command.ArgInteger},
 		{Name: "value", Type: command.ArgString},
 	},
+	Deprecated: "2.6.12",
+	ReplacedBy: "`SET` with the `EX` argument",
 }
 
 var psetexSpec = command.Spec{
@@ -41,6 +43,8 @@ var psetexSpec = command.Spec{
 		{Name: "milliseconds", Type: command.ArgInteger},
 		{Name: "value", Type: command.ArgString},
 	},
+	Deprecated: "2.6.12",
+	ReplacedBy: "`SET` with the `PX` argument",
 }
 
 func setex(c *engine.Ctx) { setWithTTL(c, 1000) }

@@ -21,6 +21,8 @@ var setnxSpec = command.Spec{
 		{Name: "key", Type: command.ArgKey},
 		{Name: "value", Type: command.ArgString},
 	},
+	Deprecated: "2.6.12",
+	ReplacedBy: "`SET` with the `NX` argument",
 }
 
 func setnx(c *engine.Ctx) {

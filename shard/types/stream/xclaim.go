@@ -32,7 +32,7 @@ var xclaimSpec = command.Spec{
 		{Name: "count", Type: command.ArgInteger, Token: "RETRYCOUNT", Optional: true},
 		{Name: "force", Type: command.ArgPureToken, Token: "FORCE", Optional: true},
 		{Name: "justid", Type: command.ArgPureToken, Token: "JUSTID", Optional: true},
-		{Name: "id", Type: command.ArgString, Token: "LASTID", Optional: true},
+		{Name: "lastid", Type: command.ArgString, Token: "LASTID", Optional: true},
 	},
 }
 

@@ -41,13 +41,13 @@ var xgroupCreateSpec = command.Spec{
 	Route: command.RouteSingle,
 	Args: []command.Arg{
 		{Name: "key", Type: command.ArgKey},
-		{Name: "groupname", Type: command.ArgString},
-		{Name: "id", Type: command.ArgOneOf, Args: []command.Arg{
+		{Name: "group", Type: command.ArgString},
+		{Name: "id-selector", Type: command.ArgOneOf, Args: []command.Arg{
 			{Name: "id", Type: command.ArgString},
-			{Name: "new_id", Type: command.ArgPureToken, Token: "$"},
+			{Name: "new-id", Type: command.ArgPureToken, Token: "$"},
 		}},
 		{Name: "mkstream", Type: command.ArgPureToken, Token: "MKSTREAM", Optional: true},
-		{Name: "entries_read", Type: command.ArgInteger, Token: "ENTRIESREAD", Optional: true},
+		{Name: "entriesread", Type: command.ArgInteger, Display: "entries-read", Token: "ENTRIESREAD", Optional: true},
 	},
 	History: []command.Change{
 		{Since: "7.0.0", Description: "Adds the `ENTRIESREAD` option."},
@@ -70,12 +70,12 @@ var xgroupSetidSpec = command.Spec{
 	Route: command.RouteSingle,
 	Args: []command.Arg{
 		{Name: "key", Type: command.ArgKey},
-		{Name: "groupname", Type: command.ArgString},
-		{Name: "id", Type: command.ArgOneOf, Args: []command.Arg{
+		{Name: "group", Type: command.ArgString},
+		{Name: "id-selector", Type: command.ArgOneOf, Args: []command.Arg{
 			{Name: "id", Type: command.ArgString},
-			{Name: "new_id", Type: command.ArgPureToken, Token: "$"},
+			{Name: "new-id", Type: command.ArgPureToken, Token: "$"},
 		}},
-		{Name: "entries_read", Type: command.ArgInteger, Token: "ENTRIESREAD", Optional: true},
+		{Name: "entriesread", Type: command.ArgInteger, Display: "entries-read", Token: "ENTRIESREAD", Optional: true},
 	},
 	History: []command.Change{
 		{Since: "7.0.0", Description: "Adds the `ENTRIESREAD` option."},
@@ -98,7 +98,7 @@ var xgroupDestroySpec = command.Spec{
 	Route: command.RouteSingle,
 	Args: []command.Arg{
 		{Name: "key", Type: command.ArgKey},
-		{Name: "groupname", Type: command.ArgString},
+		{Name: "group", Type: command.ArgString},
 	},
 }
 
@@ -118,8 +118,8 @@ var xgroupCreateconsumerSpec = command.Spec{
 	Route: command.RouteSingle,
 	Args: []command.Arg{
 		{Name: "key", Type: command.ArgKey},
-		{Name: "groupname", Type: command.ArgString},
-		{Name: "consumername", Type: command.ArgString},
+		{Name: "group", Type: command.ArgString},
+		{Name: "consumer", Type: command.ArgString},
 	},
 }
 
@@ -139,8 +139,8 @@ var xgroupDelconsumerSpec = command.Spec{
 	Route: command.RouteSingle,
 	Args: []command.Arg{
 		{Name: "key", Type: command.ArgKey},
-		{Name: "groupname", Type: command.ArgString},
-		{Name: "consumername", Type: command.ArgString},
+		{Name: "group", Type: command.ArgString},
+		{Name: "consumer", Type: command.ArgString},
 	},
 }
 

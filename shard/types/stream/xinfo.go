@@ -40,7 +40,10 @@ var xinfoConsumersSpec = command.Spec{
 	Route: command.RouteSingle,
 	Args: []command.Arg{
 		{Name: "key", Type: command.ArgKey},
-		{Name: "groupname", Type: command.ArgString},
+		{Name: "group", Type: command.ArgString},
+	},
+	History: []command.Change{
+		{Since: "7.2.0", Description: "Shows `inactive`; `idle` counts from the last attempt to read."},
 	},
 }
 

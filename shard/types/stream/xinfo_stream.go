@@ -24,7 +24,8 @@ var xinfoStreamSpec = command.Spec{
 	Route: command.RouteSingle,
 	Args: []command.Arg{
 		{Name: "key", Type: command.ArgKey},
-		{Name: "full", Type: command.ArgBlock, Token: "FULL", Optional: true, Args: []command.Arg{
+		{Name: "full-block", Type: command.ArgBlock, Optional: true, Args: []command.Arg{
+			{Name: "full", Type: command.ArgPureToken, Token: "FULL"},
 			{Name: "count", Type: command.ArgInteger, Token: "COUNT", Optional: true},
 		}},
 	},

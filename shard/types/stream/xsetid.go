@@ -21,8 +21,8 @@ var xsetidSpec = command.Spec{
 	Args: []command.Arg{
 		{Name: "key", Type: command.ArgKey},
 		{Name: "last-id", Type: command.ArgString},
-		{Name: "entries_added", Type: command.ArgInteger, Token: "ENTRIESADDED", Since: "7.0.0", Optional: true},
-		{Name: "max_deleted_entry_id", Type: command.ArgString, Token: "MAXDELETEDID", Since: "7.0.0", Optional: true},
+		{Name: "entries-added", Type: command.ArgInteger, Token: "ENTRIESADDED", Since: "7.0.0", Optional: true},
+		{Name: "max-deleted-id", Type: command.ArgString, Token: "MAXDELETEDID", Since: "7.0.0", Optional: true},
 	},
 	History: []command.Change{
 		{Since: "7.0.0", Description: "Adds the `ENTRIESADDED` and `MAXDELETEDID` options."},

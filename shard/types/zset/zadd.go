@@ -32,7 +32,7 @@ var zaddSpec = command.Spec{
 		}},
 		{Name: "change", Type: command.ArgPureToken, Token: "CH", Since: "3.0.2", Optional: true},
 		{Name: "increment", Type: command.ArgPureToken, Token: "INCR", Since: "3.0.2", Optional: true},
-		{Name: "score_member", Type: command.ArgBlock, Multiple: true, Args: []command.Arg{
+		{Name: "data", Type: command.ArgBlock, Multiple: true, Args: []command.Arg{
 			{Name: "score", Type: command.ArgDouble},
 			{Name: "member", Type: command.ArgString},
 		}},

@@ -26,11 +26,10 @@ var zrangeSpec = command.Spec{
 			{Name: "bylex", Type: command.ArgPureToken, Token: "BYLEX"},
 		}},
 		{Name: "rev", Type: command.ArgPureToken, Token: "REV", Since: "6.2.0", Optional: true},
-		{Name: "offset_count", Type: command.ArgBlock, Token: "LIMIT", Since: "6.2.0", Optional: true,
-			Args: []command.Arg{
-				{Name: "offset", Type: command.ArgInteger},
-				{Name: "count", Type: command.ArgInteger},
-			}},
+		{Name: "limit", Type: command.ArgBlock, Token: "LIMIT", Since: "6.2.0", Optional: true, Args: []command.Arg{
+			{Name: "offset", Type: command.ArgInteger},
+			{Name: "count", Type: command.ArgInteger},
+		}},
 		{Name: "withscores", Type: command.ArgPureToken, Token: "WITHSCORES", Optional: true},
 	},
 	History: []command.Change{

@@ -21,7 +21,7 @@ var zrevrangebylexSpec = command.Spec{
 		{Name: "key", Type: command.ArgKey},
 		{Name: "max", Type: command.ArgString},
 		{Name: "min", Type: command.ArgString},
-		{Name: "offset_count", Type: command.ArgBlock, Token: "LIMIT", Optional: true, Args: []command.Arg{
+		{Name: "limit", Type: command.ArgBlock, Token: "LIMIT", Optional: true, Args: []command.Arg{
 			{Name: "offset", Type: command.ArgInteger},
 			{Name: "count", Type: command.ArgInteger},
 		}},

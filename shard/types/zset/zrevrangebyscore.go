@@ -22,7 +22,7 @@ var zrevrangebyscoreSpec = command.Spec{
 		{Name: "max", Type: command.ArgDouble},
 		{Name: "min", Type: command.ArgDouble},
 		{Name: "withscores", Type: command.ArgPureToken, Token: "WITHSCORES", Optional: true},
-		{Name: "offset_count", Type: command.ArgBlock, Token: "LIMIT", Optional: true, Args: []command.Arg{
+		{Name: "limit", Type: command.ArgBlock, Token: "LIMIT", Optional: true, Args: []command.Arg{
 			{Name: "offset", Type: command.ArgInteger},
 			{Name: "count", Type: command.ArgInteger},
 		}},
