@@ -139,7 +139,7 @@ func (d *DB) add(keys, volatile, ttl int64) {
 }
 
 // describeSpec declares ~describe <key>, which returns the address of the key's record, its size, access clock, idle
-// time, refcount and encoding, or a null if the key does not exist. It also describes expired keys.
+// time and encoding, or a null if the key does not exist. It also describes expired keys.
 var describeSpec = command.Spec{
 	Name: DescribeName, Number: 271, Group: command.GroupServer, Arity: 2,
 	Flags: command.Internal, Keys: command.Key1(command.RO), Route: command.RouteSingle,
@@ -151,12 +151,11 @@ func describe(c *engine.Ctx) {
 		c.Out.NullArray()
 		return
 	}
-	c.Out.Array(6)
+	c.Out.Array(5)
 	c.Out.Int(int64(r))
 	c.Out.Int(valueSize(c.KS, r))
 	c.Out.Int(int64(c.KS.Arena.Clock(r)))
 	c.Out.Int(c.KS.IdleSeconds(r))
-	c.Out.Int(generic.Refcount(c, r))
 	c.Out.BulkString(generic.Encoding(c, r))
 }
 

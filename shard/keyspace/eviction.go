@@ -40,11 +40,6 @@ func (p Policy) LFU() bool { return p == AllKeysLFU || p == VolatileLFU }
 // LRM reports whether access clocks hold modification times under p, which evicts the least recently modified keys.
 func (p Policy) LRM() bool { return p == AllKeysLRM || p == VolatileLRM }
 
-// UsesAccessClock reports whether p ranks keys by their access clocks.
-func (p Policy) UsesAccessClock() bool {
-	return p.LFU() || p.LRM() || p == AllKeysLRU || p == VolatileLRU
-}
-
 // Random reports whether p evicts keys at random.
 func (p Policy) Random() bool { return p == AllKeysRandom || p == VolatileRandom }
 

@@ -312,12 +312,12 @@ func debugObject(t *saga.Tx) {
 	case len(v) == 0:
 		t.Out.Error(reply.ErrNoSuchKey)
 		return
-	case len(v) < 6:
+	case len(v) < 5:
 		t.Out.Error(saga.ErrUnsupported)
 		return
 	}
-	t.Out.Simple(fmt.Sprintf("Value at:%#x refcount:%d encoding:%s serializedlength:%d lru:%d lru_seconds_idle:%d",
-		v[0].Int, v[4].Int, v[5].Bulk, v[1].Int, v[2].Int, v[3].Int))
+	t.Out.Simple(fmt.Sprintf("Value at:%#x refcount:1 encoding:%s serializedlength:%d lru:%d lru_seconds_idle:%d",
+		v[0].Int, v[4].Bulk, v[1].Int, v[2].Int, v[3].Int))
 }
 
 // maxDebugLog is the length in bytes at which DEBUG LOG truncates its message.

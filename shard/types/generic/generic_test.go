@@ -78,7 +78,7 @@ func TestObject(t *testing.T) {
 	h.Do("RPUSH l a")
 	long := strings.Repeat("x", 41)
 	for _, s := range [][2]string{
-		{"SET k 12", "+OK"}, {"OBJECT ENCODING k", "$3 int"}, {"OBJECT REFCOUNT k", ":2147483647"},
+		{"SET k 12", "+OK"}, {"OBJECT ENCODING k", "$3 int"}, {"OBJECT REFCOUNT k", ":1"},
 		{"SET k 10000", "+OK"}, {"OBJECT REFCOUNT k", ":1"}, {"SET k abc", "+OK"}, {"OBJECT ENCODING k", "$6 embstr"},
 		{"APPEND k d", ":4"}, {"OBJECT ENCODING k", "$3 raw"}, {"SET k abc", "+OK"}, {"OBJECT ENCODING k", "$6 embstr"},
 		{"SET k " + long, "+OK"}, {"OBJECT ENCODING k", "$3 raw"}, {"SET k " + long[:40], "+OK"},

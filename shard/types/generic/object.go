@@ -182,26 +182,9 @@ func objectFreq(c *engine.Ctx) {
 	}
 }
 
-// Redis shares one object among all keys that hold the same small integer, unless the eviction policy needs an access
-// clock per key. OBJECT REFCOUNT returns a fixed value for such a key, and Troupe imitates this.
-const (
-	sharedIntegers = 10000
-	sharedRefcount = 1<<31 - 1
-)
-
+// objectRefcount replies with 1 for every key, because keys never share a value.
 func objectRefcount(c *engine.Ctx) {
-	if r, ok := peekOrNull(c); ok {
-		c.Out.Int(Refcount(c, r))
+	if _, ok := peekOrNull(c); ok {
+		c.Out.Int(1)
 	}
-}
-
-// Refcount returns what OBJECT REFCOUNT reports for a key's record.
-func Refcount(c *engine.Ctx, r data.Ref) int64 {
-	if sharingEnabled := c.Cfg.MaxMemory == 0 ||
-		!c.Cfg.Policy.UsesAccessClock(); sharingEnabled && c.KS.Kind(r) == keyspace.String && c.KS.IsInt(r) {
-		if n, _ := c.IntOf(r); n >= 0 && n < sharedIntegers {
-			return sharedRefcount
-		}
-	}
-	return 1
 }
