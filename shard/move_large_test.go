@@ -90,6 +90,15 @@ func TestMoveOfChangingLargeValue(t *testing.T) {
 				{"LSET", "big", fmt.Sprint(m.rand.Intn(100)), "set"},
 			}[i%4]
 		}, 3},
+		{"array", func(from, to int) []string {
+			return bigKeyCommand("ARINSERT", from, to, func(i int) []string { return []string{elementName(i)} })
+		}, func(m *shardFixture, i int) []string {
+			at := m.rand.Intn(2 * elementCount)
+			return [][]string{
+				{"ARSET", "big", fmt.Sprint(at), "set"}, {"ARINSERT", "big", elementName(i)},
+				{"ARDELRANGE", "big", fmt.Sprint(at), fmt.Sprint(at + 5)},
+			}[i%3]
+		}, 3},
 		{"string", func(from, to int) []string {
 			return []string{"APPEND", "big", strings.Repeat("0123456789", to-from)}
 		}, func(m *shardFixture, i int) []string {

@@ -2,6 +2,7 @@ package history
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -40,6 +41,20 @@ func appendTo(key, value string) request {
 
 func readList(key string) request {
 	return command(step{kind: stepRead, key: key}, decodeValues, "LRANGE", key, "0", "-1")
+}
+
+// insertInto appends to an array. The reply is the index of the new element, which is one less than the new length.
+func insertInto(key, value string) request {
+	return command(step{kind: stepAppend, key: key, value: value}, func(v client.Value, s *step) bool {
+		ok := decodeCount(v, s)
+		s.version++
+		return ok
+	}, "ARINSERT", key, value)
+}
+
+// readArray reads backward from the insert index, so it also notices if that disagrees with the elements.
+func readArray(key string) request {
+	return command(step{kind: stepRead, key: key}, decodeValues, "ARLASTITEMS", key, strconv.Itoa(math.MaxInt32))
 }
 
 func readLast(key string) request {

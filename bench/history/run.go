@@ -214,7 +214,11 @@ func (s *session) finalReads(ops []*Op) []request {
 		for _, st := range op.steps {
 			if op.Workload == s.workload && st.writes() && !seen[st.key] {
 				seen[st.key] = true
-				reads = append(reads, finalRead[st.kind](st.key))
+				read := workloads[s.workload].read
+				if read == nil {
+					read = finalRead[st.kind]
+				}
+				reads = append(reads, read(st.key))
 			}
 		}
 	}

@@ -13,6 +13,8 @@ type Workload string
 const (
 	// ListAppend appends to lists and reads them, in single commands, transactions, scripts and pipelines.
 	ListAppend Workload = "list-append"
+	// ArrayAppend is like ListAppend, but inserts into arrays.
+	ArrayAppend Workload = "array-append"
 	// Registers overwrites groups of strings with MSET and reads them with MGET.
 	Registers Workload = "registers"
 	// ExpiringFields is like Registers with the expiries of hash fields, while other fields of those hashes expire.
@@ -45,10 +47,13 @@ type generator struct {
 	turn func(context.Context, *session)
 	// audit returns commands that read the whole state. If it is nil, the state consists of the keys that were written.
 	audit func(*session) []request
+	// read, if not nil, replaces finalRead for the keys that were written.
+	read func(key string) request
 }
 
 var workloads = map[Workload]generator{
-	ListAppend:     {turn: listAppendTurn},
+	ListAppend:     {turn: plainLists.turn},
+	ArrayAppend:    {turn: arrayLists.turn, read: readArray},
 	Registers:      {turn: registersTurn},
 	ExpiringFields: {turn: expiringFieldsTurn, audit: auditExpiries},
 	Transfers:      {turn: transfersTurn, audit: auditLedgers},

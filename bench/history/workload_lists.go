@@ -10,30 +10,42 @@ import (
 )
 
 const (
-	activeLists      = 8  // the number of lists that ListAppend uses at a time
+	activeLists      = 8  // the number of lists that ListAppend and ArrayAppend use at a time
 	maxListLength    = 24 // a list is replaced after this many appends, which bounds reads and visits all shards
 	maxListSteps     = 4  // per transaction
 	maxPipelineDepth = 6
 )
 
-func listAppendTurn(_ context.Context, s *session) {
-	requests := []request{s.listTransaction()}
+// listType holds the commands with which a data type serves as an append-only list.
+type listType struct {
+	keyKind string // see session.key
+	append  func(key, value string) request
+	read    func(key string) request
+}
+
+var (
+	plainLists = listType{"list", appendTo, readList}
+	arrayLists = listType{"array", insertInto, readArray}
+)
+
+func (c listType) turn(_ context.Context, s *session) {
+	requests := []request{c.transaction(s)}
 	if s.oneIn(3) {
 		for range 1 + s.rand.IntN(maxPipelineDepth-1) {
-			requests = append(requests, s.listTransaction())
+			requests = append(requests, c.transaction(s))
 		}
 	}
 	s.pipeline(requests...)
 }
 
-func (s *session) listTransaction() request {
+func (c listType) transaction(s *session) request {
 	readOnly := s.oneIn(5)
 	parts := make([]request, 1+s.rand.IntN(maxListSteps))
 	for i := range parts {
 		if readOnly || s.oneIn(3) {
-			parts[i] = readList(s.activeList(0))
+			parts[i] = c.read(s.activeList(c.keyKind, 0))
 		} else {
-			parts[i] = appendTo(s.activeList(1), s.unique())
+			parts[i] = c.append(s.activeList(c.keyKind, 1), s.unique())
 		}
 	}
 	if len(parts) == 1 && s.oneIn(2) {
@@ -43,10 +55,10 @@ func (s *session) listTransaction() request {
 }
 
 // activeList returns the key of a random active list, and counts the given number of appends against it.
-func (s *session) activeList(appends int64) string {
+func (s *session) activeList(keyKind string, appends int64) string {
 	i := s.rand.IntN(activeLists)
 	generation := s.run.appends[i].Add(appends) / maxListLength
-	return s.key("list", generation*activeLists+int64(i))
+	return s.key(keyKind, generation*activeLists+int64(i))
 }
 
 const (

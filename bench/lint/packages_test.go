@@ -39,6 +39,7 @@ var purePackages = []string{
 	"shard/storage/rdb",
 	"shard/storage/rdb/codec",
 	"shard/types",
+	"shard/types/array",
 	"shard/types/bitmap",
 	"shard/types/datatype",
 	"shard/types/generic",

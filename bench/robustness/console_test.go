@@ -197,6 +197,23 @@ func TestConsoleFindsKeysAndSlowCommands(t *testing.T) {
 	}
 }
 
+// TestConsolePagesThroughAnArray uses indexes that a JavaScript number cannot hold.
+func TestConsolePagesThroughAnArray(t *testing.T) {
+	slowtest.Nightly(t)
+	t.Parallel()
+	a := startCluster(t, 1).nodes[0]
+	a.mustDo(strings.Fields("ARSET readings 9007199254740993 " + strings.Repeat("old ", 100) + "newest")...)
+	page := openTab(t, a.consoleURL())
+	page.awaitText("main", "Commands")
+	page.do(chromedp.KeyEvent("/"))
+	page.eval(`(document.activeElement.value = "")`)
+	page.do(chromedp.KeyEvent("readings\r"))
+	page.awaitText(".key-value", "array, 101 elements")
+	page.awaitText(".key-value dl", "9007199254740993")
+	page.do(chromedp.Click(".key-value p button"))
+	page.awaitText(".key-value dl div:nth-child(101)", "newest")
+}
+
 // TestConsoleScreenshot writes the screenshot for the README. It runs only if TROUPE_PICTURE is set:
 //
 //	TROUPE_PICTURE=$PWD/docs/images/console.png go test ./bench/robustness -run TestConsoleScreenshot

@@ -116,7 +116,7 @@ func TestImportNamesUnsupportedData(t *testing.T) {
 	t.Parallel()
 	for name, cases := range map[string][][2]string{
 		"Redis8.8": {
-			{"ARSET k 0 a", "an array"}, {"VADD k VALUES 1 1 e", "a value of the module vectorset"},
+			{"VADD k VALUES 1 1 e", "a value of the module vectorset"},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -35,9 +35,11 @@ var foreignDirectives = []struct {
 		"list-max-ziplist-entries", "list-max-ziplist-value", "lua-replicate-commands", "gopher-enabled",
 	}},
 	{reason: "Troupe does not support this Redis 8 feature", names: []string{
-		"array-slice-size", "array-sparse-kmax", "array-sparse-kmin",
 		"vset-force-single-threaded-execution", "lua-enable-deprecated-api",
 		"lazyexpire-nested-arbitrary-keys",
+	}},
+	{reason: "Troupe stores arrays differently", names: []string{
+		"array-slice-size", "array-sparse-kmax", "array-sparse-kmin",
 	}},
 	{reason: "log timestamps have a fixed format", names: []string{"log-timestamp-format"}},
 	{reason: "it tunes an implementation detail of Redis or Valkey", names: []string{

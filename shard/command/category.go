@@ -2,7 +2,7 @@ package command
 
 // categoryNames is indexed by the bit number of a Category.
 var categoryNames = [...]string{
-	"keyspace", "read", "write", "set", "sortedset", "list", "hash", "string",
+	"keyspace", "read", "write", "set", "sortedset", "list", "hash", "string", "array",
 	"bitmap", "hyperloglog", "geo", "stream", "pubsub", "admin", "fast", "slow",
 	"blocking", "dangerous", "connection", "transaction", "scripting",
 }

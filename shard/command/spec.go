@@ -39,8 +39,9 @@ type Change struct {
 // Group is the documentation group of a command, as COMMAND DOCS names it.
 type Group string
 
-// The command groups of Redis 7.0.
+// The command groups.
 const (
+	GroupArray        Group = "array"
 	GroupBitmap       Group = "bitmap"
 	GroupCluster      Group = "cluster"
 	GroupConnection   Group = "connection"
@@ -233,6 +234,7 @@ const (
 	CatList
 	CatHash
 	CatString
+	CatArray
 	CatBitmap
 	CatHyperLogLog
 	CatGeo

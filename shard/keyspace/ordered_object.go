@@ -34,7 +34,7 @@ func (ks *Keyspace) WillSetPart(obj OrderedObject, name []byte) {
 	if k == nil {
 		return
 	}
-	nameCopy := bytes.Clone(name)
+	nameCopy := ks.copyElement(name)
 	for _, o := range ks.observers {
 		o.Part(k, obj, nameCopy)
 	}

@@ -6,6 +6,7 @@ import (
 	"iter"
 
 	"github.com/troupedb/troupe/shard/keyspace"
+	"github.com/troupedb/troupe/shard/types/array"
 	"github.com/troupedb/troupe/shard/types/datatype"
 	"github.com/troupedb/troupe/shard/types/hash"
 	"github.com/troupedb/troupe/shard/types/list"
@@ -23,6 +24,7 @@ var byKind = [keyspace.MaxKinds]*datatype.Descriptor{
 	keyspace.SortedSet: &zset.Type,
 	keyspace.Hash:      &hash.Type,
 	keyspace.Stream:    &stream.Type,
+	array.Kind:         &array.Type,
 }
 
 // Of returns the type of the values of the given kind, or nil if there is none.

@@ -43,6 +43,7 @@ var excludedCommands = map[string]bool{
 	"object freq": true, // fails unless an LFU policy is set
 	"delifeq":     true, // only Valkey has it
 	"xidmprecord": true, // an idempotent ID expires at once if its entry has a small ID
+	"arinfo":      true, // describes each server's own data structure
 }
 
 // mayBlock reports whether c can block, which makes it much slower than other commands.
@@ -54,13 +55,13 @@ func mayBlock(c *Command) bool {
 // Family g holds geospatial sorted sets. An additional family, y, holds sorted sets whose scores are all 0, because
 // lexicographic ranges are defined only for equal scores.
 var families = map[string]string{"string": "s", "bitmap": "s", "list": "l", "set": "t", "sorted-set": "z", "hash": "h",
-	"geo": "g", "hyperloglog": "p", "stream": "x"}
+	"geo": "g", "hyperloglog": "p", "stream": "x", "array": "a"}
 
 // creatingCommands create keys, so they are generated more often. destructiveCommands remove data that other commands
 // need, so they are generated less often.
 var (
 	creatingCommands = split("set setrange setbit mset rpush lpush sadd hset zadd zincrby geoadd pfadd xadd " +
-		"xgroup~create xreadgroup")
+		"xgroup~create xreadgroup arset arinsert")
 	destructiveCommands = split("del unlink getdel move rename renamenx expire pexpire expireat pexpireat getex " +
 		"ltrim xgroup~destroy spop zremrangebyrank restore")
 )
@@ -124,7 +125,7 @@ func (g *generator) generate(c *Command) Call {
 	case strings.HasPrefix(g.command.Name, "sort"):
 		g.family = pick(g, split("l t")) // avoid sorted sets, which Redis's SORT converts to skiplists
 	case g.family == "":
-		g.family = pick(g, split("s l t z h g p x"))
+		g.family = pick(g, split("s l t z h g p x a"))
 	case strings.Contains(g.command.Name, "lex"), g.command.Name == "zadd" && g.chance(0.3),
 		g.command.Name == "zrem" && g.chance(0.3):
 		g.family = "y"
@@ -370,6 +371,6 @@ var neverCorrupted = map[string]bool{"blpop": true, "brpop": true, "bzpopmin": t
 	"getex":   true,
 	"restore": true, "geosearchstore": true, "georadius": true, "georadiusbymember": true, "spop": true, "xclaim": true,
 	"xautoclaim": true, "msetex": true, "increx": true, "lset": true,
-	"hexpire": true, "hpexpire": true, "hgetex": true, "hsetex": true,
+	"hexpire": true, "hpexpire": true, "hgetex": true, "hsetex": true, "arset": true, "armset": true,
 	"bitcount": true, // Troupe also accepts a start without an end, like Valkey
 }

@@ -35,7 +35,7 @@ type Grammar []Command
 
 // dataGroups lists the command groups that sequences are generated from.
 var dataGroups = []string{
-	"string", "bitmap", "list", "set", "sorted-set", "hash", "geo", "hyperloglog", "stream", "generic",
+	"string", "bitmap", "list", "set", "sorted-set", "hash", "geo", "hyperloglog", "stream", "array", "generic",
 }
 
 // ReadGrammar builds a Grammar from the COMMAND DOCS of the server at addr.

@@ -277,13 +277,17 @@ func inspectCommands(key string) [][]string {
 	if strings.HasPrefix(key, "x") {
 		all = append(all, []string{"XINFO", "STREAM", key, "FULL", "COUNT", "0"})
 	}
+	if strings.HasPrefix(key, "a") {
+		all = append(all, []string{"ARNEXT", key})
+	}
 	return all
 }
 
 // readCommands maps each type to the command that reads a whole value.
 var readCommands = map[string][]string{"string": {"GET"}, "list": {"LRANGE", "0", "-1"}, "set": {"SMEMBERS"},
 	"hash": {"HGETALL"},
-	"zset": {"ZRANGE", "0", "-1", "WITHSCORES"}, "stream": {"XRANGE", "-", "+"}}
+	"zset": {"ZRANGE", "0", "-1", "WITHSCORES"}, "stream": {"XRANGE", "-", "+"},
+	"array": {"ARSCAN", "0", "18446744073709551614"}}
 
 // diffContents formats a key's value on both servers. query is the command that revealed a difference in that key.
 func (cmp *Comparer) diffContents(db string, query []string) string {

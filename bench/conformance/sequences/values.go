@@ -42,7 +42,11 @@ var (
 		append(split("0 8 7 1 100 #0 #1 #2 #9 3 63"), "#3"), split("-1 #-1 #9223372036854775807 4294967296 # abc"),
 	}
 	indexBounds = pool{split("0 -1 0 -1 1 2 3 -2 -3 10 -100 100"), edgeIntegers}
-	members     = pool{split("a b c d 1 2 3 4 5 a b c 1 2 3 "),
+	// The indexes that are written are small, because the digest of an array takes Redis time for every empty index.
+	writtenIndexes = pool{split("0 0 1 2 3 4 5 8 63 64 4095"), split("-1 +1 01 abc")}
+	arrayIndexes   = pool{split("0 0 1 2 3 5 10 70 100"), edgeIntegers}
+	grepBounds     = pool{split("- + - + 0 2 5 100"), edgeIntegers}
+	members        = pool{split("a b c d 1 2 3 4 5 a b c 1 2 3 "),
 		append(split(`007 3.5 1e3 32767 32768 -32769 2147483648 -9223372036854775808 9223372036854775807
 		9223372036854775808 nan word-of-some-length `), "", "\x00\xff\r\n", strings.Repeat("long", 17),
 			strings.Repeat("m", 64), strings.Repeat("n", 65))}
@@ -67,7 +71,8 @@ var (
 	consumers     = pool{split("c1 c2 c3"), []string{""}}
 )
 
-// values maps an argument to its pool. Lookups try "command argument" first, then the argument's name, then its type.
+// values maps an argument to its pool. Lookups try "command argument" first, then "group argument", then the
+// argument's name, then its type.
 var values = map[string]pool{
 	"integer": integers, "double": doubles, "string": members, "pattern": patterns,
 
@@ -78,7 +83,7 @@ var values = map[string]pool{
 	"consumer":  consumers,
 	"encoding":  {split("u1 u8 i8 u16 i5 i64 u63 u2 i16 i32"), split("u64 i65 u0 i0 x8 u i abc u-1 U8 i1")},
 	"operation": {split("AND OR XOR NOT and"), split("NAND abc")},
-	"type":      {split("string list set zset hash stream"), split("abc STRING")},
+	"type":      {split("string list set zset hash stream array"), split("abc STRING")},
 	"db":        {split("1 1 1 0"), split("16 -1 abc 9223372036854775807")},
 	"cursor":    {split("0"), split("abc 1.0 -")},
 	"frequency": {split("0 1 255"), split("256 -1 abc")},
@@ -124,6 +129,11 @@ var values = map[string]pool{
 	"idmp-duration": {split("100 5000"), edgeIntegers}, "idmp-maxsize": counts,
 	// Redis 8.8 truncates the index to 32 bits, and so overwrites the wrong element.
 	"lset index": {indexBounds.common, split("2147483647 -2147483648 abc 1.0")},
+
+	"arset index": writtenIndexes, "armset index": writtenIndexes, "arseek index": writtenIndexes,
+	"array index": arrayIndexes, "array start": arrayIndexes, "array end": arrayIndexes,
+	"arring size": counts, "argrep start": grepBounds, "argrep end": grepBounds,
+	"argrep pattern": {split("a 1 ^1 o$ [0-9] [a-h]* .?o* a|b"), append(split(`( [ \ a{2,1}`), "")},
 }
 
 func split(text string) []string { return strings.Fields(text) }
@@ -133,7 +143,7 @@ func (g *generator) value(a *Arg) string {
 	if f := g.specialGenerator(a); f != nil {
 		return f()
 	}
-	for _, name := range []string{g.command.Name + " " + a.Name, a.Name, a.Type} {
+	for _, name := range []string{g.command.Name + " " + a.Name, g.command.Group + " " + a.Name, a.Name, a.Type} {
 		if p, ok := values[name]; ok {
 			return g.draw(p)
 		}

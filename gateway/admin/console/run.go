@@ -187,7 +187,11 @@ func setupCommands(db int) [][]string {
 	return commands
 }
 
-// jsonValue converts a reply to a value that can be encoded as JSON.
+// maxExactDigits is the number of digits up to which JavaScript represents every integer exactly.
+const maxExactDigits = 15
+
+// jsonValue converts a reply to a value that can be encoded as JSON. A long integer, such as an index of an array,
+// becomes a string.
 func jsonValue(v client.Value) any {
 	switch {
 	case v.Nil || v.Kind == client.Null:
@@ -198,7 +202,7 @@ func jsonValue(v client.Value) any {
 			list[i] = jsonValue(v.Elems[i])
 		}
 		return list
-	case v.Kind == client.Int || v.Kind == client.Double:
+	case v.Kind == client.Int && len(v.Text) <= maxExactDigits || v.Kind == client.Double:
 		return json.Number(v.Text)
 	}
 	return string(v.Text)

@@ -21,6 +21,8 @@ const (
 	// expiryTolerance is the allowed difference between two TTLs, in milliseconds. It applies only if the source lacks
 	// PEXPIRETIME.
 	expiryTolerance = 5000
+	// maxArrayIndex is the highest index that an array can have.
+	maxArrayIndex = "18446744073709551614"
 )
 
 // The ways in which a key can differ.
@@ -47,6 +49,7 @@ const (
 	probeStream // the counters and the consumer groups
 	probeEntries
 	probePending
+	probeArray
 	probeLibraries
 )
 
@@ -54,7 +57,7 @@ const (
 // difference.
 var probeKinds = map[string]probeKind{
 	"string": probeString, "list": probeList, "set": probeSet, "hash": probeHash, "zset": probeSortedSet,
-	"stream": probeStream,
+	"stream": probeStream, "array": probeArray,
 }
 
 // probe is one bounded read of a key. The source and the cluster must return the same result for it.
@@ -63,7 +66,8 @@ type probe struct {
 	key    string
 	group  string   // the consumer group, for probePending
 	fields []string // for probeFieldExpiry
-	// cursor is the start of the page in a hash, set or stream. lastID is the stream's last ID as of its first probe.
+	// cursor is the start of the page in a hash, set, stream or array. lastID is the stream's last ID or the array's
+	// last index, as of its first probe.
 	cursor, lastID string
 	// offset is the start of the page in a string, list or sorted set. length is the value's length as of its first
 	// probe. Paging stops at length or lastID, so that the check terminates even if the value keeps growing.
@@ -99,6 +103,9 @@ func (p probe) sourceRequests(relativeTTL bool) []request {
 		return []request{{"XRANGE", k, p.cursor, p.lastID, "COUNT", count}}
 	case probePending:
 		return []request{{"XPENDING", k, p.group, p.cursor, p.lastID, count}}
+	case probeArray:
+		return []request{{"ARCOUNT", k}, {"ARLEN", k}, {"ARNEXT", k},
+			{"ARSCAN", k, cmp.Or(p.cursor, "0"), cmp.Or(p.lastID, maxArrayIndex), "LIMIT", count}}
 	default:
 		return []request{{"FUNCTION", "LIST", "WITHCODE"}}
 	}
@@ -243,6 +250,8 @@ func (p probe) next(sourceReply []client.Value, fieldExpiry bool) (probes []prob
 		hasNext = p.cursor != "0" && p.cursor != ""
 	case probeStream:
 		return p.streamProbes(sourceReply)
+	case probeArray:
+		hasNext = p.advanceInArray(sourceReply[1], sourceReply[3].Elems)
 	case probeEntries, probePending:
 		if page := sourceReply[0].Elems; len(page) == pageElements {
 			p.cursor, hasNext = nextID(string(replyElem(page[len(page)-1], 0).Text))
@@ -264,6 +273,20 @@ func (p probe) fieldExpiryProbes(page []client.Value) []probe {
 		expiries.fields = append(expiries.fields, string(page[i].Text))
 	}
 	return []probe{expiries}
+}
+
+// advanceInArray moves the probe past a page of ARSCAN and reports whether more elements may follow. length is the
+// reply to ARLEN.
+func (p *probe) advanceInArray(length client.Value, page []client.Value) bool {
+	if len(page) < pageElements {
+		return false
+	}
+	end, _ := strconv.ParseUint(string(length.Text), 10, 64) // An error reply has been reported as a difference.
+	p.lastID = cmp.Or(p.lastID, strconv.FormatUint(max(end, 1)-1, 10))
+	last, _ := strconv.ParseUint(p.lastID, 10, 64) // It was formatted above.
+	index, err := strconv.ParseUint(string(replyElem(page[len(page)-1], 0).Text), 10, 64)
+	p.cursor = strconv.FormatUint(index+1, 10)
+	return err == nil && index < last
 }
 
 func (p probe) streamProbes(sourceReply []client.Value) []probe {

@@ -11,9 +11,7 @@ const errDatabases ruleError = "Restricting a user to some databases is not supp
 // unsupportedCommands lists the commands, subcommands and categories that Redis 8.8 or Valkey 9.1 has and Troupe lacks.
 // The names were taken from COMMAND LIST and ACL CAT on those servers.
 var unsupportedCommands = strings.Fields(`
-	@array @bloom @cms @cuckoo @json @search @tdigest @timeseries @topk
-	arcount ardel ardelrange arget argetrange argrep arinfo arinsert arlastitems arlen armget armset arnext arop arring
-	arscan arseek arset
+	@bloom @cms @cuckoo @json @search @tdigest @timeseries @topk
 	hexpire hexpireat hexpiretime hgetdel hgetex hpersist hpexpire hpexpireat hpexpiretime hpttl hsetex httl
 	vadd vcard vdim vemb vgetattr vinfo vismember vlinks vrandmember vrange vrem vsetattr vsim
 	xackdel xcfgset xdelex xidmprecord xnack

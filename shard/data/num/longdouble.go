@@ -133,6 +133,9 @@ func (a *LongDouble) add(b *LongDouble) LongDouble {
 	if a.mant == 0 || b.mant != 0 && (a.exp < b.exp || a.exp == b.exp && a.mant < b.mant) {
 		a, b = b, a
 	}
+	if a.mant == 0 {
+		return LongDouble{neg: a.neg && b.neg}
+	}
 	if b.mant == 0 {
 		return *a
 	}

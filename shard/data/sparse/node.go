@@ -183,17 +183,12 @@ func (n *node) visit(lo, hi uint64, reverse bool, f func(index uint64, val []byt
 	for todo := n.overlap(lo, hi); todo != 0; {
 		pos := todo.pop(reverse)
 		rank := n.occupied.rank(pos)
-		if !n.isSlice() {
-			if !n.children[rank].visit(lo, hi, reverse, f) {
+		if n.isSlice() {
+			if !n.leaves[rank].visit(n.leafBase(pos), maskOf(n.leafRange(pos, lo, hi)), reverse, f) {
 				return false
 			}
-			continue
-		}
-		l, base := &n.leaves[rank], n.leafBase(pos)
-		for elements := l.occupied & maskOf(n.leafRange(pos, lo, hi)); elements != 0; {
-			if i := elements.pop(reverse); !f(base+uint64(i), l.get(i)) {
-				return false
-			}
+		} else if !n.children[rank].visit(lo, hi, reverse, f) {
+			return false
 		}
 	}
 	return true

@@ -56,6 +56,16 @@ func craftStream(nodes, entries int, fields ...[]byte) []byte {
 	return appendNumbers(value, uint64(nodes*entries), uint64(nodes), uint64(entries), 0)
 }
 
+// craftArray returns an encoded array of n empty strings, whose indexes are step apart.
+func craftArray(n, step uint64) []byte {
+	const typeArray = 28
+	value := appendNumbers([]byte{typeArray}, n, 0)
+	for i := range n {
+		value = appendNumbers(value, i*step, 0, 0)
+	}
+	return value
+}
+
 // craftPendingStream returns an encoded stream with one group. Each pending entry repeats the group's name when it is
 // decoded.
 func craftPendingStream(name []byte, pending int) []byte {
@@ -103,6 +113,8 @@ func TestOneBudgetPerValue(t *testing.T) {
 		"set":                 {collection(typeSet, 1), limit, ErrTooLarge},
 		"hash":                {collection(typeHash, 2), limit, ErrTooLarge},
 		"sorted set":          {collection(typeSortedSet, 1), limit, ErrTooLarge},
+		"array":               {craftArray(100_000, 1<<20), limit, ErrTooLarge},
+		"dense array":         {craftArray(100_000, 1), limit, nil},
 		"stream":              {craftStream(250, 100, longName), limit, ErrTooLarge},
 		"many fields":         {craftStream(1, 1, make([][]byte, 100_000)...), limit, ErrTooLarge},
 		"stream, no limit":    {craftStream(250, 100, longName), 0, codec.ErrExpansion},

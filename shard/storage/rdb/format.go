@@ -39,5 +39,4 @@ const (
 const (
 	typeOldModule = 6
 	typeModule    = 7
-	typeArray     = 28
 )

@@ -83,6 +83,13 @@ var malformedValues = map[string]string{
 		"aaa\x00",
 	"negative entries-added counter": "\x13\x00\x00\x01\x01\x00\x00\x00\x00\x81\xff\xff\xff\xff\xff\xff\xff" +
 		"\xff\x00",
+	"empty array":              "\x1c\x00\x00",
+	"array of 2^60 elements":   "\x1c\x81\x10\x00\x00\x00\x00\x00\x00\x00\x00\x00\x03\x01a",
+	"unknown array header":     "\x1c\x01\x02\x00\x03\x01a",
+	"array index of 2^64-1":    "\x1c\x01\x00\x81\xff\xff\xff\xff\xff\xff\xff\xff\x03\x01a",
+	"insert index of 2^64":     "\x1c\x01\x01\x81\xff\xff\xff\xff\xff\xff\xff\xff\x00\x03\x01a",
+	"unknown array element":    "\x1c\x01\x00\x00\x04\x01a",
+	"oversized short element":  "\x1c\x01\x00\x00\x03\x08aaaaaaaa",
 	"unknown type":             "\x63\x01",
 	"a module":                 "\x07\x81\x00\x00\x00\x00\x00\x00\x00\x00",
 	"negative field expiry":    "\x17\x10\x10\x00\x00\x00\x03\x00\x81a\x02\x81b\x02\xdf\xff\x02\xff",
@@ -154,7 +161,7 @@ func FuzzPayload(f *testing.F) {
 	}
 	h := enginetest.New(f, shard.Commands())
 	for _, line := range []string{"SET s abcabcabcabcabcabcabcabcabc", "SET i 7", "RPUSH l a 1 b", "HSET h a 1 b 2",
-		"SADD m 1 2 3", "SADD t a b", "ZADD z 1 a 2.5 b"} {
+		"SADD m 1 2 3", "SADD t a b", "ZADD z 1 a 2.5 b", "ARRING r 9 a 1 2.5 abcdefgh"} {
 		h.Do(line)
 		key := strings.Fields(line)[1]
 		value, _ := new(rdb.Encoder).Value(nil, h.Engine.KS, h.Record(key))
@@ -181,7 +188,7 @@ func FuzzPayload(f *testing.F) {
 func FuzzFile(f *testing.F) {
 	h := enginetest.New(f, shard.Commands())
 	for _, line := range []string{"SET s abcabcabcabcabcabcabcabcabc", "SET i 7", "RPUSH l a 1 b", "HSET h a 1 b 2",
-		"SADD m 1 2 3", "SADD t a b", "ZADD z 1 a 2.5 b", "EXPIRE z 100"} {
+		"SADD m 1 2 3", "SADD t a b", "ZADD z 1 a 2.5 b", "EXPIRE z 100", "ARMSET r 0 a 9000 1"} {
 		h.Do(line)
 	}
 	f.Add(save(f, h.Engine.KS, &rdb.Encoder{Access: true}, 100))

@@ -65,8 +65,6 @@ func (t *formatTable) read(d *codec.Decoder, rdbType byte) (empty bool) {
 		return d.Value(f.kind, f.typeName, f.Format)
 	case rdbType == typeOldModule || rdbType == typeModule:
 		d.Fail("a value of the module %s, which %w", moduleName(d.Length()), ErrUnsupported)
-	case t == redisFormats && rdbType == typeArray:
-		d.Fail("an array, which %w", ErrUnsupported)
 	default:
 		d.Fail("unknown value type %d", rdbType)
 	}

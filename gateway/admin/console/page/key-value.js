@@ -8,6 +8,7 @@ import { pairs } from './lists.js'
 
 const PAGE_ELEMENTS = 100
 const PAGE_BYTES = 4096
+const MAX_ARRAY_INDEX = '18446744073709551614'
 
 export const openKey = signal(null) // {name, type, size, bytes, ttl, encoding, items, cursor}
 
@@ -48,6 +49,12 @@ const TYPES = {
       entries.map(([id, fields]) => [id, pairs(fields).map(pair => pair.join(' ')).join(', ')]),
       entries.length < PAGE_ELEMENTS ? '0' : entries.at(-1)[0],
     ],
+  },
+  array: {
+    sizeCommand: 'ARCOUNT', editCommand: 'ARSET', unit: ['element'],
+    // The extra element is the start of the next page.
+    read: (key, cursor) => ['ARSCAN', key, cursor, MAX_ARRAY_INDEX, 'LIMIT', PAGE_ELEMENTS + 1],
+    parse: entries => [entries.slice(0, PAGE_ELEMENTS), entries[PAGE_ELEMENTS]?.[0] ?? '0'],
   },
 }
 
