@@ -162,8 +162,8 @@ func TestPropagationMatchesRedis(t *testing.T) {
 	}
 }
 
-// TestIdempotentIDsAreReplicated checks that idempotent IDs pass from a Redis server through a node, which imports them,
-// to a downstream server, both in snapshots and as commands.
+// TestIdempotentIDsAreReplicated checks that idempotent IDs pass from a Redis server through a node, which imports
+// them, to a downstream server, both in snapshots and as commands.
 func TestIdempotentIDsAreReplicated(t *testing.T) {
 	t.Parallel()
 	args := slices.Concat(withDebug, immediateSync, []string{"--propagation-error-behavior", "panic"})

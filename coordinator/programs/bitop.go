@@ -84,7 +84,8 @@ func parseBitOperation(t *saga.Tx) *bitOperation {
 	case bitOperations[i].name == "NOT" && !single:
 		t.Out.Error(errBitopNot)
 	case bitOperations[i].contrastsFirst && single:
-		t.Out.Error(reply.Error("ERR BITOP " + bitOperations[i].name + " must be called with at least two source keys."))
+		t.Out.Error(reply.Error("ERR BITOP " + bitOperations[i].name +
+			" must be called with at least two source keys."))
 	default:
 		return &bitOperations[i]
 	}

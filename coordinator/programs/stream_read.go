@@ -24,8 +24,8 @@ const (
 	errGroupOnly    reply.Error = "ERR The GROUP option is only supported by XREADGROUP. You called XREAD instead."
 	errNoAckOnly    reply.Error = "ERR The NOACK option is only supported by XREADGROUP. You called XREAD instead."
 	errMissingGroup reply.Error = "ERR Missing GROUP option for XREADGROUP"
-	errNewOnly      reply.Error = "ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> " +
-		"<consumer> option."
+	errNewOnly      reply.Error = "ERR The > ID can be specified only when calling XREADGROUP using the GROUP " +
+		"<group> <consumer> option."
 	errTimeoutInt reply.Error = "ERR timeout is not an integer or out of range"
 )
 

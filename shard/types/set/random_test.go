@@ -128,8 +128,8 @@ func TestPopCountKeepsRemainingMembers(t *testing.T) {
 	}
 }
 
-// TestPopByRebuildingConvertsToListpack verifies that, as in Redis, popping most members of a hash table can convert the
-// set to a listpack.
+// TestPopByRebuildingConvertsToListpack verifies that, as in Redis, popping most members of a hash table can convert
+// the set to a listpack.
 func TestPopByRebuildingConvertsToListpack(t *testing.T) {
 	h := newHarness(t)
 	h.Config.SetMaxIntset, h.Config.SetMaxEntries = 10, 10

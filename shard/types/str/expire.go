@@ -85,8 +85,8 @@ func (o *ExpireOption) expiry(c *engine.Ctx) (expiry int64, ok bool) {
 	return o.At(c.Now(), c.Name, c.Out)
 }
 
-// deleteIfPast reports whether expiry has already passed, and if so deletes the key, whose record is r or 0. No time has
-// passed while the cluster follows an upstream server, because only that server decides when a key expires.
+// deleteIfPast reports whether expiry has already passed, and if so deletes the key, whose record is r or 0. No time
+// has passed while the cluster follows an upstream server, because only that server decides when a key expires.
 func deleteIfPast(c *engine.Ctx, r data.Ref, expiry int64) bool {
 	if expiry == 0 || expiry > c.Now() || c.Cfg.HasUpstream() {
 		return false

@@ -10,8 +10,8 @@ import (
 )
 
 // A producer can give XADD an idempotent ID, so that a retry returns the first entry's ID instead of adding another
-// entry. The stream remembers a limited number of such IDs per producer, each until its entry has reached a certain age.
-// Commands ignore expired IDs, and each XADD frees some of them.
+// entry. The stream remembers a limited number of such IDs per producer, each until its entry has reached a certain
+// age. Commands ignore expired IDs, and each XADD frees some of them.
 
 // The largest values of a stream's deduplication settings, and of the server settings that provide their defaults.
 const (
@@ -46,8 +46,8 @@ func (d *dedupState) isExpired(r *iidRecord, now int64) bool {
 	return cutoff >= 0 && r.entry.Ms <= uint64(cutoff)
 }
 
-// contentID returns the idempotent ID that IDMPAUTO derives from an entry's fields and values. It does not depend on the
-// order of the fields.
+// contentID returns the idempotent ID that IDMPAUTO derives from an entry's fields and values. It does not depend on
+// the order of the fields.
 func contentID(pairs [][]byte) []byte {
 	var sum xxh3.Uint128
 	for pair := range slices.Chunk(pairs, 2) {

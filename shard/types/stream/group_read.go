@@ -34,7 +34,8 @@ func (r *groupRead) hasWork(now int64) bool {
 	return d != nil && d.idleFor(now, r.minIdle)
 }
 
-// eachClaimable calls f with the pending entries that still exist, starting with the longest idle, until f returns false.
+// eachClaimable calls f with the pending entries that still exist, starting with the longest idle, until f returns
+// false.
 func (r *groupRead) eachClaimable(f func(ID, *delivery) bool) {
 	r.g.byIdle.each(ID{}, func(_ ID, id *ID) bool {
 		_, exists := r.s.entries.get(*id)

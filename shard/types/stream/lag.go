@@ -15,8 +15,8 @@ func (s *Stream) lag(g *group) (n int64, ok bool) {
 	return s.added - entriesRead, entriesRead != unknown
 }
 
-// entriesReadAfter returns the number of entries that a group has read once it has moved on from last to the next entry,
-// id. entriesRead is the number before.
+// entriesReadAfter returns the number of entries that a group has read once it has moved on from last to the next
+// entry, id. entriesRead is the number before.
 func (s *Stream) entriesReadAfter(entriesRead int64, last, id ID) int64 {
 	switch {
 	case entriesRead != unknown && last.Compare(s.entries.edgeID(false)) >= 0 && !s.hasTombstonesFrom(last):

@@ -51,7 +51,9 @@ func (ps *producers) find(name []byte) *producer {
 }
 
 func (p *producer) search(number uint64) (i int, found bool) {
-	return slices.BinarySearchFunc(p.records, number, func(r iidRecord, n uint64) int { return cmp.Compare(r.number, n) })
+	return slices.BinarySearchFunc(p.records, number, func(r iidRecord, n uint64) int {
+		return cmp.Compare(r.number, n)
+	})
 }
 
 // record returns the record with the given number, or nil. p may be nil.

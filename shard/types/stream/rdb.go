@@ -40,8 +40,8 @@ var rdbCodec = codec.Codec{
 	WriteMore: writeMoreRDB,
 }
 
-// rdbType returns the oldest type that can hold the stream. The consumers' active times and the counters of dedupState do
-// not justify a newer type, because it would keep older servers from reading any stream.
+// rdbType returns the oldest type that can hold the stream. The consumers' active times and the counters of dedupState
+// do not justify a newer type, because it would keep older servers from reading any stream.
 func (s *Stream) rdbType() byte {
 	switch {
 	case slices.ContainsFunc(s.groups, func(g *group) bool { return g.released > 0 }):
@@ -97,8 +97,8 @@ func appendLengths(dst []byte, numbers ...uint64) []byte {
 	return dst
 }
 
-// nodeContents returns the base ID, the header's field names, and the entries of node i. The field names come from the first
-// entry that was added to the node.
+// nodeContents returns the base ID, the header's field names, and the entries of node i. The field names come from the
+// first entry that was added to the node.
 func (s *Stream) nodeContents(i int) (base ID, names [][]byte, entries []Entry) {
 	n := &s.entries.list[i]
 	r := s.entries.read(n)
