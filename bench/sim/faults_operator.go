@@ -108,6 +108,20 @@ func swapShards(c *cluster) {
 	c.stopAndRestart(nodes[:1], c.kill)
 }
 
+// crashSourceBehindStall switches a shard over to a node that is slow to learn of it, and then crashes the old primary.
+// The target may be asked to take part in the failover before it has claimed the shard.
+func crashSourceBehindStall(c *cluster) {
+	l, ok := c.balancedLayout()
+	if !ok {
+		return
+	}
+	nodes := c.shuffled()
+	c.stall(nodes[1], CatalogWatcher, c.between(800*time.Millisecond, 2500*time.Millisecond))
+	c.moveShard(l, nodes[0], nodes[1])
+	time.Sleep(c.between(50*time.Millisecond, 200*time.Millisecond))
+	c.stopAndRestart(nodes[:1], c.kill)
+}
+
 // checkpointFile matches the path of a checkpoint that is being written.
 var checkpointFile = regexp.MustCompile(`/\d{4}\.\w+$`)
 

@@ -1,6 +1,7 @@
 package replication
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"slices"
@@ -117,7 +118,8 @@ func (p promoter) handleReconcile(replica *localReplica, kind byte, request []by
 		return nil
 	}
 	// The timeout prevents a deadlock, because src may be waiting to take a base from the candidate's replica.
-	if src := p.findLocal(msg.Failed); src != nil && src.freeze() && !src.appliedWithin(reconcileTimeout) {
+	src := p.findLocal(msg.Failed)
+	if src != nil && src.freeze() && !(src.appliedWithin(reconcileTimeout) && p.awaitSwitchovers(src, &msg)) {
 		return nil
 	}
 	response, ok := failover.Respond(replica.standby, p.replicaOf(msg.Failed), &msg, kind == frameMerge)
@@ -126,6 +128,31 @@ func (p promoter) handleReconcile(replica *localReplica, kind byte, request []by
 	}
 	b, _ := json.Marshal(response) // cannot fail for numbers and bytes
 	return b
+}
+
+// awaitSwitchovers waits until this node has claimed any shards that the failed primary had switched over to it, and
+// reports whether that happened within reconcileTimeout. Reconciliation frees all shards of src that do not fail over,
+// and a node that lags behind the catalog cannot tell whether one of them is now its own.
+func (p promoter) awaitSwitchovers(src *localReplica, msg *failover.Message) bool {
+	hasOthers := false
+	src.whenApplied(func() {
+		hasOthers = slices.ContainsFunc(src.standby.Detachable(), func(n int) bool { return msg.Epochs[n] == 0 })
+	})
+	ctx, cancel := context.WithTimeout(p.ctx, reconcileTimeout)
+	defer cancel()
+	for hasOthers && !p.hasAppliedEndOf(msg.Failed) {
+		if !sleep(ctx, time.Millisecond) {
+			return false
+		}
+	}
+	return true
+}
+
+// hasAppliedEndOf reports whether this node has applied a topology in which the given incarnation has ended.
+func (p promoter) hasAppliedEndOf(id topology.IncarnationID) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.applied != nil && p.applied.IncarnationEnded(id)
 }
 
 // survivorLink adapts a replicaLink to failover.Link.

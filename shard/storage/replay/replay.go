@@ -111,6 +111,16 @@ func (r *Replay) Data(n int, epoch uint64) *Data {
 	return nil
 }
 
+// Detachable returns the shards for which Detach would return data, in no particular order.
+func (r *Replay) Detachable() (shards []int) {
+	for n, s := range r.shards {
+		if s.data != nil || s.handedOff != nil {
+			shards = append(shards, n)
+		}
+	}
+	return shards
+}
+
 // Detach waits until all received operations on shard n have been applied, then removes the shard from the replay and
 // returns it. It is used when the primary has handed the shard off, even if the Closed record has not arrived yet. The
 // result's KS is nil if the data is not present.

@@ -182,6 +182,9 @@ func (s *Standby) StoredShard(n int) topology.StoredShard {
 	return topology.StoredShard{Shard: n, Epoch: info.Epoch, MoveID: info.Move}
 }
 
+// Detachable returns the shards that the standby has, including those that the primary has handed off.
+func (s *Standby) Detachable() []int { return s.replay.Detachable() }
+
 // Detach removes a shard from the standby and returns it. KS is nil if the standby does not have the shard.
 func (s *Standby) Detach(n int) (replay.Shard, error) {
 	if s.err != nil {
