@@ -32,10 +32,10 @@ func TestClusterBehavesLikeSingleRedis(t *testing.T) {
 		}
 	})
 	t.Run("matches redis-server", func(t *testing.T) {
-		redisAddr := target.StartRedis8(t).Addr
+		redisAddr, redis7Addr := target.StartRedis8(t).Addr, target.StartRedis(t).Addr
 		for i := range uint64(rounds) {
 			addr := c.nodes[i%3].addr()
-			compareBlockingScript(t, redisAddr, addr, seed+i)
+			compareBlockingScript(t, redis7Addr, addr, seed+i) // See TestBlockingMatchesRedis.
 			compareWatchScript(t, redisAddr, addr, shards, seed+i)
 			compareSorts(t, redisAddr, addr, seed+i)
 		}
