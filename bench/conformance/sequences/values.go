@@ -14,7 +14,6 @@ var edgeIntegers = append(split(`9223372036854775807 -9223372036854775808 922337
 	2147483647 2147483648 -2147483648 -2147483649 4294967295 4294967296 4611686018427387904 -4611686018427387904
 	18446744073709551615 1e3 1.0 +1 -0 01 0x10 abc --1 -`), "", " 1", "1 ", "1\x00")
 
-//nolint:lll // The lines of a raw string literal cannot be wrapped.
 var (
 	integers   = pool{split("0 1 1 2 3 5 -1 -1 -2 -3 10 100"), edgeIntegers}
 	geoMembers = pool{split("a b c d"), []string{"none", ""}}

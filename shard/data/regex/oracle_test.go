@@ -14,7 +14,7 @@ import (
 
 var (
 	subjects = []string{"", "a", "b", "A", "ab", "aab", "ba b", "a\nb", "_1", "-", "a.b", "]", "\xc3\xa9", "abab ", `\`}
-	// The assertions are paired with bytes, because Redis wrongly treats an optional assertion, such as ^?, as mandatory.
+	// The assertions are paired with bytes, because Redis wrongly treats an optional one, such as ^?, as mandatory.
 	tokens = strings.Fields(`a a b b A . | | ( ( ) ) * + ? {2} {1,2} {,1} {2,} {0} {2,1} {300} [ab] [^a] [A-a] [b-a]
 		[]a] [a-] [[:alpha:]] [^[:upper:]] [[:x:]] [[.a.]] [\] \w \W \d \s \. \\ \n \x2e \x{e9} \Qa.\E \1 - ] }
 		(^.) (.$) (\b.) (.\b) (.\B) (\<.) (.\>) (?: (?i) (?-i: (?n) (?#a)`)

@@ -59,5 +59,6 @@ var namedClasses = map[string]byteSet{
 var escapedSets = map[byte]byteSet{
 	'd': digits, 's': spaces, 'w': wordBytes,
 	'D': digits.complement(), 'S': spaces.complement(), 'W': wordBytes.complement(),
-	'a': setOf("\a\a"), 'e': setOf("\x1b\x1b"), 'f': setOf("\f\f"), 'n': newline, 'r': setOf("\r\r"), 't': setOf("\t\t"),
+	'a': setOf("\a\a"), 'e': setOf("\x1b\x1b"), 'f': setOf("\f\f"),
+	'n': newline, 'r': setOf("\r\r"), 't': setOf("\t\t"),
 }

@@ -182,7 +182,8 @@ func (o *increxOptions) store(c *engine.Ctx, r data.Ref, expiry int64, event str
 func (o *increxOptions) addInt(c *engine.Ctx) {
 	const problem = "is not an integer or out of range"
 	lower, upper := int64(math.MinInt64), int64(math.MaxInt64)
-	if !parseBound(c, o.lower, &lower, num.ParseInt, problem) || !parseBound(c, o.upper, &upper, num.ParseInt, problem) {
+	if !parseBound(c, o.lower, &lower, num.ParseInt, problem) ||
+		!parseBound(c, o.upper, &upper, num.ParseInt, problem) {
 		return
 	}
 	r, expiry, ok := o.prepare(c, lower > upper)

@@ -328,7 +328,8 @@ func (r *rdbReader) node(base ID, seq *codec.Sequence) {
 // fieldCount reads a field count and checks it against both the remaining node size and the budget.
 func (s items) fieldCount(r *rdbReader) int {
 	n := s.number()
-	if s.Malformed = s.Malformed || n < 0 || n > int64(s.Remaining()) || !r.CheckFits(int(n)*fieldOverhead); s.Malformed {
+	s.Malformed = s.Malformed || n < 0 || n > int64(s.Remaining()) || !r.CheckFits(int(n)*fieldOverhead)
+	if s.Malformed {
 		return 0
 	}
 	return int(n)
