@@ -26,7 +26,7 @@ from_conda() { micromamba create -y -q -p "$scratch/$1" -c conda-forge "${@:2}";
 # install_test_programs installs the programs that `go test ./...` uses, and makes the tests fail instead of being
 # skipped if one is missing.
 install_test_programs() {
-  step "from Debian: Redis 7.0, which is the oracle of the differential tests, client libraries and Chromium"
+  step "from Debian: Redis 7.0 for the tests with an old server, client libraries and Chromium"
   from_debian redis-server redis-tools gcc iproute2 python3-redis python3-rq php-cli php-redis chromium strace
   type node npm >/dev/null 2>&1 || from_debian nodejs npm
   redis-server --version
@@ -35,7 +35,7 @@ install_test_programs() {
   export TROUPE_DEBIAN_CONF=$scratch/redis.conf
   $sudo cat /etc/redis/redis.conf >"$TROUPE_DEBIAN_CONF"
 
-  step "from conda-forge: Redis 8.8 and Valkey 9.1, the sources of the migration tests"
+  step "from conda-forge: Redis 8.8 and Valkey 9.1, the oracles of the differential tests"
   # Each has its own prefix and stays off PATH, because both packages install a redis-server.
   if [ -z "${TROUPE_REDIS8_SERVER:-}" ]; then
     from_conda redis8 redis-server=8.8.0
