@@ -34,6 +34,14 @@ func (t *Table) PrefetchRecord(a *Arena, h uint64) {
 	}
 }
 
+// PrefetchFirstRecords prefetches the records that Walk visits first. Call PrefetchGroup(0) first, so that their group
+// is already in the CPU cache.
+func (t *Table) PrefetchFirstRecords(a *Arena) {
+	if s := t.segment(0); s.used != 0 {
+		s.prefetchRecords(a, 0)
+	}
+}
+
 // prefetchRecordBytes is the number of bytes of a record that are prefetched.
 const prefetchRecordBytes = 96
 
@@ -89,7 +97,7 @@ func (t *Table) likelyRecord(h uint64) Ref {
 	if s.used == 0 {
 		return 0
 	}
-	l, tag := s.home(h), tagOf(h)
+	l, tag := s.home(h), s.tagOf(h)
 	head, tail := l.words()
 	i := bits.TrailingZeros64(matches(head, tag)) / 8
 	if i == 8 { // not among the first eight
@@ -108,10 +116,8 @@ func (s *segment) prefetchRecords(a *Arena, g int) {
 		return
 	}
 	l := s.line(g)
-	for i := range groupSize {
-		if r := *l.ref(i); *l.ctrl(i) != 0 && r&largeBit == 0 {
-			prefetch(a.ptr(r))
-		}
+	for m := l.usedSlots(); m != 0; m &= m - 1 {
+		a.Prefetch(*l.ref(bits.TrailingZeros64(m)))
 	}
 }
 

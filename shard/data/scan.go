@@ -2,6 +2,7 @@ package data
 
 import (
 	"cmp"
+	"math/bits"
 	"slices"
 )
 
@@ -11,6 +12,9 @@ import (
 const ScanBits = 38
 
 const scanEnd = 1 << ScanBits
+
+// scanBuffer is the number of records that a step of a scan can collect without allocating.
+const scanBuffer = 96
 
 // Scan calls f for the records at or after position pos, one span of the hash space at a time, until it has visited at
 // least want records or reached the end. It returns the position to resume from and whether the scan is complete. f
@@ -23,16 +27,12 @@ func (t *Table) Scan(a *Arena, hash Hasher, pos uint64, want int, f func(Ref)) (
 		s := t.segment(pos << (64 - ScanBits))
 		span := s.span(want)
 		end := pos - pos%span + span
-		fullSegment := pos%span == 0 && span == s.width()
-		s.walk(a, func(r Ref) {
-			if !fullSegment {
-				if p := hash(a.Key(r)) >> (64 - ScanBits); p < pos || p >= end {
-					return
-				}
-			}
-			f(r)
-			visited++
-		})
+		if end-pos == s.width() {
+			s.walk(a, f)
+			visited += int(s.used)
+		} else {
+			visited += s.walkBetween(a, hash, pos, end, f)
+		}
 		pos = end
 	}
 	return pos, pos >= scanEnd
@@ -41,7 +41,7 @@ func (t *Table) Scan(a *Arena, hash Hasher, pos uint64, want int, f func(Ref)) (
 // ScanPage iterates like Scan, but stops after want records, whereas Scan may visit several times as many. It exceeds
 // want only to include records that have the same position as the last one.
 func (t *Table) ScanPage(a *Arena, hash Hasher, pos uint64, want int, f func(Ref)) (next uint64, done bool) {
-	var buf [64]scanEntry
+	var buf [scanBuffer]scanEntry
 	for want > 0 {
 		if pos >= scanEnd || t.count == 0 {
 			return 0, true
@@ -53,7 +53,9 @@ func (t *Table) ScanPage(a *Arena, hash Hasher, pos uint64, want int, f func(Ref
 			pos, want = end, want-int(s.used)
 			continue
 		}
-		end = min(end, pos+2*s.span(want)) // doubled, so that one pass usually finds enough
+		// A long page is collected in a few passes that aim too low, because that is faster than sorting an excess.
+		expected := min(want+2-want/4, int(s.used))
+		end = min(end, pos+s.width()*uint64(expected+1)/uint64(s.used+1))
 		candidates := s.between(a, hash, pos, end, buf[:0])
 		if len(candidates) > want {
 			slices.SortFunc(candidates, func(x, y scanEntry) int { return cmp.Compare(x.pos, y.pos) })
@@ -75,13 +77,47 @@ type scanEntry struct {
 	ref Ref
 }
 
-// between appends the records whose positions are in [pos, end).
+// walkBetween calls f for the records whose positions are in [pos, end), and returns their number.
+func (s *segment) walkBetween(a *Arena, hash Hasher, pos, end uint64, f func(Ref)) int {
+	var buf [scanBuffer]scanEntry
+	found := s.between(a, hash, pos, end, buf[:0])
+	for _, entry := range found {
+		f(entry.ref)
+	}
+	return len(found)
+}
+
+// between appends the records whose positions are in [pos, end), which must be a range within the segment.
 func (s *segment) between(a *Arena, hash Hasher, pos, end uint64, dst []scanEntry) []scanEntry {
-	s.walk(a, func(r Ref) {
-		if p := hash(a.Key(r)) >> (64 - ScanBits); p >= pos && p < end {
-			dst = append(dst, scanEntry{p, r})
+	start := len(dst)
+	dst = s.tagged(s.tagOf(pos<<(64-ScanBits)), s.tagOf((end-1)<<(64-ScanBits)), dst)
+	for _, entry := range dst[start:] {
+		a.Prefetch(entry.ref)
+	}
+	kept := dst[:start]
+	for _, entry := range dst[start:] {
+		if p := hash(a.Key(entry.ref)) >> (64 - ScanBits); p >= pos && p < end {
+			kept = append(kept, scanEntry{p, entry.ref})
 		}
-	})
+	}
+	return kept
+}
+
+// tagged appends the records whose control bytes are in [low, high], without their positions.
+func (s *segment) tagged(low, high byte, dst []scanEntry) []scanEntry {
+	if s.used == 0 {
+		return dst
+	}
+	for g := range s.groups() {
+		l := s.line(g)
+		head, tail := l.words()
+		for m := matchesRange(head, low, high); m != 0; m &= m - 1 {
+			dst = append(dst, scanEntry{ref: *l.ref(bits.TrailingZeros64(m) / 8)})
+		}
+		for m := matchesRange(tail&tailMask, low, high); m != 0; m &= m - 1 {
+			dst = append(dst, scanEntry{ref: *l.ref(8 + bits.TrailingZeros64(m)/8)})
+		}
+	}
 	return dst
 }
 

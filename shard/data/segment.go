@@ -34,7 +34,7 @@ const (
 	msb       = 0x8080808080808080
 	// tailMask selects the 4 control bytes in a group's second word.
 	tailMask = 0xFFFF_FFFF
-	tagShift = 20 // tag bits do not overlap the group bits (low) or the depth bits (high)
+	tagBits  = 7
 )
 
 func (s *segment) groups() int { return 1 << s.log2 }
@@ -42,8 +42,9 @@ func (s *segment) groups() int { return 1 << s.log2 }
 // maxLoad returns the number of records that 1<<log2 groups may hold, which is 7/8 of their slots.
 func maxLoad(log2 uint8) int { return groupSize << log2 * 7 / 8 }
 
-// tagOf returns the control byte for hash h. This tag is unrelated to the tag in a record.
-func tagOf(h uint64) byte { return ctrlUsed | byte(h>>tagShift) }
+// tagOf returns the control byte for hash h. It holds the bits that follow the prefix that the segment's records share,
+// so a scan can select a range of hashes without reading any record. This tag is unrelated to the tag in a record.
+func (s *segment) tagOf(h uint64) byte { return ctrlUsed | byte(h<<(s.depth&63)>>(64-tagBits)) }
 
 // line points to the cache line of one group.
 type line struct{ p unsafe.Pointer }
@@ -64,11 +65,27 @@ func (l line) words() (head, tail uint64) {
 	return binary.LittleEndian.Uint64(b[:8]), binary.LittleEndian.Uint64(b[8:])
 }
 
+// usedSlots returns a mask in which bit i is set if slot i holds a record. A loop over the mask avoids an unpredictable
+// branch per slot.
+func (l line) usedSlots() uint64 {
+	const gather = 0x0002_0408_1020_4081 // moves the top bit of each byte into the top byte
+	head, tail := l.words()
+	return (head&msb)*gather>>56 | (tail&tailMask&msb)*gather>>56<<8
+}
+
 // matches returns a word with the top bit set in each byte of word that equals b. It may also flag a byte that follows
 // a true match, so the caller must verify each candidate.
 func matches(word uint64, b byte) uint64 {
 	x := word ^ lsb*uint64(b)
 	return (x - lsb) &^ x & msb
+}
+
+// matchesRange returns a word with the top bit set in exactly those bytes of word that are in [low, high]. Both bounds
+// must be control bytes of used slots.
+func matchesRange(word uint64, low, high byte) uint64 {
+	atLeast := (word | msb) - lsb*uint64(low&^ctrlUsed)
+	atMost := lsb*uint64(high) - word&^msb
+	return atLeast & atMost & word & msb
 }
 
 // tableSlot identifies a slot in a segment.
@@ -86,7 +103,7 @@ func (s *segment) find(a *Arena, h uint64, key []byte) tableSlot {
 	if s.used == 0 {
 		return noSlot
 	}
-	tag, mask := tagOf(h), s.groups()-1
+	tag, mask := s.tagOf(h), s.groups()-1
 	for n, g := 0, int(h)&mask; n <= mask; n, g = n+1, (g+1)&mask {
 		l := s.line(g)
 		head, tail := l.words()
@@ -134,7 +151,7 @@ func (s *segment) put(h uint64, r Ref) {
 		l := s.line(g)
 		for i := range groupSize {
 			if *l.ctrl(i) == 0 {
-				*l.ctrl(i) = tagOf(h)
+				*l.ctrl(i) = s.tagOf(h)
 				*l.ref(i) = r
 				s.used++
 				return
@@ -176,8 +193,8 @@ func (s *segment) each(f func(Ref) bool) bool {
 	}
 	for g := range s.groups() {
 		l := s.line(g)
-		for i := range groupSize {
-			if *l.ctrl(i) != 0 && !f(*l.ref(i)) {
+		for m := l.usedSlots(); m != 0; m &= m - 1 {
+			if !f(*l.ref(bits.TrailingZeros64(m))) {
 				return false
 			}
 		}
@@ -199,10 +216,8 @@ func (s *segment) walk(a *Arena, f func(Ref)) {
 	for g := range s.groups() {
 		s.prefetchRecords(a, g+1)
 		l := s.line(g)
-		for i := range groupSize {
-			if *l.ctrl(i) != 0 {
-				f(*l.ref(i))
-			}
+		for m := l.usedSlots(); m != 0; m &= m - 1 {
+			f(*l.ref(bits.TrailingZeros64(m)))
 		}
 	}
 }

@@ -194,6 +194,15 @@ func (t *Table) Each(f func(Ref) bool) {
 	t.eachSegment(func(s *segment) bool { return s.each(f) })
 }
 
+// Walk calls f for every record, and prefetches the records, because f is expected to read them. f must not modify the
+// table.
+func (t *Table) Walk(a *Arena, f func(Ref)) {
+	t.eachSegment(func(s *segment) bool {
+		s.walk(a, f)
+		return true
+	})
+}
+
 func (t *Table) eachSegment(f func(*segment) bool) {
 	if t.dir == nil {
 		f(&t.seg)

@@ -320,3 +320,33 @@ func BenchmarkTableGrow(b *testing.B) {
 	}
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/keys, "ns/record")
 }
+
+// TestControlByteMasks compares the word-at-a-time searches of a group with a loop over its control bytes.
+func TestControlByteMasks(t *testing.T) {
+	a := NewArena()
+	defer a.Close()
+	var s segment
+	s.allocate(a, 0)
+	l, rnd := s.line(0), rand.New(rand.NewPCG(1, 2))
+	for range 10_000 {
+		low, high := ctrlUsed|byte(rnd.Uint32()), ctrlUsed|byte(rnd.Uint32())
+		*l.overflow() = rnd.Uint32()
+		var used, inRange uint64
+		for i := range groupSize {
+			if *l.ctrl(i) = 0; rnd.IntN(4) > 0 {
+				*l.ctrl(i) = ctrlUsed | byte(rnd.Uint32())
+				used |= 1 << i
+			}
+			if i < 8 && low <= *l.ctrl(i) && *l.ctrl(i) <= high {
+				inRange |= ctrlUsed << (8 * i)
+			}
+		}
+		head, _ := l.words()
+		if got := matchesRange(head, low, high); got != inRange {
+			t.Fatalf("matchesRange(%#x, %#x, %#x) = %#x, want %#x", head, low, high, got, inRange)
+		}
+		if got := l.usedSlots(); got != used {
+			t.Fatalf("usedSlots() = %#b, want %#b", got, used)
+		}
+	}
+}

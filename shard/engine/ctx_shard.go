@@ -20,7 +20,7 @@ func (c *Ctx) Unchanged(version uint64) bool { return c.engine.Unchanged(&c.Key,
 // WriteKeys writes the names of the keys in db that match pattern as bulk strings, and returns how many it wrote.
 func (e *Engine) WriteKeys(w *reply.Writer, db int, pattern []byte) (n int) {
 	matchAll := string(pattern) == "*"
-	e.KS.Scan(db, 0, e.KS.Len(db), func(r data.Ref) {
+	e.KS.Walk(db, func(r data.Ref) {
 		if name := e.KS.Arena.Key(r); matchAll || glob.Match(pattern, name, false) {
 			w.Bulk(name)
 			n++

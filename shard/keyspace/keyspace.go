@@ -467,6 +467,31 @@ func (ks *Keyspace) Scan(db int, pos uint64, want int, f func(data.Ref)) (next u
 	})
 }
 
+// Walk calls f for every record of a database, apart from expired keys. f must not modify the keyspace.
+func (ks *Keyspace) Walk(db int, f func(data.Ref)) {
+	d, visit := &ks.dbs[db], f
+	if ks.MayExpire(db) {
+		visit = func(r data.Ref) {
+			if !ks.hasExpired(r) {
+				f(r)
+			}
+		}
+	}
+	// Most slots hold few keys, so the tables of 64 slots are prefetched together to overlap their cache misses.
+	for i, occupied := range d.occupied {
+		table := func(mask uint64) *data.Table { return &d.tables[i*64+bits.TrailingZeros64(mask)] }
+		for m := occupied; m != 0; m &= m - 1 {
+			table(m).PrefetchGroup(0)
+		}
+		for m := occupied; m != 0; m &= m - 1 {
+			table(m).PrefetchFirstRecords(ks.Arena)
+		}
+		for m := occupied; m != 0; m &= m - 1 {
+			table(m).Walk(ks.Arena, visit)
+		}
+	}
+}
+
 // scan implements Keyspace.Scan, without filtering out expired keys.
 func (d *db) scan(ks *Keyspace, pos uint64, want int, f func(data.Ref)) (next uint64) {
 	i := int(pos>>data.ScanBits) - ks.first

@@ -51,7 +51,7 @@ func hscan(c *engine.Ctx) {
 		return
 	}
 	if h.dict == nil {
-		h.scanPack(c, &opts)
+		scan.WriteOnlyPage(c, func() int { return h.writeMatching(c, &opts) })
 		return
 	}
 	next, found := opts.ScanTable(c, h.dict.Table(), cursor)
@@ -70,22 +70,21 @@ func hscan(c *engine.Ctx) {
 	}
 }
 
-// scanPack replies with all matching fields of a listpack-encoded hash.
-func (h *Hash) scanPack(c *engine.Ctx, opts *scan.Options) {
-	var found []Value
+// writeMatching writes the matching fields of a listpack-encoded hash, and returns the number of values written.
+func (h *Hash) writeMatching(c *engine.Ctx, opts *scan.Options) (n int) {
 	var scratch [num.MaxIntLen]byte
 	h.Each(func(field, value Value) bool {
-		switch {
-		case !opts.Matches(text(field, &scratch)):
+		switch name := text(field, &scratch); {
+		case !opts.Matches(name):
 		case opts.NamesOnly:
-			found = append(found, field)
+			c.Out.Bulk(name)
+			n++
 		default:
-			found = append(found, field, value)
+			c.Out.Bulk(name)
+			write(c, value)
+			n += 2
 		}
 		return true
 	})
-	scan.WriteHeader(c, 0, len(found))
-	for _, v := range found {
-		write(c, v)
-	}
+	return n
 }

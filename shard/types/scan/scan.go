@@ -74,6 +74,9 @@ func (o *Options) Matches(element []byte) bool {
 func (o *Options) ScanTable(c *engine.Ctx, t *data.Table, cursor uint64) (next uint64, found []data.Ref) {
 	// COUNT can be any positive int64, but a count above the table's size has no further effect.
 	want := int(min(o.Count, int64(t.Len())+1))
+	if o.pattern == nil {
+		found = make([]data.Ref, 0, want)
+	}
 	next, done := t.ScanPage(c.KS.Arena, c.KS.Hasher(), cursor, want, func(r data.Ref) {
 		if o.Matches(c.KS.Arena.Key(r)) {
 			found = append(found, r)
@@ -87,8 +90,20 @@ func (o *Options) ScanTable(c *engine.Ctx, t *data.Table, cursor uint64) (next u
 
 // WriteHeader writes the start of the reply: the next cursor and the array header for the given number of values.
 func WriteHeader(c *engine.Ctx, next uint64, values int) {
+	writeCursor(c, next)
+	c.Out.Array(values)
+}
+
+// WriteOnlyPage writes the reply of a scan that completes in one call. write must write the values and return their
+// number.
+func WriteOnlyPage(c *engine.Ctx, write func() (values int)) {
+	writeCursor(c, 0)
+	start := len(c.Out.Buf)
+	c.Out.ArrayAt(start, write())
+}
+
+func writeCursor(c *engine.Ctx, next uint64) {
 	var digits [num.MaxIntLen]byte
 	c.Out.Array(2)
 	c.Out.Bulk(strconv.AppendUint(digits[:0], next, 10))
-	c.Out.Array(values)
 }

@@ -1,8 +1,6 @@
 package set
 
 import (
-	"bytes"
-
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"
@@ -49,7 +47,7 @@ func sscan(c *engine.Ctx) {
 		return
 	}
 	if s.dict == nil {
-		s.scanSmall(c, &opts)
+		scan.WriteOnlyPage(c, func() int { return s.writeMatching(c, &opts) })
 		return
 	}
 	next, found := opts.ScanTable(c, s.dict.Table(), cursor)
@@ -59,17 +57,14 @@ func sscan(c *engine.Ctx) {
 	}
 }
 
-// scanSmall replies with all matching members of an intset or a listpack.
-func (s *Set) scanSmall(c *engine.Ctx, opts *scan.Options) {
-	var found [][]byte
+// writeMatching writes the matching members of an intset or a listpack, and returns their number.
+func (s *Set) writeMatching(c *engine.Ctx, opts *scan.Options) (n int) {
 	s.Each(func(member []byte) bool {
 		if opts.Matches(member) {
-			found = append(found, bytes.Clone(member))
+			c.Out.Bulk(member)
+			n++
 		}
 		return true
 	})
-	scan.WriteHeader(c, 0, len(found))
-	for _, member := range found {
-		c.Out.Bulk(member)
-	}
+	return n
 }
