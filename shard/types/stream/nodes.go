@@ -272,6 +272,24 @@ func (s *nodes) edgeID(last bool) (id ID) {
 	return id
 }
 
+// anyAfter reports whether there is an entry with a higher ID.
+func (s *nodes) anyAfter(id ID) bool {
+	if len(s.list) == 0 {
+		return false
+	}
+	n := &s.list[len(s.list)-1]
+	if n.last.Compare(id) <= 0 {
+		return false
+	}
+	r := s.read(n)
+	for e, ok := r.next(); ok; e, ok = r.next() {
+		if e.ID.Compare(id) > 0 {
+			return true
+		}
+	}
+	return false
+}
+
 // add appends an entry after all others. It starts a new node if the last one could exceed maxNode, or if the function
 // full returns true. That function receives the last node's entry count, including removed entries, and its listpack
 // size plus the bytes of the new fields and values.

@@ -70,7 +70,7 @@ func countArg(c *engine.Ctx) int64 {
 }
 
 func (s *Stream) hasEntriesAfter(id ID) bool {
-	return s.entries.n > 0 && s.entries.edgeID(true).Compare(id) > 0
+	return s.entries.anyAfter(id)
 }
 
 // ~xreadgroup key id count group consumer [CLAIM min-idle] [NOACK] is like ~xread for a consumer. If id is ">", it
