@@ -25,7 +25,7 @@ const (
 	jsonEnd         jsonToken = "T_END"
 )
 
-var jsonPunctuation = map[byte]jsonToken{
+var jsonPunctuation = [256]jsonToken{
 	'{': jsonObjectBegin, '}': jsonObjectEnd, '[': jsonArrayBegin, ']': jsonArrayEnd,
 	':': jsonColon, ',': jsonComma,
 }
@@ -91,7 +91,7 @@ func (r *jsonReader) next() {
 		r.kind = jsonEnd
 		return
 	}
-	if kind, ok := jsonPunctuation[c]; ok {
+	if kind := jsonPunctuation[c]; kind != "" {
 		r.kind = kind
 		r.pos++
 		return
@@ -213,7 +213,7 @@ var jsonEscapes = map[byte]byte{
 
 func (r *jsonReader) readString() {
 	r.pos++
-	if n := strings.IndexAny(r.src[r.pos:], "\"\\\x00"); n >= 0 && r.src[r.pos+n] == '"' {
+	if n := plainLen(r.src[r.pos:]); r.peek(n) == '"' {
 		r.m.reserve(r.L, n)
 		r.setToken(jsonString, lua.LString([]byte(r.src[r.pos:r.pos+n])), n+1)
 		return
@@ -254,6 +254,16 @@ func (r *jsonReader) readString() {
 	}
 }
 
+// plainLen returns the length of the prefix of s that contains no quote, backslash or NUL.
+func plainLen(s string) int {
+	for i := range len(s) {
+		if c := s[i]; c == '"' || c == '\\' || c == 0 {
+			return i
+		}
+	}
+	return len(s)
+}
+
 // unicode reads a \uXXXX escape, or two of them that form a surrogate pair.
 func (r *jsonReader) unicode() (c rune, size int, ok bool) {
 	c, ok = r.hex4(2)
@@ -291,12 +301,10 @@ func (r *jsonReader) read() lua.LValue {
 		return r.value
 	case jsonObjectBegin:
 		r.descend()
-		defer func() { r.depth-- }()
-		return r.object()
+		return r.ascend(r.object())
 	case jsonArrayBegin:
 		r.descend()
-		defer func() { r.depth-- }()
-		return r.array()
+		return r.ascend(r.array())
 	}
 	r.failExpected("value")
 	return lua.LNil
@@ -308,6 +316,12 @@ func (r *jsonReader) descend() {
 		r.m.fail(r.L, 1, fmt.Sprintf("Found too many nested data structures (%d) at character %d", r.depth, r.pos))
 	}
 	r.m.charge(r.L, sizeTable)
+}
+
+// ascend leaves the nested value v, and returns it.
+func (r *jsonReader) ascend(v lua.LValue) lua.LValue {
+	r.depth--
+	return v
 }
 
 func (r *jsonReader) object() lua.LValue {

@@ -149,7 +149,9 @@ func (p Pack) Find(off int, b []byte, skip int) int {
 			}
 			off += SizeAt(p[off:])
 		}
-		off = p.skip(off, skip)
+		if skip > 0 {
+			off = p.skip(off, skip)
+		}
 	}
 	return None
 }
