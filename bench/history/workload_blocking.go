@@ -88,6 +88,9 @@ func consumerGroupsTurn(_ context.Context, s *session) {
 	key, id := s.key("stream", s.rand.IntN(streams)), s.unique()
 	if s.rand.IntN(9) < 4 {
 		add := plain(client.Bulk, "XADD", key, "*", "f", id)
+		if s.oneIn(2) { // The stream also has to record the producer's ID for the entry.
+			add = plain(client.Bulk, "XADD", key, "IDMP", "producer", id, "*", "f", id)
+		}
 		add.steps = []step{{kind: stepAddEntry, key: key, value: id}}
 		s.do(add)
 		return

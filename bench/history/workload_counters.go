@@ -2,6 +2,7 @@ package history
 
 import (
 	"context"
+	"strconv"
 
 	"github.com/troupedb/troupe/gateway/client"
 )
@@ -26,7 +27,7 @@ func loadCounterLibrary(*session) request {
 func countersTurn(_ context.Context, s *session) {
 	order := s.rand.Perm(counters)
 	key, other := s.key("counter", order[0]), s.key("counter", order[1])
-	switch s.rand.IntN(8) {
+	switch s.rand.IntN(9) {
 	case 0:
 		s.do(increment(key))
 	case 1, 2:
@@ -37,6 +38,8 @@ func countersTurn(_ context.Context, s *session) {
 		s.do(combine([]request{increment(key), increment(other)}).sentAs("FCALL", "history_incr_both", "2", key, other))
 	case 6:
 		s.do(readCounter(key).sentAs("FCALL_RO", "history_get", "1", key))
+	case 7:
+		s.do(incrementWithExpiry(key))
 	default:
 		s.do(s.atomically(readCounter(key), readCounter(other)))
 	}
@@ -50,6 +53,13 @@ func (r request) sentAs(args ...string) request {
 
 func increment(key string) request {
 	return command(step{kind: stepIncrement, key: key}, decodeCount, "INCR", key)
+}
+
+// incrementWithExpiry uses INCREX, which replies with the new value and the increment that it applied.
+func incrementWithExpiry(key string) request {
+	return command(step{kind: stepIncrement, key: key}, func(v client.Value, s *step) bool {
+		return len(v.Elems) == 2 && decodeCount(v.Elems[0], s) && string(v.Elems[1].Text) == "1"
+	}, "INCREX", key, "PXAT", strconv.FormatInt(farFuture, 10))
 }
 
 func readCounter(key string) request {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/troupedb/troupe/gateway/client"
@@ -167,6 +168,10 @@ func (s *session) mset(keys []string) request {
 		args = append(args, st.key, value)
 	}
 	r := plain(client.Simple, args...)
+	if s.oneIn(4) {
+		r = plain(client.Int, slices.Concat([]string{"MSETEX", strconv.Itoa(len(steps))}, args[1:],
+			[]string{"PXAT", strconv.FormatInt(farFuture, 10)})...)
+	}
 	r.steps = steps
 	return r
 }
