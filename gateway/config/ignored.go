@@ -115,7 +115,7 @@ var ignoredParameters = slices.Concat(
 	unsupported("the log may always contain key and user names", []parameter{
 		{name: "hide-user-data-from-log", kind: boolean{}, defaultValue: "no"},
 	}),
-	unsupported("INFO has no histograms of key sizes", []parameter{
+	unsupported("INFO keysizes counts elements and string lengths, but not memory", []parameter{
 		{name: "key-memory-histograms", kind: boolean{}, defaultValue: "no"},
 	}),
 	unsupported("it tunes the event loop of Redis", []parameter{

@@ -1,6 +1,8 @@
 package admin
 
 import (
+	"slices"
+
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/data"
 	"github.com/troupedb/troupe/shard/engine"
@@ -29,7 +31,8 @@ type Stats struct {
 	Waiting, Watched, Garbage int
 	Compacting                int // shards whose memory is being compacted
 	DBs                       [keyspace.Databases]DB
-	TrackedKeys, TrackedItems uint64 // keys cached by clients, and (key, client) pairs
+	Sizes                     [keyspace.Databases]*keyspace.SizeHistogram // nil for an empty database
+	TrackedKeys, TrackedItems uint64                                      // keys cached by clients, and (key, client) pairs
 
 	reports []engine.CounterReport // one per node; History turns them into totals
 }
@@ -57,7 +60,8 @@ func stats(c *engine.Ctx) {
 // report.
 func (s *Stats) Write(w *reply.Writer) {
 	report := &s.reports[0]
-	w.Array(fixedStatCount + dbStatCount*len(s.DBs) + len(report.Open) + len(report.Closed))
+	sizes := s.encodeSizes()
+	w.Array(fixedStatCount + dbStatCount*len(s.DBs) + len(report.Open) + len(report.Closed) + len(sizes))
 	for _, n := range [fixedStatCount]int64{
 		int64(s.Changes), s.Used, s.Resident, int64(s.Waiting), int64(s.Watched), int64(s.Garbage),
 		int64(s.TrackedKeys), int64(s.TrackedItems), int64(report.Node), int64(report.Resets), int64(s.Compacting),
@@ -74,6 +78,29 @@ func (s *Stats) Write(w *reply.Writer) {
 		w.Int(int64(report.Open[i]))
 		w.Int(int64(report.Closed[i]))
 	}
+	for _, n := range sizes {
+		w.Int(n)
+	}
+}
+
+// encodeSizes returns the database, the index and the count of each histogram cell that is not zero.
+func (s *Stats) encodeSizes() (triples []int64) {
+	for db, sizes := range s.Sizes {
+		for cell := 0; sizes != nil && cell < len(sizes); cell++ {
+			if sizes[cell] != 0 {
+				triples = append(triples, int64(db), int64(cell), sizes[cell])
+			}
+		}
+	}
+	return triples
+}
+
+// sizesOf returns the histogram of a database, which it creates if necessary.
+func (s *Stats) sizesOf(db int) *keyspace.SizeHistogram {
+	if s.Sizes[db] == nil {
+		s.Sizes[db] = &keyspace.SizeHistogram{}
+	}
+	return s.Sizes[db]
 }
 
 // fixedStatCount is the number of values that precede the per-database statistics.
@@ -100,6 +127,7 @@ func (s *Stats) AddEngine(e *engine.Engine) {
 		if n := e.KS.Len(db); n > 0 {
 			s.DBs[db].add(int64(n), int64(e.KS.Volatile(db)), e.KS.AverageTTL(db))
 			s.DBs[db].ExpiringHashes += int64(e.KS.ExpiringHashes(db))
+			s.sizesOf(db).Add(e.KS.Sizes(db))
 		}
 	}
 }
@@ -128,6 +156,9 @@ func (s *Stats) AddReply(encoded []byte) {
 		report.Open[i], report.Closed[i] = uint64(counters[2*i]), uint64(counters[2*i+1])
 	}
 	s.AddReport(report)
+	for triple := range slices.Chunk(counters[2*len(report.Open):], 3) {
+		s.sizesOf(int(triple[0]))[triple[1]] += triple[2]
+	}
 }
 
 func (d *DB) add(keys, volatile, ttl int64) {

@@ -82,5 +82,11 @@ func (s *Stats) AddReport(report engine.CounterReport) {
 func (s *Stats) Clone() Stats {
 	clone := *s
 	clone.reports = slices.Clone(s.reports)
+	for db, sizes := range s.Sizes {
+		if sizes != nil {
+			clone.Sizes[db] = nil
+			clone.sizesOf(db).Add(sizes)
+		}
+	}
 	return clone
 }

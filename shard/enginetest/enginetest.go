@@ -37,7 +37,8 @@ type Harness struct {
 }
 
 // New returns a Harness with an empty shard, the given commands and Redis's default configuration. All keyspace events
-// except "new" and "keymiss" are enabled. The configure functions may adjust the engine's options.
+// except "new" and "keymiss" are enabled. The configure functions may adjust the engine's options. The test fails
+// if it leaves the histograms of value sizes wrong.
 func New(t testing.TB, commands []engine.Command, configure ...func(*engine.Options)) *Harness {
 	t.Helper()
 	table, err := command.NewTable(Specs(commands))
@@ -56,6 +57,11 @@ func New(t testing.TB, commands []engine.Command, configure ...func(*engine.Opti
 	h.Engine = engine.New(opts)
 	h.Engine.KS.Advance(h.Now)
 	t.Cleanup(h.Engine.KS.Close)
+	t.Cleanup(func() {
+		if err := h.Engine.KS.CheckSizes(); err != nil {
+			t.Error(err)
+		}
+	})
 	return h
 }
 

@@ -2,6 +2,7 @@ package keyspace
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 
 	"github.com/troupedb/troupe/shard/data"
@@ -79,7 +80,11 @@ func sameList(a, b ListObject) bool {
 }
 
 // FirstDifference compares all keys and returns the first difference, or "" if there is none. See Difference.
+// It also reports a wrong histogram of sizes on either side.
 func (ks *Keyspace) FirstDifference(other *Keyspace, limit int) string {
+	if err := errors.Join(ks.CheckSizes(), other.CheckSizes()); err != nil {
+		return err.Error()
+	}
 	for db := range ks.dbs {
 		if a, b := ks.Len(db), other.Len(db); a != b {
 			return fmt.Sprintf("database %d: %d keys, but %d in the copy", db, a, b)

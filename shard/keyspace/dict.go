@@ -112,6 +112,7 @@ func (d *Dict) Set(name, val []byte) (created bool) {
 func (d *Dict) add(sum uint64, name, val []byte) {
 	r := d.ks.Arena.AllocVal(0, name, val, 0)
 	d.table.Insert(d.ks.Arena, d.ks.hash, sum, r)
+	d.ks.SetLen(&d.Link, d.Len())
 }
 
 // Delete removes an element and reports whether it existed.
@@ -127,6 +128,7 @@ func (d *Dict) Delete(name []byte) bool {
 		d.settle()
 	}
 	d.remove(r, sum)
+	d.ks.SetLen(&d.Link, d.Len())
 	return true
 }
 

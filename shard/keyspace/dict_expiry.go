@@ -47,6 +47,7 @@ func (d *Dict) SetWithExpiry(name, val []byte, expiry int64) (created bool) {
 	if created = r == 0; created {
 		r = a.AllocVal(0, name, val, expiry)
 		d.table.Insert(a, d.ks.hash, sum, r)
+		d.ks.SetLen(&d.Link, d.Len())
 	} else {
 		d.untrack(r)
 		r = d.replace(sum, r, a.SetExpiry(a.SetVal(r, val), expiry))

@@ -137,6 +137,7 @@ func (d *flushedDB) releaseRecords(n int) bool {
 			d.refs = append(d.refs, r)
 		})
 		for _, r := range d.refs {
+			d.db.sizes[d.ks.countedCell(r)]--
 			if d.ks.isLinked(r) {
 				d.ks.discardObject(d.ks.detachObject(r))
 			}

@@ -311,7 +311,8 @@ func (imp *Import) putString(k *Key, a attributes, val []byte) data.Ref {
 	if a.form == Int && len(val) != intBytes {
 		return 0
 	}
-	r := imp.ks.put(k, imp.ks.lookup(k), tag(String, a.form), len(val), a.expiry)
+	t := tag(String, a.form)
+	r := imp.ks.put(k, imp.ks.lookup(k), t, len(val), contentCell(t, val), a.expiry)
 	bulk.Copy(imp.ks.Arena.Val(r), val)
 	return r
 }

@@ -216,7 +216,7 @@ func (ks *Keyspace) restoreKey(k *Key, u *undoEntry, val []byte) {
 	ks.notify(Observer.Key, k)
 	ks.erase(k)
 	if u.existed {
-		newRef := ks.insert(k, u.tag, len(val), u.expiry)
+		newRef := ks.insert(k, u.tag, len(val), contentCell(u.tag, val), u.expiry)
 		ks.Arena.SetClock(newRef, u.clock)
 		copy(ks.Arena.Val(newRef), val)
 	}

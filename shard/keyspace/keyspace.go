@@ -58,6 +58,7 @@ type Object interface {
 type Link struct {
 	ref       data.Ref // 0 while the value is not stored under a key
 	kind      Kind     // used only by Dict, which would otherwise grow by a size class
+	cell      sizeCell // where the value is counted; see SetLen
 	heapBytes int64    // see SetHeapBytes
 }
 
@@ -125,6 +126,7 @@ type Keyspace struct {
 	clock        uint32 // the access clock that a key gets when it is used now
 	uses         uint64 // number of LFU accesses; seeds the probabilistic increment
 	counters     counters
+	edit         packedEdit
 
 	// The journal and observers, and buffers for reporting changes to them.
 	journal        *Journal
@@ -156,12 +158,13 @@ type db struct {
 	tables       []data.Table // indexed by slot - first; nil until the first key is added
 	occupied     []uint64     // bit set of the tables that are not empty
 	keys         int
-	volatile     *expiryIndex // nil while tables is nil
-	expiryCursor uint64       // where the next ExpireSome continues
-	meanTTL      int64        // in milliseconds, over the keys that ExpireSome checked last
-	slotWeights  slotWeights  // see pickTable
-	fieldIndex   *expiryIndex // the hashes with expiring fields; nil while tables is nil
-	fieldCursor  uint64       // like expiryCursor, for fieldIndex
+	sizes        *SizeHistogram // nil while tables is nil
+	volatile     *expiryIndex   // nil while tables is nil
+	expiryCursor uint64         // where the next ExpireSome continues
+	meanTTL      int64          // in milliseconds, over the keys that ExpireSome checked last
+	slotWeights  slotWeights    // see pickTable
+	fieldIndex   *expiryIndex   // the hashes with expiring fields; nil while tables is nil
+	fieldCursor  uint64         // like expiryCursor, for fieldIndex
 }
 
 // New returns an empty keyspace for the slots [first, first+count). seed is the seed of its hash function.
@@ -298,13 +301,13 @@ func (ks *Keyspace) willChangeCount(db int) {
 	ks.DirtyCounts |= 1 << db
 }
 
-// insert adds a record for a key that does not exist.
-func (ks *Keyspace) insert(k *Key, t byte, vlen int, expiry int64) data.Ref {
+// insert adds a record for a key that does not exist, and counts it in the given cell.
+func (ks *Keyspace) insert(k *Key, t byte, vlen int, cell sizeCell, expiry int64) data.Ref {
 	d := &ks.dbs[k.DB]
 	if d.tables == nil {
 		d.tables = make([]data.Table, ks.count)
 		d.occupied = make([]uint64, (ks.count+63)/64)
-		d.volatile, d.fieldIndex = &expiryIndex{}, &expiryIndex{}
+		d.volatile, d.fieldIndex, d.sizes = &expiryIndex{}, &expiryIndex{}, &SizeHistogram{}
 	}
 	r := ks.Arena.Alloc(t, k.Name, vlen, expiry)
 	ks.Arena.SetClock(r, ks.newClock())
@@ -313,6 +316,7 @@ func (ks *Keyspace) insert(k *Key, t byte, vlen int, expiry int64) data.Ref {
 	d.occupied[i/64] |= 1 << (i % 64)
 	ks.willChangeCount(int(k.DB))
 	d.keys++
+	d.sizes[cell]++
 	if expiry != 0 {
 		d.volatile.insert(ks, k, r)
 	}
@@ -322,8 +326,9 @@ func (ks *Keyspace) insert(k *Key, t byte, vlen int, expiry int64) data.Ref {
 	return r
 }
 
-// drop removes the record from its tables and frees it. It does not free the record's large value.
-func (ks *Keyspace) drop(k *Key, r data.Ref) {
+// drop removes the record, which is counted in the given cell, from its tables and frees it. It does not free the
+// record's large value.
+func (ks *Keyspace) drop(k *Key, r data.Ref, cell sizeCell) {
 	d := &ks.dbs[k.DB]
 	if ks.Arena.Expiry(r) != 0 {
 		d.volatile.remove(ks, k, r)
@@ -339,6 +344,7 @@ func (ks *Keyspace) drop(k *Key, r data.Ref) {
 	}
 	ks.willChangeCount(int(k.DB))
 	d.keys--
+	d.sizes[cell]--
 	ks.Arena.Free(r)
 }
 
@@ -360,7 +366,7 @@ func (ks *Keyspace) updateRef(k *Key, r, newRef data.Ref, wasVolatile bool) {
 // addObject registers a large value whose key has record r, and returns its index in ks.objects.
 func (ks *Keyspace) addObject(o Object, r data.Ref) uint32 {
 	l := o.link()
-	l.ref = r
+	l.ref, l.cell = r, cellOf(o.Kind(), o.Len())
 	ks.Arena.AddHeapBytes(l.heapBytes)
 	if n := len(ks.objectFree); n > 0 {
 		i := ks.objectFree[n-1]

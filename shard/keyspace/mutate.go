@@ -4,26 +4,41 @@ import (
 	"encoding/binary"
 
 	"github.com/troupedb/troupe/shard/data"
+	"github.com/troupedb/troupe/shard/data/num"
 )
 
 // The methods in this file modify keys. Callers pass the record that Find or Peek returned, or 0 if the key does not
 // exist.
 
 // PutString sets the key to a string of n bytes, which the caller must immediately write into the returned slice.
-// encoding is Raw, or Int with n = 8. r is the key's current record. expiry replaces the key's expiry; 0 means none.
+// encoding is Raw or Edited. r is the key's current record. expiry replaces the key's expiry; 0 means none.
 func (ks *Keyspace) PutString(k *Key, r data.Ref, encoding byte, n int, expiry int64) []byte {
-	return ks.Arena.Val(ks.put(k, r, tag(String, encoding), n, expiry))
+	return ks.Arena.Val(ks.put(k, r, tag(String, encoding), n, cellOf(String, n), expiry))
 }
 
-// put replaces the key's record r with one that has space for n bytes.
-func (ks *Keyspace) put(k *Key, r data.Ref, t byte, n int, expiry int64) data.Ref {
+// PutInt is like PutString for an integer-encoded string.
+func (ks *Keyspace) PutInt(k *Key, r data.Ref, n, expiry int64) {
+	r = ks.put(k, r, tag(String, Int), intBytes, cellOf(String, num.IntLen(n)), expiry)
+	binary.LittleEndian.PutUint64(ks.Arena.Val(r), uint64(n))
+}
+
+// ReplaceInt sets the integer-encoded string in record r to n. r is invalid afterwards.
+func (ks *Keyspace) ReplaceInt(k *Key, r data.Ref, n int64) {
+	val := ks.EditString(k, r, 0, intBytes)
+	ks.recount(k.DB, contentCell(tag(String, Int), val), cellOf(String, num.IntLen(n)))
+	binary.LittleEndian.PutUint64(val, uint64(n))
+}
+
+// put replaces the key's record r with one that has space for n bytes and is counted in the given cell.
+func (ks *Keyspace) put(k *Key, r data.Ref, t byte, n int, cell sizeCell, expiry int64) data.Ref {
 	if ks.observed {
 		ks.willChange(k, r)
 	}
 	if r == 0 {
 		ks.notifyNew(k)
-		return ks.insert(k, t, n, expiry)
+		return ks.insert(k, t, n, cell, expiry)
 	}
+	ks.recount(k.DB, ks.countedCell(r), cell)
 	if ks.isLinked(r) {
 		ks.dispose(ks.detachObject(r))
 	}
@@ -51,15 +66,14 @@ func (ks *Keyspace) AdoptString(k *Key, r data.Ref, val []byte, expiry int64) bo
 	if !data.Offered(val) {
 		return false
 	}
-	ks.PutString(k, r, Raw, 0, expiry)
-	r = ks.lookup(k)
+	r = ks.put(k, r, tag(String, Raw), 0, cellOf(String, len(val)), expiry)
 	ks.updateRef(k, r, ks.Arena.SetVal(r, val), expiry != 0)
 	return true
 }
 
 // EditString returns the string in record r so that the caller can modify the bytes [from, to) in place. A shorter
-// string is first padded with zeros to length to. The encoding becomes Edited unless it is Int. r is invalid
-// afterwards.
+// string is first padded with zeros to length to. The encoding becomes Edited. r is invalid afterwards. An
+// integer-encoded string must be changed with ReplaceInt instead.
 func (ks *Keyspace) EditString(k *Key, r data.Ref, from, to int) []byte {
 	val := ks.Arena.Val(r)
 	if ks.observed {
@@ -83,6 +97,7 @@ func (ks *Keyspace) EditString(k *Key, r data.Ref, from, to int) []byte {
 
 // resizeString changes the length of the string in record r.
 func (ks *Keyspace) resizeString(k *Key, r data.Ref, n int) []byte {
+	ks.recount(k.DB, ks.countedCell(r), cellOf(String, n))
 	volatile := ks.Arena.Expiry(r) != 0
 	newRef := ks.Arena.Resize(r, n)
 	ks.updateRef(k, r, newRef, volatile)
@@ -102,7 +117,7 @@ func (ks *Keyspace) PutObject(k *Key, r data.Ref, o Object, expiry int64) data.R
 	if ks.journal != nil {
 		ks.journal.created = o
 	}
-	newRef := ks.insert(k, tag(o.Kind(), linked), objectNumberBytes, expiry)
+	newRef := ks.insert(k, tag(o.Kind(), linked), objectNumberBytes, cellOf(o.Kind(), o.Len()), expiry)
 	binary.LittleEndian.PutUint32(ks.Arena.Val(newRef), ks.addObject(o, newRef))
 	if o.Kind() == Hash {
 		ks.IndexFields(k, newRef)
@@ -115,10 +130,11 @@ func (ks *Keyspace) Remove(k *Key, r data.Ref) {
 	if ks.observed {
 		ks.willChange(k, r)
 	}
+	cell := ks.countedCell(r)
 	if ks.isLinked(r) {
 		ks.dispose(ks.detachObject(r))
 	}
-	ks.drop(k, r)
+	ks.drop(k, r, cell)
 }
 
 // Move moves src's value and expiry to dst. r is src's record. dst must not exist, and may be in another database or
@@ -130,12 +146,12 @@ func (ks *Keyspace) Move(src *Key, r data.Ref, dst *Key) {
 	}
 	ks.notifyRenamed(src, dst)
 	ks.notifyNew(dst)
-	val := ks.Arena.Val(r)
-	moved := ks.insert(dst, ks.Arena.Tag(r), len(val), ks.Arena.Expiry(r))
+	val, cell := ks.Arena.Val(r), ks.countedCell(r)
+	moved := ks.insert(dst, ks.Arena.Tag(r), len(val), cell, ks.Arena.Expiry(r))
 	copy(ks.Arena.Val(moved), val)
 	ks.Arena.SetClock(moved, ks.Arena.Clock(r))
 	ks.relink(moved)
-	ks.drop(src, r)
+	ks.drop(src, r, cell)
 }
 
 // relink points the Link of the large value in record r, if any, back at r.

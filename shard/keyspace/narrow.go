@@ -35,9 +35,9 @@ func (ks *Keyspace) Narrow(count int) {
 	ks.Txns.DropPrepared()
 }
 
-// narrow keeps the first count slots and returns the others. Both parts share the expiry indexes.
+// narrow keeps the first count slots and returns the others. Both parts share the expiry indexes and the histogram.
 func (d *db) narrow(count int) (dropped db) {
-	dropped = db{tables: d.tables[count:], volatile: d.volatile, fieldIndex: d.fieldIndex}
+	dropped = db{tables: d.tables[count:], volatile: d.volatile, fieldIndex: d.fieldIndex, sizes: d.sizes}
 	for i := count; i < len(d.tables); i++ {
 		dropped.keys += d.tables[i].Len()
 		d.occupied[i/64] &^= 1 << (i % 64)

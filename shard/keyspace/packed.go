@@ -3,6 +3,7 @@ package keyspace
 import (
 	"encoding/binary"
 
+	"github.com/troupedb/troupe/actors/invariants"
 	"github.com/troupedb/troupe/shard/data"
 )
 
@@ -23,10 +24,21 @@ func (ks *Keyspace) isLinked(r data.Ref) bool {
 // IsPacked reports whether the value in record r is a small collection. If so, Arena.Val returns its bytes.
 func (ks *Keyspace) IsPacked(r data.Ref) bool { return ks.Kind(r) != String && !ks.isLinked(r) }
 
+// IsIntset reports whether the content of a small set is an intset, as opposed to a listpack. Both start with a 32-bit
+// number, which is the width of an intset's elements, or the size of a listpack. The width is 2, 4 or 8, whereas a
+// listpack has 7 bytes if it is empty and at least 9 otherwise.
+func IsIntset(content []byte) bool {
+	if len(content) < 4 {
+		return false
+	}
+	first := binary.LittleEndian.Uint32(content)
+	return first == 2 || first == 4 || first == 8
+}
+
 // PutPacked sets the key to a copy of the small collection b, which must not point into the arena. r is the key's
 // current record, or 0. It returns the new record.
 func (ks *Keyspace) PutPacked(k *Key, r data.Ref, kind Kind, b []byte, expiry int64) data.Ref {
-	newRef := ks.put(k, r, tag(kind, Raw), len(b), expiry)
+	newRef := ks.put(k, r, tag(kind, Raw), len(b), cellOf(kind, packedLen(kind, b)), expiry)
 	copy(ks.Arena.Val(newRef), b)
 	if kind == Hash {
 		ks.IndexFields(k, newRef)
@@ -36,7 +48,7 @@ func (ks *Keyspace) PutPacked(k *Key, r data.Ref, kind Kind, b []byte, expiry in
 
 // EditPacked returns the small collection in record r for modification. The unused space in the record's block becomes
 // the slice's spare capacity. Before anything else uses the key, the caller must pass the result to StorePacked or call
-// ConvertToObject.
+// ConvertToObject. Only one collection can be edited at a time.
 func (ks *Keyspace) EditPacked(k *Key, r data.Ref) []byte {
 	if ks.observed {
 		if ks.journal != nil && !ks.journal.hasRecentEntry(k) {
@@ -47,6 +59,10 @@ func (ks *Keyspace) EditPacked(k *Key, r data.Ref) []byte {
 			o.Packed(&ks.scratchKey, ks.Arena.Val(r))
 		}
 	}
+	if invariants.Enabled && ks.edit.ref != 0 && ks.edit.ref != r {
+		panic("keyspace: the previous edit was not stored")
+	}
+	ks.edit = packedEdit{cell: ks.countedCell(r), ref: r}
 	return ks.Arena.ValWithCap(r)
 }
 
@@ -73,6 +89,7 @@ func (ks *Keyspace) GrowPacked(b []byte, n int) []byte {
 // StorePacked stores b, the modified result of EditPacked, as the value of record r. It returns the new record and its
 // value.
 func (ks *Keyspace) StorePacked(k *Key, r data.Ref, b []byte) (newRef data.Ref, val []byte) {
+	ks.recount(k.DB, ks.countedCell(r), contentCell(ks.Arena.Tag(r), b))
 	if newRef, val = ks.Arena.Store(r, b); newRef != r {
 		ks.updateRef(k, r, newRef, ks.Arena.Expiry(newRef) != 0)
 	}
@@ -82,6 +99,7 @@ func (ks *Keyspace) StorePacked(k *Key, r data.Ref, b []byte) (newRef data.Ref, 
 // ConvertToObject replaces the small collection in record r with the large value o, and returns the new record. It must
 // be preceded by EditPacked.
 func (ks *Keyspace) ConvertToObject(k *Key, r data.Ref, o Object) data.Ref {
+	ks.recount(k.DB, ks.countedCell(r), cellOf(o.Kind(), o.Len()))
 	ks.Arena.SetTag(r, tag(o.Kind(), linked)|ks.Arena.Tag(r)&expiringTag)
 	volatile := ks.Arena.Expiry(r) != 0
 	newRef := ks.Arena.Resize(r, objectNumberBytes)

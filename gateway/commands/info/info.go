@@ -138,6 +138,7 @@ var sections = []section{
 	{"latencystats", "Latencystats", false, false, latencystatsSection},
 	{"cluster", "Cluster", true, false, clusterSection},
 	{"keyspace", "Keyspace", true, true, keyspaceSection},
+	{"keysizes", "Keysizes", true, true, keysizesSection},
 	{totalsSectionName, "Cluster_totals", false, true, totalsSection},
 }
 

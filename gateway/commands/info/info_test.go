@@ -44,9 +44,10 @@ func TestInfoSections(t *testing.T) {
 		}
 		return strings.Join(found, " ")
 	}
-	const byDefault = "Server Clients Memory Persistence Stats Replication CPU Modules Errorstats Cluster Keyspace"
+	const byDefault = "Server Clients Memory Persistence Stats Replication CPU Modules Errorstats Cluster " +
+		"Keyspace Keysizes"
 	const all = "Server Clients Memory Persistence Stats Replication CPU Modules Commandstats Errorstats " +
-		"Latencystats Cluster Keyspace Cluster_totals"
+		"Latencystats Cluster Keyspace Keysizes Cluster_totals"
 	for args, want := range map[string]string{
 		"": byDefault, "default": byDefault, "all": all, "EVERYTHING": all,
 		"keyspace server":      "Server Keyspace",

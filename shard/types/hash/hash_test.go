@@ -188,4 +188,5 @@ func TestRelease(t *testing.T) {
 	if used := h.Engine.KS.Arena.Used(); used > 32 {
 		t.Errorf("%d bytes leaked in the arena", used)
 	}
+	h.Engine.KS.Flush(0) // The key must not outlive its value.
 }

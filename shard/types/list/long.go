@@ -38,8 +38,11 @@ func (l *Long) MemBytes() int64 {
 	return int64(unsafe.Sizeof(*l)-unsafe.Sizeof(l.items)) + int64(l.items.MemBytes())
 }
 
-// charge reports the list's memory usage to its keyspace. Every method that modifies the list calls it last.
-func (l *Long) charge(ks *keyspace.Keyspace) { ks.SetHeapBytes(&l.Link, l.MemBytes()) }
+// charge reports the list's length and memory usage to its keyspace. Every method that modifies the list calls it last.
+func (l *Long) charge(ks *keyspace.Keyspace) {
+	ks.SetHeapBytes(&l.Link, l.MemBytes())
+	ks.SetLen(&l.Link, l.Len())
+}
 
 // Release implements keyspace.Object. A long list has nothing in the arena, so the garbage collector frees all of it.
 func (*Long) Release(int) bool { return true }

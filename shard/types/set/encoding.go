@@ -1,28 +1,16 @@
 package set
 
 import (
-	"encoding/binary"
-
 	"github.com/troupedb/troupe/shard/data/intset"
 	"github.com/troupedb/troupe/shard/data/listpack"
 	"github.com/troupedb/troupe/shard/data/num"
 	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/keyspace"
 )
-
-// isIntset reports whether the content of a small set is an intset, as opposed to a listpack. Both start with a 32-bit
-// number, which is the width of an intset's elements, or the size of a listpack. The width is 2, 4 or 8, whereas a
-// listpack has 7 bytes if it is empty and at least 9 otherwise.
-func isIntset(content []byte) bool {
-	if len(content) < 4 {
-		return false
-	}
-	first := binary.LittleEndian.Uint32(content)
-	return first == 2 || first == 4 || first == 8
-}
 
 // packedEncoding returns the name that OBJECT ENCODING reports for the content of a small set.
 func packedEncoding(content []byte) string {
-	if isIntset(content) {
+	if keyspace.IsIntset(content) {
 		return "intset"
 	}
 	return "listpack"
@@ -53,7 +41,7 @@ func intsetToPack(cfg *engine.Config, ints intset.Set) listpack.Pack {
 
 // validPacked reports whether content is a well-formed small set with at least one member.
 func validPacked(content []byte) bool {
-	if isIntset(content) {
+	if keyspace.IsIntset(content) {
 		return intset.Valid(content) && intset.Set(content).Len() > 0
 	}
 	return listpack.Valid(content) && listpack.Pack(content).Len() > 0

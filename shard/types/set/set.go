@@ -31,7 +31,7 @@ func At(ks *keyspace.Keyspace, key *keyspace.Key, r data.Ref) Set {
 	}
 	if o := ks.Object(r); o != nil {
 		s.dict = o.(*keyspace.Dict)
-	} else if content := ks.Arena.Val(r); isIntset(content) {
+	} else if content := ks.Arena.Val(r); keyspace.IsIntset(content) {
 		s.ints = content
 	} else {
 		s.pack = content

@@ -117,6 +117,7 @@ func TestMemoryAndRelease(t *testing.T) {
 	if used := h.Engine.KS.Arena.Used(); used > 32 {
 		t.Errorf("%d bytes leaked in the arena", used)
 	}
+	h.Engine.KS.Flush(0) // The key must not outlive its value.
 }
 
 func TestScan(t *testing.T) {

@@ -1,8 +1,6 @@
 package str
 
 import (
-	"encoding/binary"
-
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"
@@ -71,7 +69,7 @@ func addInt(c *engine.Ctx, delta int64) {
 		return
 	}
 	if r != 0 && c.KS.IsInt(r) {
-		binary.LittleEndian.PutUint64(c.KS.EditString(&c.Key, r, 0, 8), uint64(sum))
+		c.KS.ReplaceInt(&c.Key, r, sum)
 	} else {
 		putInt(c, r, sum, expiryOf(c, r))
 	}

@@ -1,8 +1,6 @@
 package str
 
 import (
-	"encoding/binary"
-
 	"github.com/troupedb/troupe/shard/data"
 	"github.com/troupedb/troupe/shard/data/num"
 	"github.com/troupedb/troupe/shard/engine"
@@ -60,5 +58,5 @@ func Put(c *engine.Ctx, r data.Ref, val []byte, expiry int64) {
 }
 
 func putInt(c *engine.Ctx, r data.Ref, n, expiry int64) {
-	binary.LittleEndian.PutUint64(c.KS.PutString(&c.Key, r, keyspace.Int, 8, expiry), uint64(n))
+	c.KS.PutInt(&c.Key, r, n, expiry)
 }

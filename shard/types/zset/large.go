@@ -32,10 +32,11 @@ func newLarge(ks *keyspace.Keyspace) *large {
 	return l
 }
 
-// charge reports the memory used by the set's header and rank tree to its keyspace. Every method that modifies the tree
-// calls charge last.
+// charge reports the set's length, and the memory used by its header and rank tree, to its keyspace. Every method that
+// modifies the tree calls charge last.
 func (l *large) charge() {
 	l.ks.SetHeapBytes(&l.Link, data.HeapSize(unsafe.Sizeof(*l))+int64(l.ranks.MemBytes()))
+	l.ks.SetLen(&l.Link, l.Len())
 }
 
 // Kind implements keyspace.Object.

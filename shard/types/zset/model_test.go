@@ -9,6 +9,7 @@ import (
 
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
+	"github.com/troupedb/troupe/shard/slot"
 	"pgregory.net/rapid"
 )
 
@@ -124,13 +125,13 @@ func (m *model) step(t *rapid.T, cfg *engine.Config, z *ZSet) {
 // journal and are rolled back.
 func TestModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		ks := keyspace.New(0, 1, 1)
+		ks := keyspace.New(0, slot.Count, 1)
 		defer ks.Close()
 		cfg := engine.DefaultConfig()
 		cfg.ZSetMaxEntries = rapid.IntRange(0, 12).Draw(t, "entries")
 		cfg.ZSetMaxValue = 20
 		var key keyspace.Key
-		ks.KeyInSlot(&key, 0, 0, []byte("z"))
+		ks.Key(&key, 0, []byte("z"))
 		open := func() *ZSet {
 			z := At(ks, &key, ks.Peek(&key))
 			return &z
