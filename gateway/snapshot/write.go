@@ -9,6 +9,7 @@ import (
 	"github.com/troupedb/troupe/gateway/snapshot/dump"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/keyspace"
+	"github.com/troupedb/troupe/shard/storage/rdb/codec"
 )
 
 // Snapshot is the data of a cluster at one point in time. It is not safe for concurrent use. The caller must close it.
@@ -62,6 +63,8 @@ type WriteOptions struct {
 	Progress func(keys int)
 	// MinVersion is the lowest RDB version that the file may have.
 	MinVersion int
+	// Target is the server that must be able to read the file.
+	Target codec.Target
 }
 
 // WriteRDB writes the snapshot as an RDB file, and returns the number of keys in it.
@@ -71,6 +74,7 @@ func (s *Snapshot) WriteRDB(ctx context.Context, out io.Writer, o WriteOptions) 
 	if w.MinVersion = o.MinVersion; o.Progress != nil {
 		w.AfterChunk = func() { o.Progress(w.Keys()) }
 	}
+	w.SetTarget(o.Target)
 	w.WriteLineage(o.Lineage)
 	w.WriteLibraries(s.Libraries)
 	if !o.NoKeys {

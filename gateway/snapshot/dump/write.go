@@ -9,6 +9,7 @@ import (
 	"github.com/troupedb/troupe/shard/data"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/storage/rdb"
+	"github.com/troupedb/troupe/shard/storage/rdb/codec"
 )
 
 const (
@@ -40,6 +41,10 @@ func NewWriter(out io.Writer, version string, compress bool, created time.Time) 
 	w.file.Aux("aof-base", "0")
 	return w
 }
+
+// SetTarget selects the server that must be able to read the file, which is Redis by default. It must be called before
+// Add, which then fails with rdb.ErrIncompatible at a value that the server cannot store.
+func (w *Writer) SetTarget(target codec.Target) { w.encoder.Target = target }
 
 // WriteLineage records the data's lineage, unless that is empty. It must be called before WriteLibraries and Add.
 func (w *Writer) WriteLineage(l Lineage) {
@@ -85,6 +90,9 @@ func (w *Writer) Add(ctx context.Context, ks *keyspace.Keyspace) error {
 func (w *Writer) writeKey(ks *keyspace.Keyspace, r data.Ref) error {
 	var rest *rdb.Cursor
 	w.chunk, rest = w.encoder.Begin(w.chunk, ks, r)
+	if err := w.encoder.Err(); err != nil {
+		return err
+	}
 	w.keys++
 	for hasMore := rest != nil; hasMore || len(w.chunk) >= maxChunk; {
 		if err := w.flush(); err != nil {

@@ -148,17 +148,17 @@ func putInt(dst []byte, v int64, enc int) {
 	}
 }
 
-// backLen returns the size of the trailer that stores the length enc. As in Redis 7.0, each multi-byte threshold is
-// one less than the largest value that would fit at 7 bits per byte. See WidenTrailers for later versions.
+// backLen returns the size of the trailer that stores the length enc, at seven bits per byte. Older servers differ for
+// three lengths; see Portable.
 func backLen(enc int) int {
 	switch {
-	case enc <= 1<<7-1:
+	case enc < 1<<7:
 		return 1
-	case enc < 1<<14-1:
+	case enc < 1<<14:
 		return 2
-	case enc < 1<<21-1:
+	case enc < 1<<21:
 		return 3
-	case enc < 1<<28-1:
+	case enc < 1<<28:
 		return 4
 	}
 	return 5

@@ -317,33 +317,6 @@ func Valid(b []byte) bool {
 	return p.count() == n || p.count() == countUnknown
 }
 
-// WidenTrailers converts a pack written by Redis 8.8 or Valkey 9.1 to the layout of Redis 7.0, which this package uses.
-// The layouts differ only for entries of exactly 2^14-1, 2^21-1 or 2^28-1 bytes, whose trailer is one byte shorter in
-// the newer one. b may be malformed, so the caller must check the result with Valid.
-func WidenTrailers(b []byte) []byte {
-	if len(b) <= headerLen || int(binary.LittleEndian.Uint32(b)) != len(b) {
-		return b
-	}
-	out, rest := append([]byte(nil), b[:headerLen]...), b[headerLen:]
-	for len(rest) > maxOverhead {
-		enc := encodedLen(rest)
-		size := enc + backLen(enc)
-		if enc == 0 || size > len(rest) {
-			break
-		}
-		if backLen(enc) > backLen(enc-1) && enc > 1<<7 && rest[enc] != 0 {
-			out, size = append(out, rest[:enc]...), size-1
-			out = append(append(out, 0, rest[enc]|0x80), rest[enc+1:size]...)
-		} else {
-			out = append(out, rest[:size]...)
-		}
-		rest = rest[size:]
-	}
-	out = append(out, rest...)
-	binary.LittleEndian.PutUint32(out, uint32(len(out)))
-	return out
-}
-
 // validEntry checks the entry at b[0]. b must end where the entries end.
 func validEntry(b []byte) (size int, ok bool) {
 	if b[0] == enc32Str && len(b) < 5 || len(b) < 2 {

@@ -88,8 +88,10 @@ func TestEncodingBounds(t *testing.T) {
 		{"9223372036854775808", 20, 1}, {"01", 3, 1}, {"-0", 3, 1},
 		{strings.Repeat("a", 63), 64, 1}, {strings.Repeat("a", 64), 66, 1}, {strings.Repeat("a", 125), 127, 1},
 		{strings.Repeat("a", 126), 128, 2}, {strings.Repeat("a", 4095), 4097, 2}, {strings.Repeat("a", 4096), 4101, 2},
-		{strings.Repeat("a", 16377), 16382, 2}, {strings.Repeat("a", 16378), 16383, 3},
-		{strings.Repeat("a", 1<<21-7), 1<<21 - 2, 3}, {strings.Repeat("a", 1<<21-6), 1<<21 - 1, 4},
+		{strings.Repeat("a", 16377), 16382, 2}, {strings.Repeat("a", 16378), 16383, 2},
+		{strings.Repeat("a", 16379), 16384, 3},
+		{strings.Repeat("a", 1<<21-7), 1<<21 - 2, 3}, {strings.Repeat("a", 1<<21-6), 1<<21 - 1, 3},
+		{strings.Repeat("a", 1<<21-5), 1 << 21, 4},
 	} {
 		e := Str([]byte(c.text))
 		if e.enc != c.enc || e.back != c.back {
@@ -317,8 +319,22 @@ func TestLayoutAgainstRedisDump(t *testing.T) {
 		}
 		const footer = 10
 		header := map[byte]int{0: 2, 1: 3, 2: 6}[dump[1]>>6] // the type, and a length of 1, 2 or 5 bytes
-		if !bytes.Equal(WidenTrailers(dump[header:len(dump)-footer]), p) {
+		if !bytes.Equal(dump[header:len(dump)-footer], p) {
 			t.Fatalf("%.30q: Redis's encoding differs from %.100x", fields, []byte(p))
+		}
+	}
+}
+
+func TestOldLayout(t *testing.T) {
+	for n, oldTrailer := range map[int]string{16378: "\x00\xff\xff", 1<<21 - 6: "\x00\xff\xff\xff"} {
+		long := strings.Repeat("a", n)
+		p := build("x", long, long+"a", long)
+		if Portable(p.Entries()) || PortableLen(n) || !Portable(build(long+"a", long[1:]).Entries()) {
+			t.Errorf("only the strings of %d bytes should be unportable", n)
+		}
+		entries := bytes.ReplaceAll(p.Entries(), []byte("a\x7f"+oldTrailer[2:]), []byte("a"+oldTrailer))
+		if old := FromEntries(nil, entries, p.Len()); Valid(old) || !bytes.Equal(FromOldLayout(old), p) {
+			t.Errorf("a pack with strings of %d bytes was not converted", n)
 		}
 	}
 }
@@ -328,7 +344,7 @@ func FuzzValid(f *testing.F) {
 	f.Add([]byte(build("a", "1", "-70000", "8388608", strings.Repeat("z", 5000))))
 	f.Add([]byte(FromEntries(nil, []byte{enc32Str, 1, 0, 0, 0, 'a', 6}, countUnknown)))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		if !Valid(b) {
+		if b = FromOldLayout(b); !Valid(b) {
 			return
 		}
 		p := Pack(bytes.Clone(b))

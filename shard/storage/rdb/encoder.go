@@ -2,6 +2,8 @@ package rdb
 
 import (
 	"encoding/binary"
+	"errors"
+	"fmt"
 
 	"github.com/troupedb/troupe/shard/data"
 	"github.com/troupedb/troupe/shard/keyspace"
@@ -16,17 +18,26 @@ type Encoder struct {
 	NoCompression bool
 	// If Access is set, the output includes each key's idle time or, if LFU is also set, its access frequency.
 	Access, LFU bool
+	// Target is the server that will read the output. If it is Valkey, the caller must check Err.
+	Target codec.Target
 
 	values  codec.Encoder
 	version int
+	err     error
 }
+
+// ErrIncompatible is wrapped by the error for a value that the target has no format for.
+var ErrIncompatible = errors.New("has no format for")
+
+// Err returns an error for the first value that the target cannot read. The output is then useless.
+func (e *Encoder) Err() error { return e.err }
 
 // Version returns the oldest RDB version that can hold every value that the Encoder has begun.
 func (e *Encoder) Version() int { return max(Version, e.version) }
 
 // codec returns the encoder for strings and values.
 func (e *Encoder) codec() *codec.Encoder {
-	e.values.NoCompression = e.NoCompression
+	e.values.NoCompression, e.values.Target = e.NoCompression, e.Target
 	return &e.values
 }
 
@@ -81,8 +92,16 @@ func (e *Encoder) Value(dst []byte, ks *keyspace.Keyspace, r data.Ref) ([]byte, 
 
 // appendType appends the RDB type of the value in record r.
 func (e *Encoder) appendType(dst []byte, ks *keyspace.Keyspace, r data.Ref) []byte {
-	rdbType := types.Of(ks.Kind(r)).RDB.TypeOf(ks, r)
-	e.version = max(e.version, versionOf(rdbType))
+	t := types.Of(ks.Kind(r))
+	rdbType := t.RDB.Type(e.Target, ks, r)
+	if e.Target == codec.Redis {
+		e.version = max(e.version, versionOf(rdbType))
+	} else if f := valkeyFormats[rdbType].Format; f != nil && f.Version <= e.Target.Version() {
+		e.version = max(e.version, f.Version)
+	} else if e.err == nil {
+		e.err = fmt.Errorf("%v %w the %s at key %.100q", e.Target, ErrIncompatible, t.Name,
+			ks.Arena.Key(r))
+	}
 	return append(dst, rdbType)
 }
 

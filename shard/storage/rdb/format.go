@@ -12,6 +12,13 @@ const (
 	newestValkey = 80
 )
 
+// FirstRelease names the oldest server that reads the given version, which must be newer than Version.
+func FirstRelease(version int) string {
+	return map[int]string{
+		11: "Redis 7.2", 12: "Redis 7.4", 13: "Redis 8.6", 14: "Redis 8.8", codec.FirstValkey: "Valkey 9.0",
+	}[version]
+}
+
 // supportedVersion reports whether files and payloads of the given version can be read. Unsupported features in a
 // supported version are detected later, by their type bytes.
 func supportedVersion(version int) bool {

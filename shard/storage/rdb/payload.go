@@ -25,11 +25,15 @@ func AppendFooter(value []byte) []byte {
 	return binary.LittleEndian.AppendUint64(value, codec.Checksum(0, value))
 }
 
-// hasFooter reports whether a payload ends with a supported version and a correct checksum.
+// hasFooter reports whether a payload ends with a supported version and a correct checksum. As in Redis 8.8, a checksum
+// of 0 disables the check.
 func hasFooter(payload []byte) bool {
 	end := len(payload) - footerBytes
-	return end >= 0 && supportedVersion(int(binary.LittleEndian.Uint16(payload[end:]))) &&
-		binary.LittleEndian.Uint64(payload[end+2:]) == codec.Checksum(0, payload[:end+2])
+	if end < 0 || !supportedVersion(int(binary.LittleEndian.Uint16(payload[end:]))) {
+		return false
+	}
+	stored := binary.LittleEndian.Uint64(payload[end+2:])
+	return stored == 0 || stored == codec.Checksum(0, payload[:end+2])
 }
 
 // ReadPayload decodes a DUMP payload as the value of key. It supports the same versions as Read.

@@ -21,7 +21,8 @@ type Writer struct {
 // NewWriter writes the file header to out and returns a Writer for the rest. out must be empty.
 //
 // A file has the oldest version that can hold its values, so that old servers can read it. That version is known only
-// at the end, so Close may have to overwrite the header. If out is not an io.WriterAt, the file has version Newest.
+// at the end, so Close may have to overwrite the header. If out is not an io.WriterAt, the file has version Newest,
+// and must not be written for Valkey.
 func NewWriter(out io.Writer) *Writer {
 	w := &Writer{out: out, version: Newest}
 	if _, ok := out.(io.WriterAt); ok {
@@ -31,7 +32,13 @@ func NewWriter(out io.Writer) *Writer {
 	return w
 }
 
-func header(version int) []byte { return fmt.Appendf(nil, "REDIS%04d", version) }
+// header returns the start of a file, which has the same length for every version.
+func header(version int) []byte {
+	if version >= codec.FirstValkey {
+		return fmt.Appendf(nil, "VALKEY%03d", version)
+	}
+	return fmt.Appendf(nil, "REDIS%04d", version)
+}
 
 func (w *Writer) write(b []byte) {
 	if w.err == nil {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/troupedb/troupe/shard/data"
 	"github.com/troupedb/troupe/shard/data/listpack"
+	"github.com/troupedb/troupe/shard/data/num"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
 )
@@ -75,6 +76,26 @@ func (h *Hash) Expiry(field []byte) (expiry int64, exists bool) {
 		return 0, off != listpack.None
 	}
 	return keyspace.TripleExpiry(h.pack, off), true
+}
+
+// eachWithExpiry calls f with every field of an existing hash, its value, and its expiry or 0. The view must include
+// the fields that have expired. The strings are valid during the call.
+func (h *Hash) eachWithExpiry(f func(field, value []byte, expiry int64)) {
+	if h.dict != nil {
+		h.dict.Table().Each(func(r data.Ref) bool {
+			f(h.ks.Arena.Key(r), h.ks.Arena.Val(r), h.ks.Expiry(r))
+			return true
+		})
+		return
+	}
+	var field, value [num.MaxIntLen]byte
+	for p, off := h.pack, h.pack.First(); off != listpack.None; off = p.Next(off) {
+		nameOff, valueOff, expiry := off, p.Next(off), int64(0)
+		if off = valueOff; h.triples {
+			off, expiry = p.Next(off), keyspace.TripleExpiry(p, nameOff)
+		}
+		f(text(p.Get(nameOff), &field), text(p.Get(valueOff), &value), expiry)
+	}
 }
 
 // SetExpiry sets the expiry of an existing field in Unix milliseconds, or removes it if expiry is 0.

@@ -39,6 +39,22 @@ func (h *Hash) Propagate(name string, args [][]byte, emit func(name string, args
 	}
 }
 
+// rebuildBatch is the maximum number of fields in each HSET of Rebuild.
+const rebuildBatch = 512
+
+// Rebuild calls emit with commands that create the hash, which must exist, at a key that does not. Unlike a DUMP
+// payload with expiring fields, they are understood by both Redis and Valkey. emit is as for Propagate.
+func (h *Hash) Rebuild(emit func(name string, args ...[]byte)) {
+	var pairs [][]byte
+	h.eachWithExpiry(func(field, value []byte, _ int64) {
+		pairs = append(pairs, slices.Clone(field), slices.Clone(value))
+	})
+	for batch := range slices.Chunk(pairs, 2*rebuildBatch) {
+		emit("HSET", batch...)
+		h.propagateExpiries(batch, 2, emit)
+	}
+}
+
 // propagateExpiries emits the expiries of every step-th element of args, and deletes those fields that do not exist.
 func (h *Hash) propagateExpiries(args [][]byte, step int, emit func(name string, args ...[]byte)) {
 	var missing [][]byte

@@ -1,6 +1,7 @@
 package hash
 
 import (
+	"cmp"
 	"encoding/binary"
 
 	"github.com/troupedb/troupe/shard/data"
@@ -41,14 +42,17 @@ var rdbCodec = codec.Codec{
 		{Type: rdbExpiringListpack, Version: 12, Read: codec.Collection[triplePacker](readExpiringListpack)},
 		{Type: rdbValkeyExpiringTable, Version: 80, Read: codec.Collection[triplePacker](readValkeyTable)},
 	},
-	TypeOf:    rdbTypeOf,
+	TypeFor:   rdbTypeFor,
 	Write:     writeRDB,
 	WriteMore: writeTable,
 }
 
-// rdbTypeOf chooses a type with expiries only if a field has one, so that old servers can read all other hashes.
-func rdbTypeOf(ks *keyspace.Keyspace, r data.Ref) byte {
-	switch packed, expires := ks.IsPacked(r), ks.HasExpiringFields(r); {
+// rdbTypeFor chooses a type with expiries only if a field has one, so that old servers can read all other hashes.
+func rdbTypeFor(target codec.Target, ks *keyspace.Keyspace, r data.Ref) byte {
+	h := At(ks, nil, r)
+	switch packed, expires := h.pack != nil && listpack.Portable(h.pack.Entries()), ks.HasExpiringFields(r); {
+	case expires && target != codec.Redis:
+		return rdbValkeyExpiringTable
 	case packed && expires:
 		return rdbExpiringListpack
 	case packed:
@@ -60,17 +64,26 @@ func rdbTypeOf(ks *keyspace.Keyspace, r data.Ref) byte {
 }
 
 func writeRDB(e *codec.Encoder, dst []byte, ks *keyspace.Keyspace, r data.Ref) (out []byte, more bool) {
-	h, expires := At(ks, nil, r), ks.HasExpiringFields(r)
-	if expires {
-		dst = binary.LittleEndian.AppendUint64(dst, uint64(ks.FirstFieldExpiry(r)))
+	h, rdbType, earliest := At(ks, nil, r), rdbTypeFor(e.Target, ks, r), int64(0)
+	if ks.HasExpiringFields(r) {
+		earliest = ks.FirstFieldExpiry(r)
+	}
+	if rdbType == rdbExpiringListpack || rdbType == rdbExpiringTable {
+		dst = binary.LittleEndian.AppendUint64(dst, uint64(earliest))
 	}
 	switch {
-	case h.dict != nil:
-		return codec.AppendLength(dst, uint64(h.Len())), true
-	case h.triples && !expires:
+	case rdbType == rdbListpack && h.triples:
 		return e.Text(dst, h.pairs()), false
+	case rdbType == rdbListpack || rdbType == rdbExpiringListpack:
+		return e.Text(dst, h.pack), false
 	}
-	return e.Text(dst, h.pack), false
+	if dst = codec.AppendLength(dst, uint64(h.Len())); h.dict != nil {
+		return dst, true
+	}
+	h.eachWithExpiry(func(field, value []byte, expiry int64) {
+		dst = appendField(e, dst, field, value, expiry, earliest)
+	})
+	return dst, false
 }
 
 // pairs returns a listpack of the fields and values.
@@ -87,11 +100,19 @@ func (h *Hash) pairs() listpack.Pack {
 func writeTable(e *codec.Encoder, dst []byte, c *codec.Cursor, end int) (out []byte, more bool) {
 	arena, earliest := c.KS.Arena, c.Object.(*keyspace.Dict).FirstExpiry()
 	return e.Records(dst, c, end, func(dst []byte, r data.Ref) []byte {
-		if earliest != 0 {
-			dst = codec.AppendLength(dst, relativeExpiry(arena.Expiry(r), earliest))
-		}
-		return e.Text(e.Text(dst, arena.Key(r)), arena.Val(r))
+		return appendField(e, dst, arena.Key(r), arena.Val(r), arena.Expiry(r), earliest)
 	})
+}
+
+// appendField appends a field of a table. earliest is the earliest expiry in the hash, or 0 if no field has one.
+func appendField(e *codec.Encoder, dst, field, value []byte, expiry, earliest int64) []byte {
+	if earliest != 0 && e.Target == codec.Redis {
+		dst = codec.AppendLength(dst, relativeExpiry(expiry, earliest))
+	}
+	if dst = e.Text(e.Text(dst, field), value); earliest != 0 && e.Target != codec.Redis {
+		dst = binary.LittleEndian.AppendUint64(dst, uint64(cmp.Or(expiry, valkeyNoExpiry)))
+	}
+	return dst
 }
 
 func readTable(d *codec.Decoder) {

@@ -18,7 +18,10 @@ import (
 //   - rdbExpiringTable is the earliest expiry in 8 bytes, the number of fields, and for each field its relativeExpiry,
 //     name and value.
 //   - The two old formats lack the earliest expiry, and all of their expiries are absolute.
-//   - Valkey's format is the number of fields, and for each field its name, value and expiry in 8 bytes, or -1.
+//   - Valkey's format is the number of fields, and for each field its name, value and expiry in 8 bytes.
+
+// valkeyNoExpiry is the expiry of a field that has none, in Valkey's format.
+const valkeyNoExpiry = -1
 
 // relativeExpiry returns 0 for a field without an expiry, and otherwise 1 more than its distance from the earliest.
 func relativeExpiry(expiry, earliest int64) uint64 {
@@ -51,7 +54,7 @@ func readValkeyTable(d *codec.Decoder) {
 		field := d.ElementName()
 		value = append(value[:0], d.Text()...)
 		switch expiry := int64(d.Uint64()); expiry {
-		case -1:
+		case valkeyNoExpiry:
 			d.AddExpiring(field, value, 0)
 		case 0:
 			d.AddExpiring(field, value, 1)

@@ -78,37 +78,67 @@ func (p *packer) Each(f func(element, _ []byte)) {
 }
 
 func writeRDB(e *codec.Encoder, dst []byte, ks *keyspace.Keyspace, r data.Ref) (out []byte, more bool) {
-	if l, ok := ks.Object(r).(*Long); ok {
-		return codec.AppendLength(dst, uint64(l.items.Nodes())), true
+	l, isLong := ks.Object(r).(*Long)
+	if !isLong {
+		p := listpack.Pack(ks.Arena.Val(r))
+		if listpack.Portable(p.Entries()) {
+			return e.Text(append(dst, 1, nodePacked), p), false
+		}
+		return appendSeparately(e, codec.AppendLength(dst, uint64(p.Len())), p.Entries()), false
 	}
-	return e.Text(append(dst, 1, nodePacked), ks.Arena.Val(r)), false
+	nodes := 0
+	l.items.EachNode(0, func(entries []byte, n int, plain bool) bool {
+		if plain || listpack.Portable(entries) {
+			n = 1
+		}
+		nodes += n
+		return true
+	})
+	return codec.AppendLength(dst, uint64(nodes)), true
 }
 
 // writeNodes continues a large list. The cursor's position is the index of the next node's first element.
 func writeNodes(e *codec.Encoder, dst []byte, c *codec.Cursor, end int) (out []byte, more bool) {
 	l := c.Object.(*Long)
 	l.items.EachNode(int(c.Pos), func(entries []byte, n int, plain bool) bool {
-		dst = appendNode(e, dst, entries, n, plain)
+		switch {
+		case plain:
+			dst = appendElement(e, dst, entries)
+		case listpack.Portable(entries):
+			e.Pack = listpack.FromEntries(e.Pack, entries, n)
+			dst = appendPack(e, dst)
+		default:
+			dst = appendSeparately(e, dst, entries)
+		}
 		c.Pos += uint64(n)
 		return len(dst) < end
 	})
 	return dst, c.Pos < uint64(l.Len())
 }
 
+// appendSeparately appends a node for each of the encoded entries. It is used if they cannot share a listpack, because
+// one of them is not portable.
+func appendSeparately(e *codec.Encoder, dst, entries []byte) []byte {
+	for ; len(entries) > 0; entries = entries[listpack.SizeAt(entries):] {
+		dst = appendElement(e, dst, listpack.ValueAt(entries).Append(nil))
+	}
+	return dst
+}
+
 // maxPackedElement is the size in bytes below which a list element is written inside a listpack.
 const maxPackedElement = 1 << 29
 
-// appendNode appends one quicklist node. Like Redis 7.0, it writes a plain node only for an element that is too large
-// for any listpack.
-func appendNode(e *codec.Encoder, dst, entries []byte, n int, plain bool) []byte {
-	switch {
-	case !plain:
-		e.Pack = listpack.FromEntries(e.Pack, entries, n)
-	case len(entries) < maxPackedElement:
-		e.Pack = listpack.Init(e.Pack).Append(entries)
-	default:
-		return e.Text(append(dst, nodePlain), entries)
+// appendElement appends a node with one element. Like Redis 7.0, it avoids a plain node if a listpack will do.
+func appendElement(e *codec.Encoder, dst, element []byte) []byte {
+	if len(element) >= maxPackedElement || !listpack.PortableLen(len(element)) {
+		return e.Text(append(dst, nodePlain), element)
 	}
+	e.Pack = listpack.Init(e.Pack).Append(element)
+	return appendPack(e, dst)
+}
+
+// appendPack appends e.Pack as a node.
+func appendPack(e *codec.Encoder, dst []byte) []byte {
 	dst = e.Text(append(dst, nodePacked), e.Pack)
 	if cap(e.Pack) > codec.MaxRetainedBuffer {
 		e.Pack = nil

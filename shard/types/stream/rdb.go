@@ -33,7 +33,9 @@ var rdbCodec = codec.Codec{
 		rdbFormat(rdbStream, 9), rdbFormat(rdbStream2, 10), rdbFormat(rdbStream3, 11),
 		rdbFormat(rdbStream4, DedupVersion), rdbFormat(rdbStream5, ReleaseVersion),
 	},
-	TypeOf: func(ks *keyspace.Keyspace, r data.Ref) byte { return ks.Object(r).(*Stream).rdbType() },
+	TypeFor: func(target codec.Target, ks *keyspace.Keyspace, r data.Ref) byte {
+		return ks.Object(r).(*Stream).rdbType(target)
+	},
 	Write: func(_ *codec.Encoder, dst []byte, ks *keyspace.Keyspace, r data.Ref) ([]byte, bool) {
 		return codec.AppendLength(dst, uint64(len(ks.Object(r).(*Stream).entries.list))), true
 	},
@@ -42,14 +44,36 @@ var rdbCodec = codec.Codec{
 
 // rdbType returns the oldest type that can hold the stream. The consumers' active times and the counters of dedupState
 // do not justify a newer type, because it would keep older servers from reading any stream.
-func (s *Stream) rdbType() byte {
+//
+// Every format of a stream uses listpacks. If they are not portable, the stream gets the type of Redis 8.8, so that the
+// servers with the older layout refuse it instead of crashing.
+func (s *Stream) rdbType(target codec.Target) byte {
 	switch {
+	case target != codec.Valkey91 && !s.isPortable():
+		return rdbStream5
 	case slices.ContainsFunc(s.groups, func(g *group) bool { return g.released > 0 }):
 		return rdbStream5
 	case s.producers.n > 0 || s.dedup.seconds != defaultDedup.seconds || s.dedup.size != defaultDedup.size:
 		return rdbStream4
 	}
 	return rdbStream2
+}
+
+// isPortable reports whether the listpacks of the stream's RDB nodes are portable; see listpack.Portable.
+func (s *Stream) isPortable() bool {
+	portable := true
+	for i := range s.entries.list {
+		if len(s.ks.Arena.Val(s.entries.list[i].ref)) <= maxNode { // All unportable strings are longer.
+			continue
+		}
+		r := s.entries.read(&s.entries.list[i])
+		for e, ok := r.next(); ok; e, ok = r.next() {
+			e.Each(func(name, val []byte) {
+				portable = portable && listpack.PortableLen(len(name)) && listpack.PortableLen(len(val))
+			})
+		}
+	}
+	return portable
 }
 
 var defaultDedup = newDedupState(engine.DefaultConfig())
@@ -146,7 +170,7 @@ func appendRDBNode(e *codec.Encoder, dst []byte, s *Stream, i int) []byte {
 
 // appendRDBTrailer appends the stream's metadata and consumer groups, which follow the nodes.
 func appendRDBTrailer(e *codec.Encoder, dst []byte, s *Stream) []byte {
-	first, rdbType := s.entries.edgeID(false), s.rdbType()
+	first, rdbType := s.entries.edgeID(false), s.rdbType(e.Target)
 	dst = appendLengths(dst, uint64(s.entries.n), s.last.Ms, s.last.Seq, first.Ms, first.Seq, s.deleted.Ms,
 		s.deleted.Seq, uint64(s.added), uint64(len(s.groups)))
 	for _, g := range s.groups {

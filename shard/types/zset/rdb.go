@@ -3,8 +3,11 @@ package zset
 import (
 	"math"
 
+	"github.com/troupedb/troupe/shard/data"
+	"github.com/troupedb/troupe/shard/data/listpack"
 	"github.com/troupedb/troupe/shard/data/num"
 	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/storage/rdb/codec"
 )
 
@@ -23,11 +26,33 @@ var rdbCodec = codec.Codec{
 		{Type: rdbZiplist, Version: 2, Read: codec.Collection[rdbPacker](readSequence(codec.Ziplist))},
 		{Type: rdbListpack, Version: 10, Read: codec.Collection[rdbPacker](readSequence(codec.Listpack))},
 	},
-	TypeOf: codec.PackedOr(rdbListpack, rdbTable),
-	Write:  codec.WritePackedOrLen,
+	TypeOf: rdbTypeOf,
+	Write:  writeRDB,
 	WriteMore: codec.WriteElements(func(e *codec.Encoder, dst, member, score []byte) []byte {
 		return append(e.Text(dst, member), score...) // A table stores its scores in RDB format.
 	}),
+}
+
+func rdbTypeOf(ks *keyspace.Keyspace, r data.Ref) byte {
+	if z := At(ks, nil, r); z.pack != nil && listpack.Portable(z.pack.Entries()) {
+		return rdbListpack
+	}
+	return rdbTable
+}
+
+func writeRDB(e *codec.Encoder, dst []byte, ks *keyspace.Keyspace, r data.Ref) (out []byte, more bool) {
+	p := At(ks, nil, r).pack
+	if p == nil || listpack.Portable(p.Entries()) {
+		return codec.WritePackedOrLen(e, dst, ks, r)
+	}
+	dst = codec.AppendLength(dst, uint64(p.Len()/2))
+	var buf [ScoreBytes]byte
+	s := codec.NewSequence(codec.Listpack, p)
+	for member, ok := s.Next(); ok; member, ok = s.Next() {
+		score, _ := s.Next()
+		dst = append(e.Text(dst, member), binaryScore(&buf, score)...)
+	}
+	return dst, false
 }
 
 // addLoaded adds a member to the sorted set that is being read. score is a binary double.

@@ -13,12 +13,22 @@ type Codec struct {
 	Formats []Format
 	// TypeOf returns the Format.Type in which the value of record r is written.
 	TypeOf func(ks *keyspace.Keyspace, r data.Ref) byte
+	// TypeFor, if not nil, replaces TypeOf for a data type whose format depends on the server that reads it.
+	TypeFor func(target Target, ks *keyspace.Keyspace, r data.Ref) byte
 	// Write appends the value of record r. For a large value it appends only the start and returns true, and WriteMore
 	// then appends the rest.
 	Write func(e *Encoder, dst []byte, ks *keyspace.Keyspace, r data.Ref) (out []byte, more bool)
 	// WriteMore continues a large value until dst is approximately end bytes long, and advances the cursor. more is
 	// false once the value is complete. It must keep no state other than Cursor.Pos between calls.
 	WriteMore func(e *Encoder, dst []byte, c *Cursor, end int) (out []byte, more bool)
+}
+
+// Type returns the Format.Type in which the value of record r is written for the target.
+func (c *Codec) Type(target Target, ks *keyspace.Keyspace, r data.Ref) byte {
+	if c.TypeFor != nil {
+		return c.TypeFor(target, ks, r)
+	}
+	return c.TypeOf(ks, r)
 }
 
 // Format is one way in which a value can be encoded.

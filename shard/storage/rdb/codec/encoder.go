@@ -11,6 +11,8 @@ import (
 type Encoder struct {
 	// NoCompression disables LZF compression of strings.
 	NoCompression bool
+	// Target is the server that will read the output.
+	Target Target
 	// Pack is a buffer in which a Codec may build a listpack.
 	Pack listpack.Pack
 
@@ -27,19 +29,10 @@ type Cursor struct {
 	Pos    uint64          // defined by the Codec; it starts at 0 and stays below 1<<63 - 1
 }
 
-// PackedOr returns a Codec.TypeOf for a data type that writes small collections in one format and large ones in
-// another.
-func PackedOr(packed, large byte) func(*keyspace.Keyspace, data.Ref) byte {
-	return func(ks *keyspace.Keyspace, r data.Ref) byte {
-		if ks.IsPacked(r) {
-			return packed
-		}
-		return large
-	}
-}
-
 // Always returns a Codec.TypeOf for a data type that writes only one format.
-func Always(rdbType byte) func(*keyspace.Keyspace, data.Ref) byte { return PackedOr(rdbType, rdbType) }
+func Always(rdbType byte) func(*keyspace.Keyspace, data.Ref) byte {
+	return func(*keyspace.Keyspace, data.Ref) byte { return rdbType }
+}
 
 // WritePackedOrLen is a Codec.Write that writes a small collection as one string, and starts a large one with its
 // number of elements.

@@ -45,7 +45,7 @@ func NewSequence(form byte, b []byte) *Sequence {
 	case s.Malformed:
 	case form == Listpack:
 		if !listpack.Valid(b) {
-			b = listpack.WidenTrailers(b)
+			b = listpack.FromOldLayout(b)
 			s.Malformed = !listpack.Valid(b)
 		}
 	case form == Ziplist:
