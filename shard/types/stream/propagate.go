@@ -1,6 +1,7 @@
 package stream
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/troupedb/troupe/shard/data/num"
@@ -83,19 +84,29 @@ func splitAddArgs(args [][]byte) (fields [][]byte, trims bool, policy referenceP
 
 // Trim propagates the trimming by an XTRIM or XADD. With ACKED, that may have removed entries after the first.
 func (p *Propagator) Trim() {
+	first := maxID
 	if p.Stream.entries.n > 0 {
-		p.removalsAfter(p.Stream.entries.edgeID(false))
-	} else {
-		p.removalsAfter(maxID)
+		first = p.Stream.entries.edgeID(false)
+	}
+	if p.removalsAfter(first) {
+		p.resetMaxDeleted()
 	}
 	p.Emit("XTRIM", append([][]byte{p.Key}, p.trimArgs()...)...)
+}
+
+// resetMaxDeleted undoes the effect of XDEL on max-deleted-entry-id, which trimming does not change. XSETID ignores the
+// value 0-0, so the smallest possible ID of an entry takes its place.
+func (p *Propagator) resetMaxDeleted() {
+	deleted := cmp.Or(p.Stream.deleted, ID{Seq: 1})
+	p.Emit("XSETID", p.Key, p.Stream.last.Append(nil), []byte("MAXDELETEDID"), deleted.Append(nil))
 }
 
 // Delete propagates an XDELEX or XACKDEL.
 func (p *Propagator) Delete() { p.removalsAfter(ID{}) }
 
-// removalsAfter propagates the removal of pending entries, and of the entries whose IDs are greater than first.
-func (p *Propagator) removalsAfter(first ID) {
+// removalsAfter propagates the removal of pending entries, and of the entries whose IDs are greater than first. It
+// reports whether there were any such entries.
+func (p *Propagator) removalsAfter(first ID) (deleted bool) {
 	for _, c := range p.Changed {
 		changed, _ := parsePart(c.Name)
 		switch {
@@ -103,8 +114,10 @@ func (p *Propagator) removalsAfter(first ID) {
 			p.Emit("XACK", p.Key, changed.group, changed.id.Append(nil))
 		case changed.kind == partEntry && !c.New && changed.id.Compare(first) > 0:
 			p.Emit("XDEL", p.Key, changed.id.Append(nil))
+			deleted = true
 		}
 	}
+	return deleted
 }
 
 // Deliveries propagates a read or a claim by one consumer.
