@@ -115,10 +115,10 @@ func TestImportIdentifiesValkeyAndItsLibraries(t *testing.T) {
 	t.Parallel()
 	source, node := migrationSources["Valkey9.1"](t, immediateSync...).Addr, startNode(t).Addr
 	mustDoAt(t, source, "FUNCTION", "LOAD",
-		"#!lua name=mine\nredis.register_function('f', function() return server.call('PING') end)")
-	if text := troupeImport(t, node, 0, "instead: mine.", "redis://"+source); !strings.Contains(text, "is Valkey 9.") {
-		t.Errorf("the output does not identify the source:\n%s", text)
-	}
+		"#!lua name=mine\nserver.register_function('f', function() return server.call('PING') end)")
+	troupeImport(t, node, 0, "is Valkey 9.", "redis://"+source)
+	troupeImport(t, node, 0, "accepts writes", "stop")
+	expectReply(t, node, "PONG", "FCALL", "f", "0")
 }
 
 func TestImportNeverPrintsPassword(t *testing.T) {

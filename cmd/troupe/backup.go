@@ -16,8 +16,10 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/troupedb/troupe/gateway/admin/health"
 	"github.com/troupedb/troupe/gateway/control"
+	"github.com/troupedb/troupe/gateway/redisync"
 	"github.com/troupedb/troupe/gateway/snapshot/backup"
 	"github.com/troupedb/troupe/gateway/suggest"
+	"github.com/troupedb/troupe/shard/storage/rdb"
 )
 
 // backupRetryDelay is the delay before a failed periodic backup is retried, unless the next one is due sooner.
@@ -58,6 +60,8 @@ func backupCommand() *cobra.Command {
 	cmd.Flags().IntVar(&b.keep, "keep", 0,
 		"keep only this `number` of the newest backups in DIR, and the last one before a sharp drop in the number "+
 			"of keys; by default all are kept")
+	cmd.Flags().BoolVar(&b.forValkey, "valkey", false,
+		"write the file for Valkey 9.1, which has its own format for hash fields that expire")
 	node.addFlags(cmd.Flags())
 	return cmd
 }
@@ -65,10 +69,11 @@ func backupCommand() *cobra.Command {
 // backupRun holds the state of `troupe backup`.
 type backupRun struct {
 	*importRun
-	dir      string
-	store    *backup.Store
-	interval time.Duration
-	keep     int
+	dir       string
+	store     *backup.Store
+	interval  time.Duration
+	keep      int
+	forValkey bool
 }
 
 // run takes one backup, or periodic backups with --every. A failure of the first backup is fatal, because it usually
@@ -101,7 +106,11 @@ func (b *backupRun) backUpOnce() error {
 	if err != nil {
 		return err
 	}
-	if _, err := b.node.call("REPLCONF", "rdb-only", "1"); err != nil {
+	replconf := []string{"REPLCONF", "rdb-only", "1"}
+	if b.forValkey {
+		replconf = append(replconf, "version", redisync.ValkeyRelease)
+	}
+	if _, err := b.node.call(replconf...); err != nil {
 		return err
 	}
 	conn := b.node.conn
@@ -191,6 +200,9 @@ func snapshotError(addr string, st *control.ClusterStatus, err error) error {
 	if strings.Contains(err.Error(), syscall.ENOSPC.Error()) { // The node's error arrives as text.
 		return fmt.Errorf("%w; free disk space for twice the size of the data on the node at %s, or select another "+
 			"node with --host and --port", err, addr)
+	}
+	if strings.Contains(err.Error(), rdb.ErrIncompatible.Error()) {
+		return fmt.Errorf("%w; delete the key, or leave out --valkey", err)
 	}
 	if n := unavailableShards(st); n > 0 {
 		err = fmt.Errorf("the backup failed because of %s (%w)", plural(n, "unavailable shard"), err)

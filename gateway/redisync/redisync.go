@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/shard/storage/rdb/codec"
 )
 
 // Role is the role of a connection in replication.
@@ -28,8 +29,19 @@ type Link struct {
 	Host            string
 	Port            int
 	RDBOnly, NoKeys bool
-	Closed          func() // called when the connection closes; may be nil
+	// Target is the release of Valkey that the server has announced with REPLCONF, and otherwise Redis.
+	Target codec.Target
+	// IsTroupe is set if the server has announced CapaTroupe.
+	IsTroupe bool
+	Closed   func() // called when the connection closes; may be nil
 }
+
+// CapaTroupe is the capability with which an import announces that it reads every format, and that it stops at a
+// command that it does not know. Other servers ignore it.
+const CapaTroupe = "troupe"
+
+// ValkeyRelease is the newest release of Valkey whose format Troupe reads and writes.
+const ValkeyRelease = "9.1.0"
 
 // Is reports whether the connection has role r. A nil link has RoleClient.
 func (l *Link) Is(r Role) bool {

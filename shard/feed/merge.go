@@ -57,9 +57,8 @@ func (m *Merger) Round(feeds [][]byte) (stream []byte, err error) {
 
 var errUndecided = errors.New("too many changes are queued behind an unfinished transaction")
 
-// RequiredVersion returns the RDB version that a server must be able to read in order to apply the stream so far, or 0
-// if there is no such requirement.
-func (m *Merger) RequiredVersion() int { return m.out.version }
+// Required returns what a server needs in order to apply the stream so far.
+func (m *Merger) Required() Requirement { return m.out.required }
 
 // CompletedRounds returns the number of rounds that have been fully written to the stream, including all sagas whose
 // last part was in those rounds.

@@ -2,6 +2,7 @@ package feed
 
 import (
 	"errors"
+	"math"
 
 	"github.com/troupedb/troupe/shard/keyspace"
 )
@@ -48,9 +49,20 @@ func (s *Shard) Add(flag Flag, db uint8, name string, args ...[]byte) {
 	}
 }
 
-// RequireVersion records that the current change can be applied only by a server that reads the given RDB version. See
-// Merger.RequiredVersion.
-func (s *Shard) RequireVersion(version int) { s.Add(requirement, 0, "", []byte{byte(version)}) }
+// Requirement holds the RDB versions that Redis and Valkey must be able to read in order to apply a change. The zero
+// value allows every server.
+type Requirement struct{ Redis, Valkey int }
+
+// Never is the version in a Requirement that no release meets.
+const Never = math.MaxUint8
+
+// Require records which servers can apply the current change. See Merger.Required.
+func (s *Shard) Require(r Requirement) {
+	s.Add(requirement, 0, "", []byte{byte(r.Redis), byte(r.Valkey)})
+}
+
+// RequireVersion is like Require for a change that Valkey cannot apply.
+func (s *Shard) RequireVersion(version int) { s.Require(Requirement{Redis: version, Valkey: Never}) }
 
 // AddRemoval adds a DEL for a key that has expired or been evicted. The DEL accounts for the observed removal, which is
 // therefore subtracted from Count.

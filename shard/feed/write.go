@@ -14,11 +14,11 @@ var errPartialFlush = errors.New("databases were flushed or swapped on only some
 
 // writer encodes transactions the way a redis-server does in its replication stream.
 type writer struct {
-	shards  int
-	db      int // the database selected in the stream, or -1
-	stream  []byte
-	version int // see Merger.RequiredVersion
-	err     error
+	shards   int
+	db       int // the database selected in the stream, or -1
+	stream   []byte
+	required Requirement
+	err      error
 }
 
 func (w *writer) transaction(list []command) {
@@ -38,15 +38,16 @@ func (w *writer) transaction(list []command) {
 	}
 }
 
-// takeRequirements removes the requirements from list and records the highest version among them.
+// takeRequirements removes the requirements from list and records the highest versions among them.
 func (w *writer) takeRequirements(list []command) []command {
 	return slices.DeleteFunc(list, func(c command) bool {
 		if c.flag != requirement {
 			return false
 		}
 		_, _, args := splitCommand(c.text)
-		if version, _ := reply.Parse(args); len(version.Bulk) == 1 {
-			w.version = max(w.version, int(version.Bulk[0]))
+		if versions, _ := reply.Parse(args); len(versions.Bulk) == 2 {
+			w.required.Redis = max(w.required.Redis, int(versions.Bulk[0]))
+			w.required.Valkey = max(w.required.Valkey, int(versions.Bulk[1]))
 		}
 		return true
 	})

@@ -14,6 +14,7 @@ import (
 	"github.com/troupedb/troupe/shard/data/num"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"
+	"github.com/troupedb/troupe/shard/storage/rdb/codec"
 )
 
 // Commands returns the commands that downstream servers send.
@@ -136,6 +137,13 @@ const maxHostLen = 255
 func applyReplconfOption(link *redisync.Link, option, value []byte) reply.Error {
 	switch name := strings.ToLower(string(option)); name {
 	case "capa":
+		link.IsTroupe = link.IsTroupe || string(value) == redisync.CapaTroupe
+	case "version": // Only Valkey sends this option.
+		var major, minor int
+		if _, err := fmt.Sscanf(string(value), "%d.%d.%d", &major, &minor, new(int)); err != nil {
+			return reply.Error("ERR Unrecognized version format: " + reply.Text(value))
+		}
+		link.Target = codec.ValkeyTarget(major, minor)
 	case "ip-address":
 		if len(value) > maxHostLen {
 			return reply.Error(
@@ -171,6 +179,7 @@ func (x *Exporter) acknowledge(s *session.Session, text []byte) {
 	f := x.followers[s.ID]
 	x.mu.Unlock()
 	if offset, ok := num.ParseInt(text); ok && f != nil && f.stream != nil {
+		f.hasAcked.Store(true)
 		f.lastAck.Store(time.Now().UnixMilli())
 		f.stream.acknowledge(offset, true)
 	}

@@ -6,19 +6,21 @@ import (
 
 	"github.com/troupedb/troupe/gateway/redisync"
 	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/shard/storage/rdb/codec"
 )
 
 func TestReplconfOptions(t *testing.T) {
 	var link redisync.Link
 	for option, value := range map[string]string{
 		"capa": "anything", "IP-Address": "replica.test", "listening-port": "6380", "rdb-only": "1",
-		"rdb-filter-only": "functions",
+		"rdb-filter-only": "functions", "version": "9.0.3",
 	} {
 		if err := applyReplconfOption(&link, []byte(option), []byte(value)); err != "" {
 			t.Errorf("%s: %s", option, err)
 		}
 	}
-	if link.Host != "replica.test" || link.Port != 6380 || !link.RDBOnly || !link.NoKeys {
+	if link.Host != "replica.test" || link.Port != 6380 || !link.RDBOnly || !link.NoKeys ||
+		link.Target != codec.Valkey90 || link.IsTroupe {
 		t.Errorf("got %+v", link)
 	}
 	for _, tc := range []struct{ option, value, want string }{
@@ -26,6 +28,7 @@ func TestReplconfOptions(t *testing.T) {
 		{"listening-port", "x", "not an integer"},
 		{"rdb-only", "2", "out of range"},
 		{"rdb-filter-only", "functions keys", "Unsupported rdb-filter-only option: keys"},
+		{"version", "9", "Unrecognized version format: 9"},
 		{"colour", "red", "Unrecognized REPLCONF option: colour"},
 	} {
 		if err := applyReplconfOption(&link, []byte(tc.option), []byte(tc.value)); !strings.Contains(string(err),

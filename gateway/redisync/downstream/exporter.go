@@ -8,7 +8,6 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
-	"sync/atomic"
 
 	"github.com/troupedb/troupe/gateway/config"
 	"github.com/troupedb/troupe/gateway/redisync"
@@ -25,8 +24,7 @@ type Exporter struct {
 	ctx       context.Context // cancelled when the node stops
 	cancel    context.CancelFunc
 	running   sync.WaitGroup
-	// minVersion is the RDB version of the snapshots that start a stream. See stream.checkVersions.
-	minVersion atomic.Int64
+	versions  requiredVersions
 
 	mu        sync.Mutex
 	streams   map[string]*stream   // by replication ID

@@ -9,6 +9,7 @@ import (
 	"io"
 	"net"
 	"slices"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -16,6 +17,8 @@ import (
 	"github.com/troupedb/troupe/gateway/redisync"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/snapshot"
+	"github.com/troupedb/troupe/shard/storage/rdb"
+	"github.com/troupedb/troupe/shard/storage/rdb/codec"
 	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
@@ -50,6 +53,9 @@ type follower struct {
 	cancel    context.CancelCauseFunc
 	state     atomic.Value // holds a string
 	lastAck   atomic.Int64 // time of the last acknowledgement or state change, in Unix milliseconds
+	hasAcked  atomic.Bool
+	// snapshotVersion is the RDB version of the snapshot that was written for this connection, or 0.
+	snapshotVersion int
 }
 
 // register turns a session into a follower. If possible, it resumes the stream with the given ID at the given offset.
@@ -65,7 +71,7 @@ func (x *Exporter) register(s *session.Session, sendsAcks bool, id string, offse
 	case resumed:
 		f.stream = x.streams[id]
 	case !f.link.RDBOnly:
-		f.stream = &stream{id: newID(), grown: make(chan struct{})}
+		f.stream = &stream{id: newID(), grown: make(chan struct{}), guard: newVersionGuard(f)}
 		f.stream.ctx, f.stream.cancel = context.WithCancelCause(x.ctx)
 	}
 	x.counts.Add(resumed, id != noReplicationID)
@@ -99,11 +105,16 @@ func (f *follower) serve(resumed bool, offset int64) {
 			f.exporter.log.Info("downstream server online", "downstream", f.session.Conn.Remote, "resumed", resumed)
 			err = f.follow(offset)
 		}
-		if st.detach(f); !mayResume {
+		// A server that refuses its snapshot retries every second, and its streams must not pile up.
+		if st.detach(f); !mayResume || f.mayHaveRefusedSnapshot() {
 			st.cancel(err)
 		}
 	}
-	if err != nil && !errors.Is(err, errDisconnected) && f.exporter.ctx.Err() == nil {
+	var tooOld versionError
+	if errors.As(err, &tooOld) && tooOld.target == codec.Redis {
+		f.exporter.versions.put(f.address(), tooOld.version)
+	}
+	if err != nil && f.exporter.ctx.Err() == nil {
 		f.logFailure(err)
 	}
 	f.cancel(err)
@@ -113,16 +124,40 @@ func (f *follower) serve(resumed bool, offset int64) {
 	delete(f.exporter.followers, f.session.ID)
 }
 
-// logFailure logs the error that ends the connection. A follower that wants only the snapshot is a tool such as
-// `troupe backup` or redis-cli --rdb, so it does not resync.
+// logFailure logs the error that ends the connection, unless that is an ordinary disconnect. A follower that wants only
+// the snapshot is a tool such as `troupe backup` or redis-cli --rdb, so it does not resync.
 func (f *follower) logFailure(err error) {
-	if f.stream == nil {
-		f.exporter.log.Warn("backup failed", "client", f.session.Conn.Remote, "error", err)
-		return
+	log, disconnected := f.exporter.log, errors.Is(err, errDisconnected)
+	switch {
+	case disconnected && f.mayHaveRefusedSnapshot():
+		log.Warn("downstream server did not load its snapshot; upgrade it if it is too old for the data",
+			"downstream", f.address(), "needs", rdb.FirstRelease(f.snapshotVersion))
+	case disconnected:
+	case f.stream == nil:
+		log.Warn("backup failed", "client", f.session.Conn.Remote, "error", err)
+	case errors.Is(err, rdb.ErrIncompatible):
+		log.Warn("downstream server cannot follow; remove the key or use a newer server",
+			"downstream", f.address(), "error", err)
+	default:
+		log.Warn("downstream link closed; the server will resync", "downstream", f.address(), "error", err)
 	}
-	f.exporter.log.Warn("downstream link closed; the server will resync",
-		"downstream", f.session.Conn.Remote, "error", err)
 }
+
+// mayHaveRefusedSnapshot reports whether the follower is a Redis server that may be too old for its snapshot, and has
+// not acknowledged it.
+func (f *follower) mayHaveRefusedSnapshot() bool {
+	return f.stream != nil && f.stream.guard != nil && f.link.Target == codec.Redis &&
+		f.snapshotVersion > rdb.Version && !f.hasAcked.Load()
+}
+
+// host returns the follower's host, as it has announced it or else as its connection shows it.
+func (f *follower) host() string {
+	host, _, _ := net.SplitHostPort(f.session.Conn.Remote)
+	return cmp.Or(f.link.Host, host)
+}
+
+// address returns the address at which the follower listens, which stays the same when it reconnects.
+func (f *follower) address() string { return net.JoinHostPort(f.host(), strconv.Itoa(f.link.Port)) }
 
 // sendSnapshot sends an RDB file. The protocol requires the length up front, so the snapshot is first written to a
 // temporary file.
@@ -191,14 +226,15 @@ func (f *follower) writeSnapshot(file vfs.Handle) (err error) {
 	if sources != nil {
 		f.exporter.spawn(func() { f.exporter.runStream(f.stream, sources, snap.LibrariesVersion) })
 	}
-	opts := snapshot.WriteOptions{NoKeys: f.link.NoKeys}
-	if f.stream != nil {
-		opts.MinVersion = int(f.exporter.minVersion.Load())
+	opts := snapshot.WriteOptions{NoKeys: f.link.NoKeys, Target: targetOf(&f.link)}
+	if f.stream != nil && opts.Target == codec.Redis {
+		opts.MinVersion = f.exporter.versions.take(f.address())
 	}
 	if _, err = snap.WriteRDB(f.ctx, file, opts); err != nil || f.stream == nil {
 		return err
 	}
-	return f.stream.checkVersions(0, snap.Version)
+	f.snapshotVersion = snap.Version
+	return f.stream.guard.prove(snap.Version)
 }
 
 // runStream feeds a stream until the stream ends. Meanwhile the stream is registered under its replication ID, so that
@@ -282,12 +318,11 @@ func (f *follower) waitUntilSent(limit int64) error {
 }
 
 func (f *follower) status() redisync.DownstreamStatus {
-	host, _, _ := net.SplitHostPort(f.session.Conn.Remote)
 	s := f.stream
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return redisync.DownstreamStatus{
-		Host: cmp.Or(f.link.Host, host), Port: f.link.Port, State: f.state.Load().(string), ID: s.id,
+		Host: f.host(), Port: f.link.Port, State: f.state.Load().(string), ID: s.id,
 		Acked: s.acked, Offset: s.acked + int64(len(s.backlog)), Lag: time.Since(time.UnixMilli(f.lastAck.Load())),
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -41,18 +40,17 @@ type stream struct {
 	ctx    context.Context
 	cancel context.CancelCauseFunc
 	rounds atomic.Uint64 // number of polling rounds started
+	guard  *versionGuard
 
-	mu              sync.Mutex
-	backlog         []byte
-	acked           int64         // the offset at which backlog starts
-	grown           chan struct{} // closed when backlog grows
-	ackWantedRound  uint64        // an acknowledgement is wanted for everything up to this round
-	pendingAcks     []roundEnd    // GETACK requests in the stream that are still unanswered
-	ackedRound      uint64        // everything up to this round has been acknowledged
-	reader          *follower     // the attached follower, or nil if it has disconnected
-	detachedAt      time.Time     // when reader became nil
-	requiredVersion int           // see checkVersions
-	snapshotVersion int           // 0 until the snapshot has been written
+	mu             sync.Mutex
+	backlog        []byte
+	acked          int64         // the offset at which backlog starts
+	grown          chan struct{} // closed when backlog grows
+	ackWantedRound uint64        // an acknowledgement is wanted for everything up to this round
+	pendingAcks    []roundEnd    // GETACK requests in the stream that are still unanswered
+	ackedRound     uint64        // everything up to this round has been acknowledged
+	reader         *follower     // the attached follower, or nil if it has disconnected
+	detachedAt     time.Time     // when reader became nil
 }
 
 // roundEnd is the stream offset at which a polling round's commands end.
@@ -75,11 +73,8 @@ func (s *stream) pump(x *Exporter, sources *snapshot.Sources, functionsVersion u
 		if err != nil {
 			return err
 		}
-		if required := merger.RequiredVersion(); required > 0 {
-			x.minVersion.Store(max(x.minVersion.Load(), int64(required))) // After a race, a later round repeats this.
-			if err := s.checkVersions(required, 0); err != nil {
-				return err
-			}
+		if err := s.guard.require(merger.Required()); err != nil {
+			return err
 		}
 		if pause = min(2*pause, maxPollInterval); slices.ContainsFunc(feeds, func(f []byte) bool {
 			return len(f) > 0
@@ -100,23 +95,6 @@ func (s *stream) pump(x *Exporter, sources *snapshot.Sources, functionsVersion u
 			return err
 		}
 	}
-}
-
-// checkVersions records the RDB version that the stream's commands require, or that of its snapshot, where 0 means no
-// news. It fails if the commands require more than the follower has proved by loading the snapshot.
-//
-// Redis does not announce its version, and a replica skips a transaction that contains an unknown command. The stream
-// therefore ends before such a command, and the next snapshot has the required version. A server that is new enough
-// resyncs once, and an older one refuses the snapshot instead of diverging.
-func (s *stream) checkVersions(required, snapshot int) error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.requiredVersion, s.snapshotVersion = max(s.requiredVersion, required), max(s.snapshotVersion, snapshot)
-	if s.snapshotVersion != 0 && s.requiredVersion > s.snapshotVersion {
-		return fmt.Errorf("the data now needs RDB version %d, which the downstream server must be able to load",
-			s.requiredVersion)
-	}
-	return nil
 }
 
 // add appends commands to the stream, which then contains all commits up to the given polling round. It adds a GETACK

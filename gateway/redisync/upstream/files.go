@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -162,7 +161,7 @@ func (j *job) replaceFromUpload() error {
 		if err := a.installLibraries(files.libraries); err != nil {
 			return err
 		}
-		j.updateStatus(func(s *Status) { s.Warning = strings.TrimSpace(s.Warning + " " + overlap.warning) })
+		j.updateStatus(func(s *Status) { s.Warning = overlap.warning })
 		return readUpload(a, files.replay(), loadRDB, apply)
 	})
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 
 	"github.com/troupedb/troupe/coordinator/catalog"
@@ -59,42 +58,18 @@ func mergeLibraries(sources []sourceLibraries) (union []*script.Library, conflic
 	return union, conflict
 }
 
-// serverGlobal matches a use of Valkey's global "server" in a function library.
-var serverGlobal = regexp.MustCompile(`[^\w.]server\.\w`)
-
-// valkeyWarning returns a sentence that names the libraries that seem to need Valkey, or "" if there are none.
-func (j *job) valkeyWarning(libraries []*script.Library) string {
-	var names []string
-	for _, l := range libraries {
-		if serverGlobal.MatchString(l.Code) {
-			names = append(names, l.Name)
-		}
-	}
-	if len(names) == 0 {
-		return ""
-	}
-	list := strings.Join(names, ", ")
-	j.Log.Warn(`function libraries seem to use the global "server", which Troupe does not support`, "libraries", list)
-	return "These function libraries seem to use Valkey's `server.`, which Troupe does not support; use `redis.` " +
-		"instead: " + list + "."
-}
-
 var errLibrariesTooLarge = fmt.Errorf("function libraries are limited to %d KiB in total", catalog.MaxLibraryBytes>>10)
 
 // compileLibraries runs the code of libraries to discover their functions. Its errors are fatal.
 func (j *job) compileLibraries(codes []string) (*script.Functions, error) {
-	all := strings.Join(codes, "\n")
-	if len(all)-len(codes) >= catalog.MaxLibraryBytes {
+	if len(strings.Join(codes, "\n"))-len(codes) >= catalog.MaxLibraryBytes {
 		return nil, fatalError{errLibrariesTooLarge}
 	}
 	set, err := j.Server.Scripts.RestoreLibraries(codes)
-	if err == nil {
-		return set, nil
+	if err != nil {
+		return nil, fatalError{fmt.Errorf("a function library cannot be loaded: %w", err)}
 	}
-	if serverGlobal.MatchString(all) {
-		err = fmt.Errorf("%w; Troupe does not support Valkey's `server.`, so use `redis.` instead", err)
-	}
-	return nil, fatalError{fmt.Errorf("a function library cannot be loaded: %w", err)}
+	return set, nil
 }
 
 // editLibraries returns a master's libraries after a FUNCTION command, which has succeeded on that master.
@@ -154,8 +129,7 @@ func (a *applier) installLibraries(sources []sourceLibraries) error {
 		conflict = "the source's masters conflict, because " + conflict + "; make them agree with FUNCTION LOAD " +
 			"REPLACE or FUNCTION DELETE before the switch"
 	}
-	warning := a.job.valkeyWarning(union)
-	a.job.updateStatus(func(s *Status) { s.Conflict, s.Warning = conflict, warning })
+	a.job.updateStatus(func(s *Status) { s.Conflict = conflict })
 	var codes []string
 	for _, l := range union {
 		codes = append(codes, l.Code)

@@ -200,7 +200,7 @@ func (p probe) samePage(sourceReply, localReply []client.Value) bool {
 		return sameReply(sourceReply[0], localReply[0]) && (len(page) == 0 || p.hasAll(page, localReply[1].Elems))
 	case probeStream:
 		return sameFields(sourceReply[0], localReply[0], "length", "last-generated-id", "max-deleted-entry-id",
-			"entries-added") &&
+			"entries-added") && sameDeduplication(sourceReply[0], localReply[0]) &&
 			slices.EqualFunc(sourceReply[1].Elems, localReply[1].Elems, func(a, b client.Value) bool {
 				return sameFields(a, b, "name", "last-delivered-id", "pending")
 			})
@@ -211,6 +211,14 @@ func (p probe) samePage(sourceReply, localReply []client.Value) bool {
 	default:
 		return slices.EqualFunc(sourceReply, localReply, sameReply)
 	}
+}
+
+// sameDeduplication compares the state of idempotent producers in two replies to XINFO STREAM. No command lists the
+// remembered IDs, and each server forgets them by its own clock, so it compares the number of IDs ever recorded. A
+// stream without such IDs is exempt, because a new stream takes its settings from the server's configuration.
+func sameDeduplication(source, local client.Value) bool {
+	return replyInt(replyFields(source)["iids-tracked"]) == 0 ||
+		sameFields(source, local, "idmp-duration", "idmp-maxsize", "iids-added")
 }
 
 // hasAll reports whether the cluster has every element of an SSCAN or HSCAN page. found is the cluster's SMISMEMBER or

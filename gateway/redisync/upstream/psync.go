@@ -11,13 +11,10 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/troupedb/troupe/gateway/redisync"
 	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/storage/rdb"
 )
-
-// valkeyVersion is the newest Valkey version whose snapshots Troupe can read. Unless the replica announces a version,
-// Valkey writes an old RDB format, and closes the connection without explanation if that format cannot represent a key.
-const valkeyVersion = "9.1.0"
 
 // noPosition is the position that requests a full sync. psync adds 1 to the offset, which gives PSYNC ? -1.
 var noPosition = position{"?", -2}
@@ -39,8 +36,9 @@ func (d *dialer) psync(
 	//
 	// Do not announce a listening-port. Sentinel discovers replicas from the master's INFO. Given a port, it would
 	// connect to the cluster and turn it back into a replica after the switch, discarding every write since then.
-	_, _ = s.do("REPLCONF", "capa", "eof", "capa", "psync2")
-	_, _ = s.do("REPLCONF", "version", valkeyVersion)
+	_, _ = s.do("REPLCONF", "capa", "eof", "capa", "psync2", "capa", redisync.CapaTroupe)
+	// Without a version, Valkey writes an old RDB format, and closes the connection if that cannot represent a key.
+	_, _ = s.do("REPLCONF", "version", redisync.ValkeyRelease)
 	s.timeout = d.srv.Admission.Limits().Timeout
 	text, err := s.do("PSYNC", from.id, strconv.FormatInt(from.offset+1, 10))
 	if errReply := reply.Error(""); errors.As(err, &errReply) && psyncRefused.MatchString(string(errReply)) {

@@ -13,6 +13,7 @@ import (
 	"github.com/troupedb/troupe/actors/network"
 	"github.com/troupedb/troupe/gateway/admission"
 	"github.com/troupedb/troupe/gateway/config"
+	"github.com/troupedb/troupe/gateway/redisync"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/storage/rdb"
 )
@@ -64,8 +65,8 @@ func scriptedMaster(t *testing.T, credentials string, script ...exchange) (*dial
 func handshake(psync exchange) []exchange {
 	return []exchange{
 		{"PING", "+PONG\r\n"},
-		{"REPLCONF capa eof capa psync2", "+OK\r\n"},
-		{"REPLCONF version " + valkeyVersion, "-ERR Unrecognized REPLCONF option: version\r\n"},
+		{"REPLCONF capa eof capa psync2 capa troupe", "+OK\r\n"},
+		{"REPLCONF version " + redisync.ValkeyRelease, "-ERR Unrecognized REPLCONF option: version\r\n"},
 		psync,
 	}
 }

@@ -1,6 +1,7 @@
 package propagate
 
 import (
+	"fmt"
 	"math"
 	"slices"
 	"strings"
@@ -12,6 +13,7 @@ import (
 	"github.com/troupedb/troupe/shard/feed"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/storage/rdb"
+	"github.com/troupedb/troupe/shard/types/hash"
 )
 
 // call is a command that has just run.
@@ -58,7 +60,22 @@ func ruleOf(info *command.Info) rule {
 	if info.Flags&command.Internal != 0 {
 		return rule{emit: emitChangedKeys, detailed: true}
 	}
+	if version := versionWith(info.Since); version > rdb.Version {
+		return rule{emit: verbatimSince(version)}
+	}
 	return rule{emit: emitVerbatim}
+}
+
+// versionWith returns the oldest RDB version whose readers all have the commands of a Redis release, such as "8.2.0".
+func versionWith(release string) int {
+	var major, minor int
+	_, _ = fmt.Sscanf(release, "%d.%d", &major, &minor) // Every command's spec has a release.
+	for i, first := range [][]int{{7, 0}, {7, 2}, {7, 4}, {8, 6}} {
+		if slices.Compare([]int{major, minor}, first) <= 0 {
+			return rdb.Version + i
+		}
+	}
+	return rdb.Newest
 }
 
 // run executes the command and propagates its changes. If the command panics, its changes stay unpropagated, which
@@ -106,11 +123,15 @@ func emitChangedKeys(c *call) {
 func emitWholeKey(c *call) { emitRestore(c, []byte("REPLACE")) }
 
 // emitRestore emits the current value of the call's key as a RESTORE with the given options, or a DEL if the key no
-// longer exists.
+// longer exists. It rebuilds a hash with expiring fields instead, because no payload suits both Redis and Valkey.
 func emitRestore(c *call, options ...[]byte) {
 	r := c.record()
 	if r == 0 {
 		c.emit("DEL")
+		return
+	}
+	if c.ks.HasExpiringFields(r) {
+		emitExpiringHash(c, r)
 		return
 	}
 	e := rdb.Encoder{NoCompression: true}
@@ -126,6 +147,15 @@ func emitRestore(c *call, options ...[]byte) {
 		args = append(args, []byte("ABSTTL"))
 	}
 	c.emit("RESTORE", args...)
+}
+
+func emitExpiringHash(c *call, r data.Ref) {
+	c.Require(fieldExpiry)
+	c.emit("DEL")
+	h := hash.At(c.ks, &c.key, r)
+	if h.Rebuild(c.emit); c.ks.Expiry(r) != 0 {
+		c.emit("PEXPIREAT", formatInt(c.ks.Expiry(r)))
+	}
 }
 
 func formatInt(n int64) []byte { return num.AppendInt(nil, n) }

@@ -8,6 +8,7 @@ import (
 	"github.com/troupedb/troupe/shard/data/num"
 	"github.com/troupedb/troupe/shard/feed"
 	"github.com/troupedb/troupe/shard/reply"
+	"github.com/troupedb/troupe/shard/storage/rdb/codec"
 	"github.com/troupedb/troupe/shard/types/hash"
 	"github.com/troupedb/troupe/shard/types/set"
 	"github.com/troupedb/troupe/shard/types/str"
@@ -36,6 +37,7 @@ var rules = map[string]rule{
 	"hpexpire":     {emit: emitFields},
 	"hexpireat":    {emit: emitFields},
 	"hpexpireat":   {emit: emitFields},
+	"hpersist":     {emit: emitPersistFields},
 	"hgetdel":      {emit: emitFields},
 	"hgetex":       {emit: emitFields},
 	"hsetex":       {emit: emitFields},
@@ -44,9 +46,6 @@ var rules = map[string]rule{
 	"xtrim":        {emit: func(c *call) { streamPropagator(c).Trim() }, detailed: true},
 	"xdelex":       {emit: func(c *call) { streamPropagator(c).Delete() }, detailed: true},
 	"xackdel":      {emit: func(c *call) { streamPropagator(c).Delete() }, detailed: true},
-	"xidmprecord":  {emit: verbatimSince(stream.DedupVersion)},
-	"xcfgset":      {emit: verbatimSince(stream.DedupVersion)},
-	"xnack":        {emit: verbatimSince(stream.ReleaseVersion)},
 	"xclaim":       {emit: emitDeliveries, detailed: true},
 	"xautoclaim":   {emit: emitDeliveries, detailed: true},
 	"~xreadgroup":  {emit: emitDeliveries, detailed: true},
@@ -143,10 +142,18 @@ func emitExpiry(c *call) {
 	}
 }
 
+// fieldExpiry is the requirement for the commands that change the expiry of a hash field.
+var fieldExpiry = feed.Requirement{Redis: hash.FieldExpiryVersion, Valkey: codec.FirstValkey}
+
+func emitPersistFields(c *call) {
+	c.Require(fieldExpiry)
+	emitVerbatim(c)
+}
+
 func emitFields(c *call) {
 	h := hash.At(c.ks, &c.key, c.record())
 	if h.Exists() && c.ks.HasExpiringFields(c.record()) {
-		c.RequireVersion(hash.FieldExpiryVersion)
+		c.Require(fieldExpiry)
 	}
 	h.Propagate(c.name, c.args, c.emit)
 }
