@@ -17,6 +17,9 @@ const arrayWrites = "ARSET sparse 3 a 12 0.03 1.5 1e3;ARMSET sparse 922337203685
 	"MULTI;ARINSERT log f;ARDELRANGE large 100 200;ARSET gone 0 a;ARDEL gone 0;EXEC;" +
 	"EVAL redis.call('ARRING',KEYS[1],4,redis.call('ARINSERT',KEYS[2],'g')) 2 ring log;COPY ring copy REPLACE"
 
+// unreplicated is a script that runs its arguments as a command, and keeps that from being replicated.
+const unreplicated = "redis.set_repl(redis.REPL_NONE) redis.call(unpack(ARGV))"
+
 // fillArrays creates small arrays, and one that takes several batches and several pages of a check.
 func fillArrays(t *testing.T, addr string) {
 	args := []string{"ARMSET", "large"}
@@ -61,8 +64,7 @@ func TestImportArrays(t *testing.T) {
 	awaitSameArrays(t, "a live import", source, node)
 	troupeImport(t, node, 0, "are equal", "check")
 
-	// A script can keep a change from being replicated. The first change is on the last page of its array.
-	const unreplicated = "redis.set_repl(redis.REPL_NONE) redis.call(unpack(ARGV))"
+	// The first change is on the last page of its array.
 	last := fmt.Sprint(uint64(19_999 * 19_999 * 19_999 * 19_999))
 	mustDoAt(t, source, "EVAL", unreplicated, "0", "ARSET", "large", last, "changed")
 	mustDoAt(t, source, "EVAL", unreplicated, "0", "ARSEEK", "ring", "77")

@@ -1,9 +1,11 @@
 package robustness
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"math/rand/v2"
+	"net"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -21,38 +23,84 @@ var (
 	migrationSeed = flag.Uint64("migration.seed", 0,
 		"seed of the first round of TestMigration (0 picks one at random)")
 	migrationRounds = flag.Int("migration.rounds", 1, "number of rounds of TestMigration per source")
+	migrationServer = flag.String("migration.server", "",
+		"path of a Redis or Valkey server with which to run the migration tests, instead of the usual three")
 )
 
-var migrationSources = map[string]func(testing.TB, ...string) *target.Server{
+var migrationSources = map[string]startFunc{
 	"Redis7.0": target.StartRedis, "Redis8.8": target.StartRedis8, "Valkey9.1": target.StartValkey,
 }
 
-// TestMigration generates values of every Redis 7.0 type, transfers them to a node by every supported method, and
-// compares them through a client. The source and the node each use random encoding limits.
-func TestMigration(t *testing.T) {
+// startFunc starts a Redis or Valkey server with the given flags.
+type startFunc = func(testing.TB, ...string) *target.Server
+
+// withEachServer runs a parallel subtest for each of migrationSources, or for -migration.server.
+func withEachServer(t *testing.T, test func(t *testing.T, start startFunc)) {
 	t.Parallel()
-	first := *migrationSeed
-	if first == 0 {
-		first = rand.Uint64N(1 << 40)
+	servers := migrationSources
+	if *migrationServer != "" {
+		servers = map[string]startFunc{"Other": func(t testing.TB, args ...string) *target.Server {
+			return target.StartServer(t, *migrationServer, args...)
+		}}
 	}
-	for name, start := range migrationSources {
+	for name, start := range servers {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			m := migration{T: t, dir: t.TempDir()}
-			m.source = start(t, "--dir", m.dir, "--repl-diskless-sync-delay", "0", "--appendfsync", "no").Addr
-			m.node = startNode(t).Addr
-			for seed := first; seed < first+uint64(*migrationRounds) && !t.Failed(); seed++ {
-				t.Logf("-migration.seed %d", seed)
-				m.random = generator{rand.New(rand.NewPCG(seed, 0))}
-				mustDoAt(t, m.source, "FLUSHALL")
-				m.chooseLimits(m.source, slices.Concat(encodingLimits, sourceLimits))
-				m.write(dial(t, m.source), m.random.values())
-				m.viaRDBFile()
-				m.viaDump()
-				m.viaLiveImportAndAOF()
-			}
+			test(t, start)
 		})
 	}
+}
+
+// TestMigration generates values of every type that a server has, and runs every write command on them. It transfers
+// them to a node by every supported method, and compares them through a client. The server and the node each use random
+// encoding limits.
+func TestMigration(t *testing.T) {
+	withEachServer(t, func(t *testing.T, start startFunc) {
+		m := migration{T: t, dir: t.TempDir(), node: startNode(t).Addr}
+		m.source = start(t, "--dir", m.dir, "--repl-diskless-sync-delay", "0", "--appendfsync", "no").Addr
+		m.eachRound(releaseAt(t, m.source).has, func() {
+			mustDoAt(t, m.source, "FLUSHALL")
+			m.chooseLimits(m.source, slices.Concat(encodingLimits, sourceLimits))
+			m.write(dial(t, m.source), m.random.values())
+			m.viaRDBFile()
+			m.chooseLimits(m.node, encodingLimits)
+			m.viaDump()
+			m.viaLiveImportAndAOF()
+		})
+	})
+}
+
+// TestMigrationBack moves a node's data to a server, as a backup and by replication. It runs every write command whose
+// result the server can store, including the commands that the server does not know.
+func TestMigrationBack(t *testing.T) {
+	withEachServer(t, func(t *testing.T, start startFunc) {
+		m := migration{T: t, node: startNode(t).Addr}
+		downstream := start(t, "--propagation-error-behavior", "panic").Addr
+		r := releaseAt(t, downstream)
+		m.eachRound(func(f feature) bool { return !f.newData || r.has(f) }, func() {
+			mustDoAt(t, m.node, "FLUSHALL")
+			m.chooseLimits(m.node, encodingLimits)
+			m.write(dial(t, m.node), m.random.values())
+			want := readAll(t, m.node, serialized)
+			m.expect("backup", m.loadBackup(start, r), serialized, want)
+
+			m.chooseLimits(downstream, slices.Concat(encodingLimits, sourceLimits))
+			replicate(t, downstream, m.node)
+			m.expect("full sync", downstream, serialized, want)
+			id, writer := infoField(t, downstream, "master_replid"), dial(t, m.node)
+			for range 3 {
+				m.write(writer, m.random.writes())
+			}
+			if got := mustDoAt(t, m.node, "WAIT", "1", "0"); string(got.Text) != "1" {
+				t.Fatalf("WAIT returned %s", got.Format())
+			}
+			m.expect("replication", downstream, replicated, readAll(t, m.node, replicated))
+			if infoField(t, downstream, "master_replid") != id {
+				t.Error("the downstream server needed another full sync")
+			}
+			mustDoAt(t, downstream, "REPLICAOF", "NO", "ONE")
+		})
+	})
 }
 
 // A migration holds the state of one TestMigration run, including the addresses of the source server and the Troupe
@@ -62,6 +110,31 @@ type migration struct {
 	source, node string
 	dir          string // the source's data directory
 	random       generator
+}
+
+// eachRound calls round with a new seed each time, and with a generator for the features that satisfy use.
+func (m *migration) eachRound(use func(feature) bool, round func()) {
+	first := cmp.Or(*migrationSeed, rand.Uint64N(1<<40))
+	for seed := first; seed < first+uint64(*migrationRounds) && !m.Failed(); seed++ {
+		m.Logf("-migration.seed %d", seed)
+		m.random = generator{rand.New(rand.NewPCG(seed, 0)), featuresWhere(use)}
+		round()
+	}
+}
+
+// loadBackup takes a backup of the node, and returns the address of a new server of release r that has loaded it.
+func (m *migration) loadBackup(start startFunc, r release) string {
+	dir := m.TempDir()
+	host, port, _ := net.SplitHostPort(m.node)
+	p := launch(m.T, nil, "backup", dir, "--host", host, "--port", port, fmt.Sprint("--valkey=", r.isValkey))
+	code := p.exitCode(m.T)
+	files, _ := filepath.Glob(filepath.Join(dir, "*.rdb"))
+	if code != 0 || len(files) != 1 {
+		m.Fatalf("troupe backup exited with %d and wrote %q:\n%s", code, files, p.stderr.String())
+	}
+	addr := start(m.T, "--dir", dir, "--dbfilename", filepath.Base(files[0])).Addr
+	awaitField(m.T, addr, "loading", "0")
+	return addr
 }
 
 func (m *migration) chooseLimits(addr string, limits [][]string) {
@@ -80,6 +153,9 @@ func (m *migration) chooseLimits(addr string, limits [][]string) {
 	}
 }
 
+// malformed lists the starts of the errors that mean that a template is wrong.
+var malformed = []string{"ERR syntax", "ERR unknown", "ERR wrong number", "ERR Error compiling", "ERR Invalid"}
+
 // write sends random commands. They may fail because of the data, but not because they are malformed.
 func (m *migration) write(c *client.Conn, commands [][]string) {
 	replies, err := pipeline(c, commands...)
@@ -87,7 +163,7 @@ func (m *migration) write(c *client.Conn, commands [][]string) {
 		m.Error(err)
 	}
 	for i, v := range replies {
-		for _, text := range []string{"ERR syntax", "ERR unknown", "ERR wrong number", "ERR Error compiling"} {
+		for _, text := range malformed {
 			if v.Kind == client.Error && strings.HasPrefix(string(v.Text), text) {
 				m.Errorf("%.80q: %s", commands[i], v.Text)
 			}
@@ -110,7 +186,7 @@ func (m *migration) expect(label, addr string, f fidelity, want map[string]strin
 				strings.Join(b[same:], " | "), strings.Join(a[same:], " | "))
 		}
 	}
-	if len(got) != len(want) || len(want) == 0 {
+	if len(got) != len(want) || len(want) <= 1 {
 		m.Errorf("%s: got %d keys, want %d", label, len(got), len(want))
 	}
 }
@@ -124,24 +200,40 @@ func (m *migration) viaRDBFile() {
 
 // viaDump copies every key to the node and back with DUMP and RESTORE.
 func (m *migration) viaDump() {
-	m.chooseLimits(m.node, encodingLimits)
-	want := readAll(m.T, m.source, serialized)
+	want, isValkey := readAll(m.T, m.source, serialized), releaseAt(m.T, m.source).isValkey
+	mustDoAt(m, m.node, "FLUSHALL")
 	for _, direction := range [][2]string{{m.source, m.node}, {m.node, m.source}} {
-		mustDoAt(m, direction[1], "FLUSHALL")
-		from, restores := dial(m, direction[0]), [][]string(nil)
-		for key := range want {
-			name, db, _ := strings.Cut(key, " in database ")
-			v, err := pipeline(from, []string{"SELECT", db}, []string{"DUMP", name}, []string{"PEXPIRETIME", name})
-			if err != nil {
-				m.Fatal(err)
+		from, to := dial(m, direction[0]), dial(m, direction[1])
+		for key, value := range want {
+			if key == librariesKey {
+				continue
 			}
-			expiry, _ := strconv.ParseInt(string(v[2].Text), 10, 64)
-			restores = append(restores, []string{"SELECT", db},
-				[]string{"RESTORE", name, fmt.Sprint(max(expiry, 0)), string(v[1].Text), "ABSTTL"})
+			// Valkey must refuse expiring fields in the format of Redis. It then keeps its own copy of the key.
+			wantReply := "OK"
+			if isValkey && direction[1] == m.source && strings.Contains(value, "\n"+fieldExpiryLine) {
+				wantReply = "ERR DUMP payload version or checksum are wrong"
+			}
+			if got := m.restore(from, to, key); got != wantReply {
+				m.Errorf("RESTORE of %s at %s returned %q, want %q", key, direction[1], got, wantReply)
+			}
 		}
-		m.write(dial(m, direction[1]), restores)
 		m.expect("DUMP at "+direction[0], direction[1], serialized, want)
 	}
+}
+
+// restore copies a key, named as in a result of readAll, and returns the reply to RESTORE.
+func (m *migration) restore(from, to *client.Conn, key string) string {
+	name, db, _ := strings.Cut(key, " in database ")
+	v, err := pipeline(from, []string{"SELECT", db}, []string{"DUMP", name}, []string{"PEXPIRETIME", name})
+	if err != nil {
+		m.Fatal(err)
+	}
+	expiry, _ := strconv.ParseInt(string(v[2].Text), 10, 64)
+	if v, err = pipeline(to, []string{"SELECT", db},
+		[]string{"RESTORE", name, fmt.Sprint(max(expiry, 0)), string(v[1].Text), "ABSTTL", "REPLACE"}); err != nil {
+		m.Fatal(err)
+	}
+	return string(v[1].Text)
 }
 
 // viaLiveImportAndAOF imports the source while it is receiving writes, and then imports the resulting AOF.
@@ -152,7 +244,7 @@ func (m *migration) viaLiveImportAndAOF() {
 		info := string(mustDoAt(m, m.source, "INFO", "persistence").Text)
 		return strings.Contains(info, "aof_rewrite_in_progress:0") && strings.Contains(info, "aof_rewrite_scheduled:0")
 	})
-	writer, background := dial(m, m.source), generator{rand.New(rand.NewPCG(m.random.Uint64(), 0))}
+	writer, background := dial(m, m.source), m.random.fork()
 	var stopped atomic.Bool
 	var writing sync.WaitGroup
 	stop := func() {

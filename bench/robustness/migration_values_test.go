@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/gateway/client"
+	"github.com/troupedb/troupe/shard/storage/rdb"
 )
 
 // keysPerType is the number of keys of each type per database. It is small so that random commands hit existing values.
@@ -32,8 +33,8 @@ var encodingLimits = [][]string{
 	{"hll-sparse-max-bytes", "0", "100", "3000"},
 }
 
-// sourceLimits lists further settings, in the format of encodingLimits, that are applied only to the source. Older
-// servers reject some of them.
+// sourceLimits lists further settings, in the format of encodingLimits, that are applied only to Redis and Valkey.
+// Older servers reject some of them.
 var sourceLimits = [][]string{
 	{"set-max-listpack-entries", "0", "5", "128", "512"},
 	{"set-max-listpack-value", "0", "64", "5000"},
@@ -41,45 +42,23 @@ var sourceLimits = [][]string{
 	{"rdbcompression", "yes", "no"},
 	{"repl-diskless-sync", "yes", "no"},
 	{"aof-use-rdb-preamble", "yes", "no"},
+	{"aof-timestamp-enabled", "yes", "no"},
+	{"repl-diskless-load", "disabled", "swapdb"},
+	{"repl-rdb-channel", "yes", "no"},
+	{"dual-channel-replication-enabled", "yes", "no"},
+	{"array-slice-size", "256", "4096"},
 }
 
-// writeCommands lists the write commands of Redis 7.0. A placeholder in braces is replaced with a random value, and a
-// semicolon separates commands that are sent together.
-//
-//nolint:lll // The lines of a raw string literal cannot be wrapped.
-var writeCommands = strings.Split(
-	`SET {string} {e}|SET {string} {e} EX {ttl}|SET {string} {e} XX KEEPTTL GET|SETNX {string} {e}
-SETEX {string} {ttl} {e}|PSETEX {string} 90000000 {e}|GETSET {string} {e}|GETDEL {string}|GETEX {string} EX {ttl}
-GETEX {string} PERSIST|APPEND {string} {e}|SETRANGE {string} {n} {e}|MSET {string} {e} {string} {e}|MSETNX {string} {e}
-INCR {number}|DECR {number}|INCRBY {number} {n}|DECRBY {number} {n}|INCRBYFLOAT {float} 0.1
-SETBIT {bitmap} {ttl} 1|BITFIELD {bitmap} OVERFLOW SAT INCRBY i7 {n} 50 SET u9 {n} 300|BITOP XOR {bitmap} {bitmap} {bitmap}
-BITOP NOT {bitmap} {bitmap}|PFADD {hll} {e} {e}|PFMERGE {hll} {hll} {hll}|PFCOUNT {hll}
-GEOADD {geo} {lon} {lat} {e}|GEOSEARCHSTORE {geo} {geo} FROMLONLAT {lon} {lat} BYRADIUS 9000 km
-GEORADIUS {geo} {lon} {lat} 9000 km STORE {geo}|GEOADD {geo} CH 1 2 m;GEORADIUSBYMEMBER {geo} m 9000 km STORE {geo}
-LPUSH {list} {e} {e}|RPUSH {list} {e}|LPUSHX {list} {e}|RPUSHX {list} {e}|LPOP {list}|RPOP {list} 2|LSET {list} 0 {e}
-LINSERT {list} AFTER {e} {e}|LREM {list} 0 {e}|LTRIM {list} 1 -2|LMOVE {list} {list} LEFT RIGHT|RPOPLPUSH {list} {list}
-LMPOP 2 {list} {list} LEFT COUNT 2|SORT {list} ALPHA STORE {list}|SORT {set} BY nosort STORE {list}
-MULTI;BLPOP {list} 0;BRPOP {list} 0;BLMOVE {list} {list} RIGHT LEFT 0;BRPOPLPUSH {list} {list} 0;BLMPOP 0 1 {list} RIGHT;EXEC
-HSET {hash} {e} {e}|HMSET {hash} {e} {e}|HSETNX {hash} {e} {e}|HDEL {hash} {e} n|HINCRBY {hash} n {n}|HINCRBYFLOAT {hash} f 0.1
-SADD {set} {e} {n}|SREM {set} {e}|SPOP {set}|SPOP {set} 3|SMOVE {set} {set} {n}|SUNIONSTORE {set} {set} {set}
-SINTERSTORE {set} {set} {set}|SDIFFSTORE {set} {set} {set}
-ZADD {zset} {score} {e}|ZADD {zset} GT INCR 0.1 m|ZINCRBY {zset} {score} {e}|ZREM {zset} {e}|ZPOPMIN {zset}|ZPOPMAX {zset} 2
-ZMPOP 1 {zset} MIN|ZREMRANGEBYRANK {zset} 1 2|ZREMRANGEBYSCORE {zset} 0 0.5|ZRANGESTORE {zset} {zset} 1 -1
-ZUNIONSTORE {zset} 2 {zset} {zset} AGGREGATE MAX|ZINTERSTORE {zset} 1 {zset} WEIGHTS 0.5|ZDIFFSTORE {zset} 2 {zset} {zset}
-MULTI;BZPOPMIN {zset} 0;BZPOPMAX {zset} 0;BZMPOP 0 1 {zset} MAX;EXEC|ZADD lex 0 {e} 0 {e};ZREMRANGEBYLEX lex [a [f
-XADD {stream} * {e} {e}|XADD {stream} NOMKSTREAM MAXLEN ~ 100 * a {e}|XADD {stream} MINID ~ {n} LIMIT 9 * a {e}
-XTRIM {stream} MAXLEN ~ 120|XTRIM {stream} MINID 3|XDEL {stream} {id}|XACK {stream} {group} {id}|XSETID {stream} 9000000000000-{n}
-XGROUP CREATE {stream} {group} 0 MKSTREAM|XGROUP SETID {stream} {group} {id}|XGROUP DESTROY {stream} g2
-XGROUP CREATECONSUMER {stream} {group} {consumer}|XGROUP DELCONSUMER {stream} {group} {consumer}
-XREADGROUP GROUP {group} {consumer} COUNT 3 STREAMS {stream} >|XREADGROUP GROUP {group} {consumer} COUNT 1 NOACK STREAMS {stream} >
-XCLAIM {stream} {group} {consumer} 0 {id} {id} FORCE|XAUTOCLAIM {stream} {group} {consumer} 0 0 COUNT 2
-EXPIRE {any} {ttl}|EXPIRE {any} {ttl} GT|PEXPIRE {any} 90000000 NX|EXPIREAT {any} 9000000000|PEXPIREAT {string} 1|PERSIST {any}
-DEL {string}|UNLINK {list}|RENAME {hash} {hash}|RENAMENX {set} {set}|COPY {zset} {zset} REPLACE|COPY {stream} {stream} DB {db}
-MOVE {any} {db}|SELECT {db}|SWAPDB {db} {db}|SET brief {e} PX 1|PUBLISH channel {e}|SPUBLISH channel {e}
-EVAL redis.call('HINCRBYFLOAT',KEYS[1],'f',1.5)redis.call('SPOP',KEYS[2]) 2 {hash} {set}`, "\n")
-
 // generator generates random values and commands.
-type generator struct{ *rand.Rand }
+type generator struct {
+	*rand.Rand
+	features []feature
+}
+
+// fork returns an independent generator, for another goroutine.
+func (g generator) fork() generator {
+	return generator{rand.New(rand.NewPCG(g.Uint64(), 0)), g.features}
+}
 
 func oneOf[T any](g generator, choices ...T) T { return choices[g.IntN(len(choices))] }
 
@@ -147,6 +126,19 @@ func (g generator) placeholder(name, key string) string {
 		return fmt.Sprintf("%d-0", 1+g.IntN(12))
 	case "group", "consumer":
 		return fmt.Sprintf("%.1s%d", name, g.IntN(3))
+	case "future":
+		return fmt.Sprintf("9000000000000-%d", g.IntN(20))
+	case "field":
+		return fmt.Sprint("f", g.IntN(4))
+	case "policy":
+		return oneOf(g, "KEEPREF", "DELREF", "ACKED")
+	case "payload":
+		return string(rdb.AppendFooter([]byte("\x00\x08restored")))
+	case "library":
+		return fmt.Sprintf("#!lua name=l%d\nredis.register_function('f%[1]d', function() return %d end)",
+			g.IntN(3), g.IntN(9))
+	case "libraries":
+		return string(rdb.LibrariesPayload([]string{g.placeholder("library", key)}))
 	case "db":
 		return oneOf(g, migrationDatabases...)
 	case "any":
@@ -188,15 +180,23 @@ func (g generator) values() (commands [][]string) {
 				"XREADGROUP GROUP {group} {consumer} COUNT {n} STREAMS {key} >;XACK {key} {group} {id}")
 			add(key("stream"), g.IntN(4), "XDEL {key} {id};XCLAIM {key} {group} {consumer} 0 {id}")
 			add(key("stream"), g.IntN(6)/5, "XTRIM {key} MAXLEN 0")
+			for _, f := range g.features {
+				if f.values != "" {
+					add("", 3, strings.ReplaceAll(f.values, "{i}", strconv.Itoa(i)))
+				}
+			}
 		}
 		add("", 8, "EXPIRE {any} {ttl}")
 	}
 	return commands
 }
 
-// writes returns each of writeCommands once, in a random order.
+// writes returns each write of the features once, in a random order.
 func (g generator) writes() (commands [][]string) {
-	templates := strings.Split(strings.Join(writeCommands, "|"), "|")
+	var templates []string
+	for _, f := range g.features {
+		templates = append(templates, f.templates()...)
+	}
 	for _, i := range g.Perm(len(templates)) {
 		commands = append(commands, g.expand(templates[i], "")...)
 	}
@@ -261,16 +261,55 @@ func readAll(t *testing.T, addr string, f fidelity) map[string]string {
 				"hash":   {"HGETALL", key},
 				"zset":   {"ZRANGE", key, "0", "-1", "WITHSCORES"},
 				"stream": {"XINFO", "STREAM", key, "FULL", "COUNT", "0"},
+				"array":  {"ARSCAN", key, "0", "18446744073709551614"},
 			}[string(info[0].Text)]
 			if strings.HasPrefix(key, "hll") && f != serialized {
 				read[0] = "PFCOUNT"
 			}
+			value := query(read)[0]
+			lines := describeValue(t, string(info[0].Text), value, f)
+			switch string(info[0].Text) {
+			case "array":
+				lines = append(lines, quoteReply(query([]string{"ARNEXT", key})[0]))
+			case "hash":
+				lines = append(lines, describeFieldExpiries(t, c, key, value.Elems)...)
+			}
 			all[fmt.Sprintf("%s in database %d", key, db)] = fmt.Sprintf("%s, expires %s\n%s",
-				info[0].Text, info[1].Text,
-				strings.Join(describeValue(t, string(info[0].Text), query(read)[0], f), "\n"))
+				info[0].Text, info[1].Text, strings.Join(lines, "\n"))
 		}
 	}
+	var codes []string
+	for _, l := range query([]string{"FUNCTION", "LIST", "WITHCODE"})[0].Elems {
+		codes = append(codes, quoteReply(namedFields(l)["library_code"]))
+	}
+	slices.Sort(codes)
+	all[librariesKey] = strings.Join(codes, "\n")
 	return all
+}
+
+// librariesKey is the entry for the function libraries in a result of readAll.
+const librariesKey = "the function libraries"
+
+// fieldExpiryLine starts each line of describeFieldExpiries.
+const fieldExpiryLine = "field expiry"
+
+// describeFieldExpiries returns a line for each field that expires, given a hash's fields and values.
+func describeFieldExpiries(t *testing.T, c *client.Conn, key string, pairs []client.Value) (lines []string) {
+	var fields []string
+	for pair := range slices.Chunk(pairs, 2) {
+		fields = append(fields, string(pair[0].Text))
+	}
+	v, err := pipeline(c, append([]string{"HPEXPIRETIME", key, "FIELDS", strconv.Itoa(len(fields))}, fields...))
+	if err != nil || v[0].Kind == client.Error && !strings.HasPrefix(string(v[0].Text), "ERR unknown command") {
+		t.Fatalf("HPEXPIRETIME %s: %v %v", key, v, err)
+	}
+	for i, expiry := range v[0].Elems {
+		if string(expiry.Text) != "-1" {
+			lines = append(lines, fmt.Sprintf("%s %q %s", fieldExpiryLine, fields[i], expiry.Text))
+		}
+	}
+	slices.Sort(lines)
+	return lines
 }
 
 // describeValue returns a canonical, server-independent description of a value.
@@ -280,7 +319,7 @@ func describeValue(t *testing.T, kind string, v client.Value, f fidelity) (lines
 		return []string{quoteReply(v)}
 	case "stream":
 		return describeStream(namedFields(v), f)
-	case "list", "set":
+	case "list", "set", "array":
 		for _, e := range v.Elems {
 			lines = append(lines, quoteReply(e))
 		}
@@ -306,7 +345,14 @@ func describeValue(t *testing.T, kind string, v client.Value, f fidelity) (lines
 
 func describeStream(s map[string]client.Value, f fidelity) (lines []string) {
 	add := func(values ...client.Value) { lines = append(lines, quoteReply(client.Value{Elems: values})) }
-	add(s["length"], s["last-generated-id"], s["max-deleted-entry-id"], s["entries-added"])
+	deleted := s["max-deleted-entry-id"]
+	if f == replicated && string(deleted.Text) == "0-1" { // No command can tell a downstream server to return to 0-0.
+		deleted.Text = []byte("0-0")
+	}
+	add(s["length"], s["last-generated-id"], deleted, s["entries-added"])
+	if tracked := string(s["iids-tracked"].Text); tracked != "" && tracked != "0" {
+		add(s["idmp-duration"], s["idmp-maxsize"], s["pids-tracked"], s["iids-tracked"])
+	}
 	exists := map[string]bool{}
 	for _, entry := range s["entries"].Elems {
 		add(entry)

@@ -25,7 +25,7 @@ func StartRedis(t testing.TB, args ...string) *Server {
 	t.Helper()
 	bin, missing := findRedis()
 	redistest.Require(t, missing)
-	return startServer(t, bin, args)
+	return StartServer(t, bin, args...)
 }
 
 // These environment variables hold the paths of the newer servers. They are not looked up on PATH, because both
@@ -38,13 +38,13 @@ const (
 // StartRedis8 runs the Redis 8.8 binary at TROUPE_REDIS8_SERVER, with the same options as StartRedis.
 func StartRedis8(t testing.TB, args ...string) *Server {
 	t.Helper()
-	return startServer(t, serverFromEnv(t, Redis8Env, "8.8"), args)
+	return StartServer(t, serverFromEnv(t, Redis8Env, "8.8"), args...)
 }
 
 // StartValkey runs the Valkey 9.1 binary at TROUPE_VALKEY_SERVER, with the same options as StartRedis.
 func StartValkey(t testing.TB, args ...string) *Server {
 	t.Helper()
-	return startServer(t, serverFromEnv(t, ValkeyEnv, "9.1"), args)
+	return StartServer(t, serverFromEnv(t, ValkeyEnv, "9.1"), args...)
 }
 
 // serverFromEnv returns the binary path from an environment variable, after checking that the binary reports the given
@@ -63,7 +63,8 @@ func serverFromEnv(t testing.TB, variable, release string) string {
 	return bin
 }
 
-func startServer(t testing.TB, bin string, args []string) *Server {
+// StartServer runs the Redis or Valkey binary at bin, with the same options as StartRedis.
+func StartServer(t testing.TB, bin string, args ...string) *Server {
 	t.Helper()
 	port := freePort(t)
 	// Set the cluster bus port explicitly, because the default one might not be free.
