@@ -34,6 +34,9 @@ var xinfoStreamSpec = command.Spec{
 		{Since: "7.0.0",
 			Description: "Also returns `max-deleted-entry-id`, `entries-added`, `recorded-first-entry-id`, " +
 				"`entries-read` and `lag`."},
+		{Since: "7.2.0", Description: "Shows `active-time`; `seen-time` is that of the last attempt to read."},
+		{Since: "8.6.0", Description: "Also returns the settings and counters of idempotent `XADD`."},
+		{Since: "8.8.0", Description: "`FULL` also returns each group's `nacked-count`."},
 	},
 }
 
