@@ -154,8 +154,8 @@ var flushallSpec = command.Spec{
 	},
 }
 
-// flush returns the program for FLUSHDB or FLUSHALL. ASYNC and SYNC behave the same, because memory is always freed
-// incrementally after the command returns.
+// flush returns the program for FLUSHDB or FLUSHALL. ASYNC and SYNC behave the same, because the memory of a
+// large database is always freed incrementally after the command returns.
 func flush(step string) saga.Program {
 	return func(t *saga.Tx) {
 		if len(t.Args) > 2 ||

@@ -99,14 +99,18 @@ func (ks *Keyspace) FreezeExpiry(cutoff int64) (restore func()) {
 	return func() { ks.expiryCutoff = ks.now }
 }
 
-// ScanExpiring iterates like Scan, and also removes the expired keys that it encounters. The caller must have locked
-// all keys.
-func (ks *Keyspace) ScanExpiring(db int, pos uint64, want int, f func(data.Ref)) (next uint64) {
+// ScanExpiring iterates like Scan over the keys whose names match, and also removes those of them that have expired.
+// The caller must have locked all keys.
+func (ks *Keyspace) ScanExpiring(
+	db int, pos uint64, want int, match func(name []byte) bool, f func(data.Ref),
+) (next uint64) {
 	var expired []Key
 	next = ks.dbs[db].scan(ks, pos, want, func(r data.Ref) {
-		if !ks.hasExpired(r) {
+		switch {
+		case !match(ks.Arena.Key(r)):
+		case !ks.hasExpired(r):
 			f(r)
-		} else {
+		default:
 			expired = append(expired, ks.keyOf(db, r))
 		}
 	})

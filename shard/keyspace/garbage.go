@@ -1,6 +1,10 @@
 package keyspace
 
-import "github.com/troupedb/troupe/shard/data"
+import (
+	"math"
+
+	"github.com/troupedb/troupe/shard/data"
+)
 
 // garbage is memory that Collect frees incrementally.
 type garbage interface {
@@ -13,7 +17,9 @@ type garbage interface {
 const freeInlineElements = 64
 
 func (ks *Keyspace) discardObject(o Object) {
-	if o.Len() > freeInlineElements || !o.Release(freeInlineElements) {
+	if dead, ok := o.(*flushedDB); ok {
+		ks.discardDatabase(dead)
+	} else if o.Len() > freeInlineElements || !o.Release(freeInlineElements) {
 		ks.garbage = append(ks.garbage, o)
 	}
 }
@@ -49,7 +55,18 @@ func (ks *Keyspace) collectDeleted(n int) {
 	}
 }
 
-// Flush empties database n and returns the number of keys removed. Collect frees their memory later.
+// freeInlineKeys is the maximum number of keys in a flushed database that is freed immediately instead of by Collect.
+// Without this, a client that flushes many times per second, as test suites do, would pile up empty tables.
+const freeInlineKeys = 256
+
+// discardDatabase frees a flushed database now if it is small, and otherwise leaves it to Collect.
+func (ks *Keyspace) discardDatabase(dead *flushedDB) {
+	if ks.garbage = append(ks.garbage, dead); dead.Len() <= freeInlineKeys {
+		ks.collectDeleted(math.MaxInt)
+	}
+}
+
+// Flush empties database n and returns the number of keys removed. If there are many, Collect frees them later.
 func (ks *Keyspace) Flush(n int) (keys int) {
 	d := &ks.dbs[n]
 	if d.keys == 0 {
@@ -63,7 +80,7 @@ func (ks *Keyspace) Flush(n int) (keys int) {
 	*d = db{}
 	dead := &flushedDB{ks: ks, db: old}
 	if ks.journal == nil {
-		ks.garbage = append(ks.garbage, dead)
+		ks.discardDatabase(dead)
 		return old.keys
 	}
 	ks.AddUndo(func() {

@@ -30,3 +30,20 @@ func TestFlushFreesLargeValues(t *testing.T) {
 		}
 	}
 }
+
+// TestFlushFreesSmallDatabaseAtOnce verifies that a few keys leave no garbage, with or without a journal.
+func TestFlushFreesSmallDatabaseAtOnce(t *testing.T) {
+	for _, journal := range []*keyspace.Journal{nil, {}} {
+		ks := newKeyspace(t)
+		var k keyspace.Key
+		ks.Key(&k, 0, []byte("k0"))
+		ks.PutInt(&k, 0, 1, 0)
+		ks.SetJournal(journal)
+		if ks.Flush(0); journal != nil {
+			ks.Commit(journal)
+		}
+		if freed := ks.Counters()[keyspace.CountCollected]; ks.HasGarbage() || ks.Arena.Used() != 0 || freed != 1 {
+			t.Errorf("%d keys were freed, and %d bytes remain", freed, ks.Arena.Used())
+		}
+	}
+}

@@ -423,18 +423,22 @@ func (ks *Keyspace) Swap(a, b int) {
 	ks.dbs[a], ks.dbs[b] = ks.dbs[b], ks.dbs[a]
 }
 
+// maxHiddenPicks is the number of expired keys that RandomKey skips under HideExpired.
+const maxHiddenPicks = 100
+
 // RandomKey returns the record of a uniformly chosen key, or 0 if the database is empty. It removes any expired keys
-// that it encounters. random supplies random numbers.
+// that it encounters. Under HideExpired it skips them instead, and like Redis returns one if it finds no other key
+// soon. random supplies random numbers.
 func (ks *Keyspace) RandomKey(db int, random func() uint64) data.Ref {
 	d := &ks.dbs[db]
-	for d.keys > 0 {
-		at := int(random() % uint64(d.keys))
-		r := d.randomRecord(at, random)
-		if !ks.hasExpired(r) || ks.accessPolicy.NoExpiry {
+	for picks := 0; d.keys > 0; picks++ {
+		switch r := d.randomRecord(int(random()%uint64(d.keys)), random); {
+		case !ks.hasExpired(r), ks.accessPolicy.NoExpiry, ks.HideExpired && picks == maxHiddenPicks:
 			return r
+		case !ks.HideExpired:
+			k := ks.keyOf(db, r)
+			ks.expire(&k, r)
 		}
-		k := ks.keyOf(db, r)
-		ks.expire(&k, r)
 	}
 	return 0
 }

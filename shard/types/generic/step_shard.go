@@ -74,10 +74,12 @@ func stepScan(c *engine.Ctx) {
 	matchAll := string(pattern) == "*"
 	visited := 0
 	var found []data.Ref
-	next := c.KS.ScanExpiring(int(c.Key.DB), uint64(pos), int(count), func(r data.Ref) {
+	match := func(name []byte) bool {
 		visited++
-		if (matchAll || glob.Match(pattern, c.KS.Arena.Key(r), false)) &&
-			(len(kind) == 0 || sameType(kind, c.KS.Kind(r))) {
+		return matchAll || glob.Match(pattern, name, false)
+	}
+	next := c.KS.ScanExpiring(int(c.Key.DB), uint64(pos), int(count), match, func(r data.Ref) {
+		if len(kind) == 0 || sameType(kind, c.KS.Kind(r)) {
 			found = append(found, r)
 		}
 	})
