@@ -263,7 +263,7 @@ func TestForwardedErrorsAreCounted(t *testing.T) {
 	if got := c.do("INCR", remoteKey); !strings.HasPrefix(got, "-ERR") {
 		t.Fatal(got)
 	}
-	if got := c.info("cmdstat_lpush"); !strings.Contains(got, "calls=3,") || !strings.HasSuffix(got, "failed_calls=3") {
+	if got := c.info("cmdstat_lpush"); !strings.Contains(got, "calls=3,") || !strings.Contains(got, "failed_calls=3") {
 		t.Errorf("cmdstat_lpush:%s", got)
 	}
 	for field, want := range map[string]string{

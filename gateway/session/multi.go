@@ -127,6 +127,10 @@ func exec(s *Session, r *LocalCall) {
 		Watches: watches, OnSelect: t.setDB}
 	postponedCmds := t.postpone(q.commands)
 	t.recordCommands(q.commands)
+	logged := r.Cmd
+	if len(q.commands) == 1 { // The slow log shows this command instead of EXEC.
+		logged = q.commands[0].Cmd
+	}
 	if len(watches) == 0 && len(postponedCmds) == 0 {
 		s.countQueue(q.commands, db)
 		ticket, start, replyStart, errs := s.Replies.NextTicket(), s.w.stats.LastStart(), len(r.Out.Buf), r.Out.Errs
@@ -135,7 +139,7 @@ func exec(s *Session, r *LocalCall) {
 			t.countFailed(r.Out.Buf[replyStart:])
 		}
 		if s.input.settings.Slow.Enabled() {
-			s.submitSlowlog(ticket, start, time.Since(start), func(dst argbuf.Packed) argbuf.Packed {
+			s.submitSlowlog(logged, ticket, start, time.Since(start), func(dst argbuf.Packed) argbuf.Packed {
 				return s.input.settings.Slow.AppendLoggedQueue(dst, q.commands)
 			})
 		}
@@ -151,7 +155,9 @@ func exec(s *Session, r *LocalCall) {
 			t.countFailed(out.Buf)
 		}
 		if s.input.settings.Slow.Enabled() {
-			s.finishTiming(&stats.Timing{Start: start, Args: s.input.settings.Slow.AppendLoggedQueue(nil, q.commands)})
+			s.finishTiming(&stats.Timing{
+				Start: start, Logged: logged, Args: s.input.settings.Slow.AppendLoggedQueue(nil, q.commands),
+			})
 		}
 		if len(postponedCmds) == 0 {
 			s.Conn.W.Raw(out.Buf)

@@ -24,7 +24,7 @@ func (s *Session) runTimed(info *command.Info, args [][]byte) {
 	if info.Flags&command.SkipSlowlog != 0 {
 		return
 	}
-	s.submitSlowlog(ticket, start, took, func(dst argbuf.Packed) argbuf.Packed {
+	s.submitSlowlog(info, ticket, start, took, func(dst argbuf.Packed) argbuf.Packed {
 		if loggedArgs != nil {
 			return append(dst, loggedArgs...)
 		}
@@ -50,12 +50,13 @@ func (s *Session) pendingTiming(ticket uint64, start time.Time) *stats.Timing {
 // submitSlowlog submits a dispatched command to SLOWLOG, either now or when it completes. appendArgs appends its
 // arguments in the form in which they are logged.
 func (s *Session) submitSlowlog(
-	ticket uint64, start time.Time, took time.Duration, appendArgs func(argbuf.Packed) argbuf.Packed,
+	info *command.Info, ticket uint64, start time.Time, took time.Duration,
+	appendArgs func(argbuf.Packed) argbuf.Packed,
 ) {
 	if t := s.pendingTiming(ticket, start); t != nil {
-		t.Args = appendArgs(t.Args[:0])
+		t.Logged, t.Args = info, appendArgs(t.Args[:0])
 	} else if limits := &s.Server.Admission.Limits().Slow; s.Server.Metrics.ObserveLatency(limits, took) {
-		s.Server.Metrics.LogSlow(limits, s, start, took, appendArgs(nil))
+		s.Server.Metrics.LogSlow(limits, s, info, start, took, appendArgs(nil))
 	}
 }
 

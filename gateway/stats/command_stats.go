@@ -19,11 +19,13 @@ type CommandStats struct {
 	Calls, Rejected, Failed uint64
 	Nanos                   uint64 // total time; an estimate, because fast commands are sampled
 	Latency                 LatencyHistogram
+	Slow                    SlowTotals
 }
 
 type commandCounter struct {
 	calls, rejected, failed, nanos atomic.Uint64
 	histogram                      atomic.Pointer[atomicHistogram] // nil until a call has been timed
+	slow                           slowCounter
 }
 
 // recordLatency records the given number of calls, each with duration took. It updates the histogram only if tracking
@@ -50,14 +52,14 @@ const (
 
 // CommandMetrics holds the node's command statistics, slow log, hot keys and latency history.
 type CommandMetrics struct {
-	clock      *clock.Clock
-	table      *command.Table
-	byID       []commandCounter
-	fast       []bool // result of isFast, indexed by command ID
-	SlowLog    CommandLog
-	SlowTotals SlowTotals
-	HotKeys    HotKeys
-	Latency    LatencyMonitor
+	clock   *clock.Clock
+	table   *command.Table
+	byID    []commandCounter
+	fast    []bool // result of isFast, indexed by command ID
+	SlowLog CommandLog
+	slow    slowCounter // the sum over all commands
+	HotKeys HotKeys
+	Latency LatencyMonitor
 
 	LargeRequests, LargeReplies CommandLog
 
@@ -121,7 +123,7 @@ func (m *CommandMetrics) List() (list []CommandStats) {
 		c := &m.byID[id]
 		entry := CommandStats{
 			Info: m.table.ByID(id), Calls: c.calls.Load(),
-			Rejected: c.rejected.Load(), Failed: c.failed.Load(), Nanos: c.nanos.Load(),
+			Rejected: c.rejected.Load(), Failed: c.failed.Load(), Nanos: c.nanos.Load(), Slow: c.slow.load(),
 		}
 		if h := c.histogram.Load(); h != nil {
 			entry.Latency = h.load()
@@ -168,7 +170,7 @@ func (m *CommandMetrics) Reset() {
 	m.mu.Lock()
 	clear(m.errors)
 	m.mu.Unlock()
-	m.SlowTotals.reset()
+	m.slow.reset()
 	for id := range m.byID {
 		c := &m.byID[id]
 		c.histogram.Store(nil)
@@ -176,6 +178,7 @@ func (m *CommandMetrics) Reset() {
 		c.rejected.Store(0)
 		c.failed.Store(0)
 		c.nanos.Store(0)
+		c.slow.reset()
 	}
 }
 

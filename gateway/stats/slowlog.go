@@ -111,20 +111,33 @@ func (l *CommandLog) Reset() {
 	l.list = nil
 }
 
-// SlowTotals sums up the commands that have entered the slow log. Durations are in nanoseconds.
-type SlowTotals struct{ Count, Sum, Max atomic.Int64 }
-
-func (t *SlowTotals) add(took time.Duration) {
-	t.Count.Add(1)
-	t.Sum.Add(int64(took))
-	storeMax(&t.Max, int64(took))
+// SlowTotals sums up the calls that have entered the slow log.
+type SlowTotals struct {
+	Count    int64
+	Sum, Max time.Duration
 }
 
-func (t *SlowTotals) reset() {
-	t.Count.Store(0)
-	t.Sum.Store(0)
-	t.Max.Store(0)
+// slowCounter accumulates the SlowTotals of one command.
+type slowCounter struct{ count, sum, longest atomic.Int64 }
+
+func (c *slowCounter) add(took time.Duration) {
+	c.count.Add(1)
+	c.sum.Add(int64(took))
+	storeMax(&c.longest, int64(took))
 }
+
+func (c *slowCounter) load() SlowTotals {
+	return SlowTotals{c.count.Load(), time.Duration(c.sum.Load()), time.Duration(c.longest.Load())}
+}
+
+func (c *slowCounter) reset() {
+	c.count.Store(0)
+	c.sum.Store(0)
+	c.longest.Store(0)
+}
+
+// SlowTotals returns the totals of all commands.
+func (m *CommandMetrics) SlowTotals() SlowTotals { return m.slow.load() }
 
 // ArgLimits limits how much of a command is logged.
 type ArgLimits struct {
@@ -138,6 +151,8 @@ var DefaultArgLimits = ArgLimits{Args: 32, Bytes: 128}
 // secretArgs maps a command name to the keywords that precede secrets, and each keyword to the number of secret
 // arguments that follow it.
 var secretArgs = map[string]map[string]int{
+	"acl|deluser": {"deluser": math.MaxInt},
+	"acl|getuser": {"getuser": 1},
 	"acl|setuser": {"setuser": math.MaxInt},
 	"auth":        {"auth": 2},
 	"hello":       {"auth": 2},

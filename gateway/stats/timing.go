@@ -11,6 +11,7 @@ import (
 type Timing struct {
 	Start   time.Time
 	Args    argbuf.Packed // the arguments for SLOWLOG, or empty if the command is not logged
+	Logged  *command.Info // the command to which Args belong
 	Blocked time.Duration // time spent blocked, which does not count toward the duration
 
 	info  *command.Info // nil if the duration is not recorded in the command statistics
@@ -91,7 +92,7 @@ func (l *Loop) RecordCall(limits *SlowLimits, info *command.Info, took time.Dura
 func (l *Loop) FinishTiming(limits *SlowLimits, t *Timing, client SlowClient) {
 	took := max(time.Since(t.Start)-t.Blocked, 1)
 	if len(t.Args) > 0 && l.metrics.ObserveLatency(limits, took) {
-		l.metrics.LogSlow(limits, client, t.Start, took, t.Args)
+		l.metrics.LogSlow(limits, client, t.Logged, t.Start, took, t.Args)
 	}
 	if t.info != nil && t.calls == 0 {
 		t.took = took // flushCommands records it
@@ -112,12 +113,13 @@ func (m *CommandMetrics) ObserveLatency(limits *SlowLimits, took time.Duration) 
 
 // LogSlow adds a command to the slow log. It copies args, which come from AppendLoggedArgs.
 func (m *CommandMetrics) LogSlow(
-	limits *SlowLimits, client SlowClient, start time.Time, took time.Duration, args argbuf.Packed,
+	limits *SlowLimits, client SlowClient, info *command.Info, start time.Time, took time.Duration, args argbuf.Packed,
 ) {
 	if limits.Entries == 0 { // As in Redis, this disables the log and keeps the existing entries.
 		return
 	}
-	m.SlowTotals.add(took)
+	m.slow.add(took)
+	m.byID[info.ID].slow.add(took)
 	c := LoggedCommand{Began: m.clock.WallAt(start).UnixMicro(), Took: took.Microseconds(), Args: args}
 	c.ID, c.Client, c.Name = client.SlowLogOrigin()
 	m.SlowLog.add(c, limits.Entries)

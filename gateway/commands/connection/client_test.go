@@ -1,6 +1,7 @@
 package connection_test
 
 import (
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -219,4 +220,18 @@ func TestPauseLogsACLDenialOnce(t *testing.T) {
 	if log := admin.Do("ACL LOG"); !strings.Contains(log, `"count" :1 `) {
 		t.Errorf("want one denial in ACL LOG, got %s", log)
 	}
+}
+
+func TestBlockedCommandCountsOnceItEnds(t *testing.T) {
+	node := servertest.Start(t)
+	c, blocked := servertest.Dial(t, node), servertest.Dial(t, node)
+	id := blocked.ID()
+	blocked.Send("BLPOP queue 0")
+	for !strings.Contains(c.Do("CLIENT LIST ID "+id), " flags=b ") {
+		runtime.Gosched()
+	}
+	c.Match("CLIENT LIST ID "+id, " tot-cmds=1 ")
+	c.Expect("RPUSH queue a", ":1")
+	blocked.Read()
+	blocked.Match("CLIENT INFO", " tot-cmds=2 ")
 }

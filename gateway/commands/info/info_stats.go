@@ -124,18 +124,19 @@ func statsSection(w *infoReport) {
 
 // writeLoopStats writes the fields of the stats section that describe how the event loops spend their time.
 func writeLoopStats(w *infoReport) {
-	st, slow := w.srv.Stats, &w.srv.Metrics.SlowTotals
+	st, slow := w.srv.Stats, w.srv.Metrics.SlowTotals()
 	commands, pipelines := int64(st.Commands.Load()), int64(st.Pipelines.Load())
 	w.fields(
 		"eventloop_cycles", st.Iterations.Load(), "eventloop_duration_sum", st.IterationNanos.Load()/1000,
 		"eventloop_duration_cmd_sum", w.srv.Metrics.TotalTime().Microseconds(),
 		"avg_pipeline_length_sum", commands, "avg_pipeline_length_cnt", pipelines,
 		"avg_pipeline_length", ratio(commands, pipelines),
-		"slowlog_commands_count", slow.Count.Load(),
-		"slowlog_commands_time_ms_max", ratio(slow.Max.Load(), int64(time.Millisecond)),
-		"slowlog_commands_time_ms_sum", ratio(slow.Sum.Load(), int64(time.Millisecond)),
+		"slowlog_commands_count", slow.Count,
+		"slowlog_commands_time_ms_max", milliseconds(slow.Max), "slowlog_commands_time_ms_sum", milliseconds(slow.Sum),
 	)
 }
+
+func milliseconds(d time.Duration) string { return ratio(int64(d), int64(time.Millisecond)) }
 
 func kilobytes(bytes float64) string { return fmt.Sprintf("%.2f", bytes/(1<<10)) }
 
@@ -144,9 +145,13 @@ func kilobytes(bytes float64) string { return fmt.Sprintf("%.2f", bytes/(1<<10))
 func commandstatsSection(w *infoReport) {
 	for _, c := range w.srv.Metrics.List() {
 		micros := c.Nanos / 1000
-		w.field("cmdstat_"+c.Info.FullName,
-			fmt.Sprintf("calls=%d,usec=%d,usec_per_call=%.2f,rejected_calls=%d,failed_calls=%d",
-				c.Calls, micros, float64(micros)/float64(max(c.Calls, 1)), c.Rejected, c.Failed))
+		text := fmt.Sprintf("calls=%d,usec=%d,usec_per_call=%.2f,rejected_calls=%d,failed_calls=%d",
+			c.Calls, micros, float64(micros)/float64(max(c.Calls, 1)), c.Rejected, c.Failed)
+		if c.Slow.Count > 0 {
+			text += fmt.Sprintf(",slowlog_count=%d,slowlog_time_ms_sum=%s,slowlog_time_ms_max=%s",
+				c.Slow.Count, milliseconds(c.Slow.Sum), milliseconds(c.Slow.Max))
+		}
+		w.field("cmdstat_"+c.Info.FullName, text)
 	}
 }
 

@@ -67,14 +67,14 @@ func TestInfoCommandAndErrorStats(t *testing.T) {
 	c := servertest.Dial(t, servertest.Start(t))
 	c.Expect("CONFIG RESETSTAT", "+OK")
 	c.Match("INFO commandstats", `^"# Commandstats\\r\\ncmdstat_config\|resetstat:calls=1,usec=\d+,`+
-		`usec_per_call=\d+\.00,rejected_calls=0,failed_calls=0\\r\\n"$`)
+		`usec_per_call=\d+\.00,rejected_calls=0,failed_calls=0(,slowlog_[^\\]*)?\\r\\n"$`)
 	c.Do("LPUSH l x")
 	c.Do("INCR l") // counts as a failed call
 	c.Do("INCR")   // counts as a rejected call
 	c.Do("GET l")  // counts as a failed call
 	c.Do("BOGUS")
 	if got := c.Info("cmdstat_incr"); !strings.HasPrefix(got, "calls=1,") ||
-		!strings.HasSuffix(got, "rejected_calls=1,failed_calls=1") {
+		!strings.Contains(got, "rejected_calls=1,failed_calls=1") {
 		t.Error(got)
 	}
 	c.ExpectInfo("errorstat_WRONGTYPE", "count=2")
@@ -88,7 +88,7 @@ func TestInfoCommandAndErrorStats(t *testing.T) {
 	if got := c.Info("cmdstat_set"); !strings.HasPrefix(got, "calls=1,") {
 		t.Error(got)
 	}
-	if got := c.Info("cmdstat_exec"); !strings.HasSuffix(got, "failed_calls=0") {
+	if got := c.Info("cmdstat_exec"); !strings.Contains(got, "failed_calls=0") {
 		t.Error(got)
 	}
 }
