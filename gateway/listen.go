@@ -159,7 +159,7 @@ func (l *Listeners) Serve(d eventloop.Driver, ports *session.Ports, tls TLSConfi
 		}
 		if ln.tls {
 			server := eventloop.TLSServer{
-				Config: tls.Certs.ForClients, Open: port.Open, OpenVerified: port.OpenVerified, Pending: handshakes,
+				Config: tls.Certs.ForClients, Open: port.Open, OpenerFor: port.OpenerFor, Pending: handshakes,
 				OnError: func(remote string, err error) {
 					tls.Logger.Info("client TLS handshake failed", "client", remote, "error", err)
 				},

@@ -15,7 +15,7 @@ import (
 
 var (
 	requests = flag.Int("requests", 150_000, "number of GET requests")
-	limit    = flag.String("limit", "10mb", "maxmemory for both servers")
+	limit    = flag.String("limit", "5mb", "maxmemory for both servers")
 	skew     = flag.Float64("skew", 1.01, "Zipf exponent; must be above 1")
 )
 
@@ -51,7 +51,7 @@ func TestHitRatio(t *testing.T) {
 func compare(t *testing.T, policy string) (redis, troupe float64) {
 	t.Helper()
 	servers := []*cache{
-		newCache(t, target.StartRedis(t).Addr, policy),
+		newCache(t, target.StartRedis8(t).Addr, policy),
 		newCache(t, target.Start(t, target.Options{}).Addr, policy),
 	}
 	random := rand.New(rand.NewPCG(1, 2))
@@ -64,6 +64,11 @@ func compare(t *testing.T, policy string) (redis, troupe float64) {
 		}
 		for _, c := range servers {
 			c.request(keyNames, n >= *requests/2) // the first half warms up the cache
+		}
+	}
+	for _, c := range servers {
+		if v, err := c.conn.Do(replyTimeout, "INFO"); err != nil || strings.Contains(string(v.Text), "evicted_keys:0") {
+			t.Fatalf("a server has not evicted any key (error: %v); lower -limit or raise -requests", err)
 		}
 	}
 	redis, troupe = servers[0].ratio(), servers[1].ratio()

@@ -56,17 +56,19 @@ func TestEveryDirectiveOfNewerServers(t *testing.T) {
 	}
 }
 
-// TestStockConfigOfRedis8 starts a node from the redis.conf that is installed with Redis 8.8.
+// TestStockConfigOfRedis8 starts a node from the redis.conf that is installed with Redis 8.8, and compares its
+// settings with those of Redis.
 func TestStockConfigOfRedis8(t *testing.T) {
 	t.Parallel()
 	target.StartRedis8(t).Kill() // This skips the test if the server is not installed.
 	path := filepath.Join(filepath.Dir(os.Getenv(target.Redis8Env)), "..", "etc", "redis.conf")
 	dir := t.TempDir()
 	p := launch(t, configFileEnv, path, "--port", "0", "--dir", dir, "--pidfile", "pid", "--logfile", "",
-		"--daemonize", "no")
-	if p.addr(t); !strings.Contains(p.stdout.String(), "array-slice-size has no effect") {
-		t.Errorf("the node does not report array-slice-size:\n%s", p.stdout.String())
-	}
+		"--daemonize", "no", "--bind", "127.0.0.1")
+	troupeConfig := configOf(t, dial(t, p.addr(t)))
+	redis := target.StartRedis8(t, writeFile(t, dir, "redis.conf", withoutSystemPaths(readFileOrEmpty(path))))
+	expectAppliedOrReported(t, path, p.stdout.String(), troupeConfig, configOf(t, dial(t, redis.Addr)), "port", "dir",
+		"logfile", "pidfile", "daemonize", "bind")
 }
 
 // TestACLFileOfNewerServers loads an ACL file saved by a live server, with rules for commands that Troupe does not
@@ -114,7 +116,6 @@ func TestUnsafeRulesPreventStartup(t *testing.T) {
 		"user app on +@all db=1,2":   "some databases is not supported",
 		"user app on +@all resetdbs": "some databases is not supported",
 		"user app on +@all -flushal": "Unknown command",
-		"tls-auth-clients-user CN":   "only off is supported",
 		"unixsocketgroup web":        "the socket belongs to",
 	} {
 		p := launch(t, nil, writeFile(t, t.TempDir(), "a.conf", "port 0\n"+line))

@@ -66,6 +66,11 @@ func expectAppliedOrReported(
 	}
 }
 
+// withoutSystemPaths disables the directives of a stock file that refer to the system's directories. Flags are not
+// enough, because redis-server opens the log file named in its config before it reads them.
+var withoutSystemPaths = strings.NewReplacer(
+	"\ndir ", "\n#", "\nlogfile ", "\n#", "\npidfile ", "\n#", "\ndaemonize ", "\n#").Replace
+
 // TestDebianConfig checks that Debian's unmodified redis.conf starts a node as a daemon. Flags keep the node away from
 // the system's directories and ports.
 func TestDebianConfig(t *testing.T) {
@@ -93,11 +98,8 @@ func TestDebianConfig(t *testing.T) {
 		readFileOrEmpty(pidfile) != fmt.Sprintln(pid) {
 		t.Errorf("a second instance printed: %s", p.stderr.String())
 	}
-	// redis-server opens the log file named in its config before it reads its flags, so give it a copy without the
-	// system paths.
-	local := strings.NewReplacer("\ndir ", "\n#", "\nlogfile ", "\n#", "\npidfile ", "\n#", "\ndaemonize ",
-		"\n#").Replace(readFileOrEmpty(path))
-	redis, c := target.StartRedis(t, writeFile(t, t.TempDir(), "redis.conf", local)), dial(t, "127.0.0.1:"+port)
+	local := withoutSystemPaths(readFileOrEmpty(path))
+	redis, c := target.StartRedis8(t, writeFile(t, t.TempDir(), "redis.conf", local)), dial(t, "127.0.0.1:"+port)
 	expectAppliedOrReported(t, path, readFileOrEmpty(log), configOf(t, c), configOf(t, dial(t, redis.Addr)), "port",
 		"dir", "logfile", "pidfile", "daemonize")
 
@@ -124,7 +126,7 @@ func TestEveryDirective(t *testing.T) {
 		"dbfilename 'it\\'s.rdb'\nnotify-keyspace-events \"\\x45g$\"\nlatency-tracking-info-percentiles 1 2.50\n")
 	path := writeFile(t, dir, "redis.conf",
 		"# kept\nSAVE 900 1\r\nsave 30 \"7\"\nbind 127.0.0.1\nio-threads 2\nmaxmemory 1GB\ninclude "+dir+"/*.more\n")
-	first := target.StartRedis(t, path)
+	first := target.StartRedis8(t, path)
 	c := dial(t, first.Addr)
 	for name, value := range configOf(t, c) {
 		other := map[string]string{"yes": "no", "no": "yes"}[value]
@@ -141,7 +143,7 @@ func TestEveryDirective(t *testing.T) {
 
 	p := launch(t, configFileEnv, path, "--port", "0")
 	c = dial(t, p.addr(t))
-	troupeConfig, redisConfig := configOf(t, c), configOf(t, dial(t, target.StartRedis(t, path).Addr))
+	troupeConfig, redisConfig := configOf(t, c), configOf(t, dial(t, target.StartRedis8(t, path).Addr))
 	expectAppliedOrReported(t, path, p.stdout.String(), troupeConfig, redisConfig, "port")
 	for name := range redisConfig {
 		if _, ok := troupeConfig[name]; !ok {
@@ -161,7 +163,7 @@ func TestEveryDirective(t *testing.T) {
 	}
 	<-p.done
 	next := launch(t, configFileEnv, path, "--port", "0")
-	for _, addr := range []string{next.addr(t), target.StartRedis(t, path).Addr} {
+	for _, addr := range []string{next.addr(t), target.StartRedis8(t, path).Addr} {
 		other := dial(t, addr)
 		expectAppliedOrReported(t, path, next.stdout.String(), troupeConfig, configOf(t, other), "port")
 		if got := do(t, other, "ACL", "GETUSER", "app"); got != user {

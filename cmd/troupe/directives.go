@@ -35,11 +35,8 @@ var foreignDirectives = []struct {
 		"list-max-ziplist-entries", "list-max-ziplist-value", "lua-replicate-commands", "gopher-enabled",
 	}},
 	{reason: "Troupe does not support this Redis 8 feature", names: []string{
-		"vset-force-single-threaded-execution", "lua-enable-deprecated-api",
+		"lua-enable-deprecated-api",
 		"lazyexpire-nested-arbitrary-keys",
-	}},
-	{reason: "Troupe stores arrays differently", names: []string{
-		"array-slice-size", "array-sparse-kmax", "array-sparse-kmin",
 	}},
 	{reason: "log timestamps have a fixed format", names: []string{"log-timestamp-format"}},
 	{reason: "it tunes an implementation detail of Redis or Valkey", names: []string{
@@ -67,9 +64,6 @@ var foreignDirectives = []struct {
 	}},
 	{reason: "certificate files are reloaded whenever they change", names: []string{"tls-auto-reload-interval"}},
 
-	{reason: "clients cannot log in with a certificate and must use AUTH", safeValue: "off", names: []string{
-		"tls-auth-clients-user",
-	}},
 	{reason: "Troupe has no import mode; use `troupe import` instead", safeValue: "no", names: []string{"import-mode"}},
 	{reason: "clients use RESP2 until they send HELLO", safeValue: "2", names: []string{"client-default-resp"}},
 	{reason: "the socket belongs to the group that the node runs as", safeValue: `""`, names: []string{
@@ -175,7 +169,7 @@ var conditionalFlags = []struct {
 		applies: func(value func(string) string) bool { return strings.EqualFold(value("syslog-enabled"), "yes") },
 	},
 	{
-		names:  []string{"tls-cert-file", "tls-key-file", "tls-auth-clients"},
+		names:  []string{"tls-cert-file", "tls-key-file", "tls-auth-clients", "tls-auth-clients-user"},
 		reason: "TLS is off, because none of tls-port, tls-dir, tls-cluster and tls-replication is set",
 		applies: func(value func(string) string) bool {
 			return value("tls-dir") != "" || value("tls-port") != "" && value("tls-port") != "0" ||

@@ -270,3 +270,39 @@ func TestMultipleBindAddresses(t *testing.T) {
 		}
 	}
 }
+
+// With tls-auth-clients-user, a client is logged in as the enabled user that its certificate names.
+func TestCertificateNamesUser(t *testing.T) {
+	t.Chdir(t.TempDir())
+	expectOutput(t, "Keep a/authority", "cert --out a")
+	ports := findPorts(t, 2)
+	out, _ := startNodeInBackground(t, "--isolated --console-port 0 --port %d --tls-port %d --requirepass secret "+
+		"--tls-cert-file a/127.0.0.1/cert.pem --tls-key-file a/127.0.0.1/key.pem "+
+		"--tls-ca-cert-file a/127.0.0.1/clients-ca.pem --tls-auth-clients optional", ports[0], ports[1])
+	out.await(t, "Ctrl-C")
+	admin := redis.NewClient(&redis.Options{Addr: fmt.Sprint("127.0.0.1:", ports[0]), Password: "secret"})
+	defer admin.Close()
+	named := nodeClient{host: "127.0.0.1", port: ports[1], tls: clientTLS{dir: "a/client"}}
+	anonymous := nodeClient{host: "127.0.0.1", port: ports[1], tls: clientTLS{ca: "a/client/ca.pem"}}
+	const refused = "requires a password"
+	for _, step := range []struct {
+		change []any
+		want   string // the reply to ACL WHOAMI
+	}{
+		{[]any{"ACL", "SETUSER", "client", "on", "+@all"}, refused},
+		{[]any{"CONFIG", "SET", "tls-auth-clients-user", "URI"}, refused},
+		{[]any{"CONFIG", "SET", "tls-auth-clients-user", "cn"}, "client"},
+		{[]any{"ACL", "SETUSER", "client", "off"}, refused},
+		{[]any{"ACL", "DELUSER", "client"}, refused},
+	} {
+		if err := admin.Do(t.Context(), step.change...).Err(); err != nil {
+			t.Fatal(err)
+		}
+		expectReply(t, named, "ACL WHOAMI", step.want)
+		expectReply(t, anonymous, "ACL WHOAMI", refused)
+	}
+	log := admin.ACLLog(t.Context(), 10).Val()
+	if len(log) != 1 || log[0].Reason != "tls-cert" || log[0].Username != "client" || log[0].Count != 2 {
+		t.Errorf("ACL LOG has %d entries: %+v", len(log), log)
+	}
+}

@@ -1,6 +1,8 @@
 package admission
 
 import (
+	"crypto/x509"
+
 	"github.com/troupedb/troupe/gateway/redisync"
 	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/shard/command/acl"
@@ -30,10 +32,34 @@ type Limits struct {
 
 // Access holds the access control settings.
 type Access struct {
-	Users       *acl.Users
-	AllChannels bool  // acl-pubsub-default
-	LogEntries  int64 // acllog-max-len
-	MaxFailures int   // auth-max-failures
+	Users           *acl.Users
+	AllChannels     bool             // acl-pubsub-default
+	LogEntries      int64            // acllog-max-len
+	MaxFailures     int              // auth-max-failures
+	CertificateUser CertificateField // tls-auth-clients-user
+}
+
+// CertificateField is the value of tls-auth-clients-user.
+type CertificateField uint8
+
+// These are the fields of a client certificate that can name a user.
+const (
+	NoField CertificateField = iota
+	CommonName
+	URI // the subject alternative names of type URI
+)
+
+// UserNames returns the user names that the field of a certificate holds.
+func (f CertificateField) UserNames(cert *x509.Certificate) (names []string) {
+	switch {
+	case f == CommonName && cert.Subject.CommonName != "":
+		names = append(names, cert.Subject.CommonName)
+	case f == URI:
+		for _, uri := range cert.URIs {
+			names = append(names, uri.String())
+		}
+	}
+	return names
 }
 
 // DebugAccess is the value of enable-debug-command.

@@ -25,7 +25,7 @@ var ignoredParameters = slices.Concat(
 		{name: "disable-thp", kind: boolean{}, defaultValue: "yes", immutable: true},
 	}),
 	unsupported("each event loop always reads from its own clients", []parameter{
-		{name: "io-threads-do-reads", kind: boolean{}, defaultValue: "no", immutable: true},
+		{name: "io-threads-do-reads", kind: boolean{}, defaultValue: "no", immutable: true, hidden: true},
 	}),
 	unsupported("the operating system chooses the route for outgoing connections", []parameter{
 		{name: "bind-source-addr", kind: plainText{}},
@@ -117,6 +117,9 @@ var ignoredParameters = slices.Concat(
 	}),
 	unsupported("INFO keysizes counts elements and string lengths, but not memory", []parameter{
 		{name: "key-memory-histograms", kind: boolean{}, defaultValue: "no"},
+	}),
+	unsupported("it tunes the threads of Redis's vector sets", []parameter{
+		{name: "vset-force-single-threaded-execution", kind: boolean{}, defaultValue: "no"},
 	}),
 	unsupported("it tunes the event loop of Redis", []parameter{
 		{name: "lookahead", kind: anyInt, defaultValue: "16"},

@@ -80,6 +80,17 @@ func (k integer) parse(_ value, text string) (value, string) {
 	return value{strconv.FormatInt(n, 10), n}, ""
 }
 
+// powerOfTwo is the kind for a bounded number that must be a power of two.
+type powerOfTwo struct{ integer }
+
+func (k powerOfTwo) parse(current value, text string) (value, string) {
+	v, reason := k.integer.parse(current, text)
+	if reason == "" && v.n&(v.n-1) != 0 {
+		return value{}, "argument must be a power of two"
+	}
+	return v, reason
+}
+
 // fileMode is the kind for file permissions in octal.
 type fileMode struct{}
 
@@ -95,12 +106,11 @@ func (fileMode) parse(_ value, text string) (value, string) {
 type enum []string
 
 func (k enum) parse(_ value, text string) (value, string) {
-	word := strings.ToLower(text)
-	index := slices.Index(k, word)
+	index := slices.IndexFunc(k, func(word string) bool { return strings.EqualFold(word, text) })
 	if index < 0 {
 		return value{}, "argument(s) must be one of the following: " + strings.Join(k, ", ")
 	}
-	return value{word, int64(index)}, ""
+	return value{k[index], int64(index)}, ""
 }
 
 // plainText is the kind for an arbitrary string.

@@ -47,6 +47,7 @@ const (
 	reasonRedisFiles            = "it applies only to the way Redis writes and reads its files"
 	reasonPerDownstreamSnapshot = "each downstream server immediately gets its own snapshot, through a temporary file"
 	reasonLazyFree              = "values are always freed incrementally"
+	reasonArrays                = "arrays have one encoding, which suits both sparse and dense slices"
 	reasonFixedAddress          = "the address cannot change while the node is running"
 	reasonDatabases             = "there are always 16 databases"
 	reasonProtected             = "can't set protected config"
@@ -219,6 +220,10 @@ var parameters = slices.Concat([]parameter{
 		doc: "The master name that Sentinel clients ask for."},
 
 	// Encodings.
+	{name: "array-slice-size", kind: powerOfTwo{integer{min: 256, max: 65536}}, defaultValue: "4096",
+		noEffectReason: reasonArrays},
+	{name: "array-sparse-kmax", kind: integer{max: 256}, defaultValue: "10", noEffectReason: reasonArrays},
+	{name: "array-sparse-kmin", kind: integer{max: 256}, defaultValue: "5", noEffectReason: reasonArrays},
 	{name: "hash-max-listpack-entries", alias: "hash-max-ziplist-entries", kind: anyLong, defaultValue: "512",
 		doc: "The maximum number of fields in a hash that uses the compact listpack encoding."},
 	{name: "hash-max-listpack-value", alias: "hash-max-ziplist-value", kind: anyBytes, defaultValue: "64",

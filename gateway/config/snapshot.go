@@ -37,7 +37,8 @@ func (s *Store) limits() *admission.Limits {
 	return &admission.Limits{
 		Access: admission.Access{
 			AllChannels: s.text("acl-pubsub-default") == "allchannels", LogEntries: s.number("acllog-max-len"),
-			MaxFailures: int(s.number("auth-max-failures")),
+			MaxFailures:     int(s.number("auth-max-failures")),
+			CertificateUser: admission.CertificateField(s.number("tls-auth-clients-user")),
 		},
 		MaxClients:    int(s.clientCapacity(s.number("maxclients"))),
 		MaxBulk:       s.number("proto-max-bulk-len"),

@@ -37,6 +37,9 @@ var tlsParameters = []parameter{
 		doc: "Whether an import uses TLS even if its source is not given as a rediss:// URL."},
 	{name: "tls-auth-clients", scope: scopeNode, kind: enum{"no", "yes", "optional"}, defaultValue: "yes",
 		doc: "Whether TLS clients must present a certificate: yes, no or optional."},
+	{name: "tls-auth-clients-user", scope: scopeNode, kind: enum{"off", "CN", "URI"}, defaultValue: "off",
+		doc: "The field of a client's certificate that names the user as whom the client is logged in: the common " +
+			"name (CN), an alternative name of type URI, or none (off)."},
 	{name: "tls-protocols", scope: scopeNode, kind: plainText{},
 		doc: "The allowed TLS versions, TLSv1.2 and TLSv1.3; empty means both."},
 	{name: "tls-ciphers", scope: scopeNode, kind: plainText{},

@@ -3,6 +3,7 @@ package eventloop
 import (
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"net"
 	"sync"
@@ -41,9 +42,10 @@ func TLSServerConn(sock net.Conn, config *tls.Config) *tls.Conn {
 type TLSServer struct {
 	// Config returns the configuration for one handshake.
 	Config func() *tls.Config
-	// OpenVerified creates the session for a client that presented a valid certificate. Open is used for all other
+	// OpenerFor returns the opener for a client that presented the given valid certificate. Open is used for all other
 	// clients.
-	Open, OpenVerified Opener
+	OpenerFor func(*x509.Certificate) Opener
+	Open      Opener
 	// OnError is called when a handshake fails.
 	OnError func(remote string, err error)
 	// Pending limits the number of concurrent handshakes, and may be shared by several listeners. If it is nil, Serve
@@ -96,8 +98,8 @@ func (s TLSServer) accept(ctx context.Context, d Driver, pending *connlimit.Conn
 	if !pending.Release() {
 		return net.ErrClosed // evicted just as the handshake finished
 	}
-	if len(c.ConnectionState().VerifiedChains) > 0 {
-		return adoptRoundRobin(d, c, s.OpenVerified)
+	if chains := c.ConnectionState().VerifiedChains; len(chains) > 0 {
+		return adoptRoundRobin(d, c, s.OpenerFor(chains[0][0]))
 	}
 	return adoptRoundRobin(d, c, s.Open)
 }

@@ -1,6 +1,7 @@
 package session
 
 import (
+	"crypto/x509"
 	"time"
 
 	"github.com/troupedb/troupe/coordinator/saga"
@@ -53,12 +54,37 @@ func (s *Session) Login(r *LocalCall, name, password string) reply.Error {
 	return ""
 }
 
+// loginWithCertificate authenticates a new session as the first enabled user that its verified certificate names, as
+// tls-auth-clients-user requests. If there is no such user, the client remains the default user. A loading node returns
+// an error in that case, because it does not know the cluster's users yet.
+func (s *Session) loginWithCertificate(cert *x509.Certificate) reply.Error {
+	l := s.Server.Admission.Limits()
+	names := l.CertificateUser.UserNames(cert)
+	if len(names) == 0 {
+		return ""
+	}
+	for _, name := range names {
+		if u := l.Users.Find(name); u != nil && u.Enabled() {
+			s.User, s.Authed = u, true
+			return ""
+		}
+	}
+	if err := s.Server.Loading.Err(); err != "" {
+		return err
+	}
+	s.logDenial(acl.Denial{Reason: acl.DeniedCertificate}, denialContext(false), names[0])
+	return ""
+}
+
 // OpenerAs returns an opener whose connections are already authenticated as user. The node uses such connections to
 // send commands on behalf of a client at remote ("ip:port").
 func (p *Port) OpenerAs(user *acl.User, remote string) eventloop.Opener {
 	return func(c *eventloop.Conn, w any) eventloop.Session {
 		c.Remote = remote
-		return p.open(c, w, true, user)
+		return p.open(c, w, true, func(s *Session) reply.Error {
+			s.User, s.Authed, s.slotMap = user, true, nil // The node's own connections do not follow redirections.
+			return ""
+		})
 	}
 }
 

@@ -2,13 +2,13 @@ package session
 
 import (
 	"cmp"
+	"crypto/x509"
 	"strconv"
 	"sync/atomic"
 
 	"github.com/troupedb/troupe/gateway/eventloop"
 	"github.com/troupedb/troupe/gateway/suggest"
 	"github.com/troupedb/troupe/shard/command"
-	"github.com/troupedb/troupe/shard/command/acl"
 	"github.com/troupedb/troupe/shard/reply"
 )
 
@@ -71,15 +71,17 @@ func (p *Port) Open(c *eventloop.Conn, w any) eventloop.Session {
 	return p.open(c, w, isLocal(c), nil)
 }
 
-// OpenVerified is like Open, for a client that has presented a valid certificate. The certificate satisfies protected
-// mode in the same way as a password.
-func (p *Port) OpenVerified(c *eventloop.Conn, w any) eventloop.Session {
-	return p.open(c, w, true, nil)
+// OpenerFor returns the opener for a client that has presented a valid certificate. The certificate satisfies protected
+// mode in the same way as a password, and may name the client's user.
+func (p *Port) OpenerFor(cert *x509.Certificate) eventloop.Opener {
+	return func(c *eventloop.Conn, w any) eventloop.Session {
+		return p.open(c, w, true, func(s *Session) reply.Error { return s.loginWithCertificate(cert) })
+	}
 }
 
-// open creates a session. A trusted client is exempt from protected mode. If user is not nil, the session starts out
-// authenticated as that user.
-func (p *Port) open(c *eventloop.Conn, w any, trusted bool, user *acl.User) eventloop.Session {
+// open creates a session. A trusted client is exempt from protected mode. login, if not nil, may authenticate the new
+// session, or refuse the client by returning an error.
+func (p *Port) open(c *eventloop.Conn, w any, trusted bool, login func(*Session) reply.Error) eventloop.Session {
 	srv := p.server
 	if srv.Loading.Active() {
 		srv.Loading.Hold()
@@ -97,11 +99,16 @@ func (p *Port) open(c *eventloop.Conn, w any, trusted bool, user *acl.User) even
 		return nil
 	}
 	s := newSession(p, c, w.(*worker))
-	if user != nil {
-		s.User, s.Authed = user, true
-		s.UpdateInfo(0)
-	} else if p.ClusterMode { // The node's own connections do not follow redirections.
+	if p.ClusterMode {
 		s.slotMap = srv.Topology.Load()
+	}
+	if login != nil {
+		if err := login(s); err != "" {
+			srv.Stats.Rejected.Add(1)
+			c.W.Error(err)
+			return nil
+		}
+		s.UpdateInfo(0)
 	}
 	if !srv.Clients.admit(s, limits, s.w.routing.Now()) {
 		srv.Stats.Rejected.Add(1)

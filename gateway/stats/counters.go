@@ -22,7 +22,7 @@ type Counters struct {
 	// command on. Pipelines counts the batches of commands that clients sent together.
 	Iterations, IterationNanos, Pipelines atomic.Uint64
 	// Denials counts the requests that access control has denied, by reason.
-	Denials [acl.DeniedAuth + 1]atomic.Uint64
+	Denials [acl.DeniedCertificate + 1]atomic.Uint64
 	// CommandsRunInline counts the single-key commands that an event loop ran directly on a local shard. It is
 	// unrelated to the protocol's inline command syntax. PostedCommands counts those that were posted to the shard's
 	// mailbox instead.

@@ -19,10 +19,13 @@ const (
 	DeniedKey
 	DeniedChannel
 	DeniedAuth
+	DeniedCertificate // a client certificate names no enabled user
 )
 
 // String returns the reason as ACL LOG shows it.
-func (r Reason) String() string { return [...]string{"", "command", "key", "channel", "auth"}[r] }
+func (r Reason) String() string {
+	return [...]string{"", "command", "key", "channel", "auth", "tls-cert"}[r]
+}
 
 // maxObjectLen is the length in bytes to which a Denial truncates a key or channel name.
 const maxObjectLen = 1024

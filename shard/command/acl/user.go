@@ -152,6 +152,9 @@ func (u *User) accepts(hashed string) bool {
 	return u.enabled && (u.noPass || same == 1)
 }
 
+// Enabled reports whether the user is on.
+func (u *User) Enabled() bool { return u.enabled }
+
 // CanLogIn reports whether there is any password with which the user can log in.
 func (u *User) CanLogIn() bool { return u.enabled && (u.noPass || len(u.Passwords) > 0) }
 
