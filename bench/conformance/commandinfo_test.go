@@ -20,10 +20,6 @@ func commandInfoGolden(version string) string {
 // allowedInfoDifferences maps each command whose COMMAND INFO may differ from Redis's to the reason. Subcommands are
 // written as "config|get". An entry that no longer differs fails the test, so that the list cannot go stale.
 var allowedInfoDifferences = map[string]string{
-	"hotkeys|get":             "not allowed in a transaction, and tracks only CPU time",
-	"hotkeys|reset":           "not allowed in a transaction, and tracks only CPU time",
-	"hotkeys|start":           "not allowed in a transaction, and tracks only CPU time",
-	"hotkeys|stop":            "not allowed in a transaction, and tracks only CPU time",
 	"sentinel":                "a Redis Sentinel command",
 	"troupe":                  "Troupe only",
 	"troupe|acknowledge-loss": "Troupe only",

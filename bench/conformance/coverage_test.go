@@ -15,11 +15,6 @@ import (
 var uncoveredCommands = map[string]string{
 	"sentinel":                "not available in redis-server; tested by TestSentinelClients in bench/robustness",
 	"shutdown":                "stops the server; has its own unit test",
-	"hotkeys|get":             "added in Redis 8.6; tested with a real client in bench/robustness",
-	"hotkeys|help":            "added in Redis 8.6; tested with a real client in bench/robustness",
-	"hotkeys|reset":           "added in Redis 8.6; tested with a real client in bench/robustness",
-	"hotkeys|start":           "added in Redis 8.6; tested with a real client in bench/robustness",
-	"hotkeys|stop":            "added in Redis 8.6; tested with a real client in bench/robustness",
 	"troupe|acknowledge-loss": "Troupe only; covered by the server's tests",
 	"troupe|drain":            "Troupe only; has its own unit test",
 	"troupe|stats":            "Troupe only; has its own unit test",

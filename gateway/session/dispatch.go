@@ -184,7 +184,7 @@ func (s *Session) replyAndResume(out *reply.Writer) {
 		return
 	}
 	s.Conn.Resume()
-	s.checkLateReply(s.last, s.timing, len(out.Buf))
+	s.measureLateReply(s.last, s.timing, len(out.Buf))
 	s.finishCommand()
 	s.Replies.Write(out.Buf)
 	if out.Errs > 0 {

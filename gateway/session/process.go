@@ -134,6 +134,8 @@ func (s *Session) handleCommand(args [][]byte, size int) {
 	} else if err != "" {
 		s.reject(info, err)
 		info = nil
+	} else if s.Server.Metrics.HotTracker.ShouldSample() {
+		s.runSampled(info, args, size)
 	} else if s.Server.env.Monitored.Load() {
 		s.runMonitored(info, args)
 	} else {

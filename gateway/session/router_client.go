@@ -29,7 +29,7 @@ func (c *routerClient) PrepareCall(call *saga.Call, out *reply.Writer) {
 
 func (c *routerClient) RecordReply(pending *replies.Pending, out []byte) {
 	s := (*Session)(c)
-	s.checkLateReply(pending.Cmd, pending.Timing, len(out))
+	s.measureLateReply(pending.Cmd, pending.Timing, len(out))
 	s.finishTiming(pending.Timing)
 	if len(out) > 0 && out[0] == '-' {
 		s.w.stats.CountErrors(pending.Cmd, out, 1)

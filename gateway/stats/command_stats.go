@@ -52,14 +52,15 @@ const (
 
 // CommandMetrics holds the node's command statistics, slow log, hot keys and latency history.
 type CommandMetrics struct {
-	clock   *clock.Clock
-	table   *command.Table
-	byID    []commandCounter
-	fast    []bool // result of isFast, indexed by command ID
-	SlowLog CommandLog
-	slow    slowCounter // the sum over all commands
-	HotKeys HotKeys
-	Latency LatencyMonitor
+	clock      *clock.Clock
+	table      *command.Table
+	byID       []commandCounter
+	fast       []bool // result of isFast, indexed by command ID
+	SlowLog    CommandLog
+	slow       slowCounter // the sum over all commands
+	HotKeys    HotKeys
+	HotTracker HotTracker
+	Latency    LatencyMonitor
 
 	LargeRequests, LargeReplies CommandLog
 

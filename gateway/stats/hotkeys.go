@@ -30,9 +30,9 @@ type keySample struct {
 }
 
 const (
-	// FastSampleRatio is the average number of fast commands per sample. Looking up a sampled key among the tracked
+	// fastSampleRatio is the average number of fast commands per sample. Looking up a sampled key among the tracked
 	// keys takes about 50 ns.
-	FastSampleRatio = 64
+	fastSampleRatio = 64
 	// timedSampleRatio is the average number of individually timed commands per sample.
 	timedSampleRatio = 8
 	// hotKeyReportInterval is how often an event loop reports its samples to the node.
@@ -50,8 +50,8 @@ func (l *Loop) AdvanceHotKeySampler() bool {
 
 // SampleFastKey records a sample for a fast command and chooses when to take the next one.
 func (l *Loop) SampleFastKey(info *command.Info, args [][]byte) {
-	l.hot.untilNextSample = 1 + rand.IntN(2*FastSampleRatio-1)
-	l.hot.add(info, args, 0, FastSampleRatio)
+	l.hot.untilNextSample = 1 + rand.IntN(2*fastSampleRatio-1)
+	l.hot.add(info, args, 0, fastSampleRatio)
 }
 
 // SampleTimedKey records a sample for a timed command with probability 1/timedSampleRatio.
@@ -89,9 +89,6 @@ func (h *hotKeySampler) aggregate(metrics *CommandMetrics, now time.Time) {
 		h.lastReport = now
 		metrics.HotKeys.mu.Lock()
 		metrics.HotKeys.top.Merge(&h.top)
-		if t := metrics.HotKeys.tracking; t.Active(now) {
-			t.top.Merge(&h.top)
-		}
 		metrics.HotKeys.mu.Unlock()
 		h.top.Clear()
 	}
@@ -102,10 +99,9 @@ const hotKeyHistorySeconds = 600
 
 // HotKeys records, for each second, the keys on which this node's clients spent the most time.
 type HotKeys struct {
-	mu       sync.Mutex
-	top      Top          // the current second
-	history  []hotSecond  // oldest first
-	tracking *HotTracking // nil unless HOTKEYS START has been called
+	mu      sync.Mutex
+	top     Top         // the current second
+	history []hotSecond // oldest first
 }
 
 type hotSecond struct {
@@ -136,26 +132,4 @@ func (h *HotKeys) closeSecond(at int64) {
 	defer h.mu.Unlock()
 	h.history = append(h.history[max(0, len(h.history)+1-hotKeyHistorySeconds):], hotSecond{at, h.top.Significant()})
 	h.top.Clear()
-}
-
-// HotTracking is a tracking period from HOTKEYS START to HOTKEYS STOP. It reuses the regular hot key samples, so it
-// adds no sampling cost.
-type HotTracking struct {
-	Began, Until time.Time
-	Count        int // number of keys to report
-	top          Top
-}
-
-// Active reports whether tracking is in progress. t may be nil.
-func (t *HotTracking) Active(now time.Time) bool { return t != nil && now.Before(t.Until) }
-
-// Keys returns the hot keys, with their times in seconds, and the total seconds spent on all keys.
-func (t *HotTracking) Keys() ([]HotKey, float64) { return t.top.List(1), t.top.Nanos() / 1e9 }
-
-// UpdateTracking calls f with the current tracking state, or nil if there is none, and stores the result as the new
-// state. The state must not be accessed outside f.
-func (h *HotKeys) UpdateTracking(f func(*HotTracking) *HotTracking) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.tracking = f(h.tracking)
 }

@@ -73,6 +73,7 @@ type counterSnapshot struct {
 // recordHistory adds the activity since its previous call to the history.
 func (s *Sampler) recordHistory(now int64, clients int) {
 	s.metrics.HotKeys.closeSecond(now / 1000)
+	s.metrics.HotTracker.Active() // ends a period whose duration has passed, even if no command arrives
 	totals := s.totals
 	system, user := CPUTimes()
 	next, before := counterSnapshot{at: now}, &s.previous

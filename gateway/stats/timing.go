@@ -12,6 +12,7 @@ type Timing struct {
 	Start   time.Time
 	Args    argbuf.Packed // the arguments for SLOWLOG, or empty if the command is not logged
 	Logged  *command.Info // the command to which Args belong
+	Hot     *HotSample    // nil unless HOTKEYS has sampled the command
 	Blocked time.Duration // time spent blocked, which does not count toward the duration
 
 	info  *command.Info // nil if the duration is not recorded in the command statistics
@@ -91,6 +92,10 @@ func (l *Loop) RecordCall(limits *SlowLimits, info *command.Info, took time.Dura
 // FinishTiming records the duration of a command whose reply has arrived. The caller must not use t afterwards.
 func (l *Loop) FinishTiming(limits *SlowLimits, t *Timing, client SlowClient) {
 	took := max(time.Since(t.Start)-t.Blocked, 1)
+	if t.Hot != nil {
+		t.Hot.Time = took
+		l.metrics.HotTracker.Record(t.Hot)
+	}
 	if len(t.Args) > 0 && l.metrics.ObserveLatency(limits, took) {
 		l.metrics.LogSlow(limits, client, t.Logged, t.Start, took, t.Args)
 	}

@@ -23,6 +23,8 @@ const (
 type Top struct {
 	keys  []topEntry
 	total float64
+	// maxKeys and maxKeyLength replace topKeys and maxTopKeyLength unless they are 0.
+	maxKeys, maxKeyLength int
 }
 
 type topEntry struct {
@@ -36,7 +38,7 @@ var topSeed = maphash.MakeSeed()
 
 // Add records that the given number of calls on a key took a total of nanos nanoseconds. It copies name.
 func (t *Top) Add(name []byte, nanos, calls float64) {
-	if t.total += nanos; len(name) > maxTopKeyLength {
+	if t.total += nanos; len(name) > cmp.Or(t.maxKeyLength, maxTopKeyLength) {
 		return
 	}
 	hash := maphash.Bytes(topSeed, name)
@@ -52,7 +54,7 @@ func (t *Top) Add(name []byte, nanos, calls float64) {
 			least = i
 		}
 	}
-	if len(t.keys) < topKeys {
+	if len(t.keys) < cmp.Or(t.maxKeys, topKeys) {
 		t.keys = append(t.keys, topEntry{hash, bytes.Clone(name), nanos, calls, 0})
 		return
 	}
@@ -124,4 +126,27 @@ func SumKeys(keys []HotKey, totalBusy float64) []HotKey {
 		return cmp.Or(cmp.Compare(b.Busy, a.Busy), cmp.Compare(a.Name, b.Name))
 	})
 	return list
+}
+
+// ranking returns the keys with the amounts that were added for them, largest first.
+func (t *Top) ranking() []RankedKey {
+	keys := make([]RankedKey, len(t.keys))
+	for i, k := range t.keys {
+		keys[i] = RankedKey{bytes.Clone(k.name), int64(k.nanos - k.overestimate)}
+	}
+	return mergeRankings(keys)
+}
+
+// mergeRankings sums the entries that have the same name, and returns the largest sum first.
+func mergeRankings(keys []RankedKey) (merged []RankedKey) {
+	slices.SortFunc(keys, func(a, b RankedKey) int { return bytes.Compare(a.Name, b.Name) })
+	for _, k := range keys {
+		if last := len(merged) - 1; last >= 0 && bytes.Equal(merged[last].Name, k.Name) {
+			merged[last].Amount += k.Amount
+		} else {
+			merged = append(merged, k)
+		}
+	}
+	slices.SortStableFunc(merged, func(a, b RankedKey) int { return cmp.Compare(b.Amount, a.Amount) })
+	return merged
 }

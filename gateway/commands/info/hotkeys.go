@@ -1,30 +1,22 @@
 package info
 
 import (
-	"encoding/json"
-	"math"
-	"strings"
-	"time"
-
-	"github.com/troupedb/troupe/actors/clock"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/commands/internal/handler"
 	"github.com/troupedb/troupe/gateway/session"
-	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/shard/command"
-	"github.com/troupedb/troupe/shard/data/num"
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// hotkeysCommands implements the HOTKEYS command from Redis 8.6. It reuses the samples that the node collects for the
-// console, so tracking adds no overhead.
+// hotkeysCommands implements the HOTKEYS command from Redis 8.6. It covers the clients of all nodes, or of one node on
+// the cluster-mode port.
 var hotkeysCommands = []session.Command{
 	{Spec: &hotkeysSpec},
 	{Spec: &hotkeysGetSpec, Run: hotkeysGet, ForPeer: hotkeysGetForPeer},
 	{Spec: &hotkeysHelpSpec, Run: hotkeysHelp},
-	hotkeysCommand(&hotkeysResetSpec, hotkeysReset),
-	hotkeysCommand(&hotkeysStartSpec, hotkeysStart),
-	hotkeysCommand(&hotkeysStopSpec, hotkeysStop),
+	{Spec: &hotkeysResetSpec, Run: hotkeysReset, ForPeer: hotkeysResetForPeer},
+	{Spec: &hotkeysStartSpec, Run: hotkeysStart, ForPeer: hotkeysStartForPeer},
+	{Spec: &hotkeysStopSpec, Run: hotkeysStop, ForPeer: hotkeysStopForPeer},
 }
 
 var hotkeysSpec = command.Spec{
@@ -32,7 +24,7 @@ var hotkeysSpec = command.Spec{
 	Number:     500,
 	Group:      command.GroupServer,
 	Since:      "8.6.0",
-	Summary:    "Tracks the keys that consume the most time",
+	Summary:    "Tracks the keys that consume the most time or traffic",
 	Complexity: "Depends on the subcommand",
 	Arity:      -2,
 	Route:      command.RouteLocal,
@@ -46,13 +38,13 @@ var hotkeysGetSpec = command.Spec{
 	Number:     501,
 	Group:      command.GroupServer,
 	Since:      "8.6.0",
-	Summary:    "Returns the keys that have consumed the most time since HOTKEYS START",
+	Summary:    "Returns the keys with the most time or traffic since HOTKEYS START",
 	Complexity: "O(1)",
 	Arity:      2,
 	Route:      command.RouteLocal,
-	Flags:      command.Admin | command.NoScript | command.NoMulti,
+	Flags:      command.Admin | command.NoScript,
 	NodeScoped: true,
-	Tips:       []string{"nondeterministic_output"},
+	Tips:       []string{"nondeterministic_output", "request_policy:special", "response_policy:special"},
 }
 
 var hotkeysHelpSpec = command.Spec{
@@ -76,8 +68,9 @@ var hotkeysResetSpec = command.Spec{
 	Complexity: "O(1)",
 	Arity:      2,
 	Route:      command.RouteLocal,
-	Flags:      command.Admin | command.NoScript | command.NoMulti,
+	Flags:      command.Admin | command.NoScript,
 	NodeScoped: true,
+	Tips:       []string{"request_policy:special"},
 }
 
 var hotkeysStartSpec = command.Spec{
@@ -85,17 +78,26 @@ var hotkeysStartSpec = command.Spec{
 	Number:     504,
 	Group:      command.GroupServer,
 	Since:      "8.6.0",
-	Summary:    "Starts tracking the keys that consume the most time",
+	Summary:    "Starts tracking the keys that consume the most time or traffic",
 	Complexity: "O(1)",
 	Arity:      -2,
 	Route:      command.RouteLocal,
-	Flags:      command.Admin | command.NoScript | command.NoMulti,
+	Flags:      command.Admin | command.NoScript,
 	NodeScoped: true,
+	Tips:       []string{"request_policy:special"},
 	Args: []command.Arg{
-		{Name: "count", Type: command.ArgInteger, Token: "METRICS"},
-		{Name: "cpu", Type: command.ArgPureToken, Token: "CPU"},
+		{Name: "metrics", Type: command.ArgBlock, Token: "METRICS", Args: []command.Arg{
+			{Name: "count", Type: command.ArgInteger},
+			{Name: "cpu", Type: command.ArgPureToken, Token: "CPU", Optional: true},
+			{Name: "net", Type: command.ArgPureToken, Token: "NET", Optional: true},
+		}},
 		{Name: "k", Type: command.ArgInteger, Token: "COUNT", Optional: true},
 		{Name: "seconds", Type: command.ArgInteger, Token: "DURATION", Optional: true},
+		{Name: "ratio", Type: command.ArgInteger, Token: "SAMPLE", Optional: true},
+		{Name: "slots", Type: command.ArgBlock, Token: "SLOTS", Optional: true, Args: []command.Arg{
+			{Name: "count", Type: command.ArgInteger},
+			{Name: "slot", Type: command.ArgInteger, Multiple: true},
+		}},
 	},
 }
 
@@ -108,16 +110,17 @@ var hotkeysStopSpec = command.Spec{
 	Complexity: "O(1)",
 	Arity:      2,
 	Route:      command.RouteLocal,
-	Flags:      command.Admin | command.NoScript | command.NoMulti,
+	Flags:      command.Admin | command.NoScript,
 	NodeScoped: true,
+	Tips:       []string{"request_policy:special"},
 }
 
 var hotkeysHelpLines = []string{
-	"START METRICS 1 CPU [COUNT <k>] [DURATION <seconds>]",
-	"    Starts tracking the keys that consume the most time, on all nodes. One in 64 fast commands is sampled,",
-	"    regardless of SAMPLE. The NET metric is not supported.",
+	"START METRICS <count> [CPU] [NET] [COUNT <k>] [DURATION <seconds>] [SAMPLE <ratio>] [SLOTS <count> <slot> ...]",
+	"    Starts ranking keys by the time or the bytes of their commands. COUNT is the length of each ranking.",
+	"    SAMPLE measures only one in <ratio> commands, which makes tracking cheaper. SLOTS needs cluster mode.",
 	"GET",
-	"    Returns the keys that have consumed the most time since START, with their times in microseconds.",
+	"    Returns the rankings and the totals since START.",
 	"STOP",
 	"    Stops tracking and keeps the results.",
 	"RESET",
@@ -126,198 +129,51 @@ var hotkeysHelpLines = []string{
 
 func hotkeysHelp(_ *session.Session, r *session.LocalCall) { handler.WriteHelp(r, hotkeysHelpLines) }
 
-// hotkeysCommand returns a command that applies change to this node's tracking state. If that succeeds, the command
-// applies the same change on all other nodes.
-func hotkeysCommand(
-	spec *command.Spec, change func(*stats.HotTracking, [][]byte) (*stats.HotTracking, reply.Error),
-) session.Command {
-	applyLocally := func(srv *session.Server, args [][]byte) (err reply.Error) {
-		srv.Metrics.HotKeys.UpdateTracking(func(t *stats.HotTracking) *stats.HotTracking {
-			t, err = change(t, args)
-			return t
-		})
-		return err
-	}
-	return session.Command{
-		Spec: spec,
-		ForPeer: func(srv *session.Server, args [][]byte, w *reply.Writer) {
-			w.BulkString(string(applyLocally(srv, args)))
-		},
-		Run: func(s *session.Session, r *session.LocalCall) {
-			if err := applyLocally(s.Server, r.Args); err != "" {
-				r.Out.Error(err)
-				return
-			}
-			r.QueryPeers(s, func(r *session.LocalCall, replies session.PeerReplies) {
-				if unresponsive := s.Server.Unresponsive(replies); unresponsive != "" {
-					r.Out.Error(
-						handler.ErrUnresponsive(unresponsive, "the command was applied only on the other nodes"))
-					return
-				}
-				r.Out.OK()
-			})
-		},
-	}
-}
-
-// These are the default and maximum number of keys that HOTKEYS GET returns, as in Redis.
-const defaultHotKeys, maxHotKeys = 10, 64
-
-func hotkeysStart(t *stats.HotTracking, args [][]byte) (*stats.HotTracking, reply.Error) {
-	now := time.Now()
-	if t.Active(now) {
-		return t, "ERR hotkey tracking session already in progress"
-	}
-	options, err := parseHotkeysMetrics(args[2:])
-	if err != "" {
-		return t, err
-	}
-	next := &stats.HotTracking{Began: now, Until: now.Add(math.MaxInt32 * time.Second), Count: defaultHotKeys}
-	for ; len(options) > 0; options = options[2:] {
-		if len(options) < 2 {
-			return t, reply.ErrSyntax
-		}
-		n, ok := num.ParseInt(options[1])
-		switch strings.ToLower(string(options[0])) {
-		case "count":
-			if next.Count = int(n); !ok || n < 1 || n > maxHotKeys {
-				return t, "ERR COUNT must be between 1 and 64"
-			}
-		case "duration":
-			if !ok || n < 0 || n > math.MaxInt32 {
-				return t, "ERR DURATION must be a number of seconds, or 0 for no limit"
-			} else if n > 0 {
-				next.Until = now.Add(time.Duration(n) * time.Second)
-			}
-		case "sample": // validated but ignored, because the sampling ratio is fixed
-			if !ok || n < 1 {
-				return t, "ERR SAMPLE ratio must be positive"
-			}
-		case "slots":
-			return t, "ERR SLOTS parameter cannot be used: keys of all slots are tracked"
-		default:
-			return t, reply.ErrSyntax
-		}
-	}
-	return next, ""
-}
-
-// parseHotkeysMetrics parses the METRICS option and returns the remaining arguments. As in Redis, unsupported metrics
-// are ignored if at least one requested metric is supported.
-func parseHotkeysMetrics(args [][]byte) ([][]byte, reply.Error) {
-	if len(args) < 2 || !handler.EqualFold(args[0], "metrics") {
-		return nil, "ERR METRICS parameter is required"
-	}
-	n, ok := num.ParseInt(args[1])
-	if !ok || n < 1 || n > int64(len(args)-2) {
-		return nil, "ERR METRICS count does not match number of metric types provided"
-	}
-	for _, arg := range args[2 : 2+n] {
-		if handler.EqualFold(arg, "cpu") {
-			return args[2+n:], ""
-		}
-	}
-	return nil, "ERR METRICS no valid metrics passed: this server tracks CPU"
-}
-
-func hotkeysStop(t *stats.HotTracking, _ [][]byte) (*stats.HotTracking, reply.Error) {
-	if now := time.Now(); t.Active(now) {
-		t.Until = now
-	}
-	return t, ""
-}
-
-func hotkeysReset(t *stats.HotTracking, _ [][]byte) (*stats.HotTracking, reply.Error) {
-	if t.Active(time.Now()) {
-		return t, "ERR hotkey tracking session in progress, stop tracking first"
-	}
-	return nil, ""
-}
-
-// hotKeyResult holds one node's tracking results. Seconds[i] is the time spent on the key Names[i], and All is the time
-// spent on all keys. Names are byte slices so that JSON encoding preserves binary keys.
-type hotKeyResult struct {
-	Names   [][]byte
-	Seconds []float64
-	All     float64
-}
-
-func localHotKeys(srv *session.Server) (result hotKeyResult, tracking stats.HotTracking) {
-	srv.Metrics.HotKeys.UpdateTracking(func(t *stats.HotTracking) *stats.HotTracking {
-		if t == nil {
-			return nil
-		}
-		tracking = stats.HotTracking{Began: t.Began, Until: t.Until, Count: t.Count}
-		keys, totalSeconds := t.Keys()
-		for _, k := range keys {
-			result.Names, result.Seconds = append(result.Names, []byte(k.Name)), append(result.Seconds, k.Busy)
-		}
-		result.All = totalSeconds
-		return t
-	})
-	return result, tracking
-}
-
-func hotkeysGetForPeer(srv *session.Server, _ [][]byte, w *reply.Writer) {
-	result, _ := localHotKeys(srv)
-	text, _ := json.Marshal(result) // cannot fail for bytes and finite numbers
-	w.Bulk(text)
-}
-
-func hotkeysGet(s *session.Session, r *session.LocalCall) {
+// repeatOnPeers sends a command that has changed this node's tracking state to the other nodes, and then calls done.
+func repeatOnPeers(s *session.Session, r *session.LocalCall, done func(*reply.Writer, session.PeerReplies)) {
 	r.QueryPeers(s, func(r *session.LocalCall, replies session.PeerReplies) {
 		if unresponsive := s.Server.Unresponsive(replies); unresponsive != "" {
-			r.Out.Error(handler.ErrUnresponsive(unresponsive, "its hot keys are unavailable"))
+			r.Out.Error(handler.ErrUnresponsive(unresponsive, "the command was applied only on the other nodes"))
 			return
 		}
-		local, tracking := localHotKeys(s.Server)
-		if tracking.Count == 0 { // tracking has not been started, or has been reset
-			r.Out.Null()
-			return
-		}
-		var keys []stats.HotKey
-		totalSeconds := 0.0
-		add := func(t *hotKeyResult) {
-			for i := range min(len(t.Names), len(t.Seconds)) {
-				keys = append(keys, stats.HotKey{Name: string(t.Names[i]), Busy: t.Seconds[i]})
-			}
-			totalSeconds += t.All
-		}
-		add(&local)
-		replies.Each(func(_ topology.MemberNumber, v reply.Value) {
-			var t hotKeyResult
-			if json.Unmarshal(v.Bulk, &t) == nil {
-				add(&t)
-			}
-		})
-		keys = stats.SumKeys(keys, totalSeconds)
-		writeHotKeys(r.Out, &tracking, keys[:min(len(keys), tracking.Count)], totalSeconds, s.Server.Clock)
+		done(r.Out, replies)
 	})
 }
 
-func writeHotKeys(w *reply.Writer, t *stats.HotTracking, keys []stats.HotKey, seconds float64, c *clock.Clock) {
-	now := time.Now()
-	fields := []struct {
-		name  string
-		value int64
-	}{
-		{"tracking-active", boolToInt(t.Active(now))}, {"sample-ratio", stats.FastSampleRatio},
-		{"all-commands-all-slots-us", int64(seconds * 1e6)},
-		{"collection-start-time-unix-ms", c.WallAt(t.Began).UnixMilli()},
-		{"collection-duration-ms", min(now.Sub(t.Began), t.Until.Sub(t.Began)).Milliseconds()},
+func replyOK(w *reply.Writer, _ session.PeerReplies) { w.OK() }
+
+// hotkeysStop replies with a null if no node was tracking.
+func hotkeysStop(s *session.Session, r *session.LocalCall) {
+	stopped := s.Server.Metrics.HotTracker.Stop()
+	repeatOnPeers(s, r, func(w *reply.Writer, replies session.PeerReplies) {
+		replies.Each(func(_ topology.MemberNumber, v reply.Value) { stopped = stopped || v.Int == 1 })
+		if stopped {
+			w.OK()
+		} else {
+			w.Null()
+		}
+	})
+}
+
+func hotkeysStopForPeer(srv *session.Server, _ [][]byte, w *reply.Writer) {
+	w.Int(boolToInt(srv.Metrics.HotTracker.Stop()))
+}
+
+func hotkeysReset(s *session.Session, r *session.LocalCall) {
+	if !s.Server.Metrics.HotTracker.Reset() {
+		r.Out.Error("ERR hotkey tracking session in progress, stop tracking first")
+		return
 	}
-	w.Array(1)
-	w.Map(len(fields) + 2)
-	for _, f := range fields {
-		w.BulkString(f.name)
-		w.Int(f.value)
-	}
-	w.BulkString("selected-slots")
-	w.Array(0)
-	w.BulkString("by-cpu-time-us")
-	w.Array(2 * len(keys))
-	for _, k := range keys {
-		w.BulkString(k.Name)
-		w.Int(int64(k.Busy * 1e6))
+	repeatOnPeers(s, r, replyOK)
+}
+
+func hotkeysResetForPeer(srv *session.Server, _ [][]byte, w *reply.Writer) {
+	w.Int(boolToInt(srv.Metrics.HotTracker.Reset()))
+}
+
+// hotkeysSection is the section of INFO that describes this node's tracking period, if there is one.
+func hotkeysSection(w *infoReport) {
+	if r, ok := w.srv.Metrics.HotTracker.Report(); ok {
+		w.fields("hotkeys-tracking-active", boolToInt(r.Active), "hotkeys-cmd-cpu-time", r.Overhead.Milliseconds())
 	}
 }

@@ -132,6 +132,7 @@ var sections = []section{
 	{"stats", "Stats", true, true, statsSection},
 	{"replication", "Replication", true, false, replicationSection},
 	{"cpu", "CPU", true, false, cpuSection},
+	{"hotkeys", "Hotkeys", true, false, hotkeysSection},
 	{"modules", "Modules", true, false, func(*infoReport) {}},
 	{"commandstats", "Commandstats", false, false, commandstatsSection},
 	{"errorstats", "Errorstats", true, false, errorstatsSection},
