@@ -74,10 +74,12 @@ func (q *Queue) Write(replies []byte) {
 	q.CountOutput(len(replies))
 }
 
-// CountOutput counts n bytes of output, for the client and for the node.
+// CountOutput counts a batch of n bytes of output, for the client and for the node.
 func (q *Queue) CountOutput(n int) {
 	q.OutputBytes += uint64(n)
-	q.stats.NetOut += uint64(n)
+	if q.stats.NetOut += uint64(n); n > 0 {
+		q.stats.Writes++
+	}
 }
 
 // ProtectOutput exempts everything written so far from suppression by CLIENT REPLY, which does not apply to push

@@ -115,6 +115,7 @@ func (p *Port) open(c *eventloop.Conn, w any, trusted bool, login func(*Session)
 		c.W.Error(errMaxClients)
 		return nil
 	}
+	s.w.stats.Thread.Clients.Add(1)
 	return s
 }
 

@@ -37,6 +37,7 @@ func (s *Session) Data(in []byte) (consumed int) {
 		return 0
 	}
 	s.traffic.Reads++
+	s.w.stats.Reads++
 	earlier := s.traffic.Commands
 	for done := false; !done; {
 		n := 0

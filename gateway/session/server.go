@@ -94,7 +94,6 @@ type Server struct {
 	describeClient func(*Session) string
 	commands       []Command // indexed by command ID; the zero value for non-local commands
 	logins         auth.LoginLimiter
-	workers        atomic.Int64 // the number of event loops created so far
 	pause          pauseState
 	routing        router.Node
 	reapingPaused  atomic.Bool // disables ReapIdle; set by DEBUG PAUSE-CRON

@@ -215,7 +215,7 @@ func (s *Session) UpdateInfo(minUnread int) {
 }
 
 // LoopNumber returns the number of the session's event loop, counted from 0. It may be called from any goroutine.
-func (s *Session) LoopNumber() int { return s.w.number }
+func (s *Session) LoopNumber() int { return s.w.stats.Number }
 
 // countInput counts n bytes of input, for the client and for the node. A negative n corrects an earlier count.
 func (s *Session) countInput(n int) {
@@ -243,6 +243,7 @@ func (s *Session) Closed() {
 		s.Link.Closed()
 	}
 	s.Server.Clients.remove(s)
+	s.w.stats.Thread.Clients.Add(-1)
 }
 
 // isLocal reports whether a client is connected from this machine.

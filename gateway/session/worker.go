@@ -11,7 +11,6 @@ import (
 
 // worker holds the state that the sessions of one event loop share.
 type worker struct {
-	number    int // in order of creation
 	routing   *router.Loop
 	stats     *stats.Loop
 	lookahead lookahead
@@ -27,7 +26,7 @@ type worker struct {
 // NewWorker implements eventloop.Handler.
 func (srv *Server) NewWorker() any {
 	counters := stats.NewLoop(srv.Stats, srv.Metrics)
-	return &worker{number: int(srv.workers.Add(1) - 1), routing: srv.routing.NewLoop(counters), stats: counters}
+	return &worker{routing: srv.routing.NewLoop(counters), stats: counters}
 }
 
 // LoopOf returns the peer connections of the event loop that owns the worker w.

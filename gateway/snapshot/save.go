@@ -69,7 +69,9 @@ func (sv *Saver) finishSave(ctx context.Context, job *saveJob, saved config.Save
 	}
 	if sv.running, sv.lastAttempt, sv.lastError = nil, sv.srv.Clock.Now(), reason; err == nil {
 		sv.lastDuration = time.Since(job.began)
-		sv.saveCount++
+		sv.saveCount, sv.saveFailures = sv.saveCount+1, 0
+	} else if ctx.Err() == nil {
+		sv.saveFailures++
 	}
 	close(job.done)
 }
@@ -193,7 +195,7 @@ func (sv *Saver) Status() SaveStatus {
 	}
 	sv.saveMu.Lock()
 	defer sv.saveMu.Unlock()
-	if st.Took, st.Count = sv.lastDuration, sv.saveCount; sv.running != nil {
+	if st.Took, st.Count, st.Failures = sv.lastDuration, sv.saveCount, sv.saveFailures; sv.running != nil {
 		st.Began = sv.running.began
 	}
 	return st

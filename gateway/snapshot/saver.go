@@ -35,6 +35,7 @@ type Saver struct {
 	lastError    string        // "" if the last save succeeded
 	lastDuration time.Duration // duration of the last successful save
 	saveCount    int
+	saveFailures int          // since the last successful save
 	keysWritten  atomic.Int64 // keys written so far by the running save
 
 	ticking atomic.Bool // a background check started by Tick is running
@@ -207,13 +208,14 @@ func (sv *Saver) progressReporter() func(keys int) {
 
 // SaveStatus holds the persistence state that INFO reports.
 type SaveStatus struct {
-	Last    time.Time     // time of the cluster's last successful save, or zero
-	Changes uint64        // the shards' change count at that save
-	Failed  bool          // a later save has failed
-	Began   time.Time     // start of the save in progress, or zero
-	Took    time.Duration // duration of this node's last successful save, or 0 if there was none
-	Count   int           // number of successful saves by this node
-	Done    int64         // keys written by the save in progress
+	Last     time.Time     // time of the cluster's last successful save, or zero
+	Changes  uint64        // the shards' change count at that save
+	Failed   bool          // a later save has failed
+	Began    time.Time     // start of the save in progress, or zero
+	Took     time.Duration // duration of this node's last successful save, or 0 if there was none
+	Count    int           // number of successful saves by this node
+	Failures int           // number of saves by this node that have failed since its last successful one
+	Done     int64         // keys written by the save in progress
 	// Unloaded is a snapshot file on this node whose data the cluster has not loaded, or nil.
 	Unloaded *stats.SnapshotFile
 	Loading  LoadProgress

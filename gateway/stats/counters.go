@@ -31,6 +31,12 @@ type Counters struct {
 	CoordinatedSagas atomic.Uint64
 	// PartialArgBytes is the number of bytes received so far for large arguments of incomplete commands.
 	PartialArgBytes atomic.Int64
+	// OverLimitMillis is the total time for which the node has been over maxmemory, and OverLimitStreakMillis is the
+	// part since it was last within the limit. The Sampler updates both.
+	OverLimitMillis, OverLimitStreakMillis atomic.Uint64
+
+	loops   atomic.Int64 // the number of calls to NewLoop
+	threads [MaxThreads]ThreadCounters
 }
 
 // Reset implements CONFIG RESETSTAT. It keeps the gauges and the number of recovered panics.
@@ -38,12 +44,16 @@ func (c *Counters) Reset() {
 	for _, n := range []*atomic.Uint64{
 		&c.Connections, &c.Rejected, &c.Commands, &c.Errors, &c.CommandsRunInline, &c.CoordinatedSagas,
 		&c.PostedCommands, &c.NetIn, &c.NetOut, &c.OutputDisconnects, &c.QueryDisconnects, &c.EvictedClients,
-		&c.Iterations, &c.IterationNanos, &c.Pipelines,
+		&c.Iterations, &c.IterationNanos, &c.Pipelines, &c.OverLimitMillis, &c.OverLimitStreakMillis,
 	} {
 		n.Store(0)
 	}
 	for i := range c.Denials {
 		c.Denials[i].Store(0)
+	}
+	for i := range c.threads {
+		c.threads[i].Reads.Store(0)
+		c.threads[i].Writes.Store(0)
 	}
 }
 

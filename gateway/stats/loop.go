@@ -14,7 +14,11 @@ import (
 type Loop struct {
 	// CommandsRunInline, NetIn, NetOut and Pipelines are added to the Counters of the same names by Flush.
 	CommandsRunInline, NetIn, NetOut, Pipelines uint64
+	Reads, Writes                               uint64 // added to Thread by Flush
 	commands, errors                            uint64
+
+	Number int // in order of creation
+	Thread *ThreadCounters
 
 	totals  *Counters
 	metrics *CommandMetrics
@@ -31,7 +35,11 @@ type Loop struct {
 
 // NewLoop returns a Loop that flushes its counts to totals and metrics.
 func NewLoop(totals *Counters, metrics *CommandMetrics) *Loop {
-	return &Loop{totals: totals, metrics: metrics, fast: metrics.fast, byID: make([]loopCounter, len(metrics.byID))}
+	number := int(totals.loops.Add(1) - 1)
+	return &Loop{
+		Number: number, Thread: &totals.threads[number%MaxThreads],
+		totals: totals, metrics: metrics, fast: metrics.fast, byID: make([]loopCounter, len(metrics.byID)),
+	}
 }
 
 // Count counts a call. It is called after the command has run, so that INFO does not count itself.
@@ -66,6 +74,9 @@ func (l *Loop) Flush(limits *SlowLimits) {
 	l.totals.NetIn.Add(l.NetIn)
 	l.totals.NetOut.Add(l.NetOut)
 	l.totals.Pipelines.Add(l.Pipelines)
+	l.Thread.Reads.Add(l.Reads)
+	l.Thread.Writes.Add(l.Writes)
+	l.Reads, l.Writes = 0, 0
 	if l.errors > 0 {
 		l.totals.Errors.Add(l.errors)
 	}

@@ -41,12 +41,14 @@ type Sampler struct {
 
 // sample holds the counter values at a point in time, given in Unix milliseconds.
 type sample struct {
-	at                int64
-	commands, in, out uint64
+	at                         int64
+	commands, in, out          uint64
+	iterations, iterationNanos uint64
 }
 
-// Throughput holds per-second rates of commands, bytes read and bytes written.
-type Throughput struct{ Commands, In, Out float64 }
+// Throughput holds per-second rates of commands, bytes read, bytes written, and of Counters.Iterations and
+// Counters.IterationNanos.
+type Throughput struct{ Commands, In, Out, Iterations, IterationNanos float64 }
 
 // NewSampler returns a sampler of the given counters and shards.
 func NewSampler(totals *Counters, metrics *CommandMetrics, shards *shardtable.Table, c *clock.Clock) *Sampler {
@@ -57,7 +59,16 @@ func NewSampler(totals *Counters, metrics *CommandMetrics, shards *shardtable.Ta
 // second, and calls must not be concurrent. now is in Unix milliseconds.
 func (s *Sampler) Sample(now, usedMemory int64, clients int) {
 	s.UpdatePeak(usedMemory)
-	s.add(sample{now, s.totals.Commands.Load(), s.totals.NetIn.Load(), s.totals.NetOut.Load()})
+	c := s.totals
+	elapsed := s.add(sample{
+		now, c.Commands.Load(), c.NetIn.Load(), c.NetOut.Load(), c.Iterations.Load(), c.IterationNanos.Load(),
+	})
+	if s.shards.Memory.OverLimit() {
+		c.OverLimitMillis.Add(elapsed)
+		c.OverLimitStreakMillis.Add(elapsed)
+	} else {
+		c.OverLimitStreakMillis.Store(0)
+	}
 	if now/1000 != s.previous.at/1000 {
 		s.recordHistory(now, clients)
 	}
@@ -106,11 +117,16 @@ func (s *Sampler) recordHistory(now int64, clients int) {
 	*before = next
 }
 
-func (s *Sampler) add(latest sample) {
+// add stores a sample and returns the milliseconds since the previous one, or 0 if there is none.
+func (s *Sampler) add(latest sample) (elapsed uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if previous := s.ring[(s.next+sampleCount-1)%sampleCount].at; previous != 0 {
+		elapsed = uint64(max(latest.at-previous, 0))
+	}
 	s.ring[s.next] = latest
 	s.next = (s.next + 1) % sampleCount
+	return elapsed
 }
 
 // Throughput returns the average rates since the oldest sample. They are close to zero just after startup or a counter
@@ -122,7 +138,10 @@ func (s *Sampler) Throughput() Throughput {
 	rate := func(from, to uint64) float64 {
 		return float64(max(int64(to-from), 0)) * 1000 / float64(max(last.at-first.at, 1))
 	}
-	return Throughput{rate(first.commands, last.commands), rate(first.in, last.in), rate(first.out, last.out)}
+	return Throughput{
+		rate(first.commands, last.commands), rate(first.in, last.in), rate(first.out, last.out),
+		rate(first.iterations, last.iterations), rate(first.iterationNanos, last.iterationNanos),
+	}
 }
 
 // Buffers returns the largest unread input and the largest unsent output among all clients, in bytes, as last set by

@@ -129,6 +129,7 @@ var sections = []section{
 	{"clients", "Clients", true, false, clientsSection},
 	{"memory", "Memory", true, true, memorySection},
 	{"persistence", "Persistence", true, true, persistenceSection},
+	{"threads", "Threads", true, false, threadsSection},
 	{"stats", "Stats", true, true, statsSection},
 	{"replication", "Replication", true, false, replicationSection},
 	{"cpu", "CPU", true, false, cpuSection},

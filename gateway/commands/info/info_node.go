@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"runtime"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/troupedb/troupe/gateway/config"
@@ -32,8 +33,35 @@ func serverSection(w *infoReport) {
 		"server_time_usec", now.UnixMicro(), "uptime_in_seconds", uptime, "uptime_in_days", uptime/(24*60*60),
 		"hz", ticksPerSecond, "configured_hz", w.node.Settings.Value("hz"),
 		"lru_clock", now.Unix()&lruClockMask, "executable", process.Executable(), "config_file",
-		w.node.Settings.Value(config.ConfigFile), "io_threads_active", 0,
+		w.node.Settings.Value(config.ConfigFile), "io_threads_active", boolToInt(len(w.srv.Stats.Threads()) > 1),
 	)
+	writeListeners(w)
+}
+
+// writeListeners describes the ports on which the node accepts clients. The numbers in the names are those that Redis
+// gives to each kind of listener.
+func writeListeners(w *infoReport) {
+	settings := w.node.Settings
+	addresses := ",bind=" + strings.Join(strings.Fields(settings.Value("bind")), ",bind=")
+	if port := settings.Value("port"); port != "0" {
+		w.field("listener0", "name=tcp"+addresses+",port="+port)
+	}
+	if path := settings.Value("unixsocket"); path != "" {
+		w.field("listener1", "name=unix,bind="+path)
+	}
+	if port := settings.Value("tls-port"); port != "0" {
+		w.field("listener2", "name=tls"+addresses+",port="+port)
+	}
+}
+
+// threadsSection reports each event loop as an I/O thread.
+func threadsSection(w *infoReport) {
+	threads := w.srv.Stats.Threads()
+	for i := range threads {
+		t := &threads[i]
+		w.field("io_thread_"+strconv.Itoa(i),
+			fmt.Sprintf("clients=%d,reads=%d,writes=%d", t.Clients.Load(), t.Reads.Load(), t.Writes.Load()))
+	}
 }
 
 // lruClockMask limits a time to the range of the Redis LRU clock.
@@ -71,8 +99,7 @@ func memorySection(w *infoReport) {
 	m := w.memory()
 	used, rss, peak := m.used, m.resident, m.peak
 	limit := w.srv.Admission.Limits().MaxMemory
-	system, scripts := process.SystemBytes(), w.srv.Scripts
-	cache, functions := scripts.Stats(), scripts.Functions().Bytes()
+	system, active := process.SystemBytes(), m.active(w)
 	w.fields(
 		"used_memory", used, "used_memory_human", humanBytes(used),
 		"used_memory_rss", rss, "used_memory_rss_human", humanBytes(rss),
@@ -80,13 +107,14 @@ func memorySection(w *infoReport) {
 		"used_memory_peak_time", w.srv.Samples.PeakTime(), "used_memory_peak_perc", percent(used, peak),
 		"used_memory_overhead", used-w.nodeStats.Used, "used_memory_dataset", w.nodeStats.Used,
 		"used_memory_dataset_perc", percent(w.nodeStats.Used, used),
-		"allocator_allocated", used, "allocator_active", m.active(w), "allocator_resident", rss,
+		"used_memory_startup", 0, // used_memory excludes what an empty node needs
+		"allocator_allocated", used, "allocator_active", active, "allocator_resident", rss,
+		"allocator_frag_ratio", ratio(active, used), "allocator_frag_bytes", active-used,
+		"allocator_rss_ratio", ratio(rss, active), "allocator_rss_bytes", rss-active,
 		"total_system_memory", system, "total_system_memory_human", humanBytes(system),
-		"used_memory_scripts_eval", cache.Bytes, "used_memory_functions", functions,
-		"used_memory_scripts", cache.Bytes+functions, "used_memory_scripts_human",
-		humanBytes(int64(cache.Bytes+functions)),
-		"number_of_cached_scripts", cache.Scripts, "number_of_functions", scripts.Functions().Len(),
-		"number_of_libraries", len(scripts.Functions().Libraries),
+	)
+	writeScriptMemory(w)
+	w.fields(
 		"maxmemory", limit, "maxmemory_human", humanBytes(limit),
 		"maxmemory_policy", w.node.Settings.Value("maxmemory-policy"),
 		"mem_not_counted_for_evict", m.overhead.Total(), "mem_replication_backlog", m.overhead.Backlog,
@@ -107,6 +135,24 @@ func memorySection(w *infoReport) {
 		index, bytes := log.CatalogLog()
 		w.fields("troupe_catalog_log_index", int64(index), "troupe_catalog_log_bytes", int64(bytes))
 	}
+}
+
+// writeScriptMemory writes the fields of the memory section that describe scripts and functions. Troupe has no
+// long-lived Lua interpreter, so the fields for the interpreters repeat the sizes of the scripts and libraries. They
+// are present because monitoring tools use them to detect a growing script cache.
+func writeScriptMemory(w *infoReport) {
+	cache, libraries := w.srv.Scripts.Stats(), w.srv.Scripts.Functions()
+	scripts, functions := int64(cache.Bytes), int64(libraries.Bytes())
+	total := scripts + functions
+	w.fields(
+		"used_memory_lua", scripts, "used_memory_lua_human", humanBytes(scripts),
+		"used_memory_vm_eval", scripts, "used_memory_vm_functions", functions,
+		"used_memory_vm_total", total, "used_memory_vm_total_human", humanBytes(total),
+		"used_memory_scripts_eval", scripts, "used_memory_functions", functions,
+		"used_memory_scripts", total, "used_memory_scripts_human", humanBytes(total),
+		"number_of_cached_scripts", cache.Scripts, "number_of_functions", libraries.Len(),
+		"number_of_libraries", len(libraries.Libraries),
+	)
 }
 
 func percent(part, total int64) string {

@@ -12,6 +12,7 @@ import (
 	"github.com/troupedb/troupe/gateway/commands/persistence"
 	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/shard/command/acl"
 	"github.com/troupedb/troupe/shard/keyspace"
 )
@@ -37,7 +38,8 @@ func persistenceSection(w *infoReport) {
 		"rdb_last_bgsave_status", okOrErr(!st.Failed),
 		"rdb_last_bgsave_time_sec", secondsOrNone(st.Took, st.Count > 0),
 		"rdb_current_bgsave_time_sec", secondsOrNone(time.Since(st.Began), !st.Began.IsZero()),
-		"rdb_saves", st.Count, "rdb_last_cow_size", 0,
+		"rdb_saves", st.Count, "rdb_saves_consecutive_failures", st.Failures,
+		"rdb_last_cow_size", 0,
 		"rdb_last_load_keys_expired", st.Expired, "rdb_last_load_keys_loaded", st.Loaded,
 	)
 	log := st.Log
@@ -45,6 +47,7 @@ func persistenceSection(w *infoReport) {
 		"aof_enabled", boolToInt(log.On), "aof_rewrite_in_progress", boolToInt(log.Running), "aof_rewrite_scheduled", 0,
 		"aof_last_rewrite_time_sec", secondsOrNone(log.Duration, log.Duration > 0),
 		"aof_current_rewrite_time_sec", secondsOrNone(time.Since(log.Started), log.Running),
+		"aof_rewrites", log.Rounds, "aof_rewrites_consecutive_failures", log.Failures,
 		"aof_last_bgrewrite_status", okOrErr(log.Err == nil), "aof_last_write_status", okOrErr(!log.Full),
 	)
 	if log.On {
@@ -102,6 +105,8 @@ func statsSection(w *infoReport) {
 		"expired_subkeys", keys[keyspace.CountExpiredFields],
 		"expired_subkeys_active", keys[keyspace.CountActivelyExpiredFields],
 		"expired_keys", keys[keyspace.CountExpired], "evicted_keys", keys[keyspace.CountEvicted],
+		"total_eviction_exceeded_time", st.OverLimitMillis.Load(),
+		"current_eviction_exceeded_time", st.OverLimitStreakMillis.Load(),
 		"evicted_clients", st.EvictedClients.Load(), "evicted_scripts", w.srv.Scripts.Stats().Evicted,
 		"keyspace_hits", keys[keyspace.CountHits], "keyspace_misses", keys[keyspace.CountMisses],
 		"pubsub_channels", channels, "pubsub_patterns", patterns, "pubsubshard_channels", shardChannels,
@@ -115,18 +120,24 @@ func statsSection(w *infoReport) {
 		"acl_access_denied_cmd", st.Denials[acl.DeniedCommand].Load(),
 		"acl_access_denied_key", st.Denials[acl.DeniedKey].Load(),
 		"acl_access_denied_channel", st.Denials[acl.DeniedChannel].Load(),
+		"acl_access_denied_tls_cert", st.Denials[acl.DeniedCertificate].Load(),
 		"troupe_commands_inline", st.CommandsRunInline.Load(), "troupe_commands_posted", st.PostedCommands.Load(),
 		"troupe_sagas_coordinated", st.CoordinatedSagas.Load(),
 		"troupe_watched_keys", w.portStats.Watched, "troupe_blocking_keys", w.portStats.Waiting,
 	)
-	writeLoopStats(w)
+	writeLoopStats(w, rates)
 }
 
 // writeLoopStats writes the fields of the stats section that describe how the event loops spend their time.
-func writeLoopStats(w *infoReport) {
+func writeLoopStats(w *infoReport, rates stats.Throughput) {
 	st, slow := w.srv.Stats, w.srv.Metrics.SlowTotals()
 	commands, pipelines := int64(st.Commands.Load()), int64(st.Pipelines.Load())
+	reads, writes := st.ReadsAndWrites()
 	w.fields(
+		"total_reads_processed", reads, "total_writes_processed", writes,
+		"instantaneous_eventloop_cycles_per_sec", int64(rates.Iterations),
+		"instantaneous_eventloop_duration_usec", int64(rates.IterationNanos/max(rates.Iterations, 1)/1000),
+		"eventloop_cycles_with_clients_processing", st.Iterations.Load(), "total_client_processing_events", reads,
 		"eventloop_cycles", st.Iterations.Load(), "eventloop_duration_sum", st.IterationNanos.Load()/1000,
 		"eventloop_duration_cmd_sum", w.srv.Metrics.TotalTime().Microseconds(),
 		"avg_pipeline_length_sum", commands, "avg_pipeline_length_cnt", pipelines,

@@ -2,9 +2,11 @@ package info_test
 
 import (
 	"fmt"
+	"runtime"
 	"strings"
 	"testing"
 
+	"github.com/troupedb/troupe/cmd/server"
 	"github.com/troupedb/troupe/cmd/server/servertest"
 )
 
@@ -44,10 +46,10 @@ func TestInfoSections(t *testing.T) {
 		}
 		return strings.Join(found, " ")
 	}
-	const byDefault = "Server Clients Memory Persistence Stats Replication CPU Modules Errorstats Cluster " +
-		"Keyspace Keysizes"
-	const all = "Server Clients Memory Persistence Stats Replication CPU Modules Commandstats Errorstats " +
-		"Latencystats Cluster Keyspace Keysizes Cluster_totals"
+	const byDefault = "Server Clients Memory Persistence Threads Stats Replication CPU Hotkeys Modules " +
+		"Errorstats Cluster Keyspace Keysizes"
+	const all = "Server Clients Memory Persistence Threads Stats Replication CPU Hotkeys Modules Commandstats " +
+		"Errorstats Latencystats Cluster Keyspace Keysizes Cluster_totals"
 	for args, want := range map[string]string{
 		"": byDefault, "default": byDefault, "all": all, "EVERYTHING": all,
 		"keyspace server":      "Server Keyspace",
@@ -105,4 +107,19 @@ func TestInfoHitsAndMisses(t *testing.T) {
 	c.Expect("CONFIG RESETSTAT", "+OK")
 	c.ExpectInfo("keyspace_hits", "0")
 	c.ExpectInfo("keyspace_misses", "0")
+}
+
+func TestInfoThreads(t *testing.T) {
+	node := servertest.Start(t, func(cfg *server.Config) { cfg.Loops = 1 })
+	c := servertest.Dial(t, node)
+	if c.Do("PING"); runtime.GOOS != "linux" {
+		t.Skip("every connection has its own event loop on this platform")
+	}
+	c.Expect("INFO threads", `"# Threads\r\nio_thread_0:clients=1,reads=2,writes=1\r\n"`)
+	other := servertest.Dial(t, node)
+	other.Match("INFO threads", "clients=2,")
+	other.Expect("QUIT", "+OK")
+	for !strings.Contains(c.Do("INFO threads"), "clients=1,") {
+		runtime.Gosched()
+	}
 }

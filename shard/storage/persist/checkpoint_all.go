@@ -24,6 +24,8 @@ type Stats struct {
 	Started      time.Time     // start of the last round; zero if there has been none
 	Duration     time.Duration // duration of the last finished round
 	Err          error         // error of the last finished round
+	Rounds       int           // number of rounds that have been started
+	Failures     int           // number of rounds that have failed since the last successful one
 	Bytes        int64         // total size of the checkpoints
 	Keys         int           // number of keys in the checkpoints
 	SyncDuration time.Duration // duration of the last log sync
@@ -67,13 +69,16 @@ func (s *Store) Checkpoint(ctx context.Context, shards *shard.List, commandCount
 	start := time.Now()
 	state.mu.Lock()
 	state.stats.Running, state.stats.Started = true, start
+	state.stats.Rounds++
 	state.mu.Unlock()
 	bytes, keys, err := s.checkpointAll(ctx, shards, commandCount)
 	state.mu.Lock()
 	defer state.mu.Unlock()
 	state.stats.Running, state.stats.Duration, state.stats.Err = false, time.Since(start), err
 	if err == nil {
-		state.stats.Bytes, state.stats.Keys = bytes, keys
+		state.stats.Bytes, state.stats.Keys, state.stats.Failures = bytes, keys, 0
+	} else {
+		state.stats.Failures++
 	}
 	return err
 }
