@@ -1,6 +1,7 @@
 package robustness
 
 import (
+	"bytes"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -10,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/bench/conformance/target"
+	"github.com/troupedb/troupe/gateway/client"
 )
 
 var newerServers = map[string]func(testing.TB, ...string) *target.Server{
@@ -89,11 +91,16 @@ func TestACLFileOfNewerServers(t *testing.T) {
 				do(t, source, "ACL", "SETUSER", "everything", "+"+string(command.Text))
 			}
 			do(t, source, "ACL", "SAVE")
+			// A server with the modules of Redis 8 writes rules like these.
+			writeFile(t, filepath.Dir(path), "users.acl",
+				readFileOrEmpty(path)+"user modules on nopass +@all -@search -json.set -_ft.debug\n")
 
 			p := launch(t, nil, "--port", "0", "--aclfile", path)
 			c := dial(t, p.addr(t))
+			expectRulesForAllCommands(t, c, "everything", all)
 			for _, step := range [][2]string{
 				{"AUTH app pw", "+OK"}, {"SET app:1 v", "+OK"}, {"DEL app:1", "NOPERM"},
+				{"HEXPIRE app:2 10 FIELDS 1 f", "NOPERM"}, {"HTTL other FIELDS 1 f", "-2"},
 				{"EXISTS other", "NOPERM"}, {"SET other v", "NOPERM"},
 			} {
 				if got := do(t, c, strings.Fields(step[0])...); !strings.Contains(got, step[1]) {
@@ -103,8 +110,31 @@ func TestACLFileOfNewerServers(t *testing.T) {
 			if got := do(t, c, "GET", "other"); strings.Contains(got, "NOPERM") {
 				t.Errorf("the selector was lost: %s", got)
 			}
-			eventually(t, "the warning", func() bool { return strings.Contains(p.stderr.String(), "app -hexpire") })
+			eventually(t, "the warning", func() bool { return strings.Contains(p.stderr.String(), "modules -@search") })
 		})
+	}
+}
+
+// expectRulesForAllCommands checks that the user has kept its rule for each of the listed commands that Troupe has.
+func expectRulesForAllCommands(t *testing.T, c *client.Conn, user string, commands client.Value) {
+	t.Helper()
+	known, err := c.Do(waitTimeout, "COMMAND", "LIST")
+	if err != nil {
+		t.Fatal(err)
+	}
+	description, err := c.Do(waitTimeout, "ACL", "GETUSER", user)
+	if err != nil {
+		t.Fatal(err)
+	}
+	const commandRules = 5 // the index of the value of the field "commands"
+	rules := strings.Fields(string(description.Elems[commandRules].Text))
+	for _, command := range commands.Elems {
+		name := strings.ToLower(string(command.Text))
+		parent, _, _ := strings.Cut(name, "|")
+		if slices.ContainsFunc(known.Elems, func(v client.Value) bool { return bytes.Equal(v.Text, command.Text) }) &&
+			!slices.Contains(rules, "+"+name) && !slices.Contains(rules, "+"+parent) {
+			t.Errorf("the rule for %s was skipped", command.Text)
+		}
 	}
 }
 

@@ -9,18 +9,18 @@ import (
 const errDatabases ruleError = "Restricting a user to some databases is not supported"
 
 // unsupportedCommands lists the commands, subcommands and categories that Redis 8.8 or Valkey 9.1 has and Troupe lacks.
-// The names were taken from COMMAND LIST and ACL CAT on those servers.
+// The names were taken from COMMAND LIST and ACL CAT on those servers. A command that Troupe has must never be listed,
+// because a rule that denies it would be skipped.
 var unsupportedCommands = strings.Fields(`
 	@bloom @cms @cuckoo @json @search @tdigest @timeseries @topk
-	hexpire hexpireat hexpiretime hgetdel hgetex hpersist hpexpire hpexpireat hpexpiretime hpttl hsetex httl
 	vadd vcard vdim vemb vgetattr vinfo vismember vlinks vrandmember vrange vrem vsetattr vsim
-	xackdel xcfgset xdelex xidmprecord xnack
-	delex delifeq digest increx msetex
 	client|capa client|import-source
 	cluster|cancelslotmigrations cluster|flushslot cluster|getslotmigrations cluster|migrateslots`)
 
 // modulePrefixes are the command prefixes of the modules that ship with Redis 8.
-var modulePrefixes = []string{"bf", "cf", "cms", "ft", "json", "tdigest", "topk", "ts"}
+var modulePrefixes = []string{
+	"bf", "cf", "cms", "ft", "_ft", "json", "search", "tdigest", "timeseries", "topk", "ts",
+}
 
 // isUnsupported reports whether a rule names a command or category that only newer servers have. Such a rule can be
 // skipped safely, because the command cannot be run here anyway. Other unknown names remain errors, because a
