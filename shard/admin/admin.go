@@ -31,8 +31,10 @@ type Stats struct {
 	Waiting, Watched, Garbage int
 	Compacting                int // shards whose memory is being compacted
 	DBs                       [keyspace.Databases]DB
-	Sizes                     [keyspace.Databases]*keyspace.SizeHistogram // nil for an empty database
-	TrackedKeys, TrackedItems uint64                                      // keys cached by clients, and (key, client) pairs
+	TrackedKeys, TrackedItems uint64 // keys cached by clients, and (key, client) pairs
+
+	// Sizes holds the histogram of each database, or nil if the database is empty.
+	Sizes [keyspace.Databases]*keyspace.SizeHistogram
 
 	reports []engine.CounterReport // one per node; History turns them into totals
 }
