@@ -91,6 +91,14 @@ func PrefetchSlice[T any](s []T) {
 	}
 }
 
+// PrefetchStart prefetches the first maxPrefetchBytes of b, which must not be empty. The processor fetches the rest by
+// itself once b is read sequentially.
+func PrefetchStart(b []byte) {
+	prefetchLines(unsafe.Pointer(&b[0]), unsafe.Pointer(&b[min(len(b), maxPrefetchBytes)-1]))
+}
+
+const maxPrefetchBytes = 256
+
 // likelyRecord returns the first record in the home group of hash h whose tag matches, or 0 if there is none.
 func (t *Table) likelyRecord(h uint64) Ref {
 	s := t.segment(h)

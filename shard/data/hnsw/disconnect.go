@@ -1,0 +1,81 @@
+package hnsw
+
+import "slices"
+
+// Disconnect removes all edges of a node, and links its former neighbors to each other instead. Afterward the node is
+// not the entry point, unless it is the only one.
+func (g *Graph) Disconnect(id uint32) {
+	if g.entry == id && g.nodes > 1 {
+		g.SetEntry(g.successor(id))
+	}
+	// Layer 0 comes last, because its repair may search the layers above, which must no longer lead to the node.
+	for layer := g.Layers(id) - 1; layer >= 0; layer-- {
+		e, former := g.edit(layer), slices.Clone(g.Neighbors(id, layer))
+		for _, neighbor := range former {
+			g.Unlink(edge(id, neighbor, layer))
+		}
+		e.pairUp(former)
+		e.bridge(former)
+	}
+}
+
+// successor returns the node that replaces the entry point, which is its neighbor with the highest level.
+func (g *Graph) successor(entry uint32) uint32 {
+	best := (entry + 1) % uint32(g.nodes)
+	for layer := range g.Layers(entry) {
+		for _, id := range g.Neighbors(entry, layer) {
+			if g.at(id).Level > g.at(best).Level || g.Layers(best) == 0 {
+				best = id
+			}
+		}
+	}
+	return best
+}
+
+// pairUp replaces the edge that each of the nodes has lost with an edge to the nearest of the others that has lost one.
+func (e *editor) pairUp(nodes []uint32) {
+	e.prefetch(nodes)
+	for waiting := slices.Clone(nodes); len(waiting) > 1; {
+		id := waiting[0]
+		waiting = waiting[1:]
+		if i := e.nearestPartner(id, waiting); i >= 0 {
+			e.Link(edge(id, waiting[i], e.layer))
+			waiting = slices.Delete(waiting, i, i+1)
+		}
+	}
+}
+
+// bridge gives the sparse nodes more edges to the others or, if that is not enough, to the results of a search. Without
+// it, removals would split a thin part of the graph.
+func (e *editor) bridge(nodes []uint32) {
+	for _, id := range nodes {
+		for e.isSparse(id) && e.allowance > 0 {
+			i := e.nearestPartner(id, nodes)
+			if i < 0 {
+				break
+			}
+			e.Link(edge(id, nodes[i], e.layer))
+		}
+		if e.isSparse(id) && e.allowance > 0 && e.layer == 0 && e.nodes > e.Capacity(0) {
+			e.allowance -= e.ConnectWork(e.M) / e.DistanceWork()
+			e.connect(id, e.descend(e.at(id).Vector, 0), min(e.Capacity(0), MaxBuildEF))
+		}
+	}
+}
+
+const minCandidates = 2
+
+// nearestPartner returns the index of the nearest candidate to which a node can be linked, or -1 if there is none. Once
+// the allowance is spent, it considers only the first minCandidates.
+func (e *editor) nearestPartner(id uint32, candidates []uint32) int {
+	index, nearest := -1, ^Match(0)
+	for i, candidate := range candidates {
+		if i >= minCandidates && e.allowance <= 0 {
+			break
+		}
+		if m := e.between(id, candidate); m < nearest && e.hasRoom(candidate) && e.canLink(id, candidate) {
+			index, nearest = i, m
+		}
+	}
+	return index
+}

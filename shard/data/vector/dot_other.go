@@ -1,0 +1,7 @@
+//go:build !amd64
+
+package vector
+
+func dotFloat32(x, y []byte) float32 { return portableDotFloat32(x, y) }
+
+func dotInt8(x, y []byte) int32 { return portableDotInt8(x, y) }
