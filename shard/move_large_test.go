@@ -99,6 +99,16 @@ func TestMoveOfChangingLargeValue(t *testing.T) {
 				{"ARDELRANGE", "big", fmt.Sprint(at), fmt.Sprint(at + 5)},
 			}[i%3]
 		}, 3},
+		{"vector set", func(from, to int) []string {
+			return []string{"VADD", "big", "VALUES", "2", fmt.Sprint(from), "9000", elementName(from), "M", "4",
+				"SETATTR", strings.Repeat("attributes", to-from)}
+		}, func(m *shardFixture, i int) []string {
+			name := elementName(1000 * m.rand.Intn(elementCount/1000))
+			return [][]string{
+				{"VREM", "big", name}, {"VADD", "big", "VALUES", "2", fmt.Sprint(i), "-9", name, "M", "4"},
+				{"GET", "other"},
+			}[i%3]
+		}, 3},
 		{"string", func(from, to int) []string {
 			return []string{"APPEND", "big", strings.Repeat("0123456789", to-from)}
 		}, func(m *shardFixture, i int) []string {

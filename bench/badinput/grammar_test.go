@@ -144,7 +144,7 @@ func (c *documentedCommand) setupCommands() [][][]byte {
 		"string": "SET k 10", "bitmap": "SET k 10", "generic": "SET k 10", "list": "RPUSH k 1 2 3",
 		"set":  "SADD k 1 2 3",
 		"hash": "HSET k f 1 g 2", "sorted-set": "ZADD k 1 a 2 b", "stream": "XADD k 1 f v",
-		"array": "ARMSET k 0 1 1 2 18446744073709551614 3",
+		"array": "ARMSET k 0 1 1 2 18446744073709551614 3", "module": "VADD k VALUES 1 1 a",
 	}[c.group]
 	if create == "" {
 		return nil

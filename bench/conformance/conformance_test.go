@@ -118,7 +118,8 @@ func TestTargetWithSlicedExecution(t *testing.T) {
 	c := configurations[0]
 	c.troupe.Env = append([]string{"TROUPE_TEST_SLICES=2"}, c.troupe.Env...)
 	c.includes = func(group string) bool {
-		return slices.Contains([]string{"set", "zset", "geo", "keyspace", "list", "hash", "bitmap", "string"}, group)
+		sliced := []string{"set", "zset", "geo", "keyspace", "list", "hash", "bitmap", "string", "vectorset"}
+		return slices.Contains(sliced, group)
 	}
 	Run(t, c.targets(t, c.servers), c.files(t))
 }

@@ -36,7 +36,7 @@ func TestEveryCommandHasACase(t *testing.T) {
 	specs := fetchCommandSpecs(t, <-configurations[0].targets(t, 1))
 	covered := coveredCommands(loadCases(t))
 	for name, spec := range specs {
-		if len(spec.subcommands) == 0 && !covered[name] && uncoveredCommands[name] == "" {
+		if len(spec.subcommands) == 0 && !covered[strings.ToLower(name)] && uncoveredCommands[name] == "" {
 			t.Errorf("%s has no differential case", name)
 		}
 	}
@@ -85,7 +85,7 @@ func TestEveryOptionHasACase(t *testing.T) {
 			continue
 		}
 		for _, token := range optionTokens(c.Args) {
-			name := c.Name + " " + strings.ToLower(token)
+			name := strings.ToLower(c.Name + " " + token)
 			if !covered[name] && uncoveredOptions[name] == "" {
 				t.Errorf("no differential case uses %s %s", strings.Join(c.Tokens, " "), token)
 			}

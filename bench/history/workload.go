@@ -19,6 +19,8 @@ const (
 	Registers Workload = "registers"
 	// ExpiringFields is like Registers with the expiries of hash fields, while other fields of those hashes expire.
 	ExpiringFields Workload = "expiring-fields"
+	// VectorSets is like Registers with the attributes of an element, while other elements come and go.
+	VectorSets Workload = "vector-sets"
 	// Transfers moves money between accounts under WATCH, and audits the total.
 	Transfers Workload = "transfers"
 	// WriteSkew reads one key of a pair and writes the other, in transactions, in scripts and under WATCH.
@@ -56,6 +58,7 @@ var workloads = map[Workload]generator{
 	ArrayAppend:    {turn: arrayLists.turn, read: readArray},
 	Registers:      {turn: registersTurn},
 	ExpiringFields: {turn: expiringFieldsTurn, audit: auditExpiries},
+	VectorSets:     {turn: vectorSetsTurn, audit: auditVectorSets},
 	Transfers:      {turn: transfersTurn, audit: auditLedgers},
 	WriteSkew:      {turn: writeSkewTurn},
 	Counters:       {turn: countersTurn, setUp: loadCounterLibrary},

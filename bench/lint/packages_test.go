@@ -53,6 +53,7 @@ var purePackages = []string{
 	"shard/types/sort",
 	"shard/types/str",
 	"shard/types/stream",
+	"shard/types/vectorset",
 	"shard/types/zset",
 	"shard/wire",
 }

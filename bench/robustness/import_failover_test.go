@@ -192,10 +192,11 @@ func TestImportHashWithoutFieldExpiry(t *testing.T) {
 func TestImportExplainsNewerCommands(t *testing.T) {
 	t.Parallel()
 	node := target.Start(t, target.Options{}).Addr // Bypass startNode, because the node is expected to log errors.
-	source := target.StartRedis8(t, immediateSync...).Addr
+	// A renamed command is replicated under its new name, as if it came from a later release.
+	source := target.StartRedis8(t, append([]string{"--rename-command", "INCR", "FUTURE"}, immediateSync...)...).Addr
 	file := filepath.Join(t.TempDir(), "appendonly.aof")
 	for line, named := range map[string]string{
-		"VADD v VALUES 1 1 e": `"VADD"`,
+		"FUTURE n": `"FUTURE"`,
 	} {
 		var args [][]byte
 		for _, word := range strings.Fields(line) {

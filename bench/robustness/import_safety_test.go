@@ -14,6 +14,7 @@ import (
 	"github.com/troupedb/troupe/bench/conformance/target"
 	"github.com/troupedb/troupe/gateway/client"
 	"github.com/troupedb/troupe/gateway/redisync/upstream"
+	"github.com/troupedb/troupe/shard/storage/rdb"
 )
 
 // runLines sends a "|"-separated list of commands to addr.
@@ -114,23 +115,14 @@ func TestFailedImportKeepsData(t *testing.T) {
 // the existing data survives.
 func TestImportNamesUnsupportedData(t *testing.T) {
 	t.Parallel()
-	for name, cases := range map[string][][2]string{
-		"Redis8.8": {
-			{"VADD k VALUES 1 1 e", "a value of the module vectorset"},
-		},
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			source := migrationSources[name](t, "--repl-diskless-sync-delay", "0", "--repl-diskless-sync", "no", "--hz",
-				"100").Addr
-			node, unchanged := startNodeWithData(t)
-			for _, c := range cases {
-				runLines(t, source, "FLUSHALL|SET plain 1|"+c[0])
-				troupeImport(t, node, 1, `key "k" of database 0: `+c[1], "redis://"+source, "--yes")
-				unchanged()
-			}
-		})
-	}
+	source := target.StartRedis8(t, "--repl-diskless-sync-delay", "0", "--repl-diskless-sync", "no", "--hz", "100").Addr
+	node, unchanged := startNodeWithData(t)
+	// Redis restores this vector set, although it has no elements.
+	const emptySet = "\x07\x81\xbd\xe7\x2d\xa2\xbb\x1e\xb4\x00\x02\x01\x02\x00\x02\x00\x02\x00\x00"
+	mustDoAt(t, source, "SET", "plain", "1")
+	mustDoAt(t, source, "RESTORE", "k", "0", string(rdb.AppendFooter([]byte(emptySet))))
+	troupeImport(t, node, 1, `key "k" of database 0: a vector set is empty`, "redis://"+source, "--yes")
+	unchanged()
 }
 
 // startSentinel starts a Sentinel that monitors master under the name "m". The lines in extra are appended to its

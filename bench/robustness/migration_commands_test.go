@@ -138,7 +138,7 @@ func TestMigrationUsesEveryWrite(t *testing.T) {
 		"migrate":  true, // It is replicated as DEL.
 		// An import starts over at the commands that move slots.
 		"trimslots": true, "cluster|flushslot": true,
-		// Vector sets are approximate, so they cannot be compared in the same way.
+		// Vector sets are approximate, so they have tests of their own, such as TestImportVectorSets.
 		"vadd": true, "vrem": true, "vsetattr": true,
 	}
 	for _, f := range features {

@@ -41,6 +41,50 @@ func TestLongCommandsDoNotBlockOthers(t *testing.T) {
 	}
 }
 
+// TestLongSearchesDoNotBlockOthers runs VSIM with an expensive filter, on the client's own node and on another one.
+func TestLongSearchesDoNotBlockOthers(t *testing.T) {
+	slowtest.Skip(t)
+	const elements = 2000
+	ctx := context.Background()
+	_, clients := startStaticCluster(t, 2, 4, false)
+	pipe, attributes := clients[0].Pipeline(), `{"list":[`+strings.Repeat("0,", 4000)+`0]}`
+	for i := range elements {
+		pipe.Do(ctx, "VADD", "vectors", "VALUES", 2, i, 1000, i, "EF", 10, "SETATTR", attributes)
+	}
+	if _, err := pipe.Exec(ctx); err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range clients {
+		for _, options := range [][]any{{"TRUTH"}, {"FILTER-EF", elements}} {
+			ended := make(chan error)
+			go func() {
+				search := append([]any{"VSIM", "vectors", "ELE", 0, "FILTER", "1 in .list"}, options...)
+				ended <- c.WithTimeout(time.Minute).Do(ctx, search...).Err()
+			}()
+			if completed := countCommandsUntil(t, c, "{vectors}other", ended); completed < minConcurrentCommands {
+				t.Errorf("%v: only %d concurrent commands completed", options, completed)
+			}
+		}
+	}
+}
+
+// countCommandsUntil writes a key until a long command has ended, and returns the number of writes.
+func countCommandsUntil(t *testing.T, c *redis.Client, key string, ended <-chan error) int {
+	for completed := 0; ; completed++ {
+		select {
+		case err := <-ended:
+			if err != nil {
+				t.Error(err)
+			}
+			return completed
+		default:
+			if err := c.Incr(context.Background(), key).Err(); err != nil {
+				t.Error(err)
+			}
+		}
+	}
+}
+
 // minConcurrentCommands is the minimum number of commands that other clients must complete during a long command. The
 // long command runs in a few hundred short slices. If it held a shard or an event loop throughout, only about two
 // commands would complete.

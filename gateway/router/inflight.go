@@ -92,7 +92,7 @@ func (rt *Router) CanPipeline(info *command.Info, args [][]byte, db int, client 
 	}
 	switch info = rt.env.SingleKeyCommand(info, len(args)); info.Route {
 	case command.RouteSingle:
-		return rt.sagas == 0 || !rt.keys.mayContain(args[info.KeyPos])
+		return !info.IsLong(args) && (rt.sagas == 0 || !rt.keys.mayContain(args[info.KeyPos]))
 	case command.RouteSaga:
 		if info.Flags&command.Blocking != 0 || rt.loop.tooManyCalls(info) ||
 			rt.env.IsDynamic(&saga.Call{Cmd: info, Args: args}) {

@@ -102,6 +102,10 @@ func (rt *Router) Close() {
 // RunSingle returns false, without any effect, if the command is a read that is too long for an event loop. The caller
 // must then run it as a call of programs.LongRead.
 func (rt *Router) RunSingle(info *command.Info, args [][]byte, db int, client engine.Client) bool {
+	if info.IsLong(args) {
+		rt.UnlockShard()
+		return false
+	}
 	env, l := rt.env, rt.loop
 	key := info.KeyPos
 	keySlot := slot.Of(args[key])

@@ -44,9 +44,13 @@ var impliedCategories = [...]struct {
 }
 
 // Categories returns the command's ACL categories: those declared in the spec and those implied by its flags. Read-only
-// scripting commands are not in @read, and every command that is not @fast is @slow.
+// scripting commands are not in @read, and every command that is not @fast is @slow. As in Redis, the flags of a
+// module's command imply nothing.
 func (s *Spec) Categories() Category {
 	cats := s.ACL
+	if s.Flags&Module != 0 {
+		return cats
+	}
 	for _, implied := range impliedCategories {
 		if s.Flags&implied.flag != 0 {
 			cats |= implied.cat

@@ -25,7 +25,7 @@ func (t *Table) WriteList(w *reply.Writer, filter [][]byte) {
 	var names []string
 	for _, info := range t.all {
 		if info.Flags&Internal == 0 && matches(info) {
-			names = append(names, info.FullName)
+			names = append(names, info.DisplayName())
 		}
 	}
 	w.Array(len(names))
@@ -44,8 +44,7 @@ func listFilter(args [][]byte) (matches func(*Info) bool, ok bool) {
 	filterType, wanted := args[1], args[2]
 	switch {
 	case equalFold(filterType, "module"):
-		// Troupe cannot load modules, so no command matches.
-		return func(*Info) bool { return false }, true
+		return func(info *Info) bool { return info.Flags&Module != 0 && string(wanted) == ModuleName }, true
 	case equalFold(filterType, "aclcat"):
 		cat := ParseCategory(wanted)
 		return func(info *Info) bool { return info.cats&cat != 0 }, true

@@ -27,7 +27,7 @@ func writeDocs(w *reply.Writer, infos []*Info) {
 		if w.Exceeded() {
 			return
 		}
-		w.BulkString(info.FullName)
+		w.BulkString(info.DisplayName())
 		info.writeDocs(w)
 	}
 }
@@ -38,6 +38,9 @@ func (i *Info) writeDocs(w *reply.Writer) {
 	writeText(w, "since", i.Since)
 	writeText(w, "group", string(i.Group))
 	writeText(w, "complexity", i.Complexity)
+	if i.Flags&Module != 0 {
+		writeText(w, "module", ModuleName)
+	}
 	if flags := i.docFlags(); len(flags) > 0 {
 		w.BulkString("doc_flags")
 		writeNames(w, "", flags)
@@ -75,7 +78,7 @@ func (i *Info) docFlags() (flags []string) {
 
 // docsFields returns the number of map entries that writeDocs writes.
 func (i *Info) docsFields() int {
-	return countTrue(i.Summary != "", i.Since != "", i.Group != "", i.Complexity != "",
+	return countTrue(i.Summary != "", i.Since != "", i.Group != "", i.Complexity != "", i.Flags&Module != 0,
 		len(i.docFlags()) > 0, i.Deprecated != "", i.ReplacedBy != "",
 		len(i.History) > 0, len(i.Args) > 0, len(i.children) > 0)
 }

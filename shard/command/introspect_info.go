@@ -30,7 +30,7 @@ func (t *Table) WriteInfo(w *reply.Writer, names [][]byte) {
 
 func (i *Info) writeInfo(w *reply.Writer) {
 	w.Array(infoFields)
-	w.BulkString(i.FullName)
+	w.BulkString(i.DisplayName())
 	w.Int(int64(i.Arity))
 	writeNames(w, "", i.Flags.AppendNames(nil))
 	w.Int(int64(i.legacy.first))

@@ -22,6 +22,9 @@ type Spec struct {
 	// NodeScoped limits the command to this node's shards, clients and channels when it arrives on the cluster-mode
 	// port. Cluster-mode clients send such a command to every node and merge the replies themselves.
 	NodeScoped bool
+	// Long, if not nil, reports whether the arguments of a RouteSingle read ask for so much work that it should run in
+	// slices from the start. Other reads are sliced only if they exceed their budget on the client's own event loop.
+	Long       func(args [][]byte) bool
 	Args       []Arg
 	History    []Change // for COMMAND DOCS, oldest first
 	Deprecated string   // Redis version that deprecated the command, if any
@@ -35,6 +38,10 @@ type Change struct {
 	Since       string // Redis version
 	Description string
 }
+
+// ModuleName is the name of the only module, to which every command with the Module flag belongs. Redis implements
+// vector sets as a built-in module, so clients look for them under this name.
+const ModuleName = "vectorset"
 
 // Group is the documentation group of a command, as COMMAND DOCS names it.
 type Group string
@@ -50,6 +57,7 @@ const (
 	GroupHash         Group = "hash"
 	GroupHyperLogLog  Group = "hyperloglog"
 	GroupList         Group = "list"
+	GroupModule       Group = "module"
 	GroupPubSub       Group = "pubsub"
 	GroupScripting    Group = "scripting"
 	GroupServer       Group = "server"

@@ -2,6 +2,7 @@ package command
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/troupedb/troupe/shard/reply"
 )
@@ -22,6 +23,17 @@ type Info struct {
 	children []*Info   // in the order of Subs
 	subs     nameIndex
 }
+
+// DisplayName returns the name that COMMAND and errors show. As in Redis, that of a module's command is in upper case.
+func (i *Info) DisplayName() string {
+	if i.Flags&Module != 0 {
+		return strings.ToUpper(i.FullName)
+	}
+	return i.FullName
+}
+
+// IsLong reports whether a call of the command should run in slices from the start; see Spec.Long.
+func (i *Info) IsLong(args [][]byte) bool { return i.Long != nil && i.Long(args) }
 
 // Subs returns the subcommands of a container command, in declaration order.
 func (i *Info) Subs() []*Info { return i.children }
@@ -215,7 +227,7 @@ func (t *Table) Resolve(args [][]byte) (*Info, reply.Error) {
 		info = sub
 	}
 	if !info.AcceptsArgCount(len(args)) {
-		return info, reply.WrongArity(info.FullName)
+		return info, reply.WrongArity(info.DisplayName())
 	}
 	return info, ""
 }

@@ -117,6 +117,9 @@ func echo(arg []byte) string {
 	return oneLine(arg)
 }
 
+// FromError returns the reply for an error whose text may quote client input.
+func FromError(err error) Error { return Error("ERR " + oneLine([]byte(err.Error()))) }
+
 // oneLine replaces line breaks with spaces, so that client input cannot terminate an error reply early.
 func oneLine(arg []byte) string {
 	return strings.NewReplacer("\r", " ", "\n", " ").Replace(string(arg))

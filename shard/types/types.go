@@ -13,6 +13,7 @@ import (
 	"github.com/troupedb/troupe/shard/types/set"
 	"github.com/troupedb/troupe/shard/types/str"
 	"github.com/troupedb/troupe/shard/types/stream"
+	"github.com/troupedb/troupe/shard/types/vectorset"
 	"github.com/troupedb/troupe/shard/types/zset"
 )
 
@@ -25,6 +26,7 @@ var byKind = [keyspace.MaxKinds]*datatype.Descriptor{
 	keyspace.Hash:      &hash.Type,
 	keyspace.Stream:    &stream.Type,
 	array.Kind:         &array.Type,
+	vectorset.Kind:     &vectorset.Type,
 }
 
 // Of returns the type of the values of the given kind, or nil if there is none.

@@ -118,5 +118,5 @@ func helloReply(s *session.Session, w *reply.Writer) {
 		w.BulkString("master")
 	}
 	w.BulkString("modules")
-	w.Array(0)
+	handler.WriteModules(w)
 }

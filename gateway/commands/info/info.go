@@ -134,7 +134,7 @@ var sections = []section{
 	{"replication", "Replication", true, false, replicationSection},
 	{"cpu", "CPU", true, false, cpuSection},
 	{"hotkeys", "Hotkeys", true, false, hotkeysSection},
-	{"modules", "Modules", true, false, func(*infoReport) {}},
+	{"modules", "Modules", true, false, modulesSection},
 	{"commandstats", "Commandstats", false, false, commandstatsSection},
 	{"errorstats", "Errorstats", true, false, errorstatsSection},
 	{"latencystats", "Latencystats", false, false, latencystatsSection},

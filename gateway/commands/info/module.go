@@ -1,6 +1,8 @@
 package info
 
 import (
+	"fmt"
+
 	"github.com/troupedb/troupe/gateway/commands/internal/handler"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/command"
@@ -12,7 +14,7 @@ var moduleSpec = command.Spec{
 	Number:     392,
 	Group:      command.GroupServer,
 	Since:      "4.0.0",
-	Summary:    "Provided for compatibility; modules are not supported",
+	Summary:    "Provided for compatibility; modules cannot be loaded",
 	Complexity: "Depends on the subcommand",
 	Arity:      -2,
 	Route:      command.RouteLocal,
@@ -42,7 +44,7 @@ var moduleListSpec = command.Spec{
 	Number:     394,
 	Group:      command.GroupServer,
 	Since:      "4.0.0",
-	Summary:    "Lists the loaded modules; the list is always empty",
+	Summary:    "Lists the built-in module for vector sets",
 	Complexity: "O(N), where N is the number of modules",
 	Arity:      2,
 	Flags:      command.Admin | command.NoScript,
@@ -108,9 +110,13 @@ const errNoModules reply.Error = "ERR MODULE command not allowed. Troupe cannot 
 
 var moduleHelpLines = []string{
 	"LIST",
-	"    Lists the loaded modules. The list is always empty, because Troupe cannot load modules.",
+	"    Lists the built-in module for vector sets. Troupe cannot load other modules.",
 }
 
 func moduleHelp(_ *session.Session, r *session.LocalCall) { handler.WriteHelp(r, moduleHelpLines) }
 
-func moduleList(_ *session.Session, r *session.LocalCall) { r.Out.Array(0) }
+func moduleList(_ *session.Session, r *session.LocalCall) { handler.WriteModules(r.Out) }
+
+func modulesSection(w *infoReport) {
+	w.field("module", fmt.Sprintf("name=%s,ver=%d", command.ModuleName, handler.ModuleVersion))
+}

@@ -32,6 +32,7 @@ const (
 	diffValue       = "has a different value"
 	diffExpiry      = "has a different expiry"
 	diffFieldExpiry = "has a field with a different expiry"
+	diffUnlisted    = "is a vector set, which can be compared only with Redis 8.4 or later"
 	diffLibraries   = "the function libraries differ"
 )
 
@@ -50,6 +51,8 @@ const (
 	probeEntries
 	probePending
 	probeArray
+	probeVectorSet // one page of names
+	probeVectors   // the vectors and attributes of those names
 	probeLibraries
 )
 
@@ -57,7 +60,7 @@ const (
 // difference.
 var probeKinds = map[string]probeKind{
 	"string": probeString, "list": probeList, "set": probeSet, "hash": probeHash, "zset": probeSortedSet,
-	"stream": probeStream, "array": probeArray,
+	"stream": probeStream, "array": probeArray, "vectorset": probeVectorSet,
 }
 
 // probe is one bounded read of a key. The source and the cluster must return the same result for it.
@@ -65,7 +68,7 @@ type probe struct {
 	kind   probeKind
 	key    string
 	group  string   // the consumer group, for probePending
-	fields []string // for probeFieldExpiry
+	fields []string // for probeFieldExpiry and probeVectors
 	// cursor is the start of the page in a hash, set, stream or array. lastID is the stream's last ID or the array's
 	// last index, as of its first probe.
 	cursor, lastID string
@@ -106,6 +109,8 @@ func (p probe) sourceRequests(relativeTTL bool) []request {
 	case probeArray:
 		return []request{{"ARCOUNT", k}, {"ARLEN", k}, {"ARNEXT", k},
 			{"ARSCAN", k, cmp.Or(p.cursor, "0"), cmp.Or(p.lastID, maxArrayIndex), "LIMIT", count}}
+	case probeVectorSet, probeVectors:
+		return p.vectorRequests()
 	default:
 		return []request{{"FUNCTION", "LIST", "WITHCODE"}}
 	}
@@ -143,6 +148,8 @@ func (p probe) difference(sourceReply, localReply []client.Value, relativeTTL bo
 		if sourceReply[0].Kind != localReply[0].Kind {
 			return diffValue
 		}
+	case p.kind == probeVectorSet && sourceReply[1].Kind == client.Error:
+		return diffUnlisted
 	case p.kind == probeFieldExpiry:
 		if !sameFieldExpiries(sourceReply[0].Elems, localReply[0].Elems, now) {
 			return diffFieldExpiry
@@ -204,6 +211,8 @@ func (p probe) samePage(sourceReply, localReply []client.Value) bool {
 			slices.EqualFunc(sourceReply[1].Elems, localReply[1].Elems, func(a, b client.Value) bool {
 				return sameFields(a, b, "name", "last-delivered-id", "pending")
 			})
+	case probeVectors:
+		return slices.EqualFunc(sourceReply, localReply, sameVectorOrAttributes)
 	case probePending: // Redis replicates neither the time nor the count of a repeated delivery
 		return slices.EqualFunc(sourceReply[0].Elems, localReply[0].Elems, func(a, b client.Value) bool {
 			return sameReply(replyElem(a, 0), replyElem(b, 0)) && sameReply(replyElem(a, 1), replyElem(b, 1))
@@ -260,6 +269,8 @@ func (p probe) next(sourceReply []client.Value, fieldExpiry bool) (probes []prob
 		return p.streamProbes(sourceReply)
 	case probeArray:
 		hasNext = p.advanceInArray(sourceReply[1], sourceReply[3].Elems)
+	case probeVectorSet:
+		return p.vectorProbes(sourceReply)
 	case probeEntries, probePending:
 		if page := sourceReply[0].Elems; len(page) == pageElements {
 			p.cursor, hasNext = nextID(string(replyElem(page[len(page)-1], 0).Text))

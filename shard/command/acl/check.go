@@ -68,7 +68,7 @@ func (u *User) Check(info *command.Info, args [][]byte, scratch *[]command.KeyPo
 		}
 	}
 	if worst == DeniedCommand {
-		return Denial{worst, info.FullName}
+		return Denial{worst, info.DisplayName()}
 	}
 	return Denial{worst, string(args[worstPos][:min(len(args[worstPos]), maxObjectLen)])}
 }

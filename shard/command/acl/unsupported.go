@@ -13,7 +13,6 @@ const errDatabases ruleError = "Restricting a user to some databases is not supp
 // because a rule that denies it would be skipped.
 var unsupportedCommands = strings.Fields(`
 	@bloom @cms @cuckoo @json @search @tdigest @timeseries @topk
-	vadd vcard vdim vemb vgetattr vinfo vismember vlinks vrandmember vrange vrem vsetattr vsim
 	client|capa client|import-source
 	cluster|cancelslotmigrations cluster|flushslot cluster|getslotmigrations cluster|migrateslots`)
 

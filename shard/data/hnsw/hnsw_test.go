@@ -23,7 +23,8 @@ type fixture struct {
 }
 
 func newFixture(space vector.Space, m, centers int, spread float64) *fixture {
-	f := &fixture{Graph: Graph{Space: space, M: m, Observer: ignore{}}, rand: rand.New(rand.NewPCG(1, 2)), spread: spread}
+	f := &fixture{rand: rand.New(rand.NewPCG(1, 2)), spread: spread}
+	f.Space, f.M, f.Observer = space, m, ignore{}
 	for range centers {
 		center := make([]float64, space.Dim)
 		for i := range center {
@@ -91,7 +92,7 @@ func (f *fixture) check(t *testing.T) {
 	for id := range f.IDs(0) {
 		node := f.Node(id)
 		if node.Vector == nil || f.Layers(id) > node.Level+1 || f.Entry() >= uint32(f.Len()) {
-			t.Fatalf("node %d of %d is %+v, has %d layers, and the entry is %d", id, f.Len(), node, f.Layers(id), f.Entry())
+			t.Fatalf("node %d of %d is %+v, with %d layers and entry %d", id, f.Len(), node, f.Layers(id), f.Entry())
 		}
 		for layer := range f.Layers(id) {
 			neighbors := f.Neighbors(id, layer)

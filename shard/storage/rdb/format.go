@@ -42,8 +42,6 @@ const (
 	opEnd          = 255 // followed by the checksum
 )
 
-// The value types that no data type reads. The others are declared by the data types; see codec.Format.
-const (
-	typeOldModule = 6
-	typeModule    = 7
-)
+// typeOldModule is the only value type that no data type reads. The others are declared by the data types; see
+// codec.Format.
+const typeOldModule = 6

@@ -63,8 +63,8 @@ func (t *formatTable) read(d *codec.Decoder, rdbType byte) (empty bool) {
 	switch f := &t[rdbType]; {
 	case f.Format != nil:
 		return d.Value(f.kind, f.typeName, f.Format)
-	case rdbType == typeOldModule || rdbType == typeModule:
-		d.Fail("a value of the module %s, which %w", moduleName(d.Length()), ErrUnsupported)
+	case rdbType == typeOldModule || rdbType == codec.TypeModule:
+		d.FailModule(d.Length())
 	default:
 		d.Fail("unknown value type %d", rdbType)
 	}

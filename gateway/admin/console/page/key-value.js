@@ -56,6 +56,11 @@ const TYPES = {
     read: (key, cursor) => ['ARSCAN', key, cursor, MAX_ARRAY_INDEX, 'LIMIT', PAGE_ELEMENTS + 1],
     parse: entries => [entries.slice(0, PAGE_ELEMENTS), entries[PAGE_ELEMENTS]?.[0] ?? '0'],
   },
+  vectorset: {
+    sizeCommand: 'VCARD', editCommand: 'VSETATTR', unit: ['element'],
+    read: (key, cursor) => ['VRANGE', key, cursor == '0' ? '-' : cursor, '+', PAGE_ELEMENTS],
+    parse: names => [names.map(name => [name]), names.length < PAGE_ELEMENTS ? '0' : '(' + names.at(-1)],
+  },
 }
 
 async function loadPage(key) {
