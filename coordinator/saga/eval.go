@@ -238,10 +238,10 @@ func declaredFlags(scripts *script.Engine, req *script.Request) script.Flags {
 type scriptCaller struct {
 	t            *Tx
 	readOnly     bool
-	allowOOM     bool           // The script may write even when memory is full.
-	wrote        bool           // After its first write, a script is no longer subject to admission checks.
-	read         bool           // The script has read a key, so its declared keys are tracked for client-side caching.
-	running      *runningScript // nil on an event loop
+	allowOOM     bool            // The script may write even when memory is full.
+	wrote        bool            // After its first write, a script is no longer subject to admission checks.
+	tracked      map[string]bool // see trackRead
+	running      *runningScript  // nil on an event loop
 	calls        []ScriptCall
 	monitorBytes int    // the size of the arguments saved in calls
 	startTick    uint64 // the tick at which the script started on the event loop
@@ -285,9 +285,9 @@ func (c *scriptCaller) Call(args [][]byte, w *reply.Writer, wanted bool) {
 	checkLimit(w)
 	c.recordCall(ScriptCall{Cmd: info, DB: c.t.DB, Args: c.monitorArgs(args)}, w.Buf[from:])
 	r, coordinated := c.t.exec.(*run)
-	if c.t.Call.Client.Tracks && info.Flags&command.ReadOnly != 0 && (!c.read || !coordinated) {
-		c.read, c.t.scripted, c.t.replyUnused = true, false, false
-		c.t.trackKeys(c.t.script.req.Keys)
+	if c.t.Call.Client.Tracks && info.Flags&command.ReadOnly != 0 {
+		c.t.scripted, c.t.replyUnused = false, false
+		c.trackRead(info, args, coordinated)
 	}
 	if coordinated {
 		r.noteReply(info, w.Buf[from:])

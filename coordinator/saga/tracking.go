@@ -9,8 +9,7 @@ import (
 func (c *Call) hasClientState() bool { return c.Client.Tracks || c.Client.NoLoop || c.Client.NoTouch }
 
 // clientOf returns the client state to send with a step. Reads made on behalf of a write command are not tracked,
-// because the client caches nothing from them. If a script reads any key, all of its declared keys count as read (see
-// trackKeys).
+// because the client caches nothing from them. The reads of a script are tracked by separate steps (see trackRead).
 func (t *Tx) clientOf(s *Step) engine.Client {
 	if t.Call == nil || !t.Call.hasClientState() || s.Cmd == nil || s.Key == 0 {
 		return engine.Client{}
@@ -29,7 +28,7 @@ func (t *Tx) clientOf(s *Step) engine.Client {
 	return client
 }
 
-// isTrackingStep reports whether a script's step comes from trackKeys. Such a step must run on its shard, because a
+// isTrackingStep reports whether a script's step comes from trackRead. Such a step must run on its shard, because a
 // workspace does not know about clients.
 func (t *Tx) isTrackingStep(s *Step) bool {
 	return t.Call.Client.Tracks && !t.scripted && s.Cmd.Name == trackingCommand
@@ -37,14 +36,29 @@ func (t *Tx) isTrackingStep(s *Step) bool {
 
 const trackingCommand = "~exists"
 
-// trackKeys makes the keys' shards record, for client-side caching, that the client has read them.
-func (t *Tx) trackKeys(keys [][]byte) {
-	if len(keys) == 0 {
-		return
+// maxTrackedPerScript limits the number of keys that a script remembers as tracked.
+const maxTrackedPerScript = 1024
+
+// trackRead makes the shards record, for client-side caching, that the client has read the keys of a command that its
+// script has called. A coordinated script skips the keys that it has already tracked, to save round trips.
+func (c *scriptCaller) trackRead(info *command.Info, args [][]byte, coordinated bool) {
+	keys, _ := command.Keys(info, args, nil)
+	exists := c.t.Find(trackingCommand)
+	var steps []Step
+	for _, k := range keys {
+		key := args[k.Pos]
+		if c.tracked[string(key)] {
+			continue
+		}
+		steps = append(steps, Step{Cmd: exists, Args: [][]byte{engine.InternalLookup, key}, Key: 1})
+		if coordinated && len(c.tracked) < maxTrackedPerScript {
+			if c.tracked == nil {
+				c.tracked = map[string]bool{}
+			}
+			c.tracked[string(key)] = true
+		}
 	}
-	exists, steps := t.Find(trackingCommand), make([]Step, len(keys))
-	for i, key := range keys {
-		steps[i] = Step{Cmd: exists, Args: [][]byte{engine.InternalLookup, key}, Key: 1}
+	if len(steps) > 0 {
+		c.t.Do(steps)
 	}
-	t.Do(steps)
 }
