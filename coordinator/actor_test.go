@@ -117,7 +117,7 @@ func (f *fixture) block(call *saga.Call, b *saga.Blocked) {
 	var claimed atomic.Bool
 	b.Waiter.Claim = func() bool { return claimed.CompareAndSwap(false, true) }
 	b.Waiter.Done = func(out []byte) { f.served <- flattenReply(out) }
-	if b.Resume {
+	if b.Waiter.Serve == nil {
 		resumed := call.Clone()
 		resumed.Block = func(b *saga.Blocked) { f.block(resumed, b) }
 		b.Waiter.Handoff = f.sagas.Handoff(b.Waiter.Saga, resumed, func() {

@@ -140,8 +140,7 @@ type startFunc func(t testing.TB, args ...string) *target.Server
 
 // oracles maps each release that golden files are recorded from to the function that starts it.
 var oracles = map[string]startFunc{
-	target.RedisVersion: target.StartRedis, target.Redis8Version: target.StartRedis8,
-	target.ValkeyVersion: target.StartValkey,
+	target.Redis8Version: target.StartRedis8, target.ValkeyVersion: target.StartValkey,
 }
 
 // checkGoldenFiles compares each golden file with the release of Redis that it was recorded from, on the given number

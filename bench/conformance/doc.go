@@ -7,9 +7,8 @@
 //	go test ./bench/conformance -rewrite
 //	go test ./bench/conformance -rewrite -run GoldenEqualsLiveRedis/debug/8.8.0/string/get    # one file
 //
-// The oracle is Redis 8.8.0, which TROUPE_REDIS8_SERVER names. Two groups have other oracles. The "valkey" group covers
-// what only Valkey has, and is recorded from Valkey 9.1, which TROUPE_VALKEY_SERVER names. The "redis7" group covers
-// what Troupe still does as Redis 7.0.15 does, and is recorded from the redis-server on PATH.
+// The oracle is Redis 8.8.0, which TROUPE_REDIS8_SERVER names. The exception is the "valkey" group, which covers
+// what only Valkey has, and is recorded from Valkey 9.1, which TROUPE_VALKEY_SERVER names.
 //
 // A normal run compares a Troupe process with the golden files. If redis-server is installed, it also compares the
 // golden files with the live server so that they cannot go stale; set TROUPE_REQUIRE_REDIS=1 to fail if it is missing.

@@ -33,11 +33,8 @@ func serverName(version string) string {
 
 // oracleVersion returns the release that f's golden file is recorded from. See the package comment.
 func oracleVersion(f *File) string {
-	switch f.Group {
-	case "valkey":
+	if f.Group == "valkey" {
 		return target.ValkeyVersion
-	case "redis7":
-		return target.RedisVersion
 	}
 	return target.Redis8Version
 }

@@ -148,3 +148,24 @@ func expectSameKeys(t *testing.T, label string, got, want []string) {
 		t.Errorf("%s: %d keys, want %d", label, len(got), len(want))
 	}
 }
+
+// Troupe writes RDB version 10 unless a value needs a later one, so its payloads are those of Redis 7.0.
+func TestSmallDumpsEqualRedis7(t *testing.T) {
+	slowtest.Skip(t)
+	redis, node := dialServer(t, target.StartRedis(t)), dialServer(t, target.Start(t, target.Options{}))
+	for _, write := range [][]string{
+		{"SET", "k", "1"}, {"SET", "k", "-129"}, {"SET", "k", "70000"}, {"SET", "k", "9223372036854775807"},
+		{"SET", "k", "short text"}, {"SET", "k", ""}, {"RPUSH", "k", "a", "1", "b", "2"},
+		{"HSET", "k", "f", "v", "1", "2"}, {"SADD", "k", "1", "2", "70000"}, {"SADD", "k", "x"},
+		{"ZADD", "k", "1", "a", "2.5", "b"},
+	} {
+		dump := func(s server) string {
+			s.do("DEL", "k")
+			s.do(write...)
+			return string(s.do("DUMP", "k").Text)
+		}
+		if got, want := dump(node), dump(redis); got != want {
+			t.Errorf("after %q: got %q, want %q", write, got, want)
+		}
+	}
+}

@@ -17,12 +17,9 @@ import (
 // TestBlockingMatchesRedis runs random command scripts, one step at a time, on Troupe and on redis-server. After each
 // step, the same clients must be blocked on both servers, and the unblocked clients must have received the same
 // replies.
-//
-// The oracle is Redis 7.0, because Troupe serves a client from the key that woke it. Later versions run the whole
-// command again, so the client's other keys can change the reply.
 func TestBlockingMatchesRedis(t *testing.T) {
 	first := testSeed(t)
-	redisAddr := target.StartRedis(t).Addr
+	redisAddr := target.StartRedis8(t).Addr
 	addr := startNode(t).Addr
 	served := 0
 	for i := range uint64(*scripts) {

@@ -32,10 +32,10 @@ func TestClusterBehavesLikeSingleRedis(t *testing.T) {
 		}
 	})
 	t.Run("matches redis-server", func(t *testing.T) {
-		redisAddr, redis7Addr := target.StartRedis8(t).Addr, target.StartRedis(t).Addr
+		redisAddr := target.StartRedis8(t).Addr
 		for i := range uint64(rounds) {
 			addr := c.nodes[i%3].addr()
-			compareBlockingScript(t, redis7Addr, addr, seed+i) // See TestBlockingMatchesRedis.
+			compareBlockingScript(t, redisAddr, addr, seed+i)
 			compareWatchScript(t, redisAddr, addr, shards, seed+i)
 			compareSorts(t, redisAddr, addr, seed+i)
 		}

@@ -3,6 +3,7 @@ package server_test
 import (
 	"context"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -11,9 +12,9 @@ import (
 	"github.com/troupedb/troupe/bench/slowtest"
 )
 
-// A client blocked on keys that span several nodes is served from the key that becomes ready, even if the other keys
-// have been set to another type in the meantime.
-func TestBlockedClientsSkipWrongTypeKeys(t *testing.T) {
+// A client blocked on keys that span several nodes keeps waiting when some of them get another type. Once its last key
+// becomes ready, the command runs again and fails, as in Redis.
+func TestBlockedClientsSeeWrongTypeKeysWhenWoken(t *testing.T) {
 	t.Parallel()
 	_, clients := startStaticCluster(t, 3, 16, false)
 	ctx := t.Context()
@@ -64,6 +65,9 @@ func TestBlockedClientsSkipWrongTypeKeys(t *testing.T) {
 			}); err != nil {
 				t.Fatal(err)
 			}
+			if n := infoInt(t, clients[round%3], "blocked_clients"); n != 1 {
+				t.Errorf("%s: %d clients are blocked before a key is ready, want 1", name, n)
+			}
 			switch name {
 			case "BZPOPMIN":
 				clients[2].ZAdd(ctx, ready, redis.Z{Score: 1, Member: "x"})
@@ -72,8 +76,8 @@ func TestBlockedClientsSkipWrongTypeKeys(t *testing.T) {
 			default:
 				clients[2].RPush(ctx, ready, "x")
 			}
-			if v, want := <-got, fmt.Sprintf("[%s x] <nil>", ready); v != want {
-				t.Errorf("%s: got %s, want %s", name, v, want)
+			if v := <-got; !strings.Contains(v, "WRONGTYPE") || clients[0].Exists(ctx, ready).Val() != 1 {
+				t.Errorf("%s: got %s, want WRONGTYPE and an unchanged key", name, v)
 			}
 		}
 	}
@@ -149,6 +153,45 @@ func TestBlockedConsumersOnAllNodes(t *testing.T) {
 		want := "NOGROUP No such key '" + streams[3] + "' or consumer group 'group' in XREADGROUP with GROUP option"
 		if reason := <-ended; reason != want {
 			t.Errorf("got %s, want %s", reason, want)
+		}
+	}
+}
+
+// A consumer that is blocked with CLAIM gets an entry once it has been idle for long enough, and at once if it is
+// released by XNACK, whichever nodes hold the streams and serve the clients.
+func TestBlockedClaimOnAllNodes(t *testing.T) {
+	t.Parallel()
+	_, clients := startStaticCluster(t, 3, 16, false)
+	for round := range 12 {
+		claimer, other := clients[round%3], clients[(round+1)%3]
+		quiet, busy := fmt.Sprint("quiet", round), fmt.Sprint("busy", round)
+		expect(t, other, "OK", "XGROUP", "CREATE", quiet, "g", "$", "MKSTREAM")
+		expect(t, other, "OK", "XGROUP", "CREATE", busy, "g", "$", "MKSTREAM")
+		expect(t, other, "1-0", "XADD", busy, "1", "f", "v")
+		resultOf(t, other, "XREADGROUP", "GROUP", "g", "first", "STREAMS", busy, ">")
+		released, minIdle, streams := round%2 == 0, 50, []any{busy, ">"}
+		if released {
+			minIdle = 3_600_000
+		}
+		if round%4 >= 2 {
+			streams = []any{quiet, busy, ">", ">"}
+		}
+		got := make(chan string, 1)
+		go func() {
+			args := []any{"XREADGROUP", "GROUP", "g", "second", "BLOCK", 0, "CLAIM", minIdle, "STREAMS"}
+			got <- fmt.Sprint(claimer.Do(t.Context(), append(args, streams...)...).Result())
+		}()
+		if released {
+			for infoInt(t, claimer, "blocked_clients") == 0 {
+				time.Sleep(time.Millisecond)
+			}
+			resultOf(t, other, "XNACK", busy, "g", "FAIL", "IDS", 1, "1-0")
+		}
+		if v := <-got; !strings.Contains(v, busy) || !strings.Contains(v, "1-0 [f v]") {
+			t.Errorf("round %d: got %s, want the entry of %s", round, v, busy)
+		}
+		if pending := other.XPending(t.Context(), busy, "g").Val(); pending.Consumers["second"] != 1 {
+			t.Errorf("round %d: the pending entries belong to %v, want second", round, pending.Consumers)
 		}
 	}
 }

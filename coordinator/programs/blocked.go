@@ -6,14 +6,15 @@ import (
 )
 
 // firstNonEmpty returns the first key for which the command sizeCmd reports any elements, or nil if there is none. If
-// an earlier key holds another type, firstNonEmpty writes the error reply and sets failed, unless the call has resumed
-// after blocking, in which case it skips that key. When steps may run on other nodes, all keys are checked in one
-// round.
+// an earlier key holds another type, firstNonEmpty writes the error reply and sets failed. A call that has resumed
+// after blocking fails only if a later key has elements, because nothing else would have woken it in Redis. When steps
+// may run on other nodes, all keys are checked in one round.
 func firstNonEmpty(t *saga.Tx, keys [][]byte, sizeCmd string) (key []byte, failed bool) {
 	cmd, perRound := t.Find(sizeCmd), 1
 	if t.Mode().Coordinated() {
 		perRound = len(keys)
 	}
+	var wrongType reply.Error
 	for len(keys) > 0 {
 		steps := t.Steps(min(perRound, len(keys)))
 		for i := range steps {
@@ -23,8 +24,12 @@ func firstNonEmpty(t *saga.Tx, keys [][]byte, sizeCmd string) (key []byte, faile
 		for i := range steps {
 			switch v, _ := reply.Parse(steps[i].Reply); {
 			case v.IsError() && t.Call.Resumed != nil:
+				wrongType = reply.Error(v.Bulk)
 			case v.IsError():
 				t.Out.Error(reply.Error(v.Bulk))
+				return nil, true
+			case v.Int > 0 && wrongType != "":
+				t.Out.Error(wrongType)
 				return nil, true
 			case v.Int > 0:
 				return keys[i], false

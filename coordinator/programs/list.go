@@ -63,7 +63,7 @@ func (p *listPop) args(key []byte) [][]byte {
 // try pops from the first non-empty list or writes an error reply. It reports whether it wrote a reply.
 func (p *listPop) try(t *saga.Tx) bool {
 	start, keys := len(t.Out.Buf), p.keys
-	if len(keys) > 1 && t.Mode().Coordinated() {
+	if len(keys) > 1 && (t.Mode().Coordinated() || t.Call.Resumed != nil) {
 		key, failed := firstNonEmpty(t, keys, "llen")
 		if key != nil {
 			t.DoLast(saga.Step{Cmd: t.Find(popFirstName), Args: p.args(key), Key: 1})

@@ -167,7 +167,7 @@ func (m *listMove) moveOrBlock(t *saga.Tx, i int) {
 		return
 	}
 	blockOnKeys(t, t.Args[1:2], &saga.Blocked{
-		Waiter: &engine.Waiter{Kind: keyspace.List}, Timeout: timeout, Resume: true,
+		Waiter: &engine.Waiter{Kind: keyspace.List}, Timeout: timeout, Destination: append([]byte{}, t.Args[2]...),
 	})
 }
 

@@ -136,9 +136,10 @@ func TestBlockedPopIsServedOnce(t *testing.T) {
 		if got != "" || blocked == nil {
 			t.Fatalf("%s: got %q, blocked %v", c.line, got, blocked != nil)
 		}
-		if keys := string(slices.Concat(blocked.Keys...)); keys != "k1k2k3" || n.blockedKeys() != 3 || blocked.Resume {
+		reruns := blocked.Waiter.Serve == nil
+		if keys := string(slices.Concat(blocked.Keys...)); keys != "k1k2k3" || n.blockedKeys() != 3 || reruns {
 			t.Errorf("%s: blocked on %s, %d keys have waiters, resume %v",
-				c.line, keys, n.blockedKeys(), blocked.Resume)
+				c.line, keys, n.blockedKeys(), reruns)
 		}
 		if blocked.Timeout != 2500 || string(blocked.TimedOut) != "*-1\r\n" || blocked.DB != 0 {
 			t.Errorf("%s: timeout %d ms, timeout reply %q, db %d",
@@ -165,8 +166,8 @@ func TestBlockedMoveWaitsForItsSource(t *testing.T) {
 		if got != "" || blocked == nil {
 			t.Fatalf("%s: got %q, blocked %v", line, got, blocked != nil)
 		}
-		if !blocked.Resume || len(blocked.Keys) != 1 || string(blocked.Keys[0]) != "src" || blocked.DB != 3 ||
-			blocked.Timeout != 0 {
+		if blocked.Waiter.Serve != nil || len(blocked.Keys) != 1 || string(blocked.Keys[0]) != "src" ||
+			string(blocked.Destination) != "dst" || blocked.DB != 3 || blocked.Timeout != 0 {
 			t.Errorf("%s: unexpected wait state %+v", line, blocked)
 		}
 		if blocked.Waiter.Kind != keyspace.List || blocked.Waiter.Proto != reply.RESP3 ||

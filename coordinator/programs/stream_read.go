@@ -49,9 +49,6 @@ type streamRead struct {
 // lastIDArg is the argument that stands for the ID of a stream's last entry.
 const lastIDArg = "$"
 
-// defaultBlockedCount is the maximum number of entries delivered to a client that blocked without a COUNT.
-const defaultBlockedCount = 1000
-
 func readStreams(t *saga.Tx, grouped bool) {
 	var r streamRead
 	if !r.parse(t, grouped) || !r.check(t) {
@@ -249,7 +246,7 @@ func (r *streamRead) tryRead(t *saga.Tx) bool {
 	}
 	replies := reply.Writer{Proto: t.Out.Proto}
 	t.DoIn(&replies, steps)
-	nonEmpty := 0
+	nonEmpty, failure := 0, reply.Error("")
 	for i := range steps {
 		resp := steps[i].Reply
 		switch {
@@ -260,16 +257,18 @@ func (r *streamRead) tryRead(t *saga.Tx) bool {
 				t.CheckReplyLimit(math.MaxInt) // always exceeds the reply limit, which rolls back the deliveries
 			}
 			nonEmpty++
-		case t.Call.Resumed != nil && r.group == nil: // keep waiting for the other streams
-			steps[i].Reply = nil
-		default:
+		case failure == "":
 			v, _ := reply.Parse(resp)
-			t.Out.Error(reply.Error(v.Bulk))
-			return true
+			failure = reply.Error(v.Bulk)
 		}
 	}
-	if nonEmpty == 0 {
+	// A blocked XREAD is woken only by new entries, not by a key that gets another type.
+	if nonEmpty == 0 && (failure == "" || t.Call.Resumed != nil && r.group == nil) {
 		return false
+	}
+	if failure != "" {
+		t.Out.Error(failure)
+		return true
 	}
 	stream.WriteReadHeader(t.Out, nonEmpty)
 	for i := range steps {
@@ -340,9 +339,6 @@ func (r *streamRead) args(key, id []byte, count int64) [][]byte {
 // block blocks the call until an entry arrives. It copies every argument that it retains.
 func (r *streamRead) block(t *saga.Tx) {
 	saved := streamRead{count: r.count, group: cloneAll(r.group)}
-	if saved.count == 0 {
-		saved.count = defaultBlockedCount
-	}
 	again := r.resolveLastIDs(t)
 	afterID := make(map[string][]byte, len(r.keys))
 	for i, key := range r.keys {
@@ -350,8 +346,12 @@ func (r *streamRead) block(t *saga.Tx) {
 			afterID[string(key)] = bytes.Clone(r.ids[i])
 		}
 	}
+	serve := t.Find("~xserve")
+	if len(afterID) < len(r.keys) { // That step reads a stream only once.
+		serve = nil
+	}
 	blockOnKeys(t, r.keys, &saga.Blocked{
-		Waiter: &engine.Waiter{Kind: keyspace.Stream, FailsIfDeleted: r.group != nil, Serve: t.Find("~xserve"),
+		Waiter: &engine.Waiter{Kind: keyspace.Stream, FailsIfDeleted: r.group != nil, Serve: serve,
 			Probe: t.Find("~xprobe"), Args: func(key []byte) [][]byte {
 				return saved.args(key, afterID[string(key)], saved.count)
 			}},

@@ -15,10 +15,8 @@ type Blocked struct {
 	RetryAfter int64
 	// Positions holds the waiter's place in the queue of each key.
 	Positions []uint64
-	// Resume makes the command run again as a new saga once a key of Waiter.Kind is ready, instead of being served by
-	// Waiter.Serve. That key is locked for the saga, so that no other client can overtake it. Resume is meant for moves
-	// between lists, where Args[2] of the call is the destination key.
-	Resume bool
+	// Destination is the list to which the command moves an element, or nil if it is not a move.
+	Destination []byte
 	// Args, if not nil, replaces the call's arguments when it runs again.
 	Args [][]byte
 	// TimedOut is the reply to send when the timeout expires.

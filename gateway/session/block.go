@@ -8,6 +8,8 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard"
+	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/command/acl"
 	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/slot"
 )
@@ -19,6 +21,7 @@ type blockedCommand struct {
 	s          *Session
 	block      *saga.Blocked
 	call       *saga.Call // the command, kept so that it can be rerun
+	user       *acl.User  // the client's user when it blocked
 	waitStart  int64      // when the client first blocked, in Unix milliseconds
 	began      time.Time  // start of the current wait; a rerun command may block again
 	queues     []waitQueue
@@ -41,34 +44,20 @@ type waitQueue struct {
 func (s *Session) block(waitStart int64, call *saga.Call, block *saga.Blocked) {
 	env := s.Server.env
 	topo := env.Topology.Load() // a shard cannot move while a saga holds one of its keys
-	b := &blockedCommand{s: s, block: block, waitStart: waitStart, queues: waitQueuesOf(topo, block.Keys)}
+	b := &blockedCommand{s: s, block: block, user: s.User, waitStart: waitStart, queues: waitQueuesOf(topo, block.Keys)}
 	w := block.Waiter
-	w.Claim = func() bool { return b.claimed.CompareAndSwap(false, true) }
+	w.Claim = b.claimToRerun
 	w.Done = func(out []byte) { b.reply(append([]byte(nil), out...)) }
 	block.Retry = func() { rerunBlocked([]*blockedCommand{b}) }
 	b.prepareRerun(call)
-	// A single shard cannot serve a list move or a wait that involves other nodes. The shard hands the ready key to a
-	// saga instead, which reruns the command; see router.Handoffs.
-	if block.Resume || b.hasRemoteKey(topo) {
-		handoff := uint64(0)
-		begin := s.Server.Sagas.Handoff(w.Saga, b.call, func() {
-			othersBlocked := s.Server.Stats.Blocked.Load() > 1
-			// A list move may wake another client when the shard of its destination key, Args[2], commits. The handoff
-			// must last until then.
-			if b.rerunDone(); block.Resume && othersBlocked {
-				destination := env.Topology.Load().Shard(slot.Of(b.call.Args[2]))
-				afterQueued(env.Shards.Get(destination), func() {
-					s.Server.routing.Handoffs.End(handoff)
-				})
-			} else {
-				s.Server.routing.Handoffs.End(handoff)
-			}
-		})
-		w.Handoff = func(db int, key []byte) {
-			handoff = s.Server.routing.Handoffs.Begin()
-			b.call.Now = env.Clock.UnixMilli()
-			begin(db, key)
-		}
+	// A shard can neither see the keys of other nodes nor track a key for the client.
+	if b.hasRemoteKey(topo) || call.Client.Tracks {
+		w.Serve = nil
+	}
+	if w.Serve == nil || len(block.Keys) > 1 {
+		b.enableHandoff()
+	}
+	if b.hasRemoteKey(topo) {
 		s.Server.Sagas.RegisterWaiter(w)
 	}
 	if s.poster.Closed() {
@@ -79,6 +68,56 @@ func (s *Session) block(waitStart int64, call *saga.Call, block *saga.Blocked) {
 	if b.movedQueue(env.Topology.Load()) != nil { // TopologyChanged may have run before this command was visible
 		rerunBlocked([]*blockedCommand{b})
 	}
+}
+
+// enableHandoff lets a shard hand a ready key to a saga, which reruns the command; see router.Handoffs.
+func (b *blockedCommand) enableHandoff() {
+	srv, handoff := b.s.Server, uint64(0)
+	end := func() { srv.routing.Handoffs.End(handoff) }
+	begin := srv.Sagas.Handoff(b.block.Waiter.Saga, b.call, func() {
+		othersBlocked := srv.Stats.Blocked.Load() > 1
+		// A list move may wake another client when the shard of its destination commits. The handoff must last until
+		// then.
+		if b.rerunDone(); b.block.Destination != nil && othersBlocked {
+			afterQueued(srv.env.Shards.Get(srv.env.Topology.Load().Shard(slot.Of(b.block.Destination))), end)
+		} else {
+			end()
+		}
+	})
+	b.block.Waiter.Handoff = func(db int, key []byte) {
+		handoff = srv.routing.Handoffs.Begin()
+		b.call.Now = srv.env.Clock.UnixMilli()
+		begin(db, key)
+	}
+}
+
+// claim reports whether the caller is the first to end the wait. It may be called from any goroutine.
+func (b *blockedCommand) claim() bool { return b.claimed.CompareAndSwap(false, true) }
+
+// claimToRerun is like claim for a caller that is going to run the command. If the user has lost the permission for it
+// during the wait, the client gets an error instead, and the result is false.
+func (b *blockedCommand) claimToRerun() bool {
+	if !b.claim() {
+		return false
+	}
+	user := b.s.Server.Admission.Limits().Users.Current(b.user)
+	if user == b.user || !user.Restricted {
+		return true
+	}
+	denial := user.Check(b.call.Cmd, b.call.Args, new([]command.KeyPos))
+	if denial.Reason != acl.Allowed {
+		b.s.poster.PostIfOpen(func() { b.deny(user, denial) })
+	}
+	return denial.Reason == acl.Allowed
+}
+
+// deny ends the wait with a permission error.
+func (b *blockedCommand) deny(user *acl.User, denial acl.Denial) {
+	b.cleanUp()
+	b.s.logDenial(denial, denialContext(false), user.Name)
+	var w reply.Writer
+	w.Error(reply.Error("NOPERM " + denial.Message(user.Name)))
+	b.s.replyAndResume(&w)
 }
 
 // hasRemoteKey reports whether one of the keys is on another node. In that case, the first shard to receive an element
@@ -121,7 +160,7 @@ func (b *blockedCommand) start() {
 	if b.block.Timeout > 0 {
 		remaining := time.Duration(b.waitStart+b.block.Timeout-s.Server.Clock.UnixMilli()) * time.Millisecond
 		b.timer = time.AfterFunc(remaining, func() {
-			if b.block.Waiter.Claim() {
+			if b.claim() {
 				b.reply(b.block.TimedOut)
 			}
 		})
@@ -147,7 +186,7 @@ func (b *blockedCommand) reply(out []byte) {
 
 // cancel ends the wait because the connection has closed.
 func (b *blockedCommand) cancel() {
-	b.block.Waiter.Claim()
+	b.claim()
 	b.cleanUp()
 }
 
@@ -182,7 +221,7 @@ func (s *Session) Unblock(withError bool) bool {
 	s.shared.mu.Lock()
 	b := s.shared.blocked
 	s.shared.mu.Unlock()
-	if b == nil || !b.block.Waiter.Claim() {
+	if b == nil || !b.claim() {
 		return false
 	}
 	out := b.block.TimedOut

@@ -13,6 +13,12 @@ import (
 // primary, or fails because the node is down. If a replica is about to be promoted, the commands wait for the failover.
 // A command that blocks again regains its position (saga.Blocked.Positions), so the clients of all nodes stay in order.
 
+// blockingKey identifies a key on which clients are blocked.
+type blockingKey struct {
+	db   int
+	name string
+}
+
 // waitQueuesOf returns one waitQueue for each shard that holds some of the keys.
 func waitQueuesOf(topo *topology.Topology, keys [][]byte) (queues []waitQueue) {
 	for _, key := range keys {
@@ -41,7 +47,7 @@ func (b *blockedCommand) movedQueue(topo *topology.Topology) *waitQueue {
 // rerunBlocked reruns blocked commands, skipping those that have been claimed in the meantime. Each starts only after
 // the previous one has finished or blocked again, which serves them in order if the key already has elements.
 func rerunBlocked(waits []*blockedCommand) {
-	for len(waits) > 0 && !waits[0].block.Waiter.Claim() {
+	for len(waits) > 0 && !waits[0].claimToRerun() {
 		waits = waits[1:]
 	}
 	if len(waits) == 0 {
@@ -72,14 +78,10 @@ func (srv *Server) TopologyChanged(prev, topo *topology.Topology) {
 // requeueBlocked reruns the blocked commands that have lost their place in a queue, preserving their order within each
 // queue. lostQueueOf returns that queue, or nil if a command is not affected.
 func requeueBlocked(clients []*blockedCommand, lostQueueOf func(*blockedCommand) *waitQueue) {
-	type queue struct {
-		db  int
-		key string
-	}
-	queues := map[queue][]*blockedCommand{}
+	queues := map[blockingKey][]*blockedCommand{}
 	for _, b := range clients {
 		if lostQueue := lostQueueOf(b); lostQueue != nil {
-			q := queue{b.block.DB, string(lostQueue.key)}
+			q := blockingKey{b.block.DB, string(lostQueue.key)}
 			queues[q] = append(queues[q], b)
 		}
 	}
@@ -118,4 +120,23 @@ func (c *Clients) blocked() (waits []*blockedCommand) {
 		return cmp.Or(cmp.Compare(a.waitStart, b.waitStart), cmp.Compare(a.block.Waiter.Saga, b.block.Waiter.Saga))
 	})
 	return waits
+}
+
+// BlockingKeys returns the number of distinct keys on which this node's clients are blocked. mustExist counts those
+// whose deletion would unblock a client.
+func (c *Clients) BlockingKeys() (total, mustExist int) {
+	keys := map[blockingKey]bool{}
+	for _, b := range c.blocked() {
+		if b.claimed.Load() {
+			continue
+		}
+		for _, name := range b.block.Keys {
+			key := blockingKey{b.block.DB, string(name)}
+			if !keys[key] && b.block.Waiter.FailsIfDeleted {
+				mustExist++
+			}
+			keys[key] = keys[key] || b.block.Waiter.FailsIfDeleted
+		}
+	}
+	return len(keys), mustExist
 }

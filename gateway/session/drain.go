@@ -42,7 +42,7 @@ func (srv *Server) DrainClients() {
 // drainIdleTime. waited is the time since the drain began.
 func (s *Session) closeIfIdle(waited time.Duration) {
 	switch b := s.blocked; {
-	case b != nil && b.block.Waiter.Claim():
+	case b != nil && b.claim():
 		b.cleanUp()
 	case s.input.held && s.Replies.Len() == 0: // held by CLIENT PAUSE
 	case s.Conn.Paused(), waited <= drainIdleTime, s.tx.inProgress() && waited <= 2*drainIdleTime:

@@ -65,7 +65,7 @@ func (srv *Server) UnblockForImport() {
 	w := reply.Writer{}
 	w.Error(errDemoted)
 	for _, b := range srv.Clients.blocked() {
-		if b.block.Waiter.Claim() {
+		if b.claim() {
 			b.reply(w.Buf)
 		}
 	}

@@ -3,6 +3,7 @@ package engine
 import (
 	"cmp"
 	"slices"
+	"sync/atomic"
 
 	"github.com/troupedb/troupe/shard/keyspace"
 )
@@ -16,7 +17,12 @@ type blockedClients struct {
 }
 
 // waitQueue holds the waiters of one key, ordered by position.
-type waitQueue struct{ waiters []queuedWaiter }
+type waitQueue struct {
+	waiters []queuedWaiter
+	// unsettled is false only if the key cannot affect the command of any waiter, because it has nothing to give them
+	// and does not hold another type. It is set by every change, before that change commits. Other shards read it.
+	unsettled atomic.Bool
+}
 
 type queuedWaiter struct {
 	*Waiter
@@ -26,7 +32,12 @@ type queuedWaiter struct {
 // watchesDeletion reports whether any waiter has FailsIfDeleted set, in which case the queue must be checked after
 // every change to the key.
 func (q *waitQueue) watchesDeletion() bool {
-	return q != nil && slices.ContainsFunc(q.waiters, func(w queuedWaiter) bool { return w.FailsIfDeleted })
+	return slices.ContainsFunc(q.waiters, func(w queuedWaiter) bool { return w.FailsIfDeleted })
+}
+
+// awaitsOtherThan reports whether any waiter needs another type than kind.
+func (q *waitQueue) awaitsOtherThan(kind keyspace.Kind) bool {
+	return slices.ContainsFunc(q.waiters, func(w queuedWaiter) bool { return w.Kind != kind })
 }
 
 // len returns the number of keys with blocked clients.
@@ -46,8 +57,8 @@ func (b *blockedClients) nextPosition(now int64) uint64 {
 	return max(b.lastPosition+1, uint64(now)*positionsPerMilli)
 }
 
-// insert adds w to the key's queue at the given position.
-func (b *blockedClients) insert(k *keyspace.Key, w *Waiter, position uint64) {
+// insert adds w to the key's queue at the given position, and returns that queue.
+func (b *blockedClients) insert(k *keyspace.Key, w *Waiter, position uint64) *waitQueue {
 	b.lastPosition = max(b.lastPosition, position)
 	q := b.queue(k)
 	if q == nil {
@@ -61,6 +72,7 @@ func (b *blockedClients) insert(k *keyspace.Key, w *Waiter, position uint64) {
 		return cmp.Compare(o.position, position)
 	})
 	q.waiters = slices.Insert(q.waiters, at, queuedWaiter{w, position})
+	return q
 }
 
 // remove removes w from the key's queue, if it is present.
@@ -92,11 +104,24 @@ func (b *blockedClients) removeRemote(k *keyspace.Key, saga SagaID) {
 // clear removes all waiters.
 func (b *blockedClients) clear() { b.queues = nil }
 
-// markReady records that a key may now be able to serve its waiters, if it has any.
-func (b *blockedClients) markReady(k *keyspace.Key) {
-	if b.queue(k) == nil {
+// keyChanged records a change to a key. The key becomes ready if one of its waiters must fail when it is deleted.
+func (b *blockedClients) keyChanged(k *keyspace.Key) {
+	q := b.queue(k)
+	if q == nil {
 		return
 	}
+	if q.unsettled.Store(true); q.watchesDeletion() {
+		b.markReady(k)
+	}
+}
+
+// markReady records that a key may now be able to serve its waiters, if it has any.
+func (b *blockedClients) markReady(k *keyspace.Key) {
+	q := b.queue(k)
+	if q == nil {
+		return
+	}
+	q.unsettled.Store(true)
 	key := *k
 	key.Name = slices.Clone(k.Name)
 	b.ready = append(b.ready, key)

@@ -487,15 +487,14 @@ func (e *Engine) notify(k *keyspace.Key, class Class, event string) {
 	e.outbox.events = append(e.outbox.events, pendingEvent{int(k.DB), class, event, slices.Clone(k.Name)})
 }
 
-// keyChanged counts a change to a key and marks the key as changed for WATCH. It also schedules a check of the key's
-// blocked clients if any of them must fail when the key is deleted.
+// keyChanged counts a change to a key, and marks the key as changed for WATCH and for its blocked clients.
 func (e *Engine) keyChanged(k *keyspace.Key) {
 	e.Changes++
 	if e.watches.len() > 0 {
 		e.watches.touch(e.KS, k)
 	}
-	if e.blocked.len() > 0 && e.blocked.queue(k).watchesDeletion() {
-		e.blocked.markReady(k)
+	if e.blocked.len() > 0 {
+		e.blocked.keyChanged(k)
 	}
 }
 

@@ -158,6 +158,31 @@ func TestWaiterOnSeveralKeysIsServedOnce(t *testing.T) {
 	h.Expect("LRANGE p 0 -1", "*1 $1 y")
 }
 
+// A shard serves a waiter by itself, which is much cheaper than a saga, unless another of its keys may matter.
+func TestWaiterIsHandedOffOnlyIfAnotherKeyMatters(t *testing.T) {
+	for _, c := range []struct {
+		before, during string
+		handedOff      bool
+	}{
+		{"DEL p", "SET unrelated 1", false},
+		{"DEL p", "SET p text", true},
+		{"SET p text", "SET unrelated 1", true},
+	} {
+		h := newHarness(t)
+		h.Do(c.before)
+		var got []string
+		w, handedOff := newWaiter(h, &got, "it"), false
+		w.Saga, w.Handoff = 1, func(int, []byte) { handedOff = true }
+		h.Engine.AddWaiter(key(h, "p"), w)
+		h.Engine.AddWaiter(key(h, "q"), w)
+		h.Do(c.during)
+		h.Do("RPUSH q x")
+		if handedOff != c.handedOff || (len(got) == 0) != c.handedOff {
+			t.Errorf("%+v: handed off: %t, served: %q", c, handedOff, got)
+		}
+	}
+}
+
 func TestWaiterIgnoresOtherTypesAndOtherDatabases(t *testing.T) {
 	h := newHarness(t)
 	var got []string

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"slices"
+	"sync/atomic"
 
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/keyspace"
@@ -12,11 +13,14 @@ import (
 // Waiter is a blocked command such as BLPOP, BZPOPMIN or BLMOVE. It is queued on each of its keys, which may be on any
 // number of shards, and is served at most once. The shards, the timeout and a client disconnect all race to claim the
 // waiter, and the first claim wins.
+//
+// As in Redis, the outcome is that of running the whole command again once a key is ready. That takes a saga, unless
+// the waiter's other keys are known not to matter, in which case the ready key's shard serves the waiter by itself.
 type Waiter struct {
 	// Claim tries to claim the waiter. It returns false if the waiter has already been claimed.
 	Claim func() bool
 	// Serve is the command that serves the waiter from a key. It either changes the key and replies, or appends nothing
-	// if the key cannot serve the waiter.
+	// if the key cannot serve the waiter. If Serve is nil, the waiter is always served by its saga.
 	Serve *command.Info
 	Args  func(key []byte) [][]byte // returns the arguments of Serve for the key that is ready
 	Proto uint8
@@ -28,8 +32,8 @@ type Waiter struct {
 	// Serve and appends a reply only if the key can. It runs before the key is handed to the waiter's saga or offered
 	// to another node.
 	Probe *command.Info
-	// Saga identifies the waiter's own saga. If Handoff is not nil, that saga serves the waiter instead of the Serve
-	// command. The engine locks the key for the saga before calling Handoff, so that nothing can overtake the waiter.
+	// Saga identifies the waiter's own saga, which Handoff starts. The engine locks the key for the saga before calling
+	// Handoff, so that nothing can overtake the waiter. Handoff may be nil if Serve is set and there is only one key.
 	Saga    SagaID
 	Handoff func(db int, key []byte)
 	// Remote means that the waiter belongs to another node, which decides whether the waiter can still be served. The
@@ -38,13 +42,63 @@ type Waiter struct {
 	Remote bool
 	// Done receives the reply of Serve. It is called once, after a successful Claim.
 	Done func(reply []byte)
+
+	// queues lists the queues that the waiter has entered on this node. Its shards may extend the list concurrently.
+	queues atomic.Pointer[queueList]
+}
+
+// queueList is an immutable linked list of queues.
+type queueList struct {
+	queue *waitQueue
+	next  *queueList
+}
+
+// addQueue records that the waiter has entered q.
+func (w *Waiter) addQueue(q *waitQueue) {
+	for head := (&queueList{queue: q}); ; {
+		if head.next = w.queues.Load(); w.queues.CompareAndSwap(head.next, head) {
+			return
+		}
+	}
+}
+
+// needsSaga reports whether the waiter's command must run again as a whole, now that the key of the given queue is
+// ready.
+func (w *Waiter) needsSaga(ready *waitQueue) bool {
+	if w.Handoff == nil {
+		return false
+	}
+	for l := w.queues.Load(); l != nil; l = l.next {
+		if l.queue != ready && l.queue.unsettled.Load() {
+			return true
+		}
+	}
+	return w.Serve == nil
 }
 
 // AddWaiter adds w to the end of the key's queue, and returns its position.
 func (e *Engine) AddWaiter(k *keyspace.Key, w *Waiter) uint64 {
 	position := e.blocked.nextPosition(e.KS.Now())
-	e.blocked.insert(k, w, position)
+	e.insertWaiter(k, w, position)
 	return position
+}
+
+func (e *Engine) insertWaiter(k *keyspace.Key, w *Waiter, position uint64) {
+	q := e.blocked.insert(k, w, position)
+	if kind, exists := e.kindOf(k); exists && kind != w.Kind {
+		q.unsettled.Store(true)
+	}
+	w.addQueue(q)
+}
+
+// kindOf returns the type of a key's value. An expired key counts as missing, but is not removed.
+func (e *Engine) kindOf(k *keyspace.Key) (kind keyspace.Kind, exists bool) {
+	defer func(hide bool) { e.KS.HideExpired = hide }(e.KS.HideExpired)
+	e.KS.HideExpired = true
+	if r := e.KS.Peek(k); r != 0 {
+		return e.KS.Kind(r), true
+	}
+	return 0, false
 }
 
 // WaitStep adds w to the key's queue at the given position, or at the end if that is 0. It appends the position to out
@@ -53,7 +107,7 @@ func (e *Engine) WaitStep(k *keyspace.Key, w *Waiter, position uint64, out *repl
 	if position == 0 {
 		position = e.AddWaiter(k, w)
 	} else {
-		e.blocked.insert(k, w, position)
+		e.insertWaiter(k, w, position)
 	}
 	out.Int(int64(position))
 }
@@ -123,9 +177,13 @@ func (e *Engine) precedingSaga(k *keyspace.Key) (first *branch) {
 
 // serveKey serves the key's waiters in queue order, until the key can serve no more.
 func (e *Engine) serveKey(k *keyspace.Key) {
-	for i := 0; e.blocked.queue(k) != nil && i < len(e.blocked.queue(k).waiters); {
-		w := e.blocked.queue(k).waiters[i]
-		switch e.serve(k, w) {
+	q := e.blocked.queue(k)
+	if q == nil {
+		return
+	}
+	for i := 0; i < len(q.waiters); {
+		w := q.waiters[i]
+		switch e.serve(k, q, w) {
 		case served, alreadyClaimed:
 			e.RemoveWaiter(k, w.Waiter)
 		case notServable:
@@ -135,6 +193,8 @@ func (e *Engine) serveKey(k *keyspace.Key) {
 			return
 		}
 	}
+	kind, exists := e.kindOf(k)
+	q.unsettled.Store(exists && q.awaitsOtherThan(kind))
 }
 
 type serveResult int
@@ -146,20 +206,25 @@ const (
 	handedOver                 // the key is now locked for the waiter's saga
 )
 
-func (e *Engine) serve(k *keyspace.Key, w queuedWaiter) serveResult {
-	if r := e.KS.Peek(k); !w.FailsIfDeleted && (r == 0 || e.KS.Kind(r) != w.Kind) {
+// serve tries to serve a waiter from the key k, whose queue is q.
+func (e *Engine) serve(k *keyspace.Key, q *waitQueue, w queuedWaiter) serveResult {
+	switch kind, exists := e.kindOf(k); {
+	case !w.FailsIfDeleted && (!exists || kind != w.Kind):
 		return notServable
-	}
-	if w.Probe != nil && (w.Remote || w.Handoff != nil) && !e.probe(k, w) {
+	case !w.Remote && !w.needsSaga(q):
+		return e.runServe(k, w)
+	case w.Probe != nil && !e.probe(k, w):
 		return notServable
-	}
-	if w.Remote {
+	case w.Remote:
 		return e.offer(k, w)
-	}
-	if w.Handoff != nil {
+	default:
 		return e.handOver(k, w)
 	}
-	// Serve runs under a journal, because its changes must be rolled back if the waiter cannot be claimed.
+}
+
+// runServe runs the waiter's Serve command. It uses a journal, because the changes must be rolled back if the waiter
+// cannot be claimed.
+func (e *Engine) runServe(k *keyspace.Key, w queuedWaiter) serveResult {
 	out := reply.Writer{Proto: w.Proto}
 	var j keyspace.Journal
 	r := Request{Cmd: w.Serve, DB: int(k.DB), Slot: k.Slot, Key: 1, Args: w.Args(k.Name), Out: &out}

@@ -82,16 +82,18 @@ func clientsSection(w *infoReport) {
 	subscribed, _, _, _ = w.node.Hub.Counts()
 	maxInput, maxOutput := w.srv.Samples.Buffers()
 	tracking, _ := w.node.Tracker.Counts()
+	blockingKeys, mustExist := w.srv.Clients.BlockingKeys()
 	w.fields(
 		"connected_clients", w.srv.Clients.Count(), "cluster_connections", 0,
 		"maxclients", w.srv.Admission.Limits().MaxClients,
 		"client_recent_max_input_buffer", maxInput, "client_recent_max_output_buffer", maxOutput,
 		"blocked_clients", w.srv.Stats.Blocked.Load(), "tracking_clients", tracking, "clients_in_timeout_table", 0,
 		"pubsub_clients", subscribed, "watching_clients", w.srv.Stats.Watching.Load(),
+		"total_blocking_keys", blockingKeys, "total_blocking_keys_on_nokey", mustExist,
 	)
 	// This section does not query the shards by itself, so that it stays available while they are not.
 	if w.hasShardStats {
-		w.fields("total_watched_keys", w.portStats.Watched, "total_blocking_keys", w.portStats.Waiting)
+		w.fields("total_watched_keys", w.portStats.Watched)
 	}
 }
 
