@@ -117,6 +117,9 @@ func (c *Ctx) Changed(class Class, event string) {
 	c.Notify(class, event)
 }
 
+// CountChanges adds n to Engine.Changes, for changes that WATCH ignores, such as those to a consumer group.
+func (c *Ctx) CountChanges(n int64) { c.engine.Changes += uint64(n) }
+
 // Notify publishes a keyspace event without marking the key as changed.
 func (c *Ctx) Notify(class Class, event string) {
 	if c.Cfg.Notify&class != 0 {

@@ -115,3 +115,24 @@ func TestIdempotentIDsExpire(t *testing.T) {
 		t.Errorf("%d producers and %d bytes remain", len(s.producers.list), s.producers.bytes)
 	}
 }
+
+// Changes to consumer groups count toward the save points, although WATCH ignores them.
+func TestGroupChangesAreCounted(t *testing.T) {
+	h := enginetest.New(t, Commands)
+	h.Do("XADD s 1 f v")
+	h.Do("XADD s 2 f v")
+	for _, step := range []struct {
+		line    string
+		changes uint64
+	}{
+		{"XGROUP CREATE s g 0", 1}, {"XGROUP CREATECONSUMER s g c", 1}, {"~xreadgroup s > 0 g c", 1},
+		{"~xreadgroup s > 0 g c", 0}, {"~xreadgroup s 0 0 g c", 0}, {"XCLAIM s g c 0 1 2", 2},
+		{"XNACK s g FAIL IDS 1 1", 1}, {"XACK s g 1 2 3", 2}, {"XGROUP SETID s g 0", 1}, {"XGROUP DESTROY s g", 1},
+	} {
+		before := h.Engine.Changes
+		h.Do(step.line)
+		if got := h.Engine.Changes - before; got != step.changes {
+			t.Errorf("%s: %d changes, want %d", step.line, got, step.changes)
+		}
+	}
+}

@@ -110,6 +110,7 @@ func readGroup(c *engine.Ctx) {
 		r.claimIdle(c)
 	}
 	r.readNew(c)
+	c.CountChanges(1)
 	c.Out.ArrayAt(start, int(r.n))
 }
 

@@ -44,5 +44,6 @@ func xack(c *engine.Ctx) {
 			acked++
 		}
 	}
+	c.CountChanges(acked)
 	c.Out.Int(acked)
 }

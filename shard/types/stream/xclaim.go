@@ -167,6 +167,7 @@ func (cl *claim) parseOptions(c *engine.Ctx, i int) (last ID, ok bool) {
 // claimEntry assigns an existing entry to the consumer and writes it to the reply. d is the entry's previous delivery
 // state, or nil if it was not pending.
 func (cl *claim) claimEntry(c *engine.Ctx, id ID, d *delivery) {
+	c.CountChanges(1)
 	cl.s.markActive(cl.group, cl.consumer, c.Now())
 	updated := delivery{time: cl.time, consumerNum: cl.consumer.number, count: 1}
 	if d != nil {
@@ -192,7 +193,7 @@ func (cl *claim) claimEntry(c *engine.Ctx, id ID, d *delivery) {
 func (s *Stream) markSeen(c *engine.Ctx, g *group, name []byte) *consumer {
 	switch old := g.consumer(name); {
 	case old == nil:
-		c.Notify(engine.NotifyStream, "xgroup-createconsumer")
+		metadataChanged(c, "xgroup-createconsumer")
 		return s.setConsumer(g, name, activity{seenTime: c.Now(), activeTime: unknown})
 	case old.seenTime == c.Now():
 		return old

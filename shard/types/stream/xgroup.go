@@ -255,7 +255,7 @@ func xgroupCreate(c *engine.Ctx) {
 		s = create(c)
 		c.Changed(engine.NotifyStream, "xgroup-create")
 	} else {
-		c.Notify(engine.NotifyStream, "xgroup-create")
+		metadataChanged(c, "xgroup-create")
 	}
 	s.setGroup(c.Args[3], id, min(o.entriesRead, s.added))
 	c.Out.OK()
@@ -280,7 +280,7 @@ func xgroupSetid(c *engine.Ctx) {
 	}
 	s.setGroup([]byte(g.name), id, min(o.entriesRead, s.added))
 	c.Out.OK()
-	c.Notify(engine.NotifyStream, "xgroup-setid")
+	metadataChanged(c, "xgroup-setid")
 }
 
 func xgroupDestroy(c *engine.Ctx) {
@@ -292,7 +292,7 @@ func xgroupDestroy(c *engine.Ctx) {
 	default:
 		s.destroyGroup(g)
 		c.Out.Int(1)
-		c.Notify(engine.NotifyStream, "xgroup-destroy")
+		metadataChanged(c, "xgroup-destroy")
 		c.SignalReady()
 	}
 }
@@ -318,7 +318,14 @@ func xgroupDelconsumer(c *engine.Ctx) {
 	if cons := g.consumer(c.Args[4]); cons != nil {
 		pending = cons.pending.n
 		s.removeConsumer(g, cons)
-		c.Notify(engine.NotifyStream, "xgroup-delconsumer")
+		metadataChanged(c, "xgroup-delconsumer")
 	}
 	c.Out.Int(int64(pending))
+}
+
+// metadataChanged counts a change that leaves a stream's entries as they are, and publishes its keyspace event. As in
+// Redis, such a change does not affect WATCH.
+func metadataChanged(c *engine.Ctx, event string) {
+	c.CountChanges(1)
+	c.Notify(engine.NotifyStream, event)
 }

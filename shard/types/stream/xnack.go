@@ -77,6 +77,7 @@ func xnack(c *engine.Ctx) {
 	if released > 0 {
 		c.SignalReady()
 	}
+	c.CountChanges(released)
 	c.Out.Int(released)
 }
 

@@ -65,7 +65,7 @@ func xsetid(c *engine.Ctx) {
 		newState.dedup = s.dedup
 		s.setState(newState)
 		c.Out.OK()
-		c.Notify(engine.NotifyStream, "xsetid")
+		metadataChanged(c, "xsetid")
 	}
 }
 
