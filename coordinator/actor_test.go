@@ -37,7 +37,7 @@ type fixture struct {
 
 type noEffects struct{}
 
-func (noEffects) Notify(int, engine.Class, string, []byte) {}
+func (noEffects) Notify(engine.Event) {}
 
 const startTime = 1_700_000_000_000
 

@@ -95,7 +95,7 @@ func (n *Node) Open(slots *topology.Slots, data []*keyspace.Keyspace, o shardtab
 type noopEffects struct{}
 
 // Notify implements engine.Effects.
-func (noopEffects) Notify(int, engine.Class, string, []byte) {}
+func (noopEffects) Notify(engine.Event) {}
 
 // topLevelSpecs merges the specs of shard commands, multi-shard programs and gateway commands, omitting subcommands. A
 // subcommand enters the table through its parent command, which may come from a different one of the three lists.

@@ -37,7 +37,7 @@ type limitedNode struct {
 }
 
 // Notify implements engine.Effects.
-func (n *limitedNode) Notify(_ int, _ engine.Class, event string, _ []byte) { n.events[event]++ }
+func (n *limitedNode) Notify(event engine.Event) { n.events[event.Name]++ }
 
 func newLimitedNode(t rapid.TB, count int, policy keyspace.Policy, limit int64, log *changelog.Log) *limitedNode {
 	t.Helper()

@@ -73,7 +73,7 @@ func (m *shardFixture) setEncodingLimits(entries, value int) {
 
 type noEffects struct{}
 
-func (noEffects) Notify(int, engine.Class, string, []byte) {}
+func (noEffects) Notify(engine.Event) {}
 
 func (m *shardFixture) begin() {
 	m.move = 7

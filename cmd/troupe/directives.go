@@ -80,19 +80,11 @@ var foreignValues = map[string]map[string]string{
 	"shutdown-on-sigterm": {"safe": "default", "failover": "default"},
 }
 
-// foreignEventClasses holds the notify-keyspace-events letters of Redis 8.8 that Troupe lacks.
-const foreignEventClasses = "STIV"
-
-// closestArgs returns a directive's arguments, with each foreign value replaced by the closest supported value. For
-// notify-keyspace-events, it removes the foreign event classes.
+// closestArgs returns a directive's arguments, with each foreign value replaced by the closest supported value.
 func closestArgs(name string, args []string) []string {
 	closest := make([]string, len(args))
 	for i, arg := range args {
 		closest[i] = cmp.Or(foreignValues[cmp.Or(directiveAliases[name], name)][strings.ToLower(arg)], arg)
-		if name == "notify-keyspace-events" {
-			isForeign := func(class rune) bool { return strings.ContainsRune(foreignEventClasses, class) }
-			closest[i] = strings.Join(strings.FieldsFunc(arg, isForeign), "")
-		}
 	}
 	return closest
 }

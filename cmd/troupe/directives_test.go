@@ -57,12 +57,12 @@ func TestBootstrapOptions(t *testing.T) {
 
 func TestForeignValuesAreReplacedAndReported(t *testing.T) {
 	t.Chdir(t.TempDir())
-	const text = "log-format logfmt\nnotify-keyspace-events KEgST\nshutdown-on-sigterm safe nosave\n"
+	const text = "log-format logfmt\nshutdown-on-sigterm safe nosave\n"
 	if err := os.WriteFile("server.conf", []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	out, _ := startNodeInBackground(t, "server.conf --isolated --console-port 0 --port %d", consecutivePorts(t, 1))
-	for _, want := range []string{`using "text"`, `using "KEg"`, `using "default nosave"`, "Connect:"} {
+	for _, want := range []string{`using "text"`, `using "default nosave"`, "Connect:"} {
 		out.await(t, want)
 	}
 }

@@ -69,7 +69,7 @@ func newWorld(t *testing.T, seed uint64, table *command.Table, run []engine.Hand
 
 type nopEffects struct{}
 
-func (nopEffects) Notify(int, engine.Class, string, []byte) {}
+func (nopEffects) Notify(engine.Event) {}
 
 // boot starts a new incarnation of a node, with its shard closed and empty.
 func (w *world) boot(n *node) {

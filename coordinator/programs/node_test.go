@@ -36,8 +36,8 @@ type localNode struct {
 
 type localEffects localNode
 
-func (n *localEffects) Notify(db int, _ engine.Class, event string, key []byte) {
-	n.events = append(n.events, event+" "+string(key)+"@"+strconv.Itoa(db))
+func (n *localEffects) Notify(event engine.Event) {
+	n.events = append(n.events, event.Name+" "+string(event.Key)+"@"+strconv.Itoa(event.DB))
 }
 
 func (n *localEffects) Wound(engine.SagaID) {}

@@ -30,8 +30,8 @@ type zsetNode struct {
 
 type zsetEffects zsetNode
 
-func (n *zsetEffects) Notify(_ int, _ engine.Class, event string, key []byte) {
-	n.events = append(n.events, event+" "+string(key))
+func (n *zsetEffects) Notify(event engine.Event) {
+	n.events = append(n.events, event.Name+" "+string(event.Key))
 }
 
 func (n *zsetEffects) Wound(engine.SagaID) {}

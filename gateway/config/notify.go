@@ -24,6 +24,8 @@ var eventLetters = []eventLetter{
 	{'t', engine.NotifyStream}, {'d', notifyModule}, {'a', engine.NotifyArray},
 	{'n', engine.NotifyNew}, {'o', engine.NotifyOverwritten}, {'c', engine.NotifyTypeChanged},
 	{'K', engine.NotifyKeyspace}, {'E', engine.NotifyKeyevent}, {'m', engine.NotifyMiss},
+	{'S', engine.NotifySubkeyspace}, {'T', engine.NotifySubkeyevent}, {'I', engine.NotifySubkeyspaceItem},
+	{'V', engine.NotifySubkeyspaceEvent},
 }
 
 // allEvents holds the classes that "A" stands for.
@@ -31,7 +33,7 @@ var allEvents = func() (all engine.Class) {
 	for _, l := range eventLetters {
 		all |= l.class
 	}
-	return all &^ (engine.NotifyOptIn | engine.NotifyKeyspace | engine.NotifyKeyevent)
+	return all &^ (engine.NotifyOptIn | engine.NotifyChannels)
 }()
 
 // keyspaceEvents is the kind for notify-keyspace-events.
@@ -46,7 +48,7 @@ func (keyspaceEvents) parse(_ value, text string) (value, string) {
 		case letter == 'A':
 			set |= allEvents
 		default:
-			return value{}, "Invalid event class character. Use 'Ag$lshzxeKEtmdnoca'."
+			return value{}, "Invalid event class character. Use 'Ag$lshzxeKEtmdnocaSTIV'."
 		}
 	}
 	return value{formatEvents(set), int64(set)}, ""

@@ -101,7 +101,7 @@ func TestInvalidValuesAreRejected(t *testing.T) {
 		{[]string{"loglevel", "x"},
 			failed("loglevel", "argument(s) must be one of the following: debug, verbose, notice, warning, nothing")},
 		{[]string{"notify-keyspace-events", "KQ"},
-			failed("notify-keyspace-events", "Invalid event class character. Use 'Ag$lshzxeKEtmdnoca'.")},
+			failed("notify-keyspace-events", "Invalid event class character. Use 'Ag$lshzxeKEtmdnocaSTIV'.")},
 		{[]string{"appendonly", "yes"}, failed("appendonly", "restart the node with --appendonly yes or no")},
 		{[]string{"save", "900"}, failed("save", "Invalid save parameters")},
 		{[]string{"save", "0 1"}, failed("save", "Invalid save parameters")},

@@ -102,7 +102,7 @@ type node struct {
 
 type noEffects struct{}
 
-func (noEffects) Notify(int, engine.Class, string, []byte) {}
+func (noEffects) Notify(engine.Event) {}
 
 // logBuffer collects the node's warnings.
 type logBuffer struct {

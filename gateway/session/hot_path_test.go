@@ -23,7 +23,7 @@ import (
 // noEffects discards keyspace events.
 type noEffects struct{}
 
-func (noEffects) Notify(int, engine.Class, string, []byte) {}
+func (noEffects) Notify(engine.Event) {}
 
 // client drives a session directly, without a socket.
 type client struct {

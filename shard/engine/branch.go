@@ -38,7 +38,7 @@ type branch struct {
 	ready         []keyspace.Key // keys that the saga's steps made ready
 	recheck       []keyspace.Key // keys whose waiters must be checked on commit and on abort
 	deferredReady []keyspace.Key // ready keys whose waiters are served after this saga ends; see precedingSaga
-	events        []pendingEvent
+	events        Events
 	held          *heldValue     // see Engine.heldSlot
 	waiters       []addedWaiter  // removed again if the saga aborts
 	expired       []keyspace.Key // keys that expired during the saga
@@ -48,14 +48,6 @@ type branch struct {
 type addedWaiter struct {
 	key    keyspace.Key
 	waiter *Waiter
-}
-
-// pendingEvent is a keyspace event that is held back until its command or saga commits.
-type pendingEvent struct {
-	db    int
-	class Class
-	event string
-	key   []byte
 }
 
 // SetCoordinators sets the shard's number and the receiver of its saga responses. It must be called once, before the

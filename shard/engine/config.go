@@ -64,23 +64,36 @@ type Class uint32
 
 // The classes, with their letters in notify-keyspace-events.
 const (
-	NotifyKeyspace    Class = 1 << iota // K
-	NotifyKeyevent                      // E
-	NotifyGeneric                       // g
-	NotifyString                        // $
-	NotifyList                          // l
-	NotifySet                           // s
-	NotifyHash                          // h
-	NotifyZSet                          // z
-	NotifyExpired                       // x
-	NotifyEvicted                       // e
-	NotifyStream                        // t
-	NotifyMiss                          // m
-	NotifyNew                           // n
-	NotifyArray                         // a
-	NotifyOverwritten                   // o
-	NotifyTypeChanged                   // c
+	NotifyKeyspace         Class = 1 << iota // K
+	NotifyKeyevent                           // E
+	NotifyGeneric                            // g
+	NotifyString                             // $
+	NotifyList                               // l
+	NotifySet                                // s
+	NotifyHash                               // h
+	NotifyZSet                               // z
+	NotifyExpired                            // x
+	NotifyEvicted                            // e
+	NotifyStream                             // t
+	NotifyMiss                               // m
+	NotifyNew                                // n
+	NotifyArray                              // a
+	NotifyOverwritten                        // o
+	NotifyTypeChanged                        // c
+	NotifySubkeyspace                        // S
+	NotifySubkeyevent                        // T
+	NotifySubkeyspaceItem                    // I
+	NotifySubkeyspaceEvent                   // V
 )
+
+// notifySubkeys holds the classes that select the channels for events about the fields of a hash.
+const notifySubkeys = NotifySubkeyspace | NotifySubkeyevent | NotifySubkeyspaceItem | NotifySubkeyspaceEvent
+
+// NotifyChannels holds the classes that select channels rather than events.
+const NotifyChannels = NotifyKeyspace | NotifyKeyevent | notifySubkeys
+
+// publishesFields reports whether any event names the fields of a hash.
+func (c Class) publishesFields() bool { return c&notifySubkeys != 0 && c&NotifyHash != 0 }
 
 // NotifyOptIn holds the classes that "A" does not include.
 const NotifyOptIn = NotifyMiss | NotifyNew | NotifyOverwritten | NotifyTypeChanged

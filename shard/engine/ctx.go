@@ -28,6 +28,7 @@ type Ctx struct {
 	maxElements int        // see Request.MaxElements
 	abandoned   bool       // see ExceedsBudget
 	prior       priorValue // see NotePriorValue
+	fieldExpiry fieldExpiryEvents
 }
 
 // ExceedsBudget reports whether reading n elements would take too long while an event loop is waiting for the command.
@@ -123,7 +124,7 @@ func (c *Ctx) CountChanges(n int64) { c.engine.Changes += uint64(n) }
 // Notify publishes a keyspace event without marking the key as changed.
 func (c *Ctx) Notify(class Class, event string) {
 	if c.Cfg.Notify&class != 0 {
-		c.engine.notify(&c.Key, class, event)
+		c.engine.notify(&c.Key, event)
 	}
 }
 

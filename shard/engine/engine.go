@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/troupedb/troupe/actors/invariants"
+	"github.com/troupedb/troupe/shard/argbuf"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/data/rng"
 	"github.com/troupedb/troupe/shard/keyspace"
@@ -16,7 +17,16 @@ import (
 // they must not block or call back into the shard.
 type Effects interface {
 	// Notify publishes a keyspace event.
-	Notify(db int, class Class, event string, key []byte)
+	Notify(Event)
+}
+
+// Event is a keyspace event. It owns its memory.
+type Event struct {
+	DB   int
+	Name string
+	Key  []byte
+	// Subkeys holds the hash fields that the event is about. It is empty unless subkey notifications are enabled.
+	Subkeys [][]byte
 }
 
 // Engine is the state machine of one shard. It is not safe for concurrent use, except where a field or method says
@@ -431,21 +441,6 @@ func (e *Engine) Expired(k *keyspace.Key) {
 	e.notifyIfEnabled(k, NotifyExpired, "expired")
 }
 
-// HashExpired implements keyspace.Events.
-func (e *Engine) HashExpired(k *keyspace.Key) {
-	e.keyExpired(k)
-	e.notifyIfEnabled(k, NotifyHash, "hexpired")
-	e.notifyIfEnabled(k, NotifyGeneric, "del")
-}
-
-// FieldsExpired implements keyspace.Events.
-func (e *Engine) FieldsExpired(k *keyspace.Key, names [][]byte, changes int) {
-	if e.keyChanged(k); e.outbox.feed != nil {
-		e.outbox.feed.AddFieldRemoval(k, names, changes)
-	}
-	e.notifyIfEnabled(k, NotifyHash, "hexpired")
-}
-
 // keyExpired accounts for the removal of a key that has expired, or whose fields have all expired.
 func (e *Engine) keyExpired(k *keyspace.Key) {
 	if e.keyChanged(k); e.outbox.feed != nil {
@@ -458,9 +453,9 @@ func (e *Engine) keyExpired(k *keyspace.Key) {
 	}
 }
 
-func (e *Engine) notifyIfEnabled(k *keyspace.Key, class Class, event string) {
+func (e *Engine) notifyIfEnabled(k *keyspace.Key, class Class, event string, subkeys ...[]byte) {
 	if e.cfg != nil && e.cfg.Notify&class != 0 {
-		e.notify(k, class, event)
+		e.notify(k, event, subkeys...)
 	}
 }
 
@@ -472,19 +467,24 @@ func (e *Engine) newLookupNotifier() func(k *keyspace.Key, missed bool) {
 	}
 	return func(k *keyspace.Key, missed bool) {
 		if missed && e.cfg.Notify&NotifyMiss != 0 {
-			e.notify(k, NotifyMiss, "keymiss")
+			e.notify(k, "keymiss")
 		} else if !missed && e.cfg.Notify&NotifyNew != 0 {
-			e.notify(k, NotifyNew, "new")
+			e.notify(k, "new")
 		}
 	}
 }
 
-func (e *Engine) notify(k *keyspace.Key, class Class, event string) {
+// notify holds a keyspace event back until its command or saga commits.
+func (e *Engine) notify(k *keyspace.Key, name string, subkeys ...[]byte) {
+	event := Event{DB: int(k.DB), Name: name, Key: slices.Clone(k.Name)}
+	if len(subkeys) > 0 && e.cfg.Notify.publishesFields() {
+		event.Subkeys = argbuf.Clone(subkeys)
+	}
 	if b := e.branches.running; b != nil {
-		b.events = append(b.events, pendingEvent{int(k.DB), class, event, slices.Clone(k.Name)})
+		b.events = append(b.events, event)
 		return
 	}
-	e.outbox.events = append(e.outbox.events, pendingEvent{int(k.DB), class, event, slices.Clone(k.Name)})
+	e.outbox.events = append(e.outbox.events, event)
 }
 
 // keyChanged counts a change to a key, and marks the key as changed for WATCH and for its blocked clients.

@@ -181,7 +181,7 @@ func (e *Engine) Evict(c *evict.Candidate) bool {
 		e.outbox.feed.AddRemoval(&k)
 	}
 	if e.cfg.Notify&NotifyEvicted != 0 {
-		e.notify(&k, NotifyEvicted, "evicted")
+		e.notify(&k, "evicted")
 	}
 	e.notifyRecorders()
 	return true

@@ -16,7 +16,7 @@ type Recorder interface {
 }
 
 // Events is a list of keyspace events that have not been published yet.
-type Events []pendingEvent
+type Events []Event
 
 // outbox delivers a shard's changes to their consumers: the node's log, the feed for downstream servers, and the
 // subscribers to keyspace events. It holds events back until their changes are in the log.
@@ -74,7 +74,7 @@ func (o *outbox) appendLog() (position uint64) {
 // publish publishes keyspace events.
 func (o *outbox) publish(events Events) {
 	for _, event := range events {
-		o.effects.Notify(event.db, event.class, event.event, event.key)
+		o.effects.Notify(event)
 	}
 }
 

@@ -84,8 +84,8 @@ func Specs(commands []engine.Command) (specs []*command.Spec) {
 
 type effects Harness
 
-func (e *effects) Notify(_ int, _ engine.Class, event string, key []byte) {
-	e.Events = append(e.Events, event+" "+string(key))
+func (e *effects) Notify(event engine.Event) {
+	e.Events = append(e.Events, event.Name+" "+string(event.Key))
 }
 
 func (e *effects) Wound(saga engine.SagaID) { e.Wounded = append(e.Wounded, saga) }

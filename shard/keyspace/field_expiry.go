@@ -111,15 +111,37 @@ func (ks *Keyspace) unindexFields(k *Key, r data.Ref) {
 
 // expireAllFields removes a hash whose fields have all expired.
 func (ks *Keyspace) expireAllFields(k *Key, r data.Ref) {
+	var fields int
 	if o := ks.Object(r); o != nil {
-		ks.counters.expiredFields += uint64(o.Len())
+		fields = o.Len()
 	} else {
 		pack, _ := HashPack(ks.Arena.Val(r))
-		ks.counters.expiredFields += uint64(pack.Len() / TripleWidth)
+		fields = pack.Len() / TripleWidth
 	}
+	var names [][]byte
+	if ks.Events != nil && ks.Events.NeedsFieldNames() {
+		names = ks.expiringFieldNames(r)
+	}
+	ks.counters.expiredFields += uint64(fields)
 	if ks.Remove(k, r); ks.Events != nil {
-		ks.Events.HashExpired(k)
+		ks.Events.HashExpired(k, fields, names)
 	}
+}
+
+// expiringFieldNames returns copies of the field names of a hash whose fields all have an expiry, the earliest first.
+func (ks *Keyspace) expiringFieldNames(r data.Ref) (names [][]byte) {
+	if d, ok := ks.Object(r).(*Dict); ok {
+		for rank := range d.expiries.Len() {
+			entry := d.expiries.At(rank)
+			names = append(names, bytes.Clone(d.Member(entry.Ref())))
+		}
+		return names
+	}
+	pack, _ := HashPack(ks.Arena.Val(r))
+	for off := pack.First(); off != listpack.None; off = NextTriple(pack, off) {
+		names = append(names, pack.Get(off).Append(nil))
+	}
+	return names
 }
 
 // ExpireFields removes expired fields from the hash in record r, which a lookup has just returned and which therefore

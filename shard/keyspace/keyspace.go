@@ -76,8 +76,10 @@ type Key struct {
 type Events interface {
 	// Expired is called after an expired key has been removed.
 	Expired(k *Key)
-	// HashExpired is called after a hash has been removed because all of its fields had expired.
-	HashExpired(k *Key)
+	// HashExpired is called after a hash has been removed because all of its fields had expired. fields is their
+	// number. names is nil unless NeedsFieldNames returns true, because a large hash takes long to list.
+	HashExpired(k *Key, fields int, names [][]byte)
+	NeedsFieldNames() bool
 	// FieldsExpired is called after expired fields have been removed from a hash that has other fields. changes is the
 	// number of reports that each Observer has received for the removal.
 	FieldsExpired(k *Key, names [][]byte, changes int)

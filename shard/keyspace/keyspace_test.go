@@ -243,7 +243,8 @@ func TestExpiry(t *testing.T) {
 
 type expiredNames []string
 
-func (*expiredNames) HashExpired(*keyspace.Key)                  {}
+func (*expiredNames) NeedsFieldNames() bool                      { return false }
+func (*expiredNames) HashExpired(*keyspace.Key, int, [][]byte)   {}
 func (*expiredNames) FieldsExpired(*keyspace.Key, [][]byte, int) {}
 
 func (e *expiredNames) Expired(k *keyspace.Key) { *e = append(*e, string(k.Name)) }

@@ -50,6 +50,16 @@ func find(c *engine.Ctx) (h Hash, ok bool) {
 	return At(c.KS, &c.Key, r), true // The common case avoids a call.
 }
 
+// findForField is like find for a command that reads one field. As in Redis, finding that the only field has expired
+// publishes just the deletion of the key.
+func findForField(c *engine.Ctx) (h Hash, ok bool) {
+	r, ok := c.FindHashOmitting("hexpired")
+	if r != 0 && c.KS.HasExpiringFields(r) {
+		return openToRead(c, r), true
+	}
+	return At(c.KS, &c.Key, r), ok
+}
+
 // findToWrite is like find for a command that may change fields; see openToWrite.
 func findToWrite(c *engine.Ctx, args [][]byte, step int) (h Hash, ok bool) {
 	r, ok := c.FindKind(keyspace.Hash)

@@ -26,7 +26,7 @@ func openToRead(c *engine.Ctx, r data.Ref) Hash {
 		return At(c.KS, &c.Key, r)
 	}
 	if !c.KS.HideExpired && !c.KS.Journaling() {
-		r, _ = c.KS.ExpireFields(&c.Key, r, maxLazyFields)
+		r, _ = c.ExpireFields(r, maxLazyFields)
 	}
 	h := At(c.KS, &c.Key, r)
 	h.hideExpired()
@@ -39,7 +39,7 @@ func openToWrite(c *engine.Ctx, r data.Ref, args [][]byte, step int) Hash {
 	if r == 0 || !c.KS.HasExpiringFields(r) {
 		return At(c.KS, &c.Key, r)
 	}
-	r, removed := c.KS.ExpireFields(&c.Key, r, maxLazyFields)
+	r, removed := c.ExpireFields(r, maxLazyFields)
 	h := At(c.KS, &c.Key, r)
 	if h.dict != nil && removed == maxLazyFields {
 		for i := 0; i < len(args); i += step {
@@ -133,26 +133,5 @@ func (h *Hash) expire(c *engine.Ctx, field []byte, expiry int64) {
 		h.Delete(field)
 	} else {
 		h.SetExpiry(field, expiry)
-	}
-}
-
-// notifyExpire reports that at least one field has been given the expiry, or has been deleted because it has passed.
-func (h *Hash) notifyExpire(c *engine.Ctx, expiry int64) {
-	if hasPassed(c, expiry) {
-		h.notifyDeleted(c)
-	} else {
-		c.Changed(engine.NotifyHash, "hexpire")
-	}
-}
-
-// notifyDeleted reports that fields have been deleted, and removes the key if it has no fields left.
-func (h *Hash) notifyDeleted(c *engine.Ctx) {
-	c.Changed(engine.NotifyHash, "hdel")
-	switch {
-	case h.Len() > 0:
-	case h.hidden > 0:
-		c.KS.Peek(&c.Key) // Only expired fields remain, so the lookup removes the key.
-	default:
-		c.DeleteEmpty()
 	}
 }

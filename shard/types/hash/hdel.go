@@ -31,9 +31,18 @@ func hdel(c *engine.Ctx) {
 	if !ok {
 		return
 	}
-	deleted := h.Delete(c.Args[2:]...)
-	if deleted > 0 {
-		h.notifyDeleted(c)
+	var deleted changedFields
+	if c.PublishesFields() {
+		for _, field := range c.Args[2:] {
+			if h.Delete(field) > 0 {
+				deleted.add(c, field)
+			}
+		}
+	} else {
+		deleted.count = h.Delete(c.Args[2:]...)
 	}
-	c.Out.Int(deleted)
+	if deleted.count > 0 {
+		h.notifyDeleted(c, deleted.names)
+	}
+	c.Out.Int(deleted.count)
 }

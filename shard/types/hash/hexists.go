@@ -24,7 +24,7 @@ var hexistsSpec = command.Spec{
 }
 
 func hexists(c *engine.Ctx) {
-	h, ok := find(c)
+	h, ok := findForField(c)
 	if !ok {
 		return
 	}

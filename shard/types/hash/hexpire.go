@@ -124,7 +124,7 @@ func expireFields(c *engine.Ctx, unit timeUnit) {
 		c.Out.Error(o.err)
 		return
 	}
-	h, success, changed := openToWrite(c, r, o.fields, 1), int64(replyChanged), false
+	h, success, changed := openToWrite(c, r, o.fields, 1), int64(replyChanged), changedFields{}
 	if hasPassed(c, o.expiry) {
 		success = replyDeleted
 	}
@@ -138,11 +138,11 @@ func expireFields(c *engine.Ctx, unit timeUnit) {
 		default:
 			h.expire(c, field, o.expiry)
 			c.Out.Int(success)
-			changed = true
+			changed.add(c, field)
 		}
 	}
-	if changed {
-		h.notifyExpire(c, o.expiry)
+	if changed.count > 0 {
+		h.notifyExpire(c, o.expiry, changed.names)
 	}
 }
 

@@ -24,7 +24,7 @@ var hgetSpec = command.Spec{
 }
 
 func hget(c *engine.Ctx) {
-	if h, ok := find(c); ok {
+	if h, ok := findForField(c); ok {
 		writeField(c, &h, c.Args[2])
 	}
 }

@@ -28,13 +28,14 @@ func hgetdel(c *engine.Ctx) {
 	if !ok {
 		return
 	}
-	h, deleted := openToWrite(c, r, fields, 1), int64(0)
+	h, deleted := openToWrite(c, r, fields, 1), changedFields{}
 	c.Out.Array(len(fields))
 	for _, field := range fields {
-		writeField(c, &h, field)
-		deleted += h.Delete(field)
+		if writeField(c, &h, field); h.Delete(field) > 0 {
+			deleted.add(c, field)
+		}
 	}
-	if deleted > 0 {
-		h.notifyDeleted(c)
+	if deleted.count > 0 {
+		h.notifyDeleted(c, deleted.names)
 	}
 }

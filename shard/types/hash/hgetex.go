@@ -38,7 +38,7 @@ func hgetex(c *engine.Ctx) {
 		c.Out.Error(o.err)
 		return
 	}
-	h, changed := openToWrite(c, r, o.fields, 1), false
+	h, changed := openToWrite(c, r, o.fields, 1), changedFields{}
 	c.Out.Array(len(o.fields))
 	for _, field := range o.fields {
 		value, exists := h.Get(field)
@@ -49,14 +49,16 @@ func hgetex(c *engine.Ctx) {
 		if write(c, value); o.timed {
 			h.expire(c, field, o.expiry)
 		}
-		changed = o.timed || persist && h.persist(field) || changed
+		if o.timed || persist && h.persist(field) {
+			changed.add(c, field)
+		}
 	}
 	switch {
-	case !changed:
+	case changed.count == 0:
 	case persist:
-		c.Changed(engine.NotifyHash, "hpersist")
+		c.FieldsChanged("hpersist", changed.names)
 	default:
-		h.notifyExpire(c, o.expiry)
+		h.notifyExpire(c, o.expiry, changed.names)
 	}
 }
 

@@ -49,7 +49,7 @@ func hincrby(c *engine.Ctx) {
 	}
 	var digits [num.MaxIntLen]byte
 	h.Update(c.Cfg, c.Args[2], num.AppendInt(digits[:0], sum))
-	c.Changed(engine.NotifyHash, "hincrby")
+	c.FieldsChanged("hincrby", c.Args[2:3])
 	c.Out.Int(sum)
 }
 

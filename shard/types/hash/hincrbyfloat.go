@@ -57,7 +57,7 @@ func hincrbyfloat(c *engine.Ctx) {
 		return
 	}
 	h.Update(c.Cfg, c.Args[2], sum)
-	c.Changed(engine.NotifyHash, "hincrbyfloat")
+	c.FieldsChanged("hincrbyfloat", c.Args[2:3])
 	c.Out.Bulk(sum)
 }
 

@@ -28,20 +28,20 @@ func hpersist(c *engine.Ctx) {
 	if !ok {
 		return
 	}
-	h, changed := openToWrite(c, r, fields, 1), false
+	h, changed := openToWrite(c, r, fields, 1), changedFields{}
 	c.Out.Array(len(fields))
 	for _, field := range fields {
 		switch {
 		case h.persist(field):
 			c.Out.Int(replyChanged)
-			changed = true
+			changed.add(c, field)
 		case h.Has(field):
 			c.Out.Int(replyNoExpiry)
 		default:
 			c.Out.Int(replyNoField)
 		}
 	}
-	if changed {
-		c.Changed(engine.NotifyHash, "hpersist")
+	if changed.count > 0 {
+		c.FieldsChanged("hpersist", changed.names)
 	}
 }

@@ -77,6 +77,6 @@ func setFields(c *engine.Ctx) (created int64, ok bool) {
 		return 0, false
 	}
 	created = h.Set(c.Cfg, c.Args[2:]...)
-	c.Changed(engine.NotifyHash, "hset")
+	c.FieldsChanged("hset", eventFields(c, c.Args[2:]))
 	return created, true
 }

@@ -46,10 +46,15 @@ func hsetex(c *engine.Ctx) {
 		c.Out.Error(o.err)
 		return
 	}
-	h, ok := findToWrite(c, o.fields, 2)
+	omitted := ""
+	if o.fnx && !o.xx { // The command replaces an expired hash, so subscribers need not see its deletion.
+		omitted = "del"
+	}
+	r, ok := c.FindHashOmitting(omitted)
 	if !ok {
 		return
 	}
+	h := openToWrite(c, r, o.fields, 2)
 	if !o.allows(&h) {
 		c.Out.Int(0)
 		return
@@ -65,8 +70,9 @@ func hsetex(c *engine.Ctx) {
 	default:
 		h.setAll(c.Cfg, o.fields, o.expiry)
 	}
-	if c.Changed(engine.NotifyHash, "hset"); o.timed {
-		h.notifyExpire(c, o.expiry)
+	fields := eventFields(c, o.fields)
+	if c.FieldsChanged("hset", fields); o.timed {
+		h.notifyExpire(c, o.expiry, fields)
 	}
 	c.Out.Int(1)
 }

@@ -34,6 +34,6 @@ func hsetnx(c *engine.Ctx) {
 		return
 	}
 	h.Set(c.Cfg, c.Args[2], c.Args[3])
-	c.Changed(engine.NotifyHash, "hset")
+	c.FieldsChanged("hset", c.Args[2:3])
 	c.Out.Int(1)
 }

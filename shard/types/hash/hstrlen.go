@@ -24,7 +24,7 @@ var hstrlenSpec = command.Spec{
 }
 
 func hstrlen(c *engine.Ctx) {
-	h, ok := find(c)
+	h, ok := findForField(c)
 	if !ok {
 		return
 	}
