@@ -126,7 +126,10 @@ func TestPropagationMatchesRedis(t *testing.T) {
 		RPUSH l a b c d e|BRPOP l 0|LMOVE l l LEFT RIGHT|LMPOP 2 none l LEFT COUNT 9|ZADD z 1 a 2 b|BZPOPMIN z 0|ZMPOP 1 z MAX COUNT 3
 		XADD x 1-* f v|XADD x MAXLEN ~ 1 2-1 f v|XGROUP CREATE x g 0|XREADGROUP GROUP g c NOACK STREAMS x >|PUBLISH news hello
 		MULTI|GET c|INCR c|EXEC|MULTI|INCR a|FLUSHDB|SELECT 2|INCR b|SWAPDB 2 3|INCR a|EXEC
-		EVAL redis.call('INCR','a')redis.call('INCR','b') 0|MOVE a 5|FLUSHALL|SET the end`
+		EVAL redis.call('INCR','a')redis.call('INCR','b') 0|MOVE a 5
+		MULTI|SELECT 4|INCR a|INCR b|EXEC|SET a 1 pxat 4000000000000|INCREX a|INCREX a EXAT 4000000001 ENX|INCREX a PERSIST|INCREX a EXAT 4000000001 ENX
+		CONFIG SET lazyfree-lazy-expire yes|INCREX a PXAT 1|EXPIRE b -1|SET a 1|SET a 1 PXAT 1
+		CONFIG SET lazyfree-lazy-server-del yes|SET a 1|SET a 1 PXAT 1|FLUSHALL|SET the end`
 	streamOf := func(addr string) string {
 		mustDoAt(t, addr, "CONFIG", "SET", "repl-ping-replica-period", "3600")
 		socket, err := net.Dial("tcp", addr)
@@ -157,7 +160,11 @@ func TestPropagationMatchesRedis(t *testing.T) {
 			}
 		}
 	}
-	if want, got := streamOf(startRedis(t).Addr), streamOf(startNode(t).Addr); got != want {
+	// Troupe keeps two forms of Redis 7.0, which have the same effect. Servers before 8.0 lack HSETEX.
+	const setID, createConsumer = "XGROUP SETID x g 2-1 ENTRIESREAD 2 \n", "XGROUP CREATECONSUMER x g c \n"
+	older := strings.NewReplacer("HSETEX h KEEPTTL FIELDS 1", "HSET h", setID+createConsumer, createConsumer+setID)
+	want := older.Replace(streamOf(target.StartRedis8(t, immediateSync...).Addr))
+	if got := streamOf(startNode(t).Addr); got != want {
 		t.Errorf("redis-server propagated:%s\nTroupe propagated:%s", want, got)
 	}
 }

@@ -36,7 +36,6 @@ var foreignDirectives = []struct {
 	}},
 	{reason: "Troupe does not support this Redis 8 feature", names: []string{
 		"lua-enable-deprecated-api",
-		"lazyexpire-nested-arbitrary-keys",
 	}},
 	{reason: "log timestamps have a fixed format", names: []string{"log-timestamp-format"}},
 	{reason: "it tunes an implementation detail of Redis or Valkey", names: []string{

@@ -417,6 +417,15 @@ func scanStartSlot(args [][]byte) (start uint16, ok bool) {
 	return uint16(cursor >> data.ScanBits), ok && cursor < keyspace.ScanEnd
 }
 
+// stepArgs returns the arguments of a ~scan step that starts at the position from and visits about count keys.
+func (o *scanOptions) stepArgs(t *saga.Tx, from uint64, count int64) [][]byte {
+	args := [][]byte{nil, num.AppendInt(nil, int64(from)), num.AppendInt(nil, count), o.pattern, o.kind}
+	if t.Nested && t.Env().Shards.Config().NestedScansKeepExpired {
+		return append(args, []byte("KEEP"))
+	}
+	return args
+}
+
 // maxBatchedScanCount is the largest COUNT with which a SCAN may run as part of a batch.
 const maxBatchedScanCount = 1 << 14
 
@@ -436,12 +445,7 @@ func scanFrom(t *saga.Tx, cursor, limit uint64, o *scanOptions) (next uint64, pa
 		for from := cursor; len(steps) < fanOut && from < limit; {
 			shard := t.Slots().Shard(uint16(from >> data.ScanBits))
 			if t.IncludesShard(shard) {
-				steps = append(steps, saga.Step{
-					Cmd: step, Shard: shard,
-					Args: [][]byte{
-						nil, num.AppendInt(nil, int64(from)), num.AppendInt(nil, remaining), o.pattern, o.kind,
-					},
-				})
+				steps = append(steps, saga.Step{Cmd: step, Shard: shard, Args: o.stepArgs(t, from, remaining)})
 			}
 			first, count := t.Slots().Range(shard)
 			from = uint64(first+count) << data.ScanBits

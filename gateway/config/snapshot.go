@@ -138,6 +138,11 @@ func (s *Store) engine() *engine.Config {
 		StreamMaxBytes:     int(s.number("stream-node-max-bytes")),
 		TrackedKeys:        s.number("tracking-table-max-keys"),
 		Notify:             engine.Class(s.number("notify-keyspace-events")),
+		LazyFree: engine.LazyFree{
+			Expire: s.number("lazyfree-lazy-expire") != 0, Eviction: s.number("lazyfree-lazy-eviction") != 0,
+			ServerDel: s.number("lazyfree-lazy-server-del") != 0,
+		},
+		NestedScansKeepExpired: s.number("lazyexpire-nested-arbitrary-keys") == 0,
 		AccessPolicy: keyspace.AccessPolicy{
 			LFU: lfu, LRM: lrm, NoExpiry: importing,
 			LogFactor: int(s.number("lfu-log-factor")), DecayMinutes: int(s.number("lfu-decay-time")),

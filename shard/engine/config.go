@@ -24,6 +24,17 @@ type Config struct {
 	TrackedKeys           int64
 	keyspace.AccessPolicy // maxmemory-policy, lfu-log-factor, lfu-decay-time
 	Eviction
+	LazyFree LazyFree
+	// NestedScansKeepExpired makes SCAN skip expired keys without removing them when it runs in a transaction or
+	// script. It is the opposite of lazyexpire-nested-arbitrary-keys.
+	NestedScansKeepExpired bool
+}
+
+// LazyFree selects the deletions that are sent to downstream servers as UNLINK instead of DEL.
+type LazyFree struct {
+	Expire    bool // lazyfree-lazy-expire
+	Eviction  bool // lazyfree-lazy-eviction
+	ServerDel bool // lazyfree-lazy-server-del
 }
 
 // HasUpstream reports whether the cluster follows an upstream Redis server. If so, all writes come from that server.

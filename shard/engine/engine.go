@@ -444,7 +444,7 @@ func (e *Engine) Expired(k *keyspace.Key) {
 // keyExpired accounts for the removal of a key that has expired, or whose fields have all expired.
 func (e *Engine) keyExpired(k *keyspace.Key) {
 	if e.keyChanged(k); e.outbox.feed != nil {
-		e.outbox.feed.AddRemoval(k)
+		e.outbox.feed.AddRemoval(k, e.cfg.LazyFree.Expire)
 	}
 	if b := e.branches.running; b != nil {
 		key := *k

@@ -178,7 +178,7 @@ func (e *Engine) Evict(c *evict.Candidate) bool {
 	}
 	e.Stats.Evictable.Add(-1)
 	if e.keyChanged(&k); e.outbox.feed != nil {
-		e.outbox.feed.AddRemoval(&k)
+		e.outbox.feed.AddRemoval(&k, e.cfg.LazyFree.Eviction)
 	}
 	if e.cfg.Notify&NotifyEvicted != 0 {
 		e.notify(&k, "evicted")

@@ -64,11 +64,20 @@ func (s *Shard) Require(r Requirement) {
 // RequireVersion is like Require for a change that Valkey cannot apply.
 func (s *Shard) RequireVersion(version int) { s.Require(Requirement{Redis: version, Valkey: Never}) }
 
-// AddRemoval adds a DEL for a key that has expired or been evicted. The DEL accounts for the observed removal, which is
-// therefore subtracted from Count.
-func (s *Shard) AddRemoval(k *keyspace.Key) {
+// DeleteCommand returns the command with which a downstream server deletes a key. lazy makes that server free the
+// value in the background.
+func DeleteCommand(lazy bool) string {
+	if lazy {
+		return "UNLINK"
+	}
+	return "DEL"
+}
+
+// AddRemoval adds a DeleteCommand for a key that has expired or been evicted. The command accounts for the observed
+// removal, which is therefore subtracted from Count.
+func (s *Shard) AddRemoval(k *keyspace.Key, lazy bool) {
 	s.Count, s.Expired = s.Count-1, s.Expired+1
-	s.Add(removal, k.DB, "DEL", k.Name)
+	s.Add(removal, k.DB, DeleteCommand(lazy), k.Name)
 }
 
 // AddFieldRemoval is like AddRemoval for expired fields of a hash, whose removal was observed as the given number of

@@ -26,7 +26,7 @@ func (w *writer) transaction(list []command) {
 		return
 	}
 	multi := len(list) > 1 && slices.ContainsFunc(list, func(c command) bool { return c.flag != removal })
-	if w.selectDB(list[0].db); multi {
+	if multi {
 		w.stream = AppendCommand(w.stream, "MULTI")
 	}
 	for i := range list {

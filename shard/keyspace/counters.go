@@ -3,7 +3,11 @@ package keyspace
 import "github.com/troupedb/troupe/shard/data"
 
 // counters holds the counts since the last ResetCounters.
-type counters struct{ hits, misses, expired, evicted, collected, expiredFields, activelyExpiredFields uint64 }
+type counters struct {
+	hits, misses, evicted, collected     uint64
+	expired, activelyExpired             uint64
+	expiredFields, activelyExpiredFields uint64
+}
 
 func (ks *Keyspace) countLookup(r data.Ref) {
 	if r != 0 {
@@ -20,11 +24,14 @@ func (ks *Keyspace) UncountHit() { ks.counters.hits-- }
 // Lookups returns the number of hits and misses that Find has counted.
 func (ks *Keyspace) Lookups() (hits, misses uint64) { return ks.counters.hits, ks.counters.misses }
 
+// CountExpiredWrite counts a value that was not stored because its expiry had already passed.
+func (ks *Keyspace) CountExpiredWrite() { ks.counters.expired++ }
+
 // EvictedTotal returns the number of keys that have been evicted.
 func (ks *Keyspace) EvictedTotal() uint64 { return ks.counters.evicted }
 
 // Counters holds the cumulative counters of one or more keyspaces, indexed by the constants below.
-type Counters [7]uint64
+type Counters [8]uint64
 
 // The indexes of Counters.
 const (
@@ -35,6 +42,7 @@ const (
 	CountCollected // large values, and keys of flushed databases, that Collect has freed
 	CountExpiredFields
 	CountActivelyExpiredFields // the part of CountExpiredFields that ExpireSome has removed
+	CountActivelyExpired       // the part of CountExpired that ExpireSome has removed
 )
 
 // Plus returns the element-wise sum of c and other.
@@ -67,7 +75,7 @@ func (ks *Keyspace) Counters() Counters {
 	return Counters{
 		CountHits: c.hits, CountMisses: c.misses, CountExpired: c.expired, CountEvicted: c.evicted,
 		CountCollected: c.collected, CountExpiredFields: c.expiredFields,
-		CountActivelyExpiredFields: c.activelyExpiredFields,
+		CountActivelyExpiredFields: c.activelyExpiredFields, CountActivelyExpired: c.activelyExpired,
 	}
 }
 

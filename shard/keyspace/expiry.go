@@ -80,6 +80,7 @@ func (ks *Keyspace) expireSomeIn(db, n int, skip func(*Key) bool) (expired int) 
 			expired++
 		}
 	}
+	ks.counters.activelyExpired += uint64(expired)
 	return expired
 }
 

@@ -24,6 +24,9 @@ type call struct {
 	args  [][]byte // in a saga step, args[0] is arbitrary
 	key   keyspace.Key
 	reply []byte
+	lazy  engine.LazyFree
+	// priorExpiry is the key's expiry before the command, or 0 if it had none. See rule.needsPriorExpiry.
+	priorExpiry int64
 }
 
 // rule determines which commands are emitted for a call that has changed data.
@@ -33,6 +36,8 @@ type rule struct {
 	detailed bool
 	// always means that emit is called even if nothing has changed.
 	always bool
+	// needsPriorExpiry means that emit reads call.priorExpiry.
+	needsPriorExpiry bool
 }
 
 // Handlers returns a copy of plain in which the handlers report their changes to the shard's feed. plain is indexed by
@@ -44,7 +49,10 @@ func Handlers(table *command.Table, plain []engine.Handler) []engine.Handler {
 			name, _, _ := strings.Cut(strings.ToUpper(info.FullName), "|")
 			r := ruleOf(info)
 			wrapped[info.ID] = func(ctx *engine.Ctx) {
-				*scratch = call{Shard: ctx.Engine().Feed(), ks: ctx.KS, name: name, args: ctx.Args, key: ctx.Key}
+				*scratch = call{
+					Shard: ctx.Engine().Feed(), ks: ctx.KS, name: name, args: ctx.Args, key: ctx.Key,
+					lazy: ctx.Cfg.LazyFree,
+				}
 				scratch.run(ctx, run, &r)
 				*scratch = call{}
 			}
@@ -83,6 +91,9 @@ func versionWith(release string) int {
 func (c *call) run(ctx *engine.Ctx, run engine.Handler, r *rule) {
 	c.CheckPropagated()
 	c.Detailed = r.detailed
+	if r.needsPriorExpiry && c.record() != 0 && !c.ks.IsExpired(&c.key) {
+		c.priorExpiry = c.ks.Expiry(c.record())
+	}
 	start, errs, changes := len(ctx.Out.Buf), ctx.Out.Errs, ctx.Engine().Changes
 	run(ctx)
 	// As in Redis, a write is propagated even if it leaves the value unchanged.
@@ -127,7 +138,7 @@ func emitWholeKey(c *call) { emitRestore(c, []byte("REPLACE")) }
 func emitRestore(c *call, options ...[]byte) {
 	r := c.record()
 	if r == 0 {
-		c.emit("DEL")
+		c.emit(feed.DeleteCommand(c.lazy.ServerDel))
 		return
 	}
 	if c.ks.HasExpiringFields(r) {

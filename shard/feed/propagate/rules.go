@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/troupedb/troupe/shard/argbuf"
+	"github.com/troupedb/troupe/shard/data"
 	"github.com/troupedb/troupe/shard/data/num"
 	"github.com/troupedb/troupe/shard/feed"
 	"github.com/troupedb/troupe/shard/reply"
@@ -25,7 +26,7 @@ var rules = map[string]rule{
 	"getdel":       {emit: renamedTo("DEL", 1, feed.Plain)},
 	"delex":        {emit: renamedTo("DEL", 1, feed.Plain)},
 	"delifeq":      {emit: renamedTo("DEL", 1, feed.Plain)},
-	"increx":       {emit: emitString},
+	"increx":       {emit: emitIncrement, needsPriorExpiry: true},
 	"getex":        {emit: emitExpiry},
 	"expire":       {emit: emitExpiry},
 	"pexpire":      {emit: emitExpiry},
@@ -104,7 +105,8 @@ func setString(c *call) {
 		return
 	}
 	options := str.SetOptionsForReplay(c.args[3:])
-	if r := c.record(); r == 0 || c.ks.Expiry(r) != 0 && !slices.ContainsFunc(options, isKeyword("KEEPTTL")) {
+	replayable := hasKeyword(options, "KEEPTTL", "PXAT")
+	if r := c.record(); r == 0 || c.ks.Expiry(r) != 0 && !replayable {
 		emitString(c)
 		return
 	}
@@ -114,25 +116,49 @@ func setString(c *call) {
 // emitString emits the key's string and expiry as a SET, or a DEL if the key no longer exists.
 func emitString(c *call) {
 	r := c.record()
-	if r == 0 {
-		c.emit("DEL")
-		return
+	switch {
+	case r == 0:
+		c.emit(feed.DeleteCommand(c.lazy.ServerDel))
+	case c.ks.Expiry(r) != 0:
+		c.emit("SET", c.stringValue(r), []byte("PXAT"), formatInt(c.ks.Expiry(r)))
+	default:
+		c.emit("SET", c.stringValue(r))
 	}
+}
+
+// stringValue returns the string in record r.
+func (c *call) stringValue(r data.Ref) []byte {
 	value := c.ks.Arena.Val(r)
 	if c.ks.IsInt(r) {
-		value = formatInt(int64(binary.LittleEndian.Uint64(value)))
+		return formatInt(int64(binary.LittleEndian.Uint64(value)))
 	}
-	if expiry := c.ks.Expiry(r); expiry != 0 {
-		c.emit("SET", value, []byte("PXAT"), formatInt(expiry))
-		return
+	return value
+}
+
+// emitIncrement emits the result of INCREX. It uses KEEPTTL if the command has left the expiry alone.
+func emitIncrement(c *call) {
+	options := c.args[2:]
+	setsExpiry := hasKeyword(options, "PERSIST", "EX", "PX", "EXAT", "PXAT") &&
+		(c.priorExpiry == 0 || !hasKeyword(options, "ENX"))
+	switch r := c.record(); {
+	case r == 0:
+		c.emit(feed.DeleteCommand(c.lazy.Expire))
+	case setsExpiry:
+		emitString(c)
+	default:
+		c.emit("SET", c.stringValue(r), []byte("KEEPTTL"))
 	}
-	c.emit("SET", value)
+}
+
+// hasKeyword reports whether args contains any of the keywords, which must be in upper case.
+func hasKeyword(args [][]byte, keywords ...string) bool {
+	return slices.ContainsFunc(keywords, func(k string) bool { return slices.ContainsFunc(args, isKeyword(k)) })
 }
 
 func emitExpiry(c *call) {
 	switch r := c.record(); {
 	case r == 0:
-		c.emit("DEL")
+		c.emit(feed.DeleteCommand(c.lazy.Expire))
 	case c.ks.Expiry(r) == 0:
 		c.emit("PERSIST")
 	case c.name == "GETEX":

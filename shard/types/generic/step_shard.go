@@ -60,9 +60,10 @@ func writeKeys(c *engine.Ctx, refs []data.Ref) {
 	}
 }
 
-// ~scan <position> <count> <pattern> <type> resumes a keyspace scan at the given position. It replies with the next
-// position, the number of keys visited and the keys that match. An empty type matches every type.
-var stepScanSpec = shardStep(296, "~scan", 5, command.ReadOnly)
+// ~scan <position> <count> <pattern> <type> [KEEP] resumes a keyspace scan at the given position. It replies with the
+// next position, the number of keys visited and the keys that match. An empty type matches every type. The scan
+// removes the expired keys that it finds, unless KEEP is given.
+var stepScanSpec = shardStep(296, "~scan", -5, command.ReadOnly)
 
 func stepScan(c *engine.Ctx) {
 	pos, okPos := c.Int(1)
@@ -71,6 +72,7 @@ func stepScan(c *engine.Ctx) {
 		return
 	}
 	pattern, kind := c.Args[3], c.Args[4]
+	c.KS.HideExpired = c.KS.HideExpired || len(c.Args) > 5
 	matchAll := string(pattern) == "*"
 	visited := 0
 	var found []data.Ref

@@ -163,6 +163,7 @@ func (o *increxOptions) prepare(c *engine.Ctx, boundsCross bool) (r data.Ref, ex
 // store calls put with the expiry that the key will have, and publishes the events. expiry is the result of prepare.
 func (o *increxOptions) store(c *engine.Ctx, r data.Ref, expiry int64, event string, put func(expiry int64)) {
 	if deleteIfPast(c, r, expiry) {
+		c.KS.CountExpiredWrite()
 		return
 	}
 	old := expiryOf(c, r)

@@ -95,7 +95,11 @@ func setWith(c *engine.Ctx, o *setOptions, expiry int64) {
 	default:
 		c.Out.Null()
 	}
-	if !shouldWrite || deleteIfPast(c, r, expiry) {
+	if !shouldWrite {
+		return
+	}
+	if deleteIfPast(c, r, expiry) {
+		c.KS.CountExpiredWrite()
 		return
 	}
 	if o.keepTTL {

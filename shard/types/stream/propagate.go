@@ -129,7 +129,7 @@ func (p *Propagator) Deliveries() {
 			p.Emit("XGROUP", []byte("SETID"), p.Key, changed.group, g.lastDelivered.Append(nil), []byte("ENTRIESREAD"),
 				num.AppendInt(nil, g.entriesRead))
 		case changed.subkind == groupConsumer:
-			if c.New {
+			if c.New && !slices.ContainsFunc(p.Changed, p.isDelivery) { // otherwise XCLAIM creates the consumer
 				p.Emit("XGROUP", []byte("CREATECONSUMER"), p.Key, changed.group, changed.consumer)
 			}
 		case g.pending.get(changed.id) == nil:
@@ -141,4 +141,11 @@ func (p *Propagator) Deliveries() {
 				[]byte("FORCE"), []byte("JUSTID"), []byte("LASTID"), g.lastDelivered.Append(nil))
 		}
 	}
+}
+
+// isDelivery reports whether a changed part is an entry that is now pending.
+func (p *Propagator) isDelivery(c feed.Part) bool {
+	changed, _ := parsePart(c.Name)
+	return changed.subkind != groupState && changed.subkind != groupConsumer &&
+		p.Stream.groups.find(changed.group).pending.get(changed.id) != nil
 }
