@@ -51,6 +51,8 @@ type Hub struct {
 	// listeners is the number of topics plus len(unfilteredPeers). Keyspace events are not queued while it is zero.
 	listeners atomic.Int64
 	events    eventQueue
+	// subscriptionBytes is the approximate memory of the local subscriptions; see hasMemoryFor.
+	subscriptionBytes atomic.Int64
 	// sent and received count the messages exchanged with other nodes.
 	sent, received atomic.Uint64
 	lastBatch      atomic.Uint64 // the latest batchHeader.serial
@@ -137,6 +139,7 @@ func (h *Hub) subscribe(s *session.Session, k kind, name []byte) {
 	if t == nil {
 		t = h.addTopic(k, string(name))
 	}
+	h.subscriptionBytes.Add(subscriptionSize(len(name)))
 	if t.subs = append(t.subs, sub); len(t.subs) == 1 {
 		h.localTopics[k]++
 	}
@@ -206,6 +209,7 @@ func (h *Hub) unsubscribe(s *session.Session, k kind, name string) {
 
 // removeFromTopic removes a subscriber from a topic, and releases the topic if no subscribers remain.
 func (h *Hub) removeFromTopic(sub *subscriber, k kind, name string) {
+	h.subscriptionBytes.Add(-subscriptionSize(len(name)))
 	t := h.topics[k][name]
 	at := slices.Index(t.subs, sub)
 	if t.subs = slices.Delete(t.subs, at, at+1); len(t.subs) == 0 {

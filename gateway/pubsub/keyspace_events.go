@@ -111,7 +111,7 @@ func (w *eventWriter) publishSubkeys(e *engine.Event, name []byte) {
 func (w *eventWriter) send(prefix string, db int, suffix, payload []byte) {
 	w.channel = strconv.AppendInt(append(w.channel[:0], prefix...), int64(db), 10)
 	w.channel = append(append(w.channel, "__:"...), suffix...)
-	w.hub.send(&message{kind: channelKind, name: w.channel, payload: payload, event: true}, nil, delivery{})
+	w.hub.send(&message{kind: channelKind, name: w.channel, payload: payload, event: true}, nil)
 }
 
 func join(a []byte, separator byte, b []byte) []byte { return slices.Concat(a, []byte{separator}, b) }

@@ -61,7 +61,7 @@ func (h *Hub) FeedMonitors(client *session.Session, db int, args [][]byte) {
 	line := fmt.Appendf(nil, "%c%d.%06d [%d %s]",
 		monitorLinePrefix, now.Unix(), now.Nanosecond()/int(time.Microsecond), db, source)
 	line = append(appendMonitoredArgs(line, args), "\r\n"...)
-	h.send(&message{kind: monitorKind, payload: line, event: true}, nil, delivery{})
+	h.send(&message{kind: monitorKind, payload: line, event: true}, nil)
 }
 
 // maxMonitoredBytes limits how many bytes of a command MONITOR shows. Quoting can quadruple the size, and the line is

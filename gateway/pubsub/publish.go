@@ -63,20 +63,40 @@ func (h *Hub) publishHandler(k kind, downstream *feed.Feed) session.LocalHandler
 			propagateDownstream(downstream, r)
 		}
 		if r.Tx == nil {
-			n, steps := h.publish(&message{kind: k, name: name, payload: payload}, s, delivery{self: s})
-			if steps < yieldSteps {
-				r.Out.Int(int64(n))
-			} else { // Delay the reply, which yields the event loop to other clients and the watchdog.
-				s.ReplyLater()(func(out *reply.Writer) { out.Int(int64(n)) })
-			}
+			h.publishAndReply(s, &message{kind: k, name: name, payload: payload}, r.Out)
 			return
 		}
 		n, mustSend := h.countReceivers(k, name)
 		r.Out.Int(int64(n))
 		if mustSend {
 			m := &message{kind: k, name: bytes.Clone(name), payload: bytes.Clone(payload)}
-			r.Tx.Defer(func() { h.publish(m, s, delivery{}) })
+			r.Tx.Defer(func() { h.publish(m, s) })
 		}
+	}
+}
+
+// publishAndReply publishes a message outside a transaction. A publisher that is itself subscribed receives earlier
+// messages before the reply, and its own message after it.
+func (h *Hub) publishAndReply(s *session.Session, m *message, out *reply.Writer) {
+	h.flushMessages(s)
+	n, steps := h.publish(m, s)
+	if steps >= yieldSteps { // Delay the reply, which yields the event loop to other clients and the watchdog.
+		s.ReplyLater()(func(out *reply.Writer) { out.Int(int64(n)) })
+		return
+	}
+	out.Int(int64(n))
+	h.flushMessages(s)
+}
+
+// flushMessages writes the messages that are queued for a session. It leaves them queued while CLIENT REPLY suppresses
+// the output of commands.
+func (h *Hub) flushMessages(s *session.Session) {
+	if s.Subs == 0 || s.Replies.Suppressing() {
+		return
+	}
+	if sub := h.subscriber(s); sub != nil {
+		h.flushEvents()
+		sub.flushQueue()
 	}
 }
 

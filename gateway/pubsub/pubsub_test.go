@@ -157,16 +157,16 @@ func TestMessages(t *testing.T) {
 	})
 }
 
-// A publisher that is subscribed to the channel receives its own message before the reply to PUBLISH, but after any
-// message published earlier.
-func TestOwnMessageComesBeforeTheReply(t *testing.T) {
+// A publisher that is subscribed to the channel receives its own message after the reply to PUBLISH, and any message
+// published earlier before it.
+func TestOwnMessageFollowsTheReply(t *testing.T) {
 	eachDriver(t, func(t *testing.T, node *server.Node) {
 		c, p := dial(t, node).resp3(), dial(t, node)
 		c.do("SUBSCRIBE ch", ">3 subscribe ch :1")
 		for i := range 50 {
 			p.do(fmt.Sprintf("PUBLISH ch other%d", i), ":1")
 			c.send("PUBLISH ch own")
-			c.expect(fmt.Sprintf(">3 message ch other%d", i), ">3 message ch own", ":1")
+			c.expect(fmt.Sprintf(">3 message ch other%d", i), ":1", ">3 message ch own")
 		}
 	})
 }

@@ -25,21 +25,21 @@ const stackMatches = 8
 
 // publish sends a client's message to all subscribers; see send. It must be called on the session's event loop, unless
 // the connection has closed.
-func (h *Hub) publish(m *message, from *session.Session, d delivery) (receivers, steps int) {
+func (h *Hub) publish(m *message, from *session.Session) (receivers, steps int) {
 	h.flushEvents()
 	if from.Conn.Closing() {
-		return h.send(m, nil, d)
+		return h.send(m, nil)
 	}
-	return h.send(m, from.Conn, d)
+	return h.send(m, from.Conn)
 }
 
 // send sends a message to the subscribers on all nodes. It returns their number and the steps spent on pattern
 // matching. The replies to publisher, which may be nil, wait until the message has reached those nodes.
-func (h *Hub) send(m *message, publisher *eventloop.Conn, d delivery) (receivers, steps int) {
+func (h *Hub) send(m *message, publisher *eventloop.Conn) (receivers, steps int) {
 	var buf [stackTargets]target
 	h.mu.RLock()
 	defer h.mu.RUnlock()
-	receivers, steps = h.deliverLocal(m, d)
+	receivers, steps = h.deliverLocal(m, delivery{})
 	targets, remoteSteps := h.appendTargets(buf[:0], m.kind, m.name)
 	for _, t := range targets {
 		outbox := h.peers[t.node].outbox
@@ -88,9 +88,6 @@ func (h *Hub) maxFanOut() int { return h.shards.Config().ReplyLimit(engine.Norma
 
 // delivery holds the state for delivering one message to the subscribers on this node.
 type delivery struct {
-	// self, if not nil, is the publishing session. If it is subscribed, the message is written to its output
-	// immediately, ahead of the reply.
-	self        *session.Session
 	remoteEvent bool // the message is an event from another node; see message.event
 	dropped     bool // see message.dropped
 	limit       *admission.OutputLimit
@@ -118,11 +115,7 @@ func (d *delivery) deliver(t *topic, encoded func() []byte) {
 		if first {
 			msg = encoded()
 		}
-		if sub.s == d.self {
-			sub.flushQueue()
-			sub.writeMessage(msg)
-			d.self.Replies.ProtectOutput()
-		} else if !sub.post(msg, d.limit) && !first {
+		if !sub.post(msg, d.limit) && !first {
 			continue // no copy was made
 		}
 		d.budget -= len(msg)

@@ -3,6 +3,7 @@ package pubsub
 import (
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/feed"
+	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/reply"
 )
 
@@ -55,6 +56,10 @@ func (h *Hub) subscribeHandler(k kind) session.LocalHandler {
 				return
 			}
 		}
+		if !h.hasMemoryFor(r.Args[1:]) {
+			r.Out.Error(reply.ErrOOM)
+			return
+		}
 		h.flushEvents()
 		for _, name := range r.Args[1:] {
 			h.subscribe(s, k, name)
@@ -65,6 +70,22 @@ func (h *Hub) subscribeHandler(k kind) session.LocalHandler {
 		}
 		h.finishReplies(s, r)
 	}
+}
+
+// subscriptionSize returns the approximate memory, in bytes, of a subscription to a name of the given length.
+func subscriptionSize(nameLen int) int64 { return int64(session.EntryBytes + nameLen) }
+
+// hasMemoryFor reports whether the node's subscriptions would still fit in maxmemory with the given ones. Subscriptions
+// never cause eviction, so keys that could be evicted are not counted against them.
+func (h *Hub) hasMemoryFor(names [][]byte) bool {
+	cfg, needed := h.shards.Config(), h.subscriptionBytes.Load()
+	for _, name := range names {
+		needed += subscriptionSize(len(name))
+	}
+	if cfg.Policy == keyspace.NoEviction {
+		needed += h.shards.Memory.Used()
+	}
+	return cfg.MaxMemory == 0 || needed <= cfg.MaxMemory
 }
 
 // unsubscribeHandler returns the handler for UNSUBSCRIBE, PUNSUBSCRIBE or SUNSUBSCRIBE. Without arguments, the handler

@@ -7,8 +7,8 @@ import (
 	"github.com/troupedb/troupe/gateway/redisync"
 )
 
-// entryBytes is the approximate overhead of a subscription, watched key or tracked prefix, excluding its name.
-const entryBytes = 96
+// EntryBytes is the approximate overhead of a subscription, watched key or tracked prefix, excluding its name.
+const EntryBytes = 96
 
 // queuedArgBytes is the approximate overhead of an argument in a MULTI queue, excluding its contents.
 const queuedArgBytes = 32
@@ -23,7 +23,7 @@ func (i *ClientInfo) Bytes() int64 {
 		}
 	}
 	queue := i.QueuedBytes + i.QueuedArgs*queuedArgBytes
-	return int64(i.Unread + i.Unsent + queue + i.ArgBytes + i.LargeArgSize + entries*entryBytes + names)
+	return int64(i.Unread + i.Unsent + queue + i.ArgBytes + i.LargeArgSize + entries*EntryBytes + names)
 }
 
 // limitedBytes returns the bytes that count toward maxmemory-clients, given the size of the client's unsent output.
