@@ -123,13 +123,14 @@ func TestPropagationMatchesRedis(t *testing.T) {
 	t.Parallel()
 	const script = `SET a 1 GET|SET a 2 NX|SET b 1 EXAT 4000000000|SET b 2 KEEPTTL|GETEX b PERSIST|EXPIREAT b 4000000000 NX|EXPIREAT b 4000000000|EXPIRE b -1
 		GETSET a 3|INCRBYFLOAT a 0.5|GETDEL a|HINCRBYFLOAT h f 1.5|MSET a 1 b 2 c 3|DEL a b|DEL a|SADD s x|SADD s x|SPOP s
+		SADD s x y|SPOP s 2
 		RPUSH l a b c d e|BRPOP l 0|LMOVE l l LEFT RIGHT|LMPOP 2 none l LEFT COUNT 9|ZADD z 1 a 2 b|BZPOPMIN z 0|ZMPOP 1 z MAX COUNT 3
 		XADD x 1-* f v|XADD x MAXLEN ~ 1 2-1 f v|XGROUP CREATE x g 0|XREADGROUP GROUP g c NOACK STREAMS x >|PUBLISH news hello
 		MULTI|GET c|INCR c|EXEC|MULTI|INCR a|FLUSHDB|SELECT 2|INCR b|SWAPDB 2 3|INCR a|EXEC
 		EVAL redis.call('INCR','a')redis.call('INCR','b') 0|MOVE a 5
 		MULTI|SELECT 4|INCR a|INCR b|EXEC|SET a 1 pxat 4000000000000|INCREX a|INCREX a EXAT 4000000001 ENX|INCREX a PERSIST|INCREX a EXAT 4000000001 ENX
 		CONFIG SET lazyfree-lazy-expire yes|INCREX a PXAT 1|EXPIRE b -1|SET a 1|SET a 1 PXAT 1
-		CONFIG SET lazyfree-lazy-server-del yes|SET a 1|SET a 1 PXAT 1|FLUSHALL|SET the end`
+		CONFIG SET lazyfree-lazy-server-del yes|SET a 1|SET a 1 PXAT 1|SADD s x|SPOP s 9|FLUSHALL|SET the end`
 	streamOf := func(addr string) string {
 		mustDoAt(t, addr, "CONFIG", "SET", "repl-ping-replica-period", "3600")
 		socket, err := net.Dial("tcp", addr)

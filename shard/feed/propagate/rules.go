@@ -42,7 +42,7 @@ var rules = map[string]rule{
 	"hgetdel":      {emit: emitFields},
 	"hgetex":       {emit: emitFields},
 	"hsetex":       {emit: emitFields},
-	"spop":         {emit: func(c *call) { c.emit("SREM", bulkStrings(c.reply)...) }},
+	"spop":         {emit: emitPopped},
 	"xadd":         {emit: func(c *call) { streamPropagator(c).Add(c.args[2:]) }, detailed: true},
 	"xtrim":        {emit: func(c *call) { streamPropagator(c).Trim() }, detailed: true},
 	"xdelex":       {emit: func(c *call) { streamPropagator(c).Delete() }, detailed: true},
@@ -153,6 +153,16 @@ func emitIncrement(c *call) {
 // hasKeyword reports whether args contains any of the keywords, which must be in upper case.
 func hasKeyword(args [][]byte, keywords ...string) bool {
 	return slices.ContainsFunc(keywords, func(k string) bool { return slices.ContainsFunc(args, isKeyword(k)) })
+}
+
+// emitPopped emits the removal of the members that SPOP has returned. If a count has taken all of them, it deletes the
+// key instead of listing them.
+func emitPopped(c *call) {
+	if len(c.args) > 2 && c.record() == 0 {
+		c.emit(feed.DeleteCommand(c.lazy.ServerDel))
+		return
+	}
+	c.emit("SREM", bulkStrings(c.reply)...)
 }
 
 func emitExpiry(c *call) {
