@@ -40,10 +40,6 @@ func without(all, other []string) []string {
 	return slices.DeleteFunc(slices.Clone(all), func(name string) bool { return slices.Contains(other, name) })
 }
 
-// missingCommands lists the commands of Redis 8.8 that Troupe lacks.
-var missingCommands = strings.Fields(
-	"vadd vcard vdim vemb vgetattr vinfo vismember vlinks vrandmember vrange vrem vsetattr vsim")
-
 // TestCommandListsEqualLiveRedis compares COMMAND COUNT, COMMAND LIST and ACL CAT, apart from the commands that Redis
 // lacks. TestCommandInfoEqualsGolden checks that those are Valkey's or Troupe's own.
 func TestCommandListsEqualLiveRedis(t *testing.T) {
@@ -62,7 +58,7 @@ func TestCommandListsEqualLiveRedis(t *testing.T) {
 		if extra := without(without(got, want), added); len(extra) > 0 {
 			t.Errorf("%s also lists %s", query, extra)
 		}
-		if missing := without(without(want, got), missingCommands); len(missing) > 0 {
+		if missing := without(want, got); len(missing) > 0 {
 			t.Errorf("%s lacks %s", query, missing)
 		}
 	}
@@ -91,9 +87,7 @@ var omittedInfoFields = map[string]string{
 	"describes Redis's expiry cycle": `expired_stale_perc|expired_time_cap_reached_count|expire_cycle_cpu_.*|` +
 		`slave_expires_tracked_keys`,
 	"payloads are always validated": `dump_payload_sanitizations`,
-	"Troupe has no modules":         `module`,
-	"not measured": `active_clients|total_net_repl_.*|instantaneous_.*_repl_kbps|` +
-		`total_blocking_keys_on_nokey|expired_keys_active`,
+	"not measured":                  `active_clients|total_net_repl_.*|instantaneous_.*_repl_kbps`,
 }
 
 // TestInfoFieldsEqualLiveRedis checks that INFO has every field of Redis's, in the same section.
