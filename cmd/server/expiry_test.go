@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/bench/slowtest"
+	"github.com/troupedb/troupe/shard/storage/rdb"
 )
 
 // TestTickUsesItsWholeBudget verifies that a single tick removes all expired keys and frees all deleted values if its
@@ -24,6 +25,21 @@ func TestTickUsesItsWholeBudget(t *testing.T) {
 	nodes[0].Coordinator.Shards.Tick(time.Now().Add(time.Hour).UnixMilli(), longTimeout)
 	if got := fmt.Sprint(infoInt(t, c, "expired_keys"), infoInt(t, c, "lazyfree_pending_objects")); got != "20000 0" {
 		t.Errorf("expired keys and pending lazy frees: got %s, want 20000 0", got)
+	}
+}
+
+// TestRestoreOfExpiredValue verifies that a value that has already expired counts as an expired key, as in Redis 8.8.
+func TestRestoreOfExpiredValue(t *testing.T) {
+	t.Parallel()
+	_, clients := startStaticCluster(t, 1, 2, false)
+	c, payload := clients[0], rdb.AppendFooter([]byte("\x00\x01v"))
+	expect(t, c, "OK", "SET", "old", "v")
+	for _, key := range []string{"old", "new"} {
+		expect(t, c, "OK", "RESTORE", key, 1, payload, "ABSTTL", "REPLACE")
+	}
+	expect(t, c, "0", "DBSIZE")
+	if got := infoInt(t, c, "expired_keys"); got != 2 {
+		t.Errorf("expired keys: got %d, want 2", got)
 	}
 }
 

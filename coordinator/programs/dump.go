@@ -167,9 +167,9 @@ func restore(t *saga.Tx) {
 	finalArgs := append([][]byte{num.AppendInt(nil, ttl), num.AppendInt(nil, opts.accessInfo(t))}, t.Args[4:]...)
 	switch {
 	case entry.Expiry != 0 && entry.Expiry <= t.Now && !t.Env().Shards.Config().NoExpiry:
-		if exists {
-			t.DoAtPrepare([]saga.Step{{Cmd: t.Find("~drop"), Args: [][]byte{nil, key, []byte("del")}, Key: 1}})
-		}
+		t.DoAtPrepare([]saga.Step{
+			{Cmd: t.Find("~drop"), Args: [][]byte{nil, key, []byte("del"), []byte("expired")}, Key: 1},
+		})
 	case chunks == 1:
 		t.DoAtPrepare([]saga.Step{
 			{Cmd: t.Find("~load"), Args: append([][]byte{nil, key, onlyChunk}, finalArgs...), Key: 1},

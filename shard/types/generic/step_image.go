@@ -70,10 +70,14 @@ func stepPut(c *engine.Ctx, makers *keyspace.Makers) {
 	notifyStored(c, c.Key, string(c.Args[3]))
 }
 
-// ~drop <key> <event> removes a key and emits the given keyspace event. It writes no reply.
-var stepDropSpec = keyStep(272, "~drop", 3, command.Write, command.RM|command.Delete)
+// ~drop <key> <event> [expired] removes a key and emits the given keyspace event. It writes no reply. The last argument
+// means that the step replaces the write of a value that has already expired, which counts as an expired key.
+var stepDropSpec = keyStep(272, "~drop", -3, command.Write, command.RM|command.Delete)
 
 func stepDrop(c *engine.Ctx) {
+	if len(c.Args) > 3 {
+		c.KS.CountExpiredWrite()
+	}
 	if r := c.KS.Peek(&c.Key); r != 0 {
 		c.KS.Remove(&c.Key, r)
 		c.Changed(engine.NotifyGeneric, string(c.Args[2]))
