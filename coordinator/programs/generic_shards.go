@@ -297,7 +297,7 @@ func randomkey(t *saga.Tx) {
 			return
 		}
 		steps := t.Steps(1)
-		steps[0] = saga.Step{Cmd: t.Find("~randomkey"), Args: [][]byte{nil}, Shard: shard}
+		steps[0] = saga.Step{Cmd: t.Find("~randomkey"), Args: withKeepOption(t, nil), Shard: shard}
 		t.Do(steps)
 		if v, _ := reply.Parse(steps[0].Reply); !v.Null() {
 			t.Out.Bulk(v.Bulk)
@@ -419,7 +419,12 @@ func scanStartSlot(args [][]byte) (start uint16, ok bool) {
 
 // stepArgs returns the arguments of a ~scan step that starts at the position from and visits about count keys.
 func (o *scanOptions) stepArgs(t *saga.Tx, from uint64, count int64) [][]byte {
-	args := [][]byte{nil, num.AppendInt(nil, int64(from)), num.AppendInt(nil, count), o.pattern, o.kind}
+	return withKeepOption(t, nil, num.AppendInt(nil, int64(from)), num.AppendInt(nil, count), o.pattern, o.kind)
+}
+
+// withKeepOption returns the arguments of a ~scan or ~randomkey step, followed by KEEP if the step must leave expired
+// keys in place.
+func withKeepOption(t *saga.Tx, args ...[]byte) [][]byte {
 	if t.Nested && t.Env().Shards.Config().NestedScansKeepExpired {
 		return append(args, []byte("KEEP"))
 	}

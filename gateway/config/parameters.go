@@ -188,7 +188,7 @@ var parameters = slices.Concat([]parameter{
 	{name: "notify-keyspace-events", kind: keyspaceEvents{},
 		doc: "The kinds of keyspace notification to publish, in the letters that Redis uses; empty means none."},
 	{name: "lazyexpire-nested-arbitrary-keys", kind: boolean{}, defaultValue: "yes", hidden: true,
-		doc: "Whether SCAN removes the expired keys that it finds in a transaction or script."},
+		doc: "Whether SCAN and RANDOMKEY remove the expired keys that they find in a transaction or script."},
 	{name: "dynamic-hz", kind: boolean{}, defaultValue: "yes",
 		noEffectReason: "background work always adapts to the load"},
 	{name: "activerehashing", kind: boolean{}, defaultValue: "yes",

@@ -25,8 +25,8 @@ type Config struct {
 	keyspace.AccessPolicy // maxmemory-policy, lfu-log-factor, lfu-decay-time
 	Eviction
 	LazyFree LazyFree
-	// NestedScansKeepExpired makes SCAN skip expired keys without removing them when it runs in a transaction or
-	// script. It is the opposite of lazyexpire-nested-arbitrary-keys.
+	// NestedScansKeepExpired makes SCAN and RANDOMKEY skip expired keys without removing them when they run in a
+	// transaction or script. It is the opposite of lazyexpire-nested-arbitrary-keys.
 	NestedScansKeepExpired bool
 }
 

@@ -108,10 +108,12 @@ func sameType(name []byte, kind keyspace.Kind) bool {
 	return true
 }
 
-// ~randomkey replies with a random key from the database, or with null if the database is empty.
-var stepRandomKeySpec = shardStep(294, "~randomkey", 1, command.ReadOnly)
+// ~randomkey [KEEP] replies with a random key from the database, or with null if the database is empty. KEEP is as in
+// ~scan.
+var stepRandomKeySpec = shardStep(294, "~randomkey", -1, command.ReadOnly)
 
 func stepRandomKey(c *engine.Ctx) {
+	c.KS.HideExpired = c.KS.HideExpired || len(c.Args) > 1
 	r := c.KS.RandomKey(int(c.Key.DB), c.Rand.Uint64)
 	if r == 0 {
 		c.Out.Null()
