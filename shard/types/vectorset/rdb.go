@@ -28,6 +28,9 @@ const (
 	versionShift = 24
 	rangeShift   = 32
 
+	// fixedNumbers counts the numbers of an element outside its layers: the ID, the level and the norm.
+	fixedNumbers = 3
+
 	// rdbVersion is the RDB version of Redis 8.0, which introduced vector sets.
 	rdbVersion = 12
 )
@@ -80,7 +83,7 @@ func (s *Set) appendRDBElement(e *codec.Encoder, dst []byte, id uint32) []byte {
 	if dst = e.ModuleText(dst, readOnlyBytes(node.Name)); s.withAttributes > 0 {
 		dst = e.ModuleText(dst, readOnlyBytes(node.Attributes))
 	}
-	numbers := 3 // the ID, the level and the norm
+	numbers := fixedNumbers
 	for layer := range node.Level + 1 {
 		numbers += 2 + len(g.Neighbors(id, layer))
 	}

@@ -31,6 +31,7 @@ type rdbReader struct {
 	// when its second end lists it, so the graph is consistent even if a forged input defeats this check.
 	unmatched uint64
 
+	edges    []hnsw.Edge // from the current element to earlier ones
 	partName [edgeNameBytes]byte
 	buffer   []byte
 	vector   vector.Vector
@@ -91,40 +92,59 @@ func (r *rdbReader) readProjection() {
 	}
 }
 
+// readElement adds the element before its other parts, because clients can read a set while it is being imported.
 func (r *rdbReader) readElement() {
 	id, node := uint32(len(r.levels)), hnsw.Node{Name: string(r.ModuleText())}
-	r.nameHashes[xxh3.HashString128(node.Name)] = struct{}{}
 	if r.hasAttributes {
-		r.put(appendPartName(r.partName[:0], id, attributesNameBytes), r.ModuleText(), 0)
+		node.Attributes = string(r.ModuleText())
 	}
-	r.buffer = append(r.buffer[:0], r.ModuleText()...)
-	numbers, inputID, versionAndLevel := r.number("count", math.MaxInt32), r.ModuleNumber(), r.ModuleNumber()
-	version, level := versionAndLevel>>versionShift, versionAndLevel&(1<<versionShift-1)
-	if r.ids[inputID] = id; len(r.ids) <= int(id) || len(r.nameHashes) <= int(id) {
+	if r.nameHashes[xxh3.HashString128(node.Name)] = struct{}{}; len(r.nameHashes) <= int(id) {
 		r.Fail("a vector set has a duplicate element")
 	}
-	if version > 1 || level > hnsw.MaxLevel {
-		r.Fail("unsupported version %d or level %d of an element of a vector set", version, level)
-		return
-	}
-	if node.Level, r.levels = int(level), append(r.levels, uint8(level)); r.levels[id] > r.levels[r.entry] {
-		r.entry = id
-	}
-	for layer := range node.Level + 1 {
-		numbers -= r.readLayer(id, inputID, layer, version)
-	}
+	r.buffer = append(r.buffer[:0], r.ModuleText()...)
+	node.Level = r.readLinks(id)
 	last := r.ModuleNumber()
 	norm, valueRange := math.Float32frombits(uint32(last)), math.Float32frombits(uint32(last>>rangeShift))
-	r.vector = vector.Assemble(r.vector[:0], norm, valueRange, r.buffer)
-	if node.Vector = r.vector; numbers != 3 || len(node.Vector) != r.space.Size() {
-		r.Fail("an element of a vector set has the wrong size")
+	if r.vector = vector.Assemble(r.vector[:0], norm, valueRange, r.buffer); len(r.vector) != r.space.Size() {
+		r.Fail("a vector of a vector set has the wrong size")
 	}
+	node.Vector = r.vector
 	r.buffer = appendElement(r.buffer[:0], &node)
 	r.put(appendPartName(r.partName[:0], id, elementNameBytes), r.buffer, elementOverhead+layerOverhead*(node.Level+1))
+	if node.Attributes != "" {
+		r.put(appendPartName(r.partName[:0], id, attributesNameBytes), readOnlyBytes(node.Attributes), 0)
+	}
+	for _, e := range r.edges {
+		r.put(appendEdgeName(r.partName[:0], e), nil, 0)
+	}
+}
+
+// readLinks reads the numbers of an element except for the last one. It sets r.edges and returns the level.
+func (r *rdbReader) readLinks(id uint32) (level int) {
+	numbers, inputID := r.number("count", math.MaxInt32), r.ModuleNumber()
+	if r.ids[inputID] = id; len(r.ids) <= int(id) {
+		r.Fail("a vector set has a duplicate ID")
+	}
+	versionAndLevel := r.number("version", 1<<versionShift|hnsw.MaxLevel)
+	version, level := versionAndLevel>>versionShift, versionAndLevel&(1<<versionShift-1)
+	if level > hnsw.MaxLevel {
+		r.Fail("invalid level %d in a vector set", level)
+		return 0
+	}
+	if r.levels, r.edges = append(r.levels, uint8(level)), r.edges[:0]; r.levels[id] > r.levels[r.entry] {
+		r.entry = id
+	}
+	for layer := range level + 1 {
+		numbers -= r.readLayer(id, inputID, layer, version)
+	}
+	if numbers != fixedNumbers {
+		r.Fail("an element of a vector set has the wrong number of items")
+	}
+	return level
 }
 
 // readLayer reads the neighbors of an element in one layer, and returns the number of items that it has read.
-func (r *rdbReader) readLayer(id uint32, inputID uint64, layer int, version uint64) (items int) {
+func (r *rdbReader) readLayer(id uint32, inputID uint64, layer, version int) (items int) {
 	count := r.number("number of neighbors", maxRDBNeighbors)
 	r.number("capacity", math.MaxInt32)
 	for i := 0; i < count && r.Charge(0, neighborOverhead); i++ {
@@ -136,13 +156,13 @@ func (r *rdbReader) readLayer(id uint32, inputID uint64, layer int, version uint
 			r.Fail("a vector set has an invalid link")
 		default:
 			r.unmatched -= hashEdge(otherID, inputID, layer)
-			r.put(appendEdgeName(r.partName[:0], hnsw.Edge{High: id, Low: other, Layer: layer}), nil, 0)
+			r.edges = append(r.edges, hnsw.Edge{High: id, Low: other, Layer: layer})
 		}
 	}
 	if version == 1 {
 		r.ModuleNumber()
 	}
-	return 2 + count + int(version)
+	return 2 + count + version
 }
 
 func hashEdge(first, second uint64, layer int) uint64 {

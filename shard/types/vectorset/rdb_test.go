@@ -27,14 +27,19 @@ func dump(h *enginetest.Harness) []byte {
 	return value
 }
 
-// restore stores a payload under the key "copy". The operations of a valid payload must always apply.
-func restore(t *testing.T, h *enginetest.Harness, payload []byte) error {
-	var all []byte
+// decode returns the operations that store a payload under the key "copy".
+func decode(h *enginetest.Harness, payload []byte) (all []byte, err error) {
 	entry := &keyspace.Entry{Name: []byte("copy")}
-	err := rdb.ReadPayload(payload, entry, h.Config, 1<<24, false, func(ops []byte) []byte {
+	err = rdb.ReadPayload(payload, entry, h.Config, 1<<24, false, func(ops []byte) []byte {
 		all = append(all, ops...)
 		return nil
 	})
+	return all, err
+}
+
+// restore decodes and stores a payload. The operations of a valid payload must always apply.
+func restore(t *testing.T, h *enginetest.Harness, payload []byte) error {
+	all, err := decode(h, payload)
 	if err == nil {
 		imp := keyspace.NewImport(h.Engine.KS, vectorset.Makers)
 		if err := imp.Apply(all); err != nil {
@@ -127,6 +132,26 @@ func TestForgedPayloads(t *testing.T) {
 		}
 		for _, b := range []byte{0, 1, 2, 5, 'a', value[i] + 1, 0x3f, 0x81, 0xff} {
 			useForged(t, h, slices.Replace(slices.Clone(value), i, i+1, b))
+		}
+	}
+}
+
+// TestReadsDuringImport stops an import after each of its operations.
+func TestReadsDuringImport(t *testing.T) {
+	h := enginetest.New(t, vectorset.Commands)
+	ops, err := decode(h, rdb.AppendFooter(smallValue(t)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for end := range ops {
+		if keyspace.NewImport(h.Engine.KS, vectorset.Makers).Apply(ops[:end]) != nil {
+			continue
+		}
+		for _, line := range []string{"VSIM copy VALUES 3 1 2 3 COUNT 1 EF 1", "VLINKS copy a WITHSCORES",
+			"VRANDMEMBER copy", "VINFO copy"} {
+			if got := h.Do(line); strings.HasPrefix(got, "-") {
+				t.Fatalf("%s after %d bytes: %s", line, end, got)
+			}
 		}
 	}
 }

@@ -52,7 +52,10 @@ func find(c *engine.Ctx) (s *Set, ok bool) {
 	if r == 0 {
 		return missing, ok
 	}
-	return c.KS.Object(r).(*Set), true
+	if s = c.KS.Object(r).(*Set); s.graph.Len() == 0 {
+		return missing, true // An import, during which clients can only read, has stored just the header so far.
+	}
+	return s, true
 }
 
 // findElement is like find, and also looks up the element that argument 2 names. If there is no such element, it calls
