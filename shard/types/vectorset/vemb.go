@@ -2,6 +2,7 @@ package vectorset
 
 import (
 	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/data/num"
 	"github.com/troupedb/troupe/shard/data/vector"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"
@@ -46,9 +47,26 @@ func vemb(c *engine.Ctx) {
 		writeRaw(c.Out, space.Quantization, v)
 		return
 	}
-	c.Out.Array(space.Dim)
-	for _, value := range space.Decode(nil, v) {
+	values := space.Decode(nil, v)
+	if c.Out.Array(len(values)); space.Quantization == vector.Int8 {
+		writeQuantized(c.Out, values, v.Components())
+		return
+	}
+	for _, value := range values {
 		c.Out.Double(float64(value))
+	}
+}
+
+// writeQuantized writes the values of an Int8 vector. It formats each distinct component only once, because formatting
+// takes most of the command's time.
+func writeQuantized(w *reply.Writer, values []float32, components []byte) {
+	var texts [256][num.MaxDoubleLen]byte
+	var lengths [256]uint8
+	for i, b := range components {
+		if lengths[b] == 0 {
+			lengths[b] = uint8(len(num.AppendDouble(texts[b][:0], float64(values[i]))))
+		}
+		w.DoubleText(texts[b][:lengths[b]])
 	}
 }
 
