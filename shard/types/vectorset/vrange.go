@@ -2,6 +2,7 @@ package vectorset
 
 import (
 	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/data"
 	"github.com/troupedb/troupe/shard/data/num"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"
@@ -91,8 +92,21 @@ func (s *Set) writeNames(c *engine.Ctx, rank, n int) {
 		c.Out.Array(n)
 	}
 	skipped, n := c.Slice.Window(n)
-	for it := s.sorted.At(rank + skipped); n > 0 && !c.Out.Exceeded(); n-- {
-		c.Out.Bulk(s.Member(it.Ref()))
-		it.Next()
+	var batch [namesPerBatch][]byte
+	for it := s.sorted.At(rank + skipped); n > 0 && !c.Out.Exceeded(); n -= namesPerBatch {
+		names := batch[:min(n, namesPerBatch)]
+		for i := range names {
+			names[i] = s.Member(it.Ref())
+			it.Next()
+		}
+		for _, name := range names {
+			data.PrefetchSlice(name)
+		}
+		for _, name := range names {
+			c.Out.Bulk(name)
+		}
 	}
 }
+
+// namesPerBatch is the number of names that are located before any is copied, so that their cache misses overlap.
+const namesPerBatch = 16
