@@ -105,7 +105,7 @@ const maxFreeTime = 500 * time.Microsecond
 // ran out or a shard was busy. In that case the caller must neither evict keys nor reject a write, because the memory
 // is about to become available. lockedShard is as in Reclaim.
 func (m *Memory) freeDeleted(lockedShard *Handle) (unfinished bool) {
-	for start := time.Now(); m.OverLimit(); {
+	for start := time.Now(); m.OverLimit() && m.Freeing(); {
 		if time.Since(start) > maxFreeTime {
 			return true
 		}
