@@ -3,6 +3,7 @@ package script
 import (
 	"context"
 	"errors"
+	"reflect"
 	"time"
 	"unsafe"
 
@@ -23,8 +24,9 @@ const (
 	// bytesPerStep estimates how much an instruction can allocate without being charged. For example, creating a table
 	// and setting its first field allocates 2 KB in three instructions.
 	bytesPerStep = 256
-	// countEvery is how many bytes may be allocated before live memory is measured again.
-	countEvery = 64 << 20
+	// Live memory is measured again when it may have reached the limit, but not before 1/countDivisor of the limit has
+	// been allocated, because each measurement visits every object.
+	countDivisor = 4
 	// bigString is the length at which strings are deduplicated when live memory is measured. A shorter string is
 	// counted once per reference.
 	bigString = 64
@@ -48,6 +50,7 @@ type meter struct {
 	max          uint64 // the limit on steps; 0 means no limit
 	charged      int    // bytes allocated since live memory was last measured
 	live         int    // live bytes at the last measurement
+	objects      int    // live objects at the last measurement
 	chargedExact int    // the part of charged that was counted exactly, not estimated from steps
 	input        int    // bytes of the code, the keys and the arguments
 	stride       int    // instructions between the last check and the next
@@ -71,7 +74,7 @@ var closedChannel = func() chan struct{} {
 
 func (mt *meter) reset(max uint64) {
 	mt.steps, mt.nextCheck, mt.max = 0, 1, max
-	mt.charged, mt.live, mt.chargedExact, mt.stopReason = 0, 0, 0, nil
+	mt.charged, mt.live, mt.objects, mt.chargedExact, mt.stopReason = 0, 0, 0, 0, nil
 }
 
 // Done is called at every instruction. Returning a closed channel terminates the script.
@@ -129,11 +132,10 @@ func (mt *meter) terminate(reason error) {
 func (mt *meter) charge(n int) bool {
 	mt.charged += n
 	limit := mt.vm.engine.opts.MemoryLimit
-	interval := min(countEvery, limit/4)
-	if mt.charged < interval && n < limit {
+	if mt.charged < max(limit-mt.live, limit/countDivisor) {
 		return mt.stopReason == nil
 	}
-	mt.live = mt.vm.countLive(limit)
+	mt.live, mt.objects = mt.vm.countLive(limit, mt.objects)
 	mt.charged, mt.chargedExact = 0, 0
 	if mt.live > limit || n > limit-mt.live {
 		mt.terminate(errMemory)
@@ -179,19 +181,23 @@ func (m *vm) unwind(L *lua.LState) { m.fail(L, 0, m.stopReason.Error()) }
 
 // heapWalker adds up the size of everything that is reachable from the interpreter.
 type heapWalker struct {
-	m       *vm
-	limit   int
-	total   int
-	seen    map[any]struct{}
-	strings map[*byte]struct{}
-	queue   []lua.LValue
+	m     *vm
+	limit int
+	total int
+	// seen holds the addresses of objects, prototypes and long strings. They are not pointers, so that the garbage
+	// collector need not scan them.
+	seen  map[uintptr]struct{}
+	queue []lua.LValue
 }
 
-// countLive returns the number of bytes that the script can still reach. It stops early once the total exceeds limit.
-func (m *vm) countLive(limit int) int {
-	w := &heapWalker{m: m, limit: limit, seen: make(map[any]struct{}), strings: make(map[*byte]struct{})}
+// countLive returns the number of bytes and objects that the script can still reach. It stops early once the bytes
+// exceed limit. expected is an estimate of the number of objects.
+func (m *vm) countLive(limit, expected int) (bytes, objects int) {
+	w := &heapWalker{m: m, limit: limit, seen: make(map[uintptr]struct{}, expected),
+		queue: make([]lua.LValue, 0, expected)}
 	for proxy, inner := range m.proxied {
-		w.seen[proxy], w.seen[inner] = struct{}{}, struct{}{}
+		w.mark(unsafe.Pointer(proxy))
+		w.mark(unsafe.Pointer(inner))
 	}
 	w.add(&m.keys.table)
 	w.add(&m.argv.table)
@@ -214,24 +220,25 @@ func (m *vm) countLive(limit int) int {
 		w.queue = w.queue[:len(w.queue)-1]
 		w.visit(v)
 	}
-	return w.total
+	return w.total, len(w.seen)
+}
+
+// mark records an object, and reports whether it is new.
+func (w *heapWalker) mark(p unsafe.Pointer) bool {
+	before := len(w.seen)
+	w.seen[uintptr(p)] = struct{}{}
+	return len(w.seen) > before
 }
 
 func (w *heapWalker) add(v lua.LValue) {
 	switch v := v.(type) {
 	case nil:
 	case lua.LString:
-		if len(v) >= bigString {
-			ptr := unsafe.StringData(string(v))
-			if _, ok := w.strings[ptr]; ok {
-				return
-			}
-			w.strings[ptr] = struct{}{}
+		if len(v) < bigString || w.mark(unsafe.Pointer(unsafe.StringData(string(v)))) {
+			w.total += len(v) + sizeElement
 		}
-		w.total += len(v) + sizeElement
 	case *lua.LTable, *lua.LFunction, *lua.LState, *lua.LUserData:
-		if _, ok := w.seen[v]; !ok {
-			w.seen[v] = struct{}{}
+		if w.mark(reflect.ValueOf(v).UnsafePointer()) {
 			w.queue = append(w.queue, v)
 		}
 	default:
@@ -262,13 +269,13 @@ func (w *heapWalker) visit(v lua.LValue) {
 // code adds the size of a prototype that loadstring created. It skips the script's own code, which the cache accounts
 // for.
 func (w *heapWalker) code(p *lua.FunctionProto) {
-	if _, ok := w.seen[p]; ok || p == nil || unsafe.StringData(p.SourceName) == unsafe.StringData(w.m.chunk) {
+	if p == nil || unsafe.StringData(p.SourceName) == unsafe.StringData(w.m.chunk) || !w.mark(unsafe.Pointer(p)) {
 		return
 	}
 	w.total += codegen.Size(p) + len(p.SourceName)
 	var mark func(*lua.FunctionProto)
 	mark = func(p *lua.FunctionProto) {
-		w.seen[p] = struct{}{}
+		w.mark(unsafe.Pointer(p))
 		for _, inner := range p.FunctionPrototypes {
 			mark(inner)
 		}
