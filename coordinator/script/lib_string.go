@@ -13,7 +13,7 @@ func (m *vm) stringFunctions() library {
 		"dump":    m.strDump,
 		"find":    func(L *lua.LState) int { return m.strSearch(L, true) },
 		"format":  m.strFormat,
-		"gfind":   m.strGfind,
+		"gfind":   m.strGmatch,
 		"gmatch":  m.strGmatch,
 		"gsub":    m.strGsub,
 		"len":     m.strLen,
@@ -71,11 +71,6 @@ func (m *vm) strDump(L *lua.LState) int {
 	}
 	L.Push(lua.LString("\x1bLuaQ\x00\x01\x04\b\x04\b\x00"))
 	return 1
-}
-
-func (m *vm) strGfind(L *lua.LState) int {
-	m.fail(L, 1, "'string.gfind' was renamed to 'string.gmatch'")
-	return 0
 }
 
 func (m *vm) strLen(L *lua.LState) int {

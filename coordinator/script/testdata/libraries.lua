@@ -72,6 +72,8 @@ return {string.gsub('a b c','%s',function() return nil end)}
 ---
 local r={} for k,v in string.gmatch('a=1, b=2','(%w+)=(%w+)') do r[#r+1]=k r[#r+1]=v end return r
 ---
+local r={} for w in string.gfind('one two','%a+') do r[#r+1]=w end return r
+---
 local r={} for w in ('one two'):gmatch('%a*') do r[#r+1]=w end return r
 ---
 return {string.byte('abc'),string.byte('abc',2),string.byte('abc',-1),string.byte('abc',1,3)}
