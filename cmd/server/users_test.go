@@ -264,6 +264,14 @@ func TestACLChecksAllKeys(t *testing.T) {
 	c.expect("SLOWLOG GET 1", "ACL SETUSER (redacted) (redacted)")
 }
 
+// TestImportIsAWrite covers a user of a Redis ACL file, whose rules cannot have named the commands of Troupe.
+func TestImportIsAWrite(t *testing.T) {
+	t.Parallel()
+	cfg := standaloneConfig()
+	cfg.Users.Lines = []string{"reader on nopass ~* +@all -@write -replicaof -slaveof"}
+	dialAs(t, startStandalone(t, cfg), "reader", "x").expect("TROUPE IMPORT STATUS", "NOPERM")
+}
+
 func TestPasswordGuessingIsLimited(t *testing.T) {
 	t.Parallel()
 	cfg := standaloneConfig()

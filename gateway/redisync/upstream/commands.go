@@ -60,7 +60,8 @@ var slaveofSpec = func() command.Spec {
 	return r
 }()
 
-// ImportSpec describes TROUPE IMPORT. The command is excluded from SLOWLOG, because it waits for other servers.
+// ImportSpec describes TROUPE IMPORT. The command is excluded from SLOWLOG, because it waits for other servers. It is
+// in the ACL categories of FLUSHALL, because an import replaces all keys.
 var ImportSpec = command.Spec{
 	Name:       "import",
 	Number:     599,
@@ -70,6 +71,7 @@ var ImportSpec = command.Spec{
 	Complexity: "O(1)",
 	Arity:      -3,
 	Flags:      command.Admin | command.NoScript | command.NoMulti | command.Stale | command.SkipSlowlog,
+	ACL:        command.CatWrite | command.CatKeyspace,
 	Route:      command.RouteLocal,
 	Args: []command.Arg{
 		{Name: "action", Type: command.ArgString},
