@@ -31,6 +31,19 @@ func TestSentinelClients(t *testing.T) {
 	})
 }
 
+func TestSentinelAcceptsValkeyNames(t *testing.T) {
+	t.Parallel()
+	conn := dial(t, startCluster(t, 1).nodes[0].addr())
+	for valkey, redis := range map[string]string{
+		"GET-PRIMARY-ADDR-BY-NAME m": "GET-MASTER-ADDR-BY-NAME m", "PRIMARY m": "MASTER m", "PRIMARIES": "MASTERS",
+	} {
+		got := do(t, conn, strings.Fields("SENTINEL "+valkey)...)
+		if want := do(t, conn, strings.Fields("SENTINEL "+redis)...); got != want {
+			t.Errorf("SENTINEL %s: got %s, want %s", valkey, got, want)
+		}
+	}
+}
+
 // TestAnnouncedAddresses checks that each node reports the other nodes' announced addresses to clients.
 func TestAnnouncedAddresses(t *testing.T) {
 	t.Parallel()

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -57,9 +58,17 @@ var sentinelHelpLines = []string{
 	"    Returns the ID of this node.",
 }
 
+// valkeySentinelNames maps Valkey's names for subcommands to those of Redis.
+var valkeySentinelNames = map[string]string{
+	"get-primary-addr-by-name": "get-master-addr-by-name",
+	"primary":                  "master",
+	"primaries":                "masters",
+}
+
 func (h *handlers) sentinel(s *session.Session, r *session.LocalCall) {
 	v, noArgs, named := h.newClusterView(s), len(r.Args) == 2, len(r.Args) == 3
-	switch arg := strings.ToLower(string(r.Args[1])); {
+	arg := strings.ToLower(string(r.Args[1]))
+	switch arg = cmp.Or(valkeySentinelNames[arg], arg); {
 	case noArgs && arg == "help":
 		handler.WriteHelp(r, sentinelHelpLines)
 	case noArgs && arg == "myid":
