@@ -82,7 +82,8 @@ func (a *applier) apply(b *batch, from, to boundary) error {
 		if strings.Contains(string(errReply), "DB index is out of range") { // MOVE, COPY or SWAPDB
 			return fatalError{fmt.Errorf("%w: %s", err, databaseAdvice)}
 		}
-		return fatalError{fmt.Errorf("%w; it may use an option that Troupe does not support: %s", err, a.advice())}
+		return fatalError{fmt.Errorf("%w; either the source has not replicated an earlier change, "+
+			"or the command uses an option that Troupe does not support; in that case, %s", err, a.advice())}
 	}
 	return err
 }
