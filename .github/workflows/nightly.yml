@@ -17,7 +17,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 45
     container:
-      # .ci/nightly installs Debian 12's packages, whose Redis 7.0 is the oracle of the differential tests.
+      # .ci/nightly installs Debian 12's packages, whose Redis 7.0 is the old server that some tests need.
       image: golang:1.26-bookworm
       # The partition tests create network namespaces. The init process reaps the servers that tests kill.
       options: --privileged --init

@@ -11,8 +11,8 @@ import (
 
 const (
 	// Version is the Redis version that scripts see.
-	Version    = "7.0.15"
-	versionNum = 7<<16 | 0<<8 | 15
+	Version    = "8.8.0"
+	versionNum = 0x08_08_00 // one byte each for the major, minor and patch version
 
 	logWarning = 3 // the highest log level
 	replAll    = 3 // REPL_AOF | REPL_REPLICA

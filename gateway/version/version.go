@@ -47,7 +47,7 @@ func describeBuild(build *debug.BuildInfo) string {
 }
 
 // Redis is the Redis version that the node reports to clients.
-const Redis = "7.0.15"
+const Redis = "8.8.0"
 
 // First is Troupe's first version. COMMAND DOCS reports it as the version that introduced the TROUPE commands.
 const First = "0.1.0"

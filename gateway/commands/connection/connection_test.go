@@ -58,7 +58,7 @@ func TestAuth(t *testing.T) {
 	c.Expect("AUTH somebody secret", "-WRONGPASS invalid username-password pair or user is disabled.")
 	c.Expect("AUTH a b c", "-ERR syntax error")
 	c.Expect("HELLO 3 AUTH default secret SETNAME ''",
-		`["server" "redis" "version" "7.0.15" "proto" :3 "id" :1025 "mode" "standalone" "role" "master" `+
+		`["server" "redis" "version" "8.8.0" "proto" :3 "id" :1025 "mode" "standalone" "role" "master" `+
 			`"modules" [["name" "vectorset" "ver" :1 "path" "" "args" []]]]`)
 	c.Expect("GET k", "nil")
 	c.Expect("RESET", "+RESET")

@@ -60,7 +60,7 @@ func TestInfoSections(t *testing.T) {
 		}
 	}
 	c.Match("INFO server",
-		`redis_version:7.0.15\\r\\n.*troupe_shards:4\\r\\ntroupe_recovered_panics:0\\r\\n.*run_id:[0-9a-f]{40}\\r`)
+		`redis_version:8.8.0\\r\\n.*troupe_shards:4\\r\\ntroupe_recovered_panics:0\\r\\n.*run_id:[0-9a-f]{40}\\r`)
 	c.Match("INFO memory", `used_memory:[1-9]\d+\\r\\nused_memory_human:\d+\.\d\d[KMG]\\r`)
 	c.Match("INFO clients", `connected_clients:1\\r`)
 }
