@@ -114,17 +114,21 @@ func TestAsynq(t *testing.T) {
 }
 
 // goRedisSpecs selects the parts of go-redis's suite that need only a single Redis server without modules.
-const goRedisSpecs = `^go-redis (ACL|AutoPipeline|BitCount|Client |Client-side|Cmd|Commands|Conn ` +
-	`|Hook|NewScript|pipelining|pool|PubSub|Raw|ScanIterator|Tx)`
+const goRedisSpecs = `^go-redis (ACL|Array|AutoPipeline|BitCount|Client |Client-side|Cmd|Commands|Conn ` +
+	`|Hook|HotKeys|NewScript|pipelining|pool|PubSub|Raw|Redis VectorSet|ScanIterator|Tx)`
 
 // goRedisKnownDifferences lists the tests that fail with Troupe, with the reason.
 var goRedisKnownDifferences = map[string]string{
 	"Commands debugging should DebugObject": "serializedlength is not the size of the value in an RDB file",
-	"Commands server should Wait":           "the test expects no replicas, but the cluster replicates its keys",
+	"Commands server should Wait":           expectsNoReplicas,
+
+	"Commands server should Wait with a sub-millisecond timeout": expectsNoReplicas,
 }
 
+const expectsNoReplicas = "the test expects no replicas, but the cluster replicates its keys"
+
 func TestGoRedis(t *testing.T) {
-	dir := fetchModule(t, "github.com/redis/go-redis/v9@v9.23.0")
+	dir := fetchModule(t, "github.com/redis/go-redis/v9@v9.24.0")
 	patchPorts(t, dir)
 	goTool(t, dir, "test", "-vet=off", "-c", "-o", "suite", ".")
 	compareSuite(t, func(port string, names []string) results {
@@ -135,14 +139,14 @@ func TestGoRedis(t *testing.T) {
 		cmd := exec.CommandContext(t.Context(), "./suite", "-test.run", "TestGinkgoSuite", "-ginkgo.seed", "1",
 			"-ginkgo.focus", focus, "-ginkgo.json-report", file)
 		// RE_CLUSTER keeps the suite from using any other server.
-		cmd.Dir, cmd.Env = dir, append(os.Environ(), "RE_CLUSTER=true", "REDIS_VERSION=7.0", "REDIS_PORT="+port)
+		cmd.Dir, cmd.Env = dir, append(os.Environ(), "RE_CLUSTER=true", "REDIS_VERSION=8.8", "REDIS_PORT="+port)
 		out, _ := cmd.CombinedOutput()
 		all, err := readGinkgo(file)
 		if err != nil {
 			t.Errorf("%v\n%s", err, out)
 		}
 		return all
-	}, 500, goRedisKnownDifferences)
+	}, 750, goRedisKnownDifferences)
 }
 
 // patchPorts makes go-redis's tests read their port from the environment. They hard-code 6379 in many places and would
