@@ -203,15 +203,34 @@ func TestConsolePagesThroughAnArray(t *testing.T) {
 	t.Parallel()
 	a := startCluster(t, 1).nodes[0]
 	a.mustDo(strings.Fields("ARSET readings 9007199254740993 " + strings.Repeat("old ", 100) + "newest")...)
-	page := openTab(t, a.consoleURL())
-	page.awaitText("main", "Commands")
-	page.do(chromedp.KeyEvent("/"))
-	page.eval(`(document.activeElement.value = "")`)
-	page.do(chromedp.KeyEvent("readings\r"))
+	page := openKey(t, a.consoleURL(), "readings")
 	page.awaitText(".key-value", "array, 101 elements")
 	page.awaitText(".key-value dl", "9007199254740993")
 	page.do(chromedp.Click(".key-value p button"))
 	page.awaitText(".key-value dl div:nth-child(101)", "newest")
+}
+
+func TestConsolePagesThroughAVectorSet(t *testing.T) {
+	slowtest.Nightly(t)
+	t.Parallel()
+	a := startCluster(t, 1).nodes[0]
+	a.mustDo("EVAL", "for i = 100, 200 do redis.call('VADD', KEYS[1], 'VALUES', 2, i, 1, 'e' .. i) end", "1", "points")
+	page := openKey(t, a.consoleURL(), "points")
+	page.awaitText(".key-value", "vectorset, 101 elements")
+	page.awaitText(".key-value dl", "e199")
+	page.do(chromedp.Click(".key-value p button"))
+	page.awaitText(".key-value dl div:nth-child(101)", "e200")
+}
+
+// openKey opens the console at address and searches for a key.
+func openKey(t *testing.T, address, key string) *tab {
+	t.Helper()
+	page := openTab(t, address)
+	page.awaitText("main", "Commands")
+	page.do(chromedp.KeyEvent("/"))
+	page.eval(`(document.activeElement.value = "")`)
+	page.do(chromedp.KeyEvent(key + "\r"))
+	return page
 }
 
 // TestConsoleScreenshot writes the screenshot for the README. It runs only if TROUPE_PICTURE is set:
