@@ -60,6 +60,7 @@ func TestImportRefusesDamagedFiles(t *testing.T) {
 		troupeImport(t, node, 1, c[1], dir, "--yes")
 	}
 	troupeImport(t, node, 1, "not the last file", cut, intact, "--yes")
+	troupeImport(t, node, 1, "cannot be imported together", dir, dir, "--yes")
 	troupeImport(t, node, 1, "is empty", empty, "--yes")
 	troupeImport(t, node, 1, "is empty", intact, empty, "--yes")
 	for _, content := range []string{"# A heading\n", "*", aofText("SELECT 0") + set[:9]} {

@@ -146,6 +146,18 @@ func TestImportDetectsDivergence(t *testing.T) {
 	expectReply(t, node, "master", "ROLE")
 }
 
+func TestImportCheckNamesKeyThatExceedsReplyLimit(t *testing.T) {
+	t.Parallel()
+	source, node := startRedis(t).Addr, target.Start(t, target.Options{}).Addr
+	large := strings.Repeat("v", 1<<20)
+	mustDoAt(t, source, "HSET", "documents", "a", large, "b", large, "c", large, "d", large)
+	mustDoAt(t, node, "CONFIG", "SET", "proto-max-reply-len", "1mb")
+	troupeImport(t, node, 0, "", "redis://"+source, "--yes")
+	troupeImport(t, node, 1, `"documents" are too large`, "check")
+	mustDoAt(t, node, "CONFIG", "SET", "proto-max-reply-len", "2gb")
+	troupeImport(t, node, 0, "", "check")
+}
+
 // TestImportingNodeDies kills the node that is running an import and checks that the other nodes report the link as
 // down. The import is then stopped, and must not resume when the node restarts with its old settings.
 func TestImportingNodeDies(t *testing.T) {

@@ -128,6 +128,10 @@ func listFiles(paths []string) (files []upstream.File, err error) {
 		manifest = filepath.Join(manifest, entries[0].Name())
 	}
 	if len(paths) > 1 || filepath.Ext(manifest) != ".manifest" {
+		if i := slices.IndexFunc(paths, isAOFDirectory); i >= 0 {
+			return nil, fmt.Errorf("%s cannot be imported together with other files, because its commands could flush "+
+				"their keys; for a Redis Cluster, use a live import or the RDB file of each master", paths[i])
+		}
 		for _, path := range paths {
 			files = append(files, upstream.File{Name: path})
 		}
@@ -141,6 +145,13 @@ func listFiles(paths []string) (files []upstream.File, err error) {
 		return nil, fmt.Errorf("%s is corrupt: %w", manifest, err)
 	}
 	return files, nil
+}
+
+// isAOFDirectory reports whether path is an appendonlydir or its manifest.
+func isAOFDirectory(path string) bool {
+	entries, _ := os.ReadDir(path) // A file has no entries.
+	return filepath.Ext(path) == ".manifest" ||
+		slices.ContainsFunc(entries, func(e os.DirEntry) bool { return filepath.Ext(e.Name()) == ".manifest" })
 }
 
 // directoryError explains what to pass instead of a directory that is not an appendonlydir.

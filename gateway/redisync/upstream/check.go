@@ -14,6 +14,7 @@ import (
 	"github.com/troupedb/troupe/gateway/client"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/slot"
+	"github.com/troupedb/troupe/shard/reply"
 )
 
 // A check reads every key from the source and from the cluster with ordinary client commands, so it shares no decoder
@@ -396,8 +397,12 @@ func (c *checkConn) checkErrors(requests []request, replies []client.Value) erro
 	return nil
 }
 
-func (c *checkConn) failure(r request, reply client.Value) error {
-	return fmt.Errorf("%s replied to %s with: %.200s", c.name, r[0], reply.Text)
+func (c *checkConn) failure(r request, v client.Value) error {
+	if string(v.Text) == string(reply.ErrTooLarge) {
+		return fmt.Errorf("the elements of %.100q are too large for one reply; raise the limit with `CONFIG SET "+
+			"proto-max-reply-len 2gb` on the cluster, and check again", r[min(1, len(r)-1)])
+	}
+	return fmt.Errorf("%s replied to %s with: %.200s", c.name, r[0], v.Text)
 }
 
 // scan calls f with a probe for each key of the selected database, a page at a time.
