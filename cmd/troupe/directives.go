@@ -34,8 +34,8 @@ var foreignDirectives = []struct {
 	{reason: "it was removed before Redis 7.0", names: []string{
 		"list-max-ziplist-entries", "list-max-ziplist-value", "lua-replicate-commands", "gopher-enabled",
 	}},
-	{reason: "Troupe does not support this Redis 8 feature", names: []string{
-		"lua-enable-deprecated-api",
+	{reason: "scripts never have getfenv, setfenv or newproxy", names: []string{
+		"lua-enable-deprecated-api", "lua-enable-insecure-api",
 	}},
 	{reason: "log timestamps have a fixed format", names: []string{"log-timestamp-format"}},
 	{reason: "it tunes an implementation detail of Redis or Valkey", names: []string{

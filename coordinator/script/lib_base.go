@@ -56,7 +56,7 @@ func (m *vm) baseCollect(L *lua.LState) int {
 	case "collect", "stop", "restart", "step", "setpause", "setstepmul":
 		L.Push(lua.LNumber(0))
 	case "count":
-		L.Push(lua.LNumber(float64(m.live+m.charged) / 1024))
+		L.Push(lua.LNumber(float64(m.input+m.live+m.charged) / 1024))
 	default:
 		m.argError(L, 1, "invalid option '"+opt+"'")
 	}
@@ -64,7 +64,7 @@ func (m *vm) baseCollect(L *lua.LState) int {
 }
 
 func (m *vm) baseGcinfo(L *lua.LState) int {
-	L.Push(lua.LNumber((m.live + m.charged) / 1024))
+	L.Push(lua.LNumber((m.input + m.live + m.charged) / 1024))
 	return 1
 }
 
