@@ -139,6 +139,27 @@ func startSentinel(t *testing.T, master, extra string) string {
 	return addr
 }
 
+// TestSwitchDoesNotPauseAMonitoredSource covers a source that can only be paused. Its Sentinel would take it for failed,
+// and would promote a replica that accepts writes.
+func TestSwitchDoesNotPauseAMonitoredSource(t *testing.T) {
+	t.Parallel()
+	node, source := startNode(t).Addr, startRedis(t, "--rename-command", "CONFIG", "").Addr
+	sentinel := startSentinel(t, source, "")
+	eventuallySlow(t, "Sentinel to connect", func() bool {
+		return strings.Contains(string(mustDoAt(t, source, "CLIENT", "LIST", "TYPE", "pubsub").Text), "sentinel-")
+	})
+	troupeImport(t, node, 0, "replicates every change", "redis://"+source)
+	troupeImport(t, node, 1, "stop the Sentinels", "switch")
+	mustDoAt(t, source, "SET", "k", "v")
+
+	mustDoAt(t, sentinel, "SENTINEL", "REMOVE", "m")
+	eventuallySlow(t, "Sentinel to disconnect", func() bool {
+		return len(mustDoAt(t, source, "CLIENT", "LIST", "TYPE", "pubsub").Text) == 0
+	})
+	troupeImport(t, node, 0, "CLIENT UNPAUSE", "switch")
+	expectReply(t, node, `"v"`, "GET", "k")
+}
+
 func TestSentinelCannotReconfigureTheCluster(t *testing.T) {
 	t.Parallel()
 	console := fmt.Sprint(freePorts(t, 1)[0])

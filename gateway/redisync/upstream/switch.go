@@ -91,7 +91,8 @@ func (j *job) switchWrites() error {
 	note := "The source keeps its keys and refuses writes. To undo that, run CONFIG SET min-replicas-to-write 0 on it."
 	for i := range masters {
 		if m := &masters[i]; m.savedConfig == nil {
-			note = "The source keeps its keys and pauses writes for a day. To undo that, run CLIENT UNPAUSE on it."
+			note = "The source keeps its keys and pauses writes for a day. To undo that, run CLIENT UNPAUSE on it. " +
+				"If you make it a replica, it applies no changes until you do."
 		} else if m.paused {
 			_, _ = m.do("CLIENT", "UNPAUSE") // if this fails, the pause expires anyway
 		}
@@ -144,8 +145,14 @@ func (m *sourceMaster) prepare(ctx context.Context) (err error) {
 	if err := m.catchUp(); err != nil {
 		return err
 	}
+	checked := time.Now()
 	if err := m.checkStillMaster(ctx); err != nil {
 		return err
+	}
+	// A write pause also holds a Sentinel's announcements, and with them its pings, so the master appears to be down.
+	if m.savedConfig == nil && len(m.link.job.failover.announcements(checked)) > 0 {
+		return fmt.Errorf("%s does not allow CONFIG SET, so its writes can only be paused, and its Sentinels would "+
+			"then promote a replica that accepts writes; stop the Sentinels or allow CONFIG, and switch again", m.addr)
 	}
 	for loopStart := time.Now(); ; {
 		began := time.Now()
