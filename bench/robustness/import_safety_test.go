@@ -139,8 +139,8 @@ func startSentinel(t *testing.T, master, extra string) string {
 	return addr
 }
 
-// TestSwitchDoesNotPauseAMonitoredSource covers a source that can only be paused. Its Sentinel would take it for failed,
-// and would promote a replica that accepts writes.
+// TestSwitchDoesNotPauseAMonitoredSource covers a source that can only be paused. Its Sentinel would take it for
+// failed, and would promote a replica that accepts writes.
 func TestSwitchDoesNotPauseAMonitoredSource(t *testing.T) {
 	t.Parallel()
 	node, source := startNode(t).Addr, startRedis(t, "--rename-command", "CONFIG", "").Addr

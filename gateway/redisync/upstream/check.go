@@ -13,8 +13,8 @@ import (
 
 	"github.com/troupedb/troupe/gateway/client"
 	"github.com/troupedb/troupe/shard/keyspace"
-	"github.com/troupedb/troupe/shard/slot"
 	"github.com/troupedb/troupe/shard/reply"
+	"github.com/troupedb/troupe/shard/slot"
 )
 
 // A check reads every key from the source and from the cluster with ordinary client commands, so it shares no decoder
