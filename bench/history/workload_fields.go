@@ -22,11 +22,7 @@ const (
 // expiringFieldsTurn is like registersTurn, but the value of a register is the expiry of a field in a hash. Meanwhile
 // other fields of the same hashes expire, so that removals interleave with shared locks, rollbacks and failovers.
 func expiringFieldsTurn(_ context.Context, s *session) {
-	group := s.rand.IntN(registerGroups)
-	var keys []string
-	for _, i := range s.rand.Perm(groupSize) {
-		keys = append(keys, s.hashRegister(group, i))
-	}
+	group, keys := s.pickGroup(s.hashRegister)
 	switch s.rand.IntN(6) {
 	case 0:
 		s.do(readExpiry(keys[0]))

@@ -129,11 +129,7 @@ const (
 // registersTurn writes or reads one group of strings, which therefore always have equal values. The next MSET would
 // hide one that was torn or lost, so each MSET also creates receipts: keys that nothing else writes.
 func registersTurn(_ context.Context, s *session) {
-	group := s.rand.IntN(registerGroups)
-	var keys []string
-	for _, i := range s.rand.Perm(groupSize) {
-		keys = append(keys, s.key("register", fmt.Sprintf("%d.%d", group, i)))
-	}
+	group, keys := s.pickGroup(s.stringRegister)
 	switch s.rand.IntN(6) {
 	case 0:
 		s.do(readRegister(keys[0]))
@@ -145,6 +141,19 @@ func registersTurn(_ context.Context, s *session) {
 	default:
 		s.do(s.mset(keys))
 	}
+}
+
+// pickGroup chooses a group of registers, and returns their keys in random order.
+func (s *session) pickGroup(keyOf func(group, i int) string) (group int, keys []string) {
+	group = s.rand.IntN(registerGroups)
+	for _, i := range s.rand.Perm(groupSize) {
+		keys = append(keys, keyOf(group, i))
+	}
+	return group, keys
+}
+
+func (s *session) stringRegister(group, i int) string {
+	return s.key("register", fmt.Sprintf("%d.%d", group, i))
 }
 
 // registerGroup returns the part of a register's key that identifies its group.

@@ -14,11 +14,7 @@ const passingElements = 24
 // vectorSetsTurn is like registersTurn, but the value of a register is in the attributes of an element of a vector set.
 // Meanwhile other elements are added and removed, which changes the edges and the ID of the register's element.
 func vectorSetsTurn(_ context.Context, s *session) {
-	group := s.rand.IntN(registerGroups)
-	var keys []string
-	for _, i := range s.rand.Perm(groupSize) {
-		keys = append(keys, s.vectorRegister(group, i))
-	}
+	_, keys := s.pickGroup(s.vectorRegister)
 	switch s.rand.IntN(7) {
 	case 0:
 		s.do(searchRegister(keys[0]))

@@ -112,7 +112,8 @@ type migration struct {
 	random       generator
 }
 
-// eachRound calls round with a new seed each time, and with a generator for the features that satisfy use.
+// eachRound calls round once for each of -migration.rounds seeds. Before each call, it reseeds m.random and limits it
+// to the commands of the features for which use returns true.
 func (m *migration) eachRound(use func(feature) bool, round func()) {
 	first := cmp.Or(*migrationSeed, rand.Uint64N(1<<40))
 	for seed := first; seed < first+uint64(*migrationRounds) && !m.Failed(); seed++ {
@@ -122,7 +123,7 @@ func (m *migration) eachRound(use func(feature) bool, round func()) {
 	}
 }
 
-// loadBackup takes a backup of the node, and returns the address of a new server of release r that has loaded it.
+// loadBackup backs up the node and starts a server of release r from that backup. It returns the server's address.
 func (m *migration) loadBackup(start startFunc, r release) string {
 	dir := m.TempDir()
 	host, port, _ := net.SplitHostPort(m.node)

@@ -41,7 +41,7 @@ func TestLongCommandsDoNotBlockOthers(t *testing.T) {
 	}
 }
 
-// TestLongSearchesDoNotBlockOthers runs VSIM with an expensive filter, on the client's own node and on another one.
+// TestLongSearchesDoNotBlockOthers runs VSIM with an expensive filter, on both a local and a remote shard.
 func TestLongSearchesDoNotBlockOthers(t *testing.T) {
 	slowtest.Skip(t)
 	const elements = 2000

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// This file lets a node start from a configuration file written for Valkey or for a Redis version other than 7.0. The
+// This file lets a node start from a configuration file written for Valkey or for a Redis version other than 8.8. The
 // directives and values that are specific to those servers are called foreign.
 //
 // Every directive of Redis 2.8 to 8.8 and of Valkey 8 and 9 is applied, reported as having no effect, or rejected

@@ -142,7 +142,7 @@ func (t *HotTracker) Stop() bool {
 	return true
 }
 
-// Reset discards the results. It returns false if a period is in progress.
+// Reset discards the results of the last measurement. It returns false and does nothing while a measurement is running.
 func (t *HotTracker) Reset() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -110,11 +110,12 @@ func TestInfoHitsAndMisses(t *testing.T) {
 }
 
 func TestInfoThreads(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("connections share event loops only on Linux")
+	}
 	node := servertest.Start(t, func(cfg *server.Config) { cfg.Loops = 1 })
 	c := servertest.Dial(t, node)
-	if c.Do("PING"); runtime.GOOS != "linux" {
-		t.Skip("every connection has its own event loop on this platform")
-	}
+	c.Do("PING")
 	c.Expect("INFO threads", `"# Threads\r\nio_thread_0:clients=1,reads=2,writes=1\r\n"`)
 	other := servertest.Dial(t, node)
 	other.Match("INFO threads", "clients=2,")

@@ -24,7 +24,8 @@ const (
 )
 
 const (
-	// MaxDim is the highest number of components. The dot product of that many bytes fits in 32 bits.
+	// MaxDim is the maximum number of dimensions of a vector. At this size, the dot product of two vectors with 8-bit
+	// components still fits in an int32.
 	MaxDim = 1 << 16
 	// MaxDistance is the distance between vectors that point in opposite directions.
 	MaxDistance = 2

@@ -36,7 +36,8 @@ func (a *Array) Part(name []byte) (val []byte, ok bool) {
 	return a.encode(a.next), len(name) == 0
 }
 
-// Parts implements keyspace.OrderedObject. from must be empty or the name of an element.
+// Parts implements keyspace.OrderedObject. from is the encoded index at which to resume, or empty to start with the
+// insert index.
 func (a *Array) Parts(from []byte, f func(name, val []byte) bool) {
 	first, _ := decodeIndex(from)
 	if len(from) > 0 || f(nil, a.encode(a.next)) {

@@ -44,8 +44,8 @@ var Commands = []engine.Command{
 	{Spec: &arsetSpec, Run: arset},
 }
 
-// maxDigestGaps is the number of empty indexes up to which a digest equals Redis's. Redis mixes in a placeholder for
-// every empty index, which can take centuries.
+// maxDigestGaps limits the number of empty indexes that a digest visits. Redis hashes a marker for every empty index,
+// which is infeasible for a sparse array with 64-bit indexes. The two digests are equal only within this limit.
 const maxDigestGaps = 1 << 18
 
 // digest mixes the elements of an array into d. A gap that would exceed maxDigestGaps is represented by the index of

@@ -79,7 +79,7 @@ func (h *Hash) Expiry(field []byte) (expiry int64, exists bool) {
 }
 
 // eachWithExpiry calls f with every field of an existing hash, its value, and its expiry or 0. The view must include
-// the fields that have expired. The strings are valid during the call.
+// the fields that have expired. field and value are valid only until f returns.
 func (h *Hash) eachWithExpiry(f func(field, value []byte, expiry int64)) {
 	if h.dict != nil {
 		h.dict.Table().Each(func(r data.Ref) bool {

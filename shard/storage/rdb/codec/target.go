@@ -26,7 +26,7 @@ func ValkeyTarget(major, minor int) Target {
 	return Valkey91
 }
 
-// Version returns the newest RDB version that the target is known to read.
+// Version returns the newest RDB version that all of the target's servers can load.
 func (t Target) Version() int {
 	return [...]int{Redis: 10, Valkey8: LastShared, Valkey90: FirstValkey, Valkey91: FirstValkey}[t]
 }
