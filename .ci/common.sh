@@ -52,5 +52,5 @@ install_test_programs() {
 # The packages that run under the race detector.
 concurrent_packages=(
   ./actors/... ./cmd/server ./gateway/... ./shard/engine ./shard/locks ./coordinator
-  ./coordinator/{cluster,consensus/runner,consensus/wal,dispatch,lifecycle,recovery,replication,saga}
+  ./coordinator/{cluster,consensus/runner,consensus/wal,dispatch/dispatcher,lifecycle,recovery,replication,saga}
 )

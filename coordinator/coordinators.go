@@ -6,7 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/troupedb/troupe/coordinator/dispatch"
+	"github.com/troupedb/troupe/coordinator/dispatch/dispatcher"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/engine"
 )
@@ -16,7 +16,7 @@ import (
 type Coordinators struct {
 	env        *saga.Env
 	runtime    Runtime
-	dispatcher *dispatch.Dispatcher
+	dispatcher *dispatcher.Dispatcher
 	peers      Peers
 	relays     atomic.Uint32 // the number of messages relayed; see pickRelay
 

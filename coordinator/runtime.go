@@ -3,7 +3,7 @@ package coordinator
 import (
 	"sync"
 
-	"github.com/troupedb/troupe/coordinator/dispatch"
+	"github.com/troupedb/troupe/coordinator/dispatch/dispatcher"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/engine"
@@ -43,17 +43,17 @@ func New(env *saga.Env, rt Runtime) *Coordinators {
 		env: env, runtime: rt,
 		live: map[engine.SagaID]*instance{}, waiters: map[engine.SagaID]*engine.Waiter{},
 	}
-	cs.dispatcher = dispatch.New(dispatchHost{rt, cs})
+	cs.dispatcher = dispatcher.New(dispatchHost{rt, cs})
 	return cs
 }
 
-// dispatchHost implements dispatch.Host.
+// dispatchHost implements dispatcher.Host.
 type dispatchHost struct {
 	Runtime
 	coords *Coordinators
 }
 
-// Respond implements dispatch.Host.
+// Respond implements dispatcher.Host.
 func (h dispatchHost) Respond(resp *engine.SagaResponse) { h.coords.Respond(resp) }
 
 // actorRuntime is the Runtime of a real node.

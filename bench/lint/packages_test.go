@@ -28,6 +28,7 @@ func TestPackagesAreDocumented(t *testing.T) {
 var purePackages = []string{
 	"coordinator/catalog",
 	"coordinator/consensus",
+	"coordinator/dispatch",
 	"coordinator/migrate",
 	"coordinator/placement",
 	"coordinator/programs",
@@ -38,6 +39,7 @@ var purePackages = []string{
 	"shard/locks",
 	"shard/storage/rdb",
 	"shard/storage/rdb/codec",
+	"shard/txn",
 	"shard/types",
 	"shard/types/array",
 	"shard/types/bitmap",

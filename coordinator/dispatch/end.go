@@ -1,161 +1,112 @@
 package dispatch
 
 import (
-	"cmp"
-	"slices"
-	"sync/atomic"
-	"time"
-
 	"github.com/troupedb/troupe/shard/engine"
-	"github.com/troupedb/troupe/shard/storage/changelog"
+	"github.com/troupedb/troupe/shard/txn"
 )
 
-// end removes an attempt's localSaga, and ends its unprepared branches with a task of the given kind. If the decision
-// is already in this node's log, the branches commit regardless of kind.
-func (d *Dispatcher) end(s *stripe, saga engine.SagaID, attempt uint64, kind engine.TaskKind, now int64) {
-	s.mu.Lock()
-	ls := s.find(saga, attempt)
+// Release ends the unprepared branches of an attempt that has left the table.
+type Release struct {
+	Kind     engine.TaskKind // TaskCommit, TaskAbort or TaskRetry
+	Saga     engine.SagaID
+	Attempt  uint64
+	Branches []engine.Work
+
+	owner *attempt
+}
+
+// Task returns the task for branch i, which is valid until the next call. now is in Unix milliseconds.
+func (r *Release) Task(i int, now int64) *engine.Task {
+	t := &r.owner.round.task
+	*t = engine.Task{Kind: r.Kind, Saga: r.Saga, Attempt: r.Attempt, Now: now, Work: r.Branches[i]}
+	return t
+}
+
+// end removes an attempt, and returns the Release that ends its branches with tasks of the given kind. It returns nil
+// if a is nil or cannot end yet.
+func (t *Table) end(a *attempt, kind engine.TaskKind) *Release {
 	switch {
-	case ls == nil, ls.state == deciding: // If the coordinator has gone, a later Tick ends the localSaga.
-		s.mu.Unlock()
-		return
-	case ls.dispatching:
-		ls.abortRequested = true
-		s.mu.Unlock()
-		return
-	case ls.state == decided:
+	case a == nil:
+		return nil
+	case a.roundIsLent(): // D2
+		a.state = cancelled
+		return nil
+	case a.state == deciding: // D3. If the coordinator has gone, a later Tick ends the attempt.
+		return nil
+	case a.state == decided: // D3
 		kind = engine.TaskCommit
 	}
-	s.remove(ls)
-	s.mu.Unlock()
-	if log := d.host.Log(); log != nil && kind == engine.TaskCommit {
-		log.CommitSaga(changelog.Saga{ID: uint64(saga), Attempt: attempt})
-	}
-	t, prefetched := &ls.task, 0
-	for i := range ls.branches {
-		if i == prefetched {
-			prefetched += d.host.Prefetch(saga, ls.branches[i:])
-		}
-		*t = engine.Task{Kind: kind, Saga: saga, Attempt: attempt, Now: now, Work: ls.branches[i]}
-		d.host.Do(t)
-	}
-	if kind == engine.TaskCommit { // Otherwise the coordinator may still be reading the last response.
-		ls.recycle()
+	delete(t.attempts, a.saga)
+	a.release = Release{Kind: kind, Saga: a.saga, Attempt: a.number, Branches: a.round.branches, owner: a}
+	return &a.release
+}
+
+// Released takes back a Release whose tasks have all been given to their shards.
+func (t *Table) Released(r *Release) {
+	if r.Kind == engine.TaskCommit {
+		t.recycle(r.owner)
 	}
 }
 
-// abort rolls back the branches on the shards that the request lists, including prepared ones. It needs no localSaga,
-// because a prepared branch outlives it. It responds once all shards have finished.
-func (d *Dispatcher) abort(s *stripe, req *engine.SagaRequest) *engine.SagaResponse {
-	s.mu.Lock()
-	if ls := s.find(req.Saga, req.Attempt); ls != nil && ls.dispatching {
-		ls.abortRequested = true
-		s.mu.Unlock()
-		return nil // The coordinator asks again.
-	} else if ls != nil {
-		s.remove(ls)
+// Committed forgets the attempt whose prepared branches have been given the Commit m.
+func (t *Table) Committed(m *txn.Message) {
+	if a := t.attempts[engine.SagaID(m.Saga)]; a != nil && a.txn == m.Txn && a.state == idle {
+		delete(t.attempts, a.saga)
+		t.recycle(a)
 	}
-	s.mu.Unlock()
+}
+
+// Abort rolls back the branches on the shards that a RequestAbort lists, including prepared ones. It does not depend
+// on the table, because a prepared branch outlives its entry there.
+type Abort struct {
+	Tasks []engine.Task
+
+	unfinished int
+	response   *engine.SagaResponse
+}
+
+// abort handles a RequestAbort. It returns nil if the coordinator has to ask again.
+func (t *Table) abort(req *engine.SagaRequest) *Abort {
+	if a := t.find(req.Saga, req.Attempt); a != nil {
+		if a.roundIsLent() { // D2
+			a.state = cancelled
+			return nil
+		}
+		delete(t.attempts, a.saga)
+	}
 	kind := engine.TaskAbort
 	if req.WillRetry {
 		kind = engine.TaskRetry
 	}
-	a := &abortProgress{response: newResponse(req, engine.ResponseAborted)}
-	a.remaining.Store(int32(len(req.Participants)) + 1)
-	done := func(t *engine.Task) {
-		if resp := a.finishOne(t.Result); resp != nil {
-			d.host.Respond(resp)
-		}
-	}
-	var t engine.Task
-	for _, shard := range req.Participants {
-		t = engine.Task{
+	tasks := make([]engine.Task, len(req.Participants))
+	for i, p := range req.Participants {
+		tasks[i] = engine.Task{
 			Kind: kind, Saga: req.Saga, Attempt: req.Attempt, Txn: req.Txn, Now: req.Now,
-			Work: engine.Work{Shard: shard.Shard}, Done: done,
-		}
-		if d.host.Do(&t); t.Result != engine.Waiting {
-			a.finishOne(t.Result)
+			Work: engine.Work{Shard: p.Shard},
 		}
 	}
-	return a.finishOne(engine.Ran)
+	return &Abort{Tasks: tasks, unfinished: len(tasks), response: newResponse(req, engine.ResponseAborted)}
 }
 
-// abortProgress counts the shards that have yet to process an abort, plus one for the goroutine that dispatches it.
-type abortProgress struct {
-	response      *engine.SagaResponse
-	remaining     atomic.Int32
-	stillPrepared atomic.Bool
-}
-
-// finishOne records one result, and returns the response if it was the last.
-func (a *abortProgress) finishOne(result engine.TaskResult) *engine.SagaResponse {
-	if result != engine.Ran {
-		a.stillPrepared.Store(true)
-	}
-	if a.remaining.Add(-1) > 0 {
-		return nil
-	}
-	if a.stillPrepared.Load() {
-		a.response.Kind = engine.ResponseStillPrepared
-	}
-	return a.response
-}
-
-// Timeouts, in ticks of 100 ms.
-const (
-	// idleTicks is the interval at which a node that hears nothing from a coordinator asks whether its saga is
-	// still running.
-	idleTicks = 4
-	// releaseTicks is how long the coordinator may be silent before the node rolls back the saga's unprepared branches,
-	// because other calls may be waiting for their keys. Counting ticks keeps a pause of this node from
-	// causing a release.
-	releaseTicks = 15
-)
-
-// minSilence is the least monotonic time for which a coordinator must have been silent before its branches are rolled
-// back, however fast the ticks arrive. The atomicity of reads depends on it: it must be well above the time for which a
-// coordinator relies on its locks without confirming them; see saga.Liveness.
-const minSilence = time.Second
-
-// Tick handles the sagas whose coordinators are silent. It must be called about every 100 ms, with this node's
-// time in Unix milliseconds. elapsed reads a monotonic clock.
-func (d *Dispatcher) Tick(now int64, elapsed func() time.Duration) {
-	for i := range d.stripes {
-		s := &d.stripes[i]
-		for _, ls := range s.tick(elapsed) {
-			if ls.release {
-				d.end(s, ls.saga, ls.attempt, engine.TaskAbort, now)
-			} else {
-				d.host.Respond(&engine.SagaResponse{Kind: engine.ResponseIdle, Saga: ls.saga, Attempt: ls.attempt})
-			}
+// Finish records the results of tasks that have finished. It returns the response if there are no others, and nil
+// otherwise.
+func (a *Abort) Finish(results ...engine.TaskResult) (resp *engine.SagaResponse) {
+	for _, result := range results {
+		if a.unfinished--; result != engine.Ran {
+			a.response.Kind = engine.ResponseStillPrepared
 		}
 	}
-}
-
-// silentSaga is a saga that needs attention because its coordinator is silent.
-type silentSaga struct {
-	saga    engine.SagaID
-	attempt uint64
-	release bool // Otherwise the coordinator is asked about the saga.
-}
-
-// tick ages the stripe's sagas, and returns those that need attention, oldest first.
-func (s *stripe) tick(elapsed func() time.Duration) (silent []silentSaga) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	now := elapsed() // A reading from before the lock was taken could precede a coordinator's latest request.
-	for _, ls := range s.live {
-		if ls.dispatching {
-			continue
-		}
-		if ls.silentTicks++; ls.silentTicks == 1 {
-			ls.silentSince = now
-		}
-		release := ls.silentTicks >= releaseTicks && now-ls.silentSince >= minSilence
-		if release || ls.silentTicks%idleTicks == 0 {
-			silent = append(silent, silentSaga{ls.saga, ls.attempt, release})
-		}
+	if a.unfinished == 0 {
+		resp, a.response = a.response, nil
 	}
-	slices.SortFunc(silent, func(a, b silentSaga) int { return cmp.Compare(a.saga, b.saga) })
-	return silent
+	return resp
+}
+
+// declineTasks returns the tasks that unlock the keys that were offered to a blocked client.
+func declineTasks(req *engine.SagaRequest) []engine.Task {
+	tasks := make([]engine.Task, len(req.Work))
+	for i, w := range req.Work {
+		tasks[i] = engine.Task{Kind: engine.TaskAbort, Saga: req.Saga, Now: req.Now, Work: engine.Work{Shard: w.Shard}}
+	}
+	return tasks
 }

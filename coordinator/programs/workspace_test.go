@@ -9,7 +9,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/bench/slowtest"
-	"github.com/troupedb/troupe/coordinator/dispatch"
+	"github.com/troupedb/troupe/coordinator/dispatch/dispatcher"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/engine"
@@ -23,7 +23,7 @@ import (
 type loopback struct {
 	n          *localNode
 	c          *saga.Coordinator
-	dispatcher *dispatch.Dispatcher
+	dispatcher *dispatcher.Dispatcher
 	responses  []*engine.SagaResponse
 	kinds      []string // one entry per request, with its step count, such as "run 2"
 	reply      string
@@ -65,13 +65,13 @@ func (lb *loopback) LostBefore(int) uint64 { return 0 }
 // CanFailOver implements txn.Catalog.
 func (lb *loopback) CanFailOver(int) bool { return false }
 
-// Do implements dispatch.Host.
+// Do implements dispatcher.Host.
 func (lb *loopback) Do(t *engine.Task) { lb.n.engines[t.Shard].HandleTask(t) }
 
-// Prefetch implements dispatch.Host.
+// Prefetch implements dispatcher.Host.
 func (lb *loopback) Prefetch(_ engine.SagaID, work []engine.Work) int { return len(work) }
 
-// Log implements dispatch.Host.
+// Log implements dispatcher.Host.
 func (lb *loopback) Log() *changelog.Log { return nil }
 
 func (lb *loopback) Respond(resp *engine.SagaResponse) {
@@ -89,7 +89,7 @@ func (lb *loopback) Reply(out *reply.Writer, _ []func()) {
 func (n *localNode) runCoordinated(id engine.SagaID, args [][]byte) *loopback {
 	n.t.Helper()
 	lb := &loopback{n: n}
-	lb.dispatcher = dispatch.New(lb)
+	lb.dispatcher = dispatcher.New(lb)
 	for i, e := range n.engines {
 		e.SetCoordinators(i, lb)
 	}

@@ -1,0 +1,128 @@
+package dispatch
+
+import (
+	"slices"
+
+	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/reply"
+)
+
+// Round turns a RequestRun into one task for each entry of its Work, and merges their replies. For each entry in
+// order, the caller gets the Task, gives it to its shard, and calls Collect. The caller owns the Round from Table.Step
+// until Table.Dispatched, so it needs no lock for this.
+type Round struct {
+	number   uint32
+	request  *engine.SagaRequest // nil unless the caller owns the Round
+	task     engine.Task         // the task that is being dispatched
+	branches []engine.Work       // the shards on which this or an earlier round has started a branch, and their epochs
+
+	response engine.SagaResponse
+	offsets  []replyOffset     // the size of the response after each task was dispatched
+	budget   reply.Budget      // the remaining size budget for the round's replies
+	result   engine.TaskResult // the worst result so far
+	waiting  int               // the number of tasks that did not finish immediately
+}
+
+type replyOffset struct{ out, ends int }
+
+// begin starts the next round of an attempt.
+func (r *Round) begin(req *engine.SagaRequest) {
+	r.number, r.request = req.Round, req
+	r.offsets, r.budget, r.result, r.waiting = r.offsets[:0], reply.Budget{}, engine.Ran, 0
+	r.response = engine.SagaResponse{
+		Saga: req.Saga, Attempt: req.Attempt, Round: req.Round, Out: r.response.Out[:0], Ends: r.response.Ends[:0],
+	}
+}
+
+// emptied returns a Round that has only the buffers of r.
+func (r *Round) emptied() Round {
+	return Round{
+		branches: r.branches[:0], offsets: r.offsets[:0],
+		response: engine.SagaResponse{Out: r.response.Out[:0], Ends: r.response.Ends[:0]},
+	}
+}
+
+// Request returns the request that started the round.
+func (r *Round) Request() *engine.SagaRequest { return r.request }
+
+// Task returns the task for entry i of the request's Work. It is valid until the next call.
+func (r *Round) Task(i int) *engine.Task {
+	req, w := r.request, &r.request.Work[i]
+	first := r.number == 1 || !slices.ContainsFunc(r.branches, func(b engine.Work) bool { return b.Shard == w.Shard })
+	if first {
+		r.branches = append(r.branches, engine.Work{Shard: w.Shard, Epoch: w.Epoch})
+	}
+	r.task = engine.Task{
+		Saga: req.Saga, Attempt: req.Attempt, Now: req.Now, Work: *w, Round: req.Round, Index: i, First: first,
+		Proto: req.Proto, ReadOnly: req.ReadOnly, DiscardReplies: req.DiscardReplies, Limits: req.Limits,
+		Txn: req.Txn, Participants: req.Participants, SharesLog: req.SharesLog,
+		Outcome: engine.Outcome{Out: r.response.Out, Ends: r.response.Ends, Budget: r.budget},
+	}
+	return &r.task
+}
+
+// Collect records the outcome of the latest Task. A task that is waiting must later be passed to Table.TaskDone.
+func (r *Round) Collect() {
+	if t := &r.task; t.Result == engine.Waiting {
+		r.waiting++
+	} else {
+		r.response.Out, r.response.Ends, r.budget = t.Out, t.Ends, t.Budget
+		r.addResult(t)
+	}
+	r.offsets = append(r.offsets, replyOffset{len(r.response.Out), len(r.response.Ends)})
+}
+
+func (r *Round) addResult(t *engine.Task) {
+	r.response.Errs += t.Errs
+	r.response.Wrote = r.response.Wrote || t.Wrote
+	if t.Result != engine.Ran && r.result != engine.Failed {
+		r.result = t.Result
+	}
+}
+
+// complete returns the response of a round whose tasks have all finished. delayed holds those that had to wait.
+func (r *Round) complete(delayed []*engine.Task) *engine.SagaResponse {
+	for _, t := range delayed {
+		r.addResult(t)
+	}
+	if len(delayed) > 0 {
+		r.mergeReplies(delayed)
+	}
+	switch r.result {
+	case engine.Ran:
+		r.response.Kind = engine.ResponseRan
+	case engine.Failed:
+		r.response.Kind = engine.ResponseFailed
+	case engine.TooLarge:
+		r.response.Kind, r.response.Out, r.response.Ends = engine.ResponseTooLarge, nil, nil
+	case engine.InDoubt:
+		r.response.Kind = engine.ResponseInDoubt
+	default:
+		r.response.Kind = engine.ResponseRejected
+	}
+	return &r.response
+}
+
+// mergeReplies puts the replies of immediate and delayed tasks into task order.
+func (r *Round) mergeReplies(delayed []*engine.Task) {
+	slices.SortFunc(delayed, func(a, b *engine.Task) int { return a.Index - b.Index })
+	var out []byte
+	var ends []int
+	add := func(from int, replies []byte, replyEnds []int) {
+		for _, end := range replyEnds {
+			ends = append(ends, len(out)+end-from)
+		}
+		out = append(out, replies...)
+	}
+	var last replyOffset
+	for i, offset := range r.offsets {
+		if len(delayed) > 0 && delayed[0].Index == i {
+			add(0, delayed[0].Out, delayed[0].Ends)
+			delayed = delayed[1:]
+			continue
+		}
+		add(last.out, r.response.Out[last.out:offset.out], r.response.Ends[last.ends:offset.ends])
+		last = offset
+	}
+	r.response.Out, r.response.Ends = out, ends
+}
