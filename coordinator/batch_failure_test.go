@@ -19,8 +19,7 @@ func newBatchFixture(t *testing.T) (*fixture, *fakePeers, *loop) {
 	topo.Members[2].State = topology.Up
 	f.node.Shards.Apply(&topo, nil)
 	l := &loop{posted: make(chan func(), 1024)}
-	batcher := f.sagas.NewBatcher()
-	batcher.queues[planReads].maxCalls = 2
+	batcher := f.newBatcher(2)
 	for ticket := range uint64(2) {
 		if !batcher.Add(l, ticket, f.call([]string{"MGET", f.keyOnShard(localShard), f.keyOnShard(remoteShard)})) {
 			t.Fatal("the call was not batched")

@@ -8,6 +8,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/bench/slowtest"
+	"github.com/troupedb/troupe/coordinator/batch"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
@@ -48,6 +49,11 @@ func (l *batchLoop) await(f *fixture, batcher *Batcher, n int) {
 	}
 }
 
+// newBatcher returns a Batcher whose first batches may already have the given number of calls.
+func (f *fixture) newBatcher(calls int) *Batcher {
+	return batch.New(f.node.Env, batchHost{f.sagas}, calls)
+}
+
 // runBatched runs the calls through a Batcher and returns their replies.
 func (f *fixture) runBatched(batcher *Batcher, calls ...*saga.Call) (replies []string) {
 	t := f.t.(*testing.T)
@@ -71,12 +77,14 @@ func TestBatchedMatchesActor(t *testing.T) {
 	a, b := newFixture(t, 5), newFixture(t, 5)
 	batcher, batched := b.sagas.NewBatcher(), 0
 	checkNodesAgree(t, a, b, a.submit, func(c *saga.Call) string {
-		if batcher.kindOf(c) == unbatched || !b.node.Env.LoopSafe(c) {
+		l := newBatchLoop()
+		if !b.node.Env.LoopSafe(c) || !batcher.Add(l, 0, c) {
 			return b.submit(c)
 		}
 		batched++
-		text := b.runBatched(batcher, c)[0]
-		return text
+		l.await(b, batcher, 1)
+		b.drain(l.posted)
+		return flattenReply([]byte(l.out[0]))
 	})
 	if batched < 10 {
 		t.Errorf("only %d calls were batched", batched)
@@ -92,8 +100,7 @@ var planBatches = [][]string{
 // Batched calls get the same replies as sequential calls.
 func TestBatchMatchesSequential(t *testing.T) {
 	a, b := newFixture(t, 5), newFixture(t, 5)
-	batcher := b.sagas.NewBatcher()
-	batcher.queues[planReads].maxCalls, batcher.queues[planWrites].maxCalls = maxBatchCalls, maxBatchCalls
+	batcher := b.newBatcher(batch.MaxCalls)
 	for _, lines := range planBatches {
 		var want []string
 		var calls []*saga.Call
@@ -124,16 +131,15 @@ func TestBatchMatchesSequential(t *testing.T) {
 // are not batched at all.
 func TestIncompatibleCallsUseSeparateBatches(t *testing.T) {
 	f := newFixture(t, 5)
-	batcher, l := f.sagas.NewBatcher(), newBatchLoop()
+	batcher, l := f.newBatcher(2), newBatchLoop()
 	f.submit(f.call(fields("MSET a 1 b 2")))
 	other, resp3, large := f.call(fields("MGET a b")), f.call(fields("MGET a x")), f.call(fields("MGET a b"))
 	other.DB = 1
 	resp3.Out.Proto = 3
-	large.Args[1] = make([]byte, maxBatchedCallBytes+1)
+	large.Args[1] = make([]byte, batch.MaxCallBytes+1)
 	if batcher.Add(l, 9, large) || batcher.Add(l, 9, f.call(fields("SORT a"))) {
 		t.Error("calls that must run alone were batched")
 	}
-	batcher.queues[planReads].maxCalls = 2
 	for i, call := range []*saga.Call{f.call(fields("MGET a b")), other, resp3, f.call(fields("MGET b")),
 		f.call(fields("MGET a")), f.call(fields("MGET b a"))} {
 		batcher.Add(l, uint64(i), call)
@@ -145,8 +151,8 @@ func TestIncompatibleCallsUseSeparateBatches(t *testing.T) {
 		}
 	}
 	f.drain(l.posted)
-	if running := batcher.queues[planReads].running; len(running) != 0 {
-		t.Errorf("%d batches are still running", len(running))
+	if live := f.sagas.Live(); live != 0 {
+		t.Errorf("%d batches are still running", live)
 	}
 }
 
@@ -166,8 +172,7 @@ func TestBatchIsolatesFailure(t *testing.T) {
 	f.submit(f.call([]string{"EXEC"}, []string{"SET", bad, "x", "PX", "10"}))
 	f.onShard(shardIndex, func(e *engine.Engine) { e.KS.Events = panicOnExpiry{} })
 	f.now += 20
-	batcher := f.sagas.NewBatcher()
-	batcher.queues[planWrites].maxCalls = maxBatchCalls
+	batcher := f.newBatcher(batch.MaxCalls)
 	got := f.runBatched(batcher, f.call(fields("MSET a 1 b 2")), f.call([]string{"MSET", "c", "3", bad, "4"}),
 		f.call(fields("DEL a nosuch")))
 	if got[0] != "+OK" || got[1] != "-"+string(saga.ErrRolledBack) || got[2] != ":1" {
@@ -202,8 +207,7 @@ func TestSortIsNotBatched(t *testing.T) {
 func TestLongBatchedCallsEscalate(t *testing.T) {
 	f := newFixture(t, 5)
 	f.submit(f.call([]string{"MSET", "large", strings.Repeat("0123456789", 200_000)}))
-	batcher := f.sagas.NewBatcher()
-	batcher.queues[programReads].maxCalls = maxBatchCalls
+	batcher := f.newBatcher(batch.MaxCalls)
 	want := f.submit(f.call(fields("DUMP large")))
 	for i, got := range f.runBatched(batcher, f.call(fields("DUMP large")), f.call(fields("DUMP large"))) {
 		if got != want {
@@ -226,8 +230,7 @@ func TestRepeatedMatchesSequential(t *testing.T) {
 			f.submit(f.call(fields("EXEC"), fields("SET a 1"), fields("RPUSH l 1 2 3"), fields("RPUSH other x"),
 				fields("RPUSH long 1 2 3 4 5 6 7 8 9"), fields("SADD s1 1 2"), fields("SADD s2 2 3")))
 		}
-		batcher := b.sagas.NewBatcher()
-		batcher.queues[repeatedCalls].maxCalls, batcher.queues[programReads].maxCalls = maxBatchCalls, maxBatchCalls
+		batcher := b.newBatcher(batch.MaxCalls)
 		var want []string
 		var calls []*saga.Call
 		for range 5 {
@@ -263,13 +266,14 @@ func TestRepeatedCallsKeepOrderAfterSplit(t *testing.T) {
 	shardIndex, once := f.node.Env.Topology.Load().Shard(slot.Of([]byte("gone"))), &panicOnceOnExpiry{}
 	f.onShard(shardIndex, func(e *engine.Engine) { e.KS.ActiveExpiryOff, e.KS.Events = true, once })
 	f.now += 20
-	batcher := f.sagas.NewBatcher()
-	batcher.queues[repeatedCalls].maxCalls = maxBatchCalls
+	batcher := f.newBatcher(batch.MaxCalls)
 	var calls []*saga.Call
 	for range 8 {
 		calls = append(calls, f.call(fields("LMOVE l gone LEFT RIGHT")))
 	}
-	batcher.lastHash = hashArgs(calls[0]) // Make the first call join the batch too.
+	// A call joins a batch of identical calls only if it repeats the previous one.
+	batcher.Add(newBatchLoop(), 0, calls[0])
+	batcher.Reject(saga.ErrDown)
 	if got := f.runBatched(batcher, calls...); !slices.Equal(got,
 		strings.Split("$1 1,$1 2,$1 3,$1 4,$1 5,$1 6,$1 7,$1 8", ",")) || !once.done {
 		t.Errorf("got replies %q", got)

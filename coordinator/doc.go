@@ -6,7 +6,7 @@
 //
 // Coordinators runs the calls that cannot run inline. Each saga has a state machine, a saga.Coordinator, and an
 // instance that feeds the state machine with nodes' responses, completions of posted functions, and ticks. A
-// saga with a short program is driven by its client's event loop (see Driver), where a Batcher may combine several
+// saga with a short program is driven by its client's event loop (see Driver), where package batch may combine several
 // clients' calls into one saga. Any other saga runs as an actor under a supervisor. If a state machine panics, its
 // instance recovers and aborts the saga. After maxPanics panics the saga is dropped, and its participants learn the
 // outcome from its home.

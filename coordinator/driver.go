@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/coordinator/batch"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/argbuf"
 	"github.com/troupedb/troupe/shard/engine"
@@ -29,9 +30,8 @@ type Driver interface {
 type loopState struct {
 	driver Driver // nil if an actor runs the saga
 	ticket uint64
-	refs   int // references that prevent reuse, such as posted functions; guarded by Coordinators.mu
-
-	batchState
+	refs   int                  // references that prevent reuse, such as posted functions; guarded by Coordinators.mu
+	batch  *batch.Batch[Driver] // nil if the saga is a single call
 
 	// Reusable buffers.
 	ownCall saga.Call
@@ -80,8 +80,8 @@ func (cs *Coordinators) recycle(inst *instance) {
 	referenced := inst.refs > 0
 	cs.mu.Unlock()
 	cs.declineOffers(offers)
-	if inst.queue != nil {
-		inst.recycleBatch(referenced)
+	if inst.batch != nil {
+		inst.endBatch(referenced)
 		return
 	}
 	if referenced || inst.call != &inst.ownCall || inst.args.Size() > maxPooledBytes ||
@@ -123,8 +123,8 @@ func (cs *Coordinators) HandleResponseOn(loop any, resp *engine.SagaResponse) {
 
 // replyToDriver passes the reply to the driver. It must be called on the loop.
 func (inst *instance) replyToDriver(driver Driver, out []byte) {
-	if inst.queue != nil {
-		inst.distributeReplies(out)
+	if inst.batch != nil {
+		inst.replyToBatch(out)
 	} else {
 		driver.Done(inst.ticket, out)
 	}
@@ -136,11 +136,8 @@ func (inst *instance) OnEventLoop() bool { return inst.driver != nil }
 // Escalate implements saga.Escalator by restarting the call as an actor. A batch is not restarted; it is split, and
 // each of its calls is retried individually on the event loop.
 func (inst *instance) Escalate() {
-	if inst.queue != nil {
-		if calls := inst.calls.Calls; inst.queue == &inst.batcher.queues[scriptCalls] {
-			*inst.batcher.unbatchable.counter(&calls[min(len(inst.calls.Ends), len(calls)-1)]) = unbatchedCalls
-		}
-		inst.splitBatch()
+	if inst.batch != nil {
+		inst.batch.Escalate()
 		return
 	}
 	driver, ticket, call := inst.driver, inst.ticket, inst.call

@@ -140,6 +140,9 @@ func (inst *instance) handlePanic() {
 		out.Error(errAbandoned)
 		inst.Reply(&out, nil)
 	}
+	if inst.batch != nil {
+		inst.endBatch(true)
+	}
 }
 
 // SendRequest implements saga.Port.

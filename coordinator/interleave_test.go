@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/troupedb/troupe/coordinator/batch"
 	"github.com/troupedb/troupe/coordinator/saga"
 )
 
@@ -35,10 +36,8 @@ func TestInterleavedMatchesSequential(t *testing.T) {
 				fields("ZADD z1 1 a 2 b 3 x"), fields("ZADD z2 5 b 7 x"), fields("PFADD h1 a b c"),
 				fields("PFADD h2 c d")))
 		}
-		for k, lines := range interleavedCalls {
-			batcher := b.sagas.NewBatcher()
-			queue := &batcher.queues[programReads+batchKind(k)]
-			queue.maxCalls = maxBatchCalls
+		for _, lines := range interleavedCalls {
+			batcher := b.newBatcher(batch.MaxCalls)
 			var want []string
 			var calls []*saga.Call
 			for _, line := range lines {
@@ -59,14 +58,30 @@ func TestInterleavedMatchesSequential(t *testing.T) {
 // Two calls go into separate batches if one uses a key that the other writes.
 func TestConflictingCallsUseSeparateBatches(t *testing.T) {
 	f := newFixture(t, 5)
-	batcher, l := f.sagas.NewBatcher(), newBatchLoop()
-	batcher.queues[programWrites].maxCalls = maxBatchCalls
-	for i, line := range []string{"SINTERSTORE d s1 s2", "SUNIONSTORE e s1 s2", "COPY d f"} {
-		if batcher.Add(l, uint64(i),
-			f.call(fields(line))); len(batcher.queues[programWrites].collecting.members) != i%2+1 {
-			t.Errorf("after %s, the batch has %d calls", line, len(batcher.queues[programWrites].collecting.members))
-		}
+	host := &sizeRecorder{batchHost: batchHost{f.sagas}}
+	f.runBatched(batch.New(f.node.Env, host, batch.MaxCalls),
+		f.call(fields("SINTERSTORE d s1 s2")), f.call(fields("SUNIONSTORE e s1 s2")), f.call(fields("COPY d f")))
+	if !slices.Equal(host.sizes, []int{2, 1}) {
+		t.Errorf("the batches had %v calls", host.sizes)
 	}
-	l.await(f, batcher, 3)
-	f.drain(l.posted)
+}
+
+// sizeRecorder is a batch.Host that records how many calls each batch has when it starts.
+type sizeRecorder struct {
+	batchHost
+	sizes []int
+}
+
+type recordedSaga struct {
+	batch.Saga
+	onStart func()
+}
+
+func (s recordedSaga) Start() {
+	s.onStart()
+	s.Saga.Start()
+}
+
+func (r *sizeRecorder) NewSaga(b *batch.Batch[Driver]) batch.Saga {
+	return recordedSaga{r.batchHost.NewSaga(b), func() { r.sizes = append(r.sizes, len(b.Call().Batch.Calls)) }}
 }

@@ -31,7 +31,7 @@ var allowedImporters = map[string][]string{
 	"github.com/yuin/gopher-lua":              {"coordinator/script"},
 	"github.com/zeebo/xxh3": {
 		"shard/keyspace", "shard/locks", "shard/storage/rdb/codec", "shard/types/str", "shard/types/stream",
-		"shard/types/vectorset", "coordinator/programs",
+		"shard/types/vectorset", "coordinator/batch", "coordinator/programs",
 	},
 	"go.etcd.io/raft/v3": {"coordinator/consensus"},
 	"golang.org/x/sys": {

@@ -26,6 +26,7 @@ func TestPackagesAreDocumented(t *testing.T) {
 // purePackages are deterministic state machines. They must not start goroutines or use clocks, files, sockets or global
 // randomness, so that tests can replay them from a transcript or a seed.
 var purePackages = []string{
+	"coordinator/batch",
 	"coordinator/catalog",
 	"coordinator/consensus",
 	"coordinator/dispatch",

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/coordinator"
+	"github.com/troupedb/troupe/coordinator/batch"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/gateway/eventloop"
 	"github.com/troupedb/troupe/gateway/peer"
@@ -29,7 +29,7 @@ func (l *Loop) tooManyCalls(info *command.Info) bool {
 	return l.coordinating >= maxCoordinated && (l.coordinating >= maxCoordinatedPlans || !l.env.HasPlan(info))
 }
 
-// wakeupTimer ensures that an event loop runs another iteration within coordinator.MaxBatchDelayMillis, even if it is
+// wakeupTimer ensures that an event loop runs another iteration within batch.MaxDelayMillis, even if it is
 // otherwise idle.
 type wakeupTimer struct {
 	conn  *eventloop.Conn // any connection of the loop, even a closed one
@@ -39,7 +39,7 @@ type wakeupTimer struct {
 func (t *wakeupTimer) arm() {
 	if conn := t.conn; !t.armed {
 		t.armed = true
-		time.AfterFunc(coordinator.MaxBatchDelayMillis*time.Millisecond, func() {
+		time.AfterFunc(batch.MaxDelayMillis*time.Millisecond, func() {
 			conn.PostLoop(func() { t.armed = false })
 		})
 	}
@@ -95,7 +95,7 @@ func (rt *Router) coordinate(call *saga.Call, ticket uint64) {
 }
 
 // canChain reports whether the call can be chained after the client's previous call, which uses the same keys. See
-// coordinator.Batcher.
+// batch.Batcher.CanAddOrdered.
 func (rt *Router) canChain(call *saga.Call) bool {
 	l := rt.loop
 	return l.batcher != nil && l.batcher.CanAddOrdered((*driver)(rt), call)

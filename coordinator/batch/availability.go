@@ -1,4 +1,4 @@
-package coordinator
+package batch
 
 import (
 	"slices"
@@ -15,28 +15,30 @@ const maxKeptKeyPositions = 1024
 // shardAvailability decides whether a call may join a batch. A call that needs an unavailable shard must run by itself,
 // because it would delay or fail the batch's other calls. Each event loop has its own shardAvailability.
 type shardAvailability struct {
+	unavailable func(*topology.Member) bool // Host.Unavailable
+
 	topo      *topology.Topology
 	primaries []*topology.Member // the other members that are primaries in topo
 	keys      []command.KeyPos
 }
 
 // allows reports whether all shards that a call needs are available, as far as this node knows.
-func (a *shardAvailability) allows(cs *Coordinators, call *saga.Call) bool {
-	if topo := cs.env.Topology.Load(); topo != a.topo {
+func (a *shardAvailability) allows(topo *topology.Topology, call *saga.Call) bool {
+	if topo != a.topo {
 		a.update(topo)
 	}
-	if !slices.ContainsFunc(a.primaries, cs.unavailable) {
+	if !slices.ContainsFunc(a.primaries, a.unavailable) {
 		return true
 	}
 	if len(call.Queue) == 0 {
-		return a.allowsCommand(cs, call.Cmd, call.Args)
+		return a.allowsCommand(call.Cmd, call.Args)
 	}
 	for _, q := range call.Queue {
-		if !a.allowsCommand(cs, q.Cmd, q.Args) {
+		if !a.allowsCommand(q.Cmd, q.Args) {
 			return false
 		}
 	}
-	return !slices.ContainsFunc(call.Watches, func(w saga.Watch) bool { return !a.allowsKey(cs, w.Key) })
+	return !slices.ContainsFunc(call.Watches, func(w saga.Watch) bool { return !a.allowsKey(w.Key) })
 }
 
 func (a *shardAvailability) update(topo *topology.Topology) {
@@ -52,22 +54,16 @@ func (a *shardAvailability) update(topo *topology.Topology) {
 
 // allowsCommand reports whether all shards that a command needs are available. A command without keys is assumed to
 // need every shard.
-func (a *shardAvailability) allowsCommand(cs *Coordinators, cmd *command.Info, args [][]byte) bool {
+func (a *shardAvailability) allowsCommand(cmd *command.Info, args [][]byte) bool {
 	keys, err := command.Keys(cmd, args, a.keys[:0])
 	if cap(keys) <= maxKeptKeyPositions {
 		a.keys = keys
 	}
 	return err == nil && len(keys) > 0 &&
-		!slices.ContainsFunc(keys, func(k command.KeyPos) bool { return !a.allowsKey(cs, args[k.Pos]) })
+		!slices.ContainsFunc(keys, func(k command.KeyPos) bool { return !a.allowsKey(args[k.Pos]) })
 }
 
-func (a *shardAvailability) allowsKey(cs *Coordinators, key []byte) bool {
+func (a *shardAvailability) allowsKey(key []byte) bool {
 	primary := a.topo.Member(a.topo.Assignments[a.topo.Shard(slot.Of(key))].Primary)
-	return primary != nil && (primary.Number == a.topo.Self || !cs.unavailable(primary))
-}
-
-// unavailable reports whether another member is down, suspected to be down, or partitioned from this node.
-func (cs *Coordinators) unavailable(m *topology.Member) bool {
-	return m.State == topology.Down ||
-		cs.peers != nil && (cs.peers.Suspected(m.Number) || partitioned(cs.peers, m.Number))
+	return primary != nil && (primary.Number == a.topo.Self || !a.unavailable(primary))
 }

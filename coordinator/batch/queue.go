@@ -1,0 +1,140 @@
+package batch
+
+import (
+	"slices"
+)
+
+// Starting a batch later lets more calls share its messages and reduces lock contention, but adds latency. A batch
+// therefore waits only while other batches are running, and each running batch delays it by at most MaxDelayMillis.
+
+const (
+	// maxRunning is how many batches of one kind an event loop runs while the next one collects calls.
+	maxRunning = 2
+	// While at most lightLoadCalls calls are running, the next batch starts regardless of its size. Under heavier load,
+	// it waits until it holds twice as many calls as are running. In a benchmark (MSET of 10 keys, 50 clients, three
+	// replicated nodes), this cut CPU usage by 16%.
+	lightLoadCalls = 4
+	// MaxDelayMillis limits how long a running batch may delay other batches. A batch that runs for longer is waiting
+	// for another saga's lock, a slow disk or a distant node. A full batch also starts after this time, except for
+	// planWrites under contention; see takeReady.
+	MaxDelayMillis = 50
+)
+
+// queue holds the batches of one kind.
+type queue[C Client] struct {
+	kind      kind
+	maxCalls  int           // the size limit of the next batch
+	committed func() uint64 // Host.Committed
+
+	collecting *Batch[C]      // the batch that accepts calls; nil only if full is empty
+	full       []*Batch[C]    // full batches that have not started, oldest first
+	running    []*Batch[C]    // running batches that may still delay the start of others
+	gated      []gatedBatch   // ended batches whose replies wait at the output gate
+	lastEnded  int64          // when a batch last ended, in Unix milliseconds
+	repeats    map[uint64]int // for repeatedCalls, the number of unfinished batches with each argument hash
+}
+
+// gatedBatch is a batch whose replies wait at the output gate. It counts as running, because its clients cannot send
+// their next calls yet, and because its participants keep their locks until the decision reaches the commit position.
+type gatedBatch struct {
+	position uint64 // the log position that the replies wait for
+	started  int64  // in Unix milliseconds
+	calls    int
+}
+
+// startReady starts the batches that are ready to run.
+func (q *queue[C]) startReady(now int64) {
+	for q.collecting != nil {
+		q.refresh(now)
+		b := q.takeReady(now)
+		if b == nil {
+			return
+		}
+		if q.running = append(q.running, b); q.kind == repeatedCalls {
+			if q.repeats == nil {
+				q.repeats = map[uint64]int{}
+			}
+			q.repeats[b.hash]++
+		}
+		b.call.Now = now
+		b.saga.Start()
+	}
+}
+
+// takeReady removes and returns the next batch, or returns nil if it should not start yet.
+func (q *queue[C]) takeReady(now int64) (b *Batch[C]) {
+	batches, calls := q.load()
+	switch {
+	case len(q.full) > 0 && q.kind == planWrites && q.contended() && !overdue(q.lastEnded, now):
+		// Full batches have so many keys that most of them conflict. The retry of a wounded batch wounds every younger
+		// one in turn, so starting more of them would cause a cascade of aborts. Wait only while running batches keep
+		// finishing. If none has finished recently, they are stuck and must not block the rest.
+	case len(q.full) > 0 && (calls+len(q.full[0].members) <= maxRunning*MaxCalls || overdue(q.full[0].call.Now, now)):
+		b = q.full[0]
+		q.full = slices.Delete(q.full, 0, 1)
+	case len(q.full) > 0, batches >= maxRunning, q.repeats[q.collecting.hash] >= maxRunning:
+	case calls <= lightLoadCalls, len(q.collecting.members) >= min(2*calls, q.maxCalls):
+		b, q.collecting = q.collecting, nil
+	}
+	return b
+}
+
+// takeAll removes and returns the batches that have not started.
+func (q *queue[C]) takeAll() (all []*Batch[C]) {
+	if q.collecting != nil {
+		all = append(q.full, q.collecting)
+		q.full, q.collecting = nil, nil
+	}
+	return all
+}
+
+// refresh removes the batches that no longer delay the next one. That includes a batch that is waiting for locks,
+// unless its kind is planReads or planWrites. Batches of those kinds have so many keys that they mostly wait for each
+// other, so starting more would only add contention.
+func (q *queue[C]) refresh(now int64) {
+	q.running = slices.DeleteFunc(q.running, func(b *Batch[C]) bool {
+		return overdue(b.call.Now, now) || q.kind != planReads && q.kind != planWrites && b.saga.WaitsForLocks()
+	})
+	q.gated = slices.DeleteFunc(q.gated, func(g gatedBatch) bool {
+		return overdue(g.started, now) || g.position <= q.committed()
+	})
+}
+
+// load returns how many batches delay the next one, and how many calls they contain.
+func (q *queue[C]) load() (batches, calls int) {
+	for _, b := range q.running {
+		calls += len(b.members)
+	}
+	for _, g := range q.gated {
+		calls += g.calls
+	}
+	return len(q.running) + len(q.gated), calls
+}
+
+// contended reports whether a running batch is in conflict with another saga.
+func (q *queue[C]) contended() bool {
+	return slices.ContainsFunc(q.running, func(b *Batch[C]) bool { return b.saga.Contended() })
+}
+
+// adjustLimit sets the size limit of later batches from the size of a batch's replies. The limit at most doubles,
+// because a few small replies say little about the next ones.
+func (q *queue[C]) adjustLimit(calls, replyBytes int) {
+	q.maxCalls = max(1, min(2*q.maxCalls, MaxCalls, maxBytes*calls/max(1, replyBytes)))
+}
+
+// end records that a batch has ended. position is as in Ending.
+func (q *queue[C]) end(b *Batch[C], now int64, position uint64) {
+	if q.lastEnded = now; q.kind == repeatedCalls {
+		if q.repeats[b.hash]--; q.repeats[b.hash] == 0 {
+			delete(q.repeats, b.hash)
+		}
+	}
+	if i := slices.Index(q.running, b); i >= 0 {
+		if q.running = slices.Delete(q.running, i, i+1); position != 0 {
+			q.gated = append(q.gated, gatedBatch{position: position, started: b.call.Now, calls: len(b.members)})
+		}
+	}
+}
+
+// overdue reports whether MaxDelayMillis have passed since the given time, or the clock was set back.
+func overdue(since, now int64) bool { return now-since >= MaxDelayMillis || now < since }

@@ -1,0 +1,110 @@
+package batch
+
+import (
+	"testing"
+
+	"github.com/troupedb/troupe/coordinator/saga"
+)
+
+type testClient int
+
+func (testClient) Done(uint64, []byte) {}
+
+// testQueue is a queue whose batches run until the test ends them.
+type testQueue struct {
+	queue[testClient]
+	now            int64
+	commitPosition uint64
+	waitsForLocks  bool
+	started        []*Batch[testClient]
+}
+
+type testSaga struct {
+	queue *testQueue
+	batch *Batch[testClient]
+}
+
+func (s testSaga) Start()              { s.queue.started = append(s.queue.started, s.batch) }
+func (s testSaga) WaitsForLocks() bool { return s.queue.waitsForLocks }
+func (s testSaga) Contended() bool     { return s.queue.waitsForLocks }
+
+func newTestQueue(k kind) *testQueue {
+	q := &testQueue{now: 1000}
+	q.queue = queue[testClient]{kind: k, maxCalls: MaxCalls, committed: func() uint64 { return q.commitPosition }}
+	return q
+}
+
+// iterate adds the given number of calls, advances the clock, and reports whether all batches have started.
+func (q *testQueue) iterate(calls int, millis int64) bool {
+	for range calls {
+		if q.collecting != nil && len(q.collecting.members) == q.maxCalls {
+			q.full, q.collecting = append(q.full, q.collecting), nil
+		}
+		if q.collecting == nil {
+			q.collecting = &Batch[testClient]{call: saga.Call{Now: q.now}}
+			q.collecting.saga = testSaga{q, q.collecting}
+		}
+		q.collecting.members = append(q.collecting.members, member[testClient]{})
+	}
+	q.now += millis
+	q.startReady(q.now)
+	return q.collecting == nil
+}
+
+func TestStartsImmediatelyUnderLightLoad(t *testing.T) {
+	if q := newTestQueue(planWrites); !q.iterate(lightLoadCalls, 0) || !q.iterate(1, 0) {
+		t.Error("a call was delayed under light load")
+	}
+}
+
+func TestCollectsUnderLoad(t *testing.T) {
+	if q := newTestQueue(planWrites); !q.iterate(8, 0) || q.iterate(15, 0) || !q.iterate(1, 0) {
+		t.Error("want the second batch to start exactly when it is twice the size of the first")
+	}
+}
+
+// A stuck batch delays other batches only briefly, whether they are full or still collecting calls.
+func TestDelayIsBounded(t *testing.T) {
+	q := newTestQueue(planWrites)
+	q.waitsForLocks = true
+	if q.iterate(5*MaxCalls, 0); len(q.started) != maxRunning {
+		t.Fatalf("%d full batches have started", len(q.started))
+	}
+	if q.iterate(1, MaxDelayMillis-1); len(q.started) != maxRunning {
+		t.Fatal("another batch started too early")
+	}
+	if q.iterate(0, 1); len(q.full) > 0 {
+		t.Error("full batches are still held back")
+	}
+	if !q.iterate(0, MaxDelayMillis) {
+		t.Error("the last batch is still held back")
+	}
+}
+
+func TestBatchCountsAsRunningUntilItsDecisionIsCommitted(t *testing.T) {
+	q := newTestQueue(planWrites)
+	q.iterate(8, 0)
+	if q.end(q.started[0], q.now, 7); q.iterate(1, 0) {
+		t.Error("a small batch started while the replies of a larger one were held")
+	}
+	if q.commitPosition = 7; !q.iterate(0, 0) {
+		t.Error("the batch did not start after the commit")
+	}
+}
+
+// A batch of programs that waits for locks does not delay others, unless they repeat the same call.
+func TestWaitingBatchesDelayOnlyRepeats(t *testing.T) {
+	for k, want := range map[kind]int{programWrites: maxRunning + 1, repeatedCalls: maxRunning} {
+		q := newTestQueue(k)
+		q.waitsForLocks = true
+		for range maxRunning + 1 {
+			q.iterate(8, 0)
+		}
+		if len(q.started) != want {
+			t.Errorf("kind %d: %d batches have started, want %d", k, len(q.started), want)
+		}
+		if q.end(q.started[0], q.now, 0); !q.iterate(0, 0) {
+			t.Errorf("kind %d: the last batch did not start after the first had ended", k)
+		}
+	}
+}
