@@ -28,6 +28,7 @@ func TestPackagesAreDocumented(t *testing.T) {
 var purePackages = []string{
 	"coordinator/batch",
 	"coordinator/catalog",
+	"coordinator/commit",
 	"coordinator/consensus",
 	"coordinator/dispatch",
 	"coordinator/migrate",

@@ -21,7 +21,7 @@ const (
 
 // minSilence is the least monotonic time for which a coordinator must have been silent before its branches are rolled
 // back, however fast the ticks arrive. The atomicity of reads depends on it: it must be well above the time for which a
-// coordinator relies on its locks without confirming them; see saga.Liveness.
+// coordinator relies on its locks without confirming them; see package commit.
 const minSilence = time.Second
 
 // heardFrom records that the coordinator of a request is alive. It returns the request's attempt, or nil.

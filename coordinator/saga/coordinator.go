@@ -1,10 +1,10 @@
 package saga
 
 import (
-	"slices"
+	"cmp"
 
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/coordinator/commit"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/txn"
@@ -44,63 +44,56 @@ type Handoff struct {
 	Key []byte
 }
 
-// Coordinator runs one call as a distributed transaction. It is a state machine that does no I/O. It is driven by
-// Start, Tick, PostDone and the Handle methods, reads the clocks, the lease and the topology through Env, and sends its
-// outputs to a Port. It is not safe for concurrent use.
-//
-// Each run of the program, called an attempt, proceeds in rounds. A round sends each step to its key's primary, where
-// the shard locks the key and runs the step. When the program has finished, all shards are asked to vote, unless
-// that request was already sent with the program's only round. If all vote yes, the coordinator asks the home to store
-// the decision, which commits the saga. See package txn.
-//
-// Until then, an older call may wound the saga (wound-wait). If a wounded saga is itself waiting for locks, it aborts
-// and restarts with its original age. Deadlocks therefore never persist, and a saga that holds all of its locks always
-// proceeds.
+// Coordinator runs one call as a distributed transaction. It connects the call's program to the commit protocol: it
+// passes the program's steps to a commit.Attempt, carries out that attempt's actions through a Port, and runs the
+// program again if the attempt aborts. It is a state machine that does no I/O, and is driven by Start, Tick, PostDone
+// and the Handle methods. It is not safe for concurrent use.
 type Coordinator struct {
-	env     *Env
-	port    Port
-	call    *Call
-	id      engine.SagaID
-	handoff *Handoff
+	env       *Env
+	port      Port
+	escalator Escalator // nil if the program has no time limit
+	call      *Call
+	id        engine.SagaID
+	handoff   *Handoff
 
 	phase       phase
-	attempt     uint64
-	run         *run
-	topo        *topology.Topology // the topology used to route the attempt's steps
-	nodes       nodeList           // the participants' nodes, in order of first use
-	waiting     int                // the number of nodes that have not responded
-	posted      bool               // A posted function has not finished yet.
-	replied     bool               // The client has its reply.
-	noWorkspace bool               // A workspace diverged from the shards, so later attempts run without one.
-	failure     reply.Error        // if set, the call fails with this error instead of being retried
-	escalator   Escalator          // nil if the program has no time limit
+	client      clientState
+	failure     reply.Error // the error with which the coordinator has given up on the call, or ""
+	noWorkspace bool        // A workspace diverged from the shards, so later attempts run without one.
 	// largeInput is set once an attempt has exceeded the reply limit in a round that only fetched the program's input.
 	// Later attempts exempt such rounds from the limit.
 	largeInput bool
-	timeouts   int // the number of attempts that timed out on a node or the home
 
-	attemptState
-	round
-	coordinatorBuffers
+	// The current attempt.
+	attempt     commit.Attempt
+	run         *run
+	sharedLocks bool       // see engine.SagaRequest.ReadOnly
+	unlocked    knownLocks // the locks that are left for the first round to take
+	round       round
+
+	planRun run // the memory for run if the call is a Plan
 }
 
-// attemptState is the coordinator's state for the current attempt.
-type attemptState struct {
-	began          int64  // when the attempt began, by Liveness.Clock
-	txn            txn.ID // the attempt's transaction, once it needs votes
-	home           homeState
-	sharedLocks    bool // see engine.SagaRequest.ReadOnly
-	wounded        bool // An older call is waiting for this saga's locks.
-	delayRetry     bool // A shard or a connection is not ready, so an immediate retry would probably fail too.
-	mustAbort      bool
-	blockReported  bool // The gateway knows that the client is blocked.
-	finalRoundSent bool // The round that follows the program has been sent.
-	failed         bool // The reply is an error from the coordinator, not from the program.
-	stillPrepared  bool // A participant has ignored the abort; see engine.ResponseStillPrepared.
-}
+// phase is the state of a Coordinator.
+type phase uint8
 
-// Failed reports whether the reply is an error from the coordinator instead of the program's reply.
-func (s *attemptState) Failed() bool { return s.failed }
+const (
+	notStarted phase = iota
+	attempting       // An attempt is in progress.
+	posted           // The attempt is paused while a function runs on the client connection's goroutine.
+	backingOff       // The next attempt waits for a tick, which a new topology also triggers.
+	ended
+)
+
+// clientState says what the client has been told.
+type clientState uint8
+
+const (
+	clientWaiting clientState = iota
+	clientBlocked             // The gateway knows that the client is blocked.
+	clientReplied             // The client has the program's reply.
+	clientFailed              // The client has an error from the coordinator.
+)
 
 // NewCoordinator returns a coordinator for a call, which must own its memory. The handoff is nil unless the call is
 // being resumed after blocking.
@@ -117,272 +110,87 @@ func (e *Env) ResetCoordinator(c *Coordinator, id engine.SagaID, call *Call, por
 	if escalator != nil && !escalator.OnEventLoop() {
 		escalator = nil
 	}
-	*c = Coordinator{env: e, port: port, call: call, id: id, escalator: escalator, nodes: c.nodes[:0],
-		round: round{locations: c.locations[:0]}, coordinatorBuffers: c.coordinatorBuffers}
+	*c = Coordinator{
+		env: e, port: port, call: call, id: id, escalator: escalator,
+		attempt: c.attempt, round: round{locations: c.round.locations}, planRun: c.planRun,
+	}
 }
 
 // UsesPlan reports whether the call runs as a Plan. Only such calls benefit from reusing an ended coordinator.
 func (e *Env) UsesPlan(call *Call) bool { return e.plan(call) != nil }
 
+// Memory returns the approximate capacity of the reply buffers in bytes.
+func (c *Coordinator) Memory() int {
+	return c.attempt.Memory() + cap(c.planRun.out.Buf) + cap(c.planRun.tx.scratch.Buf)
+}
+
 // Ended reports whether the coordinator has finished all of its work.
 func (c *Coordinator) Ended() bool { return c.phase == ended }
 
 // Replied reports whether the client has been sent its reply.
-func (c *Coordinator) Replied() bool { return c.replied }
+func (c *Coordinator) Replied() bool { return c.client >= clientReplied }
+
+// Failed reports whether the reply is an error from the coordinator instead of the program's reply.
+func (c *Coordinator) Failed() bool { return c.client == clientFailed }
+
+// WaitsForLocks reports whether the saga is waiting for another saga's locks.
+func (c *Coordinator) WaitsForLocks() bool { return c.phase == attempting && c.attempt.WaitsForLocks() }
+
+// Contended reports whether the saga is waiting for locks, or is aborting because it was wounded.
+func (c *Coordinator) Contended() bool { return c.phase == attempting && c.attempt.Contended() }
+
+// UsesTwoPhaseCommit reports whether the latest attempt has been given a transaction ID.
+func (c *Coordinator) UsesTwoPhaseCommit() bool {
+	return c.phase != notStarted && !c.attempt.ID().IsZero()
+}
 
 // Start begins the first attempt.
 func (c *Coordinator) Start() {
-	c.beginAttempt()
+	c.beginAttempt(0)
 	c.proceed()
 }
 
-func (c *Coordinator) beginAttempt() {
-	c.phase.to(running)
-	c.noteFailedNodes()
-	c.attempt, c.topo = c.env.lastAttempt.Add(1), c.env.Topology.Load()
-	c.nodes, c.attemptState, c.round =
-		c.nodes[:0], attemptState{began: c.env.Liveness.now()}, round{locations: c.locations[:0]}
-	if c.shards = c.shards[:0]; len(c.shardSet) != len(c.topo.Assignments) {
-		c.shardSet = make([]bool, len(c.topo.Assignments))
-	}
-	clear(c.shardSet)
-	c.call.renewScope(c.topo)
-	if plan := c.env.plan(c.call); plan != nil && c.handoff == nil {
-		c.run = &c.planRun
-		c.run.resetForPlan(c.env, c.call, c.topo.Slots, plan)
-		return
-	}
-	spec := &c.env.registry.commands[c.call.Cmd.ID]
-	c.run = c.env.newRun(c.call, c.topo.Slots, c.escalator != nil,
-		c.env.NewWorkspace != nil && spec.Workspace && c.handoff == nil && !c.noWorkspace)
-	c.sharedLocks = c.env.sharesLocks(c.call)
-	f := footprint{env: c.env}
-	f.collect(c.call, c.topo.Slots)
-	c.knownKeys, c.wholeShards = f.keys, f.wholeShards
+// HandleResponse processes a response from a node or from the home.
+func (c *Coordinator) HandleResponse(resp *engine.SagaResponse) {
+	c.attempt.HandleResponse(resp)
+	c.proceed()
 }
 
-// proceed advances the state machine until it has to wait for input.
-func (c *Coordinator) proceed() {
-	for !c.posted {
-		if c.mustAbort && c.phase < deciding {
-			c.abort()
-		}
-		if c.waiting > 0 || c.home.waiting {
-			return
-		}
-		if c.unsent && c.phase < deciding {
-			c.dispatchRound()
-			continue
-		}
-		switch c.phase {
-		case running:
-			c.advance()
-		case concluding:
-			c.conclude()
-		case committing:
-			c.commit()
-		case aborting:
-			c.finishAbort()
-		default:
-			return
-		}
+// Tick passes a tick to the attempt, or begins the attempt that was backing off. It must be called about every 100 ms.
+func (c *Coordinator) Tick() {
+	if c.phase == backingOff {
+		c.retry()
+	} else {
+		c.attempt.Tick()
 	}
-}
-
-// advance resumes the program until it needs steps to be run or finishes.
-func (c *Coordinator) advance() {
-	if !c.deliver() {
-		c.failTooLarge()
-		return
-	}
-	c.run.tx.setWaiting(false)
-	switch more := c.run.next(); {
-	case !more && c.run.tooLarge:
-		c.failTooLarge()
-	case !more && (c.run.escalated || c.run.diverged):
-		c.mustAbort = true
-	case !more && c.run.undo:
-		c.failure, c.mustAbort = ErrRolledBack, true
-	case !more:
-		c.phase.to(concluding)
-		c.errs, c.finalRoundSent = 0, c.vote
-	case c.run.localCall != nil:
-		c.post(c.run.localCall)
-	default:
-		c.sendRound(c.run.steps, c.run.dest)
-	}
-	if c.posted || c.waiting > 0 || c.unsent {
-		c.run.tx.setWaiting(true)
-	}
-}
-
-// conclude decides how to end the saga after its program has finished. By then every lock is held and every change is
-// made, except for those of the steps that were deferred to the final round.
-func (c *Coordinator) conclude() {
-	switch writes := c.writes(); {
-	case writes && c.run.blocked != nil && !c.blockReported:
-		c.blockReported = true
-		b := c.run.blocked
-		c.port.Blocked(b)
-		c.post(func() { c.call.Block(b) })
-	case !c.finalRoundSent && c.needsFinalRound(writes):
-		c.sendFinalRound(writes) // conclude runs again once the nodes have responded.
-	case c.run.finalHasReply:
-		c.run.finalHasReply = false
-		c.deliver() // conclude runs again and checks the reply limit.
-	case c.run.out.Exceeded():
-		c.failTooLarge()
-	case c.vote:
-		// Even an attempt that has changed nothing needs a decision. It proves that the home has not aborted the
-		// attempt, and therefore that no participant released its locks before the others had read.
-		c.decide()
-	case writes:
-		c.phase.to(committing)
-	case len(c.nodes) > 1 && c.env.Liveness.fenced():
-		// The node has no lease, so the saga's local reads may be older than its remote reads.
-		c.failure, c.mustAbort = ErrDown, true
-	default:
-		c.reply() // There is nothing to decide, because all reads were made under locks that are still held.
-		c.finishReadOnly()
-	}
-}
-
-func (c *Coordinator) writes() bool {
-	return len(c.run.finalSteps) > 0 || c.run.blocked != nil ||
-		slices.ContainsFunc(c.nodes, func(node nodeState) bool { return node.wrote })
-}
-
-// needsFinalRound reports whether the finished program must be followed by a round that collects votes, runs deferred
-// steps, or confirms the locks of a slow read-only saga.
-func (c *Coordinator) needsFinalRound(writes bool) bool {
-	if writes {
-		return len(c.run.finalSteps) > 0 || c.nodes.anyRemote(c.topo.Self)
-	}
-	return len(c.nodes) > 1 && c.env.Liveness.mayHaveLostLocks(c.began)
-}
-
-// sendFinalRound sends the round that follows the program to all shards. A saga whose shards are all on this node needs
-// no votes.
-func (c *Coordinator) sendFinalRound(writes bool) {
-	c.finalRoundSent, c.steps, c.dest = true, c.run.finalSteps, nil
-	if c.run.finalHasReply {
-		c.dest = &c.run.out
-	}
-	if c.assignNodes() {
-		c.allShards, c.vote = true, writes && c.nodes.anyRemote(c.topo.Self)
-		c.dispatchRound()
-	}
-}
-
-// finishReadOnly ends a saga that has neither written nor asked for votes, without waiting for responses. A node that
-// misses the request finds out when it asks the coordinator's node about the saga.
-func (c *Coordinator) finishReadOnly() {
-	for i := range c.nodes {
-		c.notify(i, engine.RequestCommit)
-	}
-	c.phase.to(ended)
-}
-
-func (c *Coordinator) reply() {
-	if !c.replied {
-		c.replied = true
-		c.port.Reply(&c.run.out, c.run.tx.deferred)
-	}
-}
-
-func (c *Coordinator) post(f func()) {
-	c.posted = true
-	c.port.Post(f)
+	c.proceed()
 }
 
 // PostDone resumes the saga after the function passed to Port.Post has run.
 func (c *Coordinator) PostDone() {
-	c.posted = false
-	c.abortIfWounded()
+	c.unpause()
 	c.proceed()
 }
 
-// WaitsForLocks reports whether the saga is waiting for another saga's locks, either in one of the program's rounds or
-// in the final round.
-func (c *Coordinator) WaitsForLocks() bool {
-	return (c.phase == running || c.phase == concluding) &&
-		slices.ContainsFunc(c.nodes, func(node nodeState) bool { return node.waiting && node.waitsForLocks })
-}
-
-// Contended reports whether the saga is waiting for locks, or is aborting because it was wounded.
-func (c *Coordinator) Contended() bool { return c.WaitsForLocks() || c.phase == aborting && c.wounded }
-
-// UsesTwoPhaseCommit reports whether the latest attempt has been given a transaction ID.
-func (c *Coordinator) UsesTwoPhaseCommit() bool { return !c.txn.IsZero() }
-
-// silenceMillis is how long a node or a home may be silent before the attempt is aborted, so that a broken link
-// does not keep the saga's other keys locked. It doubles each time, so that a slow node eventually succeeds.
-const silenceMillis = 1200
-
-// Tick asks about the requests that have gone unanswered since the previous tick, and retries an attempt that was
-// backing off. It must be called about every 100 ms.
-func (c *Coordinator) Tick() {
+// HandleLeaseLoss fails the call because the node has lost its lease and might never hear from the other nodes again.
+// It does nothing if the outcome is settled or is about to be settled on this node.
+func (c *Coordinator) HandleLeaseLoss() {
 	if c.phase == backingOff {
-		c.beginAttempt()
-	} else {
-		c.tickHome()
-	}
-	for i := range c.nodes {
-		switch node := &c.nodes[i]; {
-		case !node.waiting:
-			c.abortIfWoundsAreLost(node)
-		case !node.idleSinceTick:
-			node.idleSinceTick = true
-		case node.kind == engine.RequestAbort:
-			c.dispatch(i, c.abortRequest(i))
-		default:
-			c.probe(i)
-		}
-	}
-	c.proceed()
-}
-
-// abortIfWoundsAreLost marks the attempt for abort if it is waiting for locks while a node on which it already holds
-// locks is silent. That node's wounds would not arrive, so the attempt might be deadlocked. A node that can reach the
-// coordinator sends ResponseIdle regularly.
-func (c *Coordinator) abortIfWoundsAreLost(node *nodeState) {
-	if node.mayHaveArrived && node.member != c.topo.Self && c.WaitsForLocks() && c.silentTooLong(&node.silentSince) {
-		c.mustAbort = true
-	}
-}
-
-// probe asks node i about its unanswered round. The round itself is never resent.
-func (c *Coordinator) probe(i int) {
-	node := &c.nodes[i]
-	if node.member != c.topo.Self && c.silentTooLong(&node.silentSince) {
-		c.mustAbort = true
+		c.replyWithError(ErrDown)
+		c.phase = ended
 		return
 	}
-	req := c.newRequest(engine.RequestProbe)
-	req.Round, node.idleSinceTick = node.round, false
-	if resp := c.port.SendRequest(node.member, node.incarnation, req); resp != nil {
-		c.recordResponse(i, resp)
-		c.abortIfWounded()
-	}
+	c.attempt.HandleLeaseLoss()
+	c.proceed()
 }
 
-// silentTooLong reports whether a silence that began at *since should end the attempt. If *since is 0, the silence
-// begins now.
-func (c *Coordinator) silentTooLong(since *int64) bool {
-	if *since == 0 {
-		*since = c.env.Liveness.now()
+// HandlePanic handles a panic in the program or the coordinator. It aborts the saga unless it may have committed.
+func (c *Coordinator) HandlePanic() {
+	c.unpause()
+	if c.attempt.HandlePanic(); c.attempt.Cause() == commit.GaveUp {
+		c.failure = cmp.Or(c.failure, ErrRolledBack)
 	}
-	return c.recordIfTimedOut(*since)
-}
-
-// recordIfTimedOut reports whether the attempt's timeout has passed since the given time. If so, it doubles the timeout
-// of the next attempt.
-func (c *Coordinator) recordIfTimedOut(since int64) bool {
-	if c.env.Liveness.now()-since < silenceMillis<<c.timeouts {
-		return false
-	}
-	c.timeouts = min(c.timeouts+1, txn.MaxTimeouts)
-	return true
+	c.proceed()
 }
 
 // Abandon ends the coordinator in any phase and unwinds its program. It ignores any panic during the unwinding, because
@@ -395,7 +203,186 @@ func (c *Coordinator) Abandon() {
 	}
 }
 
-// readOnlySteps reports whether all steps are read-only.
-func readOnlySteps(steps []Step) bool {
-	return !slices.ContainsFunc(steps, func(s Step) bool { return s.Cmd.Flags&command.ReadOnly == 0 })
+// beginAttempt starts an attempt and a new run of the program. See commit.Config for timeouts.
+func (c *Coordinator) beginAttempt(timeouts int) {
+	c.phase, c.round = attempting, round{locations: c.round.locations[:0]}
+	c.attempt.Start(commit.Config{
+		Env: commitEnv{c.env}, Saga: c.id, Number: c.env.lastAttempt.Add(1), Now: c.call.Now, Timeouts: timeouts,
+	})
+	topo := c.attempt.Topology()
+	c.call.renewScope(topo)
+	if plan := c.env.plan(c.call); plan != nil && c.handoff == nil {
+		c.run, c.unlocked = &c.planRun, knownLocks{}
+		c.run.resetForPlan(c.env, c.call, topo.Slots, plan)
+		return
+	}
+	spec := &c.env.registry.commands[c.call.Cmd.ID]
+	c.run = c.env.newRun(c.call, topo.Slots, c.escalator != nil,
+		c.env.NewWorkspace != nil && spec.Workspace && c.handoff == nil && !c.noWorkspace)
+	c.sharedLocks = c.env.sharesLocks(c.call)
+	f := footprint{env: c.env}
+	f.collect(c.call, topo.Slots)
+	c.unlocked = knownLocks{keys: f.keys, wholeShards: f.wholeShards, handoff: c.handoff}
+}
+
+func (c *Coordinator) retry() {
+	c.noteFailedNodes()
+	c.noWorkspace = c.noWorkspace || c.run.diverged
+	c.beginAttempt(c.attempt.Timeouts())
+}
+
+// proceed carries out the attempt's actions until the coordinator has to wait for input.
+func (c *Coordinator) proceed() {
+	for c.phase == attempting {
+		switch action := c.attempt.Next(); action.Kind {
+		case commit.Wait:
+			c.run.pause()
+			return
+		case commit.SendRound:
+			c.fillRound(action.Request, action.To)
+			fallthrough
+		case commit.SendRequest:
+			c.attempt.Sent(c.port.SendRequest(action.To, action.Incarnation, action.Request))
+		case commit.SendMessage:
+			c.port.SendMessage(action.Message)
+		case commit.Continue:
+			c.advance()
+		case commit.Ready:
+			c.commit()
+		case commit.Stop:
+			c.stop()
+		case commit.ReportCommitted:
+			c.reply()
+		case commit.ReportFailed:
+			c.replyWithError(cmp.Or(c.failure, ErrDown))
+		case commit.ReportUnknown:
+			c.replyWithError(ErrUnknown)
+		case commit.End:
+			c.phase = ended
+		case commit.Retry, commit.RetryLater:
+			c.runAgain(action.Kind)
+		}
+	}
+}
+
+// advance resumes the program until it needs steps or a local call to be run, or has finished.
+func (c *Coordinator) advance() {
+	switch r := c.run; {
+	case !c.deliverReplies():
+		c.failTooLarge()
+	case r.finished || !r.next():
+		c.finish()
+	case r.localCall != nil:
+		r.pause()
+		c.post(r.localCall)
+	default:
+		c.runRound()
+	}
+}
+
+// finish handles a run that has ended. If it is complete, every lock is held and every change is made, except for those
+// of the steps that were deferred to the final round.
+func (c *Coordinator) finish() {
+	switch r := c.run; {
+	case r.tooLarge:
+		c.failTooLarge()
+	case r.escalated, r.diverged:
+		c.attempt.Abort(commit.Restarted)
+	case r.undo:
+		c.fail(ErrRolledBack)
+	case r.blocked != nil && c.client != clientBlocked:
+		c.client = clientBlocked
+		c.port.Blocked(r.blocked)
+		c.post(func() { c.call.Block(r.blocked) }) // finish runs again afterward.
+	default:
+		c.runFinalRound()
+	}
+}
+
+// commit completes the reply with the results of the final round, and commits the attempt if the reply is within its
+// limit.
+func (c *Coordinator) commit() {
+	complete := c.deliverReplies()
+	if complete && !c.run.finished {
+		c.run.next() // The run is a plan, which now writes its reply.
+	}
+	if complete && !c.run.out.Exceeded() {
+		c.attempt.Commit()
+	} else {
+		c.failTooLarge()
+	}
+}
+
+// fail aborts the attempt, and makes the call fail with the given error instead of being retried.
+func (c *Coordinator) fail(reason reply.Error) {
+	c.failure = reason
+	c.attempt.Abort(commit.GaveUp)
+}
+
+// stop unwinds the program of an attempt that has aborted. If a step was the cause, it decides whether to try again.
+func (c *Coordinator) stop() {
+	switch cause := c.attempt.Cause(); {
+	case cause == commit.TooLarge:
+		c.onRoundTooLarge()
+	case cause == commit.StepFailed && c.run.finished && c.run.useWorkspace:
+		// The step was a deferred write from a script's workspace. The script runs again without one, so that it sees
+		// the error at the command that causes it.
+		c.run.diverged = true
+	case cause == commit.StepFailed:
+		c.fail(ErrRolledBack)
+	}
+	c.run.stop()
+}
+
+// runAgain chooses where and when the call runs next, after an attempt that has had no effect. kind is commit.Retry or
+// commit.RetryLater.
+func (c *Coordinator) runAgain(kind commit.ActionKind) {
+	switch {
+	case c.run.escalated, c.run.diverged && c.call.Batch != nil:
+		// A batch of scripts cannot run without its workspace, so it is split instead of being retried.
+		c.phase = ended
+		c.escalator.Escalate()
+	case c.client != clientWaiting: // The client is already blocked, and may even have been unblocked since.
+		c.run.out = reply.Writer{Proto: c.run.out.Proto}
+		c.reply()
+		c.phase = ended
+		c.run.blocked.Retry()
+	case kind == commit.RetryLater:
+		c.phase = backingOff
+	default:
+		c.retry()
+	}
+}
+
+// post runs f on the client connection's goroutine. Because f may use the run, the coordinator carries out no action
+// until PostDone, even if the attempt aborts in the meantime.
+func (c *Coordinator) post(f func()) {
+	c.phase = posted
+	c.port.Post(f)
+}
+
+func (c *Coordinator) unpause() {
+	if c.phase == posted {
+		c.phase = attempting
+	}
+}
+
+// reply sends the program's reply to the client, unless it already has a reply.
+func (c *Coordinator) reply() {
+	if !c.Replied() {
+		c.client = clientReplied
+		c.port.Reply(&c.run.out, c.run.tx.deferred)
+	}
+}
+
+// replyWithError replies to the client with an error, unless it already has a reply.
+func (c *Coordinator) replyWithError(reason reply.Error) {
+	if c.Replied() {
+		return
+	}
+	c.client = clientFailed
+	c.noteFailedNodes()
+	out := reply.Writer{Proto: c.run.out.Proto}
+	out.Error(reason)
+	c.port.Reply(&out, nil)
 }

@@ -20,6 +20,7 @@ type run struct {
 	out           reply.Writer
 	blocked       *Blocked
 	onEventLoop   bool
+	finished      bool   // It has returned or has been stopped.
 	escalated     bool   // The run was stopped because it would take too long on this goroutine.
 	undo          bool   // All of its changes must be rolled back. See Proxy.Undo.
 	finalSteps    []Step // steps that the shards run when they prepare; see Tx.DoAtPrepare
@@ -105,7 +106,7 @@ func (e *Env) resetRun(r *run, call *Call, slots *topology.Slots, onEventLoop, w
 
 // resetForPlan makes r a run of a plan, reusing its buffers.
 func (r *run) resetForPlan(e *Env, call *Call, slots *topology.Slots, plan *Plan) {
-	r.plan, r.steps, r.dest = plan, nil, nil
+	r.plan, r.steps, r.dest, r.finished = plan, nil, nil, false
 	r.out = reply.Writer{Proto: call.Out.Proto, Buf: r.out.Buf[:0]}
 	r.tx = Tx{
 		Args: call.Args, Cmd: call.Cmd, DB: call.DB, Now: call.Now, Out: &r.out, Call: call,
@@ -118,10 +119,17 @@ func (r *run) resetForPlan(e *Env, call *Call, slots *topology.Slots, plan *Plan
 
 // next resumes the run. It returns false once the run has finished.
 func (r *run) next() (more bool) {
-	if r.plan == nil {
+	if r.tx.setWaiting(false); r.plan == nil {
 		_, more = r.resume()
-		return more
+	} else {
+		more = r.nextOfPlan()
 	}
+	r.finished = !more
+	return more
+}
+
+// nextOfPlan computes a plan's steps when it is first called, and writes the reply when it is called again.
+func (r *run) nextOfPlan() (more bool) {
 	if r.dest == nil {
 		r.steps, r.dest = r.plan.Steps(&r.tx), &r.tx.scratch
 		if r.plan.AppendReplies {
@@ -138,9 +146,16 @@ func (r *run) next() (more bool) {
 	return false
 }
 
+// pause records that an unfinished run has to wait for other nodes, for locks or for a local call.
+func (r *run) pause() {
+	if !r.finished {
+		r.tx.setWaiting(true)
+	}
+}
+
 // stop unwinds an unfinished run.
 func (r *run) stop() {
-	if r.plan == nil {
+	if r.finished = true; r.plan == nil {
 		r.cancel()
 	}
 }

@@ -18,26 +18,12 @@
 //
 // # Coordinated mode
 //
-// A participant is a shard on which the saga holds locks. The Coordinator sends these requests to the participants'
-// nodes, where package dispatch passes them on to the shards:
-//
-//	Run     lock these keys, run these steps under a journal, and vote if asked to
-//	Commit  make the changes final and unlock; prepared shards get a txn.Commit message instead
-//	Abort   roll the changes back and unlock
-//
-// Each set of steps that a program submits is sent in one round of Run requests. The first round locks all keys that
-// are known before the program runs, and runs the first steps. Other keys are locked when a step uses them. No lock is
-// released before the attempt ends. If a participant has to wait for a lock, it tells its coordinator. It also wounds
-// any younger saga that holds the lock, by notifying that saga's coordinator. A wounded saga that is itself waiting may
-// be part of a deadlock, so it aborts and restarts with the same age. Calls that are known to be read-only share their
-// locks.
+// Package commit implements the protocol, and the Coordinator connects a program to it. Each run of the program is one
+// commit.Attempt, and each set of steps that the program submits is one round of that attempt. The first round also
+// locks all keys that are known before the program runs. Other keys are locked when a step uses them. Calls that are
+// known to be read-only share their locks. If the attempt aborts, the Coordinator stops the program and either runs it
+// again, with the same age, or fails the call.
 //
 // The calls of several clients may run as one saga, called a Batch. A script that declares its keys runs in a
 // workspace, which is a private copy of those keys on the coordinator's node.
-//
-// Any message may be lost or delayed. A Run request is never resent: if it or its response is lost, the saga aborts and
-// runs again. Each run of a program is an attempt. Messages carry the attempt number, so that messages from earlier
-// attempts can be recognized.
-//
-// A saga that writes and spans nodes commits by storing its decision in a shard; see package txn.
 package saga

@@ -1,9 +1,6 @@
 package saga
 
 import (
-	"slices"
-
-	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"
 )
@@ -57,7 +54,7 @@ func (t *Tx) fetchesInput(steps []Step, w *reply.Writer) bool {
 
 // mayExceedLimit reports whether the current round is exempt from the reply limit.
 func (c *Coordinator) mayExceedLimit() bool {
-	return c.run.plan == nil && c.dest != nil && c.run.tx.fetchesInput(c.steps, c.dest)
+	return c.run.plan == nil && c.round.dest != nil && c.run.tx.fetchesInput(c.round.steps, c.round.dest)
 }
 
 // limitClass returns the limit class for the current round. It checks for an exemption only if an earlier attempt
@@ -69,35 +66,24 @@ func (c *Coordinator) limitClass() engine.LimitClass {
 	return c.call.Limits
 }
 
-// onRoundTooLarge aborts an attempt whose round exceeded the reply limit on a node. The call fails, unless the
-// round only fetched the program's input, in which case it is retried with that round exempt.
+// onRoundTooLarge handles an attempt that has aborted because a round exceeded the reply limit on a node. The call
+// fails, unless the round only fetched the program's input, in which case it is retried with that round exempt.
 func (c *Coordinator) onRoundTooLarge() {
-	switch {
-	case c.mustAbort: // Another node has already ended this attempt.
-	case !c.largeInput && c.mayExceedLimit():
-		c.largeInput, c.mustAbort = true, true
-	default:
+	if !c.largeInput && c.mayExceedLimit() {
+		c.largeInput = true
+	} else {
 		c.failTooLarge()
 	}
 }
 
 // failTooLarge aborts the saga without retrying it.
-func (c *Coordinator) failTooLarge() { c.failure, c.mustAbort = c.call.Limits.LimitError(), true }
+func (c *Coordinator) failTooLarge() { c.fail(c.call.Limits.LimitError()) }
 
 // noteFailedNodes switches the call to the limit class engine.Probation if a node failed after receiving steps
 // from the last attempt, because those steps may have caused the failure. The calls of a batch keep that class when
 // they run separately.
 func (c *Coordinator) noteFailedNodes() {
-	if len(c.nodes) == 0 {
-		return
-	}
-	topo := c.env.Topology.Load()
-	failed := func(node nodeState) bool {
-		m := topo.Member(node.member)
-		return node.stepsSent && node.member != topo.Self &&
-			(node.lost || m == nil || m.IncarnationID != node.incarnation || m.State == topology.Down)
-	}
-	if !slices.ContainsFunc(c.nodes, failed) {
+	if !c.attempt.MayHaveCrashedNode() {
 		return
 	}
 	c.call.Limits = engine.Probation

@@ -1,15 +1,9 @@
 package saga
 
-import (
-	"github.com/troupedb/troupe/coordinator/catalog"
-)
+import "github.com/troupedb/troupe/actors/topology"
 
-// A read-only saga is atomic only if it held all of its locks at one point in time. Because it does not prepare, it can
-// lose a lock without being notified: the process of a participant's node exits, or that node gives up on a silent
-// coordinator. Both take more than confirmAfter milliseconds, so only a slower saga has to confirm its locks.
-const confirmAfter = catalog.MinRestartTime
-
-// Liveness tells a node's coordinators whether their locks may have been lost.
+// Liveness gives a node's coordinators the clocks and the lease with which they judge whether their locks may have been
+// lost.
 type Liveness struct {
 	// Clock returns a monotonic time in milliseconds. If it is nil, coordinators never confirm their locks.
 	Clock func() int64
@@ -20,19 +14,18 @@ type Liveness struct {
 	Fenced func() bool
 }
 
-func (l *Liveness) now() int64 {
-	if l.Clock == nil {
+// commitEnv implements commit.Env.
+type commitEnv struct{ env *Env }
+
+func (e commitEnv) Topology() *topology.Topology { return e.env.Topology.Load() }
+func (e commitEnv) Elapsed() int64               { return readClock(e.env.Liveness.Clock) }
+func (e commitEnv) UnixMilli() int64             { return readClock(e.env.Liveness.Wall) }
+func (e commitEnv) Fenced() bool                 { return e.env.Liveness.Fenced != nil && e.env.Liveness.Fenced() }
+
+// readClock returns the time of a clock, or 0 if the clock is nil.
+func readClock(clock func() int64) int64 {
+	if clock == nil {
 		return 0
 	}
-	return l.Clock()
-}
-
-func (l *Liveness) fenced() bool { return l.Fenced != nil && l.Fenced() }
-
-// mayHaveLostLocks reports whether a lock may have been lost since the given time.
-func (l *Liveness) mayHaveLostLocks(since int64) bool {
-	if l.Clock == nil {
-		return false
-	}
-	return l.Clock()-since >= confirmAfter
+	return clock()
 }

@@ -1,5 +1,5 @@
-// Package txn implements the shards' side of two-phase commit with presumed abort. docs/internals/transactions.md
-// describes the whole protocol and numbers its invariants.
+// Package txn implements the shards' side of two-phase commit with presumed abort. Package commit implements the
+// coordinator's side, and docs/internals/transactions.md describes the whole protocol and numbers its invariants.
 //
 // A transaction that writes and involves a node other than its coordinator's stores its decision in one shard, called
 // its home. Every shard on which it holds locks is a participant. Each shard can play both roles, and has:
