@@ -108,7 +108,9 @@ func compileChunk(text, name string, kind chunkKind) (c *compiled, err error) {
 	if err != nil {
 		return nil, syntaxError(name + ":" + err.Error())
 	}
-	return &compiled{proto: proto, names: w.varNames, size: codegen.Size(proto) + w.varNames.size()}, nil
+	return &compiled{
+		proto: proto, names: w.varNames, size: codegen.Size(proto) + w.varNames.size(), footprint: w.derived,
+	}, nil
 }
 
 // parseError converts an error from gopher-lua's parser to a syntaxError. It is needed only for the few valid Lua 5.1

@@ -52,6 +52,8 @@ type compiled struct {
 	proto *lua.FunctionProto
 	names varNames
 	size  int // estimated bytes
+
+	footprint *Footprint // nil if it is not known
 }
 
 // New returns an Engine with an empty cache.

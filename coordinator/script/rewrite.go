@@ -30,8 +30,9 @@ const maxConcat = 60
 
 type rewriter struct {
 	analysis
-	returnsReply bool // A return statement at this point returns the script's reply.
-	debugHooks   int  // calls to helperDebugHook generated so far
+	returnsReply bool       // A return statement at this point returns the script's reply.
+	debugHooks   int        // calls to helperDebugHook generated so far
+	derived      *Footprint // set by rewriteChunk
 }
 
 // newRewriter returns a rewriter for one chunk. The argument localFunctionFlags comes from syntax.Check. It has one
@@ -50,6 +51,7 @@ func newRewriter(name string, kind chunkKind, localFunctionFlags []bool) *rewrit
 		sequential:         make(map[*ast.AttrGetExpr]bool),
 		localFunctionFlags: localFunctionFlags,
 		metatables:         kind == anyChunk,
+		footprint:          footprintAnalysis{contained: make(map[ast.Expr]bool), targets: make(map[ast.Expr]bool)},
 	}}
 }
 
@@ -73,6 +75,7 @@ func (w *rewriter) rewriteChunk(stmts []ast.Stmt, lastLine int) (main *ast.Funct
 		}
 	}()
 	w.block(stmts)
+	w.derived = w.deriveFootprint() // The rewriting that follows changes the tree.
 	body := w.stmts(stmts)
 	main = &ast.FunctionExpr{ParList: &ast.ParList{HasVargs: w.varargs}, Stmts: body}
 	main.SetLine(1)

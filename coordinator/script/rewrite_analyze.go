@@ -35,6 +35,7 @@ type analysis struct {
 	sequential map[*ast.AttrGetExpr]bool
 	// metatables is set if tables may have metatables, because the chunk can reach setmetatable.
 	metatables bool
+	footprint  footprintAnalysis
 }
 
 func (a *analysis) enter(n ast.PositionHolder) {
@@ -95,6 +96,7 @@ func (a *analysis) stmt(s ast.Stmt) {
 
 func (a *analysis) assign(s *ast.AssignStmt) {
 	for _, lhs := range s.Lhs {
+		a.footprint.targets[lhs] = true
 		a.expr(lhs)
 		if id, ok := lhs.(*ast.IdentExpr); ok {
 			if b := a.uses[id]; b != nil {
@@ -109,7 +111,8 @@ func (a *analysis) local(s *ast.LocalAssignStmt) {
 	isLocalFunction := a.localCount < len(a.localFunctionFlags) && a.localFunctionFlags[a.localCount]
 	a.localCount++
 	if isLocalFunction {
-		a.decls[s] = append(a.decls[s], a.declare(s.Names[0]))
+		b := a.declare(s.Names[0])
+		a.decls[s], b.initial = append(a.decls[s], b), s.Exprs[0]
 		a.exprs(s.Exprs)
 		return
 	}
@@ -118,7 +121,7 @@ func (a *analysis) local(s *ast.LocalAssignStmt) {
 	for i, name := range s.Names {
 		b := a.declare(name)
 		if len(s.Names) == len(s.Exprs) {
-			b.alias = a.directName(s.Exprs[i])
+			b.alias, b.initial = a.directName(s.Exprs[i]), s.Exprs[i]
 		}
 		a.decls[s] = append(a.decls[s], b)
 	}
@@ -163,6 +166,7 @@ func (a *analysis) bindingOf(e ast.Expr) *binding {
 }
 
 func (a *analysis) funcDef(s *ast.FuncDefStmt) {
+	a.footprint.targets[s.Name.Func] = true
 	a.expr(s.Name.Func)
 	a.expr(s.Name.Receiver)
 	if id, ok := s.Name.Func.(*ast.IdentExpr); ok && s.Name.Method == "" {
@@ -202,6 +206,7 @@ func (a *analysis) expr(e ast.Expr) {
 	}
 	a.enter(e)
 	defer func() { a.depth-- }()
+	a.observe(e)
 	switch e := e.(type) {
 	case *ast.IdentExpr:
 		b := a.innermost[e.Value]

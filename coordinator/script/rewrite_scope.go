@@ -8,7 +8,9 @@ type binding struct {
 	captured bool
 	assigned bool
 	used     bool
-	index    int // in scopes.bindings
+	escapes  bool     // The variable is assigned, or its value may be modified or passed on; see footprintAnalysis.
+	initial  ast.Expr // the expression that initializes a variable of a "local" statement, or nil
+	index    int      // in scopes.bindings
 	shadowed *binding
 	alias    string // the directNames entry that the variable is initialized to, or ""
 }
