@@ -66,7 +66,7 @@ var blmoveSpec = command.Spec{
 	Summary:    "Blocking variant of LMOVE",
 	Complexity: "O(1)",
 	Arity:      6,
-	Flags:      command.Write | command.DenyOOM | command.Blocking,
+	Flags:      command.Write | command.DenyOOM | command.Blocking | command.Enqueues,
 	ACL:        command.CatList,
 	Keys: []command.KeySpec{
 		{Access: command.RW | command.Access | command.Delete, Begin: command.Begin{Index: 1},
@@ -97,7 +97,7 @@ var brpoplpushSpec = command.Spec{
 	Summary:    "Blocking variant of RPOPLPUSH",
 	Complexity: "O(1)",
 	Arity:      4,
-	Flags:      command.Write | command.DenyOOM | command.Blocking,
+	Flags:      command.Write | command.DenyOOM | command.Blocking | command.Enqueues,
 	ACL:        command.CatList,
 	Keys: []command.KeySpec{
 		{Access: command.RW | command.Access | command.Delete, Begin: command.Begin{Index: 1},
@@ -171,8 +171,15 @@ func (m *listMove) moveOrBlock(t *saga.Tx, i int) {
 	})
 }
 
-// canBlock reports whether the command is allowed to block. Commands inside EXEC and scripts never block.
-func canBlock(t *saga.Tx) bool { return t.Call.Block != nil && !t.Nested }
+// canBlock reports whether a command that has found no data is allowed to block. Commands inside EXEC and scripts never
+// block. Only the client's node can block it, so canBlock does not return on any other node.
+func canBlock(t *saga.Tx) bool {
+	if t.Nested {
+		return false
+	}
+	t.Mode().RestartIfDelegated()
+	return t.Call.Block != nil
+}
 
 // blockOnKeys fills in b, adds its waiter to each key's wait queue and hands b to the gateway. b outlives the call, so
 // it must own all the memory that it refers to.

@@ -19,7 +19,7 @@ var lmoveSpec = command.Spec{
 	Summary:    "Pops an element from one list and pushes it onto another",
 	Complexity: "O(1)",
 	Arity:      5,
-	Flags:      command.Write | command.DenyOOM,
+	Flags:      command.Write | command.DenyOOM | command.Enqueues,
 	ACL:        command.CatList,
 	Keys: []command.KeySpec{
 		{Access: command.RW | command.Access | command.Delete, Begin: command.Begin{Index: 1},
@@ -49,7 +49,7 @@ var rpoplpushSpec = command.Spec{
 	Summary:    "Pops the tail of one list and pushes it onto the head of another",
 	Complexity: "O(1)",
 	Arity:      3,
-	Flags:      command.Write | command.DenyOOM,
+	Flags:      command.Write | command.DenyOOM | command.Enqueues,
 	ACL:        command.CatList,
 	Keys: []command.KeySpec{
 		{Access: command.RW | command.Access | command.Delete, Begin: command.Begin{Index: 1},

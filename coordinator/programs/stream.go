@@ -1,6 +1,8 @@
 package programs
 
 import (
+	"slices"
+
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/engine"
@@ -9,8 +11,8 @@ import (
 
 // streamCommands are the stream commands that take several keys or none.
 var streamCommands = []saga.Command{
-	{Spec: &xreadSpec, Run: xread, SharesLocks: xreadIsNonBlocking},
-	{Spec: &xreadgroupSpec, Run: xreadgroup},
+	{Spec: &xreadSpec, Run: xread, SharesLocks: xreadIsNonBlocking, Blocking: streamReadBlocking},
+	{Spec: &xreadgroupSpec, Run: xreadgroup, Blocking: streamReadBlocking},
 	{Spec: &stream.XgroupHelpSpec, Run: xgroupHelp},
 	{Spec: &stream.XinfoHelpSpec, Run: xinfoHelp},
 }
@@ -71,18 +73,19 @@ var xreadgroupSpec = command.Spec{
 	},
 }
 
-// xreadIsNonBlocking reports whether an XREAD has no BLOCK option.
-func xreadIsNonBlocking(args [][]byte) bool {
-	for _, arg := range args[1:] {
-		if engine.IsKeyword(arg, "STREAMS") {
-			return true
-		}
-		if engine.IsKeyword(arg, "BLOCK") {
-			return false
-		}
+// streamReadBlocking tells whether an XREAD or XREADGROUP will block. It takes a key, group or consumer named "block"
+// for the option, which is harmless.
+func streamReadBlocking(args [][]byte) saga.Blocking {
+	switch {
+	case !slices.ContainsFunc(args[1:], func(arg []byte) bool { return engine.IsKeyword(arg, "BLOCK") }):
+		return saga.NeverBlocks
+	case string(args[len(args)-1]) == lastIDArg:
+		return saga.WaitsForNewData
 	}
-	return true
+	return saga.BlocksIfEmpty
 }
+
+func xreadIsNonBlocking(args [][]byte) bool { return streamReadBlocking(args) == saga.NeverBlocks }
 
 func xread(t *saga.Tx) { readStreams(t, false) }
 

@@ -182,7 +182,16 @@ func repanic(err error) {
 // FlagsOf returns the flags of a command with the given arguments. For a script or function, the result depends on the
 // flags that its code declares.
 func (e *Env) FlagsOf(cmd *command.Info, args [][]byte) command.Flag {
-	var req script.Request
+	req, isScript := e.scriptOf(cmd, args)
+	if !isScript {
+		return cmd.Flags
+	}
+	return applyScriptFlags(cmd.Flags, declaredFlags(e.Scripts, &req))
+}
+
+// scriptOf reports whether a command runs a script or function, and returns a request that names it if so. The request
+// is empty if the function does not exist.
+func (e *Env) scriptOf(cmd *command.Info, args [][]byte) (req script.Request, isScript bool) {
 	switch cmd.Spec {
 	case &evalSpec, &evalRoSpec:
 		req.Body = args[1]
@@ -191,9 +200,9 @@ func (e *Env) FlagsOf(cmd *command.Info, args [][]byte) command.Flag {
 	case &fcallSpec, &fcallRoSpec:
 		req.Function = e.Scripts.Functions().Find(args[1])
 	default:
-		return cmd.Flags
+		return req, false
 	}
-	return applyScriptFlags(cmd.Flags, declaredFlags(e.Scripts, &req))
+	return req, true
 }
 
 // applyScriptFlags adjusts a command's flags for the flags that its script declares.

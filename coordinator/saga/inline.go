@@ -83,7 +83,11 @@ func mayWrite(call *Call) bool {
 
 // LoopSafe reports whether the call's program escalates before it would block an event loop for long.
 func (e *Env) LoopSafe(call *Call) bool {
-	return !e.IsDynamic(call) || e.registry.commands[call.Cmd.ID].LoopSafe
+	safe := func(cmd *command.Info, args [][]byte) bool {
+		return !e.isDynamic(cmd, args) || e.registry.commands[cmd.ID].LoopSafe
+	}
+	return safe(call.Cmd, call.Args) &&
+		!slices.ContainsFunc(call.Queue, func(q Queued) bool { return !safe(q.Cmd, q.Args) })
 }
 
 // IsDynamic reports whether the call's program may take long or use keys that are not known before it runs.

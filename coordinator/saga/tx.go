@@ -49,6 +49,8 @@ type Command struct {
 	// SharesLocks, if not nil, reports whether the program is read-only and can share its locks. A Plan needs no
 	// SharesLocks, because its steps are known.
 	SharesLocks func(args [][]byte) bool
+	// Blocking is set for a command with the flag command.Blocking that does not always block if it finds no data.
+	Blocking func(args [][]byte) Blocking
 }
 
 // Step is one engine command of a program.
@@ -109,6 +111,8 @@ type Call struct {
 	Policy
 	// Block is called when the program blocks. It is nil where blocking is not allowed, as in EXEC and scripts.
 	Block func(*Blocked)
+	// Delegated means that the client is connected to another node, which has sent the whole call here.
+	Delegated bool
 	// Resumed is the previous wait of a call that is running again, and nil otherwise. A resumed call skips keys of the
 	// wrong type instead of failing, and keeps its places in the wait queues.
 	Resumed *Blocked
@@ -141,10 +145,7 @@ func (c *Call) includesShard(cmd *command.Info, shard int) bool {
 }
 
 // Queued is one command between MULTI and EXEC.
-type Queued struct {
-	Cmd  *command.Info
-	Args [][]byte
-}
+type Queued = command.Queued
 
 // Watch is a watched key and the version that its shard reported.
 type Watch struct {
@@ -396,7 +397,7 @@ func (t *Tx) runNested(cmd *command.Info, args [][]byte) {
 
 // Then schedules a command to run after the current connection-level command and to reply in its place. A Local must
 // use Then instead of Run, because it runs on another goroutine.
-func (t *Tx) Then(cmd *command.Info, args [][]byte) { t.nextCommand = Queued{cmd, args} }
+func (t *Tx) Then(cmd *command.Info, args [][]byte) { t.nextCommand = Queued{Cmd: cmd, Args: args} }
 
 // Defer schedules f to run once the saga has committed. It is for side effects that cannot be rolled back.
 func (t *Tx) Defer(f func()) { t.deferred = append(t.deferred, f) }

@@ -4,7 +4,7 @@ import "github.com/troupedb/troupe/shard/command"
 
 // Internal commands, prefixed with ~, that only the gateway calls.
 const (
-	ExecName  = "~exec"
+	ExecName  = command.ExecName
 	WatchName = "~watchkeys"
 )
 

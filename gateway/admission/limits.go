@@ -22,6 +22,7 @@ type Limits struct {
 	KeepAlive     int   // tcp-keepalive, in seconds
 	BusyMillis    int64 // busy-reply-threshold
 	ProtectedMode bool
+	StrictOrder   bool  // pipeline-order is strict
 	CannotSave    bool  // the last save failed and stop-writes-on-bgsave-error rejects writes
 	DiskFull      bool  // the disk that holds the node's log is full
 	FullShards    []int // shards in the cluster that have reached data.Capacity; see Controller.ReportFullShards

@@ -132,6 +132,10 @@ var parameters = slices.Concat([]parameter{
 	{name: "client-query-buffer-limit", kind: integer{min: 1 << 20, max: math.MaxInt64, memory: true},
 		defaultValue: "1073741824",
 		doc:          "The maximum size of one command in bytes, including all of its arguments."},
+	{name: "pipeline-order", kind: enum{"relaxed", "strict"}, defaultValue: "relaxed",
+		doc: "The order in which a connection's pipelined commands take effect. With relaxed, commands on one key " +
+			"keep their order, and a list push, XADD or PUBLISH waits for earlier writes. With strict, all commands " +
+			"keep their order, which costs a round trip whenever the next command goes to another node."},
 	{name: "proto-max-bulk-len", kind: integer{min: 1 << 20, max: math.MaxInt64, memory: true},
 		defaultValue: "536870912",
 		doc:          "The maximum size of one argument or string value in bytes."},

@@ -49,6 +49,7 @@ func (s *Store) limits() *admission.Limits {
 		KeepAlive:     int(s.number("tcp-keepalive")),
 		BusyMillis:    s.number("busy-reply-threshold"),
 		ProtectedMode: s.enabled("protected-mode"),
+		StrictOrder:   s.text("pipeline-order") == "strict",
 		CannotSave:    s.persistence().RejectsWrites(),
 		Replication:   s.replication(),
 		Debug:         admission.DebugAccess(s.number("enable-debug-command")),

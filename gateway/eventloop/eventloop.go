@@ -139,7 +139,7 @@ type Conn struct {
 	closing     bool // close once the output has been sent
 	closed      bool
 	hangup      bool // the client has stopped sending, but input may still be unread
-	unprocessed bool // the field in holds input that the session has not processed yet
+	unprocessed bool // the session has yet to process the field in, or has called Redeliver
 	in          []byte
 	drv         connDriver
 }
@@ -183,6 +183,10 @@ func (c *Conn) Resume() {
 		c.drv.resume()
 	}
 }
+
+// Redeliver makes the driver call Session.Data once the connection is not paused, even if there is no input. It is for
+// a session that has unprocessed input of its own, and must not be used while the session is reading a large argument.
+func (c *Conn) Redeliver() { c.unprocessed = true }
 
 // Paused reports whether the connection is paused.
 func (c *Conn) Paused() bool { return c.paused }
@@ -260,7 +264,7 @@ func (c *Conn) deliver(fresh []byte) {
 		return
 	}
 	c.retainInput(input[used:], used)
-	c.unprocessed = len(c.in) > 0 && c.inputBlocked(0)
+	c.unprocessed = c.unprocessed || len(c.in) > 0 && c.inputBlocked(0)
 }
 
 // retainInput stores unconsumed input. Input in the driver's read buffer is copied to a private buffer. Input that is

@@ -13,8 +13,12 @@ import (
 // reaches burstWindow, it defers the burst's remaining requests by returning them unexecuted. The forwarding node
 // resends them as a new burst once its client has read the earlier replies.
 //
-// Invariant: after one request of a burst has been deferred, no other request of that burst is executed. This keeps a
-// client's commands in order.
+// Bursts also let a request follow others on which it depends, without waiting for their replies. Such a request is
+// marked as ordered, and is deferred too if an earlier one has been returned or is still waiting at its shard.
+//
+// These invariants keep a client's commands in order:
+//  1. After a burst has reached burstWindow, none of its requests is executed.
+//  2. An ordered request is executed only if all earlier requests of its burst on the connection have been executed.
 
 const (
 	// burstWindow is how many bytes of replies one node sends for one burst, not counting the reply that crosses the
@@ -26,7 +30,7 @@ const (
 	// minCountedReply is the size below which replies are not counted, so that a typical request needs no bookkeeping.
 	// The forwarding node's limit on in-flight requests bounds the total size of such replies.
 	minCountedReply = 8 << 10
-	// An idle burst is forgotten after burstIdleTimeout. A burst with deferred requests is kept for
+	// An idle burst is forgotten after burstIdleTimeout. A burst with returned requests is kept for
 	// deferredBurstTimeout, which is far longer than its remaining requests can be in flight on a live connection.
 	burstIdleTimeout     = 10 * time.Second
 	deferredBurstTimeout = 10 * time.Minute
@@ -38,6 +42,7 @@ type burst struct {
 	number     uint64
 	lastUsed   int64        // Unix milliseconds
 	posted     int          // requests that are waiting at their shards
+	returned   bool         // a request has been returned to the sender unexecuted
 	replyBytes atomic.Int64 // in bytes; updated by shards as well as by the event loop
 }
 
@@ -65,10 +70,28 @@ func (bs *bursts) find(id wire.Burst) *burst {
 	if id.Number == 0 || len(bs.byClient) == 0 {
 		return nil
 	}
-	if b := bs.byClient[id.Client]; b != nil && b.number == id.Number {
-		return b
+	b := bs.byClient[id.Client]
+	if b != nil && b.number != id.Number { // A client starts a burst only after the previous one has been answered.
+		delete(bs.byClient, id.Client)
+		return nil
 	}
-	return nil
+	return b
+}
+
+// admit reports whether a request that has just arrived may be executed. Otherwise the caller must defer it.
+func (bs *bursts) admit(r *wire.Request, now int64) bool {
+	if b := bs.find(r.Burst); b == nil || b.withinWindow() && (!r.Ordered || !b.returned && b.posted == 0) {
+		return true
+	}
+	bs.markReturned(r.Burst, now)
+	return false
+}
+
+// markReturned records that a request of the burst has been returned unexecuted.
+func (bs *bursts) markReturned(id wire.Burst, now int64) {
+	if b := bs.track(id, now); b != nil {
+		b.returned = true
+	}
 }
 
 // track returns the burst with the given ID, and starts tracking it if necessary. It returns nil for a request that
@@ -82,7 +105,7 @@ func (bs *bursts) track(id wire.Burst, now int64) *burst {
 		if bs.byClient == nil {
 			bs.byClient = map[uint64]*burst{}
 		}
-		b = &burst{number: id.Number} // A client starts a burst only after receiving all replies to the previous burst.
+		b = &burst{number: id.Number}
 		bs.byClient[id.Client] = b
 	}
 	b.lastUsed = now
@@ -104,7 +127,8 @@ func (bs *bursts) sweep(now int64) {
 	bs.lastSweep = now
 	for client, b := range bs.byClient {
 		idle := time.Duration(now-b.lastUsed) * time.Millisecond
-		if b.posted == 0 && (idle > deferredBurstTimeout || idle > burstIdleTimeout && b.withinWindow()) {
+		allRan := b.withinWindow() && !b.returned
+		if b.posted == 0 && (idle > deferredBurstTimeout || idle > burstIdleTimeout && allRan) {
 			delete(bs.byClient, client)
 		}
 	}

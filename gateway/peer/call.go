@@ -1,15 +1,17 @@
 package peer
 
 import (
+	"slices"
+
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/wire"
 )
 
-// If all keys of a multi-key command or script are on the same remote node, for example because they share a hash tag,
-// the command is sent there as a single call. The remote node runs it inline, as it would for a local client, provided
-// that it can lock all the shards' mailboxes without waiting. Otherwise it refuses the call, and the client's node
-// coordinates a saga.
+// If all keys of a multi-key command, script, transaction or blocking command are on the same remote node, it is sent
+// there as a single call. The remote node runs it inline, as it would for a local client, provided that it can lock all
+// the shards' mailboxes without waiting and the call does not block. Otherwise it refuses the call, and the client's
+// node coordinates a saga.
 
 // scriptCalls is the piggybacked message that reports which commands a script called.
 type scriptCalls struct {
@@ -27,7 +29,7 @@ func (c *scriptCalls) clear() {
 	}
 }
 
-// handleCall runs a multi-key command or script, or refuses it if it cannot run immediately. The barrier generation at
+// handleCall runs a call, or refuses it if it cannot run immediately. The barrier generation at
 // the start of the frame applies only to single-key commands, and is skipped.
 func (c *inboundConn) handleCall(f *frame) error {
 	_, content, ok := readUvarint(f.content, true)
@@ -38,7 +40,7 @@ func (c *inboundConn) handleCall(f *frame) error {
 	if err := wire.ParseCall(content, c.net.Table, r); err != nil {
 		return err
 	}
-	if !c.bursts.find(r.Burst).withinWindow() {
+	if !c.bursts.admit(r, c.now) {
 		c.writeFrame(kindDeferred, f.id, f.content)
 		return nil
 	}
@@ -49,14 +51,22 @@ func (c *inboundConn) handleCall(f *frame) error {
 	bodyStart = len(w.Buf)
 	if reason := c.net.checkCommand(r.Cmd.Flags); reason != "" {
 		w.Error(reason)
-	} else if c.fenced || !c.net.hooks.HasScript(r.Cmd, r.Args) || !c.runInline(r, bodyStart) {
+	} else if c.fenced || !c.hasScripts(r) || !c.runInline(r, bodyStart) {
 		w.Buf = w.Buf[:start]
+		c.scriptCalls.clear() // The scripts of a transaction have been rolled back.
+		c.bursts.markReturned(r.Burst, c.now)
 		c.writeFrame(kindRefused, f.id, f.content)
 		return nil
 	}
 	c.bursts.count(r.Burst, len(w.Buf)-bodyStart, c.now)
 	c.endFrame(start)
 	return nil
+}
+
+// hasScripts reports whether this node has all scripts that a call names by their SHA1.
+func (c *inboundConn) hasScripts(r *wire.Request) bool {
+	has := c.net.hooks.HasScript
+	return has(r.Cmd, r.Args) && !slices.ContainsFunc(r.Queue, func(q saga.Queued) bool { return !has(q.Cmd, q.Args) })
 }
 
 // runInline runs a call on the event loop, and returns false if that is not possible. If the call panics, the error
@@ -88,6 +98,6 @@ func (c *inboundConn) runInline(r *wire.Request, bodyStart int) (done bool) {
 	}
 	return c.loop.runner.Inline(&saga.Call{
 		Cmd: r.Cmd, Args: r.Args, DB: r.DB, Now: c.now, Out: &c.conn.W, Policy: policy,
-		Client: r.Client, Limits: r.Limits, Seed: r.Seed,
+		Client: r.Client, Limits: r.Limits, Seed: r.Seed, Queue: r.Queue, Delegated: true,
 	})
 }

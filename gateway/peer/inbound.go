@@ -208,7 +208,7 @@ func (c *inboundConn) handleRequest(f *frame) error {
 	if err != nil {
 		return err
 	}
-	if !c.bursts.find(r.Burst).withinWindow() {
+	if !c.bursts.admit(r, c.now) {
 		c.writeFrame(kindDeferred, f.id, f.content)
 		return nil
 	}
@@ -216,7 +216,7 @@ func (c *inboundConn) handleRequest(f *frame) error {
 	index := c.net.Shards.Topology.Load().Shard(r.Slot)
 	barrier := c.barriers.forRequest(index, generation)
 	if c.fenced {
-		c.refuse(f, barrier, generation)
+		c.refuse(f, r, barrier, generation)
 		return nil
 	}
 	w := &c.conn.W
@@ -234,7 +234,7 @@ func (c *inboundConn) handleRequest(f *frame) error {
 		return nil
 	}
 	if barrier.blocks(generation) {
-		c.refuse(f, barrier, generation)
+		c.refuse(f, r, barrier, generation)
 		return nil
 	}
 	var start int
@@ -250,7 +250,7 @@ func (c *inboundConn) handleRequest(f *frame) error {
 		w.Error(reply.ErrInternal)
 	case c.run.Refused:
 		w.Buf = w.Buf[:start]
-		c.refuse(f, barrier, generation)
+		c.refuse(f, r, barrier, generation)
 		return nil
 	case c.run.Waits:
 		w.Buf = w.Buf[:start]
@@ -266,7 +266,8 @@ func (c *inboundConn) handleRequest(f *frame) error {
 }
 
 // refuse returns a request to its sender without running it, and raises the shard's barrier.
-func (c *inboundConn) refuse(f *frame, b *barrier, generation uint64) {
+func (c *inboundConn) refuse(f *frame, r *wire.Request, b *barrier, generation uint64) {
+	c.bursts.markReturned(r.Burst, c.now)
 	b.raise(generation)
 	c.writeFrame(kindRefused, f.id, f.content)
 }
@@ -305,12 +306,23 @@ func (c *inboundConn) finishInput() {
 // Served returns the number of commands and saga requests that this node has run for other nodes.
 func (n *Network) Served() uint64 { return n.served.Load() }
 
-// clearArgs drops a request's references to its arguments. It keeps the slice for the next request, unless it is large.
+// clearArgs drops a request's references to its arguments. It keeps the slices for the next request, unless they are
+// large.
 func clearArgs(r *wire.Request) {
-	if cap(r.Args) > maxRetainedArgs {
-		r.Args = nil
+	if r.Args = cleared(r.Args); cap(r.Queue) > maxRetainedArgs {
+		r.Queue = nil
 	}
-	clear(r.Args[:cap(r.Args)])
+	for i, queue := 0, r.Queue[:cap(r.Queue)]; i < len(queue); i++ {
+		queue[i].Args = cleared(queue[i].Args)
+	}
+}
+
+func cleared(args [][]byte) [][]byte {
+	if cap(args) > maxRetainedArgs {
+		return nil
+	}
+	clear(args[:cap(args)])
+	return args
 }
 
 // maxRetainedArgs is the largest capacity at which an argument slice is kept for reuse.
@@ -347,6 +359,7 @@ func (c *inboundConn) postToShard(h *shard.Handle, barrier *barrier, f *frame) {
 		c.conn.Post(func() {
 			if b != nil {
 				b.posted--
+				b.returned = b.returned || run.Refused
 			}
 			// Wait for this reply's position only; Post defaults to the end of the log.
 			c.conn.W.WaitForPosition = out.WaitForPosition

@@ -17,8 +17,8 @@ type ReplyHandler interface {
 	// Refused means that the command has not run, because its shard is not on the target node. request is the encoded
 	// request; see wire.ParseRequest. Later requests that the loop has already sent to that shard are refused too.
 	Refused(ticket uint64, request []byte)
-	// Deferred means that the command has not run, because earlier requests of its wire.Burst had large replies. The
-	// target node does not run any later request of the burst either. request is the encoded request.
+	// Deferred means that the command has not run, because earlier requests of its wire.Burst had large replies, or
+	// because it is ordered and one of them has not run. request is the encoded request.
 	Deferred(ticket uint64, request []byte)
 	// Unknown means that the connection broke, and the command may or may not have run. request is the encoded request
 	// if the command is safe to retry, and nil otherwise. The command may still run until fence has completed.
@@ -68,8 +68,8 @@ func (l *Loop) Forward(
 	return l.sendRequest(kindRequest, to, r, conn, handler, ticket)
 }
 
-// Call forwards a multi-key command whose keys are all on the given node. The arguments and result are the same as for
-// Forward. The remote node refuses the command if it cannot run it immediately.
+// Call forwards a multi-key command or a transaction whose keys are all on the given node. The arguments and result are
+// as for Forward. The remote node refuses the command if it cannot run it immediately.
 func (l *Loop) Call(
 	to topology.MemberNumber, r *wire.Request, conn *eventloop.Conn, handler ReplyHandler, ticket uint64,
 ) bool {

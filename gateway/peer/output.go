@@ -18,7 +18,8 @@ func (c *outboundConn) resetOutput() {
 
 // retryableRequests returns the unanswered requests that are safe to retry, keyed by ID. A request is safe if it is
 // read-only and the same client has no later write to the same slot in flight. Such a write may have been executed, and
-// the retried read must not observe it.
+// the retried read must not observe it. If a request depends on another in any other way, it is ordered (see
+// wire.Request.Ordered), and its sender must take that into account.
 func (c *outboundConn) retryableRequests(unanswered []unansweredRequest) map[uint64][]byte {
 	if !c.midFrame && len(c.out) > 0 {
 		c.history.batches = append(c.history.batches, sentBatch{frames: c.out})
@@ -39,8 +40,11 @@ func (c *outboundConn) retryableRequests(unanswered []unansweredRequest) map[uin
 		}
 		var r wire.Request
 		request, table := requests[q.id], c.net.Table
-		if wire.ParseCall(request, table, &r) == nil && r.Cmd.CannotWrite() {
-			continue // a call shares no keys with the other in-flight requests
+		if wire.ParseCall(request, table, &r) == nil {
+			if !r.CannotWrite() {
+				delete(requests, q.id)
+			}
+			continue
 		}
 		switch parsed := wire.ParseRequest(request, table, &r) == nil; {
 		case !parsed:

@@ -1,6 +1,8 @@
 package replies
 
 import (
+	"slices"
+
 	"github.com/troupedb/troupe/gateway/eventloop"
 	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/shard/data/bulk"
@@ -141,11 +143,11 @@ func (q *Queue) Emit() (resumed bool) {
 
 // Full reports whether so many replies are pending, or waiting for earlier ones, that no more commands may start.
 func (q *Queue) Full() bool {
-	return q.Len() >= maxInFlight || q.earlyBytes+len(q.immediate.Buf) >= maxEarlyBytes
+	return q.Len() >= MaxInFlight || q.earlyBytes+len(q.immediate.Buf) >= maxEarlyBytes
 }
 
-// Backlogged reports whether a deferred request must keep waiting. inOrder means that all earlier replies have arrived
-// or are in flight, so this request's reply will not have to wait for a deferred one.
+// Backlogged reports whether a held command must keep waiting. inOrder means that all earlier commands have completed
+// or are running, so this command's reply will not have to wait for a held one.
 func (q *Queue) Backlogged(inOrder bool) bool {
 	return q.unsent() >= eventloop.SoftOutputLimit || !inOrder && len(q.stash) >= maxEarlyBytes
 }
@@ -155,3 +157,22 @@ func (q *Queue) Buffered() int { return q.unsent() + len(q.stash) }
 
 // unsent returns the size of the replies that are in order but have not been sent.
 func (q *Queue) unsent() int { return max(int(q.conn.Unsent()), len(q.conn.W.Buf)) + len(q.ready) }
+
+// Withdraw writes the ready replies to the output and cancels all pending ones. For each ticket, in order, it passes to
+// visit a copy of the replies that have arrived for it and for the inline commands that directly follow it. The
+// connection stays paused, and it is up to the caller to resume it.
+func (q *Queue) Withdraw(visit func(ticket uint64, replies []byte)) {
+	q.Write(q.ready)
+	q.emitted()
+	for ; q.Len() > 0; q.head, q.first = q.head+1, q.first+1 {
+		p := &q.pending[q.head]
+		var own []byte
+		if p.arrived {
+			own = q.stash[p.from:p.to]
+		}
+		visit(q.first, slices.Concat(own, q.immediate.Buf[q.immediateMoved:p.end]))
+		q.immediateMoved, *p = p.end, Pending{}
+	}
+	q.earlyBytes, q.paused = 0, false
+	q.release()
+}

@@ -27,9 +27,11 @@ type reorderBuffer struct {
 // Pending is the placeholder for the reply to one in-flight command. Its exported fields hold the state of that command
 // for the Queue's user.
 type Pending struct {
-	Cmd      *command.Info
-	Sent     bool // the command has been sent to its shard
-	Deferred bool // waiting for the client to read earlier replies; see peer.ReplyHandler
+	Cmd     *command.Info
+	Running bool // the command has started, and has not been returned unexecuted
+	// ReadOnly and Ordered describe the request with which the command was last sent to another node.
+	ReadOnly, Ordered bool
+	Queued            []*command.Info // the commands of an EXEC
 	// Limits is engine.Probation if the command was in flight when the connection to its node broke.
 	Limits             engine.LimitClass
 	Deadline           time.Time     // when to stop retrying if the shard was not where the topology said
@@ -43,8 +45,8 @@ type Pending struct {
 
 // These limits apply to the reorder buffer of each connection.
 const (
-	// maxInFlight is the maximum number of commands in flight.
-	maxInFlight = 1024
+	// MaxInFlight is the maximum number of commands in flight.
+	MaxInFlight = 1024
 	// maxEarlyBytes limits the size of the replies that are waiting for earlier ones.
 	maxEarlyBytes = eventloop.SoftOutputLimit
 )

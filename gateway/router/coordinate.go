@@ -6,6 +6,7 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/batch"
 	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/gateway/admission"
 	"github.com/troupedb/troupe/gateway/eventloop"
 	"github.com/troupedb/troupe/gateway/peer"
 	"github.com/troupedb/troupe/shard/command"
@@ -45,35 +46,61 @@ func (t *wakeupTimer) arm() {
 	}
 }
 
-// runOnLoop starts a call that could not run inline. Unless dbSizer or a single remote node can serve the call, it
-// becomes a saga that the client's own event loop coordinates. runOnLoop returns false if the node never has peers, or
-// if the call could occupy the loop for too long or block its client.
-func (rt *Router) runOnLoop(call *saga.Call) bool {
-	l := rt.loop
-	if l.peers == nil || call.Cmd.Flags&command.Blocking != 0 || !l.env.LoopSafe(call) {
-		return false
+// putInFlight starts a call from the client's input that could not run inline, or holds it. a describes the call under
+// topo, and v is the verdict for it.
+func (rt *Router) putInFlight(call *saga.Call, topo *topology.Topology, a *access, v verdict) {
+	ticket := rt.begin(call.Cmd, topo)
+	if rt.mayBlock = rt.mayBlock || a.blocks; rt.isKeyspaceRead(call.Cmd, call.Args) {
+		rt.keyspaceReads++
 	}
-	ticket := rt.begin(call.Cmd)
-	l.coordinating++
 	switch {
 	case rt.isClusterDBSize(call.Cmd):
-		rt.keyspaceReads++
+		rt.loop.coordinating++
 		rt.queueDBSize(call, ticket)
+	case v != mustWait && a.path == unordered:
+		rt.wave.add(a, v)
+		rt.loop.coordinating++
+		rt.coordinate(call, ticket)
+	case v == mustWait || !rt.delegate(call, a, v, ticket):
+		rt.wave.addUnordered(*a)
+		rt.hold(heldCommand{ticket: ticket, call: call.Clone()})
+	}
+}
+
+// startHeldCall is startHeld for a call.
+func (rt *Router) startHeldCall(c *heldCommand) bool {
+	call := c.call
+	if call.Now = rt.loop.Now(); rt.loop.fenced {
+		rt.fail(c.ticket, admission.ErrFenced)
 		return true
-	case rt.isKeyspaceRead(call.Cmd, call.Args):
-		rt.keyspaceReads++
-	case call.Cmd.Route == command.RouteSaga && len(call.Queue) == 0 && !l.env.IsDynamic(call):
-		rt.sagas++
-		for _, k := range l.KeysOf(call.Cmd, call.Args) {
-			rt.keys.add(call.Args[k.Pos])
+	}
+	if rt.canChain(call) {
+		rt.chain(call, c.ticket)
+		return true
+	}
+	a := rt.accessOfCall(rt.topo, call)
+	if a.path != unordered && !c.refused {
+		v := rt.wave.admit(&a)
+		if v == mustWait {
+			return false
 		}
+		if rt.delegate(call, &a, v, c.ticket) {
+			return true
+		}
+	}
+	switch a.path = unordered; {
+	case rt.wave.admit(&a) == mustWait:
+		return false
+	case a.blocks:
+		rt.withdraw()
+	case rt.runInline(call):
+		rt.conn.AwaitCommit()
+		rt.complete(c.ticket, call.Out.Buf)
 	default:
-		rt.anyKey = true
+		rt.wave.add(&a, mayStart)
+		rt.loop.coordinating++
+		rt.coordinate(call, c.ticket)
 	}
-	if rt.delegate(call, ticket) {
-		return true
-	}
-	rt.coordinate(call, ticket)
 	return true
 }
 
@@ -84,7 +111,9 @@ func (rt *Router) coordinate(call *saga.Call, ticket uint64) {
 		l.batcher = l.node.Sagas.NewBatcher()
 	}
 	l.wakeup.conn = rt.conn
-	rt.replies.Find(ticket).FlushInvalidations = l.batchInvalidations(call)
+	pending := rt.replies.Find(ticket)
+	pending.FlushInvalidations = l.batchInvalidations(call)
+	rt.markRunning(pending)
 	if l.batcher.Add((*driver)(rt), ticket, call) {
 		return
 	}
@@ -94,23 +123,20 @@ func (rt *Router) coordinate(call *saga.Call, ticket uint64) {
 	rt.node.Sagas.Drive((*driver)(rt), ticket, call, rt.post)
 }
 
-// canChain reports whether the call can be chained after the client's previous call, which uses the same keys. See
-// batch.Batcher.CanAddOrdered.
+// canChain reports whether the call can run after all other commands of the wave, in the same batch. It then needs no
+// verdict, because a batch of that kind runs its calls in order. See batch.Batcher.CanAddOrdered.
 func (rt *Router) canChain(call *saga.Call) bool {
 	l := rt.loop
-	return l.batcher != nil && l.batcher.CanAddOrdered((*driver)(rt), call)
+	return rt.wave.size == 1+rt.wave.chained && l.batcher != nil && l.batcher.CanAddOrdered((*driver)(rt), call)
 }
 
-// chain starts the call after the client's previous call if canChain allows it, and reports whether it did.
-func (rt *Router) chain(call *saga.Call) bool {
-	if rt.replies.Len() == 0 || !rt.canChain(call) {
-		return false
-	}
-	ticket := rt.begin(call.Cmd)
+// chain starts a call for which canChain has returned true.
+func (rt *Router) chain(call *saga.Call, ticket uint64) {
+	rt.wave.chained++
+	rt.wave.addUnordered(rt.accessOfCall(rt.topo, call))
+	rt.markRunning(rt.replies.Find(ticket))
 	rt.loop.coordinating++
-	rt.sagas++
 	rt.loop.batcher.AddOrdered((*driver)(rt), ticket, call)
-	return true
 }
 
 // driver connects the sagas that a client's event loop coordinates to the other nodes and to the client.

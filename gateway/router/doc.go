@@ -4,12 +4,13 @@
 //   - It runs inline, on the client's event loop, if its shards are on this node and idle.
 //   - A single-key command is posted to its shard if that is busy, and forwarded to the primary if the shard is on
 //     another node. It is retried if the shard moves or fails over in the meantime.
-//   - A multi-shard call whose keys are all on one other node is delegated to that node.
+//   - A multi-shard call, a transaction or a blocking command whose keys are all on one other node is delegated to that
+//     node, which refuses it unless it can complete there at once.
 //   - Any other call is a saga. The event loop coordinates it, in a batch if possible, unless the call could occupy the
 //     loop for too long or block its client. Such a call goes to a coordinator actor.
 //
-// Commands that do not run inline are in flight. Several can be in flight for one client, provided that commands on the
-// same key cannot overtake each other; see Router.CanPipeline.
+// Commands that do not run inline are in flight. Those of one client start in waves, each of which takes about one
+// round trip. order.go defines which commands may share a wave, and held.go starts the others afterwards.
 //
 // The state has three levels: a Node is shared by all clients, a Loop by the clients of one event loop, and a Router
 // belongs to one client. The router knows its client's session only as a Client, which it never calls for a command

@@ -9,6 +9,7 @@ import (
 	"github.com/troupedb/troupe/gateway/admission"
 	"github.com/troupedb/troupe/gateway/peer"
 	"github.com/troupedb/troupe/gateway/replies"
+	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/argbuf"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/engine"
@@ -26,14 +27,6 @@ const (
 		"may not have been executed"
 )
 
-// A command that cannot be sent, or that is refused because its shard has moved, is retried for routeTimeout. That is
-// long enough to finish the last step of a move, to dial a peer, or to promote a replica after a node fails.
-const (
-	routeTimeout  = 5 * time.Second
-	minRetryDelay = time.Millisecond
-	maxRetryDelay = 50 * time.Millisecond
-)
-
 // keyCommand is a single-key command.
 type keyCommand struct {
 	cmd  *command.Info
@@ -44,77 +37,73 @@ type keyCommand struct {
 	client engine.Client
 }
 
-// retry is a command that is waiting to be resent. It owns its memory.
-type retry struct {
-	keyCommand
-	ticket uint64
+// accessOf describes a single-key command that is routed with the wave's topology.
+func (rt *Router) accessOf(cmd *command.Info, args [][]byte, keySlot uint16) access {
+	return access{
+		keys: args[cmd.KeyPos : cmd.KeyPos+1], effects: saga.EffectsOfKeyCommand(cmd),
+		path: pathTo(rt.topo, keySlot), slot: keySlot,
+	}
 }
-
-// retryQueue holds the commands of a client that are waiting to be resent. A nil queue is empty.
-type retryQueue struct {
-	list      []retry       // in ticket order
-	due       time.Time     // earliest time of the next attempt
-	delay     time.Duration // current backoff between attempts
-	scheduled bool          // a call to retryAll is pending
-}
-
-func (r *retryQueue) pending() bool { return r != nil && len(r.list) > 0 }
 
 // forward sends a command to the primary of its shard, unless a local replica can serve it.
 func (rt *Router) forward(primary topology.MemberNumber, c keyCommand) {
 	if c.cmd.Flags&command.ReadOnly != 0 && rt.client.MayReadReplica() && rt.readFromReplica(c) {
 		return
 	}
-	ticket := rt.begin(rt.client.CurrentCommand())
-	rt.keys.add(c.args[c.cmd.KeyPos])
-	assigned := &rt.topo.Assignments[rt.topo.Shard(c.slot)]
-	if assigned.Primary == primary && !rt.retries.pending() && !rt.topo.LacksCommand(primary, c.cmd.Number) &&
-		rt.send(assigned, &c, ticket) {
-		return
+	ticket := rt.begin(rt.client.CurrentCommand(), rt.topology())
+	a := rt.accessOf(c.cmd, c.args, c.slot)
+	v := rt.wave.admit(&a)
+	if v == mustWait || a.path != path(primary) || rt.topo.LacksCommand(primary, c.cmd.Number) ||
+		!rt.sendKeyCommand(&c, &a, v, ticket) {
+		rt.holdKeyCommand(c, ticket)
 	}
+}
+
+// holdKeyCommand copies a command from the client's input and holds it. Later commands on other keys may start.
+func (rt *Router) holdKeyCommand(c keyCommand, ticket uint64) {
+	rt.wave.addUnordered(rt.accessOf(c.cmd, c.args, c.slot))
 	c.args = argbuf.Clone(c.args)
-	rt.retry(ticket, c)
-}
-
-// reroute retries a command whose shard has just moved away from this node.
-func (rt *Router) reroute(c keyCommand) {
-	c.args = argbuf.Clone(c.args)
-	rt.retry(rt.begin(rt.client.CurrentCommand()), c)
-}
-
-// send sends a command to a shard on another node. It returns false if there is no connection to that node or the node
-// is too slow.
-func (rt *Router) send(assigned *topology.Assignment, c *keyCommand, ticket uint64) bool {
-	l, conn := rt.loop, rt.conn
-	l.remote = wire.Request{
-		Cmd: c.cmd, DB: c.db, Proto: conn.W.Proto, Slot: c.slot, Args: c.args, Epoch: assigned.Epoch, Client: c.client,
-	}
-	pending := rt.replies.Find(ticket)
-	rt.setFlowControl(&l.remote, pending)
-	ok := l.peers.Forward(assigned.Primary, &l.remote, conn, (*forwardedCommand)(rt), ticket)
-	l.remote.Args = nil // the arguments belong to the connection's input buffer
-	if ok {
-		rt.markSent(pending)
-	}
-	return ok
-}
-
-// markSent records that a command has been sent to its shard. markReturned records that it has been answered or
-// refused.
-func (rt *Router) markSent(pending *replies.Pending) {
-	pending.Sent = true
-	rt.sent++
-}
-
-func (rt *Router) markReturned(pending *replies.Pending) {
-	if pending.Sent {
-		pending.Sent = false
-		rt.sent--
-		rt.scheduleRetry()
+	if rt.hold(heldCommand{ticket: ticket, keyCommand: c}); c.cmd.Flags&command.Enqueues != 0 {
+		rt.corkUntilNextWave()
 	}
 }
 
-// forwardedCommand receives the outcome of a single-key command that was forwarded to another node.
+// sendKeyCommand is send for a single-key command.
+func (rt *Router) sendKeyCommand(c *keyCommand, a *access, v verdict, ticket uint64) bool {
+	r := &rt.loop.remote
+	*r = wire.Request{Cmd: c.cmd, DB: c.db, Slot: c.slot, Args: c.args, Client: c.client}
+	return rt.send(r, a, v, ticket)
+}
+
+// send completes a request, sends it along its path and adds it to the wave. It returns false if there is no connection
+// to that node or the node is too slow.
+func (rt *Router) send(r *wire.Request, a *access, v verdict, ticket uint64) (sent bool) {
+	peers, to, pending := rt.loop.peers, topology.MemberNumber(a.path), rt.replies.Find(ticket)
+	r.Proto, r.Epoch, r.Limits = rt.conn.W.Proto, rt.topo.Assignments[rt.topo.Shard(r.Slot)].Epoch, pending.Limits
+	alone := rt.wave.closed && rt.replies.Len() == 1
+	if !alone {
+		r.Burst, r.Ordered = wire.Burst{Client: rt.client.ClientID(), Number: rt.burst}, v == mayFollow
+	}
+	if a.call {
+		sent = peers.Call(to, r, rt.conn, (*forwardedCommand)(rt), ticket)
+	} else {
+		sent = peers.Forward(to, r, rt.conn, (*forwardedCommand)(rt), ticket)
+	}
+	readOnly := r.CannotWrite()
+	r.Args, r.Queue = nil, nil // The arguments may belong to the connection's input buffer.
+	if !sent {
+		return false
+	}
+	if pending.ReadOnly, pending.Ordered = readOnly, r.Ordered; r.Ordered && !readOnly {
+		rt.oldestResendable = max(rt.oldestResendable, ticket)
+	}
+	if rt.markRunning(pending); !alone {
+		rt.wave.add(a, v)
+	}
+	return true
+}
+
+// forwardedCommand receives the outcome of a single-key command or a call that was sent to another node.
 type forwardedCommand Router
 
 // Replied implements peer.ReplyHandler.
@@ -123,41 +112,75 @@ func (c *forwardedCommand) Replied(ticket uint64, out []byte) {
 	rt.poster.RunGuarded(func() { rt.complete(ticket, out) })
 }
 
-// Refused implements peer.ReplyHandler.
+// Refused implements peer.ReplyHandler. A single-key command is sent again, and a call is coordinated by this node.
 func (c *forwardedCommand) Refused(ticket uint64, request []byte) {
 	rt := (*Router)(c)
-	rt.poster.RunGuarded(func() {
-		var r wire.Request
-		if err := wire.ParseRequest(append([]byte(nil), request...), rt.env.Table, &r); err != nil {
-			rt.fail(ticket, errNodeUnreachable) // the peer did not echo the request intact
-			return
-		}
-		rt.retry(ticket, keyCommand{r.Cmd, r.DB, r.Slot, r.Args, r.Client})
+	rt.whenReturned(ticket, request, rt.holdRefused)
+}
+
+func (rt *Router) holdRefused(c heldCommand) {
+	if c.call == nil {
+		rt.retry(c.ticket, c.keyCommand)
+		return
+	}
+	c.refused, rt.window = true, minWindow
+	rt.held.resetBackoff()
+	rt.holdReturned(c)
+}
+
+// Deferred implements peer.ReplyHandler.
+func (c *forwardedCommand) Deferred(ticket uint64, request []byte) {
+	rt := (*Router)(c)
+	rt.whenReturned(ticket, request, func(c heldCommand) {
+		// Time spent waiting for the client or for other commands does not count toward routeTimeout.
+		rt.replies.Find(ticket).Deadline = time.Time{}
+		rt.holdReturned(c)
 	})
 }
 
-// Unknown implements peer.ReplyHandler. A read-only command cannot have changed anything, so it may be resent.
+// whenReturned decodes a request that has not been executed and passes it to f, unless the client has gone.
+func (rt *Router) whenReturned(ticket uint64, request []byte, f func(heldCommand)) {
+	rt.poster.RunGuarded(func() {
+		var r wire.Request
+		switch owned := slices.Clone(request); {
+		case rt.replies.Find(ticket) == nil || rt.poster.Closed():
+		case wire.ParseRequest(owned, rt.env.Table, &r) == nil:
+			f(heldCommand{ticket: ticket, keyCommand: keyCommand{r.Cmd, r.DB, r.Slot, r.Args, r.Client}})
+		case wire.ParseCall(owned, rt.env.Table, &r) == nil:
+			f(rt.heldCall(ticket, &r))
+		default:
+			rt.fail(ticket, errNodeUnreachable) // the peer did not echo the request intact
+		}
+	})
+}
+
+// Unknown implements peer.ReplyHandler. A read-only command cannot have changed anything, so it may be run again,
+// unless it would then take effect after a command that depends on it.
 func (c *forwardedCommand) Unknown(ticket uint64, request []byte, fence *peer.Fence) {
 	rt := (*Router)(c)
-	pending := rt.replies.Find(ticket)
-	if readOnly := pending != nil && pending.Cmd.CannotWrite(); readOnly && len(request) > 0 &&
-		startProbation(pending) {
-		c.Refused(ticket, request)
-		return
-	} else if readOnly {
+	switch pending := rt.replies.Find(ticket); {
+	case pending == nil || !pending.ReadOnly:
+		rt.failWhenFenced(ticket, fence)
+	case len(request) == 0 || ticket < rt.oldestResendable:
 		rt.poster.RunGuarded(func() { rt.fail(ticket, errNodeDown) })
-		return
+	default:
+		rt.whenReturned(ticket, request, func(c heldCommand) {
+			if startProbation(pending, &c) {
+				rt.holdRefused(c)
+			} else {
+				rt.fail(ticket, errNodeDown)
+			}
+		})
 	}
-	rt.failWhenFenced(ticket, fence)
 }
 
 // failWhenFenced replies UNKNOWN once the write can no longer take effect. If that cannot be ensured, it closes the
 // client's connection instead. No command starts in the meantime, because the write could overtake it.
 func (rt *Router) failWhenFenced(ticket uint64, fence *peer.Fence) {
-	rt.fencing++
+	rt.wave.closed = true
 	fence.Await(func(fenced bool) {
 		rt.poster.PostIfOpen(func() {
-			if rt.fencing--; fenced {
+			if fenced {
 				rt.fail(ticket, errOutcomeUnknown)
 			} else {
 				rt.conn.Close()
@@ -170,103 +193,43 @@ func (rt *Router) failWhenFenced(ticket uint64, fence *peer.Fence) {
 // so. The read itself may have crashed the node, and must not do the same to the promoted replica. It is therefore
 // resent only once, under the limits of engine.Probation. A script is never resent, because those limits do not bound
 // its cost. The NoScript flag identifies scripts here, since they cannot call each other.
-func startProbation(p *replies.Pending) bool {
-	if p.Limits == engine.Probation || p.Cmd.Flags&command.NoScript != 0 {
+func startProbation(p *replies.Pending, c *heldCommand) bool {
+	isScript := func(q saga.Queued) bool { return q.Cmd.Flags&command.NoScript != 0 }
+	if p.Limits == engine.Probation || isScript(saga.Queued{Cmd: p.Cmd}) ||
+		c.call != nil && slices.ContainsFunc(c.call.Queue, isScript) {
 		return false
 	}
-	p.Limits = engine.Probation
+	if p.Limits = engine.Probation; c.call != nil {
+		c.call.Limits = engine.Probation
+	}
 	return true
 }
 
-// retry queues a command to be resent. The command must own its memory.
-func (rt *Router) retry(ticket uint64, c keyCommand) {
-	pending := rt.replies.Find(ticket)
-	if pending == nil || rt.poster.Closed() {
-		return
+// startHeldKeyCommand is startHeld for a single-key command.
+func (rt *Router) startHeldKeyCommand(c *keyCommand, ticket uint64) bool {
+	a := rt.accessOf(c.cmd, c.args, c.slot)
+	v := rt.wave.admit(&a)
+	if v == mustWait {
+		return false
 	}
-	now := time.Now()
-	if pending.Deadline.IsZero() {
-		pending.Deadline = now.Add(routeTimeout)
-	} else if now.After(pending.Deadline) {
+	reason, started := rt.route(c, &a, v, ticket)
+	switch {
+	case started:
+	case reason != "":
+		rt.fail(ticket, reason)
+	case retriedTooLong(rt.replies.Find(ticket)):
 		rt.fail(ticket, errNodeUnreachable)
-		return
+	default:
+		return false
 	}
-	if rt.retries == nil {
-		rt.retries = &retryQueue{}
-	}
-	list := rt.retries.list
-	index := len(list)
-	for index > 0 && list[index-1].ticket > ticket {
-		index--
-	}
-	rt.retries.list = slices.Insert(list, index, retry{c, ticket})
-	rt.markReturned(pending)
-	rt.scheduleRetry()
+	return true
 }
 
-// scheduleRetry schedules the next attempt if there are commands to resend. It waits until no sent command is
-// outstanding, because one of those may also be refused and would have to be resent before the later ones.
-func (rt *Router) scheduleRetry() {
-	r := rt.retries
-	if !r.pending() || rt.sent > 0 || r.scheduled {
-		return
-	}
-	r.scheduled = true
-	if wait := time.Until(r.due); wait > 0 {
-		time.AfterFunc(wait, func() { rt.poster.PostIfOpen(rt.retryAll) })
-	} else {
-		rt.poster.PostIfOpen(rt.retryAll)
-	}
-}
-
-// retryAll resends the queued commands in order, using a single topology snapshot, and stops at the first one that
-// cannot be sent yet.
-func (rt *Router) retryAll() {
-	r := rt.retries
-	r.scheduled = false
-	if rt.sent > 0 {
-		return
-	}
-	rt.topo = rt.env.Topology.Load()
-	r.delay = min(max(2*r.delay, minRetryDelay), maxRetryDelay)
-	r.due = time.Now().Add(r.delay)
-	rt.burst++
-	// nextInOrder is the oldest ticket that this attempt has not resent yet; see replies.Queue.Backlogged.
-	for nextInOrder := rt.replies.FirstTicket(); len(r.list) > 0; {
-		first := r.list[0]
-		if pending := rt.replies.Find(first.ticket); pending.Deferred {
-			if rt.replies.Backlogged(first.ticket == nextInOrder) {
-				break
-			}
-			pending.Deferred, pending.Deadline = false, time.Now().Add(routeTimeout)
-		}
-		if first.ticket == nextInOrder {
-			nextInOrder++
-		}
-		reason, sent := rt.resend(&first)
-		if !sent && reason == "" {
-			if time.Now().Before(rt.replies.Find(first.ticket).Deadline) {
-				break
-			}
-			reason = errNodeUnreachable
-		}
-		r.list[0], r.list = retry{}, r.list[1:]
-		if !sent {
-			rt.fail(first.ticket, reason)
-		}
-	}
-	rt.scheduleRetry()
-}
-
-// resend sends a command to its shard. A deferred multi-shard call goes through resendCall instead. If the command is
-// not sent, reason is the error for the client, or "" if the command can be retried.
-func (rt *Router) resend(r *retry) (reason reply.Error, sent bool) {
-	if r.cmd.Route != command.RouteSingle {
-		rt.resendCall(r)
-		return "", true
-	}
+// route passes a held command to its shard. If it cannot, reason is the error for the client, or "" if the command can
+// be retried.
+func (rt *Router) route(c *keyCommand, a *access, v verdict, ticket uint64) (reason reply.Error, started bool) {
 	l := rt.loop
-	index := rt.topo.Shard(r.slot)
+	index := rt.topo.Shard(c.slot)
 	assigned, h := &rt.topo.Assignments[index], rt.env.Shards.Get(index)
 	now, remote := l.Now(), assigned.Primary != rt.topo.Self
 	switch {
@@ -278,28 +241,52 @@ func (rt *Router) resend(r *retry) (reason reply.Error, sent bool) {
 			return errNodeDownPersisted, false
 		}
 		return errNodeDown, false
-	case rt.topo.LacksCommand(assigned.Primary, r.cmd.Number):
+	case rt.topo.LacksCommand(assigned.Primary, c.cmd.Number):
 		return saga.ErrUnsupported, false
-	case rt.env.ScriptTracker.Busy() && r.cmd.Flags&command.AllowBusy == 0:
+	case rt.env.ScriptTracker.Busy() && c.cmd.Flags&command.AllowBusy == 0:
 		return rt.env.ScriptTracker.BusyWith().BusyError(), false
 	case remote && rt.node.Peers.UnreachableMillis(assigned.Primary) >= routeTimeout.Milliseconds():
 		// The node is up, but partitioned from this one.
 		return errNodeUnreachable, false
 	case remote:
-		return "", rt.send(assigned, &r.keyCommand, r.ticket)
+		return "", rt.sendKeyCommand(c, a, v, ticket)
 	case l.fenced:
 		return admission.ErrFenced, false
 	case h.RemotePrimary() != 0: // the shard has not arrived here yet
 		return "", false
 	}
 	rt.env.Log.ConfirmRead()
-	pending := rt.replies.Find(r.ticket)
-	rt.postOwned(h, &engine.Request{
-		Cmd: r.cmd, DB: r.db, Slot: r.slot, Key: r.cmd.KeyPos, Args: r.args, Now: now, Epoch: assigned.Epoch,
-		Client: r.client, Limits: pending.Limits,
-	}, r.ticket)
-	rt.markSent(pending)
+	req := engine.Request{
+		Cmd: c.cmd, DB: c.db, Slot: c.slot, Key: c.cmd.KeyPos, Args: c.args, Now: now, Epoch: assigned.Epoch,
+		Client: c.client, Limits: rt.replies.Find(ticket).Limits,
+	}
+	if !rt.runHeldInline(h, req, ticket) {
+		owned := req
+		rt.postOwned(h, &owned, ticket)
+	}
 	return "", true
+}
+
+// runHeldInline runs a held command on a shard of this node, and reports whether it could do so without waiting.
+func (rt *Router) runHeldInline(h *shard.Handle, req engine.Request, ticket uint64) bool {
+	if !h.TryLockSpin() {
+		return false
+	}
+	req.Out, req.MaxElements = rt.newWriter(), rt.env.Chunks.MaxInline
+	handoffsBefore := rt.node.Handoffs.started.Load()
+	ok := h.Execute(&req)
+	h.Unlock()
+	switch rt.conn.AwaitCommit(); {
+	case !ok:
+		rt.fail(ticket, reply.ErrInternal)
+	case req.Refused || req.Waits:
+		return false
+	case req.Cmd.Flags&command.Write != 0 && rt.node.Handoffs.started.Load() != handoffsBefore:
+		rt.completeAfterHandoffs(ticket, req.Out.Buf)
+	default:
+		rt.complete(ticket, req.Out.Buf)
+	}
+	return true
 }
 
 // isDown reports whether a member of topo is down or suspected. It also returns true for a node that has left the

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/command"
 )
 
@@ -83,15 +84,17 @@ func (h *Handoffs) takeReady() (due []func()) {
 // command must have run inline, and its reply begins at the given offset in the output.
 func (rt *Router) deferReplyForHandoffs(info *command.Info, start int) {
 	out := rt.replies.Out()
-	reply, position := slices.Clone(out.Buf[start:]), out.WaitForPosition
+	reply := slices.Clone(out.Buf[start:])
 	out.Buf = out.Buf[:start]
 	rt.UnlockShard()
-	ticket := rt.begin(info)
+	rt.completeAfterHandoffs(rt.begin(info, rt.topology()), reply)
 	rt.replies.PauseUntilDrained()
-	rt.node.Handoffs.after(func() {
-		rt.poster.PostIfOpen(func() {
-			rt.conn.W.WaitForPosition = max(rt.conn.W.WaitForPosition, position)
-			rt.complete(ticket, reply)
-		})
-	})
+}
+
+// completeAfterHandoffs completes a command that has run once the current handoffs have ended. Until then, no later
+// command starts. The reply waits for the commit, as the output of every posted function does.
+func (rt *Router) completeAfterHandoffs(ticket uint64, reply []byte) {
+	rt.markRunning(rt.replies.Find(ticket))
+	rt.wave.addUnordered(access{effects: saga.Unbounded})
+	rt.node.Handoffs.after(func() { rt.poster.PostIfOpen(func() { rt.complete(ticket, reply) }) })
 }

@@ -1,6 +1,7 @@
 package router
 
 import (
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/gateway/replies"
 	"github.com/troupedb/troupe/shard"
@@ -8,15 +9,18 @@ import (
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"
+	"github.com/troupedb/troupe/shard/slot"
 )
 
-// begin reserves a position for the reply to a command that runs elsewhere, and returns its ticket. If CLIENT REPLY is
-// suppressing replies, it pauses the connection until the command completes.
-func (rt *Router) begin(info *command.Info) (ticket uint64) {
+// begin reserves a position for the reply to a command that does not complete inline, and returns its ticket. topo must
+// come from Router.topology. If CLIENT REPLY is suppressing replies, begin pauses the connection until the command
+// completes.
+func (rt *Router) begin(info *command.Info, topo *topology.Topology) (ticket uint64) {
 	if rt.replies.Len() == 0 {
-		rt.topo, rt.keys = rt.env.Topology.Load(), rt.loop.keySets.get()
+		rt.newWave(topo)
+		rt.wave.closed = !rt.client.HasMoreInput()
 		rt.loop.waiting++
-		rt.burst, rt.sagaBytes = rt.burst+1, 0
+		rt.sagaBytes = 0
 	}
 	ticket = rt.replies.Push(info)
 	if rt.replies.Suppressing() {
@@ -25,23 +29,46 @@ func (rt *Router) begin(info *command.Info) (ticket uint64) {
 	return ticket
 }
 
+// newWave begins an empty wave that is routed with topo. No command may be running.
+func (rt *Router) newWave(topo *topology.Topology) {
+	rt.endWave()
+	rt.topo, rt.burst, rt.window = topo, rt.burst+1, min(2*rt.window, maxWindow)
+	rt.wave.strict = rt.client.StrictOrder()
+	rt.wave.forwarded, rt.wave.exclusive = rt.loop.keySets.get(), rt.loop.keySets.get()
+}
+
+func (rt *Router) endWave() {
+	rt.loop.keySets.put(rt.wave.exclusive)
+	rt.loop.keySets.put(rt.wave.forwarded)
+	rt.wave = wave{}
+}
+
+// drained must be called when the client's last pending reply has been removed.
+func (rt *Router) drained() {
+	rt.loop.waiting--
+	rt.endWave()
+	rt.topo, rt.held, rt.keyspaceReads, rt.mayBlock = nil, nil, 0, false
+}
+
 // complete handles the reply to an in-flight command.
 func (rt *Router) complete(ticket uint64, out []byte) {
 	pending := rt.replies.Find(ticket)
 	if pending == nil || rt.poster.Closed() {
 		return
 	}
-	rt.markReturned(pending)
+	if rt.markStopped(pending); pending.Ordered {
+		rt.oldestResendable = max(rt.oldestResendable, ticket)
+	}
 	rt.client.RecordReply(pending, out)
 	if pending.FlushInvalidations != nil {
 		pending.FlushInvalidations()
 	}
 	pending.Timing, pending.FlushInvalidations = nil, nil
-	rt.replies.Complete(ticket, out)
-	if rt.replies.Len() == 0 {
-		rt.loop.waiting--
-		rt.loop.keySets.put(rt.keys)
-		rt.topo, rt.keys, rt.sagas, rt.keyspaceReads, rt.anyKey, rt.retries = nil, keySet{}, 0, 0, false, nil
+	if rt.replies.Complete(ticket, out); rt.replies.Len() == 0 {
+		rt.drained()
+	} else if rt.held != nil {
+		rt.held.resetBackoff()
+		rt.scheduleWave()
 	}
 	switch {
 	case !rt.replies.ClaimEmit():
@@ -51,6 +78,9 @@ func (rt *Router) complete(ticket uint64, out []byte) {
 		(*emitter)(rt).Emit()
 	}
 }
+
+// newWriter returns a writer for the reply to an in-flight command.
+func (rt *Router) newWriter() *reply.Writer { return &reply.Writer{Proto: rt.conn.W.Proto} }
 
 func (rt *Router) fail(ticket uint64, reason reply.Error) {
 	w := reply.Writer{Proto: rt.conn.W.Proto}
@@ -73,40 +103,45 @@ func (e *emitter) Emit() {
 	e.client.Flushed()
 }
 
-// CanPipeline reports whether a command may start while others are in flight. Commands on the same key must execute in
-// order. Single-key commands always do, because they travel to the same node on the same connection. A saga may be
-// restarted, so it must not share a key with the commands before or after it, unless it can be chained after them (see
-// canChain).
+// AcceptsMore reports whether the in-flight commands allow any further command to start.
+func (rt *Router) AcceptsMore() bool {
+	return !rt.wave.closed && rt.wave.size < rt.window && rt.replies.Mode == replies.On && !rt.replies.Full() &&
+		rt.topo == rt.env.Topology.Load()
+}
+
+// MayBlock reports whether an in-flight command may turn out to block. The commands after it would then be withdrawn;
+// see Client.Block.
+func (rt *Router) MayBlock() bool { return rt.mayBlock }
+
+// CanPipeline reports whether the router accepts a command while others are in flight. Otherwise the client must wait
+// until they have completed. AcceptsMore must be true. The rules are in order.go.
 func (rt *Router) CanPipeline(info *command.Info, args [][]byte, db int, client engine.Client) bool {
-	if rt.replies.Mode != replies.On || rt.replies.Full() || rt.retries.pending() || rt.fencing > 0 ||
-		rt.topo != rt.env.Topology.Load() {
-		return false
-	}
-	if rt.anyKey {
-		call := saga.Call{Cmd: info, Args: args, DB: db, Out: &rt.conn.W, Client: client}
-		return rt.env.ScriptKeys(&call) > 0 && rt.canChain(&call)
-	}
 	// DBSIZE must see all earlier commands and no later ones.
 	if rt.keyspaceReads > 0 || info.Route == command.RouteBroadcast {
-		return rt.keyspaceReads == rt.replies.Len() && rt.isKeyspaceRead(info, args)
+		return rt.keyspaceReads == rt.replies.Len() && rt.isKeyspaceRead(info, args) && !rt.wave.strict
 	}
 	switch info = rt.env.SingleKeyCommand(info, len(args)); info.Route {
 	case command.RouteSingle:
-		return !info.IsLong(args) && (rt.sagas == 0 || !rt.keys.mayContain(args[info.KeyPos]))
+		// A command that has to wait is held, so that later ones can start. Behind a barrier none of them could.
+		barriers := rt.wave.barriers
+		return !info.IsLong(args) &&
+			(barriers == noPath || barriers != unordered && barriers == pathTo(rt.topo, slot.Of(args[info.KeyPos])))
 	case command.RouteSaga:
-		if info.Flags&command.Blocking != 0 || rt.loop.tooManyCalls(info) ||
-			rt.env.IsDynamic(&saga.Call{Cmd: info, Args: args}) {
-			return false
-		}
-		keys := rt.loop.KeysOf(info, args)
-		for _, k := range keys {
-			if rt.keys.mayContain(args[k.Pos]) {
-				return rt.canChain(&saga.Call{Cmd: info, Args: args, DB: db, Out: &rt.conn.W, Client: client})
-			}
-		}
-		return len(keys) > 0
+		return rt.CanPipelineCall(&saga.Call{Cmd: info, Args: args, DB: db, Out: &rt.conn.W, Client: client})
 	}
 	return false
+}
+
+// CanPipelineCall is CanPipeline for a call, such as a transaction.
+func (rt *Router) CanPipelineCall(call *saga.Call) bool {
+	if rt.keyspaceReads > 0 || rt.loop.peers == nil || !rt.env.LoopSafe(call) {
+		return false
+	}
+	if rt.canChain(call) {
+		return true
+	}
+	a := rt.accessOfCall(rt.topo, call)
+	return rt.wave.admit(&a) != mustWait && (a.path != unordered || !rt.loop.tooManyCalls(call.Cmd))
 }
 
 // postToShard copies a request, posts it to a shard on this node, and pauses the connection until the reply arrives.
@@ -114,7 +149,7 @@ func (rt *Router) postToShard(h *shard.Handle, req *engine.Request) {
 	rt.node.Stats.PostedCommands.Add(1)
 	owned := *req
 	owned.Args, owned.MaxElements = argbuf.Clone(req.Args), 0
-	ticket := rt.begin(rt.client.CurrentCommand())
+	ticket := rt.begin(rt.client.CurrentCommand(), rt.topology())
 	owned.Epoch = rt.topo.Assignments[h.Index].Epoch // the shard may move away and back before the request runs
 	rt.replies.PauseUntilDrained()                   // on a single node, a client's commands run sequentially
 	rt.postOwned(h, &owned, ticket)
@@ -123,8 +158,9 @@ func (rt *Router) postToShard(h *shard.Handle, req *engine.Request) {
 // postOwned posts a request that already owns its memory and has a ticket. If the shard has moved, the command is
 // retried.
 func (rt *Router) postOwned(h *shard.Handle, owned *engine.Request, ticket uint64) {
-	owned.Out = &reply.Writer{Proto: rt.conn.W.Proto}
-	owned.Refused = false
+	owned.Out, owned.Refused = rt.newWriter(), false
+	rt.markRunning(rt.replies.Find(ticket))
+	rt.wave.addUnordered(rt.accessOf(owned.Cmd, owned.Args, owned.Slot))
 	done := func() {
 		rt.poster.PostIfOpen(func() {
 			if owned.Refused {

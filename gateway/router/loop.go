@@ -33,10 +33,11 @@ type Loop struct {
 	dbSize       dbSizer
 
 	// Consecutive commands reuse this memory to avoid allocations.
-	req     engine.Request
-	remote  wire.Request
-	keys    []command.KeyPos
-	keySets keySetPool
+	req        engine.Request
+	remote     wire.Request
+	keys       []command.KeyPos
+	accessKeys [][]byte
+	keySets    keySetPool
 }
 
 // NewLoop returns the state of a new event loop, whose commands are counted in counters.
@@ -57,6 +58,9 @@ func (l *Loop) Peers() *peer.Loop { return l.peers }
 func (l *Loop) EndIteration() (waiting bool) {
 	l.startBatches()
 	l.ExpireClock()
+	if len(l.accessKeys) > 0 {
+		l.releaseAccessKeys()
+	}
 	if l.peers != nil {
 		l.peers.EndIteration()
 	}
@@ -122,4 +126,16 @@ func (l *Loop) batchInvalidations(call *saga.Call) (flush func()) {
 		}
 	}
 	return l.node.Tracker.Batch(keys)
+}
+
+// maxReusedKeys is the largest capacity at which Loop.accessKeys is kept between iterations.
+const maxReusedKeys = 256
+
+// releaseAccessKeys drops the references to keys, whose memory belongs to the clients' input.
+func (l *Loop) releaseAccessKeys() {
+	if cap(l.accessKeys) > maxReusedKeys {
+		l.accessKeys = nil
+	}
+	l.accessKeys = l.accessKeys[:0]
+	clear(l.accessKeys[:cap(l.accessKeys)])
 }

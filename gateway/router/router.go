@@ -7,6 +7,7 @@ import (
 	"github.com/troupedb/troupe/gateway/admission"
 	"github.com/troupedb/troupe/gateway/eventloop"
 	"github.com/troupedb/troupe/gateway/replies"
+	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/engine"
@@ -26,6 +27,13 @@ type Client interface {
 	MayReadReplica() bool
 	// MayDelegate reports whether another node may run a whole call for the client.
 	MayDelegate() bool
+	// StrictOrder reports whether all of the client's commands must take effect in order.
+	StrictOrder() bool
+	// HasMoreInput reports whether another command may follow the current one without waiting for its reply.
+	HasMoreInput() bool
+	// Block takes back a prepared call that is likely to block, and must pass it to Router.Submit. timing is that of
+	// its pending reply. The client no longer has commands in flight, and must process rest before any further input.
+	Block(call *saga.Call, timing *stats.Timing, rest []Withdrawn)
 	// PrepareCall fills in the client's fields of a call that the router has rebuilt, and directs its reply to out.
 	PrepareCall(call *saga.Call, out *reply.Writer)
 	// RecordReply adds the reply to an in-flight command to the statistics.
@@ -62,29 +70,31 @@ type Router struct {
 
 	// The remaining fields describe the in-flight commands. Each has a ticket, which is its position in replies.
 
-	// topo is used to route all in-flight commands, so that commands on the same key take the same path and stay in
-	// order.
-	topo          *topology.Topology
-	keys          keySet // keys of all commands started since the client last had none in flight
-	sagas         int    // how many of those commands were sagas
-	keyspaceReads int    // how many of those commands were DBSIZE or SCAN
-	sagaBytes     int    // total size of the replies of those sagas
-	// anyKey is true if an in-flight command may access any key. Until it completes, only scripts that join the same
-	// batch may start.
-	anyKey  bool
-	sent    int // commands sent to their shards, excluding those in retries
-	fencing int // sent commands whose connection has broken; see failWhenFenced
-	// burst numbers each set of requests that are in flight together. See wire.Burst.
-	burst   uint64
-	retries *retryQueue
-	post    func(func()) // poster.PostAlways, cached for passing to sagas
+	// topo is used to route all commands of the wave, so that commands on the same key take the same path. It is nil
+	// while no command is in flight.
+	topo    *topology.Topology
+	wave    wave
+	burst   uint64     // the number of the wave; see wire.Burst
+	window  int        // the maximum size of a wave
+	held    *heldQueue // nil until a command is held
+	running int        // commands that are in flight and not held
+	// oldestResendable is the lowest ticket of a read that may run again after its connection has broken. An earlier
+	// one could take effect after an ordered command that has written or been answered.
+	oldestResendable uint64
+
+	// These fields cover all commands since the client last had none in flight.
+	keyspaceReads int  // how many of them were DBSIZE or SCAN
+	sagaBytes     int  // total size of the replies of sagas
+	mayBlock      bool // one of them may block
+
+	post func(func()) // poster.PostAlways, cached for passing to sagas
 }
 
 // Init prepares a zero Router for use.
 func (rt *Router) Init(o Options) {
 	*rt = Router{
 		node: o.Loop.node, env: o.Loop.env, loop: o.Loop, conn: o.Conn, poster: o.Poster, replies: o.Replies,
-		client: o.Client, clusterMode: o.ClusterMode,
+		client: o.Client, clusterMode: o.ClusterMode, window: maxWindow,
 	}
 }
 
@@ -97,7 +107,8 @@ func (rt *Router) Close() {
 
 // RunSingle runs a single-key command in database db. If the router can lock the shard's mailbox, the command runs
 // inline and the lock is kept for the next command. Otherwise the command is posted to the shard, or forwarded if the
-// shard is remote. client may be the zero value unless the client tracks keys or has set NO-TOUCH.
+// shard is remote. It is held if it has to wait for commands that are in flight. client may be the zero value unless
+// the client tracks keys or has set NO-TOUCH.
 //
 // RunSingle returns false, without any effect, if the command is a read that is too long for an event loop. The caller
 // must then run it as a call of programs.LongRead.
@@ -114,6 +125,12 @@ func (rt *Router) RunSingle(info *command.Info, args [][]byte, db int, client en
 		rt.UnlockShard()
 		rt.forward(primary, keyCommand{info, db, keySlot, args, client})
 		return true
+	}
+	if rt.topo != nil {
+		if a := rt.accessOf(info, args, keySlot); a.path != unordered || rt.wave.admit(&a) == mustWait {
+			rt.holdCurrent(keyCommand{info, db, keySlot, args, client})
+			return true
+		}
 	}
 	out := rt.replies.Out()
 	if l.fenced {
@@ -140,8 +157,7 @@ func (rt *Router) RunSingle(info *command.Info, args [][]byte, db int, client en
 	case !ok:
 		rt.ReplaceWithError(out, start, reply.ErrInternal)
 	case req.Refused:
-		rt.UnlockShard()
-		rt.reroute(keyCommand{info, db, keySlot, args, client})
+		rt.holdCurrent(keyCommand{info, db, keySlot, args, client})
 	case req.Waits && req.OverBudget && info.Flags&command.ReadOnly != 0:
 		rt.UnlockShard()
 		return false
@@ -155,6 +171,12 @@ func (rt *Router) RunSingle(info *command.Info, args [][]byte, db int, client en
 		}
 	}
 	return true
+}
+
+// holdCurrent holds the client's current command, which has no ticket yet.
+func (rt *Router) holdCurrent(c keyCommand) {
+	rt.UnlockShard()
+	rt.holdKeyCommand(c, rt.begin(rt.client.CurrentCommand(), rt.topology()))
 }
 
 // topology returns the topology with which the client's next command is routed.
@@ -181,20 +203,31 @@ const (
 // replyToClient is true, because the reply to an in-flight call goes straight to the client. The router must not hold a
 // mailbox lock.
 func (rt *Router) RunCall(call *saga.Call, replyToClient bool) Outcome {
+	pipelined := replyToClient && rt.replies.Len() > 0
 	switch {
 	case rt.loop.fenced:
 		call.Out.Error(admission.ErrFenced)
 		return Completed
-	case replyToClient && rt.chain(call):
+	case pipelined && rt.canChain(call):
+		rt.chain(call, rt.begin(call.Cmd, rt.topo))
 		return InFlight
-	case rt.runInline(call):
+	case !pipelined && rt.runInline(call):
+		return Completed
+	case !replyToClient || rt.loop.peers == nil || !rt.env.LoopSafe(call):
+		rt.node.Stats.CoordinatedSagas.Add(1)
+		return NeedsActor
+	}
+	topo := rt.topology()
+	a := rt.accessOfCall(topo, call)
+	v := rt.wave.admit(&a)
+	if pipelined && v != mustWait && a.path == unordered && rt.runInline(call) {
 		return Completed
 	}
-	rt.node.Stats.CoordinatedSagas.Add(1)
-	if replyToClient && rt.runOnLoop(call) {
-		return InFlight
+	if rt.node.Stats.CoordinatedSagas.Add(1); !pipelined && a.blocks && a.path == unordered {
+		return NeedsActor
 	}
-	return NeedsActor
+	rt.putInFlight(call, topo, &a, v)
+	return InFlight
 }
 
 // Submit pauses the connection and passes a call, which must own its memory, to a coordinator actor. If possible, a

@@ -18,7 +18,7 @@ func (s *Session) run(info *command.Info, args [][]byte) {
 	s.last = info
 	if s.tx.queue != nil && info.Flags&command.Immediate == 0 {
 		s.tx.queue.add(info, args)
-		s.Conn.W.Simple("QUEUED")
+		s.Replies.Out().Simple("QUEUED")
 		return
 	}
 	loop := s.w.stats
@@ -75,9 +75,18 @@ func (s *Session) dispatch(info *command.Info, args [][]byte) {
 // must first fetch its script from other nodes, waits for them instead.
 func (s *Session) canPipeline(args [][]byte) bool {
 	info, err := s.Server.Table.Resolve(args)
-	return err == "" && s.Debugger == nil && s.tx.queue == nil &&
-		s.router.CanPipeline(info, args, s.DB, s.engineClient()) &&
-		(info.Flags&command.BySHA == 0 || s.Server.HasScript(args[1]))
+	switch {
+	case err != "" || s.Debugger != nil || !s.router.AcceptsMore():
+		return false
+	case s.tx.queue != nil || info.Spec == &multiSpec:
+		return s.tx.canPipeline(info, args)
+	}
+	return s.hasScriptFor(info, args) && s.router.CanPipeline(info, args, s.DB, s.engineClient())
+}
+
+// hasScriptFor reports whether this node has the script that a command names by its SHA1, if there is one.
+func (s *Session) hasScriptFor(info *command.Info, args [][]byte) bool {
+	return info.Flags&command.BySHA == 0 || s.Server.HasScript(args[1])
 }
 
 // runCall fills in the session's fields of a multi-shard call and runs it. If onReply is not nil, it receives the reply
@@ -88,7 +97,7 @@ func (s *Session) runCall(call *saga.Call, onReply func(out *reply.Writer)) {
 		out = &reply.Writer{Proto: s.Conn.W.Proto}
 	}
 	s.prepareCall(call, out)
-	if call.Cmd.Flags&command.Blocking != 0 {
+	if s.Server.env.BlockingOf(call.Cmd, call.Args) != saga.NeverBlocks {
 		call.Block = func(block *saga.Blocked) { s.block(call.Now, call, block) }
 	}
 	switch s.router.RunCall(call, onReply == nil) {
@@ -96,13 +105,17 @@ func (s *Session) runCall(call *saga.Call, onReply func(out *reply.Writer)) {
 		s.deliver(call.Out, onReply)
 	case router.InFlight:
 	case router.NeedsActor:
-		s.FlushStats() // the call may be an INFO, which reads the counters
-		owned := call.Clone()
-		if call.Block != nil {
-			owned.Block = func(block *saga.Blocked) { s.block(owned.Now, owned, block) }
-		}
-		s.router.Submit(owned, func() { s.onCallReply(owned.Out, onReply) })
+		s.submit(call.Clone(), onReply)
 	}
+}
+
+// submit pauses the client and runs a prepared call, which must own its memory, as a message-driven saga.
+func (s *Session) submit(call *saga.Call, onReply func(out *reply.Writer)) {
+	s.FlushStats() // the call may be an INFO, which reads the counters
+	if s.Server.env.BlockingOf(call.Cmd, call.Args) != saga.NeverBlocks {
+		call.Block = func(block *saga.Blocked) { s.block(call.Now, call, block) }
+	}
+	s.router.Submit(call, func() { s.onCallReply(call.Out, onReply) })
 }
 
 // prepareCall fills in the session's fields of a call.
@@ -128,7 +141,9 @@ func (s *Session) prepareCall(call *saga.Call, out *reply.Writer) {
 // blocked, in which case the event that ends the wait sends the reply.
 func (s *Session) onCallReply(out *reply.Writer, onReply func(*reply.Writer)) {
 	switch {
-	case s.blocked != nil || len(out.Buf) == 0:
+	case s.blocked != nil:
+		s.endIteration() // Invalidations have been waiting to see whether the command would reply.
+	case len(out.Buf) == 0:
 	case onReply == nil:
 		s.replyAndResume(out)
 	default:
@@ -157,7 +172,7 @@ func (s *Session) deliver(out *reply.Writer, onReply func(*reply.Writer)) {
 // runLocal runs a command whose route is RouteLocal.
 func (s *Session) runLocal(info *command.Info, args [][]byte) {
 	c := &s.w.local
-	*c = LocalCall{Cmd: info, Args: args, Out: &s.Conn.W, DB: &s.DB}
+	*c = LocalCall{Cmd: info, Args: args, Out: s.Replies.Out(), DB: &s.DB}
 	s.router.UnlockShard()
 	if s.Server.unsupportedByPeer(info) {
 		c.Out.Error(saga.ErrUnsupported)
@@ -189,7 +204,7 @@ func (s *Session) replyAndResume(out *reply.Writer) {
 	s.Replies.Write(out.Buf)
 	if out.Errs > 0 {
 		if s.w.stats.CountErrors(s.last, out.Buf, out.Errs); s.last.Spec == &execSpec {
-			s.tx.countFailed(out.Buf)
+			s.countFailed(s.tx.execCommands, out.Buf)
 		}
 	}
 	s.Replies.ApplyMode()

@@ -4,6 +4,7 @@ import (
 	"github.com/troupedb/troupe/gateway/admission"
 	"github.com/troupedb/troupe/gateway/eventloop"
 	"github.com/troupedb/troupe/gateway/resp"
+	"github.com/troupedb/troupe/gateway/router"
 	"github.com/troupedb/troupe/shard/data"
 )
 
@@ -18,6 +19,7 @@ type input struct {
 	largeArgBytes int                 // their total size
 	size          int                 // bytes of input in the current iteration
 	heldArgs      [][]byte            // a command with large arguments that CLIENT PAUSE has held, or nil
+	withdrawn     []router.Withdrawn  // what the router has given back; it precedes all other input
 	held          bool                // a command is being held by CLIENT PAUSE
 	drained       bool                // no input follows the running command
 	lastActive    int64               // time of the last input, in Unix milliseconds

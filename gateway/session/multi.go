@@ -3,6 +3,7 @@ package session
 import (
 	"bytes"
 	"cmp"
+	"slices"
 	"time"
 
 	"github.com/troupedb/troupe/coordinator/saga"
@@ -90,6 +91,28 @@ func discard(s *Session, r *LocalCall) {
 	r.Out.OK()
 }
 
+// canPipeline is Session.canPipeline for MULTI and the commands after it. A transaction is never queued behind a
+// command that may block, because the router could not give it back; see routerClient.Block.
+func (t *transaction) canPipeline(info *command.Info, args [][]byte) bool {
+	s, q := t.s, t.queue
+	switch {
+	case q == nil:
+		return !s.router.MayBlock()
+	case info.Spec != &execSpec:
+		return info.Flags&command.Immediate == 0
+	case len(t.watches) > 0:
+		return false
+	}
+	for _, c := range q.commands {
+		if c.Cmd.Route == command.RouteLocal || !s.hasScriptFor(c.Cmd, c.Args) {
+			return false
+		}
+	}
+	return s.router.CanPipelineCall(&saga.Call{
+		Cmd: s.Server.Table.Find(saga.ExecName), Args: args, DB: s.DB, Queue: q.commands, Out: &s.Conn.W,
+	})
+}
+
 // exec implements EXEC by running the queue as one saga. The transaction and its watches end regardless of the outcome.
 func exec(s *Session, r *LocalCall) {
 	t, q := &s.tx, s.tx.queue
@@ -135,8 +158,10 @@ func exec(s *Session, r *LocalCall) {
 		s.countQueue(q.commands, db)
 		ticket, start, replyStart, errs := s.Replies.NextTicket(), s.w.stats.LastStart(), len(r.Out.Buf), r.Out.Errs
 		s.runCall(call, nil) // runCall copies any data that it needs after returning
-		if r.Out.Errs > errs {
-			t.countFailed(r.Out.Buf[replyStart:])
+		if pending := s.Replies.Find(ticket); pending != nil {
+			pending.Queued = slices.Clone(t.execCommands)
+		} else if r.Out.Errs > errs {
+			s.countFailed(t.execCommands, r.Out.Buf[replyStart:])
 		}
 		if s.input.settings.Slow.Enabled() {
 			s.submitSlowlog(logged, ticket, start, time.Since(start), func(dst argbuf.Packed) argbuf.Packed {
@@ -152,7 +177,7 @@ func exec(s *Session, r *LocalCall) {
 		s.Server.unwatch(watches)
 		if v, _ := reply.Parse(out.Buf); !v.Null() {
 			s.countQueue(q.commands, db)
-			t.countFailed(out.Buf)
+			s.countFailed(t.execCommands, out.Buf)
 		}
 		if s.input.settings.Slow.Enabled() {
 			s.finishTiming(&stats.Timing{
@@ -284,19 +309,19 @@ func (t *transaction) recordCommands(queue []saga.Queued) {
 	}
 }
 
-// countFailed records a failure for each command of the last transaction whose element in the EXEC reply is an error.
+// countFailed records a failure for each command of a transaction whose element in the EXEC reply is an error.
 // It returns the number of failures.
-func (t *transaction) countFailed(exec []byte) (failed uint64) {
+func (s *Session) countFailed(commands []*command.Info, exec []byte) (failed uint64) {
 	if !bytes.Contains(exec, []byte("\r\n-")) {
 		return 0
 	}
 	v, rest := reply.Parse(exec)
-	if v.Kind != '*' || v.Len != len(t.execCommands) {
+	if v.Kind != '*' || v.Len != len(commands) {
 		return 0
 	}
-	for _, info := range t.execCommands {
+	for _, info := range commands {
 		if rest[0] == '-' {
-			t.s.w.stats.CountFailed(info)
+			s.w.stats.CountFailed(info)
 			failed++
 		}
 		rest = skipValue(rest)

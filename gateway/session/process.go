@@ -51,7 +51,9 @@ func (s *Session) Data(in []byte) (consumed int) {
 	if s.Replies.Len() > 0 {
 		s.Replies.PauseUntilDrained() // bounds the commands in flight, and lets a half-closed client get its replies
 	}
-	if s.Server.Admission.Draining() && consumed == len(in) && len(s.Conn.W.Buf) > 0 {
+	if len(s.input.withdrawn) > 0 {
+		s.Conn.Redeliver()
+	} else if s.Server.Admission.Draining() && consumed == len(in) && len(s.Conn.W.Buf) > 0 {
 		s.closeIfDone()
 	}
 	s.countInput(consumed)
@@ -73,7 +75,11 @@ func (s *Session) runCommands(in []byte) (consumed int, done bool) {
 		}
 	}()
 	for !s.Conn.Paused() && !s.Conn.Closing() && len(s.Conn.W.Buf) < eventloop.SoftOutputLimit {
-		s.Replies.FlushReady()
+		if s.Replies.FlushReady(); len(s.input.withdrawn) > 0 {
+			s.input.drained = len(s.input.withdrawn) == 1 && consumed == len(in)
+			s.runWithdrawn()
+			continue
+		}
 		args, n, err := s.nextCommand(in[consumed:])
 		if s.Replies.Len() > 0 && (err != nil || len(args) > 0 && !s.canPipeline(args)) {
 			s.Replies.PauseUntilDrained() // the command is parsed again once all earlier replies have arrived
@@ -88,7 +94,9 @@ func (s *Session) runCommands(in []byte) (consumed int, done bool) {
 			break
 		}
 		if len(args) == 0 {
-			consumed += s.input.beginLargeArg(s, in[consumed:])
+			if !s.router.MayBlock() { // Commands may be withdrawn, and could not run while an argument is being read.
+				consumed += s.input.beginLargeArg(s, in[consumed:])
+			}
 			break
 		}
 		if resp.IsCrossProtocol(args[0]) && s.Server.Table.Lookup(args[0]) == nil {
@@ -105,6 +113,40 @@ func (s *Session) runCommands(in []byte) (consumed int, done bool) {
 		pos.start = noCommand
 	}
 	return consumed, true
+}
+
+// runWithdrawn processes the first item that the router has given back, or pauses the connection if it has to wait. A
+// command is checked again, but it has already been counted and reported to MONITOR clients.
+func (s *Session) runWithdrawn() {
+	next := s.input.withdrawn[0]
+	if next.Args != nil && s.Replies.Len() > 0 && !s.canPipeline(next.Args) {
+		s.Replies.PauseUntilDrained()
+		return
+	}
+	if next.Args != nil && s.holdIfPaused(next.Args) {
+		return
+	}
+	if s.input.withdrawn = s.input.withdrawn[1:]; len(s.input.withdrawn) == 0 {
+		s.input.withdrawn = nil
+	}
+	defer s.Replies.MarkImmediate()
+	out := s.Replies.StartCommand()
+	if next.Args == nil {
+		out.Raw(next.Replies)
+		return
+	}
+	start, errs := len(out.Buf), out.Errs
+	info, err := s.resolve(next.Args)
+	if err != "" {
+		s.reject(info, err)
+		info = nil
+	} else {
+		s.last = info
+		s.dispatch(info, next.Args)
+	}
+	if out.Errs > errs {
+		s.w.stats.CountErrors(info, out.Buf[start:], out.Errs-errs)
+	}
 }
 
 func (s *Session) protocolError(err *resp.ProtocolError) {

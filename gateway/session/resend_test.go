@@ -20,7 +20,12 @@ type lossyProxy struct {
 	stall atomic.Pointer[string]
 	// While partitioned is true, every connection is closed as soon as it carries a request.
 	partitioned atomic.Bool
+	// batches counts the reads from the dialing nodes that contain batchMarker. Each is the first half of a round trip.
+	batches atomic.Int64
 }
+
+// batchMarker is a part of every key that keyInShard returns.
+const batchMarker = "key"
 
 // newProxiedCluster starts n nodes, each behind a proxy.
 func newProxiedCluster(t testing.TB, n int) (*testCluster, []lossyProxy) {
@@ -69,6 +74,9 @@ func (p *lossyProxy) forward(client net.Conn, port int) {
 			n, err := client.Read(buf)
 			if err != nil || p.partitioned.Load() {
 				return
+			}
+			if bytes.Contains(buf[:n], []byte(batchMarker)) {
+				p.batches.Add(1)
 			}
 			if !stalled.Load() {
 				stalled.Store(triggered(&p.stall, buf[:n]))

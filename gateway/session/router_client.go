@@ -3,6 +3,8 @@ package session
 import (
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/gateway/replies"
+	"github.com/troupedb/troupe/gateway/router"
+	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/reply"
 )
@@ -23,6 +25,19 @@ func (c *routerClient) MayDelegate() bool {
 	return !s.writesForbidden() && !s.upstreamDown() && s.input.settings.FullShards == nil
 }
 
+func (c *routerClient) StrictOrder() bool { return c.input.settings.StrictOrder }
+
+func (c *routerClient) HasMoreInput() bool { return !c.input.drained }
+
+func (c *routerClient) Block(call *saga.Call, timing *stats.Timing, rest []router.Withdrawn) {
+	s := (*Session)(c)
+	s.last, s.timing, s.input.withdrawn = call.Cmd, timing, append(rest, s.input.withdrawn...)
+	if len(s.input.withdrawn) > 0 {
+		s.Conn.Redeliver()
+	}
+	s.submit(call, nil)
+}
+
 func (c *routerClient) PrepareCall(call *saga.Call, out *reply.Writer) {
 	(*Session)(c).prepareCall(call, out)
 }
@@ -34,7 +49,7 @@ func (c *routerClient) RecordReply(pending *replies.Pending, out []byte) {
 	if len(out) > 0 && out[0] == '-' {
 		s.w.stats.CountErrors(pending.Cmd, out, 1)
 	} else if isExec(pending.Cmd) {
-		if n := s.tx.countFailed(out); n > 0 {
+		if n := s.countFailed(pending.Queued, out); n > 0 {
 			s.w.stats.CountErrors(nil, out, n)
 		}
 	}

@@ -114,7 +114,19 @@ const (
 	// the absolute time, randomness, other keys or how the value is stored. A saga does not run them in its workspace,
 	// which holds such copies. TTL is not marked, because a copy keeps the remaining time to live.
 	Nondeterministic
+	// Enqueues marks the commands with which a client hands work to others: those that push to a list or add to a
+	// stream. In a pipeline, they wait for the earlier writes that do not have this flag.
+	Enqueues
 )
+
+// ExecName is the name of the internal command that runs the commands of a transaction.
+const ExecName = "~exec"
+
+// Queued is one command between MULTI and EXEC.
+type Queued struct {
+	Cmd  *Info
+	Args [][]byte
+}
 
 // Route determines where a command is executed. The router switches on it in exactly one place.
 type Route uint8

@@ -25,8 +25,12 @@ type Request struct {
 	User []byte
 	// Limits is engine.Normal or engine.Probation.
 	Limits engine.LimitClass
-	// Burst is the zero value unless the client has other requests in flight.
+	// Burst is the zero value unless the client pipelines its requests.
 	Burst Burst
+	// Ordered means that the request may run only if all earlier requests of its burst on this connection have run.
+	Ordered bool
+	// Queue holds the commands of a transaction if Cmd is command.ExecName, and is empty otherwise.
+	Queue []command.Queued
 	// Seed determines the random choices of a script. It is sent only for commands whose route is RouteSaga.
 	Seed uint64
 }
@@ -76,13 +80,20 @@ func AppendRequest(dst []byte, r *Request) []byte {
 		dst = binary.AppendUvarint(dst, r.Client.ID)
 	}
 	if proto&inBurst != 0 {
-		dst = binary.AppendUvarint(binary.AppendUvarint(dst, r.Burst.Client), r.Burst.Number)
+		number := r.Burst.Number << 1 // The lowest bit is Ordered.
+		if r.Ordered {
+			number |= 1
+		}
+		dst = binary.AppendUvarint(binary.AppendUvarint(dst, r.Burst.Client), number)
 	}
 	if r.User != nil {
 		dst = appendBytes(dst, r.User)
 	}
 	if r.Cmd.Route == command.RouteSaga {
-		dst = binary.AppendUvarint(dst, r.Seed)
+		dst = binary.AppendUvarint(binary.AppendUvarint(dst, r.Seed), uint64(len(r.Queue)))
+		for _, q := range r.Queue {
+			dst = appendArgs(binary.AppendUvarint(dst, uint64(q.Cmd.Number)), q.Args)
+		}
 	}
 	dst = binary.AppendUvarint(dst, r.Epoch)
 	dst = binary.AppendUvarint(dst, uint64(r.Slot))
@@ -102,17 +113,40 @@ func ParseRequest(b []byte, table *command.Table, r *Request) error {
 	return nil
 }
 
-// ParseCall decodes a request for a multi-key command whose keys are all on one node, or for a read-only command on the
-// whole keyspace. It reuses the memory of r.Args.
+// ParseCall decodes a request for a multi-key command or a transaction whose keys are all on one node, or for a
+// read-only command on the whole keyspace. It reuses the memory of r.Args and r.Queue.
 func ParseCall(b []byte, table *command.Table, r *Request) error {
 	if err := parseRequest(b, table, r); err != nil {
 		return err
+	}
+	if len(r.Queue) > 0 {
+		if r.Cmd.Name != command.ExecName || !CanSendQueue(r.Queue) {
+			return ErrMalformed
+		}
+		return nil
 	}
 	isKeyspaceRead := r.Cmd.Route == command.RouteBroadcast && r.Cmd.Flags&command.ReadOnly != 0
 	if r.Cmd.Route != command.RouteSaga && !isKeyspaceRead || r.Cmd.Flags&command.Internal != 0 {
 		return ErrMalformed
 	}
 	return nil
+}
+
+// CanSendQueue reports whether a transaction may be sent as a Request. That is so if it consists of well-formed client
+// commands that act on keys.
+func CanSendQueue(queue []command.Queued) bool {
+	return !slices.ContainsFunc(queue, func(q command.Queued) bool {
+		return q.Cmd.Route != command.RouteSingle && q.Cmd.Route != command.RouteSaga || !q.Cmd.HasKeys() ||
+			q.Cmd.Flags&command.Internal != 0 || !q.Cmd.AcceptsArgCount(len(q.Args)) || q.Cmd.KeyPos >= len(q.Args)
+	})
+}
+
+// CannotWrite reports whether the specs of the request's commands prove that it changes nothing.
+func (r *Request) CannotWrite() bool {
+	if len(r.Queue) == 0 {
+		return r.Cmd.CannotWrite()
+	}
+	return !slices.ContainsFunc(r.Queue, func(q command.Queued) bool { return !q.Cmd.CannotWrite() })
 }
 
 func parseRequest(b []byte, table *command.Table, r *Request) error {
@@ -126,8 +160,9 @@ func parseRequest(b []byte, table *command.Table, r *Request) error {
 			NoTouch: proto&clientNoTouch != 0,
 		}
 	}
-	if r.Burst = (Burst{}); proto&inBurst != 0 {
-		if r.Burst = (Burst{in.uint(), in.uint()}); r.Burst.Number == 0 {
+	if r.Burst, r.Ordered = (Burst{}), false; proto&inBurst != 0 {
+		client, number := in.uint(), in.uint()
+		if r.Burst, r.Ordered = (Burst{client, number >> 1}), number&1 != 0; r.Burst.Number == 0 {
 			in.fail()
 		}
 	}
@@ -139,8 +174,9 @@ func parseRequest(b []byte, table *command.Table, r *Request) error {
 			r.User = []byte{} // an empty name is valid, and differs from nil
 		}
 	}
-	if r.Seed = 0; r.Cmd.Route == command.RouteSaga {
+	if r.Seed, r.Queue = 0, r.Queue[:0]; r.Cmd.Route == command.RouteSaga {
 		r.Seed = in.uint()
+		r.Queue = in.queue(r.Queue, table)
 	}
 	r.Epoch = in.uint()
 	r.Slot = uint16(in.upTo(slot.Count - 1))
@@ -183,6 +219,17 @@ func (r *reader) args(dst [][]byte) [][]byte {
 	dst = slices.Grow(dst, n)
 	for range n {
 		dst = append(dst, r.bytes())
+	}
+	return dst
+}
+
+// queue reads the commands of a transaction. It reuses the memory of dst, including the Args of its elements.
+func (r *reader) queue(dst []command.Queued, table *command.Table) []command.Queued {
+	n := r.count(3) // a command's number, its argument count and the length of its name
+	dst = slices.Grow(dst[:0], n)[:n]
+	for i := range dst {
+		dst[i].Cmd = r.command(table)
+		dst[i].Args = r.args(dst[i].Args[:0])
 	}
 	return dst
 }

@@ -15,7 +15,7 @@ var xaddSpec = command.Spec{
 	Summary:    "Appends an entry to a stream",
 	Complexity: "O(1), plus O(N) to trim N entries",
 	Arity:      -5,
-	Flags:      command.Write | command.DenyOOM | command.Fast | command.Nondeterministic,
+	Flags:      command.Write | command.DenyOOM | command.Fast | command.Nondeterministic | command.Enqueues,
 	ACL:        command.CatStream,
 	Keys: []command.KeySpec{
 		{Access: command.RW | command.Update, Begin: command.Begin{Index: 1}, Find: command.Find{Step: 1},

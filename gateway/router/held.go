@@ -1,0 +1,206 @@
+package router
+
+import (
+	"slices"
+	"time"
+
+	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/gateway/replies"
+)
+
+// A command that has a ticket but is not running is held. Either it has to wait for commands on which it depends, or it
+// could not be sent, or a node has returned it unexecuted. Once no command of the client is running, the held commands
+// start in order, as a new wave, up to the first one that has to wait again.
+
+// A command that cannot be sent, or that is refused because its shard has moved, is retried for routeTimeout. That is
+// long enough to finish the last step of a move, to dial a peer, or to promote a replica after a node fails.
+const (
+	routeTimeout  = 5 * time.Second
+	minRetryDelay = time.Millisecond
+	maxRetryDelay = 50 * time.Millisecond
+)
+
+// A refused call makes its node return the commands that follow it. If that happened to every call of a pipeline, the
+// traffic would grow with the square of its length. After a refusal, a wave is therefore limited to minWindow commands,
+// and the limit doubles with each wave.
+const (
+	minWindow = 2
+	maxWindow = replies.MaxInFlight
+)
+
+// heldCommand is a held command. It owns its memory.
+type heldCommand struct {
+	ticket uint64
+	keyCommand
+	call    *saga.Call // replaces keyCommand if it is not nil
+	refused bool       // the call must not be delegated again
+}
+
+// heldQueue holds a client's held commands.
+type heldQueue struct {
+	list      []heldCommand // in ticket order
+	due       time.Time     // earliest time of the next wave
+	delay     time.Duration // current backoff between waves; it grows while no command completes
+	scheduled bool          // a call to startWave is pending
+	corked    bool          // the connection is corked until then
+}
+
+// hold queues a command for the next wave.
+func (rt *Router) hold(c heldCommand) {
+	if rt.held == nil {
+		rt.held = &heldQueue{}
+	}
+	q := rt.held
+	index := len(q.list)
+	for index > 0 && q.list[index-1].ticket > c.ticket {
+		index--
+	}
+	q.list = slices.Insert(q.list, index, c)
+	rt.scheduleWave()
+}
+
+// holdReturned holds a command that was running, but has had no effect.
+func (rt *Router) holdReturned(c heldCommand) {
+	if pending := rt.replies.Find(c.ticket); pending != nil && !rt.poster.Closed() {
+		rt.wave.closed = true
+		rt.markStopped(pending)
+		rt.hold(c)
+	}
+}
+
+// retry holds a single-key command that its shard has refused, or fails it if it has been retried for too long.
+func (rt *Router) retry(ticket uint64, c keyCommand) {
+	if pending := rt.replies.Find(ticket); pending != nil && retriedTooLong(pending) {
+		rt.fail(ticket, errNodeUnreachable)
+		return
+	}
+	rt.holdReturned(heldCommand{ticket: ticket, keyCommand: c})
+}
+
+// retriedTooLong is called after each failed attempt to route a command. It reports whether to give up.
+func retriedTooLong(pending *replies.Pending) bool {
+	now := time.Now()
+	if pending.Deadline.IsZero() {
+		pending.Deadline = now.Add(routeTimeout)
+	}
+	return now.After(pending.Deadline)
+}
+
+// corkUntilNextWave keeps all replies from the client until the held commands have started. A client that has closed
+// its socket without waiting would answer them with a reset, and the held commands would be dropped.
+func (rt *Router) corkUntilNextWave() {
+	if !rt.held.corked {
+		rt.held.corked = true
+		rt.conn.Cork()
+	}
+}
+
+// markRunning records that a command has started, and markStopped that it has completed or been returned.
+func (rt *Router) markRunning(pending *replies.Pending) {
+	if !pending.Running {
+		pending.Running = true
+		rt.running++
+	}
+}
+
+func (rt *Router) markStopped(pending *replies.Pending) {
+	if pending.Running {
+		pending.Running = false
+		rt.running--
+	}
+}
+
+// resetBackoff lets the next wave start without delay. q may be nil.
+func (q *heldQueue) resetBackoff() {
+	if q != nil {
+		q.delay, q.due = 0, time.Time{}
+	}
+}
+
+// scheduleWave schedules the next wave if commands are held. It waits until none is running, because a running command
+// may be returned too, and would have to start before the later ones.
+func (rt *Router) scheduleWave() {
+	q := rt.held
+	if q == nil || len(q.list) == 0 || rt.running > 0 || q.scheduled {
+		return
+	}
+	q.scheduled = true
+	start := func() { rt.startWave(q) }
+	if wait := time.Until(q.due); wait > 0 {
+		time.AfterFunc(wait, func() { rt.poster.PostIfOpen(start) })
+	} else {
+		rt.poster.PostIfOpen(start)
+	}
+}
+
+// startWave starts the commands of q in order, and stops at the first one that cannot start yet.
+func (rt *Router) startWave(q *heldQueue) {
+	if rt.running > 0 {
+		q.scheduled = false
+		return
+	}
+	if q.corked {
+		q.corked = false
+		rt.conn.Uncork()
+	}
+	rt.newWave(rt.env.Topology.Load())
+	rt.wave.closed = true // The commands that stay held are not recorded in it.
+	q.delay = min(max(2*q.delay, minRetryDelay), maxRetryDelay)
+	q.due = time.Now().Add(q.delay)
+	// nextInOrder is the oldest ticket that has neither completed nor started; see replies.Queue.Backlogged.
+	for nextInOrder := uint64(0); len(q.list) > 0 && rt.wave.size < rt.window; {
+		c := &q.list[0]
+		inOrder := c.ticket == max(nextInOrder, rt.replies.FirstTicket())
+		if rt.replies.Backlogged(inOrder) || !rt.startHeld(c) {
+			break
+		}
+		if inOrder {
+			nextInOrder = c.ticket + 1
+		}
+		if len(q.list) > 0 { // A blocking command takes the whole list with it.
+			q.list[0], q.list = heldCommand{}, q.list[1:]
+		}
+	}
+	q.scheduled = false
+	rt.scheduleWave()
+}
+
+// startHeld starts or fails a held command. It returns false if the command must stay held.
+func (rt *Router) startHeld(c *heldCommand) bool {
+	if c.call != nil {
+		return rt.startHeldCall(c)
+	}
+	return rt.startHeldKeyCommand(&c.keyCommand, c.ticket)
+}
+
+// Withdrawn is a part of a pipeline that the router gives back to its client. It is either a command that has not been
+// executed, or replies that are due at this position.
+type Withdrawn struct {
+	Args    [][]byte
+	Replies []byte
+}
+
+// withdraw gives the first held command, a call that may block, back to the client together with all later ones. The
+// client may stay blocked for a long time, so they must pass its checks again before they run. All earlier commands
+// must have completed. No later command has been executed, because the call is a barrier.
+func (rt *Router) withdraw() {
+	held := rt.held.list
+	call, timing := held[0].call, rt.replies.Find(held[0].ticket).Timing
+	var rest []Withdrawn
+	rt.replies.Withdraw(func(ticket uint64, replies []byte) {
+		if len(held) > 0 && held[0].ticket == ticket {
+			if c := &held[0]; c.call == nil {
+				rest = append(rest, Withdrawn{Args: c.args})
+			} else if c.call != call {
+				rest = append(rest, Withdrawn{Args: c.call.Args})
+			}
+			held = held[1:]
+		}
+		if len(replies) > 0 {
+			rest = append(rest, Withdrawn{Replies: replies})
+		}
+	})
+	rt.held.list = nil
+	rt.drained()
+	rt.client.Block(call, timing, rest)
+}
