@@ -27,6 +27,9 @@ type CheckOptions struct {
 
 	// Refusals lists further error codes that the scenario provokes and that mean "not executed", such as NOREPLICAS.
 	Refusals []string
+
+	// StrictPipelines is set if the cluster runs with pipeline-order strict. Unlike the other options, it allows less.
+	StrictPipelines bool
 }
 
 // maxPerKind limits the anomalies of one kind that Check returns, because one defect usually causes many.

@@ -71,15 +71,23 @@ func (c *checker) checkCycles() {
 	}
 }
 
-// addPipelineOrder orders an operation after the earlier ones of its pipeline that use one of its keys. Commands for
-// different keys may run concurrently; see docs/compatibility.md.
+// addPipelineOrder orders an operation after those earlier ones of its pipeline that it must not overtake; see
+// "Pipelines" in docs/guarantees.md.
 func (c *checker) addPipelineOrder(t *txn) {
+	pushes := slices.ContainsFunc(t.steps, func(s step) bool { return s.push })
 	for op := t.follows; op != nil && t.committed; op = op.follows {
 		earlier := c.txns[op.ID]
-		for _, s := range t.steps {
-			shared := slices.ContainsFunc(earlier.steps, func(e step) bool { return e.key == s.key })
-			if shared && earlier.outcome == Done {
-				c.graph.add(earlier.ID, t.ID, pipelined, s.key)
+		if earlier.outcome != Done {
+			continue
+		}
+		for _, e := range earlier.steps {
+			switch {
+			case slices.ContainsFunc(t.steps, func(s step) bool { return s.key == e.key }):
+				c.graph.add(earlier.ID, t.ID, pipelined, e.key)
+			case pushes && e.kind == stepAppend && !e.push:
+				c.graph.add(earlier.ID, t.ID, handedOver, e.key)
+			case c.options.StrictPipelines:
+				c.graph.add(earlier.ID, t.ID, strictlyPipelined, "")
 			}
 		}
 	}
@@ -114,6 +122,8 @@ const (
 	readWrite
 	realTime
 	pipelined
+	handedOver
+	strictlyPipelined
 )
 
 func (e edge) explain(from int) string {
@@ -126,6 +136,10 @@ func (e edge) explain(from int) string {
 		return fmt.Sprintf("#%d read %s and missed the write of #%d", from, e.key, e.to)
 	case realTime:
 		return fmt.Sprintf("#%d returned before #%d was called", from, e.to)
+	case handedOver:
+		return fmt.Sprintf("#%d wrote %s before the push of #%d in a pipeline", from, e.key, e.to)
+	case strictlyPipelined:
+		return fmt.Sprintf("#%d preceded #%d in a pipeline", from, e.to)
 	default:
 		return fmt.Sprintf("#%d preceded #%d in a pipeline, and both use %s", from, e.to, e.key)
 	}

@@ -145,6 +145,10 @@ var checkCases = []struct {
 		b.Ops[1].follows = b.Ops[0]
 		b.end(read("x", "a"))
 	}},
+	{name: "push overtakes a write", want: Cycle, build: func(b *builder) { b.overtake(true) }},
+	{name: "write overtakes a write", build: func(b *builder) { b.overtake(false) }},
+	{name: "write overtakes a write in strict order", want: Cycle, options: CheckOptions{StrictPipelines: true},
+		build: func(b *builder) { b.overtake(false) }},
 	{name: "write cycle", want: Cycle, build: func(b *builder) {
 		overlap(b.done(app("x", "a"), app("y", "a")), b.done(app("x", "b"), app("y", "b")))
 		b.end(read("x", "a b"), read("y", "b a"))
@@ -348,4 +352,15 @@ func TestClassify(t *testing.T) {
 			}
 		})
 	}
+}
+
+// overtake records a pipeline of two appends, and a concurrent read that sees only the second one.
+func (b *builder) overtake(push bool) {
+	queued := app("queue", "a")
+	queued.push = push
+	write, later, reader := b.done(app("job", "a")), b.done(queued), b.done(read("queue", "a"), read("job", ""))
+	overlap(write, reader)
+	overlap(later, reader)
+	later.follows = write
+	b.end(read("job", "a"), read("queue", "a"))
 }

@@ -126,6 +126,7 @@ type step struct {
 	// version is the number of writes that the key had received after the step, or the number of entries that XACK
 	// removed.
 	version  int
+	push     bool // a stepAppend is a list push, which waits for the other writes of its pipeline
 	observed bool // the fields that come from the reply are set
 	skipped  bool // the step follows a failing command in a script, so it must never take effect
 	optional bool // the step may be missing from an operation that committed; see checker.applyLoss

@@ -36,7 +36,7 @@ func plain(kind byte, args ...string) request {
 }
 
 func appendTo(key, value string) request {
-	return command(step{kind: stepAppend, key: key, value: value}, decodeCount, "RPUSH", key, value)
+	return command(step{kind: stepAppend, key: key, value: value, push: true}, decodeCount, "RPUSH", key, value)
 }
 
 func readList(key string) request {

@@ -15,6 +15,8 @@ const (
 	ListAppend Workload = "list-append"
 	// ArrayAppend is like ListAppend, but inserts into arrays.
 	ArrayAppend Workload = "array-append"
+	// Pipelines appends to arrays and lists and reads them, in deep pipelines of commands, transactions and scripts.
+	Pipelines Workload = "pipelines"
 	// Registers overwrites groups of strings with MSET and reads them with MGET.
 	Registers Workload = "registers"
 	// ExpiringFields is like Registers with the expiries of hash fields, while other fields of those hashes expire.
@@ -56,6 +58,7 @@ type generator struct {
 var workloads = map[Workload]generator{
 	ListAppend:     {turn: plainLists.turn},
 	ArrayAppend:    {turn: arrayLists.turn, read: readArray},
+	Pipelines:      {turn: pipelinesTurn, read: readJobOrQueue},
 	Registers:      {turn: registersTurn},
 	ExpiringFields: {turn: expiringFieldsTurn, audit: auditExpiries},
 	VectorSets:     {turn: vectorSetsTurn, audit: auditVectorSets},

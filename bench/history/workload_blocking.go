@@ -26,12 +26,14 @@ const (
 // queuesTurn pushes or takes an element. Takers outnumber pushers, so that they block. Each BLMOVE has its own
 // destination, so the final state shows what every BLMOVE did, whatever its client was told.
 func queuesTurn(_ context.Context, s *session) {
-	queue, id := s.key("queue", s.rand.IntN(queues)), s.unique()
-	if s.rand.IntN(9) < 4 {
-		s.do(command(step{kind: stepPush, key: queue, value: id}, decodeCount, "RPUSH", queue, id))
-		return
-	}
-	s.do(blockingMove(queue, s.key("taken", id)))
+	queue := s.key("queue", s.rand.IntN(queues))
+	s.sometimesPipelined(func() request {
+		id := s.unique()
+		if s.rand.IntN(9) < 4 {
+			return command(step{kind: stepPush, key: queue, value: id}, decodeCount, "RPUSH", queue, id)
+		}
+		return blockingMove(queue, s.key("taken", id))
+	})
 }
 
 func blockingMove(from, to string) request {
@@ -85,23 +87,33 @@ func createGroups(s *session) request {
 // consumerGroupsTurn adds or consumes an entry. Each read uses a new consumer name, so the pending entries show what
 // every read did, whatever its client was told.
 func consumerGroupsTurn(_ context.Context, s *session) {
-	key, id := s.key("stream", s.rand.IntN(streams)), s.unique()
-	if s.rand.IntN(9) < 4 {
-		add := plain(client.Bulk, "XADD", key, "*", "f", id)
-		if s.oneIn(2) { // The stream also has to record the producer's ID for the entry.
-			add = plain(client.Bulk, "XADD", key, "IDMP", "producer", id, "*", "f", id)
+	key := s.key("stream", s.rand.IntN(streams))
+	ops := s.sometimesPipelined(func() request {
+		if s.rand.IntN(9) < 4 {
+			return s.addEntry(key)
 		}
-		add.steps = []step{{kind: stepAddEntry, key: key, value: id}}
-		s.do(add)
-		return
+		consumer := s.unique()
+		read := command(step{kind: stepDeliver, key: key, value: consumer}, decodeDelivery,
+			"XREADGROUP", "GROUP", groupName, consumer, "COUNT", "1", "BLOCK", blockMilliseconds, "STREAMS", key, ">")
+		read.dependsOn = key
+		return read
+	})
+	for _, op := range ops {
+		if entries := op.steps[0].values; len(entries) > 0 && s.socket != nil && !s.oneIn(4) {
+			id, _, _ := strings.Cut(entries[0], "=")
+			s.do(command(step{kind: stepAck, key: key, value: id}, decodeCount, "XACK", key, groupName, id))
+		}
 	}
-	read := command(step{kind: stepDeliver, key: key, value: id}, decodeDelivery,
-		"XREADGROUP", "GROUP", groupName, id, "COUNT", "1", "BLOCK", blockMilliseconds, "STREAMS", key, ">")
-	read.dependsOn = key
-	if entries := s.do(read).steps[0].values; len(entries) > 0 && !s.oneIn(4) {
-		entryID, _, _ := strings.Cut(entries[0], "=")
-		s.do(command(step{kind: stepAck, key: key, value: entryID}, decodeCount, "XACK", key, groupName, entryID))
+}
+
+func (s *session) addEntry(key string) request {
+	id := s.unique()
+	add := plain(client.Bulk, "XADD", key, "*", "f", id)
+	if s.oneIn(2) { // The stream also has to record the producer's ID for the entry.
+		add = plain(client.Bulk, "XADD", key, "IDMP", "producer", id, "*", "f", id)
 	}
+	add.steps = []step{{kind: stepAddEntry, key: key, value: id}}
+	return add
 }
 
 func decodeDelivery(v client.Value, s *step) bool {

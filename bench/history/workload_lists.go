@@ -57,7 +57,11 @@ func (c listType) transaction(s *session) request {
 
 // activeList returns the key of a random active list, and counts the given number of appends against it.
 func (s *session) activeList(keyKind string, appends int64) string {
-	i := s.rand.IntN(activeLists)
+	return s.activeListAt(s.rand.IntN(activeLists), keyKind, appends)
+}
+
+// activeListAt is like activeList for the list with index i.
+func (s *session) activeListAt(i int, keyKind string, appends int64) string {
 	generation := s.run.appends[i].Add(appends) / maxListLength
 	return s.key(keyKind, generation*activeLists+int64(i))
 }

@@ -85,6 +85,15 @@ func (c *cluster) slowDown(limit time.Duration) {
 	}
 }
 
+// varyDelays keeps changing which links are slow, so that commands for different nodes overtake each other.
+func varyDelays(c *cluster) {
+	for range 8 {
+		c.slowDown(150 * time.Millisecond)
+		time.Sleep(500 * time.Millisecond)
+		c.repairLinks()
+	}
+}
+
 // onSlowLinks returns a fault that injects f while a few links are slow, though not slow enough to count as a failure.
 // That leaves more transactions half finished when f strikes.
 func onSlowLinks(f fault) fault {

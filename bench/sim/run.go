@@ -77,10 +77,13 @@ func Run(o Options) error {
 func (c *cluster) runWorkload(o Options) error {
 	options := history.Options{
 		Seed: o.Seed, Dial: c.clients.Dial, ThinkTime: thinkTime, Timeout: clientTimeout,
-		Clients: cmp.Or(c.scenario.clients, defaultClients),
+		Clients: cmp.Or(c.scenario.clients, defaultClients), Workloads: c.scenario.workloads,
 	}
 	if c.scenario.allShards {
 		options.Workloads = history.AllWorkloads()
+	}
+	if c.scenario.strictOrder {
+		c.insist(c.running()[0], "CONFIG", "SET", "pipeline-order", "strict")
 	}
 	for _, m := range c.machines {
 		options.Addrs = append(options.Addrs, m.addr(ClientPort))
@@ -142,7 +145,10 @@ func (c *cluster) duringOutage(op *history.Op) bool {
 // checkHistory fails the run if the history has anomalies, or if the cluster reports a loss that the scenario does not
 // allow.
 func (c *cluster) checkHistory(h *history.History) {
-	options := history.CheckOptions{Refusals: c.scenario.refusals, Rollbacks: c.rollbacks, Degraded: c.duringOutage}
+	options := history.CheckOptions{
+		Refusals: c.scenario.refusals, Rollbacks: c.rollbacks, Degraded: c.duringOutage,
+		StrictPipelines: c.scenario.strictOrder,
+	}
 	switch status, err := c.status(c.running()[0]); {
 	case err != nil:
 		c.journal.fail(fmt.Errorf("read the final status: %w", err))

@@ -1,6 +1,10 @@
 package sim
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/troupedb/troupe/bench/history"
+)
 
 // Scenario is a kind of cluster and the faults that it must survive. A run's seed makes the remaining choices.
 type Scenario struct {
@@ -16,10 +20,12 @@ type Scenario struct {
 	MayLoseLogTails bool
 
 	faults       []fault
-	staysHealthy bool     // none of the faults is a failure, so no published message may be lost or reordered
-	autoSplit    bool     // the cluster starts with one shard, and splits it by itself
-	allShards    bool     // the clients also run history.AllShards
-	refusals     []string // see history.CheckOptions
+	staysHealthy bool               // none of the faults is a failure, so no published message may be lost or reordered
+	autoSplit    bool               // the cluster starts with one shard, and splits it by itself
+	allShards    bool               // the clients also run history.AllShards
+	workloads    []history.Workload // replaces the default workloads if it is not nil
+	strictOrder  bool               // pipeline-order is strict
+	refusals     []string           // see history.CheckOptions
 	// faultCount and clients override the defaults if they are not 0.
 	faultCount, clients int
 }
@@ -42,6 +48,16 @@ var (
 	allCrashesInSplits = append([]fault{splitAnd(crashAll), afterCheckpoint(splitAnd(crashAll))}, crashesInSplits...)
 )
 
+var (
+	pipelined     = []history.Workload{history.Pipelines, history.Queues, history.ConsumerGroups}
+	onlyPipelines = []history.Workload{history.Pipelines}
+	// reroutings makes nodes refuse or lose parts of a pipeline.
+	reroutings = []fault{
+		onSlowLinks(moveShards), onSlowLinks(splitShards), onSlowLinks(resetConnections), onSlowLinks(crashOne),
+		onSlowLinks(gracefulRestart), cutOneLink, stallOne,
+	}
+)
+
 // Scenarios lists all scenarios.
 var Scenarios = []*Scenario{
 	{Name: "crashes", Nodes: []int{3, 4}, ReplicationFactor: 2, faults: crashes},
@@ -50,6 +66,19 @@ var Scenarios = []*Scenario{
 	{
 		Name: "healthy-nodes", Nodes: []int{3, 4}, ReplicationFactor: 2, staysHealthy: true,
 		faults: []fault{onSlowLinks(moveShards), onSlowLinks(addNode)}, clients: 16, faultCount: 2,
+	},
+	{
+		Name: "pipelines-on-slow-links", Nodes: []int{3}, ReplicationFactor: 2, workloads: onlyPipelines,
+		faults: []fault{varyDelays}, clients: 24, faultCount: 2,
+	},
+	{
+		Name: "strict-pipelines-on-slow-links", Nodes: []int{3}, ReplicationFactor: 2, workloads: onlyPipelines,
+		strictOrder: true, faults: []fault{varyDelays}, clients: 24, faultCount: 2,
+	},
+	{Name: "pipelines", Nodes: []int{3, 4}, ReplicationFactor: 2, workloads: pipelined, faults: reroutings},
+	{
+		Name: "strict-pipelines", Nodes: []int{3, 4}, ReplicationFactor: 2, workloads: pipelined, strictOrder: true,
+		faults: reroutings,
 	},
 	{Name: "witness", Nodes: []int{2}, Witness: true, ReplicationFactor: 2, Sync: "everysec", faults: oneAtOnce},
 	{Name: "disks", Nodes: []int{3, 4}, ReplicationFactor: 2, Sync: "everysec", faults: oneAtOnce},
