@@ -38,7 +38,8 @@ type sentRound struct {
 func newTestCluster() *testCluster {
 	topo := &topology.Topology{Epoch: 1, Self: 1}
 	for n := range topology.MemberNumber(3) {
-		topo.Members = append(topo.Members, topology.Member{Number: n + 1, IncarnationID: topology.IncarnationID(n + 1)})
+		member := topology.Member{Number: n + 1, IncarnationID: topology.IncarnationID(n + 1)}
+		topo.Members = append(topo.Members, member)
 	}
 	for _, primary := range []topology.MemberNumber{1, 2, 3, 2} {
 		topo.Assignments = append(topo.Assignments, topology.Assignment{Primary: primary, Epoch: 1})
@@ -54,7 +55,8 @@ func (c *testCluster) Fenced() bool                 { return c.fenced }
 // changeTopology replaces the topology with a copy in a new epoch, and returns that copy.
 func (c *testCluster) changeTopology() *topology.Topology {
 	topo := *c.topo
-	topo.Epoch, topo.Members, topo.Assignments = topo.Epoch+1, slices.Clone(topo.Members), slices.Clone(topo.Assignments)
+	topo.Epoch++
+	topo.Members, topo.Assignments = slices.Clone(topo.Members), slices.Clone(topo.Assignments)
 	c.topo = &topo
 	return c.topo
 }

@@ -26,7 +26,8 @@ func TestRandomEvents(t *testing.T) {
 			run(randomCommand(rng, c))
 		}
 		for _, command := range []string{
-			"immediate 1 Down", "immediate 2 Down", "immediate 3 Down", "lose-lease", "respond 1 HomeRefused", "tick n=2",
+			"immediate 1 Down", "immediate 2 Down", "immediate 3 Down",
+			"lose-lease", "respond 1 HomeRefused", "tick n=2",
 		} {
 			run(command)
 		}
