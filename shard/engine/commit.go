@@ -93,10 +93,13 @@ func (e *Engine) tickCommitRoles(now int64) {
 	if roles == nil || roles.lastTick == now/txn.TickMillis {
 		return
 	}
+	previous, sealed := roles.lastTick, e.sealHeld()
 	roles.lastTick = now / txn.TickMillis
-	sealed := e.sealHeld()
 	if roles.home.Tick(sealed, &roles.actions); !sealed {
 		roles.participant.Tick(&roles.actions)
+		if previous/txn.TrimTicks != roles.lastTick/txn.TrimTicks { // All shards of the node trim on the same tick.
+			roles.participant.Trim(&roles.actions)
+		}
 	}
 	e.perform(roles)
 }

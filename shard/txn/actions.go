@@ -5,14 +5,15 @@ package txn
 // safe, because it only repeats a message, fails a waiting command, or aborts a transaction that is still undecided.
 const TickMillis = 100
 
+// TrimTicks is the interval, in ticks, at which Participant.Trim should be called.
+const TrimTicks = 10
+
 // Timeouts, in ticks.
 const (
 	// resendTicks is the interval at which an unanswered Commit, Ask or Sweep is repeated.
 	resendTicks = 2
 	// relayTicks is how long a message stays unanswered before it is also relayed through a third node.
 	relayTicks = 4
-	// trimTicks is the interval at which a participant asks a home which entries of the done table it may delete.
-	trimTicks = 5
 	// pendingTicks is how long a home keeps an ID pending without hearing from its coordinator.
 	pendingTicks = 15
 	// inDoubtTicks is how long a home must be silent before commands stop waiting for the keys of its transactions.

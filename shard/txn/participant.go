@@ -184,7 +184,7 @@ func (p *Participant) report(m *Message, out *Actions) {
 	out.Send = append(out.Send, r)
 }
 
-// Tick asks the homes about transactions that have been in the tables for a while, and reports the transactions that
+// Tick asks the homes about transactions that have been prepared for a while, and reports the transactions that
 // have become, or are no longer, in doubt.
 func (p *Participant) Tick(out *Actions) {
 	if len(p.tables.prepared)+len(p.tables.done)+len(p.waits)+len(p.silent) == 0 {
@@ -202,17 +202,24 @@ func (p *Participant) Tick(out *Actions) {
 	})
 	for _, home := range slices.Sorted(maps.Keys(longestWait)) {
 		p.silent[home]++
-		interval, silent := trimTicks, p.silent[home]
-		if longestWait[home] >= resendTicks {
-			interval = resendTicks
-		}
-		if silent%interval == 0 {
-			out.Send = append(out.Send, Message{
-				Kind: Ask, Home: ShardEpoch{Shard: home}, Shards: []ShardEpoch{p.self},
-				Relay: silent > interval && silent >= relayTicks,
-			})
+		if silent := p.silent[home]; longestWait[home] >= resendTicks && silent%resendTicks == 0 {
+			p.ask(home, silent >= relayTicks, out)
 		}
 	}
+}
+
+// Trim asks the homes which entries of the done table have finished and can be deleted. It is separate from Tick so
+// that all shards of a node can ask at the same time, which lets their messages share packets.
+func (p *Participant) Trim(out *Actions) {
+	for _, home := range slices.Sorted(maps.Keys(p.tables.done)) {
+		p.ask(home, p.silent[home] >= TrimTicks+relayTicks, out)
+	}
+}
+
+func (p *Participant) ask(home int, relay bool, out *Actions) {
+	out.Send = append(out.Send, Message{
+		Kind: Ask, Home: ShardEpoch{Shard: home}, Shards: []ShardEpoch{p.self}, Relay: relay,
+	})
 }
 
 // tickWaits ages the prepared transactions, and returns the age of the oldest one for each home.

@@ -24,6 +24,7 @@ var rewrite = flag.Bool("rewrite", false, "regenerate the expected output in the
 //	prepare ID SHARD of=SHARDS      asks a shard to vote; "of" lists all participants
 //	abort ID SHARD                  delivers the coordinator's abort
 //	tick SHARD [n=COUNT] [sealed] [quiet]  "quiet" loses the resulting messages without printing them
+//	trim SHARD                      makes a shard ask about its done entries
 //	deliver [NUMBERS] [former]      delivers the given messages, or else all messages until none is in flight
 //	answer-sealed NUMBER            delivers an Ask to a home that is sealed
 //	drop                            loses the messages in flight, although they can still be delivered by number
@@ -113,6 +114,7 @@ var commands = map[string]func(c *testCluster, a args){
 	"prepare":       (*testCluster).prepare,
 	"abort":         (*testCluster).abort,
 	"tick":          (*testCluster).tick,
+	"trim":          (*testCluster).trim,
 	"deliver":       (*testCluster).deliverMessages,
 	"answer-sealed": (*testCluster).answerSealed,
 	"drop":          func(c *testCluster, _ args) { c.inFlight = nil },
@@ -212,6 +214,11 @@ func (c *testCluster) tick(a args) {
 			}
 		})
 	}
+}
+
+func (c *testCluster) trim(a args) {
+	p := c.shard(a, 0)
+	c.perform(p, "", p.participant.Trim)
 }
 
 func (c *testCluster) deliverMessages(a args) {
