@@ -87,6 +87,7 @@ func (o *connOutput) holdFrom(from int) {
 	}
 	out := o.W.Buf[from:]
 	o.held.Add(out, o.W.WaitForPosition)
+	o.gate.Log.Expedite(o.W.WaitForPosition)
 	o.gate.held.Add(int64(len(out)))
 	o.W.Buf = o.W.Buf[:from]
 }

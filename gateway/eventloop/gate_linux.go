@@ -26,7 +26,7 @@ func (l *loop) releaseHeld() bool {
 	if log == nil {
 		return true
 	}
-	log.Flush()
+	log.FlushDue()
 	l.held.release(log)
 	return len(l.held.conns) == 0
 }

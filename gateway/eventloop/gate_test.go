@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
@@ -19,6 +20,55 @@ func (s neverCommitted) Data(in []byte) int {
 }
 
 func (neverCommitted) Closed() {}
+
+// deferredWriter is a session that echoes its input. Its output waits for a deferred record.
+type deferredWriter struct {
+	c     *Conn
+	shard *changelog.Shard
+}
+
+func (s deferredWriter) Data(in []byte) int {
+	s.c.W.Buf, s.c.W.WaitForPosition = append(s.c.W.Buf, in...), s.shard.LogTableChanges(in)
+	return len(in)
+}
+
+func (deferredWriter) Closed() {}
+
+// TestHeldOutputFlushesDeferredRecords verifies that output does not wait for a record that nothing would flush.
+func TestHeldOutputFlushesDeferredRecords(t *testing.T) {
+	for _, portable := range []bool{false, true} {
+		log, ks := changelog.New(), keyspace.New(0, 1, 1)
+		t.Cleanup(ks.Close)
+		log.AddReader(func(r *changelog.Reader, _ []byte, end uint64) { r.Commit(end) }).SetRemote(true)
+		shard := log.Shard(0)
+		shard.Attach(ks)
+		d, err := New(Options{Loops: 1, Portable: portable, Log: log}, &harness{t: t}, keepAlive)
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(d.Close)
+		l, err := net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		open := func(c *Conn, _ any) Session { return deferredWriter{c, shard} }
+		if err := d.Serve(l.(*net.TCPListener), open); err != nil {
+			t.Fatal(err)
+		}
+		conn, err := net.Dial("tcp", l.Addr().String())
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer conn.Close()
+		_ = conn.SetDeadline(time.Now().Add(waitTimeout))
+		if _, err := conn.Write([]byte("x")); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := conn.Read(make([]byte, 1)); err != nil {
+			t.Errorf("portable %v: %v", portable, err)
+		}
+	}
+}
 
 // TestCloseHeldConns verifies that a client whose reply is held is disconnected without receiving it.
 func TestCloseHeldConns(t *testing.T) {

@@ -88,6 +88,6 @@ func (l *portableLoop) iterate() {
 	}
 	d.handler.EndIteration(l.worker)
 	if d.gate.Log != nil {
-		d.gate.Log.Flush()
+		d.gate.Log.FlushDue()
 	}
 }

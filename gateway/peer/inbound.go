@@ -28,6 +28,7 @@ type inboundConn struct {
 	messages    *messageSequence
 	barriers    barriers
 	piggyback   piggybackState
+	acks        delayedAcks
 
 	request      wire.Request
 	prefetched   prefetchBatch
@@ -402,6 +403,7 @@ func (c *inboundConn) handleSagaRequest(content []byte) error {
 		}
 	}
 	if resp != nil {
+		c.sendAcks()
 		out, start := beginFrame(c.conn.W.Buf, kindSagaResponse, 0)
 		c.conn.W.Buf = wire.AppendSagaResponse(out, resp)
 		c.conn.AwaitCommit()
@@ -430,6 +432,7 @@ func (c *inboundConn) Closed() {
 	c.unlockShard()
 	c.large.Release()
 	c.helloTimer.Stop()
+	c.acks.discard()
 	if c.piggyback.used {
 		// Piggybacked messages travel with replies, so an inbound connection carries the outbound ones.
 		c.net.hooks.Piggybacker.OutboundLost(c.from)

@@ -75,6 +75,7 @@ func (c *outboundConn) endFrame(start int) {
 	}
 	if last := log.Last(); !c.gated.Empty() || last > log.Committed() {
 		c.gated.Add(c.out[start:], last)
+		log.Expedite(last)
 		c.out = c.out[:start]
 	}
 }
@@ -88,7 +89,7 @@ func (c *outboundConn) releaseGated() {
 	if c.net.shared {
 		log.Flush()
 	} else {
-		log.FlushUnlessRemoteReader() // the loop flushes the whole log at the end of the iteration
+		log.FlushUnlessRemoteReader() // the loop flushes the log at the end of the iteration
 	}
 	committed := log.Committed()
 	c.out = append(c.out, c.gated.Release(committed)...)

@@ -86,11 +86,15 @@ func (s *Shard) TakeChanges(dst []byte, b *Branch) []byte {
 	return dst
 }
 
-// LogTableChanges appends a record of operations on the shard's transaction tables, and returns its position.
+// LogTableChanges appends a record of operations on the shard's transaction tables, and returns its position. The
+// record is deferred until some output waits for it, because the commit protocol does not rely on the record
+// before then; see Log.FlushDue.
 func (s *Shard) LogTableChanges(ops []byte) (position uint64) {
 	s.AppendRecord()
 	s.parts = append(s.parts[:0], s.tablePart(ops))
-	return s.log.append(s.parts)
+	position = s.log.writeDeferred(Changes, s.parts)
+	clear(s.parts)
+	return position
 }
 
 // LogDecision appends one record with operations on the shard's transaction tables, which commit the saga id, and with

@@ -22,6 +22,7 @@ type Log struct {
 	// The positions are written under mu, and can be read without it.
 	committed atomic.Uint64
 	last      atomic.Uint64
+	due       atomic.Uint64 // the position up to which FlushDue flushes; it is raised without mu
 
 	// These settings are read for every record and rarely change.
 	disabled        atomic.Bool  // shards do not append to the log
@@ -31,7 +32,7 @@ type Log struct {
 	leaseUntil atomic.Int64 // the end of the read lease on leaseClock, or 0
 	leaseClock atomic.Pointer[clock.Clock]
 
-	_ [16]byte // padding, so that loads of the fields above do not contend with appends
+	_ [8]byte // padding, so that loads of the fields above do not contend with appends
 
 	// mu guards the fields in this group, which buffer records until they are flushed.
 	mu            sync.Mutex
@@ -108,8 +109,15 @@ func (l *Log) append(parts []Part) uint64 {
 	return position
 }
 
-// write appends a record of any kind and returns its position.
+// write appends a record of any kind, which is due at once, and returns its position.
 func (l *Log) write(kind Kind, parts []Part) uint64 {
+	position := l.writeDeferred(kind, parts)
+	l.Expedite(position)
+	return position
+}
+
+// writeDeferred is like write, except that the record is not due; see FlushDue.
+func (l *Log) writeDeferred(kind Kind, parts []Part) uint64 {
 	size := recordHeaderSize
 	for i := range parts {
 		size += maxPartHeaderSize + len(parts[i].Operations)
@@ -166,9 +174,8 @@ func (l *Log) queueUnread() {
 	}
 }
 
-// Flush delivers new records to the readers. Event loops call it before checking which output may be sent, and at the
-// end of each iteration. A record that no reply waits for, such as a key's expiry on an idle node, is therefore flushed
-// in the next iteration. Whichever loop calls Flush delivers the records of all loops.
+// Flush delivers all new records to the readers, whichever goroutine has appended them. Event loops call it before
+// checking which output may be sent, and the node calls it on every tick.
 func (l *Log) Flush() {
 	last := l.last.Load()
 	if l.flushed.Load() >= last {
@@ -181,15 +188,33 @@ func (l *Log) Flush() {
 
 // FlushUnlessRemoteReader calls Flush unless the log has a remote reader. With a remote reader, an early flush would
 // not commit anything immediately, so it is better to send a whole iteration's records in one batch. The caller must
-// still call Flush at the end of its event loop iteration.
+// still call FlushDue at the end of its event loop iteration.
 func (l *Log) FlushUnlessRemoteReader() {
 	if !l.hasRemoteReader.Load() {
 		l.Flush()
 	}
 }
 
-// HasUnsent reports whether the log has a remote reader and records that have not been flushed.
-func (l *Log) HasUnsent() bool { return l.hasRemoteReader.Load() && l.flushed.Load() < l.last.Load() }
+// FlushDue calls Flush if any new record is due. Event loops call it at the end of each iteration. Most records are due
+// as soon as they are appended. The others are deferred (see Shard.LogTableChanges): they share a flush with the next
+// record that is due, which saves a round trip to the replicas.
+func (l *Log) FlushDue() {
+	if l.hasDue() {
+		l.Flush()
+	}
+}
+
+func (l *Log) hasDue() bool { return l.flushed.Load() < l.due.Load() }
+
+// Expedite makes the records up to position due. Code that waits for a position without calling Flush must call it.
+func (l *Log) Expedite(position uint64) {
+	for due := l.due.Load(); due < position && !l.due.CompareAndSwap(due, position); {
+		due = l.due.Load()
+	}
+}
+
+// HasUnsent reports whether the log has a remote reader and records that are due but have not been flushed.
+func (l *Log) HasUnsent() bool { return l.hasRemoteReader.Load() && l.hasDue() }
 
 // Barrier flushes the log and calls f with the flushed position. When f runs, the readers have received all records up
 // to that position. They receive no further records until f returns, so f must be quick.

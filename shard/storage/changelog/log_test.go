@@ -238,3 +238,32 @@ func (b branches) add(id Saga, p Part) {
 func (b branches) end(id Saga, shard int, commit bool) uint64 {
 	return b.log.endBranch(b.all[branchKey{id, shard}].saga, shard, commit)
 }
+
+// A deferred record is flushed with the next record that is due, or once something waits for it.
+func TestDeferredRecords(t *testing.T) {
+	l := New()
+	r := newTestReader(t, l)
+	r.SetRemote(true)
+	deferText := func(text string) uint64 { return l.writeDeferred(Changes, []Part{{Operations: []byte(text)}}) }
+	expect := func(want string) {
+		t.Helper()
+		if unsent := l.HasUnsent(); unsent != (string(r.text) != want) {
+			t.Errorf("HasUnsent = %v between %q and %q", unsent, r.text, want)
+		}
+		if l.FlushDue(); string(r.text) != want {
+			t.Fatalf("the reader has %q, want %q", r.text, want)
+		}
+	}
+	deferText("a")
+	expect("")
+	earlier := l.appendText("b")
+	expect("ab")
+	position := deferText("c")
+	l.Expedite(earlier)
+	expect("ab")
+	l.Expedite(position)
+	expect("abc")
+	deferText("d")
+	l.Flush()
+	expect("abcd")
+}
