@@ -13,6 +13,9 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
+const publishFlags = command.PubSub | command.Loading | command.Stale | command.Fast | command.MayReplicate |
+	command.Enqueues
+
 var publishSpec = command.Spec{
 	Name:    "publish",
 	Number:  157,
@@ -22,7 +25,7 @@ var publishSpec = command.Spec{
 	Complexity: "O(N+M), where N is the number of subscribers of the channel and M is the number of subscribed " +
 		"patterns",
 	Arity: 3,
-	Flags: command.PubSub | command.Loading | command.Stale | command.Fast | command.MayReplicate,
+	Flags: publishFlags,
 	Route: command.RouteLocal,
 	Args: []command.Arg{
 		{Name: "channel", Type: command.ArgString},
@@ -38,7 +41,7 @@ var spublishSpec = command.Spec{
 	Summary:    "Publishes a message to a shard channel",
 	Complexity: "O(N), where N is the number of subscribers of the channel",
 	Arity:      3,
-	Flags:      command.PubSub | command.Loading | command.Stale | command.Fast | command.MayReplicate,
+	Flags:      publishFlags,
 	Keys:       command.Key1(command.NotKey),
 	Route:      command.RouteLocal,
 	Args: []command.Arg{

@@ -50,7 +50,7 @@ func (t *wakeupTimer) arm() {
 // topo, and v is the verdict for it.
 func (rt *Router) putInFlight(call *saga.Call, topo *topology.Topology, a *access, v verdict) {
 	ticket := rt.begin(call.Cmd, topo)
-	if rt.mayBlock = rt.mayBlock || a.blocks; rt.isKeyspaceRead(call.Cmd, call.Args) {
+	if rt.mayWithdraw = rt.mayWithdraw || a.blocks; rt.isKeyspaceRead(call.Cmd, call.Args) {
 		rt.keyspaceReads++
 	}
 	switch {
@@ -92,7 +92,7 @@ func (rt *Router) startHeldCall(c *heldCommand) bool {
 	case rt.wave.admit(&a) == mustWait:
 		return false
 	case a.blocks:
-		rt.withdraw()
+		rt.withdrawBlocking()
 	case rt.runInline(call):
 		rt.conn.AwaitCommit()
 		rt.complete(c.ticket, call.Out.Buf)

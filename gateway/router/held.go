@@ -6,6 +6,8 @@ import (
 
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/gateway/replies"
+	"github.com/troupedb/troupe/shard/argbuf"
+	"github.com/troupedb/troupe/shard/command"
 )
 
 // A command that has a ticket but is not running is held. Either it has to wait for commands on which it depends, or it
@@ -157,7 +159,7 @@ func (rt *Router) startWave(q *heldQueue) {
 		if inOrder {
 			nextInOrder = c.ticket + 1
 		}
-		if len(q.list) > 0 { // A blocking command takes the whole list with it.
+		if len(q.list) > 0 { // A command that is withdrawn takes the whole list with it.
 			q.list[0], q.list = heldCommand{}, q.list[1:]
 		}
 	}
@@ -167,10 +169,26 @@ func (rt *Router) startWave(q *heldQueue) {
 
 // startHeld starts or fails a held command. It returns false if the command must stay held.
 func (rt *Router) startHeld(c *heldCommand) bool {
-	if c.call != nil {
+	switch {
+	case c.call != nil:
 		return rt.startHeldCall(c)
+	case c.cmd.Route != command.RouteLocal:
+		return rt.startHeldKeyCommand(&c.keyCommand, c.ticket)
+	case rt.running > 0:
+		return false
 	}
-	return rt.startHeldKeyCommand(&c.keyCommand, c.ticket)
+	rt.client.TakeBack(rt.withdraw())
+	return true
+}
+
+// HoldPublish holds a command that publishes a message until all earlier commands have completed, and then gives it
+// back to the client, which runs it. Later commands on keys may start meanwhile. CanPipeline must have accepted it.
+func (rt *Router) HoldPublish(info *command.Info, args [][]byte) {
+	rt.UnlockShard()
+	rt.wave.addUnordered(access{})
+	rt.hold(heldCommand{ticket: rt.begin(info, rt.topo), keyCommand: keyCommand{cmd: info, args: argbuf.Clone(args)}})
+	rt.corkUntilNextWave()
+	rt.mayWithdraw = true
 }
 
 // Withdrawn is a part of a pipeline that the router gives back to its client. It is either a command that has not been
@@ -180,21 +198,26 @@ type Withdrawn struct {
 	Replies []byte
 }
 
-// withdraw gives the first held command, a call that may block, back to the client together with all later ones. The
-// client may stay blocked for a long time, so they must pass its checks again before they run. All earlier commands
-// must have completed. No later command has been executed, because the call is a barrier.
-func (rt *Router) withdraw() {
+// withdrawBlocking gives the first held command, a call that may block, back to the client together with all later
+// ones. The client may stay blocked for a long time, so they must pass its checks again before they run. None of them
+// has been executed, because the call is a barrier.
+func (rt *Router) withdrawBlocking() {
+	first := rt.held.list[0]
+	timing := rt.replies.Find(first.ticket).Timing
+	rt.client.Block(first.call, timing, rt.withdraw()[1:])
+}
+
+// withdraw cancels and returns the held commands, and the replies that have arrived for the commands between them. All
+// commands before the first held one must have completed, and none may be running.
+func (rt *Router) withdraw() (rest []Withdrawn) {
 	held := rt.held.list
-	call, timing := held[0].call, rt.replies.Find(held[0].ticket).Timing
-	var rest []Withdrawn
 	rt.replies.Withdraw(func(ticket uint64, replies []byte) {
 		if len(held) > 0 && held[0].ticket == ticket {
-			if c := &held[0]; c.call == nil {
-				rest = append(rest, Withdrawn{Args: c.args})
-			} else if c.call != call {
-				rest = append(rest, Withdrawn{Args: c.call.Args})
+			args := held[0].args
+			if call := held[0].call; call != nil {
+				args = call.Args
 			}
-			held = held[1:]
+			rest, held = append(rest, Withdrawn{Args: args}), held[1:]
 		}
 		if len(replies) > 0 {
 			rest = append(rest, Withdrawn{Replies: replies})
@@ -202,5 +225,5 @@ func (rt *Router) withdraw() {
 	})
 	rt.held.list = nil
 	rt.drained()
-	rt.client.Block(call, timing, rest)
+	return rest
 }

@@ -47,7 +47,7 @@ func (rt *Router) endWave() {
 func (rt *Router) drained() {
 	rt.loop.waiting--
 	rt.endWave()
-	rt.topo, rt.held, rt.keyspaceReads, rt.mayBlock = nil, nil, 0, false
+	rt.topo, rt.held, rt.keyspaceReads, rt.mayWithdraw = nil, nil, 0, false
 }
 
 // complete handles the reply to an in-flight command.
@@ -109,9 +109,9 @@ func (rt *Router) AcceptsMore() bool {
 		rt.topo == rt.env.Topology.Load()
 }
 
-// MayBlock reports whether an in-flight command may turn out to block. The commands after it would then be withdrawn;
-// see Client.Block.
-func (rt *Router) MayBlock() bool { return rt.mayBlock }
+// MayWithdraw reports whether the router may give commands back to the client, because one that is in flight may block
+// or is a PUBLISH. See Client.Block and Client.TakeBack.
+func (rt *Router) MayWithdraw() bool { return rt.mayWithdraw }
 
 // CanPipeline reports whether the router accepts a command while others are in flight. Otherwise the client must wait
 // until they have completed. AcceptsMore must be true. The rules are in order.go.
@@ -128,6 +128,8 @@ func (rt *Router) CanPipeline(info *command.Info, args [][]byte, db int, client 
 			(barriers == noPath || barriers != unordered && barriers == pathTo(rt.topo, slot.Of(args[info.KeyPos])))
 	case command.RouteSaga:
 		return rt.CanPipelineCall(&saga.Call{Cmd: info, Args: args, DB: db, Out: &rt.conn.W, Client: client})
+	case command.RouteLocal:
+		return info.Flags&command.Enqueues != 0 && !rt.wave.strict
 	}
 	return false
 }

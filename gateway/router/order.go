@@ -12,6 +12,8 @@ import (
 //   - one of them is a barrier. A barrier is a command whose effects are unbounded or that may block. Under
 //     pipeline-order strict, every command is a barrier.
 //
+// PUBLISH depends on all earlier commands, but only barriers depend on it; see Router.HoldPublish.
+//
 // Invariant: a command takes effect after all commands on which it depends. Therefore it starts only if each of those
 // has completed, or has been sent over the same peer connection. In the second case the command follows them: it is
 // marked as ordered, and the other node returns it unexecuted unless they have run (see peer/burst.go).

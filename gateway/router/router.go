@@ -34,6 +34,9 @@ type Client interface {
 	// Block takes back a prepared call that is likely to block, and must pass it to Router.Submit. timing is that of
 	// its pending reply. The client no longer has commands in flight, and must process rest before any further input.
 	Block(call *saga.Call, timing *stats.Timing, rest []Withdrawn)
+	// TakeBack takes back a part of the pipeline. The client no longer has commands in flight, and must resume its
+	// connection and process rest before any further input.
+	TakeBack(rest []Withdrawn)
 	// PrepareCall fills in the client's fields of a call that the router has rebuilt, and directs its reply to out.
 	PrepareCall(call *saga.Call, out *reply.Writer)
 	// RecordReply adds the reply to an in-flight command to the statistics.
@@ -85,7 +88,7 @@ type Router struct {
 	// These fields cover all commands since the client last had none in flight.
 	keyspaceReads int  // how many of them were DBSIZE or SCAN
 	sagaBytes     int  // total size of the replies of sagas
-	mayBlock      bool // one of them may block
+	mayWithdraw   bool // see MayWithdraw
 
 	post func(func()) // poster.PostAlways, cached for passing to sagas
 }

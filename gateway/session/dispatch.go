@@ -58,6 +58,10 @@ func (s *Session) dispatch(info *command.Info, args [][]byte) {
 			s.runCall(&saga.Call{Cmd: s.Server.Table.Find(programs.LongRead), Args: args, DB: s.DB}, nil)
 		}
 	case command.RouteLocal:
+		if info.Flags&command.Enqueues != 0 && s.Replies.Len() > 0 {
+			s.router.HoldPublish(info, args)
+			return
+		}
 		s.runLocal(info, args)
 	case command.RouteRefuse:
 		s.Conn.W.Error(reply.Error("ERR '" + info.FullName + "' is not supported by this node"))

@@ -95,7 +95,7 @@ func (s *Session) Invalidate(inv Invalidation) {
 // flushInvalidations writes the queued invalidations. If they cannot be ordered after a reply that the client is
 // waiting for, it does nothing, and endIteration writes them after that reply.
 func (s *Session) flushInvalidations() {
-	if r := &s.Replies; r.Len() > 0 && (r.Suppressing() || s.router.MayBlock()) ||
+	if r := &s.Replies; r.Len() > 0 && (r.Suppressing() || s.router.MayWithdraw()) ||
 		r.Len() == 0 && s.Conn.Paused() && !s.isParked() {
 		return
 	}

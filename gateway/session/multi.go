@@ -92,12 +92,12 @@ func discard(s *Session, r *LocalCall) {
 }
 
 // canPipeline is Session.canPipeline for MULTI and the commands after it. A transaction is never queued behind a
-// command that may block, because the router could not give it back; see routerClient.Block.
+// command that may be withdrawn, because the router could not give the transaction back with it.
 func (t *transaction) canPipeline(info *command.Info, args [][]byte) bool {
 	s, q := t.s, t.queue
 	switch {
 	case q == nil:
-		return !s.router.MayBlock()
+		return !s.router.MayWithdraw()
 	case info.Spec != &execSpec:
 		return info.Flags&command.Immediate == 0
 	case len(t.watches) > 0:

@@ -97,6 +97,9 @@ func TestRoundTripsOfPipelines(t *testing.T) {
 			job := keyInShard((i+2)%testShards, 400+i)
 			return pipeline{{"HSET", job, "f", "v"}, {"EXPIRE", job, "99"}, {"LPUSH", list, job}}
 		}},
+		{"messages", "relaxed", 1, func(i int) pipeline {
+			return pipeline{{"HSET", keyInShard((i+2)%testShards, 400+i), "f", "v"}, {"PUBLISH", "jobs", "ready"}}
+		}},
 		{"one node", "strict", 1, func(i int) pipeline { return pipeline{{"INCR", onNode1(i)}} }},
 		{"alternating nodes", "strict", depth / 2, func(i int) pipeline {
 			return pipeline{{"INCR", keyInShard(1+i%2, 500+i)}}
@@ -159,6 +162,35 @@ func TestPushesWaitForEarlierWrites(t *testing.T) {
 			}
 		}
 	}
+}
+
+// A message is not published while an earlier write is waiting at its shard, but later commands may run.
+func TestPublishWaitsForEarlierCommands(t *testing.T) {
+	eachDriver(t, func(t *testing.T, portable bool) {
+		tc := newTestCluster(t, 3, portable)
+		c, subscriber, observer := tc.dial(0), tc.dial(2), tc.dial(2)
+		job, later, queue := keyInShard(1, 1), keyInShard(2, 1), keyInShard(5, 1)
+		subscriber.do("SUBSCRIBE", "jobs")
+		tc.withLockedShard(1, 1, func(awaitQueued func(int)) {
+			c.sendAll(pipeline{
+				{"INCR", job}, {"PUBLISH", "jobs", "first"}, {"INCR", later}, {"RPUSH", queue, "job"},
+				{"PUBLISH", "jobs", "second"}, {"INCR", later}, {"MULTI"}, {"INCR", job}, {"EXEC"},
+			})
+			awaitQueued(1)
+			tc.await("the later writes", func() bool { return observer.do("GET", later) == "$2" })
+			observer.expect("PUBLISH jobs marker", ":1")
+		})
+		for _, want := range []string{":1", ":1", ":1", ":1", ":1", ":2", "+OK", "+QUEUED", "*[:2]"} {
+			if got := c.read(); got != want {
+				t.Errorf("got the reply %s, want %s", got, want)
+			}
+		}
+		for _, want := range []string{"marker", "first", "second"} {
+			if got := subscriber.read(); !strings.Contains(got, want) {
+				t.Errorf("got the message %s, want %s", got, want)
+			}
+		}
+	})
 }
 
 // Nothing runs behind a command that blocks, and the commands behind it are checked when their turn comes.
@@ -236,6 +268,7 @@ func randomRequest(r *rand.Rand, shards []int) pipeline {
 		{{"EVALSHA", strings.Repeat("0", 40), "1", counter}},
 		{{"RPUSH", list, value}},
 		{{"LPOP", list}},
+		{{"PUBLISH", "channel", value}},
 		{{"BLPOP", list, "0.001"}},
 		{{"LMOVE", list, key(2), "LEFT", "RIGHT"}},
 		{{"MULTI"}, {"INCR", counter}, {"RPUSH", list, value}, {"LPOP", counter}, {"EXEC"}},

@@ -94,7 +94,7 @@ func (s *Session) runCommands(in []byte) (consumed int, done bool) {
 			break
 		}
 		if len(args) == 0 {
-			if !s.router.MayBlock() { // Commands may be withdrawn, and could not run while an argument is being read.
+			if !s.router.MayWithdraw() { // Withdrawn commands could not run while an argument is being read.
 				consumed += s.input.beginLargeArg(s, in[consumed:])
 			}
 			break

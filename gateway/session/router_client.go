@@ -38,6 +38,12 @@ func (c *routerClient) Block(call *saga.Call, timing *stats.Timing, rest []route
 	s.submit(call, nil)
 }
 
+func (c *routerClient) TakeBack(rest []router.Withdrawn) {
+	c.input.withdrawn = append(rest, c.input.withdrawn...)
+	c.Conn.Redeliver()
+	c.Conn.Resume()
+}
+
 func (c *routerClient) PrepareCall(call *saga.Call, out *reply.Writer) {
 	(*Session)(c).prepareCall(call, out)
 }

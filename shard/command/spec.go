@@ -114,8 +114,8 @@ const (
 	// the absolute time, randomness, other keys or how the value is stored. A saga does not run them in its workspace,
 	// which holds such copies. TTL is not marked, because a copy keeps the remaining time to live.
 	Nondeterministic
-	// Enqueues marks the commands with which a client hands work to others: those that push to a list or add to a
-	// stream. In a pipeline, they wait for the earlier writes that do not have this flag.
+	// Enqueues marks the commands with which a client hands work to others: those that push to a list, add to a
+	// stream or publish a message. In a pipeline, they wait for the earlier writes that do not have this flag.
 	Enqueues
 )
 
