@@ -34,6 +34,8 @@ const (
 	// deferredBurstTimeout, which is far longer than its remaining requests can be in flight on a live connection.
 	burstIdleTimeout     = 10 * time.Second
 	deferredBurstTimeout = 10 * time.Minute
+	// maxBursts limits how many bursts a connection remembers only because a request was returned.
+	maxBursts = 1 << 16
 )
 
 // burst tracks the latest burst of one client. Its methods accept a nil receiver, which means that the request belongs
@@ -63,6 +65,9 @@ func (b *burst) countTime(d time.Duration) { b.count(int(min(d, burstTime) * bur
 type bursts struct {
 	byClient  map[uint64]*burst
 	lastSweep int64 // Unix milliseconds
+	// forgetfulUntil is the time, in Unix milliseconds, until which a burst that is not in byClient may nevertheless
+	// have had a request returned.
+	forgetfulUntil int64
 }
 
 // find returns the burst, or nil if nothing has been counted for it.
@@ -80,7 +85,9 @@ func (bs *bursts) find(id wire.Burst) *burst {
 
 // admit reports whether a request that has just arrived may be executed. Otherwise the caller must defer it.
 func (bs *bursts) admit(r *wire.Request, now int64) bool {
-	if b := bs.find(r.Burst); b == nil || b.withinWindow() && (!r.Ordered || !b.returned && b.posted == 0) {
+	b := bs.find(r.Burst)
+	earlierRan := (b == nil || !b.returned && b.posted == 0) && now >= bs.forgetfulUntil
+	if b.withinWindow() && (!r.Ordered || earlierRan) {
 		return true
 	}
 	bs.markReturned(r.Burst, now)
@@ -104,12 +111,26 @@ func (bs *bursts) track(id wire.Burst, now int64) *burst {
 	if b == nil {
 		if bs.byClient == nil {
 			bs.byClient = map[uint64]*burst{}
+		} else if len(bs.byClient)%maxBursts == 0 {
+			bs.forgetReturned(now)
 		}
 		b = &burst{number: id.Number}
 		bs.byClient[id.Client] = b
 	}
 	b.lastUsed = now
 	return b
+}
+
+// forgetReturned makes room in a full table by forgetting which bursts have had requests returned. The connection then
+// defers all ordered requests for as long as it would have remembered those bursts, which costs round trips but keeps
+// invariant 2.
+func (bs *bursts) forgetReturned(now int64) {
+	for client, b := range bs.byClient {
+		if b.returned && b.posted == 0 && b.withinWindow() {
+			delete(bs.byClient, client)
+			bs.forgetfulUntil = now + deferredBurstTimeout.Milliseconds()
+		}
+	}
 }
 
 // count adds a reply of n bytes to its burst.

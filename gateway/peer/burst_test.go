@@ -30,3 +30,20 @@ func TestOrderedRequestsFollowTheirBurst(t *testing.T) {
 	bs.sweep(2 * burstIdleTimeout.Milliseconds())
 	expect("long after a refusal", second, true, false)
 }
+
+// Short-lived clients whose calls are refused cannot fill the memory, and their ordered requests are still deferred.
+func TestReturnedBurstsAreLimited(t *testing.T) {
+	var bs bursts
+	for client := range uint64(2 * maxBursts) {
+		bs.markReturned(wire.Burst{Client: client, Number: 1}, 0)
+	}
+	if len(bs.byClient) > maxBursts {
+		t.Errorf("%d bursts are remembered", len(bs.byClient))
+	}
+	if bs.admit(&wire.Request{Burst: wire.Burst{Client: 0, Number: 1}, Ordered: true}, 1) {
+		t.Error("an ordered request of a forgotten burst was admitted")
+	}
+	if !bs.admit(&wire.Request{Burst: wire.Burst{Client: 0, Number: 2}}, 1) {
+		t.Error("the first request of a new burst was deferred")
+	}
+}
