@@ -32,8 +32,7 @@ type Import struct {
 
 // openValue is the value selected by the last opOpen. Operations on elements and byte ranges apply to it.
 type openValue struct {
-	key   Key // owns the memory of its name
-	kind  Kind
+	key   Key // owns the memory of its name, which the next open value reuses
 	table NamedObject
 	list  ListObject
 	valid bool

@@ -1,6 +1,9 @@
 package keyspace
 
-import "github.com/troupedb/troupe/shard/data/bulk"
+import (
+	"github.com/troupedb/troupe/shard/data"
+	"github.com/troupedb/troupe/shard/data/bulk"
+)
 
 // This file applies the operations that change pieces of a large value: its elements, list items or byte ranges.
 
@@ -8,10 +11,12 @@ import "github.com/troupedb/troupe/shard/data/bulk"
 // the operation asks for a fresh one.
 func (imp *Import) open() bool {
 	imp.closeCurrent()
-	k, ok := imp.key()
+	named, ok := imp.key()
 	if !ok {
 		return false
 	}
+	k := &imp.current.key
+	k.copyFrom(&named)
 	a, ok := imp.attributes()
 	fresh := imp.in.byte() != 0
 	if !ok || imp.in.failed || a.kind == String && a.form == Int || a.kind != String && a.form == formPacked {
@@ -24,15 +29,16 @@ func (imp *Import) open() bool {
 	if imp.in.failed || a.kind != String && maker.List == nil && maker.Table == nil {
 		return false
 	}
-	r := imp.ks.lookup(&k)
+	r := imp.ks.lookup(k)
 	if r != 0 && (fresh || imp.ks.Kind(r) != a.kind) {
-		imp.ks.Remove(&k, r)
+		imp.ks.Remove(k, r)
 		r = 0
 	}
 	if r == 0 {
-		imp.create(&k, a, maker, fill)
+		imp.create(k, a, maker, fill)
+		r = imp.ks.lookup(k)
 	}
-	return imp.setCurrent(k.clone(), a)
+	return imp.setCurrent(r, a)
 }
 
 // create sets the key to an empty value.
@@ -48,18 +54,22 @@ func (imp *Import) create(k *Key, a attributes, maker *Maker, fill int) {
 	}
 }
 
-func (imp *Import) setCurrent(k Key, a attributes) bool {
-	imp.ks.SetExpiry(&k, imp.ks.lookup(&k), a.expiry)
-	r := imp.ks.lookup(&k)
+// setCurrent gives imp.current.key, whose record is r, the attributes a, and makes its value the open one.
+func (imp *Import) setCurrent(r data.Ref, a attributes) bool {
+	k := &imp.current.key
+	if imp.ks.Arena.Expiry(r) != a.expiry {
+		imp.ks.SetExpiry(k, r, a.expiry)
+		r = imp.ks.lookup(k)
+	}
 	imp.ks.Arena.SetClock(r, a.clock)
-	imp.current = openValue{key: k, kind: a.kind, valid: true}
+	imp.current.valid = true
 	if a.kind == String {
 		if imp.ks.IsInt(r) {
 			return false
 		}
 		if t := tag(String, a.form); imp.ks.Arena.Tag(r) != t {
 			if imp.ks.observed {
-				imp.ks.willChange(&k, r)
+				imp.ks.willChange(k, r)
 			}
 			imp.ks.Arena.SetTag(r, t)
 		}
@@ -74,13 +84,16 @@ func (imp *Import) setCurrent(k Key, a attributes) bool {
 // closeCurrent ends the operations on the open value. If the value has no elements, its key is removed; a later opOpen
 // recreates it.
 func (imp *Import) closeCurrent() {
-	if !imp.current.valid {
+	v := &imp.current
+	if !v.valid {
 		return
 	}
-	if r := imp.ks.lookup(&imp.current.key); r != 0 && imp.ks.isLinked(r) && imp.ks.Object(r).Len() == 0 {
-		imp.ks.Remove(&imp.current.key, r)
+	if v.list != nil && v.list.Len() == 0 || v.table != nil && v.table.Len() == 0 {
+		if r := imp.ks.lookup(&v.key); r != 0 && imp.ks.isLinked(r) && imp.ks.Object(r).Len() == 0 {
+			imp.ks.Remove(&v.key, r)
+		}
 	}
-	imp.current = openValue{}
+	v.list, v.table, v.valid = nil, nil, false
 }
 
 func (imp *Import) stringPart(op byte) bool {

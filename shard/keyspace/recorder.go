@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 
 	"github.com/troupedb/troupe/shard/data"
+	"github.com/troupedb/troupe/shard/data/bulk"
 )
 
 // Recorder encodes the changes to a keyspace as operations for an Import. Each call to Drain returns one batch of
@@ -47,7 +48,7 @@ type keyChanges struct {
 	ranges    byteRanges // the changed parts of a string
 	before    span       // range of Recorder.oldValues that holds the old small collection, if it will be patched
 	elements  nameQueue  // changed elements of a table
-	edits     [][]byte   // operations on a list
+	edits     []byte     // encoded operations on a list
 	object    Object     // the value to which elements or edits apply
 	locked    bool       // the changes belong to a running saga
 	written   bool       // writeKey has already written the changes
@@ -77,8 +78,11 @@ func (r *Recorder) SetKeyspace(ks *Keyspace) { r.ks = ks }
 // Close stops recording.
 func (r *Recorder) Close() { r.stopObserving() }
 
-// maxReusedOpsBytes is the largest operation buffer that is kept for reuse.
-const maxReusedOpsBytes = 1 << 20
+// These are the largest capacities at which Recorder.ops and keyChanges.edits are kept for reuse.
+const (
+	maxReusedOpsBytes  = 1 << 20
+	maxReusedEditBytes = 2 << 10
+)
 
 // Drain returns the operations for all changes since the last call. The result is empty if there were none, and is
 // valid until the next change.
@@ -117,10 +121,13 @@ func (r *Recorder) writePending() {
 	}
 	for i := kept; i < len(r.touched); i++ {
 		t := &r.touched[i]
-		name, elements, ranges := t.key.Name, t.elements, t.ranges
+		name, elements, ranges, edits := t.key.Name, t.elements, t.ranges, t.edits
 		if *t = (keyChanges{}); i < maxUnindexedKeys { // keep the buffers of the first entries for reuse
 			elements.clear()
 			t.key.Name, t.elements, t.ranges = name, elements, ranges.emptied()
+			if cap(edits) <= maxReusedEditBytes {
+				t.edits = edits[:0]
+			}
 		}
 	}
 	r.touched, r.sized, r.pendingBytes = r.touched[:kept], kept, 0
@@ -263,10 +270,16 @@ func (r *Recorder) objectChanges(k *Key, obj Object) *keyChanges {
 	return t
 }
 
-// edit adds a list operation and returns its length.
-func (t *keyChanges) edit(op []byte) int {
-	t.edits = append(t.edits, op)
-	return len(op)
+// beginEdit returns the key's list operations, followed by the start of an operation on index i.
+func (t *keyChanges) beginEdit(op byte, i int) []byte {
+	return binary.AppendUvarint(append(t.edits, op), uint64(i))
+}
+
+// endEdit stores the result of beginEdit once the operation is complete, and returns the operation's length.
+func (t *keyChanges) endEdit(edits []byte) int {
+	n := len(edits) - len(t.edits)
+	t.edits = edits
+	return n
 }
 
 // Element implements Observer.
@@ -279,21 +292,21 @@ func (r *Recorder) Element(k *Key, obj TableObject, _ uint64, name []byte) {
 // Inserted implements Observer.
 func (r *Recorder) Inserted(k *Key, obj ListObject, i int, val []byte) {
 	if t := r.objectChanges(k, obj); t != nil {
-		r.pendingBytes += t.edit(appendText(binary.AppendUvarint([]byte{opInsert}, uint64(i)), val))
+		r.pendingBytes += t.endEdit(appendText(t.beginEdit(opInsert, i), val))
 	}
 }
 
 // Removed implements Observer.
 func (r *Recorder) Removed(k *Key, obj ListObject, i, n int) {
 	if t := r.objectChanges(k, obj); t != nil {
-		r.pendingBytes += t.edit(binary.AppendUvarint(binary.AppendUvarint([]byte{opRemove}, uint64(i)), uint64(n)))
+		r.pendingBytes += t.endEdit(binary.AppendUvarint(t.beginEdit(opRemove, i), uint64(n)))
 	}
 }
 
 // Replaced implements Observer.
 func (r *Recorder) Replaced(k *Key, obj ListObject, i int, val []byte) {
 	if t := r.objectChanges(k, obj); t != nil {
-		r.pendingBytes += t.edit(appendText(binary.AppendUvarint([]byte{opReplace}, uint64(i)), val))
+		r.pendingBytes += t.endEdit(appendText(t.beginEdit(opReplace, i), val))
 	}
 }
 
@@ -352,9 +365,7 @@ func (r *Recorder) writeParts(t *keyChanges, ref data.Ref) {
 	r.open(&t.key, ref, 0)
 	switch o := t.object.(type) {
 	case ListObject:
-		for _, op := range t.edits {
-			r.ops = append(r.ops, op...)
-		}
+		r.ops = bulk.Append(r.ops, t.edits)
 	case OrderedObject:
 		r.writeOrderedParts(t, o)
 	case TableObject:

@@ -28,9 +28,12 @@ func (l *Long) Items(i int, f func(text []byte) bool) {
 // InsertAt implements keyspace.ListObject.
 func (l *Long) InsertAt(ks *keyspace.Keyspace, i int, val []byte) {
 	ks.WillInsert(l, i, val)
-	if i == l.Len() {
+	switch i {
+	case l.Len():
 		l.items.PushBack(val)
-	} else {
+	case 0:
+		l.items.PushFront(val)
+	default:
 		l.items.InsertBefore(l.items.Index(i), val)
 	}
 	l.charge(ks)

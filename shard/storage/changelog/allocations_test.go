@@ -1,0 +1,40 @@
+package changelog_test
+
+import (
+	"bytes"
+	"testing"
+
+	"github.com/troupedb/troupe/shard/slot"
+)
+
+// TestPushesDoNotAllocate verifies that neither recording a push to a long list nor applying it allocates memory, other
+// than for the list's nodes.
+func TestPushesDoNotAllocate(t *testing.T) {
+	f := newFixture(t)
+	f.Config.Notify = 0
+	push := bytes.Fields([]byte("LPUSH list " + value))
+	for range 1000 {
+		f.Raw(push)
+	}
+	f.log.Flush()
+	const pushes = 100
+	allocations := testing.AllocsPerRun(10, func() {
+		for range pushes {
+			f.Raw(push)
+		}
+		f.log.Flush()
+	})
+	if allocations >= pushes/2 {
+		t.Errorf("%d pushes made %.0f allocations", pushes, allocations)
+	}
+	f.expectEqualCopy(t, "list")
+}
+
+// expectEqualCopy verifies that the log has given the copy the same data as the shard in the slot of a key.
+func (f *fixture) expectEqualCopy(t *testing.T, name string) {
+	t.Helper()
+	f.log.Flush()
+	if s := int(slot.Of([]byte(name))); f.copy.Digest(s) != f.Engine.KS.Digest(s) {
+		t.Errorf("the copy of %s differs", name)
+	}
+}
