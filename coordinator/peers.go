@@ -212,7 +212,7 @@ func (cs *Coordinators) Unwatch(watches []saga.Watch) {
 // message to the primary. If that message is lost, the waiter or watch is cleaned up when the shard next uses it.
 func (cs *Coordinators) onKeyShard(name []byte, local shard.Message, remote func(topology.MemberNumber, int)) {
 	topo := cs.env.Topology.Load()
-	index := topo.Shard(slot.Of(name))
+	index := slot.ShardIn(topo.Slots, name)
 	if primary := topo.Assignments[index].Primary; primary != topo.Self {
 		remote(primary, index)
 		return

@@ -78,8 +78,9 @@ func (t *InlineTxn) TryAdd(shard int, slots *topology.Slots) bool {
 
 func (t *InlineTxn) engine(shard int) *engine.Engine { return t.shards[shard].lockedEngine() }
 
-// Matches reports whether all of the transaction's shards are open and have the ranges that slots gives them. An inline
-// transaction has no epochs, so this is how it detects that it was planned with another topology than its shards have.
+// Matches reports whether all of the transaction's shards are open and have the ranges and key patterns of slots. An
+// inline transaction has no epochs, so this is how it detects that it was planned with another topology than its shards
+// have.
 func (t *InlineTxn) Matches(slots *topology.Slots) bool {
 	matches := true
 	t.held.Each(func(i int) { matches = matches && t.shardMatches(i, slots) })
@@ -93,7 +94,8 @@ func (t *InlineTxn) shardMatches(shard int, slots *topology.Slots) bool {
 	}
 	first, count, _ := e.KS.Params()
 	wantFirst, wantCount := slots.Range(shard)
-	return first == wantFirst && count == wantCount
+	return first == wantFirst && count == wantCount &&
+		e.KS.KeyPatterns().Generation() == slots.KeyPatterns().Generation()
 }
 
 // ShardBlocked reports whether a saga's lock prevents the transaction from using all keys of a shard.

@@ -74,7 +74,12 @@ func (p *Prefetcher) prefetchLookups() {
 	}
 	p.prefetchTasks(1)
 	for i := range p.lookups {
-		if l := &p.lookups[i]; !l.h.engine.KS.Covers(l.key.Slot) {
+		l := &p.lookups[i]
+		ks := l.h.engine.KS
+		if p.saga != 0 && ks.KeyPatterns() != nil { // FetchWork cannot read the patterns before the shard is locked.
+			l.key.Slot = ks.SlotOf(l.key.Name)
+		}
+		if !ks.Covers(l.key.Slot) {
 			return // The key was routed with another topology than its shard has.
 		}
 	}

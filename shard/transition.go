@@ -1,6 +1,9 @@
 package shard
 
 import (
+	"errors"
+
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/storage/changelog"
@@ -71,6 +74,30 @@ func (t Transition) Open(epoch uint64) {
 	t.e.PublishKeyCount()
 	t.e.Open(epoch)
 }
+
+// ErrNewerKeyPatterns means that a shard holds keys under key patterns that the catalog does not know, which is
+// possible only if the catalog was recovered from an earlier state.
+var ErrNewerKeyPatterns = errors.New("the shard holds keys under key patterns that the catalog has lost")
+
+// OpenUnder is like Open, but also gives the shard the cluster's key patterns. If the data is from before their last
+// change, it may hold keys that had to be removed to allow that change. OpenUnder removes them again, because no
+// command could find them, and returns their number. The shard stays closed if there is an error.
+func (t Transition) OpenUnder(epoch uint64, patterns *topology.KeyPatterns) (removed int, err error) {
+	ks := t.e.KS
+	stale := ks.KeysChangingSlot(patterns)
+	if len(stale) > 0 && ks.KeyPatterns().Version() >= patterns.Version() {
+		return 0, ErrNewerKeyPatterns
+	}
+	t.Open(epoch)
+	for i := range stale {
+		ks.Remove(&stale[i], ks.PeekIncludingExpired(&stale[i]))
+	}
+	t.SetKeyPatterns(patterns)
+	return len(stale), nil
+}
+
+// SetKeyPatterns changes the key patterns of a shard that has been open since its last patterns were set.
+func (t Transition) SetKeyPatterns(patterns *topology.KeyPatterns) { t.e.SetKeyPatterns(patterns) }
 
 // Close stops the shard from serving, if it is open. It keeps its data.
 func (t Transition) Close() {

@@ -11,14 +11,16 @@ const SlotCount = 16384
 // MaxShards limits the number of shards, which keeps topologies small and shards large enough to be worth moving.
 const MaxShards = 1024
 
-// Slots maps hash slots to shards. It is immutable. The zero value has no shards.
+// Slots maps hash slots to shards, and holds the key patterns that affect which slot a key has. It is immutable.
+// The zero value has no shards.
 //
 // Each shard has one non-empty range of slots, and the ranges partition the slots. They can have any size, and need not
 // be in the order of the shards' numbers.
 type Slots struct {
-	firsts []uint32 // the first slot of each shard
-	counts []int
-	shards [SlotCount]uint16
+	patterns *KeyPatterns
+	firsts   []uint32 // the first slot of each shard
+	counts   []int
+	shards   [SlotCount]uint16
 }
 
 var errRanges = errors.New("the ranges of the shards do not partition the slots")
@@ -56,6 +58,21 @@ func EvenSlots(n int) *Slots {
 	return s
 }
 
+// WithKeyPatterns returns a mapping with the same ranges and the given key patterns.
+func (s *Slots) WithKeyPatterns(patterns *KeyPatterns) *Slots {
+	next := *s
+	next.patterns = patterns
+	return &next
+}
+
+// KeyPatterns returns the key patterns. It returns nil if s is nil.
+func (s *Slots) KeyPatterns() *KeyPatterns {
+	if s == nil {
+		return nil
+	}
+	return s.patterns
+}
+
 // Shards returns the number of shards.
 func (s *Slots) Shards() int { return len(s.firsts) }
 
@@ -73,7 +90,7 @@ func (s *Slots) Firsts() []uint32 {
 	return s.firsts
 }
 
-// SameRanges reports whether two mappings are equal. Either may be nil.
+// SameRanges reports whether two mappings have the same ranges. Either may be nil.
 func (s *Slots) SameRanges(other *Slots) bool {
 	return s == other || slices.Equal(s.Firsts(), other.Firsts())
 }

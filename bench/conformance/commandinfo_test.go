@@ -23,6 +23,7 @@ var allowedInfoDifferences = map[string]string{
 	"sentinel":                "a Redis Sentinel command",
 	"troupe":                  "Troupe only",
 	"troupe|acknowledge-loss": "Troupe only",
+	"troupe|key-pattern":      "Troupe only",
 	"troupe|drain":            "Troupe only",
 	"troupe|stats":            "Troupe only",
 	"troupe|remove":           "Troupe only",

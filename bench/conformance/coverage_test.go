@@ -16,6 +16,7 @@ var uncoveredCommands = map[string]string{
 	"sentinel":                "not available in redis-server; tested by TestSentinelClients in bench/robustness",
 	"shutdown":                "stops the server; has its own unit test",
 	"troupe|acknowledge-loss": "Troupe only; covered by the server's tests",
+	"troupe|key-pattern":      "Troupe only; covered by the server's tests",
 	"troupe|drain":            "Troupe only; has its own unit test",
 	"troupe|stats":            "Troupe only; has its own unit test",
 	"troupe|remove":           "Troupe only; has its own unit test",

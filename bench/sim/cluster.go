@@ -68,6 +68,11 @@ func newCluster(o Options, j *journal) *cluster {
 	if s.autoSplit {
 		c.slots = topology.EvenSlots(1)
 	}
+	patterns, err := topology.NewKeyPatterns(s.keyPatterns...)
+	if err != nil {
+		panic(err)
+	}
+	c.slots = c.slots.WithKeyPatterns(patterns)
 	latency := pick(r, []time.Duration{time.Millisecond, 4 * time.Millisecond, 10 * time.Millisecond})
 	c.net = memnet.New(o.Seed, latency)
 	// The addresses are on loopback, so that code that bypasses the simulated network cannot reach another machine.

@@ -158,7 +158,7 @@ func (c *cluster) checkHistory(h *history.History) {
 	case c.scenario.MayLoseData:
 		options.LostDurableShards = c.scenario.ReplicationFactor > 1 || c.scenario.Sync != ""
 		options.Lost = func(key string) bool {
-			s := int(slot.Of([]byte(key)))
+			s := int(slot.In(c.slots, []byte(key)))
 			return slices.ContainsFunc(status.Shards, func(shard control.ShardStatus) bool {
 				return shard.LostAt != 0 && shard.FirstSlot <= s && s <= shard.LastSlot
 			})

@@ -25,6 +25,7 @@ type Scenario struct {
 	allShards    bool               // the clients also run history.AllShards
 	workloads    []history.Workload // replaces the default workloads if it is not nil
 	strictOrder  bool               // pipeline-order is strict
+	keyPatterns  []string           // the cluster's initial key patterns
 	refusals     []string           // see history.CheckOptions
 	// faultCount and clients override the defaults if they are not 0.
 	faultCount, clients int
@@ -41,6 +42,9 @@ var (
 	}
 	changes   = []fault{gracefulRestart, onSlowLinks(gracefulRestart), moveShards, addNode, drainNode, crashDuringMove}
 	oneAtOnce = slices.Concat(crashes, partitions, changes)
+
+	// groupedKeys keeps the history's keys of one group, such as register:3.0 and register:3.1, in one slot.
+	groupedKeys = []string{"*:*."}
 
 	crashesInSplits = []fault{
 		crashSourceOfSplit, crashTargetOfSplit, onSlowLinks(crashSourceOfSplit), onSlowLinks(crashTargetOfSplit),
@@ -258,6 +262,18 @@ var Scenarios = []*Scenario{
 	},
 	// A node without replicas returns from a partition with prepared transactions. WATCH also fails here for long
 	// enough to show whether the next EXEC commits unguarded.
+	{
+		Name: "key-patterns", Nodes: []int{3, 4}, ReplicationFactor: 2, Sync: "everysec", keyPatterns: groupedKeys,
+		faults: append([]fault{crashAll, afterCheckpoint(crashAll), blackout}, oneAtOnce...),
+	},
+	{
+		Name: "key-pattern-changes", Nodes: []int{3}, ReplicationFactor: 2, staysHealthy: true, faultCount: 2,
+		faults: []fault{changePatternAnd(stallCatalogWatcher), changePatternAnd(moveShards)},
+	},
+	{
+		Name: "key-pattern-changes-and-crashes", Nodes: []int{3}, ReplicationFactor: 2, Sync: "always", faultCount: 2,
+		faults: []fault{changePatternAnd(anyOf(crashOne, crashAll, gracefulRestart, isolate, pause))},
+	},
 	{Name: "partitions-in-turn", Nodes: []int{3}, ReplicationFactor: 1, faults: []fault{isolateInTurn}},
 	// A coordinator crashes while its participants are prepared.
 	{Name: "coordinator-crashes", Nodes: []int{3}, ReplicationFactor: 2, faults: []fault{crashWithVotesInFlight}},

@@ -32,6 +32,8 @@ type Config struct {
 	Port            int
 	PortExplicit    bool // Port was set explicitly, so never fall back to another port
 	ClusterModePort int  // port for cluster-mode clients; 0 picks a free port
+	// KeyPatterns holds the key patterns of a new cluster. It may be nil.
+	KeyPatterns *topology.KeyPatterns
 	// DerivedPorts lists, by flag name, the ports that are derived from the client port (see gateway.DerivedPort)
 	// instead of being taken from this configuration.
 	DerivedPorts []string
@@ -68,7 +70,7 @@ type Config struct {
 
 // TestHooks changes the behavior of a node for tests. The zero value changes nothing.
 type TestHooks struct {
-	// Slots, if not nil, holds the shards of a new cluster, instead of Config.Shards ranges of equal size.
+	// Slots, if not nil, holds the shards of a new cluster, instead of Config.Shards and Config.KeyPatterns.
 	Slots *topology.Slots
 	// CommitDelay, if not nil, gives the node a log and delays the commit of every change, which simulates a disk or a
 	// replica. With a delay of 0, changes commit immediately.
@@ -211,5 +213,5 @@ type DumpConfig struct {
 
 // initialSlots returns the shards of a new cluster, or of a node without one.
 func (c *Config) initialSlots() *topology.Slots {
-	return cmp.Or(c.Test.Slots, topology.EvenSlots(c.Shards))
+	return cmp.Or(c.Test.Slots, topology.EvenSlots(c.Shards).WithKeyPatterns(c.KeyPatterns))
 }

@@ -206,5 +206,9 @@ func overriddenSettings(flags *pflag.FlagSet, node *server.Node) (notes []string
 		notes = append(notes,
 			fmt.Sprintf("%s has no effect: the cluster already exists, and has %d shards", flagOrigin(f), shards))
 	}
+	f, patterns := flags.Lookup("key-patterns"), node.Coordinator.Shards.Topology.Load().KeyPatterns()
+	if slices.ContainsFunc(strings.Fields(f.Value.String()), func(text string) bool { return !patterns.Has(text) }) {
+		notes = append(notes, flagOrigin(f)+" has no effect: the cluster already exists; use TROUPE KEY-PATTERN ADD")
+	}
 	return notes
 }

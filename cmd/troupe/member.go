@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -25,6 +26,7 @@ type memberFlags struct {
 	cert, key, ca      string
 	tlsName            string
 	shards             int
+	keyPatterns        string
 }
 
 func (m *memberFlags) add(f *pflag.FlagSet) {
@@ -41,6 +43,9 @@ func (m *memberFlags) add(f *pflag.FlagSet) {
 	f.StringVar(&m.Zone, "zone", "", "`name` of this node's rack or data center; shards are spread across zones")
 	f.IntVar(&m.shards, "shards", server.DefaultShards,
 		"initial `number` of shards in a new cluster, 1 to 1024\nshards split as the cluster and its data grow")
+	f.StringVar(&m.keyPatterns, "key-patterns", "",
+		"space-separated key `patterns` of a new cluster, such as 'bull:*:'\nthe matching part of a key acts as its "+
+			"hash tag. TROUPE KEY-PATTERN changes them later")
 	f.IntVar(&m.ReplicationFactor, "replication-factor", 0,
 		fmt.Sprintf("`number` of nodes that store each key in a new cluster, including the primary, 1 to %d "+
 			"(default: %d)\nCONFIG SET replication-factor changes it later", topology.MaxReplicationFactor,
@@ -50,7 +55,7 @@ func (m *memberFlags) add(f *pflag.FlagSet) {
 			"either node. A witness uses about 15 MB and forwards client commands like any other node")
 	f.BoolVar(&m.isolated, "isolated", false, "run as a standalone node that neither joins a cluster nor can be joined")
 	setSection(f, "Cluster", "cluster", "join", "bootstrap-expect", "name", "zone", "dir", "shards",
-		"replication-factor", "witness", "isolated")
+		"key-patterns", "replication-factor", "witness", "isolated")
 
 	f.StringVar(&m.Host, "advertise", "", "`address` at which this node is reachable\n"+
 		"used by both nodes and clients; the default is the first --bind address")
@@ -87,6 +92,11 @@ var errTLSRequired = errors.New("nodes that communicate over a network need --tl
 // apply builds the node's cluster configuration from the flags.
 func (m *memberFlags) apply(cfg *server.Config, cmd *cobra.Command) error {
 	cfg.Shards, cfg.Progress = m.shards, startupReporter(cmd.OutOrStdout(), time.Now)
+	patterns, err := topology.NewKeyPatterns(strings.Fields(m.keyPatterns)...)
+	if err != nil {
+		return fmt.Errorf("--key-patterns: %w", err)
+	}
+	cfg.KeyPatterns = patterns
 	binds, err := gateway.BindAddresses(network.OS{}, cfg.Bind)
 	if err := cmp.Or(err, m.resolveTLSFiles(cfg)); err != nil {
 		return err

@@ -277,5 +277,6 @@ func constantString(n ast.Node) (value string, ok bool) {
 var actionArguments = map[string]string{
 	"TROUPE REMOVE ": "NODE", "CONFIG SET maxclients ": "500", "TROUPE ACKNOWLEDGE-LOSS ": "1",
 	"TROUPE DRAIN ":                  "NODE",
+	"TROUPE KEY-PATTERN ADD ":        "bull:*:",
 	"CONFIG SET replication-factor ": "2",
 }

@@ -64,6 +64,6 @@ func (a *shardAvailability) allowsCommand(cmd *command.Info, args [][]byte) bool
 }
 
 func (a *shardAvailability) allowsKey(key []byte) bool {
-	primary := a.topo.Member(a.topo.Assignments[a.topo.Shard(slot.Of(key))].Primary)
+	primary := a.topo.Member(a.topo.Assignments[slot.ShardIn(a.topo.Slots, key)].Primary)
 	return primary != nil && (primary.Number == a.topo.Self || !a.unavailable(primary))
 }

@@ -3,7 +3,6 @@ package catalog
 import (
 	"slices"
 
-	"github.com/troupedb/troupe/actors/topology"
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
 
@@ -104,6 +103,8 @@ func (s *State) dispatch(e *Entry) Result {
 		return s.applyRecoveryPoint(c.RecoveryPoint)
 	case *troupev1.CatalogEntry_Truncate:
 		return s.applyTruncate(c.Truncate)
+	case *troupev1.CatalogEntry_KeyPatterns:
+		return s.applyKeyPatterns(c.KeyPatterns)
 	case *troupev1.CatalogEntry_AcknowledgeLoss:
 		return s.applyAcknowledgeLoss(c.AcknowledgeLoss)
 	}
@@ -112,7 +113,7 @@ func (s *State) dispatch(e *Entry) Result {
 
 func (s *State) applyBootstrap(e *troupev1.CatalogBootstrap) Result {
 	id, name := string(e.GetClusterId()), string(e.GetCluster())
-	slots, err := topology.NewSlots(e.GetFirstSlots())
+	slots, err := decodeSlots(e.GetFirstSlots(), e.GetKeyPatterns())
 	switch {
 	case s.clusterID == id && id != "":
 		return unchanged()

@@ -131,6 +131,7 @@ type Controller struct {
 	proposedMoves    []proposedMove
 	moves            moveHistory
 	splits           splitTimers
+	patternChange    patternChange
 }
 
 // memberState holds the member fields that must stay unchanged for settleTime before shards are rebalanced.
@@ -165,6 +166,7 @@ func (c *Controller) Decide(s *State, v View) (actions []Action) {
 	actions = append(actions, failoverActions(s, v)...)
 	actions = append(actions, c.restartActions(s, v)...)
 	actions = append(actions, raiseVersionActions(s, v)...)
+	actions = append(actions, c.abortPatternChange(s, v)...)
 	actions = append(actions, c.abortMoves(s, v)...)
 	actions = append(actions, c.beginMoves(s, v)...)
 	actions = append(actions, c.beginSplit(s, v)...)

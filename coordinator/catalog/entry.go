@@ -23,7 +23,7 @@ type KeyCount struct {
 func NewBootstrap(id, name string, slots *topology.Slots, m Member, at int64, settings ...string) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_Bootstrap{Bootstrap: &troupev1.CatalogBootstrap{
 		ClusterId: []byte(id), Cluster: []byte(name), FirstSlots: slots.Firsts(), Member: m.encodeSelf(), At: at,
-		Settings: encodeSettings(settings),
+		Settings: encodeSettings(settings), KeyPatterns: []byte(slots.KeyPatterns().Encode()),
 	}}}
 }
 

@@ -25,6 +25,7 @@ func (s *State) Snapshot() []byte {
 		e.Members = append(e.Members, s.members[i].encode())
 	}
 	e.Shards, e.FirstSlots = encodeShards(s.shards), s.slots.Firsts()
+	e.KeyPatterns = []byte(s.slots.KeyPatterns().Encode())
 	for _, v := range s.settings {
 		e.Settings = append(e.Settings, &troupev1.CatalogSetting{Name: []byte(v.name), Value: []byte(v.value)})
 	}
@@ -126,7 +127,7 @@ func (s *State) restoreShards(e *troupev1.CatalogSnapshot) (err error) {
 	if s.shards, err = decodeShards(e.GetShards()); err != nil || len(s.shards) == 0 {
 		return err
 	}
-	if s.slots, err = topology.NewSlots(e.GetFirstSlots()); err != nil {
+	if s.slots, err = decodeSlots(e.GetFirstSlots(), e.GetKeyPatterns()); err != nil {
 		return fmt.Errorf("restore catalog: %w", err)
 	}
 	return nil

@@ -99,7 +99,7 @@ func (s *State) commitSplit(i int) Result {
 	// In a later epoch, PromotedFrom would make an earlier switchover look like a failover from a running incarnation.
 	parent.PromotedFrom = 0
 	parent.endMove()
-	s.slots, s.shards = slots, append(s.shards, child)
+	s.slots, s.shards = slots.WithKeyPatterns(s.slots.KeyPatterns()), append(s.shards, child)
 	s.voidRecoveryPoint() // A rollback cannot undo a split, because shards never merge.
 	return changed()
 }

@@ -27,6 +27,17 @@ type identity struct {
 	Cluster    string     `json:"cluster,omitempty"`
 	Recoveries int        `json:"recoveries,omitempty"`
 	Ranges     slotRanges `json:"first_slots,omitzero"`
+	// KeyPatterns holds the encoded key patterns of the cluster, without which its keys could not be found.
+	KeyPatterns string `json:"key_patterns,omitempty"`
+}
+
+// slots returns the cluster's ranges together with its key patterns.
+func (id *identity) slots() (*topology.Slots, error) {
+	patterns, err := topology.DecodeKeyPatterns(id.KeyPatterns)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", identityFile, err)
+	}
+	return id.Ranges.WithKeyPatterns(patterns), nil
 }
 
 // slotRanges stores a topology.Slots as a JSON array of the shards' first slots.
@@ -174,12 +185,14 @@ func (nd *nodeDir) resetLog(id identity) (identity, error) {
 	return id, nil
 }
 
-// recordCluster saves which cluster the node belongs to, and the slots of its shards.
+// recordCluster saves which cluster the node belongs to, the slots of its shards, and its key patterns.
 func (nd *nodeDir) recordCluster(id *identity, cluster string, recoveries int, slots *topology.Slots) error {
-	if nd.dir == "" || id.Cluster == cluster && id.Recoveries == recoveries && slots.SameRanges(id.Ranges.Slots) {
+	patterns := slots.KeyPatterns().Encode()
+	if nd.dir == "" || id.Cluster == cluster && id.Recoveries == recoveries && slots.SameRanges(id.Ranges.Slots) &&
+		id.KeyPatterns == patterns {
 		return nil
 	}
-	id.Cluster, id.Recoveries, id.Ranges = cluster, recoveries, slotRanges{slots}
+	id.Cluster, id.Recoveries, id.Ranges, id.KeyPatterns = cluster, recoveries, slotRanges{slots}, patterns
 	return nd.writeIdentity(*id)
 }
 

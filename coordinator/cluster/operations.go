@@ -167,6 +167,16 @@ func (c *Cluster) SwapSettings(ctx context.Context, oldPairs, newPairs []string)
 	return err == nil, err
 }
 
+// AdvanceKeyPatterns installs the next version of the key patterns, and reports whether the catalog accepted it. See
+// catalog.NewKeyPatterns.
+func (c *Cluster) AdvanceKeyPatterns(ctx context.Context, next *topology.KeyPatterns, layout uint64) (bool, error) {
+	_, err := c.Propose(ctx, catalog.NewKeyPatterns(next, layout))
+	if errors.Is(err, catalog.StaleEpoch) {
+		return false, nil
+	}
+	return err == nil, err
+}
+
 // LoadScript stores a script in the catalog.
 func (c *Cluster) LoadScript(ctx context.Context, body []byte) error {
 	_, err := c.Propose(ctx, catalog.NewScriptLoad(body))

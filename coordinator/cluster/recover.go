@@ -256,12 +256,16 @@ func (rc *recoverer) rebuildCatalog() error {
 	if rc.raft.runner() == nil {
 		return errNoCatalog
 	}
-	stored, err := rc.data.shardsInRanges(rc.self.id.Ranges.Slots)
+	slots, err := rc.self.id.slots()
+	if err != nil {
+		return err
+	}
+	stored, err := rc.data.shardsInRanges(slots)
 	if err != nil {
 		return err
 	}
 	at := rc.opts.Clock.UnixMilli()
-	bootstrap := catalog.NewBootstrap(newID(), rc.opts.Cluster, rc.self.id.Ranges.Slots, rc.net.selfMember(), at,
+	bootstrap := catalog.NewBootstrap(newID(), rc.opts.Cluster, slots, rc.net.selfMember(), at,
 		rc.opts.initialSettings()...)
 	r, err := rc.raft.runner().ForceNewGroup(func() (applied uint64, err error) {
 		rc.store.mutate(func(s *catalog.State) {

@@ -59,7 +59,8 @@ func (w *catalogWatcher) poll() {
 	}
 	w.syncSettings() // Settings go first, so that a lease is never used with outdated ACL users.
 	if w.last == nil || topo.Epoch > w.last.Epoch {
-		if w.last == nil || topo.ClusterID != w.last.ClusterID || !topo.SameRanges(w.last.Slots) {
+		if w.last == nil || topo.ClusterID != w.last.ClusterID || !topo.SameRanges(w.last.Slots) ||
+			topo.KeyPatterns().Version() != w.last.KeyPatterns().Version() {
 			origin, r := w.store.origin()
 			if r.Count > 0 {
 				w.net.gossip.SetRecovery(r)

@@ -403,7 +403,7 @@ func ScanRange(t *saga.Tx, from, end uint64, options [][]byte) (next uint64, key
 	for _, page := range pages {
 		for len(page) > 0 {
 			var key reply.Value
-			if key, page = reply.Parse(page); uint64(slot.Of(key.Bulk))<<data.ScanBits < end {
+			if key, page = reply.Parse(page); uint64(slot.In(t.Slots(), key.Bulk))<<data.ScanBits < end {
 				keys = append(keys, key.Bulk)
 			}
 		}

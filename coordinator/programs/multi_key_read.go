@@ -50,7 +50,7 @@ func (r *multiKeyRead) add(t *saga.Tx, scratch []byte, parts ...[]byte) []byte {
 	for _, part := range parts {
 		scratch = append(scratch, part...)
 	}
-	shard := t.Slots().Shard(slot.Of(scratch))
+	shard := slot.ShardIn(t.Slots(), scratch)
 	p := &r.parts[shard]
 	p.keys = p.keys.Add(scratch)
 	r.keyShards = append(r.keyShards, uint16(shard))

@@ -122,7 +122,7 @@ func hasUnsupportedSteps(topo *topology.Topology, steps []Step) bool {
 	return topo.MixedVersions && slices.ContainsFunc(steps, func(s Step) bool {
 		shardIndex := s.Shard
 		if s.Key > 0 && s.Each == nil {
-			shardIndex = topo.Shard(slot.Of(s.Args[s.Key]))
+			shardIndex = slot.ShardIn(topo.Slots, s.Args[s.Key])
 		}
 		return s.Cmd != nil && topo.LacksCommand(topo.Assignments[shardIndex].Primary, s.Cmd.Number)
 	})

@@ -88,6 +88,9 @@ func watchesUnchanged(t *Tx, watches []Watch) bool {
 	if len(watches) == 0 {
 		return true
 	}
+	if watches[0].KeyPatterns != t.slots.KeyPatterns().Generation() { // The first watch is the oldest.
+		return false
+	}
 	selected := t.DB
 	defer func() { t.DB = selected }()
 	cmd := t.Find("~unchanged")

@@ -136,7 +136,7 @@ func (f *footprint) collectKeys(call *Call, cmd *command.Info, args [][]byte, db
 }
 
 func (f *footprint) addKey(name []byte, db int) {
-	shard := f.slots.Shard(slot.Of(name))
+	shard := slot.ShardIn(f.slots, name)
 	f.shards.Add(shard)
 	f.keys = append(f.keys, keyRef{name, db, shard})
 }

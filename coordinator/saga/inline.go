@@ -227,7 +227,7 @@ func (r *Runner) prefetch(t *Tx, steps []Step) {
 		if s.Key == 0 || s.Each != nil {
 			continue
 		}
-		keySlot := slot.Of(s.Args[s.Key])
+		keySlot := slot.In(r.slots, s.Args[s.Key])
 		r.txn.QueuePrefetch(r.slots.Shard(keySlot), t.DB, keySlot, s.Args[s.Key])
 	}
 	r.txn.Prefetch()
@@ -237,7 +237,7 @@ func (r *Runner) prefetch(t *Tx, steps []Step) {
 func (r *Runner) step(t *Tx, s *Step, w *reply.Writer) (ran bool) {
 	shardIndex, keySlot := s.Shard, uint16(0)
 	if s.Key > 0 && s.Each == nil {
-		keySlot = slot.Of(s.Args[s.Key])
+		keySlot = slot.In(r.slots, s.Args[s.Key])
 		shardIndex = r.slots.Shard(keySlot)
 	}
 	// A computed key can lead to a shard that is not locked yet.

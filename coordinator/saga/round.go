@@ -176,7 +176,7 @@ func (c *Coordinator) deliverReplies() (complete bool) {
 }
 
 // shardOf returns the shard that holds key in the attempt's topology.
-func (c *Coordinator) shardOf(key []byte) int { return c.attempt.Topology().Shard(slot.Of(key)) }
+func (c *Coordinator) shardOf(key []byte) int { return slot.ShardIn(c.attempt.Topology().Slots, key) }
 
 // readOnlySteps reports whether all steps are read-only.
 func readOnlySteps(steps []Step) bool {

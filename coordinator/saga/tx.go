@@ -152,6 +152,9 @@ type Watch struct {
 	DB      int
 	Key     []byte
 	Version int64
+	// KeyPatterns is the generation of the key patterns before the WATCH. In another generation the key may be on
+	// another shard, whose versions are unrelated.
+	KeyPatterns uint64
 }
 
 // Local runs connection-level commands (command.RouteLocal) for EXEC and scripts, on the connection's goroutine. The
@@ -342,7 +345,7 @@ func (t *Tx) Shards() int { return t.slots.Shards() }
 func (t *Tx) Slots() *topology.Slots { return t.slots }
 
 // ShardOf returns the shard that holds key.
-func (t *Tx) ShardOf(key []byte) int { return t.slots.Shard(slot.Of(key)) }
+func (t *Tx) ShardOf(key []byte) int { return slot.ShardIn(t.slots, key) }
 
 // IncludesShard reports whether the running all-shard command covers the given shard.
 func (t *Tx) IncludesShard(shard int) bool { return t.Call.includesShard(t.Cmd, shard) }

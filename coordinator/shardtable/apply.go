@@ -77,12 +77,26 @@ func (tb *Table) Apply(topo *topology.Topology, replicas Replicas) bool {
 			h.Reassign(func(t shard.Transition) { tb.openShard(h, t, arrival) })
 		}
 	}
+	if prev.KeyPatterns().Version() != topo.KeyPatterns().Version() {
+		tb.updateKeyPatterns()
+	}
 	if first { // The disk may hold the child of a split that the restart has aborted.
 		unfinished := tb.claimRecovered(topo.Shards())
 		unfinished.discard()
 	}
 	tb.preloaded = false
 	return true
+}
+
+// updateKeyPatterns gives the latest key patterns to the shards that stay open. The others get them when they open.
+func (tb *Table) updateKeyPatterns() {
+	for _, h := range tb.All() {
+		h.Reassign(func(t shard.Transition) {
+			if topo := tb.Topology.Load(); topo.IsLocal(h.Index) && t.Serves(topo.Assignments[h.Index].Epoch) {
+				t.SetKeyPatterns(topo.KeyPatterns())
+			}
+		})
+	}
 }
 
 // Settled returns the latest topology, once all shards have been opened, closed or narrowed accordingly. It blocks.
@@ -136,15 +150,24 @@ func (tb *Table) openShard(h *shard.Handle, t shard.Transition, arrival shardArr
 	}
 	switch _, count := topo.Range(h.Index); {
 	case t.Serves(arrival.Epoch):
+		t.SetKeyPatterns(topo.KeyPatterns())
+		h.SetRemotePrimary(0)
+		return
 	case !arrival.firstTopology && arrival.SinceEpoch < arrival.Epoch && t.WasSplit(arrival.Epoch, count):
 		t.Narrow(count)
-		t.Open(arrival.Epoch)
 	default:
 		t.Close() // If the shard is still open from an earlier epoch, it has missed the changes since.
 		if !tb.installData(h, t, arrival, topo.Slots) {
 			return
 		}
-		t.Open(arrival.Epoch)
+	}
+	switch removed, err := t.OpenUnder(arrival.Epoch, topo.KeyPatterns()); {
+	case err != nil:
+		tb.opts.System.Logger().Error("cannot apply key patterns; shard stays closed", "shard", h.Index, "error", err)
+		return
+	case removed > 0:
+		tb.opts.System.Logger().Warn("shard has returned to a state from before a key pattern changed; matching keys "+
+			"removed", "shard", h.Index, "keys", removed)
 	}
 	h.SetRemotePrimary(0)
 }
@@ -173,7 +196,8 @@ func (tb *Table) installData(h *shard.Handle, t shard.Transition, arrival shardA
 	switch {
 	case arrival.preloaded:
 	case recovered.Data != nil:
-		recovered.Data.Narrow(count) // The data may be from before a split.
+		recovered.Data.Narrow(count) // The data may be from before a split, or from before a key pattern changed.
+		recovered.Data.DropPreparedChangingSlot(slots.KeyPatterns())
 		err = t.Adopt(recovered.Data, origin, tb.opts.Clock.UnixMilli())
 	case t.HasImported(arrival.SourceMoveID):
 		err = t.FinishImport(tb.opts.Clock.UnixMilli())

@@ -38,6 +38,9 @@ func (tb *Table) Open(slots *topology.Slots, data []*keyspace.Keyspace, cfg *eng
 			e.Open(e.Epoch())
 			e.FlushEffects()
 		}
+		if !e.Closed() {
+			e.SetKeyPatterns(slots.KeyPatterns())
+		}
 		if err := tb.add(e, 0); err != nil {
 			return err
 		}

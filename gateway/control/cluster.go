@@ -81,6 +81,13 @@ type SettingsSwapper interface {
 	SwapSettings(ctx context.Context, before, after []string) (swapped bool, err error)
 }
 
+// KeyPatternStore is implemented by a Cluster that stores key patterns.
+type KeyPatternStore interface {
+	// AdvanceKeyPatterns installs the next version of the key patterns. It returns false if another version came first,
+	// or if next commits a change and the topology's LayoutVersion is no longer layout.
+	AdvanceKeyPatterns(ctx context.Context, next *topology.KeyPatterns, layout uint64) (advanced bool, err error)
+}
+
 // ScriptStore is implemented by a Cluster that stores scripts, so that they outlive the nodes that have cached them.
 type ScriptStore interface {
 	// LoadScript stores a script.

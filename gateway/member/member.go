@@ -49,6 +49,7 @@ var _ interface {
 	control.FlusherSource
 	control.FunctionStore
 	control.Joinable
+	control.KeyPatternStore
 	control.LossAcknowledger
 	control.RejectionCounter
 	control.ReplicaSource

@@ -214,9 +214,13 @@ func (c *inboundConn) handleRequest(f *frame) error {
 		return nil
 	}
 	c.large.offer(r.Args)
-	index := c.net.Shards.Topology.Load().Shard(r.Slot)
+	topo := c.net.Shards.Topology.Load()
+	index, otherSlot := topo.Shard(r.Slot), slot.In(topo.Slots, r.Args[r.Cmd.KeyPos]) != r.Slot
+	if otherSlot && mustAgree(topo, index, r.Epoch) {
+		return errFrame
+	}
 	barrier := c.barriers.forRequest(index, generation)
-	if c.fenced {
+	if c.fenced || otherSlot {
 		c.refuse(f, r, barrier, generation)
 		return nil
 	}
@@ -419,7 +423,7 @@ func (c *inboundConn) handleKeyRemoval(f *frame) error {
 		return err
 	}
 	// If the nodes disagree about the key's shard, a split has dropped the waiter or the watch, or is about to.
-	if c.net.Shards.Topology.Load().Shard(slot.Of(removal.key)) == removal.shard {
+	if slot.ShardIn(c.net.Shards.Topology.Load().Slots, removal.key) == removal.shard {
 		c.net.Shards.Get(removal.shard).Send(removal.message(f.kind))
 	}
 	return nil

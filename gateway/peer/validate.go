@@ -26,8 +26,8 @@ func stepCommands(table *command.Table, extra []engine.Command) []bool {
 	return steps
 }
 
-// errOtherTopology means that a saga request was planned with shards or slot ranges that this node does not have. That
-// is no fault of the peer, because nodes learn of a split at different times.
+// errOtherTopology means that a saga request was planned with shards, slot ranges or key patterns that this node does
+// not have. That is no fault of the peer, because nodes learn of such changes at different times.
 var errOtherTopology = errors.New("the request was planned with another topology")
 
 // checkSagaRequest checks that a request runs only shard commands and addresses every key to the right shard, because
@@ -43,13 +43,19 @@ func (n *Network) checkSagaRequest(req *engine.SagaRequest) (err error) {
 		case w.Shard >= topology.MaxShards || !n.runsOnShards(w.Steps):
 			return errFrame
 		case w.Shard < topo.Shards() && keysInShard(w, topo.Slots):
-		case w.Epoch == topo.AssignmentOf(w.Shard).Epoch:
+		case mustAgree(topo, w.Shard, w.Epoch):
 			return errFrame
 		default:
 			err = errOtherTopology
 		}
 	}
 	return err
+}
+
+// mustAgree reports whether a peer that knows the given epoch of a shard must also know which keys belong to it. Key
+// patterns change without a new epoch, but not before the primary has seen a first version of them.
+func mustAgree(topo *topology.Topology, shard int, epoch uint64) bool {
+	return epoch == topo.AssignmentOf(shard).Epoch && topo.KeyPatterns() == nil
 }
 
 // runsOnShards reports whether every step runs a shard command or only adds a waiter.
@@ -66,7 +72,7 @@ func (n *Network) runsOnShards(steps []engine.SagaStep) bool {
 //   - A lock on all keys (All) names no key to check, unless it must also serve a key's waiters (Serve).
 //   - A step that lists its keys in Each is checked against that list instead of Args.
 func keysInShard(w *engine.Work, slots *topology.Slots) bool {
-	inShard := func(key []byte) bool { return slots.Shard(slot.Of(key)) == w.Shard }
+	inShard := func(key []byte) bool { return slot.ShardIn(slots, key) == w.Shard }
 	for i := range w.Locks {
 		if l := &w.Locks[i]; (!l.All || l.Serve) && !inShard([]byte(l.Name)) {
 			return false

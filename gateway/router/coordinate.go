@@ -111,6 +111,7 @@ func (rt *Router) coordinate(call *saga.Call, ticket uint64) {
 		l.batcher = l.node.Sagas.NewBatcher()
 	}
 	l.wakeup.conn = rt.conn
+	l.sampleSpanning(call)
 	pending := rt.replies.Find(ticket)
 	pending.FlushInvalidations = l.batchInvalidations(call)
 	rt.markRunning(pending)

@@ -35,7 +35,7 @@ func (rt *Router) accessOfCall(topo *topology.Topology, call *saga.Call) access 
 		a.slot, a.path = start, pathTo(topo, start)
 	}
 	for i := 0; i < len(a.keys) && a.path != unordered; i++ {
-		a.slot = slot.Of(a.keys[i])
+		a.slot = slot.In(topo.Slots, a.keys[i])
 		a.path = a.path.join(pathTo(topo, a.slot))
 	}
 	if a.path == noPath || blocking == saga.WaitsForNewData || !rt.mayDelegate(topo, call) {

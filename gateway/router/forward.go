@@ -14,6 +14,7 @@ import (
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"
+	"github.com/troupedb/troupe/shard/slot"
 	"github.com/troupedb/troupe/shard/wire"
 )
 
@@ -207,6 +208,7 @@ func startProbation(p *replies.Pending, c *heldCommand) bool {
 
 // startHeldKeyCommand is startHeld for a single-key command.
 func (rt *Router) startHeldKeyCommand(c *keyCommand, ticket uint64) bool {
+	c.slot = slot.In(rt.topo.Slots, c.args[c.cmd.KeyPos]) // The key patterns may have changed.
 	a := rt.accessOf(c.cmd, c.args, c.slot)
 	v := rt.wave.admit(&a)
 	if v == mustWait {

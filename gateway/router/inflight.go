@@ -124,8 +124,8 @@ func (rt *Router) CanPipeline(info *command.Info, args [][]byte, db int, client 
 	case command.RouteSingle:
 		// A command that has to wait is held, so that later ones can start. Behind a barrier none of them could.
 		barriers := rt.wave.barriers
-		return !info.IsLong(args) &&
-			(barriers == noPath || barriers != unordered && barriers == pathTo(rt.topo, slot.Of(args[info.KeyPos])))
+		return !info.IsLong(args) && (barriers == noPath ||
+			barriers != unordered && barriers == pathTo(rt.topo, slot.In(rt.topo.Slots, args[info.KeyPos])))
 	case command.RouteSaga:
 		return rt.CanPipelineCall(&saga.Call{Cmd: info, Args: args, DB: db, Out: &rt.conn.W, Client: client})
 	case command.RouteLocal:

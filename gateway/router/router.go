@@ -122,8 +122,9 @@ func (rt *Router) RunSingle(info *command.Info, args [][]byte, db int, client en
 	}
 	env, l := rt.env, rt.loop
 	key := info.KeyPos
-	keySlot := slot.Of(args[key])
-	h := env.Shards.Get(rt.topology().Shard(keySlot))
+	slots := rt.topology().Slots
+	keySlot := slot.In(slots, args[key])
+	h := env.Shards.Get(slots.Shard(keySlot))
 	if primary := h.RemotePrimary(); primary != 0 {
 		rt.UnlockShard()
 		rt.forward(primary, keyCommand{info, db, keySlot, args, client})

@@ -33,9 +33,10 @@ type blockedCommand struct {
 
 // waitQueue identifies a shard on which the waiter is queued.
 type waitQueue struct {
-	shard int
-	epoch uint64 // the shard's epoch when the waiter was queued
-	key   []byte // the first of the waiter's keys on that shard
+	shard    int
+	epoch    uint64 // the shard's epoch when the waiter was queued
+	key      []byte // the first of the waiter's keys on that shard
+	patterns uint64 // the generation of the key patterns when the waiter was queued
 }
 
 // block suspends the connection for a waiter that has been queued on its keys. waitStart is when the client first
@@ -79,7 +80,7 @@ func (b *blockedCommand) enableHandoff() {
 		// A list move may wake another client when the shard of its destination commits. The handoff must last until
 		// then.
 		if b.rerunDone(); b.block.Destination != nil && othersBlocked {
-			afterQueued(srv.env.Shards.Get(srv.env.Topology.Load().Shard(slot.Of(b.block.Destination))), end)
+			afterQueued(srv.env.Shards.Get(slot.ShardIn(srv.env.Topology.Load().Slots, b.block.Destination)), end)
 		} else {
 			end()
 		}

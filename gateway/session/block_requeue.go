@@ -21,23 +21,24 @@ type blockingKey struct {
 
 // waitQueuesOf returns one waitQueue for each shard that holds some of the keys.
 func waitQueuesOf(topo *topology.Topology, keys [][]byte) (queues []waitQueue) {
+	patterns := topo.KeyPatterns().Generation()
 	for _, key := range keys {
-		shard := topo.Shard(slot.Of(key))
+		shard := slot.ShardIn(topo.Slots, key)
 		if !slices.ContainsFunc(queues, func(q waitQueue) bool { return q.shard == shard }) {
-			queues = append(queues, waitQueue{shard, topo.Assignments[shard].Epoch, key})
+			queues = append(queues, waitQueue{shard, topo.Assignments[shard].Epoch, key, patterns})
 		}
 	}
 	return queues
 }
 
 // movedQueue returns the first queue whose shard has moved, or whose node is down with no replica to promote. It
-// returns nil if there is none.
+// returns nil if there is none. All queues count as moved once the key patterns have changed.
 func (b *blockedCommand) movedQueue(topo *topology.Topology) *waitQueue {
 	for i := range b.queues {
 		q := &b.queues[i]
 		assignment := topo.AssignmentOf(q.shard)
 		if m := topo.Member(assignment.Primary); assignment.Epoch != q.epoch || m == nil ||
-			m.State == topology.Down && !topo.CanFailOver(m.Number) {
+			m.State == topology.Down && !topo.CanFailOver(m.Number) || topo.KeyPatterns().Generation() != q.patterns {
 			return q
 		}
 	}
@@ -91,9 +92,10 @@ func requeueBlocked(clients []*blockedCommand, lostQueueOf func(*blockedCommand)
 }
 
 // placementChanged reports whether, between the two topologies, a shard has been reassigned, a member has gone down, or
-// the in-sync set of a member that is down has changed.
+// the key patterns or the in-sync set of a member that is down have changed.
 func placementChanged(before, after *topology.Topology) bool {
-	if len(before.Assignments) != len(after.Assignments) {
+	if len(before.Assignments) != len(after.Assignments) ||
+		before.KeyPatterns().Generation() != after.KeyPatterns().Generation() {
 		return true
 	}
 	for i := range after.Assignments {

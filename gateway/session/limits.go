@@ -97,7 +97,7 @@ func (s *Session) checkMemory(info *command.Info, args [][]byte) reply.Error {
 	env, keys := s.Server.env, s.w.routing.KeysOf(info, args)
 	checkedByPrimary := info.Route == command.RouteSingle && s.tx.queue == nil
 	for _, k := range keys {
-		index := env.Topology.Load().Shard(slot.Of(args[k.Pos]))
+		index := slot.ShardIn(env.Topology.Load().Slots, args[k.Pos])
 		switch primary := env.Shards.Get(index).RemotePrimary(); {
 		case primary == 0 && s.current.outOfMemory,
 			primary != 0 && !checkedByPrimary && controller.PeerFullAt(primary, now):

@@ -239,6 +239,7 @@ func watch(s *Session, r *LocalCall) {
 		return
 	}
 	db, keys := s.DB, argbuf.Clone(r.Args[1:])
+	patterns := s.Server.Topology.Load().KeyPatterns().Generation()
 	call := &s.w.call
 	*call = saga.Call{Cmd: s.Server.Table.Find(saga.WatchName), Args: r.Args, DB: db}
 	s.runCall(call, func(out *reply.Writer) {
@@ -251,7 +252,7 @@ func watch(s *Session, r *LocalCall) {
 			if v.IsError() {
 				failure = reply.Error(v.Bulk)
 			} else {
-				s.tx.addWatch(saga.Watch{DB: db, Key: keys[i], Version: v.Int})
+				s.tx.addWatch(saga.Watch{DB: db, Key: keys[i], Version: v.Int, KeyPatterns: patterns})
 			}
 			i++
 		})

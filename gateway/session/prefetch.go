@@ -101,8 +101,9 @@ func (l *lookahead) addKey(env *saga.Env, db int, args [][]byte) bool {
 		return false
 	}
 	key := args[info.KeyPos]
-	keySlot := slot.Of(key)
-	if h := env.Shards.Get(env.Topology.Load().Shard(keySlot)); h.RemotePrimary() == 0 {
+	slots := env.Topology.Load().Slots
+	keySlot := slot.In(slots, key)
+	if h := env.Shards.Get(slots.Shard(keySlot)); h.RemotePrimary() == 0 {
 		l.keys.Add(h, db, keySlot, key)
 	}
 	return true

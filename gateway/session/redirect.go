@@ -27,6 +27,9 @@ func (s *Session) redirect(info *command.Info, args [][]byte) bool {
 		return false
 	}
 	keySlot := slot.Of(args[info.KeyPos])
+	if keySlot != slot.In(topo.Slots, args[info.KeyPos]) { // No slot map can lead the client to this key's primary.
+		return false
+	}
 	assigned := &topo.Assignments[topo.Shard(keySlot)]
 	if assigned.Primary == topo.Self || assigned.Epoch == known.Assignments[known.Shard(keySlot)].Epoch {
 		return false

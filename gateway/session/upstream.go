@@ -87,6 +87,12 @@ func (srv *Server) UpstreamOpener(remote string) eventloop.Opener {
 // RunProgram runs a program as a message-driven saga and returns its error reply, if any. It blocks, so it must not be
 // called on an event loop. If ctx is done first, the saga may still be using args after RunProgram returns.
 func RunProgram(ctx context.Context, srv *Server, name string, args ...[]byte) error {
+	_, err := CallProgram(ctx, srv, name, args...)
+	return err
+}
+
+// CallProgram is like RunProgram, but also returns the program's reply.
+func CallProgram(ctx context.Context, srv *Server, name string, args ...[]byte) (reply.Value, error) {
 	call := &saga.Call{
 		Cmd: srv.Table.Find(name), Args: append([][]byte{nil}, args...), Now: srv.Clock.UnixMilli(),
 		Out: &reply.Writer{Proto: reply.RESP2}, Post: func(f func()) { go f() },
@@ -96,10 +102,11 @@ func RunProgram(ctx context.Context, srv *Server, name string, args ...[]byte) e
 	select {
 	case <-done:
 	case <-ctx.Done():
-		return context.Cause(ctx)
+		return reply.Value{}, context.Cause(ctx)
 	}
-	if v, _ := reply.Parse(call.Out.Buf); v.IsError() {
-		return reply.Error(v.Bulk)
+	v, _ := reply.Parse(call.Out.Buf)
+	if v.IsError() {
+		return reply.Value{}, reply.Error(v.Bulk)
 	}
-	return nil
+	return v, nil
 }

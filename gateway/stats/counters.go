@@ -29,6 +29,8 @@ type Counters struct {
 	CommandsRunInline, PostedCommands atomic.Uint64
 	// CoordinatedSagas counts the sagas that could not run inline and needed a coordinator.
 	CoordinatedSagas atomic.Uint64
+	// Spanning counts some of those sagas by the key pattern that would have kept them on one node.
+	Spanning SpanningCalls
 	// PartialArgBytes is the number of bytes received so far for large arguments of incomplete commands.
 	PartialArgBytes atomic.Int64
 	// OverLimitMillis is the total time for which the node has been over maxmemory, and OverLimitStreakMillis is the

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/argbuf"
 	"github.com/troupedb/troupe/shard/slot"
 )
@@ -28,6 +29,8 @@ type HotOptions struct {
 	SampleRatio int64         // the average number of commands per sample; at least 1
 	Duration    time.Duration // 0 means until Stop
 	Slots       []uint16      // the selected slots in ascending order, or nil for all slots
+	// KeyPatterns determines which keys the selected slots hold.
+	KeyPatterns *topology.KeyPatterns
 }
 
 // HotCost is what some commands have cost. Time runs until the reply is ready, as in the slow log, and Bytes includes
@@ -188,7 +191,7 @@ func (o *HotOptions) selects(key []byte) bool {
 	if o.Slots == nil {
 		return true
 	}
-	_, found := slices.BinarySearch(o.Slots, slot.Of(key))
+	_, found := slices.BinarySearch(o.Slots, slot.Under(o.KeyPatterns, key))
 	return found
 }
 

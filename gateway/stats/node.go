@@ -48,6 +48,8 @@ type Vitals struct {
 	// KeyTime is the command time spent on all keys, in seconds per elapsed second. The fractions in Node.HotKeys are
 	// relative to it.
 	KeyTime float64 `json:"key_time"`
+	// Spanning is the key pattern that would keep the most scripts and transactions of the node's clients on one node.
+	Spanning SuggestedPattern `json:"spanning,omitzero"`
 	// ReplaceAfter is the replace-after setting, in seconds.
 	ReplaceAfter int `json:"replace_after"`
 	// SaveBlocksWrites is true if writes are refused because of SaveFailed and stop-writes-on-bgsave-error.

@@ -6,7 +6,6 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/locks"
 	"github.com/troupedb/troupe/shard/reply"
-	"github.com/troupedb/troupe/shard/slot"
 	"github.com/troupedb/troupe/shard/storage/changelog"
 	"github.com/troupedb/troupe/shard/txn"
 )
@@ -108,11 +107,11 @@ func (e *Engine) handleBranchTask(t *Task) {
 }
 
 // startTask starts a TaskRun. If the branch belongs to an earlier attempt, that attempt is rolled back first, or is
-// waited for if it is prepared. The task finishes with Rejected if the shard does not serve its epoch, if a later
-// attempt has started, or if the shard has lost the attempt's earlier tasks.
+// waited for if it is prepared. The task finishes with Rejected if the shard does not serve its epoch or its keys, if
+// a later attempt has started, or if the shard has lost the attempt's earlier tasks.
 func (e *Engine) startTask(b *branch, t *Task) {
 	switch {
-	case !e.assignment.serves(t.Epoch), b != nil && b.attempt > t.Attempt:
+	case !e.assignment.serves(t.Epoch), !e.servesKeysOf(t), b != nil && b.attempt > t.Attempt:
 		t.finish(Rejected)
 		return
 	case b != nil && b.prepared:
@@ -324,7 +323,7 @@ const maxDiscardBuffer = 16 << 10
 func (e *Engine) prefetch(steps []SagaStep) {
 	for i := range steps[:min(len(steps), keyspace.MaxPrefetch)] {
 		if s := &steps[i]; s.Key > 0 && s.Each == nil {
-			e.branches.scratch.prefetcher.Add(e.KS, s.DB, slot.Of(s.Args[s.Key]), s.Args[s.Key])
+			e.branches.scratch.prefetcher.Add(e.KS, s.DB, e.KS.SlotOf(s.Args[s.Key]), s.Args[s.Key])
 		}
 	}
 	e.branches.scratch.prefetcher.Fetch()
@@ -341,7 +340,7 @@ func (e *Engine) runSagaStep(b *branch, s *SagaStep, w *reply.Writer, t *Task) {
 		return
 	}
 	if s.Key > 0 {
-		r.Slot = slot.Of(s.Args[s.Key])
+		r.Slot = e.KS.SlotOf(s.Args[s.Key])
 	}
 	if s.Wait == nil {
 		e.Step(r, &b.journal)

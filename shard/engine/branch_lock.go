@@ -80,8 +80,18 @@ func (e *Engine) runUnblocked() {
 			continue
 		}
 		if b := e.branches.live.Get(SagaID(w.Owner)); e.locks.WaitingFor(w.Owner) == nil && b.waitingTask != nil {
-			e.runTask(b, b.waitingTask)
+			e.resumeTask(b)
 		}
+	}
+}
+
+// resumeTask runs the task that has been waiting for b's locks, unless the key patterns have since ruled out its keys.
+func (e *Engine) resumeTask(b *branch) {
+	if t := b.waitingTask; e.servesKeysOf(t) {
+		e.runTask(b, t)
+	} else {
+		b.waitingTask = nil
+		t.finish(Rejected)
 	}
 }
 

@@ -165,8 +165,9 @@ type Request struct {
 	// Epoch is the shard's epoch as known to the sender. Zero matches any epoch.
 	Epoch uint64
 	// Refused reports that the request was not executed, because the shard is not on this node, its epoch differs from
-	// Epoch, it lacks the slot, or the key is in doubt. A request that is waiting for a lock is also refused by Admit
-	// and by Engine.RejectWaiters. It is set before Handle returns or before Done is called.
+	// Epoch, it does not serve the key (see keyspace.Keyspace.Serves), or the key is in doubt. A request that is
+	// waiting for a lock is also refused by Admit and by Engine.RejectWaiters. It is set before Handle returns or
+	// before Done is called.
 	Refused bool
 }
 
@@ -176,7 +177,7 @@ type Request struct {
 // If the key is locked and r.Done is set, the request is queued on the lock and runs later, so it must own its memory.
 // If r.Done is nil, the request is not queued and is left unexecuted.
 func (e *Engine) Handle(r *Request) (waits bool) {
-	if !e.assignment.serves(r.Epoch) || r.Key > 0 && !e.KS.Covers(r.Slot) {
+	if !e.assignment.serves(r.Epoch) || r.Key > 0 && !e.KS.Serves(r.Args[r.Key], r.Slot) {
 		r.Refused = true
 		return false
 	}
@@ -320,7 +321,9 @@ func (e *Engine) runAfterWait(r *Request) {
 			r.fail()
 		}
 	}()
-	if r.Refused = e.assignment.closed || e.assignment.rejectingWaiters || r.Admit != nil && !r.Admit(); !r.Refused {
+	r.Refused = e.assignment.closed || e.assignment.rejectingWaiters || !e.servesKeyOf(r) ||
+		r.Admit != nil && !r.Admit()
+	if !r.Refused {
 		e.runStandalone(r)
 		e.outbox.finishCommand(r.Out)
 	}
@@ -334,8 +337,11 @@ func (e *Engine) Locked(db int, name []byte) bool {
 }
 
 // MustWait reports whether a lock on the key blocks a command at time now. Shared locks do not block read-only
-// commands.
+// commands. A key to which a changing key pattern applies blocks all commands.
 func (e *Engine) MustWait(db int, name []byte, now int64, readOnly bool) bool {
+	if e.frozen(name) {
+		return true
+	}
 	if !e.Locked(db, name) {
 		return false
 	}

@@ -7,7 +7,6 @@ import (
 	"github.com/troupedb/troupe/shard/argbuf"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/locks"
-	"github.com/troupedb/troupe/shard/slot"
 )
 
 // StepEach runs a read-only command on many keys in a single step. Its reply is a 4-byte count of the keys processed,
@@ -53,15 +52,16 @@ func (e *Engine) prefetchNames(db int, names argbuf.Packed) {
 	for i := 0; i < keyspace.MaxPrefetch && len(names) > 0; i++ {
 		var name []byte
 		name, names = names.Next()
-		e.branches.scratch.slots[i] = slot.Of(name)
+		e.branches.scratch.slots[i] = e.KS.SlotOf(name)
 		e.branches.scratch.prefetcher.Add(e.KS, db, e.branches.scratch.slots[i], name)
 	}
 	e.branches.scratch.prefetcher.Fetch()
 }
 
-// MustWaitForAny reports whether a lock on any of the named keys blocks a read-only command.
+// MustWaitForAny reports whether MustWait is true for a read-only command on any of the named keys.
 func (e *Engine) MustWaitForAny(db int, names argbuf.Packed, now int64) bool {
-	for name := []byte(nil); len(names) > 0 && e.locks.Len() > 0; {
+	mayWait := e.locks.Len() > 0 || e.KS.KeyPatterns().Changing() != nil
+	for name := []byte(nil); len(names) > 0 && mayWait; {
 		if name, names = names.Next(); e.MustWait(db, name, now, true) {
 			return true
 		}

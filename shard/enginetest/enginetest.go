@@ -137,7 +137,7 @@ func (h *Harness) Raw(args [][]byte) []byte {
 	r := &h.request
 	*r = engine.Request{Cmd: info, DB: h.DB, Key: h.keyIndex(info, args), Args: args, Out: &h.out, Now: h.Now}
 	if r.Key > 0 {
-		r.Slot = slot.Of(args[r.Key])
+		r.Slot = h.Engine.KS.SlotOf(args[r.Key])
 	}
 	if h.Journal != nil {
 		h.Engine.Step(r, h.Journal)

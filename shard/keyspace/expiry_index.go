@@ -2,7 +2,6 @@ package keyspace
 
 import (
 	"github.com/troupedb/troupe/shard/data"
-	"github.com/troupedb/troupe/shard/slot"
 )
 
 // expiryIndex holds the records of one database that have an expiry, or those that have expiring fields. All slots
@@ -54,7 +53,7 @@ func (x *expiryIndex) narrow(count int) {
 
 // isDropped reports whether Narrow has dropped a record of the index.
 func (x *expiryIndex) isDropped(ks *Keyspace, r data.Ref) bool {
-	return x.dropped > 0 && !ks.Covers(slot.Of(ks.Arena.Key(r)))
+	return x.dropped > 0 && !ks.Covers(ks.SlotOf(ks.Arena.Key(r)))
 }
 
 // removeDropped removes a dropped record of the index that is about to be freed. It does nothing if the index has been

@@ -8,7 +8,6 @@ import (
 
 	"github.com/troupedb/troupe/shard/data"
 	"github.com/troupedb/troupe/shard/data/bulk"
-	"github.com/troupedb/troupe/shard/slot"
 )
 
 // Import applies the operations produced by a SnapshotScan or a Recorder. To build a full copy, the target keyspace
@@ -107,6 +106,8 @@ func (imp *Import) applyOp(op byte) bool {
 		return imp.expire()
 	case opOpen:
 		return imp.open()
+	case opKeyPatterns:
+		return imp.setKeyPatterns()
 	case opTxns:
 		return imp.applyTxnOps()
 	}
@@ -182,7 +183,7 @@ func (imp *Import) arrange(from, empty []byte) {
 func (imp *Import) key() (k Key, ok bool) {
 	n := imp.in.index(Databases - 1)
 	name := imp.in.byteString()
-	keySlot := slot.Of(name)
+	keySlot := imp.ks.SlotOf(name)
 	if imp.in.failed || int(keySlot) < imp.ks.first || int(keySlot) >= imp.ks.first+imp.ks.count {
 		return k, false
 	}

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"math/bits"
 
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/data"
 	"github.com/troupedb/troupe/shard/slot"
 	"github.com/troupedb/troupe/shard/txn"
@@ -118,6 +119,7 @@ type Keyspace struct {
 	first, count int
 	seed         uint64
 	hash         data.Hasher
+	patterns     *topology.KeyPatterns // see SetKeyPatterns
 
 	// Time, in Unix milliseconds.
 	now          int64
@@ -192,7 +194,7 @@ func (ks *Keyspace) Covers(keySlot uint16) bool { return uint(int(keySlot)-ks.fi
 
 // Key initializes k for the given name in database db.
 func (ks *Keyspace) Key(k *Key, db int, name []byte) {
-	ks.KeyInSlot(k, db, slot.Of(name), name)
+	ks.KeyInSlot(k, db, ks.SlotOf(name), name)
 }
 
 // KeyInSlot initializes k for the given name in database db, using a slot that the caller has already computed.

@@ -39,6 +39,8 @@ const (
 	opTxns  = 18 // operations for txn.Tables.Apply
 	// opField is an opElement for a field of a large hash that has an expiry. It is followed by name, value and expiry.
 	opField = 19
+	// opKeyPatterns is followed by the encoded key patterns that apply to the subsequent operations.
+	opKeyPatterns = 20
 )
 
 // AppendTxnOps appends an operation that makes an Import pass ops to txn.Tables.Apply.
@@ -87,10 +89,12 @@ type Makers [MaxKinds]Maker
 // NewReplacement returns an empty keyspace with the same slots and settings as ks, for use as its replacement. The new
 // keyspace's time is not set.
 func (ks *Keyspace) NewReplacement(seed uint64) *Keyspace {
-	return ks.NewReplacementFor(ks.first, ks.count, seed)
+	fresh := ks.NewReplacementFor(ks.first, ks.count, seed)
+	fresh.patterns = ks.patterns
+	return fresh
 }
 
-// NewReplacementFor is like NewReplacement, but the result has the slots [first, first+count).
+// NewReplacementFor is like NewReplacement, but the result has the slots [first, first+count) and no key patterns.
 func (ks *Keyspace) NewReplacementFor(first, count int, seed uint64) *Keyspace {
 	fresh := New(first, count, seed)
 	fresh.ActiveExpiryOff, fresh.accessPolicy, fresh.uses = ks.ActiveExpiryOff, ks.accessPolicy, ks.uses

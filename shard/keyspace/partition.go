@@ -1,16 +1,19 @@
 package keyspace
 
-import "github.com/troupedb/troupe/shard/slot"
+import (
+	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/shard/slot"
+)
 
 // Partition divides operations that were built with an Entry among the shards of their keys, and keeps their order
 // within each shard. The result is indexed by shard and does not refer to ops. Any other operation is an error.
-func Partition(ops []byte, shards int, shardOf func(slot uint16) int) ([][]byte, error) {
-	parts, shard := make([][]byte, shards), -1
+func Partition(ops []byte, slots *topology.Slots) ([][]byte, error) {
+	parts, shard := make([][]byte, slots.Shards()), -1
 	for in := (opReader{rest: ops}); len(in.rest) > 0; {
 		start := in.rest
 		switch op := in.byte(); op {
 		case opPut, opOpen:
-			shard = shardOf(slot.Of(in.skipEntry(op)))
+			shard = slot.ShardIn(slots, in.skipEntry(op))
 		case opBytes:
 			in.number()
 			in.byteString()

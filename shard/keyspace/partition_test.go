@@ -6,12 +6,13 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/slot"
 )
 
 func TestPartition(t *testing.T) {
-	shardOf := func(keySlot uint16) int { return int(keySlot % 3) }
+	slots := topology.EvenSlots(3)
 	all, want, text := []byte(nil), make([][]byte, 3), []byte("text")
 	for i := range 60 {
 		e := keyspace.Entry{Name: fmt.Append(nil, i), Expiry: startTime, Clock: 999, DB: 3}
@@ -21,14 +22,14 @@ func TestPartition(t *testing.T) {
 			keyspace.AppendItem(e.AppendLarge(nil, keyspace.List, -2), text),
 			keyspace.AppendCount(keyspace.AppendElement(e.AppendLarge(nil, keyspace.Set, 0), text, nil), 1),
 		}[i%6]
-		n := shardOf(slot.Of(e.Name))
+		n := slot.ShardIn(slots, e.Name)
 		all, want[n] = append(all, ops...), append(want[n], ops...)
 	}
-	if got, err := keyspace.Partition(all, 3, shardOf); err != nil || !slices.EqualFunc(got, want, bytes.Equal) {
+	if got, err := keyspace.Partition(all, slots); err != nil || !slices.EqualFunc(got, want, bytes.Equal) {
 		t.Errorf("got %q and %v, want %q", got, err, want)
 	}
 	for _, ops := range [][]byte{all[:len(all)-1], keyspace.AppendItem(nil, text), keyspace.AppendTxnOps(nil, text)} {
-		if _, err := keyspace.Partition(ops, 3, shardOf); err == nil {
+		if _, err := keyspace.Partition(ops, slots); err == nil {
 			t.Errorf("accepted %q", ops)
 		}
 	}

@@ -2,7 +2,6 @@ package keyspace
 
 import (
 	"github.com/troupedb/troupe/shard/data"
-	"github.com/troupedb/troupe/shard/slot"
 )
 
 // A lookup can miss the CPU cache up to three times: on the slot's table, on a group in that table, and on the record.
@@ -51,7 +50,7 @@ func (p *Prefetcher) AddFirstOp(imp *Import, ops []byte) {
 		return
 	}
 	db, name := in.index(Databases-1), in.byteString()
-	if keySlot := slot.Of(name); !in.failed && int(keySlot) >= ks.first && int(keySlot) < ks.first+ks.count {
+	if keySlot := ks.SlotOf(name); !in.failed && int(keySlot) >= ks.first && int(keySlot) < ks.first+ks.count {
 		p.Add(ks, db, keySlot, name)
 	}
 }

@@ -57,6 +57,9 @@ type keyChanges struct {
 // NewRecorder starts recording the changes to ks. The first Drain returns all of the keyspace's current data.
 func NewRecorder(ks *Keyspace) *Recorder {
 	r := NewDetachedRecorder(ks)
+	if ks.patterns != nil {
+		r.KeyPatterns(ks.patterns)
+	}
 	for db := range ks.dbs {
 		for _, k := range ks.allKeys(db) {
 			r.Key(&k)

@@ -71,6 +71,9 @@ func NewSnapshotScan(ks *Keyspace, locked func(k *Key) bool) *SnapshotScan {
 	s := &SnapshotScan{ks: ks, locked: locked, changes: NewDetachedRecorder(ks)}
 	s.changes.locked = locked
 	s.changes.postpone = s.postpone
+	if ks.patterns != nil {
+		s.changes.KeyPatterns(ks.patterns)
+	}
 	for db := range s.dbs {
 		s.dbs[db] = &cursor{}
 	}

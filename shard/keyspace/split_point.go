@@ -2,7 +2,6 @@ package keyspace
 
 import (
 	"github.com/troupedb/troupe/shard/data"
-	"github.com/troupedb/troupe/shard/slot"
 )
 
 // MaxHotKeyBytes is the length to which SplitPoint.HotKey is truncated.
@@ -66,7 +65,7 @@ func (ks *Keyspace) SplitPointByBytes(random func() uint64) SplitPoint {
 	weights, largest := make([]int64, ks.count), make([]data.Ref, ks.count)
 	sizes := make([]int64, ks.count) // of the keys in largest
 	add := func(r data.Ref, size int64, represents int) {
-		keySlot := slot.Of(ks.Arena.Key(r))
+		keySlot := ks.SlotOf(ks.Arena.Key(r))
 		if !ks.Covers(keySlot) { // A dropped object has yet to be freed.
 			return
 		}

@@ -1,6 +1,10 @@
 package slot
 
-import "bytes"
+import (
+	"bytes"
+
+	"github.com/troupedb/troupe/actors/topology"
+)
 
 // Count is the number of slots.
 const Count = 16384
@@ -51,13 +55,45 @@ func crc16(key []byte) uint16 {
 	return crc
 }
 
-// Of returns the slot of key. If there is any text between the first '{' and the first '}' after it, only that text is
-// hashed.
-func Of(key []byte) uint16 {
+// Of returns the slot of key in Redis Cluster, which has no key patterns. If there is any text between the first '{'
+// and the first '}' after it, only that text is hashed. Use In or Under to find a key that Troupe stores.
+func Of(key []byte) uint16 { return Under(nil, key) }
+
+// In returns the slot of key in a cluster with the given mapping.
+func In(slots *topology.Slots, key []byte) uint16 { return Under(slots.KeyPatterns(), key) }
+
+// ShardIn returns the shard that holds key in a cluster with the given mapping.
+func ShardIn(slots *topology.Slots, key []byte) int { return slots.Shard(In(slots, key)) }
+
+// Under returns the slot of key under the given key patterns, which may be nil.
+func Under(patterns *topology.KeyPatterns, key []byte) uint16 {
 	if open := bytes.IndexByte(key, '{'); open >= 0 {
-		if n := bytes.IndexByte(key[open+1:], '}'); n > 0 {
-			key = key[open+1 : open+1+n]
+		if tag := tagAt(key, open); tag != nil {
+			return crc16(tag) & (Count - 1)
+		}
+	}
+	if patterns != nil {
+		if n := patterns.Match(key); n > 0 {
+			key = key[:n]
 		}
 	}
 	return crc16(key) & (Count - 1)
+}
+
+// Applies reports whether adding or removing p can change the slot of key, because the key matches p and has no hash
+// tag. It returns false if p is nil.
+func Applies(p *topology.KeyPattern, key []byte) bool {
+	if p == nil || p.Match(key) == 0 {
+		return false
+	}
+	open := bytes.IndexByte(key, '{')
+	return open < 0 || tagAt(key, open) == nil
+}
+
+// tagAt returns the hash tag of a key whose first '{' is at index open, or nil if it has none.
+func tagAt(key []byte, open int) []byte {
+	if n := bytes.IndexByte(key[open+1:], '}'); n > 0 {
+		return key[open+1 : open+1+n]
+	}
+	return nil
 }

@@ -137,6 +137,15 @@ func (t *Tables) DropPrepared() {
 	}
 }
 
+// DropPreparedFunc is like DropPrepared, but deletes only the transactions that satisfy drop.
+func (t *Tables) DropPreparedFunc(drop func(*Prepared) bool) {
+	for id, entry := range t.prepared { // iteration order does not matter
+		if p, err := parsePrepared(entry.encoded); err == nil && drop(&p) {
+			t.deletePrepared(id)
+		}
+	}
+}
+
 // PreparedBytes returns the total size of the changes of the prepared transactions.
 func (t *Tables) PreparedBytes() (n int) {
 	for _, entry := range t.prepared {

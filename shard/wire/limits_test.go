@@ -42,7 +42,7 @@ func TestMalformedRequests(t *testing.T) {
 		"too many arguments":           func(r *wire.Request) { r.Args = append(r.Args, nil) },
 		"too few arguments":            func(r *wire.Request) { r.Args = r.Args[:1] },
 		"no arguments":                 func(r *wire.Request) { r.Args = nil },
-		"wrong slot":                   func(r *wire.Request) { r.Slot ^= 1 },
+		"slot out of range":            func(r *wire.Request) { r.Slot = slot.Count },
 		"invalid slot":                 func(r *wire.Request) { r.Slot |= slot.Count },
 		"invalid database":             func(r *wire.Request) { r.DB = 16 },
 		"no epoch":                     func(r *wire.Request) { r.Epoch = 0 },

@@ -100,14 +100,14 @@ func AppendRequest(dst []byte, r *Request) []byte {
 	return appendArgs(dst, r.Args)
 }
 
-// ParseRequest decodes a request for a single-key command into r, reusing the memory of r.Args.
+// ParseRequest decodes a request for a single-key command into r, reusing the memory of r.Args. The caller must check
+// that the key has the slot r.Slot, because that depends on the key patterns.
 func ParseRequest(b []byte, table *command.Table, r *Request) error {
 	if err := parseRequest(b, table, r); err != nil {
 		return err
 	}
-	// The key must be at the position given by the command table, and must hash to the slot given by the frame.
-	if key := r.Cmd.KeyPos; r.Cmd.Route != command.RouteSingle || key <= 0 || key >= len(r.Args) ||
-		slot.Of(r.Args[key]) != r.Slot {
+	// The key must be at the position given by the command table.
+	if key := r.Cmd.KeyPos; r.Cmd.Route != command.RouteSingle || key <= 0 || key >= len(r.Args) {
 		return ErrMalformed
 	}
 	return nil

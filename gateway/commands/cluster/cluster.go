@@ -92,6 +92,7 @@ func afterLoading(run session.LocalHandler) session.LocalHandler {
 var clusterPrograms = []saga.Command{
 	{Spec: &countKeysSpec, Run: countKeysInSlot},
 	{Spec: &getKeysSpec, Run: getKeysInSlot},
+	{Spec: &findMatchSpec, Run: findMatch, Dynamic: true},
 	{Spec: &scanSlotsSpec, Run: scanSlots},
 	{Spec: &slotStatsSpec, Run: slotStats},
 }
@@ -147,7 +148,11 @@ func clusterHelp(_ *session.Session, r *session.LocalCall) { handler.WriteHelp(r
 // catalog is persisted on every change.
 func clusterOK(_ *session.Session, r *session.LocalCall) { r.Out.OK() }
 
-func clusterKeyslot(_ *session.Session, r *session.LocalCall) { r.Out.Int(int64(slot.Of(r.Args[2]))) }
+// clusterKeyslot replies with the slot that holds the key, which is not the one that clients compute if a key pattern
+// applies.
+func clusterKeyslot(s *session.Session, r *session.LocalCall) {
+	r.Out.Int(int64(slot.In(s.Server.Topology.Load().Slots, r.Args[2])))
+}
 
 // clusterMyid implements CLUSTER MYID and MYSHARDID. In Redis's sense of the word, each node is a shard of its own.
 func (h *handlers) clusterMyid(s *session.Session, r *session.LocalCall) {

@@ -23,6 +23,7 @@ var troupeSpec = command.Spec{
 		&troupeRemoveSpec,
 		&troupeHelpSpec,
 		&upstream.ImportSpec,
+		&troupeKeyPatternSpec,
 		&troupeMoveSpec,
 		&troupeSplitSpec,
 		&troupeRebalanceSpec,

@@ -193,7 +193,7 @@ func debugLocalNode(srv *session.Server, args [][]byte) {
 	// The remaining subcommands are RELOAD and LOADAOF.
 	for i, h := range srv.Shards.Local() {
 		h.Reload(func(ks *keyspace.Keyspace) *keyspace.Keyspace {
-			slots := srv.Topology.Load().Slots
+			slots := srv.Topology.Load().WithKeyPatterns(ks.KeyPatterns())
 			_, have, _ := ks.Params()
 			if _, want := slots.Range(i); have != want { // The shard is about to apply a split.
 				return nil

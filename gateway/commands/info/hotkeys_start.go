@@ -55,6 +55,9 @@ func hotkeysStartForPeer(srv *session.Server, args [][]byte, w *reply.Writer) {
 // parseHotOptions parses the arguments after START. topo is nil unless the command applies to one node's slots.
 func parseHotOptions(args [][]byte, topo *topology.Topology) (o stats.HotOptions, err reply.Error) {
 	o = stats.HotOptions{Count: defaultHotKeys, SampleRatio: 1}
+	if topo != nil {
+		o.KeyPatterns = topo.KeyPatterns()
+	}
 	for args, err = parseHotMetrics(&o, args); err == "" && len(args) > 0; {
 		switch {
 		case len(args) < 2:

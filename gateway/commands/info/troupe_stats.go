@@ -164,7 +164,7 @@ func (rp *Reporter) vitals(saves *snapshot.SaveStatus) stats.Vitals {
 		DiskUsage: float64(s.DiskUsage.Load()) / 1000, DiskFull: saves.Log.Full,
 		SyncMillis: saves.Log.SyncDuration.Milliseconds(), SaveFailed: saves.Failed,
 		Panics: recoveredPanics(srv), LargestKey: s.Survey.Largest(now),
-		AlertSilence: rp.Settings.Value("alert-silence"),
+		AlertSilence: rp.Settings.Value("alert-silence"), Spanning: srv.Stats.Spanning.Top(now.UnixMilli()),
 		ReplaceAfter: replaceAfter, SaveBlocksWrites: limits.CannotSave,
 		MemoryOnlyReplicas: replicationStats(rp.Server).MemoryOnly,
 		Access:             s.Access.Load(),

@@ -28,31 +28,33 @@ const (
 // Programs lists the commands of this package that run as sagas.
 var Programs = []saga.Command{{Spec: &loadShardSpec, Run: runLoadShard, Dynamic: true}}
 
-// loadShardSpec describes ~loadshard <shard> <slots> <operations>, which loads keys from a snapshot into a shard that
-// had the given number of slots when the load began. Because it is a saga, it reaches the shard on any node, and the
-// keys are logged and replicated like any other change.
+// loadShardSpec describes ~loadshard <shard> <slots> <patterns> <operations>, which loads keys from a snapshot into a
+// shard that had the given number of slots and generation of key patterns when the load began. Because it is a saga, it
+// reaches the shard on any node, and the keys are logged and replicated like any other change.
 var loadShardSpec = command.Spec{
-	Name: "~loadshard", Number: 596, Group: command.GroupServer, Arity: 4,
+	Name: "~loadshard", Number: 596, Group: command.GroupServer, Arity: 5,
 	Flags: command.Write | command.Internal, Route: command.RouteSaga,
 }
 
 func runLoadShard(t *saga.Tx) {
 	index, _ := num.ParseInt(t.Args[1])
 	planned, _ := num.ParseInt(t.Args[2])
-	if _, count := t.Slots().Range(int(index)); count != int(planned) {
-		loadSplitShard(t, t.Args[3])
+	patterns, _ := num.ParseUint(t.Args[3])
+	if _, count := t.Slots().Range(int(index)); count != int(planned) ||
+		patterns != t.Slots().KeyPatterns().Generation() {
+		loadRepartitioned(t, t.Args[4])
 		return
 	}
-	t.DoAndReply([]saga.Step{importStep(t, int(index), t.Args[3])})
+	t.DoAndReply([]saga.Step{importStep(t, int(index), t.Args[4])})
 }
 
 func importStep(t *saga.Tx, shard int, ops []byte) saga.Step {
 	return saga.Step{Cmd: t.Find("~import"), Args: [][]byte{nil, ops}, Shard: shard}
 }
 
-// loadSplitShard applies the operations for a shard that has been split to the shards that now hold their keys.
-func loadSplitShard(t *saga.Tx, ops []byte) {
-	parts, err := keyspace.Partition(ops, t.Shards(), t.Slots().Shard)
+// loadRepartitioned applies the operations that were meant for one shard to the shards that now hold their keys.
+func loadRepartitioned(t *saga.Tx, ops []byte) {
+	parts, err := keyspace.Partition(ops, t.Slots())
 	if err != nil {
 		t.Out.Error(reply.Error("ERR " + err.Error()))
 		return
@@ -78,7 +80,7 @@ func rdbOptions(
 	srv *session.Server, slots *topology.Slots, emit func(index int, ops []byte) ([]byte, error),
 ) rdb.Options {
 	return rdb.Options{Config: srv.Shards.Config(), Now: srv.Clock.UnixMilli(), Shards: slots.Shards(),
-		Shard: slots.Shard, Emit: emit}
+		Shard: slots.Shard, KeyPatterns: slots.KeyPatterns(), Emit: emit}
 }
 
 // load adds the keys of a snapshot to the cluster, and then selects the database in which the commands after the
@@ -168,8 +170,9 @@ func sendOps(ctx context.Context, j *job, slots *topology.Slots, index int, ops 
 	if errReply := srv.Admission.CheckForwarded(command.Write); errReply != "" {
 		return classifyError(errReply)
 	}
+	patterns := num.AppendInt(nil, int64(slots.KeyPatterns().Generation()))
 	if err := session.RunProgram(j.Importer.ctx, srv, loadShardSpec.Name, num.AppendInt(nil, int64(index)),
-		num.AppendInt(nil, int64(count)), ops); err != nil {
+		num.AppendInt(nil, int64(count)), patterns, ops); err != nil {
 		return classifyError(err)
 	}
 	log := srv.Log

@@ -97,7 +97,9 @@ func read(
 ) (*Content, error) {
 	now := at.UnixMilli()
 	l, shards := newLoader(slots, cfg, now, newSeed), slots.Shards()
-	sum, err := rdb.Read(in, rdb.Options{Config: cfg, Now: now, Shards: shards, Shard: slots.Shard, Emit: l.enqueue})
+	sum, err := rdb.Read(in, rdb.Options{
+		Config: cfg, Now: now, Shards: shards, Shard: slots.Shard, KeyPatterns: slots.KeyPatterns(), Emit: l.enqueue,
+	})
 	keys, loadErr := l.finish()
 	c := &Content{Summary: sum, Shards: l.data}
 	if err == nil {
@@ -146,6 +148,7 @@ func newLoader(slots *topology.Slots, cfg *engine.Config, now int64, newSeed fun
 		l.data[i] = keyspace.New(first, count, newSeed())
 		l.data[i].SetAccessPolicy(cfg.AccessPolicy)
 		l.data[i].Advance(now)
+		l.data[i].SetKeyPatterns(slots.KeyPatterns())
 		l.imports[i] = keyspace.NewImport(l.data[i], makers)
 	}
 	for i := range l.queues {

@@ -56,6 +56,7 @@ type CatalogEntry struct {
 	//	*CatalogEntry_Truncate
 	//	*CatalogEntry_SettingsSwap
 	//	*CatalogEntry_AcknowledgeLoss
+	//	*CatalogEntry_KeyPatterns
 	Change        isCatalogEntry_Change `protobuf_oneof:"change"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -357,6 +358,15 @@ func (x *CatalogEntry) GetAcknowledgeLoss() *CatalogAcknowledgeLoss {
 	return nil
 }
 
+func (x *CatalogEntry) GetKeyPatterns() *CatalogKeyPatterns {
+	if x != nil {
+		if x, ok := x.Change.(*CatalogEntry_KeyPatterns); ok {
+			return x.KeyPatterns
+		}
+	}
+	return nil
+}
+
 type isCatalogEntry_Change interface {
 	isCatalogEntry_Change()
 }
@@ -473,6 +483,10 @@ type CatalogEntry_AcknowledgeLoss struct {
 	AcknowledgeLoss *CatalogAcknowledgeLoss `protobuf:"bytes,25,opt,name=acknowledge_loss,json=acknowledgeLoss,proto3,oneof"`
 }
 
+type CatalogEntry_KeyPatterns struct {
+	KeyPatterns *CatalogKeyPatterns `protobuf:"bytes,26,opt,name=key_patterns,json=keyPatterns,proto3,oneof"`
+}
+
 func (*CatalogEntry_Bootstrap) isCatalogEntry_Change() {}
 
 func (*CatalogEntry_Lead) isCatalogEntry_Change() {}
@@ -529,6 +543,8 @@ func (*CatalogEntry_SettingsSwap) isCatalogEntry_Change() {}
 
 func (*CatalogEntry_AcknowledgeLoss) isCatalogEntry_Change() {}
 
+func (*CatalogEntry_KeyPatterns) isCatalogEntry_Change() {}
+
 // CatalogBootstrap creates the cluster. The first member becomes the primary of every shard.
 type CatalogBootstrap struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
@@ -539,7 +555,9 @@ type CatalogBootstrap struct {
 	Member     *CatalogMember `protobuf:"bytes,4,opt,name=member,proto3" json:"member,omitempty"`
 	At         int64          `protobuf:"varint,5,opt,name=at,proto3" json:"at,omitempty"`
 	// The initial cluster-wide settings.
-	Settings      []*CatalogSetting `protobuf:"bytes,6,rep,name=settings,proto3" json:"settings,omitempty"`
+	Settings []*CatalogSetting `protobuf:"bytes,6,rep,name=settings,proto3" json:"settings,omitempty"`
+	// The initial key patterns, as encoded by topology.KeyPatterns.
+	KeyPatterns   []byte `protobuf:"bytes,7,opt,name=key_patterns,json=keyPatterns,proto3" json:"key_patterns,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -616,6 +634,68 @@ func (x *CatalogBootstrap) GetSettings() []*CatalogSetting {
 	return nil
 }
 
+func (x *CatalogBootstrap) GetKeyPatterns() []byte {
+	if x != nil {
+		return x.KeyPatterns
+	}
+	return nil
+}
+
+// CatalogKeyPatterns begins, commits or aborts a change of the key patterns.
+type CatalogKeyPatterns struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The next version of the key patterns, as encoded by topology.KeyPatterns.
+	Next []byte `protobuf:"bytes,1,opt,name=next,proto3" json:"next,omitempty"`
+	// For a commit, the topology's layout version from before the shards were searched for matching keys.
+	LayoutVersion uint64 `protobuf:"varint,2,opt,name=layout_version,json=layoutVersion,proto3" json:"layout_version,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CatalogKeyPatterns) Reset() {
+	*x = CatalogKeyPatterns{}
+	mi := &file_troupe_v1_catalog_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CatalogKeyPatterns) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CatalogKeyPatterns) ProtoMessage() {}
+
+func (x *CatalogKeyPatterns) ProtoReflect() protoreflect.Message {
+	mi := &file_troupe_v1_catalog_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CatalogKeyPatterns.ProtoReflect.Descriptor instead.
+func (*CatalogKeyPatterns) Descriptor() ([]byte, []int) {
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *CatalogKeyPatterns) GetNext() []byte {
+	if x != nil {
+		return x.Next
+	}
+	return nil
+}
+
+func (x *CatalogKeyPatterns) GetLayoutVersion() uint64 {
+	if x != nil {
+		return x.LayoutVersion
+	}
+	return 0
+}
+
 // CatalogLead starts the term of a new leader. Lease decisions that earlier leaders proposed are ignored after it.
 type CatalogLead struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -626,7 +706,7 @@ type CatalogLead struct {
 
 func (x *CatalogLead) Reset() {
 	*x = CatalogLead{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[2]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -638,7 +718,7 @@ func (x *CatalogLead) String() string {
 func (*CatalogLead) ProtoMessage() {}
 
 func (x *CatalogLead) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[2]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -651,7 +731,7 @@ func (x *CatalogLead) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogLead.ProtoReflect.Descriptor instead.
 func (*CatalogLead) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{2}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *CatalogLead) GetTerm() uint64 {
@@ -688,7 +768,7 @@ type CatalogJoin struct {
 
 func (x *CatalogJoin) Reset() {
 	*x = CatalogJoin{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[3]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -700,7 +780,7 @@ func (x *CatalogJoin) String() string {
 func (*CatalogJoin) ProtoMessage() {}
 
 func (x *CatalogJoin) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[3]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -713,7 +793,7 @@ func (x *CatalogJoin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogJoin.ProtoReflect.Descriptor instead.
 func (*CatalogJoin) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{3}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *CatalogJoin) GetMember() *CatalogMember {
@@ -794,7 +874,7 @@ type CatalogRecoveryPoint struct {
 
 func (x *CatalogRecoveryPoint) Reset() {
 	*x = CatalogRecoveryPoint{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[4]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -806,7 +886,7 @@ func (x *CatalogRecoveryPoint) String() string {
 func (*CatalogRecoveryPoint) ProtoMessage() {}
 
 func (x *CatalogRecoveryPoint) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[4]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -819,7 +899,7 @@ func (x *CatalogRecoveryPoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogRecoveryPoint.ProtoReflect.Descriptor instead.
 func (*CatalogRecoveryPoint) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{4}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *CatalogRecoveryPoint) GetNumber() uint64 {
@@ -854,7 +934,7 @@ type CatalogPosition struct {
 
 func (x *CatalogPosition) Reset() {
 	*x = CatalogPosition{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[5]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -866,7 +946,7 @@ func (x *CatalogPosition) String() string {
 func (*CatalogPosition) ProtoMessage() {}
 
 func (x *CatalogPosition) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[5]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -879,7 +959,7 @@ func (x *CatalogPosition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogPosition.ProtoReflect.Descriptor instead.
 func (*CatalogPosition) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{5}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *CatalogPosition) GetIncarnationId() uint32 {
@@ -907,7 +987,7 @@ type CatalogTruncate struct {
 
 func (x *CatalogTruncate) Reset() {
 	*x = CatalogTruncate{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[6]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -919,7 +999,7 @@ func (x *CatalogTruncate) String() string {
 func (*CatalogTruncate) ProtoMessage() {}
 
 func (x *CatalogTruncate) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[6]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -932,7 +1012,7 @@ func (x *CatalogTruncate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogTruncate.ProtoReflect.Descriptor instead.
 func (*CatalogTruncate) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{6}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *CatalogTruncate) GetRecoveryPoint() uint64 {
@@ -956,7 +1036,7 @@ type CatalogStoredShard struct {
 
 func (x *CatalogStoredShard) Reset() {
 	*x = CatalogStoredShard{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[7]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -968,7 +1048,7 @@ func (x *CatalogStoredShard) String() string {
 func (*CatalogStoredShard) ProtoMessage() {}
 
 func (x *CatalogStoredShard) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[7]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -981,7 +1061,7 @@ func (x *CatalogStoredShard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogStoredShard.ProtoReflect.Descriptor instead.
 func (*CatalogStoredShard) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{7}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *CatalogStoredShard) GetShard() uint32 {
@@ -1021,7 +1101,7 @@ type CatalogDown struct {
 
 func (x *CatalogDown) Reset() {
 	*x = CatalogDown{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[8]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1033,7 +1113,7 @@ func (x *CatalogDown) String() string {
 func (*CatalogDown) ProtoMessage() {}
 
 func (x *CatalogDown) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[8]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1046,7 +1126,7 @@ func (x *CatalogDown) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogDown.ProtoReflect.Descriptor instead.
 func (*CatalogDown) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{8}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *CatalogDown) GetId() []byte {
@@ -1106,7 +1186,7 @@ type CatalogUp struct {
 
 func (x *CatalogUp) Reset() {
 	*x = CatalogUp{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[9]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1118,7 +1198,7 @@ func (x *CatalogUp) String() string {
 func (*CatalogUp) ProtoMessage() {}
 
 func (x *CatalogUp) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[9]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1131,7 +1211,7 @@ func (x *CatalogUp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogUp.ProtoReflect.Descriptor instead.
 func (*CatalogUp) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{9}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *CatalogUp) GetId() []byte {
@@ -1180,7 +1260,7 @@ type CatalogLeaving struct {
 
 func (x *CatalogLeaving) Reset() {
 	*x = CatalogLeaving{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[10]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1192,7 +1272,7 @@ func (x *CatalogLeaving) String() string {
 func (*CatalogLeaving) ProtoMessage() {}
 
 func (x *CatalogLeaving) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[10]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1205,7 +1285,7 @@ func (x *CatalogLeaving) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogLeaving.ProtoReflect.Descriptor instead.
 func (*CatalogLeaving) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{10}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *CatalogLeaving) GetId() []byte {
@@ -1233,7 +1313,7 @@ type CatalogStay struct {
 
 func (x *CatalogStay) Reset() {
 	*x = CatalogStay{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[11]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1245,7 +1325,7 @@ func (x *CatalogStay) String() string {
 func (*CatalogStay) ProtoMessage() {}
 
 func (x *CatalogStay) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[11]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1258,7 +1338,7 @@ func (x *CatalogStay) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogStay.ProtoReflect.Descriptor instead.
 func (*CatalogStay) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{11}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *CatalogStay) GetId() []byte {
@@ -1285,7 +1365,7 @@ type CatalogLeft struct {
 
 func (x *CatalogLeft) Reset() {
 	*x = CatalogLeft{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[12]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1297,7 +1377,7 @@ func (x *CatalogLeft) String() string {
 func (*CatalogLeft) ProtoMessage() {}
 
 func (x *CatalogLeft) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[12]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1310,7 +1390,7 @@ func (x *CatalogLeft) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogLeft.ProtoReflect.Descriptor instead.
 func (*CatalogLeft) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{12}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *CatalogLeft) GetId() []byte {
@@ -1333,7 +1413,7 @@ type CatalogRemove struct {
 
 func (x *CatalogRemove) Reset() {
 	*x = CatalogRemove{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[13]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1345,7 +1425,7 @@ func (x *CatalogRemove) String() string {
 func (*CatalogRemove) ProtoMessage() {}
 
 func (x *CatalogRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[13]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1358,7 +1438,7 @@ func (x *CatalogRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogRemove.ProtoReflect.Descriptor instead.
 func (*CatalogRemove) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{13}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *CatalogRemove) GetId() []byte {
@@ -1407,7 +1487,7 @@ type CatalogMoveBegin struct {
 
 func (x *CatalogMoveBegin) Reset() {
 	*x = CatalogMoveBegin{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[14]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1419,7 +1499,7 @@ func (x *CatalogMoveBegin) String() string {
 func (*CatalogMoveBegin) ProtoMessage() {}
 
 func (x *CatalogMoveBegin) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[14]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1432,7 +1512,7 @@ func (x *CatalogMoveBegin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogMoveBegin.ProtoReflect.Descriptor instead.
 func (*CatalogMoveBegin) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{14}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *CatalogMoveBegin) GetShard() uint32 {
@@ -1481,7 +1561,7 @@ type CatalogMoveCommit struct {
 
 func (x *CatalogMoveCommit) Reset() {
 	*x = CatalogMoveCommit{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[15]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1493,7 +1573,7 @@ func (x *CatalogMoveCommit) String() string {
 func (*CatalogMoveCommit) ProtoMessage() {}
 
 func (x *CatalogMoveCommit) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[15]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1506,7 +1586,7 @@ func (x *CatalogMoveCommit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogMoveCommit.ProtoReflect.Descriptor instead.
 func (*CatalogMoveCommit) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{15}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *CatalogMoveCommit) GetShard() uint32 {
@@ -1534,7 +1614,7 @@ type CatalogMoveAbort struct {
 
 func (x *CatalogMoveAbort) Reset() {
 	*x = CatalogMoveAbort{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[16]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1546,7 +1626,7 @@ func (x *CatalogMoveAbort) String() string {
 func (*CatalogMoveAbort) ProtoMessage() {}
 
 func (x *CatalogMoveAbort) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[16]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1559,7 +1639,7 @@ func (x *CatalogMoveAbort) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogMoveAbort.ProtoReflect.Descriptor instead.
 func (*CatalogMoveAbort) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{16}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *CatalogMoveAbort) GetShard() uint32 {
@@ -1586,7 +1666,7 @@ type CatalogSettings struct {
 
 func (x *CatalogSettings) Reset() {
 	*x = CatalogSettings{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[17]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1598,7 +1678,7 @@ func (x *CatalogSettings) String() string {
 func (*CatalogSettings) ProtoMessage() {}
 
 func (x *CatalogSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[17]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1611,7 +1691,7 @@ func (x *CatalogSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogSettings.ProtoReflect.Descriptor instead.
 func (*CatalogSettings) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{17}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *CatalogSettings) GetSettings() []*CatalogSetting {
@@ -1633,7 +1713,7 @@ type CatalogSettingsSwap struct {
 
 func (x *CatalogSettingsSwap) Reset() {
 	*x = CatalogSettingsSwap{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[18]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1645,7 +1725,7 @@ func (x *CatalogSettingsSwap) String() string {
 func (*CatalogSettingsSwap) ProtoMessage() {}
 
 func (x *CatalogSettingsSwap) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[18]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1658,7 +1738,7 @@ func (x *CatalogSettingsSwap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogSettingsSwap.ProtoReflect.Descriptor instead.
 func (*CatalogSettingsSwap) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{18}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *CatalogSettingsSwap) GetClaims() []*CatalogSetting {
@@ -1685,7 +1765,7 @@ type CatalogSetting struct {
 
 func (x *CatalogSetting) Reset() {
 	*x = CatalogSetting{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[19]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1697,7 +1777,7 @@ func (x *CatalogSetting) String() string {
 func (*CatalogSetting) ProtoMessage() {}
 
 func (x *CatalogSetting) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[19]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1710,7 +1790,7 @@ func (x *CatalogSetting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogSetting.ProtoReflect.Descriptor instead.
 func (*CatalogSetting) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{19}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *CatalogSetting) GetName() []byte {
@@ -1736,7 +1816,7 @@ type CatalogScriptLoad struct {
 
 func (x *CatalogScriptLoad) Reset() {
 	*x = CatalogScriptLoad{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[20]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1748,7 +1828,7 @@ func (x *CatalogScriptLoad) String() string {
 func (*CatalogScriptLoad) ProtoMessage() {}
 
 func (x *CatalogScriptLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[20]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1761,7 +1841,7 @@ func (x *CatalogScriptLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogScriptLoad.ProtoReflect.Descriptor instead.
 func (*CatalogScriptLoad) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{20}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *CatalogScriptLoad) GetBody() []byte {
@@ -1779,7 +1859,7 @@ type CatalogScriptFlush struct {
 
 func (x *CatalogScriptFlush) Reset() {
 	*x = CatalogScriptFlush{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[21]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1791,7 +1871,7 @@ func (x *CatalogScriptFlush) String() string {
 func (*CatalogScriptFlush) ProtoMessage() {}
 
 func (x *CatalogScriptFlush) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[21]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1804,7 +1884,7 @@ func (x *CatalogScriptFlush) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogScriptFlush.ProtoReflect.Descriptor instead.
 func (*CatalogScriptFlush) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{21}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{22}
 }
 
 // CatalogFunctionSwap replaces all function libraries if they are still at the given version.
@@ -1821,7 +1901,7 @@ type CatalogFunctionSwap struct {
 
 func (x *CatalogFunctionSwap) Reset() {
 	*x = CatalogFunctionSwap{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[22]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1833,7 +1913,7 @@ func (x *CatalogFunctionSwap) String() string {
 func (*CatalogFunctionSwap) ProtoMessage() {}
 
 func (x *CatalogFunctionSwap) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[22]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1846,7 +1926,7 @@ func (x *CatalogFunctionSwap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogFunctionSwap.ProtoReflect.Descriptor instead.
 func (*CatalogFunctionSwap) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{22}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *CatalogFunctionSwap) GetVersion() uint64 {
@@ -1884,7 +1964,7 @@ type CatalogFunctions struct {
 
 func (x *CatalogFunctions) Reset() {
 	*x = CatalogFunctions{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[23]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1896,7 +1976,7 @@ func (x *CatalogFunctions) String() string {
 func (*CatalogFunctions) ProtoMessage() {}
 
 func (x *CatalogFunctions) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[23]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1909,7 +1989,7 @@ func (x *CatalogFunctions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogFunctions.ProtoReflect.Descriptor instead.
 func (*CatalogFunctions) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{23}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *CatalogFunctions) GetVersion() uint64 {
@@ -1945,7 +2025,7 @@ type CatalogLibrary struct {
 
 func (x *CatalogLibrary) Reset() {
 	*x = CatalogLibrary{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[24]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1957,7 +2037,7 @@ func (x *CatalogLibrary) String() string {
 func (*CatalogLibrary) ProtoMessage() {}
 
 func (x *CatalogLibrary) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[24]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1970,7 +2050,7 @@ func (x *CatalogLibrary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogLibrary.ProtoReflect.Descriptor instead.
 func (*CatalogLibrary) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{24}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *CatalogLibrary) GetName() []byte {
@@ -2006,7 +2086,7 @@ type CatalogFunction struct {
 
 func (x *CatalogFunction) Reset() {
 	*x = CatalogFunction{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[25]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2018,7 +2098,7 @@ func (x *CatalogFunction) String() string {
 func (*CatalogFunction) ProtoMessage() {}
 
 func (x *CatalogFunction) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[25]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2031,7 +2111,7 @@ func (x *CatalogFunction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogFunction.ProtoReflect.Descriptor instead.
 func (*CatalogFunction) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{25}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *CatalogFunction) GetName() []byte {
@@ -2072,7 +2152,7 @@ type CatalogBalance struct {
 
 func (x *CatalogBalance) Reset() {
 	*x = CatalogBalance{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[26]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2084,7 +2164,7 @@ func (x *CatalogBalance) String() string {
 func (*CatalogBalance) ProtoMessage() {}
 
 func (x *CatalogBalance) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[26]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2097,7 +2177,7 @@ func (x *CatalogBalance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogBalance.ProtoReflect.Descriptor instead.
 func (*CatalogBalance) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{26}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *CatalogBalance) GetPaused() bool {
@@ -2118,7 +2198,7 @@ type CatalogIncarnation struct {
 
 func (x *CatalogIncarnation) Reset() {
 	*x = CatalogIncarnation{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[27]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2130,7 +2210,7 @@ func (x *CatalogIncarnation) String() string {
 func (*CatalogIncarnation) ProtoMessage() {}
 
 func (x *CatalogIncarnation) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[27]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2143,7 +2223,7 @@ func (x *CatalogIncarnation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogIncarnation.ProtoReflect.Descriptor instead.
 func (*CatalogIncarnation) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{27}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *CatalogIncarnation) GetId() []byte {
@@ -2176,7 +2256,7 @@ type CatalogReplicaAdd struct {
 
 func (x *CatalogReplicaAdd) Reset() {
 	*x = CatalogReplicaAdd{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[28]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2188,7 +2268,7 @@ func (x *CatalogReplicaAdd) String() string {
 func (*CatalogReplicaAdd) ProtoMessage() {}
 
 func (x *CatalogReplicaAdd) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[28]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2201,7 +2281,7 @@ func (x *CatalogReplicaAdd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogReplicaAdd.ProtoReflect.Descriptor instead.
 func (*CatalogReplicaAdd) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{28}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *CatalogReplicaAdd) GetPrimary() *CatalogIncarnation {
@@ -2249,7 +2329,7 @@ type CatalogReplicaDrop struct {
 
 func (x *CatalogReplicaDrop) Reset() {
 	*x = CatalogReplicaDrop{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[29]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2261,7 +2341,7 @@ func (x *CatalogReplicaDrop) String() string {
 func (*CatalogReplicaDrop) ProtoMessage() {}
 
 func (x *CatalogReplicaDrop) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[29]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2274,7 +2354,7 @@ func (x *CatalogReplicaDrop) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogReplicaDrop.ProtoReflect.Descriptor instead.
 func (*CatalogReplicaDrop) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{29}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *CatalogReplicaDrop) GetPrimary() *CatalogIncarnation {
@@ -2326,7 +2406,7 @@ type CatalogMarkReplicated struct {
 
 func (x *CatalogMarkReplicated) Reset() {
 	*x = CatalogMarkReplicated{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[30]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2338,7 +2418,7 @@ func (x *CatalogMarkReplicated) String() string {
 func (*CatalogMarkReplicated) ProtoMessage() {}
 
 func (x *CatalogMarkReplicated) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[30]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2351,7 +2431,7 @@ func (x *CatalogMarkReplicated) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogMarkReplicated.ProtoReflect.Descriptor instead.
 func (*CatalogMarkReplicated) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{30}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *CatalogMarkReplicated) GetPrimary() *CatalogIncarnation {
@@ -2400,7 +2480,7 @@ type CatalogFailover struct {
 
 func (x *CatalogFailover) Reset() {
 	*x = CatalogFailover{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[31]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2412,7 +2492,7 @@ func (x *CatalogFailover) String() string {
 func (*CatalogFailover) ProtoMessage() {}
 
 func (x *CatalogFailover) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[31]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2425,7 +2505,7 @@ func (x *CatalogFailover) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogFailover.ProtoReflect.Descriptor instead.
 func (*CatalogFailover) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{31}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *CatalogFailover) GetDead() *CatalogIncarnation {
@@ -2503,7 +2583,7 @@ type CatalogRaiseVersion struct {
 
 func (x *CatalogRaiseVersion) Reset() {
 	*x = CatalogRaiseVersion{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[32]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2515,7 +2595,7 @@ func (x *CatalogRaiseVersion) String() string {
 func (*CatalogRaiseVersion) ProtoMessage() {}
 
 func (x *CatalogRaiseVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[32]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2528,7 +2608,7 @@ func (x *CatalogRaiseVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogRaiseVersion.ProtoReflect.Descriptor instead.
 func (*CatalogRaiseVersion) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{32}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *CatalogRaiseVersion) GetClusterVersion() uint32 {
@@ -2562,7 +2642,7 @@ type CatalogGracefulRestart struct {
 
 func (x *CatalogGracefulRestart) Reset() {
 	*x = CatalogGracefulRestart{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[33]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2574,7 +2654,7 @@ func (x *CatalogGracefulRestart) String() string {
 func (*CatalogGracefulRestart) ProtoMessage() {}
 
 func (x *CatalogGracefulRestart) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[33]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2587,7 +2667,7 @@ func (x *CatalogGracefulRestart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogGracefulRestart.ProtoReflect.Descriptor instead.
 func (*CatalogGracefulRestart) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{33}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *CatalogGracefulRestart) GetIncarnation() *CatalogIncarnation {
@@ -2635,7 +2715,7 @@ type CatalogSwitchover struct {
 
 func (x *CatalogSwitchover) Reset() {
 	*x = CatalogSwitchover{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[34]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2647,7 +2727,7 @@ func (x *CatalogSwitchover) String() string {
 func (*CatalogSwitchover) ProtoMessage() {}
 
 func (x *CatalogSwitchover) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[34]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2660,7 +2740,7 @@ func (x *CatalogSwitchover) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogSwitchover.ProtoReflect.Descriptor instead.
 func (*CatalogSwitchover) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{34}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *CatalogSwitchover) GetPrimary() *CatalogIncarnation {
@@ -2709,7 +2789,7 @@ type CatalogKeys struct {
 
 func (x *CatalogKeys) Reset() {
 	*x = CatalogKeys{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[35]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2721,7 +2801,7 @@ func (x *CatalogKeys) String() string {
 func (*CatalogKeys) ProtoMessage() {}
 
 func (x *CatalogKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[35]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2734,7 +2814,7 @@ func (x *CatalogKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogKeys.ProtoReflect.Descriptor instead.
 func (*CatalogKeys) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{35}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *CatalogKeys) GetShard() uint32 {
@@ -2763,7 +2843,7 @@ type CatalogPrimary struct {
 
 func (x *CatalogPrimary) Reset() {
 	*x = CatalogPrimary{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[36]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2775,7 +2855,7 @@ func (x *CatalogPrimary) String() string {
 func (*CatalogPrimary) ProtoMessage() {}
 
 func (x *CatalogPrimary) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[36]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2788,7 +2868,7 @@ func (x *CatalogPrimary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogPrimary.ProtoReflect.Descriptor instead.
 func (*CatalogPrimary) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{36}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *CatalogPrimary) GetShard() uint32 {
@@ -2866,7 +2946,7 @@ type CatalogMember struct {
 
 func (x *CatalogMember) Reset() {
 	*x = CatalogMember{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[37]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2878,7 +2958,7 @@ func (x *CatalogMember) String() string {
 func (*CatalogMember) ProtoMessage() {}
 
 func (x *CatalogMember) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[37]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2891,7 +2971,7 @@ func (x *CatalogMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogMember.ProtoReflect.Descriptor instead.
 func (*CatalogMember) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{37}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *CatalogMember) GetId() []byte {
@@ -3146,7 +3226,7 @@ type CatalogAnnounced struct {
 
 func (x *CatalogAnnounced) Reset() {
 	*x = CatalogAnnounced{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[38]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3158,7 +3238,7 @@ func (x *CatalogAnnounced) String() string {
 func (*CatalogAnnounced) ProtoMessage() {}
 
 func (x *CatalogAnnounced) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[38]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3171,7 +3251,7 @@ func (x *CatalogAnnounced) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogAnnounced.ProtoReflect.Descriptor instead.
 func (*CatalogAnnounced) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{38}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *CatalogAnnounced) GetIp() []byte {
@@ -3220,7 +3300,7 @@ type CatalogReplica struct {
 
 func (x *CatalogReplica) Reset() {
 	*x = CatalogReplica{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[39]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3232,7 +3312,7 @@ func (x *CatalogReplica) String() string {
 func (*CatalogReplica) ProtoMessage() {}
 
 func (x *CatalogReplica) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[39]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3245,7 +3325,7 @@ func (x *CatalogReplica) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogReplica.ProtoReflect.Descriptor instead.
 func (*CatalogReplica) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{39}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *CatalogReplica) GetMember() uint32 {
@@ -3297,7 +3377,7 @@ type CatalogShard struct {
 
 func (x *CatalogShard) Reset() {
 	*x = CatalogShard{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[40]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3309,7 +3389,7 @@ func (x *CatalogShard) String() string {
 func (*CatalogShard) ProtoMessage() {}
 
 func (x *CatalogShard) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[40]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3322,7 +3402,7 @@ func (x *CatalogShard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogShard.ProtoReflect.Descriptor instead.
 func (*CatalogShard) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{40}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *CatalogShard) GetPrimary() uint32 {
@@ -3483,13 +3563,15 @@ type CatalogSnapshot struct {
 	FirstSlots []uint32 `protobuf:"varint,22,rep,packed,name=first_slots,json=firstSlots,proto3" json:"first_slots,omitempty"`
 	// The largest number of data nodes that the cluster has had.
 	PeakDataNodes uint32 `protobuf:"varint,23,opt,name=peak_data_nodes,json=peakDataNodes,proto3" json:"peak_data_nodes,omitempty"`
+	// The key patterns, as in CatalogBootstrap.
+	KeyPatterns   []byte `protobuf:"bytes,24,opt,name=key_patterns,json=keyPatterns,proto3" json:"key_patterns,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CatalogSnapshot) Reset() {
 	*x = CatalogSnapshot{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[41]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3501,7 +3583,7 @@ func (x *CatalogSnapshot) String() string {
 func (*CatalogSnapshot) ProtoMessage() {}
 
 func (x *CatalogSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[41]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3514,7 +3596,7 @@ func (x *CatalogSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogSnapshot.ProtoReflect.Descriptor instead.
 func (*CatalogSnapshot) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{41}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *CatalogSnapshot) GetApplied() uint64 {
@@ -3699,6 +3781,13 @@ func (x *CatalogSnapshot) GetPeakDataNodes() uint32 {
 	return 0
 }
 
+func (x *CatalogSnapshot) GetKeyPatterns() []byte {
+	if x != nil {
+		return x.KeyPatterns
+	}
+	return nil
+}
+
 // CatalogLoss is the encoding of a topology.Loss.
 type CatalogLoss struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -3714,7 +3803,7 @@ type CatalogLoss struct {
 
 func (x *CatalogLoss) Reset() {
 	*x = CatalogLoss{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[42]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3726,7 +3815,7 @@ func (x *CatalogLoss) String() string {
 func (*CatalogLoss) ProtoMessage() {}
 
 func (x *CatalogLoss) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[42]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3739,7 +3828,7 @@ func (x *CatalogLoss) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogLoss.ProtoReflect.Descriptor instead.
 func (*CatalogLoss) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{42}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *CatalogLoss) GetId() uint64 {
@@ -3794,7 +3883,7 @@ type CatalogAcknowledgeLoss struct {
 
 func (x *CatalogAcknowledgeLoss) Reset() {
 	*x = CatalogAcknowledgeLoss{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[43]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3806,7 +3895,7 @@ func (x *CatalogAcknowledgeLoss) String() string {
 func (*CatalogAcknowledgeLoss) ProtoMessage() {}
 
 func (x *CatalogAcknowledgeLoss) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[43]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3819,7 +3908,7 @@ func (x *CatalogAcknowledgeLoss) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogAcknowledgeLoss.ProtoReflect.Descriptor instead.
 func (*CatalogAcknowledgeLoss) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{43}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *CatalogAcknowledgeLoss) GetThrough() uint64 {
@@ -3848,7 +3937,7 @@ type CatalogFailoverEvent struct {
 
 func (x *CatalogFailoverEvent) Reset() {
 	*x = CatalogFailoverEvent{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[44]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3860,7 +3949,7 @@ func (x *CatalogFailoverEvent) String() string {
 func (*CatalogFailoverEvent) ProtoMessage() {}
 
 func (x *CatalogFailoverEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[44]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3873,7 +3962,7 @@ func (x *CatalogFailoverEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogFailoverEvent.ProtoReflect.Descriptor instead.
 func (*CatalogFailoverEvent) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{44}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *CatalogFailoverEvent) GetFrom() uint32 {
@@ -3947,7 +4036,7 @@ type CatalogPreviousIncarnation struct {
 
 func (x *CatalogPreviousIncarnation) Reset() {
 	*x = CatalogPreviousIncarnation{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[45]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3959,7 +4048,7 @@ func (x *CatalogPreviousIncarnation) String() string {
 func (*CatalogPreviousIncarnation) ProtoMessage() {}
 
 func (x *CatalogPreviousIncarnation) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[45]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3972,7 +4061,7 @@ func (x *CatalogPreviousIncarnation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogPreviousIncarnation.ProtoReflect.Descriptor instead.
 func (*CatalogPreviousIncarnation) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{45}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *CatalogPreviousIncarnation) GetIncarnationId() uint32 {
@@ -4007,7 +4096,7 @@ var File_troupe_v1_catalog_proto protoreflect.FileDescriptor
 
 const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\n" +
-	"\x17troupe/v1/catalog.proto\x12\ttroupe.v1\"\xe0\r\n" +
+	"\x17troupe/v1/catalog.proto\x12\ttroupe.v1\"\xa4\x0e\n" +
 	"\fCatalogEntry\x12\x18\n" +
 	"\arequest\x18\x01 \x01(\x04R\arequest\x12;\n" +
 	"\tbootstrap\x18\x02 \x01(\v2\x1b.troupe.v1.CatalogBootstrapH\x00R\tbootstrap\x12,\n" +
@@ -4045,8 +4134,9 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\x0erecovery_point\x18( \x01(\v2\x1f.troupe.v1.CatalogRecoveryPointH\x00R\rrecoveryPoint\x128\n" +
 	"\btruncate\x18) \x01(\v2\x1a.troupe.v1.CatalogTruncateH\x00R\btruncate\x12E\n" +
 	"\rsettings_swap\x18< \x01(\v2\x1e.troupe.v1.CatalogSettingsSwapH\x00R\fsettingsSwap\x12N\n" +
-	"\x10acknowledge_loss\x18\x19 \x01(\v2!.troupe.v1.CatalogAcknowledgeLossH\x00R\x0facknowledgeLossB\b\n" +
-	"\x06change\"\xe5\x01\n" +
+	"\x10acknowledge_loss\x18\x19 \x01(\v2!.troupe.v1.CatalogAcknowledgeLossH\x00R\x0facknowledgeLoss\x12B\n" +
+	"\fkey_patterns\x18\x1a \x01(\v2\x1d.troupe.v1.CatalogKeyPatternsH\x00R\vkeyPatternsB\b\n" +
+	"\x06change\"\x88\x02\n" +
 	"\x10CatalogBootstrap\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\fR\tclusterId\x12\x18\n" +
@@ -4055,7 +4145,11 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"firstSlots\x120\n" +
 	"\x06member\x18\x04 \x01(\v2\x18.troupe.v1.CatalogMemberR\x06member\x12\x0e\n" +
 	"\x02at\x18\x05 \x01(\x03R\x02at\x125\n" +
-	"\bsettings\x18\x06 \x03(\v2\x19.troupe.v1.CatalogSettingR\bsettings\"!\n" +
+	"\bsettings\x18\x06 \x03(\v2\x19.troupe.v1.CatalogSettingR\bsettings\x12!\n" +
+	"\fkey_patterns\x18\a \x01(\fR\vkeyPatterns\"O\n" +
+	"\x12CatalogKeyPatterns\x12\x12\n" +
+	"\x04next\x18\x01 \x01(\fR\x04next\x12%\n" +
+	"\x0elayout_version\x18\x02 \x01(\x04R\rlayoutVersion\"!\n" +
 	"\vCatalogLead\x12\x12\n" +
 	"\x04term\x18\x01 \x01(\x04R\x04term\"\xe7\x02\n" +
 	"\vCatalogJoin\x120\n" +
@@ -4272,7 +4366,7 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\bsplit_at\x18\x0f \x01(\rR\asplitAt\x12-\n" +
 	"\x12surviving_replicas\x18( \x03(\rR\x11survivingReplicas\x12\x1f\n" +
 	"\vmove_reason\x182 \x01(\rR\n" +
-	"moveReason\"\xdb\b\n" +
+	"moveReason\"\xfe\b\n" +
 	"\x0fCatalogSnapshot\x12\x18\n" +
 	"\aapplied\x18\x01 \x01(\x04R\aapplied\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x12\n" +
@@ -4305,7 +4399,8 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\tlast_loss\x18\x15 \x01(\x04R\blastLoss\x12\x1f\n" +
 	"\vfirst_slots\x18\x16 \x03(\rR\n" +
 	"firstSlots\x12&\n" +
-	"\x0fpeak_data_nodes\x18\x17 \x01(\rR\rpeakDataNodes\"\x81\x01\n" +
+	"\x0fpeak_data_nodes\x18\x17 \x01(\rR\rpeakDataNodes\x12!\n" +
+	"\fkey_patterns\x18\x18 \x01(\fR\vkeyPatterns\"\x81\x01\n" +
 	"\vCatalogLoss\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\rR\x04kind\x12\x0e\n" +
@@ -4344,131 +4439,133 @@ func file_troupe_v1_catalog_proto_rawDescGZIP() []byte {
 	return file_troupe_v1_catalog_proto_rawDescData
 }
 
-var file_troupe_v1_catalog_proto_msgTypes = make([]protoimpl.MessageInfo, 46)
+var file_troupe_v1_catalog_proto_msgTypes = make([]protoimpl.MessageInfo, 47)
 var file_troupe_v1_catalog_proto_goTypes = []any{
 	(*CatalogEntry)(nil),               // 0: troupe.v1.CatalogEntry
 	(*CatalogBootstrap)(nil),           // 1: troupe.v1.CatalogBootstrap
-	(*CatalogLead)(nil),                // 2: troupe.v1.CatalogLead
-	(*CatalogJoin)(nil),                // 3: troupe.v1.CatalogJoin
-	(*CatalogRecoveryPoint)(nil),       // 4: troupe.v1.CatalogRecoveryPoint
-	(*CatalogPosition)(nil),            // 5: troupe.v1.CatalogPosition
-	(*CatalogTruncate)(nil),            // 6: troupe.v1.CatalogTruncate
-	(*CatalogStoredShard)(nil),         // 7: troupe.v1.CatalogStoredShard
-	(*CatalogDown)(nil),                // 8: troupe.v1.CatalogDown
-	(*CatalogUp)(nil),                  // 9: troupe.v1.CatalogUp
-	(*CatalogLeaving)(nil),             // 10: troupe.v1.CatalogLeaving
-	(*CatalogStay)(nil),                // 11: troupe.v1.CatalogStay
-	(*CatalogLeft)(nil),                // 12: troupe.v1.CatalogLeft
-	(*CatalogRemove)(nil),              // 13: troupe.v1.CatalogRemove
-	(*CatalogMoveBegin)(nil),           // 14: troupe.v1.CatalogMoveBegin
-	(*CatalogMoveCommit)(nil),          // 15: troupe.v1.CatalogMoveCommit
-	(*CatalogMoveAbort)(nil),           // 16: troupe.v1.CatalogMoveAbort
-	(*CatalogSettings)(nil),            // 17: troupe.v1.CatalogSettings
-	(*CatalogSettingsSwap)(nil),        // 18: troupe.v1.CatalogSettingsSwap
-	(*CatalogSetting)(nil),             // 19: troupe.v1.CatalogSetting
-	(*CatalogScriptLoad)(nil),          // 20: troupe.v1.CatalogScriptLoad
-	(*CatalogScriptFlush)(nil),         // 21: troupe.v1.CatalogScriptFlush
-	(*CatalogFunctionSwap)(nil),        // 22: troupe.v1.CatalogFunctionSwap
-	(*CatalogFunctions)(nil),           // 23: troupe.v1.CatalogFunctions
-	(*CatalogLibrary)(nil),             // 24: troupe.v1.CatalogLibrary
-	(*CatalogFunction)(nil),            // 25: troupe.v1.CatalogFunction
-	(*CatalogBalance)(nil),             // 26: troupe.v1.CatalogBalance
-	(*CatalogIncarnation)(nil),         // 27: troupe.v1.CatalogIncarnation
-	(*CatalogReplicaAdd)(nil),          // 28: troupe.v1.CatalogReplicaAdd
-	(*CatalogReplicaDrop)(nil),         // 29: troupe.v1.CatalogReplicaDrop
-	(*CatalogMarkReplicated)(nil),      // 30: troupe.v1.CatalogMarkReplicated
-	(*CatalogFailover)(nil),            // 31: troupe.v1.CatalogFailover
-	(*CatalogRaiseVersion)(nil),        // 32: troupe.v1.CatalogRaiseVersion
-	(*CatalogGracefulRestart)(nil),     // 33: troupe.v1.CatalogGracefulRestart
-	(*CatalogSwitchover)(nil),          // 34: troupe.v1.CatalogSwitchover
-	(*CatalogKeys)(nil),                // 35: troupe.v1.CatalogKeys
-	(*CatalogPrimary)(nil),             // 36: troupe.v1.CatalogPrimary
-	(*CatalogMember)(nil),              // 37: troupe.v1.CatalogMember
-	(*CatalogAnnounced)(nil),           // 38: troupe.v1.CatalogAnnounced
-	(*CatalogReplica)(nil),             // 39: troupe.v1.CatalogReplica
-	(*CatalogShard)(nil),               // 40: troupe.v1.CatalogShard
-	(*CatalogSnapshot)(nil),            // 41: troupe.v1.CatalogSnapshot
-	(*CatalogLoss)(nil),                // 42: troupe.v1.CatalogLoss
-	(*CatalogAcknowledgeLoss)(nil),     // 43: troupe.v1.CatalogAcknowledgeLoss
-	(*CatalogFailoverEvent)(nil),       // 44: troupe.v1.CatalogFailoverEvent
-	(*CatalogPreviousIncarnation)(nil), // 45: troupe.v1.CatalogPreviousIncarnation
+	(*CatalogKeyPatterns)(nil),         // 2: troupe.v1.CatalogKeyPatterns
+	(*CatalogLead)(nil),                // 3: troupe.v1.CatalogLead
+	(*CatalogJoin)(nil),                // 4: troupe.v1.CatalogJoin
+	(*CatalogRecoveryPoint)(nil),       // 5: troupe.v1.CatalogRecoveryPoint
+	(*CatalogPosition)(nil),            // 6: troupe.v1.CatalogPosition
+	(*CatalogTruncate)(nil),            // 7: troupe.v1.CatalogTruncate
+	(*CatalogStoredShard)(nil),         // 8: troupe.v1.CatalogStoredShard
+	(*CatalogDown)(nil),                // 9: troupe.v1.CatalogDown
+	(*CatalogUp)(nil),                  // 10: troupe.v1.CatalogUp
+	(*CatalogLeaving)(nil),             // 11: troupe.v1.CatalogLeaving
+	(*CatalogStay)(nil),                // 12: troupe.v1.CatalogStay
+	(*CatalogLeft)(nil),                // 13: troupe.v1.CatalogLeft
+	(*CatalogRemove)(nil),              // 14: troupe.v1.CatalogRemove
+	(*CatalogMoveBegin)(nil),           // 15: troupe.v1.CatalogMoveBegin
+	(*CatalogMoveCommit)(nil),          // 16: troupe.v1.CatalogMoveCommit
+	(*CatalogMoveAbort)(nil),           // 17: troupe.v1.CatalogMoveAbort
+	(*CatalogSettings)(nil),            // 18: troupe.v1.CatalogSettings
+	(*CatalogSettingsSwap)(nil),        // 19: troupe.v1.CatalogSettingsSwap
+	(*CatalogSetting)(nil),             // 20: troupe.v1.CatalogSetting
+	(*CatalogScriptLoad)(nil),          // 21: troupe.v1.CatalogScriptLoad
+	(*CatalogScriptFlush)(nil),         // 22: troupe.v1.CatalogScriptFlush
+	(*CatalogFunctionSwap)(nil),        // 23: troupe.v1.CatalogFunctionSwap
+	(*CatalogFunctions)(nil),           // 24: troupe.v1.CatalogFunctions
+	(*CatalogLibrary)(nil),             // 25: troupe.v1.CatalogLibrary
+	(*CatalogFunction)(nil),            // 26: troupe.v1.CatalogFunction
+	(*CatalogBalance)(nil),             // 27: troupe.v1.CatalogBalance
+	(*CatalogIncarnation)(nil),         // 28: troupe.v1.CatalogIncarnation
+	(*CatalogReplicaAdd)(nil),          // 29: troupe.v1.CatalogReplicaAdd
+	(*CatalogReplicaDrop)(nil),         // 30: troupe.v1.CatalogReplicaDrop
+	(*CatalogMarkReplicated)(nil),      // 31: troupe.v1.CatalogMarkReplicated
+	(*CatalogFailover)(nil),            // 32: troupe.v1.CatalogFailover
+	(*CatalogRaiseVersion)(nil),        // 33: troupe.v1.CatalogRaiseVersion
+	(*CatalogGracefulRestart)(nil),     // 34: troupe.v1.CatalogGracefulRestart
+	(*CatalogSwitchover)(nil),          // 35: troupe.v1.CatalogSwitchover
+	(*CatalogKeys)(nil),                // 36: troupe.v1.CatalogKeys
+	(*CatalogPrimary)(nil),             // 37: troupe.v1.CatalogPrimary
+	(*CatalogMember)(nil),              // 38: troupe.v1.CatalogMember
+	(*CatalogAnnounced)(nil),           // 39: troupe.v1.CatalogAnnounced
+	(*CatalogReplica)(nil),             // 40: troupe.v1.CatalogReplica
+	(*CatalogShard)(nil),               // 41: troupe.v1.CatalogShard
+	(*CatalogSnapshot)(nil),            // 42: troupe.v1.CatalogSnapshot
+	(*CatalogLoss)(nil),                // 43: troupe.v1.CatalogLoss
+	(*CatalogAcknowledgeLoss)(nil),     // 44: troupe.v1.CatalogAcknowledgeLoss
+	(*CatalogFailoverEvent)(nil),       // 45: troupe.v1.CatalogFailoverEvent
+	(*CatalogPreviousIncarnation)(nil), // 46: troupe.v1.CatalogPreviousIncarnation
 }
 var file_troupe_v1_catalog_proto_depIdxs = []int32{
 	1,  // 0: troupe.v1.CatalogEntry.bootstrap:type_name -> troupe.v1.CatalogBootstrap
-	2,  // 1: troupe.v1.CatalogEntry.lead:type_name -> troupe.v1.CatalogLead
-	3,  // 2: troupe.v1.CatalogEntry.join:type_name -> troupe.v1.CatalogJoin
-	8,  // 3: troupe.v1.CatalogEntry.down:type_name -> troupe.v1.CatalogDown
-	9,  // 4: troupe.v1.CatalogEntry.up:type_name -> troupe.v1.CatalogUp
-	10, // 5: troupe.v1.CatalogEntry.leaving:type_name -> troupe.v1.CatalogLeaving
-	11, // 6: troupe.v1.CatalogEntry.stay:type_name -> troupe.v1.CatalogStay
-	12, // 7: troupe.v1.CatalogEntry.left:type_name -> troupe.v1.CatalogLeft
-	13, // 8: troupe.v1.CatalogEntry.remove:type_name -> troupe.v1.CatalogRemove
-	14, // 9: troupe.v1.CatalogEntry.move_begin:type_name -> troupe.v1.CatalogMoveBegin
-	15, // 10: troupe.v1.CatalogEntry.move_commit:type_name -> troupe.v1.CatalogMoveCommit
-	16, // 11: troupe.v1.CatalogEntry.move_abort:type_name -> troupe.v1.CatalogMoveAbort
-	17, // 12: troupe.v1.CatalogEntry.settings:type_name -> troupe.v1.CatalogSettings
-	20, // 13: troupe.v1.CatalogEntry.script_load:type_name -> troupe.v1.CatalogScriptLoad
-	21, // 14: troupe.v1.CatalogEntry.script_flush:type_name -> troupe.v1.CatalogScriptFlush
-	22, // 15: troupe.v1.CatalogEntry.function_swap:type_name -> troupe.v1.CatalogFunctionSwap
-	26, // 16: troupe.v1.CatalogEntry.balance:type_name -> troupe.v1.CatalogBalance
-	28, // 17: troupe.v1.CatalogEntry.replica_add:type_name -> troupe.v1.CatalogReplicaAdd
-	29, // 18: troupe.v1.CatalogEntry.replica_drop:type_name -> troupe.v1.CatalogReplicaDrop
-	30, // 19: troupe.v1.CatalogEntry.mark_replicated:type_name -> troupe.v1.CatalogMarkReplicated
-	31, // 20: troupe.v1.CatalogEntry.failover:type_name -> troupe.v1.CatalogFailover
-	32, // 21: troupe.v1.CatalogEntry.raise_version:type_name -> troupe.v1.CatalogRaiseVersion
-	33, // 22: troupe.v1.CatalogEntry.graceful_restart:type_name -> troupe.v1.CatalogGracefulRestart
-	34, // 23: troupe.v1.CatalogEntry.switchover:type_name -> troupe.v1.CatalogSwitchover
-	4,  // 24: troupe.v1.CatalogEntry.recovery_point:type_name -> troupe.v1.CatalogRecoveryPoint
-	6,  // 25: troupe.v1.CatalogEntry.truncate:type_name -> troupe.v1.CatalogTruncate
-	18, // 26: troupe.v1.CatalogEntry.settings_swap:type_name -> troupe.v1.CatalogSettingsSwap
-	43, // 27: troupe.v1.CatalogEntry.acknowledge_loss:type_name -> troupe.v1.CatalogAcknowledgeLoss
-	37, // 28: troupe.v1.CatalogBootstrap.member:type_name -> troupe.v1.CatalogMember
-	19, // 29: troupe.v1.CatalogBootstrap.settings:type_name -> troupe.v1.CatalogSetting
-	37, // 30: troupe.v1.CatalogJoin.member:type_name -> troupe.v1.CatalogMember
-	35, // 31: troupe.v1.CatalogJoin.keys:type_name -> troupe.v1.CatalogKeys
-	7,  // 32: troupe.v1.CatalogJoin.stored_shards:type_name -> troupe.v1.CatalogStoredShard
-	5,  // 33: troupe.v1.CatalogRecoveryPoint.positions:type_name -> troupe.v1.CatalogPosition
-	35, // 34: troupe.v1.CatalogDown.keys:type_name -> troupe.v1.CatalogKeys
-	35, // 35: troupe.v1.CatalogRemove.keys:type_name -> troupe.v1.CatalogKeys
-	36, // 36: troupe.v1.CatalogRemove.primaries:type_name -> troupe.v1.CatalogPrimary
-	19, // 37: troupe.v1.CatalogSettings.settings:type_name -> troupe.v1.CatalogSetting
-	19, // 38: troupe.v1.CatalogSettingsSwap.claims:type_name -> troupe.v1.CatalogSetting
-	19, // 39: troupe.v1.CatalogSettingsSwap.settings:type_name -> troupe.v1.CatalogSetting
-	24, // 40: troupe.v1.CatalogFunctionSwap.libraries:type_name -> troupe.v1.CatalogLibrary
-	24, // 41: troupe.v1.CatalogFunctions.libraries:type_name -> troupe.v1.CatalogLibrary
-	25, // 42: troupe.v1.CatalogLibrary.functions:type_name -> troupe.v1.CatalogFunction
-	27, // 43: troupe.v1.CatalogReplicaAdd.primary:type_name -> troupe.v1.CatalogIncarnation
-	27, // 44: troupe.v1.CatalogReplicaAdd.replica:type_name -> troupe.v1.CatalogIncarnation
-	7,  // 45: troupe.v1.CatalogReplicaAdd.shards:type_name -> troupe.v1.CatalogStoredShard
-	27, // 46: troupe.v1.CatalogReplicaDrop.primary:type_name -> troupe.v1.CatalogIncarnation
-	27, // 47: troupe.v1.CatalogReplicaDrop.replica:type_name -> troupe.v1.CatalogIncarnation
-	27, // 48: troupe.v1.CatalogMarkReplicated.primary:type_name -> troupe.v1.CatalogIncarnation
-	7,  // 49: troupe.v1.CatalogMarkReplicated.shards:type_name -> troupe.v1.CatalogStoredShard
-	27, // 50: troupe.v1.CatalogFailover.dead:type_name -> troupe.v1.CatalogIncarnation
-	27, // 51: troupe.v1.CatalogFailover.candidate:type_name -> troupe.v1.CatalogIncarnation
-	35, // 52: troupe.v1.CatalogFailover.keys:type_name -> troupe.v1.CatalogKeys
-	27, // 53: troupe.v1.CatalogRaiseVersion.members:type_name -> troupe.v1.CatalogIncarnation
-	27, // 54: troupe.v1.CatalogGracefulRestart.incarnation:type_name -> troupe.v1.CatalogIncarnation
-	27, // 55: troupe.v1.CatalogSwitchover.primary:type_name -> troupe.v1.CatalogIncarnation
-	27, // 56: troupe.v1.CatalogSwitchover.to:type_name -> troupe.v1.CatalogIncarnation
-	7,  // 57: troupe.v1.CatalogSwitchover.shards:type_name -> troupe.v1.CatalogStoredShard
-	38, // 58: troupe.v1.CatalogMember.announced:type_name -> troupe.v1.CatalogAnnounced
-	39, // 59: troupe.v1.CatalogMember.in_sync:type_name -> troupe.v1.CatalogReplica
-	39, // 60: troupe.v1.CatalogMember.stale:type_name -> troupe.v1.CatalogReplica
-	37, // 61: troupe.v1.CatalogSnapshot.members:type_name -> troupe.v1.CatalogMember
-	40, // 62: troupe.v1.CatalogSnapshot.shards:type_name -> troupe.v1.CatalogShard
-	19, // 63: troupe.v1.CatalogSnapshot.settings:type_name -> troupe.v1.CatalogSetting
-	23, // 64: troupe.v1.CatalogSnapshot.functions:type_name -> troupe.v1.CatalogFunctions
-	45, // 65: troupe.v1.CatalogSnapshot.previous_incarnations:type_name -> troupe.v1.CatalogPreviousIncarnation
-	44, // 66: troupe.v1.CatalogSnapshot.failovers:type_name -> troupe.v1.CatalogFailoverEvent
-	4,  // 67: troupe.v1.CatalogSnapshot.recovery_point:type_name -> troupe.v1.CatalogRecoveryPoint
-	40, // 68: troupe.v1.CatalogSnapshot.recovery_point_shards:type_name -> troupe.v1.CatalogShard
-	42, // 69: troupe.v1.CatalogSnapshot.losses:type_name -> troupe.v1.CatalogLoss
-	70, // [70:70] is the sub-list for method output_type
-	70, // [70:70] is the sub-list for method input_type
-	70, // [70:70] is the sub-list for extension type_name
-	70, // [70:70] is the sub-list for extension extendee
-	0,  // [0:70] is the sub-list for field type_name
+	3,  // 1: troupe.v1.CatalogEntry.lead:type_name -> troupe.v1.CatalogLead
+	4,  // 2: troupe.v1.CatalogEntry.join:type_name -> troupe.v1.CatalogJoin
+	9,  // 3: troupe.v1.CatalogEntry.down:type_name -> troupe.v1.CatalogDown
+	10, // 4: troupe.v1.CatalogEntry.up:type_name -> troupe.v1.CatalogUp
+	11, // 5: troupe.v1.CatalogEntry.leaving:type_name -> troupe.v1.CatalogLeaving
+	12, // 6: troupe.v1.CatalogEntry.stay:type_name -> troupe.v1.CatalogStay
+	13, // 7: troupe.v1.CatalogEntry.left:type_name -> troupe.v1.CatalogLeft
+	14, // 8: troupe.v1.CatalogEntry.remove:type_name -> troupe.v1.CatalogRemove
+	15, // 9: troupe.v1.CatalogEntry.move_begin:type_name -> troupe.v1.CatalogMoveBegin
+	16, // 10: troupe.v1.CatalogEntry.move_commit:type_name -> troupe.v1.CatalogMoveCommit
+	17, // 11: troupe.v1.CatalogEntry.move_abort:type_name -> troupe.v1.CatalogMoveAbort
+	18, // 12: troupe.v1.CatalogEntry.settings:type_name -> troupe.v1.CatalogSettings
+	21, // 13: troupe.v1.CatalogEntry.script_load:type_name -> troupe.v1.CatalogScriptLoad
+	22, // 14: troupe.v1.CatalogEntry.script_flush:type_name -> troupe.v1.CatalogScriptFlush
+	23, // 15: troupe.v1.CatalogEntry.function_swap:type_name -> troupe.v1.CatalogFunctionSwap
+	27, // 16: troupe.v1.CatalogEntry.balance:type_name -> troupe.v1.CatalogBalance
+	29, // 17: troupe.v1.CatalogEntry.replica_add:type_name -> troupe.v1.CatalogReplicaAdd
+	30, // 18: troupe.v1.CatalogEntry.replica_drop:type_name -> troupe.v1.CatalogReplicaDrop
+	31, // 19: troupe.v1.CatalogEntry.mark_replicated:type_name -> troupe.v1.CatalogMarkReplicated
+	32, // 20: troupe.v1.CatalogEntry.failover:type_name -> troupe.v1.CatalogFailover
+	33, // 21: troupe.v1.CatalogEntry.raise_version:type_name -> troupe.v1.CatalogRaiseVersion
+	34, // 22: troupe.v1.CatalogEntry.graceful_restart:type_name -> troupe.v1.CatalogGracefulRestart
+	35, // 23: troupe.v1.CatalogEntry.switchover:type_name -> troupe.v1.CatalogSwitchover
+	5,  // 24: troupe.v1.CatalogEntry.recovery_point:type_name -> troupe.v1.CatalogRecoveryPoint
+	7,  // 25: troupe.v1.CatalogEntry.truncate:type_name -> troupe.v1.CatalogTruncate
+	19, // 26: troupe.v1.CatalogEntry.settings_swap:type_name -> troupe.v1.CatalogSettingsSwap
+	44, // 27: troupe.v1.CatalogEntry.acknowledge_loss:type_name -> troupe.v1.CatalogAcknowledgeLoss
+	2,  // 28: troupe.v1.CatalogEntry.key_patterns:type_name -> troupe.v1.CatalogKeyPatterns
+	38, // 29: troupe.v1.CatalogBootstrap.member:type_name -> troupe.v1.CatalogMember
+	20, // 30: troupe.v1.CatalogBootstrap.settings:type_name -> troupe.v1.CatalogSetting
+	38, // 31: troupe.v1.CatalogJoin.member:type_name -> troupe.v1.CatalogMember
+	36, // 32: troupe.v1.CatalogJoin.keys:type_name -> troupe.v1.CatalogKeys
+	8,  // 33: troupe.v1.CatalogJoin.stored_shards:type_name -> troupe.v1.CatalogStoredShard
+	6,  // 34: troupe.v1.CatalogRecoveryPoint.positions:type_name -> troupe.v1.CatalogPosition
+	36, // 35: troupe.v1.CatalogDown.keys:type_name -> troupe.v1.CatalogKeys
+	36, // 36: troupe.v1.CatalogRemove.keys:type_name -> troupe.v1.CatalogKeys
+	37, // 37: troupe.v1.CatalogRemove.primaries:type_name -> troupe.v1.CatalogPrimary
+	20, // 38: troupe.v1.CatalogSettings.settings:type_name -> troupe.v1.CatalogSetting
+	20, // 39: troupe.v1.CatalogSettingsSwap.claims:type_name -> troupe.v1.CatalogSetting
+	20, // 40: troupe.v1.CatalogSettingsSwap.settings:type_name -> troupe.v1.CatalogSetting
+	25, // 41: troupe.v1.CatalogFunctionSwap.libraries:type_name -> troupe.v1.CatalogLibrary
+	25, // 42: troupe.v1.CatalogFunctions.libraries:type_name -> troupe.v1.CatalogLibrary
+	26, // 43: troupe.v1.CatalogLibrary.functions:type_name -> troupe.v1.CatalogFunction
+	28, // 44: troupe.v1.CatalogReplicaAdd.primary:type_name -> troupe.v1.CatalogIncarnation
+	28, // 45: troupe.v1.CatalogReplicaAdd.replica:type_name -> troupe.v1.CatalogIncarnation
+	8,  // 46: troupe.v1.CatalogReplicaAdd.shards:type_name -> troupe.v1.CatalogStoredShard
+	28, // 47: troupe.v1.CatalogReplicaDrop.primary:type_name -> troupe.v1.CatalogIncarnation
+	28, // 48: troupe.v1.CatalogReplicaDrop.replica:type_name -> troupe.v1.CatalogIncarnation
+	28, // 49: troupe.v1.CatalogMarkReplicated.primary:type_name -> troupe.v1.CatalogIncarnation
+	8,  // 50: troupe.v1.CatalogMarkReplicated.shards:type_name -> troupe.v1.CatalogStoredShard
+	28, // 51: troupe.v1.CatalogFailover.dead:type_name -> troupe.v1.CatalogIncarnation
+	28, // 52: troupe.v1.CatalogFailover.candidate:type_name -> troupe.v1.CatalogIncarnation
+	36, // 53: troupe.v1.CatalogFailover.keys:type_name -> troupe.v1.CatalogKeys
+	28, // 54: troupe.v1.CatalogRaiseVersion.members:type_name -> troupe.v1.CatalogIncarnation
+	28, // 55: troupe.v1.CatalogGracefulRestart.incarnation:type_name -> troupe.v1.CatalogIncarnation
+	28, // 56: troupe.v1.CatalogSwitchover.primary:type_name -> troupe.v1.CatalogIncarnation
+	28, // 57: troupe.v1.CatalogSwitchover.to:type_name -> troupe.v1.CatalogIncarnation
+	8,  // 58: troupe.v1.CatalogSwitchover.shards:type_name -> troupe.v1.CatalogStoredShard
+	39, // 59: troupe.v1.CatalogMember.announced:type_name -> troupe.v1.CatalogAnnounced
+	40, // 60: troupe.v1.CatalogMember.in_sync:type_name -> troupe.v1.CatalogReplica
+	40, // 61: troupe.v1.CatalogMember.stale:type_name -> troupe.v1.CatalogReplica
+	38, // 62: troupe.v1.CatalogSnapshot.members:type_name -> troupe.v1.CatalogMember
+	41, // 63: troupe.v1.CatalogSnapshot.shards:type_name -> troupe.v1.CatalogShard
+	20, // 64: troupe.v1.CatalogSnapshot.settings:type_name -> troupe.v1.CatalogSetting
+	24, // 65: troupe.v1.CatalogSnapshot.functions:type_name -> troupe.v1.CatalogFunctions
+	46, // 66: troupe.v1.CatalogSnapshot.previous_incarnations:type_name -> troupe.v1.CatalogPreviousIncarnation
+	45, // 67: troupe.v1.CatalogSnapshot.failovers:type_name -> troupe.v1.CatalogFailoverEvent
+	5,  // 68: troupe.v1.CatalogSnapshot.recovery_point:type_name -> troupe.v1.CatalogRecoveryPoint
+	41, // 69: troupe.v1.CatalogSnapshot.recovery_point_shards:type_name -> troupe.v1.CatalogShard
+	43, // 70: troupe.v1.CatalogSnapshot.losses:type_name -> troupe.v1.CatalogLoss
+	71, // [71:71] is the sub-list for method output_type
+	71, // [71:71] is the sub-list for method input_type
+	71, // [71:71] is the sub-list for extension type_name
+	71, // [71:71] is the sub-list for extension extendee
+	0,  // [0:71] is the sub-list for field type_name
 }
 
 func init() { file_troupe_v1_catalog_proto_init() }
@@ -4505,6 +4602,7 @@ func file_troupe_v1_catalog_proto_init() {
 		(*CatalogEntry_Truncate)(nil),
 		(*CatalogEntry_SettingsSwap)(nil),
 		(*CatalogEntry_AcknowledgeLoss)(nil),
+		(*CatalogEntry_KeyPatterns)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -4512,7 +4610,7 @@ func file_troupe_v1_catalog_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_troupe_v1_catalog_proto_rawDesc), len(file_troupe_v1_catalog_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   46,
+			NumMessages:   47,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -3,6 +3,7 @@ package changelog
 import (
 	"cmp"
 
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/reply"
 )
@@ -166,6 +167,12 @@ func (s *Shard) Flushed(db int) {
 func (s *Shard) Swapped(a, b int) {
 	s.touched.allKeys = true
 	s.Observer.Swapped(a, b)
+}
+
+// KeyPatterns implements keyspace.KeyPatternsObserver. The patterns never change as part of a saga.
+func (s *Shard) KeyPatterns(next *topology.KeyPatterns) {
+	s.touched.allKeys = true
+	s.commandRecorder.KeyPatterns(next)
 }
 
 // part wraps ops in a Part for this shard.

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/slot"
@@ -32,6 +33,8 @@ type Options struct {
 	Now    int64          // Unix milliseconds; expired keys are skipped unless Config.NoExpiry is set
 	Shards int
 	Shard  func(slot uint16) int
+	// KeyPatterns determines the slots that are passed to Shard. It may be nil.
+	KeyPatterns *topology.KeyPatterns
 	// Emit receives a batch of operations for a shard. The batches must be applied in order, and may share a
 	// keyspace.Import or use one each. Emit returns a buffer to reuse for the next batch, or nil. If it returns an
 	// error, Read stops.
@@ -242,7 +245,7 @@ func (r *reader) entry(rdbType byte) {
 		r.Clock = keyspace.IdleClock(r.opts.Now, max(r.idle, 0))
 	}
 	r.skipped = r.opts.Skip != nil && r.opts.Skip(r.key)
-	r.shard = r.opts.Shard(slot.Of(r.key))
+	r.shard = r.opts.Shard(slot.Under(r.opts.KeyPatterns, r.key))
 	r.Ops = r.batches[r.shard]
 	r.keyStart = len(r.Ops)
 	switch empty := r.formats.read(r.Decoder, rdbType); {

@@ -44,6 +44,7 @@ func Commands(makers *keyspace.Makers) []engine.Command {
 		{Spec: &stepUnwatchSpec, Run: stepUnwatch},
 		{Spec: &stepUnchangedSpec, Run: stepUnchanged},
 
+		{Spec: &stepFindMatchSpec, Run: stepFindMatch},
 		{Spec: &stepKeyCountSpec, Run: stepKeyCount},
 		{Spec: &stepFlushDBSpec, Run: stepFlushDB},
 		{Spec: &stepFlushAllSpec, Run: stepFlushAll},

@@ -134,6 +134,10 @@ func stepSnapshotPoint(c *engine.Ctx) {
 var stepImportSpec = shardStep(591, "~import", 2, command.Write|command.DenyOOM)
 
 func stepImport(c *engine.Ctx, makers *keyspace.Makers) {
+	if c.KS.KeyPatterns().Changing() != nil { // The operations could create a key that matches the pattern.
+		c.Out.Error("TRYAGAIN keys cannot be loaded while a key pattern is being changed")
+		return
+	}
 	imp := keyspace.NewImport(c.KS, makers)
 	err := imp.Apply(c.Args[1])
 	if imp.Finish(); err != nil {

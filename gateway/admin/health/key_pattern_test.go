@@ -1,0 +1,39 @@
+package health
+
+import (
+	"bytes"
+	"strings"
+	"testing"
+
+	"github.com/troupedb/troupe/gateway/stats"
+	"github.com/troupedb/troupe/gateway/suggest"
+)
+
+func TestKeyPatternIsSuggested(t *testing.T) {
+	const now, minute = 6_000_000, 60_000
+	for keys, want := range map[string]string{
+		"bull:mail:wait bull:mail: bull:mail:id": "'bull:*:'",
+		"app:user:7:name app:user:7:mail":        "'app:*:*:'",
+		"user:1 user:2":                          "",
+		"bull:mail:wait bull:video:wait":         "",
+		"bull:q:{a} bull:q:{b}":                  "",
+		"it's:q:a it's:q:b":                      "",
+	} {
+		c := &Cluster{Nodes: make([]stats.Node, 2), Target: suggest.Target{Host: "127.0.0.1", Port: 7000}}
+		var calls stats.SpanningCalls
+		for range minSpanningRate * 40 / stats.SpanningSampleRatio {
+			calls.Add(bytes.Fields([]byte(keys)), now)
+		}
+		if c.Nodes[0].Vitals.Spanning = calls.Top(now); checkKeyPattern(c) != nil {
+			t.Errorf("%s: the calls of one node are enough", keys)
+		}
+		c.Nodes[1].Vitals.Spanning = calls.Top(now + minute)
+		command := "`redis-cli -h 127.0.0.1 -p 7000 TROUPE KEY-PATTERN ADD " + want + "`"
+		if f := checkKeyPattern(c); (f == nil) != (want == "") || f != nil && !strings.Contains(f.Detail, command) {
+			t.Errorf("%s: got %+v, want the pattern %s", keys, f, want)
+		}
+		if top := calls.Top(now + 2*minute); top.Rate != 0 {
+			t.Errorf("%s: %+v is still reported after two minutes", keys, top)
+		}
+	}
+}

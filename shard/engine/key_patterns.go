@@ -1,0 +1,53 @@
+package engine
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/shard/locks"
+	"github.com/troupedb/troupe/shard/slot"
+)
+
+// SetKeyPatterns gives an open shard another version of the key patterns, and logs that. No stored key may change its
+// slot, and no saga may hold a key that does. The shard drops the watches and the blocked clients of such keys, as
+// Close does for all keys.
+func (e *Engine) SetKeyPatterns(next *topology.KeyPatterns) {
+	if next.Encode() == e.KS.KeyPatterns().Encode() {
+		return
+	}
+	if next.Changing() != nil {
+		// The next write to a matching key may go to another shard, which does not know who has cached the key.
+		e.tracking.invalidateAll()
+	}
+	changesSlot := func(id keyID) bool { return e.KS.ChangesSlot(next, []byte(id.name)) }
+	maps.DeleteFunc(e.watches.entries, func(id keyID, _ *watchEntry) bool { return changesSlot(id) })
+	maps.DeleteFunc(e.blocked.queues, func(id keyID, _ *waitQueue) bool { return changesSlot(id) })
+	e.KS.SetKeyPatterns(next)
+	e.notifyRecorders()
+	e.outbox.appendLog()
+}
+
+// frozen reports whether a changing pattern applies to a key.
+func (e *Engine) frozen(name []byte) bool {
+	changing := e.KS.KeyPatterns().Changing()
+	return changing != nil && slot.Applies(changing, name)
+}
+
+// servesKeyOf reports whether the shard serves a request's key, if it has one.
+func (e *Engine) servesKeyOf(r *Request) bool {
+	return r.Key == 0 || e.KS.Serves(r.Args[r.Key], r.Slot)
+}
+
+// servesKeysOf reports whether the shard serves all keys of a task. Without key patterns, the task's epoch implies
+// that.
+func (e *Engine) servesKeysOf(t *Task) bool {
+	if e.KS.KeyPatterns() == nil {
+		return true
+	}
+	serves := !slices.ContainsFunc(t.Locks, func(l Lock) bool {
+		return (!l.All || l.Serve) && !e.KS.ServesName([]byte(l.Name))
+	})
+	t.eachKey(func(s *SagaStep, key locks.Key) { serves = serves && (s.Key == 0 || e.KS.ServesName([]byte(key.Name))) })
+	return serves
+}
