@@ -34,6 +34,7 @@ type outboundConn struct {
 	watchingLog bool                  // the log will call back when the commit position advances
 	midFrame    bool                  // out starts in the middle of a frame
 	history     sentFrames
+	flushes     uint64 // the number of calls to flush; see CombinedRead
 
 	dirty      bool // the connection is in loop.dirty
 	pending    requestRing
@@ -113,6 +114,7 @@ func (c *outboundConn) markDirty() {
 // each waiting for the other to read.
 func (c *outboundConn) flush() (hasMore bool) {
 	defer c.publishLoad()
+	c.flushes++
 	c.releaseGated()
 	for !c.closed && c.sent < len(c.out) {
 		if c.conn.Unsent() > 0 {

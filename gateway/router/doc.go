@@ -3,7 +3,8 @@
 //
 //   - It runs inline, on the client's event loop, if its shards are on this node and idle.
 //   - A single-key command is posted to its shard if that is busy, and forwarded to the primary if the shard is on
-//     another node. It is retried if the shard moves or fails over in the meantime.
+//     another node. It is retried if the shard moves or fails over in the meantime. Identical reads of a hot key
+//     share one forwarded request.
 //   - A multi-shard call, a transaction or a blocking command whose keys are all on one other node is delegated to that
 //     node, which refuses it unless it can complete there at once.
 //   - Any other call is a saga. The event loop coordinates it, in a batch if possible, unless the call could occupy the

@@ -81,13 +81,17 @@ func (rt *Router) sendKeyCommand(c *keyCommand, a *access, v verdict, ticket uin
 func (rt *Router) send(r *wire.Request, a *access, v verdict, ticket uint64) (sent bool) {
 	peers, to, pending := rt.loop.peers, topology.MemberNumber(a.path), rt.replies.Find(ticket)
 	r.Proto, r.Epoch, r.Limits = rt.conn.W.Proto, rt.topo.Assignments[rt.topo.Shard(r.Slot)].Epoch, pending.Limits
-	alone := rt.wave.closed && rt.replies.Len() == 1
-	if !alone {
+	alone, combined := rt.alone(), rt.combine(r, a, v, ticket)
+	if !alone && !combined {
 		r.Burst, r.Ordered = wire.Burst{Client: rt.client.ClientID(), Number: rt.burst}, v == mayFollow
 	}
-	if a.call {
+	switch {
+	case combined:
+		sent = true
+		rt.wave.combined++
+	case a.call:
 		sent = peers.Call(to, r, rt.conn, (*forwardedCommand)(rt), ticket)
-	} else {
+	default:
 		sent = peers.Forward(to, r, rt.conn, (*forwardedCommand)(rt), ticket)
 	}
 	readOnly := r.CannotWrite()
@@ -103,6 +107,9 @@ func (rt *Router) send(r *wire.Request, a *access, v verdict, ticket uint64) (se
 	}
 	return true
 }
+
+// alone reports whether the command that is being sent is the only one of its wave.
+func (rt *Router) alone() bool { return rt.wave.closed && rt.replies.Len() == 1 }
 
 // forwardedCommand receives the outcome of a single-key command or a call that was sent to another node.
 type forwardedCommand Router

@@ -31,6 +31,7 @@ type Loop struct {
 	waiting      int                  // clients with pending replies
 	wakeup       wakeupTimer
 	dbSize       dbSizer
+	reads        readCombiner
 
 	// Consecutive commands reuse this memory to avoid allocations.
 	req        engine.Request

@@ -67,6 +67,8 @@ type wave struct {
 	size   int
 	// chained is the number of calls that run after the wave's first call, in the same batch.
 	chained int
+	// combined is the number of combined reads, which no command can follow; see combine.go.
+	combined int
 
 	all, updates, barriers path   // the paths of these sets of commands
 	forwarded, exclusive   keySet // the keys of the commands that were sent to other nodes, and of all others
@@ -115,6 +117,9 @@ func (w *wave) admit(a *access) verdict {
 		default:
 			v = mayFollow
 		}
+	}
+	if v == mayFollow && w.combined > 0 {
+		return mustWait
 	}
 	return v
 }

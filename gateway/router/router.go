@@ -25,6 +25,8 @@ type Client interface {
 	CurrentCommand() *command.Info
 	// MayReadReplica reports whether a replica on this node may serve the client's reads.
 	MayReadReplica() bool
+	// Tracks reports whether the client uses client-side caching, in any mode.
+	Tracks() bool
 	// MayDelegate reports whether another node may run a whole call for the client.
 	MayDelegate() bool
 	// StrictOrder reports whether all of the client's commands must take effect in order.

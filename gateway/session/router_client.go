@@ -19,6 +19,8 @@ func (c *routerClient) CurrentCommand() *command.Info { return c.last }
 // MayReadReplica excludes clients that track keys, because only the primary sends invalidations.
 func (c *routerClient) MayReadReplica() bool { return c.ReadOnly && c.Tracking == nil }
 
+func (c *routerClient) Tracks() bool { return c.Tracking != nil }
+
 // MayDelegate excludes sessions with restrictions that another node could not enforce on a script.
 func (c *routerClient) MayDelegate() bool {
 	s := (*Session)(c)

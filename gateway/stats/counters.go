@@ -27,6 +27,8 @@ type Counters struct {
 	// unrelated to the protocol's inline command syntax. PostedCommands counts those that were posted to the shard's
 	// mailbox instead.
 	CommandsRunInline, PostedCommands atomic.Uint64
+	// CombinedReads counts the reads that needed no request of their own, because they joined an identical one.
+	CombinedReads atomic.Uint64
 	// CoordinatedSagas counts the sagas that could not run inline and needed a coordinator.
 	CoordinatedSagas atomic.Uint64
 	// Spanning counts some of those sagas by the key pattern that would have kept them on one node.
@@ -46,7 +48,7 @@ func (c *Counters) Reset() {
 	for _, n := range []*atomic.Uint64{
 		&c.Connections, &c.Rejected, &c.Commands, &c.Errors, &c.CommandsRunInline, &c.CoordinatedSagas,
 		&c.PostedCommands, &c.NetIn, &c.NetOut, &c.OutputDisconnects, &c.QueryDisconnects, &c.EvictedClients,
-		&c.Iterations, &c.IterationNanos, &c.Pipelines, &c.OverLimitMillis, &c.OverLimitStreakMillis,
+		&c.Iterations, &c.IterationNanos, &c.Pipelines, &c.OverLimitMillis, &c.OverLimitStreakMillis, &c.CombinedReads,
 	} {
 		n.Store(0)
 	}

@@ -14,6 +14,7 @@ import (
 type Loop struct {
 	// CommandsRunInline, NetIn, NetOut and Pipelines are added to the Counters of the same names by Flush.
 	CommandsRunInline, NetIn, NetOut, Pipelines uint64
+	CombinedReads                               uint64 // likewise
 	Reads, Writes                               uint64 // added to Thread by Flush
 	commands, errors                            uint64
 
@@ -65,7 +66,7 @@ func (l *Loop) CountErrors(info *command.Info, replies []byte, n uint64) {
 }
 
 // Dirty reports whether a command or an error has been counted since the last Flush.
-func (l *Loop) Dirty() bool { return l.commands > 0 || l.errors > 0 }
+func (l *Loop) Dirty() bool { return l.commands > 0 || l.errors > 0 || l.CombinedReads > 0 }
 
 // Flush adds the loop's counts to the node's totals and resets them.
 func (l *Loop) Flush(limits *SlowLimits) {
@@ -77,6 +78,10 @@ func (l *Loop) Flush(limits *SlowLimits) {
 	l.Thread.Reads.Add(l.Reads)
 	l.Thread.Writes.Add(l.Writes)
 	l.Reads, l.Writes = 0, 0
+	if l.CombinedReads > 0 {
+		l.totals.CombinedReads.Add(l.CombinedReads)
+		l.CombinedReads = 0
+	}
 	if l.errors > 0 {
 		l.totals.Errors.Add(l.errors)
 	}

@@ -151,6 +151,9 @@ type Request struct {
 	MaxElements int
 	// Limits selects the resource limits for a read that is not part of a saga.
 	Limits LimitClass
+	// Readers, if more than 1, is the number of identical reads that the request stands for. Each of them counts as a
+	// hit or a miss.
+	Readers uint16
 	// Admit, if not nil, is called before running a request that had to wait for a lock. If it returns false, the
 	// request is rejected.
 	Admit func() bool

@@ -62,7 +62,10 @@ func (e *Engine) runRead(r *Request) {
 		r.MaxElements = probationElements
 	}
 	out.Limit(e.cfg.ReplyLimit(r.Limits))
-	e.run(r)
+	hits, misses := e.KS.Lookups()
+	if e.run(r); r.Readers > 1 {
+		e.KS.RepeatLookups(hits, misses, uint64(r.Readers-1))
+	}
 	if out.EndLimit() || e.ctx.abandoned && r.Limits == Probation {
 		out.Buf, out.Errs, e.ctx.abandoned = out.Buf[:start], errs, false
 		out.Error(r.Limits.LimitError())

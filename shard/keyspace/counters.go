@@ -24,6 +24,12 @@ func (ks *Keyspace) UncountHit() { ks.counters.hits-- }
 // Lookups returns the number of hits and misses that Find has counted.
 func (ks *Keyspace) Lookups() (hits, misses uint64) { return ks.counters.hits, ks.counters.misses }
 
+// RepeatLookups counts n more times the lookups that Find has counted since Lookups returned hits and misses.
+func (ks *Keyspace) RepeatLookups(hits, misses, n uint64) {
+	ks.counters.hits += n * (ks.counters.hits - hits)
+	ks.counters.misses += n * (ks.counters.misses - misses)
+}
+
 // CountExpiredWrite counts a value that was not stored because its expiry had already passed.
 func (ks *Keyspace) CountExpiredWrite() { ks.counters.expired++ }
 

@@ -31,6 +31,8 @@ type Request struct {
 	Ordered bool
 	// Queue holds the commands of a transaction if Cmd is command.ExecName, and is empty otherwise.
 	Queue []command.Queued
+	// Readers is the number of clients' reads that the request stands for, or 0 if it is not a combined read.
+	Readers uint16
 	// Seed determines the random choices of a script. It is sent only for commands whose route is RouteSaga.
 	Seed uint64
 }
@@ -54,6 +56,13 @@ const (
 	clientFlags   = clientTracks | clientNoLoop | clientNoTouch | clientUser
 )
 
+// hasReaders is a flag that shares a byte with the database. If it is set, the request ends with Readers, in two bytes
+// so that SetReaders can change it.
+const hasReaders = 128
+
+// SetReaders changes Readers in the request with which b ends. The field must not have been 0.
+func SetReaders(b []byte, n uint16) { binary.LittleEndian.PutUint16(b[len(b)-2:], n) }
+
 // AppendRequest appends the encoding of r to dst.
 func AppendRequest(dst []byte, r *Request) []byte {
 	dst = binary.AppendUvarint(dst, uint64(r.Cmd.Number))
@@ -76,7 +85,11 @@ func AppendRequest(dst []byte, r *Request) []byte {
 	if r.Limits == engine.Probation {
 		proto |= onProbation
 	}
-	if dst = append(dst, byte(r.DB), proto); proto&clientFlags != 0 {
+	db := byte(r.DB)
+	if r.Readers != 0 {
+		db |= hasReaders
+	}
+	if dst = append(dst, db, proto); proto&clientFlags != 0 {
 		dst = binary.AppendUvarint(dst, r.Client.ID)
 	}
 	if proto&inBurst != 0 {
@@ -97,7 +110,10 @@ func AppendRequest(dst []byte, r *Request) []byte {
 	}
 	dst = binary.AppendUvarint(dst, r.Epoch)
 	dst = binary.AppendUvarint(dst, uint64(r.Slot))
-	return appendArgs(dst, r.Args)
+	if dst = appendArgs(dst, r.Args); r.Readers != 0 {
+		dst = binary.LittleEndian.AppendUint16(dst, r.Readers)
+	}
+	return dst
 }
 
 // ParseRequest decodes a request for a single-key command into r, reusing the memory of r.Args. The caller must check
@@ -152,7 +168,8 @@ func (r *Request) CannotWrite() bool {
 func parseRequest(b []byte, table *command.Table, r *Request) error {
 	in := reader{b: b}
 	r.Cmd = in.command(table)
-	r.DB = int(in.byte())
+	db := in.byte()
+	r.DB = int(db &^ hasReaders)
 	proto := in.byte()
 	if r.Proto, r.Client = proto&^(clientFlags|inBurst|onProbation), (engine.Client{}); proto&clientFlags != 0 {
 		r.Client = engine.Client{
@@ -181,6 +198,11 @@ func parseRequest(b []byte, table *command.Table, r *Request) error {
 	r.Epoch = in.uint()
 	r.Slot = uint16(in.upTo(slot.Count - 1))
 	r.Args = in.args(r.Args[:0])
+	if r.Readers = 0; db&hasReaders != 0 {
+		if r.Readers = uint16(in.byte()) | uint16(in.byte())<<8; r.Readers == 0 {
+			in.fail()
+		}
+	}
 	// A request from another node always has an epoch.
 	if r.DB >= keyspace.Databases || r.Proto < 2 || r.Proto > 3 || r.Epoch == 0 {
 		in.fail()
@@ -238,6 +260,6 @@ func (r *reader) queue(dst []command.Queued, table *command.Table) []command.Que
 func (r *Request) ToEngine(out *reply.Writer, now int64) engine.Request {
 	return engine.Request{
 		Cmd: r.Cmd, DB: r.DB, Slot: r.Slot, Key: r.Cmd.KeyPos, Args: r.Args, Out: out, Now: now, Epoch: r.Epoch,
-		Client: r.Client, Limits: r.Limits,
+		Client: r.Client, Limits: r.Limits, Readers: r.Readers,
 	}
 }
