@@ -6,6 +6,7 @@ import (
 	"os"
 	"unsafe"
 
+	"github.com/troupedb/troupe/shard/data/bulk"
 	"golang.org/x/sys/unix"
 )
 
@@ -20,7 +21,15 @@ type epollConn struct {
 	readable          bool      // the socket may have unread bytes
 	queued            bool      // the connection is in loop.pending
 	ownsBuf           bool      // W.Buf is a private buffer that holds unsent output
+	privateBuf        []byte    // pooled memory that W.Buf may refer to while ownsBuf is set
 }
+
+// A connection with at least longRequestSize bytes of an incomplete request reads up to longReadSize bytes at once. Its
+// next requests are probably long too, and every read that ends within one causes a copy.
+const (
+	longRequestSize = 4 << 10
+	longReadSize    = 256 << 10
+)
 
 // maxDiscard is how much unread input is discarded before a connection is closed. Closing a socket with unread input
 // resets the connection, which can drop the final reply. A client that has sent more than this may lose that reply.
@@ -160,11 +169,10 @@ func (c *epollConn) processInput() bool {
 	switch {
 	case !c.inputBlocked(0):
 		if len(fresh) == 0 && !c.unprocessed && c.readable && c.target == nil {
-			n, ok := c.receive(c.readBuffer())
-			if !ok {
+			var ok bool
+			if fresh, ok = c.readInput(); !ok {
 				return false
 			}
-			fresh, c.shortRead = c.loop.readBuf[:n], c.shortRead && n == 0
 		}
 		if c.unprocessed || len(fresh) > 0 {
 			c.borrowBuffer()
@@ -174,7 +182,8 @@ func (c *epollConn) processInput() bool {
 			return c.readIntoTarget()
 		}
 	case len(fresh) > 0: // The connection became blocked after serveBatch read this input.
-		c.in, c.unprocessed = append(c.in, fresh...), true
+		c.in.append(fresh)
+		c.unprocessed = true
 	}
 	return !c.closed
 }
@@ -186,12 +195,27 @@ func (c *epollConn) serve(fresh []byte) {
 	c.loop.serving = nil
 }
 
-// readBuffer returns the part of the loop's read buffer to use for the next read.
-func (c *epollConn) readBuffer() []byte {
-	if c.shortRead {
-		return c.loop.readBuf[:shortReadSize]
+// readInput reads from the socket once. If the connection has unconsumed input, the new input goes directly behind it.
+// Otherwise it is returned in fresh, which is part of the loop's read buffer. ok is false if the connection has ended.
+func (c *epollConn) readInput() (fresh []byte, ok bool) {
+	size, n := ReadBufferSize, 0
+	switch {
+	case c.shortRead:
+		size = shortReadSize
+	case c.in.len() >= longRequestSize:
+		size = longReadSize
 	}
-	return c.loop.readBuf
+	if c.in.len() == 0 {
+		n, ok = c.receive(c.loop.readBuf[:size])
+		fresh = c.loop.readBuf[:n]
+	} else if n, ok = c.receive(c.in.space(size)); ok {
+		c.in.extend(n)
+		if c.unprocessed = n > 0; n == 0 {
+			c.in.consume(0)
+		}
+	}
+	c.shortRead = c.shortRead && n == 0
+	return fresh, ok
 }
 
 // readIntoTarget reads into the session's ReadTarget. It returns false if the connection has ended.
@@ -307,6 +331,19 @@ func (c *epollConn) flush() {
 	}
 }
 
+// trySend implements connDriver. It leaves errors to the next flush, which meets them again. It sends nothing over TLS,
+// where a write that was cut short must be continued from W.
+func (c *epollConn) trySend(b []byte) (n int) {
+	if c.tls != nil {
+		return 0
+	}
+	n, errno := rawWrite(c.sock, b[:min(len(b), maxWritePerIteration)])
+	if errno != 0 {
+		return 0
+	}
+	return n
+}
+
 // consumeOutput removes n sent bytes from the output. Any remainder moves to a private buffer. Later calls reslice that
 // buffer, so that long output is not copied after every write.
 func (c *epollConn) consumeOutput(n int) {
@@ -317,21 +354,22 @@ func (c *epollConn) consumeOutput(n int) {
 	case !c.ownsBuf && cap(c.W.Buf) > maxRetainedWriteBuf && len(rest) > cap(c.W.Buf)/4:
 		c.W.Buf, c.ownsBuf = rest, true // too large for the loop to retain anyway
 	case !c.ownsBuf:
-		private := append([]byte(nil), rest...)
+		private := bulk.AppendPooled(nil, rest)
 		c.returnBuffer()
-		c.W.Buf, c.ownsBuf = private, true
+		c.W.Buf, c.privateBuf, c.ownsBuf = private, private, true
 	default:
 		c.W.Buf = rest
 	}
 	c.updateUnsent(0)
 }
 
-// returnBuffer returns a borrowed buffer to the loop.
+// returnBuffer returns a borrowed buffer to the loop, or a private buffer to the pool.
 func (c *epollConn) returnBuffer() {
 	if !c.ownsBuf && cap(c.W.Buf) <= maxRetainedWriteBuf && cap(c.W.Buf) > cap(c.loop.writeBuf) {
 		c.loop.writeBuf = c.W.Buf[:0]
 	}
-	c.W.Buf, c.ownsBuf = nil, false
+	bulk.Put(c.privateBuf)
+	c.W.Buf, c.privateBuf, c.ownsBuf = nil, nil, false
 }
 
 // discardInput reads and drops up to maxDiscard bytes from the socket.
@@ -354,10 +392,12 @@ func (c *epollConn) close() {
 		_ = c.tls.conn.CloseWrite() // best effort: close_notify tells the client that the output was not truncated
 	}
 	unix.Close(c.sock)
+	c.privateBuf = nil // not recycled, because the session may be in the middle of a reply
 	c.returnBuffer()
 	c.dropHeld()
 	c.updateUnsent(0)
-	c.in, c.target, c.unprocessed = nil, nil, false
+	c.in.abandon()
+	c.target, c.unprocessed = nil, false
 	if c.session != nil {
 		c.session.Closed()
 	}

@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	// ReadBufferSize is the maximum number of bytes that a loop reads at once. It fits several hundred pipelined
-	// commands.
+	// ReadBufferSize is the maximum number of bytes that a loop reads at once, unless it is in the middle of a long
+	// request. It fits several hundred pipelined commands.
 	ReadBufferSize = 64 << 10
 	// SoftOutputLimit is the amount of unsent output at which a session stops receiving input. It is large enough to
 	// keep a socket busy.
@@ -40,6 +40,8 @@ type Session interface {
 	// stop at an incomplete command. It must also stop if the connection is paused or closing, or if Conn.W holds
 	// SoftOutputLimit bytes. Data is called again when more input arrives or the condition clears. See also
 	// Conn.ReadInto.
+	//
+	// The driver owns the input and reuses its memory, possibly for another connection, as soon as Data returns.
 	Data(in []byte) (consumed int)
 	// Closed is called once, after the connection has been closed.
 	Closed()
@@ -140,7 +142,7 @@ type Conn struct {
 	closed      bool
 	hangup      bool // the client has stopped sending, but input may still be unread
 	unprocessed bool // the session has yet to process the field in, or has called Redeliver
-	in          []byte
+	in          inputBuffer
 	drv         connDriver
 }
 
@@ -150,6 +152,7 @@ type connDriver interface {
 	postLoop(f func())
 	borrowBuffer()
 	flush()
+	trySend(b []byte) (n int)
 	close()
 	resume()
 	fd() int
@@ -213,6 +216,17 @@ func (c *Conn) BorrowBuffer() { c.drv.borrowBuffer() }
 // Flush sends as much of W as the socket accepts. The driver sends the rest later.
 func (c *Conn) Flush() { c.drv.flush() }
 
+// Send is equivalent to appending b to W and calling Flush, but does not copy the bytes that the socket accepts at
+// once. It does not retain b.
+func (c *Conn) Send(b []byte) {
+	if len(c.W.Buf) == 0 && c.corks == 0 && !c.closed && !c.mustHold() {
+		b = b[c.drv.trySend(b):]
+	}
+	c.drv.borrowBuffer()
+	c.W.Buf = bulk.Append(c.W.Buf, b)
+	c.drv.flush()
+}
+
 // CloseAfterReply closes the connection once its output has been sent.
 func (c *Conn) CloseAfterReply() { c.closing = true }
 
@@ -238,7 +252,7 @@ func (c *Conn) IsUnix() bool {
 const noAddress = "?:0"
 
 // Unread returns the number of buffered input bytes that the session has not consumed.
-func (c *Conn) Unread() int { return len(c.in) }
+func (c *Conn) Unread() int { return c.in.len() }
 
 // inputBlocked reports whether the session must not receive input right now. queued is the amount of unsent output
 // outside W.
@@ -254,30 +268,21 @@ func (c *Conn) deliver(fresh []byte) {
 		return
 	}
 	input := fresh
-	if len(c.in) > 0 {
-		c.in = bulk.Append(c.in, fresh)
-		input = c.in
+	if c.in.len() > 0 {
+		c.in.append(fresh)
+		input = c.in.bytes()
 	}
 	c.unprocessed = false
 	used := c.session.Data(input)
 	if c.closed {
 		return
 	}
-	c.retainInput(input[used:], used)
-	c.unprocessed = c.unprocessed || len(c.in) > 0 && c.inputBlocked(0)
-}
-
-// retainInput stores unconsumed input. Input in the driver's read buffer is copied to a private buffer. Input that is
-// already in a private buffer stays there, unless a large command has been consumed and left the buffer mostly empty.
-func (c *Conn) retainInput(rest []byte, used int) {
-	switch {
-	case len(rest) == 0:
-		c.in = nil
-	case len(c.in) == 0 || used > ReadBufferSize && len(rest) <= used:
-		c.in = append(make([]byte, 0, len(rest)+len(rest)/4), rest...)
-	default:
-		c.in = rest
+	if c.in.len() > 0 {
+		c.in.consume(used)
+	} else {
+		c.in.append(fresh[used:])
 	}
+	c.unprocessed = c.unprocessed || c.in.len() > 0 && c.inputBlocked(0)
 }
 
 // updateUnsent updates the value of Unsent. queued is the amount of unsent output outside W and the gate.

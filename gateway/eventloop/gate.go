@@ -45,6 +45,11 @@ type connOutput struct {
 // dependsOnLog reports whether any output is held, or may need to wait for a commit.
 func (o *connOutput) dependsOnLog() bool { return o.held != nil || o.W.WaitForPosition != 0 }
 
+// mustHold reports whether output that is written now would have to wait for a commit.
+func (o *connOutput) mustHold() bool {
+	return o.held != nil || o.W.WaitForPosition != 0 && o.W.WaitForPosition > o.gate.Log.Committed()
+}
+
 // applyGate moves output that must wait out of W, and moves held output that is now committed back in. It flushes the
 // log first, because a local reader may commit immediately. It returns the commit position.
 func (o *connOutput) applyGate() (committed uint64) {

@@ -269,8 +269,8 @@ func (c *portableConn) process() {
 
 // bufferWhilePaused buffers the input of a paused connection, so that the reader can continue and detect a hangup.
 func (c *portableConn) bufferWhilePaused() {
-	if c.paused && c.CloseOnHangup && c.chunk != nil && c.target == nil && len(c.in) < readAhead {
-		c.in = append(c.in, c.chunk...)
+	if c.paused && c.CloseOnHangup && c.chunk != nil && c.target == nil && c.in.len() < readAhead {
+		c.in.append(c.chunk)
 		c.unprocessed = true
 		c.releaseChunk()
 	}
@@ -337,6 +337,9 @@ func (c *portableConn) postLoop(f func()) {
 }
 
 func (c *portableConn) borrowBuffer() {}
+
+// trySend implements connDriver. It sends nothing, because the writer goroutine needs output that it owns.
+func (c *portableConn) trySend([]byte) (n int) { return 0 }
 
 // resume implements connDriver. It triggers an iteration, which processes any buffered input.
 func (c *portableConn) resume() { c.notify(func(*connInbox) {}) }
@@ -431,7 +434,8 @@ func (c *portableConn) close() {
 	c.loop.closed++
 	c.sock.Close()
 	close(c.consumed)
-	c.W.Buf, c.in, c.chunk, c.spareBuf, c.target, c.unprocessed = nil, nil, nil, nil, nil, false
+	c.in.abandon()
+	c.W.Buf, c.chunk, c.spareBuf, c.target, c.unprocessed = nil, nil, nil, nil, false
 	c.dropHeld()
 	c.updateUnsent(0)
 	if c.session != nil {

@@ -43,9 +43,7 @@ func (l *loop) serveBatch(events []unix.EpollEvent) int {
 		c.readable = n == len(rest) || c.hangup
 		c.batchInput, rest = rest[:n:n], rest[n:]
 		batch.conns = append(batch.conns, c)
-		if len(c.in) == 0 {
-			batch.inputs = append(batch.inputs, Input{c.session, c.batchInput})
-		}
+		batch.inputs = append(batch.inputs, Input{c.session, c.batchInput})
 	}
 	if len(batch.inputs) > 1 {
 		l.driver.handler.Prefetch(l.worker, batch.inputs)
@@ -83,10 +81,11 @@ func (l *loop) serveConns(conns []*epollConn) {
 }
 
 // reserveOutput leaves the connection's output in the shared write buffer and makes the space after it available to the
-// next connection.
+// next connection. A connection with long output keeps the whole buffer instead, which makes serveConns send that
+// output at once. Otherwise the next connection would outgrow the remaining space and allocate, in every batch.
 func (c *epollConn) reserveOutput() {
 	switch n := len(c.W.Buf); {
-	case c.ownsBuf || cap(c.W.Buf) > maxRetainedWriteBuf:
+	case c.ownsBuf || n >= minWriteSpace || cap(c.W.Buf) > maxRetainedWriteBuf:
 	case n == 0:
 		c.returnBuffer()
 	default:
@@ -94,10 +93,10 @@ func (c *epollConn) reserveOutput() {
 	}
 }
 
-// canBatchRead reports whether the events require nothing but a read from the socket. Two polls in one iteration may
-// report the same connection, which must be read only once.
+// canBatchRead reports whether the events require nothing but a read into the loop's buffer. Two polls in one iteration
+// may report the same connection, which must be read only once.
 func (c *epollConn) canBatchRead(events uint32) bool {
 	return events&unix.EPOLLIN != 0 && events&^(unix.EPOLLIN|unix.EPOLLOUT) == 0 &&
 		len(c.batchInput) == 0 && !c.ownsBuf && !c.hangup && !c.unprocessed && !c.shortRead && c.target == nil &&
-		!c.inputBlocked(0)
+		c.in.len() == 0 && !c.inputBlocked(0)
 }

@@ -13,7 +13,8 @@
 // collection. The interval depends on how long the last forced collection took and how much it freed.
 //
 // When a node becomes idle after a burst, the Tuner returns spare heap memory to the operating system. It also releases
-// the executable's pages, many of which were needed only during startup or the burst. See executablePages.
+// the executable's pages, many of which were needed only during startup or the burst. See executablePages. Pooled
+// buffers count as live data, so the Tuner drops the unused ones first; see bulk.Trim.
 //
 // Setting GOGC in the environment disables all of this.
 package gcpolicy

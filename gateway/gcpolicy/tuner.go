@@ -7,6 +7,8 @@ import (
 	"runtime/debug"
 	"runtime/metrics"
 	"time"
+
+	"github.com/troupedb/troupe/shard/data/bulk"
 )
 
 // sampleInterval is how often the heap is sampled. It bounds how stale the GC percentage can be while the heap grows
@@ -59,6 +61,7 @@ func (t *Tuner) run() {
 		case <-t.stop:
 			return
 		}
+		bulk.Trim()
 		metrics.Read(readings[:])
 		s := sample{
 			now: time.Now(), commandCount: t.commandCount(), used: t.usedMemory(),
