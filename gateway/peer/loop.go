@@ -89,6 +89,7 @@ func (l *Loop) sendRequest(
 	case c.full():
 		return false
 	}
+	c.reserve(r.Args)
 	out, start := c.beginRequest(k, handler, ticket, c.generation.Load())
 	c.out = finishOrSplit(wire.AppendRequest(out, r), start)
 	c.markDirty()

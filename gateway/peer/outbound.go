@@ -28,7 +28,7 @@ type outboundConn struct {
 	conn  *eventloop.Conn
 	fence *Fence
 
-	out         []byte // encoded frames; out[sent:] has not been passed to conn yet
+	out         []byte // encoded frames, in memory that nothing else refers to; out[sent:] is still to be sent
 	sent        int
 	gated       changelog.OutputQueue // frames waiting for a commit; see endFrame
 	watchingLog bool                  // the log will call back when the commit position advances
@@ -122,9 +122,7 @@ func (c *outboundConn) flush() (hasMore bool) {
 		}
 		chunk := c.out[c.sent:min(len(c.out), c.sent+eventloop.SoftOutputLimit-1)]
 		c.sent += len(chunk)
-		c.conn.BorrowBuffer()
-		c.conn.W.Raw(chunk)
-		c.conn.Flush()
+		c.conn.Send(chunk)
 	}
 	c.resetOutput()
 	return false
@@ -133,8 +131,9 @@ func (c *outboundConn) flush() (hasMore bool) {
 // compact frees the memory of sent frames, for connections whose output buffer never drains completely.
 func (c *outboundConn) compact() {
 	if c.sent > maxRetainedOutput && c.sent > len(c.out)/2 {
-		c.out = bulk.Append(nil, c.out[c.sent:])
-		c.sent, c.midFrame = 0, true
+		rest := bulk.AppendPooled(nil, c.out[c.sent:])
+		bulk.Put(c.out)
+		c.out, c.sent, c.midFrame = rest, 0, true
 	}
 }
 

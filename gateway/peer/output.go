@@ -1,17 +1,36 @@
 package peer
 
 import (
+	"encoding/binary"
 	"slices"
 
+	"github.com/troupedb/troupe/shard/data/bulk"
 	"github.com/troupedb/troupe/shard/wire"
 )
 
+// requestOverhead is the space that reserve allows for a request, in addition to its arguments and their lengths.
+const requestOverhead = 128
+
+// reserve makes room for a request with the given arguments, so that the output buffer grows in pooled memory.
+func (c *outboundConn) reserve(args [][]byte) {
+	size := requestOverhead
+	for _, arg := range args {
+		size += binary.MaxVarintLen32 + len(arg)
+	}
+	c.out = bulk.Grow(c.out, size)
+}
+
 // resetOutput prepares the output buffer for reuse after all frames have been sent.
 func (c *outboundConn) resetOutput() {
+	if c.closed { // retryableRequests has added the buffer to the history, so it must not be recycled twice
+		c.out, c.sent = nil, 0
+		return
+	}
 	if c.sent = 0; !c.midFrame && c.net.Shards.Topology.Load().ReplicationFactor > 1 {
 		c.out = c.history.retain(c.out, &c.pending)
 	}
 	if c.out, c.midFrame = c.out[:0], false; cap(c.out) > maxRetainedOutput {
+		bulk.Put(c.out)
 		c.out = nil
 	}
 }

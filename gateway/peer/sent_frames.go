@@ -1,6 +1,10 @@
 package peer
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/troupedb/troupe/shard/data/bulk"
+)
 
 // sentFrames retains each batch of sent frames until all its requests are answered, so that read-only requests can be
 // retried if the connection breaks. It is only used if the cluster has replicas.
@@ -23,13 +27,16 @@ const maxSentBytes = 1 << 20
 // several batches.
 const maxSpareBatches = 8
 
-// retain stores frames that were just sent, drops completed batches, and returns a buffer for the next frames.
+// retain takes ownership of frames that were just sent, recycles completed batches, and returns a buffer for the next
+// frames.
 func (s *sentFrames) retain(frames []byte, pending *requestRing) []byte {
 	expired := 0
 	for ; expired < len(s.batches) && (s.batches[expired].next <= pending.first || s.bytes > maxSentBytes); expired++ {
 		b := s.batches[expired].frames
 		if s.bytes -= len(b); cap(b) <= maxSentBytes/4 && len(s.spare) < maxSpareBatches {
 			s.spare = append(s.spare, b[:0])
+		} else {
+			bulk.Put(b)
 		}
 	}
 	s.batches = slices.Delete(s.batches, 0, expired)

@@ -76,6 +76,18 @@ func (q *Queue) Write(replies []byte) {
 	q.CountOutput(len(replies))
 }
 
+// minDirectSend is the size in bytes from which ready replies are sent without copying them to the connection's output.
+const minDirectSend = 16 << 10
+
+// send is like Write, but also flushes the output, so CLIENT REPLY can no longer suppress the replies.
+func (q *Queue) send(replies []byte) {
+	q.conn.W.WaitForPosition = max(q.conn.W.WaitForPosition, q.immediate.WaitForPosition)
+	q.CountOutput(len(replies))
+	q.conn.Send(replies)
+	q.conn.BorrowBuffer()
+	q.ProtectOutput()
+}
+
 // CountOutput counts a batch of n bytes of output, for the client and for the node.
 func (q *Queue) CountOutput(n int) {
 	q.OutputBytes += uint64(n)
@@ -126,12 +138,19 @@ func (q *Queue) ClaimEmit() bool {
 }
 
 // Emit writes the replies that are ready to the output. If the connection was paused for the last of them, Emit resumes
-// it and returns true.
+// it and returns true. Emit may flush the output, which closes a connection that has failed.
 func (q *Queue) Emit() (resumed bool) {
 	q.emitting = false
 	q.conn.BorrowBuffer()
-	q.Write(q.ready)
-	q.emitted()
+	if ready := q.ready; len(ready) >= minDirectSend && !q.Suppressing() {
+		// Sending can close the connection, so the queue must not refer to the replies in the meantime.
+		q.ready = nil
+		q.send(ready)
+		q.pools.putBuffer(ready)
+	} else {
+		q.Write(q.ready)
+		q.emitted()
+	}
 	if q.Len() > 0 || !q.paused {
 		return false
 	}

@@ -82,9 +82,12 @@ func (l *freeList[T]) put(v T) {
 	}
 }
 
-// putBuffer keeps a buffer for reuse. The buffer must no longer be referenced.
+// putBuffer keeps a buffer for reuse, or passes a large one to the process's pool. The buffer must no longer be
+// referenced.
 func (p *Pools) putBuffer(b []byte) {
-	if cap(b) > 0 && cap(b) <= maxReusedBufferBytes {
+	if cap(b) > maxReusedBufferBytes {
+		bulk.Put(b)
+	} else if cap(b) > 0 {
 		p.buffers.put(b[:0])
 	}
 }
@@ -128,7 +131,7 @@ func (b *reorderBuffer) Push(info *command.Info) uint64 {
 }
 
 // Complete stores the reply for a ticket and moves all replies that are now in order to ready. It returns false if the
-// ticket is not pending.
+// ticket is not pending. It does not retain reply.
 func (b *reorderBuffer) Complete(ticket uint64, reply []byte) bool {
 	index := ticket - b.first
 	if index >= uint64(b.Len()) {
@@ -140,7 +143,7 @@ func (b *reorderBuffer) Complete(ticket uint64, reply []byte) bool {
 		}
 		entry := &b.pending[b.head+int(index)]
 		entry.from = len(b.stash)
-		b.stash = append(b.stash, reply...)
+		b.stash = bulk.AppendPooled(b.stash, reply)
 		entry.arrived, entry.to = true, len(b.stash)
 		b.earlyBytes += len(reply)
 		return true
@@ -148,11 +151,11 @@ func (b *reorderBuffer) Complete(ticket uint64, reply []byte) bool {
 	if b.ready == nil {
 		b.ready = b.pools.buffers.get()
 	}
-	b.ready = bulk.Append(b.ready, reply)
+	b.ready = bulk.AppendPooled(b.ready, reply)
 	b.shift()
 	for b.Len() > 0 && b.pending[b.head].arrived {
 		entry := &b.pending[b.head]
-		b.ready = append(b.ready, b.stash[entry.from:entry.to]...)
+		b.ready = bulk.AppendPooled(b.ready, b.stash[entry.from:entry.to])
 		b.earlyBytes -= entry.to - entry.from
 		b.shift()
 	}
@@ -169,7 +172,7 @@ func (b *reorderBuffer) Complete(ticket uint64, reply []byte) bool {
 // follow it.
 func (b *reorderBuffer) shift() {
 	entry := &b.pending[b.head]
-	b.ready = append(b.ready, b.immediate.Buf[b.immediateMoved:entry.end]...)
+	b.ready = bulk.AppendPooled(b.ready, b.immediate.Buf[b.immediateMoved:entry.end])
 	b.immediateMoved = entry.end
 	*entry = Pending{}
 	b.head++

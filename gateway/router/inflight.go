@@ -96,7 +96,7 @@ func (e *emitter) Emit() {
 	if e.poster.Closed() {
 		return
 	}
-	if resumed := e.replies.Emit(); resumed {
+	if resumed := e.replies.Emit(); resumed && !e.poster.Closed() {
 		e.client.Resumed()
 	}
 	e.conn.Flush()
