@@ -15,8 +15,8 @@ import (
 // full sync.
 const maxBacklog = 64 << 20
 
-// backlogChunk is the size of a backlog allocation, and maxSpareChunks is how many freed chunks are kept for reuse.
-const backlogChunk, maxSpareChunks = 1 << 20, 2
+// backlogChunk is the minimum capacity of a chunk.
+const backlogChunk = 1 << 20
 
 // backlog holds the most recent records of a log. A primary uses one to let disconnected replicas catch up. A replica
 // uses one to bring other replicas up to date after a failover.
@@ -26,8 +26,7 @@ type backlog struct {
 	chunks     []chunk           // contiguous, oldest first
 	start      uint64            // log position at which the first chunk starts
 	bytes      int
-	spare      [][]byte // buffers of dropped chunks, kept for reuse
-	sharedUpTo uint64   // records up to this position have been handed to callers, so their buffers must not be reused
+	sharedUpTo uint64 // records up to this position have been handed to callers, so their buffers must not be reused
 }
 
 // chunk holds a run of whole records. Existing bytes never change, but the last chunk may be appended to.
@@ -62,7 +61,7 @@ func (b *backlog) add(records []byte, end uint64, limit int) {
 	}
 	last := len(b.chunks) - 1
 	if last < 0 || cap(b.chunks[last].records)-len(b.chunks[last].records) < len(records) {
-		b.chunks = append(b.chunks, chunk{records: b.allocate(len(records))})
+		b.chunks = append(b.chunks, chunk{records: bulk.Get(max(backlogChunk, len(records)))})
 		last++
 	}
 	c := &b.chunks[last]
@@ -72,22 +71,10 @@ func (b *backlog) add(records []byte, end uint64, limit int) {
 	}
 }
 
-// allocate returns an empty buffer with capacity for at least n bytes. The caller must hold b.mu.
-func (b *backlog) allocate(n int) []byte {
-	last := len(b.spare) - 1
-	if last < 0 || n > backlogChunk {
-		return make([]byte, 0, max(backlogChunk, n))
-	}
-	buf := b.spare[last]
-	b.spare = slices.Delete(b.spare, last, last+1)
-	return buf
-}
-
 // dropOldest removes the oldest chunk. The caller must hold b.mu.
 func (b *backlog) dropOldest() {
-	if old := b.chunks[0].records; b.start >= b.sharedUpTo && cap(old) == backlogChunk &&
-		len(b.spare) < maxSpareChunks {
-		b.spare = append(b.spare, old[:0])
+	if b.start >= b.sharedUpTo {
+		bulk.Put(b.chunks[0].records)
 	}
 	b.start, b.bytes = b.chunks[0].end, b.bytes-len(b.chunks[0].records)
 	b.chunks[0] = chunk{}

@@ -94,6 +94,7 @@ type replicaLink struct {
 	responses chan []byte // bodies of frameResponse frames
 
 	queue  [][]byte // frames, or parts of frames, queued for writeLoop
+	copies [][]byte // the elements of queue that are in pooled memory, which writeLoop recycles
 	unsent int      // bytes queued or being written
 	buf    []byte   // scratch buffer for small frames
 
@@ -136,7 +137,7 @@ func (l *replicaLink) failLocked(err error) {
 	if l.err != nil {
 		return
 	}
-	l.err, l.queue = err, nil
+	l.err, l.queue, l.copies = err, nil, nil
 	close(l.done)
 	l.sock.Disconnect()
 	l.cond.Broadcast()
@@ -189,7 +190,8 @@ func (l *replicaLink) write(b []byte, owned bool) {
 		return
 	}
 	if !owned {
-		b = bulk.Append(nil, b)
+		b = bulk.AppendPooled(nil, b)
+		l.copies = append(l.copies, b)
 	}
 	if l.unsent += len(b); len(l.queue) == 0 {
 		l.cond.Broadcast() // wakes writeLoop
@@ -226,10 +228,13 @@ func (l *replicaLink) writeLoop() {
 		if l.err != nil {
 			return
 		}
-		buffers := net.Buffers(l.queue)
-		l.queue = nil
+		buffers, copies := net.Buffers(l.queue), l.copies
+		l.queue, l.copies = nil, nil
 		l.mu.Unlock()
 		n, err := buffers.WriteTo(l.sock)
+		for _, b := range copies {
+			bulk.Put(b)
+		}
 		l.mu.Lock()
 		if l.unsent -= int(n); err != nil {
 			l.failLocked(err)

@@ -114,7 +114,32 @@ func (ks *Keyspace) scanEnd() uint64 { return uint64(ks.first+ks.count) << data.
 
 // appendText appends len(text)+1 as a uvarint, followed by text.
 func appendText(dst, text []byte) []byte {
-	return bulk.Append(binary.AppendUvarint(dst, uint64(len(text))+1), text)
+	return bulk.Append(appendTextLength(dst, len(text)), text)
+}
+
+// appendTextLength appends what precedes a text of n bytes.
+func appendTextLength(dst []byte, n int) []byte { return binary.AppendUvarint(dst, uint64(n)+1) }
+
+// largeStringBytes is the length from which copying a string costs more than the rest of its operation.
+const largeStringBytes = 4 << 10
+
+// LargeStringBytes returns the total length of the large strings that the operations at the start of ops store.
+// Applying those bytes takes only a copy, so it is much faster than applying the same amount of other operations. ops
+// may be malformed.
+func LargeStringBytes(ops []byte) (total int) {
+	for in := (opReader{rest: ops}); len(in.rest) > 0 && in.byte() == opPut; {
+		in.byte()       // database
+		in.byteString() // key
+		if a, _ := formOf(in.byte()); a.kind != String {
+			break
+		}
+		in.number() // expiry
+		in.number() // access clock
+		if n := len(in.byteString()); n >= largeStringBytes {
+			total += n
+		}
+	}
+	return total
 }
 
 // opReader parses operations. After malformed input it sets failed, and all further reads return zero values.

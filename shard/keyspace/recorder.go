@@ -28,6 +28,9 @@ type Recorder struct {
 	sized         int // number of elements of touched that are included in pendingBytes
 	pendingBytes  int // approximate size of the operations that the touched keys will produce
 	stopObserving func()
+	// mayBorrow lets write leave a large string in the keyspace, and borrowed is that string; see DrainBorrowing.
+	mayBorrow bool
+	borrowed  []byte
 	// locked reports whether a running saga has locked k or, if k is nil, all keys. Such a saga's changes are written
 	// when it ends; see writeKey. locked is nil if there are no sagas.
 	locked func(k *Key) bool
@@ -98,6 +101,16 @@ func (r *Recorder) Drain() []byte {
 		r.ops = nil
 	}
 	return ops
+}
+
+// DrainBorrowing is like Drain, but does not copy the value if the only change was to store a large string. The
+// operations are the concatenation of ops and tail. tail is the keyspace's own memory, and is valid only while the
+// caller has exclusive use of the keyspace and does not modify it.
+func (r *Recorder) DrainBorrowing() (ops, tail []byte) {
+	r.mayBorrow = len(r.touched) == 1
+	ops = r.Drain()
+	tail, r.borrowed, r.mayBorrow = r.borrowed, nil, false
+	return ops, tail
 }
 
 // EachTouched calls f for each key that the next Drain will include.
@@ -350,7 +363,12 @@ func (r *Recorder) write(t *keyChanges) {
 	case r.postpone != nil && r.postpone(t, ref):
 	case t.fullValue, t.object != nil && ks.Object(ref) != t.object, len(t.ranges) > 0 && ks.IsInt(ref),
 		t.before.to > 0 && !ks.IsPacked(ref):
-		r.put(&t.key, ref)
+		if val := ks.Arena.Val(ref); r.mayBorrow && len(val) >= largeStringBytes && ks.Kind(ref) == String {
+			r.appendHeader(opPut, &t.key)
+			r.ops, r.borrowed = appendTextLength(ks.appendAttributes(r.ops, ref), len(val)), val
+		} else {
+			r.put(&t.key, ref)
+		}
 	case t.before.to > 0:
 		r.appendHeader(opPatch, &t.key)
 		r.ops = appendPatch(ks.appendAttributes(r.ops, ref), r.oldValues[t.before.from:t.before.to], ks.Arena.Val(ref))

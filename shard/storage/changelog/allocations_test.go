@@ -2,6 +2,7 @@ package changelog_test
 
 import (
 	"bytes"
+	"runtime"
 	"testing"
 
 	"github.com/troupedb/troupe/shard/slot"
@@ -36,5 +37,30 @@ func (f *fixture) expectEqualCopy(t *testing.T, name string) {
 	f.log.Flush()
 	if s := int(slot.Of([]byte(name))); f.copy.Digest(s) != f.Engine.KS.Digest(s) {
 		t.Errorf("the copy of %s differs", name)
+	}
+}
+
+// TestLargeStringsDoNotAllocate verifies that the log carries large strings intact, and in recycled memory.
+func TestLargeStringsDoNotAllocate(t *testing.T) {
+	const perFlush, flushes = 4, 10
+	for _, size := range []int{16 << 10, 1 << 20} {
+		f := newFixture(t)
+		set := [][]byte{[]byte("SET"), []byte("key"), bytes.Repeat([]byte{'v'}, size)}
+		var before, after runtime.MemStats
+		for round := range 2 * flushes {
+			if round == flushes {
+				runtime.ReadMemStats(&before)
+			}
+			for i := range perFlush {
+				set[2][size-1-i]++
+				f.Raw(set)
+			}
+			f.expectEqualCopy(t, "key")
+		}
+		runtime.ReadMemStats(&after)
+		allocated, logged := after.TotalAlloc-before.TotalAlloc, uint64(perFlush*flushes*size)
+		if allocated > logged/2 {
+			t.Errorf("logging %d bytes allocated %d", logged, allocated)
+		}
 	}
 }

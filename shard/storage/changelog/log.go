@@ -10,10 +10,15 @@ import (
 
 	"github.com/troupedb/troupe/actors/clock"
 	"github.com/troupedb/troupe/actors/invariants"
+	"github.com/troupedb/troupe/shard/data/bulk"
 )
 
-// chunkBytes is the size of the buffers that the log allocates for records.
-const chunkBytes = 1 << 20
+const (
+	// chunkBytes is the minimum size of the buffers in which the log collects records.
+	chunkBytes = 1 << 20
+	// maxSpareChunkBytes is the capacity of the largest chunk that the log keeps for itself after a flush.
+	maxSpareChunkBytes = chunkBytes + chunkBytes/4
+)
 
 // Log is a node's log. It is safe for concurrent use.
 //
@@ -38,6 +43,7 @@ type Log struct {
 	mu            sync.Mutex
 	chunk         []byte     // buffer to which new records are appended
 	spareChunk    []byte     // replaces chunk while the readers consume it
+	fullChunks    [][]byte   // earlier chunks that pending refers to; recycled after the next flush
 	queuedBytes   int        // length of the prefix of chunk that is already in pending
 	pending       []batch    // records that no reader has seen yet
 	sparePending  []batch    // reusable memory for pending
@@ -120,7 +126,7 @@ func (l *Log) write(kind Kind, parts []Part) uint64 {
 func (l *Log) writeDeferred(kind Kind, parts []Part) uint64 {
 	size := recordHeaderSize
 	for i := range parts {
-		size += maxPartHeaderSize + len(parts[i].Operations)
+		size += maxPartHeaderSize + len(parts[i].Operations) + len(parts[i].tail)
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -133,7 +139,8 @@ func (l *Log) writeDeferred(kind Kind, parts []Part) uint64 {
 	}
 	if len(l.chunk)+size > cap(l.chunk) {
 		l.queueUnread()
-		l.chunk, l.queuedBytes = make([]byte, 0, max(size, chunkBytes)), 0
+		l.fullChunks = append(l.fullChunks, l.chunk)
+		l.chunk, l.queuedBytes = bulk.Get(max(size, chunkBytes)), 0
 	}
 	start := len(l.chunk)
 	b := append(l.chunk, 0, 0, 0, 0, byte(kind))
@@ -234,8 +241,8 @@ func (l *Log) flushLocked(last uint64) {
 	l.queueUnread()
 	batches, readers := l.pending, l.readers
 	last, l.pending, l.sparePending = l.last.Load(), l.sparePending, nil
-	chunk := l.chunk
-	l.chunk, l.spareChunk, l.queuedBytes = l.spareChunk, nil, 0
+	chunk, fullChunks := l.chunk, l.fullChunks
+	l.chunk, l.spareChunk, l.fullChunks, l.queuedBytes = l.spareChunk, nil, nil, 0
 	l.mu.Unlock()
 	for _, b := range batches {
 		for _, r := range readers {
@@ -246,10 +253,15 @@ func (l *Log) flushLocked(last uint64) {
 	}
 	l.flushed.Store(last)
 	clear(batches)
-	l.mu.Lock()
-	if l.sparePending = batches[:0]; cap(chunk) <= chunkBytes {
-		l.spareChunk = chunk[:0]
+	for _, full := range fullChunks {
+		bulk.Put(full)
 	}
+	if cap(chunk) > maxSpareChunkBytes {
+		bulk.Put(chunk)
+		chunk = nil
+	}
+	l.mu.Lock()
+	l.sparePending, l.spareChunk = batches[:0], chunk[:0]
 	l.mu.Unlock()
 }
 

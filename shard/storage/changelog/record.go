@@ -57,6 +57,8 @@ type Part struct {
 	Seq        uint64
 	Time       int64
 	Operations []byte
+	// tail continues Operations in a part that is being appended; see keyspace.Recorder.DrainBorrowing.
+	tail []byte
 }
 
 func (p *Part) append(b []byte) []byte {
@@ -64,8 +66,8 @@ func (p *Part) append(b []byte) []byte {
 	b = binary.AppendUvarint(b, p.Epoch)
 	b = binary.AppendUvarint(b, p.Seq)
 	b = binary.AppendUvarint(b, uint64(p.Time))
-	b = binary.AppendUvarint(b, uint64(len(p.Operations)))
-	return bulk.Append(b, p.Operations)
+	b = binary.AppendUvarint(b, uint64(len(p.Operations)+len(p.tail)))
+	return bulk.Append(bulk.Append(b, p.Operations), p.tail)
 }
 
 var errRecord = errors.New("changelog: malformed record")

@@ -184,12 +184,13 @@ func (s *Shard) part(ops []byte) Part {
 // no changes.
 func (s *Shard) AppendRecord() uint64 {
 	s.touched.addFrom(s.commandRecorder)
-	ops := s.commandRecorder.Drain()
+	ops, tail := s.commandRecorder.DrainBorrowing()
 	if len(ops) == 0 { // the command only read, or its changes were rolled back
 		s.touched.clear()
 		return 0
 	}
 	s.parts = append(s.parts[:0], s.part(ops))
+	s.parts[0].tail = tail
 	s.advance(&s.touched, s.log.append(s.parts))
 	return s.last
 }
@@ -201,8 +202,9 @@ func AppendCombined(shards []*Shard) (position uint64) {
 	first.parts = first.parts[:0]
 	for _, s := range shards {
 		s.touched.addFrom(s.commandRecorder)
-		if ops := s.commandRecorder.Drain(); len(ops) > 0 {
+		if ops, tail := s.commandRecorder.DrainBorrowing(); len(ops) > 0 {
 			first.parts = append(first.parts, s.part(ops))
+			first.parts[len(first.parts)-1].tail = tail
 		}
 	}
 	if len(first.parts) == 0 {

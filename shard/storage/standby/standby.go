@@ -41,18 +41,39 @@ func (s *Standby) SetPromotedData(f func(n int, epoch uint64) *keyspace.Keyspace
 	s.replay.PromotedData = f
 }
 
-// smallFrame is the size in bytes up to which a frame of records is applied inline.
-const smallFrame = 128 << 10
+const (
+	// smallFrame is the size in bytes up to which a frame of records is applied inline.
+	smallFrame = 128 << 10
+	// maxInlineStringBytes is how many bytes of large strings such a frame may hold in addition. Storing them takes no
+	// longer than copying the frame for another goroutine would.
+	maxInlineStringBytes = 4 << 20
+)
+
+// isSmall reports whether records can be applied quickly enough for TryApplyInline.
+func isSmall(records []byte) bool {
+	if len(records) <= smallFrame || len(records) > smallFrame+maxInlineStringBytes {
+		return len(records) <= smallFrame
+	}
+	other := len(records)
+	err := changelog.Each(records, func(r *changelog.Record) error {
+		return r.Parts(func(p *changelog.Part) error {
+			other -= keyspace.LargeStringBytes(p.Operations)
+			return nil
+		})
+	})
+	return err == nil && other <= smallFrame
+}
 
 // TryApplyInline applies a small frame of records from the network without retaining its memory. It does nothing and
 // returns false if b is any other frame, if the records open a shard or may commit a large transaction, or if
 // earlier frames are still being applied.
 func (s *Standby) TryApplyInline(b []byte) (done bool, err error) {
-	if s.err != nil || len(b) > smallFrame || len(b) == 0 || b[0] != frameRecords {
+	if s.err != nil || len(b) == 0 || b[0] != frameRecords {
 		return false, s.err
 	}
 	f, err := parse(b)
-	if err == nil && changelog.ContainsOpened(f.body) { // opening a shard may block on a shard of this node
+	// Opening a shard may block on a shard of this node.
+	if err == nil && (!isSmall(f.body) || changelog.ContainsOpened(f.body)) {
 		return false, nil
 	}
 	if err == nil {
