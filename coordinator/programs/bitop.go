@@ -1,14 +1,15 @@
 package programs
 
 import (
-	"crypto/subtle"
-	"encoding/binary"
+	"bytes"
 	"math"
 	"slices"
 
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/data"
+	"github.com/troupedb/troupe/shard/data/bitwise"
+	"github.com/troupedb/troupe/shard/data/bulk"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"
 )
@@ -60,14 +61,14 @@ type bitOperation struct {
 }
 
 var bitOperations = []bitOperation{
-	{name: "AND", compute: bitFold(foldAnd).apply, occurrences: once},
-	{name: "OR", compute: bitFold(foldOr).apply, occurrences: once},
+	{name: "AND", compute: foldAnd.apply, occurrences: once},
+	{name: "OR", compute: foldOr.apply, occurrences: once},
 	// Pairs cancel out, but still count for the length.
-	{name: "XOR", compute: bitFold(foldXor).apply, occurrences: func(n int) int { return 2 - n%2 }},
+	{name: "XOR", compute: foldXor.apply, occurrences: func(n int) int { return 2 - n%2 }},
 	{name: "NOT", compute: negate, occurrences: once},
-	{name: "DIFF", compute: contrast(0, math.MaxUint64), occurrences: atMostTwice, contrastsFirst: true},
-	{name: "DIFF1", compute: contrast(math.MaxUint64, 0), occurrences: atMostTwice, contrastsFirst: true},
-	{name: "ANDOR", compute: contrast(0, 0), occurrences: atMostTwice, contrastsFirst: true},
+	{name: "DIFF", compute: contrast(foldRemoveFrom), occurrences: atMostTwice, contrastsFirst: true},
+	{name: "DIFF1", compute: contrast(foldRemove), occurrences: atMostTwice, contrastsFirst: true},
+	{name: "ANDOR", compute: contrast(foldAnd), occurrences: atMostTwice, contrastsFirst: true},
 	{name: "ONE", compute: exactlyOne, occurrences: atMostTwice},
 }
 
@@ -92,60 +93,78 @@ func parseBitOperation(t *saga.Tx) *bitOperation {
 	return nil
 }
 
+// allOnes is a block in which every bit is set.
+var allOnes = bytes.Repeat([]byte{math.MaxUint8}, foldBlock)
+
 func negate(result []byte, sources [][]byte) {
-	for i, b := range sources[0] {
-		result[i] = ^b
+	for from := 0; from < len(result); from += foldBlock {
+		bitwise.Xor(blockOf(result, from), blockOf(sources[0], from), allOnes)
 	}
 }
 
-// contrast returns the operation that computes the AND of the first source and the union of the others, after XORing
-// each of the two with a mask.
-func contrast(firstMask, othersMask uint64) func(result []byte, sources [][]byte) {
+// contrast returns the operation that applies fold to the union of all sources but the first, and to the first source.
+func contrast(fold bitFold) func(result []byte, sources [][]byte) {
 	return func(result []byte, sources [][]byte) {
-		bitFold(foldOr).apply(result, sources[1:])
-		first, le := sources[0], binary.LittleEndian
-		for ; len(first) >= 8; first, result = first[8:], result[8:] {
-			le.PutUint64(result, (le.Uint64(first)^firstMask)&(le.Uint64(result)^othersMask))
-		}
-		for i, b := range first {
-			result[i] = (b ^ byte(firstMask)) & (result[i] ^ byte(othersMask))
-		}
-		if firstMask == 0 { // beyond its end, the first source is all zeros
-			clear(result[len(first):])
+		foldOr.apply(result, sources[1:])
+		for from := 0; from < len(result); from += foldBlock {
+			block := blockOf(result, from)
+			fold.step(block, block, blockOf(sources[0], from))
 		}
 	}
 }
 
 // exactlyOne sets the bits that are set in exactly one source.
 func exactlyOne(result []byte, sources [][]byte) {
+	if len(sources) <= 2 {
+		foldXor.apply(result, sources)
+		return
+	}
 	sortLongestFirst(sources)
-	var several [foldBlock]byte // the bits of the block that are set in more than one source
-	le := binary.LittleEndian
+	var several, both [foldBlock]byte // several has the bits of the block that are set in more than one source
 	for from := 0; from < len(result); from += foldBlock {
 		block := blockOf(result, from)
-		clear(block)
-		clear(several[:len(block)])
-		for _, source := range sources {
-			if len(source) <= from {
+		clear(several[:copy(block, blockOf(sources[0], from))])
+		for _, source := range sources[1:] {
+			s := blockOf(source, from)
+			if len(s) == 0 {
 				break
 			}
-			one, many, s := block, several[:], blockOf(source, from)
-			for ; len(s) >= 8; one, many, s = one[8:], many[8:], s[8:] {
-				repeated := le.Uint64(many) | le.Uint64(one)&le.Uint64(s)
-				le.PutUint64(many, repeated)
-				le.PutUint64(one, (le.Uint64(one)|le.Uint64(s))&^repeated)
-			}
-			for i, b := range s {
-				many[i] |= one[i] & b
-				one[i] = (one[i] | b) &^ many[i]
-			}
+			bitwise.And(both[:len(s)], block, s)
+			bitwise.Or(several[:len(s)], several[:], both[:])
+			bitwise.Or(block[:len(s)], block, s)
 		}
+		bitwise.AndNot(block, block, several[:])
 	}
 }
 
-// bitFold combines one more source into result, which is as long as the longest source. A shorter source is treated as
-// if it were padded with zeros.
-type bitFold func(result, source []byte)
+// bitFold combines one more source with an intermediate result.
+type bitFold struct {
+	combine func(dst, partial, source []byte)
+	// zeroClears is set if a zero in the source clears the result's bit. Otherwise it leaves the bit unchanged.
+	zeroClears bool
+}
+
+var (
+	foldAnd    = bitFold{combine: bitwise.And, zeroClears: true}
+	foldOr     = bitFold{combine: bitwise.Or}
+	foldXor    = bitFold{combine: bitwise.Xor}
+	foldRemove = bitFold{combine: bitwise.AndNot}
+	// foldRemoveFrom keeps the bits of the source that are not in the intermediate result.
+	foldRemoveFrom = bitFold{
+		combine: func(dst, partial, source []byte) { bitwise.AndNot(dst, source, partial) }, zeroClears: true,
+	}
+)
+
+// step combines partial and source into dst, which is as long as partial and may be the same memory. A shorter source
+// is treated as if it were padded with zeros.
+func (fold bitFold) step(dst, partial, source []byte) {
+	n := len(source)
+	if fold.combine(dst[:n], partial, source); fold.zeroClears {
+		clear(dst[n:])
+	} else {
+		copy(dst[n:], partial[n:])
+	}
+}
 
 // foldBlock is the number of result bytes computed at a time, chosen so that they stay in the L1 cache.
 const foldBlock = 4 << 10
@@ -161,11 +180,14 @@ func sortLongestFirst(sources [][]byte) {
 func (fold bitFold) apply(result []byte, sources [][]byte) {
 	sortLongestFirst(sources)
 	for from := 0; from < len(result); from += foldBlock {
-		block := blockOf(result, from)
-		clear(block[copy(block, blockOf(sources[0], from)):])
+		block, partial := blockOf(result, from), blockOf(sources[0], from)
+		clear(block[len(partial):])
+		if block = block[:len(partial)]; len(sources) == 1 {
+			copy(block, partial)
+		}
 		for _, s := range sources[1:] {
-			fold(block, blockOf(s, from))
-			if len(s) <= from {
+			fold.step(block, partial, blockOf(s, from))
+			if partial = block; len(s) <= from {
 				break // the remaining sources have ended too, and folding zeros again changes nothing
 			}
 		}
@@ -188,16 +210,21 @@ func bitop(t *saga.Tx) {
 		return
 	}
 	var result []byte
-	// A coordinated saga stores the result after this function returns.
-	if longest < data.MinExtentSize || t.Mode().Coordinated() {
+	switch {
+	case t.Mode().Coordinated(): // the saga stores the result after this function returns
 		result = make([]byte, longest)
-	} else {
+	case longest < data.MinExtentSize: // the shard copies the result
+		result = bulk.Get(max(longest, bulk.MinPooled))[:longest]
+		defer bulk.Put(result)
+	default: // the shard adopts the extent
 		extent := data.NewExtent(longest)
 		defer extent.Withdraw()
 		result = extent.Offer(extent.Bytes()[:longest])
 	}
 	op.compute(result, sources)
-	t.DoAtPrepare([]saga.Step{{Cmd: t.Find("~setrawstring"), Args: [][]byte{nil, t.Args[2], result}, Key: 1}})
+	store := t.Steps(1)
+	store[0] = saga.Step{Cmd: t.Find("~setrawstring"), Args: [][]byte{nil, t.Args[2], result}, Key: 1}
+	t.DoAtPrepare(store)
 	t.Out.Int(int64(longest))
 }
 
@@ -209,14 +236,16 @@ const bytesPerElementCost = 1 << 10
 func readSources(t *saga.Tx, keys [][]byte) (sources [][]byte, longest int, ok bool) {
 	getString := t.Find("~getstring")
 	steps := t.Steps(len(keys))
+	n := len(keys)
+	lists := make([][]byte, 4*n) // one allocation for the sources, the borrowed views and the steps' arguments
+	sources, borrowed, args := lists[:n:n], lists[n:n:2*n], lists[2*n:]
 	for i := range steps {
-		steps[i].Cmd, steps[i].Args, steps[i].Key = getString, [][]byte{nil, keys[i]}, 1
+		args[2*i+1] = keys[i]
+		steps[i].Cmd, steps[i].Args, steps[i].Key = getString, args[2*i:2*i+2:2*i+2], 1
 	}
-	var borrowed [][]byte
 	t.DoIn(&reply.Writer{Proto: reply.RESP2, Borrowed: &borrowed}, steps)
-	sources = make([][]byte, len(steps))
 	for i := range steps {
-		if len(steps[i].Reply) == 0 { // the shard returned a view of a large string instead of a reply
+		if len(steps[i].Reply) == 0 { // the shard returned a view of the string instead of a reply
 			sources[i], borrowed = borrowed[0], borrowed[1:]
 			longest = max(longest, len(sources[i]))
 			continue
@@ -231,37 +260,3 @@ func readSources(t *saga.Tx, keys [][]byte) (sources [][]byte, longest int, ok b
 	}
 	return sources, longest, true
 }
-
-func foldAnd(result, source []byte) {
-	clear(result[len(source):])
-	result = result[:len(source)]
-	le := binary.LittleEndian
-	for len(source) >= 32 {
-		r, s := result[:32], source[:32]
-		le.PutUint64(r, le.Uint64(r)&le.Uint64(s))
-		le.PutUint64(r[8:], le.Uint64(r[8:])&le.Uint64(s[8:]))
-		le.PutUint64(r[16:], le.Uint64(r[16:])&le.Uint64(s[16:]))
-		le.PutUint64(r[24:], le.Uint64(r[24:])&le.Uint64(s[24:]))
-		result, source = result[32:], source[32:]
-	}
-	for i, b := range source {
-		result[i] &= b
-	}
-}
-
-func foldOr(result, source []byte) {
-	le := binary.LittleEndian
-	for len(source) >= 32 {
-		r, s := result[:32], source[:32]
-		le.PutUint64(r, le.Uint64(r)|le.Uint64(s))
-		le.PutUint64(r[8:], le.Uint64(r[8:])|le.Uint64(s[8:]))
-		le.PutUint64(r[16:], le.Uint64(r[16:])|le.Uint64(s[16:]))
-		le.PutUint64(r[24:], le.Uint64(r[24:])|le.Uint64(s[24:]))
-		result, source = result[32:], source[32:]
-	}
-	for i, b := range source {
-		result[i] |= b
-	}
-}
-
-func foldXor(result, source []byte) { subtle.XORBytes(result, result, source) }

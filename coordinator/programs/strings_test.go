@@ -118,35 +118,23 @@ func TestBitopModel(t *testing.T) {
 		longest := 0
 		for i := range rapid.IntRange(1, 5).Draw(rt, "sources") {
 			s := rapid.SliceOfN(rapid.Byte(), 0, 40).Draw(rt, "source")
+			s = bytes.Repeat(s, rapid.SampledFrom([]int{1, 1, 5, 300, 1500}).Draw(rt, "repeats"))
 			key := fmt.Appendf(nil, "src%d", i)
 			n.run([][]byte{[]byte("SET"), key, s})
 			sources, args, longest = append(sources, s), append(args, key), max(longest, len(s))
 		}
-		op := rapid.SampledFrom([]string{"AND", "OR", "XOR", "NOT"}).Draw(rt, "op")
+		ops := []string{"AND", "OR", "XOR", "NOT", "ONE"}
+		if len(sources) > 1 {
+			ops = append(ops, "DIFF", "DIFF1", "ANDOR")
+		}
+		op := rapid.SampledFrom(ops).Draw(rt, "op")
 		args[1] = []byte(op)
 		if op == "NOT" {
 			args, sources, longest = args[:4], sources[:1], len(sources[0])
 		}
 		want := make([]byte, longest)
 		for i := range want {
-			for k, s := range sources {
-				b := byte(0)
-				if i < len(s) {
-					b = s[i]
-				}
-				switch {
-				case op == "NOT":
-					want[i] = ^b
-				case k == 0:
-					want[i] = b
-				case op == "AND":
-					want[i] &= b
-				case op == "OR":
-					want[i] |= b
-				default:
-					want[i] ^= b
-				}
-			}
+			want[i] = bitopByte(op, sources, i)
 		}
 		if got := n.run(args); got != fmt.Sprintf(":%d", longest) {
 			rt.Fatalf("got reply %s, want %d", got, longest)
@@ -157,6 +145,40 @@ func TestBitopModel(t *testing.T) {
 			rt.Fatalf("got %x, want %x", v.Bulk, want)
 		}
 	})
+}
+
+// bitopByte returns byte i of the result of a BITOP.
+func bitopByte(op string, sources [][]byte, i int) byte {
+	first, others, all, odd, several := byte(0), byte(0), byte(0xff), byte(0), byte(0)
+	for k, s := range sources {
+		b := byte(0)
+		if i < len(s) {
+			b = s[i]
+		}
+		all, odd, several = all&b, odd^b, several|(first|others)&b
+		if k == 0 {
+			first = b
+		} else {
+			others |= b
+		}
+	}
+	switch op {
+	case "AND":
+		return all
+	case "OR":
+		return first | others
+	case "XOR":
+		return odd
+	case "NOT":
+		return ^first
+	case "ONE":
+		return (first | others) &^ several
+	case "DIFF":
+		return first &^ others
+	case "DIFF1":
+		return others &^ first
+	}
+	return first & others
 }
 
 // benchCall builds a call from a command line.

@@ -24,8 +24,8 @@ type Writer struct {
 	// WaitForPosition is the log position on which the written replies depend, or 0 if there is none. They must not
 	// leave the node until the log is committed up to that position. See package changelog.
 	WaitForPosition uint64
-	// Borrowed, if not nil, receives views of the large strings that a read-only step returns, which avoids copying
-	// them. The views point into the shard's memory and are valid until the saga program's next write.
+	// Borrowed, if not nil, receives views of the strings that a read-only step returns, which avoids copying them.
+	// The views point into the shard's memory and are valid until the saga program's next write.
 	Borrowed *[][]byte
 	Budget
 }

@@ -2,7 +2,6 @@ package str
 
 import (
 	"github.com/troupedb/troupe/shard/command"
-	"github.com/troupedb/troupe/shard/data"
 	"github.com/troupedb/troupe/shard/data/num"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
@@ -65,8 +64,7 @@ func setExpiring(c *engine.Ctx) {
 }
 
 // ~getstring replies with the string, with null if the key does not exist, or with WRONGTYPE if it holds another type.
-// If Out.Borrowed is set, a string of at least data.MinExtentSize bytes is appended to it instead, without a copy or a
-// reply.
+// If Out.Borrowed is set, a string of at least minBorrowedBytes is appended to it instead, without a copy or a reply.
 var getStringSpec = command.Spec{
 	Name: "~getstring", Number: 306, Group: command.GroupString, Arity: 2,
 	Flags: command.ReadOnly | command.Internal,
@@ -74,10 +72,13 @@ var getStringSpec = command.Spec{
 	Route: command.RouteSingle,
 }
 
+// minBorrowedBytes is longer than the record of an integer-encoded string, whose bytes are not its text.
+const minBorrowedBytes = 16
+
 func getString(c *engine.Ctx) {
 	r, ok := c.FindString()
 	if ok && r != 0 && c.Out.Borrowed != nil {
-		if val := c.KS.Arena.Val(r); len(val) >= data.MinExtentSize {
+		if val := c.KS.Arena.Val(r); len(val) >= minBorrowedBytes {
 			*c.Out.Borrowed = append(*c.Out.Borrowed, val)
 			return
 		}
