@@ -1,8 +1,6 @@
 package programs
 
 import (
-	"bytes"
-	"cmp"
 	"slices"
 
 	"github.com/troupedb/troupe/coordinator/saga"
@@ -141,9 +139,7 @@ func storeGeoResults(t *saga.Tx, key []byte, event, step string, args [][]byte) 
 	if !ok {
 		return
 	}
-	slices.SortFunc(elements, func(a, b zsetElement) int {
-		return cmp.Or(cmp.Compare(a.score, b.score), bytes.Compare(a.member, b.member))
-	})
+	sortByScore(elements)
 	storeZset(t, key, event, elements)
 }
 

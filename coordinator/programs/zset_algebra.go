@@ -1,10 +1,7 @@
 package programs
 
 import (
-	"bytes"
-	"cmp"
 	"math"
-	"slices"
 
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/reply"
@@ -47,12 +44,7 @@ func zsetAlgebra(t *saga.Tx, q zsetQuery) {
 		t.Out.Int(n)
 		return
 	}
-	slices.SortFunc(elements, func(a, b zsetElement) int {
-		if c := cmp.Compare(a.score, b.score); c != 0 {
-			return c
-		}
-		return bytes.Compare(a.member, b.member)
-	})
+	sortByScore(elements)
 	if q.stores() {
 		storeZset(t, t.Args[1], t.Cmd.Name, elements)
 		return
@@ -88,20 +80,22 @@ func storeZset(t *saga.Tx, key []byte, event string, elements []zsetElement) {
 		return
 	}
 	steps := t.Steps(1)
-	steps[0] = saga.Step{Cmd: t.Find("~zstore"), Args: zsetArgs(elements, zstoreName, key, []byte(event)), Key: 1}
+	args := [][]byte{zstoreName, key, []byte(event), encodeElements(elements)}
+	steps[0] = saga.Step{Cmd: t.Find("~zstore"), Args: args, Key: 1}
 	t.DoAtPrepare(steps)
 }
 
-// zsetArgs returns the arguments of a step that stores elements.
-func zsetArgs(elements []zsetElement, leadingArgs ...[]byte) [][]byte {
-	args := append(make([][]byte, 0, len(leadingArgs)+2*len(elements)), leadingArgs...)
-	scores := make([]byte, 0, zset.ScoreBytes*len(elements))
+// encodeElements returns elements as the argument of a step that stores them.
+func encodeElements(elements []zsetElement) zset.Entries {
+	size := zset.MaxEntryOverhead * len(elements)
 	for i := range elements {
-		from := len(scores)
-		scores = zset.AppendScore(scores, elements[i].score)
-		args = append(args, elements[i].member, scores[from:])
+		size += len(elements[i].member)
 	}
-	return args
+	encoded := make(zset.Entries, 0, size)
+	for i := range elements {
+		encoded = encoded.Add(elements[i].member, elements[i].score)
+	}
+	return encoded
 }
 
 // readAll fetches the elements of all inputs that have not been fetched yet.

@@ -52,10 +52,10 @@ func (in *zsetInput) lookUpInChunks(t *saga.Tx, elements []zsetElement, f matchF
 func storeZsetInChunks(t *saga.Tx, key []byte, event string, elements []zsetElement) {
 	eachChunk(t, elements, func(first int, chunk []zsetElement) {
 		if first == 0 {
-			runTransient(t, "~zstore", zsetArgs(chunk, nil, key, []byte(event))...)
+			runTransient(t, "~zstore", nil, key, []byte(event), encodeElements(chunk))
 			return
 		}
-		runTransient(t, zset.ExtendStep, zsetArgs(chunk, nil, key)...)
+		runTransient(t, zset.ExtendStep, nil, key, encodeElements(chunk))
 	})
 }
 

@@ -200,8 +200,7 @@ func TestZsetStoreRollback(t *testing.T) {
 	var j keyspace.Journal
 	var out reply.Writer
 	args := [][]byte{
-		[]byte("~zstore"), []byte("dst"), []byte("zunionstore"), []byte("m"),
-		[]byte("\x00\x00\x00\x00\x00\x00\xf0\x3f"),
+		[]byte("~zstore"), []byte("dst"), []byte("zunionstore"), encodeElements([]zsetElement{{[]byte("m"), 1}}),
 	}
 	e.Step(&engine.Request{
 		Cmd: n.env.Table.Find("~zstore"), Slot: slot.Of(args[1]), Key: 1, Args: args, Out: &out, Now: n.now,

@@ -66,6 +66,28 @@ func (t *Table) Insert(a *Arena, hash Hasher, h uint64, r Ref) {
 	t.count++
 }
 
+// Reserve prepares an empty table for n records, so that inserting them moves few records or none. The caller must then
+// insert them, because only Remove and Clear release the memory.
+func (t *Table) Reserve(a *Arena, n int) {
+	depth, log2 := uint8(0), uint8(0)
+	for n>>depth > maxLoad(maxLog2) {
+		depth++
+	}
+	for n>>depth > maxLoad(log2) {
+		log2++
+	}
+	if depth == 0 {
+		t.seg.allocate(a, log2)
+		return
+	}
+	t.dir = &segmentDir{depth: depth, segs: make([]*segment, 1<<depth)}
+	a.heap += directoryBytes + (directoryEntryBytes+segmentHeaderBytes)<<depth
+	for i := range t.dir.segs {
+		t.dir.segs[i] = &segment{depth: depth}
+		t.dir.segs[i].allocate(a, log2)
+	}
+}
+
 func (t *Table) grow(a *Arena, hash Hasher, h uint64, s *segment) {
 	switch {
 	case s.mem == nil:

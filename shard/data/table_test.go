@@ -158,6 +158,38 @@ func TestTableShrinksToEmpty(t *testing.T) {
 	}
 }
 
+// TestTableReserve verifies that a reserved table works, is about as large as one that grew, and is charged correctly.
+func TestTableReserve(t *testing.T) {
+	for _, n := range []int{1, 10, 11, 672, 673, 1345, 15000} {
+		a := NewArena()
+		var reserved, grown Table
+		reserved.Reserve(a, n)
+		for i := range n {
+			key := []byte(fmt.Sprint(i))
+			r := a.Alloc(0, key, 0, 0)
+			reserved.Insert(a, testHash, testHash(key), r)
+			grown.Insert(a, testHash, testHash(key), r)
+		}
+		if got, limit := reserved.MemBytes(), grown.MemBytes()*3/2; got > limit {
+			t.Errorf("a table reserved for %d records uses %d bytes, want at most %d", n, got, limit)
+		}
+		grown.Clear(a)
+		for i := range n {
+			key := []byte(fmt.Sprint(i))
+			r := reserved.Find(a, testHash(key), key)
+			if r == 0 {
+				t.Fatalf("record %d of %d is missing", i, n)
+			}
+			reserved.Remove(a, testHash, testHash(key), r)
+			a.Free(r)
+		}
+		if a.Used() != 0 {
+			t.Errorf("%d bytes remain charged after removing %d records", a.Used(), n)
+		}
+		a.Close()
+	}
+}
+
 func TestRecordResizeAndExpiry(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		a := NewArena()

@@ -13,7 +13,7 @@ import (
 // TestSlicedStoreIsAtomic verifies that a value stored in several steps is complete once the saga commits, and that an
 // abort restores the old value.
 func TestSlicedStoreIsAtomic(t *testing.T) {
-	one := string(zset.AppendScore(nil, 1))
+	first, rest := zset.Entries{}.Add([]byte("a"), 1), zset.Entries{}.Add([]byte("b"), 1).Add([]byte("c"), 1)
 	sets := [][]string{
 		{set.StoreStep, "d", "*2\r\n$1\r\na\r\n$1\r\nb\r\n", "sunionstore"},
 		{set.ExtendStep, "d", "*2\r\n$1\r\nb\r\n$1\r\nc\r\n"},
@@ -27,7 +27,7 @@ func TestSlicedStoreIsAtomic(t *testing.T) {
 		{"SET d old", "SCARD d", ":3", sets},
 		{"DEL d", "SCARD d", ":3", sets},
 		{"ZADD d 5 old", "ZRANGE d 0 -1", "*3 $1 a $1 b $1 c", [][]string{
-			{"~zstore", "d", "zunionstore", "a", one}, {zset.ExtendStep, "d", "b", one, "c", one},
+			{"~zstore", "d", "zunionstore", string(first)}, {zset.ExtendStep, "d", string(rest)},
 		}},
 	} {
 		t.Run(c.before, func(t *testing.T) {

@@ -41,6 +41,18 @@ func (t *Tree) Insert(score float64, ref uint32) (added bool) {
 	return true
 }
 
+// Append adds the member identified by ref, which with the given score must sort after all elements of the tree. It is
+// faster than Insert, because it compares nothing.
+func (t *Tree) Append(score float64, ref uint32) {
+	var p path
+	leaf := t.root
+	for ; !leaf.leaf(); leaf = leaf.children[leaf.len()-1] {
+		p.push(leaf, leaf.len()-1)
+	}
+	t.length++
+	t.insertAt(&p, leaf, leaf.len(), score, ref)
+}
+
 // insertAt inserts an element at index i of the path's leaf, and propagates keys, counts and splits up to the root.
 func (t *Tree) insertAt(p *path, leaf *node, i int, score float64, ref uint32) {
 	if t.root == leaf && leaf.len() == cap(leaf.scores) && leaf.len() < leafCap {

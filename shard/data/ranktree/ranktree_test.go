@@ -479,3 +479,20 @@ func TestInnerNodesSplitEvenly(t *testing.T) {
 		}
 	}
 }
+
+func TestAppend(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		tb := &table{}
+		tree := New(tb)
+		n := rapid.IntRange(0, 2*leafCap*fanout).Draw(t, "elements")
+		for i := range n {
+			tree.Append(float64(i), tb.add("m"))
+		}
+		checkNodes(t, tree)
+		for i := 0; i < n; i += leafCap - 1 {
+			if it := tree.At(i); it.Score() != float64(i) {
+				t.Fatalf("the element at rank %d has the score %v", i, it.Score())
+			}
+		}
+	})
+}

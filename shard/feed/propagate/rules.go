@@ -227,8 +227,8 @@ func extendSet(c *call) {
 
 func extendSortedSet(c *call) {
 	var args [][]byte
-	for pair := range slices.Chunk(c.args[2:], 2) {
-		args = append(args, num.AppendDouble(nil, zset.ScoreOf(pair[1])), pair[0])
+	for member, score := range zset.Entries(c.args[2]).All() {
+		args = append(args, num.AppendDouble(nil, score), member)
 	}
 	if len(args) > 0 {
 		c.emit("ZADD", args...)

@@ -116,28 +116,24 @@ func (z *ZSet) convertToLarge() {
 	z.pack, z.large, z.edited = nil, l, false
 }
 
-// put replaces the key's value with a sorted set. pairs holds alternating members and scores, which must be sorted and
-// distinct. r is the key's current record, or 0.
-func put(c *engine.Ctx, r data.Ref, pairs [][]byte) {
+// put replaces the key's value with a sorted set and returns its length. The elements must be sorted and distinct. r is
+// the key's current record, or 0.
+func put(c *engine.Ctx, r data.Ref, elements Entries) (n int) {
 	longest, total := 0, 0
-	for i := 0; i < len(pairs); i += 2 {
-		longest = max(longest, len(pairs[i]))
-		total += len(pairs[i]) + pairOverhead
+	for member := range elements.All() {
+		n, longest, total = n+1, max(longest, len(member)), total+len(member)+pairOverhead
 	}
-	if len(pairs)/2 > c.Cfg.ZSetMaxEntries || longest > c.Cfg.ZSetMaxValue || !emptyPack.Fits(total) {
-		l := newLarge(c.KS)
-		for i := 0; i < len(pairs); i += 2 {
-			l.insert(l.ks.HashOf(pairs[i]), pairs[i], ScoreOf(pairs[i+1]))
-		}
-		c.KS.PutObject(&c.Key, r, l, 0)
-		return
+	if n > c.Cfg.ZSetMaxEntries || longest > c.Cfg.ZSetMaxValue || !emptyPack.Fits(total) {
+		c.KS.PutObject(&c.Key, r, largeOf(c.KS, elements, n), 0)
+		return n
 	}
 	pack := listpack.Init(c.KS.GrowPacked(nil, total))
 	var scratch [num.MaxDoubleLen]byte
-	for i := 0; i < len(pairs); i += 2 {
-		pack = pack.Append(pairs[i]).Append(appendScoreText(scratch[:0], ScoreOf(pairs[i+1])))
+	for member, score := range elements.All() {
+		pack = pack.Append(member).Append(appendScoreText(scratch[:0], score))
 	}
 	c.KS.PutPacked(&c.Key, r, keyspace.SortedSet, pack, 0)
+	return n
 }
 
 // pairOverhead is an upper bound on the listpack size of an element, excluding the bytes of its member.

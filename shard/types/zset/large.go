@@ -32,6 +32,17 @@ func newLarge(ks *keyspace.Keyspace) *large {
 	return l
 }
 
+// largeOf returns a set of n elements, which must be sorted and distinct.
+func largeOf(ks *keyspace.Keyspace, elements Entries, n int) *large {
+	l := newLarge(ks)
+	l.members.Reserve(l.arena, n)
+	for member, score := range elements.All() {
+		l.ranks.Append(score, l.addRecord(ks.HashOf(member), member, score))
+	}
+	l.charge()
+	return l
+}
+
 // charge reports the set's length, and the memory used by its header and rank tree, to its keyspace. Every method that
 // modifies the tree calls charge last.
 func (l *large) charge() {
@@ -70,12 +81,17 @@ func (l *large) setScore(r data.Ref, score float64) {
 
 // insert adds a member, which must not be present.
 func (l *large) insert(h uint64, member []byte, score float64) {
+	l.ranks.Insert(score, l.addRecord(h, member, score))
+	l.charge()
+}
+
+// addRecord adds a member to the table and returns its reference, which the caller must add to the tree.
+func (l *large) addRecord(h uint64, member []byte, score float64) uint32 {
 	r := l.arena.Alloc(0, member, ScoreBytes, 0)
 	l.setScore(r, score)
 	l.members.Insert(l.arena, l.hash, h, r)
-	l.ranks.Insert(score, uint32(r))
 	l.bytes += l.arena.Bytes(r)
-	l.charge()
+	return uint32(r)
 }
 
 func (l *large) rescore(r data.Ref, score float64) {

@@ -32,10 +32,10 @@ var (
 	entriesSpec      = internalSpec(313, "~zentries", 2, command.ReadOnly, command.RO|command.Access)
 	smallEntriesSpec = internalSpec(413, "~zsmallentries", 3, command.ReadOnly, command.RO|command.Access)
 	scoresSpec       = internalSpec(316, "~zscores", -2, command.ReadOnly, command.RO|command.Access)
-	storeSpec        = internalSpec(318, "~zstore", -3, command.Write|command.DenyOOM, command.OW|command.Update)
+	storeSpec        = internalSpec(318, "~zstore", 4, command.Write|command.DenyOOM, command.OW|command.Update)
 	chunkSpec        = internalSpec(461, ChunkStep, 4, command.ReadOnly, command.RO|command.Access)
 	selectSmallSpec  = internalSpec(462, SelectSmallStep, -5, command.ReadOnly, command.RO|command.Access)
-	extendSpec       = internalSpec(463, ExtendStep, -2, command.Write|command.DenyOOM, command.RW|command.Insert)
+	extendSpec       = internalSpec(463, ExtendStep, 3, command.Write|command.DenyOOM, command.RW|command.Insert)
 	popSpec          = internalSpec(315, "~zpop", 3, command.Write, command.RW|command.Access|command.Delete)
 	popManySpec      = internalSpec(314, "~zmpop", 4, command.Write, command.RW|command.Access|command.Delete)
 )
@@ -49,8 +49,8 @@ const (
 	// and scores in ascending order. If the range has more than limit elements, it replies with the range's first rank
 	// and length instead.
 	SelectSmallStep = "~zselectsmall"
-	// ExtendStep takes a key and member-score pairs. It adds them to the sorted set that an earlier step of the same
-	// transaction stored.
+	// ExtendStep takes a key and Entries. It adds them to the sorted set that an earlier step of the same transaction
+	// stored.
 	ExtendStep = "~zextend"
 )
 
@@ -178,12 +178,12 @@ func writeSelection(c *engine.Ctx, limit int) {
 	c.Out.Int(int64(w.N))
 }
 
-// store (~zstore key event member score …) replaces the key with a sorted set of the given elements, or deletes it if
-// there are none, and replies with their count. The elements must be sorted and distinct.
+// store (~zstore key event entries) replaces the key with a sorted set of the given Entries, or deletes it if there
+// are none, and replies with their count. The elements must be sorted and distinct.
 func store(c *engine.Ctx) {
-	pairs := c.Args[3:]
+	elements := Entries(c.Args[3])
 	r := c.Find()
-	if len(pairs) == 0 {
+	if len(elements) == 0 {
 		if r != 0 {
 			c.KS.Remove(&c.Key, r)
 			c.Changed(engine.NotifyGeneric, "del")
@@ -192,16 +192,16 @@ func store(c *engine.Ctx) {
 		c.Out.Int(0)
 		return
 	}
-	put(c, r, pairs)
+	n := put(c, r, elements)
 	c.Changed(engine.NotifyZSet, string(c.Args[2]))
 	c.SignalReady()
-	c.Out.Int(int64(len(pairs) / 2))
+	c.Out.Int(int64(n))
 }
 
 func extend(c *engine.Ctx) {
 	z := At(c.KS, &c.Key, c.KS.Peek(&c.Key))
-	for pairs := c.Args[2:]; len(pairs) > 0; pairs = pairs[2:] {
-		z.Add(c.Cfg, z.Find(pairs[0]), pairs[0], ScoreOf(pairs[1]))
+	for member, score := range Entries(c.Args[2]).All() {
+		z.Add(c.Cfg, z.Find(member), member, score)
 	}
 	z.Store()
 	c.Changed(0, "") // marks the key as changed without emitting another event

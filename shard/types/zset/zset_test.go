@@ -181,7 +181,7 @@ func TestMemory(t *testing.T) {
 		t.Errorf("%d bytes leaked after removing all elements", got-baseline)
 	}
 	fill()
-	h.Do("~zstore z event")
+	h.Raw([][]byte{[]byte("~zstore"), []byte("z"), []byte("event"), nil})
 	for h.Engine.KS.HasGarbage() {
 		h.Engine.KS.Collect(10)
 	}
