@@ -1,6 +1,8 @@
 package session
 
 import (
+	"slices"
+
 	"github.com/troupedb/troupe/gateway/admission"
 	"github.com/troupedb/troupe/gateway/eventloop"
 	"github.com/troupedb/troupe/gateway/resp"
@@ -63,6 +65,16 @@ func (in *input) finishLargeArg(s *Session) bool {
 	n := len(arg) - crlfLen
 	in.parser.Attach(e.Offer(arg[:n:n]))
 	return true
+}
+
+// hold keeps a command with large arguments for later. It copies the other arguments, which may be part of the input.
+func (in *input) hold(args [][]byte) {
+	in.heldArgs = slices.Clone(args)
+	for i, arg := range args {
+		if !data.Offered(arg) {
+			in.heldArgs[i] = slices.Clone(arg)
+		}
+	}
 }
 
 // releaseLargeArgs releases the large arguments after their command has run or the client has disconnected.

@@ -1,7 +1,6 @@
 package session
 
 import (
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -72,7 +71,7 @@ func (srv *Server) resumePaused() {
 }
 
 // holdIfPaused reports whether a command must wait for the current pause to end. If so, it pauses the connection, and
-// the command is parsed again later.
+// the command is either stored in input.heldArgs or parsed again later.
 func (s *Session) holdIfPaused(args [][]byte) bool {
 	p := s.Server.pause.current.Load()
 	if p == nil || !p.blocks(s, args) {
@@ -83,7 +82,7 @@ func (s *Session) holdIfPaused(args [][]byte) bool {
 		s.Server.Stats.Blocked.Add(1)
 	}
 	if len(s.input.extents) > 0 { // large arguments cannot be parsed again
-		s.input.heldArgs = slices.Clone(args)
+		s.input.hold(args)
 	}
 	s.Conn.Pause()
 	return true

@@ -86,6 +86,9 @@ func (s *Session) runCommands(in []byte) (consumed int, done bool) {
 			return consumed, true
 		}
 		if s.Server.pause.current.Load() != nil && err == nil && len(args) > 0 && s.holdIfPaused(args) {
+			if s.input.heldArgs != nil {
+				consumed += n // otherwise the arguments after the last large one would be parsed as commands
+			}
 			return consumed, true
 		}
 		consumed += n

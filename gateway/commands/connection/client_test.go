@@ -190,13 +190,13 @@ func TestClientSetinfo(t *testing.T) {
 }
 
 // CLIENT PAUSE also holds a command with a large argument, even though large arguments are read by a separate code
-// path.
+// path. The arguments that follow the large one remain part of that command.
 func TestPauseHoldsCommandWithLargeValue(t *testing.T) {
 	node := servertest.Start(t)
 	c, other := servertest.Dial(t, node), servertest.Dial(t, node)
 	other.Expect("SET k 1", "+OK")
 	c.Expect("CLIENT PAUSE 100000 WRITE", "+OK")
-	other.Send("SET k " + strings.Repeat("x", 100000))
+	other.Send("SET k " + strings.Repeat("x", 100000) + " EX 1000")
 	other.Send("STRLEN k")
 	for !strings.Contains(c.Do("INFO clients"), "blocked_clients:1") {
 		time.Sleep(time.Millisecond)
