@@ -66,7 +66,7 @@ func (t *tick) received() { t.queued.Store(false) }
 func startTicker(c *clock.Clock, root *actor.RootContext, pid *actor.PID) (stop func()) {
 	done := make(chan struct{})
 	go func() {
-		ticker, t := c.NewTicker(TickInterval), &tick{}
+		ticker, t := c.NewSharedTicker(TickInterval), &tick{}
 		defer ticker.Stop()
 		for {
 			select {

@@ -58,7 +58,7 @@ func (h *Handle) TryTick(now int64) (ran, hasMore bool) {
 	if !h.TryLock() {
 		return false, false
 	}
-	h.mailbox.Invoke(operation(func(e *engine.Engine) { hasMore = e.Tick(now) }))
+	h.mailbox.Invoke(operation(func(e *engine.Engine) { hasMore = h.tick(e, now) }))
 	h.Unlock()
 	return true, hasMore
 }
@@ -67,9 +67,19 @@ func (h *Handle) TryTick(now int64) (ran, hasMore bool) {
 // updates its time, so that a shard that has stalled does not receive a burst of ticks.
 func (h *Handle) SendTick(now int64) {
 	if h.queuedTick.Swap(&now) == nil {
-		h.send(func(e *engine.Engine) { e.Tick(*h.queuedTick.Swap(nil)) })
+		h.send(func(e *engine.Engine) { h.tick(e, *h.queuedTick.Swap(nil)) })
 	}
 }
+
+func (h *Handle) tick(e *engine.Engine, now int64) (hasMore bool) {
+	hasMore = e.Tick(now)
+	h.vacant.Store(e.Vacant())
+	return hasMore
+}
+
+// Vacant reports whether the shard is served by another node, and had no data or work here at its last tick. It needs
+// no lock.
+func (h *Handle) Vacant() bool { return h.vacant.Load() && h.RemotePrimary() != 0 }
 
 // Ping posts a message that does nothing but call done on the shard. When that happens, the shard has processed all
 // messages that were sent before.

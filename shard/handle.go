@@ -29,6 +29,7 @@ type Handle struct {
 	root          *actor.RootContext
 	remotePrimary atomic.Uint32
 	queuedTick    atomic.Pointer[int64] // the time for the tick in the mailbox, or nil if there is none
+	vacant        atomic.Bool           // the result of engine.Engine.Vacant at the last tick
 
 	busy        atomic.Uint64               // the bits of the float64 that Busy returns
 	splitPoints atomic.Pointer[SplitPoints] // nil until the first measurement
@@ -44,6 +45,7 @@ func (h *Handle) RemotePrimary() topology.MemberNumber {
 // SetRemotePrimary records the member number of the shard's primary. Zero means this node.
 func (h *Handle) SetRemotePrimary(primary topology.MemberNumber) {
 	h.remotePrimary.Store(uint32(primary))
+	h.vacant.Store(false)
 }
 
 // Stats returns the statistics that the shard publishes. Reading them needs no lock.

@@ -17,6 +17,7 @@ type Clock struct {
 	sim *Simulated // nil for the operating system's clock, which uses the fields below
 
 	bootID       string // replaces the machine's boot ID if it is not empty
+	shared       sharedTimer
 	start        time.Time
 	suspendedFor atomic.Int64 // total time suspended since start, in ns
 	wallOffset   atomic.Int64 // wall clock minus monotonic clock at the last check, in ns

@@ -150,7 +150,8 @@ func runNode(cmd *cobra.Command, cfg server.Config, started func(*server.Config,
 		}
 		started(&cfg, node)
 		notifySystemd("READY=1\nSTATUS=Serving clients.")
-		gc := gcpolicy.Start(node.CommandCount, node.Memory.Used, cfg.Cluster != nil && cfg.Cluster.Witness)
+		witness := cfg.Cluster != nil && cfg.Cluster.Witness
+		gc := gcpolicy.Start(node.Server.Clock, node.CommandCount, node.Memory.Used, witness)
 		waitForShutdown(cmd.Context(), node)
 		gc.Stop()
 		if err := stopNode(node); err != nil {

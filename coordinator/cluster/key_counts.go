@@ -18,7 +18,7 @@ const (
 
 // recordKeyCounts periodically saves the key counts of this node's shards, until the node stops.
 func (ld *localData) recordKeyCounts() {
-	ticker := ld.opts.Clock.NewTicker(keyCountInterval)
+	ticker := ld.opts.Clock.NewSharedTicker(keyCountInterval)
 	defer ticker.Stop()
 	var recorded []catalog.KeyCount
 	for {

@@ -68,7 +68,7 @@ type confirmation struct {
 
 // run performs the leader's duties until the node stops.
 func (l *leader) run() {
-	ticker := l.opts.Clock.NewTicker(leaderTickInterval)
+	ticker := l.opts.Clock.NewSharedTicker(leaderTickInterval)
 	defer ticker.Stop()
 	for {
 		select {

@@ -79,7 +79,7 @@ func (g *raftGroup) successor(r *runner.Runner) *runner.Runner {
 
 // watchFailure calls failed if Raft stops with an error before ctx is done.
 func (g *raftGroup) watchFailure(ctx context.Context, failed func(error)) {
-	ticker := g.opts.Clock.NewTicker(failureCheckInterval)
+	ticker := g.opts.Clock.NewSharedTicker(failureCheckInterval)
 	defer ticker.Stop()
 	for {
 		select {

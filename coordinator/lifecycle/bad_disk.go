@@ -120,7 +120,7 @@ func (s *Shutdown) NeededDiskSpace() int64 {
 // AwaitDisk blocks until the data directory can be written and has the given number of free bytes, or ctx is done.
 // progress receives the reason for the wait.
 func (s *Storage) AwaitDisk(ctx context.Context, bytes int64, progress func(string)) error {
-	ticker := s.clock.NewTicker(diskProbeInterval)
+	ticker := s.clock.NewSharedTicker(diskProbeInterval)
 	defer ticker.Stop()
 	for {
 		err := s.probeDisk(bytes)

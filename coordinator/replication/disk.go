@@ -140,7 +140,14 @@ func (dm diskManager) handleError(replica *localReplica, err error) {
 
 // run saves, rewrites, syncs and removes replica files until the node stops.
 func (dm diskManager) run() {
-	for lastSync := time.Now(); sleep(dm.ctx, maintenanceInterval); {
+	ticker := dm.opts.Clock.NewSharedTicker(maintenanceInterval)
+	defer ticker.Stop()
+	for lastSync := time.Now(); ; {
+		select {
+		case <-dm.ctx.Done():
+			return
+		case <-ticker.C:
+		}
 		topo := dm.opts.Topology.Load()
 		dm.saveForSwitchback(topo)
 		for _, replica := range dm.inSyncReplicas(topo) {
@@ -155,7 +162,7 @@ func (dm diskManager) run() {
 				dm.save(replica, topo)
 			}
 		}
-		if time.Since(lastSync) >= syncInterval {
+		if time.Since(lastSync).Round(maintenanceInterval) >= syncInterval {
 			if lastSync = time.Now(); dm.opts.Disk.Policy() != persist.Never {
 				_, _ = dm.Sync(dm.ctx, &catalog.RecoveryPoint{}) // the next write reports any error
 			}

@@ -275,9 +275,9 @@ func (r *remoteReplica) syncedShards(inventory shardInventory) (shards []topolog
 // maintain serves an in-sync replica until it fails or ctx is done. It handles topology changes and switchover
 // requests, and compares digests.
 func (r *remoteReplica) maintain(ctx context.Context, l *replicaLink) error {
-	retryTicker := r.mgr.opts.Clock.NewTicker(headroomRetryInterval)
+	retryTicker := r.mgr.opts.Clock.NewSharedTicker(headroomRetryInterval)
 	defer retryTicker.Stop()
-	digestTicker := r.mgr.opts.Clock.NewTicker(digestInterval)
+	digestTicker := r.mgr.opts.Clock.NewSharedTicker(digestInterval)
 	defer digestTicker.Stop()
 	slot, baseline := rand.IntN(topology.SlotCount), growthBaseline(0)
 	if err := r.switchBack(ctx, l); err != nil {

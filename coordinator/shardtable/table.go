@@ -49,6 +49,7 @@ type Table struct {
 
 	opts    Options
 	effects engine.Effects
+	ticks   atomic.Int64 // the number of calls to Tick
 
 	// mu is held while a shard is added, so that the shard misses no change to the settings.
 	mu       sync.Mutex

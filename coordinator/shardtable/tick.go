@@ -15,8 +15,13 @@ import (
 func (tb *Table) Tick(now int64, budget time.Duration) {
 	end := time.Now().Add(budget)
 	keys, unfinished := int64(0), []*shard.Handle(nil)
-	for _, h := range tb.All() {
+	topo, tick := tb.Topology.Load(), tb.ticks.Add(1)
+	for i, h := range tb.All() {
 		h.SampleBusy()
+		arriving := i >= topo.Shards() || topo.Assignments[i].MoveTarget == topo.Self
+		if h.Vacant() && !arriving && (tick+int64(i))%vacantTicks != 0 {
+			continue
+		}
 		ran, hasMore := h.TryTick(now)
 		if !ran {
 			h.SendTick(now)
@@ -46,6 +51,11 @@ func (tb *Table) Tick(now int64, budget time.Duration) {
 	tb.Cold.Store(keys >= int64(tb.opts.ColdKeys))
 	data.Reclaim()
 }
+
+// vacantTicks is the number of ticks after which a vacant shard gets a step. In a large cluster, almost all shards are
+// vacant. They still get a few steps, so that their clocks follow the node's, and so that data is accounted for
+// however it arrives.
+const vacantTicks = 10
 
 // busyRetryDelay is how long Tick sleeps when all shards with remaining work are busy.
 const busyRetryDelay = time.Millisecond

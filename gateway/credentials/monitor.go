@@ -51,10 +51,12 @@ func Start(o Options) *Monitor {
 	ctx, cancel := context.WithCancel(context.Background())
 	m := &Monitor{Options: o, cancel: cancel}
 	m.running.Go(func() {
-		for ticks := time.Tick(checkInterval); ctx.Err() == nil; m.checks++ {
+		ticker := o.Server.Clock.NewSharedTicker(checkInterval)
+		defer ticker.Stop()
+		for ; ctx.Err() == nil; m.checks++ {
 			m.check(ctx)
 			select {
-			case <-ticks:
+			case <-ticker.C:
 			case <-ctx.Done():
 			}
 		}

@@ -190,6 +190,7 @@ type loop struct {
 	writeBuf       []byte // the shared write buffer; nil while a connection has borrowed it
 	stopping       bool
 	yielder        yielder
+	activity       activity
 	batch          readBatch
 	// serving is the connection whose session is running, and closesInProgress counts the calls to close that have not
 	// returned. Together they show where a panic happened.
@@ -323,19 +324,28 @@ func (l *loop) wait() int {
 	switch {
 	case len(l.pending.conns) > 0:
 		return l.poll(0, 0)
+	case l.activity.idle():
+		return l.block(epollWaitIdle)
 	case l.driver.dedicatedProcs:
 		if n := l.poll(0, rawWaitMillis); n != 0 {
 			return n + l.yielder.yield(l, n)
 		}
 	}
-	n, err := unix.EpollWait(l.epfd, l.events[:], -1)
+	return l.block(unix.EpollWait)
+}
+
+// block waits for events without a timeout, and returns their number.
+func (l *loop) block(epollWait func(epfd int, events []unix.EpollEvent, millis int) (int, error)) int {
+	began := time.Now()
+	n, err := epollWait(l.epfd, l.events[:], -1)
+	l.activity.recordWait(time.Since(began))
 	if err != nil && err != unix.EINTR {
 		panic(fmt.Sprintf("eventloop: epoll_wait: %v", err)) // only a bug, such as a bad descriptor, can cause this
 	}
 	return max(n, 0)
 }
 
-// rawWaitMillis is how long a loop waits in a raw system call before switching to a regular system call. While any
+// rawWaitMillis is how long a busy loop waits in a raw system call before switching to a regular one. While any
 // goroutine is in a regular system call, the Go runtime's monitor thread polls every 20 µs. That polling was measured
 // at a tenth of a loaded node's CPU time. The runtime can still preempt a goroutine in a raw wait, because the
 // preemption signal interrupts it.

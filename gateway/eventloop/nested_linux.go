@@ -10,8 +10,8 @@ import (
 
 // On a machine with few CPUs, waking a second loop costs more than doing its work. If two drivers have one loop each,
 // one loop can therefore be nested in the other. The outer loop then runs the nested loop's iterations as part of its
-// own. The nested loop's goroutine stays on standby, and takes over while the outer loop is stalled or the nested
-// iterations are long.
+// own. The nested loop's goroutine stays on standby, and takes over while the outer loop is stalled or idle, or
+// the nested iterations are long.
 //
 // In an A/B test (three replicated nodes on two CPUs, SET without pipelining), nesting cut CPU time per command by 20%
 // and raised throughput by 20%.
@@ -33,13 +33,8 @@ type nesting struct {
 	iterations atomic.Uint64
 }
 
-// step records the start or end of an iteration, and wakes the nested loop's goroutine if it is parked.
-func (n *nesting) step() {
-	n.iterations.Add(1)
-	if nested := n.nested.Load(); nested != nil && nested.parked.Load() {
-		nested.wake()
-	}
-}
+// step records the start or end of an iteration.
+func (n *nesting) step() { n.iterations.Add(1) }
 
 // nestedLoop is a loop whose iterations may be run by an outer loop.
 type nestedLoop struct {
@@ -48,7 +43,6 @@ type nestedLoop struct {
 
 	runMu    sync.Mutex  // held by the goroutine that runs the loop's iterations
 	handBack atomic.Bool // the outer loop wants the nested loop's goroutine to take over
-	parked   atomic.Bool // the nested loop's goroutine is waiting for the next outer iteration
 	wakeup   chan struct{}
 }
 
@@ -100,7 +94,8 @@ func (nl *nestedLoop) run() {
 	for !l.stopping {
 		if len(l.pending.conns) > 0 {
 			lastBusy = time.Now()
-		} else if iterations.Load() != stalledAt && time.Since(lastBusy) > nestedBusyPeriod && nl.nonBlocking() {
+		} else if !l.activity.idle() && iterations.Load() != stalledAt && time.Since(lastBusy) > nestedBusyPeriod &&
+			nl.nonBlocking() {
 			stalledAt = nl.standBy()
 		}
 		if !l.stopping {
@@ -110,8 +105,8 @@ func (nl *nestedLoop) run() {
 	l.shutdown()
 }
 
-// standBy lets the outer loop run the iterations until it hands them back or stalls. After a stall it returns the outer
-// loop's iteration counter, and otherwise 0.
+// standBy lets the outer loop run the iterations until it hands them back, stalls or becomes idle. After a stall it
+// returns the outer loop's iteration counter, and otherwise 0.
 func (nl *nestedLoop) standBy() (stalledAt uint64) {
 	nl.handBack.Store(false)
 	nl.runMu.Unlock()
@@ -131,13 +126,14 @@ func (nl *nestedLoop) standBy() (stalledAt uint64) {
 			continue
 		case <-tick.C:
 		}
-		if seen%2 == 1 && iterations.Load() == seen {
+		switch {
+		case iterations.Load() != seen:
+		case seen%2 == 1:
 			return seen
+		default:
+			nl.loop.activity.setIdle()
+			return 0
 		}
-		if nl.parked.Store(true); iterations.Load() == seen { // park, so that the timer does not wake an idle node
-			<-nl.wakeup
-		}
-		nl.parked.Store(false)
 	}
 	return 0
 }

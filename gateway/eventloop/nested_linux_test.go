@@ -77,7 +77,14 @@ func TestNested(t *testing.T) {
 	sendUntil("", "own")
 	slow.Store(false)
 	sendUntil(strings.Repeat("x", 16*ReadBufferSize), "outer")
-	time.Sleep(5 * outerStallTimeout) // let the nested loop's goroutine park
+	for got := ""; got != "own\n"; { // An idle loop is not nested.
+		time.Sleep(5 * outerStallTimeout)
+		_, _ = c.Write([]byte("\n"))
+		if got, err = in.ReadString('\n'); err != nil {
+			t.Fatalf("waiting for the loop to become idle: %v", err)
+		}
+	}
+	sendUntil("", "outer")
 	outer.Close()
 	sendUntil("", "own")
 }

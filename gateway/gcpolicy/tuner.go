@@ -8,6 +8,7 @@ import (
 	"runtime/metrics"
 	"time"
 
+	"github.com/troupedb/troupe/actors/clock"
 	"github.com/troupedb/troupe/shard/data/bulk"
 )
 
@@ -29,14 +30,14 @@ type Tuner struct {
 // if that number has changed. usedMemory returns the bytes in use; memory is released after that number has fallen.
 // minimizeHeap trades CPU for a smaller heap, which suits a mostly idle process. If GOGC is set in the environment, the
 // Tuner does nothing.
-func Start(commandCount func() uint64, usedMemory func() int64, minimizeHeap bool) *Tuner {
+func Start(c *clock.Clock, commandCount func() uint64, usedMemory func() int64, minimizeHeap bool) *Tuner {
 	t := &Tuner{policy: policy{minimizeHeap: minimizeHeap}, commandCount: commandCount, usedMemory: usedMemory,
 		stop: make(chan struct{}), done: make(chan struct{})}
 	if _, ok := os.LookupEnv("GOGC"); ok {
 		close(t.done)
 		return t
 	}
-	go t.run()
+	go t.run(c.NewSharedTicker(sampleInterval))
 	return t
 }
 
@@ -46,9 +47,8 @@ func (t *Tuner) Stop() {
 	<-t.done
 }
 
-func (t *Tuner) run() {
+func (t *Tuner) run(ticker *clock.Ticker) {
 	defer close(t.done)
-	ticker := time.NewTicker(sampleInterval)
 	defer ticker.Stop()
 	readings := [...]metrics.Sample{
 		{Name: "/gc/cycles/total:gc-cycles"}, {Name: "/gc/heap/live:bytes"},

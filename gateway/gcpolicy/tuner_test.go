@@ -5,6 +5,8 @@ import (
 	"runtime/metrics"
 	"testing"
 	"time"
+
+	"github.com/troupedb/troupe/actors/clock"
 )
 
 const mb = 1 << 20
@@ -139,7 +141,7 @@ func TestReleasesMemoryAfterBurst(t *testing.T) {
 
 func TestForcedCollectionRecordsCostAndPause(t *testing.T) {
 	t.Setenv("GOGC", "")
-	tuner := Start(func() uint64 { return 0 }, func() int64 { return 0 }, false)
+	tuner := Start(clock.System(), func() uint64 { return 0 }, func() int64 { return 0 }, false)
 	tuner.apply(&sample{now: time.Unix(1, 0), live: mb})
 	tuner.apply(&sample{now: time.Unix(1000, 0), live: mb, heap: minForcedHeap, commandCount: 1})
 	tuner.Stop()

@@ -136,6 +136,7 @@ func New(o Options) *Network {
 func (n *Network) Start(d eventloop.Driver, hooks Hooks) {
 	n.driver, n.hooks = d, hooks
 	n.shared = len(d.Workers()) == 0
+	n.wg.Go(n.watchReachability)
 }
 
 // Stop stops dialing and accepting. The caller must then close the driver, which closes the connections, and call Wait.
@@ -350,7 +351,6 @@ func (n *Network) openConn(ctx context.Context, m *topology.Member, worker any) 
 			return nil
 		}
 		eventloop.EnableProbes(c)
-		outbound.watchReachability()
 		return closeNotifier{outbound, done}
 	})
 	return done, err

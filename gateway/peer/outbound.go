@@ -48,6 +48,7 @@ type outboundConn struct {
 	// inFlight and unsentBytes are load estimates for other goroutines to read. They hold the values from the last
 	// publishLoad, plus the frames dequeued since.
 	inFlight, unsentBytes atomic.Int64
+	checkPosted           atomic.Bool // see postReachabilityCheck
 
 	mu             sync.Mutex
 	posted         []postedFrame // frames queued by other goroutines

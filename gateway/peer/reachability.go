@@ -42,18 +42,39 @@ func (r *reachability) markUnreachable(number topology.MemberNumber, ago time.Du
 	r.unreachableSince[number].CompareAndSwap(nil, new(time.Now().Add(-ago)))
 }
 
-// watchReachability periodically checks the connection on its loop, and aborts all connections to the peer once the
-// peer is unreachable. Neither gossip nor the catalog detects a partition between just two nodes, so requests would
-// otherwise hang until the partition heals.
-func (c *outboundConn) watchReachability() {
-	time.AfterFunc(reachabilityInterval, func() {
-		c.conn.Post(func() {
-			if eventloop.Unreachable(c.conn) {
-				c.net.markUnreachable(c.to, detectionDelay)
-				c.net.abortConns(c.to)
-				return
+// watchReachability checks all outbound connections every reachabilityInterval, until the Network stops. Neither gossip
+// nor the catalog detects a partition between just two nodes, so requests would otherwise hang until the partition
+// heals.
+func (n *Network) watchReachability() {
+	ticker := n.Clock.NewSharedTicker(reachabilityInterval)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-n.ctx.Done():
+			return
+		case <-ticker.C:
+		}
+		for i := range n.conns {
+			if list := n.conns[i].Load(); list != nil {
+				for _, c := range *list {
+					c.postReachabilityCheck()
+				}
 			}
-			c.watchReachability()
-		})
+		}
+	}
+}
+
+// postReachabilityCheck checks the connection on its loop, and aborts all connections to the peer if the peer is
+// unreachable. It does nothing while an earlier check is waiting for the loop.
+func (c *outboundConn) postReachabilityCheck() {
+	if c.checkPosted.Swap(true) {
+		return
+	}
+	c.conn.Post(func() {
+		c.checkPosted.Store(false)
+		if eventloop.Unreachable(c.conn) {
+			c.net.markUnreachable(c.to, detectionDelay)
+			c.net.abortConns(c.to)
+		}
 	})
 }

@@ -72,7 +72,7 @@ func (w *Watchdog) Stall() cluster.Stall {
 func (w *Watchdog) Stop() { close(w.stop) }
 
 func (w *Watchdog) run(clients, replication Loops) {
-	ticker := w.clock.NewTicker(probeInterval)
+	ticker := w.clock.NewSharedTicker(probeInterval)
 	defer ticker.Stop()
 	for {
 		select {

@@ -436,6 +436,13 @@ func (e *Engine) Tick(now int64) (hasMore bool) {
 	return hasMore || e.KS.HasGarbage()
 }
 
+// Vacant reports whether the shard is closed and holds nothing that Tick would have to expire, free or account for.
+func (e *Engine) Vacant() bool {
+	t := &e.transfers
+	return e.assignment.closed && e.Stats.Keys.Load() == 0 && !e.KS.HasGarbage() && e.SagaCount() == 0 &&
+		t.export == nil && t.incoming == nil && len(t.retired) == 0
+}
+
 // Limits on the work done by one Tick. Each amounts to about 100 µs, which bounds the delay for commands.
 const (
 	expirePerTick  = 400

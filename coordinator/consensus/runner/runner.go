@@ -250,14 +250,20 @@ func (r *Runner) run() {
 			r.err = fmt.Errorf("runner: panic: %v\n%s", p, debug.Stack())
 		}
 	}()
-	ticker := r.cfg.Clock.NewTicker(r.cfg.Tick)
+	ticker := r.cfg.Clock.NewSharedTicker(r.cfg.Tick)
 	defer ticker.Stop()
-	for r.err == nil {
+	for ticks := 1; r.err == nil; {
+		if want := r.ticksPerWakeup(); want != ticks {
+			ticks = want
+			ticker.Reset(time.Duration(ticks) * r.cfg.Tick)
+		}
 		select {
 		case <-r.stop:
 			return
 		case <-ticker.C:
-			r.node.Tick()
+			for range ticks {
+				r.node.Tick()
+			}
 			r.publish()
 		case e := <-r.inbox:
 			r.handle(e)
@@ -267,6 +273,15 @@ func (r *Runner) run() {
 		}
 		r.err = r.processReady()
 	}
+}
+
+// ticksPerWakeup returns how many ticks the node is given at a time. A learner has no election timeout and sends no
+// heartbeats, so it wakes half as often as a voter. With DefaultTick, it then wakes along with other background work.
+func (r *Runner) ticksPerWakeup() int {
+	if st := r.status.Load(); st.IsLeader || st.Conf.IsVoter(st.ID) {
+		return 1
+	}
+	return 2
 }
 
 func (r *Runner) handle(e event) {

@@ -70,7 +70,7 @@ func newWatcher(cfg *Config) *watcher {
 // disconnects or the catalog changes.
 func (w *watcher) run(ctx context.Context) {
 	defer close(w.done)
-	t := w.srv.Clock.NewTicker(time.Second / ticksPerSecond)
+	t := w.srv.Clock.NewSharedTicker(time.Second / ticksPerSecond)
 	defer t.Stop()
 	before, disconnected := w.srv.Topology.Load(), 0
 	for tick := 1; ; tick++ {
