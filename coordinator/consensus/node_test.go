@@ -183,6 +183,37 @@ func TestReadAfterRestart(t *testing.T) {
 	}
 }
 
+func TestIdleLearnerGetsFewHeartbeats(t *testing.T) {
+	const voter, learner, timeouts = 2, 3, 6
+	w := newFaultFreeWorld(t, 2)
+	w.addNode().start(false)
+	w.mustChangeConf(Change{AddLearner, learner})
+	leader := w.leader()
+	w.runUntil("the learner", func() bool { return w.nodes[learner].raft.Status().Applied == w.highest })
+	// run ticks the leader for some election timeouts, and returns the number of messages that it sends to each node.
+	run := func() map[uint64]int {
+		sent := map[uint64]int{}
+		for range timeouts * leader.raft.cfg.ElectionTicks {
+			leader.raft.Tick()
+			for leader.processReady(); len(w.net) > 0; w.deliver() {
+				sent[w.net[0].to]++
+			}
+		}
+		return sent
+	}
+	run()
+	cfg, sent := &leader.raft.cfg, run()
+	if sent[learner] != timeouts || sent[voter] != timeouts*cfg.ElectionTicks/cfg.HeartbeatTicks {
+		t.Errorf("in %d election timeouts, the learner got %d messages and the voter %d",
+			timeouts, sent[learner], sent[voter])
+	}
+	w.nodes[learner].crash()
+	w.nodes[learner].start(false)
+	if run(); w.nodes[learner].raft.Status().Leader != leader.id {
+		t.Error("a restarted learner has not found the leader")
+	}
+}
+
 // TestLearnerReadAfterRestart sends a learner's read request before the restarted leader has caught up on its commit
 // index. The read index must still cover every acknowledged entry.
 func TestLearnerReadAfterRestart(t *testing.T) {

@@ -46,7 +46,16 @@ func (n *Node) Ready() Ready {
 	rd := n.node.Ready()
 	n.ready = &rd
 	var out Ready
+	var current map[uint64]bool // computed for the first heartbeat
 	for _, m := range rd.Messages {
+		if m.GetType() == pb.MsgHeartbeat {
+			if current == nil {
+				current = n.currentLearners()
+			}
+			if current[m.GetTo()] {
+				continue
+			}
+		}
 		data, err := proto.Marshal(m)
 		if err != nil {
 			panic(fmt.Sprintf("consensus: cannot marshal %s: %v", m.GetType(), err))
@@ -63,6 +72,18 @@ func (n *Node) Ready() Ready {
 	out.Save = n.buildUpdate(&rd)
 	out.NeedsSave = out.Save.Snapshot != nil || len(out.Save.Entries) > 0 || out.Save.HardState != wal.HardState{}
 	return out
+}
+
+// currentLearners returns the learners that hold the whole log and have responded since the last quorum check. They
+// need no heartbeat, because they neither campaign nor confirm reads. A learner is thus sent one heartbeat per election
+// timeout, which is enough to tell whether it is active. Most nodes of a large cluster are learners.
+func (n *Node) currentLearners() map[uint64]bool {
+	last, _ := n.store.LastIndex()
+	current := map[uint64]bool{}
+	n.node.WithProgress(func(id uint64, _ raft.ProgressType, p progress) {
+		current[id] = p.IsLearner && p.RecentActive && p.Match == last
+	})
+	return current
 }
 
 // requiresDurability reports whether a message may be sent only after the node's state has been saved. This includes
