@@ -145,6 +145,7 @@ func (n *Node) assembleServices(cfg *Config) {
 		Server: n.Server, Settings: n.Settings, Saver: n.saver, Importer: n.upstream, Exporter: n.downstream,
 		Hub: n.hub, Tracker: n.tracker, Memory: n.Memory, RecentLog: n.logLines,
 	}
+	n.Info.Listen(n.peers)
 	n.Watchdog = watchdog.New(env.Shards, cfg.Clock, n.Settings, n.log)
 	n.shutdown = lifecycle.NewShutdown(lifecycle.Node{
 		Shards: env.Shards, Storage: n.storage, Saver: n.saver, Clients: clientControl{n}, Member: n.handoffMember,

@@ -58,15 +58,13 @@ func stats(c *engine.Ctx) {
 	s.Write(c.Out)
 }
 
-// Write encodes the statistics in the form that AddReply reads. They must come from a single node and include a counter
-// report.
+// Write encodes the statistics in the form that AddReply reads.
 func (s *Stats) Write(w *reply.Writer) {
-	report := &s.reports[0]
 	sizes := s.encodeSizes()
-	w.Array(fixedStatCount + dbStatCount*len(s.DBs) + len(report.Open) + len(report.Closed) + len(sizes))
+	w.Array(fixedStatCount + dbStatCount*len(s.DBs) + reportStatCount*len(s.reports) + len(sizes))
 	for _, n := range [fixedStatCount]int64{
 		int64(s.Changes), s.Used, s.Resident, int64(s.Waiting), int64(s.Watched), int64(s.Garbage),
-		int64(s.TrackedKeys), int64(s.TrackedItems), int64(report.Node), int64(report.Resets), int64(s.Compacting),
+		int64(s.TrackedKeys), int64(s.TrackedItems), int64(s.Compacting), int64(len(s.reports)),
 	} {
 		w.Int(n)
 	}
@@ -76,9 +74,13 @@ func (s *Stats) Write(w *reply.Writer) {
 		w.Int(d.TTL)
 		w.Int(d.ExpiringHashes)
 	}
-	for i := range report.Open {
-		w.Int(int64(report.Open[i]))
-		w.Int(int64(report.Closed[i]))
+	for _, report := range s.reports {
+		w.Int(int64(report.Node))
+		w.Int(int64(report.Resets))
+		for i := range report.Open {
+			w.Int(int64(report.Open[i]))
+			w.Int(int64(report.Closed[i]))
+		}
 	}
 	for _, n := range sizes {
 		w.Int(n)
@@ -106,7 +108,10 @@ func (s *Stats) sizesOf(db int) *keyspace.SizeHistogram {
 }
 
 // fixedStatCount is the number of values that precede the per-database statistics.
-const fixedStatCount = 11
+const fixedStatCount = 10
+
+// reportStatCount is the number of values in a counter report.
+const reportStatCount = 2 + 2*len(keyspace.Counters{})
 
 // AddEngine adds one shard's statistics to s. The caller must have exclusive access to e. Average TTLs are weighted by
 // the number of keys with an expiry.
@@ -146,19 +151,22 @@ func (s *Stats) AddReply(encoded []byte) {
 	}
 	s.TrackedKeys += uint64(n[6])
 	s.TrackedItems += uint64(n[7])
-	s.Compacting += int(n[10])
+	s.Compacting += int(n[8])
 	for i := range s.DBs {
 		d := n[fixedStatCount+dbStatCount*i:]
 		s.DBs[i].add(d[0], d[1], d[2])
 		s.DBs[i].ExpiringHashes += d[3]
 	}
-	report := engine.CounterReport{Node: uint64(n[8]), Resets: uint64(n[9])}
-	counters := n[fixedStatCount+dbStatCount*len(s.DBs):]
-	for i := range report.Open {
-		report.Open[i], report.Closed[i] = uint64(counters[2*i]), uint64(counters[2*i+1])
+	rest := n[fixedStatCount+dbStatCount*len(s.DBs):]
+	for range n[9] {
+		report := engine.CounterReport{Node: uint64(rest[0]), Resets: uint64(rest[1])}
+		for i := range report.Open {
+			report.Open[i], report.Closed[i] = uint64(rest[2+2*i]), uint64(rest[3+2*i])
+		}
+		s.AddReport(report)
+		rest = rest[reportStatCount:]
 	}
-	s.AddReport(report)
-	for triple := range slices.Chunk(counters[2*len(report.Open):], 3) {
+	for triple := range slices.Chunk(rest, 3) {
 		s.sizesOf(int(triple[0]))[triple[1]] += triple[2]
 	}
 }

@@ -74,6 +74,7 @@ type infoReport struct {
 	nodeStats     admin.Stats    // sum over this node's shards
 	shardsDown    int            // number of shards that could not be queried
 	hasShardStats bool           // a wanted section needs the statistics of shards, so they have been collected
+	statsCached   bool           // clusterStats and portStats may be up to maxStatsLag old
 	totals        totals
 	out           []byte
 }

@@ -16,9 +16,10 @@ func needsShardStats(wanted func(*section) bool) bool {
 	return slices.ContainsFunc(sections, func(c section) bool { return c.needsShards && wanted(&c) })
 }
 
-// infoFromPeers implements INFO without cluster totals. If the shards are spread over several nodes, it asks each node
-// for the sum of its shards' statistics. The result reflects all earlier commands, but is not a point-in-time view
-// across nodes. If any node cannot provide its sum, INFO falls back to a saga that queries the shards.
+// infoFromPeers implements INFO without cluster totals. If the shards are spread over several nodes, it adds up each
+// node's sum of its shards' statistics. The result is not a point-in-time view across nodes. It reflects all earlier
+// commands, unless the cluster has more than maxExactNodes nodes. If any node cannot provide its sum, INFO falls back
+// to a saga that queries the shards.
 func (rp *Reporter) infoFromPeers(s *session.Session, r *session.LocalCall) {
 	srv := s.Server
 	peers := srv.Peers()
@@ -27,27 +28,50 @@ func (rp *Reporter) infoFromPeers(s *session.Session, r *session.LocalCall) {
 		rp.infoWithTotals(s, r, nil)
 		return
 	}
-	r.QueryNodes(s, peers, [][]byte{[]byte(shardStatsArg)}, func(r *session.LocalCall, replies session.PeerReplies) {
-		local, epoch, ok := localShardStats(srv)
-		w := infoReport{node: rp, srv: srv, port: s.Port, log: s.Conn.Log(), out: make([]byte, 0, typicalInfoBytes),
-			clusterStats: local.Clone(), nodeStats: local}
-		for i := range replies {
-			ok = ok && replies[i].Reply != nil && w.addNode(replies[i].Reply, epoch)
-		}
-		if !ok {
+	fetch, cached := statsSource(rp.collectStats), 1+len(peers) > maxExactNodes
+	if cached {
+		fetch = rp.recentStats
+	}
+	r.Async(s, func(done func(any)) {
+		fetch(func(sum *admin.Stats) { done(sum) })
+	}, func(r *session.LocalCall, v any) {
+		sum := v.(*admin.Stats)
+		local, _, ok := localShardStats(srv)
+		if sum == nil || !ok {
 			rp.infoWithTotals(s, r, nil)
 			return
 		}
 		s.FlushStats()
-		w.portStats = w.clusterStats
+		w := infoReport{node: rp, srv: srv, port: s.Port, log: s.Conn.Log(), out: make([]byte, 0, typicalInfoBytes),
+			clusterStats: *sum, portStats: *sum, nodeStats: local, statsCached: cached}
 		w.writeSections(wantedSections(r.Args[1:]))
 		r.Out.Verbatim("txt", w.out)
 	})
 }
 
-// addNode adds a peer's shard statistics to the cluster sum. It returns false if the response contains no statistics or
-// refers to a different topology epoch.
-func (w *infoReport) addNode(response []byte, epoch uint64) bool {
+// statsSource obtains the statistics of all shards without blocking. It calls done exactly once, on any goroutine, with
+// the sum or with nil if the sum is unavailable. done must not modify the sum.
+type statsSource func(done func(sum *admin.Stats))
+
+// collectStats is the statsSource that asks every node.
+func (rp *Reporter) collectStats(done func(*admin.Stats)) {
+	srv, args := rp.Server, [][]byte{[]byte(shardStatsArg)}
+	srv.Query(srv.Peers(), srv.Table.Find(infoSpec.Name), args, nil, func(replies session.PeerReplies) {
+		sum, epoch, ok := localShardStats(srv)
+		for i := range replies {
+			ok = ok && replies[i].Reply != nil && addNode(&sum, replies[i].Reply, epoch)
+		}
+		if !ok {
+			done(nil)
+			return
+		}
+		done(&sum)
+	})
+}
+
+// addNode adds a peer's shard statistics to sum. It returns false if the response contains no statistics or refers to a
+// different topology epoch.
+func addNode(sum *admin.Stats, response []byte, epoch uint64) bool {
 	v, rest := reply.Parse(response)
 	if v.Len != 2 {
 		return false
@@ -56,7 +80,7 @@ func (w *infoReport) addNode(response []byte, epoch uint64) bool {
 	if uint64(peerEpoch.Int) != epoch {
 		return false
 	}
-	w.clusterStats.AddReply(encoded)
+	sum.AddReply(encoded)
 	return true
 }
 

@@ -24,6 +24,8 @@ func persistenceSection(w *infoReport) {
 	changes := w.portStats.Changes + w.srv.Scripts.Functions().Version
 	if changes >= st.Changes { // otherwise the counters were reset when nodes restarted
 		changes -= st.Changes
+	} else if w.statsCached && w.srv.Clock.Now().Sub(st.Last) < 2*maxStatsLag { // or they predate the save
+		changes = 0
 	}
 	keys := int64(0)
 	for _, db := range w.portStats.DBs {

@@ -28,6 +28,9 @@ type Reporter struct {
 
 	// These histories keep the key counters of INFO from decreasing, for this node and for all nodes.
 	nodeHistory, clusterHistory admin.History
+	// In a large cluster, these caches hold the sum that this node has collected as the aggregator, and the sum that it
+	// has received from the aggregator.
+	collected, received statsCache
 }
 
 // ResetKeyCounters lets the key counters of INFO start again from zero.
