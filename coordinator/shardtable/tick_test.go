@@ -36,3 +36,25 @@ func TestVacantShardsAreRarelyTicked(t *testing.T) {
 	f.assign(topology.Assignment{Primary: 2, Epoch: 6, MoveTarget: 1})
 	expectSteps("an arriving shard", vacantTicks)
 }
+
+// DBSIZE falls back to a transaction if the key counts of any node keep changing, so ticks must not count as changes.
+func TestTicksLeaveKeyCountsUnchanged(t *testing.T) {
+	f := newTopologyFixture(t, localAssignment)
+	counts := func() engine.KeyCounts {
+		for {
+			f.onShard(func(*engine.Engine) {}) // waits for earlier messages
+			if counts, ok := f.table.Keys.Snapshot(); ok {
+				return counts
+			}
+		}
+	}
+	f.run("SET", "key", "value", "PX", "1000")
+	before := counts()
+	if f.table.Tick(enginetest.StartTime+100, 0); counts() != before || before.Keys[0] != 1 {
+		t.Errorf("a tick changed the counts from %+v to %+v", before, counts())
+	}
+	f.table.Tick(enginetest.StartTime+2000, 0)
+	if after := counts(); after.Keys[0] != 0 || after.Changes == before.Changes {
+		t.Errorf("an expiry changed the counts from %+v to %+v", before, after)
+	}
+}

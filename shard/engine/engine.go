@@ -206,7 +206,7 @@ func (e *Engine) Handle(r *Request) (waits bool) {
 
 // Run calls f on the shard. It is used for operations that are too rare to need a request or task type.
 func (e *Engine) Run(f func(*Engine)) {
-	e.keyCounts.markDirty()
+	e.keyCounts.markTentatively()
 	f(e)
 }
 

@@ -115,6 +115,7 @@ type shardKeyCounts struct {
 	stripe  *keyCounterStripe // nil if there is no KeyCounter
 	counter *KeyCounter
 	dirty   bool
+	written bool // a command or a saga may have written since the last publish
 	open    bool
 	keys    [keyspace.Databases]int64
 }
@@ -130,6 +131,14 @@ func (c *KeyCounter) Register(shard int, e *Engine) {
 
 // markDirty signals to readers of the KeyCounter that the shard's counts may be about to change.
 func (c *shardKeyCounts) markDirty() {
+	c.written = true
+	c.markTentatively()
+}
+
+// markTentatively is like markDirty, but the mark counts as a change only if the counts turn out to be affected. It is
+// for background work, which would otherwise change KeyCounts.Changes many times per second on an idle node. A saga
+// always counts as a change, because it may be changing the counts of other nodes.
+func (c *shardKeyCounts) markTentatively() {
 	if c.stripe != nil && !c.dirty {
 		c.dirty = true
 		c.stripe.state.Add(1)
@@ -147,6 +156,10 @@ func (c *shardKeyCounts) publish(ks *keyspace.Keyspace, open bool) {
 			c.counter.open.Add(-1)
 		}
 	}
+	release := ^uint64(0) // removes one dirty mark
+	if changed != 0 || c.written {
+		release = dirtyMask // also adds one change
+	}
 	for ; changed != 0; changed &= changed - 1 {
 		db := bits.TrailingZeros32(changed)
 		count := int64(0)
@@ -158,6 +171,6 @@ func (c *shardKeyCounts) publish(ks *keyspace.Keyspace, open bool) {
 			c.keys[db] = count
 		}
 	}
-	ks.DirtyCounts, c.dirty = 0, false
-	c.stripe.state.Add(dirtyMask) // removes one dirty mark and adds one change
+	ks.DirtyCounts, c.dirty, c.written = 0, false, false
+	c.stripe.state.Add(release)
 }
