@@ -221,6 +221,11 @@ func TestValidateErrorsNameClusterFlag(t *testing.T) {
 		"cannot be combined with --peer": func(c *Config) {
 			c.WatchLatency, c.Peers = true, []string{"redis"}
 		},
+		"--gateways requires --target-cluster":  func(c *Config) { c.Gateways = 1 },
+		"--gateways 4: must be between 1 and 3": func(c *Config) { c.TargetNodes, c.Gateways = 3, 4 },
+		"cannot be combined with --slot-aware": func(c *Config) {
+			c.TargetNodes, c.Gateways, c.SlotAware = 3, 1, true
+		},
 		"requires a positive --duration": func(c *Config) { c.WatchLatency, c.Requests = true, 5 },
 		"measures only memory": func(c *Config) {
 			c.WatchLatency, c.Workloads = true, []string{"fill"}

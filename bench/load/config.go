@@ -87,6 +87,9 @@ type Config struct {
 	// TargetNodes is the size of a cluster to start with Launch and use as the target. If it is 0, the target is
 	// already running.
 	TargetNodes int
+	// Gateways is the number of the TargetNodes that clients connect to, or 0 for all of them. It also applies to a
+	// PeerTroupe. CPU time and memory are still summed over all nodes.
+	Gateways int
 	// Launch describes how nodes are started. A PeerTroupe is started the same way, with a different program.
 	Launch target.Launch
 	// Username and Password are used to authenticate. An empty Password skips authentication, and an empty Username
@@ -220,6 +223,18 @@ func (c *Config) validateTarget() error {
 	if c.TargetNodes < 0 || c.TargetNodes > maxTargetNodes {
 		errs = append(errs, fmt.Errorf("--target-cluster %d: must be between 1 and %d, or 0 to benchmark a "+
 			"running server", c.TargetNodes, maxTargetNodes))
+	}
+	switch {
+	case c.Gateways == 0:
+	case c.TargetNodes == 0:
+		errs = append(errs, errors.New("--gateways requires --target-cluster; for a running cluster, list the "+
+			"gateways in --addrs"))
+	case c.Gateways < 0 || c.Gateways > c.TargetNodes:
+		errs = append(errs, fmt.Errorf("--gateways %d: must be between 1 and %d, or 0 for all nodes",
+			c.Gateways, c.TargetNodes))
+	case c.SlotAware:
+		errs = append(errs, errors.New("--gateways cannot be combined with --slot-aware, whose clients connect to "+
+			"every primary"))
 	}
 	if c.TargetPID < 0 {
 		errs = append(errs, fmt.Errorf("--target-pid %d: must be a process ID, or 0 to detect it", c.TargetPID))

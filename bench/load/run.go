@@ -120,7 +120,7 @@ func (r *run) attachTarget(ctx context.Context) (err error) {
 	c := r.cfg
 	s := &side{slotAware: c.SlotAware, hashTags: c.HashTags}
 	if c.TargetNodes > 0 {
-		if s.started, err = target.StartNodes(ctx, "target", c.Launch, c.TargetNodes); err != nil {
+		if s.started, err = c.startNodes(ctx, "target", c.TargetNodes); err != nil {
 			return err
 		}
 		s.Group = s.started.Group
@@ -135,6 +135,15 @@ func (r *run) attachTarget(ctx context.Context) (err error) {
 	}
 	r.sides = []*side{s}
 	return nil
+}
+
+// startNodes starts a cluster of n nodes, of which only the configured gateways receive load.
+func (c Config) startNodes(ctx context.Context, name string, n int) (*target.Started, error) {
+	s, err := target.StartNodes(ctx, name, c.Launch, n)
+	if err == nil && c.Gateways > 0 {
+		s.Endpoints = s.Endpoints[:c.Gateways]
+	}
+	return s, err
 }
 
 // startPeer starts one peer and names it after its product and version. A Troupe peer gets the same number of nodes and
@@ -152,7 +161,7 @@ func (r *run) startPeer(ctx context.Context, peer string) (err error) {
 		s.started, err = target.StartCluster(ctx, peer, binary, c.PeerReplicas, maxClients)
 	case PeerTroupe:
 		s.slotAware, c.Launch.Program = c.SlotAware, binary
-		s.started, err = target.StartNodes(ctx, peer, c.Launch, len(r.sides[0].Servers))
+		s.started, err = c.startNodes(ctx, peer, len(r.sides[0].Servers))
 	}
 	if err != nil {
 		return fmt.Errorf("starting peer %s: %w", peer, err)

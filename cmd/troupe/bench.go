@@ -152,12 +152,15 @@ func (p peerList) Set(text string) error {
 
 func serverFlags(f *pflag.FlagSet, cfg *load.Config) {
 	f.IntVar(&cfg.TargetNodes, "target-cluster", cfg.TargetNodes,
-		"start a temporary cluster of `n` Troupe nodes and benchmark that")
+		"start a temporary cluster of `n` Troupe nodes and benchmark that\n"+
+			"the variables TROUPE_SHARDS and TROUPE_REPLICATION_FACTOR apply to it")
+	f.IntVar(&cfg.Gateways, "gateways", cfg.Gateways,
+		"connect the clients to only `n` nodes of the temporary cluster; 0 uses all nodes")
 	f.IntVar(&cfg.TargetPID, "target-pid", cfg.TargetPID,
 		"process `id` of the server; by default it is taken from INFO")
 	f.BoolVar(&cfg.Flush, "flush", cfg.Flush, "delete all data on the server before each workload")
 	f.BoolVar(&cfg.KeepKeys, "keep", cfg.KeepKeys, "do not delete the benchmark's keys at the end")
-	setSection(f, "Target", "addrs", "target-cluster", "target-pid", "flush", "keep")
+	setSection(f, "Target", "addrs", "target-cluster", "gateways", "target-pid", "flush", "keep")
 }
 
 func peerFlags(f *pflag.FlagSet, cfg *load.Config) {
