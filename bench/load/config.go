@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/bench/load/report"
 	"github.com/troupedb/troupe/bench/load/target"
 	"github.com/troupedb/troupe/bench/load/workload"
 )
@@ -246,10 +247,7 @@ func (c *Config) validateTarget() error {
 	if c.Username != "" && c.Password == "" {
 		errs = append(errs, errors.New("--user requires --pass"))
 	}
-	if _, err := chartWriter(c.Chart); c.Chart != "" && err != nil {
-		errs = append(errs, err)
-	}
-	return errors.Join(errs...)
+	return errors.Join(append(errs, report.CheckChartPath(c.Chart))...)
 }
 
 func (c *Config) validatePeers() error {

@@ -12,5 +12,5 @@
 //
 // The subpackages are workload (what is sent), drive (how it is sent), reply (counting replies), target (the servers
 // and their processes) and report (output). This package validates the configuration and orchestrates the run. It does
-// not depend on Troupe's internals.
+// not depend on Troupe's internals. The subpackage scale implements `troupe bench scale` from the same parts.
 package load

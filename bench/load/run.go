@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"time"
 
@@ -25,11 +24,11 @@ func Run(ctx context.Context, cfg Config, stdout, stderr io.Writer) (err error) 
 	if err := cfg.Validate(); err != nil {
 		return err
 	}
-	files, err := openOutputs(cfg)
+	files, err := report.CreateFiles(cfg.Out, cfg.Chart)
 	if err != nil {
 		return err
 	}
-	defer files.discard()
+	defer files.Discard()
 
 	r := &run{cfg: cfg, progress: newProgress(stderr), stdout: stdout}
 	defer func() { err = errors.Join(err, r.detach()) }()
@@ -50,7 +49,7 @@ func Run(ctx context.Context, cfg Config, stdout, stderr io.Writer) (err error) 
 	if err := r.report.WriteTable(stdout); err != nil {
 		return err
 	}
-	if err := files.write(&r.report); err != nil {
+	if err := files.Write(&r.report); err != nil {
 		return err
 	}
 	return runErr
@@ -99,7 +98,7 @@ func (r *run) attach(ctx context.Context) error {
 	r.report = report.Report{
 		Format:   report.FormatVersion,
 		Started:  time.Now(),
-		Machine:  report.Machine{OS: runtime.GOOS, Arch: runtime.GOARCH, CPUs: runtime.NumCPU(), Go: runtime.Version()},
+		Machine:  report.ThisMachine(),
 		Settings: c.redacted(),
 		Target:   describe(r.sides[0]),
 	}

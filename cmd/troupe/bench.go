@@ -40,9 +40,10 @@ func benchCommand() *cobra.Command {
 	var port int
 	var addrs []string
 	cmd := &cobra.Command{
-		Use:   "bench",
-		Short: "Benchmark a server or cluster, optionally against Redis",
-		Long:  benchHelp,
+		Use:         "bench",
+		Short:       "Benchmark a server or cluster, optionally against Redis",
+		Long:        benchHelp,
+		Annotations: map[string]string{optionalCommandAnnotation: ""},
 		Example: "  troupe bench --port 6379 --peer\n" +
 			"  troupe bench --command 'LRANGE mylist 0 9' --command DBSIZE --peer\n" +
 			"  troupe bench --target-cluster 1 --peer redis,redis=valkey-server\n" +
@@ -76,6 +77,7 @@ func benchCommand() *cobra.Command {
 	roundFlags(f, &cfg)
 	memoryFlags(f, &cfg)
 	watchFlags(f, &cfg)
+	cmd.AddCommand(benchScaleCommand())
 	return cmd
 }
 
@@ -107,12 +109,7 @@ func configureLaunch(cfg *load.Config) error {
 	if err != nil {
 		return fmt.Errorf("cannot locate this executable: %w", err)
 	}
-	cfg.Launch = target.Launch{
-		Program: program,
-		Args: []string{"node", "--port={port}", "--gossip-port={gossip-port}", "--actor-port={actor-port}",
-			"--peer-port={peer-port}",
-			"--cluster-mode-port=0", "--console-port=0", "--join={join}", "--bootstrap-expect={nodes}", "--dir={dir}"},
-	}
+	cfg.Launch = target.TroupeLaunch(program, "--dir={dir}")
 	if cfg.SlotAware { // Such clients keep one slot map for a whole measurement.
 		cfg.Launch.Args = append(cfg.Launch.Args, "--auto-split=no")
 	}

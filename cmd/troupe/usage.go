@@ -83,8 +83,14 @@ func showHelp(cmd *cobra.Command, _ []string) {
 
 func helpWidth(out io.Writer) int { return min(terminal.Width(out), maxHelpWidth) }
 
+// optionalCommandAnnotation marks a command that has subcommands, but that also does something without one.
+const optionalCommandAnnotation = "troupe_optional_command"
+
 // useLine returns a command's usage line.
 func useLine(cmd *cobra.Command) string {
+	if _, ok := cmd.Annotations[optionalCommandAnnotation]; ok {
+		return withProgramName(cmd.CommandPath()) + " [COMMAND] [flags]"
+	}
 	if cmd.HasParent() && cmd.HasAvailableSubCommands() {
 		return withProgramName(cmd.CommandPath()) + " COMMAND [flags]"
 	}

@@ -48,6 +48,12 @@ type line struct {
 	Points string // in SVG syntax
 }
 
+// dot marks a measurement on a curve.
+type dot struct {
+	X, Y  float64
+	Class string
+}
+
 type chart struct {
 	Width, Height   float64
 	Title, Subtitle string
@@ -56,6 +62,7 @@ type chart struct {
 	Labels          []label
 	Bars            []bar
 	Lines           []line
+	Dots            []dot
 }
 
 // panel is a column of the chart that shows one metric for every row.
@@ -81,17 +88,21 @@ func panels() []panel {
 }
 
 // WriteSVG writes the chart as a standalone SVG image.
-func (r *Report) WriteSVG(w io.Writer) error { return r.writeChart(w, "svg") }
+func (r *Report) WriteSVG(w io.Writer) error { return r.chart().write(w, "svg") }
 
 // WriteHTML writes the chart as a self-contained HTML page.
-func (r *Report) WriteHTML(w io.Writer) error { return r.writeChart(w, "page") }
+func (r *Report) WriteHTML(w io.Writer) error { return r.chart().write(w, "page") }
 
-func (r *Report) writeChart(w io.Writer, name string) error {
-	layout := r.layout
+func (r *Report) chart() chart {
 	if r.Watch != nil {
-		layout = r.watchLayout
+		return r.watchLayout()
 	}
-	if err := chartTemplate.ExecuteTemplate(w, name, layout()); err != nil {
+	return r.layout()
+}
+
+// write renders the chart with the template "svg" or "page".
+func (c chart) write(w io.Writer, name string) error {
+	if err := chartTemplate.ExecuteTemplate(w, name, c); err != nil {
 		return fmt.Errorf("writing the chart: %w", err)
 	}
 	return nil
@@ -194,6 +205,8 @@ svg { --ground: #14171b; --text: #e6e9ed; --soft: #9aa4af; --grid: #2b3138; --ta
 .target { fill: var(--target) } .peer0 { fill: var(--peer0) } .peer1 { fill: var(--peer1) } .peer2 { fill: var(--peer2) } .bad { fill: var(--bad) }
 polyline { stroke-width: 2; stroke-linejoin: round } polyline.grid { stroke: var(--grid); stroke-width: 1 }
 polyline.target { fill: none; stroke: var(--target) } polyline.peer0 { fill: none; stroke: var(--peer0) } polyline.peer1 { fill: none; stroke: var(--peer1) }
+polyline.peer2 { fill: none; stroke: var(--peer2) } polyline.dashed { stroke-dasharray: 4 3; stroke-width: 1.5 }
+text.middle { text-anchor: middle } text.small { font-size: 10px } text.section { font-size: 14px; font-weight: 600 }
 </style>
 <rect class="ground" width="{{.Width}}" height="{{.Height}}"/>
 <text x="16" y="30" font-size="18" font-weight="600">{{.Title}}</text>
@@ -201,6 +214,7 @@ polyline.target { fill: none; stroke: var(--target) } polyline.peer0 { fill: non
 {{range .Legend}}<rect class="{{.Class}}" x="{{.X}}" y="60" width="11" height="11"/><text x="{{.X}}" y="70" dx="16">{{.Name}}</text>
 {{end}}{{range .Heads}}<text x="{{.X}}" y="{{.Y}}" font-weight="600">{{.Text}}</text>
 {{end}}{{range .Lines}}<polyline class="{{.Class}}" points="{{.Points}}"/>
+{{end}}{{range .Dots}}<circle class="{{.Class}}" cx="{{.X}}" cy="{{.Y}}" r="2.5"/>
 {{end}}{{range .Labels}}<text x="{{.X}}" y="{{.Y}}"{{if .Class}} class="{{.Class}}"{{end}}{{if .End}} text-anchor="end"{{end}}>{{.Text}}</text>
 {{end}}{{range .Bars}}<rect class="{{.Class}}" x="{{.X}}" y="{{.Y}}" width="{{.Width}}" height="{{.Height}}"/>{{if .Text}}<text class="soft" font-size="11" x="{{.TextX}}" y="{{.TextY}}">{{.Text}}</text>{{end}}
 {{end}}</svg>

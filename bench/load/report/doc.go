@@ -5,4 +5,7 @@
 // of the comparison. A Report has one Row for each workload and pipeline depth. A row holds the medians and the
 // target-to-peer ratios. It also keeps every round of every side, so that readers can judge the variance. A value that
 // could not be measured is 0 and is shown as a dash; it is never estimated.
+//
+// A Scale is the report of `troupe bench scale`, which measures clusters of several sizes. Zero is a possible result
+// there, so its unmeasured values are Unknown instead.
 package report

@@ -10,4 +10,7 @@
 //
 // StartPeer and StartCluster start a redis-server and a Redis Cluster to compare with. StartNodes starts a cluster of
 // any program that accepts its ports as arguments. Started.Stop stops only the processes that these functions started.
+//
+// A TroupeCluster is a cluster of Troupe nodes to which a benchmark can add nodes, and in which it can kill them. It
+// also counts the traffic between its nodes.
 package target

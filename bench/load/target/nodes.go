@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -14,8 +15,8 @@ type Launch struct {
 	// Program is the executable to run.
 	Program string
 	// Args holds its arguments. The placeholders {port}, {gossip-port}, {actor-port}, {peer-port} and {dir} expand to
-	// the node's own values, {join} to the comma-separated gossip addresses of all nodes, and {nodes} to the number of
-	// nodes.
+	// the node's own values, {join} to the comma-separated gossip addresses to contact, and {nodes} to the number of
+	// nodes that form the cluster, or to 0 for a node that joins later.
 	Args []string
 }
 
@@ -25,20 +26,17 @@ const nodeStartTimeout = 30 * time.Second
 // StartNodes starts a cluster of n nodes on free loopback ports. It attaches to the cluster once every node serves
 // slots, all nodes agree on the slot map and all replicas are in sync.
 func StartNodes(ctx context.Context, name string, l Launch, n int) (*Started, error) {
-	const portsEach = 4
-	ports, err := freePorts(portsEach * n)
+	ports, err := freeNodePorts(n)
 	if err != nil {
 		return nil, err
 	}
-	var join []string
-	for i := range n {
-		join = append(join, loopback(ports[portsEach*i+1]))
-	}
 	s := &Started{}
-	for i := range n {
-		if err := s.launch(l, ports[portsEach*i:], join); err != nil {
+	for _, own := range ports {
+		p, err := l.start(own, ports, n)
+		if err != nil {
 			return nil, errors.Join(err, s.Stop())
 		}
+		s.programs = append(s.programs, p)
 	}
 	if limit := nodeStartTimeout * time.Duration(n); n > 1 {
 		if err := s.waitForAgreement(ctx, n, limit); err != nil {
@@ -109,23 +107,39 @@ func (s *Started) waitForStableSlots(ctx context.Context, limit time.Duration) e
 	})
 }
 
-// launch starts the next node. It does not wait for the node, which may be unable to serve clients until the other
-// nodes are up.
-func (s *Started) launch(l Launch, ports, join []string) error {
+// nodePorts holds the ports of one node.
+type nodePorts struct{ client, gossip, actor, peer string }
+
+// freeNodePorts returns free loopback ports for n nodes.
+func freeNodePorts(n int) ([]nodePorts, error) {
+	const portsEach = 4
+	ports, err := freePorts(portsEach * n)
+	if err != nil {
+		return nil, err
+	}
+	var nodes []nodePorts
+	for p := range slices.Chunk(ports, portsEach) {
+		nodes = append(nodes, nodePorts{client: p[0], gossip: p[1], actor: p[2], peer: p[3]})
+	}
+	return nodes, nil
+}
+
+// start starts a node that looks for its cluster at the seeds, with expect as the value of {nodes}. It does not wait
+// for the node, which may be unable to serve clients until the other nodes are up.
+func (l Launch) start(own nodePorts, seeds []nodePorts, expect int) (*program, error) {
 	dir, err := makeTempDir()
 	if err != nil {
-		return err
+		return nil, err
 	}
-	replacer := strings.NewReplacer("{port}", ports[0], "{gossip-port}", ports[1], "{actor-port}", ports[2],
-		"{peer-port}", ports[3], "{dir}", dir, "{join}", strings.Join(join, ","), "{nodes}", strconv.Itoa(len(join)))
+	var join []string
+	for _, seed := range seeds {
+		join = append(join, loopback(seed.gossip))
+	}
+	replacer := strings.NewReplacer("{port}", own.client, "{gossip-port}", own.gossip, "{actor-port}", own.actor,
+		"{peer-port}", own.peer, "{dir}", dir, "{join}", strings.Join(join, ","), "{nodes}", strconv.Itoa(expect))
 	var args []string
 	for _, a := range l.Args {
 		args = append(args, replacer.Replace(a))
 	}
-	p, err := start("node", loopback(ports[0]), dir, l.Program, args...)
-	if err != nil {
-		return err
-	}
-	s.programs = append(s.programs, p)
-	return nil
+	return start("node", loopback(own.client), dir, l.Program, args...)
 }

@@ -148,6 +148,15 @@ func (p *program) stop() error {
 	return errors.Join(err, os.RemoveAll(p.dir))
 }
 
+// kill ends the process with SIGKILL and removes its directory.
+func (p *program) kill() error {
+	if err := p.cmd.Process.Kill(); err != nil && !errors.Is(err, os.ErrProcessDone) {
+		return fmt.Errorf("killing the %s at %s (pid %d): %w", p.kind, p.addr, p.cmd.Process.Pid, err)
+	}
+	<-p.exited
+	return os.RemoveAll(p.dir)
+}
+
 // stopAll stops the processes in reverse order.
 func stopAll(programs []*program) error {
 	var errs []error

@@ -1,0 +1,52 @@
+package scale
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"time"
+
+	"github.com/troupedb/troupe/bench/load/target"
+	"github.com/troupedb/troupe/gateway/client"
+)
+
+// replyTimeout is how long a command outside the measured load may take.
+const replyTimeout = 30 * time.Second
+
+// conn is a connection for commands outside the measured load.
+type conn struct {
+	socket     net.Conn
+	client     *client.Conn
+	stopCloser func() bool
+}
+
+// dial returns a connection that closes when ctx ends, so that no command delays the end of a run.
+func dial(ctx context.Context, e target.Endpoint) (*conn, error) {
+	socket, err := e.Dial(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return &conn{socket, client.NewConn(socket), context.AfterFunc(ctx, func() { socket.Close() })}, nil
+}
+
+func (c *conn) close() {
+	c.stopCloser()
+	c.socket.Close()
+}
+
+// errorReply is an error reply to a command. The connection remains usable.
+type errorReply struct{ command, text string }
+
+func (e errorReply) Error() string { return fmt.Sprintf("%s: the node replied %q", e.command, e.text) }
+
+// do sends one command and returns its reply, or an errorReply.
+func (c *conn) do(args ...string) (client.Value, error) {
+	v, err := c.client.Do(replyTimeout, args...)
+	switch {
+	case err != nil:
+		return v, fmt.Errorf("%s: %w", args[0], err)
+	case v.Kind == client.Error:
+		return v, errorReply{args[0], string(v.Text)}
+	}
+	return v, nil
+}
