@@ -72,6 +72,9 @@ func (s *batchSaga) WaitsForLocks() bool { return s.inst.coordinator.WaitsForLoc
 // Contended implements batch.Saga.
 func (s *batchSaga) Contended() bool { return s.inst.coordinator.Contended() }
 
+// Wounds implements batch.Saga.
+func (s *batchSaga) Wounds() int { return s.inst.coordinator.Wounds() }
+
 // replyToBatch passes the saga's reply to its batch. If the saga has failed without any effect, each call is retried by
 // itself, because another call may have caused the failure. A node that is fenced must not start new sagas, however.
 func (inst *instance) replyToBatch(out []byte) {

@@ -36,6 +36,8 @@ type Saga interface {
 	// conflict with another saga in any way.
 	WaitsForLocks() bool
 	Contended() bool
+	// Wounds returns how often the saga has been aborted in favour of an older one.
+	Wounds() int
 }
 
 // Batcher collects the calls of one event loop. It must be used only on that loop's goroutine.

@@ -5,7 +5,7 @@ import (
 )
 
 // Starting a batch later lets more calls share its messages and reduces lock contention, but adds latency. A batch
-// therefore waits only while other batches are running, and each running batch delays it by at most MaxDelayMillis.
+// therefore waits only while other batches are running, and each running batch delays it for a limited time.
 
 const (
 	// maxRunning is how many batches of one kind an event loop runs while the next one collects calls.
@@ -18,6 +18,10 @@ const (
 	// for another saga's lock, a slow disk or a distant node. A full batch also starts after this time, except for
 	// planWrites under contention; see takeReady.
 	MaxDelayMillis = 50
+	// congestedDelayMillis replaces MaxDelayMillis for planWrites while batches are being wounded, and for this long
+	// afterward. Such batches are slow because of each other, so starting more would make all of them slower still. With
+	// 256 shards, that feedback was measured to triple the CPU time of MSET.
+	congestedDelayMillis = 500
 )
 
 // queue holds the batches of one kind.
@@ -31,6 +35,7 @@ type queue[C Client] struct {
 	running    []*Batch[C]    // running batches that may still delay the start of others
 	gated      []gatedBatch   // ended batches whose replies wait at the output gate
 	lastEnded  int64          // when a batch last ended, in Unix milliseconds
+	lastWound  int64          // when a running batch was last seen to have been wounded, in Unix milliseconds
 	repeats    map[uint64]int // for repeatedCalls, the number of unfinished batches with each argument hash
 }
 
@@ -69,7 +74,8 @@ func (q *queue[C]) takeReady(now int64) (b *Batch[C]) {
 		// Full batches have so many keys that most of them conflict. The retry of a wounded batch wounds every younger
 		// one in turn, so starting more of them would cause a cascade of aborts. Wait only while running batches keep
 		// finishing. If none has finished recently, they are stuck and must not block the rest.
-	case len(q.full) > 0 && (calls+len(q.full[0].members) <= maxRunning*MaxCalls || overdue(q.full[0].call.Now, now)):
+	case len(q.full) > 0 && (calls+len(q.full[0].members) <= maxRunning*MaxCalls ||
+		overdue(q.full[0].call.Now, now) && !q.congested(now)):
 		b = q.full[0]
 		q.full = slices.Delete(q.full, 0, 1)
 	case len(q.full) > 0, batches >= maxRunning, q.repeats[q.collecting.hash] >= maxRunning:
@@ -92,8 +98,16 @@ func (q *queue[C]) takeAll() (all []*Batch[C]) {
 // unless its kind is planReads or planWrites. Batches of those kinds have so many keys that they mostly wait for each
 // other, so starting more would only add contention.
 func (q *queue[C]) refresh(now int64) {
+	if q.kind == planWrites && slices.ContainsFunc(q.running, func(b *Batch[C]) bool { return b.saga.Wounds() > 0 }) {
+		q.lastWound = now
+	}
+	delay := int64(MaxDelayMillis)
+	if q.congested(now) {
+		delay = congestedDelayMillis
+	}
 	q.running = slices.DeleteFunc(q.running, func(b *Batch[C]) bool {
-		return overdue(b.call.Now, now) || q.kind != planReads && q.kind != planWrites && b.saga.WaitsForLocks()
+		return hasPassed(delay, b.call.Now, now) ||
+			q.kind != planReads && q.kind != planWrites && b.saga.WaitsForLocks()
 	})
 	q.gated = slices.DeleteFunc(q.gated, func(g gatedBatch) bool {
 		return overdue(g.started, now) || g.position <= q.committed()
@@ -116,6 +130,11 @@ func (q *queue[C]) contended() bool {
 	return slices.ContainsFunc(q.running, func(b *Batch[C]) bool { return b.saga.Contended() })
 }
 
+// congested reports whether batches have recently been wounded; see congestedDelayMillis.
+func (q *queue[C]) congested(now int64) bool {
+	return !hasPassed(congestedDelayMillis, q.lastWound, now)
+}
+
 // adjustLimit sets the size limit of later batches from the size of a batch's replies. The limit at most doubles,
 // because a few small replies say little about the next ones.
 func (q *queue[C]) adjustLimit(calls, replyBytes int) {
@@ -136,5 +155,8 @@ func (q *queue[C]) end(b *Batch[C], now int64, position uint64) {
 	}
 }
 
-// overdue reports whether MaxDelayMillis have passed since the given time, or the clock was set back.
-func overdue(since, now int64) bool { return now-since >= MaxDelayMillis || now < since }
+// overdue reports whether MaxDelayMillis have passed since the given time.
+func overdue(since, now int64) bool { return hasPassed(MaxDelayMillis, since, now) }
+
+// hasPassed reports whether an interval has passed since the given time, or the clock was set back.
+func hasPassed(interval, since, now int64) bool { return now-since >= interval || now < since }

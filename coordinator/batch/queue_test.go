@@ -16,6 +16,7 @@ type testQueue struct {
 	now            int64
 	commitPosition uint64
 	waitsForLocks  bool
+	wounds         int
 	started        []*Batch[testClient]
 }
 
@@ -27,6 +28,7 @@ type testSaga struct {
 func (s testSaga) Start()              { s.queue.started = append(s.queue.started, s.batch) }
 func (s testSaga) WaitsForLocks() bool { return s.queue.waitsForLocks }
 func (s testSaga) Contended() bool     { return s.queue.waitsForLocks }
+func (s testSaga) Wounds() int         { return s.queue.wounds }
 
 func newTestQueue(k kind) *testQueue {
 	q := &testQueue{now: 1000}
@@ -78,6 +80,22 @@ func TestDelayIsBounded(t *testing.T) {
 	}
 	if !q.iterate(0, MaxDelayMillis) {
 		t.Error("the last batch is still held back")
+	}
+}
+
+// Batches that abort each other are not joined by more of them merely because they are slow.
+func TestWoundedBatchesDelayOthersForLonger(t *testing.T) {
+	q := newTestQueue(planWrites)
+	q.iterate(9*MaxCalls, 0)
+	q.wounds = 1
+	if q.iterate(0, congestedDelayMillis-1); len(q.started) != maxRunning {
+		t.Fatalf("%d batches have started", len(q.started))
+	}
+	if q.iterate(0, 1); len(q.started) != 2*maxRunning {
+		t.Fatalf("%d batches have started after the longer delay", len(q.started))
+	}
+	if q.wounds = 0; !q.iterate(0, congestedDelayMillis) && !q.iterate(0, MaxDelayMillis) {
+		t.Error("batches are still held back after the wounds have stopped")
 	}
 }
 

@@ -59,6 +59,7 @@ type Coordinator struct {
 	phase       phase
 	client      clientState
 	failure     reply.Error // the error with which the coordinator has given up on the call, or ""
+	wounds      int         // see Wounds
 	noWorkspace bool        // A workspace diverged from the shards, so later attempts run without one.
 	// largeInput is set once an attempt has exceeded the reply limit in a round that only fetched the program's input.
 	// Later attempts exempt such rounds from the limit.
@@ -138,6 +139,9 @@ func (c *Coordinator) WaitsForLocks() bool { return c.phase == attempting && c.a
 
 // Contended reports whether the saga is waiting for locks, or is aborting because it was wounded.
 func (c *Coordinator) Contended() bool { return c.phase == attempting && c.attempt.Contended() }
+
+// Wounds returns how many of the saga's attempts have aborted in favour of an older saga and have been retried.
+func (c *Coordinator) Wounds() int { return c.wounds }
 
 // UsesTwoPhaseCommit reports whether the latest attempt has been given a transaction ID.
 func (c *Coordinator) UsesTwoPhaseCommit() bool {
@@ -226,6 +230,9 @@ func (c *Coordinator) beginAttempt(timeouts int) {
 }
 
 func (c *Coordinator) retry() {
+	if c.attempt.Cause() == commit.Wounded {
+		c.wounds++
+	}
 	c.noteFailedNodes()
 	c.noWorkspace = c.noWorkspace || c.run.diverged
 	c.beginAttempt(c.attempt.Timeouts())
