@@ -6,7 +6,7 @@ import (
 	"crypto/x509"
 )
 
-// identity is what a node presents and trusts on one kind of connection.
+// identity holds a node's own certificates, and the authorities that it trusts, for one kind of connection.
 type identity struct {
 	server, client *keyPair // for accepted and for dialed connections; nil if there is none
 	trusted        authorities

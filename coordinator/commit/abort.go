@@ -15,7 +15,7 @@ const (
 
 	// Restarted means that the caller wants to run the saga in another way.
 	Restarted
-	// Wounded means that the attempt was waiting for locks while an older saga was waiting for its own.
+	// Wounded means that the attempt was waiting for a lock while it held one that an older saga was waiting for.
 	Wounded
 	// TimedOut means that a node or the home has been silent for too long.
 	TimedOut
@@ -34,8 +34,8 @@ const (
 
 	// Unavailable means that a node is down or unreachable, a key is in doubt, or no shard can be the home.
 	Unavailable
-	// GaveUp means that the caller has failed the saga.
-	GaveUp
+	// CallerFailed means that the caller has failed the saga.
+	CallerFailed
 	// LeaseLost means that this node has lost its lease.
 	LeaseLost
 )
@@ -175,7 +175,7 @@ func (a *Attempt) HandlePanic() {
 	case aborting:
 		a.beginAbort(a.cause)
 	default:
-		a.Abort(GaveUp)
+		a.Abort(CallerFailed)
 	}
 }
 

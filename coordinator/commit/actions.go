@@ -35,7 +35,7 @@ const (
 	// Ready means that the attempt can commit, and the caller must call Commit or Abort.
 	Ready
 	// Stop means that the attempt has aborted and will run no more steps; see Attempt.Cause. No node has been told yet,
-	// so a caller that does not want a retry can still call Abort with the cause GaveUp.
+	// so a caller that does not want a retry can still call Abort with the cause CallerFailed.
 	Stop
 
 	// An attempt reports at most one of the following three outcomes, and may have more to do afterward.

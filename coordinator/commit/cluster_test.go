@@ -92,7 +92,7 @@ func (c *testCluster) proceed() {
 				action.Message.Txn)
 		case Stop:
 			if c.printf("stop: %s", causeNames[c.attempt.Cause()]); c.args.has("give-up") {
-				c.attempt.Abort(GaveUp)
+				c.attempt.Abort(CallerFailed)
 			}
 		case ReportCommitted, ReportFailed, ReportUnknown:
 			c.printf("%s", actionNames[action.Kind])

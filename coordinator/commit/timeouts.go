@@ -20,9 +20,9 @@ const (
 )
 
 // mustConfirmLocks reports whether a read-only attempt may have lost a lock. Such an attempt is atomic only if it held
-// all of its locks at one point in time. Because it does not prepare, it can lose a lock without being notified: the
-// process of a participant's node exits, or that node gives up on a silent coordinator. Both take more than
-// confirmAfterMillis, so only a slower attempt has to confirm its locks.
+// all of its locks at one point in time. Because it does not prepare, it can lose a lock without being notified: a
+// participant's node restarts or is failed over, or it gives up on a silent coordinator. In each case more than
+// confirmAfterMillis pass before the keys can be written, so only a slower attempt has to confirm its locks.
 func (a *Attempt) mustConfirmLocks() bool {
 	return !a.writes && len(a.nodes) > 1 && a.cfg.Env.Elapsed()-a.began >= confirmAfterMillis
 }

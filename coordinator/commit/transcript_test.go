@@ -167,7 +167,7 @@ var (
 	causeNames = map[Cause]string{
 		Restarted: "Restarted", Wounded: "Wounded", TimedOut: "TimedOut", ShardMoved: "ShardMoved",
 		StepFailed: "StepFailed", TooLarge: "TooLarge", NotReady: "NotReady", Unavailable: "Unavailable",
-		GaveUp: "GaveUp", LeaseLost: "LeaseLost",
+		CallerFailed: "CallerFailed", LeaseLost: "LeaseLost",
 	}
 	actionNames = map[ActionKind]string{
 		Continue: "continue", Ready: "ready", ReportCommitted: "report committed", ReportFailed: "report failed",

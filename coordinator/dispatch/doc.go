@@ -26,7 +26,7 @@
 //     branches between two rounds, and a later round must not silently start new ones.
 //   - D2. No branch is ended while a round is being dispatched, because a later task of that round would start a branch
 //     that nothing ends.
-//   - D3. The node does not release branches while its home may be logging their changes with the decision. Once the
-//     home has logged them, a release commits them.
+//   - D3. The node does not end branches while its home may be logging their changes with the decision. Once the home
+//     has logged them, the branches commit even if the coordinator has gone.
 //   - D4. The node releases the branches of a silent coordinator only after releaseTicks ticks and minSilence of time.
 package dispatch

@@ -191,7 +191,7 @@ func (c *Coordinator) HandleLeaseLoss() {
 // HandlePanic handles a panic in the program or the coordinator. It aborts the saga unless it may have committed.
 func (c *Coordinator) HandlePanic() {
 	c.unpause()
-	if c.attempt.HandlePanic(); c.attempt.Cause() == commit.GaveUp {
+	if c.attempt.HandlePanic(); c.attempt.Cause() == commit.CallerFailed {
 		c.failure = cmp.Or(c.failure, ErrRolledBack)
 	}
 	c.proceed()
@@ -323,7 +323,7 @@ func (c *Coordinator) commit() {
 // fail aborts the attempt, and makes the call fail with the given error instead of being retried.
 func (c *Coordinator) fail(reason reply.Error) {
 	c.failure = reason
-	c.attempt.Abort(commit.GaveUp)
+	c.attempt.Abort(commit.CallerFailed)
 }
 
 // stop unwinds the program of an attempt that has aborted. If a step was the cause, it decides whether to try again.

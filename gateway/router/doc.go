@@ -11,7 +11,8 @@
 //     loop for too long or block its client. Such a call goes to a coordinator actor.
 //
 // Commands that do not run inline are in flight. Those of one client start in waves, each of which takes about one
-// round trip. order.go defines which commands may share a wave, and held.go starts the others afterwards.
+// round trip. order.go defines which commands may share a wave, and held.go keeps a command that may not until
+// the next wave.
 //
 // The state has three levels: a Node is shared by all clients, a Loop by the clients of one event loop, and a Router
 // belongs to one client. The router knows its client's session only as a Client, which it never calls for a command

@@ -10,8 +10,8 @@ type LocalHandler func(s *Session, r *LocalCall)
 type Command struct {
 	Spec *command.Spec
 	Run  LocalHandler
-	// ForPeer is set for commands that involve all nodes. It runs this node's part of the command when a peer queries
-	// for it.
+	// ForPeer is set for commands that involve all nodes. It runs this node's part of the command at the request of
+	// the client's node.
 	ForPeer PeerHandler
 	// AlsoInTx is true if a postponed command (see transaction.postpone) also runs locally at its original position in
 	// a transaction, because later commands may depend on it.

@@ -192,7 +192,7 @@ func (p *Participant) Tick(out *Actions) {
 	}
 	longestWait := p.tickWaits(out) // by home
 	for home := range p.tables.done {
-		if _, waits := longestWait[home]; !waits {
+		if _, hasPrepared := longestWait[home]; !hasPrepared {
 			longestWait[home] = 0
 		}
 	}
