@@ -203,7 +203,8 @@ func (p *Participant) Tick(out *Actions) {
 	for _, home := range slices.Sorted(maps.Keys(longestWait)) {
 		p.silent[home]++
 		if silent := p.silent[home]; longestWait[home] >= resendTicks && silent%resendTicks == 0 {
-			p.ask(home, silent >= relayTicks, out)
+			// Only the silence since the transaction was prepared counts, because nothing was asked before that.
+			p.ask(home, min(silent, longestWait[home]) >= relayTicks, out)
 		}
 	}
 }
