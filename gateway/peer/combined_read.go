@@ -7,9 +7,10 @@ import (
 
 // CombinedRead refers to a forwarded read that more clients can join until it is sent. The zero value cannot be joined.
 type CombinedRead struct {
-	conn    *outboundConn
-	flushes uint64 // conn.flushes when the request was queued
-	end     int    // the end of the request in conn.out
+	conn       *outboundConn
+	flushes    uint64 // conn.flushes when the request was queued
+	generation uint64 // the request's generation; see barrier
+	end        int    // the end of the request in conn.out
 }
 
 // CanCombine reports whether the loop queues its requests to a peer until the end of the iteration. Otherwise another
@@ -23,13 +24,14 @@ func (l *Loop) ForwardCombined(to topology.MemberNumber, r *wire.Request, handle
 		return CombinedRead{}, false
 	}
 	c := l.conns[to]
-	return CombinedRead{c, c.flushes, len(c.out)}, true
+	return CombinedRead{c, c.flushes, c.generation.Load(), len(c.out)}, true
 }
 
-// Unsent reports whether the request is still waiting for the end of the iteration.
-func (r CombinedRead) Unsent() bool {
-	return r.conn != nil && r.conn.flushes == r.flushes && !r.conn.closed
+// Joinable reports whether the request is still waiting for the end of the iteration, and belongs to the connection's
+// current generation. A request of an older generation could be refused while a new reader's later commands are not.
+func (r CombinedRead) Joinable() bool {
+	return r.conn != nil && r.conn.flushes == r.flushes && r.conn.generation.Load() == r.generation && !r.conn.closed
 }
 
-// SetReaders changes the request's wire.Request.Readers. Unsent must be true.
+// SetReaders changes the request's wire.Request.Readers. Joinable must be true.
 func (r CombinedRead) SetReaders(n uint16) { wire.SetReaders(r.conn.out[:r.end], n) }

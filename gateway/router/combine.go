@@ -170,7 +170,7 @@ func (rt *Router) openRead(
 
 // accepts reports whether a read can join the request.
 func (c *combinedRead) accepts(read readIdentity, args [][]byte) bool {
-	return c.queued.Unsent() && c.read == read && len(c.readers) < maxReaders &&
+	return c.queued.Joinable() && c.read == read && len(c.readers) < maxReaders &&
 		slices.EqualFunc(c.args, args[1:], bytes.Equal)
 }
 
