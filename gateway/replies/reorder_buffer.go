@@ -29,9 +29,11 @@ type reorderBuffer struct {
 type Pending struct {
 	Cmd     *command.Info
 	Running bool // the command has started, and has not been returned unexecuted
-	// ReadOnly and Ordered describe the request with which the command was last sent to another node.
-	ReadOnly, Ordered bool
-	Queued            []*command.Info // the commands of an EXEC
+	// ReadOnly, Ordered and Slot describe the request with which the command was last sent to another node. Answered
+	// means that the node has executed it and replied.
+	ReadOnly, Ordered, Answered bool
+	Slot                        uint16
+	Queued                      []*command.Info // the commands of an EXEC
 	// Limits is engine.Probation if the command was in flight when the connection to its node broke.
 	Limits             engine.LimitClass
 	Deadline           time.Time     // when to stop retrying if the shard was not where the topology said

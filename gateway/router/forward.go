@@ -99,7 +99,7 @@ func (rt *Router) send(r *wire.Request, a *access, v verdict, ticket uint64) (se
 	if !sent {
 		return false
 	}
-	if pending.ReadOnly, pending.Ordered = readOnly, r.Ordered; r.Ordered && !readOnly {
+	if pending.ReadOnly, pending.Ordered, pending.Slot = readOnly, r.Ordered, r.Slot; r.Ordered && !readOnly {
 		rt.oldestResendable = max(rt.oldestResendable, ticket)
 	}
 	if rt.markRunning(pending); !alone {
@@ -117,6 +117,9 @@ type forwardedCommand Router
 // Replied implements peer.ReplyHandler.
 func (c *forwardedCommand) Replied(ticket uint64, out []byte) {
 	rt := (*Router)(c)
+	if pending := rt.replies.Find(ticket); pending != nil {
+		pending.Answered = true
+	}
 	rt.poster.RunGuarded(func() { rt.complete(ticket, out) })
 }
 
@@ -169,7 +172,7 @@ func (c *forwardedCommand) Unknown(ticket uint64, request []byte, fence *peer.Fe
 	switch pending := rt.replies.Find(ticket); {
 	case pending == nil || !pending.ReadOnly:
 		rt.failWhenFenced(ticket, fence)
-	case len(request) == 0 || ticket < rt.oldestResendable:
+	case len(request) == 0 || ticket < rt.oldestResendable || rt.overtaken(ticket):
 		rt.poster.RunGuarded(func() { rt.fail(ticket, errNodeDown) })
 	default:
 		rt.whenReturned(ticket, request, func(c heldCommand) {
@@ -180,6 +183,18 @@ func (c *forwardedCommand) Unknown(ticket uint64, request []byte, fence *peer.Fe
 			}
 		})
 	}
+}
+
+// overtaken reports whether a later command on the same slot has been answered. A node executes the commands on a slot
+// in order, but the reply to one that had to wait for its shard can follow the replies to later ones.
+func (rt *Router) overtaken(ticket uint64) bool {
+	slot := rt.replies.Find(ticket).Slot
+	for later := ticket + 1; later < rt.replies.NextTicket(); later++ {
+		if p := rt.replies.Find(later); p.Answered && p.Slot == slot {
+			return true
+		}
+	}
+	return false
 }
 
 // failWhenFenced replies UNKNOWN once the write can no longer take effect. If that cannot be ensured, it closes the

@@ -15,6 +15,9 @@ import (
 type lossyProxy struct {
 	// If dropResponse is set, the next response that contains that string is dropped and its connection is closed.
 	dropResponse atomic.Pointer[string]
+	// If cutResponse is set, the next read of responses that contains that string is delivered from the end of the string
+	// onward, and its connection is closed.
+	cutResponse atomic.Pointer[string]
 	// If stall is set, the next request that contains that string is delivered, and all later traffic on its connection
 	// is discarded.
 	stall atomic.Pointer[string]
@@ -89,6 +92,11 @@ func (p *lossyProxy) forward(client net.Conn, port int) {
 		if err != nil || triggered(&p.dropResponse, buf[:n]) {
 			return
 		}
+		if cut := p.cutResponse.Load(); triggered(&p.cutResponse, buf[:n]) {
+			_, rest, _ := bytes.Cut(buf[:n], []byte(*cut))
+			_, _ = client.Write(rest)
+			return
+		}
 		if !stalled.Load() {
 			_, _ = client.Write(buf[:n])
 		}
@@ -136,5 +144,29 @@ func TestOnlyReadsAreResent(t *testing.T) {
 		if got := withLostResponse("EVAL_RO", "return 'lost response'", "1", key); strings.HasPrefix(got, "-UNKNOWN") {
 			t.Errorf("replication factor %d: EVAL_RO replied %q", replicationFactor, got)
 		}
+	}
+}
+
+// A read whose reply is lost is not resent if the reply to a later write of its key has arrived.
+func TestOvertakenReadIsNotResent(t *testing.T) {
+	t.Parallel()
+	tc, proxies := newProxiedCluster(t, 2)
+	tc.changeTopology(func(topo *topology.Topology) { topo.ReplicationFactor = 2 })
+	tc.applyTopology(0)
+	c, endOfReply := tc.dial(0), "before\r\n"
+	for _, readers := range []int{0, 2} { // Earlier reads make the key hot, so that the next one is a combined read.
+		key := keyInShard(1, readers)
+		tc.await("a write that is answered after a lost read", func() bool {
+			if tc.dial(1).do("SET", key, "before"); c.do("EXISTS", keyInShard(1, 9)) != ":0" {
+				return false
+			}
+			c.doAll(times(readers, "GET", key))
+			proxies[1].cutResponse.Store(&endOfReply)
+			replies := c.doAll(pipeline{{"GET", key}, {"SET", key, "after"}})
+			if replies[0] == "$after" {
+				t.Errorf("a repeated read observed a later write: %q", replies)
+			}
+			return replies[1] == "+OK"
+		})
 	}
 }
