@@ -241,7 +241,8 @@ func (rt *Router) startHeldKeyCommand(c *keyCommand, ticket uint64) bool {
 	case started:
 	case reason != "":
 		rt.fail(ticket, reason)
-	case retriedTooLong(rt.replies.Find(ticket)):
+	case rt.held.timedOut || retriedTooLong(rt.replies.Find(ticket)):
+		rt.held.timedOut = true
 		rt.fail(ticket, errNodeUnreachable)
 	default:
 		return false

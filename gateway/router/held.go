@@ -45,6 +45,9 @@ type heldQueue struct {
 	delay     time.Duration // current backoff between waves; it grows while no command completes
 	scheduled bool          // a call to startWave is pending
 	corked    bool          // the connection is corked until then
+	// timedOut is true if a command has timed out while the current wave was starting. The commands behind it have
+	// waited as long, so they fail at once if they cannot be routed either.
+	timedOut bool
 }
 
 // hold queues a command for the next wave.
@@ -148,7 +151,7 @@ func (rt *Router) startWave(q *heldQueue) {
 	rt.newWave(rt.env.Topology.Load())
 	rt.wave.closed = true // The commands that stay held are not recorded in it.
 	q.delay = min(max(2*q.delay, minRetryDelay), maxRetryDelay)
-	q.due = time.Now().Add(q.delay)
+	q.due, q.timedOut = time.Now().Add(q.delay), false
 	// nextInOrder is the oldest ticket that has neither completed nor started; see replies.Queue.Backlogged.
 	for nextInOrder := uint64(0); len(q.list) > 0 && rt.wave.size < rt.window; {
 		c := &q.list[0]

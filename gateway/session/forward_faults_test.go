@@ -363,3 +363,21 @@ func TestNoCommandExecutesTwice(t *testing.T) {
 		t.Logf("%d commands had an unknown outcome", unknown)
 	})
 }
+
+// If a failover does not come, the commands of a pipeline time out together and not one after the other.
+func TestPipelineTimesOutOnce(t *testing.T) {
+	slowtest.Skip(t)
+	t.Parallel()
+	tc := newTestCluster(t, 3, false)
+	tc.changeTopology(func(topo *topology.Topology) {
+		topo.ReplicationFactor, topo.Members[1].InSync[0] = 2, topology.Replica{Member: 3, IncarnationID: 3}
+	})
+	tc.stop(1)
+	tc.setState(1, topology.Down, 0)
+	tc.await("the peer connection to close", func() bool { return !tc.nodes[0].Connected(2) })
+	for _, reply := range tc.dial(0).doAll(times(1000, "INCR", keyInShard(1, 1))) {
+		if !strings.Contains(reply, "failover is taking too long") {
+			t.Fatalf("got %s", reply)
+		}
+	}
+}
