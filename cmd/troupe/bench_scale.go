@@ -12,7 +12,7 @@ import (
 const benchScaleHelp = `Starts a temporary cluster of each size on this machine, and reports what it
 costs: CPU time, traffic and memory while it is idle, CPU time and packets per
 command, and the time and traffic that a join and a failure take. A default run
-takes about five minutes, and needs about 3 GiB of memory.
+takes about five minutes, and runs up to 25 nodes at once.
 
 The nodes have one event loop each and no persistence, and their shards do not
 split. The variable TROUPE_REPLICATION_FACTOR applies to them.
