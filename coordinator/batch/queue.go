@@ -19,8 +19,8 @@ const (
 	// planWrites under contention; see takeReady.
 	MaxDelayMillis = 50
 	// congestedDelayMillis replaces MaxDelayMillis for planWrites while batches are being wounded, and for this long
-	// afterward. Such batches are slow because of each other, so starting more would make all of them slower still. With
-	// 256 shards, that feedback was measured to triple the CPU time of MSET.
+	// afterward. Such batches are slow because of each other, so starting more would make all of them slower still.
+	// With 256 shards, that feedback was measured to triple the CPU time of MSET.
 	congestedDelayMillis = 500
 )
 

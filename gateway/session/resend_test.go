@@ -15,8 +15,8 @@ import (
 type lossyProxy struct {
 	// If dropResponse is set, the next response that contains that string is dropped and its connection is closed.
 	dropResponse atomic.Pointer[string]
-	// If cutResponse is set, the next read of responses that contains that string is delivered from the end of the string
-	// onward, and its connection is closed.
+	// If cutResponse is set, the next read of responses that contains that string is delivered from the end of the
+	// string onward, and its connection is closed.
 	cutResponse atomic.Pointer[string]
 	// If stall is set, the next request that contains that string is delivered, and all later traffic on its connection
 	// is discarded.
