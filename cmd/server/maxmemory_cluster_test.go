@@ -71,3 +71,30 @@ func TestMaxMemoryIsPerNode(t *testing.T) {
 		}
 	})
 }
+
+// A node evicts from a shard even while it holds that shard's mailbox lock for a pipeline of forwarded commands.
+func TestForwardedPipelinesEvict(t *testing.T) {
+	slowtest.Skip(t)
+	t.Parallel()
+	withBothDrivers(t, func(t *testing.T, nodes []*server.Node, clients []*redis.Client) {
+		tag, value := "{"+keysOn(nodes, 0)[1]+"}", strings.Repeat("x", 2000)
+		expect(t, clients[1], "OK", "CONFIG", "SET", "maxmemory-policy", "allkeys-lru")
+		expect(t, clients[1], "OK", "CONFIG", "SET", "maxmemory", "16mb")
+		for batch := range 60 {
+			pipe := clients[0].Pipeline()
+			for i := range 200 {
+				if key := fmt.Sprint(tag, batch, ":", i); batch%2 == 0 {
+					pipe.Set(t.Context(), key, value, 0)
+				} else {
+					pipe.Eval(t.Context(), "return redis.call('SET', KEYS[1], ARGV[1])", []string{key}, value)
+				}
+			}
+			if _, err := pipe.Exec(t.Context()); err != nil {
+				t.Fatalf("pipeline %d: %v", batch, err)
+			}
+		}
+		if keys := clients[0].DBSize(t.Context()).Val(); keys == 0 || keys >= 60*200 {
+			t.Errorf("%d keys remain", keys)
+		}
+	})
+}

@@ -9,7 +9,9 @@ import (
 	"github.com/troupedb/troupe/gateway/peer"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/stats"
+	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/command/acl"
+	"github.com/troupedb/troupe/shard/reply"
 )
 
 // newPeerNetwork creates the peer network. Connections are dialed once the topology lists other members.
@@ -21,7 +23,10 @@ func (n *Node) newPeerNetwork(
 		Table: env.Table, Shards: env.Shards, Log: env.Log, Clock: env.Clock,
 		MaxInlineElements: env.Chunks.MaxInline, NewRunner: env.NewRunner,
 		Dialer: cfg.Network, Sagas: n.sagas, LoopOf: session.LoopOf, Logger: n.log,
-		CheckCommand: controller.CheckForwarded, Fenced: lease.Fenced, OnPanic: counters.RecordPanic,
+		Evict: controller.EvictAndCheckOOM, Fenced: lease.Fenced, OnPanic: counters.RecordPanic,
+		CheckCommand: func(flags command.Flag) reply.Error {
+			return controller.CheckWritable(controller.Limits(), flags)
+		},
 		User: func(name string) *acl.User { return controller.Limits().Users.Find(name) },
 		AcceptReplication: func(from *topology.Member, c net.Conn) {
 			if m := n.member(); m != nil {

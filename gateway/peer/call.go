@@ -49,7 +49,7 @@ func (c *inboundConn) handleCall(f *frame) error {
 	start, bodyStart := 0, 0
 	w.Buf, start = beginFrame(w.Buf, kindReply, f.id)
 	bodyStart = len(w.Buf)
-	if reason := c.net.checkCommand(r.Cmd.Flags); reason != "" {
+	if reason := c.evictAndCheck(r.Cmd.Flags); reason != "" {
 		w.Error(reason)
 	} else if c.fenced || !c.hasScripts(r) || !c.runInline(r, bodyStart) {
 		w.Buf = w.Buf[:start]
@@ -87,7 +87,10 @@ func (c *inboundConn) runInline(r *wire.Request, bodyStart int) (done bool) {
 	if sc := &c.scriptCalls; sc.record == nil && c.net.hooks.EncodeScriptCalls != nil {
 		sc.record = func(calls []saga.ScriptCall) { sc.topic, sc.list = c.net.hooks.EncodeScriptCalls(sc.list, calls) }
 	}
-	policy := saga.Policy{Admit: c.net.CheckCommand, OnScriptCalls: c.scriptCalls.record}
+	if c.admit == nil {
+		c.admit = c.checkCommand
+	}
+	policy := saga.Policy{Admit: c.admit, OnScriptCalls: c.scriptCalls.record}
 	if r.User != nil {
 		if policy.User = c.net.User(string(r.User)); policy.User == nil {
 			return false

@@ -8,6 +8,7 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/eventloop"
 	"github.com/troupedb/troupe/shard"
+	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/slot"
@@ -41,8 +42,10 @@ type inboundConn struct {
 	now          int64         // start of the current call to Data, in Unix milliseconds
 	fenced       bool          // the node was fenced at that time
 	leased       bool          // the node had a read lease at that time
+	outOfMemory  bool          // eviction could not make room for the current request
 	served       uint64        // commands and saga requests served in the current call to Data
 	scriptCalls  scriptCalls
+	admit        func(command.Flag) reply.Error // checkCommand, bound once because that allocates
 }
 
 // peerRestarted reports whether the peer has a newer incarnation than the one that opened this connection. Any data
@@ -226,7 +229,7 @@ func (c *inboundConn) handleRequest(f *frame) error {
 	}
 	w := &c.conn.W
 	w.Proto = r.Proto
-	if reason := c.net.checkCommand(r.Cmd.Flags); reason != "" {
+	if reason := c.evictAndCheck(r.Cmd.Flags); reason != "" {
 		var start int
 		w.Buf, start = beginFrame(w.Buf, kindReply, f.id)
 		w.Error(reason)
@@ -268,6 +271,21 @@ func (c *inboundConn) handleRequest(f *frame) error {
 	c.bursts.count(r.Burst, len(w.Buf)-bodyStart, c.now)
 	c.endFrame(start)
 	return nil
+}
+
+// evictAndCheck makes room for a request, and returns the error if its command must not run.
+func (c *inboundConn) evictAndCheck(flags command.Flag) reply.Error {
+	c.outOfMemory = c.net.Evict(c.locked)
+	return c.checkCommand(flags)
+}
+
+// checkCommand returns the error for a command of the current request that must not run. It does not evict, because a
+// script calls it while it holds the mailbox locks that eviction would wait for.
+func (c *inboundConn) checkCommand(flags command.Flag) reply.Error {
+	if c.outOfMemory && flags&command.DenyOOM != 0 {
+		return reply.ErrOOM
+	}
+	return c.net.CheckCommand(flags)
 }
 
 // refuse returns a request to its sender without running it, and raises the shard's barrier.
@@ -395,7 +413,7 @@ func (c *inboundConn) handleSagaRequest(content []byte) error {
 	switch err := c.net.checkSagaRequest(req); {
 	case err == nil:
 		if req.Now = c.now; req.Kind == engine.RequestRun {
-			c.net.checkCommand(0) // called only to evict keys if memory is short
+			c.net.Evict(nil)
 		}
 		resp = c.net.sagas.HandleRequest(req)
 	case !errors.Is(err, errOtherTopology):

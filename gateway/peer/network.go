@@ -19,6 +19,7 @@ import (
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/coordinator/shardtable"
 	"github.com/troupedb/troupe/gateway/eventloop"
+	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/command/acl"
 	"github.com/troupedb/troupe/shard/engine"
@@ -57,8 +58,11 @@ type Options struct {
 	ShardCommands []engine.Command
 	// LoopOf returns the Loop that belongs to an event loop's worker.
 	LoopOf func(worker any) *Loop
-	// CheckCommand returns an error reply if a command with the given flags must not run on this node right now, and ""
-	// otherwise.
+	// Evict evicts keys if this node is over maxmemory, and reports whether it is still over the limit with nothing
+	// left to evict. locked is the only shard whose mailbox lock the caller holds, or nil.
+	Evict func(locked *shard.Handle) (outOfMemory bool)
+	// CheckCommand returns an error reply if a command with the given flags must not run on this node for any other
+	// reason, and "" otherwise.
 	CheckCommand func(command.Flag) reply.Error
 	// User returns the ACL user with the given name, or nil if there is none.
 	User func(name string) *acl.User
@@ -152,8 +156,6 @@ func (n *Network) Reachable(to topology.MemberNumber) bool { return n.pickConn(t
 func (n *Network) Refused() uint64 { return n.refusals.count.Load() }
 
 func (n *Network) reportPanic(p any) { n.OnPanic(p) }
-
-func (n *Network) checkCommand(flags command.Flag) reply.Error { return n.CheckCommand(flags) }
 
 // recordRefusal counts and logs a refused connection or frame. It does not close the connection.
 func (n *Network) recordRefusal(remote string, reason error) {

@@ -169,6 +169,7 @@ func startNode(t testing.TB, o options) *node {
 		MaxInlineElements: env.Chunks.MaxInline, NewRunner: env.NewRunner,
 		Dialer: network.OS{}, Sagas: sagas, Logger: logger,
 		LoopOf:       func(w any) *Loop { return w.(*nodeLoop).loop },
+		Evict:        func(*shard.Handle) bool { return false },
 		CheckCommand: func(command.Flag) reply.Error { return "" },
 		Fenced:       n.fenced.Load,
 		OnPanic:      func(p any) { n.panics.Add(1); t.Log("recovered from ", p) },
