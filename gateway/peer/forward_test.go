@@ -8,11 +8,13 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/troupedb/troupe/actors/nodeauth"
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/wire"
 )
@@ -61,6 +63,40 @@ func TestForward(t *testing.T) {
 			t.Errorf("request to an unknown node: %v", o)
 		}
 	})
+}
+
+// A request must not run if its shard has deferred an earlier one while the request was being admitted.
+func TestDeferredRequestIsNotOvertaken(t *testing.T) {
+	var beforeLock atomic.Pointer[func()]
+	nodes, _ := startCluster(t, 2, options{change: func(o *Options) {
+		o.Evict = func(*shard.Handle) bool {
+			if f := beforeLock.Load(); f != nil {
+				(*f)()
+			}
+			return false
+		}
+	}})
+	n, rec, h := nodes[0], newRecorder(t), nodes[1].node.Shards.Get(1)
+	key, large := keyInShard(1, 1), keyInShard(1, 2)
+	n.do(2, "SETRANGE", large, fmt.Sprint(burstWindow), "x")
+	await(t, "the mailbox lock", h.TryLock)
+	seen := 0
+	beforeLock.Store(new(func() {
+		if seen++; seen == 3 { // The first two requests are in the mailbox, and the first exhausts the window.
+			h.Unlock()
+			await(t, "the shard to be idle", func() bool { return isIdle(h) })
+		}
+	}))
+	for i, args := range [][]string{{"GET", large}, {"SET", key, "old"}, {"SET", key, "new"}} {
+		r := n.request(5, args...)
+		r.Burst = wire.Burst{Client: 1, Number: 1}
+		n.forward(2, rec, uint64(i), r)
+	}
+	for range 3 {
+		if o := rec.next(); o.ticket > 0 && o.kind != "deferred" {
+			t.Errorf("request %d was %s", o.ticket, o.kind)
+		}
+	}
 }
 
 // A request with the wrong epoch is returned unchanged and is not executed.

@@ -241,8 +241,13 @@ func (c *inboundConn) handleRequest(f *frame) error {
 		c.postToShard(h, barrier, f)
 		return nil
 	}
+	// The shard may have refused or deferred an earlier request on the same key until the lock was taken.
 	if barrier.blocks(generation) {
 		c.refuse(f, r, barrier, generation)
+		return nil
+	}
+	if !c.bursts.admit(r, c.now) {
+		c.writeFrame(kindDeferred, f.id, f.content)
 		return nil
 	}
 	var start int
