@@ -33,7 +33,7 @@ type Batch[C Client] struct {
 	members []member[C] // the recipient of each call's reply
 	args    argbuf.List // the memory of the calls' arguments
 	out     reply.Writer
-	lent    bool // Host.RunAlone has been given one of the calls, so the memory must not be reused.
+	pinned  bool // Host.RunAlone has been given one of the calls, so the memory must not be reused.
 
 	keys         usedKeys // for programWrites
 	declaredKeys int      // for scriptCalls
@@ -147,7 +147,7 @@ func (b *Batch[C]) Escalate() {
 
 // runAlone runs call i as a saga of its own.
 func (b *Batch[C]) runAlone(i int, then func()) {
-	b.lent = true
+	b.pinned = true
 	b.batcher.host.RunAlone(b.members[i].client, b.members[i].ticket, &b.calls.Calls[i], then)
 }
 
@@ -184,7 +184,8 @@ type Ending struct {
 func (b *Batch[C]) End(e Ending) {
 	b.queue.end(b, e.Now, e.Position)
 	free := &b.batcher.free
-	if !e.Reusable || b.lent || len(*free) >= maxFreeBatches || e.Memory+b.calls.Memory()+b.args.Size() > maxFreeBytes {
+	memory := e.Memory + b.calls.Memory() + b.args.Size()
+	if !e.Reusable || b.pinned || len(*free) >= maxFreeBatches || memory > maxFreeBytes {
 		return
 	}
 	b.members = slices.Delete(b.members, 0, len(b.members))

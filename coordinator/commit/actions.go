@@ -51,7 +51,7 @@ const (
 
 	// End follows the report of an outcome.
 	End
-	// Retry means that the attempt has had no effect, and that another one may start at once.
+	// Retry means that the attempt has had no effect, and that the next attempt may start at once.
 	Retry
 	// RetryLater is like Retry, except that another attempt would probably abort too before the next tick.
 	RetryLater

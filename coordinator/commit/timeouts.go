@@ -90,5 +90,5 @@ func (a *Attempt) recordIfTimedOut(since int64) bool {
 	return true
 }
 
-// Timeouts returns how many of the saga's attempts have timed out, including this one. It is at most txn.MaxTimeouts.
+// Timeouts returns how many of the saga's attempts have timed out so far. It is at most txn.MaxTimeouts.
 func (a *Attempt) Timeouts() int { return a.cfg.Timeouts }

@@ -28,7 +28,7 @@ func (t *Table) end(a *attempt, kind engine.TaskKind) *Release {
 	switch {
 	case a == nil:
 		return nil
-	case a.roundIsLent(): // D2
+	case a.isDispatching(): // D2
 		a.state = cancelled
 		return nil
 	case a.state == deciding: // D3. If the coordinator has gone, a later Tick ends the attempt.
@@ -68,7 +68,7 @@ type Abort struct {
 // abort handles a RequestAbort. It returns nil if the coordinator has to ask again.
 func (t *Table) abort(req *engine.SagaRequest) *Abort {
 	if a := t.find(req.Saga, req.Attempt); a != nil {
-		if a.roundIsLent() { // D2
+		if a.isDispatching() { // D2
 			a.state = cancelled
 			return nil
 		}

@@ -38,7 +38,7 @@ func (t *Table) heardFrom(req *engine.SagaRequest) *attempt {
 func (t *Table) Tick(now time.Duration) (actions []Action) {
 	var silent []*attempt
 	for _, a := range t.attempts {
-		if a.roundIsLent() {
+		if a.isDispatching() {
 			continue
 		}
 		if a.silentTicks++; a.silentTicks == 1 {

@@ -58,8 +58,8 @@ const (
 	decided                  // The decision and the branches' changes are in the log, so the branches must commit.
 )
 
-// roundIsLent reports whether the caller owns the attempt's Round, in which case the Table may only read its number.
-func (a *attempt) roundIsLent() bool { return a.state == dispatching || a.state == cancelled }
+// isDispatching reports whether the caller owns the attempt's Round, in which case the Table may only read its number.
+func (a *attempt) isDispatching() bool { return a.state == dispatching || a.state == cancelled }
 
 // Len returns the number of attempts in the table.
 func (t *Table) Len() int { return len(t.attempts) }
@@ -110,7 +110,7 @@ func newResponse(req *engine.SagaRequest, kind engine.ResponseKind) *engine.Saga
 // run starts a round, after it has ended the saga's earlier attempt if there is one.
 func (t *Table) run(req *engine.SagaRequest) (action Action) {
 	a := t.attempts[req.Saga]
-	if a != nil && a.number < req.Attempt && !a.roundIsLent() && a.state != deciding {
+	if a != nil && a.number < req.Attempt && !a.isDispatching() && a.state != deciding {
 		action.Release, a = t.end(a, engine.TaskRetry), nil
 	}
 	if a == nil && req.Round == 1 {
@@ -132,7 +132,7 @@ func (t *Table) Dispatched(r *Round) Action {
 	req := r.request
 	r.request, r.task = nil, engine.Task{}
 	a := t.find(req.Saga, req.Attempt)
-	if invariants.Enabled && (a == nil || !a.roundIsLent()) {
+	if invariants.Enabled && (a == nil || !a.isDispatching()) {
 		panic("dispatch: D2: an attempt ended while its round was being dispatched")
 	}
 	if a.state == cancelled {
@@ -174,7 +174,7 @@ func (t *Table) probe(req *engine.SagaRequest) *engine.SagaResponse {
 	switch a := t.heardFrom(req); {
 	case a == nil || a.round.number != req.Round:
 		return newResponse(req, engine.ResponseRejected)
-	case a.roundIsLent() || a.state == waiting:
+	case a.isDispatching() || a.state == waiting:
 		return newResponse(req, engine.ResponseWaiting)
 	default:
 		return a.round.response.Clone() // The recipient of the first response may still be reading it.

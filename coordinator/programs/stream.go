@@ -73,7 +73,7 @@ var xreadgroupSpec = command.Spec{
 	},
 }
 
-// streamReadBlocking tells whether an XREAD or XREADGROUP will block. It takes a key, group or consumer named "block"
+// streamReadBlocking returns when an XREAD or XREADGROUP blocks. It takes a key, group or consumer named "block"
 // for the option, which is harmless.
 func streamReadBlocking(args [][]byte) saga.Blocking {
 	switch {

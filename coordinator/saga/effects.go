@@ -81,7 +81,7 @@ func (e *Env) usesOnlyDeclaredKeys(cmd *command.Info, site *script.CallSite) boo
 	return err == nil && len(keys) > 0
 }
 
-// Blocking tells whether a command will block its client.
+// Blocking is the condition under which a command blocks its client.
 type Blocking uint8
 
 const (
@@ -93,7 +93,7 @@ const (
 	WaitsForNewData
 )
 
-// BlockingOf tells whether a command with the given arguments will block, if it is not in a transaction or script.
+// BlockingOf returns the condition under which a command blocks. No command blocks in a transaction or script.
 func (e *Env) BlockingOf(cmd *command.Info, args [][]byte) Blocking {
 	if cmd.Flags&command.Blocking == 0 {
 		return NeverBlocks

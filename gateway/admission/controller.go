@@ -65,7 +65,7 @@ const (
 		"check the Redis logs for details about the RDB error."
 )
 
-// CheckForwarded returns the error for a forwarded command with these flags if it must not run on this node, and ""
+// CheckForwarded returns the error for an imported command with these flags if it must not run on this node, and ""
 // otherwise. It first evicts keys if the node is over maxmemory, whatever the flags are.
 func (c *Controller) CheckForwarded(flags command.Flag) reply.Error {
 	l := c.Limits()

@@ -21,7 +21,7 @@ const (
 	busyWaits = 16
 )
 
-// activity tells whether a loop is idle, from the lengths of its blocking waits. The zero value is idle.
+// activity classifies a loop as idle or busy by the lengths of its blocking waits. The zero value is idle.
 type activity struct{ shortWaits int }
 
 func (a *activity) idle() bool { return a.shortWaits < busyWaits }

@@ -44,8 +44,8 @@ func (b *inputBuffer) space(n int) []byte {
 // extend adds the first n bytes of the last result of space to the input.
 func (b *inputBuffer) extend(n int) { b.buf = b.buf[:len(b.buf)+n] }
 
-// consume removes n bytes from the start of the input, and gives up memory that is mostly unused. A request that is
-// longer than a read and still incomplete keeps the memory that has been reserved for it.
+// consume removes n bytes from the start of the input, and releases the buffer's memory if most of it is unused. It
+// keeps the memory that has been reserved for a large request that has not arrived completely.
 func (b *inputBuffer) consume(n int) {
 	if b.start += n; n > 2*ReadBufferSize {
 		b.lastLarge = min(n, bulk.MaxPooled/2)

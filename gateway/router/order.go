@@ -77,7 +77,7 @@ type wave struct {
 	returnable bool
 }
 
-// verdict tells whether a command may start.
+// verdict is a wave's decision on whether a command may start.
 type verdict uint8
 
 const (

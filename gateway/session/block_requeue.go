@@ -91,8 +91,8 @@ func requeueBlocked(clients []*blockedCommand, lostQueueOf func(*blockedCommand)
 	}
 }
 
-// placementChanged reports whether, between the two topologies, a shard has been reassigned, a member has gone down, or
-// the key patterns or the in-sync set of a member that is down have changed.
+// placementChanged reports whether, between the two topologies, a shard has been reassigned, a member has gone down,
+// the in-sync set of a member that is down has changed, or the key patterns have changed.
 func placementChanged(before, after *topology.Topology) bool {
 	if len(before.Assignments) != len(after.Assignments) ||
 		before.KeyPatterns().Generation() != after.KeyPatterns().Generation() {

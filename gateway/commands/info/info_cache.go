@@ -29,7 +29,7 @@ const topicStats peer.Topic = 'N'
 
 var errStatsQuery = errors.New("malformed query for shard statistics")
 
-// Listen lets other nodes use this one as their aggregator. It must be called before peer connections are opened.
+// Listen lets other nodes use this node as their aggregator. It must be called before peer connections are opened.
 func (rp *Reporter) Listen(peers *peer.Network) { peers.Listen(topicStats, rp.handleStatsQuery) }
 
 func (rp *Reporter) handleStatsQuery(_ topology.MemberNumber, content []byte, respond func([]byte)) error {
