@@ -39,12 +39,23 @@ func putFile(t *testing.T, path, text string) {
 	}
 }
 
-// awaitStatusText waits until the output of `troupe cluster status` contains want.
+// silenceDiskAlerts silences the alerts about the disk until the year 2100. A node with a data directory raises them on
+// a machine whose disk is nearly full or slow, which says nothing about Troupe.
+func (n *node) silenceDiskAlerts() {
+	n.c.t.Helper()
+	n.mustDo("CONFIG", "SET", "alert-silence", "disk:4102444800 slow_disk:4102444800")
+}
+
+// noAlerts matches the output of `troupe cluster status` if no alert is firing, other than silenced ones.
+const noAlerts = "No action is needed|The cluster is ready|There are no new alerts"
+
+// awaitStatusText waits until the output of `troupe cluster status` matches the regular expression want.
 func (n *node) awaitStatusText(want string) {
 	n.c.t.Helper()
+	pattern := regexp.MustCompile(want)
 	n.c.await("the status to say "+want, func() string {
 		p := launch(n.c.t, nil, "cluster", "status", "--port", strconv.Itoa(n.port), "--pass", n.c.pass)
-		if p.exitCode(n.c.t); strings.Contains(p.stdout.String(), want) {
+		if p.exitCode(n.c.t); pattern.MatchString(p.stdout.String()) {
 			return ""
 		}
 		time.Sleep(10 * pollInterval)
@@ -87,7 +98,6 @@ func startLogins(t *testing.T, password string, acked *atomic.Int64, nodes ...*n
 // TestPasswordRotation follows the documented procedure under load, and then restarts every node.
 func TestPasswordRotation(t *testing.T) {
 	t.Parallel()
-	const healthy = "No action is needed"
 	steps, file := documentedCommands(t, "Rotate a password"), filepath.Join(t.TempDir(), "password")
 	c := newCluster(t, 3, "--requirepass-file", file, "--shards", "3")
 	c.pass = "old-password"
@@ -99,6 +109,7 @@ func TestPasswordRotation(t *testing.T) {
 	first := c.nodes[0]
 	// The long timeout keeps a busy machine from causing a failover, which would interrupt the clients.
 	first.mustDo("CONFIG", "SET", "failover-timeout", "30000")
+	first.silenceDiskAlerts()
 	c.awaitBalanced(c.nodes...)
 
 	var acked atomic.Int64
@@ -109,7 +120,7 @@ func TestPasswordRotation(t *testing.T) {
 	stopOld()
 	putFile(t, file, c.pass)
 	first.mustDo(steps[1]...)
-	first.awaitStatusText(healthy)
+	first.awaitStatusText(noAlerts)
 	stopNew()
 
 	for i, n := range c.nodes {
@@ -117,7 +128,7 @@ func TestPasswordRotation(t *testing.T) {
 		n.terminate()
 		c.start(n)
 		c.awaitBalanced(c.nodes...)
-		n.awaitStatusText(healthy)
+		n.awaitStatusText(noAlerts)
 		stop()
 		n.expectRevoked("old-password")
 		if out := n.stdout.String(); strings.Contains(out, "requirepass") {
@@ -147,6 +158,7 @@ func TestOutdatedPasswordInConfiguration(t *testing.T) {
 	n := c.nodes[0]
 	c.pass, n.noPass, n.dir = "old", true, t.TempDir()
 	c.start(n)
+	n.silenceDiskAlerts()
 	n.mustDo("ACL", "SETUSER", "default", ">new", "<old")
 	c.pass = "new"
 	n.awaitStatusText("On n1, requirepass is not a current password")
@@ -165,5 +177,5 @@ func TestOutdatedPasswordInConfiguration(t *testing.T) {
 	n.mustDo("ACL", "SETUSER", "app", ">other", "<app")
 	n.awaitStatusText("differ from ACL LIST")
 	n.mustDo("ACL", "SAVE")
-	n.awaitStatusText("The cluster is ready")
+	n.awaitStatusText(noAlerts)
 }
