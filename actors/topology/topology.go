@@ -175,6 +175,9 @@ type Assignment struct {
 	// otherwise. In both cases the new primary already holds the data, because it replicated that incarnation's log. A
 	// failover leaves SinceEpoch and SourceMoveID unchanged.
 	PromotedFrom IncarnationID
+	// Base is where the epoch before SinceEpoch ended, if it ended with a switchover. It outlasts a failover, because the
+	// switchover's target may have failed before it opened the shard. It is zero whenever PromotedFrom is.
+	Base Base
 	// UnderReplicated is set if the primary's replicas may lack the shard. That is the case from a promotion until the
 	// replicas have received it.
 	UnderReplicated bool
@@ -186,6 +189,13 @@ type Assignment struct {
 	// MoveReason is the placement.Reason for the current or most recent move. It is 0 if an operator requested the
 	// move.
 	MoveReason uint8
+}
+
+// Base identifies a shard's data by the point in a primary's log at which the data is consistent. A new primary starts
+// from a base instead of copying the shard. The zero value identifies no data.
+type Base struct {
+	Log      IncarnationID
+	Position uint64
 }
 
 // FromSwitchover reports whether the primary received the shard in this epoch by a switchover rather than a failover.

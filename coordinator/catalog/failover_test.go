@@ -103,7 +103,7 @@ func TestFailoverToStoppedMemberIsRefused(t *testing.T) {
 	apply(NewDown(s.ByID(id("a")), 0, nil, 1))
 	late := failoverActions(s, View{})[0].(Propose).Entry
 	if err := apply(NewSwitchover(s.ByID(id("b")), s.ByID(id("c")).incarnationRef(),
-		[]topology.StoredShard{{Shard: 1, Epoch: 1}}, true)).Err(); err != nil {
+		[]topology.StoredShard{{Shard: 1, Epoch: 1}}, 100, true)).Err(); err != nil {
 		t.Fatal(err)
 	}
 	if r := apply(late); r.Refused != IneligibleTarget {
@@ -200,7 +200,7 @@ func TestUnclaimedShards(t *testing.T) {
 		join := NewJoin(testMember("b", 2, 'b'), nil, 1)
 		join.GetJoin().Ended = 1
 		RestartInfo{ReplicaLogs: []topology.IncarnationID{a.IncarnationID}}.AddTo(join)
-		apply(NewSwitchover(a, b.incarnationRef(), []topology.StoredShard{{Epoch: 1}}, false))
+		apply(NewSwitchover(a, b.incarnationRef(), []topology.StoredShard{{Epoch: 1}}, 100, false))
 		if prerequisite, r := s.Prerequisite(join, View{}), apply(join); prerequisite != nil ||
 			r.Refused != UnclaimedShards {
 			t.Fatalf("prerequisite %v, join result %+v", prerequisite, r)
@@ -226,7 +226,7 @@ func TestEarlyFailoverIsCheckedWhenApplied(t *testing.T) {
 		case "drop":
 			apply(NewReplicaDrop(a, b.incarnationRef(), false))
 		case "new shard":
-			apply(NewSwitchover(c, a.incarnationRef(), []topology.StoredShard{{Shard: 1, Epoch: 1}}, false))
+			apply(NewSwitchover(c, a.incarnationRef(), []topology.StoredShard{{Shard: 1, Epoch: 1}}, 100, false))
 		}
 		if r := apply(e); (r.Refused == Accepted) != (change == "none") {
 			t.Errorf("change %q: got %+v", change, r)

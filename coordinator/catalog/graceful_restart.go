@@ -25,12 +25,15 @@ func NewGracefulRestart(m *Member, cancel bool, at int64) *Entry {
 }
 
 // NewSwitchover returns an entry that transfers shards from m to the given replica. m must have stopped serving the
-// shards, and the replica must hold all of them. temporary means that m is restarting and becomes their preferred
-// primary. The entry has no effect if a shard's epoch or m's in-sync set has changed, so NewReplicaDrop invalidates it.
-func NewSwitchover(m *Member, to IncarnationRef, shards []topology.StoredShard, temporary bool) *Entry {
+// shards at the given position of its log, which must be committed, and the replica must hold all of them. temporary
+// means that m is restarting and becomes their preferred primary. The entry has no effect if a shard's epoch or m's
+// in-sync set has changed, so NewReplicaDrop invalidates it.
+func NewSwitchover(
+	m *Member, to IncarnationRef, shards []topology.StoredShard, position uint64, temporary bool,
+) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_Switchover{Switchover: &troupev1.CatalogSwitchover{
 		Primary: m.incarnationRef().encode(), To: to.encode(), Shards: encodeStoredShards(shards), Temporary: temporary,
-		InSyncVersion: m.inSyncVersion,
+		InSyncVersion: m.inSyncVersion, Position: position,
 	}}}
 }
 
@@ -111,6 +114,7 @@ func (s *State) applySwitchover(e *troupev1.CatalogSwitchover) Result {
 		sh.endMove()
 		sh.SinceEpoch, sh.SourceMoveID, sh.PromotedFrom, sh.UnderReplicated =
 			sh.Epoch, s.applied, primary.IncarnationID, true
+		sh.Base = topology.Base{Log: primary.IncarnationID, Position: e.GetPosition()}
 		if e.GetTemporary() {
 			sh.PreferredPrimary = primary.Number
 		}

@@ -98,7 +98,9 @@ func (s *State) nextIncarnationID() topology.IncarnationID {
 		s.lastIncarnationID = s.lastIncarnationID%topology.MaxIncarnationID + 1
 		if s.find(func(m *Member) bool { return m.IncarnationID == s.lastIncarnationID }) == nil &&
 			!s.isPrevious(s.lastIncarnationID) &&
-			!slices.ContainsFunc(s.shards, func(sh shard) bool { return sh.PromotedFrom == s.lastIncarnationID }) {
+			!slices.ContainsFunc(s.shards, func(sh shard) bool {
+				return sh.PromotedFrom == s.lastIncarnationID || sh.Base.Log == s.lastIncarnationID
+			}) {
 			return s.lastIncarnationID
 		}
 	}
@@ -225,7 +227,8 @@ func (s *State) discardMemoryState(n topology.MemberNumber, e *troupev1.CatalogJ
 			sh.UnderReplicated = true
 			continue
 		}
-		if sh.PromotedFrom, sh.UnderReplicated = 0, false; !present[i] {
+		sh.forgetPromotion()
+		if sh.UnderReplicated = false; !present[i] {
 			sh.resetEmpty(&loss)
 		}
 	}
@@ -246,9 +249,13 @@ func (sh *shard) justEmptied() bool {
 
 // startEmpty makes all data from before the shard's current epoch obsolete.
 func (sh *shard) startEmpty() {
-	sh.SinceEpoch, sh.SourceMoveID, sh.PromotedFrom, sh.UnderReplicated, sh.PreferredPrimary = sh.Epoch, 0, 0, false, 0
+	sh.SinceEpoch, sh.SourceMoveID, sh.UnderReplicated, sh.PreferredPrimary = sh.Epoch, 0, false, 0
 	sh.SurvivingReplicas, sh.LostBefore = incarnationSet{}, sh.Epoch
+	sh.forgetPromotion()
 }
+
+// forgetPromotion records that the shard's current epoch did not begin with a switchover or a failover.
+func (sh *shard) forgetPromotion() { sh.PromotedFrom, sh.Base = 0, topology.Base{} }
 
 // recordLostKeys records that the shard lost its data. A node may crash repeatedly, so the loss of an empty shard does
 // not overwrite the record of an earlier loss of keys.

@@ -221,7 +221,8 @@ func (s *State) undoMoves() {
 		if sh := &s.shards[i]; sh.Epoch != then.Epoch {
 			sh.Epoch++
 			sh.Primary, sh.SinceEpoch, sh.SourceMoveID = then.Primary, then.SinceEpoch, then.SourceMoveID
-			sh.PromotedFrom, sh.PreferredPrimary = 0, 0
+			sh.PreferredPrimary = 0
+			sh.forgetPromotion()
 			sh.endMove()
 			sh.UnderReplicated, sh.SurvivingReplicas = then.UnderReplicated, incarnationSet{}
 		}

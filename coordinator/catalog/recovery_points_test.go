@@ -122,7 +122,7 @@ func TestTruncate(t *testing.T) {
 func TestRollbackUndoesSwitchover(t *testing.T) {
 	s, apply := withRecoveryPoint(t, "abc")
 	stored := topology.StoredShard{Epoch: s.Assignment(0).Epoch}
-	apply(NewSwitchover(s.ByID(id("a")), s.ByID(id("b")).incarnationRef(), []topology.StoredShard{stored}, false))
+	apply(NewSwitchover(s.ByID(id("a")), s.ByID(id("b")).incarnationRef(), []topology.StoredShard{stored}, 100, false))
 	for i := range s.members {
 		apply(NewDown(&s.members[i], 0, nil, 1))
 	}

@@ -161,6 +161,8 @@ func encodeShards(shards []shard) (e []*troupev1.CatalogShard) {
 			StaleEpoch:        sh.StaleEpoch,
 			LostBefore:        sh.LostBefore,
 			SplitAt:           uint32(sh.SplitAt),
+			BaseLog:           uint32(sh.Base.Log),
+			BasePosition:      sh.Base.Position,
 		})
 	}
 	return e
@@ -170,7 +172,7 @@ func decodeShards(e []*troupev1.CatalogShard) (shards []shard, err error) {
 	for _, v := range e {
 		surviving, ok := decodeIncarnationSet(v.GetSurvivingReplicas())
 		if !ok || v.GetPrimary() > MaxMembers || max(v.GetMoveTarget(), v.GetPreferredPrimary()) > MaxMembers ||
-			v.GetPromotedFrom() > topology.MaxIncarnationID {
+			max(v.GetPromotedFrom(), v.GetBaseLog()) > topology.MaxIncarnationID {
 			return nil, errors.New("restore catalog: invalid shard")
 		}
 		shards = append(shards, shard{keys: v.GetKeys(), Assignment: topology.Assignment{
@@ -181,6 +183,7 @@ func decodeShards(e []*troupev1.CatalogShard) (shards []shard, err error) {
 			PreferredPrimary: topology.MemberNumber(v.GetPreferredPrimary()), SurvivingReplicas: surviving,
 			MoveReason: uint8(v.GetMoveReason()), SplitAt: int(v.GetSplitAt()),
 			StaleEpoch: v.GetStaleEpoch(), LostBefore: v.GetLostBefore(),
+			Base: topology.Base{Log: topology.IncarnationID(v.GetBaseLog()), Position: v.GetBasePosition()},
 		}})
 	}
 	return shards, nil

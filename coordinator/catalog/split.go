@@ -97,7 +97,7 @@ func (s *State) commitSplit(i int) Result {
 	}}
 	parent.keys -= child.keys
 	// In a later epoch, PromotedFrom would make an earlier switchover look like a failover from a running incarnation.
-	parent.PromotedFrom = 0
+	parent.forgetPromotion()
 	parent.endMove()
 	s.slots, s.shards = slots.WithKeyPatterns(s.slots.KeyPatterns()), append(s.shards, child)
 	s.voidRecoveryPoint() // A rollback cannot undo a split, because shards never merge.

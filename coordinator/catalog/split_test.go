@@ -13,7 +13,7 @@ func TestSplitCommit(t *testing.T) {
 	s, apply := bootstrapped(t, 2, "a", "b", "c")
 	addReplicas(t, s, apply, "ab ba")
 	a, b, c := s.ByID(id("a")), s.ByID(id("b")), s.ByID(id("c"))
-	apply(NewSwitchover(a, b.incarnationRef(), []topology.StoredShard{{Epoch: 1}}, false))
+	apply(NewSwitchover(a, b.incarnationRef(), []topology.StoredShard{{Epoch: 1}}, 100, false))
 	begin, undivided := NewSplitBegin(0, 2, 100, a.ID), []topology.StoredShard{{Epoch: 2}}
 	if r := apply(begin); r.Refused != NotReplicated {
 		t.Fatalf("splitting an under-replicated shard: %+v", r)
@@ -36,7 +36,7 @@ func TestSplitCommit(t *testing.T) {
 	for name, late := range map[string]*Entry{
 		"begin":                 begin,
 		"commit":                NewMoveCommit(0, move),
-		"switchover":            NewSwitchover(b, a.incarnationRef(), undivided, false),
+		"switchover":            NewSwitchover(b, a.incarnationRef(), undivided, 100, false),
 		"replica of the source": NewReplicaAdd(b, c.incarnationRef(), undivided),
 		"replica of the target": NewReplicaAdd(a, c.incarnationRef(), []topology.StoredShard{{Shard: 1, Epoch: 1}}),
 	} {

@@ -112,7 +112,7 @@ func randomReplicationEntry(t *rapid.T, s *State, member *Member) *Entry {
 		present = slices.DeleteFunc(present, func(k topology.StoredShard) bool {
 			return s.Assignment(k.Shard).Primary != member.Number
 		})
-		return NewSwitchover(member, other.incarnationRef(), present, rapid.Bool().Draw(t, "temporary"))
+		return NewSwitchover(member, other.incarnationRef(), present, 100, rapid.Bool().Draw(t, "temporary"))
 	}
 	if promoted, _ := s.PromotionCandidate(member, nil); promoted != nil {
 		other = promoted

@@ -181,7 +181,7 @@ func (tr *transcript) entry(command string, a args) *Entry {
 	case "restart":
 		return NewGracefulRestart(&subject, a.arg(1) == "cancel", at)
 	case "switchover":
-		return NewSwitchover(&subject, tr.incarnationRef(a), a.storedShards(), a.arg(2) == "temporary")
+		return NewSwitchover(&subject, tr.incarnationRef(a), a.storedShards(), 100, a.arg(2) == "temporary")
 	case "empty":
 		return &Entry{}
 	}

@@ -131,7 +131,7 @@ func trySwitchoverToKilledNode(t *testing.T) error {
 	to.opts.Disk.(*fakeDisk).replicaLogs = []topology.IncarnationID{topo.LocalMember().IncarnationID}
 	shards := []topology.StoredShard{{Shard: shard, Epoch: topo.Assignments[shard].Epoch}}
 	if err := from.Cluster.Switchover(testContext(t), topology.Replica{Member: target.Number,
-		IncarnationID: target.IncarnationID}, shards, false, func(uint64) {}); err != nil {
+		IncarnationID: target.IncarnationID}, shards, 100, false, func(uint64) {}); err != nil {
 		return err
 	}
 	if emptied := lostShards(g.start(to.opts).Topology()); len(emptied) > 0 {

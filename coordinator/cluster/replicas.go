@@ -59,18 +59,18 @@ func (c *Cluster) MarkReplicated(ctx context.Context, stored []topology.StoredSh
 	return nil
 }
 
-// Switchover transfers shards at the given epochs to a replica that holds all of them. No node may be serving the
-// shards. temporary means that this node is restarting and should get them back.
+// Switchover transfers shards at the given epochs to a replica that holds all of them. This node must have stopped
+// serving the shards at the given position of its log. temporary means that it is restarting and should get them back.
 //
 // Unless ctx is done or this node stops, the outcome is final when Switchover returns. After an error, the replica has
 // been dropped from the in-sync set, so a delayed entry cannot take effect. awaitEpoch must block until the node has
 // applied the topology up to the given epoch.
 func (c *Cluster) Switchover(
-	ctx context.Context, to topology.Replica, shards []topology.StoredShard, temporary bool,
+	ctx context.Context, to topology.Replica, shards []topology.StoredShard, position uint64, temporary bool,
 	awaitEpoch func(epoch uint64),
 ) error {
 	err := c.proposeReplicaChange(ctx, to, func(self *catalog.Member, ref catalog.IncarnationRef) *catalog.Entry {
-		return catalog.NewSwitchover(self, ref, shards, temporary)
+		return catalog.NewSwitchover(self, ref, shards, position, temporary)
 	})
 	if err == nil {
 		return nil

@@ -63,9 +63,9 @@ type ReplicationCatalog struct {
 // Switchover implements replication.Catalog. If the proposal fails, it waits until this node has applied a topology
 // that shows whether the switchover took effect.
 func (c ReplicationCatalog) Switchover(
-	ctx context.Context, to topology.Replica, shards []topology.StoredShard, temporary bool,
+	ctx context.Context, to topology.Replica, shards []topology.StoredShard, position uint64, temporary bool,
 ) error {
-	return c.Cluster.Switchover(ctx, to, shards, temporary, func(epoch uint64) {
+	return c.Cluster.Switchover(ctx, to, shards, position, temporary, func(epoch uint64) {
 		for ctx.Err() == nil && c.Applied.Load().Epoch < epoch {
 			time.Sleep(time.Millisecond)
 		}

@@ -28,7 +28,9 @@ type Catalog interface {
 	AddReplica(ctx context.Context, at topology.Replica, has []topology.StoredShard) error
 	DropReplica(ctx context.Context, at topology.Replica, alone, retained bool) error
 	MarkReplicated(ctx context.Context, has []topology.StoredShard) error
-	Switchover(ctx context.Context, to topology.Replica, shards []topology.StoredShard, temporary bool) error
+	Switchover(
+		ctx context.Context, to topology.Replica, shards []topology.StoredShard, position uint64, temporary bool,
+	) error
 }
 
 // Options configures a Manager.

@@ -70,7 +70,7 @@ func (p *pair) DropReplica(context.Context, topology.Replica, bool, bool) error 
 func (p *pair) MarkReplicated(context.Context, []topology.StoredShard) error { return nil }
 
 // Switchover implements Catalog.
-func (p *pair) Switchover(context.Context, topology.Replica, []topology.StoredShard, bool) error {
+func (p *pair) Switchover(context.Context, topology.Replica, []topology.StoredShard, uint64, bool) error {
 	return errIncomplete
 }
 

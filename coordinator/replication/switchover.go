@@ -202,11 +202,12 @@ func (r *remoteReplica) switchover(ctx context.Context, l *replicaLink, indexes 
 		epochs[i] = topology.StoredShard{Shard: n, Epoch: topo.Assignments[n].Epoch}
 	}
 	err := shard.Seal(ctx, sealTimeout, shards)
+	position := r.mgr.opts.Log.Last()
 	if err == nil {
-		err = r.awaitCatchUp(ctx, l, epochs)
+		err = r.awaitCatchUp(ctx, l, epochs, position)
 	}
 	if err == nil {
-		if err = r.mgr.opts.Catalog.Switchover(r.mgr.ctx, r.id, epochs, temporary); err != nil {
+		if err = r.mgr.opts.Catalog.Switchover(r.mgr.ctx, r.id, epochs, position, temporary); err != nil {
 			l.fail(err) // the catalog has removed the replica from the in-sync set
 		}
 	}
@@ -267,28 +268,26 @@ func (req switchoverRequest) run(ctx context.Context, r *remoteReplica, l *repli
 }
 
 // awaitCatchUp waits until the replica has applied all changes to the given shards at the given epochs, and the log is
-// committed up to its current end. Without the commit, the new primary could expose one part of a transaction while the
-// other parts could still be lost.
-func (r *remoteReplica) awaitCatchUp(ctx context.Context, l *replicaLink, epochs []topology.StoredShard) error {
+// committed up to position. Without the commit, the new primary could expose one part of a transaction while the other
+// parts could still be lost.
+func (r *remoteReplica) awaitCatchUp(
+	ctx context.Context, l *replicaLink, epochs []topology.StoredShard, position uint64,
+) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, catchUpTimeout, errUnresponsive)
 	defer cancel()
-	position := r.mgr.opts.Log.Last()
 	r.mgr.opts.Log.Flush()
 	b, err := l.request(ctx, frameGetInventory)
 	if err != nil {
 		return err
 	}
 	inventory, err := parseInventory(b)
-	if err == nil &&
-		slices.ContainsFunc(epochs, func(s topology.StoredShard) bool { return inventory.epochs[s.Shard] != s.Epoch }) {
-		err = errIncomplete
+	if err != nil {
+		return err
 	}
-	for err == nil && r.mgr.opts.Log.Committed() < position {
-		if err = context.Cause(ctx); err == nil {
-			time.Sleep(time.Millisecond / 4)
-		}
+	if slices.ContainsFunc(epochs, func(s topology.StoredShard) bool { return inventory.epochs[s.Shard] != s.Epoch }) {
+		return errIncomplete
 	}
-	return err
+	return r.mgr.opts.Log.AwaitCommit(ctx, position)
 }
 
 // swapTimeout is how long a shard move tries to use a switchover before it falls back to copying.

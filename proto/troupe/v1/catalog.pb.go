@@ -2709,6 +2709,8 @@ type CatalogSwitchover struct {
 	Temporary bool `protobuf:"varint,4,opt,name=temporary,proto3" json:"temporary,omitempty"`
 	// See CatalogReplicaAdd.
 	InSyncVersion uint64 `protobuf:"varint,5,opt,name=in_sync_version,json=inSyncVersion,proto3" json:"in_sync_version,omitempty"`
+	// A committed position of the primary's log, after which it has not changed the shards.
+	Position      uint64 `protobuf:"varint,6,opt,name=position,proto3" json:"position,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2774,6 +2776,13 @@ func (x *CatalogSwitchover) GetTemporary() bool {
 func (x *CatalogSwitchover) GetInSyncVersion() uint64 {
 	if x != nil {
 		return x.InSyncVersion
+	}
+	return 0
+}
+
+func (x *CatalogSwitchover) GetPosition() uint64 {
+	if x != nil {
+		return x.Position
 	}
 	return 0
 }
@@ -3370,7 +3379,10 @@ type CatalogShard struct {
 	// The incarnation IDs of the replicas that do hold an under-replicated shard.
 	SurvivingReplicas []uint32 `protobuf:"varint,40,rep,packed,name=surviving_replicas,json=survivingReplicas,proto3" json:"surviving_replicas,omitempty"`
 	// The reason for the shard's last move.
-	MoveReason    uint32 `protobuf:"varint,50,opt,name=move_reason,json=moveReason,proto3" json:"move_reason,omitempty"`
+	MoveReason uint32 `protobuf:"varint,50,opt,name=move_reason,json=moveReason,proto3" json:"move_reason,omitempty"`
+	// The log and the position at which the switchover that delivered the shard took place, or 0.
+	BaseLog       uint32 `protobuf:"varint,20,opt,name=base_log,json=baseLog,proto3" json:"base_log,omitempty"`
+	BasePosition  uint64 `protobuf:"varint,21,opt,name=base_position,json=basePosition,proto3" json:"base_position,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3520,6 +3532,20 @@ func (x *CatalogShard) GetSurvivingReplicas() []uint32 {
 func (x *CatalogShard) GetMoveReason() uint32 {
 	if x != nil {
 		return x.MoveReason
+	}
+	return 0
+}
+
+func (x *CatalogShard) GetBaseLog() uint32 {
+	if x != nil {
+		return x.BaseLog
+	}
+	return 0
+}
+
+func (x *CatalogShard) GetBasePosition() uint64 {
+	if x != nil {
+		return x.BasePosition
 	}
 	return 0
 }
@@ -4278,13 +4304,14 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\vincarnation\x18\x01 \x01(\v2\x1d.troupe.v1.CatalogIncarnationR\vincarnation\x12\x0e\n" +
 	"\x02at\x18\x02 \x01(\x03R\x02at\x12\x18\n" +
 	"\aexpired\x18\x03 \x01(\bR\aexpired\x12\x19\n" +
-	"\bbad_disk\x18\x04 \x01(\bR\abadDisk\"\xf8\x01\n" +
+	"\bbad_disk\x18\x04 \x01(\bR\abadDisk\"\x94\x02\n" +
 	"\x11CatalogSwitchover\x127\n" +
 	"\aprimary\x18\x01 \x01(\v2\x1d.troupe.v1.CatalogIncarnationR\aprimary\x12-\n" +
 	"\x02to\x18\x02 \x01(\v2\x1d.troupe.v1.CatalogIncarnationR\x02to\x125\n" +
 	"\x06shards\x18\x03 \x03(\v2\x1d.troupe.v1.CatalogStoredShardR\x06shards\x12\x1c\n" +
 	"\ttemporary\x18\x04 \x01(\bR\ttemporary\x12&\n" +
-	"\x0fin_sync_version\x18\x05 \x01(\x04R\rinSyncVersion\"7\n" +
+	"\x0fin_sync_version\x18\x05 \x01(\x04R\rinSyncVersion\x12\x1a\n" +
+	"\bposition\x18\x06 \x01(\x04R\bposition\"7\n" +
 	"\vCatalogKeys\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x12\n" +
 	"\x04keys\x18\x02 \x01(\x03R\x04keys\"6\n" +
@@ -4342,7 +4369,7 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\btls_port\x18\x05 \x01(\rR\atlsPort\"O\n" +
 	"\x0eCatalogReplica\x12\x16\n" +
 	"\x06member\x18\x01 \x01(\rR\x06member\x12%\n" +
-	"\x0eincarnation_id\x18\x02 \x01(\rR\rincarnationId\"\x9e\x04\n" +
+	"\x0eincarnation_id\x18\x02 \x01(\rR\rincarnationId\"\xde\x04\n" +
 	"\fCatalogShard\x12\x18\n" +
 	"\aprimary\x18\x01 \x01(\rR\aprimary\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x1f\n" +
@@ -4366,7 +4393,9 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\bsplit_at\x18\x0f \x01(\rR\asplitAt\x12-\n" +
 	"\x12surviving_replicas\x18( \x03(\rR\x11survivingReplicas\x12\x1f\n" +
 	"\vmove_reason\x182 \x01(\rR\n" +
-	"moveReason\"\xfe\b\n" +
+	"moveReason\x12\x19\n" +
+	"\bbase_log\x18\x14 \x01(\rR\abaseLog\x12#\n" +
+	"\rbase_position\x18\x15 \x01(\x04R\fbasePosition\"\xfe\b\n" +
 	"\x0fCatalogSnapshot\x12\x18\n" +
 	"\aapplied\x18\x01 \x01(\x04R\aapplied\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x12\n" +
