@@ -6,7 +6,6 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
-	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
 // Transition opens or closes a shard whose assignment has changed. To open a closed shard, choose its data with Adopt,
@@ -23,9 +22,9 @@ func (h *Handle) Reassign(decide func(Transition)) {
 func (t Transition) Serves(epoch uint64) bool { return !t.e.Closed() && t.e.Epoch() == epoch }
 
 // Adopt makes ks the shard's data, and restores the transactions that were prepared on it. The shard owns ks even if
-// that fails. now is in Unix milliseconds.
-func (t Transition) Adopt(ks *keyspace.Keyspace, origin changelog.Origin, now int64) error {
-	t.e.Adopt(ks, origin, now)
+// that fails. See engine.Engine.Adopt for base and now.
+func (t Transition) Adopt(ks *keyspace.Keyspace, base topology.Base, now int64) error {
+	t.e.Adopt(ks, base, now)
 	return t.e.RestorePrepared()
 }
 
@@ -106,23 +105,30 @@ func (t Transition) Close() {
 	}
 }
 
-// Release closes an open shard and gives up its data. If retain is not nil, it receives the data along with the
-// shard's last epoch. Otherwise the data is freed incrementally. A closed shard is left as it is.
-func (t Transition) Release(retain func(epoch uint64, ks *keyspace.Keyspace)) {
+// Release closes an open shard and frees its data incrementally. A closed shard is left as it is.
+func (t Transition) Release() {
+	if !t.e.Closed() {
+		t.e.Close()
+		t.e.EndExport(false)
+	}
+}
+
+// HandOff closes a shard that has been switched over at base, and returns its data, which the caller then owns. The
+// result is nil if the shard is already closed.
+func (t Transition) HandOff(base topology.Base) *keyspace.Keyspace {
 	if t.e.Closed() {
-		return
+		return nil
 	}
-	t.e.Close()
-	if retain != nil {
-		retain(t.e.Epoch(), t.e.DetachKeyspace())
-	}
+	t.e.CloseAt(base)
+	ks := t.e.DetachKeyspace()
 	t.e.EndExport(false)
+	return ks
 }
 
 // LogClosed records in the node's log that the shard has left this node. It is needed for a shard that only a previous
 // incarnation had opened, because Close and Release log nothing for a closed shard.
 func (t Transition) LogClosed() {
 	if log := t.e.Changelog(); log != nil {
-		log.LogClosed()
+		log.LogClosed(topology.Base{})
 	}
 }

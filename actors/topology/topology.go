@@ -175,8 +175,8 @@ type Assignment struct {
 	// otherwise. In both cases the new primary already holds the data, because it replicated that incarnation's log. A
 	// failover leaves SinceEpoch and SourceMoveID unchanged.
 	PromotedFrom IncarnationID
-	// Base is where the epoch before SinceEpoch ended, if it ended with a switchover. It outlasts a failover, because the
-	// switchover's target may have failed before it opened the shard. It is zero whenever PromotedFrom is.
+	// Base is where the epoch before SinceEpoch ended, if it ended with a switchover. It outlasts a failover, because
+	// the switchover's target may have failed before it opened the shard. It is zero whenever PromotedFrom is.
 	Base Base
 	// UnderReplicated is set if the primary's replicas may lack the shard. That is the case from a promotion until the
 	// replicas have received it.

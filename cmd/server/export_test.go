@@ -14,7 +14,7 @@ func (n *Node) Log() *changelog.Log { return n.storage.Log() }
 
 // PromoteReplica stops the node's replica of another incarnation and returns its state.
 func (n *Node) PromoteReplica(primary topology.IncarnationID) (*replay.State, error) {
-	return n.member().replication.Promote(primary)
+	return n.member().replication.TestingTakeReplica(primary)
 }
 
 // Hub returns the node's pub/sub hub.

@@ -29,7 +29,6 @@ type memberParts struct {
 	recovery    *recovery.Driver
 	loop        *peer.ReplicationLoop // reads the replication links
 	replication *replication.Manager
-	promoter    *lifecycle.Promoter
 	handoff     *lifecycle.Member
 	incarnation uint64
 	isolated    bool
@@ -118,7 +117,6 @@ func (n *Node) assembleMember(cfg *Config, libraries *functions.Store) *memberPa
 		},
 	})
 	env.Shards.Memory.SetReplicaCollector(m.replication.FreeDeleted)
-	m.promoter = lifecycle.NewPromoter(m.replication, n.log)
 	n.movers = n.newMovers(n.cluster, m.replication)
 	joinCommand := ""
 	if !c.Isolated {
@@ -197,7 +195,7 @@ func (n *Node) ApplyTopology(topo *topology.Topology) {
 	m, before := n.member(), n.Coordinator.Shards.Topology.Load()
 	var replicas shardtable.Replicas
 	if m != nil {
-		replicas = m.promoter
+		replicas = m.replication
 		prev, cur := before.LocalMember(), topo.LocalMember()
 		// If this incarnation is no longer a member, close its replication links before its shards close. Otherwise a
 		// replica that is about to be promoted would receive the log records that drop them.

@@ -171,8 +171,8 @@ func (s *Storage) RetainHandedOff(topo *topology.Topology, replicas *replication
 	defer s.mu.Unlock()
 	for i, a := range topo.Assignments {
 		prev, ok := s.restored.HandedOff[i]
-		if ok && a.PreferredPrimary == topo.Self && a.FromSwitchover() && a.Epoch == prev.Epoch+1 {
-			replicas.Retain(i, prev.Epoch, prev.KS)
+		if ok && a.PreferredPrimary == topo.Self && a.Base == prev.Base {
+			replicas.PutCopy(i, prev)
 			delete(s.restored.HandedOff, i)
 		}
 	}

@@ -69,7 +69,7 @@ func (fc *fakeCluster) write(nodeIndex int) uint64 {
 	ks, s := keyspace.New(0, 1, 1), log.Shard(0)
 	defer ks.Close()
 	s.AttachAtEpoch(ks, 1)
-	s.LogClosed()
+	s.LogClosed(topology.Base{})
 	for log.Flush(); log.Committed() < log.Last(); {
 		time.Sleep(time.Millisecond)
 	}

@@ -35,7 +35,7 @@ func TestSlowReplicaStopsReading(t *testing.T) {
 	queuedBytes := func() int {
 		replica.mu.Lock()
 		defer replica.mu.Unlock()
-		return replica.queuedBytes
+		return replica.log.ReadyBytes()
 	}
 	p.workUntil("the apply queue to fill", func() bool { return queuedBytes() > maxApplyQueue })
 	for before := 0; before != queuedBytes(); time.Sleep(100 * time.Millisecond) {
@@ -45,7 +45,7 @@ func TestSlowReplicaStopsReading(t *testing.T) {
 		t.Errorf("%d bytes are queued on the replica, and the log is committed up to %d of %d",
 			queuedBytes(), p.node.Log.Committed(), p.node.Log.Last())
 	}
-	replica.applyQueued()
+	replica.runApplier()
 	p.awaitCommit()
 	p.promoteAndCompare()
 }

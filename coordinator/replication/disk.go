@@ -2,6 +2,7 @@ package replication
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"path/filepath"
 	"slices"
@@ -93,20 +94,21 @@ func (dm diskManager) open(replica *localReplica, reload bool) {
 	defer replica.mu.Unlock()
 	if replica.disk.files = f; l != nil {
 		replica.standby.Close()
-		replica.setStandby(l.IntoStandby(false))
-		replica.resumePosition, replica.position = l.Position(), l.Position()
+		replica.setStandby(l.IntoStandby())
+		replica.log.ReceiveRecords(nil, l.Position())
+		replica.log.Commit(l.Position())
 	}
 	dm.handleError(replica, err)
 }
 
-// write appends received frames to the replica's files. reset is true if the frames include a frameReset. The caller
-// must hold replica.mu.
+// write appends received frames to the replica's files. reset is true if a frameReset among them discards
+// earlier frames. The caller must hold replica.mu.
 func (dm diskManager) write(replica *localReplica, frames []byte, reset bool) {
 	f := replica.disk.files
 	if f == nil || len(frames) == 0 {
 		return
 	}
-	if reset && replica.resumePosition > 0 {
+	if reset {
 		replica.disk.obsoleteBefore, _ = f.Rotate() // Append returns the same error
 		replica.disk.completeLayout = 0
 	}
@@ -122,6 +124,31 @@ func (dm diskManager) appendFrame(replica *localReplica, frame []byte) {
 	if f := replica.disk.files; f != nil {
 		dm.handleError(replica, f.appendFrame(frame))
 	}
+}
+
+// markSwitchedOver records in a replica's files that this node has become the primary of some of its shards, and syncs
+// the files. The primary logs the switchover too, but that record may never arrive. The shards' data must be durable
+// before this node logs changes on top of it.
+func (dm diskManager) markSwitchedOver(replica *localReplica, topo *topology.Topology, shards []int) {
+	var frames []byte
+	for _, n := range shards {
+		if a := &topo.Assignments[n]; a.FromSwitchover() && a.PromotedFrom == replica.primary.IncarnationID {
+			frames = append(binary.LittleEndian.AppendUint32(frames, switchedOverBytes), frameSwitchedOver)
+			for _, field := range []uint64{uint64(n), a.SinceEpoch - 1, a.Base.Position} {
+				frames = binary.LittleEndian.AppendUint64(frames, field)
+			}
+		}
+	}
+	replica.mu.Lock()
+	if len(frames) == 0 || replica.closed {
+		replica.mu.Unlock()
+		return
+	}
+	dm.write(replica, frames, false)
+	f := replica.disk.files
+	replica.disk.switchedOver = f != nil
+	replica.mu.Unlock()
+	_ = dm.flush(f) // The next write reports any error.
 }
 
 // handleError deletes a replica's files if err is not nil, so that they cannot be mistaken for a complete replica. The
@@ -340,8 +367,8 @@ func (dm diskManager) save(replica *localReplica, topo *topology.Topology) {
 	step := func() {
 		began := time.Now()
 		switch hasMore, pause = dm.saveChunk(replica), 0; {
-		case hasMore && replica.position != lastPosition:
-			lastPosition, pause = replica.position, savePauseFactor*time.Since(began)
+		case hasMore && replica.log.Stored() != lastPosition:
+			lastPosition, pause = replica.log.Stored(), savePauseFactor*time.Since(began)
 		case !hasMore && replica.disk.files != nil:
 			replica.memoryOnly.Store(false)
 			// Keep the old files until this node's shards are durable, because they may be the only copy of shards that
@@ -391,7 +418,7 @@ func (mgr *Manager) Sync(ctx context.Context, point *catalog.RecoveryPoint) (com
 	topo := mgr.opts.Topology.Load()
 	for _, replica := range (diskManager{mgr}).inSyncReplicas(topo) {
 		replica.mu.Lock()
-		for replica.position < point.PositionOf(replica.primary.IncarnationID).Position {
+		for replica.log.Stored() < point.PositionOf(replica.primary.IncarnationID).Position {
 			replica.mu.Unlock()
 			if replica.disconnectedFor(0) || !sleep(ctx, time.Millisecond) {
 				return false, errors.Join(errClosed, ctx.Err())

@@ -37,6 +37,22 @@ func onDisk(dir string) func(*Options) {
 	}
 }
 
+// switchOver tells the replica's node that it has become the primary of a shard, and returns the shard's data.
+func (p *pair) switchOver(shard int) *keyspace.Keyspace {
+	p.t.Helper()
+	p.awaitCommit()
+	topo := *p.topo.Load()
+	topo.Self, topo.Assignments = 2, slices.Clone(topo.Assignments)
+	topo.Assignments[shard] = topology.Assignment{
+		Primary: 2, Epoch: 2, SinceEpoch: 2, PromotedFrom: 1, Base: topology.Base{Log: 1, Position: p.node.Log.Last()},
+	}
+	ks := p.replica.Promote(&topo, []int{shard})[shard].KS
+	if ks == nil {
+		p.t.Fatal("the shard was not switched over")
+	}
+	return ks
+}
+
 // TestReplicaOnDisk verifies that a replica's files hold all committed changes, even after rewrites under load and
 // after a disk error.
 func TestReplicaOnDisk(t *testing.T) {
@@ -70,7 +86,7 @@ func TestReplicaOnDisk(t *testing.T) {
 		if err = errors.Join(err, f.close()); err != nil {
 			t.Fatal(err)
 		}
-		p.compare(l.IntoStandby(false).Finish())
+		p.compare(l.IntoStandby().Finish())
 	}
 }
 
@@ -104,18 +120,14 @@ func TestSwitchedOverShardStaysOnDisk(t *testing.T) {
 	p.primary.ApplyTopology(p.topo.Load())
 	p.workUntil("the replica to be in sync", p.synced)
 	p.node.ResolveAll(true)
-	p.node.Shards[0].TestingCall((*engine.Engine).Close)
-	p.awaitCommit()
-	extracted, err := p.replica.AcceptSwitchover(1, []int{0})
-	if err != nil || extracted[0].KS == nil {
-		t.Fatal("the shard was not switched over: ", err)
-	}
-	defer extracted[0].KS.Close()
+	extracted := p.switchOver(0)
+	defer extracted.Close()
 	dm, replica := diskManager{p.replica}, p.replica.findLocal(1)
 	replica.whenApplied(func() { dm.startRewrite(replica) })
 	dm.save(replica, p.topo.Load())
 
 	crashed := t.TempDir()
+	var err error
 	replica.whenApplied(func() { err = os.CopyFS(crashed, os.DirFS(dir)) })
 	o := BaseLoader{Files: vfs.OS{}, Dir: crashed, Logger: slog.Default()}
 	defer o.Close()
@@ -124,7 +136,7 @@ func TestSwitchedOverShardStaysOnDisk(t *testing.T) {
 		t.Fatal("the shard is missing after a restart: ", err)
 	}
 	defer ks.Close()
-	if diff := ks.FirstDifference(extracted[0].KS, math.MaxInt); diff != "" {
+	if diff := ks.FirstDifference(extracted, math.MaxInt); diff != "" {
 		t.Error(diff)
 	}
 
@@ -184,7 +196,7 @@ func TestArrivingShardStaysOnDisk(t *testing.T) {
 	if err = errors.Join(err, f.close()); err != nil {
 		t.Fatal(err)
 	}
-	loaded := l.IntoStandby(false)
+	loaded := l.IntoStandby()
 	if epoch := loaded.Epochs()[0]; epoch != 2 {
 		t.Fatalf("after a restart, the replica has the shard at epoch %d, want 2", epoch)
 	}
@@ -201,11 +213,8 @@ func TestSwitchoverWithoutFinalRecord(t *testing.T) {
 	p.workUntil("the replica to be in sync", p.synced)
 	p.node.ResolveAll(true)
 	p.awaitCommit()
-	extracted, err := p.replica.AcceptSwitchover(1, []int{0})
-	if err != nil || extracted[0].KS == nil {
-		t.Fatal("the shard was not switched over: ", err)
-	}
-	defer extracted[0].KS.Close()
+	extracted := p.switchOver(0)
+	defer extracted.Close()
 	p.replica.Stop()
 	loader := BaseLoader{Files: vfs.OS{}, Dir: dir, Logger: slog.Default()}
 	defer loader.Close()
@@ -214,7 +223,7 @@ func TestSwitchoverWithoutFinalRecord(t *testing.T) {
 		t.Fatal("the shard is missing after a restart")
 	}
 	defer ks.Close()
-	if diff := ks.FirstDifference(extracted[0].KS, math.MaxInt); diff != "" {
+	if diff := ks.FirstDifference(extracted, math.MaxInt); diff != "" {
 		t.Error(diff)
 	}
 }
@@ -249,11 +258,8 @@ func TestSwitchoverIsDurable(t *testing.T) {
 		t.Error("the replica reported its files as saved before syncing them")
 	}
 	before := fs.Syncs()
-	extracted, err := p.replica.AcceptSwitchover(1, []int{0})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if extracted[0].KS.Close(); fs.Syncs() == before {
+	extracted := p.switchOver(0)
+	if extracted.Close(); fs.Syncs() == before {
 		t.Error("the shard was returned before its last changes were synced")
 	}
 }
@@ -292,11 +298,8 @@ func TestSwitchedOverReplicaIsNotReset(t *testing.T) {
 	})
 	p.primary.ApplyTopology(p.topo.Load())
 	p.workUntil("the replica to be in sync", p.synced)
-	extracted, err := p.replica.AcceptSwitchover(1, []int{0})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer extracted[0].KS.Close()
+	extracted := p.switchOver(0)
+	defer extracted.Close()
 	p.replica.releaseUnneeded(p.topo.Load())
 	l := p.primary.remote[topology.Replica{Member: 2, IncarnationID: 2}].link.Load()
 	for _, want := range []uint64{0, p.topo.Load().Epoch} {

@@ -19,16 +19,24 @@ func TestExpire(t *testing.T) {
 			topo.Members[0].InSync[0] = topology.Replica{Member: 2, IncarnationID: 2}
 		}
 		sock, _ := net.Pipe()
-		replica := newLocalReplica(topology.Replica{Member: 1, IncarnationID: 1}, sock, p.replica)
-		p.replica.register(replica)
+		p.replica.Accept(&topo.Members[0], sock)
+		replica := p.replica.findLocal(1)
 		p.replica.releaseUnneeded(&topo)
 		replica.disconnectedAt.Store(new(time.Now().Add(time.Hour)))
-		if p.replica.Expire(); p.replica.findLocal(1) == nil {
+		if p.replica.Expire(); !isAlive(replica) {
 			t.Fatal("the replica was freed too early")
 		}
 		replica.disconnectedAt.Store(new(time.Now().Add(-disconnectedRetention)))
-		if p.replica.Expire(); (p.replica.findLocal(1) != nil) != inSync {
-			t.Errorf("in sync = %t, but replica kept = %t", inSync, !inSync)
+		if p.replica.Expire(); !inSync {
+			<-replica.done
+		} else if !isAlive(replica) {
+			t.Error("an in-sync replica was freed")
 		}
 	}
+}
+
+// isAlive reports whether a replica still has its data once its Manager's background work is done.
+func isAlive(r *localReplica) bool {
+	r.mgr.wg.Wait()
+	return r.whenApplied(func() {})
 }

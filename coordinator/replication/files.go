@@ -64,7 +64,10 @@ func loadFiles(disk vfs.Disk, path string, until uint64) (*replicaFiles, *standb
 			if len(b) > 0 && b[0] == frameReset {
 				l.Reset()
 			} else if len(b) == switchedOverBytes && b[0] == frameSwitchedOver {
-				l.MarkHandedOff(int(binary.LittleEndian.Uint32(b[1:])))
+				n, epoch := binary.LittleEndian.Uint64(b[1:]), binary.LittleEndian.Uint64(b[9:])
+				if err := l.MarkHandedOff(int(n), epoch); err != nil {
+					return err
+				}
 			} else if len(b) > 0 && b[0] < frameGetInventory {
 				if err := l.Apply(b); err != nil {
 					return err
@@ -77,7 +80,7 @@ func loadFiles(disk vfs.Disk, path string, until uint64) (*replicaFiles, *standb
 		err = errors.Join(fmt.Errorf("log ends at position %d, expected %d", l.Position(), until), spool.Close())
 	}
 	if err != nil {
-		l.IntoStandby(false).Close()
+		l.IntoStandby().Close()
 		return nil, nil, errors.Join(fmt.Errorf("load replica from %s: %w", path, err), dir.Close())
 	}
 	return &replicaFiles{spool, dir}, l, nil
@@ -90,7 +93,7 @@ func newFiles(disk vfs.Disk, path string) (*replicaFiles, error) {
 	}
 	f, l, err := loadFiles(disk, path, 0)
 	if err == nil {
-		l.IntoStandby(false).Close()
+		l.IntoStandby().Close()
 	}
 	return f, err
 }
@@ -143,7 +146,7 @@ func LoadSwitchedOver(
 	if err != nil {
 		return nil, err
 	}
-	state, err := l.IntoStandby(true).Finish()
+	state, err := l.Finish()
 	if err != nil {
 		return nil, errors.Join(err, f.close())
 	}
@@ -205,7 +208,7 @@ func (b *BaseLoader) load(path string) error {
 	if err != nil {
 		return err
 	}
-	state, err := l.IntoStandby(true).Finish()
+	state, err := l.Finish()
 	if err == nil {
 		if b.replicas = append(b.replicas, state); !promoted {
 			(&replay.State{Shards: state.Shards}).Close()

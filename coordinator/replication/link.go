@@ -46,7 +46,8 @@ const (
 	// diskManager.appliedEpoch.
 	frameGetEpoch
 	// frameSwitchedOver is never sent on a link. A replica writes it to its own files to mark the point at which its
-	// node became a shard's primary. The shard index follows as 4 bytes.
+	// node became a shard's primary. The shard, the epoch that has ended and its final position follow, as
+	// 8 bytes each.
 	frameSwitchedOver
 	// frameGetUnsaved requests the number of shards that the replica has yet to write to disk, as 8 bytes. A response
 	// of 0 also means that its files were synced, unless appendfsync is no.
@@ -58,7 +59,7 @@ const (
 
 	ackBytes = lengthBytes + 1 + 16
 	// switchedOverBytes is the length of a frameSwitchedOver.
-	switchedOverBytes = 1 + 4
+	switchedOverBytes = 1 + 3*8
 	// maxResponse is the maximum size of a frame from the replica.
 	maxResponse = 2 * maxTail
 )

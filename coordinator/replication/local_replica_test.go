@@ -30,8 +30,8 @@ func TestLongResponse(t *testing.T) {
 	if err := p.primary.opts.Network.Adopt(primaryConn, link); err != nil {
 		t.Fatal(err)
 	}
-	replica := newLocalReplica(topology.Replica{}, replicaConn, p.replica)
-	defer replica.drop()
+	replica := &inboundLink{sock: &lockedWriter{LinkWriter: p.replica.opts.Network.NewWriter(replicaConn)}}
+	p.replica.attach(topology.Replica{}, replica)
 	go func() {
 		for replica.acknowledge() == nil {
 		}

@@ -21,6 +21,7 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/storage/changelog"
 	"github.com/troupedb/troupe/shard/storage/replay"
+	"github.com/troupedb/troupe/shard/storage/standby"
 )
 
 // Catalog records this node's in-sync set and switchovers. See the methods of the same names on cluster.Cluster.
@@ -69,18 +70,16 @@ type Manager struct {
 	startedAt time.Duration // by Clock.Elapsed
 	counters  counters
 	backlog   backlog
-	// swapMu is held while a local replica is promoted or moved to a new link.
+	copies    *copyTable
+	// swapMu is held while a local replica is promoted or created.
 	swapMu syncutil.LongMutex
 
-	mu       sync.Mutex
-	remote   map[topology.Replica]*remoteReplica      // the replicas of this node
-	local    map[topology.IncarnationID]*localReplica // this node's replicas of other primaries
-	retained map[int]retainedShard                    // shards that this node has switched over
-	grants   map[topology.IncarnationID]*grantTime    // at most topology.MaxIncarnationID entries
-	// openedAfter holds, by shard, the latest epoch whose successor a local replica has seen opened.
-	openedAfter map[int]uint64
-	// retainedBytes is the memory that updateAccounts has charged for retained.
-	retainedBytes int64
+	mu     sync.Mutex
+	remote map[topology.Replica]*remoteReplica      // the replicas of this node
+	local  map[topology.IncarnationID]*localReplica // this node's replicas of other primaries
+	grants map[topology.IncarnationID]*grantTime    // at most topology.MaxIncarnationID entries
+	// copyBytes is the memory that updateAccounts has charged for the table of copies.
+	copyBytes int64
 	// restarting holds the replicas that are restarting gracefully and have not reconnected yet. The backlog is trimmed
 	// only while this map is empty.
 	restarting map[topology.MemberNumber]topology.IncarnationID
@@ -135,9 +134,8 @@ func (mgr *Manager) Stats() Stats {
 func New(o Options) *Manager {
 	o.RetryDelay = cmp.Or(o.RetryDelay, defaultRetryDelay)
 	mgr := &Manager{opts: o, remote: map[topology.Replica]*remoteReplica{},
-		local: map[topology.IncarnationID]*localReplica{}, retained: map[int]retainedShard{}}
+		local: map[topology.IncarnationID]*localReplica{}, copies: newCopyTable()}
 	mgr.restarting = map[topology.MemberNumber]topology.IncarnationID{}
-	mgr.openedAfter = map[int]uint64{}
 	mgr.grants, mgr.startedAt = map[topology.IncarnationID]*grantTime{}, o.Clock.Elapsed()
 	mgr.ctx, mgr.cancel = context.WithCancel(context.Background())
 	if o.Disk.Dir != "" {
@@ -153,14 +151,11 @@ func (mgr *Manager) Stop() {
 	mgr.mu.Lock()
 	replicas := mgr.local
 	mgr.local = nil
-	for _, prev := range mgr.retained {
-		prev.ks.Close()
-	}
-	mgr.retained = nil
 	mgr.mu.Unlock()
 	for _, replica := range replicas { // iteration order does not matter
-		replica.drop()
+		replica.stop()
 	}
+	mgr.copies.close()
 	mgr.wg.Wait()
 	mgr.opts.Network.Close()
 }
@@ -272,7 +267,7 @@ func (mgr *Manager) releaseUnneeded(topo *topology.Topology) {
 		return
 	}
 	for _, replica := range mgr.local { // iteration order does not matter
-		mgr.wg.Go(func() { replica.dropMovedShards(topo) })
+		mgr.wg.Go(replica.markServedElsewhere)
 	}
 	mgr.prune(topo)
 }
@@ -298,20 +293,11 @@ func (mgr *Manager) Expire() {
 	}
 }
 
-// prune frees the local replicas that can no longer be promoted, and the retained shards that can no longer serve as
-// the base of a replica. The caller must hold mgr.mu.
+// prune frees the local replicas that can no longer be promoted, and the copies that have expired. The
+// caller must hold mgr.mu.
 func (mgr *Manager) prune(topo *topology.Topology) {
 	me := topo.LocalMember()
-	for n, prev := range mgr.retained {
-		a := topo.AssignmentOf(n)
-		if a.Epoch <= prev.epoch || mustKeepBase(topo, n, prev.epoch) {
-			continue
-		}
-		if time.Since(prev.at) > disconnectedRetention && a.PreferredPrimary != topo.Self || a.Epoch > prev.epoch+1 {
-			delete(mgr.retained, n)
-			mgr.wg.Go(prev.ks.Close)
-		}
-	}
+	mgr.copies.expire(topo)
 	for incarnation, replica := range mgr.local {
 		m := topo.Member(replica.primary.Member)
 		switch {
@@ -321,7 +307,6 @@ func (mgr *Manager) prune(topo *topology.Topology) {
 		case m == nil && !replica.disconnectedFor(disconnectedRetention),
 			!topo.IncarnationEnded(incarnation) && topo.ByIncarnation(incarnation) == nil:
 		default:
-			delete(mgr.local, incarnation)
 			mgr.wg.Go(replica.drop)
 		}
 	}
@@ -357,10 +342,7 @@ const collectRetryDelay = time.Millisecond
 // Collect spends at most budget freeing deleted values and compacting memory in the local replicas. It works in small
 // steps, so that it does not delay reading from the links. It waits for a busy replica only if that has work left.
 func (mgr *Manager) Collect(budget time.Duration) {
-	mgr.mu.Lock()
-	replicas := slices.Collect(maps.Values(mgr.local))
-	mgr.mu.Unlock()
-	start := time.Now()
+	replicas, start := mgr.localReplicas(), time.Now()
 	for first := true; len(replicas) > 0 && time.Since(start) < budget; first = false {
 		worked := first
 		replicas = slices.DeleteFunc(replicas, func(replica *localReplica) bool {
@@ -376,59 +358,55 @@ func (mgr *Manager) Collect(budget time.Duration) {
 	}
 }
 
-// register installs replica as the local replica of its primary, carrying over the data received on an earlier link. It
-// returns false if the Manager has stopped.
-func (mgr *Manager) register(replica *localReplica) bool {
+// attach gives a link to this node's replica of primary. It creates the replica if there is none or the existing one is
+// unusable. It returns false if the Manager has stopped.
+func (mgr *Manager) attach(primary topology.Replica, l *inboundLink) bool {
+	lastGrant := mgr.lastGrantTo(primary.IncarnationID)
 	mgr.swapMu.Lock()
 	defer mgr.swapMu.Unlock()
-	if prev := mgr.findLocal(replica.primary.IncarnationID); prev != nil {
-		replica.resumeFrom(prev)
+	if prev := mgr.findLocal(primary.IncarnationID); prev != nil {
+		if prev.attach(l) {
+			return true
+		}
+		prev.drop()
+		mgr.swapMu.Unlock() // A parked replica may need the next topology in order to finish.
+		<-prev.done
+		mgr.swapMu.Lock()
 	}
 	mgr.mu.Lock()
-	defer mgr.mu.Unlock()
-	if mgr.local != nil {
-		mgr.local[replica.primary.IncarnationID] = replica
+	if mgr.local != nil && mgr.local[primary.IncarnationID] == nil {
+		mgr.local[primary.IncarnationID] = newLocalReplica(primary, mgr, lastGrant)
 	}
-	return mgr.local != nil
+	r := mgr.local[primary.IncarnationID]
+	mgr.mu.Unlock()
+	return r != nil && r.attach(l)
+}
+
+// forget removes a replica that has given up its data.
+func (mgr *Manager) forget(r *localReplica) {
+	mgr.mu.Lock()
+	defer mgr.mu.Unlock()
+	delete(mgr.local, r.primary.IncarnationID)
 }
 
 // Accept takes ownership of an incoming replication link from a primary. It continues from the existing replica of that
 // primary, if there is one. That is safe because a primary only opens a new link after the catalog has removed the
 // replica from the in-sync set.
 func (mgr *Manager) Accept(from *topology.Member, sock net.Conn) {
-	replica := newLocalReplica(topology.Replica{Member: from.Number, IncarnationID: from.IncarnationID}, sock, mgr)
-	if !mgr.register(replica) {
-		replica.drop()
+	l := &inboundLink{sock: &lockedWriter{LinkWriter: mgr.opts.Network.NewWriter(sock)}}
+	if !mgr.attach(topology.Replica{Member: from.Number, IncarnationID: from.IncarnationID}, l) {
 		sock.Close()
 		return
 	}
 	err := mgr.opts.EnableLog(mgr.ctx) // this node needs its own log in case it is promoted
 	if err == nil {
-		err = mgr.opts.Network.Adopt(sock, replica)
+		err = mgr.opts.Network.Adopt(sock, l)
 	}
 	if err != nil {
 		mgr.opts.Logger.Debug("cannot accept replication link", "primary", from.Name, "error", err)
-		replica.OnClose(err)
+		l.OnClose(err)
 		sock.Close()
 	}
-}
-
-// AcceptSwitchover removes the given shards from the local replica of a primary that has switched them over to this
-// node, and returns them. The caller owns the result. Replication of the primary's other shards continues.
-func (mgr *Manager) AcceptSwitchover(primary topology.IncarnationID, shards []int) (map[int]replay.Shard, error) {
-	mgr.swapMu.Lock()
-	defer mgr.swapMu.Unlock()
-	replica := mgr.findLocal(primary)
-	if replica == nil {
-		return nil, nil
-	}
-	extracted, err := replica.extractShards(shards)
-	replica.mu.Lock()
-	f := replica.disk.files
-	replica.mu.Unlock()
-	// The shards' data must be durable before this node logs changes on top of it. The next write reports any error.
-	_ = diskManager{mgr}.flush(f)
-	return extracted, err
 }
 
 // Peek calls f with this node's in-sync replica of a shard, to serve a read. It does not wait for the replica, and
@@ -460,4 +438,46 @@ func (mgr *Manager) findLocal(primary topology.IncarnationID) *localReplica {
 	mgr.mu.Lock()
 	defer mgr.mu.Unlock()
 	return mgr.local[primary]
+}
+
+// localReplicas returns this node's replicas, in no particular order.
+func (mgr *Manager) localReplicas() []*localReplica {
+	mgr.mu.Lock()
+	defer mgr.mu.Unlock()
+	return slices.Collect(maps.Values(mgr.local))
+}
+
+// TestingTakeReplica ends this node's replica of a primary at its stored position, and returns its shards. The result
+// is nil if there is no such replica.
+func (mgr *Manager) TestingTakeReplica(primary topology.IncarnationID) (*replay.State, error) {
+	r := mgr.findLocal(primary)
+	if r == nil {
+		return nil, nil
+	}
+	r.mu.Lock()
+	r.frozen = true
+	r.log.Commit(r.log.Stored())
+	r.startApplier()
+	r.mu.Unlock()
+	var epochs map[int]uint64
+	r.whenApplied(func() {
+		epochs = r.standby.Epochs()
+		for n := range epochs {
+			epochs[n]++
+		}
+		r.endAt(r.log.Stored(), epochs)
+	})
+	<-r.done
+	state := &replay.State{Shards: map[int]replay.Shard{}}
+	for n := range epochs { // iteration order does not matter
+		if state.Shards[n] = mgr.copies.take(n, func(replay.Shard) bool { return true }); state.Shards[n].KS == nil {
+			return nil, standby.ErrDamaged
+		}
+	}
+	return state, nil
+}
+
+// replicates reports whether the placement policy makes this node a replica of primary.
+func replicates(topo *topology.Topology, primary topology.MemberNumber) bool {
+	return slices.Contains(placement.Replicas(topo.Members, primary, topo.ReplicationFactor-1), topo.Self)
 }

@@ -47,20 +47,17 @@ func (r *localReplica) accounts() replay.Accounts {
 	return replay.Accounts{Data: &node.Replicas, Transit: &node.Transit, Freeing: &node.FreeingReplicas}
 }
 
-// updateAccounts applies topology changes to the accounts of the local replicas, and charges the memory of the retained
-// shards. The caller must hold mgr.mu.
+// updateAccounts applies topology changes to the accounts of the local replicas, and charges the memory of the table
+// of copies. The caller must hold mgr.mu.
 func (mgr *Manager) updateAccounts() {
 	for _, replica := range mgr.local {
 		replica.standbyRef.Load().ChargeTo(replica.accounts())
 	}
-	retained := int64(0)
-	for _, prev := range mgr.retained {
-		retained += prev.ks.Arena.Footprint()
-	}
+	copyBytes := mgr.copies.bytes()
 	if node := mgr.opts.Memory.Node; node != nil {
-		node.Transit.Add(retained - mgr.retainedBytes)
+		node.Transit.Add(copyBytes - mgr.copyBytes)
 	}
-	mgr.retainedBytes = retained
+	mgr.copyBytes = copyBytes
 }
 
 // FreeDeleted frees a bounded batch of deleted values in this node's replicas, and reports whether another call may

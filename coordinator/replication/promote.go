@@ -29,61 +29,144 @@ var errNotReconciled = errors.New("replica was not reconciled with the failed pr
 // promoter handles this node's part in a failover, as the promotion candidate or as a surviving replica.
 type promoter struct{ *Manager }
 
-// Promote stops this node's replica of a failed primary, reconciles it with the surviving replicas, and returns the
-// recovered state, which the caller owns. It returns nil if there is no such replica. It first waits for up to
-// promotionDelay, because the primary may still be serving reads.
-func (mgr *Manager) Promote(primary topology.IncarnationID) (state *replay.State, err error) {
-	mgr.swapMu.Lock()
-	defer mgr.swapMu.Unlock()
-	topo, p := mgr.opts.Topology.Load(), promoter{mgr}
-	mgr.outwaitLeases(topo)
-	replica := p.replicaOf(primary)
-	if replica == nil || !replica.Freeze() {
-		return p.promoteFromDisk(topo, primary)
-	}
-	if state, err = failover.Promote(topo, primary, replica, p.replicaOf, p.survivorLinks()); state != nil {
-		epochs := failover.PromotedShards(topo, primary, 0)
-		mgr.addUnopened(topo, epochs, state)
-		p.logNeverSaved(epochs, state)
-	}
-	return state, err
+// ExpectCopy implements shardtable.Replicas.
+func (mgr *Manager) ExpectCopy(shard int, base topology.Base) { mgr.copies.expect(shard, base) }
+
+// PutCopy implements shardtable.Replicas.
+func (mgr *Manager) PutCopy(shard int, data replay.Shard) { mgr.copies.put(shard, data) }
+
+// mayHaveCopy reports whether this node could have, or come to have, a copy that ends at base.
+func (mgr *Manager) mayHaveCopy(base topology.Base) bool {
+	return base.Log != 0 && (base.Log == mgr.opts.Topology.Load().LocalIncarnation() || mgr.findLocal(base.Log) != nil)
 }
 
-// logNeverSaved logs the data of the promoted shards that the replica's files lack. The node's log would otherwise hold
-// changes that cannot be replayed until the shards have a checkpoint.
-func (p promoter) logNeverSaved(epochs map[int]uint64, state *replay.State) {
-	for n, epoch := range epochs { // iteration order does not matter
-		if s := state.Shards[n]; s.NeverSaved && p.opts.Disk.Dir != "" {
-			p.opts.Log.LogShardData(n, epoch, s.KS)
+// Promote implements shardtable.Replicas. It moves the shards whose epochs have ended in topo to the table of copies,
+// and then takes the given shards from the table. After a failover, it first waits for up to promotionDelay, because
+// the failed primary may still be serving reads.
+func (mgr *Manager) Promote(topo *topology.Topology, shards []int) map[int]replay.Shard {
+	mgr.releaseSwitchedOver(topo)
+	mgr.copies.advance(topo)
+	if len(shards) == 0 {
+		return nil
+	}
+	mgr.swapMu.Lock()
+	defer mgr.swapMu.Unlock()
+	for _, r := range mgr.localReplicas() {
+		diskManager{mgr}.markSwitchedOver(r, topo, shards)
+	}
+	recovered := map[topology.IncarnationID]bool{}
+	shards = slices.DeleteFunc(slices.Clone(shards), func(n int) bool {
+		a := &topo.Assignments[n]
+		if _, known := recovered[a.PromotedFrom]; !known && !a.FromSwitchover() {
+			recovered[a.PromotedFrom] = promoter{mgr}.failOver(topo, a.PromotedFrom)
+		}
+		return !a.FromSwitchover() && !recovered[a.PromotedFrom]
+	})
+	mgr.copies.await(mgr.ctx, shards)
+	promoted := map[int]replay.Shard{}
+	for _, n := range shards {
+		promoted[n] = mgr.claim(n, &topo.Assignments[n])
+	}
+	return promoted
+}
+
+// releaseSwitchedOver tells the local replicas about the switchovers that are new in topo.
+func (mgr *Manager) releaseSwitchedOver(topo *topology.Topology) {
+	for n, a := range topo.Assignments {
+		if a.Base.Log == 0 || a.Base == mgr.copies.assignment(n).Base {
+			continue
+		}
+		if r := mgr.findLocal(a.Base.Log); r != nil {
+			r.release(n, a.SinceEpoch-1, a.Base)
 		}
 	}
 }
 
-// promoteFromDisk promotes a replica that a previous incarnation of this node left on disk. It returns nil if there is
-// none.
-func (p promoter) promoteFromDisk(topo *topology.Topology, primary topology.IncarnationID) (*replay.State, error) {
+// claim takes the copy from which this node opens a shard that it has been promoted for. If the files of the previous
+// primary's replica lack the shard, claim logs its data. The node's log would otherwise hold changes that cannot be
+// replayed until the shard has a checkpoint.
+func (mgr *Manager) claim(n int, a *topology.Assignment) replay.Shard {
+	c := mgr.copies.take(n, func(c replay.Shard) bool { return continues(a, c) })
+	if c.KS != nil && mgr.opts.Disk.Dir != "" && (c.NeverSaved || c.Base.Log != a.PromotedFrom) {
+		mgr.opts.Log.LogShardData(n, a.Epoch, c.KS)
+	}
+	return c
+}
+
+// salvage finishes the standby of a log that has ended at base, and puts the shards in successors in the table of
+// copies. successors holds their new epochs.
+//
+// The standby lacks a shard that the log has never opened. The copy from which it would have been opened is then still
+// in the table, and remains current.
+func (mgr *Manager) salvage(s *standby.Standby, base topology.Base, successors map[int]uint64) {
+	topo, opened := mgr.opts.Topology.Load(), map[int]uint64{}
+	for n := range successors { // iteration order does not matter
+		opened[n] = s.LastEpoch(n)
+	}
+	state, err := s.Finish()
+	if err != nil {
+		mgr.opts.Logger.Error("local replica of a failed primary is unusable", "error", err)
+		state = &replay.State{}
+	}
+	defer state.Close()
+	for n, epoch := range successors { // iteration order does not matter
+		c, a := state.Shards[n], topo.AssignmentOf(n)
+		// The data may be from an earlier assignment or from an aborted move.
+		if c.KS == nil || a.Epoch >= epoch && !a.Matches(topology.StoredShard{Epoch: c.Epoch, MoveID: c.Move}) {
+			c = replay.Shard{}
+		} else {
+			delete(state.Shards, n)
+		}
+		if err != nil {
+			opened[n] = epoch
+		}
+		c.Epoch, c.Move, c.Base = epoch-1, 0, base
+		mgr.copies.discardBefore(n, opened[n])
+		mgr.copies.put(n, c)
+	}
+}
+
+// failOver reconciles this node's replica of a failed primary with the surviving replicas, and releases the shards that
+// this node has been promoted for. It returns false if there is no such replica.
+func (p promoter) failOver(topo *topology.Topology, primary topology.IncarnationID) bool {
+	p.outwaitLeases(topo)
+	if replica := p.replicaOf(primary); replica != nil && replica.Freeze() {
+		failover.Promote(topo, primary, replica, p.replicaOf, p.survivorLinks())
+		return true
+	}
+	found, err := p.promoteFromDisk(topo, primary)
+	if err != nil {
+		p.opts.Logger.Error("failover failed: local replica is unusable; shards remain closed", "error", err)
+	}
+	return found
+}
+
+// promoteFromDisk promotes a replica that a previous incarnation of this node left on disk. It returns false if there
+// is none.
+func (p promoter) promoteFromDisk(topo *topology.Topology, primary topology.IncarnationID) (bool, error) {
 	epochs := failover.PromotedShards(topo, primary, 0)
 	i := slices.IndexFunc(topo.PreviousIncarnations, func(prev topology.PreviousIncarnation) bool {
 		return prev.IncarnationID == primary
 	})
 	disk, dir := p.opts.Disk.Files, p.opts.Disk.Dir
 	if len(epochs) == 0 || i < 0 || !slices.Contains(StoredReplicas(disk, dir), primary) {
-		return nil, nil
+		return false, nil
 	}
 	p.survivorLinks().CloseSurvivors(topo, primary)
 	p.opts.Logger.Warn("promoting replica from disk; this node is unavailable until loading finishes",
 		"shards", len(epochs))
 	diskFiles, loader, err := loadFiles(disk, replicaDir(dir, primary), topo.PreviousIncarnations[i].TruncateAt)
 	if err != nil {
-		return nil, err
+		return false, err
 	}
 	p.logDiskError(diskFiles.closePromoted(loader.Position()))
-	return loader.IntoStandby(false).Finish()
+	p.salvage(loader.IntoStandby(), topology.Base{Log: primary, Position: loader.Position()}, epochs)
+	return true, nil
 }
 
-func (p promoter) logDiskError(err error) {
+func (mgr *Manager) logDiskError(err error) {
 	if err != nil {
-		p.opts.Logger.Warn("cannot persist promoted replica; its shards are not durable until the next checkpoint",
+		mgr.opts.Logger.Warn("cannot persist promoted replica; its shards are not durable until the next checkpoint",
 			"error", err)
 	}
 }
@@ -122,7 +205,7 @@ func (p promoter) handleReconcile(replica *localReplica, kind byte, request []by
 	if src != nil && src.freeze() && !(src.appliedWithin(reconcileTimeout) && p.awaitSwitchovers(src, &msg)) {
 		return nil
 	}
-	response, ok := failover.Respond(replica.standby, p.replicaOf(msg.Failed), &msg, kind == frameMerge)
+	response, ok := failover.Respond(p.replicaOf(msg.Failed), &msg, kind == frameMerge)
 	if !ok {
 		return nil
 	}
@@ -136,7 +219,9 @@ func (p promoter) handleReconcile(replica *localReplica, kind byte, request []by
 func (p promoter) awaitSwitchovers(src *localReplica, msg *failover.Message) bool {
 	hasOthers := false
 	src.whenApplied(func() {
-		hasOthers = slices.ContainsFunc(src.standby.Detachable(), func(n int) bool { return msg.Epochs[n] == 0 })
+		for n := range src.standby.Epochs() {
+			hasOthers = hasOthers || msg.Epochs[n] == 0
+		}
 	})
 	ctx, cancel := context.WithTimeout(p.ctx, reconcileTimeout)
 	defer cancel()
@@ -186,24 +271,19 @@ func (f failoverReplica) Freeze() bool { return f.replica.freeze() }
 // WithLog implements failover.Replica.
 func (f failoverReplica) WithLog(use func(failover.Log)) { f.replica.whenApplied(func() { use(f) }) }
 
-// Finish implements failover.Replica.
-func (f failoverReplica) Finish() (*replay.State, error) {
-	replica, p := f.replica, promoter{f.replica.mgr}
-	p.mu.Lock()
-	delete(p.local, replica.primary.IncarnationID)
-	p.mu.Unlock()
-	if !replica.stop() {
-		return nil, errClosed
-	}
-	p.logDiskError(replica.disk.files.closePromoted(replica.position))
-	return replica.standby.Finish()
+// Release implements failover.Replica.
+func (f failoverReplica) Release(epochs map[int]uint64) {
+	f.replica.mu.Lock()
+	f.replica.endAt(f.replica.log.Stored(), epochs)
+	f.replica.mu.Unlock()
+	<-f.replica.done
 }
 
 // Standby implements failover.Log.
 func (f failoverReplica) Standby() *standby.Standby { return f.replica.standby }
 
 // Position implements failover.Log.
-func (f failoverReplica) Position() uint64 { return f.replica.position }
+func (f failoverReplica) Position() uint64 { return f.replica.log.Stored() }
 
 // After implements failover.Log.
 func (f failoverReplica) After(position uint64) []byte { return f.replica.tail.bytesSince(position) }
@@ -211,10 +291,11 @@ func (f failoverReplica) After(position uint64) []byte { return f.replica.tail.b
 // Append implements failover.Log.
 func (f failoverReplica) Append(records []byte) {
 	replica := f.replica
-	end := replica.position + uint64(len(records))
+	end := replica.log.Stored() + uint64(len(records))
 	frame := append(standby.AppendRecordsHeader(nil, end), records...)
 	diskManager{replica.mgr}.appendFrame(replica, frame)
 	replica.tail.add(records, end, maxTail)
-	replica.position = end
-	_ = replica.standby.Apply(frame) // the standby remembers the error and reports it on promotion
+	replica.log.ReceiveRecords(records, end)
+	replica.log.Commit(end)
+	replica.startApplier()
 }

@@ -2,6 +2,7 @@ package replication
 
 import (
 	"errors"
+	"fmt"
 	"net"
 	"slices"
 	"testing"
@@ -9,6 +10,7 @@ import (
 	"github.com/troupedb/troupe/actors/clock"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/storage/changelog"
+	"github.com/troupedb/troupe/shard/storage/replay"
 	"github.com/troupedb/troupe/shard/storage/standby"
 )
 
@@ -80,6 +82,17 @@ func (r *failoverFixture) assign(primary topology.MemberNumber, epoch uint64, pr
 	r.topo.Advance(&topo)
 }
 
+// promote returns the data from which a node opens the shards in the current topology.
+func (r *failoverFixture) promote(mgr *Manager) (*replay.State, error) {
+	state := &replay.State{Shards: mgr.Promote(r.topo.Load(), []int{0, 1, 2})}
+	for n := range shards {
+		if state.Shards[n].KS == nil {
+			return nil, fmt.Errorf("shard %d is missing", n)
+		}
+	}
+	return state, nil
+}
+
 // TestSurvivorCanBePromoted verifies that a surviving replica can be promoted in place of the candidate without a full
 // sync, whichever of the two had more of the failed primary's log.
 func TestSurvivorCanBePromoted(t *testing.T) {
@@ -91,7 +104,7 @@ func TestSurvivorCanBePromoted(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			r := newFailoverFixture(t, c.behind)
 			if r.assign(2, 2, 1); c.promoted {
-				state, err := r.candidate.Promote(1)
+				state, err := r.promote(r.candidate)
 				if errors.Is(r.link.cause(), errUnresponsive) {
 					t.Skip("the machine is too busy")
 				}
@@ -101,7 +114,7 @@ func TestSurvivorCanBePromoted(t *testing.T) {
 				defer r.compare(state, nil)
 			}
 			r.assign(3, 3, 2)
-			r.compare(r.survivor.Promote(2))
+			r.compare(r.promote(r.survivor))
 		})
 	}
 }

@@ -196,7 +196,7 @@ func (p *pair) synced() bool {
 // promoteAndCompare promotes the replica and compares it with the primary.
 func (p *pair) promoteAndCompare() {
 	p.t.Helper()
-	p.compare(p.replica.Promote(1))
+	p.compare(p.replica.TestingTakeReplica(1))
 }
 
 // compare checks that a replica's state matches the primary's.

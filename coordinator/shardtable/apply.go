@@ -8,7 +8,6 @@ import (
 	"github.com/troupedb/troupe/coordinator/migrate"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/keyspace"
-	"github.com/troupedb/troupe/shard/storage/changelog"
 	"github.com/troupedb/troupe/shard/storage/replay"
 )
 
@@ -19,15 +18,22 @@ type RecoveredShard struct {
 	Data *keyspace.Keyspace
 }
 
-// Replicas gives access to a node's replicas of other nodes' shards.
+// discard frees recovered data that is no longer current.
+func (s *RecoveredShard) discard() {
+	if s.Data != nil {
+		s.Data.Close()
+	}
+}
+
+// Replicas holds a node's copies of the shards that it does not serve.
 type Replicas interface {
-	// Promote returns the state held in this node's replica of a failed primary. It is called once per failed
-	// incarnation.
-	Promote(topology.IncarnationID) *RecoveredState
-	// AcceptSwitchover returns the replicated data of the shards that the given primary has switched over to this node.
-	AcceptSwitchover(primary topology.IncarnationID, shards []int) map[int]replay.Shard
-	// Retain receives the data and last local epoch of a shard that this node has switched over to another node.
-	Retain(shard int, epoch uint64, ks *keyspace.Keyspace)
+	// ExpectCopy announces that the node has switched a shard over at base. PutCopy follows once the shard has closed.
+	ExpectCopy(shard int, base topology.Base)
+	// PutCopy takes ownership of the data of a shard that the node has switched over. KS is nil if there is none.
+	PutCopy(shard int, data replay.Shard)
+	// Promote is called for every topology, with the shards that the node has just received by switchover or failover.
+	// It blocks until the node may open them, and returns the data of those that it has. The caller owns the result.
+	Promote(topo *topology.Topology, shards []int) map[int]replay.Shard
 }
 
 // Apply installs a new topology. It opens the shards for which this node is the primary, at their new epochs,
@@ -50,30 +56,11 @@ func (tb *Table) Apply(topo *topology.Topology, replicas Replicas) bool {
 		tb.opts.Log.EnablePatches(keyspace.MinPatchBytes)
 	}
 	first := (prev.ClusterID == "") != (topo.ClusterID == "") || prev.Self != topo.Self
-	for i, assigned := range topo.Assignments {
-		h, before := tb.Get(i), *prev.AssignmentOf(i)
-		// Topologies can be skipped, so the switchover's target may already have failed over, even back to this node.
-		switchedOver := !first && prev.IsLocal(i) && topo.LocalMember() != nil && assigned.ContinuesFrom(before.Epoch)
-		if switchedOver || assigned.Primary != topo.Self && (first || before != assigned) {
-			primary := cmp.Or(assigned.Primary, notServed)
-			h.SetRemotePrimary(primary) // Set the primary immediately, so that no more commands are sent to the shard.
-			if tb.opts.RecoverShard != nil && topo.Self == 0 &&
-				migrate.OutcomeOf(before, assigned) != migrate.Committed {
-				continue // The node was removed from the cluster, and its disk must keep the data.
-			}
-			h.Reassign(func(t shard.Transition) { tb.closeShard(h, t, primary, switchedOver, replicas) })
-		}
-	}
-	// Accept switchovers before failovers, because a failover consumes the replica. Accept them only after the shards
-	// have been told to close, because this node's replicas may be waiting for those shards to close.
-	switchedOver := tb.switchoverStates(prev, topo, replicas)
+	tb.closeShards(prev, topo, first, replicas)
+	promoted := promote(prev, topo, replicas)
 	for i, assigned := range topo.Assignments {
 		if h := tb.Get(i); assigned.Primary == topo.Self && (first || *prev.AssignmentOf(i) != assigned) {
-			state := switchedOver[assigned.PromotedFrom]
-			if !assigned.FromSwitchover() {
-				state = tb.promotedState(topo, assigned.PromotedFrom, replicas)
-			}
-			arrival := shardArrival{assigned, first, tb.preloaded, state}
+			arrival := shardArrival{assigned, first, tb.preloaded, promoted[i]}
 			h.Reassign(func(t shard.Transition) { tb.openShard(h, t, arrival) })
 		}
 	}
@@ -86,6 +73,49 @@ func (tb *Table) Apply(topo *topology.Topology, replicas Replicas) bool {
 	}
 	tb.preloaded = false
 	return true
+}
+
+// closeShards closes the shards that have left this node between prev and topo. first is set if the node had no shards
+// in prev.
+func (tb *Table) closeShards(prev, topo *topology.Topology, first bool, replicas Replicas) {
+	for i, assigned := range topo.Assignments {
+		h, before := tb.Get(i), *prev.AssignmentOf(i)
+		// Topologies can be skipped, so the switchover's target may already have failed over, even back to this node.
+		switchedOver := replicas != nil && !first && prev.IsLocal(i) && assigned.SinceEpoch == before.Epoch+1 &&
+			assigned.Base.Log != 0 && assigned.Base.Log == topo.LocalIncarnation()
+		if !switchedOver && (assigned.Primary == topo.Self || !first && before == assigned) {
+			continue
+		}
+		primary := cmp.Or(assigned.Primary, notServed)
+		h.SetRemotePrimary(primary) // Set the primary immediately, so that no more commands are sent to the shard.
+		switch {
+		case switchedOver:
+			replicas.ExpectCopy(i, assigned.Base)
+			h.Reassign(func(t shard.Transition) {
+				h.SetRemotePrimary(primary) // openShard may have cleared it in the meantime.
+				ks := t.HandOff(assigned.Base)
+				replicas.PutCopy(i, replay.Shard{Epoch: before.Epoch, KS: ks, Base: assigned.Base})
+			})
+		case tb.opts.RecoverShard != nil && topo.Self == 0 && migrate.OutcomeOf(before, assigned) != migrate.Committed:
+			// The node was removed from the cluster, and its disk must keep the data.
+		default:
+			h.Reassign(func(t shard.Transition) { tb.closeShard(h, t, primary) })
+		}
+	}
+}
+
+// promote returns the data of the shards that this node has received by switchover or failover between prev and topo.
+func promote(prev, topo *topology.Topology, replicas Replicas) map[int]replay.Shard {
+	if replicas == nil {
+		return nil
+	}
+	var shards []int
+	for i, a := range topo.Assignments {
+		if a.Primary == topo.Self && a.PromotedFrom != 0 && prev.AssignmentOf(i).Epoch != a.Epoch {
+			shards = append(shards, i)
+		}
+	}
+	return replicas.Promote(topo, shards)
 }
 
 // updateKeyPatterns gives the latest key patterns to the shards that stay open. The others get them when they open.
@@ -129,9 +159,9 @@ const notServed topology.MemberNumber = topology.MaxMembers
 // shardArrival describes how a shard came to this node.
 type shardArrival struct {
 	topology.Assignment
-	firstTopology bool            // The node had no shards before, but its disk may hold this shard's data.
-	preloaded     bool            // The shard was loaded from a file when the node bootstrapped the cluster.
-	promoted      *RecoveredState // the state of the previous primary after a failover or switchover, or nil
+	firstTopology bool         // The node had no shards before, but its disk may hold this shard's data.
+	preloaded     bool         // The shard was loaded from a file when the node bootstrapped the cluster.
+	promoted      replay.Shard // the data after a failover or switchover; KS is nil if there is none
 }
 
 // openShard opens a shard for which this node has become the primary, or reopens the parent of a split.
@@ -142,9 +172,8 @@ func (tb *Table) openShard(h *shard.Handle, t shard.Transition, arrival shardArr
 	topo := tb.Topology.Load()
 	if topo.Assignments[h.Index].Epoch != arrival.Epoch {
 		t.AbortImport(arrival.SourceMoveID)
-		if arrival.FromSwitchover() {
-			recovered := arrival.promoted.ClaimShard(h.Index)
-			recovered.discard()
+		if arrival.promoted.KS != nil {
+			arrival.promoted.KS.Close()
 		}
 		return
 	}
@@ -181,14 +210,10 @@ func (tb *Table) openShard(h *shard.Handle, t shard.Transition, arrival shardArr
 // the catalog treats the data as lost.
 func (tb *Table) installData(h *shard.Handle, t shard.Transition, arrival shardArrival, slots *topology.Slots) bool {
 	first, count := slots.Range(h.Index)
-	recovered, origin := tb.claimRecovered(h.Index), changelog.Retained
-	if arrival.promoted != nil {
-		recovered.discard() // The data on disk is out of date.
-		recovered, origin = arrival.promoted.ClaimShard(h.Index), changelog.Promoted
-	}
-	if recovered.Data != nil && !arrival.Matches(recovered.StoredShard) {
-		recovered.Data.Close()
-		recovered.Data = nil
+	recovered := tb.claimRecovered(h.Index)
+	if arrival.promoted.KS != nil || !arrival.Matches(recovered.StoredShard) {
+		recovered.discard() // Any data on disk is out of date.
+		recovered.Data = arrival.promoted.KS
 	}
 	// resumes is true if the shard is expected to continue with the previous incarnation's data.
 	resumes := arrival.SinceEpoch != 0 && arrival.SinceEpoch < arrival.Epoch
@@ -198,7 +223,7 @@ func (tb *Table) installData(h *shard.Handle, t shard.Transition, arrival shardA
 	case recovered.Data != nil:
 		recovered.Data.Narrow(count) // The data may be from before a split, or from before a key pattern changed.
 		recovered.Data.DropPreparedChangingSlot(slots.KeyPatterns())
-		err = t.Adopt(recovered.Data, origin, tb.opts.Clock.UnixMilli())
+		err = t.Adopt(recovered.Data, arrival.promoted.Base, tb.opts.Clock.UnixMilli())
 	case t.HasImported(arrival.SourceMoveID):
 		err = t.FinishImport(tb.opts.Clock.UnixMilli())
 	case arrival.FromStaleReplica():
@@ -226,21 +251,14 @@ func (tb *Table) claimRecovered(shard int) RecoveredShard {
 	return tb.opts.RecoverShard(shard)
 }
 
-// closeShard closes a shard whose primary is now another node, and frees its data incrementally. After a switchover,
-// the data is kept to seed this node's replica instead. closeShard sets the remote primary again, because openShard may
-// have cleared it since Apply set it.
-func (tb *Table) closeShard(
-	h *shard.Handle, t shard.Transition, primary topology.MemberNumber, switchedOver bool, replicas Replicas,
-) {
+// closeShard closes a shard whose primary is now another node, and frees its data incrementally. It sets the remote
+// primary again, because openShard may have cleared it since Apply set it.
+func (tb *Table) closeShard(h *shard.Handle, t shard.Transition, primary topology.MemberNumber) {
 	h.SetRemotePrimary(primary)
 	// If the disk still holds data for the shard, the shard moved away before the previous incarnation exited.
 	if recovered := tb.claimRecovered(h.Index); recovered.Data != nil {
 		recovered.Data.Close()
 		t.LogClosed()
 	}
-	var retain func(uint64, *keyspace.Keyspace)
-	if switchedOver && replicas != nil {
-		retain = func(epoch uint64, ks *keyspace.Keyspace) { replicas.Retain(h.Index, epoch, ks) }
-	}
-	t.Release(retain)
+	t.Release()
 }

@@ -8,7 +8,6 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/shadow"
-	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
 // Observers receive the side effects of the commands that shards execute.
@@ -33,7 +32,7 @@ func (tb *Table) Open(slots *topology.Slots, data []*keyspace.Keyspace, cfg *eng
 			if !e.Closed() {
 				e.Close()
 			}
-			e.Adopt(ks, changelog.Retained, tb.opts.Clock.UnixMilli())
+			e.Adopt(ks, topology.Base{}, tb.opts.Clock.UnixMilli())
 			e.PublishKeyCount()
 			e.Open(e.Epoch())
 			e.FlushEffects()

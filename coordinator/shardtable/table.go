@@ -56,8 +56,6 @@ type Table struct {
 	settings [settingCount]func(*shard.Handle)
 
 	applying syncutil.LongMutex // held during Apply
-	// promoted holds the recovered state of each failed primary that this node has replaced. Only Apply uses it.
-	promoted map[topology.IncarnationID]*RecoveredState
 	// preloaded is set if the shards were loaded from a file and no topology has been applied yet.
 	preloaded bool
 }

@@ -1,6 +1,9 @@
 package engine
 
-import "github.com/troupedb/troupe/shard/locks"
+import (
+	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/shard/locks"
+)
 
 // assignment records whether this node is the shard's primary, and under which epoch. A new engine is open under epoch
 // 1.
@@ -38,7 +41,7 @@ func (e *Engine) Open(epoch uint64) {
 	const epochShift, maxEpoch = 40, 1 << 22 // clients see versions, which must stay positive integers
 	e.assignment.closed, e.assignment.epoch, e.branches.roles = false, epoch, nil
 	if e.outbox.log != nil {
-		e.outbox.log.LogOpened(epoch, e.transfers.origin.source, e.transfers.origin.move)
+		e.outbox.log.LogOpened(epoch, e.transfers.origin)
 	}
 	e.watches.skipTo(min(epoch, maxEpoch) << epochShift)
 	e.samples.count = 0
@@ -90,9 +93,12 @@ func (s Sealer) Unseal(e *Engine) {
 // Close makes the shard reject all commands, including those held back by a seal. It drops all blocked clients and
 // watches; gateways register them again when they see the topology change. It also drops all sagas, whose changes are
 // discarded along with the data.
-func (e *Engine) Close() {
+func (e *Engine) Close() { e.CloseAt(topology.Base{}) }
+
+// CloseAt is like Close, for a shard that has been switched over at base. The node's replicas keep its data.
+func (e *Engine) CloseAt(base topology.Base) {
 	if e.outbox.log != nil && !e.assignment.closed {
-		e.outbox.log.LogClosed()
+		e.outbox.log.LogClosed(base)
 	}
 	e.stopServing()
 }

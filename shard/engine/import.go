@@ -174,7 +174,7 @@ func (e *Engine) EndImport(now int64) error {
 	}
 	e.transfers.incoming = nil
 	e.installKeyspace(imp.ks)
-	e.transfers.origin = dataOrigin{changelog.Moved, imp.move}
+	e.transfers.origin = changelog.OpenInfo{From: changelog.Moved, Move: imp.move}
 	e.transfers.arrival = arrival{bytes: e.KS.Arena.Footprint(), at: now}
 	e.clock.rebase(e.KS, now)
 	if e.cfg != nil {

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/enginetest"
 	"github.com/troupedb/troupe/shard/keyspace"
@@ -94,7 +95,7 @@ func TestSnapshotWhileInDoubt(t *testing.T) {
 			t.Fatal("the snapshot waits for the saga")
 		}
 		scan.End()
-		replica.Engine.Adopt(ks, changelog.Promoted, s.Now)
+		replica.Engine.Adopt(ks, topology.Base{Log: 1}, s.Now)
 		if err := replica.Engine.RestorePrepared(); err != nil {
 			t.Fatal(err)
 		}

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
@@ -24,17 +25,19 @@ func (e *Engine) Reload(ks *keyspace.Keyspace) bool {
 	return true
 }
 
-// Adopt installs ks as the keyspace of a closed shard. The data comes either from a previous incarnation of this node
-// (changelog.Retained) or from this node's replica of another node (changelog.Promoted). now is in Unix milliseconds.
+// Adopt installs ks as the keyspace of a closed shard. base is where the data ends in another primary's log, or zero if
+// it comes from a previous incarnation of this node. now is in Unix milliseconds.
 // The shard's time jumps forward to now, so the downtime counts toward TTLs. After a move, by contrast, the time
 // continues without a jump.
-func (e *Engine) Adopt(ks *keyspace.Keyspace, origin changelog.Origin, now int64) {
+func (e *Engine) Adopt(ks *keyspace.Keyspace, base topology.Base, now int64) {
 	if !e.assignment.closed {
 		panic("engine: cannot replace the data of an open shard")
 	}
 	ks.Advance(now)
 	e.installKeyspace(ks)
-	e.transfers.origin.source = origin
+	if e.transfers.origin.From = changelog.Retained; base != (topology.Base{}) {
+		e.transfers.origin = changelog.OpenInfo{From: changelog.Promoted, Base: base}
+	}
 	e.clock.rebase(e.KS, now)
 	if e.cfg != nil {
 		e.KS.SetAccessPolicy(e.cfg.AccessPolicy)

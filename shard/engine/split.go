@@ -27,7 +27,7 @@ func (e *Engine) Narrow(count int) {
 	e.stopServing()
 	e.KS.Narrow(count)
 	e.outbox.attach(e.KS)
-	e.transfers.origin = dataOrigin{source: changelog.Retained}
+	e.transfers.origin = changelog.OpenInfo{From: changelog.Retained}
 }
 
 // Clear drops the data of a closed shard, including any that is being imported, and gives it the slots

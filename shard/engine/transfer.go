@@ -13,15 +13,9 @@ type transfers struct {
 	export   *export              // nil unless the shard is moving away
 	incoming *importState         // nil unless the shard is arriving
 	arrival  arrival              // the latest import, until its grace period ends
-	origin   dataOrigin           // where the shard's current data came from
+	origin   changelog.OpenInfo   // where the shard's current data came from
 	scans    []*SnapshotScan      // scans in progress, including the export's
 	retired  []*keyspace.Keyspace // replaced keyspaces that have yet to be freed
-}
-
-// dataOrigin records where the shard's data came from.
-type dataOrigin struct {
-	source changelog.Origin
-	move   uint64
 }
 
 // discard queues a keyspace that is no longer needed, for collectRetired to free.
@@ -151,7 +145,7 @@ func (e *Engine) DetachKeyspace() *keyspace.Keyspace {
 func (e *Engine) replaceKeyspace(fresh *keyspace.Keyspace) (old *keyspace.Keyspace) {
 	e.keyCounts.markDirty()
 	e.breakFeed()
-	e.transfers.origin = dataOrigin{}
+	e.transfers.origin = changelog.OpenInfo{}
 	e.tracking.invalidateAll()
 	e.tracking.updateObserver(fresh)
 	old = e.KS

@@ -1,12 +1,10 @@
 package failover
 
 import (
-	"errors"
 	"maps"
 	"slices"
 
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/shard/storage/replay"
 	"github.com/troupedb/troupe/shard/storage/standby"
 )
 
@@ -18,8 +16,9 @@ type Replica interface {
 	Freeze() bool
 	// WithLog calls f once all received records have been applied. It does nothing if the replica has been stopped.
 	WithLog(f func(Log))
-	// Finish stops the replica and returns its final state, which the caller owns.
-	Finish() (*replay.State, error)
+	// Release ends the replica's log, and passes the given shards to the node's table of copies. epochs holds their new
+	// epochs.
+	Release(epochs map[int]uint64)
 }
 
 // Log gives access to a Replica during a call to WithLog.
@@ -95,15 +94,17 @@ func (links Links) CloseSurvivors(topo *topology.Topology, failed topology.Incar
 	}
 }
 
-// Promote runs the candidate's side of a failover. It reconciles and finishes the frozen replica of the failed
-// incarnation, and returns the recovered state.
+// Promote runs the candidate's side of a failover. It reconciles and releases the frozen replica of the failed
+// incarnation.
 func Promote(
 	topo *topology.Topology, failed topology.IncarnationID, replica Replica, lookup ReplicaLookup, links Links,
-) (state *replay.State, err error) {
-	missing := missingShards(topo, replica, PromotedShards(topo, failed, 0))
+) {
+	epochs := PromotedShards(topo, failed, 0)
+	defer replica.Release(epochs)
+	missing := missingShards(topo, replica, epochs)
 	if len(missing) == 0 {
 		reconcile(replica, links.survivors(topo, failed))
-		return replica.Finish()
+		return
 	}
 	links.CloseSurvivors(topo, failed)
 	// Some shards are missing, because the primary received them in an earlier failover and failed before replicating
@@ -117,13 +118,9 @@ func Promote(
 		missing = missingShards(topo, earlier, missing)
 		maps.DeleteFunc(found, func(n int, _ uint64) bool { return missing[n] != 0 })
 		if len(found) > 0 {
-			replica.WithLog(func(l Log) {
-				err = errors.Join(err, mergeInto(l.Standby(), earlier, found))
-			})
+			earlier.Release(found)
 		}
 	}
-	state, finishErr := replica.Finish()
-	return state, errors.Join(err, finishErr)
 }
 
 // missingShards returns the shards in epochs whose data the replica does not hold. Data from an earlier assignment or
@@ -139,7 +136,7 @@ func missingShards(topo *topology.Topology, replica Replica, epochs map[int]uint
 }
 
 // reconcile extends the local replica and the survivors' replicas to the longest of their logs, and has each survivor
-// merge the result.
+// release the result.
 func reconcile(replica Replica, survivors []*survivor) {
 	positions := map[*survivor]uint64{}
 	for _, s := range survivors {
@@ -165,10 +162,10 @@ func (s *survivor) request(merge bool) (response Message, ok bool) {
 	return response, ok
 }
 
-// Respond runs a surviving replica's side of a failover. It works on two local replicas: src follows the failed
-// incarnation, and dst follows the promotion candidate. The caller must have exclusive access to dst. If merge is set,
-// Respond merges src into dst. It returns false if the survivor refuses the request.
-func Respond(dst *standby.Standby, src Replica, msg *Message, merge bool) (response Message, ok bool) {
+// Respond runs a surviving replica's side of a failover. src follows the failed incarnation. If merge is set, Respond
+// releases its shards, so that the candidate's log can continue them. It returns false if the survivor refuses the
+// request.
+func Respond(src Replica, msg *Message, merge bool) (response Message, ok bool) {
 	if src == nil || !src.Freeze() {
 		return Message{}, false
 	}
@@ -179,18 +176,11 @@ func Respond(dst *standby.Standby, src Replica, msg *Message, merge bool) (respo
 		}
 	})
 	if ok && merge {
-		ok = response.Position == msg.Position && mergeInto(dst, src, msg.Epochs) == nil
+		if ok = response.Position == msg.Position; ok {
+			src.Release(msg.Epochs)
+		}
 	}
 	return response, ok
-}
-
-// mergeInto stops src, and moves the given shards from src into dst.
-func mergeInto(dst *standby.Standby, src Replica, epochs map[int]uint64) error {
-	state, err := src.Finish()
-	if err == nil {
-		dst.ApplyPromotion(state, epochs)
-	}
-	return err
 }
 
 // hasAll reports whether a replica holds data for all the given shards. It does not check their epochs, because a

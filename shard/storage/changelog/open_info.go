@@ -3,6 +3,7 @@ package changelog
 import (
 	"encoding/binary"
 
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/slot"
 )
 
@@ -24,7 +25,8 @@ type OpenInfo struct {
 	First, Slots int
 	Seed         uint64 // seed of the key hash function
 	From         Origin
-	Move         uint64
+	Move         uint64        // set if From is Moved
+	Base         topology.Base // set if From is Promoted: where the data that the shard starts from ends
 }
 
 // Encode returns the payload of an Opened record's part.
@@ -32,7 +34,7 @@ func (o *OpenInfo) Encode() []byte {
 	b := binary.AppendUvarint([]byte{byte(o.From)}, o.Move)
 	b = binary.AppendUvarint(b, uint64(o.First))
 	b = binary.AppendUvarint(b, uint64(o.Slots))
-	return binary.AppendUvarint(b, o.Seed)
+	return appendBase(binary.AppendUvarint(b, o.Seed), o.Base)
 }
 
 // ParseOpenInfo decodes the payload of an Opened record's part.
@@ -53,5 +55,26 @@ func ParseOpenInfo(b []byte) (o OpenInfo, err error) {
 		return o, errRecord
 	}
 	o.Move, o.First, o.Slots, o.Seed = n[0], int(n[1]), int(n[2]), n[3]
-	return o, nil
+	o.Base, err = ParseBase(b)
+	return o, err
+}
+
+// appendBase appends nothing for the zero Base.
+func appendBase(b []byte, base topology.Base) []byte {
+	if base == (topology.Base{}) {
+		return b
+	}
+	return binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint16(b, uint16(base.Log)), base.Position)
+}
+
+// ParseBase decodes the payload of a Closed record's part. The result is zero unless the shard was switched over.
+func ParseBase(b []byte) (topology.Base, error) {
+	switch len(b) {
+	case 0:
+		return topology.Base{}, nil
+	case 2 + 8:
+		log := topology.IncarnationID(binary.LittleEndian.Uint16(b))
+		return topology.Base{Log: log, Position: binary.LittleEndian.Uint64(b[2:])}, nil
+	}
+	return topology.Base{}, errRecord
 }

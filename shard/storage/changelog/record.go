@@ -27,7 +27,8 @@ const (
 	Changes Kind = iota
 	// Opened records that the node has become a shard's primary, under the part's epoch. The payload is an OpenInfo.
 	Opened
-	// Closed records that another node has become the shard's primary.
+	// Closed records that another node has become the shard's primary. After a switchover, the payload is the shard's
+	// base; see ParseBase.
 	Closed
 	// MoveStarted records that a shard has started moving to this node. As in MoveData, the part's epoch field holds
 	// the move number. The payload is an OpenInfo.
@@ -72,14 +73,16 @@ func (p *Part) append(b []byte) []byte {
 
 var errRecord = errors.New("changelog: malformed record")
 
-// ContainsOpened reports whether records contains an Opened record.
-func ContainsOpened(records []byte) bool {
-	for at := 0; at+recordHeaderSize <= len(records); at += 4 + int(binary.LittleEndian.Uint32(records[at:])) {
-		if Kind(records[at+4]) == Opened {
-			return true
+// FindOpenedOrClosed returns the offsets at which the first Opened or Closed record in records starts and ends. Both
+// are len(records) if there is none.
+func FindOpenedOrClosed(records []byte) (start, end int) {
+	for ; start+recordHeaderSize <= len(records); start = end {
+		end = start + 4 + int(binary.LittleEndian.Uint32(records[start:]))
+		if kind := Kind(records[start+4]); kind == Opened || kind == Closed {
+			return start, min(end, len(records))
 		}
 	}
-	return false
+	return len(records), len(records)
 }
 
 // Each decodes records and calls f for each one. The Record is valid only during the call.

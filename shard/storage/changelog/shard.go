@@ -2,7 +2,9 @@ package changelog
 
 import (
 	"cmp"
+	"fmt"
 
+	"github.com/troupedb/troupe/actors/invariants"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/reply"
@@ -69,10 +71,10 @@ func (s *Shard) Attach(ks *keyspace.Keyspace) {
 }
 
 // LogOpened logs that the node is the shard's primary under epoch. Subsequent records carry that epoch.
-func (s *Shard) LogOpened(epoch uint64, origin Origin, move uint64) {
+// info says where the data came from; LogOpened fills in the slots and the seed.
+func (s *Shard) LogOpened(epoch uint64, info OpenInfo) {
 	s.epoch = epoch
-	first, slots, seed := s.ks.Params()
-	info := OpenInfo{First: first, Slots: slots, Seed: seed, From: origin, Move: move}
+	info.First, info.Slots, info.Seed = s.ks.Params()
 	p := s.part(info.Encode())
 	s.last = s.log.write(Opened, []Part{p})
 	s.all = s.last
@@ -84,8 +86,14 @@ func (s *Shard) AttachAtEpoch(ks *keyspace.Keyspace, epoch uint64) {
 	s.Attach(ks)
 }
 
-// LogClosed logs that another node has become the shard's primary.
-func (s *Shard) LogClosed() { s.log.write(Closed, []Part{s.part(nil)}) }
+// LogClosed logs that another node has become the shard's primary. base is where the shard was switched over, or zero
+// if it left in any other way. The shard must not have changed since its base, because all copies must be identical.
+func (s *Shard) LogClosed(base topology.Base) {
+	if invariants.Enabled && base != (topology.Base{}) && s.last > base.Position {
+		panic(fmt.Sprintf("changelog: shard %d changed at %d, after its base at %d", s.number, s.last, base.Position))
+	}
+	s.log.write(Closed, []Part{s.part(appendBase(nil, base))})
+}
 
 // LogMoveStarted logs that the shard has started moving to this node. ks is the keyspace that will receive the data.
 func (s *Shard) LogMoveStarted(move uint64, ks *keyspace.Keyspace) {
@@ -110,7 +118,7 @@ func (l *Log) LogShardData(shard int, epoch uint64, ks *keyspace.Keyspace) {
 		}
 	}
 	s.LogMoveFinished(move)
-	s.LogOpened(epoch, Moved, move)
+	s.LogOpened(epoch, OpenInfo{From: Moved, Move: move})
 	l.Flush()
 }
 

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/storage/replay"
 )
@@ -199,9 +200,12 @@ func incompleteCheckpoint(f *frameReader, err error) error {
 func (l *loader) readLog(restored *Restored) error {
 	r := replay.New(l.opts.Makers, false)
 	defer r.Close()
-	if r.KeepHandedOff = l.opts.KeepHandedOff; l.opts.PromotedData != nil {
-		r.PromotedData = func(n int, epoch uint64) *keyspace.Keyspace {
-			ks := l.opts.PromotedData(n, epoch)
+	if l.opts.KeepHandedOff {
+		r.HandOff = restored.KeepHandedOff
+	}
+	if l.opts.PromotedData != nil {
+		r.PromotedData = func(n int, epoch uint64, _ topology.Base) *keyspace.Keyspace {
+			ks := l.opts.PromotedData(n, epoch-1)
 			if ks != nil {
 				l.promoted[n] = ks
 			}
@@ -241,7 +245,7 @@ func (l *loader) readLog(restored *Restored) error {
 	if err != nil {
 		return errors.Join(ErrCorrupt, err)
 	}
-	restored.State, restored.TruncatedBytes = *state, l.truncated
+	restored.Shards, restored.TruncatedBytes = state.Shards, l.truncated
 	return nil
 }
 

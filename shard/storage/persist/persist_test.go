@@ -9,6 +9,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/enginetest"
@@ -78,7 +79,7 @@ func (n *node) start() {
 			if data.Epoch >= n.epoch {
 				n.t.Fatalf("shard %d has epoch %d, want less than %d", i, data.Epoch, n.epoch)
 			}
-			c.Engine.Adopt(data.KS, changelog.Retained, c.Now)
+			c.Engine.Adopt(data.KS, topology.Base{}, c.Now)
 			if err := c.Engine.RestorePrepared(); err != nil {
 				n.t.Fatal(err)
 			}

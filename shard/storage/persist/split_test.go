@@ -6,9 +6,9 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/enginetest"
 	"github.com/troupedb/troupe/shard/nodetest"
-	"github.com/troupedb/troupe/shard/storage/changelog"
 	"github.com/troupedb/troupe/shard/storage/persist"
 	"github.com/troupedb/troupe/shard/storage/vfs"
 )
@@ -22,7 +22,7 @@ func TestSplit(t *testing.T) {
 		t.Fatal(err)
 	}
 	n.Node = nodetest.New(t, n.rand, o.Log, 1, func(_ int, c *enginetest.Harness) {
-		c.Engine.Adopt(c.Engine.KS.NewReplacement(1), changelog.Promoted, c.Now)
+		c.Engine.Adopt(c.Engine.KS.NewReplacement(1), topology.Base{Log: 1}, c.Now)
 		c.Engine.Open(2)
 	})
 	for range 300 {

@@ -11,8 +11,8 @@ type Accounts struct {
 	// Data is charged with the size of the shards that the primary serves. The primary is the node whose log is
 	// replayed.
 	Data *atomic.Int64
-	// Transit is charged with the size of the shards that are moving to the primary or have been handed off by it. It
-	// is also charged with the parent of a split until the child's keys are freed, so that they cause no eviction.
+	// Transit is charged with the size of the shards that are moving to the primary or have already left it. It is
+	// also charged with the parent of a split until the child's keys are freed, so that they cause no eviction.
 	Transit *atomic.Int64
 	// Freeing counts the shards charged to Data that are still freeing deleted values.
 	Freeing *atomic.Int64

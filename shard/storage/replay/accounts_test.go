@@ -23,7 +23,7 @@ func TestShardServedElsewhereIsInTransit(t *testing.T) {
 	ks, s := keyspace.New(0, 1, 1), log.Shard(3)
 	defer ks.Close()
 	s.Attach(ks)
-	s.LogOpened(1, changelog.Empty, 0)
+	s.LogOpened(1, changelog.OpenInfo{From: changelog.Empty})
 	log.Flush()
 
 	for _, elsewhere := range []bool{true, false} {

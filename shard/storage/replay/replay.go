@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
@@ -16,15 +17,14 @@ import (
 type Replay struct {
 	makers  *keyspace.Makers
 	partial bool
-	// PromotedData returns the local copy of shard n as of the given epoch, or nil if this node has none. It supplies
-	// the data for a promotion, which is not in the log. It may block, and another goroutine may use the Replay for
-	// other shards in the meantime.
-	PromotedData func(n int, epoch uint64) *keyspace.Keyspace
-	// KeepHandedOff makes Finish fill in State.HandedOff.
-	KeepHandedOff bool
-	workers       workers
-	closed        bool
-	shards        map[int]*shard
+	// PromotedData returns the data from which the log opens shard n under epoch after a promotion, or nil if this node
+	// has none. That data ends at base in another log. The Replay owns the result. PromotedData may be nil.
+	PromotedData func(n int, epoch uint64, base topology.Base) *keyspace.Keyspace
+	// HandOff takes ownership of a shard that the log closes after a switchover. If it is nil, the data is freed.
+	HandOff func(n int, s Shard)
+	workers workers
+	closed  bool
+	shards  map[int]*shard
 	// mayHavePrepared is set if the shards may hold large prepared transactions; see TryApplyInline.
 	mayHavePrepared bool
 }
@@ -38,7 +38,6 @@ type shard struct {
 	// changesWithoutData means that the log changed the shard while it had no data. That is an error unless the shard
 	// is closed later.
 	changesWithoutData bool
-	handedOff          *Data  // the shard's data at the time it was closed; see Detach
 	arriving           *Data  // data of the most recent move, or nil
 	finishedMove       uint64 // number of that move, or 0 while it is incomplete
 }
@@ -56,7 +55,6 @@ func New(makers *keyspace.Makers, partial bool) *Replay {
 func (r *Replay) Install(n int, d *Data, epoch, position uint64) {
 	s := r.shard(n)
 	r.drop(n, &s.data)
-	r.drop(n, &s.handedOff)
 	s.data, s.epoch, s.position, s.missing = d, epoch, position, false
 	r.mayHavePrepared = true
 }
@@ -111,49 +109,47 @@ func (r *Replay) Data(n int, epoch uint64) *Data {
 	return nil
 }
 
-// Detachable returns the shards for which Detach would return data, in no particular order.
-func (r *Replay) Detachable() (shards []int) {
-	for n, s := range r.shards {
-		if s.data != nil || s.handedOff != nil {
-			shards = append(shards, n)
-		}
-	}
-	return shards
-}
-
-// Detach waits until all received operations on shard n have been applied, then removes the shard from the replay and
-// returns it. It is used when the primary has handed the shard off, even if the Closed record has not arrived yet. The
-// result's KS is nil if the data is not present.
-func (r *Replay) Detach(n int) (Shard, error) {
-	s := r.shards[n]
-	if s == nil || s.data == nil && s.handedOff == nil {
+// Detach removes shard n from the replay and returns it, once all received operations have been applied to it. Further
+// records for the shard are ignored until the log opens it again. The result's KS is nil if the data is not present
+// under the given epoch.
+func (r *Replay) Detach(n int, epoch uint64) (Shard, error) {
+	data := r.Data(n, epoch)
+	if data == nil {
 		return Shard{}, nil
 	}
-	data := s.data
-	if data == nil {
-		data, s.handedOff = s.handedOff, nil
-	} else {
-		s.data, s.missing = nil, true // ignore any further records for this shard
-	}
-	return Shard{Epoch: s.epoch, KS: data.KS}, r.DoAndWait(n, func() {
+	err := r.DoAndWait(n, func() {
 		data.Finish()
 		data.uncharge(&r.workers.ledger)
 	})
-}
-
-// FreeHandedOff frees the data of each handed-off shard whose epoch is older than currentEpoch(n).
-func (r *Replay) FreeHandedOff(currentEpoch func(n int) (epoch uint64)) {
-	for n, s := range r.shards {
-		if s.handedOff != nil && s.epoch < currentEpoch(n) {
-			r.drop(n, &s.handedOff)
-		}
+	if err != nil {
+		return Shard{}, err
 	}
+	r.shards[n].data, r.shards[n].missing = nil, true
+	return Shard{Epoch: epoch, KS: data.KS, NeverSaved: data.NeverSaved}, nil
 }
 
 // Do runs f on the worker of shard n, after all earlier operations on the shard and before all later ones.
 func (r *Replay) Do(n int, f func()) {
 	r.workers.send(n, change{fn: f})
 	r.workers.flush()
+}
+
+// DoAndWait runs f in order with shard n's operations, as Do does, and waits for it to finish. If the replay has
+// failed, DoAndWait returns the error and f does not run.
+func (r *Replay) DoAndWait(n int, f func()) error {
+	if err := r.workers.err(); err != nil {
+		return err
+	}
+	if r.workers.idle() {
+		f()
+		return nil
+	}
+	done := make(chan struct{})
+	r.Do(n, func() {
+		f()
+		close(done)
+	})
+	return r.workers.wait(done)
 }
 
 // Close waits for the workers and frees the shards. It does nothing after Finish.
@@ -165,7 +161,7 @@ func (r *Replay) Close() {
 	r.workers.ledger.moveTo(Accounts{}, true)
 	r.workers.close()
 	for _, s := range r.shards { // iteration order does not matter
-		for _, d := range []*Data{s.data, s.handedOff, s.arriving} {
+		for _, d := range []*Data{s.data, s.arriving} {
 			if d != nil {
 				d.KS.Close()
 			}
@@ -185,14 +181,8 @@ func (r *Replay) Finish() (*State, error) {
 		return nil, err
 	}
 	r.closed = true
-	state := &State{Shards: map[int]Shard{}, HandedOff: map[int]Shard{}}
+	state := &State{Shards: map[int]Shard{}}
 	for n, s := range r.shards {
-		if s.handedOff != nil && r.KeepHandedOff {
-			s.handedOff.Finish()
-			state.HandedOff[n] = Shard{Epoch: s.epoch, KS: s.handedOff.KS}
-		} else if s.handedOff != nil {
-			s.handedOff.KS.Close()
-		}
 		switch {
 		case s.data != nil:
 			s.data.Finish()
@@ -219,9 +209,9 @@ func (r *Replay) Apply(records []byte, end uint64) error {
 	})
 }
 
-// TryApplyInline applies a few records on the calling goroutine. Unlike Apply, it does not retain their memory. It does
-// nothing and returns false if earlier records are still being applied, or while a large transaction is prepared,
-// because the record that commits it is short but causes a lot of work.
+// TryApplyInline applies a few records on the calling goroutine. They must not open or close a shard. Unlike Apply, it
+// does not retain their memory. It does nothing and returns false if earlier records are still being applied, or while
+// a large transaction is prepared, because the record that commits it is short but causes a lot of work.
 func (r *Replay) TryApplyInline(records []byte, end uint64) (done bool, err error) {
 	if !r.workers.idle() || r.hasLargePrepared() {
 		return false, nil
@@ -326,13 +316,7 @@ func (r *Replay) applyPart(kind changelog.Kind, p *changelog.Part, position uint
 	case changelog.Opened:
 		return r.applyOpened(s, p)
 	case changelog.Closed:
-		if (r.partial || r.KeepHandedOff) && s.data != nil {
-			r.drop(p.Shard, &s.handedOff)
-			r.setInTransit(p.Shard, s.data, true)
-			s.handedOff, s.data = s.data, nil
-		}
-		r.drop(p.Shard, &s.data)
-		s.missing, s.changesWithoutData = false, false
+		return r.applyClosed(s, p)
 	case changelog.MoveStarted:
 		info, err := changelog.ParseOpenInfo(p.Operations)
 		if err != nil {
@@ -404,7 +388,6 @@ func (r *Replay) applyOpened(s *shard, p *changelog.Part) error {
 		return nil
 	}
 	r.drop(p.Shard, &s.data)
-	r.drop(p.Shard, &s.handedOff)
 	mayBeMissing := r.partial || s.missing && info.From == changelog.Retained
 	s.missing, s.changesWithoutData = false, false
 	switch {
@@ -412,8 +395,8 @@ func (r *Replay) applyOpened(s *shard, p *changelog.Part) error {
 		s.data = NewData(r.makers, info.First, info.Slots, info.Seed)
 	case info.From == changelog.Promoted, s.finishedMove == 0 && mayBeMissing:
 		if r.PromotedData != nil && info.From == changelog.Promoted {
-			if ks := r.PromotedData(p.Shard, p.Epoch-1); ks != nil {
-				s.data = adopt(ks, r.makers)
+			if ks := r.PromotedData(p.Shard, p.Epoch, info.Base); ks != nil {
+				s.data = &Data{KS: ks, importer: keyspace.NewImport(ks, r.makers), Unsaved: true, NeverSaved: true}
 			}
 		}
 		s.missing = s.data == nil
@@ -427,6 +410,21 @@ func (r *Replay) applyOpened(s *shard, p *changelog.Part) error {
 	s.finishedMove = 0
 	r.narrow(p.Shard, s.data, info.Slots)
 	return nil
+}
+
+// applyClosed applies a Closed record.
+func (r *Replay) applyClosed(s *shard, p *changelog.Part) error {
+	base, err := changelog.ParseBase(p.Operations)
+	if err == nil && base != (topology.Base{}) && s.data != nil && r.HandOff != nil {
+		var detached Shard
+		if detached, err = r.Detach(p.Shard, s.epoch); err == nil {
+			detached.Base = base
+			r.HandOff(p.Shard, detached)
+		}
+	}
+	r.drop(p.Shard, &s.data)
+	s.missing, s.changesWithoutData = false, false
+	return err
 }
 
 // narrow drops the slots that shard n has lost in splits. d may be nil.

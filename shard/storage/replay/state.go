@@ -1,6 +1,7 @@
 package replay
 
 import (
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
@@ -9,13 +10,14 @@ type Shard struct {
 	Epoch      uint64 // last epoch in which the node served the shard; 0 if it arrived by an undecided move
 	Move       uint64 // the number of that move, if Epoch is 0
 	KS         *keyspace.Keyspace
-	NeverSaved bool // see Data.NeverSaved
+	Base       topology.Base // where the data ends, if another log continues it
+	NeverSaved bool          // see Data.NeverSaved
 }
 
 // State is the result of replaying a log.
 type State struct {
 	Shards    map[int]Shard
-	HandedOff map[int]Shard // the data of handed-off shards, as of the handoff
+	HandedOff map[int]Shard // the shards that were switched over; see KeepHandedOff
 }
 
 // Close frees the shards' data.
@@ -25,6 +27,17 @@ func (s *State) Close() {
 	}
 	s.Shards = nil
 	s.CloseHandedOff()
+}
+
+// KeepHandedOff adds a shard to s.HandedOff, in place of any earlier data of the shard. It can serve as Replay.HandOff.
+func (s *State) KeepHandedOff(n int, handedOff Shard) {
+	if earlier, ok := s.HandedOff[n]; ok {
+		earlier.KS.Close()
+	}
+	if s.HandedOff == nil {
+		s.HandedOff = map[int]Shard{}
+	}
+	s.HandedOff[n] = handedOff
 }
 
 // CloseHandedOff frees the data of the shards that were handed off.

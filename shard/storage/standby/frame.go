@@ -69,6 +69,9 @@ func parse(b []byte) (f frame, err error) {
 	return f, nil
 }
 
+// IsRecords reports whether a frame carries log records.
+func IsRecords(frame []byte) bool { return len(frame) > 0 && frame[0] == frameRecords }
+
 // ParseRecords returns the log records in a frame and the position at their end. end is 0 for any other kind of frame.
 func ParseRecords(frame []byte) (records []byte, end uint64) {
 	if f, err := parse(frame); err == nil && f.kind == frameRecords {

@@ -111,12 +111,20 @@ type Loader struct {
 	s         *Standby
 	limit     uint64
 	pastLimit bool // records beyond the limit have been seen
+	handedOff replay.State
 }
 
 // NewLoader returns a Loader that ignores all frames after the log position limit. Zero means no limit. The caller must
-// call IntoStandby, and then close or finish the result.
+// call IntoStandby or Finish.
 func NewLoader(makers *keyspace.Makers, limit uint64) *Loader {
-	return &Loader{s: New(makers), limit: cmp.Or(limit, math.MaxUint64)}
+	l := &Loader{limit: cmp.Or(limit, math.MaxUint64)}
+	l.start(makers)
+	return l
+}
+
+func (l *Loader) start(makers *keyspace.Makers) {
+	l.s = New(makers)
+	l.s.SetHooks(nil, l.handedOff.KeepHandedOff)
 }
 
 // Position returns the position up to which the log has been applied.
@@ -126,16 +134,22 @@ func (l *Loader) Position() uint64 { return l.s.position }
 func (l *Loader) Reset() {
 	if !l.pastLimit {
 		l.s.Close()
-		l.s = New(l.s.makers)
+		l.handedOff.Close()
+		l.start(l.s.makers)
 	}
 }
 
-// MarkHandedOff records that the primary handed off shard n in its current state. It does nothing once the Loader has
+// MarkHandedOff records that the primary handed off shard n at the end of epoch. It does nothing once the Loader has
 // passed its limit.
-func (l *Loader) MarkHandedOff(n int) {
-	if !l.pastLimit {
-		l.s.replay.MarkHandedOff(n)
+func (l *Loader) MarkHandedOff(n int, epoch uint64) error {
+	if l.pastLimit {
+		return nil
 	}
+	detached, err := l.s.Detach(n, epoch)
+	if detached.KS != nil {
+		l.handedOff.KeepHandedOff(n, detached)
+	}
+	return err
 }
 
 // Apply applies a frame and takes ownership of its memory.
@@ -162,9 +176,21 @@ func (l *Loader) Apply(b []byte) error {
 	return l.s.applyFrame(&f, local)
 }
 
-// IntoStandby ends loading and returns the Standby. The argument sets replay.Replay.KeepHandedOff.
-func (l *Loader) IntoStandby(keepHandedOff bool) *Standby {
+// IntoStandby ends loading and returns the Standby, whose hooks the caller must set. It frees the shards that were
+// handed off.
+func (l *Loader) IntoStandby() *Standby {
 	l.s.discardSnapshots()
-	l.s.replay.KeepHandedOff = keepHandedOff
+	l.handedOff.Close()
 	return l.s
+}
+
+// Finish ends loading and returns all shards, including those that were handed off.
+func (l *Loader) Finish() (*replay.State, error) {
+	state, err := l.s.Finish()
+	if err != nil {
+		l.handedOff.Close()
+		return nil, err
+	}
+	state.HandedOff = l.handedOff.HandedOff
+	return state, nil
 }

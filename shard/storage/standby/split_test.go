@@ -54,7 +54,7 @@ func TestSplit(t *testing.T) {
 			standby.SendDigest(n.Shards[0], 6000, log, link)
 		}
 	}
-	for _, replica := range []*standby.Standby{s, loader.IntoStandby(false)} {
+	for _, replica := range []*standby.Standby{s, loader.IntoStandby()} {
 		state, err := replica.Finish()
 		if err != nil {
 			t.Fatal(err)

@@ -1,7 +1,6 @@
 package standby
 
 import (
-	"cmp"
 	"errors"
 	"math"
 	"sync/atomic"
@@ -36,9 +35,15 @@ func New(makers *keyspace.Makers) *Standby {
 	return &Standby{makers: makers, replay: replay.New(makers, true), snapshots: map[snapshotKey]*replay.Data{}}
 }
 
-// SetPromotedData sets replay.Replay.PromotedData.
-func (s *Standby) SetPromotedData(f func(n int, epoch uint64) *keyspace.Keyspace) {
-	s.replay.PromotedData = f
+// SetHooks sets replay.Replay.PromotedData and replay.Replay.HandOff.
+func (s *Standby) SetHooks(
+	promotedData func(n int, epoch uint64, base topology.Base) *keyspace.Keyspace, handOff func(int, replay.Shard),
+) {
+	s.replay.PromotedData = promotedData
+	s.replay.HandOff = func(n int, detached replay.Shard) {
+		s.endSaving()
+		handOff(n, detached)
+	}
 }
 
 const (
@@ -64,25 +69,30 @@ func isSmall(records []byte) bool {
 	return err == nil && other <= smallFrame
 }
 
-// TryApplyInline applies a small frame of records from the network without retaining its memory. It does nothing and
-// returns false if b is any other frame, if the records open a shard or may commit a large transaction, or if
-// earlier frames are still being applied.
-func (s *Standby) TryApplyInline(b []byte) (done bool, err error) {
-	if s.err != nil || len(b) == 0 || b[0] != frameRecords {
+// TryApplyInline applies a few records that end at position end, without retaining their memory. It does nothing and
+// returns false if they are too many, if they open or close a shard or may commit a large transaction, or if earlier
+// records are still being applied.
+func (s *Standby) TryApplyInline(records []byte, end uint64) (done bool, err error) {
+	if at, _ := changelog.FindOpenedOrClosed(records); s.err != nil || at < len(records) || !isSmall(records) {
 		return false, s.err
 	}
-	f, err := parse(b)
-	// Opening a shard may block on a shard of this node.
-	if err == nil && (!isSmall(f.body) || changelog.ContainsOpened(f.body)) {
-		return false, nil
+	if done, s.err = s.replay.TryApplyInline(records, end); done {
+		s.position = end
 	}
-	if err == nil {
-		done, err = s.replay.TryApplyInline(f.body, f.fields[0])
-		s.position = f.fields[0] // if done is false, the caller calls Apply next
-	}
-	s.err = err
-	return done, err
+	return done, s.err
 }
+
+// ApplyRecords applies records that end at position end, and takes ownership of their memory. After an error, all later
+// calls return the same error.
+func (s *Standby) ApplyRecords(records []byte, end uint64) error {
+	if s.err == nil {
+		s.err = s.applyFrame(&frame{kind: frameRecords, fields: [4]uint64{end}, body: records}, false)
+	}
+	return s.err
+}
+
+// Err returns the error that has made the standby unusable, or nil.
+func (s *Standby) Err() error { return s.err }
 
 // Apply applies a frame from the network and takes ownership of its memory. After an error, all later calls return the
 // same error.
@@ -176,12 +186,6 @@ func (s *Standby) discardSnapshots() {
 	}
 }
 
-// ApplyPromotion adds the shards of a failed primary; see replay.Replay.ApplyPromotion.
-func (s *Standby) ApplyPromotion(src *replay.State, epochs map[int]uint64) {
-	s.replay.ApplyPromotion(src, epochs)
-	s.err = cmp.Or(s.err, s.replay.Flush())
-}
-
 // ReadableKeyspace returns the keyspace of a shard if it can serve reads now, and nil otherwise; see
 // replay.Replay.ReadableKeyspace.
 func (s *Standby) ReadableKeyspace(n int, epoch uint64) *keyspace.Keyspace {
@@ -203,24 +207,13 @@ func (s *Standby) StoredShard(n int) topology.StoredShard {
 	return topology.StoredShard{Shard: n, Epoch: info.Epoch, MoveID: info.Move}
 }
 
-// Detachable returns the shards that the standby has, including those that the primary has handed off.
-func (s *Standby) Detachable() []int { return s.replay.Detachable() }
-
-// Detach removes a shard from the standby and returns it. KS is nil if the standby does not have the shard.
-func (s *Standby) Detach(n int) (replay.Shard, error) {
-	if s.err != nil {
+// Detach removes a shard from the standby and returns it. KS is nil if the standby does not have the shard under the
+// given epoch.
+func (s *Standby) Detach(n int, epoch uint64) (replay.Shard, error) {
+	if s.endSaving(); s.err != nil {
 		return replay.Shard{}, errors.Join(ErrDamaged, s.err)
 	}
-	s.endSaving()
-	return s.replay.Detach(n)
-}
-
-// FreeHandedOff frees the data of shards that the primary has handed off; see replay.Replay.FreeHandedOff.
-func (s *Standby) FreeHandedOff(currentEpoch func(n int) (epoch uint64)) {
-	if s.err == nil {
-		s.replay.FreeHandedOff(currentEpoch)
-		s.err = s.replay.Flush()
-	}
+	return s.replay.Detach(n, epoch)
 }
 
 // MarkServedElsewhere stops counting the shards that another node now serves; see replay.Replay.MarkServedElsewhere.

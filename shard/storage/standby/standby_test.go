@@ -29,8 +29,10 @@ type directLink struct {
 }
 
 func (l *directLink) Send(frame []byte) error {
-	if done, err := l.replica.TryApplyInline(frame); done || err != nil {
-		return err
+	if records, end := standby.ParseRecords(frame); end != 0 {
+		if done, err := l.replica.TryApplyInline(records, end); done || err != nil {
+			return err
+		}
 	}
 	return l.replica.Apply(slices.Clone(frame))
 }

@@ -1,0 +1,255 @@
+package replication
+
+import (
+	"encoding/binary"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/coordinator/replication/replica"
+	"github.com/troupedb/troupe/shard"
+	"github.com/troupedb/troupe/shard/data/bulk"
+	"github.com/troupedb/troupe/shard/storage/changelog"
+	"github.com/troupedb/troupe/shard/storage/standby"
+)
+
+// The applier carries out the entries of a local replica's state machine. A few records at a time are applied inline,
+// on the event loop that reads the link. Everything else is left to a goroutine, so that acknowledgements are not
+// delayed.
+
+const (
+	// maxApplyQueue is how many bytes of frames may be ready to be applied. Beyond that, reading from the link is
+	// paused.
+	maxApplyQueue = 64 << 20
+	// drainPauseDelay is how long a caller of whenApplied waits for the queue to drain before reading from the link is
+	// paused.
+	drainPauseDelay = 20 * time.Millisecond
+)
+
+// errDiverged means that a slot's digest differs from the primary's, which indicates a bug.
+var errDiverged = errors.New("replica has diverged from the primary")
+
+// applierState is guarded by the replica's mutex.
+type applierState struct {
+	applying bool // the goroutine is running, and owns the standby
+	// parked is set while the next record opens a shard from a copy that has yet to arrive. The applier does not block
+	// then, because another replica may be waiting for a shard that it can release.
+	parked       bool
+	waiters      int       // number of callers blocked in whenApplied
+	waitingSince time.Time // when the first waiter started waiting
+	idle         sync.Cond // signaled when the goroutine ends
+	buffers      frameBuffers
+}
+
+// applyInline applies the ready entries that are cheap, and starts the goroutine at the first one that is not. The
+// caller must hold r.mu.
+func (r *localReplica) applyInline() {
+	for e := r.log.Next(); e != nil && !r.applying && !r.parked; e = r.log.Next() {
+		done := false
+		if e.Kind == replica.Records {
+			// An error is permanent, so the goroutine gets it too.
+			done, _ = r.standby.TryApplyInline(e.Data, e.Position)
+		}
+		if done && r.standby.Err() == nil {
+			r.buffers.recycle(r.log.Pop().Data)
+		} else {
+			r.startApplier()
+		}
+	}
+}
+
+// startApplier starts the goroutine unless it is running. The caller must hold r.mu.
+func (r *localReplica) startApplier() {
+	if r.parked = false; !r.applying && !r.closed {
+		r.applying = true
+		go r.runApplier()
+	}
+}
+
+// unpark makes a parked applier look for its copy again.
+func (r *localReplica) unpark() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.startApplier()
+}
+
+// runApplier carries out entries until none is ready or it has to park.
+func (r *localReplica) runApplier() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for !r.closed && r.log.Next() != nil {
+		if r.parked = r.mustPark(); r.parked {
+			break
+		}
+		e, link := r.log.Pop(), r.link
+		r.mu.Unlock()
+		err := r.apply(&e, link)
+		if r.mu.Lock(); err != nil && r.failure.CompareAndSwap(nil, &err) {
+			r.disconnect()
+		}
+		if r.link != nil && r.log.ReadyBytes() < maxApplyQueue/2 && (r.waiters == 0 || r.log.Next() == nil) {
+			r.link.resume()
+		}
+	}
+	r.applying = false
+	r.idle.Broadcast()
+}
+
+// isBehind reports whether the link must pause until the applier has caught up. The caller must hold r.mu.
+func (r *localReplica) isBehind() bool {
+	return r.log.ReadyBytes() > maxApplyQueue ||
+		r.waiters > 0 && r.applying && r.log.Next() != nil && time.Since(r.waitingSince) > drainPauseDelay
+}
+
+// mustPark reports whether the next record opens a shard from a copy that may still arrive. It gives each record that
+// opens or closes a shard an entry of its own, so that all earlier records are applied first. The caller must hold
+// r.mu.
+func (r *localReplica) mustPark() (park bool) {
+	e := *r.log.Next()
+	if e.Kind != replica.Records || r.failure.Load() != nil {
+		return false
+	}
+	switch start, end := changelog.FindOpenedOrClosed(e.Data); {
+	case start == len(e.Data):
+		return false
+	case start > 0:
+		r.log.SplitNext(start)
+		return false
+	case end < len(e.Data):
+		r.log.SplitNext(end)
+		e.Data = e.Data[:end]
+	}
+	// Applying the record reports any error in it.
+	_ = changelog.Each(e.Data, func(record *changelog.Record) error {
+		return record.Parts(func(p *changelog.Part) error {
+			info, err := changelog.ParseOpenInfo(p.Operations)
+			park = err == nil && record.Kind == changelog.Opened && r.mgr.mayHaveCopy(info.Base) &&
+				r.mgr.copies.park(r.primary.IncarnationID, copyID{p.Shard, info.Base}, p.Epoch, r.unpark)
+			return err
+		})
+	})
+	return park
+}
+
+// apply carries out an entry. link is the replica's link at the time.
+func (r *localReplica) apply(e *replica.Entry, link *inboundLink) (err error) {
+	switch e.Kind {
+	case replica.Records:
+		done := false
+		if done, err = r.standby.TryApplyInline(e.Data, e.Position); !done { // avoids waking the replay's workers
+			err = r.standby.ApplyRecords(e.Data, e.Position)
+		}
+	case replica.Frame:
+		err = r.standby.Apply(e.Data)
+	case replica.Request:
+		return r.serve(e.Data, link)
+	case replica.Reset:
+		r.standby.Close()
+		r.setStandby(standby.New(shard.Makers()))
+	case replica.Release:
+		released, err := r.standby.Detach(e.Shard, e.Epoch)
+		released.Base = topology.Base{Log: r.primary.IncarnationID, Position: e.Position}
+		r.mgr.copies.put(e.Shard, released)
+		return err
+	case replica.End:
+		r.finish(e.Position)
+		return nil
+	}
+	if err == nil && r.standby.Diverged.Load() { // the primary will perform a full sync
+		return errDiverged
+	}
+	return err
+}
+
+// serve responds to a request from the primary.
+func (r *localReplica) serve(request []byte, link *inboundLink) error {
+	dm := diskManager{r.mgr}
+	respond := func(n uint64) { link.respond(binary.LittleEndian.AppendUint64(nil, n)) }
+	switch request[0] {
+	case frameGetInventory:
+		link.respond(encodeInventory(r.standby))
+	case frameTail, frameMerge:
+		link.respond(promoter{r.mgr}.handleReconcile(r, request[0], request[1:]))
+	case frameGetHeadroom:
+		respond(uint64(r.mgr.opts.Memory.Headroom()))
+	case frameGetEpoch:
+		respond(dm.appliedEpoch(r))
+	case frameGetUnsaved:
+		respond(dm.unsavedShards(r))
+	case frameGetDiskTrouble:
+		respond(dm.trouble(r))
+	case frameFree:
+		return errFull
+	case frameReload:
+		dm.open(r, true)
+	case frameGetPosition:
+		dm.open(r, false)
+		r.mu.Lock()
+		stored := r.log.Stored()
+		r.mu.Unlock()
+		respond(stored)
+	default:
+		return errFrame
+	}
+	return nil
+}
+
+// whenApplied waits until all ready entries have been applied, and then calls f with r.mu held. If the replica has
+// closed, it returns false without calling f.
+func (r *localReplica) whenApplied(f func()) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.waiters++; r.waiters == 1 {
+		r.waitingSince = time.Now()
+	}
+	for !r.closed && (r.applying || r.parked) {
+		r.idle.Wait()
+	}
+	if r.waiters--; !r.closed {
+		f()
+	}
+	return !r.closed
+}
+
+// appliedWithin reports whether all ready entries are applied before the timeout.
+func (r *localReplica) appliedWithin(timeout time.Duration) bool {
+	applied := make(chan bool, 1)
+	go func() { applied <- r.whenApplied(func() {}) }()
+	select {
+	case ok := <-applied:
+		return ok
+	case <-time.After(timeout):
+		return false
+	}
+}
+
+const (
+	// minFrameBuffer is the smallest capacity of a buffer for a queued frame, and maxSpareBuffers is how many small
+	// buffers a replica keeps for reuse.
+	minFrameBuffer  = 256
+	maxSpareBuffers = 16
+)
+
+// frameBuffers provides the memory for queued frames, so that a steady stream of records allocates none. It keeps the
+// buffers that are too small for package bulk.
+type frameBuffers struct{ spare [][]byte }
+
+// clone returns a copy of frame.
+func (fb *frameBuffers) clone(frame []byte) []byte {
+	if last := len(fb.spare) - 1; last >= 0 && len(frame) < bulk.MinPooled {
+		b := fb.spare[last]
+		fb.spare = fb.spare[:last]
+		return append(b, frame...)
+	}
+	return bulk.Append(bulk.Get(max(len(frame), minFrameBuffer)), frame)
+}
+
+// recycle takes ownership of b, up to its capacity.
+func (fb *frameBuffers) recycle(b []byte) {
+	if cap(b) >= bulk.MinPooled {
+		bulk.Put(b)
+	} else if len(fb.spare) < maxSpareBuffers {
+		fb.spare = append(fb.spare, b[:0])
+	}
+}

@@ -1,0 +1,215 @@
+package replication
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/shard/storage/replay"
+)
+
+// copyRetention is how long the table keeps a copy that the catalog does not rely on. Such a copy saves a full sync if
+// this node turns out to replicate the shard's new primary.
+const copyRetention = 10 * time.Second
+
+// copyTable holds the node's copies of shards that are between two logs. It is the only way for a shard's data to pass
+// from one primary's log to the next.
+//
+// A copy enters the table when its epoch ends: from this node's own shard after a switchover, or from a local replica
+// after a switchover or a failover. It is labelled with the topology.Base at which it ends. It leaves the table when
+// this node is promoted, when the new primary's log opens the shard from exactly that base, or when it expires.
+//
+// Invariant: a node that the catalog lists as holding a shard has either applied the current primary's log to the
+// shard, or has or expects a copy from which that log starts.
+//
+// A copyTable is safe for concurrent use. It holds at most one copy of each shard.
+type copyTable struct {
+	mu       sync.Mutex
+	copies   map[int]idleCopy
+	expected map[copyID]bool
+	// topo is the latest topology whose copies are all present or expected. It is nil until the node has joined.
+	topo    *topology.Topology
+	changed chan struct{}                     // closed and replaced after every change
+	parked  map[topology.IncarnationID]func() // by log, the replicas to wake after the next change
+	closed  bool
+}
+
+// idleCopy is a copy in the table.
+type idleCopy struct {
+	replay.Shard
+	since time.Time
+}
+
+type copyID struct {
+	shard int
+	base  topology.Base
+}
+
+func newCopyTable() *copyTable {
+	return &copyTable{
+		copies: map[int]idleCopy{}, expected: map[copyID]bool{}, changed: make(chan struct{}),
+		parked: map[topology.IncarnationID]func(){},
+	}
+}
+
+// expect announces that put will be called for a shard and base.
+func (t *copyTable) expect(shard int, base topology.Base) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.expected[copyID{shard, base}] = true
+}
+
+// put takes ownership of a copy, and keeps it unless the table has one from a later epoch. c.KS is nil if an expected
+// copy does not exist after all.
+func (t *copyTable) put(shard int, c replay.Shard) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	delete(t.expected, copyID{shard, c.Base})
+	switch {
+	case c.KS == nil:
+	case t.closed || t.copies[shard].Epoch > c.Epoch:
+		go c.KS.Close()
+	default:
+		t.free(shard)
+		t.copies[shard] = idleCopy{c, time.Now()}
+	}
+	t.notify()
+}
+
+// discardBefore frees a shard's copy if it is from before the given epoch.
+func (t *copyTable) discardBefore(shard int, epoch uint64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.copies[shard].Epoch < epoch {
+		t.free(shard)
+	}
+}
+
+// free frees a shard's copy, if there is one. It does so in the background, because freeing a large keyspace is slow.
+// The caller must hold t.mu.
+func (t *copyTable) free(shard int) {
+	if c, ok := t.copies[shard]; ok {
+		delete(t.copies, shard)
+		go c.KS.Close()
+	}
+}
+
+// notify wakes everything that waits for the table to change. The caller must hold t.mu.
+func (t *copyTable) notify() {
+	close(t.changed)
+	t.changed = make(chan struct{})
+	for log, wake := range t.parked { // iteration order does not matter
+		delete(t.parked, log)
+		go wake()
+	}
+}
+
+// assignment returns a shard's assignment in the topology that was last passed to advance.
+func (t *copyTable) assignment(shard int) topology.Assignment {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.topo == nil {
+		return topology.Assignment{}
+	}
+	return *t.topo.AssignmentOf(shard)
+}
+
+// advance records that all copies whose epochs have ended in topo are present or expected.
+func (t *copyTable) advance(topo *topology.Topology) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.topo = topo
+	t.notify()
+}
+
+// park reports whether the copy from which a log opens a shard under epoch may still arrive. If so, it calls wake after
+// the table's next change. A log can be ahead of this node's topology, so the copy may not even be expected yet.
+func (t *copyTable) park(log topology.IncarnationID, id copyID, epoch uint64, wake func()) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	behind := t.topo == nil || t.topo.AssignmentOf(id.shard).Epoch < epoch
+	if t.copies[id.shard].Base == id.base || !t.expected[id] && !behind {
+		return false
+	}
+	t.parked[log] = wake
+	return true
+}
+
+// take removes a shard's copy and passes its ownership to the caller, if accept returns true for it. Otherwise the
+// result's KS is nil.
+func (t *copyTable) take(shard int, accept func(replay.Shard) bool) replay.Shard {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	c, ok := t.copies[shard]
+	if !ok || !accept(c.Shard) {
+		return replay.Shard{}
+	}
+	delete(t.copies, shard)
+	return c.Shard
+}
+
+// await blocks until no copy of the given shards is expected, or ctx is done.
+func (t *copyTable) await(ctx context.Context, shards []int) {
+	for {
+		t.mu.Lock()
+		changed, waiting := t.changed, false
+		for id := range t.expected { // iteration order does not matter
+			waiting = waiting || slices.Contains(shards, id.shard)
+		}
+		if t.mu.Unlock(); !waiting {
+			return
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// expire frees the copies that are outdated in topo, and those that have been unneeded for copyRetention.
+func (t *copyTable) expire(topo *topology.Topology) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for n, c := range t.copies { // iteration order does not matter
+		switch a := topo.AssignmentOf(n); {
+		case a.Epoch <= c.Epoch: // The copy's log is ahead of topo.
+		case !continues(a, c.Shard), !reliesOnCopy(topo, a) && time.Since(c.since) > copyRetention:
+			t.free(n)
+		}
+	}
+}
+
+// continues reports whether a shard's data descends from a copy.
+func continues(a *topology.Assignment, c replay.Shard) bool {
+	return c.Epoch >= a.SinceEpoch || c.Base == a.Base
+}
+
+// reliesOnCopy reports whether the catalog may make this node a shard's primary on the strength of its copy.
+func reliesOnCopy(topo *topology.Topology, a *topology.Assignment) bool {
+	me, primary := topo.LocalMember(), topo.Member(a.Primary)
+	return a.PreferredPrimary == me.Number || a.UnderReplicated && a.ReplicatedOn(me.IncarnationID) ||
+		primary != nil && primary.HasStaleReplica(me)
+}
+
+// bytes returns the memory that the copies occupy.
+func (t *copyTable) bytes() (total int64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, c := range t.copies {
+		total += c.KS.Arena.Footprint()
+	}
+	return total
+}
+
+// close frees all copies, including those that arrive later.
+func (t *copyTable) close() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, c := range t.copies { // iteration order does not matter
+		c.KS.Close()
+	}
+	t.copies, t.closed = nil, true
+}
