@@ -18,10 +18,11 @@ import (
 
 // Every node listens on the same ports, because each has its own host.
 const (
-	ClientPort = 6379
-	GossipPort = 7946
-	ActorPort  = 8609
-	PeerPort   = 8729
+	ClientPort      = 6379
+	ClusterModePort = 6380
+	GossipPort      = 7946
+	ActorPort       = 8609
+	PeerPort        = 8729
 )
 
 // dataDir is the --dir of a node that has one.

@@ -93,6 +93,7 @@ func serverConfig(n sim.Node) (server.Config, error) {
 	cfg := server.DefaultConfig()
 	cfg.Network, cfg.Disk, cfg.Clock, cfg.Logger = n.Network, n.Disk, n.Clock, n.Logger
 	cfg.Bind, cfg.Port, cfg.PortExplicit = n.Host, sim.ClientPort, true
+	cfg.ClusterModePort = sim.ClusterModePort
 	cfg.Loops, cfg.Portable = max(n.SharedLoops, 1), true
 	cfg.Dump = server.DumpConfig{Dir: n.Dir, Sync: n.Sync}
 	if !n.AutoSplit {

@@ -21,8 +21,11 @@ type conn struct {
 }
 
 // connect connects to a node. If that fails, every command returns the error.
-func (c *cluster) connect(m *machine) conn {
-	socket, err := network.DialTimeout(context.Background(), c.clients, m.addr(ClientPort), commandTimeout)
+func (c *cluster) connect(m *machine) conn { return c.connectTo(m, ClientPort) }
+
+// connectTo is like connect, for another port.
+func (c *cluster) connectTo(m *machine, port int) conn {
+	socket, err := network.DialTimeout(context.Background(), c.clients, m.addr(port), commandTimeout)
 	if err != nil {
 		return conn{dialErr: err}
 	}

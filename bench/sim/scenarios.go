@@ -113,6 +113,10 @@ var Scenarios = []*Scenario{
 		Name: "switchovers-during-checkpoints", Nodes: []int{2}, Witness: true, ReplicationFactor: 2, Sync: "always",
 		faults: []fault{switchOverDuringCheckpoint}, faultCount: 1,
 	},
+	{
+		Name: "replica-reads", Nodes: []int{3}, ReplicationFactor: 3,
+		faults: []fault{readFromFastReplica}, clients: 2, faultCount: 1,
+	},
 	{Name: "failovers-behind-stalls", Nodes: []int{3}, ReplicationFactor: 3, faults: []fault{crashSourceBehindStall}},
 	{
 		Name: "crossed-switchovers", Nodes: []int{3}, ReplicationFactor: 3,

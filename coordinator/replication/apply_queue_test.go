@@ -28,14 +28,17 @@ func TestSlowReplicaStopsReading(t *testing.T) {
 	replica.mu.Unlock()
 	const size = 1 << 20
 	value := strings.Repeat("v", size)
-	for range maxApplyQueue / size * 3 / 2 {
-		p.node.Shards[0].TestingCall(func(*engine.Engine) { p.node.Clients[0].DoArgs("SET", "large", value) })
-		p.node.Log.Flush()
-	}
 	queuedBytes := func() int {
 		replica.mu.Lock()
 		defer replica.mu.Unlock()
 		return replica.log.ReadyBytes()
+	}
+	for range maxApplyQueue / size * 3 / 2 {
+		p.node.Shards[0].TestingCall(func(*engine.Engine) { p.node.Clients[0].DoArgs("SET", "large", value) })
+		p.node.Log.Flush()
+		// Only committed frames count toward the limit, so the writer waits for each commit, as a client does.
+		last := p.node.Log.Last()
+		p.workUntil("a commit", func() bool { return p.node.Log.Committed() >= last || queuedBytes() > maxApplyQueue })
 	}
 	p.workUntil("the apply queue to fill", func() bool { return queuedBytes() > maxApplyQueue })
 	for before := 0; before != queuedBytes(); time.Sleep(100 * time.Millisecond) {

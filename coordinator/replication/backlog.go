@@ -8,7 +8,6 @@ import (
 
 	"github.com/troupedb/troupe/shard/data/bulk"
 	"github.com/troupedb/troupe/shard/storage/changelog"
-	"github.com/troupedb/troupe/shard/storage/standby"
 )
 
 // maxBacklog is how many bytes of the log are kept for disconnected replicas. A replica that has missed more needs a
@@ -160,10 +159,10 @@ func (l *replicaLink) start(
 			}
 		}
 		for _, c := range missed {
-			l.send(standby.AppendRecordsHeader(make([]byte, lengthBytes), c.end), c.records, true)
+			l.sendRecords(c.records, c.end, true)
 		}
 		// An empty records frame tells the replica its position.
-		l.send(standby.AppendRecordsHeader(make([]byte, lengthBytes), position), nil, true)
+		l.sendRecords(nil, position, true)
 		l.log = log.AddReaderAtBarrier(l.onRecords)
 	})
 	return resumed, expired, nil

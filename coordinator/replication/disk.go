@@ -11,7 +11,6 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/catalog"
 	"github.com/troupedb/troupe/shard/storage/persist"
-	"github.com/troupedb/troupe/shard/storage/standby"
 	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
@@ -80,10 +79,10 @@ func (dm diskManager) open(replica *localReplica, reload bool) {
 		return
 	}
 	var f *replicaFiles
-	var l *standby.Loader
+	var l *replicaLoader
 	var err error
 	if reload {
-		if f, l, err = loadFiles(dm.opts.Disk.Files, path, 0); err != nil {
+		if f, l, err = openFiles(dm.opts.Disk.Files, path, 0); err != nil {
 			dm.opts.Logger.Warn("cannot load replica from disk; it needs a full sync", "error", err)
 		}
 	}
@@ -95,8 +94,7 @@ func (dm diskManager) open(replica *localReplica, reload bool) {
 	if replica.disk.files = f; l != nil {
 		replica.standby.Close()
 		replica.setStandby(l.IntoStandby())
-		replica.log.ReceiveRecords(nil, l.Position())
-		replica.log.Commit(l.Position())
+		replica.log.Restore(&l.log)
 	}
 	dm.handleError(replica, err)
 }
@@ -341,7 +339,7 @@ func (dm diskManager) startRewrite(replica *localReplica) {
 	}
 	dm.handleError(replica, err)
 	replica.standby.MarkUnsaved()
-	dm.appendFrame(replica, replica.standby.PositionFrame())
+	dm.write(replica, rewritePrologue(replica.standby, &replica.log), false)
 }
 
 // saveChunk writes the next chunk of unsaved shard data to a replica's files, and returns false if nothing is left to

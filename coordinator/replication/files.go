@@ -11,6 +11,7 @@ import (
 	"strconv"
 
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/coordinator/replication/replica"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/storage/persist"
@@ -51,39 +52,100 @@ func StoredReplicas(disk vfs.Disk, dir string) (primaries []topology.Incarnation
 	return primaries
 }
 
-// loadFiles loads the replica in the directory at path, creating the directory if necessary. If until is not 0, loading
-// stops at that log position and fails if the files do not reach it.
-func loadFiles(disk vfs.Disk, path string, until uint64) (*replicaFiles, *standby.Loader, error) {
+// replicaLoader rebuilds a replica from its files. It passes the frames through a state machine, as the link did,
+// because the replica's own snapshots follow records that were received but not applied yet.
+type replicaLoader struct {
+	*standby.Loader
+	log replica.Machine
+}
+
+// load handles the next frame of the files.
+func (l *replicaLoader) load(frame []byte) error {
+	records, isRecords := standby.ParseRecords(frame)
+	position, rewritten, isSaved := standby.ParseSaved(frame)
+	switch {
+	case len(frame) == 0:
+		return errFrame
+	case isRecords:
+		l.log.ReceiveRecords(records.Data, records.End)
+		l.log.Commit(records.Committed)
+	case isSaved:
+		if err := l.applyUpTo(position); err != nil {
+			return err
+		}
+		if rewritten { // The frames that were still queued follow again.
+			l.log = replica.Machine{}
+			l.log.ReceiveRecords(nil, position)
+			l.log.Commit(position)
+		}
+		return l.Apply(frame)
+	case frame[0] < frameGetInventory:
+		l.log.Receive(replica.Frame, frame)
+	case frame[0] == frameReset:
+		err := l.applyUpTo(l.log.Stored()) // The loader's limit may be among the queued records.
+		l.log = replica.Machine{}
+		l.Reset()
+		return err
+	case frame[0] == frameSwitchedOver && len(frame) == switchedOverBytes:
+		field := func(i int) uint64 { return binary.LittleEndian.Uint64(frame[1+8*i:]) }
+		l.log.Release(int(field(0)), field(1), field(2))
+	}
+	return l.applyUpTo(0)
+}
+
+// applyUpTo applies everything that is known to be committed, and at least the records up to position.
+func (l *replicaLoader) applyUpTo(position uint64) (err error) {
+	for l.log.Commit(position); err == nil && l.log.Next() != nil; {
+		switch e := l.log.Pop(); e.Kind {
+		case replica.Records:
+			err = l.ApplyRecords(e.Data, e.Position)
+		case replica.Frame:
+			err = l.Apply(e.Data)
+		case replica.Release:
+			err = l.MarkHandedOff(e.Shard, e.Epoch)
+		}
+	}
+	return err
+}
+
+// openFiles loads the replica in the directory at path, creating the directory if necessary. It applies the records
+// that are known to be committed, except those after position until, unless that is 0.
+func openFiles(disk vfs.Disk, path string, until uint64) (*replicaFiles, *replicaLoader, error) {
 	dir, err := vfs.LockDir(disk, path)
 	if err != nil {
 		return nil, nil, err
 	}
-	l := standby.NewLoader(shard.Makers(), until)
+	l := &replicaLoader{Loader: standby.NewLoader(shard.Makers(), until)}
 	spool, err := persist.OpenSpool(dir, func(piece []byte) error {
-		for b := range splitFrames(piece) {
-			if len(b) > 0 && b[0] == frameReset {
-				l.Reset()
-			} else if len(b) == switchedOverBytes && b[0] == frameSwitchedOver {
-				n, epoch := binary.LittleEndian.Uint64(b[1:]), binary.LittleEndian.Uint64(b[9:])
-				if err := l.MarkHandedOff(int(n), epoch); err != nil {
-					return err
-				}
-			} else if len(b) > 0 && b[0] < frameGetInventory {
-				if err := l.Apply(b); err != nil {
-					return err
-				}
+		for frame := range splitFrames(piece) {
+			if err := l.load(frame); err != nil {
+				return err
 			}
 		}
 		return nil
 	})
-	if err == nil && until != 0 && l.Position() != until {
-		err = errors.Join(fmt.Errorf("log ends at position %d, expected %d", l.Position(), until), spool.Close())
-	}
 	if err != nil {
 		l.IntoStandby().Close()
 		return nil, nil, errors.Join(fmt.Errorf("load replica from %s: %w", path, err), dir.Close())
 	}
 	return &replicaFiles{spool, dir}, l, nil
+}
+
+// loadFiles is like openFiles, but also applies the records that are not known to be committed. If until is not 0, it
+// fails unless the files reach that position.
+func loadFiles(disk vfs.Disk, path string, until uint64) (*replicaFiles, *replicaLoader, error) {
+	f, l, err := openFiles(disk, path, until)
+	if err != nil {
+		return nil, nil, err
+	}
+	if err = l.applyUpTo(l.log.Stored()); err == nil && until != 0 && l.Position() != until {
+		err = fmt.Errorf("log ends at position %d, expected %d", l.Position(), until)
+	}
+	if err != nil {
+		l.IntoStandby().Close()
+		return nil, nil, errors.Join(fmt.Errorf("load replica from %s: %w", path, err), f.close())
+	}
+	return f, l, nil
 }
 
 // newFiles replaces the contents of the directory at path with empty replica files.
@@ -101,6 +163,26 @@ func newFiles(disk vfs.Disk, path string) (*replicaFiles, error) {
 // appendFrame writes one frame with its length prefix.
 func (f *replicaFiles) appendFrame(frame []byte) error {
 	return f.Append(binary.LittleEndian.AppendUint32(nil, uint32(len(frame))), frame)
+}
+
+// rewritePrologue returns the frames that a rewrite of a replica's files starts with: the applied position, and the
+// frames that still wait for their commit. They must be written as one piece, because the first makes the loader
+// discard the earlier copies of the others.
+func rewritePrologue(s *standby.Standby, log *replica.Machine) (frames []byte) {
+	add := func(head, body []byte) {
+		frames = binary.LittleEndian.AppendUint32(frames, uint32(len(head)+len(body)))
+		frames = append(append(frames, head...), body...)
+	}
+	add(s.PositionFrame(), nil)
+	for _, e := range log.Uncommitted() {
+		switch e.Kind {
+		case replica.Records:
+			add(standby.AppendRecordsHeader(nil, e.Position, log.Committed()), e.Data)
+		case replica.Frame:
+			add(nil, e.Data)
+		}
+	}
+	return frames
 }
 
 // close syncs and closes the files. f may be nil.

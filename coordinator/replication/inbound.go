@@ -10,6 +10,16 @@ import (
 	"github.com/troupedb/troupe/shard/storage/standby"
 )
 
+const (
+	// maxUncommitted is how many bytes of frames may wait for their commit. The link cannot be paused at that point,
+	// because it must deliver the commit position, so it is closed instead.
+	maxUncommitted = 1 << 30
+	// readInterest is how long after its last read a replica asks to hear of each commit at once.
+	readInterest = 10 * time.Second
+)
+
+var errUncommitted = errors.New("primary has sent too many uncommitted records")
+
 // inboundLink is the replica's side of a connection from a primary. Its fields other than sock are guarded by the
 // replica's mutex.
 type inboundLink struct {
@@ -19,6 +29,10 @@ type inboundLink struct {
 	partialBytes int         // bytes received so far of an incomplete frame
 	paused       FlowControl // not nil while reading is paused
 	ackBuf       []byte
+
+	wasRead     bool          // a read has arrived since the last acknowledgement
+	readsUntil  time.Duration // by Clock.Elapsed; see readInterest
+	servesReads bool          // as in the last acknowledgement
 }
 
 // OnData implements LinkReader. It writes the complete frames to disk, acknowledges them, and then applies whatever is
@@ -30,13 +44,13 @@ func (l *inboundLink) OnData(flow FlowControl, in []byte) (used int, err error) 
 	if r.link != l || r.closed || r.frozen || r.log.Ended() {
 		return 0, errClosed
 	}
-	durable, reset := false, false
+	durable, reset, uncommitted := false, false, r.log.UncommittedBytes()
 	for b := range splitFrames(in) {
 		used += lengthBytes + len(b)
 		if len(b) == 0 {
 			return 0, errFrame
 		}
-		durable, reset = durable || b[0] != frameHeartbeat, reset || b[0] == frameReset && r.log.Stored() > 0
+		durable, reset = durable || b[0] != frameCommit, reset || b[0] == frameReset && r.log.Stored() > 0
 		r.receive(b)
 	}
 	if durable {
@@ -44,7 +58,9 @@ func (l *inboundLink) OnData(flow FlowControl, in []byte) (used int, err error) 
 	}
 	l.received += uint64(len(in) - l.partialBytes)
 	l.partialBytes = len(in) - used
-	err = l.acknowledge()
+	if err = l.acknowledge(); min(uncommitted, r.log.UncommittedBytes()) > maxUncommitted {
+		err = errUncommitted
+	}
 	if r.applyInline(); r.isBehind() {
 		flow.Pause()
 		l.paused = flow
@@ -54,20 +70,23 @@ func (l *inboundLink) OnData(flow FlowControl, in []byte) (used int, err error) 
 
 // receive passes a frame to the replica's state machine. The caller must hold r.mu.
 func (r *localReplica) receive(frame []byte) {
-	switch records, end := standby.ParseRecords(frame); {
-	case standby.IsRecords(frame):
-		if r.mgr.opts.Topology.Load().ReplicationFactor > 2 && len(records) > 0 {
-			r.tail.add(records, end, maxTail)
+	switch records, isRecords := standby.ParseRecords(frame); {
+	case isRecords:
+		if r.mgr.opts.Topology.Load().ReplicationFactor > 2 && len(records.Data) > 0 {
+			r.tail.add(records.Data, records.End, maxTail)
 		}
-		r.log.ReceiveRecords(r.buffers.clone(records), end)
-		r.log.Commit(end)
+		r.log.ReceiveRecords(r.buffers.clone(records.Data), records.End)
+		r.log.Commit(records.Committed)
 	case frame[0] < frameGetInventory:
 		r.log.Receive(replica.Frame, r.buffers.clone(frame))
-	case frame[0] == frameHeartbeat:
+	case frame[0] == frameCommit && len(frame) == commitBytes:
+		r.log.Commit(binary.LittleEndian.Uint64(frame[1:]))
 	case frame[0] == frameReset:
 		r.log.Reset()
-	default:
+	case waitsForCommit(frame[0]):
 		r.log.Receive(replica.Request, r.buffers.clone(frame))
+	default:
+		r.log.ReceiveUrgent(r.buffers.clone(frame))
 	}
 }
 
@@ -88,12 +107,28 @@ func splitFrames(in []byte) iter.Seq[[]byte] {
 // must hold the replica's mutex.
 func (l *inboundLink) acknowledge() error {
 	r := l.replica
-	r.lastGrant.Store(int64(r.mgr.opts.Clock.Elapsed()))
+	now := r.mgr.opts.Clock.Elapsed()
+	r.lastGrant.Store(int64(now))
+	if l.wasRead {
+		l.wasRead, l.readsUntil = false, now+readInterest
+	}
+	servesReads := byte(0)
+	if l.servesReads = now < l.readsUntil; l.servesReads {
+		servesReads = 1
+	}
 	b := binary.LittleEndian.AppendUint32(l.ackBuf[:0], ackBytes-lengthBytes)
 	b = binary.LittleEndian.AppendUint64(append(b, frameAck), l.received)
-	l.ackBuf = binary.LittleEndian.AppendUint64(b, r.log.Stored())
+	l.ackBuf = append(binary.LittleEndian.AppendUint64(b, r.log.Stored()), servesReads)
 	_, err := l.sock.Write(l.ackBuf)
 	return err
+}
+
+// admitRead reports whether the replica is current enough to serve a read. It is not if it has unapplied records and
+// the primary may take until its next heartbeat to say that they are committed. The caller must hold the replica's
+// mutex.
+func (l *inboundLink) admitRead() bool {
+	l.wasRead = true
+	return !l.replica.parked && (l.servesReads || l.replica.log.UncommittedBytes() == 0)
 }
 
 // respond sends a frameResponse. If the write fails, it closes the link, but the replica stays usable.

@@ -54,16 +54,16 @@ func (l *replicaLink) renewLease() {
 	}
 }
 
-// sendHeartbeatIfIdle keeps the lease of an idle link alive, and shows the replica that its primary is running.
+// sendHeartbeatIfIdle keeps the lease of an idle link alive, and shows the replica that its primary is running. It
+// also lets the replica apply the last records that it has received.
 func (l *replicaLink) sendHeartbeatIfIdle() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if r := &l.renewal; l.synchronous && !r.pending && r.clock.Elapsed()-r.sentAt >= idleInterval {
-		l.send(make([]byte, lengthBytes), []byte{frameHeartbeat}, true)
+	if r := &l.renewal; (l.synchronous || l.commits.hasNews()) && !r.pending &&
+		r.clock.Elapsed()-r.sentAt >= idleInterval {
+		l.sendCommit()
 	}
 }
-
-func isHeartbeat(frame []byte) bool { return len(frame) == 1 && frame[0] == frameHeartbeat }
 
 // grantTime is the time of this node's last acknowledgement to one primary, in nanoseconds of Clock.Elapsed. The
 // Manager keeps it, because it must outlive the primary's replicas.

@@ -21,9 +21,11 @@ import (
 // which is never sent.
 const (
 	lengthBytes = 4
-	// frameGetInventory requests the replica's shardInventory. The replica responds after applying all earlier frames.
+	// frameGetInventory requests the replica's shardInventory. The replica responds after applying all earlier frames,
+	// which must therefore be committed; see waitsForCommit.
 	frameGetInventory = 64 + iota
-	// frameAck carries the number of bytes received and the replica's log position, as 8 bytes each.
+	// frameAck carries the number of bytes received and the replica's log position, as 8 bytes each. One more byte is 1
+	// if the replica serves reads, and therefore wants to hear of each commit at once.
 	frameAck
 	// frameResponse carries the response to a request.
 	frameResponse
@@ -52,12 +54,15 @@ const (
 	// frameGetUnsaved requests the number of shards that the replica has yet to write to disk, as 8 bytes. A response
 	// of 0 also means that its files were synced, unless appendfsync is no.
 	frameGetUnsaved
-	// frameHeartbeat has no content. Its acknowledgement renews the read lease.
-	frameHeartbeat
+	// frameCommit carries the commit position, as 8 bytes. It also serves as a heartbeat, whose acknowledgement renews
+	// the read lease.
+	frameCommit
 	// frameGetDiskTrouble requests 8 bytes, which are 0 if the replica's disk has room and holds all of its shards.
 	frameGetDiskTrouble
 
-	ackBytes = lengthBytes + 1 + 16
+	ackBytes = lengthBytes + 1 + 2*8 + 1
+	// commitBytes is the length of a frameCommit.
+	commitBytes = 1 + 8
 	// switchedOverBytes is the length of a frameSwitchedOver.
 	switchedOverBytes = 1 + 3*8
 	// maxResponse is the maximum size of a frame from the replica.
@@ -111,13 +116,16 @@ type replicaLink struct {
 	unresponsive  chan struct{} // signaled when the replica has been silent for too long
 
 	renewal leaseRenewal
+	commits commitAnnouncer
 }
 
 // newLink returns a link to a replica. No records are sent until start is called.
-func newLink(sock LinkWriter, c *clock.Clock) *replicaLink {
+// committed returns the commit position to announce.
+func newLink(sock LinkWriter, c *clock.Clock, committed func() uint64) *replicaLink {
 	l := &replicaLink{
 		sock: sock, done: make(chan struct{}), responses: make(chan []byte, 1),
 		caughtUp: make(chan struct{}), unresponsive: make(chan struct{}, 1), renewal: leaseRenewal{clock: c},
+		commits: commitAnnouncer{position: committed, wanted: make(chan struct{}, 1)},
 	}
 	l.cond.L = &l.mu
 	return l
@@ -151,8 +159,16 @@ func (l *replicaLink) onRecords(r *changelog.Reader, records []byte, end uint64)
 	if !l.synchronous {
 		r.Commit(end)
 	}
+	l.sendRecords(records, end, false)
+}
+
+// sendRecords sends records that end at position end, along with the commit position. See send for owned. The caller
+// must hold l.mu.
+func (l *replicaLink) sendRecords(records []byte, end uint64, owned bool) {
 	var head [lengthBytes + standby.MaxHeaderSize]byte
-	l.send(standby.AppendRecordsHeader(head[:lengthBytes], end), records, false)
+	l.commits.sent = end
+	l.send(standby.AppendRecordsHeader(head[:lengthBytes], end, l.commits.announce()), records, owned)
+	l.commits.wakeIfWanted()
 }
 
 // send sends a frame. head must start with space for the length prefix. owned means that body will not be modified, so
@@ -259,7 +275,8 @@ func (l *replicaLink) OnData(_ FlowControl, b []byte) (used int, err error) {
 		used += lengthBytes + size
 		switch {
 		case body[0] == frameAck && len(body) == ackBytes-lengthBytes:
-			position = l.onAck(binary.LittleEndian.Uint64(body[1:]), binary.LittleEndian.Uint64(body[9:]))
+			received, stored := binary.LittleEndian.Uint64(body[1:]), binary.LittleEndian.Uint64(body[9:])
+			position = l.onAck(received, stored, body[17] != 0)
 		case body[0] == frameResponse:
 			select {
 			case l.responses <- append([]byte(nil), body[1:]...):
@@ -278,9 +295,11 @@ func (l *replicaLink) OnData(_ FlowControl, b []byte) (used int, err error) {
 
 // onAck records an acknowledgement. It returns the position that may now be committed, or 0 if the link is
 // asynchronous.
-func (l *replicaLink) onAck(received, position uint64) uint64 {
+func (l *replicaLink) onAck(received, position uint64, servesReads bool) uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	l.commits.servesReads = servesReads
+	l.commits.wakeIfWanted()
 	if received > l.received {
 		if l.silentTicks > l.slowestAck {
 			l.slowestAck, l.decayIn = l.silentTicks, slowAckHalfLife
@@ -409,6 +428,10 @@ func (l *replicaLink) cause() error {
 	return l.err
 }
 
+// waitsForCommit reports whether a replica serves a request only after it has applied all earlier records. The other
+// requests must not wait, because the primary sends some of them when it cannot commit.
+func waitsForCommit(kind byte) bool { return kind == frameGetInventory || kind == frameGetUnsaved }
+
 // requestUint64 sends a request and decodes the response as a little-endian uint64.
 func (l *replicaLink) requestUint64(ctx context.Context, frame byte) (uint64, error) {
 	b, err := l.request(ctx, frame)
@@ -427,6 +450,10 @@ func (l *replicaLink) request(ctx context.Context, frame ...byte) ([]byte, error
 	l.requestMu.Lock()
 	defer l.requestMu.Unlock()
 	l.Enqueue(frame)
+	if waitsForCommit(frame[0]) {
+		l.setRequestWaiting(true)
+		defer l.setRequestWaiting(false)
+	}
 	select {
 	case b := <-l.responses:
 		return b, nil

@@ -6,7 +6,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/troupedb/troupe/actors/clock"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/bench/slowtest"
 )
@@ -33,7 +32,7 @@ func TestUnreachableMachine(t *testing.T) {
 	defer remote.Close()
 	opts := p.primary.opts
 	opts.Network = NewTestNetwork(t, true)
-	l, replica := newLink(opts.Network.NewWriter(local), clock.System()), &remoteReplica{mgr: New(opts)}
+	l, replica := newTestLink(opts.Network.NewWriter(local)), &remoteReplica{mgr: New(opts)}
 	defer replica.mgr.Stop()
 	defer l.fail(errClosed)
 	replica.mgr.opts.Suspected, l.synchronous = neverSuspected, true

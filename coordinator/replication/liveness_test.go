@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/troupedb/troupe/actors/clock"
 	"github.com/troupedb/troupe/actors/topology"
 )
 
@@ -19,7 +18,7 @@ func TestAdaptiveTimeout(t *testing.T) {
 			l.checkLiveness(suspected)
 		}
 		<-l.unresponsive
-		l.onAck(l.sent, 0)
+		l.onAck(l.sent, 0, false)
 		return ticks
 	}
 	for i, want := range []int{
@@ -44,7 +43,7 @@ func TestAdaptiveTimeout(t *testing.T) {
 func TestUnsentIsBounded(t *testing.T) {
 	local, remote := net.Pipe()
 	defer remote.Close()
-	l, frame := newLink(NewTestNetwork(t, true).NewWriter(local), clock.System()), make([]byte, 1<<20)
+	l, frame := newTestLink(NewTestNetwork(t, true).NewWriter(local)), make([]byte, 1<<20)
 	for sent := 0; l.cause() == nil; sent += len(frame) {
 		if sent > maxUnsent+len(frame) {
 			t.Fatalf("%d bytes are queued", sent)

@@ -92,12 +92,15 @@ func (r *localReplica) disconnectedFor(d time.Duration) bool {
 	return t != nil && time.Since(*t) >= d
 }
 
-// freeze closes the link to a primary that has been failed over. It returns false if the log has already ended.
+// freeze closes the link to a primary that has been failed over, and applies everything that has been received. It
+// returns false if the log has already ended.
 func (r *localReplica) freeze() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.frozen = true
 	r.disconnect()
+	r.log.Commit(r.log.Stored())
+	r.startApplier()
 	return !r.log.Ended() && !r.closed
 }
 

@@ -5,7 +5,6 @@ import (
 	"net"
 	"testing"
 
-	"github.com/troupedb/troupe/actors/clock"
 	"github.com/troupedb/troupe/actors/topology"
 )
 
@@ -25,7 +24,7 @@ func TestLongResponse(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer replicaConn.Close()
-	p, link := newPair(t, 1), newLink(NewTestNetwork(t, true).NewWriter(primaryConn), clock.System())
+	p, link := newPair(t, 1), newTestLink(NewTestNetwork(t, true).NewWriter(primaryConn))
 	defer link.fail(errClosed)
 	if err := p.primary.opts.Network.Adopt(primaryConn, link); err != nil {
 		t.Fatal(err)

@@ -68,6 +68,7 @@ type Manager struct {
 	wg     sync.WaitGroup
 
 	startedAt time.Duration // by Clock.Elapsed
+	stopping  atomic.Bool
 	counters  counters
 	backlog   backlog
 	copies    *copyTable
@@ -147,6 +148,7 @@ func New(o Options) *Manager {
 // Stop closes all links and frees the local replicas. The node must send no output after this, because commits no
 // longer wait for replicas.
 func (mgr *Manager) Stop() {
+	mgr.stopping.Store(true)
 	mgr.cancel()
 	mgr.mu.Lock()
 	replicas := mgr.local
@@ -423,7 +425,7 @@ func (mgr *Manager) Peek(shard int, f func(*keyspace.Keyspace) bool) bool {
 		return false
 	}
 	defer replica.mu.Unlock()
-	if replica.applying || replica.closed || replica.disconnectedAt.Load() != nil {
+	if replica.applying || replica.closed || replica.disconnectedAt.Load() != nil || !replica.link.admitRead() {
 		return false
 	}
 	if ks := replica.standby.ReadableKeyspace(shard, a.Epoch); ks == nil || !f(ks) {
@@ -454,11 +456,7 @@ func (mgr *Manager) TestingTakeReplica(primary topology.IncarnationID) (*replay.
 	if r == nil {
 		return nil, nil
 	}
-	r.mu.Lock()
-	r.frozen = true
-	r.log.Commit(r.log.Stored())
-	r.startApplier()
-	r.mu.Unlock()
+	r.freeze()
 	var epochs map[int]uint64
 	r.whenApplied(func() {
 		epochs = r.standby.Epochs()

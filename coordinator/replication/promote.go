@@ -292,7 +292,7 @@ func (f failoverReplica) After(position uint64) []byte { return f.replica.tail.b
 func (f failoverReplica) Append(records []byte) {
 	replica := f.replica
 	end := replica.log.Stored() + uint64(len(records))
-	frame := append(standby.AppendRecordsHeader(nil, end), records...)
+	frame := append(standby.AppendRecordsHeader(nil, end, end), records...)
 	diskManager{replica.mgr}.appendFrame(replica, frame)
 	replica.tail.add(records, end, maxTail)
 	replica.log.ReceiveRecords(records, end)

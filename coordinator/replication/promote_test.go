@@ -25,8 +25,9 @@ type failoverFixture struct {
 // connect streams an incarnation's log to a node.
 func connect(t *testing.T, primary topology.IncarnationID, log *changelog.Log, to *Manager) *replicaLink {
 	primaryConn, replicaConn := net.Pipe()
-	l := newLink(NewTestNetwork(t, true).NewWriter(primaryConn), clock.System())
+	l := newLink(NewTestNetwork(t, true).NewWriter(primaryConn), clock.System(), log.Committed)
 	go l.writeLoop()
+	go l.announceLoop(log)
 	t.Cleanup(func() { l.fail(errClosed) })
 	to.Accept(&topology.Member{Number: topology.MemberNumber(primary), IncarnationID: primary}, replicaConn)
 	if err := to.opts.Network.Adopt(primaryConn, l); err != nil {

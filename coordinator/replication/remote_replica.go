@@ -134,8 +134,9 @@ func (r *remoteReplica) serve(ctx context.Context) (synced bool, err error) {
 	}
 	r.state.Store(stateIdle)
 	defer r.state.Store(stateIdle)
-	l := newLink(r.mgr.opts.Network.NewWriter(sock), r.mgr.opts.Clock)
+	l := newLink(r.mgr.opts.Network.NewWriter(sock), r.mgr.opts.Clock, r.mgr.commitPosition)
 	r.mgr.wg.Go(l.writeLoop)
+	r.mgr.wg.Go(func() { l.announceLoop(r.mgr.opts.Log) })
 	if err := r.mgr.opts.Network.Adopt(sock, l); err != nil {
 		l.fail(err)
 	}

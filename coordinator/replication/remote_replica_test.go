@@ -74,6 +74,11 @@ func (p *pair) Switchover(context.Context, topology.Replica, []topology.StoredSh
 	return errIncomplete
 }
 
+// newTestLink returns a link whose log never commits anything.
+func newTestLink(sock LinkWriter) *replicaLink {
+	return newLink(sock, clock.System(), changelog.New().Committed)
+}
+
 // faultyConn is the primary's end of a link. It can stall, or break after a number of bytes.
 type faultyConn struct {
 	net.Conn

@@ -275,7 +275,9 @@ func (r *remoteReplica) awaitCatchUp(
 ) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, catchUpTimeout, errUnresponsive)
 	defer cancel()
-	r.mgr.opts.Log.Flush()
+	if err := r.mgr.opts.Log.AwaitCommit(ctx, position); err != nil {
+		return err
+	}
 	b, err := l.request(ctx, frameGetInventory)
 	if err != nil {
 		return err
@@ -287,7 +289,7 @@ func (r *remoteReplica) awaitCatchUp(
 	if slices.ContainsFunc(epochs, func(s topology.StoredShard) bool { return inventory.epochs[s.Shard] != s.Epoch }) {
 		return errIncomplete
 	}
-	return r.mgr.opts.Log.AwaitCommit(ctx, position)
+	return nil
 }
 
 // swapTimeout is how long a shard move tries to use a switchover before it falls back to copying.

@@ -9,7 +9,7 @@ import (
 // readFromReplica serves a read of a remote key from this node's replica, and reports whether it could.
 //
 // The read is served only if the replica is in sync and holds the shard in its current epoch. It has then received all
-// of the shard's acknowledged writes, and possibly some that are not acknowledged yet. If the catalog removes the
+// of the shard's acknowledged writes, and has applied those that it knows to be committed. If the catalog removes the
 // replica from the in-sync set, this node either learns of the removal or is fenced when its lease expires. A reply is
 // therefore never stale by more than the lease duration.
 func (rt *Router) readFromReplica(c keyCommand) bool {

@@ -12,7 +12,7 @@ import (
 // each kind lists the header fields and, after a semicolon, the body. The values must never change, because the two
 // nodes may run different versions.
 const (
-	frameRecords       = iota + 1 // end position; log records
+	frameRecords       = iota + 1 // end position, commit position; log records
 	frameSnapshotBegin            // shard; a changelog.OpenInfo
 	frameSnapshotData             // shard; operations
 	// shard, epoch, time, position; the last operations, which make the snapshot consistent at position
@@ -24,7 +24,7 @@ const (
 )
 
 // headerFields is the number of header fields for each kind of frame.
-var headerFields = [...]int{frameRecords: 1, frameSnapshotBegin: 1, frameSnapshotData: 1, frameSnapshotEnd: 4,
+var headerFields = [...]int{frameRecords: 2, frameSnapshotBegin: 1, frameSnapshotData: 1, frameSnapshotEnd: 4,
 	frameDigest: 4, framePosition: 1, frameLocal: 1}
 
 const (
@@ -44,8 +44,11 @@ func appendHeader(dst []byte, kind byte, numbers ...uint64) []byte {
 	return dst
 }
 
-// AppendRecordsHeader appends the header of a frame of log records that end at position end.
-func AppendRecordsHeader(dst []byte, end uint64) []byte { return appendHeader(dst, frameRecords, end) }
+// AppendRecordsHeader appends the header of a frame of log records that end at position end. committed is the log's
+// commit position, as far as the replica has been sent the log.
+func AppendRecordsHeader(dst []byte, end, committed uint64) []byte {
+	return appendHeader(dst, frameRecords, end, committed)
+}
 
 // frame is a parsed frame.
 type frame struct {
@@ -69,15 +72,19 @@ func parse(b []byte) (f frame, err error) {
 	return f, nil
 }
 
-// IsRecords reports whether a frame carries log records.
-func IsRecords(frame []byte) bool { return len(frame) > 0 && frame[0] == frameRecords }
+// Records is the content of a frame of log records; see AppendRecordsHeader.
+type Records struct {
+	Data           []byte // part of the frame's memory
+	End, Committed uint64
+}
 
-// ParseRecords returns the log records in a frame and the position at their end. end is 0 for any other kind of frame.
-func ParseRecords(frame []byte) (records []byte, end uint64) {
-	if f, err := parse(frame); err == nil && f.kind == frameRecords {
-		return f.body, f.fields[0]
+// ParseRecords decodes a frame of log records. It returns false for any other frame.
+func ParseRecords(frame []byte) (Records, bool) {
+	f, err := parse(frame)
+	if err != nil || f.kind != frameRecords {
+		return Records{}, false
 	}
-	return nil, 0
+	return Records{Data: f.body, End: f.fields[0], Committed: f.fields[1]}, true
 }
 
 func encodeParams(first, slots int, seed uint64) []byte {

@@ -38,7 +38,7 @@ func (s *Standby) MarkUnsaved() {
 }
 
 // Save returns the next snapshot frame of a shard that is not on disk yet, or nil if all shards are saved. The caller
-// must write the frame after all frames that have been applied so far, and before any later frames.
+// must write the frame after all frames that have been applied so far, and before any later commit position.
 func (s *Standby) Save() (frame []byte, err error) {
 	if s.err != nil {
 		return nil, s.err
@@ -127,6 +127,21 @@ func (l *Loader) start(makers *keyspace.Makers) {
 	l.s.SetHooks(nil, l.handedOff.KeepHandedOff)
 }
 
+// ParseSaved reports whether a frame comes from Save or PositionFrame. Such a frame describes the standby as it was at
+// the returned position, which is 0 if the frame can be applied at any position. rewritten is true for a PositionFrame.
+func ParseSaved(b []byte) (position uint64, rewritten, ok bool) {
+	switch f, _ := parse(b); f.kind {
+	case framePosition:
+		return f.fields[0], true, true
+	case frameLocal:
+		if inner, _ := parse(f.body); inner.kind == frameSnapshotEnd {
+			position = inner.fields[3]
+		}
+		return position, false, true
+	}
+	return 0, false, false
+}
+
 // Position returns the position up to which the log has been applied.
 func (l *Loader) Position() uint64 { return l.s.position }
 
@@ -166,14 +181,23 @@ func (l *Loader) Apply(b []byte) error {
 		l.s.position = f.fields[0]
 		return nil
 	case f.kind == frameRecords:
-		if l.pastLimit = f.fields[0] > l.limit; l.pastLimit {
-			f.body, f.fields[0] = f.body[:uint64(len(f.body))-min(f.fields[0]-l.limit, uint64(len(f.body)))], l.limit
-		}
+		return l.ApplyRecords(f.body, f.fields[0])
 	case (f.kind == frameSnapshotData || f.kind == frameSnapshotEnd) &&
 		l.s.snapshots[snapshotKey{int(f.fields[0]), local}] == nil:
 		return nil // the snapshot's first frame was removed, so a later snapshot supersedes it
 	}
 	return l.s.applyFrame(&f, local)
+}
+
+// ApplyRecords applies records that end at position end, and takes ownership of their memory.
+func (l *Loader) ApplyRecords(records []byte, end uint64) error {
+	if l.pastLimit {
+		return nil
+	}
+	if l.pastLimit = end > l.limit; l.pastLimit {
+		records, end = records[:uint64(len(records))-min(end-l.limit, uint64(len(records)))], l.limit
+	}
+	return l.s.ApplyRecords(records, end)
 }
 
 // IntoStandby ends loading and returns the Standby, whose hooks the caller must set. It frees the shards that were

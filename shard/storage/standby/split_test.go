@@ -19,7 +19,7 @@ func TestSplit(t *testing.T) {
 	n := nodetest.New(t, rand.New(rand.NewPCG(1, 7)), log, 1, func(_ int, c *enginetest.Harness) { c.Engine.Open(1) })
 	link := &directLink{t, s}
 	log.AddReader(func(r *changelog.Reader, records []byte, end uint64) {
-		link.Enqueue(append(standby.AppendRecordsHeader(nil, end), records...))
+		link.Enqueue(append(standby.AppendRecordsHeader(nil, end, end), records...))
 		r.Commit(end)
 	})
 	work := func() {

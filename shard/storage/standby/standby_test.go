@@ -29,8 +29,8 @@ type directLink struct {
 }
 
 func (l *directLink) Send(frame []byte) error {
-	if records, end := standby.ParseRecords(frame); end != 0 {
-		if done, err := l.replica.TryApplyInline(records, end); done || err != nil {
+	if records, ok := standby.ParseRecords(frame); ok {
+		if done, err := l.replica.TryApplyInline(records.Data, records.End); done || err != nil {
 			return err
 		}
 	}
@@ -92,7 +92,7 @@ func TestStandby(t *testing.T) {
 		s := standby.New(shard.Makers())
 		l := &directLink{t, s}
 		reader := log.AddReader(func(r *changelog.Reader, records []byte, end uint64) {
-			l.Enqueue(append(standby.AppendRecordsHeader(nil, end), records...))
+			l.Enqueue(append(standby.AppendRecordsHeader(nil, end, end), records...))
 			r.Commit(end)
 		})
 		load := func() uint64 {

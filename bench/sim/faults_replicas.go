@@ -1,0 +1,53 @@
+package sim
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// readFromFastReplica delays a write's commit with a slow link to one replica, and meanwhile reads the key from the
+// other replica. That replica has received the write, but must not reveal it yet. It needs three nodes and replication
+// factor 3.
+func readFromFastReplica(c *cluster) {
+	const delay = 200 * time.Millisecond
+	l, ok := c.balancedLayout()
+	if !ok {
+		return
+	}
+	primary := c.follower(l)
+	others := slices.DeleteFunc(c.shuffled(), func(m *machine) bool { return m == primary })
+	key, reader := l.keyOn(primary), c.connectTo(others[0], ClusterModePort)
+	defer reader.close()
+	c.insist(primary, "SET", key, "old")
+	_, _ = reader.do("READONLY")
+	if !c.retry("a read from the replica", func() error {
+		_, _ = reader.do("GET", key)
+		if v, err := reader.do("INFO", "everything"); err != nil ||
+			strings.Contains(string(v.Text), "troupe_replica_reads:0") {
+			return fmt.Errorf("%s has served no read from its replica: %w", others[0], err)
+		}
+		return nil
+	}) {
+		return
+	}
+	time.Sleep(delay) // The primary learns that the replica serves reads.
+
+	c.net.SetDelay(primary.host, others[1].host, delay)
+	acknowledged := make(chan time.Time, 1)
+	go func() {
+		c.insist(primary, "SET", key, "new")
+		acknowledged <- time.Now()
+	}()
+	for began := time.Now(); time.Since(began) < commandTimeout; time.Sleep(time.Millisecond) {
+		if v, _ := reader.do("GET", key); string(v.Text) == "new" {
+			break
+		}
+	}
+	// The replica may hear of the commit slightly before or after the writer does.
+	if revealed := time.Now(); (<-acknowledged).Sub(revealed).Abs() > delay/2 {
+		c.journal.fail(fmt.Errorf("%s did not reveal a write at the time of its acknowledgement", others[0]))
+	}
+	c.repairLinks()
+}
