@@ -79,6 +79,10 @@ type Member struct {
 	IncarnationID IncarnationID
 	Capabilities
 	Status
+	// LogVersion is the version of the current incarnation's log: the index of the last catalog entry that gave the log
+	// a shard, took one away, changed a shard's epoch, added or dropped a replica, or ended an in-sync replica's
+	// incarnation. An entry that depends on any of these names the version, and is refused if it has changed.
+	LogVersion uint64
 	// InSync is the in-sync replica set of the member's current incarnation, followed by zero values. Each replica
 	// holds every committed write, except possibly those of UnderReplicated shards.
 	InSync [MaxReplicationFactor - 1]Replica

@@ -46,9 +46,9 @@ func (s *State) checkMembers() error {
 			return fmt.Errorf("member %d: duplicate node ID or raft ID", m.Number)
 		case m.IncarnationID == 0 || incarnations[m.IncarnationID]:
 			return fmt.Errorf("member %d: missing or duplicate incarnation ID", m.Number)
-		case m.inSyncVersion > s.applied ||
+		case m.LogVersion > s.applied ||
 			m.Incarnation == 0 && (m.State != topology.Down || s.ShardCount(m.Number) > 0):
-			return fmt.Errorf("member %d: in-sync version is in the future, or member is active without an incarnation",
+			return fmt.Errorf("member %d: log version is in the future, or member is active without an incarnation",
 				m.Number)
 		case m.livenessEpoch > s.epoch || len(m.pastIncarnations) > maxPastIncarnations ||
 			slices.Contains(m.pastIncarnations, m.Incarnation):

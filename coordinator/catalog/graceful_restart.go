@@ -27,13 +27,13 @@ func NewGracefulRestart(m *Member, cancel bool, at int64) *Entry {
 // NewSwitchover returns an entry that transfers shards from m to the given replica. m must have stopped serving the
 // shards at the given position of its log, which must be committed, and the replica must hold all of them. temporary
 // means that m is restarting and becomes their preferred primary. The entry has no effect if a shard's epoch or m's
-// in-sync set has changed, so NewReplicaDrop invalidates it.
+// LogVersion has changed, so NewReplicaDrop invalidates it.
 func NewSwitchover(
 	m *Member, to IncarnationRef, shards []topology.StoredShard, position uint64, temporary bool,
 ) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_Switchover{Switchover: &troupev1.CatalogSwitchover{
 		Primary: m.incarnationRef().encode(), To: to.encode(), Shards: encodeStoredShards(shards), Temporary: temporary,
-		InSyncVersion: m.inSyncVersion, Position: position,
+		LogVersion: m.LogVersion, Position: position,
 	}}}
 }
 
@@ -100,7 +100,7 @@ func (s *State) applySwitchover(e *troupev1.CatalogSwitchover) Result {
 		return unchanged()
 	case alreadyApplied > 0:
 		return refuse(StalePlan)
-	case e.GetInSyncVersion() != primary.inSyncVersion:
+	case e.GetLogVersion() != primary.LogVersion:
 		return refuse(StaleEpoch)
 	case target == primary || !target.AcceptsShards() || primary.State == topology.Down ||
 		e.GetTemporary() && !primary.Restarting:
@@ -119,6 +119,7 @@ func (s *State) applySwitchover(e *troupev1.CatalogSwitchover) Result {
 			sh.PreferredPrimary = primary.Number
 		}
 	}
+	s.advanceLogVersions(primary.Number, target.Number)
 	return changed()
 }
 

@@ -97,6 +97,7 @@ func (s *State) applyRemove(e *troupev1.CatalogRemove) Result {
 	for i := range s.shards {
 		if s.shards[i].Primary == m.Number {
 			s.shards[i].Primary = primaries[i]
+			s.advanceLogVersions(primaries[i])
 			// The new primary's replicas do not have the shard yet.
 			s.shards[i].UnderReplicated = s.ByNumber(primaries[i]).hasReplicas()
 		}

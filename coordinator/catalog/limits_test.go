@@ -30,7 +30,7 @@ func TestLargestCatalogFits(t *testing.T) {
 	}
 	for n := range MaxMembers {
 		s.members = append(s.members, Member{
-			RaftID: math.MaxUint64, Leaving: true, livenessEpoch: math.MaxUint64, inSyncVersion: math.MaxUint64,
+			RaftID: math.MaxUint64, Leaving: true, livenessEpoch: math.MaxUint64,
 			bootID:           math.MaxUint64,
 			pastIncarnations: slices.Repeat([]uint64{math.MaxUint64}, maxPastIncarnations),
 			Member: topology.Member{
@@ -42,6 +42,7 @@ func TestLargestCatalogFits(t *testing.T) {
 					TLSPort: 65535,
 				}},
 				Status: topology.Status{State: topology.Down, Since: math.MaxInt64}, InSync: replicas,
+				LogVersion: math.MaxUint64,
 			},
 		})
 	}

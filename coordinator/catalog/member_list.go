@@ -57,10 +57,3 @@ func (l *memberList) lookupIncarnation(id []byte, incarnation uint64) (*Member, 
 func (l *memberList) lookupRef(ref *troupev1.CatalogIncarnation) (*Member, Refusal) {
 	return l.lookupIncarnation(ref.GetId(), ref.GetIncarnation())
 }
-
-// dropReplicasOn removes the given member from the replica lists of all members.
-func (l *memberList) dropReplicasOn(member topology.MemberNumber) {
-	for i := range l.members {
-		l.members[i].dropReplicaOn(member)
-	}
-}

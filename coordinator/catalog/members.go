@@ -111,7 +111,7 @@ func (s *State) nextIncarnationID() topology.IncarnationID {
 // down or known to have ended, because otherwise both incarnations could serve. If a replica should be promoted in its
 // place, the join is refused until that failover has happened (see Prerequisite).
 func (s *State) rejoin(m *Member, next Member, e *troupev1.CatalogJoin) Result {
-	next.Number, next.pastIncarnations, next.inSyncVersion = m.Number, m.pastIncarnations, m.inSyncVersion
+	next.Number, next.pastIncarnations, next.LogVersion = m.Number, m.pastIncarnations, m.LogVersion
 	if next.Incarnation == m.Incarnation {
 		if next.RaftID != m.RaftID {
 			return refuse(StaleIncarnation) // A running process cannot lose its Raft log.
@@ -172,8 +172,8 @@ func (s *State) rejoin(m *Member, next Member, e *troupev1.CatalogJoin) Result {
 	for _, primary := range primaries {
 		primary.DiskReplica = m.Number
 	}
-	next.IncarnationID, next.pastIncarnations, next.inSyncVersion =
-		s.nextIncarnationID(), m.pastIncarnations, m.inSyncVersion
+	next.IncarnationID, next.pastIncarnations, next.LogVersion =
+		s.nextIncarnationID(), m.pastIncarnations, m.LogVersion
 	*m = next
 	return Result{Changed: true, Number: m.Number}
 }

@@ -69,6 +69,7 @@ func (s *State) applyMoveCommit(e *troupev1.CatalogMoveCommit) Result {
 	sh.SurvivingReplicas = incarnationSet{}
 	sh.Epoch++
 	sh.SinceEpoch, sh.SourceMoveID = sh.Epoch, sh.MoveID
+	s.advanceLogVersions(sh.Primary, sh.MoveTarget)
 	sh.Primary = sh.MoveTarget
 	sh.endMove()
 	return changed()

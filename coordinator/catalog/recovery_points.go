@@ -219,6 +219,7 @@ func (s *State) voidRecoveryPoint() {
 func (s *State) undoMoves() {
 	for i, then := range s.pointShards {
 		if sh := &s.shards[i]; sh.Epoch != then.Epoch {
+			s.advanceLogVersions(sh.Primary, then.Primary)
 			sh.Epoch++
 			sh.Primary, sh.SinceEpoch, sh.SourceMoveID = then.Primary, then.SinceEpoch, then.SourceMoveID
 			sh.PreferredPrimary = 0

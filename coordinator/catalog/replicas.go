@@ -24,10 +24,10 @@ func (r IncarnationRef) encode() *troupev1.CatalogIncarnation {
 
 // NewReplicaAdd returns an entry that adds replica to m's in-sync set. The replica must hold all of m's log, and the
 // given shards at their current epochs. Before proposing the entry, m must start waiting for the replica's
-// acknowledgements. The entry has no effect if the in-sync set has changed since m was read from the catalog.
+// acknowledgements. The entry has no effect if m's LogVersion has changed since m was read from the catalog.
 func NewReplicaAdd(m *Member, replica IncarnationRef, shards []topology.StoredShard) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_ReplicaAdd{ReplicaAdd: &troupev1.CatalogReplicaAdd{
-		Primary: m.incarnationRef().encode(), Replica: replica.encode(), InSyncVersion: m.inSyncVersion,
+		Primary: m.incarnationRef().encode(), Replica: replica.encode(), LogVersion: m.LogVersion,
 		Shards: encodeStoredShards(shards),
 	}}}
 }
@@ -38,16 +38,16 @@ func NewReplicaAdd(m *Member, replica IncarnationRef, shards []topology.StoredSh
 // the entry; see ShouldFailOverPartitioned.
 func NewReplicaDrop(m *Member, replica IncarnationRef, partitioned bool) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_ReplicaDrop{ReplicaDrop: &troupev1.CatalogReplicaDrop{
-		Primary: m.incarnationRef().encode(), Replica: replica.encode(), InSyncVersion: m.inSyncVersion,
+		Primary: m.incarnationRef().encode(), Replica: replica.encode(), LogVersion: m.LogVersion,
 		Isolated: partitioned,
 	}}}
 }
 
 // NewMarkReplicated returns an entry stating that all of m's in-sync replicas hold the given shards at their current
-// epochs. It has no effect if the in-sync set has changed since m was read from the catalog.
+// epochs. It has no effect if m's LogVersion has changed since m was read from the catalog.
 func NewMarkReplicated(m *Member, shards []topology.StoredShard) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_MarkReplicated{MarkReplicated: &troupev1.CatalogMarkReplicated{
-		Primary: m.incarnationRef().encode(), Shards: encodeStoredShards(shards), InSyncVersion: m.inSyncVersion,
+		Primary: m.incarnationRef().encode(), Shards: encodeStoredShards(shards), LogVersion: m.LogVersion,
 	}}}
 }
 
@@ -102,7 +102,7 @@ func (s *State) applyReplicaAdd(e *troupev1.CatalogReplicaAdd) Result {
 	switch {
 	case refused != Accepted:
 		return refuse(refused)
-	case e.GetInSyncVersion() != primary.inSyncVersion:
+	case e.GetLogVersion() != primary.LogVersion:
 		return refuse(StaleEpoch)
 	case primary == replica || replica.State == topology.Down || replica.Witness:
 		return refuse(IneligibleTarget)
@@ -125,7 +125,7 @@ func (s *State) applyReplicaAdd(e *troupev1.CatalogReplicaAdd) Result {
 		s.shards[i].UnderReplicated = s.shards[i].UnderReplicated && free > 0
 	}
 	primary.InSync[free] = topology.Replica{Member: replica.Number, IncarnationID: replica.IncarnationID}
-	primary.inSyncVersion, primary.Stale = s.applied, withoutMember(primary.Stale, replica.Number)
+	primary.LogVersion, primary.Stale = s.applied, withoutMember(primary.Stale, replica.Number)
 	s.releaseStale(primary)
 	s.addSurvivingReplica(primary, replica.IncarnationID, present)
 	return changed()
@@ -150,7 +150,7 @@ func (s *State) applyReplicaDrop(e *troupev1.CatalogReplicaDrop) Result {
 	switch {
 	case refused != Accepted:
 		return refuse(refused)
-	case e.GetInSyncVersion() != primary.inSyncVersion:
+	case e.GetLogVersion() != primary.LogVersion:
 		return refuse(StaleEpoch)
 	case primary.TruncateAt != 0: // Writes after the recovery point must not be acknowledged.
 		return refuse(TruncationRequired)
@@ -169,7 +169,7 @@ func (s *State) applyReplicaDrop(e *troupev1.CatalogReplicaDrop) Result {
 		}
 		s.releaseStale(primary)
 	}
-	primary.inSyncVersion, primary.DiskReplica = s.applied, 0
+	primary.LogVersion, primary.DiskReplica = s.applied, 0
 	return changed()
 }
 
@@ -189,13 +189,31 @@ func (m *Member) dropReplicaOn(member topology.MemberNumber) {
 	m.InSync, m.Stale = withoutMember(m.InSync, member), withoutMember(m.Stale, member)
 }
 
+// dropReplicasOn removes the given member from the replica lists of all members.
+func (s *State) dropReplicasOn(member topology.MemberNumber) {
+	for i := range s.members {
+		m := &s.members[i]
+		inSync := m.InSync
+		if m.dropReplicaOn(member); m.InSync != inSync {
+			m.LogVersion = s.applied
+		}
+	}
+}
+
+// advanceLogVersions records that the current entry changes the shards of the given members' logs.
+func (s *State) advanceLogVersions(members ...topology.MemberNumber) {
+	for _, n := range members {
+		s.ByNumber(n).LogVersion = s.applied
+	}
+}
+
 // applyMarkReplicated clears UnderReplicated for shards that all of the primary's replicas now hold.
 func (s *State) applyMarkReplicated(e *troupev1.CatalogMarkReplicated) Result {
 	primary, refused := s.lookupRef(e.GetPrimary())
 	switch {
 	case refused != Accepted:
 		return refuse(refused)
-	case e.GetInSyncVersion() != primary.inSyncVersion:
+	case e.GetLogVersion() != primary.LogVersion:
 		return refuse(StaleEpoch)
 	}
 	r := unchanged()
@@ -244,6 +262,7 @@ func (s *State) applyFailover(e *troupev1.CatalogFailover) Result {
 		if sh.Primary != failed.Number {
 			continue
 		}
+		s.advanceLogVersions(promoted.Number)
 		if sh.Primary = promoted.Number; sh.PreferredPrimary == promoted.Number {
 			sh.PreferredPrimary = 0
 		}
@@ -334,7 +353,7 @@ func (s *State) retireIncarnation(m *Member) {
 		m.pastIncarnations = append(slices.Clone(m.pastIncarnations), m.Incarnation)
 		m.pastIncarnations = m.pastIncarnations[max(0, len(m.pastIncarnations)-maxPastIncarnations):]
 	}
-	m.InSync, m.inSyncVersion = [len(m.InSync)]topology.Replica{}, s.applied
+	m.InSync, m.LogVersion = [len(m.InSync)]topology.Replica{}, s.applied
 	m.DiskReplica, m.TruncateAt, m.Stale = 0, 0, replicaSet{}
 	s.dropReplicasOn(m.Number)
 }

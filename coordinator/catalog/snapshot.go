@@ -44,7 +44,7 @@ func (m *Member) encode() *troupev1.CatalogMember {
 		Incarnation: m.Incarnation, RaftId: m.RaftID, Number: uint32(m.Number),
 		Leaving: m.Leaving, Down: m.State == topology.Down, Since: m.Since, PastIncarnations: m.pastIncarnations,
 		LivenessEpoch: m.livenessEpoch, IncarnationId: uint32(m.IncarnationID), Commands: []byte(m.Commands),
-		DiskId: m.DiskID, InSyncVersion: m.inSyncVersion, Restarting: m.Restarting, Witness: m.Witness,
+		DiskId: m.DiskID, LogVersion: m.LogVersion, Restarting: m.Restarting, Witness: m.Witness,
 		Announced:   encodeAnnounced(m.Announced),
 		DiskReplica: uint32(m.DiskReplica), TruncateAt: m.TruncateAt, ConsolePort: uint32(m.ConsolePort),
 		BootId: m.bootID, SyncsAlways: m.syncsAlways, BadDisk: m.BadDisk,
@@ -96,8 +96,8 @@ func (s *State) Restore(data []byte) error {
 		m.Number, m.Leaving, m.Restarting, m.pastIncarnations =
 			topology.MemberNumber(v.GetNumber()), v.GetLeaving(), v.GetRestarting(), v.GetPastIncarnations()
 		m.setState(v.GetDown(), v.GetSince(), 0)
-		m.livenessEpoch, m.IncarnationID, m.inSyncVersion =
-			v.GetLivenessEpoch(), topology.IncarnationID(v.GetIncarnationId()), v.GetInSyncVersion()
+		m.livenessEpoch, m.IncarnationID, m.LogVersion =
+			v.GetLivenessEpoch(), topology.IncarnationID(v.GetIncarnationId()), v.GetLogVersion()
 		m.DiskReplica, m.TruncateAt = topology.MemberNumber(v.GetDiskReplica()), v.GetTruncateAt()
 		m.BadDisk = v.GetBadDisk()
 		if !restoreReplicas(&m.InSync, v.GetInSync()) || !restoreReplicas(&m.Stale, v.GetStale()) {

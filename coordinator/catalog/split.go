@@ -90,6 +90,7 @@ func (s *State) commitSplit(i int) Result {
 	if err != nil {
 		return refuse(Malformed)
 	}
+	s.advanceLogVersions(parent.Primary, target.Number)
 	parent.Epoch++
 	child := shard{keys: s.upperShare(i, parent.SplitAt, parent.keys), Assignment: topology.Assignment{
 		Primary: parent.MoveTarget, Epoch: parent.Epoch, SinceEpoch: parent.Epoch, SourceMoveID: parent.MoveID,

@@ -16,7 +16,6 @@ type Member struct {
 	Leaving          bool
 	livenessEpoch    uint64   // the epoch at which the member last went down or came up
 	pastIncarnations []uint64 // oldest first
-	inSyncVersion    uint64   // index of the last entry that added, dropped or cleared the in-sync replicas
 	bootID           uint64   // see RestartInfo
 	syncsAlways      bool     // see RestartInfo
 }

@@ -96,7 +96,7 @@ func randomReplicationEntry(t *rapid.T, s *State, member *Member) *Entry {
 		}
 	}
 	primary := *member
-	primary.inSyncVersion -= uint64(rapid.IntRange(0, 4).Draw(t, "stale in-sync version") / 4)
+	primary.LogVersion -= uint64(rapid.IntRange(0, 4).Draw(t, "stale log version") / 4)
 	switch rapid.IntRange(0, 11).Draw(t, "replication entry kind") {
 	case 0, 1, 2:
 		return NewReplicaAdd(&primary, other.incarnationRef(), present)
@@ -175,12 +175,39 @@ func checkStep(t *rapid.T, s *State, before []byte, r Result) {
 	if want := prev.Epoch(); r.Changed && s.Epoch() != want+1 || !r.Changed && s.Epoch() != want {
 		t.Fatalf("%+v: epoch %d after %d", r, s.Epoch(), want)
 	}
+	checkLogVersions(t, prev, s)
 	prev.applied = s.applied
 	if current := s.Snapshot(); r.Changed == bytes.Equal(prev.Snapshot(), current) {
 		t.Fatalf("result %+v does not match the change in state", r)
 	}
 	if r.Changed && r.Refused != Accepted {
 		t.Fatalf("refused and changed: %+v", r)
+	}
+}
+
+// checkLogVersions verifies that a log's version never decreases, and that it increases whenever the log's shards,
+// their epochs or its in-sync replicas change.
+func checkLogVersions(t interface{ Fatalf(string, ...any) }, prev, s *State) {
+	describe := func(s *State, m *Member) string {
+		epochs := map[int]uint64{}
+		for i, sh := range s.shards {
+			if sh.Primary == m.Number {
+				epochs[i] = sh.Epoch
+			}
+		}
+		return fmt.Sprint("epochs ", epochs, " and replicas ", m.InSync)
+	}
+	for i := range prev.members {
+		old := &prev.members[i]
+		m := s.ByID(old.ID)
+		if m == nil {
+			continue
+		}
+		before, after := describe(prev, old), describe(s, m)
+		if m.LogVersion < old.LogVersion || before != after && m.LogVersion == old.LogVersion {
+			t.Fatalf("member %d had %s in version %d, and has %s in version %d",
+				m.Number, before, old.LogVersion, after, m.LogVersion)
+		}
 	}
 }
 
@@ -213,10 +240,12 @@ func bootstrapped(t *testing.T, shards int, letters ...string) (s *State, apply 
 	t.Helper()
 	s = New()
 	apply = func(e *Entry) Result {
+		prev := &State{memberList: memberList{slices.Clone(s.members)}, shards: slices.Clone(s.shards)}
 		r := s.Apply(s.Applied()+1, e.Encode())
 		if err := s.check(); err != nil {
 			t.Fatal(err)
 		}
+		checkLogVersions(t, prev, s)
 		return r
 	}
 	apply(NewBootstrap(id("c"), "the cluster", topology.EvenSlots(shards),

@@ -130,7 +130,7 @@ func (tr *transcript) entry(command string, a args) *Entry {
 	subject := *current
 	subject.Incarnation = a.number("inc", current.Incarnation)
 	subject.livenessEpoch = a.number("liveness-epoch", current.livenessEpoch)
-	subject.inSyncVersion = a.number("in-sync-version", current.inSyncVersion)
+	subject.LogVersion = a.number("log-version", current.LogVersion)
 	switch command {
 	case "bootstrap":
 		slots := &topology.Slots{}

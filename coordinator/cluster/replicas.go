@@ -46,8 +46,9 @@ func (c *Cluster) DropReplica(ctx context.Context, replica topology.Replica, par
 }
 
 // MarkReplicated records that all of this node's in-sync replicas hold the given shards at their current epochs. If the
-// in-sync set changes concurrently, the call may succeed without effect. The caller then receives a newer topology in
-// which the shards are still UnderReplicated.
+// log's version changes concurrently, the call succeeds without effect. The caller then receives a newer topology in
+// which the shards are still UnderReplicated, and must try again. Only the caller can do that, because the new version
+// may have a replica that lacks the shards.
 func (c *Cluster) MarkReplicated(ctx context.Context, stored []topology.StoredShard) error {
 	m, ok := c.store.selfMember()
 	if !ok || m.Incarnation != c.self.incarnation {
@@ -90,7 +91,7 @@ func (c *Cluster) Switchover(
 var errReplicaEnded = errors.New("the replica's incarnation has ended")
 
 // proposeReplicaChange proposes an entry about one of this node's replicas, and retries until the outcome is certain.
-// Each entry names the version of the in-sync set that it is based on, so duplicate and late entries have no effect.
+// Each entry names the version of the log that it is based on, so duplicate and late entries have no effect.
 func (c *Cluster) proposeReplicaChange(
 	ctx context.Context, replica topology.Replica,
 	newEntry func(self *catalog.Member, other catalog.IncarnationRef) *catalog.Entry,

@@ -2246,8 +2246,8 @@ type CatalogReplicaAdd struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Primary *CatalogIncarnation    `protobuf:"bytes,1,opt,name=primary,proto3" json:"primary,omitempty"`
 	Replica *CatalogIncarnation    `protobuf:"bytes,2,opt,name=replica,proto3" json:"replica,omitempty"`
-	// The index of the entry that last changed the in-sync set. If it is outdated, this entry has no effect.
-	InSyncVersion uint64 `protobuf:"varint,3,opt,name=in_sync_version,json=inSyncVersion,proto3" json:"in_sync_version,omitempty"`
+	// The version of the primary's log; see topology.Member. If it is outdated, this entry has no effect.
+	LogVersion uint64 `protobuf:"varint,3,opt,name=log_version,json=logVersion,proto3" json:"log_version,omitempty"`
 	// The shards that the replica holds, with their current epochs.
 	Shards        []*CatalogStoredShard `protobuf:"bytes,4,rep,name=shards,proto3" json:"shards,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -2298,9 +2298,9 @@ func (x *CatalogReplicaAdd) GetReplica() *CatalogIncarnation {
 	return nil
 }
 
-func (x *CatalogReplicaAdd) GetInSyncVersion() uint64 {
+func (x *CatalogReplicaAdd) GetLogVersion() uint64 {
 	if x != nil {
-		return x.InSyncVersion
+		return x.LogVersion
 	}
 	return 0
 }
@@ -2318,7 +2318,7 @@ type CatalogReplicaDrop struct {
 	Primary *CatalogIncarnation    `protobuf:"bytes,1,opt,name=primary,proto3" json:"primary,omitempty"`
 	Replica *CatalogIncarnation    `protobuf:"bytes,2,opt,name=replica,proto3" json:"replica,omitempty"`
 	// See CatalogReplicaAdd.
-	InSyncVersion uint64 `protobuf:"varint,3,opt,name=in_sync_version,json=inSyncVersion,proto3" json:"in_sync_version,omitempty"`
+	LogVersion uint64 `protobuf:"varint,3,opt,name=log_version,json=logVersion,proto3" json:"log_version,omitempty"`
 	// The primary cannot reach any other member. The leader then decides whether to fail it over instead.
 	Isolated bool `protobuf:"varint,4,opt,name=isolated,proto3" json:"isolated,omitempty"`
 	// The replica keeps its data, so it can be promoted as a last resort if the primary's data is lost.
@@ -2371,9 +2371,9 @@ func (x *CatalogReplicaDrop) GetReplica() *CatalogIncarnation {
 	return nil
 }
 
-func (x *CatalogReplicaDrop) GetInSyncVersion() uint64 {
+func (x *CatalogReplicaDrop) GetLogVersion() uint64 {
 	if x != nil {
-		return x.InSyncVersion
+		return x.LogVersion
 	}
 	return 0
 }
@@ -2399,7 +2399,7 @@ type CatalogMarkReplicated struct {
 	// The shards, with their current epochs.
 	Shards []*CatalogStoredShard `protobuf:"bytes,2,rep,name=shards,proto3" json:"shards,omitempty"`
 	// See CatalogReplicaAdd. A different in-sync set may lack the shards.
-	InSyncVersion uint64 `protobuf:"varint,3,opt,name=in_sync_version,json=inSyncVersion,proto3" json:"in_sync_version,omitempty"`
+	LogVersion    uint64 `protobuf:"varint,3,opt,name=log_version,json=logVersion,proto3" json:"log_version,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2448,9 +2448,9 @@ func (x *CatalogMarkReplicated) GetShards() []*CatalogStoredShard {
 	return nil
 }
 
-func (x *CatalogMarkReplicated) GetInSyncVersion() uint64 {
+func (x *CatalogMarkReplicated) GetLogVersion() uint64 {
 	if x != nil {
-		return x.InSyncVersion
+		return x.LogVersion
 	}
 	return 0
 }
@@ -2708,7 +2708,7 @@ type CatalogSwitchover struct {
 	// The old primary becomes the preferred primary, so the shards return to it after its graceful restart.
 	Temporary bool `protobuf:"varint,4,opt,name=temporary,proto3" json:"temporary,omitempty"`
 	// See CatalogReplicaAdd.
-	InSyncVersion uint64 `protobuf:"varint,5,opt,name=in_sync_version,json=inSyncVersion,proto3" json:"in_sync_version,omitempty"`
+	LogVersion uint64 `protobuf:"varint,5,opt,name=log_version,json=logVersion,proto3" json:"log_version,omitempty"`
 	// A committed position of the primary's log, after which it has not changed the shards.
 	Position      uint64 `protobuf:"varint,6,opt,name=position,proto3" json:"position,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -2773,9 +2773,9 @@ func (x *CatalogSwitchover) GetTemporary() bool {
 	return false
 }
 
-func (x *CatalogSwitchover) GetInSyncVersion() uint64 {
+func (x *CatalogSwitchover) GetLogVersion() uint64 {
 	if x != nil {
-		return x.InSyncVersion
+		return x.LogVersion
 	}
 	return 0
 }
@@ -2930,9 +2930,9 @@ type CatalogMember struct {
 	// The range of cluster versions that the member supports. It is set in bootstrap and join entries, not in snapshots.
 	MinClusterVersion uint32 `protobuf:"varint,56,opt,name=min_cluster_version,json=minClusterVersion,proto3" json:"min_cluster_version,omitempty"`
 	MaxClusterVersion uint32 `protobuf:"varint,21,opt,name=max_cluster_version,json=maxClusterVersion,proto3" json:"max_cluster_version,omitempty"`
-	// The in-sync replica set, and the index of the entry that last changed it.
-	InSync        []*CatalogReplica `protobuf:"bytes,22,rep,name=in_sync,json=inSync,proto3" json:"in_sync,omitempty"`
-	InSyncVersion uint64            `protobuf:"varint,23,opt,name=in_sync_version,json=inSyncVersion,proto3" json:"in_sync_version,omitempty"`
+	// The in-sync replica set, and the version of the member's log.
+	InSync     []*CatalogReplica `protobuf:"bytes,22,rep,name=in_sync,json=inSync,proto3" json:"in_sync,omitempty"`
+	LogVersion uint64            `protobuf:"varint,23,opt,name=log_version,json=logVersion,proto3" json:"log_version,omitempty"`
 	// Replicas that have left the in-sync set and still hold data, most recent first.
 	Stale []*CatalogReplica `protobuf:"bytes,27,rep,name=stale,proto3" json:"stale,omitempty"`
 	// See CatalogGracefulRestart.
@@ -3158,9 +3158,9 @@ func (x *CatalogMember) GetInSync() []*CatalogReplica {
 	return nil
 }
 
-func (x *CatalogMember) GetInSyncVersion() uint64 {
+func (x *CatalogMember) GetLogVersion() uint64 {
 	if x != nil {
-		return x.InSyncVersion
+		return x.LogVersion
 	}
 	return 0
 }
@@ -4271,22 +4271,25 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\x06paused\x18\x01 \x01(\bR\x06paused\"F\n" +
 	"\x12CatalogIncarnation\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12 \n" +
-	"\vincarnation\x18\x02 \x01(\x04R\vincarnation\"\xe4\x01\n" +
+	"\vincarnation\x18\x02 \x01(\x04R\vincarnation\"\xdd\x01\n" +
 	"\x11CatalogReplicaAdd\x127\n" +
 	"\aprimary\x18\x01 \x01(\v2\x1d.troupe.v1.CatalogIncarnationR\aprimary\x127\n" +
-	"\areplica\x18\x02 \x01(\v2\x1d.troupe.v1.CatalogIncarnationR\areplica\x12&\n" +
-	"\x0fin_sync_version\x18\x03 \x01(\x04R\rinSyncVersion\x125\n" +
-	"\x06shards\x18\x04 \x03(\v2\x1d.troupe.v1.CatalogStoredShardR\x06shards\"\xe6\x01\n" +
+	"\areplica\x18\x02 \x01(\v2\x1d.troupe.v1.CatalogIncarnationR\areplica\x12\x1f\n" +
+	"\vlog_version\x18\x03 \x01(\x04R\n" +
+	"logVersion\x125\n" +
+	"\x06shards\x18\x04 \x03(\v2\x1d.troupe.v1.CatalogStoredShardR\x06shards\"\xdf\x01\n" +
 	"\x12CatalogReplicaDrop\x127\n" +
 	"\aprimary\x18\x01 \x01(\v2\x1d.troupe.v1.CatalogIncarnationR\aprimary\x127\n" +
-	"\areplica\x18\x02 \x01(\v2\x1d.troupe.v1.CatalogIncarnationR\areplica\x12&\n" +
-	"\x0fin_sync_version\x18\x03 \x01(\x04R\rinSyncVersion\x12\x1a\n" +
+	"\areplica\x18\x02 \x01(\v2\x1d.troupe.v1.CatalogIncarnationR\areplica\x12\x1f\n" +
+	"\vlog_version\x18\x03 \x01(\x04R\n" +
+	"logVersion\x12\x1a\n" +
 	"\bisolated\x18\x04 \x01(\bR\bisolated\x12\x1a\n" +
-	"\bretained\x18\x05 \x01(\bR\bretained\"\xaf\x01\n" +
+	"\bretained\x18\x05 \x01(\bR\bretained\"\xa8\x01\n" +
 	"\x15CatalogMarkReplicated\x127\n" +
 	"\aprimary\x18\x01 \x01(\v2\x1d.troupe.v1.CatalogIncarnationR\aprimary\x125\n" +
-	"\x06shards\x18\x02 \x03(\v2\x1d.troupe.v1.CatalogStoredShardR\x06shards\x12&\n" +
-	"\x0fin_sync_version\x18\x03 \x01(\x04R\rinSyncVersion\"\xcb\x02\n" +
+	"\x06shards\x18\x02 \x03(\v2\x1d.troupe.v1.CatalogStoredShardR\x06shards\x12\x1f\n" +
+	"\vlog_version\x18\x03 \x01(\x04R\n" +
+	"logVersion\"\xcb\x02\n" +
 	"\x0fCatalogFailover\x121\n" +
 	"\x04dead\x18\x01 \x01(\v2\x1d.troupe.v1.CatalogIncarnationR\x04dead\x12;\n" +
 	"\tcandidate\x18\x02 \x01(\v2\x1d.troupe.v1.CatalogIncarnationR\tcandidate\x12\x0e\n" +
@@ -4304,20 +4307,21 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\vincarnation\x18\x01 \x01(\v2\x1d.troupe.v1.CatalogIncarnationR\vincarnation\x12\x0e\n" +
 	"\x02at\x18\x02 \x01(\x03R\x02at\x12\x18\n" +
 	"\aexpired\x18\x03 \x01(\bR\aexpired\x12\x19\n" +
-	"\bbad_disk\x18\x04 \x01(\bR\abadDisk\"\x94\x02\n" +
+	"\bbad_disk\x18\x04 \x01(\bR\abadDisk\"\x8d\x02\n" +
 	"\x11CatalogSwitchover\x127\n" +
 	"\aprimary\x18\x01 \x01(\v2\x1d.troupe.v1.CatalogIncarnationR\aprimary\x12-\n" +
 	"\x02to\x18\x02 \x01(\v2\x1d.troupe.v1.CatalogIncarnationR\x02to\x125\n" +
 	"\x06shards\x18\x03 \x03(\v2\x1d.troupe.v1.CatalogStoredShardR\x06shards\x12\x1c\n" +
-	"\ttemporary\x18\x04 \x01(\bR\ttemporary\x12&\n" +
-	"\x0fin_sync_version\x18\x05 \x01(\x04R\rinSyncVersion\x12\x1a\n" +
+	"\ttemporary\x18\x04 \x01(\bR\ttemporary\x12\x1f\n" +
+	"\vlog_version\x18\x05 \x01(\x04R\n" +
+	"logVersion\x12\x1a\n" +
 	"\bposition\x18\x06 \x01(\x04R\bposition\"7\n" +
 	"\vCatalogKeys\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x12\n" +
 	"\x04keys\x18\x02 \x01(\x03R\x04keys\"6\n" +
 	"\x0eCatalogPrimary\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x0e\n" +
-	"\x02to\x18\x02 \x01(\fR\x02to\"\xec\b\n" +
+	"\x02to\x18\x02 \x01(\fR\x02to\"\xe5\b\n" +
 	"\rCatalogMember\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\fR\x04name\x12\x12\n" +
@@ -4347,8 +4351,9 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\adisk_id\x18\x14 \x01(\x04R\x06diskId\x12.\n" +
 	"\x13min_cluster_version\x188 \x01(\rR\x11minClusterVersion\x12.\n" +
 	"\x13max_cluster_version\x18\x15 \x01(\rR\x11maxClusterVersion\x122\n" +
-	"\ain_sync\x18\x16 \x03(\v2\x19.troupe.v1.CatalogReplicaR\x06inSync\x12&\n" +
-	"\x0fin_sync_version\x18\x17 \x01(\x04R\rinSyncVersion\x12/\n" +
+	"\ain_sync\x18\x16 \x03(\v2\x19.troupe.v1.CatalogReplicaR\x06inSync\x12\x1f\n" +
+	"\vlog_version\x18\x17 \x01(\x04R\n" +
+	"logVersion\x12/\n" +
 	"\x05stale\x18\x1b \x03(\v2\x19.troupe.v1.CatalogReplicaR\x05stale\x12\x1e\n" +
 	"\n" +
 	"restarting\x18\x18 \x01(\bR\n" +
