@@ -150,21 +150,35 @@ func (t *copyTable) take(shard int, accept func(replay.Shard) bool) replay.Shard
 	return c.Shard
 }
 
-// await blocks until no copy of the given shards is expected, or ctx is done.
-func (t *copyTable) await(ctx context.Context, shards []int) {
+// awaitCopies blocks until no copy of the given shards is expected, or ctx is done.
+func (t *copyTable) awaitCopies(ctx context.Context, shards []int) error {
+	return t.await(ctx, func() bool {
+		for id := range t.expected { // iteration order does not matter
+			if slices.Contains(shards, id.shard) {
+				return false
+			}
+		}
+		return true
+	})
+}
+
+// awaitTopology blocks until advance has been called with a topology that satisfies isRecent, or ctx is done.
+func (t *copyTable) awaitTopology(ctx context.Context, isRecent func(*topology.Topology) bool) error {
+	return t.await(ctx, func() bool { return t.topo != nil && isRecent(t.topo) })
+}
+
+// await blocks until done, which runs under t.mu, returns true.
+func (t *copyTable) await(ctx context.Context, done func() bool) error {
 	for {
 		t.mu.Lock()
-		changed, waiting := t.changed, false
-		for id := range t.expected { // iteration order does not matter
-			waiting = waiting || slices.Contains(shards, id.shard)
-		}
-		if t.mu.Unlock(); !waiting {
-			return
+		changed, isDone := t.changed, done()
+		if t.mu.Unlock(); isDone {
+			return nil
 		}
 		select {
 		case <-changed:
 		case <-ctx.Done():
-			return
+			return context.Cause(ctx)
 		}
 	}
 }

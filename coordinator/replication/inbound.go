@@ -103,10 +103,14 @@ func splitFrames(in []byte) iter.Seq[[]byte] {
 	}
 }
 
-// acknowledge sends the primary the number of bytes received and the stored position. That grants a lease. The caller
-// must hold the replica's mutex.
+// acknowledge sends the primary the number of bytes received and the stored position, unless the log is sealed. That
+// grants a lease. The caller must hold the replica's mutex.
 func (l *inboundLink) acknowledge() error {
 	r := l.replica
+	position, ok := r.log.Acknowledge()
+	if !ok {
+		return nil
+	}
 	now := r.mgr.opts.Clock.Elapsed()
 	r.lastGrant.Store(int64(now))
 	if l.wasRead {
@@ -118,7 +122,7 @@ func (l *inboundLink) acknowledge() error {
 	}
 	b := binary.LittleEndian.AppendUint32(l.ackBuf[:0], ackBytes-lengthBytes)
 	b = binary.LittleEndian.AppendUint64(append(b, frameAck), l.received)
-	l.ackBuf = append(binary.LittleEndian.AppendUint64(b, r.log.Stored()), servesReads)
+	l.ackBuf = append(binary.LittleEndian.AppendUint64(b, position), servesReads)
 	_, err := l.sock.Write(l.ackBuf)
 	return err
 }

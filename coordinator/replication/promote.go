@@ -45,6 +45,11 @@ func (mgr *Manager) mayHaveCopy(base topology.Base) bool {
 // the failed primary may still be serving reads.
 func (mgr *Manager) Promote(topo *topology.Topology, shards []int) map[int]replay.Shard {
 	mgr.releaseSwitchedOver(topo)
+	for _, r := range mgr.localReplicas() {
+		if m := topo.ByIncarnation(r.primary.IncarnationID); m != nil {
+			r.setVersion(m.LogVersion)
+		}
+	}
 	mgr.copies.advance(topo)
 	if len(shards) == 0 {
 		return nil
@@ -62,7 +67,9 @@ func (mgr *Manager) Promote(topo *topology.Topology, shards []int) map[int]repla
 		}
 		return !a.FromSwitchover() && !recovered[a.PromotedFrom]
 	})
-	mgr.copies.await(mgr.ctx, shards)
+	if mgr.copies.awaitCopies(mgr.ctx, shards) != nil {
+		return nil
+	}
 	promoted := map[int]replay.Shard{}
 	for _, n := range shards {
 		promoted[n] = mgr.claim(n, &topo.Assignments[n])

@@ -38,16 +38,32 @@ type Entry struct {
 // start returns the position that precedes the first record of a Records entry.
 func (e *Entry) start() uint64 { return e.Position - uint64(len(e.Data)) }
 
+// state says whether a replica takes part in commits.
+type state uint8
+
+const (
+	following state = iota // it acknowledges what it has stored
+	sealed                 // it has reported its position to the catalog's leader, and acknowledges nothing
+	ended                  // it receives nothing more
+)
+
 // Machine decides when a replica applies what it has received from one log. The zero value has received nothing. A
 // Machine is not safe for concurrent use.
 //
 // Invariant I1: applied ≤ commit position ≤ stored position. An announced commit position can be ahead of a replica
 // that is not in sync, and then counts only as far as the stored position.
+//
+// Invariant I4: after reporting its position for a version of the log, the replica acknowledges nothing until that
+// version is obsolete.
 type Machine struct {
 	stored    uint64 // the end of the last records received
 	committed uint64 // the highest commit position announced
 	applied   uint64 // the end of the last records returned by Pop
-	ended     bool
+	state     state
+
+	version      uint64 // the latest version of the log that the replica knows of
+	acknowledged uint64 // the last position returned by Acknowledge
+	reported     uint64 // in the state sealed, the first position returned by Seal
 
 	// queue[head:ready] may be applied. The entries from ready onward wait for their commit.
 	queue       []Entry
@@ -63,7 +79,7 @@ func (m *Machine) Stored() uint64 { return m.stored }
 func (m *Machine) Committed() uint64 { return min(m.committed, m.stored) }
 
 // Ended reports whether End has been called.
-func (m *Machine) Ended() bool { return m.ended }
+func (m *Machine) Ended() bool { return m.state == ended }
 
 // ReadyBytes returns the size of the entries that may be applied.
 func (m *Machine) ReadyBytes() int { return m.readyBytes }
@@ -103,7 +119,7 @@ func (m *Machine) Commit(position uint64) {
 // applied first, because a Release may be among them.
 func (m *Machine) Reset() {
 	m.discardUncommitted()
-	m.stored = 0
+	m.stored, m.acknowledged = 0, 0
 	m.insertReady(m.ready, Entry{Kind: Reset})
 }
 
@@ -129,13 +145,53 @@ func (m *Machine) Restore(loaded *Machine) {
 	}
 }
 
+// Acknowledge returns the position to acknowledge to the primary. It returns false if the replica must stay silent.
+func (m *Machine) Acknowledge() (position uint64, ok bool) {
+	if m.state == following {
+		m.acknowledged = m.stored
+	}
+	return m.acknowledged, m.state == following
+}
+
+// Seal stops acknowledging the given version of the log, so that the primary can commit nothing beyond the stored
+// position. It returns false if that version is obsolete. A sealed replica still receives and applies records.
+func (m *Machine) Seal(version uint64) bool {
+	if m.state == ended || version < m.version {
+		return false
+	}
+	if m.SetVersion(version); m.state == following {
+		m.state, m.reported = sealed, m.stored
+	}
+	return true
+}
+
+// SetVersion records the log's version in the catalog, and reports whether that has ended a seal. The catalog refuses
+// to use a report for an earlier version.
+func (m *Machine) SetVersion(version uint64) (unsealed bool) {
+	if version <= m.version {
+		return false
+	}
+	m.checkSeal()
+	if m.version, unsealed = version, m.state == sealed; unsealed {
+		m.state = following
+	}
+	return unsealed
+}
+
+// checkSeal asserts I4.
+func (m *Machine) checkSeal() {
+	if invariants.Enabled && m.state == sealed && m.acknowledged > m.reported {
+		panic(fmt.Sprintf("replica: I4: position %d is acknowledged after reporting %d", m.acknowledged, m.reported))
+	}
+}
+
 // Release queues a Release entry for a shard that the primary has switched over at position. The catalog accepts a
 // switchover only at a committed position, so the replica need not wait for the primary to say so. Release returns
 // false if the replica has not received that much of the log.
 //
 // The entry precedes all later records. The applier can therefore reach it even if it has to wait at one of those.
 func (m *Machine) Release(shard int, epoch, position uint64) bool {
-	if m.ended || position > m.stored {
+	if m.state == ended || position > m.stored {
 		return false
 	}
 	m.Commit(position)
@@ -151,7 +207,8 @@ func (m *Machine) End(cut uint64) (exact bool) {
 		m.Commit(cut)
 	}
 	m.discardUncommitted()
-	m.stored, m.ended = m.Committed(), true
+	m.checkSeal()
+	m.stored, m.state = m.Committed(), ended
 	m.insertReady(m.ready, Entry{Kind: End, Position: m.stored})
 	return exact
 }

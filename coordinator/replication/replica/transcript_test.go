@@ -20,6 +20,9 @@ var rewrite = flag.Bool("rewrite", false, "regenerate the expected output in the
 //	urgent NAME                    receives a request that must not wait for a commit
 //	commit POSITION                receives a commit position
 //	reset, reconnect               the primary starts over, or opens a new link
+//	acknowledge                    prints the position that the replica acknowledges
+//	seal VERSION                   the catalog's leader seals the log
+//	version VERSION                the catalog says that the log has a new version
 //	release SHARD POSITION         the catalog says that a shard was switched over
 //	end CUT                        the catalog says that the log has ended
 //	split SIZE                     shortens the next entry
@@ -84,6 +87,16 @@ func run(m *Machine, words []string) (output string) {
 		m.Reset()
 	case "reconnect":
 		m.Reconnect()
+	case "acknowledge":
+		var position uint64
+		position, accepted = m.Acknowledge()
+		output = fmt.Sprintf("acknowledges %d\n", position)
+	case "seal":
+		accepted = m.Seal(number(1))
+	case "version":
+		if m.SetVersion(number(1)) {
+			output = "unsealed\n"
+		}
 	case "release":
 		accepted = m.Release(int(number(1)), 1, number(2))
 	case "end":

@@ -1,0 +1,48 @@
+package replication
+
+import (
+	"context"
+	"errors"
+
+	"github.com/troupedb/troupe/actors/topology"
+)
+
+var errNotSealed = errors.New("this node has no replica of that version of the log")
+
+// Seal stops acknowledging a version of a log, until the catalog ends the log or gives it another version. It returns
+// the position up to which this node has stored the log, and the highest position that it knows to be committed. It
+// first waits until the node has applied that version, so that it holds every shard that the catalog has listed it for.
+//
+// The link stays open. A primary that has asked for its own failover would otherwise drop the replica, and so cancel
+// it.
+func (mgr *Manager) Seal(
+	ctx context.Context, log topology.IncarnationID, version uint64,
+) (stored, committed uint64, err error) {
+	err = mgr.copies.awaitTopology(ctx, func(topo *topology.Topology) bool {
+		m := topo.ByIncarnation(log)
+		return m != nil && m.LogVersion >= version || topo.IncarnationEnded(log)
+	})
+	if err != nil {
+		return 0, 0, err
+	}
+	r := mgr.findLocal(log)
+	if r == nil {
+		return 0, 0, errNotSealed
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.closed || !r.log.Seal(version) {
+		return 0, 0, errNotSealed
+	}
+	return r.log.Stored(), r.log.Committed(), nil
+}
+
+// setVersion tells the replica its log's version. If that ends a seal, the replica acknowledges what it has received in
+// the meantime.
+func (r *localReplica) setVersion(version uint64) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.log.SetVersion(version) && r.link.acknowledge() != nil {
+		r.disconnect()
+	}
+}
