@@ -31,6 +31,7 @@ var purePackages = []string{
 	"coordinator/commit",
 	"coordinator/consensus",
 	"coordinator/dispatch",
+	"coordinator/failover",
 	"coordinator/migrate",
 	"coordinator/placement",
 	"coordinator/programs",

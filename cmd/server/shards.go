@@ -168,6 +168,7 @@ func (n *Node) followCatalog(m *memberParts, libraries *functions.Store) {
 		Loads:           m.ShardLoads,
 		Moves:           m.MoveProgress,
 		RecoveryPoint:   m.recovery.Node().Handle,
+		Seal:            m.replication.Seal,
 		Stall:           n.Watchdog.Stall,
 		Settings:        n.adoptClusterSettings,
 		Functions:       libraries.Install,

@@ -75,10 +75,11 @@ func failoverActions(s *State, v View) (actions []Action) {
 			continue
 		}
 		if promoted, complete := s.PromotionCandidate(m, v.promotionFilter(s, m)); promoted != nil && complete {
+			// The description names the version, so that a failover that a new version refuses is repeated at once.
 			actions = append(actions, Propose{
 				v.failoverEntry(s, m, promoted, false),
-				fmt.Sprintf("promote member %d for member %d, incarnation ID %d",
-					promoted.Number, m.Number, m.IncarnationID),
+				fmt.Sprintf("promote member %d for member %d, incarnation ID %d, log version %d",
+					promoted.Number, m.Number, m.IncarnationID, m.LogVersion),
 			})
 		}
 	}

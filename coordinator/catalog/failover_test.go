@@ -79,7 +79,7 @@ func TestFailoverActions(t *testing.T) {
 			return HeartbeatInfo{Age: age, MaxClusterVersion: ClusterVersion}, m.ID != id("d")
 		}
 		actions := failoverActions(s, View{LastHeartbeat: lastHeartbeat, At: 5})
-		if got := formatActions(s, actions); got != c.want {
+		if got, _, _ := strings.Cut(formatActions(s, actions), ", log version"); got != c.want {
 			t.Errorf("%s: got %q, want %q", c.name, got, c.want)
 		}
 		for _, a := range actions {
@@ -231,5 +231,18 @@ func TestEarlyFailoverIsCheckedWhenApplied(t *testing.T) {
 		if r := apply(e); (r.Refused == Accepted) != (change == "none") {
 			t.Errorf("change %q: got %+v", change, r)
 		}
+	}
+}
+
+// TestFailoverNamesTheLogVersion verifies that reports are not used once the version has changed, because the sealed
+// replicas may then have acknowledged more records.
+func TestFailoverNamesTheLogVersion(t *testing.T) {
+	s, apply := bootstrapped(t, 2, "a", "b", "c")
+	a, b, c := s.ByID(id("a")), s.ByID(id("b")), s.ByID(id("c"))
+	addReplicas(t, s, apply, "ab ac")
+	delayed := NewFailover(a, b, true, nil, 1)
+	apply(NewReplicaDrop(a, c.incarnationRef(), false))
+	if r := apply(delayed); r.Refused != StaleEpoch {
+		t.Errorf("got %+v", r)
 	}
 }

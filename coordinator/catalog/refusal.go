@@ -54,6 +54,7 @@ const (
 	HandoffPending
 	NotReplicated
 	TargetFull
+	NoReport
 
 	numRefusals
 )
@@ -107,6 +108,7 @@ var refusals = [numRefusals]string{
 	HandoffPending:     "shard is about to change nodes because of a drain or a restart: retry when that has finished",
 	NotReplicated:      "shard is not fully replicated: retry when its replicas are in sync",
 	TargetFull:         "target node or its replica lacks the memory: choose another node or raise maxmemory",
+	NoReport:           "replica to be promoted has not reported its position in the sealed log",
 }
 
 func (r Refusal) Error() string {

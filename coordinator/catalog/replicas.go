@@ -57,9 +57,16 @@ func NewMarkReplicated(m *Member, shards []topology.StoredShard) *Entry {
 func NewFailover(m, promoted *Member, processExited bool, keys []KeyCount, at int64) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_Failover{Failover: &troupev1.CatalogFailover{
 		Dead: m.incarnationRef().encode(), Candidate: promoted.incarnationRef().encode(), At: at,
-		Keys: encodeKeys(keys), Ended: processExited,
+		Keys: encodeKeys(keys), Ended: processExited, LogVersion: m.LogVersion,
 		Stale: m.HasStaleReplica(&promoted.Member),
 	}}}
+}
+
+// WithLogVersion returns a copy of a failover entry that names the given version of the failed primary's log.
+func WithLogVersion(e *Entry, version uint64) *Entry {
+	e = e.Clone()
+	e.GetFailover().LogVersion = version
+	return e
 }
 
 // ReplicationFactor returns the number of nodes that should store each shard, including its primary.
@@ -225,28 +232,40 @@ func (s *State) applyMarkReplicated(e *troupev1.CatalogMarkReplicated) Result {
 	return r
 }
 
-// applyFailover promotes a replica to primary for all shards of a failed incarnation.
-func (s *State) applyFailover(e *troupev1.CatalogFailover) Result {
-	failed, refused := s.lookupRef(e.GetDead())
-	if refused != Accepted {
-		return refuse(refused)
+// CheckFailover returns the members that a failover names, or the reason why it would be refused whatever the version
+// of the log. The leader calls it first, because a seal stops a running primary from committing.
+func (s *State) CheckFailover(e *troupev1.CatalogFailover) (failed, promoted *Member, refused Refusal) {
+	if failed, refused = s.lookupRef(e.GetDead()); refused != Accepted {
+		return nil, nil, refused
 	}
-	promoted, refused := s.lookupRef(e.GetCandidate())
-	if refused != Accepted {
-		return refuse(refused)
+	if promoted, refused = s.lookupRef(e.GetCandidate()); refused != Accepted {
+		return nil, nil, refused
 	}
 	stale := !failed.HasInSyncReplica(&promoted.Member) && failed.DiskReplica != promoted.Number
 	switch {
 	case e.GetBadDisk() && !s.canSpare(failed):
-		return refuse(CannotSpare)
+		return nil, nil, CannotSpare
 	case e.GetEarly() && !s.canFailOverEarly(failed, promoted):
-		return refuse(IneligibleTarget)
+		return nil, nil, IneligibleTarget
 	case failed.State != topology.Down && !e.GetEnded() && !e.GetEarly():
-		return refuse(NotDown)
+		return nil, nil, NotDown
 	case promoted.State == topology.Down || s.mayHaveStopped(promoted) ||
 		stale && !(e.GetStale() && failed.HasStaleReplica(&promoted.Member)):
-		return refuse(IneligibleTarget)
+		return nil, nil, IneligibleTarget
 	}
+	return failed, promoted, Accepted
+}
+
+// applyFailover promotes a replica to primary for all shards of a failed incarnation.
+func (s *State) applyFailover(e *troupev1.CatalogFailover) Result {
+	failed, promoted, refused := s.CheckFailover(e)
+	switch {
+	case refused != Accepted:
+		return refuse(refused)
+	case e.GetLogVersion() != failed.LogVersion:
+		return refuse(StaleEpoch)
+	}
+	stale := !failed.HasInSyncReplica(&promoted.Member) && failed.DiskReplica != promoted.Number
 	loss := topology.Loss{Kind: topology.LossEmptied, At: e.GetAt(), Node: failed.Name}
 	s.setKeyCounts(failed.Number, e.GetKeys())
 	if shardCount := s.ShardCount(failed.Number); shardCount > 0 {

@@ -26,6 +26,7 @@ type Cluster struct {
 	raft       *raftGroup
 	lease      *leaseHolder
 	reports    *reports
+	sealer     *sealer
 	proposer   *proposer
 	leader     *leader
 	data       *localData
@@ -98,9 +99,12 @@ func newCluster(opts *Options, self *localNode) *Cluster {
 		opts: c.opts, self: c.self, store: c.store, net: c.net, raft: c.raft,
 		heartbeats: map[string]lastHeartbeat{}, partitioned: map[string]uint64{},
 	}
+	c.sealer = &sealer{
+		opts: c.opts, self: c.self, tasks: c.tasks, store: c.store, net: c.net, raft: c.raft, inbox: make(chan any),
+	}
 	c.proposer = &proposer{
 		opts: c.opts, self: c.self, tasks: c.tasks, store: c.store, net: c.net, raft: c.raft,
-		reports: c.reports,
+		reports: c.reports, sealer: c.sealer,
 	}
 	c.leader = &leader{
 		opts: c.opts, self: c.self, tasks: c.tasks, store: c.store, net: c.net, raft: c.raft,
@@ -150,6 +154,7 @@ func (c *Cluster) start(ctx context.Context, cancel context.CancelCauseFunc) (er
 	if err := c.net.startGossip(origin); err != nil {
 		return err
 	}
+	c.tasks.start(c.sealer.run)
 	c.handleRequests()
 	c.tasks.start(func() { c.joiner.watchName(ctx, cancel) })
 	// Run the leader's loop before joining. If all nodes restart together, one of them must act as leader to mark the
@@ -189,6 +194,7 @@ func (c *Cluster) handleRequests() {
 	t.HandleRequest(kindElect, c.discovery.handleBootstrapVote)
 	t.HandleRequest(kindCheckName, c.net.handleCheckName)
 	t.HandleRequest(kindTakeOver, c.leader.handleTakeOver)
+	t.HandleRequest(kindSeal, c.sealer.handleSeal)
 	t.HandleRequest(kindReport, c.reports.handleRequest)
 	t.HandleRequest(kindRebalance, c.leader.handleRebalance)
 	t.HandleRequest(kindLogPosition, c.recoverer.handleLogPosition)

@@ -3,8 +3,8 @@
 // or down, changes the voters and starts shard moves. The rest of the node sees the cluster as a series of topology
 // snapshots, delivered through Hooks.
 //
-// The decisions are made by the pure state machines in packages catalog and consensus. Cluster drives them through
-// these components:
+// The decisions are made by the pure state machines in packages catalog, consensus and failover. Cluster drives them
+// through these components:
 //
 //   - store holds the catalog state, and raftGroup runs the Raft instance that updates it.
 //   - network owns the control port and gossip.
@@ -12,6 +12,7 @@
 //   - heartbeatSender sends heartbeats to the leader, whose acknowledgements renew the lease in leaseHolder.
 //   - leader responds to heartbeats and runs the lease manager and the controller while this node is the leader.
 //   - reports holds the status that members report in their heartbeats.
+//   - sealer seals the log of a failed primary on its replicas.
 //   - proposer submits entries to the catalog.
 //   - recoverer lets a cluster continue after it has permanently lost quorum.
 //   - catalogWatcher calls the hooks when the topology, the settings or a member's reachability changes.

@@ -105,6 +105,8 @@ type node struct {
 	loads      []catalog.ShardLoad
 	moves      []Move
 	superseded bool
+	// onSeal, if it is not nil, replaces the default response to a Seal, which is position 0.
+	onSeal func(context.Context) (stored uint64, err error)
 }
 
 func newGroup(t testing.TB) *group {
@@ -174,6 +176,15 @@ func (n *node) recordingHooks() Hooks {
 			n.mu.Lock()
 			defer n.mu.Unlock()
 			return n.moves
+		},
+		Seal: func(ctx context.Context, _ topology.IncarnationID, _ uint64) (stored, committed uint64, err error) {
+			n.mu.Lock()
+			onSeal := n.onSeal
+			n.mu.Unlock()
+			if onSeal != nil {
+				stored, err = onSeal(ctx)
+			}
+			return stored, 0, err
 		},
 		Superseded: func() {
 			n.mu.Lock()

@@ -29,6 +29,7 @@ const (
 	kindRecoveryPoint // request from the leader: a recovery.Request
 	kindSuspect       // replica to leader: the incarnation ID of a primary that it has lost
 	kindTakeOver      // request from the leader: agree to lead, if the member with the given ID is reachable
+	kindSeal          // request from the leader: a troupev1.Seal, whose response is a troupev1.Report
 )
 
 // kindCheckMembership is sent by a node that has learned that its cluster was recovered under a new ID.

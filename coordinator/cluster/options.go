@@ -158,6 +158,10 @@ type Hooks struct {
 	BeforeLeave func()
 	// RecoveryPoint handles the leader's requests while it takes a recovery point. Calls may overlap.
 	RecoveryPoint func(context.Context, recovery.Request) (recovery.Response, error)
+	// Seal stops this node from acknowledging a primary's log until the log's version changes, and returns the
+	// positions up to which its replica is stored and committed. It first waits until the node has applied that
+	// version. It fails if the version is obsolete or the node has no replica of the log. Calls may overlap.
+	Seal func(ctx context.Context, log topology.IncarnationID, version uint64) (stored, committed uint64, err error)
 }
 
 // setDefaults replaces nil hooks with functions that do nothing.

@@ -34,6 +34,7 @@ type proposer struct {
 	net     *nodeNetwork
 	raft    *raftGroup
 	reports *reports
+	sealer  *sealer
 }
 
 // propose implements Cluster.Propose.
@@ -83,6 +84,9 @@ func (p *proposer) proposeAt(
 // failover before a join, it proposes that first. An entry that the leader refuses, or that would change nothing, may
 // never reach the log.
 func (p *proposer) proposeLocally(ctx context.Context, e *catalog.Entry) (catalog.Result, error) {
+	if e.GetFailover() != nil {
+		return p.failOver(ctx, e)
+	}
 	if refused, err := p.checkPassword(ctx, e.GetJoin()); err != nil || refused != catalog.Accepted {
 		return catalog.Result{Refused: refused}, err
 	}
@@ -91,7 +95,7 @@ func (p *proposer) proposeLocally(ctx context.Context, e *catalog.Entry) (catalo
 	} else if prerequisite != nil {
 		if r, err := p.proposeLocally(ctx, prerequisite); err != nil {
 			return catalog.Result{}, err
-		} else if r.Refused == catalog.IneligibleTarget && e.GetRemove() != nil {
+		} else if e.GetRemove() != nil && r.Refused != catalog.Accepted && r.Refused != catalog.StaleIncarnation {
 			// The failover was refused. Removing the member now would restart its shards empty even though a replica
 			// exists.
 			return catalog.Result{Refused: catalog.FailoverPending}, nil
@@ -106,6 +110,11 @@ func (p *proposer) proposeLocally(ctx context.Context, e *catalog.Entry) (catalo
 			return r, nil
 		}
 	}
+	return p.appendToLog(ctx, e)
+}
+
+// appendToLog proposes an entry to Raft, and returns the result of applying it.
+func (p *proposer) appendToLog(ctx context.Context, e *catalog.Entry) (catalog.Result, error) {
 	e.Request = rand.Uint64()
 	wait := p.store.addWaiter(e.Request)
 	defer p.store.removeWaiter(e.Request)

@@ -190,6 +190,14 @@ func (s *store) selfMember() (m catalog.Member, ok bool) {
 	return m, ok
 }
 
+// memberByIncarnation returns the member whose current incarnation is id, or nil if there is none.
+func (s *store) memberByIncarnation(id topology.IncarnationID) *topology.Member {
+	if topo := s.topology(); topo != nil {
+		return topo.ByIncarnation(id)
+	}
+	return nil
+}
+
 // epoch returns the catalog epoch that this node has applied.
 func (s *store) epoch() uint64 {
 	s.mu.Lock()

@@ -51,20 +51,10 @@ func (l *leader) handleSuspect(from transport.From, payload []byte) {
 	l.tasks.start(func() {
 		defer l.probing.Delete(suspect.ID)
 		term := l.raft.status().Term
-		if err := l.probe(&suspect); err != nil && l.confirmFailover(term, from) {
-			l.opts.Logger.Warn("node does not accept connections; failing it over", "node", suspect.Name, "error", err)
-			l.propose(entry)
+		if err := l.probe(&suspect); err != nil && l.raft.status().Term == term && l.proposeAndWait(entry) {
+			l.opts.Logger.Warn("node failed over because it accepts no connections", "node", suspect.Name, "error", err)
 		}
 	})
-}
-
-// confirmFailover reports whether this node still leads the given term, and whether the replica has outlived the probe.
-// A failover to a dead replica would make a running primary discard the last copy of its data.
-func (l *leader) confirmFailover(term uint64, replica transport.From) bool {
-	if l.raft.confirmQuorum(l.tasks.ctx) != nil || l.raft.status().Term != term {
-		return false
-	}
-	return replica.ID == l.self.id.ID || l.net.isRunning(l.tasks.ctx, replica.Address, replica.Incarnation)
 }
 
 // earlyFailover returns the entry that fails the given incarnation over to a replica, or nil if that is not allowed.

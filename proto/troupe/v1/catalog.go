@@ -16,6 +16,9 @@ func (e *CatalogEntry) Encode() []byte {
 	return b
 }
 
+// Clone returns a deep copy of e.
+func (e *CatalogEntry) Clone() *CatalogEntry { return proto.CloneOf(e) }
+
 // DecodeCatalogEntry decodes the output of CatalogEntry.Encode. It returns an error if b is malformed.
 func DecodeCatalogEntry(b []byte) (*CatalogEntry, error) {
 	e := &CatalogEntry{}

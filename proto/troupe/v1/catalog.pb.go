@@ -2473,7 +2473,10 @@ type CatalogFailover struct {
 	Early bool `protobuf:"varint,8,opt,name=early,proto3" json:"early,omitempty"`
 	// The primary asks for an early failover because its disk has failed. The entry is rejected unless the cluster can
 	// spare the member.
-	BadDisk       bool `protobuf:"varint,9,opt,name=bad_disk,json=badDisk,proto3" json:"bad_disk,omitempty"`
+	BadDisk bool `protobuf:"varint,9,opt,name=bad_disk,json=badDisk,proto3" json:"bad_disk,omitempty"`
+	// The version of the dead incarnation's log, for which the leader has sealed its in-sync replicas. If it is outdated,
+	// this entry has no effect.
+	LogVersion    uint64 `protobuf:"varint,10,opt,name=log_version,json=logVersion,proto3" json:"log_version,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2569,6 +2572,13 @@ func (x *CatalogFailover) GetBadDisk() bool {
 		return x.BadDisk
 	}
 	return false
+}
+
+func (x *CatalogFailover) GetLogVersion() uint64 {
+	if x != nil {
+		return x.LogVersion
+	}
+	return 0
 }
 
 // CatalogRaiseVersion activates a new cluster version. It lists the incarnations of all members, each of which supports
@@ -4289,7 +4299,7 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\aprimary\x18\x01 \x01(\v2\x1d.troupe.v1.CatalogIncarnationR\aprimary\x125\n" +
 	"\x06shards\x18\x02 \x03(\v2\x1d.troupe.v1.CatalogStoredShardR\x06shards\x12\x1f\n" +
 	"\vlog_version\x18\x03 \x01(\x04R\n" +
-	"logVersion\"\xcb\x02\n" +
+	"logVersion\"\xec\x02\n" +
 	"\x0fCatalogFailover\x121\n" +
 	"\x04dead\x18\x01 \x01(\v2\x1d.troupe.v1.CatalogIncarnationR\x04dead\x12;\n" +
 	"\tcandidate\x18\x02 \x01(\v2\x1d.troupe.v1.CatalogIncarnationR\tcandidate\x12\x0e\n" +
@@ -4299,7 +4309,10 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\x13unresponsive_millis\x18\x06 \x01(\x03R\x12unresponsiveMillis\x12\x14\n" +
 	"\x05stale\x18\a \x01(\bR\x05stale\x12\x14\n" +
 	"\x05early\x18\b \x01(\bR\x05early\x12\x19\n" +
-	"\bbad_disk\x18\t \x01(\bR\abadDisk\"w\n" +
+	"\bbad_disk\x18\t \x01(\bR\abadDisk\x12\x1f\n" +
+	"\vlog_version\x18\n" +
+	" \x01(\x04R\n" +
+	"logVersion\"w\n" +
 	"\x13CatalogRaiseVersion\x12'\n" +
 	"\x0fcluster_version\x18\x01 \x01(\rR\x0eclusterVersion\x127\n" +
 	"\amembers\x18\x02 \x03(\v2\x1d.troupe.v1.CatalogIncarnationR\amembers\"\x9e\x01\n" +

@@ -1,0 +1,154 @@
+package failover
+
+import (
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/troupedb/troupe/actors/invariants"
+	"github.com/troupedb/troupe/actors/topology"
+)
+
+var rewrite = flag.Bool("rewrite", false, "regenerate the expected output in the transcripts")
+
+// TestTranscripts runs the files in testdata. A file is a list of events that are separated by empty lines. Each event
+// consists of optional comments, a command, a line of four dashes, and the expected actions, followed by the state of
+// each seal in progress. Replicas are letters, and a replica that is down has a capital letter. The commands are:
+//
+//	seal PRIMARY VERSION REPLICAS CANDIDATE   makes a request; requests are numbered from 1
+//	quorum ATTEMPT confirmed|lost             delivers the result of a ConfirmQuorum
+//	report ATTEMPT REPLICA STORED COMMITTED   delivers a report
+//	fail ATTEMPT REPLICA                      fails a SendSeal
+//	timer ATTEMPT                             lets a timer expire
+func TestTranscripts(t *testing.T) {
+	paths, err := filepath.Glob("testdata/*.txt")
+	if err != nil || len(paths) == 0 {
+		t.Fatalf("found no transcripts: %v", err)
+	}
+	for _, path := range paths {
+		t.Run(strings.TrimSuffix(filepath.Base(path), ".txt"), func(t *testing.T) { runTranscript(t, path) })
+	}
+}
+
+func runTranscript(t *testing.T, path string) {
+	content, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	tr, events := &transcript{}, strings.Split(strings.TrimSpace(string(content)), "\n\n")
+	for i, event := range events {
+		input, want, _ := strings.Cut(event, "\n----\n")
+		command := input[strings.LastIndexByte(input, '\n')+1:]
+		got := tr.format(tr.run(strings.Fields(command)))
+		if got != want && !*rewrite {
+			t.Fatalf("event %d, %s:\ngot:\n%s\nwant:\n%s", i+1, command, got, want)
+		}
+		events[i] = input + "\n----\n" + got
+	}
+	if *rewrite {
+		if err := os.WriteFile(path, []byte(strings.Join(events, "\n\n")+"\n"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// transcript holds the state of one transcript while it runs.
+type transcript struct {
+	leader   Leader
+	requests uint64
+	attempts []Attempt
+}
+
+func number(word string) uint64 {
+	n, err := strconv.ParseUint(word, 10, 64)
+	if err != nil {
+		panic(err)
+	}
+	return n
+}
+
+func replicaID(letter string) topology.IncarnationID {
+	return topology.IncarnationID(strings.ToLower(letter)[0])
+}
+
+func (tr *transcript) run(words []string) []Action {
+	if words[0] == "seal" {
+		tr.requests++
+		r := Request{ID: tr.requests, Log: Log{replicaID(words[1]), number(words[2])}, Candidate: replicaID(words[4])}
+		for letter := range strings.SplitSeq(words[3], ",") {
+			r.Replicas = append(r.Replicas, Replica{replicaID(letter), letter != strings.ToLower(letter)})
+		}
+		return tr.leader.Seal(r)
+	}
+	switch a := tr.attempts[number(words[1])-1]; words[0] {
+	case "quorum":
+		return tr.leader.OnQuorum(a, words[2] == "confirmed")
+	case "report":
+		return tr.leader.OnReport(a, Report{replicaID(words[2]), number(words[3]), number(words[4])})
+	case "fail":
+		return tr.leader.OnFailure(a, replicaID(words[2]))
+	case "timer":
+		return tr.leader.OnTimer(a)
+	}
+	panic("unknown command " + words[0])
+}
+
+func (tr *transcript) format(actions []Action) string {
+	var lines []string
+	add := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }
+	for _, action := range actions {
+		switch a := action.(type) {
+		case ConfirmQuorum:
+			tr.attempts = append(tr.attempts, a.Attempt)
+			add("confirm the quorum")
+		case SendSeal:
+			add("send Seal(%c, %d) to %c", a.Attempt.Primary, a.Attempt.Version, a.To)
+		case SetTimer:
+			add("set a timer for %d ms", a.Millis)
+		case Respond:
+			if a.Err != nil {
+				add("request %d: %v", a.Request, a.Err)
+			} else {
+				add("request %d: reporters %c, cut %d", a.Request, a.Reports.Reporters(), a.Reports.Cut())
+			}
+		}
+	}
+	if len(lines) == 0 {
+		add("no actions")
+	}
+	for _, a := range tr.attempts {
+		if s := tr.leader.find(a); s != nil {
+			add("attempt %d is %s", a.Number, s.state)
+		}
+	}
+	return strings.Join(lines, "\n")
+}
+
+func TestRequestsAreLimited(t *testing.T) {
+	var l Leader
+	for range maxRequests {
+		l.Seal(Request{})
+	}
+	if actions := l.Seal(Request{}); len(actions) != 1 || !errors.Is(actions[0].(Respond).Err, ErrTooManyRequests) {
+		t.Errorf("got %+v", actions)
+	}
+}
+
+func TestAssertCut(t *testing.T) {
+	reports := Reports{{Stored: 120, Committed: 90}, {Stored: 100, Committed: 80}}
+	for cut, valid := range map[uint64]bool{89: false, 90: true, 100: true, 101: false} {
+		func() {
+			defer func() {
+				if panicked := recover() != nil; panicked != (invariants.Enabled && !valid) {
+					t.Errorf("cut %d: panicked = %t", cut, panicked)
+				}
+			}()
+			reports.AssertCut(cut)
+		}()
+	}
+}
