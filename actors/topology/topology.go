@@ -182,6 +182,10 @@ type Assignment struct {
 	// Base is where the epoch before SinceEpoch ended, if it ended with a switchover. It outlasts a failover, because
 	// the switchover's target may have failed before it opened the shard. It is zero whenever PromotedFrom is.
 	Base Base
+	// Cut is the position at which the log of PromotedFrom was cut if the shard arrived by failover, and 0 otherwise.
+	// The primary and the SurvivingReplicas apply that log up to Cut and discard the rest. If a failover leaves Cut at
+	// 0, as a promotion of last resort does, the primary applies everything that it has and no other copy survives.
+	Cut uint64
 	// UnderReplicated is set if the primary's replicas may lack the shard. That is the case from a promotion until the
 	// replicas have received it.
 	UnderReplicated bool

@@ -91,8 +91,8 @@ func (s *State) dispatch(e *Entry) Result {
 		return s.applyReplicaDrop(c.ReplicaDrop)
 	case *troupev1.CatalogEntry_MarkReplicated:
 		return s.applyMarkReplicated(c.MarkReplicated)
-	case *troupev1.CatalogEntry_Failover:
-		return s.applyFailover(c.Failover)
+	case *troupev1.CatalogEntry_RecoverLog:
+		return s.applyRecoverLog(c.RecoverLog)
 	case *troupev1.CatalogEntry_RaiseVersion:
 		return s.applyRaiseVersion(c.RaiseVersion)
 	case *troupev1.CatalogEntry_GracefulRestart:

@@ -103,6 +103,8 @@ func (s *State) checkShards() error {
 		case sh.PromotedFrom != 0 && !sh.FromSwitchover() &&
 			s.find(func(m *Member) bool { return m.IncarnationID == sh.PromotedFrom }) != nil:
 			return fmt.Errorf("shard %d: failed over from incarnation %d, which has not ended", i, sh.PromotedFrom)
+		case sh.Cut != 0 && (sh.PromotedFrom == 0 || sh.FromSwitchover()):
+			return fmt.Errorf("shard %d: has a cut, but did not arrive by failover", i)
 		case sh.PreferredPrimary == sh.Primary || sh.PreferredPrimary != 0 && s.ByNumber(sh.PreferredPrimary) == nil:
 			return fmt.Errorf("shard %d: invalid preferred primary %d", i, sh.PreferredPrimary)
 		case sh.SinceEpoch > sh.Epoch || sh.SourceMoveID > s.applied:

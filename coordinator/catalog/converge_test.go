@@ -72,7 +72,7 @@ func (w *clusterWorld) start() {
 
 func (w *clusterWorld) apply(e *Entry) {
 	parent := w.s.splitting()
-	w.s.Apply(w.s.Applied()+1, e.Encode())
+	w.s.Apply(w.s.Applied()+1, sealed(w.s, e).Encode())
 	if w.s.Shards() > len(w.weights) {
 		w.weights[parent] /= 2
 		w.weights = append(w.weights, w.weights[parent])

@@ -35,7 +35,7 @@ func (v *View) responsive(m *Member) bool {
 //
 // If the best candidate is unresponsive but not down, the failover waits for it. A new leader may simply not have
 // received its heartbeat yet, and a lower-ranked candidate may lack shards, or share no replica with m. In the second
-// case, it would hold the only copy of the shards until a full sync (see State.survivingReplicas).
+// case, it would hold the only copy of the shards until a full sync (see survivingReplicas).
 func (v *View) promotionFilter(s *State, m *Member) func(*Member) bool {
 	best := s.candidatePreferringRunning(m, nil)
 	return func(replica *Member) bool {
@@ -59,9 +59,9 @@ func (s *State) candidatePreferringRunning(m *Member, eligible func(*Member) boo
 // failoverEntry returns the entry that transfers m's shards to promoted. The caller sets processExited if it knows that
 // m's process has exited, in which case m need not be marked down first.
 func (v *View) failoverEntry(s *State, m, promoted *Member, processExited bool) *Entry {
-	e := NewFailover(m, promoted, processExited, v.Loads.Keys(s, m.Number), v.At)
+	e := NewRecoverLog(m, promoted, processExited, v.Loads.Keys(s, m.Number), v.At)
 	if age := v.lastHeartbeat(m).Age; age < math.MaxInt64 {
-		e.GetFailover().UnresponsiveMillis = age
+		e.GetRecoverLog().UnresponsiveMillis = age
 	}
 	return e
 }
@@ -93,7 +93,7 @@ func (s *State) EarlyFailover(m, replica *Member, v View) *Entry {
 		return nil
 	}
 	e := v.failoverEntry(s, m, replica, false)
-	e.GetFailover().Early = true
+	e.GetRecoverLog().Early = true
 	return e
 }
 

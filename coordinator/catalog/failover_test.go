@@ -177,7 +177,7 @@ func TestReplicationFactor(t *testing.T) {
 func TestUnderReplicatedUntilMarked(t *testing.T) {
 	s, apply := bootstrapped(t, 1, "a", "b", "c", "d")
 	addReplicas(t, s, apply, "ab ac bc")
-	apply(NewFailover(s.ByID(id("a")), s.ByID(id("b")), true, nil, 1))
+	apply(NewRecoverLog(s.ByID(id("a")), s.ByID(id("b")), true, nil, 1))
 	addReplicas(t, s, apply, "bd")
 	if a := s.Assignment(0); !a.UnderReplicated || !a.ReplicatedOn(s.ByID(id("c")).IncarnationID) ||
 		!a.ReplicatedOn(s.ByID(id("d")).IncarnationID) {
@@ -231,18 +231,5 @@ func TestEarlyFailoverIsCheckedWhenApplied(t *testing.T) {
 		if r := apply(e); (r.Refused == Accepted) != (change == "none") {
 			t.Errorf("change %q: got %+v", change, r)
 		}
-	}
-}
-
-// TestFailoverNamesTheLogVersion verifies that reports are not used once the version has changed, because the sealed
-// replicas may then have acknowledged more records.
-func TestFailoverNamesTheLogVersion(t *testing.T) {
-	s, apply := bootstrapped(t, 2, "a", "b", "c")
-	a, b, c := s.ByID(id("a")), s.ByID(id("b")), s.ByID(id("c"))
-	addReplicas(t, s, apply, "ab ac")
-	delayed := NewFailover(a, b, true, nil, 1)
-	apply(NewReplicaDrop(a, c.incarnationRef(), false))
-	if r := apply(delayed); r.Refused != StaleEpoch {
-		t.Errorf("got %+v", r)
 	}
 }

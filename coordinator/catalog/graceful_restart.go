@@ -110,7 +110,7 @@ func (s *State) applySwitchover(e *troupev1.CatalogSwitchover) Result {
 		sh := &s.shards[stored.GetShard()]
 		sh.SurvivingReplicas = holdersAfterSwitchover(sh, primary, target)
 		sh.Epoch++
-		sh.Primary, sh.PreferredPrimary = target.Number, 0
+		sh.Primary, sh.PreferredPrimary, sh.Cut = target.Number, 0, 0
 		sh.endMove()
 		sh.SinceEpoch, sh.SourceMoveID, sh.PromotedFrom, sh.UnderReplicated =
 			sh.Epoch, s.applied, primary.IncarnationID, true

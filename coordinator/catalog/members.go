@@ -255,7 +255,7 @@ func (sh *shard) startEmpty() {
 }
 
 // forgetPromotion records that the shard's current epoch did not begin with a switchover or a failover.
-func (sh *shard) forgetPromotion() { sh.PromotedFrom, sh.Base = 0, topology.Base{} }
+func (sh *shard) forgetPromotion() { sh.PromotedFrom, sh.Base, sh.Cut = 0, topology.Base{}, 0 }
 
 // recordLostKeys records that the shard lost its data. A node may crash repeatedly, so the loss of an empty shard does
 // not overwrite the record of an earlier loss of keys.

@@ -60,7 +60,8 @@ func Rebuild(bootstrap *Entry, origin string, recoveries int, stored []topology.
 	return next, next.check()
 }
 
-// removeMissingMembers fails over and removes every member that is not present.
+// removeMissingMembers fails over and removes every member that is not present. The promotions are of last resort,
+// because no log can be sealed without a quorum.
 func (s *State) removeMissingMembers(present func(*Member) bool, loads *Loads, at int64) error {
 	var missing []string
 	for i := range s.members {
@@ -81,8 +82,8 @@ func (s *State) removeMissingMembers(present func(*Member) bool, loads *Loads, a
 	for _, id := range missing {
 		m := s.ByID(id)
 		if promoted := s.lastResortCandidate(m, nil); promoted != nil {
-			if r := s.Apply(s.applied+1,
-				NewFailover(m, promoted, false, loads.Keys(s, m.Number), at).Encode()); r.Refused != Accepted {
+			e := AsLastResort(NewRecoverLog(m, promoted, false, loads.Keys(s, m.Number), at))
+			if r := s.Apply(s.applied+1, e.Encode()); r.Refused != Accepted {
 				return r.Refused
 			}
 		}

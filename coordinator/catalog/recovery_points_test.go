@@ -17,14 +17,14 @@ func TestConsecutiveFailovers(t *testing.T) {
 		if promoted, _ := s.PromotionCandidate(a, nil); promoted != b {
 			t.Fatalf("the promotion candidate is member %d", promoted.Number)
 		}
-		if apply(NewFailover(a, b, true, nil, 1)); dropped {
+		if apply(NewRecoverLog(a, b, true, nil, 1)); dropped {
 			apply(NewReplicaDrop(b, c.incarnationRef(), false))
 			apply(NewReplicaAdd(b, c.incarnationRef(), nil))
 		}
 		if promoted, complete := s.PromotionCandidate(b, nil); complete == dropped || complete && promoted != c {
 			t.Fatalf("dropped %v: the next candidate is member %d, complete = %v", dropped, promoted.Number, complete)
 		}
-		if apply(NewFailover(b, c, true, nil, 2)); (s.Assignment(0).LostAt != 0) != dropped {
+		if apply(NewRecoverLog(b, c, true, nil, 2)); (s.Assignment(0).LostAt != 0) != dropped {
 			t.Errorf("dropped %v: %+v", dropped, s.Assignment(0))
 		}
 	}

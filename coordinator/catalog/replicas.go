@@ -51,24 +51,6 @@ func NewMarkReplicated(m *Member, shards []topology.StoredShard) *Entry {
 	}}}
 }
 
-// NewFailover returns an entry that transfers m's shards to promoted. promoted must be an in-sync replica of m, or a
-// fallback that lastResortCandidate allows. m must be down, unless the caller sets processExited to assert that m's
-// process has exited. Once the entry is applied, that incarnation can never return.
-func NewFailover(m, promoted *Member, processExited bool, keys []KeyCount, at int64) *Entry {
-	return &Entry{Change: &troupev1.CatalogEntry_Failover{Failover: &troupev1.CatalogFailover{
-		Dead: m.incarnationRef().encode(), Candidate: promoted.incarnationRef().encode(), At: at,
-		Keys: encodeKeys(keys), Ended: processExited, LogVersion: m.LogVersion,
-		Stale: m.HasStaleReplica(&promoted.Member),
-	}}}
-}
-
-// WithLogVersion returns a copy of a failover entry that names the given version of the failed primary's log.
-func WithLogVersion(e *Entry, version uint64) *Entry {
-	e = e.Clone()
-	e.GetFailover().LogVersion = version
-	return e
-}
-
 // ReplicationFactor returns the number of nodes that should store each shard, including its primary.
 func (s *State) ReplicationFactor() int {
 	text, _ := s.Setting("replication-factor")
@@ -230,89 +212,6 @@ func (s *State) applyMarkReplicated(e *troupev1.CatalogMarkReplicated) Result {
 		}
 	}
 	return r
-}
-
-// CheckFailover returns the members that a failover names, or the reason why it would be refused whatever the version
-// of the log. The leader calls it first, because a seal stops a running primary from committing.
-func (s *State) CheckFailover(e *troupev1.CatalogFailover) (failed, promoted *Member, refused Refusal) {
-	if failed, refused = s.lookupRef(e.GetDead()); refused != Accepted {
-		return nil, nil, refused
-	}
-	if promoted, refused = s.lookupRef(e.GetCandidate()); refused != Accepted {
-		return nil, nil, refused
-	}
-	stale := !failed.HasInSyncReplica(&promoted.Member) && failed.DiskReplica != promoted.Number
-	switch {
-	case e.GetBadDisk() && !s.canSpare(failed):
-		return nil, nil, CannotSpare
-	case e.GetEarly() && !s.canFailOverEarly(failed, promoted):
-		return nil, nil, IneligibleTarget
-	case failed.State != topology.Down && !e.GetEnded() && !e.GetEarly():
-		return nil, nil, NotDown
-	case promoted.State == topology.Down || s.mayHaveStopped(promoted) ||
-		stale && !(e.GetStale() && failed.HasStaleReplica(&promoted.Member)):
-		return nil, nil, IneligibleTarget
-	}
-	return failed, promoted, Accepted
-}
-
-// applyFailover promotes a replica to primary for all shards of a failed incarnation.
-func (s *State) applyFailover(e *troupev1.CatalogFailover) Result {
-	failed, promoted, refused := s.CheckFailover(e)
-	switch {
-	case refused != Accepted:
-		return refuse(refused)
-	case e.GetLogVersion() != failed.LogVersion:
-		return refuse(StaleEpoch)
-	}
-	stale := !failed.HasInSyncReplica(&promoted.Member) && failed.DiskReplica != promoted.Number
-	loss := topology.Loss{Kind: topology.LossEmptied, At: e.GetAt(), Node: failed.Name}
-	s.setKeyCounts(failed.Number, e.GetKeys())
-	if shardCount := s.ShardCount(failed.Number); shardCount > 0 {
-		s.recordFailover(topology.Failover{From: failed.Number, To: promoted.Number,
-			FromName: failed.Name, ToName: promoted.Name, At: e.GetAt(),
-			UnresponsiveMillis: e.GetUnresponsiveMillis(), Shards: shardCount, Early: e.GetEarly()})
-	}
-	for i := range s.shards {
-		sh := &s.shards[i]
-		if sh.MoveTarget == failed.Number || sh.Primary == failed.Number {
-			sh.endMove()
-		}
-		if sh.Primary != failed.Number {
-			continue
-		}
-		s.advanceLogVersions(promoted.Number)
-		if sh.Primary = promoted.Number; sh.PreferredPrimary == promoted.Number {
-			sh.PreferredPrimary = 0
-		}
-		sh.Epoch++
-		switch sh.PromotedFrom = failed.IncarnationID; {
-		case stale:
-			sh.SurvivingReplicas, sh.StaleEpoch, sh.LostAt, sh.LostKeys = incarnationSet{}, sh.Epoch, e.GetAt(), 0
-			sh.LostBefore = sh.Epoch
-			loss.Kind, loss.Shards = topology.LossStaleReplica, loss.Shards+1
-		case sh.ReplicatedOn(promoted.IncarnationID):
-			sh.SurvivingReplicas = s.survivingReplicas(sh, failed, promoted)
-		default:
-			sh.resetEmpty(&loss)
-		}
-		// This applies to an emptied shard too, because the new primary's replicas do not have it yet.
-		sh.UnderReplicated = true
-	}
-	s.recordLoss(loss)
-	if stale {
-		// A stale replica may have missed records, so it does not count as holding the primary's data.
-		s.dropPrevious(failed.Number)
-	} else {
-		s.transferPrevious(failed, promoted.Number)
-	}
-	s.retireIncarnation(failed)
-	// Until it rejoins, the member gets an ID that no process uses, so that its old ID counts as ended (see
-	// Topology.IncarnationEnded).
-	failed.IncarnationID, failed.Incarnation = s.nextIncarnationID(), 0
-	failed.BadDisk = failed.BadDisk || e.GetBadDisk()
-	failed.setState(true, e.GetAt(), s.epoch+1)
-	return changed()
 }
 
 // candidateBeforeJoin returns the replica that must be promoted before m's next incarnation can join with the entry e.

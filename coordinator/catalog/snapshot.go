@@ -163,6 +163,7 @@ func encodeShards(shards []shard) (e []*troupev1.CatalogShard) {
 			SplitAt:           uint32(sh.SplitAt),
 			BaseLog:           uint32(sh.Base.Log),
 			BasePosition:      sh.Base.Position,
+			Cut:               sh.Cut,
 		})
 	}
 	return e
@@ -182,7 +183,7 @@ func decodeShards(e []*troupev1.CatalogShard) (shards []shard, err error) {
 			PromotedFrom: topology.IncarnationID(v.GetPromotedFrom()), UnderReplicated: v.GetUnderReplicated(),
 			PreferredPrimary: topology.MemberNumber(v.GetPreferredPrimary()), SurvivingReplicas: surviving,
 			MoveReason: uint8(v.GetMoveReason()), SplitAt: int(v.GetSplitAt()),
-			StaleEpoch: v.GetStaleEpoch(), LostBefore: v.GetLostBefore(),
+			StaleEpoch: v.GetStaleEpoch(), LostBefore: v.GetLostBefore(), Cut: v.GetCut(),
 			Base: topology.Base{Log: topology.IncarnationID(v.GetBaseLog()), Position: v.GetBasePosition()},
 		}})
 	}

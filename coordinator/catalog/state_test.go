@@ -117,7 +117,8 @@ func randomReplicationEntry(t *rapid.T, s *State, member *Member) *Entry {
 	if promoted, _ := s.PromotionCandidate(member, nil); promoted != nil {
 		other = promoted
 	}
-	return NewFailover(member, other, rapid.Bool().Draw(t, "ended"), []KeyCount{{0, 3}}, 1)
+	e := NewRecoverLog(&primary, other, rapid.Bool().Draw(t, "ended"), []KeyCount{{0, 3}}, 1)
+	return rapid.SampledFrom([]*Entry{sealed(s, e), sealed(s, e), AsLastResort(e), e}).Draw(t, "seal")
 }
 
 // TestRandomEntriesPreserveInvariants verifies that each shard has one primary per epoch, that epochs never decrease,
@@ -235,13 +236,14 @@ func checkEpochs(t *rapid.T, s *State, epochs []uint64, primaries []string) {
 	}
 }
 
-// bootstrapped returns a catalog with the given members, and a function that applies entries to it.
+// bootstrapped returns a catalog with the given members, and a function that applies entries to it. Like the leader,
+// that function first seals a log if the entry requires it.
 func bootstrapped(t *testing.T, shards int, letters ...string) (s *State, apply func(*Entry) Result) {
 	t.Helper()
 	s = New()
 	apply = func(e *Entry) Result {
 		prev := &State{memberList: memberList{slices.Clone(s.members)}, shards: slices.Clone(s.shards)}
-		r := s.Apply(s.Applied()+1, e.Encode())
+		r := s.Apply(s.Applied()+1, sealed(s, e).Encode())
 		if err := s.check(); err != nil {
 			t.Fatal(err)
 		}
@@ -477,7 +479,7 @@ func FuzzApply(f *testing.F) {
 		}},
 		{Change: &troupev1.CatalogEntry_ReplicaAdd{}}, {Change: &troupev1.CatalogEntry_ReplicaDrop{}},
 		{Change: &troupev1.CatalogEntry_MarkReplicated{}},
-		{Change: &troupev1.CatalogEntry_Failover{}}, {Change: &troupev1.CatalogEntry_Down{}},
+		{Change: &troupev1.CatalogEntry_RecoverLog{}}, {Change: &troupev1.CatalogEntry_Down{}},
 		{Change: &troupev1.CatalogEntry_Bootstrap{}},
 	} {
 		f.Add(e.Encode())

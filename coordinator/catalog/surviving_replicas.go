@@ -6,6 +6,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/placement"
+	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
 
 // incarnationSet lists a shard's surviving replicas. With a replication factor of three or more, a node may replicate
@@ -15,11 +16,15 @@ import (
 
 type incarnationSet = [topology.MaxReplicationFactor - 1]topology.IncarnationID
 
-// survivingReplicas returns the new primary's replicas that already hold sh because they also replicated the failed
-// primary.
-func (s *State) survivingReplicas(sh *shard, failed, promoted *Member) (surviving incarnationSet) {
+// survivingReplicas returns the new primary's replicas that hold sh as of the cut in e, because they also replicated
+// the failed primary and have reported. It returns none if the cut is 0, because the nodes cannot tell that from a
+// promotion of last resort, after which each of them would keep a different part of the log.
+func survivingReplicas(sh *shard, promoted *Member, e *troupev1.CatalogRecoverLog) (surviving incarnationSet) {
+	if e.GetCut() == 0 {
+		return surviving
+	}
 	for i, replica := range promoted.InSync {
-		if slices.Contains(failed.InSync[:], replica) && sh.ReplicatedOn(replica.IncarnationID) {
+		if slices.Contains(e.GetReporters(), uint32(replica.IncarnationID)) && sh.ReplicatedOn(replica.IncarnationID) {
 			surviving[i] = replica.IncarnationID
 		}
 	}

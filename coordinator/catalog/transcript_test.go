@@ -175,9 +175,18 @@ func (tr *transcript) entry(command string, a args) *Entry {
 		return NewReplicaDrop(&subject, tr.incarnationRef(a), false)
 	case "mark-replicated":
 		return NewMarkReplicated(&subject, a.storedShards())
-	case "failover":
+	case "recover-log":
 		promoted := tr.s.ByID(id(a.arg(1)))
-		return NewFailover(&subject, promoted, a.arg(2) == "ended", a.keys(), at)
+		e := NewRecoverLog(&subject, promoted, a.arg(2) == "ended", a.keys(), at)
+		letters, ok := a.values["reporters"]
+		if !ok {
+			return sealed(tr.s, e)
+		}
+		var reporters []topology.IncarnationID
+		for _, letter := range letters {
+			reporters = append(reporters, tr.s.ByID(id(string(letter))).IncarnationID)
+		}
+		return WithReports(e, subject.LogVersion, a.number("cut", testCut), reporters)
 	case "restart":
 		return NewGracefulRestart(&subject, a.arg(1) == "cancel", at)
 	case "switchover":
@@ -206,7 +215,7 @@ func (tr *transcript) run(line string) string {
 		if e == nil {
 			return "none"
 		}
-		return tr.apply(e)
+		return tr.apply(sealed(tr.s, e))
 	case "show":
 		return formatState(tr.s)
 	case "replay":
@@ -293,6 +302,9 @@ func formatState(s *State) string {
 		}
 		if assignment.PromotedFrom != 0 {
 			fmt.Fprintf(&b, " promoted from incarnation %d", assignment.PromotedFrom)
+		}
+		if assignment.Cut != 0 {
+			fmt.Fprintf(&b, " cut %d", assignment.Cut)
 		}
 		if assignment.UnderReplicated {
 			b.WriteString(" under-replicated")

@@ -36,23 +36,21 @@ func (p *proposer) sealAndPropose(e *catalog.Entry) (catalog.Result, error) {
 	if refused != catalog.Accepted {
 		return catalog.Result{Refused: refused}, nil
 	}
-	var reports failover.Reports
-	if slices.ContainsFunc(request.Replicas, func(r failover.Replica) bool { return r.ID == request.Candidate }) {
-		var err error
-		if reports, err = p.sealer.seal(request); err != nil {
-			return catalog.Result{}, err
-		}
-		// The report also shows that the candidate is alive. A failover to a dead replica would make a running primary
-		// discard the last copy of its data.
-		if !slices.Contains(reports.Reporters(), request.Candidate) {
-			return catalog.Result{Refused: catalog.NoReport}, nil
-		}
+	reports, err := p.sealer.seal(request)
+	if err != nil {
+		return catalog.Result{}, err
 	}
+	// The report also shows that the candidate is alive. A failover to a dead replica would make a running primary
+	// discard the last copy of its data.
+	if !slices.Contains(reports.Reporters(), request.Candidate) {
+		return catalog.Result{Refused: catalog.NoReport}, nil
+	}
+	e = catalog.WithReports(e, request.Log.Version, reports.Cut(), reports.Reporters())
 	ctx, cancel := context.WithTimeout(p.tasks.ctx, proposeTimeout)
 	defer cancel()
-	r, err := p.appendToLog(ctx, catalog.WithLogVersion(e, request.Log.Version))
+	r, err := p.appendToLog(ctx, e)
 	if r.Changed {
-		reports.AssertCut(reports.Cut())
+		reports.AssertCut(e.GetRecoverLog().GetCut())
 	}
 	return r, err
 }
@@ -62,7 +60,7 @@ func (p *proposer) sealAndPropose(e *catalog.Entry) (catalog.Result, error) {
 func (p *proposer) sealRequest(e *catalog.Entry) (request failover.Request, refused catalog.Refusal) {
 	p.store.read(func(s *catalog.State) {
 		var failed, candidate *catalog.Member
-		if failed, candidate, refused = s.CheckFailover(e.GetFailover()); refused != catalog.Accepted {
+		if failed, candidate, refused = s.CheckRecoverLog(e.GetRecoverLog()); refused != catalog.Accepted {
 			return
 		}
 		request.Log = failover.Log{Primary: failed.IncarnationID, Version: failed.LogVersion}

@@ -16,6 +16,10 @@ func (n *node) setOnSeal(f func(context.Context) (stored uint64, err error)) {
 	n.onSeal = f
 }
 
+func reportStored(position uint64) func(context.Context) (uint64, error) {
+	return func(context.Context) (uint64, error) { return position, nil }
+}
+
 func refuseSeal(context.Context) (uint64, error) { return 0, errNoReplicas }
 
 // startBalanced starts three voters with four shards each, and pauses balancing.
@@ -39,9 +43,18 @@ func TestFailoverNeedsTheCandidatesReport(t *testing.T) {
 	if err := primary.FailOverTo(testContext(t), candidate.Topology().Self); !errors.Is(err, catalog.NoReport) {
 		t.Fatalf("a failover without a report ended with %v", err)
 	}
-	candidate.setOnSeal(nil)
+	candidate.setOnSeal(reportStored(120))
+	other := g.nodes[0]
+	other.setOnSeal(reportStored(100))
+	g.addReplica(primary, other)
+	g.addReplica(candidate, other)
+	shard := primary.shards()[0].Shard
 	if err := primary.FailOverTo(testContext(t), candidate.Topology().Self); err != nil {
 		t.Fatal(err)
+	}
+	g.wait("the failover", func() bool { return candidate.Topology().IsLocal(shard) })
+	if a := candidate.Topology().Assignments[shard]; a.Cut != 100 || !a.ReplicatedOn(other.asReplica().IncarnationID) {
+		t.Errorf("after the failover: %+v", a)
 	}
 }
 

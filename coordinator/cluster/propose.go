@@ -84,7 +84,7 @@ func (p *proposer) proposeAt(
 // failover before a join, it proposes that first. An entry that the leader refuses, or that would change nothing, may
 // never reach the log.
 func (p *proposer) proposeLocally(ctx context.Context, e *catalog.Entry) (catalog.Result, error) {
-	if e.GetFailover() != nil {
+	if catalog.NeedsSeal(e) {
 		return p.failOver(ctx, e)
 	}
 	if refused, err := p.checkPassword(ctx, e.GetJoin()); err != nil || refused != catalog.Accepted {
@@ -187,8 +187,8 @@ func (p *proposer) handlePropose(ctx context.Context, from transport.From, paylo
 	case *troupev1.CatalogEntry_Bootstrap, *troupev1.CatalogEntry_Lead, *troupev1.CatalogEntry_Down,
 		*troupev1.CatalogEntry_Up, *troupev1.CatalogEntry_RaiseVersion, *troupev1.CatalogEntry_Truncate:
 		return nil, errMalformed // Only the leader itself may propose these.
-	case *troupev1.CatalogEntry_Failover:
-		if f := e.GetFailover(); !f.GetEarly() || !f.GetBadDisk() || string(f.GetDead().GetId()) != from.ID {
+	case *troupev1.CatalogEntry_RecoverLog:
+		if f := e.GetRecoverLog(); !f.GetEarly() || !f.GetBadDisk() || string(f.GetDead().GetId()) != from.ID {
 			return nil, errMalformed // A node may ask only for its own failover.
 		}
 	}

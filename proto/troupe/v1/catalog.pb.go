@@ -48,7 +48,7 @@ type CatalogEntry struct {
 	//	*CatalogEntry_ReplicaAdd
 	//	*CatalogEntry_ReplicaDrop
 	//	*CatalogEntry_MarkReplicated
-	//	*CatalogEntry_Failover
+	//	*CatalogEntry_RecoverLog
 	//	*CatalogEntry_RaiseVersion
 	//	*CatalogEntry_GracefulRestart
 	//	*CatalogEntry_Switchover
@@ -286,10 +286,10 @@ func (x *CatalogEntry) GetMarkReplicated() *CatalogMarkReplicated {
 	return nil
 }
 
-func (x *CatalogEntry) GetFailover() *CatalogFailover {
+func (x *CatalogEntry) GetRecoverLog() *CatalogRecoverLog {
 	if x != nil {
-		if x, ok := x.Change.(*CatalogEntry_Failover); ok {
-			return x.Failover
+		if x, ok := x.Change.(*CatalogEntry_RecoverLog); ok {
+			return x.RecoverLog
 		}
 	}
 	return nil
@@ -451,8 +451,8 @@ type CatalogEntry_MarkReplicated struct {
 	MarkReplicated *CatalogMarkReplicated `protobuf:"bytes,20,opt,name=mark_replicated,json=markReplicated,proto3,oneof"`
 }
 
-type CatalogEntry_Failover struct {
-	Failover *CatalogFailover `protobuf:"bytes,21,opt,name=failover,proto3,oneof"`
+type CatalogEntry_RecoverLog struct {
+	RecoverLog *CatalogRecoverLog `protobuf:"bytes,21,opt,name=recover_log,json=recoverLog,proto3,oneof"`
 }
 
 type CatalogEntry_RaiseVersion struct {
@@ -527,7 +527,7 @@ func (*CatalogEntry_ReplicaDrop) isCatalogEntry_Change() {}
 
 func (*CatalogEntry_MarkReplicated) isCatalogEntry_Change() {}
 
-func (*CatalogEntry_Failover) isCatalogEntry_Change() {}
+func (*CatalogEntry_RecoverLog) isCatalogEntry_Change() {}
 
 func (*CatalogEntry_RaiseVersion) isCatalogEntry_Change() {}
 
@@ -2455,8 +2455,9 @@ func (x *CatalogMarkReplicated) GetLogVersion() uint64 {
 	return 0
 }
 
-// CatalogFailover promotes a replica of a primary that can no longer serve.
-type CatalogFailover struct {
+// CatalogRecoverLog is the entry of a failover. It ends the log of a primary that can no longer serve, and promotes one
+// of its replicas.
+type CatalogRecoverLog struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Dead      *CatalogIncarnation    `protobuf:"bytes,1,opt,name=dead,proto3" json:"dead,omitempty"`
 	Candidate *CatalogIncarnation    `protobuf:"bytes,2,opt,name=candidate,proto3" json:"candidate,omitempty"`
@@ -2466,8 +2467,9 @@ type CatalogFailover struct {
 	Ended bool `protobuf:"varint,5,opt,name=ended,proto3" json:"ended,omitempty"`
 	// How long the primary had been unresponsive. It is 0 if unknown.
 	UnresponsiveMillis int64 `protobuf:"varint,6,opt,name=unresponsive_millis,json=unresponsiveMillis,proto3" json:"unresponsive_millis,omitempty"`
-	// Allows a stale candidate. Otherwise the entry is rejected if the candidate has left the in-sync set.
-	Stale bool `protobuf:"varint,7,opt,name=stale,proto3" json:"stale,omitempty"`
+	// The log has not been sealed, so there are no reporters and no cut. The candidate applies everything that it has.
+	// Only such an entry can promote a replica that is not in sync.
+	LastResort bool `protobuf:"varint,7,opt,name=last_resort,json=lastResort,proto3" json:"last_resort,omitempty"`
 	// The primary may still hold its catalog lease. The entry is rejected unless the candidate is an in-sync replica that
 	// holds all of the primary's shards, because only such a replica can keep the primary from serving them.
 	Early bool `protobuf:"varint,8,opt,name=early,proto3" json:"early,omitempty"`
@@ -2476,25 +2478,29 @@ type CatalogFailover struct {
 	BadDisk bool `protobuf:"varint,9,opt,name=bad_disk,json=badDisk,proto3" json:"bad_disk,omitempty"`
 	// The version of the dead incarnation's log, for which the leader has sealed its in-sync replicas. If it is outdated,
 	// this entry has no effect.
-	LogVersion    uint64 `protobuf:"varint,10,opt,name=log_version,json=logVersion,proto3" json:"log_version,omitempty"`
+	LogVersion uint64 `protobuf:"varint,10,opt,name=log_version,json=logVersion,proto3" json:"log_version,omitempty"`
+	// The position at which the log ends, which is the lowest stored position that was reported.
+	Cut uint64 `protobuf:"varint,11,opt,name=cut,proto3" json:"cut,omitempty"`
+	// The incarnation IDs of the in-sync replicas that have reported. They must include the candidate.
+	Reporters     []uint32 `protobuf:"varint,12,rep,packed,name=reporters,proto3" json:"reporters,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *CatalogFailover) Reset() {
-	*x = CatalogFailover{}
+func (x *CatalogRecoverLog) Reset() {
+	*x = CatalogRecoverLog{}
 	mi := &file_troupe_v1_catalog_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *CatalogFailover) String() string {
+func (x *CatalogRecoverLog) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*CatalogFailover) ProtoMessage() {}
+func (*CatalogRecoverLog) ProtoMessage() {}
 
-func (x *CatalogFailover) ProtoReflect() protoreflect.Message {
+func (x *CatalogRecoverLog) ProtoReflect() protoreflect.Message {
 	mi := &file_troupe_v1_catalog_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -2506,79 +2512,93 @@ func (x *CatalogFailover) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use CatalogFailover.ProtoReflect.Descriptor instead.
-func (*CatalogFailover) Descriptor() ([]byte, []int) {
+// Deprecated: Use CatalogRecoverLog.ProtoReflect.Descriptor instead.
+func (*CatalogRecoverLog) Descriptor() ([]byte, []int) {
 	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{32}
 }
 
-func (x *CatalogFailover) GetDead() *CatalogIncarnation {
+func (x *CatalogRecoverLog) GetDead() *CatalogIncarnation {
 	if x != nil {
 		return x.Dead
 	}
 	return nil
 }
 
-func (x *CatalogFailover) GetCandidate() *CatalogIncarnation {
+func (x *CatalogRecoverLog) GetCandidate() *CatalogIncarnation {
 	if x != nil {
 		return x.Candidate
 	}
 	return nil
 }
 
-func (x *CatalogFailover) GetAt() int64 {
+func (x *CatalogRecoverLog) GetAt() int64 {
 	if x != nil {
 		return x.At
 	}
 	return 0
 }
 
-func (x *CatalogFailover) GetKeys() []*CatalogKeys {
+func (x *CatalogRecoverLog) GetKeys() []*CatalogKeys {
 	if x != nil {
 		return x.Keys
 	}
 	return nil
 }
 
-func (x *CatalogFailover) GetEnded() bool {
+func (x *CatalogRecoverLog) GetEnded() bool {
 	if x != nil {
 		return x.Ended
 	}
 	return false
 }
 
-func (x *CatalogFailover) GetUnresponsiveMillis() int64 {
+func (x *CatalogRecoverLog) GetUnresponsiveMillis() int64 {
 	if x != nil {
 		return x.UnresponsiveMillis
 	}
 	return 0
 }
 
-func (x *CatalogFailover) GetStale() bool {
+func (x *CatalogRecoverLog) GetLastResort() bool {
 	if x != nil {
-		return x.Stale
+		return x.LastResort
 	}
 	return false
 }
 
-func (x *CatalogFailover) GetEarly() bool {
+func (x *CatalogRecoverLog) GetEarly() bool {
 	if x != nil {
 		return x.Early
 	}
 	return false
 }
 
-func (x *CatalogFailover) GetBadDisk() bool {
+func (x *CatalogRecoverLog) GetBadDisk() bool {
 	if x != nil {
 		return x.BadDisk
 	}
 	return false
 }
 
-func (x *CatalogFailover) GetLogVersion() uint64 {
+func (x *CatalogRecoverLog) GetLogVersion() uint64 {
 	if x != nil {
 		return x.LogVersion
 	}
 	return 0
+}
+
+func (x *CatalogRecoverLog) GetCut() uint64 {
+	if x != nil {
+		return x.Cut
+	}
+	return 0
+}
+
+func (x *CatalogRecoverLog) GetReporters() []uint32 {
+	if x != nil {
+		return x.Reporters
+	}
+	return nil
 }
 
 // CatalogRaiseVersion activates a new cluster version. It lists the incarnations of all members, each of which supports
@@ -3386,6 +3406,8 @@ type CatalogShard struct {
 	LostBefore uint64 `protobuf:"varint,14,opt,name=lost_before,json=lostBefore,proto3" json:"lost_before,omitempty"`
 	// The first slot of the new shard if the move in progress is a split, and 0 otherwise.
 	SplitAt uint32 `protobuf:"varint,15,opt,name=split_at,json=splitAt,proto3" json:"split_at,omitempty"`
+	// The position at which a failover cut the log of promoted_from, or 0.
+	Cut uint64 `protobuf:"varint,16,opt,name=cut,proto3" json:"cut,omitempty"`
 	// The incarnation IDs of the replicas that do hold an under-replicated shard.
 	SurvivingReplicas []uint32 `protobuf:"varint,40,rep,packed,name=surviving_replicas,json=survivingReplicas,proto3" json:"surviving_replicas,omitempty"`
 	// The reason for the shard's last move.
@@ -3528,6 +3550,13 @@ func (x *CatalogShard) GetLostBefore() uint64 {
 func (x *CatalogShard) GetSplitAt() uint32 {
 	if x != nil {
 		return x.SplitAt
+	}
+	return 0
+}
+
+func (x *CatalogShard) GetCut() uint64 {
+	if x != nil {
+		return x.Cut
 	}
 	return 0
 }
@@ -3965,7 +3994,7 @@ type CatalogFailoverEvent struct {
 	// The members' names, because the event outlives a member that is removed.
 	FromName []byte `protobuf:"bytes,6,opt,name=from_name,json=fromName,proto3" json:"from_name,omitempty"`
 	ToName   []byte `protobuf:"bytes,7,opt,name=to_name,json=toName,proto3" json:"to_name,omitempty"`
-	// See CatalogFailover.
+	// See CatalogRecoverLog.
 	Early         bool `protobuf:"varint,8,opt,name=early,proto3" json:"early,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4132,7 +4161,7 @@ var File_troupe_v1_catalog_proto protoreflect.FileDescriptor
 
 const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\n" +
-	"\x17troupe/v1/catalog.proto\x12\ttroupe.v1\"\xa4\x0e\n" +
+	"\x17troupe/v1/catalog.proto\x12\ttroupe.v1\"\xab\x0e\n" +
 	"\fCatalogEntry\x12\x18\n" +
 	"\arequest\x18\x01 \x01(\x04R\arequest\x12;\n" +
 	"\tbootstrap\x18\x02 \x01(\v2\x1b.troupe.v1.CatalogBootstrapH\x00R\tbootstrap\x12,\n" +
@@ -4160,8 +4189,9 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\vreplica_add\x18\x12 \x01(\v2\x1c.troupe.v1.CatalogReplicaAddH\x00R\n" +
 	"replicaAdd\x12B\n" +
 	"\freplica_drop\x18\x13 \x01(\v2\x1d.troupe.v1.CatalogReplicaDropH\x00R\vreplicaDrop\x12K\n" +
-	"\x0fmark_replicated\x18\x14 \x01(\v2 .troupe.v1.CatalogMarkReplicatedH\x00R\x0emarkReplicated\x128\n" +
-	"\bfailover\x18\x15 \x01(\v2\x1a.troupe.v1.CatalogFailoverH\x00R\bfailover\x12E\n" +
+	"\x0fmark_replicated\x18\x14 \x01(\v2 .troupe.v1.CatalogMarkReplicatedH\x00R\x0emarkReplicated\x12?\n" +
+	"\vrecover_log\x18\x15 \x01(\v2\x1c.troupe.v1.CatalogRecoverLogH\x00R\n" +
+	"recoverLog\x12E\n" +
 	"\rraise_version\x18\x16 \x01(\v2\x1e.troupe.v1.CatalogRaiseVersionH\x00R\fraiseVersion\x12N\n" +
 	"\x10graceful_restart\x18\x17 \x01(\v2!.troupe.v1.CatalogGracefulRestartH\x00R\x0fgracefulRestart\x12>\n" +
 	"\n" +
@@ -4299,20 +4329,23 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\aprimary\x18\x01 \x01(\v2\x1d.troupe.v1.CatalogIncarnationR\aprimary\x125\n" +
 	"\x06shards\x18\x02 \x03(\v2\x1d.troupe.v1.CatalogStoredShardR\x06shards\x12\x1f\n" +
 	"\vlog_version\x18\x03 \x01(\x04R\n" +
-	"logVersion\"\xec\x02\n" +
-	"\x0fCatalogFailover\x121\n" +
+	"logVersion\"\xa9\x03\n" +
+	"\x11CatalogRecoverLog\x121\n" +
 	"\x04dead\x18\x01 \x01(\v2\x1d.troupe.v1.CatalogIncarnationR\x04dead\x12;\n" +
 	"\tcandidate\x18\x02 \x01(\v2\x1d.troupe.v1.CatalogIncarnationR\tcandidate\x12\x0e\n" +
 	"\x02at\x18\x03 \x01(\x03R\x02at\x12*\n" +
 	"\x04keys\x18\x04 \x03(\v2\x16.troupe.v1.CatalogKeysR\x04keys\x12\x14\n" +
 	"\x05ended\x18\x05 \x01(\bR\x05ended\x12/\n" +
-	"\x13unresponsive_millis\x18\x06 \x01(\x03R\x12unresponsiveMillis\x12\x14\n" +
-	"\x05stale\x18\a \x01(\bR\x05stale\x12\x14\n" +
+	"\x13unresponsive_millis\x18\x06 \x01(\x03R\x12unresponsiveMillis\x12\x1f\n" +
+	"\vlast_resort\x18\a \x01(\bR\n" +
+	"lastResort\x12\x14\n" +
 	"\x05early\x18\b \x01(\bR\x05early\x12\x19\n" +
 	"\bbad_disk\x18\t \x01(\bR\abadDisk\x12\x1f\n" +
 	"\vlog_version\x18\n" +
 	" \x01(\x04R\n" +
-	"logVersion\"w\n" +
+	"logVersion\x12\x10\n" +
+	"\x03cut\x18\v \x01(\x04R\x03cut\x12\x1c\n" +
+	"\treporters\x18\f \x03(\rR\treporters\"w\n" +
 	"\x13CatalogRaiseVersion\x12'\n" +
 	"\x0fcluster_version\x18\x01 \x01(\rR\x0eclusterVersion\x127\n" +
 	"\amembers\x18\x02 \x03(\v2\x1d.troupe.v1.CatalogIncarnationR\amembers\"\x9e\x01\n" +
@@ -4387,7 +4420,7 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\btls_port\x18\x05 \x01(\rR\atlsPort\"O\n" +
 	"\x0eCatalogReplica\x12\x16\n" +
 	"\x06member\x18\x01 \x01(\rR\x06member\x12%\n" +
-	"\x0eincarnation_id\x18\x02 \x01(\rR\rincarnationId\"\xde\x04\n" +
+	"\x0eincarnation_id\x18\x02 \x01(\rR\rincarnationId\"\xf0\x04\n" +
 	"\fCatalogShard\x12\x18\n" +
 	"\aprimary\x18\x01 \x01(\rR\aprimary\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x1f\n" +
@@ -4408,7 +4441,8 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"staleEpoch\x12\x1f\n" +
 	"\vlost_before\x18\x0e \x01(\x04R\n" +
 	"lostBefore\x12\x19\n" +
-	"\bsplit_at\x18\x0f \x01(\rR\asplitAt\x12-\n" +
+	"\bsplit_at\x18\x0f \x01(\rR\asplitAt\x12\x10\n" +
+	"\x03cut\x18\x10 \x01(\x04R\x03cut\x12-\n" +
 	"\x12surviving_replicas\x18( \x03(\rR\x11survivingReplicas\x12\x1f\n" +
 	"\vmove_reason\x182 \x01(\rR\n" +
 	"moveReason\x12\x19\n" +
@@ -4520,7 +4554,7 @@ var file_troupe_v1_catalog_proto_goTypes = []any{
 	(*CatalogReplicaAdd)(nil),          // 29: troupe.v1.CatalogReplicaAdd
 	(*CatalogReplicaDrop)(nil),         // 30: troupe.v1.CatalogReplicaDrop
 	(*CatalogMarkReplicated)(nil),      // 31: troupe.v1.CatalogMarkReplicated
-	(*CatalogFailover)(nil),            // 32: troupe.v1.CatalogFailover
+	(*CatalogRecoverLog)(nil),          // 32: troupe.v1.CatalogRecoverLog
 	(*CatalogRaiseVersion)(nil),        // 33: troupe.v1.CatalogRaiseVersion
 	(*CatalogGracefulRestart)(nil),     // 34: troupe.v1.CatalogGracefulRestart
 	(*CatalogSwitchover)(nil),          // 35: troupe.v1.CatalogSwitchover
@@ -4557,7 +4591,7 @@ var file_troupe_v1_catalog_proto_depIdxs = []int32{
 	29, // 17: troupe.v1.CatalogEntry.replica_add:type_name -> troupe.v1.CatalogReplicaAdd
 	30, // 18: troupe.v1.CatalogEntry.replica_drop:type_name -> troupe.v1.CatalogReplicaDrop
 	31, // 19: troupe.v1.CatalogEntry.mark_replicated:type_name -> troupe.v1.CatalogMarkReplicated
-	32, // 20: troupe.v1.CatalogEntry.failover:type_name -> troupe.v1.CatalogFailover
+	32, // 20: troupe.v1.CatalogEntry.recover_log:type_name -> troupe.v1.CatalogRecoverLog
 	33, // 21: troupe.v1.CatalogEntry.raise_version:type_name -> troupe.v1.CatalogRaiseVersion
 	34, // 22: troupe.v1.CatalogEntry.graceful_restart:type_name -> troupe.v1.CatalogGracefulRestart
 	35, // 23: troupe.v1.CatalogEntry.switchover:type_name -> troupe.v1.CatalogSwitchover
@@ -4588,9 +4622,9 @@ var file_troupe_v1_catalog_proto_depIdxs = []int32{
 	28, // 48: troupe.v1.CatalogReplicaDrop.replica:type_name -> troupe.v1.CatalogIncarnation
 	28, // 49: troupe.v1.CatalogMarkReplicated.primary:type_name -> troupe.v1.CatalogIncarnation
 	8,  // 50: troupe.v1.CatalogMarkReplicated.shards:type_name -> troupe.v1.CatalogStoredShard
-	28, // 51: troupe.v1.CatalogFailover.dead:type_name -> troupe.v1.CatalogIncarnation
-	28, // 52: troupe.v1.CatalogFailover.candidate:type_name -> troupe.v1.CatalogIncarnation
-	36, // 53: troupe.v1.CatalogFailover.keys:type_name -> troupe.v1.CatalogKeys
+	28, // 51: troupe.v1.CatalogRecoverLog.dead:type_name -> troupe.v1.CatalogIncarnation
+	28, // 52: troupe.v1.CatalogRecoverLog.candidate:type_name -> troupe.v1.CatalogIncarnation
+	36, // 53: troupe.v1.CatalogRecoverLog.keys:type_name -> troupe.v1.CatalogKeys
 	28, // 54: troupe.v1.CatalogRaiseVersion.members:type_name -> troupe.v1.CatalogIncarnation
 	28, // 55: troupe.v1.CatalogGracefulRestart.incarnation:type_name -> troupe.v1.CatalogIncarnation
 	28, // 56: troupe.v1.CatalogSwitchover.primary:type_name -> troupe.v1.CatalogIncarnation
@@ -4641,7 +4675,7 @@ func file_troupe_v1_catalog_proto_init() {
 		(*CatalogEntry_ReplicaAdd)(nil),
 		(*CatalogEntry_ReplicaDrop)(nil),
 		(*CatalogEntry_MarkReplicated)(nil),
-		(*CatalogEntry_Failover)(nil),
+		(*CatalogEntry_RecoverLog)(nil),
 		(*CatalogEntry_RaiseVersion)(nil),
 		(*CatalogEntry_GracefulRestart)(nil),
 		(*CatalogEntry_Switchover)(nil),

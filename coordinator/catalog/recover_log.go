@@ -1,0 +1,151 @@
+package catalog
+
+import (
+	"slices"
+
+	"github.com/troupedb/troupe/actors/topology"
+	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
+)
+
+// A failover is one RecoverLog entry, which ends a primary's log and promotes one replica for all of its shards. It is
+// unrelated to State.Recover, which recovers the whole cluster from a loss of quorum.
+//
+// The leader first seals the log (see package failover), and adds the cut and the reporters to the entry. All reporters
+// cut the log at the same position, so they hold identical data and stay replicas of the shards. A promotion of last
+// resort has no seal: the promoted node applies everything that it has, and the other copies no longer count.
+
+// NewRecoverLog returns an entry that transfers m's shards to promoted. m must be down, unless the caller sets
+// processExited to assert that m's process has exited. Once the entry is applied, that incarnation can never return.
+//
+// If promoted is an in-sync replica of m, the entry is refused until WithReports has completed it. Otherwise it is a
+// promotion of last resort, and promoted must be a fallback that lastResortCandidate allows.
+func NewRecoverLog(m, promoted *Member, processExited bool, keys []KeyCount, at int64) *Entry {
+	return &Entry{Change: &troupev1.CatalogEntry_RecoverLog{RecoverLog: &troupev1.CatalogRecoverLog{
+		Dead: m.incarnationRef().encode(), Candidate: promoted.incarnationRef().encode(), At: at,
+		Keys: encodeKeys(keys), Ended: processExited, LogVersion: m.LogVersion,
+		LastResort: !m.HasInSyncReplica(&promoted.Member),
+	}}}
+}
+
+// NeedsSeal reports whether e is a RecoverLog entry that depends on a seal.
+func NeedsSeal(e *Entry) bool { return e.GetRecoverLog() != nil && !e.GetRecoverLog().GetLastResort() }
+
+// WithReports returns a copy of a RecoverLog entry that has the outcome of sealing the given version of the log. cut is
+// the lowest stored position among the reporters.
+func WithReports(e *Entry, version, cut uint64, reporters []topology.IncarnationID) *Entry {
+	e = e.Clone()
+	r := e.GetRecoverLog()
+	r.LogVersion, r.Cut, r.Reporters = version, cut, nil
+	for _, id := range reporters {
+		r.Reporters = append(r.Reporters, uint32(id))
+	}
+	return e
+}
+
+// AsLastResort returns a copy of a RecoverLog entry that promotes its candidate without a seal.
+func AsLastResort(e *Entry) *Entry {
+	e = WithReports(e, e.GetRecoverLog().GetLogVersion(), 0, nil)
+	e.GetRecoverLog().LastResort = true
+	return e
+}
+
+// CheckRecoverLog returns the members that e names, or the reason why e would be refused whatever a seal yields. The
+// leader calls it first, because a seal stops a running primary from committing.
+func (s *State) CheckRecoverLog(e *troupev1.CatalogRecoverLog) (failed, promoted *Member, refused Refusal) {
+	if failed, refused = s.lookupRef(e.GetDead()); refused != Accepted {
+		return nil, nil, refused
+	}
+	if promoted, refused = s.lookupRef(e.GetCandidate()); refused != Accepted {
+		return nil, nil, refused
+	}
+	hasCopy := failed.HasInSyncReplica(&promoted.Member) ||
+		e.GetLastResort() && (failed.DiskReplica == promoted.Number || failed.HasStaleReplica(&promoted.Member))
+	switch {
+	case e.GetBadDisk() && !s.canSpare(failed):
+		return nil, nil, CannotSpare
+	case e.GetEarly() && (e.GetLastResort() || !s.canFailOverEarly(failed, promoted)):
+		return nil, nil, IneligibleTarget
+	case failed.State != topology.Down && !e.GetEnded() && !e.GetEarly():
+		return nil, nil, NotDown
+	case promoted.State == topology.Down || s.mayHaveStopped(promoted) || !hasCopy:
+		return nil, nil, IneligibleTarget
+	}
+	return failed, promoted, Accepted
+}
+
+// checkReports returns the reason, if any, why the version, cut and reporters of e are not valid for failed's log.
+func checkReports(e *troupev1.CatalogRecoverLog, failed, promoted *Member) Refusal {
+	notInSync := func(id uint32) bool {
+		return id == 0 ||
+			!slices.ContainsFunc(failed.InSync[:], func(r topology.Replica) bool { return uint32(r.IncarnationID) == id })
+	}
+	switch {
+	case e.GetLogVersion() != failed.LogVersion:
+		return StaleEpoch
+	case slices.ContainsFunc(e.GetReporters(), notInSync),
+		e.GetLastResort() && (e.GetCut() != 0 || len(e.GetReporters()) > 0):
+		return Malformed
+	case !e.GetLastResort() && !slices.Contains(e.GetReporters(), uint32(promoted.IncarnationID)):
+		return NoReport
+	}
+	return Accepted
+}
+
+// applyRecoverLog promotes a replica to primary for all shards of a failed incarnation.
+func (s *State) applyRecoverLog(e *troupev1.CatalogRecoverLog) Result {
+	failed, promoted, refused := s.CheckRecoverLog(e)
+	if refused == Accepted {
+		refused = checkReports(e, failed, promoted)
+	}
+	if refused != Accepted {
+		return refuse(refused)
+	}
+	stale := !failed.HasInSyncReplica(&promoted.Member) && failed.DiskReplica != promoted.Number
+	loss := topology.Loss{Kind: topology.LossEmptied, At: e.GetAt(), Node: failed.Name}
+	s.setKeyCounts(failed.Number, e.GetKeys())
+	if shardCount := s.ShardCount(failed.Number); shardCount > 0 {
+		s.recordFailover(topology.Failover{From: failed.Number, To: promoted.Number,
+			FromName: failed.Name, ToName: promoted.Name, At: e.GetAt(),
+			UnresponsiveMillis: e.GetUnresponsiveMillis(), Shards: shardCount, Early: e.GetEarly()})
+	}
+	for i := range s.shards {
+		sh := &s.shards[i]
+		if sh.MoveTarget == failed.Number || sh.Primary == failed.Number {
+			sh.endMove()
+		}
+		if sh.Primary != failed.Number {
+			continue
+		}
+		s.advanceLogVersions(promoted.Number)
+		if sh.Primary = promoted.Number; sh.PreferredPrimary == promoted.Number {
+			sh.PreferredPrimary = 0
+		}
+		sh.Epoch++
+		switch sh.PromotedFrom, sh.Cut = failed.IncarnationID, e.GetCut(); {
+		case stale:
+			sh.SurvivingReplicas, sh.StaleEpoch, sh.LostAt, sh.LostKeys = incarnationSet{}, sh.Epoch, e.GetAt(), 0
+			sh.LostBefore = sh.Epoch
+			loss.Kind, loss.Shards = topology.LossStaleReplica, loss.Shards+1
+		case sh.ReplicatedOn(promoted.IncarnationID):
+			sh.SurvivingReplicas = survivingReplicas(sh, promoted, e)
+		default:
+			sh.resetEmpty(&loss)
+		}
+		// This applies to an emptied shard too, because the new primary's replicas do not have it yet.
+		sh.UnderReplicated = true
+	}
+	s.recordLoss(loss)
+	if stale {
+		// A stale replica may have missed records, so it does not count as holding the primary's data.
+		s.dropPrevious(failed.Number)
+	} else {
+		s.transferPrevious(failed, promoted.Number)
+	}
+	s.retireIncarnation(failed)
+	// Until it rejoins, the member gets an ID that no process uses, so that its old ID counts as ended (see
+	// Topology.IncarnationEnded).
+	failed.IncarnationID, failed.Incarnation = s.nextIncarnationID(), 0
+	failed.BadDisk = failed.BadDisk || e.GetBadDisk()
+	failed.setState(true, e.GetAt(), s.epoch+1)
+	return changed()
+}

@@ -1,0 +1,73 @@
+package catalog
+
+import (
+	"testing"
+
+	"github.com/troupedb/troupe/actors/topology"
+)
+
+// testCut is the position that replicas report unless a test chooses another.
+const testCut = 100
+
+// sealed does the leader's part for an entry that needs a seal and has no reports: all in-sync replicas report.
+func sealed(s *State, e *Entry) *Entry {
+	m := s.ByID(string(e.GetRecoverLog().GetDead().GetId()))
+	if m == nil || !NeedsSeal(e) || len(e.GetRecoverLog().GetReporters()) > 0 {
+		return e
+	}
+	var reporters []topology.IncarnationID
+	for _, replica := range m.InSync[:m.inSyncCount()] {
+		reporters = append(reporters, replica.IncarnationID)
+	}
+	return WithReports(e, m.LogVersion, testCut, reporters)
+}
+
+// TestCutSurvivesInterruptedPromotion restarts a promoted node that has yet to save its new shard. Its next incarnation
+// must cut the replicated log at the same position.
+func TestCutSurvivesInterruptedPromotion(t *testing.T) {
+	s, apply := bootstrapped(t, 1, "a", "b")
+	addReplicas(t, s, apply, "ab")
+	failed := s.ByID(id("a")).IncarnationID
+	apply(NewRecoverLog(s.ByID(id("a")), s.ByID(id("b")), true, nil, 1))
+	join := rejoinEntry("b", 2, 'b', nil, 2)
+	RestartInfo{ReplicaLogs: []topology.IncarnationID{failed}}.AddTo(join)
+	if err := apply(join).Err(); err != nil {
+		t.Fatal(err)
+	}
+	if err := s.Restore(s.Snapshot()); err != nil || s.Assignment(0).Cut != testCut {
+		t.Fatalf("%+v, %v", s.Assignment(0), err)
+	}
+	join = rejoinEntry("b", 3, 'b', nil, 3)
+	AddStoredShards(join, []topology.StoredShard{{Epoch: s.Assignment(0).Epoch}})
+	if err := apply(join).Err(); err != nil || s.Assignment(0).Cut != 0 {
+		t.Errorf("after the shard was saved: %+v, %v", s.Assignment(0), err)
+	}
+}
+
+// TestSurvivingReplicasHaveReported verifies that a replica survives a failover only if it cuts the log at the same
+// position as the new primary.
+func TestSurvivingReplicasHaveReported(t *testing.T) {
+	const b, c, d = 2, 3, 4 // incarnation IDs
+	for name, tc := range map[string]struct {
+		cut       uint64
+		reporters []topology.IncarnationID // nil for a promotion of last resort
+		want      incarnationSet
+	}{
+		"all report":        {7, []topology.IncarnationID{b, c, d}, incarnationSet{c, d}},
+		"one is silent":     {7, []topology.IncarnationID{d, b}, incarnationSet{0, d}},
+		"one has no record": {0, []topology.IncarnationID{b, c, d}, incarnationSet{}},
+		"last resort":       {},
+	} {
+		s, apply := bootstrapped(t, 1, "a", "b", "c", "d")
+		addReplicas(t, s, apply, "ab ac ad bc bd")
+		a := s.ByID(id("a"))
+		e := WithReports(NewRecoverLog(a, s.ByID(id("b")), true, nil, 1), a.LogVersion, tc.cut, tc.reporters)
+		if tc.reporters == nil {
+			e = AsLastResort(e)
+		}
+		err := apply(e).Err()
+		if got := s.Assignment(0); err != nil || got.Cut != tc.cut || got.SurvivingReplicas != tc.want {
+			t.Errorf("%s: %+v, %v", name, got, err)
+		}
+	}
+}
