@@ -76,8 +76,8 @@ func (s *State) CheckRecoverLog(e *troupev1.CatalogRecoverLog) (failed, promoted
 // checkReports returns the reason, if any, why the version, cut and reporters of e are not valid for failed's log.
 func checkReports(e *troupev1.CatalogRecoverLog, failed, promoted *Member) Refusal {
 	notInSync := func(id uint32) bool {
-		return id == 0 ||
-			!slices.ContainsFunc(failed.InSync[:], func(r topology.Replica) bool { return uint32(r.IncarnationID) == id })
+		matches := func(r topology.Replica) bool { return uint32(r.IncarnationID) == id }
+		return id == 0 || !slices.ContainsFunc(failed.InSync[:], matches)
 	}
 	switch {
 	case e.GetLogVersion() != failed.LogVersion:

@@ -169,8 +169,6 @@ func (r *localReplica) serve(request []byte, link *inboundLink) error {
 	switch request[0] {
 	case frameGetInventory:
 		link.respond(encodeInventory(r.standby))
-	case frameTail, frameMerge:
-		link.respond(promoter{r.mgr}.handleReconcile(r, request[0], request[1:]))
 	case frameGetHeadroom:
 		respond(uint64(r.mgr.opts.Memory.Headroom()))
 	case frameGetEpoch:
@@ -210,18 +208,6 @@ func (r *localReplica) whenApplied(f func()) bool {
 		f()
 	}
 	return !r.closed
-}
-
-// appliedWithin reports whether all ready entries are applied before the timeout.
-func (r *localReplica) appliedWithin(timeout time.Duration) bool {
-	applied := make(chan bool, 1)
-	go func() { applied <- r.whenApplied(func() {}) }()
-	select {
-	case ok := <-applied:
-		return ok
-	case <-time.After(timeout):
-		return false
-	}
 }
 
 const (

@@ -17,8 +17,7 @@ const maxBacklog = 64 << 20
 // backlogChunk is the minimum capacity of a chunk.
 const backlogChunk = 1 << 20
 
-// backlog holds the most recent records of a log. A primary uses one to let disconnected replicas catch up. A replica
-// uses one to bring other replicas up to date after a failover.
+// backlog holds the most recent records of a log. A primary uses it to let disconnected replicas catch up.
 type backlog struct {
 	mu         sync.Mutex
 	reader     *changelog.Reader // nil until the first replica connects
@@ -113,16 +112,6 @@ func (b *backlog) since(position uint64) (list []chunk, ok bool) {
 		}
 	}
 	return list, true
-}
-
-// bytesSince returns the records after position in a single slice. The slice is empty if some of them have been
-// dropped.
-func (b *backlog) bytesSince(position uint64) (records []byte) {
-	list, _ := b.since(position)
-	for _, c := range list {
-		records = append(records, c.records...)
-	}
-	return records
 }
 
 // all returns all records in the backlog.

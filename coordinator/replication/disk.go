@@ -297,11 +297,16 @@ func isInSync(topo *topology.Topology, replica *localReplica) bool {
 	return slices.Contains(topo.InSyncReplicas(replica.primary.Member), topo.LocalMember())
 }
 
-// hasAllShards is like isInSync, but does not count a shard that this node may hold only as a base.
+// hasAllShards is like isInSync, but does not count a shard that is still in the table of copies. It must be called
+// from whenApplied.
 func hasAllShards(topo *topology.Topology, replica *localReplica) bool {
-	return isInSync(topo, replica) && !slices.ContainsFunc(topo.Assignments, func(a topology.Assignment) bool {
-		return a.Primary == replica.primary.Member && a.UnderReplicated && a.FromSwitchover() && a.PreferredPrimary == 0
-	})
+	epochs := replica.standby.Epochs()
+	for n, a := range topo.Assignments {
+		if a.Primary == replica.primary.Member && a.UnderReplicated && a.PreferredPrimary == 0 && epochs[n] != a.Epoch {
+			return false
+		}
+	}
+	return isInSync(topo, replica)
 }
 
 // rewriteDue reports whether a replica's files should be rewritten, because they have grown too large or a retry after

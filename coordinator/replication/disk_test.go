@@ -82,7 +82,7 @@ func TestReplicaOnDisk(t *testing.T) {
 		if names, _ := filepath.Glob(filepath.Join(dir, "1", "*.copy")); len(names) != 1 {
 			t.Errorf("seed %d: got files %v, want one", seed, names)
 		}
-		f, l, err := loadFiles(vfs.OS{}, replicaDir(dir, 1), 0)
+		f, l, err := loadFiles(vfs.OS{}, replicaDir(dir, 1), 0, 0)
 		if err = errors.Join(err, f.close()); err != nil {
 			t.Fatal(err)
 		}
@@ -192,7 +192,7 @@ func TestArrivingShardStaysOnDisk(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	f, l, err := loadFiles(vfs.OS{}, replicaDir(crashed, 1), 0)
+	f, l, err := loadFiles(vfs.OS{}, replicaDir(crashed, 1), 0, 0)
 	if err = errors.Join(err, f.close()); err != nil {
 		t.Fatal(err)
 	}

@@ -25,7 +25,7 @@ import (
 // the files after a graceful restart, and when it is promoted but no longer has the replica in memory.
 
 // promotedMarker is the format string for the name of a marker file, which shows that a replica was promoted on this
-// node. The argument is the log position at promotion.
+// node. The argument is the position at which the log was cut.
 const promotedMarker = "promoted-%d"
 
 // replicaFiles holds the open files of one replica.
@@ -131,15 +131,15 @@ func openFiles(disk vfs.Disk, path string, until uint64) (*replicaFiles, *replic
 	return &replicaFiles{spool, dir}, l, nil
 }
 
-// loadFiles is like openFiles, but also applies the records that are not known to be committed. If until is not 0, it
-// fails unless the files reach that position.
-func loadFiles(disk vfs.Disk, path string, until uint64) (*replicaFiles, *replicaLoader, error) {
+// loadFiles is like openFiles, but also applies the records that are not known to be committed. It fails unless the
+// files reach the position required.
+func loadFiles(disk vfs.Disk, path string, until, required uint64) (*replicaFiles, *replicaLoader, error) {
 	f, l, err := openFiles(disk, path, until)
 	if err != nil {
 		return nil, nil, err
 	}
-	if err = l.applyUpTo(l.log.Stored()); err == nil && until != 0 && l.Position() != until {
-		err = fmt.Errorf("log ends at position %d, expected %d", l.Position(), until)
+	if err = l.applyUpTo(l.log.Stored()); err == nil && l.Position() < required {
+		err = fmt.Errorf("log ends at position %d, expected %d", l.Position(), required)
 	}
 	if err != nil {
 		l.IntoStandby().Close()
@@ -153,7 +153,7 @@ func newFiles(disk vfs.Disk, path string) (*replicaFiles, error) {
 	if err := disk.RemoveAll(path); err != nil {
 		return nil, err
 	}
-	f, l, err := loadFiles(disk, path, 0)
+	f, l, err := loadFiles(disk, path, 0, 0)
 	if err == nil {
 		l.IntoStandby().Close()
 	}
@@ -224,7 +224,7 @@ func LoadSwitchedOver(
 	if !slices.Contains(StoredReplicas(disk, dir), primary) {
 		return nil, nil
 	}
-	f, l, err := loadFiles(disk, replicaDir(dir, primary), 0)
+	f, l, err := loadFiles(disk, replicaDir(dir, primary), 0, 0)
 	if err != nil {
 		return nil, err
 	}
@@ -286,7 +286,7 @@ func (b *BaseLoader) Base(n int, epoch uint64) *keyspace.Keyspace {
 // handed off.
 func (b *BaseLoader) load(path string) error {
 	until, promoted := promotedAt(b.Files, path)
-	f, l, err := loadFiles(b.Files, path, until)
+	f, l, err := loadFiles(b.Files, path, until, until)
 	if err != nil {
 		return err
 	}

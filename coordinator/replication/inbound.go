@@ -41,7 +41,7 @@ func (l *inboundLink) OnData(flow FlowControl, in []byte) (used int, err error) 
 	r := l.replica
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.link != l || r.closed || r.frozen || r.log.Ended() {
+	if r.link != l || r.closed || r.log.Ended() {
 		return 0, errClosed
 	}
 	durable, reset, uncommitted := false, false, r.log.UncommittedBytes()
@@ -72,9 +72,6 @@ func (l *inboundLink) OnData(flow FlowControl, in []byte) (used int, err error) 
 func (r *localReplica) receive(frame []byte) {
 	switch records, isRecords := standby.ParseRecords(frame); {
 	case isRecords:
-		if r.mgr.opts.Topology.Load().ReplicationFactor > 2 && len(records.Data) > 0 {
-			r.tail.add(records.Data, records.End, maxTail)
-		}
 		r.log.ReceiveRecords(r.buffers.clone(records.Data), records.End)
 		r.log.Commit(records.Committed)
 	case frame[0] < frameGetInventory:

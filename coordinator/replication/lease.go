@@ -1,7 +1,6 @@
 package replication
 
 import (
-	"maps"
 	"sync/atomic"
 	"time"
 
@@ -79,23 +78,18 @@ func (mgr *Manager) lastGrantTo(primary topology.IncarnationID) *grantTime {
 	return mgr.grants[primary]
 }
 
-// outwaitLeases stops granting leases to incarnations that have ended, and waits until their leases have expired. It
-// covers all such incarnations, because the failed primary may itself have been promoted a moment ago. It also covers
-// the grants of this node's previous incarnation.
+// outwaitLeases waits until the leases that this node has granted to ended incarnations have expired. Their replicas
+// must have ended already, so that they grant no more. It covers all such incarnations, because the failed primary may
+// itself have been promoted a moment ago. It also covers the grants of this node's previous incarnation.
 func (mgr *Manager) outwaitLeases(topo *topology.Topology) {
 	mgr.mu.Lock()
-	grants, replicas := maps.Clone(mgr.grants), maps.Clone(mgr.local)
-	mgr.mu.Unlock()
 	last := mgr.startedAt
-	for primary, grant := range grants { // iteration order does not matter
-		if !topo.IncarnationEnded(primary) {
-			continue
+	for primary, grant := range mgr.grants { // iteration order does not matter
+		if topo.IncarnationEnded(primary) {
+			last = max(last, time.Duration(grant.Load()))
 		}
-		if replica := replicas[primary]; replica != nil {
-			replica.freeze()
-		}
-		last = max(last, time.Duration(grant.Load()))
 	}
+	mgr.mu.Unlock()
 	for end := last + promotionDelay; mgr.opts.Clock.Elapsed() < end; {
 		time.Sleep(end - mgr.opts.Clock.Elapsed())
 	}

@@ -37,9 +37,6 @@ const (
 	// frameReload may precede frameGetPosition. It makes a replica that has restarted gracefully load its data from
 	// disk.
 	frameReload
-	// frameTail and frameMerge carry a failover.Message, as do their responses.
-	frameTail
-	frameMerge
 	// frameGetHeadroom requests the number of additional bytes that the replica can hold, as 8 bytes. frameFree tells a
 	// replica that is short of memory to close the link and give up its data.
 	frameGetHeadroom
@@ -65,8 +62,8 @@ const (
 	commitBytes = 1 + 8
 	// switchedOverBytes is the length of a frameSwitchedOver.
 	switchedOverBytes = 1 + 3*8
-	// maxResponse is the maximum size of a frame from the replica.
-	maxResponse = 2 * maxTail
+	// maxResponse is the maximum size of a frame from the replica. The longest is an inventory of all possible shards.
+	maxResponse = 1 << 20
 )
 
 const (

@@ -34,8 +34,6 @@ type localReplica struct {
 	link    *inboundLink     // the latest link, which may have closed
 	standby *standby.Standby // owned by the applier while applying is set
 	disk    diskState
-	tail    backlog
-	frozen  bool // the primary has failed; nothing more is acknowledged
 	closed  bool // the standby is gone, or about to be
 	// successors holds, once the log has ended, the new epochs of the shards that go to the table of copies.
 	successors map[int]uint64
@@ -90,18 +88,6 @@ func (r *localReplica) disconnect() {
 func (r *localReplica) disconnectedFor(d time.Duration) bool {
 	t := r.disconnectedAt.Load()
 	return t != nil && time.Since(*t) >= d
-}
-
-// freeze closes the link to a primary that has been failed over, and applies everything that has been received. It
-// returns false if the log has already ended.
-func (r *localReplica) freeze() bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.frozen = true
-	r.disconnect()
-	r.log.Commit(r.log.Stored())
-	r.startApplier()
-	return !r.log.Ended() && !r.closed
 }
 
 // release passes a shard to the table of copies once the log has been applied up to base, where the shard's epoch

@@ -35,7 +35,7 @@ func TestLongResponse(t *testing.T) {
 		for replica.acknowledge() == nil {
 		}
 	}()
-	response := bytes.Repeat([]byte{'x'}, maxTail)
+	response := bytes.Repeat([]byte{'x'}, maxResponse-1)
 	go replica.respond(response)
 	select {
 	case got := <-link.responses:

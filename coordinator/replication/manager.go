@@ -5,6 +5,7 @@ import (
 	"context"
 	"log/slog"
 	"maps"
+	"math"
 	"net"
 	"runtime"
 	"slices"
@@ -16,7 +17,6 @@ import (
 	"github.com/troupedb/troupe/actors/syncutil"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/placement"
-	"github.com/troupedb/troupe/coordinator/replication/failover"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/storage/changelog"
@@ -72,7 +72,7 @@ type Manager struct {
 	counters  counters
 	backlog   backlog
 	copies    *copyTable
-	// swapMu is held while a local replica is promoted or created.
+	// swapMu is held while a local replica is created, or its files are promoted or removed.
 	swapMu syncutil.LongMutex
 
 	mu     sync.Mutex
@@ -300,29 +300,20 @@ func (mgr *Manager) Expire() {
 func (mgr *Manager) prune(topo *topology.Topology) {
 	me := topo.LocalMember()
 	mgr.copies.expire(topo)
-	for incarnation, replica := range mgr.local {
-		m := topo.Member(replica.primary.Member)
-		switch {
-		case failover.MustKeepReplica(topo, incarnation):
-		case m != nil && m.IncarnationID == incarnation &&
-			(m.HasInSyncReplica(me) || m.HasStaleReplica(me) || !replica.disconnectedFor(disconnectedRetention)):
-		case m == nil && !replica.disconnectedFor(disconnectedRetention),
-			!topo.IncarnationEnded(incarnation) && topo.ByIncarnation(incarnation) == nil:
-		default:
+	for incarnation, replica := range mgr.local { // A replica whose log has ended frees itself; see Promote.
+		if m := topo.ByIncarnation(incarnation); m != nil && !m.HasInSyncReplica(me) && !m.HasStaleReplica(me) &&
+			replica.disconnectedFor(disconnectedRetention) {
 			mgr.wg.Go(replica.drop)
 		}
 	}
 }
 
 // Tick checks the liveness of replicas, updates memory accounting and trims the backlog. It must be called several
-// times a second, and returns the total size of all backlogs in bytes.
+// times a second, and returns the backlog's size in bytes.
 func (mgr *Manager) Tick() (backlogBytes int64) {
 	mgr.mu.Lock()
 	defer mgr.mu.Unlock()
 	mgr.updateAccounts()
-	for _, replica := range mgr.local {
-		backlogBytes += replica.tail.size()
-	}
 	oldestNeeded := mgr.opts.Log.Last()
 	for _, replica := range mgr.remote { // iteration order does not matter
 		replica.tick()
@@ -335,7 +326,7 @@ func (mgr *Manager) Tick() (backlogBytes int64) {
 	if len(mgr.restarting) == 0 && len(borrowedShards(mgr.opts.Topology.Load(), 0)) == 0 {
 		mgr.backlog.trim(oldestNeeded)
 	}
-	return backlogBytes + mgr.backlog.size()
+	return mgr.backlog.size()
 }
 
 // collectRetryDelay is how long Collect sleeps when all replicas with remaining work are busy.
@@ -456,7 +447,11 @@ func (mgr *Manager) TestingTakeReplica(primary topology.IncarnationID) (*replay.
 	if r == nil {
 		return nil, nil
 	}
-	r.freeze()
+	r.mu.Lock()
+	r.log.Seal(math.MaxUint64)
+	r.log.Commit(r.log.Stored())
+	r.startApplier()
+	r.mu.Unlock()
 	var epochs map[int]uint64
 	r.whenApplied(func() {
 		epochs = r.standby.Epochs()

@@ -1,33 +1,19 @@
 package replication
 
 import (
-	"context"
-	"encoding/json"
-	"errors"
+	"cmp"
+	"fmt"
 	"slices"
-	"time"
 
+	"github.com/troupedb/troupe/actors/invariants"
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/coordinator/replication/failover"
 	"github.com/troupedb/troupe/shard/storage/replay"
 	"github.com/troupedb/troupe/shard/storage/standby"
 )
 
-// This file adapts replicas and links to the interfaces of package failover. Failovers are rare, so a failover.Message
-// is simply encoded as JSON. An empty response means that the request was refused.
-
-const (
-	// maxTail is how many bytes of recent log records a replica keeps, so that it can bring other replicas up to date
-	// after a failover. It only applies if the replication factor is above 2.
-	maxTail = 16 << 20
-	// reconcileTimeout is how long a promotion candidate waits for a response from a surviving replica.
-	reconcileTimeout = time.Second
-)
-
-var errNotReconciled = errors.New("replica was not reconciled with the failed primary's log during failover")
-
-// promoter handles this node's part in a failover, as the promotion candidate or as a surviving replica.
-type promoter struct{ *Manager }
+// A switchover ends one shard's epoch at its base, and a failover ends a whole log at its cut. In both cases, every
+// node that has the data applies the log up to that position and puts the shard in its table of copies. The new primary
+// opens the shard from there, and its replicas continue from there when its log says so.
 
 // ExpectCopy implements shardtable.Replicas.
 func (mgr *Manager) ExpectCopy(shard int, base topology.Base) { mgr.copies.expect(shard, base) }
@@ -44,48 +30,90 @@ func (mgr *Manager) mayHaveCopy(base topology.Base) bool {
 // and then takes the given shards from the table. After a failover, it first waits for up to promotionDelay, because
 // the failed primary may still be serving reads.
 func (mgr *Manager) Promote(topo *topology.Topology, shards []int) map[int]replay.Shard {
-	mgr.releaseSwitchedOver(topo)
-	for _, r := range mgr.localReplicas() {
-		if m := topo.ByIncarnation(r.primary.IncarnationID); m != nil {
-			r.setVersion(m.LogVersion)
-		}
+	replicas := mgr.localReplicas()
+	for _, r := range replicas {
+		r.applyTopology(topo, shards)
 	}
+	// The replicas may be parked until they see this topology, so it is published before anything waits for them.
 	mgr.copies.advance(topo)
-	if len(shards) == 0 {
-		return nil
+
+	hasLog := map[topology.IncarnationID]bool{}
+	for _, r := range replicas {
+		hasLog[r.primary.IncarnationID] = true
 	}
-	mgr.swapMu.Lock()
-	defer mgr.swapMu.Unlock()
-	for _, r := range mgr.localReplicas() {
-		diskManager{mgr}.markSwitchedOver(r, topo, shards)
-	}
-	recovered := map[topology.IncarnationID]bool{}
-	shards = slices.DeleteFunc(slices.Clone(shards), func(n int) bool {
-		a := &topo.Assignments[n]
-		if _, known := recovered[a.PromotedFrom]; !known && !a.FromSwitchover() {
-			recovered[a.PromotedFrom] = promoter{mgr}.failOver(topo, a.PromotedFrom)
+	for _, n := range shards {
+		if a := &topo.Assignments[n]; !a.FromSwitchover() {
+			mgr.outwaitLeases(topo)
+			if _, known := hasLog[a.PromotedFrom]; !known {
+				hasLog[a.PromotedFrom] = mgr.promoteFromDisk(topo, a.PromotedFrom)
+			}
 		}
-		return !a.FromSwitchover() && !recovered[a.PromotedFrom]
-	})
+	}
 	if mgr.copies.awaitCopies(mgr.ctx, shards) != nil {
 		return nil
 	}
 	promoted := map[int]replay.Shard{}
 	for _, n := range shards {
-		promoted[n] = mgr.claim(n, &topo.Assignments[n])
+		// Without the failed primary's log, an earlier copy could lack acknowledged writes.
+		if a := &topo.Assignments[n]; a.FromSwitchover() || hasLog[a.PromotedFrom] {
+			promoted[n] = mgr.claim(n, a)
+		}
 	}
 	return promoted
 }
 
-// releaseSwitchedOver tells the local replicas about the switchovers that are new in topo.
-func (mgr *Manager) releaseSwitchedOver(topo *topology.Topology) {
+// applyTopology tells the replica what topo has decided about its log. promoted lists the shards that this node is
+// about to open. applyTopology does not wait for the applier.
+func (r *localReplica) applyTopology(topo *topology.Topology, promoted []int) {
+	log := r.primary.IncarnationID
 	for n, a := range topo.Assignments {
-		if a.Base.Log == 0 || a.Base == mgr.copies.assignment(n).Base {
-			continue
-		}
-		if r := mgr.findLocal(a.Base.Log); r != nil {
+		if a.Base.Log == log && a.Base != r.mgr.copies.assignment(n).Base {
 			r.release(n, a.SinceEpoch-1, a.Base)
 		}
+	}
+	diskManager{r.mgr}.markSwitchedOver(r, topo, promoted)
+	if m := topo.ByIncarnation(log); m != nil {
+		r.setVersion(m.LogVersion)
+	} else if topo.IncarnationEnded(log) && topo.LocalMember() != nil {
+		r.end(failoverOf(topo, log))
+	}
+}
+
+// failover is what the catalog has decided about a log that has ended, as far as it concerns this node.
+type failover struct {
+	cut        uint64         // see topology.Assignment.Cut
+	successors map[int]uint64 // the shards that this node will serve or replicate, with their new epochs
+	promoted   bool           // this node is the shards' new primary
+}
+
+// failoverOf returns the failover of a log. It has no successors if the log has ended in any other way.
+func failoverOf(topo *topology.Topology, log topology.IncarnationID) failover {
+	f := failover{successors: map[int]uint64{}}
+	for n, a := range topo.Assignments {
+		if a.PromotedFrom != log || a.FromSwitchover() {
+			continue
+		}
+		f.cut, f.promoted = a.Cut, a.Primary == topo.Self
+		if f.promoted || a.Cut != 0 && (a.ReplicatedOn(topo.LocalIncarnation()) || replicates(topo, a.Primary)) {
+			f.successors[n] = a.Epoch
+		}
+	}
+	return f
+}
+
+// end ends the replica's log as a failover has decided. It does not block.
+func (r *localReplica) end(f failover) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if invariants.Enabled && f.cut != 0 && !r.log.Ended() &&
+		(f.cut < r.log.Committed() || f.promoted && f.cut > r.log.Stored()) {
+		panic(fmt.Sprintf("replication: I1: log %d is cut at %d, but is committed up to %d and stored up to %d",
+			r.primary.IncarnationID, f.cut, r.log.Committed(), r.log.Stored()))
+	}
+	if len(f.successors) == 0 {
+		r.endAt(r.log.Committed(), nil)
+	} else {
+		r.endAt(cmp.Or(f.cut, r.log.Stored()), f.successors)
 	}
 }
 
@@ -104,71 +132,55 @@ func (mgr *Manager) claim(n int, a *topology.Assignment) replay.Shard {
 // copies. successors holds their new epochs.
 //
 // The standby lacks a shard that the log has never opened. The copy from which it would have been opened is then still
-// in the table, and remains current.
+// in the table, and remains current. Any other copy in the table has missed changes.
 func (mgr *Manager) salvage(s *standby.Standby, base topology.Base, successors map[int]uint64) {
-	topo, opened := mgr.opts.Topology.Load(), map[int]uint64{}
+	topo, lastOpened := mgr.opts.Topology.Load(), map[int]uint64{}
 	for n := range successors { // iteration order does not matter
-		opened[n] = s.LastEpoch(n)
+		lastOpened[n] = s.LastEpoch(n)
 	}
 	state, err := s.Finish()
 	if err != nil {
 		mgr.opts.Logger.Error("local replica of a failed primary is unusable", "error", err)
-		state = &replay.State{}
+		state, lastOpened = &replay.State{}, successors
 	}
 	defer state.Close()
 	for n, epoch := range successors { // iteration order does not matter
-		c, a := state.Shards[n], topo.AssignmentOf(n)
+		c := replay.Shard{Epoch: epoch - 1, Base: base}
 		// The data may be from an earlier assignment or from an aborted move.
-		if c.KS == nil || a.Epoch >= epoch && !a.Matches(topology.StoredShard{Epoch: c.Epoch, MoveID: c.Move}) {
-			c = replay.Shard{}
-		} else {
+		if found := state.Shards[n]; topo.AssignmentOf(n).Matches(found.Stored(n)) {
+			c.KS, c.NeverSaved = found.KS, found.NeverSaved
 			delete(state.Shards, n)
 		}
-		if err != nil {
-			opened[n] = epoch
-		}
-		c.Epoch, c.Move, c.Base = epoch-1, 0, base
-		mgr.copies.discardBefore(n, opened[n])
+		mgr.copies.discardBefore(n, lastOpened[n])
 		mgr.copies.put(n, c)
 	}
 }
 
-// failOver reconciles this node's replica of a failed primary with the surviving replicas, and releases the shards that
-// this node has been promoted for. It returns false if there is no such replica.
-func (p promoter) failOver(topo *topology.Topology, primary topology.IncarnationID) bool {
-	p.outwaitLeases(topo)
-	if replica := p.replicaOf(primary); replica != nil && replica.Freeze() {
-		failover.Promote(topo, primary, replica, p.replicaOf, p.survivorLinks())
-		return true
-	}
-	found, err := p.promoteFromDisk(topo, primary)
-	if err != nil {
-		p.opts.Logger.Error("failover failed: local replica is unusable; shards remain closed", "error", err)
-	}
-	return found
-}
-
-// promoteFromDisk promotes a replica that a previous incarnation of this node left on disk. It returns false if there
-// is none.
-func (p promoter) promoteFromDisk(topo *topology.Topology, primary topology.IncarnationID) (bool, error) {
-	epochs := failover.PromotedShards(topo, primary, 0)
+// promoteFromDisk loads the replica of a failed primary that a previous incarnation of this node left on disk, and puts
+// its shards in the table of copies. It returns false if there is no usable replica.
+func (mgr *Manager) promoteFromDisk(topo *topology.Topology, primary topology.IncarnationID) bool {
+	mgr.swapMu.Lock()
+	defer mgr.swapMu.Unlock()
+	f, disk, dir := failoverOf(topo, primary), mgr.opts.Disk.Files, mgr.opts.Disk.Dir
 	i := slices.IndexFunc(topo.PreviousIncarnations, func(prev topology.PreviousIncarnation) bool {
 		return prev.IncarnationID == primary
 	})
-	disk, dir := p.opts.Disk.Files, p.opts.Disk.Dir
-	if len(epochs) == 0 || i < 0 || !slices.Contains(StoredReplicas(disk, dir), primary) {
-		return false, nil
+	if i < 0 || !slices.Contains(StoredReplicas(disk, dir), primary) {
+		return false
 	}
-	p.survivorLinks().CloseSurvivors(topo, primary)
-	p.opts.Logger.Warn("promoting replica from disk; this node is unavailable until loading finishes",
-		"shards", len(epochs))
-	diskFiles, loader, err := loadFiles(disk, replicaDir(dir, primary), topo.PreviousIncarnations[i].TruncateAt)
+	mgr.opts.Logger.Warn("promoting replica from disk; this node is unavailable until loading finishes",
+		"shards", len(f.successors))
+	// The files must reach a recovery point. They can end before the cut, if this node has lost power.
+	truncateAt := topo.PreviousIncarnations[i].TruncateAt
+	files, loader, err := loadFiles(disk, replicaDir(dir, primary), cmp.Or(truncateAt, f.cut), truncateAt)
 	if err != nil {
-		return false, err
+		mgr.opts.Logger.Error("failover failed: local replica is unusable; shards remain closed", "error", err)
+		return false
 	}
-	p.logDiskError(diskFiles.closePromoted(loader.Position()))
-	p.salvage(loader.IntoStandby(), topology.Base{Log: primary, Position: loader.Position()}, epochs)
-	return true, nil
+	base := topology.Base{Log: primary, Position: loader.Position()}
+	mgr.logDiskError(files.closePromoted(base.Position))
+	mgr.salvage(loader.IntoStandby(), base, f.successors)
+	return true
 }
 
 func (mgr *Manager) logDiskError(err error) {
@@ -176,133 +188,4 @@ func (mgr *Manager) logDiskError(err error) {
 		mgr.opts.Logger.Warn("cannot persist promoted replica; its shards are not durable until the next checkpoint",
 			"error", err)
 	}
-}
-
-// replicaOf implements failover.ReplicaLookup.
-func (p promoter) replicaOf(primary topology.IncarnationID) failover.Replica {
-	if replica := p.findLocal(primary); replica != nil {
-		return failoverReplica{replica}
-	}
-	return nil
-}
-
-// survivorLinks returns the links to all of this node's replicas, some of which may be surviving replicas of a failed
-// primary.
-func (p promoter) survivorLinks() failover.Links {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	links := failover.Links{}
-	for id, replica := range p.remote {
-		if l := replica.link.Load(); l != nil {
-			links[id.IncarnationID] = survivorLink{p.Manager, l}
-		}
-	}
-	return links
-}
-
-// handleReconcile responds to a promotion candidate's request when this node is a surviving replica. The argument
-// replica is this node's replica of the candidate, and the call runs on that replica's apply goroutine.
-func (p promoter) handleReconcile(replica *localReplica, kind byte, request []byte) []byte {
-	var msg failover.Message
-	if json.Unmarshal(request, &msg) != nil || msg.Failed == replica.primary.IncarnationID {
-		return nil
-	}
-	// The timeout prevents a deadlock, because src may be waiting to take a base from the candidate's replica.
-	src := p.findLocal(msg.Failed)
-	if src != nil && src.freeze() && !(src.appliedWithin(reconcileTimeout) && p.awaitSwitchovers(src, &msg)) {
-		return nil
-	}
-	response, ok := failover.Respond(p.replicaOf(msg.Failed), &msg, kind == frameMerge)
-	if !ok {
-		return nil
-	}
-	b, _ := json.Marshal(response) // cannot fail for numbers and bytes
-	return b
-}
-
-// awaitSwitchovers waits until this node has claimed any shards that the failed primary had switched over to it, and
-// reports whether that happened within reconcileTimeout. Reconciliation frees all shards of src that do not fail over,
-// and a node that lags behind the catalog cannot tell whether one of them is now its own.
-func (p promoter) awaitSwitchovers(src *localReplica, msg *failover.Message) bool {
-	hasOthers := false
-	src.whenApplied(func() {
-		for n := range src.standby.Epochs() {
-			hasOthers = hasOthers || msg.Epochs[n] == 0
-		}
-	})
-	ctx, cancel := context.WithTimeout(p.ctx, reconcileTimeout)
-	defer cancel()
-	for hasOthers && !p.hasAppliedEndOf(msg.Failed) {
-		if !sleep(ctx, time.Millisecond) {
-			return false
-		}
-	}
-	return true
-}
-
-// hasAppliedEndOf reports whether this node has applied a topology in which the given incarnation has ended.
-func (p promoter) hasAppliedEndOf(id topology.IncarnationID) bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.applied != nil && p.applied.IncarnationEnded(id)
-}
-
-// survivorLink adapts a replicaLink to failover.Link.
-type survivorLink struct {
-	mgr  *Manager
-	link *replicaLink
-}
-
-// Request implements failover.Link.
-func (l survivorLink) Request(msg *failover.Message, merge bool) (response failover.Message, ok bool) {
-	defer time.AfterFunc(reconcileTimeout, func() { l.link.fail(errUnresponsive) }).Stop()
-	kind := byte(frameTail)
-	if merge {
-		kind = frameMerge
-	}
-	b, _ := json.Marshal(msg) // cannot fail for numbers and bytes
-	b, err := l.link.request(l.mgr.ctx, append([]byte{kind}, b...)...)
-	ok = err == nil && json.Unmarshal(b, &response) == nil
-	return response, ok
-}
-
-// Close implements failover.Link.
-func (l survivorLink) Close() { l.link.fail(errNotReconciled) }
-
-// failoverReplica adapts the replica of a failed primary to failover.Replica and failover.Log.
-type failoverReplica struct{ replica *localReplica }
-
-// Freeze implements failover.Replica.
-func (f failoverReplica) Freeze() bool { return f.replica.freeze() }
-
-// WithLog implements failover.Replica.
-func (f failoverReplica) WithLog(use func(failover.Log)) { f.replica.whenApplied(func() { use(f) }) }
-
-// Release implements failover.Replica.
-func (f failoverReplica) Release(epochs map[int]uint64) {
-	f.replica.mu.Lock()
-	f.replica.endAt(f.replica.log.Stored(), epochs)
-	f.replica.mu.Unlock()
-	<-f.replica.done
-}
-
-// Standby implements failover.Log.
-func (f failoverReplica) Standby() *standby.Standby { return f.replica.standby }
-
-// Position implements failover.Log.
-func (f failoverReplica) Position() uint64 { return f.replica.log.Stored() }
-
-// After implements failover.Log.
-func (f failoverReplica) After(position uint64) []byte { return f.replica.tail.bytesSince(position) }
-
-// Append implements failover.Log.
-func (f failoverReplica) Append(records []byte) {
-	replica := f.replica
-	end := replica.log.Stored() + uint64(len(records))
-	frame := append(standby.AppendRecordsHeader(nil, end, end), records...)
-	diskManager{replica.mgr}.appendFrame(replica, frame)
-	replica.tail.add(records, end, maxTail)
-	replica.log.ReceiveRecords(records, end)
-	replica.log.Commit(end)
-	replica.startApplier()
 }

@@ -3,6 +3,7 @@ package replication
 import (
 	"errors"
 	"fmt"
+	"math"
 	"net"
 	"slices"
 	"testing"
@@ -14,12 +15,11 @@ import (
 	"github.com/troupedb/troupe/shard/storage/standby"
 )
 
-// failoverFixture has three nodes: a primary that fails, a promotion candidate that holds the primary's log, and a
-// surviving replica that holds both of their logs.
+// failoverFixture has a primary that fails, which is incarnation 1, and two replicas of its log.
 type failoverFixture struct {
 	*pair
-	candidate, survivor *Manager
-	link                *replicaLink // from the candidate to the survivor
+	replicas [2]*Manager // incarnations 2 and 3
+	links    [2]*replicaLink
 }
 
 // connect streams an incarnation's log to a node.
@@ -39,53 +39,54 @@ func connect(t *testing.T, primary topology.IncarnationID, log *changelog.Log, t
 	return l
 }
 
-// newFailoverFixture returns a fixture in which the primary has failed and one replica is missing its last records.
-// behind selects that replica: 0 for the candidate and 1 for the survivor.
-func newFailoverFixture(t *testing.T, behind int) *failoverFixture {
-	r := &failoverFixture{pair: newPair(t, 0)}
-	r.assign(1, 1, 0)
-	r.candidate, r.survivor = r.primary, r.replica
-	links := []*replicaLink{connect(t, 1, r.node.Log, r.candidate), connect(t, 1, r.node.Log, r.survivor)}
-	for _, l := range links {
-		for _, s := range r.node.Shards {
-			if err := standby.FullSync(t.Context(), s, l, nil); err != nil {
+// newFailoverFixture returns a fixture in which both replicas have applied the whole log.
+func newFailoverFixture(t *testing.T) *failoverFixture {
+	f := &failoverFixture{pair: newPair(t, 0)}
+	f.replicas = [2]*Manager{f.primary, f.replica}
+	f.work(1000)
+	f.node.ResolveAll(true) // A snapshot waits for locked keys.
+	for i, mgr := range f.replicas {
+		f.links[i] = connect(t, 1, f.node.Log, mgr)
+		for _, s := range f.node.Shards {
+			if err := standby.FullSync(t.Context(), s, f.links[i], nil); err != nil {
 				t.Fatal(err)
 			}
 		}
 	}
-	r.work(1000)
-	links[behind].log.Close()
-	r.work(1000)
-	for _, l := range links {
+	f.work(1000)
+	for i, l := range f.links {
 		if _, err := l.request(t.Context(), frameGetInventory); err != nil {
 			t.Fatal(err)
 		}
+		if err := l.makeSynchronous(f.node.Log); err != nil {
+			t.Fatal(err)
+		}
+		f.replicas[i].Promote(f.topo.Load(), nil)
 	}
-	r.link = connect(t, 2, changelog.New(), r.survivor)
-	replica := &remoteReplica{}
-	replica.link.Store(r.link)
-	r.candidate.remote[topology.Replica{Member: 3, IncarnationID: 3}] = replica
-	return r
+	return f
 }
 
-// assign makes a member the primary of all shards, and switches the topology to that member's view.
-func (r *failoverFixture) assign(primary topology.MemberNumber, epoch uint64, promotedFrom topology.IncarnationID) {
-	topo := *r.topo.Load()
-	topo.Epoch, topo.Self, topo.ReplicationFactor = topo.Epoch+1, primary, 3
-	topo.PreviousIncarnations = []topology.PreviousIncarnation{
-		{IncarnationID: 1, Member: primary, SourceIncarnation: promotedFrom},
-	}
+// failOver returns the topology that a node sees after the log failed has been cut and its shards have gone to the next
+// incarnation. Member numbers equal incarnation IDs.
+func (f *failoverFixture) failOver(
+	self topology.MemberNumber, failed topology.IncarnationID, cut uint64,
+) *topology.Topology {
+	topo := *f.topo.Load()
+	topo.Epoch, topo.Self, topo.ReplicationFactor, topo.LastIncarnationID = topo.Epoch+1, self, 3, 3
+	topo.Members = []topology.Member{{Number: 2, IncarnationID: 2}, {Number: 3, IncarnationID: 3}}[failed-1:]
 	a := topology.Assignment{
-		Primary: primary, SinceEpoch: 1, Epoch: epoch, PromotedFrom: promotedFrom, UnderReplicated: true,
+		Primary: topology.MemberNumber(failed + 1), SinceEpoch: 1, Epoch: uint64(failed) + 1, PromotedFrom: failed,
+		Cut: cut, UnderReplicated: true,
 	}
 	a.SurvivingReplicas[0] = 3
 	topo.Assignments = slices.Repeat([]topology.Assignment{a}, shards)
-	r.topo.Advance(&topo)
+	f.topo.Advance(&topo)
+	return &topo
 }
 
-// promote returns the data from which a node opens the shards in the current topology.
-func (r *failoverFixture) promote(mgr *Manager) (*replay.State, error) {
-	state := &replay.State{Shards: mgr.Promote(r.topo.Load(), []int{0, 1, 2})}
+// promote returns the data from which a node opens all shards.
+func promote(mgr *Manager, topo *topology.Topology) (*replay.State, error) {
+	state := &replay.State{Shards: mgr.Promote(topo, []int{0, 1, 2})}
 	for n := range shards {
 		if state.Shards[n].KS == nil {
 			return nil, fmt.Errorf("shard %d is missing", n)
@@ -94,28 +95,72 @@ func (r *failoverFixture) promote(mgr *Manager) (*replay.State, error) {
 	return state, nil
 }
 
-// TestSurvivorCanBePromoted verifies that a surviving replica can be promoted in place of the candidate without a full
-// sync, whichever of the two had more of the failed primary's log.
-func TestSurvivorCanBePromoted(t *testing.T) {
-	for _, c := range []struct {
-		name     string
-		behind   int
-		promoted bool
-	}{{"candidate is behind", 0, true}, {"survivor is behind", 1, true}, {"candidate fails immediately", 0, false}} {
-		t.Run(c.name, func(t *testing.T) {
-			r := newFailoverFixture(t, c.behind)
-			if r.assign(2, 2, 1); c.promoted {
-				state, err := r.promote(r.candidate)
-				if errors.Is(r.link.cause(), errUnresponsive) {
-					t.Skip("the machine is too busy")
-				}
-				if err != nil || r.link.cause() != nil {
-					t.Fatal(err, r.link.cause())
-				}
-				defer r.compare(state, nil)
+// TestReportersEndAtTheCut verifies that the replicas of a failed primary hold identical data, whichever of them had
+// received more of the log. The survivor's copy must still be usable if the new primary fails before it opens a shard.
+func TestReportersEndAtTheCut(t *testing.T) {
+	for behind := range 2 {
+		f := newFailoverFixture(t)
+		f.links[behind].fail(errClosed)
+		for last := f.node.Log.Last(); f.node.Log.Last() == last; {
+			f.work(1000)
+		}
+		if _, err := f.links[1-behind].request(t.Context(), frameGetEpoch); err != nil {
+			t.Fatal(err)
+		}
+		var stored [2]uint64
+		for i, mgr := range f.replicas {
+			var err error
+			if stored[i], _, err = mgr.Seal(t.Context(), 1, 0); err != nil {
+				t.Fatal(err)
 			}
-			r.assign(3, 3, 2)
-			r.compare(r.promote(r.survivor))
-		})
+		}
+		if stored[behind] >= stored[1-behind] {
+			t.Fatalf("replica %d should be behind, but the positions are %v", behind, stored)
+		}
+
+		connect(t, 2, changelog.New(), f.replicas[1])
+		first, err := promote(f.replicas[0], f.failOver(2, 1, stored[behind]))
+		f.replicas[1].Promote(f.failOver(3, 1, stored[behind]), nil)
+		second, secondErr := promote(f.replicas[1], f.failOver(3, 2, 0))
+		if err = errors.Join(err, secondErr); err != nil {
+			t.Fatal(err)
+		}
+		for n := range shards {
+			a, b := first.Shards[n], second.Shards[n]
+			want := topology.Base{Log: 1, Position: stored[behind]}
+			if diff := a.KS.FirstDifference(b.KS, math.MaxInt); diff != "" || a.Base != want || b.Base != want {
+				t.Errorf("replica %d was behind: shard %d ends at %v and %v: %s", behind, n, a.Base, b.Base, diff)
+			}
+		}
+		first.Close()
+		second.Close()
+	}
+}
+
+// TestSealStopsCommits verifies that a primary commits nothing that a sealed replica receives, until the log has a new
+// version.
+func TestSealStopsCommits(t *testing.T) {
+	f := newFailoverFixture(t)
+	reported, _, err := f.replicas[0].Seal(t.Context(), 1, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	f.workUntil("the log to grow", func() bool { return f.node.Log.Last() > reported })
+	for _, l := range f.links { // A response follows the acknowledgements of all earlier frames.
+		if _, err := l.request(t.Context(), frameGetEpoch); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if committed := f.node.Log.Committed(); committed > reported {
+		t.Errorf("the log is committed up to %d, beyond the reported position %d", committed, reported)
+	}
+
+	topo := *f.topo.Load()
+	topo.Members = slices.Clone(topo.Members)
+	topo.Members[0].LogVersion++
+	f.replicas[0].Promote(&topo, nil)
+	f.awaitCommit()
+	if _, _, err := f.replicas[0].Seal(t.Context(), 1, 0); !errors.Is(err, errNotSealed) {
+		t.Errorf("sealing an obsolete version: got %v, want %v", err, errNotSealed)
 	}
 }

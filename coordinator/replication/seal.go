@@ -18,15 +18,16 @@ var errNotSealed = errors.New("this node has no replica of that version of the l
 func (mgr *Manager) Seal(
 	ctx context.Context, log topology.IncarnationID, version uint64,
 ) (stored, committed uint64, err error) {
+	var primary *topology.Member
 	err = mgr.copies.awaitTopology(ctx, func(topo *topology.Topology) bool {
-		m := topo.ByIncarnation(log)
-		return m != nil && m.LogVersion >= version || topo.IncarnationEnded(log)
+		primary = topo.ByIncarnation(log)
+		return primary != nil && primary.LogVersion >= version || topo.IncarnationEnded(log)
 	})
 	if err != nil {
 		return 0, 0, err
 	}
 	r := mgr.findLocal(log)
-	if r == nil {
+	if r == nil || primary == nil || primary.LogVersion != version {
 		return 0, 0, errNotSealed
 	}
 	r.mu.Lock()

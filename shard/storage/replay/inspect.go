@@ -1,18 +1,5 @@
 package replay
 
-// Peek returns the Shard that Finish would return for n, but without its data. The result is the zero value if Finish
-// would omit the shard.
-func (r *Replay) Peek(n int) Shard {
-	switch s := r.shards[n]; {
-	case s == nil:
-		return Shard{}
-	case s.data != nil:
-		return Shard{Epoch: s.epoch}
-	default:
-		return Shard{Move: s.finishedMove}
-	}
-}
-
 // LastEpoch returns the last epoch in which the primary served shard n, or 0.
 func (r *Replay) LastEpoch(n int) uint64 {
 	if s := r.shards[n]; s != nil {

@@ -14,6 +14,11 @@ type Shard struct {
 	NeverSaved bool          // see Data.NeverSaved
 }
 
+// Stored returns the version of the data, which belongs to shard n.
+func (s Shard) Stored(n int) topology.StoredShard {
+	return topology.StoredShard{Shard: n, Epoch: s.Epoch, MoveID: s.Move}
+}
+
 // State is the result of replaying a log.
 type State struct {
 	Shards    map[int]Shard

@@ -201,12 +201,6 @@ func (s *Standby) Epochs() map[int]uint64 { return s.replay.Epochs() }
 // LastEpoch returns the last epoch in which the primary served shard n, or 0.
 func (s *Standby) LastEpoch(n int) uint64 { return s.replay.LastEpoch(n) }
 
-// StoredShard describes the data that Finish would return for shard n.
-func (s *Standby) StoredShard(n int) topology.StoredShard {
-	info := s.replay.Peek(n)
-	return topology.StoredShard{Shard: n, Epoch: info.Epoch, MoveID: info.Move}
-}
-
 // Detach removes a shard from the standby and returns it. KS is nil if the standby does not have the shard under the
 // given epoch.
 func (s *Standby) Detach(n int, epoch uint64) (replay.Shard, error) {
