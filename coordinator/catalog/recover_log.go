@@ -49,6 +49,25 @@ func AsLastResort(e *Entry) *Entry {
 	return e
 }
 
+// WithOtherCandidate returns a copy of a RecoverLog entry that promotes the best of the reporters, for use if its own
+// candidate has not reported. It returns nil if no reporter holds all shards. It also returns nil for an early
+// failover, whose candidate was chosen for the state of its disk.
+func (s *State) WithOtherCandidate(e *Entry, reporters []topology.IncarnationID) *Entry {
+	failed, refused := s.lookupRef(e.GetRecoverLog().GetDead())
+	if refused != Accepted || e.GetRecoverLog().GetEarly() {
+		return nil
+	}
+	promoted, complete := s.PromotionCandidate(failed, func(replica *Member) bool {
+		return slices.Contains(reporters, replica.IncarnationID) && !s.mayHaveStopped(replica)
+	})
+	if !complete {
+		return nil
+	}
+	e = e.Clone()
+	e.GetRecoverLog().Candidate = promoted.incarnationRef().encode()
+	return e
+}
+
 // CheckRecoverLog returns the members that e names, or the reason why e would be refused whatever a seal yields. The
 // leader calls it first, because a seal stops a running primary from committing.
 func (s *State) CheckRecoverLog(e *troupev1.CatalogRecoverLog) (failed, promoted *Member, refused Refusal) {

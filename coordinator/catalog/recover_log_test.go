@@ -71,3 +71,35 @@ func TestSurvivingReplicasHaveReported(t *testing.T) {
 		}
 	}
 }
+
+// TestOtherCandidateHoldsAllShards verifies which reporter may replace a candidate that has not reported.
+func TestOtherCandidateHoldsAllShards(t *testing.T) {
+	s, apply := bootstrapped(t, 1, "a", "b", "c")
+	addReplicas(t, s, apply, "ab ac")
+	a, b, c := s.ByID(id("a")), s.ByID(id("b")), s.ByID(id("c"))
+	e, reporters := NewRecoverLog(a, b, true, nil, 1), []topology.IncarnationID{c.IncarnationID}
+	if s.WithOtherCandidate(e, nil) != nil || s.WithOtherCandidate(NewBadDiskFailover(a, b, 1), reporters) != nil {
+		t.Error("the candidate was replaced without a report, or in an early failover")
+	}
+	s.shards[0].UnderReplicated = true
+	if s.WithOtherCandidate(e, reporters) != nil {
+		t.Error("the candidate was replaced by a replica that lacks a shard")
+	}
+	s.shards[0].UnderReplicated = false
+	err := apply(WithReports(s.WithOtherCandidate(e, reporters), a.LogVersion, testCut, reporters)).Err()
+	if err != nil || s.shards[0].Primary != c.Number {
+		t.Errorf("%+v, %v", s.Assignment(0), err)
+	}
+}
+
+// TestRemoveSealsUnresponsiveReplica verifies that a removal does not empty shards while an in-sync replica is up.
+func TestRemoveSealsUnresponsiveReplica(t *testing.T) {
+	s, apply := bootstrapped(t, 1, "a", "b")
+	addReplicas(t, s, apply, "ab")
+	apply(NewDown(s.ByID(id("a")), 0, nil, 1))
+	remove, _ := s.NewRemove(id("a"), nil, 2)
+	noHeartbeats := View{LastHeartbeat: func(*Member) (HeartbeatInfo, bool) { return HeartbeatInfo{}, false }}
+	if e := s.Prerequisite(remove, noHeartbeats); !NeedsSeal(e) {
+		t.Errorf("the prerequisite is %v", e)
+	}
+}

@@ -233,8 +233,9 @@ func (s *State) candidateBeforeJoin(m *Member, e *troupev1.CatalogJoin, eligible
 }
 
 // Prerequisite returns the entry that must be applied before the join or remove entry e, or nil if there is none. The
-// prerequisite is usually a failover to a responsive replica, which preserves the previous incarnation's data. It may
-// instead truncate the logs after a power failure, or mark the member down.
+// prerequisite is usually a failover to a responsive replica, which preserves the previous incarnation's data. The
+// leader must seal the log first if NeedsSeal says so. The prerequisite may instead truncate the logs after a power
+// failure, or mark the member down.
 func (s *State) Prerequisite(e *Entry, v View) *Entry {
 	join, remove := e.GetJoin(), e.GetRemove()
 	// At most one of join and remove is set, so the concatenation is the ID from that entry.
@@ -246,7 +247,8 @@ func (s *State) Prerequisite(e *Entry, v View) *Entry {
 	processExited := join != nil && join.GetEnded() == m.Incarnation
 	promoted := s.candidateBeforeJoin(m, join, v.promotionFilter(s, m))
 	if remove != nil {
-		promoted = s.lastResortCandidate(m, v.responsive)
+		// An in-sync replica that is unresponsive but not yet down is still better than empty shards.
+		promoted = cmp.Or(s.lastResortCandidate(m, v.responsive), s.lastResortCandidate(m, nil))
 	} else if promoted == nil {
 		promoted = s.staleCandidateBeforeJoin(m, join, v.responsive)
 	}

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"fmt"
 	"slices"
 
 	"github.com/troupedb/troupe/actors/topology"
@@ -11,7 +12,10 @@ import (
 
 // failOver seals the log of a failed primary and then proposes e, which promotes one of its replicas. If ctx is done
 // first, the failover continues in the background, because the primary cannot commit once its replicas are sealed.
-func (p *proposer) failOver(ctx context.Context, e *catalog.Entry) (catalog.Result, error) {
+//
+// If removal is set, an operator is removing the primary. The candidate is then promoted as a last resort if no
+// suitable replica reports.
+func (p *proposer) failOver(ctx context.Context, e *catalog.Entry, removal bool) (catalog.Result, error) {
 	if p.tasks.ctx.Err() != nil {
 		return catalog.Result{}, errStopped
 	}
@@ -19,19 +23,19 @@ func (p *proposer) failOver(ctx context.Context, e *catalog.Entry) (catalog.Resu
 	done := make(chan error, 1)
 	p.tasks.start(func() {
 		var err error
-		r, err = p.sealAndPropose(e)
+		r, err = p.sealAndPropose(e, removal)
 		done <- err
 	})
 	select {
 	case err := <-done:
 		return r, err
 	case <-ctx.Done():
-		return catalog.Result{}, ctx.Err()
+		return catalog.Result{}, context.Cause(ctx)
 	}
 }
 
 // sealAndPropose implements failOver.
-func (p *proposer) sealAndPropose(e *catalog.Entry) (catalog.Result, error) {
+func (p *proposer) sealAndPropose(e *catalog.Entry, removal bool) (catalog.Result, error) {
 	request, refused := p.sealRequest(e)
 	if refused != catalog.Accepted {
 		return catalog.Result{Refused: refused}, nil
@@ -40,19 +44,43 @@ func (p *proposer) sealAndPropose(e *catalog.Entry) (catalog.Result, error) {
 	if err != nil {
 		return catalog.Result{}, err
 	}
-	// The report also shows that the candidate is alive. A failover to a dead replica would make a running primary
-	// discard the last copy of its data.
-	if !slices.Contains(reports.Reporters(), request.Candidate) {
-		return catalog.Result{Refused: catalog.NoReport}, nil
-	}
-	e = catalog.WithReports(e, request.Log.Version, reports.Cut(), reports.Reporters())
 	ctx, cancel := context.WithTimeout(p.tasks.ctx, proposeTimeout)
 	defer cancel()
-	r, err := p.appendToLog(ctx, e)
-	if r.Changed {
-		reports.AssertCut(e.GetRecoverLog().GetCut())
+	// Only a reporter is known to hold the log up to the cut. Its report also shows that it is alive, which matters
+	// because a failover to a dead replica would make a running primary discard the last copy of its data.
+	reporters := reports.Reporters()
+	sealed := catalog.WithReports(e, request.Log.Version, reports.Cut(), reporters)
+	if !slices.Contains(reporters, request.Candidate) {
+		p.store.read(func(s *catalog.State) { sealed = s.WithOtherCandidate(sealed, reporters) })
 	}
-	return r, err
+	switch {
+	case sealed != nil:
+		r, err := p.appendToLog(ctx, sealed)
+		if r.Changed {
+			reports.AssertCut(sealed.GetRecoverLog().GetCut())
+		}
+		return r, err
+	case removal:
+		return p.appendToLog(ctx, catalog.AsLastResort(e))
+	case !e.GetRecoverLog().GetEarly():
+		p.warnNoReport(request)
+	}
+	return catalog.Result{Refused: catalog.NoReport}, nil
+}
+
+// warnNoReport tells the operator, once for each version of a log, that its failover cannot proceed.
+func (p *proposer) warnNoReport(request failover.Request) {
+	if last := p.lastUnreported.Swap(&request.Log); last != nil && *last == request.Log {
+		return
+	}
+	failed := p.store.memberByIncarnation(request.Log.Primary)
+	candidate := p.store.memberByIncarnation(request.Candidate)
+	if self, ok := p.store.selfMember(); ok && failed != nil && candidate != nil {
+		p.opts.Logger.Warn("failover is delayed because the replica has not reported its log position; if that "+
+			"persists, remove the failed node to promote the replica regardless", "node", failed.Name,
+			"replica", candidate.Name, "command",
+			fmt.Sprintf("troupe cluster remove %s --host %s --port %d", failed.Name, self.Host, self.ClientPort))
+	}
 }
 
 // sealRequest returns the request that seals the current version of the log that e names, or the reason why e would be

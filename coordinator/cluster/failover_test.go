@@ -5,6 +5,7 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/actors/transport"
 	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/coordinator/catalog"
@@ -18,6 +19,11 @@ func (n *node) setOnSeal(f func(context.Context) (stored uint64, err error)) {
 
 func reportStored(position uint64) func(context.Context) (uint64, error) {
 	return func(context.Context) (uint64, error) { return position, nil }
+}
+
+func ignoreSeal(ctx context.Context) (uint64, error) {
+	<-ctx.Done()
+	return 0, ctx.Err()
 }
 
 func refuseSeal(context.Context) (uint64, error) { return 0, errNoReplicas }
@@ -56,6 +62,57 @@ func TestFailoverNeedsTheCandidatesReport(t *testing.T) {
 	if a := candidate.Topology().Assignments[shard]; a.Cut != 100 || !a.ReplicatedOn(other.asReplica().IncarnationID) {
 		t.Errorf("after the failover: %+v", a)
 	}
+}
+
+// TestSilentCandidateIsReplaced verifies that another replica is promoted if the best candidate never reports.
+func TestSilentCandidateIsReplaced(t *testing.T) {
+	g := startBalanced(t)
+	primary, silent, other := g.nodes[2], g.nodes[0], g.nodes[1]
+	g.addReplica(primary, silent)
+	g.addReplica(primary, other)
+	g.addReplica(silent, other)
+	silent.setOnSeal(ignoreSeal)
+	primary.stop()
+	g.wait("the failover", func() bool { return other.ShardCount() == 8 })
+}
+
+// TestRemovePromotesSilentReplica verifies that an operator can end a failover whose only replica never reports. The
+// removal outlasts prerequisiteWait, so it must be retried.
+func TestRemovePromotesSilentReplica(t *testing.T) {
+	g := startBalanced(t)
+	primary, silent, other := g.nodes[2], g.nodes[1], g.nodes[0]
+	number, shard := primary.Topology().Self, primary.shards()[0].Shard
+	g.addReplica(primary, silent)
+	silent.setOnSeal(ignoreSeal)
+	primary.stop()
+	g.wait("the warning", func() bool { return g.leader().log.contains("failover is delayed") })
+	g.waitAll("the node to be down", func(n *node) bool { return n.Topology().Member(number).State == topology.Down })
+	if err := other.Remove(testContext(t), number); err != nil {
+		t.Fatal(err)
+	}
+	g.wait("the promotion", func() bool { return silent.Topology().IsLocal(shard) })
+	if a := silent.Topology().Assignments[shard]; a.PromotedFrom == 0 || a.Cut != 0 || a.LostAt != 0 {
+		t.Errorf("after the removal: %+v", a)
+	}
+}
+
+// TestJoinWaitsForSeal verifies that a restarted member is refused until its previous log is sealed, and then joins.
+func TestJoinWaitsForSeal(t *testing.T) {
+	g := startBalanced(t)
+	n := g.start(g.withDir(g.joiner()))
+	replica := g.nodes[0]
+	g.addReplica(n, replica)
+	restarted := newNode(g.restartOptions(n, true))
+	replica.setOnSeal(func(ctx context.Context) (uint64, error) {
+		if restarted.log.contains("waiting for this node's previous shards to fail over") {
+			return 1, nil
+		}
+		return ignoreSeal(ctx)
+	})
+	if err := restarted.boot(testContext(t)); err != nil {
+		t.Fatal(err)
+	}
+	g.add(restarted)
 }
 
 func TestInvalidSealsAreRefused(t *testing.T) {

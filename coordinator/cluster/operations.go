@@ -31,7 +31,7 @@ func (c *Cluster) Drain(ctx context.Context, n topology.MemberNumber) error {
 }
 
 // Remove removes a down member from the cluster. The member's shards fail over to a replica if there is one, and
-// otherwise restart empty on other members.
+// otherwise restart empty on other members. It returns catalog.ReplicaUnavailable if that replica is shutting down.
 func (c *Cluster) Remove(ctx context.Context, n topology.MemberNumber) error {
 	id, err := c.store.memberID(n)
 	if err != nil {
@@ -50,10 +50,10 @@ func (c *Cluster) Remove(ctx context.Context, n topology.MemberNumber) error {
 		switch {
 		case errors.Is(err, catalog.UnknownMember):
 			return nil // An earlier attempt of this proposal succeeded.
-		case !errors.Is(err, catalog.StalePlan):
+		case !errors.Is(err, catalog.StalePlan) && !errors.Is(err, catalog.FailoverPending):
 			return err
 		}
-		select { // This node's catalog state may be behind.
+		select { // This node's catalog state may be behind, or the leader may still be sealing the member's log.
 		case <-ctx.Done():
 			return err
 		case <-time.After(pollInterval):

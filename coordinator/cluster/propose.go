@@ -5,11 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"sync/atomic"
 	"time"
 
 	"github.com/troupedb/troupe/actors/transport"
 	"github.com/troupedb/troupe/coordinator/catalog"
 	"github.com/troupedb/troupe/coordinator/consensus"
+	"github.com/troupedb/troupe/coordinator/failover"
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
 
@@ -18,6 +20,9 @@ const (
 	proposeRetryInterval = 100 * time.Millisecond
 	// proposeTimeout limits a single attempt.
 	proposeTimeout = 2 * time.Second
+	// prerequisiteWait is how long a join or a removal waits for a seal before it is refused with FailoverPending. Most
+	// seals take two round trips, but a seal can outlast proposeTimeout.
+	prerequisiteWait = 500 * time.Millisecond
 )
 
 // errNoLeader means that the catalog has no leader, or that the leader is unreachable.
@@ -35,6 +40,8 @@ type proposer struct {
 	raft    *raftGroup
 	reports *reports
 	sealer  *sealer
+
+	lastUnreported atomic.Pointer[failover.Log] // the log that warnNoReport last warned about
 }
 
 // propose implements Cluster.Propose.
@@ -85,7 +92,7 @@ func (p *proposer) proposeAt(
 // never reach the log.
 func (p *proposer) proposeLocally(ctx context.Context, e *catalog.Entry) (catalog.Result, error) {
 	if catalog.NeedsSeal(e) {
-		return p.failOver(ctx, e)
+		return p.failOver(ctx, e, false)
 	}
 	if refused, err := p.checkPassword(ctx, e.GetJoin()); err != nil || refused != catalog.Accepted {
 		return catalog.Result{Refused: refused}, err
@@ -93,12 +100,9 @@ func (p *proposer) proposeLocally(ctx context.Context, e *catalog.Entry) (catalo
 	if prerequisite, refused := p.reports.screenProposal(e); refused != catalog.Accepted {
 		return catalog.Result{Refused: refused}, nil
 	} else if prerequisite != nil {
-		if r, err := p.proposeLocally(ctx, prerequisite); err != nil {
-			return catalog.Result{}, err
-		} else if e.GetRemove() != nil && r.Refused != catalog.Accepted && r.Refused != catalog.StaleIncarnation {
-			// The failover was refused. Removing the member now would restart its shards empty even though a replica
-			// exists.
-			return catalog.Result{Refused: catalog.FailoverPending}, nil
+		refused, err := p.proposePrerequisite(ctx, prerequisite, e.GetRemove() != nil)
+		if err != nil || refused != catalog.Accepted {
+			return catalog.Result{Refused: refused}, err
 		}
 	}
 	if _, unchanged := p.store.preview(e); unchanged {
@@ -111,6 +115,30 @@ func (p *proposer) proposeLocally(ctx context.Context, e *catalog.Entry) (catalo
 		}
 	}
 	return p.appendToLog(ctx, e)
+}
+
+// proposePrerequisite proposes the entry that must precede a join or a removal. It returns the reason, if any, why the
+// join or removal must not be proposed yet.
+func (p *proposer) proposePrerequisite(ctx context.Context, e *catalog.Entry, removal bool) (catalog.Refusal, error) {
+	var r catalog.Result
+	var err error
+	if catalog.NeedsSeal(e) {
+		ctx, cancel := context.WithTimeoutCause(ctx, prerequisiteWait, catalog.FailoverPending)
+		defer cancel()
+		r, err = p.failOver(ctx, e, removal)
+	} else {
+		r, err = p.proposeLocally(ctx, e)
+	}
+	switch {
+	case errors.Is(err, catalog.FailoverPending):
+		return catalog.FailoverPending, nil
+	case err != nil || r.Refused == catalog.Accepted || !removal: // The catalog itself refuses a premature join.
+		return catalog.Accepted, err
+	case r.Refused == catalog.IneligibleTarget:
+		return catalog.ReplicaUnavailable, nil
+	}
+	// Removing the member now would restart its shards empty even though a replica exists.
+	return catalog.FailoverPending, nil
 }
 
 // appendToLog proposes an entry to Raft, and returns the result of applying it.

@@ -179,7 +179,7 @@ func TestRemoveWaitsForStoppingReplica(t *testing.T) {
 	number := lost.Topology().Self
 	g.partition(lost, true)
 	g.wait("the node to be marked down", func() bool { return other.Topology().Member(number).State == topology.Down })
-	if err := other.Remove(testContext(t), number); !errors.Is(err, catalog.FailoverPending) {
+	if err := other.Remove(testContext(t), number); !errors.Is(err, catalog.ReplicaUnavailable) {
 		t.Errorf("got %v, and shards %v were lost", err, lostShards(other.Topology()))
 	}
 }

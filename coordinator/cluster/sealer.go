@@ -152,7 +152,7 @@ func (s *sealer) sealReplica(a failover.SendSeal) {
 	if replica := s.store.memberByIncarnation(a.To); replica != nil {
 		request := &troupev1.Seal{Log: uint32(a.Attempt.Primary), Version: a.Attempt.Version}
 		if report, err = s.requestReport(replica, request); err != nil && s.tasks.ctx.Err() == nil {
-			s.opts.Logger.Info("cannot seal replica", "replica", replica.Name, "log", a.Attempt.Primary, "error", err)
+			s.opts.Logger.Debug("cannot seal replica", "replica", replica.Name, "log", a.Attempt.Primary, "error", err)
 		}
 	}
 	s.post(replicaResponded{
