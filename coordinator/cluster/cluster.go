@@ -99,9 +99,7 @@ func newCluster(opts *Options, self *localNode) *Cluster {
 		opts: c.opts, self: c.self, store: c.store, net: c.net, raft: c.raft,
 		heartbeats: map[string]lastHeartbeat{}, partitioned: map[string]uint64{},
 	}
-	c.sealer = &sealer{
-		opts: c.opts, self: c.self, tasks: c.tasks, store: c.store, net: c.net, raft: c.raft, inbox: make(chan any),
-	}
+	c.sealer = &sealer{opts: c.opts, self: c.self, tasks: c.tasks, store: c.store, net: c.net, raft: c.raft}
 	c.proposer = &proposer{
 		opts: c.opts, self: c.self, tasks: c.tasks, store: c.store, net: c.net, raft: c.raft,
 		reports: c.reports, sealer: c.sealer,
@@ -141,6 +139,7 @@ func (c *Cluster) start(ctx context.Context, cancel context.CancelCauseFunc) (er
 	if err := c.net.startTransport(); err != nil {
 		return err
 	}
+	c.sealer.start()
 	c.handleMessages()
 	c.joiner.previous.exclusiveSince = time.Now()
 	if err := c.raft.resume(ctx); err != nil {
@@ -154,7 +153,6 @@ func (c *Cluster) start(ctx context.Context, cancel context.CancelCauseFunc) (er
 	if err := c.net.startGossip(origin); err != nil {
 		return err
 	}
-	c.tasks.start(c.sealer.run)
 	c.handleRequests()
 	c.tasks.start(func() { c.joiner.watchName(ctx, cancel) })
 	// Run the leader's loop before joining. If all nodes restart together, one of them must act as leader to mark the
@@ -227,7 +225,7 @@ func (c *Cluster) Run(h Hooks) {
 // Stop shuts down this node's cluster services. Unless the node has left first, the other members see it as crashed.
 func (c *Cluster) Stop() {
 	c.tasks.cancel()
-	var errs []error
+	errs := []error{c.sealer.stop()}
 	if c.net.gossip != nil {
 		errs = append(errs, c.net.gossip.Shutdown())
 	}

@@ -12,7 +12,7 @@
 //   - heartbeatSender sends heartbeats to the leader, whose acknowledgements renew the lease in leaseHolder.
 //   - leader responds to heartbeats and runs the lease manager and the controller while this node is the leader.
 //   - reports holds the status that members report in their heartbeats.
-//   - sealer seals the log of a failed primary on its replicas.
+//   - sealer seals the log of a failed primary on its replicas, through a supervised actor.
 //   - proposer submits entries to the catalog.
 //   - recoverer lets a cluster continue after it has permanently lost quorum.
 //   - catalogWatcher calls the hooks when the topology, the settings or a member's reachability changes.

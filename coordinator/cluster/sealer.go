@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/asynkron/protoactor-go/actor"
+	"github.com/troupedb/troupe/actors/system"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/actors/transport"
 	"github.com/troupedb/troupe/coordinator/catalog"
@@ -13,11 +15,17 @@ import (
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
 
-// sealTimeout is the longest time for which failover.Leader waits for a replica.
-const sealTimeout = failover.MaxWaitMillis * time.Millisecond
+const (
+	// sealTimeout is the longest time for which failover.Leader waits for a replica.
+	sealTimeout = failover.MaxWaitMillis * time.Millisecond
+	// sealResponseTimeout exceeds the time that a seal can take, including the confirmation of the quorum. It expires
+	// if the sealActor has been restarted.
+	sealResponseTimeout = proposeTimeout + sealTimeout + time.Second
+)
 
 var (
 	errNotMember  = errors.New("only a member may seal a log")
+	errSealLost   = errors.New("the seal has not ended in time")
 	errNoReplicas = errors.New("the node holds no replicas")
 )
 
@@ -30,10 +38,10 @@ type sealer struct {
 	net   *nodeNetwork
 	raft  *raftGroup
 
-	inbox chan any // the messages for the sealDriver
+	pid *actor.PID // the sealActor; nil until start
 }
 
-// The messages of a sealDriver.
+// The messages of a sealActor.
 type (
 	sealRequested struct {
 		request  failover.Request
@@ -51,56 +59,55 @@ type (
 	timerExpired struct{ attempt failover.Attempt }
 )
 
-// run delivers messages to a sealDriver until the node stops.
-func (s *sealer) run() {
-	d := newSealDriver(s)
-	for {
-		select {
-		case <-s.tasks.ctx.Done():
-			return
-		case msg := <-s.inbox:
-			d.handle(msg)
-		}
-	}
+// start starts the sealActor. A restart forgets the seals in progress, which is as harmless as a change of leader.
+func (s *sealer) start() {
+	s.pid = s.opts.System.Root.Spawn(actor.PropsFromProducer(func() actor.Actor {
+		return &sealActor{sealer: s, waiting: map[uint64]chan<- failover.Respond{}}
+	}, system.AlwaysRestart()))
 }
 
-// post sends a message to the sealDriver, unless the node is stopping.
+// stop stops the sealActor, if it has been started. It starts no tasks afterwards.
+func (s *sealer) stop() error {
+	if s.pid == nil {
+		return nil
+	}
+	return s.opts.System.Root.StopFuture(s.pid).Wait()
+}
+
+// post sends a message to the sealActor, unless the node is stopping.
 func (s *sealer) post(msg any) {
-	select {
-	case <-s.tasks.ctx.Done():
-	case s.inbox <- msg:
+	if s.tasks.ctx.Err() == nil {
+		s.opts.System.Root.Send(s.pid, msg)
 	}
 }
 
-// seal seals a log and returns the reports, which may lack the candidate's. It takes at most as long as confirmQuorum
-// and sealTimeout together.
+// seal seals a log and returns the reports, which may lack the candidate's. It takes at most sealResponseTimeout.
 func (s *sealer) seal(request failover.Request) (failover.Reports, error) {
 	response := make(chan failover.Respond, 1)
 	s.post(sealRequested{request, response})
 	select {
 	case r := <-response:
 		return r.Reports, r.Err
+	case <-time.After(sealResponseTimeout):
+		return nil, errSealLost
 	case <-s.tasks.ctx.Done():
 		return nil, errStopped
 	}
 }
 
-// sealDriver feeds messages to a failover.Leader and carries out its actions. It never blocks: an action that waits
+// sealActor feeds messages to a failover.Leader and carries out its actions. It never blocks: an action that waits
 // runs as a task, whose result is another message.
-type sealDriver struct {
+type sealActor struct {
 	*sealer
 	machine     failover.Leader
 	waiting     map[uint64]chan<- failover.Respond // by request ID
 	lastRequest uint64
 }
 
-func newSealDriver(s *sealer) *sealDriver {
-	return &sealDriver{sealer: s, waiting: map[uint64]chan<- failover.Respond{}}
-}
-
-func (d *sealDriver) handle(msg any) {
+// Receive implements actor.Actor.
+func (d *sealActor) Receive(ctx actor.Context) {
 	var actions []failover.Action
-	switch msg := msg.(type) {
+	switch msg := ctx.Message().(type) {
 	case sealRequested:
 		d.lastRequest++
 		msg.request.ID, d.waiting[d.lastRequest] = d.lastRequest, msg.response
