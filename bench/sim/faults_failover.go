@@ -2,11 +2,14 @@ package sim
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/troupedb/troupe/gateway/control"
 )
 
 // isolateNode cuts all links of a node, in both directions.
@@ -159,4 +162,49 @@ func crashReplicaDuringProbe(c *cluster) {
 	c.repairLinks()
 	time.Sleep(5 * time.Second)
 	c.restart(replica)
+}
+
+// crashPrimaryAndSuccessor delays the link from a primary to one of its two replicas by a second, and crashes the
+// primary while their logs differ. It crashes the promoted replica right after the failover, when only the other
+// replica has the shards. That replica must hold exactly the same part of the first log.
+func crashPrimaryAndSuccessor(c *cluster) {
+	l, ok := c.balancedLayout()
+	if !ok {
+		return
+	}
+	primary := c.shuffled()[0]
+	shard := l.shardOn(primary)
+	slow := l.machines[pick(c.random, l.status.Node(shard.Primary).InSync)]
+	c.journal.event("delay the link from %s to %s by a second", primary, slow)
+	c.net.SetDelay(primary.host, slow.host, time.Second)
+	time.Sleep(c.between(100*time.Millisecond, 900*time.Millisecond))
+	c.kill(primary)
+	successor := c.awaitSuccessor(l, shard)
+	if successor == nil {
+		return
+	}
+	time.Sleep(c.between(0, 600*time.Millisecond)) // The successor may or may not have opened the shards by then.
+	c.kill(successor)
+	c.outage()
+	c.repairLinks()
+	c.restart(primary)
+	c.restart(successor)
+}
+
+// awaitSuccessor waits until a shard has another primary than in l, and returns it. It returns nil if the run has
+// failed.
+func (c *cluster) awaitSuccessor(l layout, shard control.ShardStatus) (successor *machine) {
+	c.retry("the failover", func() error {
+		status, err := c.status(c.running()[0])
+		if err != nil {
+			return err
+		}
+		i := slices.IndexFunc(status.Shards, func(s control.ShardStatus) bool { return s.FirstSlot == shard.FirstSlot })
+		if status.Shards[i].Primary == shard.Primary {
+			return errors.New("the shard has the same primary")
+		}
+		successor = l.machines[status.Shards[i].Primary]
+		return nil
+	})
+	return successor
 }

@@ -135,6 +135,10 @@ var Scenarios = []*Scenario{
 		faults: []fault{crashTwo, onSlowLinks(crashTwo), splitInTwo},
 	},
 	{
+		Name: "failovers-with-slow-replica", Nodes: []int{5}, ReplicationFactor: 3,
+		faults: []fault{crashPrimaryAndSuccessor}, faultCount: 2,
+	},
+	{
 		Name: "failed-syncs", Nodes: []int{3}, ReplicationFactor: 2, Sync: "always",
 		faults: []fault{failSyncs}, refusals: []string{"MISCONF"},
 	},
