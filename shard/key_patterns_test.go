@@ -7,6 +7,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard"
+	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/enginetest"
 	"github.com/troupedb/troupe/shard/keyspace"
 )
@@ -56,5 +57,19 @@ func TestOpenUnderOtherKeyPatterns(t *testing.T) {
 	if _, err := transition.OpenUnder(3, nil); !errors.Is(err, shard.ErrNewerKeyPatterns) || !h.Engine.Closed() ||
 		h.Engine.KS.Len(0) != 3 {
 		t.Errorf("older patterns: kept %d keys: %v", h.Engine.KS.Len(0), err)
+	}
+}
+
+// TestSealedShardDefersKeyPatterns verifies that a change of the key patterns does not alter a shard between the seal
+// of a switchover and its outcome.
+func TestSealedShardDefersKeyPatterns(t *testing.T) {
+	e := enginetest.New(t, shard.Commands()).Engine
+	patterns, _ := topology.NewKeyPatterns("bull:*:")
+	engine.SealForHandoff.Seal(e)
+	if e.SetKeyPatterns(patterns); e.KS.KeyPatterns() == patterns {
+		t.Error("the sealed shard has changed")
+	}
+	if engine.SealForHandoff.Unseal(e); e.KS.KeyPatterns() != patterns {
+		t.Error("the shard serves again under its old patterns")
 	}
 }

@@ -16,6 +16,9 @@ type assignment struct {
 	epoch   uint64
 	sealing bool   // the seal holds the all-keys lock or is waiting for it
 	sealers Sealer // the set of Sealers that have requested the seal
+	// patternsPending is set if a sealed shard has yet to adopt nextPatterns.
+	patternsPending bool
+	nextPatterns    *topology.KeyPatterns
 	// rejectingWaiters is true during RejectWaiters.
 	rejectingWaiters bool
 }
@@ -85,6 +88,7 @@ func (e *Engine) Unseal() { SealForMove.Unseal(e) }
 func (s Sealer) Unseal(e *Engine) {
 	if e.assignment.sealers &^= s; e.assignment.sealing && e.assignment.sealers == 0 {
 		e.assignment.sealing = false
+		e.applyKeyPatterns()
 		e.locks.Release(sealOwner)
 		e.runUnblocked()
 	}

@@ -12,6 +12,9 @@ import (
 // SetKeyPatterns gives an open shard another version of the key patterns, and logs that. No stored key may change its
 // slot, and no saga may hold a key that does. The shard drops the watches and the blocked clients of such keys, as
 // Close does for all keys.
+//
+// A shard that is sealed for a switchover changes only once it is unsealed. Its copies would otherwise differ, because
+// the nodes take them at different points after the seal.
 func (e *Engine) SetKeyPatterns(next *topology.KeyPatterns) {
 	if next.Encode() == e.KS.KeyPatterns().Encode() {
 		return
@@ -23,9 +26,21 @@ func (e *Engine) SetKeyPatterns(next *topology.KeyPatterns) {
 	changesSlot := func(id keyID) bool { return e.KS.ChangesSlot(next, []byte(id.name)) }
 	maps.DeleteFunc(e.watches.entries, func(id keyID, _ *watchEntry) bool { return changesSlot(id) })
 	maps.DeleteFunc(e.blocked.queues, func(id keyID, _ *waitQueue) bool { return changesSlot(id) })
-	e.KS.SetKeyPatterns(next)
-	e.notifyRecorders()
-	e.outbox.appendLog()
+	e.assignment.nextPatterns, e.assignment.patternsPending = next, true
+	if e.assignment.sealers&SealForHandoff == 0 || !e.Sealed() {
+		e.applyKeyPatterns()
+	}
+}
+
+// applyKeyPatterns passes the patterns of the last call to SetKeyPatterns to the keyspace and the log, unless that has
+// been done or the shard has closed.
+func (e *Engine) applyKeyPatterns() {
+	pending := e.assignment.patternsPending
+	if e.assignment.patternsPending = false; pending && !e.assignment.closed {
+		e.KS.SetKeyPatterns(e.assignment.nextPatterns)
+		e.notifyRecorders()
+		e.outbox.appendLog()
+	}
 }
 
 // frozen reports whether a changing pattern applies to a key.
