@@ -51,10 +51,10 @@ func TestLargestCatalogFits(t *testing.T) {
 			Primary: MaxMembers, Epoch: math.MaxUint64, MoveTarget: MaxMembers, MoveID: math.MaxUint64,
 			LostAt: math.MaxInt64, LostKeys: math.MaxInt64, SinceEpoch: math.MaxUint64, SourceMoveID: math.MaxUint64,
 			PromotedFrom: topology.MaxIncarnationID, UnderReplicated: true, LostBefore: math.MaxUint64,
-			Cut: math.MaxUint64,
+			Cut: math.MaxUint64, Base: topology.Base{Log: topology.MaxIncarnationID, Position: math.MaxUint64},
 		}})
 	}
-	s.recoveryPoint.Number, s.pointShards = math.MaxUint64, s.shards
+	s.recoveryPoint.Number, s.pointShards = math.MaxUint64, shardsForRollback(s.shards)
 	base := len(s.Snapshot())
 	for i := range MaxSettings {
 		name := fmt.Sprint(i)

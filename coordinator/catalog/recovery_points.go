@@ -113,9 +113,22 @@ func (s *State) applyRecoveryPoint(e *troupev1.CatalogRecoveryPoint) Result {
 	}
 	point.Number = s.recoveryPoint.Number + 1
 	if s.recoveryPoint, s.pointShards = point, nil; len(point.Positions) > 0 {
-		s.pointShards = slices.Clone(s.shards)
+		s.pointShards = shardsForRollback(s.shards)
 	}
 	return unchanged()
+}
+
+// shardsForRollback returns a copy of shards with only the fields that a rollback restores. The others would needlessly
+// double the size of the largest snapshot.
+func shardsForRollback(shards []shard) []shard {
+	kept := make([]shard, len(shards))
+	for i, sh := range shards {
+		kept[i].Assignment = topology.Assignment{
+			Primary: sh.Primary, Epoch: sh.Epoch, SinceEpoch: sh.SinceEpoch, SourceMoveID: sh.SourceMoveID,
+			UnderReplicated: sh.UnderReplicated,
+		}
+	}
+	return kept
 }
 
 // RestartInfo is what a node's disk records about how its previous incarnation ended.
