@@ -35,7 +35,7 @@ var purePackages = []string{
 	"coordinator/migrate",
 	"coordinator/placement",
 	"coordinator/programs",
-	"coordinator/replication/failover",
+	"coordinator/replication/replica",
 	"coordinator/saga",
 	"shard/engine",
 	"shard/keyspace",

@@ -1,6 +1,6 @@
 // Package failover implements the catalog leader's side of a failover: it seals the log of a failed primary on the
-// log's in-sync replicas, and chooses the position at which the log is cut. docs/internals/failover.md describes the
-// whole protocol.
+// log's in-sync replicas, and chooses the position at which the log is cut. docs/internals/replication.md describes
+// the whole protocol.
 //
 // A replica that receives Seal(log, version) stops acknowledging the log until its version changes (invariant I4), and
 // reports how much of it is stored and committed. The primary commits nothing without all of its in-sync replicas, so a

@@ -12,7 +12,8 @@
 // replica's acknowledgements before it proposes adding the replica, and stops only when it knows that the catalog has
 // removed the replica.
 //
-// A replica becomes the primary by failover (Manager.Promote) or by a planned switchover (Manager.Switchover). A
-// switchover can be temporary, as in a graceful restart. The old primary then remains the shards' preferred primary,
-// and a second switchover, called a switchback, returns the shards to it.
+// A replica becomes the primary by failover (Manager.Seal) or by a planned switchover (Manager.Switchover). In both
+// cases its data passes through the node's table of copies (Manager.Promote). A switchover can be temporary, as in a
+// graceful restart. The old primary then remains the shards' preferred primary, and a second switchover, called a
+// switchback, returns the shards to it.
 package replication
