@@ -120,11 +120,14 @@ func (n *node) truncateUnsyncedLog() {
 	if err != nil || durable == 0 {
 		t.Fatal("durable position: ", durable, err)
 	}
-	const magicLen, frameHeaderLen = 8, 24 // see shard/storage/persist
+	// See shard/storage/persist. A frame's body starts with a kind, a log and a position in that log.
+	const magicLen, frameHeaderLen, logAt, positionAt = 8, 24, 25, 27
 	kept := magicLen
 	for end := uint64(0); end < durable &&
-		kept+frameHeaderLen <= len(b); kept += frameHeaderLen + int(binary.LittleEndian.Uint32(b[kept:])) {
-		end = binary.LittleEndian.Uint64(b[kept+8:])
+		kept+positionAt+8 <= len(b); kept += frameHeaderLen + int(binary.LittleEndian.Uint32(b[kept:])) {
+		if binary.LittleEndian.Uint16(b[kept+logAt:]) == 0 {
+			end = binary.LittleEndian.Uint64(b[kept+positionAt:])
+		}
 	}
 	if err := os.Truncate(names[len(names)-1], int64(kept+rand.IntN(max(len(b)-kept, 1)))); err != nil {
 		t.Fatal(err)

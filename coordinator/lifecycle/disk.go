@@ -115,7 +115,7 @@ func (s *Storage) ClaimSwitchoverShards(oldPrimary topology.IncarnationID, epoch
 	return errors.Join(err, s.Sync())
 }
 
-// Truncate implements cluster.Disk. If the log extends past position, Truncate cuts it there and reloads all data.
+// Truncate implements cluster.Disk. If the log extends past position, Truncate reloads all data with that limit.
 func (s *Storage) Truncate(position uint64) error {
 	s.mu.Lock()
 	store, end := s.store, s.log.Last()
@@ -129,10 +129,7 @@ func (s *Storage) Truncate(position uint64) error {
 	if err := store.Close(); err != nil {
 		return err
 	}
-	if err := persist.Truncate(s.fs, position, end); err != nil {
-		return err
-	}
-	return s.load()
+	return s.load(map[topology.IncarnationID]uint64{persist.OwnLog: position})
 }
 
 // closeStore closes the store and, if that succeeds, records a clean shutdown for the given incarnation.

@@ -165,7 +165,7 @@ func (s *Storage) Restore(progress func(string), onDiskFull func(bool)) error {
 		AwaitRecoveryPoint: s.awaitPoint, KeepHandedOff: true,
 		Progress: func(done int64) { progress(fmt.Sprintf("loading data from disk: %d MB", done>>20)) },
 	}
-	return s.load()
+	return s.load(nil)
 }
 
 // UseReplicaAdvice tells an operator how to replace corrupt data without loss. It does not put the status command in
@@ -174,12 +174,14 @@ const UseReplicaAdvice = "If another node has a replica, no data needs to be los
 	"\"troupe cluster status\" against another node, and remove this node with the command that it prints. That " +
 	"command asks first if it would lose data. Then start this node with an empty --dir."
 
-// load reads the node's data from disk and starts appending to the on-disk log.
-func (s *Storage) load() error {
+// load reads the node's data from disk and starts appending to the on-disk log. limits is passed on in
+// persist.Options.
+func (s *Storage) load(limits map[topology.IncarnationID]uint64) error {
 	o := s.options
 	baseLoader := replication.BaseLoader{Files: s.disk, Dir: filepath.Join(s.dir, replicasDir), Logger: s.logger}
 	defer baseLoader.Close()
 	o.FS, o.Policy, o.PromotedData = s.fs, s.Policy(), baseLoader.Base
+	o.Limits, o.ResetPromotedData = limits, baseLoader.Close
 	store, found, err := persist.Open(o)
 	switch {
 	case errors.Is(err, persist.ErrCorrupt):

@@ -300,10 +300,10 @@ func (b *BaseLoader) load(path string) error {
 	return errors.Join(err, f.close())
 }
 
-// Close frees the data that Base has not returned.
+// Close frees the data that Base has not returned. A later call of Base loads the replicas again.
 func (b *BaseLoader) Close() {
 	for _, state := range b.replicas {
 		state.Close()
 	}
-	b.replicas = nil
+	b.replicas, b.loaded = nil, false
 }

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/slot"
@@ -26,12 +25,14 @@ type checkpointMeta struct {
 	Epoch               uint64
 	Time                int64  // the shard's time in Unix milliseconds
 	Position            uint64 // log position at which the checkpoint is consistent
+	Offset              uint64 // end of the journal at that moment
 	Keys                int
 }
 
 func (m *checkpointMeta) encode() (b []byte) {
 	for _, n := range []uint64{
-		uint64(m.Shard), uint64(m.First), uint64(m.Slots), m.Seed, m.Epoch, uint64(m.Time), m.Position, uint64(m.Keys),
+		uint64(m.Shard), uint64(m.First), uint64(m.Slots), m.Seed, m.Epoch, uint64(m.Time), m.Position, m.Offset,
+		uint64(m.Keys),
 	} {
 		b = binary.LittleEndian.AppendUint64(b, n)
 	}
@@ -39,7 +40,7 @@ func (m *checkpointMeta) encode() (b []byte) {
 }
 
 func (m *checkpointMeta) decode(b []byte) bool {
-	var n [8]uint64
+	var n [9]uint64
 	if len(b) != 8*len(n) {
 		return false
 	}
@@ -49,21 +50,27 @@ func (m *checkpointMeta) decode(b []byte) bool {
 	if n[0] >= slot.Count || n[1] > slot.Count || n[2] == 0 || n[2] > slot.Count-n[1] {
 		return false
 	}
-	*m = checkpointMeta{int(n[0]), int(n[1]), int(n[2]), n[3], n[4], int64(n[5]), n[6], int(n[7])}
+	*m = checkpointMeta{int(n[0]), int(n[1]), int(n[2]), n[3], n[4], int64(n[5]), n[6], n[7], int(n[8])}
 	return true
 }
 
-func checkpointName(shard int, position uint64) string {
-	return fmt.Sprintf("%04d-%016x%s", shard, position, checkpointSuffix)
+// checkpointID is what the name of a checkpoint's file says about it; see checkpointMeta.
+type checkpointID struct {
+	shard            int
+	position, offset uint64
 }
 
-// parseCheckpointName returns the shard and position encoded in a checkpoint's file name.
-func parseCheckpointName(name string) (shard int, position uint64, ok bool) {
-	if !strings.HasSuffix(name, checkpointSuffix) {
-		return 0, 0, false
-	}
-	_, err := fmt.Sscanf(name, "%04d-%016x"+checkpointSuffix, &shard, &position)
-	return shard, position, err == nil && checkpointName(shard, position) == name
+const checkpointPattern = "%04d-%016x-%016x" + checkpointSuffix
+
+func (m *checkpointMeta) id() checkpointID { return checkpointID{m.Shard, m.Position, m.Offset} }
+
+func (id checkpointID) name() string {
+	return fmt.Sprintf(checkpointPattern, id.shard, id.position, id.offset)
+}
+
+func parseCheckpointName(name string) (id checkpointID, ok bool) {
+	_, err := fmt.Sscanf(name, checkpointPattern, &id.shard, &id.position, &id.offset)
+	return id, err == nil && id.name() == name
 }
 
 // checkpoint writes a checkpoint of a shard to a temporary file. The checkpoint takes effect only when publish renames
@@ -92,7 +99,7 @@ func (s *Store) tryCheckpoint(
 	opts := shard.SnapshotOptions{CommandCount: commandCount}
 	healthyCtx, cancel := s.syncer.untilSyncFails(ctx)
 	defer cancel()
-	if meta, err = w.writeShard(healthyCtx, h, opts); errors.Is(err, context.Canceled) && ctx.Err() == nil {
+	if meta, err = w.writeShard(healthyCtx, h, opts, s.offset); errors.Is(err, context.Canceled) && ctx.Err() == nil {
 		err = ErrSyncFailed
 	}
 	if err == nil {
@@ -100,9 +107,9 @@ func (s *Store) tryCheckpoint(
 	}
 	err = errors.Join(err, f.Close())
 	if err == nil {
-		// A checkpoint must not be ahead of the durable log, because after a power loss the other shards recover only
-		// to the end of the log.
-		err = s.syncTo(meta.Position)
+		// A checkpoint must not be ahead of the durable journal, because after a power loss the other shards recover
+		// only to the end of the journal.
+		err = s.syncTo(meta.Offset)
 	}
 	if err != nil {
 		_ = s.opts.FS.Remove(name)
@@ -117,7 +124,7 @@ func tempName(shard int) string { return fmt.Sprintf("%04d%s", shard, tempSuffix
 // checkpoints. It returns the final names.
 func publish(fs vfs.FS, checkpoints ...checkpointMeta) (names []string, err error) {
 	for _, meta := range checkpoints {
-		names = append(names, checkpointName(meta.Shard, meta.Position))
+		names = append(names, meta.id().name())
 		if err := fs.Rename(tempName(meta.Shard), names[len(names)-1]); err != nil {
 			return nil, err
 		}
@@ -125,10 +132,9 @@ func publish(fs vfs.FS, checkpoints ...checkpointMeta) (names []string, err erro
 	return names, fs.SyncDir()
 }
 
-// syncTo makes the log durable up to position.
-func (s *Store) syncTo(position uint64) error {
-	s.log.Flush()
-	for s.syncer.durable.Load() < position {
+// syncTo makes the journal durable up to offset.
+func (s *Store) syncTo(offset uint64) error {
+	for s.syncer.durable.Load() < offset {
 		if err := s.Sync(); err != nil {
 			return err
 		}
@@ -153,9 +159,9 @@ func (w *checkpointFile) write(body []byte) error {
 	return err
 }
 
-// writeShard writes a snapshot of the shard.
+// writeShard writes a snapshot of the shard. offset returns the current end of the journal.
 func (w *checkpointFile) writeShard(
-	ctx context.Context, h *shard.Handle, opts shard.SnapshotOptions,
+	ctx context.Context, h *shard.Handle, opts shard.SnapshotOptions, offset func() uint64,
 ) (meta checkpointMeta, err error) {
 	meta.Shard = h.Index
 	opts.Begin = func(state shard.State) error {
@@ -170,7 +176,7 @@ func (w *checkpointFile) writeShard(
 	opts.Write = w.write
 	opts.OnConsistent = func(finalOps []byte, at shard.SnapshotPoint) {
 		last, meta.Epoch, meta.Time, meta.Keys = finalOps, at.State.Epoch, at.State.Time, at.State.Keys
-		meta.Position = at.Position
+		meta.Position, meta.Offset = at.Position, offset()
 	}
 	err = h.Snapshot(ctx, opts)
 	if err == nil && len(last) > 0 {
@@ -192,7 +198,7 @@ func (s *Store) removeOldCheckpoints(keep []string) error {
 		return err
 	}
 	for _, name := range names {
-		if _, _, ok := parseCheckpointName(name); ok && !slices.Contains(keep, name) {
+		if _, ok := parseCheckpointName(name); ok && !slices.Contains(keep, name) {
 			if err := s.opts.FS.Remove(name); err != nil {
 				return err
 			}

@@ -43,22 +43,24 @@ func (s *Store) Stats() Stats {
 // checkpointRetryDelay is the minimum time between the start of a failed checkpoint round and the next attempt.
 const checkpointRetryDelay = 10 * time.Second
 
-// CheckpointDue reports whether a checkpoint round should start. A round is due after a failed sync, or when the log is
-// larger than both minBytes and the given percentage of the last round's total size. A percent of 0 disables the size
-// trigger. No round is due while one is running, or within checkpointRetryDelay of the start of a failed one.
+// CheckpointDue reports whether a checkpoint round should start. A round is due after a failed sync or a rollback, or
+// when the journal is larger than both minBytes and the given percentage of the last round's total size. A percent of 0
+// disables the size trigger. No round is due while one is running, or within checkpointRetryDelay of the start of a
+// failed one.
 func (s *Store) CheckpointDue(percent, minBytes int64) bool {
 	st := s.Stats()
 	if st.Running || st.Err != nil && time.Since(st.Started) < checkpointRetryDelay {
 		return false
 	}
-	return s.syncer.syncFailed() || percent > 0 && s.Bytes() > max(minBytes, st.Bytes/100*percent)
+	return s.syncer.syncFailed() || s.rolledBack && st.Rounds == 0 ||
+		percent > 0 && s.Bytes() > max(minBytes, st.Bytes/100*percent)
 }
 
 // ErrRunning means that a checkpoint round is already in progress.
 var ErrRunning = errors.New("a checkpoint is already in progress")
 
 // Checkpoint takes a checkpoint of each shard on this node in turn, while the shards keep serving, and then removes the
-// part of the log that is no longer needed. If a shard arrives or leaves during the round, nothing is removed.
+// part of the journal that is no longer needed. If a shard arrives or leaves during the round, nothing is removed.
 // commandCount is used as shard.SnapshotOptions.CommandCount.
 func (s *Store) Checkpoint(ctx context.Context, shards *shard.List, commandCount func() uint64) error {
 	state := &s.checkpoints
@@ -84,7 +86,7 @@ func (s *Store) Checkpoint(ctx context.Context, shards *shard.List, commandCount
 }
 
 // CheckpointPromoted takes checkpoints of shards whose initial data is not in the log, as after a promotion. It removes
-// no older files, so Truncate can still undo the promotion.
+// no older files, so a rollback can still undo the promotion.
 func CheckpointPromoted(ctx context.Context, s *Store, shards []*shard.Handle, commandCount func() uint64) error {
 	s.checkpoints.running.Lock()
 	defer s.checkpoints.running.Unlock()
@@ -152,7 +154,8 @@ func (s *Store) checkpointAll(
 		}
 	}
 	// If a shard has left this node, its Closed record must be durable before its checkpoint is removed.
-	if err := s.syncTo(s.log.Last()); err != nil {
+	s.log.Flush()
+	if err := s.syncTo(s.offset()); err != nil {
 		return 0, 0, err
 	}
 	complete = true

@@ -58,7 +58,7 @@ func TestDamage(t *testing.T) {
 			if name == "identity" {
 				continue
 			}
-			if !errors.Is(err, persist.ErrCorrupt) && !errors.Is(err, persist.ErrNewer) ||
+			if !errors.Is(err, persist.ErrCorrupt) && !errors.Is(err, persist.ErrVersion) ||
 				!strings.Contains(err.Error(), name) {
 				t.Fatalf("%s: %v", name, err)
 			}

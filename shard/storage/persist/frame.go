@@ -14,13 +14,13 @@ import (
 //
 //   - bytes 0-3: the length of the body
 //   - bytes 4-7: the CRC32C of the rest of the frame
-//   - bytes 8-15: in the log, the position at the frame's end; in a checkpoint, the frame number, starting at 1
-//   - bytes 16-23: in the log, the position up to which the log was durable when the frame was written
+//   - bytes 8-15: in the journal, the offset of the frame's end; in a checkpoint, the frame number, starting at 1
+//   - bytes 16-23: in the journal, the offset up to which it was durable when the frame was written
 const (
-	logMagic        = "troupe\x01\x01"
-	checkpointMagic = "troupe\x02\x01"
+	journalMagic    = "troupe\x01\x02"
+	checkpointMagic = "troupe\x02\x02"
 	spoolMagic      = "troupe\x03\x01"
-	magicBytes      = len(logMagic)
+	magicBytes      = len(journalMagic)
 	frameHeaderSize = 24
 )
 
@@ -30,8 +30,8 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 var (
 	// ErrCorrupt means that fully written data has been damaged, as opposed to a torn write.
 	ErrCorrupt = errors.New("damaged")
-	// ErrNewer means that the files were written by a newer version of Troupe.
-	ErrNewer = errors.New("written by a newer version of Troupe")
+	// ErrVersion means that the files have the format of an older or newer version of Troupe.
+	ErrVersion = errors.New("written by a version of Troupe that uses another file format")
 )
 
 func corrupt(name string, offset int64, reason string) error {
@@ -90,8 +90,8 @@ func newFrameReader(name, magic string, file io.ReadCloser) (*frameReader, error
 		return f, fmt.Errorf("%s: %w", name, err)
 	case string(b[:magicBytes-1]) != magic[:magicBytes-1]:
 		return f, corrupt(name, 0, "wrong magic number")
-	case b[magicBytes-1] > magic[magicBytes-1]:
-		return f, fmt.Errorf("%s was %w", name, ErrNewer)
+	case b[magicBytes-1] != magic[magicBytes-1]:
+		return f, fmt.Errorf("%s was %w", name, ErrVersion)
 	}
 	f.offset = int64(magicBytes)
 	return f, nil
@@ -159,17 +159,17 @@ func (f *frameReader) read(size int64) ([]byte, error) {
 	return b, nil
 }
 
-// maxPositionJump bounds how far a frame's position can plausibly be beyond that of the last valid frame.
-const maxPositionJump = 1 << 40
+// maxOffsetJump bounds how far a frame's offset can plausibly be beyond that of the last valid frame.
+const maxOffsetJump = 1 << 40
 
 // isTornWrite reports whether rest, the unreadable tail of a file, could be the result of an unfinished write. end is
-// the position of the last readable frame. The damage counts as corruption instead if rest contains an intact frame
-// whose durable position is beyond end.
+// the offset of the last readable frame. The damage counts as corruption instead if rest contains an intact frame
+// whose durable offset is beyond end.
 func isTornWrite(rest []byte, end uint64) bool {
 	for at := 0; at+frameHeaderSize <= len(rest); at++ {
 		h := rest[at:]
 		size, frameEnd := uint64(binary.LittleEndian.Uint32(h)), binary.LittleEndian.Uint64(h[8:])
-		if frameEnd <= end || frameEnd > end+maxPositionJump || size > uint64(len(h)-frameHeaderSize) {
+		if frameEnd <= end || frameEnd > end+maxOffsetJump || size > uint64(len(h)-frameHeaderSize) {
 			continue
 		}
 		if crc32.Checksum(h[8:frameHeaderSize+size], castagnoli) == binary.LittleEndian.Uint32(h[4:]) &&

@@ -41,13 +41,15 @@ func FuzzOpen(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, records, head, ops []byte) {
 		fs := vfs.NewMemory()
-		fs.SetFile(segment{}.name(), appendFrame([]byte(logMagic), uint64(len(records))+1, 0, records))
+		e := entry{kind: kindRecords, position: uint64(len(records)) + 1, payload: records}
+		fs.SetFile(segment{}.name(), e.appendFrame([]byte(journalMagic), 0, 0))
 		b := []byte(checkpointMagic)
 		for i, body := range [][]byte{head, ops, nil, head} {
 			b = appendFrame(b, uint64(i+1), 0, body)
 		}
 		if len(head) > 0 {
-			fs.SetFile(checkpointName(int(binary.LittleEndian.Uint64(append(head, make([]byte, 8)...))%20000), 0), b)
+			id := checkpointID{shard: int(binary.LittleEndian.Uint64(append(head, make([]byte, 8)...)) % 20000)}
+			fs.SetFile(id.name(), b)
 		}
 		for range 2 {
 			store, restored, err := Open(Options{

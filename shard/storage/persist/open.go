@@ -22,24 +22,21 @@ type Restored struct {
 	TruncatedBytes int64 // size of the torn write that was removed
 }
 
-// Open recovers the state that the previous incarnation left on disk, and starts writing the log.
+// Open recovers the state that the previous incarnation left on disk, and starts writing the journal.
 func Open(opts Options) (*Store, *Restored, error) {
 	names, err := opts.FS.List()
 	if err != nil {
 		return nil, nil, err
 	}
-	l := &loader{opts: opts, shards: map[int]*loadedShard{}, promoted: map[int]*keyspace.Keyspace{}}
-	if err := l.find(names); err != nil {
-		return nil, nil, err
+	l, restored := &loader{opts: opts, rollbacks: newRollbacks(opts.Limits)}, &Restored{}
+	for err = l.load(names, restored); errors.Is(err, errStartOver); err = l.load(names, restored) {
+		restored.Close()
+		names = slices.DeleteFunc(names, func(name string) bool { return strings.HasSuffix(name, tempSuffix) })
+		if l = (&loader{opts: opts, rollbacks: l.rollbacks}); opts.ResetPromotedData != nil {
+			opts.ResetPromotedData()
+		}
 	}
-	if l.bounds, err = readBounds(opts.FS, names); err != nil {
-		return nil, nil, err
-	}
-	if err := l.readCheckpoints(); err != nil {
-		return nil, nil, err
-	}
-	restored := &Restored{}
-	if err := l.readLog(restored); err != nil {
+	if err != nil {
 		return nil, nil, err
 	}
 	if restored.ID, err = loadOrCreateID(opts.FS, names); err != nil {
@@ -48,9 +45,12 @@ func Open(opts Options) (*Store, *Restored, error) {
 	if err := l.makeDurable(); err != nil {
 		return nil, nil, err
 	}
-	s, err := start(opts, restored.ID, l.segments, l.end)
+	s, err := start(l, restored.ID)
 	if err != nil {
 		return nil, nil, err
+	}
+	if err := s.writeRollbacks(); err != nil {
+		return nil, nil, errors.Join(err, s.Close())
 	}
 	// Data that came from Options.PromotedData is in neither a checkpoint nor the log, so it is logged now.
 	for n, ks := range l.promoted { // iteration order does not matter
@@ -79,16 +79,19 @@ func (l *loader) makeDurable() error {
 	return nil
 }
 
-// loader reads checkpoints and the log.
+// loader reads checkpoints and the journal.
 type loader struct {
 	opts        Options
-	checkpoints map[int]uint64 // position of the newest checkpoint, by shard
+	checkpoints map[int]checkpointID // the newest checkpoint, by shard
 	segments    []segment
-	bounds      logBounds
+	bounds      journalBounds
 	shards      map[int]*loadedShard
 	promoted    map[int]*keyspace.Keyspace // the results of Options.PromotedData
-	end         uint64                     // position up to which the log has been read
-	durable     uint64                     // highest position that any frame records as synced
+	end         uint64                     // offset up to which the journal has been read
+	position    uint64                     // highest position of the node's own log so far
+	hasOwnEntry bool                       // an entry of the node's own log has been read
+	rollbacks   rollbacks
+	durable     uint64 // highest offset that any frame records as synced
 	truncated   int64
 	progress    progress
 }
@@ -100,9 +103,24 @@ type loadedShard struct {
 	position uint64 // the checkpoint includes all records up to this position
 }
 
-// find locates the newest checkpoint of each shard and the segments of the log, and removes temporary files.
+// load reads the named files into restored. It returns errStartOver if it has learned of a rollback too late.
+func (l *loader) load(names []string, restored *Restored) (err error) {
+	l.shards, l.promoted = map[int]*loadedShard{}, map[int]*keyspace.Keyspace{}
+	if err := l.find(names); err != nil {
+		return err
+	}
+	if l.bounds, err = readBounds(l.opts.FS, names); err != nil {
+		return err
+	}
+	if err := l.readCheckpoints(); err != nil {
+		return err
+	}
+	return l.readJournal(restored)
+}
+
+// find locates the newest checkpoint of each shard and the segments of the journal, and removes temporary files.
 func (l *loader) find(names []string) error {
-	l.checkpoints = map[int]uint64{}
+	l.checkpoints = map[int]checkpointID{}
 	for _, name := range names {
 		if strings.HasSuffix(name, tempSuffix) {
 			if err := l.opts.FS.Remove(name); err != nil {
@@ -110,8 +128,10 @@ func (l *loader) find(names []string) error {
 			}
 			continue
 		}
-		if n, position, ok := parseCheckpointName(name); ok {
-			l.checkpoints[n] = max(l.checkpoints[n], position)
+		// Only the checkpoint of a promoted shard can be newer than a recovery point, and it has replaced no file.
+		if id, ok := parseCheckpointName(name); ok && id.position <= l.rollbacks.limit(OwnLog, id.offset) &&
+			id.offset >= l.checkpoints[id.shard].offset {
+			l.checkpoints[id.shard] = id
 		}
 		var seg segment
 		if _, err := fmt.Sscanf(name, "%016x.log", &seg.start); err == nil && seg.name() == name {
@@ -128,11 +148,11 @@ func (l *loader) readCheckpoints() error {
 	var errs []error
 	var wg sync.WaitGroup
 	sem := make(chan struct{}, runtime.GOMAXPROCS(0))
-	for n, position := range l.checkpoints { // iteration order does not matter
+	for n, id := range l.checkpoints { // iteration order does not matter
 		wg.Go(func() {
 			sem <- struct{}{}
 			defer func() { <-sem }()
-			s, err := l.readCheckpoint(n, position)
+			s, err := l.readCheckpoint(id)
 			mu.Lock()
 			defer mu.Unlock()
 			if err != nil {
@@ -145,8 +165,8 @@ func (l *loader) readCheckpoints() error {
 	return errors.Join(errs...)
 }
 
-func (l *loader) readCheckpoint(n int, position uint64) (*loadedShard, error) {
-	name := checkpointName(n, position)
+func (l *loader) readCheckpoint(id checkpointID) (*loadedShard, error) {
+	name := id.name()
 	file, err := l.opts.FS.Open(name)
 	if err != nil {
 		return nil, err
@@ -178,7 +198,7 @@ func (l *loader) readCheckpoint(n int, position uint64) (*loadedShard, error) {
 	}
 	s.Finish()
 	last, err := f.next()
-	if err != nil || !meta.decode(last.body) || meta.Position != position || meta.Shard != n {
+	if err != nil || !meta.decode(last.body) || meta.id() != id {
 		return nil, incompleteCheckpoint(f, err)
 	}
 	s.epoch, s.position = meta.Epoch, meta.Position
@@ -195,9 +215,9 @@ func incompleteCheckpoint(f *frameReader, err error) error {
 	return err
 }
 
-// readLog replays the log and truncates any torn write. After a power loss, the truncation may remove several segments,
+// readJournal replays the journal and truncates any torn write. After a power loss, that may remove several segments,
 // because later segments can survive while the end of an earlier segment is lost.
-func (l *loader) readLog(restored *Restored) error {
+func (l *loader) readJournal(restored *Restored) error {
 	r := replay.New(l.opts.Makers, false)
 	defer r.Close()
 	if l.opts.KeepHandedOff {
@@ -216,15 +236,15 @@ func (l *loader) readLog(restored *Restored) error {
 		l.end = l.segments[0].start
 	}
 	for n, s := range l.shards {
-		if s.position < l.end || len(l.segments) == 0 {
-			return fmt.Errorf("the log is %w: records from position %d, which %s needs, are missing",
-				ErrCorrupt, s.position, checkpointName(n, s.position))
+		if id := l.checkpoints[n]; id.offset < l.end || len(l.segments) == 0 {
+			return fmt.Errorf("the journal is %w: the entries from offset %d, which %s needs, are missing",
+				ErrCorrupt, id.offset, id.name())
 		}
 		r.Install(n, s.Data, s.epoch, s.position)
 	}
 	for i, seg := range l.segments {
 		if seg.start != l.end {
-			return fmt.Errorf("%s is %w: the log has a gap before this segment, starting at position %d",
+			return fmt.Errorf("%s is %w: the journal has a gap before this segment, starting at offset %d",
 				seg.name(), ErrCorrupt, l.end)
 		}
 		intact, err := l.readSegment(r, &l.segments[i])
@@ -241,6 +261,9 @@ func (l *loader) readLog(restored *Restored) error {
 	if err := l.checkComplete(); err != nil {
 		return err
 	}
+	for _, s := range l.shards { // Repair may have removed the records up to a checkpoint.
+		l.position = max(l.position, s.position)
+	}
 	state, err := r.Finish()
 	if err != nil {
 		return errors.Join(ErrCorrupt, err)
@@ -249,15 +272,15 @@ func (l *loader) readLog(restored *Restored) error {
 	return nil
 }
 
-// checkComplete returns ErrCorrupt if the log that has been read does not cover its bounds and all checkpoints.
+// checkComplete returns ErrCorrupt if the journal that has been read does not cover its bounds and all checkpoints.
 func (l *loader) checkComplete() error {
 	if err := l.bounds.check(l.segments, l.end); err != nil {
 		return err
 	}
-	for n, s := range l.shards {
-		if s.position > l.end {
-			return fmt.Errorf("%s is %w: the log ends at position %d, before this checkpoint",
-				checkpointName(n, s.position), ErrCorrupt, l.end)
+	for _, id := range l.checkpoints {
+		if id.offset > l.end {
+			return fmt.Errorf("%s is %w: the journal ends at offset %d, before this checkpoint",
+				id.name(), ErrCorrupt, l.end)
 		}
 	}
 	return nil
@@ -277,14 +300,13 @@ func (l *loader) readSegment(r *replay.Replay, seg *segment) (intact bool, err e
 			break
 		}
 		l.durable = max(l.durable, next.durable)
-		if len(next.body) == 0 && next.end >= l.end {
-			l.end = next.end // a marker written by Store.Close, or by Repair in place of damaged data
-			continue
+		e, ok := parseEntry(next.body)
+		if !ok || next.end < l.end+e.size() || next.end > l.end+e.size() && e.kind != kindGap {
+			return false, corrupt(f.name, f.offset, "malformed or misplaced entry")
 		}
-		if next.end <= l.end {
-			return false, corrupt(f.name, f.offset, "log positions are not increasing")
-		}
-		if err := r.Apply(next.body, next.end); err != nil {
+		if err := l.readEntry(r, &e, next.end); errors.Is(err, errStartOver) || errors.Is(err, errLimitRemoved) {
+			return false, err
+		} else if err != nil {
 			return false, corrupt(f.name, f.offset, err.Error())
 		}
 		l.end = next.end
@@ -297,16 +319,35 @@ func (l *loader) readSegment(r *replay.Replay, seg *segment) (intact bool, err e
 	return f.atEnd, nil
 }
 
+// readEntry applies an entry that ends at the given offset.
+func (l *loader) readEntry(r *replay.Replay, e *entry, offset uint64) error {
+	switch {
+	case e.kind == kindGap:
+		return nil
+	case e.kind == kindRollback:
+		return l.readRollback(e, offset)
+	case e.log != OwnLog:
+		return errors.New("entry of an unknown log")
+	case e.start() < l.position:
+		return errors.New("log positions are not increasing")
+	}
+	l.position = e.position
+	if ok, err := l.admit(e, offset); !ok {
+		return err
+	}
+	return r.Apply(e.payload, e.position)
+}
+
 func (l *loader) open(seg segment) (*frameReader, error) {
 	file, err := l.opts.FS.Open(seg.name())
 	if err != nil {
 		return nil, err
 	}
-	return newFrameReader(seg.name(), logMagic, file)
+	return newFrameReader(seg.name(), journalMagic, file)
 }
 
-// truncateTail removes everything in the log after the last intact frame of segment i. It returns ErrCorrupt instead if
-// the damage cannot be explained by a torn write.
+// truncateTail removes everything in the journal after the last intact frame of segment i. It returns ErrCorrupt
+// instead if the damage cannot be explained by a torn write.
 func (l *loader) truncateTail(i int) error {
 	for k, seg := range l.segments[i:] {
 		file, err := l.opts.FS.Open(seg.name())
@@ -323,7 +364,7 @@ func (l *loader) truncateTail(i int) error {
 		}
 		if err == nil && !isTornWrite(rest, l.end) {
 			return corrupt(l.segments[i].name(), l.segments[i].size,
-				"unreadable record in a part of the log that had been synced")
+				"unreadable record in a part of the journal that had been synced")
 		}
 		l.truncated += int64(len(rest))
 	}
@@ -337,7 +378,7 @@ func (l *loader) truncateTail(i int) error {
 	}
 	seg := l.segments[i]
 	l.segments = l.segments[:i+1]
-	if seg.size < int64(magicBytes) && i > 0 { // The only segment is kept, because its name records the position.
+	if seg.size < int64(magicBytes) && i > 0 { // The only segment is kept, because its name records the offset.
 		l.segments = l.segments[:i]
 		return l.opts.FS.Remove(seg.name())
 	}

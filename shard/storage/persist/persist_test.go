@@ -40,6 +40,7 @@ type node struct {
 	committed uint64
 	// restoredPrepared counts the prepared transactions that the shards have restored.
 	restoredPrepared int
+	limits           map[topology.IncarnationID]uint64 // see Options.Limits
 }
 
 type recordBatch struct {
@@ -49,7 +50,7 @@ type recordBatch struct {
 
 func (n *node) options(fs vfs.FS) persist.Options {
 	return persist.Options{FS: fs, Log: changelog.New(), Makers: shard.Makers(), Logger: slog.New(slog.DiscardHandler),
-		Policy: persist.Always, SegmentSize: 20_000}
+		Policy: persist.Always, SegmentSize: 20_000, Limits: n.limits}
 }
 
 // start starts the node from the contents of its disk.

@@ -27,9 +27,9 @@ type Damage struct {
 	Description string
 }
 
-// Repair makes a damaged directory readable again. It truncates the log at the first damage and drops unreadable frames
-// from checkpoints. The damaged files are kept under another name. With dryRun, it changes nothing and only reports
-// what would be lost. No process may be using the directory.
+// Repair makes a damaged directory readable again. It truncates the journal at the first damage and drops unreadable
+// frames from checkpoints. The damaged files are kept under another name. With dryRun, it changes nothing and only
+// reports what would be lost. No process may be using the directory.
 func Repair(fs vfs.FS, dryRun bool) ([]Damage, error) {
 	r := &repair{fs: fs, dryRun: dryRun, neededFrom: math.MaxUint64}
 	names, err := fs.List()
@@ -41,13 +41,13 @@ func Repair(fs vfs.FS, dryRun bool) ([]Damage, error) {
 	if err := l.find(names); err != nil {
 		return nil, err
 	}
-	for n, position := range l.checkpoints { // iteration order does not matter
-		if err := r.repairCheckpoint(n, position); err != nil {
+	for _, id := range l.checkpoints { // iteration order does not matter
+		if err := r.repairCheckpoint(id); err != nil {
 			return r.damage, err
 		}
 	}
 	slices.SortFunc(r.damage, func(a, b Damage) int { return strings.Compare(a.File, b.File) })
-	if err := r.repairLogAndBounds(l.segments, names); err != nil {
+	if err := r.repairJournalAndBounds(l.segments, names); err != nil {
 		return r.damage, err
 	}
 	if dryRun {
@@ -60,14 +60,14 @@ type repair struct {
 	fs     vfs.FS
 	dryRun bool
 	damage []Damage
-	// maxCheckpointPos is the highest position of any checkpoint. The log must continue from there.
-	maxCheckpointPos uint64
-	// neededFrom is the position at which the log must start, or math.MaxUint64 if the directory needs no log.
+	// lastCheckpoint is the highest offset of any checkpoint. The journal must continue from there.
+	lastCheckpoint uint64
+	// neededFrom is the offset at which the journal must start, or math.MaxUint64 if the directory needs none.
 	neededFrom uint64
 }
 
 // intactFrames returns the readable frames of a file and the number of unreadable bytes between them. sequential means
-// that the frames carry increasing frame numbers instead of log positions.
+// that the frames carry increasing frame numbers instead of offsets.
 func intactFrames(b []byte, magic string, sequential bool) (frames []frame, lost int) {
 	at := 0
 	if bytes.HasPrefix(b, []byte(magic)) {
@@ -93,7 +93,7 @@ func frameAt(b []byte, last uint64, sequential bool) (f frame, size int) {
 	}
 	bodySize := uint64(binary.LittleEndian.Uint32(b))
 	f.end, f.durable = binary.LittleEndian.Uint64(b[8:]), binary.LittleEndian.Uint64(b[16:])
-	if f.end < last || f.end > last+maxPositionJump || sequential && f.end == last ||
+	if f.end < last || f.end > last+maxOffsetJump || sequential && f.end == last ||
 		bodySize > uint64(len(b)-frameHeaderSize) {
 		return f, 0
 	}
@@ -105,14 +105,14 @@ func frameAt(b []byte, last uint64, sequential bool) (f frame, size int) {
 	return f, size
 }
 
-// repairCheckpoint drops the unreadable frames from the checkpoint of shard n.
-func (r *repair) repairCheckpoint(n int, position uint64) error {
-	name := checkpointName(n, position)
+// repairCheckpoint drops the unreadable frames from a checkpoint.
+func (r *repair) repairCheckpoint(id checkpointID) error {
+	n, name := id.shard, id.name()
 	b, err := r.fs.ReadFile(name)
 	if err != nil {
 		return err
 	}
-	r.maxCheckpointPos, r.neededFrom = max(r.maxCheckpointPos, position), min(r.neededFrom, position)
+	r.lastCheckpoint, r.neededFrom = max(r.lastCheckpoint, id.offset), min(r.neededFrom, id.offset)
 	frames, lost := intactFrames(b, checkpointMagic, true)
 	if lost == 0 && len(frames) > 2 && frames[len(frames)-1].end == uint64(len(frames)) &&
 		len(frames[len(frames)-2].body) == 0 {
@@ -142,7 +142,7 @@ func (r *repair) repairCheckpoint(n int, position uint64) error {
 	if !hasMeta {
 		return r.fs.Rename(name, name+damagedSuffix)
 	}
-	meta.Position = position
+	meta.Position, meta.Offset = id.position, id.offset
 	return r.replace(name, func(w *checkpointFile) error {
 		if _, err := w.Write([]byte(checkpointMagic)); err != nil {
 			return err
@@ -176,8 +176,8 @@ func (r *repair) replace(name string, write func(w *checkpointFile) error) error
 	return err
 }
 
-// repairLogAndBounds repairs the log, and sets its bounds aside if they are unreadable or no longer true.
-func (r *repair) repairLogAndBounds(segments []segment, names []string) error {
+// repairJournalAndBounds repairs the journal, and sets its bounds aside if they are unreadable or no longer true.
+func (r *repair) repairJournalAndBounds(segments []segment, names []string) error {
 	bounds, err := readBounds(r.fs, names)
 	unreadable := errors.Is(err, ErrCorrupt)
 	if err != nil && !unreadable {
@@ -190,15 +190,15 @@ func (r *repair) repairLogAndBounds(segments []segment, names []string) error {
 		r.neededFrom = min(r.neededFrom, segments[0].start)
 	}
 	reported := len(r.damage)
-	kept, end, err := r.repairLog(segments)
+	kept, end, err := r.repairJournal(segments)
 	if err != nil {
 		return err
 	}
 	outOfBounds := bounds.check(kept, end) != nil
-	tooShort := end < r.maxCheckpointPos || len(kept) == 0 && r.neededFrom != math.MaxUint64
+	tooShort := end < r.lastCheckpoint || len(kept) == 0 && r.neededFrom != math.MaxUint64
 	if (outOfBounds || tooShort) && len(r.damage) == reported {
 		r.damage = append(r.damage, Damage{"*.log",
-			fmt.Sprintf("an unknown number of changes are lost, because the log is missing from position %d", end)})
+			fmt.Sprintf("an unknown number of changes are lost, because the journal is missing from offset %d", end)})
 	}
 	if unreadable {
 		r.damage = append(r.damage, Damage{boundsName, "no data is lost, but missing segments cannot be detected"})
@@ -215,20 +215,25 @@ func (r *repair) repairLogAndBounds(segments []segment, names []string) error {
 	return err
 }
 
-// extendToCheckpoints adds a segment without records, which continues the log from end to the latest checkpoint.
+// appendGap appends the frame that continues the journal from the offset end, past all checkpoints.
+func (r *repair) appendGap(dst []byte, end uint64) []byte {
+	return (&entry{kind: kindGap}).appendFrame(dst, max(end, r.lastCheckpoint), 0)
+}
+
+// extendToCheckpoints adds a segment without records, which continues the journal from end to the latest checkpoint.
 func (r *repair) extendToCheckpoints(kept []segment, end uint64) error {
-	if n := len(kept); n > 0 { // Open accepts a torn write only at the end of the log.
+	if n := len(kept); n > 0 { // Open accepts a torn write only at the end of the journal.
 		if err := r.fs.Truncate(kept[n-1].name(), kept[n-1].size); err != nil {
 			return err
 		}
 	}
-	name, data := segment{start: end}.name(), appendFrame([]byte(logMagic), max(end, r.maxCheckpointPos), 0)
+	name, data := segment{start: end}.name(), r.appendGap([]byte(journalMagic), end)
 	return vfs.WriteAtomic(r.fs, name, name+tempSuffix, vfs.Contents(data))
 }
 
-// repairLog truncates the log at the first damage. It leaves a torn write in the last segment for Open to remove. It
-// returns the segments that remain, with their readable sizes, and the position at which they end.
-func (r *repair) repairLog(segments []segment) (kept []segment, end uint64, err error) {
+// repairJournal truncates the journal at the first damage. It leaves a torn write in the last segment for Open to
+// remove. It returns the segments that remain, with their readable sizes, and the offset at which they end.
+func (r *repair) repairJournal(segments []segment) (kept []segment, end uint64, err error) {
 	end, truncated := r.neededFrom, false
 	for i, seg := range segments {
 		b, err := r.fs.ReadFile(seg.name())
@@ -240,7 +245,7 @@ func (r *repair) repairLog(segments []segment) (kept []segment, end uint64, err 
 			r.damage = append(r.damage, Damage{
 				seg.name(),
 				fmt.Sprintf("%d bytes of changes are lost because they follow a damaged or missing part of "+
-					"the log", len(b)),
+					"the journal", len(b)),
 			})
 			if !r.dryRun {
 				if err := r.fs.Rename(seg.name(), seg.name()+damagedSuffix); err != nil {
@@ -261,17 +266,17 @@ func (r *repair) repairLog(segments []segment) (kept []segment, end uint64, err 
 		if err := r.truncate(seg, b[:intactLen], end); err != nil {
 			return nil, 0, err
 		}
-		end = max(end, r.maxCheckpointPos)
+		end = max(end, r.lastCheckpoint)
 	}
 	return kept, end, nil
 }
 
-// intactPrefix returns the length of the readable prefix of a segment, and the log position at its end.
+// intactPrefix returns the length of the readable prefix of a segment, and the offset at its end.
 func intactPrefix(b []byte, end uint64) (intactLen int, last uint64) {
-	if !bytes.HasPrefix(b, []byte(logMagic)) {
+	if !bytes.HasPrefix(b, []byte(journalMagic)) {
 		return 0, end
 	}
-	for intactLen = len(logMagic); ; {
+	for intactLen = len(journalMagic); ; {
 		f, size := frameAt(b[intactLen:], end, false)
 		if size == 0 {
 			return intactLen, end
@@ -280,17 +285,16 @@ func intactPrefix(b []byte, end uint64) (intactLen int, last uint64) {
 	}
 }
 
-// truncate replaces a segment with its readable prefix. If any checkpoint has a later position, the log continues from
-// the latest checkpoint's position.
+// truncate replaces a segment with its readable prefix. The journal continues after the latest checkpoint.
 func (r *repair) truncate(seg segment, intact []byte, end uint64) error {
 	if r.dryRun {
 		return nil
 	}
 	return r.replace(seg.name(), func(w *checkpointFile) error {
 		if len(intact) == 0 {
-			intact = []byte(logMagic)
+			intact = []byte(journalMagic)
 		}
-		_, err := w.Write(appendFrame(slices.Clone(intact), max(end, r.maxCheckpointPos), 0))
+		_, err := w.Write(r.appendGap(slices.Clone(intact), end))
 		return err
 	})
 }

@@ -46,7 +46,7 @@ func rewriteSegment(fs vfs.FS, seg segment) error {
 		return errors.Join(ErrCorrupt, err)
 	}
 	b = b[:min(int64(len(b)), seg.size)]
-	if _, lost := intactFrames(b, logMagic, false); lost > 0 || int64(len(b)) < seg.size {
+	if _, lost := intactFrames(b, journalMagic, false); lost > 0 || int64(len(b)) < seg.size {
 		return corrupt(seg.name(), 0, "part of the segment was never written")
 	}
 	name := seg.name() + tempSuffix

@@ -10,12 +10,13 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/storage/changelog"
 	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
-// Policy determines when the log is synced, like Redis's appendfsync.
+// Policy determines when the journal is synced, like Redis's appendfsync.
 type Policy int32
 
 const (
@@ -29,7 +30,7 @@ const (
 )
 
 const (
-	// segmentBytes is the default size at which the log starts a new segment.
+	// segmentBytes is the default size at which the journal starts a new segment.
 	segmentBytes = 64 << 20
 	// The store preallocates reserveBytes of disk space whenever less than reserveBelow remains. If that fails, new
 	// writes are rejected while there is still space for the writes in progress.
@@ -54,19 +55,24 @@ type Options struct {
 	// between, writes must be rejected before they are executed. Full must not block.
 	Full func(full bool)
 	// AwaitRecoveryPoint, if not nil, blocks until the log written so far is covered by a recovery point, so that
-	// Truncate will never be called with an earlier position.
+	// Limits will never name an earlier position.
 	AwaitRecoveryPoint func(context.Context) error
+	// Limits makes Open roll logs back permanently, each to the given position, which must be the end of a record.
+	// New records of the node's own log still get positions after those that were discarded.
+	Limits map[topology.IncarnationID]uint64
 	// PromotedData, if not nil, returns the replica data that this node held when it was promoted to primary of a
 	// shard. epoch is the shard's epoch before the promotion. The result is nil if that data is lost. Open calls
 	// PromotedData if the process died before CheckpointPromoted finished.
 	PromotedData func(shard int, epoch uint64) *keyspace.Keyspace
+	// ResetPromotedData, if not nil, is called when Open starts over and will ask PromotedData for the same data again.
+	ResetPromotedData func()
 	// KeepHandedOff makes Open fill in replay.State.HandedOff.
 	KeepHandedOff bool
-	// SegmentSize is the size in bytes at which the log starts a new segment. Zero means segmentBytes.
+	// SegmentSize is the size in bytes at which the journal starts a new segment. Zero means segmentBytes.
 	SegmentSize int64
 }
 
-// Store writes a node's log and the checkpoints of its shards to disk.
+// Store writes a node's journal and the checkpoints of its shards to disk.
 type Store struct {
 	opts        Options
 	log         *changelog.Log
@@ -75,18 +81,20 @@ type Store struct {
 	full        atomic.Bool // the disk cannot accept the log at the moment
 	syncer      syncer
 	checkpoints checkpointState
-	bounds      logBounds // guarded by syncer.syncMu
+	bounds      journalBounds // guarded by syncer.syncMu
+	rolledBack  bool          // the journal contained a rollback when it was opened
 
 	mu       sync.Mutex
 	segments []segment // the last one is being written
 	file     vfs.File
 	reserved int64  // size up to which the last segment is preallocated
-	end      uint64 // position up to which the log has been written
+	end      uint64 // offset up to which the journal has been written
+	position uint64 // position up to which the node's own log has been written
 	buf      []byte
 	failed   writeFailure
 }
 
-// segment is one file of the log.
+// segment is one file of the journal.
 type segment struct {
 	start uint64
 	size  int64
@@ -104,10 +112,12 @@ func (s *Store) SetPolicy(p Policy) {
 	s.syncer.wake()
 }
 
-// start creates a Store that continues the log at position end, and starts writing.
-func start(opts Options, id uint64, segments []segment, end uint64) (*Store, error) {
+// start creates a Store that continues the journal that l has read, and starts writing.
+func start(l *loader, id uint64) (*Store, error) {
+	opts := l.opts
 	opts.SegmentSize = cmp.Or(opts.SegmentSize, segmentBytes)
-	s := &Store{opts: opts, log: opts.Log, segments: segments, end: end}
+	s := &Store{opts: opts, log: opts.Log, segments: l.segments, end: l.end, position: l.position}
+	s.rolledBack = len(l.rollbacks) > 0
 	s.policy.Store(int32(opts.Policy))
 	if err := s.startSegment(); err != nil {
 		return nil, err
@@ -115,10 +125,10 @@ func start(opts Options, id uint64, segments []segment, end uint64) (*Store, err
 	if err := opts.FS.SyncDir(); err != nil {
 		return nil, err
 	}
-	s.bounds = logBounds{directory: id, start: s.segments[0].start}
-	s.log.StartAt(end)
-	s.syncer.start(s, end)
+	s.bounds = journalBounds{directory: id, start: s.segments[0].start}
+	s.log.StartAt(s.position)
 	s.reader = s.log.AddReader(s.consume)
+	s.syncer.start(s)
 	return s, nil
 }
 
@@ -142,7 +152,7 @@ func (s *Store) SwitchDirectory(fs vfs.FS) (id uint64, err error) {
 	if err := fs.SyncDir(); err != nil {
 		return 0, err
 	}
-	s.bounds = logBounds{directory: id, start: s.end}
+	s.bounds = journalBounds{directory: id, start: s.end}
 	return id, nil
 }
 
@@ -153,7 +163,7 @@ func (s *Store) startSegment() error {
 	if err != nil {
 		return err
 	}
-	if _, err := f.Write([]byte(logMagic)); err != nil {
+	if _, err := f.Write([]byte(journalMagic)); err != nil {
 		_ = f.Close()
 		_ = s.opts.FS.Remove(next.name())
 		return err
@@ -161,7 +171,7 @@ func (s *Store) startSegment() error {
 	if s.file != nil {
 		s.syncer.retire(s.file)
 	}
-	if n := len(s.segments); n > 0 && s.segments[n-1].start == next.start { // the previous segment had no records
+	if n := len(s.segments); n > 0 && s.segments[n-1].start == next.start { // the previous segment was empty
 		s.segments = s.segments[:n-1]
 	}
 	next.size = int64(magicBytes)
@@ -202,16 +212,29 @@ func (s *Store) setFull(full bool) {
 func (s *Store) consume(r *changelog.Reader, records []byte, end uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.failed.err != nil {
-		s.failed.buffer(records, end)
-		return
+	if s.writeOrBuffer(&entry{kind: kindRecords, log: OwnLog, position: end, payload: records}) {
+		s.commitWritten(r)
 	}
-	if err := s.write(records, end); err != nil {
+}
+
+// writeOrBuffer writes an entry and returns true, or keeps it until the disk accepts it. The caller must hold s.mu.
+func (s *Store) writeOrBuffer(e *entry) (written bool) {
+	if s.failed.err == nil {
+		err := s.write(e)
+		if err == nil {
+			return true
+		}
 		s.failed.startRetrying(s, err)
-		s.failed.buffer(records, end)
-		return
 	}
-	s.commitWritten(r)
+	s.failed.buffer(*e)
+	return false
+}
+
+// offset returns the offset after the last entry, which may still be buffered.
+func (s *Store) offset() uint64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.end + s.failed.bytes
 }
 
 // commitWritten commits the log up to the written position or, if the policy requires a sync first, wakes the syncer.
@@ -221,12 +244,12 @@ func (s *Store) commitWritten(r *changelog.Reader) {
 	case Policy(s.policy.Load()) == Always:
 		s.syncer.wake()
 	case !s.syncer.syncFailed():
-		r.Commit(s.end)
+		r.Commit(s.position)
 	}
 }
 
-// write writes records as one frame. The caller must hold s.mu.
-func (s *Store) write(records []byte, end uint64) error {
+// write writes an entry to the current segment. The caller must hold s.mu.
+func (s *Store) write(e *entry) error {
 	last := &s.segments[len(s.segments)-1]
 	if last.size >= s.opts.SegmentSize {
 		if err := s.startSegment(); err != nil {
@@ -234,13 +257,15 @@ func (s *Store) write(records []byte, end uint64) error {
 		}
 		last = &s.segments[len(s.segments)-1]
 	}
-	s.buf = appendFrame(s.buf[:0], end, s.syncer.durable.Load(), records)
+	s.buf = e.appendFrame(s.buf[:0], s.end, s.syncer.durable.Load())
 	_, err := s.file.Write(s.buf)
 	if err != nil {
 		return err
 	}
 	last.size += int64(len(s.buf))
-	s.end = end
+	if s.end += e.size(); e.kind == kindRecords && e.log == OwnLog {
+		s.position = e.position
+	}
 	if cap(s.buf) > maxReusedBufferBytes {
 		s.buf = nil
 	}
@@ -270,21 +295,26 @@ func (s *Store) Close() error {
 	return s.opts.FS.Truncate(last.name(), last.size) // releases the preallocated space
 }
 
-// writeCloseMarker writes an empty frame that declares the whole log durable, and closes the file. The marker ensures
-// that later corruption of the last records is not mistaken for a torn write. It is omitted if the log is not in fact
-// durable.
+// writeCloseMarker writes an entry that declares the whole journal durable, and closes the file. The marker ensures
+// that later corruption of the last records is not mistaken for a torn write. It is omitted if the journal is not in
+// fact durable.
 func (s *Store) writeCloseMarker() error {
 	if s.syncer.durable.Load() != s.end {
 		return s.file.Close()
 	}
-	err := s.write(nil, s.end)
+	err := s.write(s.positionEntry())
 	if err == nil {
 		err = s.file.Sync()
 	}
 	return errors.Join(err, s.file.Close())
 }
 
-// Bytes returns the size of the log on disk.
+// positionEntry returns an entry that states the position of the node's own log. The caller must hold s.mu.
+func (s *Store) positionEntry() *entry {
+	return &entry{kind: kindRecords, log: OwnLog, position: s.position}
+}
+
+// Bytes returns the size of the journal on disk.
 func (s *Store) Bytes() (size int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -295,21 +325,24 @@ func (s *Store) Bytes() (size int64) {
 }
 
 // rotate starts a new segment, unless the current segment is empty and no sync has failed. It returns the starting
-// position of the last segment.
+// offset of the last segment. That segment states the log's position, so the earlier ones are not needed for it.
 func (s *Store) rotate() (uint64, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.failed.err != nil {
 		return 0, s.failed.err
 	}
-	var err error
-	if s.segments[len(s.segments)-1].start != s.end || s.syncer.syncFailed() {
-		err = s.startSegment()
+	start := s.end
+	if s.segments[len(s.segments)-1].start != start || s.syncer.syncFailed() {
+		if err := s.startSegment(); err != nil {
+			return 0, err
+		}
 	}
-	return s.end, err
+	s.writeOrBuffer(s.positionEntry())
+	return start, s.failed.err
 }
 
-// removeSegments removes the segments that contain no records after upTo. The last segment is never removed.
+// removeSegments removes the segments that end at or before the offset upTo. The last segment is never removed.
 func (s *Store) removeSegments(upTo uint64) error {
 	s.mu.Lock()
 	n := 0

@@ -13,18 +13,19 @@ import (
 // syncInterval is the time between syncs under EverySecond.
 const syncInterval = time.Second
 
-// syncer syncs the log on a dedicated goroutine.
+// syncer syncs the journal on a dedicated goroutine.
 type syncer struct {
-	durable      atomic.Uint64 // position up to which the log is durable
-	lastDuration atomic.Int64  // in nanoseconds; 0 if the last sync had nothing to do
-	wakeCh       chan struct{} // signals that there is work to do
-	quit         chan struct{} // closed to stop the syncer
-	done         chan struct{} // closed once the syncer has stopped
+	durable         atomic.Uint64 // offset up to which the journal is durable
+	durablePosition atomic.Uint64 // position of the node's own log at that offset
+	lastDuration    atomic.Int64  // in nanoseconds; 0 if the last sync had nothing to do
+	wakeCh          chan struct{} // signals that there is work to do
+	quit            chan struct{} // closed to stop the syncer
+	done            chan struct{} // closed once the syncer has stopped
 
 	mu               sync.Mutex
 	retired          []vfs.File // earlier segments that are not durable yet
 	state            syncState
-	durableAtFailure uint64     // the durable position when state last left stateHealthy
+	durableAtFailure uint64     // the durable offset when state last left stateHealthy
 	abort            func()     // cancels the checkpoint in progress; may be nil
 	syncMu           sync.Mutex // held during a sync
 }
@@ -61,8 +62,9 @@ func (sy *syncer) setState(state syncState) {
 	}
 }
 
-func (sy *syncer) start(s *Store, durable uint64) {
-	sy.durable.Store(durable)
+func (sy *syncer) start(s *Store) {
+	sy.durable.Store(s.end)
+	sy.durablePosition.Store(s.position)
 	sy.wakeCh, sy.quit, sy.done = make(chan struct{}, 1), make(chan struct{}), make(chan struct{})
 	go sy.run(s)
 }
@@ -105,7 +107,7 @@ func (sy *syncer) run(s *Store) {
 	}
 }
 
-// maintain reserves disk space for the log, and syncs the log if syncDue is set or the policy is Always.
+// maintain reserves disk space for the journal, and syncs it if syncDue is set or the policy is Always.
 func (s *Store) maintain(syncDue bool) {
 	s.mu.Lock()
 	s.reserve()
@@ -134,14 +136,14 @@ func (sy *syncer) restoreRetired(retired []vfs.File) {
 	sy.retired = append(retired, sy.retired...)
 }
 
-// Sync makes everything written so far durable, and commits the log up to that position. It commits nothing until the
+// Sync makes everything written so far durable, and commits the log up to that point. It commits nothing until the
 // store has recovered from a failed sync.
 func (s *Store) Sync() error {
 	sy := &s.syncer
 	sy.syncMu.Lock()
 	defer sy.syncMu.Unlock()
 	s.mu.Lock()
-	file, end, err := s.file, s.end, s.failed.err
+	file, end, position, err := s.file, s.end, s.position, s.failed.err
 	var last segment
 	if n := len(s.segments); n > 0 { // There is no segment after a failed SwitchDirectory.
 		last = s.segments[n-1]
@@ -154,7 +156,7 @@ func (s *Store) Sync() error {
 	if state == stateFailed {
 		return ErrSyncFailed
 	}
-	defer s.extendBounds(last.start) // This writes only until the bounds include a record of the last segment.
+	defer s.extendBounds(last.start) // This writes only until the bounds include an entry of the last segment.
 	if end == sy.durable.Load() && len(retired) == 0 {
 		sy.lastDuration.Store(0)
 		return nil
@@ -167,8 +169,9 @@ func (s *Store) Sync() error {
 	for _, f := range retired {
 		_ = f.Close()
 	}
+	sy.durablePosition.Store(position)
 	if sy.durable.Store(end); state == stateHealthy {
-		s.reader.Commit(end)
+		s.reader.Commit(position)
 	}
 	return nil
 }
@@ -197,7 +200,7 @@ func (s *Store) finishRecovery(succeeded bool) {
 	}
 	s.syncer.setState(stateHealthy)
 	s.opts.Logger.Warn("recovered from failed log sync; all shards are on disk")
-	s.reader.Commit(s.syncer.durable.Load())
+	s.reader.Commit(s.syncer.durablePosition.Load())
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.commitWritten(s.reader)

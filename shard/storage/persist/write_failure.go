@@ -8,20 +8,17 @@ import (
 // retryInterval is the time between retries of a failed write.
 const retryInterval = 200 * time.Millisecond
 
-// writeFailure buffers the records that could not be written. Their changes are not acknowledged until the disk accepts
+// writeFailure buffers the entries that could not be written. Their changes are not acknowledged until the disk accepts
 // them. The buffer stays small, because the node stops reading from the affected clients and rejects new writes.
 type writeFailure struct {
 	err     error // nil if no write has failed
-	records []unwrittenBatch
+	entries []entry
+	bytes   uint64 // what the entries will add to the journal
 }
 
-type unwrittenBatch struct {
-	records []byte
-	end     uint64
-}
-
-func (f *writeFailure) buffer(records []byte, end uint64) {
-	f.records = append(f.records, unwrittenBatch{slices.Clone(records), end})
+func (f *writeFailure) buffer(e entry) {
+	e.payload = slices.Clone(e.payload)
+	f.entries, f.bytes = append(f.entries, e), f.bytes+e.size()
 }
 
 // startRetrying records a failed write and starts retrying it in the background.
@@ -53,7 +50,7 @@ func (s *Store) Failed() bool {
 	return s.failed.err != nil || s.syncer.syncFailed()
 }
 
-// retry writes the buffered records and reports whether all of them were written.
+// retry writes the buffered entries and reports whether all of them were written.
 func (s *Store) retry() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -69,13 +66,13 @@ func (s *Store) retry() bool {
 	}
 	s.syncer.retire(s.file)
 	s.file, s.reserved = file, 0
-	for len(s.failed.records) > 0 {
-		w := s.failed.records[0]
-		if err := s.write(w.records, w.end); err != nil {
+	for len(s.failed.entries) > 0 {
+		e := &s.failed.entries[0]
+		if err := s.write(e); err != nil {
 			s.failed.err = err
 			return false
 		}
-		s.failed.records = s.failed.records[1:]
+		s.failed.entries, s.failed.bytes = s.failed.entries[1:], s.failed.bytes-e.size()
 	}
 	s.failed = writeFailure{}
 	s.reserve()

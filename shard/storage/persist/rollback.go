@@ -1,0 +1,86 @@
+package persist
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+
+	"github.com/troupedb/troupe/actors/topology"
+)
+
+// A rollback cannot truncate the journal, because each log has its own limit. Open instead skips what lies beyond the
+// limits, and then appends entries of kindRollback. A later Open that finds such an entry starts over with that limit.
+// The next checkpoint round removes the entry together with the entries that it voids, so that round is due at once.
+
+// rollback voids the entries and checkpoints of a log that lie beyond a position and before a journal offset.
+type rollback struct {
+	log      topology.IncarnationID
+	position uint64
+	offset   uint64 // math.MaxUint64 until the rollback is in the journal
+}
+
+type rollbacks []rollback
+
+// errStartOver means that the loader has used something that a rollback voids.
+var errStartOver = errors.New("persist: the journal must be loaded again")
+
+// errLimitRemoved means that checkpoints have replaced the part of the journal that a rollback needs.
+var errLimitRemoved = errors.New("the journal no longer contains that position")
+
+func newRollbacks(limits map[topology.IncarnationID]uint64) (list rollbacks) {
+	for _, log := range slices.Sorted(maps.Keys(limits)) {
+		list = append(list, rollback{log, limits[log], math.MaxUint64})
+	}
+	return list
+}
+
+// limit returns the highest position of log that counts in an entry or checkpoint that ends at the given offset.
+func (list rollbacks) limit(log topology.IncarnationID, offset uint64) uint64 {
+	limit := uint64(math.MaxUint64)
+	for _, r := range list {
+		if r.log == log && offset < r.offset {
+			limit = min(limit, r.position)
+		}
+	}
+	return limit
+}
+
+// admit cuts an entry that ends at the given offset to its log's limit, and reports whether anything remains of it.
+func (l *loader) admit(e *entry, offset uint64) (bool, error) {
+	if limit, ok := l.opts.Limits[e.log]; ok && e.log == OwnLog && !l.hasOwnEntry && e.start() > limit {
+		return false, fmt.Errorf("cannot roll back to position %d: %w", limit, errLimitRemoved)
+	}
+	l.hasOwnEntry = l.hasOwnEntry || e.log == OwnLog
+	switch limit := l.rollbacks.limit(e.log, offset); {
+	case e.position <= limit:
+		return true, nil
+	case e.start() < limit:
+		e.payload, e.position = e.payload[:limit-e.start()], limit
+		return true, nil
+	}
+	return false, nil
+}
+
+// readRollback handles an entry of kindRollback that ends at the given offset.
+func (l *loader) readRollback(e *entry, offset uint64) error {
+	r := rollback{e.log, e.position, offset}
+	if slices.Contains(l.rollbacks, r) {
+		return nil
+	}
+	l.rollbacks = append(l.rollbacks, r)
+	return errStartOver
+}
+
+// writeRollbacks records Options.Limits in the journal.
+func (s *Store) writeRollbacks() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, r := range newRollbacks(s.opts.Limits) {
+		if err := s.write(&entry{kind: kindRollback, log: r.log, position: r.position}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
