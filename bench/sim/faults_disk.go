@@ -13,7 +13,8 @@ import (
 // maxDiskOutage is how long one bad disk may keep writes from succeeding.
 const maxDiskOutage = 10 * time.Second
 
-// fillDisk leaves a disk without free space. The checkpoint makes the log give up the space that it has preallocated.
+// fillDisk leaves a disk without free space. The checkpoint makes the node notice that before it has used up the space
+// that it has preallocated.
 func (c *cluster) fillDisk(m *machine) {
 	c.journal.event("fill the disk of %s", m)
 	m.disk.SetCapacity(0)
@@ -22,7 +23,7 @@ func (c *cluster) fillDisk(m *machine) {
 
 // breakDisk makes all writes or all syncs fail, either on the whole disk or in one directory.
 func (c *cluster) breakDisk(m *machine) {
-	failing, dir := pick(c.random, []string{"write", "sync"}), pick(c.random, []string{"/", "/data/", "/replicas/"})
+	failing, dir := pick(c.random, []string{"write", "sync"}), pick(c.random, []string{"/", "/data/"})
 	c.journal.event("fail every %s below %s on %s", failing, dataDir+dir, m)
 	m.disk.SetFail(func(op, path string) error {
 		// A node tests its disk with a file at the top of the data directory.
@@ -70,6 +71,6 @@ func fillAllDisks(c *cluster) {
 	time.Sleep(maxDiskOutage)
 	c.expectAvailable(l, "GET")
 	c.repairDisks()
-	// A node notices the repair only when it retries its replica's files. Until then it may still restart.
+	// A node notices the repair only when it next writes to its disk. Until then it may still restart.
 	time.Sleep(maxDiskOutage)
 }

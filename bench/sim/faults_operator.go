@@ -123,7 +123,7 @@ func crashSourceBehindStall(c *cluster) {
 }
 
 // checkpointFile matches the path of a checkpoint that is being written.
-var checkpointFile = regexp.MustCompile(`/\d{4}\.\w+$`)
+var checkpointFile = regexp.MustCompile(`/\d{4}-\w+\.new$`)
 
 // delayCheckpoints delays each write to a checkpoint on m.
 func delayCheckpoints(m *machine, delay time.Duration) {

@@ -74,7 +74,7 @@ func blackoutAfterMoves(c *cluster) {
 
 func (c *cluster) cutAllPower() {
 	c.rollbacks = append(c.rollbacks, history.Rollback{From: time.Now().Add(-maxRollback), To: time.Now()})
-	c.stopAndRestart(c.shuffled(), c.cutPower)
+	powerLossAll(c)
 }
 
 // maxRollback is how much a blackout may lose according to docs/guarantees.md.
@@ -160,6 +160,6 @@ func failSyncsBeforeBlackout(c *cluster) {
 	m.crash()
 	m.disk.SetFail(nil)
 	if c.restart(m); c.settle() {
-		c.stopAndRestart(c.shuffled(), c.cutPower)
+		powerLossAll(c)
 	}
 }

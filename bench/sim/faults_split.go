@@ -96,8 +96,8 @@ func splitBehindStall(c *cluster) {
 	splitShards(c)
 }
 
-// splitBeforeCheckpoint switches a shard over and splits it while the new primary is still writing its first checkpoint
-// of the shard. Then all nodes crash.
+// splitBeforeCheckpoint switches a shard over and splits it before the new primary has a checkpoint of the shard.
+// Then all nodes crash.
 func splitBeforeCheckpoint(c *cluster) {
 	l, ok := c.balancedLayout()
 	if !ok {
@@ -166,8 +166,7 @@ func blackoutDuringSplit(c *cluster) {
 	c.duringSplit(func(splitRequest) { c.stopAndRestart(c.shuffled(), c.cutPower) })
 }
 
-// splitDuringCheckpoints returns a fault that injects f during a split, while slow checkpoints are running and the
-// replicas keep rewriting their files.
+// splitDuringCheckpoints returns a fault that injects f during a split, while slow checkpoints keep running.
 func splitDuringCheckpoints(f fault) fault {
 	return func(c *cluster) {
 		c.insist(c.running()[0], "CONFIG", "SET", "auto-aof-rewrite-min-size", "1")

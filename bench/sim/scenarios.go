@@ -152,6 +152,34 @@ var Scenarios = []*Scenario{
 		faults: []fault{blackoutAfterMoves},
 	},
 	{
+		Name: "power-loss-after-switchovers", Nodes: []int{3}, ReplicationFactor: 3, Sync: "always", faultCount: 2,
+		faults: []fault{powerLossAfterSwitchovers, withCheckpoints(powerLossAfterSwitchovers)},
+	},
+	{
+		Name: "power-loss-after-failovers", Nodes: []int{3, 4}, ReplicationFactor: 2, Sync: "always", faultCount: 2,
+		faults: []fault{powerLossAfterFailover, withCheckpoints(powerLossAfterFailover)},
+	},
+	{
+		Name: "power-loss-after-failed-switchovers", Nodes: []int{3}, ReplicationFactor: 3, Sync: "always",
+		faults: []fault{powerLossAfterTargetFails}, faultCount: 2,
+	},
+	{
+		Name: "power-loss-during-checkpoints", Nodes: []int{3}, ReplicationFactor: 2, Sync: "always",
+		faults: []fault{withCheckpoints(powerLossAll), withCheckpoints(anyOf(gracefulRestart, crashDuringMove))},
+	},
+	{
+		Name: "disk-lost-in-power-loss", Nodes: []int{3}, ReplicationFactor: 2, Sync: "always", faultCount: 1,
+		faults: []fault{loseDiskInBlackout, withCheckpoints(loseDiskInBlackout)},
+	},
+	{
+		Name: "disk-lost-in-blackout", Nodes: []int{3}, ReplicationFactor: 2, Sync: "everysec", faultCount: 1,
+		faults: []fault{loseDiskInBlackout, withCheckpoints(loseDiskInBlackout)},
+	},
+	{
+		Name: "restarts-during-checkpoints", Nodes: []int{3}, ReplicationFactor: 2, Sync: "everysec", faultCount: 1,
+		faults: []fault{restartDuringCheckpoints},
+	},
+	{
 		Name: "lost-shards", Nodes: []int{3, 4}, ReplicationFactor: 1, MayLoseData: true,
 		faults: []fault{crashOne, onSlowLinks(crashOne), moveShards},
 	},

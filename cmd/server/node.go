@@ -227,7 +227,7 @@ func (n *Node) Stop() {
 func (n *Node) interruptWork() {
 	n.upstream.Stop()
 	n.downstream.Stop()
-	n.storage.Stop() // The recovery driver may be waiting for a checkpoint, which this cancels.
+	n.storage.Stop()
 	if m := n.member(); m != nil {
 		m.recovery.Stop()
 	}

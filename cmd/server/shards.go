@@ -9,7 +9,6 @@ import (
 	"strconv"
 
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/coordinator/catalog"
 	"github.com/troupedb/troupe/coordinator/cluster"
 	"github.com/troupedb/troupe/coordinator/functions"
 	"github.com/troupedb/troupe/coordinator/lifecycle"
@@ -77,7 +76,6 @@ func (n *Node) openShards(cfg *Config, libraries *functions.Store) error {
 	n.membership.SetJoined(m)
 	n.followCatalog(m, libraries)
 	n.warnIgnoredReplicationFactor(cfg.Cluster.ReplicationFactor)
-	n.storage.RetainHandedOff(n.Coordinator.Shards.Topology.Load(), m.replication)
 	if err := cfg.Users.Reconcile(n.Server, n.Settings, len(n.cluster.Topology().Members), n.log); err != nil {
 		return err
 	}
@@ -91,19 +89,10 @@ func (n *Node) assembleMember(cfg *Config, libraries *functions.Store) *memberPa
 	if me := topo.LocalMember(); me != nil {
 		m.incarnation = me.Incarnation
 	}
-	m.recovery = recovery.NewDriver(recovery.DriverOptions{
-		Storage: n.storage, Cluster: cluster.RecoveryPoints{Cluster: n.cluster}, Shards: env.Shards,
-		CommandCount: n.CommandCount, Logger: n.log,
-		// The recovery driver and the replication manager depend on each other, so m.replication is still nil here.
-		// That is safe because no sync is requested before followCatalog.
-		SyncReplicas: func(ctx context.Context, p *catalog.RecoveryPoint) (bool, error) {
-			return m.replication.Sync(ctx, p)
-		},
-	})
 	m.loop = peer.NewReplicationLoop(func(h eventloop.Handler) eventloop.Driver { return n.replicationDriver(cfg, h) })
 	m.replication = replication.New(replication.Options{
 		Catalog: lifecycle.ReplicationCatalog{Cluster: n.cluster, Applied: env.Topology},
-		Disk:    n.storage.ReplicaDisk(m.recovery), Log: n.storage.Log(), Topology: env.Topology,
+		Journal: n.storage.Journal(), Log: n.storage.Log(), Topology: env.Topology,
 		Shards: env.Shards.List(), Network: m.loop, Suspected: n.peers.Suspected, Partitioned: n.partitioned,
 		CommandCount: n.CommandCount, Clock: cfg.Clock, Logger: n.log,
 		Dial: func(ctx context.Context, to *topology.Member) (net.Conn, error) {
@@ -115,6 +104,11 @@ func (n *Node) assembleMember(cfg *Config, libraries *functions.Store) *memberPa
 			Headroom:    n.memoryReporter.ReplicaHeadroom,
 			Node:        &env.Shards.Memory.Memory,
 		},
+	})
+	n.storage.AttachReplicas(m.replication, topo, n.cluster.Rejoined())
+	m.recovery = recovery.NewDriver(recovery.DriverOptions{
+		Storage: n.storage, Cluster: cluster.RecoveryPoints{Cluster: n.cluster}, Shards: env.Shards,
+		AwaitReplicas: m.replication.AwaitPoint, Logger: n.log,
 	})
 	env.Shards.Memory.SetReplicaCollector(m.replication.FreeDeleted)
 	n.movers = n.newMovers(n.cluster, m.replication)

@@ -145,13 +145,7 @@ func replicaList(st *control.ClusterStatus, reports []stats.Node, n *control.Nod
 	}
 	var names []string
 	for _, replica := range n.InSync {
-		name := nameOf(st, replica)
-		if slices.ContainsFunc(reports, func(r stats.Node) bool {
-			return r.Number == int(replica) && slices.Contains(r.Vitals.MemoryOnlyReplicas, n.Number)
-		}) {
-			name += " (memory only)"
-		}
-		names = append(names, name)
+		names = append(names, nameOf(st, replica))
 	}
 	until := ""
 	if n.SyncETA != 0 {

@@ -129,7 +129,7 @@ func TestStatusShowsReplicas(t *testing.T) {
 	}
 }
 
-// The table shows current key counts, replicas that are not on disk, and drained nodes.
+// The table shows current key counts, replicas and drained nodes.
 func TestNodeTableUsesReports(t *testing.T) {
 	st := threeNodeStatus()
 	st.ReplicationFactor, st.Voters = 2, []topology.MemberNumber{1}
@@ -137,12 +137,12 @@ func TestNodeTableUsesReports(t *testing.T) {
 	st.Nodes[1].Shards = 0
 	reports := []stats.Node{
 		{Number: 1, Shards: []stats.Shard{{Shard: 0, Keys: 40}, {Shard: 1, Keys: 2}}},
-		{Number: 2, Vitals: stats.Vitals{MemoryOnlyReplicas: []topology.MemberNumber{1}}},
+		{Number: 2},
 	}
 	updateKeyCounts(st, reports)
 	var out strings.Builder
 	new(statusView).printNodes(&out, st, reports, time.UnixMilli(testTime))
-	for _, want := range []string{"\t2\t42\tnode-2 (memory only)\tup", "\t0\t0\t-\tdrained\n", "\t187,497\t"} {
+	for _, want := range []string{"\t2\t42\tnode-2\tup", "\t0\t0\t-\tdrained\n", "\t187,497\t"} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("%q is missing:\n%s", want, out.String())
 		}

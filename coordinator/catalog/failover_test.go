@@ -189,26 +189,25 @@ func TestUnderReplicatedUntilMarked(t *testing.T) {
 	}
 }
 
-// TestUnclaimedShards switches a shard over to b after b has died, while b's next incarnation is trying to join. The
-// new incarnation must search its disk for the shard. Otherwise the shard would restart empty, or fail over to a
-// replica that lacks it.
-func TestUnclaimedShards(t *testing.T) {
-	for _, found := range []topology.StoredShard{{Epoch: 2}, {}} {
-		s, apply := bootstrapped(t, 1, "a", "b", "c")
-		addReplicas(t, s, apply, "ab bc")
-		a, b := s.ByID(id("a")), s.ByID(id("b"))
-		join := NewJoin(testMember("b", 2, 'b'), nil, 1)
-		join.GetJoin().Ended = 1
-		RestartInfo{ReplicaLogs: []topology.IncarnationID{a.IncarnationID}}.AddTo(join)
-		apply(NewSwitchover(a, b.incarnationRef(), []topology.StoredShard{{Epoch: 1}}, 100, false))
-		if prerequisite, r := s.Prerequisite(join, View{}), apply(join); prerequisite != nil ||
-			r.Refused != UnclaimedShards {
+// TestInterruptedSwitchover switches a shard over to b after b has died, while b's next incarnation is trying to join.
+// The shard must neither restart empty nor fail over to a replica that lacks it, if b's disk has its base.
+func TestInterruptedSwitchover(t *testing.T) {
+	s, apply := bootstrapped(t, 1, "a", "b", "c")
+	addReplicas(t, s, apply, "ab bc")
+	a, b := s.ByID(id("a")), s.ByID(id("b"))
+	apply(NewSwitchover(a, b.incarnationRef(), []topology.StoredShard{{Epoch: 1}}, 100, false))
+	base := s.Assignment(0).Base
+	for incarnation := uint64(2); incarnation < 4; incarnation++ { // b crashes again before it opens the shard.
+		join := NewJoin(testMember("b", incarnation, 'b'), nil, 1)
+		if join.GetJoin().Ended = incarnation - 1; incarnation == 2 && s.Prerequisite(join, View{}) == nil {
+			t.Error("without the copy, the shard does not fail over")
+		}
+		RestartInfo{Copies: []topology.StoredShard{{Epoch: 1}}}.AddTo(join)
+		if prerequisite, r := s.Prerequisite(join, View{}), apply(join); prerequisite != nil || r.Refused != Accepted {
 			t.Fatalf("prerequisite %v, join result %+v", prerequisite, r)
 		}
-		AddStoredShards(join, []topology.StoredShard{found})
-		if r := apply(join); r.Refused == UnclaimedShards ||
-			found.Epoch != 0 && (r.Refused != Accepted || s.Assignment(0).LostAt != 0) {
-			t.Errorf("with %+v: %+v, %+v", found, r, s.Assignment(0))
+		if got := s.Assignment(0); got.Primary != b.Number || got.Base != base || got.LostAt != 0 {
+			t.Errorf("after the join: %+v", got)
 		}
 	}
 }

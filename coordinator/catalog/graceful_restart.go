@@ -174,23 +174,3 @@ func (c *Controller) restartActions(s *State, v View) (actions []Action) {
 	}
 	return actions
 }
-
-// hasUnclaimedShards reports whether the joining member m must first search its disk for a shard. That is the case if
-// its previous incarnation received the shard by switchover, the disk holds a replica of the old primary's log, and the
-// join entry does not list the shard. If the search finds nothing, the member lists the shard with a zero Epoch and
-// MoveID.
-func (s *State) hasUnclaimedShards(m *Member, e *troupev1.CatalogJoin) bool {
-	present := matchingShards(s.shards, e.GetStoredShards())
-	for _, stored := range e.GetStoredShards() {
-		if stored.GetEpoch() == 0 && stored.GetMove() == 0 {
-			present[int(stored.GetShard())] = true
-		}
-	}
-	for i := range s.shards {
-		if sh := &s.shards[i]; sh.Primary == m.Number && sh.FromSwitchover() && sh.UnderReplicated && !present[i] &&
-			s.hasReplicaLog(e, sh.PromotedFrom) {
-			return m.DiskID == e.GetMember().GetDiskId()
-		}
-	}
-	return false
-}

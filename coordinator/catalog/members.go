@@ -59,7 +59,8 @@ func (m *Member) setState(down bool, at int64, epoch uint64) {
 // applyJoin adds a new member or readmits an existing one.
 func (s *State) applyJoin(e *troupev1.CatalogJoin) Result {
 	m, ok := newMember(e.GetMember(), e.GetAt())
-	if !ok || m.Incarnation == 0 || len(e.GetStoredShards()) > MaxShards {
+	if !ok || m.Incarnation == 0 || len(e.GetStoredShards()) > MaxShards ||
+		len(e.GetCopies()) > maxCopies || len(e.GetReplicaLogs()) > MaxMembers {
 		return refuse(Malformed)
 	}
 	if !supports(e.GetMember(), s.clusterVersion) {
@@ -130,9 +131,6 @@ func (s *State) rejoin(m *Member, next Member, e *troupev1.CatalogJoin) Result {
 	if m.Incarnation == 0 && len(e.GetStoredShards()) > 0 {
 		return refuse(DataAbandoned) // The member was failed over, so the shards on its disk are outdated.
 	}
-	if s.hasUnclaimedShards(m, e) {
-		return refuse(UnclaimedShards)
-	}
 	candidate := s.candidateBeforeJoin(m, e, nil)
 	if candidate == nil && m.DiskID != 0 && m.DiskID != next.DiskID && s.ShardCount(m.Number) > 0 {
 		return refuse(DiskMissing)
@@ -144,8 +142,8 @@ func (s *State) rejoin(m *Member, next Member, e *troupev1.CatalogJoin) Result {
 	if candidate != nil || s.staleCandidateBeforeJoin(m, e, nil) != nil {
 		return refuse(FailoverPending)
 	}
-	if m.TruncateAt != 0 && m.DiskID == next.DiskID && e.GetTruncatedAt() != m.TruncateAt {
-		return Result{Refused: TruncationRequired, Move: m.TruncateAt}
+	if limits := s.rollbackLimits(m, e); len(limits) > 0 {
+		return Result{Refused: TruncationRequired, Limits: limits}
 	}
 	if next.Witness && s.ShardCount(m.Number) > 0 {
 		return refuse(WitnessHasShards)
@@ -198,9 +196,22 @@ func matchingShards(shards []shard, stored []*troupev1.CatalogStoredShard) map[i
 	return present
 }
 
+// maxCopies limits the number of copies in a join entry.
+const maxCopies = 8 * MaxShards
+
+// startsFromCopy reports whether the join entry e lists the copy with which shard i was promoted. The previous
+// incarnation may have stopped before it opened the shard.
+func (sh *shard) startsFromCopy(i int, e *troupev1.CatalogJoin) bool {
+	return sh.PromotedFrom != 0 && slices.ContainsFunc(e.GetCopies(), func(c *troupev1.CatalogStoredShard) bool {
+		isBase := sh.Base.Log != 0 && c.GetEpoch() == sh.SinceEpoch-1
+		return int(c.GetShard()) == i &&
+			(isBase || sh.Matches(topology.StoredShard{Shard: i, Epoch: c.GetEpoch(), MoveID: c.GetMove()}))
+	})
+}
+
 // discardMemoryState records that member n has lost its in-memory data. Its shards get new epochs and restart empty,
-// except for those that the join entry e reports on disk, and those whose interrupted promotion the member can
-// complete. Moves to and from the member are cancelled. e is nil if the member is not returning.
+// except for those that the join entry e reports on disk, either as its own or as the copy for a promotion.
+// Moves to and from the member are cancelled. e is nil if the member is not returning.
 func (s *State) discardMemoryState(n topology.MemberNumber, e *troupev1.CatalogJoin, at int64) {
 	present := matchingShards(s.shards, e.GetStoredShards())
 	loss := topology.Loss{Kind: topology.LossEmptied, At: at, Node: s.ByNumber(n).Name}
@@ -219,11 +230,14 @@ func (s *State) discardMemoryState(n topology.MemberNumber, e *troupev1.CatalogJ
 			sh.startEmpty()
 			continue
 		}
-		resumePromotion := !present[i] && s.promotionInterrupted(e, sh)
-		if resumePromotion && sh.FromStaleReplica() {
+		resumePromotion := !present[i] && sh.startsFromCopy(i, e)
+		switch {
+		case resumePromotion && sh.FromStaleReplica():
 			sh.StaleEpoch++
+		case resumePromotion && sh.FromSwitchover(): // This is like a failover before the shard was opened.
+			sh.PromotedFrom = s.ByNumber(n).IncarnationID
 		}
-		if sh.Epoch++; resumePromotion { // The new incarnation completes the promotion from the replica on its disk.
+		if sh.Epoch++; resumePromotion { // The new incarnation completes the promotion from the copy on its disk.
 			sh.UnderReplicated = true
 			continue
 		}

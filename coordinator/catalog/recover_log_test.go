@@ -22,15 +22,14 @@ func sealed(s *State, e *Entry) *Entry {
 	return WithReports(e, m.LogVersion, testCut, reporters)
 }
 
-// TestCutSurvivesInterruptedPromotion restarts a promoted node that has yet to save its new shard. Its next incarnation
+// TestCutSurvivesInterruptedPromotion restarts a promoted node that has yet to open its new shard. Its next incarnation
 // must cut the replicated log at the same position.
 func TestCutSurvivesInterruptedPromotion(t *testing.T) {
 	s, apply := bootstrapped(t, 1, "a", "b")
 	addReplicas(t, s, apply, "ab")
-	failed := s.ByID(id("a")).IncarnationID
 	apply(NewRecoverLog(s.ByID(id("a")), s.ByID(id("b")), true, nil, 1))
 	join := rejoinEntry("b", 2, 'b', nil, 2)
-	RestartInfo{ReplicaLogs: []topology.IncarnationID{failed}}.AddTo(join)
+	RestartInfo{Copies: []topology.StoredShard{{Epoch: 1}}}.AddTo(join)
 	if err := apply(join).Err(); err != nil {
 		t.Fatal(err)
 	}
@@ -40,7 +39,7 @@ func TestCutSurvivesInterruptedPromotion(t *testing.T) {
 	join = rejoinEntry("b", 3, 'b', nil, 3)
 	AddStoredShards(join, []topology.StoredShard{{Epoch: s.Assignment(0).Epoch}})
 	if err := apply(join).Err(); err != nil || s.Assignment(0).Cut != 0 {
-		t.Errorf("after the shard was saved: %+v, %v", s.Assignment(0), err)
+		t.Errorf("after the shard was opened: %+v, %v", s.Assignment(0), err)
 	}
 }
 

@@ -80,10 +80,14 @@ func NewRecoveryPoint(point RecoveryPoint) *Entry {
 }
 
 func (rp *RecoveryPoint) encode() *troupev1.CatalogRecoveryPoint {
-	e := &troupev1.CatalogRecoveryPoint{Number: rp.Number, Layout: rp.LayoutVersion}
-	for _, p := range rp.Positions {
-		e.Positions = append(e.Positions,
-			&troupev1.CatalogPosition{IncarnationId: uint32(p.IncarnationID), Position: p.Position})
+	return &troupev1.CatalogRecoveryPoint{
+		Number: rp.Number, Layout: rp.LayoutVersion, Positions: encodePositions(rp.Positions),
+	}
+}
+
+func encodePositions(positions []LogPosition) (e []*troupev1.CatalogPosition) {
+	for _, p := range positions {
+		e = append(e, &troupev1.CatalogPosition{IncarnationId: uint32(p.IncarnationID), Position: p.Position})
 	}
 	return e
 }
@@ -133,11 +137,12 @@ func shardsForRollback(shards []shard) []shard {
 
 // RestartInfo is what a node's disk records about how its previous incarnation ended.
 type RestartInfo struct {
-	ReplicaLogs   []topology.IncarnationID // incarnations whose logs are replicated on this disk
-	BootID        uint64                   // identifies the current boot of the machine; 0 if unknown
-	SyncsAlways   bool                     // the new incarnation starts with appendfsync always
-	CleanShutdown uint64                   // the last incarnation that synced its whole log before stopping
-	TruncatedAt   uint64                   // the position at which the log was truncated; see TruncationRequired
+	ReplicaLogs   []LogPosition          // the ends of the logs that are replicated on this disk
+	Copies        []topology.StoredShard // the shards in those replicas, and those between two logs
+	BootID        uint64                 // identifies the current boot of the machine; 0 if unknown
+	SyncsAlways   bool                   // the new incarnation starts with appendfsync always
+	CleanShutdown uint64                 // the last incarnation that synced its whole log before stopping
+	TruncatedAt   uint64                 // the position at which the log was truncated; see TruncationRequired
 }
 
 // AddTo adds r to a join or bootstrap entry.
@@ -148,9 +153,7 @@ func (r RestartInfo) AddTo(entry *Entry) {
 		return
 	}
 	e.CleanShutdown, e.TruncatedAt = r.CleanShutdown, r.TruncatedAt
-	for _, id := range r.ReplicaLogs {
-		e.ReplicaLogs = append(e.ReplicaLogs, uint32(id))
-	}
+	e.ReplicaLogs, e.Copies = encodePositions(r.ReplicaLogs), encodeStoredShards(r.Copies)
 }
 
 // mayHaveLostLogTail reports whether a joining member may have lost the end of its log. That is the case if its machine
@@ -258,7 +261,9 @@ func (s *State) AfterRestart(id string, r RestartInfo) *State {
 
 // hasReplicaLog reports whether a joining member's disk holds a replica of the given incarnation's log.
 func (s *State) hasReplicaLog(e *troupev1.CatalogJoin, id topology.IncarnationID) bool {
-	return slices.Contains(e.GetReplicaLogs(), uint32(id))
+	return slices.ContainsFunc(e.GetReplicaLogs(), func(p *troupev1.CatalogPosition) bool {
+		return p.GetIncarnationId() == uint32(id)
+	})
 }
 
 // primariesReplicatedOnDisk returns the primaries whose whole logs are on the joining member m's disk, because m was
@@ -273,8 +278,34 @@ func (s *State) primariesReplicatedOnDisk(m *Member, e *troupev1.CatalogJoin) (p
 	return primaries
 }
 
-// promotionInterrupted reports whether a joining member can still complete a failover of sh that its restart
-// interrupted. That is the case if its disk still holds the failed primary's replicated log.
-func (s *State) promotionInterrupted(e *troupev1.CatalogJoin, sh *shard) bool {
-	return sh.PromotedFrom != 0 && !sh.FromSwitchover() && s.hasReplicaLog(e, sh.PromotedFrom)
+// OwnLog stands for the joining member's own log in Result.Limits.
+const OwnLog topology.IncarnationID = 0
+
+// rollbackLimits returns the limits that the logs on the joining member m's disk exceed after a cluster-wide power
+// failure. Its replicas are rolled back too, because one may be promoted if its primary does not return.
+func (s *State) rollbackLimits(m *Member, e *troupev1.CatalogJoin) (limits []LogPosition) {
+	if m.TruncateAt != 0 && m.DiskID == e.GetMember().GetDiskId() && e.GetTruncatedAt() != m.TruncateAt {
+		limits = append(limits, LogPosition{OwnLog, m.TruncateAt})
+	}
+	for _, stored := range e.GetReplicaLogs() {
+		id := topology.IncarnationID(stored.GetIncarnationId())
+		if limit := s.truncateAt(id); limit != 0 && stored.GetPosition() > limit {
+			limits = append(limits, LogPosition{id, limit})
+		}
+	}
+	return limits
+}
+
+// truncateAt returns the position to which an incarnation's log has been rolled back, or 0 if it has not or no longer
+// matters.
+func (s *State) truncateAt(id topology.IncarnationID) uint64 {
+	if m := s.find(func(m *Member) bool { return m.IncarnationID == id }); m != nil {
+		return m.TruncateAt
+	}
+	for _, prev := range s.previous {
+		if prev.IncarnationID == id {
+			return prev.TruncateAt
+		}
+	}
+	return 0
 }

@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -95,15 +96,17 @@ func TestWhenLogsAreTruncated(t *testing.T) {
 func TestTruncate(t *testing.T) {
 	s, apply := withRecoveryPoint(t, "")
 	apply(s.newTruncate())
-	if r := apply(restartEntry("b", RestartInfo{})); r.Refused != TruncationRequired || r.Move != 200 {
-		t.Errorf("got %+v, want TruncationRequired at position 200", r)
+	r := apply(restartEntry("b", RestartInfo{ReplicaLogs: []LogPosition{{1, 150}, {3, 50}}}))
+	want := []LogPosition{{OwnLog, 200}, {1, 100}}
+	if r.Refused != TruncationRequired || !slices.Equal(r.Limits, want) {
+		t.Errorf("got %+v, want TruncationRequired with the limits %v", r, want)
 	}
 	if r := apply(NewUp(s.ByID(id("c")), 0, 2)); r.Refused != TruncationRequired || !s.Superseded(id("c"), 1) {
 		t.Errorf("a paused incarnation was allowed back: %+v", r)
 	}
 	if err := apply(
 		restartEntry("b",
-			RestartInfo{TruncatedAt: 200, ReplicaLogs: []topology.IncarnationID{1, 3}})).Err(); err != nil {
+			RestartInfo{TruncatedAt: 200, ReplicaLogs: []LogPosition{{1, 100}, {3, 50}}})).Err(); err != nil {
 		t.Fatal(err)
 	}
 	if err := s.Restore(s.Snapshot()); err != nil || s.ByID(id("c")).DiskReplica != 0 ||

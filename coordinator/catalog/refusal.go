@@ -45,7 +45,6 @@ const (
 	WitnessHasShards
 	TruncationRequired
 	AwaitingPeers
-	UnclaimedShards
 	UnknownLoss
 	CannotSpare
 	SingleSlot
@@ -100,7 +99,6 @@ var refusals = [numRefusals]string{
 	WitnessHasShards:   "member has shards and cannot become a witness: drain it first",
 	TruncationRequired: "cluster lost power: the member's log must be truncated to the last recovery point",
 	AwaitingPeers:      "waiting to learn whether the other members also lost power",
-	UnclaimedShards:    "member must check its disk for shards that its previous incarnation received by switchover",
 	UnknownLoss:        "no data loss has this ID",
 	CannotSpare:        "cluster needs this member for its quorum or its shards, or another member is not up",
 	SingleSlot:         "shard has only one slot and cannot be split",
@@ -131,9 +129,11 @@ type Result struct {
 	Refused Refusal
 	// Number is the member number assigned by a bootstrap or join.
 	Number topology.MemberNumber
-	// Move is the ID of a move that was started. With TruncationRequired, it is the position at which to truncate the
-	// log.
+	// Move is the ID of a move that was started.
 	Move uint64
+	// Limits is set if a join is refused with TruncationRequired. It holds the positions to which the member must roll
+	// back its own log (OwnLog) and the logs that it replicates.
+	Limits []LogPosition
 }
 
 // Err returns the refusal as an error, or nil if the entry was accepted.

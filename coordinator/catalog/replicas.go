@@ -225,7 +225,7 @@ func (s *State) candidateBeforeJoin(m *Member, e *troupev1.CatalogJoin, eligible
 	present := matchingShards(s.shards, e.GetStoredShards())
 	for i := range s.shards {
 		if sh := &s.shards[i]; sh.Primary == m.Number && !sh.ReplicatedOn(chosen.IncarnationID) && !present[i] &&
-			!s.promotionInterrupted(e, sh) {
+			!sh.startsFromCopy(i, e) {
 			return chosen
 		}
 	}
@@ -240,8 +240,7 @@ func (s *State) Prerequisite(e *Entry, v View) *Entry {
 	join, remove := e.GetJoin(), e.GetRemove()
 	// At most one of join and remove is set, so the concatenation is the ID from that entry.
 	m := s.ByID(string(join.GetMember().GetId()) + string(remove.GetId()))
-	if m == nil || m.Incarnation == join.GetMember().GetIncarnation() || m.Incarnation == 0 ||
-		s.hasUnclaimedShards(m, join) {
+	if m == nil || m.Incarnation == join.GetMember().GetIncarnation() || m.Incarnation == 0 {
 		return nil
 	}
 	processExited := join != nil && join.GetEnded() == m.Incarnation
@@ -277,6 +276,9 @@ func (s *State) retireIncarnation(m *Member) {
 	m.DiskReplica, m.TruncateAt, m.Stale = 0, 0, replicaSet{}
 	s.dropReplicasOn(m.Number)
 }
+
+// HasRestarted reports whether the member has had an earlier incarnation in this cluster.
+func (m *Member) HasRestarted() bool { return len(m.pastIncarnations) > 0 }
 
 // Superseded reports whether the given incarnation may never serve again. That is the case if it was failed over and
 // the member has not rejoined since, or if the cluster rolled back to a recovery point while it was unresponsive.

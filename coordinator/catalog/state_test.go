@@ -147,7 +147,7 @@ func TestRandomEntriesPreserveInvariants(t *testing.T) {
 				}
 				replica = restored
 			}
-			if other := replica.Apply(index, data); other != r {
+			if other := replica.Apply(index, data); !reflect.DeepEqual(other, r) {
 				t.Fatalf("%v: one node returned %+v, the other %+v", e, other, r)
 			}
 			if again := replica.Apply(index, data); again.Refused != Replayed {

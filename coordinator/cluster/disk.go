@@ -1,10 +1,8 @@
 package cluster
 
 import (
-	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"path/filepath"
 	"slices"
 
@@ -46,66 +44,10 @@ func (ld *localData) storedShards() (stored []topology.StoredShard) {
 	return stored
 }
 
-// claimSwitchoverShards recovers shards that the previous incarnation received by switchover but never opened. They
-// would otherwise restart empty. It returns the shards that it searched for. If a node skips this step, the catalog
-// refuses its join with catalog.UnclaimedShards.
-func (ld *localData) claimSwitchoverShards(ctx context.Context) (searched []int) {
-	if ld.opts.Disk == nil || ld.self.hooks.Load() != nil || len(ld.opts.Disk.RestartInfo().ReplicaLogs) == 0 ||
-		!ld.raft.catchUp(ctx) {
-		return nil
-	}
-	var unclaimed map[topology.IncarnationID]map[int]uint64
-	disk, stored := ld.opts.Disk.ID(), ld.opts.Disk.StoredShards()
-	ld.store.read(func(s *catalog.State) {
-		if m := s.ByID(ld.self.id.ID); m != nil && m.DiskID == disk && m.Incarnation != ld.self.incarnation {
-			unclaimed = unclaimedShards(s, m.Number, stored)
-		}
-	})
-	for from, epochs := range unclaimed { // Iteration order does not affect the result.
-		if err := ld.opts.Disk.ClaimSwitchoverShards(from, epochs); err != nil {
-			ld.opts.Logger.Error("cannot read switchover shards from disk", "error", err)
-		}
-		searched = slices.AppendSeq(searched, maps.Keys(epochs))
-	}
-	return searched
-}
-
-// storedShardsAfterSearch returns the stored shards, plus an element with a zero epoch for each searched shard that
-// claimSwitchoverShards did not find.
-func (ld *localData) storedShardsAfterSearch(searched []int) []topology.StoredShard {
-	stored := ld.storedShards()
-	ld.store.read(func(s *catalog.State) {
-		for _, i := range searched {
-			a := s.Assignment(i)
-			stored = slices.DeleteFunc(stored, func(sh topology.StoredShard) bool {
-				return sh.Shard == i && !a.Matches(sh)
-			})
-			if !slices.ContainsFunc(stored, func(sh topology.StoredShard) bool { return sh.Shard == i }) {
-				stored = append(stored, topology.StoredShard{Shard: i})
-			}
-		}
-	})
-	return stored
-}
-
-// unclaimedShards finds the shards that member n has just received by switchover but that are missing from stored. It
-// returns their epochs, keyed by source incarnation and then by shard.
-func unclaimedShards(
-	s *catalog.State, n topology.MemberNumber, stored []topology.StoredShard,
-) map[topology.IncarnationID]map[int]uint64 {
-	unclaimed := map[topology.IncarnationID]map[int]uint64{}
-	for i := range s.Shards() {
-		a := s.Assignment(i)
-		matches := func(sh topology.StoredShard) bool { return sh.Shard == i && a.Matches(sh) }
-		if a.Primary != n || !a.FromSwitchover() || !a.UnderReplicated || slices.ContainsFunc(stored, matches) {
-			continue
-		}
-		if unclaimed[a.PromotedFrom] == nil {
-			unclaimed[a.PromotedFrom] = map[int]uint64{}
-		}
-		unclaimed[a.PromotedFrom][i] = a.Epoch
-	}
-	return unclaimed
+// Rejoined reports whether this node was already a member before its current incarnation.
+func (c *Cluster) Rejoined() bool {
+	m, ok := c.store.selfMember()
+	return ok && m.HasRestarted()
 }
 
 // isOrphan reports whether this node has shard data but has lost its catalog log. Such a node neither bootstraps a new
@@ -171,12 +113,12 @@ var errTruncate = errors.New("cannot roll this node's data back to the last reco
 	"power failure")
 
 // handleJoinResult returns the error, if any, for the result of this node's join. On catalog.TruncationRequired it
-// truncates the log first, so the caller can retry.
+// rolls the logs back first, so the caller can retry.
 func (ld *localData) handleJoinResult(r catalog.Result) error {
 	if r.Refused == catalog.TruncationRequired && ld.opts.Disk != nil && ld.self.hooks.Load() == nil {
 		ld.opts.Logger.Warn("cluster-wide power failure: rolling back to the last recovery point to keep " +
 			"transactions atomic")
-		if err := ld.opts.Disk.Truncate(r.Move); err != nil { // For this refusal, Move holds the log position.
+		if err := ld.opts.Disk.Truncate(r.Limits); err != nil {
 			return fmt.Errorf("%w: %w", errTruncate, err)
 		}
 	}

@@ -128,8 +128,8 @@ func trySwitchoverToKilledNode(t *testing.T) error {
 	topo, target := from.Topology(), to.Topology().LocalMember()
 	shard := slices.IndexFunc(topo.Assignments, func(a topology.Assignment) bool { return a.Primary == topo.Self })
 	to.stop()
-	to.opts.Disk.(*fakeDisk).replicaLogs = []topology.IncarnationID{topo.LocalMember().IncarnationID}
 	shards := []topology.StoredShard{{Shard: shard, Epoch: topo.Assignments[shard].Epoch}}
+	to.opts.Disk.(*fakeDisk).copies = shards
 	if err := from.Cluster.Switchover(testContext(t), topology.Replica{Member: target.Number,
 		IncarnationID: target.IncarnationID}, shards, 100, false, func(uint64) {}); err != nil {
 		return err

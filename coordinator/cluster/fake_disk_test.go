@@ -19,10 +19,9 @@ type fakeDisk struct {
 	shards map[int]topology.StoredShard
 	// arrived holds, by shard, the incoming moves whose data is on the disk but whose commit the node has not seen yet.
 	arrived    map[int]topology.Assignment
-	movedAside int   // number of calls to MoveAside
-	otherSlots []int // the shards whose data does not have the expected slots
-	// replicaLogs lists the incarnations whose logs are fully replicated on this disk.
-	replicaLogs []topology.IncarnationID
+	movedAside int                    // number of calls to MoveAside
+	otherSlots []int                  // the shards whose data does not have the expected slots
+	copies     []topology.StoredShard // see catalog.RestartInfo
 }
 
 func newFakeDisk() *fakeDisk {
@@ -57,21 +56,10 @@ func (d *fakeDisk) MoveAside() (string, error) {
 }
 
 func (d *fakeDisk) RestartInfo() catalog.RestartInfo {
-	return catalog.RestartInfo{ReplicaLogs: d.replicaLogs}
+	return catalog.RestartInfo{Copies: d.copies}
 }
 
-func (d *fakeDisk) ClaimSwitchoverShards(source topology.IncarnationID, epochs map[int]uint64) error {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	for n, epoch := range epochs {
-		if slices.Contains(d.replicaLogs, source) {
-			d.shards[n] = topology.StoredShard{Shard: n, Epoch: epoch}
-		}
-	}
-	return nil
-}
-
-func (d *fakeDisk) Truncate(uint64) error { return errors.ErrUnsupported }
+func (d *fakeDisk) Truncate([]catalog.LogPosition) error { return errors.ErrUnsupported }
 
 // applyTopology records the shards that the node has, as real shard engines would.
 func (d *fakeDisk) applyTopology(topo *topology.Topology) {

@@ -120,8 +120,6 @@ func (j *joiner) register(ctx context.Context, bootstrap bool) error {
 				continue
 			case errors.Is(err, catalog.AwaitingPeers):
 				progress = "this machine has rebooted: waiting to learn whether the other nodes also lost power"
-			case errors.Is(err, catalog.UnclaimedShards):
-				progress = "this node received shards just before it stopped: searching for them on disk"
 			case errors.Is(err, catalog.DiskMissing):
 				return j.data.diskMissingError(j.net.otherMemberFlags())
 			case errors.Is(err, catalog.PreviousMayServe):
@@ -153,10 +151,6 @@ var errNoMemberReachable = errors.New("no member is reachable")
 
 // tryRegister makes one attempt to bootstrap or join. The leader checks passwordHash unless it is empty.
 func (j *joiner) tryRegister(ctx context.Context, bootstrap bool, passwordHash string) error {
-	var searched []int
-	if !bootstrap {
-		searched = j.data.claimSwitchoverShards(ctx)
-	}
 	at := j.opts.Clock.UnixMilli()
 	ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
 	defer cancel()
@@ -180,7 +174,7 @@ func (j *joiner) tryRegister(ctx context.Context, bootstrap bool, passwordHash s
 	join := catalog.NewJoin(j.net.selfMember(), j.data.previousKeys, at)
 	join.GetJoin().PasswordHash = []byte(passwordHash)
 	join.GetJoin().Ended = j.endedIncarnation()
-	catalog.AddStoredShards(join, j.data.storedShardsAfterSearch(searched))
+	catalog.AddStoredShards(join, j.data.storedShards())
 	if j.opts.Disk != nil {
 		j.opts.Disk.RestartInfo().AddTo(join)
 	}

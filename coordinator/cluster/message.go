@@ -222,7 +222,11 @@ func encodeResult(r catalog.Result) []byte {
 	b := binary.AppendUvarint(nil, r.Epoch)
 	b = binary.AppendUvarint(b, uint64(r.Refused))
 	b = binary.AppendUvarint(b, uint64(r.Number))
-	return binary.AppendUvarint(b, r.Move)
+	b = binary.AppendUvarint(binary.AppendUvarint(b, r.Move), uint64(len(r.Limits)))
+	for _, limit := range r.Limits {
+		b = binary.AppendUvarint(binary.AppendUvarint(b, uint64(limit.IncarnationID)), limit.Position)
+	}
+	return b
 }
 
 func parseResult(b []byte) (catalog.Result, error) {
@@ -230,6 +234,10 @@ func parseResult(b []byte) (catalog.Result, error) {
 	r := catalog.Result{
 		Epoch: d.uint(), Refused: catalog.Refusal(d.intBelow(1 << 8)), Number: d.member(),
 		Move: d.uint(),
+	}
+	for range d.intBelow(catalog.MaxMembers + 2) { // the member's own log, and its replicas
+		log := topology.IncarnationID(d.intBelow(topology.MaxIncarnationID + 1))
+		r.Limits = append(r.Limits, catalog.LogPosition{IncarnationID: log, Position: d.uint()})
 	}
 	return r, d.finish()
 }

@@ -26,8 +26,9 @@ func TestMessages(t *testing.T) {
 	if got, err := parseHeartbeatAck(a.encode()); err != nil || got != a {
 		t.Errorf("round trip returned %+v, %v", got, err)
 	}
-	r := catalog.Result{Epoch: 1 << 60, Refused: catalog.NotDown, Number: 1023, Move: 7}
-	if got, err := parseResult(encodeResult(r)); err != nil || got != r {
+	r := catalog.Result{Epoch: 1 << 60, Refused: catalog.NotDown, Number: 1023, Move: 7,
+		Limits: []catalog.LogPosition{{Position: 1 << 50}, {IncarnationID: 9, Position: 3}}}
+	if got, err := parseResult(encodeResult(r)); err != nil || !reflect.DeepEqual(got, r) {
 		t.Errorf("round trip returned %+v, %v", got, err)
 	}
 	report := Report{[]HeartbeatAge{{1, 0, ""}, {1023, 1 << 30, "shard 1"}}, []int64{Unknown, 0, 1 << 40}, moves,

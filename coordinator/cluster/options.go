@@ -81,11 +81,9 @@ type Disk interface {
 	MoveAside() (path string, err error)
 	// RestartInfo returns what the disk records about how the previous incarnation ended.
 	RestartInfo() catalog.RestartInfo
-	// Truncate discards the log after position. It is called before any shard is opened.
-	Truncate(position uint64) error
-	// ClaimSwitchoverShards searches the disk for the shards in epochs, using its replica of the source incarnation's
-	// log. Each shard that it finds becomes a stored shard at the given epoch. It is called before any shard is opened.
-	ClaimSwitchoverShards(source topology.IncarnationID, epochs map[int]uint64) error
+	// Truncate discards what lies beyond the limits in the node's own log and its replicas; see catalog.Result.Limits.
+	// It is called before any shard is opened.
+	Truncate(limits []catalog.LogPosition) error
 }
 
 // BootstrapOptions controls whether and how this node creates a new cluster.

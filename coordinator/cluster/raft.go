@@ -177,20 +177,6 @@ func (g *raftGroup) handleMessage(from transport.From, payload []byte) {
 	}
 }
 
-// readIndexTimeout is how long a starting node waits for a catalog leader on each join attempt. A node that has been
-// removed never finds one.
-const readIndexTimeout = time.Second
-
-// catchUp waits until this node has applied all committed catalog entries, and reports whether it succeeded.
-func (g *raftGroup) catchUp(ctx context.Context) bool {
-	read := func(timeout time.Duration) bool {
-		ctx, cancel := context.WithTimeout(ctx, timeout)
-		defer cancel()
-		return g.runner().ReadIndex(ctx) == nil
-	}
-	return read(readIndexTimeout) || g.status().Leader != 0 && read(proposeTimeout)
-}
-
 // neededForQuorum reports whether the catalog would stall if this node stopped now: the node is the leader, it knows of
 // no leader, or the other voters are not a majority.
 func (g *raftGroup) neededForQuorum() bool { return g.leaderAddr() == "" || !g.othersFormQuorum() }

@@ -44,14 +44,13 @@ func (b *badDiskState) abandon() {
 	}
 }
 
-// CheckDisk begins to stop the node if its log or the files of its replicas cannot be written. It is called about once
-// a second.
+// CheckDisk begins to stop the node if its journal cannot be written. It is called about once a second.
 func (s *Shutdown) CheckDisk() {
 	m := s.member()
 	if m == nil || !s.storage.Durable() {
 		return
 	}
-	bad := s.storage.Full() || len(m.Replication.Stats().MemoryOnly) > 0
+	bad := s.storage.Full()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	b := &s.badDisk

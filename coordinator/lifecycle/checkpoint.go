@@ -1,7 +1,6 @@
 package lifecycle
 
 import (
-	"context"
 	"errors"
 
 	"github.com/troupedb/troupe/coordinator/shardtable"
@@ -16,17 +15,33 @@ func (s *Storage) Maintain(shards *shardtable.Table, commandCount func() uint64)
 	s.pruneSetAside(shards.Topology.Load())
 }
 
-// checkpointIfDue starts a checkpoint of the shards if the log has grown large enough.
+// The node warns once its journal is larger than both minOverdueBytes and overdueFactor times the size at which a
+// checkpoint is due.
+const (
+	overdueFactor   = 4
+	minOverdueBytes = 1 << 30
+)
+
+// checkpointIfDue starts a checkpoint of the shards if the journal has grown large enough.
 func (s *Storage) checkpointIfDue(shards *shard.List, commandCount func() uint64) {
-	if cfg := s.settings.Load(); s.store != nil && s.store.CheckpointDue(cfg.GrowthPercent, cfg.MinBytes) {
-		s.StartCheckpoint(shards, commandCount)
+	cfg := s.settings.Load()
+	if s.store == nil || !s.store.CheckpointDue(cfg.GrowthPercent, cfg.MinBytes) {
+		return
 	}
+	size, trigger := s.store.Bytes(), max(cfg.MinBytes, s.store.Stats().Bytes/100*cfg.GrowthPercent)
+	if overdue := size > max(overdueFactor*trigger, minOverdueBytes); s.overdue.Swap(overdue) != overdue && overdue {
+		s.logger.Warn("journal is far over its checkpoint size; checkpoints wait while shards move or replicas sync",
+			"bytes", size)
+	}
+	s.StartCheckpoint(shards, commandCount)
 }
 
 // StartCheckpoint checkpoints the shards in the background, so that older log segments can be deleted. It returns false
-// if a checkpoint is already running. Without an on-disk log, it does nothing and returns true.
+// if a checkpoint is already running. Without a journal, or before the node has joined, it does nothing and returns
+// true.
 func (s *Storage) StartCheckpoint(shards *shard.List, commandCount func() uint64) bool {
-	if s.store == nil {
+	replicas := s.replicas.Load()
+	if replicas == nil {
 		return true
 	}
 	if !s.checkpointing.CompareAndSwap(false, true) {
@@ -34,15 +49,10 @@ func (s *Storage) StartCheckpoint(shards *shard.List, commandCount func() uint64
 	}
 	s.wg.Go(func() {
 		defer s.checkpointing.Store(false)
-		err := s.store.Checkpoint(s.ctx, shards, commandCount)
+		err := s.store.Checkpoint(s.ctx, shards, replicas, commandCount)
 		if err != nil && s.ctx.Err() == nil && !errors.Is(err, persist.ErrRunning) {
 			s.logger.Error("checkpoint failed; the on-disk log keeps growing", "error", err)
 		}
 	})
 	return true
-}
-
-// CheckpointPromoted implements recovery.Storage.
-func (s *Storage) CheckpointPromoted(ctx context.Context, shards []*shard.Handle, commandCount func() uint64) error {
-	return persist.CheckpointPromoted(ctx, s.store, shards, commandCount)
 }

@@ -4,14 +4,15 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"errors"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 
 	"github.com/troupedb/troupe/actors/clock"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/catalog"
-	"github.com/troupedb/troupe/coordinator/recovery"
 	"github.com/troupedb/troupe/coordinator/replication"
 	"github.com/troupedb/troupe/shard/storage/persist"
 	"github.com/troupedb/troupe/shard/storage/vfs"
@@ -50,7 +51,8 @@ func (s *Storage) HoldsSlots(shard, first, count int) bool {
 	return storedFirst == first && storedCount >= count
 }
 
-// MoveAside implements cluster.Disk.
+// MoveAside implements cluster.Disk. The node's replicas are set aside too, because the catalog forgets them when it
+// fails a node over or removes it.
 func (s *Storage) MoveAside() (path string, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -83,9 +85,14 @@ func (s *Storage) RestartInfo() catalog.RestartInfo {
 	cleanIncarnation, _ := strconv.ParseUint(string(text), 10, 64)
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	copies := &s.restored.Copies
+	var logs []catalog.LogPosition
+	for _, log := range slices.Sorted(maps.Keys(copies.Replicas)) {
+		logs = append(logs, catalog.LogPosition{IncarnationID: log, Position: copies.Replicas[log].Stored})
+	}
 	return catalog.RestartInfo{
-		ReplicaLogs: replication.StoredReplicas(s.disk, filepath.Join(s.dir, replicasDir)),
-		BootID:      bootID(s.clock), CleanShutdown: cleanIncarnation, TruncatedAt: s.truncatedAt,
+		ReplicaLogs: logs, Copies: copies.Versions(),
+		BootID: bootID(s.clock), CleanShutdown: cleanIncarnation, TruncatedAt: s.truncatedAt,
 		SyncsAlways: s.Policy() == persist.Always,
 	}
 }
@@ -100,26 +107,23 @@ func bootID(c *clock.Clock) uint64 {
 	return binary.LittleEndian.Uint64(sum[:]) | 1
 }
 
-// ClaimSwitchoverShards implements cluster.Disk.
-func (s *Storage) ClaimSwitchoverShards(oldPrimary topology.IncarnationID, epochs map[int]uint64) error {
-	shards, err := replication.LoadSwitchedOver(s.disk, filepath.Join(s.dir, replicasDir), oldPrimary, epochs)
+// Truncate implements cluster.Disk. If a log extends past its limit, Truncate reloads all data with the limits.
+func (s *Storage) Truncate(limits []catalog.LogPosition) error {
+	exceeded := map[topology.IncarnationID]uint64{}
 	s.mu.Lock()
-	defer s.mu.Unlock()
-	for i, loaded := range shards { // iteration order does not matter
-		if old, ok := s.restored.Shards[i]; ok {
-			old.KS.Close()
+	for _, limit := range limits {
+		end := uint64(0)
+		if limit.IncarnationID == catalog.OwnLog {
+			end, s.truncatedAt = s.log.Last(), limit.Position
+		} else if r := s.restored.Copies.Replicas[limit.IncarnationID]; r != nil {
+			end = r.Stored
 		}
-		s.log.LogShardData(i, loaded.Epoch, loaded.KS)
-		s.restored.Shards[i] = loaded
+		if end > limit.Position {
+			exceeded[limit.IncarnationID] = limit.Position
+		}
 	}
-	return errors.Join(err, s.Sync())
-}
-
-// Truncate implements cluster.Disk. If the log extends past position, Truncate reloads all data with that limit.
-func (s *Storage) Truncate(position uint64) error {
-	s.mu.Lock()
-	store, end := s.store, s.log.Last()
-	if s.truncatedAt = position; end <= position {
+	store := s.store
+	if len(exceeded) == 0 {
 		s.mu.Unlock()
 		return nil
 	}
@@ -129,7 +133,7 @@ func (s *Storage) Truncate(position uint64) error {
 	if err := store.Close(); err != nil {
 		return err
 	}
-	return s.load(map[topology.IncarnationID]uint64{persist.OwnLog: position})
+	return s.load(exceeded)
 }
 
 // closeStore closes the store and, if that succeeds, records a clean shutdown for the given incarnation.
@@ -145,33 +149,21 @@ func (s *Storage) closeStore(incarnation uint64) error {
 	return errors.Join(err, f.Sync(), f.Close())
 }
 
-// ReplicaDisk returns the options with which the node stores its replicas of other nodes' shards.
-func (s *Storage) ReplicaDisk(driver *recovery.Driver) replication.DiskOptions {
-	if !s.Durable() {
-		return replication.DiskOptions{}
-	}
-	return replication.DiskOptions{
-		Files: s.disk, Dir: filepath.Join(s.dir, replicasDir), Policy: s.Policy, Full: s.Full,
-		ShardsDurable: driver.ShardsDurable, AwaitRecoveryPoint: driver.Node().AwaitNewPoint,
-		MinRewriteSize: func() int64 { return s.settings.Load().MinBytes },
-	}
-}
-
-// RetainHandedOff passes the shards that this node handed off before a graceful restart to the replication manager. The
-// manager starts from their restored data, so their temporary primary only has to send the changes made since the
-// handoff.
-func (s *Storage) RetainHandedOff(topo *topology.Topology, replicas *replication.Manager) {
-	if !s.Durable() {
-		return
-	}
+// Journal returns the node's journal, or nil if it has none. The result is final once the node has joined.
+func (s *Storage) Journal() *persist.Store {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for i, a := range topo.Assignments {
-		prev, ok := s.restored.HandedOff[i]
-		if ok && a.PreferredPrimary == topo.Self && a.Base == prev.Base {
-			replicas.PutCopy(i, prev)
-			delete(s.restored.HandedOff, i)
-		}
+	return s.store
+}
+
+// AttachReplicas passes the restored replicas and copies to a new Manager, and makes checkpoints cover whatever it
+// holds. See replication.Manager.Restore for the other arguments.
+func (s *Storage) AttachReplicas(replicas *replication.Manager, topo *topology.Topology, rejoined bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.store != nil {
+		replicas.Restore(s.restored.Copies, topo, rejoined)
+		s.restored.Copies = persist.Copies{}
+		s.replicas.Store(replicas)
 	}
-	s.restored.CloseHandedOff()
 }

@@ -40,8 +40,10 @@ type Storage struct {
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 
-	checkpointing atomic.Bool // a checkpoint of all shards is running or about to start
-	pruning       atomic.Bool // pruneSetAside is running, or has nothing left to do
+	replicas      atomic.Pointer[replication.Manager] // nil until the node has joined
+	checkpointing atomic.Bool                         // a checkpoint of all shards is running or about to start
+	overdue       atomic.Bool                         // the node has warned about the size of its journal
+	pruning       atomic.Bool                         // pruneSetAside is running, or has nothing left to do
 
 	mu          sync.Mutex
 	options     persist.Options
@@ -77,10 +79,8 @@ type LogSettings struct {
 }
 
 const (
-	// dataDir is the subdirectory of --dir that holds the node's own shards.
+	// dataDir is the subdirectory of --dir that holds the node's journal and checkpoints.
 	dataDir = "data"
-	// replicasDir is the subdirectory of --dir that holds replicas of other nodes' shards.
-	replicasDir = "replicas"
 	// setAsidePrefix starts the new name of a dataDir that is moved aside because the cluster no longer uses its data.
 	setAsidePrefix = "data-set-aside-"
 )
@@ -162,8 +162,8 @@ func (s *Storage) Restore(progress func(string), onDiskFull func(bool)) error {
 	s.fs = fs
 	s.options = persist.Options{
 		Log: s.log, Makers: shard.Makers(), Logger: s.logger, Full: onDiskFull,
-		AwaitRecoveryPoint: s.awaitPoint, KeepHandedOff: true,
-		Progress: func(done int64) { progress(fmt.Sprintf("loading data from disk: %d MB", done>>20)) },
+		AwaitRecoveryPoint: s.awaitPoint,
+		Progress:           func(done int64) { progress(fmt.Sprintf("loading data from disk: %d MB", done>>20)) },
 	}
 	return s.load(nil)
 }
@@ -178,10 +178,7 @@ const UseReplicaAdvice = "If another node has a replica, no data needs to be los
 // persist.Options.
 func (s *Storage) load(limits map[topology.IncarnationID]uint64) error {
 	o := s.options
-	baseLoader := replication.BaseLoader{Files: s.disk, Dir: filepath.Join(s.dir, replicasDir), Logger: s.logger}
-	defer baseLoader.Close()
-	o.FS, o.Policy, o.PromotedData = s.fs, s.Policy(), baseLoader.Base
-	o.Limits, o.ResetPromotedData = limits, baseLoader.Close
+	o.FS, o.Policy, o.Limits = s.fs, s.Policy(), limits
 	store, found, err := persist.Open(o)
 	switch {
 	case errors.Is(err, persist.ErrCorrupt):
@@ -301,6 +298,9 @@ func (s *Storage) Close(incarnation uint64) {
 		if err := s.closeStore(incarnation); err != nil {
 			s.logger.Error("cannot flush the log to disk on shutdown", "error", err)
 		}
+	}
+	if s.restored != nil {
+		s.restored.Close() // The node may never have joined.
 	}
 	if s.fs != nil {
 		_ = s.fs.Close()

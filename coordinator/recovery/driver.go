@@ -16,7 +16,7 @@ import (
 	"github.com/troupedb/troupe/shard/storage/persist"
 )
 
-// Storage lets a Driver sync and checkpoint the node's data.
+// Storage lets a Driver sync the node's data.
 type Storage interface {
 	// Durable reports whether the node has an on-disk log.
 	Durable() bool
@@ -24,10 +24,8 @@ type Storage interface {
 	Log() *changelog.Log
 	// Policy returns the current fsync policy.
 	Policy() persist.Policy
-	// Sync makes everything in the log durable.
+	// Sync makes everything in the journal durable.
 	Sync() error
-	// CheckpointPromoted writes a checkpoint of the given shards. It slows down while commandCount rises.
-	CheckpointPromoted(ctx context.Context, shards []*shard.Handle, commandCount func() uint64) error
 }
 
 // DriverOptions holds the dependencies of a Driver.
@@ -35,15 +33,13 @@ type DriverOptions struct {
 	Storage Storage
 	Cluster Cluster
 	Shards  *shardtable.Table
-	// SyncReplicas makes the node's replicas durable up to a recovery point; see Disk.SyncTo.
-	SyncReplicas func(context.Context, *catalog.RecoveryPoint) (bool, error)
-	// CommandCount returns the number of commands served. A checkpoint slows down while it rises.
-	CommandCount func() uint64
-	Logger       *slog.Logger
+	// AwaitReplicas waits until the node's replicas have received their logs up to a recovery point.
+	AwaitReplicas func(context.Context, *catalog.RecoveryPoint) error
+	Logger        *slog.Logger
 }
 
-// Driver connects a cluster member's disk to the recovery point protocol. It syncs the log and the replicas for each
-// recovery point, and checkpoints newly promoted shards. It implements Disk.
+// Driver connects a cluster member's disk to the recovery point protocol. It syncs the journal for each recovery
+// point and after each promotion. It implements Disk.
 type Driver struct {
 	opts    DriverOptions
 	node    *Node
@@ -53,8 +49,8 @@ type Driver struct {
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 
-	layout        atomic.Uint64 // layout version of the last applied topology
-	checkpointing atomic.Int32  // unfinished calls to checkpointPromoted
+	layout     atomic.Uint64 // layout version of the last applied topology
+	promotions atomic.Int32  // unfinished calls to syncPromoted
 }
 
 // NewDriver returns the Driver of a node that has joined a cluster.
@@ -72,14 +68,14 @@ func NewDriver(o DriverOptions) *Driver {
 // Node returns the member's side of the recovery point protocol.
 func (dr *Driver) Node() *Node { return dr.node }
 
-// Stop cancels the driver's checkpoints and waits for them. It must be called before the shards are stopped.
+// Stop cancels the driver's syncs and waits for them. It must be called before the shards are stopped.
 func (dr *Driver) Stop() {
 	dr.cancel()
 	dr.wg.Wait()
 }
 
-// ApplyTopology starts checkpointing the shards that were promoted on this node since the topology prev. They need a
-// checkpoint because their data came from a replica, so the node's own log holds only later changes.
+// ApplyTopology starts syncing the records that open the shards which were promoted on this node since the topology
+// prev. Until then, a restart finds those shards only among the node's copies.
 func (dr *Driver) ApplyTopology(prev, topo *topology.Topology) {
 	if !dr.opts.Storage.Durable() {
 		return
@@ -91,49 +87,41 @@ func (dr *Driver) ApplyTopology(prev, topo *topology.Topology) {
 		}
 	}
 	if len(promoted) > 0 {
-		dr.checkpointing.Add(1)
-		dr.wg.Go(func() { dr.checkpointPromoted(promoted) })
+		dr.promotions.Add(1)
+		dr.wg.Go(func() { dr.syncPromoted(promoted) })
 	}
 	dr.layout.Store(topo.LayoutVersion())
 }
 
-// checkpointRetryDelay is the delay before a failed checkpoint of promoted shards is retried.
-const checkpointRetryDelay = 10 * time.Second
+// syncRetryDelay is the delay before a failed sync of promoted shards is retried.
+const syncRetryDelay = time.Second
 
-// checkpointPromoted waits for the promoted shards to open and then checkpoints them. It retries until it succeeds or
-// the node stops.
-func (dr *Driver) checkpointPromoted(promoted []*shard.Handle) {
+// syncPromoted waits for the promoted shards to open and then syncs the journal. It retries until it succeeds or the
+// node stops.
+func (dr *Driver) syncPromoted(promoted []*shard.Handle) {
 	var opened sync.WaitGroup
 	opened.Add(len(promoted))
 	for _, h := range promoted {
 		h.Ping(opened.Done)
 	}
-	for opened.Wait(); dr.ctx.Err() == nil; {
-		err := dr.opts.Storage.CheckpointPromoted(dr.ctx, promoted, dr.opts.CommandCount)
-		if err == nil {
-			dr.checkpointing.Add(-1)
-			return
-		}
-		if dr.ctx.Err() == nil {
-			dr.opts.Logger.Error("cannot checkpoint promoted shards; will retry", "error", err)
-		}
+	for opened.Wait(); dr.opts.Storage.Sync() != nil; { // The store reports the error.
 		select {
 		case <-dr.ctx.Done():
-		case <-time.After(checkpointRetryDelay):
+			return
+		case <-time.After(syncRetryDelay):
 		}
 	}
+	dr.promotions.Add(-1)
 }
 
-// CheckpointPending reports whether a promoted shard still lacks its first checkpoint.
-func (dr *Driver) CheckpointPending() bool { return dr.checkpointing.Load() > 0 }
+// PromotionPending reports whether it is not durable yet that this node has opened a promoted shard.
+func (dr *Driver) PromotionPending() bool { return dr.promotions.Load() > 0 }
 
-// ShardsDurable reports whether all of this node's primary shards in the given layout version are stored in its own
-// data directory.
-func (dr *Driver) ShardsDurable(layout uint64) bool {
+// shardsOpen reports whether all of this node's primary shards in the given layout version are open.
+func (dr *Driver) shardsOpen(layout uint64) bool {
 	topo := dr.opts.Shards.Topology.Load()
 	closed := func(h *shard.Handle) bool { return topo.IsLocal(h.Index) && h.RemotePrimary() != 0 }
-	return dr.layout.Load() == layout && !dr.CheckpointPending() &&
-		!slices.ContainsFunc(dr.opts.Shards.All(), closed)
+	return dr.layout.Load() == layout && !dr.PromotionPending() && !slices.ContainsFunc(dr.opts.Shards.All(), closed)
 }
 
 // RecoveryPointsEnabled implements Disk.
@@ -143,17 +131,17 @@ func (dr *Driver) RecoveryPointsEnabled() bool {
 
 // Ready implements Disk.
 func (dr *Driver) Ready(incarnation topology.IncarnationID, layout uint64) bool {
-	return dr.opts.Storage.Durable() && dr.incarnation() == incarnation && dr.ShardsDurable(layout)
+	return dr.opts.Storage.Durable() && dr.incarnation() == incarnation && dr.shardsOpen(layout)
 }
 
 // SyncTo implements Disk.
-func (dr *Driver) SyncTo(ctx context.Context, point *catalog.RecoveryPoint) (replicasDurable bool, err error) {
+func (dr *Driver) SyncTo(ctx context.Context, point *catalog.RecoveryPoint) error {
 	dr.opts.Logger.Debug("syncing log for recovery point", "position",
 		point.PositionOf(dr.incarnation()).Position)
-	if err := dr.opts.Storage.Sync(); err != nil {
-		return false, err
+	if err := dr.opts.AwaitReplicas(ctx, point); err != nil {
+		return err
 	}
-	return dr.opts.SyncReplicas(ctx, point)
+	return dr.opts.Storage.Sync()
 }
 
 // flush implements Flusher.Flush.

@@ -30,25 +30,24 @@ func Flush(ctx context.Context, c Cluster, topo *topology.Topology) (Durability,
 	responses, err := broadcast(ctx, c, nodes, r)
 	if err == nil {
 		r.Step, r.Point.Positions = stepFlushSync, positions(nodes, responses)
-		responses, err = broadcast(ctx, c, nodes, r)
+		_, err = broadcast(ctx, c, nodes, r)
 	}
 	if err != nil {
 		return Durability{}, err
 	}
-	replicasDurable := map[topology.MemberNumber]bool{}
-	for i, resp := range responses {
-		replicasDurable[nodes[i].Number] = resp.ReplicasDurable
+	synced := map[topology.MemberNumber]bool{}
+	for i := range nodes {
+		synced[nodes[i].Number] = true
 	}
 	durability := Durability{Primaries: true, Replicas: topology.MaxReplicationFactor - 1}
 	for i := range topo.Members {
 		if n := topo.Members[i].Number; slices.ContainsFunc(topo.Assignments, func(a topology.Assignment) bool {
 			return a.Primary == n
 		}) {
-			_, synced := replicasDurable[n]
 			durable := slices.DeleteFunc(topo.InSyncReplicas(n), func(m *topology.Member) bool {
-				return !replicasDurable[m.Number]
+				return !synced[m.Number]
 			})
-			durability = Durability{durability.Primaries && synced, min(durability.Replicas, len(durable))}
+			durability = Durability{durability.Primaries && synced[n], min(durability.Replicas, len(durable))}
 		}
 	}
 	return durability, nil

@@ -36,10 +36,9 @@ const (
 
 // Response is a node's response to a Request. It is also sent as JSON.
 type Response struct {
-	Position        uint64 `json:"position"`         // see catalog.LogPosition
-	Waiting         bool   `json:"waiting"`          // The node needs a new recovery point even if nothing has changed.
-	Disabled        bool   `json:"disabled"`         // The node does not take part in recovery points.
-	ReplicasDurable bool   `json:"replicas_durable"` // All of the node's replicas are durable.
+	Position uint64 `json:"position"` // see catalog.LogPosition
+	Waiting  bool   `json:"waiting"`  // The node needs a new recovery point even if nothing has changed.
+	Disabled bool   `json:"disabled"` // The node does not take part in recovery points.
 }
 
 // Disk is the storage of a node's log and replicas.
@@ -47,11 +46,10 @@ type Disk interface {
 	// RecoveryPointsEnabled reports whether the node takes part in recovery points.
 	RecoveryPointsEnabled() bool
 	// Ready reports whether this node is the given incarnation, and all of its primary shards in the given layout
-	// version are on its disk.
+	// version are open.
 	Ready(incarnation topology.IncarnationID, layout uint64) bool
-	// SyncTo makes the log and the replicas durable up to the recovery point. Its first result is false if any replica
-	// exists only in memory.
-	SyncTo(ctx context.Context, point *catalog.RecoveryPoint) (replicas bool, err error)
+	// SyncTo makes the log and the replicas durable up to the recovery point.
+	SyncTo(ctx context.Context, point *catalog.RecoveryPoint) error
 }
 
 // Node is one node's side of the recovery point protocol. Its exported fields must be set before use.
@@ -69,7 +67,7 @@ type Node struct {
 }
 
 var (
-	errNotReady    = errors.New("node has shards that are not on its disk yet")
+	errNotReady    = errors.New("node has shards that are not open yet")
 	errHoldExpired = errors.New("output hold expired before all nodes responded")
 )
 
@@ -83,8 +81,7 @@ func (n *Node) Handle(ctx context.Context, r Request) (Response, error) {
 	case !n.Disk.Ready(r.To, r.Point.LayoutVersion):
 		return Response{}, errNotReady
 	case r.Step == StepSync, r.Step == stepFlushSync:
-		replicasDurable, err := n.Disk.SyncTo(ctx, &r.Point)
-		return Response{ReplicasDurable: replicasDurable}, err
+		return Response{}, n.Disk.SyncTo(ctx, &r.Point)
 	case r.Step == stepFlushAdvance:
 		return Response{Position: n.Log.Last()}, n.AwaitNewPoint(ctx)
 	}

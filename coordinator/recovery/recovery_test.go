@@ -35,11 +35,10 @@ func newFakeCluster() *fakeCluster {
 	return fc
 }
 
-func (fc *fakeCluster) RecoveryPointsEnabled() bool               { return true }
-func (fc *fakeCluster) Ready(topology.IncarnationID, uint64) bool { return true }
-func (fc *fakeCluster) SyncTo(context.Context, *catalog.RecoveryPoint) (bool, error) {
-	return true, nil
-}
+func (fc *fakeCluster) RecoveryPointsEnabled() bool                          { return true }
+func (fc *fakeCluster) Ready(topology.IncarnationID, uint64) bool            { return true }
+func (fc *fakeCluster) SyncTo(context.Context, *catalog.RecoveryPoint) error { return nil }
+
 func (fc *fakeCluster) LeaderTopology() *topology.Topology { return fc.topo }
 
 func (fc *fakeCluster) Voided() <-chan struct{} { return nil }

@@ -22,7 +22,7 @@ const (
 	// maxApplyQueue is how many bytes of frames may be ready to be applied. Beyond that, reading from the link is
 	// paused.
 	maxApplyQueue = 64 << 20
-	// drainPauseDelay is how long a caller of whenApplied waits for the queue to drain before reading from the link is
+	// drainPauseDelay is how long a caller of whenIdle waits for the queue to drain before reading from the link is
 	// paused.
 	drainPauseDelay = 20 * time.Millisecond
 )
@@ -36,7 +36,7 @@ type applierState struct {
 	// parked is set while the next record opens a shard from a copy that has yet to arrive. The applier does not block
 	// then, because another replica may be waiting for a shard that it can release.
 	parked       bool
-	waiters      int       // number of callers blocked in whenApplied
+	waiters      int       // number of callers blocked in whenIdle
 	waitingSince time.Time // when the first waiter started waiting
 	idle         sync.Cond // signaled when the goroutine ends
 	buffers      frameBuffers
@@ -52,6 +52,7 @@ func (r *localReplica) applyInline() {
 			done, _ = r.standby.TryApplyInline(e.Data, e.Position)
 		}
 		if done && r.standby.Err() == nil {
+			r.applied = e.Position
 			r.buffers.recycle(r.log.Pop().Data)
 		} else {
 			r.startApplier()
@@ -87,6 +88,11 @@ func (r *localReplica) runApplier() {
 		err := r.apply(&e, link)
 		if r.mu.Lock(); err != nil && r.failure.CompareAndSwap(nil, &err) {
 			r.disconnect()
+		}
+		if e.Kind == replica.Records {
+			r.applied = e.Position
+		} else if e.Kind == replica.Reset {
+			r.applied, r.resets = 0, r.resets-1
 		}
 		if r.link != nil && r.log.ReadyBytes() < maxApplyQueue/2 && (r.waiters == 0 || r.log.Next() == nil) {
 			r.link.resume()
@@ -140,8 +146,13 @@ func (r *localReplica) apply(e *replica.Entry, link *inboundLink) (err error) {
 		if done, err = r.standby.TryApplyInline(e.Data, e.Position); !done { // avoids waking the replay's workers
 			err = r.standby.ApplyRecords(e.Data, e.Position)
 		}
+		if start, end := changelog.FindOpenedOrClosed(e.Data); start < end {
+			r.noteNewShard()
+		}
 	case replica.Frame:
-		err = r.standby.Apply(e.Data)
+		if err = r.standby.Apply(e.Data); standby.IsSnapshot(e.Data) {
+			r.noteNewShard()
+		}
 	case replica.Request:
 		return r.serve(e.Data, link)
 	case replica.Reset:
@@ -150,7 +161,7 @@ func (r *localReplica) apply(e *replica.Entry, link *inboundLink) (err error) {
 	case replica.Release:
 		released, err := r.standby.Detach(e.Shard, e.Epoch)
 		released.Base = topology.Base{Log: r.primary.IncarnationID, Position: e.Position}
-		r.mgr.copies.put(e.Shard, released)
+		r.handOver(e.Shard, released)
 		return err
 	case replica.End:
 		r.finish(e.Position)
@@ -164,44 +175,44 @@ func (r *localReplica) apply(e *replica.Entry, link *inboundLink) (err error) {
 
 // serve responds to a request from the primary.
 func (r *localReplica) serve(request []byte, link *inboundLink) error {
-	dm := diskManager{r.mgr}
 	respond := func(n uint64) { link.respond(binary.LittleEndian.AppendUint64(nil, n)) }
 	switch request[0] {
 	case frameGetInventory:
+		r.standby.DiscardSnapshots() // The primary has abandoned any that it has not finished.
+		if r.syncShards() != nil {
+			link.sock.Disconnect()
+			return nil
+		}
 		link.respond(encodeInventory(r.standby))
 	case frameGetHeadroom:
 		respond(uint64(r.mgr.opts.Memory.Headroom()))
 	case frameGetEpoch:
-		respond(dm.appliedEpoch(r))
-	case frameGetUnsaved:
-		respond(dm.unsavedShards(r))
+		respond(r.mgr.topologyEpoch())
 	case frameGetDiskTrouble:
-		respond(dm.trouble(r))
+		if journal := r.mgr.opts.Journal; journal != nil && journal.Full() {
+			respond(1)
+		} else {
+			respond(0)
+		}
 	case frameFree:
 		return errFull
-	case frameReload:
-		dm.open(r, true)
 	case frameGetPosition:
-		dm.open(r, false)
-		r.mu.Lock()
-		stored := r.log.Stored()
-		r.mu.Unlock()
-		respond(stored)
+		respond(r.stored())
 	default:
 		return errFrame
 	}
 	return nil
 }
 
-// whenApplied waits until all ready entries have been applied, and then calls f with r.mu held. If the replica has
-// closed, it returns false without calling f.
-func (r *localReplica) whenApplied(f func()) bool {
+// whenIdle waits until the applier has applied all ready entries or has parked, and then calls f with r.mu held. If the
+// replica has closed, it returns false without calling f.
+func (r *localReplica) whenIdle(f func()) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.waiters++; r.waiters == 1 {
 		r.waitingSince = time.Now()
 	}
-	for !r.closed && (r.applying || r.parked) {
+	for !r.closed && r.applying {
 		r.idle.Wait()
 	}
 	if r.waiters--; !r.closed {

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/shard/keyspace"
+	"github.com/troupedb/troupe/shard/storage/persist"
 	"github.com/troupedb/troupe/shard/storage/replay"
 )
 
@@ -34,6 +36,9 @@ type copyTable struct {
 	changed chan struct{}                     // closed and replaced after every change
 	parked  map[topology.IncarnationID]func() // by log, the replicas to wake after the next change
 	closed  bool
+	// transfers counts the copies that have entered the table or been taken from it.
+	transfers uint64
+	onFree    func(shard int, base topology.Base) // called under mu when a copy is given up
 }
 
 // idleCopy is a copy in the table.
@@ -47,10 +52,10 @@ type copyID struct {
 	base  topology.Base
 }
 
-func newCopyTable() *copyTable {
+func newCopyTable(onFree func(shard int, base topology.Base)) *copyTable {
 	return &copyTable{
 		copies: map[int]idleCopy{}, expected: map[copyID]bool{}, changed: make(chan struct{}),
-		parked: map[topology.IncarnationID]func(){},
+		parked: map[topology.IncarnationID]func(){}, onFree: onFree,
 	}
 }
 
@@ -69,11 +74,15 @@ func (t *copyTable) put(shard int, c replay.Shard) {
 	delete(t.expected, copyID{shard, c.Base})
 	switch {
 	case c.KS == nil:
-	case t.closed || t.copies[shard].Epoch > c.Epoch:
+	case t.closed:
+		go c.KS.Close()
+	case t.copies[shard].Epoch > c.Epoch:
+		t.onFree(shard, c.Base)
 		go c.KS.Close()
 	default:
 		t.free(shard)
 		t.copies[shard] = idleCopy{c, time.Now()}
+		t.transfers++
 	}
 	t.notify()
 }
@@ -92,6 +101,7 @@ func (t *copyTable) discardBefore(shard int, epoch uint64) {
 func (t *copyTable) free(shard int) {
 	if c, ok := t.copies[shard]; ok {
 		delete(t.copies, shard)
+		t.onFree(shard, c.Base)
 		go c.KS.Close()
 	}
 }
@@ -114,6 +124,13 @@ func (t *copyTable) assignment(shard int) topology.Assignment {
 		return topology.Assignment{}
 	}
 	return *t.topo.AssignmentOf(shard)
+}
+
+// hasTopology reports whether advance has been called.
+func (t *copyTable) hasTopology() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.topo != nil
 }
 
 // advance records that all copies whose epochs have ended in topo are present or expected.
@@ -147,7 +164,32 @@ func (t *copyTable) take(shard int, accept func(replay.Shard) bool) replay.Shard
 		return replay.Shard{}
 	}
 	delete(t.copies, shard)
+	c.KS.CloseScans() // A checkpoint may be reading it.
+	t.transfers++
 	return c.Shard
+}
+
+func (t *copyTable) transferCount() uint64 {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.transfers
+}
+
+// list returns the copies for a checkpoint.
+func (t *copyTable) list() (copies []persist.Copy) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for n, c := range t.copies { // iteration order does not matter
+		with := func(f func(ks *keyspace.Keyspace, epoch, position uint64)) {
+			t.mu.Lock()
+			defer t.mu.Unlock()
+			if t.copies[n].Shard == c.Shard {
+				f(c.KS, c.Epoch, c.Base.Position)
+			}
+		}
+		copies = append(copies, persist.Copy{Log: c.Base.Log, Shard: n, Released: true, With: with})
+	}
+	return copies
 }
 
 // awaitCopies blocks until no copy of the given shards is expected, or ctx is done.
@@ -205,7 +247,7 @@ func continues(a *topology.Assignment, c replay.Shard) bool {
 func reliesOnCopy(topo *topology.Topology, a *topology.Assignment) bool {
 	me, primary := topo.LocalMember(), topo.Member(a.Primary)
 	return a.PreferredPrimary == me.Number || a.UnderReplicated && a.ReplicatedOn(me.IncarnationID) ||
-		primary != nil && primary.HasStaleReplica(me)
+		primary != nil && (primary.HasStaleReplica(me) || primary.DiskReplica == me.Number)
 }
 
 // bytes returns the memory that the copies occupy.

@@ -38,5 +38,5 @@ func TestExpire(t *testing.T) {
 // isAlive reports whether a replica still has its data once its Manager's background work is done.
 func isAlive(r *localReplica) bool {
 	r.mgr.wg.Wait()
-	return r.whenApplied(func() {})
+	return r.whenIdle(func() {})
 }

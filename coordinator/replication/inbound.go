@@ -1,6 +1,7 @@
 package replication
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"iter"
@@ -29,14 +30,27 @@ type inboundLink struct {
 	partialBytes int         // bytes received so far of an incomplete frame
 	paused       FlowControl // not nil while reading is paused
 	ackBuf       []byte
+	// deferred is the acknowledgement that waits for a sync of the journal, if awaitingSync is set. synced is l.onSync.
+	deferred     progress
+	awaitingSync bool
+	synced       func()
 
 	wasRead     bool          // a read has arrived since the last acknowledgement
 	readsUntil  time.Duration // by Clock.Elapsed; see readInterest
 	servesReads bool          // as in the last acknowledgement
 }
 
-// OnData implements LinkReader. It writes the complete frames to disk, acknowledges them, and then applies whatever is
-// ready.
+// progress is the content of an acknowledgement: the number of bytes received, and the stored position.
+type progress struct{ received, position uint64 }
+
+func newInboundLink(sock LinkWriter) *inboundLink {
+	l := &inboundLink{sock: sock}
+	l.synced = l.onSync
+	return l
+}
+
+// OnData implements LinkReader. It writes the complete frames to the journal, acknowledges them, and then applies
+// whatever is ready. A replica that cannot write closes its link.
 func (l *inboundLink) OnData(flow FlowControl, in []byte) (used int, err error) {
 	r := l.replica
 	r.mu.Lock()
@@ -44,17 +58,17 @@ func (l *inboundLink) OnData(flow FlowControl, in []byte) (used int, err error) 
 	if r.link != l || r.closed || r.log.Ended() {
 		return 0, errClosed
 	}
-	durable, reset, uncommitted := false, false, r.log.UncommittedBytes()
+	uncommitted := r.log.UncommittedBytes()
 	for b := range splitFrames(in) {
 		used += lengthBytes + len(b)
-		if len(b) == 0 {
-			return 0, errFrame
+		if err = r.receive(b); err != nil {
+			break
 		}
-		durable, reset = durable || b[0] != frameCommit, reset || b[0] == frameReset && r.log.Stored() > 0
-		r.receive(b)
 	}
-	if durable {
-		diskManager{r.mgr}.write(r, in[:used], reset)
+	if err = cmp.Or(r.write(), err); err != nil {
+		r.disconnect()
+		r.applyInline()
+		return 0, err
 	}
 	l.received += uint64(len(in) - l.partialBytes)
 	l.partialBytes = len(in) - used
@@ -68,8 +82,14 @@ func (l *inboundLink) OnData(flow FlowControl, in []byte) (used int, err error) 
 	return used, err
 }
 
-// receive passes a frame to the replica's state machine. The caller must hold r.mu.
-func (r *localReplica) receive(frame []byte) {
+// receive passes a frame to the replica's state machine. The caller must hold r.mu, and call write afterwards.
+func (r *localReplica) receive(frame []byte) error {
+	if len(frame) == 0 {
+		return errFrame
+	}
+	if err := r.record(frame); err != nil {
+		return err
+	}
 	switch records, isRecords := standby.ParseRecords(frame); {
 	case isRecords:
 		r.log.ReceiveRecords(r.buffers.clone(records.Data), records.End)
@@ -80,11 +100,13 @@ func (r *localReplica) receive(frame []byte) {
 		r.log.Commit(binary.LittleEndian.Uint64(frame[1:]))
 	case frame[0] == frameReset:
 		r.log.Reset()
+		r.resets++
 	case waitsForCommit(frame[0]):
 		r.log.Receive(replica.Request, r.buffers.clone(frame))
 	default:
 		r.log.ReceiveUrgent(r.buffers.clone(frame))
 	}
+	return nil
 }
 
 // splitFrames iterates over the complete frames at the start of in, without their length prefixes.
@@ -100,12 +122,39 @@ func splitFrames(in []byte) iter.Seq[[]byte] {
 	}
 }
 
-// acknowledge sends the primary the number of bytes received and the stored position, unless the log is sealed. That
-// grants a lease. The caller must hold the replica's mutex.
+// acknowledge acknowledges everything received so far. If the fsync policy requires a sync first, it does so after that
+// sync, so that the event loop does not wait for the disk. The caller must hold the replica's mutex.
 func (l *inboundLink) acknowledge() error {
+	if l.awaitingSync {
+		return nil
+	}
 	r := l.replica
-	position, ok := r.log.Acknowledge()
-	if !ok {
+	p := progress{l.received, r.log.Stored()}
+	if journal := r.mgr.opts.Journal; journal != nil && !journal.Stored(r.offset, l.synced) {
+		l.deferred, l.awaitingSync = p, true
+		return nil
+	}
+	return l.sendAck(p)
+}
+
+// onSync sends the deferred acknowledgement, and acknowledges what has arrived since.
+func (l *inboundLink) onSync() {
+	r := l.replica
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if l.awaitingSync = false; r.link != l || r.closed {
+		return
+	}
+	if l.sendAck(l.deferred) != nil || l.received > l.deferred.received && l.acknowledge() != nil {
+		l.sock.Disconnect()
+	}
+}
+
+// sendAck sends an acknowledgement unless the log is sealed. That grants a lease. The caller must hold the replica's
+// mutex.
+func (l *inboundLink) sendAck(p progress) error {
+	r := l.replica
+	if _, ok := r.log.Acknowledge(); !ok {
 		return nil
 	}
 	now := r.mgr.opts.Clock.Elapsed()
@@ -118,8 +167,8 @@ func (l *inboundLink) acknowledge() error {
 		servesReads = 1
 	}
 	b := binary.LittleEndian.AppendUint32(l.ackBuf[:0], ackBytes-lengthBytes)
-	b = binary.LittleEndian.AppendUint64(append(b, frameAck), l.received)
-	l.ackBuf = append(binary.LittleEndian.AppendUint64(b, position), servesReads)
+	b = binary.LittleEndian.AppendUint64(append(b, frameAck), p.received)
+	l.ackBuf = append(binary.LittleEndian.AppendUint64(b, p.position), servesReads)
 	_, err := l.sock.Write(l.ackBuf)
 	return err
 }

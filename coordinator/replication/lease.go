@@ -104,21 +104,11 @@ const closedLinkGrace = 200 * time.Millisecond
 // could replace right away. It does not block.
 func (mgr *Manager) Suspects(silence time.Duration) (primaries []topology.IncarnationID) {
 	topo, now := mgr.opts.Topology.Load(), mgr.opts.Clock.Elapsed()
-	for _, r := range (diskManager{mgr}).inSyncReplicas(topo) {
+	for _, r := range mgr.inSyncReplicas(topo) {
 		lost := r.disconnectedFor(closedLinkGrace) || now-time.Duration(r.lastGrant.Load()) >= silence
-		if lost && r.canTakeOver(topo) {
+		if lost && isInSync(topo, r) && r.failure.Load() == nil {
 			primaries = append(primaries, r.primary.IncarnationID)
 		}
 	}
 	return primaries
-}
-
-// canTakeOver reports whether the replica holds all of its primary's shards. If the node has a disk, the replica's
-// files must hold them, because this node may be about to fail for the same reason as the primary.
-func (r *localReplica) canTakeOver(topo *topology.Topology) bool {
-	if !isInSync(topo, r) || r.failure.Load() != nil || !r.mu.TryLock() {
-		return false
-	}
-	defer r.mu.Unlock()
-	return r.mgr.opts.Disk.Dir == "" || r.disk.files != nil && r.disk.completeLayout == topo.LayoutVersion()
 }

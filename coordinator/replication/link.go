@@ -17,8 +17,7 @@ import (
 )
 
 // Each frame on a link is preceded by its length as a 4-byte little-endian integer. The replica sends frameAck and
-// frameResponse. The primary sends the frames of package standby and all other frames below, except frameSwitchedOver,
-// which is never sent.
+// frameResponse. The primary sends the frames of package standby and all other frames below.
 const (
 	lengthBytes = 4
 	// frameGetInventory requests the replica's shardInventory. The replica responds after applying all earlier frames,
@@ -34,34 +33,21 @@ const (
 	// the link open.
 	frameGetPosition
 	frameReset
-	// frameReload may precede frameGetPosition. It makes a replica that has restarted gracefully load its data from
-	// disk.
-	frameReload
 	// frameGetHeadroom requests the number of additional bytes that the replica can hold, as 8 bytes. frameFree tells a
 	// replica that is short of memory to close the link and give up its data.
 	frameGetHeadroom
 	frameFree
-	// frameGetEpoch requests the epoch of the last topology that the replica applied, as 8 bytes; see
-	// diskManager.appliedEpoch.
+	// frameGetEpoch requests the epoch of the last topology that the replica applied, as 8 bytes.
 	frameGetEpoch
-	// frameSwitchedOver is never sent on a link. A replica writes it to its own files to mark the point at which its
-	// node became a shard's primary. The shard, the epoch that has ended and its final position follow, as
-	// 8 bytes each.
-	frameSwitchedOver
-	// frameGetUnsaved requests the number of shards that the replica has yet to write to disk, as 8 bytes. A response
-	// of 0 also means that its files were synced, unless appendfsync is no.
-	frameGetUnsaved
 	// frameCommit carries the commit position, as 8 bytes. It also serves as a heartbeat, whose acknowledgement renews
 	// the read lease.
 	frameCommit
-	// frameGetDiskTrouble requests 8 bytes, which are 0 if the replica's disk has room and holds all of its shards.
+	// frameGetDiskTrouble requests 8 bytes, which are 0 if the replica's disk works and has room.
 	frameGetDiskTrouble
 
 	ackBytes = lengthBytes + 1 + 2*8 + 1
 	// commitBytes is the length of a frameCommit.
 	commitBytes = 1 + 8
-	// switchedOverBytes is the length of a frameSwitchedOver.
-	switchedOverBytes = 1 + 3*8
 	// maxResponse is the maximum size of a frame from the replica. The longest is an inventory of all possible shards.
 	maxResponse = 1 << 20
 )
@@ -427,7 +413,7 @@ func (l *replicaLink) cause() error {
 
 // waitsForCommit reports whether a replica serves a request only after it has applied all earlier records. The other
 // requests must not wait, because the primary sends some of them when it cannot commit.
-func waitsForCommit(kind byte) bool { return kind == frameGetInventory || kind == frameGetUnsaved }
+func waitsForCommit(kind byte) bool { return kind == frameGetInventory }
 
 // requestUint64 sends a request and decodes the response as a little-endian uint64.
 func (l *replicaLink) requestUint64(ctx context.Context, frame byte) (uint64, error) {

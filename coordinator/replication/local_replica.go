@@ -7,7 +7,6 @@ import (
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/replication/replica"
-	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/storage/replay"
 	"github.com/troupedb/troupe/shard/storage/standby"
@@ -23,8 +22,9 @@ type localReplica struct {
 	disconnectedAt atomic.Pointer[time.Time] // when the link closed; nil while it is open
 	// failure holds the error that made the replica unusable, or nil.
 	failure atomic.Pointer[error]
-	// memoryOnly is set from a disk error until all of the replica's shards are on disk again.
-	memoryOnly atomic.Bool
+	// restored is set if the replica comes from the disk and has had no link since. After a power failure, it may lack
+	// the last records that the previous incarnation acknowledged.
+	restored atomic.Bool
 	// standbyRef mirrors standby, so that memory accounting can read it without the lock.
 	standbyRef atomic.Pointer[standby.Standby]
 	done       chan struct{} // closed once the replica has given up its data
@@ -33,16 +33,16 @@ type localReplica struct {
 	log     replica.Machine
 	link    *inboundLink     // the latest link, which may have closed
 	standby *standby.Standby // owned by the applier while applying is set
-	disk    diskState
-	closed  bool // the standby is gone, or about to be
+	closed  bool             // the standby is gone, or about to be
 	// successors holds, once the log has ended, the new epochs of the shards that go to the table of copies.
 	successors map[int]uint64
 	applierState
+	journalState
 }
 
-func newLocalReplica(primary topology.Replica, mgr *Manager, lastGrant *grantTime) *localReplica {
+func newLocalReplica(primary topology.Replica, mgr *Manager, lastGrant *grantTime, s *standby.Standby) *localReplica {
 	r := &localReplica{primary: primary, mgr: mgr, lastGrant: lastGrant, done: make(chan struct{})}
-	r.setStandby(standby.New(shard.Makers()))
+	r.setStandby(s)
 	r.idle.L = &r.mu
 	return r
 }
@@ -50,7 +50,7 @@ func newLocalReplica(primary topology.Replica, mgr *Manager, lastGrant *grantTim
 func (r *localReplica) setStandby(s *standby.Standby) {
 	r.standby = s
 	r.standbyRef.Store(s)
-	s.SetHooks(r.takeCopy, r.mgr.copies.put)
+	s.SetHooks(r.takeCopy, r.handOver)
 	s.ChargeTo(r.accounts())
 }
 
@@ -74,6 +74,7 @@ func (r *localReplica) attach(l *inboundLink) bool {
 	r.link, l.replica = l, r
 	r.log.Reconnect()
 	r.disconnectedAt.Store(nil)
+	r.restored.Store(false)
 	return true
 }
 
@@ -82,6 +83,13 @@ func (r *localReplica) disconnect() {
 	if r.link != nil {
 		r.link.sock.Disconnect()
 	}
+}
+
+// stored returns the position up to which the replica has received the log.
+func (r *localReplica) stored() uint64 {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.log.Stored()
 }
 
 // disconnectedFor reports whether the link has been closed for at least d.
@@ -131,16 +139,16 @@ func (r *localReplica) finish(cut uint64) {
 	r.closed = true
 	r.mu.Unlock()
 	if len(r.successors) == 0 {
-		r.free()
+		r.standby.Close()
 	} else {
-		r.mgr.logDiskError(r.disk.files.closePromoted(cut))
-		r.mgr.salvage(r.standby, topology.Base{Log: r.primary.IncarnationID, Position: cut}, r.successors)
+		r.salvage(cut)
 	}
+	r.mgr.writeDiscard(r.primary.IncarnationID, cut)
 	r.mgr.forget(r)
 	close(r.done)
 }
 
-// stop frees the replica at once, because the node is stopping.
+// stop frees the replica at once, because the node is stopping. It stays in the journal.
 func (r *localReplica) stop() {
 	r.mu.Lock()
 	r.disconnect()
@@ -153,17 +161,8 @@ func (r *localReplica) stop() {
 	select {
 	case <-r.done:
 	default:
-		r.free()
+		r.standby.Close()
 		close(r.done)
-	}
-}
-
-// free releases the memory of a closed replica. Its files stay on disk.
-func (r *localReplica) free() {
-	r.standby.Close()
-	if err := r.disk.files.close(); err != nil {
-		r.mgr.opts.Logger.Warn("cannot sync and close replica files; recent changes may not be on disk", "primary",
-			r.primary.Member, "error", err)
 	}
 }
 
@@ -188,7 +187,7 @@ func (r *localReplica) collect(now int64) (ran, hasMore bool) {
 func (r *localReplica) markServedElsewhere() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for r.applying { // Unlike whenApplied, this wait never pauses the link, because accounting is not urgent.
+	for r.applying { // Unlike whenIdle, this wait never pauses the link, because accounting is not urgent.
 		r.idle.Wait()
 	}
 	if topo := r.mgr.opts.Topology.Load(); !r.closed {

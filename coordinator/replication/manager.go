@@ -20,6 +20,7 @@ import (
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/storage/changelog"
+	"github.com/troupedb/troupe/shard/storage/persist"
 	"github.com/troupedb/troupe/shard/storage/replay"
 	"github.com/troupedb/troupe/shard/storage/standby"
 )
@@ -53,10 +54,11 @@ type Options struct {
 	Memory    Memory
 	// Partitioned reports whether this node has no peer connection to any other node.
 	Partitioned func() bool
-	Disk        DiskOptions
-	Clock       *clock.Clock
-	Logger      *slog.Logger
-	RetryDelay  time.Duration // initial delay between attempts to sync a replica; 0 means defaultRetryDelay
+	// Journal stores the node's replicas. If it is nil, they are kept in memory only.
+	Journal    *persist.Store
+	Clock      *clock.Clock
+	Logger     *slog.Logger
+	RetryDelay time.Duration // initial delay between attempts to sync a replica; 0 means defaultRetryDelay
 }
 
 // Manager runs both sides of replication for one node. It streams the node's log to its replicas, and holds the node's
@@ -72,7 +74,7 @@ type Manager struct {
 	counters  counters
 	backlog   backlog
 	copies    *copyTable
-	// swapMu is held while a local replica is created, or its files are promoted or removed.
+	// swapMu is held while a local replica is created.
 	swapMu syncutil.LongMutex
 
 	mu     sync.Mutex
@@ -108,9 +110,6 @@ type Stats struct {
 	Resumed        uint64 // replication links that resumed from the replica's position
 	ResumeFailures uint64 // links that could not resume because the backlog had been trimmed
 	ReplicaReads   uint64 // commands served from a replica
-
-	// MemoryOnly lists the primaries whose in-sync replicas on this node are not on disk because of a disk error.
-	MemoryOnly []topology.MemberNumber
 }
 
 // Stats returns the node's replication statistics.
@@ -123,11 +122,6 @@ func (mgr *Manager) Stats() Stats {
 	for _, p := range mgr.SyncProgress() {
 		st.Sent, st.Unsent = st.Sent+p.Keys, st.Unsent+p.KeysLeft
 	}
-	for _, replica := range (diskManager{mgr}).inSyncReplicas(mgr.opts.Topology.Load()) {
-		if replica.memoryOnly.Load() {
-			st.MemoryOnly = append(st.MemoryOnly, replica.primary.Member)
-		}
-	}
 	return st
 }
 
@@ -135,13 +129,11 @@ func (mgr *Manager) Stats() Stats {
 func New(o Options) *Manager {
 	o.RetryDelay = cmp.Or(o.RetryDelay, defaultRetryDelay)
 	mgr := &Manager{opts: o, remote: map[topology.Replica]*remoteReplica{},
-		local: map[topology.IncarnationID]*localReplica{}, copies: newCopyTable()}
+		local: map[topology.IncarnationID]*localReplica{}}
 	mgr.restarting = map[topology.MemberNumber]topology.IncarnationID{}
 	mgr.grants, mgr.startedAt = map[topology.IncarnationID]*grantTime{}, o.Clock.Elapsed()
 	mgr.ctx, mgr.cancel = context.WithCancel(context.Background())
-	if o.Disk.Dir != "" {
-		mgr.wg.Go(diskManager{mgr}.run)
-	}
+	mgr.copies = newCopyTable(mgr.writeFree)
 	return mgr
 }
 
@@ -302,7 +294,8 @@ func (mgr *Manager) prune(topo *topology.Topology) {
 	mgr.copies.expire(topo)
 	for incarnation, replica := range mgr.local { // A replica whose log has ended frees itself; see Promote.
 		if m := topo.ByIncarnation(incarnation); m != nil && !m.HasInSyncReplica(me) && !m.HasStaleReplica(me) &&
-			replica.disconnectedFor(disconnectedRetention) {
+			m.DiskReplica != me.Number && replica.disconnectedFor(disconnectedRetention) &&
+			!(replica.restored.Load() && replicates(topo, m.Number)) {
 			mgr.wg.Go(replica.drop)
 		}
 	}
@@ -368,7 +361,7 @@ func (mgr *Manager) attach(primary topology.Replica, l *inboundLink) bool {
 	}
 	mgr.mu.Lock()
 	if mgr.local != nil && mgr.local[primary.IncarnationID] == nil {
-		mgr.local[primary.IncarnationID] = newLocalReplica(primary, mgr, lastGrant)
+		mgr.local[primary.IncarnationID] = newLocalReplica(primary, mgr, lastGrant, standby.New(shard.Makers()))
 	}
 	r := mgr.local[primary.IncarnationID]
 	mgr.mu.Unlock()
@@ -386,7 +379,7 @@ func (mgr *Manager) forget(r *localReplica) {
 // primary, if there is one. That is safe because a primary only opens a new link after the catalog has removed the
 // replica from the in-sync set.
 func (mgr *Manager) Accept(from *topology.Member, sock net.Conn) {
-	l := &inboundLink{sock: &lockedWriter{LinkWriter: mgr.opts.Network.NewWriter(sock)}}
+	l := newInboundLink(&lockedWriter{LinkWriter: mgr.opts.Network.NewWriter(sock)})
 	if !mgr.attach(topology.Replica{Member: from.Number, IncarnationID: from.IncarnationID}, l) {
 		sock.Close()
 		return
@@ -453,7 +446,7 @@ func (mgr *Manager) TestingTakeReplica(primary topology.IncarnationID) (*replay.
 	r.startApplier()
 	r.mu.Unlock()
 	var epochs map[int]uint64
-	r.whenApplied(func() {
+	r.whenIdle(func() {
 		epochs = r.standby.Epochs()
 		for n := range epochs {
 			epochs[n]++
@@ -468,6 +461,33 @@ func (mgr *Manager) TestingTakeReplica(primary topology.IncarnationID) (*replay.
 		}
 	}
 	return state, nil
+}
+
+// inSyncReplicas returns the local replicas that the catalog lists in their primary's in-sync set.
+func (mgr *Manager) inSyncReplicas(topo *topology.Topology) (replicas []*localReplica) {
+	for i := range topo.Members {
+		if m, me := &topo.Members[i], topo.LocalMember(); me != nil && m.HasInSyncReplica(me) {
+			if replica := mgr.findLocal(m.IncarnationID); replica != nil {
+				replicas = append(replicas, replica)
+			}
+		}
+	}
+	return replicas
+}
+
+// isInSync reports whether the replica is in sync and holds all of its primary's shards.
+func isInSync(topo *topology.Topology, replica *localReplica) bool {
+	return slices.Contains(topo.InSyncReplicas(replica.primary.Member), topo.LocalMember())
+}
+
+// sleep waits for d. It returns false if ctx is done first.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(d):
+		return true
+	}
 }
 
 // replicates reports whether the placement policy makes this node a replica of primary.

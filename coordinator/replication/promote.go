@@ -8,7 +8,6 @@ import (
 	"github.com/troupedb/troupe/actors/invariants"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/storage/replay"
-	"github.com/troupedb/troupe/shard/storage/standby"
 )
 
 // A switchover ends one shard's epoch at its base, and a failover ends a whole log at its cut. In both cases, every
@@ -19,7 +18,12 @@ import (
 func (mgr *Manager) ExpectCopy(shard int, base topology.Base) { mgr.copies.expect(shard, base) }
 
 // PutCopy implements shardtable.Replicas.
-func (mgr *Manager) PutCopy(shard int, data replay.Shard) { mgr.copies.put(shard, data) }
+func (mgr *Manager) PutCopy(shard int, data replay.Shard) {
+	if mgr.opts.Journal != nil {
+		mgr.opts.Log.Flush() // The Closed record must be in the journal before another log takes the copy.
+	}
+	mgr.copies.put(shard, data)
+}
 
 // mayHaveCopy reports whether this node could have, or come to have, a copy that ends at base.
 func (mgr *Manager) mayHaveCopy(base topology.Base) bool {
@@ -30,24 +34,16 @@ func (mgr *Manager) mayHaveCopy(base topology.Base) bool {
 // and then takes the given shards from the table. After a failover, it first waits for up to promotionDelay, because
 // the failed primary may still be serving reads.
 func (mgr *Manager) Promote(topo *topology.Topology, shards []int) map[int]replay.Shard {
-	replicas := mgr.localReplicas()
-	for _, r := range replicas {
-		r.applyTopology(topo, shards)
+	// A promotion in the first topology was interrupted by a restart, and the catalog has matched it with a copy.
+	resumed, hasLog := !mgr.copies.hasTopology(), map[topology.IncarnationID]bool{}
+	for _, r := range mgr.localReplicas() {
+		r.applyTopology(topo)
+		hasLog[r.primary.IncarnationID] = true
 	}
 	// The replicas may be parked until they see this topology, so it is published before anything waits for them.
 	mgr.copies.advance(topo)
-
-	hasLog := map[topology.IncarnationID]bool{}
-	for _, r := range replicas {
-		hasLog[r.primary.IncarnationID] = true
-	}
-	for _, n := range shards {
-		if a := &topo.Assignments[n]; !a.FromSwitchover() {
-			mgr.outwaitLeases(topo)
-			if _, known := hasLog[a.PromotedFrom]; !known {
-				hasLog[a.PromotedFrom] = mgr.promoteFromDisk(topo, a.PromotedFrom)
-			}
-		}
+	if slices.ContainsFunc(shards, func(n int) bool { return !topo.Assignments[n].FromSwitchover() }) {
+		mgr.outwaitLeases(topo)
 	}
 	if mgr.copies.awaitCopies(mgr.ctx, shards) != nil {
 		return nil
@@ -55,23 +51,28 @@ func (mgr *Manager) Promote(topo *topology.Topology, shards []int) map[int]repla
 	promoted := map[int]replay.Shard{}
 	for _, n := range shards {
 		// Without the failed primary's log, an earlier copy could lack acknowledged writes.
-		if a := &topo.Assignments[n]; a.FromSwitchover() || hasLog[a.PromotedFrom] {
-			promoted[n] = mgr.claim(n, a)
+		if a := &topo.Assignments[n]; a.FromSwitchover() || hasLog[a.PromotedFrom] || resumed {
+			promoted[n] = mgr.copies.take(n, func(c replay.Shard) bool {
+				// After a power failure, the copy can end before the base.
+				return continues(a, c) || resumed && c.Base.Log == a.Base.Log && c.Epoch == a.SinceEpoch-1
+			})
 		}
 	}
 	return promoted
 }
 
-// applyTopology tells the replica what topo has decided about its log. promoted lists the shards that this node is
-// about to open. applyTopology does not wait for the applier.
-func (r *localReplica) applyTopology(topo *topology.Topology, promoted []int) {
+// applyTopology tells the replica what topo has decided about its log. It does not wait for the applier.
+func (r *localReplica) applyTopology(topo *topology.Topology) {
 	log := r.primary.IncarnationID
 	for n, a := range topo.Assignments {
-		if a.Base.Log == log && a.Base != r.mgr.copies.assignment(n).Base {
-			r.release(n, a.SinceEpoch-1, a.Base)
+		if a.Base.Log != log || a.Base == r.mgr.copies.assignment(n).Base {
+			continue
 		}
+		if r.restored.Load() && a.Primary == topo.Self { // The catalog has recorded any loss.
+			a.Base.Position = min(a.Base.Position, r.stored())
+		}
+		r.release(n, a.SinceEpoch-1, a.Base)
 	}
-	diskManager{r.mgr}.markSwitchedOver(r, topo, promoted)
 	if m := topo.ByIncarnation(log); m != nil {
 		r.setVersion(m.LogVersion)
 	} else if topo.IncarnationEnded(log) && topo.LocalMember() != nil {
@@ -105,6 +106,9 @@ func failoverOf(topo *topology.Topology, log topology.IncarnationID) failover {
 func (r *localReplica) end(f failover) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if r.restored.Load() && f.promoted { // The catalog has recorded any loss.
+		f.cut = min(f.cut, r.log.Stored())
+	}
 	if invariants.Enabled && f.cut != 0 && !r.log.Ended() &&
 		(f.cut < r.log.Committed() || f.promoted && f.cut > r.log.Stored()) {
 		panic(fmt.Sprintf("replication: I1: log %d is cut at %d, but is committed up to %d and stored up to %d",
@@ -117,23 +121,12 @@ func (r *localReplica) end(f failover) {
 	}
 }
 
-// claim takes the copy from which this node opens a shard that it has been promoted for. If the files of the previous
-// primary's replica lack the shard, claim logs its data. The node's log would otherwise hold changes that cannot be
-// replayed until the shard has a checkpoint.
-func (mgr *Manager) claim(n int, a *topology.Assignment) replay.Shard {
-	c := mgr.copies.take(n, func(c replay.Shard) bool { return continues(a, c) })
-	if c.KS != nil && mgr.opts.Disk.Dir != "" && (c.NeverSaved || c.Base.Log != a.PromotedFrom) {
-		mgr.opts.Log.LogShardData(n, a.Epoch, c.KS)
-	}
-	return c
-}
-
-// salvage finishes the standby of a log that has ended at base, and puts the shards in successors in the table of
-// copies. successors holds their new epochs.
+// salvage finishes the standby of a log that has ended at cut, and puts r.successors in the table of copies.
 //
 // The standby lacks a shard that the log has never opened. The copy from which it would have been opened is then still
 // in the table, and remains current. Any other copy in the table has missed changes.
-func (mgr *Manager) salvage(s *standby.Standby, base topology.Base, successors map[int]uint64) {
+func (r *localReplica) salvage(cut uint64) {
+	mgr, s, successors := r.mgr, r.standby, r.successors
 	topo, lastOpened := mgr.opts.Topology.Load(), map[int]uint64{}
 	for n := range successors { // iteration order does not matter
 		lastOpened[n] = s.LastEpoch(n)
@@ -145,47 +138,13 @@ func (mgr *Manager) salvage(s *standby.Standby, base topology.Base, successors m
 	}
 	defer state.Close()
 	for n, epoch := range successors { // iteration order does not matter
-		c := replay.Shard{Epoch: epoch - 1, Base: base}
+		c := replay.Shard{Epoch: epoch - 1, Base: topology.Base{Log: r.primary.IncarnationID, Position: cut}}
 		// The data may be from an earlier assignment or from an aborted move.
 		if found := state.Shards[n]; topo.AssignmentOf(n).Matches(found.Stored(n)) {
-			c.KS, c.NeverSaved = found.KS, found.NeverSaved
+			c.KS = found.KS
 			delete(state.Shards, n)
 		}
 		mgr.copies.discardBefore(n, lastOpened[n])
-		mgr.copies.put(n, c)
-	}
-}
-
-// promoteFromDisk loads the replica of a failed primary that a previous incarnation of this node left on disk, and puts
-// its shards in the table of copies. It returns false if there is no usable replica.
-func (mgr *Manager) promoteFromDisk(topo *topology.Topology, primary topology.IncarnationID) bool {
-	mgr.swapMu.Lock()
-	defer mgr.swapMu.Unlock()
-	f, disk, dir := failoverOf(topo, primary), mgr.opts.Disk.Files, mgr.opts.Disk.Dir
-	i := slices.IndexFunc(topo.PreviousIncarnations, func(prev topology.PreviousIncarnation) bool {
-		return prev.IncarnationID == primary
-	})
-	if i < 0 || !slices.Contains(StoredReplicas(disk, dir), primary) {
-		return false
-	}
-	mgr.opts.Logger.Warn("promoting replica from disk; this node is unavailable until loading finishes",
-		"shards", len(f.successors))
-	// The files must reach a recovery point. They can end before the cut, if this node has lost power.
-	truncateAt := topo.PreviousIncarnations[i].TruncateAt
-	files, loader, err := loadFiles(disk, replicaDir(dir, primary), cmp.Or(truncateAt, f.cut), truncateAt)
-	if err != nil {
-		mgr.opts.Logger.Error("failover failed: local replica is unusable; shards remain closed", "error", err)
-		return false
-	}
-	base := topology.Base{Log: primary, Position: loader.Position()}
-	mgr.logDiskError(files.closePromoted(base.Position))
-	mgr.salvage(loader.IntoStandby(), base, f.successors)
-	return true
-}
-
-func (mgr *Manager) logDiskError(err error) {
-	if err != nil {
-		mgr.opts.Logger.Warn("cannot persist promoted replica; its shards are not durable until the next checkpoint",
-			"error", err)
+		r.handOver(n, c)
 	}
 }

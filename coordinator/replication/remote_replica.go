@@ -178,11 +178,8 @@ func (r *remoteReplica) start(ctx context.Context, l *replicaLink) error {
 	r.mgr.mu.Lock()
 	prev, restarted := r.mgr.restarting[r.id.Member]
 	r.mgr.mu.Unlock()
-	if restarted = restarted && prev != r.id.IncarnationID; restarted {
-		l.Enqueue([]byte{frameReload})
-	}
 	resumed, expired, err := l.start(ctx, r.mgr.opts.Log, &r.mgr.backlog, len(borrowedShards(topo, r.id.Member)) > 0)
-	if restarted && err == nil {
+	if restarted && prev != r.id.IncarnationID && err == nil {
 		r.mgr.mu.Lock()
 		delete(r.mgr.restarting, r.id.Member)
 		r.mgr.mu.Unlock()
@@ -297,7 +294,7 @@ func (r *remoteReplica) maintain(ctx context.Context, l *replicaLink) error {
 				return err
 			}
 		case req := <-r.switchovers:
-			err := req.run(ctx, r, l)
+			err := req.run(r, l)
 			if req.done <- err; l.cause() != nil {
 				return l.cause()
 			}

@@ -1,7 +1,6 @@
 package replication
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -21,8 +20,8 @@ const (
 	sealTimeout = 50 * time.Millisecond
 	// catchUpTimeout is how long a replica may take to apply the last changes before a switchover.
 	catchUpTimeout = 500 * time.Millisecond
-	// flushTimeout is how long a replica may take to sync its files before a switchover.
-	flushTimeout = 5 * time.Second
+	// diskCheckTimeout is how long replicas may take to report the state of their disks.
+	diskCheckTimeout = 5 * time.Second
 	// reverseLinkTimeout is how long a switchback waits for this node to become an in-sync replica of the preferred
 	// primary. This node can then keep the shards' data as its replica and avoid a full sync.
 	reverseLinkTimeout = time.Second
@@ -90,7 +89,7 @@ func (mgr *Manager) startSwitchover(
 
 // HealthyReplica returns an in-sync replica that holds all of this node's shards, and whose disk could take them over.
 func (mgr *Manager) HealthyReplica() (topology.MemberNumber, error) {
-	ctx, cancel := context.WithTimeoutCause(mgr.ctx, flushTimeout, errUnresponsive)
+	ctx, cancel := context.WithTimeoutCause(mgr.ctx, diskCheckTimeout, errUnresponsive)
 	defer cancel()
 	topo := mgr.opts.Topology.Load()
 	for _, m := range topo.InSyncReplicas(topo.Self) {
@@ -113,7 +112,7 @@ func (mgr *Manager) HealthyReplica() (topology.MemberNumber, error) {
 // member that appears to have failed.
 func (mgr *Manager) FailoverPending() bool {
 	topo := mgr.opts.Topology.Load()
-	return slices.ContainsFunc(diskManager{mgr}.inSyncReplicas(topo), func(replica *localReplica) bool {
+	return slices.ContainsFunc(mgr.inSyncReplicas(topo), func(replica *localReplica) bool {
 		n := replica.primary.Member
 		return isInSync(topo, replica) && len(topo.InSyncReplicas(n)) == 1 &&
 			(replica.disconnectedFor(0) || mgr.opts.Suspected(n) || topo.Member(n).State == topology.Down) &&
@@ -163,11 +162,6 @@ func (r *remoteReplica) switchBack(ctx context.Context, l *replicaLink) error {
 			continue
 		}
 		if _, err := r.fullSync(ctx, l); err != nil {
-			return err
-		}
-		if err := awaitSaved(ctx, r, l, func() bool {
-			return len(borrowedShards(r.mgr.opts.Topology.Load(), r.id.Member)) > 0
-		}); err != nil {
 			return err
 		}
 		if err := r.switchover(ctx, l, borrowed, false); l.cause() != nil || ctx.Err() != nil {
@@ -227,9 +221,8 @@ func (r *remoteReplica) switchover(ctx context.Context, l *replicaLink, indexes 
 	return err
 }
 
-// awaitTopology waits until the replica's node has applied this node's current topology and made any promoted shards
-// durable. Until then, the replica may hold the only copy of shards that were switched over to its node, so it must not
-// be reset or freed.
+// awaitTopology waits until the replica's node has applied this node's current topology. Until then, the replica may
+// hold the only copy of shards that were switched over to its node, so it must not be reset or freed.
 func awaitTopology(ctx context.Context, r *remoteReplica, l *replicaLink) error {
 	for topo := r.mgr.opts.Topology.Load(); ; sleep(ctx, pollInterval) {
 		if epoch, err := l.requestUint64(ctx, frameGetEpoch); err != nil || epoch >= topo.Epoch {
@@ -238,30 +231,9 @@ func awaitTopology(ctx context.Context, r *remoteReplica, l *replicaLink) error 
 	}
 }
 
-// awaitSaved waits until the replica's files hold all its shards and are synced, or until stillNeeded returns false. A
-// replica that was a shard's previous primary starts from data in its memory, which is not in the files yet. Without
-// this wait, the shard would be lost if the replica crashed between the switchover and its first checkpoint.
-func awaitSaved(ctx context.Context, r *remoteReplica, l *replicaLink, stillNeeded func() bool) error {
-	for stillNeeded() {
-		reqCtx, cancel := context.WithTimeoutCause(ctx, flushTimeout, errUnresponsive)
-		unsaved, err := l.requestUint64(reqCtx, frameGetUnsaved)
-		if cancel(); err != nil || unsaved == 0 {
-			return err
-		}
-		if !r.switchbackOnly { // a replica saves nothing until the catalog knows that it holds all shards
-			if err := r.replicatePromoted(ctx, l); err != nil {
-				return err
-			}
-		}
-		sleep(ctx, pollInterval)
-	}
-	return nil
-}
-
-// run waits for the replica to save its files, and then performs the requested switchover.
-func (req switchoverRequest) run(ctx context.Context, r *remoteReplica, l *replicaLink) error {
-	err := awaitSaved(ctx, r, l, func() bool { return req.ctx.Err() == nil })
-	if err = cmp.Or(err, context.Cause(req.ctx)); err != nil {
+// run performs the requested switchover.
+func (req switchoverRequest) run(r *remoteReplica, l *replicaLink) error {
+	if err := context.Cause(req.ctx); err != nil {
 		return err
 	}
 	return r.switchover(req.ctx, l, req.shards, req.temporary)

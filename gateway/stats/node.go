@@ -1,7 +1,5 @@
 package stats
 
-import "github.com/troupedb/troupe/actors/topology"
-
 // Node is a node's report about itself. Its JSON field names are a stable interface.
 type Node struct {
 	Number         int      `json:"node"`
@@ -54,8 +52,6 @@ type Vitals struct {
 	ReplaceAfter int `json:"replace_after"`
 	// SaveBlocksWrites is true if writes are refused because of SaveFailed and stop-writes-on-bgsave-error.
 	SaveBlocksWrites bool `json:"save_blocks_writes"`
-	// MemoryOnlyReplicas lists the primaries whose replicas the node has failed to write to its disk.
-	MemoryOnlyReplicas []topology.MemberNumber `json:"memory_only_replicas,omitempty"`
 
 	Memory MemoryVitals `json:"memory"`
 	Access *Access      `json:"access,omitempty"` // nil if the node has only just started

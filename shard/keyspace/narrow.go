@@ -16,11 +16,7 @@ func (ks *Keyspace) Narrow(count int) {
 	if count >= ks.count {
 		return
 	}
-	for _, o := range slices.Clone(ks.observers) {
-		if scan, ok := o.(scanObserver); ok {
-			scan.Close()
-		}
-	}
+	ks.CloseScans()
 	for n := range ks.dbs {
 		if d := &ks.dbs[n]; d.tables != nil {
 			ks.willChangeCount(n)
@@ -33,6 +29,15 @@ func (ks *Keyspace) Narrow(count int) {
 	// A split commits only while nothing is prepared, so data with a prepared transaction predates the seal and has
 	// lost writes. The transaction cannot be restored, because it may name dropped keys.
 	ks.Txns.DropPrepared()
+}
+
+// CloseScans closes the keyspace's running snapshot scans.
+func (ks *Keyspace) CloseScans() {
+	for _, o := range slices.Clone(ks.observers) {
+		if scan, ok := o.(scanObserver); ok {
+			scan.Close()
+		}
+	}
 }
 
 // narrow keeps the first count slots and returns the others. Both parts share the expiry indexes and the histogram.

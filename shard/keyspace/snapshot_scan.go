@@ -89,7 +89,7 @@ func (s *SnapshotScan) Close() {
 	}
 }
 
-// Closed reports whether Close or Keyspace.Narrow has stopped the scan. It must not be continued then.
+// Closed reports whether Close or Keyspace.CloseScans has stopped the scan. It must not be continued then.
 func (s *SnapshotScan) Closed() bool { return s.stopObserving == nil }
 
 // CommandDone must be called after each command. It limits the memory used to track changes.

@@ -57,8 +57,8 @@ type Options struct {
 	Switcher  Switcher  // nil if the node does not replicate
 	// CommandCount returns the number of commands served. Moves slow down while the count is rising.
 	CommandCount func() uint64
-	// CheckpointPending reports whether a shard that was promoted on this node still lacks its first checkpoint.
-	CheckpointPending func() bool
+	// PromotionPending reports whether it is not durable yet that this node has opened a promoted shard.
+	PromotionPending func() bool
 	// OnPanic is called with the panic value when a mover recovers from a panic.
 	OnPanic func(any)
 	Logger  *slog.Logger

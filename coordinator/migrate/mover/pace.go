@@ -70,8 +70,8 @@ func (m *mover) mayExport() bool {
 		return true
 	}
 	// The commit of a split makes the catalog forget the parent's promotion. A restart could then not complete that
-	// promotion, so the parent must first be in the node's own files.
-	if m.initial.SplitAt != 0 && m.initial.PromotedFrom != 0 && m.opts.CheckpointPending() {
+	// promotion, so it must first be durable.
+	if m.initial.SplitAt != 0 && m.initial.PromotedFrom != 0 && m.opts.PromotionPending() {
 		return false
 	}
 	p.recentCommands += m.commandDelta()

@@ -87,8 +87,8 @@ func (m *Machine) ReadyBytes() int { return m.readyBytes }
 // UncommittedBytes returns the size of the entries that wait for their commit.
 func (m *Machine) UncommittedBytes() int { return m.totalBytes - m.readyBytes }
 
-// Uncommitted returns the entries that wait for their commit. The result is valid until the next call.
-func (m *Machine) Uncommitted() []Entry { return m.queue[m.ready:] }
+// Queued returns the entries that Pop has yet to return. The result is valid until the next call.
+func (m *Machine) Queued() []Entry { return m.queue[m.head:] }
 
 // ReceiveRecords queues records that end at position end. There may be none, if the frame only announces the position.
 func (m *Machine) ReceiveRecords(records []byte, end uint64) {
@@ -136,13 +136,9 @@ func (m *Machine) Reconnect() {
 	}
 }
 
-// Restore continues from a Machine that has been fed the replica's files, and whose ready entries have been applied. m
-// must have received nothing but requests.
-func (m *Machine) Restore(loaded *Machine) {
-	m.stored, m.committed, m.applied = loaded.stored, loaded.committed, loaded.applied
-	for _, e := range loaded.Uncommitted() {
-		m.insert(len(m.queue), e)
-	}
+// StartAt makes a new Machine continue a log that a previous incarnation has applied up to position.
+func (m *Machine) StartAt(position uint64) {
+	m.stored, m.committed, m.applied = position, position, position
 }
 
 // Acknowledge returns the position to acknowledge to the primary. It returns false if the replica must stay silent.

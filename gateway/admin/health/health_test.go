@@ -191,9 +191,6 @@ func TestVitals(t *testing.T) {
 		"b is out of memory and refusing writes": func(n *node) {
 			n.MemoryLimit, n.Vitals.Memory.Exhausted, n.Vitals.AlertSilence = 90, true, "out_of_memory:200"
 		},
-		"b cannot write its replica of a to disk": func(n *node) {
-			n.Vitals.MemoryOnlyReplicas = []topology.MemberNumber{1}
-		},
 		"refused, because the last snapshot": func(n *node) {
 			n.Vitals.SaveFailed, n.Vitals.SaveBlocksWrites, n.Vitals.AlertSilence = true, true, "save_failed:200"
 		},

@@ -118,21 +118,6 @@ func checkNodeCount(c *Cluster) *Finding {
 	return f
 }
 
-// checkReplicasOnDisk reports replicas that a node keeps only in memory because it failed to write them to its disk.
-func checkReplicasOnDisk(n *nodeStats) *Finding {
-	var primaries []string
-	for _, number := range n.Vitals.MemoryOnlyReplicas {
-		primaries = append(primaries, NameOf(n.status, number))
-	}
-	if len(primaries) == 0 {
-		return nil
-	}
-	return warning("replica_not_on_disk",
-		fmt.Sprintf("%s cannot write its replica of %s to disk.", n.name, joinWords(primaries)),
-		"The replica is kept in memory and can still take over, but the data is on one disk fewer. Free up space or "+
-			"repair the disk, and the replica is written again automatically.")
-}
-
 // checkShardCount reports a cluster with more data nodes than shards, unless it is still rebalancing.
 func checkShardCount(c *Cluster) *Finding {
 	shards, nodes := len(c.Status.Shards), dataNodeCount(c.Status)

@@ -166,12 +166,11 @@ func (rp *Reporter) vitals(saves *snapshot.SaveStatus) stats.Vitals {
 		Panics: recoveredPanics(srv), LargestKey: s.Survey.Largest(now),
 		AlertSilence: rp.Settings.Value("alert-silence"), Spanning: srv.Stats.Spanning.Top(now.UnixMilli()),
 		ReplaceAfter: replaceAfter, SaveBlocksWrites: limits.CannotSave,
-		MemoryOnlyReplicas: replicationStats(rp.Server).MemoryOnly,
-		Access:             s.Access.Load(),
-		Memory:             rp.memoryVitals(),
-		Unloaded:           saves.Unloaded,
-		Connectivity:       stats.Connectivity{Rejections: rejections(srv), Unreachable: unreachablePeers(srv)},
-		Credentials:        *cmp.Or(s.Credentials.Load(), &stats.Credentials{}),
+		Access:       s.Access.Load(),
+		Memory:       rp.memoryVitals(),
+		Unloaded:     saves.Unloaded,
+		Connectivity: stats.Connectivity{Rejections: rejections(srv), Unreachable: unreachablePeers(srv)},
+		Credentials:  *cmp.Or(s.Credentials.Load(), &stats.Credentials{}),
 	}
 }
 

@@ -756,8 +756,10 @@ type CatalogJoin struct {
 	Ended uint64 `protobuf:"varint,5,opt,name=ended,proto3" json:"ended,omitempty"`
 	// The shards whose data is on the member's disk.
 	StoredShards []*CatalogStoredShard `protobuf:"bytes,6,rep,name=stored_shards,json=storedShards,proto3" json:"stored_shards,omitempty"`
-	// The incarnation IDs of the primaries whose replicated logs are on the member's disk.
-	ReplicaLogs []uint32 `protobuf:"varint,40,rep,packed,name=replica_logs,json=replicaLogs,proto3" json:"replica_logs,omitempty"`
+	// The replicated logs that are on the member's disk, and the positions at which they end.
+	ReplicaLogs []*CatalogPosition `protobuf:"bytes,44,rep,name=replica_logs,json=replicaLogs,proto3" json:"replica_logs,omitempty"`
+	// The shards that are on the member's disk without its having served them last. A shard can appear more than once.
+	Copies []*CatalogStoredShard `protobuf:"bytes,45,rep,name=copies,proto3" json:"copies,omitempty"`
 	// The last incarnation that synced its whole log before it stopped.
 	CleanShutdown uint64 `protobuf:"varint,42,opt,name=clean_shutdown,json=cleanShutdown,proto3" json:"clean_shutdown,omitempty"`
 	// The position at which the member truncated the log of its previous incarnation, as CatalogTruncate required.
@@ -838,9 +840,16 @@ func (x *CatalogJoin) GetStoredShards() []*CatalogStoredShard {
 	return nil
 }
 
-func (x *CatalogJoin) GetReplicaLogs() []uint32 {
+func (x *CatalogJoin) GetReplicaLogs() []*CatalogPosition {
 	if x != nil {
 		return x.ReplicaLogs
+	}
+	return nil
+}
+
+func (x *CatalogJoin) GetCopies() []*CatalogStoredShard {
+	if x != nil {
+		return x.Copies
 	}
 	return nil
 }
@@ -4217,15 +4226,16 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\x04next\x18\x01 \x01(\fR\x04next\x12%\n" +
 	"\x0elayout_version\x18\x02 \x01(\x04R\rlayoutVersion\"!\n" +
 	"\vCatalogLead\x12\x12\n" +
-	"\x04term\x18\x01 \x01(\x04R\x04term\"\xe7\x02\n" +
+	"\x04term\x18\x01 \x01(\x04R\x04term\"\xba\x03\n" +
 	"\vCatalogJoin\x120\n" +
 	"\x06member\x18\x01 \x01(\v2\x18.troupe.v1.CatalogMemberR\x06member\x12\x0e\n" +
 	"\x02at\x18\x02 \x01(\x03R\x02at\x12*\n" +
 	"\x04keys\x18\x03 \x03(\v2\x16.troupe.v1.CatalogKeysR\x04keys\x12#\n" +
 	"\rpassword_hash\x18\x04 \x01(\fR\fpasswordHash\x12\x14\n" +
 	"\x05ended\x18\x05 \x01(\x04R\x05ended\x12B\n" +
-	"\rstored_shards\x18\x06 \x03(\v2\x1d.troupe.v1.CatalogStoredShardR\fstoredShards\x12!\n" +
-	"\freplica_logs\x18( \x03(\rR\vreplicaLogs\x12%\n" +
+	"\rstored_shards\x18\x06 \x03(\v2\x1d.troupe.v1.CatalogStoredShardR\fstoredShards\x12=\n" +
+	"\freplica_logs\x18, \x03(\v2\x1a.troupe.v1.CatalogPositionR\vreplicaLogs\x125\n" +
+	"\x06copies\x18- \x03(\v2\x1d.troupe.v1.CatalogStoredShardR\x06copies\x12%\n" +
 	"\x0eclean_shutdown\x18* \x01(\x04R\rcleanShutdown\x12!\n" +
 	"\ftruncated_at\x18+ \x01(\x04R\vtruncatedAt\"\x80\x01\n" +
 	"\x14CatalogRecoveryPoint\x12\x16\n" +
@@ -4605,48 +4615,50 @@ var file_troupe_v1_catalog_proto_depIdxs = []int32{
 	38, // 31: troupe.v1.CatalogJoin.member:type_name -> troupe.v1.CatalogMember
 	36, // 32: troupe.v1.CatalogJoin.keys:type_name -> troupe.v1.CatalogKeys
 	8,  // 33: troupe.v1.CatalogJoin.stored_shards:type_name -> troupe.v1.CatalogStoredShard
-	6,  // 34: troupe.v1.CatalogRecoveryPoint.positions:type_name -> troupe.v1.CatalogPosition
-	36, // 35: troupe.v1.CatalogDown.keys:type_name -> troupe.v1.CatalogKeys
-	36, // 36: troupe.v1.CatalogRemove.keys:type_name -> troupe.v1.CatalogKeys
-	37, // 37: troupe.v1.CatalogRemove.primaries:type_name -> troupe.v1.CatalogPrimary
-	20, // 38: troupe.v1.CatalogSettings.settings:type_name -> troupe.v1.CatalogSetting
-	20, // 39: troupe.v1.CatalogSettingsSwap.claims:type_name -> troupe.v1.CatalogSetting
-	20, // 40: troupe.v1.CatalogSettingsSwap.settings:type_name -> troupe.v1.CatalogSetting
-	25, // 41: troupe.v1.CatalogFunctionSwap.libraries:type_name -> troupe.v1.CatalogLibrary
-	25, // 42: troupe.v1.CatalogFunctions.libraries:type_name -> troupe.v1.CatalogLibrary
-	26, // 43: troupe.v1.CatalogLibrary.functions:type_name -> troupe.v1.CatalogFunction
-	28, // 44: troupe.v1.CatalogReplicaAdd.primary:type_name -> troupe.v1.CatalogIncarnation
-	28, // 45: troupe.v1.CatalogReplicaAdd.replica:type_name -> troupe.v1.CatalogIncarnation
-	8,  // 46: troupe.v1.CatalogReplicaAdd.shards:type_name -> troupe.v1.CatalogStoredShard
-	28, // 47: troupe.v1.CatalogReplicaDrop.primary:type_name -> troupe.v1.CatalogIncarnation
-	28, // 48: troupe.v1.CatalogReplicaDrop.replica:type_name -> troupe.v1.CatalogIncarnation
-	28, // 49: troupe.v1.CatalogMarkReplicated.primary:type_name -> troupe.v1.CatalogIncarnation
-	8,  // 50: troupe.v1.CatalogMarkReplicated.shards:type_name -> troupe.v1.CatalogStoredShard
-	28, // 51: troupe.v1.CatalogRecoverLog.dead:type_name -> troupe.v1.CatalogIncarnation
-	28, // 52: troupe.v1.CatalogRecoverLog.candidate:type_name -> troupe.v1.CatalogIncarnation
-	36, // 53: troupe.v1.CatalogRecoverLog.keys:type_name -> troupe.v1.CatalogKeys
-	28, // 54: troupe.v1.CatalogRaiseVersion.members:type_name -> troupe.v1.CatalogIncarnation
-	28, // 55: troupe.v1.CatalogGracefulRestart.incarnation:type_name -> troupe.v1.CatalogIncarnation
-	28, // 56: troupe.v1.CatalogSwitchover.primary:type_name -> troupe.v1.CatalogIncarnation
-	28, // 57: troupe.v1.CatalogSwitchover.to:type_name -> troupe.v1.CatalogIncarnation
-	8,  // 58: troupe.v1.CatalogSwitchover.shards:type_name -> troupe.v1.CatalogStoredShard
-	39, // 59: troupe.v1.CatalogMember.announced:type_name -> troupe.v1.CatalogAnnounced
-	40, // 60: troupe.v1.CatalogMember.in_sync:type_name -> troupe.v1.CatalogReplica
-	40, // 61: troupe.v1.CatalogMember.stale:type_name -> troupe.v1.CatalogReplica
-	38, // 62: troupe.v1.CatalogSnapshot.members:type_name -> troupe.v1.CatalogMember
-	41, // 63: troupe.v1.CatalogSnapshot.shards:type_name -> troupe.v1.CatalogShard
-	20, // 64: troupe.v1.CatalogSnapshot.settings:type_name -> troupe.v1.CatalogSetting
-	24, // 65: troupe.v1.CatalogSnapshot.functions:type_name -> troupe.v1.CatalogFunctions
-	46, // 66: troupe.v1.CatalogSnapshot.previous_incarnations:type_name -> troupe.v1.CatalogPreviousIncarnation
-	45, // 67: troupe.v1.CatalogSnapshot.failovers:type_name -> troupe.v1.CatalogFailoverEvent
-	5,  // 68: troupe.v1.CatalogSnapshot.recovery_point:type_name -> troupe.v1.CatalogRecoveryPoint
-	41, // 69: troupe.v1.CatalogSnapshot.recovery_point_shards:type_name -> troupe.v1.CatalogShard
-	43, // 70: troupe.v1.CatalogSnapshot.losses:type_name -> troupe.v1.CatalogLoss
-	71, // [71:71] is the sub-list for method output_type
-	71, // [71:71] is the sub-list for method input_type
-	71, // [71:71] is the sub-list for extension type_name
-	71, // [71:71] is the sub-list for extension extendee
-	0,  // [0:71] is the sub-list for field type_name
+	6,  // 34: troupe.v1.CatalogJoin.replica_logs:type_name -> troupe.v1.CatalogPosition
+	8,  // 35: troupe.v1.CatalogJoin.copies:type_name -> troupe.v1.CatalogStoredShard
+	6,  // 36: troupe.v1.CatalogRecoveryPoint.positions:type_name -> troupe.v1.CatalogPosition
+	36, // 37: troupe.v1.CatalogDown.keys:type_name -> troupe.v1.CatalogKeys
+	36, // 38: troupe.v1.CatalogRemove.keys:type_name -> troupe.v1.CatalogKeys
+	37, // 39: troupe.v1.CatalogRemove.primaries:type_name -> troupe.v1.CatalogPrimary
+	20, // 40: troupe.v1.CatalogSettings.settings:type_name -> troupe.v1.CatalogSetting
+	20, // 41: troupe.v1.CatalogSettingsSwap.claims:type_name -> troupe.v1.CatalogSetting
+	20, // 42: troupe.v1.CatalogSettingsSwap.settings:type_name -> troupe.v1.CatalogSetting
+	25, // 43: troupe.v1.CatalogFunctionSwap.libraries:type_name -> troupe.v1.CatalogLibrary
+	25, // 44: troupe.v1.CatalogFunctions.libraries:type_name -> troupe.v1.CatalogLibrary
+	26, // 45: troupe.v1.CatalogLibrary.functions:type_name -> troupe.v1.CatalogFunction
+	28, // 46: troupe.v1.CatalogReplicaAdd.primary:type_name -> troupe.v1.CatalogIncarnation
+	28, // 47: troupe.v1.CatalogReplicaAdd.replica:type_name -> troupe.v1.CatalogIncarnation
+	8,  // 48: troupe.v1.CatalogReplicaAdd.shards:type_name -> troupe.v1.CatalogStoredShard
+	28, // 49: troupe.v1.CatalogReplicaDrop.primary:type_name -> troupe.v1.CatalogIncarnation
+	28, // 50: troupe.v1.CatalogReplicaDrop.replica:type_name -> troupe.v1.CatalogIncarnation
+	28, // 51: troupe.v1.CatalogMarkReplicated.primary:type_name -> troupe.v1.CatalogIncarnation
+	8,  // 52: troupe.v1.CatalogMarkReplicated.shards:type_name -> troupe.v1.CatalogStoredShard
+	28, // 53: troupe.v1.CatalogRecoverLog.dead:type_name -> troupe.v1.CatalogIncarnation
+	28, // 54: troupe.v1.CatalogRecoverLog.candidate:type_name -> troupe.v1.CatalogIncarnation
+	36, // 55: troupe.v1.CatalogRecoverLog.keys:type_name -> troupe.v1.CatalogKeys
+	28, // 56: troupe.v1.CatalogRaiseVersion.members:type_name -> troupe.v1.CatalogIncarnation
+	28, // 57: troupe.v1.CatalogGracefulRestart.incarnation:type_name -> troupe.v1.CatalogIncarnation
+	28, // 58: troupe.v1.CatalogSwitchover.primary:type_name -> troupe.v1.CatalogIncarnation
+	28, // 59: troupe.v1.CatalogSwitchover.to:type_name -> troupe.v1.CatalogIncarnation
+	8,  // 60: troupe.v1.CatalogSwitchover.shards:type_name -> troupe.v1.CatalogStoredShard
+	39, // 61: troupe.v1.CatalogMember.announced:type_name -> troupe.v1.CatalogAnnounced
+	40, // 62: troupe.v1.CatalogMember.in_sync:type_name -> troupe.v1.CatalogReplica
+	40, // 63: troupe.v1.CatalogMember.stale:type_name -> troupe.v1.CatalogReplica
+	38, // 64: troupe.v1.CatalogSnapshot.members:type_name -> troupe.v1.CatalogMember
+	41, // 65: troupe.v1.CatalogSnapshot.shards:type_name -> troupe.v1.CatalogShard
+	20, // 66: troupe.v1.CatalogSnapshot.settings:type_name -> troupe.v1.CatalogSetting
+	24, // 67: troupe.v1.CatalogSnapshot.functions:type_name -> troupe.v1.CatalogFunctions
+	46, // 68: troupe.v1.CatalogSnapshot.previous_incarnations:type_name -> troupe.v1.CatalogPreviousIncarnation
+	45, // 69: troupe.v1.CatalogSnapshot.failovers:type_name -> troupe.v1.CatalogFailoverEvent
+	5,  // 70: troupe.v1.CatalogSnapshot.recovery_point:type_name -> troupe.v1.CatalogRecoveryPoint
+	41, // 71: troupe.v1.CatalogSnapshot.recovery_point_shards:type_name -> troupe.v1.CatalogShard
+	43, // 72: troupe.v1.CatalogSnapshot.losses:type_name -> troupe.v1.CatalogLoss
+	73, // [73:73] is the sub-list for method output_type
+	73, // [73:73] is the sub-list for method input_type
+	73, // [73:73] is the sub-list for extension type_name
+	73, // [73:73] is the sub-list for extension extendee
+	0,  // [0:73] is the sub-list for field type_name
 }
 
 func init() { file_troupe_v1_catalog_proto_init() }

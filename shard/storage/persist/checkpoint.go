@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/slot"
 	"github.com/troupedb/troupe/shard/storage/vfs"
@@ -54,52 +55,80 @@ func (m *checkpointMeta) decode(b []byte) bool {
 	return true
 }
 
+// role says in which capacity a node holds a shard. It is a letter in the name of the shard's checkpoint.
+type role rune
+
+const (
+	rolePrimary  role = 'p'
+	roleReplica  role = 'r'
+	roleReleased role = 'b' // the base for another log
+)
+
+// checkpointKey identifies a copy of a shard. A checkpoint supersedes the earlier ones with the same key.
+type checkpointKey struct {
+	shard int
+	role  role
+	log   topology.IncarnationID
+}
+
 // checkpointID is what the name of a checkpoint's file says about it; see checkpointMeta.
 type checkpointID struct {
-	shard            int
+	checkpointKey
 	position, offset uint64
 }
 
-const checkpointPattern = "%04d-%016x-%016x" + checkpointSuffix
+const checkpointPattern = "%04d-%c%d-%016x-%016x" + checkpointSuffix
 
-func (m *checkpointMeta) id() checkpointID { return checkpointID{m.Shard, m.Position, m.Offset} }
+func (k checkpointKey) tempName() string {
+	return fmt.Sprintf("%04d-%c%d%s", k.shard, k.role, k.log, tempSuffix)
+}
 
 func (id checkpointID) name() string {
-	return fmt.Sprintf(checkpointPattern, id.shard, id.position, id.offset)
+	return fmt.Sprintf(checkpointPattern, id.shard, id.role, id.log, id.position, id.offset)
 }
 
 func parseCheckpointName(name string) (id checkpointID, ok bool) {
-	_, err := fmt.Sscanf(name, checkpointPattern, &id.shard, &id.position, &id.offset)
-	return id, err == nil && id.name() == name
+	_, err := fmt.Sscanf(name, checkpointPattern, &id.shard, &id.role, &id.log, &id.position, &id.offset)
+	validRole := id.role == rolePrimary && id.log == OwnLog ||
+		(id.role == roleReplica || id.role == roleReleased) && id.log != OwnLog
+	return id, err == nil && validRole && id.name() == name
 }
 
-// checkpoint writes a checkpoint of a shard to a temporary file. The checkpoint takes effect only when publish renames
-// the file. The error is shard.ErrShardMoved if the shard is not on this node.
-func (s *Store) checkpoint(
-	ctx context.Context, h *shard.Handle, commandCount func() uint64,
-) (meta checkpointMeta, size int64, err error) {
+// checkpoint is a checkpoint in a temporary file. It takes effect only when publish renames the file.
+type checkpoint struct {
+	checkpointID
+	keys int
+	size int64
+}
+
+// checkpointShard writes a checkpoint of one of the node's own shards. The error is shard.ErrShardMoved if the shard is
+// not on this node.
+func (s *Store) checkpointShard(ctx context.Context, h *shard.Handle, commandCount func() uint64) (checkpoint, error) {
+	write := func(ctx context.Context, w *checkpointFile) (checkpointMeta, error) {
+		return w.writeShard(ctx, h, shard.SnapshotOptions{CommandCount: commandCount}, s.Offset)
+	}
 	for {
 		// A split invalidates the snapshot, although the shard stays here and still needs a checkpoint.
-		meta, size, err = s.tryCheckpoint(ctx, h, commandCount)
+		c, err := s.checkpoint(ctx, checkpointKey{h.Index, rolePrimary, OwnLog}, write)
 		if !errors.Is(err, shard.ErrShardMoved) || h.State().Closed {
-			return meta, size, err
+			return c, err
 		}
 	}
 }
 
-func (s *Store) tryCheckpoint(
-	ctx context.Context, h *shard.Handle, commandCount func() uint64,
-) (meta checkpointMeta, size int64, err error) {
-	name := tempName(h.Index)
-	f, err := s.opts.FS.Create(name)
+// checkpoint writes a checkpoint with the given function.
+func (s *Store) checkpoint(
+	ctx context.Context, key checkpointKey, write func(context.Context, *checkpointFile) (checkpointMeta, error),
+) (checkpoint, error) {
+	f, err := s.opts.FS.Create(key.tempName())
 	if err != nil {
-		return meta, 0, err
+		return checkpoint{}, err
 	}
 	w := &checkpointFile{File: f}
-	opts := shard.SnapshotOptions{CommandCount: commandCount}
 	healthyCtx, cancel := s.syncer.untilSyncFails(ctx)
 	defer cancel()
-	if meta, err = w.writeShard(healthyCtx, h, opts, s.offset); errors.Is(err, context.Canceled) && ctx.Err() == nil {
+	meta, err := write(healthyCtx, w)
+	if errors.Is(err, context.Canceled) && ctx.Err() == nil {
 		err = ErrSyncFailed
 	}
 	if err == nil {
@@ -109,31 +138,29 @@ func (s *Store) tryCheckpoint(
 	if err == nil {
 		// A checkpoint must not be ahead of the durable journal, because after a power loss the other shards recover
 		// only to the end of the journal.
-		err = s.syncTo(meta.Offset)
+		err = s.SyncTo(meta.Offset)
 	}
 	if err != nil {
-		_ = s.opts.FS.Remove(name)
-		return meta, 0, err
+		_ = s.opts.FS.Remove(key.tempName())
+		return checkpoint{}, err
 	}
-	return meta, w.size, nil
+	return checkpoint{checkpointID{key, meta.Position, meta.Offset}, meta.Keys, w.size}, nil
 }
-
-func tempName(shard int) string { return fmt.Sprintf("%04d%s", shard, tempSuffix) }
 
 // publish renames checkpoints from their temporary to their final names, so that they supersede the previous
 // checkpoints. It returns the final names.
-func publish(fs vfs.FS, checkpoints ...checkpointMeta) (names []string, err error) {
-	for _, meta := range checkpoints {
-		names = append(names, meta.id().name())
-		if err := fs.Rename(tempName(meta.Shard), names[len(names)-1]); err != nil {
+func publish(fs vfs.FS, checkpoints ...checkpoint) (names []string, err error) {
+	for _, c := range checkpoints {
+		names = append(names, c.name())
+		if err := fs.Rename(c.tempName(), c.name()); err != nil {
 			return nil, err
 		}
 	}
 	return names, fs.SyncDir()
 }
 
-// syncTo makes the journal durable up to offset.
-func (s *Store) syncTo(offset uint64) error {
+// SyncTo makes the journal durable up to offset.
+func (s *Store) SyncTo(offset uint64) error {
 	for s.syncer.durable.Load() < offset {
 		if err := s.Sync(); err != nil {
 			return err
@@ -159,6 +186,22 @@ func (w *checkpointFile) write(body []byte) error {
 	return err
 }
 
+// begin writes what precedes the operations.
+func (w *checkpointFile) begin(meta *checkpointMeta) error {
+	if _, err := w.Write([]byte(checkpointMagic)); err != nil {
+		return err
+	}
+	return w.write(meta.encode())
+}
+
+// end writes what follows the operations: an empty frame, and the complete metadata.
+func (w *checkpointFile) end(meta *checkpointMeta) error {
+	if err := w.write(nil); err != nil {
+		return err
+	}
+	return w.write(meta.encode())
+}
+
 // writeShard writes a snapshot of the shard. offset returns the current end of the journal.
 func (w *checkpointFile) writeShard(
 	ctx context.Context, h *shard.Handle, opts shard.SnapshotOptions, offset func() uint64,
@@ -167,10 +210,7 @@ func (w *checkpointFile) writeShard(
 	opts.Begin = func(state shard.State) error {
 		meta.First, meta.Slots, meta.Seed = state.FirstSlot, state.Slots, state.Seed
 		meta.Epoch, meta.Time = state.Epoch, state.Time
-		if _, err := w.Write([]byte(checkpointMagic)); err != nil {
-			return err
-		}
-		return w.write(meta.encode())
+		return w.begin(&meta)
 	}
 	var last []byte
 	opts.Write = w.write
@@ -183,10 +223,7 @@ func (w *checkpointFile) writeShard(
 		err = w.write(last)
 	}
 	if err == nil {
-		err = w.write(nil) // an empty frame precedes the final one
-	}
-	if err == nil {
-		err = w.write(meta.encode())
+		err = w.end(&meta)
 	}
 	return meta, err
 }

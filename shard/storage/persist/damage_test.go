@@ -183,7 +183,7 @@ func failSync(t *testing.T, dropped bool) {
 	if dropped {
 		zeroLogTail(n.fs)
 	}
-	if err := n.store.Checkpoint(t.Context(), shard.NewList(n.Shards...), func() uint64 {
+	if err := n.store.Checkpoint(t.Context(), shard.NewList(n.Shards...), nil, func() uint64 {
 		if dropped && n.Log.Committed() != committed {
 			t.Error("the log was committed before all shards were on disk")
 		}

@@ -11,5 +11,6 @@
 // durable offset at the time of writing: a bad frame before that offset is corruption, not a torn write. A separate
 // file records the range of offsets that the journal must cover, so that Open also detects missing segments.
 //
-// A Spool uses the same frame format to store the data that a replica receives from its primary.
+// The journal holds the node's own log and the logs that it replicates, in the order in which the node received them. A
+// shard's data can therefore pass from one log to another, as it does in a promotion, without being written again.
 package persist

@@ -19,7 +19,6 @@ import (
 const (
 	journalMagic    = "troupe\x01\x02"
 	checkpointMagic = "troupe\x02\x02"
-	spoolMagic      = "troupe\x03\x01"
 	magicBytes      = len(journalMagic)
 	frameHeaderSize = 24
 )

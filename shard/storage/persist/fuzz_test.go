@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"testing"
 
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/enginetest"
@@ -41,14 +42,21 @@ func FuzzOpen(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, records, head, ops []byte) {
 		fs := vfs.NewMemory()
-		e := entry{kind: kindRecords, position: uint64(len(records)) + 1, payload: records}
-		fs.SetFile(segment{}.name(), e.appendFrame([]byte(journalMagic), 0, 0))
+		journal, end := []byte(journalMagic), uint64(len(records))+1
+		for _, e := range []Entry{
+			{Records, OwnLog, end, 0, records}, {Records, 1, end, end, records}, {Snapshot, 1, end, end, ops},
+			ReleaseEntry(0, 1, topology.Base{Log: 1, Position: end}, end),
+		} {
+			journal = e.appendFrame(journal, uint64(len(journal)-magicBytes), 0)
+		}
+		fs.SetFile(segment{}.name(), journal)
 		b := []byte(checkpointMagic)
 		for i, body := range [][]byte{head, ops, nil, head} {
 			b = appendFrame(b, uint64(i+1), 0, body)
 		}
 		if len(head) > 0 {
-			id := checkpointID{shard: int(binary.LittleEndian.Uint64(append(head, make([]byte, 8)...)) % 20000)}
+			id := checkpointID{checkpointKey: checkpointKey{role: rolePrimary}}
+			id.shard = int(binary.LittleEndian.Uint64(append(head, make([]byte, 8)...)) % 20000)
 			fs.SetFile(id.name(), b)
 		}
 		for range 2 {
@@ -56,9 +64,7 @@ func FuzzOpen(f *testing.F) {
 				FS: fs, Log: changelog.New(), Makers: shard.Makers(), Logger: slog.New(slog.DiscardHandler),
 			})
 			if err == nil {
-				for _, s := range restored.Shards {
-					s.KS.Close()
-				}
+				restored.Close()
 				if err := store.Close(); err != nil {
 					t.Fatal(err)
 				}

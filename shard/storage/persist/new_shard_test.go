@@ -23,7 +23,7 @@ func TestShardAddedDuringCheckpointSurvivesCrash(t *testing.T) {
 		list.Append(n.Shards[shards-1])
 		return 0
 	})
-	if err := n.store.Checkpoint(t.Context(), list, addShard); err != nil {
+	if err := n.store.Checkpoint(t.Context(), list, nil, addShard); err != nil {
 		t.Fatal(err)
 	}
 	defer n.store.Close()

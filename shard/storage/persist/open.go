@@ -1,6 +1,7 @@
 package persist
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -17,9 +18,16 @@ import (
 
 // Restored is the state that Open recovered from disk.
 type Restored struct {
-	ID uint64 // the directory's permanent random ID; never 0
-	replay.State
+	ID             uint64 // the directory's permanent random ID; never 0
+	replay.State          // the node's own shards
+	Copies         Copies
 	TruncatedBytes int64 // size of the torn write that was removed
+}
+
+// Close frees the restored data.
+func (r *Restored) Close() {
+	r.State.Close()
+	r.Copies.Close()
 }
 
 // Open recovers the state that the previous incarnation left on disk, and starts writing the journal.
@@ -32,33 +40,35 @@ func Open(opts Options) (*Store, *Restored, error) {
 	for err = l.load(names, restored); errors.Is(err, errStartOver); err = l.load(names, restored) {
 		restored.Close()
 		names = slices.DeleteFunc(names, func(name string) bool { return strings.HasSuffix(name, tempSuffix) })
-		if l = (&loader{opts: opts, rollbacks: l.rollbacks}); opts.ResetPromotedData != nil {
-			opts.ResetPromotedData()
-		}
+		l = &loader{opts: opts, rollbacks: l.rollbacks}
 	}
 	if err != nil {
 		return nil, nil, err
 	}
-	if restored.ID, err = loadOrCreateID(opts.FS, names); err != nil {
+	var s *Store
+	if restored.ID, err = loadOrCreateID(opts.FS, names); err == nil {
+		s, err = l.startStore(restored.ID)
+	}
+	if err != nil {
+		restored.Close()
 		return nil, nil, err
 	}
+	return s, restored, nil
+}
+
+// startStore returns a Store that continues the journal, once all that has been loaded is durable.
+func (l *loader) startStore(id uint64) (*Store, error) {
 	if err := l.makeDurable(); err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	s, err := start(l, restored.ID)
+	s, err := start(l, id)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	if err := s.writeRollbacks(); err != nil {
-		return nil, nil, errors.Join(err, s.Close())
+	if err := cmp.Or(s.writeRollbacks(), s.Sync()); err != nil {
+		return nil, errors.Join(err, s.Close())
 	}
-	// Data that came from Options.PromotedData is in neither a checkpoint nor the log, so it is logged now.
-	for n, ks := range l.promoted { // iteration order does not matter
-		if d := restored.Shards[n]; d.KS == ks {
-			opts.Log.LogShardData(n, d.Epoch, ks)
-		}
-	}
-	return s, restored, s.Sync()
+	return s, nil
 }
 
 // makeDurable syncs the segments that the previous incarnation may not have synced, or whose sync may have failed,
@@ -82,16 +92,17 @@ func (l *loader) makeDurable() error {
 // loader reads checkpoints and the journal.
 type loader struct {
 	opts        Options
-	checkpoints map[int]checkpointID // the newest checkpoint, by shard
+	checkpoints map[checkpointKey]checkpointID // the newest checkpoint of each copy
 	segments    []segment
 	bounds      journalBounds
-	shards      map[int]*loadedShard
-	promoted    map[int]*keyspace.Keyspace // the results of Options.PromotedData
-	end         uint64                     // offset up to which the journal has been read
-	position    uint64                     // highest position of the node's own log so far
-	hasOwnEntry bool                       // an entry of the node's own log has been read
+	loaded      []*loadedShard // the checkpoints that have not been installed yet, by ascending offset
+	copies      *Copies
+	end         uint64 // offset up to which the journal has been read
+	position    uint64 // highest position of the node's own log so far
+	hasOwnEntry bool   // an entry of the node's own log has been read
 	rollbacks   rollbacks
-	durable     uint64 // highest offset that any frame records as synced
+	pastLimit   map[topology.IncarnationID]bool // the logs whose entries are being skipped
+	durable     uint64                          // highest offset that any frame records as synced
 	truncated   int64
 	progress    progress
 }
@@ -99,13 +110,23 @@ type loader struct {
 // loadedShard is a shard whose checkpoint has been loaded.
 type loadedShard struct {
 	*replay.Data
-	epoch    uint64
-	position uint64 // the checkpoint includes all records up to this position
+	epoch uint64
+	id    checkpointID
 }
 
 // load reads the named files into restored. It returns errStartOver if it has learned of a rollback too late.
 func (l *loader) load(names []string, restored *Restored) (err error) {
-	l.shards, l.promoted = map[int]*loadedShard{}, map[int]*keyspace.Keyspace{}
+	l.pastLimit = map[topology.IncarnationID]bool{}
+	l.copies = &restored.Copies
+	l.copies.Replicas = map[topology.IncarnationID]*Replica{}
+	defer func() {
+		for _, s := range l.loaded {
+			s.KS.Close()
+		}
+		if err != nil {
+			restored.Close()
+		}
+	}()
 	if err := l.find(names); err != nil {
 		return err
 	}
@@ -118,9 +139,9 @@ func (l *loader) load(names []string, restored *Restored) (err error) {
 	return l.readJournal(restored)
 }
 
-// find locates the newest checkpoint of each shard and the segments of the journal, and removes temporary files.
+// find locates the newest checkpoint of each copy and the segments of the journal, and removes temporary files.
 func (l *loader) find(names []string) error {
-	l.checkpoints = map[int]checkpointID{}
+	l.checkpoints = map[checkpointKey]checkpointID{}
 	for _, name := range names {
 		if strings.HasSuffix(name, tempSuffix) {
 			if err := l.opts.FS.Remove(name); err != nil {
@@ -128,10 +149,10 @@ func (l *loader) find(names []string) error {
 			}
 			continue
 		}
-		// Only the checkpoint of a promoted shard can be newer than a recovery point, and it has replaced no file.
-		if id, ok := parseCheckpointName(name); ok && id.position <= l.rollbacks.limit(OwnLog, id.offset) &&
-			id.offset >= l.checkpoints[id.shard].offset {
-			l.checkpoints[id.shard] = id
+		// A checkpoint is beyond a limit only if the node had no part in that recovery point. Its copy is then missing.
+		if id, ok := parseCheckpointName(name); ok && id.position <= l.rollbacks.limit(id.log, id.offset) &&
+			id.offset >= l.checkpoints[id.checkpointKey].offset {
+			l.checkpoints[id.checkpointKey] = id
 		}
 		var seg segment
 		if _, err := fmt.Sscanf(name, "%016x.log", &seg.start); err == nil && seg.name() == name {
@@ -148,7 +169,7 @@ func (l *loader) readCheckpoints() error {
 	var errs []error
 	var wg sync.WaitGroup
 	sem := make(chan struct{}, runtime.GOMAXPROCS(0))
-	for n, id := range l.checkpoints { // iteration order does not matter
+	for _, id := range l.checkpoints { // iteration order does not matter
 		wg.Go(func() {
 			sem <- struct{}{}
 			defer func() { <-sem }()
@@ -157,11 +178,15 @@ func (l *loader) readCheckpoints() error {
 			defer mu.Unlock()
 			if err != nil {
 				errs = append(errs, err)
+			} else {
+				l.loaded = append(l.loaded, s)
 			}
-			l.shards[n] = s
 		})
 	}
 	wg.Wait()
+	slices.SortFunc(l.loaded, func(a, b *loadedShard) int {
+		return cmp.Or(cmp.Compare(a.id.offset, b.id.offset), strings.Compare(a.id.name(), b.id.name()))
+	})
 	return errors.Join(errs...)
 }
 
@@ -181,7 +206,7 @@ func (l *loader) readCheckpoint(id checkpointID) (*loadedShard, error) {
 	if err != nil || !meta.decode(first.body) {
 		return nil, incompleteCheckpoint(f, err)
 	}
-	s := &loadedShard{Data: replay.NewData(l.opts.Makers, meta.First, meta.Slots, meta.Seed)}
+	s := &loadedShard{id: id, Data: replay.NewData(l.opts.Makers, meta.First, meta.Slots, meta.Seed)}
 	s.Lenient = first.durable == repairedFlag
 	for {
 		r, err := f.next()
@@ -198,10 +223,11 @@ func (l *loader) readCheckpoint(id checkpointID) (*loadedShard, error) {
 	}
 	s.Finish()
 	last, err := f.next()
-	if err != nil || !meta.decode(last.body) || meta.id() != id {
+	if err != nil || !meta.decode(last.body) || meta.Shard != id.shard || meta.Position != id.position ||
+		meta.Offset != id.offset {
 		return nil, incompleteCheckpoint(f, err)
 	}
-	s.epoch, s.position = meta.Epoch, meta.Position
+	s.epoch = meta.Epoch
 	s.KS.Advance(meta.Time)
 	return s, nil
 }
@@ -220,28 +246,19 @@ func incompleteCheckpoint(f *frameReader, err error) error {
 func (l *loader) readJournal(restored *Restored) error {
 	r := replay.New(l.opts.Makers, false)
 	defer r.Close()
-	if l.opts.KeepHandedOff {
-		r.HandOff = restored.KeepHandedOff
-	}
-	if l.opts.PromotedData != nil {
-		r.PromotedData = func(n int, epoch uint64, _ topology.Base) *keyspace.Keyspace {
-			ks := l.opts.PromotedData(n, epoch-1)
-			if ks != nil {
-				l.promoted[n] = ks
-			}
-			return ks
-		}
-	}
+	r.PromotedData, r.HandOff = l.copies.take, l.copies.release
 	if len(l.segments) > 0 {
 		l.end = l.segments[0].start
 	}
-	for n, s := range l.shards {
-		if id := l.checkpoints[n]; id.offset < l.end || len(l.segments) == 0 {
+	repaired := map[*keyspace.Keyspace]bool{}
+	for _, s := range l.loaded {
+		if s.id.offset < l.end || len(l.segments) == 0 {
 			return fmt.Errorf("the journal is %w: the entries from offset %d, which %s needs, are missing",
-				ErrCorrupt, id.offset, id.name())
+				ErrCorrupt, s.id.offset, s.id.name())
 		}
-		r.Install(n, s.Data, s.epoch, s.position)
+		repaired[s.KS], r.Lenient = s.Lenient, r.Lenient || s.Lenient
 	}
+	l.installOwnShards(r)
 	for i, seg := range l.segments {
 		if seg.start != l.end {
 			return fmt.Errorf("%s is %w: the journal has a gap before this segment, starting at offset %d",
@@ -261,15 +278,37 @@ func (l *loader) readJournal(restored *Restored) error {
 	if err := l.checkComplete(); err != nil {
 		return err
 	}
-	for _, s := range l.shards { // Repair may have removed the records up to a checkpoint.
-		l.position = max(l.position, s.position)
+	for _, id := range l.checkpoints {
+		if id.role == rolePrimary { // Repair may have removed the records up to a checkpoint.
+			l.position = max(l.position, id.position)
+		}
 	}
+	l.installCopies()
+	l.copies.discardUnusable(repaired, &l.opts)
 	state, err := r.Finish()
 	if err != nil {
 		return errors.Join(ErrCorrupt, err)
 	}
 	restored.Shards, restored.TruncatedBytes = state.Shards, l.truncated
 	return nil
+}
+
+// installOwnShards passes the checkpoints of the node's own shards to r, which skips the records that they include.
+func (l *loader) installOwnShards(r *replay.Replay) {
+	l.loaded = slices.DeleteFunc(l.loaded, func(s *loadedShard) bool {
+		if s.id.role == rolePrimary {
+			r.Install(s.id.shard, s.Data, s.epoch, s.id.position)
+		}
+		return s.id.role == rolePrimary
+	})
+}
+
+// installCopies installs the checkpoints that were taken up to the offset that has been read. They cannot be installed
+// in advance, because an earlier entry may discard the replica or release the shard.
+func (l *loader) installCopies() {
+	for ; len(l.loaded) > 0 && l.loaded[0].id.offset <= l.end; l.loaded = l.loaded[1:] {
+		l.copies.install(l.loaded[0])
+	}
 }
 
 // checkComplete returns ErrCorrupt if the journal that has been read does not cover its bounds and all checkpoints.
@@ -301,7 +340,7 @@ func (l *loader) readSegment(r *replay.Replay, seg *segment) (intact bool, err e
 		}
 		l.durable = max(l.durable, next.durable)
 		e, ok := parseEntry(next.body)
-		if !ok || next.end < l.end+e.size() || next.end > l.end+e.size() && e.kind != kindGap {
+		if !ok || next.end < l.end+e.size() || next.end > l.end+e.size() && e.Kind != kindGap {
 			return false, corrupt(f.name, f.offset, "malformed or misplaced entry")
 		}
 		if err := l.readEntry(r, &e, next.end); errors.Is(err, errStartOver) || errors.Is(err, errLimitRemoved) {
@@ -320,22 +359,27 @@ func (l *loader) readSegment(r *replay.Replay, seg *segment) (intact bool, err e
 }
 
 // readEntry applies an entry that ends at the given offset.
-func (l *loader) readEntry(r *replay.Replay, e *entry, offset uint64) error {
-	switch {
-	case e.kind == kindGap:
+func (l *loader) readEntry(r *replay.Replay, e *Entry, offset uint64) error {
+	switch l.installCopies(); {
+	case e.Kind == kindGap:
 		return nil
-	case e.kind == kindRollback:
+	case e.Kind == kindRollback:
 		return l.readRollback(e, offset)
-	case e.log != OwnLog:
-		return errors.New("entry of an unknown log")
+	case e.Log != OwnLog:
+	case e.Kind != Records:
+		return errEntry
 	case e.start() < l.position:
 		return errors.New("log positions are not increasing")
+	default:
+		l.position = e.Position
 	}
-	l.position = e.position
 	if ok, err := l.admit(e, offset); !ok {
 		return err
 	}
-	return r.Apply(e.payload, e.position)
+	if e.Log != OwnLog {
+		return l.copies.read(e, l.opts.Makers)
+	}
+	return r.Apply(e.Payload, e.Position)
 }
 
 func (l *loader) open(seg segment) (*frameReader, error) {

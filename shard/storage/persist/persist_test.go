@@ -147,7 +147,7 @@ func (n *node) check(restored *persist.Restored, last uint64) {
 
 // checkpoint runs a checkpoint round while the node keeps writing.
 func (n *node) checkpoint() {
-	err := n.store.Checkpoint(n.t.Context(), shard.NewList(n.Shards...), func() uint64 {
+	err := n.store.Checkpoint(n.t.Context(), shard.NewList(n.Shards...), nil, func() uint64 {
 		for range 20 {
 			n.RandomOp()
 		}

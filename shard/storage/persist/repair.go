@@ -135,6 +135,9 @@ func (r *repair) repairCheckpoint(id checkpointID) error {
 	if !hasMeta {
 		description = fmt.Sprintf("all keys of shard %d are lost", n)
 	}
+	if id.role != rolePrimary {
+		description += " (from a replica, which matters only if this node has been promoted for the shard)"
+	}
 	r.damage = append(r.damage, Damage{name, description})
 	if r.dryRun {
 		return nil
@@ -217,7 +220,7 @@ func (r *repair) repairJournalAndBounds(segments []segment, names []string) erro
 
 // appendGap appends the frame that continues the journal from the offset end, past all checkpoints.
 func (r *repair) appendGap(dst []byte, end uint64) []byte {
-	return (&entry{kind: kindGap}).appendFrame(dst, max(end, r.lastCheckpoint), 0)
+	return (&Entry{Kind: kindGap}).appendFrame(dst, max(end, r.lastCheckpoint), 0)
 }
 
 // extendToCheckpoints adds a segment without records, which continues the journal from end to the latest checkpoint.

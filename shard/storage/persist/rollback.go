@@ -48,25 +48,29 @@ func (list rollbacks) limit(log topology.IncarnationID, offset uint64) uint64 {
 }
 
 // admit cuts an entry that ends at the given offset to its log's limit, and reports whether anything remains of it.
-func (l *loader) admit(e *entry, offset uint64) (bool, error) {
-	if limit, ok := l.opts.Limits[e.log]; ok && e.log == OwnLog && !l.hasOwnEntry && e.start() > limit {
+func (l *loader) admit(e *Entry, offset uint64) (bool, error) {
+	if limit, ok := l.opts.Limits[e.Log]; ok && e.Log == OwnLog && !l.hasOwnEntry && e.start() > limit {
 		return false, fmt.Errorf("cannot roll back to position %d: %w", limit, errLimitRemoved)
 	}
-	l.hasOwnEntry = l.hasOwnEntry || e.log == OwnLog
-	switch limit := l.rollbacks.limit(e.log, offset); {
-	case e.position <= limit:
-		return true, nil
-	case e.start() < limit:
-		e.payload, e.position = e.payload[:limit-e.start()], limit
-		return true, nil
+	l.hasOwnEntry = l.hasOwnEntry || e.Log == OwnLog
+	limit := l.rollbacks.limit(e.Log, offset)
+	// A replica that starts over can receive earlier positions again. A shard can leave it long after its position.
+	wasPast := l.pastLimit[e.Log] && e.Kind != kindRelease && e.Kind != kindFree
+	if e.Applied = min(e.Applied, limit); wasPast || e.Position <= limit {
+		return !wasPast, nil
 	}
-	return false, nil
+	if l.pastLimit[e.Log] = true; e.start() >= limit {
+		return false, nil
+	}
+	e.Payload, e.Position = e.Payload[:limit-e.start()], limit
+	return true, nil
 }
 
 // readRollback handles an entry of kindRollback that ends at the given offset.
-func (l *loader) readRollback(e *entry, offset uint64) error {
-	r := rollback{e.log, e.position, offset}
+func (l *loader) readRollback(e *Entry, offset uint64) error {
+	r := rollback{e.Log, e.Position, offset}
 	if slices.Contains(l.rollbacks, r) {
+		delete(l.pastLimit, e.Log)
 		return nil
 	}
 	l.rollbacks = append(l.rollbacks, r)
@@ -78,7 +82,7 @@ func (s *Store) writeRollbacks() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, r := range newRollbacks(s.opts.Limits) {
-		if err := s.write(&entry{kind: kindRollback, log: r.log, position: r.position}); err != nil {
+		if err := s.write(Entry{Kind: kindRollback, Log: r.log, Position: r.position}); err != nil {
 			return err
 		}
 	}

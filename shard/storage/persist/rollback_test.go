@@ -29,8 +29,8 @@ func (n *node) restart() {
 	n.start()
 }
 
-// TestRollback verifies that a rollback discards the records and the checkpoints beyond its limit, also in all later
-// restarts, and that it keeps what is written afterwards.
+// TestRollback verifies that a rollback discards the records beyond its limit, also in all later restarts,
+// and that it keeps what is written afterwards.
 func TestRollback(t *testing.T) {
 	for seed := range uint64(4) {
 		n := &node{t: t, rand: rand.New(rand.NewPCG(seed, 3)), fs: vfs.NewMemory()}
@@ -42,11 +42,6 @@ func TestRollback(t *testing.T) {
 			}
 			limit := n.write(100)
 			n.write(200)
-			n.ResolveAll(true)
-			if err := persist.CheckpointPromoted(t.Context(), n.store, n.Shards[:1], nil); err != nil {
-				t.Fatal(err)
-			}
-			n.Log.Flush()
 			n.records = slices.DeleteFunc(n.records, func(r recordBatch) bool { return r.end > limit })
 			n.limits = map[topology.IncarnationID]uint64{persist.OwnLog: limit}
 			n.restart()

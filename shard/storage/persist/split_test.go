@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/enginetest"
 	"github.com/troupedb/troupe/shard/nodetest"
 	"github.com/troupedb/troupe/shard/storage/persist"
@@ -28,7 +29,7 @@ func TestSplit(t *testing.T) {
 	for range 300 {
 		n.Change(0)
 	}
-	if err := persist.CheckpointPromoted(t.Context(), store, n.Shards, sync.OnceValue(func() uint64 {
+	if err := store.Checkpoint(t.Context(), shard.NewList(n.Shards...), nil, sync.OnceValue(func() uint64 {
 		n.Narrow(0, 10_000)
 		return 0
 	})); err != nil {

@@ -36,6 +36,8 @@ const (
 	// writes are rejected while there is still space for the writes in progress.
 	reserveBytes = 16 << 20
 	reserveBelow = 8 << 20
+	// reserveForOwnLog is the part of the preallocated space that replicas may not use.
+	reserveForOwnLog = reserveBelow / 2
 	// maxReusedBufferBytes is the largest frame buffer that is kept for reuse.
 	maxReusedBufferBytes = 2 << 20
 )
@@ -60,14 +62,6 @@ type Options struct {
 	// Limits makes Open roll logs back permanently, each to the given position, which must be the end of a record.
 	// New records of the node's own log still get positions after those that were discarded.
 	Limits map[topology.IncarnationID]uint64
-	// PromotedData, if not nil, returns the replica data that this node held when it was promoted to primary of a
-	// shard. epoch is the shard's epoch before the promotion. The result is nil if that data is lost. Open calls
-	// PromotedData if the process died before CheckpointPromoted finished.
-	PromotedData func(shard int, epoch uint64) *keyspace.Keyspace
-	// ResetPromotedData, if not nil, is called when Open starts over and will ask PromotedData for the same data again.
-	ResetPromotedData func()
-	// KeepHandedOff makes Open fill in replay.State.HandedOff.
-	KeepHandedOff bool
 	// SegmentSize is the size in bytes at which the journal starts a new segment. Zero means segmentBytes.
 	SegmentSize int64
 }
@@ -82,7 +76,6 @@ type Store struct {
 	syncer      syncer
 	checkpoints checkpointState
 	bounds      journalBounds // guarded by syncer.syncMu
-	rolledBack  bool          // the journal contained a rollback when it was opened
 
 	mu       sync.Mutex
 	segments []segment // the last one is being written
@@ -92,6 +85,9 @@ type Store struct {
 	position uint64 // position up to which the node's own log has been written
 	buf      []byte
 	failed   writeFailure
+	// doubtsSpace is set from a failure to start a segment until a preallocation succeeds. A full disk is then reported
+	// at once, while the preallocated space still allows a switchover.
+	doubtsSpace bool
 }
 
 // segment is one file of the journal.
@@ -106,6 +102,9 @@ func (s segment) name() string { return fmt.Sprintf("%016x.log", s.start) }
 // they are executed.
 func (s *Store) Full() bool { return s.full.Load() }
 
+// Policy returns the sync policy.
+func (s *Store) Policy() Policy { return Policy(s.policy.Load()) }
+
 // SetPolicy changes the sync policy.
 func (s *Store) SetPolicy(p Policy) {
 	s.policy.Store(int32(p))
@@ -117,7 +116,7 @@ func start(l *loader, id uint64) (*Store, error) {
 	opts := l.opts
 	opts.SegmentSize = cmp.Or(opts.SegmentSize, segmentBytes)
 	s := &Store{opts: opts, log: opts.Log, segments: l.segments, end: l.end, position: l.position}
-	s.rolledBack = len(l.rollbacks) > 0
+	s.checkpoints.owed = len(l.rollbacks) > 0
 	s.policy.Store(int32(opts.Policy))
 	if err := s.startSegment(); err != nil {
 		return nil, err
@@ -183,14 +182,14 @@ func (s *Store) startSegment() error {
 // reserve preallocates space for upcoming writes. The caller must hold s.mu.
 func (s *Store) reserve() {
 	last := &s.segments[len(s.segments)-1]
-	hasSpace := s.reserved-last.size >= reserveBelow
+	hasSpace := s.reserved-last.size >= reserveBelow && !s.doubtsSpace
 	if s.failed.err != nil || s.syncer.syncFailed() || hasSpace && !s.full.Load() {
 		return
 	}
 	var err error
 	if !hasSpace {
 		if err = s.file.Reserve(reserveBytes); err == nil {
-			s.reserved = last.size + reserveBytes
+			s.reserved, s.doubtsSpace = last.size+reserveBytes, false
 		}
 	}
 	if err != nil && !s.full.Load() {
@@ -212,26 +211,28 @@ func (s *Store) setFull(full bool) {
 func (s *Store) consume(r *changelog.Reader, records []byte, end uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.writeOrBuffer(&entry{kind: kindRecords, log: OwnLog, position: end, payload: records}) {
+	if s.writeOrBuffer(Entry{Kind: Records, Log: OwnLog, Position: end, Payload: records}) {
 		s.commitWritten(r)
 	}
 }
 
-// writeOrBuffer writes an entry and returns true, or keeps it until the disk accepts it. The caller must hold s.mu.
-func (s *Store) writeOrBuffer(e *entry) (written bool) {
+// writeOrBuffer writes entries and returns true, or keeps them until the disk accepts them. The caller must hold s.mu.
+func (s *Store) writeOrBuffer(entries ...Entry) (written bool) {
 	if s.failed.err == nil {
-		err := s.write(e)
+		err := s.write(entries...)
 		if err == nil {
 			return true
 		}
 		s.failed.startRetrying(s, err)
 	}
-	s.failed.buffer(*e)
+	for _, e := range entries {
+		s.failed.buffer(e)
+	}
 	return false
 }
 
-// offset returns the offset after the last entry, which may still be buffered.
-func (s *Store) offset() uint64 {
+// Offset returns the offset after the last entry, which may still be buffered.
+func (s *Store) Offset() uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.end + s.failed.bytes
@@ -241,15 +242,15 @@ func (s *Store) offset() uint64 {
 // It commits nothing until the store has recovered from a failed sync.
 func (s *Store) commitWritten(r *changelog.Reader) {
 	switch {
-	case Policy(s.policy.Load()) == Always:
+	case s.Policy() == Always:
 		s.syncer.wake()
 	case !s.syncer.syncFailed():
 		r.Commit(s.position)
 	}
 }
 
-// write writes an entry to the current segment. The caller must hold s.mu.
-func (s *Store) write(e *entry) error {
+// write writes entries to the current segment. The caller must hold s.mu.
+func (s *Store) write(entries ...Entry) error {
 	last := &s.segments[len(s.segments)-1]
 	if last.size >= s.opts.SegmentSize {
 		if err := s.startSegment(); err != nil {
@@ -257,15 +258,21 @@ func (s *Store) write(e *entry) error {
 		}
 		last = &s.segments[len(s.segments)-1]
 	}
-	s.buf = e.appendFrame(s.buf[:0], s.end, s.syncer.durable.Load())
+	position := s.position
+	s.buf = s.buf[:0]
+	for i := range entries {
+		e := &entries[i]
+		s.buf = e.appendFrame(s.buf, s.end+uint64(len(s.buf)), s.syncer.durable.Load())
+		if e.Kind == Records && e.Log == OwnLog {
+			position = e.Position
+		}
+	}
 	_, err := s.file.Write(s.buf)
 	if err != nil {
 		return err
 	}
 	last.size += int64(len(s.buf))
-	if s.end += e.size(); e.kind == kindRecords && e.log == OwnLog {
-		s.position = e.position
-	}
+	s.end, s.position = s.end+uint64(len(s.buf)), position
 	if cap(s.buf) > maxReusedBufferBytes {
 		s.buf = nil
 	}
@@ -310,8 +317,8 @@ func (s *Store) writeCloseMarker() error {
 }
 
 // positionEntry returns an entry that states the position of the node's own log. The caller must hold s.mu.
-func (s *Store) positionEntry() *entry {
-	return &entry{kind: kindRecords, log: OwnLog, position: s.position}
+func (s *Store) positionEntry() Entry {
+	return Entry{Kind: Records, Log: OwnLog, Position: s.position}
 }
 
 // Bytes returns the size of the journal on disk.
@@ -335,6 +342,8 @@ func (s *Store) rotate() (uint64, error) {
 	start := s.end
 	if s.segments[len(s.segments)-1].start != start || s.syncer.syncFailed() {
 		if err := s.startSegment(); err != nil {
+			s.doubtsSpace = true
+			s.reserve()
 			return 0, err
 		}
 	}

@@ -25,8 +25,9 @@ type syncer struct {
 	mu               sync.Mutex
 	retired          []vfs.File // earlier segments that are not durable yet
 	state            syncState
-	durableAtFailure uint64     // the durable offset when state last left stateHealthy
-	abort            func()     // cancels the checkpoint in progress; may be nil
+	durableAtFailure uint64 // the durable offset when state last left stateHealthy
+	abort            func() // cancels the checkpoint in progress; may be nil
+	waiters          []syncWaiter
 	syncMu           sync.Mutex // held during a sync
 }
 
@@ -100,22 +101,23 @@ func (sy *syncer) run(s *Store) {
 			s.maintain(true)
 			return
 		case <-ticker.C:
-			s.maintain(Policy(s.policy.Load()) == EverySecond)
+			s.maintain(s.Policy() == EverySecond)
 		case <-sy.wakeCh:
 			s.maintain(false)
 		}
 	}
 }
 
-// maintain reserves disk space for the journal, and syncs it if syncDue is set or the policy is Always.
+// maintain reserves disk space for the journal, and syncs it if syncDue is set or something waits for that.
 func (s *Store) maintain(syncDue bool) {
 	s.mu.Lock()
 	s.reserve()
 	s.mu.Unlock()
-	if syncDue || Policy(s.policy.Load()) == Always {
+	if syncDue || s.Policy() == Always || s.syncer.hasWaiters() {
 		if err := s.Sync(); err != nil {
 			s.opts.Logger.Error("log sync failed", "error", err)
 		}
+		s.syncer.notifyWaiters()
 	}
 }
 

@@ -12,12 +12,12 @@ const retryInterval = 200 * time.Millisecond
 // them. The buffer stays small, because the node stops reading from the affected clients and rejects new writes.
 type writeFailure struct {
 	err     error // nil if no write has failed
-	entries []entry
+	entries []Entry
 	bytes   uint64 // what the entries will add to the journal
 }
 
-func (f *writeFailure) buffer(e entry) {
-	e.payload = slices.Clone(e.payload)
+func (f *writeFailure) buffer(e Entry) {
+	e.Payload = slices.Clone(e.Payload)
 	f.entries, f.bytes = append(f.entries, e), f.bytes+e.size()
 }
 
@@ -47,7 +47,15 @@ func (f *writeFailure) startRetrying(s *Store, err error) {
 func (s *Store) Failed() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.failed.err != nil || s.syncer.syncFailed()
+	return s.failure() != nil
+}
+
+// failure returns the error from which the store has yet to recover, or nil. The caller must hold s.mu.
+func (s *Store) failure() error {
+	if s.failed.err == nil && s.syncer.syncFailed() {
+		return ErrSyncFailed
+	}
+	return s.failed.err
 }
 
 // retry writes the buffered entries and reports whether all of them were written.
@@ -67,7 +75,7 @@ func (s *Store) retry() bool {
 	s.syncer.retire(s.file)
 	s.file, s.reserved = file, 0
 	for len(s.failed.entries) > 0 {
-		e := &s.failed.entries[0]
+		e := s.failed.entries[0]
 		if err := s.write(e); err != nil {
 			s.failed.err = err
 			return false

@@ -8,14 +8,11 @@ func (r *Replay) LastEpoch(n int) uint64 {
 	return 0
 }
 
-// MarkUnsaved sets Data.Unsaved on all shards. On those that are arriving, it also sets Data.NeverSaved.
-func (r *Replay) MarkUnsaved() {
-	for _, s := range r.shards { // iteration order does not matter
-		if s.data != nil {
-			s.data.Unsaved = true
-		}
-		if s.arriving != nil {
-			s.arriving.Unsaved, s.arriving.NeverSaved = true, true
-		}
+// FinishedMove returns the number of the move by which all data of shard n has arrived, if the log has yet to open the
+// shard with it. Otherwise it returns 0.
+func (r *Replay) FinishedMove(n int) uint64 {
+	if s := r.shards[n]; s != nil {
+		return s.finishedMove
 	}
+	return 0
 }

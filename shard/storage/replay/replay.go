@@ -22,6 +22,8 @@ type Replay struct {
 	PromotedData func(n int, epoch uint64, base topology.Base) *keyspace.Keyspace
 	// HandOff takes ownership of a shard that the log closes after a switchover. If it is nil, the data is freed.
 	HandOff func(n int, s Shard)
+	// Lenient sets Data.Lenient for the results of PromotedData.
+	Lenient bool
 	workers workers
 	closed  bool
 	shards  map[int]*shard
@@ -119,13 +121,23 @@ func (r *Replay) Detach(n int, epoch uint64) (Shard, error) {
 	}
 	err := r.DoAndWait(n, func() {
 		data.Finish()
+		data.KS.CloseScans()
 		data.uncharge(&r.workers.ledger)
 	})
 	if err != nil {
 		return Shard{}, err
 	}
 	r.shards[n].data, r.shards[n].missing = nil, true
-	return Shard{Epoch: epoch, KS: data.KS, NeverSaved: data.NeverSaved}, nil
+	return Shard{Epoch: epoch, KS: data.KS}, nil
+}
+
+// Take is like Detach, but returns whatever Finish would return for shard n.
+func (r *Replay) Take(n int) (Shard, error) {
+	s := r.shard(n)
+	if s.data == nil && s.finishedMove != 0 {
+		s.data, s.arriving, s.finishedMove = s.arriving, nil, 0
+	}
+	return r.Detach(n, s.epoch)
 }
 
 // Do runs f on the worker of shard n, after all earlier operations on the shard and before all later ones.
@@ -186,7 +198,8 @@ func (r *Replay) Finish() (*State, error) {
 		switch {
 		case s.data != nil:
 			s.data.Finish()
-			state.Shards[n] = Shard{Epoch: s.epoch, KS: s.data.KS, NeverSaved: s.data.NeverSaved}
+			s.data.KS.CloseScans()
+			state.Shards[n] = Shard{Epoch: s.epoch, KS: s.data.KS}
 		case s.finishedMove != 0:
 			s.arriving.Finish()
 			state.Shards[n] = Shard{Move: s.finishedMove, KS: s.arriving.KS}
@@ -334,10 +347,16 @@ func (r *Replay) applyPart(kind changelog.Kind, p *changelog.Part, position uint
 			s.finishedMove = p.Epoch
 		}
 	case changelog.MoveAborted:
-		r.drop(p.Shard, &s.arriving)
-		s.finishedMove = 0
+		r.AbortMove(p.Shard)
 	}
 	return nil
+}
+
+// AbortMove frees the data that a move has delivered for shard n. Later records of that move are ignored.
+func (r *Replay) AbortMove(n int) {
+	s := r.shard(n)
+	r.drop(n, &s.arriving)
+	s.finishedMove = 0
 }
 
 var errNoShard = errors.New("the log changes a shard whose data is missing")
@@ -396,7 +415,7 @@ func (r *Replay) applyOpened(s *shard, p *changelog.Part) error {
 	case info.From == changelog.Promoted, s.finishedMove == 0 && mayBeMissing:
 		if r.PromotedData != nil && info.From == changelog.Promoted {
 			if ks := r.PromotedData(p.Shard, p.Epoch, info.Base); ks != nil {
-				s.data = &Data{KS: ks, importer: keyspace.NewImport(ks, r.makers), Unsaved: true, NeverSaved: true}
+				s.data = &Data{KS: ks, importer: keyspace.NewImport(ks, r.makers), Lenient: r.Lenient}
 			}
 		}
 		s.missing = s.data == nil

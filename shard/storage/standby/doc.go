@@ -6,6 +6,6 @@
 // announces that point with a frame between two records. A shard that reaches the primary by a move needs no snapshot,
 // because all of its data is in the log.
 //
-// Standby implements the replica's side of this protocol. FullSync and Link implement the primary's side. Loader
-// rebuilds a Standby from frames that were saved on disk.
+// Standby implements the replica's side of this protocol. FullSync and Link implement the primary's side. Package
+// persist rebuilds a Standby from the node's journal.
 package standby

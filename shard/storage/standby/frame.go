@@ -18,14 +18,11 @@ const (
 	// shard, epoch, time, position; the last operations, which make the snapshot consistent at position
 	frameSnapshotEnd
 	frameDigest // shard, epoch, slot, and the slot's digest on the primary
-	// These kinds appear only on disk; see Standby.Save.
-	framePosition // position
-	frameLocal    // 0; a nested frame from the standby's snapshot of its own data
 )
 
 // headerFields is the number of header fields for each kind of frame.
 var headerFields = [...]int{frameRecords: 2, frameSnapshotBegin: 1, frameSnapshotData: 1, frameSnapshotEnd: 4,
-	frameDigest: 4, framePosition: 1, frameLocal: 1}
+	frameDigest: 4}
 
 const (
 	fieldBytes = 8
@@ -66,7 +63,7 @@ func parse(b []byte) (f frame, err error) {
 	for i := range headerFields[f.kind] {
 		f.fields[i], f.body = binary.LittleEndian.Uint64(f.body), f.body[fieldBytes:]
 	}
-	if f.kind != frameRecords && f.kind != framePosition && f.fields[0] >= slot.Count {
+	if f.kind != frameRecords && f.fields[0] >= slot.Count {
 		return f, errFrame
 	}
 	return f, nil

@@ -13,7 +13,7 @@ import (
 	"github.com/troupedb/troupe/shard/storage/standby"
 )
 
-// TestSplit narrows a shard during its full sync, and again while the standby saves it.
+// TestSplit narrows a shard during its full sync, and again afterwards.
 func TestSplit(t *testing.T) {
 	log, s := changelog.New(), standby.New(shard.Makers())
 	n := nodetest.New(t, rand.New(rand.NewPCG(1, 7)), log, 1, func(_ int, c *enginetest.Harness) { c.Engine.Open(1) })
@@ -41,27 +41,16 @@ func TestSplit(t *testing.T) {
 	if err := standby.FullSync(t.Context(), n.Shards[0], link, nil); err != nil {
 		t.Fatal(err)
 	}
-	s.MarkUnsaved()
-	loader := standby.NewLoader(shard.Makers(), 0)
-	for i := 0; s.UnsavedCount() > 0; i++ {
-		if frame, err := s.Save(); err != nil || loader.Apply(frame) != nil {
-			t.Fatalf("cannot save and load frame %d: %v", i, err)
-		}
-		if i == 1 {
-			work()
-			n.Narrow(0, 5000)
-			work()
-			standby.SendDigest(n.Shards[0], 6000, log, link)
-		}
+	work()
+	n.Narrow(0, 5000)
+	work()
+	standby.SendDigest(n.Shards[0], 6000, log, link)
+	state, err := s.Finish()
+	if err != nil {
+		t.Fatal(err)
 	}
-	for _, replica := range []*standby.Standby{s, loader.IntoStandby()} {
-		state, err := replica.Finish()
-		if err != nil {
-			t.Fatal(err)
-		}
-		if d := n.Clients[0].Engine.KS.FirstDifference(state.Shards[0].KS, math.MaxInt); d != "" {
-			t.Error(d)
-		}
-		state.Close()
+	defer state.Close()
+	if d := n.Clients[0].Engine.KS.FirstDifference(state.Shards[0].KS, math.MaxInt); d != "" {
+		t.Error(d)
 	}
 }

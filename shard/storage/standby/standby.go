@@ -16,34 +16,22 @@ import (
 type Standby struct {
 	makers    *keyspace.Makers
 	replay    *replay.Replay
-	snapshots map[snapshotKey]*replay.Data // snapshots that are not complete yet
-	saving    *saveState                   // nil unless a shard is being saved
-	position  uint64                       // position up to which the log has been applied
+	snapshots map[int]*replay.Data // by shard, the snapshots that are not complete yet
 	err       error
 	// Diverged becomes true once a slot is found to differ from the primary's. Any goroutine may read it.
 	Diverged atomic.Bool
 }
 
-// snapshotKey identifies a snapshot by its shard and by whether the standby took it locally.
-type snapshotKey struct {
-	shard int
-	local bool
-}
-
 // New returns a Standby without shards. The caller must call Close or Finish.
 func New(makers *keyspace.Makers) *Standby {
-	return &Standby{makers: makers, replay: replay.New(makers, true), snapshots: map[snapshotKey]*replay.Data{}}
+	return &Standby{makers: makers, replay: replay.New(makers, true), snapshots: map[int]*replay.Data{}}
 }
 
 // SetHooks sets replay.Replay.PromotedData and replay.Replay.HandOff.
 func (s *Standby) SetHooks(
 	promotedData func(n int, epoch uint64, base topology.Base) *keyspace.Keyspace, handOff func(int, replay.Shard),
 ) {
-	s.replay.PromotedData = promotedData
-	s.replay.HandOff = func(n int, detached replay.Shard) {
-		s.endSaving()
-		handOff(n, detached)
-	}
+	s.replay.PromotedData, s.replay.HandOff = promotedData, handOff
 }
 
 const (
@@ -76,9 +64,7 @@ func (s *Standby) TryApplyInline(records []byte, end uint64) (done bool, err err
 	if at, _ := changelog.FindOpenedOrClosed(records); s.err != nil || at < len(records) || !isSmall(records) {
 		return false, s.err
 	}
-	if done, s.err = s.replay.TryApplyInline(records, end); done {
-		s.position = end
-	}
+	done, s.err = s.replay.TryApplyInline(records, end)
 	return done, s.err
 }
 
@@ -86,7 +72,7 @@ func (s *Standby) TryApplyInline(records []byte, end uint64) (done bool, err err
 // calls return the same error.
 func (s *Standby) ApplyRecords(records []byte, end uint64) error {
 	if s.err == nil {
-		s.err = s.applyFrame(&frame{kind: frameRecords, fields: [4]uint64{end}, body: records}, false)
+		s.err = s.applyFrame(&frame{kind: frameRecords, fields: [4]uint64{end}, body: records})
 	}
 	return s.err
 }
@@ -102,17 +88,16 @@ func (s *Standby) Apply(b []byte) error {
 	}
 	f, err := parse(b)
 	if err == nil {
-		err = s.applyFrame(&f, false)
+		err = s.applyFrame(&f)
 	}
 	s.err = err
 	return err
 }
 
-func (s *Standby) applyFrame(f *frame, local bool) error {
-	key := snapshotKey{int(f.fields[0]), local}
+func (s *Standby) applyFrame(f *frame) error {
+	n := int(f.fields[0])
 	switch f.kind {
 	case frameRecords:
-		s.position = f.fields[0]
 		if err := s.replay.Apply(f.body, f.fields[0]); err != nil {
 			return err
 		}
@@ -121,12 +106,12 @@ func (s *Standby) applyFrame(f *frame, local bool) error {
 		if err != nil {
 			return err
 		}
-		s.discard(key)
-		s.snapshots[key] = replay.NewData(s.makers, o.First, o.Slots, o.Seed)
+		s.discard(n)
+		s.snapshots[n] = replay.NewData(s.makers, o.First, o.Slots, o.Seed)
 	case frameDigest:
-		s.checkDigest(key.shard, f)
+		s.checkDigest(n, f)
 	case frameSnapshotData, frameSnapshotEnd:
-		if err := s.applySnapshot(key, f); err != nil {
+		if err := s.applySnapshot(n, f); err != nil {
 			return err
 		}
 	default:
@@ -151,8 +136,8 @@ func (s *Standby) checkDigest(n int, f *frame) {
 }
 
 // applySnapshot applies the operations in a snapshot frame.
-func (s *Standby) applySnapshot(key snapshotKey, f *frame) error {
-	n, d := key.shard, s.snapshots[key]
+func (s *Standby) applySnapshot(n int, f *frame) error {
+	d := s.snapshots[n]
 	if d == nil {
 		return errFrame
 	}
@@ -165,24 +150,23 @@ func (s *Standby) applySnapshot(key snapshotKey, f *frame) error {
 		}
 		s.replay.ApplySnapshot(n, d, int64(f.fields[2]), nil)
 		s.replay.Install(n, d, f.fields[1], f.fields[3])
-		delete(s.snapshots, key)
+		delete(s.snapshots, n)
 	}
 	return nil
 }
 
 // discard frees an incomplete snapshot.
-func (s *Standby) discard(key snapshotKey) {
-	if d := s.snapshots[key]; d != nil {
-		s.replay.Discard(key.shard, d)
-		delete(s.snapshots, key)
+func (s *Standby) discard(n int) {
+	if d := s.snapshots[n]; d != nil {
+		s.replay.Discard(n, d)
+		delete(s.snapshots, n)
 	}
 }
 
-// discardSnapshots abandons all snapshots that are being received or saved.
-func (s *Standby) discardSnapshots() {
-	s.endSaving()
-	for key := range s.snapshots { // iteration order does not matter
-		s.discard(key)
+// DiscardSnapshots frees the snapshots that are not complete. The primary must send no more frames of them.
+func (s *Standby) DiscardSnapshots() {
+	for n := range s.snapshots { // iteration order does not matter
+		s.discard(n)
 	}
 }
 
@@ -204,7 +188,7 @@ func (s *Standby) LastEpoch(n int) uint64 { return s.replay.LastEpoch(n) }
 // Detach removes a shard from the standby and returns it. KS is nil if the standby does not have the shard under the
 // given epoch.
 func (s *Standby) Detach(n int, epoch uint64) (replay.Shard, error) {
-	if s.endSaving(); s.err != nil {
+	if s.err != nil {
 		return replay.Shard{}, errors.Join(ErrDamaged, s.err)
 	}
 	return s.replay.Detach(n, epoch)
@@ -237,7 +221,7 @@ func (s *Standby) Arriving() []int { return s.replay.Arriving() }
 
 // Close frees the replica. It does nothing after Finish.
 func (s *Standby) Close() {
-	s.discardSnapshots()
+	s.DiscardSnapshots()
 	s.replay.Close()
 }
 
@@ -250,7 +234,7 @@ func (s *Standby) Finish() (*replay.State, error) {
 		s.Close()
 		return nil, errors.Join(ErrDamaged, s.err)
 	}
-	s.discardSnapshots()
+	s.DiscardSnapshots()
 	state, err := s.replay.Finish()
 	if err != nil {
 		return nil, errors.Join(ErrDamaged, err)

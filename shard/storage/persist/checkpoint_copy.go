@@ -1,0 +1,118 @@
+package persist
+
+import (
+	"context"
+	"time"
+
+	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/shard/keyspace"
+)
+
+// CopyHolder lets a checkpoint round cover the shards that the node stores but does not serve.
+type CopyHolder interface {
+	// Receiving reports whether a copy has only partly arrived. A round could not cover it.
+	Receiving() bool
+	// BeginCheckpoints appends a QueueEntry for each replica, and returns all copies. A round calls it after it has
+	// started a new segment. Once the copies have checkpoints, the round calls complete, which reports whether they and
+	// the node's open shards were indeed all the data that depends on the earlier segments. That is not the case if a
+	// shard has passed from one log to another in the meantime.
+	BeginCheckpoints() (copies []Copy, complete func() bool)
+}
+
+// Copy is a shard of a replica, or one that a log has released.
+type Copy struct {
+	Log      topology.IncarnationID
+	Shard    int
+	Released bool
+	// With calls f with the copy's data, its epoch and its position in Log, unless the copy is gone. During the call,
+	// the data must not change or be passed on, and the journal must not receive entries of a replica's log. Whoever
+	// passes the data on later must call its CloseScans method.
+	With func(f func(ks *keyspace.Keyspace, epoch, position uint64))
+}
+
+const (
+	// copyChunkBytes is the approximate number of bytes of a copy that are read at a time, which takes about 100 µs.
+	copyChunkBytes = 64 << 10
+	// copyPauseFactor throttles the checkpoint of a copy while its log advances. After each chunk, the checkpoint
+	// pauses for this multiple of the time that the chunk took.
+	copyPauseFactor = 3
+)
+
+func (c *Copy) key() checkpointKey {
+	if c.Released {
+		return checkpointKey{c.Shard, roleReleased, c.Log}
+	}
+	return checkpointKey{c.Shard, roleReplica, c.Log}
+}
+
+// copyScan reads a Copy in chunks.
+type copyScan struct {
+	Copy
+	offset func() uint64 // returns the end of the journal
+	ks     *keyspace.Keyspace
+	scan   *keyspace.SnapshotScan
+	meta   checkpointMeta
+	done   bool
+}
+
+// next returns the next operations, which are valid until the following call. The first call returns none. The
+// error is errNotCovered if the copy has been freed, passed on, replaced or split.
+func (c *copyScan) next() (ops []byte, err error) {
+	err = errNotCovered
+	c.With(func(ks *keyspace.Keyspace, epoch, position uint64) {
+		switch {
+		case c.ks == nil:
+			c.ks, c.scan = ks, keyspace.NewSnapshotScan(ks, nil)
+			c.meta.First, c.meta.Slots, c.meta.Seed = ks.Params()
+		case ks != c.ks || c.scan.Closed():
+			return
+		case c.scan.Remaining() > 0:
+			ops, _ = c.scan.Next(copyChunkBytes, false)
+		default:
+			// The result is always consistent, because no transaction locks keys in a copy.
+			c.scan.Finish(func(b []byte) { ops = append(ops, b...) })
+			c.scan.Close()
+			c.meta.Offset, c.done = c.offset(), true
+		}
+		c.meta.Shard, c.meta.Epoch, c.meta.Position, c.meta.Time, err = c.Shard, epoch, position, ks.Now(), nil
+	})
+	return ops, err
+}
+
+// abandon ends an unfinished scan.
+func (c *copyScan) abandon() {
+	if !c.done {
+		c.With(func(ks *keyspace.Keyspace, _, _ uint64) {
+			if ks == c.ks {
+				c.scan.Close()
+			}
+		})
+	}
+}
+
+// writeCopy writes a snapshot of a copy. offset returns the current end of the journal.
+func (w *checkpointFile) writeCopy(ctx context.Context, c Copy, offset func() uint64) (checkpointMeta, error) {
+	scan := &copyScan{Copy: c, offset: offset}
+	defer scan.abandon()
+	_, err := scan.next()
+	if err == nil {
+		err = w.begin(&scan.meta)
+	}
+	for err == nil && !scan.done {
+		if err := ctx.Err(); err != nil {
+			return scan.meta, err
+		}
+		began, position := time.Now(), scan.meta.Position
+		var ops []byte
+		if ops, err = scan.next(); len(ops) > 0 {
+			err = w.write(ops)
+		}
+		if scan.meta.Position != position {
+			time.Sleep(copyPauseFactor * time.Since(began))
+		}
+	}
+	if err == nil {
+		err = w.end(&scan.meta)
+	}
+	return scan.meta, err
+}

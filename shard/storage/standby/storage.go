@@ -1,0 +1,82 @@
+package standby
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/shard/keyspace"
+	"github.com/troupedb/troupe/shard/storage/replay"
+)
+
+// This file has what package persist needs in order to checkpoint a standby and to rebuild it.
+
+// IsSnapshot reports whether a frame is part of a snapshot.
+func IsSnapshot(frame []byte) bool {
+	return len(frame) > 0 && frame[0] >= frameSnapshotBegin && frame[0] <= frameSnapshotEnd
+}
+
+// ApplyStored is like Apply, but skips the rest of a snapshot whose first frame is no longer on disk. A checkpoint has
+// superseded such a snapshot.
+func (s *Standby) ApplyStored(b []byte) error {
+	if f, err := parse(b); err == nil && f.kind != frameSnapshotBegin && s.snapshots[int(f.fields[0])] == nil {
+		return s.err
+	}
+	return s.Apply(b)
+}
+
+// Install sets the data of shard n to a checkpoint; see replay.Replay.Install.
+func (s *Standby) Install(n int, d *replay.Data, epoch, position uint64) {
+	s.replay.Install(n, d, epoch, position)
+}
+
+// Take removes shard n and returns its data, or nil if the standby lacks it or has failed. The shard may have arrived
+// by a move that the log has not decided yet.
+func (s *Standby) Take(n int) *keyspace.Keyspace {
+	if s.err != nil {
+		return nil
+	}
+	taken, err := s.replay.Take(n)
+	s.err = err
+	return taken.KS
+}
+
+// With calls f with the data and the epoch of shard n, once all frames have been applied to it. It does nothing if the
+// standby lacks the shard or has failed.
+func (s *Standby) With(n int, f func(ks *keyspace.Keyspace, epoch uint64)) {
+	epoch := s.replay.LastEpoch(n)
+	if d := s.replay.Data(n, epoch); d != nil && s.err == nil {
+		s.err = s.replay.DoAndWait(n, func() {
+			d.Finish()
+			f(d.KS, epoch)
+		})
+	}
+}
+
+// StoredShards describes the shards that Finish would return.
+func (s *Standby) StoredShards() (shards []topology.StoredShard) {
+	for n, epoch := range s.Epochs() {
+		shards = append(shards, topology.StoredShard{Shard: n, Epoch: epoch})
+	}
+	for _, n := range s.Arriving() {
+		if move := s.replay.FinishedMove(n); move != 0 {
+			shards = append(shards, topology.StoredShard{Shard: n, MoveID: move})
+		}
+	}
+	slices.SortFunc(shards, func(a, b topology.StoredShard) int { return cmp.Compare(a.Shard, b.Shard) })
+	return shards
+}
+
+// Receiving reports whether a shard has begun to arrive, by a snapshot or a move, and is not open yet.
+func (s *Standby) Receiving() bool { return len(s.snapshots) > 0 || len(s.Arriving()) > 0 }
+
+// DiscardMoves frees the shards that are arriving by a move, so that they will be missing if the log opens them. It
+// keeps those whose data is complete, unless finishedToo is set.
+func (s *Standby) DiscardMoves(finishedToo bool) {
+	for _, n := range s.Arriving() {
+		if finishedToo || s.replay.FinishedMove(n) == 0 {
+			s.replay.AbortMove(n)
+		}
+	}
+	s.err = cmp.Or(s.err, s.replay.Flush())
+}
