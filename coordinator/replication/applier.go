@@ -1,7 +1,6 @@
 package replication
 
 import (
-	"encoding/binary"
 	"errors"
 	"sync"
 	"time"
@@ -86,8 +85,8 @@ func (r *localReplica) runApplier() {
 		e, link := r.log.Pop(), r.link
 		r.mu.Unlock()
 		err := r.apply(&e, link)
-		if r.mu.Lock(); err != nil && r.failure.CompareAndSwap(nil, &err) {
-			r.disconnect()
+		if r.mu.Lock(); err != nil {
+			r.fail(err)
 		}
 		if e.Kind == replica.Records {
 			r.applied = e.Position
@@ -171,37 +170,6 @@ func (r *localReplica) apply(e *replica.Entry, link *inboundLink) (err error) {
 		return errDiverged
 	}
 	return err
-}
-
-// serve responds to a request from the primary.
-func (r *localReplica) serve(request []byte, link *inboundLink) error {
-	respond := func(n uint64) { link.respond(binary.LittleEndian.AppendUint64(nil, n)) }
-	switch request[0] {
-	case frameGetInventory:
-		r.standby.DiscardSnapshots() // The primary has abandoned any that it has not finished.
-		if r.syncShards() != nil {
-			link.sock.Disconnect()
-			return nil
-		}
-		link.respond(encodeInventory(r.standby))
-	case frameGetHeadroom:
-		respond(uint64(r.mgr.opts.Memory.Headroom()))
-	case frameGetEpoch:
-		respond(r.mgr.topologyEpoch())
-	case frameGetDiskTrouble:
-		if journal := r.mgr.opts.Journal; journal != nil && journal.Full() {
-			respond(1)
-		} else {
-			respond(0)
-		}
-	case frameFree:
-		return errFull
-	case frameGetPosition:
-		respond(r.stored())
-	default:
-		return errFrame
-	}
-	return nil
 }
 
 // whenIdle waits until the applier has applied all ready entries or has parked, and then calls f with r.mu held. If the

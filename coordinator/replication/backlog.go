@@ -132,10 +132,11 @@ func (b *backlog) all() []chunk {
 func (l *replicaLink) start(
 	ctx context.Context, log *changelog.Log, b *backlog, forSwitchback bool,
 ) (resumed, expired bool, err error) {
-	replicaPos, err := l.requestUint64(ctx, frameGetPosition)
+	response, err := l.request(ctx, requestPosition)
 	if err != nil {
 		return false, false, errors.Join(err, l.cause())
 	}
+	replicaPos := response.GetPosition()
 	log.Barrier(func(position uint64) {
 		l.mu.Lock()
 		defer l.mu.Unlock()

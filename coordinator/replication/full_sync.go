@@ -18,11 +18,7 @@ func (r *remoteReplica) fullSync(ctx context.Context, l *replicaLink) (shardInve
 		// open before requesting its inventory.
 		layout, opened := r.mgr.opts.Topology.Load().LayoutVersion(), r.shardsOpen()
 		r.mgr.opts.Log.Flush()
-		b, err := l.request(ctx, frameGetInventory)
-		if err != nil {
-			return shardInventory{}, err
-		}
-		inventory, err := parseInventory(b)
+		inventory, err := l.inventory(ctx)
 		if err != nil {
 			return inventory, err
 		}

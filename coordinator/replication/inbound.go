@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/coordinator/replication/replica"
+	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 	"github.com/troupedb/troupe/shard/storage/standby"
 )
 
@@ -94,17 +95,25 @@ func (r *localReplica) receive(frame []byte) error {
 	case isRecords:
 		r.log.ReceiveRecords(r.buffers.clone(records.Data), records.End)
 		r.log.Commit(records.Committed)
-	case frame[0] < frameGetInventory:
+	case frame[0] < firstLinkFrame:
 		r.log.Receive(replica.Frame, r.buffers.clone(frame))
 	case frame[0] == frameCommit && len(frame) == commitBytes:
 		r.log.Commit(binary.LittleEndian.Uint64(frame[1:]))
 	case frame[0] == frameReset:
 		r.log.Reset()
 		r.resets++
-	case waitsForCommit(frame[0]):
-		r.log.Receive(replica.Request, r.buffers.clone(frame))
+	case frame[0] == frameRequest:
+		request, err := troupev1.DecodeReplicaRequest(frame[1:])
+		if err != nil {
+			return err
+		}
+		if encoded := r.buffers.clone(frame[1:]); waitsForCommit(request.GetKind()) {
+			r.log.Receive(replica.Request, encoded)
+		} else {
+			r.log.ReceiveUrgent(encoded)
+		}
 	default:
-		r.log.ReceiveUrgent(r.buffers.clone(frame))
+		return errFrame
 	}
 	return nil
 }

@@ -150,7 +150,7 @@ func (p *durablePair) beginMove() (finish func()) {
 		err = e.ImportChunk(chunks[0])
 	})
 	p.awaitCommit()
-	if _, requestErr := p.link().request(p.t.Context(), frameGetInventory); err != nil || requestErr != nil {
+	if _, requestErr := p.link().request(p.t.Context(), requestInventory); err != nil || requestErr != nil {
 		p.t.Fatal(err, requestErr)
 	}
 	return func() {

@@ -2,7 +2,6 @@ package replication
 
 import (
 	"cmp"
-	"context"
 	"encoding/binary"
 	"errors"
 	"math"
@@ -16,34 +15,27 @@ import (
 	"github.com/troupedb/troupe/shard/storage/standby"
 )
 
-// Each frame on a link is preceded by its length as a 4-byte little-endian integer. The replica sends frameAck and
-// frameResponse. The primary sends the frames of package standby and all other frames below.
+// Each frame on a link is preceded by its length as a 4-byte little-endian integer. The primary sends the frames of
+// package standby, which carry the log and the snapshots, as well as frameCommit, frameReset and frameRequest. The
+// replica sends frameAck and frameResponse.
 const (
 	lengthBytes = 4
-	// frameGetInventory requests the replica's shardInventory. The replica responds after applying all earlier frames,
-	// which must therefore be committed; see waitsForCommit.
-	frameGetInventory = 64 + iota
+	// firstLinkFrame is the lowest kind of frame that does not belong to package standby.
+	firstLinkFrame = 64
+)
+
+const (
+	// frameCommit carries the commit position, as 8 bytes. It also serves as a heartbeat, whose acknowledgement renews
+	// the read lease.
+	frameCommit = firstLinkFrame + iota
+	// frameReset makes the replica start over with no data.
+	frameReset
 	// frameAck carries the number of bytes received and the replica's log position, as 8 bytes each. One more byte is 1
 	// if the replica serves reads, and therefore wants to hear of each commit at once.
 	frameAck
-	// frameResponse carries the response to a request.
+	// frameRequest carries a troupev1.ReplicaRequest, and frameResponse carries a troupev1.ReplicaResponse.
+	frameRequest
 	frameResponse
-	// frameGetPosition requests the log position that the replica reached over an earlier link, or 0 if there was none.
-	// The replica resumes from there unless frameReset follows. frameReset makes it start over with no data and keeps
-	// the link open.
-	frameGetPosition
-	frameReset
-	// frameGetHeadroom requests the number of additional bytes that the replica can hold, as 8 bytes. frameFree tells a
-	// replica that is short of memory to close the link and give up its data.
-	frameGetHeadroom
-	frameFree
-	// frameGetEpoch requests the epoch of the last topology that the replica applied, as 8 bytes.
-	frameGetEpoch
-	// frameCommit carries the commit position, as 8 bytes. It also serves as a heartbeat, whose acknowledgement renews
-	// the read lease.
-	frameCommit
-	// frameGetDiskTrouble requests 8 bytes, which are 0 if the replica's disk works and has room.
-	frameGetDiskTrouble
 
 	ackBytes = lengthBytes + 1 + 2*8 + 1
 	// commitBytes is the length of a frameCommit.
@@ -67,7 +59,7 @@ var (
 	errSlow         = errors.New("replica is too slow")
 	errUnresponsive = errors.New("replica is unresponsive")
 	errClosed       = errors.New("replication link closed")
-	errFrame        = errors.New("malformed frame from replica")
+	errFrame        = errors.New("malformed frame on replication link")
 )
 
 // replicaLink is the primary's side of a connection to a replica.
@@ -409,44 +401,4 @@ func (l *replicaLink) cause() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.err
-}
-
-// waitsForCommit reports whether a replica serves a request only after it has applied all earlier records. The other
-// requests must not wait, because the primary sends some of them when it cannot commit.
-func waitsForCommit(kind byte) bool { return kind == frameGetInventory }
-
-// requestUint64 sends a request and decodes the response as a little-endian uint64.
-func (l *replicaLink) requestUint64(ctx context.Context, frame byte) (uint64, error) {
-	b, err := l.request(ctx, frame)
-	switch {
-	case err != nil:
-		return 0, err
-	case len(b) != 8:
-		return 0, errFrame
-	}
-	return binary.LittleEndian.Uint64(b), nil
-}
-
-// request sends a frame and waits for the response. The link fails if ctx is done first, or if a synchronous replica
-// becomes unresponsive.
-func (l *replicaLink) request(ctx context.Context, frame ...byte) ([]byte, error) {
-	l.requestMu.Lock()
-	defer l.requestMu.Unlock()
-	l.Enqueue(frame)
-	if waitsForCommit(frame[0]) {
-		l.setRequestWaiting(true)
-		defer l.setRequestWaiting(false)
-	}
-	select {
-	case b := <-l.responses:
-		return b, nil
-	case <-ctx.Done():
-		l.fail(context.Cause(ctx))
-		return nil, context.Cause(ctx)
-	case <-l.unresponsive:
-		l.fail(errUnresponsive)
-		return nil, errUnresponsive
-	case <-l.done:
-		return nil, l.cause()
-	}
 }

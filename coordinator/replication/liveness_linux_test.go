@@ -43,7 +43,7 @@ func TestUnreachableMachine(t *testing.T) {
 		}
 		return len(l.unresponsive) > 0
 	}
-	if l.Enqueue([]byte{frameGetInventory}); dropped() {
+	if l.Enqueue([]byte{frameReset}); dropped() {
 		t.Fatal("a busy replica was removed")
 	}
 	l.silentTicks = 0
@@ -55,7 +55,7 @@ func TestUnreachableMachine(t *testing.T) {
 	if err != nil {
 		t.Skip("packets cannot be dropped here: ", err)
 	}
-	l.Enqueue([]byte{frameGetInventory})
+	l.Enqueue([]byte{frameReset})
 	if p.workUntil("the kernel to retransmit", l.sock.Retransmitting); !dropped() {
 		t.Error("the unreachable replica was not removed")
 	}

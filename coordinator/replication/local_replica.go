@@ -92,6 +92,12 @@ func (r *localReplica) stored() uint64 {
 	return r.log.Stored()
 }
 
+// fail makes the replica unusable and closes its link. The caller must hold r.mu.
+func (r *localReplica) fail(err error) {
+	r.failure.CompareAndSwap(nil, &err)
+	r.disconnect()
+}
+
 // disconnectedFor reports whether the link has been closed for at least d.
 func (r *localReplica) disconnectedFor(d time.Duration) bool {
 	t := r.disconnectedAt.Load()

@@ -97,8 +97,8 @@ func checkHeadroom(
 	if withMargin {
 		need += need / 8
 	}
-	headroom, err := l.requestUint64(ctx, frameGetHeadroom)
-	if err == nil && need > int64(headroom) {
+	response, err := l.request(ctx, requestHeadroom)
+	if err == nil && need > response.GetHeadroomBytes() {
 		return errFull
 	}
 	return err
@@ -138,6 +138,6 @@ func (r *remoteReplica) warnFull() {
 // responding.
 func freeRemote(ctx context.Context, r *remoteReplica, l *replicaLink) {
 	if r.warnFull(); awaitTopology(ctx, r, l) == nil {
-		_, _ = l.request(ctx, frameFree)
+		_, _ = l.request(ctx, requestFree)
 	}
 }

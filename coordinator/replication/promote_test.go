@@ -55,7 +55,7 @@ func newFailoverFixture(t *testing.T) *failoverFixture {
 	}
 	f.work(1000)
 	for i, l := range f.links {
-		if _, err := l.request(t.Context(), frameGetInventory); err != nil {
+		if _, err := l.request(t.Context(), requestInventory); err != nil {
 			t.Fatal(err)
 		}
 		if err := l.makeSynchronous(f.node.Log); err != nil {
@@ -104,7 +104,7 @@ func TestReportersEndAtTheCut(t *testing.T) {
 		for last := f.node.Log.Last(); f.node.Log.Last() == last; {
 			f.work(1000)
 		}
-		if _, err := f.links[1-behind].request(t.Context(), frameGetEpoch); err != nil {
+		if _, err := f.links[1-behind].request(t.Context(), requestTopologyEpoch); err != nil {
 			t.Fatal(err)
 		}
 		var stored [2]uint64
@@ -147,7 +147,7 @@ func TestSealStopsCommits(t *testing.T) {
 	}
 	f.workUntil("the log to grow", func() bool { return f.node.Log.Last() > reported })
 	for _, l := range f.links { // A response follows the acknowledgements of all earlier frames.
-		if _, err := l.request(t.Context(), frameGetEpoch); err != nil {
+		if _, err := l.request(t.Context(), requestTopologyEpoch); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -9,7 +9,6 @@ import (
 	"math/rand/v2"
 	"net"
 	"runtime"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -336,18 +335,6 @@ func TestLargeValue(t *testing.T) {
 		t.Error("the replica was removed")
 	}
 	p.promoteAndCompare()
-}
-
-// TestParseInventory verifies that a valid inventory is decoded and a malformed one is rejected.
-func TestParseInventory(t *testing.T) {
-	if _, err := parseInventory(make([]byte, 17)); err == nil {
-		t.Error("a 17-byte inventory was accepted")
-	}
-	inventory, err := parseInventory(
-		slices.Concat(make([]byte, 8), []byte{7, 0, 0, 0, 0, 0, 0, 0}, []byte{1, 0, 0, 0, 0, 0, 0, 0}, make([]byte, 8)))
-	if err != nil || inventory.epochs[0] != 7 || !inventory.importing[1] {
-		t.Error(inventory, err)
-	}
 }
 
 // TestLinksResume verifies that after a link breaks, the next link resumes from the replica's position without a full

@@ -100,7 +100,7 @@ func (mgr *Manager) HealthyReplica() (topology.MemberNumber, error) {
 			continue
 		}
 		if l := replica.link.Load(); l != nil {
-			if trouble, err := l.requestUint64(ctx, frameGetDiskTrouble); err == nil && trouble == 0 {
+			if response, err := l.request(ctx, requestDiskTrouble); err == nil && !response.GetDiskTrouble() {
 				return m.Number, nil
 			}
 		}
@@ -225,7 +225,7 @@ func (r *remoteReplica) switchover(ctx context.Context, l *replicaLink, indexes 
 // hold the only copy of shards that were switched over to its node, so it must not be reset or freed.
 func awaitTopology(ctx context.Context, r *remoteReplica, l *replicaLink) error {
 	for topo := r.mgr.opts.Topology.Load(); ; sleep(ctx, pollInterval) {
-		if epoch, err := l.requestUint64(ctx, frameGetEpoch); err != nil || epoch >= topo.Epoch {
+		if resp, err := l.request(ctx, requestTopologyEpoch); err != nil || resp.GetTopologyEpoch() >= topo.Epoch {
 			return err
 		}
 	}
@@ -250,11 +250,7 @@ func (r *remoteReplica) awaitCatchUp(
 	if err := r.mgr.opts.Log.AwaitCommit(ctx, position); err != nil {
 		return err
 	}
-	b, err := l.request(ctx, frameGetInventory)
-	if err != nil {
-		return err
-	}
-	inventory, err := parseInventory(b)
+	inventory, err := l.inventory(ctx)
 	if err != nil {
 		return err
 	}
