@@ -94,7 +94,7 @@ func (n *Node) assembleMember(cfg *Config, libraries *functions.Store) *memberPa
 		Catalog: lifecycle.ReplicationCatalog{Cluster: n.cluster, Applied: env.Topology},
 		Journal: n.storage.Journal(), Log: n.storage.Log(), Topology: env.Topology,
 		Shards: env.Shards.List(), Network: m.loop, Suspected: n.peers.Suspected, Partitioned: n.partitioned,
-		CommandCount: n.CommandCount, Clock: cfg.Clock, Logger: n.log,
+		CommandCount: n.CommandCount, Clock: cfg.Clock, Logger: n.log, System: n.Coordinator.System,
 		Dial: func(ctx context.Context, to *topology.Member) (net.Conn, error) {
 			return peer.DialReplica(ctx, n.peers, to)
 		},

@@ -5,17 +5,19 @@ import (
 	"sync"
 	"time"
 
+	"github.com/asynkron/protoactor-go/actor"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/replication/replica"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/data/bulk"
 	"github.com/troupedb/troupe/shard/storage/changelog"
+	"github.com/troupedb/troupe/shard/storage/replay"
 	"github.com/troupedb/troupe/shard/storage/standby"
 )
 
 // The applier carries out the entries of a local replica's state machine. A few records at a time are applied inline,
-// on the event loop that reads the link. Everything else is left to a goroutine, so that acknowledgements are not
-// delayed.
+// on the event loop that reads the link. Everything else is left to the replica's actor, so that acknowledgements are
+// not delayed.
 
 const (
 	// maxApplyQueue is how many bytes of frames may be ready to be applied. Beyond that, reading from the link is
@@ -26,28 +28,32 @@ const (
 	drainPauseDelay = 20 * time.Millisecond
 )
 
-// errDiverged means that a slot's digest differs from the primary's, which indicates a bug.
-var errDiverged = errors.New("replica has diverged from the primary")
+// These errors indicate a bug.
+var (
+	errDiverged = errors.New("replica has diverged from the primary") // a slot's digest differs from the primary's
+	errPanicked = errors.New("replica panicked while applying the log")
+)
 
 // applierState is guarded by the replica's mutex.
 type applierState struct {
-	applying bool // the goroutine is running, and owns the standby
+	pid      *actor.PID
+	applying bool // the actor has work, and owns the standby
 	// parked is set while the next record opens a shard from a copy that has yet to arrive. The applier does not block
 	// then, because another replica may be waiting for a shard that it can release.
 	parked       bool
 	waiters      int       // number of callers blocked in whenIdle
 	waitingSince time.Time // when the first waiter started waiting
-	idle         sync.Cond // signaled when the goroutine ends
+	idle         sync.Cond // signaled when applying is cleared
 	buffers      frameBuffers
 }
 
-// applyInline applies the ready entries that are cheap, and starts the goroutine at the first one that is not. The
+// applyInline applies the ready entries that are cheap, and wakes the actor at the first one that is not. The
 // caller must hold r.mu.
 func (r *localReplica) applyInline() {
 	for e := r.log.Next(); e != nil && !r.applying && !r.parked; e = r.log.Next() {
 		done := false
 		if e.Kind == replica.Records {
-			// An error is permanent, so the goroutine gets it too.
+			// An error is permanent, so the actor gets it too.
 			done, _ = r.standby.TryApplyInline(e.Data, e.Position)
 		}
 		if done && r.standby.Err() == nil {
@@ -59,11 +65,11 @@ func (r *localReplica) applyInline() {
 	}
 }
 
-// startApplier starts the goroutine unless it is running. The caller must hold r.mu.
+// startApplier wakes the actor unless it is awake. The caller must hold r.mu.
 func (r *localReplica) startApplier() {
 	if r.parked = false; !r.applying && !r.closed {
 		r.applying = true
-		go r.runApplier()
+		r.mgr.opts.System.Root.Send(r.pid, entriesReady{})
 	}
 }
 
@@ -74,31 +80,56 @@ func (r *localReplica) unpark() {
 	r.startApplier()
 }
 
-// runApplier carries out entries until none is ready or it has to park.
-func (r *localReplica) runApplier() {
+// entriesReady is the only message of a replica's actor. At most one is in its mailbox.
+type entriesReady struct{}
+
+// Receive implements actor.Actor. A panic may have left the data half changed, so a restart makes the replica unusable,
+// and the primary then sends a full sync. The node's other replicas and its own shards are not affected.
+func (r *localReplica) Receive(ctx actor.Context) {
+	switch ctx.Message().(type) {
+	case entriesReady:
+		for e, link, ok := r.nextEntry(); ok; e, link, ok = r.nextEntry() {
+			r.completeEntry(&e, r.apply(&e, link))
+		}
+	case *actor.Restarting:
+		r.mu.Lock()
+		r.fail(errPanicked)
+		r.mu.Unlock()
+		ctx.Send(ctx.Self(), entriesReady{}) // The replica must still reach the end of its log.
+	}
+}
+
+// nextEntry returns the actor's next entry and the replica's current link. It returns false if no entry is ready or the
+// applier has to park.
+func (r *localReplica) nextEntry() (e replica.Entry, link *inboundLink, ok bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for !r.closed && r.log.Next() != nil {
-		if r.parked = r.mustPark(); r.parked {
-			break
-		}
-		e, link := r.log.Pop(), r.link
-		r.mu.Unlock()
-		err := r.apply(&e, link)
-		if r.mu.Lock(); err != nil {
-			r.fail(err)
-		}
-		if e.Kind == replica.Records {
-			r.applied = e.Position
-		} else if e.Kind == replica.Reset {
-			r.applied, r.resets = 0, r.resets-1
-		}
-		if r.link != nil && r.log.ReadyBytes() < maxApplyQueue/2 && (r.waiters == 0 || r.log.Next() == nil) {
-			r.link.resume()
+	if r.link != nil && r.log.ReadyBytes() < maxApplyQueue/2 && (r.waiters == 0 || r.log.Next() == nil) {
+		r.link.resume()
+	}
+	if !r.closed && r.log.Next() != nil {
+		if r.parked = r.mustPark(); !r.parked {
+			return r.log.Pop(), r.link, true
 		}
 	}
 	r.applying = false
 	r.idle.Broadcast()
+	return e, nil, false
+}
+
+// completeEntry records that the actor has carried out an entry, with the given result.
+func (r *localReplica) completeEntry(e *replica.Entry, err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if err != nil {
+		r.fail(err)
+	}
+	switch e.Kind {
+	case replica.Records:
+		r.applied = e.Position
+	case replica.Reset:
+		r.applied, r.resets = 0, r.resets-1
+	}
 }
 
 // isBehind reports whether the link must pause until the applier has caught up. The caller must hold r.mu.
@@ -158,10 +189,12 @@ func (r *localReplica) apply(e *replica.Entry, link *inboundLink) (err error) {
 		r.standby.Close()
 		r.setStandby(standby.New(shard.Makers()))
 	case replica.Release:
-		released, err := r.standby.Detach(e.Shard, e.Epoch)
-		released.Base = topology.Base{Log: r.primary.IncarnationID, Position: e.Position}
-		r.handOver(e.Shard, released)
-		return err
+		var released replay.Shard
+		defer func() { // A promotion may be waiting for the shard, even if Detach panics.
+			released.Base = topology.Base{Log: r.primary.IncarnationID, Position: e.Position}
+			r.handOver(e.Shard, released)
+		}()
+		released, err = r.standby.Detach(e.Shard, e.Epoch)
 	case replica.End:
 		r.finish(e.Position)
 		return nil

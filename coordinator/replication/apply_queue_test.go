@@ -48,7 +48,7 @@ func TestSlowReplicaStopsReading(t *testing.T) {
 		t.Errorf("%d bytes are queued on the replica, and the log is committed up to %d of %d",
 			queuedBytes(), p.node.Log.Committed(), p.node.Log.Last())
 	}
-	replica.runApplier()
+	p.replica.opts.System.Root.Send(replica.pid, entriesReady{})
 	p.awaitCommit()
 	p.promoteAndCompare()
 }

@@ -252,7 +252,7 @@ func (r *localReplica) beginCheckpoint() (copies []persist.Copy, ok bool) {
 func (r *localReplica) withShard(n int) func(func(*keyspace.Keyspace, uint64, uint64)) {
 	return func(f func(ks *keyspace.Keyspace, epoch, position uint64)) {
 		r.whenIdle(func() {
-			if r.resets == 0 {
+			if r.resets == 0 && r.failure.Load() == nil {
 				r.standby.With(n, func(ks *keyspace.Keyspace, epoch uint64) { f(ks, epoch, r.applied) })
 			}
 		})

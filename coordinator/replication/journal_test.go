@@ -70,7 +70,7 @@ func (p *durablePair) restart(topo *topology.Topology, rejoined bool) *Manager {
 	journal, restored := openJournal(p.t, p.fs.AfterPowerLoss(p.node.Rand.Uint64()))
 	mgr := New(Options{
 		Journal: journal, Topology: topology.NewStore(topo), Clock: clock.System(),
-		Network: NewTestNetwork(p.t, true), Logger: slog.New(slog.DiscardHandler),
+		Network: NewTestNetwork(p.t, true), Logger: slog.New(slog.DiscardHandler), System: p.replica.opts.System,
 	})
 	mgr.Restore(restored.Copies, topo, rejoined)
 	p.t.Cleanup(mgr.Stop)

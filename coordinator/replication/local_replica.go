@@ -1,10 +1,13 @@
 package replication
 
 import (
+	"errors"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/asynkron/protoactor-go/actor"
+	"github.com/troupedb/troupe/actors/system"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/replication/replica"
 	"github.com/troupedb/troupe/shard/keyspace"
@@ -13,8 +16,8 @@ import (
 )
 
 // localReplica is this node's replica of one log, which is to say of one incarnation of another node. It drives a
-// replica.Machine: an inboundLink feeds the machine, and the applier carries out its entries. A localReplica outlives
-// its links, and exists until its log has ended or the node no longer needs it.
+// replica.Machine: an inboundLink feeds the machine, and the applier, a supervised actor, carries out its entries. A
+// localReplica outlives its links, and exists until its log has ended or the node no longer needs it.
 type localReplica struct {
 	mgr            *Manager
 	primary        topology.Replica
@@ -44,6 +47,8 @@ func newLocalReplica(primary topology.Replica, mgr *Manager, lastGrant *grantTim
 	r := &localReplica{primary: primary, mgr: mgr, lastGrant: lastGrant, done: make(chan struct{})}
 	r.setStandby(s)
 	r.idle.L = &r.mu
+	r.pid = mgr.opts.System.Root.Spawn(
+		actor.PropsFromProducer(func() actor.Actor { return r }, system.AlwaysRestart()))
 	return r
 }
 
@@ -143,14 +148,28 @@ func (r *localReplica) drop() {
 func (r *localReplica) finish(cut uint64) {
 	r.mu.Lock()
 	r.closed = true
+	r.idle.Broadcast()
 	r.mu.Unlock()
-	if len(r.successors) == 0 {
-		r.standby.Close()
-	} else {
+	defer r.exit(topology.Base{Log: r.primary.IncarnationID, Position: cut})
+	if err := r.failure.Load(); len(r.successors) > 0 && (err == nil || !errors.Is(*err, errPanicked)) {
 		r.salvage(cut)
+	} else {
+		for n, epoch := range r.successors { // An earlier copy may have missed changes.
+			r.mgr.copies.discardBefore(n, epoch)
+		}
+		r.standby.Close()
 	}
 	r.mgr.writeDiscard(r.primary.IncarnationID, cut)
+}
+
+// exit removes a replica that has given up its data, and stops its actor. It withdraws any copies that are still
+// expected from the end of its log, so that no promotion waits for them.
+func (r *localReplica) exit(end topology.Base) {
+	for n := range r.successors { // iteration order does not matter
+		r.mgr.copies.put(n, replay.Shard{Base: end})
+	}
 	r.mgr.forget(r)
+	r.mgr.opts.System.Root.Stop(r.pid)
 	close(r.done)
 }
 
@@ -168,7 +187,7 @@ func (r *localReplica) stop() {
 	case <-r.done:
 	default:
 		r.standby.Close()
-		close(r.done)
+		r.exit(topology.Base{})
 	}
 }
 
@@ -193,7 +212,8 @@ func (r *localReplica) collect(now int64) (ran, hasMore bool) {
 func (r *localReplica) markServedElsewhere() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for r.applying { // Unlike whenIdle, this wait never pauses the link, because accounting is not urgent.
+	// Unlike whenIdle, this wait never pauses the link, because accounting is not urgent.
+	for r.applying && !r.closed {
 		r.idle.Wait()
 	}
 	if topo := r.mgr.opts.Topology.Load(); !r.closed {

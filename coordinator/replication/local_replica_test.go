@@ -2,7 +2,9 @@ package replication
 
 import (
 	"bytes"
+	"math"
 	"net"
+	"sync/atomic"
 	"testing"
 
 	"github.com/troupedb/troupe/actors/topology"
@@ -45,4 +47,25 @@ func TestLongResponse(t *testing.T) {
 	case <-link.done:
 		t.Error(link.cause())
 	}
+}
+
+// TestReplicaSurvivesPanic verifies that a panic in a replica's actor costs only a full sync.
+func TestReplicaSurvivesPanic(t *testing.T) {
+	var panicked atomic.Bool
+	p := newPair(t, 1, func(o *Options) {
+		o.Memory.Headroom = func() int64 {
+			if !panicked.Swap(true) {
+				panic("injected")
+			}
+			return math.MaxInt64
+		}
+	})
+	p.work(1000)
+	p.primary.ApplyTopology(p.topo.Load())
+	p.workUntil("the replica to be in sync", p.synced)
+	if !panicked.Load() || p.links.Load() < 2 {
+		t.Errorf("panicked = %t, but there were %d links", panicked.Load(), p.links.Load())
+	}
+	p.awaitCommit()
+	p.promoteAndCompare()
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/clock"
 	"github.com/troupedb/troupe/actors/syncutil"
+	"github.com/troupedb/troupe/actors/system"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/placement"
 	"github.com/troupedb/troupe/shard"
@@ -37,6 +38,7 @@ type Catalog interface {
 
 // Options configures a Manager.
 type Options struct {
+	System   *system.System // runs the actors of the local replicas
 	Catalog  Catalog
 	Log      *changelog.Log
 	Topology *topology.Store

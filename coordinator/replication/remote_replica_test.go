@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/actors/clock"
+	"github.com/troupedb/troupe/actors/system"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/shard"
@@ -118,7 +119,7 @@ func newPair(t *testing.T, seed uint64, change ...func(*Options)) *pair {
 		t.Fatal(err)
 	}
 	o := Options{
-		Clock:   clock.System(),
+		Clock: clock.System(), System: system.New(slog.New(slog.DiscardHandler)),
 		Catalog: p, Log: log, Topology: p.topo, Shards: shard.NewList(p.node.Shards...),
 		Suspected: func(topology.MemberNumber) bool { return true },
 		Memory: Memory{HasHeadroom: func(topology.MemberNumber) bool { return true }, Headroom: func() int64 {
