@@ -1,7 +1,6 @@
 package shard
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -27,8 +26,6 @@ type SnapshotOptions struct {
 	// CommandCount, if not nil, returns the number of commands that the node has run. The snapshot pauses between
 	// chunks while that number rises.
 	CommandCount func() uint64
-	// PauseFactor, if not 0, overrides defaultPauseFactor.
-	PauseFactor int
 }
 
 // SnapshotPoint is the position in the node's log at which a snapshot is consistent. The log's readers have received
@@ -44,9 +41,6 @@ const (
 	// are being served. Copying a busyChunkSize chunk of small keys that are not in the CPU cache takes about 150 µs.
 	idleChunkSize = 64 << 10
 	busyChunkSize = 16 << 10
-	// defaultPauseFactor determines how long a snapshot pauses after each chunk while clients are being served. The
-	// pause is this multiple of the time spent on the chunk.
-	defaultPauseFactor = 3
 	// finishBelowBytes is the threshold for finishing a scan. Once fewer bytes of changes are pending, they are all
 	// copied in a single step.
 	finishBelowBytes = 256 << 10
@@ -87,17 +81,16 @@ func (h *Handle) Snapshot(ctx context.Context, opts SnapshotOptions) error {
 // snapshotRun is the state of a snapshot in progress.
 type snapshotRun struct {
 	SnapshotOptions
-	h         *Handle
-	scan      *engine.SnapshotScan
-	lastCount uint64 // last result of CommandCount
-	busy      bool   // CommandCount rose during the last chunk
-	done      bool
+	h     *Handle
+	scan  *engine.SnapshotScan
+	pacer snapshotPacer
+	done  bool
 }
 
 // next copies the next chunk, or finishes the snapshot if little remains.
 func (r *snapshotRun) next() error {
 	start, ops, hasMore, invalidated, chunk := time.Now(), []byte(nil), false, false, idleChunkSize
-	if r.busy {
+	if r.pacer.busy(start) {
 		chunk = busyChunkSize
 	}
 	r.h.call(func(e *engine.Engine) {
@@ -123,9 +116,8 @@ func (r *snapshotRun) next() error {
 		time.Sleep(lockedRetryDelay)
 	}
 	if r.CommandCount != nil {
-		count := r.CommandCount()
-		if r.busy, r.lastCount = count != r.lastCount, count; r.busy {
-			time.Sleep(time.Duration(cmp.Or(r.PauseFactor, defaultPauseFactor)) * time.Since(start))
+		if pause := r.pacer.afterChunk(start, time.Now(), r.CommandCount()); pause > 0 {
+			time.Sleep(pause)
 		}
 	}
 	return nil

@@ -15,19 +15,14 @@ type Link interface {
 	Enqueue(frame []byte)
 }
 
-// fullSyncPauseFactor is the shard.SnapshotOptions.PauseFactor of a full sync. It is higher than the default because
-// applying a chunk costs the standby about 50% more than producing it costs the primary, and the standby's node serves
-// clients too.
-const fullSyncPauseFactor = 20
-
 // FullSync sends a snapshot of one of this node's shards to a standby, while the shard keeps serving. The node's
 // records must already be going to the standby over the same link. commandCount is used as
 // shard.SnapshotOptions.CommandCount. The error is shard.ErrShardMoved or comes from ctx or the link.
 func FullSync(ctx context.Context, h *shard.Handle, link Link, commandCount func() uint64) error {
 	var buf []byte
 	return h.Snapshot(ctx, shard.SnapshotOptions{
-		CommandCount: commandCount, PauseFactor: fullSyncPauseFactor,
-		Begin: func(state shard.State) error { return link.Send(SnapshotBeginFrame(h.Index, state)) },
+		CommandCount: commandCount,
+		Begin:        func(state shard.State) error { return link.Send(SnapshotBeginFrame(h.Index, state)) },
 		Write: func(ops []byte) error {
 			buf = AppendSnapshotData(buf[:0], h.Index, ops)
 			return link.Send(buf)
