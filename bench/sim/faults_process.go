@@ -20,13 +20,17 @@ func (c *cluster) outageDuration() time.Duration {
 	return c.between(limits[0], limits[1])
 }
 
-// kill ends a node's process. Half of the time it cuts the power instead, except under everysec, where that could lose
-// acknowledged writes.
+// kill ends a node's process. Half of the time it cuts the power instead, unless that could lose acknowledged writes
+// because the node does not sync each of them.
 func (c *cluster) kill(m *machine) {
-	if c.scenario.Sync != "everysec" && c.random.IntN(2) == 0 {
+	if (c.scenario.Sync == "" || c.scenario.Sync == "always") && c.random.IntN(2) == 0 {
 		c.cutPower(m)
-		return
+	} else {
+		c.crash(m)
 	}
+}
+
+func (c *cluster) crash(m *machine) {
 	c.journal.event("crash %s", m)
 	m.crash()
 }

@@ -7,9 +7,12 @@ import (
 	"time"
 )
 
+// maxReplicaLag is how old a read from a replica may be according to docs/guarantees.md.
+const maxReplicaLag = 2 * time.Second
+
 // readFromFastReplica delays a write's commit with a slow link to one replica, and meanwhile reads the key from the
-// other replica. That replica has received the write, but must not reveal it yet. It needs three nodes and replication
-// factor 3.
+// other replica. That replica has received the write, but must not reveal it yet. Then it is isolated, and must stop
+// serving reads within maxReplicaLag of a write that it misses. The fault needs three nodes and replication factor 3.
 func readFromFastReplica(c *cluster) {
 	const delay = 200 * time.Millisecond
 	l, ok := c.balancedLayout()
@@ -48,6 +51,14 @@ func readFromFastReplica(c *cluster) {
 	// The replica may hear of the commit slightly before or after the writer does.
 	if revealed := time.Now(); (<-acknowledged).Sub(revealed).Abs() > delay/2 {
 		c.journal.fail(fmt.Errorf("%s did not reveal a write at the time of its acknowledgement", others[0]))
+	}
+	c.repairLinks()
+
+	c.isolateNode(others[0])
+	c.insist(primary, "SET", key, "newest")
+	time.Sleep(maxReplicaLag)
+	if v, err := reader.do("GET", key); err == nil && string(v.Text) != "newest" {
+		c.journal.fail(fmt.Errorf("%s returned a value that was overwritten %v ago", others[0], maxReplicaLag))
 	}
 	c.repairLinks()
 }

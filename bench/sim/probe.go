@@ -85,11 +85,14 @@ func (c *cluster) currentLayout() (l layout, ok bool) {
 // leader returns the catalog's leader.
 func (l layout) leader() *machine { return l.machines[l.status.Leader] }
 
-// replicaOf returns an in-sync replica of a node.
-func (l layout) replicaOf(m *machine) *machine {
+// node returns the status of a node.
+func (l layout) node(m *machine) control.NodeStatus {
 	i := slices.IndexFunc(l.status.Nodes, func(n control.NodeStatus) bool { return n.Name == m.name })
-	return l.machines[l.status.Nodes[i].InSync[0]]
+	return l.status.Nodes[i]
 }
+
+// replicaOf returns an in-sync replica of a node.
+func (l layout) replicaOf(m *machine) *machine { return l.machines[l.node(m).InSync[0]] }
 
 // shardOn returns the first shard of a node.
 func (l layout) shardOn(m *machine) control.ShardStatus {

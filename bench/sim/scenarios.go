@@ -101,6 +101,50 @@ var Scenarios = []*Scenario{
 		Name: "unreplicated", Nodes: []int{3}, ReplicationFactor: 1, Sync: "always",
 		faults: slices.Concat(oneAtOnce, []fault{crashTwo, crashAll}),
 	},
+	// The next scenarios check those cells of the durability tables in docs/guarantees.md that no other one is sure to
+	// reach. They have five nodes if a quorum must survive two failures.
+	{
+		Name: "factor-1-on-disk", Nodes: []int{5}, ReplicationFactor: 1, Sync: "everysec", MayLoseData: true,
+		workloads: onlyPipelines, clients: 2, faultCount: 1,
+		faults: []fault{inTurn(
+			terminated.leaves(keyServed, keyServed), twoCrashed.leaves(keyUnavailable, keyServed),
+			destroyed.leaves(keyUnavailable, keyLost),
+		)},
+	},
+	{
+		Name: "factor-1-in-memory", Nodes: []int{3}, ReplicationFactor: 1, MayLoseData: true,
+		workloads: onlyPipelines, clients: 2, faultCount: 1,
+		faults: []fault{inTurn(
+			terminated.leaves(keyServed, keyServed), crashed.leaves(keyUnavailable, keyLost),
+		)},
+	},
+	{
+		Name: "factor-2-on-disk", Nodes: []int{5}, ReplicationFactor: 2, Sync: "everysec",
+		workloads: onlyPipelines, clients: 2, faultCount: 1,
+		faults: []fault{inTurn(
+			destroyed.leaves(keyServed, keyServed), twoCrashed.leaves(keyUnavailable, keyServed),
+		)},
+	},
+	{
+		Name: "factor-2-in-memory", Nodes: []int{5}, ReplicationFactor: 2, MayLoseData: true,
+		workloads: onlyPipelines, clients: 2, faultCount: 1,
+		faults: []fault{twoCrashed.leaves(keyUnavailable, keyLost)},
+	},
+	{
+		Name: "factor-3-on-disk", Nodes: []int{3}, ReplicationFactor: 3, Sync: "everysec",
+		workloads: onlyPipelines, clients: 2, faultCount: 1,
+		faults: []fault{inTurn(
+			terminated.leaves(keyServed, keyServed), destroyed.leaves(keyServed, keyServed),
+		)},
+	},
+	{
+		Name: "unsynced-crashes", Nodes: []int{3}, ReplicationFactor: 2, Sync: "no",
+		faults: []fault{crashAll}, faultCount: 1,
+	},
+	{
+		Name: "unsynced-blackouts", Nodes: []int{3}, ReplicationFactor: 2, Sync: "no", MayLoseLogTails: true,
+		faults: []fault{afterCheckpoint(powerLossAll)}, workloads: onlyPipelines, clients: 4, faultCount: 1,
+	},
 	{Name: "replication-factor-3", Nodes: []int{3, 4}, ReplicationFactor: 3, faults: oneAtOnce},
 	{
 		Name: "crashes-during-switchovers", Nodes: []int{3}, ReplicationFactor: 3, faults: []fault{crashTargetOfMove},
