@@ -38,6 +38,31 @@ func TestNodeOnMemoryDisk(t *testing.T) {
 	}
 }
 
+// TestNodeWithoutLogReturnsToItsSnapshot verifies that a crash or a power loss takes a node without a data directory
+// back to its last dump.rdb, and no further.
+func TestNodeWithoutLogReturnsToItsSnapshot(t *testing.T) {
+	t.Parallel()
+	machine := vfs.NewMemory()
+	if err := machine.Disk().MkdirAll("/snapshots", 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if err := machine.Disk().SyncDir("/"); err != nil {
+		t.Fatal(err)
+	}
+	for run, end := range []func(){machine.Crash, func() { machine.PowerLoss(1) }, machine.Crash} {
+		cfg := bootstrapConfigs(t, 1)[0]
+		cfg.Disk, cfg.Dump = machine.Disk(), server.DumpConfig{Dir: "/snapshots", Name: "dump.rdb", Load: true}
+		nodes, clients := joinAll(t, []server.Config{cfg})
+		if got, err := clients[0].Incr(t.Context(), "runs").Result(); err != nil || got != int64(run+1) {
+			t.Errorf("INCR = %d, %v, want %d", got, err, run+1)
+		}
+		mustDo(t, clients[0], "SAVE")
+		mustDo(t, clients[0], "INCR", "runs") // This write is lost.
+		end()
+		nodes[0].Stop()
+	}
+}
+
 // TestNodeStopsIfCatalogFails verifies that a node whose catalog cannot sync its log does not keep running without one.
 func TestNodeStopsIfCatalogFails(t *testing.T) {
 	t.Parallel()

@@ -60,6 +60,8 @@ func TestRoundTripsOfPipelines(t *testing.T) {
 	const depth = 16
 	anywhere := func(i int) string { return keyInShard(i%testShards, i) }
 	onNode1 := func(i int) string { return keyInShard(1+i%4*3, 100+i%5) }
+	alternating := func(i, variant int) string { return keyInShard(1+i%2, variant+i) }
+	anyList := func(i int) string { return keyInShard(i%testShards, 600) }
 	list, stream := keyInShard(1, 200), func(i int) string { return keyInShard(i%testShards, 300) }
 	for i := range testShards {
 		c.do("XGROUP", "CREATE", stream(i), "g", "0", "MKSTREAM")
@@ -71,6 +73,11 @@ func TestRoundTripsOfPipelines(t *testing.T) {
 			slices.Concat([]string{"XREADGROUP", "GROUP", "g", "c"}, options, []string{"STREAMS", key, ">"}),
 			{"XACK", key, "g", "1-1"},
 		}
+	}
+	channel := keyInShard(1, 900) // The proxies count only the messages that contain a key.
+	tc.dial(1).do("SUBSCRIBE", channel)
+	notifySubscriber := func(i int) pipeline {
+		return pipeline{{"HSET", keyInShard(1, 400+i), "f", "v"}, {"PUBLISH", channel, "ready"}}
 	}
 	for _, test := range []struct {
 		name, order string
@@ -100,9 +107,31 @@ func TestRoundTripsOfPipelines(t *testing.T) {
 		{"messages", "relaxed", 1, func(i int) pipeline {
 			return pipeline{{"HSET", keyInShard((i+2)%testShards, 400+i), "f", "v"}, {"PUBLISH", "jobs", "ready"}}
 		}},
+		{"INCR", "relaxed", 1, func(i int) pipeline { return pipeline{{"INCR", anywhere(i)}} }},
+		{"only pushes", "relaxed", 1, func(i int) pipeline { return pipeline{{"LPUSH", anyList(i), "x"}} }},
+		{"BLPOP on alternating nodes", "relaxed", depth / 2, func(i int) pipeline {
+			return pipeline{{"RPUSH", alternating(i, 700), "x"}, {"BLPOP", alternating(i, 700), "0"}}
+		}},
+		{"undeclared keys on alternating nodes", "relaxed", depth / 2, func(i int) pipeline {
+			return pipeline{{"EVAL", computedIncr, "1", alternating(i, 500), alternating(i, 500)}}
+		}},
+		{"write and push on alternating nodes", "relaxed", depth / 2, func(i int) pipeline {
+			return pipeline{{"MULTI"}, {"INCR", alternating(i, 500)}, {"LPUSH", alternating(i, 800), "x"}, {"EXEC"}}
+		}},
+		{"EVAL on alternating nodes", "strict", depth / 2, func(i int) pipeline {
+			return pipeline{{"EVAL", declaredIncr, "1", alternating(i, 500)}}
+		}},
+		{"jobs", "strict", depth, func(i int) pipeline {
+			return pipeline{{"HSET", keyInShard(2, 400+i), "f", "v"}, {"LPUSH", list, "job"}}
+		}},
+		{"messages", "strict", depth, func(i int) pipeline {
+			return pipeline{{"HSET", keyInShard(1, 400+i), "f", "v"}, {"PUBLISH", "jobs", "ready"}}
+		}},
+		{"messages with a subscriber", "relaxed", 2, notifySubscriber},
+		{"messages with a subscriber", "strict", depth + 1, notifySubscriber}, // a message goes with the next HSET
 		{"one node", "strict", 1, func(i int) pipeline { return pipeline{{"INCR", onNode1(i)}} }},
 		{"alternating nodes", "strict", depth / 2, func(i int) pipeline {
-			return pipeline{{"INCR", keyInShard(1+i%2, 500+i)}}
+			return pipeline{{"INCR", alternating(i, 500)}}
 		}},
 	} {
 		c.expect("CONFIG SET pipeline-order "+test.order, "+OK")
