@@ -34,7 +34,12 @@ type pendingSnapshot struct {
 
 // Tick advances the node's logical clock by one tick.
 func (n *Node) Tick() {
-	if n.isLeader() {
+	if n.activeBeforeTick = n.activeBeforeTick[:0]; n.isLeader() {
+		n.node.WithProgress(func(id uint64, _ raft.ProgressType, p progress) {
+			if p.RecentActive {
+				n.activeBeforeTick = append(n.activeBeforeTick, id)
+			}
+		})
 		n.node.Tick()
 		n.tickSnapshots()
 	} else {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 
 	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
@@ -130,6 +131,10 @@ type Node struct {
 	term, lead uint64
 	role       raft.StateType
 
+	// activeBeforeTick lists the peers that raft considered active before the leader's last tick. A tick that checks
+	// the quorum marks all peers as inactive until they respond again.
+	activeBeforeTick []uint64
+
 	election         electionTimer
 	pendingSnapshots []pendingSnapshot
 	lastTicket       uint64
@@ -228,7 +233,7 @@ type Status struct {
 type Peer struct {
 	ID, Match uint64 // the peer's log matches the leader's up to index Match
 	Learner   bool
-	Active    bool // the peer has responded since the last quorum check
+	Active    bool // the peer has responded since the last quorum check before the latest tick
 }
 
 // Status returns the node's current status. The node never modifies the returned slices.
@@ -253,7 +258,8 @@ func (n *Node) peers() []Peer {
 	var peers []Peer
 	n.node.WithProgress(func(id uint64, _ raft.ProgressType, p progress) {
 		if id != n.cfg.ID {
-			peers = append(peers, Peer{id, p.Match, p.IsLearner, p.RecentActive})
+			active := p.RecentActive || slices.Contains(n.activeBeforeTick, id)
+			peers = append(peers, Peer{id, p.Match, p.IsLearner, active})
 		}
 	})
 	return peers

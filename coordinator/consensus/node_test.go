@@ -91,6 +91,24 @@ func TestReplaceVoter(t *testing.T) {
 	w.settle()
 }
 
+// TestPeerStaysActiveAcrossQuorumCheck verifies that a responsive learner never looks inactive. The controller runs
+// right after a tick, and would otherwise fail to promote it whenever that tick had checked the quorum.
+func TestPeerStaysActiveAcrossQuorumCheck(t *testing.T) {
+	w := newFaultFreeWorld(t, 1)
+	w.addNode().start(false)
+	w.mustChangeConf(Change{AddLearner, 2})
+	l := w.leader()
+	for tick := range 3 * l.raft.cfg.ElectionTicks {
+		w.runUntil("the learner to respond", func() bool {
+			return l.raft.upToDate(2) && l.raft.node.Status().Progress[2].RecentActive
+		})
+		if l.raft.Tick(); !l.raft.upToDate(2) {
+			t.Fatalf("the learner cannot be promoted after tick %d", tick)
+		}
+		l.processReady()
+	}
+}
+
 func TestRefusedChanges(t *testing.T) {
 	w := newFaultFreeWorld(t, 2)
 	w.addNode().start(false)
