@@ -1,7 +1,9 @@
 package topology
 
 import (
+	"context"
 	"slices"
+	"sync"
 	"sync/atomic"
 )
 
@@ -442,7 +444,12 @@ func SingleNode(slots *Slots) *Topology {
 }
 
 // Store holds a node's latest Topology. It is safe for concurrent use.
-type Store struct{ current atomic.Pointer[Topology] }
+type Store struct {
+	current atomic.Pointer[Topology]
+
+	mu      sync.Mutex
+	changed chan struct{} // if not nil, closed when the next topology is stored
+}
 
 // NewStore returns a Store that holds topo.
 func NewStore(topo *Topology) *Store {
@@ -455,7 +462,10 @@ func NewStore(topo *Topology) *Store {
 func (s *Store) Load() *Topology { return s.current.Load() }
 
 // Reset stores topo regardless of its epoch. A node uses it to install its initial topology.
-func (s *Store) Reset(topo *Topology) { s.current.Store(topo) }
+func (s *Store) Reset(topo *Topology) {
+	s.current.Store(topo)
+	s.notify()
+}
 
 // Advance stores topo if it is newer than the current topology, and reports whether it did.
 func (s *Store) Advance(topo *Topology) bool {
@@ -465,7 +475,36 @@ func (s *Store) Advance(topo *Topology) bool {
 			return false
 		}
 		if s.current.CompareAndSwap(old, topo) {
+			s.notify()
 			return true
 		}
+	}
+}
+
+// Await blocks until the latest topology satisfies done. The error is the cause of ctx if that is done first.
+func (s *Store) Await(ctx context.Context, done func(*Topology) bool) error {
+	for {
+		s.mu.Lock()
+		if s.changed == nil {
+			s.changed = make(chan struct{})
+		}
+		changed := s.changed
+		if s.mu.Unlock(); done(s.Load()) {
+			return nil
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+}
+
+func (s *Store) notify() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.changed != nil {
+		close(s.changed)
+		s.changed = nil
 	}
 }

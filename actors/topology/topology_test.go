@@ -1,6 +1,8 @@
 package topology
 
 import (
+	"context"
+	"errors"
 	"sync"
 	"testing"
 )
@@ -179,5 +181,22 @@ func TestUnevenSlots(t *testing.T) {
 		if _, err := NewSlots(bad); err == nil {
 			t.Errorf("%v was accepted", bad)
 		}
+	}
+}
+
+func TestAwait(t *testing.T) {
+	s := NewStore(&Topology{Epoch: 1})
+	go func() {
+		for epoch := range uint64(100) {
+			s.Advance(&Topology{Epoch: epoch + 1})
+		}
+	}()
+	if err := s.Await(t.Context(), func(topo *Topology) bool { return topo.Epoch == 100 }); err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	if err := s.Await(ctx, func(*Topology) bool { return false }); !errors.Is(err, context.Canceled) {
+		t.Errorf("got %v, want %v", err, context.Canceled)
 	}
 }

@@ -2,7 +2,6 @@ package lifecycle
 
 import (
 	"context"
-	"time"
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/cluster"
@@ -21,8 +20,7 @@ func (c ReplicationCatalog) Switchover(
 	ctx context.Context, to topology.Replica, shards []topology.StoredShard, position uint64, temporary bool,
 ) error {
 	return c.Cluster.Switchover(ctx, to, shards, position, temporary, func(epoch uint64) {
-		for ctx.Err() == nil && c.Applied.Load().Epoch < epoch {
-			time.Sleep(time.Millisecond)
-		}
+		// Cluster.Switchover checks ctx itself.
+		_ = c.Applied.Await(ctx, func(topo *topology.Topology) bool { return topo.Epoch >= epoch })
 	})
 }

@@ -71,6 +71,7 @@ func (l *inboundLink) OnData(flow FlowControl, in []byte) (used int, err error) 
 		r.applyInline()
 		return 0, err
 	}
+	r.notifyLinkActivity()
 	l.received += uint64(len(in) - l.partialBytes)
 	l.partialBytes = len(in) - used
 	if err = l.acknowledge(); min(uncommitted, r.log.UncommittedBytes()) > maxUncommitted {
@@ -220,4 +221,5 @@ func (l *inboundLink) OnClose(error) {
 			"primary", r.mgr.opts.Topology.Load().NameOf(r.primary.Member), "error", *err)
 	}
 	r.disconnectedAt.Store(new(time.Now()))
+	r.notifyLinkActivity()
 }

@@ -2,7 +2,6 @@ package replication
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"sync"
 	"time"
@@ -262,10 +261,8 @@ func (r *localReplica) withShard(n int) func(func(*keyspace.Keyspace, uint64, ui
 // AwaitPoint waits until this node's in-sync replicas have received their logs up to a recovery point.
 func (mgr *Manager) AwaitPoint(ctx context.Context, point *catalog.RecoveryPoint) error {
 	for _, r := range mgr.inSyncReplicas(mgr.opts.Topology.Load()) {
-		for r.stored() < point.PositionOf(r.primary.IncarnationID).Position {
-			if r.disconnectedFor(0) || !sleep(ctx, time.Millisecond) {
-				return errors.Join(errClosed, ctx.Err())
-			}
+		if err := r.awaitStored(ctx, point.PositionOf(r.primary.IncarnationID).Position); err != nil {
+			return err
 		}
 	}
 	return nil

@@ -1,6 +1,7 @@
 package replication
 
 import (
+	"context"
 	"errors"
 	"sync"
 	"sync/atomic"
@@ -37,6 +38,8 @@ type localReplica struct {
 	link    *inboundLink     // the latest link, which may have closed
 	standby *standby.Standby // owned by the applier while applying is set
 	closed  bool             // the standby is gone, or about to be
+	// linkActivity, if not nil, is closed when the link next delivers frames or closes.
+	linkActivity chan struct{}
 	// successors holds, once the log has ended, the new epochs of the shards that go to the table of copies.
 	successors map[int]uint64
 	applierState
@@ -95,6 +98,37 @@ func (r *localReplica) stored() uint64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.log.Stored()
+}
+
+// awaitStored blocks until the replica has received the log up to position. It fails if the link closes first.
+func (r *localReplica) awaitStored(ctx context.Context, position uint64) error {
+	for {
+		r.mu.Lock()
+		if r.linkActivity == nil {
+			r.linkActivity = make(chan struct{})
+		}
+		activity, reached, disconnected := r.linkActivity, r.log.Stored() >= position, r.disconnectedFor(0)
+		r.mu.Unlock()
+		switch {
+		case reached:
+			return nil
+		case disconnected:
+			return errClosed
+		}
+		select {
+		case <-activity:
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+}
+
+// notifyLinkActivity wakes the callers of awaitStored. The caller must hold r.mu.
+func (r *localReplica) notifyLinkActivity() {
+	if r.linkActivity != nil {
+		close(r.linkActivity)
+		r.linkActivity = nil
+	}
 }
 
 // fail makes the replica unusable and closes its link. The caller must hold r.mu.

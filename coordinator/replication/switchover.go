@@ -211,11 +211,10 @@ func (r *remoteReplica) switchover(ctx context.Context, l *replicaLink, indexes 
 		}
 		return err
 	}
-	for r.mgr.ctx.Err() == nil && slices.ContainsFunc(epochs, func(s topology.StoredShard) bool {
-		return r.mgr.opts.Topology.Load().Assignments[s.Shard].Epoch == s.Epoch
-	}) {
-		time.Sleep(time.Millisecond)
-	}
+	// The switchover is complete even if the node stops first. One entry changes all epochs.
+	_ = r.mgr.opts.Topology.Await(r.mgr.ctx, func(topo *topology.Topology) bool {
+		return len(epochs) == 0 || topo.Assignments[epochs[0].Shard].Epoch != epochs[0].Epoch
+	})
 	r.mgr.opts.Logger.Info("switchover complete", "replica", r.member.Name, "shards", len(indexes), "duration",
 		time.Since(began))
 	return err
