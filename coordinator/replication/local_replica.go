@@ -25,7 +25,8 @@ type localReplica struct {
 	lastGrant      *grantTime
 	disconnectedAt atomic.Pointer[time.Time] // when the link closed; nil while it is open
 	// failure holds the error that made the replica unusable, or nil.
-	failure atomic.Pointer[error]
+	failure      atomic.Pointer[error]
+	warnUnusable sync.Once
 	// restored is set if the replica comes from the disk and has had no link since. After a power failure, it may lack
 	// the last records that the previous incarnation acknowledged.
 	restored atomic.Bool

@@ -164,3 +164,13 @@ func TestSealStopsCommits(t *testing.T) {
 		t.Errorf("sealing an obsolete version: got %v, want %v", err, errNotSealed)
 	}
 }
+
+// TestUnusableReplicaDoesNotReport verifies that a replica cannot be promoted once it knows that its data is wrong.
+func TestUnusableReplicaDoesNotReport(t *testing.T) {
+	f := newFailoverFixture(t)
+	r := f.replicas[0].findLocal(1)
+	r.whenIdle(func() { r.fail(errDiverged) })
+	if _, _, err := f.replicas[0].Seal(t.Context(), 1, 0); !errors.Is(err, errDiverged) {
+		t.Errorf("got %v, want %v", err, errDiverged)
+	}
+}

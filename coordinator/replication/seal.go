@@ -3,11 +3,12 @@ package replication
 import (
 	"context"
 	"errors"
+	"fmt"
 
 	"github.com/troupedb/troupe/actors/topology"
 )
 
-var errNotSealed = errors.New("this node has no replica of that version of the log")
+var errNotSealed = errors.New("this node has no usable replica of that version of the log")
 
 // Seal stops acknowledging a version of a log, until the catalog ends the log or gives it another version. It returns
 // the position up to which this node has stored the log, and the highest position that it knows to be committed. It
@@ -32,6 +33,15 @@ func (mgr *Manager) Seal(
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if err := r.failure.Load(); err != nil {
+		// The leader promotes another replica. If there is none, the primary's disk is the best source of the data, and
+		// the primary can return with it once this node has left the in-sync set.
+		r.warnUnusable.Do(func() {
+			mgr.opts.Logger.Error("cannot take over from a failed primary because the local replica is unusable; "+
+				"if the failover stays delayed, restart this node", "primary", primary.Name, "error", *err)
+		})
+		return 0, 0, fmt.Errorf("%w: %w", errNotSealed, *err)
+	}
 	if r.closed || !r.log.Seal(version) {
 		return 0, 0, errNotSealed
 	}
