@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 )
 
@@ -61,4 +62,45 @@ func readFromFastReplica(c *cluster) {
 		c.journal.fail(fmt.Errorf("%s returned a value that was overwritten %v ago", others[0], maxReplicaLag))
 	}
 	c.repairLinks()
+}
+
+// switchOverBesideSlowReplica switches a shard over while the primary's other replica delays all commits. The target
+// must not be blamed for that and removed from the in-sync set, which would make writes fail with NOREPLICAS. It needs
+// three nodes and replication factor 3.
+func switchOverBesideSlowReplica(c *cluster) {
+	const writes, interval = 100, 20 * time.Millisecond
+	l, ok := c.balancedLayout()
+	if !ok {
+		return
+	}
+	target := l.leader()
+	others := slices.DeleteFunc(c.shuffled(), func(m *machine) bool { return m == target })
+	source, slow := others[0], others[1]
+	c.insist(source, "CONFIG", "SET", "min-replicas-to-write", "2")
+	// The delay rises gradually, so that the source adapts its timeout and keeps the slow replica.
+	for delay := 40 * time.Millisecond; delay <= 280*time.Millisecond; delay += 40 * time.Millisecond {
+		c.net.SetDelay(source.host, slow.host, delay)
+		time.Sleep(400 * time.Millisecond)
+	}
+	var key string // in the source's last shard, which stays
+	for _, s := range l.status.Shards {
+		if l.machines[s.Primary] == source {
+			key = keyIn(s)
+		}
+	}
+	var clients sync.WaitGroup
+	for i := range writes {
+		if i == writes/3 {
+			clients.Go(func() { c.moveShard(l, source, target) })
+		}
+		clients.Go(func() {
+			if _, err := c.command(source, "INCR", key); err != nil {
+				c.journal.fail(fmt.Errorf("a write during the switchover failed: %w", err))
+			}
+		})
+		time.Sleep(interval)
+	}
+	clients.Wait()
+	c.repairLinks()
+	c.insist(source, "CONFIG", "SET", "min-replicas-to-write", "0")
 }

@@ -161,6 +161,10 @@ var Scenarios = []*Scenario{
 		Name: "replica-reads", Nodes: []int{3}, ReplicationFactor: 3,
 		faults: []fault{readFromFastReplica}, clients: 2, faultCount: 1,
 	},
+	{
+		Name: "switchovers-with-slow-replica", Nodes: []int{3}, ReplicationFactor: 3,
+		faults: []fault{switchOverBesideSlowReplica}, clients: 1, faultCount: 1,
+	},
 	{Name: "failovers-behind-stalls", Nodes: []int{3}, ReplicationFactor: 3, faults: []fault{crashSourceBehindStall}},
 	{
 		Name: "crossed-switchovers", Nodes: []int{3}, ReplicationFactor: 3,

@@ -58,6 +58,15 @@ func (l *replicaLink) sendCommit() {
 	l.send(binary.LittleEndian.AppendUint64(append(frame[:lengthBytes], frameCommit), l.commits.announce()), nil, false)
 }
 
+// sendCommitIfNew sends a frameCommit unless the replica knows the commit position.
+func (l *replicaLink) sendCommitIfNew() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.commits.hasNews() {
+		l.sendCommit()
+	}
+}
+
 // announceLoop sends each new commit position while that is wanted. It runs until the link fails.
 func (l *replicaLink) announceLoop(log *changelog.Log) {
 	advanced := make(chan struct{}, 1)

@@ -18,7 +18,7 @@ func (r *remoteReplica) fullSync(ctx context.Context, l *replicaLink) (shardInve
 		// open before requesting its inventory.
 		layout, opened := r.mgr.opts.Topology.Load().LayoutVersion(), r.shardsOpen()
 		r.mgr.opts.Log.Flush()
-		inventory, err := l.inventory(ctx)
+		inventory, err := l.inventory(ctx, requestInventory)
 		if err != nil {
 			return inventory, err
 		}

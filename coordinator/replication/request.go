@@ -11,16 +11,17 @@ import (
 
 // The kinds of requests.
 const (
-	requestPosition      = troupev1.ReplicaRequest_KIND_POSITION
-	requestInventory     = troupev1.ReplicaRequest_KIND_INVENTORY
-	requestHeadroom      = troupev1.ReplicaRequest_KIND_HEADROOM
-	requestFree          = troupev1.ReplicaRequest_KIND_FREE
-	requestTopologyEpoch = troupev1.ReplicaRequest_KIND_TOPOLOGY_EPOCH
-	requestDiskTrouble   = troupev1.ReplicaRequest_KIND_DISK_TROUBLE
+	requestPosition           = troupev1.ReplicaRequest_KIND_POSITION
+	requestInventory          = troupev1.ReplicaRequest_KIND_INVENTORY
+	requestCommittedInventory = troupev1.ReplicaRequest_KIND_COMMITTED_INVENTORY
+	requestHeadroom           = troupev1.ReplicaRequest_KIND_HEADROOM
+	requestFree               = troupev1.ReplicaRequest_KIND_FREE
+	requestTopologyEpoch      = troupev1.ReplicaRequest_KIND_TOPOLOGY_EPOCH
+	requestDiskTrouble        = troupev1.ReplicaRequest_KIND_DISK_TROUBLE
 )
 
 // waitsForCommit reports whether a replica serves a request only after it has applied all earlier records. The other
-// requests must not wait, because the primary sends some of them when it cannot commit.
+// requests wait only for committed records, because the primary sends some of them when it cannot commit.
 func waitsForCommit(kind troupev1.ReplicaRequest_Kind) bool {
 	return kind == requestInventory
 }
@@ -32,6 +33,7 @@ func (l *replicaLink) request(
 ) (*troupev1.ReplicaResponse, error) {
 	l.requestMu.Lock()
 	defer l.requestMu.Unlock()
+	l.sendCommitIfNew()
 	l.Enqueue(append([]byte{frameRequest}, (&troupev1.ReplicaRequest{Kind: kind}).Encode()...))
 	if waitsForCommit(kind) {
 		l.setRequestWaiting(true)
@@ -61,7 +63,7 @@ func (r *localReplica) serve(encoded []byte, link *inboundLink) error {
 	switch request.GetKind() {
 	case requestPosition:
 		response.Position = r.stored()
-	case requestInventory:
+	case requestInventory, requestCommittedInventory:
 		r.standby.DiscardSnapshots() // The primary has abandoned any that it has not finished.
 		if r.syncShards() != nil {
 			link.sock.Disconnect()
@@ -96,9 +98,9 @@ type shardInventory struct {
 	importing map[int]bool
 }
 
-// inventory returns what the replica holds once it has applied the log as flushed so far.
-func (l *replicaLink) inventory(ctx context.Context) (shardInventory, error) {
-	response, err := l.request(ctx, requestInventory)
+// inventory returns what the replica holds. kind is requestInventory or requestCommittedInventory.
+func (l *replicaLink) inventory(ctx context.Context, kind troupev1.ReplicaRequest_Kind) (shardInventory, error) {
+	response, err := l.request(ctx, kind)
 	inventory := shardInventory{map[int]uint64{}, map[int]bool{}}
 	for n, epoch := range response.GetEpochs() {
 		inventory.epochs[int(n)] = epoch

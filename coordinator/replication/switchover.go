@@ -18,7 +18,7 @@ const (
 	// sealTimeout is how long a switchover blocks clients while waiting for running transactions. After that, the
 	// switchover is abandoned and the shard resumes serving.
 	sealTimeout = 50 * time.Millisecond
-	// catchUpTimeout is how long a replica may take to apply the last changes before a switchover.
+	// catchUpTimeout is how long the last changes before a switchover may take to commit, and then to be applied.
 	catchUpTimeout = 500 * time.Millisecond
 	// diskCheckTimeout is how long replicas may take to report the state of their disks.
 	diskCheckTimeout = 5 * time.Second
@@ -29,6 +29,7 @@ const (
 
 var (
 	errNoReplica  = errors.New("no in-sync replica is available")
+	errSlowCommit = errors.New("the last changes were not committed in time")
 	errNotOpen    = errors.New("this node has not opened all of its shards yet")
 	errIncomplete = errors.New("replica does not hold all shards yet")
 )
@@ -244,12 +245,15 @@ func (req switchoverRequest) run(r *remoteReplica, l *replicaLink) error {
 func (r *remoteReplica) awaitCatchUp(
 	ctx context.Context, l *replicaLink, epochs []topology.StoredShard, position uint64,
 ) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, catchUpTimeout, errUnresponsive)
+	commitCtx, cancel := context.WithTimeoutCause(ctx, catchUpTimeout, errSlowCommit)
 	defer cancel()
-	if err := r.mgr.opts.Log.AwaitCommit(ctx, position); err != nil {
+	if err := r.mgr.opts.Log.AwaitCommit(commitCtx, position); err != nil {
 		return err
 	}
-	inventory, err := l.inventory(ctx)
+	// A timeout now fails the link, so the response must depend on no other replica, and gets the full time.
+	ctx, cancel = context.WithTimeoutCause(ctx, catchUpTimeout, errUnresponsive)
+	defer cancel()
+	inventory, err := l.inventory(ctx, requestCommittedInventory)
 	if err != nil {
 		return err
 	}

@@ -38,6 +38,8 @@ const (
 	ReplicaRequest_KIND_TOPOLOGY_EPOCH ReplicaRequest_Kind = 5
 	// Asks whether the replica's disk could take over the primary's shards.
 	ReplicaRequest_KIND_DISK_TROUBLE ReplicaRequest_Kind = 6
+	// Like KIND_INVENTORY, but waits only for the frames that were committed when the request was sent.
+	ReplicaRequest_KIND_COMMITTED_INVENTORY ReplicaRequest_Kind = 7
 )
 
 // Enum value maps for ReplicaRequest_Kind.
@@ -50,15 +52,17 @@ var (
 		4: "KIND_FREE",
 		5: "KIND_TOPOLOGY_EPOCH",
 		6: "KIND_DISK_TROUBLE",
+		7: "KIND_COMMITTED_INVENTORY",
 	}
 	ReplicaRequest_Kind_value = map[string]int32{
-		"KIND_UNSPECIFIED":    0,
-		"KIND_POSITION":       1,
-		"KIND_INVENTORY":      2,
-		"KIND_HEADROOM":       3,
-		"KIND_FREE":           4,
-		"KIND_TOPOLOGY_EPOCH": 5,
-		"KIND_DISK_TROUBLE":   6,
+		"KIND_UNSPECIFIED":         0,
+		"KIND_POSITION":            1,
+		"KIND_INVENTORY":           2,
+		"KIND_HEADROOM":            3,
+		"KIND_FREE":                4,
+		"KIND_TOPOLOGY_EPOCH":      5,
+		"KIND_DISK_TROUBLE":        6,
+		"KIND_COMMITTED_INVENTORY": 7,
 	}
 )
 
@@ -228,9 +232,9 @@ var File_troupe_v1_replication_proto protoreflect.FileDescriptor
 
 const file_troupe_v1_replication_proto_rawDesc = "" +
 	"\n" +
-	"\x1btroupe/v1/replication.proto\x12\ttroupe.v1\"\xdc\x01\n" +
+	"\x1btroupe/v1/replication.proto\x12\ttroupe.v1\"\xfa\x01\n" +
 	"\x0eReplicaRequest\x122\n" +
-	"\x04kind\x18\x01 \x01(\x0e2\x1e.troupe.v1.ReplicaRequest.KindR\x04kind\"\x95\x01\n" +
+	"\x04kind\x18\x01 \x01(\x0e2\x1e.troupe.v1.ReplicaRequest.KindR\x04kind\"\xb3\x01\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rKIND_POSITION\x10\x01\x12\x12\n" +
@@ -238,7 +242,8 @@ const file_troupe_v1_replication_proto_rawDesc = "" +
 	"\rKIND_HEADROOM\x10\x03\x12\r\n" +
 	"\tKIND_FREE\x10\x04\x12\x17\n" +
 	"\x13KIND_TOPOLOGY_EPOCH\x10\x05\x12\x15\n" +
-	"\x11KIND_DISK_TROUBLE\x10\x06\"\xb7\x02\n" +
+	"\x11KIND_DISK_TROUBLE\x10\x06\x12\x1c\n" +
+	"\x18KIND_COMMITTED_INVENTORY\x10\a\"\xb7\x02\n" +
 	"\x0fReplicaResponse\x12\x1a\n" +
 	"\bposition\x18\x01 \x01(\x04R\bposition\x12>\n" +
 	"\x06epochs\x18\x02 \x03(\v2&.troupe.v1.ReplicaResponse.EpochsEntryR\x06epochs\x12\x1c\n" +
