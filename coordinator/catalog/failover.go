@@ -75,7 +75,8 @@ func failoverActions(s *State, v View) (actions []Action) {
 			continue
 		}
 		if promoted, complete := s.PromotionCandidate(m, v.promotionFilter(s, m)); promoted != nil && complete {
-			// The description names the version, so that a failover that a new version refuses is repeated at once.
+			// The description includes the version. If the version changes, the next attempt is then not suppressed as
+			// a repeat.
 			actions = append(actions, Propose{
 				v.failoverEntry(s, m, promoted, false),
 				fmt.Sprintf("promote member %d for member %d, incarnation ID %d, log version %d",

@@ -11,7 +11,8 @@ const (
 	// differ by less than 0.1%; the remaining margin is for virtual machines whose clocks are being corrected.
 	DownAfter = 2500
 	// MinRestartTime is the minimum time between the end of one incarnation of a member and the admission of the next.
-	// A saga that finishes sooner cannot have lost its locks to a restart, so it does not need to check them.
+	// A saga that finishes sooner cannot have lost its locks to a restart, so it does not need to check them. A
+	// promoted replica adds this time to its wait for the same reason.
 	MinRestartTime = 100
 	// maxPendingHeartbeats is how many sent heartbeats are tracked. It covers more than LeaseDuration, and the
 	// acknowledgement of an older heartbeat could not renew the lease.

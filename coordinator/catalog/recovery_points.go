@@ -11,7 +11,8 @@ import (
 
 // After a power failure, each node's log ends at a different point in time, so a transaction may survive in one log but
 // not in another. The catalog therefore stores the latest recovery point that is durable on all disks (see package
-// recovery). If all members are down and at least one has lost power, every log is truncated to that recovery point.
+// recovery). If all members are down and at least one has lost power, every log is truncated to that recovery point:
+// its later records no longer count, although they stay in the journal until the next checkpoint.
 
 // RecoveryPoint is a consistent cut across the logs of all members.
 type RecoveryPoint struct {
@@ -281,8 +282,9 @@ func (s *State) primariesReplicatedOnDisk(m *Member, e *troupev1.CatalogJoin) (p
 // OwnLog stands for the joining member's own log in Result.Limits.
 const OwnLog topology.IncarnationID = 0
 
-// rollbackLimits returns the limits that the logs on the joining member m's disk exceed after a cluster-wide power
-// failure. Its replicas are rolled back too, because one may be promoted if its primary does not return.
+// rollbackLimits returns the position to which each log on the joining member m's disk must be rolled back after a
+// cluster-wide power failure. It omits the logs that need no rollback. m's replicas are rolled back too, because one
+// may be promoted if its primary does not return.
 func (s *State) rollbackLimits(m *Member, e *troupev1.CatalogJoin) (limits []LogPosition) {
 	if m.TruncateAt != 0 && m.DiskID == e.GetMember().GetDiskId() && e.GetTruncatedAt() != m.TruncateAt {
 		limits = append(limits, LogPosition{OwnLog, m.TruncateAt})

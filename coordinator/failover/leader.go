@@ -54,7 +54,7 @@ type Request struct {
 type state uint8
 
 const (
-	// confirming waits for a quorum. An isolated leader takes every primary for failed, and must not stop its commits.
+	// confirming waits for a quorum. An isolated leader sees every primary as failed, and must not stop their commits.
 	confirming state = iota
 	// collecting waits for the candidates, and for the other replicas that are up.
 	collecting

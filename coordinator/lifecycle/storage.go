@@ -22,12 +22,12 @@ import (
 	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
-// Storage holds a node's change log and, if the node has a data directory, its on-disk log and checkpoints. It is safe
-// for concurrent use once Restore has returned.
+// Storage holds a node's change log and, if the node has a data directory, its journal and checkpoints. It is safe
+// for concurrent use once the node has joined a cluster, or once Restore has returned if it joins none.
 type Storage struct {
 	log           *changelog.Log // nil if the log can never have a reader
 	disk          vfs.Disk
-	dir           string // "" if there is no on-disk log
+	dir           string // "" if there is no journal
 	repairCommand string
 	clock         *clock.Clock
 	logger        *slog.Logger
@@ -71,7 +71,7 @@ type StorageOptions struct {
 	Logger      *slog.Logger
 }
 
-// LogSettings are the settings of the on-disk log that can change while the node runs.
+// LogSettings are the settings of the journal that can change while the node runs.
 type LogSettings struct {
 	Policy persist.Policy
 	// A checkpoint is due once the log is larger than both MinBytes and GrowthPercent of the last checkpoints.
@@ -114,13 +114,13 @@ func NewStorage(o StorageOptions) (*Storage, error) {
 	return s, nil
 }
 
-// Log returns the node's change log, or nil if the node has neither an on-disk log nor a cluster to replicate to.
+// Log returns the node's change log, or nil if the node has neither a journal nor a cluster to replicate to.
 func (s *Storage) Log() *changelog.Log { return s.log }
 
-// Dir returns the directory that holds the on-disk log, or "" if there is none.
+// Dir returns the directory that holds the journal, or "" if there is none.
 func (s *Storage) Dir() string { return s.dir }
 
-// Durable reports whether the node has an on-disk log.
+// Durable reports whether the node has a journal.
 func (s *Storage) Durable() bool { return s.dir != "" }
 
 // Policy returns the current fsync policy.
@@ -129,7 +129,7 @@ func (s *Storage) Policy() persist.Policy { return s.settings.Load().Policy }
 // Full reports whether the disk is out of space.
 func (s *Storage) Full() bool { return s.store != nil && s.store.Full() }
 
-// CheckNoLog returns an error if dir contains an append-only log.
+// CheckNoLog returns an error if dir contains a journal.
 func CheckNoLog(disk vfs.Disk, dir string) error {
 	if _, ok := persist.CreatedAt(disk, filepath.Join(dir, dataDir)); ok {
 		return errLogIgnored(dir)
@@ -137,7 +137,7 @@ func CheckNoLog(disk vfs.Disk, dir string) error {
 	return nil
 }
 
-// errLogIgnored returns the startup error for a directory whose append-only log would be ignored. The node must not
+// errLogIgnored returns the startup error for a directory whose journal would be ignored. The node must not
 // start, because any snapshot file next to the log may be older.
 func errLogIgnored(dir string) error {
 	return fmt.Errorf("%s contains keys that --appendonly no would ignore: start with --appendonly yes. "+
@@ -174,7 +174,7 @@ const UseReplicaAdvice = "If another node has a replica, no data needs to be los
 	"\"troupe cluster status\" against another node, and remove this node with the command that it prints. That " +
 	"command asks first if it would lose data. Then start this node with an empty --dir."
 
-// load reads the node's data from disk and starts appending to the on-disk log. limits is passed on in
+// load reads the node's data from disk and starts appending to the journal. limits is passed on in
 // persist.Options.
 func (s *Storage) load(limits map[topology.IncarnationID]uint64) error {
 	o := s.options
@@ -231,7 +231,7 @@ func (s *Storage) TakeShard(shard int) shardtable.RecoveredShard {
 	return shardtable.RecoveredShard{StoredShard: stored, Data: restored.KS}
 }
 
-// Sync makes everything in the log durable. It does nothing if the node has no on-disk log.
+// Sync makes everything in the log durable. It does nothing if the node has no journal.
 func (s *Storage) Sync() error {
 	if s.store == nil {
 		return nil
@@ -267,14 +267,14 @@ func (s *Storage) ApplySettings(cfg *LogSettings) {
 	}
 }
 
-// LogStatus describes the on-disk log.
+// LogStatus describes the journal.
 type LogStatus struct {
 	On, Full bool // Full is true if the disk is out of space
 	Bytes    int64
 	persist.Stats
 }
 
-// Status returns the state of the on-disk log.
+// Status returns the state of the journal.
 func (s *Storage) Status() (st LogStatus) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -291,7 +291,7 @@ func (s *Storage) Stop() {
 	s.wg.Wait()
 }
 
-// Close syncs and closes the on-disk log, and records that the given incarnation shut down cleanly. incarnation is 0 if
+// Close syncs and closes the journal, and records that the given incarnation shut down cleanly. incarnation is 0 if
 // the node never served as a member. Close must be called after the shards have stopped.
 func (s *Storage) Close(incarnation uint64) {
 	if s.store != nil {

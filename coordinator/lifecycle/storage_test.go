@@ -12,7 +12,7 @@ import (
 	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
-// makeStore creates a directory that persist.Created recognizes as a store created at the given Unix second.
+// makeStore creates a directory that persist.CreatedAt recognizes as a store created at the given Unix second.
 func makeStore(t *testing.T, dir string, created int64) {
 	t.Helper()
 	identity := filepath.Join(dir, "identity")

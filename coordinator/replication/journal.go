@@ -19,6 +19,9 @@ import (
 // A node with a data directory writes everything that changes its replicas and its table of copies to its journal, in
 // the same order as its own log. See docs/internals/storage.md.
 //
+// An error from Append matters only before an acknowledgement, because the store keeps the entries and writes them once
+// the disk works again.
+//
 // Invariant: the journal and the checkpoints reproduce every replica and every copy that the node has in memory. A
 // frame is written before it is acknowledged, and a shard's release before another log can take the shard.
 
@@ -80,10 +83,10 @@ func (r *localReplica) handOver(shard int, c replay.Shard) {
 	if journal := r.mgr.opts.Journal; journal != nil && c.KS != nil {
 		r.mu.Lock()
 		if r.resets == 0 {
-			_, _ = journal.Append(persist.ReleaseEntry(shard, c.Epoch, c.Base, r.applied)) // It is retried.
+			_, _ = journal.Append(persist.ReleaseEntry(shard, c.Epoch, c.Base, r.applied))
 		} else {
 			// The journal no longer has the shard. The catalog does not rely on this copy, because a primary resets a
-			// replica only once that has carried out the switchovers in which it was in sync; see awaitTopology.
+			// replica only after the replica's node has applied all earlier switchovers; see awaitTopology.
 			go c.KS.Close()
 			c.KS = nil
 		}
@@ -95,14 +98,14 @@ func (r *localReplica) handOver(shard int, c replay.Shard) {
 // writeDiscard records that the node has given up its replica of a log, which ended at position.
 func (mgr *Manager) writeDiscard(log topology.IncarnationID, position uint64) {
 	if journal := mgr.opts.Journal; journal != nil {
-		_, _ = journal.Append(persist.Entry{Kind: persist.Discard, Log: log, Position: position}) // It is retried.
+		_, _ = journal.Append(persist.Entry{Kind: persist.Discard, Log: log, Position: position})
 	}
 }
 
 // writeFree records that the table of copies has freed a copy.
 func (mgr *Manager) writeFree(shard int, base topology.Base) {
 	if journal := mgr.opts.Journal; journal != nil {
-		_, _ = journal.Append(persist.FreeEntry(shard, base)) // It is retried.
+		_, _ = journal.Append(persist.FreeEntry(shard, base))
 	}
 }
 
@@ -113,8 +116,8 @@ func (r *localReplica) noteNewShard() {
 	}
 }
 
-// syncShards makes it durable that the replica has its shards, before the primary and the catalog rely on that. A power
-// failure may then cost the latest changes, but not a whole shard. It runs on the applier's goroutine.
+// syncShards syncs the entries that delivered the replica's shards, before the primary and the catalog rely on them. A
+// power failure may then cost the latest changes, but not a whole shard. It runs on the applier's goroutine.
 func (r *localReplica) syncShards() error {
 	if journal := r.mgr.opts.Journal; journal != nil && journal.Policy() != persist.Never {
 		return journal.SyncTo(r.shardsOffset)

@@ -9,7 +9,7 @@ import (
 	"github.com/troupedb/troupe/coordinator/catalog"
 )
 
-// Every acknowledgement grants the primary a read lease, and a promoted replica outwaits its grants. A failover to an
+// Every acknowledgement grants the primary a read lease, and a promoted replica waits out its grants. A failover to an
 // in-sync replica is therefore safe at any moment. See docs/internals/failover.md and bench/models/lease.pml.
 
 const (
@@ -78,10 +78,10 @@ func (mgr *Manager) lastGrantTo(primary topology.IncarnationID) *grantTime {
 	return mgr.grants[primary]
 }
 
-// outwaitLeases waits until the leases that this node has granted to ended incarnations have expired. Their replicas
+// waitOutLeases waits until the leases that this node has granted to ended incarnations have expired. Their replicas
 // must have ended already, so that they grant no more. It covers all such incarnations, because the failed primary may
 // itself have been promoted a moment ago. It also covers the grants of this node's previous incarnation.
-func (mgr *Manager) outwaitLeases(topo *topology.Topology) {
+func (mgr *Manager) waitOutLeases(topo *topology.Topology) {
 	mgr.mu.Lock()
 	last := mgr.startedAt
 	for primary, grant := range mgr.grants { // iteration order does not matter

@@ -43,7 +43,7 @@ func (mgr *Manager) Promote(topo *topology.Topology, shards []int) map[int]repla
 	// The replicas may be parked until they see this topology, so it is published before anything waits for them.
 	mgr.copies.advance(topo)
 	if slices.ContainsFunc(shards, func(n int) bool { return !topo.Assignments[n].FromSwitchover() }) {
-		mgr.outwaitLeases(topo)
+		mgr.waitOutLeases(topo)
 	}
 	if mgr.copies.awaitCopies(mgr.ctx, shards) != nil {
 		return nil

@@ -13,9 +13,8 @@ type CopyHolder interface {
 	// Receiving reports whether a copy has only partly arrived. A round could not cover it.
 	Receiving() bool
 	// BeginCheckpoints appends a QueueEntry for each replica, and returns all copies. A round calls it after it has
-	// started a new segment. Once the copies have checkpoints, the round calls complete, which reports whether they and
-	// the node's open shards were indeed all the data that depends on the earlier segments. That is not the case if a
-	// shard has passed from one log to another in the meantime.
+	// started a new segment. Once the copies have checkpoints, the round calls complete, which reports whether the
+	// earlier segments can be deleted. They cannot if a shard has passed from one log to another in the meantime.
 	BeginCheckpoints() (copies []Copy, complete func() bool)
 }
 

@@ -202,7 +202,7 @@ func (c *Copies) install(s *loadedShard) {
 }
 
 // discardUnusable frees the replicas that have failed or received nothing, and everything that has data from a repaired
-// checkpoint. Other nodes would otherwise take it for complete.
+// checkpoint. Other nodes would otherwise treat that data as complete.
 func (c *Copies) discardUnusable(repaired map[*keyspace.Keyspace]bool, opts *Options) {
 	c.Released = slices.DeleteFunc(c.Released, func(s ReleasedShard) bool {
 		if repaired[s.KS] {

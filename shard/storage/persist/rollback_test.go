@@ -29,8 +29,8 @@ func (n *node) restart() {
 	n.start()
 }
 
-// TestRollback verifies that a rollback discards the records beyond its limit, also in all later restarts,
-// and that it keeps what is written afterwards.
+// TestRollback verifies that a rollback discards the records beyond its limit, that they stay discarded after
+// later restarts, and that it keeps what is written afterwards.
 func TestRollback(t *testing.T) {
 	for seed := range uint64(4) {
 		n := &node{t: t, rand: rand.New(rand.NewPCG(seed, 3)), fs: vfs.NewMemory()}
@@ -55,7 +55,7 @@ func TestRollback(t *testing.T) {
 		n.checkpoint()
 		n.restart()
 		if n.store.CheckpointDue(0, 0) {
-			t.Error("the checkpoint has not removed the rollback")
+			t.Error("the journal still needs a rollback after the checkpoint")
 		}
 		_ = n.store.Close()
 	}
