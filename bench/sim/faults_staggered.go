@@ -3,6 +3,8 @@ package sim
 import (
 	"slices"
 	"time"
+
+	"github.com/troupedb/troupe/bench/history"
 )
 
 // The faults in this file stop several nodes shortly after one another. Unlike a simultaneous stop, that interrupts the
@@ -66,5 +68,28 @@ func loseQuorumDuringShutdown(c *cluster) {
 	stopping.awaitExit()
 	for _, m := range append(others, stopping) {
 		c.restart(m)
+	}
+}
+
+// blackoutAfterFailover cuts the power of one machine, and that of all others just after it has been failed over. The
+// cluster must return to a recovery point, which is usually still the one from before the failover.
+func blackoutAfterFailover(c *cluster) {
+	c.rebalance()
+	time.Sleep(3*time.Second + c.between(0, time.Second)) // A recovery point must cover the last move.
+	l, ok := c.currentLayout()
+	if !ok {
+		return
+	}
+	nodes, first, began := c.shuffled(), c.follower(l), time.Now()
+	c.cutPower(first)
+	time.Sleep(c.between(600*time.Millisecond, 1400*time.Millisecond))
+	c.rollbacks = append(c.rollbacks, history.Rollback{From: began.Add(-maxRollback), To: time.Now()})
+	for _, m := range c.running() {
+		c.cutPower(m)
+	}
+	c.outage()
+	for _, m := range nodes {
+		c.restart(m)
+		time.Sleep(c.between(0, 2*time.Second))
 	}
 }

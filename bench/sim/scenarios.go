@@ -196,6 +196,14 @@ var Scenarios = []*Scenario{
 	},
 	{Name: "blackouts", Nodes: []int{3}, ReplicationFactor: 2, Sync: "everysec", faults: []fault{blackout}},
 	{
+		Name: "blackouts-after-failovers", Nodes: []int{3, 4}, ReplicationFactor: 2, Sync: "everysec",
+		faults: []fault{blackoutAfterFailover}, clients: 16, faultCount: 1,
+	},
+	{
+		Name: "blackouts-after-failovers-factor-3", Nodes: []int{3, 4}, ReplicationFactor: 3, Sync: "everysec",
+		faults: []fault{blackoutAfterFailover}, clients: 16, faultCount: 1,
+	},
+	{
 		Name: "blackouts-after-moves", Nodes: []int{3}, ReplicationFactor: 2, Sync: "everysec",
 		faults: []fault{blackoutAfterMoves},
 	},

@@ -54,6 +54,16 @@ func (h *incarnationHistory) transferPrevious(m *Member, successor topology.Memb
 	h.previous = previous[max(0, len(previous)-MaxPreviousIncarnations):]
 }
 
+// truncatePrevious records that the log of an ended incarnation is rolled back to position.
+func (h *incarnationHistory) truncatePrevious(id topology.IncarnationID, position uint64) {
+	h.previous = slices.Clone(h.previous)
+	for i := range h.previous {
+		if prev := &h.previous[i]; prev.IncarnationID == id {
+			prev.TruncateAt = position
+		}
+	}
+}
+
 // dropPrevious forgets the previous incarnations whose data member n held, because that data is lost.
 func (h *incarnationHistory) dropPrevious(n topology.MemberNumber) {
 	var remaining []topology.PreviousIncarnation // stays nil if empty, to match a state restored from a snapshot

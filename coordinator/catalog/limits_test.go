@@ -55,6 +55,10 @@ func TestLargestCatalogFits(t *testing.T) {
 		}})
 	}
 	s.recoveryPoint.Number, s.pointShards = math.MaxUint64, shardsForRollback(s.shards)
+	for i := range s.pointShards {
+		s.pointShards[i].UnderReplicated = false
+	}
+	s.recordDurableReplicas()
 	base := len(s.Snapshot())
 	for i := range MaxSettings {
 		name := fmt.Sprint(i)

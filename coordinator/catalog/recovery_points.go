@@ -18,6 +18,8 @@ import (
 type RecoveryPoint struct {
 	Number        uint64 `json:"number"`         // sequence number
 	LayoutVersion uint64 `json:"layout_version"` // see Topology.LayoutVersion
+	// Epoch is the catalog epoch that all members had applied when they synced, or 0 if they differed.
+	Epoch uint64 `json:"epoch"`
 	// Positions is empty if there is no valid recovery point. The slice is replaced rather than modified.
 	Positions []LogPosition `json:"positions"`
 }
@@ -39,7 +41,7 @@ func (rp *RecoveryPoint) PositionOf(id topology.IncarnationID) LogPosition {
 // LastRecoveryPoint returns the recovery point that the cluster would roll back to. The result has no positions if a
 // rollback could not undo the changes of the shard layout since the point was taken.
 func (s *State) LastRecoveryPoint() RecoveryPoint {
-	if layout := s.layoutVersion(); layout != s.recoveryPoint.LayoutVersion && !s.canUndoMoves() {
+	if layout := s.layoutVersion(); layout != s.recoveryPoint.LayoutVersion && !s.canRollBack() {
 		return RecoveryPoint{Number: s.recoveryPoint.Number, LayoutVersion: layout}
 	}
 	return s.recoveryPoint
@@ -53,24 +55,41 @@ func (s *State) layoutVersion() (layout uint64) {
 	return layout
 }
 
-// canUndoMoves reports whether truncating the logs at the recovery point would return every shard to the primary that
-// it had then. That requires that no member that took part has restarted, failed over or left, and that each shard with
-// a new epoch was on such a member.
-func (s *State) canUndoMoves() bool {
-	tookPart := map[topology.MemberNumber]bool{}
+// canRollBack reports whether truncating the logs at the recovery point would leave every shard with a primary that has
+// its data as of that point. No member that took part may have restarted or left, or have failed over in a way that a
+// rollback cannot keep. Each other shard with a new epoch must have been on a member that took part.
+//
+// Once the result is false it must stay so, because members then delete the files that a rollback needs.
+func (s *State) canRollBack() bool {
+	tookPart, failedOver := map[topology.MemberNumber]bool{}, map[topology.IncarnationID]bool{}
 	for _, p := range s.recoveryPoint.Positions {
-		m := s.find(func(m *Member) bool { return m.IncarnationID == p.IncarnationID })
-		if m == nil {
-			return false
+		if m := s.find(func(m *Member) bool { return m.IncarnationID == p.IncarnationID }); m != nil {
+			tookPart[m.Number] = true
 		}
-		tookPart[m.Number] = true
 	}
 	for i, then := range s.pointShards {
-		if then.Epoch != s.shards[i].Epoch && !tookPart[then.Primary] {
+		switch {
+		case s.keepsFailover(i):
+			failedOver[s.shards[i].PromotedFrom] = true
+		case then.Epoch != s.shards[i].Epoch && !tookPart[then.Primary]:
 			return false
 		}
 	}
-	return len(s.pointShards) > 0
+	return len(s.pointShards) > 0 && len(tookPart)+len(failedOver) == len(s.recoveryPoint.Positions)
+}
+
+// keepsFailover reports whether shard i's only change since the recovery point is a failover to a replica that had
+// synced the shard up to that point. A rollback keeps such a failover, and lowers its cut to the point. It thereby does
+// not depend on the failed member, which may never return.
+func (s *State) keepsFailover(i int) bool {
+	then, sh := &s.pointShards[i], &s.shards[i]
+	promoted := s.ByNumber(sh.Primary)
+	if sh.Epoch != then.Epoch+1 || sh.PromotedFrom == 0 || sh.FromSwitchover() || promoted == nil {
+		return false
+	}
+	failedAt := s.recoveryPoint.PositionOf(sh.PromotedFrom).Position
+	return failedAt != 0 && sh.Cut >= failedAt && s.recoveryPoint.PositionOf(promoted.IncarnationID).Position != 0 &&
+		slices.Contains(then.SurvivingReplicas[:], promoted.IncarnationID) && s.isPrevious(sh.PromotedFrom)
 }
 
 // NewRecoveryPoint returns an entry that makes point the latest recovery point. If point has positions, point.Number
@@ -82,7 +101,7 @@ func NewRecoveryPoint(point RecoveryPoint) *Entry {
 
 func (rp *RecoveryPoint) encode() *troupev1.CatalogRecoveryPoint {
 	return &troupev1.CatalogRecoveryPoint{
-		Number: rp.Number, Layout: rp.LayoutVersion, Positions: encodePositions(rp.Positions),
+		Number: rp.Number, Layout: rp.LayoutVersion, Epoch: rp.Epoch, Positions: encodePositions(rp.Positions),
 	}
 }
 
@@ -94,7 +113,7 @@ func encodePositions(positions []LogPosition) (e []*troupev1.CatalogPosition) {
 }
 
 func decodeRecoveryPoint(e *troupev1.CatalogRecoveryPoint) (point RecoveryPoint, ok bool) {
-	point = RecoveryPoint{Number: e.GetNumber(), LayoutVersion: e.GetLayout()}
+	point = RecoveryPoint{Number: e.GetNumber(), LayoutVersion: e.GetLayout(), Epoch: e.GetEpoch()}
 	for _, p := range e.GetPositions() {
 		if p.GetIncarnationId() > topology.MaxIncarnationID || len(point.Positions) >= MaxMembers {
 			return point, false
@@ -119,6 +138,9 @@ func (s *State) applyRecoveryPoint(e *troupev1.CatalogRecoveryPoint) Result {
 	point.Number = s.recoveryPoint.Number + 1
 	if s.recoveryPoint, s.pointShards = point, nil; len(point.Positions) > 0 {
 		s.pointShards = shardsForRollback(s.shards)
+		if point.Epoch == s.epoch { // Otherwise a member may not have synced a replica that is in sync now.
+			s.recordDurableReplicas()
+		}
 	}
 	return unchanged()
 }
@@ -134,6 +156,18 @@ func shardsForRollback(shards []shard) []shard {
 		}
 	}
 	return kept
+}
+
+// recordDurableReplicas lists in each of s.pointShards' SurvivingReplicas the replicas that have synced the shard up to
+// the recovery point.
+func (s *State) recordDurableReplicas() {
+	for i := range s.pointShards {
+		if then := &s.pointShards[i]; !then.UnderReplicated {
+			for k, replica := range s.ByNumber(then.Primary).InSync {
+				then.SurvivingReplicas[k] = replica.IncarnationID
+			}
+		}
+	}
 }
 
 // RestartInfo is what a node's disk records about how its previous incarnation ended.
@@ -184,13 +218,22 @@ func (s *State) allDataNodesDown() bool {
 }
 
 // MustAwaitPeers reports whether the join entry e must wait until the leader knows whether the whole cluster has lost
-// power.
+// power. That includes the join of a member that has nothing to roll back, because no rollback is possible once a
+// member is up.
 func (s *State) MustAwaitPeers(e *Entry, v View) bool {
 	m := s.ByID(string(e.GetJoin().GetMember().GetId()))
-	return m != nil && s.mayNeedRollback(m, e.GetJoin()) &&
+	return m != nil && (s.mayNeedRollback(m, e.GetJoin()) || s.wouldPreventRollback(m, e.GetJoin())) &&
 		s.find(func(other *Member) bool {
 			return other != m && !other.Witness && other.State != topology.Down && v.responsive(other)
 		}) == nil
+}
+
+// wouldPreventRollback reports whether the join e restarts a member that has nothing to roll back, while the cluster
+// has a recovery point. Such a member has been failed over, or was down when the point was taken.
+func (s *State) wouldPreventRollback(m *Member, e *troupev1.CatalogJoin) bool {
+	last := s.LastRecoveryPoint()
+	return len(last.Positions) > 0 && last.PositionOf(m.IncarnationID).IncarnationID == 0 && !m.Witness &&
+		m.Incarnation != e.GetMember().GetIncarnation() && s.ShardCount(m.Number) == 0
 }
 
 func (s *State) newTruncate() *Entry {
@@ -223,7 +266,7 @@ func (s *State) rollBackToRecoveryPoint() {
 		loss.At = max(loss.At, m.Since)
 	}
 	s.recordLoss(loss)
-	s.undoMoves()
+	s.undoMoves(last)
 	s.voidRecoveryPoint()
 }
 
@@ -233,9 +276,16 @@ func (s *State) voidRecoveryPoint() {
 }
 
 // undoMoves gives each shard that has moved since the recovery point back to its primary of that time, in a new epoch.
-func (s *State) undoMoves() {
+// A shard that has failed over stays where it is, and returns to the point in the failed primary's log.
+func (s *State) undoMoves(point RecoveryPoint) {
 	for i, then := range s.pointShards {
-		if sh := &s.shards[i]; sh.Epoch != then.Epoch {
+		switch sh := &s.shards[i]; {
+		case sh.Epoch == then.Epoch:
+		case s.keepsFailover(i):
+			sh.Cut = point.PositionOf(sh.PromotedFrom).Position
+			sh.UnderReplicated, sh.SurvivingReplicas = true, incarnationSet{}
+			s.truncatePrevious(sh.PromotedFrom, sh.Cut)
+		default:
 			s.advanceLogVersions(sh.Primary, then.Primary)
 			sh.Epoch++
 			sh.Primary, sh.SinceEpoch, sh.SourceMoveID = then.Primary, then.SinceEpoch, then.SourceMoveID
@@ -288,6 +338,12 @@ const OwnLog topology.IncarnationID = 0
 func (s *State) rollbackLimits(m *Member, e *troupev1.CatalogJoin) (limits []LogPosition) {
 	if m.TruncateAt != 0 && m.DiskID == e.GetMember().GetDiskId() && e.GetTruncatedAt() != m.TruncateAt {
 		limits = append(limits, LogPosition{OwnLog, m.TruncateAt})
+		// The entry does not list the log of a primary that m has replaced, because that replica has ended.
+		for _, prev := range s.previous {
+			if prev.Member == m.Number && prev.TruncateAt != 0 && !s.hasReplicaLog(e, prev.IncarnationID) {
+				limits = append(limits, LogPosition{prev.IncarnationID, prev.TruncateAt})
+			}
+		}
 	}
 	for _, stored := range e.GetReplicaLogs() {
 		id := topology.IncarnationID(stored.GetIncarnationId())

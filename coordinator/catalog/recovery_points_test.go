@@ -137,3 +137,41 @@ func TestRollbackUndoesSwitchover(t *testing.T) {
 		t.Errorf("after the rollback: %+v", a)
 	}
 }
+
+// TestRollbackKeepsFailover verifies that a recovery point outlasts a failover, but only if the promoted replica is
+// known to have synced it.
+func TestRollbackKeepsFailover(t *testing.T) {
+	const failedAt = testCut - 1
+	for _, synced := range []bool{false, true} {
+		s, apply := withRecoveryPoint(t, "abc")
+		point := s.LastRecoveryPoint()
+		if point.Positions = []LogPosition{{1, failedAt}, {2, 200}, {3, 300}}; synced {
+			point.Epoch = s.epoch
+		}
+		apply(NewRecoveryPoint(point))
+		apply(NewRecoverLog(s.ByID(id("a")), s.ByID(id("b")), true, nil, 1))
+		apply(NewDown(s.ByID(id("b")), 0, nil, 1))
+		apply(NewDown(s.ByID(id("c")), 0, nil, 1))
+		if err := s.Restore(s.Snapshot()); err != nil {
+			t.Fatal(err)
+		}
+		if waits := s.MustAwaitPeers(restartEntry("a", RestartInfo{BootID: 8}), View{}); waits != synced {
+			t.Errorf("synced %v: the failed member waits = %v", synced, waits)
+		}
+		join := restartEntry("b", RestartInfo{BootID: 8})
+		rollback := s.Prerequisite(join, View{})
+		if (rollback != nil) != synced {
+			t.Fatalf("synced %v: the join's prerequisite is %v", synced, rollback)
+		}
+		if !synced {
+			continue
+		}
+		apply(rollback)
+		if a := s.Assignment(0); a.Primary != 2 || a.Cut != failedAt || !a.UnderReplicated {
+			t.Errorf("after the rollback: %+v", a)
+		}
+		if r, want := apply(join), []LogPosition{{OwnLog, 200}, {1, failedAt}}; !slices.Equal(r.Limits, want) {
+			t.Errorf("got %+v, want the limits %v", r, want)
+		}
+	}
+}

@@ -119,7 +119,7 @@ func (j *joiner) register(ctx context.Context, bootstrap bool) error {
 			case errors.Is(err, catalog.TruncationRequired):
 				continue
 			case errors.Is(err, catalog.AwaitingPeers):
-				progress = "this machine has rebooted: waiting to learn whether the other nodes also lost power"
+				progress = "no other node is up: waiting to learn whether the whole cluster has lost power"
 			case errors.Is(err, catalog.DiskMissing):
 				return j.data.diskMissingError(j.net.otherMemberFlags())
 			case errors.Is(err, catalog.PreviousMayServe):

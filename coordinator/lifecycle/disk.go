@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"maps"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -112,7 +113,7 @@ func (s *Storage) Truncate(limits []catalog.LogPosition) error {
 	exceeded := map[topology.IncarnationID]uint64{}
 	s.mu.Lock()
 	for _, limit := range limits {
-		end := uint64(0)
+		end := uint64(math.MaxUint64) // A replica that has ended is still in the journal, up to an unknown position.
 		if limit.IncarnationID == catalog.OwnLog {
 			end, s.truncatedAt = s.log.Last(), limit.Position
 		} else if r := s.restored.Copies.Replicas[limit.IncarnationID]; r != nil {

@@ -135,13 +135,14 @@ func (dr *Driver) Ready(incarnation topology.IncarnationID, layout uint64) bool 
 }
 
 // SyncTo implements Disk.
-func (dr *Driver) SyncTo(ctx context.Context, point *catalog.RecoveryPoint) error {
+func (dr *Driver) SyncTo(ctx context.Context, point *catalog.RecoveryPoint) (epoch uint64, err error) {
+	epoch = dr.opts.Shards.Topology.Load().Epoch
 	dr.opts.Logger.Debug("syncing log for recovery point", "position",
 		point.PositionOf(dr.incarnation()).Position)
 	if err := dr.opts.AwaitReplicas(ctx, point); err != nil {
-		return err
+		return 0, err
 	}
-	return dr.opts.Storage.Sync()
+	return epoch, dr.opts.Storage.Sync()
 }
 
 // flush implements Flusher.Flush.

@@ -97,8 +97,8 @@ func (l *leader) invalidate(ctx context.Context) bool {
 	return l.SetPoint(ctx, catalog.RecoveryPoint{}) == nil
 }
 
-// createPoint creates a recovery point if any log has changed or a node is waiting for one. wanted reports whether a
-// node was waiting.
+// createPoint creates a recovery point if any log or the topology has changed, or a node is waiting for one. wanted
+// reports whether a node was waiting.
 func (l *leader) createPoint(ctx context.Context, topo *topology.Topology) (wanted bool, err error) {
 	nodes := slices.DeleteFunc(slices.Clone(topo.Members), func(m topology.Member) bool {
 		return m.Witness || m.State == topology.Down
@@ -116,7 +116,7 @@ func (l *leader) createPoint(ctx context.Context, topo *topology.Topology) (want
 		return false, errDisabled
 	}
 	wanted = slices.ContainsFunc(responses, func(resp Response) bool { return resp.Waiting })
-	if err != nil || !wanted && slices.Equal(positions(nodes, responses), last.Positions) {
+	if err != nil || !wanted && last.Epoch == topo.Epoch && slices.Equal(positions(nodes, responses), last.Positions) {
 		return false, err
 	}
 	r.Step = StepHold
@@ -124,11 +124,14 @@ func (l *leader) createPoint(ctx context.Context, topo *topology.Topology) (want
 		return false, err // The nodes release their output when the hold expires.
 	}
 	r.Step, r.Point.Positions = StepSync, positions(nodes, responses)
-	if _, err = broadcast(ctx, l, nodes, r); err != nil {
+	if responses, err = broadcast(ctx, l, nodes, r); err != nil {
 		l.hold = min(2*l.hold, maxHold)
 		return false, err
 	}
 	l.hold = max(l.hold/2, minHold)
+	if !slices.ContainsFunc(responses, func(resp Response) bool { return resp.Epoch != topo.Epoch }) {
+		r.Point.Epoch = topo.Epoch
+	}
 	return wanted, l.SetPoint(ctx, r.Point)
 }
 

@@ -38,6 +38,7 @@ const (
 type Response struct {
 	Position uint64 `json:"position"` // see catalog.LogPosition
 	Waiting  bool   `json:"waiting"`  // The node needs a new recovery point even if nothing has changed.
+	Epoch    uint64 `json:"epoch"`    // In StepSync, the epoch of the topology whose replicas the node has synced.
 	Disabled bool   `json:"disabled"` // The node does not take part in recovery points.
 }
 
@@ -48,8 +49,9 @@ type Disk interface {
 	// Ready reports whether this node is the given incarnation, and all of its primary shards in the given layout
 	// version are open.
 	Ready(incarnation topology.IncarnationID, layout uint64) bool
-	// SyncTo makes the log and the replicas durable up to the recovery point.
-	SyncTo(ctx context.Context, point *catalog.RecoveryPoint) error
+	// SyncTo makes the log and the replicas durable up to the recovery point. It covers the replicas that are in
+	// sync in the topology with the returned epoch, or in a later one.
+	SyncTo(ctx context.Context, point *catalog.RecoveryPoint) (epoch uint64, err error)
 }
 
 // Node is one node's side of the recovery point protocol. Its exported fields must be set before use.
@@ -81,7 +83,8 @@ func (n *Node) Handle(ctx context.Context, r Request) (Response, error) {
 	case !n.Disk.Ready(r.To, r.Point.LayoutVersion):
 		return Response{}, errNotReady
 	case r.Step == StepSync, r.Step == stepFlushSync:
-		return Response{}, n.Disk.SyncTo(ctx, &r.Point)
+		epoch, err := n.Disk.SyncTo(ctx, &r.Point)
+		return Response{Epoch: epoch}, err
 	case r.Step == stepFlushAdvance:
 		return Response{Position: n.Log.Last()}, n.AwaitNewPoint(ctx)
 	}

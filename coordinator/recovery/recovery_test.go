@@ -35,9 +35,9 @@ func newFakeCluster() *fakeCluster {
 	return fc
 }
 
-func (fc *fakeCluster) RecoveryPointsEnabled() bool                          { return true }
-func (fc *fakeCluster) Ready(topology.IncarnationID, uint64) bool            { return true }
-func (fc *fakeCluster) SyncTo(context.Context, *catalog.RecoveryPoint) error { return nil }
+func (fc *fakeCluster) RecoveryPointsEnabled() bool                                    { return true }
+func (fc *fakeCluster) Ready(topology.IncarnationID, uint64) bool                      { return true }
+func (fc *fakeCluster) SyncTo(context.Context, *catalog.RecoveryPoint) (uint64, error) { return 0, nil }
 
 func (fc *fakeCluster) LeaderTopology() *topology.Topology { return fc.topo }
 

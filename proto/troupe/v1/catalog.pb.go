@@ -876,7 +876,9 @@ type CatalogRecoveryPoint struct {
 	// The sum of the epochs of all shards when the recovery point was taken.
 	Layout uint64 `protobuf:"varint,2,opt,name=layout,proto3" json:"layout,omitempty"`
 	// Empty if there is no recovery point.
-	Positions     []*CatalogPosition `protobuf:"bytes,3,rep,name=positions,proto3" json:"positions,omitempty"`
+	Positions []*CatalogPosition `protobuf:"bytes,3,rep,name=positions,proto3" json:"positions,omitempty"`
+	// The catalog epoch that all members had applied when they synced, or 0 if they differed.
+	Epoch         uint64 `protobuf:"varint,4,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -930,6 +932,13 @@ func (x *CatalogRecoveryPoint) GetPositions() []*CatalogPosition {
 		return x.Positions
 	}
 	return nil
+}
+
+func (x *CatalogRecoveryPoint) GetEpoch() uint64 {
+	if x != nil {
+		return x.Epoch
+	}
+	return 0
 }
 
 // CatalogPosition is a position in the log of one incarnation.
@@ -4237,11 +4246,12 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\freplica_logs\x18, \x03(\v2\x1a.troupe.v1.CatalogPositionR\vreplicaLogs\x125\n" +
 	"\x06copies\x18- \x03(\v2\x1d.troupe.v1.CatalogStoredShardR\x06copies\x12%\n" +
 	"\x0eclean_shutdown\x18* \x01(\x04R\rcleanShutdown\x12!\n" +
-	"\ftruncated_at\x18+ \x01(\x04R\vtruncatedAt\"\x80\x01\n" +
+	"\ftruncated_at\x18+ \x01(\x04R\vtruncatedAt\"\x96\x01\n" +
 	"\x14CatalogRecoveryPoint\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x16\n" +
 	"\x06layout\x18\x02 \x01(\x04R\x06layout\x128\n" +
-	"\tpositions\x18\x03 \x03(\v2\x1a.troupe.v1.CatalogPositionR\tpositions\"T\n" +
+	"\tpositions\x18\x03 \x03(\v2\x1a.troupe.v1.CatalogPositionR\tpositions\x12\x14\n" +
+	"\x05epoch\x18\x04 \x01(\x04R\x05epoch\"T\n" +
 	"\x0fCatalogPosition\x12%\n" +
 	"\x0eincarnation_id\x18\x01 \x01(\rR\rincarnationId\x12\x1a\n" +
 	"\bposition\x18\x02 \x01(\x04R\bposition\"8\n" +
