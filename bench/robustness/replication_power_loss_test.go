@@ -178,7 +178,7 @@ func TestPowerLoss(t *testing.T) {
 			const keys = 1000
 			c, chain := startPersistentReplicated(t, nodes, keys, "--log-level", "debug"), &causalChain{t: t}
 			c.expectedError = "data lost"
-			if *blackouts > 1 { // also exercise checkpoints and rewrites of replica files
+			if *blackouts > 1 { // also exercise checkpoints
 				c.nodes[0].mustDo("CONFIG", "SET", "auto-aof-rewrite-min-size", "10000")
 			}
 			check := func(durable int64) {

@@ -82,7 +82,7 @@ func blackoutAfterFailover(c *cluster) {
 	}
 	nodes, first, began := c.shuffled(), c.follower(l), time.Now()
 	c.cutPower(first)
-	time.Sleep(c.between(600*time.Millisecond, 1400*time.Millisecond))
+	time.Sleep(c.between(650*time.Millisecond, 900*time.Millisecond))
 	c.rollbacks = append(c.rollbacks, history.Rollback{From: began.Add(-maxRollback), To: time.Now()})
 	for _, m := range c.running() {
 		c.cutPower(m)

@@ -51,7 +51,7 @@ func AsLastResort(e *Entry) *Entry {
 
 // WithOtherCandidate returns a copy of a RecoverLog entry that promotes the best of the reporters, for use if its own
 // candidate has not reported. It returns nil if no reporter holds all shards. It also returns nil for an early
-// failover, whose candidate was chosen for the state of its disk.
+// failover, whose candidate has suspected the primary or was chosen for the state of its disk.
 func (s *State) WithOtherCandidate(e *Entry, reporters []topology.IncarnationID) *Entry {
 	failed, refused := s.lookupRef(e.GetRecoverLog().GetDead())
 	if refused != Accepted || e.GetRecoverLog().GetEarly() {

@@ -19,7 +19,7 @@ const (
 	nodeFiles = 32
 	// loopFiles is the number of descriptors per event loop: its poller and its wakeup descriptor.
 	loopFiles = 2
-	// diskFiles is the number of descriptors reserved for log segments, checkpoints, the catalog and replica files.
+	// diskFiles is the number of descriptors reserved for journal segments, checkpoints and the catalog.
 	diskFiles = 64
 	// Descriptors are reserved for expectedPeers other nodes. In addition to its peer connections, each node needs
 	// peerFiles descriptors for control messages, gossip and replication, in both directions.

@@ -137,7 +137,7 @@ func checkDiskUsage(n *nodeStats) *Finding {
 		return nil
 	}
 	return warning("disk", fmt.Sprintf("The disk of %s is %.0f%% full.", n.name, 100*n.Vitals.DiskUsage),
-		"A node with a full disk keeps its replicas only in memory, and refuses writes once its own log cannot "+
+		"A node with a full disk stops replicating other nodes, and refuses writes once its own log cannot "+
 			"grow. Free up space, or add a node to take over some of its keys.")
 }
 
