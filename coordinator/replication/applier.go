@@ -45,6 +45,8 @@ type applierState struct {
 	waitingSince time.Time // when the first waiter started waiting
 	idle         sync.Cond // signaled when applying is cleared
 	buffers      frameBuffers
+	// collectUntil is the time until which the actor collects garbage whenever no entry is ready; see Manager.Collect.
+	collectUntil time.Time
 }
 
 // applyInline applies the ready entries that are cheap, and wakes the actor at the first one that is not. The
@@ -88,9 +90,7 @@ type entriesReady struct{}
 func (r *localReplica) Receive(ctx actor.Context) {
 	switch ctx.Message().(type) {
 	case entriesReady:
-		for e, link, ok := r.nextEntry(); ok; e, link, ok = r.nextEntry() {
-			r.completeEntry(&e, r.apply(&e, link))
-		}
+		r.work()
 	case *actor.Restarting:
 		r.mu.Lock()
 		r.fail(errPanicked)
@@ -99,9 +99,33 @@ func (r *localReplica) Receive(ctx actor.Context) {
 	}
 }
 
-// nextEntry returns the actor's next entry and the replica's current link. It returns false if no entry is ready or the
-// applier has to park.
-func (r *localReplica) nextEntry() (e replica.Entry, link *inboundLink, ok bool) {
+// task is what the actor does next.
+type task int
+
+const (
+	taskNone    task = iota // no entry is ready, or the applier has parked
+	taskApply               // carry out an entry
+	taskCollect             // do one step of garbage collection
+)
+
+// work carries out the actor's tasks until there is none.
+func (r *localReplica) work() {
+	for hasGarbage := true; ; {
+		switch t, e, link := r.nextTask(hasGarbage); t {
+		case taskApply:
+			r.completeEntry(&e, r.apply(&e, link))
+		case taskCollect:
+			r.standby.Wait()
+			hasGarbage = r.collect()
+		case taskNone:
+			return
+		}
+	}
+}
+
+// nextTask returns the actor's next task. For taskApply, it also returns the entry and the replica's current link. With
+// taskNone, the actor gives up the standby.
+func (r *localReplica) nextTask(hasGarbage bool) (t task, e replica.Entry, link *inboundLink) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.link != nil && r.log.ReadyBytes() < maxApplyQueue/2 && (r.waiters == 0 || r.log.Next() == nil) {
@@ -109,12 +133,15 @@ func (r *localReplica) nextEntry() (e replica.Entry, link *inboundLink, ok bool)
 	}
 	if !r.closed && r.log.Next() != nil {
 		if r.parked = r.mustPark(); !r.parked {
-			return r.log.Pop(), r.link, true
+			return taskApply, r.log.Pop(), r.link
 		}
 	}
-	r.applying = false
+	if hasGarbage && !r.closed && r.waiters == 0 && time.Now().Before(r.collectUntil) {
+		return taskCollect, e, nil
+	}
+	r.applying, r.collectUntil = false, time.Time{}
 	r.idle.Broadcast()
-	return e, nil, false
+	return taskNone, e, nil
 }
 
 // completeEntry records that the actor has carried out an entry, with the given result.

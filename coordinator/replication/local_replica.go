@@ -226,22 +226,6 @@ func (r *localReplica) stop() {
 	}
 }
 
-// collect does one step of freeing the values that the primary has deleted, or else of compacting the replica. It does
-// not run if the replica is busy. now is in Unix milliseconds.
-func (r *localReplica) collect(now int64) (ran, hasMore bool) {
-	if !r.mu.TryLock() {
-		return false, false
-	}
-	defer r.mu.Unlock()
-	switch {
-	case r.applying || r.closed:
-		return false, false
-	case r.standby.Collect():
-		return true, true
-	}
-	return r.standby.Compact(now)
-}
-
 // markServedElsewhere stops counting toward maxmemory the shards that have left the primary. The replica may still have
 // some, because it can be disconnected or behind.
 func (r *localReplica) markServedElsewhere() {

@@ -4,10 +4,14 @@ import (
 	"bytes"
 	"math"
 	"net"
+	"strconv"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/keyspace"
 )
 
 // A long response that the socket accepts in parts arrives intact, even while acknowledgements are being sent.
@@ -68,4 +72,44 @@ func TestReplicaSurvivesPanic(t *testing.T) {
 	}
 	p.awaitCommit()
 	p.promoteAndCompare()
+}
+
+// TestReplicaCollectsGarbage verifies that one call of Collect frees a deleted value that takes many steps, although no
+// further records arrive.
+func TestReplicaCollectsGarbage(t *testing.T) {
+	p := newPair(t, 1)
+	p.primary.ApplyTopology(p.topo.Load())
+	p.workUntil("the replica to be in sync", p.synced)
+	p.node.ResolveAll(false)
+	p.node.Shards[0].TestingCall(func(*engine.Engine) {
+		for i := range 50_000 {
+			p.node.Clients[0].DoArgs("SADD", "large", "member"+strconv.Itoa(i))
+		}
+	})
+	p.awaitCommit()
+	p.node.Shards[0].TestingCall(func(*engine.Engine) { p.node.Clients[0].Do("SET large small") })
+	p.awaitCommit()
+	link := p.primary.remote[topology.Replica{Member: 2, IncarnationID: 2}].link.Load()
+	if _, err := link.inventory(t.Context(), requestInventory); err != nil { // waits until the records are applied
+		t.Fatal(err)
+	}
+	replica := p.replica.findLocal(1)
+	hasGarbage := func() (found bool) {
+		replica.whenIdle(func() {
+			replica.standby.Wait()
+			replica.standby.With(0, func(ks *keyspace.Keyspace, _ uint64) { found = ks.HasGarbage() })
+		})
+		return found
+	}
+	// Collect skips a busy replica, so the link must be closed first.
+	p.primary.Stop()
+	_ = replica.awaitStored(t.Context(), math.MaxUint64)
+	if !hasGarbage() {
+		t.Fatal("the value was freed at once")
+	}
+	p.replica.Collect(time.Hour)
+	replica.markServedElsewhere() // Unlike whenIdle, this waits without interrupting the collection.
+	if hasGarbage() {
+		t.Error("the deleted value has not been freed")
+	}
 }

@@ -7,7 +7,6 @@ import (
 	"maps"
 	"math"
 	"net"
-	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -322,28 +321,6 @@ func (mgr *Manager) Tick() (backlogBytes int64) {
 		mgr.backlog.trim(oldestNeeded)
 	}
 	return mgr.backlog.size()
-}
-
-// collectRetryDelay is how long Collect sleeps when all replicas with remaining work are busy.
-const collectRetryDelay = time.Millisecond
-
-// Collect spends at most budget freeing deleted values and compacting memory in the local replicas. It works in small
-// steps, so that it does not delay reading from the links. It waits for a busy replica only if that has work left.
-func (mgr *Manager) Collect(budget time.Duration) {
-	replicas, start := mgr.localReplicas(), time.Now()
-	for first := true; len(replicas) > 0 && time.Since(start) < budget; first = false {
-		worked := first
-		replicas = slices.DeleteFunc(replicas, func(replica *localReplica) bool {
-			ran, hasMore := replica.collect(start.UnixMilli())
-			worked = worked || ran
-			return (ran || first) && !hasMore
-		})
-		if worked {
-			runtime.Gosched()
-		} else {
-			time.Sleep(collectRetryDelay)
-		}
-	}
 }
 
 // attach gives a link to this node's replica of primary. It creates the replica if there is none or the existing one is

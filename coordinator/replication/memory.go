@@ -5,6 +5,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard"
@@ -58,6 +59,29 @@ func (mgr *Manager) updateAccounts() {
 		node.Transit.Add(copyBytes - mgr.copyBytes)
 	}
 	mgr.copyBytes = copyBytes
+}
+
+// Collect makes the local replicas free deleted values and compact their memory for at most budget. It does not block,
+// and skips a replica that is busy.
+func (mgr *Manager) Collect(budget time.Duration) {
+	deadline := time.Now().Add(budget)
+	for _, r := range mgr.localReplicas() {
+		if !r.mu.TryLock() {
+			continue
+		}
+		// The first step runs here, so that a replica with nothing to collect does not wake its actor.
+		if !r.applying && !r.closed && r.collect() {
+			r.collectUntil = deadline
+			r.startApplier()
+		}
+		r.mu.Unlock()
+	}
+}
+
+// collect does one step of freeing the values that the primary has deleted, or else of compacting the replica. The
+// caller must own the standby.
+func (r *localReplica) collect() (hasMore bool) {
+	return r.standby.Collect() || r.standby.Compact(time.Now().UnixMilli())
 }
 
 // FreeDeleted frees a bounded batch of deleted values in this node's replicas, and reports whether another call may

@@ -36,7 +36,7 @@ func TestReplicaIsCompacted(t *testing.T) {
 
 	r.Compact(h.Now)
 	for hasMore := true; hasMore; {
-		_, hasMore = r.Compact(h.Now + keyspace.CompactionDelay)
+		hasMore = r.Compact(h.Now + keyspace.CompactionDelay)
 	}
 	ks := r.ReadableKeyspace(0, 1)
 	if ks.Arena.Unused() > ks.Arena.Used()/5 {

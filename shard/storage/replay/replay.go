@@ -156,12 +156,16 @@ func (r *Replay) DoAndWait(n int, f func()) error {
 		f()
 		return nil
 	}
-	done := make(chan struct{})
-	r.Do(n, func() {
-		f()
-		close(done)
-	})
-	return r.workers.wait(done)
+	r.Do(n, f)
+	r.workers.of(n).wait()
+	return r.workers.err()
+}
+
+// Wait blocks until no records are being applied.
+func (r *Replay) Wait() {
+	for _, w := range r.workers.list {
+		w.wait()
+	}
 }
 
 // Close waits for the workers and frees the shards. It does nothing after Finish.
@@ -294,17 +298,17 @@ func (r *Replay) Collect() (hasMore bool) {
 }
 
 // Compact runs keyspace.Keyspace.Compact on the calling goroutine until it finds a shard that has more to do. now is in
-// Unix milliseconds. It does not run while records are being applied.
-func (r *Replay) Compact(now int64) (ran, hasMore bool) {
+// Unix milliseconds. It does nothing while records are being applied.
+func (r *Replay) Compact(now int64) (hasMore bool) {
 	if r.closed || !r.workers.idle() || r.workers.err() != nil {
-		return false, false
+		return false
 	}
 	for _, s := range r.shards { // iteration order does not matter
 		if s.data != nil && s.data.KS.Compact(now) {
-			return true, true
+			return true
 		}
 	}
-	return true, false
+	return false
 }
 
 // Flush sends the buffered operations to the workers and returns any error that they have encountered so far.

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/troupedb/troupe/shard/data"
 	"github.com/troupedb/troupe/shard/keyspace"
@@ -30,7 +29,8 @@ type worker struct {
 	work       chan []change
 	next       []change // the batch that will be sent next
 	size       int
-	inFlight   atomic.Int32 // batches that are queued in work or being applied
+	inFlight   atomic.Int32   // batches that are queued in work or being applied
+	applied    sync.WaitGroup // counts the same batches, for wait
 	err        atomic.Pointer[error]
 	prefetcher keyspace.Prefetcher
 }
@@ -65,6 +65,7 @@ func (w *worker) run() {
 			w.applyBatch(batch)
 		}
 		w.inFlight.Add(-1)
+		w.applied.Done()
 	}
 }
 
@@ -119,6 +120,9 @@ func (w *worker) apply(c *change) {
 	}
 }
 
+// of returns the worker that a shard is assigned to.
+func (p *workers) of(shard int) *worker { return p.list[shard%len(p.list)] }
+
 // send queues a change for the shard's worker.
 func (p *workers) send(shard int, c change) {
 	if p.inline {
@@ -127,7 +131,7 @@ func (p *workers) send(shard int, c change) {
 		}
 		return
 	}
-	w := p.list[shard%len(p.list)]
+	w := p.of(shard)
 	w.next = append(w.next, c)
 	if w.size += len(c.ops); w.size >= workBytes || len(w.next) >= workChanges {
 		w.flush()
@@ -144,6 +148,7 @@ func (p *workers) applyInline() {
 func (w *worker) flush() {
 	if len(w.next) > 0 {
 		w.inFlight.Add(1)
+		w.applied.Add(1)
 		w.work <- w.next
 		w.next, w.size = make([]change, 0, len(w.next)), 0
 	}
@@ -156,23 +161,11 @@ func (p *workers) flush() {
 	}
 }
 
-// wait blocks until done is closed or a worker fails, and returns any worker error. A worker that has failed runs
-// nothing more, so done might never be closed.
-func (p *workers) wait(done chan struct{}) error {
-	for {
-		select {
-		case <-done:
-			return p.err()
-		case <-time.After(errorPollInterval):
-			if err := p.err(); err != nil {
-				return err
-			}
-		}
-	}
+// wait blocks until the worker has applied everything that it was given, or has skipped it after an error.
+func (w *worker) wait() {
+	w.flush()
+	w.applied.Wait()
 }
-
-// errorPollInterval is how often wait checks for worker errors.
-const errorPollInterval = 10 * time.Millisecond
 
 // idle reports whether all operations have been applied.
 func (p *workers) idle() bool {

@@ -205,8 +205,11 @@ func (s *Standby) MarkServedElsewhere(elsewhere func(n int) bool) {
 // Collect frees one batch of deleted values and reports whether more remain; see replay.Replay.Collect.
 func (s *Standby) Collect() (hasMore bool) { return s.err == nil && s.replay.Collect() }
 
-// Compact does one step of memory compaction; see replay.Replay.Compact.
-func (s *Standby) Compact(now int64) (ran, hasMore bool) { return s.replay.Compact(now) }
+// Compact does one step of memory compaction and reports whether more remain; see replay.Replay.Compact.
+func (s *Standby) Compact(now int64) (hasMore bool) { return s.replay.Compact(now) }
+
+// Wait blocks until the frames that the standby was given have been applied.
+func (s *Standby) Wait() { s.replay.Wait() }
 
 // Used returns the size of the replica in bytes. It may be called from any goroutine.
 func (s *Standby) Used() int64 { return s.replay.Used() }
