@@ -152,15 +152,11 @@ func borrowedShards(topo *topology.Topology, preferred topology.MemberNumber) (s
 // switchBack hands shards back to this replica if it is their preferred primary. It first waits for the replica to
 // catch up.
 func (r *remoteReplica) switchBack(ctx context.Context, l *replicaLink) error {
-	for attempts, began := 0, time.Now(); ; attempts++ {
-		topo := r.mgr.opts.Topology.Load()
-		borrowed, m := borrowedShards(topo, r.id.Member), topo.Member(r.id.Member)
-		if len(borrowed) == 0 || m == nil || m.IncarnationID != r.id.IncarnationID || m.State != topology.Up {
+	r.awaitReverseLink(ctx)
+	for attempts := 0; ; attempts++ {
+		borrowed := r.shardsToReturn(r.mgr.opts.Topology.Load())
+		if len(borrowed) == 0 {
 			return nil
-		}
-		if me := topo.LocalMember(); me != nil && replicates(topo, m.Number) && !m.HasInSyncReplica(me) &&
-			time.Since(began) < reverseLinkTimeout && sleep(ctx, pollInterval) {
-			continue
 		}
 		if _, err := r.fullSync(ctx, l); err != nil {
 			return err
@@ -172,6 +168,26 @@ func (r *remoteReplica) switchBack(ctx context.Context, l *replicaLink) error {
 			sleep(ctx, min(time.Duration(attempts+1)*pollInterval, time.Second))
 		}
 	}
+}
+
+// shardsToReturn returns the shards that this node serves on behalf of the replica, if the replica is up.
+func (r *remoteReplica) shardsToReturn(topo *topology.Topology) []int {
+	if m := topo.Member(r.id.Member); m == nil || m.IncarnationID != r.id.IncarnationID || m.State != topology.Up {
+		return nil
+	}
+	return borrowedShards(topo, r.id.Member)
+}
+
+// awaitReverseLink delays a switchback for up to reverseLinkTimeout, while this node should be an in-sync replica of
+// the preferred primary but is not.
+func (r *remoteReplica) awaitReverseLink(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, reverseLinkTimeout)
+	defer cancel()
+	_ = r.mgr.opts.Topology.Await(ctx, func(topo *topology.Topology) bool {
+		me := topo.LocalMember()
+		return me == nil || len(r.shardsToReturn(topo)) == 0 || !replicates(topo, r.id.Member) ||
+			topo.Member(r.id.Member).HasInSyncReplica(me)
+	})
 }
 
 // serves reports whether shard n is open on this node in the epoch that topo gives it. The catalog can be ahead of the
