@@ -1,12 +1,16 @@
 package replication
 
 import (
+	"encoding/binary"
+	"errors"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/storage/standby"
 )
 
 // TestSlowReplicaStopsReading verifies that a lagging replica stops reading at maxApplyQueue while the primary keeps
@@ -51,4 +55,31 @@ func TestSlowReplicaStopsReading(t *testing.T) {
 	p.replica.opts.System.Root.Send(replica.pid, entriesReady{})
 	p.awaitCommit()
 	p.promoteAndCompare()
+}
+
+// discardingWriter is a link on which the primary ignores all acknowledgements.
+type discardingWriter struct{ LinkWriter }
+
+func (discardingWriter) Write(b []byte) (int, error) { return len(b), nil }
+func (discardingWriter) Disconnect()                 {}
+
+// TestUncommittedLimit verifies that a replica accepts one frame of any size, but closes its link if further frames
+// arrive while too many are uncommitted.
+func TestUncommittedLimit(t *testing.T) {
+	const limit = 1000
+	l := newInboundLink(discardingWriter{})
+	l.uncommittedLimit = limit
+	p := newPair(t, 1)
+	p.replica.attach(topology.Replica{Member: 1, IncarnationID: 1}, l)
+	receive := func(start, end uint64) error {
+		frame := append(standby.AppendRecordsHeader(nil, end, 0), make([]byte, end-start)...)
+		_, err := l.OnData(nil, append(binary.LittleEndian.AppendUint32(nil, uint32(len(frame))), frame...))
+		return err
+	}
+	if err := receive(0, 2*limit); err != nil {
+		t.Fatal("first frame: ", err)
+	}
+	if err := receive(2*limit, 2*limit+1); !errors.Is(err, errUncommitted) {
+		t.Errorf("second frame: got %v, want %v", err, errUncommitted)
+	}
 }

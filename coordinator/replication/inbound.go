@@ -31,6 +31,8 @@ type inboundLink struct {
 	partialBytes int         // bytes received so far of an incomplete frame
 	paused       FlowControl // not nil while reading is paused
 	ackBuf       []byte
+	// uncommittedLimit is maxUncommitted, except in tests.
+	uncommittedLimit int
 	// deferred is the acknowledgement that waits for a sync of the journal, if awaitingSync is set. synced is l.onSync.
 	deferred     progress
 	awaitingSync bool
@@ -45,7 +47,7 @@ type inboundLink struct {
 type progress struct{ received, position uint64 }
 
 func newInboundLink(sock LinkWriter) *inboundLink {
-	l := &inboundLink{sock: sock}
+	l := &inboundLink{sock: sock, uncommittedLimit: maxUncommitted}
 	l.synced = l.onSync
 	return l
 }
@@ -74,7 +76,7 @@ func (l *inboundLink) OnData(flow FlowControl, in []byte) (used int, err error) 
 	r.notifyLinkActivity()
 	l.received += uint64(len(in) - l.partialBytes)
 	l.partialBytes = len(in) - used
-	if err = l.acknowledge(); min(uncommitted, r.log.UncommittedBytes()) > maxUncommitted {
+	if err = l.acknowledge(); min(uncommitted, r.log.UncommittedBytes()) > l.uncommittedLimit {
 		err = errUncommitted
 	}
 	if r.applyInline(); r.isBehind() {
