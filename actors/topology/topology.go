@@ -135,8 +135,8 @@ type Status struct {
 	// DiskReplica is a former in-sync replica of this member that has since restarted, but still has on its disk the
 	// whole log of this member's current incarnation. The field is 0 if there is no such replica.
 	DiskReplica MemberNumber
-	// TruncateAt is the position at which the member must truncate its log after a cluster-wide power failure, or 0.
-	TruncateAt uint64
+	// RollbackTo is the position to which the member must roll its log back after a cluster-wide power failure, or 0.
+	RollbackTo uint64
 }
 
 // Capabilities describes what a member's incarnation supports.
@@ -296,9 +296,9 @@ type PreviousIncarnation struct {
 	// SourceIncarnation is the failed incarnation whose replicated log holds the data, or 0 if the data is on the
 	// member's own disk.
 	SourceIncarnation IncarnationID
-	// TruncateAt is the position at which this incarnation's log must be truncated after a cluster-wide power failure,
-	// or 0.
-	TruncateAt uint64
+	// RollbackTo is the position to which this incarnation's log must be rolled back after a cluster-wide power
+	// failure, or 0.
+	RollbackTo uint64
 }
 
 // Member returns the member with the given number, or nil if there is none.

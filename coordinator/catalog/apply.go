@@ -101,8 +101,8 @@ func (s *State) dispatch(e *Entry) Result {
 		return s.applySwitchover(c.Switchover)
 	case *troupev1.CatalogEntry_RecoveryPoint:
 		return s.applyRecoveryPoint(c.RecoveryPoint)
-	case *troupev1.CatalogEntry_Truncate:
-		return s.applyTruncate(c.Truncate)
+	case *troupev1.CatalogEntry_Rollback:
+		return s.applyRollback(c.Rollback)
 	case *troupev1.CatalogEntry_KeyPatterns:
 		return s.applyKeyPatterns(c.KeyPatterns)
 	case *troupev1.CatalogEntry_AcknowledgeLoss:

@@ -45,7 +45,7 @@ func (h *incarnationHistory) recordRestart(m *Member, dataKept bool) {
 // data m held.
 func (h *incarnationHistory) transferPrevious(m *Member, successor topology.MemberNumber) {
 	previous := append(slices.Clone(h.previous),
-		topology.PreviousIncarnation{IncarnationID: m.IncarnationID, Member: m.Number, TruncateAt: m.TruncateAt})
+		topology.PreviousIncarnation{IncarnationID: m.IncarnationID, Member: m.Number, RollbackTo: m.RollbackTo})
 	for i := range previous {
 		if prev := &previous[i]; prev.Member == m.Number {
 			prev.Member, prev.SourceIncarnation = successor, m.IncarnationID
@@ -54,12 +54,12 @@ func (h *incarnationHistory) transferPrevious(m *Member, successor topology.Memb
 	h.previous = previous[max(0, len(previous)-MaxPreviousIncarnations):]
 }
 
-// truncatePrevious records that the log of an ended incarnation is rolled back to position.
-func (h *incarnationHistory) truncatePrevious(id topology.IncarnationID, position uint64) {
+// rollBackPrevious records that the log of an ended incarnation is rolled back to position.
+func (h *incarnationHistory) rollBackPrevious(id topology.IncarnationID, position uint64) {
 	h.previous = slices.Clone(h.previous)
 	for i := range h.previous {
 		if prev := &h.previous[i]; prev.IncarnationID == id {
-			prev.TruncateAt = position
+			prev.RollbackTo = position
 		}
 	}
 }
@@ -97,7 +97,7 @@ func (h *incarnationHistory) encode(e *troupev1.CatalogSnapshot) {
 	for _, prev := range h.previous {
 		e.PreviousIncarnations = append(e.PreviousIncarnations, &troupev1.CatalogPreviousIncarnation{
 			IncarnationId: uint32(prev.IncarnationID), Member: uint32(prev.Member),
-			SourceLog: uint32(prev.SourceIncarnation), TruncateAt: prev.TruncateAt,
+			SourceLog: uint32(prev.SourceIncarnation), RollbackTo: prev.RollbackTo,
 		})
 	}
 }
@@ -137,7 +137,7 @@ func (h *incarnationHistory) restore(e *troupev1.CatalogSnapshot) bool {
 			IncarnationID:     topology.IncarnationID(prev.GetIncarnationId()),
 			Member:            topology.MemberNumber(prev.GetMember()),
 			SourceIncarnation: topology.IncarnationID(prev.GetSourceLog()),
-			TruncateAt:        prev.GetTruncateAt(),
+			RollbackTo:        prev.GetRollbackTo(),
 		})
 	}
 	return true

@@ -143,7 +143,7 @@ func (s *State) rejoin(m *Member, next Member, e *troupev1.CatalogJoin) Result {
 		return refuse(FailoverPending)
 	}
 	if limits := s.rollbackLimits(m, e); len(limits) > 0 {
-		return Result{Refused: TruncationRequired, Limits: limits}
+		return Result{Refused: RollbackRequired, Limits: limits}
 	}
 	if next.Witness && s.ShardCount(m.Number) > 0 {
 		return refuse(WitnessHasShards)
@@ -151,8 +151,8 @@ func (s *State) rejoin(m *Member, next Member, e *troupev1.CatalogJoin) Result {
 	if next.Witness {
 		s.clearPreferredPrimary(m.Number)
 	}
-	// Record the possible loss, unless a cluster-wide rollback (TruncateAt) has already recorded it.
-	if m.TruncateAt == 0 && m.DiskID == next.DiskID && s.mayHaveLostLogTail(m, e) {
+	// Record the possible loss, unless a cluster-wide rollback (RollbackTo) has already recorded it.
+	if m.RollbackTo == 0 && m.DiskID == next.DiskID && s.mayHaveLostLogTail(m, e) {
 		s.recordLoss(topology.Loss{
 			Kind: topology.LossPowerFailure, At: next.Since, Node: m.Name, Shards: s.ShardCount(m.Number),
 		})
@@ -306,8 +306,8 @@ func (s *State) applyUp(e *troupev1.CatalogUp) Result {
 		return refuse(StaleTerm)
 	case m.State != topology.Down:
 		return unchanged()
-	case m.TruncateAt != 0:
-		return refuse(TruncationRequired)
+	case m.RollbackTo != 0:
+		return refuse(RollbackRequired)
 	case e.GetLivenessEpoch() != m.livenessEpoch:
 		return refuse(StaleEpoch)
 	}

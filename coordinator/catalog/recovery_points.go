@@ -11,7 +11,7 @@ import (
 
 // After a power failure, each node's log ends at a different point in time, so a transaction may survive in one log but
 // not in another. The catalog therefore stores the latest recovery point that is durable on all disks (see package
-// recovery). If all members are down and at least one has lost power, every log is truncated to that recovery point:
+// recovery). If all members are down and at least one has lost power, every log is rolled back to that recovery point:
 // its later records no longer count, although they stay in the journal until the next checkpoint.
 
 // RecoveryPoint is a consistent cut across the logs of all members.
@@ -55,7 +55,7 @@ func (s *State) layoutVersion() (layout uint64) {
 	return layout
 }
 
-// canRollBack reports whether truncating the logs at the recovery point would leave every shard with a primary that has
+// canRollBack reports whether a rollback to the recovery point would leave every shard with a primary that has
 // its data as of that point. No member that took part may have restarted or left, or have failed over in a way that a
 // rollback cannot keep. Each other shard with a new epoch must have been on a member that took part.
 //
@@ -177,7 +177,7 @@ type RestartInfo struct {
 	BootID        uint64                 // identifies the current boot of the machine; 0 if unknown
 	SyncsAlways   bool                   // the new incarnation starts with appendfsync always
 	CleanShutdown uint64                 // the last incarnation that synced its whole log before stopping
-	TruncatedAt   uint64                 // the position at which the log was truncated; see TruncationRequired
+	RolledBackTo  uint64                 // the position to which the log was rolled back; see RollbackRequired
 }
 
 // AddTo adds r to a join or bootstrap entry.
@@ -187,7 +187,7 @@ func (r RestartInfo) AddTo(entry *Entry) {
 	if m.BootId, m.SyncsAlways = r.BootID, r.SyncsAlways; e == nil {
 		return
 	}
-	e.CleanShutdown, e.TruncatedAt = r.CleanShutdown, r.TruncatedAt
+	e.CleanShutdown, e.RolledBackTo = r.CleanShutdown, r.RolledBackTo
 	e.ReplicaLogs, e.Copies = encodePositions(r.ReplicaLogs), encodeStoredShards(r.Copies)
 }
 
@@ -236,15 +236,15 @@ func (s *State) wouldPreventRollback(m *Member, e *troupev1.CatalogJoin) bool {
 		m.Incarnation != e.GetMember().GetIncarnation() && s.ShardCount(m.Number) == 0
 }
 
-func (s *State) newTruncate() *Entry {
-	return &Entry{Change: &troupev1.CatalogEntry_Truncate{
-		Truncate: &troupev1.CatalogTruncate{RecoveryPoint: s.recoveryPoint.Number},
+func (s *State) newRollback() *Entry {
+	return &Entry{Change: &troupev1.CatalogEntry_Rollback{
+		Rollback: &troupev1.CatalogRollback{RecoveryPoint: s.recoveryPoint.Number},
 	}}
 }
 
-// applyTruncate requires every member to truncate its log at the last recovery point. Afterwards, no current
+// applyRollback requires every member to roll its log back to the last recovery point. Afterwards, no current
 // incarnation can be marked up again, so every member must restart.
-func (s *State) applyTruncate(e *troupev1.CatalogTruncate) Result {
+func (s *State) applyRollback(e *troupev1.CatalogRollback) Result {
 	last := s.LastRecoveryPoint()
 	switch {
 	case last.Number != e.GetRecoveryPoint() || len(last.Positions) == 0:
@@ -262,7 +262,7 @@ func (s *State) rollBackToRecoveryPoint() {
 	for i := range s.members {
 		m := &s.members[i]
 		// A member that has been down since an earlier rollback keeps its earlier position.
-		m.TruncateAt = cmp.Or(m.TruncateAt, last.PositionOf(m.IncarnationID).Position)
+		m.RollbackTo = cmp.Or(m.RollbackTo, last.PositionOf(m.IncarnationID).Position)
 		loss.At = max(loss.At, m.Since)
 	}
 	s.recordLoss(loss)
@@ -284,7 +284,7 @@ func (s *State) undoMoves(point RecoveryPoint) {
 		case s.keepsFailover(i):
 			sh.Cut = point.PositionOf(sh.PromotedFrom).Position
 			sh.UnderReplicated, sh.SurvivingReplicas = true, incarnationSet{}
-			s.truncatePrevious(sh.PromotedFrom, sh.Cut)
+			s.rollBackPrevious(sh.PromotedFrom, sh.Cut)
 		default:
 			s.advanceLogVersions(sh.Primary, then.Primary)
 			sh.Epoch++
@@ -336,33 +336,33 @@ const OwnLog topology.IncarnationID = 0
 // cluster-wide power failure. It omits the logs that need no rollback. m's replicas are rolled back too, because one
 // may be promoted if its primary does not return.
 func (s *State) rollbackLimits(m *Member, e *troupev1.CatalogJoin) (limits []LogPosition) {
-	if m.TruncateAt != 0 && m.DiskID == e.GetMember().GetDiskId() && e.GetTruncatedAt() != m.TruncateAt {
-		limits = append(limits, LogPosition{OwnLog, m.TruncateAt})
+	if m.RollbackTo != 0 && m.DiskID == e.GetMember().GetDiskId() && e.GetRolledBackTo() != m.RollbackTo {
+		limits = append(limits, LogPosition{OwnLog, m.RollbackTo})
 		// The entry does not list the log of a primary that m has replaced, because that replica has ended.
 		for _, prev := range s.previous {
-			if prev.Member == m.Number && prev.TruncateAt != 0 && !s.hasReplicaLog(e, prev.IncarnationID) {
-				limits = append(limits, LogPosition{prev.IncarnationID, prev.TruncateAt})
+			if prev.Member == m.Number && prev.RollbackTo != 0 && !s.hasReplicaLog(e, prev.IncarnationID) {
+				limits = append(limits, LogPosition{prev.IncarnationID, prev.RollbackTo})
 			}
 		}
 	}
 	for _, stored := range e.GetReplicaLogs() {
 		id := topology.IncarnationID(stored.GetIncarnationId())
-		if limit := s.truncateAt(id); limit != 0 && stored.GetPosition() > limit {
+		if limit := s.rollbackPosition(id); limit != 0 && stored.GetPosition() > limit {
 			limits = append(limits, LogPosition{id, limit})
 		}
 	}
 	return limits
 }
 
-// truncateAt returns the position to which an incarnation's log has been rolled back, or 0 if it has not or no longer
-// matters.
-func (s *State) truncateAt(id topology.IncarnationID) uint64 {
+// rollbackPosition returns the position to which an incarnation's log has been rolled back, or 0 if it has not or no
+// longer matters.
+func (s *State) rollbackPosition(id topology.IncarnationID) uint64 {
 	if m := s.find(func(m *Member) bool { return m.IncarnationID == id }); m != nil {
-		return m.TruncateAt
+		return m.RollbackTo
 	}
 	for _, prev := range s.previous {
 		if prev.IncarnationID == id {
-			return prev.TruncateAt
+			return prev.RollbackTo
 		}
 	}
 	return 0

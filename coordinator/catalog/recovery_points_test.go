@@ -58,20 +58,20 @@ func restartEntry(letter string, r RestartInfo) *Entry {
 	return e
 }
 
-// TestWhenLogsAreTruncated verifies that logs are truncated only if some log may have lost its tail and no member can
-// still be running.
-func TestWhenLogsAreTruncated(t *testing.T) {
+// TestWhenLogsAreRolledBack verifies that logs are rolled back only if some log may have lost its tail and no member
+// can still be running.
+func TestWhenLogsAreRolledBack(t *testing.T) {
 	for _, c := range []struct {
 		name, up, responsive string
 		RestartInfo
-		moved, restarted, truncated, waits bool
+		moved, restarted, rollsBack, waits bool
 	}{
-		{name: "all nodes lost power", RestartInfo: RestartInfo{BootID: 8}, truncated: true},
+		{name: "all nodes lost power", RestartInfo: RestartInfo{BootID: 8}, rollsBack: true},
 		{name: "all nodes were killed", RestartInfo: RestartInfo{BootID: 7}},
 		{name: "clean shutdown", RestartInfo: RestartInfo{BootID: 8, CleanShutdown: 1}},
 		{name: "another node is still running", up: "c", responsive: "c", RestartInfo: RestartInfo{BootID: 8}},
 		{name: "another node is unresponsive", up: "c", RestartInfo: RestartInfo{BootID: 8}, waits: true},
-		{name: "a shard has moved", RestartInfo: RestartInfo{BootID: 8}, moved: true, truncated: true},
+		{name: "a shard has moved", RestartInfo: RestartInfo{BootID: 8}, moved: true, rollsBack: true},
 		{name: "a member has restarted", RestartInfo: RestartInfo{BootID: 8}, moved: true, restarted: true},
 	} {
 		s, _ := withRecoveryPoint(t, c.up)
@@ -84,29 +84,29 @@ func TestWhenLogsAreTruncated(t *testing.T) {
 		e, v := restartEntry("b", c.RestartInfo), View{LastHeartbeat: func(m *Member) (HeartbeatInfo, bool) {
 			return HeartbeatInfo{}, m.ID[:1] == c.responsive
 		}}
-		if truncated := s.Prerequisite(e, v).GetTruncate() != nil; truncated != c.truncated ||
-			!truncated && s.MustAwaitPeers(e, v) != c.waits {
-			t.Errorf("%s: truncate = %v, wait = %v", c.name, truncated, s.MustAwaitPeers(e, v))
+		if rollsBack := s.Prerequisite(e, v).GetRollback() != nil; rollsBack != c.rollsBack ||
+			!rollsBack && s.MustAwaitPeers(e, v) != c.waits {
+			t.Errorf("%s: rollback = %v, wait = %v", c.name, rollsBack, s.MustAwaitPeers(e, v))
 		}
 	}
 }
 
-// TestTruncate verifies that after a rollback, no member can join, come up or fail over with data beyond the recovery
-// point.
-func TestTruncate(t *testing.T) {
+// TestRollbackRefusesLaterData verifies that after a rollback, no member can join, come up or fail over with data
+// beyond the recovery point.
+func TestRollbackRefusesLaterData(t *testing.T) {
 	s, apply := withRecoveryPoint(t, "")
-	apply(s.newTruncate())
+	apply(s.newRollback())
 	r := apply(restartEntry("b", RestartInfo{ReplicaLogs: []LogPosition{{1, 150}, {3, 50}}}))
 	want := []LogPosition{{OwnLog, 200}, {1, 100}}
-	if r.Refused != TruncationRequired || !slices.Equal(r.Limits, want) {
-		t.Errorf("got %+v, want TruncationRequired with the limits %v", r, want)
+	if r.Refused != RollbackRequired || !slices.Equal(r.Limits, want) {
+		t.Errorf("got %+v, want RollbackRequired with the limits %v", r, want)
 	}
-	if r := apply(NewUp(s.ByID(id("c")), 0, 2)); r.Refused != TruncationRequired || !s.Superseded(id("c"), 1) {
+	if r := apply(NewUp(s.ByID(id("c")), 0, 2)); r.Refused != RollbackRequired || !s.Superseded(id("c"), 1) {
 		t.Errorf("a paused incarnation was allowed back: %+v", r)
 	}
 	if err := apply(
 		restartEntry("b",
-			RestartInfo{TruncatedAt: 200, ReplicaLogs: []LogPosition{{1, 100}, {3, 50}}})).Err(); err != nil {
+			RestartInfo{RolledBackTo: 200, ReplicaLogs: []LogPosition{{1, 100}, {3, 50}}})).Err(); err != nil {
 		t.Fatal(err)
 	}
 	if err := s.Restore(s.Snapshot()); err != nil || s.ByID(id("c")).DiskReplica != 0 ||
@@ -115,12 +115,12 @@ func TestTruncate(t *testing.T) {
 	}
 	remove, _ := s.NewRemove(id("a"), nil, 3)
 	apply(s.Prerequisite(remove, View{}))
-	if a := s.Assignment(0); a.Primary != 2 || a.LostAt != 0 || s.previous[0].TruncateAt != 100 {
+	if a := s.Assignment(0); a.Primary != 2 || a.LostAt != 0 || s.previous[0].RollbackTo != 100 {
 		t.Errorf("after the failover: assignment %+v, previous incarnations %+v", a, s.previous)
 	}
 }
 
-// TestRollbackUndoesSwitchover verifies that a shard returns to the member whose truncated log holds it, even if the
+// TestRollbackUndoesSwitchover verifies that a shard returns to the member whose log held it at the point, even if the
 // catalog has been restored from a snapshot.
 func TestRollbackUndoesSwitchover(t *testing.T) {
 	s, apply := withRecoveryPoint(t, "abc")

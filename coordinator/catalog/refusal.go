@@ -43,7 +43,7 @@ const (
 	ShardMissing
 	ReplicaRequired
 	WitnessHasShards
-	TruncationRequired
+	RollbackRequired
 	AwaitingPeers
 	UnknownLoss
 	CannotSpare
@@ -97,7 +97,7 @@ var refusals = [numRefusals]string{
 	ShardMissing:       "replica is missing a shard",
 	ReplicaRequired:    "primary is partitioned and will fail over to its replica",
 	WitnessHasShards:   "member has shards and cannot become a witness: drain it first",
-	TruncationRequired: "cluster lost power: the member's log must be truncated to the last recovery point",
+	RollbackRequired:   "cluster lost power: the member's log must be rolled back to the last recovery point",
 	AwaitingPeers:      "waiting to learn whether the other members also lost power",
 	UnknownLoss:        "no data loss has this ID",
 	CannotSpare:        "cluster needs this member for its quorum or its shards, or another member is not up",
@@ -131,7 +131,7 @@ type Result struct {
 	Number topology.MemberNumber
 	// Move is the ID of a move that was started.
 	Move uint64
-	// Limits is set if a join is refused with TruncationRequired. It holds the positions to which the member must roll
+	// Limits is set if a join is refused with RollbackRequired. It holds the positions to which the member must roll
 	// back its own log (OwnLog) and the logs that it replicates.
 	Limits []LogPosition
 }

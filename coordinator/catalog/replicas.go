@@ -141,8 +141,8 @@ func (s *State) applyReplicaDrop(e *troupev1.CatalogReplicaDrop) Result {
 		return refuse(refused)
 	case e.GetLogVersion() != primary.LogVersion:
 		return refuse(StaleEpoch)
-	case primary.TruncateAt != 0: // Writes after the recovery point must not be acknowledged.
-		return refuse(TruncationRequired)
+	case primary.RollbackTo != 0: // Writes after the recovery point must not be acknowledged.
+		return refuse(RollbackRequired)
 	}
 	// If the lookup fails, the replica's incarnation has ended, and it has already been removed from the set.
 	if replica, refused := s.lookupRef(e.GetReplica()); refused == Accepted {
@@ -234,7 +234,7 @@ func (s *State) candidateBeforeJoin(m *Member, e *troupev1.CatalogJoin, eligible
 
 // Prerequisite returns the entry that must be applied before the join or remove entry e, or nil if there is none. The
 // prerequisite is usually a failover to a responsive replica, which preserves the previous incarnation's data. The
-// leader must seal the log first if NeedsSeal says so. The prerequisite may instead truncate the logs after a power
+// leader must seal the log first if NeedsSeal says so. The prerequisite may instead roll the logs back after a power
 // failure, or mark the member down.
 func (s *State) Prerequisite(e *Entry, v View) *Entry {
 	join, remove := e.GetJoin(), e.GetRemove()
@@ -255,7 +255,7 @@ func (s *State) Prerequisite(e *Entry, v View) *Entry {
 	case promoted != nil:
 		return v.failoverEntry(s, m, promoted, processExited)
 	case s.mayNeedRollback(m, join) && s.allDataNodesDown():
-		return s.newTruncate()
+		return s.newRollback()
 	case processExited && m.State != topology.Down &&
 		cmp.Or(s.candidateBeforeJoin(m, join, nil), s.staleCandidateBeforeJoin(m, join, nil)) != nil:
 		// Mark the ended incarnation down. Otherwise, after a restart of all nodes, each member would wait to fail over
@@ -273,7 +273,7 @@ func (s *State) retireIncarnation(m *Member) {
 		m.pastIncarnations = m.pastIncarnations[max(0, len(m.pastIncarnations)-maxPastIncarnations):]
 	}
 	m.InSync, m.LogVersion = [len(m.InSync)]topology.Replica{}, s.applied
-	m.DiskReplica, m.TruncateAt, m.Stale = 0, 0, replicaSet{}
+	m.DiskReplica, m.RollbackTo, m.Stale = 0, 0, replicaSet{}
 	s.dropReplicasOn(m.Number)
 }
 
@@ -285,5 +285,5 @@ func (m *Member) HasRestarted() bool { return len(m.pastIncarnations) > 0 }
 func (s *State) Superseded(id string, incarnation uint64) bool {
 	m := s.ByID(id)
 	return m != nil && (m.Incarnation == 0 && slices.Contains(m.pastIncarnations, incarnation) ||
-		m.Incarnation == incarnation && m.TruncateAt != 0)
+		m.Incarnation == incarnation && m.RollbackTo != 0)
 }

@@ -46,7 +46,7 @@ func (m *Member) encode() *troupev1.CatalogMember {
 		LivenessEpoch: m.livenessEpoch, IncarnationId: uint32(m.IncarnationID), Commands: []byte(m.Commands),
 		DiskId: m.DiskID, LogVersion: m.LogVersion, Restarting: m.Restarting, Witness: m.Witness,
 		Announced:   encodeAnnounced(m.Announced),
-		DiskReplica: uint32(m.DiskReplica), TruncateAt: m.TruncateAt, ConsolePort: uint32(m.ConsolePort),
+		DiskReplica: uint32(m.DiskReplica), RollbackTo: m.RollbackTo, ConsolePort: uint32(m.ConsolePort),
 		BootId: m.bootID, SyncsAlways: m.syncsAlways, BadDisk: m.BadDisk,
 	}
 	e.InSync, e.Stale = encodeReplicas(m.InSync), encodeReplicas(m.Stale)
@@ -98,7 +98,7 @@ func (s *State) Restore(data []byte) error {
 		m.setState(v.GetDown(), v.GetSince(), 0)
 		m.livenessEpoch, m.IncarnationID, m.LogVersion =
 			v.GetLivenessEpoch(), topology.IncarnationID(v.GetIncarnationId()), v.GetLogVersion()
-		m.DiskReplica, m.TruncateAt = topology.MemberNumber(v.GetDiskReplica()), v.GetTruncateAt()
+		m.DiskReplica, m.RollbackTo = topology.MemberNumber(v.GetDiskReplica()), v.GetRollbackTo()
 		m.BadDisk = v.GetBadDisk()
 		if !restoreReplicas(&m.InSync, v.GetInSync()) || !restoreReplicas(&m.Stale, v.GetStale()) {
 			return errors.New("restore catalog: invalid replica set")

@@ -104,7 +104,7 @@ func TestRestartWithStoredChild(t *testing.T) {
 	}
 }
 
-// TestPowerLossAfterSplit verifies that no log is truncated to a point before a split, and that the loss is reported.
+// TestPowerLossAfterSplit verifies that no log is rolled back to a point before a split, and that the loss is reported.
 func TestPowerLossAfterSplit(t *testing.T) {
 	s, apply := withRecoveryPoint(t, "abc")
 	inFlight := NewRecoveryPoint(s.LastRecoveryPoint())

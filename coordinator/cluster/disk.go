@@ -109,17 +109,17 @@ func (ld *localData) diskMissingError(otherMember string) error {
 		ld.opts.Dir, ld.store.shardCount(), ld.opts.Name, otherMember)
 }
 
-var errTruncate = errors.New("cannot roll this node's data back to the last recovery point after a cluster-wide " +
+var errRollback = errors.New("cannot roll this node's data back to the last recovery point after a cluster-wide " +
 	"power failure")
 
-// handleJoinResult returns the error, if any, for the result of this node's join. On catalog.TruncationRequired it
+// handleJoinResult returns the error, if any, for the result of this node's join. On catalog.RollbackRequired it
 // rolls the logs back first, so the caller can retry.
 func (ld *localData) handleJoinResult(r catalog.Result) error {
-	if r.Refused == catalog.TruncationRequired && ld.opts.Disk != nil && ld.self.hooks.Load() == nil {
+	if r.Refused == catalog.RollbackRequired && ld.opts.Disk != nil && ld.self.hooks.Load() == nil {
 		ld.opts.Logger.Warn("cluster-wide power failure: rolling back to the last recovery point to keep " +
 			"transactions atomic")
-		if err := ld.opts.Disk.Truncate(r.Limits); err != nil {
-			return fmt.Errorf("%w: %w", errTruncate, err)
+		if err := ld.opts.Disk.RollBack(r.Limits); err != nil {
+			return fmt.Errorf("%w: %w", errRollback, err)
 		}
 	}
 	return r.Err()

@@ -59,7 +59,7 @@ func (d *fakeDisk) RestartInfo() catalog.RestartInfo {
 	return catalog.RestartInfo{Copies: d.copies}
 }
 
-func (d *fakeDisk) Truncate([]catalog.LogPosition) error { return errors.ErrUnsupported }
+func (d *fakeDisk) RollBack([]catalog.LogPosition) error { return errors.ErrUnsupported }
 
 // applyTopology records the shards that the node has, as real shard engines would.
 func (d *fakeDisk) applyTopology(topo *topology.Topology) {

@@ -114,9 +114,9 @@ func (j *joiner) register(ctx context.Context, bootstrap bool) error {
 					return err
 				}
 				continue
-			case errors.Is(err, errTruncate):
+			case errors.Is(err, errRollback):
 				return err
-			case errors.Is(err, catalog.TruncationRequired):
+			case errors.Is(err, catalog.RollbackRequired):
 				continue
 			case errors.Is(err, catalog.AwaitingPeers):
 				progress = "no other node is up: waiting to learn whether the whole cluster has lost power"

@@ -81,9 +81,9 @@ type Disk interface {
 	MoveAside() (path string, err error)
 	// RestartInfo returns what the disk records about how the previous incarnation ended.
 	RestartInfo() catalog.RestartInfo
-	// Truncate discards what lies beyond the limits in the node's own log and its replicas; see catalog.Result.Limits.
+	// RollBack discards what lies beyond the limits in the node's own log and its replicas; see catalog.Result.Limits.
 	// It is called before any shard is opened.
-	Truncate(limits []catalog.LogPosition) error
+	RollBack(limits []catalog.LogPosition) error
 }
 
 // BootstrapOptions controls whether and how this node creates a new cluster.

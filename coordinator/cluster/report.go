@@ -220,10 +220,10 @@ func (rs *reports) screenProposal(e *catalog.Entry) (prerequisite *catalog.Entry
 		rs.mu.Lock()
 		defer rs.mu.Unlock()
 		v := rs.view(&consensus.Status{})
-		if prerequisite = s.Prerequisite(e, v); prerequisite.GetTruncate() != nil && rs.net.hasSurvivor(s) {
+		if prerequisite = s.Prerequisite(e, v); prerequisite.GetRollback() != nil && rs.net.hasSurvivor(s) {
 			prerequisite = nil
 		}
-		if prerequisite.GetTruncate() == nil && s.MustAwaitPeers(e, v) {
+		if prerequisite.GetRollback() == nil && s.MustAwaitPeers(e, v) {
 			refused = catalog.AwaitingPeers
 		}
 		if s.SplitExceedsMemory(e, v.Loads) {

@@ -93,7 +93,7 @@ func (s *Storage) RestartInfo() catalog.RestartInfo {
 	}
 	return catalog.RestartInfo{
 		ReplicaLogs: logs, Copies: copies.Versions(),
-		BootID: bootID(s.clock), CleanShutdown: cleanIncarnation, TruncatedAt: s.truncatedAt,
+		BootID: bootID(s.clock), CleanShutdown: cleanIncarnation, RolledBackTo: s.rolledBackTo,
 		SyncsAlways: s.Policy() == persist.Always,
 	}
 }
@@ -108,14 +108,14 @@ func bootID(c *clock.Clock) uint64 {
 	return binary.LittleEndian.Uint64(sum[:]) | 1
 }
 
-// Truncate implements cluster.Disk. If a log extends past its limit, Truncate reloads all data with the limits.
-func (s *Storage) Truncate(limits []catalog.LogPosition) error {
+// RollBack implements cluster.Disk. If a log extends past its limit, RollBack reloads all data with the limits.
+func (s *Storage) RollBack(limits []catalog.LogPosition) error {
 	exceeded := map[topology.IncarnationID]uint64{}
 	s.mu.Lock()
 	for _, limit := range limits {
 		end := uint64(math.MaxUint64) // A replica that has ended is still in the journal, up to an unknown position.
 		if limit.IncarnationID == catalog.OwnLog {
-			end, s.truncatedAt = s.log.Last(), limit.Position
+			end, s.rolledBackTo = s.log.Last(), limit.Position
 		} else if r := s.restored.Copies.Replicas[limit.IncarnationID]; r != nil {
 			end = r.Stored
 		}

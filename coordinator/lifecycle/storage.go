@@ -45,12 +45,12 @@ type Storage struct {
 	overdue       atomic.Bool                         // the node has warned about the size of its journal
 	pruning       atomic.Bool                         // pruneSetAside is running, or has nothing left to do
 
-	mu          sync.Mutex
-	options     persist.Options
-	fs          *vfs.LockedDir
-	store       *persist.Store    // nil if the data is in memory only
-	restored    *persist.Restored // data loaded from disk that no shard has claimed yet
-	truncatedAt uint64            // see catalog.RestartInfo
+	mu           sync.Mutex
+	options      persist.Options
+	fs           *vfs.LockedDir
+	store        *persist.Store    // nil if the data is in memory only
+	restored     *persist.Restored // data loaded from disk that no shard has claimed yet
+	rolledBackTo uint64            // see catalog.RestartInfo
 }
 
 // StorageOptions configures a Storage.

@@ -53,7 +53,7 @@ type CatalogEntry struct {
 	//	*CatalogEntry_GracefulRestart
 	//	*CatalogEntry_Switchover
 	//	*CatalogEntry_RecoveryPoint
-	//	*CatalogEntry_Truncate
+	//	*CatalogEntry_Rollback
 	//	*CatalogEntry_SettingsSwap
 	//	*CatalogEntry_AcknowledgeLoss
 	//	*CatalogEntry_KeyPatterns
@@ -331,10 +331,10 @@ func (x *CatalogEntry) GetRecoveryPoint() *CatalogRecoveryPoint {
 	return nil
 }
 
-func (x *CatalogEntry) GetTruncate() *CatalogTruncate {
+func (x *CatalogEntry) GetRollback() *CatalogRollback {
 	if x != nil {
-		if x, ok := x.Change.(*CatalogEntry_Truncate); ok {
-			return x.Truncate
+		if x, ok := x.Change.(*CatalogEntry_Rollback); ok {
+			return x.Rollback
 		}
 	}
 	return nil
@@ -471,8 +471,8 @@ type CatalogEntry_RecoveryPoint struct {
 	RecoveryPoint *CatalogRecoveryPoint `protobuf:"bytes,40,opt,name=recovery_point,json=recoveryPoint,proto3,oneof"`
 }
 
-type CatalogEntry_Truncate struct {
-	Truncate *CatalogTruncate `protobuf:"bytes,41,opt,name=truncate,proto3,oneof"`
+type CatalogEntry_Rollback struct {
+	Rollback *CatalogRollback `protobuf:"bytes,41,opt,name=rollback,proto3,oneof"`
 }
 
 type CatalogEntry_SettingsSwap struct {
@@ -537,7 +537,7 @@ func (*CatalogEntry_Switchover) isCatalogEntry_Change() {}
 
 func (*CatalogEntry_RecoveryPoint) isCatalogEntry_Change() {}
 
-func (*CatalogEntry_Truncate) isCatalogEntry_Change() {}
+func (*CatalogEntry_Rollback) isCatalogEntry_Change() {}
 
 func (*CatalogEntry_SettingsSwap) isCatalogEntry_Change() {}
 
@@ -762,8 +762,8 @@ type CatalogJoin struct {
 	Copies []*CatalogStoredShard `protobuf:"bytes,45,rep,name=copies,proto3" json:"copies,omitempty"`
 	// The last incarnation that synced its whole log before it stopped.
 	CleanShutdown uint64 `protobuf:"varint,42,opt,name=clean_shutdown,json=cleanShutdown,proto3" json:"clean_shutdown,omitempty"`
-	// The position at which the member truncated the log of its previous incarnation, as CatalogTruncate required.
-	TruncatedAt   uint64 `protobuf:"varint,43,opt,name=truncated_at,json=truncatedAt,proto3" json:"truncated_at,omitempty"`
+	// The position to which the member rolled back the log of its previous incarnation, as CatalogRollback required.
+	RolledBackTo  uint64 `protobuf:"varint,43,opt,name=rolled_back_to,json=rolledBackTo,proto3" json:"rolled_back_to,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -861,9 +861,9 @@ func (x *CatalogJoin) GetCleanShutdown() uint64 {
 	return 0
 }
 
-func (x *CatalogJoin) GetTruncatedAt() uint64 {
+func (x *CatalogJoin) GetRolledBackTo() uint64 {
 	if x != nil {
-		return x.TruncatedAt
+		return x.RolledBackTo
 	}
 	return 0
 }
@@ -994,29 +994,29 @@ func (x *CatalogPosition) GetPosition() uint64 {
 	return 0
 }
 
-// CatalogTruncate orders every member to truncate its log at a recovery point. It is proposed when all members are down
-// and at least one has lost power.
-type CatalogTruncate struct {
+// CatalogRollback orders every member to roll its log back to a recovery point. It is proposed when all members are
+// down and at least one has lost power.
+type CatalogRollback struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	RecoveryPoint uint64                 `protobuf:"varint,1,opt,name=recovery_point,json=recoveryPoint,proto3" json:"recovery_point,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *CatalogTruncate) Reset() {
-	*x = CatalogTruncate{}
+func (x *CatalogRollback) Reset() {
+	*x = CatalogRollback{}
 	mi := &file_troupe_v1_catalog_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *CatalogTruncate) String() string {
+func (x *CatalogRollback) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*CatalogTruncate) ProtoMessage() {}
+func (*CatalogRollback) ProtoMessage() {}
 
-func (x *CatalogTruncate) ProtoReflect() protoreflect.Message {
+func (x *CatalogRollback) ProtoReflect() protoreflect.Message {
 	mi := &file_troupe_v1_catalog_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -1028,12 +1028,12 @@ func (x *CatalogTruncate) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use CatalogTruncate.ProtoReflect.Descriptor instead.
-func (*CatalogTruncate) Descriptor() ([]byte, []int) {
+// Deprecated: Use CatalogRollback.ProtoReflect.Descriptor instead.
+func (*CatalogRollback) Descriptor() ([]byte, []int) {
 	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{7}
 }
 
-func (x *CatalogTruncate) GetRecoveryPoint() uint64 {
+func (x *CatalogRollback) GetRecoveryPoint() uint64 {
 	if x != nil {
 		return x.RecoveryPoint
 	}
@@ -2989,8 +2989,8 @@ type CatalogMember struct {
 	Witness bool `protobuf:"varint,25,opt,name=witness,proto3" json:"witness,omitempty"`
 	// The member whose disk holds a replica of the log of this member's previous incarnation.
 	DiskReplica uint32 `protobuf:"varint,40,opt,name=disk_replica,json=diskReplica,proto3" json:"disk_replica,omitempty"`
-	// The position at which the member must truncate its log, or 0. See CatalogTruncate.
-	TruncateAt uint64 `protobuf:"varint,41,opt,name=truncate_at,json=truncateAt,proto3" json:"truncate_at,omitempty"`
+	// The position to which the member must roll its log back, or 0. See CatalogRollback.
+	RollbackTo uint64 `protobuf:"varint,41,opt,name=rollback_to,json=rollbackTo,proto3" json:"rollback_to,omitempty"`
 	// Identifies the boot of the machine on which the incarnation runs. It is 0 if unknown or if the member has no disk.
 	BootId uint64 `protobuf:"varint,42,opt,name=boot_id,json=bootId,proto3" json:"boot_id,omitempty"`
 	// The incarnation started with appendfsync always. The cluster's setting takes precedence, if there is one.
@@ -3241,9 +3241,9 @@ func (x *CatalogMember) GetDiskReplica() uint32 {
 	return 0
 }
 
-func (x *CatalogMember) GetTruncateAt() uint64 {
+func (x *CatalogMember) GetRollbackTo() uint64 {
 	if x != nil {
-		return x.TruncateAt
+		return x.RollbackTo
 	}
 	return 0
 }
@@ -4112,7 +4112,7 @@ type CatalogPreviousIncarnation struct {
 	// The incarnation from whose log the data was recovered, or 0 if it came from the member's disk.
 	SourceLog uint32 `protobuf:"varint,4,opt,name=source_log,json=sourceLog,proto3" json:"source_log,omitempty"`
 	// See CatalogMember.
-	TruncateAt    uint64 `protobuf:"varint,40,opt,name=truncate_at,json=truncateAt,proto3" json:"truncate_at,omitempty"`
+	RollbackTo    uint64 `protobuf:"varint,40,opt,name=rollback_to,json=rollbackTo,proto3" json:"rollback_to,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4168,9 +4168,9 @@ func (x *CatalogPreviousIncarnation) GetSourceLog() uint32 {
 	return 0
 }
 
-func (x *CatalogPreviousIncarnation) GetTruncateAt() uint64 {
+func (x *CatalogPreviousIncarnation) GetRollbackTo() uint64 {
 	if x != nil {
-		return x.TruncateAt
+		return x.RollbackTo
 	}
 	return 0
 }
@@ -4216,7 +4216,7 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"switchover\x18\x18 \x01(\v2\x1c.troupe.v1.CatalogSwitchoverH\x00R\n" +
 	"switchover\x12H\n" +
 	"\x0erecovery_point\x18( \x01(\v2\x1f.troupe.v1.CatalogRecoveryPointH\x00R\rrecoveryPoint\x128\n" +
-	"\btruncate\x18) \x01(\v2\x1a.troupe.v1.CatalogTruncateH\x00R\btruncate\x12E\n" +
+	"\brollback\x18) \x01(\v2\x1a.troupe.v1.CatalogRollbackH\x00R\brollback\x12E\n" +
 	"\rsettings_swap\x18< \x01(\v2\x1e.troupe.v1.CatalogSettingsSwapH\x00R\fsettingsSwap\x12N\n" +
 	"\x10acknowledge_loss\x18\x19 \x01(\v2!.troupe.v1.CatalogAcknowledgeLossH\x00R\x0facknowledgeLoss\x12B\n" +
 	"\fkey_patterns\x18\x1a \x01(\v2\x1d.troupe.v1.CatalogKeyPatternsH\x00R\vkeyPatternsB\b\n" +
@@ -4235,7 +4235,7 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\x04next\x18\x01 \x01(\fR\x04next\x12%\n" +
 	"\x0elayout_version\x18\x02 \x01(\x04R\rlayoutVersion\"!\n" +
 	"\vCatalogLead\x12\x12\n" +
-	"\x04term\x18\x01 \x01(\x04R\x04term\"\xba\x03\n" +
+	"\x04term\x18\x01 \x01(\x04R\x04term\"\xbd\x03\n" +
 	"\vCatalogJoin\x120\n" +
 	"\x06member\x18\x01 \x01(\v2\x18.troupe.v1.CatalogMemberR\x06member\x12\x0e\n" +
 	"\x02at\x18\x02 \x01(\x03R\x02at\x12*\n" +
@@ -4245,8 +4245,8 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\rstored_shards\x18\x06 \x03(\v2\x1d.troupe.v1.CatalogStoredShardR\fstoredShards\x12=\n" +
 	"\freplica_logs\x18, \x03(\v2\x1a.troupe.v1.CatalogPositionR\vreplicaLogs\x125\n" +
 	"\x06copies\x18- \x03(\v2\x1d.troupe.v1.CatalogStoredShardR\x06copies\x12%\n" +
-	"\x0eclean_shutdown\x18* \x01(\x04R\rcleanShutdown\x12!\n" +
-	"\ftruncated_at\x18+ \x01(\x04R\vtruncatedAt\"\x96\x01\n" +
+	"\x0eclean_shutdown\x18* \x01(\x04R\rcleanShutdown\x12$\n" +
+	"\x0erolled_back_to\x18+ \x01(\x04R\frolledBackTo\"\x96\x01\n" +
 	"\x14CatalogRecoveryPoint\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x16\n" +
 	"\x06layout\x18\x02 \x01(\x04R\x06layout\x128\n" +
@@ -4255,7 +4255,7 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\x0fCatalogPosition\x12%\n" +
 	"\x0eincarnation_id\x18\x01 \x01(\rR\rincarnationId\x12\x1a\n" +
 	"\bposition\x18\x02 \x01(\x04R\bposition\"8\n" +
-	"\x0fCatalogTruncate\x12%\n" +
+	"\x0fCatalogRollback\x12%\n" +
 	"\x0erecovery_point\x18\x01 \x01(\x04R\rrecoveryPoint\"T\n" +
 	"\x12CatalogStoredShard\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x14\n" +
@@ -4426,8 +4426,8 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"restarting\x12\x18\n" +
 	"\awitness\x18\x19 \x01(\bR\awitness\x12!\n" +
 	"\fdisk_replica\x18( \x01(\rR\vdiskReplica\x12\x1f\n" +
-	"\vtruncate_at\x18) \x01(\x04R\n" +
-	"truncateAt\x12\x17\n" +
+	"\vrollback_to\x18) \x01(\x04R\n" +
+	"rollbackTo\x12\x17\n" +
 	"\aboot_id\x18* \x01(\x04R\x06bootId\x12!\n" +
 	"\fsyncs_always\x18+ \x01(\bR\vsyncsAlways\x12\x19\n" +
 	"\bbad_disk\x18, \x01(\bR\abadDisk\"\xa6\x01\n" +
@@ -4525,8 +4525,8 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\x06member\x18\x02 \x01(\rR\x06member\x12\x1d\n" +
 	"\n" +
 	"source_log\x18\x04 \x01(\rR\tsourceLog\x12\x1f\n" +
-	"\vtruncate_at\x18( \x01(\x04R\n" +
-	"truncateAtB5Z3github.com/troupedb/troupe/proto/troupe/v1;troupev1b\x06proto3"
+	"\vrollback_to\x18( \x01(\x04R\n" +
+	"rollbackToB5Z3github.com/troupedb/troupe/proto/troupe/v1;troupev1b\x06proto3"
 
 var (
 	file_troupe_v1_catalog_proto_rawDescOnce sync.Once
@@ -4549,7 +4549,7 @@ var file_troupe_v1_catalog_proto_goTypes = []any{
 	(*CatalogJoin)(nil),                // 4: troupe.v1.CatalogJoin
 	(*CatalogRecoveryPoint)(nil),       // 5: troupe.v1.CatalogRecoveryPoint
 	(*CatalogPosition)(nil),            // 6: troupe.v1.CatalogPosition
-	(*CatalogTruncate)(nil),            // 7: troupe.v1.CatalogTruncate
+	(*CatalogRollback)(nil),            // 7: troupe.v1.CatalogRollback
 	(*CatalogStoredShard)(nil),         // 8: troupe.v1.CatalogStoredShard
 	(*CatalogDown)(nil),                // 9: troupe.v1.CatalogDown
 	(*CatalogUp)(nil),                  // 10: troupe.v1.CatalogUp
@@ -4616,7 +4616,7 @@ var file_troupe_v1_catalog_proto_depIdxs = []int32{
 	34, // 22: troupe.v1.CatalogEntry.graceful_restart:type_name -> troupe.v1.CatalogGracefulRestart
 	35, // 23: troupe.v1.CatalogEntry.switchover:type_name -> troupe.v1.CatalogSwitchover
 	5,  // 24: troupe.v1.CatalogEntry.recovery_point:type_name -> troupe.v1.CatalogRecoveryPoint
-	7,  // 25: troupe.v1.CatalogEntry.truncate:type_name -> troupe.v1.CatalogTruncate
+	7,  // 25: troupe.v1.CatalogEntry.rollback:type_name -> troupe.v1.CatalogRollback
 	19, // 26: troupe.v1.CatalogEntry.settings_swap:type_name -> troupe.v1.CatalogSettingsSwap
 	44, // 27: troupe.v1.CatalogEntry.acknowledge_loss:type_name -> troupe.v1.CatalogAcknowledgeLoss
 	2,  // 28: troupe.v1.CatalogEntry.key_patterns:type_name -> troupe.v1.CatalogKeyPatterns
@@ -4702,7 +4702,7 @@ func file_troupe_v1_catalog_proto_init() {
 		(*CatalogEntry_GracefulRestart)(nil),
 		(*CatalogEntry_Switchover)(nil),
 		(*CatalogEntry_RecoveryPoint)(nil),
-		(*CatalogEntry_Truncate)(nil),
+		(*CatalogEntry_Rollback)(nil),
 		(*CatalogEntry_SettingsSwap)(nil),
 		(*CatalogEntry_AcknowledgeLoss)(nil),
 		(*CatalogEntry_KeyPatterns)(nil),
