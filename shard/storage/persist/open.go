@@ -95,7 +95,7 @@ type loader struct {
 	checkpoints map[checkpointKey]checkpointID // the newest checkpoint of each copy
 	segments    []segment
 	bounds      journalBounds
-	loaded      []*loadedShard // the checkpoints that have not been installed yet, by ascending offset
+	loaded      []*loadedShard // the checkpoints that have not been installed yet, in the order they were taken
 	copies      *Copies
 	end         uint64 // offset up to which the journal has been read
 	position    uint64 // highest position of the node's own log so far
@@ -184,8 +184,10 @@ func (l *loader) readCheckpoints() error {
 		})
 	}
 	wg.Wait()
+	// A replica can apply records without writing an entry, so its checkpoints at one offset can differ in position.
 	slices.SortFunc(l.loaded, func(a, b *loadedShard) int {
-		return cmp.Or(cmp.Compare(a.id.offset, b.id.offset), strings.Compare(a.id.name(), b.id.name()))
+		return cmp.Or(cmp.Compare(a.id.offset, b.id.offset), cmp.Compare(a.id.position, b.id.position),
+			strings.Compare(a.id.name(), b.id.name()))
 	})
 	return errors.Join(errs...)
 }
@@ -307,7 +309,9 @@ func (l *loader) installOwnShards(r *replay.Replay) {
 // in advance, because an earlier entry may discard the replica or release the shard.
 func (l *loader) installCopies() {
 	for ; len(l.loaded) > 0 && l.loaded[0].id.offset <= l.end; l.loaded = l.loaded[1:] {
-		l.copies.install(l.loaded[0])
+		if s := l.loaded[0]; !l.copies.install(s) {
+			l.opts.Logger.Warn("ignoring a replica's checkpoint that does not match the journal", "file", s.id.name())
+		}
 	}
 }
 

@@ -184,21 +184,23 @@ func (r *Replica) advance(position uint64) {
 	r.Applied = max(r.Applied, position)
 }
 
-// install adds a checkpoint. The journal must have been read exactly up to its offset.
-func (c *Copies) install(s *loadedShard) {
+// install adds a checkpoint. The journal must have been read exactly up to its offset. It frees the checkpoint
+// and returns false if the journal does not lead to its position, as can happen after a repair or a rollback.
+func (c *Copies) install(s *loadedShard) bool {
 	if s.id.role == roleReleased {
 		base := topology.Base{Log: s.id.log, Position: s.id.position}
 		c.free(s.id.shard, base)
 		c.release(s.id.shard, replay.Shard{Epoch: s.epoch, KS: s.KS, Base: base})
-		return
+		return true
 	}
 	r := c.Replicas[s.id.log]
-	if r == nil || r.Stored < s.id.position || r.Applied > s.id.position { // after a repair or a rollback
+	if r == nil || r.Stored < s.id.position || r.Applied > s.id.position {
 		s.KS.Close()
-		return
+		return false
 	}
 	r.advance(s.id.position)
 	r.Standby.Install(s.id.shard, s.Data, s.epoch, s.id.position)
+	return true
 }
 
 // discardUnusable frees the replicas that have failed or received nothing, and everything that has data from a repaired

@@ -28,7 +28,8 @@ type follower struct {
 	primary *node
 	log     *changelog.Log
 	persist.Copies
-	writesPerStep int // see checkpoint
+	minQueued int    // how many entries receive leaves in the queue at least
+	onStep    func() // called before each step of a replica's checkpoint
 }
 
 func newFollower(t *testing.T, seed uint64) *follower {
@@ -109,7 +110,7 @@ func (f *follower) receive(kind persist.Kind, position uint64, payload []byte) {
 	}
 	e.Payload = slices.Clone(payload)
 	r.Queue, r.Stored = append(r.Queue, e), position
-	f.apply(len(r.Queue) - f.rand.IntN(4))
+	f.apply(len(r.Queue) - f.minQueued - f.rand.IntN(4))
 }
 
 // apply applies count entries, and the snapshot frames that follow them.
@@ -130,7 +131,13 @@ func (f *follower) apply(count int) {
 // checkpoint runs a round, during which the primary writes the given number of operations at every step.
 func (f *follower) checkpoint(writes int) {
 	f.t.Helper()
-	f.writesPerStep = writes
+	f.checkpointWhile(func() { f.primary.write(writes) })
+}
+
+// checkpointWhile runs a round, and calls onStep at every step.
+func (f *follower) checkpointWhile(onStep func()) {
+	f.t.Helper()
+	f.onStep = onStep
 	if err := f.store.Checkpoint(f.t.Context(), shard.NewList(), f, nil); err != nil {
 		f.t.Fatal(err)
 	}
@@ -150,7 +157,7 @@ func (f *follower) BeginCheckpoints() (copies []persist.Copy, complete func() bo
 	for n := range r.Standby.Epochs() {
 		copies = append(copies, persist.Copy{Log: followedLog, Shard: n,
 			With: func(use func(*keyspace.Keyspace, uint64, uint64)) {
-				f.primary.write(f.writesPerStep)
+				f.onStep()
 				r.Standby.With(n, func(ks *keyspace.Keyspace, epoch uint64) { use(ks, epoch, r.Applied) })
 			}})
 	}
@@ -197,6 +204,20 @@ func TestReplicaInJournal(t *testing.T) {
 		if f.losePower(); len(f.Replicas) > 0 {
 			t.Error("a discarded replica has been restored from its checkpoints")
 		}
+	}
+}
+
+// TestReplicaCatchesUpDuringCheckpoints verifies that checkpoints with the same offset but different positions all
+// count. A replica applies records without writing anything when only the commit position arrives.
+func TestReplicaCatchesUpDuringCheckpoints(t *testing.T) {
+	for seed := range uint64(6) {
+		f := newFollower(t, seed)
+		for f.minQueued = 100; len(f.replica().Queue) < f.minQueued; {
+			f.primary.write(10)
+		}
+		f.checkpointWhile(func() { f.apply(1) })
+		f.losePower()
+		f.expectAt(f.primary.Log.Last())
 	}
 }
 
