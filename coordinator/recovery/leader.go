@@ -45,10 +45,16 @@ const (
 	// maxAge is how long a recovery point stays valid if it cannot be replaced. Rolling back any further would lose too
 	// much data.
 	maxAge = 5 * time.Second
+	// maxOutage replaces maxAge while all data nodes are down, because nothing is written then. The recovery point
+	// must still expire, because a new node cannot join such a cluster while it has one.
+	maxOutage = time.Minute
 )
 
 // errDisabled means that the cluster does not need recovery points or cannot create them.
 var errDisabled = errors.New("recovery points require at least two nodes, all with --dir and appendfsync everysec")
+
+// errAllDown means that only witnesses are up.
+var errAllDown = errors.New("all data nodes are down")
 
 // leader creates recovery points.
 type leader struct {
@@ -73,12 +79,15 @@ func RunLeader(ctx context.Context, c Cluster, log *slog.Logger) {
 			continue
 		}
 		// If no new recovery point can be created, the old one is invalidated: at once if recovery points are disabled,
-		// and otherwise after maxAge.
+		// and otherwise once it is too old.
 		wanted, err := l.createPoint(ctx, topo)
-		disabled := errors.Is(err, errDisabled)
+		disabled, ageLimit := errors.Is(err, errDisabled), maxAge
+		if errors.Is(err, errAllDown) {
+			ageLimit = maxOutage
+		}
 		if err == nil {
 			l.lastCurrent = began
-		} else if len(c.LastPoint().Positions) > 0 && (disabled || time.Since(l.lastCurrent) > maxAge) &&
+		} else if len(c.LastPoint().Positions) > 0 && (disabled || time.Since(l.lastCurrent) > ageLimit) &&
 			l.invalidate(ctx) && !disabled {
 			log.Warn("cannot create a recovery point; a cluster-wide power loss may now leave transactions partially "+
 				"applied", "error", err)
@@ -103,7 +112,10 @@ func (l *leader) createPoint(ctx context.Context, topo *topology.Topology) (want
 	nodes := slices.DeleteFunc(slices.Clone(topo.Members), func(m topology.Member) bool {
 		return m.Witness || m.State == topology.Down
 	})
-	if len(nodes) < 2 || slices.ContainsFunc(nodes, func(m topology.Member) bool { return m.DiskID == 0 }) {
+	switch {
+	case len(nodes) == 0:
+		return false, errAllDown
+	case slices.ContainsFunc(nodes, func(m topology.Member) bool { return m.DiskID == 0 }):
 		return false, errDisabled
 	}
 	ctx, cancel := context.WithTimeout(ctx, maxAge)
@@ -112,7 +124,9 @@ func (l *leader) createPoint(ctx context.Context, topo *topology.Topology) (want
 	r := Request{Step: StepProbe, Round: rand.Uint64(), Hold: l.hold,
 		Point: catalog.RecoveryPoint{Number: last.Number, LayoutVersion: topo.LayoutVersion()}}
 	responses, err := broadcast(ctx, l, nodes, r)
-	if slices.ContainsFunc(responses, func(resp Response) bool { return resp.Disabled }) {
+	// A single node that does not respond may be the last one to be marked down after a power failure.
+	if len(nodes) == 1 && err == nil ||
+		slices.ContainsFunc(responses, func(resp Response) bool { return resp.Disabled }) {
 		return false, errDisabled
 	}
 	wanted = slices.ContainsFunc(responses, func(resp Response) bool { return resp.Waiting })
@@ -129,8 +143,9 @@ func (l *leader) createPoint(ctx context.Context, topo *topology.Topology) (want
 		return false, err
 	}
 	l.hold = max(l.hold/2, minHold)
-	if !slices.ContainsFunc(responses, func(resp Response) bool { return resp.Epoch != topo.Epoch }) {
-		r.Point.Epoch = topo.Epoch
+	r.Point.Epoch = topo.Epoch
+	for _, resp := range responses {
+		r.Point.Epoch = min(r.Point.Epoch, resp.Epoch)
 	}
 	return wanted, l.SetPoint(ctx, r.Point)
 }

@@ -126,3 +126,22 @@ func TestAwaitNewPoint(t *testing.T) {
 		}
 	})
 }
+
+// TestPointOutlastsOutage verifies that a witness keeps the recovery point while it waits for the data nodes, but not
+// forever.
+func TestPointOutlastsOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		fc := newFakeCluster()
+		fc.last.Positions = []catalog.LogPosition{{IncarnationID: 1, Position: 1}}
+		for i := range fc.topo.Members {
+			fc.topo.Members[i].State = topology.Down
+		}
+		go RunLeader(t.Context(), fc, slog.New(slog.DiscardHandler))
+		if time.Sleep(maxOutage - pointInterval); len(fc.LastPoint().Positions) == 0 {
+			t.Error("the recovery point was invalidated too early")
+		}
+		if time.Sleep(3 * pointInterval); len(fc.LastPoint().Positions) > 0 {
+			t.Error("the recovery point is still valid")
+		}
+	})
+}
