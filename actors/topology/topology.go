@@ -222,7 +222,7 @@ func (a *Assignment) ContinuesFrom(epoch uint64) bool {
 // the shard entirely.
 func (a *Assignment) FromStaleReplica() bool { return a.StaleEpoch != 0 && a.StaleEpoch == a.Epoch }
 
-// ReplicatedOn reports whether the given in-sync replica of the primary holds the shard.
+// ReplicatedOn reports whether the given in-sync replica of the primary, or its DiskReplica, holds the shard.
 func (a *Assignment) ReplicatedOn(replica IncarnationID) bool {
 	return !a.UnderReplicated || slices.Contains(a.SurvivingReplicas[:], replica)
 }

@@ -23,10 +23,10 @@ func (c *cluster) isolateNode(m *machine) {
 	}
 }
 
-// follower returns a random node that does not lead the catalog.
+// follower returns a random data node that does not lead the catalog.
 func (c *cluster) follower(l layout) *machine {
 	nodes := c.shuffled()
-	return nodes[slices.IndexFunc(nodes, func(m *machine) bool { return m != l.leader() })]
+	return nodes[slices.IndexFunc(nodes, func(m *machine) bool { return m != l.leader() && !m.witness })]
 }
 
 // Limits on the virtual time from a node's failure until its keys accept writes. They are the worst cases, on links

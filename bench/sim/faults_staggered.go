@@ -1,10 +1,13 @@
 package sim
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/bench/history"
+	"github.com/troupedb/troupe/gateway/control"
 )
 
 // The faults in this file stop several nodes shortly after one another. Unlike a simultaneous stop, that interrupts the
@@ -74,22 +77,125 @@ func loseQuorumDuringShutdown(c *cluster) {
 // blackoutAfterFailover cuts the power of one machine, and that of all others just after it has been failed over. The
 // cluster must return to a recovery point, which is usually still the one from before the failover.
 func blackoutAfterFailover(c *cluster) {
-	c.rebalance()
-	time.Sleep(3*time.Second + c.between(0, time.Second)) // A recovery point must cover the last move.
-	l, ok := c.currentLayout()
-	if !ok {
+	nodes := c.shuffled()
+	if _, ok := c.failOverThenCutAllPower(); !ok {
 		return
 	}
-	nodes, first, began := c.shuffled(), c.follower(l), time.Now()
+	for _, m := range nodes {
+		c.restart(m)
+		time.Sleep(c.between(0, 2*time.Second))
+	}
+	c.expectRollback()
+}
+
+// expectRollback waits for the cluster to recover, and fails the run unless it reports that all nodes have returned to
+// a recovery point. Without a rollback, clients see an anomaly only if the power failure happens to tear a transaction.
+func (c *cluster) expectRollback() {
+	if !c.settle() {
+		return
+	}
+	isRollback := func(l control.LossStatus) bool {
+		return l.Kind == topology.LossPowerFailure.String() && l.Node == ""
+	}
+	if l, ok := c.currentLayout(); ok && !slices.ContainsFunc(l.status.Losses, isRollback) {
+		c.journal.fail(fmt.Errorf("the cluster has not rolled back, and reports %+v", l.status.Losses))
+	}
+}
+
+// failOverThenCutAllPower begins blackoutAfterFailover, and returns the machine that failed first.
+func (c *cluster) failOverThenCutAllPower() (first *machine, ok bool) {
+	l, ok := c.layoutAtRecoveryPoint()
+	if !ok {
+		return nil, false
+	}
+	first, began := c.follower(l), time.Now()
 	c.cutPower(first)
 	time.Sleep(c.between(650*time.Millisecond, 900*time.Millisecond))
+	c.cutRemainingPower(began)
+	return first, true
+}
+
+// layoutAtRecoveryPoint is like balancedLayout, but returns just after the cluster has taken a recovery point that
+// covers the last move. The next one is then most of a second away.
+func (c *cluster) layoutAtRecoveryPoint() (l layout, ok bool) {
+	c.rebalance()
+	time.Sleep(3 * time.Second)
+	writer := c.connect(c.dataNodes()[0])
+	defer writer.close()
+	for _, command := range [][]string{{"SET", "durable", "1"}, {"WAITAOF", "1", "0", "0"}} {
+		if _, err := writer.do(command...); err != nil {
+			c.journal.fail(fmt.Errorf("%s: %w", command[0], err))
+		}
+	}
+	time.Sleep(c.between(0, 200*time.Millisecond))
+	return c.currentLayout()
+}
+
+// cutRemainingPower completes a power failure that began at the given time, and waits for the outage to end.
+func (c *cluster) cutRemainingPower(began time.Time) {
 	c.rollbacks = append(c.rollbacks, history.Rollback{From: began.Add(-maxRollback), To: time.Now()})
 	for _, m := range c.running() {
 		c.cutPower(m)
 	}
 	c.outage()
-	for _, m := range nodes {
-		c.restart(m)
-		time.Sleep(c.between(0, 2*time.Second))
+}
+
+// restartStopped starts all machines that have no process.
+func (c *cluster) restartStopped() {
+	for _, m := range c.machines {
+		if m.process == nil {
+			c.restart(m)
+		}
 	}
+}
+
+// witnessReturnsFirst is like blackoutAfterFailover, but the witness and the node that was failed over return long
+// before the others. They may have a quorum, and must not discard the recovery point.
+func witnessReturnsFirst(c *cluster) {
+	first, ok := c.failOverThenCutAllPower()
+	if !ok {
+		return
+	}
+	c.restart(c.machines[slices.IndexFunc(c.machines, func(m *machine) bool { return m.witness })])
+	c.restart(first)
+	time.Sleep(12 * time.Second)
+	c.restartStopped()
+	c.expectRollback()
+}
+
+// addNodeAfterBlackout starts a new node together with the old ones. It must not prevent their rollback.
+func addNodeAfterBlackout(c *cluster) {
+	if _, ok := c.layoutAtRecoveryPoint(); ok {
+		c.cutRemainingPower(time.Now())
+		c.restartStopped()
+		addNode(c)
+		c.expectRollback()
+	}
+}
+
+// losePromotedDiskInBlackout crashes a node, and cuts all power just after its failover. The promoted node loses its
+// disk, so another replica must provide the shards of both nodes.
+func losePromotedDiskInBlackout(c *cluster) {
+	l, ok := c.layoutAtRecoveryPoint()
+	if !ok {
+		return
+	}
+	first, began := c.follower(l), time.Now()
+	c.crash(first)
+	time.Sleep(maxFailoverAfterCrash)
+	after, ok := c.currentLayout()
+	if !ok {
+		return
+	}
+	promoted := after.machines[after.status.Shards[l.shardOn(first).Shard].Primary]
+	c.destroy(promoted)
+	c.cutRemainingPower(began)
+	for _, m := range c.machines {
+		if m != promoted {
+			c.restart(m)
+		}
+	}
+	time.Sleep(8 * time.Second)
+	c.insist(c.running()[0], "TROUPE", "REMOVE", promoted.name)
+	c.restart(promoted)
 }

@@ -204,6 +204,18 @@ var Scenarios = []*Scenario{
 		faults: []fault{blackoutAfterFailover}, clients: 16, faultCount: 1,
 	},
 	{
+		Name: "blackouts-after-failovers-with-witness", Nodes: []int{3}, Witness: true, ReplicationFactor: 2,
+		Sync: "everysec", faults: []fault{witnessReturnsFirst}, clients: 16, faultCount: 1,
+	},
+	{
+		Name: "blackouts-with-new-node", Nodes: []int{3}, ReplicationFactor: 2, Sync: "everysec",
+		faults: []fault{addNodeAfterBlackout}, clients: 16, faultCount: 1,
+	},
+	{
+		Name: "disk-lost-after-failover", Nodes: []int{3, 4}, ReplicationFactor: 3, Sync: "everysec",
+		faults: []fault{losePromotedDiskInBlackout}, faultCount: 1,
+	},
+	{
 		Name: "blackouts-after-moves", Nodes: []int{3}, ReplicationFactor: 2, Sync: "everysec",
 		faults: []fault{blackoutAfterMoves},
 	},

@@ -54,11 +54,12 @@ func TestLargestCatalogFits(t *testing.T) {
 			Cut: math.MaxUint64, Base: topology.Base{Log: topology.MaxIncarnationID, Position: math.MaxUint64},
 		}})
 	}
-	s.recoveryPoint.Number, s.pointShards = math.MaxUint64, shardsForRollback(s.shards)
+	s.recoveryPoint.Number, s.pointShards = math.MaxUint64, s.shardsForRollback()
 	for i := range s.pointShards {
-		s.pointShards[i].UnderReplicated = false
+		for k, replica := range replicas {
+			s.pointShards[i].SurvivingReplicas[k] = replica.IncarnationID
+		}
 	}
-	s.recordDurableReplicas()
 	base := len(s.Snapshot())
 	for i := range MaxSettings {
 		name := fmt.Sprint(i)

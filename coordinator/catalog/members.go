@@ -165,14 +165,14 @@ func (s *State) rejoin(m *Member, next Member, e *troupev1.CatalogJoin) Result {
 	s.setKeyCounts(m.Number, e.GetKeys())
 	s.discardMemoryState(m.Number, e, next.Since)
 	s.recordRestart(m, next.DiskID != 0 && next.DiskID == m.DiskID)
-	primaries := s.primariesReplicatedOnDisk(m, e)
+	primaries, prev := s.primariesReplicatedOnDisk(m, e), m.IncarnationID
 	s.retireIncarnation(m)
-	for _, primary := range primaries {
-		primary.DiskReplica = m.Number
-	}
 	next.IncarnationID, next.pastIncarnations, next.LogVersion =
 		s.nextIncarnationID(), m.pastIncarnations, m.LogVersion
 	*m = next
+	for _, primary := range primaries {
+		s.offerDiskReplica(primary, m, prev)
+	}
 	return Result{Changed: true, Number: m.Number}
 }
 

@@ -18,7 +18,7 @@ import (
 type RecoveryPoint struct {
 	Number        uint64 `json:"number"`         // sequence number
 	LayoutVersion uint64 `json:"layout_version"` // see Topology.LayoutVersion
-	// Epoch is the catalog epoch that all members had applied when they synced, or 0 if they differed.
+	// Epoch is a catalog epoch from before the positions were recorded, which all members had applied when they synced.
 	Epoch uint64 `json:"epoch"`
 	// Positions is empty if there is no valid recovery point. The slice is replaced rather than modified.
 	Positions []LogPosition `json:"positions"`
@@ -89,7 +89,8 @@ func (s *State) keepsFailover(i int) bool {
 	}
 	failedAt := s.recoveryPoint.PositionOf(sh.PromotedFrom).Position
 	return failedAt != 0 && sh.Cut >= failedAt && s.recoveryPoint.PositionOf(promoted.IncarnationID).Position != 0 &&
-		slices.Contains(then.SurvivingReplicas[:], promoted.IncarnationID) && s.isPrevious(sh.PromotedFrom)
+		!then.UnderReplicated && slices.Contains(then.SurvivingReplicas[:], promoted.IncarnationID) &&
+		s.isPrevious(sh.PromotedFrom)
 }
 
 // NewRecoveryPoint returns an entry that makes point the latest recovery point. If point has positions, point.Number
@@ -134,40 +135,32 @@ func (s *State) applyRecoveryPoint(e *troupev1.CatalogRecoveryPoint) Result {
 	case len(point.Positions) > 0 &&
 		(point.Number != s.recoveryPoint.Number || point.LayoutVersion != s.layoutVersion()):
 		return refuse(StaleEpoch)
+	case len(point.Positions) > 0 && point.Epoch < s.replicatedEpoch:
+		return refuse(StaleEpoch) // The catalog lists a replica that may not have the shard at this point.
 	}
 	point.Number = s.recoveryPoint.Number + 1
 	if s.recoveryPoint, s.pointShards = point, nil; len(point.Positions) > 0 {
-		s.pointShards = shardsForRollback(s.shards)
-		if point.Epoch == s.epoch { // Otherwise a member may not have synced a replica that is in sync now.
-			s.recordDurableReplicas()
-		}
+		s.pointShards = s.shardsForRollback()
 	}
 	return unchanged()
 }
 
-// shardsForRollback returns a copy of shards with only the fields that a rollback restores. The others would needlessly
-// double the size of the largest snapshot.
-func shardsForRollback(shards []shard) []shard {
-	kept := make([]shard, len(shards))
-	for i, sh := range shards {
+// shardsForRollback returns a copy of the shards with only the fields that a rollback restores. The others would
+// needlessly double the size of the largest snapshot. SurvivingReplicas lists every replica that holds the shard.
+func (s *State) shardsForRollback() []shard {
+	kept := make([]shard, len(s.shards))
+	for i, sh := range s.shards {
 		kept[i].Assignment = topology.Assignment{
 			Primary: sh.Primary, Epoch: sh.Epoch, SinceEpoch: sh.SinceEpoch, SourceMoveID: sh.SourceMoveID,
 			UnderReplicated: sh.UnderReplicated,
 		}
-	}
-	return kept
-}
-
-// recordDurableReplicas lists in each of s.pointShards' SurvivingReplicas the replicas that have synced the shard up to
-// the recovery point.
-func (s *State) recordDurableReplicas() {
-	for i := range s.pointShards {
-		if then := &s.pointShards[i]; !then.UnderReplicated {
-			for k, replica := range s.ByNumber(then.Primary).InSync {
-				then.SurvivingReplicas[k] = replica.IncarnationID
+		for k, replica := range s.ByNumber(sh.Primary).InSync {
+			if sh.ReplicatedOn(replica.IncarnationID) {
+				kept[i].SurvivingReplicas[k] = replica.IncarnationID
 			}
 		}
 	}
+	return kept
 }
 
 // RestartInfo is what a node's disk records about how its previous incarnation ended.
@@ -218,21 +211,29 @@ func (s *State) allDataNodesDown() bool {
 }
 
 // MustAwaitPeers reports whether the join entry e must wait until the leader knows whether the whole cluster has lost
-// power. That includes the join of a member that has nothing to roll back, because no rollback is possible once a
-// member is up.
+// power. That includes the join of a node that has nothing to roll back, because no rollback is possible once a member
+// is up.
 func (s *State) MustAwaitPeers(e *Entry, v View) bool {
-	m := s.ByID(string(e.GetJoin().GetMember().GetId()))
-	return m != nil && (s.mayNeedRollback(m, e.GetJoin()) || s.wouldPreventRollback(m, e.GetJoin())) &&
+	join := e.GetJoin()
+	if join == nil {
+		return false
+	}
+	m := s.ByID(string(join.GetMember().GetId()))
+	return (m != nil && s.mayNeedRollback(m, join) || s.wouldPreventRollback(m, join)) &&
 		s.find(func(other *Member) bool {
 			return other != m && !other.Witness && other.State != topology.Down && v.responsive(other)
 		}) == nil
 }
 
-// wouldPreventRollback reports whether the join e restarts a member that has nothing to roll back, while the cluster
-// has a recovery point. Such a member has been failed over, or was down when the point was taken.
+// wouldPreventRollback reports whether the join e starts a data node that has nothing to roll back, while the cluster
+// has a recovery point. Such a node has been failed over, was down when the point was taken, or is new, in which case
+// its member m is nil.
 func (s *State) wouldPreventRollback(m *Member, e *troupev1.CatalogJoin) bool {
 	last := s.LastRecoveryPoint()
-	return len(last.Positions) > 0 && last.PositionOf(m.IncarnationID).IncarnationID == 0 && !m.Witness &&
+	if len(last.Positions) == 0 || e.GetMember().GetWitness() {
+		return false
+	}
+	return m == nil || last.PositionOf(m.IncarnationID).IncarnationID == 0 &&
 		m.Incarnation != e.GetMember().GetIncarnation() && s.ShardCount(m.Number) == 0
 }
 
@@ -267,6 +268,7 @@ func (s *State) rollBackToRecoveryPoint() {
 	}
 	s.recordLoss(loss)
 	s.undoMoves(last)
+	s.undoFullSyncs(last)
 	s.voidRecoveryPoint()
 }
 
@@ -283,7 +285,6 @@ func (s *State) undoMoves(point RecoveryPoint) {
 		case sh.Epoch == then.Epoch:
 		case s.keepsFailover(i):
 			sh.Cut = point.PositionOf(sh.PromotedFrom).Position
-			sh.UnderReplicated, sh.SurvivingReplicas = true, incarnationSet{}
 			s.rollBackPrevious(sh.PromotedFrom, sh.Cut)
 		default:
 			s.advanceLogVersions(sh.Primary, then.Primary)
@@ -293,6 +294,16 @@ func (s *State) undoMoves(point RecoveryPoint) {
 			sh.forgetPromotion()
 			sh.endMove()
 			sh.UnderReplicated, sh.SurvivingReplicas = then.UnderReplicated, incarnationSet{}
+		}
+	}
+}
+
+// undoFullSyncs records that each shard whose log is rolled back has only the replicas that it had at the recovery
+// point. That matters if its primary does not return.
+func (s *State) undoFullSyncs(point RecoveryPoint) {
+	for i, then := range s.pointShards {
+		if sh := &s.shards[i]; point.PositionOf(s.ByNumber(sh.Primary).IncarnationID).Position != 0 {
+			sh.UnderReplicated, sh.SurvivingReplicas = true, then.SurvivingReplicas
 		}
 	}
 }
@@ -329,6 +340,23 @@ func (s *State) primariesReplicatedOnDisk(m *Member, e *troupev1.CatalogJoin) (p
 	return primaries
 }
 
+// offerDiskReplica makes m the DiskReplica of primary, unless the present one holds more shards. m has just restarted,
+// and prev is its previous incarnation.
+func (s *State) offerDiskReplica(primary, m *Member, prev topology.IncarnationID) {
+	// A primary that has been rolled back cannot serve again, so m keeps whatever it held; see undoFullSyncs.
+	for i := range s.shards {
+		sh := &s.shards[i]
+		if k := slices.Index(sh.SurvivingReplicas[:], prev); k >= 0 && sh.Primary == primary.Number &&
+			primary.RollbackTo != 0 {
+			sh.SurvivingReplicas[k] = m.IncarnationID
+		}
+	}
+	if other := s.ByNumber(primary.DiskReplica); other == nil ||
+		s.missingShards(primary, m) <= s.missingShards(primary, other) {
+		primary.DiskReplica = m.Number
+	}
+}
+
 // OwnLog stands for the joining member's own log in Result.Limits.
 const OwnLog topology.IncarnationID = 0
 
@@ -338,9 +366,12 @@ const OwnLog topology.IncarnationID = 0
 func (s *State) rollbackLimits(m *Member, e *troupev1.CatalogJoin) (limits []LogPosition) {
 	if m.RollbackTo != 0 && m.DiskID == e.GetMember().GetDiskId() && e.GetRolledBackTo() != m.RollbackTo {
 		limits = append(limits, LogPosition{OwnLog, m.RollbackTo})
-		// The entry does not list the log of a primary that m has replaced, because that replica has ended.
+		// The entry does not list the log of a primary that has been failed over, because that replica has ended.
 		for _, prev := range s.previous {
-			if prev.Member == m.Number && prev.RollbackTo != 0 && !s.hasReplicaLog(e, prev.IncarnationID) {
+			holdsCopy := prev.Member == m.Number || slices.ContainsFunc(s.shards, func(sh shard) bool {
+				return sh.PromotedFrom == prev.IncarnationID && sh.ReplicatedOn(m.IncarnationID)
+			})
+			if holdsCopy && prev.RollbackTo != 0 && !s.hasReplicaLog(e, prev.IncarnationID) {
 				limits = append(limits, LogPosition{prev.IncarnationID, prev.RollbackTo})
 			}
 		}

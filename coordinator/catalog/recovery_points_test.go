@@ -37,7 +37,7 @@ func withRecoveryPoint(t *testing.T, up string) (*State, func(*Entry) Result) {
 	s, apply := bootstrapped(t, 2, "a", "b", "c")
 	addReplicas(t, s, apply, "ab")
 	point := s.LastRecoveryPoint()
-	point.Positions = []LogPosition{{1, 100}, {2, 200}, {3, 300}}
+	point.Positions, point.Epoch = []LogPosition{{1, 100}, {2, 200}, {3, 300}}, s.epoch
 	if first, twice := apply(NewRecoveryPoint(point)), apply(NewRecoveryPoint(point)); first.Err() != nil ||
 		first.Changed ||
 		twice.Refused != StaleEpoch {
@@ -144,12 +144,15 @@ func TestRollbackKeepsFailover(t *testing.T) {
 	const failedAt = testCut - 1
 	for _, synced := range []bool{false, true} {
 		s, apply := withRecoveryPoint(t, "abc")
-		point := s.LastRecoveryPoint()
-		if point.Positions = []LogPosition{{1, failedAt}, {2, 200}, {3, 300}}; synced {
-			point.Epoch = s.epoch
+		a, b, point := s.ByID(id("a")), s.ByID(id("b")), s.LastRecoveryPoint()
+		point.Positions = []LogPosition{{1, failedAt}, {2, 200}, {3, 300}}
+		if !synced {
+			apply(NewReplicaDrop(a, b.incarnationRef(), false))
 		}
-		apply(NewRecoveryPoint(point))
-		apply(NewRecoverLog(s.ByID(id("a")), s.ByID(id("b")), true, nil, 1))
+		if apply(NewRecoveryPoint(point)); !synced {
+			addReplicas(t, s, apply, "ab")
+		}
+		apply(NewRecoverLog(a, b, true, nil, 1))
 		apply(NewDown(s.ByID(id("b")), 0, nil, 1))
 		apply(NewDown(s.ByID(id("c")), 0, nil, 1))
 		if err := s.Restore(s.Snapshot()); err != nil {
@@ -173,5 +176,57 @@ func TestRollbackKeepsFailover(t *testing.T) {
 		if r, want := apply(join), []LogPosition{{OwnLog, 200}, {1, failedAt}}; !slices.Equal(r.Limits, want) {
 			t.Errorf("got %+v, want the limits %v", r, want)
 		}
+	}
+}
+
+// TestRecoveryPointKnowsItsReplicas verifies that a point is refused if a replica has joined an in-sync set while it
+// was being taken, but not if one has left.
+func TestRecoveryPointKnowsItsReplicas(t *testing.T) {
+	s, apply := withRecoveryPoint(t, "abc")
+	point := s.LastRecoveryPoint()
+	apply(NewReplicaDrop(s.ByID(id("a")), s.ByID(id("b")).incarnationRef(), false))
+	if r := apply(NewRecoveryPoint(point)); r.Refused != Accepted {
+		t.Errorf("after a replica has left: %+v", r)
+	}
+	point = s.LastRecoveryPoint()
+	addReplicas(t, s, apply, "ac")
+	if r := apply(NewRecoveryPoint(point)); r.Refused != StaleEpoch {
+		t.Errorf("after a replica has joined: %+v", r)
+	}
+}
+
+// TestRollbackUndoesFullSync verifies that after a rollback, the disk replica of a primary that does not return is the
+// one that had its shards at the recovery point, in whichever order the replicas restart.
+func TestRollbackUndoesFullSync(t *testing.T) {
+	for _, order := range []string{"bc", "cb"} {
+		s, apply := withRecoveryPoint(t, "abc")
+		addReplicas(t, s, apply, "ac")
+		for _, letter := range "abc" {
+			apply(NewDown(s.ByID(id(string(letter))), 0, nil, 1))
+		}
+		apply(s.newRollback())
+		for _, letter := range order {
+			position := s.ByID(id(string(letter))).RollbackTo
+			info := RestartInfo{BootID: 8, RolledBackTo: position, ReplicaLogs: []LogPosition{{1, 100}}}
+			if err := apply(restartEntry(string(letter), info)).Err(); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if a, b := s.ByID(id("a")), s.ByID(id("b")); a.DiskReplica != b.Number || s.missingShards(a, b) > 0 {
+			t.Errorf("order %s: the disk replica is member %d, and shard 0 is %+v", order, a.DiskReplica,
+				s.Assignment(0))
+		}
+	}
+}
+
+// TestNewNodeAwaitsRollback verifies that a new data node cannot join a cluster that may have to roll back.
+func TestNewNodeAwaitsRollback(t *testing.T) {
+	s, apply := withRecoveryPoint(t, "")
+	join := restartEntry("d", RestartInfo{BootID: 8})
+	if !s.MustAwaitPeers(join, View{}) {
+		t.Error("the node does not wait before the rollback")
+	}
+	if apply(s.newRollback()); s.MustAwaitPeers(join, View{}) {
+		t.Error("the node waits after the rollback")
 	}
 }

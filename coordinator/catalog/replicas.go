@@ -96,9 +96,10 @@ func (s *State) applyReplicaAdd(e *troupev1.CatalogReplicaAdd) Result {
 	case primary == replica || replica.State == topology.Down || replica.Witness:
 		return refuse(IneligibleTarget)
 	case primary.HasInSyncReplica(&replica.Member):
-		return Result{
-			Changed: s.addSurvivingReplica(primary, replica.IncarnationID, s.currentShards(primary, e.GetShards())),
+		if !s.addSurvivingReplica(primary, replica.IncarnationID, s.currentShards(primary, e.GetShards())) {
+			return unchanged()
 		}
+		return s.replicated()
 	case free < 0:
 		return refuse(TooManyReplicas)
 	}
@@ -117,6 +118,12 @@ func (s *State) applyReplicaAdd(e *troupev1.CatalogReplicaAdd) Result {
 	primary.LogVersion, primary.Stale = s.applied, withoutMember(primary.Stale, replica.Number)
 	s.releaseStale(primary)
 	s.addSurvivingReplica(primary, replica.IncarnationID, present)
+	return s.replicated()
+}
+
+// replicated returns the result of an entry that reports the progress of a replica, and records its epoch.
+func (s *State) replicated() Result {
+	s.replicatedEpoch = s.epoch + 1
 	return changed()
 }
 
@@ -208,7 +215,7 @@ func (s *State) applyMarkReplicated(e *troupev1.CatalogMarkReplicated) Result {
 	r := unchanged()
 	for i := range s.currentShards(primary, e.GetShards()) {
 		if s.shards[i].UnderReplicated {
-			s.shards[i].UnderReplicated, r = false, changed()
+			s.shards[i].UnderReplicated, r = false, s.replicated()
 		}
 	}
 	return r

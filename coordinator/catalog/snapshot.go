@@ -16,7 +16,7 @@ func (s *State) Snapshot() []byte {
 		Applied: s.applied, Epoch: s.epoch, Term: s.term, ClusterId: []byte(s.clusterID),
 		Cluster:       []byte(s.clusterName),
 		SettingsEpoch: s.settingsEpoch, ScriptsEpoch: s.scriptsEpoch, FlushEpoch: s.flushEpoch, Paused: s.paused,
-		Functions: s.functions, PeakDataNodes: s.peakDataNodes,
+		Functions: s.functions, PeakDataNodes: s.peakDataNodes, ReplicatedEpoch: s.replicatedEpoch,
 		Origin: []byte(s.origin), Recoveries: s.recoveries, ClusterVersion: s.clusterVersion,
 	}
 	s.incarnationHistory.encode(e)
@@ -78,6 +78,7 @@ func (s *State) Restore(data []byte) error {
 		clusterID: string(e.GetClusterId()), clusterName: string(e.GetCluster()),
 		paused: e.GetPaused(), origin: string(e.GetOrigin()), recoveries: e.GetRecoveries(),
 		clusterVersion: e.GetClusterVersion(), peakDataNodes: e.GetPeakDataNodes(),
+		replicatedEpoch: e.GetReplicatedEpoch(),
 	}
 	next.settingsEpoch, next.scriptsEpoch, next.flushEpoch =
 		e.GetSettingsEpoch(), e.GetScriptsEpoch(), e.GetFlushEpoch()

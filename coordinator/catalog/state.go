@@ -41,6 +41,9 @@ type State struct {
 	incarnationHistory
 	slots  *topology.Slots // the ranges of the shards; nil until the cluster is bootstrapped
 	shards []shard
+	// replicatedEpoch is the last epoch in which a replica was reported to have gained a shard or joined an in-sync
+	// set.
+	replicatedEpoch uint64
 	sharedConfig
 	lossLog
 	paused bool

@@ -65,19 +65,24 @@ func (s *State) addSurvivingReplica(
 	return added
 }
 
-// pruneSurvivingReplicas removes surviving replicas that are no longer in sync, and clears the lists of fully
-// replicated shards.
+// pruneSurvivingReplicas removes surviving replicas that are neither in sync nor the primary's DiskReplica, and clears
+// the lists of fully replicated shards.
 func (s *State) pruneSurvivingReplicas() {
 	for i := range s.shards {
 		sh := &s.shards[i]
 		for pos, replica := range sh.SurvivingReplicas {
-			matches := func(ref topology.Replica) bool { return ref.IncarnationID == replica }
-			if replica != 0 &&
-				(!sh.UnderReplicated || !slices.ContainsFunc(s.ByNumber(sh.Primary).InSync[:], matches)) {
+			if replica != 0 && (!sh.UnderReplicated || !s.replicatesLog(replica, s.ByNumber(sh.Primary))) {
 				sh.SurvivingReplicas[pos] = 0
 			}
 		}
 	}
+}
+
+// replicatesLog reports whether an incarnation is an in-sync replica or the DiskReplica of primary.
+func (s *State) replicatesLog(id topology.IncarnationID, primary *Member) bool {
+	onDisk := s.ByNumber(primary.DiskReplica)
+	return onDisk != nil && onDisk.IncarnationID == id ||
+		slices.ContainsFunc(primary.InSync[:], func(ref topology.Replica) bool { return ref.IncarnationID == id })
 }
 
 // missingShards returns the number of m's shards that replica does not hold.

@@ -253,10 +253,12 @@ func StatusOf(topo *topology.Topology) *ClusterStatus {
 				st.Nodes[i].StaleAt = replica.Number
 			}
 		}
-		underReplicated := func(a topology.Assignment) bool { return a.Primary == m.Number && a.UnderReplicated }
-		if replica := topo.Member(m.DiskReplica); replica != nil && replica.State != topology.Down &&
-			!slices.ContainsFunc(topo.Assignments, underReplicated) {
-			st.Nodes[i].StoredAt = replica.Number
+		onDisk := topo.Member(m.DiskReplica)
+		missing := func(a topology.Assignment) bool {
+			return a.Primary == m.Number && !a.ReplicatedOn(onDisk.IncarnationID)
+		}
+		if onDisk != nil && onDisk.State != topology.Down && !slices.ContainsFunc(topo.Assignments, missing) {
+			st.Nodes[i].StoredAt = onDisk.Number
 		}
 	}
 	return st

@@ -877,7 +877,7 @@ type CatalogRecoveryPoint struct {
 	Layout uint64 `protobuf:"varint,2,opt,name=layout,proto3" json:"layout,omitempty"`
 	// Empty if there is no recovery point.
 	Positions []*CatalogPosition `protobuf:"bytes,3,rep,name=positions,proto3" json:"positions,omitempty"`
-	// The catalog epoch that all members had applied when they synced, or 0 if they differed.
+	// A catalog epoch from before the positions were recorded, which all members had applied when they synced.
 	Epoch         uint64 `protobuf:"varint,4,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3647,9 +3647,11 @@ type CatalogSnapshot struct {
 	// The largest number of data nodes that the cluster has had.
 	PeakDataNodes uint32 `protobuf:"varint,23,opt,name=peak_data_nodes,json=peakDataNodes,proto3" json:"peak_data_nodes,omitempty"`
 	// The key patterns, as in CatalogBootstrap.
-	KeyPatterns   []byte `protobuf:"bytes,24,opt,name=key_patterns,json=keyPatterns,proto3" json:"key_patterns,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	KeyPatterns []byte `protobuf:"bytes,24,opt,name=key_patterns,json=keyPatterns,proto3" json:"key_patterns,omitempty"`
+	// The last epoch in which a replica was reported to have gained a shard or joined an in-sync set.
+	ReplicatedEpoch uint64 `protobuf:"varint,25,opt,name=replicated_epoch,json=replicatedEpoch,proto3" json:"replicated_epoch,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *CatalogSnapshot) Reset() {
@@ -3869,6 +3871,13 @@ func (x *CatalogSnapshot) GetKeyPatterns() []byte {
 		return x.KeyPatterns
 	}
 	return nil
+}
+
+func (x *CatalogSnapshot) GetReplicatedEpoch() uint64 {
+	if x != nil {
+		return x.ReplicatedEpoch
+	}
+	return 0
 }
 
 // CatalogLoss is the encoding of a topology.Loss.
@@ -4467,7 +4476,7 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\vmove_reason\x182 \x01(\rR\n" +
 	"moveReason\x12\x19\n" +
 	"\bbase_log\x18\x14 \x01(\rR\abaseLog\x12#\n" +
-	"\rbase_position\x18\x15 \x01(\x04R\fbasePosition\"\xfe\b\n" +
+	"\rbase_position\x18\x15 \x01(\x04R\fbasePosition\"\xa9\t\n" +
 	"\x0fCatalogSnapshot\x12\x18\n" +
 	"\aapplied\x18\x01 \x01(\x04R\aapplied\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x12\n" +
@@ -4501,7 +4510,8 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\vfirst_slots\x18\x16 \x03(\rR\n" +
 	"firstSlots\x12&\n" +
 	"\x0fpeak_data_nodes\x18\x17 \x01(\rR\rpeakDataNodes\x12!\n" +
-	"\fkey_patterns\x18\x18 \x01(\fR\vkeyPatterns\"\x81\x01\n" +
+	"\fkey_patterns\x18\x18 \x01(\fR\vkeyPatterns\x12)\n" +
+	"\x10replicated_epoch\x18\x19 \x01(\x04R\x0freplicatedEpoch\"\x81\x01\n" +
 	"\vCatalogLoss\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\rR\x04kind\x12\x0e\n" +
