@@ -130,7 +130,12 @@ func skewClocks(c *cluster) {
 	}
 }
 
-// failSyncs makes some of a node's next calls to fsync fail.
+// badDiskReactionTime is how long after the repair of its disk a node may still begin to give up its shards. The node
+// first recovers from the failed sync, checks its disk only once a second, and may have to hand off the catalog's
+// leadership. The cluster's status shows none of this.
+const badDiskReactionTime = 2 * time.Second
+
+// failSyncs makes some of a node's next calls to fsync fail. When it returns, any restart that this causes has begun.
 func failSyncs(c *cluster) {
 	m, count := pick(c.random, c.dataNodes()), 1+c.random.Int32N(3)
 	c.journal.event("fail the next %d syncs of %s", count, m)
@@ -144,6 +149,7 @@ func failSyncs(c *cluster) {
 	c.outage()
 	c.journal.event("repair the disk of %s", m)
 	m.disk.SetFail(nil)
+	time.Sleep(badDiskReactionTime)
 }
 
 // failSyncsBeforeBlackout makes nodes reopen their logs after a failed sync, and later cuts the power of all machines.
