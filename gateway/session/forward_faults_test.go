@@ -240,7 +240,10 @@ func TestNodeLeavesWithCommandsInFlight(t *testing.T) {
 		tc.withLockedShard(1, 1, func(awaitQueued func(int)) {
 			c.send(slices.Concat(encodeCommand("SET", key, "x"), encodeCommand("GET", key),
 				encodeCommand("SET", other, "x")))
-			awaitQueued(1)
+			// The queue's length alone does not show that the commands have arrived, because timers post messages too.
+			observer := tc.dial(1)
+			tc.await("the last command to run", func() bool { return observer.do("GET", other) == "$x" })
+			awaitQueued(2)
 			tc.changeTopology(func(topo *topology.Topology) {
 				topo.Members = append(topo.Members[:1], topo.Members[2:]...)
 				for i := range topo.Assignments {
