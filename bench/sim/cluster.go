@@ -190,6 +190,8 @@ func (c *cluster) checkSettled(status *control.ClusterStatus) error {
 	switch {
 	case !status.Quorum:
 		return errors.New("no quorum")
+	case status.Leader == 0: // The status then lacks the changes that wait for a leader, such as a replica's removal.
+		return errors.New("no catalog leader")
 	case len(status.Nodes) != len(running):
 		return fmt.Errorf("%d members instead of %d", len(status.Nodes), len(running))
 	case len(status.Voters) < min((len(running)-1)|1, maxVoters):
