@@ -222,7 +222,8 @@ func (a *Assignment) ContinuesFrom(epoch uint64) bool {
 // the shard entirely.
 func (a *Assignment) FromStaleReplica() bool { return a.StaleEpoch != 0 && a.StaleEpoch == a.Epoch }
 
-// ReplicatedOn reports whether the given in-sync replica of the primary, or its DiskReplica, holds the shard.
+// ReplicatedOn reports whether replica holds the shard. The result is meaningful only if replica is in the primary's
+// in-sync set or is the primary's DiskReplica.
 func (a *Assignment) ReplicatedOn(replica IncarnationID) bool {
 	return !a.UnderReplicated || slices.Contains(a.SurvivingReplicas[:], replica)
 }

@@ -85,20 +85,20 @@ type nodeLog struct {
 	name    string
 }
 
-// signsOfBugs are parts of the messages that a node logs when it recovers from what can only be a bug, because the
-// simulated disks and links corrupt nothing. Clients rarely notice those, because a node survives most panics,
-// including failed assertions, and a full sync replaces a damaged replica.
-var signsOfBugs = []string{
+// forbiddenMessages lists the log messages, as substrings, that fail a run. They report a panic or a damaged replica,
+// which indicates a bug, because the simulated disks and links corrupt nothing. The history rarely shows such a bug,
+// because a node recovers from most panics, including failed assertions, and a full sync replaces a damaged replica.
+var forbiddenMessages = []string{
 	"panic", "local replica is unusable", "local replica of a failed primary is unusable",
 	"cannot load replica from disk", "ignoring a replica's checkpoint",
 }
 
-// Write implements io.Writer. It fails the run if the line is a sign of a bug.
+// Write implements io.Writer. It fails the run if the line contains one of forbiddenMessages.
 func (l nodeLog) Write(b []byte) (int, error) {
 	if line := string(b); l.alive.Err() == nil && !strings.Contains(line, gossipDetail) {
 		l.journal.write(l.journal.log, l.name, line)
-		if slices.ContainsFunc(signsOfBugs, func(sign string) bool { return strings.Contains(line, sign) }) {
-			l.journal.fail(fmt.Errorf("%s logged a sign of a bug: %s", l.name, line))
+		if slices.ContainsFunc(forbiddenMessages, func(text string) bool { return strings.Contains(line, text) }) {
+			l.journal.fail(fmt.Errorf("%s logged a panic or a damaged replica: %s", l.name, line))
 		}
 	}
 	return len(b), nil

@@ -11,14 +11,15 @@ import (
 
 // After a power failure, each node's log ends at a different point in time, so a transaction may survive in one log but
 // not in another. The catalog therefore stores the latest recovery point that is durable on all disks (see package
-// recovery). If all members are down and at least one has lost power, every log is rolled back to that recovery point:
+// recovery). If all data nodes are down and at least one has lost power, every log is rolled back to that point:
 // its later records no longer count, although they stay in the journal until the next checkpoint.
 
 // RecoveryPoint is a consistent cut across the logs of all members.
 type RecoveryPoint struct {
 	Number        uint64 `json:"number"`         // sequence number
 	LayoutVersion uint64 `json:"layout_version"` // see Topology.LayoutVersion
-	// Epoch is a catalog epoch from before the positions were recorded, which all members had applied when they synced.
+	// Epoch is a lower bound on the catalog epoch that each data node had applied when it synced its journal. The point
+	// is refused if a replica has gained a shard in a later epoch, because that replica may not have synced the shard.
 	Epoch uint64 `json:"epoch"`
 	// Positions is empty if there is no valid recovery point. The slice is replaced rather than modified.
 	Positions []LogPosition `json:"positions"`
@@ -225,9 +226,11 @@ func (s *State) MustAwaitPeers(e *Entry, v View) bool {
 		}) == nil
 }
 
-// wouldPreventRollback reports whether the join e starts a data node that has nothing to roll back, while the cluster
-// has a recovery point. Such a node has been failed over, was down when the point was taken, or is new, in which case
-// its member m is nil.
+// wouldPreventRollback reports whether the cluster has a recovery point and the join e starts a data node that has
+// nothing to roll back. Admitting that node would rule out a rollback, which requires all data nodes to be down.
+//
+// A node has nothing to roll back if it is new, has been failed over, or was down when the point was taken. m is the
+// joining member, or nil if the node is new.
 func (s *State) wouldPreventRollback(m *Member, e *troupev1.CatalogJoin) bool {
 	last := s.LastRecoveryPoint()
 	if len(last.Positions) == 0 || e.GetMember().GetWitness() {

@@ -99,7 +99,7 @@ func (s *State) applyReplicaAdd(e *troupev1.CatalogReplicaAdd) Result {
 		if !s.addSurvivingReplica(primary, replica.IncarnationID, s.currentShards(primary, e.GetShards())) {
 			return unchanged()
 		}
-		return s.replicated()
+		return s.recordReplicaProgress()
 	case free < 0:
 		return refuse(TooManyReplicas)
 	}
@@ -118,11 +118,12 @@ func (s *State) applyReplicaAdd(e *troupev1.CatalogReplicaAdd) Result {
 	primary.LogVersion, primary.Stale = s.applied, withoutMember(primary.Stale, replica.Number)
 	s.releaseStale(primary)
 	s.addSurvivingReplica(primary, replica.IncarnationID, present)
-	return s.replicated()
+	return s.recordReplicaProgress()
 }
 
-// replicated returns the result of an entry that reports the progress of a replica, and records its epoch.
-func (s *State) replicated() Result {
+// recordReplicaProgress notes that the entry being applied gives a replica a shard or adds it to an in-sync set, so
+// that a recovery point from an earlier epoch is refused. It returns the entry's result.
+func (s *State) recordReplicaProgress() Result {
 	s.replicatedEpoch = s.epoch + 1
 	return changed()
 }
@@ -215,7 +216,7 @@ func (s *State) applyMarkReplicated(e *troupev1.CatalogMarkReplicated) Result {
 	r := unchanged()
 	for i := range s.currentShards(primary, e.GetShards()) {
 		if s.shards[i].UnderReplicated {
-			s.shards[i].UnderReplicated, r = false, s.replicated()
+			s.shards[i].UnderReplicated, r = false, s.recordReplicaProgress()
 		}
 	}
 	return r

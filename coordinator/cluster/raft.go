@@ -33,6 +33,7 @@ func (g *raftGroup) start(bootstrap bool) error {
 	r, err := runner.Start(runner.Config{
 		Log: g.self.dir.log, Bootstrap: bootstrap, Clock: g.opts.Clock,
 		Node: consensus.Config{
+			// The seed includes the ID, because nodes that start at the same instant need different election timeouts.
 			ID: id, Machine: g.store, Seed: g.self.incarnation ^ id,
 			Warn: func(format string, args ...any) { g.opts.Logger.Warn("catalog: " + fmt.Sprintf(format, args...)) },
 			Info: func(format string, args ...any) { g.opts.Logger.Info("catalog: " + fmt.Sprintf(format, args...)) },

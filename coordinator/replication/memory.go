@@ -61,8 +61,8 @@ func (mgr *Manager) updateAccounts() {
 	mgr.copyBytes = copyBytes
 }
 
-// Collect makes the local replicas free deleted values and compact their memory for at most budget. It does not block,
-// and skips a replica that is busy.
+// Collect starts garbage collection on each idle local replica, which frees deleted values and compacts memory. It does
+// one step for each replica itself. The replicas' actors continue in the background until budget has elapsed.
 func (mgr *Manager) Collect(budget time.Duration) {
 	deadline := time.Now().Add(budget)
 	for _, r := range mgr.localReplicas() {

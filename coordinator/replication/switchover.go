@@ -183,6 +183,7 @@ func (r *remoteReplica) shardsToReturn(topo *topology.Topology) []int {
 func (r *remoteReplica) awaitReverseLink(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, reverseLinkTimeout)
 	defer cancel()
+	// A timeout is not an error, because the switchback may proceed without the reverse link.
 	_ = r.mgr.opts.Topology.Await(ctx, func(topo *topology.Topology) bool {
 		me := topo.LocalMember()
 		return me == nil || len(r.shardsToReturn(topo)) == 0 || !replicates(topo, r.id.Member) ||

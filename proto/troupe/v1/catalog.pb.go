@@ -877,7 +877,8 @@ type CatalogRecoveryPoint struct {
 	Layout uint64 `protobuf:"varint,2,opt,name=layout,proto3" json:"layout,omitempty"`
 	// Empty if there is no recovery point.
 	Positions []*CatalogPosition `protobuf:"bytes,3,rep,name=positions,proto3" json:"positions,omitempty"`
-	// A catalog epoch from before the positions were recorded, which all members had applied when they synced.
+	// A lower bound on the catalog epoch that each data node had applied when it synced its journal. The point is
+	// refused if a replica has gained a shard in a later epoch, because that replica may not have synced the shard.
 	Epoch         uint64 `protobuf:"varint,4,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -994,7 +995,7 @@ func (x *CatalogPosition) GetPosition() uint64 {
 	return 0
 }
 
-// CatalogRollback orders every member to roll its log back to a recovery point. It is proposed when all members are
+// CatalogRollback orders every member to roll its log back to a recovery point. It is proposed when all data nodes are
 // down and at least one has lost power.
 type CatalogRollback struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
