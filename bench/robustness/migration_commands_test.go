@@ -15,6 +15,8 @@ type feature struct {
 	redis, valkey int
 	// newData is set if the commands create data that a server without the feature cannot store.
 	newData bool
+	// unreplicated is set if Redis does not always replicate the commands, so that no live import can follow them.
+	unreplicated bool
 	// values prepares keys for the writes. It is run several times, with a number below keysPerType as {i}.
 	values string
 	// writes holds templates, separated by bars and line breaks.
@@ -70,8 +72,11 @@ HGETEX {hash} EX {ttl} FIELDS 2 {field} {field}|HGETEX {hash} PERSIST FIELDS 1 {
 	{redis: 800, valkey: 901, writes: `HGETDEL {hash} FIELDS 2 {field} n`},
 	{redis: 802, valkey: absent,
 		writes: `BITOP DIFF {bitmap} {bitmap} {bitmap}|BITOP DIFF1 {bitmap} {bitmap} {bitmap}|BITOP ANDOR {bitmap} {bitmap} {bitmap}
-BITOP ONE {bitmap} {bitmap} {bitmap}|XDELEX {stream} {policy} IDS 2 {id} {id}|XACKDEL {stream} {group} {policy} IDS 2 {id} {id}
+BITOP ONE {bitmap} {bitmap} {bitmap}|EVAL redis.call('XDELEX',KEYS[1],ARGV[1],'IDS',3,ARGV[2],ARGV[3],redis.call('XADD',KEYS[1],'*','a','b')) 1 {stream} {policy} {id} {id}|XACKDEL {stream} {group} {policy} IDS 2 {id} {id}
 XADD {stream} {policy} MAXLEN 100 * a {e}|XTRIM {stream} MINID {n} {policy}|XTRIM {stream} MAXLEN ~ 30 {policy}`},
+	// Redis 8.8.0 does not replicate an XDELEX with DELREF that removes only the pending entries of deleted IDs. The
+	// script above avoids that, because it also deletes an entry that it has just added.
+	{redis: 802, valkey: absent, unreplicated: true, writes: `XDELEX {stream} {policy} IDS 2 {id} {id}`},
 	{redis: 804, valkey: 801, writes: `SET compared a;SET compared {e} IFEQ a GET EX {ttl}|SET compared b IFEQ {e}`},
 	{redis: 804, valkey: 901, writes: `MSETEX 2 {string} {e} {string} {e} EX {ttl}|MSETEX 1 {string} {e} XX KEEPTTL|MSETEX 1 {string} {e} NX`},
 	{redis: 804, valkey: absent,

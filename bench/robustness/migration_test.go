@@ -58,7 +58,8 @@ func TestMigration(t *testing.T) {
 	withEachServer(t, func(t *testing.T, start startFunc) {
 		m := migration{T: t, dir: t.TempDir(), node: startNode(t).Addr}
 		m.source = start(t, "--dir", m.dir, "--repl-diskless-sync-delay", "0", "--appendfsync", "no").Addr
-		m.eachRound(releaseAt(t, m.source).has, func() {
+		r := releaseAt(t, m.source)
+		m.eachRound(func(f feature) bool { return r.has(f) && !f.unreplicated }, func() {
 			mustDoAt(t, m.source, "FLUSHALL")
 			m.chooseLimits(m.source, slices.Concat(encodingLimits, sourceLimits))
 			m.write(dial(t, m.source), m.random.values())
