@@ -183,6 +183,10 @@ func TestImportingNodeDies(t *testing.T) {
 	c.awaitBalanced(c.nodes...)
 	expectReply(t, victim.addr(), "master", "ROLE")
 	expectReply(t, other, `"2"`, "GET", "k")
+	// The catalog on the victim's disk still shows the import, which must not be announced again.
+	if log := victim.stderr.String(); strings.Contains(log, `msg="import `) {
+		t.Errorf("the restarted node announced an import that had ended:\n%s", log)
+	}
 }
 
 // TestImportRedisCluster imports from three masters under load, while a slot migrates between them.

@@ -27,6 +27,7 @@ func (s *Store) replication() redisync.Replication {
 		PingPeriod: seconds("repl-ping-replica-period"), Timeout: seconds("repl-timeout"),
 		BacklogTTL: seconds("repl-backlog-ttl"),
 		ReadOnly:   s.enabled("replica-read-only"), ServeStale: s.enabled("replica-serve-stale-data"),
+		IncompleteImport: s.incompleteImport(),
 	}
 }
 
@@ -35,8 +36,23 @@ func (s *Store) upstream() *redisync.Upstream {
 	if json.Unmarshal([]byte(s.text(Upstream)), upstream) != nil {
 		return nil
 	}
-	if state := strings.Fields(s.text(UpstreamState)); len(state) > 1 && state[0] == upstream.ID {
-		upstream.State = redisync.UpstreamState(state[1])
+	if id, state := s.reportedState(); id == upstream.ID && state != "" {
+		upstream.State = state
 	}
 	return upstream
+}
+
+func (s *Store) incompleteImport() string {
+	if id, state := s.reportedState(); state == redisync.UpstreamLoading {
+		return id
+	}
+	return ""
+}
+
+// reportedState parses the setting UpstreamState. Both results are empty if no import has reported a state.
+func (s *Store) reportedState() (importID string, state redisync.UpstreamState) {
+	if fields := strings.Fields(s.text(UpstreamState)); len(fields) > 1 {
+		return fields[0], redisync.UpstreamState(fields[1])
+	}
+	return "", ""
 }

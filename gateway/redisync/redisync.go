@@ -83,6 +83,10 @@ type Replication struct {
 	MasterUser, MasterAuth string        // used if the upstream URL has no credentials
 	ReadOnly               bool          // replica-read-only
 	ServeStale             bool          // replica-serve-stale-data
+
+	// IncompleteImport is the ID of the import that reported a state most recently, if that state is UpstreamLoading,
+	// and "" otherwise. It remains set after that import has ended.
+	IncompleteImport string
 }
 
 // Upstream describes the source of an import. It is stored in the catalog as JSON.

@@ -2,57 +2,91 @@ package upstream
 
 import (
 	"fmt"
+	"log/slog"
 	"sync"
 
 	"github.com/troupedb/troupe/gateway/redisync"
 )
 
-// maxEvents is the capacity of an eventQueue. When the queue is full, the oldest event is dropped.
+// maxEvents is the number of uncollected events that an announcer keeps. Beyond that, the oldest event is dropped.
 const maxEvents = 64
 
-// eventQueue holds the cluster events that the console's journal has not collected yet.
-type eventQueue struct {
+// announcer logs the changes in an import's source and state, and records them as cluster events. It is silent until
+// start is called, because a starting node first applies the settings on its disk, which may describe an import that
+// ended long ago. It is safe for concurrent use.
+type announcer struct {
+	log *slog.Logger
+
 	mu      sync.Mutex
-	pending []string
+	started bool
+	current *redisync.Upstream // the import in the most recent settings, or nil
+	events  []string           // not yet collected by the console's journal
 }
 
-func (q *eventQueue) add(format string, args ...any) {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	q.pending = append(q.pending[max(len(q.pending)-maxEvents+1, 0):], fmt.Sprintf(format, args...))
+// start announces the import that is in progress, if any, and enables further announcements.
+func (a *announcer) start() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.started = true
+	a.announceProgress(nil, a.current)
 }
 
-// TakeEvents returns the cluster events that imports have generated since the last call, oldest first.
-func (im *Importer) TakeEvents() (events []string) {
-	im.events.mu.Lock()
-	defer im.events.mu.Unlock()
-	events, im.events.pending = im.events.pending, nil
-	return events
-}
-
-// announce logs a change in the import's source or state and records it as a cluster event. Every live node announces
-// the loading state before any data is deleted, because the job waits for all of them to apply that state.
-func (im *Importer) announce(before, after *redisync.Upstream) {
+// observe announces how the settings differ from the previous ones. Every serving node announces the loading state
+// before any data is deleted, because the job waits for all of them to apply that state.
+func (a *announcer) observe(settings *redisync.Replication) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	before, after := a.current, settings.Upstream
+	a.current = after
+	if !a.started {
+		return
+	}
 	if before != nil && (after == nil || after.ID != before.ID) {
-		if before.State == redisync.UpstreamLoading && before.URL != "" {
-			im.Log.Error("import ended while loading; the data is incomplete", "source", before.Address())
-			im.events.add("The import from %s ended while loading, so the data is incomplete", before.Address())
-		} else {
-			im.Log.Info("import ended", "source", before.Address())
-			im.events.add("The import from %s ended", before.Address())
-		}
+		// The last state that this node saw is not necessarily the final one, because a node that has fallen behind
+		// applies several changes at once.
+		a.announceEnd(before, settings.IncompleteImport == before.ID)
 		before = nil
 	}
+	a.announceProgress(before, after)
+}
+
+// announceEnd announces that an import has ended. incomplete is true if it was still loading.
+func (a *announcer) announceEnd(ended *redisync.Upstream, incomplete bool) {
+	if incomplete && ended.URL != "" {
+		a.log.Error("import ended while loading; the data is incomplete", "source", ended.Address())
+		a.record("The import from %s ended while loading, so the data is incomplete", ended.Address())
+		return
+	}
+	a.log.Info("import ended", "source", ended.Address())
+	a.record("The import from %s ended", ended.Address())
+}
+
+// announceProgress announces that an import has started or has begun to load. before is nil if the import is new, and
+// after is nil if there is none.
+func (a *announcer) announceProgress(before, after *redisync.Upstream) {
 	if after == nil {
 		return
 	}
 	if before == nil {
-		im.Log.Warn("import started; client writes are refused", "source", after.Address(), "requested_by",
+		a.log.Warn("import started; client writes are refused", "source", after.Address(), "requested_by",
 			after.RequestedBy)
-		im.events.add("An import from %s started, requested by %s", after.Address(), after.RequestedBy)
+		a.record("An import from %s started, requested by %s", after.Address(), after.RequestedBy)
 	}
 	if after.State == redisync.UpstreamLoading && (before == nil || before.State != redisync.UpstreamLoading) {
-		im.Log.Warn("replacing all data", "source", after.Address(), "requested_by", after.RequestedBy)
-		im.events.add("All data is being replaced with data from %s", after.Address())
+		a.log.Warn("replacing all data", "source", after.Address(), "requested_by", after.RequestedBy)
+		a.record("All data is being replaced with data from %s", after.Address())
 	}
+}
+
+// record queues a cluster event. The caller must hold mu.
+func (a *announcer) record(format string, args ...any) {
+	a.events = append(a.events[max(len(a.events)-maxEvents+1, 0):], fmt.Sprintf(format, args...))
+}
+
+// takeEvents returns and removes the queued events, oldest first.
+func (a *announcer) takeEvents() (events []string) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	events, a.events = a.events, nil
+	return events
 }

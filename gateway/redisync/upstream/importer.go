@@ -57,13 +57,13 @@ type Importer struct {
 	running    sync.WaitGroup
 	job        atomic.Pointer[job] // the most recent job
 	lastMaster *redisync.Upstream  // the source as of the last call to Changed
-	events     eventQueue
+	announcer  announcer
 }
 
 // New returns a node's Importer. It must be called before the node opens its peer connections. The caller must call
 // Stop.
 func New(n Node) *Importer {
-	im := &Importer{Node: n, changed: make(chan struct{}, 1)}
+	im := &Importer{Node: n, changed: make(chan struct{}, 1), announcer: announcer{log: n.Log}}
 	im.ctx, im.cancel = context.WithCancel(context.Background())
 	n.Server.PeerNet.Listen(topic, im.handlePeerMessage)
 	return im
@@ -71,6 +71,7 @@ func New(n Node) *Importer {
 
 // Start makes the Importer act on the cluster's settings. Call it once the node is serving.
 func (im *Importer) Start() {
+	im.announcer.start()
 	im.running.Go(func() {
 		for im.ctx.Err() == nil {
 			im.reconcile()
@@ -94,13 +95,16 @@ func (im *Importer) Changed() {
 	if m != nil && (im.lastMaster == nil || m.State == redisync.UpstreamLoading) {
 		im.Server.UnblockForImport()
 	}
-	im.announce(im.lastMaster, m)
+	im.announcer.observe(&im.Server.Admission.Limits().Replication)
 	im.lastMaster = m
 	select {
 	case im.changed <- struct{}{}:
 	default:
 	}
 }
+
+// TakeEvents returns the cluster events that imports have generated since the last call, oldest first.
+func (im *Importer) TakeEvents() []string { return im.announcer.takeEvents() }
 
 // Offset returns how far this node has applied the upstream server's stream, in bytes. For a Redis Cluster, it is the
 // sum over all masters. It is 0 if another node runs the import.

@@ -1,0 +1,56 @@
+package upstream
+
+import (
+	"log/slog"
+	"slices"
+	"testing"
+
+	"github.com/troupedb/troupe/gateway/redisync"
+)
+
+func TestAnnouncements(t *testing.T) {
+	const (
+		started    = "An import from source:6379 started, requested by alice"
+		replacing  = "All data is being replaced with data from source:6379"
+		ended      = "The import from source:6379 ended"
+		incomplete = ended + " while loading, so the data is incomplete"
+	)
+	importing := func(state redisync.UpstreamState) *redisync.Upstream {
+		return &redisync.Upstream{
+			ID: "a", URL: "redis://source", Host: "source", Port: 6379, RequestedBy: "alice", State: state,
+		}
+	}
+	type history []redisync.Replication
+	var (
+		loading   = redisync.Replication{Upstream: importing(redisync.UpstreamLoading), IncompleteImport: "a"}
+		following = redisync.Replication{Upstream: importing(redisync.UpstreamUp)}
+		finished  = redisync.Replication{}
+		abandoned = redisync.Replication{IncompleteImport: "a"}
+	)
+	for _, tc := range []struct {
+		name              string
+		starting, serving history // the settings that the node applies before and after it starts to serve
+		want              []string
+	}{
+		{"complete import", nil, history{loading, following, finished}, []string{started, replacing, ended}},
+		{"abandoned while loading", nil, history{loading, abandoned}, []string{started, replacing, incomplete}},
+		{"node misses the end of loading", nil, history{loading, finished}, []string{started, replacing, ended}},
+		{"node misses the start of loading", nil, history{following, abandoned}, []string{started, incomplete}},
+		{"restart after the import", history{loading, finished}, nil, nil},
+		{"restart during the import", history{loading, following}, history{finished}, []string{started, ended}},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			a := announcer{log: slog.New(slog.DiscardHandler)}
+			for i := range tc.starting {
+				a.observe(&tc.starting[i])
+			}
+			a.start()
+			for i := range tc.serving {
+				a.observe(&tc.serving[i])
+			}
+			if got := a.takeEvents(); !slices.Equal(got, tc.want) {
+				t.Errorf("got %q, want %q", got, tc.want)
+			}
+		})
+	}
+}
