@@ -15,7 +15,8 @@ type feature struct {
 	redis, valkey int
 	// newData is set if the commands create data that a server without the feature cannot store.
 	newData bool
-	// unreplicated is set if Redis does not always replicate the commands, so that no live import can follow them.
+	// unreplicated is set if Redis sometimes omits the commands from its replication stream. TestMigration skips them,
+	// because a live import would miss their effects.
 	unreplicated bool
 	// values prepares keys for the writes. It is run several times, with a number below keysPerType as {i}.
 	values string

@@ -184,7 +184,8 @@ func TestImportingNodeDies(t *testing.T) {
 	expectReply(t, victim.addr(), "master", "ROLE")
 	expectReply(t, other, `"2"`, "GET", "k")
 	// The catalog on the victim's disk still shows the import, which must not be announced again.
-	if log := victim.stderr.String(); strings.Contains(log, `msg="import `) {
+	if log := victim.stderr.String(); strings.Contains(log, `msg="import `) ||
+		strings.Contains(log, "replacing all data") {
 		t.Errorf("the restarted node announced an import that had ended:\n%s", log)
 	}
 }

@@ -18,8 +18,8 @@ import (
 type RecoveryPoint struct {
 	Number        uint64 `json:"number"`         // sequence number
 	LayoutVersion uint64 `json:"layout_version"` // see Topology.LayoutVersion
-	// Epoch is a lower bound on the catalog epoch that each data node had applied when it synced its journal. The point
-	// is refused if a replica has gained a shard in a later epoch, because that replica may not have synced the shard.
+	// Epoch is a catalog epoch that every data node had applied when it synced its journal. The catalog refuses the
+	// point if a replica has gained a shard since that epoch, because the shard may not be on the replica's disk.
 	Epoch uint64 `json:"epoch"`
 	// Positions is empty if there is no valid recovery point. The slice is replaced rather than modified.
 	Positions []LogPosition `json:"positions"`
@@ -226,11 +226,11 @@ func (s *State) MustAwaitPeers(e *Entry, v View) bool {
 		}) == nil
 }
 
-// wouldPreventRollback reports whether the cluster has a recovery point and the join e starts a data node that has
-// nothing to roll back. Admitting that node would rule out a rollback, which requires all data nodes to be down.
+// wouldPreventRollback reports whether accepting the join e would prevent a rollback to the last recovery point. m is
+// the joining member, or nil if the node is new.
 //
-// A node has nothing to roll back if it is new, has been failed over, or was down when the point was taken. m is the
-// joining member, or nil if the node is new.
+// A rollback requires all data nodes to be down. A data node without a position in the recovery point would come up
+// without causing one. Such a node is new, has been failed over, or was down when the point was taken.
 func (s *State) wouldPreventRollback(m *Member, e *troupev1.CatalogJoin) bool {
 	last := s.LastRecoveryPoint()
 	if len(last.Positions) == 0 || e.GetMember().GetWitness() {

@@ -121,8 +121,8 @@ func (s *State) applyReplicaAdd(e *troupev1.CatalogReplicaAdd) Result {
 	return s.recordReplicaProgress()
 }
 
-// recordReplicaProgress notes that the entry being applied gives a replica a shard or adds it to an in-sync set, so
-// that a recovery point from an earlier epoch is refused. It returns the entry's result.
+// recordReplicaProgress advances replicatedEpoch and returns the result of an entry that has changed the state. Call it
+// when a replica gains a shard or joins an in-sync set, so that the catalog refuses recovery points taken before then.
 func (s *State) recordReplicaProgress() Result {
 	s.replicatedEpoch = s.epoch + 1
 	return changed()

@@ -84,8 +84,8 @@ type Replication struct {
 	ReadOnly               bool          // replica-read-only
 	ServeStale             bool          // replica-serve-stale-data
 
-	// IncompleteImport is the ID of the import that reported a state most recently, if that state is UpstreamLoading,
-	// and "" otherwise. It remains set after that import has ended.
+	// IncompleteImport is the ID of the import that has begun to load data and has not finished, or "" if there is
+	// none. If that import is stopped, the ID remains until another import reports its state.
 	IncompleteImport string
 }
 

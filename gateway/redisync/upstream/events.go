@@ -11,9 +11,11 @@ import (
 // maxEvents is the number of uncollected events that an announcer keeps. Beyond that, the oldest event is dropped.
 const maxEvents = 64
 
-// announcer logs the changes in an import's source and state, and records them as cluster events. It is silent until
-// start is called, because a starting node first applies the settings on its disk, which may describe an import that
-// ended long ago. It is safe for concurrent use.
+// announcer logs when an import starts, begins loading and ends, and records the same as cluster events. It is safe for
+// concurrent use.
+//
+// It reports nothing until start is called. A restarting node first applies the settings on its disk, and those may
+// describe an import that has since ended.
 type announcer struct {
 	log *slog.Logger
 
@@ -42,8 +44,8 @@ func (a *announcer) observe(settings *redisync.Replication) {
 		return
 	}
 	if before != nil && (after == nil || after.ID != before.ID) {
-		// The last state that this node saw is not necessarily the final one, because a node that has fallen behind
-		// applies several changes at once.
+		// before.State may be out of date, because a lagging node applies several changes at once and can miss the
+		// end of loading. IncompleteImport reflects the import's final state.
 		a.announceEnd(before, settings.IncompleteImport == before.ID)
 		before = nil
 	}

@@ -51,13 +51,13 @@ type Node struct {
 // to the node that runs the job.
 type Importer struct {
 	Node
-	ctx        context.Context // cancelled when the node stops
-	cancel     context.CancelFunc
-	changed    chan struct{}
-	running    sync.WaitGroup
-	job        atomic.Pointer[job] // the most recent job
-	lastMaster *redisync.Upstream  // the source as of the last call to Changed
-	announcer  announcer
+	ctx       context.Context // cancelled when the node stops
+	cancel    context.CancelFunc
+	changed   chan struct{}
+	running   sync.WaitGroup
+	job       atomic.Pointer[job] // the most recent job
+	importing bool                // whether an import was in progress at the last call to Changed
+	announcer announcer
 }
 
 // New returns a node's Importer. It must be called before the node opens its peer connections. The caller must call
@@ -91,12 +91,13 @@ func (im *Importer) Stop() {
 
 // Changed notifies the Importer that settings have changed. It does not block, and calls must not overlap.
 func (im *Importer) Changed() {
-	m := im.master()
-	if m != nil && (im.lastMaster == nil || m.State == redisync.UpstreamLoading) {
+	settings := &im.Server.Admission.Limits().Replication
+	source := settings.Upstream
+	if source != nil && (!im.importing || source.State == redisync.UpstreamLoading) {
 		im.Server.UnblockForImport()
 	}
-	im.announcer.observe(&im.Server.Admission.Limits().Replication)
-	im.lastMaster = m
+	im.importing = source != nil
+	im.announcer.observe(settings)
 	select {
 	case im.changed <- struct{}{}:
 	default:

@@ -877,8 +877,8 @@ type CatalogRecoveryPoint struct {
 	Layout uint64 `protobuf:"varint,2,opt,name=layout,proto3" json:"layout,omitempty"`
 	// Empty if there is no recovery point.
 	Positions []*CatalogPosition `protobuf:"bytes,3,rep,name=positions,proto3" json:"positions,omitempty"`
-	// A lower bound on the catalog epoch that each data node had applied when it synced its journal. The point is
-	// refused if a replica has gained a shard in a later epoch, because that replica may not have synced the shard.
+	// A catalog epoch that every data node had applied when it synced its journal. The catalog refuses the point if a
+	// replica has gained a shard since that epoch, because the shard may not be on the replica's disk.
 	Epoch         uint64 `protobuf:"varint,4,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
