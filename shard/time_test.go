@@ -36,6 +36,20 @@ func TestTTLSurvivesClockSkew(t *testing.T) {
 	}
 }
 
+// TestCutoverCountsTowardTTL verifies that a moved shard's time includes the wait between its last chunk and its
+// opening. Otherwise keys outlive their deadlines, and the next failover shortens the TTLs that were set meanwhile.
+func TestCutoverCountsTowardTTL(t *testing.T) {
+	const stall = 1500
+	m := newShardFixture(t, 1)
+	m.source.DoArgs("SET", "due", "v", "PXAT", fmt.Sprint(m.source.Now+stall))
+	m.begin()
+	m.skew = stall
+	m.finish()
+	m.target.Expect("GET due", "$-1")
+	m.target.Do("SET lock a NX PX 5000")
+	m.target.Expect("PEXPIRETIME lock", fmt.Sprint(":", m.target.Now+5000))
+}
+
 // TestClockSetBack verifies that a shard's time keeps advancing after the node's clock is set back.
 func TestClockSetBack(t *testing.T) {
 	m := newShardFixture(t, 1)

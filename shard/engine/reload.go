@@ -27,8 +27,7 @@ func (e *Engine) Reload(ks *keyspace.Keyspace) bool {
 
 // Adopt installs ks as the keyspace of a closed shard. base is where the data ends in another primary's log, or zero if
 // it comes from a previous incarnation of this node. now is in Unix milliseconds.
-// The shard's time jumps forward to now, so the downtime counts toward TTLs. After a move, by contrast, the time
-// continues without a jump.
+// The shard's time jumps forward to now, so the downtime counts toward TTLs.
 func (e *Engine) Adopt(ks *keyspace.Keyspace, base topology.Base, now int64) {
 	if !e.assignment.closed {
 		panic("engine: cannot replace the data of an open shard")

@@ -2,9 +2,9 @@ package engine
 
 import "github.com/troupedb/troupe/shard/keyspace"
 
-// A shard's time follows its primary's clock and is never set by a request from another node. When the shard moves, its
-// time continues without a jump, regardless of the new primary's clock, so that clock skew cannot make keys expire
-// early or late. The shard's time then converges gradually on the new clock.
+// A shard's time follows its primary's clock, and never decreases. When the shard moves, its time jumps forward to the
+// new primary's clock. If that clock is behind, or is so far ahead that it must be wrong, the shard's time continues
+// without a jump instead, and converges gradually on the clock.
 
 const (
 	// While converging, a shard's time runs up to 1/slewDivisor slower or faster than the node's clock.
@@ -15,6 +15,9 @@ const (
 	// clockResetThreshold is how far, in milliseconds, the time must go backward before the clock is considered to have
 	// been set back. Smaller steps are normal, because a request that had to wait carries an earlier time.
 	clockResetThreshold = 60_000
+	// maxCutoverMillis is the longest time that a move's cutover is assumed to take. If the target's clock is further
+	// ahead of the shard's time, the clock is considered to be wrong.
+	maxCutoverMillis = 60_000
 )
 
 // shardClock tracks the offset between the node's clock and the shard's time, which is stored in the keyspace. All
@@ -40,6 +43,14 @@ func (c *shardClock) rebase(ks *keyspace.Keyspace, now int64) {
 		c.offset = ks.Now() - now
 	}
 	c.lastTick = now // convergence starts now
+}
+
+// resume restarts the time of a shard that has moved, which has stood still since the source sent its last chunk.
+func (c *shardClock) resume(ks *keyspace.Keyspace, now int64) {
+	if now-ks.Now() <= maxCutoverMillis {
+		ks.Advance(now)
+	}
+	c.rebase(ks, now)
 }
 
 // slew moves the shard's time closer to the node's clock. It is called by Tick.
