@@ -98,9 +98,9 @@ func TestConsoleKeyAnalysis(t *testing.T) {
 	page.open("keys/session:*")
 	page.click("#lock", "Read-only")
 	page.click("#bulk-delete button", "Delete matching keys")
-	page.awaitText("#bulk-delete", "This deletes 1,500 keys.")
+	page.awaitText("#bulk-delete", "This deletes 1,500 keys in database 0.")
 	page.click("#bulk-delete button", "Delete keys")
-	page.awaitText("#bulk-delete", "1,500 keys deleted.")
+	page.awaitText("#bulk-delete", "1,500 keys deleted from database 0.")
 	if got := a.mustDo("DBSIZE"); got != "3001" {
 		t.Errorf("%s keys remain, want 3001", got)
 	}

@@ -132,7 +132,7 @@ func TestConsoleIsReadOnlyUntilUnlocked(t *testing.T) {
 	page.typeCommand("SET k 1")
 	page.awaitText("#output", "OK")
 	page.typeCommand("FLUSHALL")
-	page.awaitText("#output", "this deletes 1 key on 16 shards. To confirm, type: FLUSHALL "+c.name)
+	page.awaitText("#output", "this deletes 1 key in all databases. To confirm, type: FLUSHALL "+c.name)
 	if got := a.mustDo("GET", "k"); got != "1" {
 		t.Errorf("k is %q", got)
 	}
@@ -142,6 +142,52 @@ func TestConsoleIsReadOnlyUntilUnlocked(t *testing.T) {
 	page.awaitText(".card h3", "drain")
 	page.eval(`(location.hash = "log")`)
 	page.awaitText("main", "command=SET k … from=127.0.0.1:")
+}
+
+// TestConsoleKeepsSelectedDatabase checks that SELECT applies to the later commands, the Keys screen and its buttons,
+// and that MULTI is refused.
+func TestConsoleKeepsSelectedDatabase(t *testing.T) {
+	t.Parallel()
+	a := startCluster(t, 1).nodes[0]
+	a.mustDo("EVAL", `for _, db in ipairs{3, 0} do
+		redis.call('SELECT', db)
+		redis.call('MSET', 'victim', 1, 'opened', 'value in ' .. db, 'bulk:1', 1, 'bulk:2', 1)
+	end
+	redis.call('SET', 'bulk:3', 1)`, "0")
+	page := openTab(t, a.consoleURL()+"#keys/bulk:*")
+	page.awaitText("#prompt", "db0>")
+	page.do(chromedp.KeyEvent("u"))
+	page.awaitText("#lock", "Write access")
+	page.click("#bulk-delete button", "Delete matching keys")
+	page.awaitText("#bulk-delete", "This deletes 3 keys in database 0.")
+
+	// The second command is entered before the first has been answered.
+	page.eval(`["SELECT 3", "DEL victim"].forEach(line => {
+		command.value = line
+		command.dispatchEvent(new KeyboardEvent("keydown", {key: "Enter"}))
+	})`)
+	page.awaitText("#output", "db0> SELECT 3\nOK\ndb3> DEL victim\n(integer) 1")
+	page.typeCommand("SELECT 16")
+	page.awaitText("#output", "DB index is out of range")
+	page.awaitText("#prompt", "db3>")
+	page.typeCommand("MULTI")
+	page.awaitText("#output", "db3> MULTI\nNot executed: ")
+	page.typeCommand("FLUSHDB")
+	page.awaitText("#output", "this deletes 3 keys in database 3.")
+
+	page.click("#bulk-delete button", "Delete matching keys")
+	page.awaitText("#bulk-delete", "This deletes 2 keys in database 3.")
+	page.click("#bulk-delete button", "Delete keys")
+	page.awaitText("#bulk-delete", "2 keys deleted from database 3.")
+	page.open("keys/opened")
+	page.awaitText(".key-value", "value in 3")
+	page.click(".key-value .button", "Delete")
+	page.awaitText("#output", "db3> UNLINK opened\n(integer) 1")
+	page.typeCommand("SELECT 0")
+	page.awaitText(".key-value", "value in 0")
+	if got := a.mustDo("INFO", "keyspace"); !strings.Contains(got, "db0:keys=5,") || strings.Contains(got, "db3") {
+		t.Errorf("want 5 keys in database 0 and none in database 3: %s", got)
+	}
 }
 
 // TestConsoleSplitsShard checks that the console's button and the command-line tool both split a shard, and that each

@@ -6,6 +6,7 @@ import (
 	"io"
 	"log/slog"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -80,6 +81,61 @@ func TestConsoleCommands(t *testing.T) {
 	}
 }
 
+// TestConsoleDatabases verifies that SELECT reports the new database to the page, and that the confirmation of a flush
+// names and counts what would be deleted.
+func TestConsoleDatabases(t *testing.T) {
+	t.Parallel()
+	_, base := startWithConsole(t, "")
+	for _, c := range []struct{ body, want string }{
+		{`{"line":"SELECT 3"}`, `"selected":3`},
+		{`{"line":"SELECT 0","db":3}`, `"selected":0`},
+		{`{"line":"SELECT 16","db":3}`, `"failed":true,"locked":false}`},
+		{`{"line":"SET a 1","unlocked":true}`, `"value":"OK"`},
+		{`{"line":"MSET a 1 b 2","db":3,"unlocked":true}`, `"value":"OK"`},
+		{`{"line":"FLUSHDB","db":3,"unlocked":true}`, `deletes 2 keys in database 3.`},
+		{`{"line":"FLUSHALL","db":3,"unlocked":true}`, `deletes 3 keys in all databases.`},
+		{`{"line":"FLUSHDB troupe","db":3,"unlocked":true}`, `"value":"OK"`},
+		{`{"line":"DBSIZE"}`, `"value":1`},
+	} {
+		if _, got := fetch(t, "POST", base+"/run", c.body); !strings.Contains(got, c.want) {
+			t.Errorf("%s: got %s, want %s", c.body, got, c.want)
+		}
+	}
+}
+
+// TestConsoleRefusesConnectionState verifies that the console refuses the commands whose effect would end with the
+// connection that runs them. A new connection or transaction command must either be refused or be listed here.
+func TestConsoleRefusesConnectionState(t *testing.T) {
+	t.Parallel()
+	node, base := startWithConsole(t, "")
+	allowed := strings.Fields(`select ping echo wait waitaof command command|count command|docs command|getkeys
+		command|getkeysandflags command|help command|info command|list client|getname client|getredir client|help
+		client|id client|info client|kill client|list client|pause client|trackinginfo client|unblock client|unpause`)
+	others := strings.Fields(`monitor subscribe psubscribe ssubscribe sync psync replconf script|debug`)
+	for _, info := range node.Server.Table.All() {
+		if info.Flags&command.Internal != 0 || slices.Contains(allowed, info.FullName) ||
+			info.Categories()&(command.CatConnection|command.CatTransaction) == 0 &&
+				!slices.Contains(others, info.FullName) {
+			continue
+		}
+		for _, unlocked := range []bool{false, true} {
+			body := fmt.Sprintf(`{"line":%q,"unlocked":%t}`, shortestLine(info), unlocked)
+			if _, got := fetch(t, "POST", base+"/run", body); !strings.Contains(got, "keeps no connection") {
+				t.Errorf("%s: %s", body, got)
+			}
+		}
+	}
+}
+
+// shortestLine returns a command line that has as many arguments as the command requires.
+func shortestLine(info *command.Info) string {
+	args := strings.Split(info.FullName, "|")
+	for len(args) < int(max(info.Spec.Arity, -info.Spec.Arity)) {
+		args = append(args, "1")
+	}
+	return strings.Join(args, " ")
+}
+
 // TestConsoleRefusesAllWrites verifies that a locked console runs no command that has the write flag.
 func TestConsoleRefusesAllWrites(t *testing.T) {
 	t.Parallel()
@@ -88,13 +144,10 @@ func TestConsoleRefusesAllWrites(t *testing.T) {
 		if info.Flags&command.Write == 0 || info.Flags&command.Internal != 0 {
 			continue
 		}
-		args := strings.Split(info.FullName, "|")
-		for len(args) < int(max(info.Spec.Arity, -info.Spec.Arity)) {
-			args = append(args, "1")
-		}
-		if _, got := fetch(t, "POST", base+"/run", `{"line":"`+strings.Join(args, " ")+`"}`); !strings.Contains(got,
+		line := shortestLine(info)
+		if _, got := fetch(t, "POST", base+"/run", `{"line":"`+line+`"}`); !strings.Contains(got,
 			"the console is read-only") {
-			t.Errorf("%v: %s", args, got)
+			t.Errorf("%s: %s", line, got)
 		}
 	}
 }

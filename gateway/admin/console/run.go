@@ -15,6 +15,7 @@ import (
 	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/command/acl"
+	"github.com/troupedb/troupe/shard/keyspace"
 )
 
 const (
@@ -26,7 +27,7 @@ const (
 type runRequest struct {
 	Line string   `json:"line"` // the command line as typed
 	Args []string `json:"args"` // alternatively, the parsed arguments
-	DB   int      `json:"db"`
+	DB   int      `json:"db"`   // the database that the page has selected
 	// Unlocked is set if the user has enabled write access in the console.
 	Unlocked bool `json:"unlocked"`
 
@@ -41,6 +42,8 @@ type runResult struct {
 	Value  any    `json:"value"` // the reply as strings, numbers and lists; maps are flat lists of pairs
 	Failed bool   `json:"failed"`
 	Locked bool   `json:"locked"` // not executed, because the console is read-only or needs confirmation
+	// Selected is the new database after a successful SELECT. The page sends it as DB in its later requests.
+	Selected *int `json:"selected,omitempty"`
 }
 
 // handleRun runs one command. Unless the console is unlocked, it runs only commands that modify nothing.
@@ -62,8 +65,7 @@ func (c *Console) handleRun(w http.ResponseWriter, r *http.Request) {
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(writeTimeout))
 	if req.auditText != "" && !result.Failed {
 		c.cfg.Log.Warn("write command executed from the console", "command", req.auditText, "from", r.RemoteAddr,
-			"user",
-			req.user.Name)
+			"user", req.user.Name, "db", req.DB)
 	}
 	w.Header().Set("Content-Type", "application/json")
 	_ = json.NewEncoder(w).Encode(result) // the client may have disconnected
@@ -93,12 +95,17 @@ func (c *Console) execute(req *runRequest) runResult {
 	switch {
 	case info == nil:
 		return failedResult(string(resolveErr))
+	case info.FullName == "select":
+		return c.selectDB(req, args)
+	case needsConnection(info):
+		return failedResult("Not executed: the console keeps no connection between commands, and runs each one " +
+			"immediately. Use redis-cli for " + strings.ToUpper(strings.ReplaceAll(info.FullName, "|", " ")) + ".")
 	case !req.Unlocked && mayModify(info):
 		return runResult{Text: "Not executed: the console is read-only. Press u for 10 minutes of write access.",
 			Failed: true, Locked: true}
 	case info.FullName == "flushall" || info.FullName == "flushdb":
 		return c.confirmFlush(req, info, args)
-	case info.Flags&(command.Blocking|command.PubSub) != 0 || info.FullName == "monitor":
+	case info.Flags&(command.Blocking|command.PubSub) != 0:
 		return failedResult("The console cannot run blocking or streaming commands. Use redis-cli for " +
 			strings.ToUpper(info.FullName))
 	case mayRevealKeys(req.user, info):
@@ -107,6 +114,41 @@ func (c *Console) execute(req *runRequest) runResult {
 			"because its reply can contain any key.")
 	}
 	return c.send(req, args)
+}
+
+// selectDB runs SELECT, which checks the index and the user's permission, and tells the page to keep the database.
+func (c *Console) selectDB(req *runRequest, args [][]byte) runResult {
+	result := c.send(req, args)
+	if db, err := strconv.Atoi(string(args[1])); err == nil && !result.Failed {
+		result.Selected = &db
+	}
+	return result
+}
+
+// statelessConnectionCommands lists the commands in @connection that leave their own connection unchanged. A container
+// command covers all of its subcommands.
+var statelessConnectionCommands = map[string]bool{
+	"ping": true, "echo": true, "command": true, "wait": true, "waitaof": true,
+	"client|help": true, "client|id": true, "client|info": true, "client|getname": true, "client|getredir": true,
+	"client|trackinginfo": true, "client|list": true, "client|kill": true, "client|unblock": true,
+	"client|pause": true, "client|unpause": true,
+}
+
+// connectionModeCommands lists the commands of other categories that put their connection into a special mode.
+var connectionModeCommands = map[string]bool{
+	"monitor": true, "subscribe": true, "psubscribe": true, "ssubscribe": true, "script|debug": true,
+	"sync": true, "psync": true, "replconf": true,
+}
+
+// needsConnection reports whether a command changes the state of its connection. The console cannot keep such state,
+// because it opens a connection for each command, and the page may send its next command to another node. A command in
+// @connection or @transaction is assumed to do so, so that a newly added one is refused rather than silently undone.
+func needsConnection(info *command.Info) bool {
+	if info.Categories()&(command.CatConnection|command.CatTransaction) == 0 {
+		return connectionModeCommands[info.FullName]
+	}
+	container, _, _ := strings.Cut(info.FullName, "|")
+	return !statelessConnectionCommands[info.FullName] && !statelessConnectionCommands[container]
 }
 
 // readOnlyAdminCommands lists the administrative commands that modify nothing.
@@ -139,17 +181,32 @@ func auditText(info *command.Info, args [][]byte) string {
 
 // confirmFlush runs FLUSHALL or FLUSHDB only if the last argument is the cluster's name, to prevent accidents.
 func (c *Console) confirmFlush(req *runRequest, info *command.Info, args [][]byte) runResult {
-	topo := c.cfg.Server.Topology.Load()
-	name := cmp.Or(topo.ClusterName, "troupe")
+	name := cmp.Or(c.cfg.Server.Topology.Load().ClusterName, "troupe")
 	if last := len(args) - 1; string(args[last]) == name {
 		return c.send(req, args[:last])
 	}
-	keys := c.send(req, [][]byte{[]byte("dbsize")}).Text
+	first, last, scope := req.DB, req.DB, fmt.Sprint("database ", req.DB)
+	if info.FullName == "flushall" {
+		first, last, scope = 0, keyspace.Databases-1, "all databases"
+	}
 	return runResult{Failed: true, Locked: true,
-		Text: fmt.Sprintf("Not executed yet: this deletes %s on %d shards. To confirm, type: %s %s",
-			health.Plural(strings.TrimPrefix(keys, "(integer) "), "key"), len(topo.Assignments),
-			strings.ToUpper(info.Name),
-			name)}
+		Text: fmt.Sprintf("Not executed yet: this deletes %s in %s. To confirm, type: %s %s",
+			c.describeKeys(*req, first, last), scope, strings.ToUpper(info.Name), name)}
+}
+
+// describeKeys returns the number of keys in the databases from first to last, as in "3 keys". If they cannot be
+// counted, for example because the user may not run DBSIZE, it returns "all keys".
+func (c *Console) describeKeys(req runRequest, first, last int) string {
+	var total int64
+	for req.DB = first; req.DB <= last; req.DB++ {
+		size, _ := c.send(&req, [][]byte{[]byte("dbsize")}).Value.(json.Number)
+		n, err := size.Int64()
+		if err != nil {
+			return "all keys"
+		}
+		total += n
+	}
+	return health.Plural(strconv.FormatInt(total, 10), "key")
 }
 
 // send runs the command on this node, over a connection that is authenticated as the request's user.

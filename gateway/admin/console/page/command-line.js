@@ -2,7 +2,7 @@
 import { signal } from '@preact/signals'
 import { useEffect, useRef } from 'preact/hooks'
 import { html } from './html.js'
-import { runCommand, view } from './state.js'
+import { database, runCommand, view } from './state.js'
 
 const PLACEHOLDER = 'Type a command'
 const MAX_ENTRIES = 200
@@ -11,21 +11,32 @@ export const outputOpen = signal(false)
 const entries = signal([]) // commands with their replies
 const typedCommands = [] // for the arrow keys
 let typedIndex = 0
+let lastSelect = Promise.resolve() // settles when the most recently typed SELECT has been answered
 
-// runAndShow runs a command and displays it with its reply.
-export async function runAndShow(command) {
+const prompt = db => `db${db}>`
+
+// runAndShow runs a command in the database db, and displays it with its reply.
+export async function runAndShow(command, db = database.value) {
   outputOpen.value = true
-  const entry = { command }
+  const entry = { command, db }
   entries.value = [...entries.value.slice(-MAX_ENTRIES), entry]
-  Object.assign(entry, await runCommand(command))
+  Object.assign(entry, await runCommand(command, db))
+  database.value = entry.selected ?? database.value
   entries.value = [...entries.value]
 }
 
-// CommandButton runs a command when it is clicked.
-export function CommandButton({ command, children }) {
+// runTyped runs a typed command once its database is known. It waits only for SELECT, so that the user can still kill a
+// slow script.
+function runTyped(command) {
+  const answered = lastSelect.then(() => runAndShow(command))
+  if (/^\W*select\b/i.test(command)) lastSelect = answered
+}
+
+// CommandButton runs a command when it is clicked, by default in the selected database.
+export function CommandButton({ command, db, children }) {
   const run = event => {
     event.stopPropagation()
-    runAndShow(command)
+    runAndShow(command, db)
   }
   return html`<button class="button" data-command=${command} onClick=${run}>${children}</button>`
 }
@@ -44,7 +55,7 @@ function handleKey(event) {
   const input = event.target
   if (event.key == 'Enter' && input.value.trim()) {
     typedIndex = typedCommands.push(input.value)
-    runAndShow(input.value)
+    runTyped(input.value)
     input.value = ''
   } else if (event.key == 'ArrowUp' && typedIndex > 0) {
     input.value = typedCommands[--typedIndex]
@@ -62,11 +73,11 @@ export function CommandLine({ onHelp }) {
     <section id="command-line" class=${outputOpen.value ? 'open' : ''}>
       <div id="output" ref=${output} aria-live="polite">
         ${entries.value.map(entry => html`
-          <div>> ${entry.command}</div>
+          <div>${prompt(entry.db)} ${entry.command}</div>
           <div class=${replyClass(entry)}>${entry.text ?? '…'}</div>`)}
       </div>
       <label>
-        >
+        <span id="prompt">${prompt(database.value)}</span>
         <input id="command" placeholder=${PLACEHOLDER} aria-label="Command" spellcheck="false" autocomplete="off"
           onKeyDown=${handleKey} onFocus=${() => { if (entries.value.length) outputOpen.value = true }}/>
         <span id="connection">

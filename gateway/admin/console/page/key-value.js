@@ -1,7 +1,7 @@
 // The viewer for a single key, which reads large values one page at a time.
 import { signal } from '@preact/signals'
 import { html } from './html.js'
-import { runCommand } from './state.js'
+import { database, runCommand } from './state.js'
 import { CommandButton, PrefillButton } from './command-line.js'
 import { formatBytes, formatSeconds, plural, quoteArgument } from './format.js'
 import { pairs } from './lists.js'
@@ -10,7 +10,7 @@ const PAGE_ELEMENTS = 100
 const PAGE_BYTES = 4096
 const MAX_ARRAY_INDEX = '18446744073709551614'
 
-export const openKey = signal(null) // {name, type, size, bytes, ttl, encoding, items, cursor}
+export const openKey = signal(null) // {db, name, type, size, bytes, ttl, encoding, items, cursor}
 
 const nextOffset = (cursor, count) => count < PAGE_ELEMENTS ? '0' : String(+cursor + PAGE_ELEMENTS)
 
@@ -64,22 +64,23 @@ const TYPES = {
 }
 
 async function loadPage(key) {
-  const type = TYPES[key.type], reply = await runCommand(type.read(key.name, key.cursor).map(String))
-  if (reply.failed || openKey.value?.name != key.name) return
+  const type = TYPES[key.type], reply = await runCommand(type.read(key.name, key.cursor).map(String), key.db)
+  if (reply.failed || openKey.value?.name != key.name || openKey.value.db != key.db) return
   const [items, cursor] = type.parse(reply.value, key.cursor, key.size)
   openKey.value = { ...key, items: [...key.items, ...items], cursor }
 }
 
-// loadKey sets openKey to the named key, or to null if it does not exist.
-export async function loadKey(name) {
+// loadKey sets openKey to the named key of the database db, or to null if it does not exist.
+export async function loadKey(name, db) {
   openKey.value = null
-  const query = async (...command) => (await runCommand([...command, name])).value
+  const query = async (...command) => (await runCommand([...command, name], db)).value
   const type = await query('TYPE')
   if (!TYPES[type]) return
   const [size, bytes, ttl, encoding] = await Promise.all([
     query(TYPES[type].sizeCommand), query('MEMORY', 'USAGE'), query('TTL'), query('OBJECT', 'ENCODING'),
   ])
-  openKey.value = { name, type, size: +size, bytes: +bytes, ttl: +ttl, encoding, items: [], cursor: '0' }
+  if (database.value != db) return
+  openKey.value = { db, name, type, size: +size, bytes: +bytes, ttl: +ttl, encoding, items: [], cursor: '0' }
   await loadPage(openKey.value)
 }
 
@@ -90,15 +91,17 @@ const Item = ([label, value]) => value === undefined ?
 export function KeyValue() {
   const key = openKey.value, type = TYPES[key.type], quoted = quoteArgument(key.name)
   const expiry = key.ttl < 0 ? 'no TTL' : 'expires in ' + formatSeconds(key.ttl)
-  const facts = [key.type, plural(key.size, ...type.unit), formatBytes(key.bytes), key.encoding, expiry]
+  const facts = [
+    key.type, plural(key.size, ...type.unit), formatBytes(key.bytes), key.encoding, expiry, 'database ' + key.db,
+  ]
   return html`
     <div class="key-value">
       <div class="screen-header">
         <b class="mono">${key.name}</b>
         <span class="muted">${facts.join(', ')}</span>
         <${PrefillButton} command=${`${type.editCommand} ${quoted} `}>Edit…<//>
-        <${CommandButton} command=${`EXPIRE ${quoted} 3600`}>Expire in 1 h<//>
-        <${CommandButton} command=${`UNLINK ${quoted}`}>Delete<//>
+        <${CommandButton} command=${`EXPIRE ${quoted} 3600`} db=${key.db}>Expire in 1 h<//>
+        <${CommandButton} command=${`UNLINK ${quoted}`} db=${key.db}>Delete<//>
       </div>
       ${key.type == 'string' ? html`<pre>${key.items.join('')}</pre>` : html`<dl>${key.items.map(Item)}</dl>`}
       <p class="muted">

@@ -2,7 +2,7 @@
 import { signal } from '@preact/signals'
 import { useEffect } from 'preact/hooks'
 import { html } from './html.js'
-import { view, screenArgument, navigate, runCommand, getJSON, sleep } from './state.js'
+import { view, database, screenArgument, navigate, runCommand, getJSON, sleep } from './state.js'
 import { HotKeys, InlineBar, KeyLink, ScreenHeader, onEnter, usePolling } from './components.js'
 import { formatBytes, formatCount, formatPercent, formatSeconds, plural } from './format.js'
 import { KeyValue, loadKey, openKey } from './key-value.js'
@@ -13,20 +13,21 @@ const SCAN_COUNT = 1000
 const SCAN_PAUSE_MILLIS = 20 // the pause between SCAN calls, to limit the effect on other clients
 const MIN_LARGE_KEY_BYTES = 10e3
 
-const search = signal(null) // {pattern, keys, scanned, cursor, running, error}
+const search = signal(null) // {db, pattern, keys, scanned, cursor, running, error}
 const survey = signal(null) // the response from /key-patterns
-const bulk = signal(null) // {deleting, count, done, error}: the progress of counting or deleting the matching keys
+const bulk = signal(null) // {db, deleting, count, done, error}: the progress of counting or deleting matching keys
 let latestBulkID = 0
 
 const isGlob = text => /[*?[]/.test(text)
-const scan = (cursor, pattern) => runCommand(['SCAN', cursor, 'MATCH', pattern, 'COUNT', String(SCAN_COUNT)])
+const scan = (db, cursor, pattern) => runCommand(['SCAN', cursor, 'MATCH', pattern, 'COUNT', String(SCAN_COUNT)], db)
 
 // continueSearch scans until it has found another page of keys, reaches the end, or is superseded by another search.
 async function continueSearch(state) {
-  const isCurrent = () => search.value?.pattern == state.pattern, target = state.keys.length + PAGE_KEYS
+  const isCurrent = () => search.value?.pattern == state.pattern && search.value.db == state.db
+  const target = state.keys.length + PAGE_KEYS
   search.value = { ...state, running: true }
   while (state.keys.length < target && isCurrent()) {
-    const reply = await scan(state.cursor, state.pattern)
+    const reply = await scan(state.db, state.cursor, state.pattern)
     if (!isCurrent()) return
     if (reply.failed) {
       search.value = { ...state, running: false, error: reply.text }
@@ -42,39 +43,40 @@ async function continueSearch(state) {
 }
 
 // startSearch opens the key named text, if there is one, and lists the keys that match text as a glob or a prefix.
-async function startSearch(text) {
+async function startSearch(db, text) {
   search.value = null
-  if (text) await loadKey(text)
-  if (screenArgument.value != text) return
-  continueSearch({ pattern: isGlob(text) ? text : text + '*', keys: [], scanned: 0, cursor: '0' })
+  if (text) await loadKey(text, db)
+  if (screenArgument.value != text || database.value != db) return
+  continueSearch({ db, pattern: isGlob(text) ? text : text + '*', keys: [], scanned: 0, cursor: '0' })
 }
 
 // runBulk counts or deletes the keys that match a pattern. It stops if bulk is cleared or another run starts.
-async function runBulk(pattern, deleting) {
+async function runBulk(db, pattern, deleting) {
   const id = ++latestBulkID, isCurrent = () => id == latestBulkID && bulk.value
   let cursor = '0', count = 0
-  bulk.value = { deleting, count }
+  bulk.value = { db, deleting, count }
   while (isCurrent() && !bulk.value.done) {
-    let reply = await scan(cursor, pattern)
+    let reply = await scan(db, cursor, pattern)
     const [next, keys] = reply.failed ? ['0', []] : reply.value
     if (!deleting) {
       count += keys.length
     } else if (keys.length && isCurrent()) {
-      reply = await runCommand(['UNLINK', ...keys])
+      reply = await runCommand(['UNLINK', ...keys], db)
       count += reply.failed ? 0 : reply.value
     }
     cursor = next
     const error = reply.failed && reply.text
-    if (isCurrent()) bulk.value = { deleting, count, done: reply.failed || cursor == '0', error }
+    if (isCurrent()) bulk.value = { db, deleting, count, done: reply.failed || cursor == '0', error }
     await sleep(SCAN_PAUSE_MILLIS)
   }
 }
 
 // BulkDelete deletes the keys that match a pattern. It counts them first, so that the user can confirm.
 function BulkDelete({ pattern }) {
-  const cli = view.value.commands.connect, shellScan = `${cli} --scan --pattern '${pattern.replaceAll("'", "'\\''")}'`
+  const db = bulk.value?.db ?? database.value, cli = view.value.commands.connect + (db ? ` -n ${db}` : '')
+  const shellScan = `${cli} --scan --pattern '${pattern.replaceAll("'", "'\\''")}'`
   const start = html`
-    <button class="button safe" data-command=${shellScan + ' | wc -l'} onClick=${() => runBulk(pattern, false)}>
+    <button class="button safe" data-command=${shellScan + ' | wc -l'} onClick=${() => runBulk(db, pattern, false)}>
       Delete matching keys…
     </button>`
   if (!bulk.value) return start
@@ -82,11 +84,11 @@ function BulkDelete({ pattern }) {
   const cancel = html`<button onClick=${() => { bulk.value = null }}><u>${done ? 'Cancel' : 'Stop'}</u></button>`
   if (error) return html`${start}<span class="text-warn">${error}</span>`
   if (!done) return html`<span>${keys} ${deleting ? 'deleted' : 'counted'} so far.</span>${cancel}`
-  if (deleting) return html`<b>${keys} deleted.</b>`
+  if (deleting) return html`<b>${keys} deleted from database ${db}.</b>`
   return html`
-    <b>This deletes ${keys}.</b>
+    <b>This deletes ${keys} in database ${db}.</b>
     <button class="button" data-command=${`${shellScan} | xargs -r -d '\\n' ${cli} UNLINK`}
-      onClick=${() => runBulk(pattern, true)}>Delete keys</button>
+      onClick=${() => runBulk(db, pattern, true)}>Delete keys</button>
     ${cancel}`
 }
 
@@ -137,15 +139,15 @@ function searchStatus(state, totalKeys) {
 }
 
 export function Keys() {
-  const text = screenArgument.value, { shards } = view.value, totalKeys = sumOf(shards, 'keys')
+  const text = screenArgument.value, db = database.value, { shards } = view.value, totalKeys = sumOf(shards, 'keys')
   useEffect(() => {
-    startSearch(text)
+    startSearch(db, text)
     return () => { search.value = openKey.value = bulk.value = null }
-  }, [text])
+  }, [db, text])
   const results = search.value, key = openKey.value, resultsDeleted = bulk.value?.deleting && bulk.value.count > 0
   return html`
     <${ScreenHeader} summary=${`${plural(totalKeys, 'key')}, ${formatBytes(sumOf(shards, 'bytes'))}.`}
-        hint="Enter a key name, or a pattern such as user:*">
+        hint=${`Search database ${db} for a key name, or a pattern such as user:*`}>
       <input class="filter" placeholder="Key or pattern" aria-label="Key or pattern" key=${text} defaultValue=${text}
         onKeyDown=${onEnter(value => navigate('keys', value))}/>
     <//>

@@ -15,6 +15,7 @@ export const history = signal(null) // {step, from, values, latency}, summed acr
 export const selectedRange = signal(null) // [from, to] in Unix seconds, selected by dragging over a chart
 export const loginPrompt = signal('') // the text of the login form, or '' if no login is needed
 export const unlockedUntil = signal(0) // when write access ends
+export const database = signal(0) // set by SELECT; applies to the command line and the Keys screen
 export const clock = signal(Date.now()) // advances once per second
 export const darkMode = signal(
   localStorage.dark ? localStorage.dark == '1' : matchMedia('(prefers-color-scheme: dark)').matches)
@@ -40,10 +41,11 @@ async function request(path, options = {}) {
 
 export const getJSON = async path => (await request(path)).json()
 
-// runCommand runs a command, given as a line or as a list of arguments, and returns {text, value, failed, locked}.
-export async function runCommand(command) {
+// runCommand runs a command, given as a line or as a list of arguments, in the database db. It returns
+// {text, value, failed, locked, selected}.
+export async function runCommand(command, db = 0) {
   const input = typeof command == 'string' ? { line: command } : { args: command }
-  const body = JSON.stringify({ ...input, unlocked: writable.value })
+  const body = JSON.stringify({ ...input, db, unlocked: writable.value })
   try {
     const response = await request('/run', { method: 'POST', body, headers: { 'Content-Type': 'application/json' } })
     return await response.json()
