@@ -75,6 +75,11 @@ func checkConcurrentFunctionLoads(t *testing.T, c *cluster) {
 	if got := infoField(t, c.nodes[0].addr(), "number_of_libraries"); got != "6" {
 		t.Errorf("got %s libraries, want 6", got)
 	}
+	expectReply(t, c.nodes[0].clusterModeAddr(), "already exists", "FUNCTION", "LOAD", constantLibrary("all", 1))
+	for _, n := range c.nodes {
+		expectReply(t, n.clusterModeAddr(), "OK", "FUNCTION", "DELETE", "all")
+	}
+	expectReply(t, c.nodes[0].addr(), "Library not found", "FUNCTION", "DELETE", "all")
 }
 
 // checkRemoteFunctionKill checks that other nodes can inspect and kill a function that is running on one node.
