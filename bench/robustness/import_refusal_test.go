@@ -59,8 +59,8 @@ func TestImportRefusesDamagedFiles(t *testing.T) {
 		write("aof.manifest", c[0])
 		troupeImport(t, node, 1, c[1], dir, "--yes")
 	}
-	troupeImport(t, node, 1, "not the last file", cut, intact, "--yes")
-	troupeImport(t, node, 1, "cannot be imported together", dir, dir, "--yes")
+	troupeImport(t, node, 1, "not the last file", write("a.1.incr.aof", set+"*"), write("a.2.incr.aof", set), "--yes")
+	troupeImport(t, node, 1, "are distinct", cut, intact, "--yes")
 	troupeImport(t, node, 1, "is empty", empty, "--yes")
 	troupeImport(t, node, 1, "is empty", intact, empty, "--yes")
 	for _, content := range []string{"# A heading\n", "*", aofText("SELECT 0") + set[:9]} {

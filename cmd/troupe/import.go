@@ -30,8 +30,8 @@ func importCommand() *cobra.Command {
 			"node of a Redis Cluster. Percent-encode special characters in the password, such as %40 for @. " +
 			"The cluster copies its keys and then replicates every change, even after this " +
 			"command exits. Clients can read from the cluster during that time, and can write after `troupe import " +
-			"switch`.\n\nSOURCE can also be local files: an RDB file, an AOF, an appendonlydir, or several " +
-			"files that have no key in common.",
+			"switch`.\n\nSOURCE can also be local files: an RDB file, an AOF or an appendonlydir, or one of " +
+			"these for each of several servers that have no key in common.",
 		Example: "  troupe import redis://old:6379\n  troupe import check\n  troupe import switch\n" +
 			"  troupe import /var/lib/redis/dump.rdb",
 		Args: cobra.ArbitraryArgs,

@@ -10,6 +10,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -117,25 +118,48 @@ func openRedisFile(file upstream.File) (f *os.File, size int64, err error) {
 	return f, info.Size(), nil
 }
 
-// listFiles expands an AOF directory or manifest into its files, in load order. Any other paths are returned unchanged.
-func listFiles(paths []string) (files []upstream.File, err error) {
-	manifest := paths[0]
-	if entries, err := os.ReadDir(manifest); err == nil {
+// aofPartName matches the path of a file of a multi-part AOF. Its first group is the same for all files of that AOF.
+var aofPartName = regexp.MustCompile(`^(.+)\.\d+\.(?:base\.rdb|base\.aof|incr\.aof)$`)
+
+// listFiles returns the files to upload, with those of each server adjacent and in load order. Each path holds the data
+// of one server, except that the parts of a multi-part AOF may be given one by one.
+func listFiles(paths []string) ([]upstream.File, error) {
+	var servers [][]upstream.File
+	byAOF := map[string]int{} // index in servers
+	for _, path := range paths {
+		files, err := expandPath(path)
+		if err != nil {
+			return nil, err
+		}
+		if part := aofPartName.FindStringSubmatch(filepath.Clean(path)); part != nil {
+			if i, seen := byAOF[part[1]]; seen {
+				servers[i] = append(servers[i], files...)
+				continue
+			}
+			byAOF[part[1]] = len(servers)
+		}
+		servers = append(servers, files)
+	}
+	for _, files := range servers {
+		for i := range files {
+			files[i].Continues = i > 0
+		}
+	}
+	return slices.Concat(servers...), nil
+}
+
+// expandPath returns the files of an AOF directory or manifest, in load order. Any other path is returned unchanged.
+func expandPath(path string) (files []upstream.File, err error) {
+	manifest := path
+	if entries, err := os.ReadDir(path); err == nil {
 		entries = slices.DeleteFunc(entries, func(e os.DirEntry) bool { return filepath.Ext(e.Name()) != ".manifest" })
 		if len(entries) != 1 {
-			return nil, directoryError(manifest)
+			return nil, directoryError(path)
 		}
-		manifest = filepath.Join(manifest, entries[0].Name())
+		manifest = filepath.Join(path, entries[0].Name())
 	}
-	if len(paths) > 1 || filepath.Ext(manifest) != ".manifest" {
-		if i := slices.IndexFunc(paths, isAOFDirectory); i >= 0 {
-			return nil, fmt.Errorf("%s cannot be imported together with other files, because its commands could flush "+
-				"their keys; for a Redis Cluster, use a live import or the RDB file of each master", paths[i])
-		}
-		for _, path := range paths {
-			files = append(files, upstream.File{Name: path})
-		}
-		return files, nil
+	if filepath.Ext(manifest) != ".manifest" {
+		return []upstream.File{{Name: path}}, nil
 	}
 	text, err := os.ReadFile(manifest)
 	if err != nil {
@@ -145,13 +169,6 @@ func listFiles(paths []string) (files []upstream.File, err error) {
 		return nil, fmt.Errorf("%s is corrupt: %w", manifest, err)
 	}
 	return files, nil
-}
-
-// isAOFDirectory reports whether path is an appendonlydir or its manifest.
-func isAOFDirectory(path string) bool {
-	entries, _ := os.ReadDir(path) // A file has no entries.
-	return filepath.Ext(path) == ".manifest" ||
-		slices.ContainsFunc(entries, func(e os.DirEntry) bool { return filepath.Ext(e.Name()) == ".manifest" })
 }
 
 // directoryError explains what to pass instead of a directory that is not an appendonlydir.
@@ -182,8 +199,7 @@ func parseManifest(text, dir string) ([]upstream.File, error) {
 		}
 		name, kind := fields["file"], fields["type"]
 		seq, err := strconv.Atoi(fields["seq"])
-		file := upstream.File{Name: filepath.Join(dir, name), MayBeEmpty: filepath.Ext(name) != ".rdb",
-			InManifest: true}
+		file := upstream.File{Name: filepath.Join(dir, name), MayBeEmpty: filepath.Ext(name) != ".rdb"}
 		switch {
 		case !ok || len(tokens)%2 != 0 || err != nil || !filepath.IsLocal(name) || !strings.HasSuffix(line, "\n"):
 			return nil, fmt.Errorf("the line %q is malformed or incomplete", line)

@@ -14,8 +14,6 @@ import (
 
 	"github.com/troupedb/troupe/gateway/config"
 	"github.com/troupedb/troupe/gateway/redisync"
-	"github.com/troupedb/troupe/shard/engine"
-	"github.com/troupedb/troupe/shard/slot"
 	"github.com/troupedb/troupe/shard/storage/rdb"
 )
 
@@ -37,8 +35,8 @@ type File struct {
 	// MayBeEmpty is set for a file of a multi-part AOF. Such a file is empty if no writes occurred before the next file
 	// replaced it.
 	MayBeEmpty bool `json:"may_be_empty,omitempty"`
-	// InManifest is set for the files of a multi-part AOF, which are known to come from one server.
-	InManifest bool `json:"in_manifest,omitempty"`
+	// Continues is set for a file of a multi-part AOF that comes from the same server as the file before it.
+	Continues bool `json:"continues,omitempty"`
 }
 
 // upload is the stream that a client sends: one line with a JSON array of File, followed by the contents of those
@@ -120,88 +118,59 @@ func (j *job) readFiles() error {
 	return errors.Join(err, j.setClusterSetting(nodeCtx, config.Upstream, ""))
 }
 
-// replaceFromUpload parses the upload twice: first to verify it while it is copied to a temporary file, and then to
-// load it from that file.
-func (j *job) replaceFromUpload() error {
-	a, err := newApplier(j, "files:0")
-	if err != nil {
-		return err
-	}
-	defer a.close()
-	files, err := newStagedData(j)
-	if err != nil {
-		return err
-	}
-	defer files.close()
-	var overlap slotOverlap
-	verify := func(name string, in io.Reader) (*rdb.Summary, error) {
-		overlap.snapshot++
-		return files.verify(name, in, func(key []byte) bool {
-			overlap.add(key)
-			return false
-		})
-	}
-	if err := readUpload(a, files.record(j.upload), verify, func(*batch) error { return nil }); err != nil {
-		return err
-	}
-	if _, conflict := mergeLibraries(files.libraries); conflict != "" {
-		return fmt.Errorf("the files conflict, because %s; make the servers agree and save them again", conflict)
-	}
-	loadRDB := func(_ string, in io.Reader) (*rdb.Summary, error) { return load(j.ctx, a, in, nil) }
-	apply := func(b *batch) error {
-		if err := j.awaitActive(j.ctx); err != nil {
-			return err
-		}
-		if err := j.confirmKeyCount(); err != nil { // It can tell only until the first command is applied.
-			return err
-		}
-		return a.apply(b, boundary{}, b.ends[len(b.ends)-1])
-	}
-	return j.replaceData(j.ctx, []*stagedData{files}, func() error {
-		if err := a.installLibraries(files.libraries); err != nil {
-			return err
-		}
-		j.updateStatus(func(s *Status) { s.Warning = overlap.warning })
-		return readUpload(a, files.replay(), loadRDB, apply)
-	})
-}
-
-// slotOverlap detects snapshots that have keys in the same slot. A file does not record which slots its master owned,
-// so an overlap is the only sign of keys that the clients of a Redis Cluster could not read.
-type slotOverlap struct {
-	snapshot int             // the number of the current snapshot, starting at 1
-	first    [slot.Count]int // for each slot, the first snapshot with a key in it
-	warning  string
-}
-
-func (o *slotOverlap) add(key []byte) {
-	n := slot.Of(key)
-	if o.first[n] = cmp.Or(o.first[n], o.snapshot); o.first[n] != o.snapshot && o.warning == "" {
-		o.warning = fmt.Sprintf("Several files have keys in the same slot, such as slot %d. If they come from a Redis "+
-			"Cluster, its clients may have been unable to read some of those keys; a live import leaves them out.", n)
-	}
-}
-
 // IsRDB reports whether a file that starts with head is an RDB file, or an AOF with an RDB preamble.
 func IsRDB(head []byte) bool {
 	return bytes.HasPrefix(head, []byte("REDIS")) || bytes.HasPrefix(head, []byte("VALKEY"))
 }
 
-// readUpload parses an upload. It calls readRDB with the name and contents of each RDB file, and the apply function for
-// each batch of AOF commands.
-func readUpload(
-	a *applier, upload io.Reader, readRDB func(string, io.Reader) (*rdb.Summary, error), apply func(*batch) error,
-) error {
-	in := bufio.NewReaderSize(upload, maxFileList)
+// serverFiles is the part of an upload that comes from one server: an RDB file, an AOF, or the files of a multi-part
+// AOF.
+type serverFiles struct {
+	files  []File
+	offset int64 // of the first file in the upload
+
+	// These fields are set when the files are verified.
+	hasCommands bool
+	libraries   []sourceLibraries // of each snapshot
+	migrations  slotMigrations
+}
+
+// readFileList reads the list at the start of an upload, and groups the files by server.
+func readFileList(in *bufio.Reader) (servers []*serverFiles, err error) {
 	list, err := in.ReadSlice('\n')
 	var files []File
 	if err == nil {
 		err = json.Unmarshal(list, &files)
 	}
 	if err != nil {
-		return fmt.Errorf("cannot read the list of files: %w", err)
+		return nil, fmt.Errorf("cannot read the list of files: %w", err)
 	}
-	r := uploadReader{applier: a, readRDB: readRDB, apply: apply}
+	offset := int64(len(list))
+	for _, f := range files {
+		if !f.Continues || len(servers) == 0 {
+			servers = append(servers, &serverFiles{offset: offset})
+		}
+		s := servers[len(servers)-1]
+		s.files, offset = append(s.files, f), offset+f.Size
+	}
+	return servers, nil
+}
+
+// serverReader reads the files of one server. It reads each file separately, so that a truncated command in one file is
+// never completed by bytes from the next.
+type serverReader struct {
+	applier *applier
+	readRDB func(name string, in io.Reader) (*rdb.Summary, error)
+	filter  func(args [][]byte) (bool, error) // see batchReader
+	apply   func(*batch) error
+
+	snapshots, writes int    // the number read so far
+	empty             string // the first file that had neither, although it must
+	truncated         bool   // the last file ends within a command or a transaction
+}
+
+// read calls readRDB for each snapshot in the files, and apply for each batch of commands.
+func (r *serverReader) read(files []File, in io.Reader) error {
 	for i, f := range files {
 		content, before := &io.LimitedReader{R: in, N: f.Size}, r.snapshots+r.writes
 		err := r.readFile(f, content, i == len(files)-1)
@@ -211,48 +180,16 @@ func readUpload(
 		case content.N != 0:
 			return fmt.Errorf("%s was truncated while it was being read", f.Name)
 		case r.snapshots+r.writes == before && !f.MayBeEmpty:
-			return fmt.Errorf("%s is neither an RDB file nor an AOF with a complete write", f.Name)
+			r.empty = cmp.Or(r.empty, f.Name)
 		}
-	}
-	if r.snapshots+r.writes == 0 {
-		return errors.New("the files contain neither a snapshot nor a complete write")
-	}
-	if _, err := in.ReadByte(); err != io.EOF {
-		return cmp.Or(err, errors.New("the upload is longer than its files"))
 	}
 	return nil
 }
 
-// uploadReader reads each file of an upload separately, so that a truncated command in one file is never completed by
-// bytes from the next.
-type uploadReader struct {
-	applier *applier
-	readRDB func(string, io.Reader) (*rdb.Summary, error)
-	apply   func(*batch) error
-
-	snapshots, writes int // the number read so far
-}
-
-// checkLaterFile is the batchReader filter for a file that may come from another server than the files before it. It
-// rejects the commands whose correct effect depends on that.
-func (r *uploadReader) checkLaterFile(args [][]byte) (bool, error) {
-	is := func(i int, word string) bool { return i < len(args) && engine.IsKeyword(args[i], word) }
-	if is(0, "FLUSHALL") || is(0, "FLUSHDB") || is(0, "SWAPDB") || is(0, "FUNCTION") &&
-		(is(1, "FLUSH") || is(1, "DELETE") || is(2, "REPLACE") || is(3, "REPLACE") || is(3, "FLUSH")) {
-		return false, fmt.Errorf("its %s command could change data from the preceding files; pass one RDB file for "+
-			"each server or, if all files come from one server, its appendonlydir", bytes.ToUpper(args[0]))
-	}
-	return r.applier.checkAllowed(args)
-}
-
 // readFile reads an RDB file or an AOF. As in Redis, only the last file may end within a command or a transaction.
-func (r *uploadReader) readFile(f File, file io.Reader, isLast bool) error {
+func (r *serverReader) readFile(f File, file io.Reader, isLast bool) error {
 	if err := r.applier.selectDB(0); err != nil {
 		return err
-	}
-	filter := r.applier.checkAllowed
-	if r.snapshots+r.writes > 0 && !f.InManifest {
-		filter = r.checkLaterFile
 	}
 	in := bufio.NewReader(file)
 	for {
@@ -273,7 +210,7 @@ func (r *uploadReader) readFile(f File, file io.Reader, isLast bool) error {
 		r.snapshots++
 		in = bufio.NewReader(io.MultiReader(bytes.NewReader(sum.Rest), in))
 	}
-	for commands := (&batchReader{in: in, filter: filter, missingDB: &r.applier.missingDB}); ; {
+	for commands := (&batchReader{in: in, filter: r.filter, missingDB: &r.applier.missingDB}); ; {
 		b, err := commands.next()
 		if len(b.ends) > 0 {
 			r.writes += b.ends[len(b.ends)-1].writes
@@ -290,9 +227,7 @@ func (r *uploadReader) readFile(f File, file io.Reader, isLast bool) error {
 		case r.applier.job.Settings.Value("aof-load-truncated") != "yes":
 			return errors.New("the file ends within a command or a transaction, and aof-load-truncated is no")
 		default:
-			r.applier.job.updateStatus(func(s *Status) {
-				s.Note = "The AOF ends with an incomplete command or transaction, which was skipped."
-			})
+			r.truncated = true
 			return nil
 		}
 	}

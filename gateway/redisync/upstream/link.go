@@ -60,7 +60,7 @@ func (l *masterLink) receive() (err error) {
 	l.id.Store(pos.id)
 	l.offset.Store(pos.offset)
 	l.stream, err = s.snapshot(func(in io.Reader) (*rdb.Summary, error) {
-		return l.staged.verify(l.addr, l.staged.record(in), l.isUnowned)
+		return l.staged.verify(l.addr, l.staged.record(in), rdbHooks{skip: l.isUnowned})
 	})
 	var fatalErr fatalError
 	if errors.As(err, &fatalErr) && errors.Is(fatalErr.error, rdb.ErrSlotMigration) {
@@ -108,7 +108,7 @@ func (l *masterLink) load() (err error) {
 	if l.applier, err = newApplier(l.job, l.addr); err != nil {
 		return err
 	}
-	_, err = load(l.ctx, l.applier, l.staged.replay(), l.skipUnownedKey)
+	_, err = load(l.ctx, l.applier, l.staged.replay(), rdbHooks{skip: l.skipUnownedKey})
 	return err
 }
 

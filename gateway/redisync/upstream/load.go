@@ -75,18 +75,25 @@ func loadRepartitioned(t *saga.Tx, ops []byte) {
 	t.Out.OK()
 }
 
+// rdbHooks holds the optional callbacks of the same names in rdb.Options.
+type rdbHooks struct {
+	skip       func(key []byte) bool
+	slotImport func(name string)
+}
+
 // rdbOptions returns the options for decoding a snapshot into shards with the given slots.
 func rdbOptions(
-	srv *session.Server, slots *topology.Slots, emit func(index int, ops []byte) ([]byte, error),
+	srv *session.Server, slots *topology.Slots, hooks rdbHooks, emit func(index int, ops []byte) ([]byte, error),
 ) rdb.Options {
 	return rdb.Options{Config: srv.Shards.Config(), Now: srv.Clock.UnixMilli(), Shards: slots.Shards(),
-		Shard: slots.Shard, KeyPatterns: slots.KeyPatterns(), Emit: emit}
+		Shard: slots.Shard, KeyPatterns: slots.KeyPatterns(), Emit: emit, Skip: hooks.skip,
+		SlotImport: hooks.slotImport}
 }
 
 // load adds the keys of a snapshot to the cluster, and then selects the database in which the commands after the
-// snapshot start. skip is rdb.Options.Skip.
-func load(ctx context.Context, a *applier, in io.Reader, skip func([]byte) bool) (*rdb.Summary, error) {
-	sum, err := loadKeys(ctx, a.job, in, skip, true)
+// snapshot start.
+func load(ctx context.Context, a *applier, in io.Reader, hooks rdbHooks) (*rdb.Summary, error) {
+	sum, err := loadKeys(ctx, a.job, in, hooks, true)
 	if err == nil {
 		db, _ := strconv.Atoi(sum.Properties["repl-stream-db"])
 		err = a.selectDB(int64(max(db, 0)))
@@ -96,9 +103,7 @@ func load(ctx context.Context, a *applier, in io.Reader, skip func([]byte) bool)
 
 // loadKeys adds the keys of an RDB file to the cluster. fromSource is true for imported keys, which count toward the
 // progress and must fit within maxmemory, and false for the keys that a rollback restores.
-func loadKeys(
-	ctx context.Context, j *job, in io.Reader, skip func([]byte) bool, fromSource bool,
-) (*rdb.Summary, error) {
+func loadKeys(ctx context.Context, j *job, in io.Reader, hooks rdbHooks, fromSource bool) (*rdb.Summary, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	var queues [numLoaders]chan func() error // all batches of a shard use the same queue, which keeps them in order
@@ -114,11 +119,10 @@ func loadKeys(
 		})
 	}
 	slots := j.Server.Topology.Load().Slots
-	opts := rdbOptions(j.Server, slots, func(index int, ops []byte) ([]byte, error) {
+	opts := rdbOptions(j.Server, slots, hooks, func(index int, ops []byte) ([]byte, error) {
 		queues[index%numLoaders] <- func() error { return sendOps(ctx, j, slots, index, ops, fromSource) }
 		return make([]byte, 0, len(ops)+len(ops)/8), context.Cause(ctx)
 	})
-	opts.Skip = skip
 	if fromSource {
 		opts.Progress = func(keys int) { j.updateStatus(func(s *Status) { s.Keys += int64(keys) }) }
 	}

@@ -50,12 +50,12 @@ func (s *stagedData) record(in io.Reader) io.Reader { return io.TeeReader(in, s.
 // replay returns a reader of the recorded data.
 func (s *stagedData) replay() io.Reader { return io.NewSectionReader(s.file, 0, math.MaxInt64) }
 
-// verify decodes a whole RDB file and discards the keys. origin names its master or file, and skip is rdb.Options.Skip.
-func (s *stagedData) verify(origin string, in io.Reader, skip func([]byte) bool) (*rdb.Summary, error) {
+// verify decodes a whole RDB file and discards the keys. origin names its master or file.
+func (s *stagedData) verify(origin string, in io.Reader, hooks rdbHooks) (*rdb.Summary, error) {
 	srv := s.job.Server
 	slots := srv.Topology.Load().Slots
-	opts := rdbOptions(srv, slots, func(_ int, ops []byte) ([]byte, error) { return ops, nil })
-	opts.Strict, opts.MaxValue, opts.Skip = true, opts.Config.MaxMemory, skip
+	opts := rdbOptions(srv, slots, hooks, func(_ int, ops []byte) ([]byte, error) { return ops, nil })
+	opts.Strict, opts.MaxValue = true, opts.Config.MaxMemory
 	opts.Progress = func(keys int) { s.job.updateStatus(func(st *Status) { st.Verified += int64(keys) }) }
 	sum, err := rdb.Read(in, opts)
 	if err != nil {
@@ -170,7 +170,7 @@ func (j *job) confirmKeyCount() error {
 		keys += replyInt(r[1])
 	}
 	if keys != loaded.Keys {
-		return fatalError{fmt.Errorf("the snapshots of the source overlap: they have %d keys, of which only "+
+		return fatalError{fmt.Errorf("the source's servers or files overlap: they have %d keys, of which only "+
 			"%d are distinct. Each key may appear once, so if the files are backups of the same data, pass just one",
 			loaded.Keys, keys)}
 	}
@@ -197,20 +197,26 @@ func (j *job) rollBack(previous *snapshot.Snapshot) error {
 	if err := j.flushAll(previous.Libraries); err != nil {
 		return err
 	}
+	// Skip the maxmemory check, because the data of a full cache slightly exceeds maxmemory.
+	if err := j.loadSnapshot(ctx, previous, rdbHooks{}, false); err != nil {
+		return err
+	}
+	return j.publish(ctx, redisync.UpstreamDown)
+}
+
+// loadSnapshot is loadKeys for a snapshot that was taken of this cluster.
+func (j *job) loadSnapshot(ctx context.Context, snap *snapshot.Snapshot, hooks rdbHooks, fromSource bool) error {
 	in, out := io.Pipe()
 	written := make(chan struct{})
 	go func() {
 		defer close(written)
-		_, err := previous.WriteRDB(ctx, out, snapshot.WriteOptions{})
+		_, err := snap.WriteRDB(ctx, out, snapshot.WriteOptions{})
 		out.CloseWithError(err)
 	}()
-	// Skip the maxmemory check, because the data of a full cache slightly exceeds maxmemory.
-	_, err := loadKeys(ctx, j, in, nil, false)
+	_, err := loadKeys(ctx, j, in, hooks, fromSource)
 	in.Close()
-	if <-written; err != nil {
-		return err
-	}
-	return j.publish(ctx, redisync.UpstreamDown)
+	<-written
+	return err
 }
 
 // fatalIfMalformed marks an error as fatal if it was caused by malformed input rather than by a connection failure.
