@@ -9,6 +9,9 @@
 // SoftOutputLimit, the driver stops reading from the connection until the client catches up. A slow client never blocks
 // the loop.
 //
+// A client may send commands and go away without reading the replies. Its session still receives all input that has
+// arrived if it sets Conn.FinishInput. After the node itself has closed a connection, the session receives nothing.
+//
 // A loop can run under supervision and be restarted after a client's session has panicked; see Runner.
 //
 // Output that depends on uncommitted changes is held back by the OutputGate.

@@ -82,7 +82,9 @@ func (l *loop) open(fd int, sa unix.Sockaddr, tls *tlsState, open Opener) {
 	if sa == nil {
 		sa, _ = unix.Getpeername(fd) // on failure the client has no address and is treated as untrusted
 	}
-	c.Remote = formatAddr(sa)
+	if c.Remote = formatAddr(sa); sa == nil && tls != nil {
+		c.Remote = tls.RemoteAddr().String() // the client has reset the connection since its handshake
+	}
 	if local, err := unix.Getsockname(fd); err == nil {
 		c.Local = formatAddr(local)
 		if _, ok := local.(*unix.SockaddrUnix); ok {
@@ -136,8 +138,12 @@ func (c *epollConn) postLoop(f func()) { c.loop.post(f) }
 func (c *epollConn) handleEvents(events uint32) {
 	// A Unix socket reports EPOLLHUP as soon as the client closes it, even if its last commands are still unread.
 	if events&unix.EPOLLERR != 0 || events&unix.EPOLLHUP != 0 && !c.IsUnix() {
-		c.close()
-		return
+		if !c.FinishInput {
+			c.close()
+			return
+		}
+		c.markBroken()
+		events |= unix.EPOLLOUT // discard the unsent output
 	}
 	if events&unix.EPOLLRDHUP != 0 {
 		c.hangup = true
@@ -153,6 +159,10 @@ func (c *epollConn) handleEvents(events uint32) {
 	}
 	c.process()
 }
+
+// markBroken records that the client has gone. The socket still returns the input that arrived before, but raises no
+// further events.
+func (c *epollConn) markBroken() { c.broken, c.hangup, c.readable = true, true, true }
 
 // process passes buffered input, or the result of one read, to the session and sends the replies.
 func (c *epollConn) process() {
@@ -260,7 +270,7 @@ func (c *epollConn) flushAndRequeue() {
 	if c.closed {
 		return
 	}
-	if c.hangup && c.paused && c.CloseOnHangup {
+	if c.abandoned() {
 		c.close()
 		return
 	}
@@ -300,7 +310,7 @@ func (c *epollConn) flush() {
 		c.gateOutput()
 	}
 	sent := 0
-	for sent < len(c.W.Buf) && c.corks == 0 {
+	for sent < len(c.W.Buf) && c.corks == 0 && !c.broken {
 		// Sending a short remainder is cheaper than copying it.
 		if sent >= maxWritePerIteration && (c.ownsBuf || len(c.W.Buf) > 2*maxWritePerIteration) {
 			c.requeue()
@@ -313,11 +323,19 @@ func (c *epollConn) flush() {
 		if errno == unix.EAGAIN {
 			break
 		}
-		if errno != 0 {
+		if errno == 0 {
+			sent += n
+			continue
+		}
+		if !c.FinishInput || !clientHasGone(errno) {
 			c.close()
 			return
 		}
-		sent += n
+		c.markBroken()
+		c.requeue()
+	}
+	if c.broken {
+		sent = len(c.W.Buf)
 	}
 	wasFull := c.ownsBuf && len(c.W.Buf) >= SoftOutputLimit
 	c.consumeOutput(sent)

@@ -1,8 +1,10 @@
 package eventloop
 
 import (
+	"errors"
 	"net"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/troupedb/troupe/shard/data/bulk"
@@ -133,6 +135,9 @@ type Conn struct {
 	// CloseOnHangup closes a paused connection as soon as its client hangs up. Otherwise a hangup is only handled after
 	// the connection has been resumed and its last reply sent.
 	CloseOnHangup bool
+	// FinishInput keeps the connection open after its client has gone, until the session has processed all input that
+	// has arrived. The output is discarded in the meantime. Otherwise a reset or a failed write closes it at once.
+	FinishInput bool
 
 	session     Session
 	worker      any
@@ -141,6 +146,7 @@ type Conn struct {
 	closing     bool // close once the output has been sent
 	closed      bool
 	hangup      bool // the client has stopped sending, but input may still be unread
+	broken      bool // the client has gone, so output is discarded; see FinishInput
 	unprocessed bool // the session has yet to process the field in, or has called Redeliver
 	in          inputBuffer
 	drv         connDriver
@@ -258,6 +264,21 @@ func (c *Conn) Unread() int { return c.in.len() }
 // outside W.
 func (c *Conn) inputBlocked(queued int) bool {
 	return c.paused || c.corks > 0 || c.closing || len(c.W.Buf)+queued >= SoftOutputLimit || c.overLimit()
+}
+
+// abandoned reports whether the connection must be closed because its client has hung up; see CloseOnHangup.
+func (c *Conn) abandoned() bool { return c.paused && c.CloseOnHangup && (c.hangup || c.broken) }
+
+// clientHasGone reports whether the error of a write means that the connection has ended, so that reads will fail too
+// once they have returned the remaining input. That is not so if the node has run out of buffers, for example.
+func clientHasGone(err error) bool {
+	errno, _ := errors.AsType[syscall.Errno](err)
+	switch errno {
+	case syscall.EPIPE, syscall.ECONNRESET, syscall.ECONNABORTED, syscall.ENOTCONN, syscall.ETIMEDOUT,
+		syscall.EHOSTUNREACH, syscall.ENETUNREACH:
+		return true
+	}
+	return false
 }
 
 // deliver passes the buffered input, followed by fresh, to the session. It does not retain fresh, because the caller

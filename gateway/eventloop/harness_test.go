@@ -41,6 +41,7 @@ func newPortable(t *testing.T, h Handler) Driver {
 //   - bN replies with N bytes.
 //   - s pauses, and is resumed by a posted function that replies "s".
 //   - p pauses indefinitely. P does the same with CloseOnHangup set.
+//   - f sets FinishInput, and replies "f".
 //   - q replies "bye" and then closes. k closes immediately.
 //   - oADDR pauses or resumes the session of the client at ADDR, if it is on the same loop.
 //   - cADDR closes the session of the client at ADDR, if it is on the same loop.
@@ -175,6 +176,9 @@ func (e *echoSession) do(line string) {
 	case 'p', 'P':
 		e.c.CloseOnHangup = line[0] == 'P'
 		e.c.Pause()
+	case 'f':
+		e.c.FinishInput = true
+		e.c.W.Raw([]byte("f\n"))
 	case 'q':
 		e.c.W.Raw([]byte("bye\n"))
 		e.c.CloseAfterReply()

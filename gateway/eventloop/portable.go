@@ -201,11 +201,11 @@ type portableConn struct {
 
 // connInbox holds the events that other goroutines have queued for a connection's loop.
 type connInbox struct {
-	chunk  []byte
-	eof    bool // the input has ended or the socket has failed
-	failed bool
-	wrote  int    // bytes written
-	buf    []byte // the output buffer, returned when the writer finishes
+	chunk    []byte
+	readErr  error // why the input has ended
+	writeErr error
+	wrote    int    // bytes written
+	buf      []byte // the output buffer, returned when the writer finishes
 }
 
 // open creates the connection's session and starts reading.
@@ -232,13 +232,15 @@ func (c *portableConn) handleEvents(inbox connInbox) {
 	if inbox.chunk != nil {
 		c.chunk = inbox.chunk
 	}
-	c.hangup = c.hangup || inbox.eof
-	if inbox.failed {
+	c.hangup = c.hangup || inbox.readErr != nil
+	switch {
+	case c.FinishInput && clientHasGone(inbox.writeErr):
+		c.broken, c.inFlight = true, 0
+	case inbox.writeErr != nil, !c.FinishInput && inbox.readErr != nil && inbox.readErr != io.EOF:
 		c.close()
+		return
 	}
-	if !c.closed {
-		c.process()
-	}
+	c.process()
 }
 
 // process passes input to the session until none is left or input is blocked.
@@ -257,10 +259,10 @@ func (c *portableConn) process() {
 	case c.closed:
 	case c.closing:
 		c.releaseChunk() // closing a socket with unread input can drop the final reply
+	case c.abandoned():
+		c.close()
 	case !c.hangup:
 		c.bufferWhilePaused()
-	case c.paused && c.CloseOnHangup:
-		c.close()
 	case !c.inputBlocked(c.inFlight):
 		c.closing = true
 		c.flushAndMaybeClose()
@@ -294,8 +296,7 @@ func (c *portableConn) readLoop() {
 			if n > 0 {
 				b.chunk = buf[:n]
 			}
-			b.eof = b.eof || err != nil
-			b.failed = b.failed || err != nil && err != io.EOF
+			b.readErr = err
 		})
 		if err != nil {
 			return
@@ -361,6 +362,9 @@ func (c *portableConn) flush() {
 	if c.dependsOnLog() {
 		c.gateOutput()
 	}
+	if c.broken {
+		c.W.Buf = nil
+	}
 	if c.inFlight == 0 && len(c.W.Buf) > 0 && c.corks == 0 {
 		out := c.W.Buf
 		c.W.Buf, c.spareBuf, c.inFlight = c.spareBuf, nil, len(out)
@@ -402,8 +406,7 @@ func (c *portableConn) write(out []byte) {
 		n, err := c.sock.Write(chunk)
 		rest = rest[n:]
 		c.notify(func(b *connInbox) {
-			b.wrote += n
-			b.failed = b.failed || err != nil
+			b.wrote, b.writeErr = b.wrote+n, err
 			if len(rest) == 0 {
 				b.buf = out
 			}

@@ -172,6 +172,46 @@ func TestHalfClose(t *testing.T) {
 	})
 }
 
+// With FinishInput, the session receives all input of a client that has gone, whether the driver had already read it or
+// not, and however much output it provokes.
+func TestInputOfResetConnection(t *testing.T) {
+	const rounds = 3
+	eachDriver(t, func(t *testing.T, h *harness) {
+		for _, linger := range []int{0, -1} { // Without a reset from the client, the first reply provokes one.
+			before, c := h.commandCount(), h.dial()
+			c.send("f\np\neread\n")
+			c.expect("f")
+			e := c.session()
+			c.send("%s", strings.Repeat(fmt.Sprintf("s\nb%d\n", 2*SoftOutputLimit), rounds)+"eincomplete")
+			c.SetLinger(linger)
+			c.Close()
+			e.c.Post(e.c.Resume)
+			h.await("the session to close", e.ended.Load)
+			if got, want := h.commandCount()-before, 3+2*rounds; got != want {
+				t.Errorf("with linger %d, %d commands were executed, want %d", linger, got, want)
+			}
+		}
+	})
+}
+
+// A reset closes a paused connection at once, unless it must finish its input and the session does not object.
+func TestResetClosesPausedConnection(t *testing.T) {
+	eachDriver(t, func(t *testing.T, h *harness) {
+		for _, input := range []string{"ef\np\nemore\n", "f\nP\nemore\n"} {
+			before, c := h.commandCount(), h.dial()
+			c.send("%s", input)
+			c.expect("f")
+			e := c.session()
+			c.SetLinger(0)
+			c.Close()
+			h.await("the session to close", e.ended.Load)
+			if got := h.commandCount() - before; got != 2 {
+				t.Errorf("%q: %d commands were executed, want 2", input, got)
+			}
+		}
+	})
+}
+
 func TestKilledClients(t *testing.T) {
 	slowtest.Skip(t)
 	eachDriver(t, func(t *testing.T, h *harness) {

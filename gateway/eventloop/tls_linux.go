@@ -1,6 +1,7 @@
 package eventloop
 
 import (
+	"cmp"
 	"crypto/tls"
 	"errors"
 	"io"
@@ -119,7 +120,8 @@ func (c *epollConn) write(b []byte) (n int, errno unix.Errno) {
 	if s.plaintextLen == 0 {
 		s.plaintextLen = min(len(b), recordBytes)
 		if _, err := s.conn.Write(b[:s.plaintextLen]); err != nil {
-			return 0, unix.EPIPE
+			errno, _ = errors.AsType[unix.Errno](err)
+			return 0, cmp.Or(errno, unix.EPROTO)
 		}
 	}
 	for len(s.unsent) > 0 {

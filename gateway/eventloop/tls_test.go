@@ -79,3 +79,46 @@ func TestTLSRecordsInPieces(t *testing.T) {
 		}
 	})
 }
+
+// A TLS client can go away between its handshake and the adoption of its connection. The session must still get its
+// input, and its address, on which protected mode depends.
+func TestAdoptResetTLSConnection(t *testing.T) {
+	eachDriver(t, func(t *testing.T, h *harness) {
+		l, err := net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer l.Close()
+		h.addr, h.tlsAddr = l.Addr().String(), l.Addr().String()
+		accepted := make(chan *tls.Conn, 1)
+		go func() {
+			defer close(accepted)
+			if sock, err := l.Accept(); err == nil {
+				if c := TLSServerConn(sock, tlsServer(t, nil).Config()); c.Handshake() == nil {
+					accepted <- c
+				}
+			}
+		}()
+		c := h.dial()
+		sock := <-accepted
+		if sock == nil {
+			t.Fatal("the handshake failed")
+		}
+		c.send("s\n")
+		c.send("s\n")
+		c.SetLinger(0)
+		c.Close()
+		if err := adoptRoundRobin(h.driver, sock, func(conn *Conn, worker any) Session {
+			if conn.FinishInput = true; conn.Remote != c.LocalAddr().String() {
+				t.Errorf("the client's address is %s, want %s", conn.Remote, c.LocalAddr())
+			}
+			return h.Open(conn, worker)
+		}); err != nil {
+			t.Fatal(err)
+		}
+		h.await("the session to close", func() bool { return h.closedCount() == 1 })
+		if got := h.commandCount(); got != 2 {
+			t.Errorf("%d commands were executed, want 2", got)
+		}
+	})
+}

@@ -64,9 +64,7 @@ func (rt *Router) forward(primary topology.MemberNumber, c keyCommand) {
 func (rt *Router) holdKeyCommand(c keyCommand, ticket uint64) {
 	rt.wave.addUnordered(rt.accessOf(c.cmd, c.args, c.slot))
 	c.args = argbuf.Clone(c.args)
-	if rt.hold(heldCommand{ticket: ticket, keyCommand: c}); c.cmd.Flags&command.Enqueues != 0 {
-		rt.corkUntilNextWave()
-	}
+	rt.hold(heldCommand{ticket: ticket, keyCommand: c})
 }
 
 // sendKeyCommand is send for a single-key command.

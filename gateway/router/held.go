@@ -44,7 +44,6 @@ type heldQueue struct {
 	due       time.Time     // earliest time of the next wave
 	delay     time.Duration // current backoff between waves; it grows while no command completes
 	scheduled bool          // a call to startWave is pending
-	corked    bool          // the connection is corked until then
 	// timedOut is true if a command has timed out while the current wave was starting. The commands behind it have
 	// waited as long, so they fail at once if they cannot be routed either.
 	timedOut bool
@@ -91,15 +90,6 @@ func retriedTooLong(pending *replies.Pending) bool {
 	return now.After(pending.Deadline)
 }
 
-// corkUntilNextWave keeps all replies from the client until the held commands have started. A client that has closed
-// its socket without waiting would answer them with a reset, and the held commands would be dropped.
-func (rt *Router) corkUntilNextWave() {
-	if !rt.held.corked {
-		rt.held.corked = true
-		rt.conn.Cork()
-	}
-}
-
 // markRunning records that a command has started, and markStopped that it has completed or been returned.
 func (rt *Router) markRunning(pending *replies.Pending) {
 	if !pending.Running {
@@ -144,10 +134,6 @@ func (rt *Router) startWave(q *heldQueue) {
 		q.scheduled = false
 		return
 	}
-	if q.corked {
-		q.corked = false
-		rt.conn.Uncork()
-	}
 	rt.newWave(rt.env.Topology.Load())
 	rt.wave.closed = true // The commands that stay held are not recorded in it.
 	q.delay = min(max(2*q.delay, minRetryDelay), maxRetryDelay)
@@ -190,7 +176,6 @@ func (rt *Router) HoldPublish(info *command.Info, args [][]byte) {
 	rt.UnlockShard()
 	rt.wave.addUnordered(access{})
 	rt.hold(heldCommand{ticket: rt.begin(info, rt.topo), keyCommand: keyCommand{cmd: info, args: argbuf.Clone(args)}})
-	rt.corkUntilNextWave()
 	rt.mayWithdraw = true
 }
 

@@ -78,7 +78,8 @@ func (s *Session) holdIfPaused(args [][]byte) bool {
 		return false
 	}
 	if !s.input.held {
-		s.input.held, s.Conn.CloseOnHangup = true, true
+		// A hangup must not drop earlier commands. Once they have completed, this command is held again.
+		s.input.held, s.Conn.CloseOnHangup = true, s.Replies.Len() == 0
 		s.Server.Stats.Blocked.Add(1)
 	}
 	if len(s.input.extents) > 0 { // large arguments cannot be parsed again

@@ -306,18 +306,3 @@ func randomRequest(r *rand.Rand, shards []int) pipeline {
 	}
 	return choices[r.IntN(len(choices))]
 }
-
-// A held push still runs if its client has closed the connection without waiting for replies.
-func TestPushesOfClosedClientRun(t *testing.T) {
-	eachDriver(t, func(t *testing.T, portable bool) {
-		tc := newTestCluster(t, 3, portable)
-		c, observer := tc.dial(0), tc.dial(0)
-		local, job, queue := keyInShard(0, 1), keyInShard(1, 1), keyInShard(2, 1)
-		tc.withLockedShard(1, 1, func(awaitQueued func(int)) {
-			c.sendAll(pipeline{{"SET", local, "x"}, {"SET", job, "x"}, {"LPUSH", queue, job}})
-			c.Close()
-			awaitQueued(1)
-		})
-		tc.await("the push", func() bool { return observer.do("LLEN", queue) == ":1" })
-	})
-}

@@ -98,6 +98,7 @@ func (p *Port) open(c *eventloop.Conn, w any, trusted bool, login func(*Session)
 		c.W.Error(cmp.Or(srv.Loading.Err(), errProtected))
 		return nil
 	}
+	c.FinishInput = true
 	s := newSession(p, c, w.(*worker))
 	if p.ClusterMode {
 		s.slotMap = srv.Topology.Load()

@@ -125,7 +125,9 @@ func (s *Session) redispatch(cmd *command.Info, args [][]byte) {
 	s.Replies.ProtectOutput()
 	s.current.scriptsFetched = true
 	s.dispatch(cmd, args)
-	s.current.scriptsFetched = false
+	if s.current.scriptsFetched = false; s.Replies.Len() > 0 {
+		s.Replies.PauseUntilDrained() // as at the end of Data
+	}
 	if w.Errs > errs {
 		s.w.stats.CountErrors(cmd, w.Buf[start:], w.Errs-errs)
 	}

@@ -25,7 +25,7 @@ func (r *yieldRecorder) EndIteration(w any) bool {
 }
 
 // An event loop may yield unless one of its clients has a pending reply. It may yield again once the reply has arrived
-// or the client has disconnected.
+// or the connection has been closed.
 func TestMayYield(t *testing.T) {
 	srv := newClient(t).server
 	srv.Admission.SetLimits(&admission.Limits{
@@ -47,7 +47,7 @@ func TestMayYield(t *testing.T) {
 	}
 	tc := &testCluster{t: t}
 	h := srv.Shards.Get(srv.Topology.Load().Shard(slot.Of([]byte("k"))))
-	for _, disconnects := range []bool{false, true} {
+	for _, killed := range []bool{false, true} {
 		c, err := net.DialTCP("tcp", nil, addr)
 		if err != nil {
 			t.Fatal(err)
@@ -57,13 +57,14 @@ func TestMayYield(t *testing.T) {
 			t.Fatal(err)
 		}
 		tc.await("the loop to stop yielding", func() bool { return h.QueueLen() > 0 && !recorder.mayYield.Load() })
-		if disconnects {
-			// Reset the connection, because a half-closed client would still wait for its reply.
-			if err := c.SetLinger(0); err != nil {
-				t.Fatal(err)
+		if killed {
+			for _, s := range srv.Clients.List() {
+				if s.Conn.Remote == c.LocalAddr().String() {
+					s.Kill()
+				}
 			}
+			tc.await("the loop to yield after the connection was closed", recorder.mayYield.Load)
 			c.Close()
-			tc.await("the loop to yield after the client disconnected", recorder.mayYield.Load)
 			h.Unlock()
 			continue
 		}
