@@ -1,6 +1,8 @@
 package server
 
 import (
+	"context"
+
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/eventloop"
 	"github.com/troupedb/troupe/gateway/pubsub"
@@ -39,3 +41,6 @@ func (n *Node) Driver() eventloop.Driver { return n.driver }
 func (n *Node) ShardOf(key string) int {
 	return n.Coordinator.Shards.Topology.Load().Shard(slot.Of([]byte(key)))
 }
+
+// SealAndSave saves the node's own shards, as it does when it stops and no other node can take them.
+func (n *Node) SealAndSave(ctx context.Context) error { return n.saver.SealAndSave(ctx) }

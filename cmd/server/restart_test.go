@@ -115,6 +115,53 @@ func TestNewerSnapshotOnAnotherNodeIsReportedAndPreserved(t *testing.T) {
 	}
 }
 
+// Nodes that cannot hand off their shards each save only their own. The alert must name every such file, say that it is
+// partial, and not suggest a command that deletes the keys of the other slots.
+func TestPartialSnapshotsAreReported(t *testing.T) {
+	slowtest.Skip(t)
+	t.Parallel()
+	configs, dir, log := bootstrapConfigs(t, 3), t.TempDir(), &messageLog{}
+	for i := range configs {
+		configs[i].Dump = rdbConfig(dir, log).Dump
+	}
+	nodes, clients := joinAll(t, configs)
+	eventually(t, "balanced shards", func() bool {
+		st := status(t, clients[0])
+		return st.Nodes[0].Shards == 4 && st.Nodes[1].Shards == 4 && len(st.Moves) == 0
+	})
+	for i := range 100 {
+		mustDo(t, clients[0], "SET", i, "v")
+	}
+	for _, node := range nodes {
+		if err := node.SealAndSave(t.Context()); err != nil {
+			t.Error(err)
+		}
+	}
+	for _, node := range nodes {
+		node.Stop()
+	}
+
+	node, c := startNode(t, rdbConfig(dir, log))
+	defer node.Stop()
+	if !strings.Contains(log.text(), "from dump.rdb. The file covers only") {
+		t.Errorf("the node does not say that it loaded a partial snapshot:\n%s", log.text())
+	}
+	first, second := filepath.Join(dir, "dump-1.rdb"), filepath.Join(dir, "dump-2.rdb")
+	reason := unloadedSnapshot(t, c)
+	if strings.Count(reason, "covers only") != 2 || strings.Count(reason, "`troupe import") != 2 ||
+		!strings.Contains(reason, "--merge "+first) || !strings.Contains(reason, "--merge "+second) {
+		t.Errorf("health says %q", reason)
+	}
+	// Moving one file away, as the alert advises, must not hide the next.
+	if err := os.Remove(first); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "the removal to be noticed", func() bool { return !strings.Contains(unloadedSnapshot(t, c), first) })
+	if reason := unloadedSnapshot(t, c); !strings.Contains(reason, second) {
+		t.Errorf("health says %q", reason)
+	}
+}
+
 func TestSnapshotUnderAnotherNameIsReported(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

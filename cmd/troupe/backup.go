@@ -167,8 +167,8 @@ func (b *backupRun) warnOfLoss(loss control.LossStatus) {
 	b.printf("WARNING: this backup follows an unacknowledged data loss, and may lack the lost data. At %s, %s.",
 		at.Format(time.DateTime), health.DescribeLoss(loss))
 	if e := b.store.NewestBeforeLoss(at); e != nil {
-		b.printf("The newest backup from before the loss is %s (%s). See \"Restore lost shards\" in "+
-			"docs/operating/backup.md.", filepath.Join(b.dir, e.File), formatKeys(e.Keys))
+		b.printf("The newest backup from before the loss is %s (%s). `troupe cluster status` shows how to load the "+
+			"missing keys from it.", filepath.Join(b.dir, e.File), formatKeys(e.Keys))
 	}
 	if b.keep > 0 {
 		b.printf("No backup is deleted despite --keep %d until the loss is acknowledged.", b.keep)
@@ -305,9 +305,9 @@ func restore(run *importRun, path string) error {
 		if nonEmpty, err := hasKeys(run.node); err != nil || !nonEmpty {
 			return err
 		}
-		return fmt.Errorf("nothing was restored, because the cluster is not empty; to replace all of its keys, "+
-			"and lose every write since the backup, run `troupe import %s`. To restore only some shards, see "+
-			"\"Restore lost shards\" in docs/operating/backup.md", suggest.Quote(path))
+		return fmt.Errorf("nothing was restored, because the cluster is not empty; to add the keys that it lacks, "+
+			"run `troupe import --merge %s`. To replace all of its keys instead, and lose every write since the "+
+			"backup, run `troupe import %s`", suggest.Quote(path), suggest.Quote(path))
 	})
 }
 
@@ -315,8 +315,8 @@ func restore(run *importRun, path string) error {
 func warnOfDrops(run *importRun, dir string, earlier []backup.Entry) {
 	for _, e := range earlier {
 		if e.BeforeDrop && e.Exists(dir) {
-			run.printf("WARNING: the number of keys dropped sharply after an earlier backup with %s. To replace all "+
-				"keys with those, run `troupe import %s`.",
+			run.printf("WARNING: the number of keys dropped sharply after an earlier backup with %s. To add the "+
+				"missing keys from it, run `troupe import --merge %s`.",
 				formatKeys(e.Keys), suggest.Quote(filepath.Join(dir, e.File)))
 		}
 	}

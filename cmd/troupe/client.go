@@ -59,9 +59,15 @@ func (n *nodeClient) close() {
 
 // call sends a command, connecting first if necessary, and returns the text of the reply.
 func (n *nodeClient) call(args ...string) (string, error) {
+	v, err := n.query(args...)
+	return string(v.Text), err
+}
+
+// query is like call, but returns the whole reply.
+func (n *nodeClient) query(args ...string) (client.Value, error) {
 	if n.conn == nil {
 		if err := n.connect(); err != nil {
-			return "", err
+			return client.Value{}, err
 		}
 	}
 	return n.do(args...)
@@ -123,27 +129,27 @@ func (n *nodeClient) connect() (err error) {
 	return err
 }
 
-func (n *nodeClient) do(args ...string) (string, error) {
+func (n *nodeClient) do(args ...string) (client.Value, error) {
 	v, err := n.conn.Do(replyTimeout, args...)
 	var timeout net.Error
 	switch {
 	case errors.As(err, &timeout) && timeout.Timeout():
 		n.close()
-		return "", fmt.Errorf("the node at %s did not reply within %v; try another with --host and --port",
+		return client.Value{}, fmt.Errorf("the node at %s did not reply within %v; try another with --host and --port",
 			n.addr(), replyTimeout)
 	case isTLSAlert(err):
 		n.close()
-		return "", n.tls.explainRejection(n.addr(), err)
+		return client.Value{}, n.tls.explainRejection(n.addr(), err)
 	case err != nil:
 		n.close()
-		return "",
+		return client.Value{},
 			fmt.Errorf("the node at %s closed the connection (%w); try another with --host and --port", n.addr(), err)
 	case v.Kind == client.Error && strings.HasPrefix(string(v.Text), "LOADING "):
-		return "", errors.New(suggest.StripLogin(string(v.Text)))
+		return client.Value{}, errors.New(suggest.StripLogin(string(v.Text)))
 	case v.Kind == client.Error:
-		return "", n.explainError(suggest.Strip(string(v.Text)))
+		return client.Value{}, n.explainError(suggest.Strip(string(v.Text)))
 	}
-	return string(v.Text), nil
+	return v, nil
 }
 
 // explainError translates an error reply into advice for the command-line user.

@@ -21,6 +21,7 @@ const importPollInterval = 100 * time.Millisecond
 func importCommand() *cobra.Command {
 	node := &nodeClient{}
 	var confirmer confirmation
+	var merge mergeFlags
 	cmd := &cobra.Command{
 		Use:   "import SOURCE",
 		Short: "Import data from a running Redis or from its files",
@@ -31,9 +32,12 @@ func importCommand() *cobra.Command {
 			"The cluster copies its keys and then replicates every change, even after this " +
 			"command exits. Clients can read from the cluster during that time, and can write after `troupe import " +
 			"switch`.\n\nSOURCE can also be local files: an RDB file, an AOF or an appendonlydir, or one of " +
-			"these for each of several servers that have no key in common.",
+			"these for each of several servers that have no key in common.\n\n" +
+			"With --merge or --slots, the keys of RDB files are added to the cluster instead, while clients keep " +
+			"reading and writing. No key is deleted, and existing keys keep their values. A snapshot that covers " +
+			"only some slots is always merged.",
 		Example: "  troupe import redis://old:6379\n  troupe import check\n  troupe import switch\n" +
-			"  troupe import /var/lib/redis/dump.rdb",
+			"  troupe import /var/lib/redis/dump.rdb\n  troupe import --slots 0-1023 dump.rdb",
 		Args: cobra.ArbitraryArgs,
 		RunE: func(c *cobra.Command, args []string) error {
 			defer node.close()
@@ -42,14 +46,24 @@ func importCommand() *cobra.Command {
 			case len(args) == 0:
 				return errors.New("missing source; pass a server, such as redis://old:6379, or a file, such as " +
 					"dump.rdb")
+			case strings.Contains(args[0], "://") && merge.given():
+				return errMergeSource
 			case len(args) == 1 && strings.Contains(args[0], "://"):
-				return imp.fromServer(args[0], func() error { return imp.confirmReplace(c, &confirmer) })
+				return imp.fromServer(args[0], func() error { return imp.confirmReplace(c, &confirmer, "") })
 			case !pathExists(args[0]) && suggestCommand(c, args[0]) != "":
 				return &usageError{c, "no such file or command " + terminal.Quote(args[0]) + suggestCommand(c, args[0])}
+			case imp.reportPartialSnapshots(args) || merge.given():
+				return imp.mergeFiles(args, merge, func() error {
+					return confirmer.confirm(c, "Keys that are both in the cluster and in the files will lose their "+
+						"current values.")
+				})
 			}
-			return imp.fromFiles(args, func() error { return imp.confirmReplace(c, &confirmer) })
+			return imp.fromFiles(args, func() error {
+				return imp.confirmReplace(c, &confirmer, " To add the keys of an RDB file instead, pass --merge.")
+			})
 		},
 	}
+	merge.add(cmd)
 	confirmer.addFlag(cmd)
 	node.addFlags(cmd.PersistentFlags())
 	add := func(name string, run func(*importRun) error, short, long string) {
@@ -149,16 +163,16 @@ func (r *importRun) await(describe func(*upstream.Status) string) (upstream.Stat
 	}
 }
 
-// confirmReplace asks for confirmation if the import would delete existing keys.
-func (r *importRun) confirmReplace(c *cobra.Command, confirmer *confirmation) error {
+// confirmReplace asks for confirmation if the import would delete existing keys. advice is added to the warning.
+func (r *importRun) confirmReplace(c *cobra.Command, confirmer *confirmation, advice string) error {
 	text, err := r.node.call("INFO", "keyspace", "cluster")
 	switch {
 	case err != nil:
 		return err
 	case strings.Contains(text, ":keys="):
-		return confirmer.confirm(c, "The cluster is not empty. The import will delete all of its keys.")
+		return confirmer.confirm(c, "The cluster is not empty. The import will delete all of its keys."+advice)
 	case strings.Contains(text, "cluster_enabled:1"): // in cluster mode, INFO counts only this node's keys
-		return confirmer.confirm(c, "The import will delete any keys on the other nodes of the cluster.")
+		return confirmer.confirm(c, "The import will delete any keys on the other nodes of the cluster."+advice)
 	}
 	return nil
 }

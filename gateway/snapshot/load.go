@@ -16,6 +16,7 @@ import (
 	"github.com/troupedb/troupe/coordinator/functions"
 	"github.com/troupedb/troupe/coordinator/lifecycle"
 	"github.com/troupedb/troupe/coordinator/notice"
+	"github.com/troupedb/troupe/gateway/snapshot/dump"
 	"github.com/troupedb/troupe/gateway/suggest"
 	"github.com/troupedb/troupe/shard/keyspace"
 )
@@ -93,8 +94,8 @@ func (sv *Saver) TakeKeyspaces() []*keyspace.Keyspace {
 		return nil
 	}
 	data := sv.content.Shards
-	sv.opts.Notices.Printf("Loaded %s from %s.",
-		notice.Count(int64(sv.content.Keys), "key"), filepath.Base(sv.file.Path()))
+	sv.opts.Notices.Printf("Loaded %s from %s.%s", notice.Count(int64(sv.content.Keys), "key"),
+		filepath.Base(sv.file.Path()), partialNote(dump.PartialSlots(sv.content.Summary)))
 	sv.loadedKeys, sv.expiredKeys, sv.content = sv.content.Keys, sv.content.Expired, nil
 	return data
 }

@@ -127,7 +127,7 @@ func (sv *Saver) save(ctx context.Context) (saved config.SaveRecord, err error) 
 		At: snap.Time.Unix(), Changes: snap.Changes + snap.LibrariesVersion, Sequence: sv.sequence(snap),
 	}
 	throttle := dump.Throttle{CommandCount: sv.opts.CommandCount}
-	_, err = sv.write(ctx, snap, saved.Sequence, true, func(keys int) {
+	_, err = sv.write(ctx, snap, saved.Sequence, func(keys int) {
 		sv.keysWritten.Store(int64(keys))
 		throttle.Pause()
 	})
@@ -139,18 +139,16 @@ func (sv *Saver) sequence(snap *Snapshot) int64 {
 	return max(snap.Time.UnixMilli(), sv.settings.Load().Last.Sequence+1)
 }
 
-// write saves a snapshot and returns the number of keys written. complete is false if the snapshot does not cover the
-// whole cluster. Such a snapshot supersedes no other snapshot, so it never replaces a file that contains data.
-func (sv *Saver) write(
-	ctx context.Context, snap *Snapshot, sequence int64, complete bool, progress func(keys int),
-) (keys int, err error) {
+// write saves a snapshot and returns the number of keys written. A partial snapshot supersedes no other snapshot, so it
+// never replaces a file that contains data.
+func (sv *Saver) write(ctx context.Context, snap *Snapshot, sequence int64, progress func(int)) (keys int, err error) {
 	if sv.file == nil {
 		return 0, errNoDirectory
 	}
 	sv.writeMu.Lock()
 	defer sv.writeMu.Unlock()
 	current := sv.lineage()
-	if !complete {
+	if snap.covers != nil {
 		current = dump.Lineage{{Run: runName(sv.runID, sequence)}}
 	}
 	recorded := slices.Clone(current)
@@ -184,8 +182,14 @@ func (sv *Saver) Status() SaveStatus {
 		Done: sv.keysWritten.Load(),
 		Log:  sv.opts.Storage.Status(),
 	}
-	if files := sv.unloaded.Load(); files != nil && len(*files) > 0 {
-		st.Unloaded = &stats.SnapshotFile{Path: (*files)[0].Path, Modified: (*files)[0].Modified.UnixMilli()}
+	if files := sv.unloaded.Load(); files != nil {
+		for _, f := range *files {
+			file := stats.SnapshotFile{Path: f.Path, Modified: f.Modified.UnixMilli()}
+			if f.Slots != nil {
+				file.Partial, file.Slots, file.SlotCount = true, f.Slots.String(), f.Slots.Len()
+			}
+			st.Unloaded = append(st.Unloaded, file)
+		}
 	}
 	if r := sv.loadProgress.Load(); r != nil {
 		st.Loading = *r

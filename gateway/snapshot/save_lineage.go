@@ -74,7 +74,7 @@ func (sv *Saver) CheckFiles() {
 		sv.opts.Logger.Warn("snapshot file holds data that the cluster has not loaded; it will not be overwritten",
 			"file", f.Path, "modified", f.Modified.Format(time.RFC3339),
 			"action", fmt.Sprintf(
-				"if you need its data, load it with `troupe import %s`; then move it out of the directory",
+				"add its missing keys with `troupe import --merge %s`; then move it out of the directory",
 				suggest.Quote(f.Path)))
 	}
 }

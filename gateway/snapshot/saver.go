@@ -3,6 +3,7 @@ package snapshot
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"math/rand/v2"
 	"path/filepath"
@@ -173,17 +174,26 @@ func (sv *Saver) sealAndSave(ctx context.Context, topo *topology.Topology) (err 
 		return err
 	}
 	sv.stopSaving() // The running save has an older snapshot, and no later save can snapshot the sealed shards.
-	complete := len(shards) == topo.Shards()
-	if !complete && shardsEmpty(shards) {
+	snap := sv.opts.Snapshots.Sealed(topo.Slots, shards)
+	if snap.covers != nil && shardsEmpty(shards) {
 		return nil // another node shut down at the same time and saved all keys
 	}
-	snap := sv.opts.Snapshots.Sealed(shards)
-	snap.slots = topo.Slots
-	keys, err := sv.write(ctx, snap, sv.sequence(snap), complete, sv.progressReporter())
+	keys, err := sv.write(ctx, snap, sv.sequence(snap), sv.progressReporter())
 	if err == nil {
-		sv.opts.Notices.Printf("Saved %s to %s.", notice.Count(int64(keys), "key"), filepath.Base(sv.file.Path()))
+		sv.opts.Notices.Printf("Saved %s to %s.%s",
+			notice.Count(int64(keys), "key"), filepath.Base(sv.file.Path()), partialNote(snap.covers))
 	}
 	return err
+}
+
+// partialNote returns a sentence, with a leading space, that says which slots a partial snapshot covers. It returns ""
+// if slots is nil.
+func partialNote(slots *dump.SlotSet) string {
+	if slots == nil {
+		return ""
+	}
+	return fmt.Sprintf(" The file covers only %s (%s), because the others were on other nodes.",
+		notice.Count(int64(slots.Len()), "slot"), slots)
 }
 
 // shardsEmpty reports whether the shards contain no keys.
@@ -216,8 +226,8 @@ type SaveStatus struct {
 	Count    int           // number of successful saves by this node
 	Failures int           // number of saves by this node that have failed since its last successful one
 	Done     int64         // keys written by the save in progress
-	// Unloaded is a snapshot file on this node whose data the cluster has not loaded, or nil.
-	Unloaded *stats.SnapshotFile
+	// Unloaded lists the snapshot files on this node whose data the cluster has not loaded.
+	Unloaded []stats.SnapshotFile
 	Loading  LoadProgress
 	Log      lifecycle.LogStatus
 	Loaded   int // keys loaded when this node bootstrapped the cluster

@@ -27,20 +27,32 @@ type Snapshot struct {
 	Version int
 
 	svc    *Service
+	covers *dump.SlotSet   // the slots of a partial snapshot, or nil if the snapshot has all shards
 	sealed []*shard.Handle // holds the keys if the snapshot came from Service.Sealed
 	slots  *topology.Slots // if not nil, the ranges that must still be current once sealed has been read
 }
 
 // Sealed returns a snapshot of the given local shards, which the caller must keep sealed until the snapshot has been
-// written. If shards is empty, the snapshot holds only the function libraries.
-func (svc *Service) Sealed(shards []*shard.Handle) *Snapshot {
+// written. slots is the mapping to which the shards belong. The snapshot is partial unless it has all shards, and holds
+// only the function libraries if it has none, in which case slots may be nil.
+func (svc *Service) Sealed(slots *topology.Slots, shards []*shard.Handle) *Snapshot {
 	functions := svc.srv.Scripts.Functions()
 	s := &Snapshot{
 		Time: svc.srv.Clock.Now(), Libraries: functions.Sources(), LibrariesVersion: functions.Version,
 		svc: svc, sealed: shards,
 	}
+	covers := &dump.SlotSet{}
 	for _, h := range shards {
 		s.Changes += h.State().Changes
+		if h.Index < slots.Shards() { // Otherwise the shard results from a later split, and WriteRDB fails.
+			covers.Add(slots.Range(h.Index))
+		}
+	}
+	if len(shards) > 0 {
+		s.slots = slots
+	}
+	if covers.Len() < topology.SlotCount {
+		s.covers = covers
 	}
 	return s
 }
@@ -76,6 +88,7 @@ func (s *Snapshot) WriteRDB(ctx context.Context, out io.Writer, o WriteOptions) 
 	}
 	w.SetTarget(o.Target)
 	w.WriteLineage(o.Lineage)
+	w.WriteSlots(s.covers)
 	w.WriteLibraries(s.Libraries)
 	if !o.NoKeys {
 		if err := s.eachShard(ctx, func(ks *keyspace.Keyspace) error { return w.Add(ctx, ks) }); err != nil {

@@ -56,9 +56,8 @@ type Vitals struct {
 	Memory MemoryVitals `json:"memory"`
 	Access *Access      `json:"access,omitempty"` // nil if the node has only just started
 
-	// Unloaded is a snapshot file on the node whose data the cluster has not loaded. It is nil if there is no such
-	// file.
-	Unloaded *SnapshotFile `json:"unloaded_snapshot,omitempty"`
+	// Unloaded lists the snapshot files on the node whose data the cluster has not loaded.
+	Unloaded []SnapshotFile `json:"unloaded_snapshots,omitempty"`
 }
 
 // Access describes problems with the users and their passwords.
@@ -73,6 +72,10 @@ type Access struct {
 type SnapshotFile struct {
 	Path     string `json:"path"`
 	Modified int64  `json:"modified"` // Unix milliseconds
+	// Partial is true if the file covers only some slots. Slots then lists their ranges, and SlotCount counts them.
+	Partial   bool   `json:"partial,omitempty"`
+	Slots     string `json:"slots,omitempty"`
+	SlotCount int    `json:"slot_count,omitempty"`
 }
 
 // MemoryVitals holds a node's memory limits and usage. Sizes are in bytes, and a limit of 0 means that there is none.

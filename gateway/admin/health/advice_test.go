@@ -155,7 +155,8 @@ func TestAdviceFitsTheSituation(t *testing.T) {
 				st.Shards[i].LostAt, st.Shards[i].FirstSlot, st.Shards[i].LastSlot = 7, 10*i, 10*i+9
 			}
 			st.Shards[5].LostAt = 3 // already acknowledged
-		}, []string{"Affected shards: 1-2, 11 (slots 10-29, 110-119)."}, reassurance},
+		}, []string{"Affected shards: 1-2, 11 (slots 10-29, 110-119).", "`troupe import --slots 10-29,110-119 FILE`"},
+			reassurance},
 		"lost shards are not all known": {func(_ *Cluster, st *control.ClusterStatus) {
 			st.Losses, st.Shards[1].LostAt = []control.LossStatus{{ID: 1, At: 7, Shards: 3}}, 7
 		}, []string{"Data was lost.", "an unknown number of keys"}, "Affected shards"},

@@ -129,7 +129,7 @@ var checks = []func(*Cluster) *Finding{
 	checkOutOfMemory, perNode(checkMinReplicas), perNode(checkShardCapacity), checkDownNodes, checkRestartingNodes,
 	perNode(checkAdministrator), perNode(checkConfiguredUsers),
 	checkUnderReplicated, checkNodeCount, perNode(checkLastSave),
-	perNode(checkUnloadedSnapshot), checkMemoryPressure, checkHotKey, checkHotShard, perNode(checkLatency),
+	checkUnloadedSnapshots, checkMemoryPressure, checkHotKey, checkHotShard, perNode(checkLatency),
 	perNode(checkClients), perNode(checkOutputBuffers), perNode(checkDiskUsage), perNode(checkFsyncTime),
 	perNode(checkCertificate), perNode(checkLargeKey), checkStalledTasks, perNode(checkPanics), checkShardCount,
 	checkVersions, checkImport, perNode(checkHandshakes), perNode(checkCredentials), checkRotation,

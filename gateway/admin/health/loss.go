@@ -23,11 +23,14 @@ func checkDataLoss(c *Cluster) *Finding {
 		details = append(details,
 			fmt.Sprintf("%s ago, %s.", FormatSeconds(max(0, c.Now-loss.At)/1000), DescribeLoss(loss)))
 	}
+	restore := "To add the missing keys from a backup, run `troupe import --merge FILE`, which also brings back the " +
+		"keys that have been deleted since."
 	if shards, slots := lostRanges(c.Status); shards != "" {
-		details = append(details, fmt.Sprintf("Affected shards: %s (slots %s).", shards, slots))
+		restore = fmt.Sprintf("Affected shards: %s (slots %s). To add their missing keys from a backup, run "+
+			"`troupe import --slots %s FILE`.", shards, slots, strings.ReplaceAll(slots, " ", ""))
 	}
-	details = append(details, "To get the missing keys back, restore a backup into a separate cluster and copy them "+
-		"from there. This is reported until you acknowledge it.")
+	details = append(details, restore, "Use the newest backup from before the loss. This is reported until you "+
+		"acknowledge it. Do that last, because it allows the --keep option of backups to delete that file.")
 	f := &Finding{Name: "data_lost", Level: Critical, Summary: "Data was lost.", Detail: strings.Join(details, " ")}
 	return f.withAction("Acknowledge the loss",
 		"TROUPE ACKNOWLEDGE-LOSS "+strconv.FormatUint(losses[len(losses)-1].ID, 10))

@@ -9,7 +9,6 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/stats"
-	"github.com/troupedb/troupe/gateway/suggest"
 )
 
 // Thresholds for the per-node warnings.
@@ -160,22 +159,6 @@ func checkLastSave(n *nodeStats) *Finding {
 		f.Detail += " Writes resume when a save succeeds, or when you turn off stop-writes-on-bgsave-error."
 	}
 	return f.withAction("Retry the save", "BGSAVE")
-}
-
-// checkUnloadedSnapshot reports a snapshot file that holds data missing from the cluster. This typically happens when
-// one node saved the last snapshot and a different node then bootstrapped the cluster.
-func checkUnloadedSnapshot(n *nodeStats) *Finding {
-	file := n.Vitals.Unloaded
-	if file == nil {
-		return nil
-	}
-	return warning("snapshot_not_loaded", n.name+" has a snapshot with data that the cluster has not loaded.",
-		fmt.Sprintf("The cluster may lack keys or serve old values. The file is %s, saved at %s, and it will not be "+
-			"overwritten. "+
-			"If you need its data, run `troupe import %s` on that machine, which replaces all keys. "+
-			"Then move the file out of that directory.", file.Path,
-			time.UnixMilli(file.Modified).UTC().Format(time.RFC3339),
-			suggest.Quote(file.Path)))
 }
 
 func checkLargeKey(n *nodeStats) *Finding {

@@ -215,7 +215,7 @@ func (f *follower) writeSnapshot(file vfs.Handle) (err error) {
 	case f.stream != nil:
 		snap, sources, err = f.exporter.snapshots.TakeAndFollow(f.ctx)
 	case f.link.NoKeys:
-		snap = f.exporter.snapshots.Sealed(nil)
+		snap = f.exporter.snapshots.Sealed(nil, nil)
 	default:
 		snap, err = f.exporter.snapshots.Take(f.ctx)
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/troupedb/troupe/gateway/client"
 	"github.com/troupedb/troupe/gateway/redisync"
 	"github.com/troupedb/troupe/gateway/snapshot"
+	"github.com/troupedb/troupe/gateway/snapshot/dump"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/storage/rdb"
 	"github.com/troupedb/troupe/shard/storage/vfs"
@@ -50,6 +51,9 @@ func (s *stagedData) record(in io.Reader) io.Reader { return io.TeeReader(in, s.
 // replay returns a reader of the recorded data.
 func (s *stagedData) replay() io.Reader { return io.NewSectionReader(s.file, 0, math.MaxInt64) }
 
+var errPartialSnapshot = fatalError{errors.New("the snapshot covers only some slots, so it cannot replace all keys; " +
+	"import it with --merge")}
+
 // verify decodes a whole RDB file and discards the keys. origin names its master or file.
 func (s *stagedData) verify(origin string, in io.Reader, hooks rdbHooks) (*rdb.Summary, error) {
 	srv := s.job.Server
@@ -60,6 +64,9 @@ func (s *stagedData) verify(origin string, in io.Reader, hooks rdbHooks) (*rdb.S
 	sum, err := rdb.Read(in, opts)
 	if err != nil {
 		return nil, fatalIfMalformed(err)
+	}
+	if dump.PartialSlots(sum) != nil {
+		return nil, errPartialSnapshot
 	}
 	s.keys += sum.Keys
 	s.modules = append(s.modules, sum.SkippedModules...)

@@ -16,10 +16,13 @@ import (
 
 // File is a node's snapshot file, which holds the keys of the whole cluster. An existing file is never overwritten if
 // it holds data that the cluster has not loaded. If such a file has the configured name, File uses the first free name
-// among dump-1.rdb, dump-2.rdb and so on. File is safe for concurrent use, except that calls to Write must not overlap.
+// among dump-1.rdb, dump-2.rdb and so on. File is safe for concurrent use, except that calls to Write must not overlap,
+// and neither may calls to Unloaded.
 type File struct {
 	disk      vfs.Disk
 	dir, name string
+	// used is the number of names up to the last one that had a file. It is maxNames until Unloaded has tried them all.
+	used int
 
 	mu      sync.Mutex
 	written string            // the path of the last write
@@ -35,7 +38,7 @@ const (
 
 // NewFile returns the File with the given name in dir.
 func NewFile(disk vfs.Disk, dir, name string) *File {
-	f := &File{disk: disk, dir: dir, name: name, stored: map[string]Stored{}}
+	f := &File{disk: disk, dir: dir, name: name, stored: map[string]Stored{}, used: maxNames}
 	f.written = f.path(0)
 	return f
 }
@@ -83,15 +86,18 @@ func (f *File) Exists() bool {
 // Unloaded returns the snapshot files with data that the cluster has not loaded, given the lineage of its current data.
 // It ignores a file with an alternative name, such as dump-1.rdb, unless Troupe wrote it.
 func (f *File) Unloaded(current Lineage) (found []Stored) {
-	for n := range maxNames {
+	// A new file takes the first free name, but moving a file away leaves a gap before the later ones.
+	used := 1
+	for n := 0; n < maxNames && n <= max(used, f.used); n++ {
 		s, err := f.inspect(f.path(n))
-		if err != nil && n > 0 {
-			break
+		if err != nil {
+			continue
 		}
-		if err == nil && (n == 0 || s.fromTroupe) && !s.obsolete(current) {
+		if used = n + 1; (n == 0 || s.fromTroupe) && !s.obsolete(current) {
 			found = append(found, s)
 		}
 	}
+	f.used = used
 	return found
 }
 

@@ -23,8 +23,7 @@ type Lineage []Origin
 const (
 	// lineageProperty is the auxiliary field of an RDB file that holds its lineage. Redis ignores it.
 	lineageProperty = "troupe-lineage"
-	// maxLineage is the maximum number of origins in a lineage. It keeps the encoded lineage within 1 KiB, because
-	// rdb.Read retains no more of an auxiliary field.
+	// maxLineage is the maximum number of origins in a lineage. It keeps the encoded lineage within 1 KiB.
 	maxLineage = 24
 )
 

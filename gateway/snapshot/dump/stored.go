@@ -17,6 +17,7 @@ import (
 type Stored struct {
 	Path     string
 	Modified time.Time
+	Slots    *SlotSet // the slots of a partial snapshot, or nil
 
 	stamp      string
 	lineage    Lineage // nil if the file cannot be read
@@ -55,12 +56,8 @@ func describe(disk vfs.Disk, path string, info fs.FileInfo) Stored {
 	if _, err := f.ReadAt(checksum, info.Size()-int64(len(checksum))); err != nil {
 		return s
 	}
-	// If the file is longer than header, Read fails at the end of header. By then it has read the auxiliary fields,
-	// which come first.
-	summary, err := rdb.Read(bytes.NewReader(header), rdb.Options{
-		Config: engine.DefaultConfig(), Shards: 1, Shard: func(uint16) int { return 0 },
-		Emit: func(_ int, ops []byte) ([]byte, error) { return ops[:0], nil },
-	})
+	summary, err := readHeader(bytes.NewReader(header))
+	s.Slots = PartialSlots(summary)
 	s.empty = err == nil && summary.Keys+len(summary.Libraries) == 0
 	s.lineage = ParseLineage(summary.Properties[lineageProperty])
 	if s.fromTroupe = s.lineage != nil; !s.fromTroupe {
@@ -68,6 +65,15 @@ func describe(disk vfs.Disk, path string, info fs.FileInfo) Stored {
 		s.lineage = Lineage{{Run: fmt.Sprintf("%x", sum[:8])}}
 	}
 	return s
+}
+
+// readHeader decodes the start of an RDB file. If the file is longer, it fails at the end of header. By then it has
+// read the auxiliary fields, which come first.
+func readHeader(header io.Reader) (*rdb.Summary, error) {
+	return rdb.Read(header, rdb.Options{
+		Config: engine.DefaultConfig(), Shards: 1, Shard: func(uint16) int { return 0 },
+		Emit: func(_ int, ops []byte) ([]byte, error) { return ops[:0], nil },
+	})
 }
 
 // obsolete reports whether the file can be replaced by data with the given lineage without losing anything. That is the

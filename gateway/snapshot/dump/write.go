@@ -53,6 +53,14 @@ func (w *Writer) WriteLineage(l Lineage) {
 	}
 }
 
+// WriteSlots marks the file as a partial snapshot that covers the given slots. It does nothing if slots is nil, and
+// must be called before WriteLibraries and Add.
+func (w *Writer) WriteSlots(slots *SlotSet) {
+	if slots != nil {
+		w.file.Aux(slotsProperty, slots.String())
+	}
+}
+
 // WriteLibraries writes the source code of the function libraries. It must be called before Add.
 func (w *Writer) WriteLibraries(codes []string) { w.file.Libraries(codes) }
 

@@ -17,7 +17,7 @@ import (
 // maxProperties and maxProperty limit the number and the size of the auxiliary fields in Summary.Properties.
 const (
 	maxProperties = 64
-	maxProperty   = 1 << 10
+	maxProperty   = 8 << 10 // enough for the slot ranges of any set of shards
 )
 
 var (
@@ -46,6 +46,9 @@ type Options struct {
 	// SlotImport, if not nil, receives the name of each slot migration that Valkey was receiving when it wrote the
 	// file. Otherwise such a file is refused with ErrSlotMigration.
 	SlotImport func(name string)
+	// Visit, if not nil, is called after each key that counts toward Summary.Keys. It must not retain the record. If it
+	// returns an error, Read stops.
+	Visit func(*Record) error
 	// MaxValue is the maximum number of bytes of memory for one value. 0 allows any size.
 	MaxValue int64
 	// Strict makes Read check large collections for duplicate elements. By default it checks only small ones and leaves
@@ -104,7 +107,7 @@ type reader struct {
 }
 
 // Read reads an RDB file written by Redis 2.4 to 8.8 or by Valkey up to 9.1. It may read past the end of the file; see
-// Summary.Rest. Errors from Options.Emit are returned unchanged, and all others are of type *Error.
+// Summary.Rest. Errors from Options.Emit and Options.Visit are returned unchanged, and all others are of type *Error.
 func Read(in io.Reader, opts Options) (*Summary, error) {
 	r := &reader{Decoder: codec.NewFileDecoder(in, opts.MaxValue), opts: opts, batches: make([][]byte, opts.Shards)}
 	r.Config, r.Flush, r.Strict = opts.Config, r.flushPartial, opts.Strict
@@ -128,7 +131,7 @@ func Read(in io.Reader, opts Options) (*Summary, error) {
 	return &r.Summary, &Error{Offset: r.Offset(), DB: int(r.DB), Key: string(r.key), Err: r.Err()}
 }
 
-// emitError marks an error returned by Options.Emit.
+// emitError marks an error returned by Options.Emit or Options.Visit.
 type emitError struct{ error }
 
 // readHeader reads the magic string and the version.
@@ -264,6 +267,7 @@ func (r *reader) entry(rdbType byte) {
 	r.shard = r.opts.Shard(slot.Under(r.opts.KeyPatterns, r.key))
 	r.Ops = r.batches[r.shard]
 	r.keyStart = len(r.Ops)
+	valueOffset := r.Offset()
 	switch empty := r.formats.read(r.Decoder, rdbType); {
 	case empty:
 		r.Empty++
@@ -275,6 +279,7 @@ func (r *reader) entry(rdbType byte) {
 	default:
 		r.Keys++
 		r.Memory[r.shard] += int64(len(r.key)) + codec.TableOverhead + r.Stored()
+		r.visit(rdbType, valueOffset)
 	}
 	if r.batches[r.shard] = r.Ops; len(r.Ops) >= codec.BatchBytes {
 		r.flushShard(r.shard)
@@ -282,6 +287,19 @@ func (r *reader) entry(rdbType byte) {
 	r.ReleaseBuffers()
 	if r.Err() == nil {
 		r.resetKey()
+	}
+}
+
+// visit passes the current key, whose value has just been read, to Options.Visit.
+func (r *reader) visit(rdbType byte, valueOffset int64) {
+	if r.opts.Visit == nil || r.Err() != nil {
+		return
+	}
+	if err := r.opts.Visit(&Record{
+		DB: int(r.DB), Key: r.key, Expiry: r.Expiry,
+		rdbType: rdbType, version: r.Version, offset: valueOffset, size: r.Offset() - valueOffset,
+	}); err != nil {
+		r.Fail("%w", emitError{err})
 	}
 }
 

@@ -1,0 +1,274 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/gateway/admin/health"
+	"github.com/troupedb/troupe/gateway/client"
+	"github.com/troupedb/troupe/gateway/redisync/upstream"
+	"github.com/troupedb/troupe/gateway/resp"
+	"github.com/troupedb/troupe/gateway/snapshot/dump"
+	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/slot"
+	"github.com/troupedb/troupe/shard/storage/rdb"
+)
+
+// A merge adds the keys of RDB files to a cluster that keeps serving. Unlike an import that replaces all keys, it runs
+// in this process and sends one RESTORE for each key. RESTORE refuses a key that exists, so a merge cannot undo a
+// client's write, and an interrupted merge can be repeated.
+
+// A batch of RESTORE commands is sent when it reaches one of these limits.
+const (
+	maxMergeBatchKeys  = 256
+	maxMergeBatchBytes = 1 << 20
+)
+
+// verifyProgressKeys is the number of keys that are verified between two progress lines.
+const verifyProgressKeys = 100_000
+
+var errMergeSource = errors.New("only RDB files can be merged into a cluster; an AOF or a server can only replace " +
+	"all keys")
+
+// mergeFlags holds the flags of `troupe import` that select a merge.
+type mergeFlags struct {
+	merge, overwrite bool
+	slots            *dump.SlotSet // nil selects all slots
+}
+
+func (m *mergeFlags) add(cmd *cobra.Command) {
+	f := cmd.Flags()
+	f.BoolVar(&m.merge, "merge", false, "add the keys that the cluster lacks, and delete or change no key")
+	f.Func("slots", "merge only the keys in these `slots`, such as 0-1023,5000", func(text string) (err error) {
+		if m.slots, err = dump.ParseSlotSet(text); err == nil && m.slots.Len() == 0 {
+			return errors.New("name at least one slot")
+		}
+		return err
+	})
+	f.BoolVar(&m.overwrite, "overwrite", false, "merge, and also give existing keys their values from the files")
+}
+
+func (m *mergeFlags) given() bool { return m.merge || m.overwrite || m.slots != nil }
+
+// reportPartialSnapshots names the partial snapshots among the files, and reports whether there are any.
+func (r *importRun) reportPartialSnapshots(paths []string) (found bool) {
+	for _, path := range paths {
+		f, _, err := openRedisFile(upstream.File{Name: path})
+		if err != nil {
+			continue // The path may be an appendonlydir. Otherwise, the import reports the error.
+		}
+		if slots := dump.ReadPartialSlots(f); slots != nil {
+			r.printf("%s covers only %s, so it is merged into the cluster, and no key is deleted.",
+				path, health.DescribeSlots(slots.Len(), slots.String()))
+			found = true
+		}
+		f.Close()
+	}
+	return found
+}
+
+// mergeRun holds the state of a merge.
+type mergeRun struct {
+	*importRun
+	mergeFlags
+	patterns   *topology.KeyPatterns // the cluster's, which determine the slot of a key
+	maxPayload int64                 // the cluster's proto-max-bulk-len
+
+	db      int      // the database that the connection has selected
+	batch   []byte   // commands that have not been sent
+	pending []string // the key of each command in batch
+
+	total, written, kept, libraries int64
+}
+
+// mergeFiles merges RDB files into the cluster. It verifies all files before it changes anything. Unless the flags ask
+// to overwrite keys, a key that is in several files gets its value from the first.
+func (r *importRun) mergeFiles(paths []string, flags mergeFlags, confirm func() error) error {
+	m := &mergeRun{importRun: r, mergeFlags: flags}
+	if err := m.readSettings(); err != nil {
+		return err
+	}
+	for _, path := range paths {
+		if _, err := m.scan(path, m.verify); err != nil {
+			return fmt.Errorf("%w\nThe cluster's data is unchanged", err)
+		}
+	}
+	if m.overwrite {
+		if err := confirm(); err != nil {
+			return err
+		}
+	}
+	m.began = time.Now()
+	for _, path := range paths {
+		if err := m.load(path); err != nil {
+			return fmt.Errorf("%w\nThe merge is incomplete. Run the same command again to finish it", err)
+		}
+	}
+	m.printSummary()
+	return nil
+}
+
+// readSettings fetches the cluster's key patterns and its limit on the size of an argument.
+func (m *mergeRun) readSettings() error {
+	v, err := m.node.query("TROUPE", "KEY-PATTERN", "LIST")
+	if err != nil {
+		return err
+	}
+	var patterns []string
+	for _, p := range v.Elems {
+		patterns = append(patterns, string(p.Text))
+	}
+	if m.patterns, err = topology.NewKeyPatterns(patterns...); err != nil {
+		return err
+	}
+	m.maxPayload = resp.DefaultLimits().MaxBulk
+	// A user who may not run CONFIG GET can still merge values within the default limit.
+	if v, err := m.node.query("CONFIG", "GET", "proto-max-bulk-len"); err == nil && len(v.Elems) == 2 {
+		m.maxPayload, err = strconv.ParseInt(string(v.Elems[1].Text), 10, 64)
+		return err
+	}
+	return nil
+}
+
+// scan decodes an RDB file, and calls visit for each key that is in the selected slots and has not expired.
+func (m *mergeRun) scan(path string, visit func(io.ReaderAt, *rdb.Record) error) (*rdb.Summary, error) {
+	if info, err := os.Stat(path); err == nil && info.IsDir() {
+		return nil, fmt.Errorf("%s is a directory, but only RDB files can be merged into a cluster", path)
+	}
+	f, size, err := openRedisFile(upstream.File{Name: path})
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	head := make([]byte, len("VALKEY"))
+	if n, _ := f.ReadAt(head, 0); !upstream.IsRDB(head[:n]) {
+		return nil, fmt.Errorf("%s: %w", path, errMergeSource)
+	}
+	summary, err := rdb.Read(f, rdb.Options{
+		Config: engine.DefaultConfig(), Now: time.Now().UnixMilli(), Shards: 1, Shard: func(uint16) int { return 0 },
+		Emit: func(_ int, ops []byte) ([]byte, error) { return ops, context.Cause(m.ctx) },
+		Skip: func(key []byte) bool { return m.slots != nil && !m.slots.Has(int(slot.Under(m.patterns, key))) },
+		// The decoded operations are discarded, because RESTORE takes a value as it is stored in the file.
+		Visit: func(record *rdb.Record) error { return visit(f, record) },
+	})
+	if err == nil && summary.Bytes != size { // The snapshot is the preamble of an AOF.
+		err = errMergeSource
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	return summary, nil
+}
+
+func (m *mergeRun) verify(_ io.ReaderAt, record *rdb.Record) error {
+	if record.PayloadSize() > m.maxPayload {
+		return fmt.Errorf("the value of %s exceeds proto-max-bulk-len; raise that setting and "+
+			"client-query-buffer-limit above %d", client.Quote(record.Key), record.PayloadSize())
+	}
+	if m.total++; m.total%verifyProgressKeys == 0 {
+		m.progress("Verified " + formatKeys(m.total) + ".")
+	}
+	return nil
+}
+
+// load merges one file. With --slots, it leaves the function libraries alone, because they belong to no slot.
+func (m *mergeRun) load(path string) error {
+	summary, err := m.scan(path, m.restore)
+	if err != nil {
+		return err
+	}
+	if err := m.flush(); err != nil || m.slots != nil {
+		return err
+	}
+	for _, code := range summary.Libraries {
+		args := []string{"FUNCTION", "LOAD", code}
+		if m.overwrite {
+			args = []string{"FUNCTION", "LOAD", "REPLACE", code}
+		}
+		if _, err := m.node.call(args...); err == nil {
+			m.libraries++
+		} else if m.overwrite || !strings.HasSuffix(err.Error(), "already exists") {
+			return fmt.Errorf("cannot load a function library of %s: %w", path, err)
+		}
+	}
+	return nil
+}
+
+// restore adds the RESTORE command for a key to the batch.
+func (m *mergeRun) restore(file io.ReaderAt, record *rdb.Record) error {
+	if record.DB != m.db {
+		if err := m.flush(); err != nil {
+			return err
+		}
+		if _, err := m.node.call("SELECT", strconv.Itoa(record.DB)); err != nil {
+			return err
+		}
+		m.db = record.DB
+	}
+	payload, err := record.Payload(file)
+	if err != nil {
+		return err
+	}
+	expiry := strconv.AppendInt(nil, record.Expiry, 10)
+	args := [][]byte{[]byte("RESTORE"), record.Key, expiry, payload, []byte("ABSTTL")}
+	if m.overwrite {
+		args = append(args, []byte("REPLACE"))
+	}
+	m.batch, m.pending = append(m.batch, client.Command(args...)...), append(m.pending, string(record.Key))
+	if len(m.pending) < maxMergeBatchKeys && len(m.batch) < maxMergeBatchBytes {
+		return nil
+	}
+	return m.flush()
+}
+
+// flush sends the batch and reads its replies.
+func (m *mergeRun) flush() error {
+	conn := m.node.conn
+	defer context.AfterFunc(m.ctx, func() { _ = conn.Close() })()
+	sendErr := conn.SendRaw(m.batch) // After a failure, the node may still have replied with the reason.
+	for _, key := range m.pending {
+		switch v, err := conn.Read(replyTimeout); {
+		case err != nil:
+			return cmp.Or(context.Cause(m.ctx),
+				fmt.Errorf("the connection to the node at %s failed: %w", m.node.addr(), cmp.Or(sendErr, err)))
+		case v.Kind != client.Error:
+			m.written++
+		case strings.HasPrefix(string(v.Text), "BUSYKEY "):
+			m.kept++
+		default:
+			return fmt.Errorf("cannot restore the key %s: %w",
+				client.Quote([]byte(key)), m.node.explainError(string(v.Text)))
+		}
+	}
+	m.batch, m.pending = m.batch[:0], m.pending[:0]
+	done := m.written + m.kept
+	m.progress(fmt.Sprintf("Merged %s of %s.%s", formatCount(done), formatKeys(m.total),
+		timeLeft(m.began, done, m.total)))
+	return nil
+}
+
+func (m *mergeRun) printSummary() {
+	text := "Added " + formatKeys(m.written)
+	if m.overwrite {
+		text = "Wrote " + formatKeys(m.written)
+	}
+	if m.libraries == 1 {
+		text += " and 1 function library"
+	} else if m.libraries > 1 {
+		text += fmt.Sprintf(" and %d function libraries", m.libraries)
+	}
+	m.printf("%s in %.1f s. No key was deleted.", text, time.Since(m.began).Seconds())
+	if m.kept > 0 {
+		m.printf("%s already existed, and such keys keep their current values. If the values in the files are newer, "+
+			"run the command again with --overwrite.", formatKeys(m.kept))
+	}
+}
