@@ -144,7 +144,10 @@ func (b *backupRun) backUpOnce() error {
 	switch {
 	case e.AfterLoss:
 		b.warnOfLoss(st.Losses[0])
-	case b.keep > 0 && statusErr != nil:
+	case b.keep > 0 && statusErr != nil && b.interval == 0:
+		return fmt.Errorf("the backup was saved, but none was deleted despite --keep %d, because the check for data "+
+			"loss failed: %w", b.keep, statusErr)
+	case b.keep > 0 && statusErr != nil: // The next backup tries again.
 		b.printf("No backup was deleted despite --keep %d, because the check for data loss failed: %v.",
 			b.keep, statusErr)
 	case b.keep > 0:

@@ -19,19 +19,23 @@ import (
 const (
 	// pollInterval is how often the status is polled during a drain or a recovery.
 	pollInterval = 500 * time.Millisecond
-	// replicaStallTimeout is how long a drain waits for new replicas while no move or full sync makes progress. A
-	// replica that does not fit within maxmemory is never created.
-	replicaStallTimeout = 10 * time.Second
+	// drainStallTimeout is how long a drain waits while no move or full sync makes progress. A replica that does not
+	// fit within maxmemory is never created.
+	drainStallTimeout = 10 * time.Second
 )
 
+// drainHelp is the part of the help that drain and shrink share.
+const drainHelp = "Nothing is drained if the keys and their replicas would not fit on the remaining nodes, unless " +
+	"you pass --force. The exit code is 0 only if the drained nodes can be stopped.\n" +
+	"Ctrl-C stops only this command; the drain continues. To undo a drain, restart the node."
+
 func drainCommand(node *nodeClient) *cobra.Command {
-	return &cobra.Command{
+	d := drainer{node: node}
+	cmd := &cobra.Command{
 		Use:   "drain NODE",
 		Short: "Move all shards off a node and wait until it is empty",
-		Long: "Moves all shards of a node to the other nodes without downtime, waits for them to replace its " +
-			"replicas, and says whether the node can be stopped. It warns, but continues, if the other nodes are " +
-			"too few or lack the memory.\nCtrl-C stops only this command; the drain continues. To undo a drain, " +
-			"restart the node.",
+		Long: "Moves all shards of a node to the other nodes without downtime, and waits for them to replace its " +
+			"replicas.\n" + drainHelp,
 		Args: cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			defer node.close()
@@ -39,38 +43,81 @@ func drainCommand(node *nodeClient) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			id := args[0] // If no node matches, the server explains why.
-			if n := st.FindNode(id); n != nil {
-				id = n.ID // Unlike a name or an address, the ID cannot be reassigned.
+			n := st.FindNode(args[0])
+			if n == nil {
+				return fmt.Errorf("unknown or ambiguous node '%s'; see `troupe cluster status`", args[0])
 			}
-			return drain(c.Context(), node, st, []string{id}, c.OutOrStdout())
+			return d.drain(c.Context(), st, []*control.NodeStatus{n}, c.OutOrStdout())
 		},
 	}
+	d.addFlag(cmd)
+	return cmd
 }
 
-// drain drains the nodes with the given IDs, and waits until they are empty. st is the status before the drain. If ctx
-// is cancelled, drain stops waiting and returns nil, and the nodes continue to drain.
-func drain(ctx context.Context, node *nodeClient, st *control.ClusterStatus, ids []string, out io.Writer) error {
-	usage, statsErr := fetchStats(node, time.Now()) // The sizes are read first, because moves distort them.
+// drainer implements drain and shrink.
+type drainer struct {
+	node  *nodeClient
+	force bool
+}
+
+func (d *drainer) addFlag(cmd *cobra.Command) {
+	cmd.Flags().BoolVar(&d.force, "force", false, "drain even if the data may not fit on the remaining nodes")
+}
+
+// drain drains the given nodes of st, which is the status before the drain. It returns nil only once all of them can be
+// stopped. If ctx is cancelled, the nodes continue to drain.
+func (d *drainer) drain(
+	ctx context.Context, st *control.ClusterStatus, nodes []*control.NodeStatus, out io.Writer,
+) error {
+	var ids []string // Unlike a name or an address, an ID cannot be reassigned.
+	for _, n := range nodes {
+		if n.State == topology.Down.String() {
+			return fmt.Errorf("node %s is down and cannot be drained; restart it, or remove it with "+
+				"`troupe cluster remove %[1]s`", nodeName(n))
+		}
+		ids = append(ids, n.ID)
+	}
+	// A drain that has already begun is only awaited, because refusing it would not stop it.
+	if slices.ContainsFunc(nodes, func(n *control.NodeStatus) bool { return !isDraining(n) && !n.Witness }) {
+		switch err := d.checkMemory(st, ids); {
+		case err != nil && !d.force:
+			return fmt.Errorf("nothing was drained, because %w. To drain anyway, pass --force; the remaining nodes "+
+				"may then evict keys, refuse writes or run out of memory", err)
+		case err != nil:
+			fmt.Fprintln(out, wrapForTerminal(fmt.Sprintf("Warning: %v.", err), out))
+		}
+	}
 	// Start all drains before waiting, so that no shard moves to a node that is also leaving.
 	for _, id := range ids {
-		if _, err := node.call("TROUPE", "DRAIN", id); err != nil {
+		if _, err := d.node.call("TROUPE", "DRAIN", id); err != nil {
 			return err
 		}
 	}
-	warnings := drainWarnings(st, usage, ids)
-	if statsErr != nil {
-		warnings = append(warnings, fmt.Sprintf("the memory of the remaining nodes was not checked: %v.", statsErr))
-	}
-	for _, warning := range warnings {
-		fmt.Fprintln(out, wrapForTerminal("Warning: "+warning, out))
+	if remaining := len(remainingNodes(st, ids...)); remaining < st.ReplicationFactor {
+		warning := fmt.Sprintf("Warning: the drain leaves %s for a replication factor of %d, so all shards will be "+
+			"under-replicated. Add a node.", plural(remaining, "node"), st.ReplicationFactor)
+		fmt.Fprintln(out, wrapForTerminal(warning, out))
 	}
 	for _, id := range ids {
-		if err := awaitDrain(ctx, node, id, out); err != nil {
+		if err := awaitDrain(ctx, d.node, id, out); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// checkMemory returns an error unless the data is known to fit on the nodes that remain without the given ones.
+func (d *drainer) checkMemory(st *control.ClusterStatus, drainedIDs []string) error {
+	reports, err := fetchStats(d.node, time.Now())
+	if err != nil {
+		return fmt.Errorf("the memory of the nodes could not be checked (%w)", err)
+	}
+	return checkFit(st, reports, drainedIDs)
+}
+
+// isDraining reports whether n is draining or drained, as opposed to restarting.
+func isDraining(n *control.NodeStatus) bool {
+	return n.State == topology.Leaving.String() && !n.Restarting
 }
 
 // remainingNodes returns the nodes that can hold shards and replicas once those with the given IDs are drained.
@@ -80,34 +127,41 @@ func remainingNodes(st *control.ClusterStatus, drainedIDs ...string) []control.N
 	})
 }
 
-// drainWarnings says what the remaining nodes will lack once those with the given IDs are drained.
-func drainWarnings(st *control.ClusterStatus, usage []stats.Node, ids []string) (warnings []string) {
-	remaining := remainingNodes(st, ids...)
-	if len(remaining) < st.ReplicationFactor {
-		warnings = append(warnings, fmt.Sprintf("the drain leaves %s for a replication factor of %d, so all shards "+
-			"will be under-replicated. Add a node.", plural(len(remaining), "node"), st.ReplicationFactor))
+// checkFit implements checkMemory. Every node receives an equal share of the data, so the smallest limit decides.
+func checkFit(st *control.ClusterStatus, reports []stats.Node, drainedIDs []string) error {
+	remaining := remainingNodes(st, drainedIDs...)
+	if len(remaining) == 0 {
+		return nil // The catalog refuses the drain, and says why.
 	}
-	var needed, available int64
-	for i := range usage {
-		u := &usage[i]
-		for _, shard := range u.Shards {
-			needed += shard.Bytes * int64(min(st.ReplicationFactor, len(remaining)))
+	var data, limit int64
+	var smallest string
+	for _, n := range sortedNodes(st.Nodes) {
+		remains := slices.ContainsFunc(remaining, func(r control.NodeStatus) bool { return r.Number == n.Number })
+		i := slices.IndexFunc(reports, func(r stats.Node) bool { return r.Number == int(n.Number) })
+		if i < 0 && (remains || n.Shards > 0) {
+			return fmt.Errorf("the memory of %s could not be checked: the node does not respond", nodeName(n))
+		} else if i < 0 {
+			continue
 		}
-		if slices.ContainsFunc(remaining, func(n control.NodeStatus) bool { return int(n.Number) == u.Number }) {
-			available += cmp.Or(u.MemoryLimit, u.MachineMemory)
+		for _, shard := range reports[i].Shards {
+			data += shard.Bytes
+		}
+		own := cmp.Or(reports[i].MemoryLimit, reports[i].MachineMemory)
+		if remains && own > 0 && (limit == 0 || own < limit) {
+			smallest, limit = nodeName(n), own
 		}
 	}
-	if available > 0 && needed > available {
-		warnings = append(warnings, fmt.Sprintf("the keys and their replicas need about %s MB, but the remaining "+
-			"nodes have %s MB. They may exceed maxmemory, evict keys, refuse writes or run out of memory, and "+
-			"replicas that do not fit are not created. Add a node, or raise maxmemory.",
-			formatCount(needed>>20+1), formatCount(available>>20)))
+	share := data * int64(min(st.ReplicationFactor, len(remaining))) / int64(len(remaining))
+	share += share / 8 // A full sync requires this margin.
+	if limit > 0 && share > limit {
+		return fmt.Errorf("the keys and their replicas need about %s on each remaining node, but %s has only %s. "+
+			"Add a node, or raise maxmemory", formatBytes(float64(share)), smallest, formatBytes(float64(limit)))
 	}
-	return warnings
+	return nil
 }
 
-// awaitDrain shows the progress of a drain until the node is empty and its replicas have been replaced, or until their
-// replacement stalls.
+// awaitDrain shows the progress of a drain until the node is empty and its replicas have been replaced. It returns an
+// error if the drain or the replacement stalls, or if ctx is cancelled.
 func awaitDrain(ctx context.Context, node *nodeClient, id string, out io.Writer) error {
 	p := progressLine{w: out, isTerminal: terminal.IsTerminal(out)}
 	for progressAt := time.Now(); ; {
@@ -119,22 +173,31 @@ func awaitDrain(ctx context.Context, node *nodeClient, id string, out io.Writer)
 		if n == nil {
 			return p.finish(nil, "The node has left the cluster.")
 		}
+		// A node can also seem not to be draining because the status lags behind the catalog.
+		draining := isDraining(n) && st.Quorum
 		syncing := slices.ContainsFunc(st.Nodes, func(n control.NodeStatus) bool { return n.SyncETA != 0 })
-		if !st.Drained(n) || len(st.Moves) > 0 || syncing {
+		if draining && (!st.Drained(n) || len(st.Moves) > 0 || syncing) {
 			progressAt = time.Now()
 		}
-		switch {
+		switch stalled := time.Since(progressAt) > drainStallTimeout; {
 		case n.State == topology.Down.String():
-			return p.finish(fmt.Errorf("node %s went down with %d shards still on it; restart it, or remove it with "+
-				"`troupe cluster remove %[1]s`", nodeName(n), n.Shards))
-		case st.Drained(n) && (len(awaitingReplicas(st, n)) == 0 || time.Since(progressAt) > replicaStallTimeout):
-			return p.finish(nil, wrapForTerminal(drainResult(st, n), out))
+			return p.finish(fmt.Errorf("node %s went down with %s still on it; restart it, or remove it with "+
+				"`troupe cluster remove %[1]s`", nodeName(n), plural(n.Shards, "shard")))
+		case !draining && stalled:
+			return p.finish(fmt.Errorf("node %s is no longer draining, because it has restarted or a part of the "+
+				"cluster is unreachable; see `troupe cluster status`", nodeName(n)))
+		case draining && st.Drained(n) && (stalled || len(awaitingReplicas(st, n)) == 0):
+			result, err := drainResult(st, n)
+			if err != nil {
+				return p.finish(err)
+			}
+			return p.finish(nil, wrapForTerminal(result, out))
 		}
 		p.show(drainLine(st, n))
 		select {
 		case <-ctx.Done():
-			return p.finish(nil, fmt.Sprintf("Node %s continues to drain. Track progress with `troupe cluster status "+
-				"--watch`.", nodeName(n)))
+			return p.finish(fmt.Errorf("node %s continues to drain, so do not stop it yet; track progress with "+
+				"`troupe cluster status --watch`", nodeName(n)))
 		case <-time.After(pollInterval):
 		}
 	}
@@ -165,19 +228,19 @@ func awaitingReplicas(st *control.ClusterStatus, drained *control.NodeStatus) (n
 	return names
 }
 
-// drainResult says whether an empty node can be stopped.
-func drainResult(st *control.ClusterStatus, n *control.NodeStatus) string {
+// drainResult returns the message for an empty node that can be stopped, and an error if the node is still needed.
+func drainResult(st *control.ClusterStatus, n *control.NodeStatus) (string, error) {
 	if names := awaitingReplicas(st, n); len(names) > 0 {
-		return fmt.Sprintf("Node %s is empty, but do not stop it yet: the shards of %s are not fully replicated on "+
-			"the remaining nodes. See `troupe cluster status` for the cause, and run this command again once it is "+
-			"resolved.", nodeName(n), strings.Join(names, ", "))
+		return "", fmt.Errorf("node %s is empty, but do not stop it yet: the shards of %s are not fully replicated "+
+			"on the remaining nodes. See `troupe cluster status` for the cause, and run this command again once it "+
+			"is resolved", nodeName(n), strings.Join(names, ", "))
 	}
 	if remaining := len(remainingNodes(st, n.ID)); remaining < st.ReplicationFactor {
-		return fmt.Sprintf("Node %s is empty, but without it all shards are under-replicated: the cluster has %s "+
-			"left for a replication factor of %d. Add a node.",
-			nodeName(n), plural(remaining, "node"), st.ReplicationFactor)
+		return fmt.Sprintf("Node %s is empty and can be stopped, but all shards are then under-replicated: the "+
+			"cluster has %s left for a replication factor of %d.",
+			nodeName(n), plural(remaining, "node"), st.ReplicationFactor), nil
 	}
-	return fmt.Sprintf("Node %s is empty and can be stopped without data loss.", nodeName(n))
+	return fmt.Sprintf("Node %s is empty and can be stopped without data loss.", nodeName(n)), nil
 }
 
 // drainLine returns a line that describes the progress of a drain.

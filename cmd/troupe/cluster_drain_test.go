@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"testing"
@@ -46,30 +47,45 @@ func TestDrainResult(t *testing.T) {
 	} {
 		st := afterDrain()
 		c.change(st)
-		if got := drainResult(st, &st.Nodes[2]); !strings.Contains(got, c.want) {
-			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		got, err := drainResult(st, &st.Nodes[2])
+		if !strings.Contains(fmt.Sprint(got, err), c.want) || (err != nil) != (c.want == keepRunning) {
+			t.Errorf("%s: got %q and the error %v, want %q", name, got, err, c.want)
 		}
 	}
 }
 
-func TestDrainWarnings(t *testing.T) {
-	for _, c := range []struct {
-		shardMB int64
-		drained []string
-		want    string
+func TestCheckFit(t *testing.T) {
+	for name, c := range map[string]struct {
+		limitsMB []int64 // of the nodes that report, each of which serves 2 MB
+		want     string
 	}{
-		{2, []string{testID(3)}, ""},
-		{4, []string{testID(3)}, "need about 25 MB, but the remaining nodes have 16 MB"},
-		{2, []string{testID(2), testID(3)}, "leaves 1 node for a replication factor of 2"},
+		"fits":                    {[]int64{8, 8, 1}, "<nil>"},
+		"too small":               {[]int64{5, 5, 5}, "but n1 has only"},
+		"no room for a full sync": {[]int64{6, 6, 6}, "but n1 has only"},
+		"only the total fits":     {[]int64{60, 4, 60}, "but n2 has only"},
+		"no report":               {[]int64{8}, "the memory of n2 could not be checked"},
 	} {
-		var usage []stats.Node
-		for i := 1; i <= 3; i++ {
-			usage = append(usage,
-				stats.Node{Number: i, MemoryLimit: 8 << 20, Shards: []stats.Shard{{Bytes: c.shardMB << 20}}})
+		var reports []stats.Node
+		for i, limit := range c.limitsMB {
+			reports = append(reports,
+				stats.Node{Number: i + 1, MemoryLimit: limit << 20, Shards: []stats.Shard{{Bytes: 2 << 20}}})
 		}
-		got := strings.Join(drainWarnings(afterDrain(), usage, c.drained), "\n")
-		if !strings.Contains(got, c.want) || c.want == "" && got != "" {
-			t.Errorf("got %q, want %q", got, c.want)
+		if err := checkFit(afterDrain(), reports, []string{testID(3)}); !strings.Contains(fmt.Sprint(err), c.want) {
+			t.Errorf("%s: got %v, want %q", name, err, c.want)
+		}
+	}
+}
+
+// A command that stops waiting must not exit with 0, because an orchestrator reads nothing else.
+func TestInterruptedCommandsFail(t *testing.T) {
+	for _, args := range []string{"drain node-2", "shrink 1", "split 2"} {
+		f := &fakeCluster{st: threeNodeStatus()}
+		f.st.Nodes, f.st.Shards = f.st.Nodes[:2], f.st.Shards[:3]
+		ctx, interrupt := context.WithCancel(t.Context())
+		interrupt()
+		out, err := runCommand(ctx, append(strings.Fields("cluster "+args), "--port", startTestNode(t, f))...)
+		if err == nil || !strings.Contains(err.Error(), "continues") {
+			t.Errorf("%s: %v\n%s", args, err, out)
 		}
 	}
 }

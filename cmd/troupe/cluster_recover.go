@@ -90,7 +90,7 @@ func waitUntilAvailable(ctx context.Context, node *nodeClient, out io.Writer) er
 		p.show(summary)
 		select {
 		case <-ctx.Done():
-			return p.finish(nil, "Recovery continues. Track progress with `troupe cluster status --watch`.")
+			return p.finish(errors.New("the recovery continues; track progress with `troupe cluster status --watch`"))
 		case <-time.After(pollInterval):
 		}
 	}

@@ -10,11 +10,12 @@ import (
 )
 
 func shrinkCommand(node *nodeClient) *cobra.Command {
-	return &cobra.Command{
+	d := drainer{node: node}
+	cmd := &cobra.Command{
 		Use:   "shrink N",
 		Short: "Drain all but the first N nodes and wait until they are empty",
 		Long: "Drains all but the first N nodes, in the order that `status` shows (node-2 before node-10). " +
-			"Witnesses are not counted.\nThe Helm chart runs this command before it removes pods.",
+			"Witnesses are not counted. The Helm chart runs this command before it removes pods.\n" + drainHelp,
 		Args: cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			keep, err := strconv.Atoi(args[0])
@@ -31,14 +32,9 @@ func shrinkCommand(node *nodeClient) *cobra.Command {
 				fmt.Fprintf(c.OutOrStdout(), "The cluster has %s. Nothing to drain.\n", plural(len(nodes), "node"))
 				return nil
 			}
-			var ids []string
-			for _, n := range nodes[keep:] {
-				ids = append(ids, n.ID)
-			}
-			if err := drain(c.Context(), node, st, ids, c.OutOrStdout()); err != nil {
-				return err
-			}
-			return c.Context().Err() // drain returns nil if it is interrupted, but the nodes may not be empty yet.
+			return d.drain(c.Context(), st, nodes[keep:], c.OutOrStdout())
 		},
 	}
+	d.addFlag(cmd)
+	return cmd
 }

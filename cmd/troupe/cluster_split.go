@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -51,7 +52,7 @@ func splitCommand(node *nodeClient) *cobra.Command {
 }
 
 // awaitSplit shows progress until the shard has a finished split that is not among the earlier ones. It returns an
-// error if that split was aborted, and nil if ctx is cancelled.
+// error if that split was aborted, or if ctx is cancelled.
 func awaitSplit(ctx context.Context, node *nodeClient, shard int, earlier []control.SplitStatus, out io.Writer) error {
 	p := progressLine{w: out, isTerminal: terminal.IsTerminal(out)}
 	for seenAt := time.Now(); time.Since(seenAt) < splitVisibleTimeout; {
@@ -73,7 +74,7 @@ func awaitSplit(ctx context.Context, node *nodeClient, shard int, earlier []cont
 		}
 		select {
 		case <-ctx.Done():
-			return p.finish(nil, "The split continues. Track progress with `troupe cluster status --watch`.")
+			return p.finish(errors.New("the split continues; track progress with `troupe cluster status --watch`"))
 		case <-time.After(pollInterval):
 		}
 	}

@@ -209,6 +209,8 @@ type fakeCluster struct {
 	st    *control.ClusterStatus
 	calls []string
 	err   error
+	// failsWhenDrained makes the second node go down once it is drained.
+	failsWhenDrained bool
 }
 
 func (f *fakeCluster) record(format string, args ...any) error {
@@ -231,7 +233,11 @@ func (f *fakeCluster) Status(context.Context) (*control.ClusterStatus, error) {
 	defer f.mu.Unlock()
 	copied := *f.st
 	copied.Nodes = append([]control.NodeStatus(nil), f.st.Nodes...)
+	if slices.Contains(f.calls, "drain 2") && f.failsWhenDrained {
+		copied.Nodes[1].State = "down"
+	}
 	if len(f.calls) > 0 && f.calls[0] == "drain 1" {
+		f.st.Nodes[0].State = "leaving"
 		if f.st.Nodes[0].Shards == 0 {
 			f.st.Voters = f.st.Voters[1:]
 		}
@@ -303,8 +309,9 @@ func TestClusterCommands(t *testing.T) {
 		{"move 2 node-2", "Moving shard 2 to node-2.", "move 2 to 2"},
 		{"remove node-3 --yes",
 			"Node node-3 was removed. Its shards that no replica has are restarting empty on other nodes.", "remove 3"},
-		{"drain 1111", "node-1: 2 shards left\nnode-1: 1 shard left\nnode-1: no shards left, transferring its vote\n" +
-			"Node node-1 is empty and can be stopped", "drain 1"},
+		{"drain 1111 --force",
+			"node-1: 2 shards left\nnode-1: 1 shard left\nnode-1: no shards left, transferring its vote\n" +
+				"Node node-1 is empty and can be stopped", "drain 1"},
 		{"status", "shard 2  node-2  node-1  [#####-------]  45%", ""},
 	} {
 		out, err := runCommand(context.Background(), append(strings.Fields("cluster "+c.args), "--port", port)...)
@@ -411,10 +418,9 @@ func TestClusterWatch(t *testing.T) {
 }
 
 func TestDrainFailsIfNodeGoesDown(t *testing.T) {
-	f := &fakeCluster{st: threeNodeStatus()}
-	f.st.Nodes[1].State = "down" // the catalog already knows this, but the queried node's topology does not
+	f := &fakeCluster{st: threeNodeStatus(), failsWhenDrained: true}
 	out, err := runCommand(context.Background(), "cluster", "drain", "node-2", "--port", startTestNode(t, f))
-	if err == nil || !strings.Contains(err.Error(), "node node-2 went down with 1 shards still on it") {
+	if err == nil || !strings.Contains(err.Error(), "node node-2 went down with 1 shard still on it") {
 		t.Errorf("%v\n%s", err, out)
 	}
 }

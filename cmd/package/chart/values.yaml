@@ -1,6 +1,8 @@
 # The number of nodes. Change it with `helm upgrade`: shards move to new nodes, and nodes are drained before they are
 # removed. A cluster of three or more nodes tolerates the failure of any one.
 replicas: 3
+# Lowering `replicas` fails if the data would not fit on the remaining nodes. Set this to try anyway, as for a full cache.
+forceShrink: false
 
 image:
   repository: troupe # the repository that you pushed the image to

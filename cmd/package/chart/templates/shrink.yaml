@@ -23,7 +23,13 @@ spec:
       containers:
         - name: shrink
           {{- include "troupe.container" . | nindent 10 }}
-          args: [cluster, shrink, {{ quote .Values.replicas }}, --host={{ $name }}, --port={{ .Values.ports.redis }}]
+          args:
+            - cluster
+            - shrink
+            - {{ quote .Values.replicas }}
+            - --force={{ .Values.forceShrink | default false }}
+            - --host={{ $name }}
+            - --port={{ .Values.ports.redis }}
           env:
             - {name: TROUPE_USER, value: {{ .Values.auth.user | default "" | quote }}}
             - name: TROUPE_PASS
