@@ -1,6 +1,8 @@
 package robustness
 
 import (
+	"fmt"
+	"net/http"
 	"os/exec"
 	"strconv"
 	"strings"
@@ -43,4 +45,41 @@ func TestShrinkChecksMemory(t *testing.T) {
 	}
 	first.mustDo("CONFIG", "SET", "maxmemory", "32mb")
 	first.expectCLI("shrink 2", 0, "n3 is empty and can be stopped")
+}
+
+// probe returns the status code of a path on the node's console port.
+func (n *node) probe(path string) int {
+	n.c.t.Helper()
+	response, err := http.Get(fmt.Sprintf("http://%s:%d%s", n.host, n.consolePort, path))
+	if err != nil {
+		n.c.t.Fatal(err)
+	}
+	defer response.Body.Close()
+	return response.StatusCode
+}
+
+// Once `status --wait` has succeeded after a restart, the next node can be killed at once. While a node is missing, the
+// command and its probe fail, but the other nodes stay ready.
+func TestWaitUntilSafeToStop(t *testing.T) {
+	t.Parallel()
+	const keys = 1000
+	c := startPersistentReplicated(t, 3, keys)
+	first, second, third := c.nodes[0], c.nodes[1], c.nodes[2]
+	third.terminate()
+	first.expectCLI("status --wait --wait-timeout 0", 3, "Do not stop any node")
+	if got := first.probe("/safe-to-stop"); got != http.StatusServiceUnavailable {
+		t.Errorf("/safe-to-stop returned %d while a node was stopped", got)
+	}
+	eventually(t, "n1 to be ready without n3", func() bool { return first.probe("/ready") == http.StatusOK })
+	third.start()
+	third.expectCLI("status --wait --wait-timeout "+clusterTimeout.String(), 0, "Any one node can be stopped")
+	eventually(t, "the probe to succeed", func() bool { return third.probe("/safe-to-stop") == http.StatusOK })
+	first.kill()
+	second.expectCLI("status --wait --wait-timeout 0", 3, "Do not stop any node")
+	c.await("all keys to be served without n1", func() string {
+		if got, err := second.client(1).DBSize(t.Context()).Result(); err != nil || got != keys {
+			return fmt.Sprintf("%d of %d keys (%v)", got, keys, err)
+		}
+		return ""
+	})
 }

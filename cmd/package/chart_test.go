@@ -48,7 +48,10 @@ type podSpec struct {
 				SecretKeyRef struct{ Name, Key string }
 			}
 		}
-		Ports          []struct{ Name string }
+		Ports     []struct{ Name string }
+		Lifecycle struct {
+			PreStop struct{ Exec struct{ Command []string } }
+		}
 		ReadinessProbe struct {
 			HTTPGet struct {
 				Path string
@@ -139,6 +142,19 @@ func (k *kubernetes) create(pods ...int) {
 			return err
 		})
 	}
+}
+
+// runPreStopHook runs the hook of pod i, which must succeed.
+func (k *kubernetes) runPreStopHook(i int) {
+	command := k.statefulSet.Spec.Template.Spec.Containers[0].Lifecycle.PreStop.Exec.Command
+	if len(command) == 0 || command[0] != "troupe" {
+		k.t.Fatalf("the preStop hook is %q", command)
+	}
+	cmd := exec.Command(built.binary, command[1:]...)
+	// The pods share one loopback interface, so the hook needs the pod's address.
+	cmd.Env = append(slices.Clone(imageEnv),
+		"TROUPE_HOST="+k.ips[i], "TROUPE_PASS="+string(k.secrets["troupe-auth"]["password"]))
+	start(k.t, cmd).wait(k.t)
 }
 
 // run starts a pod's command with the pod's environment. Local directories replace volumes, and IP addresses replace
@@ -241,6 +257,7 @@ func TestChart(t *testing.T) {
 			written := startWriter(t, client)
 			k.awaitBalanced(client)
 			for i, p := range slices.Backward(k.pods) {
+				k.runPreStopHook(i)
 				p.stop(t)
 				k.create(i)
 			}

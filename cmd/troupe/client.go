@@ -35,7 +35,14 @@ type nodeClient struct {
 	socket     string
 	tls        clientTLS
 	conn       *client.Conn
+	deadline   time.Time // if set, no call waits much longer for its reply
 }
+
+// unavailableError is the error of a node that cannot be reached or is still starting. Unlike a wrong password, for
+// example, that can pass by itself.
+type unavailableError struct{ error }
+
+func (e unavailableError) Unwrap() error { return e.error }
 
 // addFlags adds the connection and authentication flags.
 func (n *nodeClient) addFlags(f *pflag.FlagSet) {
@@ -94,10 +101,12 @@ func (n *nodeClient) dial() (c net.Conn, err error) {
 	case isTLSAlert(err): // With TLS 1.3, the alert arrives only with the first reply.
 		return nil, n.tls.explainRejection(n.addr(), err)
 	case errors.Is(err, syscall.ECONNREFUSED):
-		return nil, fmt.Errorf("no node is listening at %s; start that node, or select another with --host and "+
-			"--port", n.addr())
+		return nil, unavailableError{fmt.Errorf("no node is listening at %s; start that node, or select another "+
+			"with --host and --port", n.addr())}
 	case err != nil:
-		return nil, fmt.Errorf("cannot connect to %s (%w); check --host and the network", n.addr(), err)
+		return nil, unavailableError{
+			fmt.Errorf("cannot connect to %s (%w); check --host and the network", n.addr(), err),
+		}
 	}
 	return c, nil
 }
@@ -130,22 +139,26 @@ func (n *nodeClient) connect() (err error) {
 }
 
 func (n *nodeClient) do(args ...string) (client.Value, error) {
-	v, err := n.conn.Do(replyTimeout, args...)
+	limit := replyTimeout
+	if !n.deadline.IsZero() {
+		limit = min(limit, max(dialTimeout, time.Until(n.deadline).Round(time.Second)))
+	}
+	v, err := n.conn.Do(limit, args...)
 	var timeout net.Error
 	switch {
 	case errors.As(err, &timeout) && timeout.Timeout():
 		n.close()
-		return client.Value{}, fmt.Errorf("the node at %s did not reply within %v; try another with --host and --port",
-			n.addr(), replyTimeout)
+		return client.Value{}, unavailableError{fmt.Errorf(
+			"the node at %s did not reply within %v; try another with --host and --port", n.addr(), limit)}
 	case isTLSAlert(err):
 		n.close()
 		return client.Value{}, n.tls.explainRejection(n.addr(), err)
 	case err != nil:
 		n.close()
-		return client.Value{},
-			fmt.Errorf("the node at %s closed the connection (%w); try another with --host and --port", n.addr(), err)
+		return client.Value{}, unavailableError{fmt.Errorf(
+			"the node at %s closed the connection (%w); try another with --host and --port", n.addr(), err)}
 	case v.Kind == client.Error && strings.HasPrefix(string(v.Text), "LOADING "):
-		return client.Value{}, errors.New(suggest.StripLogin(string(v.Text)))
+		return client.Value{}, unavailableError{errors.New(suggest.StripLogin(string(v.Text)))}
 	case v.Kind == client.Error:
 		return client.Value{}, n.explainError(suggest.Strip(string(v.Text)))
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"strconv"
@@ -37,16 +38,25 @@ func clusterCommand() *cobra.Command {
 }
 
 func statusCommand(node *nodeClient) *cobra.Command {
-	var asJSON, watch, shards, allNodes bool
+	var asJSON, watch, wait, shards, allNodes bool
+	var waitTimeout time.Duration
 	cmd := &cobra.Command{
 		Use:   "status",
 		Short: "Show cluster health, nodes, shard moves and splits",
 		Long: "Shows the cluster's health, its nodes, shard moves in progress, and running and recent splits.\n" +
-			"The exit code is 0 if all keys are available, 2 if some are not, and 1 if the node cannot be reached.",
+			"The exit code is 0 if all keys are available, 2 if some are not, and 1 if the node cannot be reached." +
+			"\n\nWith --wait, the command instead waits until any one node can be stopped, even by a power cut, " +
+			"without losing quorum, keys or writes. It then exits with 0. It exits with 3 after --wait-timeout, and " +
+			"at once with 4 if the cluster has too few nodes or replicas ever to spare a node.",
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			defer node.close()
 			out := c.OutOrStdout()
+			if wait {
+				return waitUntilSafeToStop(c.Context(), node, waitTimeout, out)
+			} else if c.Flags().Changed("wait-timeout") {
+				return errors.New("--wait-timeout requires --wait")
+			}
 			view := statusView{
 				node: node, out: out, style: terminal.StyleOf(out), target: targetOf(c.Flags()), listShards: shards,
 				allNodes: allNodes,
@@ -76,6 +86,12 @@ func statusCommand(node *nodeClient) *cobra.Command {
 		fmt.Sprintf("show every node, even if there are more than %d", maxListedNodes))
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print the status as JSON")
 	cmd.Flags().BoolVar(&watch, "watch", false, "refresh every second until Ctrl-C")
+	cmd.Flags().BoolVar(&wait, "wait", false, "wait until any one node can be stopped safely")
+	cmd.Flags().DurationVar(&waitTimeout, "wait-timeout", defaultWaitTimeout,
+		"how long --wait waits, as a `duration` such as 30s; 0 checks only once")
+	for _, other := range []string{"watch", "json", "shards", "nodes"} {
+		cmd.MarkFlagsMutuallyExclusive("wait", other)
+	}
 	return cmd
 }
 

@@ -16,8 +16,12 @@ type exitCode int
 
 func (e exitCode) Error() string { return fmt.Sprintf("exit code %d", int(e)) }
 
-// exitUnavailable is the exit code of `status` when some keys are unavailable.
-const exitUnavailable exitCode = 2
+// The exit codes of `status`, other than 0 for success and 1 for an error.
+const (
+	exitUnavailable exitCode = 2 // some keys are unavailable
+	exitTimedOut    exitCode = 3 // with --wait: the cluster could not spare a node in time
+	exitNeverSafe   exitCode = 4 // with --wait: the cluster can never spare a node
+)
 
 // allShardsAvailable reports whether the node has quorum and every shard is up.
 func allShardsAvailable(st *control.ClusterStatus) bool {

@@ -153,6 +153,8 @@ type ShardStatus struct {
 	To              topology.MemberNumber `json:"to"`               // destination of the current move or split, or 0
 	SplitAt         int                   `json:"split_at"`         // as in MoveStatus
 	UnderReplicated bool                  `json:"under_replicated"` // the primary's replicas do not hold this shard yet
+	// ReturnsTo is the node that handed the shard off for a graceful restart and will get it back, or 0.
+	ReturnsTo topology.MemberNumber `json:"returns_to"`
 }
 
 // MoveStatus describes the progress of a shard move or split. Its totals grow while clients write to the shard.
@@ -225,6 +227,7 @@ func StatusOf(topo *topology.Topology) *ClusterStatus {
 			Epoch: assignment.Epoch,
 			Up:    primary != nil && primary.State != topology.Down, Keys: Unknown,
 			LostAt: assignment.LostAt, LostKeys: assignment.LostKeys, To: assignment.MoveTarget,
+			ReturnsTo:       assignment.PreferredPrimary,
 			UnderReplicated: assignment.UnderReplicated, SplitAt: assignment.SplitAt,
 		}
 		shardCounts[assignment.Primary]++

@@ -5,6 +5,7 @@ type Node struct {
 	Number         int      `json:"node"`
 	At             int64    `json:"at"`      // the node's clock, in Unix milliseconds
 	Started        int64    `json:"started"` // Unix milliseconds
+	Epoch          uint64   `json:"epoch"`   // the catalog epoch that the node has applied
 	Version        string   `json:"version"`
 	ConsolePort    int      `json:"console_port"` // 0 if the console is disabled
 	Processors     int      `json:"processors"`
@@ -38,6 +39,7 @@ type Vitals struct {
 	DiskUsage       float64 `json:"disk_usage"`        // used fraction of the change log's disk, from 0 to 1
 	DiskFull        bool    `json:"disk_full"`         // the disk accepts no more writes
 	TooFewReplicas  bool    `json:"too_few_replicas"`  // writes are refused because of min-replicas-to-write
+	MinReplicas     int     `json:"min_replicas"`      // min-replicas-to-write, or 0 if it is turned off
 	SyncMillis      int64   `json:"fsync_ms"`          // duration of the last fsync of the change log
 	SaveFailed      bool    `json:"save_failed"`
 	Panics          uint64  `json:"panics"`        // recovered panics

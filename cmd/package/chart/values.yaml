@@ -52,7 +52,10 @@ ports:
   actor: 8609
   peer: 8729
 
-# The maximum time that a pod may take to hand off its shards. It exits as soon as it has finished.
+# The maximum time that a terminating pod waits until the cluster can spare it. It then stops regardless. The last pods
+# can take this long when all are deleted at once.
+stopWaitSeconds: 300
+# The maximum time for that wait and for the handoff of the pod's shards. It exits as soon as it has finished.
 terminationGracePeriodSeconds: 3600
 
 resources: {}

@@ -83,6 +83,7 @@ type Console struct {
 	cancel  context.CancelFunc
 	guard   guard
 	runs    *runSlots
+	probe   stopProbe
 }
 
 // Start starts the console, which runs until Stop is called. The port is bound when Start returns.
@@ -144,6 +145,7 @@ func (c *Console) routes() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /health", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })
 	mux.HandleFunc("GET /ready", c.handleReady)
+	mux.HandleFunc("GET /safe-to-stop", c.handleSafeToStop)
 	scrape := bufferResponse(metrics.Handler(c.cfg.Info, c.cfg.Watchdog, c.watcher.alerts.active))
 	mux.Handle("GET /metrics", scrape)
 	mux.Handle("GET /scrape", scrape) // redis_exporter's target parameter is ignored; the target is always this node

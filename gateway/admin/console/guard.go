@@ -43,7 +43,9 @@ func (g *guard) lacksCertificate(r *http.Request) bool {
 func hasVerifiedCert(r *http.Request) bool { return r.TLS != nil && len(r.TLS.VerifiedChains) > 0 }
 
 // publicPaths lists the paths that are served to any address without a login.
-var publicPaths = map[string]bool{"/metrics": true, "/scrape": true, "/health": true, "/ready": true}
+var publicPaths = map[string]bool{
+	"/metrics": true, "/scrape": true, "/health": true, "/ready": true, "/safe-to-stop": true,
+}
 
 func (g *guard) users() *acl.Users { return g.srv.Admission.Limits().Users }
 

@@ -208,6 +208,20 @@ func (w *watcher) refreshReports(ctx context.Context) {
 	}
 }
 
+// freshReports polls the nodes, and returns the stats that have arrived since the call.
+func (w *watcher) freshReports(ctx context.Context) (nodes []stats.Node) {
+	began := w.srv.Clock.Now()
+	w.refreshReports(ctx)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, report := range w.reports {
+		if !report.at.Before(began) {
+			nodes = append(nodes, *report.node)
+		}
+	}
+	return nodes
+}
+
 // eachNode calls f with the stats in each node's response. It skips nodes that responded with an error.
 func eachNode(replies session.PeerReplies, f func(*stats.Node)) {
 	replies.Each(func(_ topology.MemberNumber, v reply.Value) {

@@ -287,21 +287,6 @@ func TestJournal(t *testing.T) {
 	}
 }
 
-func TestStopAdvice(t *testing.T) {
-	for want, change := range map[string]func(*control.ClusterStatus){
-		"Any one node can be stopped now.": func(*control.ClusterStatus) {},
-		"Do not stop another node.":        failSecondNode,
-		"Do not stop any node.":            func(st *control.ClusterStatus) { st.Nodes[2].InSync = nil },
-		"Do not power off a.":              func(st *control.ClusterStatus) { st.Voters = []topology.MemberNumber{1} },
-	} {
-		st := threeNodeStatus(2)
-		change(st)
-		if summary, reason := StopAdvice(&Cluster{Status: st}); summary != want {
-			t.Errorf("got %s (%s), want %s", summary, reason, want)
-		}
-	}
-}
-
 // A problem on one node does not hide the same or a different problem on another node.
 func TestFindingsCoverAllNodes(t *testing.T) {
 	st := threeNodeStatus(2)

@@ -119,7 +119,7 @@ func (rp *Reporter) NodeStats(args [][]byte) *stats.Node {
 	topo := srv.Topology.Load()
 	n := &stats.Node{
 		Number: int(topo.Self), At: srv.Clock.UnixMilli(), Started: srv.Started.UnixMilli(),
-		Version: version.Number, ConsolePort: int(srv.Ports.Console.Load()),
+		Epoch: topo.Epoch, Version: version.Number, ConsolePort: int(srv.Ports.Console.Load()),
 		Processors: runtime.NumCPU(), MemoryLimit: rp.configuredMemoryLimit(), MachineMemory: process.SystemBytes(),
 		BlockedClients: srv.Stats.Blocked.Load(), Shards: []stats.Shard{},
 		History: srv.Samples.History.Since(req.resolution, req.since),
@@ -165,7 +165,7 @@ func (rp *Reporter) vitals(saves *snapshot.SaveStatus) stats.Vitals {
 		SyncMillis: saves.Log.SyncDuration.Milliseconds(), SaveFailed: saves.Failed,
 		Panics: recoveredPanics(srv), LargestKey: s.Survey.Largest(now),
 		AlertSilence: rp.Settings.Value("alert-silence"), Spanning: srv.Stats.Spanning.Top(now.UnixMilli()),
-		ReplaceAfter: replaceAfter, SaveBlocksWrites: limits.CannotSave,
+		ReplaceAfter: replaceAfter, SaveBlocksWrites: limits.CannotSave, MinReplicas: limits.MinReplicas,
 		Access:       s.Access.Load(),
 		Memory:       rp.memoryVitals(),
 		Unloaded:     saves.Unloaded,

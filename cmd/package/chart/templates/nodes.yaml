@@ -19,7 +19,6 @@ spec:
       annotations: {{ toJson .Values.podAnnotations }}
     spec:
       {{- include "troupe.pod" . | nindent 6 }}
-      # A node hands off its shards on SIGTERM, so it needs no preStop hook.
       terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds }}
       {{- with .Values.affinity }}
       affinity: {{ toJson . }}
@@ -76,6 +75,18 @@ spec:
             {{- range $port, $number := .Values.ports }}
             - {name: {{ kebabcase $port }}, containerPort: {{ $number }}}
             {{- end }}
+          # A pod that is being replaced or evicted keeps running until the cluster can spare it, and then hands off its
+          # shards on SIGTERM. Readiness must not depend on that, or one failure would empty the service.
+          lifecycle:
+            preStop:
+              exec:
+                command:
+                  - troupe
+                  - cluster
+                  - status
+                  - --wait
+                  - --wait-timeout={{ .Values.stopWaitSeconds | int }}s
+                  - --port={{ .Values.ports.redis }}
           readinessProbe:
             httpGet: {path: /ready, port: {{ .Values.ports.console }}}
             periodSeconds: 2

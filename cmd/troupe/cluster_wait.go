@@ -1,0 +1,60 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/troupedb/troupe/bench/terminal"
+	"github.com/troupedb/troupe/gateway/admin/health"
+)
+
+// defaultWaitTimeout is the default of `status --wait-timeout`.
+const defaultWaitTimeout = 10 * time.Minute
+
+// waitUntilSafeToStop implements `status --wait`. It also waits for the node itself, which may have just been started.
+func waitUntilSafeToStop(ctx context.Context, node *nodeClient, timeout time.Duration, out io.Writer) error {
+	p := progressLine{w: out, isTerminal: terminal.IsTerminal(out)}
+	node.deadline = time.Now().Add(timeout)
+	for {
+		check, err := checkStop(node)
+		switch {
+		case errors.As(err, new(unavailableError)):
+			check = health.StopCheck{Verdict: health.NotYetSafe, Advice: "Do not stop any node.", Reason: err.Error()}
+		case err != nil:
+			return p.finish(err)
+		}
+		switch result := wrapForTerminal(check.String(), out); {
+		case check.Verdict == health.SafeToStop:
+			return p.finish(nil, result)
+		case check.Verdict == health.NeverSafe:
+			return p.finish(exitNeverSafe, "This cluster cannot spare a node.", result)
+		case !time.Now().Before(node.deadline):
+			return p.finish(exitTimedOut, fmt.Sprintf("Timed out after %v.", timeout), result)
+		}
+		p.show("Waiting: " + check.Reason + ".")
+		select {
+		case <-ctx.Done():
+			return p.finish(ctx.Err())
+		case <-time.After(min(pollInterval, time.Until(node.deadline))):
+		}
+	}
+}
+
+// checkStop asks the cluster whether it can spare a node. It reads the stats after the status, so that they reveal a
+// status that is out of date.
+func checkStop(node *nodeClient) (health.StopCheck, error) {
+	st, err := node.status()
+	if err != nil {
+		return health.StopCheck{}, err
+	}
+	c := health.Cluster{Status: st, Now: time.Now().UnixMilli()}
+	if st.Quorum {
+		if c.Nodes, err = fetchStats(node, time.Now()); err != nil {
+			return health.StopCheck{}, err
+		}
+	}
+	return health.CheckStop(&c), nil
+}

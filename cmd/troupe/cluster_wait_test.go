@@ -1,0 +1,32 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/troupedb/troupe/cmd/server"
+)
+
+func TestWaitFails(t *testing.T) {
+	unreplicated := startTestNode(t, &fakeCluster{st: threeNodeStatus()})
+	protected := startTestNode(t, nil, func(c *server.Config) { c.RequirePass = "secret" })
+	for _, c := range []struct {
+		args, port, want string
+		code             exitCode
+	}{
+		{"--wait", unreplicated, "cannot spare a node", exitNeverSafe},
+		{"--wait", protected, "requires a password", 1},
+		{"--wait --wait-timeout 10ms", strconv.Itoa(findPorts(t, 1)[0]), "no node is listening", exitTimedOut},
+		{"--wait-timeout 1s", unreplicated, "requires --wait", 1},
+	} {
+		out, err := runCommand(t.Context(), append(strings.Fields("cluster status "+c.args), "--port", c.port)...)
+		code := exitCode(1)
+		_ = errors.As(err, &code)
+		if err == nil || code != c.code || !strings.Contains(fmt.Sprint(out, err), c.want) {
+			t.Errorf("%s: got %v, want %v and %q:\n%s", c.args, err, c.code, c.want, out)
+		}
+	}
+}
