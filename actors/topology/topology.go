@@ -131,13 +131,26 @@ type Status struct {
 	// BadDisk is set from when the member begins to give up its shards because its disk is full or failing, until it
 	// is up again.
 	BadDisk bool
-	Since   int64 // when State last changed, in Unix milliseconds
+	// Stop is the part that the member's incarnation has played in a stop of the whole cluster.
+	Stop  StopPhase
+	Since int64 // when State last changed, in Unix milliseconds
 	// DiskReplica is a former in-sync replica of this member that has since restarted, but still has on its disk the
 	// whole log of this member's current incarnation. The field is 0 if there is no such replica.
 	DiskReplica MemberNumber
 	// RollbackTo is the position to which the member must roll its log back after a cluster-wide power failure, or 0.
 	RollbackTo uint64
 }
+
+// StopPhase is the progress of one incarnation through a stop of the whole cluster. It only advances, and a new
+// incarnation begins with NotStopping.
+type StopPhase uint8
+
+// The phases, in order.
+const (
+	NotStopping   StopPhase = iota
+	StopOrdered             // the catalog has ordered the incarnation to stop
+	StopConfirmed           // it has disconnected its clients, and exits once the others have too
+)
 
 // Capabilities describes what a member's incarnation supports.
 type Capabilities struct {

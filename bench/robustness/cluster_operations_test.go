@@ -47,6 +47,11 @@ func TestShrinkChecksMemory(t *testing.T) {
 	first.expectCLI("shrink 2", 0, "n3 is empty and can be stopped")
 }
 
+func (n *node) awaitSafeToStop() {
+	n.c.t.Helper()
+	n.expectCLI("status --wait --wait-timeout "+clusterTimeout.String(), 0, "Any one node can be stopped")
+}
+
 // probe returns the status code of a path on the node's console port.
 func (n *node) probe(path string) int {
 	n.c.t.Helper()
@@ -72,7 +77,7 @@ func TestWaitUntilSafeToStop(t *testing.T) {
 	}
 	eventually(t, "n1 to be ready without n3", func() bool { return first.probe("/ready") == http.StatusOK })
 	third.start()
-	third.expectCLI("status --wait --wait-timeout "+clusterTimeout.String(), 0, "Any one node can be stopped")
+	third.awaitSafeToStop()
 	eventually(t, "the probe to succeed", func() bool { return third.probe("/safe-to-stop") == http.StatusOK })
 	first.kill()
 	second.expectCLI("status --wait --wait-timeout 0", 3, "Do not stop any node")
@@ -82,4 +87,40 @@ func TestWaitUntilSafeToStop(t *testing.T) {
 		}
 		return ""
 	})
+}
+
+// `troupe cluster stop` leaves every shard where it is, even if one node starts long after the others.
+func TestStopCluster(t *testing.T) {
+	t.Parallel()
+	const keys = 1000
+	c := startPersistentReplicated(t, 3, keys)
+	first, late := c.nodes[0], c.nodes[2]
+	first.awaitSafeToStop()
+	before := first.mustStatus()
+	first.expectCLI("stop", 0, "3 nodes will exit")
+	for _, n := range c.nodes {
+		if code := n.exitCode(t); code != 0 || strings.Contains(n.stdout.String(), "Handed off") {
+			t.Errorf("%s exited with %d:\n%s", n.name, code, n.stdout.String())
+		}
+	}
+
+	c.start(c.nodes[:2]...)
+	eventually(t, "n3 to be marked down", func() bool { return memberOf(first.mustStatus(), "n3").State == "down" })
+	c.start(late)
+	late.awaitSafeToStop()
+	after := first.mustStatus()
+	if len(after.Failovers) > len(before.Failovers) || len(after.Losses) > 0 {
+		t.Errorf("failovers %+v, losses %+v", after.Failovers, after.Losses)
+	}
+	for i, shard := range after.Shards {
+		if was := before.Shards[i]; shard.Primary != was.Primary || shard.Epoch != was.Epoch+1 {
+			t.Errorf("the shard %+v has become %+v", was, shard)
+		}
+	}
+	if got, err := late.client(1).DBSize(t.Context()).Result(); err != nil || got != keys {
+		t.Errorf("%d of %d keys remain (%v)", got, keys, err)
+	}
+	if late.terminate(); !strings.Contains(late.stdout.String(), "Handed off") {
+		t.Errorf("after the restart, a node stops without a handoff:\n%s", late.stdout.String())
+	}
 }

@@ -214,6 +214,9 @@ func (n *Node) ApplyTopology(topo *topology.Topology) {
 	n.sagas.TickSagas()
 	if m != nil {
 		m.replication.ApplyTopology(topo)
+		if me := topo.LocalMember(); me != nil && me.Incarnation == m.incarnation && me.Stop != topology.NotStopping {
+			n.shutdown.StopWithCluster()
+		}
 	}
 }
 

@@ -355,6 +355,8 @@ func TestClusterErrors(t *testing.T) {
 		{"remove node-3", port, "Node node-3 is down with 1 shard and 187,497 keys that no other node has.\n" +
 			"Removing it permanently loses this data"},
 		{"remove node-1", port, "can be removed only when it is down"},
+		{"stop", port, "no log in a --dir: node-1, node-2, node-3. To keep the keys, send SIGTERM"},
+		{"stop --yes", isolatedPort, "stop it with SHUTDOWN"},
 		{"move x node-1", port, `"x" is not a shard number`},
 		{"move 99 node-1", port, "no such shard"},
 		{"rebalance", isolatedPort, "this node is isolated"},

@@ -97,6 +97,8 @@ func (s *State) dispatch(e *Entry) Result {
 		return s.applyRaiseVersion(c.RaiseVersion)
 	case *troupev1.CatalogEntry_GracefulRestart:
 		return s.applyGracefulRestart(c.GracefulRestart)
+	case *troupev1.CatalogEntry_Stop:
+		return s.applyStop(c.Stop)
 	case *troupev1.CatalogEntry_Switchover:
 		return s.applySwitchover(c.Switchover)
 	case *troupev1.CatalogEntry_RecoveryPoint:

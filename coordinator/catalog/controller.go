@@ -159,6 +159,9 @@ func (c *Controller) Decide(s *State, v View) (actions []Action) {
 	}
 	c.observe(s, v)
 	c.moves.observe(s, v)
+	if s.stopInProgress() {
+		return nil
+	}
 	if a := c.nextConfChange(s, v); a != nil {
 		actions = append(actions, a)
 	}

@@ -57,11 +57,11 @@ func (s *State) applyGracefulRestart(e *troupev1.CatalogGracefulRestart) Result 
 	return changed()
 }
 
-// mayHaveStopped reports whether m's process may already have exited, because m is restarting and has no shards left. A
-// restarting member that still has a shard keeps running, so promoting it is safe: it learns of the promotion in time
-// to hand off the new shards too.
+// mayHaveStopped reports whether m's process may already have exited, because the whole cluster is stopping, or because
+// m is restarting and has no shards left. A restarting member that still has a shard keeps running, so promoting it is
+// safe: it learns of the promotion in time to hand off the new shards too.
 func (s *State) mayHaveStopped(m *Member) bool {
-	return m.Restarting && s.ShardCount(m.Number) == 0
+	return m.stopping() || m.Restarting && s.ShardCount(m.Number) == 0
 }
 
 // clearPreferredPrimary removes member as the preferred primary of all shards, so that they do not move back to it.
@@ -102,7 +102,7 @@ func (s *State) applySwitchover(e *troupev1.CatalogSwitchover) Result {
 		return refuse(StalePlan)
 	case e.GetLogVersion() != primary.LogVersion:
 		return refuse(StaleEpoch)
-	case target == primary || !target.AcceptsShards() || primary.State == topology.Down ||
+	case target == primary || !target.AcceptsShards() || target.stopping() || primary.State == topology.Down ||
 		e.GetTemporary() && !primary.Restarting:
 		return refuse(IneligibleTarget)
 	}

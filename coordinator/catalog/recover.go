@@ -70,7 +70,7 @@ func (s *State) removeMissingMembers(present func(*Member) bool, loads *Loads, a
 			missing = append(missing, m.ID)
 		}
 		if present(m) && s.mayHaveStopped(m) { // The member is evidently still running, and may need to be promoted.
-			m.Restarting = false
+			m.Restarting, m.Stop = false, topology.NotStopping
 		}
 		m.setState(!present(m), at, s.epoch+1)
 	}

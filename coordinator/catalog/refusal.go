@@ -55,6 +55,7 @@ const (
 	TargetFull
 	NoReport
 	ReplicaUnavailable
+	ClusterStopping
 
 	numRefusals
 )
@@ -108,6 +109,7 @@ var refusals = [numRefusals]string{
 	NotReplicated:      "shard is not fully replicated: retry when its replicas are in sync",
 	TargetFull:         "target node or its replica lacks the memory: choose another node or raise maxmemory",
 	NoReport:           "replica to be promoted has not reported its position in the sealed log",
+	ClusterStopping:    "the cluster is stopping",
 	ReplicaUnavailable: "the replica that holds the member's data is stopping or down: retry when it is up again",
 }
 

@@ -151,6 +151,8 @@ func (s *State) applyReplicaDrop(e *troupev1.CatalogReplicaDrop) Result {
 		return refuse(StaleEpoch)
 	case primary.RollbackTo != 0: // Writes after the recovery point must not be acknowledged.
 		return refuse(RollbackRequired)
+	case primary.stopping():
+		return refuse(ClusterStopping)
 	}
 	// If the lookup fails, the replica's incarnation has ended, and it has already been removed from the set.
 	if replica, refused := s.lookupRef(e.GetReplica()); refused == Accepted {

@@ -47,7 +47,7 @@ func (m *Member) encode() *troupev1.CatalogMember {
 		DiskId: m.DiskID, LogVersion: m.LogVersion, Restarting: m.Restarting, Witness: m.Witness,
 		Announced:   encodeAnnounced(m.Announced),
 		DiskReplica: uint32(m.DiskReplica), RollbackTo: m.RollbackTo, ConsolePort: uint32(m.ConsolePort),
-		BootId: m.bootID, SyncsAlways: m.syncsAlways, BadDisk: m.BadDisk,
+		BootId: m.bootID, SyncsAlways: m.syncsAlways, BadDisk: m.BadDisk, StopPhase: uint32(m.Stop),
 	}
 	e.InSync, e.Stale = encodeReplicas(m.InSync), encodeReplicas(m.Stale)
 	return e
@@ -91,7 +91,7 @@ func (s *State) Restore(data []byte) error {
 	for _, v := range e.GetMembers() {
 		m, ok := newMember(v, v.GetSince())
 		if !ok || max(v.GetNumber(), v.GetDiskReplica()) > MaxMembers ||
-			v.GetIncarnationId() > topology.MaxIncarnationID {
+			v.GetIncarnationId() > topology.MaxIncarnationID || v.GetStopPhase() > uint32(topology.StopConfirmed) {
 			return errors.New("restore catalog: invalid member")
 		}
 		m.Number, m.Leaving, m.Restarting, m.pastIncarnations =
@@ -100,7 +100,7 @@ func (s *State) Restore(data []byte) error {
 		m.livenessEpoch, m.IncarnationID, m.LogVersion =
 			v.GetLivenessEpoch(), topology.IncarnationID(v.GetIncarnationId()), v.GetLogVersion()
 		m.DiskReplica, m.RollbackTo = topology.MemberNumber(v.GetDiskReplica()), v.GetRollbackTo()
-		m.BadDisk = v.GetBadDisk()
+		m.BadDisk, m.Stop = v.GetBadDisk(), topology.StopPhase(v.GetStopPhase())
 		if !restoreReplicas(&m.InSync, v.GetInSync()) || !restoreReplicas(&m.Stale, v.GetStale()) {
 			return errors.New("restore catalog: invalid replica set")
 		}

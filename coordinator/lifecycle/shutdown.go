@@ -33,6 +33,7 @@ type Shutdown struct {
 	saveFailedAt time.Time // when the final save failed; ignored once older than forceWindow
 	stopped      bool      // done is closed
 	superseded   bool      // the node is stopping because its shards were failed over
+	withCluster  bool      // the node is stopping because the whole cluster is
 	badDisk      badDiskState
 }
 
@@ -165,6 +166,29 @@ func (s *Shutdown) StopSuperseded() {
 	}
 }
 
+// StopWithCluster carries out the catalog's order to stop, and returns immediately. The node keeps its shards, and
+// serves its peers until all nodes have disconnected their clients. The stop cannot be aborted.
+func (s *Shutdown) StopWithCluster() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.stopped || s.withCluster {
+		return
+	}
+	s.withCluster = true
+	s.badDisk.abandon()
+	go func() {
+		s.notices.Printf("The whole cluster is stopping, so this node does not hand off its shards.")
+		s.clients.Disconnect()
+		if err := s.member().ConfirmStop(); err != nil {
+			s.notices.Printf("Could not tell the other nodes that this node is stopping (%v).", err)
+		}
+		s.clients.Disconnect() // The client that asked for the stop may not have its reply yet.
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.stopLocked()
+	}()
+}
+
 // Superseded reports whether the node was stopped by StopSuperseded.
 func (s *Shutdown) Superseded() bool {
 	s.mu.Lock()
@@ -198,6 +222,8 @@ func (s *Shutdown) Begin(o ShutdownOptions, onCancel func(reply.Error)) {
 		return
 	case o.Now && !o.Save && (o.NoSave || m != nil && len(m.Topology().Members) > 1):
 		s.stopLocked()
+		return
+	case s.withCluster: // The node is about to stop, and no other node would accept its shards.
 		return
 	case h == nil:
 		ctx, cancel := context.WithCancelCause(context.Background())

@@ -217,6 +217,10 @@ func (r *remoteReplica) syncAndMaintain(ctx context.Context, l *replicaLink) (ad
 // leaveInSyncSet removes the replica from the in-sync set, retrying until the catalog confirms it. Commits wait for the
 // replica until then.
 func (r *remoteReplica) leaveInSyncSet(ctx context.Context, l *replicaLink, reason error) {
+	if me := r.mgr.opts.Topology.Load().LocalMember(); me != nil && me.Stop != topology.NotStopping {
+		<-r.mgr.ctx.Done() // The whole cluster is stopping, so the catalog keeps the set as it is.
+		return
+	}
 	if ctx.Err() == nil {
 		r.mgr.opts.Logger.Warn("removing replica from in-sync set", "replica", r.member.Name, "reason", reason)
 	}

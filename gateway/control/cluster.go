@@ -32,6 +32,12 @@ type Cluster interface {
 	Links() []PeerLink
 }
 
+// Stopper is implemented by a Cluster whose nodes can stop together.
+type Stopper interface {
+	// StopCluster makes all nodes stop without handoffs. It returns once the other nodes have confirmed that.
+	StopCluster(ctx context.Context) error
+}
+
 // ReplicaSource is implemented by a Cluster that replicates its shards.
 type ReplicaSource interface {
 	ReplicationStats() replication.Stats

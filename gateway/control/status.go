@@ -3,6 +3,7 @@ package control
 import (
 	"context"
 	"slices"
+	"strings"
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/placement"
@@ -331,6 +332,27 @@ func (st *ClusterStatus) ApplyLocalView(quorum bool, unresponsive func(topology.
 // once it holds no shards and is not a voter.
 func (st *ClusterStatus) Drained(n *NodeStatus) bool {
 	return n.Shards == 0 && !slices.Contains(st.Voters, n.Number)
+}
+
+// StopWarning says what a stop of the whole cluster would lose, and how to avoid that. It returns "" if every node that
+// has shards or a vote keeps its data on disk.
+func (st *ClusterStatus) StopWarning() string {
+	var names []string
+	advice := "To keep the keys, send SIGTERM to all nodes instead. The last one saves them if it has save points."
+	for i := range st.Nodes {
+		switch n := &st.Nodes[i]; {
+		case n.Witness:
+		case n.OnDisk:
+			advice = "To keep the keys, drain those nodes first."
+		case !st.Drained(n):
+			names = append(names, n.Name)
+		}
+	}
+	if len(names) == 0 {
+		return ""
+	}
+	return "Stopping the cluster can lose the keys on the nodes that have no log in a --dir: " +
+		strings.Join(names, ", ") + ". " + advice
 }
 
 // Node returns the member with this number, or nil if there is none.

@@ -55,6 +55,7 @@ var _ interface {
 	control.ReplicaSource
 	control.ScriptStore
 	control.SettingsSwapper
+	control.Stopper
 } = (*Member)(nil)
 
 // New returns the Member of a node that has joined c.

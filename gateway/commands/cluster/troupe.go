@@ -23,6 +23,7 @@ func (h *handlers) troupeCommands() []session.Command {
 		{Spec: &troupeRebalanceSpec, Run: troupeRebalance},
 		{Spec: &troupeRecoverSpec, Run: troupeRecover},
 		{Spec: &troupeStatusSpec, Run: troupeStatus},
+		{Spec: &troupeStopSpec, Run: troupeStop},
 	}
 }
 
@@ -53,6 +54,8 @@ var troupeHelpLines = []string{
 	"    Restarts the cluster from the surviving nodes after a permanent loss of quorum.",
 	"STATUS",
 	"    Returns the status of nodes, shards and moves as JSON.",
+	"STOP [YES]",
+	"    Stops all nodes without handoffs. YES is required if a node keeps its keys only in memory.",
 	"<node> is a node's name, ID or host, a unique prefix of one of them, or host:port.",
 }
 

@@ -114,6 +114,30 @@ func troupeRecover(s *session.Session, r *session.LocalCall) {
 	})
 }
 
+const errStopWithoutQuorum reply.Error = "ERR the cluster cannot be stopped through this node, because it has lost " +
+	"quorum: try another node, or stop each node with SHUTDOWN NOW"
+
+// troupeStop implements TROUPE STOP. If the stop could lose keys, the client must confirm with YES.
+func troupeStop(s *session.Session, r *session.LocalCall) {
+	confirmed := len(r.Args) == 3 && handler.ArgIs(r, 2, "yes")
+	stopper, inCluster := s.Server.Membership.Cluster().(control.Stopper)
+	switch {
+	case len(r.Args) > 2 && !confirmed:
+		r.Out.Error(reply.ErrSyntax)
+	case !inCluster:
+		r.Out.Error("ERR this node is isolated: stop it with SHUTDOWN or SIGTERM")
+	case s.Server.Lease.Fenced():
+		r.Out.Error(errStopWithoutQuorum)
+	default:
+		warning := control.StatusOf(s.Server.Topology.Load()).StopWarning()
+		if warning != "" && !confirmed {
+			r.Out.Error(reply.Error("ERR " + warning + " Run TROUPE STOP YES to stop anyway"))
+			return
+		}
+		runClusterChange(s, r, func(ctx context.Context, _ control.Cluster) error { return stopper.StopCluster(ctx) })
+	}
+}
+
 // formatKeyCount formats a number of keys, which may be control.Unknown.
 func formatKeyCount(keys int64) string {
 	if keys == control.Unknown {

@@ -29,6 +29,7 @@ var troupeSpec = command.Spec{
 		&troupeRebalanceSpec,
 		&troupeRecoverSpec,
 		&troupeStatusSpec,
+		&troupeStopSpec,
 	},
 }
 
@@ -162,5 +163,20 @@ var troupeAcknowledgeLossSpec = command.Spec{
 	Route:      command.RouteLocal,
 	Args: []command.Arg{
 		{Name: "id", Type: command.ArgInteger},
+	},
+}
+
+var troupeStopSpec = command.Spec{
+	Name:       "stop",
+	Number:     733,
+	Group:      command.GroupServer,
+	Since:      version.First,
+	Summary:    "Stops all nodes without handoffs",
+	Complexity: "O(N), where N is the number of nodes",
+	Arity:      -2,
+	Flags:      troupeFlags,
+	Route:      command.RouteLocal,
+	Args: []command.Arg{
+		{Name: "yes", Type: command.ArgPureToken, Token: "YES", Optional: true},
 	},
 }

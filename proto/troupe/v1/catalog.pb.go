@@ -57,6 +57,7 @@ type CatalogEntry struct {
 	//	*CatalogEntry_SettingsSwap
 	//	*CatalogEntry_AcknowledgeLoss
 	//	*CatalogEntry_KeyPatterns
+	//	*CatalogEntry_Stop
 	Change        isCatalogEntry_Change `protobuf_oneof:"change"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -367,6 +368,15 @@ func (x *CatalogEntry) GetKeyPatterns() *CatalogKeyPatterns {
 	return nil
 }
 
+func (x *CatalogEntry) GetStop() *CatalogStop {
+	if x != nil {
+		if x, ok := x.Change.(*CatalogEntry_Stop); ok {
+			return x.Stop
+		}
+	}
+	return nil
+}
+
 type isCatalogEntry_Change interface {
 	isCatalogEntry_Change()
 }
@@ -487,6 +497,10 @@ type CatalogEntry_KeyPatterns struct {
 	KeyPatterns *CatalogKeyPatterns `protobuf:"bytes,26,opt,name=key_patterns,json=keyPatterns,proto3,oneof"`
 }
 
+type CatalogEntry_Stop struct {
+	Stop *CatalogStop `protobuf:"bytes,27,opt,name=stop,proto3,oneof"`
+}
+
 func (*CatalogEntry_Bootstrap) isCatalogEntry_Change() {}
 
 func (*CatalogEntry_Lead) isCatalogEntry_Change() {}
@@ -544,6 +558,8 @@ func (*CatalogEntry_SettingsSwap) isCatalogEntry_Change() {}
 func (*CatalogEntry_AcknowledgeLoss) isCatalogEntry_Change() {}
 
 func (*CatalogEntry_KeyPatterns) isCatalogEntry_Change() {}
+
+func (*CatalogEntry_Stop) isCatalogEntry_Change() {}
 
 // CatalogBootstrap creates the cluster. The first member becomes the primary of every shard.
 type CatalogBootstrap struct {
@@ -2747,6 +2763,61 @@ func (x *CatalogGracefulRestart) GetBadDisk() bool {
 	return false
 }
 
+// CatalogStop orders all members that are not down to stop without handoffs, or confirms that order for one member.
+type CatalogStop struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The proposer.
+	Incarnation *CatalogIncarnation `protobuf:"bytes,1,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
+	// The proposer has received the order and has disconnected its clients.
+	Confirm       bool `protobuf:"varint,2,opt,name=confirm,proto3" json:"confirm,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CatalogStop) Reset() {
+	*x = CatalogStop{}
+	mi := &file_troupe_v1_catalog_proto_msgTypes[35]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CatalogStop) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CatalogStop) ProtoMessage() {}
+
+func (x *CatalogStop) ProtoReflect() protoreflect.Message {
+	mi := &file_troupe_v1_catalog_proto_msgTypes[35]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CatalogStop.ProtoReflect.Descriptor instead.
+func (*CatalogStop) Descriptor() ([]byte, []int) {
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{35}
+}
+
+func (x *CatalogStop) GetIncarnation() *CatalogIncarnation {
+	if x != nil {
+		return x.Incarnation
+	}
+	return nil
+}
+
+func (x *CatalogStop) GetConfirm() bool {
+	if x != nil {
+		return x.Confirm
+	}
+	return false
+}
+
 // CatalogSwitchover transfers shards to an in-sync replica. The primary has already stopped serving them.
 type CatalogSwitchover struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -2766,7 +2837,7 @@ type CatalogSwitchover struct {
 
 func (x *CatalogSwitchover) Reset() {
 	*x = CatalogSwitchover{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[35]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2778,7 +2849,7 @@ func (x *CatalogSwitchover) String() string {
 func (*CatalogSwitchover) ProtoMessage() {}
 
 func (x *CatalogSwitchover) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[35]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2791,7 +2862,7 @@ func (x *CatalogSwitchover) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogSwitchover.ProtoReflect.Descriptor instead.
 func (*CatalogSwitchover) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{35}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *CatalogSwitchover) GetPrimary() *CatalogIncarnation {
@@ -2847,7 +2918,7 @@ type CatalogKeys struct {
 
 func (x *CatalogKeys) Reset() {
 	*x = CatalogKeys{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[36]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2859,7 +2930,7 @@ func (x *CatalogKeys) String() string {
 func (*CatalogKeys) ProtoMessage() {}
 
 func (x *CatalogKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[36]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2872,7 +2943,7 @@ func (x *CatalogKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogKeys.ProtoReflect.Descriptor instead.
 func (*CatalogKeys) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{36}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *CatalogKeys) GetShard() uint32 {
@@ -2901,7 +2972,7 @@ type CatalogPrimary struct {
 
 func (x *CatalogPrimary) Reset() {
 	*x = CatalogPrimary{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[37]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2913,7 +2984,7 @@ func (x *CatalogPrimary) String() string {
 func (*CatalogPrimary) ProtoMessage() {}
 
 func (x *CatalogPrimary) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[37]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2926,7 +2997,7 @@ func (x *CatalogPrimary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogPrimary.ProtoReflect.Descriptor instead.
 func (*CatalogPrimary) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{37}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *CatalogPrimary) GetShard() uint32 {
@@ -2997,14 +3068,16 @@ type CatalogMember struct {
 	// The incarnation started with appendfsync always. The cluster's setting takes precedence, if there is one.
 	SyncsAlways bool `protobuf:"varint,43,opt,name=syncs_always,json=syncsAlways,proto3" json:"syncs_always,omitempty"`
 	// See CatalogGracefulRestart.
-	BadDisk       bool `protobuf:"varint,44,opt,name=bad_disk,json=badDisk,proto3" json:"bad_disk,omitempty"`
+	BadDisk bool `protobuf:"varint,44,opt,name=bad_disk,json=badDisk,proto3" json:"bad_disk,omitempty"`
+	// A topology.StopPhase; see CatalogStop.
+	StopPhase     uint32 `protobuf:"varint,60,opt,name=stop_phase,json=stopPhase,proto3" json:"stop_phase,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CatalogMember) Reset() {
 	*x = CatalogMember{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[38]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3016,7 +3089,7 @@ func (x *CatalogMember) String() string {
 func (*CatalogMember) ProtoMessage() {}
 
 func (x *CatalogMember) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[38]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3029,7 +3102,7 @@ func (x *CatalogMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogMember.ProtoReflect.Descriptor instead.
 func (*CatalogMember) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{38}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *CatalogMember) GetId() []byte {
@@ -3270,6 +3343,13 @@ func (x *CatalogMember) GetBadDisk() bool {
 	return false
 }
 
+func (x *CatalogMember) GetStopPhase() uint32 {
+	if x != nil {
+		return x.StopPhase
+	}
+	return 0
+}
+
 // CatalogAnnounced holds the address and ports that clients are given instead of those that the member listens on.
 type CatalogAnnounced struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
@@ -3284,7 +3364,7 @@ type CatalogAnnounced struct {
 
 func (x *CatalogAnnounced) Reset() {
 	*x = CatalogAnnounced{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[39]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3296,7 +3376,7 @@ func (x *CatalogAnnounced) String() string {
 func (*CatalogAnnounced) ProtoMessage() {}
 
 func (x *CatalogAnnounced) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[39]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3309,7 +3389,7 @@ func (x *CatalogAnnounced) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogAnnounced.ProtoReflect.Descriptor instead.
 func (*CatalogAnnounced) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{39}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *CatalogAnnounced) GetIp() []byte {
@@ -3358,7 +3438,7 @@ type CatalogReplica struct {
 
 func (x *CatalogReplica) Reset() {
 	*x = CatalogReplica{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[40]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3370,7 +3450,7 @@ func (x *CatalogReplica) String() string {
 func (*CatalogReplica) ProtoMessage() {}
 
 func (x *CatalogReplica) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[40]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3383,7 +3463,7 @@ func (x *CatalogReplica) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogReplica.ProtoReflect.Descriptor instead.
 func (*CatalogReplica) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{40}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *CatalogReplica) GetMember() uint32 {
@@ -3440,7 +3520,7 @@ type CatalogShard struct {
 
 func (x *CatalogShard) Reset() {
 	*x = CatalogShard{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[41]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3452,7 +3532,7 @@ func (x *CatalogShard) String() string {
 func (*CatalogShard) ProtoMessage() {}
 
 func (x *CatalogShard) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[41]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3465,7 +3545,7 @@ func (x *CatalogShard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogShard.ProtoReflect.Descriptor instead.
 func (*CatalogShard) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{41}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *CatalogShard) GetPrimary() uint32 {
@@ -3657,7 +3737,7 @@ type CatalogSnapshot struct {
 
 func (x *CatalogSnapshot) Reset() {
 	*x = CatalogSnapshot{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[42]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3669,7 +3749,7 @@ func (x *CatalogSnapshot) String() string {
 func (*CatalogSnapshot) ProtoMessage() {}
 
 func (x *CatalogSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[42]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3682,7 +3762,7 @@ func (x *CatalogSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogSnapshot.ProtoReflect.Descriptor instead.
 func (*CatalogSnapshot) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{42}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *CatalogSnapshot) GetApplied() uint64 {
@@ -3896,7 +3976,7 @@ type CatalogLoss struct {
 
 func (x *CatalogLoss) Reset() {
 	*x = CatalogLoss{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[43]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3908,7 +3988,7 @@ func (x *CatalogLoss) String() string {
 func (*CatalogLoss) ProtoMessage() {}
 
 func (x *CatalogLoss) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[43]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3921,7 +4001,7 @@ func (x *CatalogLoss) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogLoss.ProtoReflect.Descriptor instead.
 func (*CatalogLoss) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{43}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *CatalogLoss) GetId() uint64 {
@@ -3976,7 +4056,7 @@ type CatalogAcknowledgeLoss struct {
 
 func (x *CatalogAcknowledgeLoss) Reset() {
 	*x = CatalogAcknowledgeLoss{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[44]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3988,7 +4068,7 @@ func (x *CatalogAcknowledgeLoss) String() string {
 func (*CatalogAcknowledgeLoss) ProtoMessage() {}
 
 func (x *CatalogAcknowledgeLoss) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[44]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4001,7 +4081,7 @@ func (x *CatalogAcknowledgeLoss) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogAcknowledgeLoss.ProtoReflect.Descriptor instead.
 func (*CatalogAcknowledgeLoss) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{44}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *CatalogAcknowledgeLoss) GetThrough() uint64 {
@@ -4030,7 +4110,7 @@ type CatalogFailoverEvent struct {
 
 func (x *CatalogFailoverEvent) Reset() {
 	*x = CatalogFailoverEvent{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[45]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4042,7 +4122,7 @@ func (x *CatalogFailoverEvent) String() string {
 func (*CatalogFailoverEvent) ProtoMessage() {}
 
 func (x *CatalogFailoverEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[45]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4055,7 +4135,7 @@ func (x *CatalogFailoverEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogFailoverEvent.ProtoReflect.Descriptor instead.
 func (*CatalogFailoverEvent) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{45}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *CatalogFailoverEvent) GetFrom() uint32 {
@@ -4129,7 +4209,7 @@ type CatalogPreviousIncarnation struct {
 
 func (x *CatalogPreviousIncarnation) Reset() {
 	*x = CatalogPreviousIncarnation{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[46]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4141,7 +4221,7 @@ func (x *CatalogPreviousIncarnation) String() string {
 func (*CatalogPreviousIncarnation) ProtoMessage() {}
 
 func (x *CatalogPreviousIncarnation) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[46]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4154,7 +4234,7 @@ func (x *CatalogPreviousIncarnation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogPreviousIncarnation.ProtoReflect.Descriptor instead.
 func (*CatalogPreviousIncarnation) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{46}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *CatalogPreviousIncarnation) GetIncarnationId() uint32 {
@@ -4189,7 +4269,7 @@ var File_troupe_v1_catalog_proto protoreflect.FileDescriptor
 
 const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\n" +
-	"\x17troupe/v1/catalog.proto\x12\ttroupe.v1\"\xab\x0e\n" +
+	"\x17troupe/v1/catalog.proto\x12\ttroupe.v1\"\xd9\x0e\n" +
 	"\fCatalogEntry\x12\x18\n" +
 	"\arequest\x18\x01 \x01(\x04R\arequest\x12;\n" +
 	"\tbootstrap\x18\x02 \x01(\v2\x1b.troupe.v1.CatalogBootstrapH\x00R\tbootstrap\x12,\n" +
@@ -4229,7 +4309,8 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\brollback\x18) \x01(\v2\x1a.troupe.v1.CatalogRollbackH\x00R\brollback\x12E\n" +
 	"\rsettings_swap\x18< \x01(\v2\x1e.troupe.v1.CatalogSettingsSwapH\x00R\fsettingsSwap\x12N\n" +
 	"\x10acknowledge_loss\x18\x19 \x01(\v2!.troupe.v1.CatalogAcknowledgeLossH\x00R\x0facknowledgeLoss\x12B\n" +
-	"\fkey_patterns\x18\x1a \x01(\v2\x1d.troupe.v1.CatalogKeyPatternsH\x00R\vkeyPatternsB\b\n" +
+	"\fkey_patterns\x18\x1a \x01(\v2\x1d.troupe.v1.CatalogKeyPatternsH\x00R\vkeyPatterns\x12,\n" +
+	"\x04stop\x18\x1b \x01(\v2\x16.troupe.v1.CatalogStopH\x00R\x04stopB\b\n" +
 	"\x06change\"\x88\x02\n" +
 	"\x10CatalogBootstrap\x12\x1d\n" +
 	"\n" +
@@ -4383,7 +4464,10 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\vincarnation\x18\x01 \x01(\v2\x1d.troupe.v1.CatalogIncarnationR\vincarnation\x12\x0e\n" +
 	"\x02at\x18\x02 \x01(\x03R\x02at\x12\x18\n" +
 	"\aexpired\x18\x03 \x01(\bR\aexpired\x12\x19\n" +
-	"\bbad_disk\x18\x04 \x01(\bR\abadDisk\"\x8d\x02\n" +
+	"\bbad_disk\x18\x04 \x01(\bR\abadDisk\"h\n" +
+	"\vCatalogStop\x12?\n" +
+	"\vincarnation\x18\x01 \x01(\v2\x1d.troupe.v1.CatalogIncarnationR\vincarnation\x12\x18\n" +
+	"\aconfirm\x18\x02 \x01(\bR\aconfirm\"\x8d\x02\n" +
 	"\x11CatalogSwitchover\x127\n" +
 	"\aprimary\x18\x01 \x01(\v2\x1d.troupe.v1.CatalogIncarnationR\aprimary\x12-\n" +
 	"\x02to\x18\x02 \x01(\v2\x1d.troupe.v1.CatalogIncarnationR\x02to\x125\n" +
@@ -4397,7 +4481,7 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\x04keys\x18\x02 \x01(\x03R\x04keys\"6\n" +
 	"\x0eCatalogPrimary\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x0e\n" +
-	"\x02to\x18\x02 \x01(\fR\x02to\"\xe5\b\n" +
+	"\x02to\x18\x02 \x01(\fR\x02to\"\x84\t\n" +
 	"\rCatalogMember\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\fR\x04name\x12\x12\n" +
@@ -4440,7 +4524,9 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"rollbackTo\x12\x17\n" +
 	"\aboot_id\x18* \x01(\x04R\x06bootId\x12!\n" +
 	"\fsyncs_always\x18+ \x01(\bR\vsyncsAlways\x12\x19\n" +
-	"\bbad_disk\x18, \x01(\bR\abadDisk\"\xa6\x01\n" +
+	"\bbad_disk\x18, \x01(\bR\abadDisk\x12\x1d\n" +
+	"\n" +
+	"stop_phase\x18< \x01(\rR\tstopPhase\"\xa6\x01\n" +
 	"\x10CatalogAnnounced\x12\x0e\n" +
 	"\x02ip\x18\x01 \x01(\fR\x02ip\x12\x1a\n" +
 	"\bhostname\x18\x02 \x01(\fR\bhostname\x12\x1f\n" +
@@ -4551,7 +4637,7 @@ func file_troupe_v1_catalog_proto_rawDescGZIP() []byte {
 	return file_troupe_v1_catalog_proto_rawDescData
 }
 
-var file_troupe_v1_catalog_proto_msgTypes = make([]protoimpl.MessageInfo, 47)
+var file_troupe_v1_catalog_proto_msgTypes = make([]protoimpl.MessageInfo, 48)
 var file_troupe_v1_catalog_proto_goTypes = []any{
 	(*CatalogEntry)(nil),               // 0: troupe.v1.CatalogEntry
 	(*CatalogBootstrap)(nil),           // 1: troupe.v1.CatalogBootstrap
@@ -4588,18 +4674,19 @@ var file_troupe_v1_catalog_proto_goTypes = []any{
 	(*CatalogRecoverLog)(nil),          // 32: troupe.v1.CatalogRecoverLog
 	(*CatalogRaiseVersion)(nil),        // 33: troupe.v1.CatalogRaiseVersion
 	(*CatalogGracefulRestart)(nil),     // 34: troupe.v1.CatalogGracefulRestart
-	(*CatalogSwitchover)(nil),          // 35: troupe.v1.CatalogSwitchover
-	(*CatalogKeys)(nil),                // 36: troupe.v1.CatalogKeys
-	(*CatalogPrimary)(nil),             // 37: troupe.v1.CatalogPrimary
-	(*CatalogMember)(nil),              // 38: troupe.v1.CatalogMember
-	(*CatalogAnnounced)(nil),           // 39: troupe.v1.CatalogAnnounced
-	(*CatalogReplica)(nil),             // 40: troupe.v1.CatalogReplica
-	(*CatalogShard)(nil),               // 41: troupe.v1.CatalogShard
-	(*CatalogSnapshot)(nil),            // 42: troupe.v1.CatalogSnapshot
-	(*CatalogLoss)(nil),                // 43: troupe.v1.CatalogLoss
-	(*CatalogAcknowledgeLoss)(nil),     // 44: troupe.v1.CatalogAcknowledgeLoss
-	(*CatalogFailoverEvent)(nil),       // 45: troupe.v1.CatalogFailoverEvent
-	(*CatalogPreviousIncarnation)(nil), // 46: troupe.v1.CatalogPreviousIncarnation
+	(*CatalogStop)(nil),                // 35: troupe.v1.CatalogStop
+	(*CatalogSwitchover)(nil),          // 36: troupe.v1.CatalogSwitchover
+	(*CatalogKeys)(nil),                // 37: troupe.v1.CatalogKeys
+	(*CatalogPrimary)(nil),             // 38: troupe.v1.CatalogPrimary
+	(*CatalogMember)(nil),              // 39: troupe.v1.CatalogMember
+	(*CatalogAnnounced)(nil),           // 40: troupe.v1.CatalogAnnounced
+	(*CatalogReplica)(nil),             // 41: troupe.v1.CatalogReplica
+	(*CatalogShard)(nil),               // 42: troupe.v1.CatalogShard
+	(*CatalogSnapshot)(nil),            // 43: troupe.v1.CatalogSnapshot
+	(*CatalogLoss)(nil),                // 44: troupe.v1.CatalogLoss
+	(*CatalogAcknowledgeLoss)(nil),     // 45: troupe.v1.CatalogAcknowledgeLoss
+	(*CatalogFailoverEvent)(nil),       // 46: troupe.v1.CatalogFailoverEvent
+	(*CatalogPreviousIncarnation)(nil), // 47: troupe.v1.CatalogPreviousIncarnation
 }
 var file_troupe_v1_catalog_proto_depIdxs = []int32{
 	1,  // 0: troupe.v1.CatalogEntry.bootstrap:type_name -> troupe.v1.CatalogBootstrap
@@ -4625,61 +4712,63 @@ var file_troupe_v1_catalog_proto_depIdxs = []int32{
 	32, // 20: troupe.v1.CatalogEntry.recover_log:type_name -> troupe.v1.CatalogRecoverLog
 	33, // 21: troupe.v1.CatalogEntry.raise_version:type_name -> troupe.v1.CatalogRaiseVersion
 	34, // 22: troupe.v1.CatalogEntry.graceful_restart:type_name -> troupe.v1.CatalogGracefulRestart
-	35, // 23: troupe.v1.CatalogEntry.switchover:type_name -> troupe.v1.CatalogSwitchover
+	36, // 23: troupe.v1.CatalogEntry.switchover:type_name -> troupe.v1.CatalogSwitchover
 	5,  // 24: troupe.v1.CatalogEntry.recovery_point:type_name -> troupe.v1.CatalogRecoveryPoint
 	7,  // 25: troupe.v1.CatalogEntry.rollback:type_name -> troupe.v1.CatalogRollback
 	19, // 26: troupe.v1.CatalogEntry.settings_swap:type_name -> troupe.v1.CatalogSettingsSwap
-	44, // 27: troupe.v1.CatalogEntry.acknowledge_loss:type_name -> troupe.v1.CatalogAcknowledgeLoss
+	45, // 27: troupe.v1.CatalogEntry.acknowledge_loss:type_name -> troupe.v1.CatalogAcknowledgeLoss
 	2,  // 28: troupe.v1.CatalogEntry.key_patterns:type_name -> troupe.v1.CatalogKeyPatterns
-	38, // 29: troupe.v1.CatalogBootstrap.member:type_name -> troupe.v1.CatalogMember
-	20, // 30: troupe.v1.CatalogBootstrap.settings:type_name -> troupe.v1.CatalogSetting
-	38, // 31: troupe.v1.CatalogJoin.member:type_name -> troupe.v1.CatalogMember
-	36, // 32: troupe.v1.CatalogJoin.keys:type_name -> troupe.v1.CatalogKeys
-	8,  // 33: troupe.v1.CatalogJoin.stored_shards:type_name -> troupe.v1.CatalogStoredShard
-	6,  // 34: troupe.v1.CatalogJoin.replica_logs:type_name -> troupe.v1.CatalogPosition
-	8,  // 35: troupe.v1.CatalogJoin.copies:type_name -> troupe.v1.CatalogStoredShard
-	6,  // 36: troupe.v1.CatalogRecoveryPoint.positions:type_name -> troupe.v1.CatalogPosition
-	36, // 37: troupe.v1.CatalogDown.keys:type_name -> troupe.v1.CatalogKeys
-	36, // 38: troupe.v1.CatalogRemove.keys:type_name -> troupe.v1.CatalogKeys
-	37, // 39: troupe.v1.CatalogRemove.primaries:type_name -> troupe.v1.CatalogPrimary
-	20, // 40: troupe.v1.CatalogSettings.settings:type_name -> troupe.v1.CatalogSetting
-	20, // 41: troupe.v1.CatalogSettingsSwap.claims:type_name -> troupe.v1.CatalogSetting
-	20, // 42: troupe.v1.CatalogSettingsSwap.settings:type_name -> troupe.v1.CatalogSetting
-	25, // 43: troupe.v1.CatalogFunctionSwap.libraries:type_name -> troupe.v1.CatalogLibrary
-	25, // 44: troupe.v1.CatalogFunctions.libraries:type_name -> troupe.v1.CatalogLibrary
-	26, // 45: troupe.v1.CatalogLibrary.functions:type_name -> troupe.v1.CatalogFunction
-	28, // 46: troupe.v1.CatalogReplicaAdd.primary:type_name -> troupe.v1.CatalogIncarnation
-	28, // 47: troupe.v1.CatalogReplicaAdd.replica:type_name -> troupe.v1.CatalogIncarnation
-	8,  // 48: troupe.v1.CatalogReplicaAdd.shards:type_name -> troupe.v1.CatalogStoredShard
-	28, // 49: troupe.v1.CatalogReplicaDrop.primary:type_name -> troupe.v1.CatalogIncarnation
-	28, // 50: troupe.v1.CatalogReplicaDrop.replica:type_name -> troupe.v1.CatalogIncarnation
-	28, // 51: troupe.v1.CatalogMarkReplicated.primary:type_name -> troupe.v1.CatalogIncarnation
-	8,  // 52: troupe.v1.CatalogMarkReplicated.shards:type_name -> troupe.v1.CatalogStoredShard
-	28, // 53: troupe.v1.CatalogRecoverLog.dead:type_name -> troupe.v1.CatalogIncarnation
-	28, // 54: troupe.v1.CatalogRecoverLog.candidate:type_name -> troupe.v1.CatalogIncarnation
-	36, // 55: troupe.v1.CatalogRecoverLog.keys:type_name -> troupe.v1.CatalogKeys
-	28, // 56: troupe.v1.CatalogRaiseVersion.members:type_name -> troupe.v1.CatalogIncarnation
-	28, // 57: troupe.v1.CatalogGracefulRestart.incarnation:type_name -> troupe.v1.CatalogIncarnation
-	28, // 58: troupe.v1.CatalogSwitchover.primary:type_name -> troupe.v1.CatalogIncarnation
-	28, // 59: troupe.v1.CatalogSwitchover.to:type_name -> troupe.v1.CatalogIncarnation
-	8,  // 60: troupe.v1.CatalogSwitchover.shards:type_name -> troupe.v1.CatalogStoredShard
-	39, // 61: troupe.v1.CatalogMember.announced:type_name -> troupe.v1.CatalogAnnounced
-	40, // 62: troupe.v1.CatalogMember.in_sync:type_name -> troupe.v1.CatalogReplica
-	40, // 63: troupe.v1.CatalogMember.stale:type_name -> troupe.v1.CatalogReplica
-	38, // 64: troupe.v1.CatalogSnapshot.members:type_name -> troupe.v1.CatalogMember
-	41, // 65: troupe.v1.CatalogSnapshot.shards:type_name -> troupe.v1.CatalogShard
-	20, // 66: troupe.v1.CatalogSnapshot.settings:type_name -> troupe.v1.CatalogSetting
-	24, // 67: troupe.v1.CatalogSnapshot.functions:type_name -> troupe.v1.CatalogFunctions
-	46, // 68: troupe.v1.CatalogSnapshot.previous_incarnations:type_name -> troupe.v1.CatalogPreviousIncarnation
-	45, // 69: troupe.v1.CatalogSnapshot.failovers:type_name -> troupe.v1.CatalogFailoverEvent
-	5,  // 70: troupe.v1.CatalogSnapshot.recovery_point:type_name -> troupe.v1.CatalogRecoveryPoint
-	41, // 71: troupe.v1.CatalogSnapshot.recovery_point_shards:type_name -> troupe.v1.CatalogShard
-	43, // 72: troupe.v1.CatalogSnapshot.losses:type_name -> troupe.v1.CatalogLoss
-	73, // [73:73] is the sub-list for method output_type
-	73, // [73:73] is the sub-list for method input_type
-	73, // [73:73] is the sub-list for extension type_name
-	73, // [73:73] is the sub-list for extension extendee
-	0,  // [0:73] is the sub-list for field type_name
+	35, // 29: troupe.v1.CatalogEntry.stop:type_name -> troupe.v1.CatalogStop
+	39, // 30: troupe.v1.CatalogBootstrap.member:type_name -> troupe.v1.CatalogMember
+	20, // 31: troupe.v1.CatalogBootstrap.settings:type_name -> troupe.v1.CatalogSetting
+	39, // 32: troupe.v1.CatalogJoin.member:type_name -> troupe.v1.CatalogMember
+	37, // 33: troupe.v1.CatalogJoin.keys:type_name -> troupe.v1.CatalogKeys
+	8,  // 34: troupe.v1.CatalogJoin.stored_shards:type_name -> troupe.v1.CatalogStoredShard
+	6,  // 35: troupe.v1.CatalogJoin.replica_logs:type_name -> troupe.v1.CatalogPosition
+	8,  // 36: troupe.v1.CatalogJoin.copies:type_name -> troupe.v1.CatalogStoredShard
+	6,  // 37: troupe.v1.CatalogRecoveryPoint.positions:type_name -> troupe.v1.CatalogPosition
+	37, // 38: troupe.v1.CatalogDown.keys:type_name -> troupe.v1.CatalogKeys
+	37, // 39: troupe.v1.CatalogRemove.keys:type_name -> troupe.v1.CatalogKeys
+	38, // 40: troupe.v1.CatalogRemove.primaries:type_name -> troupe.v1.CatalogPrimary
+	20, // 41: troupe.v1.CatalogSettings.settings:type_name -> troupe.v1.CatalogSetting
+	20, // 42: troupe.v1.CatalogSettingsSwap.claims:type_name -> troupe.v1.CatalogSetting
+	20, // 43: troupe.v1.CatalogSettingsSwap.settings:type_name -> troupe.v1.CatalogSetting
+	25, // 44: troupe.v1.CatalogFunctionSwap.libraries:type_name -> troupe.v1.CatalogLibrary
+	25, // 45: troupe.v1.CatalogFunctions.libraries:type_name -> troupe.v1.CatalogLibrary
+	26, // 46: troupe.v1.CatalogLibrary.functions:type_name -> troupe.v1.CatalogFunction
+	28, // 47: troupe.v1.CatalogReplicaAdd.primary:type_name -> troupe.v1.CatalogIncarnation
+	28, // 48: troupe.v1.CatalogReplicaAdd.replica:type_name -> troupe.v1.CatalogIncarnation
+	8,  // 49: troupe.v1.CatalogReplicaAdd.shards:type_name -> troupe.v1.CatalogStoredShard
+	28, // 50: troupe.v1.CatalogReplicaDrop.primary:type_name -> troupe.v1.CatalogIncarnation
+	28, // 51: troupe.v1.CatalogReplicaDrop.replica:type_name -> troupe.v1.CatalogIncarnation
+	28, // 52: troupe.v1.CatalogMarkReplicated.primary:type_name -> troupe.v1.CatalogIncarnation
+	8,  // 53: troupe.v1.CatalogMarkReplicated.shards:type_name -> troupe.v1.CatalogStoredShard
+	28, // 54: troupe.v1.CatalogRecoverLog.dead:type_name -> troupe.v1.CatalogIncarnation
+	28, // 55: troupe.v1.CatalogRecoverLog.candidate:type_name -> troupe.v1.CatalogIncarnation
+	37, // 56: troupe.v1.CatalogRecoverLog.keys:type_name -> troupe.v1.CatalogKeys
+	28, // 57: troupe.v1.CatalogRaiseVersion.members:type_name -> troupe.v1.CatalogIncarnation
+	28, // 58: troupe.v1.CatalogGracefulRestart.incarnation:type_name -> troupe.v1.CatalogIncarnation
+	28, // 59: troupe.v1.CatalogStop.incarnation:type_name -> troupe.v1.CatalogIncarnation
+	28, // 60: troupe.v1.CatalogSwitchover.primary:type_name -> troupe.v1.CatalogIncarnation
+	28, // 61: troupe.v1.CatalogSwitchover.to:type_name -> troupe.v1.CatalogIncarnation
+	8,  // 62: troupe.v1.CatalogSwitchover.shards:type_name -> troupe.v1.CatalogStoredShard
+	40, // 63: troupe.v1.CatalogMember.announced:type_name -> troupe.v1.CatalogAnnounced
+	41, // 64: troupe.v1.CatalogMember.in_sync:type_name -> troupe.v1.CatalogReplica
+	41, // 65: troupe.v1.CatalogMember.stale:type_name -> troupe.v1.CatalogReplica
+	39, // 66: troupe.v1.CatalogSnapshot.members:type_name -> troupe.v1.CatalogMember
+	42, // 67: troupe.v1.CatalogSnapshot.shards:type_name -> troupe.v1.CatalogShard
+	20, // 68: troupe.v1.CatalogSnapshot.settings:type_name -> troupe.v1.CatalogSetting
+	24, // 69: troupe.v1.CatalogSnapshot.functions:type_name -> troupe.v1.CatalogFunctions
+	47, // 70: troupe.v1.CatalogSnapshot.previous_incarnations:type_name -> troupe.v1.CatalogPreviousIncarnation
+	46, // 71: troupe.v1.CatalogSnapshot.failovers:type_name -> troupe.v1.CatalogFailoverEvent
+	5,  // 72: troupe.v1.CatalogSnapshot.recovery_point:type_name -> troupe.v1.CatalogRecoveryPoint
+	42, // 73: troupe.v1.CatalogSnapshot.recovery_point_shards:type_name -> troupe.v1.CatalogShard
+	44, // 74: troupe.v1.CatalogSnapshot.losses:type_name -> troupe.v1.CatalogLoss
+	75, // [75:75] is the sub-list for method output_type
+	75, // [75:75] is the sub-list for method input_type
+	75, // [75:75] is the sub-list for extension type_name
+	75, // [75:75] is the sub-list for extension extendee
+	0,  // [0:75] is the sub-list for field type_name
 }
 
 func init() { file_troupe_v1_catalog_proto_init() }
@@ -4717,6 +4806,7 @@ func file_troupe_v1_catalog_proto_init() {
 		(*CatalogEntry_SettingsSwap)(nil),
 		(*CatalogEntry_AcknowledgeLoss)(nil),
 		(*CatalogEntry_KeyPatterns)(nil),
+		(*CatalogEntry_Stop)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -4724,7 +4814,7 @@ func file_troupe_v1_catalog_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_troupe_v1_catalog_proto_rawDesc), len(file_troupe_v1_catalog_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   47,
+			NumMessages:   48,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

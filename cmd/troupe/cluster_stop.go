@@ -1,0 +1,54 @@
+package main
+
+import (
+	"fmt"
+
+	"github.com/spf13/cobra"
+	"github.com/troupedb/troupe/actors/topology"
+)
+
+func stopCommand(node *nodeClient) *cobra.Command {
+	var confirmer confirmation
+	cmd := &cobra.Command{
+		Use:   "stop",
+		Short: "Stop all nodes, leaving their data on their disks",
+		Long: "Stops all nodes without handoffs or failovers, and changes no setting. Afterwards, start the nodes " +
+			"with their usual flags, in any order.\nThe command succeeds once every node that is not down has " +
+			"confirmed the stop. Each then syncs its log and exits with 0; let it do so before you cut the power. " +
+			"If a node has no --dir, the command warns that keys can be lost and asks for confirmation.",
+		Args: cobra.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error {
+			defer node.close()
+			return stopCluster(c, node, &confirmer)
+		},
+	}
+	confirmer.addFlag(cmd)
+	return cmd
+}
+
+func stopCluster(c *cobra.Command, node *nodeClient, confirmer *confirmation) error {
+	st, err := node.status()
+	if err != nil {
+		return err
+	}
+	args := []string{"TROUPE", "STOP"}
+	if warning := st.StopWarning(); warning != "" {
+		if err := confirmer.confirm(c, warning); err != nil {
+			return err
+		}
+		args = append(args, "YES")
+	}
+	if _, err := node.call(args...); err != nil {
+		return err
+	}
+	stopped := len(st.Nodes)
+	for _, n := range sortedNodes(st.Nodes) {
+		if n.State == topology.Down.String() {
+			stopped--
+			fmt.Fprintf(c.OutOrStdout(), "Node %s was already down. If its process is running, stop it.\n", nodeName(n))
+		}
+	}
+	fmt.Fprintf(c.OutOrStdout(), "The cluster has stopped serving, and %s will exit in a moment.\n",
+		plural(stopped, "node"))
+	return nil
+}
