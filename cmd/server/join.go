@@ -153,7 +153,7 @@ func (n *Node) joinProgress(report func(string)) func(cluster.PendingNode, strin
 			known = true
 			if settings := pending.Settings(); !n.accessReset.Pending(settings) {
 				// Rejected settings are logged once the node has joined.
-				n.Server.AdoptUsers(func() { _ = n.Settings.Adopt(settings) })
+				n.Server.AdoptUsers(func() { _ = n.Settings.AdoptAll(settings) })
 			}
 			n.membership.SetWaiting(member.Waiting{PendingNode: pending})
 		}

@@ -84,7 +84,7 @@ func (n *Node) initialSettings(cfg *Config, maxClients int64) map[string]string 
 func (n *Node) adoptClusterSettings(pairs []string) {
 	pairs = slices.Concat(config.UserSettings(acl.Stored{}), config.Defaults(config.CatalogOnly), pairs)
 	resets := n.Settings.Value(config.AccessResets)
-	if err := n.Settings.Adopt(pairs); err != nil {
+	if err := n.Settings.AdoptAll(pairs); err != nil {
 		n.log.Warn("cannot apply some cluster settings on this node", "error", err)
 	}
 	if labels := n.Settings.Value(config.AccessResets); labels != resets && !n.Server.Loading.Active() {

@@ -43,6 +43,7 @@ func (v *statusView) show(w io.Writer, st *control.ClusterStatus, now time.Time)
 	}
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	v.printNodes(t, st, nodes, now)
+	v.showOverrides(t, st, nodes)
 	showMoves(t, st)
 	showSplits(t, st, nodes, now)
 	showFailovers(t, st, now)

@@ -196,8 +196,11 @@ func overriddenSettings(flags *pflag.FlagSet, node *server.Node) (notes []string
 	for _, c := range node.Settings.Changes() {
 		// The node reports a replication factor mismatch itself, and requirepass may be any current password.
 		if f := flags.Lookup(c.Name); f.Changed && c.Name != "replication-factor" && c.Name != "requirepass" {
-			notes = append(notes,
-				flagOrigin(f)+" has no effect: the cluster already has a different value; use CONFIG SET to change it")
+			advice := "use CONFIG SET to change it"
+			if _, err := node.Settings.Removable([][]byte{[]byte(c.Name)}); err == "" {
+				advice = node.Target().Complete(fmt.Sprintf("remove it with `troupe cluster unset %s`", c.Name))
+			}
+			notes = append(notes, flagOrigin(f)+" has no effect: the cluster already has a different value; "+advice)
 		}
 	}
 	// A smaller number is not reported, because the cluster may have started with it and split since.

@@ -141,6 +141,7 @@ func TestSuggestedCommands(t *testing.T) {
 	placeholders := strings.NewReplacer(
 		"remove %s %s", "remove n2 "+flags, "--host %[3]s --port %[4]d", flags, "--host HOST --port PORT", flags,
 		"--host %s --port %d", flags, "--slots %s", "--slots 0-1023",
+		"unset %s", "unset timeout", "SETTING", "timeout",
 		"NODE", "n2", "%[1]s", "n2", "remove %s", "remove n2", "drain %s", "drain n2", "SHARD", "0",
 		"shrink N", "shrink 2", "HOST:PORT", source, "old:6379", source, "restore %s", "restore backups",
 		"/var/lib/redis/", "", "/backups", "backups", "DIR", "backups", "FILE", "dump.rdb", "%s", "dump.rdb", "%d", "1")

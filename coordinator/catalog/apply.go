@@ -74,6 +74,9 @@ func (s *State) dispatch(e *Entry) Result {
 	case *troupev1.CatalogEntry_MoveAbort:
 		return s.applyMoveAbort(c.MoveAbort)
 	case *troupev1.CatalogEntry_Settings:
+		if removed := c.Settings.GetRemoved(); len(removed) > 0 {
+			return s.removeSettings(removed)
+		}
 		return s.applySettings(c.Settings.GetSettings())
 	case *troupev1.CatalogEntry_SettingsSwap:
 		return s.applySettingsSwap(c.SettingsSwap)

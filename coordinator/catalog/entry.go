@@ -181,6 +181,15 @@ func NewSettings(pairs ...string) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_Settings{Settings: e}}
 }
 
+// NewSettingsRemoval returns an entry that removes the cluster's values of the named settings.
+func NewSettingsRemoval(names ...string) *Entry {
+	e := &troupev1.CatalogSettings{}
+	for _, name := range names {
+		e.Removed = append(e.Removed, []byte(name))
+	}
+	return &Entry{Change: &troupev1.CatalogEntry_Settings{Settings: e}}
+}
+
 func encodeSettings(pairs []string) (e []*troupev1.CatalogSetting) {
 	for pair := range slices.Chunk(pairs, 2) {
 		e = append(e, &troupev1.CatalogSetting{Name: []byte(pair[0]), Value: []byte(pair[1])})

@@ -55,6 +55,20 @@ func (s *State) applySettings(e []*troupev1.CatalogSetting) Result {
 	return r
 }
 
+// removeSettings removes those of the named settings that have a value.
+func (s *State) removeSettings(names [][]byte) Result {
+	r := unchanged()
+	for _, name := range names {
+		if i, ok := s.findSetting(string(name)); ok {
+			s.settings, s.settingsEpoch, r = slices.Delete(s.settings, i, i+1), s.epoch+1, changed()
+		}
+	}
+	if len(s.settings) == 0 {
+		s.settings = nil // This matches a state that was restored from a snapshot.
+	}
+	return r
+}
+
 // digest hashes a setting, so that an entry can refer to a large value without containing it.
 func digest(name, value []byte) []byte {
 	h := sha256.New()

@@ -158,6 +158,12 @@ func (c *Cluster) SetSettings(ctx context.Context, pairs ...string) error {
 	return err
 }
 
+// UnsetSettings removes the cluster's values of the named settings.
+func (c *Cluster) UnsetSettings(ctx context.Context, names ...string) error {
+	_, err := c.Propose(ctx, catalog.NewSettingsRemoval(names...))
+	return err
+}
+
 // SwapSettings is a compare-and-swap: it applies newPairs if the cluster's settings match oldPairs. Both hold
 // name-value pairs. It reports whether the swap took place, or the settings already had the new values.
 func (c *Cluster) SwapSettings(ctx context.Context, oldPairs, newPairs []string) (swapped bool, err error) {

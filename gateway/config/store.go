@@ -21,7 +21,9 @@ type Store struct {
 	mu     sync.Mutex
 	params map[string]*parameter // by name and by alias
 	values map[*parameter]value
-	names  []string // sorted names that wildcard patterns can match
+	// overridden holds the parameters for which the cluster had a value at the last AdoptAll.
+	overridden map[*parameter]bool
+	names      []string // sorted names that wildcard patterns can match
 	// clientCapacity returns how many of n requested client connections the machine can support.
 	clientCapacity func(n int64) int64
 	subscribers    []func(*Snapshot)
@@ -213,12 +215,12 @@ func (s *Store) Split(pairs [][]byte) (clusterWide []string, local [][]byte, err
 func (s *Store) Adopt(pairs []string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.adopt(pairs)
+	return s.adopt(maps.Clone(s.values), pairs)
 }
 
-func (s *Store) adopt(pairs []string) error {
+// adopt applies pairs to values, which it takes ownership of, and makes the result current.
+func (s *Store) adopt(values map[*parameter]value, pairs []string) error {
 	var errs []error
-	values := maps.Clone(s.values)
 	for i := 0; i+1 < len(pairs); i += 2 {
 		p := s.params[pairs[i]]
 		if p == nil || p.scope == scopeNode || p.immutable {

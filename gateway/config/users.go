@@ -2,6 +2,7 @@ package config
 
 import (
 	"context"
+	"maps"
 
 	"github.com/troupedb/troupe/coordinator/catalog"
 	"github.com/troupedb/troupe/shard/command/acl"
@@ -38,5 +39,5 @@ func (s *Store) SwapSettings(_ context.Context, before, after []string) (bool, e
 			return false, nil
 		}
 	}
-	return true, s.adopt(after)
+	return true, s.adopt(maps.Clone(s.values), after)
 }

@@ -79,6 +79,13 @@ type ClusterSettings interface {
 	SetSettings(ctx context.Context, pairs ...string) error
 }
 
+// SettingsRemover is implemented by a Cluster that can return settings to the nodes' own values.
+type SettingsRemover interface {
+	// UnsetSettings removes the cluster's values of the named settings. Each node applies that shortly afterwards
+	// through config.Store.AdoptAll.
+	UnsetSettings(ctx context.Context, names ...string) error
+}
+
 // SettingsSwapper changes settings by compare-and-swap. A Cluster with a catalog does so for all nodes, and a
 // config.Store for its own node.
 type SettingsSwapper interface {

@@ -54,6 +54,7 @@ var _ interface {
 	control.RejectionCounter
 	control.ReplicaSource
 	control.ScriptStore
+	control.SettingsRemover
 	control.SettingsSwapper
 	control.Stopper
 } = (*Member)(nil)

@@ -56,11 +56,26 @@ type Vitals struct {
 	SaveBlocksWrites bool `json:"save_blocks_writes"`
 
 	Memory MemoryVitals `json:"memory"`
-	Access *Access      `json:"access,omitempty"` // nil if the node has only just started
+	// Settings holds the cluster-wide settings that the node does not leave at their defaults.
+	Settings []Setting `json:"settings,omitempty"`
+	Access   *Access   `json:"access,omitempty"` // nil if the node has only just started
 
 	// Unloaded lists the snapshot files on the node whose data the cluster has not loaded.
 	Unloaded []SnapshotFile `json:"unloaded_snapshots,omitempty"`
 }
+
+// Setting is a node's value of a cluster-wide setting. HiddenValue replaces free text, which can be a secret.
+type Setting struct {
+	Name  string `json:"name"`
+	Value string `json:"value"` // the value in force
+	Own   string `json:"own"`   // the value from the node's flags or file, or the default
+	// Overridden is true if Value was set for the whole cluster with CONFIG SET. Differs is true if it is not Own.
+	Overridden bool `json:"overridden"`
+	Differs    bool `json:"differs"`
+}
+
+// HiddenValue stands for a value of a Setting that is not empty and must not be shown.
+const HiddenValue = "(hidden)"
 
 // Access describes problems with the users and their passwords.
 type Access struct {

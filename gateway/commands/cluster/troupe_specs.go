@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"github.com/troupedb/troupe/gateway/commands/configcmd"
 	"github.com/troupedb/troupe/gateway/commands/info"
 	"github.com/troupedb/troupe/gateway/redisync/upstream"
 	"github.com/troupedb/troupe/gateway/version"
@@ -30,6 +31,7 @@ var troupeSpec = command.Spec{
 		&troupeRecoverSpec,
 		&troupeStatusSpec,
 		&troupeStopSpec,
+		&configcmd.TroupeUnsetSpec,
 	},
 }
 

@@ -16,6 +16,7 @@ func Commands(settings *config.Store, reporter *info.Reporter) []session.Command
 		{Spec: &configResetstatSpec, Run: h.configResetstat, ForPeer: h.configResetstatForPeer},
 		{Spec: &configRewriteSpec, Run: h.configRewrite},
 		{Spec: &configSetSpec, Run: h.configSet, ForPeer: h.configSetForPeer},
+		{Spec: &TroupeUnsetSpec, Run: h.troupeUnset, ForPeer: h.troupeUnsetForPeer},
 	}
 }
 

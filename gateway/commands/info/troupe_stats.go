@@ -167,11 +167,28 @@ func (rp *Reporter) vitals(saves *snapshot.SaveStatus) stats.Vitals {
 		AlertSilence: rp.Settings.Value("alert-silence"), Spanning: srv.Stats.Spanning.Top(now.UnixMilli()),
 		ReplaceAfter: replaceAfter, SaveBlocksWrites: limits.CannotSave, MinReplicas: limits.MinReplicas,
 		Access:       s.Access.Load(),
+		Settings:     rp.settingOrigins(),
 		Memory:       rp.memoryVitals(),
 		Unloaded:     saves.Unloaded,
 		Connectivity: stats.Connectivity{Rejections: rejections(srv), Unreachable: unreachablePeers(srv)},
 		Credentials:  *cmp.Or(s.Credentials.Load(), &stats.Credentials{}),
 	}
+}
+
+// settingOrigins returns the value of stats.Vitals.Settings.
+func (rp *Reporter) settingOrigins() (settings []stats.Setting) {
+	for _, o := range rp.Settings.Origins() {
+		show := func(value string) string {
+			if o.Secret && value != "" {
+				return stats.HiddenValue
+			}
+			return value
+		}
+		settings = append(settings, stats.Setting{
+			Name: o.Name, Value: show(o.Value), Own: show(o.Own), Overridden: o.Overridden, Differs: o.Value != o.Own,
+		})
+	}
+	return settings
 }
 
 // unreachablePeers returns how long each unreachable peer has been unreachable, in milliseconds. Peers that are marked

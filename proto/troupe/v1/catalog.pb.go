@@ -1693,8 +1693,10 @@ func (x *CatalogMoveAbort) GetMove() uint64 {
 
 // CatalogSettings changes cluster-wide settings atomically.
 type CatalogSettings struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Settings      []*CatalogSetting      `protobuf:"bytes,1,rep,name=settings,proto3" json:"settings,omitempty"`
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Settings []*CatalogSetting      `protobuf:"bytes,1,rep,name=settings,proto3" json:"settings,omitempty"`
+	// The names of the settings to remove. An entry that removes settings sets none.
+	Removed       [][]byte `protobuf:"bytes,2,rep,name=removed,proto3" json:"removed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1732,6 +1734,13 @@ func (*CatalogSettings) Descriptor() ([]byte, []int) {
 func (x *CatalogSettings) GetSettings() []*CatalogSetting {
 	if x != nil {
 		return x.Settings
+	}
+	return nil
+}
+
+func (x *CatalogSettings) GetRemoved() [][]byte {
+	if x != nil {
+		return x.Removed
 	}
 	return nil
 }
@@ -4389,9 +4398,10 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\x04move\x18\x02 \x01(\x04R\x04move\"<\n" +
 	"\x10CatalogMoveAbort\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x12\n" +
-	"\x04move\x18\x02 \x01(\x04R\x04move\"H\n" +
+	"\x04move\x18\x02 \x01(\x04R\x04move\"b\n" +
 	"\x0fCatalogSettings\x125\n" +
-	"\bsettings\x18\x01 \x03(\v2\x19.troupe.v1.CatalogSettingR\bsettings\"\x7f\n" +
+	"\bsettings\x18\x01 \x03(\v2\x19.troupe.v1.CatalogSettingR\bsettings\x12\x18\n" +
+	"\aremoved\x18\x02 \x03(\fR\aremoved\"\x7f\n" +
 	"\x13CatalogSettingsSwap\x121\n" +
 	"\x06claims\x18\x01 \x03(\v2\x19.troupe.v1.CatalogSettingR\x06claims\x125\n" +
 	"\bsettings\x18\x02 \x03(\v2\x19.troupe.v1.CatalogSettingR\bsettings\":\n" +

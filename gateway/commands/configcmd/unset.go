@@ -1,0 +1,68 @@
+package configcmd
+
+import (
+	"context"
+
+	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/gateway/commands/internal/handler"
+	"github.com/troupedb/troupe/gateway/control"
+	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/version"
+	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/reply"
+)
+
+// TroupeUnsetSpec describes TROUPE UNSET. It is exported because package cluster defines the TROUPE command.
+var TroupeUnsetSpec = command.Spec{
+	Name:       "unset",
+	Number:     734,
+	Group:      command.GroupServer,
+	Since:      version.First,
+	Summary:    "Undoes CONFIG SET, so that each node uses the value from its own flags or file again",
+	Complexity: "O(N), where N is the number of settings",
+	Arity:      -3,
+	Flags:      command.Admin | command.NoScript | command.NoMulti | command.Stale,
+	Route:      command.RouteLocal,
+	Args: []command.Arg{
+		{Name: "setting", Type: command.ArgString, Multiple: true},
+	},
+}
+
+// troupeUnset implements TROUPE UNSET. Like CONFIG SET, it replies once all nodes have applied the change.
+func (h *handlers) troupeUnset(s *session.Session, r *session.LocalCall) {
+	names, invalid := h.settings.Removable(r.Args[2:])
+	catalog, inCluster := s.Server.Membership.Cluster().(control.SettingsRemover)
+	switch {
+	case invalid != "":
+		r.Out.Error(invalid)
+		return
+	case !inCluster:
+		r.Out.Error("ERR this node is isolated, so CONFIG SET lasts only until it restarts")
+		return
+	}
+	unset := func(ctx context.Context) error { return catalog.UnsetSettings(ctx, names...) }
+	handler.RunCatalogOp(s, r, handler.CatalogTimeout, unset, func(r *session.LocalCall, err error) {
+		if err != nil {
+			r.Out.Error(handler.ClientError(s.Server, err))
+			return
+		}
+		applied := func(replies session.PeerReplies) bool {
+			allApplied := !h.settings.Overridden(names...) && s.Server.Unresponsive(replies) == ""
+			replies.Each(func(_ topology.MemberNumber, v reply.Value) { allApplied = allApplied && v.Int == 0 })
+			return allApplied
+		}
+		r.QueryUntil(s, toByteSlices(names), applied, func(r *session.LocalCall, _ session.PeerReplies) {
+			s.Refresh()
+			r.Out.OK()
+		})
+	})
+}
+
+// troupeUnsetForPeer replies with 1 if this node still has an override for one of the named settings, and 0 otherwise.
+func (h *handlers) troupeUnsetForPeer(_ *session.Server, args [][]byte, w *reply.Writer) {
+	if h.settings.Overridden(handler.ToStrings(args)...) {
+		w.Int(1)
+	} else {
+		w.Int(0)
+	}
+}
