@@ -133,6 +133,7 @@ func TestUnsetOverride(t *testing.T) {
 	second.wrap = func(cmd *exec.Cmd) { cmd.Args = append(cmd.Args, "--timeout", "500") }
 	c.start(c.nodes...)
 	c.awaitBalanced(c.nodes...)
+	first.expectCLI("status", 0, "The nodes disagree about timeout.")
 	first.mustDo("CONFIG", "SET", "timeout", "100", "masterauth", "secret")
 	first.expectCLI("status", 0, "500 on n2")
 	if report := first.mustDo("TROUPE", "STATS", "1", "0"); strings.Contains(report, `"secret"`) {

@@ -133,7 +133,7 @@ var checks = []func(*Cluster) *Finding{
 	perNode(checkClients), perNode(checkOutputBuffers), perNode(checkDiskUsage), perNode(checkFsyncTime),
 	perNode(checkCertificate), perNode(checkLargeKey), checkStalledTasks, perNode(checkPanics), checkShardCount,
 	checkVersions, checkImport, perNode(checkHandshakes), perNode(checkCredentials), checkRotation,
-	checkHotSlot, perNode(checkLargeSlot), checkKeyPattern,
+	checkHotSlot, perNode(checkLargeSlot), checkKeyPattern, checkMemoryLimits, checkZones, checkSettings,
 }
 
 // report returns the stats of a node, or nil if it has not reported recently.
