@@ -1,14 +1,38 @@
 package peer
 
-import "sync/atomic"
+import (
+	"hash/maphash"
+	"sync/atomic"
+
+	"github.com/troupedb/troupe/shard/engine"
+)
 
 // barrier keeps a client's commands in order while a shard moves. If a node refuses a command because the shard has not
 // arrived yet, it must also refuse the later commands that are in flight, even if the shard arrives in the meantime.
 //
 // Each request therefore carries a generation, which the sender increments after a refusal. Once a shard has refused a
 // request, it refuses all requests of that generation or older.
+//
+// If the shard has refused a request only because its key is in doubt, the barrier is raised for that key alone. Such a
+// request is resent again and again, and would otherwise take the requests for all other keys with it each time.
 type barrier struct {
 	lowest atomic.Uint64 // the lowest generation that may pass
+
+	// These fields are guarded by the shard's mailbox lock.
+	lowestByKey  map[keyHash]uint64 // the lowest generation that may pass, for keys that have been in doubt
+	lowestForAll uint64             // the maximum of lowestByKey
+}
+
+// maxBarrierKeys limits the number of keys for which a barrier is raised individually.
+const maxBarrierKeys = 1024
+
+// keyHash identifies a key. A collision only causes a request to be resent.
+type keyHash uint64
+
+var keySeed = maphash.MakeSeed()
+
+func hashKey(r *engine.Request) keyHash {
+	return keyHash(maphash.Bytes(keySeed, r.Args[r.Key]) + uint64(r.DB))
 }
 
 // blocks reports whether requests of the given generation must be refused.
@@ -21,6 +45,35 @@ func (b *barrier) raise(generation uint64) {
 		if generation < prev || b.lowest.CompareAndSwap(prev, generation+1) {
 			return
 		}
+	}
+}
+
+// admit reports whether a request may pass. Otherwise it marks the request as refused, and as in doubt if the barrier
+// is raised only for its key. The caller must hold the shard's mailbox lock.
+func (b *barrier) admit(r *engine.Request, generation uint64) bool {
+	if b.blocks(generation) {
+		r.Refused = true
+	} else if generation < b.lowestForAll && generation < b.lowestByKey[hashKey(r)] {
+		r.Refused, r.InDoubt = true, true
+	}
+	return !r.Refused
+}
+
+// raiseFor records that r, a request of the given generation, was refused. The caller must hold the shard's mailbox
+// lock.
+func (b *barrier) raiseFor(r *engine.Request, generation uint64) {
+	if !r.InDoubt {
+		b.raise(generation)
+		return
+	}
+	if b.lowestByKey == nil {
+		b.lowestByKey = map[keyHash]uint64{}
+	}
+	key := hashKey(r)
+	b.lowestByKey[key] = max(b.lowestByKey[key], generation+1)
+	if b.lowestForAll = max(b.lowestForAll, generation+1); len(b.lowestByKey) > maxBarrierKeys {
+		b.raise(b.lowestForAll - 1) // This covers all the keys, and costs the others one more round trip.
+		b.lowestByKey = nil
 	}
 }
 

@@ -224,7 +224,8 @@ func (c *inboundConn) handleRequest(f *frame) error {
 	}
 	barrier := c.barriers.forRequest(index, generation)
 	if c.fenced || otherSlot {
-		c.refuse(f, r, barrier, generation)
+		barrier.raise(generation)
+		c.refuse(f, r)
 		return nil
 	}
 	w := &c.conn.W
@@ -242,8 +243,8 @@ func (c *inboundConn) handleRequest(f *frame) error {
 		return nil
 	}
 	// The shard may have refused or deferred an earlier request on the same key until the lock was taken.
-	if barrier.blocks(generation) {
-		c.refuse(f, r, barrier, generation)
+	if c.run = r.ToEngine(w, c.now); !barrier.admit(&c.run, generation) {
+		c.refuse(f, r)
 		return nil
 	}
 	if !c.bursts.admit(r, c.now) {
@@ -253,7 +254,6 @@ func (c *inboundConn) handleRequest(f *frame) error {
 	var start int
 	w.Buf, start = beginFrame(w.Buf, kindReply, f.id)
 	bodyStart := len(w.Buf)
-	c.run = r.ToEngine(w, c.now)
 	c.run.MaxElements = c.net.MaxInlineElements
 	switch ok := h.Execute(&c.run); {
 	case !ok:
@@ -263,7 +263,8 @@ func (c *inboundConn) handleRequest(f *frame) error {
 		w.Error(reply.ErrInternal)
 	case c.run.Refused:
 		w.Buf = w.Buf[:start]
-		c.refuse(f, r, barrier, generation)
+		barrier.raiseFor(&c.run, generation)
+		c.refuse(f, r)
 		return nil
 	case c.run.Waits:
 		w.Buf = w.Buf[:start]
@@ -293,10 +294,9 @@ func (c *inboundConn) checkCommand(flags command.Flag) reply.Error {
 	return c.net.CheckCommand(flags)
 }
 
-// refuse returns a request to its sender without running it, and raises the shard's barrier.
-func (c *inboundConn) refuse(f *frame, r *wire.Request, b *barrier, generation uint64) {
+// refuse returns a request to its sender without running it. The shard's barrier must have been raised for it.
+func (c *inboundConn) refuse(f *frame, r *wire.Request) {
 	c.bursts.markReturned(r.Burst, c.now)
-	b.raise(generation)
 	c.writeFrame(kindRefused, f.id, f.content)
 }
 
@@ -382,7 +382,7 @@ func (c *inboundConn) postToShard(h *shard.Handle, barrier *barrier, f *frame) {
 		if b.count(len(out.Buf)); !run.Refused {
 			b.countTime(time.Since(started))
 		} else if !deferred {
-			barrier.raise(generation)
+			barrier.raiseFor(run, generation)
 		}
 		c.conn.Post(func() {
 			if b != nil {
@@ -402,7 +402,7 @@ func (c *inboundConn) postToShard(h *shard.Handle, barrier *barrier, f *frame) {
 		})
 	}
 	message.Guard = func() bool {
-		return !barrier.blocks(generation) && !c.net.Fenced() && run.Admit()
+		return !c.net.Fenced() && barrier.admit(run, generation) && run.Admit()
 	}
 	h.Send(message)
 }

@@ -14,8 +14,9 @@ import (
 type ReplyHandler interface {
 	// Replied delivers the reply of a command that has run.
 	Replied(ticket uint64, reply []byte)
-	// Refused means that the command has not run, because its shard is not on the target node. request is the encoded
-	// request; see wire.ParseRequest. Later requests that the loop has already sent to that shard are refused too.
+	// Refused means that the command has not run, because its shard is not on the target node or its key is in doubt.
+	// request is the encoded request; see wire.ParseRequest. Later requests that the loop has already sent for that key
+	// are refused too.
 	Refused(ticket uint64, request []byte)
 	// Deferred means that the command has not run, because earlier requests of its wire.Burst had large replies, or
 	// because it is ordered and one of them has not run. request is the encoded request.

@@ -16,6 +16,13 @@ func (tc *testCluster) setState(node int, state topology.State, observers ...int
 	}
 }
 
+// anyLocked reports whether a key of the given shard on the given node is locked.
+func (tc *testCluster) anyLocked(node, shardIndex int) bool {
+	locked := make(chan bool)
+	tc.nodes[node].Coordinator.Shards.Get(shardIndex).TestingSend(func(e *engine.Engine) { locked <- e.AnyLocked() })
+	return <-locked
+}
+
 // awaitValue waits until key is no longer locked by an in-doubt transaction, and returns its value.
 func (tc *testCluster) awaitValue(c *rawClient, key string) (value string) {
 	tc.t.Helper()
@@ -69,11 +76,7 @@ func TestTransactionIsAtomicAfterEachNodeWasDown(t *testing.T) {
 	local, remote, first, second := keyInShard(0, 1), keyInShard(1, 1), tc.dial(0), tc.dial(1)
 	proxies[1].stall.Store(new("written"))
 	first.send(encodeCommand("MSET", local, "written", remote, "written"))
-	tc.await("the remote participant to lock its key", func() bool {
-		locked := make(chan bool)
-		tc.nodes[1].Coordinator.Shards.Get(1).TestingSend(func(e *engine.Engine) { locked <- e.AnyLocked() })
-		return <-locked
-	})
+	tc.await("the remote participant to lock its key", func() bool { return tc.anyLocked(1, 1) })
 
 	tc.setState(1, topology.Down, 0)
 	outcome := first.read()

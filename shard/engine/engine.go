@@ -172,6 +172,8 @@ type Request struct {
 	// waiting for a lock is also refused by Admit and by Engine.RejectWaiters. It is set before Handle returns or
 	// before Done is called.
 	Refused bool
+	// InDoubt reports that the request was refused because its key is in doubt. The shard still serves other keys.
+	InDoubt bool
 }
 
 // Handle runs a request and reports whether it must wait, because a saga has locked its key or because it exceeds
@@ -308,6 +310,7 @@ func (e *Engine) waitIfLocked(r *Request) bool {
 		return false
 	}
 	if r.Refused = e.branches.lockedInDoubt(&e.locks)(key); r.Refused {
+		r.InDoubt = true
 		return false
 	}
 	if r.Done != nil {

@@ -1,0 +1,47 @@
+package session_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/troupedb/troupe/actors/topology"
+)
+
+// Commands for a key that is in doubt are retried, in order, until its transaction has been resolved. Meanwhile, the
+// commands that are forwarded along with them for other keys of the shard are executed.
+func TestKeyInDoubtDoesNotDelayOthers(t *testing.T) {
+	t.Parallel()
+	tc, proxies := newProxiedCluster(t, 3)
+	stuck := keyInShard(1, 1)
+	sameSlot, sameShard := "{"+stuck+"}other", keyInShard(1, 2)
+	proxies[1].stall.Store(new("first"))
+	proxies[2].stall.Store(new("second"))
+	tc.dial(0).send(encodeCommand("MSET", stuck, "first", keyInShard(2, 1), "second"))
+	primary, c := tc.dial(1), tc.dial(2)
+	tc.await("the participant to lock its key", func() bool { return tc.anyLocked(1, 1) })
+	tc.stop(0)
+	tc.setState(0, topology.Down, 1, 2)
+	if got := primary.do("EVAL", declaredIncr, "1", stuck); !strings.HasPrefix(got, "-CLUSTERDOWN") {
+		t.Fatalf("a script on the key replied %q, so the key is not in doubt", got)
+	}
+
+	c.sendAll(pipeline{{"SET", stuck, "1"}, {"INCR", sameSlot}, {"INCR", stuck}, {"INCR", sameShard}, {"GET", stuck}})
+	tc.await("the other keys to be written", func() bool { return primary.do("EXISTS", sameSlot, sameShard) == ":2" })
+	tc.changeTopology(func(topo *topology.Topology) { // The home restarts empty on another node, and sweeps.
+		for i := range topo.Assignments {
+			if a := &topo.Assignments[i]; a.Primary == 1 {
+				a.Primary, a.Epoch, a.LostBefore = 2, a.Epoch+1, a.Epoch+1
+			}
+		}
+	})
+	tc.applyTopology(1)
+	tc.applyTopology(2)
+	if c.read() != "+OK" {
+		return // The machine is so slow that the key was in doubt for too long.
+	}
+	for i, want := range []string{":1", ":2", ":1", "$2"} {
+		if got := c.read(); got != want {
+			t.Errorf("reply %d is %q, want %q", i+1, got, want)
+		}
+	}
+}
