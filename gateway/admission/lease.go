@@ -17,18 +17,31 @@ const ErrFenced reply.Error = "CLUSTERDOWN This node has lost quorum"
 type Lease struct {
 	clock *clock.Clock
 	until atomic.Int64 // as measured by Clock.Elapsed
+	end   atomic.Int64 // like until, but the time of the revocation if the lease has been revoked
 }
 
 // NewLease returns a lease that does not expire unless Renew is called, because a node that is not in a cluster needs
 // nobody's permission to serve.
 func NewLease(c *clock.Clock) *Lease {
 	l := &Lease{clock: c}
-	l.until.Store(math.MaxInt64)
+	l.Renew(math.MaxInt64)
 	return l
 }
 
-// Renew sets the time at which the lease expires, as measured by Clock.Elapsed.
-func (l *Lease) Renew(until time.Duration) { l.until.Store(int64(until)) }
+// Renew sets the time at which the lease expires, as measured by Clock.Elapsed. A time in the past revokes the lease.
+// Calls of Renew must not overlap.
+func (l *Lease) Renew(until time.Duration) {
+	l.until.Store(int64(until))
+	l.end.Store(max(int64(until), min(l.end.Load(), int64(l.clock.Elapsed()))))
+}
+
+// lapseTolerance is how long a node may be fenced before it assumes that it has lost quorum. A shorter lapse can occur
+// while the catalog elects a leader.
+const lapseTolerance = time.Second
+
+// Lost reports whether the node has been fenced for longer than lapseTolerance. Commands should then fail instead of
+// waiting for a change to the catalog, such as a failover, because the node would not learn of it.
+func (l *Lease) Lost() bool { return int64(l.clock.Elapsed()-lapseTolerance) >= l.end.Load() }
 
 // Fenced reports whether the lease has expired.
 func (l *Lease) Fenced() bool { return l.FencedAt(time.Now()) }

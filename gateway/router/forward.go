@@ -239,6 +239,8 @@ func (rt *Router) startHeldKeyCommand(c *keyCommand, ticket uint64) bool {
 	case started:
 	case reason != "":
 		rt.fail(ticket, reason)
+	case rt.node.Lease.Lost():
+		rt.fail(ticket, admission.ErrFenced)
 	case rt.held.timedOut || retriedTooLong(rt.replies.Find(ticket)):
 		rt.held.timedOut = true
 		rt.fail(ticket, errNodeUnreachable)

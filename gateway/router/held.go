@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/gateway/admission"
 	"github.com/troupedb/troupe/gateway/replies"
 	"github.com/troupedb/troupe/shard/argbuf"
 	"github.com/troupedb/troupe/shard/command"
@@ -15,7 +16,8 @@ import (
 // start in order, as a new wave, up to the first one that has to wait again.
 
 // A command that cannot be sent, or that is refused because its shard has moved, is retried for routeTimeout. That is
-// long enough to finish the last step of a move, to dial a peer, or to promote a replica after a node fails.
+// long enough to finish the last step of a move, to dial a peer, or to promote a replica after a node fails. A node
+// that has lost quorum does not retry, because it would not learn of a move or a promotion.
 const (
 	routeTimeout  = 5 * time.Second
 	minRetryDelay = time.Millisecond
@@ -74,11 +76,15 @@ func (rt *Router) holdReturned(c heldCommand) {
 
 // retry holds a single-key command that its shard has refused, or fails it if it has been retried for too long.
 func (rt *Router) retry(ticket uint64, c keyCommand) {
-	if pending := rt.replies.Find(ticket); pending != nil && retriedTooLong(pending) {
+	switch pending := rt.replies.Find(ticket); {
+	case pending == nil:
+	case rt.node.Lease.Lost():
+		rt.fail(ticket, admission.ErrFenced)
+	case retriedTooLong(pending):
 		rt.fail(ticket, errNodeUnreachable)
-		return
+	default:
+		rt.holdReturned(heldCommand{ticket: ticket, keyCommand: c})
 	}
-	rt.holdReturned(heldCommand{ticket: ticket, keyCommand: c})
 }
 
 // retriedTooLong is called after each failed attempt to route a command. It reports whether to give up.

@@ -3,6 +3,7 @@ package session_test
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/troupedb/troupe/actors/topology"
 )
@@ -44,4 +45,40 @@ func TestKeyInDoubtDoesNotDelayOthers(t *testing.T) {
 			t.Errorf("reply %d is %q, want %q", i+1, got, want)
 		}
 	}
+}
+
+// A node that has lost quorum does not wait for a failover, which it would not learn of. It fails a command for a node
+// that is down, or that refuses the command because it has lost quorum too.
+func TestNodeWithoutQuorumFailsPipeline(t *testing.T) {
+	t.Parallel()
+	tc := newTestCluster(t, 3, false)
+	tc.changeTopology(func(topo *topology.Topology) {
+		topo.ReplicationFactor, topo.Members[1].InSync[0] = 2, topology.Replica{Member: 3, IncarnationID: 3}
+	})
+	tc.applyTopology(0)
+	tc.stop(1)
+	tc.await("the peer connection to close", func() bool { return !tc.nodes[0].Connected(2) })
+	tc.nodes[0].Server.RenewLease(0)
+	tc.nodes[2].Server.RenewLease(0)
+	p := repeated(200, func(i int) pipeline {
+		key := keyInShard(i%3, 1)
+		return pipeline{
+			{"INCR", key}, {"PING"}, {"GET", key}, {"PUBLISH", "news", "x"}, {"EVAL", declaredIncr, "1", key},
+		}
+	})
+	c, began := tc.dial(0), time.Now()
+	c.sendAll(p)
+	for _, args := range p {
+		want := "-CLUSTERDOWN This node has lost quorum"
+		switch args[0] {
+		case "PING":
+			want = "+PONG"
+		case "PUBLISH":
+			want = ":0"
+		}
+		if got := c.read(); got != want {
+			t.Fatalf("%s replied %q, want %q", args, got, want)
+		}
+	}
+	t.Logf("the pipeline failed in %v", time.Since(began))
 }
