@@ -131,7 +131,7 @@ var parameters = slices.Concat([]parameter{
 			"seconds for which the soft limit may be exceeded; 0 means no limit."},
 	{name: "client-query-buffer-limit", kind: integer{min: 1 << 20, max: math.MaxInt64, memory: true},
 		defaultValue: "1073741824",
-		doc:          "The maximum size of one command in bytes, including all of its arguments."},
+		doc:          "The maximum size in bytes of one command, and of the queued commands of a transaction."},
 	{name: "pipeline-order", kind: enum{"relaxed", "strict"}, defaultValue: "relaxed",
 		doc: "The order in which a connection's pipelined commands take effect. With relaxed, commands on one key " +
 			"keep their order, and a list push, XADD or PUBLISH waits for earlier writes. With strict, all commands " +

@@ -17,8 +17,7 @@ import (
 func (s *Session) run(info *command.Info, args [][]byte) {
 	s.last = info
 	if s.tx.queue != nil && info.Flags&command.Immediate == 0 {
-		s.tx.queue.add(info, args)
-		s.Replies.Out().Simple("QUEUED")
+		s.enqueue(info, args)
 		return
 	}
 	loop := s.w.stats

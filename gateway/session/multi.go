@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/gateway/redisync"
 	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/shard/argbuf"
 	"github.com/troupedb/troupe/shard/command"
@@ -18,11 +19,18 @@ type transaction struct {
 	s            *Session
 	queue        *multiQueue // nil outside MULTI
 	watches      []saga.Watch
-	watchError   reply.Error     // error from a failed WATCH since the last EXEC, DISCARD or UNWATCH
-	watchBytes   int             // total length of the watched keys; valid only if watches is not empty
-	execCommands []*command.Info // the commands of the last EXEC
-	postponing   bool            // some commands of the running transaction are postponed; see postpone
-	setDB        func(db int)    // applies a SELECT that ran inside the transaction
+	watched      map[watchedKey]struct{} // the keys of watches
+	watchError   reply.Error             // error from a failed WATCH since the last EXEC, DISCARD or UNWATCH
+	watchBytes   int                     // total length of the watched keys; valid only if watches is not empty
+	execCommands []*command.Info         // the commands of the last EXEC
+	postponing   bool                    // some commands of the running transaction are postponed; see postpone
+	setDB        func(db int)            // applies a SELECT that ran inside the transaction
+}
+
+// watchedKey identifies a key that a client watches.
+type watchedKey struct {
+	db   int
+	name string
 }
 
 // multiQueue holds the commands queued between MULTI and EXEC.
@@ -36,6 +44,24 @@ type multiQueue struct {
 func (q *multiQueue) add(info *command.Info, args [][]byte) {
 	q.commands = append(q.commands, saga.Queued{Cmd: info, Args: q.args.Clone(args)})
 }
+
+// enqueue adds a command to the open transaction, unless that has already failed. As in Redis, a client whose queued
+// commands exceed client-query-buffer-limit is disconnected.
+func (s *Session) enqueue(info *command.Info, args [][]byte) {
+	q := s.tx.queue
+	if !q.failed {
+		q.add(info, args)
+	}
+	if q.size() > s.input.limits.MaxQuery && s.Link.Is(redisync.RoleClient) {
+		s.Server.Stats.QueryDisconnects.Add(1)
+		s.Conn.CloseAfterReply()
+		return
+	}
+	s.Replies.Out().Simple("QUEUED")
+}
+
+// size returns the size of the queued arguments, counted as in Redis, which adds a pointer to the length of each.
+func (q *multiQueue) size() int64 { return int64(q.args.Size() + 8*q.args.Len()) }
 
 // maxReusedCommands and maxReusedArgBytes limit the size of a queue whose memory the event loop keeps for the next
 // transaction.
@@ -238,10 +264,15 @@ func watch(s *Session, r *LocalCall) {
 		r.Out.Error(errWatchInMulti)
 		return
 	}
-	db, keys := s.DB, argbuf.Clone(r.Args[1:])
+	db, args := s.DB, s.tx.omitWatched(s.DB, r.Args)
+	keys := args[1:]
+	if len(keys) == 0 {
+		r.Out.OK()
+		return
+	}
 	patterns := s.Server.Topology.Load().KeyPatterns().Generation()
 	call := &s.w.call
-	*call = saga.Call{Cmd: s.Server.Table.Find(saga.WatchName), Args: r.Args, DB: db}
+	*call = saga.Call{Cmd: s.Server.Table.Find(saga.WatchName), Args: args, DB: db}
 	s.runCall(call, func(out *reply.Writer) {
 		var failure reply.Error
 		if v, _ := reply.Parse(out.Buf); v.IsError() {
@@ -265,11 +296,25 @@ func watch(s *Session, r *LocalCall) {
 	})
 }
 
+// omitWatched returns a copy of the arguments of WATCH without repeated keys, and without those that the client already
+// watches. The earlier watch of a key detects every change that a new one would.
+func (t *transaction) omitWatched(db int, args [][]byte) [][]byte {
+	rest, seen := append(make([][]byte, 0, len(args)), args[0]), map[string]bool{}
+	for _, key := range args[1:] {
+		name := string(key)
+		if _, watched := t.watched[watchedKey{db, name}]; !watched && !seen[name] {
+			rest, seen[name] = append(rest, key), true
+		}
+	}
+	return argbuf.Clone(rest)
+}
+
 func (t *transaction) addWatch(w saga.Watch) {
 	if len(t.watches) == 0 {
-		t.watchBytes = 0
+		t.watchBytes, t.watched = 0, map[watchedKey]struct{}{}
 		t.s.Server.Stats.Watching.Add(1)
 	}
+	t.watched[watchedKey{w.DB, string(w.Key)}] = struct{}{}
 	t.watches = append(t.watches, w)
 	t.watchBytes += len(w.Key)
 }
@@ -279,7 +324,7 @@ func (t *transaction) forgetWatches() {
 	if len(t.watches) > 0 {
 		t.s.Server.Stats.Watching.Add(-1)
 	}
-	t.watches = nil
+	t.watches, t.watched = nil, nil
 }
 
 func unwatchAll(s *Session, r *LocalCall) {

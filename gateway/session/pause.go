@@ -13,6 +13,7 @@ import (
 type pauseState struct {
 	current atomic.Pointer[pause] // nil if clients are not paused
 	mu      sync.Mutex            // held while a pause is being extended
+	timer   *time.Timer           // ends the latest pause; guarded by mu
 }
 
 // pause is an active CLIENT PAUSE. Paused commands remain unconsumed in their session's input.
@@ -35,7 +36,10 @@ func (srv *Server) PauseClients(d time.Duration, writesOnly bool) {
 	}
 	srv.pause.current.Store(p)
 	srv.syncShardPause()
-	time.AfterFunc(time.Until(p.until), func() {
+	if srv.pause.timer != nil {
+		srv.pause.timer.Stop()
+	}
+	srv.pause.timer = time.AfterFunc(time.Until(p.until), func() {
 		if srv.pause.current.CompareAndSwap(p, nil) {
 			srv.resumePaused()
 		}
