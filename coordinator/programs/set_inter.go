@@ -112,7 +112,9 @@ func sintercard(t *saga.Tx) {
 	case len(sets) == 1:
 		n = sets[0].size
 	case limit > 0 && limit < sets[0].size && sets[0].members == nil:
-		n = limitedCard(t, sets, limit)
+		n = limitedCard(t, sets[0].key, true, limit, func(members set.Members) int {
+			return filterAll(t, members, sets[1:]).Parse().Remaining
+		})
 	default:
 		n = int64(intersection(t, sets).Parse().Remaining)
 	}
@@ -180,23 +182,27 @@ func filterAll(t *saga.Tx, members set.Members, sets []setInput) set.Members {
 	return members
 }
 
-// intercardChunk is how many members of the smallest set limitedCard tests per round. The first round tests at most
+// intercardChunk is how many members of the smallest input limitedCard tests per round. The first round tests at most
 // twice the limit, because that is often enough.
 const intercardChunk = 1000
 
-// limitedCard counts the members common to all sets, stopping early once the count reaches limit.
-func limitedCard(t *saga.Tx, sets []setInput, limit int64) (n int64) {
-	cursor, count := []byte("0"), min(intercardChunk, 2*limit)
+// limitedCard counts the members of the set or sorted set at key that are also in the other inputs, and stops early
+// once the count reaches limit. countCommon returns how many of the given members are in all other inputs.
+func limitedCard(t *saga.Tx, key []byte, isSet bool, limit int64, countCommon func(set.Members) int) (n int64) {
+	cursor, count, tested := zero, min(intercardChunk, 2*limit), 0
 	for {
-		b := t.DoOne(t.Find("sscan"), nil, sets[0].key, cursor, []byte("COUNT"), num.AppendInt(nil, count))
-		_, b = reply.Parse(b)
+		scan, args := "sscan", [][]byte{nil, key, cursor, []byte("COUNT"), num.AppendInt(nil, count)}
+		if !isSet {
+			scan, args = "zscan", append(args, []byte("NOSCORES"))
+		}
+		_, b := reply.Parse(t.DoOne(t.Find(scan), args...))
 		next, b := reply.Parse(b)
-		r := filterAll(t, b, sets[1:]).Parse()
-		n += int64(r.Remaining)
-		cursor = next.Bulk
-		if n >= limit || string(cursor) == "0" {
+		n += int64(countCommon(b))
+		if cursor = next.Bulk; n >= limit || string(cursor) == "0" {
 			return n
 		}
+		tested += set.Members(b).Parse().Remaining
+		t.Mode().RestartIfLarge(tested)
 		count = intercardChunk
 	}
 }

@@ -1,12 +1,15 @@
 package programs
 
 import (
+	"bytes"
 	"fmt"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/types/set"
 	"pgregory.net/rapid"
@@ -197,20 +200,54 @@ func TestSetAlgebraModel(t *testing.T) {
 	})
 }
 
-// TestSInterCardLimitOnLargeSets covers SINTERCARD with LIMIT on sets that take several chunks to read.
-func TestSInterCardLimitOnLargeSets(t *testing.T) {
+// TestInterCardLimitOnLargeSets covers SINTERCARD and ZINTERCARD with LIMIT on inputs that take several chunks to read.
+func TestInterCardLimitOnLargeSets(t *testing.T) {
 	n := newLocalNode(t, 3)
 	for i := range 20 {
-		a, b := "SADD a", "SADD b"
-		for j := range 500 {
-			a += fmt.Sprint(" m", i*500+j)
-			b += fmt.Sprint(" m", i*500+j+5000)
+		a, b, za, zb := "SADD a", "SADD b", "ZADD za", "ZADD zb"
+		for j := i * 500; j < (i+1)*500; j++ {
+			a, za = a+fmt.Sprint(" m", j), za+fmt.Sprintf(" %d m%[1]d", j)
+			b, zb = b+fmt.Sprint(" m", j+5000), zb+fmt.Sprintf(" %d m%d", j, j+5000)
 		}
-		n.do(a)
-		n.do(b)
+		for _, line := range []string{a, b, za, zb} {
+			n.do(line)
+		}
 	}
-	for _, limit := range []int{1, 300, 4999, 5000, 5001, 9999} {
-		n.expect(fmt.Sprintf("SINTERCARD 2 a b LIMIT %d", limit), fmt.Sprintf(":%d", min(limit, 5000)))
+	for i, command := range []string{
+		"SINTERCARD 2 a b", "ZINTERCARD 2 za zb", "ZINTERCARD 2 a zb", "ZINTERCARD 3 za b za",
+	} {
+		for _, limit := range []int{1, 300, 4999, 5000, 5001, 9999} {
+			n.expect(fmt.Sprintf("%s LIMIT %d", command, limit), fmt.Sprintf(":%d", min(limit, 5000)))
+		}
+		lb := n.runRemote(engine.SagaID(i+1), bytes.Fields([]byte(command+" LIMIT 4000")))
+		if !strings.HasPrefix(lb.reply, ":4000") {
+			t.Errorf("%s under a coordinator: %q", command, lb.reply)
+		}
+	}
+}
+
+// TestInterCardStopsAtLimit checks that the work does not grow with the inputs, judging by the memory that it needs.
+func TestInterCardStopsAtLimit(t *testing.T) {
+	const members, maxBytes = 20_000, 100_000
+	n := newLocalNode(t, 3)
+	for _, key := range []string{"a", "b"} {
+		sadd, zadd := []byte("SADD "+key), []byte("ZADD z"+key)
+		for i := range members {
+			sadd, zadd = fmt.Append(sadd, " m", i), fmt.Append(zadd, " 1 m", i)
+		}
+		n.do(string(sadd))
+		n.do(string(zadd))
+	}
+	for line, want := range map[string]int{
+		"SINTERCARD 2 a b LIMIT 1": 1, "ZINTERCARD 2 za zb LIMIT 1": 1, "ZINTERCARD 2 a zb LIMIT 1": 1,
+		"ZINTERCARD 1 za": members, "ZINTERCARD 2 za za LIMIT 1": 1,
+	} {
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		n.expect(line, fmt.Sprint(":", want))
+		if runtime.ReadMemStats(&after); after.TotalAlloc-before.TotalAlloc > maxBytes {
+			t.Errorf("%s allocated %d bytes", line, after.TotalAlloc-before.TotalAlloc)
+		}
 	}
 }
 

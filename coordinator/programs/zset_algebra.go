@@ -27,6 +27,10 @@ func zsetAlgebra(t *saga.Tx, q zsetQuery) {
 	if q.op != zsetDiff {
 		q.sortInputs()
 	}
+	if q.card {
+		t.Out.Int(q.interCard(t))
+		return
+	}
 	var elements []zsetElement
 	switch q.op {
 	case zsetUnion:
@@ -35,14 +39,6 @@ func zsetAlgebra(t *saga.Tx, q zsetQuery) {
 		elements = q.inter(t)
 	case zsetDiff:
 		elements = q.diff(t)
-	}
-	if q.card {
-		n := int64(len(elements))
-		if q.limit > 0 {
-			n = min(n, q.limit)
-		}
-		t.Out.Int(n)
-		return
 	}
 	sortByScore(elements)
 	if q.stores() {

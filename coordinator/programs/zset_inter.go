@@ -3,6 +3,7 @@ package programs
 import (
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/types/set"
 )
 
 var zinterSpec = command.Spec{
@@ -100,7 +101,31 @@ func (q *zsetQuery) inter(t *saga.Tx) []zsetElement {
 		return nil
 	}
 	q.readAll(t, q.inputs[:1])
-	elements := q.inputs[0].appendElements(nil)
+	return q.keepCommon(t, q.inputs[0].appendElements(nil))
+}
+
+// interCard returns the size of the intersection, but at most q.limit.
+func (q *zsetQuery) interCard(t *saga.Tx) (n int64) {
+	switch smallest := &q.inputs[0]; {
+	case len(q.inputs) == 1:
+		n = smallest.size
+	case q.limit > 0 && q.limit < smallest.size && smallest.needsFetch():
+		n = limitedCard(t, smallest.key, smallest.isSet, q.limit, func(members set.Members) int {
+			chunk := zsetInput{isSet: true, entries: members}
+			return len(q.keepCommon(t, chunk.appendElements(nil)))
+		})
+	default:
+		n = int64(len(q.inter(t)))
+	}
+	if q.limit > 0 {
+		n = min(n, q.limit)
+	}
+	return n
+}
+
+// keepCommon filters elements of the smallest input in place. It returns those that are in all other inputs, with their
+// aggregated scores.
+func (q *zsetQuery) keepCommon(t *saga.Tx, elements []zsetElement) []zsetElement {
 	found := make([]int, len(elements))
 	q.match(t, q.inputs[1:], elements, func(in *zsetInput, at int, score float64) {
 		found[at]++
