@@ -62,6 +62,7 @@ func TestImportKeepsScoresAcrossEncodings(t *testing.T) {
 		"SREM s 600|SADD s 601|SETRANGE text 200000 b|XCLAIM p g b 0 600|DEL x")
 	mustDoAt(t, node, "EVAL", "for i = 1, 600 do redis.call('XADD', KEYS[1], i, 'a', math.min(i, 599)) end", "1", "x")
 	troupeImport(t, node, 1, "8 keys in 8 slots differ", "check")
+	troupeImport(t, node, 1, "ZREMRANGEBYLEX", "check")
 }
 
 // TestFailedImportKeepsData checks that the node's existing data survives if an import fails while it is reading or

@@ -294,6 +294,16 @@ func (r *importRun) status() error {
 	return nil
 }
 
+// replayAdvice names the commands that Redis replicates verbatim and whose result can differ in Troupe. The migration
+// guide has the same list.
+const replayAdvice = `The difference can return if the source's clients use one of these commands, which Troupe replays:
+  SORT with BY, ALPHA and STORE, if weights are equal
+  ZREMRANGEBYLEX, and ZRANGESTORE with BYLEX, if scores are not all equal
+  GEOSEARCHSTORE, and GEORADIUS and GEORADIUSBYMEMBER with STORE or STOREDIST, by the rounding of distances
+  VADD to a set that was created with REDUCE, by the rounding of vectors
+  EVAL and EVALSHA, if a source before Redis 7.0 replicates scripts instead of their effects
+Suspend these commands until the switch, or accept the difference in their keys.`
+
 func (r *importRun) check() error {
 	if _, err := r.call("CHECK"); err != nil {
 		return err
@@ -315,11 +325,11 @@ func (r *importRun) check() error {
 	case c.Problem != "":
 		return errors.New("the check could not run: " + c.Problem)
 	case c.Partial:
-		return fmt.Errorf("the check stopped after %s differing keys; do not switch, and run the import again:\n  %s",
-			formatCount(c.Differences), strings.Join(c.Examples, "\n  "))
+		return fmt.Errorf("the check stopped after %s differing keys; do not switch, and run the import again:\n  "+
+			"%s\n%s", formatCount(c.Differences), strings.Join(c.Examples, "\n  "), replayAdvice)
 	case c.Differences > 0:
-		return fmt.Errorf("%s keys in %d slots differ; do not switch, and run the import again:\n  %s",
-			formatCount(c.Differences), c.Slots, strings.Join(c.Examples, "\n  "))
+		return fmt.Errorf("%s keys in %d slots differ; do not switch, and run the import again:\n  %s\n%s",
+			formatCount(c.Differences), c.Slots, strings.Join(c.Examples, "\n  "), replayAdvice)
 	}
 	r.printWarnings(&st)
 	r.printf("All %s keys are equal, including values and expiries.", formatCount(st.Check.Keys))

@@ -2,7 +2,6 @@ package programs
 
 import (
 	"cmp"
-	"slices"
 
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/data/num"
@@ -57,13 +56,13 @@ func closest(found []zsetElement, distances []float64, n int, farthest bool) (el
 	for i := range order {
 		order[i] = i
 	}
-	slices.SortStableFunc(order, func(a, b int) int {
+	order = geo.SortFirst(order, int64(n), func(a, b int) int {
 		if farthest {
 			a, b = b, a
 		}
 		return cmp.Compare(distances[a], distances[b])
 	})
-	for _, at := range order[:n] {
+	for _, at := range order {
 		elements = append(elements, found[at])
 	}
 	return elements

@@ -39,14 +39,11 @@ func search(c *engine.Ctx, o options) {
 	if !r.collect(c, &z, &o) {
 		return
 	}
-	switch o.order {
+	switch o.order { // COUNT implies an order, except with ANY, which has already limited the results.
 	case nearest:
-		slices.SortStableFunc(r.list, func(a, b match) int { return cmp.Compare(a.distance, b.distance) })
+		r.list = SortFirst(r.list, o.count, func(a, b match) int { return cmp.Compare(a.distance, b.distance) })
 	case farthest:
-		slices.SortStableFunc(r.list, func(a, b match) int { return cmp.Compare(b.distance, a.distance) })
-	}
-	if o.count > 0 && o.count < int64(len(r.list)) {
-		r.list = r.list[:o.count]
+		r.list = SortFirst(r.list, o.count, func(a, b match) int { return cmp.Compare(b.distance, a.distance) })
 	}
 	if o.store {
 		r.writeEntries(c, &o)
