@@ -24,18 +24,34 @@ const maxDevNodes = 32
 // in the same order.
 var perNodeFlags = []string{
 	"port", "gossip-port", "actor-port", "peer-port", "join", "bootstrap-expect", "dir", "name", "cluster-mode-port",
+	"console-port",
+}
+
+// devHelpFlags lists the node flags that the help of `troupe dev` shows. The others are accepted but hidden, because
+// they are rarely useful on one machine.
+var devHelpFlags = []string{
+	"requirepass", "cluster-enabled", "enable-debug-command", "maxmemory", "maxmemory-policy", "shards",
+	"replication-factor", "key-patterns", "log-level",
+}
+
+// devPorts holds the ports of the first node. The other nodes use the following ports.
+type devPorts struct {
+	client      int
+	clusterMode int // 0 picks free ports
+	console     int // 0 disables the consoles
 }
 
 // devCommand returns `troupe dev`, which runs all nodes of a cluster as child processes.
 func devCommand() *cobra.Command {
-	var nodes, port, clusterModePort int
+	var nodes int
+	var ports devPorts
 	var dir string
 	node := nodeCommand()
 	cmd := &cobra.Command{
 		Use:   "dev",
 		Short: "Start a local development cluster in this terminal",
 		Long: "Starts a multi-node cluster on this machine, with one process per node. Ctrl-C stops it.\n" +
-			"Flags of `troupe node` are passed to every node.",
+			"Most other flags of `troupe node` are accepted too, and are passed to every node.",
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if nodes < 1 || nodes > maxDevNodes {
@@ -50,9 +66,12 @@ func devCommand() *cobra.Command {
 				dir = tempDir
 			}
 			if !c.Flags().Changed("cluster-mode-port") {
-				clusterModePort = gateway.DerivedPort("cluster-mode-port", port)
+				ports.clusterMode = gateway.DerivedPort("cluster-mode-port", ports.client)
 			}
-			d, err := newDevCluster(c, node.Flags(), nodes, port, clusterModePort, dir)
+			if !c.Flags().Changed("console-port") {
+				ports.console = gateway.DerivedPort("console-port", ports.client)
+			}
+			d, err := newDevCluster(c, node.Flags(), nodes, ports, dir)
 			if err != nil {
 				return err
 			}
@@ -62,15 +81,19 @@ func devCommand() *cobra.Command {
 	f := cmd.Flags()
 	f.SortFlags = false
 	f.IntVar(&nodes, "nodes", 3, "number of nodes")
-	f.IntVarP(&port, "port", "p", 6379, "client `port` of the first node; the others use the following ports")
-	f.IntVar(&clusterModePort, "cluster-mode-port", 0, "cluster-mode `port` of the first node; the others use the "+
+	f.IntVarP(&ports.client, "port", "p", 6379, "client `port` of the first node; the others use the following ports")
+	f.IntVar(&ports.clusterMode, "cluster-mode-port", 0, "cluster-mode `port` of the first node; the others use the "+
 		"following ports. The default is --port + 1200, and 0 picks free ports")
+	f.IntVar(&ports.console, "console-port", 0, "`port` of the first node's web console; the others use the "+
+		"following ports. The default is --port + 2742, and 0 disables the consoles")
 	f.StringVar(&dir, "dir", "",
 		"data `directory` for the nodes; by default a temporary directory that is deleted on exit")
 	setSection(f, "Clients", "port", "cluster-mode-port")
 	setSection(f, "Cluster", "nodes", "dir")
+	setSection(f, "Monitoring", "console-port")
 	node.Flags().VisitAll(func(flag *pflag.Flag) {
 		if f.Lookup(flag.Name) == nil && !isPerNodeFlag(flag.Name) && !blocksDevAccess(flag) {
+			flag.Hidden = !slices.Contains(devHelpFlags, flag.Name)
 			f.AddFlag(flag)
 		}
 	})
@@ -100,26 +123,21 @@ func isPerNodeFlag(name string) bool {
 
 // newDevCluster prepares the child processes without starting them. nodeFlags holds the flags of `troupe node`.
 func newDevCluster(
-	c *cobra.Command, nodeFlags *pflag.FlagSet, nodes, port, clusterModePort int, dir string,
+	c *cobra.Command, nodeFlags *pflag.FlagSet, nodes int, ports devPorts, dir string,
 ) (*devCluster, error) {
-	if err := checkPorts("port", port, nodes); err != nil {
+	if err := ports.check(nodes); err != nil {
 		return nil, err
-	}
-	if clusterModePort != 0 {
-		if err := checkPorts("cluster-mode-port", clusterModePort, nodes); err != nil {
-			return nil, err
-		}
 	}
 	internalPorts, err := freePorts(4 * nodes) // three inter-node ports per node, plus a spare for --cluster-mode-port
 	if err != nil {
 		return nil, err
 	}
 	clusterModePortOf := func(i int) int {
-		if clusterModePort == 0 {
+		if ports.clusterMode == 0 {
 			free, _ := strconv.Atoi(internalPorts[3*nodes+i])
 			return free
 		}
-		return clusterModePort + i
+		return ports.clusterMode + i
 	}
 	program, err := os.Executable()
 	if err != nil {
@@ -139,7 +157,7 @@ func newDevCluster(
 	for i := range nodes {
 		join = append(join, "127.0.0.1:"+internalPorts[3*i])
 	}
-	d := &devCluster{out: c.OutOrStdout()}
+	d := &devCluster{out: c.OutOrStdout(), consolePort: ports.console}
 	if f := nodeFlags.Lookup(passwordFlag); f != nil {
 		d.pass = f.Value.String()
 	}
@@ -147,9 +165,9 @@ func newDevCluster(
 		name := "node-" + strconv.Itoa(i+1)
 		args := []string{"node"}
 		for j, value := range []string{
-			strconv.Itoa(port + i), internalPorts[3*i], internalPorts[3*i+1], internalPorts[3*i+2],
+			strconv.Itoa(ports.client + i), internalPorts[3*i], internalPorts[3*i+1], internalPorts[3*i+2],
 			strings.Join(join, ","), strconv.Itoa(nodes),
-			filepath.Join(dir, name), name, strconv.Itoa(clusterModePortOf(i)),
+			filepath.Join(dir, name), name, strconv.Itoa(clusterModePortOf(i)), strconv.Itoa(ports.consoleOf(i)),
 		} {
 			if nodeFlags.Lookup(perNodeFlags[j]) != nil {
 				args = append(args, "--"+perNodeFlags[j]+"="+value)
@@ -160,9 +178,29 @@ func newDevCluster(
 		cmd.Env = slices.Concat(os.Environ(), secretEnv, []string{envName(childFlag) + "=true"})
 		setProcessGroup(cmd)
 		d.children = append(d.children,
-			&child{name: name, port: port + i, clusterModePort: clusterModePortOf(i), cmd: cmd})
+			&child{name: name, port: ports.client + i, clusterModePort: clusterModePortOf(i), cmd: cmd})
 	}
 	return d, nil
+}
+
+// check verifies that the ports of all nodes are free.
+func (p devPorts) check(nodes int) error {
+	err := checkPorts("port", p.client, nodes)
+	if err == nil && p.clusterMode != 0 {
+		err = checkPorts("cluster-mode-port", p.clusterMode, nodes)
+	}
+	if err == nil && p.console != 0 {
+		err = checkPorts("console-port", p.console, nodes)
+	}
+	return err
+}
+
+// consoleOf returns the value of --console-port for node i, which counts from 0.
+func (p devPorts) consoleOf(i int) int {
+	if p.console == 0 {
+		return 0
+	}
+	return p.console + i
 }
 
 // checkPorts verifies that count consecutive ports are free, before any node is started.

@@ -30,11 +30,12 @@ const (
 
 // devCluster is a cluster of child processes.
 type devCluster struct {
-	mu       sync.Mutex // guards out
-	out      io.Writer
-	pass     string
-	children []*child
-	exited   chan *child
+	mu          sync.Mutex // guards out
+	out         io.Writer
+	pass        string
+	consolePort int // of the first node, or 0 if there are no consoles
+	children    []*child
+	exited      chan *child
 }
 
 // child is the process of one node.
@@ -164,8 +165,12 @@ func (d *devCluster) printBanner() {
 	if len(ports) > 0 {
 		others = fmt.Sprintf("   (or %s; any node serves any key)", strings.Join(ports, ", "))
 	}
-	d.printf("\nNodes running: %d.\n  Connect:  %s%s\n            %s\n  Watch:    %s\n  Stop:     Ctrl-C\n",
-		len(d.children), d.target().RedisCLI(), others, clusterModeHint(d.children[0].clusterModePort),
+	console := ""
+	if d.consolePort != 0 {
+		console = fmt.Sprintf("  Console:  http://127.0.0.1:%d\n", d.consolePort)
+	}
+	d.printf("\nNodes running: %d.\n  Connect:  %s%s\n            %s\n%s  Watch:    %s\n  Stop:     Ctrl-C\n",
+		len(d.children), d.target().RedisCLI(), others, clusterModeHint(d.children[0].clusterModePort), console,
 		withProgramName(d.target().Troupe("cluster status --watch")))
 }
 

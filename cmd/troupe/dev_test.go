@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"net/http"
 	"os"
 	"os/exec"
 	"regexp"
@@ -40,17 +41,27 @@ func consecutivePorts(t *testing.T, count int) int {
 func TestDev(t *testing.T) {
 	slowtest.Skip(t)
 	t.Setenv(runAsTroupeEnv, "1")
-	port := consecutivePorts(t, 2)
+	port := consecutivePorts(t, 4)
+	consolePort := port + 2
 	ctx, stop := context.WithCancel(context.Background())
 	defer stop()
 	var out syncBuffer
 	done := make(chan error, 1)
 	go func() {
-		done <- runCommandTo(ctx, &out, "dev", "--nodes", "2", "--port", strconv.Itoa(port), "--shards", "3")
+		done <- runCommandTo(ctx, &out, "dev", "--nodes", "2", "--port", strconv.Itoa(port), "--shards", "3",
+			"--console-port", strconv.Itoa(consolePort))
 	}()
 	out.await(t, "node-1 | Troupe is listening on 127.0.0.1:"+strconv.Itoa(port)+" with 3 shards.")
 	out.await(t, "node-2 | Troupe is listening on 127.0.0.1:"+strconv.Itoa(port+1)+" with 3 shards.")
 	out.await(t, "Nodes running: 2.")
+	out.await(t, "Console:  http://127.0.0.1:"+strconv.Itoa(consolePort)+"\n")
+	for i := range 2 {
+		resp, err := http.Get(fmt.Sprintf("http://127.0.0.1:%d/health", consolePort+i))
+		if err != nil {
+			t.Fatal(err)
+		}
+		resp.Body.Close()
+	}
 	match := regexp.MustCompile(`port (\d+) for cluster-mode clients`).FindStringSubmatch(out.String())
 	if match == nil {
 		t.Fatalf("the banner has no cluster-mode port:\n%s", out.String())
@@ -186,7 +197,7 @@ func TestDevPassesFlagsToNodes(t *testing.T) {
 			node.Flags().String(name, "", "")
 		}
 	}
-	d, err := newDevCluster(cmd, node.Flags(), 2, port, 0, "/d")
+	d, err := newDevCluster(cmd, node.Flags(), 2, devPorts{client: port}, "/d")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -219,5 +230,17 @@ func TestDevPassesFlagsToNodes(t *testing.T) {
 	}
 	if len(joins) != 2 || joins[0] != joins[1] || d.pass != "a b" {
 		t.Errorf("joins %v, password %q", joins, d.pass)
+	}
+}
+
+func TestDevHelpOmitsFlagsForSeveralMachines(t *testing.T) {
+	help, err := runCommand(t.Context(), "dev", "--help")
+	if err != nil || !strings.Contains(help, "--shards") || regexp.MustCompile(`tls|NAT|secret`).MatchString(help) {
+		t.Errorf("%v\n%s", err, help)
+	}
+	for _, name := range devHelpFlags {
+		if f := devCommand().Flags().Lookup(name); f == nil || f.Hidden {
+			t.Errorf("the help lacks --%s", name)
+		}
 	}
 }
