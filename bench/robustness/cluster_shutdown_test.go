@@ -4,6 +4,8 @@ import (
 	"os"
 	"os/exec"
 	ossignal "os/signal"
+	"regexp"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -101,4 +103,33 @@ func redirectOutputToPipe(t *testing.T, n *node) *os.File {
 		cmd.ExtraFiles = []*os.File{w}
 	}
 	return r
+}
+
+// TestCleanStopLogsNoWarning restarts one node, and then drains and stops it.
+func TestCleanStopLogsNoWarning(t *testing.T) {
+	slowtest.Nightly(t)
+	t.Parallel()
+	c := startPersistentReplicated(t, 3, 0)
+	n, others := c.nodes[2], c.nodes[:2]
+	awaitLog := func(text string) {
+		for _, other := range others {
+			eventuallySlow(t, text, func() bool { return strings.Contains(other.stderr.String(), text) })
+		}
+	}
+	n.terminate()
+	awaitLog("node stopped after handing off its shards")
+	c.start(n)
+	awaitLog("node up")
+	c.awaitBalanced(c.nodes...)
+	if out := outputOf(t, "cluster", "drain", n.name, "--host", others[0].addr()); !strings.Contains(out, "is empty") {
+		t.Fatalf("troupe cluster drain: %s", out)
+	}
+	n.terminate()
+	awaitLog("node left the cluster")
+	warning := regexp.MustCompile(`WARN msg="(node |removing replica).*`)
+	for _, other := range others {
+		if found := warning.FindAllString(other.stderr.String(), -1); found != nil {
+			t.Errorf("%s logged %q", other.name, found)
+		}
+	}
 }

@@ -165,6 +165,9 @@ func (w *catalogWatcher) logChanges(topo *topology.Topology) {
 			}
 		}
 		switch down := m.State == topology.Down; {
+		case down && prevState != topology.Down && m.Restarting && !m.BadDisk && shardCount(topo, m.Number) == 0 &&
+			(w.last == nil || shardCount(w.last, m.Number) == 0):
+			log.Info("node stopped after handing off its shards", "node", m.Name)
 		case down && prevState != topology.Down && shardCount(topo, m.Number) == 0 && w.last != nil &&
 			shardCount(w.last, m.Number) > 0:
 			log.Warn("node down: its shards have been reassigned", "node", m.Name,
@@ -181,7 +184,7 @@ func (w *catalogWatcher) logChanges(topo *topology.Topology) {
 				"node", m.Name, "shards", shardCount(topo, m.Number),
 				"action", fmt.Sprintf("only if the node is permanently lost, run `troupe cluster remove %s`", m.Name))
 		case !down && prevState == topology.Down:
-			log.Warn("node up", "node", m.Name)
+			log.Info("node up", "node", m.Name)
 		}
 	}
 	w.logMembershipChanges(topo)
@@ -225,7 +228,7 @@ func (w *catalogWatcher) logMembershipChanges(topo *topology.Topology) {
 		case m.State == topology.Down || w.last.ClusterID != topo.ClusterID: // A recovery changes the cluster ID.
 			log.Warn("node removed from the cluster", "node", m.Name)
 		default:
-			log.Warn("node left the cluster after draining", "node", m.Name)
+			log.Info("node left the cluster after draining", "node", m.Name)
 		}
 	}
 	for i := range topo.Members {

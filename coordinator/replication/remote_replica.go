@@ -3,6 +3,7 @@ package replication
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"maps"
 	"math/rand/v2"
 	"slices"
@@ -214,6 +215,12 @@ func (r *remoteReplica) syncAndMaintain(ctx context.Context, l *replicaLink) (ad
 	return added, err
 }
 
+// stopsAsPlanned reports whether the replica's node is being drained or restarted, or has already left the cluster.
+func (r *remoteReplica) stopsAsPlanned() bool {
+	m := r.mgr.opts.Topology.Load().Member(r.id.Member)
+	return m == nil || (m.State == topology.Leaving || m.Restarting) && !m.BadDisk
+}
+
 // leaveInSyncSet removes the replica from the in-sync set, retrying until the catalog confirms it. Commits wait for the
 // replica until then.
 func (r *remoteReplica) leaveInSyncSet(ctx context.Context, l *replicaLink, reason error) {
@@ -222,7 +229,12 @@ func (r *remoteReplica) leaveInSyncSet(ctx context.Context, l *replicaLink, reas
 		return
 	}
 	if ctx.Err() == nil {
-		r.mgr.opts.Logger.Warn("removing replica from in-sync set", "replica", r.member.Name, "reason", reason)
+		level := slog.LevelWarn
+		if r.stopsAsPlanned() {
+			level = slog.LevelInfo
+		}
+		r.mgr.opts.Logger.Log(ctx, level, "removing replica from in-sync set", "replica", r.member.Name,
+			"reason", reason)
 	}
 	for r.mgr.ctx.Err() == nil {
 		err := r.mgr.opts.Catalog.DropReplica(r.mgr.ctx, r.id, r.mgr.opts.Partitioned(), !errors.Is(reason, errFull))
