@@ -44,11 +44,13 @@ func statusCommand(node *nodeClient) *cobra.Command {
 		Use:   "status",
 		Short: "Show cluster health, nodes, shard moves and splits",
 		Long: "Shows the cluster's health, its nodes, shard moves in progress, and running and recent splits.\n" +
+			"If port 6379 is closed and neither --wait nor an address is given, it looks for another local node.\n" +
 			"The exit code is 0 if all keys are available, 2 if some are not, and 1 if the node cannot be reached." +
 			"\n\nWith --wait, the command instead waits until any one node can be stopped, even by a power cut, " +
 			"without losing quorum, keys or writes. It then exits with 0. It exits with 3 after --wait-timeout, and " +
 			"at once with 4 if the cluster has too few nodes or replicas ever to spare a node.",
-		Args: cobra.NoArgs,
+		Args:    cobra.NoArgs,
+		PreRunE: node.fallBackToLocalNode,
 		RunE: func(c *cobra.Command, _ []string) error {
 			defer node.close()
 			out := c.OutOrStdout()

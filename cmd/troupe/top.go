@@ -28,7 +28,8 @@ func topCommand() *cobra.Command {
 		Long: "Shows the cluster's health, the load on each node, and the most time-consuming commands and keys. It " +
 			"refreshes every second until Ctrl-C.\nThe web console, whose URL each node prints at startup, shows the " +
 			"same and more.",
-		Args: cobra.NoArgs,
+		Args:    cobra.NoArgs,
+		PreRunE: node.fallBackToLocalNode,
 		RunE: func(c *cobra.Command, _ []string) error {
 			defer node.close()
 			if _, err := node.status(); err != nil {
