@@ -1,6 +1,8 @@
 package main
 
 import (
+	"os"
+	"os/exec"
 	"strings"
 	"testing"
 	"time"
@@ -26,5 +28,21 @@ func TestNodeTableExplainsReplicas(t *testing.T) {
 		if !strings.Contains(out.String(), want) || !strings.HasSuffix(out.String(), "up, no recent report\n") {
 			t.Errorf("want %q, and no recent report from node-3:\n%s", want, out.String())
 		}
+	}
+}
+
+func TestStatusIsSilentIfOutputIsClosed(t *testing.T) {
+	reader, writer, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	reader.Close()
+	defer writer.Close()
+	var stderr strings.Builder
+	status := exec.Command(os.Args[0], "cluster", "status", "--port",
+		startTestNode(t, &fakeCluster{st: threeNodeStatus()}))
+	status.Env, status.Stdout, status.Stderr = append(os.Environ(), runAsTroupeEnv+"=1"), writer, &stderr
+	if err := status.Run(); status.ProcessState.ExitCode() != exitClosedOutput || stderr.Len() > 0 {
+		t.Errorf("%v: %s", err, &stderr)
 	}
 }

@@ -28,12 +28,25 @@ func main() {
 		if errors.As(err, &code) {
 			os.Exit(int(code))
 		}
+		if isClosedOutput(err) {
+			os.Exit(exitClosedOutput)
+		}
 		if !errors.Is(err, context.Canceled) {
 			out := cmd.ErrOrStderr()
 			fmt.Fprint(out, wrapForTerminal(hideURLCredentials(formatError(err), os.Args), out))
 		}
 		os.Exit(1)
 	}
+}
+
+// exitClosedOutput is the exit code that a shell reports for a process that SIGPIPE has killed.
+const exitClosedOutput = 128 + int(syscall.SIGPIPE)
+
+// isClosedOutput reports whether err means that the reader of standard output has exited, as head does. That needs no
+// message.
+func isClosedOutput(err error) bool {
+	var pathErr *os.PathError
+	return errors.As(err, &pathErr) && pathErr.Path == os.Stdout.Name() && errors.Is(pathErr, syscall.EPIPE)
 }
 
 // shutdownSignals returns the signals that start a shutdown. SIGHUP is included unless the process ignores it, as under
