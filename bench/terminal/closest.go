@@ -1,11 +1,17 @@
 package terminal
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
 
 // Closest returns the most likely intended candidate for a mistyped word, or "" if none is close. A candidate is close
 // if its edit distance is at most a third of the word's length (one edit is always allowed), or if it contains the
-// word.
+// word. The opposite of the word is never suggested.
 func Closest(word string, candidates []string) string {
+	candidates = slices.DeleteFunc(slices.Clone(candidates), func(c string) bool {
+		return negates(word, c) || negates(c, word)
+	})
 	const minSubstring = 3 // minimum length for a substring match
 	bestDistance, best := max(1, len(word)/3)+1, ""
 	for _, c := range candidates {
@@ -19,6 +25,13 @@ func Closest(word string, candidates []string) string {
 		}
 	}
 	return best
+}
+
+// negates reports whether a word in a is b with a negative prefix, such as undrain for drain.
+func negates(a, b string) bool {
+	return slices.ContainsFunc([]string{"un", "in", "de", "dis", "no", "no-", "non-"}, func(prefix string) bool {
+		return strings.Contains("-"+a+"-", "-"+prefix+b+"-")
+	})
 }
 
 // distance returns the edit distance between a and b, counting a transposition as one edit (optimal string alignment).

@@ -67,7 +67,7 @@ func TestClosest(t *testing.T) {
 	for word, want := range map[string]string{
 		"prot": "port", "ports": "port", "loglevel": "log-level", "requirepas": "requirepass",
 		"expect": "bootstrap-expect",
-		"pass":   "requirepass", "x": "", "": "", "appendonly": "", "verbose": "",
+		"pass":   "requirepass", "x": "", "": "", "appendonly": "", "verbose": "", "unbind": "", "no-gossip-port": "",
 	} {
 		if got := Closest(word, flags); got != want {
 			t.Errorf("%q: %q, want %q", word, got, want)

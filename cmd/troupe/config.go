@@ -108,7 +108,7 @@ func setDirective(flags *pflag.FlagSet, d *conf.Directive) error {
 	}
 	f, value := flags.Lookup(d.Name), d.Value()
 	if f == nil {
-		if found := terminal.Closest(d.Name, flagNames(flags)); found != "" {
+		if found := closestFlag(flags, d.Name); found != "" {
 			return fmt.Errorf("unknown directive; did you mean %s?", found)
 		}
 		return errors.New("unknown directive")

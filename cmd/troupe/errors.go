@@ -75,9 +75,33 @@ func argsError(cmd *cobra.Command, args []string) error {
 	return &usageError{cmd, cmd.Name() + ": expected " + argSyntax}
 }
 
+// missingCommands holds advice for the commands that users may expect, but that do not exist.
+var missingCommands = map[string]string{
+	"undrain": "a drain cannot be cancelled; wait until the node is empty and restart it, and it rejoins as a " +
+		"new member",
+}
+
+// flagSynonyms maps the names that other systems use to the flags that they correspond to. Their spelling is closer to
+// unrelated flags.
+var flagSynonyms = map[string]string{
+	"replica": "replication-factor", "replicas": "replication-factor", "cluster-replicas": "replication-factor",
+	"copies": "replication-factor",
+}
+
+// closestFlag returns the name of the flag that an unknown name most likely stands for, or "".
+func closestFlag(flags *pflag.FlagSet, name string) string {
+	if synonym := flagSynonyms[name]; synonym != "" && flags.Lookup(synonym) != nil {
+		return synonym
+	}
+	return terminal.Closest(name, flagNames(flags))
+}
+
 // suggestCommand returns a suggestion for a mistyped command. It also searches nested commands, so that `troupe status`
 // suggests `troupe cluster status`.
 func suggestCommand(cmd *cobra.Command, word string) string {
+	if advice := missingCommands[word]; advice != "" {
+		return ": " + advice
+	}
 	for level := cmd.Commands(); len(level) > 0; {
 		var names []string
 		var nextLevel []*cobra.Command
@@ -107,7 +131,7 @@ func flagError(cmd *cobra.Command, err error) error {
 	case errors.As(err, &unknownErr):
 		name := unknownErr.GetSpecifiedName()
 		text := "unknown flag --" + name
-		if found := terminal.Closest(name, flagNames(cmd.Flags())); found != "" {
+		if found := closestFlag(cmd.Flags(), name); found != "" {
 			text += ": did you mean --" + found + "?"
 		}
 		return &usageError{cmd, text}

@@ -19,6 +19,10 @@ func TestUsageErrors(t *testing.T) {
 	for _, c := range []struct{ args, want string }{
 		{"--prot 6400", "unknown flag --prot: did you mean --port?"},
 		{"--maxmemory-samples 0", "--maxmemory-samples 0: argument must be between 1 and"},
+		{"--replicas 2", "unknown flag --replicas: did you mean --replication-factor?"},
+		{"cluster undrain n1", "unknown command undrain: a drain cannot be cancelled"},
+		{"cluster unsplit", "unknown command unsplit\n"},
+		{"--secure", "unknown flag --secure\n"},
 		{"--zebra", "unknown flag --zebra"},
 		{"-x", "unknown flag -x"},
 		{"staus", "unknown command staus: did you mean `troupe cluster status`?"},
