@@ -217,7 +217,7 @@ func (t *Table) Top() []*Info { return t.top }
 func (t *Table) Resolve(args [][]byte) (*Info, reply.Error) {
 	info := t.Lookup(args[0])
 	if info == nil {
-		return nil, reply.UnknownCommand(args)
+		return nil, unknownCommand(args)
 	}
 	if len(info.children) > 0 && len(args) > 1 {
 		sub := info.Sub(args[1])

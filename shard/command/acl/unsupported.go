@@ -3,6 +3,8 @@ package acl
 import (
 	"slices"
 	"strings"
+
+	"github.com/troupedb/troupe/shard/command"
 )
 
 // errDatabases rejects Valkey's rules for databases. Ignoring them would give the user more access than intended.
@@ -16,11 +18,6 @@ var unsupportedCommands = strings.Fields(`
 	client|capa client|import-source
 	cluster|cancelslotmigrations cluster|flushslot cluster|getslotmigrations cluster|migrateslots`)
 
-// modulePrefixes are the command prefixes of the modules that ship with Redis 8.
-var modulePrefixes = []string{
-	"bf", "cf", "cms", "ft", "_ft", "json", "search", "tdigest", "timeseries", "topk", "ts",
-}
-
 // isUnsupported reports whether a rule names a command or category that only newer servers have. Such a rule can be
 // skipped safely, because the command cannot be run here anyway. Other unknown names remain errors, because a
 // misspelled "-flushall" must not leave the command allowed.
@@ -29,8 +26,7 @@ func isUnsupported(rule string) bool {
 		return false
 	}
 	name := strings.ToLower(rule[1:])
-	module, _, dotted := strings.Cut(name, ".")
-	return slices.Contains(unsupportedCommands, name) || dotted && slices.Contains(modulePrefixes, module)
+	return slices.Contains(unsupportedCommands, name) || command.MissingModule([]byte(name)) != ""
 }
 
 // dropUnsupported returns a user's rules without the unsupported ones, including those inside selectors, and records
