@@ -170,3 +170,21 @@ func TestRedisBenchmark(t *testing.T) {
 		}
 	}
 }
+
+func TestKeyPatternCommands(t *testing.T) {
+	t.Parallel()
+	port := fmt.Sprint(startCluster(t, 1).nodes[0].port)
+	for _, step := range []struct{ args, want string }{
+		{"key-pattern add bull:*:", "Key pattern 'bull:*:' is active."},
+		{"key-pattern add app:", "is active."},
+		{"status", "Key patterns: "},
+		{"key-pattern remove app:", "was removed."},
+		{"status", "Key patterns: 'bull:*:'\n"},
+		{"key-pattern list", "bull:*:\n"},
+	} {
+		out := outputOf(t, strings.Fields("cluster "+step.args+" --port "+port)...)
+		if !strings.Contains(out, step.want) {
+			t.Errorf("%s: got %q, want %q", step.args, out, step.want)
+		}
+	}
+}

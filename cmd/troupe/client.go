@@ -36,6 +36,8 @@ type nodeClient struct {
 	tls        clientTLS
 	conn       *client.Conn
 	deadline   time.Time // if set, no call waits much longer for its reply
+	// extraReplyTime is added to replyTimeout, for a command that is known to take long.
+	extraReplyTime time.Duration
 }
 
 // unavailableError is the error of a node that cannot be reached or is still starting. Unlike a wrong password, for
@@ -139,7 +141,7 @@ func (n *nodeClient) connect() (err error) {
 }
 
 func (n *nodeClient) do(args ...string) (client.Value, error) {
-	limit := replyTimeout
+	limit := replyTimeout + n.extraReplyTime
 	if !n.deadline.IsZero() {
 		limit = min(limit, max(dialTimeout, time.Until(n.deadline).Round(time.Second)))
 	}

@@ -35,6 +35,8 @@ type ClusterStatus struct {
 	// JoinCommand is the command line that adds a node to the cluster. It is empty if the node was started with
 	// --isolated.
 	JoinCommand string `json:"join_command"`
+	// KeyPatterns lists the active key patterns.
+	KeyPatterns []string `json:"key_patterns"`
 	// Losses lists the data losses that no operator has acknowledged, oldest first.
 	Losses []LossStatus `json:"losses"`
 	ReplicationStatus
@@ -214,6 +216,10 @@ func StatusOf(topo *topology.Topology) *ClusterStatus {
 	}
 	for _, failover := range topo.Failovers {
 		st.Failovers = append(st.Failovers, FailoverStatus(failover))
+	}
+	st.KeyPatterns = []string{}
+	for _, p := range topo.KeyPatterns().Active() {
+		st.KeyPatterns = append(st.KeyPatterns, p.String())
 	}
 	st.Losses = make([]LossStatus, len(topo.Losses))
 	for i, loss := range topo.Losses {

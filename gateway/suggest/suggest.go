@@ -87,7 +87,7 @@ func (t Target) tlsOptions() []string {
 var subcommands = map[string]string{
 	"DRAIN": "cluster drain", "REMOVE": "cluster remove", "MOVE": "cluster move", "REBALANCE": "cluster rebalance",
 	"RECOVER": "cluster recover", "STATUS": "cluster status", "IMPORT": "import",
-	"ACKNOWLEDGE-LOSS": "cluster acknowledge-loss", "SPLIT": "cluster split",
+	"ACKNOWLEDGE-LOSS": "cluster acknowledge-loss", "SPLIT": "cluster split", "KEY-PATTERN": "cluster key-pattern",
 }
 
 // Shell returns the command line that sends a Redis command to the target. It prefers troupe's own subcommands to
@@ -97,7 +97,7 @@ func (t Target) Shell(command string) string {
 	if len(args) < 2 || args[0] != "TROUPE" || subcommands[args[1]] == "" {
 		return t.RedisCLI(args...)
 	}
-	if args[1] == "IMPORT" && len(args) > 2 {
+	if (args[1] == "IMPORT" || args[1] == "KEY-PATTERN") && len(args) > 2 {
 		args[2] = strings.ToLower(args[2])
 	}
 	return t.Troupe(appendQuoted(subcommands[args[1]], args[2:]))

@@ -28,7 +28,7 @@ func TestKeyPatternIsSuggested(t *testing.T) {
 			t.Errorf("%s: the calls of one node are enough", keys)
 		}
 		c.Nodes[1].Vitals.Spanning = calls.Top(now + minute)
-		command := "`redis-cli -h 127.0.0.1 -p 7000 TROUPE KEY-PATTERN ADD " + want + "`"
+		command := "`troupe cluster key-pattern add " + want + " --host 127.0.0.1 --port 7000`"
 		if f := checkKeyPattern(c); (f == nil) != (want == "") || f != nil && !strings.Contains(f.Detail, command) {
 			t.Errorf("%s: got %+v, want the pattern %s", keys, f, want)
 		}

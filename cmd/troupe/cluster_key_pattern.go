@@ -1,0 +1,80 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/troupedb/troupe/coordinator/catalog"
+	"github.com/troupedb/troupe/gateway/control"
+	"github.com/troupedb/troupe/gateway/suggest"
+)
+
+// keyPatternSearchTime is how long the two searches for matching keys can delay the reply to a change.
+const keyPatternSearchTime = 2 * catalog.PatternChangeTimeout * time.Millisecond
+
+func keyPatternCommand(node *nodeClient) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "key-pattern",
+		Short: "Manage the patterns that keep related keys on one shard",
+		Long: "The part of a key that a pattern matches acts as the key's hash tag. With bull:*:, all keys that " +
+			"begin with bull:mail: are on one shard, which makes scripts and transactions on them faster.\n" +
+			"A pattern can be added or removed only while no key matches it.",
+		Example: "  troupe cluster key-pattern add 'bull:*:'",
+		Args:    cobra.NoArgs,
+		RunE:    func(c *cobra.Command, _ []string) error { return c.Help() },
+	}
+	cmd.AddCommand(listKeyPatternsCommand(node),
+		changeKeyPatternCommand(node, "add", "Add a key pattern", "Key pattern %s is active.\n"),
+		changeKeyPatternCommand(node, "remove", "Remove a key pattern", "Key pattern %s was removed.\n"))
+	return cmd
+}
+
+func listKeyPatternsCommand(node *nodeClient) *cobra.Command {
+	return &cobra.Command{
+		Use:   "list",
+		Short: "Print the key patterns, one per line",
+		Args:  cobra.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error {
+			defer node.close()
+			st, err := node.status()
+			if err != nil {
+				return err
+			}
+			for _, pattern := range st.KeyPatterns {
+				fmt.Fprintln(c.OutOrStdout(), pattern)
+			}
+			return nil
+		},
+	}
+}
+
+// changeKeyPatternCommand returns the command for one verb of TROUPE KEY-PATTERN. done formats its result.
+func changeKeyPatternCommand(node *nodeClient, verb, short, done string) *cobra.Command {
+	return &cobra.Command{
+		Use:   verb + " PATTERN",
+		Short: short,
+		Args:  cobra.ExactArgs(1),
+		RunE: func(c *cobra.Command, args []string) error {
+			defer node.close()
+			node.extraReplyTime = keyPatternSearchTime
+			if _, err := node.call("TROUPE", "KEY-PATTERN", verb, args[0]); err != nil {
+				return err
+			}
+			fmt.Fprintf(c.OutOrStdout(), done, suggest.Quote(args[0]))
+			return nil
+		},
+	}
+}
+
+func showKeyPatterns(w io.Writer, st *control.ClusterStatus) {
+	var quoted []string
+	for _, pattern := range st.KeyPatterns {
+		quoted = append(quoted, suggest.Quote(pattern))
+	}
+	if len(quoted) > 0 {
+		fmt.Fprintf(w, "\nKey patterns: %s\n", strings.Join(quoted, " "))
+	}
+}
