@@ -14,7 +14,7 @@ func TestScriptWithSlowCommandsEscalates(t *testing.T) {
 	runs := 0
 	f := newFixture(t, 2, saga.Command{Spec: &spec, Run: func(t *saga.Tx) {
 		runs++
-		t.Env().ScriptTracker.Tick(t.Now, 0)
+		t.Env().ScriptTracker.Tick(t.Call.Now, 0)
 		t.Out.OK()
 	}})
 	short := f.call([]string{"EVAL", "redis.call('incr', 'n') return redis.call('long')", "0"})

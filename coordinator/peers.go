@@ -41,6 +41,9 @@ func (cs *Coordinators) sendRequest(
 	topo := cs.env.Topology.Load()
 	switch m := topo.Member(to); {
 	case to == topo.Self && m != nil:
+		if req.Time > req.Now { // The shards compare the call's time with the clock, and the saga may have waited long.
+			req.Now = cs.runtime.Now()
+		}
 		return cs.dispatcher.Handle(req)
 	case m == nil, m.IncarnationID != p:
 		return &engine.SagaResponse{Kind: engine.ResponseLost}

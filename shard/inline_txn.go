@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"math"
 	"math/bits"
 
 	"github.com/troupedb/troupe/actors/topology"
@@ -96,6 +97,28 @@ func (t *InlineTxn) shardMatches(shard int, slots *topology.Slots) bool {
 	wantFirst, wantCount := slots.Range(shard)
 	return first == wantFirst && count == wantCount &&
 		e.KS.KeyPatterns().Generation() == slots.KeyPatterns().Generation()
+}
+
+// AgreeOnTime returns the time at which the transaction runs, which is the latest of now and the times of its shards,
+// and advances the shards to it. now is the node's clock. Both are in Unix milliseconds.
+func (t *InlineTxn) AgreeOnTime(now int64) int64 {
+	earliest, latest := int64(math.MaxInt64), now
+	t.held.Each(func(i int) {
+		shardTime := t.engine(i).Advance(now)
+		earliest, latest = min(earliest, shardTime), max(latest, shardTime)
+	})
+	if earliest < latest {
+		t.held.Each(func(i int) { t.engine(i).Follow(latest, now) })
+	}
+	return latest
+}
+
+// JoinTime advances a shard that TryAdd has added to the time that AgreeOnTime has returned. It describes the shard as
+// if all of its keys had just been locked and were about to expire, because an inline step reports no Timing.
+func (t *InlineTxn) JoinTime(shard int, at, now int64) engine.Timing {
+	e := t.engine(shard)
+	e.Follow(at, now)
+	return engine.Timing{LockedAt: e.Advance(now), Stamp: e.LatestStamp(), NextExpiry: at + 1}
 }
 
 // ShardBlocked reports whether a saga's lock prevents the transaction from using all keys of a shard.

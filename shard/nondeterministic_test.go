@@ -21,29 +21,3 @@ func TestNondeterministicCommandsAreFlagged(t *testing.T) {
 		}
 	}
 }
-
-func TestHasAbsoluteTime(t *testing.T) {
-	specs := map[string]*command.Spec{}
-	for _, c := range shard.Commands() {
-		specs[c.Spec.Name] = c.Spec
-	}
-	for _, c := range []struct {
-		args []string
-		want bool
-	}{
-		{[]string{"set", "k", "v", "ex", "9"}, false},
-		{[]string{"set", "k", "v", "exAt", "9"}, true},
-		{[]string{"getex", "k", "pxat", "9"}, true},
-		{[]string{"getex", "k", "persist"}, false},
-		{[]string{"expireat", "k", "9"}, true},
-		{[]string{"expire", "k", "9"}, false},
-	} {
-		args := [][]byte{}
-		for _, w := range c.args {
-			args = append(args, []byte(w))
-		}
-		if got := command.HasAbsoluteTime(specs[c.args[0]].Args, args); got != c.want {
-			t.Errorf("HasAbsoluteTime(%v) = %v", c.args, got)
-		}
-	}
-}

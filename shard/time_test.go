@@ -50,6 +50,18 @@ func TestCutoverCountsTowardTTL(t *testing.T) {
 	m.target.Expect("PEXPIRETIME lock", fmt.Sprint(":", m.target.Now+5000))
 }
 
+// TestMoveToSlowClock verifies that a shard's time does not overtake the correct time when the slow clock of its new
+// primary is corrected.
+func TestMoveToSlowClock(t *testing.T) {
+	m := newShardFixture(t, 1)
+	m.source.Do("SET k v PX 500")
+	m.begin()
+	m.skew = -900
+	m.finish()
+	m.target.Now = m.source.Now
+	m.target.Expect("PTTL k", ":500")
+}
+
 // TestClockSetBack verifies that a shard's time keeps advancing after the node's clock is set back.
 func TestClockSetBack(t *testing.T) {
 	m := newShardFixture(t, 1)

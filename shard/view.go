@@ -28,12 +28,9 @@ func (v View) Random() uint64 { return v.h.lockedEngine().Random() }
 // AddStatsTo adds the shard's current statistics to sum.
 func (v View) AddStatsTo(sum *admin.Stats) { sum.AddEngine(v.h.lockedEngine()) }
 
-// WriteKeys writes the names of the keys in db that match pattern as bulk strings, and returns how many it wrote. now
-// is the node's time in Unix milliseconds.
-func (v View) WriteKeys(w *reply.Writer, db int, pattern []byte, now int64) int {
-	e := v.h.lockedEngine()
-	e.KS.Advance(now)
-	return e.WriteKeys(w, db, pattern)
+// WriteKeys writes the names of the keys in db that match pattern as bulk strings, and returns how many it wrote.
+func (v View) WriteKeys(w *reply.Writer, db int, pattern []byte) int {
+	return v.h.lockedEngine().WriteKeys(w, db, pattern)
 }
 
 // KeyInfo describes a key for View.Scan.

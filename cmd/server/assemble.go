@@ -89,7 +89,7 @@ func (n *Node) startCoordinators(cfg *Config, lease *admission.Lease) (err error
 		return err
 	}
 	env := n.Coordinator.Env
-	env.Liveness.Wall = cfg.Clock.UnixMilli
+	env.Liveness.Wall = cfg.Clock.Now
 	env.Liveness.Fenced = lease.Fenced
 	env.Dial = coordinator.Dial(cfg.Network)
 	if size := cfg.Test.SliceSize; size != 0 {

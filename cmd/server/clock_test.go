@@ -67,3 +67,36 @@ func TestKeysExpireByTheNodesClock(t *testing.T) {
 	sim.SetOffset(0)
 	eventually(t, "background expiry to remove the other key", func() bool { return c.Info("expired_keys") == "2" })
 }
+
+// spin is Lua code that keeps a script busy for 0.3 seconds.
+const spin = " local start = os.clock() while os.clock() - start < 0.3 do end "
+
+// TestSlowScriptHasOneTime verifies that a script sees all or none of the keys that have the same expiry, although they
+// expire before it reaches most of their shards.
+func TestSlowScriptHasOneTime(t *testing.T) {
+	t.Parallel()
+	c := servertest.Dial(t, servertest.Start(t))
+	c.Expect("MSETEX 5 a 1 b 1 c 1 d 1 e 1 PX 200", ":1")
+	c.SendArgs("EVAL", "local a = redis.call('EXISTS', 'a')"+spin+"return a + redis.call('EXISTS', 'b', 'c', 'd', 'e')",
+		"0")
+	if got := c.Read(); got != ":0" && got != ":5" {
+		t.Errorf("the script found %s keys, want all five or none", got)
+	}
+}
+
+// TestTimeFollowsVisibleWrites verifies that a script's TIME is not earlier than the time that another script stores,
+// while the first one waits for its lock.
+func TestTimeFollowsVisibleWrites(t *testing.T) {
+	t.Parallel()
+	const readTime = " local t = redis.call('TIME') t = t[1] * 1000000 + t[2] "
+	node := servertest.Start(t)
+	writer, reader := servertest.Dial(t, node), servertest.Dial(t, node)
+	writer.SendArgs("EVAL", "redis.call('SET', KEYS[1], 0)"+spin+readTime+
+		"redis.call('SET', KEYS[1], string.format('%.0f', t))", "1", "last")
+	time.Sleep(100 * time.Millisecond)
+	reader.SendArgs("EVAL", readTime+"return t - (redis.call('GET', 'last') or 0)", "0")
+	if got := reader.Read(); !strings.HasPrefix(got, ":") || strings.HasPrefix(got, ":-") {
+		t.Errorf("TIME minus the stored time is %s microseconds, want at least 0", got)
+	}
+	writer.Read()
+}

@@ -57,6 +57,8 @@ type Attempt struct {
 
 	recipient int    // the index in nodes of the latest request's recipient, or toHome
 	errs      uint64 // the number of error replies in the latest round
+
+	timing engine.Timing // see TakeTiming
 	buffers
 }
 
@@ -295,6 +297,7 @@ func (a *Attempt) handleRoundResponse(n *node, resp *engine.SagaResponse) {
 	case engine.ResponseRan:
 		n.completedRound, a.writes = n.round, a.writes || resp.Wrote
 		a.saveReplies(n, resp)
+		a.timing.Merge(resp.Timing)
 		a.endRoundIfComplete()
 	case engine.ResponseFailed:
 		a.Abort(StepFailed)

@@ -164,3 +164,9 @@ func (a *Attempt) Reply(shard, index int) []byte {
 
 // ReplyTotals returns the size in bytes of the latest round's replies, and how many of them are errors.
 func (a *Attempt) ReplyTotals() (bytes int, errs uint64) { return len(a.replies), a.errs }
+
+// TakeTiming returns the merged Timing of the responses that have arrived since its previous call.
+func (a *Attempt) TakeTiming() (timing engine.Timing) {
+	timing, a.timing = a.timing, engine.Timing{}
+	return timing
+}

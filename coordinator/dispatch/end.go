@@ -12,13 +12,14 @@ type Release struct {
 	Attempt  uint64
 	Branches []engine.Work
 
+	time  int64 // see engine.SagaRequest.Time
 	owner *attempt
 }
 
 // Task returns the task for branch i, which is valid until the next call. now is in Unix milliseconds.
 func (r *Release) Task(i int, now int64) *engine.Task {
 	t := &r.owner.round.task
-	*t = engine.Task{Kind: r.Kind, Saga: r.Saga, Attempt: r.Attempt, Now: now, Work: r.Branches[i]}
+	*t = engine.Task{Kind: r.Kind, Saga: r.Saga, Attempt: r.Attempt, Now: now, Time: r.time, Work: r.Branches[i]}
 	return t
 }
 
@@ -39,6 +40,15 @@ func (t *Table) end(a *attempt, kind engine.TaskKind) *Release {
 	delete(t.attempts, a.saga)
 	a.release = Release{Kind: kind, Saga: a.saga, Attempt: a.number, Branches: a.round.branches, owner: a}
 	return &a.release
+}
+
+// commit handles a RequestCommit.
+func (t *Table) commit(req *engine.SagaRequest) *Release {
+	release := t.end(t.find(req.Saga, req.Attempt), engine.TaskCommit)
+	if release != nil {
+		release.time = req.Time
+	}
+	return release
 }
 
 // Released takes back a Release whose tasks have all been given to their shards.

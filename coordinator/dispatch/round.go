@@ -53,7 +53,8 @@ func (r *Round) Task(i int) *engine.Task {
 		r.branches = append(r.branches, engine.Work{Shard: w.Shard, Epoch: w.Epoch})
 	}
 	r.task = engine.Task{
-		Saga: req.Saga, Attempt: req.Attempt, Now: req.Now, Work: *w, Round: req.Round, Index: i, First: first,
+		Saga: req.Saga, Attempt: req.Attempt, Now: req.Now, Time: req.Time,
+		Work: *w, Round: req.Round, Index: i, First: first,
 		Proto: req.Proto, ReadOnly: req.ReadOnly, DiscardReplies: req.DiscardReplies, Limits: req.Limits,
 		Txn: req.Txn, Participants: req.Participants, SharesLog: req.SharesLog,
 		Outcome: engine.Outcome{Out: r.response.Out, Ends: r.response.Ends, Budget: r.budget},
@@ -74,6 +75,7 @@ func (r *Round) Collect() {
 
 func (r *Round) addResult(t *engine.Task) {
 	r.response.Errs += t.Errs
+	r.response.Timing.Merge(t.Timing)
 	r.response.Wrote = r.response.Wrote || t.Wrote
 	if t.Result != engine.Ran && r.result != engine.Failed {
 		r.result = t.Result

@@ -83,7 +83,7 @@ func (t *Table) Step(req *engine.SagaRequest) Action {
 	case engine.RequestKeepLocks:
 		t.heardFrom(req)
 	case engine.RequestCommit:
-		return Action{Release: t.end(t.find(req.Saga, req.Attempt), engine.TaskCommit)}
+		return Action{Release: t.commit(req)}
 	case engine.RequestCoordinatorGone:
 		return Action{Release: t.end(t.find(req.Saga, req.Attempt), engine.TaskAbort)}
 	case engine.RequestAbort:

@@ -166,7 +166,7 @@ func restore(t *saga.Tx) {
 	t.Out.OK()
 	finalArgs := append([][]byte{num.AppendInt(nil, ttl), num.AppendInt(nil, opts.accessInfo(t))}, t.Args[4:]...)
 	switch {
-	case entry.Expiry != 0 && entry.Expiry <= t.Now && !t.Env().Shards.Config().NoExpiry:
+	case entry.Expiry != 0 && entry.Expiry <= t.Now() && !t.Env().Shards.Config().NoExpiry:
 		t.DoAtPrepare([]saga.Step{
 			{Cmd: t.Find("~drop"), Args: [][]byte{nil, key, []byte("del"), []byte("expired")}, Key: 1},
 		})

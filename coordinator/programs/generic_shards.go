@@ -248,7 +248,7 @@ func keys(t *saga.Tx) {
 				min(estimateRemainingBytes(len(t.Out.Buf)-from, visited, remaining), t.ReplyLimit()))
 			size := s.KeyCount(t.DB)
 			visited, remaining = visited+size, remaining-size
-			n += s.WriteKeys(t.Out, t.DB, t.Args[1], t.Now)
+			n += s.WriteKeys(t.Out, t.DB, t.Args[1])
 		}
 		t.Out.ArrayAt(from, n)
 		return

@@ -130,7 +130,7 @@ var pfselftestSpec = command.Spec{
 }
 
 func pfselftest(t *saga.Tx) {
-	if err := hll.SelfTest(uint64(t.Now)); err != nil {
+	if err := hll.SelfTest(uint64(t.Call.Now)); err != nil {
 		t.Out.Error(reply.Error("TESTFAILED " + err.Error()))
 		return
 	}

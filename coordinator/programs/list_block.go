@@ -185,7 +185,7 @@ func canBlock(t *saga.Tx) bool {
 // it must own all the memory that it refers to.
 func blockOnKeys(t *saga.Tx, keys [][]byte, b *saga.Blocked) {
 	b.Keys, b.DB = cloneDistinctKeys(keys), t.DB
-	b.Waiter.Proto, b.Waiter.Saga = t.Out.Proto, t.Env().NewID(t.Now)
+	b.Waiter.Proto, b.Waiter.Saga = t.Out.Proto, t.Env().NewID(t.Call.Now)
 	null := reply.Writer{Proto: t.Out.Proto}
 	null.NullArray()
 	b.TimedOut = null.Buf

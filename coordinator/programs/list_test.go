@@ -241,7 +241,7 @@ func TestTimeouts(t *testing.T) {
 		{strings.Repeat("9", 400), invalid, "ERR timeout is out of range"},
 	} {
 		out := &reply.Writer{}
-		ms, ok := timeoutArg(&saga.Tx{Args: [][]byte{[]byte(c.text)}, Out: out}, 0)
+		ms, ok := timeoutArg(&saga.Tx{Args: [][]byte{[]byte(c.text)}, Out: out, Call: &saga.Call{}}, 0)
 		if !ok {
 			ms = invalid
 		}

@@ -31,7 +31,7 @@ func checkTimeout(t *saga.Tx, ms int64) (limited int64, ok bool) {
 	switch {
 	case ms < 0:
 		t.Out.Error(reply.ErrTimeoutNeg)
-	case ms > math.MaxInt64-max(t.Now, 1):
+	case ms > math.MaxInt64-max(t.Call.Now, 1):
 		t.Out.Error(errTimeoutRange)
 	default:
 		return min(ms, maxTimeout), true

@@ -23,7 +23,7 @@ const offsetBits = 40
 // newMemberIndex returns an index with capacity for n members.
 func newMemberIndex(t *saga.Tx, n int) memberIndex {
 	buckets := emptyBuckets(t, n)
-	return memberIndex{buckets: buckets, mask: uint64(len(buckets) - 1), seed: uint64(t.Now)}
+	return memberIndex{buckets: buckets, mask: uint64(len(buckets) - 1), seed: uint64(t.Call.Now)}
 }
 
 // emptyBuckets returns enough empty buckets to index n entries at a load factor of at most one half. The next call may

@@ -254,7 +254,7 @@ func TestInterCardStopsAtLimit(t *testing.T) {
 // TestMemberIndex fills half of the buckets, which is the maximum load of the index.
 func TestMemberIndex(t *testing.T) {
 	const n = 15 // in 32 buckets
-	x, b := newMemberIndex(&saga.Tx{Now: 1}, n), set.NewBuilder(nil, 2*n)
+	x, b := newMemberIndex(&saga.Tx{Call: &saga.Call{Now: 1}}, n), set.NewBuilder(nil, 2*n)
 	all := fmt.Sprintf("*%d\r\n", n)
 	for i := range n {
 		all += fmt.Sprintf("$%d\r\n%s\r\n", i, strings.Repeat("x", i))
@@ -271,7 +271,7 @@ func TestMemberIndex(t *testing.T) {
 // TestMemberIndexTagCollision stores "a" under the bucket and tag that belong to "b", and verifies that a lookup of "b"
 // does not match it.
 func TestMemberIndexTagCollision(t *testing.T) {
-	x, base := newMemberIndex(&saga.Tx{Now: 1}, 2), []byte("$1\r\na\r\n")
+	x, base := newMemberIndex(&saga.Tx{Call: &saga.Call{Now: 1}}, 2), []byte("$1\r\na\r\n")
 	b, encoded := []byte("b"), []byte("$1\r\nb\r\n")
 	bucket, tag := x.find(base, b, encoded)
 	*bucket = tag<<offsetBits | 1

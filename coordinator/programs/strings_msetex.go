@@ -60,7 +60,7 @@ func msetex(t *saga.Tx) {
 		t.Out.Error(errReply)
 		return
 	}
-	expiry, ok := a.expire.At(t.Now, t.Cmd.FullName, t.Out)
+	expiry, ok := a.expire.At(t, t.Cmd.FullName, t.Out)
 	if !ok {
 		return
 	}

@@ -197,17 +197,16 @@ func TestWorkspaceRoundTrips(t *testing.T) {
 	n.expect("GET from", "$1 6")
 }
 
-// TestKeysExcludedFromWorkspace verifies that a key is not copied into a workspace if its value is too large or if it
-// might expire during the saga.
+// TestKeysExcludedFromWorkspace verifies that a key is not copied into a workspace if its value is too large, and
+// that one which expires soon is.
 func TestKeysExcludedFromWorkspace(t *testing.T) {
 	n := newLocalNode(t, 8)
 	n.do("SET large " + strings.Repeat("x", saga.MaxWorkspaceValue+1))
-	n.do("SET soon 1 PX 9999")
-	n.do("SET late 1 PX 10000")
-	for i, name := range []string{"large", "soon", "late"} {
+	n.do("SET soon 1 PX 1")
+	for i, name := range []string{"large", "soon"} {
 		lb := n.runRemote(engine.SagaID(i+1), evalArgs("return redis.call('APPEND', KEYS[1], 'y')", "1", name))
 		inWorkspace := slices.Contains(lb.kinds, "prepare 1")
-		if want := name == "late"; inWorkspace != want {
+		if want := name == "soon"; inWorkspace != want {
 			t.Errorf("%s: %q", name, lb.kinds)
 		}
 	}
@@ -217,18 +216,6 @@ func TestKeysExcludedFromWorkspace(t *testing.T) {
 		t.Errorf("large writes: got requests %q", lb.kinds)
 	}
 	n.expect("STRLEN much", fmt.Sprint(":", saga.MaxWorkspaceBytes/2*3))
-	for _, e := range n.engines { // move the shards' clocks ahead of the coordinator's
-		e.KS.Advance(n.now + 1)
-	}
-	n.do("SET late 1 PX 10000")
-	for _, e := range n.engines {
-		e.KS.Advance(n.now + 2)
-	}
-	if lb := n.runRemote(5,
-		evalArgs("return redis.call('APPEND', KEYS[1], 'y')", "1", "late"),
-	); slices.ContainsFunc(lb.kinds, carriesWrites) {
-		t.Errorf("key about to expire by the shard's clock was used in a workspace: %q", lb.kinds)
-	}
 	n.expect("STRLEN large", fmt.Sprint(":", saga.MaxWorkspaceValue+2))
 	n.expect("GET soon", "$2 1y")
 }

@@ -18,7 +18,7 @@ type elementIndex struct {
 // newElementIndex returns an index with capacity for n elements.
 func newElementIndex(t *saga.Tx, n int) elementIndex {
 	buckets := emptyBuckets(t, n)
-	return elementIndex{buckets: buckets, mask: uint64(len(buckets) - 1), seed: uint64(t.Now)}
+	return elementIndex{buckets: buckets, mask: uint64(len(buckets) - 1), seed: uint64(t.Call.Now)}
 }
 
 // find returns the bucket that holds member, or the empty bucket where it belongs, and the member's tag.

@@ -144,7 +144,8 @@ func batchSteps(t *Tx) []Step {
 	batch.steps, batch.parts = batch.steps[:0], batch.parts[:0]
 	t.scratch.Proto = t.Out.Proto // The replies that plans parse are the same in both RESP versions.
 	callTx := Tx{
-		env: t.env, slots: t.slots, DB: t.DB, Now: t.Now, Out: &batch.heads, buffers: buffers{steps: batch.stepScratch},
+		env: t.env, slots: t.slots, time: t.time, DB: t.DB, Out: &batch.heads,
+		buffers: buffers{steps: batch.stepScratch},
 	}
 	for i := range batch.Calls {
 		call := &batch.Calls[i]
@@ -169,7 +170,7 @@ func batchSteps(t *Tx) []Step {
 // batchReplies writes the replies of a batch's calls in order.
 func batchReplies(t *Tx, steps []Step) {
 	batch := t.Call.Batch
-	callTx := Tx{env: t.env, slots: t.slots, DB: t.DB, Now: t.Now, Out: t.Out}
+	callTx := Tx{env: t.env, slots: t.slots, time: t.time, DB: t.DB, Out: t.Out}
 	head, from := 0, 0
 	batch.Ends = batch.Ends[:0]
 	for i, p := range batch.parts {

@@ -65,7 +65,12 @@ type Coordinator struct {
 	// Later attempts exempt such rounds from the limit.
 	largeInput bool
 
+	restarts      int  // the number of attempts whose time was outdated
+	discoversKeys bool // The program may use keys that its footprint lacks, which are recorded in used.
+	used          usedKeys
+
 	// The current attempt.
+	time        callTime
 	attempt     commit.Attempt
 	run         *run
 	sharedLocks bool       // see engine.SagaRequest.ReadOnly
@@ -209,23 +214,32 @@ func (c *Coordinator) Abandon() {
 
 // beginAttempt starts an attempt and a new run of the program. See commit.Config for timeouts.
 func (c *Coordinator) beginAttempt(timeouts int) {
-	c.phase, c.round = attempting, round{locations: c.round.locations[:0]}
+	c.phase, c.time, c.round = attempting, callTime{}, round{locations: c.round.locations[:0]}
 	c.attempt.Start(commit.Config{
 		Env: commitEnv{c.env}, Saga: c.id, Number: c.env.lastAttempt.Add(1), Now: c.call.Now, Timeouts: timeouts,
 	})
-	topo := c.attempt.Topology()
-	c.call.renewScope(topo)
+	slots := c.attempt.Topology().Slots
+	c.call.renewScope(c.attempt.Topology())
 	if plan := c.env.plan(c.call); plan != nil && c.handoff == nil {
 		c.run, c.unlocked = &c.planRun, knownLocks{}
-		c.run.resetForPlan(c.env, c.call, topo.Slots, plan)
-		return
+		c.run.resetForPlan(c.env, c.call, slots, plan)
+	} else {
+		c.beginProgram(slots)
 	}
+	if c.run.tx.time = &c.time; c.restarts > 0 {
+		c.lockFirst()
+	}
+}
+
+// beginProgram creates the run of a call that has no plan.
+func (c *Coordinator) beginProgram(slots *topology.Slots) {
 	spec := &c.env.registry.commands[c.call.Cmd.ID]
-	c.run = c.env.newRun(c.call, topo.Slots, c.escalator != nil,
+	c.run = c.env.newRun(c.call, slots, c.escalator != nil,
 		c.env.NewWorkspace != nil && spec.Workspace && c.handoff == nil && !c.noWorkspace)
 	c.sharedLocks = c.env.sharesLocks(c.call)
+	c.discoversKeys = c.env.IsDynamic(c.call) || spec.Workspace || spec.StartSlot != nil
 	f := footprint{env: c.env}
-	f.collect(c.call, topo.Slots)
+	f.collect(c.call, slots)
 	c.unlocked = knownLocks{keys: f.keys, wholeShards: f.wholeShards, handoff: c.handoff}
 }
 
@@ -249,6 +263,7 @@ func (c *Coordinator) proceed() {
 			c.fillRound(action.Request, action.To)
 			fallthrough
 		case commit.SendRequest:
+			action.Request.Time = c.time.millis()
 			c.attempt.Sent(c.port.SendRequest(action.To, action.Incarnation, action.Request))
 		case commit.SendMessage:
 			c.port.SendMessage(action.Message)
@@ -274,7 +289,10 @@ func (c *Coordinator) proceed() {
 
 // advance resumes the program until it needs steps or a local call to be run, or has finished.
 func (c *Coordinator) advance() {
+	c.observeTiming()
 	switch r := c.run; {
+	case c.time.isOutdated():
+		c.restart()
 	case !c.deliverReplies():
 		c.failTooLarge()
 	case r.finished || !r.next():
@@ -295,6 +313,8 @@ func (c *Coordinator) finish() {
 		c.failTooLarge()
 	case r.escalated, r.diverged:
 		c.attempt.Abort(commit.Restarted)
+	case r.unsettled, c.time.isOutdated(): // The program may have read the clock since its last round.
+		c.restart()
 	case r.undo:
 		c.fail(ErrRolledBack)
 	case r.blocked != nil && c.client != clientBlocked:
@@ -309,6 +329,10 @@ func (c *Coordinator) finish() {
 // commit completes the reply with the results of the final round, and commits the attempt if the reply is within its
 // limit.
 func (c *Coordinator) commit() {
+	if c.observeTiming(); c.time.isOutdated() {
+		c.restart()
+		return
+	}
 	complete := c.deliverReplies()
 	if complete && !c.run.finished {
 		c.run.next() // The run is a plan, which now writes its reply.

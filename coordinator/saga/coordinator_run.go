@@ -28,11 +28,13 @@ type run struct {
 
 	useWorkspace bool // The program is a script that may use a workspace.
 	confined     bool // The run is a batch of scripts, and escalates if it needs another round.
+	loading      bool // Its round only copies keys into the workspace, and so does not need the call's time.
 	workspace    *workspace
 	readahead    readahead
 	diverged     bool // It was stopped and must run again without a workspace.
 
-	tooLarge bool // It was stopped because it exceeded the reply limit.
+	tooLarge  bool // It was stopped because it exceeded the reply limit.
+	unsettled bool // It was stopped by Mode.RestartIfTimeIsUnsettled.
 
 	steps     []Step        // the steps that the run is waiting for
 	dest      *reply.Writer // receives their replies
@@ -74,7 +76,7 @@ func (e *Env) resetRun(r *run, call *Call, slots *topology.Slots, onEventLoop, w
 		r.call.Block = func(b *Blocked) { r.blocked = b }
 	}
 	r.tx = Tx{
-		Args: call.Args, Cmd: call.Cmd, DB: call.DB, Now: call.Now, Out: &r.out, Call: &r.call,
+		Args: call.Args, Cmd: call.Cmd, DB: call.DB, Out: &r.out, Call: &r.call,
 		env: e, slots: slots, exec: r, buffers: r.tx.buffers, random: *rng.New(call.Seed),
 	}
 	r.out.Limit(r.tx.ReplyLimit())
@@ -88,6 +90,8 @@ func (e *Env) resetRun(r *run, call *Call, slots *topology.Slots, onEventLoop, w
 				r.tooLarge = true
 			case any(diverged{}):
 				r.diverged = true
+			case any(unsettled{}):
+				r.unsettled = true
 			default:
 				panic(p)
 			}
@@ -109,7 +113,7 @@ func (r *run) resetForPlan(e *Env, call *Call, slots *topology.Slots, plan *Plan
 	r.plan, r.steps, r.dest, r.finished = plan, nil, nil, false
 	r.out = reply.Writer{Proto: call.Out.Proto, Buf: r.out.Buf[:0]}
 	r.tx = Tx{
-		Args: call.Args, Cmd: call.Cmd, DB: call.DB, Now: call.Now, Out: &r.out, Call: call,
+		Args: call.Args, Cmd: call.Cmd, DB: call.DB, Out: &r.out, Call: call,
 		env: e, slots: slots, buffers: buffers{
 			scratch: reply.Writer{Proto: reply.RESP2, Buf: r.tx.scratch.Buf[:0]}, steps: r.tx.steps[:0],
 		},

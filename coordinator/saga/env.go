@@ -66,6 +66,9 @@ type Env struct {
 	// if the reply need not wait.
 	OnFlushAll func(*Call) (beforeReply func(done func()))
 
+	// TimeRestarts counts the runs of calls that were rolled back because their time was outdated.
+	TimeRestarts atomic.Uint64
+
 	// Saga numbering. These fields are written often, so they are kept away from the fields that commands read.
 	lastID      atomic.Uint64 // the latest saga ID, without the incarnation
 	lastAttempt atomic.Uint64 // the latest attempt number of any saga

@@ -156,12 +156,7 @@ func (e *Env) endScript(s *runningScript) {
 }
 
 // wallTime returns the wall-clock time in Unix milliseconds.
-func (t *Tx) wallTime() int64 {
-	if wall := t.env.Liveness.Wall; wall != nil {
-		return wall()
-	}
-	return t.Now
-}
+func (t *Tx) wallTime() int64 { return t.env.Liveness.wallMicros(t.Call) / 1000 }
 
 // setWaiting tells the ScriptTracker whether the current script is waiting instead of executing. It does nothing if no
 // tracked script is running.

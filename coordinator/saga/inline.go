@@ -20,6 +20,11 @@ type Runner struct {
 	tx  Tx              // the context passed to the program
 	txn shard.InlineTxn // executes the program's steps
 
+	time callTime
+	now  int64 // the node's clock when the time was chosen, in Unix milliseconds
+	// stampsReads is set if the call may write or call TIME. Calls that use its keys later must not have an earlier time.
+	stampsReads bool
+
 	committed bool // The last call finished and will not be rolled back.
 	tooLarge  bool // The last call was rolled back because it exceeded the reply limit.
 
@@ -54,11 +59,34 @@ func (r *Runner) Inline(call *Call) (done bool) {
 	topo := r.env.Topology.Load()
 	call.renewScope(topo)
 	r.collect(call, topo.Slots)
-	if r.needsRemoteShard() || !r.begin(mayWrite(call)) {
+	if r.needsRemoteShard() {
+		return false
+	}
+	if done = r.attempt(call); done || !r.time.isOutdated() {
+		return done
+	}
+	// The program has reached a shard that had moved on since the time was chosen. That cannot happen again if all
+	// shards are locked first, which costs much less than a coordinator.
+	r.env.TimeRestarts.Add(1)
+	for i := range r.slots.Shards() {
+		if r.env.Shards.Get(i).RemotePrimary() == 0 {
+			r.shards.Add(i)
+		}
+	}
+	return r.attempt(call)
+}
+
+// attempt locks the shards of the footprint and runs the call. Its result is that of Inline.
+func (r *Runner) attempt(call *Call) (done bool) {
+	writes := mayWrite(call)
+	if r.time = (callTime{}); !r.begin(writes) {
 		return false
 	}
 	defer r.txn.End()
-	if r.mustWait(call.Now) {
+	if !r.txn.Matches(r.slots) { // A shard has just moved to another node or changed its slots.
+		return false
+	}
+	if r.chooseTime(call, writes); r.mustWait() {
 		return false
 	}
 	r.env.Log.HoldUnconfirmed(call.Out)
@@ -70,6 +98,30 @@ func (r *Runner) Inline(call *Call) (done bool) {
 		return r.tooLarge
 	}
 	return true
+}
+
+// chooseTime chooses the time of a call whose shards are locked. It reads the clock only if the call may need
+// microseconds, because the time at which the call was submitted serves as well otherwise.
+func (r *Runner) chooseTime(call *Call, writes bool) {
+	clock, mayCallTime := call.Now*1000, r.env.registry.commands[call.Cmd.ID].Dynamic || !isSimpleExec(call)
+	if r.stampsReads = writes || mayCallTime; mayCallTime {
+		clock = r.env.Liveness.wallMicros(call)
+	}
+	r.now = clock / 1000
+	r.time.floor = r.txn.AgreeOnTime(r.now)
+	r.time.choose(clock)
+}
+
+// addShard extends the call to a shard that is not in its footprint. It returns false if the call must be rolled back.
+func (r *Runner) addShard(t *Tx, shard int) bool {
+	if !r.txn.TryAdd(shard, r.slots) {
+		return false
+	}
+	timing := r.txn.JoinTime(shard, r.time.millis(), r.now)
+	if r.env.registry.commands[t.Call.Cmd.ID].StartSlot == nil { // SCAN does not show a single point in time anyway.
+		r.time.observe(timing)
+	}
+	return !r.time.isOutdated()
 }
 
 // mayWrite reports whether the call may write. Such a call runs with journals, because it must be rolled back if it
@@ -105,9 +157,9 @@ func (e *Env) isDynamic(cmd *command.Info, args [][]byte) bool {
 // returns false. It also rolls back if the program panics.
 func (r *Runner) run(call *Call) (ok bool) {
 	t := &r.tx
-	t.env, t.slots, t.exec, t.random = r.env, r.slots, r, *rng.New(call.Seed)
-	t.Call, t.Cmd, t.Args, t.DB, t.Now, t.Out = call, call.Cmd, call.Args, call.DB, call.Now, call.Out
-	t.Nested, t.deferred, t.deferredBytes, t.nextCommand, t.frozenTime = false, t.deferred[:0], 0, Queued{}, 0
+	t.env, t.slots, t.time, t.exec, t.random = r.env, r.slots, &r.time, r, *rng.New(call.Seed)
+	t.Call, t.Cmd, t.Args, t.DB, t.Out = call, call.Cmd, call.Args, call.DB, call.Out
+	t.Nested, t.deferred, t.deferredBytes, t.nextCommand = false, t.deferred[:0], 0, Queued{}
 	t.scratch = reply.Writer{Buf: t.scratch.Buf[:0], Proto: reply.RESP2}
 	if cap(t.scratch.Buf) > maxScratchBytes {
 		t.scratch.Buf = nil
@@ -137,7 +189,7 @@ func (r *Runner) run(call *Call) (ok bool) {
 	// first.
 	if len(call.Queue) > 0 {
 		for i := range r.keys {
-			r.txn.ServeBlockedOn(r.keys[i].shard, r.env.Liveness.Wall)
+			r.txn.ServeBlockedOn(r.keys[i].shard, t.wallTime)
 		}
 	}
 	r.txn.ServeBlocked()
@@ -176,17 +228,15 @@ func (r *Runner) needsRemoteShard() bool {
 	return false
 }
 
-// mustWait reports whether a saga has locked a key that the call needs, or one of its shards has just moved to another
-// node or changed its slots.
-func (r *Runner) mustWait(now int64) bool {
-	wait := !r.txn.Matches(r.slots)
+// mustWait reports whether a saga has locked a key that the call needs.
+func (r *Runner) mustWait() (wait bool) {
 	r.wholeShards.Each(func(i int) { wait = wait || r.txn.ShardBlocked(i) })
 	if wait {
 		return true
 	}
 	for i := range r.keys {
 		k := &r.keys[i]
-		if r.txn.KeyBlocked(k.shard, k.db, k.name, now) {
+		if r.txn.KeyBlocked(k.shard, k.db, k.name, r.now) {
 			return true
 		}
 	}
@@ -241,15 +291,15 @@ func (r *Runner) step(t *Tx, s *Step, w *reply.Writer) (ran bool) {
 		shardIndex = r.slots.Shard(keySlot)
 	}
 	// A computed key can lead to a shard that is not locked yet.
-	if !r.txn.Holds(shardIndex) && !r.txn.TryAdd(shardIndex, r.slots) {
+	if !r.txn.Holds(shardIndex) && !r.addShard(t, shardIndex) {
 		return false
 	}
 	r.request = engine.Request{
-		Cmd: s.Cmd, DB: t.DB, Slot: keySlot, Key: s.Key, Args: s.Args, Out: w, Now: t.Now, Client: t.clientOf(s),
-		Seed: s.seed,
+		Cmd: s.Cmd, DB: t.DB, Slot: keySlot, Key: s.Key, Args: s.Args, Out: w, Now: r.now, Client: t.clientOf(s),
+		Seed: s.seed, StampsRead: r.stampsReads,
 	}
 	if s.Wait != nil {
-		if r.txn.KeyBlocked(shardIndex, t.DB, s.Args[s.Key], t.Now) {
+		if r.txn.KeyBlocked(shardIndex, t.DB, s.Args[s.Key], r.now) {
 			return false
 		}
 		r.txn.WaitStep(shardIndex, &r.request, s.Wait, s.Position)
@@ -297,7 +347,9 @@ func (r *Runner) runLocal(t *Tx, cmd *command.Info, args [][]byte) {
 		panic(escalate{})
 	}
 	checkLimit(t.Out)
-	t.Call.Local.RunLocal(cmd, args, &t.DB, t.Out, t)
+	if t.Call.Local.RunLocal(cmd, args, &t.DB, t.Out, t); r.time.isOutdated() {
+		panic(escalate{})
+	}
 }
 
 // mustNotBlock implements executor.

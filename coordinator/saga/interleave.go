@@ -78,7 +78,7 @@ func (b *Batch) startInterleaved(t *Tx, onEventLoop bool) {
 	b.interleaved = slices.Grow(b.interleaved[:0], len(b.Calls))[:len(b.Calls)]
 	for i := range b.Calls {
 		call, entry := &b.Calls[i], &b.interleaved[i]
-		call.Now = t.Now
+		call.Now = t.Call.Now
 		if entry.run == nil {
 			entry.run = &run{}
 		}
@@ -88,7 +88,7 @@ func (b *Batch) startInterleaved(t *Tx, onEventLoop bool) {
 		}
 		entry.done = false
 		t.env.resetRun(entry.run, call, t.slots, onEventLoop, false)
-		entry.run.interleaved = true
+		entry.run.interleaved, entry.run.tx.time = true, t.time
 	}
 }
 

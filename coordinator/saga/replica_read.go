@@ -10,6 +10,10 @@ import (
 
 var makers = shard.Makers()
 
+// replicaMinTTL is the shortest TTL, in milliseconds, with which a key is read from a replica. It allows for a primary
+// whose clock is ahead.
+const replicaMinTTL = 10_000
+
 // ReadFromReplica runs a single-key read on a replica of the key's shard. Only the replication log may modify a
 // replica, so the command runs in a workspace that holds a copy of the value. ReadFromReplica returns false if the read
 // must go to the primary instead. That is the case for large values, and for keys that expire soon, because the
@@ -21,7 +25,7 @@ func (e *Env) ReadFromReplica(replica *keyspace.Keyspace, r *engine.Request) boo
 	var k keyspace.Key
 	replica.Key(&k, r.DB, r.Args[r.Key])
 	image, expiry, ok := keyspace.AppendSmallImage(nil, replica, &k, MaxWorkspaceValue)
-	if !ok || expiry != 0 && expiry < max(r.Now, replica.Now())+workspaceMinTTL {
+	if !ok || expiry != 0 && expiry < max(r.Now, replica.Now())+replicaMinTTL {
 		return false
 	}
 	ws := e.openWorkspace(r.Now)

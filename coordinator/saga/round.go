@@ -41,13 +41,18 @@ func (c *Coordinator) runRound() {
 	if !c.enlist(r.steps, r.dest) {
 		return
 	}
-	if r.plan != nil {
-		c.sharedLocks = readOnlySteps(r.steps)
+	if !r.loading {
+		r.tx.chooseTime()
 	}
-	if r.plan != nil && !c.sharedLocks {
-		c.attempt.Prepare(true)
-	} else {
+	switch {
+	case r.plan == nil:
 		c.attempt.Run()
+	case readOnlySteps(r.steps):
+		c.sharedLocks = c.restarts == 0
+		c.attempt.Run()
+	default:
+		c.sharedLocks = false
+		c.attempt.Prepare(true)
 	}
 }
 
@@ -57,6 +62,9 @@ func (c *Coordinator) runFinalRound() {
 	var dest *reply.Writer
 	if r.finalHasReply {
 		dest = &r.out
+	}
+	if len(r.finalSteps) > 0 {
+		r.tx.chooseTime()
 	}
 	if len(r.finalSteps) == 0 || c.enlist(r.finalSteps, dest) {
 		c.attempt.Prepare(len(r.finalSteps) > 0 || r.blocked != nil)

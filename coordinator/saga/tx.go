@@ -86,7 +86,7 @@ type Call struct {
 	Cmd  *command.Info
 	Args [][]byte
 	DB   int
-	Now  int64 // Unix milliseconds
+	Now  int64 // when the call was submitted, in Unix milliseconds; see also Tx.Now
 	Out  *reply.Writer
 	// Client identifies the sender. Its ID is 0 if the sender is unknown.
 	Client engine.Client
@@ -202,7 +202,6 @@ type Tx struct {
 	Args [][]byte
 	Cmd  *command.Info
 	DB   int
-	Now  int64
 	Out  *reply.Writer
 	Call *Call
 	// Nested means that the program runs inside EXEC or a script and must not block.
@@ -210,6 +209,7 @@ type Tx struct {
 
 	env   *Env
 	slots *topology.Slots // see Slots
+	time  *callTime       // shared by the calls of a batch
 	exec  executor
 	buffers
 	deferred      []func()
@@ -220,7 +220,6 @@ type Tx struct {
 	replyUnused bool // The script ignores that program's reply.
 	script      *scriptRun
 	random      rng.Rand // starts from Call.Seed
-	frozenTime  int64    // see FreezeTime
 	// Prepared is the result of the current connection-level command's slow work. See Preparer.
 	Prepared any
 
@@ -353,15 +352,6 @@ func (t *Tx) IncludesShard(shard int) bool { return t.Call.includesShard(t.Cmd, 
 // LockedShards returns views of the shards that an all-shard command covers, if this goroutine has locked all of them.
 // If the result is nil, the program must use steps.
 func (t *Tx) LockedShards() []shard.View { return t.exec.lockedShards(t) }
-
-// FreezeTime returns the value that was passed to its first call in this run. It gives TIME the same result throughout
-// a transaction or script. now must not be 0.
-func (t *Tx) FreezeTime(now int64) int64 {
-	if t.frozenTime == 0 {
-		t.frozenTime = now
-	}
-	return t.frozenTime
-}
 
 // Env returns the state that all sagas of the node share.
 func (t *Tx) Env() *Env { return t.env }

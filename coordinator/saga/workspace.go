@@ -10,18 +10,17 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/slot"
-	"github.com/troupedb/troupe/shard/types/generic"
 )
 
 // workspace is a private copy of a script's keys on the coordinator's node. It saves the script a round trip for each
 // command. The first round locks the declared keys and fetches their values, and the script then runs against the copy.
 // Other keys are fetched when the script first uses them. The script's writes are replayed on the shards in the final
-// round. They have the same results there, because the keys are locked.
+// round. They have the same results there, because the keys are locked and both run at the call's time.
 //
-// Some commands must run on the shards instead: nondeterministic commands and commands on keys that expire soon, whose
-// results could differ, commands that list a hash table, whose copy has another order, and commands on large values,
-// which are not copied. Any pending writes to the same keys run first. If the shards' replies to those writes differ
-// from the workspace's, the script restarts without a workspace.
+// Some commands must run on the shards instead: nondeterministic commands, whose results could differ, commands that
+// list a hash table, whose copy has another order, and commands on large values, which are not copied. Any pending
+// writes to the same keys run first. If the shards' replies to those writes differ from the workspace's, the script
+// restarts without a workspace.
 //
 // If the script ignores the reply to a command that must run on a shard, the command is postponed along with the
 // pending writes. If the command later fails, the script also restarts without a workspace.
@@ -59,9 +58,6 @@ const (
 	maxDeclaredKeys   = 16
 	maxWorkspaceKeys  = 1024
 	MaxWorkspaceValue = 16 << 10
-	// workspaceMinTTL is the shortest TTL that a key in a workspace may have, in milliseconds. It exceeds the duration
-	// of a saga whose coordinator dies.
-	workspaceMinTTL = 10_000
 	// maxWorkspaceSteps and MaxWorkspaceBytes limit the number of pending writes and the size of their arguments,
 	// because all of them are sent in one request.
 	maxWorkspaceSteps = 1024
@@ -72,19 +68,16 @@ const (
 	maxIdleWorkspaceBytes = 4 << 20
 )
 
-// openWorkspace returns an empty workspace. now is in Unix milliseconds.
-func (e *Env) openWorkspace(now int64) *workspace {
+// openWorkspace returns an empty workspace whose commands run at the given time, in Unix milliseconds.
+func (e *Env) openWorkspace(at int64) *workspace {
 	ws := e.idleWorkspace()
-	// If the clock was set back, discard the idle workspace, because keys could expire too early in it.
-	if ws != nil && ws.engine.KS.Now() > now+workspaceMinTTL/2 {
-		ws.engine.KS.Close()
-		ws = nil
-	}
 	if ws == nil {
 		ws = &workspace{engine: e.NewWorkspace()}
 		ws.engine.KS.Arena.RetainPages = true
 	}
 	ws.engine.SetConfig(e.Shards.Config())
+	ws.engine.KS.Freeze(at)
+	ws.engine.TakeTiming()
 	return ws
 }
 
@@ -143,11 +136,8 @@ func (ws *workspace) holds(name []byte) bool {
 	return ws.keys.contains(name) && !ws.shardOnly.contains(name)
 }
 
-// put copies a key into the workspace. Its TTL counts from t.Now.
+// put copies a key into the workspace.
 func (ws *workspace) put(t *Tx, name, image []byte) {
-	if ttl := generic.ImageExpiry(image); ttl != 0 {
-		generic.SetImageExpiry(image, t.Now+ttl)
-	}
 	put := Step{Cmd: t.Find("~put"), Args: [][]byte{nil, name, image, nil}, Key: 1}
 	ws.step(t, &put, &reply.Writer{Proto: reply.RESP2})
 	ws.keys.add(name)
@@ -156,12 +146,13 @@ func (ws *workspace) put(t *Tx, name, image []byte) {
 func (ws *workspace) step(t *Tx, s *Step, w *reply.Writer) {
 	ws.executing = true
 	ws.request = engine.Request{
-		Cmd: s.Cmd, DB: t.DB, Slot: slot.Of(s.Args[s.Key]), Key: s.Key, Args: s.Args, Out: w, Now: t.Now,
+		Cmd: s.Cmd, DB: t.DB, Slot: slot.Of(s.Args[s.Key]), Key: s.Key, Args: s.Args, Out: w, Now: t.Call.Now,
 	}
 	s.from = len(w.Buf)
 	ws.engine.Step(&ws.request, &ws.journal)
 	s.to = len(w.Buf)
 	ws.executing = false
+	t.time.observe(ws.engine.TakeTiming())
 }
 
 // isSingleKey reports whether a step uses exactly one key, in the script's database. Such a step affects a workspace
@@ -172,9 +163,7 @@ func (s *Step) isSingleKey(t *Tx) bool {
 
 // fitsWorkspace reports whether a step can run in a workspace that holds its key.
 func (s *Step) fitsWorkspace(t *Tx) bool {
-	return s.isSingleKey(t) && t.env.registry.workspaceSafe[s.Cmd.ID] && !t.isTrackingStep(s) &&
-		// A key with an absolute expiry time could expire between the runs in the workspace and on the shard.
-		!command.HasAbsoluteTime(s.Cmd.Args, s.Args)
+	return s.isSingleKey(t) && t.env.registry.workspaceSafe[s.Cmd.ID] && !t.isTrackingStep(s)
 }
 
 // canRun reports whether all steps can run in the workspace.

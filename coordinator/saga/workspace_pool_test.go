@@ -37,13 +37,13 @@ func TestIdleWorkspaces(t *testing.T) {
 	}
 }
 
-// An idle workspace is not reused after the clock has been set back.
-func TestWorkspaceIsDroppedAfterClockSetBack(t *testing.T) {
+// An idle workspace runs at the time of its next call, even if the clock has been set back.
+func TestWorkspaceAfterClockSetBack(t *testing.T) {
 	env := workspaceEnv()
-	ws := env.openWorkspace(enginetest.StartTime)
-	ws.engine.KS.Advance(enginetest.StartTime + workspaceMinTTL)
+	ws := env.openWorkspace(enginetest.StartTime + 60_000)
+	ws.engine.KS.Advance(enginetest.StartTime + 60_000)
 	env.closeWorkspace(ws)
-	if next := env.openWorkspace(enginetest.StartTime); next == ws {
-		t.Error("the workspace was reused")
+	if got := env.openWorkspace(enginetest.StartTime).engine.KS.CallTime(); got != enginetest.StartTime {
+		t.Errorf("the workspace runs at %d, want %d", got, enginetest.StartTime)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/troupedb/troupe/shard/data/num"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"
+	"github.com/troupedb/troupe/shard/types/generic"
 )
 
 // diverged is the panic value that unwinds a script whose workspace may have given different replies than the shards.
@@ -42,27 +43,28 @@ func declaredKeys(call *Call) [][]byte {
 	return nil
 }
 
-// loadKeys copies the named keys, which must not be loaded yet, into the workspace. Keys that are large or expire soon
-// are marked as shard-only instead.
+// loadKeys copies the named keys, which must not be loaded yet, into the workspace. Large keys are marked as shard-only
+// instead. So are keys that have expired by the call's time, because a shard may ignore that time.
 func (r *run) loadKeys(names [][]byte) {
 	t := &r.tx
 	image := t.Find("~image")
-	maxBytes, minTTL := strconv.AppendInt(nil, MaxWorkspaceValue, 10), strconv.AppendInt(nil, workspaceMinTTL, 10)
+	maxBytes := strconv.AppendInt(nil, MaxWorkspaceValue, 10)
 	steps := make([]Step, len(names))
 	for i, name := range names {
-		steps[i] = Step{Cmd: image, Args: [][]byte{nil, name, maxBytes, minTTL}, Key: 1}
+		steps[i] = Step{Cmd: image, Args: [][]byte{nil, name, maxBytes}, Key: 1}
 	}
 	w := reply.Writer{Proto: reply.RESP2}
-	r.steps, r.dest = steps, &w
+	r.steps, r.dest, r.loading = steps, &w, true
 	r.await()
+	r.loading = false
 	ws := r.ensureWorkspace()
 	journalLen, changes := ws.journal.Len(), ws.engine.Changes
 	for i := range steps {
 		switch v, _ := reply.Parse(w.Buf[steps[i].from:steps[i].to]); {
-		case v.Kind == ':': // The key is too large or expires soon.
-			ws.shardOnly.add(steps[i].Args[1])
 		case v.Null():
 			ws.keys.add(steps[i].Args[1])
+		case v.Kind == ':', hasExpired(v.Bulk, t.chooseTime()):
+			ws.shardOnly.add(steps[i].Args[1])
 		default:
 			ws.put(t, steps[i].Args[1], v.Bulk)
 		}
@@ -72,10 +74,16 @@ func (r *run) loadKeys(names [][]byte) {
 	ws.baseChanges += ws.engine.Changes - changes
 }
 
+// hasExpired reports whether the key in a reply of ~image expires by the given time, in Unix milliseconds.
+func hasExpired(image []byte, at int64) bool {
+	expiry := generic.ImageExpiry(image)
+	return expiry != 0 && expiry <= at
+}
+
 // ensureWorkspace returns the script's workspace, and opens an empty one if there is none.
 func (r *run) ensureWorkspace() *workspace {
 	if r.workspace == nil {
-		r.workspace = r.tx.env.openWorkspace(r.tx.Now)
+		r.workspace = r.tx.env.openWorkspace(r.tx.chooseTime())
 		r.workspace.resetPending()
 	}
 	return r.workspace

@@ -151,6 +151,9 @@ func (srv *Server) RegisterPrograms(commands []saga.Command) { srv.env.Register(
 // AllowDebugInScripts sets whether scripts may call DEBUG.
 func (srv *Server) AllowDebugInScripts(allow bool) { srv.env.ScriptsDebug.Store(allow) }
 
+// TimeRestarts returns the counter of the calls that had to restart because their time was outdated.
+func (srv *Server) TimeRestarts() *atomic.Uint64 { return &srv.env.TimeRestarts }
+
 // newRunID returns 20 random bytes as hexadecimal digits.
 func newRunID() string {
 	var id [20]byte

@@ -1,10 +1,5 @@
 package command
 
-import (
-	"slices"
-	"strings"
-)
-
 // flagNames holds the names that COMMAND INFO prints, indexed by the bit number of a Flag. Flags with an empty name are
 // hidden, as in Redis.
 var flagNames = [...]string{
@@ -66,18 +61,4 @@ func (s *Spec) AcceptsArgCount(argc int) bool {
 		return argc == s.Arity
 	}
 	return argc >= -s.Arity
-}
-
-// HasAbsoluteTime reports whether args may contain a Unix timestamp, as in EXPIREAT or SET ... EXAT. docs is the
-// command's documented argument list.
-func HasAbsoluteTime(docs []Arg, args [][]byte) bool {
-	for i := range docs {
-		a := &docs[i]
-		if a.Type == ArgUnixTime && (a.Token == "" || slices.ContainsFunc(args, func(w []byte) bool {
-			return len(w) == len(a.Token) && strings.EqualFold(string(w), a.Token)
-		})) || HasAbsoluteTime(a.Args, args) {
-			return true
-		}
-	}
-	return false
 }

@@ -3,6 +3,7 @@ package engine
 import (
 	"slices"
 
+	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/locks"
 	"github.com/troupedb/troupe/shard/reply"
@@ -25,12 +26,12 @@ type branch struct {
 	unlogged     bool          // the branch began while the shard had no log
 	nextAttempt  *Task         // a task of the saga's next attempt, which waits for this prepared branch to end
 	waitingTask  *Task         // the task that is waiting for locks, or nil
-	startTime    int64         // time of the first task; key expiry is frozen at this time for the saga
 	offer        *SagaResponse // key offer to a remote waiter; resent until a task arrives
 	inDoubt      bool          // see setInDoubt
 	readOnly     bool          // all tasks so far were read-only, or the offer was withdrawn
 	lastNotified int64         // when the coordinator was last notified of the wait or the offer
 	next         *branch       // link in the free list
+	time         branchTime
 	logged       changelog.Branch
 	journal      keyspace.Journal
 
@@ -99,6 +100,7 @@ func (e *Engine) handleBranchTask(t *Task) {
 	case t.Kind == TaskWithdraw:
 		e.withdrawOffer(b)
 	case !b.prepared:
+		e.clock.follow(e.KS, t.Time, t.Now) // The keys' stamps must not precede the call's time.
 		e.endBranch(b, t.Kind)
 	case t.Txn == b.txn && !e.abortPrepared(b): // Only an abort names the transaction.
 		result = InDoubt
@@ -135,6 +137,7 @@ func (e *Engine) startTask(b *branch, t *Task) {
 		b.readOnly = false
 		e.branches.writers++
 	}
+	e.adoptCallTime(b, t)
 	e.lockAndRun(b, t)
 }
 
@@ -215,24 +218,17 @@ func (e *Engine) upgradeExpiredLocks(b *branch, t *Task) (waits bool) {
 // would reappear after a failover.
 func (e *Engine) expireSharedKeys(t *Task) {
 	before := e.KS.ExpiredTotal()
-	expire := func(db int, name []byte) {
-		var k keyspace.Key
-		if e.KS.Key(&k, db, name); e.KS.IsExpired(&k) {
-			e.KS.Peek(new(k)) // pass a copy, so that k does not escape to the heap
-		}
-	}
 	for i := range t.Steps {
 		s := &t.Steps[i]
 		if !e.KS.MayExpire(s.DB) {
 			continue
 		}
-		if s.Each == nil {
-			expire(s.DB, s.Args[s.Key])
-		}
-		for name, rest := []byte(nil), s.Each; len(rest) > 0; {
-			name, rest = rest.Next()
-			expire(s.DB, name)
-		}
+		s.eachName(func(name []byte) {
+			var k keyspace.Key
+			if e.KS.Key(&k, s.DB, name); e.KS.IsExpired(&k) {
+				e.KS.Peek(new(k)) // pass a copy, so that k does not escape to the heap
+			}
+		})
 	}
 	if e.KS.ExpiredTotal() != before {
 		e.notifyRecorders()
@@ -244,16 +240,15 @@ func (e *Engine) expireSharedKeys(t *Task) {
 // if a step panics or its reply does not satisfy SagaStep.Expect, and it finishes with TooLarge if it exceeds its
 // limits. A panic propagates to the shard's supervisor.
 func (e *Engine) runTask(b *branch, t *Task) {
-	if b.startTime == 0 {
-		b.startTime = e.KS.Now()
-	} else {
-		defer e.KS.FreezeExpiry(b.startTime)()
-	}
+	e.freezeTime(b)
+	defer e.KS.Thaw()
 	if e.upgradeExpiredLocks(b, t) {
 		e.LockUpgradeWaits++
+		b.time.locks = 0 // The branch has given up a lock, so it reports all of them again.
 		e.parkTask(b, t)
 		return
 	}
+	e.beginTiming(b)
 	if b.readOnly && !t.locksAllKeys() {
 		e.expireSharedKeys(t)
 	}
@@ -261,6 +256,9 @@ func (e *Engine) runTask(b *branch, t *Task) {
 	e.branches.running, b.waitingTask = b, nil
 	defer func() {
 		e.branches.running = nil
+		if e.KS.Thaw(); !b.time.ignored { // The vote may run the commands of other clients.
+			t.Timing = e.TakeTiming()
+		}
 		b.ready = append(b.ready, e.blocked.ready[ready:]...)
 		e.blocked.ready = e.blocked.ready[:ready]
 		if result == Ran && !t.Txn.IsZero() && !e.vote(b, t) {
@@ -335,6 +333,7 @@ func (e *Engine) runSagaStep(b *branch, s *SagaStep, w *reply.Writer, t *Task) {
 	if t.Limits == Probation && s.Each == nil {
 		r.MaxElements = probationElements
 	}
+	e.noteExpiries(s)
 	if s.Each != nil {
 		e.StepEach(r, s.Each, &b.journal)
 		return
@@ -343,7 +342,9 @@ func (e *Engine) runSagaStep(b *branch, s *SagaStep, w *reply.Writer, t *Task) {
 		r.Slot = e.KS.SlotOf(s.Args[s.Key])
 	}
 	if s.Wait == nil {
-		e.Step(r, &b.journal)
+		if e.Step(r, &b.journal); s.Cmd.Flags&command.ReadOnly == 0 {
+			e.noteExpiries(s)
+		}
 		return
 	}
 	var k keyspace.Key
@@ -380,6 +381,10 @@ func (e *Engine) endBranch(b *branch, kind TaskKind) {
 			e.KS.Peek(&b.expired[i])
 		}
 		e.notifyRecorders()
+	}
+	// A saga whose commit has been lost ends with TaskAbort, although its client may have its reply.
+	if kind != TaskRetry && !b.readOnly {
+		e.stampLockedKeys(b.saga)
 	}
 	e.releaseLocks(b.saga)
 	if kind != TaskRetry {

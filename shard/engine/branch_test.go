@@ -60,7 +60,8 @@ func (s *testShard) done(t *engine.Task) {
 // runTask returns a TaskRun with one step per command line.
 func (s *testShard) runTask(saga engine.SagaID, attempt uint64, lines ...string) *engine.Task {
 	t := &engine.Task{
-		Saga: saga, Attempt: attempt, Now: s.Now, Proto: reply.RESP2, First: s.attempts[saga] != attempt, Done: s.done,
+		Saga: saga, Attempt: attempt, Now: s.Now, Time: s.Now, Proto: reply.RESP2,
+		First: s.attempts[saga] != attempt, Done: s.done,
 	}
 	s.attempts[saga] = attempt
 	for _, line := range lines {

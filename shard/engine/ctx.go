@@ -43,9 +43,6 @@ func (c *Ctx) ExceedsBudget(n int) bool {
 // readsPerWrite is the number of elements that can be read in the time it takes to store one.
 const readsPerWrite = 4
 
-// Now returns the shard's time in Unix milliseconds.
-func (c *Ctx) Now() int64 { return c.KS.Now() }
-
 // Find returns the key's record, or 0 if the key does not exist. It counts as an access.
 func (c *Ctx) Find() data.Ref { return c.KS.Find(&c.Key) }
 

@@ -22,6 +22,7 @@ func (e *Engine) WriteKeys(w *reply.Writer, db int, pattern []byte) (n int) {
 	matchAll := string(pattern) == "*"
 	e.KS.Walk(db, func(r data.Ref) {
 		if name := e.KS.Arena.Key(r); matchAll || glob.Match(pattern, name, false) {
+			e.noteExpiry(r)
 			w.Bulk(name)
 			n++
 		}

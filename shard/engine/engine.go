@@ -49,6 +49,8 @@ type Engine struct {
 	// State that every command uses.
 	assignment     assignment
 	clock          shardClock
+	stamps         stampTable
+	timing         Timing // of the running task
 	cfg            *Config
 	handlers       []Handler
 	plainHandlers  []Handler                          // the original handlers, saved by BeginFeed
@@ -101,6 +103,7 @@ func New(opts Options) *Engine {
 	e := &Engine{
 		KS:         keyspace.New(opts.FirstSlot, opts.Slots, opts.Seed),
 		assignment: assignment{epoch: 1, closed: opts.Closed},
+		stamps:     newStampTable(),
 		cfg:        opts.Config,
 		handlers:   opts.Handlers,
 		rand:       rng.New(opts.Seed),
@@ -154,6 +157,8 @@ type Request struct {
 	// Readers, if more than 1, is the number of identical reads that the request stands for. Each of them counts as a
 	// hit or a miss.
 	Readers uint16
+	// StampsRead makes a read stamp its key, as a write does. It is set for the steps of an inline script or EXEC.
+	StampsRead bool
 	// Admit, if not nil, is called before running a request that had to wait for a lock. If it returns false, the
 	// request is rejected.
 	Admit func() bool
@@ -263,6 +268,13 @@ func (e *Engine) run(r *Request) {
 			e.KS.UncountHit()
 		}
 		return
+	}
+	switch {
+	case reads && !r.StampsRead, e.branches.running != nil: // A saga stamps its keys when it unlocks them.
+	case r.Key > 0:
+		e.stamps.add(c.Key.Hash, e.KS.Now())
+	default:
+		e.stamps.addAll(e.KS.Now())
 	}
 	if r.Client.Tracks && reads {
 		e.tracking.track(e.KS, c.Key.Name, r.Client.ID, e.cfg.TrackedKeys)
@@ -462,6 +474,7 @@ func (e *Engine) Expired(k *keyspace.Key) {
 
 // keyExpired accounts for the removal of a key that has expired, or whose fields have all expired.
 func (e *Engine) keyExpired(k *keyspace.Key) {
+	e.stamps.add(k.Hash, e.KS.Now())
 	if e.keyChanged(k); e.outbox.feed != nil {
 		e.outbox.feed.AddRemoval(k, e.cfg.LazyFree.Expire)
 	}

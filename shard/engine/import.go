@@ -20,10 +20,6 @@ var (
 	errPartial   = errors.New("engine: import is incomplete")
 )
 
-// maxTime is the latest time accepted in a chunk, in Unix milliseconds: the end of the year 9999. A bogus time could
-// never be corrected, because a shard's time does not go backward.
-const maxTime = 253402300800000
-
 // maxPartialBytes limits the total size of operations that span several chunks. It is larger than any single element
 // can be.
 const maxPartialBytes = 1 << 30
@@ -88,7 +84,7 @@ func (e *Engine) ImportChunk(chunk []byte) error {
 func (e *Engine) importNext(imp *importState, chunk []byte) error {
 	kind, body := chunk[0], chunk[chunkHeaderSize:]
 	now := binary.LittleEndian.Uint64(chunk[17:])
-	if now > maxTime || imp.complete || (kind == chunkBegin) != (imp.seq == 0) || len(chunk) > MaxChunkBytes {
+	if now > MaxTime || imp.complete || (kind == chunkBegin) != (imp.seq == 0) || len(chunk) > MaxChunkBytes {
 		return errChunk
 	}
 	if kind == chunkBegin {

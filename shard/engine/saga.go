@@ -25,6 +25,9 @@ type SagaRequest struct {
 	Attempt uint64
 	// Now is this node's clock in Unix milliseconds. It is not sent to other nodes.
 	Now int64
+	// Time, in a RequestRun or a RequestCommit, is the time at which the call runs, in Unix milliseconds. It is 0 until
+	// the coordinator has chosen it, and does not change during an attempt.
+	Time int64
 
 	// Fields of RequestRun.
 	Round uint32 // numbers the attempt's RequestRun messages to this node, starting at 1
@@ -168,6 +171,8 @@ type SagaResponse struct {
 	Out   []byte // the replies of the steps, in the order of Work
 	Ends  []int  // end offset of each reply in Out
 	Errs  uint64 // number of error replies in Out
+	// Timing is merged from the round's tasks.
+	Timing Timing
 
 	// Fields of ResponseKeyOffered: the key that was locked for a waiter, and its shard.
 	Shard int

@@ -71,12 +71,17 @@ func (e *Engine) MustWaitForAny(db int, names argbuf.Packed, now int64) bool {
 
 // eachLock calls f with each lock that the step needs. The key names point into the step's memory.
 func (s *SagaStep) eachLock(f func(locks.Key)) {
+	s.eachName(func(name []byte) { f(locks.KeyOf(s.DB, name)) })
+}
+
+// eachName calls f with the name of each key of a step that does not apply to the whole shard.
+func (s *SagaStep) eachName(f func(name []byte)) {
 	if s.Each == nil {
-		f(locks.KeyOf(s.DB, s.Args[s.Key]))
+		f(s.Args[s.Key])
 	}
 	for rest := s.Each; len(rest) > 0; {
 		var name []byte
 		name, rest = rest.Next()
-		f(locks.KeyOf(s.DB, name))
+		f(name)
 	}
 }

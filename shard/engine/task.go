@@ -13,6 +13,7 @@ type Task struct {
 	Saga    SagaID
 	Attempt uint64
 	Now     int64 // this node's clock, in Unix milliseconds
+	Time    int64 // see SagaRequest.Time
 	Kind    TaskKind
 
 	// Txn identifies the transaction. In a TaskRun it asks for a vote after the steps, and in a TaskAbort or TaskRetry
@@ -52,6 +53,8 @@ type Outcome struct {
 	Ends  []int
 	Errs  uint64 // number of error replies in Out
 	Wrote bool   // the saga has changed data on this shard
+	// Timing is the zero value if the shard has ignored the call's time.
+	Timing Timing
 	// Budget is the remaining allowance for replies in Out. If it is the zero value, the task starts with the full
 	// limit.
 	Budget reply.Budget

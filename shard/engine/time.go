@@ -3,8 +3,13 @@ package engine
 import "github.com/troupedb/troupe/shard/keyspace"
 
 // A shard's time follows its primary's clock, and never decreases. When the shard moves, its time jumps forward to the
-// new primary's clock. If that clock is behind, or is so far ahead that it must be wrong, the shard's time continues
-// without a jump instead, and converges gradually on the clock.
+// new primary's clock. If the two differ so much that one must be wrong, the shard's time continues without a jump
+// instead, and converges gradually on the clock. A call that spans shards can also move the time forward, by up to
+// maxCallLead beyond the clock.
+
+// MaxTime is the latest time that is accepted from another node, in Unix milliseconds: the end of the year 9999. A bogus
+// time could never be corrected, because a shard's time does not go backward.
+const MaxTime = 253402300800000
 
 const (
 	// While converging, a shard's time runs up to 1/slewDivisor slower or faster than the node's clock.
@@ -18,6 +23,9 @@ const (
 	// maxCutoverMillis is the longest time that a move's cutover is assumed to take. If the target's clock is further
 	// ahead of the shard's time, the clock is considered to be wrong.
 	maxCutoverMillis = 60_000
+	// maxCallLead is how far, in milliseconds, the time of a call may be ahead of a shard's clock. The shard ignores a
+	// later time, so that a node whose clock is badly wrong cannot make the keys of other nodes expire.
+	maxCallLead = 2000
 )
 
 // shardClock tracks the offset between the node's clock and the shard's time, which is stored in the keyspace. All
@@ -36,11 +44,22 @@ func (c *shardClock) advance(ks *keyspace.Keyspace, now int64) {
 	ks.Advance(now + c.offset)
 }
 
+// follow advances the shard's time to that of a call. It returns false, and does nothing, if the call's time is too far
+// ahead of the node's clock.
+func (c *shardClock) follow(ks *keyspace.Keyspace, callTime, now int64) bool {
+	if callTime > max(ks.Now(), now+c.offset+maxCallLead) {
+		return false
+	}
+	ks.Advance(callTime)
+	return true
+}
+
 // rebase makes the shard's time continue from its current value, regardless of the node's clock. If the shard's time
-// has never been set, it starts from the node's clock.
+// has never been set, it starts from the node's clock. If it is only slightly ahead, it waits for the clock, because
+// with an offset it would overtake all clocks when this one is corrected.
 func (c *shardClock) rebase(ks *keyspace.Keyspace, now int64) {
-	if c.offset = 0; ks.Now() > 0 {
-		c.offset = ks.Now() - now
+	if c.offset = ks.Now() - now; ks.Now() == 0 || c.offset > 0 && c.offset <= maxCallLead {
+		c.offset = 0
 	}
 	c.lastTick = now // convergence starts now
 }

@@ -2,15 +2,15 @@ package keyspace
 
 import "github.com/troupedb/troupe/shard/data"
 
-// hasExpired reports whether the key in record r, or all of its fields, have expired by now.
+// hasExpired reports whether the key in record r, or all of its fields, have expired by CallTime.
 func (ks *Keyspace) hasExpired(r data.Ref) bool {
-	return hasPassed(ks.Arena.Expiry(r), ks.now) || ks.allFieldsExpired(r, ks.now)
+	return hasPassed(ks.Arena.Expiry(r), ks.callTime) || ks.allFieldsExpired(r, ks.callTime)
 }
 
 // expire removes an expired key. The removal is journaled like any other, because earlier journal entries may refer to
 // the key's object.
 func (ks *Keyspace) expire(k *Key, r data.Ref) {
-	if !hasPassed(ks.Arena.Expiry(r), ks.now) {
+	if !hasPassed(ks.Arena.Expiry(r), ks.callTime) {
 		ks.expireAllFields(k, r)
 		return
 	}
@@ -93,11 +93,28 @@ func (ks *Keyspace) AverageTTL(db int) int64 {
 	return ks.dbs[db].meanTTL
 }
 
-// FreezeExpiry makes Peek, Find and IsExpired treat a key as expired only if it had expired by cutoff, until restore is
-// called. This gives a saga repeatable reads of its locked keys.
-func (ks *Keyspace) FreezeExpiry(cutoff int64) (restore func()) {
-	ks.expiryCutoff = min(cutoff, ks.now)
-	return func() { ks.expiryCutoff = ks.now }
+// NextExpiry returns the earliest time after CallTime at which the key in record r or one of its fields expires, in Unix
+// milliseconds. It returns 0 if there is no such time, if r is 0, or if the key has already expired.
+func (ks *Keyspace) NextExpiry(r data.Ref) int64 {
+	if r == 0 || ks.accessPolicy.NoExpiry {
+		return 0
+	}
+	expiry := ks.Arena.Expiry(r)
+	switch {
+	case hasPassed(expiry, ks.callTime):
+		return 0
+	case ks.HasExpiringFields(r):
+		return EarlierExpiry(expiry, ks.nextFieldExpiry(r))
+	}
+	return expiry
+}
+
+// EarlierExpiry returns the earlier of two expiries, each of which is 0 for none.
+func EarlierExpiry(a, b int64) int64 {
+	if a == 0 || b != 0 && b < a {
+		return b
+	}
+	return a
 }
 
 // ScanExpiring iterates like Scan over the keys whose names match, and also removes those of them that have expired.

@@ -59,7 +59,7 @@ func (ks *Keyspace) FieldCutoff() int64 {
 	if ks.accessPolicy.NoExpiry {
 		return 0
 	}
-	return ks.expiryCutoff
+	return ks.callTime
 }
 
 // HasExpiringFields reports whether record r holds a hash that has a field with an expiry.
@@ -75,6 +75,24 @@ func (ks *Keyspace) FirstFieldExpiry(r data.Ref) int64 {
 	}
 	if pack, triples := HashPack(ks.Arena.Val(r)); triples && pack.First() != listpack.None {
 		return TripleExpiry(pack, pack.First())
+	}
+	return 0
+}
+
+// nextFieldExpiry returns the earliest expiry after CallTime among the fields of the hash in record r, which must have
+// expiring fields. It returns 0 if there is none.
+func (ks *Keyspace) nextFieldExpiry(r data.Ref) int64 {
+	if d, ok := ks.Object(r).(*Dict); ok {
+		if expired := d.ExpiredLen(ks.callTime); expired < d.expiries.Len() {
+			return d.expiryAt(expired)
+		}
+		return 0
+	}
+	pack, _ := HashPack(ks.Arena.Val(r))
+	for off := pack.First(); off != listpack.None; off = NextTriple(pack, off) {
+		if expiry := TripleExpiry(pack, off); !hasPassed(expiry, ks.callTime) {
+			return expiry
+		}
 	}
 	return 0
 }

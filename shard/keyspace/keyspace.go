@@ -122,8 +122,9 @@ type Keyspace struct {
 	patterns     *topology.KeyPatterns // see SetKeyPatterns
 
 	// Time, in Unix milliseconds.
-	now          int64
-	expiryCutoff int64 // keys that expire by this time count as expired; equals now except under FreezeExpiry
+	now      int64
+	callTime int64 // see CallTime
+	frozen   bool  // see Freeze
 
 	// Access statistics, for eviction and INFO.
 	accessPolicy AccessPolicy
@@ -203,17 +204,6 @@ func (ks *Keyspace) KeyInSlot(k *Key, db int, keySlot uint16, name []byte) {
 	k.Hash = ks.HashOf(name)
 }
 
-// Advance sets the current time, in Unix milliseconds. It ignores a time earlier than the current one.
-func (ks *Keyspace) Advance(now int64) {
-	if now > ks.now {
-		ks.now, ks.expiryCutoff = now, now
-		ks.clock = uint32(now/1000) & data.ClockMask
-	}
-}
-
-// Now returns the current time, as set by Advance.
-func (ks *Keyspace) Now() int64 { return ks.now }
-
 func (d *db) table(ks *Keyspace, k *Key) *data.Table {
 	return &d.tables[int(k.Slot)-ks.first]
 }
@@ -229,8 +219,8 @@ func (ks *Keyspace) Peek(k *Key) data.Ref {
 	if r == 0 {
 		return 0
 	}
-	if (hasPassed(ks.Arena.Expiry(r), ks.expiryCutoff) ||
-		ks.HasExpiringFields(r) && ks.allFieldsExpired(r, ks.expiryCutoff)) && !ks.accessPolicy.NoExpiry {
+	if (hasPassed(ks.Arena.Expiry(r), ks.callTime) ||
+		ks.HasExpiringFields(r) && ks.allFieldsExpired(r, ks.callTime)) && !ks.accessPolicy.NoExpiry {
 		if !ks.HideExpired {
 			ks.expire(k, r)
 		}
@@ -249,8 +239,8 @@ func (ks *Keyspace) IsExpired(k *Key) bool {
 	if r == 0 || ks.accessPolicy.NoExpiry {
 		return false
 	}
-	return hasPassed(ks.Arena.Expiry(r), ks.expiryCutoff) ||
-		ks.HasExpiringFields(r) && hasPassed(ks.FirstFieldExpiry(r), ks.expiryCutoff)
+	return hasPassed(ks.Arena.Expiry(r), ks.callTime) ||
+		ks.HasExpiringFields(r) && hasPassed(ks.FirstFieldExpiry(r), ks.callTime)
 }
 
 // Find returns the key's record, or 0 if the key does not exist or has expired. Unlike Peek, it counts as an access.

@@ -233,6 +233,19 @@ func (t *Table) Held(owner uint64, f func(db uint8, name []byte)) (allKeys bool)
 	return t.allKeys.owner == owner
 }
 
+// HeldAfter calls f for each lock that owner has been granted after its first skip locks, and returns the total number
+// of its locks. The key names belong to the table. Upgrade invalidates the count if it returns false.
+func (t *Table) HeldAfter(owner uint64, skip int, f func(name []byte, allKeys bool)) (total int) {
+	c := t.owners.Get(owner)
+	if c == nil {
+		return 0
+	}
+	for _, e := range c.keys[min(skip, len(c.keys)):] {
+		f(e.name, e == &t.allKeys)
+	}
+	return len(c.keys)
+}
+
 // Release releases all locks of owner and removes it from all queues.
 func (t *Table) Release(owner uint64) {
 	c := t.owners.Get(owner)

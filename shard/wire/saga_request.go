@@ -28,7 +28,9 @@ func AppendSagaRequest(dst []byte, req *engine.SagaRequest) []byte {
 	switch req.Kind {
 	case engine.RequestRun:
 		dst = appendBool(appendBool(append(dst, req.Proto, byte(req.Limits)), req.ReadOnly), req.DiscardReplies)
-		dst = appendWork(dst, req)
+		dst = appendWork(binary.AppendUvarint(dst, uint64(req.Time)), req)
+	case engine.RequestCommit:
+		dst = binary.AppendUvarint(dst, uint64(req.Time))
 	case engine.RequestDecline:
 		dst = appendWork(dst, req)
 	case engine.RequestBegin:
@@ -157,6 +159,8 @@ func (p *SagaRequestParser) Parse(b []byte, table *command.Table) (*engine.SagaR
 	switch req.Kind {
 	case engine.RequestRun:
 		p.parseRun(&in, table)
+	case engine.RequestCommit:
+		req.Time = in.time()
 	case engine.RequestDecline:
 		p.parseWork(&in, table)
 	case engine.RequestBegin:
@@ -194,6 +198,7 @@ func (p *SagaRequestParser) parseRun(in *reader, table *command.Table) {
 	req.Proto = in.byte()
 	req.Limits = engine.LimitClass(in.upTo(uint64(engine.Unlimited)))
 	req.ReadOnly, req.DiscardReplies = in.byte() != 0, in.byte() != 0
+	req.Time = in.time()
 	p.parseWork(in, table)
 	if req.Proto < 2 || req.Proto > 3 || req.Round == 0 || req.ReadOnly && !isReadOnly(req) {
 		in.fail()
@@ -244,6 +249,9 @@ func resize[T any](list []T, n int) []T {
 	clear(list)
 	return list
 }
+
+// time reads a time in Unix milliseconds.
+func (r *reader) time() int64 { return int64(r.upTo(engine.MaxTime)) }
 
 func (r *reader) db() uint8 { return uint8(r.upTo(keyspace.Databases - 1)) }
 

@@ -2,6 +2,7 @@ package wire
 
 import (
 	"encoding/binary"
+	"math"
 
 	"github.com/troupedb/troupe/shard/engine"
 )
@@ -17,7 +18,7 @@ func AppendSagaResponse(dst []byte, resp *engine.SagaResponse) []byte {
 		dst = binary.AppendUvarint(dst, uint64(resp.Round))
 		dst = appendBool(dst, resp.Wrote)
 		dst = binary.AppendUvarint(dst, resp.Errs)
-		dst = appendBytes(dst, resp.Out)
+		dst = appendBytes(appendTiming(dst, resp.Timing), resp.Out)
 		dst = binary.AppendUvarint(dst, uint64(len(resp.Ends)))
 		for _, end := range resp.Ends {
 			dst = binary.AppendUvarint(dst, uint64(end))
@@ -62,7 +63,8 @@ func ParseSagaResponseInto(resp *engine.SagaResponse, b []byte, shards int) erro
 }
 
 func (r *reader) ranResponse(resp *engine.SagaResponse) {
-	resp.Round, resp.Wrote, resp.Errs, resp.Out = uint32(r.upTo(1<<32-1)), r.byte() != 0, r.uint(), r.bytes()
+	resp.Round, resp.Wrote, resp.Errs = uint32(r.upTo(1<<32-1)), r.byte() != 0, r.uint()
+	resp.Timing, resp.Out = r.timing(), r.bytes()
 	resp.Ends = resize(resp.Ends, r.count(1))
 	last := 0
 	for i := range resp.Ends {
@@ -72,5 +74,16 @@ func (r *reader) ranResponse(resp *engine.SagaResponse) {
 			return
 		}
 		resp.Ends[i], last = end, end
+	}
+}
+
+func appendTiming(dst []byte, t engine.Timing) []byte {
+	dst = binary.AppendUvarint(binary.AppendUvarint(dst, uint64(t.LockedAt)), uint64(t.Stamp))
+	return appendBool(binary.AppendUvarint(dst, uint64(t.NextExpiry)), t.ReadClock)
+}
+
+func (r *reader) timing() engine.Timing {
+	return engine.Timing{
+		LockedAt: r.time(), Stamp: r.time(), NextExpiry: int64(r.upTo(math.MaxInt64)), ReadClock: r.byte() != 0,
 	}
 }

@@ -105,5 +105,7 @@ var troupeMetrics = []metric{
 		"Minimum number of in-sync nodes holding any key, including the primary"},
 	{"troupe_commands_inline", "commands_inline_total", counter, "Single-key commands that ran on an event loop"},
 	{"troupe_sagas_coordinated", "sagas_total", counter, "Multi-shard commands that ran through a coordinator"},
+	{"troupe_time_restarts", "time_restarts_total", counter,
+		"Restarts of multi-shard commands that met a key which had expired or changed since their time was chosen"},
 	{"troupe_gc_pause_max_us", "gc_pause_max_microseconds", gauge, "Longest garbage collection pause"},
 }

@@ -21,7 +21,7 @@ var timeSpec = command.Spec{
 func timeNow(s *session.Session, r *session.LocalCall) {
 	micros := s.Server.Clock.Now().UnixMicro()
 	if r.Tx != nil {
-		micros = r.Tx.FreezeTime(micros)
+		micros = r.Tx.NowMicros()
 	}
 	r.Out.Array(2)
 	r.Out.BulkInt(micros / 1e6)

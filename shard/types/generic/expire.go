@@ -160,7 +160,7 @@ func setExpiry(c *engine.Ctx, base, unit int64) {
 		c.Out.Int(0)
 		return
 	}
-	if expiry <= 0 || expiry <= c.Now() && !c.Cfg.NoExpiry {
+	if expiry <= 0 || c.HasPassed(expiry) && !c.Cfg.NoExpiry {
 		c.KS.Remove(&c.Key, r)
 		c.Changed(engine.NotifyGeneric, "del")
 	} else {

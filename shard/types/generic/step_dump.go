@@ -45,7 +45,7 @@ func stepDump(c *engine.Ctx) {
 		}
 	}
 	if expiry := c.KS.Expiry(r); expiry != 0 {
-		binary.LittleEndian.PutUint64(chunk[8:], uint64(expiry-c.KS.Now()))
+		binary.LittleEndian.PutUint64(chunk[8:], uint64(expiry-c.Now()))
 	}
 	c.Out.Bulk(chunk)
 }
@@ -71,7 +71,7 @@ func stepLoad(c *engine.Ctx, makers *keyspace.Makers) {
 	}
 	// The key may be a hash whose fields have all expired. It is left for the next lookup.
 	if ttl, _ := num.ParseInt(c.Args[3]); ttl > 0 && c.KS.PeekIncludingExpired(&c.Key) != 0 {
-		c.KS.SetExpiry(&c.Key, c.KS.PeekIncludingExpired(&c.Key), c.KS.Now()+ttl)
+		c.KS.SetExpiry(&c.Key, c.KS.PeekIncludingExpired(&c.Key), c.Now()+ttl)
 	}
 	access, _ := num.ParseInt(c.Args[4])
 	clock := keyspace.IdleClock(c.KS.Now(), max(access, 0))

@@ -15,47 +15,35 @@ import (
 // holds the expiry in Unix milliseconds, little-endian, or 0 for none.
 const imageHeader = 8
 
-// ~image <key> [<limit> <min-ttl>] replies with the image of the key's value, or with null if the key does not exist.
-// With the optional arguments, it replies with 0 if the value depends on the time, uses more than limit bytes or
-// expires in less than min-ttl milliseconds. In that form the header holds the remaining TTL instead of the expiry,
-// because the image is meant for a node whose clock may differ.
+// ~image <key> [<limit>] replies with the image of the key's value, or with null if the key does not exist. With a
+// limit, it replies with 0 if the value depends on the time or uses more than limit bytes.
 var stepImageSpec = keyStep(283, "~image", -2, command.ReadOnly, command.RO|command.Access)
 
 func stepImage(c *engine.Ctx) {
 	switch r := c.Find(); {
 	case r == 0:
 		c.Out.Null()
-	case len(c.Args) > 3 && !withinImageLimits(c, r):
+	case len(c.Args) > 2 && !withinImageLimit(c, r):
 		c.Out.Int(0)
 	default:
-		expiry := c.KS.Expiry(r)
-		if expiry != 0 && len(c.Args) > 3 {
-			expiry -= c.KS.Now()
-		}
-		c.Out.Bulk(c.KS.AppendImage(binary.LittleEndian.AppendUint64(nil, uint64(expiry)), r))
+		c.Out.Bulk(c.KS.AppendImage(binary.LittleEndian.AppendUint64(nil, uint64(c.KS.Expiry(r))), r))
 	}
 }
 
-// ImageExpiry returns the expiry stored in an image's header. If ~image was called with its optional arguments, this is
-// the remaining TTL in milliseconds.
+// ImageExpiry returns the expiry stored in an image's header.
 func ImageExpiry(image []byte) int64 { return int64(binary.LittleEndian.Uint64(image)) }
 
-// SetImageExpiry sets the expiry in an image's header.
-func SetImageExpiry(image []byte, expiry int64) { binary.LittleEndian.PutUint64(image, uint64(expiry)) }
-
-// withinImageLimits reports whether a key satisfies the size and TTL arguments of ~image.
-func withinImageLimits(c *engine.Ctx, r data.Ref) bool {
+// withinImageLimit reports whether ~image may return a key although it was given a limit.
+func withinImageLimit(c *engine.Ctx, r data.Ref) bool {
 	if dependsOnTime := types.Of(c.KS.Kind(r)).DependsOnTime; dependsOnTime != nil && dependsOnTime(c.KS, r) {
 		return false
 	}
 	limit, _ := num.ParseInt(c.Args[2]) // generated internally, so always valid
-	minTTL, _ := num.ParseInt(c.Args[3])
 	size := int64(len(c.KS.Arena.Val(r)))
 	if o := c.KS.Object(r); o != nil {
 		size = o.MemBytes()
 	}
-	expiry := c.KS.Expiry(r)
-	return size <= limit && (expiry == 0 || expiry >= c.KS.Now()+minTTL)
+	return size <= limit
 }
 
 // ~put <key> <image> <event> stores the image at the key, replacing any existing value. It writes no reply.

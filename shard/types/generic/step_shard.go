@@ -56,7 +56,7 @@ func stepKeys(c *engine.Ctx) {
 func writeKeys(c *engine.Ctx, refs []data.Ref) {
 	c.Out.Array(len(refs))
 	for _, r := range refs {
-		c.Out.Bulk(c.KS.Arena.Key(r))
+		c.WriteKeyName(r)
 	}
 }
 
@@ -119,7 +119,7 @@ func stepRandomKey(c *engine.Ctx) {
 		c.Out.Null()
 		return
 	}
-	c.Out.Bulk(c.KS.Arena.Key(r))
+	c.WriteKeyName(r)
 }
 
 // ~snapshotpoint <name> finishes the scan for a snapshot; see engine.ReachSnapshotPoint. It replies with 1 if the

@@ -124,7 +124,7 @@ func (h *Hash) persist(field []byte) bool {
 // hasPassed reports whether giving a field the expiry deletes it. While the cluster follows an upstream server, that
 // server decides when fields expire.
 func hasPassed(c *engine.Ctx, expiry int64) bool {
-	return expiry == 0 || expiry <= c.Now() && !c.Cfg.NoExpiry
+	return expiry == 0 || c.HasPassed(expiry) && !c.Cfg.NoExpiry
 }
 
 // expire gives an existing field an expiry, or deletes the field if that time has passed.

@@ -81,9 +81,9 @@ func TestFieldsAreKept(t *testing.T) {
 
 		h.Journal = new(keyspace.Journal)
 		h.Expect("HGETALL h", "*2 $1 b $1 2")
-		restore := h.Engine.KS.FreezeExpiry(h.Now - 1)
+		h.Engine.KS.Freeze(h.Now - 1)
 		h.Expect("HGET h a", "$1 1")
-		restore()
+		h.Engine.KS.Thaw()
 		h.Journal = nil
 
 		h.Config.NoExpiry = true

@@ -59,9 +59,12 @@ func (o *ExpireOption) Parse(args [][]byte) bool {
 	return true
 }
 
-// At returns the expiry of a key that is written at the time now, or 0 if the option was not given. Both times are in
-// Unix milliseconds. On failure it writes the error reply of the named command to w.
-func (o *ExpireOption) At(now int64, name string, w *reply.Writer) (expiry int64, ok bool) {
+// Clock gives the time of the running call in Unix milliseconds.
+type Clock interface{ Now() int64 }
+
+// At returns the expiry in Unix milliseconds, or 0 if the option was not given. It reads the clock only if the expiry
+// is relative. On failure it writes the error reply of the named command to w.
+func (o *ExpireOption) At(clock Clock, name string, w *reply.Writer) (expiry int64, ok bool) {
 	if !o.Given() {
 		return 0, true
 	}
@@ -70,8 +73,9 @@ func (o *ExpireOption) At(now int64, name string, w *reply.Writer) (expiry int64
 		w.Error(reply.ErrNotInteger)
 		return 0, false
 	}
-	if o.absolute {
-		now = 0
+	var now int64
+	if !o.absolute {
+		now = clock.Now()
 	}
 	if n <= 0 || n > (math.MaxInt64-now)/o.unit {
 		w.Error(reply.InvalidExpire(name))
@@ -82,13 +86,13 @@ func (o *ExpireOption) At(now int64, name string, w *reply.Writer) (expiry int64
 
 // expiry is At for the running command.
 func (o *ExpireOption) expiry(c *engine.Ctx) (expiry int64, ok bool) {
-	return o.At(c.Now(), c.Name, c.Out)
+	return o.At(c, c.Name, c.Out)
 }
 
 // deleteIfPast reports whether expiry has already passed, and if so deletes the key, whose record is r or 0. No time
 // has passed while the cluster follows an upstream server, because only that server decides when a key expires.
 func deleteIfPast(c *engine.Ctx, r data.Ref, expiry int64) bool {
-	if expiry == 0 || expiry > c.Now() || c.Cfg.HasUpstream() {
+	if expiry == 0 || !c.HasPassed(expiry) || c.Cfg.HasUpstream() {
 		return false
 	}
 	if r != 0 {

@@ -60,7 +60,7 @@ func contentID(pairs [][]byte) []byte {
 
 // liveRecord returns the record of an idempotent ID, or nil if there is none or it has expired.
 func (s *Stream) liveRecord(c *engine.Ctx, name, iid []byte) *iidRecord {
-	if r := s.producers.find(name).lookup(iid); r != nil && !s.dedup.isExpired(r, c.Now()) {
+	if r := s.producers.find(name).lookup(iid); r != nil && !s.dedup.isExpired(r, c.StreamTime()) {
 		return r
 	}
 	return nil
@@ -93,7 +93,7 @@ func (s *Stream) recordIID(c *engine.Ctx, name, iid []byte, entry ID) {
 		r.number = p.records[len(p.records)-1].number + 1
 	}
 	s.putRecord(name, r)
-	s.forgetOld(s.producers.find(name), c.Now())
+	s.forgetOld(s.producers.find(name), c.StreamTime())
 	newState := s.state
 	newState.dedup.added++
 	s.setState(newState)
@@ -102,7 +102,7 @@ func (s *Stream) recordIID(c *engine.Ctx, name, iid []byte, entry ID) {
 // sweepProducers frees the expired records of one random producer, so that producers that have stopped disappear.
 func (s *Stream) sweepProducers(c *engine.Ctx) {
 	if list := s.producers.list; len(list) > 0 {
-		s.forgetOld(list[c.Rand.Intn(len(list))], c.Now())
+		s.forgetOld(list[c.Rand.Intn(len(list))], c.StreamTime())
 	}
 }
 

@@ -59,7 +59,7 @@ func (r *groupRead) longestIdle() (first *delivery) {
 func (r *groupRead) claimIdle(c *engine.Ctx) {
 	var ids []ID
 	r.eachClaimable(func(id ID, d *delivery) bool {
-		if int64(len(ids)) == r.limit || !d.idleFor(c.Now(), r.minIdle) {
+		if int64(len(ids)) == r.limit || !d.idleFor(c.StreamTime(), r.minIdle) {
 			return false
 		}
 		ids = append(ids, id)
@@ -68,7 +68,7 @@ func (r *groupRead) claimIdle(c *engine.Ctx) {
 	for _, id := range ids {
 		e, _ := r.s.entries.get(id)
 		old := r.g.pending.get(id)
-		r.write(c.Out, &e, max(c.Now()-old.time, 0), old.count)
+		r.write(c.Out, &e, max(c.StreamTime()-old.time, 0), old.count)
 		r.deliver(c, id, old.repeated())
 	}
 }
@@ -93,8 +93,8 @@ func (r *groupRead) readNew(c *engine.Ctx) {
 
 // deliver makes an entry pending for the consumer, with the given delivery count.
 func (r *groupRead) deliver(c *engine.Ctx, id ID, count int64) {
-	r.s.markActive(r.g, r.consumer, c.Now())
-	r.s.deliver(r.g, id, delivery{time: c.Now(), count: count, consumerNum: r.consumer.number})
+	r.s.markActive(r.g, r.consumer, c.StreamTime())
+	r.s.deliver(r.g, id, delivery{time: c.StreamTime(), count: count, consumerNum: r.consumer.number})
 }
 
 // write writes an entry. With CLAIM, it includes the entry's idle time and its number of earlier deliveries.
@@ -122,7 +122,7 @@ func (r *groupRead) readPending(c *engine.Ctx, after ID) {
 		id := next.id
 		if e, exists := r.s.entries.get(id); exists {
 			writeEntry(c.Out, &e)
-			r.s.deliver(r.g, id, delivery{time: c.Now(), count: r.g.pending.get(id).repeated(),
+			r.s.deliver(r.g, id, delivery{time: c.StreamTime(), count: r.g.pending.get(id).repeated(),
 				consumerNum: r.consumer.number})
 		} else {
 			c.Out.Array(2)

@@ -103,7 +103,7 @@ func readGroup(c *engine.Ctx) {
 		c.Out.ArrayAt(start, int(r.n))
 		return
 	}
-	if !r.hasWork(c.Now()) {
+	if !r.hasWork(c.StreamTime()) {
 		return
 	}
 	if r.claims {
@@ -131,7 +131,7 @@ func claimDelay(c *engine.Ctx) {
 	delay := max(r.minIdle, minClaimDelay)
 	if r.g != nil {
 		if d := r.longestIdle(); d != nil {
-			delay = max(r.minIdle-max(c.Now()-d.time, 0), 1)
+			delay = max(r.minIdle-max(c.StreamTime()-d.time, 0), 1)
 		}
 	}
 	c.Out.Int(delay)
@@ -191,7 +191,7 @@ func probe(c *engine.Ctx) {
 	var ready bool
 	if len(c.Args) > 4 {
 		r := peekGroupRead(c)
-		ready = r.g == nil || r.hasWork(c.Now())
+		ready = r.g == nil || r.hasWork(c.StreamTime())
 	} else {
 		s := peekStream(c)
 		after, _ := ParseID(c.Args[2], 0)

@@ -114,7 +114,7 @@ func xadd(c *engine.Ctx) {
 		c.Out.Null()
 		return
 	}
-	id, errReply := o.nextID(last, c.Now())
+	id, errReply := o.nextID(last, c.StreamTime())
 	if errReply != "" {
 		c.Out.Error(errReply)
 		return

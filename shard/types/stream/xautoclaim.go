@@ -112,7 +112,7 @@ func (cl *claim) autoClaim(c *engine.Ctx, from ID, count int64) {
 			cl.s.acknowledge(cl.group, from)
 			deleted = append(deleted, from)
 			count--
-		} else if i.val.idleFor(c.Now(), cl.minIdle) {
+		} else if i.val.idleFor(c.StreamTime(), cl.minIdle) {
 			cl.claimEntry(c, from, &i.val)
 			n++
 			count--

@@ -92,7 +92,7 @@ func xclaim(c *engine.Ctx) {
 			}
 			continue
 		}
-		if d == nil && !cl.force || d != nil && !d.idleFor(c.Now(), cl.minIdle) {
+		if d == nil && !cl.force || d != nil && !d.idleFor(c.StreamTime(), cl.minIdle) {
 			continue
 		}
 		cl.claimEntry(c, id, d)
@@ -124,7 +124,7 @@ func newClaim(c *engine.Ctx) (cl claim, ok bool) {
 		c.Out.Error(errNoGroup(c.Args[1], c.Args[2]))
 		return cl, false
 	}
-	cl.time, cl.count = c.Now(), unknown
+	cl.time, cl.count = c.StreamTime(), unknown
 	return cl, true
 }
 
@@ -143,7 +143,7 @@ func (cl *claim) parseOptions(c *engine.Ctx, i int) (last ID, ok bool) {
 			continue
 		case hasValue && c.ArgIs(i, "IDLE"):
 			deliveryTime, ok = parseNumber(c, i+1, errIdleOption)
-			deliveryTime = c.Now() - deliveryTime
+			deliveryTime = c.StreamTime() - deliveryTime
 		case hasValue && c.ArgIs(i, "TIME"):
 			deliveryTime, ok = parseNumber(c, i+1, errTimeOption)
 		case hasValue && c.ArgIs(i, "RETRYCOUNT"):
@@ -168,7 +168,7 @@ func (cl *claim) parseOptions(c *engine.Ctx, i int) (last ID, ok bool) {
 // state, or nil if it was not pending.
 func (cl *claim) claimEntry(c *engine.Ctx, id ID, d *delivery) {
 	c.CountChanges(1)
-	cl.s.markActive(cl.group, cl.consumer, c.Now())
+	cl.s.markActive(cl.group, cl.consumer, c.StreamTime())
 	updated := delivery{time: cl.time, consumerNum: cl.consumer.number, count: 1}
 	if d != nil {
 		updated.count = d.count
@@ -194,11 +194,11 @@ func (s *Stream) markSeen(c *engine.Ctx, g *group, name []byte) *consumer {
 	switch old := g.consumer(name); {
 	case old == nil:
 		metadataChanged(c, "xgroup-createconsumer")
-		return s.setConsumer(g, name, activity{seenTime: c.Now(), activeTime: unknown})
-	case old.seenTime == c.Now():
+		return s.setConsumer(g, name, activity{seenTime: c.StreamTime(), activeTime: unknown})
+	case old.seenTime == c.StreamTime():
 		return old
 	default:
-		return s.setConsumer(g, name, activity{seenTime: c.Now(), activeTime: old.activeTime})
+		return s.setConsumer(g, name, activity{seenTime: c.StreamTime(), activeTime: old.activeTime})
 	}
 }
 

@@ -110,12 +110,12 @@ func xinfoConsumers(c *engine.Ctx) {
 		c.Out.BulkString("pending")
 		c.Out.Int(int64(cons.pending.n))
 		c.Out.BulkString("idle")
-		c.Out.Int(max(c.Now()-cons.seenTime, 0))
+		c.Out.Int(max(c.StreamTime()-cons.seenTime, 0))
 		c.Out.BulkString("inactive")
 		if cons.activeTime == unknown {
 			c.Out.Int(unknown)
 		} else {
-			c.Out.Int(max(c.Now()-cons.activeTime, 0))
+			c.Out.Int(max(c.StreamTime()-cons.activeTime, 0))
 		}
 	}
 }

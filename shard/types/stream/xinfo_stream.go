@@ -49,7 +49,7 @@ func xinfoStream(c *engine.Ctx) {
 		return
 	}
 	if len(c.Args) == 3 {
-		s.writeInfo(c.Out, c.Now(), 3)
+		s.writeInfo(c.Out, c.StreamTime(), 3)
 		c.Out.BulkString("groups")
 		c.Out.Int(int64(len(s.groups)))
 		c.Out.BulkString("first-entry")
@@ -72,7 +72,7 @@ func xinfoStream(c *engine.Ctx) {
 			count = defaultFullCount
 		}
 	}
-	s.writeInfo(c.Out, c.Now(), 2)
+	s.writeInfo(c.Out, c.StreamTime(), 2)
 	c.Out.BulkString("entries")
 	s.entries.writeRange(c.Out, ID{}, maxID, false, count)
 	c.Out.BulkString("groups")

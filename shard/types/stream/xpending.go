@@ -99,11 +99,11 @@ func (f *pendingFilter) write(c *engine.Ctx, g *group) {
 		if id.Compare(f.to) > 0 || n == f.count {
 			return false
 		}
-		idle := max(c.Now()-d.time, 0)
+		idle := max(c.StreamTime()-d.time, 0)
 		if d.isReleased() {
 			idle = -1
 		}
-		if !d.idleFor(c.Now(), f.minIdle) {
+		if !d.idleFor(c.StreamTime(), f.minIdle) {
 			return true
 		}
 		n++

@@ -1,0 +1,84 @@
+package saga
+
+import (
+	"github.com/troupedb/troupe/coordinator/commit"
+	"github.com/troupedb/troupe/shard/argbuf"
+	"github.com/troupedb/troupe/shard/slot"
+)
+
+// A call whose time turns out to be outdated restarts. It then locks all keys of its earlier attempts before it chooses
+// a new time, so it restarts again only if it uses further keys.
+
+const (
+	// maxTimeRestarts is the number of restarts after which a call locks all shards, and so cannot restart again.
+	maxTimeRestarts = 3
+	// maxUsedKeyBytes limits the size of the key names that a call remembers for a restart. A call that has used more
+	// locks all shards if it restarts.
+	maxUsedKeyBytes = 256 << 10
+)
+
+// usedKeys holds the keys that the attempts of a call have locked, if they cannot be derived from its arguments.
+type usedKeys struct {
+	names       argbuf.Packed
+	dbs         []uint8 // the database of each name
+	wholeShards []int
+	overflowed  bool // Some keys are missing, because there are too many.
+}
+
+// add records the keys of steps that have run in the given database.
+func (u *usedKeys) add(steps []Step, db int) {
+	for i := 0; i < len(steps) && !u.overflowed; i++ {
+		if s := &steps[i]; s.Key > 0 && s.Each == nil {
+			u.names, u.dbs = u.names.Add(s.Args[s.Key]), append(u.dbs, uint8(db))
+		} else {
+			u.wholeShards = append(u.wholeShards, s.Shard)
+		}
+		u.overflowed = len(u.names) > maxUsedKeyBytes || len(u.wholeShards) > slot.Count
+	}
+}
+
+// addTo adds the keys to a footprint.
+func (u *usedKeys) addTo(f *footprint) {
+	rest := u.names
+	for _, db := range u.dbs {
+		var name []byte
+		name, rest = rest.Next()
+		f.addKey(name, int(db))
+	}
+	for _, i := range u.wholeShards {
+		f.wholeShards.Add(i)
+	}
+}
+
+// observeTiming records the Timing of the round that has just completed, if there is one.
+func (c *Coordinator) observeTiming() {
+	timing := c.attempt.TakeTiming()
+	if c.time.observe(timing); timing.LockedAt != 0 && c.discoversKeys {
+		c.used.add(c.round.steps, c.run.tx.DB)
+	}
+}
+
+// restart aborts an attempt whose time is outdated.
+func (c *Coordinator) restart() {
+	c.restarts++
+	c.env.TimeRestarts.Add(1)
+	c.attempt.Abort(commit.Restarted)
+}
+
+// lockFirst starts an attempt of a call that has restarted, with a round that only takes locks. They are exclusive,
+// because a shared lock is given up and taken again if its key expires.
+func (c *Coordinator) lockFirst() {
+	f := footprint{env: c.env}
+	f.collect(c.call, c.attempt.Topology().Slots)
+	if c.restarts >= maxTimeRestarts || c.used.overflowed {
+		f.keys = nil
+		for i := range f.slots.Shards() {
+			f.wholeShards.Add(i)
+		}
+	} else {
+		c.used.addTo(&f)
+	}
+	c.unlocked, c.sharedLocks = knownLocks{keys: f.keys, wholeShards: f.wholeShards, handoff: c.handoff}, false
+	c.enlist(nil, nil)
+	c.attempt.Run()
+}
