@@ -27,6 +27,12 @@ const (
 	NotAPrefix        Kind = "not a prefix"       // a rollback undid a write but kept a later one
 	MissedMessage     Kind = "missed message"     // a subscriber stayed connected but did not receive a message
 	MessageOrder      Kind = "message order"      // a message arrived after one that was published after its reply
+	EarlyExpiry       Kind = "early expiry"       // a value was missing before its time to live had passed
+	LateExpiry        Kind = "late expiry"        // a value was read after its time to live had passed
+	Revived           Kind = "revived value"      // a value was read after it had been seen to expire
+	SeveralTimes      Kind = "several times"      // the parts of one operation ran at different times
+	WrongTime         Kind = "wrong time"         // an operation ran at a time before its call or after its return
+	TimeRanBackward   Kind = "time ran backward"  // TIME was earlier than in an operation that had used the key before
 )
 
 // An Anomaly is a violation of the guarantees.

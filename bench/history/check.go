@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"time"
 )
 
 // CheckOptions states what a scenario may legitimately do beyond the normal guarantees. The zero value allows nothing.
@@ -28,6 +29,11 @@ type CheckOptions struct {
 	// Refusals lists further error codes that the scenario provokes and that mean "not executed", such as NOREPLICAS.
 	Refusals []string
 
+	// ClockSkew is the largest difference between the clocks of the nodes and the clients, which may be up to a second.
+	// WrongClocks is set if it may be larger. Nothing is then promised about expiry and TIME.
+	ClockSkew   time.Duration
+	WrongClocks bool
+
 	// StrictPipelines is set if the cluster runs with pipeline-order strict. Unlike the other options, it allows less.
 	StrictPipelines bool
 }
@@ -48,6 +54,7 @@ func (h *History) Check(options CheckOptions) []Anomaly {
 	c.graph = newGraph(len(c.txns))
 
 	c.checkRegisters()
+	c.checkExpiry()
 	c.checkLists()
 	c.checkCounters()
 	c.checkTotals()

@@ -32,6 +32,7 @@ func (c *checker) checkLists() {
 			}
 		}
 		c.addDependencies(l.writers, known)
+		c.checkTimeOrder(known)
 	}
 }
 

@@ -13,7 +13,7 @@ type Rollback struct{ From, To time.Time }
 // applyLoss removes what a declared loss of data leaves unknown about an operation.
 func (c *checker) applyLoss(t *txn, lostDependency bool) {
 	t.steps = slices.DeleteFunc(slices.Clone(t.steps), func(s step) bool {
-		lost := s.kind != stepPublish && c.options.Lost(s.key)
+		lost := s.kind != stepPublish && s.kind != stepTime && c.options.Lost(s.key)
 		c.damaged[t.Workload] = c.damaged[t.Workload] || lost
 		return lost
 	})

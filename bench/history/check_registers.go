@@ -24,18 +24,23 @@ func (c *checker) checkRegisters() {
 		c.checkLifetimes(accesses[0].key, c.lifetimes(accesses))
 	}
 	for _, t := range c.txns {
-		seen := map[string]step{} // for each group, the first key that the operation read
-		for _, s := range t.steps {
-			if s.kind != stepGet || !s.observed {
-				continue
-			}
-			if first, ok := seen[registerGroup(s.key)]; !ok {
-				seen[registerGroup(s.key)] = s
-			} else if first.value != s.value {
-				c.report(Torn, []*txn{t}, "#%d found %q in %s but %q in %s, although they are always written together",
-					t.ID, first.value, first.key, s.value, s.key)
-				break
-			}
+		c.checkGroupsAreWhole(t, stepGet)
+	}
+}
+
+// checkGroupsAreWhole requires that an operation's reads of the given kind find one value in all keys of a group.
+func (c *checker) checkGroupsAreWhole(t *txn, kind stepKind) {
+	seen := map[string]step{} // for each group, the first key that the operation read
+	for _, s := range t.steps {
+		if s.kind != kind || !s.observed {
+			continue
+		}
+		if first, ok := seen[registerGroup(s.key)]; !ok {
+			seen[registerGroup(s.key)] = s
+		} else if first.value != s.value {
+			c.report(Torn, []*txn{t}, "#%d found %q in %s but %q in %s, although they are always written together",
+				t.ID, first.value, first.key, s.value, s.key)
+			return
 		}
 	}
 }

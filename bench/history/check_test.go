@@ -45,6 +45,13 @@ func incr(n int) step                 { return step{kind: stepIncrement, key: "n
 func count(n int) step                { return step{kind: stepCount, key: "n", version: n, observed: true} }
 func ack(id string) step              { return step{kind: stepAck, key: "s", value: id, version: 1, observed: true} }
 
+func found(key, value string) step { return saw(stepGetExpiring, key, value, "") }
+func clock(millis int) step        { return step{kind: stepTime, version: 1000 * millis, observed: true} }
+
+func expiring(key, value string, millis int) step {
+	return step{kind: stepSetExpiring, key: key, value: value, ttl: time.Duration(millis) * time.Millisecond}
+}
+
 func saw(kind stepKind, key, value, values string) step {
 	return step{kind: kind, key: key, value: value, values: strings.Fields(values), observed: true}
 }
@@ -61,6 +68,7 @@ func ring(first, rest string) []step {
 
 var (
 	rollback       = CheckOptions{Rollbacks: []Rollback{{From: second(1), To: second(2)}}}
+	skewed         = CheckOptions{ClockSkew: time.Second}
 	yIsLost        = CheckOptions{Lost: func(key string) bool { return key == "y" }}
 	durableYIsLost = CheckOptions{Lost: yIsLost.Lost, LostDurableShards: true}
 )
@@ -76,6 +84,50 @@ var checkCases = []struct {
 	{name: "a flush misses a shard", want: Torn, build: func(b *builder) {
 		b.done(step{kind: stepReplaceKeys, key: "1"})
 		b.end(saw(stepKeys, "1", "", "old:1 new:1"))
+	}},
+	{name: "a key expires on time", build: func(b *builder) {
+		b.done(expiring("x", "a", 1500))
+		b.done(found("x", "a"))
+		b.end(found("x", ""))
+	}},
+	{name: "a key expires early", want: EarlyExpiry, build: func(b *builder) {
+		b.done(expiring("x", "a", 1500))
+		b.end(found("x", ""))
+	}},
+	{name: "a key expires early within the skew", options: skewed, build: func(b *builder) {
+		b.done(expiring("x", "a", 1500))
+		b.end(found("x", ""))
+	}},
+	{name: "an unknown write may have shortened the time to live", build: func(b *builder) {
+		b.add(Unknown, expiring("x", "a", 5))
+		b.done(expiring("x", "b", 1500))
+		b.end(found("x", ""))
+	}},
+	{name: "a key expires late", want: LateExpiry, build: func(b *builder) {
+		b.done(expiring("x", "a", 500))
+		b.done(found("x", "a"))
+		b.end(found("x", ""))
+	}},
+	{name: "an expired key returns", options: skewed, want: Revived, build: func(b *builder) {
+		b.done(expiring("x", "a", 1500))
+		b.done(found("x", ""))
+		b.end(found("x", "a"))
+	}},
+	{name: "half of a group has expired", want: Torn, build: func(b *builder) {
+		b.done(expiring("g.0", "a", 1000), expiring("g.1", "a", 1000))
+		b.end(found("g.0", "a"), found("g.1", ""))
+	}},
+	{name: "an expiry disagrees with TIME", want: SeveralTimes, build: func(b *builder) {
+		b.end(expiring("x", "a", 5), step{kind: stepDeadline, key: "x", version: 7, observed: true}, clock(1))
+	}},
+	{name: "TIME lags", want: WrongTime, build: func(b *builder) {
+		b.done(expiring("x", "a", 5))
+		b.end(clock(990))
+	}},
+	{name: "TIME precedes a write that it sees", want: TimeRanBackward, build: func(b *builder) {
+		write, reader := b.done(app("x", "a"), clock(900)), b.done(clock(800), read("x", "a"))
+		write.End, reader.Start = reader.End, write.Start
+		b.end(read("x", "a"))
 	}},
 	{name: "a count misses a shard", want: WrongTotal, build: func(b *builder) {
 		b.done(step{kind: stepReplaceKeys, key: "1"})

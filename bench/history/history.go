@@ -126,6 +126,7 @@ type step struct {
 	// version is the number of writes that the key had received after the step, or the number of entries that XACK
 	// removed.
 	version  int
+	ttl      time.Duration
 	push     bool // a stepAppend is a list push, which waits for the other writes of its pipeline
 	observed bool // the fields that come from the reply are set
 	skipped  bool // the step follows a failing command in a script, so it must never take effect
@@ -150,6 +151,16 @@ const (
 	// Steps on strings that are overwritten with unique values.
 	stepSet
 	stepGet
+
+	// Steps on keys that expire. Numbers in replies are stored in version.
+	stepSetExpiring // sets value, which expires after ttl
+	stepGetExpiring // the reply gives value, which is "" if there is none
+	stepDeadline    // the reply gives the expiry in Unix milliseconds, or a negative number
+	stepTTL         // the reply gives the time to live in milliseconds, or a negative number
+	stepExisting    // in the first of the operation's steps, the reply gives how many of their keys exist
+
+	// The step of TIME, which has no key. The reply gives version in Unix microseconds.
+	stepTime
 
 	// Steps on lists from which elements are removed.
 	stepPush     // adds value
@@ -178,7 +189,7 @@ func (s *step) appends() bool {
 
 func (s *step) writes() bool {
 	switch s.kind {
-	case stepIncrement, stepSet, stepPush, stepMove, stepDeliver, stepAck, stepReplaceKeys:
+	case stepIncrement, stepSet, stepSetExpiring, stepPush, stepMove, stepDeliver, stepAck, stepReplaceKeys:
 		return true
 	default:
 		return s.appends()

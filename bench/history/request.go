@@ -140,7 +140,7 @@ type scriptStyle struct {
 	discardWrites bool // the script ignores the replies to its writes, so the server may postpone them
 }
 
-// script returns an EVAL that runs single commands, each of which has its key as the first argument.
+// script returns an EVAL that runs single commands, whose first argument, if any, is their key.
 func script(style scriptStyle, parts ...request) request {
 	var body, results, keys, argv []string
 	argument := func(value string) string {
@@ -151,14 +151,16 @@ func script(style scriptStyle, parts ...request) request {
 	for i, p := range parts {
 		args := p.commands[0]
 		call := []string{"'" + args[0] + "'"}
-		if key := args[1]; style.computedKeys {
-			call = append(call, argument(key[:1])+".."+argument(key[1:]))
-		} else {
-			keys = append(keys, key)
-			call = append(call, fmt.Sprintf("KEYS[%d]", len(keys)))
-		}
-		for _, arg := range args[2:] {
-			call = append(call, argument(arg))
+		for position, arg := range args[1:] {
+			switch {
+			case position > 0:
+				call = append(call, argument(arg))
+			case style.computedKeys:
+				call = append(call, argument(arg[:1])+".."+argument(arg[1:]))
+			default:
+				keys = append(keys, arg)
+				call = append(call, fmt.Sprintf("KEYS[%d]", len(keys)))
+			}
 		}
 		statement, result := "redis.call("+strings.Join(call, ",")+")", "0"
 		if style.discardWrites && (len(p.steps) == 0 || p.steps[0].writes()) {

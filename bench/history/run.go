@@ -50,14 +50,15 @@ func (o Options) withDefaults() Options {
 
 // A Run is a set of running clients.
 type Run struct {
-	options  Options
-	began    time.Time
-	sequence atomic.Int64              // orders calls and returns
-	appends  [activeLists]atomic.Int64 // see session.activeList
-	progress map[Workload]*progress
-	sessions []*session
-	cancel   context.CancelFunc
-	running  sync.WaitGroup
+	options      Options
+	began        time.Time
+	sequence     atomic.Int64               // orders calls and returns
+	appends      [activeLists]atomic.Int64  // see session.activeList
+	expiryWrites [expiryGroups]atomic.Int64 // see session.expiringGroup
+	progress     map[Workload]*progress
+	sessions     []*session
+	cancel       context.CancelFunc
+	running      sync.WaitGroup
 }
 
 // progress counts what the clients have achieved in one workload.

@@ -11,7 +11,8 @@ type Workload string
 
 // The workloads.
 const (
-	// ListAppend appends to lists and reads them, in single commands, transactions, scripts and pipelines.
+	// ListAppend appends to lists and reads them, in single commands, transactions, scripts and pipelines. Some of
+	// the transactions and scripts also call TIME.
 	ListAppend Workload = "list-append"
 	// ArrayAppend is like ListAppend, but inserts into arrays.
 	ArrayAppend Workload = "array-append"
@@ -21,6 +22,8 @@ const (
 	Registers Workload = "registers"
 	// ExpiringFields is like Registers with the expiries of hash fields, while other fields of those hashes expire.
 	ExpiringFields Workload = "expiring-fields"
+	// Expiry writes groups of keys and of hash fields that expire within 200 ms, and reads them as they expire.
+	Expiry Workload = "expiry"
 	// VectorSets is like Registers with the attributes of an element, while other elements come and go.
 	VectorSets Workload = "vector-sets"
 	// Transfers moves money between accounts under WATCH, and audits the total.
@@ -61,6 +64,7 @@ var workloads = map[Workload]generator{
 	Pipelines:      {turn: pipelinesTurn, read: readJobOrQueue},
 	Registers:      {turn: registersTurn},
 	ExpiringFields: {turn: expiringFieldsTurn, audit: auditExpiries},
+	Expiry:         {turn: expiryTurn, read: readExpiring},
 	VectorSets:     {turn: vectorSetsTurn, audit: auditVectorSets},
 	Transfers:      {turn: transfersTurn, audit: auditLedgers},
 	WriteSkew:      {turn: writeSkewTurn},

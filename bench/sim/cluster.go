@@ -40,6 +40,8 @@ type cluster struct {
 	machines    []*machine
 	rollbacks   []history.Rollback // the blackouts so far
 	outages     []period           // the times during which a node or link may have been unhealthy
+	clockSkew   time.Duration      // see history.CheckOptions
+	wrongClocks bool               // see history.CheckOptions
 	processes   sync.WaitGroup     // includes crashed processes that are still stopping
 }
 

@@ -118,18 +118,6 @@ func (c *cluster) terminate(m *machine) {
 	m.awaitExit()
 }
 
-// maxDrift is the largest error of a clock's rate. Two clocks then differ by less than the 25% that leases allow.
-const maxDrift = 0.1
-
-// skewClocks gives every machine's clock a new offset and rate, which it keeps for the rest of the run.
-func skewClocks(c *cluster) {
-	for _, m := range c.machines {
-		offset, drift := c.between(-10*time.Second, 10*time.Second), (2*c.random.Float64()-1)*maxDrift
-		c.journal.event("set the clock of %s off by %v, with a drift of %.3f", m, offset, drift)
-		m.setClock(offset, drift)
-	}
-}
-
 // badDiskReactionTime is how long after the repair of its disk a node may still begin to give up its shards. The node
 // first recovers from the failed sync, checks its disk only once a second, and may have to hand off the catalog's
 // leadership. The cluster's status shows none of this.

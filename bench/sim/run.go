@@ -147,7 +147,7 @@ func (c *cluster) duringOutage(op *history.Op) bool {
 func (c *cluster) checkHistory(h *history.History) {
 	options := history.CheckOptions{
 		Refusals: c.scenario.refusals, Rollbacks: c.rollbacks, Degraded: c.duringOutage,
-		StrictPipelines: c.scenario.strictOrder,
+		StrictPipelines: c.scenario.strictOrder, ClockSkew: c.clockSkew, WrongClocks: c.wrongClocks,
 	}
 	switch status, err := c.status(c.running()[0]); {
 	case err != nil:

@@ -55,6 +55,7 @@ var (
 var (
 	pipelined     = []history.Workload{history.Pipelines, history.Queues, history.ConsumerGroups}
 	onlyPipelines = []history.Workload{history.Pipelines}
+	timed         = []history.Workload{history.Expiry, history.ListAppend}
 	// reroutings makes nodes refuse or lose parts of a pipeline.
 	reroutings = []fault{
 		onSlowLinks(moveShards), onSlowLinks(splitShards), onSlowLinks(resetConnections), onSlowLinks(crashOne),
@@ -83,6 +84,18 @@ var Scenarios = []*Scenario{
 	{
 		Name: "strict-pipelines", Nodes: []int{3, 4}, ReplicationFactor: 2, workloads: pipelined, strictOrder: true,
 		faults: reroutings,
+	},
+	// Computation takes no virtual time, so only slow links let time pass within a call.
+	{
+		Name: "expiry", Nodes: []int{3, 4}, ReplicationFactor: 2, workloads: timed, clients: 12, faultCount: 1,
+		faults: []fault{inTurn(varyDelays, stallCutovers, onSlowLinks(anyOf(crashOne, gracefulRestart, pause)))},
+	},
+	{
+		Name: "expiry-with-clock-skew", Nodes: []int{3, 4}, ReplicationFactor: 2, workloads: timed, clients: 12,
+		faults: []fault{inTurn(
+			onSlowLinks(stepClocks), onSlowLinks(moveShards), stepClocks, onSlowLinks(anyOf(crashOne, gracefulRestart)),
+		)},
+		faultCount: 1,
 	},
 	{Name: "witness", Nodes: []int{2}, Witness: true, ReplicationFactor: 2, Sync: "everysec", faults: oneAtOnce},
 	{Name: "disks", Nodes: []int{3, 4}, ReplicationFactor: 2, Sync: "everysec", faults: oneAtOnce},
