@@ -33,6 +33,7 @@ const statsWindowSeconds = 4
 
 // fetchStats returns the recent stats of all nodes. extraArgs are appended to TROUPE STATS.
 func fetchStats(node *nodeClient, now time.Time, extraArgs ...string) (nodes []stats.Node, err error) {
+	requested := time.Now()
 	text, err := node.call(
 		append([]string{"TROUPE", "STATS", "1", fmt.Sprint(now.Unix() - statsWindowSeconds)}, extraArgs...)...)
 	if err != nil {
@@ -40,6 +41,9 @@ func fetchStats(node *nodeClient, now time.Time, extraArgs ...string) (nodes []s
 	}
 	if err := json.Unmarshal([]byte(text), &nodes); err != nil {
 		return nil, fmt.Errorf("cannot parse the node's stats: %w", err)
+	}
+	for i := range nodes {
+		nodes[i].Received(requested, time.Now())
 	}
 	return nodes, nil
 }

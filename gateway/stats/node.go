@@ -1,5 +1,7 @@
 package stats
 
+import "time"
+
 // Node is a node's report about itself. Its JSON field names are a stable interface.
 type Node struct {
 	Number         int      `json:"node"`
@@ -19,6 +21,16 @@ type Node struct {
 	Jobs           []Job    `json:"jobs"`
 	LastAbort      Abort    `json:"last_abort,omitzero"`
 	Details
+	// ClockOffset is not part of the report, but is set by its recipient; see Received.
+	ClockOffset ClockOffset `json:"-"`
+}
+
+// ClockOffset bounds how far a node's clock is ahead of another clock, in milliseconds.
+type ClockOffset struct{ Min, Max int64 }
+
+// Received sets ClockOffset from the times, by the recipient's clock, at which the report was requested and received.
+func (n *Node) Received(requested, received time.Time) {
+	n.ClockOffset = ClockOffset{Min: n.At - received.UnixMilli(), Max: n.At - requested.UnixMilli()}
 }
 
 // Abort says why a node gave up moving or splitting one of its shards.

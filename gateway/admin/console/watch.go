@@ -170,7 +170,7 @@ func (w *watcher) statsArgs(step, since int64) [][]byte {
 // pollNodes requests stats from every node that has no request outstanding.
 func (w *watcher) pollNodes(now time.Time) {
 	args := w.statsArgs(1, now.Unix()-lookbackSeconds)
-	w.storeReport(w.cfg.Info.NodeStats(args))
+	w.storeReport(w.cfg.Info.NodeStats(args), now)
 	for _, n := range w.srv.Peers() {
 		w.mu.Lock()
 		_, pending := w.pending[n]
@@ -182,7 +182,7 @@ func (w *watcher) pollNodes(now time.Time) {
 			continue
 		}
 		w.srv.Query([]topology.MemberNumber{n}, w.statsCommand, args, nil, func(replies session.PeerReplies) {
-			eachNode(replies, w.storeReport)
+			eachNode(replies, func(node *stats.Node) { w.storeReport(node, now) })
 			w.mu.Lock()
 			close(w.pending[n])
 			delete(w.pending, n)
@@ -232,11 +232,12 @@ func eachNode(replies session.PeerReplies, f func(*stats.Node)) {
 	})
 }
 
-// storeReport stores a node's stats.
-func (w *watcher) storeReport(node *stats.Node) {
+// storeReport stores a node's stats, which were requested at the given time.
+func (w *watcher) storeReport(node *stats.Node, requested time.Time) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	next := &statsReport{at: w.srv.Clock.Now(), node: node}
+	node.Received(requested, next.at)
 	if m := w.srv.Topology.Load().Member(topology.MemberNumber(node.Number)); m != nil && !w.srv.Loading.Active() {
 		next.incarnation = m.IncarnationID
 	}

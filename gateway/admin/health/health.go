@@ -132,7 +132,7 @@ var checks = []func(*Cluster) *Finding{
 	checkUnloadedSnapshots, checkMemoryPressure, checkHotKey, checkHotShard, perNode(checkLatency),
 	perNode(checkClients), perNode(checkOutputBuffers), perNode(checkDiskUsage), perNode(checkFsyncTime),
 	perNode(checkCertificate), perNode(checkLargeKey), checkStalledTasks, perNode(checkPanics), checkShardCount,
-	checkVersions, checkImport, perNode(checkHandshakes), perNode(checkCredentials), checkRotation,
+	checkClocks, checkVersions, checkImport, perNode(checkHandshakes), perNode(checkCredentials), checkRotation,
 	checkHotSlot, perNode(checkLargeSlot), checkKeyPattern, checkMemoryLimits, checkZones, checkSettings,
 }
 
