@@ -33,7 +33,7 @@ func TestClusterNameInUse(t *testing.T) {
 // TestReplacementSuggestsAnotherNode runs the command that is suggested at a node that waits for its name.
 func TestReplacementSuggestsAnotherNode(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 3, "--replication-factor", "1", "--shards", "3")
+	c := newCluster(t, 3, "--replication-factor", "1", "--shards", "3", "--allow-ephemeral")
 	lost := c.nodes[2]
 	c.pass, c.expectedError, lost.dir = "password", "data lost", t.TempDir()
 	c.start(c.nodes...)
@@ -59,7 +59,7 @@ func TestReplacementSuggestsAnotherNode(t *testing.T) {
 // TestCopiedDirectory checks that a node with a copy of a running node's directory says so.
 func TestCopiedDirectory(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 3, "--shards", "3")
+	c := newCluster(t, 3, "--shards", "3", "--allow-ephemeral")
 	original := c.nodes[2]
 	original.dir = t.TempDir()
 	c.start(c.nodes...)

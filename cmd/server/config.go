@@ -186,9 +186,11 @@ type ClusterConfig struct {
 	// Isolated makes the node form a single-node cluster. This is how a standalone node keeps a log and a catalog in
 	// Dir.
 	Isolated bool
-	// JoinOptions are the flags that a new node needs besides --cluster and --join. They are included in the suggested
-	// join command.
-	JoinOptions []string
+	// AllowEphemeral lets a data node without a log join a cluster in which other data nodes have one.
+	AllowEphemeral bool
+	// JoinOptions, if not nil, returns the flags besides --cluster and --join with which a new node runs like the given
+	// members. They are included in the suggested join command.
+	JoinOptions func(suggest.Members) []string
 	// NeededDiskSpace, if not 0, delays the start until Dir can be written and has this many free bytes.
 	NeededDiskSpace int64
 

@@ -80,7 +80,9 @@ func (n *Node) joinCluster(ctx context.Context, cfg *Config) error {
 	if err != nil {
 		return listenError(bind, c, err)
 	}
-	storage := cluster.Storage{Dir: c.Dir, Files: cfg.Disk, MemoryLog: c.memoryLog}
+	storage := cluster.Storage{
+		Dir: c.Dir, Files: cfg.Disk, MemoryLog: c.memoryLog, AllowEphemeral: c.AllowEphemeral || c.rejoining,
+	}
 	if n.storage.Durable() {
 		if err := n.storage.Restore(cfg.Progress, n.Server.Admission.SetDiskFull); err != nil {
 			l.Close()
@@ -103,7 +105,7 @@ func (n *Node) joinCluster(ctx context.Context, cfg *Config) error {
 	})
 	if err != nil {
 		l.Close()
-		return joinError(err)
+		return joinError(err, c)
 	}
 	cfg.PeerListener = l
 	return nil
@@ -161,9 +163,21 @@ func (n *Node) joinProgress(report func(string)) func(cluster.PendingNode, strin
 	}
 }
 
-// joinError turns a password mismatch with the cluster into an actionable error. It returns other errors unchanged.
-func joinError(err error) error {
+// joinError turns a mismatch between the node's flags and the cluster into an actionable error. It returns other errors
+// unchanged.
+func joinError(err error, c *ClusterConfig) error {
+	const override = "To join anyway, and lose this node's share of the keys whenever the whole cluster stops, add " +
+		"--allow-ephemeral"
 	switch {
+	case errors.Is(err, catalog.MemberHasDisk):
+		return errors.New("the member with this node's name keeps its data on disk, but this node has no --dir: " +
+			"start it with that member's --dir. To add a new node instead, give it its own --name and --dir")
+	case errors.Is(err, catalog.DiskRequired) && c.Dir != "":
+		return errors.New("the cluster keeps its data on disk, but this node has --appendonly no: start it with " +
+			"--appendonly yes. " + override)
+	case errors.Is(err, catalog.DiskRequired):
+		return errors.New("the cluster keeps its data on disk, but this node has no --dir: start it with a --dir of " +
+			"its own. " + override)
 	case errors.Is(err, catalog.WrongPassword):
 		return errors.New("--requirepass does not match the cluster's password: " +
 			"use a current password of the default user, omit the flag, " +

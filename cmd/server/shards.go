@@ -18,7 +18,6 @@ import (
 	"github.com/troupedb/troupe/gateway/eventloop"
 	"github.com/troupedb/troupe/gateway/member"
 	"github.com/troupedb/troupe/gateway/peer"
-	"github.com/troupedb/troupe/gateway/suggest"
 	"github.com/troupedb/troupe/shard/storage/persist"
 )
 
@@ -112,14 +111,9 @@ func (n *Node) assembleMember(cfg *Config, libraries *functions.Store) *memberPa
 	})
 	env.Shards.Memory.SetReplicaCollector(m.replication.FreeDeleted)
 	n.movers = n.newMovers(n.cluster, m.replication)
-	joinCommand := ""
-	if !c.Isolated {
-		gossipPort, _ := n.cluster.Ports()
-		joinCommand = suggest.Join(topo.ClusterName, c.Host, gossipPort, c.JoinOptions)
-	}
 	m.Member = member.New(n.cluster, n.Server, member.Options{
 		Peers: n.peers, Replication: m.replication, Recovery: m.recovery, Moves: n.movers, Functions: libraries,
-		Watchdog: n.Watchdog, JoinCommand: joinCommand,
+		Watchdog: n.Watchdog, JoinCommand: func() string { return n.joinCommand(c) },
 	})
 	m.handoff = &lifecycle.Member{Cluster: n.cluster, Replication: m.replication, Persistent: c.Dir != ""}
 	return m
@@ -236,4 +230,13 @@ func (n *Node) QuorumWarning() string {
 		return ""
 	}
 	return m.QuorumWarning()
+}
+
+// PersistenceWarning returns a warning if only some data nodes keep their data on disk, and "" otherwise.
+func (n *Node) PersistenceWarning() string {
+	m := n.member()
+	if m == nil {
+		return ""
+	}
+	return m.PersistenceWarning()
 }

@@ -28,6 +28,26 @@ func clientTarget(l *gateway.ListenInfo, cfg *Config) suggest.Target {
 	return t
 }
 
+// joinCommand returns the command that adds a node like the current members, or "" if this node is isolated.
+func (n *Node) joinCommand(c *ClusterConfig) string {
+	if c.Isolated {
+		return ""
+	}
+	topo, members := n.cluster.Topology(), suggest.Members{SameHost: true}
+	for i := range topo.Members {
+		m := &topo.Members[i]
+		members.SameHost = members.SameHost && m.Host == c.Host
+		members.Persistent = members.Persistent || m.DiskID != 0 && !m.Witness
+		members.Zoned = members.Zoned || m.Zone != ""
+	}
+	var options []string
+	if c.JoinOptions != nil {
+		options = c.JoinOptions(members)
+	}
+	gossipPort, _ := n.cluster.Ports()
+	return suggest.Join(topo.ClusterName, c.Host, gossipPort, options)
+}
+
 // Target returns how a client reaches this node, for the commands that the node suggests.
 func (n *Node) Target() suggest.Target {
 	if n.Server == nil {

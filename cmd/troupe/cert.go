@@ -263,7 +263,7 @@ func printCertInstructions(w io.Writer, out string, hosts, clients []string, fir
 		fmt.Fprintln(w, "Add --dir DIR to keep the node's data on disk.")
 	}
 	if len(hosts) > 0 && !firstRun {
-		fmt.Fprintln(w, "A new node also needs --join.")
+		fmt.Fprintln(w, "A new node also needs --join, and must have a --dir if the other nodes do.")
 	}
 	for _, name := range clients {
 		fmt.Fprintf(w, "Clients connect with the files in %s:\n", quotedPath(name))

@@ -129,6 +129,9 @@ func (v *statusView) printNodes(w io.Writer, st *control.ClusterStatus, reports 
 		if n.Witness {
 			state += ", witness"
 		}
+		if st.Ephemeral(n) {
+			state += ", " + v.style.Bad("not persistent")
+		}
 		if n.Number == st.Self && len(st.Nodes) > 1 {
 			state += ", this node"
 		}

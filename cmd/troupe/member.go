@@ -38,6 +38,9 @@ func (m *memberFlags) add(f *pflag.FlagSet) {
 		"all of them need the same --join and n; 0 waits for an existing cluster")
 	f.StringVar(&m.Dir, "dir", "", "`directory` for data and cluster state\nboth survive restarts and crashes; "+
 		"without it they last only as long as the process")
+	f.BoolVar(&m.AllowEphemeral, "allow-ephemeral", false,
+		"join without --dir although other data nodes have one\nthis node's share of the keys can then be lost when "+
+			"the whole cluster stops")
 	f.StringVar(&m.Cluster, "cluster", "troupe", "cluster `name`; nodes with a different cluster name are ignored")
 	f.StringVar(&m.Name, "name", "", "`name` of this node (default: its address and port)")
 	f.StringVar(&m.Zone, "zone", "", "`name` of this node's rack or data center; shards are spread across zones")
@@ -54,8 +57,8 @@ func (m *memberFlags) add(f *pflag.FlagSet) {
 		"vote without storing keys\nwith a witness on a third machine, a two-node cluster survives the loss of "+
 			"either node. A witness uses about 15 MB and forwards client commands like any other node")
 	f.BoolVar(&m.isolated, "isolated", false, "run as a standalone node that neither joins a cluster nor can be joined")
-	setSection(f, "Cluster", "cluster", "join", "bootstrap-expect", "name", "zone", "dir", "shards",
-		"key-patterns", "replication-factor", "witness", "isolated")
+	setSection(f, "Cluster", "cluster", "join", "bootstrap-expect", "name", "zone", "dir", "allow-ephemeral",
+		"shards", "key-patterns", "replication-factor", "witness", "isolated")
 
 	f.StringVar(&m.Host, "advertise", "", "`address` at which this node is reachable\n"+
 		"used by both nodes and clients; the default is the first --bind address")
@@ -133,7 +136,7 @@ func (m *memberFlags) apply(cfg *server.Config, cmd *cobra.Command) error {
 	if !loopback && !m.insecure && c.TLS == nil {
 		return errTLSRequired
 	}
-	c.JoinOptions = m.joinOptions(cfg, loopback)
+	c.JoinOptions = m.joinOptions(cfg, cmd.Flags(), loopback)
 	cfg.Cluster = &c
 	if c.Isolated { // An isolated node keeps the zero Secret, with which no other process can authenticate.
 		return nil

@@ -35,7 +35,7 @@ const nodeHelp = "Starts a node and serves Redis clients until Ctrl-C or SIGTERM
 	"    troupe cert 10.0.0.1 10.0.0.2 10.0.0.3     # once\n    export TROUPE_JOIN=10.0.0.1,10.0.0.2,10.0.0.3\n" +
 	"    export TROUPE_BOOTSTRAP_EXPECT=3 TROUPE_DIR=/var/lib/troupe\n" +
 	"    troupe --bind 10.0.0.1 --tls-dir troupe-tls/10.0.0.1\n\n" +
-	"To add a node later, start it with --join but without --bootstrap-expect. Any node serves any key, and\n" +
+	"To add a node later, start it like the others, but without --bootstrap-expect. Any node serves any key, and\n" +
 	"`troupe cluster status` shows the cluster's health. A majority of the voters (at most five nodes vote) must be " +
 	"up.\nWith --dir, a cluster whose nodes were all stopped or killed recovers automatically with all its keys, in " +
 	"whatever\norder the nodes start. Without --dir, they bootstrap a new cluster.\n\n" +
@@ -52,7 +52,13 @@ func nodeCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "node [FILE]", Short: "Start a node", Long: nodeHelp, Args: optionalConfigFile, RunE: n.run,
 	}
-	f := cmd.Flags()
+	n.addFlags(cmd.Flags())
+	return cmd
+}
+
+// addFlags adds all flags of a node.
+func (n *nodeOptions) addFlags(f *pflag.FlagSet) {
+	cfg := n.cfg
 	f.SortFlags = false
 	f.IntVarP(&cfg.Port, "port", "p", cfg.Port, "`port` that clients connect to\nif the default is in use, the node "+
 		"takes the next free port. The other ports default to fixed offsets from --port")
@@ -89,17 +95,16 @@ func nodeCommand() *cobra.Command {
 	f.StringVar(&cfg.Dump.Sync, "appendfsync", "",
 		"fsync `policy` for the log: always, everysec or no (default: everysec)")
 	setSection(f, "Data", "maxmemory", "maxmemory-policy", "save", "appendonly", "appendfsync")
-	addSettings(f, &cfg, "Clients", "unixsocket",
+	addSettings(f, cfg, "Clients", "unixsocket",
 		"`path` of a Unix socket for clients\nwith --port 0, clients can connect only through the socket",
 		"unixsocketperm", "permissions of the socket as an octal `mode`, such as 770 (default: from the umask)")
-	addUserFlags(f, &cfg)
-	addTLSFlags(f, &cfg, &n.member)
+	addUserFlags(f, cfg)
+	addTLSFlags(f, cfg, &n.member)
 	n.member.add(f)
 	addServiceFlags(f, n)
 	f.BoolVar(&n.child, childFlag, false, "set by `troupe dev`, which prints the banner and stops the nodes")
 	_ = f.MarkHidden(childFlag) // the flag exists
-	addOtherSettings(f, &cfg)
-	return cmd
+	addOtherSettings(f, cfg)
 }
 
 // addServiceFlags adds the flags for running a node as a service or behind NAT.
@@ -307,6 +312,9 @@ func printBanner(w io.Writer, node *server.Node, cfg *server.Config) {
 		}
 	}
 	fmt.Fprintf(w, "  Data:     %s\n", describePersistence(cfg))
+	if warning := node.PersistenceWarning(); warning != "" {
+		fmt.Fprintf(w, "  %s\n", wrapForTerminal(warning, w))
+	}
 	if node.Server.Admission.Limits().Users.NoAuthRequired() && l.Remote && !requiresClientCert {
 		fmt.Fprintln(w, "  No password is set, so remote clients are refused (protected mode). Set one with CONFIG "+
 			"SET requirepass.")

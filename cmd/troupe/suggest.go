@@ -87,46 +87,6 @@ func absPath(path string) string {
 	return path
 }
 
-// joinOptions returns the flags that another node needs to join this node's cluster. A node on the same machine can use
-// this node's files. A node on another machine needs its own files, so their paths are placeholders.
-func (m *memberFlags) joinOptions(cfg *server.Config, sameMachine bool) (options []string) {
-	add := func(flag, path, placeholder string) {
-		if sameMachine && path != "" {
-			placeholder = absPath(path)
-		}
-		options = append(options, flag, placeholder)
-	}
-	if !sameMachine {
-		options = append(options, "--bind", "ADDRESS")
-	}
-	switch {
-	case m.tlsDir != "":
-		add("--tls-dir", m.tlsDir, "DIR")
-	case m.cert != "":
-		add("--tls-cert", m.cert, "CERT_FILE")
-		add("--tls-key", m.key, "KEY_FILE")
-		add("--tls-ca", m.ca, "CA_FILE")
-	case usesClusterTLS(cfg):
-		options = append(options, "--tls-cluster", "yes")
-		for _, name := range []string{
-			"cert-file", "key-file", "client-cert-file", "client-key-file", "ca-cert-file", "ca-cert-dir",
-		} {
-			if path := cfg.Settings["tls-"+name]; path != "" {
-				add("--tls-"+name, path, strings.ToUpper(strings.ReplaceAll(name, "-", "_")))
-			}
-		}
-	case m.insecure:
-		options = append(options, "--insecure")
-	}
-	if m.tlsName != "" {
-		options = append(options, "--tls-name", m.tlsName)
-	}
-	if m.secret != "" || m.secretFile != "" || !sameMachine && m.tlsDir == "" {
-		add("--cluster-secret-file", m.secretFile, "SECRET_FILE")
-	}
-	return options
-}
-
 // completingWriter adds the target's connection flags to the suggested commands in the text written to it.
 type completingWriter struct {
 	out    io.Writer

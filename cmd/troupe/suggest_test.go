@@ -161,7 +161,7 @@ func TestSuggestedCommands(t *testing.T) {
 		t.Fatal(err)
 	}
 	startNodeInBackground(t, "%s --witness --name joined --port %d --gossip-port %d --console-port 0",
-		strings.TrimPrefix(st.JoinCommand, "troupe"), ports[6], ports[7])
+		strings.NewReplacer("troupe --", "--", "--save ''", "").Replace(st.JoinCommand), ports[6], ports[7])
 	awaitOutput(t, status, "\njoined ")
 }
 

@@ -141,7 +141,7 @@ func (s *State) placementMembers() []placement.Member {
 	var members []placement.Member
 	for i := range s.members {
 		m := &s.members[i]
-		p := placement.Member{Number: m.Number, Zone: m.Zone, State: m.State}
+		p := placement.Member{Number: m.Number, Zone: m.Zone, State: m.State, Persistent: m.DiskID != 0}
 		if m.Restarting { // A restarting member hands off its own shards by switchover.
 			p.State = topology.Down
 		}

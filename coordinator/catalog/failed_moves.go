@@ -47,11 +47,12 @@ func (h *moveHistory) target(s *State, v View, m placement.Move) topology.Member
 	if m.Reason != placement.Evacuate || !h.failed(route{m.From, m.To}) {
 		return m.To
 	}
-	best := m.To
+	best, from, planned := m.To, s.ByNumber(m.From), s.ByNumber(m.To)
 	for i := range s.members {
 		other := &s.members[i]
 		usable := other.AcceptsShards() && v.alive(other) && v.Loads.fits(s, m.Shard, 0, other) &&
-			!h.failed(route{m.From, other.Number})
+			!h.failed(route{m.From, other.Number}) &&
+			(planned.DiskID == 0 || placement.MayHandOff(&from.Member, &other.Member))
 		if usable && (best == m.To || s.slotCount(other.Number) < s.slotCount(best)) {
 			best = other.Number
 		}

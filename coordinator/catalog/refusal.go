@@ -56,6 +56,8 @@ const (
 	NoReport
 	ReplicaUnavailable
 	ClusterStopping
+	DiskRequired
+	MemberHasDisk
 
 	numRefusals
 )
@@ -111,6 +113,8 @@ var refusals = [numRefusals]string{
 	NoReport:           "replica to be promoted has not reported its position in the sealed log",
 	ClusterStopping:    "the cluster is stopping",
 	ReplicaUnavailable: "the replica that holds the member's data is stopping or down: retry when it is up again",
+	DiskRequired:       "the cluster's data nodes keep their data on disk, but this node does not",
+	MemberHasDisk:      "the member with this name keeps its data on disk, but this node does not",
 }
 
 func (r Refusal) Error() string {

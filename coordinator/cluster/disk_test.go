@@ -171,7 +171,7 @@ func TestDiskMissing(t *testing.T) {
 	g := newDurableGroup(t, 2)
 	for _, disk := range []Disk{newFakeDisk(), nil} {
 		o := g.restartOptions(g.nodes[1], false)
-		o.Disk = disk
+		o.Disk, o.AllowEphemeral = disk, true
 		if _, err := boot(testContext(t), t, o); err == nil || !strings.Contains(err.Error(), "restore the data") {
 			t.Errorf("Start returned %v", err)
 		}

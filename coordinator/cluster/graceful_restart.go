@@ -17,7 +17,7 @@ var ErrNoMemberRemains = errors.New("no other data node remains")
 // It returns once the catalog can operate without this node, meaning that another node is the leader and the other
 // voters form a majority. CancelLeave reverses it.
 func (c *Cluster) BeginGracefulRestart(ctx context.Context) error {
-	return c.beginRestart(ctx, func(m *catalog.Member, at int64) *catalog.Entry {
+	return c.beginRestart(ctx, c.opts.Disk != nil, func(m *catalog.Member, at int64) *catalog.Entry {
 		return catalog.NewGracefulRestart(m, false, at)
 	})
 }
@@ -25,7 +25,7 @@ func (c *Cluster) BeginGracefulRestart(ctx context.Context) error {
 // BeginBadDiskRestart is like BeginGracefulRestart, but the cluster will not wait for this node to return. It returns
 // catalog.CannotSpare if the cluster needs this node.
 func (c *Cluster) BeginBadDiskRestart(ctx context.Context) error {
-	return c.beginRestart(ctx, catalog.NewBadDiskRestart)
+	return c.beginRestart(ctx, false, catalog.NewBadDiskRestart)
 }
 
 // FailOverTo fails this node over to one of its replicas, because its disk has failed. It returns catalog.CannotSpare
@@ -45,11 +45,13 @@ func (c *Cluster) FailOverTo(ctx context.Context, replica topology.MemberNumber)
 	return err
 }
 
-func (c *Cluster) beginRestart(parent context.Context, newEntry func(*catalog.Member, int64) *catalog.Entry) error {
+func (c *Cluster) beginRestart(
+	parent context.Context, needsDisk bool, newEntry func(*catalog.Member, int64) *catalog.Entry,
+) error {
 	ctx, cancel := context.WithCancelCause(parent)
 	defer cancel(nil)
 	c.tasks.start(func() {
-		for ctx.Err() == nil && !c.IsLastMember() {
+		for ctx.Err() == nil && !c.IsLastMember(needsDisk) {
 			time.Sleep(fastPollInterval)
 		}
 		cancel(ErrNoMemberRemains)
@@ -76,10 +78,11 @@ func (c *Cluster) beginRestart(parent context.Context, newEntry func(*catalog.Me
 	return nil
 }
 
-// IsLastMember reports whether no other live member accepts shards.
-func (c *Cluster) IsLastMember() bool {
+// IsLastMember reports whether no other live member accepts shards. If needsDisk is set, it counts only the members
+// that have a disk; see placement.MayHandOff.
+func (c *Cluster) IsLastMember(needsDisk bool) bool {
 	return !slices.ContainsFunc(c.store.topology().Members, func(m topology.Member) bool {
-		return m.ID != c.self.id.ID && m.AcceptsShards() && c.net.nodes.alive(m.ID)
+		return m.ID != c.self.id.ID && m.AcceptsShards() && c.net.nodes.alive(m.ID) && (m.DiskID != 0 || !needsDisk)
 	})
 }
 

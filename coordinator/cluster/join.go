@@ -174,6 +174,8 @@ func (j *joiner) tryRegister(ctx context.Context, bootstrap bool, passwordHash s
 	join := catalog.NewJoin(j.net.selfMember(), j.data.previousKeys, at)
 	join.GetJoin().PasswordHash = []byte(passwordHash)
 	join.GetJoin().Ended = j.endedIncarnation()
+	// A node that is already serving was admitted when it started.
+	join.GetJoin().AllowEphemeral = j.opts.AllowEphemeral || j.self.hooks.Load() != nil
 	catalog.AddStoredShards(join, j.data.storedShards())
 	if j.opts.Disk != nil {
 		j.opts.Disk.RestartInfo().AddTo(join)

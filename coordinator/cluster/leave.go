@@ -48,6 +48,11 @@ const (
 // savesData set.
 func (c *Cluster) Leave(parent context.Context, savesData bool) (LeaveResult, error) {
 	c.joiner.leaving.Store(true)
+	if c.opts.Disk != nil && c.ShardCount() > 0 && c.IsLastMember(true) {
+		// Once this node is marked as leaving, the catalog may drain it to a member without a disk.
+		_ = c.announceDeparture() // If this fails, the other nodes detect the stop as they would a crash.
+		return ShardsRetained, nil
+	}
 	ctx, cancel := context.WithCancelCause(parent)
 	defer cancel(nil)
 	l := leaver{c, savesData && c.opts.Disk == nil}
@@ -60,7 +65,7 @@ func (c *Cluster) Leave(parent context.Context, savesData bool) (LeaveResult, er
 	case err == nil:
 		return Left, c.announceDeparture()
 	case c.opts.Disk != nil && parent.Err() == nil:
-		_ = c.announceDeparture() // If this fails, the other nodes detect the stop as they would a crash.
+		_ = c.announceDeparture() // As above.
 		return ShardsRetained, nil
 	case errors.Is(err, catalog.NoEligibleMember):
 		if !savesData {
@@ -196,8 +201,8 @@ func (p *leaveProgress) observe(layout uint64, moves []Move, now time.Time) {
 }
 
 // noMemberRemains reports whether no other data node is worth waiting for. If this node has a disk, it waits only for
-// members that are up and responsive. Without a disk it waits for members that are up, for down members if includeDown
-// is set, and for leaving members with shards if l.savesData is set.
+// members that are up and responsive, and that have a disk too while it has shards. Without a disk it waits for members
+// that are up, for down members if includeDown is set, and for leaving members with shards if l.savesData is set.
 func (l leaver) noMemberRemains(includeDown bool) bool {
 	topo := l.c.store.topology()
 	return !slices.ContainsFunc(topo.Members, func(m topology.Member) bool {
@@ -205,7 +210,8 @@ func (l leaver) noMemberRemains(includeDown bool) bool {
 		case m.Number == topo.Self || m.Witness || l.c.net.nodes.left(m.ID):
 			return false
 		case l.c.opts.Disk != nil:
-			return m.State == topology.Up && l.c.net.nodes.alive(m.ID)
+			return m.State == topology.Up && l.c.net.nodes.alive(m.ID) &&
+				(m.DiskID != 0 || shardCount(topo, topo.Self) == 0)
 		}
 		return m.State == topology.Up || m.State == topology.Down && includeDown ||
 			m.State == topology.Leaving && l.savesData && shardCount(topo, m.Number) > 0

@@ -97,6 +97,9 @@ func (p *proposer) proposeLocally(ctx context.Context, e *catalog.Entry) (catalo
 	if refused, err := p.checkPassword(ctx, e.GetJoin()); err != nil || refused != catalog.Accepted {
 		return catalog.Result{Refused: refused}, err
 	}
+	if refused := p.checkPersistence(e.GetJoin()); refused != catalog.Accepted {
+		return catalog.Result{Refused: refused}, nil
+	}
 	if prerequisite, refused := p.reports.screenProposal(e); refused != catalog.Accepted {
 		return catalog.Result{Refused: refused}, nil
 	} else if prerequisite != nil {
@@ -178,6 +181,12 @@ func (p *proposer) checkPassword(ctx context.Context, join *troupev1.CatalogJoin
 	return refused, nil
 }
 
+// checkPersistence applies catalog.State.CheckPersistence to the current state.
+func (p *proposer) checkPersistence(join *troupev1.CatalogJoin) (refused catalog.Refusal) {
+	p.store.read(func(s *catalog.State) { refused = s.CheckPersistence(join) })
+	return refused
+}
+
 var errNotOwnJoin = errors.New("a join request may carry only the sender's own join")
 
 // isOwnJoin reports whether e is the sender's own join entry. A non-member may propose nothing else.
@@ -231,6 +240,10 @@ func (p *proposer) handlePropose(ctx context.Context, from transport.From, paylo
 		return encodeResult(catalog.Result{Refused: catalog.UnknownMember}), nil
 	}
 	if join := e.GetJoin(); join != nil {
+		// This check comes first, because the next one may remove a member that has merely lost its --dir flag.
+		if refused := p.checkPersistence(join); refused != catalog.Accepted {
+			return encodeResult(catalog.Result{Refused: refused}), nil
+		}
 		if err := p.checkNameAvailable(ctx, join); errors.Is(err, catalog.NameTaken) {
 			return encodeResult(catalog.Result{Refused: catalog.NameTaken}), nil
 		} else if err != nil {

@@ -46,7 +46,7 @@ func (s *Shutdown) prepareRestart(ctx context.Context, m *Member) (outcome, erro
 }
 
 // switchOverAll calls begin to announce a restart, and then switches the node's shards over to the given replica, or to
-// any replica if that is 0. It returns cluster.ErrNoMemberRemains if all other data nodes are stopping.
+// any replica with a disk if that is 0. It returns cluster.ErrNoMemberRemains if all such nodes are stopping.
 func switchOverAll(ctx context.Context, m *Member, begin func(context.Context) error, to topology.MemberNumber) error {
 	replicas := m.Replication
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -61,7 +61,7 @@ func switchOverAll(ctx context.Context, m *Member, begin func(context.Context) e
 		if len(owned)+temporary == 0 {
 			return nil
 		}
-		if m.IsLastMember() {
+		if m.IsLastMember(to == 0) {
 			return cluster.ErrNoMemberRemains
 		}
 		err := errors.New("waiting to return shards to their preferred primaries")

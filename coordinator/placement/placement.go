@@ -16,7 +16,13 @@ type Member struct {
 	Number topology.MemberNumber
 	Zone   string
 	State  topology.State
+	// Persistent is set if the member keeps its shards on disk.
+	Persistent bool
 }
+
+// MayHandOff reports whether from, which is stopping, may give its shards to the member to. Shards that are on a disk
+// must stay on one, because the whole cluster may be stopping.
+func MayHandOff(from, to *topology.Member) bool { return from.DiskID == 0 || to.DiskID != 0 }
 
 // Shard describes a shard to Plan. For a moving shard, Primary should be the move's target.
 type Shard struct {

@@ -43,6 +43,16 @@ func bySlots(a, b *node) int {
 		cmp.Compare(a.zone.slots*b.zone.members, b.zone.slots*a.zone.members), byLoad(a, b))
 }
 
+func persistentFirst(a, b *node) int {
+	switch {
+	case a.Persistent == b.Persistent:
+		return 0
+	case a.Persistent:
+		return -1
+	}
+	return 1
+}
+
 func byLoad(a, b *node) int {
 	return cmp.Or(cmp.Compare(a.load, b.load), cmp.Compare(a.Number, b.Number))
 }
@@ -57,13 +67,17 @@ type planner struct {
 	mean       weight // per node, including the unassigned shards
 	minDiff    int64  // see Plan
 	moves      []Move
+	// persistent holds the members that have a disk, in any state.
+	persistent map[topology.MemberNumber]bool
 }
 
 func newPlanner(shards []Shard, members []Member, minDiff int64) *planner {
-	p := &planner{shards: slices.Clone(shards), minDiff: minDiff}
+	p := &planner{shards: slices.Clone(shards), minDiff: minDiff, persistent: map[topology.MemberNumber]bool{}}
 	nodes, states := p.addNodes(members), map[topology.MemberNumber]topology.State{}
 	for _, m := range members {
-		states[m.Number] = m.State
+		if states[m.Number] = m.State; m.Persistent {
+			p.persistent[m.Number] = true
+		}
 	}
 	var total weight
 	for i := range p.shards {
@@ -121,11 +135,18 @@ func (p *planner) overflow(s Shard, n *node) int64 {
 	return max(0, n.load+s.Load-p.loadLimit())
 }
 
-// place assigns an unassigned shard to the node with the fewest slots, among those that have the most room for it.
+// place assigns an unassigned shard to the node with the fewest slots, among those that have the most room for it. It
+// prefers nodes with a disk. A shard that is on a disk waits for such a node, unless no other member has one.
 func (p *planner) place(m Move) {
-	s := p.shards[m.Shard]
-	to := slices.MinFunc(p.nodes, func(a, b *node) int {
-		return cmp.Or(cmp.Compare(p.overflow(s, a), p.overflow(s, b)), bySlots(a, b))
+	s, candidates := p.shards[m.Shard], p.nodes
+	if p.persistent[m.From] && len(p.persistent) > 1 {
+		candidates = slices.DeleteFunc(slices.Clone(candidates), func(n *node) bool { return !n.Persistent })
+	}
+	if len(candidates) == 0 {
+		return
+	}
+	to := slices.MinFunc(candidates, func(a, b *node) int {
+		return cmp.Or(cmp.Compare(p.overflow(s, a), p.overflow(s, b)), persistentFirst(a, b), bySlots(a, b))
 	})
 	to.add(s, 1)
 	m.To, to.received = to.Number, true

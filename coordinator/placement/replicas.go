@@ -10,6 +10,8 @@ import (
 // Replicas returns up to count members that should replicate the log of member self. It arranges all members in a ring
 // and picks those that follow self, so that each member hosts about the same number of replicas. It prefers zones that
 // do not hold the data yet. It chooses only members that are up or in a graceful restart, and never witnesses.
+//
+// If self has a disk, members with a disk come first, so that its data stays on a disk after a change of primary.
 func Replicas(members []topology.Member, self topology.MemberNumber, count int) (replicas []topology.MemberNumber) {
 	order := ring(slices.DeleteFunc(slices.Clone(members), func(m topology.Member) bool { return m.Witness }))
 	pos := slices.IndexFunc(order, func(m *topology.Member) bool { return m.Number == self })
@@ -20,10 +22,16 @@ func Replicas(members []topology.Member, self topology.MemberNumber, count int) 
 	candidates := slices.DeleteFunc(slices.Concat(order[pos+1:], order[:pos]), func(m *topology.Member) bool {
 		return m.State != topology.Up && !m.Restarting
 	})
+	cost := func(m *topology.Member) int {
+		if order[pos].DiskID != 0 && m.DiskID == 0 {
+			return zoneCounts[m.Zone] + len(members) // exceeds any zone's count
+		}
+		return zoneCounts[m.Zone]
+	}
 	for len(replicas) < count && len(candidates) > 0 {
 		best := 0
 		for i, m := range candidates {
-			if zoneCounts[m.Zone] < zoneCounts[candidates[best].Zone] {
+			if cost(m) < cost(candidates[best]) {
 				best = i
 			}
 		}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/coordinator/placement"
 	"github.com/troupedb/troupe/shard"
 )
 
@@ -42,9 +43,9 @@ type switchoverRequest struct {
 	done      chan error
 }
 
-// Switchover makes an in-sync replica the primary of the given shards. member selects the replica, and 0 accepts any.
-// Clients of the shards are blocked only for the switch itself. If temporary is set, this node is restarting gracefully
-// and remains the shards' preferred primary.
+// Switchover makes an in-sync replica the primary of the given shards. member selects the replica, and 0 accepts any
+// that placement.MayHandOff allows. Clients of the shards are blocked only for the switch itself. If temporary is set,
+// this node is restarting gracefully and remains the shards' preferred primary.
 //
 // If ctx is done first, the outcome is unknown, and the shards may stay sealed until the catalog has decided it.
 func (mgr *Manager) Switchover(ctx context.Context, member topology.MemberNumber, shards []int, temporary bool) error {
@@ -68,10 +69,14 @@ func (mgr *Manager) startSwitchover(
 	topo := mgr.opts.Topology.Load()
 	mgr.mu.Lock()
 	var to *remoteReplica
+	self := topo.LocalMember()
 	for id, replica := range mgr.remote {
 		m := topo.Member(id.Member)
-		if replica.inState(stateInSync) && m != nil && m.State == topology.Up &&
-			(member == id.Member || member == 0 && (to == nil || id.Member < to.id.Member)) {
+		if !replica.inState(stateInSync) || self == nil || m == nil || m.State != topology.Up {
+			continue
+		}
+		if member == id.Member ||
+			member == 0 && placement.MayHandOff(self, m) && (to == nil || id.Member < to.id.Member) {
 			to = replica
 		}
 	}

@@ -138,6 +138,8 @@ type NodeData struct {
 	// StoredAt is the node that has an on-disk replica of all of this node's shards, and that is promoted if this node
 	// is removed. It is 0 if there is none.
 	StoredAt topology.MemberNumber `json:"stored_at"`
+	// DownReplicas lists the nodes that are down, but whose disks held an in-sync replica of this node's shards.
+	DownReplicas []topology.MemberNumber `json:"down_replicas,omitempty"`
 	// StaleAt is the node whose stale replica is promoted if this node's data is discarded, or 0 if there is none.
 	StaleAt topology.MemberNumber `json:"stale_at"`
 }
@@ -257,6 +259,7 @@ func StatusOf(topo *topology.Topology) *ClusterStatus {
 				Restarting: m.Restarting, BadDisk: m.BadDisk},
 		}
 		st.Nodes[i].InSync, st.Nodes[i].Syncing = replicasOf(topo, m)
+		st.Nodes[i].DownReplicas = downReplicasOf(topo, m)
 		// m.Stale lists the most recent replica first, so iterating backwards leaves the most recent usable one.
 		for _, stale := range slices.Backward(m.Stale[:]) {
 			if replica := topo.Member(stale.Member); replica != nil && replica.State != topology.Down {
@@ -272,6 +275,18 @@ func StatusOf(topo *topology.Topology) *ClusterStatus {
 		}
 	}
 	return st
+}
+
+// downReplicasOf returns NodeData.DownReplicas for m.
+func downReplicasOf(topo *topology.Topology, m *topology.Member) (down []topology.MemberNumber) {
+	for i := range topo.Members {
+		other := &topo.Members[i]
+		if other.State == topology.Down && other.DiskID != 0 &&
+			(m.HasInSyncReplica(other) || m.DiskReplica == other.Number) {
+			down = append(down, other.Number)
+		}
+	}
+	return down
 }
 
 // replicasOf returns the in-sync replicas of m, and the members that are receiving a full sync from m.
@@ -359,6 +374,12 @@ func (st *ClusterStatus) StopWarning() string {
 	}
 	return "Stopping the cluster can lose the keys on the nodes that have no log in a --dir: " +
 		strings.Join(names, ", ") + ". " + advice
+}
+
+// Ephemeral reports whether n is a data node that keeps nothing on disk, in a cluster where other data nodes do.
+func (st *ClusterStatus) Ephemeral(n *NodeStatus) bool {
+	return !n.OnDisk && !n.Witness &&
+		slices.ContainsFunc(st.Nodes, func(other NodeStatus) bool { return other.OnDisk && !other.Witness })
 }
 
 // Node returns the member with this number, or nil if there is none.

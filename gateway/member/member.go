@@ -28,8 +28,8 @@ type Options struct {
 	Moves       *mover.Manager
 	Functions   *functions.Store
 	Watchdog    *watchdog.Watchdog
-	// JoinCommand is the command that adds a node to the cluster, or "" if the node is isolated.
-	JoinCommand string
+	// JoinCommand returns the command that adds a node to the cluster, or "" if the node is isolated.
+	JoinCommand func() string
 }
 
 // Member implements control.Cluster, and the optional interfaces that commands look for in it.
@@ -106,7 +106,7 @@ func (m *Member) RecordSplits(before, after *topology.Topology) {
 func (m *Member) LastAbort() (move uint64, cause string) { return m.opts.Moves.LastAbort() }
 
 // JoinCommand implements control.Joinable.
-func (m *Member) JoinCommand() string { return m.opts.JoinCommand }
+func (m *Member) JoinCommand() string { return m.opts.JoinCommand() }
 
 // Links implements control.Cluster.
 func (m *Member) Links() []control.PeerLink {

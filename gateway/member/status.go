@@ -25,7 +25,7 @@ func (m *Member) Status(ctx context.Context) (*control.ClusterStatus, error) {
 	if !st.Quorum {
 		addMissing(st, m.Missing())
 	}
-	st.Links, st.JoinCommand, st.Splits = m.Links(), m.opts.JoinCommand, m.splits.Recent()
+	st.Links, st.JoinCommand, st.Splits = m.Links(), m.JoinCommand(), m.splits.Recent()
 	return st, nil
 }
 
@@ -147,8 +147,18 @@ func (m *Member) QuorumWarning() string {
 			until = "you run `troupe cluster recover --host HOST --port PORT` against the other node"
 		}
 	}
-	witness := m.opts.JoinCommand + " --witness"
+	witness := m.JoinCommand() + " --witness"
 	return m.srv.Target().Complete(fmt.Sprintf(
 		"A two-node cluster can lose quorum: if %s fails, all keys are unavailable until %s. "+
 			"Add a third node, or start a witness with `%s`.", criticalNode, until, witness))
+}
+
+// PersistenceWarning returns a warning if only some data nodes keep their data on disk. Otherwise it returns "".
+func (m *Member) PersistenceWarning() string {
+	st := control.StatusOf(m.Topology())
+	if !slices.ContainsFunc(st.Nodes, func(n control.NodeStatus) bool { return st.Ephemeral(&n) }) {
+		return ""
+	}
+	return m.srv.Target().Complete("Only some data nodes have a --dir, so keys can be lost when the whole cluster " +
+		"stops. `troupe cluster status` names the nodes without one.")
 }

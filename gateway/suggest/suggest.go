@@ -175,6 +175,13 @@ type completedError struct {
 func (e *completedError) Error() string { return e.text }
 func (e *completedError) Unwrap() error { return e.cause }
 
+// Members describes how the members of a cluster run, as far as that affects the flags of a new node.
+type Members struct {
+	SameHost   bool // all members have the same address
+	Persistent bool // a data node keeps its data on disk
+	Zoned      bool // a member has a zone
+}
+
 // Join returns the command line that starts a node and joins it to a cluster through the member at host and gossipPort.
 // options holds any other flags that the new node needs in order to join.
 func Join(cluster, host string, gossipPort int, options []string) string {

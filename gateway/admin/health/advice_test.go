@@ -149,6 +149,32 @@ func TestAdviceFitsTheSituation(t *testing.T) {
 			failSecondNode(st)
 			st.Nodes[1].State, st.Nodes[1].OnDisk, st.Nodes[1].InSync = topology.Down.String(), true, nil
 		}, []string{"ago. Restart b:", "removing it can empty its 4 shards", "Remove b and lose the"}, reassurance},
+		"one node is not persistent": {func(_ *Cluster, st *control.ClusterStatus) {
+			st.Nodes[0].OnDisk, st.Nodes[2].OnDisk = true, true
+		}, []string{"warn: b is not persistent"}, reassurance},
+		"only a witness has a disk": {func(_ *Cluster, st *control.ClusterStatus) {
+			st.Nodes = append(st.Nodes,
+				control.NodeStatus{Number: 4, State: "up", NodeData: control.NodeData{Witness: true, OnDisk: true}})
+		}, []string{reassurance}, "persistent"},
+		"a node that is not persistent has a replica on disk": {func(_ *Cluster, st *control.ClusterStatus) {
+			failSecondNode(st)
+			st.Nodes[1].State, st.Nodes[1].InSync, st.Nodes[1].StoredAt = topology.Down.String(), nil, 3
+			st.Nodes[0].OnDisk, st.Nodes[2].OnDisk = true, true
+		}, []string{"Do not restart b", "`troupe cluster remove b`"}, "Restart b"},
+		"a node that is not persistent has a replica on a stopped node": {func(_ *Cluster, st *control.ClusterStatus) {
+			failSecondNode(st)
+			st.Nodes[1].State, st.Nodes[1].InSync = topology.Down.String(), nil
+			st.Nodes[1].DownReplicas = []topology.MemberNumber{3}
+		}, []string{"First restart c"}, "cluster remove"},
+		"a persistent node has a replica on a stopped node": {func(_ *Cluster, st *control.ClusterStatus) {
+			failSecondNode(st)
+			st.Nodes[1].State, st.Nodes[1].InSync, st.Nodes[1].OnDisk = topology.Down.String(), nil, true
+			st.Nodes[1].DownReplicas = []topology.MemberNumber{3}
+		}, []string{"Restart b", "First restart c"}, "cluster remove"},
+		"the quorum lacks a node that is not persistent": {func(_ *Cluster, st *control.ClusterStatus) {
+			st.Quorum, st.Nodes[1].State, st.Nodes[2].State = false, control.Unreachable, control.Unreachable
+			st.Nodes[0].OnDisk, st.Nodes[2].OnDisk = true, true
+		}, []string{"start those that have their data on disk. b is not persistent"}, "Start them"},
 		"shards restarted empty": {func(_ *Cluster, st *control.ClusterStatus) {
 			st.Losses = []control.LossStatus{{ID: 1, At: 7, Shards: 3}}
 			for _, i := range []int{1, 2, 11} {

@@ -30,8 +30,8 @@ func checkQuorum(c *Cluster) *Finding {
 				"the machines are overloaded."}
 	}
 	f := &Finding{Name: "no_quorum", Level: Critical, Summary: summary,
-		Detail: "It will not serve any keys until enough of these nodes return: " + missing + ". Start them, or " +
-			"repair the network. Recover without them only if they are permanently lost, because that can lose data."}
+		Detail: "It will not serve any keys until enough of these nodes return: " + missing + ". " + startAdvice(st) +
+			" Recover without them only if they are permanently lost, because that can lose data."}
 	return f.withAction("Recover without them", "TROUPE RECOVER")
 }
 
@@ -68,6 +68,9 @@ func recoveryAdvice(st *control.ClusterStatus, n *control.NodeStatus) (advice, r
 	name, shards := DisplayName(n), Plural(strconv.Itoa(n.Shards), "shard")
 	restart := "Restart " + name + ": its data is on its disk and will be recovered."
 	stored, stale := st.Node(n.StoredAt), st.Node(n.StaleAt)
+	downReplicas := selectNodes(st, func(r *control.NodeStatus) bool {
+		return slices.Contains(n.DownReplicas, r.Number)
+	})
 	switch candidates := promotionCandidates(st, n); {
 	case candidates != "":
 		return candidates + " has an in-sync replica and will take over shortly. No action is needed: commands " +
@@ -75,7 +78,20 @@ func recoveryAdvice(st *control.ClusterStatus, n *control.NodeStatus) (advice, r
 	case len(n.InSync) > 0 && n.OnDisk:
 		return "Its replicas are not responding either. " + restart, ""
 	case len(n.InSync) > 0:
-		return "Its replicas are not responding either.", ""
+		return "Its replicas are not responding either. Bring one of them back before you restart or remove " + name +
+			", because its data is not on disk.", ""
+	case stored != nil && !n.OnDisk:
+		return fmt.Sprintf("Do not restart %s: it is not persistent, so that would empty its %s. Remove it instead, "+
+			"because %s has a replica of its data on disk. You can then start it again as a new node.",
+			name, shards, DisplayName(stored)), "Remove " + name + " and use the on-disk replica"
+	case len(downReplicas) > 0 && !n.OnDisk:
+		return fmt.Sprintf("It is not persistent, so do not restart or remove it yet. First restart %s, whose disk "+
+			"may have a replica of its data, and then check the status again. If that disk is lost, removing %s "+
+			"empties its %s.", joinNames(downReplicas), name, shards), ""
+	case len(downReplicas) > 0 && stored == nil:
+		return fmt.Sprintf("%s If that disk is permanently lost, do not remove %s yet. First restart %s, whose disk "+
+			"may have a replica of its data. If that disk is lost too, removing %[2]s empties its %[4]s.",
+			restart, name, joinNames(downReplicas), shards), ""
 	case stored != nil:
 		return fmt.Sprintf("Restart %s. If it is permanently lost, %s has a replica of its data on disk.",
 			name, DisplayName(stored)), "Remove " + name + " and use the on-disk replica"
@@ -94,6 +110,9 @@ func recoveryAdvice(st *control.ClusterStatus, n *control.NodeStatus) (advice, r
 			shards + "."
 	default:
 		advice = "Its data has no replica and is not on disk, so restarting or removing it empties its " + shards + "."
+		if st.Ephemeral(n) {
+			advice += " If it saved a dump.rdb when it stopped, load that afterwards with `troupe import --merge FILE`."
+		}
 	}
 	return advice, "Remove " + name + " and lose all keys in its " + shards
 }

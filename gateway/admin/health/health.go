@@ -128,7 +128,7 @@ var checks = []func(*Cluster) *Finding{
 	checkQuorum, checkStalledNodes, checkUnavailableShards, checkPartitions, checkDataLoss, checkDisks,
 	checkOutOfMemory, perNode(checkMinReplicas), perNode(checkShardCapacity), checkDownNodes, checkRestartingNodes,
 	perNode(checkAdministrator), perNode(checkConfiguredUsers),
-	checkUnderReplicated, checkNodeCount, perNode(checkLastSave),
+	checkUnderReplicated, checkNodeCount, checkEphemeralNodes, perNode(checkLastSave),
 	checkUnloadedSnapshots, checkMemoryPressure, checkHotKey, checkHotShard, perNode(checkLatency),
 	perNode(checkClients), perNode(checkOutputBuffers), perNode(checkDiskUsage), perNode(checkFsyncTime),
 	perNode(checkCertificate), perNode(checkLargeKey), checkStalledTasks, perNode(checkPanics), checkShardCount,

@@ -779,9 +779,11 @@ type CatalogJoin struct {
 	// The last incarnation that synced its whole log before it stopped.
 	CleanShutdown uint64 `protobuf:"varint,42,opt,name=clean_shutdown,json=cleanShutdown,proto3" json:"clean_shutdown,omitempty"`
 	// The position to which the member rolled back the log of its previous incarnation, as CatalogRollback required.
-	RolledBackTo  uint64 `protobuf:"varint,43,opt,name=rolled_back_to,json=rolledBackTo,proto3" json:"rolled_back_to,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	RolledBackTo uint64 `protobuf:"varint,43,opt,name=rolled_back_to,json=rolledBackTo,proto3" json:"rolled_back_to,omitempty"`
+	// The member may join without a disk although other data nodes have one. Only the leader checks it.
+	AllowEphemeral bool `protobuf:"varint,46,opt,name=allow_ephemeral,json=allowEphemeral,proto3" json:"allow_ephemeral,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *CatalogJoin) Reset() {
@@ -882,6 +884,13 @@ func (x *CatalogJoin) GetRolledBackTo() uint64 {
 		return x.RolledBackTo
 	}
 	return 0
+}
+
+func (x *CatalogJoin) GetAllowEphemeral() bool {
+	if x != nil {
+		return x.AllowEphemeral
+	}
+	return false
 }
 
 // CatalogRecoveryPoint is a consistent cut through the logs of all nodes that is durable on every disk.
@@ -4335,7 +4344,7 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\x04next\x18\x01 \x01(\fR\x04next\x12%\n" +
 	"\x0elayout_version\x18\x02 \x01(\x04R\rlayoutVersion\"!\n" +
 	"\vCatalogLead\x12\x12\n" +
-	"\x04term\x18\x01 \x01(\x04R\x04term\"\xbd\x03\n" +
+	"\x04term\x18\x01 \x01(\x04R\x04term\"\xe6\x03\n" +
 	"\vCatalogJoin\x120\n" +
 	"\x06member\x18\x01 \x01(\v2\x18.troupe.v1.CatalogMemberR\x06member\x12\x0e\n" +
 	"\x02at\x18\x02 \x01(\x03R\x02at\x12*\n" +
@@ -4346,7 +4355,8 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\freplica_logs\x18, \x03(\v2\x1a.troupe.v1.CatalogPositionR\vreplicaLogs\x125\n" +
 	"\x06copies\x18- \x03(\v2\x1d.troupe.v1.CatalogStoredShardR\x06copies\x12%\n" +
 	"\x0eclean_shutdown\x18* \x01(\x04R\rcleanShutdown\x12$\n" +
-	"\x0erolled_back_to\x18+ \x01(\x04R\frolledBackTo\"\x96\x01\n" +
+	"\x0erolled_back_to\x18+ \x01(\x04R\frolledBackTo\x12'\n" +
+	"\x0fallow_ephemeral\x18. \x01(\bR\x0eallowEphemeral\"\x96\x01\n" +
 	"\x14CatalogRecoveryPoint\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x16\n" +
 	"\x06layout\x18\x02 \x01(\x04R\x06layout\x128\n" +
