@@ -139,7 +139,7 @@ func TestSuggestedCommands(t *testing.T) {
 	}
 	flags := strings.TrimPrefix(target.Troupe(""), "troupe  ")
 	placeholders := strings.NewReplacer(
-		"remove %s %s", "remove n2 "+flags, "--host %[3]s --port %[4]d", flags, "--host HOST --port PORT", flags,
+		"remove %s %s", "remove n2 "+flags, "%[4]s", flags, "--host HOST --port PORT", flags,
 		"--host %s --port %d", flags, "--slots %s", "--slots 0-1023",
 		"unset %s", "unset timeout", "SETTING", "timeout",
 		"NODE", "n2", "%[1]s", "n2", "remove %s", "remove n2", "drain %s", "drain n2", "SHARD", "0",

@@ -108,7 +108,7 @@ func (j *joiner) register(ctx context.Context, bootstrap bool) error {
 			case err == nil:
 				acceptedAt = time.Now()
 			case errors.Is(err, catalog.NameTaken):
-				return j.newNameTakenError()
+				return j.nameRefusedError(ctx)
 			case errors.Is(err, catalog.DataAbandoned):
 				if err := j.moveDataAside(); err != nil {
 					return err

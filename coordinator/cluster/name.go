@@ -27,6 +27,22 @@ type nameTakenError struct {
 	copiedDir  string // this node's directory, if it has the other node's ID
 }
 
+// nameRefusedError explains why the catalog has refused this node's name. Another node that leads the catalog refuses
+// only the name of a running process. If this node leads it, its join has bypassed checkNameAvailable.
+func (j *joiner) nameRefusedError(ctx context.Context) error {
+	var namesake topology.Member
+	j.store.read(func(s *catalog.State) {
+		if m := s.ByName(j.opts.Name); m != nil && m.ID != j.self.id.ID {
+			namesake = m.Member
+		}
+	})
+	addr := net.JoinHostPort(namesake.Host, strconv.Itoa(namesake.ActorPort))
+	if namesake.ID != "" && j.raft.status().IsLeader && !j.net.isRunning(ctx, addr, namesake.Incarnation) {
+		return errNameOfStoppedMember(&namesake, j.net.otherMemberFlags())
+	}
+	return j.newNameTakenError()
+}
+
 // newNameTakenError returns a nameTakenError, with the other node's address if gossip or the local catalog knows it.
 func (j *joiner) newNameTakenError() error {
 	e, otherID := &nameTakenError{name: j.opts.Name, addr: "another address"}, ""
@@ -81,36 +97,54 @@ func (j *joiner) watchName(ctx context.Context, cancel context.CancelCauseFunc) 
 // member has the name. If the joining node listens on its previous incarnation's loopback port, that incarnation must
 // have ended, and checkNameAvailable records this in join.Ended.
 func (p *proposer) checkNameAvailable(ctx context.Context, join *troupev1.CatalogJoin) error {
-	var existing topology.Member
+	// These are different members if the joining node has run under another name, and its own was given away.
+	var previous, namesake topology.Member
 	joiner := join.GetMember()
 	p.store.read(func(s *catalog.State) {
 		if m := s.ByID(string(joiner.GetId())); m != nil {
-			existing = m.Member
-		} else if m := s.ByName(string(joiner.GetName())); m != nil {
-			existing = m.Member
+			previous = m.Member
+		}
+		if m := s.ByName(string(joiner.GetName())); m != nil && m.ID != previous.ID {
+			namesake = m.Member
 		}
 	})
-	addr := net.JoinHostPort(existing.Host, strconv.Itoa(existing.ActorPort))
-	restarted := existing.Host == string(joiner.GetHost()) && existing.ActorPort == int(joiner.GetActorPort())
 	switch {
-	case existing.ID == "" || existing.Incarnation == joiner.GetIncarnation():
+	case previous.ID != "" && previous.Incarnation == joiner.GetIncarnation():
 		return nil
-	case existing.ID == p.self.id.ID && existing.Incarnation == p.self.incarnation,
-		!restarted && existing.ID != p.self.id.ID && p.net.isRunning(ctx, addr, existing.Incarnation):
+	case p.isRunningBeside(ctx, &previous, joiner) || p.isRunningBeside(ctx, &namesake, joiner):
 		return catalog.NameTaken
-	case existing.ID != string(joiner.GetId()):
-		if p.removeIfReplaceable(ctx, &existing) {
-			return nil
-		}
+	case namesake.ID != "" && !p.removeIfReplaceable(ctx, &namesake):
 		leader, _ := p.store.selfMember()
-		return fmt.Errorf("the name %s belongs to an unresponsive node last seen at %s: if that node is permanently "+
-			"lost, run `troupe cluster remove %[1]s --host %[3]s --port %[4]d`, and this node will then join in "+
-			"its place; otherwise start this node with a different --name",
-			existing.Name, addr, leader.Host, leader.ClientPort)
-	case restarted && p.opts.OnLoopback():
-		join.Ended = existing.Incarnation
+		return errNameOfStoppedMember(&namesake, fmt.Sprintf("--host %s --port %d", leader.Host, leader.ClientPort))
+	case sameActorAddress(&previous, joiner) && p.opts.OnLoopback():
+		join.Ended = previous.Incarnation
 	}
 	return nil
+}
+
+func sameActorAddress(m *topology.Member, joiner *troupev1.CatalogMember) bool {
+	return m.Host == string(joiner.GetHost()) && m.ActorPort == int(joiner.GetActorPort())
+}
+
+// isRunningBeside reports whether the member m, which may be the zero value, is running in another process than joiner.
+func (p *proposer) isRunningBeside(ctx context.Context, m *topology.Member, joiner *troupev1.CatalogMember) bool {
+	if m.ID == p.self.id.ID {
+		return m.Incarnation == p.self.incarnation
+	}
+	return m.ID != "" && !sameActorAddress(m, joiner) &&
+		p.net.isRunning(ctx, net.JoinHostPort(m.Host, strconv.Itoa(m.ActorPort)), m.Incarnation)
+}
+
+// errNameOfStoppedMember explains what to do if the name of a joining node belongs to the unresponsive member m.
+// otherMember holds the flags that direct a command to a running member.
+func errNameOfStoppedMember(m *topology.Member, otherMember string) error {
+	advice := "To add this node instead, give it a different --name"
+	if m.DiskID != 0 {
+		advice = "To restart that member, use its own --dir. " + advice
+	}
+	return fmt.Errorf("the name %s belongs to a member that has stopped or does not respond, last seen at %s. %s. "+
+		"Only if that member will not return, run `troupe cluster remove %[1]s %[4]s`, and this node can then take "+
+		"the name", m.Name, net.JoinHostPort(m.Host, strconv.Itoa(m.ClientPort)), advice, otherMember)
 }
 
 // removeIfReplaceable removes a member whose name a new node claims, and reports whether it did. That happens when a
