@@ -188,13 +188,16 @@ func removeNode(c *cobra.Command, node *nodeClient, nodeArg string, confirmer *c
 		args[2] = n.ID // unlike a name or address, the ID cannot be reassigned
 	}
 	result := "It held no keys."
+	confirm := func(warning string) error {
+		return confirmer.confirm(c, strings.TrimSpace(warning+"\n"+st.BeforeRemoval(n)))
+	}
 	if n != nil && n.StoredAt != 0 && n.Shards > 0 {
 		result = fmt.Sprintf("Node %s is taking over its %s from an on-disk replica.",
 			nameOf(st, n.StoredAt), plural(n.Shards, "shard"))
 	} else if n != nil && n.State == topology.Down.String() && n.Shards > 0 && n.StaleAt != 0 {
 		warning := "Node %s is down, and only a stale replica on %s remains. Removing the node permanently loses its " +
 			"latest writes."
-		if err := confirmer.confirm(c, fmt.Sprintf(warning, nodeName(n), nameOf(st, n.StaleAt))); err != nil {
+		if err := confirm(fmt.Sprintf(warning, nodeName(n), nameOf(st, n.StaleAt))); err != nil {
 			return err
 		}
 		args = append(args, "YES")
@@ -205,12 +208,11 @@ func removeNode(c *cobra.Command, node *nodeClient, nodeArg string, confirmer *c
 		warning := "Node %s is down with %s and %s that no other node has.\n" +
 			"Removing it permanently loses this data, even if the node comes back."
 		if n.OnDisk {
-			warning = "Node %s is down with %s and %s on its disk, and no replica has all of them. Restart the node " +
-				"to recover them.\nRemoving it abandons that disk: if the node comes back, it moves its files aside " +
-				"and the cluster never reads them."
+			warning = "Node %s is down with %s and %s on its disk, and no replica has all of them.\n" +
+				"Removing it abandons that disk: if the node comes back, it moves its files aside and the cluster " +
+				"never reads them."
 		}
-		if err := confirmer.confirm(c,
-			fmt.Sprintf(warning, nodeName(n), plural(n.Shards, "shard"), formatKeys(keys))); err != nil {
+		if err := confirm(fmt.Sprintf(warning, nodeName(n), plural(n.Shards, "shard"), formatKeys(keys))); err != nil {
 			return err
 		}
 		args = append(args, "YES")

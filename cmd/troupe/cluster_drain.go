@@ -72,8 +72,8 @@ func (d *drainer) drain(
 	var ids []string // Unlike a name or an address, an ID cannot be reassigned.
 	for _, n := range nodes {
 		if n.State == topology.Down.String() {
-			return fmt.Errorf("node %s is down and cannot be drained; restart it, or remove it with "+
-				"`troupe cluster remove %[1]s`", nodeName(n))
+			return fmt.Errorf("node %s is down and cannot be drained; `troupe cluster status` "+
+				"says whether to restart or remove it", nodeName(n))
 		}
 		ids = append(ids, n.ID)
 	}
@@ -181,8 +181,8 @@ func awaitDrain(ctx context.Context, node *nodeClient, id string, out io.Writer)
 		}
 		switch stalled := time.Since(progressAt) > drainStallTimeout; {
 		case n.State == topology.Down.String():
-			return p.finish(fmt.Errorf("node %s went down with %s still on it; restart it, or remove it with "+
-				"`troupe cluster remove %[1]s`", nodeName(n), plural(n.Shards, "shard")))
+			return p.finish(fmt.Errorf("node %s went down with %s still on it; `troupe cluster status` "+
+				"says whether to restart or remove it", nodeName(n), plural(n.Shards, "shard")))
 		case !draining && stalled:
 			return p.finish(fmt.Errorf("node %s is no longer draining, because it has restarted or a part of the "+
 				"cluster is unreachable; see `troupe cluster status`", nodeName(n)))

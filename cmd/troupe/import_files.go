@@ -174,9 +174,8 @@ func expandPath(path string) (files []upstream.File, err error) {
 // directoryError explains what to pass instead of a directory that is not an appendonlydir.
 func directoryError(dir string) error {
 	if backups, err := backup.List(dir); err == nil && len(backups) > 0 {
-		newest := filepath.Join(dir, backups[len(backups)-1].File)
-		return fmt.Errorf("%s is a directory of backups; to import the newest one, run `troupe import %s`",
-			dir, suggest.Quote(newest))
+		return fmt.Errorf("%s is a directory of backups; to load the newest one, run `troupe restore %s`",
+			dir, suggest.Quote(dir))
 	}
 	return fmt.Errorf("%s is a directory, but not an appendonlydir with exactly one manifest; pass the RDB file, AOF "+
 		"or manifest to import", dir)

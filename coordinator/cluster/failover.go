@@ -79,7 +79,7 @@ func (p *proposer) warnNoReport(request failover.Request) {
 		p.opts.Logger.Warn("failover is delayed because the replica has not reported its log position; if that "+
 			"persists, remove the failed node to promote the replica regardless", "node", failed.Name,
 			"replica", candidate.Name, "command",
-			fmt.Sprintf("troupe cluster remove %s --host %s --port %d", failed.Name, self.Host, self.ClientPort))
+			fmt.Sprintf("`troupe cluster remove %s --host %s --port %d`", failed.Name, self.Host, self.ClientPort))
 	}
 }
 

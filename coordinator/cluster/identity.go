@@ -111,7 +111,8 @@ func openNodeDir(opts *Options) (id identity, nd *nodeDir, err error) {
 	if nd.log, err = wal.Open(nd.lock, wal.Options{}); err != nil {
 		nd.close()
 		return id, nil,
-			fmt.Errorf("cannot read the catalog log in %s (%w): move that directory away to rejoin with a new log",
+			fmt.Errorf("cannot read the catalog log in %s (%w): first start the other nodes, if there are any. Then "+
+				"move that directory away to rejoin with a new log, and keep the rest of --dir, which holds the keys",
 				filepath.Join(opts.Dir, catalogDir), err)
 	}
 	if id, err = nd.loadIdentity(opts.Disk != nil && len(opts.Disk.StoredShards()) > 0); err != nil {
@@ -147,6 +148,10 @@ func (nd *nodeDir) loadIdentity(hasData bool) (identity, error) {
 	id, err := nd.readIdentity()
 	if err == nil && id.Cluster != "" && id.Ranges.Slots == nil {
 		err = errors.New("the field first_slots is missing")
+	}
+	if err != nil && hasData {
+		return id, fmt.Errorf("cannot read %s (%w): repair or restore the file, because the node cannot use its data "+
+			"without it", filepath.Join(nd.dir, identityFile), err)
 	}
 	if err != nil {
 		return id, fmt.Errorf("cannot read %s (%w): move it away to start as a new node",

@@ -182,7 +182,7 @@ func (w *catalogWatcher) logChanges(topo *topology.Topology) {
 		case down && prevState != topology.Down:
 			log.Warn("node down: its shards are unavailable until it returns or is removed",
 				"node", m.Name, "shards", shardCount(topo, m.Number),
-				"action", fmt.Sprintf("only if the node is permanently lost, run `troupe cluster remove %s`", m.Name))
+				"action", "its data is not on disk, so check `troupe cluster status` before you restart or remove it")
 		case !down && prevState == topology.Down:
 			log.Info("node up", "node", m.Name)
 		}

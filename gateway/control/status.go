@@ -376,6 +376,22 @@ func (st *ClusterStatus) StopWarning() string {
 		strings.Join(names, ", ") + ". " + advice
 }
 
+// BeforeRemoval returns the sentences that say what could keep the data of n, which is down, that its removal would
+// lose. It returns "" if nothing could.
+func (st *ClusterStatus) BeforeRemoval(n *NodeStatus) string {
+	var advice []string
+	if n.OnDisk {
+		advice = append(advice, "Restart "+n.Name+" instead, which recovers all of its data.")
+	}
+	for _, number := range n.DownReplicas {
+		if replica := st.Node(number); replica != nil {
+			advice = append(advice,
+				"Do not remove it before you have restarted "+replica.Name+", whose disk may have a replica.")
+		}
+	}
+	return strings.Join(advice, " ")
+}
+
 // Ephemeral reports whether n is a data node that keeps nothing on disk, in a cluster where other data nodes do.
 func (st *ClusterStatus) Ephemeral(n *NodeStatus) bool {
 	return !n.OnDisk && !n.Witness &&

@@ -175,6 +175,11 @@ func TestAdviceFitsTheSituation(t *testing.T) {
 			st.Quorum, st.Nodes[1].State, st.Nodes[2].State = false, control.Unreachable, control.Unreachable
 			st.Nodes[0].OnDisk, st.Nodes[2].OnDisk = true, true
 		}, []string{"start those that have their data on disk. b is not persistent"}, "Start them"},
+		"the only other node is not persistent and has shards": {func(_ *Cluster, st *control.ClusterStatus) {
+			withoutShards(st, 1, topology.Leaving)
+			failSecondNode(st)
+			st.Nodes[0].State, st.Nodes[2].InSync = topology.Down.String(), nil
+		}, []string{"Restart a, or add a node"}, "Restart a and b"},
 		"shards restarted empty": {func(_ *Cluster, st *control.ClusterStatus) {
 			st.Losses = []control.LossStatus{{ID: 1, At: 7, Shards: 3}}
 			for _, i := range []int{1, 2, 11} {

@@ -67,7 +67,7 @@ func replicationAdvice(c *Cluster) string {
 		return "A primary cannot sync a replica that it cannot reach; do not stop any node until the partition is " +
 			"resolved."
 	case len(failed) > 0 && len(upDataNodes(st)) < 2:
-		return "No other node is up to hold a replica. Restart " + joinNames(failed) + ", or add a node."
+		return "No other node is up to hold a replica. " + restartOrAdd(failed)
 	case len(unreported) > 0 && len(c.Nodes) > 0:
 		return "There is no recent report from " + joinNames(unreported) + ", which may have just failed. " + automatic
 	case len(fullDisks) > 0:
@@ -75,7 +75,7 @@ func replicationAdvice(c *Cluster) string {
 			"finishes."
 	case len(tooSmall) > 0:
 		return "Re-replication is waiting, probably because the replicas do not fit within maxmemory on " +
-			joinNames(tooSmall) + ". Raise maxmemory, add a node, or restart any node that is down. Do not stop any " +
+			joinNames(tooSmall) + ". " + restartOrAdd(failed) + " Alternatively, raise maxmemory. Do not stop any " +
 			"node until re-replication finishes."
 	case len(failed) > 0 && len(limited) > 0:
 		return namesAre(failed) + " not responding. " + automatic + " If this persists, the replicas may not fit " +
@@ -87,6 +87,17 @@ func replicationAdvice(c *Cluster) string {
 			"persists, raise maxmemory or add a node."
 	}
 	return automatic
+}
+
+// restartOrAdd says how to get another node. It does not advise restarting a failed node whose shards would be emptied.
+func restartOrAdd(failed []*control.NodeStatus) string {
+	safe := slices.DeleteFunc(slices.Clone(failed), func(n *control.NodeStatus) bool {
+		return n.Shards > 0 && !n.OnDisk
+	})
+	if len(safe) == 0 {
+		return "Add a node."
+	}
+	return "Restart " + joinNames(safe) + ", or add a node."
 }
 
 // checkNodeCount reports a cluster that has too few data nodes for its replication factor, once the nodes that are

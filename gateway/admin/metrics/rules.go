@@ -17,13 +17,15 @@ var rules = []struct{ name, query, duration, severity, summary, action string }{
 		"Troupe has raised the alert {{ $labels.name }}.", "Run `troupe cluster status --host HOST --port PORT` or " +
 			"open the console of any node to see the impact and the suggested action."},
 	{"TroupeNodeDown", `up == 0 and on (job, instance) max_over_time(troupe_build_info[1d])`, "1m", "warning",
-		"Prometheus cannot scrape {{ $labels.instance }}.", "Restart the node. Run `troupe cluster status --host " +
-			"HOST --port PORT` against another node to see whether its keys are available."},
+		"Prometheus cannot scrape {{ $labels.instance }}.", "Run `troupe cluster status --host HOST --port PORT` " +
+			"against another node. It says whether the keys are available, and whether to restart the node."},
 	{"TroupeClusterDown", `max by (job) (up) == 0 and on (job) max_over_time(troupe_build_info[1d])`, "1m", "critical",
-		"Prometheus cannot scrape any node of {{ $labels.job }}.", "Restart the nodes, in any order."},
+		"Prometheus cannot scrape any node of {{ $labels.job }}.", "Start the nodes that have a --dir, in any order. " +
+			"Before you start any others, run `troupe cluster status --host HOST --port PORT`. If no node has a " +
+			"--dir, first start the one with the newest dump.rdb."},
 	{"TroupeKeysUnavailable", `redis_cluster_state == 0 and on (job, instance) troupe_build_info`, "30s", "critical",
 		"{{ $labels.instance }} cannot serve some keys.",
-		"Restart the nodes that `troupe cluster status --host HOST --port PORT` reports as down."},
+		"Run `troupe cluster status --host HOST --port PORT`, which says whether to restart or remove each node."},
 }
 
 // Rules writes a Prometheus rule file as YAML.

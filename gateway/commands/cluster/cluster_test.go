@@ -264,7 +264,7 @@ func TestTroupeSubcommands(t *testing.T) {
 		{"TROUPE DRAIN 10.0.0.1:6379", `\+OK`, "drain 1"},
 		{"TROUPE DRAIN 222", "-ERR unknown or ambiguous node '222': the known nodes are node-1, node-2, node-3", ""},
 		{"TROUPE DRAIN node-3", "-ERR node node-3 is down and cannot be drained", ""},
-		{"TROUPE REMOVE node-3", "-ERR node node-3 had 187497 keys in 1 shards, .* or run TROUPE REMOVE node-3 YES",
+		{"TROUPE REMOVE node-3", "-ERR node node-3 had 187497 keys in 1 shards, .*, run TROUPE REMOVE node-3 YES",
 			""},
 		{"TROUPE REMOVE node-3 NO", "-ERR syntax error", ""},
 		{"TROUPE REMOVE node-3 yes", `\+OK`, "remove 3"},

@@ -20,8 +20,8 @@ func (h *handlers) troupeDrain(s *session.Session, r *session.LocalCall) {
 	switch {
 	case m == nil:
 	case m.State == topology.Down:
-		r.Out.Error(s.Server.Suggest(reply.Error(fmt.Sprintf("ERR node %s is down and cannot be drained: restart it, "+
-			"or discard its data with `troupe cluster remove %[1]s`", displayName(m)))))
+		r.Out.Error(s.Server.Suggest(reply.Error(fmt.Sprintf("ERR node %s is down and cannot be drained: "+
+			"`troupe cluster status` says whether to restart or remove it", displayName(m)))))
 	default:
 		runClusterChange(s, r, func(ctx context.Context, c control.Cluster) error { return c.Drain(ctx, m.Number) })
 	}
@@ -64,7 +64,7 @@ func removeNode(s *session.Session, r *session.LocalCall, m *topology.Member, co
 			if st, err := c.Status(ctx); err != nil {
 				return err
 			} else if n := st.Node(m.Number); n != nil && n.Shards > 0 && n.StoredAt == 0 {
-				return errUnconfirmedLoss(n)
+				return errUnconfirmedLoss(st, n)
 			}
 		}
 		return c.Remove(ctx, m.Number)
@@ -72,10 +72,11 @@ func removeNode(s *session.Session, r *session.LocalCall, m *topology.Member, co
 }
 
 // errUnconfirmedLoss returns an error that explains what removing the node would lose, and how to confirm the removal.
-func errUnconfirmedLoss(n *control.NodeStatus) reply.Error {
+func errUnconfirmedLoss(st *control.ClusterStatus, n *control.NodeStatus) reply.Error {
+	advice := strings.TrimSpace(st.BeforeRemoval(n) + " To confirm the removal, run TROUPE REMOVE " + n.Name + " YES")
 	if n.StaleAt != 0 {
 		return reply.Error(fmt.Sprintf("ERR only a stale replica of node %s is left, so removing it permanently "+
-			"loses its latest writes: run TROUPE REMOVE %[1]s YES to confirm", n.Name))
+			"loses its latest writes. %s", n.Name, advice))
 	}
 	verb := "had"
 	if n.OnDisk {
@@ -83,7 +84,7 @@ func errUnconfirmedLoss(n *control.NodeStatus) reply.Error {
 	}
 	keys := cmp.Or(n.Keys, control.Unknown) // The node may have stored its first keys after its last report.
 	return reply.Error(fmt.Sprintf("ERR node %s %s %s keys in %d shards, which will be permanently lost if it is "+
-		"removed: restart it, or run TROUPE REMOVE %[1]s YES to confirm", n.Name, verb, formatKeyCount(keys), n.Shards))
+		"removed. %s", n.Name, verb, formatKeyCount(keys), n.Shards, advice))
 }
 
 // troupeRecover implements TROUPE RECOVER. If the missing nodes hold any shards, the client must confirm with YES,
