@@ -4,11 +4,15 @@ import (
 	"fmt"
 	"net/http"
 	"os/exec"
+	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/troupedb/troupe/bench/conformance/target"
+	"github.com/troupedb/troupe/bench/slowtest"
+	"github.com/troupedb/troupe/gateway/control"
 )
 
 // expectCLI runs a subcommand of `troupe cluster` against the node, and checks its exit code and its output.
@@ -122,6 +126,37 @@ func TestStopCluster(t *testing.T) {
 	}
 	if late.terminate(); !strings.Contains(late.stdout.String(), "Handed off") {
 		t.Errorf("after the restart, a node stops without a handoff:\n%s", late.stdout.String())
+	}
+}
+
+// A node that hangs during the stop is named and is not failed over, and the others stop regardless. It is the replica
+// of the node that replies, whose log therefore no longer commits.
+func TestStopClusterWithHungNode(t *testing.T) {
+	slowtest.Nightly(t)
+	t.Parallel()
+	c := startPersistentReplicated(t, 3, 1000, "--failover-timeout", "0")
+	c.nodes[0].awaitSafeToStop()
+	st := c.nodes[0].mustStatus()
+	named := func(name string) *node {
+		return c.nodes[slices.IndexFunc(c.nodes, func(n *node) bool { return n.name == name })]
+	}
+	leader := named(st.Node(st.Leader).Name)
+	hung := named(st.Node(st.Node(st.Leader).InSync[0]).Name)
+	own := slices.IndexFunc(st.Shards, func(s control.ShardStatus) bool { return s.Primary == st.Leader })
+	key, writer := keyInShard("key", own, len(st.Shards)), connect(t, leader)
+	hung.signal(syscall.SIGSTOP)
+	if err := writer.Send([]byte("SET"), []byte(key), []byte("v")); err != nil {
+		t.Fatal(err)
+	}
+	leader.expectCLI("stop", 1, "no confirmation from "+hung.name)
+	hung.kill()
+	for _, n := range c.nodes {
+		n.exitCode(t)
+	}
+	c.start(c.nodes...)
+	leader.awaitSafeToStop()
+	if after := leader.mustStatus(); len(after.Failovers)+len(after.Losses) > 0 {
+		t.Errorf("failovers %+v, losses %+v", after.Failovers, after.Losses)
 	}
 }
 

@@ -174,7 +174,7 @@ func (w *catalogWatcher) logChanges(topo *topology.Topology) {
 				"shards", shardCount(w.last, m.Number))
 		case down && prevState != topology.Down && shardCount(topo, m.Number) == 0:
 			log.Warn("node down: no shards affected", "node", m.Name)
-		case down && prevState != topology.Down && topo.CanFailOver(m.Number):
+		case down && prevState != topology.Down && topo.CanFailOver(m.Number) && m.Stop == topology.NotStopping:
 			log.Warn("node down: failing over to a replica", "node", m.Name, "shards", shardCount(topo, m.Number))
 		case down && prevState != topology.Down && m.DiskID != 0:
 			log.Warn("node down: its shards are unavailable until it restarts from disk",

@@ -41,6 +41,7 @@ func (srv *Server) DrainClients() {
 // taken effect. A client that is neither blocked nor held by CLIENT PAUSE is also spared during the grace period; see
 // drainIdleTime. waited is the time since the drain began.
 func (s *Session) closeIfIdle(waited time.Duration) {
+	s.Conn.SkipCommitWait() // Nothing is written here, so a later reply must not wait for the log on this account.
 	switch b := s.blocked; {
 	case b != nil && b.claim():
 		b.cleanUp()
