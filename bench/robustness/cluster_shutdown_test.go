@@ -133,3 +133,18 @@ func TestCleanStopLogsNoWarning(t *testing.T) {
 		}
 	}
 }
+
+// A node that SIGTERM forces to abandon its keys must not tell its supervisor that it has stopped cleanly.
+func TestFailedHandoffExitsWithError(t *testing.T) {
+	slowtest.Nightly(t)
+	t.Parallel()
+	c := startCluster(t, 3)
+	last := c.nodes[0]
+	populate(t, last, 100)
+	c.nodes[1].kill()
+	c.nodes[2].kill()
+	last.signal(syscall.SIGTERM)
+	if code := last.exitCode(t); code != 1 {
+		t.Errorf("the exit code is %d, want 1", code)
+	}
+}

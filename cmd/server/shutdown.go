@@ -35,6 +35,9 @@ func (n *Node) Done() <-chan struct{} { return n.shutdown.Done() }
 // ShutdownElapsed returns how long the current shutdown has been running; see lifecycle.Shutdown.Elapsed.
 func (n *Node) ShutdownElapsed() time.Duration { return n.shutdown.Elapsed() }
 
+// ShutdownLoss returns an error if the shutdown had to abandon keys; see lifecycle.Shutdown.Loss.
+func (n *Node) ShutdownLoss() error { return n.shutdown.Loss() }
+
 // shutDownAfterFailure shuts the node down gracefully and makes Err return the cause.
 func (n *Node) shutDownAfterFailure(cause error) {
 	n.failure.CompareAndSwap(nil, &cause)

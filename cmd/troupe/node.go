@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -162,7 +163,7 @@ func runNode(cmd *cobra.Command, cfg server.Config, started func(*server.Config,
 		if err := stopNode(node); err != nil {
 			return err
 		}
-		if err := node.Err(); err != nil {
+		if err := cmp.Or(node.Err(), node.ShutdownLoss()); err != nil {
 			return err
 		}
 		if cfg, restart = node.RejoinConfig(cfg); restart {

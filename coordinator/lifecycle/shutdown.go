@@ -34,6 +34,7 @@ type Shutdown struct {
 	stopped      bool      // done is closed
 	superseded   bool      // the node is stopping because its shards were failed over
 	withCluster  bool      // the node is stopping because the whole cluster is
+	loss         error     // see Loss
 	badDisk      badDiskState
 }
 
@@ -194,6 +195,14 @@ func (s *Shutdown) Superseded() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.superseded
+}
+
+// Loss returns an error if the node stopped with keys that it could neither hand off nor save, although no client had
+// accepted that with SHUTDOWN FORCE.
+func (s *Shutdown) Loss() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.loss
 }
 
 // Elapsed returns how long the current shutdown has been running. If none is running but a final save failed within
@@ -402,6 +411,9 @@ func (s *Shutdown) finish(ctx context.Context, h *handoff, result outcome, shard
 			err, forceWindow.Seconds(), notice.Count(s.shards.ApproximateKeys(), "key"))
 		h.cancelled = true
 	case h.options.Force:
+		if len(h.onCancel) == 0 && s.shards.ApproximateKeys() > 0 {
+			s.loss = errors.New("this node has stopped without handing off all of its keys")
+		}
 		s.notices.Printf("Could not hand off all shards (%v): %s lost.",
 			err, notice.CountIs(s.shards.ApproximateKeys(), "key"))
 	default:
