@@ -43,7 +43,7 @@ service:
   type: ClusterIP
   annotations: {}
 
-bind: 0.0.0.0
+bind: 0.0.0.0 # must include 127.0.0.1, through which a terminating pod asks whether it may stop
 ports:
   redis: 6379
   clusterMode: 7579 # for cluster-mode (Redis Cluster) clients
