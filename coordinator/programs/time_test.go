@@ -132,6 +132,18 @@ func TestRelativeExpiryFollowsWrites(t *testing.T) {
 	}
 }
 
+func TestCallsAfterRestartLockFirst(t *testing.T) {
+	n := newTimedNode(t)
+	for _, restarts := range []uint64{1, 0} {
+		n.before(1, func() {
+			n.pass(5)
+			n.do("SET b 0")
+		})
+		n.expectCall(words("MSETEX 2 a 1 b 1 PX 1000"), ":1", restarts)
+		n.expect("PTTL b", ":1000")
+	}
+}
+
 func TestStreamsUseTheStampInsteadOfRestarting(t *testing.T) {
 	n := newTimedNode(t)
 	n.before(2, func() {

@@ -66,6 +66,7 @@ type Coordinator struct {
 	largeInput bool
 
 	restarts      int  // the number of attempts whose time was outdated
+	locksFirst    bool // see lockFirst
 	discoversKeys bool // The program may use keys that its footprint lacks, which are recorded in used.
 	used          usedKeys
 
@@ -155,6 +156,7 @@ func (c *Coordinator) UsesTwoPhaseCommit() bool {
 
 // Start begins the first attempt.
 func (c *Coordinator) Start() {
+	c.locksFirst = c.env.contention.locksFirst(c.call)
 	c.beginAttempt(0)
 	c.proceed()
 }
@@ -226,7 +228,7 @@ func (c *Coordinator) beginAttempt(timeouts int) {
 	} else {
 		c.beginProgram(slots)
 	}
-	if c.run.tx.time = &c.time; c.restarts > 0 {
+	if c.run.tx.time = &c.time; c.locksFirst {
 		c.lockFirst()
 	}
 }

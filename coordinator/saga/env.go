@@ -68,6 +68,7 @@ type Env struct {
 
 	// TimeRestarts counts the runs of calls that were rolled back because their time was outdated.
 	TimeRestarts atomic.Uint64
+	contention   contention
 
 	// Saga numbering. These fields are written often, so they are kept away from the fields that commands read.
 	lastID      atomic.Uint64 // the latest saga ID, without the incarnation
@@ -82,6 +83,7 @@ func NewEnv(table *command.Table, shards *shardtable.Table, commands []Command) 
 		Chunks:  DefaultChunkLimits,
 		Scripts: script.New(script.Options{}), ScriptTracker: &ScriptTracker{},
 		registry:   newRegistry(table, commands),
+		contention: make(contention, table.Len()),
 		workspaces: make(chan *workspace, maxIdleWorkspaces),
 	}
 	e.DBSize = e.Table.Named("dbsize")

@@ -1,6 +1,8 @@
 package saga
 
 import (
+	"sync/atomic"
+
 	"github.com/troupedb/troupe/coordinator/commit"
 	"github.com/troupedb/troupe/shard/argbuf"
 	"github.com/troupedb/troupe/shard/slot"
@@ -15,7 +17,27 @@ const (
 	// maxUsedKeyBytes limits the size of the key names that a call remembers for a restart. A call that has used more
 	// locks all shards if it restarts.
 	maxUsedKeyBytes = 256 << 10
+	// After a restart, the next lockFirstCalls calls of the same command lock their keys first without trying otherwise.
+	// The extra round costs about a fifth of a restart, so this pays off for hot keys and large batches.
+	lockFirstCalls = 8
 )
+
+// contention counts, for each command, how many of its next calls lock their keys first. It is safe for concurrent use.
+type contention []atomic.Int32
+
+// of returns the counter for a call. A batch uses that of its first call.
+func (c contention) of(call *Call) *atomic.Int32 {
+	if call.Batch != nil {
+		call = &call.Batch.Calls[0]
+	}
+	return &c[call.Cmd.ID]
+}
+
+// locksFirst reports whether a new call should lock its keys first, and if so counts it.
+func (c contention) locksFirst(call *Call) bool {
+	remaining := c.of(call)
+	return remaining.Load() > 0 && remaining.Add(-1) >= 0
+}
 
 // usedKeys holds the keys that the attempts of a call have locked, if they cannot be derived from its arguments.
 type usedKeys struct {
@@ -60,13 +82,15 @@ func (c *Coordinator) observeTiming() {
 
 // restart aborts an attempt whose time is outdated.
 func (c *Coordinator) restart() {
-	c.restarts++
+	if c.restarts, c.locksFirst = c.restarts+1, true; !c.discoversKeys {
+		c.env.contention.of(c.call).Store(lockFirstCalls)
+	}
 	c.env.TimeRestarts.Add(1)
 	c.attempt.Abort(commit.Restarted)
 }
 
-// lockFirst starts an attempt of a call that has restarted, with a round that only takes locks. They are exclusive,
-// because a shared lock is given up and taken again if its key expires.
+// lockFirst starts an attempt with a round that only takes locks. They are exclusive, because a shared lock is given up
+// and taken again if its key expires.
 func (c *Coordinator) lockFirst() {
 	f := footprint{env: c.env}
 	f.collect(c.call, c.attempt.Topology().Slots)

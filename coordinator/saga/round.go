@@ -48,7 +48,7 @@ func (c *Coordinator) runRound() {
 	case r.plan == nil:
 		c.attempt.Run()
 	case readOnlySteps(r.steps):
-		c.sharedLocks = c.restarts == 0
+		c.sharedLocks = !c.locksFirst
 		c.attempt.Run()
 	default:
 		c.sharedLocks = false
