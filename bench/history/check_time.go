@@ -21,7 +21,12 @@ func (c *checker) checkExpiry() {
 	for _, t := range c.txns {
 		c.checkGroupsAreWhole(t, stepGetExpiring)
 		c.checkExistingCount(t)
-		c.checkSingleTime(t)
+		c.checkSingleTime(t, impliedTimes(t.steps))
+		if t.Workload == Expiry && t.follows != nil { // The operation reads the expiry of a key that is written only once.
+			if write := c.txns[t.follows.ID]; write.outcome == Done {
+				c.checkSingleTime(write, impliedTimes(slices.Concat(write.steps, t.steps)))
+			}
+		}
 	}
 }
 
@@ -35,9 +40,8 @@ func (c *checker) checkExistingCount(t *txn) {
 	}
 }
 
-// checkSingleTime requires that all times that an operation's reply implies are equal, and lie within the operation.
-func (c *checker) checkSingleTime(t *txn) {
-	times := t.impliedTimes()
+// checkSingleTime requires that the times at which an operation must have run are equal, and lie within the operation.
+func (c *checker) checkSingleTime(t *txn, times []int64) {
 	if len(times) == 0 {
 		return
 	}
@@ -51,16 +55,16 @@ func (c *checker) checkSingleTime(t *txn) {
 	}
 }
 
-// impliedTimes returns the times, in Unix milliseconds, at which the operation must have run according to its reply.
-// Each is the result of TIME, or the difference between a key's expiry and its time to live.
-func (t *txn) impliedTimes() (times []int64) {
-	for _, s := range t.steps {
+// impliedTimes returns the times, in Unix milliseconds, at which an operation with the given steps must have run. Each
+// is the result of TIME, or the difference between a key's expiry and its time to live.
+func impliedTimes(steps []step) (times []int64) {
+	for _, s := range steps {
 		switch {
 		case !s.observed:
 		case s.kind == stepTime:
 			times = append(times, int64(s.version)/1000)
 		case s.kind == stepDeadline && s.version > 0:
-			for _, other := range t.steps {
+			for _, other := range steps {
 				if other.key == s.key && other.kind == stepSetExpiring {
 					times = append(times, int64(s.version)-other.ttl.Milliseconds())
 				} else if other.key == s.key && other.kind == stepTTL {

@@ -22,24 +22,45 @@ const (
 	expiringHash   = "expiring-hash"
 )
 
-// expiryTurn writes or reads a group of keys that always have the same value and the same expiry.
+// expiryTurn writes or reads a group of keys that always have the same value and the same expiry, or a single key.
 func expiryTurn(ctx context.Context, s *session) {
-	if s.oneIn(3) {
-		s.do(s.readGroup(s.expiringGroup(0)))
-		return
-	}
-	keys := s.expiringGroup(1)
 	// Short times to live are the most common, because they expire while the write is still in progress.
 	ttl := minTTL + time.Duration(s.rand.Float64()*s.rand.Float64()*float64(maxTTL-minTTL)).Truncate(time.Millisecond)
-	write := s.do(s.writeGroup(keys, ttl))
-	if s.oneIn(2) {
-		return
+	switch s.rand.IntN(6) {
+	case 0, 1:
+		s.do(s.readGroup(s.expiringGroup(0)))
+	case 2:
+		s.do(s.writeGroup(s.expiringGroup(1), ttl))
+	case 3: // A single-key command runs at its shard's time, which no coordinator checks.
+		value := s.unique()
+		key := s.key(expiringString, strings.ReplaceAll(value, ".", "-")) // The key is a group of its own.
+		write := s.pipeline(setExpiring(key, value, ttl), readDeadline(key))[0]
+		s.readAsExpiring(ctx, write, ttl, func() request { return readExpiring(key) })
+	default:
+		keys := s.expiringGroup(1)
+		s.readAsExpiring(ctx, s.do(s.writeGroup(keys, ttl)), ttl, func() request { return s.readGroup(keys) })
 	}
-	// The reads begin just before the keys expire, and end soon after.
-	sleep(ctx, time.Until(write.Start.Add(ttl-time.Duration(s.rand.Int64N(int64(minTTL))))))
-	for i := 0; i < 3 && s.socket != nil; i++ {
-		s.do(s.readGroup(keys))
+}
+
+// readAsExpiring makes a few reads, of which the first starts shortly before the keys of a write expire.
+func (s *session) readAsExpiring(ctx context.Context, write *Op, ttl time.Duration, read func() request) {
+	lead := pick(s, []time.Duration{2 * time.Millisecond, 10 * time.Millisecond, 40 * time.Millisecond})
+	for i := range time.Duration(3) {
+		if s.socket == nil || !sleep(ctx, time.Until(write.Start.Add(ttl-lead+i*lead))) {
+			return
+		}
+		s.do(read())
 	}
+}
+
+func setExpiring(key, value string, ttl time.Duration) request {
+	millis := strconv.FormatInt(ttl.Milliseconds(), 10)
+	r := plain(client.Simple, "SET", key, value, "PX", millis)
+	if isExpiringHash(key) {
+		r = plain(client.Int, "HSETEX", key, "PX", millis, "FIELDS", "1", "f", value)
+	}
+	r.steps = []step{{kind: stepSetExpiring, key: key, value: value, ttl: ttl}}
+	return r
 }
 
 // expiringGroup returns the keys of a random active group, and counts the given number of writes against it.
@@ -58,23 +79,21 @@ func (s *session) expiringGroup(writes int64) (keys []string) {
 func isExpiringHash(key string) bool { return strings.HasPrefix(key, expiringHash) }
 
 func (s *session) writeGroup(keys []string, ttl time.Duration) request {
-	value, millis := s.unique(), strconv.FormatInt(ttl.Milliseconds(), 10)
+	value := s.unique()
 	var parts []request
 	msetex := plain(client.Int, "MSETEX", strconv.Itoa(len(keys)))
 	for _, key := range keys {
-		set := plain(client.Simple, "SET", key, value, "PX", millis)
 		if isExpiringHash(key) {
 			parts = append(parts, plain(client.Int, "HSET", key, "permanent", "v"))
-			set = plain(client.Int, "HSETEX", key, "PX", millis, "FIELDS", "1", "f", value)
 		}
-		set.steps = []step{{kind: stepSetExpiring, key: key, value: value, ttl: ttl}}
+		set := setExpiring(key, value, ttl)
 		if parts = append(parts, set); s.oneIn(3) {
 			parts = append(parts, readDeadline(key))
 		}
 		msetex.commands[0], msetex.steps = append(msetex.commands[0], key, value), append(msetex.steps, set.steps...)
 	}
 	if !isExpiringHash(keys[0]) && s.oneIn(3) {
-		msetex.commands[0] = append(msetex.commands[0], "PX", millis)
+		msetex.commands[0] = append(msetex.commands[0], "PX", strconv.FormatInt(ttl.Milliseconds(), 10))
 		return msetex
 	}
 	return s.atomically(s.maybeWithTime(parts)...)
