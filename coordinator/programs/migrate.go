@@ -184,8 +184,8 @@ func (m *migration) run() {
 }
 
 func (m *migration) connect() bool {
-	m.t.Mode().RestartIfTimeIsUnsettled()
 	m.t.Mode().RestartIfOnEventLoop()
+	m.t.KeepTime()
 	conn, err := m.t.Env().Dial(string(m.t.Args[1]), string(m.t.Args[2]), m.timeout)
 	if err != nil {
 		m.errReply = errMigrateConnect

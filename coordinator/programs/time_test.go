@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/shard/enginetest"
+	"github.com/troupedb/troupe/shard/slot"
 )
 
 // timedNode is a localNode with a clock that the test advances during a call.
@@ -184,4 +185,34 @@ func TestCoordinatorWithWrongClock(t *testing.T) {
 			n.expect("PTTL other", ":7200000")
 		})
 	}
+}
+
+// TestIgnoredTimeDisablesWorkspace verifies that a script commits what it has seen, although an expiry has passed by
+// its coordinator's clock and not by its shard's.
+func TestIgnoredTimeDisablesWorkspace(t *testing.T) {
+	n := newTimedNode(t)
+	n.do("SET k 5")
+	n.env.Liveness.Wall = func() time.Time { return time.UnixMilli(n.now + 5000) }
+	n.expectCall(evalArgs("redis.call('PEXPIREAT', KEYS[1], ARGV[1]) return redis.call('INCR', KEYS[1])",
+		"1", "k", fmt.Sprint(n.now+3000)), ":6", 0)
+	n.expect("GET k", "$1 6")
+}
+
+// TestExpiryAfterLockingFirst lets one key of a pair expire, on a shard whose clock is ahead, between the round in
+// which a restarted script locks the pair and the round in which it copies them.
+func TestExpiryAfterLockingFirst(t *testing.T) {
+	n := newTimedNode(t)
+	n.do("MSETEX 2 a 1 b 1 PX 100")
+	n.do("SET c 1 PX 5")
+	requests := 0
+	n.onRequest = func() {
+		switch requests++; requests {
+		case 2: // This makes the script restart. The requests 3 and 4 abort it and lock its keys.
+			n.pass(5)
+		case 5:
+			n.engines[slot.ShardIn(n.env.Topology.Load().Slots, []byte("a"))].Advance(n.now + 100)
+		}
+	}
+	n.expectCall(evalArgs("local d = redis.call('GET', 'd') return redis.call('MGET', KEYS[1], KEYS[2])",
+		"3", "a", "b", "c"), "*2 $-1 $-1", 1)
 }

@@ -291,10 +291,8 @@ func (c *Coordinator) proceed() {
 
 // advance resumes the program until it needs steps or a local call to be run, or has finished.
 func (c *Coordinator) advance() {
-	c.observeTiming()
 	switch r := c.run; {
-	case c.time.isOutdated():
-		c.restart()
+	case !c.checkTime():
 	case !c.deliverReplies():
 		c.failTooLarge()
 	case r.finished || !r.next():
@@ -315,7 +313,7 @@ func (c *Coordinator) finish() {
 		c.failTooLarge()
 	case r.escalated, r.diverged:
 		c.attempt.Abort(commit.Restarted)
-	case r.unsettled, c.time.isOutdated(): // The program may have read the clock since its last round.
+	case c.time.isOutdated(): // The program may have read the clock since its last round.
 		c.restart()
 	case r.undo:
 		c.fail(ErrRolledBack)
@@ -331,8 +329,7 @@ func (c *Coordinator) finish() {
 // commit completes the reply with the results of the final round, and commits the attempt if the reply is within its
 // limit.
 func (c *Coordinator) commit() {
-	if c.observeTiming(); c.time.isOutdated() {
-		c.restart()
+	if !c.checkTime() {
 		return
 	}
 	complete := c.deliverReplies()

@@ -33,8 +33,7 @@ type run struct {
 	readahead    readahead
 	diverged     bool // It was stopped and must run again without a workspace.
 
-	tooLarge  bool // It was stopped because it exceeded the reply limit.
-	unsettled bool // It was stopped by Mode.RestartIfTimeIsUnsettled.
+	tooLarge bool // It was stopped because it exceeded the reply limit.
 
 	steps     []Step        // the steps that the run is waiting for
 	dest      *reply.Writer // receives their replies
@@ -90,8 +89,6 @@ func (e *Env) resetRun(r *run, call *Call, slots *topology.Slots, onEventLoop, w
 				r.tooLarge = true
 			case any(diverged{}):
 				r.diverged = true
-			case any(unsettled{}):
-				r.unsettled = true
 			default:
 				panic(p)
 			}

@@ -54,18 +54,6 @@ func (m Mode) RestartIfInterleaved() {
 	}
 }
 
-// unsettled is the panic value of RestartIfTimeIsUnsettled.
-type unsettled struct{}
-
-// RestartIfTimeIsUnsettled ensures that no later step on a key that is already locked can make the call restart for its
-// time. If it cannot, it does not return: the program is rolled back, and runs again once it holds its locks. A program
-// calls it before an effect that cannot be rolled back. The program must not be part of a batch.
-func (m Mode) RestartIfTimeIsUnsettled() {
-	if m.Coordinated() && !m.t.time.isSettled() {
-		panic(unsettled{})
-	}
-}
-
 // RestartIfLarge reports whether n elements exceed MaxInline and should therefore be handled in chunks. In that case it
 // first calls RestartIfOnEventLoop and RestartIfInterleaved, so it returns true only off the event loop and outside any
 // interleaved batch. A program that cannot split its work calls it just for the restart.

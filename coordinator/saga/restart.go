@@ -72,12 +72,23 @@ func (u *usedKeys) addTo(f *footprint) {
 	}
 }
 
-// observeTiming records the Timing of the round that has just completed, if there is one.
-func (c *Coordinator) observeTiming() {
+// checkTime records the Timing of the round that has just completed, if there is one. It aborts the attempt and returns
+// false if the call must run again.
+func (c *Coordinator) checkTime() bool {
 	timing := c.attempt.TakeTiming()
 	if c.time.observe(timing); timing.LockedAt != 0 && c.discoversKeys {
 		c.used.add(c.round.steps, c.run.tx.DB)
 	}
+	switch {
+	case timing.Ignored && c.run.useWorkspace: // The workspace runs at another time than that shard.
+		c.run.diverged = true
+		c.attempt.Abort(commit.Restarted)
+	case c.time.isOutdated():
+		c.restart()
+	default:
+		return true
+	}
+	return false
 }
 
 // restart aborts an attempt whose time is outdated.

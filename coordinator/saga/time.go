@@ -12,6 +12,7 @@ type callTime struct {
 	timing engine.Timing
 	// precise is set once the program has read the time in microseconds. Stamps have only milliseconds.
 	precise bool
+	final   bool // see Tx.KeepTime
 }
 
 // choose fixes the time. clock is the node's clock in Unix microseconds.
@@ -31,7 +32,7 @@ func (c *callTime) observe(timing engine.Timing) {
 // isOutdated reports whether the call may have seen a state that did not exist at its time.
 func (c *callTime) isOutdated() bool {
 	switch t := &c.timing; {
-	case t.LockedAt == 0:
+	case t.LockedAt == 0, c.final:
 		return false
 	case t.NextExpiry != 0 && t.NextExpiry <= t.LockedAt:
 		// The call has seen a key alive, but a shard may already have removed another key with the same expiry.
@@ -42,9 +43,6 @@ func (c *callTime) isOutdated() bool {
 		return t.ReadClock && t.Stamp > c.millis()
 	}
 }
-
-// isSettled reports whether the keys that are locked so far cannot make the time outdated, whatever the call does next.
-func (c *callTime) isSettled() bool { return c.timing.LockedAt <= c.millis() && c.timing.Stamp == 0 }
 
 // chooseTime returns the call's time in Unix milliseconds, and chooses it if that has not happened yet.
 func (t *Tx) chooseTime() int64 {
@@ -67,3 +65,7 @@ func (t *Tx) NowMicros() int64 {
 	t.time.precise = true
 	return t.time.micros
 }
+
+// KeepTime prevents any further restart of this attempt for its time, even if the call then has no single time. A
+// program calls it before an effect that cannot be rolled back.
+func (t *Tx) KeepTime() { t.time.final = true }

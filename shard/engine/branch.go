@@ -256,9 +256,8 @@ func (e *Engine) runTask(b *branch, t *Task) {
 	e.branches.running, b.waitingTask = b, nil
 	defer func() {
 		e.branches.running = nil
-		if e.KS.Thaw(); !b.time.ignored { // The vote may run the commands of other clients.
-			t.Timing = e.TakeTiming()
-		}
+		t.Timing = e.endTiming(b)
+		e.KS.Thaw() // The vote may run the commands of other clients.
 		b.ready = append(b.ready, e.blocked.ready[ready:]...)
 		e.blocked.ready = e.blocked.ready[:ready]
 		if result == Ran && !t.Txn.IsZero() && !e.vote(b, t) {

@@ -49,11 +49,10 @@ type Task struct {
 type Outcome struct {
 	Result TaskResult
 	// The steps' replies are appended to Out, and their end offsets to Ends.
-	Out   []byte
-	Ends  []int
-	Errs  uint64 // number of error replies in Out
-	Wrote bool   // the saga has changed data on this shard
-	// Timing is the zero value if the shard has ignored the call's time.
+	Out    []byte
+	Ends   []int
+	Errs   uint64 // number of error replies in Out
+	Wrote  bool   // the saga has changed data on this shard
 	Timing Timing
 	// Budget is the remaining allowance for replies in Out. If it is the zero value, the task starts with the full
 	// limit.

@@ -10,7 +10,8 @@ import (
 // Timing holds what a coordinator must know about a task in order to check the time that it has chosen for its call.
 // All times are in Unix milliseconds, and 0 means none.
 type Timing struct {
-	// LockedAt is the shard's time when it granted the task's new locks.
+	// LockedAt is the shard's time when it granted the task's new locks. A task that precedes the choice of the call's
+	// time reports it even without new locks, because its steps have run at the shard's time.
 	LockedAt int64
 	// Stamp is the latest stamp of the newly locked keys. It is reported only if it is not before the call's time.
 	Stamp int64
@@ -18,21 +19,22 @@ type Timing struct {
 	NextExpiry int64
 	// ReadClock means that a step's result depends on the call's time, as that of EXPIRE or TTL does.
 	ReadClock bool
+	// Ignored means that a shard has found the call's time too far ahead, and runs the steps at its own time instead.
+	// That shard reports nothing else.
+	Ignored bool
 }
 
 // Merge combines the Timing of another task with t.
 func (t *Timing) Merge(other Timing) {
 	t.LockedAt, t.Stamp = max(t.LockedAt, other.LockedAt), max(t.Stamp, other.Stamp)
 	t.NextExpiry = keyspace.EarlierExpiry(t.NextExpiry, other.NextExpiry)
-	t.ReadClock = t.ReadClock || other.ReadClock
+	t.ReadClock, t.Ignored = t.ReadClock || other.ReadClock, t.Ignored || other.Ignored
 }
 
 // branchTime is the part of a branch that concerns the time of its call.
 type branchTime struct {
-	at int64 // the time at which the steps run, or 0 until a task has carried the call's time
-	// ignored is set if the call's time was too far ahead. The shard then takes at from its own clock, and reports no
-	// Timing.
-	ignored bool
+	at      int64 // the time at which the steps run, or 0 until a task has carried the call's time
+	ignored bool  // see Timing.Ignored
 	stamp   int64 // the latest Timing.Stamp of the branch's tasks
 	locks   int   // the number of locks that earlier tasks have reported
 }
@@ -73,13 +75,21 @@ func (e *Engine) beginTiming(b *branch) {
 			stamp = max(stamp, e.stamps.find(e.KS.HashOf(name), since))
 		}
 	})
-	if e.timing = (Timing{}); total == b.time.locks {
+	if e.timing = (Timing{}); total == b.time.locks && since != 0 {
 		return
 	}
 	b.time.locks, e.timing.LockedAt = total, e.KS.Now()
 	if stamp = max(stamp, e.KS.Now()-maxStampAge); since != 0 && stamp >= since {
 		e.timing.Stamp, b.time.stamp = stamp, max(b.time.stamp, stamp)
 	}
+}
+
+// endTiming returns the Timing of a task whose steps have run.
+func (e *Engine) endTiming(b *branch) Timing {
+	if b.time.ignored {
+		return Timing{Ignored: true}
+	}
+	return e.TakeTiming()
 }
 
 // TakeTiming returns what the commands since the previous call have added to the Timing.

@@ -79,11 +79,12 @@ func (r *reader) ranResponse(resp *engine.SagaResponse) {
 
 func appendTiming(dst []byte, t engine.Timing) []byte {
 	dst = binary.AppendUvarint(binary.AppendUvarint(dst, uint64(t.LockedAt)), uint64(t.Stamp))
-	return appendBool(binary.AppendUvarint(dst, uint64(t.NextExpiry)), t.ReadClock)
+	return appendBool(appendBool(binary.AppendUvarint(dst, uint64(t.NextExpiry)), t.ReadClock), t.Ignored)
 }
 
 func (r *reader) timing() engine.Timing {
 	return engine.Timing{
-		LockedAt: r.time(), Stamp: r.time(), NextExpiry: int64(r.upTo(math.MaxInt64)), ReadClock: r.byte() != 0,
+		LockedAt: r.time(), Stamp: r.time(), NextExpiry: int64(r.upTo(math.MaxInt64)),
+		ReadClock: r.byte() != 0, Ignored: r.byte() != 0,
 	}
 }
