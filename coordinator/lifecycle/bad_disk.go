@@ -55,7 +55,7 @@ func (s *Shutdown) CheckDisk() {
 	defer s.mu.Unlock()
 	b := &s.badDisk
 	b.reported = b.reported && bad
-	if !bad || s.stopped || s.current != nil || b.cancel != nil || time.Now().Before(b.retryAt) {
+	if !bad || s.stopped || s.withCluster || s.current != nil || b.cancel != nil || time.Now().Before(b.retryAt) {
 		return
 	}
 	ctx, cancel := context.WithCancel(s.storage.ctx)
