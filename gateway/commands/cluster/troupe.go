@@ -93,7 +93,7 @@ func replyAsync(s *session.Session, r *session.LocalCall, request func(context.C
 	}()
 }
 
-// runClusterChange runs a cluster operation and replies with OK if it succeeds.
+// runClusterChange runs a cluster operation that needs quorum, and replies with OK if it succeeds.
 func runClusterChange(s *session.Session, r *session.LocalCall, do func(context.Context, control.Cluster) error) {
 	c := s.Server.Membership.Cluster()
 	if c == nil {
@@ -101,6 +101,8 @@ func runClusterChange(s *session.Session, r *session.LocalCall, do func(context.
 		return
 	}
 	replyAsync(s, r, func(ctx context.Context) (func(*reply.Writer), error) {
-		return (*reply.Writer).OK, do(ctx, c)
+		return (*reply.Writer).OK, s.Server.Lease.WithQuorum(ctx, func(ctx context.Context) error {
+			return do(ctx, c)
+		})
 	})
 }

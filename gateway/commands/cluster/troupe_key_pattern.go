@@ -57,9 +57,9 @@ func troupeKeyPattern(s *session.Session, r *session.LocalCall) {
 			return
 		}
 		change := &patternChange{srv: s.Server, store: store, pattern: string(r.Args[3]), add: add}
-		replyAsync(s, r, func(ctx context.Context) (func(*reply.Writer), error) {
+		runClusterChange(s, r, func(ctx context.Context, _ control.Cluster) error {
 			// Each step has its own time limit, because searching a large cluster takes longer than ctx allows.
-			return (*reply.Writer).OK, change.run(context.WithoutCancel(ctx))
+			return change.run(context.WithoutCancel(ctx))
 		})
 	default:
 		r.Out.Error(reply.ErrSyntax)

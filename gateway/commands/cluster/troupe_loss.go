@@ -6,7 +6,6 @@ import (
 	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/data/num"
-	"github.com/troupedb/troupe/shard/reply"
 )
 
 func troupeAcknowledgeLoss(s *session.Session, r *session.LocalCall) {
@@ -18,8 +17,8 @@ func troupeAcknowledgeLoss(s *session.Session, r *session.LocalCall) {
 	case !inCluster:
 		r.Out.Error("ERR an isolated node does not record data losses")
 	default:
-		replyAsync(s, r, func(ctx context.Context) (func(*reply.Writer), error) {
-			return (*reply.Writer).OK, losses.AcknowledgeLoss(ctx, uint64(id))
+		runClusterChange(s, r, func(ctx context.Context, _ control.Cluster) error {
+			return losses.AcknowledgeLoss(ctx, uint64(id))
 		})
 	}
 }

@@ -92,7 +92,11 @@ func troupeRebalance(s *session.Session, r *session.LocalCall) {
 		return
 	}
 	replyAsync(s, r, func(ctx context.Context) (func(*reply.Writer), error) {
-		moves, err := c.Rebalance(ctx)
+		var moves int
+		err := s.Server.Lease.WithQuorum(ctx, func(ctx context.Context) (err error) {
+			moves, err = c.Rebalance(ctx)
+			return err
+		})
 		return func(w *reply.Writer) { w.Int(int64(moves)) }, err
 	})
 }

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/gateway/admission"
 	"github.com/troupedb/troupe/gateway/commands/internal/handler"
 	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/session"
@@ -177,12 +176,7 @@ func distributeScript(s *session.Session, r *session.LocalCall, loaded loadResul
 		return
 	}
 	body := bytes.Clone(r.Args[2])
-	load := func(ctx context.Context) error {
-		if s.Server.Lease.Lost() {
-			return admission.ErrFenced
-		}
-		return store.LoadScript(ctx, body)
-	}
+	load := func(ctx context.Context) error { return store.LoadScript(ctx, body) }
 	handler.RunCatalogOp(s, r, scriptStoreTimeout, load, func(r *session.LocalCall, err error) {
 		if now := time.Now().Unix() / 60; err != nil && lastWarningMinute.Swap(now) != now {
 			slog.Warn("script not stored in the catalog; it will be lost once all current nodes have restarted",

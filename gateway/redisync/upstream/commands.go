@@ -2,6 +2,7 @@ package upstream
 
 import (
 	"encoding/json"
+	"errors"
 	"math"
 	"net"
 	"net/url"
@@ -9,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/gateway/admission"
 	"github.com/troupedb/troupe/gateway/redisync"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/argbuf"
@@ -127,10 +129,13 @@ func isMemberAddress(topo *topology.Topology, host string, port int) bool {
 // writeReply.
 func runAsync(s *session.Session, r *session.LocalCall, work func() error, writeReply func(*reply.Writer)) {
 	r.Async(s, func(done func(any)) { go func() { done(work()) }() }, func(r *session.LocalCall, result any) {
-		if err, failed := result.(error); failed {
+		switch err, _ := result.(error); {
+		case errors.Is(err, admission.ErrFenced):
+			r.Out.Error(admission.ErrFenced)
+		case err != nil:
 			text := strings.TrimPrefix(strings.Join(strings.Fields(err.Error()), " "), "ERR ")
 			r.Out.Error(s.Server.Suggest(reply.Error("ERR " + text)))
-		} else {
+		default:
 			writeReply(r.Out)
 		}
 	})

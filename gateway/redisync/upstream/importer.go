@@ -189,10 +189,17 @@ func (im *Importer) setMaster(master string) error {
 	if im.master() == nil && master == "" {
 		return nil
 	}
-	// Ask the job's node to stop the job. A failed request is normally harmless, because that node also stops the job
-	// when it learns of the new setting or its lease expires. However, a job that is stopped while loading first
-	// restores the previous data, which can take longer than one peer request allows. In that case, keep retrying.
-	ctx, cancel := context.WithTimeout(im.ctx, rollbackTimeout)
+	return im.Server.Lease.WithQuorum(im.ctx, func(ctx context.Context) error {
+		im.requestJobStop(ctx)
+		return im.setClusterSetting(ctx, config.Upstream, master)
+	})
+}
+
+// requestJobStop asks the job's node to stop the job. A failed request is normally harmless, because that node also
+// stops the job when it learns of the new setting or its lease expires. However, a job that is stopped while loading
+// first restores the previous data, which can take longer than one peer request allows. The request is then repeated.
+func (im *Importer) requestJobStop(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, rollbackTimeout)
 	defer cancel()
 	_ = waitUntil(ctx, func() bool {
 		_, err := im.callJobNode(opStop)
@@ -200,7 +207,6 @@ func (im *Importer) setMaster(master string) error {
 		return err == nil || m == nil || m.State != redisync.UpstreamLoading ||
 			m.Orphaned(im.Server.Topology.Load()) || im.Server.Lease.Fenced()
 	})
-	return im.setClusterSetting(im.ctx, config.Upstream, master)
 }
 
 // waitUntil polls until ready returns true or ctx is done.

@@ -19,14 +19,15 @@ func RunProgram(s *session.Session, r *session.LocalCall, name string) {
 }
 
 // RunCatalogOp pauses the client and runs the catalog operation op on a new goroutine, with a timeout. It then passes
-// the result to respond on the session's event loop.
+// the result to respond on the session's event loop. A node that has lost quorum does not run op; see
+// admission.Lease.WithQuorum.
 func RunCatalogOp(s *session.Session, r *session.LocalCall, timeout time.Duration, op func(context.Context) error,
 	respond func(r *session.LocalCall, err error)) {
 	r.Async(s, func(done func(any)) {
 		go func() {
 			ctx, cancel := context.WithTimeout(context.Background(), timeout)
 			defer cancel()
-			done(op(ctx))
+			done(s.Server.Lease.WithQuorum(ctx, op))
 		}()
 	}, func(r *session.LocalCall, v any) {
 		err, _ := v.(error)
