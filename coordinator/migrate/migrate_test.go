@@ -182,6 +182,29 @@ func TestSourceAborts(t *testing.T) {
 	expect(t, "shard was reassigned", s.Assigned(topology.Assignment{Primary: 3, Epoch: 8}, 5), "Drop")
 }
 
+// A shard whose seal cannot complete is not sealed, and does not stay sealed until SealTimeout.
+func TestSourceDoesNotSealInVain(t *testing.T) {
+	const abort = "abort: a key is locked by a transaction whose node is down"
+	begin := func(unsealable bool, want string) *Source {
+		s := NewSource(0, moving, 0)
+		s.Begin(0)
+		s.Frame(frame(FrameReady, 0), 0)
+		progress := engine.Progress{Unsealable: unsealable}
+		expect(t, "all keys exported", s.Chunk([]byte("0"), false, nil, progress, 0), want)
+		s.Frame(frame(FrameAck, 1), 0)
+		return s
+	}
+	s := begin(true, "chunk 0, ExportChunk")
+	expect(t, "not throttled", s.Tick(LockedKeysTimeout-1, ThrottleBacklog+1), "")
+	expect(t, "still in doubt", s.Tick(LockedKeysTimeout, 0), abort)
+
+	s = begin(true, "chunk 0, ExportChunk")
+	expect(t, "resolved in time", s.Chunk(nil, false, nil, remaining(0), 10), "Seal, ExportChunk")
+
+	s = begin(false, "chunk 0, Seal, ExportChunk")
+	expect(t, "in doubt after the seal", s.Chunk(nil, false, nil, engine.Progress{Unsealable: true}, 10), abort)
+}
+
 // TestSourceThrottles verifies that the source briefly seals the shard when changes outpace the transfer, and
 // eventually seals it even if the backlog never becomes small.
 func TestSourceThrottles(t *testing.T) {

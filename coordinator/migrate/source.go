@@ -125,12 +125,18 @@ func (s *Source) Chunk(chunk []byte, done bool, err error, p engine.Progress, no
 // updateSeal seals the shard when little remains to be sent, or when changes arrive faster than they can be sent. In
 // the second case it unseals the shard again once the backlog has halved or the target stops responding. It never seals
 // the shard for a target that has not responded yet, because the link between the two may have failed.
+//
+// A seal that cannot complete would only stall the shard's clients, so the move is aborted instead. An unsealed shard
+// first waits for LockedKeysTimeout, which limits how often the move is tried again.
 func (s *Source) updateSeal(now int64) {
 	remaining, backlog, waited := s.progress.Remaining, s.progress.PendingBytes, now-s.scanIdleSince
 	nearlyDone := remaining == 0 && (backlog <= SealBelow || waited >= CatchUpTimeout) || waited >= LockedKeysTimeout
 	unresponsive := len(s.unacked) > 0 && now-s.ackedAt >= ResendAfter
+	maySeal := s.responded && !s.progress.Unsealable
 	switch {
-	case s.phase == copying && s.responded && (nearlyDone || backlog > ThrottleBacklog && !unresponsive):
+	case s.progress.Unsealable && (s.phase == sealed || waited >= LockedKeysTimeout):
+		s.abort("a key is locked by a transaction whose node is down", now)
+	case s.phase == copying && maySeal && (nearlyDone || backlog > ThrottleBacklog && !unresponsive):
 		s.phase, s.sealedAt, s.nextRequestAt = sealed, now, now
 		s.emit(Seal{})
 	case s.phase == sealed && !nearlyDone && remaining > 0 && (backlog <= ThrottleBacklog/2 || unresponsive):

@@ -8,23 +8,31 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 )
 
+// newClusterInDoubt starts three nodes, and stops the first one while its transaction has locked the returned key of
+// shard 1. The key is then in doubt.
+func newClusterInDoubt(t *testing.T) (tc *testCluster, stuck string) {
+	t.Helper()
+	tc, proxies := newProxiedCluster(t, 3)
+	stuck = keyInShard(1, 1)
+	proxies[1].stall.Store(new("first"))
+	proxies[2].stall.Store(new("second"))
+	tc.dial(0).send(encodeCommand("MSET", stuck, "first", keyInShard(2, 1), "second"))
+	tc.await("the participant to lock its key", func() bool { return tc.anyLocked(1, 1) })
+	tc.stop(0)
+	tc.setState(0, topology.Down, 1, 2)
+	if got := tc.dial(1).do("EVAL", declaredIncr, "1", stuck); !strings.HasPrefix(got, "-CLUSTERDOWN") {
+		t.Fatalf("a script on the key replied %q, so the key is not in doubt", got)
+	}
+	return tc, stuck
+}
+
 // Commands for a key that is in doubt are retried, in order, until its transaction has been resolved. Meanwhile, the
 // commands that are forwarded along with them for other keys of the shard are executed.
 func TestKeyInDoubtDoesNotDelayOthers(t *testing.T) {
 	t.Parallel()
-	tc, proxies := newProxiedCluster(t, 3)
-	stuck := keyInShard(1, 1)
+	tc, stuck := newClusterInDoubt(t)
 	sameSlot, sameShard := "{"+stuck+"}other", keyInShard(1, 2)
-	proxies[1].stall.Store(new("first"))
-	proxies[2].stall.Store(new("second"))
-	tc.dial(0).send(encodeCommand("MSET", stuck, "first", keyInShard(2, 1), "second"))
 	primary, c := tc.dial(1), tc.dial(2)
-	tc.await("the participant to lock its key", func() bool { return tc.anyLocked(1, 1) })
-	tc.stop(0)
-	tc.setState(0, topology.Down, 1, 2)
-	if got := primary.do("EVAL", declaredIncr, "1", stuck); !strings.HasPrefix(got, "-CLUSTERDOWN") {
-		t.Fatalf("a script on the key replied %q, so the key is not in doubt", got)
-	}
 
 	c.sendAll(pipeline{{"SET", stuck, "1"}, {"INCR", sameSlot}, {"INCR", stuck}, {"INCR", sameShard}, {"GET", stuck}})
 	tc.await("the other keys to be written", func() bool { return primary.do("EXISTS", sameSlot, sameShard) == ":2" })
@@ -44,6 +52,25 @@ func TestKeyInDoubtDoesNotDelayOthers(t *testing.T) {
 		if got := c.read(); got != want {
 			t.Errorf("reply %d is %q, want %q", i+1, got, want)
 		}
+	}
+}
+
+// Without a log, a transaction in doubt cannot move with its shard, so the move gives up without sealing the shard.
+// This cluster has no catalog to abort the move, so a seal would never be lifted.
+func TestKeyInDoubtDoesNotStallMovingShard(t *testing.T) {
+	t.Parallel()
+	tc, _ := newClusterInDoubt(t)
+	tc.changeTopology(func(topo *topology.Topology) {
+		topo.Assignments[1].MoveTarget, topo.Assignments[1].MoveID = 3, topo.Epoch
+	})
+	tc.applyTopology(2)
+	tc.applyTopology(1)
+	tc.await("the move to give up", func() bool {
+		moves := tc.nodes[1].Moves()
+		return len(moves) == 1 && moves[0].Phase == "aborting"
+	})
+	if got := tc.dial(1).do("INCR", keyInShard(1, 2)); got != ":1" {
+		t.Errorf("INCR of another key replied %q", got)
 	}
 }
 

@@ -48,6 +48,9 @@ type Progress struct {
 	Bytes        int64 // total size of the chunks
 	Remaining    int   // approximate number of keys that the scan has not reached
 	PendingBytes int   // approximate bytes of scanned data and changes that have not been sent
+	// Unsealable reports that a seal cannot complete until another node returns, because a transaction in doubt holds
+	// locks and cannot move with the shard.
+	Unsealable bool
 }
 
 // BeginExport starts exporting the shard, ending any earlier export. The shard keeps serving.
@@ -100,7 +103,10 @@ func (e *Engine) ExportProgress() Progress {
 	if x == nil {
 		return Progress{}
 	}
-	return Progress{Keys: x.scan.Sent(), Bytes: x.bytes, Remaining: x.scan.Remaining(), PendingBytes: x.pendingBytes()}
+	return Progress{
+		Keys: x.scan.Sent(), Bytes: x.bytes, Remaining: x.scan.Remaining(), PendingBytes: x.pendingBytes(),
+		Unsealable: e.unsealable(),
+	}
 }
 
 // EndExport ends the export, if there is one. If keep is false, it also drops the shard's data, which now lives on

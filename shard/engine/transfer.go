@@ -115,6 +115,17 @@ func (e *Engine) sealHeld() bool {
 	})
 }
 
+// unsealable reports whether a seal would wait for a branch that is in doubt and could not be suspended.
+func (e *Engine) unsealable() bool {
+	if e.branches.inDoubt == 0 {
+		return false
+	}
+	return slices.ContainsFunc(e.locks.Holders(nil, locks.Key{All: true}, sealOwner), func(saga uint64) bool {
+		b := e.branches.live.Get(SagaID(saga))
+		return b != nil && b.inDoubt && !b.suspended
+	})
+}
+
 // newEmptyKeyspace returns an empty keyspace that continues the shard's time. It must not be used for a move's imported
 // data, which takes its time from the source node.
 func (e *Engine) newEmptyKeyspace(seed uint64) *keyspace.Keyspace {
