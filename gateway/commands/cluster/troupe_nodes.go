@@ -10,6 +10,7 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/commands/internal/handler"
 	"github.com/troupedb/troupe/gateway/control"
+	"github.com/troupedb/troupe/gateway/redisync"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/reply"
 )
@@ -118,6 +119,15 @@ func troupeRecover(s *session.Session, r *session.LocalCall) {
 const errStopWithoutQuorum reply.Error = "ERR the cluster cannot be stopped through this node, because it has lost " +
 	"quorum: try another node, or stop each node with SHUTDOWN NOW"
 
+const errStopDuringImport reply.Error = "ERR an import is replacing the cluster's data, and a stop would lose the " +
+	"previous keys: wait until it has loaded, or undo it with TROUPE IMPORT STOP"
+
+// importIsLoading reports whether an import has deleted the cluster's keys and can still bring them back.
+func importIsLoading(srv *session.Server) bool {
+	upstream := srv.Admission.Limits().Upstream
+	return upstream != nil && upstream.State == redisync.UpstreamLoading && !upstream.Orphaned(srv.Topology.Load())
+}
+
 // troupeStop implements TROUPE STOP. If the stop could lose keys, the client must confirm with YES.
 func troupeStop(s *session.Session, r *session.LocalCall) {
 	confirmed := len(r.Args) == 3 && handler.ArgIs(r, 2, "yes")
@@ -129,6 +139,8 @@ func troupeStop(s *session.Session, r *session.LocalCall) {
 		r.Out.Error("ERR this node is isolated: stop it with SHUTDOWN or SIGTERM")
 	case s.Server.Lease.Fenced():
 		r.Out.Error(errStopWithoutQuorum)
+	case importIsLoading(s.Server):
+		r.Out.Error(errStopDuringImport)
 	default:
 		warning := control.StatusOf(s.Server.Topology.Load()).StopWarning()
 		if warning != "" && !confirmed {
