@@ -22,7 +22,8 @@ func (c *checker) checkExpiry() {
 		c.checkGroupsAreWhole(t, stepGetExpiring)
 		c.checkExistingCount(t)
 		c.checkSingleTime(t, impliedTimes(t.steps))
-		if t.Workload == Expiry && t.follows != nil { // The operation reads the expiry of a key that is written only once.
+		// The only pipeline of Expiry reads the expiry of a key that it has just set, and that nothing else writes.
+		if t.Workload == Expiry && t.follows != nil {
 			if write := c.txns[t.follows.ID]; write.outcome == Done {
 				c.checkSingleTime(write, impliedTimes(slices.Concat(write.steps, t.steps)))
 			}

@@ -22,7 +22,7 @@ type Runner struct {
 
 	time callTime
 	now  int64 // the node's clock when the time was chosen, in Unix milliseconds
-	// stampsReads is set if the call may write or call TIME. Calls that use its keys later must not have an earlier time.
+	// stampsReads is set if the call may write or call TIME. See engine.Request.StampsRead.
 	stampsReads bool
 
 	committed bool // The last call finished and will not be rolled back.

@@ -17,7 +17,7 @@ const (
 	// maxUsedKeyBytes limits the size of the key names that a call remembers for a restart. A call that has used more
 	// locks all shards if it restarts.
 	maxUsedKeyBytes = 256 << 10
-	// After a restart, the next lockFirstCalls calls of the same command lock their keys first without trying otherwise.
+	// After a restart, the next lockFirstCalls calls of the same command lock their keys first as a precaution.
 	// The extra round costs about a fifth of a restart, so this pays off for hot keys and large batches.
 	lockFirstCalls = 8
 )

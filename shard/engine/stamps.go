@@ -5,11 +5,11 @@ package engine
 // stamps of its keys. A stamp that is too late is safe, and only causes a needless restart.
 
 const (
-	// stampRingSize is the number of recent stamps that a shard keeps. It exceeds the number of writes that a busy shard
-	// executes while a request is on its way from a coordinator.
+	// stampRingSize is the number of recent stamps that a shard keeps. It exceeds the number of writes that a busy
+	// shard executes while a request is on its way from a coordinator.
 	stampRingSize = 256
-	// maxStampAge limits how far, in milliseconds, a stamp can lie before the shard's time. A coordinator whose clock is
-	// further behind must therefore adopt the shard's time.
+	// maxStampAge limits how far, in milliseconds, a stamp can lie before the shard's time. A coordinator whose clock
+	// is further behind must therefore adopt the shard's time.
 	maxStampAge = 2000
 )
 

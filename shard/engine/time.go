@@ -7,8 +7,8 @@ import "github.com/troupedb/troupe/shard/keyspace"
 // instead, and converges gradually on the clock. A call that spans shards can also move the time forward, by up to
 // maxCallLead beyond the clock.
 
-// MaxTime is the latest time that is accepted from another node, in Unix milliseconds: the end of the year 9999. A bogus
-// time could never be corrected, because a shard's time does not go backward.
+// MaxTime is the latest time that is accepted from another node, in Unix milliseconds: the end of the year 9999. A
+// bogus time could never be corrected, because a shard's time does not go backward.
 const MaxTime = 253402300800000
 
 const (
