@@ -180,21 +180,30 @@ func (d *devCluster) target() suggest.Target {
 }
 
 // supervise runs until the user stops the cluster or all nodes have exited. If a single node exits, supervise reports
-// that and continues, because the user may have killed the node to observe a failover.
+// that and continues, because the user may have killed the node to observe a failover. It succeeds if the last node
+// exits cleanly, for example after `troupe cluster stop`.
 func (d *devCluster) supervise(ctx context.Context) error {
-	for left := len(d.children); left > 0; {
+	for left := len(d.children); ; {
 		select {
 		case <-ctx.Done():
 			return nil
 		case c := <-d.exited:
-			if left--; ctx.Err() != nil {
+			switch left--; {
+			case ctx.Err() != nil:
 				return nil
+			case left == 0 && c.err != nil:
+				return fmt.Errorf("all nodes have exited; %s was the last: %w", c.name, c.err)
+			case left == 0:
+				d.printf("All nodes have stopped.")
+				return nil
+			case c.err == nil: // The other nodes may be stopping too.
+				d.printf("%s has stopped. To restart it:\n  %s", c.name, c.restartCommand())
+			default:
+				d.printf("%s exited: %v. The other nodes are still running. To restart it:\n  %s",
+					c.name, c.err, c.restartCommand())
 			}
-			d.printf("%s exited: %v. The other nodes are still running. To restart it:\n  %s",
-				c.name, c.exitReason(), c.restartCommand())
 		}
 	}
-	return errors.New("all nodes have exited")
 }
 
 // restartCommand returns the command line that starts the child again.

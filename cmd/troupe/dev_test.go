@@ -150,6 +150,22 @@ func TestNodesExitWithDev(t *testing.T) {
 	}
 }
 
+// `troupe dev` fails only if its last node does. An earlier node may have been killed to observe a failover.
+func TestDevResultFollowsLastNode(t *testing.T) {
+	killed := errors.New("killed")
+	for _, exits := range [][]error{{nil, nil}, {killed, nil}, {nil, killed}} {
+		d := &devCluster{out: io.Discard, exited: make(chan *child, len(exits))}
+		for _, err := range exits {
+			c := &child{cmd: exec.Command("troupe"), err: err}
+			d.children = append(d.children, c)
+			d.exited <- c
+		}
+		if err := d.supervise(t.Context()); !errors.Is(err, exits[1]) {
+			t.Errorf("the nodes exited with %v, and the result is %v", exits, err)
+		}
+	}
+}
+
 func TestDevExitsIfNodeFailsToStart(t *testing.T) {
 	t.Setenv(runAsTroupeEnv, "1")
 	port := consecutivePorts(t, 1)
