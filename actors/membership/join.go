@@ -33,11 +33,13 @@ var (
 	ErrSelf = errors.New("address belongs to this node")
 	// ErrNoNode means that nothing is listening at the address.
 	ErrNoNode = errors.New("no node is listening at this address")
+	// ErrNoResponse means that the address is unreachable, or that its listener does not speak the gossip protocol.
+	ErrNoResponse = errors.New("no valid response from a Troupe node")
 )
 
 // Join resolves each element of addrs, a host or host:port, and contacts all of the resulting addresses. It succeeds if
 // at least one remote node accepts the join. Otherwise the error wraps each failure, such as nodeauth.ErrMismatch,
-// ErrSelf, ErrNoNode, or a *Refusal from a node of another cluster.
+// ErrSelf, ErrNoNode, ErrNoResponse, or a *Refusal from a node of another cluster.
 func (m *Membership) Join(addrs []string) error {
 	ctx, cancel := context.WithTimeout(m.ctx, networkTimeout)
 	targets, err := resolve(ctx, m.conf.Network, addrs)
@@ -236,7 +238,7 @@ func (m *Membership) joinOne(addr string) error {
 		return m.conf.Secret.Mismatch()
 	}
 	_, after, _ := strings.Cut(text, "failed to join ")
-	return fmt.Errorf("no valid response from a Troupe node (%s)", strings.TrimSpace(after))
+	return fmt.Errorf("%w (%s)", ErrNoResponse, strings.TrimSpace(after))
 }
 
 // isSelf reports whether addr, an ip:port, refers to this node.

@@ -219,9 +219,14 @@ func oneLineError(err error) error {
 	return errors.New(strings.Join(messages, "; "))
 }
 
+// gossipPortHint names the most common reason why a seed does not respond.
+const gossipPortHint = "check that --join has gossip ports (by default the client port + 1567), not client ports"
+
 // seedProgress describes what discoverViaSeeds is waiting for.
 func (d *discovery) seedProgress(alive []string, joinErr error) string {
 	switch count := len(alive); {
+	case count < 2 && errors.Is(joinErr, membership.ErrNoResponse):
+		return "no node to join yet; " + gossipPortHint + ": " + oneLineError(joinErr).Error()
 	case count < 2 && joinErr != nil:
 		return "no node to join yet: " + oneLineError(joinErr).Error()
 	case count < 2:

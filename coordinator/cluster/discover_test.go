@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupedb/troupe/actors/membership"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/bench/slowtest"
 )
@@ -298,5 +299,14 @@ func TestDuplicateName(t *testing.T) {
 	o.Dir = ""
 	if n := g.start(o); n.Topology().Self != 2 {
 		t.Errorf("the node did not replace its predecessor, and got member number %d", n.Topology().Self)
+	}
+}
+
+func TestUnresponsiveSeedSuggestsGossipPort(t *testing.T) {
+	var d discovery
+	for err, want := range map[error]bool{membership.ErrNoResponse: true, membership.ErrNoNode: false} {
+		if text := d.seedProgress(nil, errors.Join(err)); strings.Contains(text, "gossip port") != want {
+			t.Errorf("%v: %s", err, text)
+		}
 	}
 }
