@@ -156,9 +156,14 @@ func (c *inboundConn) handleFrame(f *frame) error {
 	case kindMessage:
 		return c.handleMessage(f)
 	case kindQuery:
-		id := f.id
+		id, ungated := f.id, c.net.isUngated(f.content)
 		return c.net.dispatch(c.from, f.content, func(response []byte) {
-			c.conn.Post(func() { c.writeFrame(kindQueryResponse, id, response) })
+			c.conn.Post(func() {
+				if ungated {
+					c.conn.W.WaitForPosition = 0
+				}
+				c.writeFrame(kindQueryResponse, id, response)
+			})
 		})
 	}
 	return errFrame

@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"log/slog"
+	"math"
 	"math/rand/v2"
 	"net"
 	"sync"
@@ -115,8 +116,9 @@ type Network struct {
 	reachability
 	rejections [topology.MaxMembers + 1]atomic.Pointer[rejection]
 
-	listeners map[Topic]Listener // set before any connections are opened
-	inbound   sync.Map           // the open inbound connections, from hello.conn to *eventloop.Conn
+	listeners map[Topic]Listener      // set before any connections are opened
+	ungated   [math.MaxUint8 + 1]bool // by topic; see ListenUngated
+	inbound   sync.Map                // the open inbound connections, from hello.conn to *eventloop.Conn
 	queries   queryTable
 	messages  messageState
 }

@@ -145,6 +145,10 @@ const maxRetainedOutput = 4 << 20
 func (c *outboundConn) writeFrame(k frameKind, id uint64, content []byte) {
 	out, start := beginFrame(c.out, k, id)
 	c.out = append(out, content...)
+	if k == kindQuery && c.net.isUngated(content) {
+		c.endUngatedFrame(start)
+		return
+	}
 	c.endFrame(start)
 }
 

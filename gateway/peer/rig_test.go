@@ -26,6 +26,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/slot"
+	"github.com/troupedb/troupe/shard/storage/changelog"
 	"github.com/troupedb/troupe/shard/wire"
 )
 
@@ -143,6 +144,8 @@ type options struct {
 	loops    int
 	change   func(*Options)
 	topics   map[Topic]Listener
+	ungated  map[Topic]Listener
+	gateLog  *changelog.Log // the log for which output waits, or nil
 }
 
 func startNode(t testing.TB, o options) *node {
@@ -181,10 +184,12 @@ func startNode(t testing.TB, o options) *node {
 	for topic, f := range o.topics {
 		n.net.Listen(topic, f)
 	}
+	for topic, f := range o.ungated {
+		n.net.ListenUngated(topic, f)
+	}
 	sagas.SetPeers(n.net)
-	if n.driver, err = eventloop.New(eventloop.Options{Loops: max(o.loops, 1), Portable: o.portable}, n, func() int {
-		return 0
-	}); err != nil {
+	loopOptions := eventloop.Options{Loops: max(o.loops, 1), Portable: o.portable, Log: o.gateLog}
+	if n.driver, err = eventloop.New(loopOptions, n, func() int { return 0 }); err != nil {
 		t.Fatal(err)
 	}
 	n.net.Start(n.driver, Hooks{})

@@ -31,6 +31,16 @@ func (n *Network) Listen(t Topic, f Listener) {
 	n.listeners[t] = f
 }
 
+// ListenUngated is like Listen, but the topic's queries and responses bypass the output gate, so that they get through
+// while a node's log cannot commit. They may overtake other frames, and must not acknowledge any change.
+func (n *Network) ListenUngated(t Topic, f Listener) {
+	n.Listen(t, f)
+	n.ungated[t] = true
+}
+
+// isUngated reports whether the content of a query belongs to a topic that bypasses the output gate.
+func (n *Network) isUngated(query []byte) bool { return len(query) > 0 && n.ungated[query[0]] }
+
 // Query sends a query to a node. callback is called exactly once, on any goroutine. ok is false if the query cannot be
 // sent, the connection breaks, or no response arrives within queryTimeout.
 func (n *Network) Query(to topology.MemberNumber, t Topic, content []byte, callback func(response []byte, ok bool)) {

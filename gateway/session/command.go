@@ -13,6 +13,9 @@ type Command struct {
 	// ForPeer is set for commands that involve all nodes. It runs this node's part of the command at the request of
 	// the client's node.
 	ForPeer PeerHandler
+	// Diagnostic is true if ForPeer only reports on the node's health. Its response does not wait for the node's log to
+	// commit, because a node whose disk has failed could otherwise not report that.
+	Diagnostic bool
 	// AlsoInTx is true if a postponed command (see transaction.postpone) also runs locally at its original position in
 	// a transaction, because later commands may depend on it.
 	AlsoInTx bool

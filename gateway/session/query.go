@@ -20,8 +20,11 @@ import (
 // LIST does this node's part and queries the other nodes for theirs. The query consists of the command itself. The peer
 // runs it without a session (see Command.ForPeer), so a query never triggers further queries.
 
-// topicQuery is the peer message topic for queries.
-const topicQuery peer.Topic = 'A'
+// The peer message topics for queries.
+const (
+	topicQuery           peer.Topic = 'A'
+	topicDiagnosticQuery peer.Topic = 'D' // see Command.Diagnostic
+)
 
 // queryTimeout is how long a query waits for responses. It must be longer than a lease (catalog.DownAfter), because
 // FUNCTION LOAD relies on an unresponsive node having lost its lease by then.
@@ -93,7 +96,7 @@ func (srv *Server) unsupportedByPeer(cmd *command.Info) bool {
 		slices.ContainsFunc(srv.Peers(), func(n topology.MemberNumber) bool { return topo.LacksCommand(n, cmd.Number) })
 }
 
-// handleQuery is the listener for topicQuery.
+// handleQuery is the listener for topicQuery and topicDiagnosticQuery.
 func (srv *Server) handleQuery(_ topology.MemberNumber, content []byte, respond func([]byte)) error {
 	out, err := srv.serveQuery(content)
 	if err == nil && respond != nil {
@@ -133,9 +136,12 @@ func (srv *Server) Query(
 		return
 	}
 	q := newPendingQuery(nodes, isSufficient, done)
-	content := appendQuery(nil, cmd, args)
+	topic, content := topicQuery, appendQuery(nil, cmd, args)
+	if srv.commands[cmd.ID].Diagnostic {
+		topic = topicDiagnosticQuery
+	}
 	for i, n := range nodes {
-		srv.PeerNet.Query(n, topicQuery, content, func(response []byte, ok bool) { q.addReply(i, response, ok) })
+		srv.PeerNet.Query(n, topic, content, func(response []byte, ok bool) { q.addReply(i, response, ok) })
 	}
 }
 

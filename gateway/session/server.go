@@ -141,6 +141,7 @@ func NewServer(o Options) *Server {
 	if o.PeerNet != nil {
 		o.PeerNet.Listen(topicScriptCalls, srv.scriptCallsListener())
 		o.PeerNet.Listen(topicQuery, srv.handleQuery)
+		o.PeerNet.ListenUngated(topicDiagnosticQuery, srv.handleQuery)
 	}
 	return srv
 }

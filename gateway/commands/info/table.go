@@ -51,7 +51,7 @@ func Commands(rp *Reporter) []session.Command {
 		{Spec: &slowlogLenSpec, Run: slowLog.length, ForPeer: slowLog.forPeer(slowlogLenForPeer)},
 		{Spec: &slowlogResetSpec, Run: slowLog.reset, ForPeer: slowLog.forPeer(slowlogResetForPeer)},
 		{Spec: &timeSpec, Run: timeNow},
-		{Spec: &TroupeStatsSpec, Run: rp.troupeStats, ForPeer: rp.troupeStatsForPeer},
+		{Spec: &TroupeStatsSpec, Run: rp.troupeStats, ForPeer: rp.troupeStatsForPeer, Diagnostic: true},
 	})
 }
 
