@@ -84,7 +84,7 @@ func TestNewerSnapshotOnAnotherNodeIsReportedAndPreserved(t *testing.T) {
 	log := &messageLog{}
 	clients, crash = startInOrder(t, log, older, newer)
 	if reason := unloadedSnapshot(t, clients[0]); !strings.Contains(reason, path) ||
-		!strings.Contains(log.text(), path) {
+		!strings.Contains(reason, "It is newer") || !strings.Contains(log.text(), path) {
 		t.Errorf("the newer snapshot is not reported: health says %q, and the log says\n%s", reason, log.text())
 	}
 	mustDo(t, clients[1], "SAVE")

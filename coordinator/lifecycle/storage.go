@@ -271,6 +271,7 @@ func (s *Storage) ApplySettings(cfg *LogSettings) {
 type LogStatus struct {
 	On, Full bool // Full is true if the disk is out of space
 	Bytes    int64
+	Stalled  bool // a write or a sync has failed, so nothing commits
 	persist.Stats
 }
 
@@ -280,6 +281,7 @@ func (s *Storage) Status() (st LogStatus) {
 	defer s.mu.Unlock()
 	if s.store != nil {
 		st = LogStatus{On: true, Full: s.store.Full(), Bytes: s.store.Bytes(), Stats: s.store.Stats()}
+		st.Stalled = s.store.Failed()
 		st.Running = s.checkpointing.Load() // true as soon as a checkpoint has been requested
 	}
 	return st

@@ -184,7 +184,7 @@ func (sv *Saver) Status() SaveStatus {
 	}
 	if files := sv.unloaded.Load(); files != nil {
 		for _, f := range *files {
-			file := stats.SnapshotFile{Path: f.Path, Modified: f.Modified.UnixMilli()}
+			file := stats.SnapshotFile{Path: f.Path, Modified: f.Modified.UnixMilli(), Newer: f.Newer}
 			if f.Slots != nil {
 				file.Partial, file.Slots, file.SlotCount = true, f.Slots.String(), f.Slots.Len()
 			}

@@ -71,10 +71,12 @@ func (sv *Saver) CheckFiles() {
 		if prev != nil && slices.ContainsFunc(*prev, func(old dump.Stored) bool { return old.Path == f.Path }) {
 			continue
 		}
+		action := fmt.Sprintf("add its missing keys with `troupe import --merge %s`", suggest.Quote(f.Path))
+		if f.Newer {
+			action = "it is newer than the loaded snapshot, so import it as `troupe cluster status` advises"
+		}
 		sv.opts.Logger.Warn("snapshot file holds data that the cluster has not loaded; it will not be overwritten",
 			"file", f.Path, "modified", f.Modified.Format(time.RFC3339),
-			"action", fmt.Sprintf(
-				"add its missing keys with `troupe import --merge %s`; then move it out of the directory",
-				suggest.Quote(f.Path)))
+			"action", action+"; then move it out of the directory")
 	}
 }

@@ -50,6 +50,7 @@ type Vitals struct {
 	Evicts          bool    `json:"evicts"`            // the node evicts at maxmemory, so being full is normal
 	DiskUsage       float64 `json:"disk_usage"`        // used fraction of the change log's disk, from 0 to 1
 	DiskFull        bool    `json:"disk_full"`         // the disk accepts no more writes
+	LogStalled      bool    `json:"log_stalled"`       // the disk has failed a write, so the log commits nothing
 	TooFewReplicas  bool    `json:"too_few_replicas"`  // writes are refused because of min-replicas-to-write
 	MinReplicas     int     `json:"min_replicas"`      // min-replicas-to-write, or 0 if it is turned off
 	SyncMillis      int64   `json:"fsync_ms"`          // duration of the last fsync of the change log
@@ -101,6 +102,8 @@ type Access struct {
 type SnapshotFile struct {
 	Path     string `json:"path"`
 	Modified int64  `json:"modified"` // Unix milliseconds
+	// Newer is true if the file holds a later state of the snapshot that the cluster loaded.
+	Newer bool `json:"newer,omitempty"`
 	// Partial is true if the file covers only some slots. Slots then lists their ranges, and SlotCount counts them.
 	Partial   bool   `json:"partial,omitempty"`
 	Slots     string `json:"slots,omitempty"`

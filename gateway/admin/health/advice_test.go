@@ -94,6 +94,11 @@ func TestAdviceFitsTheSituation(t *testing.T) {
 			withoutShards(st, 1, topology.Down)
 			st.Nodes[0].BadDisk = true
 		}, []string{"a has given up its shards, because its disk is full or failing."}, "stopped responding"},
+		"the only node for a replica is waiting for its disk": {func(_ *Cluster, st *control.ClusterStatus) {
+			withoutShards(st, 1, topology.Down)
+			withoutShards(st, 2, topology.Leaving)
+			st.Nodes[0].BadDisk, st.Nodes[2].InSync = true, nil
+		}, []string{"hold a replica. Free up space on the disk of a"}, "Restart a"},
 		"a new node has no data": {func(_ *Cluster, st *control.ClusterStatus) {
 			withoutShards(st, 1, topology.Up)
 			st.Nodes[2].InSync = []topology.MemberNumber{2}
@@ -124,6 +129,9 @@ func TestAdviceFitsTheSituation(t *testing.T) {
 		"primary on a full disk": {func(c *Cluster, _ *control.ClusterStatus) {
 			c.Nodes[1].Vitals.DiskFull = true
 		}, []string{"Drain b: `troupe cluster drain b`"}, reassurance},
+		"primary whose log cannot commit": {func(c *Cluster, _ *control.ClusterStatus) {
+			c.Nodes[1].Vitals.DiskFull, c.Nodes[1].Vitals.LogStalled = true, true
+		}, []string{"b is refusing writes", "Free up space"}, "cluster drain"},
 		"missing replica does not fit": {func(c *Cluster, st *control.ClusterStatus) {
 			oversizedReplica(c)
 			st.Nodes[0].InSync = nil

@@ -112,6 +112,11 @@ func checkDiskFull(n *nodeStats) *Finding {
 	f := &Finding{Name: "disk_full", Level: Critical,
 		Summary: n.name + " is refusing writes, because it cannot write to its disk.",
 		Detail:  "Reads still work. Free up space on that disk, and writes resume automatically."}
+	if n.Vitals.LogStalled {
+		f.Detail = "Its log cannot commit, so reads of recently written keys wait too, and a drain cannot finish. " +
+			"Free up space on that disk or repair it, and writes resume automatically."
+		return f
+	}
 	up := upDataNodes(n.status)
 	if len(up) > 1 && slices.Contains(up, n.status.Node(topology.MemberNumber(n.Number))) {
 		f.Detail += " If you cannot, drain the node to move its shards to other nodes, and do not restart it until " +

@@ -89,15 +89,19 @@ func replicationAdvice(c *Cluster) string {
 	return automatic
 }
 
-// restartOrAdd says how to get another node. It does not advise restarting a failed node whose shards would be emptied.
+// restartOrAdd says how to get another node. It does not advise restarting a failed node whose shards would be emptied,
+// or one that is waiting for its disk and rejoins by itself.
 func restartOrAdd(failed []*control.NodeStatus) string {
 	safe := slices.DeleteFunc(slices.Clone(failed), func(n *control.NodeStatus) bool {
-		return n.Shards > 0 && !n.OnDisk
+		return n.Shards > 0 && !n.OnDisk || stoppedForDisk(n)
 	})
-	if len(safe) == 0 {
-		return "Add a node."
+	if len(safe) > 0 {
+		return "Restart " + joinNames(safe) + ", or add a node."
 	}
-	return "Restart " + joinNames(safe) + ", or add a node."
+	if i := slices.IndexFunc(failed, stoppedForDisk); i >= 0 {
+		return "Free up space on the disk of " + DisplayName(failed[i]) + " or repair it, or add a node."
+	}
+	return "Add a node."
 }
 
 // checkNodeCount reports a cluster that has too few data nodes for its replication factor, once the nodes that are

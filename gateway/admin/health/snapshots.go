@@ -44,23 +44,32 @@ func checkUnloadedSnapshots(c *Cluster) *Finding {
 			len(files), joinNames(nodes))
 	}
 	details := []string{"The cluster may lack keys or serve old values."}
-	for _, f := range files {
-		details = append(details, f.advice())
+	replacement := slices.IndexFunc(files, func(f unloadedFile) bool { return f.Newer && !f.Partial })
+	for i, f := range files {
+		details = append(details, f.advice(i == replacement))
 	}
 	details = append(details, "A merge adds the keys that the cluster lacks, and deletes none. Existing keys keep "+
-		"their values unless you add --overwrite. Troupe never overwrites such a file, so move it out of its "+
-		"directory when you no longer need it.")
+		"their values unless you add --overwrite. An import does not end this alert: afterwards, move the file out "+
+		"of its directory. Until then, Troupe never overwrites it.")
 	return warning("snapshot_not_loaded", summary, strings.Join(details, " "))
 }
 
-func (f *unloadedFile) advice() string {
+// advice describes the file and how to load it. If mayReplace is true, it also offers to replace the cluster's data.
+func (f *unloadedFile) advice(mayReplace bool) string {
 	covers := "all slots"
 	if f.Partial {
 		covers = "only " + DescribeSlots(f.SlotCount, f.Slots)
 	}
-	return fmt.Sprintf("%s on %s was saved at %s and covers %s. To load it, run `troupe import --merge %s` on that "+
-		"machine.", f.Path, DisplayName(f.node), time.UnixMilli(f.Modified).UTC().Format(time.RFC3339), covers,
-		suggest.Quote(f.Path))
+	text := fmt.Sprintf("%s on %s was saved at %s and covers %s. ",
+		f.Path, DisplayName(f.node), time.UnixMilli(f.Modified).UTC().Format(time.RFC3339), covers)
+	path := suggest.Quote(f.Path)
+	if !mayReplace {
+		return text + "To load it, run `troupe import --merge " + path + "` on that machine."
+	}
+	return text + "It is newer than the snapshot that the cluster loaded. To restore exactly its data, run " +
+		"`troupe import " + path + "` on that machine, which loses all writes since the cluster loaded the older " +
+		"snapshot. To keep those writes, run `troupe import --merge " + path + "` instead, which also keeps the " +
+		"older snapshot's stale values and the keys that were deleted after it."
 }
 
 // DescribeSlots describes the slots of a partial snapshot, given their number and their ranges.

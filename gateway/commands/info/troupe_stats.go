@@ -51,6 +51,7 @@ func (rp *Reporter) troupeStats(s *session.Session, r *session.LocalCall) {
 		return
 	}
 	r.QueryPeers(s, func(r *session.LocalCall, replies session.PeerReplies) {
+		s.Conn.SkipCommitWait() // see session.Command.Diagnostic
 		local, err := json.Marshal(rp.NodeStats(r.Args))
 		nodes := []json.RawMessage{local}
 		replies.Each(func(_ topology.MemberNumber, v reply.Value) {
@@ -161,7 +162,7 @@ func (rp *Reporter) vitals(saves *snapshot.SaveStatus) stats.Vitals {
 		Import: rp.Importer.Stats(), TooFewReplicas: srv.Admission.TooFewReplicas(limits),
 		Trend: s.History.Trend(now.Unix()), MaxClients: limits.MaxClients, MaxOutputBuffer: unsent,
 		Evicts:    limits.MaxMemory > 0 && strings.HasPrefix(rp.Settings.Value("maxmemory-policy"), "allkeys"),
-		DiskUsage: float64(s.DiskUsage.Load()) / 1000, DiskFull: saves.Log.Full,
+		DiskUsage: float64(s.DiskUsage.Load()) / 1000, DiskFull: saves.Log.Full, LogStalled: saves.Log.Stalled,
 		SyncMillis: saves.Log.SyncDuration.Milliseconds(), SaveFailed: saves.Failed,
 		Panics: recoveredPanics(srv), LargestKey: s.Survey.Largest(now),
 		AlertSilence: rp.Settings.Value("alert-silence"), Spanning: srv.Stats.Spanning.Top(now.UnixMilli()),

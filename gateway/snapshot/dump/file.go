@@ -94,6 +94,7 @@ func (f *File) Unloaded(current Lineage) (found []Stored) {
 			continue
 		}
 		if used = n + 1; (n == 0 || s.fromTroupe) && !s.obsolete(current) {
+			s.Newer = s.lineage.Supersedes(current.ancestors())
 			found = append(found, s)
 		}
 	}

@@ -63,6 +63,9 @@ func (l Lineage) Supersedes(other Lineage) bool {
 	return slices.ContainsFunc(l, func(o Origin) bool { return o.Run == last.Run && o.Sequence >= last.Sequence })
 }
 
+// ancestors returns the lineage of the snapshot from which the data was loaded. It is empty if there was none.
+func (l Lineage) ancestors() Lineage { return l[:max(0, len(l)-1)] }
+
 // related reports whether two lineages have a run in common.
 func (l Lineage) related(other Lineage) bool {
 	return slices.ContainsFunc(l, func(a Origin) bool {

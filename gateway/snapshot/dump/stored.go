@@ -18,6 +18,8 @@ type Stored struct {
 	Path     string
 	Modified time.Time
 	Slots    *SlotSet // the slots of a partial snapshot, or nil
+	// Newer is set by File.Unloaded if the file holds a later state of the snapshot that the cluster loaded.
+	Newer bool
 
 	stamp      string
 	lineage    Lineage // nil if the file cannot be read
