@@ -5,7 +5,8 @@ import "github.com/troupedb/troupe/actors/topology"
 // Recover turns s into the state of a new cluster with the given ID, after a permanent loss of quorum. It keeps only
 // the members for which the function present returns true. The missing members' shards fail over to surviving replicas
 // where possible, and restart empty otherwise. Recover bypasses the log, so the other surviving members receive the
-// result as a snapshot.
+// result as a snapshot. If it returns an error, s is unchanged. The error is NoEligibleMember if no survivor can hold
+// the shards.
 func (s *State) Recover(id string, present func(*Member) bool, loads *Loads, at int64) error {
 	if s.clusterID == "" || !isID(id) {
 		return Malformed
@@ -19,8 +20,7 @@ func (s *State) Recover(id string, present func(*Member) bool, loads *Loads, at 
 	}
 	next.origin, _ = s.Origin()
 	next.clusterID, next.recoveries = id, s.recoveries+1
-	*s = *next
-	return nil
+	return s.Restore(next.Snapshot()) // Restore validates the result, as every node will when it loads the snapshot.
 }
 
 // Rebuild reconstructs a lost catalog from the one remaining member and the shards on its disk. bootstrap must come
@@ -72,7 +72,8 @@ func (s *State) removeMissingMembers(present func(*Member) bool, loads *Loads, a
 		if present(m) && s.mayHaveStopped(m) { // The member is evidently still running, and may need to be promoted.
 			m.Restarting, m.Stop = false, topology.NotStopping
 		}
-		m.setState(!present(m), at, s.epoch+1)
+		// A member that was failed over has no incarnation, so it stays down until its new process has rejoined.
+		m.setState(!present(m) || m.Incarnation == 0, at, s.epoch+1)
 	}
 	if len(missing) == len(s.members) {
 		return NoEligibleMember
