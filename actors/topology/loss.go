@@ -12,13 +12,16 @@ const (
 	LossStaleReplica
 	// LossPowerFailure means that a machine restarted before its last writes were durable, and no replica had them.
 	LossPowerFailure
+	// LossStaleRecovery means that the cluster was recovered from members that had been down. The missing members may
+	// have continued without them, so any shard may lack writes.
+	LossStaleRecovery
 	// LossKinds is the number of kinds.
 	LossKinds
 )
 
 // String returns the name of the kind in logs and in JSON.
 func (k LossKind) String() string {
-	return [...]string{"emptied", "stale_replica", "power_failure"}[k]
+	return [...]string{"emptied", "stale_replica", "power_failure", "stale_recovery"}[k]
 }
 
 // Loss records that committed writes were lost, or may have been. The catalog keeps the record until an operator

@@ -20,6 +20,10 @@ const recoverTimeout = 30 * time.Second
 const splitBrainWarning = "Make sure that the missing nodes are really stopped. If they are only unreachable from " +
 	"here, you will end up with two clusters that both accept writes (split brain)."
 
+const staleWarning = "The surviving nodes have been down and may be stale. If the missing nodes continued without " +
+	"them, every shard loses the writes since then. Afterwards, add the missing keys from the whole of the newest " +
+	"backup with `troupe import --merge FILE`."
+
 func recoverCommand(node *nodeClient) *cobra.Command {
 	var confirmer confirmation
 	cmd := &cobra.Command{
@@ -45,19 +49,11 @@ func recoverCluster(c *cobra.Command, node *nodeClient, confirmer *confirmation)
 	if err != nil {
 		return err
 	}
-	m := st.Missing
-	if m == nil {
-		return errors.New("this node has quorum, so there is nothing to recover; to remove a node that is " +
-			"permanently down, run `troupe cluster remove NODE`")
+	prompt, err := recoveryPrompt(st)
+	if err != nil {
+		return err
 	}
-	if m.Rejection != "" {
-		return errors.New("a recovery could cause a split brain: " + m.Rejection)
-	}
-	if err := confirmer.confirm(c,
-		fmt.Sprintf("Missing nodes: %s, with %s and %s that no other node has.\n"+
-			"Recovering without them permanently loses these keys, even if the nodes come back.\n"+
-			splitBrainWarning,
-			strings.Join(m.Nodes, ", "), plural(m.Shards, "shard"), formatKeys(m.Keys))); err != nil {
+	if err := confirmer.confirm(c, prompt); err != nil {
 		return err
 	}
 	if _, err := node.call("TROUPE", "RECOVER", "YES"); err != nil {
@@ -66,16 +62,56 @@ func recoverCluster(c *cobra.Command, node *nodeClient, confirmer *confirmation)
 	return waitUntilAvailable(c.Context(), node, c.OutOrStdout())
 }
 
+// recoveryPrompt describes what a recovery would lose. It returns an error if a recovery is not possible on the node.
+func recoveryPrompt(st *control.ClusterStatus) (string, error) {
+	m := st.Missing
+	switch {
+	case m == nil:
+		return "", errors.New("this node has quorum, so there is nothing to recover; to remove a node that is " +
+			"permanently down, run `troupe cluster remove NODE`")
+	case m.Rejection != "":
+		return "", errors.New("a recovery could cause a split brain: " + m.Rejection)
+	case m.Refusal != "":
+		return "", errors.New(m.Refusal)
+	case st.LacksCatalog() && m.Newest != nil:
+		return "", fmt.Errorf("this node has lost its catalog, so a recovery here would discard the other nodes' "+
+			"data; %s has the catalog, so run `%s`", m.Newest.Name, m.Newest.RecoverCommand())
+	case len(m.Nodes) == 0 && len(m.WithoutCatalog) == 0:
+		return "", errors.New("no node is missing, so there is nothing to recover; wait for the leader election")
+	}
+	var lines []string
+	if len(m.Nodes) > 0 {
+		lines = append(lines, fmt.Sprintf("Missing nodes: %s, with %s and %s that no other node has.",
+			strings.Join(m.Nodes, ", "), plural(m.Shards, "shard"), formatKeys(m.Keys)),
+			"Recovering without them permanently loses these keys, even if the nodes come back.", splitBrainWarning)
+	}
+	if len(m.WithoutCatalog) > 0 && !st.LacksCatalog() {
+		lines = append(lines, "Nodes without a catalog: "+strings.Join(m.WithoutCatalog, ", ")+
+			". They keep their data and receive the recovered catalog.")
+	}
+	if m.Stale {
+		lines = append(lines, staleWarning)
+	}
+	if m.Newest != nil {
+		lines = append(lines, fmt.Sprintf("%s has a newer catalog and will perform the recovery, so this summary may "+
+			"be outdated. For an accurate one, run `%s` instead.", m.Newest.Name, m.Newest.RecoverCommand()))
+	}
+	return strings.Join(lines, "\n"), nil
+}
+
 // waitUntilAvailable waits until all shards are available, and shows the count in the meantime.
 func waitUntilAvailable(ctx context.Context, node *nodeClient, out io.Writer) error {
 	p := progressLine{w: out, isTerminal: terminal.IsTerminal(out)}
 	for end := time.Now().Add(recoverTimeout); ; {
 		st, err := node.status()
-		if err != nil {
+		// A node that is switching to the recovered cluster has no status for a moment.
+		summary := "waiting for this node to join the recovered cluster"
+		if err == nil {
+			summary = fmt.Sprintf("%d of %d shards are available", availableShards(st), len(st.Shards))
+		} else if time.Now().After(end) {
 			return p.finish(err)
 		}
-		summary := fmt.Sprintf("%d of %d shards are available", availableShards(st), len(st.Shards))
-		if allShardsAvailable(st) {
+		if err == nil && allShardsAvailable(st) {
 			result := fmt.Sprintf("Recovery complete: %s, %s, all available.",
 				plural(len(st.Nodes), "node"), plural(len(st.Shards), "shard"))
 			if len(st.Losses) > 0 {

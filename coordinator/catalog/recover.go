@@ -23,6 +23,12 @@ func (s *State) Recover(id string, present func(*Member) bool, loads *Loads, at 
 	return s.Restore(next.Snapshot()) // Restore validates the result, as every node will when it loads the snapshot.
 }
 
+// RecordStaleRecovery records that any shard may have lost writes in the recovery that has just taken place, because
+// the missing members may have continued without the survivors. Like Recover, it bypasses the log.
+func (s *State) RecordStaleRecovery(at int64) {
+	s.recordLoss(topology.Loss{Kind: topology.LossStaleRecovery, At: at, Shards: len(s.shards)})
+}
+
 // Rebuild reconstructs a lost catalog from the one remaining member and the shards on its disk. bootstrap must come
 // from NewBootstrap. Like Recover, Rebuild bypasses the log.
 func Rebuild(bootstrap *Entry, origin string, recoveries int, stored []topology.StoredShard) (*State, error) {
@@ -56,7 +62,11 @@ func Rebuild(bootstrap *Entry, origin string, recoveries int, stored []topology.
 		sh.SinceEpoch, sh.LostBefore = max(storedShard.Epoch, 1), 0
 		sh.Epoch, sh.SourceMoveID = sh.SinceEpoch+1, storedShard.MoveID
 	}
-	next.recordLoss(topology.Loss{Kind: topology.LossEmptied, At: bootstrap.GetBootstrap().GetAt(), Shards: missing})
+	at := bootstrap.GetBootstrap().GetAt()
+	next.recordLoss(topology.Loss{Kind: topology.LossEmptied, At: at, Shards: missing})
+	if missing > 0 { // There were other members, which may have continued without this one.
+		next.RecordStaleRecovery(at)
+	}
 	return next, next.check()
 }
 

@@ -195,8 +195,8 @@ func (c *Cluster) handleRequests() {
 	t.HandleRequest(kindSeal, c.sealer.handleSeal)
 	t.HandleRequest(kindReport, c.reports.handleRequest)
 	t.HandleRequest(kindRebalance, c.leader.handleRebalance)
-	t.HandleRequest(kindLogPosition, c.recoverer.handleLogPosition)
-	t.HandleRequest(kindRecover, c.recoverer.handleRecover)
+	t.HandleRequest(kindCheckLog, c.recoverer.handleCheckLog)
+	t.HandleRequest(kindForwardRecover, c.recoverer.handleRecover)
 	t.HandleRequest(kindCheckMembership, c.recoverer.handleCheckMembership)
 	t.HandleRequest(kindRecoveryPoint, RecoveryPoints{c}.handleRequest)
 }

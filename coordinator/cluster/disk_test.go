@@ -362,7 +362,7 @@ func TestRecoverAtStart(t *testing.T) {
 		g.wait("a message about the missing nodes", func() bool { return n.log.contains("needs 2 of its 3 voters") })
 	}
 	pending := survivors[0].log.pending.Load()
-	g.wait("the other survivor", func() bool { return len(pending.Missing().Nodes) == 2 })
+	g.wait("the other survivor", func() bool { return len(pending.Missing(t.Context()).Nodes) == 2 })
 	if err := pending.Recover(testContext(t)); err != nil {
 		t.Fatal(err, survivors[0].log.text.String(), survivors[1].log.text.String())
 	}
@@ -378,6 +378,9 @@ func TestRecoverAtStart(t *testing.T) {
 		if kept := slices.Contains(survivorNumbers, before.Assignments[i].Primary); kept == (p.LostAt != 0) {
 			t.Errorf("shard %d was %+v, now %+v", i, before.Assignments[i], p)
 		}
+	}
+	if !slices.ContainsFunc(g.nodes[0].Topology().Losses, isStaleRecovery) {
+		t.Error("no loss says that the survivors may be stale")
 	}
 }
 
@@ -398,9 +401,9 @@ func TestRebuild(t *testing.T) {
 	n = newNode(o)
 	started := make(chan error, 1)
 	go func() { started <- n.boot(testContext(t)) }()
-	g.wait("instructions in the log", func() bool { return n.log.contains("`troupe cluster recover` to continue") })
+	g.wait("instructions in the log", func() bool { return n.log.contains("no catalog log") })
 	pending := n.log.pending.Load()
-	if m := pending.Missing(); m.Shards != 0 || pending.Topology().Assignments[11].Primary != 1 {
+	if m := pending.Missing(t.Context()); m.Shards != 0 || pending.Topology().Assignments[11].Primary != 1 {
 		t.Errorf("missing: %+v", m)
 	}
 	if err := pending.Recover(testContext(t)); err != nil {

@@ -214,8 +214,8 @@ func (j *joiner) joinProgress(err error) string {
 	progress := j.raft.quorumProgress()
 	namesMissingNodes := progress != ""
 	if j.data.isOrphan() {
-		progress = fmt.Sprintf("--dir %s contains data but no catalog log: waiting for another node of the cluster. "+
-			"If none remains, run `troupe cluster recover` to continue with this node's data", j.opts.Dir)
+		progress = fmt.Sprintf("--dir %s contains data but no catalog log: waiting for the other nodes of the "+
+			"cluster. If they cannot form a quorum, `troupe cluster status` says how to continue", j.opts.Dir)
 	}
 	if progress == "" {
 		progress = "trying to join the cluster: " + err.Error()

@@ -23,7 +23,7 @@ const (
 	kindReport        // request to the leader: return the members' heartbeat reports
 	kindBootstrapVote // request: vote for the sender to bootstrap the cluster
 	kindIncarnation   // request: return the recipient's incarnation
-	kindLogPosition   // request: return the term and index of the last Raft entry
+	kindLogPosition   // request: return the recipient's logPosition
 	kindRecover       // request: recover the cluster
 	kindMembership    // request: check whether the sender is a member
 	kindRecoveryPoint // request from the leader: a recovery.Request
@@ -34,6 +34,12 @@ const (
 
 // kindCheckMembership is sent by a node that has learned that its cluster was recovered under a new ID.
 const kindCheckMembership = transport.AllowCrossCluster | kindMembership
+
+// kindCheckLog may be sent by a node that has lost its catalog, and with it the cluster's current ID.
+const kindCheckLog = transport.AllowCrossCluster | kindLogPosition
+
+// kindForwardRecover carries the sender's cluster ID as its payload, because the recipient responds under a new one.
+const kindForwardRecover = transport.AllowCrossCluster | kindRecover
 
 // Requests that a node may send before it is a member.
 const (

@@ -32,14 +32,13 @@ func (p PendingNode) Topology() *topology.Topology {
 }
 
 // Missing returns the nodes and data that Recover would abandon.
-func (p PendingNode) Missing() Missing {
+func (p PendingNode) Missing(ctx context.Context) Missing {
+	m := p.c.Missing(ctx)
 	if p.c.data.isOrphan() {
-		return Missing{
-			Nodes: []string{"all other nodes"}, Shards: shardCount(p.Topology(), 0),
-			Keys: Unknown, Rejection: p.c.net.rejections.advice(),
-		}
+		m.Nodes, m.Shards, m.Keys = []string{"all other nodes"}, shardCount(p.Topology(), 0), Unknown
+		m.Stale, m.WithoutCatalog = m.Shards > 0, []string{p.c.opts.Name}
 	}
-	return p.c.Missing()
+	return m
 }
 
 // Recover forces the cluster to continue without the nodes that are not up. Any data that exists only on those nodes is

@@ -232,10 +232,14 @@ func (g *raftGroup) quorumProgress() string {
 		return progress
 	}
 	slices.Sort(absent)
-	return fmt.Sprintf("waiting for quorum: the catalog needs %d of its %d voters (1, 3 or 5 nodes vote), but %s "+
-		"missing: %s. Start the missing nodes. Only if they are permanently lost, run `troupe cluster recover`, which "+
-		"discards the data that only they have",
+	progress := fmt.Sprintf("waiting for quorum: the catalog needs %d of its %d voters (1, 3 or 5 nodes vote), but %s "+
+		"missing: %s. Start the missing nodes",
 		quorum, len(st.Conf.Voters), countWithVerb(len(absent)), strings.Join(absent, "; "))
+	if g.opts.Witness { // A witness cannot recover the cluster by itself.
+		return progress
+	}
+	return progress + ". Only if they are permanently lost, run `troupe cluster recover`, which discards the data " +
+		"that only they have"
 }
 
 func countWithVerb(n int) string {

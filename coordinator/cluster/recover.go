@@ -1,12 +1,12 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"net"
-	"strconv"
+	"slices"
 	"time"
 
 	"github.com/troupedb/troupe/actors/membership"
@@ -25,7 +25,11 @@ var (
 		"that is permanently down, run `troupe cluster remove NODE`")
 	errElecting           = errors.New("a quorum of voters is up again and is electing a catalog leader")
 	errRecoveryInProgress = errors.New("a recovery is already in progress")
+	errAlreadyRecovered   = errors.New("the cluster has already been recovered on another node")
 	errNoCatalog          = errors.New("this node has no copy of the catalog: run the command against a node that does")
+	errNoDataNode         = errors.New("no running node can take over the shards, because each is a witness, is " +
+		"leaving or has been failed over: start a data node that has its --dir, or else restore a backup into a " +
+		"new cluster")
 )
 
 // recoveryRequestTimeout limits requests to other survivors during a recovery.
@@ -38,6 +42,15 @@ type Missing struct {
 	Keys   int64 // Unknown if some shards have no reported count
 	// Rejection describes a failing handshake with a running node, which rules out a recovery. It is usually empty.
 	Rejection string
+	// Refusal says why the running nodes are not enough for a recovery. It is usually empty.
+	Refusal string
+	// Stale is true if all survivors have restarted, so that the missing nodes may have continued without them.
+	Stale bool
+	// WithoutCatalog names the running nodes that have lost their catalog log, and therefore cannot vote.
+	WithoutCatalog []string
+	// Newest is the running node with the newest catalog, or nil if that is the local node. Its view of what is missing
+	// supersedes this one.
+	Newest *membership.Member
 }
 
 // recoverer forces a cluster that has lost quorum to continue. If another node performed the recovery, recoverer moves
@@ -53,7 +66,7 @@ type recoverer struct {
 	data    *localData
 }
 
-// missing returns the nodes and data that a recovery would abandon.
+// missing returns the nodes and data that a recovery would abandon, according to the local catalog.
 func (rc *recoverer) missing() (m Missing) {
 	m.Rejection = rc.net.rejections.advice()
 	rc.store.read(func(s *catalog.State) {
@@ -68,8 +81,42 @@ func (rc *recoverer) missing() (m Missing) {
 				m.Nodes = append(m.Nodes, member.Name)
 			}
 		}
+		m.Stale = rc.mayBeStale(s)
 	})
 	return m
+}
+
+// assess is like missing, but also asks the other survivors for their catalogs to find out whether and where a recovery
+// should run.
+func (rc *recoverer) assess(ctx context.Context) Missing {
+	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
+	defer cancel()
+	m, logs := rc.missing(), rc.surveyLogs(ctx)
+	if rc.data.isOrphan() {
+		m.Newest = logs.newest
+	} else if rc.checkQuorumLost(logs.withoutCatalog) == nil {
+		m.Newest, m.WithoutCatalog = logs.newest, logs.withoutCatalog
+		if m.Newest == nil {
+			if err := rc.rehearse(); err != nil {
+				m.Refusal = err.Error()
+			}
+		}
+	}
+	return m
+}
+
+// mayBeStale reports whether members are missing and every survivor has restarted since s last recorded it. No survivor
+// then knows whether the missing members continued to accept writes.
+func (rc *recoverer) mayBeStale(s *catalog.State) bool {
+	isMissing := func(m catalog.Member) bool { return !rc.net.isPresent(&m) }
+	keptRunning := func(m catalog.Member) bool {
+		if m.ID == rc.self.id.ID {
+			return m.Incarnation == rc.self.incarnation
+		}
+		node, ok := rc.net.nodes.lookup(m.ID)
+		return ok && node.Status == membership.Alive && node.Incarnation == m.Incarnation
+	}
+	return slices.ContainsFunc(s.Members(), isMissing) && !slices.ContainsFunc(s.Members(), keptRunning)
 }
 
 // run implements Cluster.Recover.
@@ -81,26 +128,34 @@ func (rc *recoverer) run(ctx context.Context) error {
 	if advice := rc.net.rejections.advice(); advice != "" && !rc.lease.valid() {
 		return errors.New("a recovery could cause a split brain: " + advice)
 	}
+	surveyCtx, cancel := context.WithTimeout(ctx, recoveryRequestTimeout)
+	defer cancel()
+	logs := rc.surveyLogs(surveyCtx)
 	if rc.data.isOrphan() {
+		if n := logs.newest; n != nil {
+			return fmt.Errorf("this node has lost its catalog, so a recovery here would discard the other nodes' "+
+				"data: run the command against %s, which has the catalog (--host %s --port %d)",
+				n.Name, n.Addr, n.ClientPort)
+		}
+		if logs.err != nil {
+			return logs.err
+		}
 		return rc.rebuildCatalog()
 	}
-	if err := rc.checkQuorumLost(); err != nil {
+	if err := cmp.Or(rc.checkQuorumLost(logs.withoutCatalog), logs.err); err != nil {
 		return err
 	}
-	longestLogAddr, err := rc.longestLog(ctx)
-	if err != nil {
-		return err
-	}
-	if longestLogAddr != "" {
-		_, err := rc.net.transport.Request(ctx, longestLogAddr, kindRecover, nil)
+	if logs.newest != nil {
+		clusterID := []byte(rc.net.clusterID())
+		_, err := rc.net.transport.Request(ctx, controlAddr(logs.newest), kindForwardRecover, clusterID)
 		return err
 	}
 	return rc.forceNewCluster()
 }
 
 // checkQuorumLost returns nil if the cluster has lost quorum. Otherwise it returns an error that explains why a
-// recovery is not possible.
-func (rc *recoverer) checkQuorumLost() error {
+// recovery is not possible. withoutCatalog names the members that are running but cannot vote.
+func (rc *recoverer) checkQuorumLost(withoutCatalog []string) error {
 	if rc.raft.runner() == nil || rc.store.topology() == nil {
 		return errNoCatalog
 	}
@@ -111,7 +166,7 @@ func (rc *recoverer) checkQuorumLost() error {
 	present := 0
 	rc.store.read(func(s *catalog.State) {
 		for _, id := range st.Conf.Voters {
-			if m := s.ByRaftID(id); m != nil && rc.net.isPresent(m) {
+			if m := s.ByRaftID(id); m != nil && rc.net.isPresent(m) && !slices.Contains(withoutCatalog, m.Name) {
 				present++
 			}
 		}
@@ -122,73 +177,56 @@ func (rc *recoverer) checkQuorumLost() error {
 	return nil
 }
 
-// longestLog finds the survivor with the most up-to-date Raft log. It returns that node's address, or "" if it is the
-// local node. That log contains every committed entry that any survivor has.
-func (rc *recoverer) longestLog(ctx context.Context) (addr string, err error) {
-	ctx, cancel := context.WithTimeout(ctx, recoveryRequestTimeout)
-	defer cancel()
-	var others []catalog.Member
-	rc.store.read(func(s *catalog.State) {
-		for _, m := range s.Members() {
-			if m.ID != rc.self.id.ID && rc.net.isPresent(&m) {
-				others = append(others, m)
-			}
-		}
-	})
-	best := rc.raft.status()
-	for i := range others {
-		peerAddr := rc.net.actorAddr(&others[i].Member)
-		b, err := rc.net.transport.Request(ctx, peerAddr, kindLogPosition, nil)
-		if err != nil {
-			return "", fmt.Errorf("node %s is up but did not report its log position (%w): try again, or stop that "+
-				"node to recover without it",
-				others[i].Name, err)
-		}
-		d := decoder{b: b}
-		term, last := d.uint(), d.uint()
-		if d.bad {
-			return "", errMalformed
-		}
-		if term > best.LastTerm || term == best.LastTerm && last > best.Last {
-			best.LastTerm, best.Last, addr = term, last, peerAddr
-		}
-	}
-	return addr, nil
-}
-
-// handleLogPosition responds to a query from longestLog.
-func (rc *recoverer) handleLogPosition(context.Context, transport.From, []byte) ([]byte, error) {
-	r := rc.raft.runner()
-	if r == nil {
-		return nil, errNoLeader
-	}
-	st := r.Status()
-	return binary.AppendUvarint(binary.AppendUvarint(nil, st.LastTerm), st.Last), nil
-}
-
 // handleRecover runs a recovery on behalf of another survivor, which found this node's log to be the longest.
-func (rc *recoverer) handleRecover(ctx context.Context, _ transport.From, _ []byte) ([]byte, error) {
+func (rc *recoverer) handleRecover(ctx context.Context, _ transport.From, clusterID []byte) ([]byte, error) {
+	if string(clusterID) != rc.net.clusterID() {
+		return nil, errAlreadyRecovered
+	}
 	return nil, rc.run(ctx)
+}
+
+// recovered returns the state that a recovery would turn the given snapshot into.
+func (rc *recoverer) recovered(snapshot []byte) (*catalog.State, error) {
+	next, restart := catalog.New(), catalog.RestartInfo{}
+	if err := next.Restore(snapshot); err != nil {
+		return nil, err
+	}
+	if rc.opts.Disk != nil && rc.self.hooks.Load() == nil {
+		restart = rc.opts.Disk.RestartInfo()
+	}
+	next = next.AfterRestart(rc.self.id.ID, restart)
+	stale, at := rc.mayBeStale(next), rc.opts.Clock.UnixMilli()
+	var err error
+	rc.reports.withLoads(func(loads *catalog.Loads) { err = next.Recover(newID(), rc.net.isPresent, loads, at) })
+	switch {
+	case errors.Is(err, catalog.NoEligibleMember):
+		return nil, errNoDataNode
+	case err != nil:
+		return nil, fmt.Errorf("the recovered catalog would be invalid: %w", err)
+	case stale:
+		next.RecordStaleRecovery(at)
+	}
+	return next, nil
+}
+
+// rehearse returns the error with which a recovery of the current state would fail. It changes nothing.
+func (rc *recoverer) rehearse() error {
+	_, err := rc.recovered(rc.store.Snapshot())
+	return err
 }
 
 // forceNewCluster makes this node the only voter of a new Raft group that continues from its catalog state.
 func (rc *recoverer) forceNewCluster() error {
-	missing, restart := rc.missing(), catalog.RestartInfo{}
-	if rc.opts.Disk != nil && rc.self.hooks.Load() == nil {
-		restart = rc.opts.Disk.RestartInfo()
+	if err := rc.rehearse(); err != nil { // ForceNewGroup stops Raft even if it fails.
+		return err
 	}
+	missing := rc.missing()
 	r, err := rc.raft.runner().ForceNewGroup(func() (applied uint64, err error) {
-		rc.store.mutate(func(s *catalog.State) {
-			next := s.AfterRestart(rc.self.id.ID, restart)
-			rc.reports.withLoads(func(loads *catalog.Loads) {
-				err = next.Recover(newID(), rc.net.isPresent, loads, rc.opts.Clock.UnixMilli())
-			})
-			if err == nil {
-				*s = *next
-			}
-			applied = s.Applied()
-		})
-		return applied, err
+		next, err := rc.recovered(rc.store.Snapshot()) // The state now includes the uncommitted entries.
+		if err != nil {
+			return 0, err
+		}
+		return rc.install(next), nil
 	})
 	if err != nil {
 		return fmt.Errorf("cannot recover the catalog on this node (%w): restart the node", err)
@@ -197,6 +235,12 @@ func (rc *recoverer) forceNewCluster() error {
 	rc.opts.Logger.Warn("cluster recovered without the missing nodes at operator request", "nodes", missing.Nodes,
 		"emptied_shards", missing.Shards)
 	return nil
+}
+
+// install replaces the catalog state, and returns its last applied index. Raft must be stopped.
+func (rc *recoverer) install(next *catalog.State) (applied uint64) {
+	rc.store.mutate(func(s *catalog.State) { *s, applied = *next, next.Applied() })
+	return applied
 }
 
 // joinRecoveredCluster asks a node of the recovered cluster whether this incarnation is a member, and if so switches to
@@ -208,8 +252,7 @@ func (rc *recoverer) joinRecoveredCluster(ctx context.Context, node *membership.
 	defer rc.raft.replacing.Unlock()
 	ctx, cancel := context.WithTimeout(ctx, recoveryRequestTimeout)
 	defer cancel()
-	addr := net.JoinHostPort(node.Addr, strconv.Itoa(node.ActorPort))
-	b, err := rc.net.transport.Request(ctx, addr, kindCheckMembership, nil)
+	b, err := rc.net.transport.Request(ctx, controlAddr(node), kindCheckMembership, nil)
 	if err != nil {
 		return err
 	}
@@ -267,15 +310,11 @@ func (rc *recoverer) rebuildCatalog() error {
 	at := rc.opts.Clock.UnixMilli()
 	bootstrap := catalog.NewBootstrap(newID(), rc.opts.Cluster, slots, rc.net.selfMember(), at,
 		rc.opts.initialSettings()...)
-	r, err := rc.raft.runner().ForceNewGroup(func() (applied uint64, err error) {
-		rc.store.mutate(func(s *catalog.State) {
-			var next *catalog.State
-			if next, err = catalog.Rebuild(bootstrap, rc.self.id.Cluster, rc.self.id.Recoveries, stored); err == nil {
-				*s, applied = *next, next.Applied()
-			}
-		})
-		return applied, err
-	})
+	next, err := catalog.Rebuild(bootstrap, rc.self.id.Cluster, rc.self.id.Recoveries, stored)
+	if err != nil {
+		return fmt.Errorf("cannot rebuild the catalog: %w", err)
+	}
+	r, err := rc.raft.runner().ForceNewGroup(func() (uint64, error) { return rc.install(next), nil })
 	if err != nil {
 		return fmt.Errorf("cannot rebuild the catalog (%w): restart this node", err)
 	}

@@ -42,7 +42,7 @@ func (c *Cluster) CatalogLog() (index, bytes uint64) {
 func (c *Cluster) Report(ctx context.Context) (r Report, complete bool) { return c.reports.fetch(ctx) }
 
 // Missing returns the nodes and data that Recover would abandon.
-func (c *Cluster) Missing() Missing { return c.recoverer.missing() }
+func (c *Cluster) Missing(ctx context.Context) Missing { return c.recoverer.assess(ctx) }
 
 // RejectionStats counts the traffic that the gossip and control ports have rejected.
 type RejectionStats struct {

@@ -2,6 +2,7 @@ package control
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -93,6 +94,33 @@ type MissingStatus struct {
 	Keys   int64    `json:"keys"` // Unknown if any node's count is unknown
 	// Rejection describes a failing handshake with a running node, which rules out a recovery.
 	Rejection string `json:"rejection,omitempty"`
+	// Refusal says why the running nodes are not enough for a recovery.
+	Refusal string `json:"refusal,omitempty"`
+	// Stale is true if all survivors have restarted, so that any shard may lack writes that the missing nodes accepted.
+	Stale bool `json:"stale,omitempty"`
+	// WithoutCatalog names the running nodes that have lost their catalog, and therefore cannot vote. If the responding
+	// node is one of them, it names only itself.
+	WithoutCatalog []string `json:"without_catalog,omitempty"`
+	// Newest is the running node with the newest catalog, or nil if that is the responding node.
+	Newest *Survivor `json:"newest,omitempty"`
+}
+
+// Survivor identifies a running node of a cluster that has lost quorum.
+type Survivor struct {
+	Name       string `json:"name"`
+	Host       string `json:"host"`
+	ClientPort int    `json:"client_port"`
+}
+
+// RecoverCommand returns the command line that recovers the cluster on the node.
+func (s *Survivor) RecoverCommand() string {
+	return fmt.Sprintf("troupe cluster recover --host %s --port %d", s.Host, s.ClientPort)
+}
+
+// LacksCatalog reports whether the responding node has lost its catalog.
+func (st *ClusterStatus) LacksCatalog() bool {
+	self := st.Node(st.Self)
+	return self != nil && st.Missing != nil && slices.Contains(st.Missing.WithoutCatalog, self.Name)
 }
 
 // NodeStatus describes one member.

@@ -23,7 +23,7 @@ func (m *Member) Status(ctx context.Context) (*control.ClusterStatus, error) {
 	}
 	st.ApplyLocalView(!m.srv.Lease.Fenced(), m.opts.Peers.Suspected)
 	if !st.Quorum {
-		addMissing(st, m.Missing())
+		addMissing(st, m.Missing(ctx))
 	}
 	st.Links, st.JoinCommand, st.Splits = m.Links(), m.JoinCommand(), m.splits.Recent()
 	return st, nil
@@ -33,6 +33,10 @@ func (m *Member) Status(ctx context.Context) (*control.ClusterStatus, error) {
 func addMissing(st *control.ClusterStatus, missing cluster.Missing) {
 	st.Missing = &control.MissingStatus{
 		Nodes: missing.Nodes, Shards: missing.Shards, Keys: missing.Keys, Rejection: missing.Rejection,
+		Refusal: missing.Refusal, Stale: missing.Stale, WithoutCatalog: missing.WithoutCatalog,
+	}
+	if n := missing.Newest; n != nil {
+		st.Missing.Newest = &control.Survivor{Name: n.Name, Host: n.Addr, ClientPort: n.ClientPort}
 	}
 	for i := range st.Nodes { // a new incarnation of a missing node may be running without its data
 		if n := &st.Nodes[i]; slices.Contains(missing.Nodes, n.Name) && n.State != topology.Down.String() {
@@ -97,14 +101,14 @@ func nodeKeyCount(st *control.ClusterStatus, n topology.MemberNumber) (keys int6
 type Waiting struct{ cluster.PendingNode }
 
 // Status implements control.Recoverer.
-func (w Waiting) Status(context.Context) (*control.ClusterStatus, error) {
+func (w Waiting) Status(ctx context.Context) (*control.ClusterStatus, error) {
 	topo := w.Topology()
 	if topo == nil {
 		return nil, errors.New("this node no longer has any cluster state and is joining as a new member")
 	}
 	st := control.StatusOf(topo)
 	st.ApplyLocalView(false, func(topology.MemberNumber) bool { return false })
-	addMissing(st, w.Missing())
+	addMissing(st, w.Missing(ctx))
 	return st, nil
 }
 

@@ -196,6 +196,22 @@ func TestAdviceFitsTheSituation(t *testing.T) {
 			st.Shards[5].LostAt = 3 // already acknowledged
 		}, []string{"Affected shards: 1-2, 11 (slots 10-29, 110-119).", "`troupe import --slots 10-29,110-119 FILE`"},
 			reassurance},
+		"the survivors of a recovery may be stale": {func(_ *Cluster, st *control.ClusterStatus) {
+			st.Losses, st.Shards[1].LostAt = []control.LossStatus{{ID: 1, At: 7, Shards: 1},
+				{ID: 2, At: 7, Shards: len(st.Shards), Kind: topology.LossStaleRecovery.String()}}, 7
+		}, []string{"may be stale", "`troupe import --merge FILE`"}, "--slots"},
+		"another survivor has a newer catalog": {func(_ *Cluster, st *control.ClusterStatus) {
+			st.Quorum, st.Missing = false, &control.MissingStatus{Nodes: []string{"c"},
+				Newest: &control.Survivor{Name: "b", Host: "b.test", ClientPort: 7}}
+		}, []string{"`troupe cluster recover --host b.test --port 7`"}, "Recover without them:"},
+		"only another node has the catalog": {func(_ *Cluster, st *control.ClusterStatus) {
+			st.Self = st.Nodes[0].Number
+			st.Quorum, st.Missing = false, &control.MissingStatus{WithoutCatalog: []string{st.Nodes[0].Name},
+				Newest: &control.Survivor{Name: "b", Host: "b.test", ClientPort: 7}}
+		}, []string{"catalog/ is missing", "`troupe cluster recover --host b.test --port 7`"}, "Recover without"},
+		"a recovery would be refused": {func(_ *Cluster, st *control.ClusterStatus) {
+			st.Quorum, st.Missing = false, &control.MissingStatus{Nodes: []string{"c"}, Refusal: "no data node"}
+		}, []string{"not possible: no data node."}, "Recover without"},
 		"lost shards are not all known": {func(_ *Cluster, st *control.ClusterStatus) {
 			st.Losses, st.Shards[1].LostAt = []control.LossStatus{{ID: 1, At: 7, Shards: 3}}, 7
 		}, []string{"Data was lost.", "an unknown number of keys"}, "Affected shards"},

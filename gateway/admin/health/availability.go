@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -15,24 +16,46 @@ func checkQuorum(c *Cluster) *Finding {
 	if self := st.Node(st.Self); st.Quorum || self != nil && self.Stall != "" && len(unresponsiveNodes(st)) == 0 {
 		return nil // A stalled node gives up its lease deliberately, and checkStalledNodes reports that.
 	}
-	missing := joinNames(unresponsiveNodes(st))
-	if missing == "" && st.Missing != nil {
-		missing = strings.Join(st.Missing.Nodes, ", ")
+	m := cmp.Or(st.Missing, &control.MissingStatus{})
+	missing := cmp.Or(joinNames(unresponsiveNodes(st)), strings.Join(m.Nodes, ", "))
+	f := &Finding{Name: "no_quorum", Level: Critical, Summary: "This node has lost quorum."}
+	lostCatalog := ""
+	if len(m.WithoutCatalog) > 0 {
+		lostCatalog = "The directory catalog/ is missing from the --dir of " + strings.Join(m.WithoutCatalog, ", ") +
+			", and a node cannot vote without it. "
 	}
-	const summary = "This node has lost quorum."
-	if st.Missing != nil && st.Missing.Rejection != "" {
-		return &Finding{Name: "no_quorum", Level: Critical, Summary: summary,
-			Detail: "It is not serving any keys: " + st.Missing.Rejection + "."}
+	label := "Recover without them"
+	switch {
+	case m.Rejection != "":
+		f.Detail = "It is not serving any keys: " + m.Rejection + "."
+		return f
+	case st.LacksCatalog() && m.Newest != nil:
+		f.Detail = lostCatalog + "Start all nodes that still have their data. If that does not restore quorum, run `" +
+			m.Newest.RecoverCommand() + "`, because " + m.Newest.Name + " has the catalog. That keeps the data of " +
+			"every running node."
+		return f
+	case missing != "":
+		f.Detail = lostCatalog + "It will not serve any keys until enough of these nodes return: " + missing + ". " +
+			startAdvice(st)
+		if m.Refusal != "" {
+			f.Detail += " A recovery without them is not possible: " + m.Refusal + "."
+			return f
+		}
+		f.Detail += " Recover without them only if they are permanently lost, because that can lose data."
+	case lostCatalog != "":
+		f.Detail = lostCatalog + "All nodes are running, so a recovery keeps their data and gives them a new catalog."
+		label = "Recover"
+	default:
+		f.Detail = "It is not serving any keys. No node is known to be down, so a leader election is in progress or " +
+			"the machines are overloaded."
+		return f
 	}
-	if missing == "" {
-		return &Finding{Name: "no_quorum", Level: Critical, Summary: summary,
-			Detail: "It is not serving any keys. No node is known to be down, so a leader election is in progress or " +
-				"the machines are overloaded."}
+	if m.Newest != nil {
+		f.Detail += " Recover on " + m.Newest.Name + ", which has the newest catalog: `" + m.Newest.RecoverCommand() +
+			"`."
+		return f
 	}
-	f := &Finding{Name: "no_quorum", Level: Critical, Summary: summary,
-		Detail: "It will not serve any keys until enough of these nodes return: " + missing + ". " + startAdvice(st) +
-			" Recover without them only if they are permanently lost, because that can lose data."}
-	return f.withAction("Recover without them", "TROUPE RECOVER")
+	return f.withAction(label, "TROUPE RECOVER")
 }
 
 func checkUnavailableShards(c *Cluster) *Finding {

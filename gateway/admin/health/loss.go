@@ -38,7 +38,7 @@ func checkDataLoss(c *Cluster) *Finding {
 
 // lostRanges returns the numbers and the slots of the shards that the unacknowledged losses affected, as lists of
 // ranges. It returns empty strings unless it can list them all: shards record only their latest loss, and do not record
-// a power failure.
+// a power failure or a stale recovery.
 func lostRanges(st *control.ClusterStatus) (shards, slots string) {
 	unlisted := 0
 	for _, loss := range st.Losses {
@@ -82,6 +82,9 @@ func DescribeLoss(loss control.LossStatus) string {
 		return shards + " failed over to a stale replica, so the writes since it left the in-sync set are lost"
 	case loss.Kind == topology.LossPowerFailure.String():
 		return shards + " lost any writes that were not yet on disk when the power failed"
+	case loss.Kind == topology.LossStaleRecovery.String():
+		return "the cluster was recovered from nodes that had been down and may be stale, so every shard may have " +
+			"lost the writes since they stopped"
 	case loss.Keys > 0:
 		return fmt.Sprintf("%s restarted empty, losing about %s", shards, Plural(FormatCount(loss.Keys), "key"))
 	}

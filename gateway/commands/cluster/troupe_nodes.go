@@ -88,8 +88,7 @@ func errUnconfirmedLoss(st *control.ClusterStatus, n *control.NodeStatus) reply.
 		"removed. %s", n.Name, verb, formatKeyCount(keys), n.Shards, advice))
 }
 
-// troupeRecover implements TROUPE RECOVER. If the missing nodes hold any shards, the client must confirm with YES,
-// because their data is discarded.
+// troupeRecover implements TROUPE RECOVER. If data may be lost, the client must confirm with YES.
 func troupeRecover(s *session.Session, r *session.LocalCall) {
 	confirmed := len(r.Args) == 3 && handler.ArgIs(r, 2, "yes")
 	if len(r.Args) > 2 && !confirmed {
@@ -105,15 +104,32 @@ func troupeRecover(s *session.Session, r *session.LocalCall) {
 		if !confirmed {
 			if st, err := c.Status(ctx); err != nil {
 				return nil, err
-			} else if m := st.Missing; m != nil && m.Shards > 0 && m.Rejection == "" {
-				return nil, reply.Error(fmt.Sprintf("ERR %s had %s keys in %d shards, which will be permanently lost "+
-					"by a recovery: restart the missing nodes, or run TROUPE RECOVER YES to confirm. If they are "+
-					"still running, there will be two clusters (split brain)",
-					strings.Join(m.Nodes, ", "), formatKeyCount(m.Keys), m.Shards))
+			} else if err := confirmRecovery(st); err != nil {
+				return nil, err
 			}
 		}
 		return (*reply.Writer).OK, c.Recover(ctx)
 	})
+}
+
+// confirmRecovery returns the error that asks the client to confirm a recovery. It returns nil if the recovery loses
+// nothing, or if it will be refused anyway.
+func confirmRecovery(st *control.ClusterStatus) error {
+	m := st.Missing
+	if m == nil || m.Rejection != "" || m.Refusal != "" || st.LacksCatalog() && m.Newest != nil ||
+		m.Shards == 0 && !m.Stale && (m.Newest == nil || len(m.Nodes) == 0) {
+		return nil
+	}
+	caveat := ""
+	if m.Stale {
+		caveat = "The survivors have been down and may be stale, so any other shard may lose writes too. "
+	} else if m.Newest != nil {
+		caveat = "These numbers may be outdated, because " + m.Newest.Name + " has a newer catalog. "
+	}
+	return reply.Error(fmt.Sprintf("ERR %s had %s keys in %d shards, which will be permanently lost by a recovery: "+
+		"restart the missing nodes, or run TROUPE RECOVER YES to confirm. %sIf the missing nodes are still running, "+
+		"there will be two clusters (split brain)",
+		strings.Join(m.Nodes, ", "), formatKeyCount(m.Keys), m.Shards, caveat))
 }
 
 const errStopWithoutQuorum reply.Error = "ERR the cluster cannot be stopped through this node, because it has lost " +
