@@ -158,19 +158,6 @@ func TestImportCheckNamesKeyThatExceedsReplyLimit(t *testing.T) {
 	troupeImport(t, node, 0, "", "check")
 }
 
-// TestStopIsRefusedWhileImportLoads verifies that the cluster cannot be stopped while only the running import can bring
-// back its previous keys.
-func TestStopIsRefusedWhileImportLoads(t *testing.T) {
-	t.Parallel()
-	node, source := startPersistentReplicated(t, 3, 10).nodes[0], startRedis(t).Addr
-	// The source sends the start of its snapshot, and then needs minutes for the rest.
-	mustDoAt(t, source, "CONFIG", "SET", "rdbcompression", "no", "rdb-key-save-delay", "200000")
-	mustDoAt(t, source, "EVAL", "for i = 1, 1000 do redis.call('SET', i, string.rep('x', 32768)) end return 1", "0")
-	replicate(t, node.addr(), source)
-	awaitField(t, node.addr(), "master_sync_in_progress", "1")
-	expectReply(t, node.addr(), "an import is replacing", "TROUPE", "STOP", "YES")
-}
-
 // TestImportingNodeDies kills the node that is running an import and checks that the other nodes report the link as
 // down. The import is then stopped, and must not resume when the node restarts with its old settings.
 func TestImportingNodeDies(t *testing.T) {

@@ -15,6 +15,7 @@ import (
 	"github.com/troupedb/troupe/cmd/server"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/gateway/admission"
+	"github.com/troupedb/troupe/gateway/redisync"
 	"github.com/troupedb/troupe/shard/engine"
 )
 
@@ -362,6 +363,20 @@ func TestClusterWideDebug(t *testing.T) {
 				})
 			}
 		}
+	}
+}
+
+// TestStopIsRefusedWhileImportLoads verifies that the cluster cannot be stopped while only a running import can bring
+// back its previous keys. A real import stays in that state too briefly, so the test sets it.
+func TestStopIsRefusedWhileImportLoads(t *testing.T) {
+	t.Parallel()
+	nodes, clients := startStaticCluster(t, 2, 16, false)
+	limits := *nodes[0].Server.Admission.Limits()
+	limits.Upstream = &redisync.Upstream{Node: 2, State: redisync.UpstreamLoading}
+	nodes[0].Server.Admission.SetLimits(&limits)
+	err := clients[0].Do(t.Context(), "TROUPE", "STOP", "YES").Err()
+	if err == nil || !strings.Contains(err.Error(), "an import is replacing") {
+		t.Errorf("got %v, want a refusal because of the import", err)
 	}
 }
 

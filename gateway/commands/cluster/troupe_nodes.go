@@ -151,12 +151,12 @@ func troupeStop(s *session.Session, r *session.LocalCall) {
 	switch {
 	case len(r.Args) > 2 && !confirmed:
 		r.Out.Error(reply.ErrSyntax)
+	case importIsLoading(s.Server):
+		r.Out.Error(errStopDuringImport)
 	case !inCluster:
 		r.Out.Error("ERR this node is isolated: stop it with SHUTDOWN or SIGTERM")
 	case s.Server.Lease.Fenced():
 		r.Out.Error(errStopWithoutQuorum)
-	case importIsLoading(s.Server):
-		r.Out.Error(errStopDuringImport)
 	default:
 		warning := control.StatusOf(s.Server.Topology.Load()).StopWarning()
 		if warning != "" && !confirmed {
