@@ -140,7 +140,7 @@ func TestPasswordRotation(t *testing.T) {
 	}
 
 	added := c.addNode()
-	added.noPass = true
+	added.noPass, added.dir = true, t.TempDir()
 	putFile(t, file, "old-password")
 	added.expectStartupFailure("does not match the cluster's password")
 	putFile(t, file, c.pass)
