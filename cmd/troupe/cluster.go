@@ -191,6 +191,12 @@ func removeNode(c *cobra.Command, node *nodeClient, nodeArg string, confirmer *c
 	confirm := func(warning string) error {
 		return confirmer.confirm(c, strings.TrimSpace(warning+"\n"+st.BeforeRemoval(n)))
 	}
+	if n != nil && (n.Shards == 0 || n.StoredAt != 0) && len(st.DependentsOf(n)) > 0 {
+		if err := confirm("Removing node " + nodeName(n) + " can lose the keys of another node."); err != nil {
+			return err
+		}
+		args = append(args, "YES")
+	}
 	if n != nil && n.StoredAt != 0 && n.Shards > 0 {
 		result = fmt.Sprintf("Node %s is taking over its %s from an on-disk replica.",
 			nameOf(st, n.StoredAt), plural(n.Shards, "shard"))

@@ -404,10 +404,14 @@ func (st *ClusterStatus) StopWarning() string {
 		strings.Join(names, ", ") + ". " + advice
 }
 
-// BeforeRemoval returns the sentences that say what could keep the data of n, which is down, that its removal would
+// BeforeRemoval returns the sentences that say what could keep the data that the removal of n, which is down, would
 // lose. It returns "" if nothing could.
 func (st *ClusterStatus) BeforeRemoval(n *NodeStatus) string {
 	var advice []string
+	if names := st.DependentsOf(n); len(names) > 0 {
+		advice = append(advice, "The disk of "+n.Name+" may have the last replica of the data of "+
+			strings.Join(names, ", ")+", and the removal discards it.")
+	}
 	if n.OnDisk {
 		advice = append(advice, "Restart "+n.Name+" instead, which recovers all of its data.")
 	}
@@ -418,6 +422,19 @@ func (st *ClusterStatus) BeforeRemoval(n *NodeStatus) string {
 		}
 	}
 	return strings.Join(advice, " ")
+}
+
+// DependentsOf returns the names of the nodes whose shards are unavailable, and of which n, which is down, may have the
+// only remaining replica on its disk. Removing n discards that replica.
+func (st *ClusterStatus) DependentsOf(n *NodeStatus) (names []string) {
+	for i := range st.Nodes {
+		other := &st.Nodes[i]
+		if other.State == topology.Down.String() && other.Shards > 0 && other.StoredAt == 0 &&
+			slices.Contains(other.DownReplicas, n.Number) {
+			names = append(names, other.Name)
+		}
+	}
+	return names
 }
 
 // Ephemeral reports whether n is a data node that keeps nothing on disk, in a cluster where other data nodes do.

@@ -179,6 +179,13 @@ func TestAdviceFitsTheSituation(t *testing.T) {
 			st.Nodes[1].State, st.Nodes[1].InSync, st.Nodes[1].OnDisk = topology.Down.String(), nil, true
 			st.Nodes[1].DownReplicas = []topology.MemberNumber{3}
 		}, []string{"Restart b", "First restart c"}, "cluster remove"},
+		"a stopped node has the last replica of another": {func(_ *Cluster, st *control.ClusterStatus) {
+			failSecondNode(st)
+			for _, n := range []*control.NodeStatus{&st.Nodes[1], &st.Nodes[2]} {
+				n.State, n.InSync, n.OnDisk = topology.Down.String(), nil, true
+			}
+			st.Nodes[1].DownReplicas, st.Nodes[2].StoredAt = []topology.MemberNumber{3}, 1
+		}, []string{"Only if the disk of c is lost", "its replica of b"}, "Remove c and use the on-disk replica"},
 		"the quorum lacks a node that is not persistent": {func(_ *Cluster, st *control.ClusterStatus) {
 			st.Quorum, st.Nodes[1].State, st.Nodes[2].State = false, control.Unreachable, control.Unreachable
 			st.Nodes[0].OnDisk, st.Nodes[2].OnDisk = true, true

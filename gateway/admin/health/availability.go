@@ -78,7 +78,7 @@ func checkUnavailableShards(c *Cluster) *Finding {
 		advice, removal := recoveryAdvice(st, n)
 		details = append(details, DisplayName(n)+" stopped responding"+agoSuffix(c, n)+". "+advice)
 		if removal != "" {
-			f.suggestRemoval(removal, n)
+			f.suggestRemoval(st, removal, n)
 		}
 	}
 	f.Detail = strings.Join(details, " ") + alsoAffected(len(primaries))
@@ -141,8 +141,12 @@ func recoveryAdvice(st *control.ClusterStatus, n *control.NodeStatus) (advice, r
 }
 
 // suggestRemoval suggests removing a node if the cluster would allow it. A node that is unreachable but not yet down
-// cannot be removed.
-func (f *Finding) suggestRemoval(label string, n *control.NodeStatus) {
+// cannot be removed. The label is replaced if the removal could lose another node's data.
+func (f *Finding) suggestRemoval(st *control.ClusterStatus, label string, n *control.NodeStatus) {
+	if names := st.DependentsOf(n); len(names) > 0 {
+		label = "Only if the disk of " + DisplayName(n) + " is lost, remove it with its data and its replica of " +
+			joinWords(names)
+	}
 	if n.State == topology.Down.String() {
 		f.withAction(label, "TROUPE REMOVE "+DisplayName(n))
 	}
@@ -168,7 +172,7 @@ func checkDownNodes(c *Cluster) *Finding {
 	for _, n := range down[:min(len(down), maxDetailedNodes)] {
 		f.Detail += DisplayName(n) + " stopped responding" + agoSuffix(c, n) + ". "
 		if len(restarting) == 0 {
-			f.suggestRemoval("Remove "+DisplayName(n), n)
+			f.suggestRemoval(st, "Remove "+DisplayName(n), n)
 		}
 	}
 	switch {
@@ -203,7 +207,7 @@ func checkDisks(c *Cluster) *Finding {
 				"process is still running. Remove it only if the disk must be replaced."}
 		if c.Status.Quorum {
 			f.Summary += dataSummary(c)
-			f.suggestRemoval("Remove "+name, n)
+			f.suggestRemoval(c.Status, "Remove "+name, n)
 			if quorumCriticalNode(c.Status) != nil {
 				f.Detail += " Until it returns, one more failure could lose quorum."
 			}

@@ -3,6 +3,7 @@ package health
 import (
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/control"
+	"slices"
 )
 
 // checkEphemeralNodes reports the data nodes that keep nothing on disk, if other data nodes do. It leaves out a node
@@ -20,6 +21,8 @@ func checkEphemeralNodes(c *Cluster) *Finding {
 			"again with a --dir and --appendonly yes. Do that for one node at a time.")
 }
 
+func hasNoLog(n *control.NodeStatus) bool { return !n.OnDisk && !n.Witness }
+
 // startAdvice tells the operator to start the nodes that a quorum lacks. A node that is not persistent comes last,
 // because its restart empties its shards even if another node has a replica of them on disk.
 func startAdvice(st *control.ClusterStatus) string {
@@ -28,6 +31,10 @@ func startAdvice(st *control.ClusterStatus) string {
 		if st.Ephemeral(n) && n.Shards > 0 {
 			ephemeral = append(ephemeral, n)
 		}
+	}
+	if len(ephemeral) == 0 && slices.ContainsFunc(unresponsiveNodes(st), hasNoLog) {
+		return "Start them, or repair the network. A node without --dir cannot vote after a restart, so it counts " +
+			"as permanently lost once it has stopped."
 	}
 	if len(ephemeral) == 0 {
 		return "Start them, or repair the network."

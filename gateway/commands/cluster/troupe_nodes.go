@@ -64,7 +64,8 @@ func removeNode(s *session.Session, r *session.LocalCall, m *topology.Member, co
 		if !confirmed {
 			if st, err := c.Status(ctx); err != nil {
 				return err
-			} else if n := st.Node(m.Number); n != nil && n.Shards > 0 && n.StoredAt == 0 {
+			} else if n := st.Node(m.Number); n != nil &&
+				(n.Shards > 0 && n.StoredAt == 0 || len(st.DependentsOf(n)) > 0) {
 				return errUnconfirmedLoss(st, n)
 			}
 		}
@@ -75,6 +76,10 @@ func removeNode(s *session.Session, r *session.LocalCall, m *topology.Member, co
 // errUnconfirmedLoss returns an error that explains what removing the node would lose, and how to confirm the removal.
 func errUnconfirmedLoss(st *control.ClusterStatus, n *control.NodeStatus) reply.Error {
 	advice := strings.TrimSpace(st.BeforeRemoval(n) + " To confirm the removal, run TROUPE REMOVE " + n.Name + " YES")
+	if n.Shards == 0 || n.StoredAt != 0 {
+		return reply.Error(fmt.Sprintf("ERR the keys of another node may be permanently lost if node %s is removed. %s",
+			n.Name, advice))
+	}
 	if n.StaleAt != 0 {
 		return reply.Error(fmt.Sprintf("ERR only a stale replica of node %s is left, so removing it permanently "+
 			"loses its latest writes. %s", n.Name, advice))
