@@ -119,6 +119,19 @@ func (s *Server) info(sections ...string) (map[string]string, error) {
 	return fields, nil
 }
 
+// InfoCount returns an integer field of INFO.
+func (s *Server) InfoCount(field string) (int64, error) {
+	info, err := s.info("everything")
+	if err != nil {
+		return 0, err
+	}
+	n, err := strconv.ParseInt(info[field], 10, 64)
+	if err != nil {
+		return 0, fmt.Errorf("%s in INFO at %s: %w", field, s.Addr, err)
+	}
+	return n, nil
+}
+
 // Keys returns the number of keys in the server's database 0.
 func (s *Server) Keys() (int64, error) {
 	text, err := s.control.do("DBSIZE")
