@@ -92,8 +92,11 @@ func (b *blockedCommand) enableHandoff() {
 	}
 }
 
-// claim reports whether the caller is the first to end the wait. It may be called from any goroutine.
-func (b *blockedCommand) claim() bool { return b.claimed.CompareAndSwap(false, true) }
+// claim reports whether the caller is the first to end the wait. It may be called from any goroutine. The wait of a
+// killed client is over even before its event loop closes the connection, because an element given to it would be lost.
+func (b *blockedCommand) claim() bool {
+	return b.claimed.CompareAndSwap(false, true) && !b.s.shared.killed.Load()
+}
 
 // claimToRerun is like claim for a caller that is going to run the command. If the user has lost the permission for it
 // during the wait, the client gets an error instead, and the result is false.
@@ -155,7 +158,6 @@ func (b *blockedCommand) rerunDone() {
 func (b *blockedCommand) start() {
 	s := b.s
 	s.blocked, b.began = b, time.Now()
-	s.Server.Stats.Blocked.Add(1)
 	s.Conn.CloseOnHangup = true
 	s.Conn.Pause()
 	if b.block.Timeout > 0 {
@@ -170,6 +172,7 @@ func (b *blockedCommand) start() {
 		b.retryTimer = time.AfterFunc(time.Duration(b.block.RetryAfter)*time.Millisecond, b.block.Retry)
 	}
 	s.UpdateInfo(0)
+	s.Server.Stats.Blocked.Add(1) // This comes last, so that CLIENT UNBLOCK finds every client that INFO counts.
 }
 
 // reply ends the wait with the given reply. The caller must have claimed the waiter. It may be called from any
