@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"log/slog"
 	"math/rand/v2"
 	"net"
 	"strconv"
@@ -20,6 +19,7 @@ import (
 	"github.com/troupedb/troupe/bench/freeport"
 	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/cmd/server"
+	"github.com/troupedb/troupe/cmd/server/servertest"
 	"github.com/troupedb/troupe/gateway/client"
 	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/shard/command"
@@ -79,9 +79,7 @@ func startPeerTarget(t *testing.T) *peerTarget {
 // commandTable returns the command table of this build, because an attacker can be assumed to have the binary.
 func commandTable(t *testing.T) *command.Table {
 	t.Helper()
-	cfg := server.DefaultConfig()
-	cfg.Port, cfg.Logger = 0, slog.New(slog.DiscardHandler)
-	g, err := server.Start(cfg)
+	g, err := server.Start(servertest.Config(t))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -110,13 +110,15 @@ func TestTargetWithDelayedCommit(t *testing.T) {
 }
 
 // TestTargetWithSlicedExecution checks that multi-element commands return the same replies when they run incrementally,
-// a few elements at a time, as they do on large collections.
+// a few elements at a time, as they do on large collections. Its nodes have one event loop, so that these cases also
+// run with all connections on the same loop.
 func TestTargetWithSlicedExecution(t *testing.T) {
 	if *rewrite || os.Getenv(targetEnv) != "" {
 		t.Skip("this test starts its own target")
 	}
 	c := configurations[0]
 	c.troupe.Env = append([]string{"TROUPE_TEST_SLICES=2"}, c.troupe.Env...)
+	c.troupe.Args = []string{"--io-threads", "1"}
 	c.includes = func(group string) bool {
 		sliced := []string{"set", "zset", "geo", "keyspace", "list", "hash", "bitmap", "string", "vectorset"}
 		return slices.Contains(sliced, group)

@@ -29,7 +29,7 @@ func survivingData(st *control.ClusterStatus) (keys int64, shards int) {
 func TestClusterRecoversFromQuorumLoss(t *testing.T) {
 	slowtest.Nightly(t)
 	t.Parallel()
-	c := startCluster(t, 3)
+	c := startCluster(t, 3, "--shards", "16")
 	c.expectedError = "data lost"
 	survivor := c.nodes[2]
 	const keys = 300

@@ -17,9 +17,9 @@ import (
 	"github.com/troupedb/troupe/gateway/config/conf"
 )
 
-// configFileEnv is the environment for a node that reads a config file. It clears TROUPE_SAVE, which the test harness
-// sets and which would override the file's save points. It also disables the console.
-var configFileEnv = []string{"TROUPE_SAVE=", "TROUPE_CONSOLE_PORT=0"}
+// configFileEnv is the environment for a node that reads a config file. It clears the variables that the test harness
+// sets and that would override the file. It also disables the console.
+var configFileEnv = []string{"TROUPE_SAVE=", "TROUPE_IO_THREADS=", "TROUPE_CONSOLE_PORT=0"}
 
 func writeFile(t *testing.T, dir, name, text string) (path string) {
 	t.Helper()

@@ -195,7 +195,7 @@ func TestConsoleKeepsSelectedDatabase(t *testing.T) {
 func TestConsoleSplitsShard(t *testing.T) {
 	slowtest.Nightly(t)
 	t.Parallel()
-	a := startCluster(t, 2, "--replication-factor", "1").nodes[0]
+	a := startCluster(t, 2, "--replication-factor", "1", "--shards", "16").nodes[0]
 	port := fmt.Sprint(a.port)
 	page := openTab(t, a.consoleURL()+"#cluster")
 	page.awaitText("#lock", "Read-only")

@@ -193,12 +193,12 @@ func startProcess(t testing.TB, cmd *exec.Cmd) *process {
 	if len(cmd.Args) > 1 {
 		cmd.Env = append(cmd.Env, target.NodeEnv(slices.Contains(cmd.Args, "--isolated"))...)
 	} else { // Without arguments, troupe uses its default ports; such tests run in a network namespace.
-		cmd.Env = append(cmd.Env, "TROUPE_CLUSTER_SECRET="+target.ClusterSecret)
+		cmd.Env = append(cmd.Env, "TROUPE_CLUSTER_SECRET="+target.ClusterSecret, "GOMAXPROCS=4")
 	}
 	if slices.Contains(cmd.Args, "--tls-dir") { // The directory has a secret, which the variable would override.
 		cmd.Env = slices.DeleteFunc(cmd.Env, func(e string) bool { return strings.HasSuffix(e, target.ClusterSecret) })
 	}
-	cmd.Env = append(cmd.Env, "GOMAXPROCS=4", noSave) // GOMAXPROCS=4 gives two event loops on any machine
+	cmd.Env = append(cmd.Env, noSave)
 	cmd.Stdout, cmd.Stderr = &p.stdout, &p.stderr
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)

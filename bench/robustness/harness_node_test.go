@@ -26,15 +26,11 @@ const (
 	slotCount   = 1 << 14
 )
 
-// manyLoops is an environment that gives a node four event loops on any machine, so that its clients run concurrently.
-// A node has one loop for every two processors.
-var manyLoops = []string{"GOMAXPROCS=8"}
-
-// startNode starts a node with several event loops and stops it when the test ends. The test fails if the node does not
-// exit cleanly, has recovered from a panic, or has logged an error.
+// startNode starts a node and stops it when the test ends. The test fails if the node does not exit cleanly, has
+// recovered from a panic, or has logged an error.
 func startNode(t testing.TB, args ...string) *target.Server {
 	t.Helper()
-	s := target.Start(t, target.Options{Args: args, Env: manyLoops})
+	s := target.Start(t, target.Options{Args: args})
 	t.Cleanup(func() {
 		if n := infoField(t, s.Addr, "troupe_recovered_panics"); n != "0" {
 			t.Errorf("the node recovered from %s panics", n)
@@ -113,7 +109,7 @@ func keyInShard(prefix string, i, n int) string {
 }
 
 // spreadKeys returns n keys spread over as many shards as possible. Key i is in shard i*shards/n, or in shard i%shards
-// if there are fewer shards than keys.
+// if there are fewer shards than keys. Keys in different shards stay so if the node has a multiple of that number.
 func spreadKeys(prefix string, n, shards int) []string {
 	keys := make([]string, n)
 	for i := range keys {

@@ -51,9 +51,15 @@ func TestLinearizable(t *testing.T) {
 	t.Run("redis", func(t *testing.T) { // validates the model
 		checkHistories(t, target.StartRedis8(t).Addr, 1, first, max(1, *histories/4))
 	})
-	for _, shards := range []int{16, 3, 64} {
-		t.Run(fmt.Sprintf("%d shards", shards), func(t *testing.T) {
-			s := startNode(t, "--shards", strconv.Itoa(shards))
+	for name, args := range map[string][]string{
+		"default shards": nil, "3 shards": {"--shards", "3"}, "16 shards": {"--shards", "16"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := startNode(t, args...)
+			shards, err := strconv.Atoi(infoField(t, s.Addr, "troupe_shards"))
+			if err != nil {
+				t.Fatal(err)
+			}
 			checkHistories(t, s.Addr, shards, first, *histories)
 			if infoField(t, s.Addr, "troupe_sagas_coordinated") == "0" {
 				t.Error("no saga took the message-based path")

@@ -91,7 +91,7 @@ func expectClosed(t *testing.T, state string, c *client.Conn) {
 
 // TestStopsCleanlyUnderLoad checks that a shutdown never truncates a reply: each connection closes between two replies.
 func TestStopsCleanlyUnderLoad(t *testing.T) {
-	p := launch(t, manyLoops, "--port", "0")
+	p := launch(t, nil, "--port", "0")
 	addr := p.addr(t)
 	var wg sync.WaitGroup
 	started := make(chan struct{}, 8)

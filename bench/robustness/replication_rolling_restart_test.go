@@ -92,7 +92,8 @@ func fullSyncCount(t *testing.T, nodes ...*node) (shards int) {
 // errors, no data may be lost, and a restart should not need a full sync.
 func TestRollingRestart(t *testing.T) {
 	t.Parallel()
-	c := startPersistentReplicated(t, 3, 10000)
+	// A node with one event loop also runs replication on it, so this test covers that mode.
+	c := startPersistentReplicated(t, 3, 10000, "--io-threads", "1")
 	tr := startCustomTraffic(t, 5, 2, (*node).balancedClient, retryableSteps, c.nodes...)
 	time.Sleep(warmUp)
 	var fullSyncs []int

@@ -61,6 +61,10 @@ func unevenSlots(seed uint64, n int) *topology.Slots {
 	return slots
 }
 
+// sharedLoopsBySeed holds the values of Node.SharedLoops that consecutive seeds use. The default seeds, 1 and 2, get
+// one loop and four. The length is odd, so that each value occurs both with and without splits.
+var sharedLoopsBySeed = []int{0, 1, 4, 0, 2}
+
 // newCluster creates the machines without starting their nodes.
 func newCluster(o Options, j *journal) *cluster {
 	r := rand.New(rand.NewPCG(o.Seed, 0))
@@ -86,7 +90,7 @@ func newCluster(o Options, j *journal) *cluster {
 	if s.Witness {
 		c.addMachine().witness = true
 	}
-	c.sharedLoops = int(o.Seed % 3)
+	c.sharedLoops = sharedLoopsBySeed[o.Seed%uint64(len(sharedLoopsBySeed))]
 	j.event("scenario %s, seed %d: %d data nodes, %d shards, %d shared loops, latency %v",
 		s.Name, o.Seed, nodes, c.slots.Shards(), c.sharedLoops, latency)
 	return c

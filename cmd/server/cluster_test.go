@@ -2,7 +2,6 @@ package server_test
 
 import (
 	"fmt"
-	"log/slog"
 	"net"
 	"testing"
 	"time"
@@ -10,6 +9,7 @@ import (
 	"github.com/redis/go-redis/v9"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/cmd/server"
+	"github.com/troupedb/troupe/cmd/server/servertest"
 )
 
 // startStaticCluster starts n in-process nodes that share a fixed topology and have no catalog.
@@ -30,9 +30,8 @@ func startStaticCluster(
 		if err != nil {
 			t.Fatal(err)
 		}
-		cfg := server.DefaultConfig()
-		cfg.Port, cfg.Shards, cfg.PeerListener, cfg.Logger, cfg.Portable =
-			0, shards, l, slog.New(slog.DiscardHandler), portable
+		cfg := servertest.Config(t)
+		cfg.Shards, cfg.PeerListener, cfg.Portable = shards, l, portable
 		for _, f := range change {
 			f(&cfg)
 		}

@@ -2,12 +2,12 @@ package server_test
 
 import (
 	"fmt"
-	"log/slog"
 	"os"
 	"strings"
 	"testing"
 
 	"github.com/troupedb/troupe/cmd/server"
+	"github.com/troupedb/troupe/cmd/server/servertest"
 )
 
 // TestCommandNumbers guards the numbers that identify commands between nodes, which must be stable across versions.
@@ -27,8 +27,8 @@ func TestCommandNumbers(t *testing.T) {
 		}
 		numbers[name], last = number, number
 	}
-	cfg := server.DefaultConfig()
-	cfg.Port, cfg.Shards, cfg.Logger = 0, 1, slog.New(slog.DiscardHandler)
+	cfg := servertest.Config(t)
+	cfg.Shards = 1
 	node, err := server.Start(cfg)
 	if err != nil {
 		t.Fatal(err)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"log/slog"
 	"strings"
 	"sync"
 	"testing"
@@ -14,6 +13,7 @@ import (
 	"github.com/troupedb/troupe/bench/freeport"
 	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/cmd/server"
+	"github.com/troupedb/troupe/cmd/server/servertest"
 	"github.com/troupedb/troupe/gateway/control"
 )
 
@@ -83,8 +83,8 @@ func bootstrapConfigs(t testing.TB, n int) (configs []server.Config) {
 		join = append(join, fmt.Sprint("127.0.0.1:", ports[i]))
 	}
 	for i := range n {
-		cfg := server.DefaultConfig()
-		cfg.Port, cfg.PortExplicit, cfg.Shards, cfg.Logger = 0, true, 12, slog.New(slog.DiscardHandler)
+		cfg := servertest.Config(t)
+		cfg.Shards = 12
 		cfg.Settings = map[string]string{"auto-split": "no"} // Most tests rely on the number of shards.
 		cfg.Cluster = &server.ClusterConfig{
 			Name: fmt.Sprint("n", i+1), Cluster: strings.ReplaceAll(t.Name(), "/", "-"), Host: "127.0.0.1", Join: join,

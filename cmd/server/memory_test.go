@@ -2,7 +2,6 @@ package server_test
 
 import (
 	"fmt"
-	"log/slog"
 	"slices"
 	"strings"
 	"testing"
@@ -11,6 +10,7 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/cmd/server"
+	"github.com/troupedb/troupe/cmd/server/servertest"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/slot"
@@ -232,9 +232,8 @@ func TestContainerLimitGivesDefaultMaxMemory(t *testing.T) {
 		{1_000_000_000, "0", "0"},
 		{1_000_000_000, "900m", "900000000"},
 	} {
-		cfg := server.DefaultConfig()
-		cfg.Port, cfg.PortExplicit, cfg.Shards, cfg.Logger = 0, true, 1, slog.New(slog.DiscardHandler)
-		cfg.ContainerMemory, cfg.MaxMemory = tc.container, tc.explicit
+		cfg := servertest.Config(t)
+		cfg.Shards, cfg.ContainerMemory, cfg.MaxMemory = 1, tc.container, tc.explicit
 		node, c := startNode(t, cfg)
 		if got := fmt.Sprint(infoInt(t, c, "maxmemory")); got != tc.want {
 			t.Errorf("container %d, --maxmemory %q: maxmemory is %s, want %s", tc.container, tc.explicit, got, tc.want)

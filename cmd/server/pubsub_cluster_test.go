@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"log/slog"
 	"math"
 	"net"
 	"slices"
@@ -18,6 +17,7 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/cmd/server"
+	"github.com/troupedb/troupe/cmd/server/servertest"
 	"github.com/troupedb/troupe/gateway/pubsub"
 	"github.com/troupedb/troupe/shard/reply"
 )
@@ -40,7 +40,7 @@ type pubsubCluster struct {
 func newPubsubCluster(t testing.TB, n, members int, portable bool) *pubsubCluster {
 	t.Helper()
 	const shards = 8
-	loops := 2
+	loops := servertest.Config(t).Loops
 	if portable {
 		loops = 1 // the portable driver has one connection per peer
 	}
@@ -56,9 +56,8 @@ func newPubsubCluster(t testing.TB, n, members int, portable bool) *pubsubCluste
 		if err != nil {
 			t.Fatal(err)
 		}
-		cfg := server.DefaultConfig()
-		cfg.Port, cfg.Shards, cfg.Loops, cfg.PeerListener, cfg.Portable = 0, shards, c.loops, l, portable
-		cfg.Logger = slog.New(slog.DiscardHandler)
+		cfg := servertest.Config(t)
+		cfg.Shards, cfg.Loops, cfg.PeerListener, cfg.Portable = shards, c.loops, l, portable
 		node, err := server.Start(cfg)
 		if err != nil {
 			t.Fatal(err)

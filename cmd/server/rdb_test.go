@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+	"github.com/troupedb/troupe/bench/conformance/target"
 	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/cmd/server"
 	"github.com/troupedb/troupe/gateway/config"
@@ -38,6 +39,7 @@ func (l *messageLog) text() string {
 func rdbConfig(dir string, output *messageLog) server.Config {
 	cfg := server.DefaultConfig()
 	cfg.Port, cfg.PortExplicit, cfg.Logger, cfg.Notify = 0, true, slog.New(slog.DiscardHandler), output.add
+	cfg.Loops, cfg.Shards = target.Loops(), 16
 	cfg.Dump = server.DumpConfig{Dir: dir, Name: "dump.rdb", Save: config.DefaultSave, Load: true}
 	return cfg
 }

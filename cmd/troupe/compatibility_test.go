@@ -1,13 +1,13 @@
 package main
 
 import (
-	"log/slog"
 	"os"
 	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/troupedb/troupe/cmd/server"
+	"github.com/troupedb/troupe/cmd/server/servertest"
 )
 
 // TestCompatibilityPageCommandsExist checks that every command in the supported features table of docs/compatibility.md
@@ -17,9 +17,7 @@ func TestCompatibilityPageCommandsExist(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	cfg := server.DefaultConfig()
-	cfg.Port, cfg.PortExplicit, cfg.Logger = 0, true, slog.New(slog.DiscardHandler)
-	node, err := server.Start(cfg)
+	node, err := server.Start(servertest.Config(t))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -30,6 +30,7 @@ func TestMain(m *testing.M) {
 	// Use free ports, because a port derived from a random client port could be in use by another test.
 	os.Setenv(envName("cluster-mode-port"), "0")
 	os.Setenv(envName("console-port"), "0")
+	os.Setenv(envName("io-threads"), "1") // The default, and so the number of shards, depends on the machine.
 	home, err := useTemporaryHome()
 	if err != nil {
 		panic(err)

@@ -2,13 +2,13 @@ package eventloop_test
 
 import (
 	"io"
-	"log/slog"
 	"net"
 	"runtime"
 	"testing"
 	"time"
 
 	"github.com/troupedb/troupe/cmd/server"
+	"github.com/troupedb/troupe/cmd/server/servertest"
 )
 
 // These constants limit the memory of an idle connection and its session, in bytes. The portable driver needs more,
@@ -21,9 +21,8 @@ const (
 func TestIdleConnectionsTakeLittleMemory(t *testing.T) {
 	for name, limit := range map[string]int64{"loops": maxIdle, "portable": maxIdlePortable} {
 		t.Run(name, func(t *testing.T) {
-			cfg := server.DefaultConfig()
-			cfg.Port, cfg.PortExplicit, cfg.Portable, cfg.Shards = 0, true, name == "portable", 16
-			cfg.Logger = slog.New(slog.NewTextHandler(io.Discard, nil))
+			cfg := servertest.Config(t)
+			cfg.Portable, cfg.Shards = name == "portable", 16
 			node, err := server.Start(cfg)
 			if err != nil {
 				t.Fatal(err)

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"log/slog"
 	"math"
 	"net"
 	"runtime"
@@ -18,18 +17,18 @@ import (
 	"github.com/redis/go-redis/v9"
 	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/cmd/server"
+	"github.com/troupedb/troupe/cmd/server/servertest"
 	"github.com/troupedb/troupe/shard/reply"
 )
 
 // testTimeout is how long a test waits for an expected event.
 const testTimeout = 20 * time.Second
 
-// startNode starts a node with two event loops. If portable is true, it uses the portable network driver instead.
+// startNode starts a node. If portable is true, it uses the portable network driver instead of epoll.
 func startNode(t *testing.T, portable bool) *server.Node {
 	t.Helper()
-	cfg := server.DefaultConfig()
-	cfg.Port, cfg.PortExplicit, cfg.Loops, cfg.Portable, cfg.Shards = 0, true, 2, portable, 4
-	cfg.Logger = slog.New(slog.NewTextHandler(io.Discard, nil))
+	cfg := servertest.Config(t)
+	cfg.Portable, cfg.Shards = portable, 4
 	node, err := server.Start(cfg)
 	if err != nil {
 		t.Fatal(err)

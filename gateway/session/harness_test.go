@@ -3,7 +3,6 @@ package session_test
 import (
 	"bufio"
 	"fmt"
-	"log/slog"
 	"math"
 	"net"
 	"strings"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/cmd/server"
+	"github.com/troupedb/troupe/cmd/server/servertest"
 	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/slot"
 )
@@ -54,9 +54,8 @@ func newTestClusterWithPorts(
 		if err != nil {
 			t.Fatal(err)
 		}
-		cfg := server.DefaultConfig()
-		cfg.Port, cfg.Shards, cfg.PeerListener, cfg.Logger, cfg.Portable =
-			0, testShards, l, slog.New(slog.DiscardHandler), portable
+		cfg := servertest.Config(t)
+		cfg.Shards, cfg.PeerListener, cfg.Portable = testShards, l, portable
 		cfg.ColdKeys = -1 // enables prefetching even with few keys
 		for _, f := range change {
 			f(&cfg)

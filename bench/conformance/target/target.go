@@ -1,6 +1,7 @@
 package target
 
 import (
+	"cmp"
 	"crypto/sha1"
 	"encoding/hex"
 	"fmt"
@@ -63,11 +64,30 @@ func inheritedEnv() []string {
 // ClusterSecret is the cluster secret of all nodes started by tests.
 const ClusterSecret = "the cluster secret of the tests"
 
+// loopsEnv names the environment variable that overrides the result of Loops.
+const loopsEnv = "TROUPE_TEST_LOOPS"
+
+// Loops returns the number of event loops of a node whose test does not choose one. It is four on any machine, because
+// most users' nodes have several loops, unless TROUPE_TEST_LOOPS is set. It panics if that variable is invalid.
+func Loops() int {
+	text := cmp.Or(os.Getenv(loopsEnv), "4")
+	n, err := strconv.Atoi(text)
+	if err != nil || n < 1 {
+		panic(fmt.Sprintf("%s=%s: must be a positive integer", loopsEnv, text))
+	}
+	return n
+}
+
 // NodeEnv returns the environment variables for a node started by a test. They set the cluster secret, so that the node
-// does not use the one in the home directory. They also make the node choose free ports, because the ports that it
-// would derive from its client port may belong to another test.
+// does not use the one in the home directory. They make the node choose free ports, because the ports that it would
+// derive from its client port may belong to another test. They also fix its numbers of event loops and threads, which
+// would otherwise depend on the machine. Flags override them.
 func NodeEnv(isolated bool) []string {
-	env := []string{"TROUPE_CLUSTER_MODE_PORT=0", "TROUPE_CONSOLE_PORT=0"}
+	env := []string{
+		"TROUPE_CLUSTER_MODE_PORT=0", "TROUPE_CONSOLE_PORT=0",
+		"TROUPE_IO_THREADS=" + strconv.Itoa(Loops()), "GOMAXPROCS=4",
+		"GORACE=halt_on_error=1", // Otherwise a data race would go unnoticed in a node that is killed.
+	}
 	if !isolated {
 		env = append(env, "TROUPE_CLUSTER_SECRET="+ClusterSecret,
 			"TROUPE_GOSSIP_PORT=0", "TROUPE_ACTOR_PORT=0", "TROUPE_PEER_PORT=0")
@@ -79,7 +99,7 @@ func NodeEnv(isolated bool) []string {
 // the go command links it only once.
 //
 // The binary has the testhooks tag, which makes it read the TROUPE_TEST_* environment variables. It has the invariants
-// tag if the test does.
+// tag and the race detector if the test does.
 func Build() (string, error) { return buildOnce() }
 
 var buildOnce = sync.OnceValues(build)
@@ -99,8 +119,12 @@ func build() (string, error) {
 	if invariants.Enabled {
 		name, tags = "troupe-invariants", "testhooks,invariants"
 	}
+	race := slowtest.RaceDetector()
+	if race {
+		name += "-race"
+	}
 	bin := filepath.Join(dir, name)
-	cmd := exec.Command("go", "build", "-o", bin, "-tags", tags, "./cmd/troupe")
+	cmd := exec.Command("go", "build", "-o", bin, "-tags", tags, fmt.Sprint("-race=", race), "./cmd/troupe")
 	cmd.Dir = root
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("%w\n%s", err, out)

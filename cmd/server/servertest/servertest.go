@@ -12,20 +12,30 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupedb/troupe/bench/conformance/target"
 	"github.com/troupedb/troupe/cmd/server"
 )
 
 // Timeout is how long a test waits for an expected event.
 const Timeout = 20 * time.Second
 
-// Start starts a node on a free port, after applying the given changes to its configuration.
+// Config returns the configuration of a node that takes a free port and logs nothing. The node has target.Loops event
+// loops in a test, and one in a benchmark, whose result would otherwise depend on the number of idle cores.
+func Config(t testing.TB) server.Config {
+	cfg := server.DefaultConfig()
+	cfg.Port, cfg.PortExplicit, cfg.Loops, cfg.Logger = 0, true, target.Loops(), slog.New(slog.DiscardHandler)
+	if _, benchmark := t.(*testing.B); benchmark {
+		cfg.Loops = 1
+	}
+	return cfg
+}
+
+// Start starts a node with four shards, after applying the given changes to the result of Config.
 func Start(t *testing.T, change ...func(*server.Config)) *server.Node {
 	t.Helper()
-	cfg := server.DefaultConfig()
-	cfg.Port, cfg.PortExplicit, cfg.Shards, cfg.Loops = 0, true, 4, 2
-	cfg.EnableDebug = "yes"
+	cfg := Config(t)
+	cfg.Shards, cfg.EnableDebug = 4, "yes"
 	cfg.ColdKeys = -1 // enables prefetching even with few keys
-	cfg.Logger = slog.New(slog.DiscardHandler)
 	for _, f := range change {
 		f(&cfg)
 	}

@@ -60,7 +60,7 @@ func lookupID(c *servertest.Client, observer *servertest.Client) string {
 func TestClientKill(t *testing.T) {
 	node := servertest.Start(t)
 	c := servertest.Dial(t, node)
-	for range 4 { // repeat so that both event loops get a victim
+	for range 4 { // repeat so that several event loops get a victim
 		victim := servertest.Dial(t, node)
 		id := victim.ID()
 		c.Expect("CLIENT KILL ID "+id, ":1")
@@ -113,7 +113,7 @@ func TestClientReply(t *testing.T) {
 func TestClientUnblock(t *testing.T) {
 	node := servertest.Start(t)
 	c := servertest.Dial(t, node)
-	for _, withError := range []bool{false, true, false, true} { // repeat so that both event loops get a blocked client
+	for _, withError := range []bool{false, true, false, true} { // repeat so that several loops get a blocked client
 		blocked := servertest.Dial(t, node)
 		id := blocked.ID()
 		blocked.Send("BLPOP nothing 0")
