@@ -2,6 +2,7 @@ package topology
 
 import (
 	"errors"
+	"math"
 	"slices"
 )
 
@@ -20,8 +21,16 @@ type Slots struct {
 	patterns *KeyPatterns
 	firsts   []uint32 // the first slot of each shard
 	counts   []int
-	shards   [SlotCount]uint16
+	// blocks holds the shard of each block of slotsPerBlock slots, or mixedBlock if the block has several. It answers
+	// most lookups, because shards is too large to stay in the processor's first-level cache.
+	blocks [SlotCount / slotsPerBlock]uint16
+	shards [SlotCount]uint16
 }
+
+const (
+	slotsPerBlock = 32
+	mixedBlock    = math.MaxUint16
+)
 
 var errRanges = errors.New("the ranges of the shards do not partition the slots")
 
@@ -39,6 +48,12 @@ func NewSlots(firsts []uint32) (*Slots, error) {
 		s.counts[shard] = int(bounds[at+1] - first)
 		for slot := first; slot < bounds[at+1]; slot++ {
 			s.shards[slot] = uint16(shard)
+		}
+	}
+	for b := range s.blocks {
+		// A shard's slots are contiguous, so a block has one shard if both of its ends do.
+		if s.blocks[b] = s.shards[b*slotsPerBlock]; s.blocks[b] != s.shards[(b+1)*slotsPerBlock-1] {
+			s.blocks[b] = mixedBlock
 		}
 	}
 	return s, nil
@@ -77,7 +92,13 @@ func (s *Slots) KeyPatterns() *KeyPatterns {
 func (s *Slots) Shards() int { return len(s.firsts) }
 
 // Shard returns the shard that owns slot.
-func (s *Slots) Shard(slot uint16) int { return int(s.shards[slot&(SlotCount-1)]) }
+func (s *Slots) Shard(slot uint16) int {
+	slot &= SlotCount - 1
+	if shard := s.blocks[slot/slotsPerBlock]; shard != mixedBlock {
+		return int(shard)
+	}
+	return int(s.shards[slot])
+}
 
 // Range returns the slots of a shard.
 func (s *Slots) Range(shard int) (first, count int) { return int(s.firsts[shard]), s.counts[shard] }

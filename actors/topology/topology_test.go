@@ -200,3 +200,14 @@ func TestAwait(t *testing.T) {
 		t.Errorf("got %v, want %v", err, context.Canceled)
 	}
 }
+
+func TestEverySlotIsInItsShardsRange(t *testing.T) {
+	for _, shards := range []int{1, 3, 16, 1000} {
+		s := EvenSlots(shards)
+		for slot := range SlotCount {
+			if first, count := s.Range(s.Shard(uint16(slot))); slot < first || slot >= first+count {
+				t.Fatalf("with %d shards, slot %d is in a shard with %d slots from %d", shards, slot, count, first)
+			}
+		}
+	}
+}

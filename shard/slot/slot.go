@@ -2,6 +2,7 @@ package slot
 
 import (
 	"bytes"
+	"encoding/binary"
 
 	"github.com/troupedb/troupe/actors/topology"
 )
@@ -67,7 +68,7 @@ func ShardIn(slots *topology.Slots, key []byte) int { return slots.Shard(In(slot
 
 // Under returns the slot of key under the given key patterns, which may be nil.
 func Under(patterns *topology.KeyPatterns, key []byte) uint16 {
-	if open := bytes.IndexByte(key, '{'); open >= 0 {
+	if open := indexOfBrace(key); open >= 0 {
 		if tag := tagAt(key, open); tag != nil {
 			return crc16(tag) & (Count - 1)
 		}
@@ -96,4 +97,21 @@ func tagAt(key []byte, open int) []byte {
 		return key[open+1 : open+1+n]
 	}
 	return nil
+}
+
+// indexOfBrace returns the index of the first '{' in key, or -1. It rules that out with a few word operations for the
+// most common keys, for which a call of bytes.IndexByte would cost half as much as the CRC.
+func indexOfBrace(key []byte) int {
+	if n := len(key); n >= 8 && n <= 24 &&
+		braces(key)|braces(key[n/2-4:])|braces(key[n-8:]) == 0 { // These three words cover the key.
+		return -1
+	}
+	return bytes.IndexByte(key, '{')
+}
+
+// braces returns 0 if none of the first eight bytes of b is '{'.
+func braces(b []byte) uint64 {
+	const ones = 0x0101010101010101
+	x := binary.LittleEndian.Uint64(b) ^ '{'*ones
+	return (x - ones) &^ x & (0x80 * ones)
 }

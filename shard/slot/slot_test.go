@@ -1,6 +1,7 @@
 package slot
 
 import (
+	"bytes"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -43,5 +44,19 @@ func BenchmarkOf(b *testing.B) {
 	key := []byte("key:000000123456")
 	for b.Loop() {
 		Of(key)
+	}
+}
+
+func TestBraceAtEveryPosition(t *testing.T) {
+	for n := range 40 {
+		for at := -1; at < n; at++ {
+			key := bytes.Repeat([]byte{'{' + 1}, n)
+			if at >= 0 {
+				key[at] = '{'
+			}
+			if got := indexOfBrace(key); got != at {
+				t.Errorf("%q: index %d, want %d", key, got, at)
+			}
+		}
 	}
 }
