@@ -54,6 +54,7 @@ type Log struct {
 	// flushMu is held while readers consume records, and is acquired before mu.
 	flushMu sync.Mutex
 	flushed atomic.Uint64 // the position up to which records have been flushed to the readers
+	relay   atomic.Int32  // whether the holder of flushMu flushes for other event loops too; see flushOrRelay
 
 	sagas sagaTable
 }
@@ -181,8 +182,8 @@ func (l *Log) queueUnread() {
 	}
 }
 
-// Flush delivers all new records to the readers, whichever goroutine has appended them. Event loops call it before
-// checking which output may be sent, and the node calls it on every tick.
+// Flush delivers all new records to the readers, whichever goroutine has appended them, and returns when they have
+// received them. The node calls it on every tick.
 func (l *Log) Flush() {
 	last := l.last.Load()
 	if l.flushed.Load() >= last {
@@ -193,21 +194,49 @@ func (l *Log) Flush() {
 	l.flushLocked(last)
 }
 
-// FlushUnlessRemoteReader calls Flush unless the log has a remote reader. With a remote reader, an early flush would
-// not commit anything immediately, so it is better to send a whole iteration's records in one batch. The caller must
-// still call FlushDue at the end of its event loop iteration.
+// The values of Log.relay.
+const (
+	relayClosed    int32 = iota // nobody has offered to flush again
+	relayOffered                // an event loop is flushing, and flushes once more on request
+	relayRequested              // it has been asked to
+)
+
+// flushOrRelay is Flush for an event loop, which has other clients to serve while it waits for the commit. If another
+// loop is flushing, flushOrRelay leaves the records to that loop instead of sleeping until it has finished. A loop
+// flushes only once for others, because its own clients would otherwise starve under load.
+func (l *Log) flushOrRelay() {
+	last := l.last.Load()
+	if l.flushed.Load() >= last ||
+		l.relay.CompareAndSwap(relayOffered, relayRequested) || l.relay.Load() == relayRequested {
+		return
+	}
+	l.flushMu.Lock()
+	defer l.flushMu.Unlock()
+	l.relay.Store(relayOffered)
+	defer func() {
+		if l.relay.Swap(relayClosed) == relayRequested {
+			l.flushLocked(l.last.Load())
+		}
+	}()
+	l.flushLocked(last)
+}
+
+// FlushUnlessRemoteReader has all new records delivered, unless the log has a remote reader. With a remote reader, an
+// early flush would not commit anything immediately, so it is better to send a whole iteration's records in one batch.
+// The caller must still call FlushDue at the end of its event loop iteration. Both methods may return before the
+// readers have received the records, because another event loop may deliver them.
 func (l *Log) FlushUnlessRemoteReader() {
 	if !l.hasRemoteReader.Load() {
-		l.Flush()
+		l.flushOrRelay()
 	}
 }
 
-// FlushDue calls Flush if any new record is due. Event loops call it at the end of each iteration. Most records are due
-// as soon as they are appended. The others are deferred (see Shard.LogTableChanges): they share a flush with the next
-// record that is due, which saves a round trip to the replicas.
+// FlushDue has all new records delivered if any of them is due. Event loops call it at the end of each iteration. Most
+// records are due as soon as they are appended. The others are deferred (see Shard.LogTableChanges): they share a flush
+// with the next record that is due, which saves a round trip to the replicas.
 func (l *Log) FlushDue() {
 	if l.hasDue() {
-		l.Flush()
+		l.flushOrRelay()
 	}
 }
 

@@ -2,7 +2,9 @@ package changelog
 
 import (
 	"reflect"
+	"runtime"
 	"slices"
+	"sync"
 	"testing"
 )
 
@@ -266,4 +268,50 @@ func TestDeferredRecords(t *testing.T) {
 	deferText("d")
 	l.Flush()
 	expect("abcd")
+}
+
+// TestFlushIsRelayed verifies that an event loop does not wait for another loop's flush, and that the other loop then
+// delivers its records.
+func TestFlushIsRelayed(t *testing.T) {
+	l := New()
+	var second uint64
+	l.AddReader(func(r *Reader, _ []byte, end uint64) {
+		if second == 0 { // Play the other loop, which would deadlock if it waited.
+			second = l.appendText("second")
+			l.FlushDue()
+			l.FlushUnlessRemoteReader()
+		}
+		r.Commit(end)
+	})
+	l.appendText("first")
+	if l.FlushDue(); l.Committed() != second {
+		t.Errorf("commit position = %d, want %d", l.Committed(), second)
+	}
+	third := l.appendText("third")
+	if l.FlushDue(); l.Committed() != third {
+		t.Errorf("commit position = %d after a relay, want %d", l.Committed(), third)
+	}
+}
+
+// TestConcurrentFlushes verifies that no record is left behind, although nobody flushes after the loops have ended.
+func TestConcurrentFlushes(t *testing.T) {
+	for range 200 {
+		l := New()
+		l.AddReader(func(r *Reader, _ []byte, end uint64) {
+			runtime.Gosched()
+			r.Commit(end)
+		})
+		var loops sync.WaitGroup
+		for range 4 {
+			loops.Go(func() {
+				for range 5 {
+					l.appendText("x")
+					l.FlushDue()
+				}
+			})
+		}
+		if loops.Wait(); l.Committed() != l.Last() {
+			t.Fatalf("commit position = %d, want %d", l.Committed(), l.Last())
+		}
+	}
 }
