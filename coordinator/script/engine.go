@@ -24,7 +24,7 @@ type Options struct {
 	MemoryLimit int    // maximum live memory per run, in bytes
 	StringLimit int    // maximum string length, in bytes
 	MaxSteps    uint64 // maximum Lua instructions per run; 0 means no limit
-	Idle        int    // interpreters kept for reuse
+	Idle        int    // interpreters kept for reuse, in addition to one for each Request.Affinity
 	// Log receives the messages of redis.log, with a Redis log level from 0 (debug) to 3 (warning). It may be called
 	// concurrently. If it is nil, the messages are dropped.
 	Log func(level int, message string)
@@ -81,9 +81,7 @@ func (e *Engine) Recovered() uint64 { return e.recovered.Load() }
 // ran. Running scripts are not affected.
 func (e *Engine) Flush() {
 	e.Cache.Flush()
-	for m := e.forScripts.get(); m != nil; m = e.forScripts.get() {
-		m.L.Close()
-	}
+	e.forScripts.clear()
 }
 
 // resolve finds or compiles the code of req. The error is a reply.Error or an Abort.

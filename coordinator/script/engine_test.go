@@ -119,3 +119,17 @@ func TestLogAndLimits(t *testing.T) {
 		t.Errorf("after the endless loop: %q", got)
 	}
 }
+
+func TestInterpreterAffinity(t *testing.T) {
+	e := New(Options{})
+	first, pool := e.interpreter(false, 1)
+	pool.put(first, 1)
+	second, _ := e.interpreter(false, 2)
+	pool.put(second, 2)
+	if again, _ := e.interpreter(false, 1); again != first || second == first {
+		t.Error("two event loops do not each keep their own interpreter")
+	}
+	if e.Flush(); pool.get(2) != nil {
+		t.Error("Flush kept an interpreter")
+	}
+}

@@ -96,8 +96,8 @@ func (e *Engine) readLibrary(code string, budget *int64) (*Library, error) {
 	if err != nil {
 		return nil, err
 	}
-	m, pool := e.interpreter(true)
-	defer pool.put(m)
+	m, pool := e.interpreter(true, 0)
+	defer pool.put(m, 0)
 	m.begin(&Request{MaxSteps: uint64(min(loadSteps, *budget)), OutOfSteps: errLoadTimeout}, c)
 	defer m.finish()
 	r, err := m.host.load(c)

@@ -62,6 +62,9 @@ type Request struct {
 	// OnEventLoop forbids compiling a text longer than maxInlineCompile. Run returns an Abort instead, with OutOfSteps
 	// as the reason, so OutOfSteps must be set too.
 	OnEventLoop bool
+	// Affinity is any number that identifies the calling event loop. Requests with the same number use the same
+	// interpreter if it is idle, so that its memory stays in the cache of one core.
+	Affinity uint32
 }
 
 // Preemptor is implemented by a Caller whose script runs on an event loop.
@@ -123,9 +126,9 @@ func (e *Engine) Run(req *Request, out *reply.Writer) error {
 		out.Error(err.(reply.Error))
 		return nil
 	}
-	m, pool := e.interpreter(req.Function != nil)
+	m, pool := e.interpreter(req.Function != nil, req.Affinity)
 	err = m.runRequest(req, c, out)
-	pool.put(m)
+	pool.put(m, req.Affinity)
 	return err
 }
 
