@@ -2,9 +2,15 @@ package coordinator
 
 import (
 	"fmt"
+	"runtime"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
+
+	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/shard"
+	"github.com/troupedb/troupe/shard/command"
 )
 
 // BenchmarkContended runs MSET of ten keys on four shards from four goroutines, inline whenever the mailboxes can be
@@ -35,4 +41,34 @@ func BenchmarkContended(b *testing.B) {
 	}
 	wg.Wait()
 	b.ReportMetric(float64(coordinated.Load())/float64(b.N), "msgs/op")
+}
+
+// TestInlineRetriesBusyComputedKey verifies that a program that reaches a busy shard is rolled back and runs inline
+// again, with that shard locked from the start.
+func TestInlineRetriesBusyComputedKey(t *testing.T) {
+	spec := command.Spec{Name: "both", Group: command.GroupGeneric, Arity: 1, Route: command.RouteSaga}
+	var busy *shard.Handle
+	var lockedAtStart []bool
+	f := newFixture(t, 2, saga.Command{Spec: &spec, Dynamic: true, Run: func(t *saga.Tx) {
+		isIdle := busy.TryLock()
+		if lockedAtStart = append(lockedAtStart, !isIdle); isIdle {
+			defer busy.Unlock()
+		}
+		t.DoOne(t.Find("incr"), nil, []byte("b"))
+		t.DoOne(t.Find("incr"), nil, []byte("a"))
+		t.Out.OK()
+	}})
+	busy = f.node.Shards.Get(1) // This is the shard of a, whereas b is on shard 0.
+	for _, h := range f.node.Shards.All() {
+		for !h.TryLock() { // A shard may still be finishing its start message.
+			runtime.Gosched()
+		}
+		h.Unlock()
+	}
+	if !f.runner.Inline(f.call([]string{"BOTH"})) || !slices.Equal(lockedAtStart, []bool{false, true}) {
+		t.Fatalf("the call did not complete in a second inline attempt: %v", lockedAtStart)
+	}
+	if got := f.submit(f.call([]string{"MGET", "a", "b"})); got != "*2 $1 1 $1 1" {
+		t.Errorf("MGET replied %s", got)
+	}
 }

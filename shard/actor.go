@@ -34,11 +34,7 @@ func (s *shardActor) Receive(ctx actor.Context) {
 	e := s.handle.lockedEngine()
 	switch m := ctx.Message().(type) {
 	case *engine.Request:
-		if m.Done != nil {
-			e.HandleMessage(m)
-		} else if m.Waits = e.Handle(m); m.Waits {
-			m.OverBudget = e.Abandoned()
-		}
+		e.HandleMessage(m)
 	case *engine.Task:
 		e.HandleTask(m)
 	case Message:

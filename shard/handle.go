@@ -8,13 +8,14 @@ import (
 	"github.com/troupedb/troupe/actors/invariants"
 	"github.com/troupedb/troupe/actors/mailbox"
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/shard/data"
 	"github.com/troupedb/troupe/shard/engine"
 )
 
 // Handle is how other components on this node reach a shard actor. It is safe for concurrent use.
 //
 // The invariant is that the shard's engine runs only on the goroutine that holds the shard's mailbox lock. A caller on
-// the hot path takes the lock with TryLock or TryLockSpin, runs any number of commands with Execute, and releases it
+// the hot path takes the lock with TryLockWait, runs any number of commands with Execute, and releases it
 // with Unlock. All other methods take care of the lock themselves.
 //
 // Operations take effect in the order in which one goroutine requests them. A method does not wait for a busy shard
@@ -58,7 +59,10 @@ func (h *Handle) Panics() uint64 { return h.mailbox.Panics() }
 func (h *Handle) QueueLen() int { return h.mailbox.UserMessageCount() }
 
 // SendRequest posts a command to the shard. r.Done reports the outcome.
-func (h *Handle) SendRequest(r *engine.Request) { h.root.Send(h.pid, r) }
+func (h *Handle) SendRequest(r *engine.Request) {
+	r.Scratch = nil
+	h.root.Send(h.pid, r)
+}
 
 // SendTask posts a saga task to the shard, which takes ownership of it; see engine.Task.CloneForSend.
 func (h *Handle) SendTask(t *engine.Task) { h.root.Send(h.pid, t) }
@@ -90,9 +94,9 @@ func (h *Handle) call(op operation) {
 }
 
 // TryTask runs a saga task on the calling goroutine and reports whether it did. It does nothing if the shard is still
-// busy after a brief spin. A panic is escalated to the shard's supervisor.
+// busy after TryLockWait. A panic is escalated to the shard's supervisor.
 func (h *Handle) TryTask(t *engine.Task) (ran bool) {
-	if !h.mailbox.TryLockSpin() {
+	if !h.TryLockWait() {
 		return false
 	}
 	ran = true // the task counts as run even if it panics
@@ -116,9 +120,34 @@ func (h *Handle) TryLock() bool { return h.mailbox.TryLock() }
 // TryLockSpin is like TryLock, but keeps retrying for about a microsecond before it gives up.
 func (h *Handle) TryLockSpin() bool { return h.mailbox.TryLockSpin() }
 
+// TryLockWait is like TryLock, but waits for some tens of microseconds while another event loop uses the shard. The
+// caller should hold no other mailbox lock. See mailbox.Mailbox.TryLockWait.
+func (h *Handle) TryLockWait() bool { return h.mailbox.TryLockWait() }
+
+// prefetchForLock starts taking the cache lines that every command writes away from the core that used the shard last.
+func (h *Handle) prefetchForLock() {
+	data.PrefetchForWrite(h.mailbox)
+	data.PrefetchForWrite(h.engine)
+}
+
 // Execute processes r on the calling goroutine, which must hold the lock. The outcome is in r. If the command
 // panics, Execute escalates to the shard's supervisor and returns false, and the caller must unlock the shard.
-func (h *Handle) Execute(r *engine.Request) (ok bool) { return h.mailbox.Invoke(r) }
+//
+// It calls the engine directly, because Proto.Actor writes to the actor's context for every message, which costs
+// another cache line that moves between cores.
+func (h *Handle) Execute(r *engine.Request) (ok bool) {
+	defer func() {
+		if !ok {
+			h.mailbox.Escalate(recover(), r)
+		}
+	}()
+	e := h.lockedEngine()
+	if r.Waits = e.Handle(r); r.Waits {
+		r.OverBudget = e.Abandoned()
+	}
+	e.FlushEffects()
+	return true
+}
 
 // Unlock releases the shard's mailbox lock. It may first process a few messages that have arrived in the meantime.
 func (h *Handle) Unlock() {

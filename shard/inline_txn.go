@@ -3,6 +3,7 @@ package shard
 import (
 	"math"
 	"math/bits"
+	"slices"
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/argbuf"
@@ -23,9 +24,12 @@ type InlineTxn struct {
 	list     *List
 	shards   []*Handle // the contents of list when the transaction began
 	tracking *engine.Tracking
-	held     Set
-	writes   bool               // the transaction may write, so its steps are journaled
-	journals []keyspace.Journal // indexed by shard number
+	writes   bool // the transaction may write, so its steps are journaled
+	// held lists the locked shards. Its spare capacity keeps their journals for reuse, so a transaction on n shards
+	// always uses the first n journals, which stay in the CPU cache.
+	held     []heldShard
+	position []uint16 // for each shard, one more than its index in held, or 0
+	scratch  engine.Ctx
 
 	replyPosition uint64        // the log position that the reply depends on; see reply.Writer.WaitForPosition
 	events        engine.Events // keyspace events, published in order once the changes are logged
@@ -37,6 +41,11 @@ type InlineTxn struct {
 	prefetcher    keyspace.Prefetcher
 }
 
+type heldShard struct {
+	*Handle
+	journal *keyspace.Journal
+}
+
 // NewInlineTxn returns an InlineTxn for a node's shards. tracking is nil if no client can cache keys.
 func NewInlineTxn(shards *List, tracking *engine.Tracking) InlineTxn {
 	return InlineTxn{list: shards, tracking: tracking}
@@ -46,35 +55,58 @@ func NewInlineTxn(shards *List, tracking *engine.Tracking) InlineTxn {
 // locked. The transaction can roll back its changes only if writes is true.
 func (t *InlineTxn) TryBegin(shards Set, writes bool) bool {
 	if all := t.list.All(); len(all) != len(t.shards) {
-		t.shards, t.held, t.journals = all, NewSet(len(all)), make([]keyspace.Journal, len(all))
+		t.shards, t.position = all, make([]uint16, len(all))
 	}
 	t.writes, t.replyPosition, t.events = writes, 0, t.events[:0]
-	clear(t.held)
+	shards.Each(func(i int) { t.shards[i].prefetchForLock() })
 	for w, word := range shards {
 		for ; word != 0; word &= word - 1 {
-			i := w*64 + bits.TrailingZeros64(word)
-			if !t.shards[i].TryLockSpin() {
+			h := t.shards[w*64+bits.TrailingZeros64(word)]
+			if !h.TryLock() && !t.waitFor(h.mailbox.TryLockWait) {
 				t.End()
 				return false
 			}
-			t.held.Add(i)
+			t.hold(h)
 		}
 	}
 	return true
 }
 
+// waitFor calls lock, which waits for a busy shard, and meanwhile marks the transaction's shards as blocked.
+func (t *InlineTxn) waitFor(lock func() bool) (locked bool) {
+	for _, s := range t.held {
+		s.mailbox.SetBlocked(true)
+	}
+	locked = lock()
+	for _, s := range t.held {
+		s.mailbox.SetBlocked(false)
+	}
+	return locked
+}
+
+// hold adds a shard that has just been locked to the transaction.
+func (t *InlineTxn) hold(h *Handle) {
+	h.engine.PrefetchForCommand(t.writes)
+	n := len(t.held)
+	t.held = slices.Grow(t.held, 1)[:n+1]
+	if t.held[n].Handle = h; t.held[n].journal == nil {
+		t.held[n].journal = new(keyspace.Journal)
+	}
+	t.position[h.Index] = uint16(n + 1)
+}
+
 // Holds reports whether the transaction has locked a shard.
-func (t *InlineTxn) Holds(shard int) bool { return t.held.Has(shard) }
+func (t *InlineTxn) Holds(shard int) bool { return t.position[shard] != 0 }
 
 // TryAdd extends the transaction to a shard that it does not hold yet. It returns false if the shard is busy or does
 // not match slots (see Matches), in which case the transaction must roll back. The shard may stay locked until End.
 func (t *InlineTxn) TryAdd(shard int, slots *topology.Slots) bool {
 	h := t.shards[shard]
-	if h.RemotePrimary() != 0 || !h.TryLockSpin() {
+	if h.prefetchForLock(); h.RemotePrimary() != 0 || !h.TryLock() && !t.waitFor(h.mailbox.TryLockOutOfOrder) {
 		return false
 	}
-	t.held.Add(shard)
-	return t.shardMatches(shard, slots)
+	t.hold(h)
+	return h.matches(slots)
 }
 
 func (t *InlineTxn) engine(shard int) *engine.Engine { return t.shards[shard].lockedEngine() }
@@ -83,18 +115,16 @@ func (t *InlineTxn) engine(shard int) *engine.Engine { return t.shards[shard].lo
 // inline transaction has no epochs, so this is how it detects that it was planned with another topology than its shards
 // have.
 func (t *InlineTxn) Matches(slots *topology.Slots) bool {
-	matches := true
-	t.held.Each(func(i int) { matches = matches && t.shardMatches(i, slots) })
-	return matches
+	return !slices.ContainsFunc(t.held, func(s heldShard) bool { return !s.matches(slots) })
 }
 
-func (t *InlineTxn) shardMatches(shard int, slots *topology.Slots) bool {
-	e := t.engine(shard)
+func (h *Handle) matches(slots *topology.Slots) bool {
+	e := h.lockedEngine()
 	if e.Closed() {
 		return false
 	}
 	first, count, _ := e.KS.Params()
-	wantFirst, wantCount := slots.Range(shard)
+	wantFirst, wantCount := slots.Range(h.Index)
 	return first == wantFirst && count == wantCount &&
 		e.KS.KeyPatterns().Generation() == slots.KeyPatterns().Generation()
 }
@@ -103,12 +133,14 @@ func (t *InlineTxn) shardMatches(shard int, slots *topology.Slots) bool {
 // and advances the shards to it. now is the node's clock. Both are in Unix milliseconds.
 func (t *InlineTxn) AgreeOnTime(now int64) int64 {
 	earliest, latest := int64(math.MaxInt64), now
-	t.held.Each(func(i int) {
-		shardTime := t.engine(i).Advance(now)
+	for _, s := range t.held {
+		shardTime := s.engine.Advance(now)
 		earliest, latest = min(earliest, shardTime), max(latest, shardTime)
-	})
+	}
 	if earliest < latest {
-		t.held.Each(func(i int) { t.engine(i).Follow(latest, now) })
+		for _, s := range t.held {
+			s.engine.Follow(latest, now)
+		}
 	}
 	return latest
 }
@@ -131,7 +163,7 @@ func (t *InlineTxn) KeyBlocked(shard, db int, name []byte, now int64) bool {
 
 // QueuePrefetch queues a key for the next Prefetch. It does nothing if the transaction does not hold the key's shard.
 func (t *InlineTxn) QueuePrefetch(shard, db int, slot uint16, name []byte) {
-	if t.held.Has(shard) {
+	if t.Holds(shard) {
 		t.prefetcher.Add(t.engine(shard).KS, db, slot, name)
 	}
 }
@@ -148,8 +180,9 @@ func (t *InlineTxn) Step(shard int, r *engine.Request) (ran bool) {
 	}
 	var journal *keyspace.Journal
 	if t.writes {
-		journal = &t.journals[shard]
+		journal = t.held[t.position[shard]-1].journal
 	}
+	r.Scratch = &t.scratch
 	if e.Step(r, journal); e.Abandoned() {
 		return false
 	}
@@ -164,6 +197,7 @@ func (t *InlineTxn) StepEach(shard int, r *engine.Request, names argbuf.Packed) 
 	if e.MustWaitForAny(r.DB, names, r.Now) {
 		return false
 	}
+	r.Scratch = &t.scratch
 	e.StepEach(r, names, nil)
 	t.collectEffects(e, r.Out)
 	return true
@@ -193,18 +227,17 @@ func (t *InlineTxn) DependOn(position uint64) { t.replyPosition = max(t.replyPos
 // in out with the log position that must be committed before the reply is sent. The caller must then call ServeBlocked.
 func (t *InlineTxn) Commit(out *reply.Writer) {
 	t.logs, t.feeds = t.logs[:0], t.feeds[:0]
-	t.held.Each(func(i int) {
-		e := t.engine(i)
+	for _, s := range t.held {
 		if t.writes {
-			e.KS.Commit(&t.journals[i])
+			s.engine.KS.Commit(s.journal)
 		}
-		if s := e.Feed(); s != nil {
-			t.feeds = append(t.feeds, s)
+		if f := s.engine.Feed(); f != nil {
+			t.feeds = append(t.feeds, f)
 		}
-		if s := e.Changelog(); s != nil {
-			t.logs = append(t.logs, s)
+		if l := s.engine.Changelog(); l != nil {
+			t.logs = append(t.logs, l)
 		}
-	})
+	}
 	if len(t.logs) > 0 {
 		out.WaitForPosition = max(out.WaitForPosition, t.replyPosition, changelog.AppendCombined(t.logs))
 	}
@@ -218,7 +251,11 @@ func (t *InlineTxn) Commit(out *reply.Writer) {
 }
 
 // ServeBlocked serves the blocked clients whose keys were made ready by the committed transaction.
-func (t *InlineTxn) ServeBlocked() { t.held.Each(func(i int) { t.engine(i).ServeReady() }) }
+func (t *InlineTxn) ServeBlocked() {
+	for _, s := range t.held {
+		s.engine.ServeReady()
+	}
+}
 
 // ServeBlockedOn serves the blocked clients of a single shard, which lets the caller choose the order of the shards. If
 // now is not nil, it is called for the current time, because a key may have expired while the transaction ran.
@@ -228,25 +265,26 @@ func (t *InlineTxn) ServeBlockedOn(shard int, now func() int64) {
 
 // Rollback undoes the transaction's changes and discards their keyspace events.
 func (t *InlineTxn) Rollback() {
-	t.held.Each(func(i int) {
-		e := t.engine(i)
-		e.KS.Rollback(&t.journals[i])
-		t.events = e.DrainEvents(t.events[:0])
-	})
+	for _, s := range t.held {
+		s.engine.KS.Rollback(s.journal)
+		t.events = s.engine.DrainEvents(t.events[:0])
+	}
 }
 
 // End invalidates the changed keys in client-side caches and unlocks all shards.
 func (t *InlineTxn) End() {
-	t.held.Each(func(i int) { // Flush all shards before another goroutine can lock any of them.
-		e := t.engine(i)
-		t.invalidations = e.DrainInvalidations(t.invalidations)
-		e.FlushEffects()
-	})
+	for _, s := range t.held { // Flush all shards before another goroutine can lock any of them.
+		t.invalidations = s.engine.DrainInvalidations(t.invalidations)
+		s.engine.FlushEffects()
+	}
 	if len(t.invalidations) > 0 {
 		t.tracking.Invalidate(t.invalidations)
 		clear(t.invalidations)
 		t.invalidations = t.invalidations[:0]
 	}
-	t.held.Each(func(i int) { t.shards[i].Unlock() })
-	clear(t.held)
+	for _, s := range t.held {
+		t.position[s.Index] = 0
+		s.Unlock()
+	}
+	t.held = t.held[:0]
 }

@@ -58,7 +58,7 @@ func (p *Prefetcher) Fetch() {
 // lockShards locks the shards' mailboxes and drops the shards that are busy, along with their keys.
 func (p *Prefetcher) lockShards() {
 	for _, h := range p.shards {
-		data.PrefetchLine(h.mailbox)
+		data.PrefetchForWrite(h.mailbox)
 		h.engine.PrefetchFields()
 	}
 	total := len(p.shards)

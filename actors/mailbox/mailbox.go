@@ -4,6 +4,7 @@ import (
 	"runtime"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
 )
@@ -11,7 +12,11 @@ import (
 // States of the mailbox lock.
 const (
 	unlocked int32 = iota
+	// locked means that a caller holds the lock, and is expected to release it within microseconds.
 	locked
+	// lockedLong means that the lock is held and is not worth waiting for. Either drain holds it, or TryLockWait has
+	// already waited for the present holder in vain.
+	lockedLong
 )
 
 // throughput is the number of messages that drain processes before it yields to other goroutines.
@@ -21,14 +26,24 @@ const throughput = 64
 const maxRunOnUnlock = 8
 
 // maxSpins is the number of attempts that TryLockSpin makes. They take about a microsecond in total. Most commands
-// finish within that time, whereas posting a message costs several microseconds. With a single CPU there is only one
-// attempt, because the lock holder cannot make progress while another goroutine spins.
+// finish within that time, whereas posting a message costs several microseconds.
 const maxSpins = 400
+
+// maxWait is how long TryLockWait waits for one holder. It covers a transaction on a few dozen keys, or a short script.
+const maxWait = 50 * time.Microsecond
+
+// spinsPerClockRead is the number of attempts that TryLockWait makes between two readings of the clock, and
+// maxClockReads ends the wait if the clock stands still, as it does in a simulation.
+const (
+	spinsPerClockRead = 200
+	maxClockReads     = 2000
+)
 
 // Mailbox is an actor's message queue, combined with the lock that grants the right to run the actor.
 type Mailbox struct {
 	state     atomic.Int32
 	suspended atomic.Bool
+	blocked   atomic.Bool  // see SetBlocked
 	pending   atomic.Int32 // number of queued user and system messages
 
 	mu     sync.Mutex
@@ -38,16 +53,12 @@ type Mailbox struct {
 	invoker    actor.MessageInvoker
 	dispatcher actor.Dispatcher
 	panics     atomic.Uint64
-	spins      int
+	parallel   bool // another goroutine can release the lock while the caller spins
 }
 
 // New returns an idle mailbox.
 func New() *Mailbox {
-	m := &Mailbox{spins: maxSpins}
-	if runtime.GOMAXPROCS(0) == 1 || runtime.NumCPU() == 1 {
-		m.spins = 1
-	}
-	return m
+	return &Mailbox{parallel: runtime.GOMAXPROCS(0) > 1 && runtime.NumCPU() > 1}
 }
 
 // RegisterHandlers implements actor.Mailbox.
@@ -96,21 +107,60 @@ func (m *Mailbox) TryLock() bool {
 		m.state.CompareAndSwap(unlocked, locked)
 }
 
-// TryLockSpin retries TryLock for about a microsecond. It gives up early if a message is queued.
+// TryLockSpin retries TryLock for about a microsecond. It gives up early if a message is queued, because the holder
+// processes messages before it unlocks.
 func (m *Mailbox) TryLockSpin() bool {
-	for range m.spins {
+	for range maxSpins {
 		if m.TryLock() {
 			return true
 		}
-		if m.pending.Load() > 0 {
+		if m.pending.Load() > 0 || !m.parallel {
 			return false
 		}
 	}
 	return false
 }
 
+// TryLockWait retries TryLock for up to maxWait while another caller holds the lock. It is for callers to whom failure
+// costs far more than such a wait. A caller that holds other mailbox locks must take them in a fixed order, or use
+// TryLockOutOfOrder.
+//
+// TryLockWait fails at once if the actor is working through its queue or is suspended. It also does so if an earlier
+// call has given up on the same holder, so a holder that does long work or has lost its CPU delays each other
+// goroutine at most once.
+func (m *Mailbox) TryLockWait() bool { return m.TryLock() || m.parallel && m.wait(false) }
+
+// TryLockOutOfOrder is like TryLockWait for a caller whose other locks the holder may be waiting for. It gives up as
+// soon as the holder is blocked itself, which breaks any cycle of callers that wait for each other.
+func (m *Mailbox) TryLockOutOfOrder() bool { return m.TryLock() || m.parallel && m.wait(true) }
+
+// SetBlocked records whether the holder of the lock is waiting for another mailbox. The holder must set it for as long
+// as it waits.
+func (m *Mailbox) SetBlocked(blocked bool) { m.blocked.Store(blocked) }
+
+func (m *Mailbox) wait(outOfOrder bool) bool {
+	var began time.Time
+	for reads := range maxClockReads {
+		for range spinsPerClockRead {
+			if m.TryLock() {
+				return true
+			}
+			if m.state.Load() == lockedLong || m.suspended.Load() || outOfOrder && m.blocked.Load() {
+				return false
+			}
+		}
+		if reads == 0 {
+			began = time.Now() // Most waits end before this point, without the cost of reading the clock.
+		} else if time.Since(began) > maxWait {
+			break
+		}
+	}
+	m.state.CompareAndSwap(locked, lockedLong)
+	return false
+}
+
 // Locked reports whether any goroutine holds the mailbox lock. It is meant for assertions.
-func (m *Mailbox) Locked() bool { return m.state.Load() == locked }
+func (m *Mailbox) Locked() bool { return m.state.Load() != unlocked }
 
 // Unlock releases the mailbox lock. It first processes messages that were posted while the lock was held, so that brief
 // contention costs no goroutine switch. It processes at most maxRunOnUnlock of them, to limit how long the next caller
@@ -181,7 +231,7 @@ func (m *Mailbox) runnable() bool {
 }
 
 func (m *Mailbox) schedule() {
-	if m.runnable() && m.state.CompareAndSwap(unlocked, locked) {
+	if m.runnable() && m.state.CompareAndSwap(unlocked, lockedLong) {
 		m.dispatcher.Schedule(m.drain)
 	}
 }

@@ -128,7 +128,7 @@ func TestConcurrentLockAndPost(t *testing.T) {
 			}
 			inline()
 			for i := 1; i < perWorker; i++ {
-				if (i+w)%3 != 0 && mb.TryLockSpin() {
+				if (i+w)%3 == 1 && mb.TryLockSpin() || (i+w)%3 == 2 && mb.TryLockWait() {
 					inline()
 				} else {
 					system.Root.Send(pid, add(0))

@@ -69,6 +69,7 @@ type Env struct {
 	// TimeRestarts counts the runs of calls that were rolled back because their time was outdated.
 	TimeRestarts atomic.Uint64
 	contention   contention
+	runners      atomic.Uint32 // the number of calls to NewRunner
 
 	// Saga numbering. These fields are written often, so they are kept away from the fields that commands read.
 	lastID      atomic.Uint64 // the latest saga ID, without the incarnation

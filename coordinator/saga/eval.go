@@ -124,6 +124,12 @@ func (t *Tx) runScript(request script.Request) {
 		}
 	}
 	req.Seed, req.Caller = t.random.Uint64(), caller
+	onCalls := t.env.OnScriptCalls
+	if r, isInline := t.exec.(*Runner); isInline {
+		if req.Affinity = r.number; r.OnScriptCalls != nil {
+			onCalls = r.OnScriptCalls
+		}
+	}
 	if t.exec.mustNotBlock() {
 		req.MaxSteps, req.OutOfSteps, req.OnEventLoop = inlineSteps, tooLong, true
 		caller.startTick = t.env.ScriptTracker.ticks.Load()
@@ -142,8 +148,8 @@ func (t *Tx) runScript(request script.Request) {
 	caller.clearPropagatedError(t.Out.Buf[from:])
 	if t.Call.OnScriptCalls != nil {
 		t.Call.OnScriptCalls(caller.calls)
-	} else if t.env.OnScriptCalls != nil {
-		t.env.OnScriptCalls(caller.calls)
+	} else if onCalls != nil {
+		onCalls(caller.calls)
 	}
 }
 

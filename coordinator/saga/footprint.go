@@ -22,10 +22,11 @@ type footprint struct {
 	keyScratch  []command.KeyPos
 }
 
-// keyRef is a key of a call, along with its shard.
+// keyRef is a key of a call, along with its slot and shard.
 type keyRef struct {
 	name  []byte
 	db    int
+	slot  uint16
 	shard int
 }
 
@@ -136,7 +137,8 @@ func (f *footprint) collectKeys(call *Call, cmd *command.Info, args [][]byte, db
 }
 
 func (f *footprint) addKey(name []byte, db int) {
-	shard := slot.ShardIn(f.slots, name)
+	keySlot := slot.In(f.slots, name)
+	shard := f.slots.Shard(keySlot)
 	f.shards.Add(shard)
-	f.keys = append(f.keys, keyRef{name, db, shard})
+	f.keys = append(f.keys, keyRef{name, db, keySlot, shard})
 }

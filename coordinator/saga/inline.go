@@ -1,6 +1,7 @@
 package saga
 
 import (
+	"bytes"
 	"math/bits"
 	"runtime"
 	"slices"
@@ -16,9 +17,14 @@ import (
 
 // Runner executes calls inline, on the goroutine of one event loop. It is reusable but not safe for concurrent use.
 type Runner struct {
+	// OnScriptCalls, if not nil, replaces Env.OnScriptCalls. It is called on the Runner's goroutine.
+	OnScriptCalls func(calls []ScriptCall)
+
+	number uint32 // distinguishes the node's runners; see script.Request.Affinity
 	footprint
-	tx  Tx              // the context passed to the program
-	txn shard.InlineTxn // executes the program's steps
+	nextKey int             // the index in keys of the key that the next step probably has
+	tx      Tx              // the context passed to the program
+	txn     shard.InlineTxn // executes the program's steps
 
 	time callTime
 	now  int64 // the node's clock when the time was chosen, in Unix milliseconds
@@ -27,6 +33,9 @@ type Runner struct {
 
 	committed bool // The last call finished and will not be rolled back.
 	tooLarge  bool // The last call was rolled back because it exceeded the reply limit.
+	// lockedTooLate is set if the last attempt was rolled back because it could not add a shard to its footprint.
+	lockedTooLate bool
+	busy          bool // see FoundShardBusy
 
 	request engine.Request // the running step
 	views   []shard.View   // the result buffer of lockedShards
@@ -34,7 +43,10 @@ type Runner struct {
 
 // NewRunner returns a Runner for use by one goroutine.
 func (e *Env) NewRunner() *Runner {
-	return &Runner{footprint: footprint{env: e}, txn: shard.NewInlineTxn(e.Shards.List(), e.Shards.Tracking)}
+	return &Runner{
+		footprint: footprint{env: e}, txn: shard.NewInlineTxn(e.Shards.List(), e.Shards.Tracking),
+		number: e.runners.Add(1),
+	}
 }
 
 // maxScratchBytes is the largest step reply buffer that is kept between calls.
@@ -47,11 +59,15 @@ type escalate struct{}
 // RolledBack reports whether the call was rolled back. It is meaningful only after Inline has panicked.
 func (r *Runner) RolledBack() bool { return !r.committed }
 
+// FoundShardBusy reports whether the last call that Inline did not complete failed only because another goroutine was
+// using one of its shards.
+func (r *Runner) FoundShardBusy() bool { return r.busy }
+
 // Inline executes the call on the calling goroutine. It returns false, without any effect, if the call needs a
 // coordinator. A call that exceeds the reply limit is rolled back too, but Inline replies with an error and returns
 // true. A panic in the program propagates to the caller.
 func (r *Runner) Inline(call *Call) (done bool) {
-	r.committed = false
+	r.committed, r.busy = false, false
 	if fastPath := r.env.registry.fastPaths[call.Cmd.ID]; fastPath != nil && fastPath(r.env, call) {
 		call.Out.WaitForPosition = max(call.Out.WaitForPosition, r.env.Log.ConfirmRead(), r.logEnd())
 		return true
@@ -59,33 +75,48 @@ func (r *Runner) Inline(call *Call) (done bool) {
 	topo := r.env.Topology.Load()
 	call.renewScope(topo)
 	r.collect(call, topo.Slots)
-	if r.needsRemoteShard() {
-		return false
+	for attempts := 1; !r.needsRemoteShard(); attempts++ {
+		r.lockedTooLate = false
+		if done = r.attempt(call); done || !r.lockedTooLate && !r.time.isOutdated() || attempts == maxInlineAttempts {
+			return done
+		}
+		// The program has reached a shard that was busy, or had moved on since the time was chosen. Neither can happen
+		// to a shard that is locked at the start, and another attempt costs much less than a coordinator. The footprint
+		// now includes the shards that the program has reached, and the last attempt locks all shards of the node.
+		if r.time.isOutdated() {
+			r.env.TimeRestarts.Add(1)
+		}
+		if attempts == maxInlineAttempts-1 {
+			r.addLocalShards()
+		}
 	}
-	if done = r.attempt(call); done || !r.time.isOutdated() {
-		return done
-	}
-	// The program has reached a shard that had moved on since the time was chosen. That cannot happen again if all
-	// shards are locked first, which costs much less than a coordinator.
-	r.env.TimeRestarts.Add(1)
+	return false
+}
+
+// maxInlineAttempts is how often a call with computed keys is run inline before it is left to a coordinator.
+const maxInlineAttempts = 4
+
+// addLocalShards adds all shards of this node to the footprint.
+func (r *Runner) addLocalShards() {
 	for i := range r.slots.Shards() {
 		if r.env.Shards.Get(i).RemotePrimary() == 0 {
 			r.shards.Add(i)
 		}
 	}
-	return r.attempt(call)
 }
 
 // attempt locks the shards of the footprint and runs the call. Its result is that of Inline.
 func (r *Runner) attempt(call *Call) (done bool) {
 	writes := mayWrite(call)
 	if r.time = (callTime{}); !r.begin(writes) {
+		r.busy = true
 		return false
 	}
 	defer r.txn.End()
 	if !r.txn.Matches(r.slots) { // A shard has just moved to another node or changed its slots.
 		return false
 	}
+	r.prefetchFootprint()
 	if r.chooseTime(call, writes); r.mustWait() {
 		return false
 	}
@@ -114,7 +145,8 @@ func (r *Runner) chooseTime(call *Call, writes bool) {
 
 // addShard extends the call to a shard that is not in its footprint. It returns false if the call must be rolled back.
 func (r *Runner) addShard(t *Tx, shard int) bool {
-	if !r.txn.TryAdd(shard, r.slots) {
+	if r.shards.Add(shard); !r.txn.TryAdd(shard, r.slots) {
+		r.lockedTooLate = true
 		return false
 	}
 	timing := r.txn.JoinTime(shard, r.time.millis(), r.now)
@@ -251,7 +283,7 @@ func (r *Runner) do(t *Tx, steps []Step, w *reply.Writer) {
 		w.Limit(t.ReplyLimit())
 	}
 	for i := range steps {
-		if i%keyspace.MaxPrefetch == 0 && len(steps)-i > 1 && r.env.Shards.Cold.Load() {
+		if i%keyspace.MaxPrefetch == 0 && len(steps)-i > 1 && r.env.Shards.Cold.Load() && !r.wasPrefetched(&steps[i]) {
 			r.prefetch(t, steps[i:])
 		}
 		s := &steps[i]
@@ -268,6 +300,37 @@ func (r *Runner) do(t *Tx, steps []Step, w *reply.Writer) {
 	if setsLimit {
 		w.EndLimit()
 	}
+}
+
+// prefetchFootprint warms the CPU cache for the lookups of the call's first keys. Their misses then overlap even if the
+// program uses one key at a time, as a script or a transaction does.
+func (r *Runner) prefetchFootprint() {
+	if r.nextKey = 0; len(r.keys) < 2 || !r.env.Shards.Cold.Load() {
+		return
+	}
+	for i := range r.keys[:min(len(r.keys), keyspace.MaxPrefetch)] {
+		k := &r.keys[i]
+		r.txn.QueuePrefetch(k.shard, k.db, k.slot, k.name)
+	}
+	r.txn.Prefetch()
+}
+
+// wasPrefetched reports whether prefetchFootprint has covered the steps that begin with s.
+func (r *Runner) wasPrefetched(s *Step) bool {
+	return r.nextKey == 0 && len(r.keys) > 1 && s.Key > 0 && r.isNextKey(s.Args[s.Key])
+}
+
+func (r *Runner) isNextKey(name []byte) bool {
+	return r.nextKey < len(r.keys) && bytes.Equal(name, r.keys[r.nextKey].name)
+}
+
+// slotOf returns the slot of a step's key. Most programs use their keys in order, so it is usually known already.
+func (r *Runner) slotOf(name []byte) uint16 {
+	if !r.isNextKey(name) {
+		return slot.In(r.slots, name)
+	}
+	r.nextKey++
+	return r.keys[r.nextKey-1].slot
 }
 
 // prefetch warms the CPU cache for the lookups of the next steps, on the shards that this goroutine has locked.
@@ -287,7 +350,7 @@ func (r *Runner) prefetch(t *Tx, steps []Step) {
 func (r *Runner) step(t *Tx, s *Step, w *reply.Writer) (ran bool) {
 	shardIndex, keySlot := s.Shard, uint16(0)
 	if s.Key > 0 && s.Each == nil {
-		keySlot = slot.In(r.slots, s.Args[s.Key])
+		keySlot = r.slotOf(s.Args[s.Key])
 		shardIndex = r.slots.Shard(keySlot)
 	}
 	// A computed key can lead to a shard that is not locked yet.

@@ -37,6 +37,7 @@ type inboundConn struct {
 	parts        partBuffer
 	bursts       bursts
 	run          engine.Request
+	scratch      engine.Ctx
 	sagaRequests wire.SagaRequestParser
 	locked       *shard.Handle // the shard whose mailbox lock is held, or nil
 	now          int64         // start of the current call to Data, in Unix milliseconds
@@ -259,7 +260,7 @@ func (c *inboundConn) handleRequest(f *frame) error {
 	var start int
 	w.Buf, start = beginFrame(w.Buf, kindReply, f.id)
 	bodyStart := len(w.Buf)
-	c.run.MaxElements = c.net.MaxInlineElements
+	c.run.MaxElements, c.run.Scratch = c.net.MaxInlineElements, &c.scratch
 	switch ok := h.Execute(&c.run); {
 	case !ok:
 		c.unlockShard()
@@ -308,7 +309,7 @@ func (c *inboundConn) refuse(f *frame, r *wire.Request) {
 // lockShard releases the mailbox lock that is currently held, and tries to lock h's mailbox.
 func (c *inboundConn) lockShard(h *shard.Handle) bool {
 	c.unlockShard()
-	if !h.TryLockSpin() {
+	if !h.TryLockWait() {
 		return false
 	}
 	c.locked = h

@@ -294,10 +294,10 @@ func (rt *Router) route(c *keyCommand, a *access, v verdict, ticket uint64) (rea
 
 // runHeldInline runs a held command on a shard of this node, and reports whether it could do so without waiting.
 func (rt *Router) runHeldInline(h *shard.Handle, req engine.Request, ticket uint64) bool {
-	if !h.TryLockSpin() {
+	if !h.TryLockWait() {
 		return false
 	}
-	req.Out, req.MaxElements = rt.newWriter(), rt.env.Chunks.MaxInline
+	req.Out, req.MaxElements, req.Scratch = rt.newWriter(), rt.env.Chunks.MaxInline, &rt.loop.scratch
 	handoffsBefore := rt.node.Handoffs.started.Load()
 	ok := h.Execute(&req)
 	h.Unlock()

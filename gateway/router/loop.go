@@ -1,6 +1,7 @@
 package router
 
 import (
+	"slices"
 	"time"
 
 	"github.com/troupedb/troupe/coordinator"
@@ -35,6 +36,7 @@ type Loop struct {
 
 	// Consecutive commands reuse this memory to avoid allocations.
 	req        engine.Request
+	scratch    engine.Ctx
 	remote     wire.Request
 	keys       []command.KeyPos
 	accessKeys [][]byte
@@ -139,4 +141,18 @@ func (l *Loop) releaseAccessKeys() {
 	}
 	l.accessKeys = l.accessKeys[:0]
 	clear(l.accessKeys[:cap(l.accessKeys)])
+}
+
+// countScriptCalls counts the commands that an inline script has called. The node's counters are shared by all event
+// loops, so it uses them only for calls that have failed or are being monitored.
+func (l *Loop) countScriptCalls(calls []saga.ScriptCall) {
+	if slices.ContainsFunc(calls, func(c saga.ScriptCall) bool {
+		return c.Error != nil || c.Failed || c.Rejected || c.Cmd == nil || c.Args != nil
+	}) {
+		l.env.OnScriptCalls(calls)
+		return
+	}
+	for i := range calls {
+		l.stats.CountScriptCall(calls[i].Cmd)
+	}
 }

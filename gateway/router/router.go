@@ -146,7 +146,7 @@ func (rt *Router) RunSingle(info *command.Info, args [][]byte, db int, client en
 	req := &l.req
 	*req = engine.Request{
 		Cmd: info, DB: db, Slot: keySlot, Key: key, Args: args, Out: out, Now: l.Now(),
-		Client: client, MaxElements: env.Chunks.MaxInline,
+		Client: client, MaxElements: env.Chunks.MaxInline, Scratch: &l.scratch,
 	}
 	if !l.leased {
 		env.Log.HoldUnconfirmed(out)
@@ -233,6 +233,11 @@ func (rt *Router) RunCall(call *saga.Call, replyToClient bool) Outcome {
 		return NeedsActor
 	}
 	rt.putInFlight(call, topo, &a, v)
+	if runner := rt.loop.runner; !pipelined && runner != nil && runner.FoundShardBusy() {
+		// The rest of the pipeline can probably run inline once this call has completed, which costs much less than
+		// joining its batch.
+		rt.wave.closed = true
+	}
 	return InFlight
 }
 
@@ -267,6 +272,7 @@ func (rt *Router) runInline(call *saga.Call) (done bool) {
 	runner := l.runner
 	if runner == nil {
 		runner = l.env.NewRunner()
+		runner.OnScriptCalls = l.countScriptCalls
 		if !rt.node.Loading.Active() { // a runner created while loading has no shards and must not be cached
 			l.runner = runner
 		}
@@ -285,7 +291,7 @@ func (rt *Router) ReplaceWithError(out *reply.Writer, start int, reason reply.Er
 // lockShard releases the mailbox lock that the router holds, if any, and tries to lock the mailbox of h.
 func (rt *Router) lockShard(h *shard.Handle) bool {
 	rt.UnlockShard()
-	if !h.TryLockSpin() {
+	if !h.TryLockWait() {
 		return false
 	}
 	rt.locked = h

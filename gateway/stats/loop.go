@@ -28,7 +28,8 @@ type Loop struct {
 	byID       []loopCounter // indexed by command ID
 	touched    []int         // IDs of the non-zero counters
 	pending    []pendingSample
-	free       []*Timing // finished timings, kept for reuse
+	timed      []timedCall // individually timed calls that have not been added to metrics
+	free       []*Timing   // finished timings, kept for reuse
 	hot        hotKeySampler
 	lastStart  time.Time // start time of the most recently timed command
 	firstStart time.Time // start time of the first command of this iteration, or zero if there is none
@@ -48,6 +49,9 @@ func (l *Loop) Count(info *command.Info) {
 	l.commands++
 	l.counter(info).calls++
 }
+
+// CountScriptCall counts a successful call that a script has made; see CommandMetrics.CountScriptCalls.
+func (l *Loop) CountScriptCall(info *command.Info) { l.counter(info).calls++ }
 
 // CountRejected counts a call that was rejected before it ran.
 func (l *Loop) CountRejected(info *command.Info) { l.counter(info).rejected++ }
@@ -86,6 +90,7 @@ func (l *Loop) Flush(limits *SlowLimits) {
 		l.totals.Errors.Add(l.errors)
 	}
 	l.commands, l.errors, l.CommandsRunInline, l.NetIn, l.NetOut, l.Pipelines = 0, 0, 0, 0, 0, 0
+	l.flushTimed(limits.Tracking)
 	l.flushCommands(limits.Tracking)
 	if len(l.hot.samples) > 0 {
 		l.hot.aggregate(l.metrics, l.lastStart)

@@ -83,10 +83,27 @@ func (l *Loop) RecordSample(info *command.Info, took time.Duration, pending *Tim
 func (l *Loop) RecordCall(limits *SlowLimits, info *command.Info, took time.Duration, pending *Timing) {
 	if pending != nil {
 		pending.info, pending.calls = info, 1
-	} else {
-		l.metrics.byID[info.ID].recordLatency(took, 1, limits.Tracking)
+	} else if l.timed = append(l.timed, timedCall{info.ID, took}); len(l.timed) == maxTimedCalls {
+		l.flushTimed(limits.Tracking)
 	}
 	l.byID[info.ID].timedIndividually++
+}
+
+// timedCall is the duration of one call.
+type timedCall struct {
+	id   int // command ID
+	took time.Duration
+}
+
+// maxTimedCalls is the number of durations that a Loop collects before it adds them to the node's metrics. Adding them
+// one by one would move the metrics' cache lines between cores for every call.
+const maxTimedCalls = 128
+
+func (l *Loop) flushTimed(tracking bool) {
+	for _, c := range l.timed {
+		l.metrics.byID[c.id].recordLatency(c.took, 1, tracking)
+	}
+	l.timed = l.timed[:0]
 }
 
 // FinishTiming records the duration of a command whose reply has arrived. The caller must not use t afterwards.

@@ -71,6 +71,10 @@ func (a *Arena) Prefetch(r Ref) {
 // PrefetchLine prefetches the cache line at p. It does not read *p, so it is safe while other goroutines write to it.
 func PrefetchLine[T any](p *T) { prefetch(unsafe.Pointer(p)) }
 
+// PrefetchForWrite is like PrefetchLine for a line that the caller is about to write, and that another core may have
+// written last. A line that has been prefetched only for reading would have to be requested from that core again.
+func PrefetchForWrite[T any](p *T) { prefetchForWrite(unsafe.Pointer(p)) }
+
 // PrefetchAll prefetches every cache line of *p without reading it. It does nothing if p is nil.
 func PrefetchAll[T any](p *T) {
 	if p != nil {

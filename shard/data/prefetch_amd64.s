@@ -18,3 +18,11 @@ next:
 	CMPQ AX, BX
 	JLS  next
 	RET
+
+// func prefetchForWrite(p unsafe.Pointer)
+TEXT ·prefetchForWrite(SB), NOSPLIT, $0-8
+	MOVQ p+0(FP), AX
+
+	// PREFETCHW (AX), which the assembler does not know. Processors that lack it treat it as a no-op.
+	BYTE $0x0F; BYTE $0x0D; BYTE $0x08
+	RET

@@ -18,3 +18,9 @@ next:
 	CMP  R1, R0
 	BLS  next
 	RET
+
+// func prefetchForWrite(p unsafe.Pointer)
+TEXT ·prefetchForWrite(SB), NOSPLIT, $0-8
+	MOVD p+0(FP), R0
+	PRFM (R0), PSTL1KEEP
+	RET

@@ -13,3 +13,8 @@ func prefetch(p unsafe.Pointer)
 //
 //go:noescape
 func prefetchLines(first, last unsafe.Pointer)
+
+// prefetchForWrite is like prefetch, but also takes the line away from the other cores.
+//
+//go:noescape
+func prefetchForWrite(p unsafe.Pointer)

@@ -8,3 +8,5 @@ import "unsafe"
 func prefetch(unsafe.Pointer) {}
 
 func prefetchLines(_, _ unsafe.Pointer) {}
+
+func prefetchForWrite(unsafe.Pointer) {}

@@ -287,8 +287,8 @@ func (e *Engine) runTask(b *branch, t *Task) {
 			w.Limit(e.cfg.ReplyLimit(t.Limits))
 		}
 		step, from := &t.Steps[i], len(w.Buf)
-		e.ctx.abandoned = false
-		if e.runSagaStep(b, step, w, t); e.ctx.abandoned || w.Exceeded() {
+		e.abandoned = false
+		if e.runSagaStep(b, step, w, t); e.abandoned || w.Exceeded() {
 			w.MarkExceeded() // so that the round's remaining tasks stop at their first step
 			w.Buf, t.Budget, result = nil, w.Budget, TooLarge
 			return

@@ -26,9 +26,7 @@ type Ctx struct {
 
 	engine      *Engine
 	maxElements int        // see Request.MaxElements
-	abandoned   bool       // see ExceedsBudget
 	prior       priorValue // see NotePriorValue
-	fieldExpiry fieldExpiryEvents
 }
 
 // ExceedsBudget reports whether reading n elements would take too long while an event loop is waiting for the command.
@@ -36,8 +34,8 @@ type Ctx struct {
 // and the command is run again off the event loop. Under Probation, the command fails instead. Reads are cheaper than
 // writes, so readsPerWrite reads count as one element of the budget.
 func (c *Ctx) ExceedsBudget(n int) bool {
-	c.abandoned = c.maxElements > 0 && n/readsPerWrite > c.maxElements
-	return c.abandoned
+	c.engine.abandoned = c.maxElements > 0 && n/readsPerWrite > c.maxElements
+	return c.engine.abandoned
 }
 
 // readsPerWrite is the number of elements that can be read in the time it takes to store one.

@@ -35,22 +35,29 @@ type Event struct {
 // Each component below owns one kind of state and does not know about the others. The methods of Engine implement the
 // rules that involve several of them.
 type Engine struct {
-	KS    *keyspace.Keyspace
-	Stats Stats // safe for concurrent use
-
+	// The fields that most commands write share the first cache line, because each such line has to move whenever
+	// another event loop runs a command on the shard. For the same reason, other fields are written only if they change.
+	KS *keyspace.Keyspace
 	// Changes counts changes to keys.
 	Changes uint64
 	// Commands counts executed commands, including saga steps.
-	Commands uint64
+	Commands  uint64
+	stamps    stampTable
+	abandoned bool // see Abandoned
+
+	Stats Stats // safe for concurrent use
 	// LockUpgradeWaits counts how often a saga had to wait to upgrade its shared lock on an expired key; see
 	// upgradeExpiredLocks.
 	LockUpgradeWaits uint64
 
+	// State of the running command or task that few commands use.
+	ctx         Ctx // for requests without Request.Scratch
+	timing      Timing
+	fieldExpiry fieldExpiryEvents
+
 	// State that every command uses.
 	assignment     assignment
 	clock          shardClock
-	stamps         stampTable
-	timing         Timing // of the running task
 	cfg            *Config
 	handlers       []Handler
 	plainHandlers  []Handler                          // the original handlers, saved by BeginFeed
@@ -59,7 +66,6 @@ type Engine struct {
 	rand           *rng.Rand
 	nextSample     uint64 // the value of Commands at which a command is added to samples
 	samples        *commandSamples
-	ctx            Ctx
 
 	// Sagas and their locks.
 	locks    locks.Table
@@ -117,7 +123,6 @@ func New(opts Options) *Engine {
 	}
 	e.KS.Events = e
 	e.outbox.attach(e.KS)
-	e.ctx = Ctx{KS: e.KS, Rand: e.rand, engine: e}
 	if opts.Config != nil {
 		e.SetConfig(opts.Config)
 	}
@@ -145,6 +150,9 @@ type Request struct {
 	Args [][]byte
 	Out  *reply.Writer
 	Now  int64 // this node's clock, in Unix milliseconds
+	// Scratch, if not nil, is the memory for the command's Ctx. An event loop supplies its own, which stays in the cache
+	// of its core. It must be nil in a request that another goroutine may run.
+	Scratch *Ctx
 	// Client describes the sender. It may be the zero value if none of its options apply.
 	Client Client
 	// Seed, if not 0, determines the random choices of a command that Engine.Step runs.
@@ -165,7 +173,7 @@ type Request struct {
 	// Done is called once the reply is in Out, if the request had to wait for a lock. A request with a nil Done is
 	// never queued; see Engine.Handle.
 	Done func()
-	// Waits receives the result of Engine.Handle when the request is run through the shard's actor.
+	// Waits receives the result of Engine.Handle when the request is run by shard.Handle.Execute.
 	Waits bool
 	// OverBudget is meaningful only if Waits is set. It reports that the request exceeded MaxElements, as opposed to
 	// being blocked by a lock.
@@ -192,7 +200,7 @@ func (e *Engine) Handle(r *Request) (waits bool) {
 		return false
 	}
 	e.clock.advance(e.KS, r.Now)
-	if e.ctx.abandoned = false; e.locks.Len() > 0 {
+	if e.abandoned = false; e.locks.Len() > 0 {
 		if waits = e.waitIfLocked(r); waits || r.Refused {
 			return waits
 		}
@@ -201,7 +209,7 @@ func (e *Engine) Handle(r *Request) (waits bool) {
 		r.Out.Error(reply.ErrShardFull)
 		return false
 	}
-	if e.runStandalone(r); e.ctx.abandoned {
+	if e.runStandalone(r); e.abandoned {
 		return true
 	}
 	e.outbox.finishCommand(r.Out)
@@ -243,9 +251,13 @@ func (r *Request) fail() {
 
 // run executes the command. The caller must have checked the locks.
 func (e *Engine) run(r *Request) {
-	c := &e.ctx
-	c.Args, c.Out, c.Cfg, c.Name = r.Args, r.Out, e.cfg, r.Cmd.FullName
-	c.Slice, c.maxElements, c.abandoned = nil, r.MaxElements, false
+	c := r.Scratch
+	if c == nil {
+		c = &e.ctx
+	}
+	c.engine, c.KS, c.Rand, c.Cfg = e, e.KS, e.rand, e.cfg
+	c.Args, c.Out, c.Name, c.Slice, c.maxElements = r.Args, r.Out, r.Cmd.FullName, nil, r.MaxElements
+	e.abandoned = false
 	if r.Key > 0 {
 		e.KS.KeyInSlot(&c.Key, r.DB, r.Slot, r.Args[r.Key])
 	} else {
@@ -256,13 +268,15 @@ func (e *Engine) run(r *Request) {
 	}
 	reads := r.Cmd.Flags&command.ReadOnly != 0
 	e.KS.CountLookups, e.KS.NoTouch = reads && !isInternalLookup(r.Args), r.Client.NoTouch
-	e.tracking.writer = r.Client.noLoopID(reads)
+	if writer := r.Client.noLoopID(reads); writer != e.tracking.writer {
+		e.tracking.writer = writer
+	}
 	e.KS.OnNewOrMiss, e.KS.HideExpired = e.lookupNotifier, e.KS.Paused && reads
 	if e.cfg.Notify&notifyReplaced != 0 && !reads && r.Key > 0 {
 		c.NotePriorValue(&c.Key)
 	}
 	e.handlers[r.Cmd.ID](c)
-	if e.KS.OnNewOrMiss, e.KS.HideExpired = nil, false; c.abandoned {
+	if e.KS.OnNewOrMiss, e.KS.HideExpired = nil, false; e.abandoned {
 		e.Commands--
 		if e.KS.CountLookups {
 			e.KS.UncountHit()
@@ -357,6 +371,10 @@ func (e *Engine) Locked(db int, name []byte) bool {
 // MustWait reports whether a lock on the key blocks a command at time now. Shared locks do not block read-only
 // commands. A key to which a changing key pattern applies blocks all commands.
 func (e *Engine) MustWait(db int, name []byte, now int64, readOnly bool) bool {
+	return (e.locks.Len() > 0 || e.KS.KeyPatterns() != nil) && e.mustWait(db, name, now, readOnly)
+}
+
+func (e *Engine) mustWait(db int, name []byte, now int64, readOnly bool) bool {
 	if e.frozen(name) {
 		return true
 	}
@@ -400,7 +418,7 @@ func (e *Engine) Step(r *Request, j *keyspace.Journal) {
 }
 
 // Abandoned reports whether the last command did nothing because it exceeded Request.MaxElements.
-func (e *Engine) Abandoned() bool { return e.ctx.abandoned }
+func (e *Engine) Abandoned() bool { return e.abandoned }
 
 // FlushEffects appends pending changes to the node's log, delivers invalidations, and updates the node's memory
 // accounting and KeyCounter. The holder of the mailbox lock must call FlushEffects after its last command and before it

@@ -24,26 +24,27 @@ func (c *Ctx) FieldsChanged(event string, fields [][]byte) {
 // fieldExpiryEvents adapts the events for expired fields to the command that finds them, as Redis does. It is set only
 // during the lookup.
 type fieldExpiryEvents struct {
-	omitted         string // see FindHashOmitting
-	inArgumentOrder bool   // see ExpireFields
+	omitted string   // see FindHashOmitting
+	order   [][]byte // the arguments that give the order of the fields, or nil; see ExpireFields
 }
 
 // FindHashOmitting is like FindKind for a hash. If the hash has a single field and the lookup finds it expired, the
 // named event, which is "hexpired" or "del", is not published. Some commands of Redis publish only one of the two.
 func (c *Ctx) FindHashOmitting(event string) (r data.Ref, ok bool) {
-	c.fieldExpiry.omitted = event
+	c.engine.fieldExpiry.omitted = event
 	r, ok = c.FindKind(keyspace.Hash)
-	c.fieldExpiry.omitted = ""
+	c.engine.fieldExpiry.omitted = ""
 	return r, ok
 }
 
 // ExpireFields calls keyspace.Keyspace.ExpireFields for the command's key. The event lists the fields in the order in
 // which the command names them.
 func (c *Ctx) ExpireFields(r data.Ref, limit int) (newRef data.Ref, removed int) {
-	c.fieldExpiry.inArgumentOrder = c.PublishesFields()
-	newRef, removed = c.KS.ExpireFields(&c.Key, r, limit)
-	c.fieldExpiry.inArgumentOrder = false
-	return newRef, removed
+	if c.PublishesFields() {
+		c.engine.fieldExpiry.order = c.Args[2:]
+		defer func() { c.engine.fieldExpiry.order = nil }()
+	}
+	return c.KS.ExpireFields(&c.Key, r, limit)
 }
 
 // NeedsFieldNames implements keyspace.Events.
@@ -51,10 +52,10 @@ func (e *Engine) NeedsFieldNames() bool { return e.cfg != nil && e.cfg.Notify.pu
 
 // HashExpired implements keyspace.Events.
 func (e *Engine) HashExpired(k *keyspace.Key, fields int, names [][]byte) {
-	if e.keyExpired(k); fields > 1 || e.ctx.fieldExpiry.omitted != "hexpired" {
+	if e.keyExpired(k); fields > 1 || e.fieldExpiry.omitted != "hexpired" {
 		e.notifyIfEnabled(k, NotifyHash, "hexpired", names...)
 	}
-	if fields > 1 || e.ctx.fieldExpiry.omitted != "del" {
+	if fields > 1 || e.fieldExpiry.omitted != "del" {
 		e.notifyIfEnabled(k, NotifyGeneric, "del")
 	}
 }
@@ -65,8 +66,8 @@ func (e *Engine) FieldsExpired(k *keyspace.Key, names [][]byte, changes int) {
 	if e.keyChanged(k); e.outbox.feed != nil {
 		e.outbox.feed.AddFieldRemoval(k, names, changes)
 	}
-	if e.ctx.fieldExpiry.inArgumentOrder {
-		sortByPosition(names, e.ctx.Args[2:])
+	if e.fieldExpiry.order != nil {
+		sortByPosition(names, e.fieldExpiry.order)
 	}
 	e.notifyIfEnabled(k, NotifyHash, "hexpired", names...)
 }

@@ -66,8 +66,8 @@ func (e *Engine) runRead(r *Request) {
 	if e.run(r); r.Readers > 1 {
 		e.KS.RepeatLookups(hits, misses, uint64(r.Readers-1))
 	}
-	if out.EndLimit() || e.ctx.abandoned && r.Limits == Probation {
-		out.Buf, out.Errs, e.ctx.abandoned = out.Buf[:start], errs, false
+	if out.EndLimit() || e.abandoned && r.Limits == Probation {
+		out.Buf, out.Errs, e.abandoned = out.Buf[:start], errs, false
 		out.Error(r.Limits.LimitError())
 	}
 }

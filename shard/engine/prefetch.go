@@ -10,7 +10,18 @@ import (
 // prefetches for several shards together: first their engines, then the memory that the engines point to, and so on.
 
 // PrefetchFields starts loading the engine's own fields. The caller does not need the shard's mailbox lock.
-func (e *Engine) PrefetchFields() { data.PrefetchFields(e, &e.keyCounts.keys) }
+func (e *Engine) PrefetchFields() {
+	data.PrefetchForWrite(e)
+	data.PrefetchFields(&e.assignment, &e.keyCounts.keys)
+}
+
+// PrefetchForCommand starts loading the lines besides the engine's first that a command writes on any key. writes is set
+// if the command may change the key. The caller must hold the shard's mailbox lock.
+func (e *Engine) PrefetchForCommand(writes bool) {
+	if data.PrefetchForWrite(e.KS); writes {
+		data.PrefetchForWrite(&e.stamps.ring[e.stamps.next%stampRingSize])
+	}
+}
 
 // PrefetchTask starts loading one level of the memory that a saga's next task needs. depth, from 1 to 3, is the number
 // of pointers between the engine and that level. The caller must hold the shard's mailbox lock and must already have

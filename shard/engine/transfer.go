@@ -161,7 +161,7 @@ func (e *Engine) replaceKeyspace(fresh *keyspace.Keyspace) (old *keyspace.Keyspa
 	e.tracking.updateObserver(fresh)
 	old = e.KS
 	fresh.InheritCounters(old)
-	e.KS, e.ctx.KS = fresh, fresh
+	e.KS, e.ctx.KS = fresh, nil
 	fresh.Events = e
 	e.outbox.attach(fresh)
 	fresh.DirtyCounts = 1<<keyspace.Databases - 1

@@ -125,6 +125,9 @@ func (e *Engine) BlockedKeyCount() int { return e.blocked.len() }
 // handled in the order in which they became ready, and each key's waiters in queue order. Serving a waiter may make
 // further keys ready.
 func (e *Engine) ServeReady() {
+	if len(e.blocked.ready) == 0 {
+		return
+	}
 	for len(e.blocked.ready) > 0 {
 		k := e.blocked.ready[0]
 		e.blocked.ready = e.blocked.ready[1:]

@@ -88,11 +88,10 @@ type Events interface {
 
 // Keyspace holds the data of one shard: the keys in the slots [first, first+count). It is not safe for concurrent use.
 type Keyspace struct {
-	Arena *data.Arena
-	// Events may be set once, before use.
-	Events Events
+	// The fields that most commands write come first, up to the hits and misses in counters. They share one cache line,
+	// because each such line has to move whenever another event loop runs a command on the shard.
 
-	// The engine sets the next four fields for each command.
+	// The engine sets the next three fields and OnNewOrMiss for each command.
 
 	// CountLookups makes Find count hits and misses. It is set for read-only commands.
 	CountLookups bool
@@ -101,9 +100,22 @@ type Keyspace struct {
 	// HideExpired makes Peek treat an expired key as missing without removing it. It is set for read-only commands
 	// while Paused is set.
 	HideExpired bool
+
+	observed bool   // there is a journal or an observer
+	clock    uint32 // the access clock that a key gets when it is used now
+	now      int64  // in Unix milliseconds
+	callTime int64  // see CallTime
+	journal  *Journal
+
 	// OnNewOrMiss, if not nil, is called with missed false for each key that is created, and with missed true for each
 	// miss that Find counts. It is set only while a command is running.
 	OnNewOrMiss func(k *Key, missed bool)
+
+	counters counters // for INFO
+
+	Arena *data.Arena
+	// Events may be set once, before use.
+	Events Events
 
 	// ActiveExpiryOff suspends ExpireSome, as DEBUG SET-ACTIVE-EXPIRE 0 does.
 	ActiveExpiryOff bool
@@ -121,22 +133,15 @@ type Keyspace struct {
 	hash         data.Hasher
 	patterns     *topology.KeyPatterns // see SetKeyPatterns
 
-	// Time, in Unix milliseconds.
-	now      int64
-	callTime int64 // see CallTime
-	frozen   bool  // see Freeze
+	frozen bool // see Freeze
 
-	// Access statistics, for eviction and INFO.
+	// Access statistics, for eviction.
 	accessPolicy AccessPolicy
-	clock        uint32 // the access clock that a key gets when it is used now
 	uses         uint64 // number of LFU accesses; seeds the probabilistic increment
-	counters     counters
 	edit         packedEdit
 
-	// The journal and observers, and buffers for reporting changes to them.
-	journal        *Journal
+	// The observers, and buffers for reporting changes to them.
 	observers      []Observer
-	observed       bool   // there is a journal or an observer
 	scratchKey     Key    // copy of the key being reported
 	scratchElement []byte // copy of the element being reported
 	cachedObject   Object // the large value most recently reported; nil if its key may have changed

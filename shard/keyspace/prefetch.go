@@ -74,7 +74,10 @@ func (p *Prefetcher) Fetch() {
 }
 
 // PrefetchFields starts loading the Keyspace fields that every command reads. PrefetchTable depends on these fields.
-func (ks *Keyspace) PrefetchFields() { data.PrefetchFields(ks, &ks.dbs[0].expiryCursor) }
+func (ks *Keyspace) PrefetchFields() {
+	data.PrefetchForWrite(ks)
+	data.PrefetchFields(&ks.Arena, &ks.dbs[0].expiryCursor)
+}
 
 // PrefetchWrite starts loading the memory that a write needs in addition to its key's record. Call it some time after
 // PrefetchFields.
