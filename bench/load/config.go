@@ -25,8 +25,9 @@ const (
 
 // Names of the workload groups.
 const (
-	allWorkloads = "all"   // the standard suite
-	allTypes     = "types" // the per-data-type workloads
+	allWorkloads = "all"      // the standard suite
+	allTypes     = "types"    // the per-data-type workloads
+	allCommands  = "commands" // the workloads of less common commands
 )
 
 // Kinds of peers. In this package, a peer is a server that the target is compared with. It is written as KIND=PATH,
@@ -199,7 +200,8 @@ func DefaultConfig() Config {
 
 // Workloads returns the names of all individual workloads that Config.Workloads accepts.
 func Workloads() []string {
-	return slices.Concat(workload.Names(), workload.TypeNames(), []string{MemoryFill, MemoryIdle})
+	return slices.Concat(workload.Names(), workload.TypeNames(), workload.CommandNames(),
+		[]string{MemoryFill, MemoryIdle})
 }
 
 // Validate returns all problems with the configuration. Each error names the flag and the values that it accepts.
@@ -328,7 +330,7 @@ func (c *Config) validateLoad() error {
 			errs = append(errs, fmt.Errorf("--command: %w", err))
 		}
 	}
-	known := append(Workloads(), allWorkloads, allTypes)
+	known := append(Workloads(), allWorkloads, allTypes, allCommands)
 	for _, name := range c.Workloads {
 		if !slices.ContainsFunc(known, func(k string) bool { return strings.EqualFold(k, name) }) {
 			errs = append(errs,
@@ -394,6 +396,10 @@ func (c *Config) plan(shape workload.Shape) (timed []workload.Workload, fill, id
 			names = append(names, workload.Names()...)
 		case allTypes:
 			names = append(names, workload.TypeNames()...)
+		case allCommands:
+			names = append(names, slices.DeleteFunc(workload.CommandNames(), func(name string) bool {
+				return name == "AROP" // Most peers have no arrays, and the error would end the run.
+			})...)
 		case MemoryFill:
 			fill = true
 		case MemoryIdle:

@@ -89,11 +89,6 @@ func largeValueWorkloads(shape Shape, filled bool) []Workload {
 		smallSet, largeSet, largeZset, sortedKeys, largeString = 1000, 100_000, 10_000, 10_000, 1<<20
 	}
 	value := shape.Value()
-	prefillOnce := func(requests ...[]string) *Prefill { return &Prefill{Request: requests, Over: OnceSpace} }
-	withElements := func(command, key string, n, from int, element func(int) []string) []string {
-		return buildCommand(command, key, n, func(i int) []string { return element(i + from) })
-	}
-	plainMember := func(i int) []string { return []string{memberName(i)} }
 	keys := []string{"MSET"}
 	for i := range sortedKeys {
 		keys = append(keys, "object:"+strconv.Itoa(i), value)
@@ -120,6 +115,9 @@ func largeValueWorkloads(shape Shape, filled bool) []Workload {
 	}
 }
 
+// prefillOnce returns a prefill that sends the requests once.
+func prefillOnce(requests ...[]string) *Prefill { return &Prefill{Request: requests, Over: OnceSpace} }
+
 // prefillCollections returns a prefill that sends the requests once for every collection.
 func prefillCollections(requests ...[]string) *Prefill {
 	return &Prefill{Request: inTransaction(requests), Over: SameSpace, Key: requests[0][1]}
@@ -142,8 +140,15 @@ func buildCommand(command, key string, n int, element func(i int) []string) []st
 	return args
 }
 
+// withElements is like buildCommand, but the elements are numbered starting at from.
+func withElements(command, key string, n, from int, element func(i int) []string) []string {
+	return buildCommand(command, key, n, func(i int) []string { return element(from + i) })
+}
+
 // memberName returns the name of the i-th member, zero-padded to match an expanded MemberPlaceholder.
 func memberName(i int) string { return fmt.Sprintf("m:%0*d", DigitCount, i) }
+
+func plainMember(i int) []string { return []string{memberName(i)} }
 
 func scoredMember(i int) []string { return []string{strconv.Itoa(i), memberName(i)} }
 

@@ -110,6 +110,9 @@ func Names() []string { return namesOf(suite(Shape{Keys: 1, Collections: 1})) }
 // TypeNames returns the names of the per-data-type workloads.
 func TypeNames() []string { return namesOf(typeWorkloads(Shape{Keys: 1, Collections: 1}, false)) }
 
+// CommandNames returns the names of the workloads that measure less common commands.
+func CommandNames() []string { return namesOf(commandWorkloads(Shape{Keys: 1, Collections: 1}, false)) }
+
 func namesOf(all []Workload) []string {
 	names := make([]string, len(all))
 	for i, w := range all {
@@ -120,14 +123,15 @@ func namesOf(all []Workload) []string {
 
 // ByName returns the workload for a shape. Names are case-insensitive.
 func ByName(name string, shape Shape) (Workload, error) {
-	for _, w := range append(suite(shape),
-		typeWorkloads(shape, slices.Contains(TypeNames(), strings.ToUpper(name)))...) {
+	upper := strings.ToUpper(name)
+	for _, w := range slices.Concat(suite(shape), typeWorkloads(shape, slices.Contains(TypeNames(), upper)),
+		commandWorkloads(shape, slices.Contains(CommandNames(), upper))) {
 		if strings.EqualFold(w.Name, name) {
 			return w, nil
 		}
 	}
 	return Workload{}, fmt.Errorf("unknown workload %q; available workloads: %s",
-		name, strings.Join(append(Names(), TypeNames()...), ", "))
+		name, strings.Join(slices.Concat(Names(), TypeNames(), CommandNames()), ", "))
 }
 
 // WithTags returns the form of the workload in which all keys of a request are in one slot. Single-key workloads are
