@@ -53,7 +53,7 @@ func pfcount(t *saga.Tx) {
 		t.DoAndReply(pfcountOne(t))
 		return
 	}
-	if union, ok := unionRegisters(t, t.Args[1:]); ok {
+	if union, ok := unionSketches(t, t.Args[1:]); ok {
 		t.Out.Int(union.Count())
 	}
 }
@@ -81,22 +81,22 @@ var pfmergeSpec = command.Spec{
 }
 
 func pfmerge(t *saga.Tx) {
-	if union, ok := unionRegisters(t, t.Args[1:]); ok {
+	if union, ok := unionSketches(t, t.Args[1:]); ok {
 		t.DoAtPrepare([]saga.Step{{Cmd: t.Find("~pfmerge"), Args: [][]byte{nil, t.Args[1], union.Sketch()}, Key: 1}})
 		t.Out.OK()
 	}
 }
 
-// unionRegisters returns the merged registers of the sketches at keys. If a key does not hold a valid sketch, it writes
+// unionSketches returns the union of the sketches at keys. If a key does not hold a valid sketch, it writes
 // the error reply and returns false.
-func unionRegisters(t *saga.Tx, keys [][]byte) (*hll.Registers, bool) {
+func unionSketches(t *saga.Tx, keys [][]byte) (*hll.Union, bool) {
 	getString, keys := t.Find("~getstring"), distinctKeys(keys)
 	steps := t.Steps(len(keys))
 	for i := range steps {
 		steps[i].Cmd, steps[i].Args, steps[i].Key = getString, [][]byte{nil, keys[i]}, 1
 	}
 	t.Do(steps)
-	union := new(hll.Registers)
+	union := new(hll.Union)
 	for i := range steps {
 		v, _ := reply.Parse(steps[i].Reply)
 		switch {

@@ -1,77 +1,9 @@
 package hll
 
-import "math"
-
-// Registers holds the union of several sketches, with one byte per register.
-type Registers struct {
-	Values [registers]uint8
-	Dense  bool // at least one of the sketches was dense
-}
-
-// Add raises each register to at least its value in the sketch h.
-func (r *Registers) Add(h []byte) error {
-	if IsDense(h) {
-		r.Dense = true
-		for i := range r.Values {
-			r.Values[i] = max(r.Values[i], Register(h, i))
-		}
-		return nil
-	}
-	index := 0
-	for p := headerSize; p < len(h); {
-		run := runAt(h, p)
-		if index+run.len > registers {
-			return ErrCorrupted
-		}
-		if run.value > 0 {
-			for i := index; i < index+run.len; i++ {
-				r.Values[i] = max(r.Values[i], run.value)
-			}
-		}
-		index += run.len
-		p += run.size
-	}
-	if index != registers {
-		return ErrCorrupted
-	}
-	return nil
-}
-
-// Sketch encodes the registers as a sketch, which is dense if Dense is set. A sparse result is not limited in length.
-func (r *Registers) Sketch() []byte {
-	if r.Dense {
-		h := make([]byte, DenseSize)
-		copy(h, New()[:headerSize])
-		h[encodingAt] = dense
-		for i, v := range r.Values {
-			SetRegister(h, i, v)
-		}
-		return h
-	}
-	h := New()[:headerSize]
-	for i := 0; i < registers; {
-		v, n := r.Values[i], 1
-		for i+n < registers && r.Values[i+n] == v && (v == 0 || n < maxValueRun) {
-			n++
-		}
-		if v == 0 {
-			h = appendZeros(h, n)
-		} else {
-			h = appendValues(h, v, n)
-		}
-		i += n
-	}
-	return h
-}
-
-// Count returns the estimated cardinality of the union.
-func (r *Registers) Count() int64 {
-	var histogram [64]int
-	for _, v := range r.Values {
-		histogram[v]++
-	}
-	return estimate(&histogram)
-}
+import (
+	"encoding/binary"
+	"math"
+)
 
 // Count returns the estimated cardinality of the sketch h.
 func Count(h []byte) (int64, error) {
@@ -93,12 +25,23 @@ func Count(h []byte) (int64, error) {
 	return estimate(&histogram), nil
 }
 
+// countDense adds the values of packed registers to a histogram. Most registers have one of a few values, so it counts
+// neighbors in separate tables, in which their increments do not wait for each other.
 func countDense(b []byte, histogram *[64]int) {
-	for ; len(b) >= 3; b = b[3:] {
-		histogram[b[0]&63]++
-		histogram[(b[0]>>6|b[1]<<2)&63]++
-		histogram[(b[1]>>4|b[2]<<4)&63]++
-		histogram[b[2]>>2]++
+	var counts [4][64]uint32
+	for ; len(b) >= 6; b = b[6:] {
+		w := uint64(binary.LittleEndian.Uint32(b)) | uint64(binary.LittleEndian.Uint16(b[4:]))<<32
+		counts[0][w&63]++
+		counts[1][w>>6&63]++
+		counts[2][w>>12&63]++
+		counts[3][w>>18&63]++
+		counts[0][w>>24&63]++
+		counts[1][w>>30&63]++
+		counts[2][w>>36&63]++
+		counts[3][w>>42&63]++
+	}
+	for v := range histogram {
+		histogram[v] += int(counts[0][v] + counts[1][v] + counts[2][v] + counts[3][v])
 	}
 }
 

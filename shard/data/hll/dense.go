@@ -10,6 +10,15 @@ func Register(h []byte, index int) uint8 {
 	return v & 63
 }
 
+// Unpack returns all registers of a dense sketch.
+func Unpack(h []byte) []uint8 {
+	values := make([]uint8, registers)
+	for i := range values {
+		values[i] = Register(h, i)
+	}
+	return values
+}
+
 // RegisterBytes returns the byte range [from, to) of a dense sketch that holds the given register.
 func RegisterBytes(index int) (from, to int) {
 	from = headerSize + index*6/8

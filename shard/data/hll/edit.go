@@ -55,23 +55,40 @@ func (e *Edit) ensureCopied() {
 	}
 }
 
-// Merge raises each register to at least its value in src. If src is dense, the sketch becomes dense.
-func (e *Edit) Merge(src *Registers) error {
-	if src.Dense {
-		d, err := ToDense(e.Bytes)
-		if err != nil {
-			return err
-		}
-		e.Copied = e.Copied || !IsDense(e.Bytes)
-		e.Bytes = d
+// Merge raises each register to at least its value in the sketch src. If src is dense, the sketch becomes dense.
+func (e *Edit) Merge(src []byte) error {
+	if !IsDense(src) {
+		return e.mergeSparse(src)
 	}
-	for i, v := range src.Values {
-		if v == 0 {
-			continue
+	d, err := ToDense(e.Bytes)
+	if err != nil {
+		return err
+	}
+	e.Bytes, e.Copied = d, e.Copied || !IsDense(e.Bytes)
+	e.ensureCopied()
+	mergeDense(e.Bytes, src)
+	return nil
+}
+
+// mergeSparse sets one register at a time in ascending order, as Redis does, because the runs of a sparse result depend
+// on that order.
+func (e *Edit) mergeSparse(src []byte) error {
+	index := 0
+	for p := headerSize; p < len(src); {
+		r := runAt(src, p)
+		if index+r.len > registers {
+			return ErrCorrupted
 		}
-		if _, err := e.Set(i, v); err != nil {
-			return err
+		for i := 0; r.value > 0 && i < r.len; i++ {
+			if _, err := e.Set(index+i, r.value); err != nil {
+				return err
+			}
 		}
+		index += r.len
+		p += r.size
+	}
+	if index != registers {
+		return ErrCorrupted
 	}
 	return nil
 }

@@ -12,7 +12,7 @@ func TestModel(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		limit := rapid.SampledFrom([]int{0, 40, 300, 3000, 1 << 20}).Draw(rt, "limit")
 		e := Edit{Bytes: New(), SparseLimit: limit}
-		var model Registers
+		var model unpacked
 		baseIndex := rapid.IntRange(0, registers-200).Draw(rt, "baseIndex")
 		for range rapid.IntRange(0, 400).Draw(rt, "steps") {
 			index := baseIndex + rapid.IntRange(0, 199).Draw(rt, "index")
@@ -36,16 +36,16 @@ func TestModel(t *testing.T) {
 		model.Dense = IsDense(e.Bytes)
 		checkRegisters(rt, model.Sketch(), &model)
 		merged := Edit{Bytes: New(), SparseLimit: limit}
-		if err := merged.Merge(&model); err != nil {
+		if err := merged.Merge(model.Sketch()); err != nil {
 			rt.Fatal(err)
 		}
 		checkRegisters(rt, merged.Bytes, &model)
 	})
 }
 
-func checkRegisters(rt *rapid.T, h []byte, model *Registers) {
+func checkRegisters(rt *rapid.T, h []byte, model *unpacked) {
 	rt.Helper()
-	var got Registers
+	var got unpacked
 	if err := got.Add(h); err != nil || got.Values != model.Values {
 		rt.Fatalf("registers differ from the model (error %v)", err)
 	}
@@ -67,7 +67,11 @@ func TestCorruptSketch(t *testing.T) {
 		prev := bytes.Clone(h)
 		_, countErr := Count(h)
 		_, denseErr := ToDense(h)
-		if err := new(Registers).Add(h); (err != nil) != (countErr != nil) || (err != nil) != (denseErr != nil) {
+		var union Union
+		if rapid.Bool().Draw(rt, "second") {
+			_ = union.Add(New())
+		}
+		if err := union.Add(h); (err != nil) != (countErr != nil) || (err != nil) != (denseErr != nil) {
 			rt.Fatalf("Add, Count and ToDense disagree about corruption: %v, %v, %v", err, countErr, denseErr)
 		}
 		Describe(h)

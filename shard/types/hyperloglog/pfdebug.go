@@ -68,10 +68,9 @@ func pfdebug(c *engine.Ctx) {
 }
 
 func writeRegisters(c *engine.Ctx, h []byte) {
-	regs := hll.Registers{}
-	_ = regs.Add(h) // cannot fail for a dense sketch
-	c.Out.Array(len(regs.Values))
-	for _, v := range regs.Values {
+	values := hll.Unpack(h)
+	c.Out.Array(len(values))
+	for _, v := range values {
 		c.Out.Int(int64(v))
 	}
 }

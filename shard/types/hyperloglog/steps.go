@@ -53,14 +53,13 @@ func merge(c *engine.Ctx) {
 	if r == 0 {
 		h = hll.New()
 	}
-	var union hll.Registers
-	e := hll.Edit{Bytes: h, SparseLimit: c.Cfg.HLLSparseMax}
-	if union.Add(c.Args[2]) != nil || e.Merge(&union) != nil {
+	e := hll.Edit{Bytes: h, SparseLimit: c.Cfg.HLLSparseMax, Scratch: c.KS.GrowPacked(nil, 2*len(h))}
+	if e.Merge(c.Args[2]) != nil {
 		c.Out.Error(ErrCorrupted)
 		return
 	}
 	if !e.Copied {
-		e.Bytes = append([]byte(nil), e.Bytes...)
+		e.Bytes = append(e.Scratch[:0], e.Bytes...)
 	}
 	hll.InvalidateCount(e.Bytes)
 	put(c, r, e.Bytes)
