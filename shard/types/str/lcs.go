@@ -2,6 +2,8 @@ package str
 
 import (
 	"math"
+	"math/bits"
+	"slices"
 
 	"github.com/troupedb/troupe/shard/data/num"
 	"github.com/troupedb/troupe/shard/engine"
@@ -47,20 +49,20 @@ func NewLCS(a, b []byte, options [][]byte, maxBytes int64, out *reply.Writer) (l
 
 // Cost returns the cost of the computation, measured in element reads.
 func (l *LCS) Cost() int {
-	const cellsPerElementCost = 16
-	return len(l.a) * len(l.b) / cellsPerElementCost
+	const wordsPerElementCost = 16
+	return (len(l.a)*(wordsFor(len(l.b))+1) + len(l.b)) / wordsPerElementCost
 }
 
 // Write computes the result and writes the reply.
 func (l *LCS) Write(out *reply.Writer) {
-	length, dirs := lcsTable(l.a, l.b)
-	switch {
+	table := newLCSTable(l.a, l.b, !l.wantLength)
+	switch length := table.length(); {
 	case l.wantIndexes:
-		l.writeMatches(out, lcsMatches(l.a, l.b, dirs), length)
+		l.writeMatches(out, lcsMatches(l.a, l.b, &table), length)
 	case l.wantLength:
 		out.Int(int64(length))
 	default:
-		out.Bulk(lcsText(l.a, lcsMatches(l.a, l.b, dirs), length))
+		out.Bulk(lcsText(l.a, lcsMatches(l.a, l.b, &table), length))
 	}
 }
 
@@ -89,47 +91,82 @@ func (l *LCS) parse(options [][]byte) reply.Error {
 	return ""
 }
 
-// lcsDirections stores one bit per pair of prefixes (i, j), which tells backtracking where to go from that cell. The
-// bit is set if dropping a byte from the first string keeps a longer common subsequence than dropping one from the
-// second.
-type lcsDirections struct {
-	bits  []uint64
-	width int
+// lcsTable is the dynamic programming table of two strings a and b, with one bit per cell. Bit j of row i is clear if
+// a[:i+1] has a longer common subsequence with b[:j+1] than with b[:j].
+//
+// A row follows from the previous one with one addition and three logical operations per word. See Crochemore,
+// Iliopoulos, Pinzon and Reid, "A fast and practical bit-vector algorithm for the longest common subsequence problem"
+// (2001).
+type lcsTable struct {
+	rows  []uint64 // nil if only the length is needed
+	words int      // the length of a row
+	last  []uint64 // the last row
 }
 
-func (d *lcsDirections) set(i, j int) {
-	bit := i*d.width + j
-	d.bits[bit/64] |= 1 << (bit % 64)
-}
+// wordsFor returns the number of words that hold n bits.
+func wordsFor(n int) int { return (n + 63) / 64 }
 
-func (d *lcsDirections) has(i, j int) bool {
-	bit := i*d.width + j
-	return d.bits[bit/64]>>(bit%64)&1 != 0
-}
-
-// lcsTable returns the length of the longest common subsequence and the directions for reconstructing it.
-func lcsTable(a, b []byte) (length int, dirs *lcsDirections) {
-	dirs = &lcsDirections{bits: make([]uint64, (len(a)*len(b)+63)/64), width: len(b)}
-	above, current := make([]uint32, len(b)+1), make([]uint32, len(b)+1)
-	for i, x := range a {
-		for j, y := range b {
-			switch {
-			case x == y:
-				current[j+1] = above[j] + 1
-			case above[j+1] > current[j]:
-				current[j+1] = above[j+1]
-				dirs.set(i, j)
-			default:
-				current[j+1] = current[j]
-			}
-		}
-		above, current = current, above
+// newLCSTable computes the table. It keeps only the last row unless keepRows is set.
+func newLCSTable(a, b []byte, keepRows bool) lcsTable {
+	t := lcsTable{words: wordsFor(len(b))}
+	t.last = slices.Repeat([]uint64{math.MaxUint64}, t.words)
+	if keepRows {
+		t.rows = make([]uint64, len(a)*t.words)
 	}
-	return int(above[len(b)]), dirs
+	masks, maskOf := occurrences(a, b)
+	for i, x := range a {
+		row := t.last
+		if keepRows {
+			row = t.rows[i*t.words:][:t.words]
+		}
+		nextLCSRow(row, t.last, masks[int(maskOf[x])*t.words:])
+		t.last = row
+	}
+	return t
 }
 
-// lcsMatches backtracks from the ends of both strings and returns the common substrings, last first.
-func lcsMatches(a, b []byte, dirs *lcsDirections) (matches []lcsMatch) {
+// nextLCSRow computes a row from the one above it, which may be the same memory. mask has the positions in b of the
+// row's byte of a.
+func nextLCSRow(row, above, mask []uint64) {
+	row, mask = row[:len(above)], mask[:len(above)]
+	var sum, carry uint64
+	for w, v := range above {
+		sum, carry = bits.Add64(v, v&mask[w], carry)
+		row[w] = sum | v&^mask[w]
+	}
+}
+
+// occurrences returns a bit mask of the positions in b for each byte of a, and the number of each byte's mask. All
+// other bytes share mask 0, because 256 masks could be far larger than the table if a is short.
+func occurrences(a, b []byte) (masks []uint64, maskOf [256]uint16) {
+	n, words := uint16(1), wordsFor(len(b))
+	for _, x := range a {
+		if maskOf[x] == 0 {
+			maskOf[x] = n
+			n++
+		}
+	}
+	masks = make([]uint64, int(n)*words)
+	for j, y := range b {
+		masks[int(maskOf[y])*words+j/64] |= 1 << (j % 64)
+	}
+	return masks, maskOf
+}
+
+// length returns the length of the longest common subsequence. The unused bits of a row are always set.
+func (t *lcsTable) length() (n int) {
+	for _, v := range t.last {
+		n += bits.OnesCount64(^v)
+	}
+	return n
+}
+
+// needs reports whether every longest common subsequence of a[:i+1] and b[:j+1] uses b[j].
+func (t *lcsTable) needs(i, j int) bool { return t.rows[i*t.words+j/64]>>(j%64)&1 == 0 }
+
+// lcsMatches backtracks from the ends of both strings and returns the common substrings, last first. Like Redis, it
+// drops a byte of b whenever that is as good as dropping a byte of a.
+func lcsMatches(a, b []byte, table *lcsTable) (matches []lcsMatch) {
 	i, j := len(a), len(b)
 	run := lcsMatch{}
 	for i > 0 && j > 0 {
@@ -142,7 +179,7 @@ func lcsMatches(a, b []byte, dirs *lcsDirections) (matches []lcsMatch) {
 			matches = append(matches, run)
 			run = lcsMatch{}
 		}
-		if dirs.has(i-1, j-1) {
+		if table.needs(i-1, j-1) {
 			i--
 		} else {
 			j--
