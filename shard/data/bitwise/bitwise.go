@@ -3,6 +3,8 @@ package bitwise
 import (
 	"crypto/subtle"
 	"encoding/binary"
+	"math"
+	"math/bits"
 )
 
 // And sets dst[i] to a[i] & b[i].
@@ -43,3 +45,34 @@ func AndNot(dst, a, b []byte) {
 
 // Xor sets dst[i] to a[i] ^ b[i].
 func Xor(dst, a, b []byte) { subtle.XORBytes(dst, a[:len(dst):len(a)], b[:len(dst):len(b)]) }
+
+// Count returns the number of set bits in s.
+func Count(s []byte) int {
+	n, counted := countVectors(s)
+	le := binary.LittleEndian
+	for s = s[counted:]; len(s) >= 32; s = s[32:] {
+		n += bits.OnesCount64(le.Uint64(s)) + bits.OnesCount64(le.Uint64(s[8:])) +
+			bits.OnesCount64(le.Uint64(s[16:])) + bits.OnesCount64(le.Uint64(s[24:]))
+	}
+	for ; len(s) >= 8; s = s[8:] {
+		n += bits.OnesCount64(le.Uint64(s))
+	}
+	for _, b := range s {
+		n += bits.OnesCount8(b)
+	}
+	return n
+}
+
+// Span returns the number of bytes at the start of s that equal b.
+func Span(s []byte, b byte) int {
+	i, word := spanVectors(s, b), uint64(b)*(math.MaxUint64/math.MaxUint8)
+	for ; i+8 <= len(s); i += 8 {
+		if x := binary.LittleEndian.Uint64(s[i:]) ^ word; x != 0 {
+			return i + bits.TrailingZeros64(x)/8
+		}
+	}
+	for i < len(s) && s[i] == b {
+		i++
+	}
+	return i
+}

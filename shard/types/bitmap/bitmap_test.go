@@ -183,7 +183,7 @@ func TestNoAllocations(t *testing.T) {
 	}
 }
 
-func expect(rt *rapid.T, h *enginetest.Harness, line, want string) {
+func expect(rt rapid.TB, h *enginetest.Harness, line, want string) {
 	if got := h.Do(line); got != want {
 		rt.Fatalf("%s: got %s, want %s", line, got, want)
 	}
@@ -196,5 +196,18 @@ func BenchmarkBitcount(b *testing.B) {
 	b.SetBytes(1 << 20)
 	for b.Loop() {
 		h.Raw(args)
+	}
+}
+
+// TestLongScans puts a bit on each side of the boundary between the blocks in which a long string is scanned.
+func TestLongScans(t *testing.T) {
+	const boundary = 256 << 10
+	h := newHarness(t)
+	expect(t, h, fmt.Sprintf("SETBIT k %d 1", 2*boundary*8+99), ":0")
+	for i := range 4 {
+		pos := (boundary+2-i)*8 + i
+		expect(t, h, fmt.Sprintf("SETBIT k %d 1", pos), ":0")
+		expect(t, h, "BITPOS k 1", fmt.Sprintf(":%d", pos))
+		expect(t, h, "BITCOUNT k", fmt.Sprintf(":%d", i+2))
 	}
 }

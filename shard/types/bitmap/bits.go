@@ -2,9 +2,13 @@ package bitmap
 
 import (
 	"encoding/binary"
-	"math"
 	"math/bits"
+
+	"github.com/troupedb/troupe/shard/data/bitwise"
 )
+
+// scanBlock is the number of bytes that one call of package bitwise scans, because such a call cannot be preempted.
+const scanBlock = 256 << 10
 
 // countBits counts the set bits of s in the bit range [from, to).
 func countBits(s []byte, from, to int64) int64 {
@@ -12,27 +16,10 @@ func countBits(s []byte, from, to int64) int64 {
 		return 0
 	}
 	first, last := from>>3, (to-1)>>3
-	head, tail := byte(0xFF>>(from&7)), byte(0xFF<<(7-(to-1)&7))
-	if first == last {
-		return int64(bits.OnesCount8(s[first] & head & tail))
-	}
-	n := bits.OnesCount8(s[first]&head) + bits.OnesCount8(s[last]&tail)
-	return int64(n) + popcount(s[first+1:last])
-}
-
-// popcount counts the set bits of s, four words per iteration.
-func popcount(s []byte) (n int64) {
-	for ; len(s) >= 32; s = s[32:] {
-		n += int64(bits.OnesCount64(binary.LittleEndian.Uint64(s)) +
-			bits.OnesCount64(binary.LittleEndian.Uint64(s[8:])) +
-			bits.OnesCount64(binary.LittleEndian.Uint64(s[16:])) +
-			bits.OnesCount64(binary.LittleEndian.Uint64(s[24:])))
-	}
-	for ; len(s) >= 8; s = s[8:] {
-		n += int64(bits.OnesCount64(binary.LittleEndian.Uint64(s)))
-	}
-	for _, b := range s {
-		n += int64(bits.OnesCount8(b))
+	// Count whole bytes, because that keeps the start of the string aligned, and subtract the bits outside the range.
+	n := -int64(bits.OnesCount8(s[first]>>(8-from&7)) + bits.OnesCount8(s[last]<<(1+(to-1)&7)))
+	for i := first; i <= last; i += scanBlock {
+		n += int64(bitwise.Count(s[i:min(i+scanBlock, last+1)]))
 	}
 	return n
 }
@@ -63,16 +50,10 @@ func findBit(s []byte, from, to int64, wantSet bool) int64 {
 
 // firstDifferent returns the index of the first byte of s that is not b, or -1.
 func firstDifferent(s []byte, b byte) int64 {
-	word := uint64(b) * (math.MaxUint64 / math.MaxUint8)
-	i := 0
-	for ; i+8 <= len(s); i += 8 {
-		if x := binary.LittleEndian.Uint64(s[i:]) ^ word; x != 0 {
-			return int64(i + bits.TrailingZeros64(x)/8)
-		}
-	}
-	for ; i < len(s); i++ {
-		if s[i] != b {
-			return int64(i)
+	for from := 0; from < len(s); from += scanBlock {
+		block := s[from:min(from+scanBlock, len(s))]
+		if n := bitwise.Span(block, b); n < len(block) {
+			return int64(from + n)
 		}
 	}
 	return -1
