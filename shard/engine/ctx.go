@@ -24,6 +24,8 @@ type Ctx struct {
 	// Slice, if not nil, requests only a part of the reply.
 	Slice *Slice
 
+	scratch []any // see Scratch
+
 	engine      *Engine
 	maxElements int        // see Request.MaxElements
 	prior       priorValue // see NotePriorValue
@@ -40,6 +42,23 @@ func (c *Ctx) ExceedsBudget(n int) bool {
 
 // readsPerWrite is the number of elements that can be read in the time it takes to store one.
 const readsPerWrite = 4
+
+// Scratch returns a T that is kept for later commands, so that they can reuse its buffers. It is zero at first, and
+// otherwise holds whatever an earlier command has left in it, possibly for another shard. A command must not leave
+// references to keys or values in it, nor buffers of more than MaxScratchBytes each.
+func Scratch[T any](c *Ctx) *T {
+	for _, s := range c.scratch {
+		if s, ok := s.(*T); ok {
+			return s
+		}
+	}
+	s := new(T)
+	c.scratch = append(c.scratch, s)
+	return s
+}
+
+// MaxScratchBytes is the size of the largest buffer that a command may leave in the result of Scratch.
+const MaxScratchBytes = 128 << 10
 
 // Find returns the key's record, or 0 if the key does not exist. It counts as an access.
 func (c *Ctx) Find() data.Ref { return c.KS.Find(&c.Key) }

@@ -1,5 +1,7 @@
 package geohash
 
+import "math"
+
 // The limits of the coordinates that can be encoded. As in Web Mercator maps, the poles are excluded.
 const (
 	MaxLongitude = 180.0
@@ -23,10 +25,16 @@ func Encode(p Point) float64 { return float64(encode(p, MaxLatitude, fullSteps).
 // Decode returns the center of the cell that a score identifies. It accepts any score.
 func Decode(score float64) Point {
 	a := cell{bits: uint64(score), steps: fullSteps}.area()
-	return Point{
-		Lon: min(max((a.west+a.east)/2, -MaxLongitude), MaxLongitude),
-		Lat: min(max((a.south+a.north)/2, -MaxLatitude), MaxLatitude),
+	return Point{Lon: clamp((a.west+a.east)/2, MaxLongitude), Lat: clamp((a.south+a.north)/2, MaxLatitude)}
+}
+
+// clamp returns the number between -limit and limit that is nearest to x. It is faster than min and max, which must
+// handle NaN.
+func clamp(x, limit float64) float64 {
+	if math.Abs(x) > limit {
+		return math.Copysign(limit, x)
 	}
+	return x
 }
 
 // String returns the standard 11-character geohash of p. The last character is always 0.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"math"
 	"slices"
+	"unsafe"
 
 	"github.com/troupedb/troupe/shard/data/geohash"
 	"github.com/troupedb/troupe/shard/data/num"
@@ -16,13 +17,20 @@ type match struct {
 	from, to int // range of the member's name in results.names
 	score    float64
 	distance float64 // in meters
-	point    geohash.Point
 }
 
 // results holds the matches of a search.
 type results struct {
 	names []byte
 	list  []match
+}
+
+// reset empties the results, and frees buffers that are too large to keep.
+func (r *results) reset() {
+	r.names, r.list = r.names[:0], r.list[:0]
+	if max(cap(r.names), cap(r.list)*int(unsafe.Sizeof(match{}))) > engine.MaxScratchBytes {
+		*r = results{}
+	}
 }
 
 // search implements GEOSEARCH and the GEORADIUS family.
@@ -35,7 +43,8 @@ func search(c *engine.Ctx, o options) {
 		c.Out.Array(0)
 		return
 	}
-	r := results{list: make([]match, 0, 32)}
+	r := engine.Scratch[results](c)
+	defer r.reset()
 	if !r.collect(c, &z, &o) {
 		return
 	}
@@ -66,11 +75,11 @@ func (r *results) collect(c *engine.Ctx, z *zset.ZSet, o *options) (ok bool) {
 				ok = false
 				return false
 			}
-			p := geohash.Decode(it.Score())
-			if d, ok := ruler.Distance(p); ok {
+			score := it.Score()
+			if d, ok := ruler.Distance(geohash.Decode(score)); ok {
 				from := len(r.names)
 				r.names = append(r.names, it.Member()...)
-				r.list = append(r.list, match{from, len(r.names), it.Score(), d, p})
+				r.list = append(r.list, match{from, len(r.names), score, d})
 				if enough() {
 					return false
 				}
@@ -114,7 +123,7 @@ func (r *results) write(c *engine.Ctx, o *options) {
 			c.Out.Int(int64(m.score))
 		}
 		if o.withCoord {
-			writePoint(c, m.point)
+			writePoint(c, geohash.Decode(m.score))
 		}
 	}
 }
@@ -127,7 +136,7 @@ func (r *results) writeEntries(c *engine.Ctx, o *options) {
 		m := &r.list[i]
 		score := m.score
 		if o.storeDist {
-			score = geohash.ExactDistance(o.shape.Center, m.point) / o.meters
+			score = geohash.ExactDistance(o.shape.Center, geohash.Decode(m.score)) / o.meters
 		}
 		c.Out.Bulk(r.names[m.from:m.to])
 		c.Out.Bulk(zset.AppendScore(scratch[:0], score))
