@@ -35,6 +35,15 @@ func (e *Encoder) Err() error { return e.err }
 // Version returns the oldest RDB version that can hold every value that the Encoder has begun.
 func (e *Encoder) Version() int { return max(Version, e.version) }
 
+// Reset makes the Encoder behave like a new one with the same options, but keeps its buffers.
+func (e *Encoder) Reset() {
+	e.version, e.err = 0, nil
+	e.values.Reset()
+}
+
+// LargestBuffer returns the size of the Encoder's largest buffer in bytes.
+func (e *Encoder) LargestBuffer() int { return e.values.LargestBuffer() }
+
 // codec returns the encoder for strings and values.
 func (e *Encoder) codec() *codec.Encoder {
 	e.values.NoCompression, e.values.Target = e.NoCompression, e.Target

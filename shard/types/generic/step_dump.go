@@ -22,6 +22,12 @@ const dumpChunkBytes = 128 << 10
 // key does not exist. The first cursor is 0. The caller must keep the key locked until it has read all chunks.
 var stepDumpSpec = keyStep(320, "~dump", 3, command.ReadOnly|command.Nondeterministic, command.RO|command.Access)
 
+// dumpScratch holds the buffers of ~dump, which take longer to allocate than a small value takes to encode.
+type dumpScratch struct {
+	encoder rdb.Encoder
+	chunk   []byte
+}
+
 func stepDump(c *engine.Ctx) {
 	r := c.Find()
 	if r == 0 {
@@ -29,9 +35,10 @@ func stepDump(c *engine.Ctx) {
 		return
 	}
 	cursor, _ := num.ParseInt(c.Args[2]) // generated internally, so always valid
-	var e rdb.Encoder
+	scratch := engine.Scratch[dumpScratch](c)
+	e, chunk := &scratch.encoder, append(scratch.chunk[:0], make([]byte, DumpHeader)...)
+	e.Reset()
 	var rest *rdb.Cursor
-	chunk := make([]byte, DumpHeader, DumpHeader+64)
 	if cursor == 0 {
 		chunk, rest = e.Value(chunk, c.KS, r)
 	} else {
@@ -48,6 +55,9 @@ func stepDump(c *engine.Ctx) {
 		binary.LittleEndian.PutUint64(chunk[8:], uint64(expiry-c.Now()))
 	}
 	c.Out.Bulk(chunk)
+	if scratch.chunk = chunk; max(cap(chunk), e.LargestBuffer()) > engine.MaxScratchBytes {
+		*scratch = dumpScratch{}
+	}
 }
 
 // ~load <key> <operations> [<ttl> <access> <option> ...] applies operations produced by rdb.ReadPayload to the key. It

@@ -21,6 +21,13 @@ type Encoder struct {
 	refs        []data.Ref
 }
 
+// Reset makes the Encoder's output independent of what it has encoded so far, but keeps its buffers. The output
+// otherwise depends on the longest earlier string, which has determined the size of the compressor's hash table.
+func (e *Encoder) Reset() { e.lzf.last = e.lzf.last[:0] }
+
+// LargestBuffer returns the size in bytes of the largest buffer whose size depends on the values.
+func (e *Encoder) LargestBuffer() int { return max(cap(e.Pack), cap(e.compressBuf)) }
+
 // Cursor tracks the progress of encoding a large value. The value must not change until it is fully encoded.
 type Cursor struct {
 	KS     *keyspace.Keyspace

@@ -3,6 +3,7 @@ package codec
 import (
 	"encoding/binary"
 	"math/bits"
+	"slices"
 )
 
 // LZF data is a sequence of literal runs and back-references. A control byte n below 32 is followed by n+1 literal
@@ -35,33 +36,43 @@ func (c *compressor) append(dst, src []byte, minSaved int) []byte {
 		*c = compressor{}
 	}
 	if bits := min(max(minHashBits, bits.Len(uint(len(src)))), maxHashBits); len(c.last) < 1<<bits {
-		*c = compressor{last: make([]uint32, 1<<bits)}
+		c.last = slices.Grow(c.last[:0], 1<<bits)[:1<<bits] // Any entries that remain are not above base.
 	}
-	shift := 33 - bits.Len(uint(len(c.last)))
+	last, base := c.last, c.base+1
+	c.base += uint32(len(src)) + 1
+	shift := uint(33-bits.Len(uint(len(last)))) & 31
 	limit := len(dst) + len(src) - minSaved
 	literal := 0 // start of the current literal run
-	i := 0
-	for ; i+minMatch < len(src) && len(dst)+i-literal < limit; i++ {
-		word := binary.LittleEndian.Uint32(src[i:]) << 8
-		slot := &c.last[word*2654435761>>shift]
-		matchPos := int(*slot) - int(c.base) - 1
-		*slot = c.base + uint32(i) + 1
-		if matchPos < 0 || i-matchPos > maxDistance || src[matchPos] != src[i] || src[matchPos+1] != src[i+1] ||
-			src[matchPos+2] != src[i+2] {
+	for i := 0; i+minMatch < len(src) && len(dst)+i-literal < limit; i++ {
+		word := binary.LittleEndian.Uint32(src[i:i+4]) << 8
+		slot := &last[word*2654435761>>shift]
+		matchPos := int(*slot) - int(base)
+		*slot = base + uint32(i)
+		if matchPos < 0 || i-matchPos > maxDistance || binary.LittleEndian.Uint32(src[matchPos:matchPos+4])<<8 != word {
 			continue
 		}
-		n := minMatch
-		for limit := min(maxMatch, len(src)-i); n < limit && src[matchPos+n] == src[i+n]; n++ {
-		}
+		n := minMatch + commonPrefix(src[i+minMatch:min(i+maxMatch, len(src))], src[matchPos+minMatch:])
 		dst = appendMatch(appendLiteral(dst, src[literal:i]), i-matchPos-1, n)
 		i += n - 1
 		literal = i + 1
 	}
-	c.base += uint32(len(src)) + 1
 	if dst = appendLiteral(dst, src[literal:]); len(dst) > limit {
 		return nil
 	}
 	return dst
+}
+
+// commonPrefix returns the number of bytes at the start of a that b has too. b must be at least as long as a.
+func commonPrefix(a, b []byte) (n int) {
+	for ; n+8 <= len(a); n += 8 {
+		if x := binary.LittleEndian.Uint64(a[n:]) ^ binary.LittleEndian.Uint64(b[n:]); x != 0 {
+			return n + bits.TrailingZeros64(x)/8
+		}
+	}
+	for n < len(a) && a[n] == b[n] {
+		n++
+	}
+	return n
 }
 
 func appendLiteral(dst, b []byte) []byte {

@@ -2,6 +2,9 @@ package codec
 
 import (
 	"bytes"
+	"encoding/binary"
+	"hash/crc64"
+	"math/bits"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -15,6 +18,55 @@ func TestChecksum(t *testing.T) {
 	if whole, parts := Checksum(0, long), Checksum(Checksum(0, long[:17]), long[17:]); whole != parts {
 		t.Errorf("checksum is %x in one call and %x in two", whole, parts)
 	}
+}
+
+func TestChecksumMatchesStandardLibrary(t *testing.T) {
+	table := crc64.MakeTable(polynomial)
+	rapid.Check(t, func(t *rapid.T) {
+		crc, b := rapid.Uint64().Draw(t, "crc"), rapid.SliceOfN(rapid.Byte(), 8, 100).Draw(t, "bytes")
+		if got, want := Checksum(crc, b), ^crc64.Update(^crc, table, b); got != want {
+			t.Fatalf("got %x, want %x", got, want)
+		}
+	})
+}
+
+// compressBytewise is the model of a new compressor. It compares one byte at a time.
+func compressBytewise(src []byte) (dst []byte) {
+	hashBits := min(max(minHashBits, bits.Len(uint(len(src)))), maxHashBits)
+	last, literal := map[uint32]int{}, 0
+	for i := 0; i+minMatch < len(src); i++ {
+		hash := binary.LittleEndian.Uint32(src[i:]) << 8 * 2654435761 >> (32 - hashBits)
+		from, found := last[hash]
+		last[hash] = i
+		n := 0
+		for found && i-from <= maxDistance && n < min(maxMatch, len(src)-i) && src[from+n] == src[i+n] {
+			n++
+		}
+		if n >= minMatch {
+			dst = appendMatch(appendLiteral(dst, src[literal:i]), i-from-1, n)
+			i, literal = i+n-1, i+n
+		}
+	}
+	if dst = appendLiteral(dst, src[literal:]); len(dst) > len(src)-minSavings {
+		return nil
+	}
+	return dst
+}
+
+// TestResetEncoderMatchesModel verifies that the reply to DUMP does not depend on earlier values.
+func TestResetEncoderMatchesModel(t *testing.T) {
+	var e Encoder
+	rapid.Check(t, func(t *rapid.T) {
+		var src []byte
+		for range rapid.IntRange(1, 30).Draw(t, "parts") {
+			part := rapid.SliceOfN(rapid.ByteMax(5), 1, 40).Draw(t, "part")
+			src = append(src, bytes.Repeat(part, rapid.SampledFrom([]int{1, 1, 1, 2, 300}).Draw(t, "times"))...)
+		}
+		e.Reset()
+		if got, want := e.lzf.append(nil, src, minSavings), compressBytewise(src); !bytes.Equal(got, want) {
+			t.Fatalf("got %x, want %x", got, want)
+		}
+	})
 }
 
 func TestCompressionRoundTrip(t *testing.T) {
