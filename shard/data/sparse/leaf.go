@@ -83,30 +83,6 @@ func (l *leaf) get(pos uint) []byte {
 	return values[l.start(rank):end:end]
 }
 
-// visit calls f for the elements at a range of positions, until f returns false. base is the index of position 0.
-func (l *leaf) visit(base uint64, positions mask, reverse bool, f func(index uint64, val []byte) bool) bool {
-	todo := l.occupied & positions
-	if reverse || l.long != nil {
-		for todo != 0 {
-			if pos := todo.pop(reverse); !f(base+uint64(pos), l.get(pos)) {
-				return false
-			}
-		}
-		return true
-	}
-	// In the common case, each value starts where the previous one ended.
-	rank, values := l.occupied.rank(positions.first()), l.buf[l.occupied.len()*offsetBytes:]
-	offsets, start := l.buf[rank*offsetBytes:], l.start(rank)
-	for ; todo != 0; todo &= todo - 1 {
-		end := int(binary.LittleEndian.Uint16(offsets))
-		if !f(base+uint64(todo.first()), values[start:end:end]) {
-			return false
-		}
-		offsets, start = offsets[offsetBytes:], end
-	}
-	return true
-}
-
 // set stores a copy of val and reports whether the position was empty.
 func (l *leaf) set(pos uint, val []byte) (added bool) {
 	if len(val) > maxInline {

@@ -178,13 +178,14 @@ func (n *node) countRange(lo, hi uint64) (count int) {
 	return count
 }
 
-// visit calls f for the elements from lo to hi below n. It stops and returns false as soon as f returns false.
-func (n *node) visit(lo, hi uint64, reverse bool, f func(index uint64, val []byte) bool) bool {
+// visit calls f for the blocks from index lo to hi below n. It stops and returns false as soon as f returns false.
+func (n *node) visit(lo, hi uint64, reverse bool, f func(Block) bool) bool {
 	for todo := n.overlap(lo, hi); todo != 0; {
 		pos := todo.pop(reverse)
 		rank := n.occupied.rank(pos)
 		if n.isSlice() {
-			if !n.leaves[rank].visit(n.leafBase(pos), maskOf(n.leafRange(pos, lo, hi)), reverse, f) {
+			l := &n.leaves[rank]
+			if !f(Block{l, n.leafBase(pos), l.occupied & maskOf(n.leafRange(pos, lo, hi)), reverse}) {
 				return false
 			}
 		} else if !n.children[rank].visit(lo, hi, reverse, f) {

@@ -40,9 +40,11 @@ func (a *Array) Nth(rank int) (index uint64) {
 		}
 		n = n.children[i]
 	}
-	n.visit(n.base, n.maxIndex(), false, func(i uint64, _ []byte) bool {
-		index, rank = i, rank-1
-		return rank >= 0
+	n.visit(n.base, n.maxIndex(), false, func(b Block) bool {
+		return b.Each(func(i uint64, _ []byte) bool {
+			index, rank = i, rank-1
+			return rank >= 0
+		})
 	})
 	return index
 }
@@ -91,6 +93,11 @@ func (a *Array) CountRange(lo, hi uint64) int {
 // Each calls f for the elements from index first to index last, inclusive, until f returns false. The order is
 // descending if first is greater than last. f must not modify the array.
 func (a *Array) Each(first, last uint64, f func(index uint64, val []byte) bool) {
+	a.EachBlock(first, last, func(b Block) bool { return b.Each(f) })
+}
+
+// EachBlock is like Each, but calls f once for each group of neighboring elements.
+func (a *Array) EachBlock(first, last uint64, f func(Block) bool) {
 	if a.root != nil {
 		a.root.visit(min(first, last), max(first, last), first > last, f)
 	}

@@ -1,7 +1,11 @@
 package array
 
 import (
+	"encoding/binary"
+	"slices"
+
 	"github.com/troupedb/troupe/shard/data/num"
+	"github.com/troupedb/troupe/shard/data/sparse"
 	"github.com/troupedb/troupe/shard/reply"
 )
 
@@ -18,6 +22,71 @@ type aggregate struct {
 }
 
 func (g *aggregate) isBitwise() bool { return g.op == opAnd || g.op == opOr || g.op == opXor }
+
+// The sum of a block of integers that are each within ±maxSummand cannot overflow if it starts within ±maxPartialSum.
+// The order of the additions does not matter then.
+const (
+	maxPartialSum = 1 << 62
+	maxSummand    = maxPartialSum/sparse.MaxBlock - 1
+)
+
+// addBlock includes the numbers of a block. Its signature suits sparse.Array.EachBlock.
+func (g *aggregate) addBlock(b sparse.Block) bool {
+	var buf [sparse.MaxBlock]int64
+	if !g.isLong && -maxPartialSum <= g.integer && g.integer <= maxPartialSum {
+		if list := parseIntegers(b, &buf); len(list) > 0 {
+			return g.addInteger(g.op.reduce(list))
+		}
+	}
+	return b.Each(g.add)
+}
+
+// parseIntegers returns the values of a block if all of them are integers within ±maxSummand, and nil otherwise.
+func parseIntegers(b sparse.Block, buf *[sparse.MaxBlock]int64) []int64 {
+	values, ok := b.Values()
+	if !ok {
+		return nil
+	}
+	list := buf[:values.Len()]
+	for i := range list {
+		val := values.Next()
+		if len(val) > 0 && len(val) <= 8 && cap(val) >= 8 {
+			if list[i], ok = parseWord(binary.LittleEndian.Uint64(val[:8]), len(val)); ok {
+				continue
+			}
+		}
+		if list[i], ok = num.ParseInt(val); !ok || list[i] < -maxSummand || list[i] > maxSummand {
+			return nil
+		}
+	}
+	return list
+}
+
+// parseWord parses the first n bytes of a little-endian word as decimal digits, where 1 ≤ n ≤ 8. It combines
+// neighboring digits, then pairs, then groups of four, so it has no branch that depends on n.
+func parseWord(w uint64, n int) (value int64, ok bool) {
+	const ones = 0x0101010101010101
+	w = (w ^ '0'*ones) << ((64 - 8*n) & 63)
+	ok = (w|(w+(0x80-10)*ones))&(0x80*ones) == 0
+	w = w * (10<<8 + 1) >> 8 & 0x00ff00ff00ff00ff
+	w = w * (100<<16 + 1) >> 16 & 0x0000ffff0000ffff
+	return int64(w * (10000<<32 + 1) >> 32), ok
+}
+
+// reduce applies a numeric operation to a list that is not empty.
+func (op operation) reduce(list []int64) int64 {
+	switch op {
+	case opMin:
+		return slices.Min(list)
+	case opMax:
+		return slices.Max(list)
+	}
+	sum, and, or, xor := int64(0), int64(-1), int64(0), int64(0)
+	for _, n := range list {
+		sum, and, or, xor = sum+n, and&n, or|n, xor^n
+	}
+	return [...]int64{opSum: sum, opAnd: and, opOr: or, opXor: xor}[op]
+}
 
 // add includes an element if it is a number. Its signature suits sparse.Array.Each.
 func (g *aggregate) add(_ uint64, val []byte) bool {

@@ -81,7 +81,7 @@ func arop(c *engine.Ctx) {
 		c.Out.Int(a.countEqual(s, c.Args[5]))
 	default:
 		total := aggregate{op: op}
-		a.elements.Each(s.first, s.last, total.add)
+		a.elements.EachBlock(s.first, s.last, total.addBlock)
 		total.write(c.Out)
 	}
 }
