@@ -40,6 +40,9 @@ func readChunks(t *saga.Tx, key []byte, f func(n int, elements []byte)) {
 
 var zero = []byte("0")
 
+// maxIntBytes is the length of the longest integer in decimal.
+const maxIntBytes = 20
+
 // readSet reads a set of n members in chunks.
 func readSet(t *saga.Tx, key []byte, n int) set.Members {
 	b := set.NewBuilder(make([]byte, 0, n*typicalMemberBytes), n)

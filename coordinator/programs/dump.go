@@ -52,7 +52,8 @@ var restoreAskingSpec = func() command.Spec {
 }()
 
 func dumpKey(t *saga.Tx) {
-	payload, _, exists := dumpPayload(t, t.Args[1])
+	const typicalPayloadBytes = 1 << 10
+	payload, _, exists := dumpPayload(t, t.Buffer(typicalPayloadBytes), t.Args[1])
 	if !exists {
 		t.Out.Null()
 		return
@@ -60,13 +61,13 @@ func dumpKey(t *saga.Tx) {
 	t.Out.Bulk(payload)
 }
 
-// dumpPayload returns the DUMP payload of a key and its TTL in milliseconds, or 0 if the key does not expire. It reads
-// the value in chunks with the internal command ~dump. If there is more than one chunk, the program restarts off the
-// event loop.
-func dumpPayload(t *saga.Tx, key []byte) (payload []byte, ttl int64, exists bool) {
-	from := t.Mark()
+// dumpPayload returns the DUMP payload of a key and its TTL in milliseconds, or 0 if the key does not expire. It uses
+// the memory of buf if that suffices. It reads the value in chunks with the internal command ~dump. If there is more
+// than one chunk, the program restarts off the event loop.
+func dumpPayload(t *saga.Tx, buf, key []byte) (payload []byte, ttl int64, exists bool) {
+	payload, from := buf[:0], t.Mark()
 	for cursor := int64(0); ; {
-		v, _ := reply.Parse(t.DoOne(t.Find("~dump"), nil, key, num.AppendInt(nil, cursor)))
+		v, _ := reply.Parse(t.DoOne(t.Find("~dump"), nil, key, num.AppendInt(t.Buffer(maxIntBytes), cursor)))
 		if v.Bulk == nil {
 			return nil, 0, false
 		}

@@ -426,9 +426,9 @@ func (o *scanOptions) stepArgs(t *saga.Tx, from uint64, count int64) [][]byte {
 // keys in place.
 func withKeepOption(t *saga.Tx, args ...[]byte) [][]byte {
 	if t.Nested && t.Env().Shards.Config().NestedScansKeepExpired {
-		return append(args, []byte("KEEP"))
+		args = append(args, []byte("KEEP"))
 	}
-	return args
+	return t.StepArgs(args...)
 }
 
 // maxBatchedScanCount is the largest COUNT with which a SCAN may run as part of a batch.

@@ -82,7 +82,9 @@ var pfmergeSpec = command.Spec{
 
 func pfmerge(t *saga.Tx) {
 	if union, ok := unionSketches(t, t.Args[1:]); ok {
-		t.DoAtPrepare([]saga.Step{{Cmd: t.Find("~pfmerge"), Args: [][]byte{nil, t.Args[1], union.Sketch()}, Key: 1}})
+		steps := t.Steps(1)
+		steps[0] = saga.Step{Cmd: t.Find("~pfmerge"), Args: t.StepArgs(nil, t.Args[1], union.Sketch()), Key: 1}
+		t.DoAtPrepare(steps)
 		t.Out.OK()
 	}
 }
@@ -93,10 +95,10 @@ func unionSketches(t *saga.Tx, keys [][]byte) (*hll.Union, bool) {
 	getString, keys := t.Find("~getstring"), distinctKeys(keys)
 	steps := t.Steps(len(keys))
 	for i := range steps {
-		steps[i].Cmd, steps[i].Args, steps[i].Key = getString, [][]byte{nil, keys[i]}, 1
+		steps[i].Cmd, steps[i].Args, steps[i].Key = getString, t.StepArgs(nil, keys[i]), 1
 	}
 	t.Do(steps)
-	union := new(hll.Union)
+	union := &hll.Union{Scratch: t.Buffer(hll.DenseSize)}
 	for i := range steps {
 		v, _ := reply.Parse(steps[i].Reply)
 		switch {

@@ -1,9 +1,11 @@
 package programs
 
 import (
+	"bytes"
 	"strings"
 	"testing"
 
+	"github.com/troupedb/troupe/actors/invariants"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
@@ -67,6 +69,39 @@ func TestScriptsRespectLocks(t *testing.T) {
 		spec, _ := n.env.Table.Resolve(args)
 		if n.runner.Inline(&saga.Call{Cmd: spec, Args: args, Now: n.now, Out: &reply.Writer{Proto: reply.RESP2}}) {
 			t.Errorf("%s ran despite the lock", call)
+		}
+	}
+}
+
+// TestSmallCallsDoNotAllocate covers commands that would otherwise spend much of their time on allocating the arguments
+// of their steps.
+func TestSmallCallsDoNotAllocate(t *testing.T) {
+	if invariants.Enabled {
+		t.Skip("assertions allocate")
+	}
+	n := newLocalNode(t, 8)
+	n.config.Notify = 0
+	for _, line := range []string{"RPUSH a 1 2", "RPUSH b 3", "SADD s x y", "SADD u z", "SET k v"} {
+		n.do(line)
+	}
+	out := &reply.Writer{Proto: reply.RESP2}
+	for _, lines := range [][]string{
+		{"RPOPLPUSH a b", "RPOPLPUSH b a"}, {"SMOVE s u x", "SMOVE u s x"}, {"MSETNX k 1 new 2"}, {"RANDOMKEY"},
+	} {
+		var calls []*saga.Call
+		for _, line := range lines {
+			args := bytes.Fields([]byte(line))
+			cmd, _ := n.env.Table.Resolve(args)
+			calls = append(calls, &saga.Call{Cmd: cmd, Args: args, Now: n.now, Out: out})
+		}
+		if allocs := testing.AllocsPerRun(20, func() {
+			for _, call := range calls {
+				if out.Buf = out.Buf[:0]; !n.runner.Inline(call) || out.Errs > 0 {
+					t.Fatalf("%s failed: %q", call.Args, out.Buf)
+				}
+			}
+		}); allocs > 0 {
+			t.Errorf("%q: %v allocations", lines, allocs)
 		}
 	}
 }

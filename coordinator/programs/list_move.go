@@ -102,22 +102,22 @@ func (m *listMove) try(t *saga.Tx) bool {
 	if bytes.Equal(src, dst) {
 		return m.rotate(t)
 	}
+	// Under a coordinator, the destination's type is checked in the same round as the source, so that the writes cannot
+	// fail and need no round of their own. Otherwise the push itself finds a wrong type.
 	steps := t.Steps(2)
-	steps[0] = saga.Step{Cmd: t.Find("lindex"), Args: [][]byte{engine.InternalLookup, src, m.from.index}, Key: 1}
-	steps[1] = saga.Step{Cmd: t.Find("llen"), Args: [][]byte{engine.InternalLookup, dst}, Key: 1} // checks the type
+	steps[0] = saga.Step{Cmd: t.Find("lindex"), Args: t.StepArgs(engine.InternalLookup, src, m.from.index), Key: 1}
+	if t.Mode().Coordinated() {
+		steps[1] = saga.Step{Cmd: t.Find("llen"), Args: t.StepArgs(engine.InternalLookup, dst), Key: 1}
+	} else {
+		steps = steps[:1]
+	}
 	t.Do(steps)
-	element, _ := reply.Parse(steps[0].Reply)
-	length, _ := reply.Parse(steps[1].Reply)
-	switch {
-	case element.IsError() && t.Call.Resumed != nil:
+	switch element, _ := reply.Parse(steps[0].Reply); {
+	case element.IsError() && t.Call.Resumed != nil, element.Null():
 		return false
 	case element.IsError():
 		t.Out.Error(reply.Error(element.Bulk))
-	case element.Null():
-		return false
-	case length.IsError():
-		t.Out.Error(reply.Error(length.Bulk))
-	default:
+	case len(steps) == 1 || checkStepReply(t, steps[1].Reply):
 		m.move(t, element.Bulk)
 	}
 	return true
@@ -126,8 +126,14 @@ func (m *listMove) try(t *saga.Tx) bool {
 // move pushes before it pops, to emit keyspace events in the same order as Redis.
 func (m *listMove) move(t *saga.Tx, val []byte) {
 	steps := t.Steps(2)
-	steps[0] = saga.Step{Cmd: t.Find(m.to.push), Args: [][]byte{nil, t.Args[2], val}, Key: 1}
-	steps[1] = saga.Step{Cmd: t.Find(m.from.pop), Args: [][]byte{nil, t.Args[1]}, Key: 1}
+	steps[0] = saga.Step{Cmd: t.Find(m.to.push), Args: t.StepArgs(nil, t.Args[2], val), Key: 1}
+	steps[1] = saga.Step{Cmd: t.Find(m.from.pop), Args: t.StepArgs(nil, t.Args[1]), Key: 1}
+	if !t.Mode().Coordinated() {
+		if t.Do(steps[:1]); !checkStepReply(t, steps[0].Reply) {
+			return
+		}
+		steps = steps[1:]
+	}
 	t.DoAtPrepare(steps)
 	t.Out.Bulk(val)
 }
@@ -136,7 +142,8 @@ func (m *listMove) move(t *saga.Tx, val []byte) {
 func (m *listMove) rotate(t *saga.Tx) bool {
 	start := len(t.Out.Buf)
 	step := t.Steps(1)
-	step[0] = saga.Step{Cmd: t.Find("~lrotate"), Args: [][]byte{nil, t.Args[1], m.from.keyword, m.to.keyword}, Key: 1}
+	args := t.StepArgs(nil, t.Args[1], m.from.keyword, m.to.keyword)
+	step[0] = saga.Step{Cmd: t.Find("~lrotate"), Args: args, Key: 1}
 	t.DoAndReply(step)
 	return len(t.Out.Buf) > start && !discardWrongType(t, start)
 }

@@ -161,7 +161,7 @@ func (m *migration) parse() reply.Error {
 // run sends all keys that exist. It stops if the connection fails.
 func (m *migration) run() {
 	for _, key := range m.keys {
-		payload, ttl, exists := dumpPayload(m.t, key)
+		payload, ttl, exists := dumpPayload(m.t, nil, key)
 		if !exists {
 			continue
 		}

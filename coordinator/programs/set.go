@@ -35,24 +35,28 @@ type setInput struct {
 }
 
 // The step that fetches a set's size returns the members instead if there are no more of them than one of these limits.
-// maxEagerMembers applies if the command might not need the members. maxEagerMembersFullRead applies if the command
-// reads them all anyway. A limit is needed even then, because other clients' calls may be waiting on the same round.
-var maxEagerMembers, maxEagerMembersFullRead = []byte("512"), []byte("16384")
+var (
+	// If the command might not need the members, fetching them may save a step inline, or a round under a coordinator.
+	maxEagerMembersInline, maxEagerMembers = []byte("16"), []byte("512")
+	// maxEagerMembersFullRead applies if the command reads them all anyway. A limit is needed even then, because other
+	// clients' calls may be waiting on the same round.
+	maxEagerMembersFullRead = []byte("16384")
+)
 
-// measureSets returns the sets at keys with their sizes. When steps may run on other nodes, it also fetches the members
-// of small sets in the same round. If a key holds another type, it writes the error and ok is false.
+// measureSets returns the sets at keys with their sizes, and with their members if they are small. If a key holds
+// another type, it writes the error and ok is false.
 func measureSets(t *saga.Tx, keys [][]byte) (sets []setInput, ok bool) {
 	if t.Mode().Coordinated() {
-		return querySets(t, set.SmallMembersStep, maxEagerMembers, keys)
+		return querySets(t, maxEagerMembers, keys)
 	}
-	return querySets(t, "scard", nil, keys)
+	return querySets(t, maxEagerMembersInline, keys)
 }
 
 // openSets returns the sets at keys with their sizes, for a command that will read them in full. It also fetches the
 // members of every set within maxEagerMembersFullRead. If a key holds another type, it writes the error and ok is
 // false.
 func openSets(t *saga.Tx, keys [][]byte) (sets []setInput, ok bool) {
-	return querySets(t, set.SmallMembersStep, maxEagerMembersFullRead, keys)
+	return querySets(t, maxEagerMembersFullRead, keys)
 }
 
 // readSets fetches the members of every set that has not been read yet, in one round unless the sets are large. total
@@ -88,18 +92,11 @@ func totalMembers(sets []setInput) (n int) {
 	return n
 }
 
-// querySets runs the named command on each key. The command must reply with either the members of a set or their count.
-// If limit is not nil, it is passed as the argument after the key.
-func querySets(t *saga.Tx, name string, limit []byte, keys [][]byte) (sets []setInput, ok bool) {
-	argc := 2
-	if limit != nil {
-		argc = 3
-	}
-	cmd, args := t.Find(name), make([][]byte, 0, argc*len(keys))
-	steps := t.Steps(len(keys))
+// querySets returns the sets at keys with their sizes, and with their members if there are at most limit.
+func querySets(t *saga.Tx, limit []byte, keys [][]byte) (sets []setInput, ok bool) {
+	cmd, steps := t.Find(set.SmallMembersStep), t.Steps(len(keys))
 	for i, key := range keys {
-		args = append(args, nil, key, limit)[:argc*(i+1)]
-		steps[i] = saga.Step{Cmd: cmd, Args: args[argc*i : argc*(i+1) : argc*(i+1)], Key: 1}
+		steps[i] = saga.Step{Cmd: cmd, Args: t.StepArgs(nil, key, limit), Key: 1}
 	}
 	t.Do(steps)
 	sets = make([]setInput, len(keys))

@@ -35,8 +35,8 @@ var smoveSpec = command.Spec{
 func smove(t *saga.Tx) {
 	source, destination, member := t.Args[1], t.Args[2], t.Args[3]
 	steps := t.Steps(2)
-	steps[0] = saga.Step{Cmd: t.Find("sismember"), Args: [][]byte{engine.InternalLookup, source, member}, Key: 1}
-	steps[1] = saga.Step{Cmd: t.Find("scard"), Args: [][]byte{engine.InternalLookup, destination}, Key: 1}
+	steps[0] = saga.Step{Cmd: t.Find("sismember"), Args: t.StepArgs(engine.InternalLookup, source, member), Key: 1}
+	steps[1] = saga.Step{Cmd: t.Find("scard"), Args: t.StepArgs(engine.InternalLookup, destination), Key: 1}
 	t.Do(steps)
 	isMember, destSize := steps[0].Reply, steps[1].Reply
 	if !checkStepReply(t, isMember) {
@@ -53,8 +53,8 @@ func smove(t *saga.Tx) {
 	v, _ := reply.Parse(isMember)
 	if v.Int == 1 && !bytes.Equal(source, destination) {
 		steps = t.Steps(2)
-		steps[0] = saga.Step{Cmd: t.Find("srem"), Args: [][]byte{nil, source, member}, Key: 1}
-		steps[1] = saga.Step{Cmd: t.Find("sadd"), Args: [][]byte{nil, destination, member}, Key: 1}
+		steps[0] = saga.Step{Cmd: t.Find("srem"), Args: t.StepArgs(nil, source, member), Key: 1}
+		steps[1] = saga.Step{Cmd: t.Find("sadd"), Args: t.StepArgs(nil, destination, member), Key: 1}
 		t.DoAtPrepare(steps)
 	}
 	t.Out.Int(v.Int)

@@ -319,7 +319,9 @@ func (r *streamRead) tryReadOne(t *saga.Tx, name string) bool {
 	stream.WriteKey(t.Out, r.keys[0])
 	head := len(t.Out.Buf)
 	steps := t.Steps(1)
-	steps[0] = saga.Step{Cmd: t.Find(name), Args: r.args(r.keys[0], r.ids[0], r.count), Key: 1}
+	var args [maxReadStepArgs][]byte
+	steps[0] = saga.Step{Cmd: t.Find(name), Key: 1,
+		Args: t.StepArgs(r.appendArgs(args[:0], t.Buffer(maxIntBytes), r.keys[0], r.ids[0], r.count)...)}
 	t.DoAndReply(steps)
 	switch {
 	case len(t.Out.Buf) == head:
@@ -333,8 +335,16 @@ func (r *streamRead) tryReadOne(t *saga.Tx, name string) bool {
 
 // args returns the arguments of a step that reads one stream.
 func (r *streamRead) args(key, id []byte, count int64) [][]byte {
-	return append([][]byte{nil, key, id, num.AppendInt(nil, count)}, r.group...)
+	return r.appendArgs(make([][]byte, 0, maxReadStepArgs), nil, key, id, count)
 }
+
+// appendArgs appends the result of args to dst. It formats count in buf.
+func (r *streamRead) appendArgs(dst [][]byte, buf, key, id []byte, count int64) [][]byte {
+	return append(append(dst, nil, key, id, num.AppendInt(buf, count)), r.group...)
+}
+
+// maxReadStepArgs is the number of arguments of an ~xreadgroup step that has all options.
+const maxReadStepArgs = 9
 
 // block blocks the call until an entry arrives. It copies every argument that it retains.
 func (r *streamRead) block(t *saga.Tx) {

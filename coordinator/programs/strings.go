@@ -95,7 +95,7 @@ func countExisting(t *saga.Tx, args [][]byte) int64 {
 	steps := t.Steps(len(args) / 2)
 	for i := range steps {
 		s := &steps[i]
-		s.Cmd, s.Args, s.Key = exists, [][]byte{engine.InternalLookup, args[2*i+1]}, 1
+		s.Cmd, s.Args, s.Key = exists, t.StepArgs(engine.InternalLookup, args[2*i+1]), 1
 	}
 	t.Do(steps)
 	return saga.SumReplies(steps)

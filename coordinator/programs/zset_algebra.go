@@ -2,6 +2,7 @@ package programs
 
 import (
 	"math"
+	"slices"
 
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/reply"
@@ -241,6 +242,7 @@ func (in *zsetInput) lookUpStep(t *saga.Tx, elements []zsetElement) saga.Step {
 
 // appendElements appends the input's elements to dst with their weighted scores.
 func (in *zsetInput) appendElements(dst []zsetElement) []zsetElement {
+	dst = slices.Grow(dst, int(in.size))
 	in.each(func(member []byte, score float64) {
 		in.log.record(len(dst), score)
 		dst = append(dst, zsetElement{member, in.weighted(score)})

@@ -196,6 +196,8 @@ func (r *Runner) run(call *Call) (ok bool) {
 	if cap(t.scratch.Buf) > maxScratchBytes {
 		t.scratch.Buf = nil
 	}
+	clear(t.stepArgs)
+	t.stepArgs = slices.Grow(t.stepArgs[:0], maxReusedStepArgs)
 	defer func() {
 		if ok {
 			return

@@ -1,6 +1,8 @@
 package saga
 
 import (
+	"slices"
+
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/script"
 	"github.com/troupedb/troupe/shard"
@@ -234,6 +236,7 @@ type buffers struct {
 	singleStep [1]Step
 	steps      []Step // see Steps
 	index      []uint64
+	stepArgs   [][]byte // see StepArgs; it has no capacity under a coordinator
 }
 
 // Mark returns a position to pass to DropReplies.
@@ -242,6 +245,27 @@ func (b *buffers) Mark() int { return len(b.scratch.Buf) }
 // DropReplies invalidates the replies received since the call of Mark that returned mark, so that later steps can reuse
 // their memory.
 func (b *buffers) DropReplies(mark int) { b.scratch.Buf = b.scratch.Buf[:mark] }
+
+// Buffer returns an empty slice with a capacity of n bytes. Its memory is valid for as long as the reply of a step.
+func (b *buffers) Buffer(n int) []byte {
+	from := len(b.scratch.Buf)
+	b.scratch.Buf = slices.Grow(b.scratch.Buf, n)[:from+n]
+	return b.scratch.Buf[from : from : from+n]
+}
+
+// maxReusedStepArgs is how many arguments StepArgs can return during an inline call without allocating.
+const maxReusedStepArgs = 64
+
+// StepArgs returns a copy of the list args for use as Step.Args. It is valid until the call ends. Unlike a slice
+// literal, it usually does not allocate in an inline call.
+func (b *buffers) StepArgs(args ...[]byte) [][]byte {
+	from := len(b.stepArgs)
+	if len(args) > cap(b.stepArgs)-from {
+		return append(make([][]byte, 0, len(args)), args...)
+	}
+	b.stepArgs = append(b.stepArgs, args...)
+	return slices.Clip(b.stepArgs[from:])
+}
 
 // Index returns n zeros for use as a hash table. The next call of Index reuses the memory.
 func (b *buffers) Index(n int) []uint64 {
@@ -317,9 +341,9 @@ func (t *Tx) DoAndReply(steps []Step) { t.exec.do(t, steps, t.Out) }
 
 // DoOne runs one engine command whose key is args[1], and returns its reply in RESP2.
 func (t *Tx) DoOne(cmd *command.Info, args ...[]byte) []byte {
-	steps := []Step{{Cmd: cmd, Args: args, Key: 1}}
-	t.Do(steps)
-	return steps[0].Reply
+	t.singleStep[0] = Step{Cmd: cmd, Args: t.StepArgs(args...), Key: 1}
+	t.Do(t.singleStep[:])
+	return t.singleStep[0].Reply
 }
 
 // Steps returns n zeroed steps. The next call of Steps reuses the memory, so a program that needs two lists at once

@@ -1,12 +1,11 @@
 package hll
 
-import (
-	"bytes"
-	"encoding/binary"
-)
+import "encoding/binary"
 
 // Union accumulates the union of several sketches. The zero value is an empty union.
 type Union struct {
+	Scratch []byte // optional buffer for the registers, with a capacity of DenseSize
+
 	sketch   []byte // a dense sketch, or nil before the first call of Add
 	anyDense bool   // at least one of the added sketches was dense
 }
@@ -19,7 +18,7 @@ func (u *Union) Add(h []byte) (err error) {
 		e := Edit{Bytes: u.sketch, Copied: true}
 		return e.Merge(h)
 	case IsDense(h):
-		u.sketch = bytes.Clone(h)
+		u.sketch = append(u.Scratch[:0], h...)
 	default:
 		u.sketch, err = ToDense(h)
 	}

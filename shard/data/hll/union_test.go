@@ -99,7 +99,8 @@ func drawSketch(t *rapid.T) []byte {
 	if r.Dense {
 		values = append(values, 63)
 	}
-	largest, width := rapid.SampledFrom(values).Draw(t, "largest"), rapid.SampledFrom([]int{50, registers}).Draw(t, "width")
+	largest := rapid.SampledFrom(values).Draw(t, "largest")
+	width := rapid.SampledFrom([]int{50, registers}).Draw(t, "width")
 	first := rapid.SampledFrom([]int{0, registers - width}).Draw(t, "first")
 	for range rapid.SampledFrom([]int{0, 1, 100, 1000, 3 * registers}).Draw(t, "updates") {
 		r.Values[first+random.IntN(width)] = uint8(1 + random.IntN(largest))
@@ -110,7 +111,7 @@ func drawSketch(t *rapid.T) []byte {
 // TestUnion verifies that PFCOUNT's count and the bytes that PFMERGE stores are those of the model.
 func TestUnion(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		var union Union
+		union := Union{Scratch: bytes.Repeat([]byte{0xFF}, rapid.SampledFrom([]int{0, DenseSize}).Draw(t, "scratch"))}
 		var model unpacked
 		for range rapid.IntRange(0, 3).Draw(t, "sketches") {
 			h := drawSketch(t)
