@@ -1,7 +1,7 @@
 package info
 
 import (
-	"fmt"
+	"reflect"
 	"strconv"
 	"strings"
 
@@ -61,7 +61,7 @@ var (
 )
 
 // typicalInfoBytes is the space preallocated for the output of INFO without arguments.
-const typicalInfoBytes = 5 << 10
+const typicalInfoBytes = 8 << 10
 
 // infoReport holds the inputs and output of one INFO command.
 type infoReport struct {
@@ -92,21 +92,20 @@ func (w *infoReport) keyCounters() keyspace.Counters {
 	return history.Totals(&sum)
 }
 
+// field writes a field whose value is a string or an integer. It avoids package fmt, which would move the values of all
+// fields to the heap.
 func (w *infoReport) field(name string, value any) {
-	w.out = append(append(w.out, name...), ':')
-	switch v := value.(type) {
-	case string:
-		w.out = append(w.out, v...)
-	case int:
-		w.out = strconv.AppendInt(w.out, int64(v), 10)
-	case int64:
-		w.out = strconv.AppendInt(w.out, v, 10)
-	case uint64:
-		w.out = strconv.AppendUint(w.out, v, 10)
+	out := append(append(w.out, name...), ':')
+	switch v := reflect.ValueOf(value); {
+	case v.CanInt():
+		out = strconv.AppendInt(out, v.Int(), 10)
+	case v.CanUint():
+		out = strconv.AppendUint(out, v.Uint(), 10)
 	default:
-		w.out = fmt.Append(w.out, v)
+		out = append(out, v.String()...)
 	}
-	w.out = append(w.out, "\r\n"...)
+	out = append(out, "\r\n"...)
+	w.out = out
 }
 
 // fields writes one field for each name-value pair.
@@ -241,7 +240,7 @@ func (rp *Reporter) infoProgram(t *saga.Tx) {
 		s.FlushStats()
 	}
 	w := infoReport{node: rp, srv: s.Server, port: s.Port, log: s.Conn.Log(), totals: decodeTotals(t.Args[1]),
-		out: make([]byte, 0, typicalInfoBytes)}
+		out: t.Buffer(typicalInfoBytes)}
 	unavailable := map[int]bool{}
 	if t.Cmd.Name != infoAllName {
 		unavailable = unavailableShards(w.srv)

@@ -158,10 +158,12 @@ func writeScriptMemory(w *infoReport) {
 }
 
 func percent(part, total int64) string {
-	return fmt.Sprintf("%.2f%%", 100*float64(part)/float64(max(total, 1)))
+	return twoDecimals(100*float64(part)/float64(max(total, 1))) + "%"
 }
 
-func ratio(a, b int64) string { return fmt.Sprintf("%.2f", float64(a)/float64(max(b, 1))) }
+func ratio(a, b int64) string { return twoDecimals(float64(a) / float64(max(b, 1))) }
+
+func twoDecimals(f float64) string { return strconv.FormatFloat(f, 'f', 2, 64) }
 
 // humanBytes formats a number of bytes as Redis does, for example "1.50M".
 func humanBytes(n int64) string {
@@ -173,7 +175,7 @@ func humanBytes(n int64) string {
 	for f >= 1<<10 && unit < len(units)-1 {
 		f, unit = f/(1<<10), unit+1
 	}
-	return fmt.Sprintf("%.2f%c", f, units[unit])
+	return twoDecimals(f) + units[unit:unit+1]
 }
 
 func cpuSection(w *infoReport) {
@@ -184,4 +186,4 @@ func cpuSection(w *infoReport) {
 	)
 }
 
-func formatSeconds(d time.Duration) string { return fmt.Sprintf("%.6f", d.Seconds()) }
+func formatSeconds(d time.Duration) string { return strconv.FormatFloat(d.Seconds(), 'f', 6, 64) }

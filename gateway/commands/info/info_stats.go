@@ -153,7 +153,7 @@ func writeLoopStats(w *infoReport, rates stats.Throughput) {
 
 func milliseconds(d time.Duration) string { return ratio(int64(d), int64(time.Millisecond)) }
 
-func kilobytes(bytes float64) string { return fmt.Sprintf("%.2f", bytes/(1<<10)) }
+func kilobytes(bytes float64) string { return twoDecimals(bytes / (1 << 10)) }
 
 // commandstatsSection reports per-command statistics. The times are estimates, because only the first call of a fast
 // command in each event loop iteration is timed.
