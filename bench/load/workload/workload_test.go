@@ -137,6 +137,18 @@ func TestEveryWorkloadIsWellFormed(t *testing.T) {
 	}
 }
 
+// TestCommandWorkloadsRunTheirCommand also verifies that no other workload has taken one of their names.
+func TestCommandWorkloadsRunTheirCommand(t *testing.T) {
+	for _, w := range commandWorkloads(shape, false) {
+		if command, _, _ := strings.Cut(w.Name, "-"); w.Request[0][0] != command || w.Description == "" {
+			t.Errorf("%s: request %q, description %q", w.Name, w.Request, w.Description)
+		}
+		if slices.Contains(slices.Concat(Names(), TypeNames()), w.Name) {
+			t.Errorf("%s is not unique", w.Name)
+		}
+	}
+}
+
 func TestUnknownWorkloadListsAlternatives(t *testing.T) {
 	_, err := ByName("FROB", shape)
 	if err == nil || !strings.Contains(err.Error(), "SUNION") {
