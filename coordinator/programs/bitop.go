@@ -7,11 +7,11 @@ import (
 
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/command"
-	"github.com/troupedb/troupe/shard/data"
 	"github.com/troupedb/troupe/shard/data/bitwise"
 	"github.com/troupedb/troupe/shard/data/bulk"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"
+	"github.com/troupedb/troupe/shard/types/generic"
 )
 
 var bitmapCommands = []saga.Command{{Spec: &bitopSpec, Run: bitop}}
@@ -199,64 +199,59 @@ func bitop(t *saga.Tx) {
 	if op == nil {
 		return
 	}
-	sources, longest, ok := readSources(t, reduceRepeats(t.Args[3:], op.occurrences))
+	sources, ok := readSources(t, reduceRepeats(t.Args[3:], op.occurrences))
 	if !ok {
+		t.Out.Error(reply.ErrWrongType)
 		return
 	}
-	t.Mode().RestartIfLarge(longest * len(sources) / bytesPerElementCost)
-	if longest == 0 {
-		t.DoAtPrepare([]saga.Step{{Cmd: t.Find("~del"), Args: [][]byte{nil, t.Args[2]}, Key: 1}})
-		t.Out.Int(0)
-		return
-	}
-	var result []byte
+	longest := sources.longest
+	t.Mode().RestartIfLarge(longest * len(sources.values) / bytesPerElementCost)
 	switch {
-	case t.Mode().Coordinated(): // the saga stores the result after this function returns
-		result = make([]byte, longest)
-	case longest < data.MinExtentSize: // the shard copies the result
-		result = bulk.Get(max(longest, bulk.MinPooled))[:longest]
-		defer bulk.Put(result)
-	default: // the shard adopts the extent
-		extent := data.NewExtent(longest)
-		defer extent.Withdraw()
-		result = extent.Offer(extent.Bytes()[:longest])
+	case longest == 0:
+		t.DoAtPrepare([]saga.Step{{Cmd: t.Find("~del"), Args: [][]byte{nil, t.Args[2]}, Key: 1}})
+	case len(sources.large) > 0 || longest > maxReplyString(t, 1):
+		largeBitop(t, op, &sources)
+	default:
+		var result []byte
+		if t.Mode().Coordinated() { // the saga stores the result after this function returns
+			result = make([]byte, longest)
+		} else { // the shard copies the result
+			result = bulk.Get(max(longest, bulk.MinPooled))[:longest]
+			defer bulk.Put(result)
+		}
+		op.compute(result, sources.values)
+		store := t.Steps(1)
+		store[0] = saga.Step{Cmd: t.Find("~setrawstring"), Args: [][]byte{nil, t.Args[2], result}, Key: 1}
+		t.DoAtPrepare(store)
 	}
-	op.compute(result, sources)
-	store := t.Steps(1)
-	store[0] = saga.Step{Cmd: t.Find("~setrawstring"), Args: [][]byte{nil, t.Args[2], result}, Key: 1}
-	t.DoAtPrepare(store)
 	t.Out.Int(int64(longest))
 }
 
 // bytesPerElementCost is the number of bytes that can be combined in the time it takes to store one set element.
 const bytesPerElementCost = 1 << 10
 
-// readSources returns the string value of each key and the length of the longest. If a key holds another type, it
-// writes the error for the first such key.
-func readSources(t *saga.Tx, keys [][]byte) (sources [][]byte, longest int, ok bool) {
-	getString := t.Find("~getstring")
-	steps := t.Steps(len(keys))
-	n := len(keys)
-	lists := make([][]byte, 4*n) // one allocation for the sources, the borrowed views and the steps' arguments
-	sources, borrowed, args := lists[:n:n], lists[n:n:2*n], lists[2*n:]
-	for i := range steps {
-		args[2*i+1] = keys[i]
-		steps[i].Cmd, steps[i].Args, steps[i].Key = getString, args[2*i:2*i+2:2*i+2], 1
-	}
-	t.DoIn(&reply.Writer{Proto: reply.RESP2, Borrowed: &borrowed}, steps)
-	for i := range steps {
-		if len(steps[i].Reply) == 0 { // the shard returned a view of the string instead of a reply
-			sources[i], borrowed = borrowed[0], borrowed[1:]
-			longest = max(longest, len(sources[i]))
-			continue
+// largeBitop computes and stores a result that passes by reference or in chunks. It stores nothing until the result is
+// complete, because the destination may also be a source.
+func largeBitop(t *saga.Tx, op *bitOperation, sources *sourceStrings) {
+	restartIfSlow(t, sources.longest)
+	defer sources.release()
+	unpinned := 0
+	for i := range sources.large {
+		s := &sources.large[i]
+		if s.tryPin(t); !s.pinned {
+			unpinned++
 		}
-		v, _ := reply.Parse(steps[i].Reply)
-		if v.IsError() {
-			t.Out.Error(reply.Error(v.Bulk))
-			return nil, 0, false
-		}
-		sources[i] = v.Bulk
-		longest = max(longest, len(v.Bulk))
 	}
-	return sources, longest, true
+	chunkSize := sources.longest
+	if perStep := t.Env().Chunks.BytesPerStep; unpinned > 0 {
+		chunkSize = max(perStep/unpinned, min(perStep, foldBlock))
+	}
+	result := newLargeString(sources.longest)
+	defer result.release()
+	for from := 0; from < result.size; from += chunkSize {
+		to, mark := min(from+chunkSize, result.size), t.Mark()
+		op.compute(result.bytes[from:to], sources.chunks(t, from, to))
+		t.DropReplies(mark)
+	}
+	result.store(t, t.DB, t.Args[2], generic.SetEvent, nil)
 }

@@ -227,8 +227,9 @@ func renameKey(t *saga.Tx, nx bool) {
 		return
 	}
 	if value.image == nil {
-		copyInChunks(t, src, t.DB, dst, "rename_to")
-		runTransient(t, "~drop", nil, src, []byte("rename_from"))
+		value.copyLarge(t, src, t.DB, dst, "rename_to", func() {
+			runTransient(t, "~drop", nil, src, []byte("rename_from"))
+		})
 		writeReply(true)
 		return
 	}
@@ -372,7 +373,7 @@ func copyKey(t *saga.Tx) {
 		return
 	}
 	if value.image == nil {
-		copyInChunks(t, src, db, dst, "copy_to")
+		value.copyLarge(t, src, db, dst, "copy_to", nil)
 		t.Out.Int(1)
 		return
 	}

@@ -32,6 +32,8 @@ type localNode struct {
 	proto     uint8
 	events    []string // "event key@db"
 	onRequest func()   // called before each coordinator request is delivered
+	// failRound, if not nil, reports whether a coordinator's round fails instead of being delivered.
+	failRound func(*engine.SagaRequest) bool
 }
 
 type localEffects localNode

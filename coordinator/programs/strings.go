@@ -165,18 +165,15 @@ const errLCSType reply.Error = "ERR The specified keys must contain string value
 // lcs fetches both strings and compares them itself. A slow comparison first restarts off the event loop, so that no
 // shard is kept busy.
 func lcs(t *saga.Tx) {
-	steps, getString := t.Steps(2), t.Find("~getstring")
-	for i := range steps {
-		steps[i] = saga.Step{Cmd: getString, Args: t.Args[i : i+2], Key: 1}
-	}
-	t.Do(steps)
-	a, _ := reply.Parse(steps[0].Reply)
-	b, _ := reply.Parse(steps[1].Reply)
-	if a.IsError() || b.IsError() {
+	sources, ok := readSources(t, t.Args[1:3])
+	if !ok {
 		t.Out.Error(errLCSType)
 		return
 	}
-	if l, ok := str.NewLCS(a.Bulk, b.Bulk, t.Args[3:], t.Env().Shards.Config().MaxBulkLen, t.Out); ok {
+	defer sources.release()
+	sources.load(t)
+	a, b := sources.values[0], sources.values[1]
+	if l, ok := str.NewLCS(a, b, t.Args[3:], t.Env().Shards.Config().MaxBulkLen, t.Out); ok {
 		t.Mode().RestartIfLarge(l.Cost())
 		l.Write(t.Out)
 	}

@@ -46,6 +46,9 @@ func (lb *loopback) SendRequest(
 	if lb.n.onRequest != nil {
 		lb.n.onRequest()
 	}
+	if req.Kind == engine.RequestRun && lb.n.failRound != nil && lb.n.failRound(req) {
+		return &engine.SagaResponse{Kind: engine.ResponseFailed, Round: req.Round}
+	}
 	return lb.dispatcher.Handle(req)
 }
 

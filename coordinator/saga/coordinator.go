@@ -238,7 +238,7 @@ func (c *Coordinator) beginProgram(slots *topology.Slots) {
 	spec := &c.env.registry.commands[c.call.Cmd.ID]
 	c.run = c.env.newRun(c.call, slots, c.escalator != nil,
 		c.env.NewWorkspace != nil && spec.Workspace && c.handoff == nil && !c.noWorkspace)
-	c.sharedLocks = c.env.sharesLocks(c.call)
+	c.run.topo, c.sharedLocks = c.attempt.Topology(), c.env.sharesLocks(c.call)
 	c.discoversKeys = c.env.IsDynamic(c.call) || spec.Workspace || spec.StartSlot != nil
 	f := footprint{env: c.env}
 	f.collect(c.call, slots)

@@ -16,7 +16,8 @@ import (
 type run struct {
 	plan          *Plan // nil for a coroutine
 	tx            Tx
-	call          Call // a coroutine's copy of the call, whose Block only records its argument
+	topo          *topology.Topology // the topology with which a coroutine's steps are routed
+	call          Call               // a coroutine's copy of the call, whose Block only records its argument
 	out           reply.Writer
 	blocked       *Blocked
 	onEventLoop   bool

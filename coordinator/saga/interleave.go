@@ -88,7 +88,7 @@ func (b *Batch) startInterleaved(t *Tx, onEventLoop bool) {
 		}
 		entry.done = false
 		t.env.resetRun(entry.run, call, t.slots, onEventLoop, false)
-		entry.run.interleaved, entry.run.tx.time = true, t.time
+		entry.run.interleaved, entry.run.topo, entry.run.tx.time = true, t.exec.(*run).topo, t.time
 	}
 }
 

@@ -10,10 +10,15 @@ type ChunkLimits struct {
 	// PerStep is how many elements each step handles when there are more than MaxInline. It corresponds to about a
 	// millisecond of work.
 	PerStep int
+	// MaxInlineBytes and BytesPerStep are the same limits for the bytes of a string. MaxInlineBytes must exceed the
+	// length of an embedded string, because a string that is stored in chunks has the raw encoding.
+	MaxInlineBytes, BytesPerStep int
 }
 
 // DefaultChunkLimits holds the production limits. Tests lower them so that small values are chunked too.
-var DefaultChunkLimits = ChunkLimits{MaxInline: 1 << 14, PerStep: 1 << 12}
+var DefaultChunkLimits = ChunkLimits{
+	MaxInline: 1 << 14, PerStep: 1 << 12, MaxInlineBytes: 4 << 20, BytesPerStep: 1 << 19,
+}
 
 // Mode tells a program how it is being run. The result is the same in every mode, but the best choice of steps is not.
 type Mode struct{ t *Tx }
@@ -26,6 +31,15 @@ func (m Mode) Coordinated() bool {
 	_, ok := m.t.exec.(*run)
 	return ok
 }
+
+// Local reports whether the steps on a key run on the program's own node. The result does not change during a run.
+func (m Mode) Local(key []byte) bool {
+	r, ok := m.t.exec.(*run)
+	return !ok || r.topo.IsLocal(m.t.ShardOf(key))
+}
+
+// Logged reports whether the node writes its changes to a log, for a disk or for replicas.
+func (m Mode) Logged() bool { return !m.t.env.Log.Disabled() }
 
 // Scripted reports whether the command was called by a script.
 func (m Mode) Scripted() bool { return m.t.scripted }

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"slices"
 	"unsafe"
+
+	"github.com/troupedb/troupe/shard/data/bulk"
 )
 
 // largeRecord is a record larger than maxBlock. Its value may have spare capacity.
@@ -93,6 +95,9 @@ func (a *Arena) releaseLargeIndex() {
 	a.chargeLargeIndex()
 }
 
+// maxCapacityFactor is how many times its length the capacity of a value may be after it has shrunk.
+const maxCapacityFactor = 4
+
 // resizeLarge implements Resize for a large record. When it grows the buffer, it adds a quarter of spare capacity, so
 // that repeated appends take amortized constant time. If the extent is shared, the value is copied and the other
 // references keep the original.
@@ -102,7 +107,7 @@ func (a *Arena) resizeLarge(r Ref, vlen int) Ref {
 	if l.expiry != 0 {
 		smallSize += expiryBytes
 	}
-	if smallSize <= maxBlock || vlen < cap(l.val)/4 {
+	if smallSize <= maxBlock || vlen <= len(l.val) && vlen < cap(l.val)/maxCapacityFactor {
 		return a.Move(r, vlen, l.expiry)
 	}
 	a.account(l, -1)
@@ -110,16 +115,21 @@ func (a *Arena) resizeLarge(r Ref, vlen int) Ref {
 		if capacity > cap(l.val) {
 			capacity += capacity / 4
 		}
-		old := *l
-		a.allocValue(l, vlen, capacity)
-		copy(l.val, old.val)
-		if old.extent != nil {
-			a.resources.dropExtent(old.extent)
-		}
+		a.reallocValue(l, vlen, capacity)
 	}
 	l.val = l.val[:vlen]
 	a.account(l, 1)
 	return r
+}
+
+// reallocValue moves a record's value to new memory with length vlen and at least the given capacity.
+func (a *Arena) reallocValue(l *largeRecord, vlen, capacity int) {
+	old := *l
+	a.allocValue(l, vlen, capacity)
+	bulk.Copy(l.val, old.val)
+	if old.extent != nil {
+		a.resources.dropExtent(old.extent)
+	}
 }
 
 // Shared reports whether the record's value is in an extent with other references. A shared value must not be written
@@ -128,15 +138,22 @@ func (a *Arena) Shared(r Ref) bool {
 	return r&largeBit != 0 && a.largeAt(r).extent != nil && a.largeAt(r).extent.refs.Load() > 1
 }
 
-// PinValue keeps the current contents of a record's value in memory until the caller releases the returned extent. It
-// returns nil if the value is not in an extent.
-func (a *Arena) PinValue(r Ref) *Extent {
-	if r&largeBit == 0 || a.largeAt(r).extent == nil {
-		return nil
+// Reserve makes room for the record's value to grow to n bytes without being copied. The room takes no physical memory
+// until it is used. Reserve does nothing if the value is not in an extent, because such a value is cheap to copy.
+func (a *Arena) Reserve(r Ref, n int) {
+	if r&largeBit != 0 && a.largeAt(r).extent != nil && n > cap(a.largeAt(r).val) {
+		l := a.largeAt(r)
+		a.reallocValue(l, len(l.val), n)
 	}
-	e := a.largeAt(r).extent
-	e.refs.Add(1)
-	return e
+}
+
+// Reserved returns the capacity of the record's value if that is far beyond its length, and 0 otherwise. Only a value
+// that is being stored in parts has so much capacity; see Reserve and SetShared.
+func (a *Arena) Reserved(r Ref) int {
+	if val := a.Val(r); r&largeBit != 0 && len(val) >= MinExtentSize && len(val) < cap(val)/maxCapacityFactor {
+		return cap(val)
+	}
+	return 0
 }
 
 // AllocVal creates a record with the given key and value. If val has been offered by an extent (see Extent.Offer), the
@@ -157,12 +174,6 @@ func (a *Arena) AllocVal(tag byte, key, val []byte, expiry int64) Ref {
 func (a *Arena) SetVal(r Ref, val []byte) Ref {
 	if len(val) >= MinExtentSize {
 		if e := acquireOffered(val); e != nil {
-			if r&largeBit == 0 {
-				small := r
-				r = a.allocLarge(a.Tag(small), a.Key(small), 0, a.Expiry(small))
-				a.SetClock(r, a.Clock(small))
-				a.Free(small)
-			}
 			return a.adoptExtent(r, e, val)
 		}
 	}
@@ -171,16 +182,27 @@ func (a *Arena) SetVal(r Ref, val []byte) Ref {
 	return r
 }
 
-// adoptExtent makes val, which lies in e, the value of a large record. The caller's reference to e passes to the
-// record.
+// adoptExtent is like setExtent for a value that has been offered, which must not grow into the rest of e.
 func (a *Arena) adoptExtent(r Ref, e *Extent, val []byte) Ref {
+	from := int(uintptr(unsafe.Pointer(unsafe.SliceData(val))) - uintptr(unsafe.Pointer(unsafe.SliceData(e.buf))))
+	return a.setExtent(r, e, e.buf[from:from+len(val):from+len(val)])
+}
+
+// setExtent makes val, which lies in e, the record's value, and returns the record's new Ref. The caller's reference
+// to e passes to the record.
+func (a *Arena) setExtent(r Ref, e *Extent, val []byte) Ref {
+	if r&largeBit == 0 {
+		small := r
+		r = a.allocLarge(a.Tag(small), a.Key(small), 0, a.Expiry(small))
+		a.SetClock(r, a.Clock(small))
+		a.Free(small)
+	}
 	l := a.largeAt(r)
 	a.account(l, -1)
 	if l.extent != nil {
 		a.resources.dropExtent(l.extent)
 	}
-	from := int(uintptr(unsafe.Pointer(unsafe.SliceData(val))) - uintptr(unsafe.Pointer(unsafe.SliceData(e.buf))))
-	l.extent, l.val = e, e.buf[from:from+len(val):from+len(val)]
+	l.extent, l.val = e, val
 	a.resources.addExtent(e)
 	a.account(l, 1)
 	return r

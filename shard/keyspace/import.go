@@ -15,7 +15,8 @@ import (
 // observers like any others.
 //
 // The operations come from the network and are not trusted: memory is allocated only for data that has been received,
-// never for announced lengths. After an error caused by malformed operations, the keyspace must not be used.
+// and an announced length reserves only addresses. After an error caused by malformed operations, the keyspace must not
+// be used.
 type Import struct {
 	ks      *Keyspace
 	makers  *Makers

@@ -97,6 +97,10 @@ func (imp *Import) closeCurrent() {
 }
 
 func (imp *Import) stringPart(op byte) bool {
+	if op == opReserve {
+		imp.ks.Arena.Reserve(imp.ks.lookup(&imp.current.key), imp.in.index(maxText))
+		return true
+	}
 	from, part := imp.in.index(maxText), imp.in.byteString()
 	r := imp.ks.lookup(&imp.current.key)
 	oldLen := len(imp.ks.Arena.Val(r))

@@ -11,8 +11,8 @@ type Journal struct {
 	funcs       []func()      // functions of the undoFunc entries
 	elements    []NamedObject // the values to which the undoElement entries refer
 	replaced    []Object
-	extents     []*data.Extent // previous contents of large strings
-	lastInserts *insertRun     // the most recent insertRun, or nil
+	shared      []data.SharedValue // previous contents of large strings
+	lastInserts *insertRun         // the most recent insertRun, or nil
 	// created is the most recent large value created under this journal. Changes to its elements need no entries,
 	// because rolling back its key removes the whole value.
 	created Object
@@ -103,10 +103,10 @@ const (
 )
 
 func (j *Journal) clear() {
-	for _, e := range j.extents {
-		e.Release()
+	for _, v := range j.shared {
+		v.Release()
 	}
-	j.created, j.extents = nil, nil
+	j.created, j.shared = nil, nil
 	if cap(j.undo) > maxReusedEntries || cap(j.bytes) > maxReusedBytes {
 		*j = Journal{}
 		return
@@ -176,13 +176,15 @@ func (ks *Keyspace) journalKey(k *Key, r data.Ref) {
 		ks.journal.add(u, k.Name, val)
 		return
 	}
-	if ks.Kind(r) == String { // collections are modified in place and must be copied; see EditPacked
-		if e := ks.Arena.PinValue(r); e != nil {
-			key, before := k.clone(), u // capturing u itself would move it to the heap for small values too
-			ks.journal.extents = append(ks.journal.extents, e)
-			ks.AddUndo(func() { ks.restoreKey(&key, &before, val) })
-			return
-		}
+	if v, ok := ks.shareString(r); ok {
+		key, before := k.clone(), u // capturing u itself would move it to the heap for small values too
+		ks.journal.shared = append(ks.journal.shared, v)
+		ks.AddUndo(func() {
+			ks.notify(Observer.Key, &key)
+			ks.erase(&key)
+			ks.Arena.SetClock(ks.insertShared(&key, before.tag, v, before.expiry), before.clock)
+		})
+		return
 	}
 	separate := &Journal{}
 	separate.add(u, k.Name, val)
@@ -209,10 +211,7 @@ func (j *Journal) hasRecentEntry(k *Key) bool {
 // restore returns a key to the state saved in an entry.
 func (ks *Keyspace) restore(u *undoEntry, j *Journal) {
 	name, val := j.nameAndValue(u)
-	ks.restoreKey(&Key{Name: name, Hash: u.hash, Slot: u.slot, DB: u.db}, u, val)
-}
-
-func (ks *Keyspace) restoreKey(k *Key, u *undoEntry, val []byte) {
+	k := &Key{Name: name, Hash: u.hash, Slot: u.slot, DB: u.db}
 	ks.notify(Observer.Key, k)
 	ks.erase(k)
 	if u.existed {

@@ -138,7 +138,7 @@ func (ks *Keyspace) Remove(k *Key, r data.Ref) {
 }
 
 // Move moves src's value and expiry to dst. r is src's record. dst must not exist, and may be in another database or
-// slot of this shard. Objects are not copied.
+// slot of this shard. Objects and large strings are not copied.
 func (ks *Keyspace) Move(src *Key, r data.Ref, dst *Key) {
 	if ks.journal != nil {
 		oldKey, newKey := src.clone(), dst.clone()
@@ -146,9 +146,16 @@ func (ks *Keyspace) Move(src *Key, r data.Ref, dst *Key) {
 	}
 	ks.notifyRenamed(src, dst)
 	ks.notifyNew(dst)
-	val, cell := ks.Arena.Val(r), ks.countedCell(r)
-	moved := ks.insert(dst, ks.Arena.Tag(r), len(val), cell, ks.Arena.Expiry(r))
-	copy(ks.Arena.Val(moved), val)
+	var moved data.Ref
+	cell := ks.countedCell(r)
+	if v, ok := ks.shareString(r); ok {
+		moved = ks.insertShared(dst, ks.Arena.Tag(r), v, ks.Arena.Expiry(r))
+		v.Release()
+	} else {
+		val := ks.Arena.Val(r)
+		moved = ks.insert(dst, ks.Arena.Tag(r), len(val), cell, ks.Arena.Expiry(r))
+		copy(ks.Arena.Val(moved), val)
+	}
 	ks.Arena.SetClock(moved, ks.Arena.Clock(r))
 	ks.relink(moved)
 	ks.drop(src, r, cell)

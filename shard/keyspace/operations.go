@@ -41,6 +41,8 @@ const (
 	opField = 19
 	// opKeyPatterns is followed by the encoded key patterns that apply to the subsequent operations.
 	opKeyPatterns = 20
+	// opReserve is followed by the number of bytes to which the open string is going to grow. It is only a hint.
+	opReserve = 21
 )
 
 // AppendTxnOps appends an operation that makes an Import pass ops to txn.Tables.Apply.

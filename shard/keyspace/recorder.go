@@ -399,6 +399,9 @@ func (r *Recorder) writeParts(t *keyChanges, ref data.Ref) {
 			}
 		}
 	default:
+		if n := ks.Arena.Reserved(ref); n > 0 {
+			r.ops = binary.AppendUvarint(append(r.ops, opReserve), uint64(min(n, maxText)))
+		}
 		val := ks.Arena.Val(ref)
 		for _, s := range t.ranges.merged() {
 			r.ops = binary.AppendUvarint(append(r.ops, opBytes), uint64(s.from))

@@ -72,6 +72,8 @@ var rules = map[string]rule{
 	"~sextend":     {emit: extendSet},
 	"~zextend":     {emit: extendSortedSet},
 	"~importchunk": {emit: afterImportChunk, always: true},
+	"~putchunk":    {emit: afterStringChunk},
+	"~putpinned":   {emit: afterStringChunk},
 	"~load":        {emit: afterLoad, always: true},
 }
 
@@ -239,6 +241,13 @@ func extendSortedSet(c *call) {
 func afterImportChunk(c *call) {
 	if len(c.args) > 3 {
 		emitWholeKey(c)
+	}
+}
+
+// afterStringChunk sends the string after the chunk that ends at its size.
+func afterStringChunk(c *call) {
+	if size, to := c.args[2], c.args[6]; slices.Equal(size, to) {
+		emitString(c)
 	}
 }
 

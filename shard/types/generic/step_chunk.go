@@ -2,25 +2,27 @@ package generic
 
 import (
 	"github.com/troupedb/troupe/shard/command"
-	"github.com/troupedb/troupe/shard/data/num"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
-// ~smallimage <key> <limit> is like ~image, but replies with the element count if the key holds a collection of more
-// than limit elements.
-var stepSmallImageSpec = keyStep(464, "~smallimage", 3, command.ReadOnly, command.RO|command.Access)
+// ~smallimage <key> <elements> <bytes> is like ~image for a value within the given limits. For a larger collection it
+// replies with the element count, and for a longer string with an array of its length and its expiry.
+var stepSmallImageSpec = keyStep(464, "~smallimage", 4, command.ReadOnly, command.RO|command.Access)
 
 func stepSmallImage(c *engine.Ctx) {
-	limit, _ := num.ParseInt(c.Args[2]) // generated internally, so always valid
-	if r := c.KS.Peek(&c.Key); r != 0 {
-		if o := c.KS.Object(r); o != nil && int64(o.Len()) > limit {
-			c.Out.Int(int64(o.Len()))
-			return
-		}
+	switch r := c.Find(); {
+	case r == 0:
+		c.Out.Null()
+	case c.KS.Object(r) != nil && int64(c.KS.Object(r).Len()) > intArg(c, 2):
+		c.Out.Int(int64(c.KS.Object(r).Len()))
+	case c.KS.Kind(r) == keyspace.String && int64(len(c.KS.Arena.Val(r))) > intArg(c, 3):
+		c.Out.Array(2)
+		c.Out.Int(int64(len(c.KS.Arena.Val(r))))
+		c.Out.Int(c.KS.Expiry(r))
+	default:
+		writeImage(c, r)
 	}
-	c.Args = c.Args[:2]
-	stepImage(c)
 }
 
 // ~exportchunk <key> <cursor> <db> <dst> exports one chunk of the key's collection. It replies with the operations that
@@ -29,8 +31,7 @@ func stepSmallImage(c *engine.Ctx) {
 var stepExportChunkSpec = keyStep(465, "~exportchunk", 5, command.ReadOnly, command.RO|command.Access)
 
 func stepExportChunk(c *engine.Ctx) {
-	db, _ := num.ParseInt(c.Args[3]) // generated internally, so always valid
-	ops, next := c.KS.Extract(&c.Key, c.Args[2], &keyspace.Key{Name: c.Args[4], DB: uint8(db)})
+	ops, next := c.KS.Extract(&c.Key, c.Args[2], &keyspace.Key{Name: c.Args[4], DB: uint8(intArg(c, 3))})
 	c.Out.Array(2)
 	c.Out.Bulk(ops)
 	c.Out.Bulk(next)

@@ -26,8 +26,12 @@ func stepImage(c *engine.Ctx) {
 	case len(c.Args) > 2 && !withinImageLimit(c, r):
 		c.Out.Int(0)
 	default:
-		c.Out.Bulk(c.KS.AppendImage(binary.LittleEndian.AppendUint64(nil, uint64(c.KS.Expiry(r))), r))
+		writeImage(c, r)
 	}
+}
+
+func writeImage(c *engine.Ctx, r data.Ref) {
+	c.Out.Bulk(c.KS.AppendImage(binary.LittleEndian.AppendUint64(nil, uint64(c.KS.Expiry(r))), r))
 }
 
 // ImageExpiry returns the expiry stored in an image's header.

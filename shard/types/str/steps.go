@@ -63,10 +63,11 @@ func setExpiring(c *engine.Ctx) {
 	c.Changed(engine.NotifyString, "set")
 }
 
-// ~getstring replies with the string, with null if the key does not exist, or with WRONGTYPE if it holds another type.
-// If Out.Borrowed is set, a string of at least minBorrowedBytes is appended to it instead, without a copy or a reply.
+// ~getstring <key> [<limit>] replies with the string, with null if the key does not exist, or with WRONGTYPE if it
+// holds another type. If Out.Borrowed is set, a string of at least minBorrowedBytes is appended to it instead, without
+// a copy or a reply. Otherwise the reply for a string of more than limit bytes is its length.
 var getStringSpec = command.Spec{
-	Name: "~getstring", Number: 306, Group: command.GroupString, Arity: 2,
+	Name: "~getstring", Number: 306, Group: command.GroupString, Arity: -2,
 	Flags: command.ReadOnly | command.Internal,
 	Keys:  command.Key1(command.RO | command.Access),
 	Route: command.RouteSingle,
@@ -83,12 +84,19 @@ func getString(c *engine.Ctx) {
 			return
 		}
 	}
+	if ok && r != 0 && len(c.Args) > 2 {
+		limit, _ := num.ParseInt(c.Args[2]) // generated internally, so always valid
+		if n := int64(len(c.KS.Arena.Val(r))); n > limit {
+			c.Out.Int(n)
+			return
+		}
+	}
 	if ok {
 		writeString(c, r)
 	}
 }
 
-// ~setrawstring is like ~set but never uses the integer encoding. BITOP stores its result with it.
+// ~setrawstring is like ~set but never uses the integer encoding. BITOP stores a small result with it.
 var setRawStringSpec = command.Spec{
 	Name: "~setrawstring", Number: 300, Group: command.GroupString, Arity: 3,
 	Flags: command.Write | command.DenyOOM | command.Internal,
@@ -97,8 +105,6 @@ var setRawStringSpec = command.Spec{
 }
 
 func setRawString(c *engine.Ctx) {
-	if r := c.Find(); !c.KS.AdoptString(&c.Key, r, c.Args[2], 0) {
-		copy(c.KS.PutString(&c.Key, r, keyspace.Edited, len(c.Args[2]), 0), c.Args[2])
-	}
+	copy(c.KS.PutString(&c.Key, c.Find(), keyspace.Edited, len(c.Args[2]), 0), c.Args[2])
 	c.Changed(engine.NotifyString, "set")
 }
