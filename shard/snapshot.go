@@ -97,7 +97,7 @@ func (r *snapshotRun) next() error {
 		if invalidated = r.scan.Invalidated(); invalidated {
 			return
 		}
-		if r.scan.PendingBytes() < finishBelowBytes && r.scan.CanFinish() {
+		if r.scan.PendingBytes() < finishBelowBytes && r.scan.CanFinish() && !r.scan.WaitsForStaged() {
 			r.done = r.scan.Finish(func(b []byte) { ops = append(ops, b...) }) && r.tryFinish(e, ops)
 			return
 		}

@@ -74,4 +74,5 @@ func storeChunk(t *saga.Tx, db int, step string, args ...[]byte) {
 	if resp := runTransient(t, step, args...); len(resp) > 0 {
 		panic("programs: " + step + " failed: " + string(resp))
 	}
+	t.Mode().ThrottleLog()
 }

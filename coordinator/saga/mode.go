@@ -41,6 +41,14 @@ func (m Mode) Local(key []byte) bool {
 // Logged reports whether the node writes its changes to a log, for a disk or for replicas.
 func (m Mode) Logged() bool { return !m.t.env.Log.Disabled() }
 
+// ThrottleLog waits briefly for the node's log to catch up with the chunks that the program has stored. It does nothing
+// on an event loop.
+func (m Mode) ThrottleLog() {
+	if m.Logged() && !m.t.exec.mustNotBlock() {
+		m.t.env.Log.Throttle()
+	}
+}
+
 // Scripted reports whether the command was called by a script.
 func (m Mode) Scripted() bool { return m.t.scripted }
 

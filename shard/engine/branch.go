@@ -24,6 +24,7 @@ type branch struct {
 	changes      []byte        // the changes that suspend has taken out of the keyspace
 	appliedAt    uint64        // the log position at which a prepared branch committed
 	unlogged     bool          // the branch began while the shard had no log
+	stages       bool          // the running task has called Ctx.StageChanges
 	nextAttempt  *Task         // a task of the saga's next attempt, which waits for this prepared branch to end
 	waitingTask  *Task         // the task that is waiting for locks, or nil
 	offer        *SagaResponse // key offer to a remote waiter; resent until a task arrives
@@ -260,6 +261,9 @@ func (e *Engine) runTask(b *branch, t *Task) {
 		e.KS.Thaw() // The vote may run the commands of other clients.
 		b.ready = append(b.ready, e.blocked.ready[ready:]...)
 		e.blocked.ready = e.blocked.ready[:ready]
+		if b.stages && result == Ran {
+			e.stage(b)
+		}
 		if result == Ran && !t.Txn.IsZero() && !e.vote(b, t) {
 			result = Rejected
 		}

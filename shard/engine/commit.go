@@ -97,6 +97,7 @@ func (e *Engine) tickCommitRoles(now int64) {
 	roles.lastTick = now / txn.TickMillis
 	if roles.home.Tick(sealed, &roles.actions); !sealed {
 		roles.participant.Tick(&roles.actions)
+		e.KS.Txns.DropStaged(e.isRunning, &roles.actions)
 		if previous/txn.TrimTicks != roles.lastTick/txn.TrimTicks { // All shards of the node trim on the same tick.
 			roles.participant.Trim(&roles.actions)
 		}

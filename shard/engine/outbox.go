@@ -115,7 +115,9 @@ func (o *outbox) commitBranch(b *branch) {
 func (o *outbox) rollbackBranch(ks *keyspace.Keyspace, b *branch) {
 	o.beginSaga()
 	ks.Rollback(&b.journal)
-	if o.endSaga(b); o.log != nil {
+	if o.log != nil {
+		o.log.DiscardSagaChanges()
+		o.endSaga(b)
 		o.log.Abort(&b.logged)
 	}
 	if o.feed != nil {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/troupedb/troupe/shard/data"
 	"github.com/troupedb/troupe/shard/data/bulk"
+	"github.com/troupedb/troupe/shard/txn"
 )
 
 // Import applies the operations produced by a SnapshotScan or a Recorder. To build a full copy, the target keyspace
@@ -26,8 +27,9 @@ type Import struct {
 	keys    int
 	// sinceCollect is the number of bytes applied since dropped slots were last freed.
 	sinceCollect int
-	// committing is set while the changes of a prepared transaction are being applied.
-	committing bool
+	// committing is set while the changes of a prepared transaction are being applied, and inStaged while staged
+	// changes are.
+	committing, inStaged bool
 }
 
 // openValue is the value selected by the last opOpen. Operations on elements and byte ranges apply to it.
@@ -111,6 +113,8 @@ func (imp *Import) applyOp(op byte) bool {
 		return imp.setKeyPatterns()
 	case opTxns:
 		return imp.applyTxnOps()
+	case opStaged:
+		return imp.applyStaged()
 	}
 	switch {
 	case !imp.current.valid:
@@ -127,7 +131,7 @@ func (imp *Import) applyOp(op byte) bool {
 func (imp *Import) applyTxnOps() bool {
 	imp.closeCurrent()
 	ops := imp.in.byteString()
-	if imp.committing {
+	if imp.committing || imp.inStaged {
 		return false // The changes of a transaction cannot contain other transactions.
 	}
 	outer := imp.in
@@ -136,6 +140,21 @@ func (imp *Import) applyTxnOps() bool {
 	imp.closeCurrent()
 	imp.in, imp.committing = outer, false
 	return err == nil
+}
+
+// applyStaged applies an opStaged.
+func (imp *Import) applyStaged() bool {
+	chunks := imp.ks.Txns.Staged(txn.Attempt{Saga: imp.in.number(), Number: imp.in.number()})
+	if imp.in.failed || imp.inStaged || len(chunks) == 0 {
+		return false
+	}
+	outer, ok := imp.in, true
+	imp.inStaged = true
+	for i := 0; ok && i < len(chunks); i++ {
+		ok = imp.Apply(chunks[i]) == nil
+	}
+	imp.in, imp.inStaged = outer, false
+	return ok
 }
 
 // remapDatabases applies an opDatabases, which swaps and flushes databases.

@@ -5,6 +5,7 @@ import (
 
 	"github.com/troupedb/troupe/shard/data"
 	"github.com/troupedb/troupe/shard/data/bulk"
+	"github.com/troupedb/troupe/shard/txn"
 )
 
 // A keyspace's data and changes are transferred as operations. A SnapshotScan or a Recorder writes them, and an Import
@@ -43,7 +44,14 @@ const (
 	opKeyPatterns = 20
 	// opReserve is followed by the number of bytes to which the open string is going to grow. It is only a hint.
 	opReserve = 21
+	// opStaged is followed by a saga and an attempt number, and stands for the operations that this attempt has staged.
+	opStaged = 22
 )
+
+// AppendStaged appends an operation that makes an Import apply the result of txn.Tables.Staged.
+func AppendStaged(dst []byte, a txn.Attempt) []byte {
+	return binary.AppendUvarint(binary.AppendUvarint(append(dst, opStaged), a.Saga), a.Number)
+}
 
 // AppendTxnOps appends an operation that makes an Import pass ops to txn.Tables.Apply.
 func AppendTxnOps(dst, ops []byte) []byte { return appendText(append(dst, opTxns), ops) }

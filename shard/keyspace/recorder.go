@@ -113,6 +113,15 @@ func (r *Recorder) DrainBorrowing() (ops, tail []byte) {
 	return ops, tail
 }
 
+// Discard makes the next Drain omit the changes that have been recorded so far.
+func (r *Recorder) Discard() {
+	for i := range r.touched {
+		r.touched[i].written = true
+	}
+	r.writePending()
+	r.ops = r.ops[:0]
+}
+
 // EachTouched calls f for each key that the next Drain will include.
 func (r *Recorder) EachTouched(f func(k *Key)) {
 	for i := range r.touched {

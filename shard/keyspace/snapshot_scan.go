@@ -27,6 +27,7 @@ type SnapshotScan struct {
 	sent          int    // number of keys copied
 	flushes       uint64 // number of times that a flush restarted the scan of a database
 	txnsVersion   uint64 // the version of the transaction tables that was last copied
+	stagedWaits   int    // see WaitsForStaged
 	avgKeyBytes   int    // average encoded size of the most recent keys
 	spare         []byte // reusable buffer for operations
 	refs          []data.Ref
@@ -60,6 +61,8 @@ const (
 	// maxRetries is how many times the scan restarts the copy of a large value that has been replaced. After that, the
 	// value is deferred until the keyspace is frozen, because otherwise the scan might never finish.
 	maxRetries = 4
+	// maxStagedWaits is how many times WaitsForStaged returns true.
+	maxStagedWaits = 3000
 )
 
 // NewSnapshotScan starts a scan of ks. locked reports whether a running saga may have changed a key or, if the key is
@@ -180,6 +183,17 @@ func (s *SnapshotScan) Next(targetBytes int, frozen bool) (ops []byte, hasMore b
 		s.spare = nil
 	}
 	return ops, hasMore
+}
+
+// WaitsForStaged reports whether the caller should sleep for about a millisecond instead of calling Finish, which would
+// have to copy many staged changes in one step. They disappear when their transaction ends. After a few seconds in all,
+// the scan stops waiting for that.
+func (s *SnapshotScan) WaitsForStaged() bool {
+	if s.stagedWaits == maxStagedWaits || s.ks.Txns.StagedBytes() <= maxInlineCopyBytes {
+		return false
+	}
+	s.stagedWaits++
+	return true
 }
 
 // Finish copies everything that remains and reports whether the copy is now consistent. It cannot be consistent while

@@ -1,6 +1,8 @@
 package nodetest
 
 import (
+	"bytes"
+	"fmt"
 	"maps"
 	"slices"
 
@@ -35,6 +37,9 @@ func (n *Node) vote(saga engine.SagaID, id txn.ID) (shards []int) {
 		if n.Rand.IntN(2) == 0 || n.Clients[i].Engine.Locked(0, r.Args[1]) {
 			continue
 		}
+		if n.Rand.IntN(3) == 0 {
+			n.stage(i, saga, "chunks:"+string(r.Args[1]))
+		}
 		n.run(i, &engine.Task{
 			Saga: saga, First: true, Txn: id, SharesLog: id.Home != remote.Shard,
 			Work: engine.Work{Shard: i, Steps: []engine.SagaStep{{Cmd: r.Cmd, Key: 1, Args: r.Args}}},
@@ -42,6 +47,18 @@ func (n *Node) vote(saga engine.SagaID, id txn.ID) (shards []int) {
 		shards = append(shards, i)
 	}
 	return shards
+}
+
+// stage stores a string on shard i in several tasks, so that all chunks but the last are staged.
+func (n *Node) stage(i int, saga engine.SagaID, key string) {
+	const chunks, chunkSize = 3, 20
+	for from := 0; from < chunks*chunkSize; from += chunkSize {
+		args := bytes.Fields(fmt.Appendf(nil, "~putchunk %s %d 0 copy_to %d %d %020d",
+			key, chunks*chunkSize, from, from+chunkSize, n.Rand.Uint64()))
+		n.run(i, &engine.Task{Saga: saga, First: true, Work: engine.Work{
+			Shard: i, Steps: []engine.SagaStep{{Cmd: n.Clients[i].Table.Find("~putchunk"), Key: 1, Args: args}},
+		}})
+	}
 }
 
 // prepare prepares a transaction whose home is on another node.

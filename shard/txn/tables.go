@@ -13,7 +13,8 @@ import (
 type Tables struct {
 	// As a participant:
 	prepared map[ID]preparedEntry
-	done     map[int][]ID // by home, the transactions applied here that the home may not have forgotten yet
+	done     map[int][]ID         // by home, the transactions applied here that the home may not have forgotten yet
+	staged   map[Attempt][][]byte // see Stage
 
 	// As a home:
 	committed map[ID][]ShardEpoch // the participants that prepared each committed transaction
@@ -40,6 +41,8 @@ const (
 	opCommit             // ID, participants: adds a decision
 	opForget             // ID: deletes a decision
 	opSwept              // epoch
+	opStage              // Attempt, byte string: adds a chunk of staged changes
+	opUnstage            // Attempt: deletes staged changes
 	opEnd
 )
 
@@ -85,6 +88,10 @@ func (t *Tables) applyNext(r *reader, applyChanges func([]byte) error) error {
 		t.deleteDecision(r.id())
 	case opSwept:
 		t.setSwept(r.uint())
+	case opStage:
+		t.addStaged(r.attempt(), slices.Clone(r.bytes()))
+	case opUnstage:
+		t.deleteStaged(r.attempt())
 	default:
 		return ErrMalformed
 	}
@@ -105,6 +112,11 @@ func (t *Tables) AppendSnapshot(dst []byte) []byte {
 	for _, id := range sortedIDs(t.committed) {
 		dst = appendDecision(dst, id, t.committed[id])
 	}
+	for _, a := range t.stagedAttempts() {
+		for _, chunk := range t.staged[a] {
+			dst = appendStage(dst, a, chunk)
+		}
+	}
 	return dst
 }
 
@@ -120,7 +132,7 @@ func (t *Tables) Version() uint64 { return t.version }
 
 // Len returns the number of entries. It drops to 0 soon after transactions and faults have stopped.
 func (t *Tables) Len() int {
-	n := len(t.prepared) + len(t.committed)
+	n := len(t.prepared) + len(t.committed) + len(t.staged)
 	for _, ids := range t.done {
 		n += len(ids)
 	}

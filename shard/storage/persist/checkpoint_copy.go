@@ -35,6 +35,8 @@ const (
 	// copyPauseFactor throttles the checkpoint of a copy while its log advances. After each chunk, the checkpoint
 	// pauses for this multiple of the time that the chunk took.
 	copyPauseFactor = 3
+	// copyRetryDelay is how long the checkpoint of a copy sleeps when it has made no progress.
+	copyRetryDelay = time.Millisecond
 )
 
 func (c *Copy) key() checkpointKey {
@@ -65,7 +67,7 @@ func (c *copyScan) next() (ops []byte, err error) {
 			c.meta.First, c.meta.Slots, c.meta.Seed = ks.Params()
 		case ks != c.ks || c.scan.Closed():
 			return
-		case c.scan.Remaining() > 0:
+		case c.scan.Remaining() > 0, c.scan.WaitsForStaged():
 			ops, _ = c.scan.Next(copyChunkBytes, false)
 		default:
 			// The result is always consistent, because no transaction locks keys in a copy.
@@ -105,6 +107,8 @@ func (w *checkpointFile) writeCopy(ctx context.Context, c Copy, offset func() ui
 		var ops []byte
 		if ops, err = scan.next(); len(ops) > 0 {
 			err = w.write(ops)
+		} else if err == nil && !scan.done {
+			time.Sleep(copyRetryDelay)
 		}
 		if scan.meta.Position != position {
 			time.Sleep(copyPauseFactor * time.Since(began))

@@ -247,8 +247,8 @@ func (r *Replay) TryApplyInline(records []byte, end uint64) (done bool, err erro
 // that many bytes takes a few milliseconds.
 const maxInlineCommitBytes = 256 << 10
 
-// hasLargePrepared reports whether the prepared changes exceed maxInlineCommitBytes. It checks only after data has
-// arrived that was not applied inline, because inline records are small. The workers must be idle.
+// hasLargePrepared reports whether the prepared and staged changes exceed maxInlineCommitBytes. It checks only after
+// data has arrived that was not applied inline, because inline records are small. The workers must be idle.
 func (r *Replay) hasLargePrepared() bool {
 	if !r.mayHavePrepared {
 		return false
@@ -256,7 +256,7 @@ func (r *Replay) hasLargePrepared() bool {
 	size := 0
 	for _, s := range r.shards {
 		if s.data != nil {
-			size += s.data.KS.Txns.PreparedBytes()
+			size += s.data.KS.Txns.PreparedBytes() + s.data.KS.Txns.StagedBytes()
 		}
 	}
 	r.mayHavePrepared = size > maxInlineCommitBytes

@@ -51,5 +51,6 @@ func stepImportChunk(c *engine.Ctx, makers *keyspace.Makers) {
 		notifyStored(c, c.Key, string(c.Args[3]))
 	} else {
 		c.HoldPriorValue()
+		c.StageChanges()
 	}
 }

@@ -99,6 +99,7 @@ func (chunk *stringChunk) finish(c *engine.Ctx) {
 	switch {
 	case chunk.to < chunk.size:
 		c.HoldPriorValue()
+		c.StageChanges()
 	case string(chunk.event) == SetEvent:
 		c.Changed(engine.NotifyString, SetEvent)
 	default:
