@@ -1,11 +1,14 @@
 package workload
 
-import "strconv"
+import (
+	"slices"
+	"strconv"
+)
 
 // commandWorkloads returns the workloads that each measure one less common command, in the form in which it costs most
 // relative to Redis. Neither "all" nor "types" includes them. If filled is false, the large values are left empty.
 func commandWorkloads(shape Shape, filled bool) []Workload {
-	return append(fixedCostWorkloads(shape), computingWorkloads(shape, filled)...)
+	return slices.Concat(fixedCostWorkloads(shape), computingWorkloads(shape, filled), largeStringWorkloads())
 }
 
 // fixedCostWorkloads returns commands that do so little work that they show the fixed cost of a command.
@@ -94,5 +97,20 @@ func computingWorkloads(shape Shape, filled bool) []Workload {
 			Prefill: prefillOnce(buildCommand("ARMSET", "samples", n, func(i int) []string {
 				return []string{strconv.Itoa(i), strconv.Itoa(i * i % 9973)}
 			}))},
+	}
+}
+
+// largeStringWorkloads returns commands on strings of 70 MB, which the server builds itself.
+func largeStringWorkloads() []Workload {
+	fill := func(key string) []string { return []string{"SETRANGE", key, strconv.Itoa(70_000_000 - 1), "x"} }
+	return []Workload{
+		{Name: "RENAME-LARGE", Slow: true, Description: "rename a string of 70 MB, and rename it back",
+			Request: [][]string{{"RENAME", "blob:a", "blob:b"}, {"RENAME", "blob:b", "blob:a"}},
+			Prefill: prefillOnce(fill("blob:a"))},
+		{Name: "COPY-LARGE", Slow: true, Description: "copy a string of 70 MB",
+			Request: singleCommand("COPY", "blob:a", "blob:b", "REPLACE"), Prefill: prefillOnce(fill("blob:a"))},
+		{Name: "BITOP-LARGE", Slow: true, Description: "XOR two strings of 70 MB",
+			Request: singleCommand("BITOP", "XOR", "blob:both", "blob:a", "blob:b"),
+			Prefill: prefillOnce(fill("blob:a"), fill("blob:b"))},
 	}
 }
