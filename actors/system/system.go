@@ -3,6 +3,7 @@ package system
 import (
 	"context"
 	"log/slog"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -15,7 +16,22 @@ type System = actor.ActorSystem
 // New returns an actor system that writes warnings and errors to logger.
 func New(logger *slog.Logger) *actor.ActorSystem {
 	quiet := slog.New(warnHandler{logger.Handler()})
-	return actor.NewActorSystem(actor.WithLoggerFactory(func(*actor.ActorSystem) *slog.Logger { return quiet }))
+	s := actor.NewActorSystem(actor.WithLoggerFactory(func(*actor.ActorSystem) *slog.Logger { return quiet }))
+	shrinkRegistry(s.ProcessRegistry)
+	return s
+}
+
+// registryBuckets is the number of buckets in the registry of actors. Each consists of 32 maps with their own locks.
+const registryBuckets = 4
+
+// shrinkRegistry reduces a registry that is not in use yet to registryBuckets. Proto.Actor creates 1,024 buckets, whose
+// 65,536 objects are most of what the garbage collector has to mark in a node, because keys are not on the heap.
+func shrinkRegistry(registry *actor.ProcessRegistryValue) {
+	buckets := registry.LocalPIDs.LocalPIDs
+	registry.LocalPIDs.LocalPIDs = slices.Clone(buckets[:registryBuckets])
+	for _, bucket := range buckets[registryBuckets:] {
+		bucket.IterCb(func(id string, process any) { registry.Add(process.(actor.Process), id) })
+	}
 }
 
 // warnHandler is a slog.Handler that drops records below warning level.
