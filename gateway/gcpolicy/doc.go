@@ -14,7 +14,7 @@
 //
 // When a node becomes idle after a burst, the Tuner returns spare heap memory to the operating system. It also releases
 // the executable's pages, many of which were needed only during startup or the burst. See executablePages. Pooled
-// buffers count as live data, so the Tuner drops the unused ones first; see bulk.Trim.
+// buffers count as live data, so the Tuner drops the unused ones first; see trimSchedule.
 //
 // Setting GOGC in the environment disables all of this.
 package gcpolicy

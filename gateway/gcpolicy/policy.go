@@ -40,6 +40,9 @@ const (
 	shrunkAfter    = 10 * time.Second
 	minShrinkBytes = 1 << 20
 	shrinkDivisor  = 32
+	// busyTrimInterval is how often a node that serves commands drops its unused pooled buffers. A busy node needs many
+	// of them, such as the chunks of the replication backlog, only a few times a second.
+	busyTrimInterval = 2 * time.Second
 	// minimalPercent is the GC percentage used when Start is asked to minimize the heap.
 	minimalPercent = 50
 )
@@ -122,6 +125,23 @@ func (d *idleDetector) observe(s *sample, mayCollect bool) bool {
 		return true
 	}
 	return false
+}
+
+// trimSchedule decides when to drop unused pooled buffers. An idle node does so at every sample, so that the pool is
+// empty before the node releases memory.
+type trimSchedule struct {
+	commandCount uint64 // as of the previous sample
+	last         time.Time
+}
+
+// due processes a sample, and reports whether to call bulk.Trim now.
+func (t *trimSchedule) due(s *sample) bool {
+	busy := s.commandCount != t.commandCount
+	if t.commandCount = s.commandCount; busy && s.now.Sub(t.last) < busyTrimInterval {
+		return false
+	}
+	t.last = s.now
+	return true
 }
 
 // percentFor returns the GC percentage for a live heap of the given size.

@@ -19,6 +19,7 @@ const sampleInterval = 100 * time.Millisecond
 // Tuner adjusts the garbage collector of this process until it is stopped.
 type Tuner struct {
 	policy       policy
+	trimmer      trimSchedule
 	executable   executablePages
 	commandCount func() uint64
 	usedMemory   func() int64
@@ -61,11 +62,13 @@ func (t *Tuner) run(ticker *clock.Ticker) {
 		case <-t.stop:
 			return
 		}
-		bulk.Trim()
 		metrics.Read(readings[:])
 		s := sample{
 			now: time.Now(), commandCount: t.commandCount(), used: t.usedMemory(),
 			cycles: readings[0].Value.Uint64(), live: readings[1].Value.Uint64(), heap: readings[2].Value.Uint64(),
+		}
+		if t.trimmer.due(&s) {
+			bulk.Trim()
 		}
 		s.retained = s.heap + readings[3].Value.Uint64() + readings[4].Value.Uint64()
 		t.apply(&s)
