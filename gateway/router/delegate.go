@@ -36,7 +36,8 @@ func (rt *Router) accessOfCall(topo *topology.Topology, call *saga.Call) access 
 	}
 	for i := 0; i < len(a.keys) && a.path != unordered; i++ {
 		a.slot = slot.In(topo.Slots, a.keys[i])
-		a.path = a.path.join(pathTo(topo, a.slot))
+		to := pathTo(topo, a.slot)
+		a.path, a.remote = a.path.join(to), a.remote || to != unordered
 	}
 	if a.path == noPath || blocking == saga.WaitsForNewData || !rt.mayDelegate(topo, call) {
 		a.path = unordered

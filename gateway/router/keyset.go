@@ -2,36 +2,32 @@ package router
 
 import "hash/maphash"
 
-// keySet is a Bloom filter of keys. It is sized to keep false positives rare with sixteen large commands in flight. The
-// zero value is an empty set, and memory is allocated when the first key is added.
+// keySet is a Bloom filter of keys. It is sized to keep false positives rare with sixteen large commands in flight. All
+// bits of a key are in one word, so that a key costs at most one cache miss. The zero value is an empty set, and memory
+// is allocated when the first key is added.
 type keySet struct {
 	bits       *[keySetWords]uint64
-	dirtyWords [16]uint8 // indexes of the words set by the first few keys, which makes clear cheap
+	dirtyWords [24]uint8 // indexes of the words set by the first few keys, which makes clear cheap
 	keys       int
 }
 
-const (
-	keySetWords = 256 // 2 KiB
-	keySetMask  = keySetWords*64 - 1
-)
+const keySetWords = 256 // 2 KiB
 
 var keySeed = maphash.MakeSeed()
 
-// bitPositions returns the positions of the two bits for a key.
-func (s *keySet) bitPositions(key []byte) (bit1, bit2 uint32) {
+// keyBits returns the index of a key's word, and up to four bits in it.
+func keyBits(key []byte) (word uint8, bits uint64) {
 	h := maphash.Bytes(keySeed, key)
-	return uint32(h) & keySetMask, uint32(h>>32) & keySetMask
+	return uint8(h), 1<<(h>>8%64) | 1<<(h>>16%64) | 1<<(h>>24%64) | 1<<(h>>32%64)
 }
 
 func (s *keySet) add(key []byte) {
 	if s.bits == nil {
 		s.bits = new([keySetWords]uint64)
 	}
-	bit1, bit2 := s.bitPositions(key)
-	s.bits[bit1/64] |= 1 << (bit1 % 64)
-	s.bits[bit2/64] |= 1 << (bit2 % 64)
-	if 2*s.keys < len(s.dirtyWords) {
-		s.dirtyWords[2*s.keys], s.dirtyWords[2*s.keys+1] = uint8(bit1/64), uint8(bit2/64)
+	word, bits := keyBits(key)
+	if s.bits[word] |= bits; s.keys < len(s.dirtyWords) {
+		s.dirtyWords[s.keys] = word
 	}
 	s.keys++
 }
@@ -40,16 +36,16 @@ func (s *keySet) mayContain(key []byte) bool {
 	if s.keys == 0 {
 		return false
 	}
-	bit1, bit2 := s.bitPositions(key)
-	return s.bits[bit1/64]>>(bit1%64)&1 != 0 && s.bits[bit2/64]>>(bit2%64)&1 != 0
+	word, bits := keyBits(key)
+	return s.bits[word]&bits == bits
 }
 
 func (s *keySet) clear() {
 	switch {
 	case s.keys == 0:
 		return
-	case 2*s.keys <= len(s.dirtyWords):
-		for _, word := range s.dirtyWords[:2*s.keys] {
+	case s.keys <= len(s.dirtyWords):
+		for _, word := range s.dirtyWords[:s.keys] {
 			s.bits[word] = 0
 		}
 	default:

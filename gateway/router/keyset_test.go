@@ -12,7 +12,7 @@ func TestKeySet(t *testing.T) {
 	if set.mayContain([]byte("key")) {
 		t.Error("the empty set contains a key")
 	}
-	for _, keys := range []int{1, 8, 9, 160} {
+	for _, keys := range []int{1, 24, 25, 160} {
 		for i := range keys {
 			set.add(fmt.Append(nil, "key", i))
 		}

@@ -57,6 +57,7 @@ type access struct {
 	slot    uint16 // the slot of one of the keys, unless path is unordered
 	call    bool   // it is not a single-key command
 	blocks  bool   // it may block its client
+	remote  bool   // it is a call that is known to have a key on another node
 }
 
 // wave summarizes the commands that a client has started or held since it last had none running. Commands are not

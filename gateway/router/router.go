@@ -226,7 +226,7 @@ func (rt *Router) RunCall(call *saga.Call, replyToClient bool) Outcome {
 	topo := rt.topology()
 	a := rt.accessOfCall(topo, call)
 	v := rt.wave.admit(&a)
-	if pipelined && v != mustWait && a.path == unordered && rt.runInline(call) {
+	if pipelined && v != mustWait && a.path == unordered && !a.remote && rt.runInline(call) {
 		return Completed
 	}
 	if rt.node.Stats.CoordinatedSagas.Add(1); !pipelined && a.blocks && a.path == unordered {
