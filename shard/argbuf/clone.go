@@ -1,12 +1,16 @@
 package argbuf
 
-// Clone copies args into a single new buffer.
-func Clone(args [][]byte) [][]byte {
-	size := 0
+// Size returns the total size of args in bytes.
+func Size(args [][]byte) (size int) {
 	for _, a := range args {
 		size += len(a)
 	}
-	buf, clone := make([]byte, 0, size), make([][]byte, len(args))
+	return size
+}
+
+// Clone copies args into a single new buffer.
+func Clone(args [][]byte) [][]byte {
+	buf, clone := make([]byte, 0, Size(args)), make([][]byte, len(args))
 	copyTo(buf, clone, args)
 	return clone
 }
@@ -38,11 +42,8 @@ const (
 // Clone copies args into the List's memory and returns the copy. Earlier copies stay valid, because a full buffer is
 // left in place and a new one is allocated.
 func (l *List) Clone(args [][]byte) [][]byte {
-	size := 0
-	for _, a := range args {
-		size += len(a)
-	}
-	if cap(l.bytes)-len(l.bytes) < size {
+	size := Size(args)
+	if l.bytes == nil || cap(l.bytes)-len(l.bytes) < size { // The copy of an empty argument must not be nil.
 		l.bytes = make([]byte, 0, max(size, 2*cap(l.bytes), initialBytes))
 	}
 	if cap(l.args)-len(l.args) < len(args) {
@@ -56,6 +57,22 @@ func (l *List) Clone(args [][]byte) [][]byte {
 	l.count += len(args)
 	return clone
 }
+
+// Grow makes room for count more arguments with a total of size bytes.
+func (l *List) Grow(count, size int) {
+	if cap(l.bytes)-len(l.bytes) < size {
+		l.bytes = make([]byte, 0, size)
+	}
+	if cap(l.args)-len(l.args) < count {
+		l.args = make([][]byte, 0, count)
+	}
+}
+
+// Memory returns the capacity of the buffers that Reset keeps, in bytes.
+func (l *List) Memory() int { return cap(l.bytes) + cap(l.args)*SliceBytes }
+
+// SliceBytes is the size of a slice header on a 64-bit machine.
+const SliceBytes = 24
 
 // Size returns the total size of the stored arguments in bytes.
 func (l *List) Size() int { return l.size }

@@ -18,6 +18,11 @@ func (p Packed) Add(parts ...[]byte) Packed {
 	return p
 }
 
+// AddOne is like Add with a single part, but faster.
+func (p Packed) AddOne(arg []byte) Packed {
+	return append(binary.AppendUvarint(p, uint64(len(arg))), arg...)
+}
+
 // Next returns the first argument and the remaining ones. p must be valid and not empty.
 func (p Packed) Next() (arg []byte, rest Packed) {
 	size, at := uint64(p[0]), 1

@@ -150,8 +150,14 @@ func ExpectationOf(reply []byte) Expectation {
 func (w *Work) clone() Work {
 	clone := *w
 	clone.Locks, clone.Steps = slices.Clone(w.Locks), slices.Clone(w.Steps)
+	var args argbuf.List
+	count, size := 0, 0
+	for i := range w.Steps {
+		count, size = count+len(w.Steps[i].Args), size+argbuf.Size(w.Steps[i].Args)
+	}
+	args.Grow(count, size)
 	for i := range clone.Steps {
-		clone.Steps[i].Args, clone.Steps[i].Each = argbuf.Clone(clone.Steps[i].Args), slices.Clone(clone.Steps[i].Each)
+		clone.Steps[i].Args, clone.Steps[i].Each = args.Clone(clone.Steps[i].Args), slices.Clone(clone.Steps[i].Each)
 	}
 	return clone
 }
