@@ -60,8 +60,9 @@ type LoggedCommand struct {
 
 // CommandLog holds the most recent slow or large commands of this node's clients. It is safe for concurrent use.
 type CommandLog struct {
-	mu   sync.Mutex
-	list []LoggedCommand // in order of completion
+	mu     sync.Mutex
+	list   []LoggedCommand // a ring, in order of completion
+	oldest int             // the index in list of the oldest entry
 }
 
 // add appends an entry with a copy of its arguments. Under overload every command is slow, so the copy reuses the
@@ -69,15 +70,19 @@ type CommandLog struct {
 func (l *CommandLog) add(c LoggedCommand, limit int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	var reused argbuf.Packed
-	if n := int64(len(l.list)); n > 0 && n >= limit {
-		reused = l.list[0].Args[:0]
+	n := len(l.list)
+	if n > 0 && int64(n) == limit {
+		c.Args = append(l.list[l.oldest].Args[:0], c.Args...)
+		l.list[l.oldest], l.oldest = c, (l.oldest+1)%n
+		return
 	}
-	c.Args = append(reused, c.Args...)
+	if l.oldest != 0 { // The limit has changed.
+		l.list, l.oldest = slices.Concat(l.list[l.oldest:], l.list[:l.oldest]), 0
+	}
+	c.Args = slices.Clone(c.Args)
 	l.list = append(l.list, c)
 	if excess := int64(len(l.list)) - limit; excess > 0 {
-		clear(l.list[:excess])
-		l.list = l.list[excess:]
+		l.list = slices.Clone(l.list[excess:])
 	}
 }
 
@@ -90,7 +95,7 @@ func (l *CommandLog) Latest(n int64) []LoggedCommand {
 	}
 	latest := make([]LoggedCommand, 0, n)
 	for i := range int(n) {
-		c := l.list[len(l.list)-1-i]
+		c := l.list[(l.oldest+len(l.list)-1-i)%len(l.list)]
 		c.Args = slices.Clone(c.Args)
 		latest = append(latest, c)
 	}
@@ -108,7 +113,7 @@ func (l *CommandLog) Len() int {
 func (l *CommandLog) Reset() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.list = nil
+	l.list, l.oldest = nil, 0
 }
 
 // SlowTotals sums up the calls that have entered the slow log.
@@ -174,7 +179,7 @@ func (l ArgLimits) AppendLoggedArgs(dst argbuf.Packed, info *command.Info, args 
 			dst = dst.Add(arg[:l.Bytes], strconv.AppendInt(append(buf[:0], "... ("...),
 				int64(len(arg)-l.Bytes), 10), []byte(" more bytes)"))
 		default:
-			dst = dst.Add(arg)
+			dst = dst.AddOne(arg)
 		}
 	}
 	return dst

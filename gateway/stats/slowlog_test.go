@@ -2,6 +2,7 @@ package stats
 
 import (
 	"bytes"
+	"slices"
 	"testing"
 
 	"github.com/troupedb/troupe/shard/command"
@@ -17,6 +18,20 @@ func TestRedactionSurvivesArgumentsThatLookLikeKeywords(t *testing.T) {
 		shown := bytes.Join(Redacted(&command.Info{FullName: name}, bytes.Fields([]byte(line))), []byte(" "))
 		if bytes.Contains(shown, []byte("s3cret")) {
 			t.Errorf("the password is visible in %q", shown)
+		}
+	}
+}
+
+func TestCommandLogKeepsTheLatestEntriesWhenItsLimitChanges(t *testing.T) {
+	var log CommandLog
+	var want []uint64
+	for i, limit := range []int{3, 3, 3, 3, 3, 5, 5, 5, 5, 2, 2, 2, 0, 1, 1} {
+		log.add(LoggedCommand{ID: uint64(i), Args: []byte{1, byte(i)}}, int64(limit))
+		want = slices.Insert(want, 0, uint64(i))
+		want = want[:min(len(want), limit)]
+		sameEntry := func(c LoggedCommand, id uint64) bool { return c.ID == id && c.Args[1] == byte(id) }
+		if got := log.Latest(-1); !slices.EqualFunc(got, want, sameEntry) {
+			t.Fatalf("after entry %d, the log has %v, want the IDs %v", i, got, want)
 		}
 	}
 }

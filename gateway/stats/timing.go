@@ -27,8 +27,12 @@ type SlowClient interface {
 	SlowLogOrigin() (id uint64, address, name string)
 }
 
-// maxFreeTimings limits the number of timings that a Loop keeps for reuse.
-const maxFreeTimings = 128
+// maxFreeTimings limits the number of timings that a Loop keeps for reuse. It covers the calls that a loop
+// may have in batches. maxFreeArgBytes limits the memory that each keeps for arguments.
+const (
+	maxFreeTimings  = 1024
+	maxFreeArgBytes = 2 << 10
+)
 
 // ShouldTimeEveryCall reports whether every call of a command with this number of arguments is timed.
 func (l *Loop) ShouldTimeEveryCall(limits *SlowLimits, info *command.Info, args int) bool {
@@ -64,6 +68,9 @@ func (l *Loop) NewTiming(start time.Time) *Timing {
 
 func (l *Loop) recycle(t *Timing) {
 	if len(l.free) < maxFreeTimings {
+		if cap(t.Args) > maxFreeArgBytes {
+			t.Args = nil
+		}
 		l.free = append(l.free, t)
 	}
 }
