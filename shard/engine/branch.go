@@ -158,17 +158,11 @@ func (e *Engine) waitForPrepared(b *branch, t *Task) {
 // lockAndRun requests a task's locks and runs the task once it holds them. The task does not wait for a saga that is in
 // doubt, and finishes with InDoubt instead. A lock on all keys subsumes every other lock.
 func (e *Engine) lockAndRun(b *branch, t *Task) {
-	owner, acquire := uint64(b.saga), e.locks.Acquire
-	if t.ReadOnly {
-		acquire = e.locks.AcquireShared
-	}
+	owner := uint64(b.saga)
 	if t.locksAllKeys() {
 		e.locks.Acquire(locks.Key{All: true}, owner)
 	} else {
-		for i := range t.Locks {
-			acquire(t.Locks[i].Key, owner)
-		}
-		t.eachKey(func(_ *SagaStep, key locks.Key) { acquire(key, owner) })
+		e.lockKeys(owner, t)
 	}
 	for _, l := range t.Locks {
 		if l.Serve {
@@ -184,6 +178,21 @@ func (e *Engine) lockAndRun(b *branch, t *Task) {
 		e.parkTask(b, t)
 	default:
 		e.runTask(b, t)
+	}
+}
+
+// lockKeys requests the locks on a task's individual keys.
+func (e *Engine) lockKeys(owner uint64, t *Task) {
+	e.locks.SetSeed(e.KS.Seed())
+	for i := range t.Locks {
+		e.locks.AcquireKey(t.Locks[i].Key, owner, t.ReadOnly)
+	}
+	for i := range t.Steps {
+		if s := &t.Steps[i]; s.Each == nil {
+			e.locks.AcquireKey(locks.KeyOf(s.DB, s.Args[s.Key]), owner, t.ReadOnly)
+		} else {
+			s.eachLock(func(key locks.Key) { e.locks.AcquireKey(key, owner, t.ReadOnly) })
+		}
 	}
 }
 

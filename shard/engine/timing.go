@@ -66,15 +66,16 @@ func (e *Engine) beginTiming(b *branch) {
 	var stamp int64
 	since := b.time.at
 	mayBeStamped := since != 0 && e.stamps.latest() >= since
-	total := e.locks.HeldAfter(uint64(b.saga), b.time.locks, func(name []byte, allKeys bool) {
-		switch {
-		case !mayBeStamped:
-		case allKeys:
-			stamp = e.stamps.latest()
-		default:
-			stamp = max(stamp, e.stamps.find(e.KS.HashOf(name), since))
-		}
-	})
+	total, allKeys := e.locks.Count(uint64(b.saga))
+	switch {
+	case !mayBeStamped || total == b.time.locks:
+	case allKeys:
+		stamp = e.stamps.latest()
+	default:
+		e.locks.Hashes(uint64(b.saga), b.time.locks, e.KS.Seed(), func(hash uint64) {
+			stamp = max(stamp, e.stamps.find(hash, since))
+		})
+	}
 	if e.timing = (Timing{}); total == b.time.locks && since != 0 {
 		return
 	}
@@ -118,7 +119,8 @@ func (e *Engine) noteExpiries(s *SagaStep) {
 // stampLockedKeys stamps the keys that a saga is about to unlock.
 func (e *Engine) stampLockedKeys(saga SagaID) {
 	now := e.KS.Now()
-	if e.locks.Held(uint64(saga), func(_ uint8, name []byte) { e.stamps.add(e.KS.HashOf(name), now) }) {
+	e.locks.Hashes(uint64(saga), 0, e.KS.Seed(), func(hash uint64) { e.stamps.add(hash, now) })
+	if _, allKeys := e.locks.Count(uint64(saga)); allKeys {
 		e.stamps.addAll(now)
 	}
 }

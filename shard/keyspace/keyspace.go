@@ -195,6 +195,9 @@ func (ks *Keyspace) Hasher() data.Hasher { return ks.hash }
 // HashOf returns the hash of a name. Unlike a call through Hasher, it does not make name escape to the heap.
 func (ks *Keyspace) HashOf(name []byte) uint64 { return xxh3.HashSeed(name, ks.seed) }
 
+// Seed returns the seed of HashOf.
+func (ks *Keyspace) Seed() uint64 { return ks.seed }
+
 // Covers reports whether a slot belongs to the keyspace. Keys in other slots must not be looked up.
 func (ks *Keyspace) Covers(keySlot uint16) bool { return uint(int(keySlot)-ks.first) < uint(ks.count) }
 

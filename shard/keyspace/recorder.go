@@ -21,6 +21,8 @@ type Recorder struct {
 	oldValues []byte             // see keyChanges.before
 	keys      map[touchedKey]int // indexes into touched; used only with more than maxUnindexedKeys keys
 	touched   []keyChanges
+	// filter has a bit for the hash of each key in touched, so that most new keys need no search.
+	filter [filterBits / 64]uint64
 	// lastObject, if not nil, is the large value that changed last, and lastChanges points to its element of touched.
 	// They save comparing the name of its key, which can be very long, for each changed element.
 	lastObject    Object
@@ -155,7 +157,9 @@ func (r *Recorder) writePending() {
 			}
 		}
 	}
-	r.touched, r.sized, r.pendingBytes = r.touched[:kept], kept, 0
+	if r.touched, r.sized, r.pendingBytes = r.touched[:kept], kept, 0; kept == 0 {
+		clear(r.filter[:])
+	}
 	// Discarding the old values is safe. Only locked keys remain pending, and a Recorder that writes patches never has
 	// locked keys.
 	if r.oldValues = r.oldValues[:0]; cap(r.oldValues) > maxPackedScratchBytes {
@@ -177,6 +181,9 @@ func (r *Recorder) writeKey(k *Key, locked bool) {
 // maxUnindexedKeys is the number of keys up to which find uses a linear search. A batch of sagas typically touches
 // about that many keys on one shard.
 const maxUnindexedKeys = 64
+
+// filterBits is the size of Recorder.filter.
+const filterBits = 256
 
 // partOverheadBytes is the estimated encoding overhead that each changed key or element adds to pendingBytes.
 const partOverheadBytes = 64
@@ -233,9 +240,13 @@ func (r *Recorder) index(from int) {
 
 func (r *Recorder) touch(k *Key) *keyChanges {
 	r.lastObject = nil
-	if t := r.find(k); t != nil {
-		return t
+	word, bit := &r.filter[k.Hash%filterBits/64], uint64(1)<<(k.Hash%64)
+	if *word&bit != 0 {
+		if t := r.find(k); t != nil {
+			return t
+		}
 	}
+	*word |= bit
 	n := len(r.touched)
 	if n < cap(r.touched) {
 		r.touched = r.touched[:n+1]

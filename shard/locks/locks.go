@@ -6,6 +6,8 @@ import (
 	"strings"
 	"unsafe"
 
+	"github.com/zeebo/xxh3"
+
 	"github.com/troupedb/troupe/actors/invariants"
 )
 
@@ -55,10 +57,10 @@ type Table struct {
 const maxSpare = 1024
 
 type entry struct {
-	name    []byte
 	hash    uint64
-	next    *entry   // next in the bucket or in the free list
-	owner   uint64   // the exclusive holder, or 0
+	next    *entry // next in the bucket or in the free list
+	owner   uint64 // the exclusive holder, or 0
+	name    []byte
 	sharers []uint64 // the holders of a shared lock
 	queue   []Waiter
 	db      uint8
@@ -169,6 +171,17 @@ func (t *Table) AcquireShared(key Key, owner uint64) bool {
 	return t.acquire(Waiter{Key: key, Owner: owner, rank: rank{age: owner}, shared: true})
 }
 
+// AcquireKey is AcquireShared or Acquire for a single key. It has a short path for a key that nobody else uses.
+func (t *Table) AcquireKey(key Key, owner uint64, shared bool) bool {
+	hash := t.keys.hash(key, t.Seed)
+	if t.allKeys.owner != 0 || len(t.allKeys.queue) > 0 || t.keys.find(key, hash) != nil {
+		return t.acquire(Waiter{Key: key, Owner: owner, rank: rank{age: owner}, shared: shared})
+	}
+	t.youngest = max(t.youngest, owner)
+	t.addHolder(t.keys.insert(key, hash), &Waiter{Owner: owner, shared: shared})
+	return true
+}
+
 func (t *Table) acquire(w Waiter) bool {
 	t.youngest = max(t.youngest, w.Owner)
 	e, hash := &t.allKeys, uint64(0)
@@ -233,17 +246,38 @@ func (t *Table) Held(owner uint64, f func(db uint8, name []byte)) (allKeys bool)
 	return t.allKeys.owner == owner
 }
 
-// HeldAfter calls f for each lock that owner has been granted after its first skip locks, and returns the total number
-// of its locks. The key names belong to the table. Upgrade invalidates the count if it returns false.
-func (t *Table) HeldAfter(owner uint64, skip int, f func(name []byte, allKeys bool)) (total int) {
+// Count returns the number of locks that owner holds, and whether the lock on all keys is one of them.
+func (t *Table) Count(owner uint64) (n int, allKeys bool) {
+	if c := t.owners.Get(owner); c != nil {
+		n = len(c.keys)
+	}
+	return n, t.allKeys.owner == owner
+}
+
+// Hashes calls f with the XXH3 hash, under the given seed, of the name of each individual key that owner has locked
+// after its first skip locks. Upgrade changes the order of the locks if it returns false. If seed is the table's own,
+// the hashes are already known.
+func (t *Table) Hashes(owner uint64, skip int, seed uint64, f func(hash uint64)) {
 	c := t.owners.Get(owner)
 	if c == nil {
-		return 0
+		return
 	}
 	for _, e := range c.keys[min(skip, len(c.keys)):] {
-		f(e.name, e == &t.allKeys)
+		switch {
+		case e == &t.allKeys:
+		case seed == t.Seed:
+			f(e.hash)
+		default:
+			f(xxh3.HashSeed(e.name, seed))
+		}
 	}
-	return len(c.keys)
+}
+
+// SetSeed changes Seed, unless a key is locked or waited for.
+func (t *Table) SetSeed(seed uint64) {
+	if t.Seed != seed && t.keys.len == 0 {
+		t.Seed = seed
+	}
 }
 
 // Release releases all locks of owner and removes it from all queues.

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/zeebo/xxh3"
 )
 
 func key(name string) Key { return Key{Name: name} }
@@ -205,6 +207,28 @@ func TestForceAcquireByYoungerSaga(t *testing.T) {
 	}
 }
 
+// Hashes gives the same results whether or not the table has been able to adopt the caller's seed.
+func TestHashes(t *testing.T) {
+	var l Table
+	l.SetSeed(1)
+	l.Acquire(key("a"), 1)
+	l.Acquire(allKeysLock, 1)
+	l.Acquire(key("b"), 1) // The lock on all keys subsumes this one.
+	if l.SetSeed(2); !l.Locked(key("a")) || l.Seed != 1 {
+		t.Fatal("the seed has changed while a key is locked")
+	}
+	for _, seed := range []uint64{1, 2} {
+		var got []uint64
+		l.Hashes(1, 0, seed, func(hash uint64) { got = append(got, hash) })
+		if want := []uint64{xxh3.HashStringSeed("a", seed)}; !slices.Equal(got, want) {
+			t.Errorf("with seed %d, the hashes are %x, want %x", seed, got, want)
+		}
+	}
+	if n, allKeys := l.Count(1); n != 2 || !allKeys {
+		t.Errorf("Count returned %d, %t", n, allKeys)
+	}
+}
+
 // TestRandom checks the table's invariants under random operations. Conflicting locks are never held together. Every
 // remaining waiter is blocked by a holder or by an earlier waiter. The table is empty once all locks are released.
 func TestRandom(t *testing.T) {
@@ -223,7 +247,9 @@ func TestRandom(t *testing.T) {
 			owner := uint64(1 + rng.IntN(12))
 			switch rng.IntN(5) {
 			case 0, 1:
-				if k := randomKey(); owner%2 == 0 || k.All {
+				if k := randomKey(); !k.All && rng.IntN(2) == 0 {
+					l.AcquireKey(k, owner, owner%2 != 0)
+				} else if owner%2 == 0 || k.All {
 					l.Acquire(k, owner)
 				} else if l.AcquireShared(k, owner) && rng.IntN(4) == 0 {
 					l.Upgrade(k, owner)

@@ -6,15 +6,17 @@ import (
 	"slices"
 )
 
-// inlineSagas is the number of sagas that a SagaMap stores inline. A shard rarely has more at a time.
-const inlineSagas = 4
+// inlineSagas is the number of sagas that a SagaMap stores inline. It covers the batches that three busy nodes have on
+// a shard at a time.
+const inlineSagas = 8
 
-// SagaMap maps nonzero saga IDs to values. The zero value is an empty map. The first few entries are stored inline, in
-// one cache line, because lookups in plain Go maps took an eighth of a node's CPU time when sagas visited many shards.
+// SagaMap maps nonzero saga IDs to values. The zero value is an empty map. The first few entries are stored inline,
+// because lookups in plain Go maps took an eighth of a node's CPU time when sagas visited many shards.
 type SagaMap[ID ~uint64, V any] struct {
 	ids      [inlineSagas]ID // 0 marks a free entry
 	values   [inlineSagas]*V
 	len      int
+	spilled  int // the length of overflow, which would take a cache miss to read
 	overflow map[ID]*V
 }
 
@@ -27,6 +29,9 @@ func (m *SagaMap[ID, V]) index(id ID) int { return slices.Index(m.ids[:], id) }
 func (m *SagaMap[ID, V]) Get(id ID) *V {
 	if i := m.index(id); i >= 0 {
 		return m.values[i]
+	}
+	if m.spilled == 0 {
+		return nil
 	}
 	return m.overflow[id]
 }
@@ -43,6 +48,7 @@ func (m *SagaMap[ID, V]) Put(id ID, v *V) {
 		m.overflow = map[ID]*V{}
 	}
 	m.overflow[id] = v
+	m.spilled++
 }
 
 // Delete removes a saga, if it is present.
@@ -56,6 +62,7 @@ func (m *SagaMap[ID, V]) Delete(id ID) {
 		return
 	}
 	delete(m.overflow, id)
+	m.spilled--
 }
 
 // All iterates over the sagas, in no particular order.
