@@ -5,6 +5,7 @@ import (
 
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"
+	"github.com/troupedb/troupe/shard/txn"
 )
 
 // Round turns a RequestRun into one task for each entry of its Work, and merges their replies. For each entry in
@@ -15,6 +16,9 @@ type Round struct {
 	request  *engine.SagaRequest // nil unless the caller owns the Round
 	task     engine.Task         // the task that is being dispatched
 	branches []engine.Work       // the shards on which this or an earlier round has started a branch, and their epochs
+
+	voters       txn.ShardSet     // see engine.Task.Voters
+	participants []txn.ShardEpoch // scratch
 
 	response engine.SagaResponse
 	offsets  []replyOffset     // the size of the response after each task was dispatched
@@ -32,12 +36,16 @@ func (r *Round) begin(req *engine.SagaRequest) {
 	r.response = engine.SagaResponse{
 		Saga: req.Saga, Attempt: req.Attempt, Round: req.Round, Out: r.response.Out[:0], Ends: r.response.Ends[:0],
 	}
+	if r.voters = r.voters[:0]; !req.SharesLog {
+		r.participants = append(r.participants[:0], req.Participants...)
+		r.voters = txn.AppendShardSet(r.voters, r.participants)
+	}
 }
 
 // emptied returns a Round that has only the buffers of r.
 func (r *Round) emptied() Round {
 	return Round{
-		branches: r.branches[:0], offsets: r.offsets[:0],
+		branches: r.branches[:0], offsets: r.offsets[:0], voters: r.voters[:0], participants: r.participants[:0],
 		response: engine.SagaResponse{Out: r.response.Out[:0], Ends: r.response.Ends[:0]},
 	}
 }
@@ -56,7 +64,7 @@ func (r *Round) Task(i int) *engine.Task {
 		Saga: req.Saga, Attempt: req.Attempt, Now: req.Now, Time: req.Time,
 		Work: *w, Round: req.Round, Index: i, First: first,
 		Proto: req.Proto, ReadOnly: req.ReadOnly, DiscardReplies: req.DiscardReplies, Limits: req.Limits,
-		Txn: req.Txn, Participants: req.Participants, SharesLog: req.SharesLog,
+		Txn: req.Txn, Voters: r.voters, SharesLog: req.SharesLog,
 		Outcome: engine.Outcome{Out: r.response.Out, Ends: r.response.Ends, Budget: r.budget},
 	}
 	return &r.task
@@ -108,8 +116,11 @@ func (r *Round) complete(delayed []*engine.Task) *engine.SagaResponse {
 // mergeReplies puts the replies of immediate and delayed tasks into task order.
 func (r *Round) mergeReplies(delayed []*engine.Task) {
 	slices.SortFunc(delayed, func(a, b *engine.Task) int { return a.Index - b.Index })
-	var out []byte
-	var ends []int
+	size, count := len(r.response.Out), len(r.response.Ends)
+	for _, t := range delayed {
+		size, count = size+len(t.Out), count+len(t.Ends)
+	}
+	out, ends := slices.Grow([]byte(nil), size), slices.Grow([]int(nil), count)
 	add := func(from int, replies []byte, replyEnds []int) {
 		for _, end := range replyEnds {
 			ends = append(ends, len(out)+end-from)

@@ -263,23 +263,19 @@ func (e *Engine) runTask(b *branch, t *Task) {
 		e.expireSharedKeys(t)
 	}
 	result, ready := Failed, len(e.blocked.ready)
+	e.outbox.beginSaga()
 	e.branches.running, b.waitingTask = b, nil
 	defer func() {
 		e.branches.running = nil
 		t.Timing = e.endTiming(b)
-		e.KS.Thaw() // The vote may run the commands of other clients.
+		e.KS.Thaw()
 		b.ready = append(b.ready, e.blocked.ready[ready:]...)
 		e.blocked.ready = e.blocked.ready[:ready]
 		if b.stages && result == Ran {
 			e.stage(b)
 		}
-		if result == Ran && !t.Txn.IsZero() && !e.vote(b, t) {
-			result = Rejected
-		}
-		t.finish(result)
+		t.finish(e.endSteps(b, t, result))
 	}()
-	e.outbox.beginSaga()
-	defer e.outbox.endSaga(b) // runs before the vote, which needs the changes
 	if e.outbox.feed != nil {
 		e.outbox.feed.BeginSagaTask()
 		defer e.outbox.feed.EndSagaTask(b.feedID(), b.readOnly)

@@ -21,7 +21,7 @@ type commitRoles struct {
 
 	// The remaining fields are memory that is reused.
 	actions txn.Actions
-	entry   txn.Prepared
+	locks   []txn.Lock
 }
 
 // commitRoles returns the shard's roles, or nil if the shard is closed. The tables of a closed shard may be stale, so
@@ -137,40 +137,47 @@ func (e *Engine) perform(roles *commitRoles) {
 	roles.actions = actions
 }
 
-// vote makes a branch that has run all of its steps part of the transaction t.Txn, and reports whether the shard votes
-// yes.
-func (e *Engine) vote(b *branch, t *Task) (yes bool) {
-	roles := e.commitRoles()
-	if !roles.participant.Accepts(t.Txn) {
-		return false
-	}
-	if b.txn = t.Txn; t.SharesLog {
-		if e.outbox.log != nil {
-			roles.actions.Log = txn.AppendDone(roles.actions.Log, t.Txn)
-			e.outbox.log.AddTableChanges(&b.logged, b.logID(), roles.actions.Log)
-			roles.actions.Reset()
+// endSteps undoes outbox.beginSaga after a task's steps, and returns the task's result. If the steps have run and the
+// task asks for a vote, the branch becomes part of the transaction t.Txn, or the result is Rejected.
+func (e *Engine) endSteps(b *branch, t *Task, result TaskResult) TaskResult {
+	switch {
+	case result != Ran || t.Txn.IsZero():
+		e.outbox.endSaga(b)
+	case !e.commitRoles().participant.Accepts(t.Txn):
+		e.outbox.endSaga(b)
+		return Rejected
+	case t.SharesLog:
+		e.outbox.endSaga(b)
+		if b.txn = t.Txn; e.outbox.log != nil {
+			var buf [32]byte
+			e.outbox.log.AddTableChanges(&b.logged, b.logID(), txn.AppendDone(buf[:0], t.Txn))
 		}
-		return true
+	case e.outbox.log == nil:
+		e.prepare(b, t, nil)
+	default:
+		e.outbox.log.EndSagaAndPrepare(&b.logged, func(changes []byte) []byte { return e.prepare(b, t, changes) })
 	}
-	entry := &roles.entry
-	*entry = txn.Prepared{
-		ID: t.Txn, Saga: uint64(b.saga), Attempt: b.attempt, Participants: t.Participants, Shared: b.readOnly,
-		Changes: entry.Changes[:0], Locks: entry.Locks[:0],
-	}
-	if e.outbox.log != nil {
-		entry.Changes = e.outbox.log.TakeChanges(entry.Changes, &b.logged)
+	return result
+}
+
+// maxReusedLocks limits the capacity of commitRoles.locks.
+const maxReusedLocks = 256
+
+// prepare adds a branch to the prepared table, and returns the change that must be logged.
+func (e *Engine) prepare(b *branch, t *Task, changes []byte) (tableOps []byte) {
+	roles := e.commitRoles()
+	entry := txn.Prepared{
+		ID: t.Txn, Saga: uint64(b.saga), Attempt: b.attempt, Participants: t.Voters, Shared: b.readOnly,
+		Changes: changes, Locks: roles.locks[:0],
 	}
 	entry.AllKeys = e.locks.Held(uint64(b.saga), func(db uint8, name []byte) {
 		entry.Locks = append(entry.Locks, txn.Lock{DB: db, Name: name})
 	})
-	b.prepared = true
-	roles.participant.Prepare(entry, &roles.actions)
-	const maxReusedBytes, maxReusedLocks = 16 << 10, 256
-	if cap(entry.Changes) > maxReusedBytes || cap(entry.Locks) > maxReusedLocks {
-		*entry = txn.Prepared{}
+	if cap(entry.Locks) <= maxReusedLocks {
+		roles.locks = entry.Locks
 	}
-	e.perform(roles)
-	return true
+	b.txn, b.prepared = t.Txn, true
+	return roles.participant.Prepare(&entry)
 }
 
 // abortPrepared rolls back a prepared branch at its coordinator's request. It returns false if the outcome is no longer

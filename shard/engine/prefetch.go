@@ -38,6 +38,8 @@ func (e *Engine) PrefetchTask(saga SagaID, depth int) {
 	case b == nil:
 	case depth == 1:
 		data.PrefetchAll(b)
+		data.PrefetchAll(e.branches.roles)
+		data.PrefetchAll(e.KS.Txns)
 	case depth == 2 && isNew:
 		b.journal.Prefetch()
 		e.KS.PrefetchWrite()

@@ -11,9 +11,12 @@ func (c *Ctx) StageChanges() {
 	}
 }
 
+// stage stages the changes of a branch. It must be called between outbox.beginSaga and endSteps.
 func (e *Engine) stage(b *branch) {
 	b.stages = false
+	e.outbox.endSaga(b)
 	e.outbox.log.Stage(&b.logged, b.logID())
+	e.outbox.beginSaga()
 }
 
 // isRunning reports whether an attempt has a branch on the shard. Staged changes are dropped at the first tick at which

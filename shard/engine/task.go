@@ -19,8 +19,10 @@ type Task struct {
 	// Txn identifies the transaction. In a TaskRun it asks for a vote after the steps, and in a TaskAbort or TaskRetry
 	// it allows a prepared branch to be rolled back. TaskBegin sets it.
 	Txn txn.ID
-	// Participants is as in SagaRequest.
+	// Participants, in a TaskDecide, lists the shards that have prepared. Voters, in a TaskRun that prepares, holds all
+	// shards of the saga.
 	Participants []txn.ShardEpoch
+	Voters       txn.ShardSet
 	// SharesLog means that the coordinator, the home and this shard are all on one node, so the branch commits in the
 	// same record as the decision and need not prepare.
 	SharesLog bool
@@ -101,7 +103,8 @@ const (
 func (t *Task) CloneForSend() *Task {
 	clone := *t
 	clone.Work, clone.Out, clone.Ends, clone.async = t.clone(), nil, nil, true
-	clone.Budget, clone.Participants = reply.Budget{}, slices.Clone(t.Participants)
+	clone.Budget = reply.Budget{}
+	clone.Participants, clone.Voters = slices.Clone(t.Participants), slices.Clone(t.Voters)
 	if t.Message != nil {
 		clone.Message = t.Message.Clone()
 	}

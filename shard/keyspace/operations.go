@@ -54,7 +54,13 @@ func AppendStaged(dst []byte, a txn.Attempt) []byte {
 }
 
 // AppendTxnOps appends an operation that makes an Import pass ops to txn.Tables.Apply.
-func AppendTxnOps(dst, ops []byte) []byte { return appendText(append(dst, opTxns), ops) }
+func AppendTxnOps(dst, ops []byte) []byte { return bulk.Append(AppendTxnHeader(dst, len(ops)), ops) }
+
+// AppendTxnHeader appends the part of AppendTxnOps that precedes n bytes of ops. It has at most MaxTxnHeaderBytes.
+func AppendTxnHeader(dst []byte, n int) []byte { return appendTextLength(append(dst, opTxns), n) }
+
+// MaxTxnHeaderBytes is the most that AppendTxnHeader appends.
+const MaxTxnHeaderBytes = 1 + binary.MaxVarintLen64
 
 // Forms of values other than strings. For a string, the form is its encoding.
 const (

@@ -77,7 +77,7 @@ func (p *primary) checkReplica() error {
 // equalTables compares the fields directly, so that it does not depend on AppendSnapshot being correct.
 func equalTables(a, b *Tables) bool {
 	sameEntry := func(a, b preparedEntry) bool { return slices.Equal(a.encoded, b.encoded) }
-	return a.swept == b.swept && maps.EqualFunc(a.prepared, b.prepared, sameEntry) &&
+	return a.swept == b.swept && slices.EqualFunc(a.prepared.entries, b.prepared.entries, sameEntry) &&
 		maps.EqualFunc(a.done, b.done, slices.Equal) && maps.EqualFunc(a.committed, b.committed, slices.Equal)
 }
 
@@ -178,7 +178,7 @@ func formatShards(shards []ShardEpoch) string {
 
 func formatTables(t *Tables) string {
 	var entries []string
-	for _, id := range sortedIDs(t.prepared) {
+	for _, id := range t.prepared.ids() {
 		entries = append(entries, fmt.Sprintf("prepared %v", id))
 	}
 	for _, home := range slices.Sorted(maps.Keys(t.done)) {

@@ -81,7 +81,7 @@ func FuzzMessage(f *testing.F) {
 func samplePrepared(seq uint64) Prepared {
 	return Prepared{
 		ID: ID{Home: 1, Epoch: 2, Seq: seq}, Saga: 1<<60 + seq, Attempt: 5, Changes: []byte("changes"),
-		Participants: []ShardEpoch{{Shard: 0, Epoch: 1}, {Shard: 3, Epoch: 400}},
+		Participants: AppendShardSet(nil, []ShardEpoch{{Shard: 0, Epoch: 1}, {Shard: 3, Epoch: 400}}),
 		Locks:        []Lock{{DB: 15, Name: []byte("key")}, {Name: []byte{}}},
 		AllKeys:      seq%2 == 0, Shared: seq%2 == 1,
 	}

@@ -19,7 +19,13 @@ func (id ID) IsZero() bool { return id.Seq == 0 }
 
 // Compare orders IDs by home, and the IDs of one home in the order in which it issued them.
 func (id ID) Compare(other ID) int {
-	return cmp.Or(cmp.Compare(id.Home, other.Home), cmp.Compare(id.Epoch, other.Epoch), cmp.Compare(id.Seq, other.Seq))
+	switch {
+	case id.Home != other.Home:
+		return cmp.Compare(id.Home, other.Home)
+	case id.Epoch != other.Epoch:
+		return cmp.Compare(id.Epoch, other.Epoch)
+	}
+	return cmp.Compare(id.Seq, other.Seq)
 }
 
 func (id ID) String() string { return fmt.Sprintf("%d.%d.%d", id.Home, id.Epoch, id.Seq) }

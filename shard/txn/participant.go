@@ -18,8 +18,7 @@ type Participant struct {
 
 	waits  map[ID]*wait // the prepared transactions as of the last tick
 	silent map[int]int  // for each home with entries in the tables, the ticks since its last Status
-	buf    []byte
-	undone []ID // the latest transactions that were undone here; used only for assertions
+	undone []ID         // the latest transactions that were undone here; used only for assertions
 }
 
 // wait tracks how long a prepared transaction has been waiting for its outcome.
@@ -38,17 +37,12 @@ func NewParticipant(self ShardEpoch, tables *Tables, catalog Catalog) *Participa
 // because the home's sweep may already have found that the shard is not prepared.
 func (p *Participant) Accepts(id ID) bool { return !LostSince(p.catalog, id.Home, id.Epoch) }
 
-// Prepare adds a transaction to the prepared table. Accepts must be true. The shard may vote yes once the change has
+// Prepare adds a transaction to the prepared table. Accepts must be true. It returns the change in the format of
+// Actions.Log, in memory that is valid until the tables change again. The shard may vote yes once the change has
 // reached the commit position. Prepare does not retain entry.
-func (p *Participant) Prepare(entry *Prepared, out *Actions) {
+func (p *Participant) Prepare(entry *Prepared) (log []byte) {
 	p.tables.assertNotDone(entry.ID)
-	p.buf = entry.append(p.buf[:0])
-	_ = p.tables.addPrepared(p.buf) // cannot fail for an entry that has just been encoded
-	out.Log = appendBytes(append(out.Log, opPrepare), p.buf)
-	const maxReusedBytes = 64 << 10
-	if cap(p.buf) > maxReusedBytes {
-		p.buf = nil
-	}
+	return p.tables.prepare(entry)
 }
 
 // AddDone records that the shard has applied a transaction without preparing it, because it shares the home's log. The
@@ -70,14 +64,13 @@ func (p *Participant) Abort(id ID, out *Actions) bool {
 
 // resolve applies or undoes a transaction, if it is prepared.
 func (p *Participant) resolve(id ID, outcome State, out *Actions) {
-	entry, ok := p.tables.prepared[id]
+	entry, ok := p.tables.deletePrepared(id)
 	if invariants.Enabled {
 		p.assertAgreement(id, outcome, ok)
 	}
 	if !ok {
 		return
 	}
-	p.tables.deletePrepared(id)
 	op := byte(opUndo)
 	if outcome == Committed {
 		p.AddDone(id)
@@ -130,7 +123,7 @@ func (p *Participant) Step(m *Message, epoch uint64, out *Actions) {
 func (p *Participant) handleStatus(progress *Progress, out *Actions) {
 	home := progress.Next.Home
 	delete(p.silent, home)
-	for _, id := range sortedIDs(p.tables.prepared) {
+	for _, id := range p.tables.prepared.ids() {
 		switch {
 		case id.Home != home:
 		case contains(progress.Committed, id):
@@ -173,7 +166,8 @@ func (p *Participant) report(m *Message, out *Actions) {
 	}
 	for _, entry := range prepared {
 		if covered(entry.ID) {
-			r.Prepared = append(r.Prepared, Vote{ID: entry.ID, Participants: entry.Participants})
+			participants, _ := entry.Participants.decode() // Tables.Prepared has checked the encoding.
+			r.Prepared = append(r.Prepared, Vote{ID: entry.ID, Participants: participants})
 		}
 	}
 	for _, id := range p.tables.done[m.Home.Shard] {
@@ -187,7 +181,7 @@ func (p *Participant) report(m *Message, out *Actions) {
 // Tick asks the homes about transactions that have been prepared for a while, and reports the transactions that
 // have become, or are no longer, in doubt.
 func (p *Participant) Tick(out *Actions) {
-	if len(p.tables.prepared)+len(p.tables.done)+len(p.waits)+len(p.silent) == 0 {
+	if len(p.tables.prepared.entries)+len(p.tables.done)+len(p.waits)+len(p.silent) == 0 {
 		return
 	}
 	longestWait := p.tickWaits(out) // by home
@@ -225,12 +219,9 @@ func (p *Participant) ask(home int, relay bool, out *Actions) {
 
 // tickWaits ages the prepared transactions, and returns the age of the oldest one for each home.
 func (p *Participant) tickWaits(out *Actions) (longest map[int]int) {
-	maps.DeleteFunc(p.waits, func(id ID, _ *wait) bool {
-		_, prepared := p.tables.prepared[id]
-		return !prepared
-	})
+	maps.DeleteFunc(p.waits, func(id ID, _ *wait) bool { return p.tables.prepared.find(id) == nil })
 	longest = map[int]int{}
-	for _, id := range sortedIDs(p.tables.prepared) {
+	for _, id := range p.tables.prepared.ids() {
 		w := p.waits[id]
 		if w == nil {
 			w = &wait{}
@@ -240,7 +231,7 @@ func (p *Participant) tickWaits(out *Actions) (longest map[int]int) {
 		longest[id.Home] = max(longest[id.Home], w.ticks)
 		if state := p.stateAfter(id.Home, min(w.ticks, p.silent[id.Home])); state != w.state {
 			w.state = state
-			out.Updates = append(out.Updates, Update{Saga: p.tables.prepared[id].saga, State: state})
+			out.Updates = append(out.Updates, Update{Saga: p.tables.prepared.find(id).saga, State: state})
 		}
 	}
 	return longest

@@ -1,6 +1,9 @@
 package txn
 
-import "math"
+import (
+	"encoding/binary"
+	"math"
+)
 
 // Prepared describes a transaction that is prepared on a shard. It holds all that a new primary of the shard needs to
 // restore the transaction's locks and changes.
@@ -11,8 +14,8 @@ type Prepared struct {
 	// Changes holds the changes to the shard's keys as operations for a keyspace.Import. It is empty if the transaction
 	// only read from the shard.
 	Changes []byte
-	// Participants lists all shards on which the transaction holds locks. A sweep needs the list.
-	Participants []ShardEpoch
+	// Participants holds all shards on which the transaction has locks. A sweep needs them.
+	Participants ShardSet
 	// Locks includes the keys that were only read, because they must not change before the decision either.
 	Locks   []Lock
 	AllKeys bool // The transaction has locked all keys of the shard.
@@ -25,9 +28,19 @@ type Lock struct {
 	Name []byte
 }
 
+// maxSize returns an upper bound on the size of the encoding in bytes.
+func (p *Prepared) maxSize() int {
+	const fixedBytes, lockBytes = 8*binary.MaxVarintLen64 + 2, 2 + binary.MaxVarintLen32
+	n := fixedBytes + len(p.Changes) + len(p.Participants)
+	for i := range p.Locks {
+		n += lockBytes + len(p.Locks[i].Name)
+	}
+	return n
+}
+
 func (p *Prepared) append(dst []byte) []byte {
 	dst = appendBytes(appendUint(appendUint(appendID(dst, p.ID), p.Saga), p.Attempt), p.Changes)
-	dst = appendList(dst, p.Participants, appendShardEpoch)
+	dst = appendBytes(dst, p.Participants)
 	dst = appendList(dst, p.Locks, func(dst []byte, l Lock) []byte {
 		return appendBytes(appendUint(dst, uint64(l.DB)), l.Name)
 	})
@@ -44,7 +57,10 @@ func (r *reader) preparedHead() Prepared {
 func parsePrepared(b []byte) (Prepared, error) {
 	r := newReader(b)
 	p := r.preparedHead()
-	p.Participants = r.shardEpochs(nil)
+	p.Participants = r.bytes()
+	if _, err := p.Participants.decode(); err != nil {
+		return p, err
+	}
 	for n := r.length(); n > 0 && !r.failed; n-- {
 		p.Locks = append(p.Locks, Lock{DB: uint8(r.below(math.MaxUint8)), Name: r.bytes()})
 	}

@@ -1,6 +1,7 @@
 package txn
 
 import (
+	"encoding/binary"
 	"fmt"
 	"maps"
 	"slices"
@@ -12,7 +13,7 @@ import (
 // use.
 type Tables struct {
 	// As a participant:
-	prepared map[ID]preparedEntry
+	prepared preparedTable
 	done     map[int][]ID         // by home, the transactions applied here that the home may not have forgotten yet
 	staged   map[Attempt][][]byte // see Stage
 
@@ -21,13 +22,6 @@ type Tables struct {
 	swept     uint64              // the value of LostBefore for which the last sweep was completed
 
 	version uint64
-}
-
-// preparedEntry is an encoded Prepared. It stays encoded because a replica usually needs only the changes.
-type preparedEntry struct {
-	encoded []byte
-	saga    uint64
-	changes []byte // points into encoded
 }
 
 // The operations that change Tables. They are stored on disk, so their codes must never change.
@@ -69,11 +63,10 @@ func (t *Tables) applyNext(r *reader, applyChanges func([]byte) error) error {
 		return t.addPrepared(r.bytes())
 	case opApply:
 		id := r.id()
-		entry, ok := t.prepared[id]
+		entry, ok := t.deletePrepared(id)
 		if !ok {
 			return fmt.Errorf("%w: transaction %v commits without being prepared", ErrMalformed, id)
 		}
-		t.deletePrepared(id)
 		t.addDone(id)
 		return applyChanges(entry.changes)
 	case opUndo:
@@ -101,8 +94,8 @@ func (t *Tables) applyNext(r *reader, applyChanges func([]byte) error) error {
 // AppendSnapshot appends operations that replace the contents of any Tables with those of t.
 func (t *Tables) AppendSnapshot(dst []byte) []byte {
 	dst = appendUint(append(dst, opReset, opSwept), t.swept)
-	for _, id := range sortedIDs(t.prepared) {
-		dst = appendBytes(append(dst, opPrepare), t.prepared[id].encoded)
+	for _, entry := range t.prepared.entries {
+		dst = appendBytes(append(dst, opPrepare), entry.encoded)
 	}
 	for _, home := range slices.Sorted(maps.Keys(t.done)) {
 		for _, id := range t.done[home] {
@@ -132,7 +125,7 @@ func (t *Tables) Version() uint64 { return t.version }
 
 // Len returns the number of entries. It drops to 0 soon after transactions and faults have stopped.
 func (t *Tables) Len() int {
-	n := len(t.prepared) + len(t.committed) + len(t.staged)
+	n := len(t.prepared.entries) + len(t.committed) + len(t.staged)
 	for _, ids := range t.done {
 		n += len(ids)
 	}
@@ -140,19 +133,19 @@ func (t *Tables) Len() int {
 }
 
 // HasPrepared reports whether any transaction is prepared.
-func (t *Tables) HasPrepared() bool { return len(t.prepared) > 0 }
+func (t *Tables) HasPrepared() bool { return len(t.prepared.entries) > 0 }
 
 // DropPrepared deletes all prepared transactions without applying them. It is only for data that has lost writes.
 func (t *Tables) DropPrepared() {
-	for id := range t.prepared { // iteration order does not matter
+	for _, id := range t.prepared.ids() {
 		t.deletePrepared(id)
 	}
 }
 
 // DropPreparedFunc is like DropPrepared, but deletes only the transactions that satisfy drop.
 func (t *Tables) DropPreparedFunc(drop func(*Prepared) bool) {
-	for id, entry := range t.prepared { // iteration order does not matter
-		if p, err := parsePrepared(entry.encoded); err == nil && drop(&p) {
+	for _, id := range t.prepared.ids() {
+		if p, err := parsePrepared(t.prepared.find(id).encoded); err == nil && drop(&p) {
 			t.deletePrepared(id)
 		}
 	}
@@ -160,47 +153,59 @@ func (t *Tables) DropPreparedFunc(drop func(*Prepared) bool) {
 
 // PreparedBytes returns the total size of the changes of the prepared transactions.
 func (t *Tables) PreparedBytes() (n int) {
-	for _, entry := range t.prepared {
+	for _, entry := range t.prepared.entries {
 		n += len(entry.changes)
 	}
 	return n
 }
 
-// Prepared returns the prepared transactions, ordered by ID. They point into the tables' memory.
+// Prepared returns the prepared transactions, ordered by ID. They point into the tables' memory, and are valid until
+// the tables change.
 func (t *Tables) Prepared() ([]Prepared, error) {
 	var list []Prepared
-	for _, id := range sortedIDs(t.prepared) {
-		p, err := parsePrepared(t.prepared[id].encoded)
+	for _, entry := range t.prepared.entries {
+		p, err := parsePrepared(entry.encoded)
 		if err != nil {
-			return nil, fmt.Errorf("prepared transaction %v: %w", id, err)
+			return nil, fmt.Errorf("prepared transaction %v: %w", entry.id, err)
 		}
 		list = append(list, p)
 	}
 	return list, nil
 }
 
-// Changes returns the Prepared.Changes of a prepared transaction. The caller may keep them, but must not modify them.
-func (t *Tables) Changes(id ID) []byte { return t.prepared[id].changes }
-
-// addPrepared stores a copy of an encoded Prepared.
-func (t *Tables) addPrepared(encoded []byte) error {
-	encoded = slices.Clone(encoded)
-	r := newReader(encoded)
-	p := r.preparedHead()
-	if r.failed {
-		return ErrMalformed
+// Changes returns a copy of the Prepared.Changes of a transaction, or nil if it is not prepared.
+func (t *Tables) Changes(id ID) []byte {
+	if entry := t.prepared.find(id); entry != nil {
+		return slices.Clone(entry.changes)
 	}
-	if t.prepared == nil {
-		t.prepared = map[ID]preparedEntry{}
-	}
-	t.prepared[p.ID] = preparedEntry{encoded: encoded, saga: p.Saga, changes: p.Changes}
-	t.version++
 	return nil
 }
 
-func (t *Tables) deletePrepared(id ID) {
-	delete(t.prepared, id)
+// addPrepared stores a copy of an encoded Prepared.
+func (t *Tables) addPrepared(encoded []byte) error {
 	t.version++
+	return t.prepared.add(append(t.prepared.buffer(len(encoded)), encoded...), 0)
+}
+
+// prepare stores p, and returns the operation that does the same. The result is valid until the tables change.
+func (t *Tables) prepare(p *Prepared) (op []byte) {
+	// The entry is encoded in place, behind room for the operation's header, which depends on the entry's length.
+	var header [1 + binary.MaxVarintLen64]byte
+	memory := p.append(append(t.prepared.buffer(len(header)+p.maxSize()), header[:]...))
+	_ = t.prepared.add(memory, len(header)) // cannot fail for an entry that has just been encoded
+	t.version++
+	prefix := appendUint(append(header[:0], opPrepare), uint64(len(memory)-len(header)))
+	op = memory[len(header)-len(prefix):]
+	copy(op, prefix)
+	return op
+}
+
+// deletePrepared deletes and returns the entry for id, whose memory is valid until another transaction is prepared.
+func (t *Tables) deletePrepared(id ID) (entry preparedEntry, found bool) {
+	if entry, found = t.prepared.remove(id); found {
+		t.version++
+	}
+	return entry, found
 }
 
 func (t *Tables) addDone(id ID) {
@@ -228,6 +233,9 @@ func (t *Tables) trimDone(p *Progress) bool {
 	}
 	if t.done[home] = remaining; len(remaining) == 0 {
 		delete(t.done, home)
+	}
+	if len(t.done)+len(t.prepared.entries) == 0 { // Transactions have stopped, so the spare memory is not needed.
+		t.prepared = preparedTable{}
 	}
 	t.version++
 	return true

@@ -187,9 +187,9 @@ func (c *testCluster) prepare(a args) {
 	}
 	entry := Prepared{
 		ID: id, Saga: uint64(slices.Index(c.sagas, id) + 1), Attempt: 1, Changes: []byte(changesOf(id)),
-		Participants: c.withEpochs(a.option("of")), Locks: []Lock{{Name: []byte(id.String())}},
+		Participants: AppendShardSet(nil, c.withEpochs(a.option("of"))), Locks: []Lock{{Name: []byte(id.String())}},
 	}
-	c.perform(p, "", func(out *Actions) { p.participant.Prepare(&entry, out) })
+	c.perform(p, "", func(out *Actions) { out.Log = append(out.Log, p.participant.Prepare(&entry)...) })
 }
 
 func (c *testCluster) abort(a args) {

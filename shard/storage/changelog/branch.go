@@ -31,21 +31,48 @@ func (s *Shard) BeginSaga() {
 
 // EndSaga assigns the changes since BeginSaga to the saga id, whose branch on this shard is b.
 func (s *Shard) EndSaga(b *Branch, id Saga) {
-	r, isNew := s.sagaRecorder, b.saga == nil
-	b.keys.addFrom(r)
-	b.keys.allKeys = b.keys.allKeys || s.touched.allKeys
-	s.Observer, s.sagaRecorder, s.touched.allKeys = s.commandRecorder, nil, s.savedAllKeys
+	r, isNew := s.detachSagaRecorder(b), b.saga == nil
 	if ops := r.Drain(); len(ops) > 0 {
 		s.log.addSagaChanges(b, id, s.part(ops))
 	}
-	r.SetKeyspace(nil)
-	recorders.Put(r)
+	recycleRecorder(r)
 	switch {
 	case b.saga == nil:
 		b.keys.clear()
 	case isNew:
 		b.link(s)
 	}
+}
+
+// EndSagaAndPrepare replaces EndSaga and TakeChanges for a saga's last changes on this shard, which then need not pass
+// through the log's buffer. It calls prepare with all of the saga's changes, which are valid only during that call, and
+// logs the result as LogTableChanges does.
+func (s *Shard) EndSagaAndPrepare(b *Branch, prepare func(changes []byte) (tableOps []byte)) {
+	r := s.detachSagaRecorder(b)
+	changes := r.Drain()
+	if b.saga != nil {
+		s.tableOps = append(s.TakeChanges(s.tableOps[:0], b), changes...)
+		changes = s.tableOps
+	}
+	s.LogTableChanges(prepare(changes))
+	if recycleRecorder(r); cap(s.tableOps) > maxReusedSagaBytes {
+		s.tableOps = nil
+	}
+}
+
+// detachSagaRecorder undoes BeginSaga, and adds the keys that have changed since then to b. The caller must drain the
+// result and pass it to recycleRecorder.
+func (s *Shard) detachSagaRecorder(b *Branch) *keyspace.Recorder {
+	r := s.sagaRecorder
+	b.keys.addFrom(r)
+	b.keys.allKeys = b.keys.allKeys || s.touched.allKeys
+	s.Observer, s.sagaRecorder, s.touched.allKeys = s.commandRecorder, nil, s.savedAllKeys
+	return r
+}
+
+func recycleRecorder(r *keyspace.Recorder) {
+	r.SetKeyspace(nil)
+	recorders.Put(r)
 }
 
 // Commit appends the saga's changes to the log, unless another shard, LogDecision or Log.CommitSaga has already done
@@ -91,10 +118,10 @@ func (s *Shard) TakeChanges(dst []byte, b *Branch) []byte {
 // before then; see Log.FlushDue.
 func (s *Shard) LogTableChanges(ops []byte) (position uint64) {
 	s.AppendRecord()
-	s.parts = append(s.parts[:0], s.tablePart(ops))
-	position = s.log.writeDeferred(Changes, s.parts)
-	clear(s.parts)
-	return position
+	var header [keyspace.MaxTxnHeaderBytes]byte
+	parts := [...]Part{s.part(keyspace.AppendTxnHeader(header[:0], len(ops)))}
+	parts[0].tail = ops
+	return s.log.writeDeferred(Changes, parts[:])
 }
 
 // LogDecision appends one record with operations on the shard's transaction tables, which commit the saga id, and with

@@ -100,6 +100,7 @@ func (w *worker) prefetch(changes []change) {
 	}
 	for i := range changes {
 		if c := &changes[i]; c.fn == nil {
+			data.PrefetchAll(c.target.KS.Txns)
 			w.prefetcher.AddFirstOp(c.target.importer, c.ops)
 		}
 	}
