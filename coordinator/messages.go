@@ -107,7 +107,7 @@ func (cs *Coordinators) pickRelay(topo *topology.Topology, to topology.MemberNum
 // milliseconds.
 func (cs *Coordinators) HandleMessage(m *txn.Message, now int64) (sendBack bool) {
 	topo := cs.env.Topology.Load()
-	var buf [16]txn.ShardEpoch
+	var buf [128]txn.ShardEpoch
 	acked := buf[:0]
 	splitByPrimary(topo, m, func(to topology.MemberNumber, part *txn.Message) {
 		switch {

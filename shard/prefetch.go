@@ -116,6 +116,10 @@ func (p *Prefetcher) prefetchTasks(depth int) {
 func (p *Prefetcher) FetchWork(shards []*Handle, saga engine.SagaID, work []engine.Work) (n int) {
 	for n < min(len(work), MaxPrefetch) && (n == 0 || len(p.lookups)+len(work[n].Steps) <= MaxPrefetch) {
 		w := &work[n]
+		if w.Shard >= len(shards) { // The sender knows of a split that this node does not.
+			n++
+			continue
+		}
 		h := shards[w.Shard]
 		data.PrefetchLine(h)
 		p.shards = append(p.shards, h)

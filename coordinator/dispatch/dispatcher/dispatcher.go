@@ -31,6 +31,14 @@ type Dispatcher struct {
 	stripes [1 << stripeBits]stripe
 }
 
+// delivery is the memory that one call of Deliver needs.
+type delivery struct {
+	task engine.Task
+	work []engine.Work // one element for each shard, so at most topology.MaxShards
+}
+
+var deliveries = sync.Pool{New: func() any { return new(delivery) }}
+
 // stripeBits gives the number of stripes, which reduce contention between event loops.
 const stripeBits = 4
 
@@ -90,16 +98,24 @@ func (d *Dispatcher) Tick(now int64, elapsed func() time.Duration) {
 // Commit, it appends to acked the shards that have acknowledged it immediately, so that the caller can send one Ack for
 // all of them. Deliver does not retain m. now is in Unix milliseconds.
 func (d *Dispatcher) Deliver(m *txn.Message, now int64, acked []txn.ShardEpoch) []txn.ShardEpoch {
-	t := &engine.Task{}
+	mem := deliveries.Get().(*delivery)
+	defer deliveries.Put(mem)
+	t := &mem.task
 	if m.Kind.ToHome() {
 		*t = engine.Task{Kind: engine.TaskMessage, Message: m, Now: now, Work: engine.Work{Shard: m.Home.Shard}}
 		d.host.Do(t)
 		return acked
 	}
+	mem.work = mem.work[:0]
 	for _, to := range m.Shards {
-		*t = engine.Task{
-			Kind: engine.TaskMessage, Message: m, Now: now, Work: engine.Work{Shard: to.Shard, Epoch: to.Epoch},
+		mem.work = append(mem.work, engine.Work{Shard: to.Shard, Epoch: to.Epoch})
+	}
+	prefetched := 0
+	for i, to := range m.Shards {
+		if i == prefetched && m.Saga != 0 {
+			prefetched += d.host.Prefetch(engine.SagaID(m.Saga), mem.work[i:])
 		}
+		*t = engine.Task{Kind: engine.TaskMessage, Message: m, Now: now, Work: mem.work[i]}
 		if d.host.Do(t); t.Result == engine.Ran {
 			acked = append(acked, to)
 		}
