@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -123,6 +124,24 @@ func TestBatchMatchesSequential(t *testing.T) {
 		}
 		if da, db := a.dump(), b.dump(); da != db {
 			t.Errorf("the states differ:\n%s\n\n%s", da, db)
+		}
+	}
+}
+
+// Successive batches of scripts share memory, but none of their keys or writes.
+func TestReusedScriptBatchesMatchSequential(t *testing.T) {
+	const script = "redis.call('APPEND', KEYS[1], ARGV[1]) return redis.call('APPEND', KEYS[2], KEYS[1])"
+	a, b := newFixture(t, 5), newFixture(t, 5)
+	batcher := b.newBatcher(batch.MaxCalls)
+	for round, size := range []int{40, 3, 20, 1, 40} {
+		var want []string
+		var calls []*saga.Call
+		for i := range size {
+			argv := []string{"EVAL", script, "2", fmt.Sprint("a", 7*round+i), fmt.Sprint("b", i%9), fmt.Sprint(round)}
+			want, calls = append(want, a.submit(a.call(argv))), append(calls, b.call(argv))
+		}
+		if got := b.runBatched(batcher, calls...); !slices.Equal(got, want) || a.dump() != b.dump() {
+			t.Fatalf("round %d: got replies %q\n want %q\n or the states differ", round, got, want)
 		}
 	}
 }

@@ -11,7 +11,9 @@ import (
 var stringCommands = []saga.Command{
 	{Spec: &lcsSpec, Run: lcs, SharesLocks: alwaysShared},
 	{Spec: &mgetSpec, Plan: &saga.Plan{Steps: mget, AppendReplies: true}},
-	{Spec: &msetSpec, Plan: &saga.Plan{Steps: mset, Reply: func(t *saga.Tx, _ []saga.Step) { t.Out.OK() }}},
+	{Spec: &msetSpec, Plan: &saga.Plan{
+		Steps: mset, IgnoresReplies: true, Reply: func(t *saga.Tx, _ []saga.Step) { t.Out.OK() },
+	}},
 	{Spec: &msetexSpec, Run: msetex},
 	{Spec: &msetnxSpec, Run: msetnx},
 }

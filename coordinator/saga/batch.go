@@ -18,10 +18,11 @@ type Batch struct {
 	interleave  bool // The calls run programs instead of plans.
 	interleaved []interleavedCall
 
-	heads       reply.Writer // what each plan wrote before its steps ran, or the step replies of interleaved calls
-	parts       []batchPart
-	steps       []Step
-	stepScratch []Step
+	heads        reply.Writer // what each plan wrote before its steps ran, or the step replies of interleaved calls
+	parts        []batchPart
+	steps        []Step
+	stepScratch  []Step
+	needsReplies bool // Some plan needs the replies to its steps.
 }
 
 // batchPart is one call in a batch of plans.
@@ -123,7 +124,7 @@ func (b *Batch) Memory() int {
 }
 
 // stepBytes is the approximate size of a Step.
-const stepBytes = 100
+const stepBytes = 150
 
 // CanBatch reports whether the call can join a batch of plans, and whether it is read-only.
 func (e *Env) CanBatch(call *Call) (ok, readOnly bool) {
@@ -141,7 +142,7 @@ func (e *Env) CanBatch(call *Call) (ok, readOnly bool) {
 func batchSteps(t *Tx) []Step {
 	batch := t.Call.Batch
 	batch.heads.Buf, batch.heads.Proto = batch.heads.Buf[:0], t.Out.Proto
-	batch.steps, batch.parts = batch.steps[:0], batch.parts[:0]
+	batch.steps, batch.parts, batch.needsReplies = batch.steps[:0], batch.parts[:0], false
 	t.scratch.Proto = t.Out.Proto // The replies that plans parse are the same in both RESP versions.
 	callTx := Tx{
 		env: t.env, slots: t.slots, time: t.time, DB: t.DB, Out: &batch.heads,
@@ -154,6 +155,8 @@ func batchSteps(t *Tx) []Step {
 		steps := p.plan.Steps(&callTx)
 		if steps == nil {
 			p.plan = nil
+		} else if !p.plan.IgnoresReplies {
+			batch.needsReplies = true
 		}
 		batch.steps = append(batch.steps, steps...)
 		p.head, p.steps = len(batch.heads.Buf), len(batch.steps)

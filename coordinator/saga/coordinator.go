@@ -78,7 +78,10 @@ type Coordinator struct {
 	unlocked    knownLocks // the locks that are left for the first round to take
 	round       round
 
-	planRun run // the memory for run if the call is a Plan
+	// Memory that each attempt reuses, as does the next call after ResetCoordinator.
+	planRun   run       // for run, if the call is a Plan
+	footprint footprint // for the keys of unlocked
+	script    scriptMemory
 }
 
 // phase is the state of a Coordinator.
@@ -120,15 +123,18 @@ func (e *Env) ResetCoordinator(c *Coordinator, id engine.SagaID, call *Call, por
 	*c = Coordinator{
 		env: e, port: port, call: call, id: id, escalator: escalator,
 		attempt: c.attempt, round: round{locations: c.round.locations}, planRun: c.planRun,
+		used: usedKeys{names: c.used.names[:0], dbs: c.used.dbs[:0]}, footprint: c.footprint, script: c.script,
 	}
+	c.footprint.env = e
 }
 
 // UsesPlan reports whether the call runs as a Plan. Only such calls benefit from reusing an ended coordinator.
 func (e *Env) UsesPlan(call *Call) bool { return e.plan(call) != nil }
 
-// Memory returns the approximate capacity of the reply buffers in bytes.
+// Memory returns the approximate size in bytes of the buffers that ResetCoordinator keeps.
 func (c *Coordinator) Memory() int {
-	return c.attempt.Memory() + cap(c.planRun.out.Buf) + cap(c.planRun.tx.scratch.Buf)
+	return c.attempt.Memory() + cap(c.planRun.out.Buf) + cap(c.planRun.tx.scratch.Buf) + cap(c.used.names) +
+		cap(c.footprint.keys)*keyRefBytes + c.script.size()
 }
 
 // Ended reports whether the coordinator has finished all of its work.
@@ -240,7 +246,8 @@ func (c *Coordinator) beginProgram(slots *topology.Slots) {
 		c.env.NewWorkspace != nil && spec.Workspace && c.handoff == nil && !c.noWorkspace)
 	c.run.topo, c.sharedLocks = c.attempt.Topology(), c.env.sharesLocks(c.call)
 	c.discoversKeys = c.env.IsDynamic(c.call) || spec.Workspace || spec.StartSlot != nil
-	f := footprint{env: c.env}
+	c.run.memory = &c.script
+	f := &c.footprint
 	f.collect(c.call, slots)
 	c.unlocked = knownLocks{keys: f.keys, wholeShards: f.wholeShards, handoff: c.handoff}
 }

@@ -31,6 +31,7 @@ type run struct {
 	confined     bool // The run is a batch of scripts, and escalates if it needs another round.
 	loading      bool // Its round only copies keys into the workspace, and so does not need the call's time.
 	workspace    *workspace
+	memory       *scriptMemory // belongs to the coordinator
 	readahead    readahead
 	diverged     bool // It was stopped and must run again without a workspace.
 
@@ -132,14 +133,17 @@ func (r *run) next() (more bool) {
 
 // nextOfPlan computes a plan's steps when it is first called, and writes the reply when it is called again.
 func (r *run) nextOfPlan() (more bool) {
-	if r.dest == nil {
-		r.steps, r.dest = r.plan.Steps(&r.tx), &r.tx.scratch
-		if r.plan.AppendReplies {
+	if r.steps == nil {
+		r.steps = r.plan.Steps(&r.tx)
+		switch batch := r.tx.Call.Batch; {
+		case r.plan.AppendReplies:
 			r.dest = &r.out
+		case !r.plan.IgnoresReplies && (batch == nil || batch.needsReplies):
+			r.dest = &r.tx.scratch
 		}
 		return len(r.steps) > 0
 	}
-	if !r.plan.AppendReplies {
+	if r.dest == &r.tx.scratch {
 		r.tx.setReplies(r.steps)
 	}
 	if r.plan.Reply != nil {

@@ -30,6 +30,9 @@ type keyRef struct {
 	shard int
 }
 
+// keyRefBytes is the size of a keyRef on a 64-bit machine.
+const keyRefBytes = 40
+
 // collect computes the footprint of a call or a batch.
 func (f *footprint) collect(call *Call, slots *topology.Slots) {
 	if f.slots != slots {

@@ -13,6 +13,8 @@ type Plan struct {
 	Steps func(*Tx) []Step
 	// AppendReplies appends the steps' replies to the client's reply, after whatever Steps has written.
 	AppendReplies bool
+	// IgnoresReplies means that the steps cannot fail and Reply does not read their replies, which can be discarded.
+	IgnoresReplies bool
 	// SingleKey names the engine command that is equivalent to a call with one key. It may be empty.
 	SingleKey string
 	// Reply, if not nil, writes the rest of the client's reply.

@@ -51,7 +51,7 @@ type usedKeys struct {
 func (u *usedKeys) add(steps []Step, db int) {
 	for i := 0; i < len(steps) && !u.overflowed; i++ {
 		if s := &steps[i]; s.Key > 0 && s.Each == nil {
-			u.names, u.dbs = u.names.Add(s.Args[s.Key]), append(u.dbs, uint8(db))
+			u.names, u.dbs = u.names.AddOne(s.Args[s.Key]), append(u.dbs, uint8(db))
 		} else {
 			u.wholeShards = append(u.wholeShards, s.Shard)
 		}
@@ -103,15 +103,15 @@ func (c *Coordinator) restart() {
 // lockFirst starts an attempt with a round that only takes locks. They are exclusive, because a shared lock is given up
 // and taken again if its key expires.
 func (c *Coordinator) lockFirst() {
-	f := footprint{env: c.env}
+	f := &c.footprint
 	f.collect(c.call, c.attempt.Topology().Slots)
 	if c.restarts >= maxTimeRestarts || c.used.overflowed {
-		f.keys = nil
+		f.keys = f.keys[:0]
 		for i := range f.slots.Shards() {
 			f.wholeShards.Add(i)
 		}
 	} else {
-		c.used.addTo(&f)
+		c.used.addTo(f)
 	}
 	c.unlocked, c.sharedLocks = knownLocks{keys: f.keys, wholeShards: f.wholeShards, handoff: c.handoff}, false
 	c.enlist(nil, nil)

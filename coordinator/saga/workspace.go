@@ -8,6 +8,7 @@ import (
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
+	"github.com/troupedb/troupe/shard/locks"
 	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/slot"
 )
@@ -25,13 +26,35 @@ import (
 // If the script ignores the reply to a command that must run on a shard, the command is postponed along with the
 // pending writes. If the command later fails, the script also restarts without a workspace.
 type workspace struct {
-	engine    *engine.Engine
-	journal   keyspace.Journal
-	keys      keyNames // the keys that were loaded; shardOnly takes precedence
-	shardOnly keyNames // keys that must be accessed on their shards
-	pendingWrites
-	executing bool // A command is running or has panicked.
-	request   engine.Request
+	engine         *engine.Engine
+	journal        keyspace.Journal
+	keys           keyNames // the keys that were loaded; shardOnly takes precedence
+	shardOnly      keyNames // keys that must be accessed on their shards
+	*pendingWrites          // part of the run's scriptMemory
+	executing      bool     // A command is running or has panicked.
+	request        engine.Request
+	putArgs        [4][]byte    // memory for put
+	putReply       reply.Writer // likewise
+}
+
+// scriptMemory holds the steps that a script with a workspace sends to the shards. It belongs to the coordinator,
+// because the final round needs the steps after the workspace has been closed. Each run overwrites those of the
+// previous one. Coordinator.Memory counts it, so that the owner of a coordinator can limit what it keeps.
+type scriptMemory struct {
+	writes pendingWrites
+
+	// The remaining fields are for run.loadKeys.
+	declared keyNames
+	steps    []Step
+	args     [][]byte
+	images   reply.Writer
+}
+
+// size returns the approximate size of the buffers in bytes.
+func (m *scriptMemory) size() int {
+	const indexEntryBytes = 32
+	return (cap(m.steps)+cap(m.writes.steps))*stepBytes + cap(m.args)*argbuf.SliceBytes + cap(m.images.Buf) +
+		cap(m.declared.list)*(argbuf.SliceBytes+indexEntryBytes) + m.writes.args.Memory() + cap(m.writes.replies.Buf)
 }
 
 // pendingWrites holds the writes that a script has made in its workspace but not yet on the shards.
@@ -39,8 +62,8 @@ type pendingWrites struct {
 	baseJournalLen int          // the journal's length before the first pending write
 	baseChanges    uint64       // the engine's change count at that time
 	steps          []Step       // the script's writes, with copies of their arguments
+	args           argbuf.List  // the memory of those copies
 	postponed      int          // how many steps have ReplyUnused set and have not run yet
-	size           int          // the total size of the steps' arguments, in bytes
 	replies        reply.Writer // the replies of the steps that ran in the workspace
 	ends           []int        // the end offset of each reply
 	mixedProtocols bool         // The replies are in both RESP2 and RESP3.
@@ -49,7 +72,7 @@ type pendingWrites struct {
 // keyNames is a set of key names.
 type keyNames struct {
 	list  [][]byte
-	index map[string]struct{} // built only when list is long
+	index map[string]struct{} // used only while list is long; its keys point into the names
 }
 
 const (
@@ -95,7 +118,8 @@ func (e *Env) closeWorkspace(ws *workspace) {
 	if !ws.executing {
 		ws.engine.KS.Rollback(&ws.journal)
 		if ws.engine.KS.Arena.Resident() <= maxIdleWorkspaceBytes {
-			*ws = workspace{engine: ws.engine, journal: ws.journal}
+			ws.keys.reset()
+			*ws = workspace{engine: ws.engine, journal: ws.journal, keys: ws.keys}
 			select {
 			case e.workspaces <- ws:
 				return
@@ -111,20 +135,31 @@ func isWorkspaceSafe(info *command.Info) bool {
 	return info.KeyPos > 0 && info.Flags&(command.Blocking|command.Nondeterministic) == 0
 }
 
-// add adds a name and retains its memory.
+// add adds a name that is not in the set. Its memory must not change until reset is called.
 func (n *keyNames) add(name []byte) {
-	if n.list = append(n.list, name); n.index != nil || len(n.list) > maxDeclaredKeys {
+	if n.list = append(n.list, name); len(n.list) > maxDeclaredKeys {
 		if n.index == nil {
 			n.index = map[string]struct{}{}
 		}
 		for _, k := range n.list[len(n.index):] {
-			n.index[string(k)] = struct{}{}
+			n.index[locks.KeyOf(0, k).Name] = struct{}{}
 		}
 	}
 }
 
+// reset empties the set. It keeps the memory for up to maxWorkspaceKeys names.
+func (n *keyNames) reset() {
+	if len(n.list) > maxWorkspaceKeys {
+		*n = keyNames{}
+	} else if len(n.list) > maxDeclaredKeys {
+		clear(n.index)
+	}
+	clear(n.list)
+	n.list = n.list[:0]
+}
+
 func (n *keyNames) contains(name []byte) bool {
-	if n.index != nil {
+	if len(n.list) > maxDeclaredKeys {
 		_, ok := n.index[string(name)]
 		return ok
 	}
@@ -138,8 +173,9 @@ func (ws *workspace) holds(name []byte) bool {
 
 // put copies a key into the workspace.
 func (ws *workspace) put(t *Tx, name, image []byte) {
-	put := Step{Cmd: t.Find("~put"), Args: [][]byte{nil, name, image, nil}, Key: 1}
-	ws.step(t, &put, &reply.Writer{Proto: reply.RESP2})
+	ws.putArgs = [...][]byte{nil, name, image, nil}
+	ws.putReply = reply.Writer{Proto: reply.RESP2, Buf: ws.putReply.Buf[:0]}
+	ws.step(t, &Step{Cmd: t.Find("~put"), Args: ws.putArgs[:], Key: 1}, &ws.putReply)
 	ws.keys.add(name)
 }
 
@@ -191,11 +227,9 @@ func (ws *workspace) revealsOrder(t *Tx, s *Step) bool {
 
 // canAdd reports whether the steps can be added to the pending writes without exceeding the limits.
 func (p *pendingWrites) canAdd(steps []Step) bool {
-	size := p.size
+	size := p.args.Size()
 	for i := range steps {
-		for _, arg := range steps[i].Args {
-			size += len(arg)
-		}
+		size += argbuf.Size(steps[i].Args)
 	}
 	return len(p.steps)+len(steps) <= maxWorkspaceSteps && size <= MaxWorkspaceBytes
 }
@@ -221,10 +255,7 @@ func (ws *workspace) do(t *Tx, steps []Step, w *reply.Writer) {
 
 // add appends a copy of a step to the pending writes.
 func (p *pendingWrites) add(s *Step) {
-	p.steps = append(p.steps, Step{Cmd: s.Cmd, Args: argbuf.Clone(s.Args), Key: s.Key, seed: s.seed})
-	for _, arg := range s.Args {
-		p.size += len(arg)
-	}
+	p.steps = append(p.steps, Step{Cmd: s.Cmd, Args: p.args.Clone(s.Args), Key: s.Key, seed: s.seed})
 }
 
 // markShardOnly marks the steps' keys as shard-only, because the steps are about to write them on the shards.
@@ -257,13 +288,19 @@ func (p *pendingWrites) matchesReplies(executed []Step, out []byte) bool {
 
 // effectiveWrites returns the pending writes, or nil if they change nothing.
 func (ws *workspace) effectiveWrites() []Step {
-	if ws.postponed == 0 && ws.journal.Len() == ws.baseJournalLen && ws.engine.Changes == ws.baseChanges {
+	if len(ws.steps) == 0 ||
+		ws.postponed == 0 && ws.journal.Len() == ws.baseJournalLen && ws.engine.Changes == ws.baseChanges {
 		return nil
 	}
 	return ws.steps
 }
 
-// resetPending clears the pending writes.
+// resetPending clears the pending writes, and lets later ones reuse their memory.
 func (ws *workspace) resetPending() {
-	ws.pendingWrites = pendingWrites{baseJournalLen: ws.journal.Len(), baseChanges: ws.engine.Changes}
+	p := ws.pendingWrites
+	p.args.Reset()
+	*p = pendingWrites{
+		baseJournalLen: ws.journal.Len(), baseChanges: ws.engine.Changes,
+		steps: p.steps[:0], args: p.args, replies: reply.Writer{Buf: p.replies.Buf[:0]}, ends: p.ends[:0],
+	}
 }

@@ -21,7 +21,8 @@ func (r *run) loadDeclaredKeys() {
 	if batch := r.call.Batch; batch != nil {
 		calls = batch.Calls
 	}
-	var names keyNames
+	names := &r.memory.declared
+	names.reset()
 	for i := range calls {
 		for _, name := range declaredKeys(&calls[i]) {
 			if !names.contains(name) {
@@ -43,18 +44,22 @@ func declaredKeys(call *Call) [][]byte {
 	return nil
 }
 
+// maxImageBytes is MaxWorkspaceValue as an argument. It is never modified.
+var maxImageBytes = strconv.AppendInt(nil, MaxWorkspaceValue, 10)
+
 // loadKeys copies the named keys, which must not be loaded yet, into the workspace. Large keys are marked as shard-only
 // instead. So are keys that have expired by the call's time, because a shard may ignore that time.
 func (r *run) loadKeys(names [][]byte) {
-	t := &r.tx
+	t, m := &r.tx, r.memory
 	image := t.Find("~image")
-	maxBytes := strconv.AppendInt(nil, MaxWorkspaceValue, 10)
-	steps := make([]Step, len(names))
-	for i, name := range names {
-		steps[i] = Step{Cmd: image, Args: [][]byte{nil, name, maxBytes}, Key: 1}
+	m.steps, m.args = slices.Grow(m.steps[:0], len(names)), slices.Grow(m.args[:0], 3*len(names))
+	for _, name := range names {
+		m.args = append(m.args, nil, name, maxImageBytes)
+		m.steps = append(m.steps, Step{Cmd: image, Args: slices.Clip(m.args[len(m.args)-3:]), Key: 1})
 	}
-	w := reply.Writer{Proto: reply.RESP2}
-	r.steps, r.dest, r.loading = steps, &w, true
+	steps, w := m.steps, &m.images
+	*w = reply.Writer{Proto: reply.RESP2, Buf: w.Buf[:0]}
+	r.steps, r.dest, r.loading = steps, w, true
 	r.await()
 	r.loading = false
 	ws := r.ensureWorkspace()
@@ -84,6 +89,7 @@ func hasExpired(image []byte, at int64) bool {
 func (r *run) ensureWorkspace() *workspace {
 	if r.workspace == nil {
 		r.workspace = r.tx.env.openWorkspace(r.tx.chooseTime())
+		r.workspace.pendingWrites = &r.memory.writes
 		r.workspace.resetPending()
 	}
 	return r.workspace
@@ -135,7 +141,7 @@ func (r *run) postpone(t *Tx, steps []Step, w *reply.Writer) bool {
 	ws.postponed++
 	postponed := &ws.steps[len(ws.steps)-1]
 	if postponed.ReplyUnused = true; !ws.shardOnly.contains(postponed.Args[s.Key]) {
-		ws.shardOnly.add(postponed.Args[s.Key])
+		ws.shardOnly.add(bytes.Clone(postponed.Args[s.Key]))
 	}
 	s.from = len(w.Buf)
 	w.OK()
