@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// MaxCalls is the maximum number of calls in a batch.
+	// MaxCalls is the maximum number of calls in a batch, except as described at manyShards.
 	MaxCalls = 64
 	// MaxCallBytes limits the size of a call's arguments, because a larger call gains nothing from batching.
 	MaxCallBytes = 16 << 10
@@ -113,7 +113,7 @@ func (b *Batch[C]) Reply(out []byte) {
 		m.client.Done(m.ticket, out[from:to:to])
 		from = to
 	}
-	b.queue.adjustLimit(len(b.members), len(out))
+	b.queue.adjustLimit(len(b.members), len(out), b.batcher.env.Shards.Len())
 }
 
 // Fail gives every client the same error reply.

@@ -53,7 +53,7 @@ type Batcher[C Client] struct {
 }
 
 // New returns an empty Batcher. The first batch of each kind holds at most initialCalls calls. After that, the limit
-// follows the size of the replies, up to MaxCalls.
+// follows the size of the replies; see MaxCalls.
 func New[C Client](env *saga.Env, host Host[C], initialCalls int) *Batcher[C] {
 	b := &Batcher[C]{env: env, host: host, shards: shardAvailability{unavailable: host.Unavailable}}
 	for k := range numKinds {

@@ -10,6 +10,12 @@ import (
 const (
 	// maxRunning is how many batches of one kind an event loop runs while the next one collects calls.
 	maxRunning = 2
+	// maxRunningCalls is how many calls those batches may have in total.
+	maxRunningCalls = maxRunning * MaxCalls
+	// A batch of planWrites visits almost every shard, and each visit costs about as much as two keys. From manyShards
+	// on, one batch may therefore hold maxRunningCalls. With 128 shards, that cut the CPU time of MSET by a fifth.
+	// Running two such batches at a time cost more, because 40% of them were wounded.
+	manyShards = 64
 	// While at most lightLoadCalls calls are running, the next batch starts regardless of its size. Under heavier load,
 	// it waits until it holds twice as many calls as are running. In a benchmark (MSET of 10 keys, 50 clients, three
 	// replicated nodes), this cut CPU usage by 16%.
@@ -74,11 +80,12 @@ func (q *queue[C]) takeReady(now int64) (b *Batch[C]) {
 		// Full batches have so many keys that most of them conflict. The retry of a wounded batch wounds every younger
 		// one in turn, so starting more of them would cause a cascade of aborts. Wait only while running batches keep
 		// finishing. If none has finished recently, they are stuck and must not block the rest.
-	case len(q.full) > 0 && (calls+len(q.full[0].members) <= maxRunning*MaxCalls ||
+	case len(q.full) > 0 && (calls+len(q.full[0].members) <= maxRunningCalls ||
 		overdue(q.full[0].call.Now, now) && !q.congested(now)):
 		b = q.full[0]
 		q.full = slices.Delete(q.full, 0, 1)
 	case len(q.full) > 0, batches >= maxRunning, q.repeats[q.collecting.hash] >= maxRunning:
+	case calls+len(q.collecting.members) > maxRunningCalls:
 	case calls <= lightLoadCalls, len(q.collecting.members) >= min(2*calls, q.maxCalls):
 		b, q.collecting = q.collecting, nil
 	}
@@ -136,9 +143,13 @@ func (q *queue[C]) congested(now int64) bool {
 }
 
 // adjustLimit sets the size limit of later batches from the size of a batch's replies. The limit at most doubles,
-// because a few small replies say little about the next ones.
-func (q *queue[C]) adjustLimit(calls, replyBytes int) {
-	q.maxCalls = max(1, min(2*q.maxCalls, MaxCalls, maxBytes*calls/max(1, replyBytes)))
+// because a few small replies say little about the next ones. shards is the number of shards in the cluster.
+func (q *queue[C]) adjustLimit(calls, replyBytes, shards int) {
+	limit := MaxCalls
+	if q.kind == planWrites && shards >= manyShards {
+		limit = maxRunningCalls
+	}
+	q.maxCalls = max(1, min(2*q.maxCalls, limit, maxBytes*calls/max(1, replyBytes)))
 }
 
 // end records that a batch has ended. position is as in Ending.

@@ -99,6 +99,22 @@ func TestWoundedBatchesDelayOthersForLonger(t *testing.T) {
 	}
 }
 
+// With many shards, the calls that would run as two batches of writes run as one.
+func TestLargeBatchesRunOneAtATime(t *testing.T) {
+	q, reads := newTestQueue(planWrites), newTestQueue(planReads)
+	q.adjustLimit(MaxCalls, MaxCalls, manyShards-1)
+	if reads.adjustLimit(MaxCalls, MaxCalls, manyShards); q.maxCalls != MaxCalls || reads.maxCalls != MaxCalls {
+		t.Fatalf("the limits are %d with few shards and %d for reads, want MaxCalls", q.maxCalls, reads.maxCalls)
+	}
+	q.adjustLimit(MaxCalls, MaxCalls, manyShards)
+	if q.iterate(2*maxRunningCalls, 0); len(q.started) != 1 || len(q.started[0].members) != maxRunningCalls {
+		t.Fatalf("%d batches have started, want one with maxRunningCalls", len(q.started))
+	}
+	if q.end(q.started[0], q.now, 0); !q.iterate(0, 0) {
+		t.Error("the second batch did not start after the first had ended")
+	}
+}
+
 func TestBatchCountsAsRunningUntilItsDecisionIsCommitted(t *testing.T) {
 	q := newTestQueue(planWrites)
 	q.iterate(8, 0)

@@ -176,7 +176,7 @@ func (p *SagaRequestParser) Parse(b []byte, table *command.Table) (*engine.SagaR
 
 // maxReusedItems is the largest number of arguments, steps or locks for which Release keeps its buffers. It is large
 // enough for a full batch of sagas.
-const maxReusedItems = 2048
+const maxReusedItems = 4096
 
 // Release drops all references to the frames that were parsed, and frees the buffers if any has grown beyond
 // maxReusedItems.
