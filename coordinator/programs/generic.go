@@ -261,7 +261,9 @@ func readCopySource(t *saga.Tx, src []byte, db int, dst []byte, checkDest bool) 
 	}
 	steps := t.Steps(2)
 	steps[0] = imageStep(t, src)
-	if steps[1] = (saga.Step{Cmd: t.Find("~exists"), Args: [][]byte{engine.InternalLookup, dst}, Key: 1}); !checkDest {
+	if checkDest {
+		steps[1] = saga.Step{Cmd: t.Find("~exists"), Args: t.StepArgs(engine.InternalLookup, dst), Key: 1}
+	} else {
 		steps = steps[:1]
 	}
 	t.Do(steps)
@@ -357,6 +359,8 @@ var copySpec = command.Spec{
 	},
 }
 
+var copyToEvent = []byte("copy_to")
+
 func copyKey(t *saga.Tx) {
 	db, replace, ok := parseCopy(t)
 	if !ok {
@@ -377,7 +381,8 @@ func copyKey(t *saga.Tx) {
 		t.Out.Int(1)
 		return
 	}
-	put := []saga.Step{{Cmd: t.Find("~put"), Args: [][]byte{nil, dst, value.image, []byte("copy_to")}, Key: 1}}
+	put := t.Steps(1)
+	put[0] = saga.Step{Cmd: t.Find("~put"), Args: t.StepArgs(nil, dst, value.image, copyToEvent), Key: 1}
 	if selected := t.DB; db != selected {
 		t.DB = db
 		t.Do(put) // DoAtPrepare would run the step after t.DB has been restored

@@ -30,8 +30,16 @@ func stepImage(c *engine.Ctx) {
 	}
 }
 
+// imageScratch is the buffer in which an image is built.
+type imageScratch []byte
+
 func writeImage(c *engine.Ctx, r data.Ref) {
-	c.Out.Bulk(c.KS.AppendImage(binary.LittleEndian.AppendUint64(nil, uint64(c.KS.Expiry(r))), r))
+	scratch := engine.Scratch[imageScratch](c)
+	image := c.KS.AppendImage(binary.LittleEndian.AppendUint64((*scratch)[:0], uint64(c.KS.Expiry(r))), r)
+	c.Out.Bulk(image)
+	if cap(image) <= engine.MaxScratchBytes {
+		*scratch = image
+	}
 }
 
 // ImageExpiry returns the expiry stored in an image's header.
