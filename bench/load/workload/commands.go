@@ -32,7 +32,8 @@ func fixedCostWorkloads(shape Shape) []Workload {
 			Prefill: prefillCollections([]string{"DEL", key("todo"), key("done")}, list("todo"), list("done"))},
 		{Name: "SMOVE", Description: "move a member to another set and back",
 			Request: [][]string{
-				{"SMOVE", key("here"), key("there"), memberName(0)}, {"SMOVE", key("there"), key("here"), memberName(0)},
+				{"SMOVE", key("here"), key("there"), memberName(0)},
+				{"SMOVE", key("there"), key("here"), memberName(0)},
 			},
 			Prefill: prefillCollections(set("here", 0), set("there", elements))},
 		{Name: "MSETNX", Description: "create 2 keys", Request: singleCommand("MSETNX", newKey, value, newKey, value)},

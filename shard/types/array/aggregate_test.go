@@ -17,7 +17,8 @@ func TestBlocksMatchElements(t *testing.T) {
 	integers := func(limit int64) *rapid.Generator[string] {
 		return rapid.Map(rapid.Int64Range(-limit/8, limit), func(n int64) string { return strconv.FormatInt(n, 10) })
 	}
-	rare := rapid.OneOf(integers(math.MaxInt64), rapid.StringMatching(`[-+0-9/:.e\x00°]{0,9}`), rapid.StringMatching(`1{70}`))
+	rare := rapid.OneOf(integers(math.MaxInt64), rapid.StringMatching(`[-+0-9/:.e\x00°]{0,9}`),
+		rapid.StringMatching(`1{70}`))
 	rapid.Check(t, func(t *rapid.T) {
 		var a sparse.Array
 		common := rapid.SampledFrom([]*rapid.Generator[string]{
