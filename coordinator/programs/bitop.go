@@ -235,21 +235,14 @@ const bytesPerElementCost = 1 << 10
 func largeBitop(t *saga.Tx, op *bitOperation, sources *sourceStrings) {
 	restartIfSlow(t, sources.longest)
 	defer sources.release()
-	unpinned := 0
 	for i := range sources.large {
-		s := &sources.large[i]
-		if s.tryPin(t); !s.pinned {
-			unpinned++
-		}
-	}
-	chunkSize := sources.longest
-	if perStep := t.Env().Chunks.BytesPerStep; unpinned > 0 {
-		chunkSize = max(perStep/unpinned, min(perStep, foldBlock))
+		sources.large[i].tryPin(t)
 	}
 	result := newLargeString(sources.longest)
 	defer result.release()
-	for from := 0; from < result.size; from += chunkSize {
-		to, mark := min(from+chunkSize, result.size), t.Mark()
+	for from, to := 0, 0; from < result.size; from = to {
+		mark := t.Mark()
+		to = sources.chunkEnd(t, from)
 		op.compute(result.bytes[from:to], sources.chunks(t, from, to))
 		t.DropReplies(mark)
 	}

@@ -42,6 +42,23 @@ func (src *sourceStrings) load(t *saga.Tx) {
 	}
 }
 
+// chunkEnd returns the end of the chunks that start at from. The sources that are not pinned and reach that far share
+// one step's worth of bytes.
+func (src *sourceStrings) chunkEnd(t *saga.Tx, from int) int {
+	fetched := 0
+	for i := range src.large {
+		if s := &src.large[i]; !s.pinned && from < s.size {
+			fetched++
+		}
+	}
+	if fetched == 0 {
+		return src.longest
+	}
+	const minChunkBytes = 4 << 10
+	perStep := t.Env().Chunks.BytesPerStep
+	return min(from+max(perStep/fetched, min(perStep, minChunkBytes)), src.longest)
+}
+
 // chunks returns the part of each source that lies within [from, to). The result is valid until the program drops its
 // replies.
 func (src *sourceStrings) chunks(t *saga.Tx, from, to int) [][]byte {
