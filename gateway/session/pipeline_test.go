@@ -9,6 +9,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+
+	"github.com/troupedb/troupe/cmd/server"
 )
 
 // pipeline is a list of commands that a client sends in one write.
@@ -51,7 +53,8 @@ const (
 // In a cluster of three nodes, shard i is on node i mod 3. The client is connected to node 0.
 func TestRoundTripsOfPipelines(t *testing.T) {
 	t.Parallel()
-	tc, proxies := newProxiedCluster(t, 3)
+	// With several loops, messages and commands would use different connections, which the proxies count separately.
+	tc, proxies := newProxiedCluster(t, 3, func(cfg *server.Config) { cfg.Loops = 1 })
 	c, sha := tc.dial(0), ""
 	for i := range tc.nodes { // Without a catalog, each node has its own scripts and functions.
 		sha = strings.TrimPrefix(tc.dial(i).do("SCRIPT", "LOAD", declaredIncr), "$")

@@ -5,13 +5,15 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/cmd/server"
 	"github.com/troupedb/troupe/shard/reply"
 )
 
 // Cheap reads that were in flight on a failed node are retried on the promoted replica. Expensive reads are not
 // retried, because they may have caused the failure.
 func TestExpensiveRequestIsNotRetriedAfterFailover(t *testing.T) {
-	tc := newTestCluster(t, 3, false)
+	// With one loop the requests share a peer connection, so each has arrived by the time that the next one is counted.
+	tc := newTestCluster(t, 3, false, func(cfg *server.Config) { cfg.Loops = 1 })
 	tc.changeTopology(func(topo *topology.Topology) {
 		topo.ReplicationFactor, topo.Members[1].InSync[0] = 2, topology.Replica{Member: 3, IncarnationID: 3}
 	})

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/cmd/server"
 )
 
 // lossyProxy forwards the peer connections of one node, and can drop a response on its way back.
@@ -31,11 +32,11 @@ type lossyProxy struct {
 const batchMarker = "key"
 
 // newProxiedCluster starts n nodes, each behind a proxy.
-func newProxiedCluster(t testing.TB, n int) (*testCluster, []lossyProxy) {
+func newProxiedCluster(t testing.TB, n int, change ...func(*server.Config)) (*testCluster, []lossyProxy) {
 	proxies := make([]lossyProxy, n)
 	return newTestClusterWithPorts(t, n, false, func(node, port int) int {
 		return proxies[node].listen(t, port)
-	}), proxies
+	}, change...), proxies
 }
 
 // triggered reports whether b contains the string stored in trigger. If it does, the trigger is cleared.
