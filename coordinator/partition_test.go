@@ -65,6 +65,7 @@ func (f *fixture) exchange(p *fakePeers, req *engine.SagaRequest) engine.Respons
 	p.mu.Lock()
 	earlier := len(p.responses)
 	p.mu.Unlock()
+	defer f.sagas.FinishRequest(req)
 	resp := f.sagas.HandleRequest(req)
 	f.waitFor("a response", func() bool {
 		p.mu.Lock()

@@ -86,16 +86,17 @@ func unavailableResponse(
 const connectTimeoutMillis = 5000
 
 // HandleRequest executes a request from another node. It returns the response if that is available immediately, and nil
-// otherwise.
+// otherwise. The response is valid until the caller calls FinishRequest, which it must do in either case.
 func (cs *Coordinators) HandleRequest(req *engine.SagaRequest) *engine.SagaResponse {
-	resp := cs.dispatcher.Handle(req)
-	if resp == nil {
-		return nil
+	resp := cs.dispatcher.HandleRemote(req)
+	if resp != nil {
+		resp.From = cs.env.Incarnation()
 	}
-	stamped := *resp // A probe on another connection may be copying the dispatcher's own response.
-	stamped.From = cs.env.Incarnation()
-	return &stamped
+	return resp
 }
+
+// FinishRequest ends the caller's use of the response that HandleRequest has returned for req.
+func (cs *Coordinators) FinishRequest(req *engine.SagaRequest) { cs.dispatcher.Finish(req) }
 
 // Fence fails the sagas of this node's clients. It is called when the node is no longer allowed to serve them.
 func (cs *Coordinators) Fence() {

@@ -66,6 +66,7 @@ func benchmarkRequest(b *testing.B, f *fixture, name string, attempt *uint32) {
 		if resp := f.sagas.HandleRequest(req); resp == nil || resp.Kind != engine.ResponseRan {
 			b.Fatalf("%+v", resp)
 		}
+		f.sagas.FinishRequest(req)
 		f.commitRequest(req)
 	}
 	b.ReportMetric(float64((processCPU(b)-before).Nanoseconds())/float64(b.N), "cpu-ns/op")

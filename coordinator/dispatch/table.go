@@ -41,6 +41,8 @@ type attempt struct {
 	round   Round          // the latest round
 	delayed []*engine.Task // the tasks of that round that have finished after waiting
 	release Release
+	// borrowed is the number of the round whose response the caller may be encoding, or 0; see D5.
+	borrowed uint32
 
 	silentTicks int           // ticks since the coordinator was last heard from
 	silentSince time.Duration // the monotonic time of the first of those ticks
@@ -143,6 +145,17 @@ func (t *Table) Dispatched(r *Round) Action {
 	return Action{Response: a.completeRound()}
 }
 
+// Borrow records that the caller will encode the response to a RequestRun for another node (D5). The caller must call
+// it together with the Step that has returned the Round, and must call Return afterward.
+func (t *Table) Borrow(req *engine.SagaRequest) { t.attempts[req.Saga].borrowed = req.Round }
+
+// Return undoes Borrow. It does nothing if the attempt has ended or has begun another round.
+func (t *Table) Return(req *engine.SagaRequest) {
+	if a := t.find(req.Saga, req.Attempt); a != nil && a.borrowed == req.Round {
+		a.borrowed = 0
+	}
+}
+
 // TaskDone handles a task of a Round that has finished after waiting, and retains it. If that completes the round, it
 // returns the response, which the caller owns.
 func (t *Table) TaskDone(task *engine.Task) *engine.SagaResponse {
@@ -174,7 +187,7 @@ func (t *Table) probe(req *engine.SagaRequest) *engine.SagaResponse {
 	switch a := t.heardFrom(req); {
 	case a == nil || a.round.number != req.Round:
 		return newResponse(req, engine.ResponseRejected)
-	case a.isDispatching() || a.state == waiting:
+	case a.isDispatching() || a.state == waiting || a.borrowed == req.Round: // D5
 		return newResponse(req, engine.ResponseWaiting)
 	default:
 		return a.round.response.Clone() // The recipient of the first response may still be reading it.

@@ -25,6 +25,7 @@ var rewrite = flag.Bool("rewrite", false, "regenerate the expected output in the
 //	run ROUND SHARDS [busy=SHARDS] [fail=SHARDS] [vote] [pause]  "pause" stops before Table.Dispatched
 //	resume                              calls Table.Dispatched for a paused round
 //	finish SHARD [fail=SHARD]           finishes the task that waits on a busy shard
+//	borrow ROUND, return ROUND          call Table.Borrow and Table.Return
 //	probe ROUND, keep-locks, commit, coordinator-gone, begin
 //	abort SHARDS [busy=SHARDS] [fail=SHARDS] [retry]
 //	decide [busy=0] [fail=0]            asks the home, which is shard 0 and shares the log
@@ -108,6 +109,10 @@ func (n *testNode) run(a args) string {
 		n.perform(n.table.Dispatched(n.paused))
 	case "finish":
 		n.waiting[a.numbers(1)[0]]()
+	case "borrow":
+		n.table.Borrow(&engine.SagaRequest{Saga: testSaga, Attempt: 1, Round: uint32(a.numbers(1)[0])})
+	case "return":
+		n.table.Return(&engine.SagaRequest{Saga: testSaga, Attempt: 1, Round: uint32(a.numbers(1)[0])})
 	case "committed":
 		n.table.Committed(&txn.Message{Kind: txn.Commit, Txn: testTxn, Saga: testSaga})
 	case "tick":

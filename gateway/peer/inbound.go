@@ -426,6 +426,7 @@ func (c *inboundConn) handleSagaRequest(content []byte) error {
 		if req.Now = c.now; req.Kind == engine.RequestRun {
 			c.net.Evict(nil)
 		}
+		defer c.net.sagas.FinishRequest(req)
 		resp = c.net.sagas.HandleRequest(req)
 	case !errors.Is(err, errOtherTopology):
 		return err

@@ -34,6 +34,8 @@ type Sagas interface {
 	// HandleRequest executes a saga request without retaining it. It returns nil if there is no response, or if the
 	// response will be sent later.
 	HandleRequest(req *engine.SagaRequest) *engine.SagaResponse
+	// FinishRequest must follow HandleRequest, once the response has been encoded and before it is sent.
+	FinishRequest(req *engine.SagaRequest)
 	// HandleResponseOn delivers a saga response. It is called on the event loop that received it, and the response is
 	// only valid during the call.
 	HandleResponseOn(loop any, resp *engine.SagaResponse)

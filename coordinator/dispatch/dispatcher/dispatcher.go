@@ -70,12 +70,35 @@ func (d *Dispatcher) stripe(id engine.SagaID) *stripe {
 // Handle executes a request. If the response is available immediately, Handle returns it. The caller may use it until
 // the saga's next request to this node. Otherwise Handle returns nil, and any response is sent later through the Host.
 func (d *Dispatcher) Handle(req *engine.SagaRequest) *engine.SagaResponse {
+	return d.handle(req, false)
+}
+
+// HandleRemote is Handle for a request from another node. The caller may use the response until it calls Finish, which
+// it must do before the response leaves this node, and also if there is none.
+func (d *Dispatcher) HandleRemote(req *engine.SagaRequest) *engine.SagaResponse {
+	return d.handle(req, true)
+}
+
+// Finish ends the caller's use of the response that HandleRemote has returned for req.
+func (d *Dispatcher) Finish(req *engine.SagaRequest) {
+	if req.Kind == engine.RequestRun { // Other responses share no memory with the table.
+		s := d.stripe(req.Saga)
+		s.mu.Lock()
+		s.table.Return(req)
+		s.mu.Unlock()
+	}
+}
+
+func (d *Dispatcher) handle(req *engine.SagaRequest, remote bool) *engine.SagaResponse {
 	if req.Kind == engine.RequestRun {
 		d.host.Log().ConfirmRead() // Responses and the replies of sagas wait for the end of the log.
 	}
 	s := d.stripe(req.Saga)
 	s.mu.Lock()
 	action := s.table.Step(req)
+	if remote && action.Round != nil {
+		s.table.Borrow(req)
+	}
 	s.mu.Unlock()
 	return s.perform(&action, req.Now)
 }
