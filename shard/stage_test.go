@@ -114,7 +114,6 @@ func TestStagedChanges(t *testing.T) {
 			default:
 				s.run(&engine.Task{Kind: engine.TaskAbort})
 			}
-			tickFor(s.Harness, 1)
 			if s.log.Flush(); s.largestRecord >= 2*stagedChunk {
 				t.Errorf("%s: a record has %d bytes", state, s.largestRecord)
 			}

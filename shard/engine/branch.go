@@ -390,6 +390,7 @@ func (e *Engine) endBranch(b *branch, kind TaskKind) {
 		}
 		e.notifyRecorders()
 	}
+	e.unstage(b)
 	// A saga whose commit has been lost ends with TaskAbort, although its client may have its reply.
 	if kind != TaskRetry && !b.readOnly {
 		e.stampLockedKeys(b.saga)

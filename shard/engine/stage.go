@@ -19,8 +19,19 @@ func (e *Engine) stage(b *branch) {
 	e.outbox.beginSaga()
 }
 
-// isRunning reports whether an attempt has a branch on the shard. Staged changes are dropped at the first tick at which
-// it has none, which covers commits, aborts, and the attempts that a previous primary left behind.
+// unstage drops the staged changes of a branch whose outcome has been logged. That must happen before its locks are
+// released, because a seal or a snapshot that is waiting for them would otherwise copy all chunks in one step.
+func (e *Engine) unstage(b *branch) {
+	if e.outbox.log == nil {
+		return
+	}
+	if op := e.KS.Txns.Unstage(txn.Attempt{Saga: uint64(b.saga), Number: b.attempt}); op != nil {
+		e.outbox.log.LogTableChanges(op)
+	}
+}
+
+// isRunning reports whether an attempt has a branch on the shard. A tick drops the staged changes of any other attempt,
+// which a previous primary has left behind.
 func (e *Engine) isRunning(a txn.Attempt) bool {
 	b := e.branches.live.Get(SagaID(a.Saga))
 	return b != nil && b.attempt == a.Number

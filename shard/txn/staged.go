@@ -49,13 +49,22 @@ func (t *Tables) StagedBytes() (n int) {
 	return n
 }
 
+// Unstage deletes the staged changes of an attempt. It returns the operation that must be logged, or nil if there were
+// none.
+func (t *Tables) Unstage(a Attempt) (op []byte) {
+	if t.staged[a] == nil {
+		return nil
+	}
+	t.deleteStaged(a)
+	return appendAttempt([]byte{opUnstage}, a)
+}
+
 // DropStaged deletes the staged changes of the attempts that are no longer running on the shard. A prepared attempt
 // counts as running.
 func (t *Tables) DropStaged(running func(Attempt) bool, out *Actions) {
 	for _, a := range t.stagedAttempts() {
 		if !running(a) {
-			t.deleteStaged(a)
-			out.Log = appendAttempt(append(out.Log, opUnstage), a)
+			out.Log = append(out.Log, t.Unstage(a)...)
 		}
 	}
 }
