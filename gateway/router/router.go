@@ -215,6 +215,7 @@ func (rt *Router) RunCall(call *saga.Call, replyToClient bool) Outcome {
 		call.Out.Error(admission.ErrFenced)
 		return Completed
 	case pipelined && rt.canChain(call):
+		rt.node.Stats.CoordinatedSagas.Add(1)
 		rt.chain(call, rt.begin(call.Cmd, rt.topo))
 		return InFlight
 	case !pipelined && rt.runInline(call):
