@@ -84,6 +84,19 @@ func TestEveryWorkloadOnClusterWithBothPeers(t *testing.T) {
 	}
 }
 
+func TestReplicatedPeer(t *testing.T) {
+	slowtest.Skip(t)
+	server := liveTarget(t)
+	cfg := tinyConfig(server.Addr)
+	cfg.Workloads, cfg.Peers, cfg.PeerReplicas, cfg.Flush = []string{"SET"}, []string{PeerReplicated}, 1, true
+	cfg.Out = filepath.Join(t.TempDir(), "r.json")
+	mustRun(t, cfg)
+	peer := readReport(t, cfg.Out).Peers[0]
+	if len(peer.PIDs) != 2 || strings.Contains(peer.Addr, ",") || !strings.HasSuffix(peer.Name, " replicated") {
+		t.Errorf("the peer is %+v, want two processes of which one receives load", peer)
+	}
+}
+
 // With a standalone target and a Redis Cluster peer, only the peer gets hash tags.
 func TestClusterPeerWithStandaloneTarget(t *testing.T) {
 	slowtest.Skip(t)

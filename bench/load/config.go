@@ -31,12 +31,13 @@ const (
 )
 
 // Kinds of peers. In this package, a peer is a server that the target is compared with. It is written as KIND=PATH,
-// where PATH is its binary. PeerRedis and PeerCluster accept any binary that takes redis-server's options, and use
+// where PATH is its binary. All but PeerTroupe accept any binary that takes redis-server's options, and use
 // defaultPeerBinary if PATH is omitted.
 const (
-	PeerRedis   = "redis"   // a single server
-	PeerCluster = "cluster" // a Redis Cluster of three primaries and their replicas
-	PeerTroupe  = "troupe"  // another Troupe binary
+	PeerRedis      = "redis"      // a single server
+	PeerReplicated = "replicated" // a single primary and its replicas
+	PeerCluster    = "cluster"    // a Redis Cluster of three primaries and their replicas
+	PeerTroupe     = "troupe"     // another Troupe binary
 
 	defaultPeerBinary = "redis-server"
 )
@@ -47,7 +48,8 @@ func parsePeer(peer string) (kind, binary string, ok bool) {
 	if !hasPath && kind != PeerTroupe {
 		binary = defaultPeerBinary
 	}
-	return kind, binary, binary != "" && (kind == PeerRedis || kind == PeerCluster || kind == PeerTroupe)
+	known := slices.Contains([]string{PeerRedis, PeerReplicated, PeerCluster, PeerTroupe}, kind)
+	return kind, binary, known && binary != ""
 }
 
 // Limits on the configuration.
@@ -89,6 +91,8 @@ type Config struct {
 	// TargetNodes is the size of a cluster to start with Launch and use as the target. If it is 0, the target is
 	// already running.
 	TargetNodes int
+	// Persist gives those nodes, and those of a PeerTroupe, a log on disk.
+	Persist bool
 	// Gateways is the number of the TargetNodes that clients connect to, or 0 for all of them. It also applies to a
 	// PeerTroupe. CPU time and memory are still summed over all nodes.
 	Gateways int
@@ -146,7 +150,7 @@ type Config struct {
 	KeepKeys bool
 	// Peers lists the servers to start and compare with the target, such as "redis" or "cluster=PATH".
 	Peers []string
-	// PeerReplicas is the number of replicas of each primary in a PeerCluster.
+	// PeerReplicas is the number of replicas of each primary in a PeerReplicated or a PeerCluster.
 	PeerReplicas int
 
 	// FillKeys is the number of 16-byte keys that "fill" writes, and FillValueSize is the size of their values in
@@ -227,6 +231,9 @@ func (c *Config) validateTarget() error {
 		errs = append(errs, fmt.Errorf("--target-cluster %d: must be between 1 and %d, or 0 to benchmark a "+
 			"running server", c.TargetNodes, maxTargetNodes))
 	}
+	if c.Persist && c.TargetNodes == 0 {
+		errs = append(errs, errors.New("--persist requires --target-cluster"))
+	}
 	switch {
 	case c.Gateways == 0:
 	case c.TargetNodes == 0:
@@ -259,7 +266,8 @@ func (c *Config) validatePeers() error {
 	}
 	for i, name := range c.Peers {
 		if _, _, ok := parsePeer(name); !ok {
-			errs = append(errs, fmt.Errorf("--peer %q: expected redis[=PATH], cluster[=PATH] or troupe=PATH", name))
+			errs = append(errs, fmt.Errorf(
+				"--peer %q: expected redis[=PATH], replicated[=PATH], cluster[=PATH] or troupe=PATH", name))
 		}
 		if slices.Contains(c.Peers[:i], name) {
 			errs = append(errs, fmt.Errorf("--peer %q: listed more than once", name))

@@ -155,6 +155,8 @@ func (r *run) startPeer(ctx context.Context, peer string) (err error) {
 	switch kind {
 	case PeerRedis:
 		s.started, err = target.StartPeer(ctx, peer, binary, maxClients)
+	case PeerReplicated:
+		s.started, err = target.StartReplicatedPeer(ctx, peer, binary, c.PeerReplicas, maxClients)
 	case PeerCluster:
 		s.slotAware, s.hashTags = true, true
 		s.started, err = target.StartCluster(ctx, peer, binary, c.PeerReplicas, maxClients)
@@ -168,8 +170,8 @@ func (r *run) startPeer(ctx context.Context, peer string) (err error) {
 	s.Group = s.started.Group
 	name := s.Version()
 	switch kind {
-	case PeerCluster:
-		name += " cluster"
+	case PeerReplicated, PeerCluster:
+		name += " " + kind
 	case PeerTroupe:
 		name = filepath.Base(binary)
 	}

@@ -24,10 +24,10 @@ A default run takes a minute or two and shows the time remaining.
 
 --peer starts a redis-server on this machine and benchmarks it in alternating
 rounds with the target. --peer redis=PATH starts that binary instead, such as
-another Redis version or valkey-server. --peer cluster or cluster=PATH starts a
-Redis Cluster of three primaries with --peer-replicas replicas each, and
---peer troupe=PATH starts another Troupe binary. Separate several peers with
-commas.
+another Redis version or valkey-server. --peer replicated[=PATH] also gives it
+--peer-replicas replicas. --peer cluster[=PATH] starts a Redis Cluster of three
+primaries with that many replicas each, and --peer troupe=PATH starts another
+Troupe binary. Separate several peers with commas.
 
 --watch-latency instead sends a steady load and prints latency and errors every
 second, for observing a cluster during a failover or a rebalance.
@@ -109,7 +109,9 @@ func configureLaunch(cfg *load.Config) error {
 	if err != nil {
 		return fmt.Errorf("cannot locate this executable: %w", err)
 	}
-	cfg.Launch = target.TroupeLaunch(program, "--dir={dir}")
+	if cfg.Launch = target.TroupeLaunch(program); cfg.Persist {
+		cfg.Launch.Args = append(cfg.Launch.Args, "--dir={dir}")
+	}
 	if cfg.SlotAware { // Such clients keep one slot map for a whole measurement.
 		cfg.Launch.Args = append(cfg.Launch.Args, "--auto-split=no")
 	}
@@ -151,21 +153,24 @@ func serverFlags(f *pflag.FlagSet, cfg *load.Config) {
 	f.IntVar(&cfg.TargetNodes, "target-cluster", cfg.TargetNodes,
 		"start a temporary cluster of `n` Troupe nodes and benchmark that\n"+
 			"the variables TROUPE_SHARDS and TROUPE_REPLICATION_FACTOR apply to it")
+	f.BoolVar(&cfg.Persist, "persist", cfg.Persist,
+		"give the temporary Troupe nodes a --dir, so that they log every change; Redis peers never do")
 	f.IntVar(&cfg.Gateways, "gateways", cfg.Gateways,
 		"connect the clients to only `n` nodes of the temporary cluster; 0 uses all nodes")
 	f.IntVar(&cfg.TargetPID, "target-pid", cfg.TargetPID,
 		"process `id` of the server; by default it is taken from INFO")
 	f.BoolVar(&cfg.Flush, "flush", cfg.Flush, "delete all data on the server before each workload")
 	f.BoolVar(&cfg.KeepKeys, "keep", cfg.KeepKeys, "do not delete the benchmark's keys at the end")
-	setSection(f, "Target", "addrs", "target-cluster", "gateways", "target-pid", "flush", "keep")
+	setSection(f, "Target", "addrs", "target-cluster", "persist", "gateways", "target-pid", "flush", "keep")
 }
 
 func peerFlags(f *pflag.FlagSet, cfg *load.Config) {
 	f.Var(peerList{&cfg.Peers}, "peer",
-		"comma-separated `servers` to compare with: redis[=PATH] (the default), cluster[=PATH] or troupe=PATH")
+		"comma-separated `servers` to compare with: redis[=PATH] (the default), replicated[=PATH], cluster[=PATH] "+
+			"or troupe=PATH")
 	f.Lookup("peer").NoOptDefVal = load.PeerRedis
 	f.IntVar(&cfg.PeerReplicas, "peer-replicas", cfg.PeerReplicas,
-		"`number` of replicas of each primary in a cluster peer")
+		"`number` of replicas of each primary in a replicated or cluster peer")
 	setSection(f, "Comparison", "peer", "peer-replicas")
 }
 

@@ -100,7 +100,7 @@ func (s *Started) WaitForReplicas(ctx context.Context) error {
 		if !replica.replica {
 			continue
 		}
-		primary, err := s.Servers[i%clusterPrimaries].info("replication")
+		primary, err := s.Servers[i%len(s.Endpoints)].info("replication")
 		if err != nil {
 			return err
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"os/exec"
 	"strconv"
 )
@@ -54,6 +55,46 @@ func StartPeer(ctx context.Context, name, binary string, maxClients int) (*Start
 		return nil, errors.Join(err, s.Stop())
 	}
 	return s, nil
+}
+
+// StartReplicatedPeer is like StartPeer, but also starts the given number of replicas and waits until they are in sync.
+// Only the primary receives load, but all processes are measured.
+func StartReplicatedPeer(ctx context.Context, name, binary string, replicas, maxClients int) (*Started, error) {
+	path, err := findRedis(binary)
+	if err != nil {
+		return nil, err
+	}
+	s := &Started{Replicas: replicas}
+	if err := s.startRedis(path, 1+replicas, maxClients, false); err != nil {
+		return nil, err
+	}
+	if err := s.followFirst(ctx, name); err != nil {
+		return nil, errors.Join(err, s.Stop())
+	}
+	return s, nil
+}
+
+// followFirst makes all other processes replicas of the first, and attaches to them.
+func (s *Started) followFirst(ctx context.Context, name string) error {
+	host, port, err := net.SplitHostPort(s.programs[0].addr)
+	if err != nil {
+		return err
+	}
+	command := []string{"CONFIG", "SET", "repl-diskless-sync-delay", "0"}
+	for _, p := range s.programs {
+		if err := p.waitForPing(ctx); err != nil {
+			return err
+		}
+		if err := p.runCommands(ctx, [][]string{command}); err != nil {
+			return err
+		}
+		command = []string{"REPLICAOF", host, port}
+	}
+	if err := s.attach(ctx, name); err != nil {
+		return err
+	}
+	s.Endpoints = s.Endpoints[:1]
+	return s.WaitForReplicas(ctx)
 }
 
 func findRedis(binary string) (string, error) {
