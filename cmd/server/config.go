@@ -40,7 +40,7 @@ type Config struct {
 	// ClusterEnabled makes Port serve cluster-mode clients. A separate cluster-mode port is then opened only if
 	// ClusterModePort is set.
 	ClusterEnabled bool
-	Shards         int
+	Shards         int  // initial number of shards in a new cluster; 0 means DefaultShards
 	Loops          int  // number of event loops; 0 means DefaultLoops
 	Portable       bool // see eventloop.Options
 	ColdKeys       int  // see coordinator.Options
@@ -131,7 +131,7 @@ const (
 
 // DefaultConfig returns the default startup configuration.
 func DefaultConfig() Config {
-	return Config{Bind: "127.0.0.1", Port: 6379, Shards: DefaultShards, ClientConfig: ClientConfig{
+	return Config{Bind: "127.0.0.1", Port: 6379, ClientConfig: ClientConfig{
 		MaxClients: 10000, EnableDebug: "no", MaxMemoryPolicy: "noeviction",
 	}}
 }
@@ -143,7 +143,7 @@ func (c *Config) Validate() error {
 		return fmt.Errorf("--port %d: must be between 0 (any free port) and 65535", c.Port)
 	case c.ClusterModePort < 0 || c.ClusterModePort > 65535:
 		return fmt.Errorf("--cluster-mode-port %d: must be between 0 (any free port) and 65535", c.ClusterModePort)
-	case c.Shards < 1 || c.Shards > maxShards:
+	case c.Shards < 0 || c.Shards > maxShards:
 		return fmt.Errorf("--shards %d: must be between 1 and %d", c.Shards, maxShards)
 	case c.MaxClients < 1 || c.MaxClients > maxMaxClients:
 		return fmt.Errorf("--maxclients %d: must be between 1 and %d", c.MaxClients, maxMaxClients)
@@ -162,8 +162,19 @@ func (c *Config) Validate() error {
 	return nil
 }
 
-// DefaultShards is the number of shards with which a cluster starts by default. It was chosen by benchmarking.
-const DefaultShards = 16
+// DefaultShards returns the number of shards with which a node that has the given number of event loops starts a
+// cluster. Two loops must wait for each other whenever their commands share a shard, which with 16 shards is almost
+// always the case for ten keys. More shards make a command on several keys more expensive, however, so a single loop
+// gets few. The numbers were chosen with `troupe bench loops`.
+func DefaultShards(loops int) int {
+	switch {
+	case loops == 1:
+		return 16
+	case loops < 8:
+		return 128
+	}
+	return 256
+}
 
 // DefaultLoops returns the default number of event loops, which is one per two CPUs. With fewer loops than CPUs, each
 // loop handles more work per wakeup.
@@ -215,5 +226,6 @@ type DumpConfig struct {
 
 // initialSlots returns the shards of a new cluster, or of a node without one.
 func (c *Config) initialSlots() *topology.Slots {
-	return cmp.Or(c.Test.Slots, topology.EvenSlots(c.Shards).WithKeyPatterns(c.KeyPatterns))
+	shards := cmp.Or(c.Shards, DefaultShards(cmp.Or(c.Loops, DefaultLoops())))
+	return cmp.Or(c.Test.Slots, topology.EvenSlots(shards).WithKeyPatterns(c.KeyPatterns))
 }

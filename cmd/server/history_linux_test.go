@@ -29,7 +29,7 @@ func TestHistoryOfCluster(t *testing.T) {
 	t.Parallel()
 	configs := bootstrapConfigs(t, 3)
 	for i := range configs {
-		configs[i].Shards, configs[i].Cluster.ReplicationFactor = server.DefaultConfig().Shards, 2
+		configs[i].Shards, configs[i].Cluster.ReplicationFactor = server.DefaultShards(configs[i].Loops), 2
 	}
 	configs[2].Loops = 1
 	nodes, clients := joinAll(t, configs)

@@ -44,8 +44,9 @@ func (m *memberFlags) add(f *pflag.FlagSet) {
 	f.StringVar(&m.Cluster, "cluster", "troupe", "cluster `name`; nodes with a different cluster name are ignored")
 	f.StringVar(&m.Name, "name", "", "`name` of this node (default: its address and port)")
 	f.StringVar(&m.Zone, "zone", "", "`name` of this node's rack or data center; shards are spread across zones")
-	f.IntVar(&m.shards, "shards", server.DefaultShards,
-		"initial `number` of shards in a new cluster, 1 to 1024\nshards split as the cluster and its data grow")
+	f.IntVar(&m.shards, "shards", 0,
+		"initial `number` of shards in a new cluster, 1 to 1024 (default: 16 to 256, depending on --io-threads)\n"+
+			"shards split as the cluster and its data grow")
 	f.StringVar(&m.keyPatterns, "key-patterns", "",
 		"space-separated key `patterns` of a new cluster, such as 'bull:*:'\nthe matching part of a key acts as its "+
 			"hash tag. TROUPE KEY-PATTERN changes them later")
@@ -94,6 +95,9 @@ var errTLSRequired = errors.New("nodes that communicate over a network need --tl
 
 // apply builds the node's cluster configuration from the flags.
 func (m *memberFlags) apply(cfg *server.Config, cmd *cobra.Command) error {
+	if cmd.Flags().Changed("shards") && m.shards == 0 {
+		return fmt.Errorf("--shards 0: must be between 1 and %d", topology.MaxShards)
+	}
 	cfg.Shards, cfg.Progress = m.shards, startupReporter(cmd.OutOrStdout(), time.Now)
 	patterns, err := topology.NewKeyPatterns(strings.Fields(m.keyPatterns)...)
 	if err != nil {

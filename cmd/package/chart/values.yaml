@@ -10,8 +10,9 @@ image:
   pullPolicy: IfNotPresent
   pullSecrets: []
 
-# Both values apply only when the cluster is bootstrapped. Shards split as the cluster grows.
-shards: 16
+# Both values apply only when the cluster is bootstrapped. Shards split as the cluster grows. The default of 0 lets the
+# first node choose the number of shards that suits its CPUs.
+shards: 0
 replicationFactor: 2
 
 # Additional flags for `troupe node`, such as maxmemory: 2gb. Quote numbers, "yes" and "no".

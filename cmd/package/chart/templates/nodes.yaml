@@ -43,7 +43,9 @@ spec:
             - --join={{ $name }}-nodes:{{ .Values.ports.gossip }}
             # Capped at three, so that scaling a cluster of three or more nodes does not restart its pods.
             - --bootstrap-expect={{ .Values.replicas | min 3 | max 1 }}
-            - --shards={{ .Values.shards }}
+            {{- with .Values.shards }}
+            - --shards={{ . }}
+            {{- end }}
             - --replication-factor={{ .Values.replicationFactor }}
             {{- range $port, $number := .Values.ports }}
             - --{{ ternary "port" (printf "%s-port" (kebabcase $port)) (eq $port "redis") }}={{ $number }}
