@@ -93,7 +93,9 @@ func TestCommandsOfKilledClientDoNotRun(t *testing.T) {
 			c.reset()
 			observer.expect("CLIENT KILL ID "+id, ":1")
 		})
-		observer.expect("GET "+slow, "$x", "PING", "+PONG", "LLEN "+local, ":0")
+		// The observer's event loop has its own peer connection, so its GET can overtake the SET.
+		tc.await("the SET", func() bool { return observer.do("GET", slow) == "$x" })
+		observer.expect("PING", "+PONG", "LLEN "+local, ":0")
 	})
 }
 
