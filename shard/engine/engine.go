@@ -36,7 +36,7 @@ type Event struct {
 // rules that involve several of them.
 type Engine struct {
 	// The fields that most commands write share the first cache line, because each such line has to move whenever
-	// another event loop runs a command on the shard. For the same reason, other fields are written only if they change.
+	// another event loop runs a command on the shard. Other fields are written only if they change.
 	KS *keyspace.Keyspace
 	// Changes counts changes to keys.
 	Changes uint64
@@ -150,8 +150,8 @@ type Request struct {
 	Args [][]byte
 	Out  *reply.Writer
 	Now  int64 // this node's clock, in Unix milliseconds
-	// Scratch, if not nil, is the memory for the command's Ctx. An event loop supplies its own, which stays in the cache
-	// of its core. It must be nil in a request that another goroutine may run.
+	// Scratch, if not nil, is the memory for the command's Ctx. An event loop supplies its own, which stays in the
+	// cache of its core. It must be nil in a request that another goroutine may run.
 	Scratch *Ctx
 	// Client describes the sender. It may be the zero value if none of its options apply.
 	Client Client

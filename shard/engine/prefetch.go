@@ -15,8 +15,8 @@ func (e *Engine) PrefetchFields() {
 	data.PrefetchFields(&e.assignment, &e.keyCounts.keys)
 }
 
-// PrefetchForCommand starts loading the lines besides the engine's first that a command writes on any key. writes is set
-// if the command may change the key. The caller must hold the shard's mailbox lock.
+// PrefetchForCommand starts loading the lines besides the engine's first that a command writes on any key. writes is
+// set if the command may change the key. The caller must hold the shard's mailbox lock.
 func (e *Engine) PrefetchForCommand(writes bool) {
 	if data.PrefetchForWrite(e.KS); writes {
 		data.PrefetchForWrite(&e.stamps.ring[e.stamps.next%stampRingSize])
