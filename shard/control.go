@@ -58,9 +58,19 @@ func (h *Handle) TryTick(now int64) (ran, hasMore bool) {
 	if !h.TryLock() {
 		return false, false
 	}
-	h.mailbox.Invoke(operation(func(e *engine.Engine) { hasMore = h.tick(e, now) }))
+	if !h.engine.TickIfDormant(now) {
+		hasMore = h.invokeTick(now)
+	}
 	h.Unlock()
 	return true, hasMore
+}
+
+// invokeTick runs one step of background work. The caller must hold the mailbox lock.
+func (h *Handle) invokeTick(now int64) (hasMore bool) {
+	if h.mailbox.Invoke(operation(func(e *engine.Engine) { hasMore = h.tick(e, now) })) && !hasMore {
+		h.engine.CheckDormant(now)
+	}
+	return hasMore
 }
 
 // SendTick posts one step of background work to the shard. If an earlier step is still in the mailbox, SendTick only

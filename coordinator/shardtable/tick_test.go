@@ -1,6 +1,8 @@
 package shardtable
 
 import (
+	"runtime"
+	"strconv"
 	"testing"
 
 	"github.com/troupedb/troupe/actors/topology"
@@ -56,5 +58,27 @@ func TestTicksLeaveKeyCountsUnchanged(t *testing.T) {
 	f.table.Tick(enginetest.StartTime+2000, 0)
 	if after := counts(); after.Keys[0] != 0 || after.Changes == before.Changes {
 		t.Errorf("an expiry changed the counts from %+v to %+v", before, after)
+	}
+}
+
+// TestDormantShardWakes verifies that a command, and a key that can expire, each get the shard its next tick.
+func TestDormantShardWakes(t *testing.T) {
+	f, now := newTopologyFixture(t, localAssignment), int64(enginetest.StartTime)
+	h := f.table.Get(0)
+	keysAfterTick := func() int64 {
+		now += 100
+		for ran := false; !ran; runtime.Gosched() {
+			ran, _ = h.TryTick(now)
+		}
+		return h.Stats().Keys.Load()
+	}
+	keysAfterTick()
+	h.Stats().Keys.Store(-1) // A full tick would correct this.
+	if keysAfterTick() != -1 {
+		t.Error("an unused shard got a full tick")
+	}
+	f.run("SET", "key", "value", "PXAT", strconv.FormatInt(now+150, 10))
+	if first, second := keysAfterTick(), keysAfterTick(); first != 1 || second != 0 {
+		t.Errorf("the shard reports %d and then %d keys, want 1 and then 0", first, second)
 	}
 }

@@ -44,6 +44,7 @@ type Engine struct {
 	Commands  uint64
 	stamps    stampTable
 	abandoned bool // see Abandoned
+	dormant   bool // see CheckDormant
 
 	Stats Stats // safe for concurrent use
 	// LockUpgradeWaits counts how often a saga had to wait to upgrade its shared lock on an expired key; see
@@ -58,6 +59,7 @@ type Engine struct {
 	// State that every command uses.
 	assignment     assignment
 	clock          shardClock
+	dormantSince   int64 // in Unix milliseconds; see CheckDormant
 	cfg            *Config
 	handlers       []Handler
 	plainHandlers  []Handler                          // the original handlers, saved by BeginFeed
@@ -428,6 +430,7 @@ func (e *Engine) FlushEffects() {
 		e.checkInvariants()
 		e.assertPreparedLocks()
 	}
+	e.dormant = false
 	e.outbox.appendLog()
 	if e.memory.limited {
 		e.reportMemory(e.memory.node.granularity.Load())

@@ -151,6 +151,11 @@ func (h *Home) AnswerAsk(ask *Message, out *Actions) {
 	})
 }
 
+// Idle reports whether the home has no transaction and no sweep for Tick to attend to.
+func (h *Home) Idle() bool {
+	return len(h.pending)+len(h.deliveries)+len(h.acked) == 0 && h.sweep == nil
+}
+
 // Tick aborts the transactions whose coordinators have gone silent, repeats unanswered messages, forgets acknowledged
 // decisions, and starts a sweep if one is needed. If the shard is sealed, Tick leaves the tables unchanged.
 func (h *Home) Tick(sealed bool, out *Actions) {
