@@ -389,3 +389,24 @@ func TestRejectedCallRepliesInOrder(t *testing.T) {
 		}
 	})
 }
+
+// INFO asks a node with a busy shard again. A saga would queue for a lock on all of the shard's keys, and so make its
+// other commands wait for any slow transaction.
+func TestInfoDoesNotLockBusyShard(t *testing.T) {
+	tc := newTestCluster(t, 2, false)
+	c, sagas := tc.dial(0), &tc.nodes[0].Server.Stats.CoordinatedSagas
+	for range 5 { // INFO does fall back to a saga if this goroutine is starved while it holds the lock.
+		before := sagas.Load()
+		tc.withLockedShard(1, 1, func(func(int)) {
+			c.send(encodeCommand("INFO", "keyspace"))
+			time.Sleep(50 * time.Millisecond)
+		})
+		if got := c.read(); !strings.Contains(got, "# Keyspace") {
+			t.Fatalf("INFO replied %q", got)
+		}
+		if sagas.Load() == before {
+			return
+		}
+	}
+	t.Error("INFO always ran as a saga")
+}

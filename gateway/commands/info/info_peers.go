@@ -3,6 +3,7 @@ package info
 import (
 	"runtime"
 	"slices"
+	"time"
 
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/admin"
@@ -18,17 +19,32 @@ func needsShardStats(wanted func(*section) bool) bool {
 
 // infoFromPeers implements INFO without cluster totals. If the shards are spread over several nodes, it adds up each
 // node's sum of its shards' statistics. The result is not a point-in-time view across nodes. It reflects all earlier
-// commands, unless the cluster has more than maxExactNodes nodes. If any node cannot provide its sum, INFO falls back
-// to a saga that queries the shards.
+// commands, unless the cluster has more than maxExactNodes nodes. It omits the shards that are unavailable.
+//
+// The sums need no key locks. INFO falls back to a saga only after it has failed to get them for maxStatsWait, because
+// a saga that waits for a slow transaction makes all other commands on that shard wait too.
 func (rp *Reporter) infoFromPeers(s *session.Session, r *session.LocalCall) {
 	srv := s.Server
-	peers := srv.Peers()
-	if len(peers) == 0 || s.Port.ClusterMode || srv.Lease.Fenced() || !needsShardStats(wantedSections(r.Args[1:])) ||
-		len(unavailableShards(srv)) > 0 {
+	if len(srv.Topology.Load().Members) < 2 || srv.PeerNet == nil || s.Port.ClusterMode || srv.Lease.Fenced() ||
+		!needsShardStats(wantedSections(r.Args[1:])) {
 		rp.infoWithTotals(s, r, nil)
 		return
 	}
-	fetch, cached := statsSource(rp.collectStats), 1+len(peers) > maxExactNodes
+	rp.tryInfoFromPeers(s, r, time.Now().Add(maxStatsWait))
+}
+
+const (
+	// maxStatsWait is how long INFO keeps asking for the sums, which fails while a shard is busy or is moving.
+	maxStatsWait = time.Second
+	// statsRetryDelay is the pause between those attempts.
+	statsRetryDelay = 5 * time.Millisecond
+)
+
+func (rp *Reporter) tryInfoFromPeers(s *session.Session, r *session.LocalCall, deadline time.Time) {
+	srv := s.Server
+	shardsDown := len(unavailableShards(srv))
+	// The cache is bypassed while shards are unavailable, because it may still count them.
+	fetch, cached := statsSource(rp.collectStats), 1+len(srv.Peers()) > maxExactNodes && shardsDown == 0
 	if cached {
 		fetch = rp.recentStats
 	}
@@ -36,16 +52,22 @@ func (rp *Reporter) infoFromPeers(s *session.Session, r *session.LocalCall) {
 		fetch(func(sum *admin.Stats) { done(sum) })
 	}, func(r *session.LocalCall, v any) {
 		sum := v.(*admin.Stats)
-		local, _, ok := localShardStats(srv)
-		if sum == nil || !ok {
+		switch local, _, ok := localShardStats(srv); {
+		case sum != nil && ok:
+			s.FlushStats()
+			w := infoReport{
+				node: rp, srv: srv, port: s.Port, log: s.Conn.Log(), out: make([]byte, 0, typicalInfoBytes),
+				clusterStats: *sum, portStats: *sum, nodeStats: local, statsCached: cached, shardsDown: shardsDown,
+			}
+			w.writeSections(wantedSections(r.Args[1:]))
+			r.Out.Verbatim("txt", w.out)
+		case srv.Lease.Fenced() || time.Now().After(deadline):
 			rp.infoWithTotals(s, r, nil)
-			return
+		default:
+			r.Async(s, func(done func(any)) {
+				time.AfterFunc(statsRetryDelay, func() { done(nil) })
+			}, func(r *session.LocalCall, _ any) { rp.tryInfoFromPeers(s, r, deadline) })
 		}
-		s.FlushStats()
-		w := infoReport{node: rp, srv: srv, port: s.Port, log: s.Conn.Log(), out: make([]byte, 0, typicalInfoBytes),
-			clusterStats: *sum, portStats: *sum, nodeStats: local, statsCached: cached}
-		w.writeSections(wantedSections(r.Args[1:]))
-		r.Out.Verbatim("txt", w.out)
 	})
 }
 
@@ -53,10 +75,11 @@ func (rp *Reporter) infoFromPeers(s *session.Session, r *session.LocalCall) {
 // the sum or with nil if the sum is unavailable. done must not modify the sum.
 type statsSource func(done func(sum *admin.Stats))
 
-// collectStats is the statsSource that asks every node.
+// collectStats is the statsSource that asks every node that appears to be running.
 func (rp *Reporter) collectStats(done func(*admin.Stats)) {
 	srv, args := rp.Server, [][]byte{[]byte(shardStatsArg)}
-	srv.Query(srv.Peers(), srv.Table.Find(infoSpec.Name), args, nil, func(replies session.PeerReplies) {
+	peers := slices.DeleteFunc(srv.Peers(), srv.PeerNet.Suspected)
+	srv.Query(peers, srv.Table.Find(infoSpec.Name), args, nil, func(replies session.PeerReplies) {
 		sum, epoch, ok := localShardStats(srv)
 		for i := range replies {
 			ok = ok && replies[i].Reply != nil && addNode(&sum, replies[i].Reply, epoch)
@@ -98,7 +121,7 @@ func localShardStats(srv *session.Server) (sum admin.Stats, epoch uint64, ok boo
 		}
 		locked := false
 		for try := 0; !locked && try < shardLockAttempts; try++ {
-			if locked = h.TryLockSpin(); !locked {
+			if locked = h.TryLockWait(); !locked {
 				runtime.Gosched()
 			}
 		}
