@@ -173,7 +173,7 @@ func TestNodeFailsWithCommandsInFlight(t *testing.T) {
 // they stay in order. Clients that are blocked on its keys keep waiting on the new primary.
 func TestCommandsWaitForFailover(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
-		tc := newTestCluster(t, 3, portable)
+		tc := newTestCluster(t, 3, portable, withOneLoop)
 		tc.changeTopology(func(topo *topology.Topology) {
 			topo.ReplicationFactor, topo.Members[1].InSync[0] = 2, topology.Replica{Member: 3, IncarnationID: 3}
 		})
@@ -371,7 +371,7 @@ func TestNoCommandExecutesTwice(t *testing.T) {
 func TestPipelineTimesOutOnce(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
-	tc := newTestCluster(t, 3, false)
+	tc := newTestCluster(t, 3, false, withOneLoop)
 	tc.changeTopology(func(topo *topology.Topology) {
 		topo.ReplicationFactor, topo.Members[1].InSync[0] = 2, topology.Replica{Member: 3, IncarnationID: 3}
 	})

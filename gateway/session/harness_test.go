@@ -253,3 +253,7 @@ func eachDriver(t *testing.T, f func(t *testing.T, portable bool)) {
 		t.Run(name, func(t *testing.T) { f(t, portable) })
 	}
 }
+
+// withOneLoop is for tests that wait until a peer connection has closed. Each event loop has its own connections, and
+// Node.Connected does not tell whether all loops have noticed.
+func withOneLoop(cfg *server.Config) { cfg.Loops = 1 }

@@ -78,7 +78,7 @@ func TestKeyInDoubtDoesNotStallMovingShard(t *testing.T) {
 // that is down, or that refuses the command because it has lost quorum too.
 func TestNodeWithoutQuorumFailsPipeline(t *testing.T) {
 	t.Parallel()
-	tc := newTestCluster(t, 3, false)
+	tc := newTestCluster(t, 3, false, withOneLoop)
 	tc.changeTopology(func(topo *topology.Topology) {
 		topo.ReplicationFactor, topo.Members[1].InSync[0] = 2, topology.Replica{Member: 3, IncarnationID: 3}
 	})
