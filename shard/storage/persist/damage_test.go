@@ -36,20 +36,41 @@ func populatedNode(t *testing.T, seed uint64) *node {
 	return n
 }
 
+// closeAndMeasure closes the store, and returns the number of bytes of each file in which damage must be detected. That
+// excludes the close marker, which holds no data and cannot be told from a torn write once it is damaged.
+func (n *node) closeAndMeasure() map[string]int {
+	before := n.store.Bytes()
+	if err := n.store.Close(); err != nil {
+		n.t.Fatal(err)
+	}
+	marker := int(n.store.Bytes() - before)
+	if marker <= 0 || marker > 64 {
+		n.t.Fatalf("Close wrote %d bytes, which is not just the marker", marker)
+	}
+	names, _ := n.fs.List()
+	sizes, lastSegment := map[string]int{}, ""
+	for _, name := range names {
+		content, _ := n.fs.ReadFile(name)
+		if sizes[name] = len(content); strings.HasSuffix(name, ".log") {
+			lastSegment = max(lastSegment, name)
+		}
+	}
+	sizes[lastSegment] -= marker
+	return sizes
+}
+
 // TestDamage verifies that a flipped bit in any file is detected, and that the error names the file.
 func TestDamage(t *testing.T) {
 	slowtest.Skip(t)
 	n := populatedNode(t, 1)
-	if err := n.store.Close(); err != nil {
-		t.Fatal(err)
-	}
+	sizes := n.closeAndMeasure()
 	names, _ := n.fs.List()
 	for _, name := range names {
 		original, _ := n.fs.ReadFile(name)
 		for range 40 {
 			damaged := n.fs.AfterProcessExit()
 			b := append([]byte(nil), original...)
-			b[n.rand.IntN(len(b))] ^= 1 << n.rand.IntN(8)
+			b[n.rand.IntN(sizes[name])] ^= 1 << n.rand.IntN(8)
 			damaged.SetFile(name, b)
 			store, _, err := persist.Open(n.options(damaged))
 			if err == nil {
@@ -207,15 +228,13 @@ func failSync(t *testing.T, dropped bool) {
 func TestRepair(t *testing.T) {
 	slowtest.Skip(t)
 	n := populatedNode(t, 7)
-	if err := n.store.Close(); err != nil {
-		t.Fatal(err)
-	}
+	sizes := n.closeAndMeasure()
 	if found, err := persist.Repair(n.fs, false); err != nil || len(found) > 0 {
 		t.Errorf("Repair of an intact directory = %v, %v", found, err)
 	}
 	names, _ := n.fs.List()
 	for _, name := range names {
-		if name == "identity" {
+		if name == "identity" || sizes[name] == 0 { // A segment may hold only the close marker.
 			continue
 		}
 		original, _ := n.fs.ReadFile(name)
@@ -223,7 +242,7 @@ func TestRepair(t *testing.T) {
 			damaged := n.fs.AfterProcessExit()
 			b := append([]byte(nil), original...)
 			for range 1 + n.rand.IntN(3) {
-				b[n.rand.IntN(len(b))] ^= 1 << n.rand.IntN(8)
+				b[n.rand.IntN(sizes[name])] ^= 1 << n.rand.IntN(8)
 			}
 			damaged.SetFile(name, b)
 			dryRun, err := persist.Repair(damaged, true)
