@@ -44,7 +44,7 @@ func benchLoopsCommand() *cobra.Command {
 	f.IntVar(&cfg.Loops, "loops", cfg.Loops, "`number` of event loops to compare with one")
 	f.Lookup("loops").DefValue = "half of the CPUs, and at least 2"
 	f.IntVar(&cfg.Shards, "shards", 0, "`number` of shards of the node with several loops, instead of its default")
-	f.StringVar(&cfg.Binary, "binary", "", "`path` of a Troupe binary to measure instead of this one")
+	f.StringVar(&cfg.Binary, "binary", "", "`path` of a Troupe binary to measure instead of this executable")
 	setSection(f, "Nodes", "loops", "shards", "binary")
 
 	f.StringSliceVar(&cfg.Workloads, "workloads", cfg.Workloads, "`names` of the workloads to run")

@@ -73,11 +73,11 @@ func TestScriptsRespectLocks(t *testing.T) {
 	}
 }
 
-// TestSmallCallsDoNotAllocate covers commands that would otherwise spend much of their time on allocating the arguments
-// of their steps.
+// TestSmallCallsDoNotAllocate verifies that small multi-key commands do not allocate, because allocating the arguments
+// of their steps would take much of their time.
 func TestSmallCallsDoNotAllocate(t *testing.T) {
 	if invariants.Enabled {
-		t.Skip("assertions allocate")
+		t.Skip("the assertions of the invariants build tag allocate")
 	}
 	n := newLocalNode(t, 8)
 	n.config.Notify = 0

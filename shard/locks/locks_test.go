@@ -213,7 +213,7 @@ func TestHashes(t *testing.T) {
 	l.SetSeed(1)
 	l.Acquire(key("a"), 1)
 	l.Acquire(allKeysLock, 1)
-	l.Acquire(key("b"), 1) // The lock on all keys subsumes this one.
+	l.Acquire(key("b"), 1) // The lock on all keys already covers b.
 	if l.SetSeed(2); !l.Locked(key("a")) || l.Seed != 1 {
 		t.Fatal("the seed has changed while a key is locked")
 	}

@@ -27,7 +27,7 @@ func fixedCostWorkloads(shape Shape) []Workload {
 	}))
 	newKey := "new:" + KeyPlaceholder + KeyPlaceholder
 	all := []Workload{
-		{Name: "RPOPLPUSH", Description: "move an element to another list, and another one back", MustHit: true,
+		{Name: "RPOPLPUSH", Description: "move one element in each direction between two lists", MustHit: true,
 			Request: [][]string{{"RPOPLPUSH", key("todo"), key("done")}, {"RPOPLPUSH", key("done"), key("todo")}},
 			Prefill: prefillCollections([]string{"DEL", key("todo"), key("done")}, list("todo"), list("done"))},
 		{Name: "SMOVE", Description: "move a member to another set and back",

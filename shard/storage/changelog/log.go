@@ -221,8 +221,8 @@ func (l *Log) flushOrRelay() {
 	l.flushLocked(last)
 }
 
-// FlushUnlessRemoteReader has all new records delivered, unless the log has a remote reader. With a remote reader, an
-// early flush would not commit anything immediately, so it is better to send a whole iteration's records in one batch.
+// FlushUnlessRemoteReader flushes all new records, unless the log has a remote reader. Such a reader cannot commit
+// them at once, so it is better to send it the records of a whole iteration in one batch.
 // The caller must still call FlushDue at the end of its event loop iteration. Both methods may return before the
 // readers have received the records, because another event loop may deliver them.
 func (l *Log) FlushUnlessRemoteReader() {
@@ -231,7 +231,7 @@ func (l *Log) FlushUnlessRemoteReader() {
 	}
 }
 
-// FlushDue has all new records delivered if any of them is due. Event loops call it at the end of each iteration. Most
+// FlushDue flushes all new records if any of them is due. Event loops call it at the end of each iteration. Most
 // records are due as soon as they are appended. The others are deferred (see Shard.LogTableChanges): they share a flush
 // with the next record that is due, which saves a round trip to the replicas.
 func (l *Log) FlushDue() {

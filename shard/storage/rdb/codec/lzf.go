@@ -62,7 +62,7 @@ func (c *compressor) append(dst, src []byte, minSaved int) []byte {
 	return dst
 }
 
-// commonPrefix returns the number of bytes at the start of a that b has too. b must be at least as long as a.
+// commonPrefix returns the length of the longest common prefix of a and b. b must be at least as long as a.
 func commonPrefix(a, b []byte) (n int) {
 	for ; n+8 <= len(a); n += 8 {
 		if x := binary.LittleEndian.Uint64(a[n:]) ^ binary.LittleEndian.Uint64(b[n:]); x != 0 {
