@@ -28,6 +28,7 @@ const (
 	allWorkloads = "all"      // the standard suite
 	allTypes     = "types"    // the per-data-type workloads
 	allCommands  = "commands" // the workloads of less common commands
+	allScripts   = "scripts"  // the workloads of Lua scripts
 )
 
 // Kinds of peers. In this package, a peer is a server that the target is compared with. It is written as KIND=PATH,
@@ -105,8 +106,8 @@ type Config struct {
 	TargetPID int
 
 	// Workloads lists the workloads to run. Each element is a name returned by the Workloads function, "all" for the
-	// standard suite, or "types" for the per-data-type workloads. The memory workloads "fill" and "idle" always run
-	// first.
+	// standard suite, or one of the groups "types", "commands" and "scripts". The memory workloads "fill" and "idle"
+	// always run first.
 	Workloads []string
 	// Commands lists single-command workloads in the syntax of workload.Custom. They run after Workloads.
 	Commands []string
@@ -204,7 +205,7 @@ func DefaultConfig() Config {
 
 // Workloads returns the names of all individual workloads that Config.Workloads accepts.
 func Workloads() []string {
-	return slices.Concat(workload.Names(), workload.TypeNames(), workload.CommandNames(),
+	return slices.Concat(workload.Names(), workload.TypeNames(), workload.CommandNames(), workload.ScriptNames(),
 		[]string{MemoryFill, MemoryIdle})
 }
 
@@ -338,11 +339,10 @@ func (c *Config) validateLoad() error {
 			errs = append(errs, fmt.Errorf("--command: %w", err))
 		}
 	}
-	known := append(Workloads(), allWorkloads, allTypes, allCommands)
+	known := append(Workloads(), allWorkloads, allTypes, allCommands, allScripts)
 	for _, name := range c.Workloads {
 		if !slices.ContainsFunc(known, func(k string) bool { return strings.EqualFold(k, name) }) {
-			errs = append(errs,
-				fmt.Errorf("--workloads %q: expected any of %s, all or types", name, strings.Join(Workloads(), ", ")))
+			errs = append(errs, fmt.Errorf("--workloads %q: expected any of %s", name, strings.Join(known, ", ")))
 		}
 	}
 	return errors.Join(errs...)
@@ -408,6 +408,8 @@ func (c *Config) plan(shape workload.Shape) (timed []workload.Workload, fill, id
 			names = append(names, slices.DeleteFunc(workload.CommandNames(), func(name string) bool {
 				return name == "AROP" // Most peers have no arrays, and the error would end the run.
 			})...)
+		case allScripts:
+			names = append(names, workload.ScriptNames()...)
 		case MemoryFill:
 			fill = true
 		case MemoryIdle:

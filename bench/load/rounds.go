@@ -29,6 +29,9 @@ func (r *run) runWorkload(ctx context.Context, w workload.Workload) error {
 		return err
 	}
 	for _, s := range r.sides {
+		if err := s.LoadScripts(w.Scripts); err != nil {
+			return err
+		}
 		if err := r.prefill(ctx, s, w); err != nil {
 			return err
 		}

@@ -56,6 +56,9 @@ func (r *run) prepareSteady(ctx context.Context) (*drive.Steady, error) {
 			return nil, err
 		}
 		s.Jobs = append(s.Jobs, job)
+		if err := r.sides[0].LoadScripts(w.Scripts); err != nil {
+			return nil, err
+		}
 		fill := job.Workload.Prefill
 		if fill == nil || filled[fill.Key] {
 			continue // GET and MGET read the same keys

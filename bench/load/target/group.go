@@ -198,6 +198,19 @@ func (g *Group) Flush() error {
 	return nil
 }
 
+// LoadScripts loads Lua scripts into all servers, so that EVALSHA finds them. That includes replicas, because Redis
+// does not replicate SCRIPT LOAD.
+func (g *Group) LoadScripts(sources []string) error {
+	for _, s := range g.Servers {
+		for _, source := range sources {
+			if _, err := s.control.do("SCRIPT", "LOAD", source); err != nil {
+				return fmt.Errorf("SCRIPT LOAD at %s: %w", s.Addr, err)
+			}
+		}
+	}
+	return nil
+}
+
 // Meter reads the CPU time of all servers. Pass two readings to CPU to get the time used between them.
 func (g *Group) Meter() ([]Meter, error) {
 	readings := make([]Meter, len(g.Servers))

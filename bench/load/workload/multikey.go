@@ -65,7 +65,7 @@ func taggedWorkloads(value string) []Workload {
 			all[i].Key = tagged.account(0)
 		}
 	}
-	return all
+	return append(all, taggedQueueWorkload(value))
 }
 
 func multiKeyWorkloadsWith(n keyNames, value string) []Workload {

@@ -92,6 +92,8 @@ type Workload struct {
 	Key string
 	// Tagged is set if all keys of a request share a hash tag, for servers that require it.
 	Tagged bool
+	// Scripts holds the sources of the Lua scripts that must be loaded before Request is sent.
+	Scripts []string
 	// Prefill is nil if the workload needs no existing data.
 	Prefill *Prefill
 	// MustHit is set if a null reply after the prefill means that a key was lost.
@@ -113,6 +115,9 @@ func TypeNames() []string { return namesOf(typeWorkloads(Shape{Keys: 1, Collecti
 // CommandNames returns the names of the workloads that measure less common commands.
 func CommandNames() []string { return namesOf(commandWorkloads(Shape{Keys: 1, Collections: 1}, false)) }
 
+// ScriptNames returns the names of the workloads that run Lua scripts.
+func ScriptNames() []string { return namesOf(scriptWorkloads(Shape{Keys: 1, Collections: 1})) }
+
 func namesOf(all []Workload) []string {
 	names := make([]string, len(all))
 	for i, w := range all {
@@ -125,13 +130,13 @@ func namesOf(all []Workload) []string {
 func ByName(name string, shape Shape) (Workload, error) {
 	upper := strings.ToUpper(name)
 	for _, w := range slices.Concat(suite(shape), typeWorkloads(shape, slices.Contains(TypeNames(), upper)),
-		commandWorkloads(shape, slices.Contains(CommandNames(), upper))) {
+		commandWorkloads(shape, slices.Contains(CommandNames(), upper)), scriptWorkloads(shape)) {
 		if strings.EqualFold(w.Name, name) {
 			return w, nil
 		}
 	}
 	return Workload{}, fmt.Errorf("unknown workload %q; available workloads: %s",
-		name, strings.Join(slices.Concat(Names(), TypeNames(), CommandNames()), ", "))
+		name, strings.Join(slices.Concat(Names(), TypeNames(), CommandNames(), ScriptNames()), ", "))
 }
 
 // WithTags returns the form of the workload in which all keys of a request are in one slot. Single-key workloads are
