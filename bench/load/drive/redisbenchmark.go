@@ -9,6 +9,7 @@ import (
 	"net"
 	"os/exec"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -34,9 +35,16 @@ type RedisBenchmark struct {
 func (RedisBenchmark) Name() string { return "redis-benchmark" }
 
 // Supports reports whether redis-benchmark can run a job. redis-benchmark sends only single commands to one address. It
-// also draws each random number independently, so the keys of a request cannot share a hash tag.
+// also draws each random number independently and from one range, so it cannot fill in the placeholders for a hash tag,
+// a member or a collection that is drawn once.
 func (RedisBenchmark) Supports(job Job) bool {
-	return len(job.Workload.Request) == 1 && !job.Workload.Tagged && len(job.Endpoints) == 1 && job.Slots == nil
+	if len(job.Workload.Request) != 1 || len(job.Endpoints) != 1 || job.Slots != nil {
+		return false
+	}
+	return !slices.ContainsFunc(job.Workload.Request[0], func(arg string) bool {
+		return strings.Contains(arg, workload.TagPlaceholder) || strings.Contains(arg, workload.MemberPlaceholder) ||
+			strings.Contains(arg, workload.SamePlaceholder)
+	})
 }
 
 // Open locates the binary. It does not connect, because redis-benchmark reconnects in every round.
@@ -48,7 +56,7 @@ func (d RedisBenchmark) Open(_ context.Context, job Job) (Session, error) {
 	}
 	if !d.Supports(job) {
 		return nil, fmt.Errorf("redis-benchmark cannot send %s to %s, because that needs several commands, several "+
-			"addresses or a hash tag; use --driver builtin", job.Workload.Name, job.addresses())
+			"addresses or other placeholders; use --driver builtin", job.Workload.Name, job.addresses())
 	}
 	return benchmarkSession{path: path, job: job}, nil
 }

@@ -96,6 +96,15 @@ func TestBenchmarkArguments(t *testing.T) {
 	}
 }
 
+// redis-benchmark would send an unknown placeholder as it is, and so read a key that does not exist.
+func TestBenchmarkSupportsOnlyPlaceholdersThatItFillsIn(t *testing.T) {
+	for name, want := range map[string]bool{"SUNION": true, "ARITHMETIC": true, "HGET": false, "JSON-EDIT": false} {
+		if got := (RedisBenchmark{}).Supports(jobFor(t, "127.0.0.1:1", name, 1, 1, 1)); got != want {
+			t.Errorf("%s: Supports returned %v", name, got)
+		}
+	}
+}
+
 func TestBenchmarkFailuresAreReported(t *testing.T) {
 	job := jobFor(t, "127.0.0.1:1", "SET", 1, 1, 1)
 	s := openSession(t, RedisBenchmark{Path: fakeBinary(t, "echo Error from server: OOM >&2; exit 1")}, job)
