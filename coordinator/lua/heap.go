@@ -199,6 +199,10 @@ func (v Value) header() *object {
 	switch v.Type() {
 	case TypeTable:
 		return &v.Table().object
+	case TypeFunction:
+		return &v.Function().object
+	case TypeThread:
+		return &v.Coroutine().object
 	}
 	return nil
 }

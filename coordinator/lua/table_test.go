@@ -102,7 +102,8 @@ func TestValuesKeepTheirTypes(t *testing.T) {
 	// The bits of these numbers equal the tags of other types.
 	for bits := range uint64(2 * tagCell) {
 		v := Number(math.Float64frombits(bits))
-		if v.Type() != TypeNumber || v.IsString() || v.Text() != "" || v.Table() != nil || !v.Truthy() {
+		if v.Type() != TypeNumber || v.IsString() || v.Text() != "" || v.Table() != nil || v.Function() != nil ||
+			v.Coroutine() != nil || v.cell() != nil || !v.Truthy() {
 			t.Errorf("the number with the bits %#x passes for another type", bits)
 		}
 	}

@@ -160,5 +160,21 @@ func (v Value) object(tag uint64) unsafe.Pointer {
 // Table returns the table in v, or nil if v is not a table.
 func (v Value) Table() *Table { return (*Table)(v.object(tagTable)) }
 
+// Function returns the function in v, or nil if v is not a function.
+func (v Value) Function() *Function { return (*Function)(v.object(tagFunction)) }
+
+// Coroutine returns the coroutine in v, or nil if v is not a coroutine.
+func (v Value) Coroutine() *Coroutine { return (*Coroutine)(v.object(tagCoroutine)) }
+
+func (v Value) cell() *cell { return (*cell)(v.object(tagCell)) }
+
 // Value returns t as a value. t must not be nil.
 func (t *Table) Value() Value { return Value{unsafe.Pointer(t), tagTable} }
+
+// Value returns f as a value. f must not be nil.
+func (f *Function) Value() Value { return Value{unsafe.Pointer(f), tagFunction} }
+
+// Value returns c as a value. c must not be nil.
+func (c *Coroutine) Value() Value { return Value{unsafe.Pointer(c), tagCoroutine} }
+
+func (c *cell) toValue() Value { return Value{unsafe.Pointer(c), tagCell} }
