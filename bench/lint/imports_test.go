@@ -28,7 +28,6 @@ var allowedImporters = map[string][]string{
 	"github.com/spf13/cobra":                  {"cmd/troupe"},
 	"github.com/spf13/pflag":                  {"cmd/troupe"},
 	"github.com/tidwall/redcon":               {"shard/reply"},
-	"github.com/yuin/gopher-lua":              {"coordinator/script"},
 	"github.com/zeebo/xxh3": {
 		"shard/keyspace", "shard/locks", "shard/storage/rdb/codec", "shard/types/str", "shard/types/stream",
 		"shard/types/vectorset", "coordinator/batch", "coordinator/programs",
@@ -95,4 +94,24 @@ func checkLibraryImport(t *testing.T, dir, name, position string) {
 // within reports whether path is parent or one of its descendants.
 func within(path, parent string) bool {
 	return path == parent || strings.HasPrefix(path, parent+"/")
+}
+
+// TestLuaStandsAlone verifies that the Lua packages depend on no other part of Troupe, and that only the file that
+// defines values can convert pointers.
+func TestLuaStandsAlone(t *testing.T) {
+	const language = "coordinator/lua"
+	for _, s := range sources(t) {
+		inLanguage := within(s.dir(), language)
+		if s.isTest() || !inLanguage && s.dir() != "coordinator/script" {
+			continue
+		}
+		for _, imp := range s.file.Imports {
+			name := strings.Trim(imp.Path.Value, `"`)
+			internal, inModule := strings.CutPrefix(name, module)
+			if inLanguage && inModule && !within(internal, language) ||
+				name == "unsafe" && s.path != language+"/value.go" {
+				t.Errorf("%s: must not import %s", s.position(imp.Pos()), name)
+			}
+		}
+	}
 }

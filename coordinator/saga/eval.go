@@ -25,9 +25,9 @@ const (
 	errScriptWrite   reply.Error = "ERR Write commands are not allowed from read-only scripts."
 )
 
-// inlineSteps is how many Lua instructions a script may execute on an event loop. It corresponds to a few milliseconds.
+// inlineSteps is how many steps (see package lua) a script may take on an event loop. They take a few milliseconds.
 // A longer script is rolled back and runs again as an actor, where it delays only the clients that need its keys.
-const inlineSteps = 200_000
+const inlineSteps = 1_000_000
 
 // inlineTicks is how many calls of ScriptTracker.Tick may occur while a script runs on an event loop. It is needed
 // because a script with few instructions may still call slow commands.

@@ -38,7 +38,7 @@ func TestArgTablesAreReset(t *testing.T) {
 
 func TestManyArgs(t *testing.T) {
 	e := New(Options{Idle: 1})
-	for _, n := range []int{0, 1, retainedArgs, retainedArgs + 1, 1000, 1} {
+	for _, n := range []int{0, 1, 64, 65, 1000, 1} {
 		var keys, args [][]byte
 		for i := range n {
 			keys, args = append(keys, fmt.Appendf(nil, "k%d", i)), append(args, fmt.Appendf(nil, "a%d", i))

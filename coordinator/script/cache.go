@@ -154,7 +154,7 @@ func (c *Cache) Flush() {
 }
 
 // Exists reports whether the script with the given SHA1 is cached. The SHA1 is case-insensitive.
-func (c *Cache) Exists(sha string) bool { return c.findSHA(bytesOf(sha)) != nil }
+func (c *Cache) Exists(sha string) bool { return c.findSHA([]byte(sha)) != nil }
 
 // Script returns the text and flags of the cached script with the given SHA1. The SHA1 is case-insensitive.
 func (c *Cache) Script(sha []byte) (body string, flags Flags, ok bool) {
@@ -174,7 +174,7 @@ func shaOf(text []byte) string {
 // newEntry returns an entry that holds a copy of body and the flags from its shebang line. The error is a reply.Error.
 func newEntry(body []byte) (*entry, error) {
 	if len(body) > MaxScriptBytes {
-		return nil, scriptError(tooLargeError(scriptName))
+		return nil, scriptError(tooLargeError(scriptSource))
 	}
 	e := &entry{sha: shaOf(body), body: string(body)}
 	var err error
@@ -290,18 +290,18 @@ func (c *Cache) attachCode(e *entry, code *compiled) {
 	if code == nil || e.code.Load() != nil {
 		return
 	}
-	if c.codeBytes+code.size > MaxCodeBytes {
+	if c.codeBytes+code.size() > MaxCodeBytes {
 		for _, other := range c.bySHA {
 			c.dropCode(other)
 		}
 	}
 	e.code.Store(code)
-	c.codeBytes += code.size
+	c.codeBytes += code.size()
 }
 
 func (c *Cache) dropCode(e *entry) {
 	if code := e.code.Swap(nil); code != nil {
-		c.codeBytes -= code.size
+		c.codeBytes -= code.size()
 	}
 }
 

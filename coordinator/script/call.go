@@ -1,9 +1,13 @@
 package script
 
 import (
+	"math"
 	"strings"
 
-	lua "github.com/yuin/gopher-lua"
+	"github.com/troupedb/troupe/coordinator/lua"
+	"github.com/troupedb/troupe/coordinator/lua/numeric"
+	"github.com/troupedb/troupe/shard/data/num"
+	"github.com/troupedb/troupe/shard/reply"
 )
 
 const (
@@ -11,85 +15,82 @@ const (
 	errArgumentType = "ERR Lua redis lib command arguments must be strings or integers"
 )
 
-// errorTable returns the Lua table that represents a Redis error.
-func (m *vm) errorTable(text string) *lua.LTable {
-	t := m.L.CreateTable(0, 1)
-	t.RawSetString("err", lua.LString(text))
-	return t
-}
+// stepsPerCommand is the least that a command costs. A Caller on an event loop also watches the time itself.
+const stepsPerCommand = 32
 
 // arguments converts the running function's arguments to command arguments. The results alias the script's strings and
 // m.argText. It returns an error message if an argument is invalid.
-func (m *vm) arguments(L *lua.LState) (args [][]byte, message string) {
-	n := L.GetTop()
-	if n == 0 {
+func (m *vm) arguments(s *lua.State) (args [][]byte, message string) {
+	if s.Top() == 0 {
 		return nil, errNoArguments
 	}
+	clear(m.args)
 	m.args, m.argText = m.args[:0], m.argText[:0]
 	size := 0
-	for i := 1; i <= n; i++ {
-		switch v := L.Get(i).(type) {
-		case lua.LString:
-			m.args = append(m.args, bytesOf(string(v)))
-			size += len(v)
-		case lua.LNumber:
+	for _, v := range s.Values(1) {
+		switch {
+		case v.IsString():
+			m.args = append(m.args, v.Bytes())
+			size += len(v.Text())
+		case v.IsNumber():
 			from := len(m.argText)
-			m.argText = appendArg(m.argText, float64(v))
+			m.argText = appendArg(m.argText, v.Number())
 			m.args = append(m.args, m.argText[from:len(m.argText):len(m.argText)])
 		default:
 			return nil, errArgumentType
 		}
 	}
 	// Check the total size, because the command copies every argument even if they all share one Lua string.
-	if m.chargeWork(L, size/bytesPerWork); size > m.input+m.engine.opts.MemoryLimit {
-		m.terminate(errMemory)
-		m.unwind(L)
+	if s.Work(stepsPerCommand + size/lua.BytesPerStep); size > s.Borrowed+m.engine.opts.MemoryLimit {
+		panic(lua.Halt{Reason: lua.ErrMemory})
 	}
 	return m.args, ""
 }
 
-func (m *vm) redisCall(L *lua.LState) int {
-	v, failed := m.command(L)
+// appendArg formats a number as redis.call passes it to a command. Unlike in a reply, zero has no sign and NaN has one.
+func appendArg(dst []byte, f float64) []byte {
+	switch {
+	case f == 0:
+		return append(dst, '0')
+	case math.IsNaN(f):
+		return numeric.Append(dst, f)
+	}
+	return num.AppendDouble(dst, f)
+}
+
+func (m *vm) redisCall(s *lua.State) int {
+	v, failed := m.command(s)
 	if failed {
-		m.raise(L, v)
+		s.Raise(v)
 	}
-	L.Push(v)
-	return 1
+	return s.Return(v)
 }
 
-func (m *vm) redisPcall(L *lua.LState) int {
-	v, _ := m.command(L)
-	L.Push(v)
-	return 1
+func (m *vm) redisPcall(s *lua.State) int {
+	v, _ := m.command(s)
+	return s.Return(v)
 }
 
-// redisCallDiscard implements a redis.call whose result the script ignores.
-func (m *vm) redisCallDiscard(L *lua.LState) int {
-	if message := m.send(L, false); message != "" {
-		m.raise(L, m.errorTable(message))
+// command runs the command that the running function's arguments give, and returns its result. If failed is true, v is
+// an error table. The reply is not converted if the script ignores it, or returns it in a form that would not change.
+func (m *vm) command(s *lua.State) (v lua.Value, failed bool) {
+	args, message := m.arguments(s)
+	if message != "" {
+		return errorTable(s, message), true
 	}
-	if b := m.callReply.Buf; len(b) == 0 || b[0] == '-' {
-		m.raise(L, m.receive(L))
+	ignored := s.ResultsIgnored()
+	m.callReply.Buf, m.callReply.Proto = m.callReply.Buf[:0], m.resp
+	m.req.Caller.Call(args, &m.callReply, !ignored)
+	s.Allocate(len(m.callReply.Buf))
+	switch failed = m.callReply.Buf[0] == '-'; {
+	case !failed && ignored:
+	case m.mayForwardReply && s.ReturnsToHost() && roundTrips(m.callReply.Buf):
+		m.forwardsReply = true
+	default:
+		r := replyReader{s: s, rest: m.callReply.Buf, hasNils: m.resp == reply.RESP3}
+		v = r.value()
 	}
-	return 0
-}
-
-// redisCallReturn implements a redis.call whose result the script returns directly. If converting the reply to Lua and
-// back would not change it, the function returns the sentinel m.rawReply instead.
-func (m *vm) redisCallReturn(L *lua.LState) int {
-	if message := m.send(L, true); message != "" {
-		m.raise(L, m.errorTable(message))
-	}
-	if roundTrips(m.callReply.Buf) {
-		L.Push(m.rawReply)
-		return 1
-	}
-	v := m.receive(L)
-	if m.callReply.Buf[0] == '-' {
-		m.raise(L, v)
-	}
-	L.Push(v)
-	return 1
+	return v, failed
 }
 
 // maxExactInt is the magnitude up to which a Lua number represents every integer exactly.
@@ -97,75 +98,8 @@ const maxExactInt = 1 << 53
 
 // roundTrips reports whether a reply is unchanged by conversion to a Lua value and back.
 func roundTrips(b []byte) bool {
-	p := parser{buf: b}
-	line, ok := p.line()
-	if !ok || len(line) == 0 {
-		return false
-	}
-	switch line[0] {
-	case '+':
-		return len(p.buf) == 0
-	case ':':
-		n, ok := parseInt(line[1:])
-		return ok && -maxExactInt <= n && n <= maxExactInt && len(p.buf) == 0
-	case '$':
-		n, ok := parseInt(line[1:])
-		return ok && n >= 0 && int64(len(p.buf)) == n+2
-	}
-	return false
-}
-
-// command runs one command and returns its result. If failed is true, v is an error table.
-func (m *vm) command(L *lua.LState) (v lua.LValue, failed bool) {
-	if message := m.send(L, true); message != "" {
-		return m.errorTable(message), true
-	}
-	v = m.receive(L)
-	return v, m.callReply.Buf[0] == '-'
-}
-
-// send runs the command given by the running function's arguments and leaves the reply in m.callReply. It returns an
-// error message if the arguments are invalid.
-func (m *vm) send(L *lua.LState, replyUsed bool) (message string) {
-	args, message := m.arguments(L)
-	if message != "" {
-		return message
-	}
-	m.callReply.Buf, m.callReply.Proto = m.callReply.Buf[:0], m.resp
-	m.call(args, replyUsed)
-	m.steps++
-	if m.stopReason != nil {
-		m.unwind(L)
-	}
-	m.charge(L, len(m.callReply.Buf))
-	return ""
-}
-
-// receive converts the reply of the last command to a Lua value.
-func (m *vm) receive(L *lua.LState) lua.LValue {
-	p := parser{m: m, buf: m.callReply.Buf}
-	v, ok := p.value(0)
-	if !ok || len(p.buf) != 0 {
-		m.terminate(errPanic)
-		m.engine.recovered.Add(1)
-		m.unwind(L)
-	}
-	return v
-}
-
-// call passes one command to the Caller. If the Caller panics with an Abort, call recovers and terminates the run,
-// because the interpreter would otherwise swallow the panic.
-func (m *vm) call(args [][]byte, replyUsed bool) {
-	defer func() {
-		switch r := recover().(type) {
-		case nil:
-		case Abort:
-			m.terminate(r)
-		default:
-			m.recordPanic()
-		}
-	}()
-	m.req.Caller.Call(args, &m.callReply, replyUsed)
+	v, _ := reply.Parse(b)
+	return v.Kind == '+' || v.Kind == '$' && !v.Null() || v.Kind == ':' && -maxExactInt <= v.Int && v.Int <= maxExactInt
 }
 
 // redisError normalizes the text of an error as Redis 7 does: a one-word message gets the prefix ERR.
@@ -175,4 +109,10 @@ func redisError(line string) string {
 		return "ERR " + strings.Trim(line, "\r\n")
 	}
 	return code + " " + strings.Trim(rest, "\r\n")
+}
+
+// cString returns what Redis sees of a string that it treats as a C string: the part before its first zero byte.
+func cString(s string) string {
+	s, _, _ = strings.Cut(s, "\x00")
+	return s
 }

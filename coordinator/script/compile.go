@@ -1,29 +1,25 @@
 package script
 
 import (
-	"errors"
 	"fmt"
 	"strings"
 	"sync"
 
-	"github.com/troupedb/troupe/coordinator/script/codegen"
-	"github.com/troupedb/troupe/coordinator/script/syntax"
+	"github.com/troupedb/troupe/coordinator/lua"
+	"github.com/troupedb/troupe/coordinator/lua/codegen"
+	"github.com/troupedb/troupe/coordinator/lua/syntax"
 	"github.com/troupedb/troupe/shard/reply"
-	"github.com/yuin/gopher-lua/parse"
 )
 
 const (
-	// scriptName and libraryName are the chunk names that appear in error messages.
-	scriptName  = "user_script"
-	libraryName = "user_function"
+	// scriptSource and librarySource are the names of chunks, in the format of lua.Chunk.Source.
+	scriptSource  = "@user_script"
+	librarySource = "@user_function"
 	// MaxScriptBytes bounds the source text of a script, a library or a loadstring chunk.
 	MaxScriptBytes = 12 << 20
 	// maxTokens bounds the number of tokens in a chunk. Compilation time and memory are proportional to the token
-	// count, and reach about a second and 100 MB at this limit.
+	// count, and reach about a quarter of a second and 100 MB at this limit.
 	maxTokens = 500_000
-	// maxDebuggedTokens replaces maxTokens when a script is debugged. It is lower because the debugger inserts a call
-	// before every statement and passes all local variables to it.
-	maxDebuggedTokens = 30_000
 	// maxInlineCompile is the maximum length of a text that may be compiled on an event loop. Compiling a text of this
 	// length takes a few milliseconds.
 	maxInlineCompile = 16 << 10
@@ -33,24 +29,24 @@ const (
 // loop never waits for it.
 var largeCompilation sync.Mutex
 
-// chunkKind determines what the compiler may assume about a chunk.
+// chunkKind is the purpose for which a text is compiled.
 type chunkKind uint8
 
 const (
-	anyChunk     chunkKind = iota // No assumptions, so every global is looked up.
-	libraryChunk                  // The chunk sees the globals available to functions.
-	scriptChunk                   // The chunk sees the globals available to scripts, and its result is the reply.
-	// The chunk sees the globals available to scripts, and calls the debugger before each statement.
-	debugChunk
+	scriptChunk chunkKind = iota
+	libraryChunk
+	debugChunk   // a script that calls the debugger before each statement
+	dynamicChunk // a text that a script or the debugger has supplied, which needs no footprint
 )
 
-// syntaxError is a compile error of the form "chunk:line: text".
-type syntaxError string
+// compileError returns an error of the form "chunk:line: text". The message starts with the line.
+func compileError(source, message string) error {
+	const maxSource = 80 // Lua abbreviates the source less than in an error at run time.
+	return fmt.Errorf("%s:%s", lua.ShortSource(source, maxSource), message)
+}
 
-func (e syntaxError) Error() string { return string(e) }
-
-func tooLargeError(name string) error {
-	return syntaxError(fmt.Sprintf("%s:1: chunk is larger than %d MiB", name, MaxScriptBytes>>20))
+func tooLargeError(source string) error {
+	return compileError(source, fmt.Sprintf("1: chunk is larger than %d MiB", MaxScriptBytes>>20))
 }
 
 func scriptError(err error) reply.Error {
@@ -63,7 +59,7 @@ func compileScript(sha, body string, kind chunkKind) (*compiled, error) {
 	if err != nil {
 		return nil, err
 	}
-	c, err := compileChunk(rest, scriptName, kind)
+	c, err := compileChunk(rest, scriptSource, kind)
 	if err != nil {
 		return nil, scriptError(err)
 	}
@@ -71,70 +67,47 @@ func compileScript(sha, body string, kind chunkKind) (*compiled, error) {
 	return c, nil
 }
 
-// compileChunk compiles Lua text. The main function of the result has one upvalue for each interpreter helper that the
-// chunk uses.
-func compileChunk(text, name string, kind chunkKind) (c *compiled, err error) {
-	defer func() {
-		if r := recover(); r != nil {
-			err = syntaxError(fmt.Sprintf("%s:1: chunk cannot be compiled (%v)", name, r))
-		}
-	}()
+// compileChunk compiles Lua text. Bytecode is a syntax error.
+func compileChunk(text, source string, kind chunkKind) (*compiled, error) {
 	if len(text) > MaxScriptBytes {
-		return nil, tooLargeError(name)
+		return nil, tooLargeError(source)
 	}
 	if len(text) > maxInlineCompile {
 		largeCompilation.Lock()
 		defer largeCompilation.Unlock()
 	}
-	tokens := maxTokens
-	if kind == debugChunk {
-		tokens = maxDebuggedTokens
-	}
-	// syntax.Check builds no tree, so rejecting a text with too many tokens costs no memory. It also rejects bytecode.
-	localFunctionFlags, err := syntax.Check(text, tokens)
+	main, err := syntax.Parse(text, maxTokens)
 	if err != nil {
-		return nil, syntaxError(name + ":" + err.Error())
+		return nil, compileError(source, err.Error())
 	}
-	stmts, err := parse.Parse(strings.NewReader(text), name)
-	if err != nil {
-		return nil, parseError(err, name)
+	c := &compiled{}
+	if c.chunk, err = codegen.Compile(main, codegen.Options{Source: source, Hooks: kind == debugChunk}); err != nil {
+		return nil, compileError(source, err.Error())
 	}
-	w := newRewriter(name, kind, localFunctionFlags)
-	main, err := w.rewriteChunk(stmts, 1+strings.Count(text, "\n"))
+	if kind == scriptChunk || kind == libraryChunk {
+		c.footprint = deriveFootprint(main, kind)
+	}
+	return c, nil
+}
+
+// compileCost is the memory that compilation needs per byte of source, and maxCompileCost is the upper bound for a
+// source of any length.
+const (
+	compileCost    = 100
+	maxCompileCost = 200 * maxTokens
+)
+
+// compileString compiles a text for load or loadstring.
+func (m *vm) compileString(text, source string) (*lua.Chunk, error) {
+	if err := m.req.checkCompileSize(len(text)); err != nil {
+		panic(err)
+	}
+	const steps = 512
+	m.state.Work(steps + 16*len(text))
+	m.state.Allocate(min(len(text)*compileCost, maxCompileCost) + len(text) + len(source))
+	c, err := compileChunk(text, strings.Clone(source), dynamicChunk)
 	if err != nil {
 		return nil, err
 	}
-	proto, err := codegen.Compile(main, name, w.runtime())
-	if err != nil {
-		return nil, syntaxError(name + ":" + err.Error())
-	}
-	return &compiled{
-		proto: proto, names: w.varNames, size: codegen.Size(proto) + w.varNames.size(), footprint: w.derived,
-	}, nil
-}
-
-// parseError converts an error from gopher-lua's parser to a syntaxError. It is needed only for the few valid Lua 5.1
-// constructs that gopher-lua rejects, such as "goto" as an identifier.
-func parseError(err error, name string) error {
-	var pe *parse.Error
-	if !errors.As(err, &pe) {
-		return syntaxError(name + ": " + err.Error())
-	}
-	near, line := pe.Token, pe.Pos.Line
-	if line < 0 || near == "" {
-		near = "<eof>"
-	}
-	if line < 1 {
-		line = 1
-	}
-	return syntaxError(fmt.Sprintf("%s:%d: syntax error near '%s'", name, line, near))
-}
-
-// oneLine removes line breaks from a message, because a RESP error must be a single line.
-func oneLine(s string) string {
-	s = strings.Trim(s, "\r\n")
-	if !strings.ContainsAny(s, "\r\n") {
-		return s
-	}
-	return strings.NewReplacer("\r", " ", "\n", " ").Replace(s)
+	return c.chunk, nil
 }

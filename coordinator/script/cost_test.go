@@ -3,10 +3,10 @@ package script
 import (
 	"errors"
 	"fmt"
-	"runtime"
 	"strings"
 	"testing"
 
+	"github.com/troupedb/troupe/coordinator/lua"
 	"github.com/troupedb/troupe/shard/reply"
 )
 
@@ -15,7 +15,7 @@ var errLeaveLoop = errors.New("leave the event loop")
 // runOnLoop runs a request with the limits that an event loop sets, and reports whether the run was aborted so that it
 // could be retried off the loop.
 func runOnLoop(e *Engine, req Request) (aborted bool) {
-	req.MaxSteps, req.OutOfSteps, req.OnEventLoop = 200_000, errLeaveLoop, true
+	req.MaxSteps, req.OutOfSteps, req.OnEventLoop = 1_000_000, errLeaveLoop, true
 	if req.Caller == nil {
 		req.Caller = noopCaller{}
 	}
@@ -48,7 +48,10 @@ func TestExpensiveCallsLeaveTheEventLoop(t *testing.T) {
 	const megabyte = "local s = string.rep('a', 1e6) "
 	for _, body := range []string{
 		"string.rep('a', 1e8)",
-		"local t = {} t[5e6] = 1",
+		"local t = {} for i = 1, 2^14 do t[i] = i end t.a = 1 for i = 1, 4000 do t[i..''] = 1 t[i..''] = nil end",
+		megabyte + "local t = {1, x = 1} for i = 1, 100 do local _ = t[s] end",
+		megabyte + "for i = 1, 100 do tonumber(s) end",
+		"for i = 1, 1e4 do pcall(error) end",
 		megabyte + "for i = 1, 100 do redis.sha1hex(s) end",
 		megabyte + "for i = 1, 100 do s:upper() end",
 		megabyte + "s:find('[' .. s:gsub('a', 'b', 1e5):sub(1, 1e5) .. ']')",
@@ -57,7 +60,7 @@ func TestExpensiveCallsLeaveTheEventLoop(t *testing.T) {
 		megabyte + "s:find(s:sub(1, 5e5) .. 'b', 1, true)",
 		megabyte + "struct.size(s:gsub('a', 'b'))",
 		"cjson.encode_sparse_array(false, 0) cjson.encode({[2e9] = 1})",
-		"local t = {[1e5] = 1} local u = {} for i = 1, 1000 do u[i] = t end cmsgpack.pack(u)",
+		"local t = {unpack({}, 1, 7000)} local u = {} for i = 1, 1000 do u[i] = t end cmsgpack.pack(u)",
 	} {
 		if !runOnLoop(e, Request{Body: []byte(body)}) {
 			t.Errorf("%s ran to completion on the event loop", body)
@@ -85,9 +88,6 @@ func TestHiddenMemoryIsCounted(t *testing.T) {
 	e := New(Options{MemoryLimit: 4 << 20})
 	const loopPrefix = "local all = {} for i = 1, 100 do "
 	for _, body := range []string{
-		"local t = {} t[1e6] = 1",
-		loopPrefix + "local t = {} t[50000] = 1 t[50000] = nil all[i] = t end",
-		"local t = {} for i = 1, 5e5 do if i == 5e5 then t[i] = 1 end end",
 		loopPrefix + "all[i] = string.gmatch(string.rep('x', 1e6), 'x') end",
 		loopPrefix + "all[i] = loadstring('return {' .. string.rep('1,', 5000) .. '}') end",
 		loopPrefix + "all[i] = {unpack(all, 1, 7000)} end",
@@ -97,7 +97,7 @@ func TestHiddenMemoryIsCounted(t *testing.T) {
 		"local s = string.rep('x', 1e6) " + loopPrefix + "all[i] = struct.unpack('c1000000', s) end",
 		"local s = string.rep('x', 1e6) " + loopPrefix + "all[i] = s end redis.call('set', unpack(all))",
 	} {
-		if got := eval(t, e, body, Request{}); !strings.Contains(got, errMemory.Error()) {
+		if got := eval(t, e, body, Request{}); !strings.Contains(got, lua.ErrMemory.Error()) {
 			t.Errorf("%s: %.200q", body, got)
 		}
 	}
@@ -131,20 +131,14 @@ func TestLargeFunctions(t *testing.T) {
 
 // TestCacheCountsItsMemory verifies that the cache's size estimate is close to its actual heap usage.
 func TestCacheCountsItsMemory(t *testing.T) {
-	heap := func() int {
-		var stats runtime.MemStats
-		runtime.GC()
-		runtime.ReadMemStats(&stats)
-		return int(stats.HeapAlloc)
-	}
 	const scripts = 4000
-	e, before := New(Options{}), heap()
+	e, before := New(Options{}), liveHeap()
 	for i := range scripts {
 		if _, err := e.Load(fmt.Appendf(nil, "return redis.call('SET', KEYS[1], %d)", i)); err != nil {
 			t.Fatal(err)
 		}
 	}
-	actual, counted := (heap()-before)/scripts, e.Stats().Bytes/scripts
+	actual, counted := (liveHeap()-before)/scripts, e.Stats().Bytes/scripts
 	if actual > 2500 || actual > counted*3/2 {
 		t.Errorf("a script takes %d bytes, but only %d are counted", actual, counted)
 	}

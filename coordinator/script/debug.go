@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/troupedb/troupe/coordinator/lua"
 	"github.com/troupedb/troupe/shard/reply"
-	lua "github.com/yuin/gopher-lua"
 )
 
 // Console is the debugger's interface to its user. It speaks Redis's LDB protocol, which redis-cli --ldb uses.
@@ -27,18 +27,11 @@ type debugger struct {
 	req            *Request // the original request
 	console        Console
 	source         []string
-	breakpoints    []int   // line numbers
-	frames         []frame // indexed by stack depth; each is captured at the frame's current statement
-	step           bool    // Stop at the next line, and show command calls until then.
-	breakRequested bool    // The script has called redis.breakpoint.
-	sinceStop      int     // statements since the last stop
-}
-
-// frame is the debugger's view of a running function.
-type frame struct {
-	name       string
-	line, stop int          // stop numbers the rewriter.debugHook call; 0 if the function is outside the script
-	locals     []lua.LValue // alternating names and values
+	breakpoints    []int          // line numbers
+	statements     []lua.CallInfo // the current statement of each active call, by depth
+	step           bool           // Stop at the next line, and show command calls until then.
+	breakRequested bool           // The script has called redis.breakpoint.
+	sinceStop      int            // statements since the last stop
 }
 
 // Debug runs the script in req.Body under the debugger. It stops at the first line and at each breakpoint to prompt the
@@ -50,8 +43,8 @@ func (e *Engine) Debug(req *Request, console Console, log *Log, out *reply.Write
 		out.Error(err.(reply.Error))
 		return nil
 	}
-	d := &debugger{Log: log, m: newVM(e), req: req, console: console, step: true}
-	defer d.m.L.Close()
+	d := &debugger{Log: log, m: newVM(e, false), req: req, console: console, step: true}
+	d.m.state.Hook = d.beforeStatement
 	d.source = strings.Split(strings.TrimRight(string(req.Body), "\r\n"), "\n")
 	debugReq := *req
 	debugReq.Caller = d
@@ -88,14 +81,18 @@ func (m *vm) activeDebugger() *debugger {
 	return d
 }
 
-// currentFrame returns the frame of the statement that runs next.
-func (d *debugger) currentFrame() *frame { return &d.frames[len(d.frames)-1] }
+// current returns the statement that runs next.
+func (d *debugger) current() lua.CallInfo { return d.statements[len(d.statements)-1] }
 
-// statement is called before each statement, with the arguments that rewriter.debugHook generated.
-func (d *debugger) statement(L *lua.LState) {
-	pos, _ := positionAt(L, 1)
-	prev := d.enter(L, pos.line)
-	sameLine := prev.line == pos.line && prev.stop < d.currentFrame().stop
+// beforeStatement is the interpreter's hook. It stops the script if the user wants that.
+func (d *debugger) beforeStatement() {
+	pos, _ := d.m.state.CallAt(0)
+	for len(d.statements) <= pos.Depth {
+		d.statements = append(d.statements, lua.CallInfo{})
+	}
+	previous := d.statements[pos.Depth]
+	d.statements = append(d.statements[:pos.Depth], pos)
+	sameLine := previous.Line == pos.Line && previous.PC < pos.PC
 	reason := ""
 	switch d.sinceStop++; {
 	case d.breakRequested:
@@ -104,7 +101,7 @@ func (d *debugger) statement(L *lua.LState) {
 		reason = "timeout reached, infinite loop?"
 	case sameLine:
 		return
-	case slices.Contains(d.breakpoints, pos.line):
+	case slices.Contains(d.breakpoints, pos.Line):
 		reason = "break point"
 	case d.step:
 		reason = "step over"
@@ -112,56 +109,15 @@ func (d *debugger) statement(L *lua.LState) {
 		return
 	}
 	d.step, d.breakRequested, d.sinceStop = false, false, 0
-	d.Add(fmt.Sprintf("* Stopped at %d, stop reason = %s", pos.line, reason))
-	d.showLine(pos.line)
-	if aborted := d.promptLoop(); d.m.stopReason != nil {
-		d.m.unwind(L)
-	} else if aborted {
-		d.m.raiseRedisError(L, "script aborted for user request")
+	d.Add(fmt.Sprintf("* Stopped at %d, stop reason = %s", pos.Line, reason))
+	d.showLine(pos.Line)
+	if aborted := d.promptLoop(); aborted {
+		raiseRedisError(d.m.state, "script aborted for user request")
 	}
-}
-
-// enter records the script's position and returns the previous state of the current frame.
-func (d *debugger) enter(L *lua.LState, line int) (prev frame) {
-	depth := max(len(d.frames), 1)
-	for depth > 1 && !hasLevel(L, depth) {
-		depth--
-	}
-	for hasLevel(L, depth+1) {
-		depth++
-	}
-	for len(d.frames) < depth {
-		d.frames = append(d.frames, frame{})
-	}
-	d.frames = d.frames[:depth]
-	f := d.currentFrame()
-	prev, f.line, f.stop, f.locals = *f, line, int(L.CheckNumber(1)), f.locals[:0]
-	for i := 2; i <= L.GetTop(); i++ {
-		f.locals = append(f.locals, L.Get(i))
-	}
-	if info, ok := L.GetStack(1); ok {
-		_, _ = L.GetInfo("n", info, lua.LNil) // GetInfo fails only for invalid options.
-		f.name = info.Name
-	}
-	return prev
-}
-
-func hasLevel(L *lua.LState, level int) bool {
-	_, ok := L.GetStack(level)
-	return ok
 }
 
 // promptLoop executes the user's commands until one of them resumes or aborts the script.
 func (d *debugger) promptLoop() (aborted bool) {
-	defer func() {
-		switch r := recover().(type) {
-		case nil:
-		case Abort:
-			d.m.terminate(r)
-		default:
-			panic(r)
-		}
-	}()
 	for {
 		args := d.console.Prompt(d.Drain())
 		switch strings.ToLower(args[0]) {
@@ -177,28 +133,28 @@ func (d *debugger) promptLoop() (aborted bool) {
 	}
 }
 
-// debugFunctions returns redis.breakpoint and redis.debug, which do nothing unless the script is being debugged.
-func (m *vm) debugFunctions() (breakpoint, debug lua.LGFunction) {
-	breakpoint = func(L *lua.LState) int {
-		d := m.activeDebugger()
-		if d != nil {
-			d.breakRequested = true
-		}
-		L.Push(lua.LBool(d != nil))
-		return 1
+// redisBreakpoint implements redis.breakpoint, which does nothing unless the script is being debugged.
+func (m *vm) redisBreakpoint(s *lua.State) int {
+	d := m.activeDebugger()
+	if d != nil {
+		d.breakRequested = true
 	}
-	debug = func(L *lua.LState) int {
-		if d := m.activeDebugger(); d != nil {
-			text := fmt.Appendf(nil, "<debug> line %d: ", d.currentFrame().line)
-			for i := 1; i <= L.GetTop(); i++ {
-				if i > 1 {
-					text = append(text, ", "...)
-				}
-				text = showValue(text, m, L.Get(i), 0)
-			}
-			d.Add(string(text))
-		}
+	return s.Return(lua.Bool(d != nil))
+}
+
+// redisDebug implements redis.debug, which does nothing unless the script is being debugged.
+func (m *vm) redisDebug(s *lua.State) int {
+	d := m.activeDebugger()
+	if d == nil {
 		return 0
 	}
-	return breakpoint, debug
+	text := fmt.Appendf(nil, "<debug> line %d: ", d.current().Line)
+	for i, v := range s.Values(1) {
+		if i > 0 {
+			text = append(text, ", "...)
+		}
+		text = showValue(text, s, v, 0)
+	}
+	d.Add(string(text))
+	return 0
 }

@@ -1,21 +1,23 @@
 package script
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/troupedb/troupe/coordinator/lua"
+	"github.com/troupedb/troupe/coordinator/lua/stdlib"
 	"github.com/troupedb/troupe/shard/reply"
-	lua "github.com/yuin/gopher-lua"
 )
 
 const (
 	maxBreakpoints = 64
 	// defaultListContext is the default number of context lines for the list command.
 	defaultListContext = 5
-	// evalName is the chunk name of code that the eval command runs.
-	evalName = "ldb_eval"
+	// evalSource is the chunk name of code that the eval command runs.
+	evalSource = "@ldb_eval"
 )
 
 var debugHelp = []string{
@@ -60,7 +62,7 @@ func (d *debugger) command(name string, args []string) {
 	case matches("list"):
 		center, context := intArg(args, 0, 0), intArg(args, 1, defaultListContext)
 		if center <= 0 {
-			center = d.currentFrame().line
+			center = d.current().Line
 		}
 		d.list(center, context)
 	case matches("whole"):
@@ -87,7 +89,7 @@ func (d *debugger) list(around, context int) {
 
 func (d *debugger) showLine(line int) {
 	mark, text := []byte("   "), "<out of range source code line>"
-	if line == d.currentFrame().line {
+	if line == d.current().Line {
 		copy(mark, "->")
 	}
 	if slices.Contains(d.breakpoints, line) {
@@ -101,51 +103,45 @@ func (d *debugger) showLine(line int) {
 
 func (d *debugger) trace() {
 	prefix := "In"
-	for _, f := range slices.Backward(d.frames) {
-		if f.stop == 0 {
-			continue
+	for depth := d.current().Depth; depth >= 0; depth-- {
+		if call := d.m.state.CallAtDepth(depth); call.Source == scriptSource {
+			d.Add(prefix + " " + cmp.Or(call.Name, "top level") + ":")
+			d.showLine(call.Line)
+			prefix = "From"
 		}
-		// The interpreter uses these names for anonymous functions.
-		if f.name == "" || f.name == "main chunk" || f.name[0] == '<' {
-			f.name = "top level"
-		}
-		d.Add(prefix + " " + f.name + ":")
-		d.showLine(f.line)
-		prefix = "From"
 	}
 }
 
 func (d *debugger) print(args []string) {
+	s := d.m.state
 	if len(args) == 1 {
-		if v := d.variable(args[0]); v != nil {
-			d.addTrimmed(showValue([]byte("<value> "), d.m, v, 0))
+		if v, ok := d.variable(args[0]); ok {
+			d.addTrimmed(showValue([]byte("<value> "), s, v, 0))
 		} else {
 			d.Add("No such variable.")
 		}
 		return
 	}
-	if len(d.currentFrame().locals) == 0 {
+	locals := slices.DeleteFunc(s.Locals(d.current().Depth), func(v lua.Variable) bool { return v.Name[0] == '(' })
+	if len(locals) == 0 {
 		d.Add("No local variables in the current context.")
 	}
-	for v := range slices.Chunk(d.currentFrame().locals, 2) {
-		d.addTrimmed(showValue(fmt.Appendf(nil, "<value> %s = ", v[0]), d.m, v[1], 0))
+	for _, v := range locals {
+		d.addTrimmed(showValue(fmt.Appendf(nil, "<value> %s = ", v.Name), s, v.Value, 0))
 	}
 }
 
-// variable returns the value of the innermost local with the given name, or of KEYS or ARGV. It returns nil if there is
-// none.
-func (d *debugger) variable(name string) lua.LValue {
-	for _, f := range slices.Backward(d.frames) {
-		for v := range slices.Chunk(f.locals, 2) {
-			if v[0] == lua.LString(name) {
-				return v[1]
+// variable returns the value of the innermost local with the given name, or of KEYS or ARGV.
+func (d *debugger) variable(name string) (v lua.Value, ok bool) {
+	s := d.m.state
+	for depth := d.current().Depth; depth >= 0; depth-- {
+		for _, local := range slices.Backward(s.Locals(depth)) {
+			if local.Name == name {
+				return local.Value, true
 			}
 		}
 	}
-	if name == "KEYS" || name == "ARGV" {
-		return d.m.realGlobals.RawGetString(name)
-	}
-	return nil
+	return s.Get(s.Globals, lua.String(name)), name == "KEYS" || name == "ARGV"
 }
 
 func (d *debugger) setBreakpoints(args []string) {
@@ -195,29 +191,31 @@ func (d *debugger) redis(args []string) {
 
 // eval runs an expression or statements in a separate interpreter, with the script's keys and arguments.
 func (d *debugger) eval(code string) {
-	c, err := compileChunk("return "+code, evalName, anyChunk)
+	c, err := compileChunk("return "+code, evalSource, dynamicChunk)
 	if err != nil {
-		if c, err = compileChunk(code, evalName, anyChunk); err != nil {
+		if c, err = compileChunk(code, evalSource, dynamicChunk); err != nil {
 			d.Add("<error> " + err.Error())
 			return
 		}
 	}
-	m, req := newVM(d.m.engine), *d.req
-	defer m.L.Close()
+	m, req := newVM(d.m.engine, false), *d.req
 	req.MaxSteps = loadSteps
 	m.begin(&req, c)
-	switch err := m.callScript(c); {
-	case isAbort(m.stopReason):
-		panic(m.stopReason)
-	case m.stopReason != nil:
-		d.Add("<error> " + m.stopReason.Error())
-	case err != nil:
-		v := m.errorValue(err)
-		if t, ok := v.(*lua.LTable); ok {
-			v = t.RawGetString("err")
+	defer m.finish()
+	m.onError = lua.Nil // The message of an error is shown without an error code.
+	reason := m.guard(func() {
+		s := m.state
+		if m.execute(c) {
+			d.addTrimmed(showValue([]byte("<retval> "), s, s.Pop(), 0))
+		} else if s.Arg(1).Table() != nil {
+			d.Add("<error> " + m.errorText())
+		} else {
+			d.Add("<error> " + stdlib.ToString(s, s.Pop()).Text())
 		}
-		d.Add("<error> " + m.tostring(m.L, v))
-	default:
-		d.addTrimmed(showValue([]byte("<retval> "), m, m.L.Get(-1), 0))
+	})
+	if isAbort(reason) {
+		panic(reason)
+	} else if reason != nil {
+		d.Add("<error> " + reason.Error())
 	}
 }

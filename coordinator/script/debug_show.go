@@ -6,9 +6,11 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/troupedb/troupe/coordinator/lua"
+	"github.com/troupedb/troupe/coordinator/lua/numeric"
+	"github.com/troupedb/troupe/coordinator/lua/stdlib"
 	quoting "github.com/troupedb/troupe/shard/argbuf"
 	"github.com/troupedb/troupe/shard/reply"
-	lua "github.com/yuin/gopher-lua"
 )
 
 const (
@@ -124,38 +126,43 @@ func showReply(text, b []byte) (shown, rest []byte) {
 }
 
 // showValue appends a Lua value in the debugger's format.
-func showValue(text []byte, m *vm, v lua.LValue, depth int) []byte {
+func showValue(text []byte, s *lua.State, v lua.Value, depth int) []byte {
 	if depth == maxShownDepth {
 		return append(text, "<max recursion level reached! Nested table?>"...)
 	}
-	switch v := v.(type) {
-	case lua.LString:
-		return quoting.AppendQuoted(text, bytesOf(string(v[:min(len(v), maxLog)])))
-	case lua.LNumber:
-		return appendG(text, float64(v), 6, false)
-	case lua.LBool, *lua.LNilType:
-		return append(text, v.String()...)
-	case *lua.LTable:
-		return showTable(text, m, m.unwrap(v), depth)
-	case *lua.LUserData:
-		return fmt.Appendf(text, `"light-userdata@%s"`, m.addressOf(v))
+	switch v.Type() {
+	case lua.TypeString:
+		shown := v.Bytes()[:min(len(v.Text()), max(maxLog-len(text), 0))]
+		s.Work(len(shown))
+		return quoting.AppendQuoted(text, shown)
+	case lua.TypeNumber:
+		return numeric.AppendG(text, v.Number(), 6)
+	case lua.TypeBoolean, lua.TypeNil:
+		return append(text, stdlib.ToString(s, v).Text()...)
+	case lua.TypeTable:
+		return showTable(text, s, v.Table(), depth)
+	case lua.TypeUserdata:
+		return fmt.Appendf(text, `"light-userdata@%s"`, stdlib.Address(s, v))
 	}
-	return fmt.Appendf(text, `"%s@%s"`, v.Type(), m.addressOf(v))
+	return fmt.Appendf(text, `"%s@%s"`, v.Type(), stdlib.Address(s, v))
 }
 
-func showTable(text []byte, m *vm, t *lua.LTable, depth int) []byte {
+func showTable(text []byte, s *lua.State, t *lua.Table, depth int) []byte {
 	isArray, n := true, 0
-	for k, _ := t.Next(lua.LNil); isArray && k != lua.LNil; k, _ = t.Next(k) {
+	for key := range s.All(t) {
 		n++
-		isArray = k == lua.LNumber(n)
+		isArray = isArray && s.RawEqual(key, lua.Int(n))
 	}
 	text = append(text, '{')
-	for k, v := t.Next(lua.LNil); k != lua.LNil && len(text) < maxLog; {
-		if !isArray {
-			text = append(showValue(append(text, '['), m, k, depth+1), "]="...)
+	for key, value := range s.All(t) {
+		if len(text) >= maxLog {
+			break
 		}
-		text = showValue(text, m, v, depth+1)
-		if k, v = t.Next(k); k != lua.LNil {
+		if !isArray {
+			text = append(showValue(append(text, '['), s, key, depth+1), "]="...)
+		}
+		text = showValue(text, s, value, depth+1)
+		if n--; n > 0 {
 			text = append(text, "; "...)
 		}
 	}

@@ -4,15 +4,14 @@ import (
 	"sync/atomic"
 	"time"
 
-	lua "github.com/yuin/gopher-lua"
+	"github.com/troupedb/troupe/coordinator/lua"
 )
 
 const (
 	// DefaultMemoryLimit is the default limit on the live memory of one run, in bytes.
 	DefaultMemoryLimit = 256 << 20
-	// DefaultStringLimit is the default limit on the length of a string that a script builds, in bytes. Redis allows
-	// bulk strings twice as long, but such a string would exceed the run's memory limit.
-	DefaultStringLimit = 256 << 20
+	// DefaultTotalMemoryLimit is the default limit on the memory of all runs together, in bytes.
+	DefaultTotalMemoryLimit = 512 << 20
 	// DefaultIdle is how many idle interpreters an Engine keeps for reuse.
 	DefaultIdle = 16
 	// SHALength is the length of a SHA1 in hexadecimal.
@@ -21,10 +20,10 @@ const (
 
 // Options configures an Engine. Fields that are zero take their defaults.
 type Options struct {
-	MemoryLimit int    // maximum live memory per run, in bytes
-	StringLimit int    // maximum string length, in bytes
-	MaxSteps    uint64 // maximum Lua instructions per run; 0 means no limit
-	Idle        int    // interpreters kept for reuse, in addition to one for each Request.Affinity
+	MemoryLimit      int    // maximum live memory per run, in bytes
+	TotalMemoryLimit int    // maximum memory of all concurrent runs, in bytes
+	MaxSteps         uint64 // maximum steps per run (see package lua); 0 means no limit
+	Idle             int    // interpreters kept for reuse, in addition to one for each Request.Affinity
 	// Log receives the messages of redis.log, with a Redis log level from 0 (debug) to 3 (warning). It may be called
 	// concurrently. If it is nil, the messages are dropped.
 	Log func(level int, message string)
@@ -39,6 +38,9 @@ type Engine struct {
 	opts      Options
 	recovered atomic.Uint64
 
+	// runMemory is shared by the runs, and retainedMemory by the variables of libraries between calls.
+	runMemory, retainedMemory lua.Pool
+
 	functions atomic.Pointer[Functions]
 
 	// Scripts and functions have different globals, so they use separate interpreters.
@@ -49,11 +51,18 @@ type Engine struct {
 type compiled struct {
 	sha   string
 	flags Flags
-	proto *lua.FunctionProto
-	names varNames
-	size  int // estimated bytes
+	chunk *lua.Chunk
 
 	footprint *Footprint // nil if it is not known
+}
+
+// size estimates the memory of the code, in bytes.
+func (c *compiled) size() int {
+	const overhead, perCall = 96, 56
+	if c.footprint == nil {
+		return overhead + c.chunk.Size
+	}
+	return overhead + c.chunk.Size + perCall*len(c.footprint.Calls)
 }
 
 // New returns an Engine with an empty cache.
@@ -61,15 +70,14 @@ func New(opts Options) *Engine {
 	if opts.MemoryLimit <= 0 {
 		opts.MemoryLimit = DefaultMemoryLimit
 	}
-	if opts.StringLimit <= 0 {
-		opts.StringLimit = DefaultStringLimit
+	if opts.TotalMemoryLimit <= 0 {
+		opts.TotalMemoryLimit = DefaultTotalMemoryLimit
 	}
-	opts.StringLimit = min(opts.StringLimit, opts.MemoryLimit)
 	if opts.Idle <= 0 {
 		opts.Idle = DefaultIdle
 	}
-	configureTables()
 	e := &Engine{opts: opts}
+	e.runMemory.Size, e.retainedMemory.Size = opts.TotalMemoryLimit, maxRetainedPerNode
 	e.functions.Store(&Functions{})
 	return e
 }

@@ -3,7 +3,7 @@ package script
 import (
 	"slices"
 
-	"github.com/yuin/gopher-lua/ast"
+	"github.com/troupedb/troupe/coordinator/lua/syntax"
 )
 
 // A script may run any command on any key, whatever keys it declares. Most scripts plainly do not: each of their calls
@@ -49,102 +49,41 @@ var harmlessGlobals = []string{
 	"string", "struct", "table", "tonumber", "tostring", "type", "unpack", "xpcall",
 }
 
-// footprintAnalysis is the state from which analysis derives a chunk's Footprint.
+// footprintAnalysis is the state from which a chunk's Footprint is derived.
 type footprintAnalysis struct {
+	kind   chunkKind
 	gaveUp bool
 	// contained holds the uses of variables that neither modify the value nor pass it on. An expression adds its
 	// operands before they are visited.
-	contained map[ast.Expr]bool
-	targets   map[ast.Expr]bool // the left-hand sides of assignments
-	calls     []*ast.FuncCallExpr
-	callbacks []ast.Expr // the functions that are passed to redis.register_function
-	keys      binding    // stands for the global KEYS
+	contained map[syntax.Expr]bool
+	targets   map[syntax.Expr]bool      // the left-hand sides of assignments
+	escapes   map[*syntax.Variable]bool // the variables that have a use that is not contained
+	initial   map[*syntax.Variable]syntax.Expr
+	calls     []*syntax.Call
+	callbacks []syntax.Expr   // the functions that are passed to redis.register_function
+	keys      syntax.Variable // stands for the global KEYS
 }
 
-// observe records what an expression contributes to the footprint. It must be called before the operands are visited.
-func (a *analysis) observe(e ast.Expr) {
-	f := &a.footprint
-	switch e := e.(type) {
-	case *ast.IdentExpr:
-		switch b := a.innermost[e.Value]; {
-		case f.contained[e] && (b != nil || e.Value == "KEYS" || isRedis(e.Value)):
-		case b != nil:
-			b.escapes = true
-		case e.Value == "KEYS":
-			f.keys.escapes = true
-		case !slices.Contains(harmlessGlobals, e.Value):
-			f.gaveUp = true
-		}
-	case *ast.UnaryLenOpExpr:
-		f.contained[e.Expr] = true
-	case *ast.AttrGetExpr:
-		field, ofRedis := a.redisField(e)
-		mayRunCommands := ofRedis && (field == "" || field == "call" || field == "pcall")
-		f.contained[e.Object] = !f.targets[e] && (!mayRunCommands || f.contained[e])
-	case *ast.FuncCallExpr:
-		switch field, _ := a.redisField(e.Func); field {
-		case "call", "pcall":
-			f.contained[e.Func], f.calls = true, append(f.calls, e)
-		case "register_function":
-			if callback := callbackOf(e.Args); callback != nil {
-				f.contained[callback], f.callbacks = true, append(f.callbacks, callback)
-			}
-		}
+// deriveFootprint returns the footprint of a script or a library, or nil if it has none.
+func deriveFootprint(main *syntax.Function, kind chunkKind) *Footprint {
+	a := &footprintAnalysis{
+		kind: kind, contained: map[syntax.Expr]bool{}, targets: map[syntax.Expr]bool{},
+		escapes: map[*syntax.Variable]bool{}, initial: map[*syntax.Variable]syntax.Expr{},
 	}
-}
-
-func isRedis(global string) bool { return global == "redis" || global == "server" }
-
-// redisField reports whether e indexes the global "redis", and returns the field if it is a literal.
-func (a *analysis) redisField(e ast.Expr) (field string, ofRedis bool) {
-	get, ok := e.(*ast.AttrGetExpr)
-	if !ok {
-		return "", false
-	}
-	if object, ok := get.Object.(*ast.IdentExpr); !ok || !isRedis(object.Value) || a.innermost[object.Value] != nil {
-		return "", false
-	}
-	if key, ok := get.Key.(*ast.StringExpr); ok {
-		return key.Value, true
-	}
-	return "", true
-}
-
-// callbackOf returns the callback among the arguments of redis.register_function, or nil if it finds none.
-func callbackOf(args []ast.Expr) ast.Expr {
-	if len(args) == 2 {
-		return args[1]
-	}
-	if len(args) != 1 {
-		return nil
-	}
-	if named, ok := args[0].(*ast.TableExpr); ok {
-		for _, field := range named.Fields {
-			if key, ok := field.Key.(*ast.StringExpr); ok && key.Value == "callback" {
-				return field.Value
-			}
-		}
-	}
-	return nil
-}
-
-// deriveFootprint returns the footprint of a chunk whose names have been resolved, or nil if there is none.
-func (a *analysis) deriveFootprint() *Footprint {
-	if a.footprint.gaveUp || len(a.footprint.calls) > maxCallSites {
+	if syntax.Inspect(main, a.observe); a.gaveUp || len(a.calls) > maxCallSites {
 		return nil
 	}
 	tables, result := a.keyTables(), &Footprint{}
-	for _, call := range a.footprint.calls {
+	for _, call := range a.calls {
 		if len(call.Args) == 0 || len(call.Args) > MaxCallArgs {
 			return nil
 		}
-		name, ok := call.Args[0].(*ast.StringExpr)
+		name, ok := syntax.ConstantOf[string](call.Args[0])
 		if !ok {
 			return nil
 		}
-		site := CallSite{Command: []byte(name.Value), Args: len(call.Args)}
-		switch call.Args[site.Args-1].(type) {
-		case *ast.FuncCallExpr, *ast.Comma3Expr:
+		site := CallSite{Command: []byte(name), Args: len(call.Args)}
+		if syntax.IsOpen(call.Args[site.Args-1]) {
 			site.Args, site.Variadic = site.Args-1, true
 		}
 		for i, arg := range call.Args {
@@ -157,40 +96,127 @@ func (a *analysis) deriveFootprint() *Footprint {
 	return result
 }
 
+// observe records what a node contributes to the footprint. It must be called before the nodes below it are visited.
+func (a *footprintAnalysis) observe(node any) {
+	switch n := node.(type) {
+	case *syntax.Name:
+		if v := a.variableOf(n); v != nil {
+			a.escapes[v] = a.escapes[v] || !a.contained[n]
+		} else if !(isRedis(n) && a.contained[n]) && !slices.Contains(harmlessGlobals, n.Name) {
+			a.gaveUp = true
+		}
+	case *syntax.Unary:
+		a.contained[n.Operand] = n.Operator == "#"
+	case *syntax.Index:
+		field, ofRedis := redisField(n)
+		mayRunCommands := ofRedis && (field == "" || field == "call" || field == "pcall")
+		a.contained[n.Table] = !a.targets[n] && (!mayRunCommands || a.contained[n])
+	case *syntax.Call:
+		a.observeCall(n)
+	case *syntax.Assign:
+		for _, target := range n.Targets {
+			a.targets[target] = true
+		}
+	case *syntax.LocalFunction:
+		a.initial[n.Variable] = n.Function
+	case *syntax.Local:
+		for i := range min(len(n.Variables), len(n.Values)) {
+			a.initial[n.Variables[i]] = n.Values[i]
+		}
+	}
+}
+
+func (a *footprintAnalysis) observeCall(call *syntax.Call) {
+	if call.Method != "" {
+		return
+	}
+	switch field, _ := redisField(call.Callee); field {
+	case "call", "pcall":
+		a.contained[call.Callee], a.calls = true, append(a.calls, call)
+	case "register_function":
+		if callback := callbackOf(call.Args); callback != nil {
+			a.contained[callback], a.callbacks = true, append(a.callbacks, callback)
+		}
+	}
+}
+
+// variableOf returns the local variable that e names, or a.keys if it names the global KEYS, or nil.
+func (a *footprintAnalysis) variableOf(e syntax.Expr) *syntax.Variable {
+	name, ok := e.(*syntax.Name)
+	switch {
+	case !ok:
+		return nil
+	case name.Variable == nil && name.Name == "KEYS":
+		return &a.keys
+	}
+	return name.Variable
+}
+
+// isRedis reports whether e is the global "redis".
+func isRedis(e syntax.Expr) bool {
+	name, ok := e.(*syntax.Name)
+	return ok && name.Variable == nil && (name.Name == "redis" || name.Name == valkeyName)
+}
+
+// redisField reports whether e indexes the global "redis", and returns the field if it is a literal.
+func redisField(e syntax.Expr) (field string, ofRedis bool) {
+	index, ok := e.(*syntax.Index)
+	if !ok || !isRedis(index.Table) {
+		return "", false
+	}
+	field, _ = syntax.ConstantOf[string](index.Key)
+	return field, true
+}
+
+// callbackOf returns the callback among the arguments of redis.register_function, or nil if it finds none.
+func callbackOf(args []syntax.Expr) syntax.Expr {
+	if len(args) == 2 {
+		return args[1]
+	}
+	if len(args) != 1 {
+		return nil
+	}
+	if named, ok := args[0].(*syntax.Table); ok {
+		for _, field := range named.Fields {
+			if key, _ := syntax.ConstantOf[string](field.Key); key == "callback" {
+				return field.Value
+			}
+		}
+	}
+	return nil
+}
+
 // keyTables returns the variables that hold the declared keys. In a library, those are the first parameters of the
 // functions that only the server calls.
-func (a *analysis) keyTables() (tables []*binding) {
+func (a *footprintAnalysis) keyTables() (tables []*syntax.Variable) {
 	if a.kind == scriptChunk {
-		return []*binding{&a.footprint.keys}
+		return []*syntax.Variable{&a.keys}
 	}
-	for _, callback := range a.footprint.callbacks {
-		if b := a.bindingOf(callback); b != nil && !b.escapes {
-			callback = b.initial
+	for _, callback := range a.callbacks {
+		if v := a.variableOf(callback); v != nil && !a.escapes[v] {
+			callback = a.initial[v]
 		}
-		if f, ok := callback.(*ast.FunctionExpr); ok && len(f.ParList.Names) > 0 {
-			tables = append(tables, a.decls[f][0])
+		if f, ok := callback.(*syntax.Function); ok && len(f.Parameters) > 0 {
+			tables = append(tables, f.Parameters[0])
 		}
 	}
 	return tables
 }
 
 // isDeclaredKey reports whether e is an element of one of the tables, or a variable that always holds one.
-func (a *analysis) isDeclaredKey(e ast.Expr, tables []*binding) bool {
+func (a *footprintAnalysis) isDeclaredKey(e syntax.Expr, tables []*syntax.Variable) bool {
 	// A library's closure may outlive the call whose keys it has captured.
-	mayBeStale := func(b *binding) bool { return b.captured && a.kind != scriptChunk }
-	if b := a.bindingOf(e); b != nil {
-		if b.assigned || mayBeStale(b) {
+	mayBeStale := func(v *syntax.Variable) bool { return v.Captured && a.kind != scriptChunk }
+	if v := a.variableOf(e); v != nil {
+		if v.Assigned || mayBeStale(v) {
 			return false
 		}
-		e = b.initial
+		e = a.initial[v]
 	}
-	get, ok := e.(*ast.AttrGetExpr)
+	index, ok := e.(*syntax.Index)
 	if !ok {
 		return false
 	}
-	table := a.bindingOf(get.Object)
-	if global, ok := get.Object.(*ast.IdentExpr); ok && table == nil && global.Value == "KEYS" {
-		table = &a.footprint.keys
-	}
-	return slices.Contains(tables, table) && !table.escapes && !mayBeStale(table)
+	table := a.variableOf(index.Table)
+	return slices.Contains(tables, table) && !a.escapes[table] && !mayBeStale(table)
 }

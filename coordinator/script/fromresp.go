@@ -1,188 +1,117 @@
 package script
 
 import (
-	"math"
-	"strconv"
-
-	lua "github.com/yuin/gopher-lua"
+	"github.com/troupedb/troupe/coordinator/lua"
+	"github.com/troupedb/troupe/coordinator/lua/numeric"
+	"github.com/troupedb/troupe/shard/reply"
 )
 
-// maxReplyDepth bounds the nesting of a command's reply.
-const maxReplyDepth = 128
+// The fields of the tables that stand for the replies that Lua has no type for.
+var (
+	fieldErr       = lua.Constant("err")
+	fieldOK        = lua.Constant("ok")
+	fieldDouble    = lua.Constant("double")
+	fieldBigNumber = lua.Constant("big_number")
+	fieldMap       = lua.Constant("map")
+	fieldSet       = lua.Constant("set")
+	fieldVerbatim  = lua.Constant("verbatim_string")
+	fieldFormat    = lua.Constant("format")
+	fieldString    = lua.Constant("string")
+	fieldUncounted = lua.Constant("ignore_error_stats_update")
+)
 
-// parser converts one RESP reply to Lua values.
-type parser struct {
-	m   *vm
-	buf []byte
+// record returns a table with one field.
+func record(s *lua.State, field, v lua.Value) lua.Value {
+	s.Push(v)
+	t := s.NewTable(0, 1)
+	s.Set(t, field, s.Pop())
+	return t.Value()
 }
 
-// line consumes and returns the next line of the reply.
-func (p *parser) line() (b []byte, ok bool) {
-	for i := 0; i+1 < len(p.buf); i++ {
-		if p.buf[i] == '\r' && p.buf[i+1] == '\n' {
-			b, p.buf = p.buf[:i], p.buf[i+2:]
-			return b, true
-		}
-	}
-	return nil, false
+// errorTable returns the Lua table that represents a Redis error.
+func errorTable(s *lua.State, text string) lua.Value { return record(s, fieldErr, s.NewString(text)) }
+
+// replyReader converts one reply to a Lua value. Its tables have the sizes that they would reach by being filled from
+// empty, as in Redis. Unfinished tables are kept on the stack, so that they count toward the memory limit.
+type replyReader struct {
+	s       *lua.State
+	rest    []byte
+	hasNils bool // The reply is in RESP3, whose null becomes nil instead of false.
 }
 
-// value reads one reply. It returns false if the reply is malformed, which only a bug in the Caller can cause.
-func (p *parser) value(depth int) (v lua.LValue, ok bool) {
-	line, ok := p.line()
-	if !ok || len(line) == 0 || depth > maxReplyDepth {
-		return lua.LNil, false
+func (r *replyReader) value() lua.Value {
+	s := r.s
+	var v reply.Value
+	v, r.rest = reply.Parse(r.rest)
+	if s.Work(2); v.Len < 0 {
+		return lua.Bool(false)
 	}
-	kind, text := line[0], line[1:]
-	switch kind {
-	case ':':
-		n, ok := parseInt(text)
-		return integer(n), ok
+	switch v.Kind {
 	case '$':
-		return p.bulk(text)
+		return s.CopyBytes(v.Bulk)
+	case ':':
+		return lua.Number(float64(v.Int))
+	case '*', '>':
+		return r.array(v.Len)
 	case '+':
-		if string(text) == "OK" {
-			return p.field("ok", lua.LString("OK")), true
-		}
-		return p.field("ok", lua.LString(text)), true
+		return record(s, fieldOK, s.CopyBytes(v.Bulk))
 	case '-':
-		t := p.m.errorTable(redisError(string(text)))
-		t.RawSetString("ignore_error_stats_update", lua.LTrue)
-		return t, true
-	case '*', '~', '%', '>', '|':
-		return p.aggregate(kind, text, depth)
+		t := errorTable(s, redisError(string(v.Bulk)))
+		s.Set(t.Table(), fieldUncounted, lua.Bool(true))
+		return t
 	}
-	return p.resp3(kind, text)
+	return r.resp3(v)
 }
 
-func (p *parser) field(name string, v lua.LValue) lua.LValue {
-	t := p.m.L.CreateTable(0, 1)
-	t.RawSetString(name, v)
-	return t
-}
-
-func (p *parser) bulk(text []byte) (v lua.LValue, ok bool) {
-	n, ok := parseInt(text)
-	if !ok || n >= 0 && int64(len(p.buf)) < n+2 {
-		return lua.LNil, false
-	}
-	if n < 0 {
-		return lua.LFalse, true
-	}
-	b := p.buf[:n]
-	p.buf = p.buf[n+2:]
-	return lua.LString(b), true
-}
-
-func (p *parser) aggregate(kind byte, text []byte, depth int) (v lua.LValue, ok bool) {
-	n, ok := parseInt(text)
-	if !ok || n > int64(len(p.buf)) {
-		return lua.LNil, false
-	}
-	if n < 0 {
-		return lua.LFalse, true
-	}
-	switch kind {
-	case '%':
-		return p.readMap("map", int(n), depth)
-	case '~':
-		return p.set(int(n), depth)
-	case '|': // Attributes are hidden from scripts.
-		if _, ok := p.readMap("", int(n), depth); !ok {
-			return lua.LNil, false
-		}
-		return p.value(depth + 1)
-	}
-	t := p.m.L.CreateTable(int(n), 0)
-	for i := 1; i <= int(n); i++ {
-		e, ok := p.value(depth + 1)
-		if !ok {
-			return lua.LNil, false
-		}
-		t.RawSetInt(i, e)
-	}
-	return t, true
-}
-
-func (p *parser) readMap(name string, n, depth int) (v lua.LValue, ok bool) {
-	t := p.m.L.CreateTable(0, n)
-	for range n {
-		k, ok1 := p.value(depth + 1)
-		e, ok2 := p.value(depth + 1)
-		if !ok1 || !ok2 {
-			return lua.LNil, false
-		}
-		setRaw(t, k, e)
-	}
-	return p.field(name, t), true
-}
-
-func (p *parser) set(n, depth int) (v lua.LValue, ok bool) {
-	t := p.m.L.CreateTable(0, n)
-	for range n {
-		k, ok := p.value(depth + 1)
-		if !ok {
-			return lua.LNil, false
-		}
-		setRaw(t, k, lua.LTrue)
-	}
-	return p.field("set", t), true
-}
-
-// setRaw sets a table element, unless the key is nil or NaN.
-func setRaw(t *lua.LTable, k, v lua.LValue) {
-	if n, ok := k.(lua.LNumber); k != lua.LNil && (!ok || n == n) {
-		t.RawSet(k, v)
-	}
-}
-
-func (p *parser) resp3(kind byte, text []byte) (v lua.LValue, ok bool) {
-	switch kind {
+func (r *replyReader) resp3(v reply.Value) lua.Value {
+	s := r.s
+	switch v.Kind {
 	case '_':
-		return lua.LNil, true
+		return lua.Nil
 	case '#':
-		return lua.LBool(string(text) == "t"), true
+		return lua.Bool(string(v.Bulk) == "t")
 	case ',':
-		f, ok := parseDouble(string(text))
-		return p.field("double", lua.LNumber(f)), ok
+		f, _ := numeric.Parse(string(v.Bulk))
+		return record(s, fieldDouble, lua.Number(f))
 	case '(':
-		return p.field("big_number", lua.LString(text)), true
+		return record(s, fieldBigNumber, s.CopyBytes(v.Bulk))
 	case '=':
-		s, ok := p.bulk(text)
-		body, isText := s.(lua.LString)
-		if !ok || !isText || len(body) < 4 {
-			return lua.LNil, false
+		const formatLength = len("txt")
+		t := record(s, fieldString, s.CopyBytes(v.Bulk[formatLength+1:]))
+		s.Set(t.Table(), fieldFormat, s.CopyBytes(v.Bulk[:formatLength]))
+		return record(s, fieldVerbatim, t)
+	case '%':
+		return record(s, fieldMap, r.entries(v.Len/2, r.value))
+	case '~':
+		return record(s, fieldSet, r.entries(v.Len, func() lua.Value { return lua.Bool(true) }))
+	case '|': // Attributes are hidden from scripts.
+		r.entries(v.Len/2, r.value)
+		return r.value()
+	}
+	panic("script: unexpected type of reply " + string(v.Kind))
+}
+
+func (r *replyReader) array(n int) lua.Value {
+	size := lua.GrownSize(n)
+	if r.hasNils { // The size depends on where they are.
+		size = 0
+	}
+	t := r.s.NewTable(size, 0)
+	r.s.Push(t.Value())
+	for i := range n {
+		r.s.SetInt(t, i+1, r.value())
+	}
+	return r.s.Pop()
+}
+
+// entries reads n keys, each of which gets the next result of value. It omits a key that is nil.
+func (r *replyReader) entries(n int, value func() lua.Value) lua.Value {
+	t := r.s.NewTable(0, 0)
+	r.s.Push(t.Value())
+	for range n {
+		if key, v := r.value(), value(); !key.IsNil() {
+			r.s.Set(t, key, v)
 		}
-		t := p.m.L.CreateTable(0, 2)
-		t.RawSetString("format", body[:3])
-		t.RawSetString("string", body[4:])
-		return p.field("verbatim_string", t), true
 	}
-	return lua.LNil, false
-}
-
-// smallInts holds preallocated Lua values for small integers. Most integer replies are small, and each would otherwise
-// need an allocation.
-var smallInts = func() (values [256]lua.LValue) {
-	for i := range values {
-		values[i] = lua.LNumber(i)
-	}
-	return values
-}()
-
-func integer(n int64) lua.LValue {
-	if 0 <= n && n < int64(len(smallInts)) {
-		return smallInts[n]
-	}
-	return lua.LNumber(n)
-}
-
-func parseInt(b []byte) (int64, bool) {
-	n, err := strconv.ParseInt(string(b), 10, 64)
-	return n, err == nil
-}
-
-func parseDouble(s string) (float64, bool) {
-	f, err := strconv.ParseFloat(s, 64)
-	return f, err == nil || math.IsInf(f, 0)
+	return r.s.Pop()
 }

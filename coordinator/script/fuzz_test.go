@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/troupedb/troupe/coordinator/lua"
 	"github.com/troupedb/troupe/shard/reply"
 )
 
@@ -89,7 +90,7 @@ func tryScript(t *testing.T, e *Engine, body string, echoOnly bool) (got string)
 }
 
 func TestHostile(t *testing.T) {
-	e := New(Options{MemoryLimit: 8 << 20, MaxSteps: 300_000})
+	e := New(Options{MemoryLimit: 8 << 20, MaxSteps: 1_000_000})
 	want := eval(t, New(Options{}), canaryScript, Request{})
 	before := openFiles(t)
 	for _, body := range hostileScripts {
@@ -154,13 +155,13 @@ var sandboxCorpus = map[string][][2]string{
 		{"return loadstring(string.dump(function() end))()", "attempt to call a nil value"},
 	},
 	"code injection for later users (CVE-2022-24735, CVE-2025-46818)": {
-		{"getmetatable(setmetatable({},_G)).tostring=error", readonlyTable},
-		{"getmetatable(setmetatable({},string)).rep=error", readonlyTable},
-		{"rawset(getmetatable(setmetatable({},redis)),'call',1)", readonlyTable},
-		{"getmetatable(setmetatable({},getmetatable(_G))).__index=error", readonlyTable},
-		{"getmetatable('').__index.rep=error", readonlyTable},
-		{"local _,t=pairs(string) t.rep=error", readonlyTable},
-		{"table.foreach(_G,function(k,v) if k=='string' then v.rep=error end end)", readonlyTable},
+		{"getmetatable(setmetatable({},_G)).tostring=error", lua.ReadOnlyMessage},
+		{"getmetatable(setmetatable({},string)).rep=error", lua.ReadOnlyMessage},
+		{"rawset(getmetatable(setmetatable({},redis)),'call',1)", lua.ReadOnlyMessage},
+		{"getmetatable(setmetatable({},getmetatable(_G))).__index=error", lua.ReadOnlyMessage},
+		{"getmetatable('').__index.rep=error", lua.ReadOnlyMessage},
+		{"local _,t=pairs(string) t.rep=error", lua.ReadOnlyMessage},
+		{"table.foreach(_G,function(k,v) if k=='string' then v.rep=error end end)", lua.ReadOnlyMessage},
 		{"setmetatable(cjson.null,{})", "table expected"},
 		{"setfenv(0,{})", "nonexistent global variable 'setfenv'"},
 	},
@@ -195,7 +196,7 @@ var sandboxCorpus = map[string][][2]string{
 // not affect the next run.
 func TestSandbox(t *testing.T) {
 	for _, run := range []func(testing.TB, *Engine, string, Request) string{eval, evalAsFunction} {
-		e := New(Options{MemoryLimit: 8 << 20, MaxSteps: 300_000})
+		e := New(Options{MemoryLimit: 8 << 20, MaxSteps: 1_000_000})
 		want := run(t, e, canaryScript, Request{})
 		for class, scripts := range sandboxCorpus {
 			for _, s := range scripts {
@@ -215,7 +216,7 @@ func FuzzLibrary(f *testing.F) {
 	f.Add("local n=0 redis.register_function{function_name='f',flags={'no-writes'},callback=function(k) n=n+#k " +
 		"return n end}")
 	f.Add("local r=redis r.register_function('f',function() r.register_function('g',print) end)")
-	e := New(Options{MemoryLimit: 8 << 20, MaxSteps: 300_000})
+	e := New(Options{MemoryLimit: 8 << 20, MaxSteps: 1_000_000})
 	f.Fuzz(func(t *testing.T, code string) {
 		if l, err := e.ReadLibrary("#!lua name=l\n" + code); err == nil {
 			fcall(e, l, Request{Caller: &fakeCaller{echoOnly: true}})

@@ -2,10 +2,8 @@ package script
 
 import (
 	"maps"
-	"slices"
-	"strings"
 
-	lua "github.com/yuin/gopher-lua"
+	"github.com/troupedb/troupe/coordinator/lua"
 )
 
 // host is the additional state of an interpreter that runs functions (FCALL) rather than scripts.
@@ -14,139 +12,122 @@ import (
 // Functions can therefore use their library's variables only as a cache, because a later call may not see the values.
 type host struct {
 	m *vm
-	// loadGlobals holds the globals that a library's top-level code sees. The field loading collects the functions that
-	// the code registers, and is nil unless the code is running.
-	loadGlobals *lua.LTable
-	loading     *registry
-	instances   map[*Library]instance
-	version     uint64 // the Functions.Version at the last call
-	allocated   int    // bytes that calls may have retained in library variables
+	// A library's top-level code sees loadGlobals instead of globals. The field loading collects the functions that the
+	// code registers, and is nil unless the code is running.
+	globals, loadGlobals *lua.Table
+	loading              *registry
+
+	instances map[*Library]*instance
+	version   uint64 // the Functions.Version at the last call
+	retained  int    // the bytes that the instances held when they were last measured
+	allocated int    // the bytes that they may have gained since then
 }
 
 // instance is the result of running a library's code.
 type instance struct {
-	callbacks []*lua.LFunction // in the order of Library.Functions
-	stateful  bool             // The callbacks may retain values between calls.
-	addresses addressTable     // used if stateful is set, so that retained objects keep distinct addresses
+	callbacks *lua.Table // in the order of Library.Functions
+	stateful  bool       // The callbacks may retain values between calls.
+	lastID    uint32     // keeps the addresses of new objects distinct from those of retained objects
 }
 
-// maxAllocated is how many bytes function calls may allocate before the interpreter drops its library instances. This
-// bounds the memory that library variables can retain.
-const maxAllocated = 64 << 20
-
-// scriptsOnly lists the globals that functions do not have. loadAPI lists the fields of "redis" that a library's
-// top-level code can use.
-var (
-	scriptsOnly = []string{
-		"KEYS", "ARGV", "__redis__err__handler", "redis.breakpoint", "redis.debug", "redis.replicate_commands",
-	}
-	loadAPI = []string{
-		"log", "LOG_DEBUG", "LOG_VERBOSE", "LOG_NOTICE", "LOG_WARNING", "REDIS_VERSION", "REDIS_VERSION_NUM",
-	}
+// Limits of the memory that library variables retain between calls. An interpreter that exceeds one of them drops its
+// instances.
+const (
+	maxRetainedPerInterpreter = 64 << 20
+	maxRetainedPerNode        = 256 << 20
+	// minMeasureInterval is how many bytes calls may allocate before the instances are measured again.
+	minMeasureInterval = 4 << 20
 )
 
-// newHost sets up a new interpreter to run functions.
-func newHost(m *vm) *host {
-	h := &host{m: m, loadGlobals: m.L.CreateTable(0, 1), instances: map[*Library]instance{}}
-	redis := m.unwrap(m.realGlobals.RawGetString("redis").(*lua.LTable))
-	for _, name := range scriptsOnly {
-		if field, ok := strings.CutPrefix(name, "redis."); ok {
-			redis.RawSetString(field, lua.LNil)
-		} else {
-			m.realGlobals.RawSetString(name, lua.LNil)
-		}
+// loadAPI lists the fields of "redis" that a library's top-level code can use.
+var loadAPI = []string{
+	"log", "LOG_DEBUG", "LOG_VERBOSE", "LOG_NOTICE", "LOG_WARNING", "REDIS_VERSION", "REDIS_VERSION_NUM",
+}
+
+// newHost turns a new interpreter for scripts, whose library "redis" is given, into one for functions. Removing what
+// functions do not have leaves all other objects with the same order and addresses in both kinds of interpreter.
+func newHost(m *vm, redis *lua.Table) *host {
+	s := m.state
+	h := &host{m: m, globals: s.Globals, loadGlobals: s.NewTable(0, 2), instances: map[*Library]*instance{}}
+	for _, name := range []string{"KEYS", "ARGV", "__redis__err__handler"} {
+		s.Define(s.Globals, name, lua.Nil)
 	}
-	api := m.table(library{"register_function": h.register})
+	for _, name := range []string{"breakpoint", "debug", "replicate_commands"} {
+		s.Define(redis, name, lua.Nil)
+	}
+	api := s.NewLibrary(lua.Functions{"register_function": h.register})
 	for _, name := range loadAPI {
-		api.RawSetString(name, redis.RawGetString(name))
+		s.Define(api, name, s.Get(redis, lua.String(name)))
 	}
-	m.rejectUnknownFields(api)
-	m.rejectUnknownFields(h.loadGlobals)
-	proxy := m.protect(api)
-	h.loadGlobals.RawSetString("redis", proxy)
-	h.loadGlobals.RawSetString(valkeyName, proxy)
+	freezeGlobals(s, api)
+	s.Define(h.loadGlobals, "redis", api.Value())
+	s.Define(h.loadGlobals, valkeyName, api.Value())
+	freezeGlobals(s, h.loadGlobals)
 	return h
 }
 
-// load runs the code of a library.
-func (h *host) load(c *compiled) (*registry, error) {
-	m, r := h.m, &registry{names: map[string]bool{}}
-	meta := m.globals.Metatable.(*lua.LTable)
-	meta.RawSetString("__index", h.loadGlobals)
-	h.loading = r
-	m.L.Push(m.function(c.proto))
-	err := m.L.PCall(0, 0, nil)
-	h.loading = nil
-	meta.RawSetString("__index", m.realGlobals)
-	return r, err
+// load runs the code of a library. If that fails, it returns nil and leaves the error on the stack.
+func (h *host) load(c *compiled) *registry {
+	s := h.m.state
+	defer func() { s.Globals, h.loading = h.globals, nil }()
+	s.Globals, h.loading = h.loadGlobals, &registry{names: map[string]bool{}, callbacks: s.NewTable(0, 0)}
+	s.Push(h.loading.callbacks.Value())
+	if s.Push(s.Load(c.chunk)); !s.TryCall(0, 0, h.m.onError) {
+		return nil
+	}
+	return h.loading
 }
 
-// call runs f and leaves its result on the stack. c is the compiled code of f's library.
-func (h *host) call(f *Function, c *compiled) error {
-	m := h.m
+// call calls f, whose library has the code c. It leaves the result or the error on the stack.
+func (h *host) call(f *Function, c *compiled) (ok bool) {
+	m, s := h.m, h.m.state
 	if set := m.engine.Functions(); set.Version != h.version {
 		h.version = set.Version
-		maps.DeleteFunc(h.instances, func(l *Library, _ instance) bool { return set.Library(l.Name) != l })
+		maps.DeleteFunc(h.instances, func(l *Library, _ *instance) bool { return set.Library(l.Name) != l })
 	}
-	inst, ok := h.instances[f.library]
-	if !ok {
-		r, err := h.load(c)
-		if err != nil {
-			return err
+	inst := h.instances[f.library]
+	if inst == nil {
+		r := h.load(c)
+		if r == nil {
+			return false
 		}
-		inst = instance{r.callbacks, mayHoldState(r.callbacks), addressTable{}}
-		h.instances[f.library] = inst
-		m.meter.reset(m.max)
+		inst = &instance{r.callbacks, lua.MayRetain(r.callbacks.Array()), s.LastID}
+		h.instances[f.library], h.allocated = inst, h.allocated+s.Used()
 	}
 	// A function of a stateless library cannot retain its arguments, so they need not be copied.
-	if m.L.Push(inst.callbacks[f.index]); !inst.stateful {
-		m.keys.fill(m.L, m.req.Keys)
-		m.argv.fill(m.L, m.req.Args)
-		m.L.Push(&m.keys.table)
-		m.L.Push(&m.argv.table)
-		return m.L.PCall(2, 1, nil)
+	keys, argv, toValue := m.keys, m.argv, lua.Borrow
+	if s.LastID = inst.lastID; inst.stateful {
+		keys, argv, toValue = s.NewTable(0, 0), s.NewTable(0, 0), s.CopyBytes
 	}
-	m.addresses = inst.addresses
-	h.push(m.req.Keys)
-	h.push(m.req.Args)
-	err := m.L.PCall(2, 1, nil)
-	if m.stopReason != nil { // The call was cut short and may be retried, so discard the library's state.
-		delete(h.instances, f.library)
+	s.Return(keys.Value(), argv.Value()) // These count toward the memory limit even if the function drops them.
+	fill(s, keys, m.req.Keys, toValue)
+	fill(s, argv, m.req.Args, toValue)
+	s.Return(s.GetInt(inst.callbacks, f.index+1), keys.Value(), argv.Value())
+	if ok = s.TryCall(2, 1, m.onError); inst.stateful {
+		inst.lastID, h.allocated = s.LastID, h.allocated+s.Used()
 	}
-	if h.allocated += m.live + m.charged + int(m.steps%checkEvery)*bytesPerStep; h.allocated > maxAllocated {
-		h.allocated = 0
-		clear(h.instances)
-	}
-	return err
+	return ok
 }
 
-// mayHoldState reports whether the functions can reach a table through their upvalues. They have no other way to retain
-// a value, because globals are read-only and the compiler boxes every assigned upvalue in a table (see binding.boxed).
-func mayHoldState(callbacks []*lua.LFunction) bool {
-	seen := map[*lua.LFunction]bool{}
-	for queue := slices.Clone(callbacks); len(queue) > 0; queue = queue[1:] {
-		for _, u := range queue[0].Upvalues {
-			switch v := u.Value().(type) {
-			case lua.LString, lua.LNumber, lua.LBool, *lua.LNilType:
-			case *lua.LFunction:
-				if !seen[v] {
-					seen[v], queue = true, append(queue, v)
-				}
-			default:
-				return true
-			}
-		}
+// limitRetained drops the instances if they have grown too large. It must be called between runs.
+func (h *host) limitRetained() {
+	if h.allocated <= max(h.retained, minMeasureInterval) {
+		return
 	}
-	return false
+	var roots []lua.Value
+	for _, inst := range h.instances {
+		roots = append(roots, inst.callbacks.Value())
+	}
+	size := h.m.state.Measure(roots...)
+	if h.allocated = 0; size <= maxRetainedPerInterpreter && h.m.engine.retainedMemory.Resize(h.retained, size) {
+		h.retained = size
+	} else {
+		h.dropInstances()
+	}
 }
 
-// push pushes a table with copies of items.
-func (h *host) push(items [][]byte) {
-	t, texts := h.m.L.CreateTable(len(items), 0), make([]lua.LString, len(items))
-	for i, item := range items {
-		texts[i] = lua.LString(item)
-		t.RawSetInt(i+1, valueAt(&texts[i]))
-		h.allocated += len(item) + sizeElement
-	}
-	h.m.L.Push(t)
+func (h *host) dropInstances() {
+	clear(h.instances)
+	h.m.engine.retainedMemory.Resize(h.retained, 0)
+	h.retained = 0
 }

@@ -5,8 +5,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/troupedb/troupe/coordinator/lua"
+	"github.com/troupedb/troupe/coordinator/lua/numeric"
 	"github.com/troupedb/troupe/shard/reply"
-	lua "github.com/yuin/gopher-lua"
 )
 
 const (
@@ -21,21 +22,22 @@ const (
 	maxLogMessage = 1023
 )
 
-func (m *vm) redisLibrary() *lua.LTable {
-	breakpoint, debug := m.debugFunctions()
-	t := m.table(library{
-		"call":               m.redisCall,
-		"pcall":              m.redisPcall,
-		"error_reply":        m.redisErrorReply,
-		"status_reply":       m.redisStatusReply,
-		"sha1hex":            m.redisSha1hex,
-		"log":                m.redisLog,
-		"setresp":            m.redisSetresp,
-		"set_repl":           m.redisSetRepl,
-		"acl_check_cmd":      m.redisCheckACL,
-		"replicate_commands": m.redisReplicateCommands,
-		"breakpoint":         breakpoint,
-		"debug":              debug,
+func (m *vm) redisLibrary() *lua.Table {
+	s := m.state
+	t := s.NewLibrary(lua.Functions{
+		"call":          m.redisCall,
+		"pcall":         m.redisPcall,
+		"error_reply":   redisErrorReply,
+		"status_reply":  redisStatusReply,
+		"sha1hex":       redisSha1hex,
+		"log":           m.redisLog,
+		"setresp":       m.redisSetresp,
+		"set_repl":      redisSetRepl,
+		"acl_check_cmd": m.redisCheckACL,
+		"breakpoint":    m.redisBreakpoint,
+		"debug":         m.redisDebug,
+
+		"replicate_commands": func(s *lua.State) int { return s.Return(lua.Bool(true)) },
 	})
 	constants := map[string]int{
 		"LOG_DEBUG": 0, "LOG_VERBOSE": 1, "LOG_NOTICE": 2, "LOG_WARNING": logWarning,
@@ -43,107 +45,104 @@ func (m *vm) redisLibrary() *lua.LTable {
 		"REDIS_VERSION_NUM": versionNum,
 	}
 	for _, name := range slices.Sorted(maps.Keys(constants)) {
-		t.RawSetString(name, lua.LNumber(constants[name]))
+		s.Define(t, name, lua.Int(constants[name]))
 	}
-	t.RawSetString("REDIS_VERSION", lua.LString(Version))
+	s.Define(t, "REDIS_VERSION", lua.String(Version))
 	return t
 }
 
 // raiseRedisError raises an error table, as the functions of the redis library do.
-func (m *vm) raiseRedisError(L *lua.LState, text string) { m.raise(L, m.errorTable("ERR "+text)) }
+func raiseRedisError(s *lua.State, text string) { s.Raise(errorTable(s, "ERR "+text)) }
 
-func (m *vm) redisErrorReply(L *lua.LState) int {
-	s, ok := L.Get(1).(lua.LString)
-	if L.GetTop() != 1 || !ok {
-		L.Push(m.errorTable("ERR wrong number or type of arguments"))
-		return 1
+const errReplyArguments = "ERR wrong number or type of arguments"
+
+func redisErrorReply(s *lua.State) int {
+	if s.Top() != 1 || !s.Arg(1).IsString() {
+		return s.Return(errorTable(s, errReplyArguments))
 	}
-	L.Push(m.errorTable(redisError(strings.TrimPrefix(string(s), "-"))))
-	return 1
+	s.Scan(len(s.Arg(1).Text()))
+	return s.Return(errorTable(s, redisError(strings.TrimPrefix(cString(s.Arg(1).Text()), "-"))))
 }
 
-func (m *vm) redisStatusReply(L *lua.LState) int {
-	s, ok := L.Get(1).(lua.LString)
-	if L.GetTop() != 1 || !ok {
-		L.Push(m.errorTable("ERR wrong number or type of arguments"))
-		return 1
+func redisStatusReply(s *lua.State) int {
+	if s.Top() != 1 || !s.Arg(1).IsString() {
+		return s.Return(errorTable(s, errReplyArguments))
 	}
-	t := m.L.CreateTable(0, 1)
-	t.RawSetString("ok", s)
-	L.Push(t)
-	return 1
+	return s.Return(record(s, fieldOK, s.Arg(1)))
 }
 
-func (m *vm) redisSha1hex(L *lua.LState) int {
-	if L.GetTop() != 1 {
-		m.raiseRedisError(L, "wrong number of arguments")
+func redisSha1hex(s *lua.State) int {
+	if s.Top() != 1 {
+		raiseRedisError(s, "wrong number of arguments")
 	}
-	s, _ := toText(L.Get(1))
-	m.chargeWork(L, len(s)/bytesPerWork)
-	L.Push(lua.LString(shaOf(bytesOf(s))))
-	return 1
+	const steps = 64
+	text := s.ToString(s.Arg(1)).Bytes()
+	s.Work(steps + len(text)/2)
+	return s.Return(s.NewString(shaOf(text)))
 }
 
-func (m *vm) redisLog(L *lua.LState) int {
-	if L.GetTop() < 2 {
-		m.raiseRedisError(L, "redis.log() requires two arguments or more.")
+func (m *vm) redisLog(s *lua.State) int {
+	if s.Top() < 2 {
+		raiseRedisError(s, "redis.log() requires two arguments or more.")
 	}
-	f, ok := toNumber(L.Get(1))
+	f, ok := s.ToNumber(s.Arg(1))
 	if !ok {
-		m.raiseRedisError(L, "First argument must be a number (log level).")
+		raiseRedisError(s, "First argument must be a number (log level).")
 	}
-	level := int(truncate(f))
+	level := int(numeric.Truncate(f))
 	if level < 0 || level > logWarning {
-		m.raiseRedisError(L, "Invalid log level.")
+		raiseRedisError(s, "Invalid log level.")
 	}
 	if m.engine.opts.Log == nil {
 		return 0
 	}
 	var text []byte
-	for i := 2; i <= L.GetTop(); i++ {
-		if s, ok := toText(L.Get(i)); ok {
+	for i := 2; i <= s.Top(); i++ {
+		if v := s.ToString(s.Arg(i)); !v.IsNil() {
 			if i > 2 {
 				text = append(text, ' ')
 			}
-			text = append(text, s[:min(len(s), max(maxLogMessage-len(text), 0))]...)
+			text = append(text, v.Text()[:min(len(v.Text()), max(maxLogMessage-len(text), 0))]...)
 		}
 	}
+	const steps = 1024
+	s.Work(steps)
 	m.engine.opts.Log(level, string(text[:min(len(text), maxLogMessage)]))
 	return 0
 }
 
-func (m *vm) redisSetresp(L *lua.LState) int {
-	if L.GetTop() != 1 {
-		m.raiseRedisError(L, "redis.setresp() requires one argument.")
+func (m *vm) redisSetresp(s *lua.State) int {
+	if s.Top() != 1 {
+		raiseRedisError(s, "redis.setresp() requires one argument.")
 	}
-	f, _ := toNumber(L.Get(1))
-	switch truncate(f) {
+	f, _ := s.ToNumber(s.Arg(1))
+	switch numeric.Truncate(f) {
 	case reply.RESP2:
 		m.resp = reply.RESP2
 	case reply.RESP3:
 		m.resp = reply.RESP3
 	default:
-		m.raiseRedisError(L, "RESP version must be 2 or 3.")
+		raiseRedisError(s, "RESP version must be 2 or 3.")
 	}
 	return 0
 }
 
 // redisSetRepl only validates its argument, because a script's writes are always replicated.
-func (m *vm) redisSetRepl(L *lua.LState) int {
-	if L.GetTop() != 1 {
-		m.raiseRedisError(L, "redis.set_repl() requires one argument.")
+func redisSetRepl(s *lua.State) int {
+	if s.Top() != 1 {
+		raiseRedisError(s, "redis.set_repl() requires one argument.")
 	}
-	f, _ := toNumber(L.Get(1))
-	if truncate(f)&^replAll != 0 {
-		m.raiseRedisError(L, "Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL or REPL_NONE.")
+	f, _ := s.ToNumber(s.Arg(1))
+	if numeric.Truncate(f)&^replAll != 0 {
+		raiseRedisError(s, "Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL or REPL_NONE.")
 	}
 	return 0
 }
 
-func (m *vm) redisCheckACL(L *lua.LState) int {
-	args, message := m.arguments(L)
+func (m *vm) redisCheckACL(s *lua.State) int {
+	args, message := m.arguments(s)
 	if message != "" {
-		m.raise(L, m.errorTable(message))
+		s.Raise(errorTable(s, message))
 	}
 	verdict := ACLUnknownCommand
 	if checker, ok := m.req.Caller.(ACLChecker); ok {
@@ -151,16 +150,11 @@ func (m *vm) redisCheckACL(L *lua.LState) int {
 	}
 	switch verdict {
 	case ACLUnknownCommand:
-		m.raiseRedisError(L, "Invalid command passed to redis.acl_check_cmd()")
+		raiseRedisError(s, "Invalid command passed to redis.acl_check_cmd()")
 	case ACLWrongArity:
-		m.raiseRedisError(L, "Wrong number of args for redis.acl_check_cmd()")
+		raiseRedisError(s, "Wrong number of args for redis.acl_check_cmd()")
 	default:
-		L.Push(lua.LBool(verdict == ACLAllowed))
+		s.Push(lua.Bool(verdict == ACLAllowed))
 	}
-	return 1
-}
-
-func (m *vm) redisReplicateCommands(L *lua.LState) int {
-	L.Push(lua.LTrue)
 	return 1
 }

@@ -54,18 +54,18 @@ func (l *Library) compile() (*compiled, error) {
 	if code := l.code.Load(); code != nil {
 		return code, nil
 	}
-	code, err := compileLibrary(l.Code, libraryChunk)
+	code, err := compileLibrary(l.Code)
 	if err == nil {
 		l.code.Store(code)
 	}
 	return code, err
 }
 
-// loadSteps is how many instructions a library's code may execute to register its functions. It approximates Redis's
-// 500 ms timeout. Unlike a timeout, an instruction count gives the same result on every node.
-const loadSteps = 20_000_000
+// loadSteps is how many steps a library's code may take to register its functions. It approximates Redis's timeout of
+// 500 ms. Unlike a timeout, a count of steps gives the same result on every node.
+const loadSteps = 100_000_000
 
-// restoreSteps is the combined instruction budget of all libraries in one FUNCTION RESTORE.
+// restoreSteps is the combined budget of all libraries in one FUNCTION RESTORE.
 const restoreSteps = 5 * loadSteps
 
 const errLoadTimeout reply.Error = "ERR Error registering functions: ERR FUNCTION LOAD timeout"
@@ -80,8 +80,7 @@ func (e *Engine) ReadLibrary(code string) (*Library, error) {
 	return e.readLibrary(code, &budget)
 }
 
-// readLibrary implements ReadLibrary. It subtracts the executed instructions from budget, and fails if the budget runs
-// out.
+// readLibrary implements ReadLibrary. It subtracts the steps taken from budget, and fails if the budget runs out.
 func (e *Engine) readLibrary(code string, budget *int64) (*Library, error) {
 	if *budget <= 0 {
 		return nil, errLoadTimeout
@@ -90,9 +89,7 @@ func (e *Engine) readLibrary(code string, budget *int64) (*Library, error) {
 	if err != nil {
 		return nil, err
 	}
-	// Compile as anyChunk, so that every global is looked up. This keeps the top-level code from reaching the globals
-	// that only registered functions may use.
-	c, err := compileLibrary(code, anyChunk)
+	c, err := compileLibrary(code)
 	if err != nil {
 		return nil, err
 	}
@@ -100,27 +97,33 @@ func (e *Engine) readLibrary(code string, budget *int64) (*Library, error) {
 	defer pool.put(m, 0)
 	m.begin(&Request{MaxSteps: uint64(min(loadSteps, *budget)), OutOfSteps: errLoadTimeout}, c)
 	defer m.finish()
-	r, err := m.host.load(c)
-	*budget -= int64(m.steps)
+	var r *registry
+	var failure string
+	reason := m.guard(func() {
+		if r = m.host.load(c); r == nil {
+			failure = m.errorText()
+		}
+	})
+	*budget -= int64(m.state.Steps())
 	switch {
-	case isAbort(m.stopReason):
+	case isAbort(reason):
 		return nil, errLoadTimeout
-	case err != nil:
-		return nil, reply.Error("ERR Error registering functions: " + oneLine(m.errorText(m.errorValue(err))))
+	case reason != nil:
+		return nil, reply.Error("ERR Error registering functions: ERR " + reason.Error())
+	case r == nil:
+		return nil, reply.Error("ERR Error registering functions: " + oneLine(failure))
 	case len(r.functions) == 0:
 		return nil, reply.Error("ERR No functions registered")
 	}
 	l := NewLibrary(name, code, r.functions)
-	if _, err := l.compile(); err != nil {
-		return nil, err
-	}
+	l.code.Store(c)
 	return l, nil
 }
 
 // compileLibrary compiles the code after the shebang line. The error is a reply.Error.
-func compileLibrary(code string, kind chunkKind) (*compiled, error) {
+func compileLibrary(code string) (*compiled, error) {
 	first, _, _ := strings.Cut(code, "\n")
-	c, err := compileChunk(code[len(first):], libraryName, kind)
+	c, err := compileChunk(code[len(first):], librarySource, libraryChunk)
 	if err != nil {
 		return nil, reply.Error("ERR Error compiling function: " + oneLine(err.Error()))
 	}

@@ -36,7 +36,7 @@ func evalAsFunction(t testing.TB, e *Engine, body string, req Request) string {
 }
 
 // TestLibraryVariables verifies that a function can retain its arguments in library variables, but only up to
-// maxAllocated, and that an aborted call resets the variables.
+// maxRetainedPerInterpreter, and that an aborted call resets the variables.
 func TestLibraryVariables(t *testing.T) {
 	e := New(Options{})
 	l, err := e.ReadLibrary(
@@ -54,8 +54,9 @@ func TestLibraryVariables(t *testing.T) {
 			t.Errorf("with %s: %q, want %q", c[0], got, c[1])
 		}
 	}
-	if call("d", make([]byte, maxAllocated)...); !strings.Contains(call("e"), "1e") {
-		t.Error("the library retains more than maxAllocated")
+	call("d", make([]byte, maxRetainedPerInterpreter)...)
+	if !strings.Contains(call("e"), "1e") {
+		t.Error("the library retains more than maxRetainedPerInterpreter")
 	}
 }
 

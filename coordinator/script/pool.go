@@ -44,7 +44,7 @@ func (p *pool) put(m *vm, affinity uint32) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if m.tainted || len(p.idle) >= m.engine.opts.Idle {
-		m.L.Close()
+		m.close()
 		return
 	}
 	p.idle = append(p.idle, m)
@@ -54,7 +54,7 @@ func (p *pool) put(m *vm, affinity uint32) {
 func (p *pool) clear() {
 	for affinity := range uint32(spareSlots) {
 		for m := p.get(affinity); m != nil; m = p.get(affinity) {
-			m.L.Close()
+			m.close()
 		}
 	}
 }
@@ -67,9 +67,7 @@ func (e *Engine) interpreter(forFunction bool, affinity uint32) (*vm, *pool) {
 	}
 	m := p.get(affinity)
 	if m == nil {
-		if m = newVM(e); forFunction {
-			m.host = newHost(m)
-		}
+		m = newVM(e, forFunction)
 	}
 	return m, p
 }

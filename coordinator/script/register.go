@@ -3,7 +3,7 @@ package script
 import (
 	"strings"
 
-	lua "github.com/yuin/gopher-lua"
+	"github.com/troupedb/troupe/coordinator/lua"
 )
 
 // maxRegistered bounds the total size of the function names and descriptions in one library.
@@ -12,7 +12,7 @@ const maxRegistered = 256 << 10
 // registry holds the functions that a library's code has registered.
 type registry struct {
 	functions []Function
-	callbacks []*lua.LFunction // in the order of functions
+	callbacks *lua.Table // in the order of functions
 	names     map[string]bool
 	bytes     int
 }
@@ -20,27 +20,28 @@ type registry struct {
 // registration holds the arguments of redis.register_function.
 type registration struct {
 	Function
+	s        *lua.State
 	named    bool
-	callback *lua.LFunction
+	callback lua.Value
 }
 
 // register implements redis.register_function.
-func (h *host) register(L *lua.LState) int {
-	var r registration
+func (h *host) register(s *lua.State) int {
+	r := registration{s: s}
 	reason := "wrong number of arguments to redis.register_function"
 	switch {
 	case h.loading == nil:
 		reason = "redis.register_function can only be called on FUNCTION LOAD command"
-	case L.GetTop() == 1:
-		reason = r.readNamed(L.Get(1))
-	case L.GetTop() == 2:
-		reason = r.readPositional(L.Get(1), L.Get(2))
+	case s.Top() == 1:
+		reason = r.readNamed(s.Arg(1))
+	case s.Top() == 2:
+		reason = r.readPositional(s.Arg(1), s.Arg(2))
 	}
 	if reason == "" {
 		reason = h.loading.add(&r)
 	}
 	if reason != "" {
-		h.m.raiseRedisError(L, reason)
+		raiseRedisError(s, reason)
 	}
 	return 0
 }
@@ -59,28 +60,29 @@ func (reg *registry) add(r *registration) (reason string) {
 		return "the function names and descriptions in the library are too long"
 	}
 	reg.names[r.Name] = true
-	reg.functions, reg.callbacks = append(reg.functions, r.Function), append(reg.callbacks, r.callback)
+	reg.functions = append(reg.functions, r.Function)
+	r.s.SetInt(reg.callbacks, len(reg.functions), r.callback)
 	return ""
 }
 
-func (r *registration) readPositional(name, callback lua.LValue) (reason string) {
-	if r.Name, r.named = toText(name); !r.named {
+func (r *registration) readPositional(name, callback lua.Value) (reason string) {
+	if r.Name, r.named = r.text(name); !r.named {
 		return "first argument to redis.register_function must be a string"
 	}
-	if r.callback, _ = callback.(*lua.LFunction); r.callback == nil {
+	if r.callback = callback; callback.Function() == nil {
 		return "second argument to redis.register_function must be a function"
 	}
 	return ""
 }
 
-func (r *registration) readNamed(arguments lua.LValue) (reason string) {
-	t, ok := arguments.(*lua.LTable)
-	if !ok {
+func (r *registration) readNamed(arguments lua.Value) (reason string) {
+	t := arguments.Table()
+	if t == nil {
 		return "calling redis.register_function with a single argument is only applicable to Lua table (representing " +
 			"named arguments)."
 	}
-	for k, v := t.Next(lua.LNil); k != lua.LNil; k, v = t.Next(k) {
-		key, ok := toText(k)
+	for k, v := range r.s.All(t) {
+		key, ok := r.text(k)
 		if !ok {
 			return "named argument key given to redis.register_function is not a string"
 		}
@@ -91,35 +93,35 @@ func (r *registration) readNamed(arguments lua.LValue) (reason string) {
 	switch {
 	case !r.named:
 		return "redis.register_function must get a function name argument"
-	case r.callback == nil:
+	case r.callback.IsNil():
 		return "redis.register_function must get a callback argument"
 	}
 	return ""
 }
 
-func (r *registration) readArgument(key string, v lua.LValue) (reason string) {
+func (r *registration) readArgument(key string, v lua.Value) (reason string) {
 	switch key {
 	case "function_name":
-		if r.Name, r.named = toText(v); !r.named {
+		if r.Name, r.named = r.text(v); !r.named {
 			return "function_name argument given to redis.register_function must be a string"
 		}
 	case "description":
-		text, ok := toText(v)
+		text, ok := r.text(v)
 		if !ok {
 			return "description argument given to redis.register_function must be a string"
 		}
 		r.Description = &text
 	case "callback":
-		if r.callback, _ = v.(*lua.LFunction); r.callback == nil {
+		if r.callback = v; v.Function() == nil {
 			return "callback argument given to redis.register_function must be a function"
 		}
 	case "flags":
-		list, ok := v.(*lua.LTable)
-		if !ok {
+		list := v.Table()
+		if list == nil {
 			return "flags argument to redis.register_function must be a table representing function flags"
 		}
-		for i := 1; list.RawGetInt(i) != lua.LNil; i++ {
-			name, _ := toText(list.RawGetInt(i))
+		for i := 1; !r.s.GetInt(list, i).IsNil(); i++ {
+			name, _ := r.text(r.s.GetInt(list, i))
 			flag := flagNamed(strings.ToLower(name))
 			if flag == 0 {
 				return "unknown flag given"
@@ -130,4 +132,11 @@ func (r *registration) readArgument(key string, v lua.LValue) (reason string) {
 		return "unknown argument given to redis.register_function"
 	}
 	return ""
+}
+
+// text returns a copy of a string, or the text of a number.
+func (r *registration) text(v lua.Value) (string, bool) {
+	v = r.s.ToString(v)
+	r.s.Work(1 + len(v.Text()))
+	return strings.Clone(v.Text()), !v.IsNil()
 }

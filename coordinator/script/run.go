@@ -1,12 +1,15 @@
 package script
 
 import (
+	"cmp"
 	"errors"
 	"strconv"
 	"sync/atomic"
 
+	"github.com/troupedb/troupe/coordinator/lua"
+	"github.com/troupedb/troupe/coordinator/lua/codec"
+	"github.com/troupedb/troupe/coordinator/lua/stdlib"
 	"github.com/troupedb/troupe/shard/reply"
-	lua "github.com/yuin/gopher-lua"
 )
 
 // Caller runs commands on behalf of one script. Call appends exactly one reply in the protocol version of w, or panics
@@ -97,23 +100,26 @@ func (r *Request) overrunError() error {
 	return errSteps
 }
 
+// The reasons for terminating a run, apart from an Abort and the memory limits.
+var (
+	//nolint:staticcheck // The text is that of Redis.
+	errKilled = errors.New("Script killed by user with SCRIPT KILL...")
+	errSteps  = errors.New("Script exceeded its limit of executed instructions")
+	errPanic  = errors.New("internal error in the script interpreter")
+)
+
 // run is the state of one run of an interpreter.
 type run struct {
-	meter
-	req          *Request
-	resp         uint8  // the protocol version of the replies to redis.call
-	chunk        string // the chunk name of the running code
-	names        varNames
-	libraryError bool     // The current error was raised by this package and needs no translation.
-	errorPos     position // where the current error was raised
-	culprit      string   // the type of the value that caused the current error, or "" if unknown
-	nativeCalls  int      // the number of library functions that are calling back into Lua
-	random       rand48
-	addresses    addressTable // nil until the script shows an object
-	threads      map[*lua.LState]*thread
-	args         [][]byte
-	argText      []byte
-	callReply    reply.Writer
+	req      *Request
+	resp     uint8         // the protocol version of the replies to redis.call
+	errorPos *lua.CallInfo // where the uncaught error was raised, or nil
+
+	args      [][]byte
+	argText   []byte
+	callReply reply.Writer
+	// If mayForwardReply is set, a command whose reply the script returns directly may set forwardsReply. The script's
+	// result is then callReply.
+	mayForwardReply, forwardsReply bool
 }
 
 // Run executes one script and appends its reply, in the protocol version of out. If the run ends with an Abort, Run
@@ -142,15 +148,28 @@ func (m *vm) runRequest(req *Request, c *compiled, out *reply.Writer) error {
 		out.Error("ERR Can not execute a script with write flag using *_ro command.")
 		return nil
 	}
-	start, errs := len(out.Buf), out.Errs
 	m.begin(req, c)
-	m.execute(c, name, out)
-	stopReason := m.stopReason
-	m.finish()
-	if isAbort(stopReason) {
-		out.Buf, out.Errs = out.Buf[:start], errs
-		return stopReason
+	defer m.finish()
+	m.mayForwardReply = true
+	start, errs := len(out.Buf), out.Errs
+	reason := m.guard(func() {
+		if m.execute(c) {
+			m.writeResult(m.state.Pop(), out)
+		} else {
+			m.writeError(name, m.errorText(), out)
+		}
+	})
+	if reason == nil {
+		return nil
 	}
+	if out.Buf, out.Errs = out.Buf[:start], errs; m.host != nil {
+		delete(m.host.instances, req.Function.library) // The call may have left its variables inconsistent.
+	}
+	if isAbort(reason) {
+		return reason
+	}
+	m.errorPos = m.blame(0)
+	m.writeError(name, "ERR "+reason.Error(), out)
 	return nil
 }
 
@@ -161,50 +180,77 @@ func isAbort(err error) bool {
 }
 
 func (m *vm) begin(req *Request, c *compiled) {
-	max := req.MaxSteps
-	if max == 0 {
-		max = m.engine.opts.MaxSteps
-	}
-	m.meter.reset(max)
-	m.input = c.size
+	m.req, m.resp, m.random = req, reply.RESP2, stdlib.Random(req.Seed)
+	m.state.Borrowed = c.chunk.Size
 	for _, key := range req.Keys {
-		m.input += len(key)
+		m.state.Borrowed += len(key)
 	}
 	for _, arg := range req.Args {
-		m.input += len(arg)
+		m.state.Borrowed += len(arg)
 	}
-	m.req, m.resp, m.chunk, m.names = req, reply.RESP2, c.proto.SourceName, c.names
-	m.libraryError, m.errorPos, m.nativeCalls = false, position{}, 0
-	m.random = rand48(req.Seed)
 }
 
-// callScript runs a script and leaves its result on the stack.
-func (m *vm) callScript(c *compiled) error {
-	m.keys.fill(m.L, m.req.Keys)
-	m.argv.fill(m.L, m.req.Args)
+// poll returns the reason for terminating the run after the given number of steps, if there is one.
+func (m *vm) poll(steps uint64) error {
+	if m.req == nil { // The interpreter is between runs.
+		return nil
+	}
+	if m.req.Kill != nil && m.req.Kill.Load() {
+		return errKilled
+	}
+	if limit := cmp.Or(m.req.MaxSteps, m.engine.opts.MaxSteps); limit != 0 && steps > limit || m.req.overdue() {
+		return m.req.overrunError()
+	}
+	return nil
+}
+
+// guard calls f, which uses the interpreter. If the run is terminated, guard returns the reason.
+func (m *vm) guard(f func()) (reason error) {
+	defer func() {
+		switch r := recover().(type) {
+		case nil:
+		case lua.Halt:
+			reason = r.Reason
+		case Abort:
+			reason = r
+		default:
+			m.engine.recovered.Add(1)
+			m.tainted, reason = true, errPanic
+		}
+	}()
+	f()
+	return nil
+}
+
+// execute runs the script or function of the request. It leaves the result or the error on the stack.
+func (m *vm) execute(c *compiled) (ok bool) {
+	if m.host != nil {
+		return m.host.call(m.req.Function, c)
+	}
+	s := m.state
+	fill(s, m.keys, m.req.Keys, lua.Borrow)
+	fill(s, m.argv, m.req.Args, lua.Borrow)
 	if m.last.script != c {
-		m.last.script, m.last.main = c, m.function(c.proto)
+		m.last.main, m.last.script = s.Load(c.chunk), c
 	}
-	m.L.Push(m.last.main)
-	return m.L.PCall(0, 1, nil)
+	s.Push(m.last.main)
+	return s.TryCall(0, 1, m.onError)
 }
 
-// maxRetainedBytes is the maximum size of a buffer that an interpreter keeps between runs.
-const maxRetainedBytes = 64 << 10
+// maxRetainedBytes and maxRetainedArgs bound the buffers that an interpreter keeps between runs.
+const (
+	maxRetainedBytes = 64 << 10
+	maxRetainedArgs  = 256
+)
 
 // finish releases everything that belonged to the run.
 func (m *vm) finish() {
-	// Do not reuse the interpreter if a coroutine is unfinished, or if the run was terminated by anything other than an
-	// Abort. Its state may be inconsistent.
-	if len(m.threads) > 0 || m.stopReason != nil && !isAbort(m.stopReason) {
-		m.tainted = true
-	}
-	m.keys.clear(len(m.req.Keys))
-	m.argv.clear(len(m.req.Args))
-	m.req, m.names, m.stopReason = nil, nil, nil
-	m.threads, m.addresses = nil, nil
-	clear(m.args)
-	if cap(m.args) > retainedArgs {
+	m.state.Reset()
+	m.keys.Clear()
+	m.argv.Clear()
+	m.json = codec.DefaultJSON()
+	m.req, m.errorPos, m.mayForwardReply, m.forwardsReply = nil, nil, false, false
+	if clear(m.args); cap(m.args) > maxRetainedArgs {
 		m.args = nil
 	}
 	if cap(m.argText) > maxRetainedBytes {
@@ -213,103 +259,53 @@ func (m *vm) finish() {
 	if cap(m.callReply.Buf) > maxRetainedBytes {
 		m.callReply.Buf = nil
 	}
-	if !m.tainted {
-		m.L.SetTop(0)
-		m.L.Env = m.globals
-		*m.json = defaultJSON()
-	}
-}
-
-// execute runs the named script or function and appends its reply.
-func (m *vm) execute(c *compiled, name string, out *reply.Writer) {
-	start := len(out.Buf)
-	defer func() {
-		if r := recover(); r != nil {
-			out.Buf = out.Buf[:start]
-			m.recordPanic()
-			m.replyError(name, lua.LString(m.stopReason.Error()), out)
-		}
-	}()
-	var err error
 	if m.host != nil {
-		err = m.host.call(m.req.Function, c)
-	} else {
-		err = m.callScript(c)
+		m.host.limitRetained()
 	}
-	if err != nil {
-		v := m.errorValue(err)
-		if m.stopReason != nil {
-			v = lua.LString(m.stopReason.Error())
-		}
-		m.replyError(name, v, out)
-		return
-	}
-	result := m.L.Get(-1)
-	m.L.Pop(1)
-	m.writeResult(result, out)
 }
 
-// recordPanic records a panic inside the interpreter. It terminates the run and prevents reuse of the interpreter.
-func (m *vm) recordPanic() {
-	m.engine.recovered.Add(1)
-	m.tainted = true
-	m.terminate(errPanic)
-}
-
-// trampolineCall calls its first argument with the remaining arguments. It first reinstalls onLuaError, because PCall
-// replaces the error handler.
-func (m *vm) trampolineCall(L *lua.LState) int {
-	L.Panic = m.panic
-	L.Call(L.GetTop()-1, lua.MultRet)
-	return L.GetTop()
-}
-
-// onLuaError raises the error on top of the stack. It supplies a dummy stack trace, because the interpreter would
-// otherwise build one in time quadratic in the stack depth.
-func (m *vm) onLuaError(L *lua.LState) {
-	if !m.libraryError {
-		m.errorPos = m.origin(L)
-		m.culprit = m.culpritKind(L)
+// blame returns the call that Redis reports for an error in the function at the given level. If that function is
+// native, Redis reports its caller. The result is nil if there is no such call.
+func (m *vm) blame(level int) *lua.CallInfo {
+	call, ok := m.state.CallAt(level)
+	if ok && call.IsNative {
+		call, ok = m.state.CallAt(level + 1)
 	}
-	panic(&lua.ApiError{Type: lua.ApiErrorRun, Object: L.Get(-1), StackTrace: "none"})
-}
-
-// errorValue returns the Lua value of an error that PCall or Resume has caught.
-func (m *vm) errorValue(err error) lua.LValue {
-	fromLibrary := m.libraryError
-	m.libraryError = false
-	var api *lua.ApiError
-	if !errors.As(err, &api) {
-		m.recordPanic()
-		return lua.LString(err.Error())
-	}
-	if api.Type == lua.ApiErrorPanic {
-		m.recordPanic()
-		return lua.LString(errPanic.Error())
-	}
-	if text, ok := api.Object.(lua.LString); ok && !fromLibrary {
-		return lua.LString(m.translate(string(text)))
-	}
-	return api.Object
-}
-
-// replyError appends the reply for an uncaught error in the named script or function.
-func (m *vm) replyError(name string, v lua.LValue, out *reply.Writer) {
-	text := m.errorText(v)
-	if pos := m.errorPos; pos.known {
-		text += " script: " + name + ", on " + pos.source + ":" + strconv.Itoa(pos.line) + "."
-	}
-	out.Error(reply.Error(oneLine(text)))
-}
-
-// errorText formats an error value as a Redis error, including its error code.
-func (m *vm) errorText(v lua.LValue) string {
-	t, ok := v.(*lua.LTable)
 	if !ok {
-		return "ERR " + m.tostring(m.L, v)
+		return nil
 	}
-	if s, ok := toText(m.unwrap(t).RawGetString("err")); ok {
-		return s
+	return &call
+}
+
+// locateError is the handler of uncaught errors. It records where the error was raised.
+func (m *vm) locateError(s *lua.State) int {
+	m.errorPos = m.blame(1)
+	return wrapError(s)
+}
+
+// wrapError turns its argument into an error table, unless it is a table already.
+func wrapError(s *lua.State) int {
+	if s.Arg(1).Table() != nil {
+		return s.Return(s.Arg(1))
+	}
+	return s.Return(errorTable(s, "ERR "+stdlib.ToString(s, s.Arg(1)).Text()))
+}
+
+// errorText removes the result of locateError from the stack, and returns its message, including the error code.
+func (m *vm) errorText() string {
+	s := m.state
+	if t := s.Pop().Table(); t != nil {
+		if text := s.ToString(s.Field(t, fieldErr)); !text.IsNil() {
+			return cString(text.Text())
+		}
 	}
 	return "ERR unknown error"
+}
+
+// writeError appends the reply for an error in the named script or function.
+func (m *vm) writeError(name, text string, out *reply.Writer) {
+	if pos := m.errorPos; pos != nil {
+		text += " script: " + name + ", on " + pos.Source + ":" + strconv.Itoa(pos.Line) + "."
+	}
+	out.Error(reply.Error(oneLine(text)))
 }

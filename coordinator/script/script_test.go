@@ -139,10 +139,7 @@ func TestMemoryLimit(t *testing.T) {
 		"local s='x' while true do s=s..s end",
 		"local t={} while true do t[#t+1]={} end",
 		"local t={} local i=0 while true do i=i+1 t['k'..i]=i end",
-		"local t={} local i=0 while true do i=i+1 local k='k'..i t[k]=i t[k]=nil end",
 		"return string.rep('x',1e10)",
-		"local t={} t[6000000]=1",
-		"local t={} for i=1,100 do t[i]={[1000000*i]=1} end",
 		"local t={} for i=1,1e9 do table.insert(t,i) end",
 		"local t={} for i=1,1e9 do t[i]=string.rep('x',1000) end",
 		"return string.gsub(string.rep('x',1e6),'x',string.rep('y',1e5))",
@@ -160,6 +157,8 @@ func TestMemoryLimit(t *testing.T) {
 	}
 	// Only live memory counts, not total allocation.
 	for _, body := range []string{
+		"local t={} for i=1,1e5 do local k=('k'):rep(100)..i t[k]=i t[k]=nil end return 1e6",
+		"local t={} for i=1,100 do t[i]={[1000000*i]=1} end t[6000000]=1 return next(t[1])",
 		"local s for i=1,300 do s=string.rep('x',1e6) end return #s",
 		"local s=string.rep('x',1e6) local t={} for i=1,1000 do t[i]=s end return #t[1000]",
 	} {

@@ -1,11 +1,11 @@
 package script
 
 import (
-	"math"
 	"strings"
 
+	"github.com/troupedb/troupe/coordinator/lua"
+	"github.com/troupedb/troupe/coordinator/lua/numeric"
 	"github.com/troupedb/troupe/shard/reply"
-	lua "github.com/yuin/gopher-lua"
 )
 
 // maxResultDepth is the maximum nesting depth of a script's result. It is the depth at which the Lua stack overflows in
@@ -14,168 +14,111 @@ const maxResultDepth = 7990
 
 // resultWriter converts a script's result to a reply.
 type resultWriter struct {
-	m     *vm
+	s     *lua.State
 	out   *reply.Writer
-	start int
+	resp  uint8 // the protocol version that the script has chosen
+	limit int   // the greatest length that out.Buf may reach
 }
 
-// writeResult appends the reply for a script's return value. A result that exceeds the memory limit becomes an error.
-func (m *vm) writeResult(v lua.LValue, out *reply.Writer) {
-	if v == m.rawReply {
+// writeResult appends the reply for a script's return value. It halts the run if the reply exceeds the memory limit.
+func (m *vm) writeResult(v lua.Value, out *reply.Writer) {
+	if m.forwardsReply {
 		out.Raw(m.callReply.Buf)
 		return
 	}
-	r := resultWriter{m: m, out: out, start: len(out.Buf)}
-	errs := out.Errs
-	if !r.value(v, 0) {
-		out.Buf, out.Errs = out.Buf[:r.start], errs
-		reason := errMemory
-		if m.stopReason != nil {
-			reason = m.stopReason
-		}
-		out.Error(reply.Error("ERR " + reason.Error()))
-	}
+	w := resultWriter{s: m.state, out: out, resp: m.resp, limit: len(out.Buf) + m.engine.opts.MemoryLimit}
+	w.value(v, 0)
 }
 
-// tryCharge charges for converting v and reports whether the conversion may continue.
-func (r *resultWriter) tryCharge(v lua.LValue) bool {
-	size := 0
-	switch v := v.(type) {
-	case lua.LString:
-		size = len(v)
-	case *lua.LTable:
-		size = slotsOf(v) * sizeElement
+func (w *resultWriter) value(v lua.Value, depth int) {
+	if w.s.Work(2); w.out.Exceeded() || len(w.out.Buf) > w.limit {
+		panic(lua.Halt{Reason: lua.ErrMemory})
 	}
-	r.m.steps += uint64(1 + size/bytesPerWork)
-	if r.m.steps >= r.m.nextCheck {
-		r.m.check()
-	}
-	return r.m.stopReason == nil && !r.out.Exceeded() && len(r.out.Buf)-r.start <= r.m.engine.opts.MemoryLimit
-}
-
-// value appends one value. It returns false if the conversion must stop.
-func (r *resultWriter) value(v lua.LValue, depth int) bool {
-	if !r.tryCharge(v) {
-		return false
-	}
-	if depth > maxResultDepth {
-		r.out.Error("ERR reached lua stack limit")
-		return true
-	}
-	switch v := v.(type) {
-	case lua.LString:
-		r.out.BulkString(string(v))
-	case lua.LNumber:
-		r.out.Int(truncate(float64(v)))
-	case lua.LBool:
-		switch {
-		case r.m.resp == reply.RESP3:
-			r.out.Bool(bool(v))
-		case bool(v):
-			r.out.Int(1)
-		default:
-			r.out.Null()
+	switch kind := v.Type(); {
+	case depth > maxResultDepth:
+		w.out.Error("ERR reached lua stack limit")
+	case kind == lua.TypeString:
+		w.out.BulkString(w.text(v))
+	case kind == lua.TypeNumber:
+		w.out.Int(numeric.Truncate(v.Number()))
+	case kind == lua.TypeTable:
+		if !w.typedTable(v.Table(), depth) {
+			w.array(v.Table(), depth)
 		}
-	case *lua.LTable:
-		return r.table(r.m.unwrap(v), depth)
+	case kind == lua.TypeBoolean && w.resp == reply.RESP3:
+		w.out.Bool(v.Truthy())
+	case kind == lua.TypeBoolean && v.Truthy():
+		w.out.Int(1)
 	default:
-		r.out.Null()
+		w.out.Null()
+	}
+}
+
+// text returns a string, and counts the work of copying it.
+func (w *resultWriter) text(v lua.Value) string {
+	w.s.Scan(len(v.Text()))
+	return v.Text()
+}
+
+// typedTable appends the reply for a table such as {ok=...}, and reports whether t is one.
+func (w *resultWriter) typedTable(t *lua.Table, depth int) bool {
+	if v := w.s.Field(t, fieldErr); v.IsString() {
+		w.out.Error(reply.Error(oneLine(cString(w.text(v)))))
+	} else if v := w.s.Field(t, fieldOK); v.IsString() {
+		w.out.Simple(replaceNewlines(cString(w.text(v))))
+	} else if v := w.s.Field(t, fieldDouble); v.IsNumber() {
+		w.out.Double(v.Number())
+	} else if v := w.s.Field(t, fieldBigNumber); v.IsString() {
+		w.out.BigNumber(replaceNewlines(w.text(v)))
+	} else if inner := w.s.Field(t, fieldVerbatim).Table(); inner != nil && w.verbatim(inner) {
+		return true
+	} else if inner := w.s.Field(t, fieldMap).Table(); inner != nil {
+		w.out.Map(w.count(inner))
+		for key, value := range w.s.All(inner) {
+			w.value(key, depth+1)
+			w.value(value, depth+1)
+		}
+	} else if inner := w.s.Field(t, fieldSet).Table(); inner != nil {
+		w.out.Set(w.count(inner))
+		for key := range w.s.All(inner) {
+			w.value(key, depth+1)
+		}
+	} else {
+		return false
 	}
 	return true
 }
 
-func (r *resultWriter) table(t *lua.LTable, depth int) bool {
-	if s, ok := t.RawGetString("err").(lua.LString); ok {
-		r.out.Error(reply.Error(oneLine(string(s))))
-		return true
-	}
-	if s, ok := t.RawGetString("ok").(lua.LString); ok {
-		r.out.Simple(replaceNewlines(string(s)))
-		return true
-	}
-	if n, ok := t.RawGetString("double").(lua.LNumber); ok {
-		r.double(float64(n))
-		return true
-	}
-	if s, ok := t.RawGetString("big_number").(lua.LString); ok {
-		r.out.BigNumber(replaceNewlines(string(s)))
-		return true
-	}
-	if inner, ok := t.RawGetString("verbatim_string").(*lua.LTable); ok && r.verbatim(inner) {
-		return true
-	}
-	if inner, ok := t.RawGetString("map").(*lua.LTable); ok {
-		return r.writeMap(r.m.unwrap(inner), depth)
-	}
-	if inner, ok := t.RawGetString("set").(*lua.LTable); ok {
-		return r.set(r.m.unwrap(inner), depth)
-	}
-	return r.array(t, depth)
-}
-
-// double appends the reply for a {double=...} table. Like Redis 7.0, it shows the sign of NaN.
-func (r *resultWriter) double(f float64) {
-	switch {
-	case f == f || !math.Signbit(f):
-		r.out.Double(f)
-	case r.out.Proto == reply.RESP3:
-		r.out.Raw([]byte(",-nan\r\n"))
-	default:
-		r.out.BulkString("-nan")
-	}
-}
-
-// verbatim appends the reply for a {format=..., string=...} table. Like Redis, it pads or truncates the format to three
-// characters.
-func (r *resultWriter) verbatim(t *lua.LTable) bool {
-	format, ok1 := t.RawGetString("format").(lua.LString)
-	text, ok2 := t.RawGetString("string").(lua.LString)
-	if !ok1 || !ok2 {
+// verbatim appends the reply for a {format=..., string=...} table, and reports whether t is one. Like Redis, it pads or
+// truncates the format to three characters.
+func (w *resultWriter) verbatim(t *lua.Table) bool {
+	format, text := w.s.Field(t, fieldFormat), w.s.Field(t, fieldString)
+	if !format.IsString() || !text.IsString() {
 		return false
 	}
-	code := (string(format) + "   ")[:3]
-	r.out.Verbatim(code, []byte(text))
+	w.s.Scan(len(text.Text()))
+	w.out.Verbatim((cString(w.text(format)) + "   ")[:3], text.Bytes())
 	return true
 }
 
-func count(t *lua.LTable) (n int) {
-	t.ForEach(func(lua.LValue, lua.LValue) { n++ })
+func (w *resultWriter) count(t *lua.Table) (n int) {
+	for range w.s.All(t) {
+		n++
+	}
 	return n
 }
 
-func (r *resultWriter) writeMap(t *lua.LTable, depth int) bool {
-	r.out.Map(count(t))
-	for k, v := t.Next(lua.LNil); k != lua.LNil; k, v = t.Next(k) {
-		if !r.value(k, depth+1) || !r.value(v, depth+1) {
-			return false
-		}
-	}
-	return true
-}
-
-func (r *resultWriter) set(t *lua.LTable, depth int) bool {
-	r.out.Set(count(t))
-	for k, _ := t.Next(lua.LNil); k != lua.LNil; k, _ = t.Next(k) {
-		if !r.value(k, depth+1) {
-			return false
-		}
-	}
-	return true
-}
-
 // array appends the elements from 1 up to the first nil.
-func (r *resultWriter) array(t *lua.LTable, depth int) bool {
+func (w *resultWriter) array(t *lua.Table, depth int) {
 	n := 0
-	for t.RawGetInt(n+1) != lua.LNil {
+	for !w.s.GetInt(t, n+1).IsNil() {
 		n++
 	}
-	r.out.Array(n)
-	for i := 1; i <= n; i++ {
-		if !r.value(t.RawGetInt(i), depth+1) {
-			return false
-		}
+	w.s.Work(n)
+	w.out.Array(n)
+	for i := range n {
+		w.value(w.s.GetInt(t, i+1), depth+1)
 	}
-	return true
 }
 
 // replaceNewlines replaces line breaks with spaces, because they would end a status reply early.
@@ -185,3 +128,6 @@ func replaceNewlines(s string) string {
 	}
 	return strings.NewReplacer("\r", " ", "\n", " ").Replace(s)
 }
+
+// oneLine removes line breaks from a message, because a RESP error must be a single line.
+func oneLine(s string) string { return replaceNewlines(strings.Trim(s, "\r\n")) }
