@@ -1,6 +1,7 @@
 package conformance
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"math/rand/v2"
@@ -10,18 +11,23 @@ import (
 )
 
 // luaGenerator generates random Lua code from a grammar. In a production, <name> expands to a random production of that
-// rule, and <<name>> to a comma-separated list of up to four productions. Beyond maxLuaDepth, a rule always expands to
-// its first production, so that the expansion terminates.
+// rule, <<name>> to a comma-separated list of up to four productions, and <<name 20>> to a list of up to 20. Beyond
+// maxLuaDepth, a rule always expands to its first production, so that the expansion terminates.
 type luaGenerator struct {
 	*rand.Rand
+	// keyKind is the production of <key> in the current case.
+	keyKind string
 }
 
 const maxLuaDepth = 9
 
-var luaSymbol = regexp.MustCompile(`<<[a-z]+>>|<[a-z]+>`)
+var luaSymbol = regexp.MustCompile(`<<[a-z]+( \d+)?>>|<[a-z]+>`)
 
-// luaRules holds the productions of each rule, separated by " | " or a line break.
-var luaRules = splitProductions(map[string]string{
+// luaRules holds the productions of each rule.
+var luaRules = splitProductions(luaCallRules, luaProgramRules, luaTableRules, luaErrorRules)
+
+// luaCallRules generate expressions and calls to the libraries.
+var luaCallRules = map[string]string{
 	"special": `0 | 0 | -0 | 1 | -1 | 2 | 0.5 | -0.5 | 0.1 | 1.5 | 2.5 | 10 | 255 | 256 | 1e14 | 1e15 | 1e17 | 1e100
 		1e308 | 1e-308 | 5e-324 | 1e999 | 0x10 | 0xFFFFFFFF | 010 | .5 | 3. | 2147483647 | 2147483648 | -2147483649
 		4294967296 | 4294967297 | 9007199254740992 | 9007199254740993 | 9223372036854775807 | -9223372036854775808
@@ -48,25 +54,24 @@ var luaRules = splitProductions(map[string]string{
 		'<digits><digits><digits><digits><digits><digits><digits>'`,
 	"sign":   ` | - | +`,
 	"digits": `<digit> | <digit><digit> | <digit><digit><digit><digit>`,
-	"char": `a | a | b | b | c | A | Z | 1 | 0 | \32 | \32 | . | , | - | % | ( | ) | [ | ] | ^ | $ | \" | \\ | / | \n
+	"char": `a | a | b | b | c | A | Z | 1 | 0 | \032 | \032 | . | , | - | % | ( | ) | [ | ] | ^ | $ | \" | \\ | / | \n
 		\r | \t | \0 | \001 | \127 | \200 | \255`,
 	"text": `<char> |  | <char><char><char> | <char><char><text> | <text><text> | hello world | k=v, a=1`,
 	"string": `('<text>') | ('<text>') | ('<text>') | (<numeral>) | tostring(<number>) | (<string> .. <string>)
 		(<string> .. <number>) | (<number> .. '') | <string>:upper() | <string>:lower() | <string>:reverse()
 		<string>:sub(<index>, <index>) | <string>:rep(<digit>)`,
-	"scalar": `<leaf> | <number> | <string> | true | false`,
-	"value":  `<scalar> | <scalar> | <scalar> | nil | {} | <array>`,
-	"array":  `{<<leaf>>} | {<<scalar>>} | {<<string>>} | {<<small>>, <<small>>, <<small>>}`,
-	// Objects have only one field, because the order of encoded fields is undefined.
-	"data": `<scalar> | <scalar> | {} | {<<data>>} | {[<string>] = <data>} | {[<small>] = <data>} | {[1.5] = 1}
-		cjson.null`,
+	"scalar":   `<leaf> | <number> | <string> | true | false`,
+	"value":    `<scalar> | <scalar> | <scalar> | nil | {} | <array>`,
+	"array":    `{<<leaf>>} | {<<scalar>>} | {<<string>>} | {<<small>>, <<small>>, <<small>>}`,
+	"data":     `<scalar> | <scalar> | {} | {<<data>>} | {<<property>>} | {<<data>>, <<property>>} | cjson.null`,
+	"property": `[<string>] = <data> | [<string>] = <data> | [<small>] = <data> | [1.5] = 1`,
 	"class": `a | b | . | . | %a | %d | %s | %w | %p | %l | %u | %x | %c | %z | %A | %S | %W | %. | %% | <char>
 		[ab] | [^a] | [a-c] | [%d%s] | []] | [^%w_] | [a-] | [<char><char><char>]`,
 	"item": `<class> | <class> | <class>* | <class>+ | <class>- | <class>? | (<item>) | (<item><item>) | () | %1
 		%b() | %bab | %f[%w] | %f[^a]`,
 	"pattern":     `'<item>' | '<item><item>' | '<item><item><item>' | '^<item><item>' | '<item>$' | '<text>' | ''`,
 	"replacement": `'<text>' | '%0%1' | '%2' | '%%' | <leaf> | {a = 'X', b = false} | string.upper | string.len | type`,
-	"flags":       ` |  | - | + | 0 | # | \32 | -0 | +0 | #0`,
+	"flags":       ` |  | - | + | 0 | # | \032 | -0 | +0 | #0`,
 	"width":       ` |  | <digit> | 20 | .<digit> | 12.<digit> | .0 | .17 | .40 | . | 100`,
 	"verb":        `d | i | u | o | x | X | c | e | E | f | f | g | g | G | s | q | y`,
 	"json": `<small> | <float> | -0 | 1e999 | 0x1F | 01 | +1 | 1. | .5 | -inf | nan | true | false | null | "<text>"
@@ -75,7 +80,7 @@ var luaRules = splitProductions(map[string]string{
 	"bytes":  `string.char(<<byte>>) | string.char(<<byte>>, <<byte>>, <<byte>>) | <string>`,
 	"layout": `<order><field> | <order><field><field> | <order>!<digit><field><field> | <order>!<field><field>`,
 	"order":  ` | > | <`,
-	"field":  `b | B | h | H | l | L | T | i | I | i<digit> | I<digit> | i8 | I8 | f | d | x | s | c<digit> | \32`,
+	"field":  `b | B | h | H | l | L | T | i | I | i<digit> | I<digit> | i8 | I8 | f | d | x | s | c<digit> | \032`,
 	"bitop":  `band | bor | bxor | lshift | rshift | arshift | rol | ror | tobit | bnot | bswap | tohex`,
 	"call": `return <number> | return <number>, <number>, <number> | return <number>, <number>, <number>
 		local a, b = <number>, <number> a = a <arith> b b = a <arith> b return a, b, a <arith> a
@@ -112,38 +117,62 @@ var luaRules = splitProductions(map[string]string{
 	"reply": `return <leaf> | return {<<literal>>} | return {<<leaf>>, {<<leaf>>}, true, false, nil, 1}
 		return <leaf> <arith> <leaf> | return {double = <leaf>} | return redis.call('echo', <leaf> <arith> <leaf>)`,
 	"real": `<float> | <float> | <small> | <special> | <small> / 7 | <small> * math.pi / 2 | 1 + <small> / 1e9`,
+}
 
-	// Programs exercise control flow, scopes, closures and multiple values.
-	"program": `local a, b, c, t, log = 1, 2, 3, {x = 4}, {} local function f(...) log[#log + 1] = {...} ` +
-		`return ... end function t:m(p, ...) return self.x, p, ... end <block> <block> return a, b, c, t.x, log`,
+// luaProgramRules generate programs that exercise control flow, scopes, closures and multiple values. A <term> and a
+// <target> are always numbers, so that arithmetic does not end the program early. An <expr> and a <slot> have any type.
+var luaProgramRules = map[string]string{
+	"program": `local a, b, c, v, goto, t, log = 1, 2, 3, nil, 'g', {x = 4}, {}
+			local function f(...) log[#log + 1] = {select('#', ...), ...} return ... end
+			function t:m(p, ...) return self.x, p, ... end
+			<block> <block> return a, b, c, v, goto, t, log`,
 	"block": `<statement> | <statement> <statement> | <statement> <statement> <statement>`,
-	"statement": `f(<term>); | <target> = <term>; | <target> = <expr>; | <target>, <target> = <term>, <<expr>>;
-		local <name> = <expr>; | local <name>, <name> = <<expr>>; | f(<<expr>>); | do <block> end
+	"statement": `f(<term>); | <target> = <term>; | <slot> = <expr>; | f(<<expr>>); | do <block> end
+		<target>, <target> = <term>, <term>, <<expr>>; | <target>, <<slot>> = <term>, <<expr>>;
+		<slot>, <target>, <slot> = <expr>, <term>; | local <name> = <term>; | local <name>, <any> = <term>, <<expr>>;
+		local v, goto = <<expr>>; | local <any>;
 		if <test> then <block> end | if <test> then <block> elseif <test> then <block> else <block> end
 		for <name> = 1, 2 do <block> if <test> then break end <block> end
-		for _, <name> in ipairs({5, 6}) do <block> end
+		for <any>, <name> in ipairs({5, 6}) do <block> end
 		do local n = 0 while n < 2 and <test> do n = n + 1 <block> end end
 		do local n = 0 repeat n = n + 1 local <name> = <term>; <block> until n > 1 or <test> end
-		do local function g(<name>, ...) <block> return <<expr>> end f(g(<<expr>>)) f(g(7)) end
-		do local l = {} for i = 1, 2 do l[i] = function(...) <block> return i, <name> end end f(l[1]()) f(l[2]()) end
-		f((pcall(function(...) <block> error({}) end, 8)));
-		f(coroutine.wrap(function(...) <block> return 1 end)(9));`,
-	"name":   `a | b | c`,
-	"target": `<name> | <name> | t.x | t[<digit>]`,
+		do local function g(<name>, ...) <block> return <<expr>> end f(g(<term>, <<expr>>)) f(g(7)) end
+		do local l, n = {}, 0 <loop> for _, g in ipairs(l) do f(g()) f(g(6)) end end
+		f(pcall(function(...) <block> error(<expr>, <level>) end, 8));
+		f(xpcall(function(...) <block> error(<expr>) end, function(...) <block> return <<expr>> end));
+		f(coroutine.wrap(function(...) <block> return <<expr>> end)(9));
+		do local co = coroutine.create(function(...) <block> f(coroutine.yield(<<expr>>)) <block> return <<expr>> end)
+			for i = 1, 3 do f(coroutine.resume(co, <<expr>>)) f(coroutine.status(co)) end end`,
+	"loop": `for <name> = 1, 2 do <capture> end | for <any>, <name> in ipairs({5, 6}) do <capture> end
+		while n < 2 do n = n + 1 local <name> = n; <capture> if <test> then break end end
+		repeat n = n + 1 local <name> = n; <capture> until n > 1 or <test>`,
+	"capture": `l[#l + 1] = function(...) <statement> a, b = b + 1, c return a, b, c, <any> end <target> = <term>;`,
+	"name":    `a | b | c`,
+	"any":     `v | goto`,
+	"target":  `<name> | <name> | <name> | t.x`,
+	"slot":    `<any> | <any> | t.goto | t[<digit>] | t[<name>]`,
 	"term": `<name> | <name> | <small> | t.x | (<term> <ring> <term>) | (- <term>) | (f(<term>)) | (t:m())
-		(<test> and <term> or <term>) | (<name> or <term>) | (<name> and <term>) | #{<<small>>}`,
+		(<test> and <term> or <term>) | (<name> or <term>) | (<name> and <term>) | #{<<expr>>}`,
 	"ring": `+ | - | *`,
-	"test": `<name> | <term> <compare> <term> | <term> <compare> <term> | not (<test>) | (<test> and <test>)
-		(<test> or <test>) | true | false | nil | f(<expr>)`,
-	"expr": `<term> | <term> | <term> | <test> | ... | (...) | f(<<expr>>) | t:m(<<expr>>) | {<<expr>>}
-		{<expr>, k = <expr>} | {[<term>] = <expr>} | (<term> .. 'x' .. <term>):sub(1, 20)
+	"test": `<name> | <any> | <term> <compare> <term> | <term> <compare> <term> | not (<test>) | (<test> and <test>)
+		(<test> or <test>) | true | false | nil | f(<expr>) | <any> == <slot>`,
+	"expr": `<term> | <term> | <term> | <test> | <slot> | nil | ... | (...) | arg | f(<<expr>>) | t:m(<<expr>>)
+		{<<expr>>} | {<expr>, k = <expr>} | {[<term>] = <expr>} | (<term> .. 'x' .. <term>):sub(1, 20)
 		(<expr> or <expr>) | (<expr> and <expr>)`,
-})
+}
 
-func splitProductions(rules map[string]string) map[string][]string {
+// splitProductions merges sets of rules and splits each rule into its productions. Productions are separated by " | "
+// or a line break. A line that is indented by a third tab continues the production.
+func splitProductions(sets ...map[string]string) map[string][]string {
+	separators := strings.NewReplacer("\n\t\t\t", " ", "\n\t\t", " | ")
 	split := map[string][]string{}
-	for name, text := range rules {
-		split[name] = strings.Split(strings.ReplaceAll(text, "\n\t\t", " | "), " | ")
+	for _, rules := range sets {
+		for name, text := range rules {
+			if split[name] != nil {
+				panic("duplicate rule " + name)
+			}
+			split[name] = strings.Split(separators.Replace(text), " | ")
+		}
 	}
 	return split
 }
@@ -161,27 +190,71 @@ var transcendentals = []struct {
 }
 
 func (g *luaGenerator) next() luaCase {
-	switch n := g.IntN(20); {
-	case n == 0:
+	switch n := g.IntN(100); {
+	case n < 4:
 		return luaCase{code: g.expand("<reply>", 0), direct: true}
-	case n <= 2:
+	case n < 12:
 		f := transcendentals[g.IntN(len(transcendentals))]
 		return luaCase{code: "return " + g.expand(f.call, 0), ulps: f.ulps}
-	case n <= 5:
-		return luaCase{code: g.expand("<program>", 0)}
+	case n < 22:
+		return luaCase{code: g.breakLines(g.expand("<program>", 2)), completes: true}
+	case n < 32:
+		return g.tableCase("<tableprogram>", false)
+	case n < 34:
+		return g.tableCase("<tablereply>", true)
+	case n < 44:
+		return luaCase{code: g.breakLines(g.expand("<errorprogram>", 0)), completes: true}
+	case n < 48:
+		return luaCase{code: g.breakLines(g.expand("<uncaught>", 0)), direct: true}
 	}
 	return luaCase{code: g.expand("<call>", 3)}
+}
+
+// tableCase returns a case from luaTableRules, with at least one key and any number of arguments.
+func (g *luaGenerator) tableCase(production string, direct bool) luaCase {
+	g.keyKind = g.pick(luaRules["keykind"])
+	c := luaCase{code: luaTablePrelude + g.expand(production, 0), direct: direct, completes: true}
+	for i := range 1 + g.IntN(9) {
+		c.keys = append(c.keys, fmt.Sprint("{lua}", i))
+	}
+	for i := range g.IntN(20) {
+		c.args = append(c.args, i)
+	}
+	return c
+}
+
+// luaToken matches a token together with the opening parentheses that follow it, because Lua 5.1 rejects a line break
+// before the arguments of a call.
+var luaToken = regexp.MustCompile(`('(\\.|[^'\\])*'|\.\.\.?|\d[\w.]*|\w+|[=~<>]=|\S)( *\()*`)
+
+var luaLineBreaks = []string{"\n", "\n", "\n", "\n\n", "\r\n", " -- comment\n", " --[[\n]] "}
+
+// breakLines inserts line breaks between the tokens of a program, at a rate that it chooses at random.
+func (g *luaGenerator) breakLines(code string) string {
+	rate := g.Float64() * g.Float64()
+	return luaToken.ReplaceAllStringFunc(code, func(token string) string {
+		if g.Float64() < rate {
+			return token + g.pick(luaLineBreaks)
+		}
+		return token
+	})
+}
+
+func (g *luaGenerator) pick(choices []string) string {
+	return choices[g.IntN(len(choices))]
 }
 
 // expand replaces the symbols in a production.
 func (g *luaGenerator) expand(production string, depth int) string {
 	return luaSymbol.ReplaceAllStringFunc(production, func(symbol string) string {
-		items := make([]string, 1, 4)
-		if strings.HasPrefix(symbol, "<<") {
-			items = items[:1+g.IntN(cap(items))]
+		rule, limit, _ := strings.Cut(strings.Trim(symbol, "<>"), " ")
+		if !strings.HasPrefix(symbol, "<<") {
+			return g.produce(rule, depth)
 		}
+		most, _ := strconv.Atoi(cmp.Or(limit, "4")) // luaSymbol matches only digits.
+		items := make([]string, 1+g.IntN(most))
 		for i := range items {
-			items[i] = g.produce(strings.Trim(symbol, "<>"), depth)
+			items[i] = g.produce(rule, depth)
 		}
 		return strings.Join(items, ", ")
 	})
@@ -191,6 +264,10 @@ func (g *luaGenerator) produce(rule string, depth int) string {
 	switch rule {
 	case "small":
 		return strconv.Itoa(g.IntN(25) - 8)
+	case "position":
+		return strconv.Itoa(1 + g.IntN(4<<g.IntN(4)))
+	case "key":
+		return g.expand(g.keyKind, 0) // The depth starts again, so that nested statements have varied keys too.
 	case "byte":
 		return strconv.Itoa(g.IntN(256))
 	case "float":
@@ -203,7 +280,7 @@ func (g *luaGenerator) produce(rule string, depth int) string {
 	if depth > maxLuaDepth {
 		return g.expand(productions[0], depth)
 	}
-	return g.expand(productions[g.IntN(len(productions))], depth+1)
+	return g.expand(g.pick(productions), depth+1)
 }
 
 // float returns a random finite number: a short decimal, a large integer, a value near 0, or a value of any magnitude.

@@ -15,9 +15,8 @@ import (
 	"github.com/troupedb/troupe/bench/freeport"
 )
 
-// revealingHarness wraps a case's code. Unlike luaHarness, it also reports what Lua leaves undefined: the order of a
-// table's keys, the addresses of objects and the wording of errors. It removes only the position of an error, which
-// differs between a script and a library.
+// revealingHarness wraps a case's code. Unlike luaHarness, it also reports the addresses of objects, which Redis does
+// not reproduce. It removes only the position of an error, which differs between a script and a library.
 const revealingHarness = `local function case(...) %s
 end
 local function show(v, depth)
@@ -49,19 +48,22 @@ func TestLuaResultsAreTheSameEverywhere(t *testing.T) {
 	const casesPerLibrary = 100
 	dirs := []string{t.TempDir(), t.TempDir()}
 	nodes, clients := startLuaCluster(t, dirs)
-	codes := slices.Concat(interpreterProbes, luaRegressions)
-	for g := newLuaGenerator(t); len(codes) < *luaCases/10; {
-		codes = append(codes, g.next().code)
+	var inputs []luaCase
+	for _, code := range slices.Concat(interpreterProbes, luaRegressions) {
+		inputs = append(inputs, luaCase{code: code})
+	}
+	for g := newLuaGenerator(t); len(inputs) < *luaCases/10; {
+		inputs = append(inputs, g.next())
 	}
 	var cases []recordedLuaCase
-	for _, code := range codes {
-		body := fmt.Sprintf(revealingHarness, code)
-		if want, err := clients[0].Eval(t.Context(), body, nil).Result(); err == nil {
-			cases = append(cases, recordedLuaCase{fmt.Sprint("f", len(cases)), code, body, want})
+	for _, c := range inputs {
+		body := fmt.Sprintf(revealingHarness, c.code)
+		if want, err := clients[0].Eval(t.Context(), body, c.keys, c.args...).Result(); err == nil {
+			cases = append(cases, recordedLuaCase{c, fmt.Sprint("f", len(cases)), body, want})
 		}
 	}
-	if len(cases) < len(codes)*9/10 {
-		t.Fatalf("only %d of %d cases ran", len(cases), len(codes))
+	if len(cases) < len(inputs)*9/10 {
+		t.Fatalf("only %d of %d cases ran", len(cases), len(inputs))
 	}
 	compare := func(when string) {
 		for batch := range slices.Chunk(cases, casesPerLibrary) {
@@ -82,8 +84,9 @@ func TestLuaResultsAreTheSameEverywhere(t *testing.T) {
 
 // recordedLuaCase is a case together with its first reply.
 type recordedLuaCase struct {
-	function, code, body string
-	want                 any
+	luaCase
+	function, body string
+	want           any
 }
 
 // startLuaCluster starts one node for each data directory, and waits until all of them serve.
@@ -119,7 +122,8 @@ func startLuaCluster(t *testing.T, dirs []string) (nodes []*target.Server, clien
 func loadLuaCases(t *testing.T, c *redis.Client, cases []recordedLuaCase) {
 	library := []byte("#!lua name=cases\n")
 	for _, r := range cases {
-		library = fmt.Appendf(library, "redis.register_function('%s', function() %s\nend)\n", r.function, r.body)
+		library = fmt.Appendf(library, "redis.register_function('%s', function(KEYS, ARGV) %s\nend)\n",
+			r.function, r.body)
 	}
 	if err := c.FunctionLoadReplace(t.Context(), string(library)).Err(); err != nil {
 		t.Fatal(err)
@@ -130,7 +134,8 @@ func replayLuaCases(t *testing.T, c *redis.Client, cases []recordedLuaCase, wher
 	pipeline := c.Pipeline()
 	var calls []*redis.Cmd
 	for _, r := range cases {
-		calls = append(calls, pipeline.Eval(t.Context(), r.body, nil), pipeline.FCall(t.Context(), r.function, nil))
+		calls = append(calls, pipeline.Eval(t.Context(), r.body, r.keys, r.args...),
+			pipeline.FCall(t.Context(), r.function, r.keys, r.args...))
 	}
 	for i, got := range luaReplies(t, pipeline, calls) {
 		if r := cases[i/2]; !reflect.DeepEqual(got, r.want) {

@@ -22,10 +22,9 @@ var (
 	luaCases = flag.Int("lua.cases", 3000, "number of random scripts in TestLuaDifferential")
 )
 
-// luaHarness wraps a case's code. It calls the code in protected mode and describes each result exactly. Numbers are
-// printed with their sign and 17 digits. Tables are printed with sorted keys, because Lua does not define the key
-// order. For a failure, it records only that there was an error; the tests in coordinator/script compare error
-// messages. The depth is limited because a program can build a table whose description is exponentially long.
+// luaHarness wraps a case's code. It calls the code in protected mode and describes each result or the error exactly.
+// Numbers are printed with their sign and 17 digits, and tables with their length and in the order of pairs. The depth
+// is limited because a program can build a table whose description is exponentially long.
 const luaHarness = `local function case(...) %s
 end
 local function show(v, depth)
@@ -37,22 +36,29 @@ local function show(v, depth)
 	for key, value in pairs(v) do
 		fields[#fields + 1] = show(key, depth + 1) .. '=' .. show(value, depth + 1)
 	end
-	table.sort(fields)
-	return '{' .. table.concat(fields, ', ') .. '}'
+	return '#' .. #v .. '{' .. table.concat(fields, ', ') .. '}'
 end
 local function report(ok, ...)
-	if not ok then return {'error'} end
+	if not ok then return {'error', show(..., 1)} end
 	local results = {}
 	for i = 1, select('#', ...) do results[i] = show(select(i, ...), 1) end
 	return results
 end
 return report(pcall(case, 1, 'two', nil, 4))`
 
+// stopCollector precedes every script. Redis's garbage collector discards the keys of deleted entries, so the position
+// of a key that is inserted again would depend on when the collector last ran.
+const stopCollector = `collectgarbage('stop') `
+
 // luaCase is one script.
 type luaCase struct {
 	code string
+	keys []string
+	args []any
 	// direct means that the code runs without luaHarness. This tests the conversion of its result to a reply.
 	direct bool
+	// completes means that the code is meant to run to its end, because an error would hide most of what it tests.
+	completes bool
 	// ulps is the number of units in the last place by which the single result may differ. It is 0 except for the
 	// transcendental functions, whose last bits depend on Redis's C library.
 	ulps uint64
@@ -77,7 +83,8 @@ var luaRegressions = []string{
 }
 
 // TestLuaDifferential runs random Lua expressions, library calls and programs on Redis 8.8 and on Troupe, and compares
-// the replies. For a long run:
+// the replies, including the order of keys and the text of errors. To check that a change to the grammar is
+// deterministic, set TROUPE_TARGET to the address of a second Redis server. For a long run:
 //
 //	go test ./bench/conformance -run LuaDifferential -lua.seed 0 -lua.cases 1000000 -timeout 1h
 func TestLuaDifferential(t *testing.T) {
@@ -101,20 +108,52 @@ func TestLuaDifferential(t *testing.T) {
 		batch = append(batch, luaCase{code: code})
 	}
 	const batchSize, maxDifferences = 200, 40
-	g, differences := newLuaGenerator(t), 0
+	g := newLuaGenerator(t)
+	var differences, programs, incomplete int
 	for left := *luaCases; left > 0 && differences < maxDifferences; batch = batch[:0] {
 		for ; left > 0 && len(batch) < batchSize; left-- {
 			batch = append(batch, g.next())
 		}
 		want, got := runLua(t, clients[0], batch), runLua(t, clients[1], batch)
 		for i, c := range batch {
+			if c.completes {
+				programs++
+				if isLuaFailure(want[i]) {
+					incomplete++
+				}
+			}
 			if !reflect.DeepEqual(want[i], got[i]) && !withinULPs(want[i], got[i], c.ulps) &&
 				!isLogOfNegative(c.code, want[i], got[i]) {
 				differences++
-				t.Errorf("%s\n Redis: %.400q\nTroupe: %.400q", c.code, fmt.Sprint(want[i]), fmt.Sprint(got[i]))
+				expected, actual := fromDifference(fmt.Sprint(want[i]), fmt.Sprint(got[i]))
+				t.Errorf("%d keys, %d arguments: %s\n Redis: %.400q\nTroupe: %.400q",
+					len(c.keys), len(c.args), c.code, expected, actual)
 			}
 		}
 	}
+	t.Logf("%d of %d programs ended early on Redis", incomplete, programs)
+	if incomplete > 1+programs/50 {
+		t.Error("too many programs ended early; the grammar produces accidental errors")
+	}
+}
+
+// isLuaFailure reports whether a reply is an error reply or luaHarness's description of an error.
+func isLuaFailure(reply any) bool {
+	text := fmt.Sprint(reply)
+	return strings.HasPrefix(text, "error reply: ") || strings.HasPrefix(text, "[error ")
+}
+
+// fromDifference removes all but the last bytes of the common prefix of two texts.
+func fromDifference(a, b string) (string, string) {
+	const context = 100
+	n := 0
+	for n < min(len(a), len(b)) && a[n] == b[n] {
+		n++
+	}
+	if n <= context {
+		return a, b
+	}
+	return "..." + a[n-context:], "..." + b[n-context:]
 }
 
 // isLogOfNegative reports whether two results differ only in the sign of the NaN that a logarithm has returned. That
@@ -142,8 +181,9 @@ func runLua(t *testing.T, c *redis.Client, cases []luaCase) []any {
 		if !c.direct {
 			script = fmt.Sprintf(luaHarness, c.code)
 		}
-		calls[i] = pipeline.Eval(t.Context(), script, nil)
+		calls[i] = pipeline.Eval(t.Context(), stopCollector+script, c.keys, c.args...)
 	}
+	pipeline.Eval(t.Context(), "collectgarbage()", nil)
 	return luaReplies(t, pipeline, calls)
 }
 
