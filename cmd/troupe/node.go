@@ -157,7 +157,10 @@ func runNode(cmd *cobra.Command, cfg server.Config, started func(*server.Config,
 		started(&cfg, node)
 		notifySystemd("READY=1\nSTATUS=Serving clients.")
 		witness := cfg.Cluster != nil && cfg.Cluster.Witness
-		gc := gcpolicy.Start(node.Server.Clock, node.CommandCount, node.Memory.Used, witness)
+		gc := gcpolicy.Start(node.Server.Clock, gcpolicy.Node{
+			CommandCount: node.CommandCount, UsedMemory: node.Memory.Used,
+			ScriptMemory: node.Coordinator.Env.Scripts.UsedMemory,
+		}, witness)
 		waitForShutdown(cmd.Context(), node)
 		gc.Stop()
 		if err := stopNode(node); err != nil {

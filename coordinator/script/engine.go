@@ -85,6 +85,9 @@ func New(opts Options) *Engine {
 // Recovered returns the number of interpreter panics that were turned into error replies. Each one indicates a bug.
 func (e *Engine) Recovered() uint64 { return e.recovered.Load() }
 
+// UsedMemory returns about how many bytes the running scripts use. It omits the scripts that use very little.
+func (e *Engine) UsedMemory() int { return e.runMemory.Used() }
+
 // Flush empties the cache. It also drops the idle script interpreters, because each refers to the last script that it
 // ran. Running scripts are not affected.
 func (e *Engine) Flush() {

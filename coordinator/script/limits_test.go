@@ -78,7 +78,7 @@ func TestRunsShareAMemoryLimit(t *testing.T) {
 		t.Errorf("beside two large scripts, a third got %q, a small one %q, and one with only garbage %q",
 			third, small, garbage)
 	}
-	if n := e.runMemory.Used(); n != 0 {
+	if n := e.UsedMemory(); n != 0 {
 		t.Errorf("%d bytes are still reserved", n)
 	}
 }

@@ -15,6 +15,11 @@ const (
 	// cost a tenth of their run time.
 	smallHeap           = 24 << 20
 	maxSmallHeapPercent = 400
+	// A large script's memory grows from nothing in every run, which would take many collections. For
+	// scriptPeakLifetime after such a run, smallHeap is therefore raised by twice that memory, but by at most
+	// maxScriptHeap.
+	maxScriptHeap      = 128 << 20
+	scriptPeakLifetime = 2 * time.Second
 	// percentStep is the smallest change in the GC percentage that is applied, because each change stops the world.
 	percentStep = 5
 	// minForcedInterval is the minimum time from any collection to the next forced collection. The interval doubles, up
@@ -55,6 +60,7 @@ type sample struct {
 	heap         uint64 // current heap bytes, including garbage
 	retained     uint64 // heap bytes obtained from the operating system and not released
 	commandCount uint64 // commands served so far
+	scripts      uint64 // bytes that running scripts use
 	used         int64  // bytes that the node accounts for, on and off the heap
 }
 
@@ -69,6 +75,8 @@ type policy struct {
 	spikeCollections   int           // remaining collections that use intervalAfterSpike
 	live               uint64        // live bytes after the last collection
 	heapAtForcedGC     uint64        // heap size before the forced collection being evaluated; 0 if none
+	scriptPeak         uint64        // the most memory that scripts have recently used
+	scriptPeakAt       time.Time
 	idle               idleDetector
 	shrink             shrinkDetector
 	minimizeHeap       bool // always use minimalPercent
@@ -144,11 +152,12 @@ func (t *trimSchedule) due(s *sample) bool {
 	return true
 }
 
-// percentFor returns the GC percentage for a live heap of the given size.
-func percentFor(live uint64) int {
+// percentFor returns the GC percentage for a live heap of the given size, if scripts have recently used scriptPeak
+// bytes.
+func percentFor(live, scriptPeak uint64) int {
 	percent := min(garbagePercent+100*garbageBytes/max(live, 1), maxPercent)
-	if live < smallHeap {
-		percent = max(percent, min(100*smallHeap/max(live, 1)-100, maxSmallHeapPercent))
+	if small := smallHeap + min(2*scriptPeak, maxScriptHeap); live < small {
+		percent = max(percent, min(100*small/max(live, 1)-100, maxSmallHeapPercent))
 	}
 	return int(percent)
 }
@@ -160,7 +169,10 @@ func (p *policy) step(s *sample) (percent int, collect bool) {
 		p.cycles, p.lastGC, p.commandCount = s.cycles, s.now, s.commandCount
 		p.adjustInterval(s.live)
 	}
-	want := percentFor(s.live)
+	if s.scripts >= p.scriptPeak || s.now.Sub(p.scriptPeakAt) > scriptPeakLifetime {
+		p.scriptPeak, p.scriptPeakAt = s.scripts, s.now
+	}
+	want := percentFor(s.live, p.scriptPeak)
 	if p.minimizeHeap {
 		want = minimalPercent
 	}

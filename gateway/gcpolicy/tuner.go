@@ -18,22 +18,31 @@ const sampleInterval = 100 * time.Millisecond
 
 // Tuner adjusts the garbage collector of this process until it is stopped.
 type Tuner struct {
-	policy       policy
-	trimmer      trimSchedule
-	executable   executablePages
-	commandCount func() uint64
-	usedMemory   func() int64
-	stop         chan struct{}
-	done         chan struct{}
+	policy     policy
+	trimmer    trimSchedule
+	executable executablePages
+	node       Node
+	stop       chan struct{}
+	done       chan struct{}
 }
 
-// Start starts a Tuner. commandCount returns the number of commands served so far; periodic collections are forced only
-// if that number has changed. usedMemory returns the bytes in use; memory is released after that number has fallen.
-// minimizeHeap trades CPU for a smaller heap, which suits a mostly idle process. If GOGC is set in the environment, the
-// Tuner does nothing.
-func Start(c *clock.Clock, commandCount func() uint64, usedMemory func() int64, minimizeHeap bool) *Tuner {
-	t := &Tuner{policy: policy{minimizeHeap: minimizeHeap}, commandCount: commandCount, usedMemory: usedMemory,
-		stop: make(chan struct{}), done: make(chan struct{})}
+// Node provides the readings of a node that the policy depends on.
+type Node struct {
+	// CommandCount returns the number of commands served so far. Periodic collections are forced only if it has
+	// changed.
+	CommandCount func() uint64
+	// UsedMemory returns the bytes in use. Memory is released after that number has fallen.
+	UsedMemory func() int64
+	// ScriptMemory returns the bytes that running scripts use.
+	ScriptMemory func() int
+}
+
+// Start starts a Tuner. minimizeHeap trades CPU for a smaller heap, which suits a mostly idle process. If GOGC is set
+// in the environment, the Tuner does nothing.
+func Start(c *clock.Clock, node Node, minimizeHeap bool) *Tuner {
+	t := &Tuner{
+		policy: policy{minimizeHeap: minimizeHeap}, node: node, stop: make(chan struct{}), done: make(chan struct{}),
+	}
 	if _, ok := os.LookupEnv("GOGC"); ok {
 		close(t.done)
 		return t
@@ -64,7 +73,8 @@ func (t *Tuner) run(ticker *clock.Ticker) {
 		}
 		metrics.Read(readings[:])
 		s := sample{
-			now: time.Now(), commandCount: t.commandCount(), used: t.usedMemory(),
+			now: time.Now(), commandCount: t.node.CommandCount(),
+			used: t.node.UsedMemory(), scripts: uint64(t.node.ScriptMemory()),
 			cycles: readings[0].Value.Uint64(), live: readings[1].Value.Uint64(), heap: readings[2].Value.Uint64(),
 		}
 		if t.trimmer.due(&s) {

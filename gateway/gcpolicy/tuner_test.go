@@ -15,7 +15,7 @@ func TestPercentForLiveHeap(t *testing.T) {
 	for live, want := range map[uint64]int{
 		0: 400, mb: 400, 8 * mb: 200, 16 * mb: 75, 32 * mb: 50, 160 * mb: 30, 1 << 40: 25,
 	} {
-		if got := percentFor(live); got != want {
+		if got := percentFor(live, 0); got != want {
 			t.Errorf("%d MB live: %d %%, want %d", live/mb, got, want)
 		}
 	}
@@ -141,7 +141,10 @@ func TestReleasesMemoryAfterBurst(t *testing.T) {
 
 func TestForcedCollectionRecordsCostAndPause(t *testing.T) {
 	t.Setenv("GOGC", "")
-	tuner := Start(clock.System(), func() uint64 { return 0 }, func() int64 { return 0 }, false)
+	tuner := Start(clock.System(), Node{
+		CommandCount: func() uint64 { return 0 }, UsedMemory: func() int64 { return 0 },
+		ScriptMemory: func() int { return 0 },
+	}, false)
 	tuner.apply(&sample{now: time.Unix(1, 0), live: mb})
 	tuner.apply(&sample{now: time.Unix(1000, 0), live: mb, heap: minForcedHeap, commandCount: 1})
 	tuner.Stop()
@@ -167,5 +170,19 @@ func TestBusyNodeReleasesOnceAfterLosingData(t *testing.T) {
 		if releases != phase.releases {
 			t.Errorf("%+v: memory was released %d times", phase, releases)
 		}
+	}
+}
+
+func TestLargeScriptsRaiseThePercentageForAWhile(t *testing.T) {
+	var p policy
+	s := sample{now: time.Unix(1, 0), live: 30 << 20, scripts: 50 << 20}
+	during, _ := p.step(&s)
+	s.now, s.scripts = s.now.Add(scriptPeakLifetime), 0
+	between, _ := p.step(&s)
+	s.now = s.now.Add(sampleInterval)
+	after, _ := p.step(&s)
+	if during <= maxPercent || between != 0 || after != percentFor(s.live, 0) {
+		t.Errorf("the percentage is set to %d during a script, to %d soon after it, and then to %d",
+			during, between, after)
 	}
 }
