@@ -65,7 +65,7 @@ load:
 			}
 		case OpGetField:
 			if t := r[i.B].Table(); t != nil {
-				if n := t.atHome(k[i.X]); n != nil && !n.value.IsNil() {
+				if n := t.homeNode(k[i.X]); n != nil && n.key == k[i.X] && !n.value.IsNil() {
 					r[i.A] = n.value
 					continue
 				}
@@ -76,10 +76,10 @@ load:
 			}
 		case OpSetField:
 			if t := r[i.B].Table(); t != nil && t.meta == nil && !t.readOnly {
-				if n := t.atHome(k[i.X]); n != nil {
-					n.value = r[i.A]
+				if n := t.homeNode(k[i.X]); n != nil && (n.key == k[i.X] || n.key.IsNil()) {
+					n.key, n.value = k[i.X], r[i.A]
 				} else {
-					*s.slot(t, k[i.X]) = r[i.A]
+					*s.fieldSlot(t, k[i.X]) = r[i.A]
 				}
 				continue
 			}

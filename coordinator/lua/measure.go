@@ -91,7 +91,7 @@ func (m *measurement) reachAll(values []Value) {
 }
 
 func (m *measurement) visitTable(t *Table) {
-	m.bytes += tableSize + cap(t.array)*valueSize + len(t.nodes)*nodeSize
+	m.bytes += t.size()
 	if m.reachAll(t.array); t.meta != nil {
 		m.reach(t.meta.Value())
 	}

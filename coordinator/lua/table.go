@@ -24,6 +24,9 @@ type Table struct {
 	object
 	unsearched int32
 	readOnly   bool
+	// If embedded is set, the nodes were allocated together with the table. After a resize, abandoned counts them.
+	embedded  bool
+	abandoned uint8
 }
 
 // node is an entry of the hash part. A string key has its hash cached.
@@ -44,14 +47,45 @@ const (
 func (h *Heap) NewTable(elements, fields int) *Table {
 	fields = GrownSize(fields)
 	h.Allocate(tableSize + elements*valueSize + fields*nodeSize)
-	t := &Table{unsearched: int32(fields)}
-	if elements > 0 {
+	t := allocateTable(fields)
+	if t.unsearched = int32(fields); elements > 0 {
 		t.array = make([]Value, elements)
 	}
-	if fields > 0 {
-		t.nodes = make([]node, fields)
-	}
 	return t
+}
+
+// tableWith is a table and an array of nodes.
+type tableWith[Nodes any] struct {
+	table Table
+	nodes Nodes
+}
+
+// allocateTable returns a table with n nodes. Most records are small, and then take only one allocation.
+func allocateTable(n int) *Table {
+	switch n {
+	case 0:
+		return new(Table)
+	case 1:
+		both := new(tableWith[[1]node])
+		return both.table.embed(both.nodes[:])
+	case 2:
+		both := new(tableWith[[2]node])
+		return both.table.embed(both.nodes[:])
+	case 4:
+		both := new(tableWith[[4]node])
+		return both.table.embed(both.nodes[:])
+	}
+	return &Table{nodes: make([]node, n)}
+}
+
+func (t *Table) embed(nodes []node) *Table {
+	t.nodes, t.embedded = nodes, true
+	return t
+}
+
+// size returns the bytes that the table occupies, without its keys and values.
+func (t *Table) size() int {
+	return tableSize + cap(t.array)*valueSize + (len(t.nodes)+int(t.abandoned))*nodeSize
 }
 
 // Metatable returns the table's metatable, or nil if it has none.
@@ -92,10 +126,9 @@ func (h *Heap) home(t *Table, key Value) int {
 	return int(h.ID(key) & mask)
 }
 
-// atHome returns the home node of a string from Constant, if that node holds the very same constant. This is the usual
-// case for the fields of records. A nil result does not mean that the key is absent.
-func (t *Table) atHome(key Value) *node {
-	if i := uint(key.hash()) & uint(len(t.nodes)-1); i < uint(len(t.nodes)) && t.nodes[i].key == key {
+// homeNode returns the home node of a string that has its hash cached, or nil if the table has no nodes.
+func (t *Table) homeNode(key Value) *node {
+	if i := uint(key.hash()) & uint(len(t.nodes)-1); i < uint(len(t.nodes)) {
 		return &t.nodes[i]
 	}
 	return nil
@@ -168,27 +201,42 @@ func (h *Heap) slot(t *Table, key Value) *Value {
 		return &t.array[i]
 	}
 	if key.IsString() {
-		key = h.hashed(key)
+		return h.fieldSlot(t, h.hashed(key))
 	}
 	if i := h.find(t, key); i >= 0 {
 		return &t.nodes[i].value
 	}
-	if slot := h.place(t, key); slot != nil {
-		return slot
-	}
-	h.rehash(t, key)
-	return h.place(t, key)
+	return h.insert(t, key)
 }
 
-// place returns the location for the value of a key that t does not have, or nil if t is full.
-func (h *Heap) place(t *Table, key Value) *Value {
+// fieldSlot is like slot for a string that has its hash cached.
+func (h *Heap) fieldSlot(t *Table, key Value) *Value {
+	if i := h.findString(t, key); i >= 0 {
+		return &t.nodes[i].value
+	}
+	return h.insert(t, key)
+}
+
+// insert is like slot for a key that t does not have and that is outside its array.
+func (h *Heap) insert(t *Table, key Value) *Value {
+	if len(t.nodes) > 0 {
+		if slot := h.placeInNode(t, key); slot != nil {
+			return slot
+		}
+	}
+	h.rehash(t, key)
 	if i, ok := t.arrayIndex(key); ok {
 		return &t.array[i]
 	}
-	if len(t.nodes) == 0 {
-		return nil
+	return h.placeInNode(t, key)
+}
+
+// placeInNode gives a node to a new key and returns the location of its value, or nil if the nodes are full.
+func (h *Heap) placeInNode(t *Table, key Value) *Value {
+	at := int(key.hash()) & (len(t.nodes) - 1)
+	if !key.IsString() {
+		at = h.home(t, key)
 	}
-	at := h.home(t, key)
 	if !t.nodes[at].value.IsNil() {
 		unused := t.takeUnused()
 		if unused < 0 {
@@ -234,12 +282,13 @@ func (h *Heap) resolveCollision(t *Table, home, unused int) int {
 func (h *Heap) Len(t *Table) int {
 	present, absent := 0, len(t.array)
 	if absent > 0 && t.array[absent-1].IsNil() {
+		// The search uses a mask instead of a branch, because a processor cannot predict its course.
 		for absent-present > 1 {
-			if middle := (present + absent) / 2; t.array[middle-1].IsNil() {
-				absent = middle
-			} else {
-				present = middle
+			middle, mask := int(uint(present+absent)/2), 0
+			if t.array[middle-1].IsNil() {
+				mask = -1
 			}
+			present, absent = present&mask|middle&^mask, middle&mask|absent&^mask
 		}
 		return present
 	}

@@ -25,10 +25,13 @@ type keyCensus struct {
 
 func (c *keyCensus) add(key Value) {
 	c.total++
-	if !key.IsNumber() {
-		return
+	if key.IsNumber() {
+		c.addNumber(key.Number())
 	}
-	if i := int(key.Number()); float64(i) == key.Number() && 1 <= i && i <= 1<<maxArrayBits {
+}
+
+func (c *keyCensus) addNumber(n float64) {
+	if i := int(n); float64(i) == n && 1 <= i && i <= 1<<maxArrayBits {
 		c.integers++
 		c.byBits[ceilLog2(i)]++
 	}
@@ -91,15 +94,25 @@ func (h *Heap) Resize(t *Table, elements, fields int) {
 	// The order of these insertions determines the order of later traversals.
 	for i := elements; i < len(array); i++ {
 		if !array[i].IsNil() {
-			*h.place(t, Int(i+1)) = array[i]
+			*h.placeInNode(t, Int(i+1)) = array[i]
 		}
 	}
 	for i := len(nodes) - 1; i >= 0; i-- {
-		if n := &nodes[i]; !n.value.IsNil() {
-			*h.place(t, n.key) = n.value
+		if n := &nodes[i]; n.value.IsNil() {
+			continue
+		} else if at, ok := t.arrayIndex(n.key); ok {
+			t.array[at] = n.value
+		} else {
+			*h.placeInNode(t, n.key) = n.value
 		}
 	}
-	if h.spares.nodes.put(nodes); !keepsArray {
+	if t.embedded {
+		clear(nodes)
+		t.embedded, t.abandoned = false, uint8(len(nodes))
+	} else {
+		h.spares.nodes.put(nodes)
+	}
+	if !keepsArray {
 		h.spares.arrays.put(array)
 	}
 }
