@@ -252,6 +252,7 @@ type scriptCaller struct {
 	wrote        bool            // After its first write, a script is no longer subject to admission checks.
 	tracked      map[string]bool // see trackRead
 	running      *runningScript  // nil on an event loop
+	longKeys     longKeys
 	calls        []ScriptCall
 	monitorBytes int    // the size of the arguments saved in calls
 	startTick    uint64 // the tick at which the script started on the event loop
@@ -404,6 +405,9 @@ func (c *scriptCaller) resolve(args [][]byte) (*command.Info, reply.Error) {
 	}
 	if c.readOnly && info.Flags&(command.Write|command.MayReplicate) != 0 {
 		return info, errScriptWrite
+	}
+	if !c.longKeys.add(info, c.t.DB, args) {
+		return info, errLongKeys
 	}
 	return info, ""
 }

@@ -253,3 +253,13 @@ func TestScriptsRespectMaxMemory(t *testing.T) {
 	}
 	c.Expect("CONFIG SET maxmemory 0", "+OK")
 }
+
+func TestLongKeyNamesOfAScriptAreLimited(t *testing.T) {
+	c := servertest.Dial(t, servertest.Start(t))
+	for suffix, want := range map[string]string{"i % 2": ":1", "i": "64 MiB of names"} {
+		c.SendArgs("EVAL", "for i = 1, 70 do redis.call('get', ('x'):rep(1e6) .. "+suffix+") end return 1", "0")
+		if got := c.Read(); !strings.Contains(got, want) {
+			t.Errorf("with the suffix %s: %s", suffix, got)
+		}
+	}
+}
