@@ -81,16 +81,25 @@ func (m *vm) command(s *lua.State) (v lua.Value, failed bool) {
 	ignored := s.ResultsIgnored()
 	m.callReply.Buf, m.callReply.Proto = m.callReply.Buf[:0], m.resp
 	m.req.Caller.Call(args, &m.callReply, !ignored)
+	clear(args) // The arguments must not outlive the script's own references, because they would not be counted.
 	s.Allocate(len(m.callReply.Buf))
 	switch failed = m.callReply.Buf[0] == '-'; {
 	case !failed && ignored:
 	case m.mayForwardReply && s.ReturnsToHost() && roundTrips(m.callReply.Buf):
 		m.forwardsReply = true
+		return lua.Nil, false
 	default:
 		r := replyReader{s: s, rest: m.callReply.Buf, hasNils: m.resp == reply.RESP3}
 		v = r.value()
 	}
+	m.releaseLargeReply()
 	return v, failed
+}
+
+func (m *vm) releaseLargeReply() {
+	if cap(m.callReply.Buf) > maxRetainedBytes {
+		m.callReply.Buf = nil
+	}
 }
 
 // maxExactInt is the magnitude up to which a Lua number represents every integer exactly.

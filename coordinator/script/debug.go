@@ -20,6 +20,9 @@ type Console interface {
 // to a few seconds.
 const maxStatementsPerStop = 5_000_000
 
+// maxDebuggedBytes bounds the text of a script that is debugged, because a session keeps it for as long as it likes.
+const maxDebuggedBytes = 256 << 10
+
 // debugger is one debugging session. It also acts as the script's Caller.
 type debugger struct {
 	*Log
@@ -38,6 +41,10 @@ type debugger struct {
 // console. Output is buffered in the Log, and the Caller may add lines of its own. Any output after the last prompt is
 // still in the Log when Debug returns.
 func (e *Engine) Debug(req *Request, console Console, log *Log, out *reply.Writer) error {
+	if len(req.Body) > maxDebuggedBytes {
+		out.Error(reply.Error(fmt.Sprintf("ERR The debugger is limited to scripts of %d KiB", maxDebuggedBytes>>10)))
+		return nil
+	}
 	c, err := compileScript(shaOf(req.Body), string(req.Body), debugChunk)
 	if err != nil {
 		out.Error(err.(reply.Error))

@@ -88,6 +88,9 @@ func (d *debugger) list(around, context int) {
 }
 
 func (d *debugger) showLine(line int) {
+	if d.isFull() {
+		return
+	}
 	mark, text := []byte("   "), "<out of range source code line>"
 	if line == d.current().Line {
 		copy(mark, "->")
@@ -127,6 +130,9 @@ func (d *debugger) print(args []string) {
 		d.Add("No local variables in the current context.")
 	}
 	for _, v := range locals {
+		if d.isFull() {
+			return
+		}
 		d.addTrimmed(showValue(fmt.Appendf(nil, "<value> %s = ", v.Name), s, v.Value, 0))
 	}
 }

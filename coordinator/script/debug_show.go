@@ -36,7 +36,7 @@ type Log struct {
 // Add appends lines. Output beyond maxLog is dropped.
 func (l *Log) Add(lines ...string) {
 	for _, line := range lines {
-		if l.bytes > maxLog {
+		if l.isFull() {
 			return
 		}
 		if l.bytes += len(line) + 1; l.bytes > maxLog {
@@ -45,6 +45,8 @@ func (l *Log) Add(lines ...string) {
 		l.lines = append(l.lines, strings.NewReplacer("\r", " ", "\n", " ").Replace(line))
 	}
 }
+
+func (l *Log) isFull() bool { return l.bytes > maxLog }
 
 // Drain returns the buffered lines, which contain no line breaks, and empties the log.
 func (l *Log) Drain() (lines []string) {

@@ -109,3 +109,32 @@ func TestLibraryVariablesSurviveGarbage(t *testing.T) {
 		}
 	}
 }
+
+// TestCallbacksCannotHideMemory makes a library function hold the only reference to a large string while it calls back.
+func TestCallbacksCannotHideMemory(t *testing.T) {
+	for _, call := range []string{
+		`local t, c = {1, 2, 3, 4, 5}, 0
+		table.sort(t, function(a, b)
+			c = c + 1
+			if c == 3 then t[3] = ('x'):rep(1e6) elseif c == 4 then a, b, t[3], t[4] = nil f(n - 1) error('') end
+		end)`,
+		`local t = {[('x'):rep(1e6)] = 1}
+		table.foreach(t, function(k) t[k] = nil k = nil t.a = 1 t.b = 1 f(n - 1) return 1 end)`,
+		`(('x'):rep(1e6) .. 'y'):gsub('y', function() f(n - 1) end)`,
+	} {
+		body := "local function f(n) if n > 0 then pcall(function() " + call + " end) end end f(20)"
+		if got := eval(t, New(Options{MemoryLimit: 8 << 20}), body, Request{}); !strings.Contains(got, "not enough") {
+			t.Errorf("%s: %.100q", call, got)
+		}
+	}
+}
+
+// TestEncodingDoesNotNest verifies that the limits on recursion cannot be multiplied, which would overflow Go's stack.
+func TestEncodingDoesNotNest(t *testing.T) {
+	const body = `local calls = 0
+		cjson.encode(setmetatable({}, setmetatable({}, {__index = function() calls = calls + 1 end})))
+		return calls`
+	if got := eval(t, New(Options{}), body, Request{}); got != ":0\r\n" {
+		t.Errorf("got %q", got)
+	}
+}

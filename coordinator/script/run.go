@@ -256,10 +256,7 @@ func (m *vm) finish() {
 	if cap(m.argText) > maxRetainedBytes {
 		m.argText = nil
 	}
-	if cap(m.callReply.Buf) > maxRetainedBytes {
-		m.callReply.Buf = nil
-	}
-	if m.host != nil {
+	if m.releaseLargeReply(); m.host != nil {
 		m.host.limitRetained()
 	}
 }

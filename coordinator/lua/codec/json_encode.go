@@ -119,17 +119,30 @@ func (w *jsonWriter) table(t *lua.Table, depth int) {
 	if depth > min(w.encodeDepth, maxDepth) {
 		w.s.Fail(1, fmt.Sprintf("Cannot serialise, excessive nesting (%d)", depth))
 	}
-	// Looking up the field can run a metamethod, which could make the table unreachable.
-	w.s.Push(t.Value())
-	if meta := t.Metatable(); meta != nil && w.s.Index(meta.Value(), arrayField).Truthy() {
+	if w.isMarkedAsArray(t) {
 		w.array(t, w.s.Len(t), depth)
 	} else if n := w.arrayLength(t); n > 0 {
 		w.array(t, n, depth)
 	} else {
 		w.object(t, depth)
 	}
-	w.s.Pop()
 }
+
+// isMarkedAsArray reports whether the metatable of t has or inherits arrayField. Unlike the C library, it does not call
+// an __index function, because that could start another encoding and so multiply the depth of the recursion.
+func (w *jsonWriter) isMarkedAsArray(t *lua.Table) bool {
+	const maxInheritance = 100
+	for meta, n := t.Metatable(), 0; meta != nil && n < maxInheritance; n++ {
+		if v := w.s.Field(meta, arrayField); !v.IsNil() {
+			return v.Truthy()
+		}
+		w.s.Work(1)
+		meta = w.s.Metamethod(meta.Value(), eventIndex).Table()
+	}
+	return false
+}
+
+var eventIndex = lua.Constant("__index")
 
 // array encodes the first n elements of t.
 func (w *jsonWriter) array(t *lua.Table, n, depth int) {

@@ -19,6 +19,9 @@ type directive struct {
 // maxConversion bounds the output of one directive other than %q and a plain %s. The longest is %99.99f of 1e308.
 const maxConversion = 512
 
+// maxFastPrecision is the precision up to which the conversion of a number takes constant time.
+const maxFastPrecision = 15
+
 func format(s *lua.State) int {
 	text, out := s.CheckString(1), s.NewBuffer()
 	for arg := 1; ; {
@@ -97,7 +100,11 @@ func (d directive) add(s *lua.State, out *lua.Buffer, arg int) {
 	case 'o', 'u', 'x', 'X':
 		out.Bytes = d.unsigned(out.Bytes, numeric.TruncateUnsigned(s.CheckNumber(arg)))
 	case 'e', 'E', 'f', 'g', 'G':
-		out.Bytes = d.float(out.Bytes, s.CheckNumber(arg))
+		f := s.CheckNumber(arg)
+		if _, exponent := math.Frexp(f); d.prec > maxFastPrecision || d.verb == 'f' {
+			s.Work(32 * (max(d.prec, 0) + max(exponent, -exponent)/4)) // These conversions need long arithmetic.
+		}
+		out.Bytes = d.float(out.Bytes, f)
 	case 'q':
 		text := s.CheckString(arg)
 		s.Work(len(text))

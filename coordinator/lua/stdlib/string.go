@@ -128,10 +128,10 @@ func index(s *lua.State, text, needle string) int {
 	for at := 0; ; at++ {
 		i := strings.Index(text[at:], prefix)
 		if i < 0 {
-			s.Scan(len(text) - at)
+			s.Work((len(text) - at) / 2)
 			return -1
 		}
-		s.Work(1 + (i+len(needle))/lua.BytesPerStep)
+		s.Work(1 + i/2 + len(needle)/lua.BytesPerStep)
 		if at += i; strings.HasPrefix(text[at:], needle) {
 			return at
 		}

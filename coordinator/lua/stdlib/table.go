@@ -38,6 +38,8 @@ func concat(s *lua.State) int {
 func foreach(s *lua.State) int {
 	t, visit := s.CheckTable(1), s.CheckFunction(2)
 	for key, value := s.Next(t, lua.Nil); !key.IsNil(); key, value = s.Next(t, key) {
+		s.SetTop(2)
+		s.Push(key) // The function could remove the key from the table, and so hide its memory.
 		if result := s.Invoke(visit, key, value); !result.IsNil() {
 			return s.Return(result)
 		}
@@ -177,6 +179,7 @@ func (q *sorter) sort(lo, hi int) {
 // partition partitions the range around the element at mid and returns that element's final index.
 func (q *sorter) partition(lo, hi, mid int) int {
 	pivot := q.get(mid)
+	q.s.Push(pivot) // The comparison function could remove the pivot from the table, and so hide its memory.
 	q.swap(mid, hi-1)
 	i, j := lo, hi-1
 	for {
@@ -195,6 +198,7 @@ func (q *sorter) partition(lo, hi, mid int) int {
 		}
 		q.swap(i, j)
 	}
+	q.s.Pop()
 	q.swap(hi-1, i)
 	return i
 }
