@@ -4,6 +4,7 @@ import (
 	"maps"
 
 	"github.com/troupedb/troupe/coordinator/lua"
+	"github.com/troupedb/troupe/coordinator/lua/codec"
 )
 
 // host is the additional state of an interpreter that runs functions (FCALL) rather than scripts.
@@ -25,9 +26,10 @@ type host struct {
 
 // instance is the result of running a library's code.
 type instance struct {
-	callbacks *lua.Table // in the order of Library.Functions
-	stateful  bool       // The callbacks may retain values between calls.
-	lastID    uint32     // keeps the addresses of new objects distinct from those of retained objects
+	callbacks *lua.Table         // in the order of Library.Functions
+	stateful  bool               // The callbacks may retain values between calls.
+	lastID    uint32             // keeps the addresses of new objects distinct from those of retained objects
+	json      codec.JSONSettings // kept because a variable may record that the library has configured cjson
 }
 
 // Limits of the memory that library variables retain between calls. An interpreter that exceeds one of them drops its
@@ -91,12 +93,12 @@ func (h *host) call(f *Function, c *compiled) (ok bool) {
 		if r == nil {
 			return false
 		}
-		inst = &instance{r.callbacks, lua.MayRetain(r.callbacks.Array()), s.LastID}
+		inst = &instance{r.callbacks, lua.MayRetain(r.callbacks.Array()), s.LastID, m.json}
 		h.instances[f.library], h.allocated = inst, h.allocated+s.Used()
 	}
 	// A function of a stateless library cannot retain its arguments, so they need not be copied.
 	keys, argv, toValue := m.keys, m.argv, lua.Borrow
-	if s.LastID = inst.lastID; inst.stateful {
+	if s.LastID, m.json = inst.lastID, inst.json; inst.stateful {
 		keys, argv, toValue = s.NewTable(0, 0), s.NewTable(0, 0), s.CopyBytes
 	}
 	s.Return(keys.Value(), argv.Value()) // These count toward the memory limit even if the function drops them.
@@ -104,7 +106,7 @@ func (h *host) call(f *Function, c *compiled) (ok bool) {
 	fill(s, argv, m.req.Args, toValue)
 	s.Return(s.GetInt(inst.callbacks, f.index+1), keys.Value(), argv.Value())
 	if ok = s.TryCall(2, 1, m.onError); inst.stateful {
-		inst.lastID, h.allocated = s.LastID, h.allocated+s.Used()
+		inst.lastID, inst.json, h.allocated = s.LastID, m.json, h.allocated+s.Used()
 	}
 	return ok
 }

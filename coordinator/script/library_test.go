@@ -106,3 +106,17 @@ func TestComputedFunctionNamesCountTowardLimits(t *testing.T) {
 		t.Errorf("restoring 1.2 MB of names: %v", err)
 	}
 }
+
+func TestJSONSettingsLastAsLongAsVariables(t *testing.T) {
+	e := New(Options{})
+	l, err := e.ReadLibrary(libraryOf("local ready",
+		"if not ready then cjson.encode_sparse_array(true) ready = true end return cjson.encode({[1000] = 1})"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for range 2 {
+		if got := fcall(e, l, Request{}); got != "$10\r\n{\"1000\":1}\r\n" {
+			t.Errorf("got %q", got)
+		}
+	}
+}
