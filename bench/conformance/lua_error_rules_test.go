@@ -59,7 +59,8 @@ var luaErrorRules = map[string]string{
 		setmetatable(setmetatable({}, {__metatable = 1}), {}) | tostring(setmetatable({}, {__tostring = throw}))
 		coroutine.wrap(function() return coroutine.resume(coroutine.running()) end)()
 		coroutine.wrap(function() return pcall(coroutine.yield) end)()
-		loadstring('local x\n\nreturn x.y', <chunkname>)() | assert(loadstring('f\n(1)', <chunkname>))`,
+		assert(pcall(loadstring('local x\n\nreturn x.y', <chunkname>))) | loadstring('return x.y', <chunkname>)()
+		assert(loadstring('f\n(1)', <chunkname>))`,
 	"chunkname": `nil | 'chunk' | '=chunk' | '@chunk' | ('long'):rep(30) | '@' .. ('long'):rep(30)`,
 
 	"fault": `<mistake> | <mistake> | <mistake> | <raise> | <enclosed> | <enclosed>`,
