@@ -81,7 +81,7 @@ func (h *Heap) ToNumber(v Value) (f float64, ok bool) {
 	if v.IsNumber() {
 		return v.Number(), true
 	}
-	h.Work(len(v.Text()))
+	h.Work(numeric.ParseCost(v.Text()))
 	return numeric.Parse(v.Text())
 }
 

@@ -18,7 +18,7 @@ const (
 	// MaxScriptBytes bounds the source text of a script, a library or a loadstring chunk.
 	MaxScriptBytes = 12 << 20
 	// maxTokens bounds the number of tokens in a chunk. Compilation time and memory are proportional to the token
-	// count, and reach about a quarter of a second and 100 MB at this limit.
+	// count, and reach about a second and 100 MB at this limit.
 	maxTokens = 500_000
 	// maxInlineCompile is the maximum length of a text that may be compiled on an event loop. Compiling a text of this
 	// length takes a few milliseconds.

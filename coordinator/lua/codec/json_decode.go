@@ -146,6 +146,7 @@ func (r *jsonReader) readNumber() {
 		r.token = invalidNumber
 		return
 	}
+	r.s.Work(numeric.ParseCost(r.src[r.pos : r.pos+n]))
 	r.token, r.value, r.pos = numberToken, lua.Number(f), r.pos+n
 }
 

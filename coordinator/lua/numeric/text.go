@@ -108,9 +108,9 @@ func parseUnsigned(s string) (f float64, length int) {
 	case hasPrefixFold(s, "nan"):
 		return parseNaN(s)
 	default:
-		if length = mantissaLength(s, isDigit); length > 0 {
-			length += exponentLength(s[length:], 'e')
-			f, _ = strconv.ParseFloat(s[:length], 64)
+		if n := mantissaLength(s, isDigit); n > 0 {
+			length = n + exponentLength(s[n:], 'e')
+			f = parseDecimal(s[:length], n)
 		}
 	}
 	return f, length
