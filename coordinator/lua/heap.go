@@ -35,6 +35,7 @@ const (
 	// unpooledBytes is how much a run may allocate before it draws on the Pool. Most runs allocate less.
 	unpooledBytes = 64 << 10
 	// minMeasureInterval is how many bytes a run may allocate between two measurements, even if few of them are live.
+	// While the Pool is mostly unused, a run may allocate an eighth of it.
 	minMeasureInterval = 8 << 20
 	// smallRunBytes is the size up to which a run may use the last eighth of the Pool.
 	smallRunBytes = 1 << 20
@@ -163,7 +164,11 @@ func (h *Heap) checkLimits(n int) {
 
 // measureInterval returns how many bytes may be allocated between the last measurement and the next.
 func (h *Heap) measureInterval() int {
-	return min(max(2*h.live, minMeasureInterval), max(h.limits.Memory-h.live, h.limits.Memory/8))
+	interval := max(2*h.live, minMeasureInterval)
+	if p := h.limits.Pool; p != nil && p.Used() < p.Size/4 {
+		interval = max(interval, p.Size/8)
+	}
+	return min(interval, max(h.limits.Memory-h.live, h.limits.Memory/8))
 }
 
 // extendReservation reserves the memory in use and an eighth more, and reports whether the Pool had room.
