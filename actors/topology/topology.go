@@ -214,27 +214,6 @@ type Assignment struct {
 	MoveReason uint8
 }
 
-// Base identifies a shard's data by the point in a primary's log at which the data is consistent. A new primary starts
-// from a base instead of copying the shard. The zero value identifies no data.
-type Base struct {
-	Log      IncarnationID
-	Position uint64
-}
-
-// FromSwitchover reports whether the primary received the shard in this epoch by a switchover rather than a failover.
-// After a switchover, the incarnation in PromotedFrom may still be running.
-func (a *Assignment) FromSwitchover() bool { return a.PromotedFrom != 0 && a.SinceEpoch == a.Epoch }
-
-// ContinuesFrom reports whether a replica has been promoted, and the shard's latest planned change of primary ended the
-// given epoch. That is the case after a switchover, and stays so if its target is failed over.
-func (a *Assignment) ContinuesFrom(epoch uint64) bool {
-	return a.PromotedFrom != 0 && a.SinceEpoch == epoch+1
-}
-
-// FromStaleReplica reports whether the primary was promoted from a stale replica in this epoch. Such a replica may lack
-// the shard entirely.
-func (a *Assignment) FromStaleReplica() bool { return a.StaleEpoch != 0 && a.StaleEpoch == a.Epoch }
-
 // ReplicatedOn reports whether replica holds the shard. The result is meaningful only if replica is in the primary's
 // in-sync set or is the primary's DiskReplica.
 func (a *Assignment) ReplicatedOn(replica IncarnationID) bool {

@@ -88,8 +88,8 @@ func (s *State) applySwitchover(e *troupev1.CatalogSwitchover) Result {
 			return refuse(UnknownShard)
 		}
 		switch sh := &s.shards[stored.GetShard()]; {
-		case sh.Primary == target.Number && sh.FromSwitchover() && sh.PromotedFrom == primary.IncarnationID &&
-			sh.Epoch == stored.GetEpoch()+1:
+		case sh.Primary == target.Number && sh.Origin().Kind == topology.OriginSwitchedOver &&
+			sh.PromotedFrom == primary.IncarnationID && sh.Epoch == stored.GetEpoch()+1:
 			alreadyApplied++ // duplicate entry
 		case sh.Primary != primary.Number || sh.Epoch != stored.GetEpoch():
 			return refuse(StalePlan)

@@ -202,7 +202,7 @@ const maxCopies = 8 * MaxShards
 // startsFromCopy reports whether the join entry e lists the copy with which shard i was promoted. The previous
 // incarnation may have stopped before it opened the shard.
 func (sh *shard) startsFromCopy(i int, e *troupev1.CatalogJoin) bool {
-	return sh.PromotedFrom != 0 && slices.ContainsFunc(e.GetCopies(), func(c *troupev1.CatalogStoredShard) bool {
+	return sh.Origin().IsPromotion() && slices.ContainsFunc(e.GetCopies(), func(c *troupev1.CatalogStoredShard) bool {
 		isBase := sh.Base.Log != 0 && c.GetEpoch() == sh.SinceEpoch-1
 		return int(c.GetShard()) == i &&
 			(isBase || sh.Matches(topology.StoredShard{Shard: i, Epoch: c.GetEpoch(), MoveID: c.GetMove()}))
@@ -231,10 +231,11 @@ func (s *State) discardMemoryState(n topology.MemberNumber, e *troupev1.CatalogJ
 			continue
 		}
 		resumePromotion := !present[i] && sh.startsFromCopy(i, e)
-		switch {
-		case resumePromotion && sh.FromStaleReplica():
+		switch kind := sh.Origin().Kind; {
+		case resumePromotion && kind == topology.OriginStaleReplica:
 			sh.StaleEpoch++
-		case resumePromotion && sh.FromSwitchover(): // This is like a failover before the shard was opened.
+		case resumePromotion && kind == topology.OriginSwitchedOver:
+			// This is like a failover before the shard was opened.
 			sh.PromotedFrom = s.ByNumber(n).IncarnationID
 		}
 		if sh.Epoch++; resumePromotion { // The new incarnation completes the promotion from the copy on its disk.
@@ -258,7 +259,7 @@ func (sh *shard) resetEmpty(loss *topology.Loss) {
 
 // justEmptied reports whether the shard restarted empty at its current epoch, and has reported no keys since.
 func (sh *shard) justEmptied() bool {
-	return sh.LostBefore == sh.Epoch && sh.SinceEpoch == sh.Epoch && sh.keys == 0
+	return sh.Origin().Kind == topology.OriginEmpty && sh.LostBefore == sh.Epoch && sh.keys == 0
 }
 
 // startEmpty makes all data from before the shard's current epoch obsolete.

@@ -85,7 +85,7 @@ func (s *State) canRollBack() bool {
 func (s *State) keepsFailover(i int) bool {
 	then, sh := &s.pointShards[i], &s.shards[i]
 	promoted := s.ByNumber(sh.Primary)
-	if sh.Epoch != then.Epoch+1 || sh.PromotedFrom == 0 || sh.FromSwitchover() || promoted == nil {
+	if sh.Epoch != then.Epoch+1 || !sh.Origin().IsFailover() || promoted == nil {
 		return false
 	}
 	failedAt := s.recoveryPoint.PositionOf(sh.PromotedFrom).Position

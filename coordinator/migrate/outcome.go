@@ -41,7 +41,8 @@ func OutcomeOf(initial, current topology.Assignment) Outcome {
 		return Committed
 	case current.Epoch == initial.Epoch+1 && current.SourceMoveID == initial.MoveID && initial.MoveID != 0:
 		return Committed
-	case current.Epoch == initial.Epoch+1 && current.Primary == initial.MoveTarget && current.FromSwitchover():
+	case current.Epoch == initial.Epoch+1 && current.Primary == initial.MoveTarget &&
+		current.Origin().Kind == topology.OriginSwitchedOver:
 		return SwitchedOver
 	}
 	return Superseded

@@ -42,7 +42,7 @@ func (mgr *Manager) Promote(topo *topology.Topology, shards []int) map[int]repla
 	}
 	// The replicas may be parked until they see this topology, so it is published before anything waits for them.
 	mgr.copies.advance(topo)
-	if slices.ContainsFunc(shards, func(n int) bool { return !topo.Assignments[n].FromSwitchover() }) {
+	if slices.ContainsFunc(shards, func(n int) bool { return topo.Assignments[n].Origin().IsFailover() }) {
 		mgr.waitOutLeases(topo)
 	}
 	if mgr.copies.awaitCopies(mgr.ctx, shards) != nil {
@@ -50,13 +50,14 @@ func (mgr *Manager) Promote(topo *topology.Topology, shards []int) map[int]repla
 	}
 	promoted := map[int]replay.Shard{}
 	for _, n := range shards {
-		// Without the failed primary's log, an earlier copy could lack acknowledged writes.
-		if a := &topo.Assignments[n]; a.FromSwitchover() || hasLog[a.PromotedFrom] || resumed {
-			promoted[n] = mgr.copies.take(n, func(c replay.Shard) bool {
-				// After a power failure, the copy can end before the base.
-				return continues(a, c) || resumed && c.Base.Log == a.Base.Log && c.Epoch == a.SinceEpoch-1
-			})
+		a := &topo.Assignments[n]
+		if a.Origin().IsFailover() && !hasLog[a.PromotedFrom] && !resumed {
+			continue // Without the failed primary's log, an earlier copy could lack acknowledged writes.
 		}
+		promoted[n] = mgr.copies.take(n, func(c replay.Shard) bool {
+			// After a power failure, the copy can end before the base.
+			return continues(a, c) || resumed && c.Base.Log == a.Base.Log && c.Epoch == a.SinceEpoch-1
+		})
 	}
 	return promoted
 }
@@ -91,7 +92,7 @@ type failover struct {
 func failoverOf(topo *topology.Topology, log topology.IncarnationID) failover {
 	f := failover{successors: map[int]uint64{}}
 	for n, a := range topo.Assignments {
-		if a.PromotedFrom != log || a.FromSwitchover() {
+		if !a.Origin().IsFailover() || a.PromotedFrom != log {
 			continue
 		}
 		f.cut, f.promoted = a.Cut, a.Primary == topo.Self

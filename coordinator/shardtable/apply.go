@@ -111,7 +111,7 @@ func promote(prev, topo *topology.Topology, replicas Replicas) map[int]replay.Sh
 	}
 	var shards []int
 	for i, a := range topo.Assignments {
-		if a.Primary == topo.Self && a.PromotedFrom != 0 && prev.AssignmentOf(i).Epoch != a.Epoch {
+		if a.Primary == topo.Self && a.Origin().IsPromotion() && prev.AssignmentOf(i).Epoch != a.Epoch {
 			shards = append(shards, i)
 		}
 	}
@@ -164,6 +164,18 @@ type shardArrival struct {
 	promoted      replay.Shard // the data after a failover or switchover; KS is nil if there is none
 }
 
+// mayStartEmpty reports whether the shard may open although the node has no data for it.
+func (a *shardArrival) mayStartEmpty() bool {
+	switch a.Origin().Kind {
+	case topology.OriginEmpty, topology.OriginStaleReplica:
+		return true
+	case topology.OriginMoved, topology.OriginSwitchedOver:
+		return a.firstTopology // The node cannot have received data before its first topology.
+	case topology.OriginRetained, topology.OriginFailedOver:
+	}
+	return false
+}
+
 // openShard opens a shard for which this node has become the primary, or reopens the parent of a split.
 //
 // If the assignment's epoch has been superseded by the time openShard runs, the shard is not opened, because the
@@ -182,7 +194,7 @@ func (tb *Table) openShard(h *shard.Handle, t shard.Transition, arrival shardArr
 		t.SetKeyPatterns(topo.KeyPatterns())
 		h.SetRemotePrimary(0)
 		return
-	case !arrival.firstTopology && arrival.SinceEpoch < arrival.Epoch && t.WasSplit(arrival.Epoch, count):
+	case !arrival.firstTopology && arrival.Origin().Kind == topology.OriginRetained && t.WasSplit(arrival.Epoch, count):
 		t.Narrow(count)
 	default:
 		t.Close() // If the shard is still open from an earlier epoch, it has missed the changes since.
@@ -215,8 +227,6 @@ func (tb *Table) installData(h *shard.Handle, t shard.Transition, arrival shardA
 		recovered.discard() // Any data on disk is out of date.
 		recovered.Data = arrival.promoted.KS
 	}
-	// resumes is true if the shard is expected to continue with the previous incarnation's data.
-	resumes := arrival.SinceEpoch != 0 && arrival.SinceEpoch < arrival.Epoch
 	var err error
 	switch {
 	case arrival.preloaded:
@@ -226,10 +236,11 @@ func (tb *Table) installData(h *shard.Handle, t shard.Transition, arrival shardA
 		err = t.Adopt(recovered.Data, arrival.promoted.Base, tb.opts.Clock.UnixMilli())
 	case t.HasImported(arrival.SourceMoveID):
 		err = t.FinishImport(tb.opts.Clock.UnixMilli())
-	case arrival.FromStaleReplica():
-		tb.opts.System.Logger().Error("stale replica does not hold this shard; shard restarts empty", "shard", h.Index)
-		fallthrough
-	case !resumes && (arrival.SourceMoveID == 0 || arrival.firstTopology):
+	case arrival.mayStartEmpty():
+		if arrival.Origin().Kind == topology.OriginStaleReplica {
+			tb.opts.System.Logger().Error("stale replica does not hold this shard; shard restarts empty",
+				"shard", h.Index)
+		}
 		t.Clear(first, count)
 	default:
 		tb.opts.System.Logger().Error("data of assigned shard is missing; shard stays closed",
