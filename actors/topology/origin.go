@@ -3,7 +3,7 @@ package topology
 // OriginKind says how a shard's primary obtained the data with which the shard's current epoch began.
 type OriginKind uint8
 
-// The kinds of origin.
+// The kinds of origin. Their values are stored in snapshots of the catalog.
 const (
 	// OriginEmpty means that the shard began the epoch without data, because it is new or has lost its data.
 	OriginEmpty OriginKind = iota
@@ -50,22 +50,24 @@ func (o Origin) IsPromotion() bool { return o.Kind == OriginSwitchedOver || o.Is
 // IsFailover reports whether a replica, in sync or stale, took the place of an incarnation that has ended.
 func (o Origin) IsFailover() bool { return o.Kind == OriginFailedOver || o.Kind == OriginStaleReplica }
 
-// Origin returns how the shard's current epoch began.
-func (a *Assignment) Origin() Origin {
-	o := Origin{From: a.PromotedFrom, Base: a.Base, Cut: a.Cut}
-	switch promoted := a.PromotedFrom != 0; {
-	case promoted && a.SinceEpoch == a.Epoch:
-		o.Kind = OriginSwitchedOver
-	case promoted && a.StaleEpoch == a.Epoch:
-		o.Kind = OriginStaleReplica
-	case promoted:
-		o.Kind = OriginFailedOver
-	case a.SinceEpoch != 0 && a.SinceEpoch < a.Epoch: // SinceEpoch is 0 in a topology that has no catalog.
-		o.Kind = OriginRetained
-	case a.SourceMoveID != 0:
-		o.Kind = OriginMoved
-	default:
-		o.Kind = OriginEmpty
+// HasValidOrigin reports whether the origin has only the fields that its kind allows, and agrees with SinceEpoch and
+// SourceMoveID.
+func (a *Assignment) HasValidOrigin() bool {
+	o, newData := a.Origin, a.SinceEpoch == a.Epoch
+	if !o.IsPromotion() && o != (Origin{Kind: o.Kind}) {
+		return false
 	}
-	return o
+	switch o.Kind {
+	case OriginEmpty:
+		return newData && a.SourceMoveID == 0
+	case OriginRetained:
+		return !newData
+	case OriginMoved:
+		return newData && a.SourceMoveID != 0
+	case OriginSwitchedOver:
+		return newData && o.From != 0 && o.Base.Log == o.From && o.Cut == 0
+	case OriginFailedOver, OriginStaleReplica:
+		return !newData && o.From != 0
+	}
+	return false
 }

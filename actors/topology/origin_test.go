@@ -2,38 +2,35 @@ package topology
 
 import "testing"
 
-func TestOrigin(t *testing.T) {
+func TestHasValidOrigin(t *testing.T) {
+	const epoch = 5
 	base := Base{Log: 3, Position: 100}
 	for _, c := range []struct {
-		name                string
-		assignment          Assignment
-		want                Origin
-		promotion, failover bool
+		name        string
+		origin      Origin
+		since, move uint64
+		valid       bool
 	}{
-		{"no catalog", Assignment{}, Origin{Kind: OriginEmpty}, false, false},
-		{"emptied", Assignment{SinceEpoch: 5}, Origin{Kind: OriginEmpty}, false, false},
-		{"restarted", Assignment{SinceEpoch: 1}, Origin{Kind: OriginRetained}, false, false},
-		{"restarted after a move", Assignment{SinceEpoch: 4, SourceMoveID: 7},
-			Origin{Kind: OriginRetained}, false, false},
-		{"restarted after a last resort", Assignment{SinceEpoch: 1, StaleEpoch: 4},
-			Origin{Kind: OriginRetained}, false, false},
-		{"moved", Assignment{SinceEpoch: 5, SourceMoveID: 7}, Origin{Kind: OriginMoved}, false, false},
-		{"switched over", Assignment{SinceEpoch: 5, SourceMoveID: 7, PromotedFrom: 3, Base: base},
-			Origin{Kind: OriginSwitchedOver, From: 3, Base: base}, true, false},
-		{"failed over", Assignment{SinceEpoch: 1, PromotedFrom: 3, Cut: 200},
-			Origin{Kind: OriginFailedOver, From: 3, Cut: 200}, true, true},
-		{"failed over after a switchover", Assignment{SinceEpoch: 4, SourceMoveID: 7, PromotedFrom: 4, Base: base},
-			Origin{Kind: OriginFailedOver, From: 4, Base: base}, true, true},
-		{"failed over after a last resort", Assignment{SinceEpoch: 1, PromotedFrom: 3, StaleEpoch: 4},
-			Origin{Kind: OriginFailedOver, From: 3}, true, true},
-		{"stale replica promoted", Assignment{SinceEpoch: 1, PromotedFrom: 3, StaleEpoch: 5},
-			Origin{Kind: OriginStaleReplica, From: 3}, true, true},
+		{"emptied", Origin{Kind: OriginEmpty}, epoch, 0, true},
+		{"empty with earlier data", Origin{Kind: OriginEmpty}, 4, 0, false},
+		{"empty with imported data", Origin{Kind: OriginEmpty}, epoch, 7, false},
+		{"restarted after a move", Origin{Kind: OriginRetained}, 4, 7, true},
+		{"retained without earlier data", Origin{Kind: OriginRetained}, epoch, 0, false},
+		{"retained with a previous primary", Origin{Kind: OriginRetained, From: 3}, 4, 0, false},
+		{"moved", Origin{Kind: OriginMoved}, epoch, 7, true},
+		{"moved without a move", Origin{Kind: OriginMoved}, epoch, 0, false},
+		{"switched over", Origin{Kind: OriginSwitchedOver, From: 3, Base: base}, epoch, 7, true},
+		{"switched over without a base", Origin{Kind: OriginSwitchedOver, From: 3}, epoch, 7, false},
+		{"switched over with a cut", Origin{Kind: OriginSwitchedOver, From: 3, Base: base, Cut: 9}, epoch, 7, false},
+		{"switched over in an earlier epoch", Origin{Kind: OriginSwitchedOver, From: 3, Base: base}, 4, 7, false},
+		{"failed over after a switchover", Origin{Kind: OriginFailedOver, From: 4, Base: base, Cut: 9}, 4, 7, true},
+		{"failed over without a previous primary", Origin{Kind: OriginFailedOver}, 1, 0, false},
+		{"stale replica promoted", Origin{Kind: OriginStaleReplica, From: 3}, 1, 0, true},
+		{"unknown kind", Origin{Kind: OriginStaleReplica + 1}, 1, 0, false},
 	} {
-		c.assignment.Epoch = 5
-		got := c.assignment.Origin()
-		if got != c.want || got.IsPromotion() != c.promotion || got.IsFailover() != c.failover {
-			t.Errorf("%s: got %+v (promotion %v, failover %v), want %+v",
-				c.name, got, got.IsPromotion(), got.IsFailover(), c.want)
+		a := Assignment{Epoch: epoch, Origin: c.origin, SinceEpoch: c.since, SourceMoveID: c.move}
+		if got := a.HasValidOrigin(); got != c.valid {
+			t.Errorf("%s: got %v, want %v", c.name, got, c.valid)
 		}
 	}
 }

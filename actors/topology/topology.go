@@ -168,8 +168,10 @@ type Assignment struct {
 	Primary MemberNumber
 	// Epoch increases whenever the primary or its incarnation changes. No node serves the shard under an older epoch.
 	Epoch uint64
+	// Origin says how the current epoch began. Whatever raises Epoch also sets it.
+	Origin Origin
 	// SinceEpoch is the first epoch of the shard's current data. It is less than Epoch if the data has since survived a
-	// restart or a failover.
+	// restart, a split or a failover.
 	SinceEpoch uint64
 	// SourceMoveID identifies the move or switchover that delivered the data at SinceEpoch. It is 0 if the shard
 	// started empty.
@@ -188,19 +190,6 @@ type Assignment struct {
 	// LostBefore is the epoch in which the shard last reopened after it may have lost committed records, or 0. The
 	// transaction decisions that it stored in earlier epochs can no longer be trusted; see package txn.
 	LostBefore uint64
-	// StaleEpoch is the epoch in which a stale replica last became the primary, or 0.
-	StaleEpoch uint64
-	// PromotedFrom is the previous primary's incarnation if the shard arrived by failover or switchover, and 0
-	// otherwise. In both cases the new primary already holds the data, because it replicated that incarnation's log. A
-	// failover leaves SinceEpoch and SourceMoveID unchanged.
-	PromotedFrom IncarnationID
-	// Base is where the epoch before SinceEpoch ended, if it ended with a switchover. It outlasts a failover, because
-	// the switchover's target may have failed before it opened the shard. It is zero whenever PromotedFrom is.
-	Base Base
-	// Cut is the position at which the log of PromotedFrom was cut if the shard arrived by failover, and 0 otherwise.
-	// The primary and the SurvivingReplicas apply that log up to Cut and discard the rest. If a failover leaves Cut at
-	// 0, as a promotion of last resort does, the primary applies everything that it has and no other copy survives.
-	Cut uint64
 	// UnderReplicated is set if the primary's replicas may lack the shard. That is the case from a promotion until the
 	// replicas have received it.
 	UnderReplicated bool

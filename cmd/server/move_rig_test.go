@@ -144,7 +144,7 @@ func (s *moveFixture) end(shard int, commit bool) {
 			s.commits++
 			p.Primary = p.MoveTarget
 			p.Epoch++
-			p.SinceEpoch, p.SourceMoveID = p.Epoch, p.MoveID
+			p.Origin, p.SinceEpoch, p.SourceMoveID = topology.Origin{Kind: topology.OriginMoved}, p.Epoch, p.MoveID
 		} else {
 			s.aborts++
 		}

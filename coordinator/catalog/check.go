@@ -100,11 +100,11 @@ func (s *State) checkShards() error {
 			return fmt.Errorf("shard %d: primary %d is a witness", i, sh.Primary)
 		case sh.Epoch == 0 || sh.keys < 0 || sh.LostKeys < 0:
 			return fmt.Errorf("shard %d: invalid epoch or key count", i)
-		case sh.Origin().IsFailover() &&
-			s.find(func(m *Member) bool { return m.IncarnationID == sh.PromotedFrom }) != nil:
-			return fmt.Errorf("shard %d: failed over from incarnation %d, which has not ended", i, sh.PromotedFrom)
-		case sh.Cut != 0 && !sh.Origin().IsFailover():
-			return fmt.Errorf("shard %d: has a cut, but did not arrive by failover", i)
+		case sh.Origin.IsFailover() &&
+			s.find(func(m *Member) bool { return m.IncarnationID == sh.Origin.From }) != nil:
+			return fmt.Errorf("shard %d: failed over from incarnation %d, which has not ended", i, sh.Origin.From)
+		case !sh.HasValidOrigin():
+			return fmt.Errorf("shard %d: invalid origin %+v", i, sh.Origin)
 		case sh.PreferredPrimary == sh.Primary || sh.PreferredPrimary != 0 && s.ByNumber(sh.PreferredPrimary) == nil:
 			return fmt.Errorf("shard %d: invalid preferred primary %d", i, sh.PreferredPrimary)
 		case sh.SinceEpoch > sh.Epoch || sh.SourceMoveID > s.applied:

@@ -196,7 +196,7 @@ func TestInterruptedSwitchover(t *testing.T) {
 	addReplicas(t, s, apply, "ab bc")
 	a, b := s.ByID(id("a")), s.ByID(id("b"))
 	apply(NewSwitchover(a, b.incarnationRef(), []topology.StoredShard{{Epoch: 1}}, 100, false))
-	base := s.Assignment(0).Base
+	base := s.Assignment(0).Origin.Base
 	for incarnation := uint64(2); incarnation < 4; incarnation++ { // b crashes again before it opens the shard.
 		join := NewJoin(testMember("b", incarnation, 'b'), nil, 1)
 		if join.GetJoin().Ended = incarnation - 1; incarnation == 2 && s.Prerequisite(join, View{}) == nil {
@@ -206,7 +206,7 @@ func TestInterruptedSwitchover(t *testing.T) {
 		if prerequisite, r := s.Prerequisite(join, View{}), apply(join); prerequisite != nil || r.Refused != Accepted {
 			t.Fatalf("prerequisite %v, join result %+v", prerequisite, r)
 		}
-		if got := s.Assignment(0); got.Primary != b.Number || got.Base != base || got.LostAt != 0 {
+		if got := s.Assignment(0); got.Primary != b.Number || got.Origin.Base != base || got.LostAt != 0 {
 			t.Errorf("after the join: %+v", got)
 		}
 	}

@@ -88,8 +88,8 @@ func (s *State) applySwitchover(e *troupev1.CatalogSwitchover) Result {
 			return refuse(UnknownShard)
 		}
 		switch sh := &s.shards[stored.GetShard()]; {
-		case sh.Primary == target.Number && sh.Origin().Kind == topology.OriginSwitchedOver &&
-			sh.PromotedFrom == primary.IncarnationID && sh.Epoch == stored.GetEpoch()+1:
+		case sh.Primary == target.Number && sh.Origin.Kind == topology.OriginSwitchedOver &&
+			sh.Origin.From == primary.IncarnationID && sh.Epoch == stored.GetEpoch()+1:
 			alreadyApplied++ // duplicate entry
 		case sh.Primary != primary.Number || sh.Epoch != stored.GetEpoch():
 			return refuse(StalePlan)
@@ -110,11 +110,13 @@ func (s *State) applySwitchover(e *troupev1.CatalogSwitchover) Result {
 		sh := &s.shards[stored.GetShard()]
 		sh.SurvivingReplicas = holdersAfterSwitchover(sh, primary, target)
 		sh.Epoch++
-		sh.Primary, sh.PreferredPrimary, sh.Cut = target.Number, 0, 0
+		sh.Primary, sh.PreferredPrimary = target.Number, 0
 		sh.endMove()
-		sh.SinceEpoch, sh.SourceMoveID, sh.PromotedFrom, sh.UnderReplicated =
-			sh.Epoch, s.applied, primary.IncarnationID, true
-		sh.Base = topology.Base{Log: primary.IncarnationID, Position: e.GetPosition()}
+		sh.SinceEpoch, sh.SourceMoveID, sh.UnderReplicated = sh.Epoch, s.applied, true
+		sh.Origin = topology.Origin{
+			Kind: topology.OriginSwitchedOver, From: primary.IncarnationID,
+			Base: topology.Base{Log: primary.IncarnationID, Position: e.GetPosition()},
+		}
 		if e.GetTemporary() {
 			sh.PreferredPrimary = primary.Number
 		}

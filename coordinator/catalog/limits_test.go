@@ -50,8 +50,11 @@ func TestLargestCatalogFits(t *testing.T) {
 		s.shards = append(s.shards, shard{keys: math.MaxInt64, Assignment: topology.Assignment{
 			Primary: MaxMembers, Epoch: math.MaxUint64, MoveTarget: MaxMembers, MoveID: math.MaxUint64,
 			LostAt: math.MaxInt64, LostKeys: math.MaxInt64, SinceEpoch: math.MaxUint64, SourceMoveID: math.MaxUint64,
-			PromotedFrom: topology.MaxIncarnationID, UnderReplicated: true, LostBefore: math.MaxUint64,
-			Cut: math.MaxUint64, Base: topology.Base{Log: topology.MaxIncarnationID, Position: math.MaxUint64},
+			UnderReplicated: true, LostBefore: math.MaxUint64,
+			Origin: topology.Origin{
+				Kind: topology.OriginFailedOver, From: topology.MaxIncarnationID, Cut: math.MaxUint64,
+				Base: topology.Base{Log: topology.MaxIncarnationID, Position: math.MaxUint64},
+			},
 		}})
 	}
 	s.recoveryPoint.Number, s.pointShards = math.MaxUint64, s.shardsForRollback()

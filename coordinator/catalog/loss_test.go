@@ -35,7 +35,7 @@ func TestStaleReplicaPromotion(t *testing.T) {
 	}
 	apply(restored.Prerequisite(join, View{}))
 	if a := s.Assignment(0); apply(join).Refused != Accepted || a.Primary != 2 ||
-		a.Origin().Kind != topology.OriginStaleReplica || len(s.previous) > 0 {
+		a.Origin.Kind != topology.OriginStaleReplica || len(s.previous) > 0 {
 		t.Fatalf("%+v, previous incarnations %v", a, s.previous)
 	}
 	want := []topology.Loss{{ID: 1, Kind: topology.LossStaleReplica, Node: s.ByID(id("a")).Name, Shards: 2}}

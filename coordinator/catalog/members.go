@@ -100,7 +100,7 @@ func (s *State) nextIncarnationID() topology.IncarnationID {
 		if s.find(func(m *Member) bool { return m.IncarnationID == s.lastIncarnationID }) == nil &&
 			!s.isPrevious(s.lastIncarnationID) &&
 			!slices.ContainsFunc(s.shards, func(sh shard) bool {
-				return sh.PromotedFrom == s.lastIncarnationID || sh.Base.Log == s.lastIncarnationID
+				return sh.Origin.From == s.lastIncarnationID || sh.Origin.Base.Log == s.lastIncarnationID
 			}) {
 			return s.lastIncarnationID
 		}
@@ -202,8 +202,8 @@ const maxCopies = 8 * MaxShards
 // startsFromCopy reports whether the join entry e lists the copy with which shard i was promoted. The previous
 // incarnation may have stopped before it opened the shard.
 func (sh *shard) startsFromCopy(i int, e *troupev1.CatalogJoin) bool {
-	return sh.Origin().IsPromotion() && slices.ContainsFunc(e.GetCopies(), func(c *troupev1.CatalogStoredShard) bool {
-		isBase := sh.Base.Log != 0 && c.GetEpoch() == sh.SinceEpoch-1
+	return sh.Origin.IsPromotion() && slices.ContainsFunc(e.GetCopies(), func(c *troupev1.CatalogStoredShard) bool {
+		isBase := sh.Origin.Base.Log != 0 && c.GetEpoch() == sh.SinceEpoch-1
 		return int(c.GetShard()) == i &&
 			(isBase || sh.Matches(topology.StoredShard{Shard: i, Epoch: c.GetEpoch(), MoveID: c.GetMove()}))
 	})
@@ -224,26 +224,21 @@ func (s *State) discardMemoryState(n topology.MemberNumber, e *troupev1.CatalogJ
 		if sh.Primary != n {
 			continue
 		}
-		if sameDisk && !present[i] && sh.justEmptied() {
-			// The member never opened the shard, or else its disk would have it, so nothing more has been lost.
-			sh.Epoch++
+		// If the member had opened an emptied shard, its disk would have it.
+		neverOpened := sameDisk && !present[i] && sh.justEmptied()
+		resumesPromotion := !present[i] && sh.startsFromCopy(i, e)
+		sh.Epoch++
+		switch {
+		case present[i]:
+			sh.Origin, sh.UnderReplicated = topology.Origin{Kind: topology.OriginRetained}, false
+		case neverOpened: // Nothing more has been lost.
 			sh.startEmpty()
-			continue
-		}
-		resumePromotion := !present[i] && sh.startsFromCopy(i, e)
-		switch kind := sh.Origin().Kind; {
-		case resumePromotion && kind == topology.OriginStaleReplica:
-			sh.StaleEpoch++
-		case resumePromotion && kind == topology.OriginSwitchedOver:
-			// This is like a failover before the shard was opened.
-			sh.PromotedFrom = s.ByNumber(n).IncarnationID
-		}
-		if sh.Epoch++; resumePromotion { // The new incarnation completes the promotion from the copy on its disk.
+		case resumesPromotion: // The new incarnation completes the promotion from the copy on its disk.
 			sh.UnderReplicated = true
-			continue
-		}
-		sh.forgetPromotion()
-		if sh.UnderReplicated = false; !present[i] {
+			if sh.Origin.Kind == topology.OriginSwitchedOver { // This is like a failover before the shard was opened.
+				sh.Origin.Kind, sh.Origin.From = topology.OriginFailedOver, s.ByNumber(n).IncarnationID
+			}
+		default:
 			sh.resetEmpty(&loss)
 		}
 	}
@@ -259,18 +254,15 @@ func (sh *shard) resetEmpty(loss *topology.Loss) {
 
 // justEmptied reports whether the shard restarted empty at its current epoch, and has reported no keys since.
 func (sh *shard) justEmptied() bool {
-	return sh.Origin().Kind == topology.OriginEmpty && sh.LostBefore == sh.Epoch && sh.keys == 0
+	return sh.Origin.Kind == topology.OriginEmpty && sh.LostBefore == sh.Epoch && sh.keys == 0
 }
 
 // startEmpty makes all data from before the shard's current epoch obsolete.
 func (sh *shard) startEmpty() {
 	sh.SinceEpoch, sh.SourceMoveID, sh.UnderReplicated, sh.PreferredPrimary = sh.Epoch, 0, false, 0
 	sh.SurvivingReplicas, sh.LostBefore = incarnationSet{}, sh.Epoch
-	sh.forgetPromotion()
+	sh.Origin = topology.Origin{Kind: topology.OriginEmpty}
 }
-
-// forgetPromotion records that the shard's current epoch did not begin with a switchover or a failover.
-func (sh *shard) forgetPromotion() { sh.PromotedFrom, sh.Base, sh.Cut = 0, topology.Base{}, 0 }
 
 // recordLostKeys records that the shard lost its data. A node may crash repeatedly, so the loss of an empty shard does
 // not overwrite the record of an earlier loss of keys.

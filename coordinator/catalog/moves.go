@@ -64,11 +64,10 @@ func (s *State) applyMoveCommit(e *troupev1.CatalogMoveCommit) Result {
 	}
 	// The shard is fully replicated. The target's log contains all of the shard's data, and a replica that missed the
 	// start of the move cannot join the target's in-sync set.
-	sh.forgetPromotion()
 	sh.PreferredPrimary, sh.UnderReplicated = 0, false
 	sh.SurvivingReplicas = incarnationSet{}
 	sh.Epoch++
-	sh.SinceEpoch, sh.SourceMoveID = sh.Epoch, sh.MoveID
+	sh.Origin, sh.SinceEpoch, sh.SourceMoveID = topology.Origin{Kind: topology.OriginMoved}, sh.Epoch, sh.MoveID
 	s.advanceLogVersions(sh.Primary, sh.MoveTarget)
 	sh.Primary = sh.MoveTarget
 	sh.endMove()

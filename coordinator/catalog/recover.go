@@ -61,6 +61,7 @@ func Rebuild(bootstrap *Entry, origin string, recoveries int, stored []topology.
 		sh := &next.shards[storedShard.Shard]
 		sh.SinceEpoch, sh.LostBefore = max(storedShard.Epoch, 1), 0
 		sh.Epoch, sh.SourceMoveID = sh.SinceEpoch+1, storedShard.MoveID
+		sh.Origin = topology.Origin{Kind: topology.OriginRetained}
 	}
 	at := bootstrap.GetBootstrap().GetAt()
 	next.recordLoss(topology.Loss{Kind: topology.LossEmptied, At: at, Shards: missing})

@@ -140,10 +140,13 @@ func (s *State) applyRecoverLog(e *troupev1.CatalogRecoverLog) Result {
 			sh.PreferredPrimary = 0
 		}
 		sh.Epoch++
-		switch sh.PromotedFrom, sh.Cut = failed.IncarnationID, e.GetCut(); {
+		sh.Origin = topology.Origin{
+			Kind: topology.OriginFailedOver, From: failed.IncarnationID, Base: sh.Origin.Base, Cut: e.GetCut(),
+		}
+		switch {
 		case stale:
-			sh.SurvivingReplicas, sh.StaleEpoch, sh.LostAt, sh.LostKeys = incarnationSet{}, sh.Epoch, e.GetAt(), 0
-			sh.LostBefore = sh.Epoch
+			sh.Origin.Kind, sh.SurvivingReplicas = topology.OriginStaleReplica, incarnationSet{}
+			sh.LostAt, sh.LostKeys, sh.LostBefore = e.GetAt(), 0, sh.Epoch
 			loss.Kind, loss.Shards = topology.LossStaleReplica, loss.Shards+1
 		case sh.ReplicatedOn(promoted.IncarnationID):
 			sh.SurvivingReplicas = survivingReplicas(sh, promoted, e)

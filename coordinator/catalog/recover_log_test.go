@@ -33,12 +33,12 @@ func TestCutSurvivesInterruptedPromotion(t *testing.T) {
 	if err := apply(join).Err(); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.Restore(s.Snapshot()); err != nil || s.Assignment(0).Cut != testCut {
+	if err := s.Restore(s.Snapshot()); err != nil || s.Assignment(0).Origin.Cut != testCut {
 		t.Fatalf("%+v, %v", s.Assignment(0), err)
 	}
 	join = rejoinEntry("b", 3, 'b', nil, 3)
 	AddStoredShards(join, []topology.StoredShard{{Epoch: s.Assignment(0).Epoch}})
-	if err := apply(join).Err(); err != nil || s.Assignment(0).Cut != 0 {
+	if err := apply(join).Err(); err != nil || s.Assignment(0).Origin.Cut != 0 {
 		t.Errorf("after the shard was opened: %+v, %v", s.Assignment(0), err)
 	}
 }
@@ -65,7 +65,7 @@ func TestSurvivingReplicasHaveReported(t *testing.T) {
 			e = AsLastResort(e)
 		}
 		err := apply(e).Err()
-		if got := s.Assignment(0); err != nil || got.Cut != tc.cut || got.SurvivingReplicas != tc.want {
+		if got := s.Assignment(0); err != nil || got.Origin.Cut != tc.cut || got.SurvivingReplicas != tc.want {
 			t.Errorf("%s: %+v, %v", name, got, err)
 		}
 	}

@@ -71,7 +71,7 @@ func (s *State) canRollBack() bool {
 	for i, then := range s.pointShards {
 		switch {
 		case s.keepsFailover(i):
-			failedOver[s.shards[i].PromotedFrom] = true
+			failedOver[s.shards[i].Origin.From] = true
 		case then.Epoch != s.shards[i].Epoch && !tookPart[then.Primary]:
 			return false
 		}
@@ -85,13 +85,14 @@ func (s *State) canRollBack() bool {
 func (s *State) keepsFailover(i int) bool {
 	then, sh := &s.pointShards[i], &s.shards[i]
 	promoted := s.ByNumber(sh.Primary)
-	if sh.Epoch != then.Epoch+1 || !sh.Origin().IsFailover() || promoted == nil {
+	if sh.Epoch != then.Epoch+1 || !sh.Origin.IsFailover() || promoted == nil {
 		return false
 	}
-	failedAt := s.recoveryPoint.PositionOf(sh.PromotedFrom).Position
-	return failedAt != 0 && sh.Cut >= failedAt && s.recoveryPoint.PositionOf(promoted.IncarnationID).Position != 0 &&
+	failedAt := s.recoveryPoint.PositionOf(sh.Origin.From).Position
+	return failedAt != 0 && sh.Origin.Cut >= failedAt &&
+		s.recoveryPoint.PositionOf(promoted.IncarnationID).Position != 0 &&
 		!then.UnderReplicated && slices.Contains(then.SurvivingReplicas[:], promoted.IncarnationID) &&
-		s.isPrevious(sh.PromotedFrom)
+		s.isPrevious(sh.Origin.From)
 }
 
 // NewRecoveryPoint returns an entry that makes point the latest recovery point. If point has positions, point.Number
@@ -287,14 +288,13 @@ func (s *State) undoMoves(point RecoveryPoint) {
 		switch sh := &s.shards[i]; {
 		case sh.Epoch == then.Epoch:
 		case s.keepsFailover(i):
-			sh.Cut = point.PositionOf(sh.PromotedFrom).Position
-			s.rollBackPrevious(sh.PromotedFrom, sh.Cut)
+			sh.Origin.Cut = point.PositionOf(sh.Origin.From).Position
+			s.rollBackPrevious(sh.Origin.From, sh.Origin.Cut)
 		default:
 			s.advanceLogVersions(sh.Primary, then.Primary)
 			sh.Epoch++
 			sh.Primary, sh.SinceEpoch, sh.SourceMoveID = then.Primary, then.SinceEpoch, then.SourceMoveID
-			sh.PreferredPrimary = 0
-			sh.forgetPromotion()
+			sh.Origin, sh.PreferredPrimary = topology.Origin{Kind: topology.OriginRetained}, 0
 			sh.endMove()
 			sh.UnderReplicated, sh.SurvivingReplicas = then.UnderReplicated, incarnationSet{}
 		}
@@ -372,7 +372,7 @@ func (s *State) rollbackLimits(m *Member, e *troupev1.CatalogJoin) (limits []Log
 		// The entry does not list the log of a primary that has been failed over, because that replica has ended.
 		for _, prev := range s.previous {
 			holdsCopy := prev.Member == m.Number || slices.ContainsFunc(s.shards, func(sh shard) bool {
-				return sh.PromotedFrom == prev.IncarnationID && sh.ReplicatedOn(m.IncarnationID)
+				return sh.Origin.From == prev.IncarnationID && sh.ReplicatedOn(m.IncarnationID)
 			})
 			if holdsCopy && prev.RollbackTo != 0 && !s.hasReplicaLog(e, prev.IncarnationID) {
 				limits = append(limits, LogPosition{prev.IncarnationID, prev.RollbackTo})

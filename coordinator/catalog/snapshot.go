@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"math"
 
 	"github.com/troupedb/troupe/actors/topology"
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
@@ -155,16 +156,17 @@ func encodeShards(shards []shard) (e []*troupev1.CatalogShard) {
 		e = append(e, &troupev1.CatalogShard{
 			Primary: uint32(sh.Primary), Epoch: sh.Epoch, MoveTarget: uint32(sh.MoveTarget), Move: sh.MoveID,
 			Keys: sh.keys, LostAt: sh.LostAt, LostKeys: sh.LostKeys, Since: sh.SinceEpoch, SourceMove: sh.SourceMoveID,
-			PromotedFrom: uint32(sh.PromotedFrom), UnderReplicated: sh.UnderReplicated,
+			UnderReplicated:   sh.UnderReplicated,
 			PreferredPrimary:  uint32(sh.PreferredPrimary),
 			SurvivingReplicas: encodeIncarnationSet(sh.SurvivingReplicas),
 			MoveReason:        uint32(sh.MoveReason),
-			StaleEpoch:        sh.StaleEpoch,
 			LostBefore:        sh.LostBefore,
 			SplitAt:           uint32(sh.SplitAt),
-			BaseLog:           uint32(sh.Base.Log),
-			BasePosition:      sh.Base.Position,
-			Cut:               sh.Cut,
+			OriginKind:        uint32(sh.Origin.Kind),
+			PromotedFrom:      uint32(sh.Origin.From),
+			BaseLog:           uint32(sh.Origin.Base.Log),
+			BasePosition:      sh.Origin.Base.Position,
+			Cut:               sh.Origin.Cut,
 		})
 	}
 	return e
@@ -174,18 +176,21 @@ func decodeShards(e []*troupev1.CatalogShard) (shards []shard, err error) {
 	for _, v := range e {
 		surviving, ok := decodeIncarnationSet(v.GetSurvivingReplicas())
 		if !ok || v.GetPrimary() > MaxMembers || max(v.GetMoveTarget(), v.GetPreferredPrimary()) > MaxMembers ||
-			max(v.GetPromotedFrom(), v.GetBaseLog()) > topology.MaxIncarnationID {
+			max(v.GetPromotedFrom(), v.GetBaseLog()) > topology.MaxIncarnationID || v.GetOriginKind() > math.MaxUint8 {
 			return nil, errors.New("restore catalog: invalid shard")
 		}
 		shards = append(shards, shard{keys: v.GetKeys(), Assignment: topology.Assignment{
 			Primary: topology.MemberNumber(v.GetPrimary()), Epoch: v.GetEpoch(),
 			MoveTarget: topology.MemberNumber(v.GetMoveTarget()), MoveID: v.GetMove(),
 			LostAt: v.GetLostAt(), LostKeys: v.GetLostKeys(), SinceEpoch: v.GetSince(), SourceMoveID: v.GetSourceMove(),
-			PromotedFrom: topology.IncarnationID(v.GetPromotedFrom()), UnderReplicated: v.GetUnderReplicated(),
+			UnderReplicated: v.GetUnderReplicated(), LostBefore: v.GetLostBefore(),
 			PreferredPrimary: topology.MemberNumber(v.GetPreferredPrimary()), SurvivingReplicas: surviving,
 			MoveReason: uint8(v.GetMoveReason()), SplitAt: int(v.GetSplitAt()),
-			StaleEpoch: v.GetStaleEpoch(), LostBefore: v.GetLostBefore(), Cut: v.GetCut(),
-			Base: topology.Base{Log: topology.IncarnationID(v.GetBaseLog()), Position: v.GetBasePosition()},
+			Origin: topology.Origin{
+				Kind: topology.OriginKind(v.GetOriginKind()), From: topology.IncarnationID(v.GetPromotedFrom()),
+				Base: topology.Base{Log: topology.IncarnationID(v.GetBaseLog()), Position: v.GetBasePosition()},
+				Cut:  v.GetCut(),
+			},
 		}})
 	}
 	return shards, nil

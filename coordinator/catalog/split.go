@@ -94,11 +94,10 @@ func (s *State) commitSplit(i int) Result {
 	parent.Epoch++
 	child := shard{keys: s.upperShare(i, parent.SplitAt, parent.keys), Assignment: topology.Assignment{
 		Primary: parent.MoveTarget, Epoch: parent.Epoch, SinceEpoch: parent.Epoch, SourceMoveID: parent.MoveID,
-		MoveReason: parent.MoveReason, LostAt: parent.LostAt,
+		Origin: topology.Origin{Kind: topology.OriginMoved}, MoveReason: parent.MoveReason, LostAt: parent.LostAt,
 	}}
 	parent.keys -= child.keys
-	// In a later epoch, PromotedFrom would make an earlier switchover look like a failover from a running incarnation.
-	parent.forgetPromotion()
+	parent.Origin = topology.Origin{Kind: topology.OriginRetained}
 	parent.endMove()
 	s.slots, s.shards = slots.WithKeyPatterns(s.slots.KeyPatterns()), append(s.shards, child)
 	s.voidRecoveryPoint() // A rollback cannot undo a split, because shards never merge.

@@ -399,8 +399,12 @@ func TestRestoreRejectsInvalidState(t *testing.T) {
 	apply(NewSettings("a", "1", "b", "2"))
 	valid := s.Snapshot()
 	for name, corrupt := range map[string]func(e *troupev1.CatalogSnapshot){
-		"unknown primary":       func(e *troupev1.CatalogSnapshot) { e.Shards[0].Primary = 9 },
-		"primary out of range":  func(e *troupev1.CatalogSnapshot) { e.Shards[0].Primary = 1<<16 + 1 },
+		"unknown primary":      func(e *troupev1.CatalogSnapshot) { e.Shards[0].Primary = 9 },
+		"primary out of range": func(e *troupev1.CatalogSnapshot) { e.Shards[0].Primary = 1<<16 + 1 },
+		"unknown origin":       func(e *troupev1.CatalogSnapshot) { e.Shards[1].OriginKind = 1 << 8 },
+		"origin without details": func(e *troupev1.CatalogSnapshot) {
+			e.Shards[1].OriginKind = uint32(topology.OriginSwitchedOver)
+		},
 		"zero epoch":            func(e *troupev1.CatalogSnapshot) { e.Shards[1].Epoch = 0 },
 		"move to the primary":   func(e *troupev1.CatalogSnapshot) { e.Shards[0].MoveTarget = 1 },
 		"move without an ID":    func(e *troupev1.CatalogSnapshot) { e.Shards[0].Move = 0 },

@@ -300,11 +300,11 @@ func formatState(s *State) string {
 		if assignment.SinceEpoch != assignment.Epoch {
 			fmt.Fprintf(&b, " since %d", assignment.SinceEpoch)
 		}
-		if assignment.PromotedFrom != 0 {
-			fmt.Fprintf(&b, " promoted from incarnation %d", assignment.PromotedFrom)
+		if assignment.Origin.From != 0 {
+			fmt.Fprintf(&b, " promoted from incarnation %d", assignment.Origin.From)
 		}
-		if assignment.Cut != 0 {
-			fmt.Fprintf(&b, " cut %d", assignment.Cut)
+		if assignment.Origin.Cut != 0 {
+			fmt.Fprintf(&b, " cut %d", assignment.Origin.Cut)
 		}
 		if assignment.UnderReplicated {
 			b.WriteString(" under-replicated")

@@ -59,7 +59,8 @@ func TestFailoverNeedsTheCandidatesReport(t *testing.T) {
 		t.Fatal(err)
 	}
 	g.wait("the failover", func() bool { return candidate.Topology().IsLocal(shard) })
-	if a := candidate.Topology().Assignments[shard]; a.Cut != 100 || !a.ReplicatedOn(other.asReplica().IncarnationID) {
+	if a := candidate.Topology().Assignments[shard]; a.Origin.Cut != 100 ||
+		!a.ReplicatedOn(other.asReplica().IncarnationID) {
 		t.Errorf("after the failover: %+v", a)
 	}
 }
@@ -91,7 +92,7 @@ func TestRemovePromotesSilentReplica(t *testing.T) {
 		t.Fatal(err)
 	}
 	g.wait("the promotion", func() bool { return silent.Topology().IsLocal(shard) })
-	if a := silent.Topology().Assignments[shard]; a.PromotedFrom == 0 || a.Cut != 0 || a.LostAt != 0 {
+	if a := silent.Topology().Assignments[shard]; a.Origin.From == 0 || a.Origin.Cut != 0 || a.LostAt != 0 {
 		t.Errorf("after the removal: %+v", a)
 	}
 }

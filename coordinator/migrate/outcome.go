@@ -42,7 +42,7 @@ func OutcomeOf(initial, current topology.Assignment) Outcome {
 	case current.Epoch == initial.Epoch+1 && current.SourceMoveID == initial.MoveID && initial.MoveID != 0:
 		return Committed
 	case current.Epoch == initial.Epoch+1 && current.Primary == initial.MoveTarget &&
-		current.Origin().Kind == topology.OriginSwitchedOver:
+		current.Origin.Kind == topology.OriginSwitchedOver:
 		return SwitchedOver
 	}
 	return Superseded

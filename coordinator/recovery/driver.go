@@ -82,7 +82,7 @@ func (dr *Driver) ApplyTopology(prev, topo *topology.Topology) {
 	}
 	var promoted []*shard.Handle
 	for i, a := range topo.Assignments {
-		if a.Primary == topo.Self && a.Origin().IsPromotion() && prev.AssignmentOf(i).Epoch != a.Epoch {
+		if a.Primary == topo.Self && a.Origin.IsPromotion() && prev.AssignmentOf(i).Epoch != a.Epoch {
 			promoted = append(promoted, dr.opts.Shards.Get(i))
 		}
 	}

@@ -240,7 +240,7 @@ func (t *copyTable) expire(topo *topology.Topology) {
 
 // continues reports whether a shard's data descends from a copy.
 func continues(a *topology.Assignment, c replay.Shard) bool {
-	return c.Epoch >= a.SinceEpoch || c.Base == a.Base
+	return c.Epoch >= a.SinceEpoch || c.Base == a.Origin.Base
 }
 
 // reliesOnCopy reports whether the catalog may make this node a shard's primary on the strength of its copy.

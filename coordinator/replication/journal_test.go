@@ -116,7 +116,8 @@ func TestInterruptedSwitchover(t *testing.T) {
 			t.Error("the checkpoint round was postponed")
 		}
 		restarted, topo := p.afterPowerLoss()
-		topo.Assignments[0] = topology.Assignment{Primary: 2, Epoch: 3, SinceEpoch: 2, PromotedFrom: 2, Base: base}
+		topo.Assignments[0] = topology.Assignment{Primary: 2, Epoch: 3, SinceEpoch: 2,
+			Origin: topology.Origin{Kind: topology.OriginFailedOver, From: 2, Base: base}}
 		ks := restarted.Promote(topo, []int{0})[0].KS
 		if ks == nil {
 			t.Fatalf("%s: the shard is missing", progress)

@@ -42,7 +42,7 @@ func (mgr *Manager) Promote(topo *topology.Topology, shards []int) map[int]repla
 	}
 	// The replicas may be parked until they see this topology, so it is published before anything waits for them.
 	mgr.copies.advance(topo)
-	if slices.ContainsFunc(shards, func(n int) bool { return topo.Assignments[n].Origin().IsFailover() }) {
+	if slices.ContainsFunc(shards, func(n int) bool { return topo.Assignments[n].Origin.IsFailover() }) {
 		mgr.waitOutLeases(topo)
 	}
 	if mgr.copies.awaitCopies(mgr.ctx, shards) != nil {
@@ -51,12 +51,12 @@ func (mgr *Manager) Promote(topo *topology.Topology, shards []int) map[int]repla
 	promoted := map[int]replay.Shard{}
 	for _, n := range shards {
 		a := &topo.Assignments[n]
-		if a.Origin().IsFailover() && !hasLog[a.PromotedFrom] && !resumed {
+		if a.Origin.IsFailover() && !hasLog[a.Origin.From] && !resumed {
 			continue // Without the failed primary's log, an earlier copy could lack acknowledged writes.
 		}
 		promoted[n] = mgr.copies.take(n, func(c replay.Shard) bool {
 			// After a power failure, the copy can end before the base.
-			return continues(a, c) || resumed && c.Base.Log == a.Base.Log && c.Epoch == a.SinceEpoch-1
+			return continues(a, c) || resumed && c.Base.Log == a.Origin.Base.Log && c.Epoch == a.SinceEpoch-1
 		})
 	}
 	return promoted
@@ -66,13 +66,13 @@ func (mgr *Manager) Promote(topo *topology.Topology, shards []int) map[int]repla
 func (r *localReplica) applyTopology(topo *topology.Topology) {
 	log := r.primary.IncarnationID
 	for n, a := range topo.Assignments {
-		if a.Base.Log != log || a.Base == r.mgr.copies.assignment(n).Base {
+		if a.Origin.Base.Log != log || a.Origin.Base == r.mgr.copies.assignment(n).Origin.Base {
 			continue
 		}
 		if r.restored.Load() && a.Primary == topo.Self { // The catalog has recorded any loss.
-			a.Base.Position = min(a.Base.Position, r.stored())
+			a.Origin.Base.Position = min(a.Origin.Base.Position, r.stored())
 		}
-		r.release(n, a.SinceEpoch-1, a.Base)
+		r.release(n, a.SinceEpoch-1, a.Origin.Base)
 	}
 	if m := topo.ByIncarnation(log); m != nil {
 		r.setVersion(m.LogVersion)
@@ -83,7 +83,7 @@ func (r *localReplica) applyTopology(topo *topology.Topology) {
 
 // failover is what the catalog has decided about a log that has ended, as far as it concerns this node.
 type failover struct {
-	cut        uint64         // see topology.Assignment.Cut
+	cut        uint64         // see topology.Origin.Cut
 	successors map[int]uint64 // the shards that this node will serve or replicate, with their new epochs
 	promoted   bool           // this node is the shards' new primary
 }
@@ -92,11 +92,11 @@ type failover struct {
 func failoverOf(topo *topology.Topology, log topology.IncarnationID) failover {
 	f := failover{successors: map[int]uint64{}}
 	for n, a := range topo.Assignments {
-		if !a.Origin().IsFailover() || a.PromotedFrom != log {
+		if !a.Origin.IsFailover() || a.Origin.From != log {
 			continue
 		}
-		f.cut, f.promoted = a.Cut, a.Primary == topo.Self
-		if f.promoted || a.Cut != 0 && (a.ReplicatedOn(topo.LocalIncarnation()) || replicates(topo, a.Primary)) {
+		f.cut, f.promoted = a.Origin.Cut, a.Primary == topo.Self
+		if f.promoted || f.cut != 0 && (a.ReplicatedOn(topo.LocalIncarnation()) || replicates(topo, a.Primary)) {
 			f.successors[n] = a.Epoch
 		}
 	}

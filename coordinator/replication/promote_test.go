@@ -75,8 +75,8 @@ func (f *failoverFixture) failOver(
 	topo.Epoch, topo.Self, topo.ReplicationFactor, topo.LastIncarnationID = topo.Epoch+1, self, 3, 3
 	topo.Members = []topology.Member{{Number: 2, IncarnationID: 2}, {Number: 3, IncarnationID: 3}}[failed-1:]
 	a := topology.Assignment{
-		Primary: topology.MemberNumber(failed + 1), SinceEpoch: 1, Epoch: uint64(failed) + 1, PromotedFrom: failed,
-		Cut: cut, UnderReplicated: true,
+		Primary: topology.MemberNumber(failed + 1), SinceEpoch: 1, Epoch: uint64(failed) + 1,
+		Origin: topology.Origin{Kind: topology.OriginFailedOver, From: failed, Cut: cut}, UnderReplicated: true,
 	}
 	a.SurvivingReplicas[0] = 3
 	topo.Assignments = slices.Repeat([]topology.Assignment{a}, shards)

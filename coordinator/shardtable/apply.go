@@ -82,7 +82,7 @@ func (tb *Table) closeShards(prev, topo *topology.Topology, first bool, replicas
 		h, before := tb.Get(i), *prev.AssignmentOf(i)
 		// Topologies can be skipped, so the switchover's target may already have failed over, even back to this node.
 		switchedOver := replicas != nil && !first && prev.IsLocal(i) && assigned.SinceEpoch == before.Epoch+1 &&
-			assigned.Base.Log != 0 && assigned.Base.Log == topo.LocalIncarnation()
+			assigned.Origin.Base.Log != 0 && assigned.Origin.Base.Log == topo.LocalIncarnation()
 		if !switchedOver && (assigned.Primary == topo.Self || !first && before == assigned) {
 			continue
 		}
@@ -90,11 +90,11 @@ func (tb *Table) closeShards(prev, topo *topology.Topology, first bool, replicas
 		h.SetRemotePrimary(primary) // Set the primary immediately, so that no more commands are sent to the shard.
 		switch {
 		case switchedOver:
-			replicas.ExpectCopy(i, assigned.Base)
+			replicas.ExpectCopy(i, assigned.Origin.Base)
 			h.Reassign(func(t shard.Transition) {
 				h.SetRemotePrimary(primary) // openShard may have cleared it in the meantime.
-				ks := t.HandOff(assigned.Base)
-				replicas.PutCopy(i, replay.Shard{Epoch: before.Epoch, KS: ks, Base: assigned.Base})
+				ks := t.HandOff(assigned.Origin.Base)
+				replicas.PutCopy(i, replay.Shard{Epoch: before.Epoch, KS: ks, Base: assigned.Origin.Base})
 			})
 		case tb.opts.RecoverShard != nil && topo.Self == 0 && migrate.OutcomeOf(before, assigned) != migrate.Committed:
 			// The node was removed from the cluster, and its disk must keep the data.
@@ -111,7 +111,7 @@ func promote(prev, topo *topology.Topology, replicas Replicas) map[int]replay.Sh
 	}
 	var shards []int
 	for i, a := range topo.Assignments {
-		if a.Primary == topo.Self && a.Origin().IsPromotion() && prev.AssignmentOf(i).Epoch != a.Epoch {
+		if a.Primary == topo.Self && a.Origin.IsPromotion() && prev.AssignmentOf(i).Epoch != a.Epoch {
 			shards = append(shards, i)
 		}
 	}
@@ -166,7 +166,7 @@ type shardArrival struct {
 
 // mayStartEmpty reports whether the shard may open although the node has no data for it.
 func (a *shardArrival) mayStartEmpty() bool {
-	switch a.Origin().Kind {
+	switch a.Origin.Kind {
 	case topology.OriginEmpty, topology.OriginStaleReplica:
 		return true
 	case topology.OriginMoved, topology.OriginSwitchedOver:
@@ -194,7 +194,7 @@ func (tb *Table) openShard(h *shard.Handle, t shard.Transition, arrival shardArr
 		t.SetKeyPatterns(topo.KeyPatterns())
 		h.SetRemotePrimary(0)
 		return
-	case !arrival.firstTopology && arrival.Origin().Kind == topology.OriginRetained && t.WasSplit(arrival.Epoch, count):
+	case !arrival.firstTopology && arrival.Origin.Kind == topology.OriginRetained && t.WasSplit(arrival.Epoch, count):
 		t.Narrow(count)
 	default:
 		t.Close() // If the shard is still open from an earlier epoch, it has missed the changes since.
@@ -237,7 +237,7 @@ func (tb *Table) installData(h *shard.Handle, t shard.Transition, arrival shardA
 	case t.HasImported(arrival.SourceMoveID):
 		err = t.FinishImport(tb.opts.Clock.UnixMilli())
 	case arrival.mayStartEmpty():
-		if arrival.Origin().Kind == topology.OriginStaleReplica {
+		if arrival.Origin.Kind == topology.OriginStaleReplica {
 			tb.opts.System.Logger().Error("stale replica does not hold this shard; shard restarts empty",
 				"shard", h.Index)
 		}

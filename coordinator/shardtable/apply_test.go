@@ -72,6 +72,9 @@ func (f *topologyFixture) put() {
 var (
 	localAssignment  = topology.Assignment{Primary: 1, Epoch: 5}
 	remoteAssignment = topology.Assignment{Primary: 2, Epoch: 5}
+	movedAssignment  = topology.Assignment{
+		Primary: 1, Epoch: 6, Origin: topology.Origin{Kind: topology.OriginMoved}, SinceEpoch: 6, SourceMoveID: 7,
+	}
 )
 
 // A shard keeps its data while it is being moved away and after the move is aborted.
@@ -133,10 +136,10 @@ func TestShardOpensAfterMove(t *testing.T) {
 		{"no import", nil, func(topo *topology.Topology) {}, false, 0},
 		{"different move", all, func(topo *topology.Topology) { topo.Assignments[0].SourceMoveID = 8 }, false, 0},
 		{"lost and possibly written after the move", all, func(topo *topology.Topology) {
-			topo.Assignments[0].SourceMoveID = 0
+			topo.Assignments[0].Origin.Kind, topo.Assignments[0].SourceMoveID = topology.OriginEmpty, 0
 		}, true, 0},
 		{"lost with nothing imported", nil, func(topo *topology.Topology) {
-			topo.Assignments[0].SourceMoveID = 0
+			topo.Assignments[0].Origin.Kind, topo.Assignments[0].SourceMoveID = topology.OriginEmpty, 0
 		}, true, 0},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -146,7 +149,7 @@ func TestShardOpensAfterMove(t *testing.T) {
 			f.importChunks(7, c.chunks)
 			f.expect(false, 0, 0)
 			f.applyNext(func(topo *topology.Topology) {
-				topo.Assignments[0] = topology.Assignment{Primary: 1, Epoch: 6, SinceEpoch: 6, SourceMoveID: 7}
+				topo.Assignments[0] = movedAssignment
 				c.then(topo)
 			})
 			f.expect(c.open, 6, c.keys)
@@ -215,7 +218,7 @@ func TestRapidTopologyChanges(t *testing.T) {
 	f := newTopologyFixture(t, remoteAssignment)
 	f.assign(topology.Assignment{Primary: 2, Epoch: 5, MoveTarget: 1, MoveID: 7})
 	f.importChunks(7, exportChunks(t, 7))
-	f.applyBatch(topology.Assignment{Primary: 1, Epoch: 6, SinceEpoch: 6, SourceMoveID: 7}, remote(7))
+	f.applyBatch(movedAssignment, remote(7))
 	f.expect(false, 0, 0)
 	f.onShard(func(e *engine.Engine) {
 		if e.Importing(7) || e.Epoch() == 6 {

@@ -24,6 +24,7 @@ func newStoredKeyspace(f *fixture) *keyspace.Keyspace {
 
 // A restarted node opens a shard with the data on its disk only if that data is current.
 func TestOpenRecoveredShard(t *testing.T) {
+	retained := topology.Origin{Kind: topology.OriginRetained}
 	for _, c := range []struct {
 		name   string
 		onDisk topology.StoredShard
@@ -31,13 +32,13 @@ func TestOpenRecoveredShard(t *testing.T) {
 		keys   int // -1 if the shard is on another node
 	}{
 		{"at the previous epoch", topology.StoredShard{Epoch: 4},
-			topology.Assignment{Primary: 1, Epoch: 5, SinceEpoch: 2}, 2},
+			topology.Assignment{Primary: 1, Epoch: 5, Origin: retained, SinceEpoch: 2}, 2},
 		{"the disk missed some epochs", topology.StoredShard{Epoch: 2},
-			topology.Assignment{Primary: 1, Epoch: 5, SinceEpoch: 2}, 2},
+			topology.Assignment{Primary: 1, Epoch: 5, Origin: retained, SinceEpoch: 2}, 2},
 		{"older than the current assignment", topology.StoredShard{Epoch: 1},
 			topology.Assignment{Primary: 1, Epoch: 5, SinceEpoch: 5}, 0},
 		{"imported by the move", topology.StoredShard{MoveID: 7},
-			topology.Assignment{Primary: 1, Epoch: 5, SinceEpoch: 4, SourceMoveID: 7}, 2},
+			topology.Assignment{Primary: 1, Epoch: 5, Origin: retained, SinceEpoch: 4, SourceMoveID: 7}, 2},
 		{"imported by another move", topology.StoredShard{MoveID: 6},
 			topology.Assignment{Primary: 1, Epoch: 5, SinceEpoch: 5}, 0},
 		{"moved away", topology.StoredShard{Epoch: 4}, topology.Assignment{Primary: 2, Epoch: 5, SinceEpoch: 5}, -1},
@@ -72,7 +73,8 @@ func TestShardStaysClosedWithoutRecoveredData(t *testing.T) {
 	f.onShard(func(*engine.Engine) {
 		f.table.opts.RecoverShard = func(int) RecoveredShard { return RecoveredShard{} }
 	})
-	f.assign(topology.Assignment{Primary: 1, Epoch: 7, SinceEpoch: 6})
+	f.assign(topology.Assignment{Primary: 1, Epoch: 7, SinceEpoch: 6,
+		Origin: topology.Origin{Kind: topology.OriginRetained}})
 	f.expect(false, 0, 0)
 }
 

@@ -71,7 +71,7 @@ func (m *mover) mayExport() bool {
 	}
 	// The commit of a split makes the catalog forget the parent's promotion. A restart could then not complete that
 	// promotion, so it must first be durable.
-	if m.initial.SplitAt != 0 && m.initial.Origin().IsPromotion() && m.opts.PromotionPending() {
+	if m.initial.SplitAt != 0 && m.initial.Origin.IsPromotion() && m.opts.PromotionPending() {
 		return false
 	}
 	p.recentCommands += m.commandDelta()

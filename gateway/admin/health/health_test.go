@@ -272,7 +272,8 @@ func TestJournal(t *testing.T) {
 		}
 		topo.Members[1].Incarnation = 0
 		for i := range 3 {
-			topo.Assignments[i].PromotedFrom, topo.Assignments[i].Epoch = 7, 1
+			topo.Assignments[i].Epoch = 1
+			topo.Assignments[i].Origin = topology.Origin{Kind: topology.OriginFailedOver, From: 7}
 		}
 		topo.Members[1].State = topology.Down
 	}), 4000)

@@ -146,7 +146,7 @@ func (j *Journal) recordMoves(before, after *topology.Topology, now int64) {
 	for i := range min(len(after.Assignments), len(before.Assignments)) {
 		prev, cur := &before.Assignments[i], &after.Assignments[i]
 		if prev.Primary == cur.Primary || prev.Primary == 0 || cur.Primary == 0 || cur.LostAt != prev.LostAt ||
-			cur.Origin().IsFailover() {
+			cur.Origin.IsFailover() {
 			continue
 		}
 		reason := control.MoveReason(cur)

@@ -3517,8 +3517,8 @@ type CatalogShard struct {
 	UnderReplicated bool `protobuf:"varint,11,opt,name=under_replicated,json=underReplicated,proto3" json:"under_replicated,omitempty"`
 	// The member to which the shard returns after a graceful restart.
 	PreferredPrimary uint32 `protobuf:"varint,12,opt,name=preferred_primary,json=preferredPrimary,proto3" json:"preferred_primary,omitempty"`
-	// The epoch in which a stale replica was last promoted.
-	StaleEpoch uint64 `protobuf:"varint,13,opt,name=stale_epoch,json=staleEpoch,proto3" json:"stale_epoch,omitempty"`
+	// How the current epoch began, as a topology.OriginKind.
+	OriginKind uint32 `protobuf:"varint,17,opt,name=origin_kind,json=originKind,proto3" json:"origin_kind,omitempty"`
 	// The epoch in which the shard last reopened after it may have lost committed records.
 	LostBefore uint64 `protobuf:"varint,14,opt,name=lost_before,json=lostBefore,proto3" json:"lost_before,omitempty"`
 	// The first slot of the new shard if the move in progress is a split, and 0 otherwise.
@@ -3650,9 +3650,9 @@ func (x *CatalogShard) GetPreferredPrimary() uint32 {
 	return 0
 }
 
-func (x *CatalogShard) GetStaleEpoch() uint64 {
+func (x *CatalogShard) GetOriginKind() uint32 {
 	if x != nil {
-		return x.StaleEpoch
+		return x.OriginKind
 	}
 	return 0
 }
@@ -4573,8 +4573,8 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	" \x01(\rR\fpromotedFrom\x12)\n" +
 	"\x10under_replicated\x18\v \x01(\bR\x0funderReplicated\x12+\n" +
 	"\x11preferred_primary\x18\f \x01(\rR\x10preferredPrimary\x12\x1f\n" +
-	"\vstale_epoch\x18\r \x01(\x04R\n" +
-	"staleEpoch\x12\x1f\n" +
+	"\vorigin_kind\x18\x11 \x01(\rR\n" +
+	"originKind\x12\x1f\n" +
 	"\vlost_before\x18\x0e \x01(\x04R\n" +
 	"lostBefore\x12\x19\n" +
 	"\bsplit_at\x18\x0f \x01(\rR\asplitAt\x12\x10\n" +
