@@ -19,7 +19,7 @@ jobs:
     container:
       # .ci/nightly installs Debian 12's packages, whose Redis 7.0 is the old server that some tests need.
       image: golang:1.26-bookworm
-      # The partition tests create network namespaces. The init process reaps the servers that tests kill.
+      # Tests create namespaces and mount loop devices. The init process reaps the servers that tests kill.
       options: --privileged --init
     steps:
       - uses: actions/checkout@v4

@@ -18,7 +18,8 @@
 //     name. Nodes bootstrap a new cluster if none of them remembers the old one.
 //   - With replication, no acknowledged write is lost when a primary and then its promoted replica are killed, when a
 //     node pauses, when nodes restart in turn or in random order, or when a primary cannot reach its replica. Durable
-//     writes survive the loss of power on all nodes, even together with the loss of one disk.
+//     writes survive the loss of power on all nodes, even together with the loss of one disk. As root, the
+//     nightly tier also cuts the power of real file systems.
 //
 // The tests that kill, pause or isolate nodes under load use the workloads and the checker of package history. They
 // save a history that has an anomaly in a temporary file.
@@ -31,6 +32,7 @@
 //	go test ./bench/robustness -run 'WatchAcrossShards|BlockingMatchesRedis' -scripts 5000 -seed 1 -timeout 1h
 //	go test ./bench/robustness -run Cluster -churn 1m -crashes 50 -count 10 -timeout 2h
 //	go test ./bench/robustness -run 'TestFailover|PowerLoss' -kills 200 -doubles 20 -blackouts 20 -timeout 2h -v
+//	go test ./bench/robustness -run RealPowerFailures -power-failures 25 -timeout 1h -v
 //	go test ./bench/robustness -run RandomRestarts -ends 10 -count 10 -timeout 1h
 //	go test ./bench/robustness -run PausesNearLeaseExpiry -pauses 100 -timeout 1h
 //	go test ./bench/robustness -run PartitionsKeep -partitions 100 -timeout 1h

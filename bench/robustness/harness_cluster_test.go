@@ -402,17 +402,22 @@ func (c *cluster) checkAndStop() {
 			}
 		}
 		n.kill()
-		out := n.stderr.String()
-		if c.expectedError != "" {
-			out = strings.ReplaceAll(out, `level=ERROR msg="`+c.expectedError, "")
-		}
-		if strings.Contains(out, "panic") || strings.Contains(out, "level=ERROR") ||
-			strings.Contains(out, "fatal error") {
-			c.t.Errorf("%s logged a panic or error", n.name)
-		}
-		if c.t.Failed() {
-			c.t.Logf("output of %s (%v):\n%s%s", n.name, n.cmd.Args, n.stdout.String(), tail(n.stderr.String()))
-		}
+		n.checkLog()
+	}
+}
+
+// checkLog fails the test if the node's latest process panicked or logged an error. It prints the process's output if
+// the test has failed for any reason.
+func (n *node) checkLog() {
+	t, out := n.c.t, n.stderr.String()
+	if n.c.expectedError != "" {
+		out = strings.ReplaceAll(out, `level=ERROR msg="`+n.c.expectedError, "")
+	}
+	if strings.Contains(out, "panic") || strings.Contains(out, "level=ERROR") || strings.Contains(out, "fatal error") {
+		t.Errorf("%s logged a panic or error", n.name)
+	}
+	if t.Failed() {
+		t.Logf("output of %s (%v):\n%s%s", n.name, n.cmd.Args, n.stdout.String(), tail(n.stderr.String()))
 	}
 }
 

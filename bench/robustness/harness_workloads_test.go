@@ -2,6 +2,7 @@ package robustness
 
 import (
 	"context"
+	"net"
 	"os"
 	"testing"
 	"time"
@@ -19,6 +20,13 @@ type workloadRun struct {
 func (c *cluster) startWorkloads(seed uint64) *workloadRun {
 	c.t.Helper()
 	options := history.Options{Seed: seed, ThinkTime: 5 * time.Millisecond, Timeout: clusterTimeout}
+	// Without frequent probes, a client would wait long for a reply from a machine that has rebooted.
+	dialer := net.Dialer{KeepAliveConfig: net.KeepAliveConfig{
+		Enable: true, Idle: time.Second, Interval: time.Second, Count: int(clusterTimeout / time.Second),
+	}}
+	options.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
+		return dialer.DialContext(ctx, "tcp", addr)
+	}
 	for _, n := range c.nodes {
 		options.Addrs = append(options.Addrs, n.addr())
 	}

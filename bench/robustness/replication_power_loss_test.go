@@ -65,6 +65,9 @@ func (chain *causalChain) start(nodes ...*node) (stop func()) {
 	})
 	return func() {
 		cancel()
+		for _, client := range clients {
+			_ = client.Close() // ends the wait for a reply from a machine that has lost power
+		}
 		writer.Wait()
 	}
 }
@@ -97,6 +100,18 @@ func (chain *causalChain) checkConsistent(from *redis.Client) int64 {
 		chain.t.Fatalf("the keys are not from a single point in time: %v", steps)
 	}
 	return slices.Max(steps)
+}
+
+// checkRecovered checks that the cluster has recovered to a single point in time that includes the step durable. The
+// chain then continues from that point.
+func (chain *causalChain) checkRecovered(c *cluster, durable int64) {
+	chain.t.Helper()
+	at := chain.checkConsistent(c.nodes[0].client(1))
+	acked := chain.acked.Swap(at)
+	chain.t.Logf("the cluster recovered to step %d of %d", at, acked)
+	if at < durable {
+		chain.t.Fatalf("durable step %d was lost", durable)
+	}
 }
 
 // simulateReboot makes the node's next process behave as if the machine had rebooted.
@@ -144,17 +159,23 @@ func (c *cluster) awaitRecoveryPoint() {
 	})
 }
 
-// cutPower simulates a power failure on all nodes under write load. It returns the last step that WAITAOF confirmed as
-// durable.
-func (chain *causalChain) cutPower(c *cluster) (durable int64) {
-	defer chain.start(c.nodes...)()
-	chain.awaitProgress(c)
+// awaitDurable waits until WAITAOF has confirmed the steps so far, and returns the last of them.
+func (chain *causalChain) awaitDurable(c *cluster) (durable int64) {
 	durable = chain.acked.Load()
 	if got, err := c.nodes[0].client(1).Do(chain.t.Context(), "WAITAOF", 1, 1, 0).Int64Slice(); err != nil ||
 		!slices.Equal(got, []int64{1, 1}) {
 		chain.t.Fatal("WAITAOF: ", got, err)
 	}
 	c.awaitRecoveryPoint()
+	return durable
+}
+
+// cutPower simulates a power failure on all nodes under write load. It returns the last step that WAITAOF confirmed as
+// durable.
+func (chain *causalChain) cutPower(c *cluster) (durable int64) {
+	defer chain.start(c.nodes...)()
+	chain.awaitProgress(c)
+	durable = chain.awaitDurable(c)
 	chain.awaitProgress(c)
 	for _, n := range c.nodes {
 		n.signal(syscall.SIGSTOP)
@@ -183,10 +204,7 @@ func TestPowerLoss(t *testing.T) {
 			}
 			check := func(durable int64) {
 				c.awaitBalanced(c.nodes...)
-				at := chain.checkConsistent(c.nodes[0].client(1))
-				if t.Logf("the cluster recovered to step %d of %d", at, chain.acked.Swap(at)); at < durable {
-					t.Fatalf("durable step %d was lost", durable)
-				}
+				chain.checkRecovered(c, durable)
 				if got := c.nodes[0].mustDo("DBSIZE"); got != fmt.Sprint(keys+chainLinks/2*5) {
 					t.Fatalf("wrong key count: %s", got)
 				}
