@@ -6,6 +6,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/troupedb/troupe/actors/topology"
 )
 
 // maxReplicaLag is how old a read from a replica may be according to docs/guarantees.md.
@@ -103,4 +105,22 @@ func switchOverBesideSlowReplica(c *cluster) {
 	clients.Wait()
 	c.repairLinks()
 	c.insist(source, "CONFIG", "SET", "min-replicas-to-write", "0")
+}
+
+// crashSwitchoverTarget stops one of the last two nodes of the ring gracefully, and later crashes the node that serves
+// its shards. A third node held them when the first node stopped, so they must stay available.
+func crashSwitchoverTarget(c *cluster) {
+	l, ok := c.balancedLayout()
+	if !ok {
+		return
+	}
+	c.writeProbes(l)
+	stopped := l.machines[topology.MemberNumber(len(c.machines)-c.random.IntN(2))]
+	c.terminate(stopped)
+	if target := c.awaitSuccessor(l, l.shardOn(stopped)); target != nil {
+		time.Sleep(c.between(0, 3*time.Second))
+		c.crash(target)
+		c.expectProbes(l)
+		c.restartStopped()
+	}
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/troupedb/troupe/actors/network"
 	"github.com/troupedb/troupe/actors/topology"
@@ -128,4 +129,38 @@ func (c *cluster) expectAvailable(l layout, command string) {
 			c.journal.fail(fmt.Errorf("%s on shard %d fails at every node: %v", command, i, errs[i]))
 		}
 	}
+}
+
+// recoveryTime is how long a key may stay unavailable once a quorum and an up-to-date copy are running.
+const recoveryTime = 12 * time.Second
+
+// probeValue is the value of the keys that writeProbes writes.
+const probeValue = "acknowledged"
+
+// writeProbes writes one key in every shard, and waits until a recovery point covers them.
+func (c *cluster) writeProbes(l layout) {
+	for _, shard := range l.status.Shards {
+		c.insist(l.leader(), "SET", keyIn(shard), probeValue)
+	}
+	time.Sleep(2500 * time.Millisecond)
+}
+
+// expectProbes fails the run unless the keys of writeProbes can all be read within recoveryTime.
+func (c *cluster) expectProbes(l layout) (ok bool) {
+	deadline := time.Now().Add(recoveryTime)
+	for _, shard := range l.status.Shards {
+		text, err := c.command(c.running()[0], "GET", keyIn(shard))
+		for ; err != nil && time.Now().Before(deadline); time.Sleep(statusInterval) {
+			text, err = c.command(c.running()[0], "GET", keyIn(shard))
+		}
+		if err != nil {
+			c.journal.fail(fmt.Errorf("shard %d is unavailable: %w", shard.Shard, err))
+			return false
+		}
+		if string(text) != probeValue {
+			c.journal.fail(fmt.Errorf("shard %d has lost an acknowledged write", shard.Shard))
+			return false
+		}
+	}
+	return true
 }

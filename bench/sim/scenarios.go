@@ -196,6 +196,10 @@ var Scenarios = []*Scenario{
 		faults: []fault{crashTwo, onSlowLinks(crashTwo), splitInTwo},
 	},
 	{
+		Name: "crash-during-restart", Nodes: []int{5}, ReplicationFactor: 3, Sync: "everysec",
+		faults: []fault{crashSwitchoverTarget}, workloads: onlyPipelines, clients: 2, faultCount: 1,
+	},
+	{
 		Name: "failovers-with-slow-replica", Nodes: []int{5}, ReplicationFactor: 3,
 		faults: []fault{crashPrimaryAndSuccessor}, faultCount: 2,
 	},

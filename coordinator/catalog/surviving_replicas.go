@@ -31,15 +31,12 @@ func survivingReplicas(sh *shard, promoted *Member, e *troupev1.CatalogRecoverLo
 	return surviving
 }
 
-// holdersAfterSwitchover returns the target's in-sync replicas that hold sh when primary switches it over: primary
-// itself, and its replicas. It returns none if primary is about to stop. It omits the replicas of a shard that is still
+// holdersAfterSwitchover returns the target's in-sync replicas that hold sh when primary switches it over: its
+// replicas, and primary itself unless it is about to stop. It omits the replicas of a shard that is still
 // under-replicated, because they may not have caught up with its previous change of primary.
 func holdersAfterSwitchover(sh *shard, primary, target *Member) (holders incarnationSet) {
-	if primary.Restarting {
-		return holders
-	}
 	for i, replica := range target.InSync {
-		if replica.IncarnationID == primary.IncarnationID ||
+		if replica.IncarnationID == primary.IncarnationID && !primary.Restarting ||
 			!sh.UnderReplicated && slices.Contains(primary.InSync[:], replica) {
 			holders[i] = replica.IncarnationID
 		}

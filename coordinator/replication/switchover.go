@@ -3,6 +3,7 @@ package replication
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"time"
 
@@ -43,9 +44,9 @@ type switchoverRequest struct {
 	done      chan error
 }
 
-// Switchover makes an in-sync replica the primary of the given shards. member selects the replica, and 0 accepts any
-// that placement.MayHandOff allows. Clients of the shards are blocked only for the switch itself. If temporary is set,
-// this node is restarting gracefully and remains the shards' preferred primary.
+// Switchover makes an in-sync replica the primary of the given shards. member selects the replica, and 0 selects the
+// best that placement.MayHandOff allows. Clients of the shards are blocked only for the switch itself. If temporary is
+// set, this node is restarting gracefully and remains the shards' preferred primary.
 //
 // If ctx is done first, the outcome is unknown, and the shards may stay sealed until the catalog has decided it.
 func (mgr *Manager) Switchover(ctx context.Context, member topology.MemberNumber, shards []int, temporary bool) error {
@@ -68,22 +69,22 @@ func (mgr *Manager) startSwitchover(
 ) (done <-chan error, err error) {
 	topo := mgr.opts.Topology.Load()
 	mgr.mu.Lock()
-	var to *remoteReplica
+	candidates := map[*topology.Member]*remoteReplica{}
 	self := topo.LocalMember()
 	for id, replica := range mgr.remote {
 		m := topo.Member(id.Member)
 		if !replica.inState(stateInSync) || self == nil || m == nil || m.State != topology.Up {
 			continue
 		}
-		if member == id.Member ||
-			member == 0 && placement.MayHandOff(self, m) && (to == nil || id.Member < to.id.Member) {
-			to = replica
+		if member == id.Member || member == 0 && placement.MayHandOff(self, m) {
+			candidates[m] = replica
 		}
 	}
 	mgr.mu.Unlock()
-	if to == nil {
+	if len(candidates) == 0 {
 		return nil, errNoReplica
 	}
+	to := candidates[placement.SwitchoverTarget(topo.InSyncReplicas(topo.Self), slices.Collect(maps.Keys(candidates)))]
 	req := switchoverRequest{ctx, shards, temporary, make(chan error, 1)}
 	select {
 	case to.switchovers <- req:
