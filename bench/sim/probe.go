@@ -12,6 +12,7 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/client"
 	"github.com/troupedb/troupe/gateway/control"
+	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/slot"
 )
 
@@ -43,6 +44,25 @@ func (c conn) do(args ...string) (client.Value, error) {
 		err = errors.New(string(v.Text))
 	}
 	return v, err
+}
+
+// pipeline sends commands in one write and reads their replies. Only a failure of the connection is an error.
+func (c conn) pipeline(commands ...[]string) error {
+	if c.dialErr != nil {
+		return c.dialErr
+	}
+	var w reply.Writer
+	for _, command := range commands {
+		w.Array(len(command))
+		for _, arg := range command {
+			w.BulkString(arg)
+		}
+	}
+	err := c.client.SendRaw(w.Buf)
+	for i := 0; i < len(commands) && err == nil; i++ {
+		_, err = c.client.Read(commandTimeout)
+	}
+	return err
 }
 
 func (c conn) close() {

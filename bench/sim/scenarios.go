@@ -213,6 +213,10 @@ var Scenarios = []*Scenario{
 	},
 	{Name: "blackouts", Nodes: []int{3}, ReplicationFactor: 2, Sync: "everysec", faults: []fault{blackout}},
 	{
+		Name: "pipelines-in-blackouts", Nodes: []int{3}, ReplicationFactor: 2, Sync: "everysec",
+		faults: []fault{blackoutDuringPipelines}, workloads: onlyPipelines, clients: 2, faultCount: 1,
+	},
+	{
 		Name: "blackouts-after-failovers", Nodes: []int{3, 4}, ReplicationFactor: 2, Sync: "everysec",
 		faults: []fault{blackoutAfterFailover}, clients: 16, faultCount: 1,
 	},

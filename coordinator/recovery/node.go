@@ -63,9 +63,9 @@ type Node struct {
 	waiting atomic.Int32 // the number of AwaitNewPoint calls in progress
 
 	mu         sync.Mutex
-	maxStarted uint64            // upper bound on the number of any recovery point that is already in progress
-	round      uint64            // the round for which output is held back
-	outputHold *changelog.Reader // a log reader that never commits, or nil if no output is held back
+	maxStarted uint64          // upper bound on the number of any recovery point that is already in progress
+	round      uint64          // the round for which output is held back
+	outputHold *changelog.Hold // nil if no output is held back
 }
 
 var (
@@ -94,13 +94,11 @@ func (n *Node) Handle(ctx context.Context, r Request) (Response, error) {
 		return Response{Position: n.Log.Last(), Waiting: n.waiting.Load() > 0}, nil
 	}
 	if n.outputHold != nil {
-		n.outputHold.Close()
+		n.outputHold.Release()
 	}
-	// Adding a reader also flushes the pending records to the other readers, so a frame on disk ends exactly at this
-	// position.
-	n.round, n.outputHold = r.Round, n.Log.AddReader(func(*changelog.Reader, []byte, uint64) {})
+	n.round, n.outputHold = r.Round, n.Log.Hold()
 	time.AfterFunc(min(r.Hold, maxHold), func() { n.release(r.Round) })
-	return Response{Position: n.outputHold.From()}, nil
+	return Response{Position: n.outputHold.Position()}, nil
 }
 
 // release releases the output that was held back for a round. It returns false if the hold has already ended.
@@ -110,7 +108,7 @@ func (n *Node) release(round uint64) bool {
 	if n.outputHold == nil || n.round != round {
 		return false
 	}
-	n.outputHold.Close()
+	n.outputHold.Release()
 	n.outputHold = nil
 	return true
 }

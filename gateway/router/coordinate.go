@@ -74,6 +74,9 @@ func (rt *Router) startHeldCall(c *heldCommand) bool {
 		rt.fail(c.ticket, admission.ErrFenced)
 		return true
 	}
+	if rt.awaitsRecoveryPoint(call.Cmd) {
+		return false
+	}
 	if rt.canChain(call) {
 		rt.chain(call, c.ticket)
 		return true

@@ -54,8 +54,8 @@ func (rt *Router) forward(primary topology.MemberNumber, c keyCommand) {
 	ticket := rt.begin(rt.client.CurrentCommand(), rt.topology())
 	a := rt.accessOf(c.cmd, c.args, c.slot)
 	v := rt.wave.admit(&a)
-	if v == mustWait || a.path != path(primary) || rt.topo.LacksCommand(primary, c.cmd.Number) ||
-		!rt.sendKeyCommand(&c, &a, v, ticket) {
+	if v == mustWait || a.path != path(primary) || rt.awaitsRecoveryPoint(c.cmd) ||
+		rt.topo.LacksCommand(primary, c.cmd.Number) || !rt.sendKeyCommand(&c, &a, v, ticket) {
 		rt.holdKeyCommand(c, ticket)
 	}
 }
@@ -231,7 +231,7 @@ func (rt *Router) startHeldKeyCommand(c *keyCommand, ticket uint64) bool {
 	c.slot = slot.In(rt.topo.Slots, c.args[c.cmd.KeyPos]) // The key patterns may have changed.
 	a := rt.accessOf(c.cmd, c.args, c.slot)
 	v := rt.wave.admit(&a)
-	if v == mustWait {
+	if v == mustWait || a.path != unordered && rt.awaitsRecoveryPoint(c.cmd) {
 		return false
 	}
 	reason, started := rt.route(c, &a, v, ticket)

@@ -3,6 +3,7 @@ package router
 import (
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/shard/command"
 )
 
 // This file decides which commands of a pipeline may be in flight together. A command depends on an earlier one if:
@@ -17,6 +18,14 @@ import (
 // Invariant: a command takes effect after all commands on which it depends. Therefore it starts only if each of those
 // has completed, or has been sent over the same peer connection. In the second case the command follows them: it is
 // marked as ordered, and the other node returns it unexecuted unless they have run (see peer/burst.go).
+
+// awaitsRecoveryPoint reports whether a command must not be sent to other nodes yet. While this node holds its output
+// for a recovery point, its new writes lie after that point. A write that depends on one of them could still reach
+// another node before that node's position, and a rollback would then keep only the later write. Commands that have run
+// inline are not recorded in the wave, so every write is taken to be dependent.
+func (rt *Router) awaitsRecoveryPoint(cmd *command.Info) bool {
+	return rt.env.Log.HoldsRecords() && !cmd.CannotWrite()
+}
 
 // path is the way by which a command reaches its keys. A positive value is the number of the node to which the command
 // is sent whole. For a set of commands, it is the path that all of them share.

@@ -1,6 +1,8 @@
 package router
 
 import (
+	"time"
+
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator"
 	"github.com/troupedb/troupe/coordinator/saga"
@@ -214,7 +216,7 @@ func (rt *Router) RunCall(call *saga.Call, replyToClient bool) Outcome {
 	case rt.loop.fenced:
 		call.Out.Error(admission.ErrFenced)
 		return Completed
-	case pipelined && rt.canChain(call):
+	case pipelined && rt.canChain(call) && !rt.awaitsRecoveryPoint(call.Cmd):
 		rt.node.Stats.CoordinatedSagas.Add(1)
 		rt.chain(call, rt.begin(call.Cmd, rt.topo))
 		return InFlight
@@ -227,6 +229,9 @@ func (rt *Router) RunCall(call *saga.Call, replyToClient bool) Outcome {
 	topo := rt.topology()
 	a := rt.accessOfCall(topo, call)
 	v := rt.wave.admit(&a)
+	if rt.awaitsRecoveryPoint(call.Cmd) {
+		v = mustWait
+	}
 	if pipelined && v != mustWait && a.path == unordered && !a.remote && rt.runInline(call) {
 		return Completed
 	}
@@ -247,7 +252,14 @@ func (rt *Router) RunCall(call *saga.Call, replyToClient bool) Outcome {
 // When the reply is in call.Out or the call has blocked, done runs on the event loop, unless the connection has closed.
 func (rt *Router) Submit(call *saga.Call, done func()) {
 	call.Post = rt.poster.PostAlways
-	rt.conn.Pause()
+	if rt.conn.Pause(); rt.awaitsRecoveryPoint(call.Cmd) {
+		retry := func() {
+			call.Now = rt.loop.Now()
+			rt.Submit(call, done)
+		}
+		time.AfterFunc(minRetryDelay, func() { rt.poster.PostIfOpen(retry) })
+		return
+	}
 	var loop coordinator.Driver
 	if call.Block != nil && rt.loop.peers != nil && rt.env.LoopSafe(call) {
 		loop = (*driver)(rt)

@@ -37,7 +37,9 @@ type Log struct {
 	leaseUntil atomic.Int64 // the end of the read lease on leaseClock, or 0
 	leaseClock atomic.Pointer[clock.Clock]
 
-	_ [8]byte // padding, so that loads of the fields above do not contend with appends
+	// heldFrom is a lower bound on the positions that a Hold holds, or 0. It completes the cache line, so that loads of
+	// the fields above do not contend with appends.
+	heldFrom atomic.Uint64
 
 	// mu guards the fields in this group, which buffer records until they are flushed.
 	mu            sync.Mutex
