@@ -94,3 +94,30 @@ func (c *cluster) checkRacingWrites(writes []racingWrite) {
 func stallCatalogWatcher(c *cluster) {
 	c.stall(c.shuffled()[0], CatalogWatcher, c.between(0, 1500*time.Millisecond))
 }
+
+// blackoutAfterPatternChange renames a durable key to make way for a pattern, adds the pattern and renames the key
+// back.
+// Then all machines lose power. The key must survive under one of its names.
+func blackoutAfterPatternChange(c *cluster) {
+	const name, parked = "racing:1:kept", "parked"
+	via := c.shuffled()[0]
+	c.insist(via, "SET", name, probeValue)
+	if _, ok := c.layoutAtRecoveryPoint(); !ok {
+		return
+	}
+	c.insist(via, "RENAME", name, parked)
+	c.togglePattern(via, c.insist)
+	c.insist(via, "RENAME", parked, name)
+	if c.cutAllPower(); !c.settle() {
+		return
+	}
+	c.retry("the key to be readable", func() error {
+		conn := c.connect(via)
+		defer conn.close()
+		found, err := conn.do("EXISTS", name, parked)
+		if err == nil && string(found.Text) != "1" {
+			c.journal.fail(fmt.Errorf("after the rollback, the key exists under %s of its two names", found.Text))
+		}
+		return err
+	})
+}

@@ -399,6 +399,10 @@ var Scenarios = []*Scenario{
 		Name: "key-pattern-changes-and-crashes", Nodes: []int{3}, ReplicationFactor: 2, Sync: "always", faultCount: 2,
 		faults: []fault{changePatternAnd(anyOf(crashOne, crashAll, gracefulRestart, isolate, pause))},
 	},
+	{
+		Name: "blackout-after-key-pattern", Nodes: []int{3}, ReplicationFactor: 2, Sync: "everysec",
+		faults: []fault{blackoutAfterPatternChange}, workloads: onlyPipelines, clients: 2, faultCount: 1,
+	},
 	{Name: "partitions-in-turn", Nodes: []int{3}, ReplicationFactor: 1, faults: []fault{isolateInTurn}},
 	// A coordinator crashes while its participants are prepared.
 	{Name: "coordinator-crashes", Nodes: []int{3}, ReplicationFactor: 2, faults: []fault{crashWithVotesInFlight}},

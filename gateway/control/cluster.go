@@ -99,6 +99,8 @@ type KeyPatternStore interface {
 	// AdvanceKeyPatterns installs the next version of the key patterns. It returns false if another version came first,
 	// or if next commits a change and the topology's LayoutVersion is no longer layout.
 	AdvanceKeyPatterns(ctx context.Context, next *topology.KeyPatterns, layout uint64) (advanced bool, err error)
+	// FlushDisks waits until all earlier changes are durable on every running node that has a disk.
+	FlushDisks(ctx context.Context) error
 }
 
 // ScriptStore is implemented by a Cluster that stores scripts, so that they outlive the nodes that have cached them.

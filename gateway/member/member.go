@@ -122,6 +122,12 @@ func (m *Member) SwapFunctions(ctx context.Context, prev, next *script.Functions
 	return m.opts.Functions.SwapFunctions(ctx, prev, next)
 }
 
+// FlushDisks implements control.KeyPatternStore.
+func (m *Member) FlushDisks(ctx context.Context) error {
+	_, err := recovery.Flush(ctx, cluster.RecoveryPoints{Cluster: m.Cluster}, m.srv.Topology.Load())
+	return err
+}
+
 // Flusher implements control.FlusherSource.
 func (m *Member) Flusher() *recovery.Flusher { return m.opts.Recovery.Flusher() }
 

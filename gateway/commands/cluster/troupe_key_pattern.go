@@ -78,6 +78,8 @@ const (
 		"shards or key patterns changed at the same time"
 	errPatternTimeout reply.Error = "TRYAGAIN the key pattern was not changed, because the search for matching keys " +
 		"did not finish in time: see `troupe cluster status`"
+	errPatternNotDurable reply.Error = "TRYAGAIN the key pattern was not changed, because a node could not sync " +
+		"its disk: see `troupe cluster status`"
 )
 
 // patternChange adds or removes one key pattern. docs/internals/key-patterns.md describes the protocol.
@@ -109,6 +111,9 @@ func (c *patternChange) run(ctx context.Context) error {
 	}
 	layout := c.srv.Topology.Load().LayoutVersion()
 	if err = c.search(ctx, changing); err == nil {
+		err = c.awaitDurable(ctx)
+	}
+	if err == nil {
 		err = c.advance(ctx, changing.Commit(), layout)
 	}
 	if err != nil {
@@ -116,6 +121,15 @@ func (c *patternChange) run(ctx context.Context) error {
 		_ = c.advance(ctx, changing.Abort(), 0)
 	}
 	return err
+}
+
+// awaitDurable waits until no power failure can undo the writes that have removed the matching keys. The patterns are
+// not rolled back with the data, so a key that came back would be discarded, even if it had only been renamed.
+func (c *patternChange) awaitDurable(ctx context.Context) error {
+	if c.store.FlushDisks(ctx) != nil {
+		return errPatternNotDurable
+	}
+	return nil
 }
 
 // advance installs the next version of the key patterns in the catalog, and waits until this node has it.
