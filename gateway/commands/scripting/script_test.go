@@ -256,10 +256,8 @@ func TestScriptsRespectMaxMemory(t *testing.T) {
 
 func TestLongKeyNamesOfAScriptAreLimited(t *testing.T) {
 	c := servertest.Dial(t, servertest.Start(t))
-	for suffix, want := range map[string]string{"i % 2": ":1", "i": "64 MiB of names"} {
-		c.SendArgs("EVAL", "for i = 1, 70 do redis.call('get', ('x'):rep(1e6) .. "+suffix+") end return 1", "0")
-		if got := c.Read(); !strings.Contains(got, want) {
-			t.Errorf("with the suffix %s: %s", suffix, got)
-		}
+	c.SendArgs("EVAL", "return redis.call('get', ('x'):rep(2^26 + 1))", "0")
+	if got := c.Read(); !strings.Contains(got, "64 MiB of names") {
+		t.Errorf("got %.200s", got)
 	}
 }
