@@ -1,8 +1,8 @@
 package conformance
 
-// luaErrorRules generate programs that fail on purpose, in order to compare the messages: their wording, the variable
-// that they name and their line number. No production converts a table or function to a string, or uses one as a key of
-// a table that is shown, because the result would depend on an address.
+// luaErrorRules is a grammar of programs that fail on purpose, so that the test can compare the wording, the variable
+// name and the line number of each error. The programs never convert a table or function to a string, and never show a
+// table that has one as a key, because the result would depend on an address.
 var luaErrorRules = map[string]string{
 	"errorprogram": `<fixture> return <attempt>, <attempt>, <attempt>`,
 	"uncaught":     `<fixture> <locals> <fault>`,

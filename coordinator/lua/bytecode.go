@@ -130,7 +130,7 @@ type Local struct {
 	Start, End int32
 }
 
-// Operand says where the value in a register came from, for the error messages of the instruction at PC.
+// Operand names the variable that the instruction at PC reads from Register. Error messages quote the name.
 type Operand struct {
 	Name     string
 	PC       int32

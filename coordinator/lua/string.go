@@ -16,8 +16,8 @@ const (
 // Constant returns s as a value that is ready for fast use as a table key. Like String, it shares the memory of s.
 func Constant(s string) Value { return String(s).withHash(hashString(s)) }
 
-// hashString is the hash function of Lua 5.1, applied to every byte of the string. Stock Lua skips some bytes of
-// strings that are longer than 31 bytes, but the builds that data stores embed do not.
+// hashString is the string hash of Lua 5.1. Stock Lua skips some bytes of strings that are longer than 31 bytes. This
+// function reads every byte, as the copy of Lua in Redis does, because the hash determines the order of pairs.
 func hashString(s string) uint32 {
 	h := uint32(len(s))
 	for i := len(s) - 1; i >= 0; i-- {

@@ -231,7 +231,7 @@ func (h *Heap) insert(t *Table, key Value) *Value {
 	return h.placeInNode(t, key)
 }
 
-// placeInNode gives a node to a new key and returns the location of its value, or nil if the nodes are full.
+// placeInNode inserts a new key into the hash part and returns the location of its value, or nil if that part is full.
 func (h *Heap) placeInNode(t *Table, key Value) *Value {
 	at := int(key.hash()) & (len(t.nodes) - 1)
 	if !key.IsString() {

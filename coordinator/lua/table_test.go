@@ -14,7 +14,7 @@ func newHeap() *Heap {
 	return h
 }
 
-// modelKey returns a Go value that equals another one exactly if the two keys are equal in Lua.
+// modelKey converts a Lua key to a key of a Go map, so that keys that are equal in Lua are also equal in Go.
 func modelKey(key Value) any {
 	switch key.Type() {
 	case TypeNumber:

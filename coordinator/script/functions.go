@@ -43,7 +43,7 @@ func (e *Engine) ReadLibraries(sources []string) (*Functions, error) {
 }
 
 // RestoreLibraries reads the libraries in a client's FUNCTION RESTORE payload. Unlike in ReadLibraries, the libraries
-// share one instruction budget and one limit on the size of their function names and descriptions.
+// share one budget of steps and one limit on the size of their function names and descriptions.
 func (e *Engine) RestoreLibraries(sources []string) (*Functions, error) {
 	return e.readLibraries(sources, restoreSteps, maxRestoredNames)
 }

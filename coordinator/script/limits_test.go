@@ -138,3 +138,23 @@ func TestEncodingDoesNotNest(t *testing.T) {
 		t.Errorf("got %q", got)
 	}
 }
+
+// TestRecursionLimits pins the two limits that differ from Redis's, which the differential cases can only bound.
+func TestRecursionLimits(t *testing.T) {
+	for body, want := range map[string]string{
+		"local n = 0 xpcall(error, function() n = n + 1 error('h') end) return n":            ":198\r\n",
+		"local n = 0 local function f() n = n + 1 f() end pcall(coroutine.wrap(f)) return n": ":20000\r\n",
+	} {
+		if got := eval(t, New(Options{}), body, Request{}); got != want {
+			t.Errorf("%s: got %q, want %q", body, got, want)
+		}
+	}
+}
+
+func TestDebuggerRefusesLargeScripts(t *testing.T) {
+	var out reply.Writer
+	req := Request{Body: []byte(strings.Repeat("\n", maxDebuggedBytes+1))}
+	if err := New(Options{}).Debug(&req, nil, &Log{}, &out); err != nil || !strings.Contains(string(out.Buf), "KiB") {
+		t.Errorf("got %q and %v", out.Buf, err)
+	}
+}

@@ -12,8 +12,8 @@ const (
 	capturePosition = -2
 )
 
-// matcher matches one Lua pattern against one subject. Each step counts as an instruction of the script, so the
-// instruction budget stops patterns that backtrack excessively.
+// matcher matches one Lua pattern against one subject. Each step counts toward the run's budget of steps, which
+// therefore stops patterns that backtrack excessively.
 type matcher struct {
 	s        *lua.State
 	src, pat string
