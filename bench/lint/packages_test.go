@@ -32,6 +32,7 @@ var purePackages = []string{
 	"coordinator/consensus",
 	"coordinator/dispatch",
 	"coordinator/failover",
+	"coordinator/join",
 	"coordinator/lua",
 	"coordinator/lua/codec",
 	"coordinator/lua/codegen",

@@ -141,7 +141,7 @@ func (c *Cluster) start(ctx context.Context, cancel context.CancelCauseFunc) (er
 	}
 	c.sealer.start()
 	c.handleMessages()
-	c.joiner.previous.exclusiveSince = time.Now()
+	c.joiner.previous.exclusiveSince = c.opts.leaseNow() + 1 // Round up to the next millisecond.
 	if err := c.raft.resume(ctx); err != nil {
 		return err
 	}
@@ -241,4 +241,12 @@ func (c *Cluster) Stop() {
 	if err := errors.Join(errs...); err != nil {
 		c.opts.Logger.Warn("cluster shutdown failed", "error", err)
 	}
+}
+
+// await is like store.Await, but also returns errStopped once the node is stopping.
+func (c *Cluster) await(ctx context.Context, done func() bool) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	defer context.AfterFunc(c.tasks.ctx, func() { cancel(errStopped) })()
+	return c.store.Await(ctx, done)
 }

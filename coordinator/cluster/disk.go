@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -109,18 +108,16 @@ func (ld *localData) diskMissingError(otherMember string) error {
 		ld.opts.Dir, ld.store.shardCount(), ld.opts.Name, otherMember)
 }
 
-var errRollback = errors.New("cannot roll this node's data back to the last recovery point after a cluster-wide " +
-	"power failure")
-
-// handleJoinResult returns the error, if any, for the result of this node's join. On catalog.RollbackRequired it
-// rolls the logs back first, so the caller can retry.
-func (ld *localData) handleJoinResult(r catalog.Result) error {
-	if r.Refused == catalog.RollbackRequired && ld.opts.Disk != nil && ld.self.hooks.Load() == nil {
-		ld.opts.Logger.Warn("cluster-wide power failure: rolling back to the last recovery point to keep " +
-			"transactions atomic")
-		if err := ld.opts.Disk.RollBack(r.Limits); err != nil {
-			return fmt.Errorf("%w: %w", errRollback, err)
-		}
+// rollBack rolls the logs on the node's disk back after a cluster-wide power failure.
+func (ld *localData) rollBack(limits []catalog.LogPosition) error {
+	if ld.opts.Disk == nil {
+		return fmt.Errorf("the cluster refused this node: %w", catalog.RollbackRequired)
 	}
-	return r.Err()
+	ld.opts.Logger.Warn("cluster-wide power failure: rolling back to the last recovery point to keep " +
+		"transactions atomic")
+	if err := ld.opts.Disk.RollBack(limits); err != nil {
+		return fmt.Errorf("cannot roll this node's data back to the last recovery point after a cluster-wide power "+
+			"failure: %w", err)
+	}
+	return nil
 }

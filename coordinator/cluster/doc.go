@@ -3,8 +3,8 @@
 // or down, changes the voters and starts shard moves. The rest of the node sees the cluster as a series of topology
 // snapshots, delivered through Hooks.
 //
-// The decisions are made by the pure state machines in packages catalog, consensus and failover. Cluster drives them
-// through these components:
+// The decisions are made by the pure state machines in packages catalog, consensus, failover and join. Cluster drives
+// them through these components:
 //
 //   - store holds the catalog state, and raftGroup runs the Raft instance that updates it.
 //   - network owns the control port and gossip.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"time"
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/catalog"
@@ -51,10 +50,9 @@ func (c *Cluster) beginRestart(
 	ctx, cancel := context.WithCancelCause(parent)
 	defer cancel(nil)
 	c.tasks.start(func() {
-		for ctx.Err() == nil && !c.IsLastMember(needsDisk) {
-			time.Sleep(fastPollInterval)
+		if c.await(ctx, func() bool { return c.IsLastMember(needsDisk) }) == nil {
+			cancel(ErrNoMemberRemains)
 		}
-		cancel(ErrNoMemberRemains)
 	})
 	m, ok := c.store.selfMember()
 	if !ok || m.Incarnation != c.self.incarnation {
@@ -66,16 +64,7 @@ func (c *Cluster) beginRestart(
 	}
 	// Also wait for the entry to be applied locally, so that the handoff includes shards that failed over to this node
 	// before the entry.
-	for c.raft.neededForQuorum() || c.store.topology().Epoch < r.Epoch {
-		select {
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		case <-c.tasks.ctx.Done():
-			return errStopped
-		case <-time.After(fastPollInterval):
-		}
-	}
-	return nil
+	return c.await(ctx, func() bool { return !c.raft.neededForQuorum() && c.store.epoch() >= r.Epoch })
 }
 
 // IsLastMember reports whether no other live member accepts shards. If needsDisk is set, it counts only the members

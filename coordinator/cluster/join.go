@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,15 +14,11 @@ import (
 
 	"github.com/troupedb/troupe/actors/membership"
 	"github.com/troupedb/troupe/coordinator/catalog"
+	"github.com/troupedb/troupe/coordinator/join"
 )
 
-// joinRetryInterval is how long a node whose join was accepted waits to receive the catalog before it retries.
+// joinRetryInterval is the minimum time between two attempts of a running node to rejoin.
 const joinRetryInterval = 3 * time.Second
-
-// clusterGoneTimeout is how long a joining node waits to see a member before it gives up on the cluster. It applies
-// only if the node has none of that cluster's data. It exceeds the time for which gossip may mistake a busy node for a
-// failed one.
-const clusterGoneTimeout = 5 * time.Second
 
 // errClusterGone means that no live node belongs to the cluster that this node was joining, or that a recovery has
 // replaced that cluster with a new one.
@@ -82,106 +79,127 @@ func (j *joiner) joinOrBootstrap(ctx, searchCtx context.Context) error {
 // register adds this node to the catalog, and waits until the local catalog state includes the node. It returns
 // errClusterGone if the cluster no longer exists, in which case the node is free to join another.
 func (j *joiner) register(ctx context.Context, bootstrap bool) error {
-	var acceptedAt time.Time
-	memberSeenAt := time.Now() // when a member of the cluster was last seen
+	machine := join.New(j.previous.exclusiveSince, j.opts.leaseNow())
+	if bootstrap {
+		machine = join.NewBootstrap()
+	}
 	for {
-		if j.net.recoveredClusterNode() != nil {
-			j.opts.Logger.Warn("cluster was recovered while this node was down, joining the recovered cluster")
-			return errClusterGone
+		changed := j.store.nextChange()
+		step := machine.Observe(j.observe(), j.opts.leaseNow())
+		if _, ok := step.(join.Request); ok {
+			r, err := j.request(ctx, bootstrap, j.opts.PasswordHash)
+			step = machine.OnResponse(r, err, j.opts.leaseNow())
 		}
-		if _, hasCluster := j.net.aliveNodes(); hasCluster || bootstrap {
-			memberSeenAt = time.Now()
-		} else if id, _ := j.store.cluster(); id == "" && time.Since(memberSeenAt) > clusterGoneTimeout &&
-			!j.data.isOrphan() {
-			return errClusterGone
-		}
-		if m, ok := j.store.selfMember(); ok && m.Incarnation == j.self.incarnation {
+		var err error
+		switch step := step.(type) {
+		case join.Wait:
+			j.progress(j.describeWait(step, bootstrap, machine.Accepted()))
+			err = j.wait(ctx, changed, step.Until)
+		case join.RollBack:
+			err = j.data.rollBack(step.Limits)
+		case join.MoveAside:
+			err = j.moveDataAside()
+		case join.Joined:
 			return nil
-		}
-		progress := "join accepted: waiting to receive the catalog"
-		if bootstrap {
-			progress = "bootstrapping cluster " + j.opts.Cluster
-		}
-		if acceptedAt.IsZero() || time.Since(acceptedAt) > joinRetryInterval {
-			var refusal catalog.Refusal
-			switch err := j.tryRegister(ctx, bootstrap, j.opts.PasswordHash); {
-			case err == nil:
-				acceptedAt = time.Now()
-			case errors.Is(err, catalog.NameTaken):
-				return j.nameRefusedError(ctx)
-			case errors.Is(err, catalog.DataAbandoned):
-				if err := j.moveDataAside(); err != nil {
-					return err
-				}
-				continue
-			case errors.Is(err, errRollback):
-				return err
-			case errors.Is(err, catalog.RollbackRequired):
-				continue
-			case errors.Is(err, catalog.AwaitingPeers):
-				progress = "no other node is up: waiting to learn whether the whole cluster has lost power"
-			case errors.Is(err, catalog.DiskMissing):
-				return j.data.diskMissingError(j.net.otherMemberFlags())
-			case errors.Is(err, catalog.PreviousMayServe):
-				progress = "this node's previous process is unresponsive but may still be serving: waiting for its " +
-					"lease to expire"
-			case errors.Is(err, catalog.FailoverPending):
-				progress = "waiting for this node's previous shards to fail over to a replica"
-			case errors.As(err, &refusal) && refusal != catalog.NoCluster:
-				return fmt.Errorf("the cluster refused this node: %w", refusal)
-			case !bootstrap:
-				progress = j.joinProgress(err)
+		case join.StartOver:
+			if j.net.recoveredClusterNode() != nil {
+				j.opts.Logger.Warn("cluster was recovered while this node was down, joining the recovered cluster")
 			}
+			return errClusterGone
+		case join.Fail:
+			return j.refusalError(ctx, step.Refusal)
 		}
-		j.progress(progress)
-		r := j.raft.runner()
-		select {
-		case <-ctx.Done():
-			return fmt.Errorf("join cluster: %w", ctx.Err())
-		case <-r.Done():
-			if j.raft.successor(r) == r {
-				return fmt.Errorf("catalog stopped: %w", r.Err())
-			}
-		case <-time.After(pollInterval):
+		if err != nil {
+			return err
 		}
 	}
 }
 
+// observe returns what this node knows about the cluster.
+func (j *joiner) observe() join.Observation {
+	id, _ := j.store.cluster()
+	self, isMember := j.store.selfMember()
+	_, memberAlive := j.net.aliveNodes()
+	return join.Observation{
+		Epoch: j.store.epoch(), Leader: j.store.raftStatus().Leader,
+		Listed: isMember && self.Incarnation == j.self.incarnation, MemberAlive: memberAlive,
+		HasData: id != "" || j.data.isOrphan(), Replaced: j.net.recoveredClusterNode() != nil,
+	}
+}
+
+// wait returns when changed is closed or the lease clock reaches until. It fails if the node can no longer join.
+func (j *joiner) wait(ctx context.Context, changed <-chan struct{}, until int64) error {
+	select {
+	case <-changed:
+	case <-time.After(time.Duration(until-j.opts.leaseNow()) * time.Millisecond):
+	case <-ctx.Done():
+	}
+	if err := ctx.Err(); err != nil {
+		return fmt.Errorf("join cluster: %w", err)
+	}
+	return j.raft.stopped()
+}
+
+// describeWait tells the operator what the node is waiting for. It returns "" before the first request.
+func (j *joiner) describeWait(w join.Wait, bootstrap, accepted bool) string {
+	switch {
+	case bootstrap:
+		return "bootstrapping cluster " + j.opts.Cluster
+	case accepted:
+		return "join accepted: waiting to receive the catalog"
+	case w.Cause == nil:
+		return ""
+	case errors.Is(w.Cause, catalog.AwaitingPeers):
+		return "no other node is up: waiting to learn whether the whole cluster has lost power"
+	case errors.Is(w.Cause, catalog.PreviousMayServe):
+		return "this node's previous process is unresponsive but may still be serving: waiting for its lease to expire"
+	case errors.Is(w.Cause, catalog.FailoverPending):
+		return "waiting for this node's previous shards to fail over to a replica"
+	}
+	return j.joinProgress(w.Cause)
+}
+
+// refusalError explains a refusal that ends the node's start.
+func (j *joiner) refusalError(ctx context.Context, refusal catalog.Refusal) error {
+	switch refusal {
+	case catalog.NameTaken:
+		return j.nameRefusedError(ctx)
+	case catalog.DiskMissing:
+		return j.data.diskMissingError(j.net.otherMemberFlags())
+	}
+	return fmt.Errorf("the cluster refused this node: %w", refusal)
+}
+
 var errNoMemberReachable = errors.New("no member is reachable")
 
-// tryRegister makes one attempt to bootstrap or join. The leader checks passwordHash unless it is empty.
-func (j *joiner) tryRegister(ctx context.Context, bootstrap bool, passwordHash string) error {
+// request makes one attempt to bootstrap or join. The leader checks passwordHash unless it is empty. A refusal is part
+// of the result, and not an error.
+func (j *joiner) request(ctx context.Context, bootstrap bool, passwordHash string) (catalog.Result, error) {
 	at := j.opts.Clock.UnixMilli()
 	ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
 	defer cancel()
 	if bootstrap {
 		if j.net.clusterID() != "" {
-			return nil // An earlier attempt has succeeded.
+			return catalog.Result{}, nil // An earlier attempt has succeeded.
 		}
 		initialSettings := j.opts.initialSettings()
 		e := catalog.NewBootstrap(newID(), j.opts.Cluster, j.opts.Slots, j.net.selfMember(), at, initialSettings...)
 		if j.opts.Disk != nil {
 			j.opts.Disk.RestartInfo().AddTo(e)
 		}
-		r, err := j.proposer.proposeLocally(ctx, e)
-		return errors.Join(err, r.Err())
+		return j.proposer.proposeLocally(ctx, e)
 	}
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-time.After(time.Until(j.previous.exclusiveSince.Add(catalog.MinRestartTime * time.Millisecond))):
-	}
-	join := catalog.NewJoin(j.net.selfMember(), j.data.previousKeys, at)
-	join.GetJoin().PasswordHash = []byte(passwordHash)
-	join.GetJoin().Ended = j.endedIncarnation()
+	entry := catalog.NewJoin(j.net.selfMember(), j.data.previousKeys, at)
+	entry.GetJoin().PasswordHash = []byte(passwordHash)
+	entry.GetJoin().Ended = j.endedIncarnation()
 	// A node that is already serving was admitted when it started.
-	join.GetJoin().AllowEphemeral = j.opts.AllowEphemeral || j.self.hooks.Load() != nil
-	catalog.AddStoredShards(join, j.data.storedShards())
+	entry.GetJoin().AllowEphemeral = j.opts.AllowEphemeral || j.self.hooks.Load() != nil
+	catalog.AddStoredShards(entry, j.data.storedShards())
 	if j.opts.Disk != nil {
-		j.opts.Disk.RestartInfo().AddTo(join)
+		j.opts.Disk.RestartInfo().AddTo(entry)
 	}
-	if r, err := j.proposer.proposeOnce(ctx, join); err == nil {
-		return j.data.handleJoinResult(r)
+	if r, err := j.proposer.proposeOnce(ctx, entry); err == nil {
+		return r, nil
 	}
 	lastErr := errNoMemberReachable
 	members := j.net.gossip.Members()
@@ -197,13 +215,13 @@ func (j *joiner) tryRegister(ctx context.Context, bootstrap bool, passwordHash s
 		}
 		clusterID := m.CurrentClusterID()
 		j.net.joining.Store(&clusterID)
-		r, err := j.proposer.proposeAt(ctx, net.JoinHostPort(m.Addr, strconv.Itoa(m.ActorPort)), kindJoin, join)
+		r, err := j.proposer.proposeAt(ctx, net.JoinHostPort(m.Addr, strconv.Itoa(m.ActorPort)), kindJoin, entry)
 		if err == nil {
-			return j.data.handleJoinResult(r)
+			return r, nil
 		}
 		lastErr = err
 	}
-	return lastErr
+	return catalog.Result{}, lastErr
 }
 
 // joinProgress explains why the node is not a member yet.
@@ -249,18 +267,16 @@ func (j *joiner) moveDataAside() error {
 // awaitLease waits until the leader has acknowledged one of this node's heartbeats.
 func (j *joiner) awaitLease(ctx context.Context) error {
 	for {
-		r := j.raft.runner()
 		select {
 		case <-j.lease.granted:
 			return nil
 		case <-ctx.Done():
 			return fmt.Errorf("wait for catalog leader: %w", ctx.Err())
-		case <-r.Done():
-			if j.raft.successor(r) == r {
-				return fmt.Errorf("catalog stopped: %w", r.Err())
-			}
 		case <-time.After(pollInterval):
 			j.progress(j.raft.quorumProgress())
+		}
+		if err := j.raft.stopped(); err != nil {
+			return err
 		}
 	}
 }
@@ -274,7 +290,9 @@ func (j *joiner) rejoin() {
 	if node := j.net.recoveredClusterNode(); node != nil {
 		err = j.recoverer.joinRecoveredCluster(j.tasks.ctx, node)
 	} else {
-		err = j.tryRegister(j.tasks.ctx, false, "")
+		var r catalog.Result
+		r, err = j.request(j.tasks.ctx, false, "")
+		err = cmp.Or(err, r.Err())
 	}
 	switch {
 	case err == nil || j.tasks.ctx.Err() != nil || errors.Is(err, errNoMemberReachable):
@@ -301,11 +319,7 @@ const supersededWait = 2 * time.Second
 // awaitSuperseded reports whether this incarnation has been superseded. It waits up to supersededWait, because a
 // refusal can arrive before the catalog entry that caused it.
 func (j *joiner) awaitSuperseded() bool {
-	deadline := time.Now().Add(supersededWait)
-	for ; !j.store.superseded(j.self.incarnation); time.Sleep(supersededWait / 200) {
-		if j.tasks.ctx.Err() != nil || time.Now().After(deadline) {
-			return false
-		}
-	}
-	return true
+	ctx, cancel := context.WithTimeout(j.tasks.ctx, supersededWait)
+	defer cancel()
+	return j.store.Await(ctx, func() bool { return j.store.superseded(j.self.incarnation) }) == nil
 }

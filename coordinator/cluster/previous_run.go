@@ -3,7 +3,6 @@ package cluster
 import (
 	"encoding/json"
 	"fmt"
-	"time"
 
 	"github.com/troupedb/troupe/coordinator/catalog"
 )
@@ -41,8 +40,8 @@ func (nd *nodeDir) recordIncarnation(incarnation uint64, bootID string) (ended u
 
 // previousRun is what a node knows about its member's previous incarnation.
 type previousRun struct {
-	ended          uint64    // the previous incarnation, if it is known to have ended
-	exclusiveSince time.Time // when this process acquired the directory lock and the control port
+	ended          uint64 // the previous incarnation, if it is known to have ended
+	exclusiveSince int64  // when this process acquired the directory lock and the control port; see leaseNow
 	tenure         catalog.LeaderTenure
 }
 

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -45,8 +46,18 @@ func (g *raftGroup) start(bootstrap bool) error {
 		return fmt.Errorf("start catalog: %w", err)
 	}
 	g.store.initStatus(r.Status())
-	g.current.Store(r)
+	g.install(r)
 	return nil
+}
+
+// install makes r the current runner. Callers of store.Await are woken now, and again when r stops.
+func (g *raftGroup) install(r *runner.Runner) {
+	g.current.Store(r)
+	g.store.wake()
+	go func() {
+		<-r.Done()
+		g.store.wake()
+	}()
 }
 
 // runner returns the node's Raft runner, or nil if it has not been started.
@@ -64,40 +75,40 @@ func (g *raftGroup) status() consensus.Status {
 // replace installs the runner that ForceNewGroup returned.
 func (g *raftGroup) replace(r *runner.Runner) {
 	g.store.setStatus(r.Status())
-	g.current.Store(r)
+	g.install(r)
 }
 
-// successor returns the runner that replaced the stopped runner r, or r itself if there is none. It waits for any
-// recovery in progress, because a recovery replaces the runner.
-func (g *raftGroup) successor(r *runner.Runner) *runner.Runner {
+// stopped returns an error if Raft has stopped for good. It waits for any recovery in progress, because a recovery
+// replaces the runner.
+func (g *raftGroup) stopped() error {
+	r := g.runner()
+	select {
+	case <-r.Done():
+	default:
+		return nil
+	}
 	g.replacing.Lock()
 	defer g.replacing.Unlock()
-	if current := g.runner(); current != nil {
-		return current
+	if current := g.runner(); current != nil && current != r {
+		return nil
 	}
-	return r
+	return fmt.Errorf("catalog stopped: %w", cmp.Or(r.Err(), errStopped))
 }
 
 // watchFailure calls failed if Raft stops with an error before ctx is done.
 func (g *raftGroup) watchFailure(ctx context.Context, failed func(error)) {
-	ticker := g.opts.Clock.NewSharedTicker(failureCheckInterval)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-ticker.C:
+	var failure error
+	hasFailed := func() bool {
+		if r := g.runner(); r != nil {
+			failure = r.Err()
 		}
-		if r := g.runner(); r != nil && r.Err() != nil {
-			g.opts.Logger.Error("catalog stopped: shutting down", "error", r.Err())
-			failed(fmt.Errorf("catalog stopped: %w", r.Err()))
-			return
-		}
+		return failure != nil
+	}
+	if g.store.Await(ctx, hasFailed) == nil {
+		g.opts.Logger.Error("catalog stopped: shutting down", "error", failure)
+		failed(fmt.Errorf("catalog stopped: %w", failure))
 	}
 }
-
-// failureCheckInterval is how often watchFailure polls. It polls because a recovery can replace the runner.
-const failureCheckInterval = 500 * time.Millisecond
 
 // resume starts Raft on an existing log, and returns once the entries known to be committed have been applied. If the
 // log contains no cluster, the node stopped before it became a member, and resume discards the log.

@@ -123,14 +123,9 @@ func (c *Cluster) proposeReplicaChange(
 		if !errors.Is(err, catalog.StaleEpoch) && !errors.Is(err, catalog.StaleIncarnation) {
 			return err
 		}
-		for c.store.epoch() < r.Epoch { // Catch up with the leader before retrying.
-			select {
-			case <-ctx.Done():
-				return context.Cause(ctx)
-			case <-c.tasks.ctx.Done():
-				return errStopped
-			case <-time.After(fastPollInterval):
-			}
+		// Catch up with the leader before retrying.
+		if err := c.await(ctx, func() bool { return c.store.epoch() >= r.Epoch }); err != nil {
+			return err
 		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -75,20 +76,12 @@ func (c *Cluster) proposeAsSelf(
 // awaitStopConfirmations waits until this node has applied the given epoch, and no other member that is up has yet to
 // confirm the stop. It returns the latest topology, even if ctx is done first.
 func (c *Cluster) awaitStopConfirmations(ctx context.Context, epoch uint64) *topology.Topology {
-	for {
-		topo := c.store.topology()
-		pending := topo.Epoch < epoch
-		for i := range topo.Members {
-			m := &topo.Members[i]
-			pending = pending || m.Number != topo.Self && m.Stop == topology.StopOrdered && m.State != topology.Down
-		}
-		if !pending {
-			return topo
-		}
-		select {
-		case <-ctx.Done():
-			return topo
-		case <-time.After(fastPollInterval):
-		}
-	}
+	var topo *topology.Topology
+	_ = c.store.Await(ctx, func() bool {
+		topo = c.store.topology()
+		return topo.Epoch >= epoch && !slices.ContainsFunc(topo.Members, func(m topology.Member) bool {
+			return m.Number != topo.Self && m.Stop == topology.StopOrdered && m.State != topology.Down
+		})
+	})
+	return topo
 }

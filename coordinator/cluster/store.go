@@ -2,8 +2,10 @@ package cluster
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 
 	"github.com/troupedb/troupe/actors/membership"
 	"github.com/troupedb/troupe/actors/topology"
@@ -23,15 +25,16 @@ type store struct {
 	// nextClusterID is the ID of the recovered cluster that this node is switching to. It is cleared when that
 	// cluster's snapshot arrives.
 	nextClusterID string
-	changed       chan struct{} // capacity 1; wakes the catalogWatcher
 	split         chan struct{} // capacity 1; signals that a split has committed
+
+	changed atomic.Pointer[chan struct{}] // see nextChange
 }
 
 func newStore(self string) *store {
 	s := &store{
-		selfID: self, state: catalog.New(), waiters: map[uint64]chan catalog.Result{}, changed: make(chan struct{}, 1),
-		split: make(chan struct{}, 1),
+		selfID: self, state: catalog.New(), waiters: map[uint64]chan catalog.Result{}, split: make(chan struct{}, 1),
 	}
+	s.wake()
 	s.machine = catalog.Machine{State: s.state, Done: s.onApplied}
 	return s
 }
@@ -74,8 +77,34 @@ func (s *store) onApplied(_ uint64, r catalog.Result) {
 	}
 }
 
-// wake signals the catalogWatcher.
-func (s *store) wake() { notify(s.changed) }
+// wake announces a change of the catalog, of Raft's status or of gossip. The caller may hold s.mu.
+func (s *store) wake() {
+	next := make(chan struct{})
+	if previous := s.changed.Swap(&next); previous != nil {
+		close(*previous)
+	}
+}
+
+// nextChange returns a channel that the next call of wake closes. Call it before examining the state, so that no change
+// is missed.
+func (s *store) nextChange() <-chan struct{} { return *s.changed.Load() }
+
+// Await blocks until done returns true. It calls done, without holding s.mu, at first and whenever the catalog epoch,
+// Raft's leader or configuration, or gossip has changed, or Raft has stopped. The error is the cause of ctx if that is
+// done first.
+func (s *store) Await(ctx context.Context, done func() bool) error {
+	for {
+		changed := s.nextChange()
+		if done() {
+			return nil
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+}
 
 // notify sends a signal on c, unless one is already pending.
 func notify(c chan<- struct{}) {

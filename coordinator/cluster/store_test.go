@@ -1,10 +1,14 @@
 package cluster
 
 import (
+	"context"
+	"errors"
 	"testing"
+	"testing/synctest"
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/catalog"
+	"github.com/troupedb/troupe/coordinator/consensus"
 )
 
 // A node that discards its catalog may then join a cluster with a different number of shards.
@@ -26,4 +30,23 @@ func TestTopologyFollowsShardCountAfterReset(t *testing.T) {
 			t.Errorf("the slots are divided among %d shards, want %d", got, shards)
 		}
 	}
+}
+
+func TestAwait(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, done := newStore(newID()), make(chan error, 2)
+		ctx, cancel := context.WithCancelCause(t.Context())
+		for _, leader := range []uint64{1, 2} {
+			go func() { done <- s.Await(ctx, func() bool { return s.raftStatus().Leader == leader }) }()
+		}
+		synctest.Wait()
+		s.setStatus(consensus.Status{Leader: 1})
+		if err := <-done; err != nil {
+			t.Errorf("after the change: %v", err)
+		}
+		cancel(errStopped)
+		if err := <-done; !errors.Is(err, errStopped) {
+			t.Errorf("after the cancellation: %v", err)
+		}
+	})
 }

@@ -38,6 +38,8 @@ func (w *catalogWatcher) run() {
 	reminder := w.opts.Clock.NewTicker(lossReminderInterval)
 	defer reminder.Stop()
 	for {
+		changed := w.store.nextChange()
+		w.poll()
 		select {
 		case <-reminder.C:
 			if w.last != nil {
@@ -45,8 +47,7 @@ func (w *catalogWatcher) run() {
 			}
 		case <-w.tasks.ctx.Done():
 			return
-		case <-w.store.changed:
-			w.poll()
+		case <-changed:
 		}
 	}
 }

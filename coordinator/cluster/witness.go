@@ -5,6 +5,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/membership"
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/coordinator/join"
 )
 
 // witness runs on a node that votes but stores no data, and watches the data nodes. A witness lets a cluster with two
@@ -34,7 +35,7 @@ func (w *witness) run(stop func()) {
 			goneSince = time.Time{}
 		case goneSince.IsZero() && !left:
 			goneSince = time.Now()
-		case left || time.Since(goneSince) > clusterGoneTimeout:
+		case left || time.Since(goneSince) > join.ClusterGoneTimeout*time.Millisecond:
 			w.opts.Logger.Warn("all data nodes have stopped and none has a disk: witness is waiting for a new cluster")
 			w.self.dir.dropLogOnClose.Store(true)
 			stop()
