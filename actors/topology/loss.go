@@ -15,13 +15,15 @@ const (
 	// LossStaleRecovery means that the cluster was recovered from members that had been down. The missing members may
 	// have continued without them, so any shard may lack writes.
 	LossStaleRecovery
+	// LossDamagedStore means that shards reopened from a data directory that has been repaired or is an older copy.
+	LossDamagedStore
 	// LossKinds is the number of kinds.
 	LossKinds
 )
 
 // String returns the name of the kind in logs and in JSON.
 func (k LossKind) String() string {
-	return [...]string{"emptied", "stale_replica", "power_failure", "stale_recovery"}[k]
+	return [...]string{"emptied", "stale_replica", "power_failure", "stale_recovery", "damaged_store"}[k]
 }
 
 // Loss records that committed writes were lost, or may have been. The catalog keeps the record until an operator

@@ -403,6 +403,11 @@ var Scenarios = []*Scenario{
 		Name: "blackout-after-key-pattern", Nodes: []int{3}, ReplicationFactor: 2, Sync: "everysec",
 		faults: []fault{blackoutAfterPatternChange}, workloads: onlyPipelines, clients: 2, faultCount: 1,
 	},
+	{
+		Name: "policy-changed-while-down", Nodes: []int{3}, ReplicationFactor: 1, Sync: "everysec",
+		MayLoseLogTails: true, faults: []fault{changePolicyWhileDown}, workloads: onlyPipelines, clients: 2,
+		faultCount: 1,
+	},
 	{Name: "partitions-in-turn", Nodes: []int{3}, ReplicationFactor: 1, faults: []fault{isolateInTurn}},
 	// A coordinator crashes while its participants are prepared.
 	{Name: "coordinator-crashes", Nodes: []int{3}, ReplicationFactor: 2, faults: []fault{crashWithVotesInFlight}},

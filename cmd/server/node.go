@@ -205,10 +205,8 @@ func (n *Node) Stop() {
 	}
 
 	// 4. Stop replicating and leave the catalog. This is safe only now that no more output can leave the node.
-	var incarnation uint64
 	if m := n.member(); m != nil {
 		m.replication.Stop()
-		incarnation = m.incarnation
 	}
 	if n.cluster != nil {
 		n.cluster.Stop()
@@ -219,7 +217,7 @@ func (n *Node) Stop() {
 		n.Coordinator.Stop()
 	}
 	if n.storage != nil {
-		n.storage.Close(incarnation)
+		n.storage.Close()
 	}
 }
 

@@ -30,15 +30,14 @@ func TestLostBeforeAfterRestart(t *testing.T) {
 		RestartInfo
 		stored, lost bool
 	}{
-		{name: "the process was killed", RestartInfo: RestartInfo{BootID: 7}, stored: true},
-		{name: "clean shutdown", RestartInfo: RestartInfo{BootID: 8, CleanShutdown: 1}, stored: true},
-		{name: "power failure", RestartInfo: RestartInfo{BootID: 8}, stored: true, lost: true},
-		{name: "appendfsync always", RestartInfo: RestartInfo{BootID: 8, SyncsAlways: true}, stored: true},
-		{name: "the shard is not on disk", RestartInfo: RestartInfo{BootID: 7}, lost: true},
+		{name: "intact", stored: true},
+		{name: "power failure", RestartInfo: lostTail, stored: true, lost: true},
+		{name: "repaired", RestartInfo: RestartInfo{Condition: topology.StoreDamaged}, stored: true, lost: true},
+		{name: "the shard is not on disk", lost: true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			s, apply := bootstrapped(t, 1, "a", "b")
-			s.members[0].bootID, s.members[0].syncsAlways = 7, c.SyncsAlways
+			s.members[0].DiskID = testDiskID
 			apply(NewDown(s.ByID(id("a")), 0, nil, 1))
 			join := restartEntry("a", c.RestartInfo)
 			if c.stored {
@@ -47,7 +46,9 @@ func TestLostBeforeAfterRestart(t *testing.T) {
 			if err := apply(join).Err(); err != nil {
 				t.Fatal(err)
 			}
-			expectLostBefore(t, s, c.lost)
+			if expectLostBefore(t, s, c.lost); (len(s.losses) > 0) != c.lost {
+				t.Errorf("losses: %+v", s.losses)
+			}
 		})
 	}
 }

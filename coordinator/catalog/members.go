@@ -27,7 +27,6 @@ func newMember(e *troupev1.CatalogMember, at int64) (m Member, ok bool) {
 			Commands: string(e.GetCommands()), DiskID: e.GetDiskId(), Witness: e.GetWitness(),
 		},
 	}}
-	m.bootID, m.syncsAlways = e.GetBootId(), e.GetSyncsAlways()
 	m.Announced, ok = decodeAnnounced(e.GetAnnounced())
 	ok = ok && isID(m.ID) && len(m.Name) <= MaxText && len(m.Zone) <= MaxText && len(m.Host) <= MaxHost &&
 		len(m.Commands) <= MaxCommands && m.RaftID != 0
@@ -151,20 +150,10 @@ func (s *State) rejoin(m *Member, next Member, e *troupev1.CatalogJoin) Result {
 	if next.Witness {
 		s.clearPreferredPrimary(m.Number)
 	}
-	// Record the possible loss, unless a cluster-wide rollback (RollbackTo) has already recorded it.
-	if m.RollbackTo == 0 && m.DiskID == next.DiskID && s.mayHaveLostLogTail(m, e) {
-		s.recordLoss(topology.Loss{
-			Kind: topology.LossPowerFailure, At: next.Since, Node: m.Name, Shards: s.ShardCount(m.Number),
-		})
-		for i := range s.shards {
-			if sh := &s.shards[i]; sh.Primary == m.Number {
-				sh.LostBefore = sh.Epoch + 1 // the epoch that discardMemoryState is about to assign
-			}
-		}
-	}
+	s.recordStoreLoss(m, e)
 	s.setKeyCounts(m.Number, e.GetKeys())
 	s.discardMemoryState(m.Number, e, next.Since)
-	s.recordRestart(m, next.DiskID != 0 && next.DiskID == m.DiskID)
+	s.recordRestart(m, m.keepsStore(e))
 	primaries, prev := s.primariesReplicatedOnDisk(m, e), m.IncarnationID
 	s.retireIncarnation(m)
 	next.IncarnationID, next.pastIncarnations, next.LogVersion =
@@ -215,7 +204,7 @@ func (sh *shard) startsFromCopy(i int, e *troupev1.CatalogJoin) bool {
 func (s *State) discardMemoryState(n topology.MemberNumber, e *troupev1.CatalogJoin, at int64) {
 	present := matchingShards(s.shards, e.GetStoredShards())
 	loss := topology.Loss{Kind: topology.LossEmptied, At: at, Node: s.ByNumber(n).Name}
-	sameDisk := s.ByNumber(n).DiskID != 0 && s.ByNumber(n).DiskID == e.GetMember().GetDiskId()
+	sameDisk := s.ByNumber(n).keepsStore(e)
 	for i := range s.shards {
 		sh := &s.shards[i]
 		if sh.MoveTarget == n || sh.Primary == n {

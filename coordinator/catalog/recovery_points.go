@@ -3,7 +3,6 @@ package catalog
 import (
 	"cmp"
 	"slices"
-	"strings"
 
 	"github.com/troupedb/troupe/actors/topology"
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
@@ -167,40 +166,24 @@ func (s *State) shardsForRollback() []shard {
 
 // RestartInfo is what a node's disk records about how its previous incarnation ended.
 type RestartInfo struct {
-	ReplicaLogs   []LogPosition          // the ends of the logs that are replicated on this disk
-	Copies        []topology.StoredShard // the shards in those replicas, and those between two logs
-	BootID        uint64                 // identifies the current boot of the machine; 0 if unknown
-	SyncsAlways   bool                   // the new incarnation starts with appendfsync always
-	CleanShutdown uint64                 // the last incarnation that synced its whole log before stopping
-	RolledBackTo  uint64                 // the position to which the log was rolled back; see RollbackRequired
+	ReplicaLogs  []LogPosition           // the ends of the logs that are replicated on this disk
+	Copies       []topology.StoredShard  // the shards in those replicas, and those between two logs
+	Condition    topology.StoreCondition // as far as the store can tell; see Member.StoreCondition
+	RolledBackTo uint64                  // the position to which the log was rolled back; see RollbackRequired
 }
 
-// AddTo adds r to a join or bootstrap entry.
+// AddTo adds r to a join entry.
 func (r RestartInfo) AddTo(entry *Entry) {
 	e := entry.GetJoin()
-	m := cmp.Or(e.GetMember(), entry.GetBootstrap().GetMember())
-	if m.BootId, m.SyncsAlways = r.BootID, r.SyncsAlways; e == nil {
-		return
-	}
-	e.CleanShutdown, e.RolledBackTo = r.CleanShutdown, r.RolledBackTo
+	e.StoreCondition, e.RolledBackTo = uint32(r.Condition), r.RolledBackTo
 	e.ReplicaLogs, e.Copies = encodePositions(r.ReplicaLogs), encodeStoredShards(r.Copies)
-}
-
-// mayHaveLostLogTail reports whether a joining member may have lost the end of its log. That is the case if its machine
-// has rebooted, and its previous incarnation neither synced every write nor shut down cleanly.
-func (s *State) mayHaveLostLogTail(m *Member, e *troupev1.CatalogJoin) bool {
-	syncsAlways, bootID := m.syncsAlways, e.GetMember().GetBootId()
-	if policy, ok := s.Setting("appendfsync"); ok {
-		syncsAlways = strings.EqualFold(policy, "always")
-	}
-	return m.bootID != 0 && bootID != 0 && bootID != m.bootID && !syncsAlways && e.GetCleanShutdown() != m.Incarnation
 }
 
 // mayNeedRollback reports whether a joining member may have lost the end of its log, and the cluster has a recovery
 // point that would make up for it. That includes a member that has received its shards only since that point.
 func (s *State) mayNeedRollback(m *Member, e *troupev1.CatalogJoin) bool {
 	last := s.LastRecoveryPoint()
-	if len(last.Positions) == 0 || !s.mayHaveLostLogTail(m, e) {
+	if len(last.Positions) == 0 || m.StoreCondition(e) != topology.StoreLostTail {
 		return false
 	}
 	hadShards := slices.ContainsFunc(s.pointShards, func(sh shard) bool { return sh.Primary == m.Number })
@@ -314,8 +297,12 @@ func (s *State) undoFullSyncs(point RecoveryPoint) {
 // AfterRestart returns the state to use when a restarted member recovers the cluster before it has rejoined. If the
 // member has lost power, the result is a copy of s rolled back to the last recovery point. Otherwise it is s itself.
 func (s *State) AfterRestart(id string, r RestartInfo) *State {
-	join := &troupev1.CatalogJoin{Member: &troupev1.CatalogMember{BootId: r.BootID}, CleanShutdown: r.CleanShutdown}
-	if m := s.ByID(id); m == nil || !s.mayNeedRollback(m, join) {
+	m := s.ByID(id)
+	if m == nil {
+		return s
+	}
+	join := NewJoin(*m, nil, 0)
+	if r.AddTo(join); !s.mayNeedRollback(m, join.GetJoin()) {
 		return s
 	}
 	next := *s

@@ -44,7 +44,7 @@ func withRecoveryPoint(t *testing.T, up string) (*State, func(*Entry) Result) {
 		t.Fatal(first, twice)
 	}
 	for i := range s.members {
-		s.members[i].bootID = 7
+		s.members[i].DiskID = testDiskID
 		if point := &s.members[i]; !strings.Contains(up, point.ID[:1]) {
 			apply(NewDown(point, 0, nil, 1))
 		}
@@ -52,8 +52,14 @@ func withRecoveryPoint(t *testing.T, up string) (*State, func(*Entry) Result) {
 	return s, apply
 }
 
+// testDiskID is the DiskID in a restartEntry.
+const testDiskID = 7
+
+var lostTail = RestartInfo{Condition: topology.StoreLostTail}
+
 func restartEntry(letter string, r RestartInfo) *Entry {
 	e := NewJoin(testMember(letter, 2, uint64(letter[0])), nil, 2)
+	e.GetJoin().Member.DiskId = testDiskID
 	r.AddTo(e)
 	return e
 }
@@ -66,13 +72,13 @@ func TestWhenLogsAreRolledBack(t *testing.T) {
 		RestartInfo
 		moved, restarted, rollsBack, waits bool
 	}{
-		{name: "all nodes lost power", RestartInfo: RestartInfo{BootID: 8}, rollsBack: true},
-		{name: "all nodes were killed", RestartInfo: RestartInfo{BootID: 7}},
-		{name: "clean shutdown", RestartInfo: RestartInfo{BootID: 8, CleanShutdown: 1}},
-		{name: "another node is still running", up: "c", responsive: "c", RestartInfo: RestartInfo{BootID: 8}},
-		{name: "another node is unresponsive", up: "c", RestartInfo: RestartInfo{BootID: 8}, waits: true},
-		{name: "a shard has moved", RestartInfo: RestartInfo{BootID: 8}, moved: true, rollsBack: true},
-		{name: "a member has restarted", RestartInfo: RestartInfo{BootID: 8}, moved: true, restarted: true},
+		{name: "all nodes lost power", RestartInfo: lostTail, rollsBack: true},
+		{name: "all nodes were killed"},
+		{name: "the store was repaired", RestartInfo: RestartInfo{Condition: topology.StoreDamaged}},
+		{name: "another node is still running", up: "c", responsive: "c", RestartInfo: lostTail},
+		{name: "another node is unresponsive", up: "c", RestartInfo: lostTail, waits: true},
+		{name: "a shard has moved", RestartInfo: lostTail, moved: true, rollsBack: true},
+		{name: "a member has restarted", RestartInfo: lostTail, moved: true, restarted: true},
 	} {
 		s, _ := withRecoveryPoint(t, c.up)
 		if c.moved {
@@ -115,7 +121,7 @@ func TestRollbackRefusesLaterData(t *testing.T) {
 	}
 	remove, _ := s.NewRemove(id("a"), nil, 3)
 	apply(s.Prerequisite(remove, View{}))
-	if a := s.Assignment(0); a.Primary != 2 || a.LostAt != 0 || s.previous[0].RollbackTo != 100 {
+	if a := s.Assignment(0); a.Primary != 2 || a.LostAt != 0 || s.rollbackPosition(1) != 100 {
 		t.Errorf("after the failover: assignment %+v, previous incarnations %+v", a, s.previous)
 	}
 }
@@ -132,7 +138,7 @@ func TestRollbackUndoesSwitchover(t *testing.T) {
 	if err := s.Restore(s.Snapshot()); err != nil {
 		t.Fatal(err)
 	}
-	apply(s.Prerequisite(restartEntry("b", RestartInfo{BootID: 8}), View{}))
+	apply(s.Prerequisite(restartEntry("b", lostTail), View{}))
 	if a := s.Assignment(0); a.Primary != 1 || a.Epoch != stored.Epoch+2 || !a.Matches(stored) {
 		t.Errorf("after the rollback: %+v", a)
 	}
@@ -158,10 +164,10 @@ func TestRollbackKeepsFailover(t *testing.T) {
 		if err := s.Restore(s.Snapshot()); err != nil {
 			t.Fatal(err)
 		}
-		if waits := s.MustAwaitPeers(restartEntry("a", RestartInfo{BootID: 8}), View{}); waits != synced {
+		if waits := s.MustAwaitPeers(restartEntry("a", lostTail), View{}); waits != synced {
 			t.Errorf("synced %v: the failed member waits = %v", synced, waits)
 		}
-		join := restartEntry("b", RestartInfo{BootID: 8})
+		join := restartEntry("b", lostTail)
 		rollback := s.Prerequisite(join, View{})
 		if (rollback != nil) != synced {
 			t.Fatalf("synced %v: the join's prerequisite is %v", synced, rollback)
@@ -207,7 +213,8 @@ func TestRollbackUndoesFullSync(t *testing.T) {
 		apply(s.newRollback())
 		for _, letter := range order {
 			position := s.ByID(id(string(letter))).RollbackTo
-			info := RestartInfo{BootID: 8, RolledBackTo: position, ReplicaLogs: []LogPosition{{1, 100}}}
+			info := lostTail
+			info.RolledBackTo, info.ReplicaLogs = position, []LogPosition{{1, 100}}
 			if err := apply(restartEntry(string(letter), info)).Err(); err != nil {
 				t.Fatal(err)
 			}
@@ -222,7 +229,7 @@ func TestRollbackUndoesFullSync(t *testing.T) {
 // TestNewNodeAwaitsRollback verifies that a new data node cannot join a cluster that may have to roll back.
 func TestNewNodeAwaitsRollback(t *testing.T) {
 	s, apply := withRecoveryPoint(t, "")
-	join := restartEntry("d", RestartInfo{BootID: 8})
+	join := restartEntry("d", lostTail)
 	if !s.MustAwaitPeers(join, View{}) {
 		t.Error("the node does not wait before the rollback")
 	}

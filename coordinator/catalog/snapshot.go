@@ -48,7 +48,7 @@ func (m *Member) encode() *troupev1.CatalogMember {
 		DiskId: m.DiskID, LogVersion: m.LogVersion, Restarting: m.Restarting, Witness: m.Witness,
 		Announced:   encodeAnnounced(m.Announced),
 		DiskReplica: uint32(m.DiskReplica), RollbackTo: m.RollbackTo, ConsolePort: uint32(m.ConsolePort),
-		BootId: m.bootID, SyncsAlways: m.syncsAlways, BadDisk: m.BadDisk, StopPhase: uint32(m.Stop),
+		BadDisk: m.BadDisk, StopPhase: uint32(m.Stop),
 	}
 	e.InSync, e.Stale = encodeReplicas(m.InSync), encodeReplicas(m.Stale)
 	return e

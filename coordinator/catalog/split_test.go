@@ -116,7 +116,7 @@ func TestPowerLossAfterSplit(t *testing.T) {
 	for i := range s.members {
 		apply(NewDown(&s.members[i], 0, nil, 1))
 	}
-	join := restartEntry("b", RestartInfo{BootID: 8})
+	join := restartEntry("b", lostTail)
 	AddStoredShards(join, []topology.StoredShard{{Shard: 2, Epoch: 2}})
 	if e := s.Prerequisite(join, View{}); e != nil {
 		t.Fatalf("unexpected prerequisite %v", e)

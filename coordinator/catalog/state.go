@@ -16,8 +16,6 @@ type Member struct {
 	Leaving          bool
 	livenessEpoch    uint64   // the epoch at which the member last went down or came up
 	pastIncarnations []uint64 // oldest first
-	bootID           uint64   // see RestartInfo
-	syncsAlways      bool     // see RestartInfo
 }
 
 // shard is a shard's assignment and its last known key count.

@@ -163,6 +163,9 @@ func (c *Cluster) start(ctx context.Context, cancel context.CancelCauseFunc) (er
 	if err := c.joiner.joinOrBootstrap(ctx, discoveryCtx); err != nil {
 		return err
 	}
+	if c.opts.Disk != nil {
+		c.opts.Disk.Admit()
+	}
 	origin, _ = c.store.origin()
 	if err := c.net.gossip.SetClusterID(origin); err != nil {
 		return fmt.Errorf("advertise cluster ID: %w", err)

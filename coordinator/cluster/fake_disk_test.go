@@ -61,6 +61,8 @@ func (d *fakeDisk) RestartInfo() catalog.RestartInfo {
 
 func (d *fakeDisk) RollBack([]catalog.LogPosition) error { return errors.ErrUnsupported }
 
+func (d *fakeDisk) Admit() {}
+
 // applyTopology records the shards that the node has, as real shard engines would.
 func (d *fakeDisk) applyTopology(topo *topology.Topology) {
 	d.mu.Lock()

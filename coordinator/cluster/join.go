@@ -184,9 +184,6 @@ func (j *joiner) request(ctx context.Context, bootstrap bool, passwordHash strin
 		}
 		initialSettings := j.opts.initialSettings()
 		e := catalog.NewBootstrap(newID(), j.opts.Cluster, j.opts.Slots, j.net.selfMember(), at, initialSettings...)
-		if j.opts.Disk != nil {
-			j.opts.Disk.RestartInfo().AddTo(e)
-		}
 		return j.proposer.proposeLocally(ctx, e)
 	}
 	entry := catalog.NewJoin(j.net.selfMember(), j.data.previousKeys, at)

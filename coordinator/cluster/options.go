@@ -86,6 +86,8 @@ type Disk interface {
 	// RollBack discards what lies beyond the limits in the node's own log and its replicas; see catalog.Result.Limits.
 	// It is called before any shard is opened.
 	RollBack(limits []catalog.LogPosition) error
+	// Admit is called once the catalog has accepted the node with its RestartInfo, and before any shard is opened.
+	Admit()
 }
 
 // BootstrapOptions controls whether and how this node creates a new cluster.

@@ -1,27 +1,19 @@
 package lifecycle
 
 import (
-	"crypto/sha256"
-	"encoding/binary"
 	"errors"
 	"maps"
 	"math"
-	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
 
-	"github.com/troupedb/troupe/actors/clock"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/catalog"
 	"github.com/troupedb/troupe/coordinator/replication"
 	"github.com/troupedb/troupe/shard/storage/persist"
 	"github.com/troupedb/troupe/shard/storage/vfs"
 )
-
-// cleanShutdownFile is a file in --dir. It names the last incarnation that synced its entire log before exiting. The
-// value is a topology.Member.Incarnation, not an IncarnationID.
-const cleanShutdownFile = "clean-shutdown"
 
 // ID implements cluster.Disk.
 func (s *Storage) ID() uint64 {
@@ -81,9 +73,6 @@ func (s *Storage) MoveAside() (path string, err error) {
 
 // RestartInfo implements cluster.Disk.
 func (s *Storage) RestartInfo() catalog.RestartInfo {
-	// A missing file means that no clean shutdown is known.
-	text, _ := vfs.ReadFile(s.disk, filepath.Join(s.dir, cleanShutdownFile))
-	cleanIncarnation, _ := strconv.ParseUint(string(text), 10, 64)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	copies := &s.restored.Copies
@@ -93,20 +82,12 @@ func (s *Storage) RestartInfo() catalog.RestartInfo {
 	}
 	return catalog.RestartInfo{
 		ReplicaLogs: logs, Copies: copies.Versions(),
-		BootID: bootID(s.clock), CleanShutdown: cleanIncarnation, RolledBackTo: s.rolledBackTo,
-		SyncsAlways: s.Policy() == persist.Always,
+		Condition: s.store.Condition(), RolledBackTo: s.rolledBackTo,
 	}
 }
 
-// bootID returns a number that identifies the current boot of the machine, or 0 if the system does not provide one.
-func bootID(c *clock.Clock) uint64 {
-	name := c.BootID()
-	if name == "" {
-		return 0
-	}
-	sum := sha256.Sum256([]byte(name))
-	return binary.LittleEndian.Uint64(sum[:]) | 1
-}
+// Admit implements cluster.Disk.
+func (s *Storage) Admit() { s.Journal().Admit() }
 
 // RollBack implements cluster.Disk. If a log extends past its limit, RollBack reloads all data with the limits.
 func (s *Storage) RollBack(limits []catalog.LogPosition) error {
@@ -135,19 +116,6 @@ func (s *Storage) RollBack(limits []catalog.LogPosition) error {
 		return err
 	}
 	return s.load(exceeded)
-}
-
-// closeStore closes the store and, if that succeeds, records a clean shutdown for the given incarnation.
-func (s *Storage) closeStore(incarnation uint64) error {
-	if err := errors.Join(s.Sync(), s.store.Close()); err != nil || incarnation == 0 {
-		return err
-	}
-	f, err := s.disk.OpenFile(filepath.Join(s.dir, cleanShutdownFile), os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o666)
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(strconv.AppendUint(nil, incarnation, 10))
-	return errors.Join(err, f.Sync(), f.Close())
 }
 
 // Journal returns the node's journal, or nil if it has none. The result is final once the node has joined.

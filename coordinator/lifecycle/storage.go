@@ -29,6 +29,7 @@ type Storage struct {
 	disk          vfs.Disk
 	dir           string // "" if there is no journal
 	repairCommand string
+	bootID        string // see persist.Options; "" unless the node is a cluster member
 	clock         *clock.Clock
 	logger        *slog.Logger
 	settings      atomic.Pointer[LogSettings]
@@ -90,6 +91,9 @@ func NewStorage(o StorageOptions) (*Storage, error) {
 	s := &Storage{
 		disk: o.Disk, clock: o.Clock, logger: o.Logger, repairCommand: o.RepairCommand,
 		awaitPoint: o.AwaitRecoveryPoint,
+	}
+	if o.Clustered {
+		s.bootID = o.Clock.BootID()
 	}
 	if !o.NoLog {
 		s.dir = o.Dir
@@ -163,6 +167,7 @@ func (s *Storage) Restore(progress func(string), onDiskFull func(bool)) error {
 	s.options = persist.Options{
 		Log: s.log, Makers: shard.Makers(), Logger: s.logger, Full: onDiskFull,
 		AwaitRecoveryPoint: s.awaitPoint,
+		BootID:             s.bootID,
 		Progress:           func(done int64) { progress(fmt.Sprintf("loading data from disk: %d MB", done>>20)) },
 	}
 	return s.load(nil)
@@ -293,11 +298,10 @@ func (s *Storage) Stop() {
 	s.wg.Wait()
 }
 
-// Close syncs and closes the journal, and records that the given incarnation shut down cleanly. incarnation is 0 if
-// the node never served as a member. Close must be called after the shards have stopped.
-func (s *Storage) Close(incarnation uint64) {
+// Close syncs and closes the journal. It must be called after the shards have stopped.
+func (s *Storage) Close() {
 	if s.store != nil {
-		if err := s.closeStore(incarnation); err != nil {
+		if err := errors.Join(s.Sync(), s.store.Close()); err != nil {
 			s.logger.Error("cannot flush the log to disk on shutdown", "error", err)
 		}
 	}

@@ -82,6 +82,8 @@ func DescribeLoss(loss control.LossStatus) string {
 		return shards + " failed over to a stale replica, so the writes since it left the in-sync set are lost"
 	case loss.Kind == topology.LossPowerFailure.String():
 		return shards + " lost any writes that were not yet on disk when the power failed"
+	case loss.Kind == topology.LossDamagedStore.String():
+		return shards + " reopened from a --dir that was repaired or is an older copy, and may lack any writes"
 	case loss.Kind == topology.LossStaleRecovery.String():
 		return "the cluster was recovered from nodes that had been down and may be stale, so every shard may have " +
 			"lost the writes since they stopped"

@@ -776,8 +776,8 @@ type CatalogJoin struct {
 	ReplicaLogs []*CatalogPosition `protobuf:"bytes,44,rep,name=replica_logs,json=replicaLogs,proto3" json:"replica_logs,omitempty"`
 	// The shards that are on the member's disk without its having served them last. A shard can appear more than once.
 	Copies []*CatalogStoredShard `protobuf:"bytes,45,rep,name=copies,proto3" json:"copies,omitempty"`
-	// The last incarnation that synced its whole log before it stopped.
-	CleanShutdown uint64 `protobuf:"varint,42,opt,name=clean_shutdown,json=cleanShutdown,proto3" json:"clean_shutdown,omitempty"`
+	// What the member's store knows about its own condition, as a topology.StoreCondition.
+	StoreCondition uint32 `protobuf:"varint,42,opt,name=store_condition,json=storeCondition,proto3" json:"store_condition,omitempty"`
 	// The position to which the member rolled back the log of its previous incarnation, as CatalogRollback required.
 	RolledBackTo uint64 `protobuf:"varint,43,opt,name=rolled_back_to,json=rolledBackTo,proto3" json:"rolled_back_to,omitempty"`
 	// The member may join without a disk although other data nodes have one. Only the leader checks it.
@@ -872,9 +872,9 @@ func (x *CatalogJoin) GetCopies() []*CatalogStoredShard {
 	return nil
 }
 
-func (x *CatalogJoin) GetCleanShutdown() uint64 {
+func (x *CatalogJoin) GetStoreCondition() uint32 {
 	if x != nil {
-		return x.CleanShutdown
+		return x.StoreCondition
 	}
 	return 0
 }
@@ -3081,10 +3081,6 @@ type CatalogMember struct {
 	DiskReplica uint32 `protobuf:"varint,40,opt,name=disk_replica,json=diskReplica,proto3" json:"disk_replica,omitempty"`
 	// The position to which the member must roll its log back, or 0. See CatalogRollback.
 	RollbackTo uint64 `protobuf:"varint,41,opt,name=rollback_to,json=rollbackTo,proto3" json:"rollback_to,omitempty"`
-	// Identifies the boot of the machine on which the incarnation runs. It is 0 if unknown or if the member has no disk.
-	BootId uint64 `protobuf:"varint,42,opt,name=boot_id,json=bootId,proto3" json:"boot_id,omitempty"`
-	// The incarnation started with appendfsync always. The cluster's setting takes precedence, if there is one.
-	SyncsAlways bool `protobuf:"varint,43,opt,name=syncs_always,json=syncsAlways,proto3" json:"syncs_always,omitempty"`
 	// See CatalogGracefulRestart.
 	BadDisk bool `protobuf:"varint,44,opt,name=bad_disk,json=badDisk,proto3" json:"bad_disk,omitempty"`
 	// A topology.StopPhase; see CatalogStop.
@@ -3338,20 +3334,6 @@ func (x *CatalogMember) GetRollbackTo() uint64 {
 		return x.RollbackTo
 	}
 	return 0
-}
-
-func (x *CatalogMember) GetBootId() uint64 {
-	if x != nil {
-		return x.BootId
-	}
-	return 0
-}
-
-func (x *CatalogMember) GetSyncsAlways() bool {
-	if x != nil {
-		return x.SyncsAlways
-	}
-	return false
 }
 
 func (x *CatalogMember) GetBadDisk() bool {
@@ -4344,7 +4326,7 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\x04next\x18\x01 \x01(\fR\x04next\x12%\n" +
 	"\x0elayout_version\x18\x02 \x01(\x04R\rlayoutVersion\"!\n" +
 	"\vCatalogLead\x12\x12\n" +
-	"\x04term\x18\x01 \x01(\x04R\x04term\"\xe6\x03\n" +
+	"\x04term\x18\x01 \x01(\x04R\x04term\"\xe8\x03\n" +
 	"\vCatalogJoin\x120\n" +
 	"\x06member\x18\x01 \x01(\v2\x18.troupe.v1.CatalogMemberR\x06member\x12\x0e\n" +
 	"\x02at\x18\x02 \x01(\x03R\x02at\x12*\n" +
@@ -4353,8 +4335,8 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\x05ended\x18\x05 \x01(\x04R\x05ended\x12B\n" +
 	"\rstored_shards\x18\x06 \x03(\v2\x1d.troupe.v1.CatalogStoredShardR\fstoredShards\x12=\n" +
 	"\freplica_logs\x18, \x03(\v2\x1a.troupe.v1.CatalogPositionR\vreplicaLogs\x125\n" +
-	"\x06copies\x18- \x03(\v2\x1d.troupe.v1.CatalogStoredShardR\x06copies\x12%\n" +
-	"\x0eclean_shutdown\x18* \x01(\x04R\rcleanShutdown\x12$\n" +
+	"\x06copies\x18- \x03(\v2\x1d.troupe.v1.CatalogStoredShardR\x06copies\x12'\n" +
+	"\x0fstore_condition\x18* \x01(\rR\x0estoreCondition\x12$\n" +
 	"\x0erolled_back_to\x18+ \x01(\x04R\frolledBackTo\x12'\n" +
 	"\x0fallow_ephemeral\x18. \x01(\bR\x0eallowEphemeral\"\x96\x01\n" +
 	"\x14CatalogRecoveryPoint\x12\x16\n" +
@@ -4501,7 +4483,7 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\x04keys\x18\x02 \x01(\x03R\x04keys\"6\n" +
 	"\x0eCatalogPrimary\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x0e\n" +
-	"\x02to\x18\x02 \x01(\fR\x02to\"\x84\t\n" +
+	"\x02to\x18\x02 \x01(\fR\x02to\"\xc8\b\n" +
 	"\rCatalogMember\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\fR\x04name\x12\x12\n" +
@@ -4541,9 +4523,7 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\awitness\x18\x19 \x01(\bR\awitness\x12!\n" +
 	"\fdisk_replica\x18( \x01(\rR\vdiskReplica\x12\x1f\n" +
 	"\vrollback_to\x18) \x01(\x04R\n" +
-	"rollbackTo\x12\x17\n" +
-	"\aboot_id\x18* \x01(\x04R\x06bootId\x12!\n" +
-	"\fsyncs_always\x18+ \x01(\bR\vsyncsAlways\x12\x19\n" +
+	"rollbackTo\x12\x19\n" +
 	"\bbad_disk\x18, \x01(\bR\abadDisk\x12\x1d\n" +
 	"\n" +
 	"stop_phase\x18< \x01(\rR\tstopPhase\"\xa6\x01\n" +

@@ -42,7 +42,7 @@ type syncWaiter struct {
 // policy. If they need a sync first, it returns false and calls f after that sync, on the syncer's goroutine.
 func (s *Store) Stored(offset uint64, f func()) bool {
 	sy := &s.syncer
-	if s.Policy() != Always || sy.durable.Load() >= offset {
+	if !s.syncsFirst() || sy.durable.Load() >= offset {
 		return true
 	}
 	sy.mu.Lock()

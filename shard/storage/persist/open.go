@@ -105,6 +105,8 @@ type loader struct {
 	durable     uint64                          // highest offset that any frame records as synced
 	truncated   int64
 	progress    progress
+
+	conditionText string // see conditionFile
 }
 
 // loadedShard is a shard whose checkpoint has been loaded.
@@ -131,6 +133,9 @@ func (l *loader) load(names []string, restored *Restored) (err error) {
 		return err
 	}
 	if l.bounds, err = readBounds(l.opts.FS, names); err != nil {
+		return err
+	}
+	if l.conditionText, err = readCondition(l.opts.FS, names); err != nil {
 		return err
 	}
 	if err := l.readCheckpoints(); err != nil {

@@ -30,7 +30,23 @@ type Damage struct {
 // Repair makes a damaged directory readable again. It truncates the journal at the first damage and drops unreadable
 // frames from checkpoints. The damaged files are kept under another name. With dryRun, it changes nothing and only
 // reports what would be lost. No process may be using the directory.
+//
+// If data is lost, the store is marked as damaged; see Store.Condition. The mark is written first, so that an
+// interrupted repair cannot hide the loss.
 func Repair(fs vfs.FS, dryRun bool) ([]Damage, error) {
+	damage, err := repairFiles(fs, true)
+	if err != nil || dryRun {
+		return damage, err
+	}
+	if slices.ContainsFunc(damage, func(d Damage) bool { return d.File != boundsName }) {
+		if err := writeCondition(fs, repairedText); err != nil {
+			return nil, err
+		}
+	}
+	return repairFiles(fs, false)
+}
+
+func repairFiles(fs vfs.FS, dryRun bool) ([]Damage, error) {
 	r := &repair{fs: fs, dryRun: dryRun, neededFrom: math.MaxUint64}
 	names, err := fs.List()
 	if err != nil {

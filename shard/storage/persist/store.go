@@ -50,6 +50,9 @@ type Options struct {
 	Makers *keyspace.Makers
 	Logger *slog.Logger
 	Policy Policy
+	// BootID identifies the current boot of the machine. If it is set, the store syncs every write until Admit is
+	// called. If it is empty, the store cannot notice that it has lost its tail.
+	BootID string
 	// Progress, if not nil, is called several times per second with the number of bytes that Open has read. It must not
 	// block.
 	Progress func(done int64)
@@ -75,6 +78,7 @@ type Store struct {
 	full        atomic.Bool // the disk cannot accept the log at the moment
 	syncer      syncer
 	checkpoints checkpointState
+	condition   conditionFile
 	bounds      journalBounds // guarded by syncer.syncMu
 
 	mu       sync.Mutex
@@ -118,6 +122,7 @@ func start(l *loader, id uint64) (*Store, error) {
 	s := &Store{opts: opts, log: opts.Log, segments: l.segments, end: l.end, position: l.position}
 	s.checkpoints.owed = len(l.rollbacks) > 0
 	s.policy.Store(int32(opts.Policy))
+	s.condition.reset(l.conditionText, opts.BootID)
 	if err := s.startSegment(); err != nil {
 		return nil, err
 	}
@@ -140,6 +145,9 @@ func (s *Store) SwitchDirectory(fs vfs.FS) (id uint64, err error) {
 	if err := s.Sync(); err != nil {
 		return 0, err
 	}
+	s.condition.mu.Lock()
+	defer s.condition.mu.Unlock()
+	s.condition.reset("", s.opts.BootID)
 	s.syncer.syncMu.Lock()
 	defer s.syncer.syncMu.Unlock()
 	s.mu.Lock()
@@ -242,7 +250,7 @@ func (s *Store) Offset() uint64 {
 // It commits nothing until the store has recovered from a failed sync.
 func (s *Store) commitWritten(r *changelog.Reader) {
 	switch {
-	case s.Policy() == Always:
+	case s.syncsFirst():
 		s.syncer.wake()
 	case !s.syncer.syncFailed():
 		r.Commit(s.position)
@@ -285,6 +293,9 @@ func (s *Store) write(entries ...Entry) error {
 // Close writes the remaining records, syncs them and closes the store. The shards must no longer be changing.
 func (s *Store) Close() error {
 	s.log.Flush()
+	s.condition.mu.Lock()
+	s.condition.admitted = false // The syncer therefore removes the condition file after its last sync.
+	s.condition.mu.Unlock()
 	s.syncer.stop()
 	s.reader.Close()
 	s.syncer.syncMu.Lock()

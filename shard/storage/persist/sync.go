@@ -108,17 +108,19 @@ func (sy *syncer) run(s *Store) {
 	}
 }
 
-// maintain reserves disk space for the journal, and syncs it if syncDue is set or something waits for that.
+// maintain reserves disk space for the journal, syncs it if syncDue is set or something waits for that, and updates the
+// condition file.
 func (s *Store) maintain(syncDue bool) {
 	s.mu.Lock()
 	s.reserve()
 	s.mu.Unlock()
-	if syncDue || s.Policy() == Always || s.syncer.hasWaiters() {
+	if syncDue || s.syncsFirst() || s.syncer.hasWaiters() {
 		if err := s.Sync(); err != nil {
 			s.opts.Logger.Error("log sync failed", "error", err)
 		}
 		s.syncer.notifyWaiters()
 	}
+	s.updateCondition()
 }
 
 // takeRetired removes and returns the retired segments, except in stateFailed, which leaves them to rewriteSegments. If

@@ -1,0 +1,41 @@
+package sim
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/gateway/control"
+)
+
+// The faults in this file make nodes return with stores that are not intact.
+
+// expectLoss waits until m serves again, and fails the run unless the cluster reports that m has lost data.
+func (c *cluster) expectLoss(l layout, m *machine, kind topology.LossKind) {
+	c.insist(m, "GET", l.keyOn(m))
+	c.retry(fmt.Sprint("a loss of kind ", kind), func() error {
+		status, err := c.status(m)
+		if err == nil && !slices.ContainsFunc(status.Losses, func(loss control.LossStatus) bool {
+			return loss.Kind == kind.String() && loss.Node == m.name
+		}) {
+			err = fmt.Errorf("the losses are %+v", status.Losses)
+		}
+		return err
+	})
+}
+
+// changePolicyWhileDown cuts the power of a node without replicas, and sets appendfsync to always before the node
+// returns. Its loss must still be reported.
+func changePolicyWhileDown(c *cluster) {
+	l, ok := c.balancedLayout()
+	if !ok {
+		return
+	}
+	failed := l.machines[l.status.Shards[0].Primary]
+	c.cutPower(failed)
+	time.Sleep(time.Second)
+	c.insist(c.running()[0], "CONFIG", "SET", "appendfsync", "always")
+	c.restart(failed)
+	c.expectLoss(l, failed, topology.LossPowerFailure)
+}
