@@ -82,11 +82,12 @@ type Member struct {
 	Capabilities
 	Status
 	// LogVersion is the version of the current incarnation's log: the index of the last catalog entry that gave the log
-	// a shard, took one away, changed a shard's epoch, added or dropped a replica, or ended an in-sync replica's
-	// incarnation. An entry that depends on any of these names the version, and is refused if it has changed.
+	// a shard, took one away, changed a shard's epoch, added or dropped a replica, or ended or began an incarnation of
+	// an in-sync replica. An entry that depends on any of these names the version, and is refused if it has changed.
 	LogVersion uint64
 	// InSync is the in-sync replica set of the member's current incarnation, followed by zero values. Each replica
-	// holds every committed write, except possibly those of UnderReplicated shards.
+	// holds every committed write, except possibly those of UnderReplicated shards. An element keeps naming the
+	// incarnation that was added, even once that has ended; see HasRestoredReplica.
 	InSync [MaxReplicationFactor - 1]Replica
 	// Stale lists the replicas that have left InSync but still hold data, most recent first, followed by zero values.
 	// They lack acknowledged writes, so they are promoted only if the shards would otherwise restart empty.
@@ -117,6 +118,21 @@ func (m *Member) HasInSyncReplica(other *Member) bool {
 	return other.IncarnationID != 0 && slices.Contains(m.InSync[:], Replica{other.Number, other.IncarnationID})
 }
 
+// InSyncReplicaOn returns the element of m's in-sync set that names the given member, or the zero value.
+func (m *Member) InSyncReplicaOn(n MemberNumber) Replica {
+	if i := slices.IndexFunc(m.InSync[:], func(r Replica) bool { return r.Member == n }); i >= 0 {
+		return m.InSync[i]
+	}
+	return Replica{}
+}
+
+// HasRestoredReplica reports whether other is in m's in-sync set through an earlier incarnation. Its disk still has
+// every committed record of m's log, because m commits nothing more until it has dropped that replica.
+func (m *Member) HasRestoredReplica(other *Member) bool {
+	ref := m.InSyncReplicaOn(other.Number)
+	return ref.Member != 0 && ref.IncarnationID != other.IncarnationID
+}
+
 // HasStaleReplica reports whether the current incarnation of other is one of m's stale replicas.
 func (m *Member) HasStaleReplica(other *Member) bool {
 	return other.IncarnationID != 0 && slices.Contains(m.Stale[:], Replica{other.Number, other.IncarnationID})
@@ -134,9 +150,6 @@ type Status struct {
 	// Stop is the part that the member's incarnation has played in a stop of the whole cluster.
 	Stop  StopPhase
 	Since int64 // when State last changed, in Unix milliseconds
-	// DiskReplica is a former in-sync replica of this member that has since restarted, but still has on its disk the
-	// whole log of this member's current incarnation. The field is 0 if there is no such replica.
-	DiskReplica MemberNumber
 	// RollbackTo is the position to which the member must roll its log back after a cluster-wide power failure, or 0.
 	RollbackTo uint64
 }
@@ -203,8 +216,8 @@ type Assignment struct {
 	MoveReason uint8
 }
 
-// ReplicatedOn reports whether replica holds the shard. The result is meaningful only if replica is in the primary's
-// in-sync set or is the primary's DiskReplica.
+// ReplicatedOn reports whether replica holds the shard. The result is meaningful only if the primary's in-sync set
+// names that incarnation.
 func (a *Assignment) ReplicatedOn(replica IncarnationID) bool {
 	return !a.UnderReplicated || slices.Contains(a.SurvivingReplicas[:], replica)
 }
@@ -343,15 +356,24 @@ func (t *Topology) ByIncarnation(id IncarnationID) *Member {
 // about to fail over.
 func (t *Topology) CanFailOver(n MemberNumber) bool { return len(t.InSyncReplicas(n)) > 0 }
 
-// InSyncReplicas returns member n's replicas that are not down and hold all of n's data.
-func (t *Topology) InSyncReplicas(n MemberNumber) (replicas []*Member) {
+// InSyncReplicas returns member n's replicas that hold all of n's data, are not down, and have not restarted.
+func (t *Topology) InSyncReplicas(n MemberNumber) []*Member {
+	return t.completeReplicas(n, (*Member).HasInSyncReplica)
+}
+
+// RestoredReplicas returns member n's restored replicas that hold all of n's data and are not down.
+func (t *Topology) RestoredReplicas(n MemberNumber) []*Member {
+	return t.completeReplicas(n, (*Member).HasRestoredReplica)
+}
+
+func (t *Topology) completeReplicas(n MemberNumber, include func(primary, replica *Member) bool) (replicas []*Member) {
 	m := t.Member(n)
 	if m == nil || m.InSync[0].Member == 0 {
 		return nil
 	}
 	for _, ref := range m.InSync {
 		missingShard := func(a Assignment) bool { return a.Primary == n && !a.ReplicatedOn(ref.IncarnationID) }
-		if replica := t.Member(ref.Member); replica != nil && replica.IncarnationID == ref.IncarnationID &&
+		if replica := t.Member(ref.Member); replica != nil && include(m, replica) &&
 			replica.State != Down && !slices.ContainsFunc(t.Assignments, missingShard) {
 			replicas = append(replicas, replica)
 		}

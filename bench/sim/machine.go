@@ -78,7 +78,9 @@ type process struct {
 	kill      context.CancelFunc
 	terminate chan struct{}
 	exited    chan struct{}
-	stall     atomic.Pointer[stall] // a stall that has not begun yet, or nil
+	// unsupervised is set if the node must stay down once it has exited by itself.
+	unsupervised atomic.Bool
+	stall        atomic.Pointer[stall] // a stall that has not begun yet, or nil
 }
 
 func (m *machine) String() string { return m.name }
@@ -112,14 +114,16 @@ func (m *machine) start(expect int) {
 	}
 	c.processes.Go(func() {
 		defer close(p.exited)
-		supervise(ctx, c.runNode, n)
+		p.supervise(ctx, c.runNode, n)
 	})
 }
 
 // supervise runs a node until it is killed or terminated, and restarts it if it exits for any other reason.
-func supervise(ctx context.Context, run RunNode, n Node) {
+func (p *process) supervise(ctx context.Context, run RunNode, n Node) {
 	for {
-		n.Logger.Info("process exited", "error", run(ctx, n))
+		if n.Logger.Info("process exited", "error", run(ctx, n)); p.unsupervised.Load() {
+			return
+		}
 		select {
 		case <-ctx.Done():
 			return

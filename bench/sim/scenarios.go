@@ -200,6 +200,22 @@ var Scenarios = []*Scenario{
 		faults: []fault{crashSwitchoverTarget}, workloads: onlyPipelines, clients: 2, faultCount: 1,
 	},
 	{
+		Name: "replica-restarts-alone", Nodes: []int{5}, ReplicationFactor: 2, Sync: "everysec",
+		faults: []fault{withShortWait(restartOnlyReplica)}, clients: 6, faultCount: 1,
+	},
+	{
+		Name: "replicas-restart-alone-factor-3", Nodes: []int{4}, ReplicationFactor: 3, Sync: "always",
+		faults: []fault{withShortWait(restartOnlyReplica)}, clients: 6, faultCount: 1,
+	},
+	{
+		Name: "blackout-without-return", Nodes: []int{3, 4}, ReplicationFactor: 2, Sync: "everysec",
+		faults: []fault{withShortWait(blackoutWithoutReturn)}, clients: 6, faultCount: 1,
+	},
+	{
+		Name: "slow-start", Nodes: []int{3, 4}, ReplicationFactor: 2, Sync: "everysec",
+		faults: []fault{startOneLate}, workloads: onlyPipelines, clients: 2, faultCount: 1,
+	},
+	{
 		Name: "failovers-with-slow-replica", Nodes: []int{5}, ReplicationFactor: 3,
 		faults: []fault{crashPrimaryAndSuccessor}, faultCount: 2,
 	},

@@ -68,8 +68,8 @@ func (s *State) checkMembers() error {
 	return nil
 }
 
-// checkReplicas verifies that every in-sync replica is the current incarnation of another member, and is listed only
-// once.
+// checkReplicas verifies that every in-sync replica is another member and is listed only once, and that a restored
+// replica has a disk.
 func (s *State) checkReplicas() error {
 	for i := range s.members {
 		m, sawEmpty := &s.members[i], false
@@ -79,9 +79,9 @@ func (s *State) checkReplicas() error {
 				continue
 			}
 			switch replica := s.ByNumber(ref.Member); {
-			case sawEmpty || replica == nil || replica == m || replica.IncarnationID != ref.IncarnationID ||
-				replica.Incarnation == 0 || replica.Witness ||
-				slices.Contains(m.InSync[:pos], ref):
+			case sawEmpty || replica == nil || replica == m || replica.Witness ||
+				replica.IncarnationID != ref.IncarnationID && replica.DiskID == 0 ||
+				slices.ContainsFunc(m.InSync[:pos], func(r topology.Replica) bool { return r.Member == ref.Member }):
 				return fmt.Errorf("member %d: invalid replica on member %d", m.Number, ref.Member)
 			}
 		}

@@ -126,6 +126,7 @@ type Controller struct {
 	imbalancedSince  int64 // when the plan first contained load-balancing moves; valid if imbalanced is set
 	imbalanced       bool
 	downSince        map[uint64]int64 // by Raft ID
+	upSince          map[uint64]int64 // by Member.Incarnation
 	nonMemberSince   map[uint64]int64 // when each Raft ID was first found not to belong to any member
 	issuedAt         map[string]int64 // when each recent action was returned
 	proposedMoves    []proposedMove
@@ -145,8 +146,9 @@ type memberState struct {
 // NewController returns a Controller for a leader whose term starts at now.
 func NewController(now int64) *Controller {
 	return &Controller{
-		membersChangedAt: now, downSince: map[uint64]int64{}, nonMemberSince: map[uint64]int64{},
-		issuedAt: map[string]int64{}, moves: moveHistory{running: map[int]route{}, failedAt: map[route]int64{}},
+		membersChangedAt: now, downSince: map[uint64]int64{}, upSince: map[uint64]int64{},
+		nonMemberSince: map[uint64]int64{}, issuedAt: map[string]int64{},
+		moves:  moveHistory{running: map[int]route{}, failedAt: map[route]int64{}},
 		splits: splitTimers{stableSince: now, attempts: map[int]splitAttempt{}},
 	}
 }
@@ -166,7 +168,7 @@ func (c *Controller) Decide(s *State, v View) (actions []Action) {
 		actions = append(actions, a)
 	}
 	actions = append(actions, c.removeDrainedMembers(s, v)...)
-	actions = append(actions, failoverActions(s, v)...)
+	actions = append(actions, c.failoverActions(s, v)...)
 	actions = append(actions, c.restartActions(s, v)...)
 	actions = append(actions, raiseVersionActions(s, v)...)
 	actions = append(actions, c.abortPatternChange(s, v)...)
@@ -187,11 +189,11 @@ func (c *Controller) Rebalance(now int64) {
 // observe updates the controller's timers from the current state.
 func (c *Controller) observe(s *State, v View) {
 	members := make([]memberState, len(s.members))
-	down := map[uint64]bool{}
+	down, up := map[uint64]bool{}, map[uint64]bool{}
 	for i := range s.members {
 		m := &s.members[i]
 		members[i] = memberState{m.Number, m.Incarnation, m.State, m.Zone}
-		down[m.RaftID] = m.State == topology.Down
+		down[m.RaftID], up[m.Incarnation] = m.State == topology.Down, m.State != topology.Down
 	}
 	if !slices.Equal(members, c.members) {
 		c.members, c.membersChangedAt, c.splits.stableSince = members, v.Now, v.Now
@@ -201,6 +203,7 @@ func (c *Controller) observe(s *State, v View) {
 		nonMember[p.ID] = s.ByRaftID(p.ID) == nil
 	}
 	trackSince(c.downSince, down, v.Now)
+	trackSince(c.upSince, up, v.Now)
 	trackSince(c.nonMemberSince, nonMember, v.Now)
 	maps.DeleteFunc(c.issuedAt, func(_ string, at int64) bool { return v.Now-at >= reproposeInterval })
 	c.proposedMoves = slices.DeleteFunc(c.proposedMoves, func(move proposedMove) bool {

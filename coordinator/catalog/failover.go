@@ -30,16 +30,16 @@ func (v *View) responsive(m *Member) bool {
 	return v.lastHeartbeat(m).Age <= maxCandidateHeartbeatAgeMillis
 }
 
-// promotionFilter returns a predicate that accepts the replicas that may replace m right now. A replica must be
-// responsive, must not be shutting down, and must rank as high as the best candidate.
+// promotionFilter returns a predicate that accepts those of the considered replicas that may replace m right now. A
+// replica must be responsive, must not be shutting down, and must rank as high as the best candidate.
 //
 // If the best candidate is unresponsive but not down, the failover waits for it. A new leader may simply not have
 // received its heartbeat yet, and a lower-ranked candidate may lack shards, or share no replica with m. In the second
 // case, it would hold the only copy of the shards until a full sync (see survivingReplicas).
-func (v *View) promotionFilter(s *State, m *Member) func(*Member) bool {
-	best := s.candidatePreferringRunning(m, nil)
+func (v *View) promotionFilter(s *State, m *Member, considered func(*Member) bool) func(*Member) bool {
+	best := s.candidatePreferringRunning(m, considered)
 	return func(replica *Member) bool {
-		return v.responsive(replica) && !s.mayHaveStopped(replica) &&
+		return considered(replica) && v.responsive(replica) && !s.mayHaveStopped(replica) &&
 			slices.Equal(s.promotionCost(m, replica), s.promotionCost(m, best))
 	}
 }
@@ -47,11 +47,9 @@ func (v *View) promotionFilter(s *State, m *Member) func(*Member) bool {
 // candidatePreferringRunning returns the best replica to promote in place of m, preferring members that are certainly
 // still running. It considers a member that may have stopped only if no other candidate holds all of m's shards.
 func (s *State) candidatePreferringRunning(m *Member, eligible func(*Member) bool) *Member {
-	chosen, complete := s.PromotionCandidate(m, func(replica *Member) bool {
-		return !s.mayHaveStopped(replica) && (eligible == nil || eligible(replica))
-	})
+	chosen, complete := s.bestReplica(m, both(func(replica *Member) bool { return !s.mayHaveStopped(replica) }, eligible))
 	if !complete {
-		chosen, _ = s.PromotionCandidate(m, eligible)
+		chosen, _ = s.bestReplica(m, eligible)
 	}
 	return chosen
 }
@@ -68,13 +66,14 @@ func (v *View) failoverEntry(s *State, m, promoted *Member, processExited bool) 
 
 // failoverActions proposes a failover for each down member whose shards are all held by one replica. If a shard exists
 // only on the down member, the cluster waits for the member to return or for an operator to remove it (see NewRemove).
-func failoverActions(s *State, v View) (actions []Action) {
+func (c *Controller) failoverActions(s *State, v View) (actions []Action) {
 	for i := range s.members {
 		m := &s.members[i]
 		if alreadyFailedOver := m.Incarnation == 0; m.State != topology.Down || alreadyFailedOver {
 			continue
 		}
-		if promoted, complete := s.PromotionCandidate(m, v.promotionFilter(s, m)); promoted != nil && complete {
+		isDue := func(replica *Member) bool { return m.keptRunning(replica) || c.hasWaitedForPrimary(s, replica, v.Now) }
+		if promoted, complete := s.bestReplica(m, v.promotionFilter(s, m, isDue)); complete {
 			// The description includes the version. If the version changes, the next attempt is then not suppressed as
 			// a repeat.
 			actions = append(actions, Propose{

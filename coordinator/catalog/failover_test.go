@@ -78,7 +78,7 @@ func TestFailoverActions(t *testing.T) {
 			}
 			return HeartbeatInfo{Age: age, MaxClusterVersion: ClusterVersion}, m.ID != id("d")
 		}
-		actions := failoverActions(s, View{LastHeartbeat: lastHeartbeat, At: 5})
+		actions := NewController(0).failoverActions(s, View{LastHeartbeat: lastHeartbeat, At: 5})
 		if got, _, _ := strings.Cut(formatActions(s, actions), ", log version"); got != c.want {
 			t.Errorf("%s: got %q, want %q", c.name, got, c.want)
 		}
@@ -87,7 +87,7 @@ func TestFailoverActions(t *testing.T) {
 				t.Errorf("%s: %+v", c.name, r)
 			}
 		}
-		if again := failoverActions(s, View{LastHeartbeat: lastHeartbeat}); len(again) > 0 {
+		if again := NewController(0).failoverActions(s, View{LastHeartbeat: lastHeartbeat}); len(again) > 0 {
 			t.Errorf("%s: unexpected further actions %v", c.name, again)
 		}
 	}
@@ -101,7 +101,7 @@ func TestFailoverToStoppedMemberIsRefused(t *testing.T) {
 	addReplicas(t, s, apply, "ab bc")
 	apply(NewGracefulRestart(s.ByID(id("b")), false, 1))
 	apply(NewDown(s.ByID(id("a")), 0, nil, 1))
-	late := failoverActions(s, View{})[0].(Propose).Entry
+	late := NewController(0).failoverActions(s, View{})[0].(Propose).Entry
 	if err := apply(NewSwitchover(s.ByID(id("b")), s.ByID(id("c")).incarnationRef(),
 		[]topology.StoredShard{{Shard: 1, Epoch: 1}}, 100, true)).Err(); err != nil {
 		t.Fatal(err)

@@ -97,6 +97,7 @@ func (s *State) nextIncarnationID() topology.IncarnationID {
 	for {
 		s.lastIncarnationID = s.lastIncarnationID%topology.MaxIncarnationID + 1
 		if s.find(func(m *Member) bool { return m.IncarnationID == s.lastIncarnationID }) == nil &&
+			s.find(func(m *Member) bool { return m.listsInSync(s.lastIncarnationID) }) == nil &&
 			!s.isPrevious(s.lastIncarnationID) &&
 			!slices.ContainsFunc(s.shards, func(sh shard) bool {
 				return sh.Origin.From == s.lastIncarnationID || sh.Origin.Base.Log == s.lastIncarnationID
@@ -127,8 +128,10 @@ func (s *State) rejoin(m *Member, next Member, e *troupev1.CatalogJoin) Result {
 	if slices.Contains(m.pastIncarnations, next.Incarnation) {
 		return refuse(StaleIncarnation) // This is a delayed duplicate from an incarnation that has ended.
 	}
-	if m.Incarnation == 0 && len(e.GetStoredShards()) > 0 {
-		return refuse(DataAbandoned) // The member was failed over, so the shards on its disk are outdated.
+	// If the member was failed over, the shards on its disk are outdated. It keeps that disk only for the sake of a
+	// replica, and then closes those shards.
+	if m.Incarnation == 0 && len(e.GetStoredShards()) > 0 && !s.bringsReplica(m, e) {
+		return refuse(DataAbandoned)
 	}
 	candidate := s.candidateBeforeJoin(m, e, nil)
 	if candidate == nil && m.DiskID != 0 && m.DiskID != next.DiskID && s.ShardCount(m.Number) > 0 {
@@ -154,14 +157,11 @@ func (s *State) rejoin(m *Member, next Member, e *troupev1.CatalogJoin) Result {
 	s.setKeyCounts(m.Number, e.GetKeys())
 	s.discardMemoryState(m.Number, e, next.Since)
 	s.recordRestart(m, m.keepsStore(e))
-	primaries, prev := s.primariesReplicatedOnDisk(m, e), m.IncarnationID
+	next.IncarnationID = s.nextIncarnationID()
+	s.classifyReplicas(m, e, next.IncarnationID)
 	s.retireIncarnation(m)
-	next.IncarnationID, next.pastIncarnations, next.LogVersion =
-		s.nextIncarnationID(), m.pastIncarnations, m.LogVersion
+	next.pastIncarnations, next.LogVersion = m.pastIncarnations, m.LogVersion
 	*m = next
-	for _, primary := range primaries {
-		s.offerDiskReplica(primary, m, prev)
-	}
 	return Result{Changed: true, Number: m.Number}
 }
 

@@ -116,7 +116,7 @@ func (s *State) Missing(present func(*Member) bool, loads *Loads) (shards int, k
 	known = true
 	for i := range s.members {
 		m := &s.members[i]
-		if _, complete := s.PromotionCandidate(m, present); !present(m) && !complete {
+		if _, complete := s.bestReplica(m, present); !present(m) && !complete {
 			reported := loads.Keys(s, m.Number)
 			shards += s.ShardCount(m.Number)
 			known = known && len(reported) == s.ShardCount(m.Number)

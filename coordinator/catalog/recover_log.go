@@ -23,7 +23,7 @@ func NewRecoverLog(m, promoted *Member, processExited bool, keys []KeyCount, at 
 	return &Entry{Change: &troupev1.CatalogEntry_RecoverLog{RecoverLog: &troupev1.CatalogRecoverLog{
 		Dead: m.incarnationRef().encode(), Candidate: promoted.incarnationRef().encode(), At: at,
 		Keys: encodeKeys(keys), Ended: processExited, LogVersion: m.LogVersion,
-		LastResort: !m.HasInSyncReplica(&promoted.Member),
+		LastResort: !m.hasInSyncStore(promoted),
 	}}}
 }
 
@@ -57,7 +57,7 @@ func (s *State) WithOtherCandidate(e *Entry, reporters []topology.IncarnationID)
 	if refused != Accepted || e.GetRecoverLog().GetEarly() {
 		return nil
 	}
-	promoted, complete := s.PromotionCandidate(failed, func(replica *Member) bool {
+	promoted, complete := s.bestReplica(failed, func(replica *Member) bool {
 		return slices.Contains(reporters, replica.IncarnationID) && !s.mayHaveStopped(replica)
 	})
 	if !complete {
@@ -77,8 +77,7 @@ func (s *State) CheckRecoverLog(e *troupev1.CatalogRecoverLog) (failed, promoted
 	if promoted, refused = s.lookupRef(e.GetCandidate()); refused != Accepted {
 		return nil, nil, refused
 	}
-	hasCopy := failed.HasInSyncReplica(&promoted.Member) ||
-		e.GetLastResort() && (failed.DiskReplica == promoted.Number || failed.HasStaleReplica(&promoted.Member))
+	hasCopy := failed.hasInSyncStore(promoted) || e.GetLastResort() && failed.HasStaleReplica(&promoted.Member)
 	switch {
 	case e.GetBadDisk() && !s.canSpare(failed):
 		return nil, nil, CannotSpare
@@ -93,10 +92,9 @@ func (s *State) CheckRecoverLog(e *troupev1.CatalogRecoverLog) (failed, promoted
 }
 
 // checkReports returns the reason, if any, why the version, cut and reporters of e are not valid for failed's log.
-func checkReports(e *troupev1.CatalogRecoverLog, failed, promoted *Member) Refusal {
+func (s *State) checkReports(e *troupev1.CatalogRecoverLog, failed, promoted *Member) Refusal {
 	notInSync := func(id uint32) bool {
-		matches := func(r topology.Replica) bool { return uint32(r.IncarnationID) == id }
-		return id == 0 || !slices.ContainsFunc(failed.InSync[:], matches)
+		return s.find(func(m *Member) bool { return uint32(m.IncarnationID) == id && failed.hasInSyncStore(m) }) == nil
 	}
 	switch {
 	case e.GetLogVersion() != failed.LogVersion:
@@ -114,12 +112,12 @@ func checkReports(e *troupev1.CatalogRecoverLog, failed, promoted *Member) Refus
 func (s *State) applyRecoverLog(e *troupev1.CatalogRecoverLog) Result {
 	failed, promoted, refused := s.CheckRecoverLog(e)
 	if refused == Accepted {
-		refused = checkReports(e, failed, promoted)
+		refused = s.checkReports(e, failed, promoted)
 	}
 	if refused != Accepted {
 		return refuse(refused)
 	}
-	stale := !failed.HasInSyncReplica(&promoted.Member) && failed.DiskReplica != promoted.Number
+	stale := !failed.hasInSyncStore(promoted)
 	loss := topology.Loss{Kind: topology.LossEmptied, At: e.GetAt(), Node: failed.Name}
 	s.setKeyCounts(failed.Number, e.GetKeys())
 	if shardCount := s.ShardCount(failed.Number); shardCount > 0 {
@@ -148,8 +146,8 @@ func (s *State) applyRecoverLog(e *troupev1.CatalogRecoverLog) Result {
 			sh.Origin.Kind, sh.SurvivingReplicas = topology.OriginStaleReplica, incarnationSet{}
 			sh.LostAt, sh.LostKeys, sh.LostBefore = e.GetAt(), 0, sh.Epoch
 			loss.Kind, loss.Shards = topology.LossStaleReplica, loss.Shards+1
-		case sh.ReplicatedOn(promoted.IncarnationID):
-			sh.SurvivingReplicas = survivingReplicas(sh, promoted, e)
+		case sh.replicaHolds(failed, promoted):
+			sh.SurvivingReplicas = s.survivingReplicas(sh, failed, promoted, e)
 		default:
 			sh.resetEmpty(&loss)
 		}
@@ -168,6 +166,7 @@ func (s *State) applyRecoverLog(e *troupev1.CatalogRecoverLog) Result {
 	// Topology.IncarnationEnded).
 	failed.IncarnationID, failed.Incarnation = s.nextIncarnationID(), 0
 	failed.BadDisk = failed.BadDisk || e.GetBadDisk()
+	s.keepStoreInSync(failed)
 	failed.setState(true, e.GetAt(), s.epoch+1)
 	return changed()
 }

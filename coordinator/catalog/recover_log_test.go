@@ -17,7 +17,7 @@ func sealed(s *State, e *Entry) *Entry {
 	}
 	var reporters []topology.IncarnationID
 	for _, replica := range m.InSync[:m.inSyncCount()] {
-		reporters = append(reporters, replica.IncarnationID)
+		reporters = append(reporters, s.ByNumber(replica.Member).IncarnationID)
 	}
 	return WithReports(e, m.LogVersion, testCut, reporters)
 }

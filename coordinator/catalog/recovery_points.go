@@ -292,6 +292,30 @@ func (s *State) undoFullSyncs(point RecoveryPoint) {
 			sh.UnderReplicated, sh.SurvivingReplicas = true, then.SurvivingReplicas
 		}
 	}
+	for i := range s.members {
+		if m := &s.members[i]; point.PositionOf(m.IncarnationID).Position != 0 {
+			s.dropLaterReplicas(m)
+		}
+	}
+}
+
+// dropLaterReplicas removes the in-sync replicas that had none of m's shards at the recovery point. They may not have
+// received the log up to that point, so their reports could cut it too early.
+func (s *State) dropLaterReplicas(m *Member) {
+	hadShards, holders := false, map[topology.IncarnationID]bool{}
+	for _, then := range s.pointShards {
+		if then.Primary == m.Number {
+			hadShards = true
+			for _, id := range then.SurvivingReplicas {
+				holders[id] = true
+			}
+		}
+	}
+	for _, ref := range m.InSync {
+		if ref.Member != 0 && hadShards && !holders[ref.IncarnationID] {
+			m.InSync, m.LogVersion = withoutMember(m.InSync, ref.Member), s.applied
+		}
+	}
 }
 
 // AfterRestart returns the state to use when a restarted member recovers the cluster before it has rejoined. If the
@@ -311,42 +335,6 @@ func (s *State) AfterRestart(id string, r RestartInfo) *State {
 	return &next
 }
 
-// hasReplicaLog reports whether a joining member's disk holds a replica of the given incarnation's log.
-func (s *State) hasReplicaLog(e *troupev1.CatalogJoin, id topology.IncarnationID) bool {
-	return slices.ContainsFunc(e.GetReplicaLogs(), func(p *troupev1.CatalogPosition) bool {
-		return p.GetIncarnationId() == uint32(id)
-	})
-}
-
-// primariesReplicatedOnDisk returns the primaries whose whole logs are on the joining member m's disk, because m was
-// their in-sync replica.
-func (s *State) primariesReplicatedOnDisk(m *Member, e *troupev1.CatalogJoin) (primaries []*Member) {
-	for i := range s.members {
-		if primary := &s.members[i]; (primary.HasInSyncReplica(&m.Member) || primary.DiskReplica == m.Number) &&
-			s.hasReplicaLog(e, primary.IncarnationID) {
-			primaries = append(primaries, primary)
-		}
-	}
-	return primaries
-}
-
-// offerDiskReplica makes m the DiskReplica of primary, unless the present one holds more shards. m has just restarted,
-// and prev is its previous incarnation.
-func (s *State) offerDiskReplica(primary, m *Member, prev topology.IncarnationID) {
-	// A primary that has been rolled back cannot serve again, so m keeps whatever it held; see undoFullSyncs.
-	for i := range s.shards {
-		sh := &s.shards[i]
-		if k := slices.Index(sh.SurvivingReplicas[:], prev); k >= 0 && sh.Primary == primary.Number &&
-			primary.RollbackTo != 0 {
-			sh.SurvivingReplicas[k] = m.IncarnationID
-		}
-	}
-	if other := s.ByNumber(primary.DiskReplica); other == nil ||
-		s.missingShards(primary, m) <= s.missingShards(primary, other) {
-		primary.DiskReplica = m.Number
-	}
-}
-
 // OwnLog stands for the joining member's own log in Result.Limits.
 const OwnLog topology.IncarnationID = 0
 
@@ -361,7 +349,7 @@ func (s *State) rollbackLimits(m *Member, e *troupev1.CatalogJoin) (limits []Log
 			holdsCopy := prev.Member == m.Number || slices.ContainsFunc(s.shards, func(sh shard) bool {
 				return sh.Origin.From == prev.IncarnationID && sh.ReplicatedOn(m.IncarnationID)
 			})
-			if holdsCopy && prev.RollbackTo != 0 && !s.hasReplicaLog(e, prev.IncarnationID) {
+			if holdsCopy && prev.RollbackTo != 0 && !hasReplicaLog(e, prev.IncarnationID) {
 				limits = append(limits, LogPosition{prev.IncarnationID, prev.RollbackTo})
 			}
 		}

@@ -115,9 +115,9 @@ func TestRollbackRefusesLaterData(t *testing.T) {
 			RestartInfo{RolledBackTo: 200, ReplicaLogs: []LogPosition{{1, 100}, {3, 50}}})).Err(); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.Restore(s.Snapshot()); err != nil || s.ByID(id("c")).DiskReplica != 0 ||
-		len(failoverActions(s, View{})) > 0 {
-		t.Fatal("an out-of-sync replica was recorded, or a failover started without an operator: ", err)
+	if err := s.Restore(s.Snapshot()); err != nil || s.ByID(id("c")).hasReplicas() ||
+		len(NewController(0).failoverActions(s, View{})) > 0 {
+		t.Fatal("an out-of-sync replica was recorded, or a failover started at once: ", err)
 	}
 	remove, _ := s.NewRemove(id("a"), nil, 3)
 	apply(s.Prerequisite(remove, View{}))
@@ -201,8 +201,8 @@ func TestRecoveryPointKnowsItsReplicas(t *testing.T) {
 	}
 }
 
-// TestRollbackUndoesFullSync verifies that after a rollback, the disk replica of a primary that does not return is the
-// one that had its shards at the recovery point, in whichever order the replicas restart.
+// TestRollbackUndoesFullSync verifies that after a rollback, the restored replica of a primary that does not return is
+// the one that had its shards at the recovery point, in whichever order the replicas restart.
 func TestRollbackUndoesFullSync(t *testing.T) {
 	for _, order := range []string{"bc", "cb"} {
 		s, apply := withRecoveryPoint(t, "abc")
@@ -219,9 +219,9 @@ func TestRollbackUndoesFullSync(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if a, b := s.ByID(id("a")), s.ByID(id("b")); a.DiskReplica != b.Number || s.missingShards(a, b) > 0 {
-			t.Errorf("order %s: the disk replica is member %d, and shard 0 is %+v", order, a.DiskReplica,
-				s.Assignment(0))
+		if a, b := s.ByID(id("a")), s.ByID(id("b")); a.inSyncCount() != 1 || !a.HasRestoredReplica(&b.Member) ||
+			s.missingShards(a, b) > 0 {
+			t.Errorf("order %s: the in-sync set is %v, and shard 0 is %+v", order, a.InSync, s.Assignment(0))
 		}
 	}
 }

@@ -32,10 +32,10 @@ func NewReplicaAdd(m *Member, replica IncarnationRef, shards []topology.StoredSh
 	}}}
 }
 
-// NewReplicaDrop returns an entry that removes replica from m's in-sync set. m must keep waiting for the replica's
-// acknowledgements until it knows that the entry was applied. After that, no earlier NewReplicaAdd entry can take
-// effect. The caller sets partitioned if m has lost all of its peer connections, in which case the leader may refuse
-// the entry; see ShouldFailOverPartitioned.
+// NewReplicaDrop returns an entry that removes replica's member from m's in-sync set, whichever incarnation was added.
+// m must keep waiting for the replica's acknowledgements until it knows that the entry was applied. After that, no
+// earlier NewReplicaAdd entry can take effect. The caller sets partitioned if m has lost all of its peer connections,
+// in which case the leader may refuse the entry; see ShouldFailOverPartitioned.
 func NewReplicaDrop(m *Member, replica IncarnationRef, partitioned bool) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_ReplicaDrop{ReplicaDrop: &troupev1.CatalogReplicaDrop{
 		Primary: m.incarnationRef().encode(), Replica: replica.encode(), LogVersion: m.LogVersion,
@@ -61,16 +61,21 @@ func (s *State) ReplicationFactor() int {
 	return min(max(n, 1), topology.MaxReplicationFactor)
 }
 
-// PromotionCandidate returns the best in-sync replica to promote in place of m, or nil if none satisfies eligible. A
-// nil eligible accepts every replica. complete reports whether the candidate holds all of m's shards. The best
-// candidate is the one that lacks the fewest shards. Ties go to a member that is not leaving, then to the one that
-// shares the most replicas with m, and finally to the first in ring order (see placement.Replicas).
+// PromotionCandidate is like bestReplica, but ignores restored replicas.
 func (s *State) PromotionCandidate(m *Member, eligible func(*Member) bool) (chosen *Member, complete bool) {
+	return s.bestReplica(m, both(m.keptRunning, eligible))
+}
+
+// bestReplica returns the best in-sync replica to promote in place of m, or nil if none is up and satisfies eligible. A
+// nil eligible accepts every replica. complete reports whether the candidate holds all of m's shards. The best
+// candidate is the one that lacks the fewest shards. Ties go to a replica that kept running, then to a member that is
+// not leaving, then to the one that shares the most replicas with m, and finally to the first in ring order (see
+// placement.Replicas).
+func (s *State) bestReplica(m *Member, eligible func(*Member) bool) (chosen *Member, complete bool) {
 	var best []int
 	for _, ref := range m.InSync {
 		replica := s.ByNumber(ref.Member)
-		if replica == nil || replica.IncarnationID != ref.IncarnationID || replica.State == topology.Down ||
-			eligible != nil && !eligible(replica) {
+		if replica == nil || replica.State == topology.Down || eligible != nil && !eligible(replica) {
 			continue
 		}
 		if cost := s.promotionCost(m, replica); chosen == nil || slices.Compare(cost, best) < 0 {
@@ -78,6 +83,11 @@ func (s *State) PromotionCandidate(m *Member, eligible func(*Member) bool) (chos
 		}
 	}
 	return chosen, chosen != nil && s.missingShards(m, chosen) == 0
+}
+
+// both returns a predicate that accepts the members that a and b accept. A nil b accepts every member.
+func both(a, b func(*Member) bool) func(*Member) bool {
+	return func(m *Member) bool { return a(m) && (b == nil || b(m)) }
 }
 
 // applyReplicaAdd adds a replica to its primary's in-sync set, which makes it eligible for promotion.
@@ -93,7 +103,8 @@ func (s *State) applyReplicaAdd(e *troupev1.CatalogReplicaAdd) Result {
 		return refuse(refused)
 	case e.GetLogVersion() != primary.LogVersion:
 		return refuse(StaleEpoch)
-	case primary == replica || replica.State == topology.Down || replica.Witness:
+	case primary == replica || replica.State == topology.Down || replica.Witness ||
+		primary.HasRestoredReplica(&replica.Member):
 		return refuse(IneligibleTarget)
 	case primary.HasInSyncReplica(&replica.Member):
 		if !s.addSurvivingReplica(primary, replica.IncarnationID, s.currentShards(primary, e.GetShards())) {
@@ -154,13 +165,12 @@ func (s *State) applyReplicaDrop(e *troupev1.CatalogReplicaDrop) Result {
 	case primary.stopping():
 		return refuse(ClusterStopping)
 	}
-	// If the lookup fails, the replica's incarnation has ended, and it has already been removed from the set.
-	if replica, refused := s.lookupRef(e.GetReplica()); refused == Accepted {
-		wasInSync := primary.HasInSyncReplica(&replica.Member)
+	if replica := s.ByID(string(e.GetReplica().GetId())); replica != nil {
+		wasInSync := primary.hasInSyncStore(replica)
 		keptStale := primary.Stale
 		primary.dropReplicaOn(replica.Number)
 		switch {
-		case !e.GetRetained(): // The replica does not keep its data, so it is not listed as stale.
+		case !e.GetRetained() || replica.Incarnation == 0: // No process keeps the data, so it is not listed as stale.
 		case wasInSync:
 			primary.addStale(topology.Replica{Member: replica.Number, IncarnationID: replica.IncarnationID})
 		default: // A repeated entry, or a failed attempt to rejoin the set, leaves a stale replica unchanged.
@@ -168,7 +178,7 @@ func (s *State) applyReplicaDrop(e *troupev1.CatalogReplicaDrop) Result {
 		}
 		s.releaseStale(primary)
 	}
-	primary.LogVersion, primary.DiskReplica = s.applied, 0
+	primary.LogVersion = s.applied
 	return changed()
 }
 
@@ -182,9 +192,6 @@ func (m *Member) inSyncCount() int {
 
 // dropReplicaOn removes the given member from all of m's replica lists.
 func (m *Member) dropReplicaOn(member topology.MemberNumber) {
-	if m.DiskReplica == member {
-		m.DiskReplica = 0
-	}
 	m.InSync, m.Stale = withoutMember(m.InSync, member), withoutMember(m.Stale, member)
 }
 
@@ -228,13 +235,13 @@ func (s *State) applyMarkReplicated(e *troupev1.CatalogMarkReplicated) Result {
 // It returns nil if no replica is eligible. It also returns nil if the best replica lacks some shards, and the joining
 // member can restore all of the missing shards from its disk.
 func (s *State) candidateBeforeJoin(m *Member, e *troupev1.CatalogJoin, eligible func(*Member) bool) *Member {
-	chosen, complete := s.PromotionCandidate(m, eligible)
+	chosen, complete := s.bestReplica(m, both(m.successorsAtJoin(e), eligible))
 	if chosen == nil || complete {
 		return chosen
 	}
 	present := matchingShards(s.shards, e.GetStoredShards())
 	for i := range s.shards {
-		if sh := &s.shards[i]; sh.Primary == m.Number && !sh.ReplicatedOn(chosen.IncarnationID) && !present[i] &&
+		if sh := &s.shards[i]; sh.Primary == m.Number && !sh.replicaHolds(m, chosen) && !present[i] &&
 			!sh.startsFromCopy(i, e) {
 			return chosen
 		}
@@ -254,7 +261,7 @@ func (s *State) Prerequisite(e *Entry, v View) *Entry {
 		return nil
 	}
 	processExited := join != nil && join.GetEnded() == m.Incarnation
-	promoted := s.candidateBeforeJoin(m, join, v.promotionFilter(s, m))
+	promoted := s.candidateBeforeJoin(m, join, v.promotionFilter(s, m, m.successorsAtJoin(join)))
 	if remove != nil {
 		// An in-sync replica that is unresponsive but not yet down is still better than empty shards.
 		promoted = cmp.Or(s.lastResortCandidate(m, v.responsive), s.lastResortCandidate(m, nil))
@@ -275,16 +282,14 @@ func (s *State) Prerequisite(e *Entry, v View) *Entry {
 	return nil
 }
 
-// retireIncarnation records that m's incarnation has ended permanently. It discards both m's replicas and the replicas
-// that m held for other members.
+// retireIncarnation records that m's incarnation has ended permanently, and discards the replicas of its log.
 func (s *State) retireIncarnation(m *Member) {
 	if m.Incarnation != 0 {
 		m.pastIncarnations = append(slices.Clone(m.pastIncarnations), m.Incarnation)
 		m.pastIncarnations = m.pastIncarnations[max(0, len(m.pastIncarnations)-maxPastIncarnations):]
 	}
 	m.InSync, m.LogVersion = [len(m.InSync)]topology.Replica{}, s.applied
-	m.DiskReplica, m.RollbackTo, m.Stale = 0, 0, replicaSet{}
-	s.dropReplicasOn(m.Number)
+	m.RollbackTo, m.Stale = 0, replicaSet{}
 }
 
 // HasRestarted reports whether the member has had an earlier incarnation in this cluster.

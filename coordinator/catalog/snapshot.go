@@ -46,8 +46,7 @@ func (m *Member) encode() *troupev1.CatalogMember {
 		Leaving: m.Leaving, Down: m.State == topology.Down, Since: m.Since, PastIncarnations: m.pastIncarnations,
 		LivenessEpoch: m.livenessEpoch, IncarnationId: uint32(m.IncarnationID), Commands: []byte(m.Commands),
 		DiskId: m.DiskID, LogVersion: m.LogVersion, Restarting: m.Restarting, Witness: m.Witness,
-		Announced:   encodeAnnounced(m.Announced),
-		DiskReplica: uint32(m.DiskReplica), RollbackTo: m.RollbackTo, ConsolePort: uint32(m.ConsolePort),
+		Announced: encodeAnnounced(m.Announced), RollbackTo: m.RollbackTo, ConsolePort: uint32(m.ConsolePort),
 		BadDisk: m.BadDisk, StopPhase: uint32(m.Stop),
 	}
 	e.InSync, e.Stale = encodeReplicas(m.InSync), encodeReplicas(m.Stale)
@@ -91,7 +90,7 @@ func (s *State) Restore(data []byte) error {
 	}
 	for _, v := range e.GetMembers() {
 		m, ok := newMember(v, v.GetSince())
-		if !ok || max(v.GetNumber(), v.GetDiskReplica()) > MaxMembers ||
+		if !ok || v.GetNumber() > MaxMembers ||
 			v.GetIncarnationId() > topology.MaxIncarnationID || v.GetStopPhase() > uint32(topology.StopConfirmed) {
 			return errors.New("restore catalog: invalid member")
 		}
@@ -100,7 +99,7 @@ func (s *State) Restore(data []byte) error {
 		m.setState(v.GetDown(), v.GetSince(), 0)
 		m.livenessEpoch, m.IncarnationID, m.LogVersion =
 			v.GetLivenessEpoch(), topology.IncarnationID(v.GetIncarnationId()), v.GetLogVersion()
-		m.DiskReplica, m.RollbackTo = topology.MemberNumber(v.GetDiskReplica()), v.GetRollbackTo()
+		m.RollbackTo = v.GetRollbackTo()
 		m.BadDisk, m.Stop = v.GetBadDisk(), topology.StopPhase(v.GetStopPhase())
 		if !restoreReplicas(&m.InSync, v.GetInSync()) || !restoreReplicas(&m.Stale, v.GetStale()) {
 			return errors.New("restore catalog: invalid replica set")

@@ -38,7 +38,7 @@ func (s *State) releaseStale(m *Member) {
 // staleCandidate returns m's most recent stale replica that is up and satisfies eligible. A nil eligible accepts all.
 // The result is nil if there is no such replica, if m has no shards, or if an in-sync replica is up.
 func (s *State) staleCandidate(m *Member, eligible func(*Member) bool) *Member {
-	if inSync, _ := s.PromotionCandidate(m, nil); inSync != nil || s.ShardCount(m.Number) == 0 {
+	if inSync, _ := s.bestReplica(m, nil); inSync != nil || s.ShardCount(m.Number) == 0 {
 		return nil
 	}
 	for _, ref := range m.Stale {

@@ -19,12 +19,15 @@ type incarnationSet = [topology.MaxReplicationFactor - 1]topology.IncarnationID
 // survivingReplicas returns the new primary's replicas that hold sh as of the cut in e, because they also replicated
 // the failed primary and have reported. It returns none if the cut is 0, because the nodes cannot tell that from a
 // promotion of last resort, after which each of them would keep a different part of the log.
-func survivingReplicas(sh *shard, promoted *Member, e *troupev1.CatalogRecoverLog) (surviving incarnationSet) {
+func (s *State) survivingReplicas(
+	sh *shard, failed, promoted *Member, e *troupev1.CatalogRecoverLog,
+) (surviving incarnationSet) {
 	if e.GetCut() == 0 {
 		return surviving
 	}
 	for i, replica := range promoted.InSync {
-		if slices.Contains(e.GetReporters(), uint32(replica.IncarnationID)) && sh.ReplicatedOn(replica.IncarnationID) {
+		if slices.Contains(e.GetReporters(), uint32(replica.IncarnationID)) &&
+			sh.replicaHolds(failed, s.ByNumber(replica.Member)) {
 			surviving[i] = replica.IncarnationID
 		}
 	}
@@ -62,30 +65,28 @@ func (s *State) addSurvivingReplica(
 	return added
 }
 
-// pruneSurvivingReplicas removes surviving replicas that are neither in sync nor the primary's DiskReplica, and clears
-// the lists of fully replicated shards.
+// pruneSurvivingReplicas removes surviving replicas that are no longer in sync, and clears the lists of fully
+// replicated shards.
 func (s *State) pruneSurvivingReplicas() {
 	for i := range s.shards {
 		sh := &s.shards[i]
 		for pos, replica := range sh.SurvivingReplicas {
-			if replica != 0 && (!sh.UnderReplicated || !s.replicatesLog(replica, s.ByNumber(sh.Primary))) {
+			if replica != 0 && (!sh.UnderReplicated || !s.ByNumber(sh.Primary).listsInSync(replica)) {
 				sh.SurvivingReplicas[pos] = 0
 			}
 		}
 	}
 }
 
-// replicatesLog reports whether an incarnation is an in-sync replica or the DiskReplica of primary.
-func (s *State) replicatesLog(id topology.IncarnationID, primary *Member) bool {
-	onDisk := s.ByNumber(primary.DiskReplica)
-	return onDisk != nil && onDisk.IncarnationID == id ||
-		slices.ContainsFunc(primary.InSync[:], func(ref topology.Replica) bool { return ref.IncarnationID == id })
+// listsInSync reports whether m's in-sync set names an incarnation.
+func (m *Member) listsInSync(id topology.IncarnationID) bool {
+	return slices.ContainsFunc(m.InSync[:], func(ref topology.Replica) bool { return ref.IncarnationID == id })
 }
 
 // missingShards returns the number of m's shards that replica does not hold.
 func (s *State) missingShards(m, replica *Member) (count int) {
 	for i := range s.shards {
-		if sh := &s.shards[i]; sh.Primary == m.Number && !sh.ReplicatedOn(replica.IncarnationID) {
+		if sh := &s.shards[i]; sh.Primary == m.Number && !sh.replicaHolds(m, replica) {
 			count++
 		}
 	}
@@ -93,9 +94,12 @@ func (s *State) missingShards(m, replica *Member) (count int) {
 }
 
 // promotionCost ranks replica as a promotion candidate for m. Costs are compared lexicographically, and lower is
-// better. PromotionCandidate describes the criteria.
+// better. bestReplica describes the criteria.
 func (s *State) promotionCost(m, replica *Member) []int {
-	leaving, unshared, shared, ringDistance := 0, 0, 0, 0
+	restored, leaving, unshared, shared, ringDistance := 0, 0, 0, 0, 0
+	if !m.keptRunning(replica) {
+		restored = 1
+	}
 	if replica.Leaving {
 		leaving = 1
 	}
@@ -111,7 +115,7 @@ func (s *State) promotionCost(m, replica *Member) []int {
 	if shared == 0 {
 		ringDistance = s.ringDistance(m, replica)
 	}
-	return []int{s.missingShards(m, replica), leaving, unshared, ringDistance}
+	return []int{s.missingShards(m, replica), restored, leaving, unshared, ringDistance}
 }
 
 // ringDistance returns replica's position among m's replicas in ring order (see placement.Replicas). It breaks ties
@@ -133,12 +137,7 @@ func (s *State) topologyMembers() []topology.Member {
 }
 
 // lastResortCandidate returns the replica to promote when m is removed from the cluster. It prefers an in-sync replica,
-// then a replica on a restarted member's disk, and finally a stale replica. The eligible filter applies only to in-sync
-// replicas.
+// which may be a restored one, to a stale replica. The eligible filter applies only to in-sync replicas.
 func (s *State) lastResortCandidate(m *Member, eligible func(*Member) bool) *Member {
-	chosen := s.candidatePreferringRunning(m, eligible)
-	if replica := s.ByNumber(m.DiskReplica); chosen == nil && replica != nil && replica.State != topology.Down {
-		return replica
-	}
-	return cmp.Or(chosen, s.staleCandidate(m, nil))
+	return cmp.Or(s.candidatePreferringRunning(m, eligible), s.staleCandidate(m, nil))
 }

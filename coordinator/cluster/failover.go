@@ -93,10 +93,15 @@ func (p *proposer) sealRequest(e *catalog.Entry) (request failover.Request, refu
 		}
 		request.Log = failover.Log{Primary: failed.IncarnationID, Version: failed.LogVersion}
 		request.Candidate = candidate.IncarnationID
-		// The member's state shows whether its heartbeats arrive. Their age does not, because a new leader has none.
+		// A restored replica acknowledges nothing, so it needs no seal. Its report is left out if the candidate kept
+		// running, because damage to its store that has gone unnoticed would then lower the cut.
+		includesRestored := failed.HasRestoredReplica(&candidate.Member)
 		for _, ref := range failed.InSync {
-			if m := s.ByNumber(ref.Member); m != nil {
-				replica := failover.Replica{ID: ref.IncarnationID, Down: m.State == topology.Down}
+			m := s.ByNumber(ref.Member)
+			if m != nil && (includesRestored || failed.HasInSyncReplica(&m.Member)) {
+				// The member's state shows whether its heartbeats arrive. Their age does not, because a new leader has
+				// none.
+				replica := failover.Replica{ID: m.IncarnationID, Down: m.State == topology.Down}
 				request.Replicas = append(request.Replicas, replica)
 			}
 		}

@@ -19,13 +19,13 @@ var errIncarnationEnded = errors.New("this node's incarnation is no longer curre
 // until DropReplica succeeds. That holds even if AddReplica fails, because the entry may still be applied later.
 // catalog.ShardMissing means that this node has since gained a shard, or that a shard's epoch has changed.
 func (c *Cluster) AddReplica(ctx context.Context, replica topology.Replica, stored []topology.StoredShard) error {
-	return c.proposeReplicaChange(ctx, replica, func(self *catalog.Member, ref catalog.IncarnationRef) *catalog.Entry {
+	return c.proposeForReplica(ctx, replica, func(self *catalog.Member, ref catalog.IncarnationRef) *catalog.Entry {
 		return catalog.NewReplicaAdd(self, ref, stored)
 	})
 }
 
 // DropReplica removes a replica from this node's in-sync set. Until DropReplica returns nil, the replica may still be
-// promoted.
+// promoted, even if its process has ended.
 //
 // The caller sets partitioned if this node has no link to any other member. DropReplica then returns
 // catalog.ReplicaRequired if the leader decides to fail this node over instead. The caller sets retained if the replica
@@ -34,8 +34,11 @@ func (c *Cluster) DropReplica(ctx context.Context, replica topology.Replica, par
 	if err := c.raft.confirmQuorum(ctx); err != nil {
 		return err
 	}
-	err := c.proposeReplicaChange(ctx, replica, func(self *catalog.Member, ref catalog.IncarnationRef) *catalog.Entry {
-		e := catalog.NewReplicaDrop(self, ref, partitioned)
+	err := c.proposeReplicaChange(ctx, replica.Member, func(self, other *catalog.Member) *catalog.Entry {
+		if other.IncarnationID != replica.IncarnationID && !self.HasRestoredReplica(&other.Member) {
+			return nil // A delayed entry cannot add an incarnation that has ended.
+		}
+		e := catalog.NewReplicaDrop(self, catalog.IncarnationRef{ID: other.ID}, partitioned)
 		e.GetReplicaDrop().Retained = retained
 		return e
 	})
@@ -70,7 +73,7 @@ func (c *Cluster) Switchover(
 	ctx context.Context, to topology.Replica, shards []topology.StoredShard, position uint64, temporary bool,
 	awaitEpoch func(epoch uint64),
 ) error {
-	err := c.proposeReplicaChange(ctx, to, func(self *catalog.Member, ref catalog.IncarnationRef) *catalog.Entry {
+	err := c.proposeForReplica(ctx, to, func(self *catalog.Member, ref catalog.IncarnationRef) *catalog.Entry {
 		return catalog.NewSwitchover(self, ref, shards, position, temporary)
 	})
 	if err == nil {
@@ -87,39 +90,45 @@ func (c *Cluster) Switchover(
 	return err
 }
 
-// errReplicaEnded means that the replica's incarnation has ended, so it can no longer be promoted.
+// errReplicaEnded means that the replica's incarnation has ended.
 var errReplicaEnded = errors.New("the replica's incarnation has ended")
 
-// proposeReplicaChange proposes an entry about one of this node's replicas, and retries until the outcome is certain.
-// Each entry names the version of the log that it is based on, so duplicate and late entries have no effect.
-func (c *Cluster) proposeReplicaChange(
+// proposeForReplica is like proposeReplicaChange, for an entry that is valid only for the incarnation at the other end
+// of the link. A later incarnation may have lost what that one had acknowledged.
+func (c *Cluster) proposeForReplica(
 	ctx context.Context, replica topology.Replica,
 	newEntry func(self *catalog.Member, other catalog.IncarnationRef) *catalog.Entry,
 ) error {
+	return c.proposeReplicaChange(ctx, replica.Member, func(self, other *catalog.Member) *catalog.Entry {
+		if other.IncarnationID != replica.IncarnationID || other.Incarnation == 0 {
+			return nil
+		}
+		return newEntry(self, catalog.IncarnationRef{ID: other.ID, Incarnation: other.Incarnation})
+	})
+}
+
+// proposeReplicaChange proposes an entry about this node's replica on a member, and retries until the outcome is
+// certain. Each entry names the version of the log that it is based on, so duplicate and late entries have no effect.
+// It returns errReplicaEnded if the member has left or newEntry returns nil.
+func (c *Cluster) proposeReplicaChange(
+	ctx context.Context, member topology.MemberNumber, newEntry func(self, other *catalog.Member) *catalog.Entry,
+) error {
 	for {
 		var e *catalog.Entry
-		err, replicaEnded := errIncarnationEnded, false
+		isCurrent := false
 		c.store.read(func(s *catalog.State) {
-			self, other := s.ByID(c.self.id.ID), s.ByNumber(replica.Member)
-			switch {
-			case self == nil || self.Incarnation != c.self.incarnation:
-			case other == nil || other.IncarnationID != replica.IncarnationID || other.Incarnation == 0:
-				// The replica's incarnation has ended, but the copy on its disk (DiskReplica) can be promoted until it
-				// is dropped.
-				if err = errReplicaEnded; self.DiskReplica != 0 {
-					e, err, replicaEnded = catalog.NewReplicaDrop(self, catalog.IncarnationRef{}, false), nil, true
-				}
-			default:
-				e, err = newEntry(self, catalog.IncarnationRef{ID: other.ID, Incarnation: other.Incarnation}), nil
+			self, other := s.ByID(c.self.id.ID), s.ByNumber(member)
+			if isCurrent = self != nil && self.Incarnation == c.self.incarnation; isCurrent && other != nil {
+				e = newEntry(self, other)
 			}
 		})
-		if err != nil {
-			return err
-		}
-		r, err := c.Propose(ctx, e)
-		if err == nil && replicaEnded {
+		switch {
+		case !isCurrent:
+			return errIncarnationEnded
+		case e == nil:
 			return errReplicaEnded
 		}
+		r, err := c.Propose(ctx, e)
 		if !errors.Is(err, catalog.StaleEpoch) && !errors.Is(err, catalog.StaleIncarnation) {
 			return err
 		}

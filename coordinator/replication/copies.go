@@ -247,7 +247,7 @@ func continues(a *topology.Assignment, c replay.Shard) bool {
 func reliesOnCopy(topo *topology.Topology, a *topology.Assignment) bool {
 	me, primary := topo.LocalMember(), topo.Member(a.Primary)
 	return a.PreferredPrimary == me.Number || a.UnderReplicated && a.ReplicatedOn(me.IncarnationID) ||
-		primary != nil && (primary.HasStaleReplica(me) || primary.DiskReplica == me.Number)
+		primary != nil && (primary.HasStaleReplica(me) || primary.HasRestoredReplica(me))
 }
 
 // bytes returns the memory that the copies occupy.

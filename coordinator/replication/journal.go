@@ -102,6 +102,26 @@ func (mgr *Manager) writeDiscard(log topology.IncarnationID, position uint64) {
 	}
 }
 
+// writeUnusable records that the replica must not be restored, because the catalog may still list it as in sync. The
+// caller must hold r.mu.
+func (r *localReplica) writeUnusable() {
+	if journal := r.mgr.opts.Journal; journal != nil {
+		_, _ = journal.Append(persist.Entry{
+			Kind: persist.Unusable, Log: r.primary.IncarnationID, Position: r.log.Stored(),
+		})
+	}
+}
+
+// syncReported makes the records that the replica has reported durable, if the fsync policy promises that. A failover
+// may cut the log at that position, and the store still counts as intact after a power failure.
+func (r *localReplica) syncReported() error {
+	journal := r.mgr.opts.Journal
+	if journal == nil || journal.Policy() != persist.Always {
+		return nil
+	}
+	return journal.SyncTo(journal.Offset())
+}
+
 // writeFree records that the table of copies has freed a copy.
 func (mgr *Manager) writeFree(shard int, base topology.Base) {
 	if journal := mgr.opts.Journal; journal != nil {
@@ -185,7 +205,7 @@ func (r *localReplica) isReceiving() bool {
 	// on this replica to have every shard.
 	topo := r.mgr.opts.Topology.Load()
 	m, me := topo.ByIncarnation(r.primary.IncarnationID), topo.LocalMember()
-	outdated := m != nil && me != nil && m.DiskReplica != me.Number && (m.HasStaleReplica(me) || r.restored.Load())
+	outdated := m != nil && me != nil && !m.HasRestoredReplica(me) && (m.HasStaleReplica(me) || r.restored.Load())
 	if outdated || !slices.ContainsFunc(r.log.Queued(), finishesMove) {
 		r.standby.DiscardMoves(outdated)
 	}
@@ -243,6 +263,9 @@ func (r *localReplica) beginCheckpoint() (copies []persist.Copy, ok bool) {
 		}
 		// If this fails, so does the round.
 		_, _ = r.mgr.opts.Journal.Append(persist.QueueEntry(log, r.log.Stored(), r.applied, queue))
+		if r.failure.Load() != nil { // The round removes the earlier entry, and skips the replica's shards.
+			r.writeUnusable()
+		}
 		for n := range r.standby.Epochs() { // iteration order does not matter
 			copies = append(copies, persist.Copy{Log: log, Shard: n, With: r.withShard(n)})
 		}

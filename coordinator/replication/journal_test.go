@@ -98,6 +98,25 @@ func TestReplicaOnDisk(t *testing.T) {
 	}
 }
 
+// TestUnusableReplicaIsNotRestored verifies that a restart does not revive a replica whose data is known to be wrong.
+func TestUnusableReplicaIsNotRestored(t *testing.T) {
+	for _, withCheckpoint := range []bool{false, true} {
+		p := newDurablePair(t, 1)
+		p.primary.Stop() // The primary would otherwise replace the replica.
+		r := p.replica.findLocal(1)
+		r.whenIdle(func() { r.fail(errDiverged) })
+		if withCheckpoint {
+			p.checkpoint()
+		}
+		if err := p.journal.Sync(); err != nil {
+			t.Fatal(err)
+		}
+		if restarted, _ := p.afterPowerLoss(); restarted.findLocal(1) != nil {
+			t.Errorf("checkpoint %v: the replica has been restored", withCheckpoint)
+		}
+	}
+}
+
 // TestInterruptedSwitchover verifies that a node finds a shard that was switched over to it after a restart, whether or
 // not it had released the shard or taken a checkpoint. The primary's record of the switchover never arrives.
 func TestInterruptedSwitchover(t *testing.T) {

@@ -134,7 +134,9 @@ func (r *localReplica) notifyLinkActivity() {
 
 // fail makes the replica unusable and closes its link. The caller must hold r.mu.
 func (r *localReplica) fail(err error) {
-	r.failure.CompareAndSwap(nil, &err)
+	if r.failure.CompareAndSwap(nil, &err) && !r.closed {
+		r.writeUnusable()
+	}
 	r.disconnect()
 }
 

@@ -194,7 +194,7 @@ func (mgr *Manager) selectReplicas(topo *topology.Topology) {
 		if m.Restarting {
 			mgr.restarting[id.Member] = id.IncarnationID
 		}
-		if replica == nil && m.State != topology.Down {
+		if replica == nil && m.State != topology.Down && !mgr.hasRemoteOn(id.Member) {
 			replica = mgr.startReplica(*m, id, !permanent)
 			mgr.remote[id] = replica
 		}
@@ -210,6 +210,18 @@ func (mgr *Manager) selectReplicas(topo *topology.Topology) {
 		}
 		replica.wake()
 	}
+}
+
+// hasRemoteOn reports whether this node has a replica on any incarnation of a member. An earlier incarnation must leave
+// the in-sync set before the next gets a link, because that link may reset the replica on the member's disk. The caller
+// must hold mgr.mu.
+func (mgr *Manager) hasRemoteOn(member topology.MemberNumber) bool {
+	for id := range mgr.remote { // iteration order does not matter
+		if id.Member == member {
+			return true
+		}
+	}
+	return false
 }
 
 // wantedReplicas returns the nodes that should receive this node's log. The value is true for a regular replica, and
@@ -295,7 +307,7 @@ func (mgr *Manager) prune(topo *topology.Topology) {
 	mgr.copies.expire(topo)
 	for incarnation, replica := range mgr.local { // A replica whose log has ended frees itself; see Promote.
 		if m := topo.ByIncarnation(incarnation); m != nil && !m.HasInSyncReplica(me) && !m.HasStaleReplica(me) &&
-			m.DiskReplica != me.Number && replica.disconnectedFor(disconnectedRetention) &&
+			!m.HasRestoredReplica(me) && replica.disconnectedFor(disconnectedRetention) &&
 			!(replica.restored.Load() && replicates(topo, m.Number)) {
 			mgr.wg.Go(replica.drop)
 		}

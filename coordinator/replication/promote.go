@@ -96,7 +96,9 @@ func failoverOf(topo *topology.Topology, log topology.IncarnationID) failover {
 			continue
 		}
 		f.cut, f.promoted = a.Origin.Cut, a.Primary == topo.Self
-		if f.promoted || f.cut != 0 && (a.ReplicatedOn(topo.LocalIncarnation()) || replicates(topo, a.Primary)) {
+		mayReplicate := a.ReplicatedOn(topo.LocalIncarnation()) || replicates(topo, a.Primary) ||
+			topo.Member(a.Primary).HasRestoredReplica(topo.LocalMember())
+		if f.promoted || f.cut != 0 && mayReplicate {
 			f.successors[n] = a.Epoch
 		}
 	}

@@ -31,14 +31,22 @@ func (mgr *Manager) Seal(
 	if r == nil || primary == nil || primary.LogVersion != version {
 		return 0, 0, errNotSealed
 	}
+	if stored, committed, err = r.seal(version, primary.Name); err != nil {
+		return 0, 0, err
+	}
+	return stored, committed, r.syncReported()
+}
+
+// seal implements Manager.Seal for a replica of the named primary.
+func (r *localReplica) seal(version uint64, primary string) (stored, committed uint64, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if err := r.failure.Load(); err != nil {
 		// The leader promotes another replica. If there is none, the primary's disk is the best source of the data, and
 		// the primary can return with it once this node has left the in-sync set.
 		r.warnUnusable.Do(func() {
-			mgr.opts.Logger.Error("cannot take over from a failed primary because the local replica is unusable; "+
-				"if the failover stays delayed, restart this node", "primary", primary.Name, "error", *err)
+			r.mgr.opts.Logger.Error("cannot take over from a failed primary because the local replica is unusable; "+
+				"if the failover stays delayed, restart this node", "primary", primary, "error", *err)
 		})
 		return 0, 0, fmt.Errorf("%w: %w", errNotSealed, *err)
 	}

@@ -334,7 +334,7 @@ var parameters = slices.Concat([]parameter{
 	{name: "replace-after", kind: integer{max: math.MaxInt32},
 		defaultValue: strconv.Itoa(topology.DefaultReplaceAfter),
 		doc: "Seconds to wait for a stopped node that has a data directory before its data is re-replicated " +
-			"elsewhere."},
+			"elsewhere, or before a replica that has restarted takes over its shards."},
 	{name: "failover-timeout", kind: integer{max: math.MaxInt32}, defaultValue: "300",
 		doc: "Milliseconds for which a primary may be silent before it is probed, and failed over if it is gone; " +
 			"0 means that every failover waits for the primary's lease to expire."},

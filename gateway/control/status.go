@@ -163,8 +163,8 @@ type NodeData struct {
 	Syncing []topology.MemberNumber `json:"syncing"`
 	// SyncETA is the estimated completion time of those full syncs, or 0 if unknown.
 	SyncETA int64 `json:"sync_eta"`
-	// StoredAt is the node that has an on-disk replica of all of this node's shards, and that is promoted if this node
-	// is removed. It is 0 if there is none.
+	// StoredAt is a node that has restarted with an in-sync replica of all of this node's shards, or 0 if there is none.
+	// It is promoted if this node stays down, returns without its data, or is removed.
 	StoredAt topology.MemberNumber `json:"stored_at"`
 	// DownReplicas lists the nodes that are down, but whose disks held an in-sync replica of this node's shards.
 	DownReplicas []topology.MemberNumber `json:"down_replicas,omitempty"`
@@ -294,12 +294,8 @@ func StatusOf(topo *topology.Topology) *ClusterStatus {
 				st.Nodes[i].StaleAt = replica.Number
 			}
 		}
-		onDisk := topo.Member(m.DiskReplica)
-		missing := func(a topology.Assignment) bool {
-			return a.Primary == m.Number && !a.ReplicatedOn(onDisk.IncarnationID)
-		}
-		if onDisk != nil && onDisk.State != topology.Down && !slices.ContainsFunc(topo.Assignments, missing) {
-			st.Nodes[i].StoredAt = onDisk.Number
+		if restored := topo.RestoredReplicas(m.Number); len(restored) > 0 {
+			st.Nodes[i].StoredAt = restored[0].Number
 		}
 	}
 	return st
@@ -309,8 +305,7 @@ func StatusOf(topo *topology.Topology) *ClusterStatus {
 func downReplicasOf(topo *topology.Topology, m *topology.Member) (down []topology.MemberNumber) {
 	for i := range topo.Members {
 		other := &topo.Members[i]
-		if other.State == topology.Down && other.DiskID != 0 &&
-			(m.HasInSyncReplica(other) || m.DiskReplica == other.Number) {
+		if other.State == topology.Down && other.DiskID != 0 && m.InSyncReplicaOn(other.Number).Member != 0 {
 			down = append(down, other.Number)
 		}
 	}

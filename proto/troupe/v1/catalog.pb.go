@@ -2369,7 +2369,8 @@ func (x *CatalogReplicaAdd) GetShards() []*CatalogStoredShard {
 type CatalogReplicaDrop struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Primary *CatalogIncarnation    `protobuf:"bytes,1,opt,name=primary,proto3" json:"primary,omitempty"`
-	Replica *CatalogIncarnation    `protobuf:"bytes,2,opt,name=replica,proto3" json:"replica,omitempty"`
+	// Only the member counts, because the set may name an incarnation that has ended.
+	Replica *CatalogIncarnation `protobuf:"bytes,2,opt,name=replica,proto3" json:"replica,omitempty"`
 	// See CatalogReplicaAdd.
 	LogVersion uint64 `protobuf:"varint,3,opt,name=log_version,json=logVersion,proto3" json:"log_version,omitempty"`
 	// The primary cannot reach any other member. The leader then decides whether to fail it over instead.
@@ -3077,8 +3078,6 @@ type CatalogMember struct {
 	Restarting bool `protobuf:"varint,24,opt,name=restarting,proto3" json:"restarting,omitempty"`
 	// A witness votes in the catalog but holds no data.
 	Witness bool `protobuf:"varint,25,opt,name=witness,proto3" json:"witness,omitempty"`
-	// The member whose disk holds a replica of the log of this member's previous incarnation.
-	DiskReplica uint32 `protobuf:"varint,40,opt,name=disk_replica,json=diskReplica,proto3" json:"disk_replica,omitempty"`
 	// The position to which the member must roll its log back, or 0. See CatalogRollback.
 	RollbackTo uint64 `protobuf:"varint,41,opt,name=rollback_to,json=rollbackTo,proto3" json:"rollback_to,omitempty"`
 	// See CatalogGracefulRestart.
@@ -3320,13 +3319,6 @@ func (x *CatalogMember) GetWitness() bool {
 		return x.Witness
 	}
 	return false
-}
-
-func (x *CatalogMember) GetDiskReplica() uint32 {
-	if x != nil {
-		return x.DiskReplica
-	}
-	return 0
 }
 
 func (x *CatalogMember) GetRollbackTo() uint64 {
@@ -4483,7 +4475,7 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\x04keys\x18\x02 \x01(\x03R\x04keys\"6\n" +
 	"\x0eCatalogPrimary\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x0e\n" +
-	"\x02to\x18\x02 \x01(\fR\x02to\"\xc8\b\n" +
+	"\x02to\x18\x02 \x01(\fR\x02to\"\xa5\b\n" +
 	"\rCatalogMember\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\fR\x04name\x12\x12\n" +
@@ -4520,8 +4512,7 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\n" +
 	"restarting\x18\x18 \x01(\bR\n" +
 	"restarting\x12\x18\n" +
-	"\awitness\x18\x19 \x01(\bR\awitness\x12!\n" +
-	"\fdisk_replica\x18( \x01(\rR\vdiskReplica\x12\x1f\n" +
+	"\awitness\x18\x19 \x01(\bR\awitness\x12\x1f\n" +
 	"\vrollback_to\x18) \x01(\x04R\n" +
 	"rollbackTo\x12\x19\n" +
 	"\bbad_disk\x18, \x01(\bR\abadDisk\x12\x1d\n" +

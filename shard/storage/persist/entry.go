@@ -32,6 +32,9 @@ const (
 	kindFree
 	// kindQueue repeats the entries that the replica has yet to apply; see QueueEntry.
 	kindQueue
+	// Unusable states that the replica must not be restored. Unlike after Discard, shards can still be released from
+	// it.
+	Unusable
 	numKinds
 )
 

@@ -28,6 +28,8 @@ type Replica struct {
 	Stored, Applied uint64
 	// Queue holds the Records and Snapshot entries in between, which may not be committed.
 	Queue []Entry
+
+	unusable bool // see Unusable
 }
 
 // ReleasedShard is the data of a shard between two logs. Its Base is set.
@@ -117,6 +119,10 @@ func (c *Copies) read(e *Entry, makers *keyspace.Makers) error {
 	switch e.Kind {
 	case Discard:
 		c.discard(e.Log)
+	case Unusable:
+		if r := c.Replicas[e.Log]; r != nil {
+			r.unusable = true
+		}
 	case kindQueue:
 		queue, ok := parseQueue(e.Payload)
 		if !ok {
@@ -224,7 +230,7 @@ func (c *Copies) discardUnusable(repaired map[*keyspace.Keyspace]bool, opts *Opt
 		if err = cmp.Or(r.Standby.Err(), err); err != nil {
 			opts.Logger.Warn("cannot load replica from disk; it needs a full sync", "error", err)
 		}
-		if err != nil || r.Stored == 0 {
+		if err != nil || r.unusable || r.Stored == 0 {
 			c.discard(log)
 		}
 	}

@@ -1,0 +1,101 @@
+package sim
+
+import (
+	"fmt"
+	"slices"
+	"time"
+)
+
+// The faults in this file leave a replica on the disk of a restarted node, while its primary is down.
+
+// withProbes rebalances the cluster and writes the probes. It also returns a random node that has shards.
+func (c *cluster) withProbes() (l layout, primary *machine, ok bool) {
+	if l, ok = c.balancedLayout(); !ok {
+		return l, nil, false
+	}
+	c.writeProbes(l)
+	nodes := c.shuffled()
+	return l, nodes[slices.IndexFunc(nodes, func(m *machine) bool { return l.node(m).Shards > 0 })], true
+}
+
+// withShortWait makes the cluster promote a restored replica after the shortest possible wait.
+func withShortWait(f fault) fault {
+	return func(c *cluster) {
+		c.insist(c.running()[0], "CONFIG", "SET", "replace-after", "0")
+		f(c)
+	}
+}
+
+// restartOnlyReplica kills a primary together with its replicas, and restarts only the replicas. They return either
+// before or after their own shards have been failed over, and one may crash again.
+func restartOnlyReplica(c *cluster) {
+	l, primary, ok := c.withProbes()
+	if !ok {
+		return
+	}
+	var replicas []*machine
+	for _, n := range l.node(primary).InSync {
+		replicas = append(replicas, l.machines[n])
+	}
+	c.kill(primary)
+	c.stopAndRestart(replicas, c.kill)
+	if c.random.IntN(2) == 0 {
+		time.Sleep(c.between(0, 4*time.Second))
+		c.stopAndRestart(replicas[:1], c.kill)
+	}
+	time.Sleep(3 * time.Second) // A replica that has crashed again must first wait for its lease.
+	c.expectProbes(l)
+	c.restart(primary)
+}
+
+// blackoutWithoutReturn cuts all power, and leaves one machine off until its shards have failed over to a replica that
+// was rolled back.
+func blackoutWithoutReturn(c *cluster) {
+	l, missing, ok := c.withProbes()
+	if !ok {
+		return
+	}
+	c.cutRemainingPower(time.Now())
+	for _, m := range c.machines {
+		if m != missing {
+			c.restart(m)
+		}
+	}
+	time.Sleep(5 * time.Second)
+	c.expectProbes(l)
+	c.restart(missing)
+}
+
+// stopCluster stops all nodes as troupe cluster stop does, and returns them in random order.
+func (c *cluster) stopCluster() []*machine {
+	nodes := c.shuffled()
+	for _, m := range nodes {
+		m.process.unsupervised.Store(true)
+	}
+	c.request(nodes[0], "TROUPE", "STOP", "YES")
+	for _, m := range nodes {
+		m.awaitExit()
+	}
+	return nodes
+}
+
+// startOneLate stops the whole cluster, and starts one node 20 s after the others. No shard may fail over.
+func startOneLate(c *cluster) {
+	l, late, ok := c.withProbes()
+	if !ok {
+		return
+	}
+	for _, m := range c.stopCluster() {
+		if m != late {
+			c.restart(m)
+			time.Sleep(c.between(0, time.Second))
+		}
+	}
+	time.Sleep(20 * time.Second)
+	if c.restart(late); !c.expectProbes(l) || !c.settle() {
+		return
+	}
+	if after, ok := c.currentLayout(); ok && len(after.status.Failovers) > len(l.status.Failovers) {
+		c.journal.fail(fmt.Errorf("the restart has caused failovers: %+v", after.status.Failovers))
+	}
+}
