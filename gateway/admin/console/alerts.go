@@ -19,7 +19,7 @@ import (
 )
 
 // An alert is a health finding that persists. The catalog leader checks for alerts even when no console is open. It
-// reports each alert to the log and to alert-webhook twice: when the alert fires and when it resolves.
+// reports each alert to the log and to alert-webhook when the alert fires, when its cause changes and when it resolves.
 
 const (
 	// alertIntervalSeconds is the time between alert checks. The nodes are polled one second before each check.
@@ -62,7 +62,7 @@ func (a *alertState) active() []health.Finding {
 }
 
 // update compares the current findings with the previous ones, and returns the alerts that have fired or resolved. New
-// alerts fire only if mayRaise is set. A firing warning that becomes critical fires again.
+// alerts fire only if mayRaise is set. A firing alert fires again if it becomes critical or its reasons change.
 func (a *alertState) update(found []health.Finding, now time.Time, mayRaise bool) (changes []alert) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -72,7 +72,8 @@ func (a *alertState) update(found []health.Finding, now time.Time, mayRaise bool
 	present := map[string]bool{}
 	for _, f := range found {
 		if previous, firing := a.firing[f.Name]; firing {
-			if f.Level == health.Critical && previous.Level != health.Critical {
+			if f.Level == health.Critical && previous.Level != health.Critical ||
+				!slices.Equal(f.Reasons, previous.Reasons) {
 				changes = append(changes, alert{State: "firing", At: now.UnixMilli(), Finding: f})
 			}
 			a.firing[f.Name], present[f.Name] = f, true

@@ -103,6 +103,8 @@ func TestAlerts(t *testing.T) {
 	defer hook.Close()
 	slow, down := health.Finding{Name: "high_latency", Level: health.Warn, Summary: "Slow."},
 		health.Finding{Name: "down", Level: health.Critical, Summary: "Down."}
+	downForAnotherReason := down
+	downForAnotherReason.Reasons = []string{"no_replica"}
 	var a alertState
 	now := time.Now()
 	for i, step := range []struct {
@@ -113,6 +115,7 @@ func TestAlerts(t *testing.T) {
 		{[]health.Finding{slow}, ""},
 		{[]health.Finding{down, slow}, "firing down"},
 		{[]health.Finding{down, slow}, "firing high_latency"},
+		{[]health.Finding{downForAnotherReason, slow}, "firing down"},
 		{[]health.Finding{slow}, "resolved down"},
 		{[]health.Finding{slow}, ""},
 		{[]health.Finding{{Name: slow.Name, Level: health.Critical, Summary: "Worse."}}, "firing high_latency"},

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/troupedb/troupe/actors/topology"
@@ -75,69 +74,14 @@ func checkUnavailableShards(c *Cluster) *Finding {
 		return n.Shards == 0 || c.partitionedFrom(n.Number)
 	})
 	for _, n := range primaries[:min(len(primaries), maxDetailedNodes)] {
-		advice, removal := recoveryAdvice(st, n)
-		details = append(details, DisplayName(n)+" stopped responding"+agoSuffix(c, n)+". "+advice)
-		if removal != "" {
-			f.suggestRemoval(st, removal, n)
+		wait := waitFor(c, n)
+		details = append(details, DisplayName(n)+" stopped responding"+agoSuffix(c, n)+". "+wait.advice)
+		if f.Reasons = append(f.Reasons, wait.reason); wait.removal != "" {
+			f.suggestRemoval(st, wait.removal, n)
 		}
 	}
 	f.Detail = strings.Join(details, " ") + alsoAffected(len(primaries))
 	return f
-}
-
-// recoveryAdvice says how the shards of the unresponsive primary n become available again. removal is the label of the
-// action that removes n, or "" if the operator should not consider that.
-func recoveryAdvice(st *control.ClusterStatus, n *control.NodeStatus) (advice, removal string) {
-	name, shards := DisplayName(n), Plural(strconv.Itoa(n.Shards), "shard")
-	restart := "Restart " + name + ": its data is on its disk and will be recovered."
-	stored, stale := st.Node(n.StoredAt), st.Node(n.StaleAt)
-	downReplicas := selectNodes(st, func(r *control.NodeStatus) bool {
-		return slices.Contains(n.DownReplicas, r.Number)
-	})
-	switch candidates := promotionCandidates(st, n); {
-	case candidates != "":
-		return candidates + " has an in-sync replica and will take over shortly. No action is needed: commands " +
-			"wait, and no data is lost.", ""
-	case len(n.InSync) > 0 && n.OnDisk:
-		return "Its replicas are not responding either. " + restart, ""
-	case len(n.InSync) > 0:
-		return "Its replicas are not responding either. Bring one of them back before you restart or remove " + name +
-			", because its data is not on disk.", ""
-	case stored != nil && !n.OnDisk:
-		return fmt.Sprintf("Do not restart %s: it is not persistent, so that would empty its %s. Remove it instead, "+
-			"because %s has a replica of its data on disk. You can then start it again as a new node.",
-			name, shards, DisplayName(stored)), "Remove " + name + " and use the on-disk replica"
-	case len(downReplicas) > 0 && !n.OnDisk:
-		return fmt.Sprintf("It is not persistent, so do not restart or remove it yet. First restart %s, whose disk "+
-			"may have a replica of its data, and then check the status again. If that disk is lost, removing %s "+
-			"empties its %s.", joinNames(downReplicas), name, shards), ""
-	case len(downReplicas) > 0 && stored == nil:
-		return fmt.Sprintf("%s If that disk is permanently lost, do not remove %s yet. First restart %s, whose disk "+
-			"may have a replica of its data. If that disk is lost too, removing %[2]s empties its %[4]s.",
-			restart, name, joinNames(downReplicas), shards), ""
-	case stored != nil:
-		return fmt.Sprintf("Restart %s. If it is permanently lost, %s has a replica of its data on disk.",
-			name, DisplayName(stored)), "Remove " + name + " and use the on-disk replica"
-	case stale != nil && n.OnDisk:
-		return fmt.Sprintf("%s Removing it instead promotes a stale replica on %s, which lacks the latest writes.",
-			restart, DisplayName(stale)), "Remove " + name + " and lose its latest writes"
-	case stale != nil:
-		return fmt.Sprintf("%s has a stale replica, which lacks the latest writes. That replica is promoted when %s "+
-			"is restarted or removed.", DisplayName(stale), name), "Remove " + name + " and lose its latest writes"
-	case n.OnDisk && st.ReplicationFactor > 1:
-		return restart + " Remove it only if that disk is permanently lost, because removing it can empty its " +
-				shards + ". A failover needs a replica that has all of them and has not restarted; there is none.",
-			"Remove " + name + " and lose the keys that no running replica has"
-	case n.OnDisk:
-		advice = restart + " Remove it only if that disk is permanently lost, because removing it empties its " +
-			shards + "."
-	default:
-		advice = "Its data has no replica and is not on disk, so restarting or removing it empties its " + shards + "."
-		if st.Ephemeral(n) {
-			advice += " If it saved a dump.rdb when it stopped, load that afterwards with `troupe import --merge FILE`."
-		}
-	}
-	return advice, "Remove " + name + " and lose all keys in its " + shards
 }
 
 // suggestRemoval suggests removing a node if the cluster would allow it. A node that is unreachable but not yet down

@@ -35,6 +35,9 @@ type Finding struct {
 	Detail  string   `json:"detail"`  // the impact, and what to do; shell commands are in backticks
 	Actions []Action `json:"actions,omitempty"`
 	Key     string   `json:"key,omitempty"` // the key named in Detail, so that it can be redacted
+	// Reasons holds stable identifiers for the causes that Detail describes, if the finding can have several. An alert
+	// is reported again when they change, because the advice changes with them.
+	Reasons []string `json:"reasons,omitempty"`
 }
 
 // Action is a command that a finding suggests.
