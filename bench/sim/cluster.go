@@ -87,7 +87,7 @@ func newCluster(o Options, j *journal) *cluster {
 	for range nodes {
 		c.addMachine()
 	}
-	if s.Witness {
+	for range s.Witnesses {
 		c.addMachine().witness = true
 	}
 	c.sharedLoops = sharedLoopsBySeed[o.Seed%uint64(len(sharedLoopsBySeed))]

@@ -133,11 +133,16 @@ func (c *cluster) layoutAtRecoveryPoint() (l layout, ok bool) {
 
 // cutRemainingPower completes a power failure that began at the given time, and waits for the outage to end.
 func (c *cluster) cutRemainingPower(began time.Time) {
-	c.rollbacks = append(c.rollbacks, history.Rollback{From: began.Add(-maxRollback), To: time.Now()})
+	c.recordRollback(began)
 	for _, m := range c.running() {
 		c.cutPower(m)
 	}
 	c.outage()
+}
+
+// recordRollback lets the history lose the writes of a power failure that began at the given time and ends now.
+func (c *cluster) recordRollback(began time.Time) {
+	c.rollbacks = append(c.rollbacks, history.Rollback{From: began.Add(-maxRollback), To: time.Now()})
 }
 
 // restartStopped starts all machines that have no process.

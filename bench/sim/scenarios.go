@@ -10,7 +10,7 @@ import (
 type Scenario struct {
 	Name              string
 	Nodes             []int // the possible numbers of data nodes
-	Witness           bool
+	Witnesses         int
 	ReplicationFactor int
 	Sync              string // the appendfsync policy, or "" if the nodes have no data directory
 	// MayLoseData is set if the faults exceed the promised number of failures.
@@ -97,7 +97,7 @@ var Scenarios = []*Scenario{
 		)},
 		faultCount: 1,
 	},
-	{Name: "witness", Nodes: []int{2}, Witness: true, ReplicationFactor: 2, Sync: "everysec", faults: oneAtOnce},
+	{Name: "witness", Nodes: []int{2}, Witnesses: 1, ReplicationFactor: 2, Sync: "everysec", faults: oneAtOnce},
 	{Name: "disks", Nodes: []int{3, 4}, ReplicationFactor: 2, Sync: "everysec", faults: oneAtOnce},
 	{
 		Name: "restarts", Nodes: []int{3}, ReplicationFactor: 2, Sync: "everysec",
@@ -167,7 +167,7 @@ var Scenarios = []*Scenario{
 		faults: []fault{powerLossOnTargetOfMove},
 	},
 	{
-		Name: "switchovers-during-checkpoints", Nodes: []int{2}, Witness: true, ReplicationFactor: 2, Sync: "always",
+		Name: "switchovers-during-checkpoints", Nodes: []int{2}, Witnesses: 1, ReplicationFactor: 2, Sync: "always",
 		faults: []fault{switchOverDuringCheckpoint}, faultCount: 1,
 	},
 	{
@@ -241,12 +241,32 @@ var Scenarios = []*Scenario{
 		faults: []fault{blackoutAfterFailover}, clients: 16, faultCount: 1,
 	},
 	{
-		Name: "blackouts-after-failovers-with-witness", Nodes: []int{3}, Witness: true, ReplicationFactor: 2,
+		Name: "blackouts-after-failovers-with-witness", Nodes: []int{3}, Witnesses: 1, ReplicationFactor: 2,
 		Sync: "everysec", faults: []fault{witnessReturnsFirst}, clients: 16, faultCount: 1,
 	},
 	{
 		Name: "blackouts-with-new-node", Nodes: []int{3}, ReplicationFactor: 2, Sync: "everysec",
 		faults: []fault{addNodeAfterBlackout}, clients: 16, faultCount: 1,
+	},
+	{
+		Name: "blackout-with-node-down", Nodes: []int{3}, ReplicationFactor: 1, Sync: "everysec",
+		faults: []fault{blackoutWithNodeDown}, clients: 4, faultCount: 1,
+	},
+	{
+		Name: "blackout-with-node-down-and-witnesses", Nodes: []int{3}, Witnesses: 2, ReplicationFactor: 1,
+		Sync: "everysec", faults: []fault{blackoutWithNodeDown}, clients: 4, faultCount: 1,
+	},
+	{
+		Name: "blackout-after-stop", Nodes: []int{3}, ReplicationFactor: 2, Sync: "everysec",
+		faults: []fault{blackoutAfterStop}, clients: 4, faultCount: 1,
+	},
+	{
+		Name: "blackout-after-stop-with-witnesses", Nodes: []int{3}, Witnesses: 2, ReplicationFactor: 2,
+		Sync: "everysec", faults: []fault{blackoutAfterStop}, clients: 4, faultCount: 1,
+	},
+	{
+		Name: "blackouts-in-turn", Nodes: []int{5}, ReplicationFactor: 2, Sync: "everysec",
+		faults: []fault{blackoutOfOneAfterAnother}, clients: 6, faultCount: 1,
 	},
 	{
 		Name: "disk-lost-after-failover", Nodes: []int{3, 4}, ReplicationFactor: 3, Sync: "everysec",
@@ -374,7 +394,7 @@ var Scenarios = []*Scenario{
 		faults: []fault{splitThroughout(anyOf(oneAtOnce...)), splitThroughout(failOverInTurn)}, faultCount: 2,
 	},
 	{
-		Name: "splits-after-switchovers", Nodes: []int{2}, Witness: true, ReplicationFactor: 2, Sync: "always",
+		Name: "splits-after-switchovers", Nodes: []int{2}, Witnesses: 1, ReplicationFactor: 2, Sync: "always",
 		faults: []fault{splitBeforeCheckpoint}, faultCount: 1,
 	},
 	{
@@ -448,7 +468,7 @@ var Scenarios = []*Scenario{
 	},
 	// A remote home is asked to decide a transaction that it has just aborted.
 	{
-		Name: "late-decisions", Nodes: []int{2}, Witness: true, ReplicationFactor: 2,
+		Name: "late-decisions", Nodes: []int{2}, Witnesses: 1, ReplicationFactor: 2,
 		faults: []fault{delayWitness}, clients: 24, faultCount: 1,
 	},
 }

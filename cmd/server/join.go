@@ -157,7 +157,7 @@ func (n *Node) joinProgress(report func(string)) func(cluster.PendingNode, strin
 				// Rejected settings are logged once the node has joined.
 				n.Server.AdoptUsers(func() { _ = n.Settings.AdoptAll(settings) })
 			}
-			n.membership.SetWaiting(member.Waiting{PendingNode: pending})
+			n.membership.SetWaiting(member.Waiting{PendingNode: pending, Clock: n.Server.Clock})
 		}
 		report(status)
 	}

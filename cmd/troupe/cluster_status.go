@@ -115,7 +115,9 @@ func (v *statusView) printNodes(w io.Writer, st *control.ClusterStatus, reports 
 		if n.State == topology.Down.String() || n.State == control.Unreachable {
 			state = v.style.Bad(state)
 		}
-		if lacksReport(n, reports) {
+		if st.WaitOf(n.Name) != nil {
+			state = v.style.Bad("waiting to join")
+		} else if lacksReport(n, reports) {
 			state += ", no recent report"
 		}
 		if n.Stall != "" {

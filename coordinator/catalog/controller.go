@@ -49,7 +49,9 @@ type View struct {
 	Now int64 // monotonic milliseconds
 	// Alive reports whether gossip considers a member alive. If Alive is nil, all members are assumed to be alive.
 	Alive func(id string) bool
-	Raft  Raft
+	// IncarnationAlive reports whether gossip considers m's current incarnation alive. If it is nil, none is.
+	IncarnationAlive func(m *Member) bool
+	Raft             Raft
 	// Loads holds the shards' reported loads. It may be nil.
 	Loads *Loads
 	At    int64 // timestamp for entries, in Unix milliseconds
@@ -239,6 +241,10 @@ func (v *View) alive(m *Member) bool {
 
 // aliveInGossip reports whether gossip considers m alive.
 func (v *View) aliveInGossip(m *Member) bool { return v.Alive == nil || v.Alive(m.ID) }
+
+func (v *View) incarnationAlive(m *Member) bool {
+	return v.IncarnationAlive != nil && v.IncarnationAlive(m)
+}
 
 // removeDrainedMembers proposes to remove leaving members that are down and have no shards. A member that is still up
 // may have clients, so it is left to remove itself when it is ready.

@@ -195,33 +195,9 @@ func (s *State) allDataNodesDown() bool {
 	return s.find(func(m *Member) bool { return !m.Witness && m.State != topology.Down }) == nil
 }
 
-// MustAwaitPeers reports whether the join entry e must wait until the leader knows whether the whole cluster has lost
-// power. That includes the join of a node that has nothing to roll back, because no rollback is possible once a member
-// is up.
-func (s *State) MustAwaitPeers(e *Entry, v View) bool {
-	join := e.GetJoin()
-	if join == nil {
-		return false
-	}
-	m := s.ByID(string(join.GetMember().GetId()))
-	return (m != nil && s.mayNeedRollback(m, join) || s.wouldPreventRollback(m, join)) &&
-		s.find(func(other *Member) bool {
-			return other != m && !other.Witness && other.State != topology.Down && v.responsive(other)
-		}) == nil
-}
-
-// wouldPreventRollback reports whether accepting the join e would prevent a rollback to the last recovery point. m is
-// the joining member, or nil if the node is new.
-//
-// A rollback requires all data nodes to be down. A data node without a position in the recovery point would come up
-// without causing one. Such a node is new, has been failed over, or was down when the point was taken.
-func (s *State) wouldPreventRollback(m *Member, e *troupev1.CatalogJoin) bool {
-	last := s.LastRecoveryPoint()
-	if len(last.Positions) == 0 || e.GetMember().GetWitness() {
-		return false
-	}
-	return m == nil || last.PositionOf(m.IncarnationID).IncarnationID == 0 &&
-		m.Incarnation != e.GetMember().GetIncarnation() && s.ShardCount(m.Number) == 0
+// HasResponsiveDataNode reports whether any data node is up and has recently sent a heartbeat.
+func (s *State) HasResponsiveDataNode(v View) bool {
+	return s.find(func(m *Member) bool { return !m.Witness && m.State != topology.Down && v.responsive(m) }) != nil
 }
 
 func (s *State) newRollback() *Entry {

@@ -73,8 +73,8 @@ func TestWhenLogsAreRolledBack(t *testing.T) {
 		moved, restarted, rollsBack, waits bool
 	}{
 		{name: "all nodes lost power", RestartInfo: lostTail, rollsBack: true},
-		{name: "all nodes were killed"},
-		{name: "the store was repaired", RestartInfo: RestartInfo{Condition: topology.StoreDamaged}},
+		{name: "all nodes were killed", waits: true},
+		{name: "the store was repaired", RestartInfo: RestartInfo{Condition: topology.StoreDamaged}, waits: true},
 		{name: "another node is still running", up: "c", responsive: "c", RestartInfo: lostTail},
 		{name: "another node is unresponsive", up: "c", RestartInfo: lostTail, waits: true},
 		{name: "a shard has moved", RestartInfo: lostTail, moved: true, rollsBack: true},
@@ -90,9 +90,10 @@ func TestWhenLogsAreRolledBack(t *testing.T) {
 		e, v := restartEntry("b", c.RestartInfo), View{LastHeartbeat: func(m *Member) (HeartbeatInfo, bool) {
 			return HeartbeatInfo{}, m.ID[:1] == c.responsive
 		}}
-		if rollsBack := s.Prerequisite(e, v).GetRollback() != nil; rollsBack != c.rollsBack ||
-			!rollsBack && s.MustAwaitPeers(e, v) != c.waits {
-			t.Errorf("%s: rollback = %v, wait = %v", c.name, rollsBack, s.MustAwaitPeers(e, v))
+		prerequisite, wait := new(WaitingJoins).Screen(s, e, v)
+		if rollsBack := prerequisite.GetRollback() != nil; rollsBack != c.rollsBack ||
+			!rollsBack && (wait != nil) != c.waits {
+			t.Errorf("%s: rollback = %v, wait = %+v", c.name, rollsBack, wait)
 		}
 	}
 }
@@ -138,7 +139,8 @@ func TestRollbackUndoesSwitchover(t *testing.T) {
 	if err := s.Restore(s.Snapshot()); err != nil {
 		t.Fatal(err)
 	}
-	apply(s.Prerequisite(restartEntry("b", lostTail), View{}))
+	rollback, _ := screenAlone(s, restartEntry("b", lostTail))
+	apply(rollback)
 	if a := s.Assignment(0); a.Primary != 1 || a.Epoch != stored.Epoch+2 || !a.Matches(stored) {
 		t.Errorf("after the rollback: %+v", a)
 	}
@@ -164,11 +166,11 @@ func TestRollbackKeepsFailover(t *testing.T) {
 		if err := s.Restore(s.Snapshot()); err != nil {
 			t.Fatal(err)
 		}
-		if waits := s.MustAwaitPeers(restartEntry("a", lostTail), View{}); waits != synced {
+		if _, waits := screenAlone(s, restartEntry("a", lostTail)); waits != synced {
 			t.Errorf("synced %v: the failed member waits = %v", synced, waits)
 		}
 		join := restartEntry("b", lostTail)
-		rollback := s.Prerequisite(join, View{})
+		rollback, _ := screenAlone(s, join)
 		if (rollback != nil) != synced {
 			t.Fatalf("synced %v: the join's prerequisite is %v", synced, rollback)
 		}
@@ -230,10 +232,11 @@ func TestRollbackUndoesFullSync(t *testing.T) {
 func TestNewNodeAwaitsRollback(t *testing.T) {
 	s, apply := withRecoveryPoint(t, "")
 	join := restartEntry("d", lostTail)
-	if !s.MustAwaitPeers(join, View{}) {
+	if _, waits := screenAlone(s, join); !waits {
 		t.Error("the node does not wait before the rollback")
 	}
-	if apply(s.newRollback()); s.MustAwaitPeers(join, View{}) {
+	apply(s.newRollback())
+	if _, waits := screenAlone(s, join); waits {
 		t.Error("the node waits after the rollback")
 	}
 }

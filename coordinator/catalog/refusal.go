@@ -101,7 +101,7 @@ var refusals = [numRefusals]string{
 	ReplicaRequired:    "primary is partitioned and will fail over to its replica",
 	WitnessHasShards:   "member has shards and cannot become a witness: drain it first",
 	RollbackRequired:   "cluster lost power: the member's log must be rolled back to the last recovery point",
-	AwaitingPeers:      "waiting to learn whether the other members also lost power",
+	AwaitingPeers:      "the join must wait for other members",
 	UnknownLoss:        "no data loss has this ID",
 	CannotSpare:        "cluster needs this member for its quorum or its shards, or another member is not up",
 	SingleSlot:         "shard has only one slot and cannot be split",
@@ -140,6 +140,8 @@ type Result struct {
 	// Limits is set if a join is refused with RollbackRequired. It holds the positions to which the member must roll
 	// back its own log (OwnLog) and the logs that it replicates.
 	Limits []LogPosition
+	// Wait is set if the leader has refused a join because it must wait for other nodes; see WaitingJoins.
+	Wait *JoinWait
 }
 
 // Err returns the refusal as an error, or nil if the entry was accepted.

@@ -251,8 +251,7 @@ func (s *State) candidateBeforeJoin(m *Member, e *troupev1.CatalogJoin, eligible
 
 // Prerequisite returns the entry that must be applied before the join or remove entry e, or nil if there is none. The
 // prerequisite is usually a failover to a responsive replica, which preserves the previous incarnation's data. The
-// leader must seal the log first if NeedsSeal says so. The prerequisite may instead roll the logs back after a power
-// failure, or mark the member down.
+// leader must seal the log first if NeedsSeal says so. The prerequisite may instead mark the member down.
 func (s *State) Prerequisite(e *Entry, v View) *Entry {
 	join, remove := e.GetJoin(), e.GetRemove()
 	// At most one of join and remove is set, so the concatenation is the ID from that entry.
@@ -271,8 +270,6 @@ func (s *State) Prerequisite(e *Entry, v View) *Entry {
 	switch {
 	case promoted != nil:
 		return v.failoverEntry(s, m, promoted, processExited)
-	case s.mayNeedRollback(m, join) && s.allDataNodesDown():
-		return s.newRollback()
 	case processExited && m.State != topology.Down &&
 		cmp.Or(s.candidateBeforeJoin(m, join, nil), s.staleCandidateBeforeJoin(m, join, nil)) != nil:
 		// Mark the ended incarnation down. Otherwise, after a restart of all nodes, each member would wait to fail over

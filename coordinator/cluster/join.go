@@ -20,6 +20,10 @@ import (
 // joinRetryInterval is the minimum time between two attempts of a running node to rejoin.
 const joinRetryInterval = 3 * time.Second
 
+// waitLogDelay is how long a join waits for other nodes before that is logged, in milliseconds. An ordinary restart of
+// the cluster takes less.
+const waitLogDelay = 4000
+
 // errClusterGone means that no live node belongs to the cluster that this node was joining, or that a recovery has
 // replaced that cluster with a new one.
 var errClusterGone = errors.New("the cluster no longer exists")
@@ -83,7 +87,7 @@ func (j *joiner) register(ctx context.Context, bootstrap bool) error {
 	if bootstrap {
 		machine = join.NewBootstrap()
 	}
-	for {
+	for logged := ""; ; {
 		changed := j.store.nextChange()
 		step := machine.Observe(j.observe(), j.opts.leaseNow())
 		if _, ok := step.(join.Request); ok {
@@ -93,7 +97,12 @@ func (j *joiner) register(ctx context.Context, bootstrap bool) error {
 		var err error
 		switch step := step.(type) {
 		case join.Wait:
-			j.progress(j.describeWait(step, bootstrap, machine.Accepted()))
+			status := j.describeWait(step, bootstrap, machine.Accepted())
+			j.progress(status)
+			if step.Detail != nil && step.Detail.Elapsed >= waitLogDelay && status != logged {
+				logged = status
+				j.opts.Logger.Warn("waiting to join the cluster", "reason", step.Detail.Reason.String(), "detail", status)
+			}
 			err = j.wait(ctx, changed, step.Until)
 		case join.RollBack:
 			err = j.data.rollBack(step.Limits)
@@ -149,8 +158,8 @@ func (j *joiner) describeWait(w join.Wait, bootstrap, accepted bool) string {
 		return "join accepted: waiting to receive the catalog"
 	case w.Cause == nil:
 		return ""
-	case errors.Is(w.Cause, catalog.AwaitingPeers):
-		return "no other node is up: waiting to learn whether the whole cluster has lost power"
+	case w.Detail != nil:
+		return join.Explain(w.Detail)
 	case errors.Is(w.Cause, catalog.PreviousMayServe):
 		return "this node's previous process is unresponsive but may still be serving: waiting for its lease to expire"
 	case errors.Is(w.Cause, catalog.FailoverPending):

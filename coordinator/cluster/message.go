@@ -232,7 +232,37 @@ func encodeResult(r catalog.Result) []byte {
 	for _, limit := range r.Limits {
 		b = binary.AppendUvarint(binary.AppendUvarint(b, uint64(limit.IncarnationID)), limit.Position)
 	}
+	if b = appendBool(b, r.Wait != nil); r.Wait != nil {
+		b = appendJoinWait(b, r.Wait)
+	}
 	return b
+}
+
+func appendName(b []byte, name string) []byte {
+	name = name[:min(len(name), catalog.MaxText)]
+	return append(binary.AppendUvarint(b, uint64(len(name))), name...)
+}
+
+func appendJoinWait(b []byte, w *catalog.JoinWait) []byte {
+	b = appendName(b, w.Node)
+	for _, v := range []int64{int64(w.Shards), int64(w.Reason), w.Elapsed, w.Limit, int64(len(w.For))} {
+		b = binary.AppendUvarint(b, uint64(v))
+	}
+	for _, name := range w.For {
+		b = appendName(b, name)
+	}
+	return b
+}
+
+func (d *decoder) joinWait() *catalog.JoinWait {
+	w := &catalog.JoinWait{
+		Node: d.text(catalog.MaxText), Shards: d.intBelow(catalog.MaxShards + 1),
+		Reason: catalog.WaitReason(d.intBelow(int(catalog.NumWaitReasons))), Elapsed: d.count(), Limit: d.count(),
+	}
+	for range d.intBelow(catalog.MaxMembers + 1) {
+		w.For = append(w.For, d.text(catalog.MaxText))
+	}
+	return w
 }
 
 func parseResult(b []byte) (catalog.Result, error) {
@@ -244,6 +274,9 @@ func parseResult(b []byte) (catalog.Result, error) {
 	for range d.intBelow(catalog.MaxMembers + 2) { // the member's own log, and its replicas
 		log := topology.IncarnationID(d.intBelow(topology.MaxIncarnationID + 1))
 		r.Limits = append(r.Limits, catalog.LogPosition{IncarnationID: log, Position: d.uint()})
+	}
+	if d.intBelow(2) == 1 {
+		r.Wait = d.joinWait()
 	}
 	return r, d.finish()
 }
@@ -266,6 +299,10 @@ func (r *Report) encode() []byte {
 			b = binary.AppendUvarint(b, v)
 		}
 	}
+	b = binary.AppendUvarint(b, uint64(len(r.Waits)))
+	for i := range r.Waits {
+		b = appendJoinWait(b, &r.Waits[i])
+	}
 	return b
 }
 
@@ -282,6 +319,9 @@ func parseReport(b []byte) (r Report, err error) {
 		r.Plan = append(r.Plan,
 			placement.Move{Shard: d.intBelow(catalog.MaxShards), From: d.member(), To: d.member(),
 				Reason: placement.Reason(d.intBelow(1 << 8)), SplitAt: d.intBelow(topology.SlotCount)})
+	}
+	for range d.intBelow(catalog.MaxMembers + 1) {
+		r.Waits = append(r.Waits, *d.joinWait())
 	}
 	return r, d.finish()
 }

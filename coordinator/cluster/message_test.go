@@ -26,13 +26,16 @@ func TestMessages(t *testing.T) {
 	if got, err := parseHeartbeatAck(a.encode()); err != nil || got != a {
 		t.Errorf("round trip returned %+v, %v", got, err)
 	}
-	r := catalog.Result{Epoch: 1 << 60, Refused: catalog.NotDown, Number: 1023, Move: 7,
+	wait := catalog.JoinWait{
+		Node: "a", Shards: 1024, Reason: catalog.HeldForRollback, For: []string{"b", "c"}, Elapsed: 1 << 40, Limit: 5,
+	}
+	r := catalog.Result{Epoch: 1 << 60, Refused: catalog.NotDown, Number: 1023, Move: 7, Wait: &wait,
 		Limits: []catalog.LogPosition{{Position: 1 << 50}, {IncarnationID: 9, Position: 3}}}
 	if got, err := parseResult(encodeResult(r)); err != nil || !reflect.DeepEqual(got, r) {
 		t.Errorf("round trip returned %+v, %v", got, err)
 	}
 	report := Report{[]HeartbeatAge{{1, 0, ""}, {1023, 1 << 30, "shard 1"}}, []int64{Unknown, 0, 1 << 40}, moves,
-		[]placement.Move{{Shard: 1023, From: 1, To: 1023, Reason: placement.Hot, SplitAt: 9}}}
+		[]placement.Move{{Shard: 1023, From: 1, To: 1023, Reason: placement.Hot, SplitAt: 9}}, []catalog.JoinWait{wait}}
 	if got, err := parseReport(report.encode()); err != nil || !reflect.DeepEqual(got, report) {
 		t.Errorf("round trip returned %+v, %v", got, err)
 	}
@@ -53,7 +56,7 @@ func TestBadMessages(t *testing.T) {
 	}
 	move := []Move{{Shard: 3, ID: 4, Phase: "copy", Age: 300, Keys: 5, Bytes: 6, KeysLeft: 7}}
 	h := heartbeat{300, 9, []catalog.ShardLoad{{Shard: 1, Keys: 300, Load: 2}}, move, 300, Stall{}}
-	report := Report{[]HeartbeatAge{{1, 300, ""}}, []int64{1, 300}, move, nil}
+	report := Report{[]HeartbeatAge{{1, 300, ""}}, []int64{1, 300}, move, nil, nil}
 	encoded := map[string][]byte{
 		"heartbeat": h.encode(), "ack": (&heartbeatAck{300, catalog.Ack, 7}).encode(), "report": report.encode(),
 		"result": encodeResult(catalog.Result{Epoch: 300, Number: 300, Move: 300}),

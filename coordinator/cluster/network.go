@@ -204,14 +204,10 @@ func (n *nodeNetwork) recoveredClusterNode() (found *membership.Member) {
 	return found
 }
 
-// hasSurvivor reports whether any data node's current incarnation is still alive according to gossip. Such a node may
-// be marked down only because the catalog had no leader, and may have acknowledged writes after the last recovery
-// point.
-func (n *nodeNetwork) hasSurvivor(s *catalog.State) bool {
-	return slices.ContainsFunc(s.Members(), func(m catalog.Member) bool {
-		node, ok := n.nodes.lookup(m.ID)
-		return ok && !m.Witness && node.Status == membership.Alive && node.Incarnation == m.Incarnation
-	})
+// incarnationAlive reports whether a member's current incarnation is alive according to gossip.
+func (n *nodeNetwork) incarnationAlive(m *catalog.Member) bool {
+	node, ok := n.nodes.lookup(m.ID)
+	return ok && node.Status == membership.Alive && node.Incarnation == m.Incarnation
 }
 
 // restartedWithoutState reports whether a member has restarted without any record of the cluster.

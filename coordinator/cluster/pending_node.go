@@ -41,6 +41,12 @@ func (p PendingNode) Missing(ctx context.Context) Missing {
 	return m
 }
 
+// Waits returns the joins that are waiting for other nodes, or nil if no leader responds.
+func (p PendingNode) Waits(ctx context.Context) []catalog.JoinWait {
+	r, _ := p.c.Report(ctx)
+	return r.Waits
+}
+
 // Recover forces the cluster to continue without the nodes that are not up. Any data that exists only on those nodes is
 // lost.
 func (p PendingNode) Recover(ctx context.Context) error { return p.c.Recover(ctx) }

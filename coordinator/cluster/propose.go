@@ -100,13 +100,15 @@ func (p *proposer) proposeLocally(ctx context.Context, e *catalog.Entry) (catalo
 	if refused := p.checkPersistence(e.GetJoin()); refused != catalog.Accepted {
 		return catalog.Result{Refused: refused}, nil
 	}
-	if prerequisite, refused := p.reports.screenProposal(e); refused != catalog.Accepted {
-		return catalog.Result{Refused: refused}, nil
-	} else if prerequisite != nil {
+	prerequisite, screened := p.reports.screenProposal(e)
+	if prerequisite != nil {
 		refused, err := p.proposePrerequisite(ctx, prerequisite, e.GetRemove() != nil)
 		if err != nil || refused != catalog.Accepted {
 			return catalog.Result{Refused: refused}, err
 		}
+	}
+	if screened.Refused != catalog.Accepted {
+		return screened, nil
 	}
 	if _, unchanged := p.store.preview(e); unchanged {
 		// The preview is valid only once this node has applied everything that is committed.

@@ -113,8 +113,7 @@ func (rc *recoverer) mayBeStale(s *catalog.State) bool {
 		if m.ID == rc.self.id.ID {
 			return m.Incarnation == rc.self.incarnation
 		}
-		node, ok := rc.net.nodes.lookup(m.ID)
-		return ok && node.Status == membership.Alive && node.Incarnation == m.Incarnation
+		return rc.net.incarnationAlive(&m)
 	}
 	return slices.ContainsFunc(s.Members(), isMissing) && !slices.ContainsFunc(s.Members(), keptRunning)
 }

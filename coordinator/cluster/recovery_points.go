@@ -8,6 +8,7 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/actors/transport"
 	"github.com/troupedb/troupe/coordinator/catalog"
+	"github.com/troupedb/troupe/coordinator/consensus"
 	"github.com/troupedb/troupe/coordinator/recovery"
 )
 
@@ -36,8 +37,16 @@ func (rp RecoveryPoints) LeaderTopology() *topology.Topology {
 	return rp.Cluster.store.topology()
 }
 
+// Serving implements recovery.Cluster.
+func (rp RecoveryPoints) Serving() (serving bool) {
+	rp.Cluster.store.read(func(s *catalog.State) {
+		rp.Cluster.reports.withView(&consensus.Status{}, func(v catalog.View) { serving = s.HasResponsiveDataNode(v) })
+	})
+	return serving
+}
+
 // Voided implements recovery.Cluster.
-func (rp RecoveryPoints) Voided() <-chan struct{} { return rp.Cluster.store.split }
+func (rp RecoveryPoints) Voided() <-chan struct{} { return rp.Cluster.store.voided }
 
 // Send implements recovery.Cluster.
 func (rp RecoveryPoints) Send(

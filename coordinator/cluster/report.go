@@ -27,7 +27,8 @@ type Report struct {
 	Heartbeats []HeartbeatAge // one per member that has sent this leader a heartbeat
 	Keys       []int64        // indexed by shard; Unknown if not reported
 	Moves      []Move
-	Plan       []placement.Move // the additional moves that a rebalance would make
+	Plan       []placement.Move   // the additional moves that a rebalance would make
+	Waits      []catalog.JoinWait // the joins that are waiting for other nodes
 }
 
 // HeartbeatAge is the age of a member's last heartbeat, in milliseconds.
@@ -64,6 +65,7 @@ type reports struct {
 	// partitioned maps each partitioned node's ID to its incarnation. The leader ignores heartbeats from these
 	// incarnations, so that they fail over to their replicas.
 	partitioned map[string]uint64
+	waiting     catalog.WaitingJoins
 }
 
 // lastHeartbeat is a member's most recent heartbeat.
@@ -123,6 +125,7 @@ func (rs *reports) leaderReport() (r Report) {
 		rs.mu.Lock()
 		defer rs.mu.Unlock()
 		r.Keys, r.Plan = slices.Repeat([]int64{Unknown}, s.Shards()), s.Plan(&rs.loads)
+		r.Waits = rs.waiting.Waits(s, rs.opts.leaseNow())
 		for _, m := range s.Members() {
 			for _, k := range rs.loads.Keys(s, m.Number) {
 				r.Keys[k.Shard] = k.Keys
@@ -161,12 +164,13 @@ func (rs *reports) localReport() (r Report) {
 	return r
 }
 
-// beginTerm discards the heartbeats and lease refusals of earlier terms.
+// beginTerm discards the heartbeats, lease refusals and waiting joins of earlier terms.
 func (rs *reports) beginTerm() {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
 	clear(rs.heartbeats)
 	clear(rs.partitioned)
+	rs.waiting = catalog.WaitingJoins{}
 }
 
 // withLoads calls f with the reported shard loads, which f must not retain.
@@ -187,7 +191,8 @@ func (rs *reports) withView(st *consensus.Status, f func(catalog.View)) {
 func (rs *reports) view(st *consensus.Status) catalog.View {
 	return catalog.View{
 		Now: rs.opts.leaseNow(), At: rs.opts.Clock.UnixMilli(), Raft: raftView(st), Loads: &rs.loads,
-		Alive: func(id string) bool { return id == rs.self.id.ID || rs.net.nodes.alive(id) },
+		Alive:            func(id string) bool { return id == rs.self.id.ID || rs.net.nodes.alive(id) },
+		IncarnationAlive: rs.net.incarnationAlive,
 		LastHeartbeat: func(m *catalog.Member) (catalog.HeartbeatInfo, bool) {
 			last, ok := rs.heartbeats[m.ID]
 			// A stalled node is about to be failed over and must not be promoted, so its heartbeats do not count here.
@@ -213,23 +218,21 @@ func (rs *reports) addKeyCounts(join *troupev1.CatalogJoin) {
 	})
 }
 
-// screenProposal checks e on the leader before it is proposed. It returns an entry that must be applied first, or a
-// refusal. If e drops a replica, it also starts or stops withholding the primary's lease (see reports.partitioned).
-func (rs *reports) screenProposal(e *catalog.Entry) (prerequisite *catalog.Entry, refused catalog.Refusal) {
+// screenProposal checks e on the leader before it is proposed. It returns the entry that must be applied first, if any,
+// and a result that says whether e is refused. If e drops a replica, it also starts or stops withholding the primary's
+// lease (see reports.partitioned).
+func (rs *reports) screenProposal(e *catalog.Entry) (prerequisite *catalog.Entry, r catalog.Result) {
 	rs.store.read(func(s *catalog.State) {
 		rs.mu.Lock()
 		defer rs.mu.Unlock()
 		v := rs.view(&consensus.Status{})
-		if prerequisite = s.Prerequisite(e, v); prerequisite.GetRollback() != nil && rs.net.hasSurvivor(s) {
-			prerequisite = nil
-		}
-		if prerequisite.GetRollback() == nil && s.MustAwaitPeers(e, v) {
-			refused = catalog.AwaitingPeers
+		if prerequisite, r.Wait = rs.waiting.Screen(s, e, v); r.Wait != nil {
+			r.Refused = catalog.AwaitingPeers
 		}
 		if s.SplitExceedsMemory(e, v.Loads) {
-			refused = catalog.TargetFull
+			r.Refused = catalog.TargetFull
 		}
-		if prerequisite != nil || refused != catalog.Accepted {
+		if prerequisite != nil || r.Refused != catalog.Accepted {
 			return
 		}
 		drop := e.GetReplicaDrop()
@@ -240,12 +243,12 @@ func (rs *reports) screenProposal(e *catalog.Entry) (prerequisite *catalog.Entry
 			rs.opts.Logger.Warn("node has lost all peer connections; withholding its lease to fail it over",
 				"node", primary.Name)
 			rs.partitioned[primary.ID] = primary.Incarnation
-			refused = catalog.ReplicaRequired
+			r.Refused = catalog.ReplicaRequired
 		default:
 			delete(rs.partitioned, primary.ID)
 		}
 	})
-	return prerequisite, refused
+	return prerequisite, r
 }
 
 // withholdsLease reports whether to ignore a heartbeat from a partitioned node, so that its lease expires and its

@@ -25,14 +25,14 @@ type store struct {
 	// nextClusterID is the ID of the recovered cluster that this node is switching to. It is cleared when that
 	// cluster's snapshot arrives.
 	nextClusterID string
-	split         chan struct{} // capacity 1; signals that a split has committed
+	voided        chan struct{} // capacity 1; signals that an entry has ended the recovery point
 
 	changed atomic.Pointer[chan struct{}] // see nextChange
 }
 
 func newStore(self string) *store {
 	s := &store{
-		selfID: self, state: catalog.New(), waiters: map[uint64]chan catalog.Result{}, split: make(chan struct{}, 1),
+		selfID: self, state: catalog.New(), waiters: map[uint64]chan catalog.Result{}, voided: make(chan struct{}, 1),
 	}
 	s.wake()
 	s.machine = catalog.Machine{State: s.state, Done: s.onApplied}
@@ -43,10 +43,10 @@ func newStore(self string) *store {
 func (s *store) Apply(index uint64, data []byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	before := s.state.Shards()
+	hadPoint := len(s.state.LastRecoveryPoint().Positions) > 0
 	s.machine.Apply(index, data)
-	if before > 0 && s.state.Shards() > before {
-		notify(s.split)
+	if hadPoint && len(s.state.LastRecoveryPoint().Positions) == 0 {
+		notify(s.voided)
 	}
 }
 

@@ -44,6 +44,8 @@ type Wait struct {
 	Until int64
 	// Cause is why the last request has failed. It is nil if that was accepted, or if there has been none.
 	Cause error
+	// Detail says which nodes the join waits for, if the leader has told.
+	Detail *catalog.JoinWait
 }
 
 // RollBack asks the caller to roll the node's logs back to Limits, and then to call Observe.
@@ -83,9 +85,10 @@ const (
 type Joiner struct {
 	state        state
 	bootstrap    bool
-	dueAt        int64       // when the next request is due
-	requestedOn  Observation // the observation that led to the last request
-	cause        error       // see Wait.Cause
+	dueAt        int64             // when the next request is due
+	requestedOn  Observation       // the observation that led to the last request
+	cause        error             // see Wait.Cause
+	detail       *catalog.JoinWait // see Wait.Detail
 	memberSeenAt int64
 }
 
@@ -117,7 +120,7 @@ func (j *Joiner) Observe(o Observation, now int64) Step {
 		j.state, j.requestedOn = requesting, o
 		return Request{}
 	}
-	return Wait{Until: min(j.dueAt, now+retryInterval), Cause: j.cause}
+	return Wait{Until: min(j.dueAt, now+retryInterval), Cause: j.cause, Detail: j.detail}
 }
 
 // OnResponse returns the next step after a Request. err is not nil if no leader has responded.
@@ -125,7 +128,7 @@ func (j *Joiner) OnResponse(r catalog.Result, err error, now int64) Step {
 	if err == nil {
 		err = r.Err()
 	}
-	j.state, j.dueAt, j.cause = retrying, now+retryInterval, err
+	j.state, j.dueAt, j.cause, j.detail = retrying, now+retryInterval, err, r.Wait
 	var refusal catalog.Refusal
 	switch {
 	case err == nil:
@@ -141,7 +144,7 @@ func (j *Joiner) OnResponse(r catalog.Result, err error, now int64) Step {
 		j.state = done
 		return Fail{refusal}
 	}
-	return Wait{Until: now + retryInterval, Cause: j.cause}
+	return Wait{Until: now + retryInterval, Cause: j.cause, Detail: j.detail}
 }
 
 // isTemporary reports whether the same request may be accepted later.

@@ -27,7 +27,9 @@ type Cluster interface {
 	Catalog
 	// LeaderTopology returns the topology if this node leads the catalog, and nil otherwise.
 	LeaderTopology() *topology.Topology
-	// Voided returns a channel that receives a value after a split has invalidated the recovery point.
+	// Serving reports whether the leader is receiving the heartbeats of any data node that is not down.
+	Serving() bool
+	// Voided returns a channel that receives a value after an entry, such as a split, has ended the recovery point.
 	Voided() <-chan struct{}
 	// Send calls Node.Handle on a member.
 	Send(ctx context.Context, to *topology.Member, r Request) (Response, error)
@@ -43,11 +45,8 @@ const (
 	minHold = 50 * time.Millisecond
 	maxHold = 400 * time.Millisecond
 	// maxAge is how long a recovery point stays valid if it cannot be replaced. Rolling back any further would lose too
-	// much data.
+	// much data. It does not apply while no data node is serving, because nothing is written then.
 	maxAge = 5 * time.Second
-	// maxOutage replaces maxAge while all data nodes are down, because nothing is written then. The recovery point
-	// must still expire, because a new node cannot join such a cluster while it has one.
-	maxOutage = time.Minute
 )
 
 // errDisabled means that the cluster does not need recovery points or cannot create them.
@@ -81,14 +80,10 @@ func RunLeader(ctx context.Context, c Cluster, log *slog.Logger) {
 		// If no new recovery point can be created, the old one is invalidated: at once if recovery points are disabled,
 		// and otherwise once it is too old.
 		wanted, err := l.createPoint(ctx, topo)
-		disabled, ageLimit := errors.Is(err, errDisabled), maxAge
-		if errors.Is(err, errAllDown) {
-			ageLimit = maxOutage
-		}
+		disabled, tooOld := errors.Is(err, errDisabled), time.Since(l.lastCurrent) > maxAge && c.Serving()
 		if err == nil {
 			l.lastCurrent = began
-		} else if len(c.LastPoint().Positions) > 0 && (disabled || time.Since(l.lastCurrent) > ageLimit) &&
-			l.invalidate(ctx) && !disabled {
+		} else if len(c.LastPoint().Positions) > 0 && (disabled || tooOld) && l.invalidate(ctx) && !disabled {
 			log.Warn("cannot create a recovery point; a cluster-wide power loss may now leave transactions partially "+
 				"applied", "error", err)
 		}

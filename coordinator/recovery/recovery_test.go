@@ -3,6 +3,7 @@ package recovery
 import (
 	"context"
 	"log/slog"
+	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -40,6 +41,10 @@ func (fc *fakeCluster) Ready(topology.IncarnationID, uint64) bool               
 func (fc *fakeCluster) SyncTo(context.Context, *catalog.RecoveryPoint) (uint64, error) { return 0, nil }
 
 func (fc *fakeCluster) LeaderTopology() *topology.Topology { return fc.topo }
+
+func (fc *fakeCluster) Serving() bool {
+	return slices.ContainsFunc(fc.topo.Members, func(m topology.Member) bool { return m.State != topology.Down })
+}
 
 func (fc *fakeCluster) Voided() <-chan struct{} { return nil }
 
@@ -127,8 +132,7 @@ func TestAwaitNewPoint(t *testing.T) {
 	})
 }
 
-// TestPointOutlastsOutage verifies that a witness keeps the recovery point while it waits for the data nodes, but not
-// forever.
+// TestPointOutlastsOutage verifies that a witness keeps the recovery point while it waits for the data nodes.
 func TestPointOutlastsOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fc := newFakeCluster()
@@ -137,11 +141,8 @@ func TestPointOutlastsOutage(t *testing.T) {
 			fc.topo.Members[i].State = topology.Down
 		}
 		go RunLeader(t.Context(), fc, slog.New(slog.DiscardHandler))
-		if time.Sleep(maxOutage - pointInterval); len(fc.LastPoint().Positions) == 0 {
-			t.Error("the recovery point was invalidated too early")
-		}
-		if time.Sleep(3 * pointInterval); len(fc.LastPoint().Positions) > 0 {
-			t.Error("the recovery point is still valid")
+		if time.Sleep(time.Hour); len(fc.LastPoint().Positions) == 0 {
+			t.Error("the recovery point was invalidated")
 		}
 	})
 }

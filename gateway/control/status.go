@@ -25,7 +25,8 @@ type ClusterStatus struct {
 	// Quorum is true if the responding node can reach a majority of the voters. Without quorum it serves no keys, and
 	// its view of the other nodes is unreliable.
 	Quorum bool `json:"quorum"`
-	// Missing describes what Recover would discard. It is nil if the responding node has quorum.
+	// Missing describes what Recover would discard. It is nil if the responding node has quorum, or is
+	// waiting to join a cluster that has.
 	Missing *MissingStatus `json:"missing,omitempty"`
 	Nodes   []NodeStatus   `json:"nodes"`
 	Shards  []ShardStatus  `json:"shards"`
@@ -40,7 +41,28 @@ type ClusterStatus struct {
 	KeyPatterns []string `json:"key_patterns"`
 	// Losses lists the data losses that no operator has acknowledged, oldest first.
 	Losses []LossStatus `json:"losses"`
+	// Waiting lists the nodes that are running, but whose joins must wait for other nodes.
+	Waiting []WaitStatus `json:"waiting,omitempty"`
 	ReplicationStatus
+}
+
+// WaitStatus describes a node whose join must wait.
+type WaitStatus struct {
+	Node   string   `json:"node"`   // the node's name; it may not be a member yet
+	Shards int      `json:"shards"` // the number of its shards, which are unavailable
+	Reason string   `json:"reason"` // see catalog.WaitReason
+	For    []string `json:"for"`    // the names of the nodes that it waits for
+	Since  int64    `json:"since"`
+	Until  int64    `json:"until"`  // when the wait ends in any case
+	Advice string   `json:"advice"` // what ends the wait, and what each choice would lose
+}
+
+// WaitOf returns the wait of the node with the given name, or nil if it is not waiting to join.
+func (st *ClusterStatus) WaitOf(name string) *WaitStatus {
+	if i := slices.IndexFunc(st.Waiting, func(w WaitStatus) bool { return w.Node == name }); i >= 0 {
+		return &st.Waiting[i]
+	}
+	return nil
 }
 
 // LossStatus is the JSON form of a topology.Loss.

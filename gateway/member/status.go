@@ -6,9 +6,12 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/troupedb/troupe/actors/clock"
 	"github.com/troupedb/troupe/actors/membership"
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/coordinator/catalog"
 	"github.com/troupedb/troupe/coordinator/cluster"
+	"github.com/troupedb/troupe/coordinator/join"
 	"github.com/troupedb/troupe/gateway/control"
 )
 
@@ -45,8 +48,23 @@ func addMissing(st *control.ClusterStatus, missing cluster.Missing) {
 	}
 }
 
+// addWaits records in st the joins that are waiting for other nodes.
+func addWaits(st *control.ClusterStatus, waits []catalog.JoinWait, now int64) {
+	for _, w := range waits {
+		status := control.WaitStatus{
+			Node: w.Node, Shards: w.Shards, Reason: w.Reason.String(), For: w.For, Since: now - w.Elapsed,
+			Advice: join.Explain(&w),
+		}
+		if w.Limit != 0 {
+			status.Until = status.Since + w.Limit
+		}
+		st.Waiting = append(st.Waiting, status)
+	}
+}
+
 // addReport merges the catalog leader's report into st.
 func addReport(st *control.ClusterStatus, r *cluster.Report, now int64) {
+	addWaits(st, r.Waits, now)
 	for i := range st.Shards {
 		if i < len(r.Keys) && r.Keys[i] != cluster.Unknown {
 			st.Shards[i].Keys = r.Keys[i]
@@ -98,7 +116,10 @@ func nodeKeyCount(st *control.ClusterStatus, n topology.MemberNumber) (keys int6
 }
 
 // Waiting implements control.Recoverer for a restarted node that is waiting for the other members of its cluster.
-type Waiting struct{ cluster.PendingNode }
+type Waiting struct {
+	cluster.PendingNode
+	Clock *clock.Clock
+}
 
 // Status implements control.Recoverer.
 func (w Waiting) Status(ctx context.Context) (*control.ClusterStatus, error) {
@@ -108,7 +129,10 @@ func (w Waiting) Status(ctx context.Context) (*control.ClusterStatus, error) {
 	}
 	st := control.StatusOf(topo)
 	st.ApplyLocalView(false, func(topology.MemberNumber) bool { return false })
-	addMissing(st, w.Missing(ctx))
+	addWaits(st, w.Waits(ctx), w.Clock.UnixMilli())
+	if len(st.Waiting) == 0 { // Only a leader reports waits, and a cluster that has one needs no recovery.
+		addMissing(st, w.Missing(ctx))
+	}
 	return st, nil
 }
 

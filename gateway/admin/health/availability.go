@@ -15,6 +15,9 @@ func checkQuorum(c *Cluster) *Finding {
 	if self := st.Node(st.Self); st.Quorum || self != nil && self.Stall != "" && len(unresponsiveNodes(st)) == 0 {
 		return nil // A stalled node gives up its lease deliberately, and checkStalledNodes reports that.
 	}
+	if st.Missing == nil && len(st.Waiting) > 0 {
+		return nil // The node has not joined yet, and checkWaitingNodes says why.
+	}
 	m := cmp.Or(st.Missing, &control.MissingStatus{})
 	missing := cmp.Or(joinNames(unresponsiveNodes(st)), strings.Join(m.Nodes, ", "))
 	f := &Finding{Name: "no_quorum", Level: Critical, Summary: "This node has lost quorum."}
@@ -100,7 +103,7 @@ func (f *Finding) suggestRemoval(st *control.ClusterStatus, label string, n *con
 func checkDownNodes(c *Cluster) *Finding {
 	st := c.Status
 	down := slices.DeleteFunc(unresponsiveNodes(st), func(n *control.NodeStatus) bool {
-		return n.Shards > 0 || n.Restarting || n.BadDisk || c.partitionedFrom(n.Number)
+		return n.Shards > 0 || n.Restarting || n.BadDisk || c.partitionedFrom(n.Number) || st.WaitOf(n.Name) != nil
 	})
 	if len(down) == 0 || !st.Quorum {
 		return nil

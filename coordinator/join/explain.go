@@ -1,0 +1,41 @@
+package join
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/troupedb/troupe/coordinator/catalog"
+)
+
+// maxNames limits the number of awaited nodes that an explanation names.
+const maxNames = 4
+
+// Explain tells an operator which nodes a join waits for, what ends the wait, and what each outcome loses. The waiting
+// node and the cluster's status show the same text. It does not change as time passes, so it can be logged once.
+func Explain(w *catalog.JoinWait) string {
+	awaited, limit := listNames(w.For), w.Limit/1000
+	switch {
+	case w.Reason == catalog.HeldForPeers:
+		return fmt.Sprintf("No data node is up, so %s waits up to %d s for %s, to learn whether the whole cluster has "+
+			"lost power. Start the missing nodes. If they have lost power, the cluster then rolls back by about two "+
+			"seconds, and every transaction stays whole. After the limit, %[1]s joins without them, and a power "+
+			"failure may leave transactions partially applied.", w.Node, limit, awaited)
+	case len(w.For) == 0:
+		return "The cluster has lost power, and is rolling back to its last recovery point before " + w.Node + " joins."
+	}
+	return fmt.Sprintf("A node has lost power and no data node is up, so %s waits up to %d s until the last processes "+
+		"of %s are known to have ended, which normally takes a few seconds. The cluster then rolls back by about two "+
+		"seconds, and every transaction stays whole. If one of them is still running, repair its network, which "+
+		"avoids the rollback.", w.Node, limit, awaited)
+}
+
+// listNames joins names into an English list, such as "a, b and c".
+func listNames(names []string) string {
+	if len(names) > maxNames {
+		names = append(names[:maxNames-1:maxNames-1], fmt.Sprint(len(names)-maxNames+1, " other nodes"))
+	}
+	if last := len(names) - 1; last > 0 {
+		return strings.Join(names[:last], ", ") + " and " + names[last]
+	}
+	return strings.Join(names, "")
+}
