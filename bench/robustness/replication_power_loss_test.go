@@ -123,7 +123,7 @@ func (n *node) simulateReboot() {
 var durablePositionPattern = regexp.MustCompile(`syncing log for recovery point.*position\D+(\d+)`)
 
 // truncateUnsyncedLog truncates a killed node's log at a random offset after the last position that it reported as
-// durable.
+// durable, and after the last offset that a frame records as synced.
 func (n *node) truncateUnsyncedLog() {
 	t, durable := n.c.t, uint64(0)
 	for _, m := range durablePositionPattern.FindAllStringSubmatch(n.stderr.String(), -1) {
@@ -136,12 +136,16 @@ func (n *node) truncateUnsyncedLog() {
 		t.Fatal("durable position: ", durable, err)
 	}
 	// See shard/storage/persist. A frame's body starts with a kind, a log and a position in that log.
-	const magicLen, frameHeaderLen, logAt, positionAt = 8, 24, 25, 27
+	const magicLen, endAt, syncedAt, frameHeaderLen, logAt, positionAt = 8, 8, 16, 24, 25, 27
+	next := func(at int) int { return at + frameHeaderLen + int(binary.LittleEndian.Uint32(b[at:])) }
+	var synced, position, offset uint64
+	for at := magicLen; at+positionAt+8 <= len(b); at = next(at) {
+		synced = max(synced, binary.LittleEndian.Uint64(b[at+syncedAt:]))
+	}
 	kept := magicLen
-	for end := uint64(0); end < durable &&
-		kept+positionAt+8 <= len(b); kept += frameHeaderLen + int(binary.LittleEndian.Uint32(b[kept:])) {
-		if binary.LittleEndian.Uint16(b[kept+logAt:]) == 0 {
-			end = binary.LittleEndian.Uint64(b[kept+positionAt:])
+	for ; (position < durable || offset < synced) && kept+positionAt+8 <= len(b); kept = next(kept) {
+		if offset = binary.LittleEndian.Uint64(b[kept+endAt:]); binary.LittleEndian.Uint16(b[kept+logAt:]) == 0 {
+			position = binary.LittleEndian.Uint64(b[kept+positionAt:])
 		}
 	}
 	if err := os.Truncate(names[len(names)-1], int64(kept+rand.IntN(max(len(b)-kept, 1)))); err != nil {

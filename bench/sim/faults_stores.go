@@ -39,3 +39,21 @@ func changePolicyWhileDown(c *cluster) {
 	c.restart(failed)
 	c.expectLoss(l, failed, topology.LossPowerFailure)
 }
+
+// expectOldDirectoryReported crashes all nodes, and restores an older copy of the directory of a node without replicas.
+// The loss must be reported.
+func expectOldDirectoryReported(c *cluster) {
+	l, ok := c.balancedLayout()
+	if !ok {
+		return
+	}
+	restored := l.machines[l.status.Shards[0].Primary]
+	old := restored.disk.AfterProcessExit()
+	c.writeProbes(l)
+	for _, m := range c.running() {
+		c.crash(m)
+	}
+	restored.disk = old
+	c.restartStopped()
+	c.expectLoss(l, restored, topology.LossDamagedStore)
+}

@@ -152,8 +152,9 @@ func (c *cluster) checkHistory(h *history.History) {
 	switch status, err := c.status(c.running()[0]); {
 	case err != nil:
 		c.journal.fail(fmt.Errorf("read the final status: %w", err))
-	case len(status.Losses) == 0 || len(c.rollbacks) > 0 && onlyPowerFailures(status):
-	case c.scenario.MayLoseLogTails && onlyPowerFailures(status):
+	case len(status.Losses) == 0 || len(c.rollbacks) > 0 && onlyLosses(status, topology.LossPowerFailure):
+	case c.scenario.MayLoseLogTails && onlyLosses(status, topology.LossPowerFailure),
+		c.scenario.restoresOldCopy && onlyLosses(status, topology.LossDamagedStore):
 		return
 	case c.scenario.MayLoseData:
 		options.LostDurableShards = c.scenario.ReplicationFactor > 1 || c.scenario.Sync != ""
@@ -171,10 +172,10 @@ func (c *cluster) checkHistory(h *history.History) {
 	}
 }
 
-// onlyPowerFailures reports whether all reported losses are of unsynced writes, and none of a whole shard.
-func onlyPowerFailures(status *control.ClusterStatus) bool {
+// onlyLosses reports whether all reported losses are of the given kind.
+func onlyLosses(status *control.ClusterStatus, kind topology.LossKind) bool {
 	for _, loss := range status.Losses {
-		if loss.Kind != topology.LossPowerFailure.String() {
+		if loss.Kind != kind.String() {
 			return false
 		}
 	}

@@ -27,6 +27,8 @@ type Scenario struct {
 	strictOrder  bool               // pipeline-order is strict
 	keyPatterns  []string           // the cluster's initial key patterns
 	refusals     []string           // see history.CheckOptions
+	// restoresOldCopy is like MayLoseLogTails, for a node that returns with an older copy of its directory.
+	restoresOldCopy bool
 	// faultCount and clients override the defaults if they are not 0.
 	faultCount, clients int
 }
@@ -443,6 +445,10 @@ var Scenarios = []*Scenario{
 		Name: "policy-changed-while-down", Nodes: []int{3}, ReplicationFactor: 1, Sync: "everysec",
 		MayLoseLogTails: true, faults: []fault{changePolicyWhileDown}, workloads: onlyPipelines, clients: 2,
 		faultCount: 1,
+	},
+	{
+		Name: "old-directory-reported", Nodes: []int{3}, ReplicationFactor: 1, Sync: "always", restoresOldCopy: true,
+		faults: []fault{expectOldDirectoryReported}, workloads: onlyPipelines, clients: 2, faultCount: 1,
 	},
 	{Name: "partitions-in-turn", Nodes: []int{3}, ReplicationFactor: 1, faults: []fault{isolateInTurn}},
 	// A coordinator crashes while its participants are prepared.

@@ -113,7 +113,7 @@ func (n *Node) assembleMember(cfg *Config, libraries *functions.Store) *memberPa
 	n.movers = n.newMovers(n.cluster, m.replication)
 	m.Member = member.New(n.cluster, n.Server, member.Options{
 		Peers: n.peers, Replication: m.replication, Recovery: m.recovery, Moves: n.movers, Functions: libraries,
-		Watchdog: n.Watchdog, JoinCommand: func() string { return n.joinCommand(c) },
+		Journal: n.storage.Journal(), Watchdog: n.Watchdog, JoinCommand: func() string { return n.joinCommand(c) },
 	})
 	m.handoff = &lifecycle.Member{Cluster: n.cluster, Replication: m.replication, Persistent: c.Dir != ""}
 	return m
@@ -149,15 +149,12 @@ func (n *Node) partitioned() bool {
 // followCatalog starts passing the cluster's events to the components that handle them.
 func (n *Node) followCatalog(m *memberParts, libraries *functions.Store) {
 	n.cluster.Run(cluster.Hooks{
+		Reporter:        m.Member,
 		TopologyChanged: n.ApplyTopology,
 		Suspect:         n.peers.Suspect,
 		LeaseChanged:    n.Server.RenewLease,
-		MaxMemory:       func() int64 { return n.Coordinator.Shards.Config().MaxMemory },
-		Loads:           m.ShardLoads,
-		Moves:           m.MoveProgress,
 		RecoveryPoint:   m.recovery.Node().Handle,
 		Seal:            m.replication.Seal,
-		Stall:           n.Watchdog.Stall,
 		Settings:        n.adoptClusterSettings,
 		Functions:       libraries.Install,
 		ScriptsFlushed:  n.Coordinator.Env.Scripts.Flush,

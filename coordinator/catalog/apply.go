@@ -106,6 +106,8 @@ func (s *State) dispatch(e *Entry) Result {
 		return s.applySwitchover(c.Switchover)
 	case *troupev1.CatalogEntry_RecoveryPoint:
 		return s.applyRecoveryPoint(c.RecoveryPoint)
+	case *troupev1.CatalogEntry_DurableOffsets:
+		return s.applyDurableOffsets(c.DurableOffsets)
 	case *troupev1.CatalogEntry_Rollback:
 		return s.applyRollback(c.Rollback)
 	case *troupev1.CatalogEntry_KeyPatterns:

@@ -64,6 +64,7 @@ type View struct {
 type HeartbeatInfo struct {
 	Age               int64  // milliseconds
 	MaxClusterVersion uint32 // the newest cluster version that the process supports
+	DurableOffset     uint64 // the offset up to which the process has synced its journal
 }
 
 // Raft describes the catalog's Raft group as its leader sees it.

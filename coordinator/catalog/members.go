@@ -27,6 +27,7 @@ func newMember(e *troupev1.CatalogMember, at int64) (m Member, ok bool) {
 			Commands: string(e.GetCommands()), DiskID: e.GetDiskId(), Witness: e.GetWitness(),
 		},
 	}}
+	m.durableOffset = e.GetDurableOffset()
 	m.Announced, ok = decodeAnnounced(e.GetAnnounced())
 	ok = ok && isID(m.ID) && len(m.Name) <= MaxText && len(m.Zone) <= MaxText && len(m.Host) <= MaxHost &&
 		len(m.Commands) <= MaxCommands && m.RaftID != 0

@@ -16,6 +16,7 @@ type Member struct {
 	Leaving          bool
 	livenessEpoch    uint64   // the epoch at which the member last went down or came up
 	pastIncarnations []uint64 // oldest first
+	durableOffset    uint64   // the member's journal was once durable up to this offset
 }
 
 // shard is a shard's assignment and its last known key count.

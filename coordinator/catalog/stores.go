@@ -13,6 +13,8 @@ func (m *Member) StoreCondition(e *troupev1.CatalogJoin) topology.StoreCondition
 	switch {
 	case !m.keepsStore(e):
 		return topology.StoreDamaged
+	case e.GetMember().GetDurableOffset() < m.durableOffset:
+		return topology.StoreDamaged // The store is an older copy, or its disk has lost data that it had synced.
 	case reported == topology.StoreLostTail && m.RollbackTo != 0:
 		return topology.StoreIntact // Only the writes up to the recovery point still count, and those were synced.
 	}
@@ -41,4 +43,37 @@ func (s *State) recordStoreLoss(m *Member, e *troupev1.CatalogJoin) {
 			sh.LostBefore = sh.Epoch + 1 // the epoch that discardMemoryState is about to assign
 		}
 	}
+}
+
+// DurableOffsetsEntry returns an entry with the durable offsets that members have reported since the catalog last
+// recorded theirs, or nil if there are none. It also returns nil for a single member, whose catalog would be restored
+// together with its journal.
+func (s *State) DurableOffsetsEntry(v View) *Entry {
+	var offsets []LogPosition
+	for i := range s.members {
+		m := &s.members[i]
+		if offset := v.lastHeartbeat(m).DurableOffset; offset > m.durableOffset {
+			offsets = append(offsets, LogPosition{m.IncarnationID, offset})
+		}
+	}
+	if len(offsets) == 0 || len(s.members) == 1 {
+		return nil
+	}
+	e := &troupev1.CatalogDurableOffsets{Offsets: encodePositions(offsets)}
+	return &Entry{Change: &troupev1.CatalogEntry_DurableOffsets{DurableOffsets: e}}
+}
+
+// applyDurableOffsets records the offsets of current incarnations. It ignores the others, because their members may
+// have rejoined with shorter journals. It does not increment the epoch, because the offsets change every second and do
+// not affect routing.
+func (s *State) applyDurableOffsets(e *troupev1.CatalogDurableOffsets) Result {
+	offsets := make(map[uint32]uint64, len(e.GetOffsets()))
+	for _, p := range e.GetOffsets() {
+		offsets[p.GetIncarnationId()] = p.GetPosition()
+	}
+	for i := range s.members {
+		m := &s.members[i]
+		m.durableOffset = max(m.durableOffset, offsets[uint32(m.IncarnationID)])
+	}
+	return unchanged()
 }

@@ -167,16 +167,7 @@ func (n *node) recordingHooks() Hooks {
 			defer n.mu.Unlock()
 			n.until = until
 		},
-		Loads: func() []catalog.ShardLoad {
-			n.mu.Lock()
-			defer n.mu.Unlock()
-			return n.loads
-		},
-		Moves: func() []Move {
-			n.mu.Lock()
-			defer n.mu.Unlock()
-			return n.moves
-		},
+		Reporter: n,
 		Seal: func(ctx context.Context, _ topology.IncarnationID, _ uint64) (stored, committed uint64, err error) {
 			n.mu.Lock()
 			onSeal := n.onSeal
@@ -367,3 +358,21 @@ func (g *group) leader() (leader *node) {
 // enough that balanced nodes have the same number of shards.
 var testSlots, _ = topology.NewSlots(
 	[]uint32{9500, 0, 2750, 15000, 4100, 6800, 12300, 1400, 8200, 13650, 5450, 10900})
+
+// These methods implement Reporter.
+
+func (n *node) MaxMemory() int64      { return 0 }
+func (n *node) Stall() Stall          { return Stall{} }
+func (n *node) DurableOffset() uint64 { return 0 }
+
+func (n *node) ShardLoads() []catalog.ShardLoad {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.loads
+}
+
+func (n *node) MoveProgress() []Move {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.moves
+}

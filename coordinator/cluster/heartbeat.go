@@ -76,7 +76,8 @@ func (hs *heartbeatSender) send(seq uint64, stalled bool) {
 	}
 	h := heartbeat{seq: seq, maxClusterVersion: catalog.ClusterVersion}
 	if hooks := hs.self.hooks.Load(); hooks != nil {
-		h.loads, h.moves, h.maxMemory = hooks.Loads(), hooks.Moves(), hooks.MaxMemory()
+		h.loads, h.moves, h.maxMemory = hooks.ShardLoads(), hooks.MoveProgress(), hooks.MaxMemory()
+		h.durableOffset = hooks.DurableOffset()
 		h.stall = Stall{Description: hooks.Stall().Description, TimedOut: stalled}
 	}
 	if stalled {

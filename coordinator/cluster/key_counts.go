@@ -32,7 +32,7 @@ func (ld *localData) recordKeyCounts() {
 			continue
 		}
 		keys := []catalog.KeyCount{}
-		for _, l := range hooks.Loads() {
+		for _, l := range hooks.ShardLoads() {
 			keys = append(keys, catalog.KeyCount{Shard: l.Shard, Keys: l.Keys})
 		}
 		if recorded == nil || !slices.Equal(keys, recorded) {

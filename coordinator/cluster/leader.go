@@ -18,6 +18,8 @@ const (
 	// batch. Nodes schedule their next heartbeat relative to the response, so the heartbeats of one batch keep arriving
 	// together.
 	batchDelay = 50 * time.Millisecond
+	// durableOffsetsInterval is how often the leader commits the durable offsets that have changed.
+	durableOffsetsInterval = time.Second
 	// maxPendingHeartbeats limits the heartbeats that await confirmation.
 	maxPendingHeartbeats = 4096
 )
@@ -56,6 +58,8 @@ type leader struct {
 	confirmed  chan confirmation
 	// nextResignation is the earliest time at which resignIfStalled may try again.
 	nextResignation int64
+	// nextDurableOffsets is the earliest time at which the members' durable offsets are committed again.
+	nextDurableOffsets int64
 }
 
 // confirmation is the result of confirm. err is nil if this node was still the leader in term after the heartbeats
@@ -178,6 +182,7 @@ func (l *leader) tick() {
 	l.store.read(func(s *catalog.State) {
 		l.reports.withView(&st, func(v catalog.View) {
 			entries = l.leases.Tick(s, v.Loads, v.Now, v.At)
+			entries = l.appendDurableOffsets(entries, s, v)
 			if l.rebalanceRequested.Swap(false) {
 				l.controller.Rebalance(v.Now)
 			}
@@ -191,6 +196,19 @@ func (l *leader) tick() {
 	for _, a := range actions {
 		l.execute(a)
 	}
+}
+
+// appendDurableOffsets appends the entry that records the members' durable offsets, if one is due.
+func (l *leader) appendDurableOffsets(entries []*catalog.Entry, s *catalog.State, v catalog.View) []*catalog.Entry {
+	if v.Now < l.nextDurableOffsets {
+		return entries
+	}
+	e := s.DurableOffsetsEntry(v)
+	if e == nil {
+		return entries
+	}
+	l.nextDurableOffsets = v.Now + durableOffsetsInterval.Milliseconds()
+	return append(entries, e)
 }
 
 // beginTerm resets the leader's state for a new term.

@@ -166,7 +166,7 @@ func (l leaver) cancelIfStuck(ctx context.Context, cancel context.CancelCauseFun
 			movedAt = time.Now()
 		}
 		if hooks := l.c.self.hooks.Load(); hooks != nil {
-			progress.observe(l.c.store.topology().LayoutVersion(), hooks.Moves(), time.Now())
+			progress.observe(l.c.store.topology().LayoutVersion(), hooks.MoveProgress(), time.Now())
 		}
 		switch {
 		case l.c.opts.Disk != nil && time.Since(movedAt) > timeout: // The other members probably lack the memory.

@@ -131,6 +131,7 @@ type heartbeat struct {
 	moves             []Move
 	maxClusterVersion uint32 // the sender's catalog.ClusterVersion
 	stall             Stall
+	durableOffset     uint64
 }
 
 func (h *heartbeat) encode() []byte {
@@ -145,7 +146,8 @@ func (h *heartbeat) encode() []byte {
 		}
 		b = appendBool(binary.AppendUvarint(b, l.Epoch), l.Hot)
 	}
-	return binary.AppendUvarint(appendMoves(b, h.moves), uint64(h.maxClusterVersion))
+	b = binary.AppendUvarint(appendMoves(b, h.moves), uint64(h.maxClusterVersion))
+	return binary.AppendUvarint(b, h.durableOffset)
 }
 
 func parseHeartbeat(b []byte) (h heartbeat, err error) {
@@ -162,6 +164,7 @@ func parseHeartbeat(b []byte) (h heartbeat, err error) {
 	}
 	h.moves = d.moves()
 	h.maxClusterVersion = uint32(d.intBelow(1 << 16))
+	h.durableOffset = d.uint()
 	return h, d.finish()
 }
 

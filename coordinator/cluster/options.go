@@ -124,9 +124,25 @@ func (o *BootstrapOptions) initialSettings() []string {
 	return o.InitialSettings()
 }
 
+// Reporter supplies what a running node tells the leader in its heartbeats. Its methods must not block, and calls may
+// overlap.
+type Reporter interface {
+	// MaxMemory returns this node's maxmemory in bytes, or 0 if it has no limit.
+	MaxMemory() int64
+	// ShardLoads returns the loads of this node's shards.
+	ShardLoads() []catalog.ShardLoad
+	// MoveProgress returns the progress of this node's outgoing shard moves and full syncs.
+	MoveProgress() []Move
+	// Stall reports whether an event loop or shard of this node is blocked.
+	Stall() Stall
+	// DurableOffset returns the offset up to which this node has synced its journal, or 0 if it has none.
+	DurableOffset() uint64
+}
+
 // Hooks connects the rest of the node to the cluster. Calls to one hook do not overlap unless noted. Any hook may be
-// nil.
+// nil, but the Reporter is required.
 type Hooks struct {
+	Reporter
 	// TopologyChanged receives each newer topology, though intermediate versions may be skipped. The topology's leader
 	// and voters may be out of date; Cluster.Topology returns the current values.
 	TopologyChanged func(*topology.Topology)
@@ -134,13 +150,6 @@ type Hooks struct {
 	Suspect func(n topology.MemberNumber, suspected bool)
 	// LeaseChanged receives the time until which the node may serve its shards, as measured by Clock.Elapsed.
 	LeaseChanged func(until time.Duration)
-	// MaxMemory returns this node's maxmemory in bytes, or 0 if it has no limit.
-	MaxMemory func() int64
-	// Loads returns the loads of this node's shards, and Moves returns the progress of its outgoing shard moves.
-	Loads func() []catalog.ShardLoad
-	Moves func() []Move
-	// Stall reports whether an event loop or shard of this node is blocked. Calls may overlap.
-	Stall func() Stall
 	// Settings receives the cluster's settings initially and after each change.
 	Settings func(pairs []string)
 	// Functions receives the function libraries with each newer topology, before any lease granted at that epoch takes
@@ -176,18 +185,6 @@ func (h *Hooks) setDefaults() {
 	}
 	if h.LeaseChanged == nil {
 		h.LeaseChanged = func(time.Duration) {}
-	}
-	if h.MaxMemory == nil {
-		h.MaxMemory = func() int64 { return 0 }
-	}
-	if h.Loads == nil {
-		h.Loads = func() []catalog.ShardLoad { return nil }
-	}
-	if h.Moves == nil {
-		h.Moves = func() []Move { return nil }
-	}
-	if h.Stall == nil {
-		h.Stall = func() Stall { return Stall{} }
 	}
 	if h.Functions == nil {
 		h.Functions = func(*catalog.Functions) {}

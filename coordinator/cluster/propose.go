@@ -224,7 +224,8 @@ func (p *proposer) handlePropose(ctx context.Context, from transport.From, paylo
 	}
 	switch e.GetChange().(type) {
 	case *troupev1.CatalogEntry_Bootstrap, *troupev1.CatalogEntry_Lead, *troupev1.CatalogEntry_Down,
-		*troupev1.CatalogEntry_Up, *troupev1.CatalogEntry_RaiseVersion, *troupev1.CatalogEntry_Rollback:
+		*troupev1.CatalogEntry_Up, *troupev1.CatalogEntry_RaiseVersion, *troupev1.CatalogEntry_Rollback,
+		*troupev1.CatalogEntry_DurableOffsets:
 		return nil, errMalformed // Only the leader itself may propose these.
 	case *troupev1.CatalogEntry_RecoverLog:
 		if f := e.GetRecoverLog(); !f.GetEarly() || !f.GetBadDisk() || string(f.GetDead().GetId()) != from.ID {

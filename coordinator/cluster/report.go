@@ -75,6 +75,7 @@ type lastHeartbeat struct {
 	moves             []Move
 	maxClusterVersion uint32
 	stall             Stall
+	durableOffset     uint64
 }
 
 // record stores the contents of a heartbeat. The caller must hold the lock on the store.
@@ -90,7 +91,9 @@ func (rs *reports) record(s *catalog.State, from transport.From, h *heartbeat) {
 	if len(rs.heartbeats) > len(s.Members())+topology.MaxMembers {
 		maps.DeleteFunc(rs.heartbeats, func(id string, _ lastHeartbeat) bool { return s.ByID(id) == nil })
 	}
-	rs.heartbeats[from.ID] = lastHeartbeat{from.Incarnation, rs.opts.leaseNow(), h.moves, h.maxClusterVersion, h.stall}
+	rs.heartbeats[from.ID] = lastHeartbeat{
+		from.Incarnation, rs.opts.leaseNow(), h.moves, h.maxClusterVersion, h.stall, h.durableOffset,
+	}
 }
 
 // fetch implements Cluster.Report.
@@ -155,12 +158,12 @@ func (rs *reports) localReport() (r Report) {
 	if hooks == nil {
 		return r
 	}
-	for _, l := range hooks.Loads() {
+	for _, l := range hooks.ShardLoads() {
 		if l.Shard < len(r.Keys) {
 			r.Keys[l.Shard] = l.Keys
 		}
 	}
-	r.Moves = hooks.Moves()
+	r.Moves = hooks.MoveProgress()
 	return r
 }
 
@@ -197,8 +200,10 @@ func (rs *reports) view(st *consensus.Status) catalog.View {
 			last, ok := rs.heartbeats[m.ID]
 			// A stalled node is about to be failed over and must not be promoted, so its heartbeats do not count here.
 			ok = ok && last.incarnation == m.Incarnation && !last.stall.TimedOut
-			age := rs.opts.leaseNow() - last.at
-			return catalog.HeartbeatInfo{Age: age, MaxClusterVersion: last.maxClusterVersion}, ok
+			return catalog.HeartbeatInfo{
+				Age: rs.opts.leaseNow() - last.at, MaxClusterVersion: last.maxClusterVersion,
+				DurableOffset: last.durableOffset,
+			}, ok
 		},
 	}
 }

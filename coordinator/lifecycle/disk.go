@@ -82,7 +82,7 @@ func (s *Storage) RestartInfo() catalog.RestartInfo {
 	}
 	return catalog.RestartInfo{
 		ReplicaLogs: logs, Copies: copies.Versions(),
-		Condition: s.store.Condition(), RolledBackTo: s.rolledBackTo,
+		Condition: s.store.Condition(), DurableOffset: s.store.DurableOffset(), RolledBackTo: s.rolledBackTo,
 	}
 }
 

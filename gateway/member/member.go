@@ -18,6 +18,7 @@ import (
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/watchdog"
 	"github.com/troupedb/troupe/shard/keyspace"
+	"github.com/troupedb/troupe/shard/storage/persist"
 )
 
 // Options holds the dependencies of a Member.
@@ -28,11 +29,12 @@ type Options struct {
 	Moves       *mover.Manager
 	Functions   *functions.Store
 	Watchdog    *watchdog.Watchdog
+	Journal     *persist.Store // nil if the node has none
 	// JoinCommand returns the command that adds a node to the cluster, or "" if the node is isolated.
 	JoinCommand func() string
 }
 
-// Member implements control.Cluster, and the optional interfaces that commands look for in it.
+// Member implements cluster.Reporter, control.Cluster, and the optional interfaces that commands look for in it.
 type Member struct {
 	*cluster.Cluster
 	srv    *session.Server
@@ -62,6 +64,20 @@ var _ interface {
 // New returns the Member of a node that has joined c.
 func New(c *cluster.Cluster, srv *session.Server, o Options) *Member {
 	return &Member{Cluster: c, srv: srv, opts: o}
+}
+
+// MaxMemory implements cluster.Reporter.
+func (m *Member) MaxMemory() int64 { return m.srv.Shards.Config().MaxMemory }
+
+// Stall implements cluster.Reporter.
+func (m *Member) Stall() cluster.Stall { return m.opts.Watchdog.Stall() }
+
+// DurableOffset implements cluster.Reporter.
+func (m *Member) DurableOffset() uint64 {
+	if m.opts.Journal == nil {
+		return 0
+	}
+	return m.opts.Journal.DurableOffset()
 }
 
 // ShardLoads returns the size and load of the shards that are open on this node. Shards that are assigned here but not

@@ -58,6 +58,7 @@ type CatalogEntry struct {
 	//	*CatalogEntry_AcknowledgeLoss
 	//	*CatalogEntry_KeyPatterns
 	//	*CatalogEntry_Stop
+	//	*CatalogEntry_DurableOffsets
 	Change        isCatalogEntry_Change `protobuf_oneof:"change"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -377,6 +378,15 @@ func (x *CatalogEntry) GetStop() *CatalogStop {
 	return nil
 }
 
+func (x *CatalogEntry) GetDurableOffsets() *CatalogDurableOffsets {
+	if x != nil {
+		if x, ok := x.Change.(*CatalogEntry_DurableOffsets); ok {
+			return x.DurableOffsets
+		}
+	}
+	return nil
+}
+
 type isCatalogEntry_Change interface {
 	isCatalogEntry_Change()
 }
@@ -501,6 +511,10 @@ type CatalogEntry_Stop struct {
 	Stop *CatalogStop `protobuf:"bytes,27,opt,name=stop,proto3,oneof"`
 }
 
+type CatalogEntry_DurableOffsets struct {
+	DurableOffsets *CatalogDurableOffsets `protobuf:"bytes,42,opt,name=durable_offsets,json=durableOffsets,proto3,oneof"`
+}
+
 func (*CatalogEntry_Bootstrap) isCatalogEntry_Change() {}
 
 func (*CatalogEntry_Lead) isCatalogEntry_Change() {}
@@ -560,6 +574,8 @@ func (*CatalogEntry_AcknowledgeLoss) isCatalogEntry_Change() {}
 func (*CatalogEntry_KeyPatterns) isCatalogEntry_Change() {}
 
 func (*CatalogEntry_Stop) isCatalogEntry_Change() {}
+
+func (*CatalogEntry_DurableOffsets) isCatalogEntry_Change() {}
 
 // CatalogBootstrap creates the cluster. The first member becomes the primary of every shard.
 type CatalogBootstrap struct {
@@ -1020,6 +1036,53 @@ func (x *CatalogPosition) GetPosition() uint64 {
 	return 0
 }
 
+// CatalogDurableOffsets records how far members have synced their journals, so that an older copy of a data directory
+// can be recognized.
+type CatalogDurableOffsets struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Each position is an offset in the journal of the given incarnation.
+	Offsets       []*CatalogPosition `protobuf:"bytes,1,rep,name=offsets,proto3" json:"offsets,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CatalogDurableOffsets) Reset() {
+	*x = CatalogDurableOffsets{}
+	mi := &file_troupe_v1_catalog_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CatalogDurableOffsets) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CatalogDurableOffsets) ProtoMessage() {}
+
+func (x *CatalogDurableOffsets) ProtoReflect() protoreflect.Message {
+	mi := &file_troupe_v1_catalog_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CatalogDurableOffsets.ProtoReflect.Descriptor instead.
+func (*CatalogDurableOffsets) Descriptor() ([]byte, []int) {
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *CatalogDurableOffsets) GetOffsets() []*CatalogPosition {
+	if x != nil {
+		return x.Offsets
+	}
+	return nil
+}
+
 // CatalogRollback orders every member to roll its log back to a recovery point. It is proposed when all data nodes are
 // down and at least one has lost power.
 type CatalogRollback struct {
@@ -1031,7 +1094,7 @@ type CatalogRollback struct {
 
 func (x *CatalogRollback) Reset() {
 	*x = CatalogRollback{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[7]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1043,7 +1106,7 @@ func (x *CatalogRollback) String() string {
 func (*CatalogRollback) ProtoMessage() {}
 
 func (x *CatalogRollback) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[7]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1056,7 +1119,7 @@ func (x *CatalogRollback) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogRollback.ProtoReflect.Descriptor instead.
 func (*CatalogRollback) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{7}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *CatalogRollback) GetRecoveryPoint() uint64 {
@@ -1080,7 +1143,7 @@ type CatalogStoredShard struct {
 
 func (x *CatalogStoredShard) Reset() {
 	*x = CatalogStoredShard{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[8]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1092,7 +1155,7 @@ func (x *CatalogStoredShard) String() string {
 func (*CatalogStoredShard) ProtoMessage() {}
 
 func (x *CatalogStoredShard) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[8]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1105,7 +1168,7 @@ func (x *CatalogStoredShard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogStoredShard.ProtoReflect.Descriptor instead.
 func (*CatalogStoredShard) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{8}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *CatalogStoredShard) GetShard() uint32 {
@@ -1145,7 +1208,7 @@ type CatalogDown struct {
 
 func (x *CatalogDown) Reset() {
 	*x = CatalogDown{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[9]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1157,7 +1220,7 @@ func (x *CatalogDown) String() string {
 func (*CatalogDown) ProtoMessage() {}
 
 func (x *CatalogDown) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[9]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1170,7 +1233,7 @@ func (x *CatalogDown) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogDown.ProtoReflect.Descriptor instead.
 func (*CatalogDown) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{9}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *CatalogDown) GetId() []byte {
@@ -1230,7 +1293,7 @@ type CatalogUp struct {
 
 func (x *CatalogUp) Reset() {
 	*x = CatalogUp{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[10]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1242,7 +1305,7 @@ func (x *CatalogUp) String() string {
 func (*CatalogUp) ProtoMessage() {}
 
 func (x *CatalogUp) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[10]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1255,7 +1318,7 @@ func (x *CatalogUp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogUp.ProtoReflect.Descriptor instead.
 func (*CatalogUp) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{10}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *CatalogUp) GetId() []byte {
@@ -1304,7 +1367,7 @@ type CatalogLeaving struct {
 
 func (x *CatalogLeaving) Reset() {
 	*x = CatalogLeaving{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[11]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1316,7 +1379,7 @@ func (x *CatalogLeaving) String() string {
 func (*CatalogLeaving) ProtoMessage() {}
 
 func (x *CatalogLeaving) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[11]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1329,7 +1392,7 @@ func (x *CatalogLeaving) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogLeaving.ProtoReflect.Descriptor instead.
 func (*CatalogLeaving) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{11}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *CatalogLeaving) GetId() []byte {
@@ -1357,7 +1420,7 @@ type CatalogStay struct {
 
 func (x *CatalogStay) Reset() {
 	*x = CatalogStay{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[12]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1369,7 +1432,7 @@ func (x *CatalogStay) String() string {
 func (*CatalogStay) ProtoMessage() {}
 
 func (x *CatalogStay) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[12]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1382,7 +1445,7 @@ func (x *CatalogStay) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogStay.ProtoReflect.Descriptor instead.
 func (*CatalogStay) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{12}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *CatalogStay) GetId() []byte {
@@ -1409,7 +1472,7 @@ type CatalogLeft struct {
 
 func (x *CatalogLeft) Reset() {
 	*x = CatalogLeft{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[13]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1421,7 +1484,7 @@ func (x *CatalogLeft) String() string {
 func (*CatalogLeft) ProtoMessage() {}
 
 func (x *CatalogLeft) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[13]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1434,7 +1497,7 @@ func (x *CatalogLeft) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogLeft.ProtoReflect.Descriptor instead.
 func (*CatalogLeft) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{13}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *CatalogLeft) GetId() []byte {
@@ -1457,7 +1520,7 @@ type CatalogRemove struct {
 
 func (x *CatalogRemove) Reset() {
 	*x = CatalogRemove{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[14]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1469,7 +1532,7 @@ func (x *CatalogRemove) String() string {
 func (*CatalogRemove) ProtoMessage() {}
 
 func (x *CatalogRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[14]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1482,7 +1545,7 @@ func (x *CatalogRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogRemove.ProtoReflect.Descriptor instead.
 func (*CatalogRemove) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{14}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *CatalogRemove) GetId() []byte {
@@ -1531,7 +1594,7 @@ type CatalogMoveBegin struct {
 
 func (x *CatalogMoveBegin) Reset() {
 	*x = CatalogMoveBegin{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[15]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1543,7 +1606,7 @@ func (x *CatalogMoveBegin) String() string {
 func (*CatalogMoveBegin) ProtoMessage() {}
 
 func (x *CatalogMoveBegin) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[15]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1556,7 +1619,7 @@ func (x *CatalogMoveBegin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogMoveBegin.ProtoReflect.Descriptor instead.
 func (*CatalogMoveBegin) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{15}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *CatalogMoveBegin) GetShard() uint32 {
@@ -1605,7 +1668,7 @@ type CatalogMoveCommit struct {
 
 func (x *CatalogMoveCommit) Reset() {
 	*x = CatalogMoveCommit{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[16]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1617,7 +1680,7 @@ func (x *CatalogMoveCommit) String() string {
 func (*CatalogMoveCommit) ProtoMessage() {}
 
 func (x *CatalogMoveCommit) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[16]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1630,7 +1693,7 @@ func (x *CatalogMoveCommit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogMoveCommit.ProtoReflect.Descriptor instead.
 func (*CatalogMoveCommit) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{16}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *CatalogMoveCommit) GetShard() uint32 {
@@ -1658,7 +1721,7 @@ type CatalogMoveAbort struct {
 
 func (x *CatalogMoveAbort) Reset() {
 	*x = CatalogMoveAbort{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[17]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1670,7 +1733,7 @@ func (x *CatalogMoveAbort) String() string {
 func (*CatalogMoveAbort) ProtoMessage() {}
 
 func (x *CatalogMoveAbort) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[17]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1683,7 +1746,7 @@ func (x *CatalogMoveAbort) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogMoveAbort.ProtoReflect.Descriptor instead.
 func (*CatalogMoveAbort) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{17}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *CatalogMoveAbort) GetShard() uint32 {
@@ -1712,7 +1775,7 @@ type CatalogSettings struct {
 
 func (x *CatalogSettings) Reset() {
 	*x = CatalogSettings{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[18]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1724,7 +1787,7 @@ func (x *CatalogSettings) String() string {
 func (*CatalogSettings) ProtoMessage() {}
 
 func (x *CatalogSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[18]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1737,7 +1800,7 @@ func (x *CatalogSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogSettings.ProtoReflect.Descriptor instead.
 func (*CatalogSettings) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{18}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *CatalogSettings) GetSettings() []*CatalogSetting {
@@ -1766,7 +1829,7 @@ type CatalogSettingsSwap struct {
 
 func (x *CatalogSettingsSwap) Reset() {
 	*x = CatalogSettingsSwap{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[19]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1778,7 +1841,7 @@ func (x *CatalogSettingsSwap) String() string {
 func (*CatalogSettingsSwap) ProtoMessage() {}
 
 func (x *CatalogSettingsSwap) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[19]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1791,7 +1854,7 @@ func (x *CatalogSettingsSwap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogSettingsSwap.ProtoReflect.Descriptor instead.
 func (*CatalogSettingsSwap) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{19}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *CatalogSettingsSwap) GetClaims() []*CatalogSetting {
@@ -1818,7 +1881,7 @@ type CatalogSetting struct {
 
 func (x *CatalogSetting) Reset() {
 	*x = CatalogSetting{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[20]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1830,7 +1893,7 @@ func (x *CatalogSetting) String() string {
 func (*CatalogSetting) ProtoMessage() {}
 
 func (x *CatalogSetting) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[20]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1843,7 +1906,7 @@ func (x *CatalogSetting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogSetting.ProtoReflect.Descriptor instead.
 func (*CatalogSetting) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{20}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *CatalogSetting) GetName() []byte {
@@ -1869,7 +1932,7 @@ type CatalogScriptLoad struct {
 
 func (x *CatalogScriptLoad) Reset() {
 	*x = CatalogScriptLoad{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[21]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1881,7 +1944,7 @@ func (x *CatalogScriptLoad) String() string {
 func (*CatalogScriptLoad) ProtoMessage() {}
 
 func (x *CatalogScriptLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[21]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1894,7 +1957,7 @@ func (x *CatalogScriptLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogScriptLoad.ProtoReflect.Descriptor instead.
 func (*CatalogScriptLoad) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{21}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *CatalogScriptLoad) GetBody() []byte {
@@ -1912,7 +1975,7 @@ type CatalogScriptFlush struct {
 
 func (x *CatalogScriptFlush) Reset() {
 	*x = CatalogScriptFlush{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[22]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1924,7 +1987,7 @@ func (x *CatalogScriptFlush) String() string {
 func (*CatalogScriptFlush) ProtoMessage() {}
 
 func (x *CatalogScriptFlush) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[22]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1937,7 +2000,7 @@ func (x *CatalogScriptFlush) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogScriptFlush.ProtoReflect.Descriptor instead.
 func (*CatalogScriptFlush) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{22}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{23}
 }
 
 // CatalogFunctionSwap replaces all function libraries if they are still at the given version.
@@ -1954,7 +2017,7 @@ type CatalogFunctionSwap struct {
 
 func (x *CatalogFunctionSwap) Reset() {
 	*x = CatalogFunctionSwap{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[23]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1966,7 +2029,7 @@ func (x *CatalogFunctionSwap) String() string {
 func (*CatalogFunctionSwap) ProtoMessage() {}
 
 func (x *CatalogFunctionSwap) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[23]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1979,7 +2042,7 @@ func (x *CatalogFunctionSwap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogFunctionSwap.ProtoReflect.Descriptor instead.
 func (*CatalogFunctionSwap) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{23}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *CatalogFunctionSwap) GetVersion() uint64 {
@@ -2017,7 +2080,7 @@ type CatalogFunctions struct {
 
 func (x *CatalogFunctions) Reset() {
 	*x = CatalogFunctions{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[24]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2029,7 +2092,7 @@ func (x *CatalogFunctions) String() string {
 func (*CatalogFunctions) ProtoMessage() {}
 
 func (x *CatalogFunctions) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[24]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2042,7 +2105,7 @@ func (x *CatalogFunctions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogFunctions.ProtoReflect.Descriptor instead.
 func (*CatalogFunctions) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{24}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *CatalogFunctions) GetVersion() uint64 {
@@ -2078,7 +2141,7 @@ type CatalogLibrary struct {
 
 func (x *CatalogLibrary) Reset() {
 	*x = CatalogLibrary{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[25]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2090,7 +2153,7 @@ func (x *CatalogLibrary) String() string {
 func (*CatalogLibrary) ProtoMessage() {}
 
 func (x *CatalogLibrary) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[25]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2103,7 +2166,7 @@ func (x *CatalogLibrary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogLibrary.ProtoReflect.Descriptor instead.
 func (*CatalogLibrary) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{25}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *CatalogLibrary) GetName() []byte {
@@ -2139,7 +2202,7 @@ type CatalogFunction struct {
 
 func (x *CatalogFunction) Reset() {
 	*x = CatalogFunction{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[26]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2151,7 +2214,7 @@ func (x *CatalogFunction) String() string {
 func (*CatalogFunction) ProtoMessage() {}
 
 func (x *CatalogFunction) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[26]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2164,7 +2227,7 @@ func (x *CatalogFunction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogFunction.ProtoReflect.Descriptor instead.
 func (*CatalogFunction) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{26}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *CatalogFunction) GetName() []byte {
@@ -2205,7 +2268,7 @@ type CatalogBalance struct {
 
 func (x *CatalogBalance) Reset() {
 	*x = CatalogBalance{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[27]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2217,7 +2280,7 @@ func (x *CatalogBalance) String() string {
 func (*CatalogBalance) ProtoMessage() {}
 
 func (x *CatalogBalance) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[27]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2230,7 +2293,7 @@ func (x *CatalogBalance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogBalance.ProtoReflect.Descriptor instead.
 func (*CatalogBalance) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{27}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *CatalogBalance) GetPaused() bool {
@@ -2251,7 +2314,7 @@ type CatalogIncarnation struct {
 
 func (x *CatalogIncarnation) Reset() {
 	*x = CatalogIncarnation{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[28]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2263,7 +2326,7 @@ func (x *CatalogIncarnation) String() string {
 func (*CatalogIncarnation) ProtoMessage() {}
 
 func (x *CatalogIncarnation) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[28]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2276,7 +2339,7 @@ func (x *CatalogIncarnation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogIncarnation.ProtoReflect.Descriptor instead.
 func (*CatalogIncarnation) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{28}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *CatalogIncarnation) GetId() []byte {
@@ -2309,7 +2372,7 @@ type CatalogReplicaAdd struct {
 
 func (x *CatalogReplicaAdd) Reset() {
 	*x = CatalogReplicaAdd{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[29]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2321,7 +2384,7 @@ func (x *CatalogReplicaAdd) String() string {
 func (*CatalogReplicaAdd) ProtoMessage() {}
 
 func (x *CatalogReplicaAdd) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[29]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2334,7 +2397,7 @@ func (x *CatalogReplicaAdd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogReplicaAdd.ProtoReflect.Descriptor instead.
 func (*CatalogReplicaAdd) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{29}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *CatalogReplicaAdd) GetPrimary() *CatalogIncarnation {
@@ -2383,7 +2446,7 @@ type CatalogReplicaDrop struct {
 
 func (x *CatalogReplicaDrop) Reset() {
 	*x = CatalogReplicaDrop{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[30]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2395,7 +2458,7 @@ func (x *CatalogReplicaDrop) String() string {
 func (*CatalogReplicaDrop) ProtoMessage() {}
 
 func (x *CatalogReplicaDrop) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[30]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2408,7 +2471,7 @@ func (x *CatalogReplicaDrop) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogReplicaDrop.ProtoReflect.Descriptor instead.
 func (*CatalogReplicaDrop) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{30}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *CatalogReplicaDrop) GetPrimary() *CatalogIncarnation {
@@ -2460,7 +2523,7 @@ type CatalogMarkReplicated struct {
 
 func (x *CatalogMarkReplicated) Reset() {
 	*x = CatalogMarkReplicated{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[31]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2472,7 +2535,7 @@ func (x *CatalogMarkReplicated) String() string {
 func (*CatalogMarkReplicated) ProtoMessage() {}
 
 func (x *CatalogMarkReplicated) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[31]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2485,7 +2548,7 @@ func (x *CatalogMarkReplicated) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogMarkReplicated.ProtoReflect.Descriptor instead.
 func (*CatalogMarkReplicated) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{31}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *CatalogMarkReplicated) GetPrimary() *CatalogIncarnation {
@@ -2543,7 +2606,7 @@ type CatalogRecoverLog struct {
 
 func (x *CatalogRecoverLog) Reset() {
 	*x = CatalogRecoverLog{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[32]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2555,7 +2618,7 @@ func (x *CatalogRecoverLog) String() string {
 func (*CatalogRecoverLog) ProtoMessage() {}
 
 func (x *CatalogRecoverLog) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[32]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2568,7 +2631,7 @@ func (x *CatalogRecoverLog) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogRecoverLog.ProtoReflect.Descriptor instead.
 func (*CatalogRecoverLog) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{32}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *CatalogRecoverLog) GetDead() *CatalogIncarnation {
@@ -2667,7 +2730,7 @@ type CatalogRaiseVersion struct {
 
 func (x *CatalogRaiseVersion) Reset() {
 	*x = CatalogRaiseVersion{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[33]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2679,7 +2742,7 @@ func (x *CatalogRaiseVersion) String() string {
 func (*CatalogRaiseVersion) ProtoMessage() {}
 
 func (x *CatalogRaiseVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[33]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2692,7 +2755,7 @@ func (x *CatalogRaiseVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogRaiseVersion.ProtoReflect.Descriptor instead.
 func (*CatalogRaiseVersion) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{33}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *CatalogRaiseVersion) GetClusterVersion() uint32 {
@@ -2726,7 +2789,7 @@ type CatalogGracefulRestart struct {
 
 func (x *CatalogGracefulRestart) Reset() {
 	*x = CatalogGracefulRestart{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[34]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2738,7 +2801,7 @@ func (x *CatalogGracefulRestart) String() string {
 func (*CatalogGracefulRestart) ProtoMessage() {}
 
 func (x *CatalogGracefulRestart) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[34]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2751,7 +2814,7 @@ func (x *CatalogGracefulRestart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogGracefulRestart.ProtoReflect.Descriptor instead.
 func (*CatalogGracefulRestart) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{34}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *CatalogGracefulRestart) GetIncarnation() *CatalogIncarnation {
@@ -2795,7 +2858,7 @@ type CatalogStop struct {
 
 func (x *CatalogStop) Reset() {
 	*x = CatalogStop{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[35]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2807,7 +2870,7 @@ func (x *CatalogStop) String() string {
 func (*CatalogStop) ProtoMessage() {}
 
 func (x *CatalogStop) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[35]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2820,7 +2883,7 @@ func (x *CatalogStop) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogStop.ProtoReflect.Descriptor instead.
 func (*CatalogStop) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{35}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *CatalogStop) GetIncarnation() *CatalogIncarnation {
@@ -2856,7 +2919,7 @@ type CatalogSwitchover struct {
 
 func (x *CatalogSwitchover) Reset() {
 	*x = CatalogSwitchover{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[36]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2868,7 +2931,7 @@ func (x *CatalogSwitchover) String() string {
 func (*CatalogSwitchover) ProtoMessage() {}
 
 func (x *CatalogSwitchover) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[36]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2881,7 +2944,7 @@ func (x *CatalogSwitchover) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogSwitchover.ProtoReflect.Descriptor instead.
 func (*CatalogSwitchover) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{36}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *CatalogSwitchover) GetPrimary() *CatalogIncarnation {
@@ -2937,7 +3000,7 @@ type CatalogKeys struct {
 
 func (x *CatalogKeys) Reset() {
 	*x = CatalogKeys{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[37]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2949,7 +3012,7 @@ func (x *CatalogKeys) String() string {
 func (*CatalogKeys) ProtoMessage() {}
 
 func (x *CatalogKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[37]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2962,7 +3025,7 @@ func (x *CatalogKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogKeys.ProtoReflect.Descriptor instead.
 func (*CatalogKeys) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{37}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *CatalogKeys) GetShard() uint32 {
@@ -2991,7 +3054,7 @@ type CatalogPrimary struct {
 
 func (x *CatalogPrimary) Reset() {
 	*x = CatalogPrimary{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[38]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3003,7 +3066,7 @@ func (x *CatalogPrimary) String() string {
 func (*CatalogPrimary) ProtoMessage() {}
 
 func (x *CatalogPrimary) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[38]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3016,7 +3079,7 @@ func (x *CatalogPrimary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogPrimary.ProtoReflect.Descriptor instead.
 func (*CatalogPrimary) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{38}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *CatalogPrimary) GetShard() uint32 {
@@ -3080,6 +3143,8 @@ type CatalogMember struct {
 	Witness bool `protobuf:"varint,25,opt,name=witness,proto3" json:"witness,omitempty"`
 	// The position to which the member must roll its log back, or 0. See CatalogRollback.
 	RollbackTo uint64 `protobuf:"varint,41,opt,name=rollback_to,json=rollbackTo,proto3" json:"rollback_to,omitempty"`
+	// An offset up to which the member's journal is durable. In a join entry, it is the end of the journal.
+	DurableOffset uint64 `protobuf:"varint,42,opt,name=durable_offset,json=durableOffset,proto3" json:"durable_offset,omitempty"`
 	// See CatalogGracefulRestart.
 	BadDisk bool `protobuf:"varint,44,opt,name=bad_disk,json=badDisk,proto3" json:"bad_disk,omitempty"`
 	// A topology.StopPhase; see CatalogStop.
@@ -3090,7 +3155,7 @@ type CatalogMember struct {
 
 func (x *CatalogMember) Reset() {
 	*x = CatalogMember{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[39]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3102,7 +3167,7 @@ func (x *CatalogMember) String() string {
 func (*CatalogMember) ProtoMessage() {}
 
 func (x *CatalogMember) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[39]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3115,7 +3180,7 @@ func (x *CatalogMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogMember.ProtoReflect.Descriptor instead.
 func (*CatalogMember) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{39}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *CatalogMember) GetId() []byte {
@@ -3328,6 +3393,13 @@ func (x *CatalogMember) GetRollbackTo() uint64 {
 	return 0
 }
 
+func (x *CatalogMember) GetDurableOffset() uint64 {
+	if x != nil {
+		return x.DurableOffset
+	}
+	return 0
+}
+
 func (x *CatalogMember) GetBadDisk() bool {
 	if x != nil {
 		return x.BadDisk
@@ -3356,7 +3428,7 @@ type CatalogAnnounced struct {
 
 func (x *CatalogAnnounced) Reset() {
 	*x = CatalogAnnounced{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[40]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3368,7 +3440,7 @@ func (x *CatalogAnnounced) String() string {
 func (*CatalogAnnounced) ProtoMessage() {}
 
 func (x *CatalogAnnounced) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[40]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3381,7 +3453,7 @@ func (x *CatalogAnnounced) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogAnnounced.ProtoReflect.Descriptor instead.
 func (*CatalogAnnounced) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{40}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *CatalogAnnounced) GetIp() []byte {
@@ -3430,7 +3502,7 @@ type CatalogReplica struct {
 
 func (x *CatalogReplica) Reset() {
 	*x = CatalogReplica{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[41]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3442,7 +3514,7 @@ func (x *CatalogReplica) String() string {
 func (*CatalogReplica) ProtoMessage() {}
 
 func (x *CatalogReplica) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[41]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3455,7 +3527,7 @@ func (x *CatalogReplica) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogReplica.ProtoReflect.Descriptor instead.
 func (*CatalogReplica) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{41}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *CatalogReplica) GetMember() uint32 {
@@ -3512,7 +3584,7 @@ type CatalogShard struct {
 
 func (x *CatalogShard) Reset() {
 	*x = CatalogShard{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[42]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3524,7 +3596,7 @@ func (x *CatalogShard) String() string {
 func (*CatalogShard) ProtoMessage() {}
 
 func (x *CatalogShard) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[42]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3537,7 +3609,7 @@ func (x *CatalogShard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogShard.ProtoReflect.Descriptor instead.
 func (*CatalogShard) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{42}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *CatalogShard) GetPrimary() uint32 {
@@ -3729,7 +3801,7 @@ type CatalogSnapshot struct {
 
 func (x *CatalogSnapshot) Reset() {
 	*x = CatalogSnapshot{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[43]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3741,7 +3813,7 @@ func (x *CatalogSnapshot) String() string {
 func (*CatalogSnapshot) ProtoMessage() {}
 
 func (x *CatalogSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[43]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3754,7 +3826,7 @@ func (x *CatalogSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogSnapshot.ProtoReflect.Descriptor instead.
 func (*CatalogSnapshot) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{43}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *CatalogSnapshot) GetApplied() uint64 {
@@ -3968,7 +4040,7 @@ type CatalogLoss struct {
 
 func (x *CatalogLoss) Reset() {
 	*x = CatalogLoss{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[44]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3980,7 +4052,7 @@ func (x *CatalogLoss) String() string {
 func (*CatalogLoss) ProtoMessage() {}
 
 func (x *CatalogLoss) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[44]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3993,7 +4065,7 @@ func (x *CatalogLoss) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogLoss.ProtoReflect.Descriptor instead.
 func (*CatalogLoss) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{44}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *CatalogLoss) GetId() uint64 {
@@ -4048,7 +4120,7 @@ type CatalogAcknowledgeLoss struct {
 
 func (x *CatalogAcknowledgeLoss) Reset() {
 	*x = CatalogAcknowledgeLoss{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[45]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4060,7 +4132,7 @@ func (x *CatalogAcknowledgeLoss) String() string {
 func (*CatalogAcknowledgeLoss) ProtoMessage() {}
 
 func (x *CatalogAcknowledgeLoss) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[45]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4073,7 +4145,7 @@ func (x *CatalogAcknowledgeLoss) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogAcknowledgeLoss.ProtoReflect.Descriptor instead.
 func (*CatalogAcknowledgeLoss) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{45}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *CatalogAcknowledgeLoss) GetThrough() uint64 {
@@ -4102,7 +4174,7 @@ type CatalogFailoverEvent struct {
 
 func (x *CatalogFailoverEvent) Reset() {
 	*x = CatalogFailoverEvent{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[46]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4114,7 +4186,7 @@ func (x *CatalogFailoverEvent) String() string {
 func (*CatalogFailoverEvent) ProtoMessage() {}
 
 func (x *CatalogFailoverEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[46]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4127,7 +4199,7 @@ func (x *CatalogFailoverEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogFailoverEvent.ProtoReflect.Descriptor instead.
 func (*CatalogFailoverEvent) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{46}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *CatalogFailoverEvent) GetFrom() uint32 {
@@ -4201,7 +4273,7 @@ type CatalogPreviousIncarnation struct {
 
 func (x *CatalogPreviousIncarnation) Reset() {
 	*x = CatalogPreviousIncarnation{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[47]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4213,7 +4285,7 @@ func (x *CatalogPreviousIncarnation) String() string {
 func (*CatalogPreviousIncarnation) ProtoMessage() {}
 
 func (x *CatalogPreviousIncarnation) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[47]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4226,7 +4298,7 @@ func (x *CatalogPreviousIncarnation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogPreviousIncarnation.ProtoReflect.Descriptor instead.
 func (*CatalogPreviousIncarnation) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{47}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *CatalogPreviousIncarnation) GetIncarnationId() uint32 {
@@ -4261,7 +4333,7 @@ var File_troupe_v1_catalog_proto protoreflect.FileDescriptor
 
 const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\n" +
-	"\x17troupe/v1/catalog.proto\x12\ttroupe.v1\"\xd9\x0e\n" +
+	"\x17troupe/v1/catalog.proto\x12\ttroupe.v1\"\xa6\x0f\n" +
 	"\fCatalogEntry\x12\x18\n" +
 	"\arequest\x18\x01 \x01(\x04R\arequest\x12;\n" +
 	"\tbootstrap\x18\x02 \x01(\v2\x1b.troupe.v1.CatalogBootstrapH\x00R\tbootstrap\x12,\n" +
@@ -4302,7 +4374,8 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\rsettings_swap\x18< \x01(\v2\x1e.troupe.v1.CatalogSettingsSwapH\x00R\fsettingsSwap\x12N\n" +
 	"\x10acknowledge_loss\x18\x19 \x01(\v2!.troupe.v1.CatalogAcknowledgeLossH\x00R\x0facknowledgeLoss\x12B\n" +
 	"\fkey_patterns\x18\x1a \x01(\v2\x1d.troupe.v1.CatalogKeyPatternsH\x00R\vkeyPatterns\x12,\n" +
-	"\x04stop\x18\x1b \x01(\v2\x16.troupe.v1.CatalogStopH\x00R\x04stopB\b\n" +
+	"\x04stop\x18\x1b \x01(\v2\x16.troupe.v1.CatalogStopH\x00R\x04stop\x12K\n" +
+	"\x0fdurable_offsets\x18* \x01(\v2 .troupe.v1.CatalogDurableOffsetsH\x00R\x0edurableOffsetsB\b\n" +
 	"\x06change\"\x88\x02\n" +
 	"\x10CatalogBootstrap\x12\x1d\n" +
 	"\n" +
@@ -4338,7 +4411,9 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\x05epoch\x18\x04 \x01(\x04R\x05epoch\"T\n" +
 	"\x0fCatalogPosition\x12%\n" +
 	"\x0eincarnation_id\x18\x01 \x01(\rR\rincarnationId\x12\x1a\n" +
-	"\bposition\x18\x02 \x01(\x04R\bposition\"8\n" +
+	"\bposition\x18\x02 \x01(\x04R\bposition\"M\n" +
+	"\x15CatalogDurableOffsets\x124\n" +
+	"\aoffsets\x18\x01 \x03(\v2\x1a.troupe.v1.CatalogPositionR\aoffsets\"8\n" +
 	"\x0fCatalogRollback\x12%\n" +
 	"\x0erecovery_point\x18\x01 \x01(\x04R\rrecoveryPoint\"T\n" +
 	"\x12CatalogStoredShard\x12\x14\n" +
@@ -4475,7 +4550,7 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\x04keys\x18\x02 \x01(\x03R\x04keys\"6\n" +
 	"\x0eCatalogPrimary\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x0e\n" +
-	"\x02to\x18\x02 \x01(\fR\x02to\"\xa5\b\n" +
+	"\x02to\x18\x02 \x01(\fR\x02to\"\xcc\b\n" +
 	"\rCatalogMember\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\fR\x04name\x12\x12\n" +
@@ -4514,7 +4589,8 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"restarting\x12\x18\n" +
 	"\awitness\x18\x19 \x01(\bR\awitness\x12\x1f\n" +
 	"\vrollback_to\x18) \x01(\x04R\n" +
-	"rollbackTo\x12\x19\n" +
+	"rollbackTo\x12%\n" +
+	"\x0edurable_offset\x18* \x01(\x04R\rdurableOffset\x12\x19\n" +
 	"\bbad_disk\x18, \x01(\bR\abadDisk\x12\x1d\n" +
 	"\n" +
 	"stop_phase\x18< \x01(\rR\tstopPhase\"\xa6\x01\n" +
@@ -4628,7 +4704,7 @@ func file_troupe_v1_catalog_proto_rawDescGZIP() []byte {
 	return file_troupe_v1_catalog_proto_rawDescData
 }
 
-var file_troupe_v1_catalog_proto_msgTypes = make([]protoimpl.MessageInfo, 48)
+var file_troupe_v1_catalog_proto_msgTypes = make([]protoimpl.MessageInfo, 49)
 var file_troupe_v1_catalog_proto_goTypes = []any{
 	(*CatalogEntry)(nil),               // 0: troupe.v1.CatalogEntry
 	(*CatalogBootstrap)(nil),           // 1: troupe.v1.CatalogBootstrap
@@ -4637,129 +4713,132 @@ var file_troupe_v1_catalog_proto_goTypes = []any{
 	(*CatalogJoin)(nil),                // 4: troupe.v1.CatalogJoin
 	(*CatalogRecoveryPoint)(nil),       // 5: troupe.v1.CatalogRecoveryPoint
 	(*CatalogPosition)(nil),            // 6: troupe.v1.CatalogPosition
-	(*CatalogRollback)(nil),            // 7: troupe.v1.CatalogRollback
-	(*CatalogStoredShard)(nil),         // 8: troupe.v1.CatalogStoredShard
-	(*CatalogDown)(nil),                // 9: troupe.v1.CatalogDown
-	(*CatalogUp)(nil),                  // 10: troupe.v1.CatalogUp
-	(*CatalogLeaving)(nil),             // 11: troupe.v1.CatalogLeaving
-	(*CatalogStay)(nil),                // 12: troupe.v1.CatalogStay
-	(*CatalogLeft)(nil),                // 13: troupe.v1.CatalogLeft
-	(*CatalogRemove)(nil),              // 14: troupe.v1.CatalogRemove
-	(*CatalogMoveBegin)(nil),           // 15: troupe.v1.CatalogMoveBegin
-	(*CatalogMoveCommit)(nil),          // 16: troupe.v1.CatalogMoveCommit
-	(*CatalogMoveAbort)(nil),           // 17: troupe.v1.CatalogMoveAbort
-	(*CatalogSettings)(nil),            // 18: troupe.v1.CatalogSettings
-	(*CatalogSettingsSwap)(nil),        // 19: troupe.v1.CatalogSettingsSwap
-	(*CatalogSetting)(nil),             // 20: troupe.v1.CatalogSetting
-	(*CatalogScriptLoad)(nil),          // 21: troupe.v1.CatalogScriptLoad
-	(*CatalogScriptFlush)(nil),         // 22: troupe.v1.CatalogScriptFlush
-	(*CatalogFunctionSwap)(nil),        // 23: troupe.v1.CatalogFunctionSwap
-	(*CatalogFunctions)(nil),           // 24: troupe.v1.CatalogFunctions
-	(*CatalogLibrary)(nil),             // 25: troupe.v1.CatalogLibrary
-	(*CatalogFunction)(nil),            // 26: troupe.v1.CatalogFunction
-	(*CatalogBalance)(nil),             // 27: troupe.v1.CatalogBalance
-	(*CatalogIncarnation)(nil),         // 28: troupe.v1.CatalogIncarnation
-	(*CatalogReplicaAdd)(nil),          // 29: troupe.v1.CatalogReplicaAdd
-	(*CatalogReplicaDrop)(nil),         // 30: troupe.v1.CatalogReplicaDrop
-	(*CatalogMarkReplicated)(nil),      // 31: troupe.v1.CatalogMarkReplicated
-	(*CatalogRecoverLog)(nil),          // 32: troupe.v1.CatalogRecoverLog
-	(*CatalogRaiseVersion)(nil),        // 33: troupe.v1.CatalogRaiseVersion
-	(*CatalogGracefulRestart)(nil),     // 34: troupe.v1.CatalogGracefulRestart
-	(*CatalogStop)(nil),                // 35: troupe.v1.CatalogStop
-	(*CatalogSwitchover)(nil),          // 36: troupe.v1.CatalogSwitchover
-	(*CatalogKeys)(nil),                // 37: troupe.v1.CatalogKeys
-	(*CatalogPrimary)(nil),             // 38: troupe.v1.CatalogPrimary
-	(*CatalogMember)(nil),              // 39: troupe.v1.CatalogMember
-	(*CatalogAnnounced)(nil),           // 40: troupe.v1.CatalogAnnounced
-	(*CatalogReplica)(nil),             // 41: troupe.v1.CatalogReplica
-	(*CatalogShard)(nil),               // 42: troupe.v1.CatalogShard
-	(*CatalogSnapshot)(nil),            // 43: troupe.v1.CatalogSnapshot
-	(*CatalogLoss)(nil),                // 44: troupe.v1.CatalogLoss
-	(*CatalogAcknowledgeLoss)(nil),     // 45: troupe.v1.CatalogAcknowledgeLoss
-	(*CatalogFailoverEvent)(nil),       // 46: troupe.v1.CatalogFailoverEvent
-	(*CatalogPreviousIncarnation)(nil), // 47: troupe.v1.CatalogPreviousIncarnation
+	(*CatalogDurableOffsets)(nil),      // 7: troupe.v1.CatalogDurableOffsets
+	(*CatalogRollback)(nil),            // 8: troupe.v1.CatalogRollback
+	(*CatalogStoredShard)(nil),         // 9: troupe.v1.CatalogStoredShard
+	(*CatalogDown)(nil),                // 10: troupe.v1.CatalogDown
+	(*CatalogUp)(nil),                  // 11: troupe.v1.CatalogUp
+	(*CatalogLeaving)(nil),             // 12: troupe.v1.CatalogLeaving
+	(*CatalogStay)(nil),                // 13: troupe.v1.CatalogStay
+	(*CatalogLeft)(nil),                // 14: troupe.v1.CatalogLeft
+	(*CatalogRemove)(nil),              // 15: troupe.v1.CatalogRemove
+	(*CatalogMoveBegin)(nil),           // 16: troupe.v1.CatalogMoveBegin
+	(*CatalogMoveCommit)(nil),          // 17: troupe.v1.CatalogMoveCommit
+	(*CatalogMoveAbort)(nil),           // 18: troupe.v1.CatalogMoveAbort
+	(*CatalogSettings)(nil),            // 19: troupe.v1.CatalogSettings
+	(*CatalogSettingsSwap)(nil),        // 20: troupe.v1.CatalogSettingsSwap
+	(*CatalogSetting)(nil),             // 21: troupe.v1.CatalogSetting
+	(*CatalogScriptLoad)(nil),          // 22: troupe.v1.CatalogScriptLoad
+	(*CatalogScriptFlush)(nil),         // 23: troupe.v1.CatalogScriptFlush
+	(*CatalogFunctionSwap)(nil),        // 24: troupe.v1.CatalogFunctionSwap
+	(*CatalogFunctions)(nil),           // 25: troupe.v1.CatalogFunctions
+	(*CatalogLibrary)(nil),             // 26: troupe.v1.CatalogLibrary
+	(*CatalogFunction)(nil),            // 27: troupe.v1.CatalogFunction
+	(*CatalogBalance)(nil),             // 28: troupe.v1.CatalogBalance
+	(*CatalogIncarnation)(nil),         // 29: troupe.v1.CatalogIncarnation
+	(*CatalogReplicaAdd)(nil),          // 30: troupe.v1.CatalogReplicaAdd
+	(*CatalogReplicaDrop)(nil),         // 31: troupe.v1.CatalogReplicaDrop
+	(*CatalogMarkReplicated)(nil),      // 32: troupe.v1.CatalogMarkReplicated
+	(*CatalogRecoverLog)(nil),          // 33: troupe.v1.CatalogRecoverLog
+	(*CatalogRaiseVersion)(nil),        // 34: troupe.v1.CatalogRaiseVersion
+	(*CatalogGracefulRestart)(nil),     // 35: troupe.v1.CatalogGracefulRestart
+	(*CatalogStop)(nil),                // 36: troupe.v1.CatalogStop
+	(*CatalogSwitchover)(nil),          // 37: troupe.v1.CatalogSwitchover
+	(*CatalogKeys)(nil),                // 38: troupe.v1.CatalogKeys
+	(*CatalogPrimary)(nil),             // 39: troupe.v1.CatalogPrimary
+	(*CatalogMember)(nil),              // 40: troupe.v1.CatalogMember
+	(*CatalogAnnounced)(nil),           // 41: troupe.v1.CatalogAnnounced
+	(*CatalogReplica)(nil),             // 42: troupe.v1.CatalogReplica
+	(*CatalogShard)(nil),               // 43: troupe.v1.CatalogShard
+	(*CatalogSnapshot)(nil),            // 44: troupe.v1.CatalogSnapshot
+	(*CatalogLoss)(nil),                // 45: troupe.v1.CatalogLoss
+	(*CatalogAcknowledgeLoss)(nil),     // 46: troupe.v1.CatalogAcknowledgeLoss
+	(*CatalogFailoverEvent)(nil),       // 47: troupe.v1.CatalogFailoverEvent
+	(*CatalogPreviousIncarnation)(nil), // 48: troupe.v1.CatalogPreviousIncarnation
 }
 var file_troupe_v1_catalog_proto_depIdxs = []int32{
 	1,  // 0: troupe.v1.CatalogEntry.bootstrap:type_name -> troupe.v1.CatalogBootstrap
 	3,  // 1: troupe.v1.CatalogEntry.lead:type_name -> troupe.v1.CatalogLead
 	4,  // 2: troupe.v1.CatalogEntry.join:type_name -> troupe.v1.CatalogJoin
-	9,  // 3: troupe.v1.CatalogEntry.down:type_name -> troupe.v1.CatalogDown
-	10, // 4: troupe.v1.CatalogEntry.up:type_name -> troupe.v1.CatalogUp
-	11, // 5: troupe.v1.CatalogEntry.leaving:type_name -> troupe.v1.CatalogLeaving
-	12, // 6: troupe.v1.CatalogEntry.stay:type_name -> troupe.v1.CatalogStay
-	13, // 7: troupe.v1.CatalogEntry.left:type_name -> troupe.v1.CatalogLeft
-	14, // 8: troupe.v1.CatalogEntry.remove:type_name -> troupe.v1.CatalogRemove
-	15, // 9: troupe.v1.CatalogEntry.move_begin:type_name -> troupe.v1.CatalogMoveBegin
-	16, // 10: troupe.v1.CatalogEntry.move_commit:type_name -> troupe.v1.CatalogMoveCommit
-	17, // 11: troupe.v1.CatalogEntry.move_abort:type_name -> troupe.v1.CatalogMoveAbort
-	18, // 12: troupe.v1.CatalogEntry.settings:type_name -> troupe.v1.CatalogSettings
-	21, // 13: troupe.v1.CatalogEntry.script_load:type_name -> troupe.v1.CatalogScriptLoad
-	22, // 14: troupe.v1.CatalogEntry.script_flush:type_name -> troupe.v1.CatalogScriptFlush
-	23, // 15: troupe.v1.CatalogEntry.function_swap:type_name -> troupe.v1.CatalogFunctionSwap
-	27, // 16: troupe.v1.CatalogEntry.balance:type_name -> troupe.v1.CatalogBalance
-	29, // 17: troupe.v1.CatalogEntry.replica_add:type_name -> troupe.v1.CatalogReplicaAdd
-	30, // 18: troupe.v1.CatalogEntry.replica_drop:type_name -> troupe.v1.CatalogReplicaDrop
-	31, // 19: troupe.v1.CatalogEntry.mark_replicated:type_name -> troupe.v1.CatalogMarkReplicated
-	32, // 20: troupe.v1.CatalogEntry.recover_log:type_name -> troupe.v1.CatalogRecoverLog
-	33, // 21: troupe.v1.CatalogEntry.raise_version:type_name -> troupe.v1.CatalogRaiseVersion
-	34, // 22: troupe.v1.CatalogEntry.graceful_restart:type_name -> troupe.v1.CatalogGracefulRestart
-	36, // 23: troupe.v1.CatalogEntry.switchover:type_name -> troupe.v1.CatalogSwitchover
+	10, // 3: troupe.v1.CatalogEntry.down:type_name -> troupe.v1.CatalogDown
+	11, // 4: troupe.v1.CatalogEntry.up:type_name -> troupe.v1.CatalogUp
+	12, // 5: troupe.v1.CatalogEntry.leaving:type_name -> troupe.v1.CatalogLeaving
+	13, // 6: troupe.v1.CatalogEntry.stay:type_name -> troupe.v1.CatalogStay
+	14, // 7: troupe.v1.CatalogEntry.left:type_name -> troupe.v1.CatalogLeft
+	15, // 8: troupe.v1.CatalogEntry.remove:type_name -> troupe.v1.CatalogRemove
+	16, // 9: troupe.v1.CatalogEntry.move_begin:type_name -> troupe.v1.CatalogMoveBegin
+	17, // 10: troupe.v1.CatalogEntry.move_commit:type_name -> troupe.v1.CatalogMoveCommit
+	18, // 11: troupe.v1.CatalogEntry.move_abort:type_name -> troupe.v1.CatalogMoveAbort
+	19, // 12: troupe.v1.CatalogEntry.settings:type_name -> troupe.v1.CatalogSettings
+	22, // 13: troupe.v1.CatalogEntry.script_load:type_name -> troupe.v1.CatalogScriptLoad
+	23, // 14: troupe.v1.CatalogEntry.script_flush:type_name -> troupe.v1.CatalogScriptFlush
+	24, // 15: troupe.v1.CatalogEntry.function_swap:type_name -> troupe.v1.CatalogFunctionSwap
+	28, // 16: troupe.v1.CatalogEntry.balance:type_name -> troupe.v1.CatalogBalance
+	30, // 17: troupe.v1.CatalogEntry.replica_add:type_name -> troupe.v1.CatalogReplicaAdd
+	31, // 18: troupe.v1.CatalogEntry.replica_drop:type_name -> troupe.v1.CatalogReplicaDrop
+	32, // 19: troupe.v1.CatalogEntry.mark_replicated:type_name -> troupe.v1.CatalogMarkReplicated
+	33, // 20: troupe.v1.CatalogEntry.recover_log:type_name -> troupe.v1.CatalogRecoverLog
+	34, // 21: troupe.v1.CatalogEntry.raise_version:type_name -> troupe.v1.CatalogRaiseVersion
+	35, // 22: troupe.v1.CatalogEntry.graceful_restart:type_name -> troupe.v1.CatalogGracefulRestart
+	37, // 23: troupe.v1.CatalogEntry.switchover:type_name -> troupe.v1.CatalogSwitchover
 	5,  // 24: troupe.v1.CatalogEntry.recovery_point:type_name -> troupe.v1.CatalogRecoveryPoint
-	7,  // 25: troupe.v1.CatalogEntry.rollback:type_name -> troupe.v1.CatalogRollback
-	19, // 26: troupe.v1.CatalogEntry.settings_swap:type_name -> troupe.v1.CatalogSettingsSwap
-	45, // 27: troupe.v1.CatalogEntry.acknowledge_loss:type_name -> troupe.v1.CatalogAcknowledgeLoss
+	8,  // 25: troupe.v1.CatalogEntry.rollback:type_name -> troupe.v1.CatalogRollback
+	20, // 26: troupe.v1.CatalogEntry.settings_swap:type_name -> troupe.v1.CatalogSettingsSwap
+	46, // 27: troupe.v1.CatalogEntry.acknowledge_loss:type_name -> troupe.v1.CatalogAcknowledgeLoss
 	2,  // 28: troupe.v1.CatalogEntry.key_patterns:type_name -> troupe.v1.CatalogKeyPatterns
-	35, // 29: troupe.v1.CatalogEntry.stop:type_name -> troupe.v1.CatalogStop
-	39, // 30: troupe.v1.CatalogBootstrap.member:type_name -> troupe.v1.CatalogMember
-	20, // 31: troupe.v1.CatalogBootstrap.settings:type_name -> troupe.v1.CatalogSetting
-	39, // 32: troupe.v1.CatalogJoin.member:type_name -> troupe.v1.CatalogMember
-	37, // 33: troupe.v1.CatalogJoin.keys:type_name -> troupe.v1.CatalogKeys
-	8,  // 34: troupe.v1.CatalogJoin.stored_shards:type_name -> troupe.v1.CatalogStoredShard
-	6,  // 35: troupe.v1.CatalogJoin.replica_logs:type_name -> troupe.v1.CatalogPosition
-	8,  // 36: troupe.v1.CatalogJoin.copies:type_name -> troupe.v1.CatalogStoredShard
-	6,  // 37: troupe.v1.CatalogRecoveryPoint.positions:type_name -> troupe.v1.CatalogPosition
-	37, // 38: troupe.v1.CatalogDown.keys:type_name -> troupe.v1.CatalogKeys
-	37, // 39: troupe.v1.CatalogRemove.keys:type_name -> troupe.v1.CatalogKeys
-	38, // 40: troupe.v1.CatalogRemove.primaries:type_name -> troupe.v1.CatalogPrimary
-	20, // 41: troupe.v1.CatalogSettings.settings:type_name -> troupe.v1.CatalogSetting
-	20, // 42: troupe.v1.CatalogSettingsSwap.claims:type_name -> troupe.v1.CatalogSetting
-	20, // 43: troupe.v1.CatalogSettingsSwap.settings:type_name -> troupe.v1.CatalogSetting
-	25, // 44: troupe.v1.CatalogFunctionSwap.libraries:type_name -> troupe.v1.CatalogLibrary
-	25, // 45: troupe.v1.CatalogFunctions.libraries:type_name -> troupe.v1.CatalogLibrary
-	26, // 46: troupe.v1.CatalogLibrary.functions:type_name -> troupe.v1.CatalogFunction
-	28, // 47: troupe.v1.CatalogReplicaAdd.primary:type_name -> troupe.v1.CatalogIncarnation
-	28, // 48: troupe.v1.CatalogReplicaAdd.replica:type_name -> troupe.v1.CatalogIncarnation
-	8,  // 49: troupe.v1.CatalogReplicaAdd.shards:type_name -> troupe.v1.CatalogStoredShard
-	28, // 50: troupe.v1.CatalogReplicaDrop.primary:type_name -> troupe.v1.CatalogIncarnation
-	28, // 51: troupe.v1.CatalogReplicaDrop.replica:type_name -> troupe.v1.CatalogIncarnation
-	28, // 52: troupe.v1.CatalogMarkReplicated.primary:type_name -> troupe.v1.CatalogIncarnation
-	8,  // 53: troupe.v1.CatalogMarkReplicated.shards:type_name -> troupe.v1.CatalogStoredShard
-	28, // 54: troupe.v1.CatalogRecoverLog.dead:type_name -> troupe.v1.CatalogIncarnation
-	28, // 55: troupe.v1.CatalogRecoverLog.candidate:type_name -> troupe.v1.CatalogIncarnation
-	37, // 56: troupe.v1.CatalogRecoverLog.keys:type_name -> troupe.v1.CatalogKeys
-	28, // 57: troupe.v1.CatalogRaiseVersion.members:type_name -> troupe.v1.CatalogIncarnation
-	28, // 58: troupe.v1.CatalogGracefulRestart.incarnation:type_name -> troupe.v1.CatalogIncarnation
-	28, // 59: troupe.v1.CatalogStop.incarnation:type_name -> troupe.v1.CatalogIncarnation
-	28, // 60: troupe.v1.CatalogSwitchover.primary:type_name -> troupe.v1.CatalogIncarnation
-	28, // 61: troupe.v1.CatalogSwitchover.to:type_name -> troupe.v1.CatalogIncarnation
-	8,  // 62: troupe.v1.CatalogSwitchover.shards:type_name -> troupe.v1.CatalogStoredShard
-	40, // 63: troupe.v1.CatalogMember.announced:type_name -> troupe.v1.CatalogAnnounced
-	41, // 64: troupe.v1.CatalogMember.in_sync:type_name -> troupe.v1.CatalogReplica
-	41, // 65: troupe.v1.CatalogMember.stale:type_name -> troupe.v1.CatalogReplica
-	39, // 66: troupe.v1.CatalogSnapshot.members:type_name -> troupe.v1.CatalogMember
-	42, // 67: troupe.v1.CatalogSnapshot.shards:type_name -> troupe.v1.CatalogShard
-	20, // 68: troupe.v1.CatalogSnapshot.settings:type_name -> troupe.v1.CatalogSetting
-	24, // 69: troupe.v1.CatalogSnapshot.functions:type_name -> troupe.v1.CatalogFunctions
-	47, // 70: troupe.v1.CatalogSnapshot.previous_incarnations:type_name -> troupe.v1.CatalogPreviousIncarnation
-	46, // 71: troupe.v1.CatalogSnapshot.failovers:type_name -> troupe.v1.CatalogFailoverEvent
-	5,  // 72: troupe.v1.CatalogSnapshot.recovery_point:type_name -> troupe.v1.CatalogRecoveryPoint
-	42, // 73: troupe.v1.CatalogSnapshot.recovery_point_shards:type_name -> troupe.v1.CatalogShard
-	44, // 74: troupe.v1.CatalogSnapshot.losses:type_name -> troupe.v1.CatalogLoss
-	75, // [75:75] is the sub-list for method output_type
-	75, // [75:75] is the sub-list for method input_type
-	75, // [75:75] is the sub-list for extension type_name
-	75, // [75:75] is the sub-list for extension extendee
-	0,  // [0:75] is the sub-list for field type_name
+	36, // 29: troupe.v1.CatalogEntry.stop:type_name -> troupe.v1.CatalogStop
+	7,  // 30: troupe.v1.CatalogEntry.durable_offsets:type_name -> troupe.v1.CatalogDurableOffsets
+	40, // 31: troupe.v1.CatalogBootstrap.member:type_name -> troupe.v1.CatalogMember
+	21, // 32: troupe.v1.CatalogBootstrap.settings:type_name -> troupe.v1.CatalogSetting
+	40, // 33: troupe.v1.CatalogJoin.member:type_name -> troupe.v1.CatalogMember
+	38, // 34: troupe.v1.CatalogJoin.keys:type_name -> troupe.v1.CatalogKeys
+	9,  // 35: troupe.v1.CatalogJoin.stored_shards:type_name -> troupe.v1.CatalogStoredShard
+	6,  // 36: troupe.v1.CatalogJoin.replica_logs:type_name -> troupe.v1.CatalogPosition
+	9,  // 37: troupe.v1.CatalogJoin.copies:type_name -> troupe.v1.CatalogStoredShard
+	6,  // 38: troupe.v1.CatalogRecoveryPoint.positions:type_name -> troupe.v1.CatalogPosition
+	6,  // 39: troupe.v1.CatalogDurableOffsets.offsets:type_name -> troupe.v1.CatalogPosition
+	38, // 40: troupe.v1.CatalogDown.keys:type_name -> troupe.v1.CatalogKeys
+	38, // 41: troupe.v1.CatalogRemove.keys:type_name -> troupe.v1.CatalogKeys
+	39, // 42: troupe.v1.CatalogRemove.primaries:type_name -> troupe.v1.CatalogPrimary
+	21, // 43: troupe.v1.CatalogSettings.settings:type_name -> troupe.v1.CatalogSetting
+	21, // 44: troupe.v1.CatalogSettingsSwap.claims:type_name -> troupe.v1.CatalogSetting
+	21, // 45: troupe.v1.CatalogSettingsSwap.settings:type_name -> troupe.v1.CatalogSetting
+	26, // 46: troupe.v1.CatalogFunctionSwap.libraries:type_name -> troupe.v1.CatalogLibrary
+	26, // 47: troupe.v1.CatalogFunctions.libraries:type_name -> troupe.v1.CatalogLibrary
+	27, // 48: troupe.v1.CatalogLibrary.functions:type_name -> troupe.v1.CatalogFunction
+	29, // 49: troupe.v1.CatalogReplicaAdd.primary:type_name -> troupe.v1.CatalogIncarnation
+	29, // 50: troupe.v1.CatalogReplicaAdd.replica:type_name -> troupe.v1.CatalogIncarnation
+	9,  // 51: troupe.v1.CatalogReplicaAdd.shards:type_name -> troupe.v1.CatalogStoredShard
+	29, // 52: troupe.v1.CatalogReplicaDrop.primary:type_name -> troupe.v1.CatalogIncarnation
+	29, // 53: troupe.v1.CatalogReplicaDrop.replica:type_name -> troupe.v1.CatalogIncarnation
+	29, // 54: troupe.v1.CatalogMarkReplicated.primary:type_name -> troupe.v1.CatalogIncarnation
+	9,  // 55: troupe.v1.CatalogMarkReplicated.shards:type_name -> troupe.v1.CatalogStoredShard
+	29, // 56: troupe.v1.CatalogRecoverLog.dead:type_name -> troupe.v1.CatalogIncarnation
+	29, // 57: troupe.v1.CatalogRecoverLog.candidate:type_name -> troupe.v1.CatalogIncarnation
+	38, // 58: troupe.v1.CatalogRecoverLog.keys:type_name -> troupe.v1.CatalogKeys
+	29, // 59: troupe.v1.CatalogRaiseVersion.members:type_name -> troupe.v1.CatalogIncarnation
+	29, // 60: troupe.v1.CatalogGracefulRestart.incarnation:type_name -> troupe.v1.CatalogIncarnation
+	29, // 61: troupe.v1.CatalogStop.incarnation:type_name -> troupe.v1.CatalogIncarnation
+	29, // 62: troupe.v1.CatalogSwitchover.primary:type_name -> troupe.v1.CatalogIncarnation
+	29, // 63: troupe.v1.CatalogSwitchover.to:type_name -> troupe.v1.CatalogIncarnation
+	9,  // 64: troupe.v1.CatalogSwitchover.shards:type_name -> troupe.v1.CatalogStoredShard
+	41, // 65: troupe.v1.CatalogMember.announced:type_name -> troupe.v1.CatalogAnnounced
+	42, // 66: troupe.v1.CatalogMember.in_sync:type_name -> troupe.v1.CatalogReplica
+	42, // 67: troupe.v1.CatalogMember.stale:type_name -> troupe.v1.CatalogReplica
+	40, // 68: troupe.v1.CatalogSnapshot.members:type_name -> troupe.v1.CatalogMember
+	43, // 69: troupe.v1.CatalogSnapshot.shards:type_name -> troupe.v1.CatalogShard
+	21, // 70: troupe.v1.CatalogSnapshot.settings:type_name -> troupe.v1.CatalogSetting
+	25, // 71: troupe.v1.CatalogSnapshot.functions:type_name -> troupe.v1.CatalogFunctions
+	48, // 72: troupe.v1.CatalogSnapshot.previous_incarnations:type_name -> troupe.v1.CatalogPreviousIncarnation
+	47, // 73: troupe.v1.CatalogSnapshot.failovers:type_name -> troupe.v1.CatalogFailoverEvent
+	5,  // 74: troupe.v1.CatalogSnapshot.recovery_point:type_name -> troupe.v1.CatalogRecoveryPoint
+	43, // 75: troupe.v1.CatalogSnapshot.recovery_point_shards:type_name -> troupe.v1.CatalogShard
+	45, // 76: troupe.v1.CatalogSnapshot.losses:type_name -> troupe.v1.CatalogLoss
+	77, // [77:77] is the sub-list for method output_type
+	77, // [77:77] is the sub-list for method input_type
+	77, // [77:77] is the sub-list for extension type_name
+	77, // [77:77] is the sub-list for extension extendee
+	0,  // [0:77] is the sub-list for field type_name
 }
 
 func init() { file_troupe_v1_catalog_proto_init() }
@@ -4798,6 +4877,7 @@ func file_troupe_v1_catalog_proto_init() {
 		(*CatalogEntry_AcknowledgeLoss)(nil),
 		(*CatalogEntry_KeyPatterns)(nil),
 		(*CatalogEntry_Stop)(nil),
+		(*CatalogEntry_DurableOffsets)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -4805,7 +4885,7 @@ func file_troupe_v1_catalog_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_troupe_v1_catalog_proto_rawDesc), len(file_troupe_v1_catalog_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   48,
+			NumMessages:   49,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

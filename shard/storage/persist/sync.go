@@ -108,6 +108,17 @@ func (sy *syncer) run(s *Store) {
 	}
 }
 
+// DurableOffset returns an offset up to which the journal would survive a power failure. It never waits for the disk.
+func (s *Store) DurableOffset() uint64 {
+	sy := &s.syncer
+	sy.mu.Lock()
+	defer sy.mu.Unlock()
+	if sy.state != stateHealthy {
+		return sy.durableAtFailure
+	}
+	return sy.durable.Load()
+}
+
 // maintain reserves disk space for the journal, syncs it if syncDue is set or something waits for that, and updates the
 // condition file.
 func (s *Store) maintain(syncDue bool) {
