@@ -57,3 +57,22 @@ func expectOldDirectoryReported(c *cluster) {
 	c.restartStopped()
 	c.expectLoss(l, restored, topology.LossDamagedStore)
 }
+
+// restartOneWithOldDirectory restores an older copy of a follower's directory while the catalog's leader keeps running.
+// The node must rejoin.
+func restartOneWithOldDirectory(c *cluster) {
+	l, ok := c.balancedLayout()
+	if !ok {
+		return
+	}
+	restored := c.follower(l)
+	old := restored.disk.AfterProcessExit()
+	c.writeProbes(l)
+	c.crash(restored)
+	restored.disk = old
+	time.Sleep(c.between(0, 2*time.Second))
+	c.restart(restored)
+	if c.scenario.ReplicationFactor == 1 && l.node(restored).Shards > 0 {
+		c.expectLoss(l, restored, topology.LossDamagedStore)
+	}
+}

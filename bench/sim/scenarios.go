@@ -450,6 +450,15 @@ var Scenarios = []*Scenario{
 		Name: "old-directory-reported", Nodes: []int{3}, ReplicationFactor: 1, Sync: "always", restoresOldCopy: true,
 		faults: []fault{expectOldDirectoryReported}, workloads: onlyPipelines, clients: 2, faultCount: 1,
 	},
+	{
+		Name: "old-directory-alone", Nodes: []int{3, 4}, ReplicationFactor: 2, Sync: "everysec",
+		faults: []fault{restartOneWithOldDirectory}, workloads: onlyPipelines, clients: 2, faultCount: 1,
+	},
+	{
+		Name: "old-directory-unreplicated", Nodes: []int{2, 3}, ReplicationFactor: 1, Sync: "everysec",
+		restoresOldCopy: true, faults: []fault{restartOneWithOldDirectory}, workloads: onlyPipelines, clients: 2,
+		faultCount: 1,
+	},
 	{Name: "partitions-in-turn", Nodes: []int{3}, ReplicationFactor: 1, faults: []fault{isolateInTurn}},
 	// A coordinator crashes while its participants are prepared.
 	{Name: "coordinator-crashes", Nodes: []int{3}, ReplicationFactor: 2, faults: []fault{crashWithVotesInFlight}},

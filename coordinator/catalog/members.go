@@ -115,12 +115,12 @@ func (s *State) nextIncarnationID() topology.IncarnationID {
 func (s *State) rejoin(m *Member, next Member, e *troupev1.CatalogJoin) Result {
 	next.Number, next.pastIncarnations, next.LogVersion = m.Number, m.pastIncarnations, m.LogVersion
 	if next.Incarnation == m.Incarnation {
-		if next.RaftID != m.RaftID {
-			return refuse(StaleIncarnation) // A running process cannot lose its Raft log.
+		if next.RaftID != m.RaftID && e.GetDiscardedRaftId() != m.RaftID {
+			return refuse(StaleIncarnation) // This is a delayed duplicate from before the log was discarded.
 		}
 		next.Status, next.Leaving, next.livenessEpoch, next.IncarnationID, next.InSync =
 			m.Status, m.Leaving, m.livenessEpoch, m.IncarnationID, m.InSync
-		if next.Stale = m.Stale; next.Member == m.Member {
+		if next.Stale = m.Stale; next.Member == m.Member && next.RaftID == m.RaftID {
 			return Result{Number: m.Number}
 		}
 		*m = next

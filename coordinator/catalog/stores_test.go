@@ -61,3 +61,17 @@ func TestOlderCopyIsReportedOnce(t *testing.T) {
 		}
 	}
 }
+
+// TestJoinWithDiscardedLog verifies that an incarnation can replace its Raft ID, and that a delayed duplicate of its
+// first join does not bring the old one back.
+func TestJoinWithDiscardedLog(t *testing.T) {
+	s, apply := bootstrapped(t, 1, "a", "b")
+	first, second := NewJoin(*s.ByID(id("b")), nil, 2), NewJoin(*s.ByID(id("b")), nil, 2)
+	second.GetJoin().DiscardedRaftId, second.GetJoin().Member.RaftId = s.ByID(id("b")).RaftID, 1234
+	if r := apply(second); !r.Changed {
+		t.Fatalf("the new Raft ID: %+v", r)
+	}
+	if r := apply(first); r.Refused != StaleIncarnation || s.ByID(id("b")).RaftID != 1234 {
+		t.Errorf("the delayed duplicate: %+v", r)
+	}
+}

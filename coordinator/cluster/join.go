@@ -44,6 +44,8 @@ type joiner struct {
 
 	progress func(status string) // reports what the node is waiting for
 	previous previousRun
+	// discardedRaftID is the Raft ID of the outdated log that this incarnation has discarded, or 0.
+	discardedRaftID uint64
 	// leaving prevents the node from rejoining automatically.
 	leaving atomic.Bool
 }
@@ -115,6 +117,8 @@ func (j *joiner) register(ctx context.Context, bootstrap bool) error {
 				j.opts.Logger.Warn("cluster was recovered while this node was down, joining the recovered cluster")
 			}
 			return errClusterGone
+		case join.ResetLog:
+			err = j.resetLog()
 		case join.Fail:
 			return j.refusalError(ctx, step.Refusal)
 		}
@@ -124,13 +128,25 @@ func (j *joiner) register(ctx context.Context, bootstrap bool) error {
 	}
 }
 
+// resetLog replaces an outdated Raft log with an empty one, under a new Raft ID.
+func (j *joiner) resetLog() error {
+	j.opts.Logger.Warn("catalog log is an older copy: rejoining with an empty log", "dir", j.opts.Dir)
+	clusterID := j.net.clusterID()
+	j.net.joining.Store(&clusterID)
+	j.discardedRaftID = j.self.id.RaftID
+	if err := j.raft.discard(); err != nil {
+		return err
+	}
+	return j.raft.start(false)
+}
+
 // observe returns what this node knows about the cluster.
 func (j *joiner) observe() join.Observation {
 	id, _ := j.store.cluster()
 	self, isMember := j.store.selfMember()
 	_, memberAlive := j.net.aliveNodes()
 	return join.Observation{
-		Epoch: j.store.epoch(), Leader: j.store.raftStatus().Leader,
+		Epoch: j.store.epoch(), Leader: j.store.raftStatus().Leader, Log: j.raft.status().Log,
 		Listed: isMember && self.Incarnation == j.self.incarnation, MemberAlive: memberAlive,
 		HasData: id != "" || j.data.isOrphan(), Replaced: j.net.recoveredClusterNode() != nil,
 	}
@@ -154,6 +170,8 @@ func (j *joiner) describeWait(w join.Wait, bootstrap, accepted bool) string {
 	switch {
 	case bootstrap:
 		return "bootstrapping cluster " + j.opts.Cluster
+	case errors.Is(w.Cause, join.ErrLogOutdated):
+		return "--dir is an older copy: waiting to learn whether the catalog has a quorum without this node"
 	case accepted:
 		return "join accepted: waiting to receive the catalog"
 	case w.Cause == nil:
@@ -197,6 +215,7 @@ func (j *joiner) request(ctx context.Context, bootstrap bool, passwordHash strin
 	}
 	entry := catalog.NewJoin(j.net.selfMember(), j.data.previousKeys, at)
 	entry.GetJoin().PasswordHash = []byte(passwordHash)
+	entry.GetJoin().DiscardedRaftId = j.discardedRaftID
 	entry.GetJoin().Ended = j.endedIncarnation()
 	// A node that is already serving was admitted when it started.
 	entry.GetJoin().AllowEphemeral = j.opts.AllowEphemeral || j.self.hooks.Load() != nil

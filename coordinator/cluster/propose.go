@@ -174,7 +174,7 @@ func (p *proposer) checkPassword(ctx context.Context, join *troupev1.CatalogJoin
 	settings, returning := map[string]string{}, false
 	p.store.read(func(s *catalog.State) {
 		s.EachSetting(func(name, value string) { settings[name] = value })
-		returning = s.ByRaftID(join.GetMember().GetRaftId()) != nil
+		returning = s.ByRaftID(join.GetMember().GetRaftId()) != nil || s.ByRaftID(join.GetDiscardedRaftId()) != nil
 	})
 	setting := func(name string) string { return settings[name] }
 	if refused = p.opts.CheckPassword(setting, string(join.GetPasswordHash()), returning); refused == catalog.Accepted {

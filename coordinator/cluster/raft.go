@@ -145,8 +145,8 @@ func (g *raftGroup) resume(ctx context.Context) error {
 	return g.discard()
 }
 
-// discard stops Raft and discards its log. It is called when the node cannot join the cluster that the log belongs to.
-// The next log gets a new Raft ID.
+// discard stops Raft and discards its log. It is called when the node cannot join the cluster that the log belongs to,
+// or when the log is outdated. The next log gets a new Raft ID.
 func (g *raftGroup) discard() error {
 	g.runner().Stop()
 	g.current.Store(nil)

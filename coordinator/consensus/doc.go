@@ -15,7 +15,7 @@
 //
 // A group starts with one node, which bootstraps it as the only voter. All other nodes start empty. The leader adds
 // them and sends them the state. A node that loses its log must return under a new ID, because the old ID has cast
-// votes and acknowledged entries.
+// votes and acknowledged entries. So should a node whose log turns out to be an older copy; see LogCondition.
 //
 // PreVote and CheckQuorum are enabled. The Node runs its own election timer, so that timeouts derive from its seed
 // rather than from system randomness.

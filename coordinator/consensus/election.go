@@ -49,13 +49,15 @@ func (n *Node) Tick() {
 		n.tickElection()
 	}
 	n.observe()
+	n.tickLostEntries()
 	n.tickReads()
 }
 
 func (n *Node) tickElection() {
 	e := &n.election
 	e.ticks++
-	if !n.conf.IsVoter(n.cfg.ID) || e.ticks < e.limit && !n.conf.isSoleVoter(n.cfg.ID) {
+	mayCampaign := n.conf.IsVoter(n.cfg.ID) && n.lost.condition == LogIntact
+	if !mayCampaign || e.ticks < e.limit && !n.conf.isSoleVoter(n.cfg.ID) {
 		return
 	}
 	n.resetElection()

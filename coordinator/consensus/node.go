@@ -136,6 +136,7 @@ type Node struct {
 	activeBeforeTick []uint64
 
 	election         electionTimer
+	lost             lostEntries
 	pendingSnapshots []pendingSnapshot
 	lastTicket       uint64
 	proposals        []proposal
@@ -225,6 +226,7 @@ type Status struct {
 	LogBytes              uint64 // size of the applied entries that are still in the log
 	// Oversize counts the snapshots that were skipped because they exceeded MaxSnapshot.
 	Oversize int
+	Log      LogCondition
 	Conf     Conf
 	Peers    []Peer // the other nodes, sorted by ID; set only on the leader
 }
@@ -245,7 +247,7 @@ func (n *Node) Status() Status {
 	return Status{
 		ID: n.cfg.ID, Term: n.term, Leader: n.lead, IsLeader: n.isLeader(), Settled: n.settled(),
 		Applied: n.applied, Commit: b.GetCommit(), First: first, Last: last, LastTerm: lastTerm,
-		Snapshot: n.snapshotIndex,
+		Snapshot: n.snapshotIndex, Log: n.lost.condition,
 		LogBytes: n.keptBytes + n.bytesSinceAttempt, Oversize: n.oversize, Conf: n.conf, Peers: n.peers(),
 	}
 }

@@ -29,6 +29,10 @@ func (n *Node) Step(msg []byte) error {
 	if err := n.validate(m); err != nil {
 		return err
 	}
+	n.detectLostEntries(m)
+	if n.lost.forbids(m) {
+		return nil
+	}
 	if m.GetType() == pb.MsgReadIndex && !n.settled() {
 		return nil // See requestReadIndex. The sender will retry.
 	}
@@ -68,13 +72,6 @@ func (n *Node) validate(m *pb.Message) error {
 		return validateEntries(m)
 	case pb.MsgSnap:
 		return validateSnapshot(m)
-	case pb.MsgHeartbeat:
-		// A leader sends a commit index only up to what this node has acknowledged.
-		if m.GetCommit() > last {
-			return invalidMessage("commit index %d is beyond the last log index %d: this node's catalog log has lost "+
-				"entries, as it does if --dir is replaced by an older copy; remove the node from the cluster and "+
-				"restart it", m.GetCommit(), last)
-		}
 	case pb.MsgAppResp:
 		if n.isLeader() && !m.GetReject() && m.GetIndex() > last && m.GetTerm() == n.term {
 			return invalidMessage("acknowledged index %d is beyond the last log index %d", m.GetIndex(), last)
@@ -83,7 +80,8 @@ func (n *Node) validate(m *pb.Message) error {
 		if len(m.GetEntries()) != 1 || len(m.GetEntries()[0].GetData()) != 8 {
 			return invalidMessage("read request without a valid ID")
 		}
-	case pb.MsgVote, pb.MsgVoteResp, pb.MsgPreVote, pb.MsgPreVoteResp, pb.MsgHeartbeatResp, pb.MsgTimeoutNow:
+	case pb.MsgVote, pb.MsgVoteResp, pb.MsgPreVote, pb.MsgPreVoteResp, pb.MsgHeartbeat, pb.MsgHeartbeatResp,
+		pb.MsgTimeoutNow:
 	default:
 		return invalidMessage("unexpected %s from another node", m.GetType())
 	}

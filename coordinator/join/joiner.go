@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/troupedb/troupe/coordinator/catalog"
+	"github.com/troupedb/troupe/coordinator/consensus"
 )
 
 // Timings, in milliseconds of monotonic time.
@@ -30,9 +31,11 @@ type Observation struct {
 	HasData bool
 	// Replaced is set if a recovery has replaced the cluster to which the node's catalog belongs.
 	Replaced bool
+	// Log says whether the node's Raft log is an older copy, with which it cannot follow the catalog.
+	Log consensus.LogCondition
 }
 
-// Step is what the caller must do next: a Request, Wait, RollBack, MoveAside, Joined, StartOver or Fail.
+// Step is what the caller must do next: a Request, Wait, RollBack, MoveAside, Joined, StartOver, ResetLog or Fail.
 type Step interface{ step() }
 
 // Request asks the caller to propose the node's join or bootstrap entry, and to call OnResponse with the outcome.
@@ -60,6 +63,12 @@ type Joined struct{}
 // StartOver means that the cluster no longer exists. The node must discard its catalog and look for another cluster.
 type StartOver struct{}
 
+// ResetLog asks the caller to replace its outdated Raft log with an empty one, and then to call Observe.
+type ResetLog struct{}
+
+// ErrLogOutdated is the Cause of a Wait while the node does not know yet whether the quorum needs its outdated log.
+var ErrLogOutdated = errors.New("the catalog log is an older copy")
+
 // Fail means that the cluster will never admit the node as it is configured.
 type Fail struct{ Refusal catalog.Refusal }
 
@@ -69,6 +78,7 @@ func (RollBack) step()  {}
 func (MoveAside) step() {}
 func (Joined) step()    {}
 func (StartOver) step() {}
+func (ResetLog) step()  {}
 func (Fail) step()      {}
 
 type state uint8
@@ -116,6 +126,11 @@ func (j *Joiner) Observe(o Observation, now int64) Step {
 	case o.Listed:
 		j.state = done
 		return Joined{}
+	case o.Log == consensus.LogDispensable:
+		j.state, j.dueAt = retrying, now // The catalog has to learn the new Raft ID, even if it has accepted the node.
+		return ResetLog{}
+	case o.Log == consensus.LogOutdated:
+		return Wait{Until: now + retryInterval, Cause: ErrLogOutdated}
 	case now >= j.dueAt, j.state == retrying && o != j.requestedOn:
 		j.state, j.requestedOn = requesting, o
 		return Request{}

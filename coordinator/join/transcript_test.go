@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/coordinator/catalog"
+	"github.com/troupedb/troupe/coordinator/consensus"
 )
 
 var rewrite = flag.Bool("rewrite", false, "regenerate the expected output in the transcripts")
@@ -21,7 +22,8 @@ var rewrite = flag.Bool("rewrite", false, "regenerate the expected output in the
 // time in milliseconds:
 //
 //	TIME start|bootstrap         creates the Joiner
-//	TIME observe EPOCH FACT...   delivers an observation; the facts are leader, listed, member, data and replaced
+//	TIME observe EPOCH FACT...   delivers an observation; the facts are leader, listed, member, data, replaced,
+//	                             outdated and dispensable
 //	TIME response OUTCOME        delivers "accepted", "unreachable" or the name of a refusal
 func TestTranscripts(t *testing.T) {
 	paths, err := filepath.Glob("testdata/*.txt")
@@ -90,6 +92,11 @@ func run(j *Joiner, words []string) Step {
 		if has("leader") {
 			o.Leader = 1
 		}
+		if has("outdated") {
+			o.Log = consensus.LogOutdated
+		} else if has("dispensable") {
+			o.Log = consensus.LogDispensable
+		}
 		return j.Observe(o, now)
 	case "response":
 		if r, ok := results[words[2]]; ok {
@@ -102,6 +109,8 @@ func run(j *Joiner, words []string) Step {
 
 func format(step Step) string {
 	switch s := step.(type) {
+	case ResetLog:
+		return "discard the Raft log"
 	case Request:
 		return "send a request"
 	case Wait:
