@@ -33,6 +33,7 @@ var allowedInfoDifferences = map[string]string{
 	"troupe|split":            "Troupe only",
 	"troupe|rebalance":        "Troupe only",
 	"troupe|recover":          "Troupe only",
+	"troupe|resume":           "Troupe only",
 	"troupe|stop":             "Troupe only",
 	"troupe|unset":            "Troupe only",
 	"troupe|status":           "Troupe only",

@@ -26,6 +26,7 @@ var uncoveredCommands = map[string]string{
 	"troupe|split":            "Troupe only; has its own unit test",
 	"troupe|rebalance":        "Troupe only; has its own unit test",
 	"troupe|recover":          "Troupe only; has its own unit test",
+	"troupe|resume":           "Troupe only; tested in bench/sim",
 	"troupe|stop":             "Troupe only; tested in bench/robustness",
 	"troupe|unset":            "Troupe only; tested in bench/robustness",
 	"troupe|status":           "Troupe only; has its own unit test",

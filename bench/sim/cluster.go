@@ -87,6 +87,7 @@ func newCluster(o Options, j *journal) *cluster {
 	for range nodes {
 		c.addMachine()
 	}
+	c.machines[nodes-1].ephemeral = s.oneEphemeral
 	for range s.Witnesses {
 		c.addMachine().witness = true
 	}

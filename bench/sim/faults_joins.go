@@ -1,12 +1,16 @@
 package sim
 
 import (
+	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/coordinator/lifecycle"
 	"github.com/troupedb/troupe/gateway/control"
+	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
 // The faults in this file stop all data nodes, and vary which of them return first and with what data.
@@ -82,4 +86,132 @@ func blackoutOfOneAfterAnother(c *cluster) {
 	if l, ok := c.currentLayout(); ok && slices.ContainsFunc(l.status.Losses, isPartial) {
 		c.journal.fail(fmt.Errorf("single nodes have lost data: %+v", l.status.Losses))
 	}
+}
+
+// restartReplicaLast starts all stopped machines in a random order, and replica only seconds after the others.
+func (c *cluster) restartReplicaLast(replica *machine) {
+	for _, i := range c.random.Perm(len(c.machines)) {
+		if m := c.machines[i]; m.process == nil && m != replica {
+			c.restart(m)
+			time.Sleep(c.between(0, time.Second))
+		}
+	}
+	time.Sleep(c.between(4*time.Second, 10*time.Second))
+	c.restart(replica)
+}
+
+// restartAllWithOldDirectory crashes all nodes, and restores one directory from a copy that lacks the probes. That node
+// starts before its replica, which has the newer data.
+func restartAllWithOldDirectory(c *cluster) {
+	l, ok := c.balancedLayout()
+	if !ok {
+		return
+	}
+	restored := l.machines[l.status.Shards[0].Primary]
+	old := restored.disk.AfterProcessExit()
+	c.writeProbes(l)
+	for _, m := range c.running() {
+		c.crash(m)
+	}
+	restored.disk = old
+	c.restartReplicaLast(l.replicaOf(restored))
+	c.expectProbes(l)
+}
+
+// cutPowerAndCrashReplica restarts a primary that has lost power before its replica, which has only crashed. The
+// replica's disk has every acknowledged write, so no loss is allowed.
+func cutPowerAndCrashReplica(c *cluster) {
+	if l, primary, ok := c.withProbes(); ok {
+		c.cutPower(primary)
+		c.crash(l.replicaOf(primary))
+		c.restartReplicaLast(l.replicaOf(primary))
+		c.expectProbes(l)
+	}
+}
+
+// restartEmptyNodeFirst stops or crashes all nodes, of which one has no directory. That node usually starts before its
+// replica.
+func restartEmptyNodeFirst(c *cluster) {
+	l, _, ok := c.withProbes()
+	if !ok {
+		return
+	}
+	if c.random.IntN(2) == 0 {
+		c.stopCluster()
+	}
+	for _, m := range c.running() {
+		c.crash(m)
+	}
+	if empty := c.machines[len(c.machines)-1]; c.random.IntN(4) > 0 {
+		c.restartReplicaLast(l.replicaOf(empty))
+	} else {
+		c.restartInAnyOrder()
+	}
+	c.expectProbes(l)
+}
+
+// resumeWithoutReplica keeps the replica of a repaired node down until that node serves again. The node must wait until
+// an operator resumes it, and both running nodes must say so.
+func resumeWithoutReplica(c *cluster) {
+	l, primary, ok := c.withProbes()
+	if !ok {
+		return
+	}
+	replica := l.replicaOf(primary)
+	c.crash(primary)
+	c.crash(replica)
+	c.damageAndRepair(primary)
+	c.restart(primary)
+	time.Sleep(12 * time.Second)
+	for _, m := range c.running() {
+		status, err := c.status(m)
+		if err != nil {
+			c.journal.fail(fmt.Errorf("read the status of %s: %w", m, err))
+		} else if wait := status.WaitOf(primary.name); wait == nil || !slices.Equal(wait.For, []string{replica.name}) {
+			c.journal.fail(fmt.Errorf("%s reports the waits %+v", m, status.Waiting))
+		}
+	}
+	c.insist(pick(c.random, c.running()), "TROUPE", "RESUME", primary.name, "YES")
+	c.expectLoss(l, primary, topology.LossDamagedStore)
+	c.restart(replica)
+}
+
+// damageAndRepair corrupts the middle of a stopped node's largest journal file, and runs troupe repair.
+func (c *cluster) damageAndRepair(m *machine) {
+	c.journal.event("corrupt and repair the journal of %s", m)
+	err := corruptJournal(m.disk.Disk())
+	if err == nil {
+		_, err = lifecycle.Repair(m.disk.Disk(), dataDir, false)
+	}
+	if err != nil {
+		c.journal.fail(fmt.Errorf("repair %s: %w", m, err))
+	}
+}
+
+func corruptJournal(disk vfs.Disk) error {
+	dir, err := vfs.LockDir(disk, dataDir+"/data")
+	if err != nil {
+		return err
+	}
+	defer dir.Close()
+	names, err := dir.List()
+	if err != nil {
+		return err
+	}
+	largest, content := "", []byte(nil)
+	for _, name := range names {
+		if b, _ := dir.ReadFile(name); strings.HasSuffix(name, ".log") && len(b) > len(content) {
+			largest, content = name, b
+		}
+	}
+	content[len(content)/2] ^= 0xff
+	if err := dir.Remove(largest); err != nil {
+		return err
+	}
+	f, err := dir.Create(largest)
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(content)
+	return errors.Join(err, f.Sync(), f.Close())
 }

@@ -60,15 +60,16 @@ type RunNode func(ctx context.Context, n Node) error
 
 // machine is a host with a disk and a clock. It runs at most one process at a time.
 type machine struct {
-	cluster *cluster
-	name    string
-	witness bool
-	host    *memnet.Host
-	disk    *vfs.Memory
-	boots   int
-	offset  time.Duration // of the wall clock
-	drift   float64
-	process *process // nil while the node is stopped
+	cluster   *cluster
+	name      string
+	witness   bool
+	ephemeral bool // the node has no --dir, although the scenario has a sync policy
+	host      *memnet.Host
+	disk      *vfs.Memory
+	boots     int
+	offset    time.Duration // of the wall clock
+	drift     float64
+	process   *process // nil while the node is stopped
 }
 
 // process is a node's process, including the restarts that follow its failures.
@@ -109,7 +110,7 @@ func (m *machine) start(expect int) {
 	for _, seed := range c.machines {
 		n.Join = append(n.Join, seed.addr(GossipPort))
 	}
-	if c.scenario.Sync != "" {
+	if c.scenario.Sync != "" && !m.ephemeral {
 		n.Dir, n.Sync = dataDir, c.scenario.Sync
 	}
 	c.processes.Go(func() {

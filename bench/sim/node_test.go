@@ -110,7 +110,7 @@ func serverConfig(n sim.Node) (server.Config, error) {
 	cfg.Cluster = &server.ClusterConfig{
 		Name: n.Name, Cluster: "sim", Host: n.Host, Dir: n.Dir, Join: n.Join, Expect: n.Expect, Secret: secret,
 		PeerPort: sim.PeerPort, GossipPort: sim.GossipPort, ActorPort: sim.ActorPort,
-		ReplicationFactor: n.ReplicationFactor, Witness: n.Witness,
+		ReplicationFactor: n.ReplicationFactor, Witness: n.Witness, AllowEphemeral: n.Dir == "",
 	}
 	return cfg, err
 }

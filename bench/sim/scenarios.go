@@ -22,6 +22,7 @@ type Scenario struct {
 	faults       []fault
 	staysHealthy bool               // none of the faults is a failure, so no published message may be lost or reordered
 	autoSplit    bool               // the cluster starts with one shard, and splits it by itself
+	oneEphemeral bool               // the last data node has no data directory
 	allShards    bool               // the clients also run history.AllShards
 	workloads    []history.Workload // replaces the default workloads if it is not nil
 	strictOrder  bool               // pipeline-order is strict
@@ -269,6 +270,23 @@ var Scenarios = []*Scenario{
 	{
 		Name: "blackouts-in-turn", Nodes: []int{5}, ReplicationFactor: 2, Sync: "everysec",
 		faults: []fault{blackoutOfOneAfterAnother}, clients: 6, faultCount: 1,
+	},
+	{
+		Name: "old-directory", Nodes: []int{3}, ReplicationFactor: 2, Sync: "always",
+		faults: []fault{restartAllWithOldDirectory}, workloads: onlyPipelines, clients: 2, faultCount: 1,
+	},
+	{
+		Name: "power-loss-beside-crash", Nodes: []int{5}, ReplicationFactor: 2, Sync: "everysec",
+		faults: []fault{cutPowerAndCrashReplica}, clients: 4, faultCount: 1,
+	},
+	{
+		Name: "empty-node-returns-first", Nodes: []int{4, 5}, ReplicationFactor: 2, Sync: "everysec", oneEphemeral: true,
+		faults: []fault{restartEmptyNodeFirst}, workloads: onlyPipelines, clients: 2, faultCount: 1,
+	},
+	{
+		Name: "replica-never-returns", Nodes: []int{2}, Witnesses: 1, ReplicationFactor: 2, Sync: "always",
+		restoresOldCopy: true, faults: []fault{withShortWait(resumeWithoutReplica)}, workloads: onlyPipelines,
+		clients: 2, faultCount: 1,
 	},
 	{
 		Name: "disk-lost-after-failover", Nodes: []int{3, 4}, ReplicationFactor: 3, Sync: "everysec",

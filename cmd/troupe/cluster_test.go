@@ -252,6 +252,10 @@ func (f *fakeCluster) Drain(_ context.Context, n topology.MemberNumber) error {
 func (f *fakeCluster) Remove(_ context.Context, n topology.MemberNumber) error {
 	return f.record("remove %d", n)
 }
+func (f *fakeCluster) Resume(_ context.Context, name string) error {
+	return f.record("resume %s", name)
+}
+
 func (f *fakeCluster) Recover(context.Context) error {
 	f.mu.Lock()
 	f.st.Quorum, f.st.Missing, f.st.Moves, f.st.Nodes = true, nil, nil, f.st.Nodes[:1]
@@ -396,6 +400,24 @@ func TestRecoverCommand(t *testing.T) {
 	out, err = runCommand(context.Background(), "cluster", "recover", "--yes", "--port", port)
 	if want := "Recovery complete: 1 node, 4 shards, all available."; err != nil || !strings.Contains(out, want) {
 		t.Errorf("%v\n%s", err, out)
+	}
+}
+
+func TestResumeCommand(t *testing.T) {
+	f := &fakeCluster{st: threeNodeStatus()}
+	f.st.Waiting = []control.WaitStatus{
+		{Node: "node-1"}, {Node: "node-2", Shards: 2, For: []string{"node-3"}, Resumable: true},
+	}
+	port := startTestNode(t, f)
+	for _, c := range []struct{ args, want, wantCalls string }{
+		{"node-1 --yes", "nothing to resume", ""},
+		{"node-2", "permanently loses these writes, even if node-3 comes back", ""},
+		{"node-2 --yes", "node-2 is joining without node-3", "resume node-2"},
+	} {
+		out, err := runCommand(t.Context(), append(strings.Fields("cluster resume "+c.args), "--port", port)...)
+		if calls := f.takeCalls(); !strings.Contains(fmt.Sprint(out, err), c.want) || calls != c.wantCalls {
+			t.Errorf("%s: %v, with the calls %q\n%s", c.args, err, calls, out)
+		}
 	}
 }
 

@@ -139,6 +139,7 @@ func TestSuggestedCommands(t *testing.T) {
 	}
 	flags := strings.TrimPrefix(target.Troupe(""), "troupe  ")
 	placeholders := strings.NewReplacer(
+		"resume %s %s", "resume n2 "+flags, "resume %s", "resume n2",
 		"remove %s %s", "remove n2 "+flags, "%[4]s", flags, "--host HOST --port PORT", flags,
 		"--host %s --port %d", flags, "--slots %s", "--slots 0-1023",
 		"unset %s", "unset timeout", "SETTING", "timeout",
@@ -181,7 +182,7 @@ func awaitOutput(t *testing.T, line, want string) {
 // notApplicable matches the errors that reject a valid command because of the cluster's current state.
 var notApplicable = regexp.MustCompile("only when it is down|nothing to recover|no import is in progress|cannot " +
 	"accept shards|fewer in-sync replicas|already moving|cluster is not empty|No import is in progress|no data loss " +
-	"has this ID")
+	"has this ID|nothing to resume")
 
 func runSuggestion(t *testing.T, line string) {
 	t.Helper()

@@ -111,7 +111,8 @@ func (s *State) nextIncarnationID() topology.IncarnationID {
 // rejoin readmits the existing member m, which now describes itself as next. If next is a new incarnation, the member's
 // moves are cancelled, and its shards restart empty unless their data is on its disk. The previous incarnation must be
 // down or known to have ended, because otherwise both incarnations could serve. If a replica should be promoted in its
-// place, the join is refused until that failover has happened (see Prerequisite).
+// place, the join is refused until that failover has happened (see Prerequisite). It is also refused while a replica
+// that may have more data is down (see awaitedReplicas).
 func (s *State) rejoin(m *Member, next Member, e *troupev1.CatalogJoin) Result {
 	next.Number, next.pastIncarnations, next.LogVersion = m.Number, m.pastIncarnations, m.LogVersion
 	if next.Incarnation == m.Incarnation {
@@ -142,7 +143,7 @@ func (s *State) rejoin(m *Member, next Member, e *troupev1.CatalogJoin) Result {
 	if m.State != topology.Down && e.GetEnded() != m.Incarnation {
 		return refuse(PreviousMayServe)
 	}
-	if candidate != nil || s.staleCandidateBeforeJoin(m, e, nil) != nil {
+	if candidate != nil || len(s.awaitedReplicas(m, e)) > 0 || s.staleCandidateBeforeJoin(m, e, nil) != nil {
 		return refuse(FailoverPending)
 	}
 	if limits := s.rollbackLimits(m, e); len(limits) > 0 {

@@ -33,14 +33,22 @@ const (
 	HeldForPeers WaitReason = iota
 	// HeldForRollback means that a node has lost power, and that a rollback follows once all nodes are marked down.
 	HeldForRollback
+	// LostTailAwaitsReplica, DamagedAwaitsReplica and EmptyAwaitsReplica mean that a replica that is down may have
+	// more data than the node, whose store has lost its tail or is damaged, or which has no journal.
+	LostTailAwaitsReplica
+	DamagedAwaitsReplica
+	EmptyAwaitsReplica
 
 	NumWaitReasons
 )
 
 // String returns the name of the reason in JSON.
 func (r WaitReason) String() string {
-	return [NumWaitReasons]string{"awaiting_peers", "awaiting_rollback"}[r]
+	return [NumWaitReasons]string{"awaiting_peers", "awaiting_rollback", "lost_tail", "damaged", "empty"}[r]
 }
+
+// AwaitsReplica reports whether the node waits for a replica of its shards, which an operator can override.
+func (r WaitReason) AwaitsReplica() bool { return r >= LostTailAwaitsReplica }
 
 // JoinWait describes what a joining node is waiting for.
 type JoinWait struct {
@@ -55,10 +63,11 @@ type JoinWait struct {
 
 // waitingNode is a data node that has recently asked to join, and has not been admitted.
 type waitingNode struct {
-	join        *troupev1.CatalogJoin // its latest request
-	requestedAt int64
-	wait        *JoinWait // the response to that request, or nil if it was passed on to the catalog
-	hold        stopwatch
+	join              *troupev1.CatalogJoin // its latest request
+	requestedAt       int64
+	wait              *JoinWait // the response to that request, or nil if it was passed on to the catalog
+	hold, replicaWait stopwatch
+	resumed           bool // see WaitingJoins.Resume
 }
 
 // stopwatch measures how long a condition has been true. The zero value is stopped.
@@ -82,13 +91,17 @@ type WaitingJoins struct {
 }
 
 // Screen decides what the leader does with the entry e before it proposes it. prerequisite, if not nil, must be applied
-// first; see State.Prerequisite. If wait is not nil, e is a join that must then be refused instead of proposed.
+// first; see State.Prerequisite. If wait is not nil, e is a join that must then be refused instead of proposed. Screen
+// may add to a join entry what the catalog needs in order to accept it.
 func (w *WaitingJoins) Screen(s *State, e *Entry, v View) (prerequisite *Entry, wait *JoinWait) {
 	node := w.record(s, e.GetJoin(), v.Now)
 	if node == nil {
 		return s.Prerequisite(e, v), nil
 	}
 	rollback, wait := w.hold(s, node, v)
+	if wait == nil {
+		wait = w.awaitBetterStore(s, node, v.Now)
+	}
 	if node.wait = wait; wait != nil {
 		return rollback, wait
 	}
@@ -149,6 +162,11 @@ func (w *WaitingJoins) joinOf(m *Member) *troupev1.CatalogJoin {
 	return nil
 }
 
+// isIntact reports whether m is waiting with an intact store.
+func (w *WaitingJoins) isIntact(m *Member) bool {
+	return m.StoreCondition(w.joinOf(m)) == topology.StoreIntact
+}
+
 // hold returns a wait if the node's join is held. It also returns the entry that rolls the cluster back, if that is due.
 func (w *WaitingJoins) hold(s *State, node *waitingNode, v View) (rollback *Entry, wait *JoinWait) {
 	point := s.LastRecoveryPoint()
@@ -178,11 +196,11 @@ func (w *WaitingJoins) hold(s *State, node *waitingNode, v View) (rollback *Entr
 }
 
 // membersThatMayHaveLostPower returns the absent members that have a position in the recovery point, unless a waiting
-// node shows that the cluster has not lost power. Only a node with both a position and shards can show that. Any other
-// may have stopped before the power failed.
+// node shows that the cluster has not lost power. Only an intact node with both a position and shards can show that.
+// Any other may have stopped before the power failed, or have lost the evidence.
 func (w *WaitingJoins) membersThatMayHaveLostPower(s *State, point *RecoveryPoint) []*Member {
 	tookPart := s.dataNodesWhere(func(m *Member) bool { return point.PositionOf(m.IncarnationID).IncarnationID != 0 })
-	if slices.ContainsFunc(tookPart, func(m *Member) bool { return w.joinOf(m) != nil && s.ShardCount(m.Number) > 0 }) {
+	if slices.ContainsFunc(tookPart, func(m *Member) bool { return w.isIntact(m) && s.ShardCount(m.Number) > 0 }) {
 		return nil
 	}
 	return slices.DeleteFunc(tookPart, func(m *Member) bool { return w.joinOf(m) != nil })

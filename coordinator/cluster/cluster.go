@@ -197,6 +197,7 @@ func (c *Cluster) handleRequests() {
 	t.HandleRequest(kindTakeOver, c.leader.handleTakeOver)
 	t.HandleRequest(kindSeal, c.sealer.handleSeal)
 	t.HandleRequest(kindReport, c.reports.handleRequest)
+	t.HandleRequest(kindResume, c.reports.handleResume)
 	t.HandleRequest(kindRebalance, c.leader.handleRebalance)
 	t.HandleRequest(kindCheckLog, c.recoverer.handleCheckLog)
 	t.HandleRequest(kindForwardRecover, c.recoverer.handleRecover)

@@ -46,6 +46,8 @@ type joiner struct {
 	previous previousRun
 	// discardedRaftID is the Raft ID of the outdated log that this incarnation has discarded, or 0.
 	discardedRaftID uint64
+	// currentWait is what the leader has last told this node to wait for, or nil.
+	currentWait atomic.Pointer[catalog.JoinWait]
 	// leaving prevents the node from rejoining automatically.
 	leaving atomic.Bool
 }
@@ -99,6 +101,7 @@ func (j *joiner) register(ctx context.Context, bootstrap bool) error {
 		var err error
 		switch step := step.(type) {
 		case join.Wait:
+			j.currentWait.Store(step.Detail)
 			status := j.describeWait(step, bootstrap, machine.Accepted())
 			j.progress(status)
 			if step.Detail != nil && step.Detail.Elapsed >= waitLogDelay && status != logged {
@@ -177,13 +180,22 @@ func (j *joiner) describeWait(w join.Wait, bootstrap, accepted bool) string {
 	case w.Cause == nil:
 		return ""
 	case w.Detail != nil:
-		return join.Explain(w.Detail)
+		return join.Explain(w.Detail, j.flagsToReachLeader())
 	case errors.Is(w.Cause, catalog.PreviousMayServe):
 		return "this node's previous process is unresponsive but may still be serving: waiting for its lease to expire"
 	case errors.Is(w.Cause, catalog.FailoverPending):
 		return "waiting for this node's previous shards to fail over to a replica"
 	}
 	return j.joinProgress(w.Cause)
+}
+
+// flagsToReachLeader returns the flags that direct a suggested command to a node that knows the catalog's leader, or ""
+// if this node does. A node that has lost its Raft log learns of the leader only when it has joined.
+func (j *joiner) flagsToReachLeader() string {
+	if j.raft.status().Leader != 0 {
+		return ""
+	}
+	return j.net.otherMemberFlags()
 }
 
 // refusalError explains a refusal that ends the node's start.

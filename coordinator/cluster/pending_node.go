@@ -41,11 +41,18 @@ func (p PendingNode) Missing(ctx context.Context) Missing {
 	return m
 }
 
-// Waits returns the joins that are waiting for other nodes, or nil if no leader responds.
-func (p PendingNode) Waits(ctx context.Context) []catalog.JoinWait {
-	r, _ := p.c.Report(ctx)
-	return r.Waits
+// Waits returns the joins that are waiting for other nodes. If this node cannot ask the leader, it returns at most its
+// own. flags is the argument for join.Explain.
+func (p PendingNode) Waits(ctx context.Context) (waits []catalog.JoinWait, flags string) {
+	r, complete := p.c.Report(ctx)
+	if own := p.c.joiner.currentWait.Load(); !complete && own != nil {
+		r.Waits = []catalog.JoinWait{*own}
+	}
+	return r.Waits, p.c.joiner.flagsToReachLeader()
 }
+
+// Resume is like Cluster.Resume.
+func (p PendingNode) Resume(ctx context.Context, name string) error { return p.c.Resume(ctx, name) }
 
 // Recover forces the cluster to continue without the nodes that are not up. Any data that exists only on those nodes is
 // lost.

@@ -226,8 +226,6 @@ func (g *raftGroup) quorumProgress() string {
 				absent = append(absent, m.Name+", which was restarted without its --dir")
 			case m.ID == g.self.id.ID || g.net.nodes.alive(m.ID):
 				present = append(present, m.Name)
-			case m.DiskID == 0 && !m.Witness && g.opts.Disk != nil:
-				absent = append(absent, describeMember(&m.Member)+", which is not persistent and should start last")
 			default:
 				absent = append(absent, describeMember(&m.Member))
 			}

@@ -58,6 +58,9 @@ type Recoverer interface {
 	// Recover lets the cluster continue without its missing members when they include a majority of the catalog's
 	// voters. Data that only those members held is lost.
 	Recover(ctx context.Context) error
+	// Resume lets the node with the given name join without the replicas that it is waiting for. The writes that only
+	// those replicas have are lost.
+	Resume(ctx context.Context, name string) error
 }
 
 // RejectionCounter is implemented by a Cluster that counts the traffic rejected on its ports. Rejections on the peer

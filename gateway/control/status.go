@@ -55,6 +55,16 @@ type WaitStatus struct {
 	Since  int64    `json:"since"`
 	Until  int64    `json:"until"`  // when the wait ends in any case
 	Advice string   `json:"advice"` // what ends the wait, and what each choice would lose
+	// Resumable is set if TROUPE RESUME can end the wait.
+	Resumable bool `json:"resumable"`
+}
+
+// Resumable returns the wait of the node with the given name, or an error unless TROUPE RESUME can end it.
+func (st *ClusterStatus) Resumable(name string) (*WaitStatus, error) {
+	if w := st.WaitOf(name); w != nil && w.Resumable {
+		return w, nil
+	}
+	return nil, fmt.Errorf("no node named %.64q is waiting for a replica, so there is nothing to resume", name)
 }
 
 // WaitOf returns the wait of the node with the given name, or nil if it is not waiting to join.

@@ -48,12 +48,12 @@ func addMissing(st *control.ClusterStatus, missing cluster.Missing) {
 	}
 }
 
-// addWaits records in st the joins that are waiting for other nodes.
-func addWaits(st *control.ClusterStatus, waits []catalog.JoinWait, now int64) {
+// addWaits records in st the joins that are waiting for other nodes. See join.Explain for flags.
+func addWaits(st *control.ClusterStatus, waits []catalog.JoinWait, flags string, now int64) {
 	for _, w := range waits {
 		status := control.WaitStatus{
 			Node: w.Node, Shards: w.Shards, Reason: w.Reason.String(), For: w.For, Since: now - w.Elapsed,
-			Advice: join.Explain(&w),
+			Advice: join.Explain(&w, flags), Resumable: w.Reason.AwaitsReplica(),
 		}
 		if w.Limit != 0 {
 			status.Until = status.Since + w.Limit
@@ -64,7 +64,7 @@ func addWaits(st *control.ClusterStatus, waits []catalog.JoinWait, now int64) {
 
 // addReport merges the catalog leader's report into st.
 func addReport(st *control.ClusterStatus, r *cluster.Report, now int64) {
-	addWaits(st, r.Waits, now)
+	addWaits(st, r.Waits, "", now)
 	for i := range st.Shards {
 		if i < len(r.Keys) && r.Keys[i] != cluster.Unknown {
 			st.Shards[i].Keys = r.Keys[i]
@@ -129,7 +129,8 @@ func (w Waiting) Status(ctx context.Context) (*control.ClusterStatus, error) {
 	}
 	st := control.StatusOf(topo)
 	st.ApplyLocalView(false, func(topology.MemberNumber) bool { return false })
-	addWaits(st, w.Waits(ctx), w.Clock.UnixMilli())
+	waits, flags := w.Waits(ctx)
+	addWaits(st, waits, flags, w.Clock.UnixMilli())
 	if len(st.Waiting) == 0 { // Only a leader reports waits, and a cluster that has one needs no recovery.
 		addMissing(st, w.Missing(ctx))
 	}

@@ -62,8 +62,7 @@ var allowedKeylessCommands = map[string]bool{
 	"acl|genpass":   true,
 	"script|exists": true, "script|flush": true, "script|kill": true, "function|kill": true,
 	"troupe|status": true, "troupe|drain": true, "troupe|remove": true, "troupe|move": true, "troupe|rebalance": true,
-	"troupe|split":   true,
-	"troupe|recover": true,
+	"troupe|split": true, "troupe|recover": true, "troupe|resume": true,
 }
 
 // scriptCommands lists the scripting commands. A script can call KEYS, SCAN or RANDOMKEY and return the result in any

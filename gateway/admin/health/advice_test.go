@@ -190,7 +190,13 @@ func TestAdviceFitsTheSituation(t *testing.T) {
 		"the quorum lacks a node that is not persistent": {func(_ *Cluster, st *control.ClusterStatus) {
 			st.Quorum, st.Nodes[1].State, st.Nodes[2].State = false, control.Unreachable, control.Unreachable
 			st.Nodes[0].OnDisk, st.Nodes[2].OnDisk = true, true
-		}, []string{"start those that have their data on disk. b is not persistent"}, "Start them"},
+		}, []string{"Start them", "cannot vote after a restart"}, reassurance},
+		"a primary waits for its replica": {func(c *Cluster, st *control.ClusterStatus) {
+			failSecondNode(st)
+			st.Nodes[1].State, st.Nodes[1].InSync = topology.Down.String(), nil
+			st.Waiting = []control.WaitStatus{{Node: "b", Shards: 1, Since: c.Now - 600_000, Advice: "Start c."}}
+		}, []string{"critical: b is waiting to join the cluster. Start c. It has waited 10 min.", "b has restarted"},
+			"cluster remove"},
 		"the only other node is not persistent and has shards": {func(_ *Cluster, st *control.ClusterStatus) {
 			withoutShards(st, 1, topology.Leaving)
 			failSecondNode(st)

@@ -77,6 +77,11 @@ func checkUnavailableShards(c *Cluster) *Finding {
 		return n.Shards == 0 || c.partitionedFrom(n.Number)
 	})
 	for _, n := range primaries[:min(len(primaries), maxDetailedNodes)] {
+		if st.WaitOf(n.Name) != nil { // checkWaitingNodes has the advice.
+			details = append(details, DisplayName(n)+" has restarted, and is waiting to join the cluster.")
+			f.Reasons = append(f.Reasons, "node_waiting")
+			continue
+		}
 		wait := waitFor(c, n)
 		details = append(details, DisplayName(n)+" stopped responding"+agoSuffix(c, n)+". "+wait.advice)
 		if f.Reasons = append(f.Reasons, wait.reason); wait.removal != "" {

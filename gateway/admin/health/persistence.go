@@ -23,23 +23,11 @@ func checkEphemeralNodes(c *Cluster) *Finding {
 
 func hasNoLog(n *control.NodeStatus) bool { return !n.OnDisk && !n.Witness }
 
-// startAdvice tells the operator to start the nodes that a quorum lacks. A node that is not persistent comes last,
-// because its restart empties its shards even if another node has a replica of them on disk.
+// startAdvice tells the operator to start the nodes that a quorum lacks.
 func startAdvice(st *control.ClusterStatus) string {
-	var ephemeral []*control.NodeStatus
-	for _, n := range unresponsiveNodes(st) {
-		if st.Ephemeral(n) && n.Shards > 0 {
-			ephemeral = append(ephemeral, n)
-		}
-	}
-	if len(ephemeral) == 0 && slices.ContainsFunc(unresponsiveNodes(st), hasNoLog) {
+	if slices.ContainsFunc(unresponsiveNodes(st), hasNoLog) {
 		return "Start them, or repair the network. A node without --dir cannot vote after a restart, so it counts " +
 			"as permanently lost once it has stopped."
 	}
-	if len(ephemeral) == 0 {
-		return "Start them, or repair the network."
-	}
-	return "Repair the network, or start those that have their data on disk. " + namesAre(ephemeral) + " not " +
-		"persistent, and restarting such a node can lose keys that removing it would keep, so wait for the quorum " +
-		"and check the status again first."
+	return "Start them, or repair the network."
 }

@@ -69,8 +69,8 @@ func waitWithDownReplicas(n *control.NodeStatus, replicas []*control.NodeStatus)
 			"disk may have a replica that can take over. If that disk is lost too, removing %[2]s empties its %[4]s.",
 			restartAdvice(n), name, joinNames(replicas), shards)
 	default:
-		wait.advice = fmt.Sprintf("It is not persistent, so do not restart or remove it yet. First restart %s, whose "+
-			"disk may have a replica that can take over. If that disk is lost, removing %s empties its %s.",
+		wait.advice = fmt.Sprintf("It is not persistent, so do not remove it yet. First restart %s, whose disk may "+
+			"have a replica that can take over. If that disk is lost, removing %s empties its %s.",
 			joinNames(replicas), name, shards)
 	}
 	return wait

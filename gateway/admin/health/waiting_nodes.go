@@ -14,7 +14,8 @@ func checkWaitingNodes(c *Cluster) *Finding {
 	f := &Finding{Name: "node_waiting", Level: Warn}
 	var names, details []string
 	for i, w := range waits {
-		if names = append(names, w.Node); w.Shards > 0 || !c.Status.Quorum {
+		names, f.Reasons = append(names, w.Node), append(f.Reasons, w.Reason)
+		if w.Shards > 0 || !c.Status.Quorum {
 			f.Level = Critical
 		}
 		if i >= maxDetailedNodes {

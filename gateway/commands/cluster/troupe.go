@@ -22,6 +22,7 @@ func (h *handlers) troupeCommands() []session.Command {
 		{Spec: &troupeSplitSpec, Run: h.troupeSplit},
 		{Spec: &troupeRebalanceSpec, Run: troupeRebalance},
 		{Spec: &troupeRecoverSpec, Run: troupeRecover},
+		{Spec: &troupeResumeSpec, Run: troupeResume},
 		{Spec: &troupeStatusSpec, Run: troupeStatus},
 		{Spec: &troupeStopSpec, Run: troupeStop},
 	}
@@ -52,6 +53,8 @@ var troupeHelpLines = []string{
 	"    Spreads the shards evenly across the nodes. Returns the number of shards that will move.",
 	"RECOVER [YES]",
 	"    Restarts the cluster from the surviving nodes after a permanent loss of quorum.",
+	"RESUME <name> [YES]",
+	"    Lets a node that has lost data join without the replica that it is waiting for. YES is required.",
 	"STATUS",
 	"    Returns the status of nodes, shards and moves as JSON.",
 	"STOP [YES]",

@@ -29,6 +29,7 @@ var troupeSpec = command.Spec{
 		&troupeSplitSpec,
 		&troupeRebalanceSpec,
 		&troupeRecoverSpec,
+		&troupeResumeSpec,
 		&troupeStatusSpec,
 		&troupeStopSpec,
 		&configcmd.TroupeUnsetSpec,
@@ -136,6 +137,22 @@ var troupeRecoverSpec = command.Spec{
 	Flags:      troupeFlags | command.Loading,
 	Route:      command.RouteLocal,
 	Args: []command.Arg{
+		{Name: "yes", Type: command.ArgPureToken, Token: "YES", Optional: true},
+	},
+}
+
+var troupeResumeSpec = command.Spec{
+	Name:       "resume",
+	Number:     739,
+	Group:      command.GroupServer,
+	Since:      version.First,
+	Summary:    "Lets a node that has lost data join without the replica that it is waiting for",
+	Complexity: "O(N), where N is the number of shards",
+	Arity:      -3,
+	Flags:      troupeFlags | command.Loading,
+	Route:      command.RouteLocal,
+	Args: []command.Arg{
+		{Name: "name", Type: command.ArgString},
 		{Name: "yes", Type: command.ArgPureToken, Token: "YES", Optional: true},
 	},
 }

@@ -800,6 +800,9 @@ type CatalogJoin struct {
 	AllowEphemeral bool `protobuf:"varint,46,opt,name=allow_ephemeral,json=allowEphemeral,proto3" json:"allow_ephemeral,omitempty"`
 	// The Raft ID of a log that this incarnation has discarded because it was an older copy, or 0.
 	DiscardedRaftId uint64 `protobuf:"varint,52,opt,name=discarded_raft_id,json=discardedRaftId,proto3" json:"discarded_raft_id,omitempty"`
+	// The numbers of the members that the join need not wait for, although they are down and may have better replicas of
+	// its shards. The leader sets it.
+	SkippedReplicas []uint32 `protobuf:"varint,53,rep,packed,name=skipped_replicas,json=skippedReplicas,proto3" json:"skipped_replicas,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -916,6 +919,13 @@ func (x *CatalogJoin) GetDiscardedRaftId() uint64 {
 		return x.DiscardedRaftId
 	}
 	return 0
+}
+
+func (x *CatalogJoin) GetSkippedReplicas() []uint32 {
+	if x != nil {
+		return x.SkippedReplicas
+	}
+	return nil
 }
 
 // CatalogRecoveryPoint is a consistent cut through the logs of all nodes that is durable on every disk.
@@ -4400,7 +4410,7 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\x04next\x18\x01 \x01(\fR\x04next\x12%\n" +
 	"\x0elayout_version\x18\x02 \x01(\x04R\rlayoutVersion\"!\n" +
 	"\vCatalogLead\x12\x12\n" +
-	"\x04term\x18\x01 \x01(\x04R\x04term\"\x94\x04\n" +
+	"\x04term\x18\x01 \x01(\x04R\x04term\"\xbf\x04\n" +
 	"\vCatalogJoin\x120\n" +
 	"\x06member\x18\x01 \x01(\v2\x18.troupe.v1.CatalogMemberR\x06member\x12\x0e\n" +
 	"\x02at\x18\x02 \x01(\x03R\x02at\x12*\n" +
@@ -4413,7 +4423,8 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\x0fstore_condition\x18* \x01(\rR\x0estoreCondition\x12$\n" +
 	"\x0erolled_back_to\x18+ \x01(\x04R\frolledBackTo\x12'\n" +
 	"\x0fallow_ephemeral\x18. \x01(\bR\x0eallowEphemeral\x12*\n" +
-	"\x11discarded_raft_id\x184 \x01(\x04R\x0fdiscardedRaftId\"\x96\x01\n" +
+	"\x11discarded_raft_id\x184 \x01(\x04R\x0fdiscardedRaftId\x12)\n" +
+	"\x10skipped_replicas\x185 \x03(\rR\x0fskippedReplicas\"\x96\x01\n" +
 	"\x14CatalogRecoveryPoint\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x16\n" +
 	"\x06layout\x18\x02 \x01(\x04R\x06layout\x128\n" +

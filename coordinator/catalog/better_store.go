@@ -1,0 +1,90 @@
+package catalog
+
+import (
+	"slices"
+
+	"github.com/troupedb/troupe/actors/topology"
+	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
+)
+
+// A primary that returns with less data must not replace a complete copy merely because it joins first. If its store is
+// not intact, its join therefore waits while an in-sync replica with a journal is down. Once that replica is up, it is
+// promoted or has left the set; see candidateBeforeJoin.
+//
+// Invariant: no store replaces a better in-sync replica that has all its shards, unless the store has only lost its
+// tail and has waited for RestoredReplicaDelay, or an operator has resumed it. No two nodes wait for each other, because
+// a node does not wait for a replica that is itself waiting with a store that is no better.
+
+// awaitedReplicas returns the replicas that must return before m's next incarnation can join with the entry e.
+func (s *State) awaitedReplicas(m *Member, e *troupev1.CatalogJoin) []*Member {
+	shards := s.ShardCount(m.Number)
+	if shards == 0 || m.StoreCondition(e) == topology.StoreIntact || m.DiskID != 0 && !m.keepsStore(e) {
+		return nil // In the last case, the join is refused with DiskMissing.
+	}
+	if _, complete := s.bestReplica(m, nil); complete {
+		return nil // That replica is about to be promoted.
+	}
+	return s.dataNodesWhere(func(replica *Member) bool {
+		if !m.hasInSyncStore(replica) || replica.State != topology.Down || replica.DiskID == 0 ||
+			slices.Contains(e.GetSkippedReplicas(), uint32(replica.Number)) {
+			return false
+		}
+		// A replica that lacks some shards would not be promoted in place of a store that has them.
+		missing := s.missingShards(m, replica)
+		return missing == 0 || missing < shards && len(e.GetStoredShards()) == 0
+	})
+}
+
+// awaitBetterStore returns a wait if the node must wait for a replica. It lists in the node's join entry the replicas
+// that need not be waited for.
+func (w *WaitingJoins) awaitBetterStore(s *State, node *waitingNode, now int64) *JoinWait {
+	join := node.join
+	join.SkippedReplicas = nil
+	var replicas []*Member
+	m := s.ByID(string(join.GetMember().GetId()))
+	if m != nil {
+		replicas = s.awaitedReplicas(m, join)
+	}
+	if len(replicas) == 0 {
+		node.replicaWait, node.resumed = stopwatch{}, false
+		return nil
+	}
+	condition, elapsed := m.StoreCondition(join), node.replicaWait.elapsed(now)
+	reason, limit := DamagedAwaitsReplica, int64(0)
+	switch {
+	case m.DiskID == 0:
+		reason = EmptyAwaitsReplica
+	case condition == topology.StoreLostTail:
+		reason, limit = LostTailAwaitsReplica, 1000*min(RestoredReplicaDelay(s.replaceAfterSeconds()), maxWaitSeconds)
+	}
+	givesUp := node.resumed || limit != 0 && elapsed >= limit
+	var awaited []*Member
+	for _, replica := range replicas {
+		other := w.joinOf(replica)
+		if givesUp || other != nil && (!replica.bringsReplicaOf(m, other) || replica.StoreCondition(other) >= condition) {
+			join.SkippedReplicas = append(join.SkippedReplicas, uint32(replica.Number))
+		} else {
+			awaited = append(awaited, replica)
+		}
+	}
+	if len(awaited) == 0 {
+		return nil
+	}
+	return s.newJoinWait(node, reason, awaited, elapsed, limit)
+}
+
+// maxWaitSeconds keeps a limit in milliseconds from overflowing, whatever the value of replace-after.
+const maxWaitSeconds = 1 << 40
+
+// Resume lets the node with the given name join without the replicas that it is waiting for. It returns the wait that
+// ends, or nil if the node is not waiting for a replica.
+func (w *WaitingJoins) Resume(s *State, name string, now int64) *JoinWait {
+	w.expire(s, now)
+	if m := s.ByName(name); m != nil {
+		if node := w.nodes[m.ID]; node != nil && node.wait != nil && node.wait.Reason.AwaitsReplica() {
+			node.resumed = true
+			return node.wait
+		}
+	}
+	return nil
+}

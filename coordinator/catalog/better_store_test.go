@@ -1,0 +1,95 @@
+package catalog
+
+import (
+	"testing"
+
+	"github.com/troupedb/troupe/actors/topology"
+)
+
+// withAllDown returns a catalog without a recovery point in which a has all shards, b is its replica, and both are down.
+func withAllDown(t *testing.T) (*State, func(*Entry) Result, *silentLeader) {
+	s, apply := withRecoveryPoint(t, "")
+	s.voidRecoveryPoint()
+	return s, apply, newSilentLeader(t, s)
+}
+
+// joinOfA returns the join entry of a, which lists all shards.
+func joinOfA(s *State, condition topology.StoreCondition) *Entry {
+	e := restartEntry("a", RestartInfo{Condition: condition})
+	var stored []topology.StoredShard
+	for i := range s.shards {
+		stored = append(stored, topology.StoredShard{Shard: i, Epoch: s.shards[i].Epoch})
+	}
+	AddStoredShards(e, stored)
+	return e
+}
+
+// joinOfB returns the join entry of b, which lists the replica of a.
+func joinOfB(condition topology.StoreCondition) *Entry {
+	return restartEntry("b", RestartInfo{Condition: condition, ReplicaLogs: replicaOfA.ReplicaLogs})
+}
+
+func TestPrimaryWaitsOnlyForBetterStore(t *testing.T) {
+	conditions := []topology.StoreCondition{topology.StoreIntact, topology.StoreLostTail, topology.StoreDamaged}
+	for _, primary := range conditions {
+		for _, replica := range conditions {
+			s, apply, l := withAllDown(t)
+			join, wait := joinOfA(s, primary), primary.String()+" b"
+			if primary == topology.StoreIntact {
+				wait = "pass"
+			}
+			l.expect(join, wait)
+			if l.expect(joinOfB(replica), "pass"); replica >= primary {
+				wait = "pass"
+			}
+			l.expect(join, wait)
+			if r := apply(join); (r.Refused == FailoverPending) != (replica < primary) {
+				t.Errorf("a primary that is %v and a replica that is %v: %+v", primary, replica, r)
+			}
+		}
+	}
+}
+
+func TestPrimaryDoesNotWaitForNodeWithoutItsReplica(t *testing.T) {
+	s, _, l := withAllDown(t)
+	l.expect(restartEntry("b", RestartInfo{}), "pass")
+	l.expect(joinOfA(s, topology.StoreDamaged), "pass")
+}
+
+func TestOnlyLostTailStopsWaiting(t *testing.T) {
+	for condition, want := range map[topology.StoreCondition]string{
+		topology.StoreLostTail: "pass", topology.StoreDamaged: "damaged b",
+	} {
+		s, apply, l := withAllDown(t)
+		join := joinOfA(s, condition)
+		for ; l.view.Now < 1000*s.replaceAfterSeconds(); l.view.Now += 1000 {
+			l.expect(join, condition.String()+" b")
+		}
+		l.expect(join, want)
+		if r := apply(join); (r.Refused == Accepted) != (want == "pass") {
+			t.Errorf("%v: %+v", condition, r)
+		}
+	}
+}
+
+func TestResume(t *testing.T) {
+	s, apply, l := withAllDown(t)
+	a := s.ByID(id("a"))
+	a.DiskID = 0
+	join := NewJoin(testMember("a", 2, 'a'), nil, 2)
+	if l.waiting.Resume(s, a.Name, 0) != nil {
+		t.Error("a node that is not waiting was resumed")
+	}
+	l.expect(join, "empty b")
+	if l.waiting.Resume(s, a.Name, 0) == nil {
+		t.Error("the waiting node was not resumed")
+	}
+	// The permission does not pass to a later process, which may have another directory.
+	l.expect(NewJoin(testMember("a", 3, 'a'), nil, 2), "empty b")
+	l.expect(join, "empty b")
+	l.waiting.Resume(s, a.Name, 0)
+	l.expect(join, "pass")
+	if r := apply(join); r.Refused != Accepted || len(s.losses) != 1 {
+		t.Errorf("got %+v and the losses %+v", r, s.losses)
+	}
+}
