@@ -129,6 +129,22 @@ func cutPowerAndCrashReplica(c *cluster) {
 	}
 }
 
+// crashAllAndRebootOne crashes all nodes, of which one also loses power. Every shard keeps a complete copy, so the
+// cluster must not roll back.
+func crashAllAndRebootOne(c *cluster) {
+	l, rebooted, ok := c.withProbes()
+	if !ok {
+		return
+	}
+	c.cutPower(rebooted)
+	for _, m := range c.running() {
+		c.crash(m)
+	}
+	c.outage()
+	c.restartStopped()
+	c.expectProbes(l)
+}
+
 // restartEmptyNodeFirst stops or crashes all nodes, of which one has no directory. That node usually starts before its
 // replica.
 func restartEmptyNodeFirst(c *cluster) {

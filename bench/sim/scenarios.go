@@ -280,6 +280,10 @@ var Scenarios = []*Scenario{
 		faults: []fault{cutPowerAndCrashReplica}, clients: 4, faultCount: 1,
 	},
 	{
+		Name: "reboot-among-crashes", Nodes: []int{3, 4}, ReplicationFactor: 2, Sync: "everysec",
+		faults: []fault{crashAllAndRebootOne}, clients: 6, faultCount: 1,
+	},
+	{
 		Name: "empty-node-returns-first", Nodes: []int{4, 5}, ReplicationFactor: 2, Sync: "everysec", oneEphemeral: true,
 		faults: []fault{restartEmptyNodeFirst}, workloads: onlyPipelines, clients: 2, faultCount: 1,
 	},

@@ -183,7 +183,7 @@ func (w *WaitingJoins) hold(s *State, node *waitingNode, v View) (rollback *Entr
 		// A member that gossip still sees may be marked down only because the catalog had no leader. It may have
 		// acknowledged writes after the recovery point.
 		awaited = s.dataNodesWhere(func(m *Member) bool { return m.State != topology.Down || v.incarnationAlive(m) })
-		if len(awaited) == 0 {
+		if len(awaited) == 0 && !w.intactStoresHaveAllShards(s) {
 			return s.newRollback(), s.newJoinWait(node, reason, nil, elapsed, maxHold)
 		}
 	case len(undecided) == 0:
@@ -193,6 +193,20 @@ func (w *WaitingJoins) hold(s *State, node *waitingNode, v View) (rollback *Entr
 		return nil, nil
 	}
 	return nil, s.newJoinWait(node, reason, awaited, elapsed, maxHold)
+}
+
+// intactStoresHaveAllShards reports whether every primary with shards has an intact store waiting: its own, or that of
+// an in-sync replica with all of them. Nothing has been lost then, so a rollback would only discard writes.
+func (w *WaitingJoins) intactStoresHaveAllShards(s *State) bool {
+	return s.find(func(primary *Member) bool {
+		if s.ShardCount(primary.Number) == 0 || w.isIntact(primary) {
+			return false
+		}
+		return s.find(func(replica *Member) bool {
+			return w.isIntact(replica) && replica.bringsReplicaOf(primary, w.joinOf(replica)) &&
+				s.missingShards(primary, replica) == 0
+		}) == nil
+	}) == nil
 }
 
 // membersThatMayHaveLostPower returns the absent members that have a position in the recovery point, unless a waiting

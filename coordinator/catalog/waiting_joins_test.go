@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/troupedb/troupe/actors/topology"
 )
 
 // screenAlone screens a join while no other node is waiting.
@@ -81,6 +83,19 @@ func TestHoldLastsUntilRollback(t *testing.T) {
 	l.expect(c, "rollback")
 	apply(s.newRollback())
 	l.expect(c, "pass")
+}
+
+func TestIntactReplicaAvoidsRollback(t *testing.T) {
+	for want, replica := range map[string]*Entry{
+		"lost_tail b": joinOfB(topology.StoreIntact), "rollback": joinOfB(topology.StoreDamaged),
+	} {
+		s, apply := withRecoveryPoint(t, "c")
+		l, a := newSilentLeader(t, s), joinOfA(s, topology.StoreLostTail)
+		l.expect(a, "awaiting_rollback c")
+		l.expect(replica, "awaiting_rollback c")
+		apply(NewDown(s.ByID(id("c")), 0, nil, 1))
+		l.expect(a, want)
+	}
 }
 
 func TestHoldIsLimited(t *testing.T) {
