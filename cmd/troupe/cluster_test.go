@@ -53,8 +53,9 @@ func threeNodeStatus() *control.ClusterStatus {
 	return st
 }
 
-const wantStatus = "1 of 4 shards are unavailable.\nnode-3 stopped responding 5 min ago. Its data has no " +
-	"replica and is not on disk, so restarting or removing it empties its 1 shard.\n" +
+const wantStatus = "1 of 4 shards are unavailable.\nnode-3 stopped responding 5 min ago. Its shards wait " +
+	"without a time limit. Its data has no replica and is not on disk, so restarting or removing it empties its " +
+	"1 shard.\n" +
 	"Remove node-3 and lose all keys in its 1 shard: `troupe cluster remove node-3`.\n\n" +
 	"NODE    ADDRESS        ZONE  SHARDS  KEYS       STATE\nnode-1  10.0.0.1:6379  b     2       1,234,567  up, this " +
 	"node\nnode-2  10.0.0.2:6380  c     1       10         leaving for 60 min\n" +

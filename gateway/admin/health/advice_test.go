@@ -186,7 +186,7 @@ func TestAdviceFitsTheSituation(t *testing.T) {
 				n.State, n.InSync, n.OnDisk = topology.Down.String(), nil, true
 			}
 			st.Nodes[1].DownReplicas, st.Nodes[2].StoredAt = []topology.MemberNumber{3}, 1
-		}, []string{"Only if the disk of c is lost", "its replica of b"}, "Remove c and use the on-disk replica"},
+		}, []string{"Only if the disk of c is lost", "its replica of b"}, "No data is lost"},
 		"the quorum lacks a node that is not persistent": {func(_ *Cluster, st *control.ClusterStatus) {
 			st.Quorum, st.Nodes[1].State, st.Nodes[2].State = false, control.Unreachable, control.Unreachable
 			st.Nodes[0].OnDisk, st.Nodes[2].OnDisk = true, true

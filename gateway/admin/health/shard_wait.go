@@ -45,11 +45,15 @@ func waitWithRestoredReplica(c *Cluster, n, restored *control.NodeStatus) shardW
 		delay := catalog.RestoredReplicaDelay(int64(c.Nodes[0].Vitals.ReplaceAfter))
 		when = "in about " + FormatSeconds(max(1, delay-(c.Now-restored.Since)/1000)) + " (replace-after)"
 	}
+	choices := "No data is lost, whether you wait, restart " + name + " or remove it."
+	if dependents := c.Status.DependentsOf(n); len(dependents) > 0 {
+		choices = "Its own shards lose nothing, but restart it instead of removing it, because its disk may have the " +
+			"last replica of " + joinWords(dependents) + "."
+	}
 	return shardWait{
 		reason: "awaiting_primary",
 		advice: fmt.Sprintf("%s has restarted with an in-sync replica of its data, and takes over %s unless %s "+
-			"returns first. No data is lost, whether you wait, restart %[3]s or remove it.",
-			DisplayName(restored), when, name),
+			"returns first. %s", DisplayName(restored), when, name, choices),
 		removal: "Remove " + name + " and use the on-disk replica now",
 	}
 }
