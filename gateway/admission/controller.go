@@ -17,6 +17,7 @@ type Controller struct {
 	limits     atomic.Pointer[Limits]
 	draining   atomic.Bool
 	minInSync  atomic.Int32 // fewest in-sync replicas of any shard, from the topology
+	shardDown  atomic.Bool  // the primary of some shard is marked down
 	full       fullNodes
 	fullShards fullShards
 }
@@ -51,9 +52,10 @@ func (c *Controller) SetDraining(draining bool) { c.draining.Store(draining) }
 // Draining reports whether the node is disconnecting its clients.
 func (c *Controller) Draining() bool { return c.draining.Load() }
 
-// ApplyTopology records how many in-sync replicas the shards have; see TooFewReplicas.
+// ApplyTopology records the state of the shards; see TooFewReplicas and LacksCoverage.
 func (c *Controller) ApplyTopology(topo *topology.Topology) {
 	c.minInSync.Store(int32(topo.FaultTolerance()))
+	c.shardDown.Store(hasShardDown(topo))
 }
 
 const (

@@ -26,6 +26,7 @@ type Limits struct {
 	CannotSave    bool  // the last save failed and stop-writes-on-bgsave-error rejects writes
 	DiskFull      bool  // the disk that holds the node's log is full
 	FullShards    []int // shards in the cluster that have reached data.Capacity; see Controller.ReportFullShards
+	Coverage      Coverage
 	Debug         DebugAccess
 	Output        [3]OutputLimit // client-output-buffer-limit by class
 	Slow          stats.SlowLimits
@@ -89,7 +90,7 @@ const (
 // HasRestrictions reports whether any limit is in effect that commands must be checked against.
 func (l *Limits) HasRestrictions() bool {
 	return l.MaxMemory > 0 || l.MinReplicas > 0 || l.CannotSave || l.DiskFull || l.Upstream != nil ||
-		l.FullShards != nil
+		l.FullShards != nil || l.Coverage.Required
 }
 
 // AllowsDebug reports whether a client may use DEBUG. local is true if the client is on this machine.

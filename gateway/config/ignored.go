@@ -137,11 +137,6 @@ var ignoredParameters = slices.Concat(
 		{name: "cluster-migration-barrier", kind: anyInt, defaultValue: "1"},
 		{name: "cluster-allow-replica-migration", kind: boolean{}, defaultValue: "yes"},
 	}),
-	unsupported("a shard is served if and only if its node has quorum", []parameter{
-		{name: "cluster-require-full-coverage", kind: boolean{}, defaultValue: "no"},
-		{name: "cluster-allow-reads-when-down", kind: boolean{}, defaultValue: "no"},
-		{name: "cluster-allow-pubsubshard-when-down", kind: boolean{}, defaultValue: "yes"},
-	}),
 )
 
 func unsupported(reason string, list []parameter) []parameter {

@@ -353,6 +353,12 @@ var parameters = slices.Concat([]parameter{
 	{name: "min-replicas-max-lag", alias: "min-slaves-max-lag", kind: anyInt, defaultValue: "10",
 		doc: "Turns min-replicas-to-write off if it is 0; all other values are equivalent, because an in-sync " +
 			"replica does not lag."},
+	{name: "cluster-require-full-coverage", kind: boolean{}, defaultValue: "no",
+		doc: "Whether all nodes refuse commands with keys while the primary of any shard is marked down."},
+	{name: "cluster-allow-reads-when-down", kind: boolean{}, defaultValue: "no",
+		doc: "Whether cluster-require-full-coverage still allows reads of the available shards."},
+	{name: "cluster-allow-pubsubshard-when-down", kind: boolean{}, defaultValue: "yes",
+		doc: "Whether cluster-require-full-coverage still allows the commands for shard channels."},
 	{name: Upstream, kind: plainText{}, internal: true},
 	{name: UpstreamState, kind: plainText{}, internal: true},
 	{name: "masterauth", kind: plainText{},

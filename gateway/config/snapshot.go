@@ -52,8 +52,13 @@ func (s *Store) limits() *admission.Limits {
 		StrictOrder:   s.text("pipeline-order") == "strict",
 		CannotSave:    s.persistence().RejectsWrites(),
 		Replication:   s.replication(),
-		Debug:         admission.DebugAccess(s.number("enable-debug-command")),
-		Output:        parseOutputLimits(s.text("client-output-buffer-limit")),
+		Coverage: admission.Coverage{
+			Required:           s.enabled("cluster-require-full-coverage"),
+			AllowReads:         s.enabled("cluster-allow-reads-when-down"),
+			AllowShardChannels: s.enabled("cluster-allow-pubsubshard-when-down"),
+		},
+		Debug:  admission.DebugAccess(s.number("enable-debug-command")),
+		Output: parseOutputLimits(s.text("client-output-buffer-limit")),
 		Slow: stats.SlowLimits{
 			Micros: s.number("slowlog-log-slower-than"), Entries: s.number("slowlog-max-len"),
 			ArgLimits: stats.ArgLimits{

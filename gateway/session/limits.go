@@ -65,6 +65,9 @@ func (s *Session) checkRestrictions(info *command.Info, args [][]byte) reply.Err
 	if reason := s.checkImport(info, args); reason != "" {
 		return reason
 	}
+	if reason := s.checkCoverage(info, args); reason != "" {
+		return reason
+	}
 	l := s.input.settings
 	if s.current.outOfMemory, s.current.scriptOOM = false, ""; l.MaxMemory > 0 || l.FullShards != nil {
 		if s.current.outOfMemory = s.Server.Admission.EvictAndCheckOOM(s.router.LockedShard()); s.current.outOfMemory {
@@ -83,6 +86,29 @@ func (s *Session) checkRestrictions(info *command.Info, args [][]byte) reply.Err
 		}
 	}
 	return s.Server.Admission.CheckWritable(l, info.Flags)
+}
+
+// lacksCoverage reports whether cluster-require-full-coverage restricts this session now. It never restricts an import,
+// because the upstream server has already executed the commands.
+func (s *Session) lacksCoverage() bool {
+	return s.Server.Admission.LacksCoverage(s.input.settings) && !s.Link.Is(redisync.RoleUpstream)
+}
+
+// checkCoverage returns an error if cluster-require-full-coverage forbids the command now, and "" otherwise. As in
+// Redis, it applies only to commands that name keys or shard channels.
+func (s *Session) checkCoverage(info *command.Info, args [][]byte) reply.Error {
+	switch coverage := s.input.settings.Coverage; {
+	case !s.lacksCoverage() || len(info.Keys) == 0:
+		return ""
+	case info.Flags&command.PubSub != 0:
+		return coverage.Check(admission.UsesShardChannels)
+	case len(s.w.routing.KeysOf(info, args)) == 0:
+		return ""
+	case s.Server.env.FlagsOf(info, args)&command.Write != 0:
+		return coverage.Check(admission.WritesKeys)
+	default:
+		return coverage.Check(admission.ReadsKeys)
+	}
 }
 
 // checkMemory returns an OOM error if any of the command's keys is in a full shard or on a full node. For a command
@@ -116,7 +142,14 @@ func (s *Session) checkMemory(info *command.Info, args [][]byte) reply.Error {
 // returns an error if the command must not run.
 func (s *Session) scriptCheck() func(command.Flag) reply.Error {
 	l, oom, readOnly, stale := s.input.settings, s.current.scriptOOM, s.writesForbidden(), s.upstreamDown()
+	lacksCoverage := s.lacksCoverage()
 	return func(flags command.Flag) reply.Error {
+		if lacksCoverage && flags&command.Write != 0 { // A script can use keys that it has not declared.
+			return l.Coverage.Check(admission.WritesKeys)
+		}
+		if lacksCoverage && flags&command.ReadOnly != 0 && !l.Coverage.AllowReads {
+			return l.Coverage.Check(admission.ReadsKeys)
+		}
 		if stale && flags&command.Stale == 0 {
 			return errStaleScript
 		}

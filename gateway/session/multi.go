@@ -251,7 +251,9 @@ func (s *Session) checkQueueRestrictions(q *multiQueue) reply.Error {
 				return reason
 			}
 		}
-		if reason := cmp.Or(s.checkImport(c.Cmd, c.Args), s.Server.Admission.CheckWritable(l, flags)); reason != "" {
+		reason := cmp.Or(
+			s.checkImport(c.Cmd, c.Args), s.checkCoverage(c.Cmd, c.Args), s.Server.Admission.CheckWritable(l, flags))
+		if reason != "" {
 			return reason
 		}
 	}

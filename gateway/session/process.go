@@ -264,9 +264,10 @@ func (s *Session) reject(info *command.Info, err reply.Error) {
 			s.tx.unwatch()
 			err = errExecAbort(err)
 		}
-		// Redis allows WATCH while loading, so a client may ignore this error. Make its EXEC fail rather than run
-		// without the watch.
-		if info.Spec == &watchSpec && s.tx.queue == nil && strings.HasPrefix(string(err), "LOADING") {
+		// A client may ignore the error of a WATCH, which Redis allows while loading. Make its EXEC fail rather than
+		// run without the watch.
+		if info.Spec == &watchSpec && s.tx.queue == nil &&
+			(strings.HasPrefix(string(err), "LOADING") || strings.HasPrefix(string(err), "CLUSTERDOWN")) {
 			s.tx.watchError = err
 		}
 	}

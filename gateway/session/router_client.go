@@ -24,7 +24,7 @@ func (c *routerClient) Tracks() bool { return c.Tracking != nil }
 // MayDelegate excludes sessions with restrictions that another node could not enforce on a script.
 func (c *routerClient) MayDelegate() bool {
 	s := (*Session)(c)
-	return !s.writesForbidden() && !s.upstreamDown() && s.input.settings.FullShards == nil
+	return !s.writesForbidden() && !s.upstreamDown() && s.input.settings.FullShards == nil && !s.lacksCoverage()
 }
 
 func (c *routerClient) StrictOrder() bool { return c.input.settings.StrictOrder }
