@@ -175,14 +175,16 @@ func TestEveryDirective(t *testing.T) {
 func TestInvalidConfigPreventsStartup(t *testing.T) {
 	t.Parallel()
 	for line, wantText := range map[string]string{
-		"loadmodule x.so":            "does not support Redis modules",
-		`rename-command FLUSHALL ""`: "-flushall",
-		"requirepas secret":          "did you mean requirepass?",
-		"requirepass a # b":          "expected one value",
-		"databases 32":               "between 1 and 16",
-		"maxmemory much":             "such as 2gb",
-		"requirepass-file /dev/null": "is empty",
-		"logfile /dev/null/log":      "not a directory",
+		"loadmodule x.so":             "does not support Redis modules",
+		`rename-command FLUSHALL ""`:  "-flushall",
+		"hide-user-data-from-log yes": "unsafe to ignore",
+		"slave-priority 0":            "unsafe to ignore",
+		"requirepas secret":           "did you mean requirepass?",
+		"requirepass a # b":           "expected one value",
+		"databases 32":                "between 1 and 16",
+		"maxmemory much":              "such as 2gb",
+		"requirepass-file /dev/null":  "is empty",
+		"logfile /dev/null/log":       "not a directory",
 	} {
 		expectStartupError(t, nil, []string{writeFile(t, t.TempDir(), "a.conf", "port 0\n"+line)}, "a.conf:2", wantText)
 	}

@@ -48,6 +48,28 @@ func (c *cluster) beginShutdown(m *machine) {
 	close(m.process.terminate)
 }
 
+// terminateSafelyWithoutQuorum sends SIGTERM to an isolated node that has the only copy of its keys. With the shutdown
+// option safe, the node must keep running.
+func terminateSafelyWithoutQuorum(c *cluster) {
+	c.insist(c.running()[0], "CONFIG", "SET", "shutdown-on-sigterm", "safe")
+	l, ok := c.balancedLayout()
+	if !ok {
+		return
+	}
+	c.writeProbes(l)
+	stopping := l.machines[l.status.Shards[0].Primary]
+	for _, m := range c.machines {
+		if m != stopping {
+			c.net.Cut(stopping.host, m.host)
+			c.net.Cut(m.host, stopping.host)
+		}
+	}
+	c.beginShutdown(stopping)
+	time.Sleep(30 * time.Second) // The handoff times out before.
+	c.repairLinks()
+	c.expectProbes(l)
+}
+
 // loseQuorumDuringShutdown kills most nodes while one is switching its shards over, so that the catalog cannot decide
 // the switchover. The node must exit nevertheless.
 func loseQuorumDuringShutdown(c *cluster) {

@@ -485,6 +485,10 @@ var Scenarios = []*Scenario{
 		Name: "full-coverage", Nodes: []int{5}, ReplicationFactor: 2, Sync: "everysec",
 		faults: []fault{loseFullCoverage}, clients: 4, faultCount: 1,
 	},
+	{
+		Name: "safe-shutdown", Nodes: []int{3}, ReplicationFactor: 1, faults: []fault{terminateSafelyWithoutQuorum},
+		workloads: onlyPipelines, clients: 2, faultCount: 1,
+	},
 	{Name: "partitions-in-turn", Nodes: []int{3}, ReplicationFactor: 1, faults: []fault{isolateInTurn}},
 	// A coordinator crashes while its participants are prepared.
 	{Name: "coordinator-crashes", Nodes: []int{3}, ReplicationFactor: 2, faults: []fault{crashWithVotesInFlight}},

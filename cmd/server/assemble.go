@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"slices"
+	"strings"
 
 	"github.com/troupedb/troupe/coordinator"
 	"github.com/troupedb/troupe/coordinator/lifecycle"
@@ -66,6 +67,7 @@ func (n *Node) storageOptions(cfg *Config) lifecycle.StorageOptions {
 	opts := lifecycle.StorageOptions{
 		NoLog: cfg.Dump.NoLog, AwaitRecoveryPoint: n.awaitRecoveryPoint, CommitDelay: cfg.Test.CommitDelay,
 		Disk: cfg.Disk, Clock: cfg.Clock, Logger: n.log,
+		KeepTornWrite: strings.EqualFold(cfg.Settings["aof-load-truncated"], "no"),
 	}
 	if c := cfg.Cluster; c != nil {
 		opts.Clustered, opts.Dir, opts.Witness = true, c.Dir, c.Witness

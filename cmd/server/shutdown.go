@@ -24,8 +24,8 @@ func (n *Node) ShutdownOnSignal(setting string) {
 		return slices.Contains(strings.Fields(n.Settings.Value(setting)), option)
 	}
 	n.shutdown.Begin(lifecycle.ShutdownOptions{
-		Now: hasOption("now"), Save: hasOption("save"), NoSave: hasOption("nosave"), Force: true,
-		IgnoreSaveError: hasOption("force"),
+		Now: hasOption("now"), Save: hasOption("save"), NoSave: hasOption("nosave"),
+		Force: !hasOption("safe") || hasOption("force"), IgnoreSaveError: hasOption("force"),
 	}, nil)
 }
 

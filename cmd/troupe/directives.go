@@ -74,9 +74,9 @@ var foreignDirectives = []struct {
 var foreignValues = map[string]map[string]string{
 	"log-format":         {"legacy": "text", "logfmt": "text"},
 	"repl-diskless-load": {"flush-before-load": "disabled"},
-	// A node always hands off its shards before it stops, which is what these two options request in Valkey.
-	"shutdown-on-sigint":  {"safe": "default", "failover": "default"},
-	"shutdown-on-sigterm": {"safe": "default", "failover": "default"},
+	// A node always hands off its shards before it stops, which is what this option requests in Valkey.
+	"shutdown-on-sigint":  {"failover": "default"},
+	"shutdown-on-sigterm": {"failover": "default"},
 }
 
 // closestArgs returns a directive's arguments, with each foreign value replaced by the closest supported value.

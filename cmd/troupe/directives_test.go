@@ -57,7 +57,7 @@ func TestBootstrapOptions(t *testing.T) {
 
 func TestForeignValuesAreReplacedAndReported(t *testing.T) {
 	t.Chdir(t.TempDir())
-	const text = "log-format logfmt\nshutdown-on-sigterm safe nosave\n"
+	const text = "log-format logfmt\nshutdown-on-sigterm failover nosave\n"
 	if err := os.WriteFile("server.conf", []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}

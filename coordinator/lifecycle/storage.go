@@ -29,6 +29,7 @@ type Storage struct {
 	disk          vfs.Disk
 	dir           string // "" if there is no journal
 	repairCommand string
+	keepTornWrite bool
 	bootID        string // see persist.Options; "" unless the node is a cluster member
 	clock         *clock.Clock
 	logger        *slog.Logger
@@ -62,6 +63,8 @@ type StorageOptions struct {
 	Dir       string   // the node's --dir, or "" if it has none
 	NoLog     bool     // do not write the log to Dir
 	Witness   bool
+	// KeepTornWrite is set by aof-load-truncated no; see persist.Options.
+	KeepTornWrite bool
 	// RepairCommand is the command to suggest if the data in Dir is corrupt.
 	RepairCommand string
 	// AwaitRecoveryPoint is called before a checkpoint deletes log segments; see recovery.Node.AwaitNewPoint.
@@ -90,7 +93,7 @@ const (
 func NewStorage(o StorageOptions) (*Storage, error) {
 	s := &Storage{
 		disk: o.Disk, clock: o.Clock, logger: o.Logger, repairCommand: o.RepairCommand,
-		awaitPoint: o.AwaitRecoveryPoint,
+		awaitPoint: o.AwaitRecoveryPoint, keepTornWrite: o.KeepTornWrite,
 	}
 	if o.Clustered {
 		s.bootID = o.Clock.BootID()
@@ -167,8 +170,8 @@ func (s *Storage) Restore(progress func(string), onDiskFull func(bool)) error {
 	s.options = persist.Options{
 		Log: s.log, Makers: shard.Makers(), Logger: s.logger, Full: onDiskFull,
 		AwaitRecoveryPoint: s.awaitPoint,
-		BootID:             s.bootID,
-		Progress:           func(done int64) { progress(fmt.Sprintf("loading data from disk: %d MB", done>>20)) },
+		BootID:             s.bootID, KeepTornWrite: s.keepTornWrite,
+		Progress: func(done int64) { progress(fmt.Sprintf("loading data from disk: %d MB", done>>20)) },
 	}
 	return s.load(nil)
 }
@@ -190,6 +193,9 @@ func (s *Storage) load(limits map[topology.IncarnationID]uint64) error {
 		return fmt.Errorf("load data from %s: %w.\n%s\nOnly if there is no replica, run `%s`, which keeps the "+
 			"readable data and discards the acknowledged writes in the rest",
 			filepath.Join(s.dir, dataDir), err, UseReplicaAdvice, s.repairCommand)
+	case errors.Is(err, persist.ErrTornWrite):
+		return fmt.Errorf("load data from %s: %w, and aof-load-truncated is no. That part was never synced. To drop "+
+			"it, start the node with --aof-load-truncated yes", filepath.Join(s.dir, dataDir), err)
 	case err != nil:
 		return fmt.Errorf("load data from %s: %w", filepath.Join(s.dir, dataDir), err)
 	}

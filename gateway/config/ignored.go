@@ -3,7 +3,8 @@ package config
 import "slices"
 
 // ignoredParameters lists the Redis parameters that do not apply to Troupe. CONFIG GET returns them, CONFIG SET rejects
-// changes and gives the reason, and a node that is started with one reports that it has no effect.
+// changes and gives the reason, and a node that is started with one reports that it has no effect. An unsafeValue
+// prevents the start.
 var ignoredParameters = slices.Concat(
 	unsupported("Troupe does not change its process title or show a logo", []parameter{
 		{name: "always-show-logo", kind: boolean{}, defaultValue: "no", immutable: true},
@@ -57,7 +58,7 @@ var ignoredParameters = slices.Concat(
 		{name: "hz", kind: anyInt, defaultValue: "10"},
 	}),
 	unsupported("Troupe's on-disk log does not use the AOF format", []parameter{
-		{name: "aof-timestamp-enabled", kind: boolean{}, defaultValue: "no"},
+		{name: "aof-timestamp-enabled", kind: boolean{}, defaultValue: "no", unsafeValue: "yes"},
 		{name: "aof-load-corrupt-tail-max-size", kind: anyLong, defaultValue: "0"},
 		{name: "aof-disable-auto-gc", kind: boolean{}, defaultValue: "no"},
 	}),
@@ -77,7 +78,6 @@ var ignoredParameters = slices.Concat(
 		{name: "tcp-backlog", kind: anyInt, defaultValue: "511", immutable: true},
 	}),
 	unsupported("replication between nodes is automatic: see replication-factor", []parameter{
-		{name: "rdb-del-sync-files", kind: boolean{}, defaultValue: "no"},
 		{name: "repl-disable-tcp-nodelay", kind: boolean{}, defaultValue: "no"},
 		{name: "repl-diskless-load", kind: enum{"disabled", "on-empty-db", "swapdb", "flushdb"},
 			defaultValue: "disabled"},
@@ -87,7 +87,14 @@ var ignoredParameters = slices.Concat(
 		{name: "replica-ignore-disk-write-errors", kind: boolean{}, defaultValue: "no"},
 		{name: "replica-full-sync-buffer-limit", kind: anyBytes, defaultValue: "0"},
 		{name: "replica-announced", kind: boolean{}, defaultValue: "yes"},
-		{name: "replica-priority", alias: "slave-priority", kind: anyInt, defaultValue: "100"},
+	}),
+	unsupported("any in-sync replica can be promoted", []parameter{
+		{name: "replica-priority", alias: "slave-priority", kind: anyInt, defaultValue: "100", unsafeValue: "0"},
+	}),
+	unsupported("the files for full syncs are always deleted", []parameter{
+		{name: "rdb-del-sync-files", kind: boolean{}, defaultValue: "no"},
+	}),
+	unsupported("an import always stops when a replicated command fails", []parameter{
 		{name: "propagation-error-behavior", kind: enum{"ignore", "panic", "panic-on-replicas"},
 			defaultValue: "ignore"},
 	}),
@@ -113,7 +120,7 @@ var ignoredParameters = slices.Concat(
 		{name: "locale-collate", kind: plainText{}},
 	}),
 	unsupported("the log may always contain key and user names", []parameter{
-		{name: "hide-user-data-from-log", kind: boolean{}, defaultValue: "no"},
+		{name: "hide-user-data-from-log", kind: boolean{}, defaultValue: "no", unsafeValue: "yes"},
 	}),
 	unsupported("INFO keysizes counts elements and string lengths, but not memory", []parameter{
 		{name: "key-memory-histograms", kind: boolean{}, defaultValue: "no"},
@@ -131,7 +138,8 @@ var ignoredParameters = slices.Concat(
 	}),
 	unsupported("a replica is always promoted when its primary fails; see failover-timeout", []parameter{
 		{name: "cluster-node-timeout", kind: anyLong, defaultValue: "15000"},
-		{name: "cluster-replica-no-failover", alias: "cluster-slave-no-failover", kind: boolean{}, defaultValue: "no"},
+		{name: "cluster-replica-no-failover", alias: "cluster-slave-no-failover", kind: boolean{}, defaultValue: "no",
+			unsafeValue: "yes"},
 		{name: "cluster-replica-validity-factor", alias: "cluster-slave-validity-factor", kind: anyInt,
 			defaultValue: "10"},
 		{name: "cluster-migration-barrier", kind: anyInt, defaultValue: "1"},

@@ -138,20 +138,21 @@ func (k hostName) parse(_ value, text string) (value, string) {
 	return value{text: text}, ""
 }
 
-// shutdownFlags is the kind for a list of SHUTDOWN options, or "default".
+// shutdownFlags is the kind for a list of SHUTDOWN options, or "default". It also accepts Valkey's option "safe",
+// which its error leaves out, because that is Redis's.
 type shutdownFlags struct{}
 
 func (shutdownFlags) parse(_ value, text string) (value, string) {
 	known, given := enum{"default", "save", "nosave", "now", "force"}, strings.Split(strings.ToLower(text), " ")
 	for _, word := range given {
-		if _, reason := known.parse(value{}, word); reason != "" {
+		if _, reason := known.parse(value{}, word); reason != "" && word != "safe" {
 			return value{}, reason
 		}
 	}
 	if slices.Contains(given, "save") && slices.Contains(given, "nosave") {
 		return value{}, "shutdown options SAVE and NOSAVE can't be used simultaneously"
 	}
-	options := slices.DeleteFunc(known[1:], func(word string) bool { return !slices.Contains(given, word) })
+	options := slices.DeleteFunc(append(known[1:], "safe"), func(word string) bool { return !slices.Contains(given, word) })
 	return value{text: cmp.Or(strings.Join(options, " "), "default")}, ""
 }
 

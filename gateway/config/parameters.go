@@ -25,6 +25,9 @@ type parameter struct {
 	// noEffectReason, if not empty, explains why the parameter has no effect. Unless fixedReason is also set, any value
 	// is still accepted, because it would have no effect on a comparable Redis server either.
 	noEffectReason string
+	// unsafeValue, if not empty, is a value that promises a protection which Troupe does not give. A node refuses to
+	// start with it, instead of reporting noEffectReason.
+	unsafeValue string
 	// internal parameters cannot be read or set by clients.
 	internal bool
 	// hidden parameters are returned by CONFIG GET only when they are requested by exact name.
@@ -181,9 +184,11 @@ var parameters = slices.Concat([]parameter{
 		"local5", "local6", "local7"}, defaultValue: "local0", immutable: true,
 		doc: "The facility of the node's syslog messages: user, or local0 to local7."},
 	{name: "shutdown-on-sigint", kind: shutdownFlags{}, defaultValue: "default",
-		doc: "The SHUTDOWN options, such as nosave, with which a node stops on SIGINT."},
+		doc: "The SHUTDOWN options, such as nosave, with which a node stops on SIGINT; with safe, it keeps running " +
+			"if it cannot hand off its keys."},
 	{name: "shutdown-on-sigterm", kind: shutdownFlags{}, defaultValue: "default",
-		doc: "The SHUTDOWN options, such as nosave, with which a node stops on SIGTERM."},
+		doc: "The SHUTDOWN options, such as nosave, with which a node stops on SIGTERM; with safe, it keeps running " +
+			"if it cannot hand off its keys."},
 	{name: "tracking-table-max-keys", kind: anyLong, defaultValue: "1000000",
 		doc: "The number of keys tracked for client-side caching, beyond which some are invalidated early; 0 means " +
 			"no limit."},
@@ -317,7 +322,9 @@ var parameters = slices.Concat([]parameter{
 	{name: "auto-aof-rewrite-min-size", kind: anyBytes, defaultValue: "67108864",
 		doc: "The size of the log in bytes below which a node does not write checkpoints automatically."},
 	{name: "aof-use-rdb-preamble", kind: boolean{}, defaultValue: "yes", noEffectReason: reasonRedisFiles},
-	{name: "aof-load-truncated", kind: boolean{}, defaultValue: "yes", noEffectReason: reasonRedisFiles},
+	{name: "aof-load-truncated", kind: boolean{}, defaultValue: "yes",
+		doc: "Whether a starting node may drop an incomplete write at the end of its log, and an import one at the " +
+			"end of an AOF."},
 	{name: "aof-rewrite-incremental-fsync", kind: boolean{}, defaultValue: "yes", noEffectReason: reasonRedisFiles},
 	{name: "rdb-save-incremental-fsync", kind: boolean{}, defaultValue: "yes", noEffectReason: reasonRedisFiles},
 	{name: "rdbcompression", kind: boolean{}, defaultValue: "yes",

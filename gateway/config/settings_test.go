@@ -148,7 +148,7 @@ func TestCurrentValueIsAlwaysAccepted(t *testing.T) {
 var readOnDemand = map[string]bool{"replication-factor": true, "replace-after": true, "alert-webhook": true,
 	"alert-silence": true, "rebalance-min-ops": true, "auto-split": true, "auto-split-size": true,
 	"stall-timeout": true, "failover-timeout": true,
-	"rdbcompression":     true,
+	"rdbcompression": true, "aof-load-truncated": true,
 	"shutdown-on-sigint": true, "shutdown-on-sigterm": true, "cluster-preferred-endpoint-type": true,
 	"sentinel-master-name":              true,
 	"latency-tracking-info-percentiles": true, "tls-client-cert-file": true, "tls-client-key-file": true,

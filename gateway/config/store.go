@@ -45,7 +45,7 @@ func New(initial map[string]string, clientCapacity func(n int64) int64) (*Store,
 		if !ok {
 			text = p.defaultValue
 		}
-		v, reason := p.kind.parse(value{text: p.defaultValue}, text)
+		v, reason := p.parseAtStart(text)
 		if reason != "" {
 			return nil, &StartError{p.name, text, reason}
 		}
@@ -96,10 +96,19 @@ func Describe() map[string]Metadata {
 func Validate(name, text string) (reason string) {
 	for i := range parameters {
 		if parameters[i].name == name {
-			_, reason = parameters[i].kind.parse(value{}, text)
+			_, reason = parameters[i].parseAtStart(text)
 		}
 	}
 	return reason
+}
+
+// parseAtStart parses a value that is given at startup. It returns the reason if the value is invalid or unsafe.
+func (p *parameter) parseAtStart(text string) (v value, reason string) {
+	v, reason = p.kind.parse(value{text: p.defaultValue}, text)
+	if reason == "" && p.unsafeValue != "" && v.text == p.unsafeValue {
+		reason = p.unsafeValue + " is not supported, and would be unsafe to ignore: " + p.noEffectReason
+	}
+	return v, reason
 }
 
 // StartError reports an invalid value given at startup.

@@ -1,6 +1,7 @@
 package persist_test
 
 import (
+	"errors"
 	"log/slog"
 	"path/filepath"
 	"slices"
@@ -118,4 +119,23 @@ func TestSyncsFirstWithoutConditionFile(t *testing.T) {
 	if store.Admit(); !store.Stored(unsynced, func() {}) {
 		t.Error("a write waits for a sync although the file exists")
 	}
+}
+
+// TestKeepTornWrite verifies that Open can refuse a journal with a torn write, and leaves that journal as it is.
+func TestKeepTornWrite(t *testing.T) {
+	fs := vfs.NewMemory()
+	if err := openInBoot(t, fs, "boot").Close(); err != nil {
+		t.Fatal(err)
+	}
+	const segment = "0000000000000000.log"
+	intact, _ := fs.ReadFile(segment)
+	fs.SetFile(segment, append(intact, "torn"...))
+	for range 2 {
+		o := (&node{}).options(fs)
+		o.KeepTornWrite = true
+		if _, _, err := persist.Open(o); !errors.Is(err, persist.ErrTornWrite) {
+			t.Fatalf("got %v, want ErrTornWrite", err)
+		}
+	}
+	_ = openInBoot(t, fs, "boot").Close()
 }

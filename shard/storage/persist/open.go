@@ -24,6 +24,9 @@ type Restored struct {
 	TruncatedBytes int64 // size of the torn write that was removed
 }
 
+// ErrTornWrite is the error of Open for a journal that it would truncate, were Options.KeepTornWrite not set.
+var ErrTornWrite = errors.New("the journal ends with an incomplete write")
+
 // Close frees the restored data.
 func (r *Restored) Close() {
 	r.State.Close()
@@ -423,6 +426,9 @@ func (l *loader) truncateTail(i int) error {
 	}
 	if err := l.bounds.check(l.segments[:i+1], l.end); err != nil {
 		return err
+	}
+	if l.opts.KeepTornWrite && l.truncated > 0 {
+		return fmt.Errorf("%w: %d bytes from %s on", ErrTornWrite, l.truncated, l.segments[i].name())
 	}
 	for _, seg := range slices.Backward(l.segments[i+1:]) {
 		if err := l.opts.FS.Remove(seg.name()); err != nil {

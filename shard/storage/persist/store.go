@@ -65,6 +65,8 @@ type Options struct {
 	// Limits makes Open roll logs back permanently, each to the given position, which must be the end of a record.
 	// New records of the node's own log still get positions after those that were discarded.
 	Limits map[topology.IncarnationID]uint64
+	// KeepTornWrite makes Open fail with ErrTornWrite instead of truncating the journal.
+	KeepTornWrite bool
 	// SegmentSize is the size in bytes at which the journal starts a new segment. Zero means segmentBytes.
 	SegmentSize int64
 }
