@@ -284,8 +284,8 @@ var Scenarios = []*Scenario{
 		faults: []fault{crashAllAndRebootOne}, clients: 6, faultCount: 1,
 	},
 	{
-		Name: "empty-node-returns-first", Nodes: []int{4, 5}, ReplicationFactor: 2, Sync: "everysec", oneEphemeral: true,
-		faults: []fault{restartEmptyNodeFirst}, workloads: onlyPipelines, clients: 2, faultCount: 1,
+		Name: "empty-node-returns-first", Nodes: []int{4, 5}, ReplicationFactor: 2, Sync: "everysec",
+		oneEphemeral: true, faults: []fault{restartEmptyNodeFirst}, workloads: onlyPipelines, clients: 2, faultCount: 1,
 	},
 	{
 		Name: "replica-never-returns", Nodes: []int{2}, Witnesses: 1, ReplicationFactor: 2, Sync: "always",

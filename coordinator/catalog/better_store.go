@@ -12,8 +12,8 @@ import (
 // promoted or has left the set; see candidateBeforeJoin.
 //
 // Invariant: no store replaces a better in-sync replica that has all its shards, unless the store has only lost its
-// tail and has waited for RestoredReplicaDelay, or an operator has resumed it. No two nodes wait for each other, because
-// a node does not wait for a replica that is itself waiting with a store that is no better.
+// tail and has waited for RestoredReplicaDelay, or an operator has resumed it. No two nodes wait for each other,
+// because a node does not wait for a replica that is itself waiting with a store that is no better.
 
 // awaitedReplicas returns the replicas that must return before m's next incarnation can join with the entry e.
 func (s *State) awaitedReplicas(m *Member, e *troupev1.CatalogJoin) []*Member {
@@ -61,7 +61,8 @@ func (w *WaitingJoins) awaitBetterStore(s *State, node *waitingNode, now int64) 
 	var awaited []*Member
 	for _, replica := range replicas {
 		other := w.joinOf(replica)
-		if givesUp || other != nil && (!replica.bringsReplicaOf(m, other) || replica.StoreCondition(other) >= condition) {
+		noBetter := other != nil && (!replica.bringsReplicaOf(m, other) || replica.StoreCondition(other) >= condition)
+		if givesUp || noBetter {
 			join.SkippedReplicas = append(join.SkippedReplicas, uint32(replica.Number))
 		} else {
 			awaited = append(awaited, replica)

@@ -6,7 +6,8 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 )
 
-// withAllDown returns a catalog without a recovery point in which a has all shards, b is its replica, and both are down.
+// withAllDown returns a catalog without a recovery point in which a has all shards, b is its replica, and all members
+// are down.
 func withAllDown(t *testing.T) (*State, func(*Entry) Result, *silentLeader) {
 	s, apply := withRecoveryPoint(t, "")
 	s.voidRecoveryPoint()

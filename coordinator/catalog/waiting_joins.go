@@ -167,7 +167,7 @@ func (w *WaitingJoins) isIntact(m *Member) bool {
 	return m.StoreCondition(w.joinOf(m)) == topology.StoreIntact
 }
 
-// hold returns a wait if the node's join is held. It also returns the entry that rolls the cluster back, if that is due.
+// hold returns a wait if the node's join is held. It also returns the entry for a rollback, if one is due.
 func (w *WaitingJoins) hold(s *State, node *waitingNode, v View) (rollback *Entry, wait *JoinWait) {
 	point := s.LastRecoveryPoint()
 	// undecided are the members whose last incarnations may still be running.

@@ -28,7 +28,7 @@ func newSilentLeader(t *testing.T, s *State) *silentLeader {
 	}}
 }
 
-// expect screens a join. want is "pass", "rollback", or the reason of the wait and the first letters of the awaited IDs.
+// expect screens a join. want is "pass", "rollback", or the reason of the wait and the awaited members.
 func (l *silentLeader) expect(join *Entry, want string) {
 	l.t.Helper()
 	got := "pass"

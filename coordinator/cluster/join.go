@@ -106,7 +106,8 @@ func (j *joiner) register(ctx context.Context, bootstrap bool) error {
 			j.progress(status)
 			if step.Detail != nil && step.Detail.Elapsed >= waitLogDelay && status != logged {
 				logged = status
-				j.opts.Logger.Warn("waiting to join the cluster", "reason", step.Detail.Reason.String(), "detail", status)
+				j.opts.Logger.Warn("waiting to join the cluster", "reason", step.Detail.Reason.String(),
+					"detail", status)
 			}
 			err = j.wait(ctx, changed, step.Until)
 		case join.RollBack:

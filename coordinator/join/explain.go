@@ -29,7 +29,8 @@ func Explain(w *catalog.JoinWait, flags string) string {
 	return fmt.Sprintf("A node has lost power and no data node is up, so %s waits up to %d s until the last processes "+
 		"of %s are known to have ended, which normally takes a few seconds. The cluster then rolls back by about two "+
 		"seconds, which keeps every transaction whole, unless every shard is back by then on a node that has not lost "+
-		"power. If one of those processes is still running, repair its network, which avoids the rollback.", w.Node, limit, awaited)
+		"power. If one of those processes is still running, repair its network, which avoids the rollback.",
+		w.Node, limit, awaited)
 }
 
 func explainReplicaWait(w *catalog.JoinWait, flags string) string {

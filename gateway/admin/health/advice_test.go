@@ -227,7 +227,8 @@ func TestAdviceFitsTheSituation(t *testing.T) {
 			st.Quorum, st.Waiting = false, []control.WaitStatus{
 				{Node: "a", Since: c.Now - 12_000, Until: c.Now + 48_000, Advice: "Start b."},
 			}
-		}, []string{"critical: a is waiting to join the cluster. Start b. It has waited 12 s, with 48 s left."}, "quorum"},
+		}, []string{"critical: a is waiting to join the cluster. Start b. It has waited 12 s, with 48 s left."},
+			"quorum"},
 		"a recovery would be refused": {func(_ *Cluster, st *control.ClusterStatus) {
 			st.Quorum, st.Missing = false, &control.MissingStatus{Nodes: []string{"c"}, Refusal: "no data node"}
 		}, []string{"not possible: no data node."}, "Recover without"},
