@@ -203,6 +203,14 @@ type Assignment struct {
 	// LostBefore is the epoch in which the shard last reopened after it may have lost committed records, or 0. The
 	// transaction decisions that it stored in earlier epochs can no longer be trusted; see package txn.
 	LostBefore uint64
+	// InSync is the shard's in-sync set: the members that hold every committed write, including the primary.
+	InSync MemberSet
+	// Inherited lists the replicas that stayed in InSync at a change of primary, and have not confirmed yet that they
+	// have applied the new primary's log to the shard. Until then they may hold it only in their table of copies.
+	Inherited MemberSet
+	// Stale lists the members that have left InSync but still have a copy, with the one that left last first. They lack
+	// acknowledged writes, so they are promoted only if the shard would otherwise restart empty.
+	Stale MemberSet
 	// UnderReplicated is set if the primary's replicas may lack the shard. That is the case from a promotion until the
 	// replicas have received it.
 	UnderReplicated bool
@@ -214,6 +222,18 @@ type Assignment struct {
 	// MoveReason is the placement.Reason for the current or most recent move. It is 0 if an operator requested the
 	// move.
 	MoveReason uint8
+}
+
+// IsConfirmedOn reports whether member n is in the in-sync set, and is known to hold the shard in its current epoch.
+func (a *Assignment) IsConfirmedOn(n MemberNumber) bool {
+	return a.InSync.Contains(n) && !a.Inherited.Contains(n)
+}
+
+// IsUnderReplicated reports whether the shard has yet to reach the replicas of its primary. That is the case if one of
+// them has not confirmed it, or if it has no replica after a promotion.
+func (a *Assignment) IsUnderReplicated(primary *Member) bool {
+	lacks := func(r Replica) bool { return r.Member != 0 && !a.IsConfirmedOn(r.Member) }
+	return slices.ContainsFunc(primary.InSync[:], lacks) || a.Origin.IsPromotion() && a.InSync.Len() <= 1
 }
 
 // ReplicatedOn reports whether replica holds the shard. The result is meaningful only if the primary's in-sync set
@@ -442,7 +462,7 @@ func SingleNode(slots *Slots) *Topology {
 	topo := &Topology{Slots: slots, Epoch: 1, Self: 1, Members: []Member{{Number: 1, IncarnationID: 1}},
 		Assignments: make([]Assignment, slots.Shards())}
 	for i := range topo.Assignments {
-		topo.Assignments[i] = Assignment{Primary: 1, Epoch: 1}
+		topo.Assignments[i] = Assignment{Primary: 1, Epoch: 1, InSync: MemberSet{1}}
 	}
 	return topo
 }

@@ -23,6 +23,7 @@ func (s *State) Apply(index uint64, data []byte) Result {
 	if r.Changed {
 		s.epoch++
 		s.pruneSurvivingReplicas()
+		s.pruneSets()
 	}
 	r.Request, r.Epoch = e.GetRequest(), s.epoch
 	return r
@@ -139,6 +140,7 @@ func (s *State) applyBootstrap(e *troupev1.CatalogBootstrap) Result {
 	s.slots, s.shards = slots, make([]shard, slots.Shards())
 	for i := range s.shards {
 		s.shards[i].Primary, s.shards[i].Epoch, s.shards[i].SinceEpoch = m.Number, 1, 1
+		s.shards[i].clearSet()
 	}
 	if r := s.applySettings(e.GetSettings()); r.Refused != Accepted {
 		*s = State{applied: s.applied}

@@ -32,7 +32,15 @@ func (s *State) check() error {
 	case max(s.settingsEpoch, s.scriptsEpoch, s.flushEpoch) > s.epoch:
 		return errors.New("settings or scripts epoch is ahead of the catalog epoch")
 	}
-	return errors.Join(s.checkMembers(), s.checkShards(), s.checkValues())
+	if err := errors.Join(s.checkMembers(), s.checkShards(), s.checkValues()); err != nil {
+		return err
+	}
+	for i := range s.shards {
+		if err := s.checkSets(i); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (s *State) checkMembers() error {

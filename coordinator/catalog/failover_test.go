@@ -97,7 +97,7 @@ func TestFailoverActions(t *testing.T) {
 // must be refused, because the candidate may have stopped by then.
 func TestFailoverToStoppedMemberIsRefused(t *testing.T) {
 	s, apply := bootstrapped(t, 2, "a", "b", "c")
-	s.shards[1].Primary = 2
+	s.shards[1].Primary, s.shards[1].InSync = 2, topology.MemberSet{2}
 	addReplicas(t, s, apply, "ab bc")
 	apply(NewGracefulRestart(s.ByID(id("b")), false, 1))
 	apply(NewDown(s.ByID(id("a")), 0, nil, 1))
@@ -219,7 +219,7 @@ func TestEarlyFailoverIsCheckedWhenApplied(t *testing.T) {
 		s, apply := bootstrapped(t, 2, "a", "b", "c")
 		a, b, c := s.ByID(id("a")), s.ByID(id("b")), s.ByID(id("c"))
 		addReplicas(t, s, apply, "ab")
-		s.shards[1].Primary = c.Number
+		s.shards[1].Primary, s.shards[1].InSync = c.Number, topology.MemberSet{c.Number}
 		e := s.EarlyFailover(a, b, View{})
 		switch change {
 		case "drop":

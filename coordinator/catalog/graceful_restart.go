@@ -109,6 +109,7 @@ func (s *State) applySwitchover(e *troupev1.CatalogSwitchover) Result {
 	for _, stored := range e.GetShards() {
 		sh := &s.shards[stored.GetShard()]
 		sh.SurvivingReplicas = holdersAfterSwitchover(sh, primary, target)
+		sh.inheritSet(target, copyHolders(sh, primary, target))
 		sh.Epoch++
 		sh.Primary, sh.PreferredPrimary = target.Number, 0
 		sh.endMove()
@@ -123,6 +124,18 @@ func (s *State) applySwitchover(e *troupev1.CatalogSwitchover) Result {
 	}
 	s.advanceLogVersions(primary.Number, target.Number)
 	return changed()
+}
+
+// copyHolders returns the members that have a copy of sh once primary has switched it over: its replicas, and primary
+// itself unless it is about to stop. It omits the replicas of a shard that is still under-replicated, because they may
+// not have caught up with its previous change of primary.
+func copyHolders(sh *shard, primary, target *Member) topology.MemberSet {
+	return sh.InSync.Filter(func(n topology.MemberNumber) bool {
+		if n == primary.Number {
+			return !primary.Restarting && target.keptRunning(primary)
+		}
+		return !sh.UnderReplicated && primary.InSyncReplicaOn(n) == target.InSyncReplicaOn(n)
+	})
 }
 
 // replaceAfterSeconds returns how long the cluster waits for a restarting member to return.

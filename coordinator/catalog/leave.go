@@ -65,6 +65,7 @@ func (s *State) remove(m *Member) {
 	s.clearPreferredPrimary(n)
 	s.dropPrevious(n)
 	s.dropReplicasOn(n)
+	s.forgetStale(n)
 	s.members = slices.DeleteFunc(s.members, func(o Member) bool { return o.Number == n })
 }
 
@@ -97,6 +98,7 @@ func (s *State) applyRemove(e *troupev1.CatalogRemove) Result {
 	for i := range s.shards {
 		if s.shards[i].Primary == m.Number {
 			s.shards[i].Primary = primaries[i]
+			s.shards[i].clearSet()
 			s.advanceLogVersions(primaries[i])
 			// The new primary's replicas do not have the shard yet.
 			s.shards[i].UnderReplicated = s.ByNumber(primaries[i]).hasReplicas()

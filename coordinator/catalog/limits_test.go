@@ -46,11 +46,15 @@ func TestLargestCatalogFits(t *testing.T) {
 			},
 		})
 	}
+	var set topology.MemberSet
+	for i := range set {
+		set[i] = topology.MemberNumber(MaxMembers - i)
+	}
 	for range MaxShards {
 		s.shards = append(s.shards, shard{keys: math.MaxInt64, Assignment: topology.Assignment{
 			Primary: MaxMembers, Epoch: math.MaxUint64, MoveTarget: MaxMembers, MoveID: math.MaxUint64,
 			LostAt: math.MaxInt64, LostKeys: math.MaxInt64, SinceEpoch: math.MaxUint64, SourceMoveID: math.MaxUint64,
-			UnderReplicated: true, LostBefore: math.MaxUint64,
+			UnderReplicated: true, LostBefore: math.MaxUint64, InSync: set, Inherited: set, Stale: set,
 			Origin: topology.Origin{
 				Kind: topology.OriginFailedOver, From: topology.MaxIncarnationID, Cut: math.MaxUint64,
 				Base: topology.Base{Log: topology.MaxIncarnationID, Position: math.MaxUint64},

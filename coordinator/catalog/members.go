@@ -219,6 +219,7 @@ func (s *State) discardMemoryState(n topology.MemberNumber, e *troupev1.CatalogJ
 		neverOpened := sameDisk && !present[i] && sh.justEmptied()
 		resumesPromotion := !present[i] && sh.startsFromCopy(i, e)
 		sh.Epoch++
+		sh.clearSet()
 		switch {
 		case present[i]:
 			sh.Origin, sh.UnderReplicated = topology.Origin{Kind: topology.OriginRetained}, false

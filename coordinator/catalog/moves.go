@@ -70,6 +70,7 @@ func (s *State) applyMoveCommit(e *troupev1.CatalogMoveCommit) Result {
 	sh.Origin, sh.SinceEpoch, sh.SourceMoveID = topology.Origin{Kind: topology.OriginMoved}, sh.Epoch, sh.MoveID
 	s.advanceLogVersions(sh.Primary, sh.MoveTarget)
 	sh.Primary = sh.MoveTarget
+	sh.startSet(s.ByNumber(sh.Primary))
 	sh.endMove()
 	return changed()
 }

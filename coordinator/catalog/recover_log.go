@@ -108,6 +108,13 @@ func (s *State) checkReports(e *troupev1.CatalogRecoverLog, failed, promoted *Me
 	return Accepted
 }
 
+// endsAtCut reports whether m ends its replica at the cut of e, because it has reported. That is never the case
+// if the cut is 0, because the nodes cannot tell that from a promotion of last resort, after which each of them would
+// keep a different part of the log.
+func endsAtCut(m *Member, e *troupev1.CatalogRecoverLog) bool {
+	return e.GetCut() != 0 && slices.Contains(e.GetReporters(), uint32(m.IncarnationID))
+}
+
 // applyRecoverLog promotes a replica to primary for all shards of a failed incarnation.
 func (s *State) applyRecoverLog(e *troupev1.CatalogRecoverLog) Result {
 	failed, promoted, refused := s.CheckRecoverLog(e)
@@ -141,6 +148,7 @@ func (s *State) applyRecoverLog(e *troupev1.CatalogRecoverLog) Result {
 		sh.Origin = topology.Origin{
 			Kind: topology.OriginFailedOver, From: failed.IncarnationID, Base: sh.Origin.Base, Cut: e.GetCut(),
 		}
+		holders := topology.MemberSet{}
 		switch {
 		case stale:
 			sh.Origin.Kind, sh.SurvivingReplicas = topology.OriginStaleReplica, incarnationSet{}
@@ -148,9 +156,13 @@ func (s *State) applyRecoverLog(e *troupev1.CatalogRecoverLog) Result {
 			loss.Kind, loss.Shards = topology.LossStaleReplica, loss.Shards+1
 		case sh.replicaHolds(failed, promoted):
 			sh.SurvivingReplicas = s.survivingReplicas(sh, failed, promoted, e)
+			holders = sh.InSync.Filter(func(n topology.MemberNumber) bool {
+				return endsAtCut(s.ByNumber(n), e) && promoted.keptRunning(s.ByNumber(n))
+			})
 		default:
 			sh.resetEmpty(&loss)
 		}
+		sh.inheritSet(promoted, holders)
 		// This applies to an emptied shard too, because the new primary's replicas do not have it yet.
 		sh.UnderReplicated = true
 	}

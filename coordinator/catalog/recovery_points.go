@@ -153,7 +153,7 @@ func (s *State) shardsForRollback() []shard {
 	for i, sh := range s.shards {
 		kept[i].Assignment = topology.Assignment{
 			Primary: sh.Primary, Epoch: sh.Epoch, SinceEpoch: sh.SinceEpoch, SourceMoveID: sh.SourceMoveID,
-			UnderReplicated: sh.UnderReplicated,
+			UnderReplicated: sh.UnderReplicated, InSync: sh.InSync, Inherited: sh.Inherited,
 		}
 		for k, replica := range s.ByNumber(sh.Primary).InSync {
 			if sh.ReplicatedOn(replica.IncarnationID) {
@@ -234,6 +234,7 @@ func (s *State) rollBackToRecoveryPoint() {
 	s.recordLoss(loss)
 	s.undoMoves(last)
 	s.undoFullSyncs(last)
+	s.pruneSets()
 	s.voidRecoveryPoint()
 }
 
@@ -257,6 +258,7 @@ func (s *State) undoMoves(point RecoveryPoint) {
 			sh.Primary, sh.SinceEpoch, sh.SourceMoveID = then.Primary, then.SinceEpoch, then.SourceMoveID
 			sh.Origin, sh.PreferredPrimary = topology.Origin{Kind: topology.OriginRetained}, 0
 			sh.endMove()
+			sh.clearSet()
 			sh.UnderReplicated, sh.SurvivingReplicas = then.UnderReplicated, incarnationSet{}
 		}
 	}
@@ -268,6 +270,7 @@ func (s *State) undoFullSyncs(point RecoveryPoint) {
 	for i, then := range s.pointShards {
 		if sh := &s.shards[i]; point.PositionOf(s.ByNumber(sh.Primary).IncarnationID).Position != 0 {
 			sh.UnderReplicated, sh.SurvivingReplicas = true, then.SurvivingReplicas
+			sh.inheritSet(s.ByNumber(sh.Primary), then.InSync.Without(then.Primary))
 		}
 	}
 	for i := range s.members {

@@ -107,7 +107,9 @@ func (s *State) applyReplicaAdd(e *troupev1.CatalogReplicaAdd) Result {
 		primary.HasRestoredReplica(&replica.Member):
 		return refuse(IneligibleTarget)
 	case primary.HasInSyncReplica(&replica.Member):
-		if !s.addSurvivingReplica(primary, replica.IncarnationID, s.currentShards(primary, e.GetShards())) {
+		present := s.currentShards(primary, e.GetShards())
+		confirmed := s.confirmShards(replica.Number, present)
+		if !s.addSurvivingReplica(primary, replica.IncarnationID, present) && !confirmed {
 			return unchanged()
 		}
 		return s.recordReplicaProgress()
@@ -129,7 +131,16 @@ func (s *State) applyReplicaAdd(e *troupev1.CatalogReplicaAdd) Result {
 	primary.LogVersion, primary.Stale = s.applied, withoutMember(primary.Stale, replica.Number)
 	s.releaseStale(primary)
 	s.addSurvivingReplica(primary, replica.IncarnationID, present)
+	s.confirmShards(replica.Number, present)
 	return s.recordReplicaProgress()
+}
+
+// confirmShards adds a replica to the sets of the given shards, and reports whether that changed anything.
+func (s *State) confirmShards(replica topology.MemberNumber, shards map[int]bool) (changed bool) {
+	for i := range shards { // Iteration order does not affect the result.
+		changed = s.shards[i].confirm(replica) || changed
+	}
+	return changed
 }
 
 // recordReplicaProgress advances replicatedEpoch and returns the result of an entry that has changed the state. Call it
@@ -177,6 +188,11 @@ func (s *State) applyReplicaDrop(e *troupev1.CatalogReplicaDrop) Result {
 			primary.Stale = keptStale
 		}
 		s.releaseStale(primary)
+		for _, sh := range s.shardsOf(primary) {
+			if sh.demote(replica.Number); !e.GetRetained() || replica.Incarnation == 0 {
+				sh.forget(replica.Number)
+			}
+		}
 	}
 	primary.LogVersion = s.applied
 	return changed()
@@ -226,6 +242,9 @@ func (s *State) applyMarkReplicated(e *troupev1.CatalogMarkReplicated) Result {
 	for i := range s.currentShards(primary, e.GetShards()) {
 		if s.shards[i].UnderReplicated {
 			s.shards[i].UnderReplicated, r = false, s.recordReplicaProgress()
+			for _, replica := range primary.InSync[:primary.inSyncCount()] {
+				s.shards[i].confirm(replica.Member)
+			}
 		}
 	}
 	return r

@@ -43,6 +43,7 @@ func (sh *shard) replicaHolds(primary, replica *Member) bool {
 // keepStoreInSync records that m has been failed over. It stays in the in-sync sets of other members until its next
 // join shows what its store holds, unless it has no disk or its disk is bad.
 func (s *State) keepStoreInSync(m *Member) {
+	s.forgetStale(m.Number)
 	if m.DiskID == 0 || m.BadDisk {
 		s.dropReplicasOn(m.Number)
 		return
@@ -72,6 +73,7 @@ func (s *State) bringsReplica(m *Member, e *troupev1.CatalogJoin) bool {
 // forgotten.
 func (s *State) classifyReplicas(m *Member, e *troupev1.CatalogJoin, next topology.IncarnationID) {
 	intact := m.StoreCondition(e) == topology.StoreIntact && !m.BadDisk
+	s.forgetStale(m.Number)
 	for i := range s.members {
 		primary := &s.members[i]
 		if primary.hasInSyncStore(m) {
@@ -83,6 +85,9 @@ func (s *State) classifyReplicas(m *Member, e *troupev1.CatalogJoin, next topolo
 		case !intact:
 			primary.dropReplicaOn(m.Number)
 			primary.addStale(topology.Replica{Member: m.Number, IncarnationID: next})
+			for _, sh := range s.shardsOf(primary) {
+				sh.demote(m.Number)
+			}
 		}
 	}
 }

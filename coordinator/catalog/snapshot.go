@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 
 	"github.com/troupedb/troupe/actors/topology"
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
@@ -166,6 +167,9 @@ func encodeShards(shards []shard) (e []*troupev1.CatalogShard) {
 			BaseLog:           uint32(sh.Origin.Base.Log),
 			BasePosition:      sh.Origin.Base.Position,
 			Cut:               sh.Origin.Cut,
+			InSync:            encodeMemberSet(sh.InSync),
+			Inherited:         encodeMemberSet(sh.Inherited),
+			Stale:             encodeMemberSet(sh.Stale),
 		})
 	}
 	return e
@@ -174,7 +178,8 @@ func encodeShards(shards []shard) (e []*troupev1.CatalogShard) {
 func decodeShards(e []*troupev1.CatalogShard) (shards []shard, err error) {
 	for _, v := range e {
 		surviving, ok := decodeIncarnationSet(v.GetSurvivingReplicas())
-		if !ok || v.GetPrimary() > MaxMembers || max(v.GetMoveTarget(), v.GetPreferredPrimary()) > MaxMembers ||
+		if !ok || !isMemberSet(v.GetInSync()) || !isMemberSet(v.GetInherited()) || !isMemberSet(v.GetStale()) ||
+			v.GetPrimary() > MaxMembers || max(v.GetMoveTarget(), v.GetPreferredPrimary()) > MaxMembers ||
 			max(v.GetPromotedFrom(), v.GetBaseLog()) > topology.MaxIncarnationID || v.GetOriginKind() > math.MaxUint8 {
 			return nil, errors.New("restore catalog: invalid shard")
 		}
@@ -185,6 +190,8 @@ func decodeShards(e []*troupev1.CatalogShard) (shards []shard, err error) {
 			UnderReplicated: v.GetUnderReplicated(), LostBefore: v.GetLostBefore(),
 			PreferredPrimary: topology.MemberNumber(v.GetPreferredPrimary()), SurvivingReplicas: surviving,
 			MoveReason: uint8(v.GetMoveReason()), SplitAt: int(v.GetSplitAt()),
+			InSync: decodeMemberSet(v.GetInSync()), Inherited: decodeMemberSet(v.GetInherited()),
+			Stale: decodeMemberSet(v.GetStale()),
 			Origin: topology.Origin{
 				Kind: topology.OriginKind(v.GetOriginKind()), From: topology.IncarnationID(v.GetPromotedFrom()),
 				Base: topology.Base{Log: topology.IncarnationID(v.GetBaseLog()), Position: v.GetBasePosition()},
@@ -193,6 +200,25 @@ func decodeShards(e []*troupev1.CatalogShard) (shards []shard, err error) {
 		}})
 	}
 	return shards, nil
+}
+
+func encodeMemberSet(set topology.MemberSet) (e []uint32) {
+	for _, n := range set.Members() {
+		e = append(e, uint32(n))
+	}
+	return e
+}
+
+// isMemberSet reports whether e is a valid result of encodeMemberSet.
+func isMemberSet(e []uint32) bool {
+	return slices.Equal(e, encodeMemberSet(decodeMemberSet(e))) && (len(e) == 0 || slices.Max(e) <= MaxMembers)
+}
+
+func decodeMemberSet(e []uint32) (set topology.MemberSet) {
+	for _, n := range e {
+		set = set.With(topology.MemberNumber(n))
+	}
+	return set
 }
 
 func encodeIncarnationSet(set incarnationSet) (e []uint32) {

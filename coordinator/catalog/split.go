@@ -96,6 +96,8 @@ func (s *State) commitSplit(i int) Result {
 		Primary: parent.MoveTarget, Epoch: parent.Epoch, SinceEpoch: parent.Epoch, SourceMoveID: parent.MoveID,
 		Origin: topology.Origin{Kind: topology.OriginMoved}, MoveReason: parent.MoveReason, LostAt: parent.LostAt,
 	}}
+	child.startSet(target)
+	parent.Stale = topology.MemberSet{}
 	parent.keys -= child.keys
 	parent.Origin = topology.Origin{Kind: topology.OriginRetained}
 	parent.endMove()

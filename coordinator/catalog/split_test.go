@@ -26,9 +26,10 @@ func TestSplitCommit(t *testing.T) {
 	apply(NewMoveCommit(0, move))
 	want := []topology.Assignment{
 		{Primary: 2, Epoch: 3, SinceEpoch: 2, SourceMoveID: before.Assignments[0].SourceMoveID,
-			Origin: topology.Origin{Kind: topology.OriginRetained}},
+			Origin: topology.Origin{Kind: topology.OriginRetained}, InSync: topology.MemberSet{2, 1}},
 		before.Assignments[1],
-		{Primary: 1, Epoch: 3, SinceEpoch: 3, SourceMoveID: move, Origin: topology.Origin{Kind: topology.OriginMoved}},
+		{Primary: 1, Epoch: 3, SinceEpoch: 3, SourceMoveID: move, Origin: topology.Origin{Kind: topology.OriginMoved},
+			InSync: topology.MemberSet{1, 2}},
 	}
 	if got := s.Topology("", 0, nil); !slices.Equal(got.Assignments, want) || before.Shards() != 2 ||
 		!slices.Equal(got.Firsts(), []uint32{0, 8192, 100}) {

@@ -101,7 +101,9 @@ func randomReplicationEntry(t *rapid.T, s *State, member *Member) *Entry {
 	case 0, 1, 2:
 		return NewReplicaAdd(&primary, other.incarnationRef(), present)
 	case 3:
-		return NewReplicaDrop(&primary, other.incarnationRef(), false)
+		drop := NewReplicaDrop(&primary, other.incarnationRef(), false)
+		drop.GetReplicaDrop().Retained = rapid.Bool().Draw(t, "retained")
+		return drop
 	case 4:
 		return NewMarkReplicated(&primary, present[:len(present)/2])
 	case 5:
@@ -278,7 +280,8 @@ func TestTopology(t *testing.T) {
 		Slots: slots, Epoch: 6, ClusterID: id("c"), ClusterName: "the cluster", Self: 2,
 		Members: []topology.Member{member(1, "a"), member(2, "b"), down},
 		Assignments: []topology.Assignment{
-			{Primary: 1, Epoch: 1, SinceEpoch: 1}, {Primary: 1, Epoch: 1, SinceEpoch: 1, MoveTarget: 2, MoveID: move},
+			{Primary: 1, Epoch: 1, SinceEpoch: 1, InSync: topology.MemberSet{1}},
+			{Primary: 1, Epoch: 1, SinceEpoch: 1, InSync: topology.MemberSet{1}, MoveTarget: 2, MoveID: move},
 		},
 		Leader: 1, Voters: []topology.MemberNumber{1, 3}, LastIncarnationID: 3,
 		ReplicationFactor: topology.DefaultReplicationFactor, ClusterVersion: ClusterVersion,
@@ -405,6 +408,10 @@ func TestRestoreRejectsInvalidState(t *testing.T) {
 		"origin without details": func(e *troupev1.CatalogSnapshot) {
 			e.Shards[1].OriginKind = uint32(topology.OriginSwitchedOver)
 		},
+		"set without a primary": func(e *troupev1.CatalogSnapshot) { e.Shards[0].InSync = nil },
+		"unlisted replica":      func(e *troupev1.CatalogSnapshot) { e.Shards[0].InSync = []uint32{1, 2} },
+		"unknown stale member":  func(e *troupev1.CatalogSnapshot) { e.Shards[0].Stale = []uint32{9} },
+		"repeated stale member": func(e *troupev1.CatalogSnapshot) { e.Shards[0].Stale = []uint32{2, 2} },
 		"zero epoch":            func(e *troupev1.CatalogSnapshot) { e.Shards[1].Epoch = 0 },
 		"move to the primary":   func(e *troupev1.CatalogSnapshot) { e.Shards[0].MoveTarget = 1 },
 		"move without an ID":    func(e *troupev1.CatalogSnapshot) { e.Shards[0].Move = 0 },

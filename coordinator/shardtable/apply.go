@@ -59,7 +59,7 @@ func (tb *Table) Apply(topo *topology.Topology, replicas Replicas) bool {
 	tb.closeShards(prev, topo, first, replicas)
 	promoted := promote(prev, topo, replicas)
 	for i, assigned := range topo.Assignments {
-		if h := tb.Get(i); assigned.Primary == topo.Self && (first || *prev.AssignmentOf(i) != assigned) {
+		if h := tb.Get(i); assigned.Primary == topo.Self && (first || !sameRole(*prev.AssignmentOf(i), assigned)) {
 			arrival := shardArrival{assigned, first, tb.preloaded, promoted[i]}
 			h.Reassign(func(t shard.Transition) { tb.openShard(h, t, arrival) })
 		}
@@ -75,6 +75,13 @@ func (tb *Table) Apply(topo *topology.Topology, replicas Replicas) bool {
 	return true
 }
 
+// sameRole reports whether two assignments differ at most in the members that hold the shard, which a shard need not
+// know.
+func sameRole(a, b topology.Assignment) bool {
+	a.InSync, a.Inherited, a.Stale = b.InSync, b.Inherited, b.Stale
+	return a == b
+}
+
 // closeShards closes the shards that have left this node between prev and topo. first is set if the node had no shards
 // in prev.
 func (tb *Table) closeShards(prev, topo *topology.Topology, first bool, replicas Replicas) {
@@ -83,7 +90,7 @@ func (tb *Table) closeShards(prev, topo *topology.Topology, first bool, replicas
 		// Topologies can be skipped, so the switchover's target may already have failed over, even back to this node.
 		switchedOver := replicas != nil && !first && prev.IsLocal(i) && assigned.SinceEpoch == before.Epoch+1 &&
 			assigned.Origin.Base.Log != 0 && assigned.Origin.Base.Log == topo.LocalIncarnation()
-		if !switchedOver && (assigned.Primary == topo.Self || !first && before == assigned) {
+		if !switchedOver && (assigned.Primary == topo.Self || !first && sameRole(before, assigned)) {
 			continue
 		}
 		primary := cmp.Or(assigned.Primary, notServed)

@@ -3595,8 +3595,12 @@ type CatalogShard struct {
 	// The reason for the shard's last move.
 	MoveReason uint32 `protobuf:"varint,50,opt,name=move_reason,json=moveReason,proto3" json:"move_reason,omitempty"`
 	// The log and the position at which the switchover that delivered the shard took place, or 0.
-	BaseLog       uint32 `protobuf:"varint,20,opt,name=base_log,json=baseLog,proto3" json:"base_log,omitempty"`
-	BasePosition  uint64 `protobuf:"varint,21,opt,name=base_position,json=basePosition,proto3" json:"base_position,omitempty"`
+	BaseLog      uint32 `protobuf:"varint,20,opt,name=base_log,json=baseLog,proto3" json:"base_log,omitempty"`
+	BasePosition uint64 `protobuf:"varint,21,opt,name=base_position,json=basePosition,proto3" json:"base_position,omitempty"`
+	// The member numbers of the in-sync set, of its inherited replicas, and of the stale members.
+	InSync        []uint32 `protobuf:"varint,22,rep,packed,name=in_sync,json=inSync,proto3" json:"in_sync,omitempty"`
+	Inherited     []uint32 `protobuf:"varint,23,rep,packed,name=inherited,proto3" json:"inherited,omitempty"`
+	Stale         []uint32 `protobuf:"varint,24,rep,packed,name=stale,proto3" json:"stale,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3769,6 +3773,27 @@ func (x *CatalogShard) GetBasePosition() uint64 {
 		return x.BasePosition
 	}
 	return 0
+}
+
+func (x *CatalogShard) GetInSync() []uint32 {
+	if x != nil {
+		return x.InSync
+	}
+	return nil
+}
+
+func (x *CatalogShard) GetInherited() []uint32 {
+	if x != nil {
+		return x.Inherited
+	}
+	return nil
+}
+
+func (x *CatalogShard) GetStale() []uint32 {
+	if x != nil {
+		return x.Stale
+	}
+	return nil
 }
 
 // CatalogSnapshot is the complete state of the catalog. Repeated fields have a deterministic order.
@@ -4624,7 +4649,7 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\btls_port\x18\x05 \x01(\rR\atlsPort\"O\n" +
 	"\x0eCatalogReplica\x12\x16\n" +
 	"\x06member\x18\x01 \x01(\rR\x06member\x12%\n" +
-	"\x0eincarnation_id\x18\x02 \x01(\rR\rincarnationId\"\xf0\x04\n" +
+	"\x0eincarnation_id\x18\x02 \x01(\rR\rincarnationId\"\xbd\x05\n" +
 	"\fCatalogShard\x12\x18\n" +
 	"\aprimary\x18\x01 \x01(\rR\aprimary\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x1f\n" +
@@ -4651,7 +4676,10 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\vmove_reason\x182 \x01(\rR\n" +
 	"moveReason\x12\x19\n" +
 	"\bbase_log\x18\x14 \x01(\rR\abaseLog\x12#\n" +
-	"\rbase_position\x18\x15 \x01(\x04R\fbasePosition\"\xa9\t\n" +
+	"\rbase_position\x18\x15 \x01(\x04R\fbasePosition\x12\x17\n" +
+	"\ain_sync\x18\x16 \x03(\rR\x06inSync\x12\x1c\n" +
+	"\tinherited\x18\x17 \x03(\rR\tinherited\x12\x14\n" +
+	"\x05stale\x18\x18 \x03(\rR\x05stale\"\xa9\t\n" +
 	"\x0fCatalogSnapshot\x12\x18\n" +
 	"\aapplied\x18\x01 \x01(\x04R\aapplied\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x12\n" +
