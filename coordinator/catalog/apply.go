@@ -22,7 +22,6 @@ func (s *State) Apply(index uint64, data []byte) Result {
 	r := s.dispatch(e)
 	if r.Changed {
 		s.epoch++
-		s.pruneSurvivingReplicas()
 		s.pruneSets()
 	}
 	r.Request, r.Epoch = e.GetRequest(), s.epoch

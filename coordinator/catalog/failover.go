@@ -35,7 +35,7 @@ func (v *View) responsive(m *Member) bool {
 //
 // If the best candidate is unresponsive but not down, the failover waits for it. A new leader may simply not have
 // received its heartbeat yet, and a lower-ranked candidate may lack shards, or share no replica with m. In the second
-// case, it would hold the only copy of the shards until a full sync (see survivingReplicas).
+// case, it would hold the only copy of the shards until a full sync (see inheritSet).
 func (v *View) promotionFilter(s *State, m *Member, considered func(*Member) bool) func(*Member) bool {
 	best := s.candidatePreferringRunning(m, considered)
 	return func(replica *Member) bool {

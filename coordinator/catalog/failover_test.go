@@ -58,7 +58,7 @@ func TestFailoverActions(t *testing.T) {
 			want:   "promote member 3 for member 1, incarnation ID 1",
 			change: func(s *State) { s.ByID(id("b")).Restarting = true }},
 		{name: "replica lacks a shard", replicas: "ab", down: "a", change: func(s *State) {
-			s.shards[1].UnderReplicated = true
+			s.shards[1].clearSet()
 		}},
 		{name: "member without shards may have prepared transactions", replicas: "bc", down: "b",
 			want: "promote member 3 for member 2, incarnation ID 2"},
@@ -152,7 +152,7 @@ func TestShouldFailOverPartitioned(t *testing.T) {
 		}
 	}
 	unresponsive = ""
-	s.shards[0].UnderReplicated = true
+	s.shards[0].clearSet()
 	if failsOver() {
 		t.Error("failover even though a shard would be lost")
 	}
@@ -171,21 +171,24 @@ func TestReplicationFactor(t *testing.T) {
 	}
 }
 
-// TestUnderReplicatedUntilMarked verifies that only the primary's NewMarkReplicated clears UnderReplicated, even when
-// every replica is a surviving replica. A surviving replica may hold the shard only as part of the failed node's data,
-// which it frees once the flag is cleared.
-func TestUnderReplicatedUntilMarked(t *testing.T) {
-	s, apply := bootstrapped(t, 1, "a", "b", "c", "d")
-	addReplicas(t, s, apply, "ab ac bc")
-	apply(NewRecoverLog(s.ByID(id("a")), s.ByID(id("b")), true, nil, 1))
-	addReplicas(t, s, apply, "bd")
-	if a := s.Assignment(0); !a.UnderReplicated || !a.ReplicatedOn(s.ByID(id("c")).IncarnationID) ||
-		!a.ReplicatedOn(s.ByID(id("d")).IncarnationID) {
-		t.Fatalf("c and d should be surviving replicas: %+v", a)
-	}
-	apply(NewMarkReplicated(s.ByID(id("b")), []topology.StoredShard{{Shard: 0, Epoch: s.Assignment(0).Epoch}}))
-	if a := s.Assignment(0); a.UnderReplicated || a.SurvivingReplicas != (incarnationSet{}) {
-		t.Errorf("the shard should be fully replicated: %+v", a)
+// TestInheritedReplicaMustConfirm verifies that a replica that stays in a set at a failover can be promoted at once,
+// but stays in it at a switchover only once it has applied the new primary's log.
+func TestInheritedReplicaMustConfirm(t *testing.T) {
+	for confirms, want := range map[string]topology.MemberSet{"bd": {4}, "bd bc": {4, 3}} {
+		s, apply := bootstrapped(t, 1, "a", "b", "c", "d")
+		addReplicas(t, s, apply, "ab ac bc dc")
+		b, c, d, sh := s.ByID(id("b")), s.ByID(id("c")), s.ByID(id("d")), &s.shards[0]
+		apply(NewRecoverLog(s.ByID(id("a")), b, true, nil, 1))
+		if promoted, complete := s.PromotionCandidate(b, nil); promoted != c || !complete || !s.isUnderReplicated(sh) {
+			t.Fatalf("after the failover: %+v", sh)
+		}
+		if addReplicas(t, s, apply, confirms); s.isUnderReplicated(sh) == want.Contains(c.Number) {
+			t.Errorf("after adding %s: %+v", confirms, sh)
+		}
+		apply(NewSwitchover(b, d.incarnationRef(), []topology.StoredShard{{Epoch: sh.Epoch}}, 100, false))
+		if sh.InSync != want {
+			t.Errorf("after adding %s and a switchover: %+v", confirms, sh)
+		}
 	}
 }
 

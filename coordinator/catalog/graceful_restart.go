@@ -108,12 +108,11 @@ func (s *State) applySwitchover(e *troupev1.CatalogSwitchover) Result {
 	}
 	for _, stored := range e.GetShards() {
 		sh := &s.shards[stored.GetShard()]
-		sh.SurvivingReplicas = holdersAfterSwitchover(sh, primary, target)
 		sh.inheritSet(target, copyHolders(sh, primary, target))
 		sh.Epoch++
 		sh.Primary, sh.PreferredPrimary = target.Number, 0
 		sh.endMove()
-		sh.SinceEpoch, sh.SourceMoveID, sh.UnderReplicated = sh.Epoch, s.applied, true
+		sh.SinceEpoch, sh.SourceMoveID = sh.Epoch, s.applied
 		sh.Origin = topology.Origin{
 			Kind: topology.OriginSwitchedOver, From: primary.IncarnationID,
 			Base: topology.Base{Log: primary.IncarnationID, Position: e.GetPosition()},
@@ -127,14 +126,14 @@ func (s *State) applySwitchover(e *troupev1.CatalogSwitchover) Result {
 }
 
 // copyHolders returns the members that have a copy of sh once primary has switched it over: its replicas, and primary
-// itself unless it is about to stop. It omits the replicas of a shard that is still under-replicated, because they may
-// not have caught up with its previous change of primary.
+// itself unless it is about to stop. It omits the inherited replicas, because they may not have caught up with the
+// shard's previous change of primary.
 func copyHolders(sh *shard, primary, target *Member) topology.MemberSet {
 	return sh.InSync.Filter(func(n topology.MemberNumber) bool {
 		if n == primary.Number {
 			return !primary.Restarting && target.keptRunning(primary)
 		}
-		return !sh.UnderReplicated && primary.InSyncReplicaOn(n) == target.InSyncReplicaOn(n)
+		return sh.IsConfirmedOn(n) && primary.InSyncReplicaOn(n) == target.InSyncReplicaOn(n)
 	})
 }
 

@@ -100,8 +100,6 @@ func (s *State) applyRemove(e *troupev1.CatalogRemove) Result {
 			s.shards[i].Primary = primaries[i]
 			s.shards[i].clearSet()
 			s.advanceLogVersions(primaries[i])
-			// The new primary's replicas do not have the shard yet.
-			s.shards[i].UnderReplicated = s.ByNumber(primaries[i]).hasReplicas()
 		}
 	}
 	s.remove(m)

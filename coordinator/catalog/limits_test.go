@@ -54,7 +54,7 @@ func TestLargestCatalogFits(t *testing.T) {
 		s.shards = append(s.shards, shard{keys: math.MaxInt64, Assignment: topology.Assignment{
 			Primary: MaxMembers, Epoch: math.MaxUint64, MoveTarget: MaxMembers, MoveID: math.MaxUint64,
 			LostAt: math.MaxInt64, LostKeys: math.MaxInt64, SinceEpoch: math.MaxUint64, SourceMoveID: math.MaxUint64,
-			UnderReplicated: true, LostBefore: math.MaxUint64, InSync: set, Inherited: set, Stale: set,
+			LostBefore: math.MaxUint64, InSync: set, Inherited: set, Stale: set,
 			Origin: topology.Origin{
 				Kind: topology.OriginFailedOver, From: topology.MaxIncarnationID, Cut: math.MaxUint64,
 				Base: topology.Base{Log: topology.MaxIncarnationID, Position: math.MaxUint64},
@@ -62,11 +62,6 @@ func TestLargestCatalogFits(t *testing.T) {
 		}})
 	}
 	s.recoveryPoint.Number, s.pointShards = math.MaxUint64, s.shardsForRollback()
-	for i := range s.pointShards {
-		for k, replica := range replicas {
-			s.pointShards[i].SurvivingReplicas[k] = replica.IncarnationID
-		}
-	}
 	base := len(s.Snapshot())
 	for i := range MaxSettings {
 		name := fmt.Sprint(i)

@@ -48,7 +48,7 @@ func TestStaleReplicaIsReleasedOnceReplaced(t *testing.T) {
 	s, apply := bootstrapped(t, 2, "a", "b", "c")
 	addReplicas(t, s, apply, "ab")
 	dropRetained(s, apply)
-	if addReplicas(t, s, apply, "ac"); s.ByID(id("a")).Stale != (replicaSet{}) {
+	if addReplicas(t, s, apply, "ac"); s.shards[0].Stale.Len() > 0 {
 		t.Error("the stale replica was kept even though the primary is fully replicated")
 	}
 }

@@ -222,11 +222,10 @@ func (s *State) discardMemoryState(n topology.MemberNumber, e *troupev1.CatalogJ
 		sh.clearSet()
 		switch {
 		case present[i]:
-			sh.Origin, sh.UnderReplicated = topology.Origin{Kind: topology.OriginRetained}, false
+			sh.Origin = topology.Origin{Kind: topology.OriginRetained}
 		case neverOpened: // Nothing more has been lost.
 			sh.startEmpty()
 		case resumesPromotion: // The new incarnation completes the promotion from the copy on its disk.
-			sh.UnderReplicated = true
 			if sh.Origin.Kind == topology.OriginSwitchedOver { // This is like a failover before the shard was opened.
 				sh.Origin.Kind, sh.Origin.From = topology.OriginFailedOver, s.ByNumber(n).IncarnationID
 			}
@@ -251,8 +250,7 @@ func (sh *shard) justEmptied() bool {
 
 // startEmpty makes all data from before the shard's current epoch obsolete.
 func (sh *shard) startEmpty() {
-	sh.SinceEpoch, sh.SourceMoveID, sh.UnderReplicated, sh.PreferredPrimary = sh.Epoch, 0, false, 0
-	sh.SurvivingReplicas, sh.LostBefore = incarnationSet{}, sh.Epoch
+	sh.SinceEpoch, sh.SourceMoveID, sh.PreferredPrimary, sh.LostBefore = sh.Epoch, 0, 0, sh.Epoch
 	sh.Origin = topology.Origin{Kind: topology.OriginEmpty}
 }
 

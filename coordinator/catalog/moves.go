@@ -62,14 +62,10 @@ func (s *State) applyMoveCommit(e *troupev1.CatalogMoveCommit) Result {
 	case s.ByNumber(sh.MoveTarget).State != topology.Up: // A stopping node may already have handed off its shards.
 		return refuse(IneligibleTarget)
 	}
-	// The shard is fully replicated. The target's log contains all of the shard's data, and a replica that missed the
-	// start of the move cannot join the target's in-sync set.
-	sh.PreferredPrimary, sh.UnderReplicated = 0, false
-	sh.SurvivingReplicas = incarnationSet{}
 	sh.Epoch++
 	sh.Origin, sh.SinceEpoch, sh.SourceMoveID = topology.Origin{Kind: topology.OriginMoved}, sh.Epoch, sh.MoveID
 	s.advanceLogVersions(sh.Primary, sh.MoveTarget)
-	sh.Primary = sh.MoveTarget
+	sh.Primary, sh.PreferredPrimary = sh.MoveTarget, 0
 	sh.startSet(s.ByNumber(sh.Primary))
 	sh.endMove()
 	return changed()

@@ -77,7 +77,7 @@ func (s *State) CheckRecoverLog(e *troupev1.CatalogRecoverLog) (failed, promoted
 	if promoted, refused = s.lookupRef(e.GetCandidate()); refused != Accepted {
 		return nil, nil, refused
 	}
-	hasCopy := failed.hasInSyncStore(promoted) || e.GetLastResort() && failed.HasStaleReplica(&promoted.Member)
+	hasCopy := failed.hasInSyncStore(promoted) || e.GetLastResort() && s.hasStaleCopy(failed, promoted)
 	switch {
 	case e.GetBadDisk() && !s.canSpare(failed):
 		return nil, nil, CannotSpare
@@ -126,6 +126,7 @@ func (s *State) applyRecoverLog(e *troupev1.CatalogRecoverLog) Result {
 	}
 	stale := !failed.hasInSyncStore(promoted)
 	loss := topology.Loss{Kind: topology.LossEmptied, At: e.GetAt(), Node: failed.Name}
+	staleLoss := topology.Loss{Kind: topology.LossStaleReplica, At: e.GetAt(), Node: failed.Name}
 	s.setKeyCounts(failed.Number, e.GetKeys())
 	if shardCount := s.ShardCount(failed.Number); shardCount > 0 {
 		s.recordFailover(topology.Failover{From: failed.Number, To: promoted.Number,
@@ -150,12 +151,11 @@ func (s *State) applyRecoverLog(e *troupev1.CatalogRecoverLog) Result {
 		}
 		holders := topology.MemberSet{}
 		switch {
-		case stale:
-			sh.Origin.Kind, sh.SurvivingReplicas = topology.OriginStaleReplica, incarnationSet{}
+		case stale && sh.Stale.Contains(promoted.Number):
+			sh.Origin.Kind = topology.OriginStaleReplica
 			sh.LostAt, sh.LostKeys, sh.LostBefore = e.GetAt(), 0, sh.Epoch
-			loss.Kind, loss.Shards = topology.LossStaleReplica, loss.Shards+1
-		case sh.replicaHolds(failed, promoted):
-			sh.SurvivingReplicas = s.survivingReplicas(sh, failed, promoted, e)
+			staleLoss.Shards++
+		case sh.InSync.Contains(promoted.Number):
 			holders = sh.InSync.Filter(func(n topology.MemberNumber) bool {
 				return endsAtCut(s.ByNumber(n), e) && promoted.keptRunning(s.ByNumber(n))
 			})
@@ -163,9 +163,8 @@ func (s *State) applyRecoverLog(e *troupev1.CatalogRecoverLog) Result {
 			sh.resetEmpty(&loss)
 		}
 		sh.inheritSet(promoted, holders)
-		// This applies to an emptied shard too, because the new primary's replicas do not have it yet.
-		sh.UnderReplicated = true
 	}
+	s.recordLoss(staleLoss)
 	s.recordLoss(loss)
 	if stale {
 		// A stale replica may have missed records, so it does not count as holding the primary's data.

@@ -43,18 +43,18 @@ func TestCutSurvivesInterruptedPromotion(t *testing.T) {
 	}
 }
 
-// TestSurvivingReplicasHaveReported verifies that a replica survives a failover only if it cuts the log at the same
-// position as the new primary.
-func TestSurvivingReplicasHaveReported(t *testing.T) {
-	const b, c, d = 2, 3, 4 // incarnation IDs
+// TestInheritedReplicasHaveReported verifies that a replica stays in the set at a failover only if it cuts the log at
+// the same position as the new primary.
+func TestInheritedReplicasHaveReported(t *testing.T) {
+	const b, c, d = 2, 3, 4 // both member numbers and incarnation IDs
 	for name, tc := range map[string]struct {
 		cut       uint64
 		reporters []topology.IncarnationID // nil for a promotion of last resort
-		want      incarnationSet
+		want      topology.MemberSet
 	}{
-		"all report":        {7, []topology.IncarnationID{b, c, d}, incarnationSet{c, d}},
-		"one is silent":     {7, []topology.IncarnationID{d, b}, incarnationSet{0, d}},
-		"one has no record": {0, []topology.IncarnationID{b, c, d}, incarnationSet{}},
+		"all report":        {7, []topology.IncarnationID{b, c, d}, topology.MemberSet{c, d}},
+		"one is silent":     {7, []topology.IncarnationID{d, b}, topology.MemberSet{d}},
+		"one has no record": {0, []topology.IncarnationID{b, c, d}, topology.MemberSet{}},
 		"last resort":       {},
 	} {
 		s, apply := bootstrapped(t, 1, "a", "b", "c", "d")
@@ -65,7 +65,7 @@ func TestSurvivingReplicasHaveReported(t *testing.T) {
 			e = AsLastResort(e)
 		}
 		err := apply(e).Err()
-		if got := s.Assignment(0); err != nil || got.Origin.Cut != tc.cut || got.SurvivingReplicas != tc.want {
+		if got := s.Assignment(0); err != nil || got.Origin.Cut != tc.cut || got.Inherited != tc.want {
 			t.Errorf("%s: %+v, %v", name, got, err)
 		}
 	}
@@ -80,11 +80,11 @@ func TestOtherCandidateHoldsAllShards(t *testing.T) {
 	if s.WithOtherCandidate(e, nil) != nil || s.WithOtherCandidate(NewBadDiskFailover(a, b, 1), reporters) != nil {
 		t.Error("the candidate was replaced without a report, or in an early failover")
 	}
-	s.shards[0].UnderReplicated = true
+	s.shards[0].forget(c.Number)
 	if s.WithOtherCandidate(e, reporters) != nil {
 		t.Error("the candidate was replaced by a replica that lacks a shard")
 	}
-	s.shards[0].UnderReplicated = false
+	s.shards[0].confirm(c.Number)
 	err := apply(WithReports(s.WithOtherCandidate(e, reporters), a.LogVersion, testCut, reporters)).Err()
 	if err != nil || s.shards[0].Primary != c.Number {
 		t.Errorf("%+v, %v", s.Assignment(0), err)

@@ -90,8 +90,7 @@ func (s *State) keepsFailover(i int) bool {
 	failedAt := s.recoveryPoint.PositionOf(sh.Origin.From).Position
 	return failedAt != 0 && sh.Origin.Cut >= failedAt &&
 		s.recoveryPoint.PositionOf(promoted.IncarnationID).Position != 0 &&
-		!then.UnderReplicated && slices.Contains(then.SurvivingReplicas[:], promoted.IncarnationID) &&
-		s.isPrevious(sh.Origin.From)
+		then.IsConfirmedOn(promoted.Number) && s.isPrevious(sh.Origin.From)
 }
 
 // NewRecoveryPoint returns an entry that makes point the latest recovery point. If point has positions, point.Number
@@ -147,18 +146,13 @@ func (s *State) applyRecoveryPoint(e *troupev1.CatalogRecoveryPoint) Result {
 }
 
 // shardsForRollback returns a copy of the shards with only the fields that a rollback restores. The others would
-// needlessly double the size of the largest snapshot. SurvivingReplicas lists every replica that holds the shard.
+// needlessly double the size of the largest snapshot.
 func (s *State) shardsForRollback() []shard {
 	kept := make([]shard, len(s.shards))
 	for i, sh := range s.shards {
 		kept[i].Assignment = topology.Assignment{
 			Primary: sh.Primary, Epoch: sh.Epoch, SinceEpoch: sh.SinceEpoch, SourceMoveID: sh.SourceMoveID,
-			UnderReplicated: sh.UnderReplicated, InSync: sh.InSync, Inherited: sh.Inherited,
-		}
-		for k, replica := range s.ByNumber(sh.Primary).InSync {
-			if sh.ReplicatedOn(replica.IncarnationID) {
-				kept[i].SurvivingReplicas[k] = replica.IncarnationID
-			}
+			InSync: sh.InSync, Inherited: sh.Inherited,
 		}
 	}
 	return kept
@@ -259,7 +253,6 @@ func (s *State) undoMoves(point RecoveryPoint) {
 			sh.Origin, sh.PreferredPrimary = topology.Origin{Kind: topology.OriginRetained}, 0
 			sh.endMove()
 			sh.clearSet()
-			sh.UnderReplicated, sh.SurvivingReplicas = then.UnderReplicated, incarnationSet{}
 		}
 	}
 }
@@ -269,7 +262,6 @@ func (s *State) undoMoves(point RecoveryPoint) {
 func (s *State) undoFullSyncs(point RecoveryPoint) {
 	for i, then := range s.pointShards {
 		if sh := &s.shards[i]; point.PositionOf(s.ByNumber(sh.Primary).IncarnationID).Position != 0 {
-			sh.UnderReplicated, sh.SurvivingReplicas = true, then.SurvivingReplicas
 			sh.inheritSet(s.ByNumber(sh.Primary), then.InSync.Without(then.Primary))
 		}
 	}
@@ -283,17 +275,17 @@ func (s *State) undoFullSyncs(point RecoveryPoint) {
 // dropLaterReplicas removes the in-sync replicas that had none of m's shards at the recovery point. They may not have
 // received the log up to that point, so their reports could cut it too early.
 func (s *State) dropLaterReplicas(m *Member) {
-	hadShards, holders := false, map[topology.IncarnationID]bool{}
+	hadShards, holders := false, map[topology.MemberNumber]bool{}
 	for _, then := range s.pointShards {
 		if then.Primary == m.Number {
 			hadShards = true
-			for _, id := range then.SurvivingReplicas {
-				holders[id] = true
+			for _, n := range then.InSync.Members() {
+				holders[n] = true
 			}
 		}
 	}
 	for _, ref := range m.InSync {
-		if ref.Member != 0 && hadShards && !holders[ref.IncarnationID] {
+		if ref.Member != 0 && hadShards && !holders[ref.Member] {
 			m.InSync, m.LogVersion = withoutMember(m.InSync, ref.Member), s.applied
 		}
 	}
@@ -328,7 +320,7 @@ func (s *State) rollbackLimits(m *Member, e *troupev1.CatalogJoin) (limits []Log
 		// The entry does not list the log of a primary that has been failed over, because that replica has ended.
 		for _, prev := range s.previous {
 			holdsCopy := prev.Member == m.Number || slices.ContainsFunc(s.shards, func(sh shard) bool {
-				return sh.Origin.From == prev.IncarnationID && sh.ReplicatedOn(m.IncarnationID)
+				return sh.Origin.From == prev.IncarnationID && sh.InSync.Contains(m.Number)
 			})
 			if holdsCopy && prev.RollbackTo != 0 && !hasReplicaLog(e, prev.IncarnationID) {
 				limits = append(limits, LogPosition{prev.IncarnationID, prev.RollbackTo})

@@ -178,7 +178,7 @@ func TestRollbackKeepsFailover(t *testing.T) {
 			continue
 		}
 		apply(rollback)
-		if a := s.Assignment(0); a.Primary != 2 || a.Origin.Cut != failedAt || !a.UnderReplicated {
+		if a := s.Assignment(0); a.Primary != 2 || a.Origin.Cut != failedAt || a.InSync.Len() != 1 {
 			t.Errorf("after the rollback: %+v", a)
 		}
 		if r, want := apply(join), []LogPosition{{OwnLog, 200}, {1, failedAt}}; !slices.Equal(r.Limits, want) {

@@ -107,9 +107,7 @@ func (s *State) applyReplicaAdd(e *troupev1.CatalogReplicaAdd) Result {
 		primary.HasRestoredReplica(&replica.Member):
 		return refuse(IneligibleTarget)
 	case primary.HasInSyncReplica(&replica.Member):
-		present := s.currentShards(primary, e.GetShards())
-		confirmed := s.confirmShards(replica.Number, present)
-		if !s.addSurvivingReplica(primary, replica.IncarnationID, present) && !confirmed {
+		if !s.confirmShards(replica.Number, s.currentShards(primary, e.GetShards())) {
 			return unchanged()
 		}
 		return s.recordReplicaProgress()
@@ -118,19 +116,13 @@ func (s *State) applyReplicaAdd(e *troupev1.CatalogReplicaAdd) Result {
 	}
 	present := s.currentShards(primary, e.GetShards())
 	for i := range s.shards {
-		if sh := &s.shards[i]; sh.Primary == primary.Number && !sh.UnderReplicated && !present[i] {
+		if sh := &s.shards[i]; sh.Primary == primary.Number && !present[i] && !s.isUnderReplicated(sh) {
 			return refuse(ShardMissing)
 		}
-	}
-	for i := range present {
-		// If free is 0, the new replica is the only in-sync replica, so the shards that it holds are now fully
-		// replicated.
-		s.shards[i].UnderReplicated = s.shards[i].UnderReplicated && free > 0
 	}
 	primary.InSync[free] = topology.Replica{Member: replica.Number, IncarnationID: replica.IncarnationID}
 	primary.LogVersion, primary.Stale = s.applied, withoutMember(primary.Stale, replica.Number)
 	s.releaseStale(primary)
-	s.addSurvivingReplica(primary, replica.IncarnationID, present)
 	s.confirmShards(replica.Number, present)
 	return s.recordReplicaProgress()
 }
@@ -240,10 +232,9 @@ func (s *State) applyMarkReplicated(e *troupev1.CatalogMarkReplicated) Result {
 	}
 	r := unchanged()
 	for i := range s.currentShards(primary, e.GetShards()) {
-		if s.shards[i].UnderReplicated {
-			s.shards[i].UnderReplicated, r = false, s.recordReplicaProgress()
-			for _, replica := range primary.InSync[:primary.inSyncCount()] {
-				s.shards[i].confirm(replica.Member)
+		for _, replica := range primary.replicas().Members() {
+			if s.shards[i].confirm(replica) {
+				r = s.recordReplicaProgress()
 			}
 		}
 	}
@@ -260,7 +251,7 @@ func (s *State) candidateBeforeJoin(m *Member, e *troupev1.CatalogJoin, eligible
 	}
 	present := matchingShards(s.shards, e.GetStoredShards())
 	for i := range s.shards {
-		if sh := &s.shards[i]; sh.Primary == m.Number && !sh.replicaHolds(m, chosen) && !present[i] &&
+		if sh := &s.shards[i]; sh.Primary == m.Number && !sh.InSync.Contains(chosen.Number) && !present[i] &&
 			!sh.startsFromCopy(i, e) {
 			return chosen
 		}

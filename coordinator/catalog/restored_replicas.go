@@ -35,11 +35,6 @@ func (m *Member) hasInSyncStore(replica *Member) bool {
 	return m.InSyncReplicaOn(replica.Number).Member != 0
 }
 
-// replicaHolds reports whether replica, which must be in primary's in-sync set, holds sh.
-func (sh *shard) replicaHolds(primary, replica *Member) bool {
-	return sh.ReplicatedOn(primary.InSyncReplicaOn(replica.Number).IncarnationID)
-}
-
 // keepStoreInSync records that m has been failed over. It stays in the in-sync sets of other members until its next
 // join shows what its store holds, unless it has no disk or its disk is bad.
 func (s *State) keepStoreInSync(m *Member) {

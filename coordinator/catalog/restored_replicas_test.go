@@ -69,7 +69,7 @@ func TestJoinClassifiesReplica(t *testing.T) {
 			t.Errorf("%s: the result is %+v, and the primary is %+v", c.name, r, a)
 		case a.HasRestoredReplica(&b.Member):
 			got = "restored"
-		case a.HasStaleReplica(&b.Member):
+		case s.hasStaleCopy(a, b):
 			got = "stale"
 		}
 		if got != c.want {
@@ -137,7 +137,7 @@ func TestPrimaryDropsRestoredReplica(t *testing.T) {
 	}
 	drop := NewReplicaDrop(a, IncarnationRef{ID: b.ID}, false)
 	drop.GetReplicaDrop().Retained = true
-	if apply(drop); a.hasReplicas() || !a.HasStaleReplica(&b.Member) {
+	if apply(drop); a.hasReplicas() || !s.hasStaleCopy(a, b) {
 		t.Errorf("after the drop: %+v", a)
 	}
 	apply(NewDown(a, 0, nil, 4))

@@ -2,7 +2,6 @@ package catalog
 
 import (
 	"fmt"
-	"slices"
 
 	"github.com/troupedb/troupe/actors/topology"
 )
@@ -25,7 +24,7 @@ func (m *Member) replicas() (replicas topology.MemberSet) {
 }
 
 // startSet gives a new set to a shard that has arrived in a move. The primary's replicas have the shard too, because
-// the move is in the primary's log.
+// the move is in the primary's log, and the primary adds no replica that has missed its start.
 func (sh *shard) startSet(primary *Member) {
 	sh.InSync = topology.NewMemberSet(primary.Number).With(primary.replicas().Members()...)
 	sh.Inherited, sh.Stale = topology.MemberSet{}, topology.MemberSet{}
@@ -80,6 +79,11 @@ func (s *State) shardsOf(m *Member) (shards []*shard) {
 	return shards
 }
 
+// isUnderReplicated calls topology.Assignment.IsUnderReplicated.
+func (s *State) isUnderReplicated(sh *shard) bool {
+	return sh.IsUnderReplicated(&s.ByNumber(sh.Primary).Member)
+}
+
 // forgetStale removes member n from the stale members of all shards.
 func (s *State) forgetStale(n topology.MemberNumber) {
 	for i := range s.shards {
@@ -102,8 +106,17 @@ func (s *State) pruneSets() {
 		if sh.InSync.Len() >= factor {
 			sh.Stale = topology.MemberSet{}
 		}
+		primary := s.ByNumber(sh.Primary)
+		sh.UnderReplicated, sh.SurvivingReplicas = s.isUnderReplicated(sh), incarnationSet{}
+		for k, replica := range primary.InSync {
+			if sh.UnderReplicated && sh.InSync.Contains(replica.Member) {
+				sh.SurvivingReplicas[k] = replica.IncarnationID
+			}
+		}
 	}
 }
+
+type incarnationSet = [topology.MaxReplicationFactor - 1]topology.IncarnationID
 
 // checkSets verifies S1 to S3 for shard i, whose primary must be a member.
 func (s *State) checkSets(i int) error {
@@ -119,13 +132,6 @@ func (s *State) checkSets(i int) error {
 		return fmt.Errorf("shard %d: invalid inherited replicas %v", i, sh.Inherited.Members())
 	case sh.Stale.Filter(canBeStale) != sh.Stale:
 		return fmt.Errorf("shard %d: invalid stale members %v", i, sh.Stale.Members())
-	case slices.ContainsFunc(primary.InSync[:primary.inSyncCount()], func(r topology.Replica) bool {
-		return sh.ReplicatedOn(r.IncarnationID) != sh.InSync.Contains(r.Member)
-	}):
-		return fmt.Errorf("shard %d: in-sync set %v disagrees with the surviving replicas", i, sh.InSync.Members())
-	case primary.inSyncCount() < s.ReplicationFactor()-1 &&
-		slices.ContainsFunc(primary.Stale[:], func(r topology.Replica) bool { return sh.InSync.Contains(r.Member) }):
-		return fmt.Errorf("shard %d: in-sync set %v has a stale replica", i, sh.InSync.Members())
 	}
 	return nil
 }

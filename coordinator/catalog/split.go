@@ -71,18 +71,18 @@ func (s *State) awaitsReplicas(sh *shard) bool {
 	primary := s.ByNumber(sh.Primary)
 	possible := primary.hasReplicas() ||
 		s.ReplicationFactor() > 1 && s.find(func(m *Member) bool { return m != primary && !m.Witness }) != nil
-	return possible && (sh.UnderReplicated || primary.Stale != replicaSet{})
+	return possible && (s.isUnderReplicated(sh) || sh.Stale.Len() > 0)
 }
 
 // commitSplit narrows shard i and adds its child. Both get the parent's next epoch, so the catalog refuses a switchover
 // or a new in-sync replica that was proposed for the undivided shard. The child is fully replicated, as after a move.
 //
-// It aborts the split instead if a replica has become stale, because its promotion would empty the child, or if the
-// target is stopping, because it may already have handed off its shards.
+// It aborts the split instead if a replica of the parent has become stale, or if the target is stopping, because it may
+// already have handed off its shards.
 func (s *State) commitSplit(i int) Result {
 	parent := &s.shards[i]
 	target := s.ByNumber(parent.MoveTarget)
-	if s.awaitsReplicas(parent) || target.Stale != (replicaSet{}) || target.State != topology.Up {
+	if s.awaitsReplicas(parent) || target.State != topology.Up {
 		parent.endMove()
 		return changed()
 	}

@@ -18,7 +18,7 @@ func TestSplitCommit(t *testing.T) {
 	if r := apply(begin); r.Refused != NotReplicated {
 		t.Fatalf("splitting an under-replicated shard: %+v", r)
 	}
-	apply(NewMarkReplicated(b, undivided))
+	addReplicas(t, s, apply, "ba")
 	before, move := s.Topology("", 0, nil), apply(begin).Move
 	if r := apply(begin); r.Changed || r.Move != move {
 		t.Errorf("repeating the entry: %+v", r)
@@ -128,15 +128,14 @@ func TestPowerLossAfterSplit(t *testing.T) {
 }
 
 func TestSplitAbortsIfChildWouldBeAtRisk(t *testing.T) {
-	for name, change := range map[string]func(a, b *Member){
-		"the source has a stale replica": func(a, _ *Member) { a.Stale, a.InSync = a.InSync, replicaSet{} },
-		"the target has a stale replica": func(_, b *Member) { b.Stale, b.InSync = b.InSync, replicaSet{} },
-		"the target is stopping":         func(_, b *Member) { b.State, b.Leaving = topology.Leaving, true },
+	for name, change := range map[string]func(*State, func(*Entry) Result){
+		"the source has a stale replica": dropRetained,
+		"the target is stopping":         func(_ *State, apply func(*Entry) Result) { apply(NewLeaving(id("b"), 1)) },
 	} {
 		s, apply := bootstrapped(t, 1, "a", "b")
 		addReplicas(t, s, apply, "ab ba")
 		move := apply(NewSplitBegin(0, 1, 100, id("b"))).Move
-		change(s.ByID(id("a")), s.ByID(id("b")))
+		change(s, apply)
 		if apply(NewMoveCommit(0, move)); s.Shards() != 1 || s.splitting() >= 0 {
 			t.Errorf("%s: the split was not aborted", name)
 		}

@@ -35,21 +35,29 @@ func (s *State) releaseStale(m *Member) {
 	}
 }
 
-// staleCandidate returns m's most recent stale replica that is up and satisfies eligible. A nil eligible accepts all.
-// The result is nil if there is no such replica, if m has no shards, or if an in-sync replica is up.
+// hasStaleCopy reports whether other is a stale member of any of m's shards.
+func (s *State) hasStaleCopy(m, other *Member) bool {
+	return slices.ContainsFunc(s.shardsOf(m), func(sh *shard) bool { return sh.Stale.Contains(other.Number) })
+}
+
+// staleCandidate returns the first stale member of m's shards that is up and satisfies eligible. A nil eligible accepts
+// all. The result is nil if there is no such member, or if an in-sync replica is up.
 func (s *State) staleCandidate(m *Member, eligible func(*Member) bool) *Member {
-	if inSync, _ := s.bestReplica(m, nil); inSync != nil || s.ShardCount(m.Number) == 0 {
+	if inSync, _ := s.bestReplica(m, nil); inSync != nil {
 		return nil
 	}
-	for _, ref := range m.Stale {
-		replica := s.ByNumber(ref.Member)
-		if replica != nil && replica.IncarnationID == ref.IncarnationID && replica.State != topology.Down &&
-			!s.mayHaveStopped(replica) && (eligible == nil || eligible(replica)) {
-			return replica
+	for _, sh := range s.shardsOf(m) {
+		for _, n := range sh.Stale.Members() {
+			if stale := s.ByNumber(n); both(s.isRunning, eligible)(stale) {
+				return stale
+			}
 		}
 	}
 	return nil
 }
+
+// isRunning reports whether m is neither down nor about to exit.
+func (s *State) isRunning(m *Member) bool { return m.State != topology.Down && !s.mayHaveStopped(m) }
 
 // staleCandidateBeforeJoin returns the stale replica to promote before m's next incarnation joins. It returns nil if
 // there is none, or if the new incarnation may have the data itself.

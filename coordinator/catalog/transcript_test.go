@@ -306,7 +306,13 @@ func formatState(s *State) string {
 		if assignment.Origin.Cut != 0 {
 			fmt.Fprintf(&b, " cut %d", assignment.Origin.Cut)
 		}
-		if assignment.UnderReplicated {
+		if assignment.InSync.Len() > 1 {
+			fmt.Fprintf(&b, " in sync %v", assignment.InSync.Members())
+		}
+		if assignment.Stale.Len() > 0 {
+			fmt.Fprintf(&b, " stale %v", assignment.Stale.Members())
+		}
+		if s.isUnderReplicated(&s.shards[i]) {
 			b.WriteString(" under-replicated")
 		}
 		if assignment.PreferredPrimary != 0 {
