@@ -31,7 +31,7 @@ type Origin struct {
 	// Base is where the epoch before Assignment.SinceEpoch ended, if it ended with a switchover. It outlasts a
 	// failover, because the switchover's target may have failed before it opened the shard.
 	Base Base
-	// Cut is the position at which a failover cut the log of From. The primary and the surviving replicas apply that
+	// Cut is the position at which a failover cut the log of From. The primary and the inherited replicas apply that
 	// log up to Cut and discard the rest. If a failover leaves Cut at 0, as a promotion of last resort does, the
 	// primary applies everything that it has and no other copy survives.
 	Cut uint64

@@ -85,13 +85,10 @@ type Member struct {
 	// a shard, took one away, changed a shard's epoch, added or dropped a replica, or ended or began an incarnation of
 	// an in-sync replica. An entry that depends on any of these names the version, and is refused if it has changed.
 	LogVersion uint64
-	// InSync is the in-sync replica set of the member's current incarnation, followed by zero values. Each replica
-	// holds every committed write, except possibly those of UnderReplicated shards. An element keeps naming the
+	// InSync lists the replicas that the member's current incarnation waits for, followed by zero values. Each has every
+	// committed record of the log, and Assignment.InSync says which shards it holds. An element keeps naming the
 	// incarnation that was added, even once that has ended; see HasRestoredReplica.
 	InSync [MaxReplicationFactor - 1]Replica
-	// Stale lists the replicas that have left InSync but still hold data, most recent first, followed by zero values.
-	// They lack acknowledged writes, so they are promoted only if the shards would otherwise restart empty.
-	Stale [MaxReplicationFactor - 1]Replica
 }
 
 // Endpoints holds a member's client-facing addresses other than Host and ClientPort.
@@ -131,11 +128,6 @@ func (m *Member) InSyncReplicaOn(n MemberNumber) Replica {
 func (m *Member) HasRestoredReplica(other *Member) bool {
 	ref := m.InSyncReplicaOn(other.Number)
 	return ref.Member != 0 && ref.IncarnationID != other.IncarnationID
-}
-
-// HasStaleReplica reports whether the current incarnation of other is one of m's stale replicas.
-func (m *Member) HasStaleReplica(other *Member) bool {
-	return other.IncarnationID != 0 && slices.Contains(m.Stale[:], Replica{other.Number, other.IncarnationID})
 }
 
 // Status is a member's lifecycle state in the catalog.
@@ -211,12 +203,6 @@ type Assignment struct {
 	// Stale lists the members that have left InSync but still have a copy, with the one that left last first. They lack
 	// acknowledged writes, so they are promoted only if the shard would otherwise restart empty.
 	Stale MemberSet
-	// UnderReplicated is set if the primary's replicas may lack the shard. That is the case from a promotion until the
-	// replicas have received it.
-	UnderReplicated bool
-	// SurvivingReplicas lists the replicas that hold the shard even though it is UnderReplicated. Unused elements are
-	// zero.
-	SurvivingReplicas [MaxReplicationFactor - 1]IncarnationID
 	// PreferredPrimary is the member that handed the shard off for a graceful restart and will get it back, or 0.
 	PreferredPrimary MemberNumber
 	// MoveReason is the placement.Reason for the current or most recent move. It is 0 if an operator requested the
@@ -234,12 +220,6 @@ func (a *Assignment) IsConfirmedOn(n MemberNumber) bool {
 func (a *Assignment) IsUnderReplicated(primary *Member) bool {
 	lacks := func(r Replica) bool { return r.Member != 0 && !a.IsConfirmedOn(r.Member) }
 	return slices.ContainsFunc(primary.InSync[:], lacks) || a.Origin.IsPromotion() && a.InSync.Len() <= 1
-}
-
-// ReplicatedOn reports whether replica holds the shard. The result is meaningful only if the primary's in-sync set
-// names that incarnation.
-func (a *Assignment) ReplicatedOn(replica IncarnationID) bool {
-	return !a.UnderReplicated || slices.Contains(a.SurvivingReplicas[:], replica)
 }
 
 // StoredShard identifies the version of a shard that is stored on a disk.
@@ -392,13 +372,27 @@ func (t *Topology) completeReplicas(n MemberNumber, include func(primary, replic
 		return nil
 	}
 	for _, ref := range m.InSync {
-		missingShard := func(a Assignment) bool { return a.Primary == n && !a.ReplicatedOn(ref.IncarnationID) }
+		missingShard := func(a Assignment) bool { return a.Primary == n && !a.InSync.Contains(ref.Member) }
 		if replica := t.Member(ref.Member); replica != nil && include(m, replica) &&
 			replica.State != Down && !slices.ContainsFunc(t.Assignments, missingShard) {
 			replicas = append(replicas, replica)
 		}
 	}
 	return replicas
+}
+
+// IsUnderReplicated calls Assignment.IsUnderReplicated for a shard. It is false for a shard that is newer than t.
+func (t *Topology) IsUnderReplicated(shard int) bool {
+	a := t.AssignmentOf(shard)
+	primary := t.Member(a.Primary)
+	return primary != nil && a.IsUnderReplicated(primary)
+}
+
+// HasStaleCopy reports whether member n is a stale member of any shard of the given primary.
+func (t *Topology) HasStaleCopy(primary, n MemberNumber) bool {
+	return slices.ContainsFunc(t.Assignments, func(a Assignment) bool {
+		return a.Primary == primary && a.Stale.Contains(n)
+	})
 }
 
 // FaultTolerance returns how many members can fail without data loss, which is the smallest number of in-sync replicas

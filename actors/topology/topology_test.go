@@ -76,16 +76,14 @@ func TestCanFailOver(t *testing.T) {
 		{"replica has restarted", func(topo *Topology) { topo.Members[1].IncarnationID = 9 }, false},
 		{"replica is down", func(topo *Topology) { topo.Members[1].State = Down }, false},
 		{"replica is leaving", func(topo *Topology) { topo.Members[1].State = Leaving }, true},
-		{"replica lacks a shard", func(topo *Topology) { topo.Assignments[1].UnderReplicated = true }, false},
-		{"another member's shard is under-replicated", func(topo *Topology) {
-			topo.Assignments[0].UnderReplicated = true
-		}, true},
+		{"replica lacks a shard", func(topo *Topology) { topo.Assignments[1].InSync = MemberSet{1} }, false},
+		{"replica has inherited a shard", func(topo *Topology) { topo.Assignments[1].Inherited = MemberSet{2} }, true},
 	} {
 		topo := &Topology{
 			Slots: EvenSlots(2), Members: []Member{
 				{Number: 1, IncarnationID: 4, Status: Status{State: Down}}, {Number: 2, IncarnationID: 5},
 			},
-			Assignments: []Assignment{{Primary: 2}, {Primary: 1}},
+			Assignments: []Assignment{{Primary: 2, InSync: MemberSet{2}}, {Primary: 1, InSync: MemberSet{1, 2}}},
 		}
 		topo.Members[0].InSync[0] = Replica{2, 5}
 		c.change(topo)
@@ -95,7 +93,7 @@ func TestCanFailOver(t *testing.T) {
 		if topo.FaultTolerance() != 0 {
 			t.Errorf("%s: FaultTolerance() is not 0, but member 2 has no replica", c.name)
 		}
-		if topo.Assignments[0].Primary = 1; c.name == "one replica" && topo.FaultTolerance() != 1 {
+		if topo.Assignments[0] = topo.Assignments[1]; c.name == "one replica" && topo.FaultTolerance() != 1 {
 			t.Errorf("FaultTolerance() = %d, want 1", topo.FaultTolerance())
 		}
 	}

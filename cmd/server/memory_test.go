@@ -142,9 +142,9 @@ func awaitBalanced(t *testing.T, node *server.Node, nodes int) {
 	t.Helper()
 	eventually(t, "the shards to be balanced and replicated", func() bool {
 		topo, owned := node.Coordinator.Shards.Topology.Load(), map[topology.MemberNumber]int{}
-		for _, a := range topo.Assignments {
-			if owned[a.Primary]++; a.MoveTarget != 0 || a.UnderReplicated || len(topo.InSyncReplicas(a.Primary)) != 1 ||
-				owned[a.Primary] > len(topo.Assignments)/nodes {
+		for i, a := range topo.Assignments {
+			if owned[a.Primary]++; a.MoveTarget != 0 || topo.IsUnderReplicated(i) ||
+				len(topo.InSyncReplicas(a.Primary)) != 1 || owned[a.Primary] > len(topo.Assignments)/nodes {
 				return false
 			}
 		}

@@ -92,8 +92,6 @@ func (s *State) dispatch(e *Entry) Result {
 		return s.applyReplicaAdd(c.ReplicaAdd)
 	case *troupev1.CatalogEntry_ReplicaDrop:
 		return s.applyReplicaDrop(c.ReplicaDrop)
-	case *troupev1.CatalogEntry_MarkReplicated:
-		return s.applyMarkReplicated(c.MarkReplicated)
 	case *troupev1.CatalogEntry_RecoverLog:
 		return s.applyRecoverLog(c.RecoverLog)
 	case *troupev1.CatalogEntry_RaiseVersion:

@@ -35,7 +35,7 @@ func TestFailoverActions(t *testing.T) {
 		{name: "two replicas", replicas: "ab ac", down: "a", want: "promote member 2 for member 1, incarnation ID 1"},
 		{name: "first replica is unresponsive", replicas: "ab ac bc cb", down: "a", unresponsive: "b",
 			want: "promote member 3 for member 1, incarnation ID 1"},
-		{name: "only the unresponsive replica would have a surviving replica", replicas: "ab ac bc", down: "a",
+		{name: "only the unresponsive replica would inherit a replica", replicas: "ab ac bc", down: "a",
 			unresponsive: "b"},
 		{name: "ring order breaks a tie", replicas: "ac ab", down: "a",
 			want: "promote member 2 for member 1, incarnation ID 1"},

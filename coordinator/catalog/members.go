@@ -121,7 +121,7 @@ func (s *State) rejoin(m *Member, next Member, e *troupev1.CatalogJoin) Result {
 		}
 		next.Status, next.Leaving, next.livenessEpoch, next.IncarnationID, next.InSync =
 			m.Status, m.Leaving, m.livenessEpoch, m.IncarnationID, m.InSync
-		if next.Stale = m.Stale; next.Member == m.Member && next.RaftID == m.RaftID {
+		if next.Member == m.Member && next.RaftID == m.RaftID {
 			return Result{Number: m.Number}
 		}
 		*m = next
@@ -160,7 +160,7 @@ func (s *State) rejoin(m *Member, next Member, e *troupev1.CatalogJoin) Result {
 	s.discardMemoryState(m.Number, e, next.Since)
 	s.recordRestart(m, m.keepsStore(e))
 	next.IncarnationID = s.nextIncarnationID()
-	s.classifyReplicas(m, e, next.IncarnationID)
+	s.classifyReplicas(m, e)
 	s.retireIncarnation(m)
 	next.pastIncarnations, next.LogVersion = m.pastIncarnations, m.LogVersion
 	*m = next

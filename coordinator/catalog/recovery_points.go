@@ -286,7 +286,8 @@ func (s *State) dropLaterReplicas(m *Member) {
 	}
 	for _, ref := range m.InSync {
 		if ref.Member != 0 && hadShards && !holders[ref.Member] {
-			m.InSync, m.LogVersion = withoutMember(m.InSync, ref.Member), s.applied
+			m.dropReplicaOn(ref.Member)
+			m.LogVersion = s.applied
 		}
 	}
 }

@@ -9,6 +9,9 @@ import (
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
 
+// replicaSet lists replicas, followed by zero values.
+type replicaSet = [topology.MaxReplicationFactor - 1]topology.Replica
+
 // IncarnationRef identifies one incarnation of a member in a catalog entry.
 type IncarnationRef struct {
 	ID          string // the member's node ID
@@ -24,7 +27,8 @@ func (r IncarnationRef) encode() *troupev1.CatalogIncarnation {
 
 // NewReplicaAdd returns an entry that adds replica to m's in-sync set. The replica must hold all of m's log, and the
 // given shards at their current epochs. Before proposing the entry, m must start waiting for the replica's
-// acknowledgements. The entry has no effect if m's LogVersion has changed since m was read from the catalog.
+// acknowledgements. The entry has no effect if m's LogVersion has changed since m was read from the catalog. m proposes
+// it again whenever the replica has received further shards.
 func NewReplicaAdd(m *Member, replica IncarnationRef, shards []topology.StoredShard) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_ReplicaAdd{ReplicaAdd: &troupev1.CatalogReplicaAdd{
 		Primary: m.incarnationRef().encode(), Replica: replica.encode(), LogVersion: m.LogVersion,
@@ -40,14 +44,6 @@ func NewReplicaDrop(m *Member, replica IncarnationRef, partitioned bool) *Entry 
 	return &Entry{Change: &troupev1.CatalogEntry_ReplicaDrop{ReplicaDrop: &troupev1.CatalogReplicaDrop{
 		Primary: m.incarnationRef().encode(), Replica: replica.encode(), LogVersion: m.LogVersion,
 		Isolated: partitioned,
-	}}}
-}
-
-// NewMarkReplicated returns an entry stating that all of m's in-sync replicas hold the given shards at their current
-// epochs. It has no effect if m's LogVersion has changed since m was read from the catalog.
-func NewMarkReplicated(m *Member, shards []topology.StoredShard) *Entry {
-	return &Entry{Change: &troupev1.CatalogEntry_MarkReplicated{MarkReplicated: &troupev1.CatalogMarkReplicated{
-		Primary: m.incarnationRef().encode(), Shards: encodeStoredShards(shards), LogVersion: m.LogVersion,
 	}}}
 }
 
@@ -121,8 +117,7 @@ func (s *State) applyReplicaAdd(e *troupev1.CatalogReplicaAdd) Result {
 		}
 	}
 	primary.InSync[free] = topology.Replica{Member: replica.Number, IncarnationID: replica.IncarnationID}
-	primary.LogVersion, primary.Stale = s.applied, withoutMember(primary.Stale, replica.Number)
-	s.releaseStale(primary)
+	primary.LogVersion = s.applied
 	s.confirmShards(replica.Number, present)
 	return s.recordReplicaProgress()
 }
@@ -169,17 +164,7 @@ func (s *State) applyReplicaDrop(e *troupev1.CatalogReplicaDrop) Result {
 		return refuse(ClusterStopping)
 	}
 	if replica := s.ByID(string(e.GetReplica().GetId())); replica != nil {
-		wasInSync := primary.hasInSyncStore(replica)
-		keptStale := primary.Stale
 		primary.dropReplicaOn(replica.Number)
-		switch {
-		case !e.GetRetained() || replica.Incarnation == 0: // No process keeps the data, so it is not listed as stale.
-		case wasInSync:
-			primary.addStale(topology.Replica{Member: replica.Number, IncarnationID: replica.IncarnationID})
-		default: // A repeated entry, or a failed attempt to rejoin the set, leaves a stale replica unchanged.
-			primary.Stale = keptStale
-		}
-		s.releaseStale(primary)
 		for _, sh := range s.shardsOf(primary) {
 			if sh.demote(replica.Number); !e.GetRetained() || replica.Incarnation == 0 {
 				sh.forget(replica.Number)
@@ -198,9 +183,11 @@ func (m *Member) inSyncCount() int {
 	return slices.Index(append(m.InSync[:], topology.Replica{}), topology.Replica{})
 }
 
-// dropReplicaOn removes the given member from all of m's replica lists.
+// dropReplicaOn removes the given member from the replicas that m waits for.
 func (m *Member) dropReplicaOn(member topology.MemberNumber) {
-	m.InSync, m.Stale = withoutMember(m.InSync, member), withoutMember(m.Stale, member)
+	var rest replicaSet
+	copy(rest[:], slices.DeleteFunc(m.InSync[:], func(r topology.Replica) bool { return r.Member == member }))
+	m.InSync = rest
 }
 
 // dropReplicasOn removes the given member from the replica lists of all members.
@@ -219,26 +206,6 @@ func (s *State) advanceLogVersions(members ...topology.MemberNumber) {
 	for _, n := range members {
 		s.ByNumber(n).LogVersion = s.applied
 	}
-}
-
-// applyMarkReplicated clears UnderReplicated for shards that all of the primary's replicas now hold.
-func (s *State) applyMarkReplicated(e *troupev1.CatalogMarkReplicated) Result {
-	primary, refused := s.lookupRef(e.GetPrimary())
-	switch {
-	case refused != Accepted:
-		return refuse(refused)
-	case e.GetLogVersion() != primary.LogVersion:
-		return refuse(StaleEpoch)
-	}
-	r := unchanged()
-	for i := range s.currentShards(primary, e.GetShards()) {
-		for _, replica := range primary.replicas().Members() {
-			if s.shards[i].confirm(replica) {
-				r = s.recordReplicaProgress()
-			}
-		}
-	}
-	return r
 }
 
 // candidateBeforeJoin returns the replica that must be promoted before m's next incarnation can join with the entry e.
@@ -295,8 +262,8 @@ func (s *State) retireIncarnation(m *Member) {
 		m.pastIncarnations = append(slices.Clone(m.pastIncarnations), m.Incarnation)
 		m.pastIncarnations = m.pastIncarnations[max(0, len(m.pastIncarnations)-maxPastIncarnations):]
 	}
-	m.InSync, m.LogVersion = [len(m.InSync)]topology.Replica{}, s.applied
-	m.RollbackTo, m.Stale = 0, replicaSet{}
+	m.InSync, m.LogVersion = replicaSet{}, s.applied
+	m.RollbackTo = 0
 }
 
 // HasRestarted reports whether the member has had an earlier incarnation in this cluster.

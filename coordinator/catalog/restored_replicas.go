@@ -44,9 +44,7 @@ func (s *State) keepStoreInSync(m *Member) {
 		return
 	}
 	for i := range s.members {
-		primary := &s.members[i]
-		primary.Stale = withoutMember(primary.Stale, m.Number)
-		if primary.hasInSyncStore(m) {
+		if primary := &s.members[i]; primary.hasInSyncStore(m) {
 			primary.LogVersion = s.applied
 		}
 	}
@@ -63,10 +61,9 @@ func (s *State) bringsReplica(m *Member, e *troupev1.CatalogJoin) bool {
 	return s.find(func(primary *Member) bool { return m.bringsReplicaOf(primary, e) }) != nil
 }
 
-// classifyReplicas decides what becomes of the replicas of m, whose next incarnation is joining with the entry e and the
-// given ID. A replica stays in sync if the store is intact, and is stale otherwise. One that e does not list is
-// forgotten.
-func (s *State) classifyReplicas(m *Member, e *troupev1.CatalogJoin, next topology.IncarnationID) {
+// classifyReplicas decides what becomes of the replicas of m, whose next incarnation is joining with the entry e. A
+// replica stays in sync if the store is intact, and is stale otherwise. One that e does not list is forgotten.
+func (s *State) classifyReplicas(m *Member, e *troupev1.CatalogJoin) {
 	intact := m.StoreCondition(e) == topology.StoreIntact && !m.BadDisk
 	s.forgetStale(m.Number)
 	for i := range s.members {
@@ -79,7 +76,6 @@ func (s *State) classifyReplicas(m *Member, e *troupev1.CatalogJoin, next topolo
 			primary.dropReplicaOn(m.Number)
 		case !intact:
 			primary.dropReplicaOn(m.Number)
-			primary.addStale(topology.Replica{Member: m.Number, IncarnationID: next})
 			for _, sh := range s.shardsOf(primary) {
 				sh.demote(m.Number)
 			}

@@ -106,17 +106,8 @@ func (s *State) pruneSets() {
 		if sh.InSync.Len() >= factor {
 			sh.Stale = topology.MemberSet{}
 		}
-		primary := s.ByNumber(sh.Primary)
-		sh.UnderReplicated, sh.SurvivingReplicas = s.isUnderReplicated(sh), incarnationSet{}
-		for k, replica := range primary.InSync {
-			if sh.UnderReplicated && sh.InSync.Contains(replica.Member) {
-				sh.SurvivingReplicas[k] = replica.IncarnationID
-			}
-		}
 	}
 }
-
-type incarnationSet = [topology.MaxReplicationFactor - 1]topology.IncarnationID
 
 // checkSets verifies S1 to S3 for shard i, whose primary must be a member.
 func (s *State) checkSets(i int) error {

@@ -50,7 +50,7 @@ func (m *Member) encode() *troupev1.CatalogMember {
 		Announced: encodeAnnounced(m.Announced), RollbackTo: m.RollbackTo, ConsolePort: uint32(m.ConsolePort),
 		DurableOffset: m.durableOffset, BadDisk: m.BadDisk, StopPhase: uint32(m.Stop),
 	}
-	e.InSync, e.Stale = encodeReplicas(m.InSync), encodeReplicas(m.Stale)
+	e.InSync = encodeReplicas(m.InSync)
 	return e
 }
 
@@ -102,7 +102,7 @@ func (s *State) Restore(data []byte) error {
 			v.GetLivenessEpoch(), topology.IncarnationID(v.GetIncarnationId()), v.GetLogVersion()
 		m.RollbackTo = v.GetRollbackTo()
 		m.BadDisk, m.Stop = v.GetBadDisk(), topology.StopPhase(v.GetStopPhase())
-		if !restoreReplicas(&m.InSync, v.GetInSync()) || !restoreReplicas(&m.Stale, v.GetStale()) {
+		if !restoreReplicas(&m.InSync, v.GetInSync()) {
 			return errors.New("restore catalog: invalid replica set")
 		}
 		next.members = append(next.members, m)
@@ -156,20 +156,18 @@ func encodeShards(shards []shard) (e []*troupev1.CatalogShard) {
 		e = append(e, &troupev1.CatalogShard{
 			Primary: uint32(sh.Primary), Epoch: sh.Epoch, MoveTarget: uint32(sh.MoveTarget), Move: sh.MoveID,
 			Keys: sh.keys, LostAt: sh.LostAt, LostKeys: sh.LostKeys, Since: sh.SinceEpoch, SourceMove: sh.SourceMoveID,
-			UnderReplicated:   sh.UnderReplicated,
-			PreferredPrimary:  uint32(sh.PreferredPrimary),
-			SurvivingReplicas: encodeIncarnationSet(sh.SurvivingReplicas),
-			MoveReason:        uint32(sh.MoveReason),
-			LostBefore:        sh.LostBefore,
-			SplitAt:           uint32(sh.SplitAt),
-			OriginKind:        uint32(sh.Origin.Kind),
-			PromotedFrom:      uint32(sh.Origin.From),
-			BaseLog:           uint32(sh.Origin.Base.Log),
-			BasePosition:      sh.Origin.Base.Position,
-			Cut:               sh.Origin.Cut,
-			InSync:            encodeMemberSet(sh.InSync),
-			Inherited:         encodeMemberSet(sh.Inherited),
-			Stale:             encodeMemberSet(sh.Stale),
+			PreferredPrimary: uint32(sh.PreferredPrimary),
+			MoveReason:       uint32(sh.MoveReason),
+			LostBefore:       sh.LostBefore,
+			SplitAt:          uint32(sh.SplitAt),
+			OriginKind:       uint32(sh.Origin.Kind),
+			PromotedFrom:     uint32(sh.Origin.From),
+			BaseLog:          uint32(sh.Origin.Base.Log),
+			BasePosition:     sh.Origin.Base.Position,
+			Cut:              sh.Origin.Cut,
+			InSync:           encodeMemberSet(sh.InSync),
+			Inherited:        encodeMemberSet(sh.Inherited),
+			Stale:            encodeMemberSet(sh.Stale),
 		})
 	}
 	return e
@@ -177,8 +175,7 @@ func encodeShards(shards []shard) (e []*troupev1.CatalogShard) {
 
 func decodeShards(e []*troupev1.CatalogShard) (shards []shard, err error) {
 	for _, v := range e {
-		surviving, ok := decodeIncarnationSet(v.GetSurvivingReplicas())
-		if !ok || !isMemberSet(v.GetInSync()) || !isMemberSet(v.GetInherited()) || !isMemberSet(v.GetStale()) ||
+		if !isMemberSet(v.GetInSync()) || !isMemberSet(v.GetInherited()) || !isMemberSet(v.GetStale()) ||
 			v.GetPrimary() > MaxMembers || max(v.GetMoveTarget(), v.GetPreferredPrimary()) > MaxMembers ||
 			max(v.GetPromotedFrom(), v.GetBaseLog()) > topology.MaxIncarnationID || v.GetOriginKind() > math.MaxUint8 {
 			return nil, errors.New("restore catalog: invalid shard")
@@ -187,8 +184,7 @@ func decodeShards(e []*troupev1.CatalogShard) (shards []shard, err error) {
 			Primary: topology.MemberNumber(v.GetPrimary()), Epoch: v.GetEpoch(),
 			MoveTarget: topology.MemberNumber(v.GetMoveTarget()), MoveID: v.GetMove(),
 			LostAt: v.GetLostAt(), LostKeys: v.GetLostKeys(), SinceEpoch: v.GetSince(), SourceMoveID: v.GetSourceMove(),
-			UnderReplicated: v.GetUnderReplicated(), LostBefore: v.GetLostBefore(),
-			PreferredPrimary: topology.MemberNumber(v.GetPreferredPrimary()), SurvivingReplicas: surviving,
+			LostBefore: v.GetLostBefore(), PreferredPrimary: topology.MemberNumber(v.GetPreferredPrimary()),
 			MoveReason: uint8(v.GetMoveReason()), SplitAt: int(v.GetSplitAt()),
 			InSync: decodeMemberSet(v.GetInSync()), Inherited: decodeMemberSet(v.GetInherited()),
 			Stale: decodeMemberSet(v.GetStale()),
@@ -219,24 +215,4 @@ func decodeMemberSet(e []uint32) (set topology.MemberSet) {
 		set = set.With(topology.MemberNumber(n))
 	}
 	return set
-}
-
-func encodeIncarnationSet(set incarnationSet) (e []uint32) {
-	if set == (incarnationSet{}) {
-		return nil
-	}
-	for _, id := range set {
-		e = append(e, uint32(id))
-	}
-	return e
-}
-
-func decodeIncarnationSet(e []uint32) (set incarnationSet, ok bool) {
-	for i, id := range e {
-		if i >= len(set) || id > topology.MaxIncarnationID {
-			return set, false
-		}
-		set[i] = topology.IncarnationID(id)
-	}
-	return set, true
 }

@@ -12,29 +12,6 @@ import (
 // return. It is promoted only when the shards would otherwise restart empty: the primary restarts without a disk, or an
 // operator removes the primary.
 
-// replicaSet lists replicas, followed by zero values.
-type replicaSet = [topology.MaxReplicationFactor - 1]topology.Replica
-
-// withoutMember returns set with the replica on the given member removed.
-func withoutMember(set replicaSet, member topology.MemberNumber) (rest replicaSet) {
-	copy(rest[:], slices.DeleteFunc(set[:], func(replica topology.Replica) bool { return replica.Member == member }))
-	return rest
-}
-
-// addStale records a replica that has just left m's in-sync set. The replica goes first in the list, because it lacks
-// the fewest writes.
-func (m *Member) addStale(replica topology.Replica) {
-	copy(m.Stale[1:], m.Stale[:])
-	m.Stale[0] = replica
-}
-
-// releaseStale lets m's stale replicas free their data if m is fully replicated.
-func (s *State) releaseStale(m *Member) {
-	if m.inSyncCount() >= s.ReplicationFactor()-1 {
-		m.Stale = replicaSet{}
-	}
-}
-
 // hasStaleCopy reports whether other is a stale member of any of m's shards.
 func (s *State) hasStaleCopy(m, other *Member) bool {
 	return slices.ContainsFunc(s.shardsOf(m), func(sh *shard) bool { return sh.Stale.Contains(other.Number) })

@@ -105,7 +105,7 @@ func randomReplicationEntry(t *rapid.T, s *State, member *Member) *Entry {
 		drop.GetReplicaDrop().Retained = rapid.Bool().Draw(t, "retained")
 		return drop
 	case 4:
-		return NewMarkReplicated(&primary, present[:len(present)/2])
+		return NewReplicaAdd(&primary, other.incarnationRef(), present[:len(present)/2])
 	case 5:
 		return NewDown(member, s.Term(), nil, 1)
 	case 6, 7:
@@ -489,7 +489,6 @@ func FuzzApply(f *testing.F) {
 			Remove: &troupev1.CatalogRemove{Id: []byte(id("b")), Primaries: []*troupev1.CatalogPrimary{{Shard: 9}}},
 		}},
 		{Change: &troupev1.CatalogEntry_ReplicaAdd{}}, {Change: &troupev1.CatalogEntry_ReplicaDrop{}},
-		{Change: &troupev1.CatalogEntry_MarkReplicated{}},
 		{Change: &troupev1.CatalogEntry_RecoverLog{}}, {Change: &troupev1.CatalogEntry_Down{}},
 		{Change: &troupev1.CatalogEntry_Bootstrap{}},
 	} {

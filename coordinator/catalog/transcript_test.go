@@ -173,8 +173,6 @@ func (tr *transcript) entry(command string, a args) *Entry {
 		return NewReplicaAdd(&subject, tr.incarnationRef(a), a.storedShards())
 	case "drop-replica":
 		return NewReplicaDrop(&subject, tr.incarnationRef(a), false)
-	case "mark-replicated":
-		return NewMarkReplicated(&subject, a.storedShards())
 	case "recover-log":
 		promoted := tr.s.ByID(id(a.arg(1)))
 		e := NewRecoverLog(&subject, promoted, a.arg(2) == "ended", a.keys(), at)

@@ -60,7 +60,7 @@ func TestFailoverNeedsTheCandidatesReport(t *testing.T) {
 	}
 	g.wait("the failover", func() bool { return candidate.Topology().IsLocal(shard) })
 	if a := candidate.Topology().Assignments[shard]; a.Origin.Cut != 100 ||
-		!a.ReplicatedOn(other.asReplica().IncarnationID) {
+		!a.InSync.Contains(other.asReplica().Member) {
 		t.Errorf("after the failover: %+v", a)
 	}
 }

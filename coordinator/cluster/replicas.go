@@ -13,7 +13,8 @@ import (
 var errIncarnationEnded = errors.New("this node's incarnation is no longer current")
 
 // AddReplica adds a replica to this node's in-sync set, and returns once the catalog has applied the change. The
-// replica must hold the node's whole log, and the given shards at their current epochs.
+// replica must hold the node's whole log, and the given shards at their current epochs. A further call for the same
+// replica records the shards that it has gained.
 //
 // The caller must wait for the replica's acknowledgement before committing any write, starting before this call and
 // until DropReplica succeeds. That holds even if AddReplica fails, because the entry may still be applied later.
@@ -46,21 +47,6 @@ func (c *Cluster) DropReplica(ctx context.Context, replica topology.Replica, par
 		return nil
 	}
 	return err
-}
-
-// MarkReplicated records that all of this node's in-sync replicas hold the given shards at their current epochs. If the
-// log's version changes concurrently, the call succeeds without effect. The caller then receives a newer topology in
-// which the shards are still UnderReplicated, and must try again. Only the caller can do that, because the new version
-// may have a replica that lacks the shards.
-func (c *Cluster) MarkReplicated(ctx context.Context, stored []topology.StoredShard) error {
-	m, ok := c.store.selfMember()
-	if !ok || m.Incarnation != c.self.incarnation {
-		return errIncarnationEnded
-	}
-	if _, err := c.Propose(ctx, catalog.NewMarkReplicated(&m, stored)); !errors.Is(err, catalog.StaleEpoch) {
-		return err
-	}
-	return nil
 }
 
 // Switchover transfers shards at the given epochs to a replica that holds all of them. This node must have stopped

@@ -85,9 +85,6 @@ func TestFailover(t *testing.T) {
 		topo.Member(before.Number).State != topology.Down {
 		t.Errorf("after the failover: previous incarnations %+v, members %+v", topo.PreviousIncarnations, topo.Members)
 	}
-	if err := candidate.MarkReplicated(testContext(t), candidate.shards()); err != nil {
-		t.Error(err)
-	}
 	if lost.isSuperseded() {
 		t.Error("the node is superseded before the partition has healed")
 	}

@@ -245,9 +245,8 @@ func continues(a *topology.Assignment, c replay.Shard) bool {
 
 // reliesOnCopy reports whether the catalog may make this node a shard's primary on the strength of its copy.
 func reliesOnCopy(topo *topology.Topology, a *topology.Assignment) bool {
-	me, primary := topo.LocalMember(), topo.Member(a.Primary)
-	return a.PreferredPrimary == me.Number || a.UnderReplicated && a.ReplicatedOn(me.IncarnationID) ||
-		primary != nil && (primary.HasStaleReplica(me) || primary.HasRestoredReplica(me))
+	return a.PreferredPrimary == topo.Self || a.Inherited.Contains(topo.Self) || a.Stale.Contains(topo.Self) ||
+		a.InSync.Contains(topo.Self) && topo.Member(a.Primary).HasRestoredReplica(topo.LocalMember())
 }
 
 // bytes returns the memory that the copies occupy.

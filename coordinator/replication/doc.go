@@ -7,10 +7,9 @@
 // applies them once they are committed (see package replica).
 //
 // Once a replica holds every shard, the catalog adds it to the in-sync set, which makes it eligible for promotion.
-// Invariant: every in-sync replica holds every acknowledged write, except those of a newly promoted shard that it has
-// not received yet (see topology.Assignment.ReplicatedOn). To maintain the invariant, the primary starts waiting for a
-// replica's acknowledgements before it proposes adding the replica, and stops only when it knows that the catalog has
-// removed the replica.
+// Invariant: every member of a shard's in-sync set holds every acknowledged write to it (see
+// topology.Assignment.InSync). To maintain the invariant, the primary starts waiting for a replica's acknowledgements
+// before it proposes adding the replica, and stops only when it knows that the catalog has removed the replica.
 //
 // A replica becomes the primary by failover (Manager.Seal) or by a planned switchover (Manager.Switchover). In both
 // cases its data passes through the node's table of copies (Manager.Promote). A switchover can be temporary, as in a

@@ -66,7 +66,7 @@ func (r *remoteReplica) missingShards(inventory shardInventory) (list []*shard.H
 			// The catalog assumes that in-sync replicas hold the shard once the move commits.
 			wait = true
 		case a.PreferredPrimary != r.id.Member &&
-			(a.PreferredPrimary != 0 && a.UnderReplicated || r.switchbackOnly):
+			(a.PreferredPrimary != 0 && topo.IsUnderReplicated(i) || r.switchbackOnly):
 			// The preferred primary still has its data from before the switchover.
 		case !state.Closed:
 			if inventory.epochs[i] != state.Epoch {

@@ -204,8 +204,9 @@ func (r *localReplica) isReceiving() bool {
 	// A move that has delivered all its data may have committed. That does not matter if the catalog no longer counts
 	// on this replica to have every shard.
 	topo := r.mgr.opts.Topology.Load()
-	m, me := topo.ByIncarnation(r.primary.IncarnationID), topo.LocalMember()
-	outdated := m != nil && me != nil && !m.HasRestoredReplica(me) && (m.HasStaleReplica(me) || r.restored.Load())
+	m := topo.ByIncarnation(r.primary.IncarnationID)
+	outdated := m != nil && topo.LocalMember() != nil && !isListed(topo, m) &&
+		(topo.HasStaleCopy(m.Number, topo.Self) || r.restored.Load())
 	if outdated || !slices.ContainsFunc(r.log.Queued(), finishesMove) {
 		r.standby.DiscardMoves(outdated)
 	}

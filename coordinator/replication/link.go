@@ -375,13 +375,6 @@ func (l *replicaLink) makeAsynchronous(log *changelog.Log) {
 	}
 }
 
-// isSynchronous reports whether commits wait for the replica.
-func (l *replicaLink) isSynchronous() bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.synchronous
-}
-
 // ackedPosition returns the log position that the replica has acknowledged.
 func (l *replicaLink) ackedPosition() uint64 {
 	l.mu.Lock()

@@ -75,7 +75,7 @@ func TestUnresponsiveDuringRequest(t *testing.T) {
 	defer p.stalled.Store(false)
 	topo := *p.topo.Load()
 	topo.Epoch, topo.Assignments = topo.Epoch+1, slices.Clone(topo.Assignments)
-	topo.Assignments[0].UnderReplicated = true
+	topo.Assignments[0].Origin.Kind = topology.OriginFailedOver // The replica must confirm the shard.
 	p.topo.Advance(&topo)
 	p.primary.ApplyTopology(&topo)
 	l := p.primary.remote[topology.Replica{Member: 2, IncarnationID: 2}].link.Load()

@@ -29,7 +29,6 @@ import (
 type Catalog interface {
 	AddReplica(ctx context.Context, at topology.Replica, has []topology.StoredShard) error
 	DropReplica(ctx context.Context, at topology.Replica, alone, retained bool) error
-	MarkReplicated(ctx context.Context, has []topology.StoredShard) error
 	Switchover(
 		ctx context.Context, to topology.Replica, shards []topology.StoredShard, position uint64, temporary bool,
 	) error
@@ -303,11 +302,10 @@ func (mgr *Manager) Expire() {
 // prune frees the local replicas that can no longer be promoted, and the copies that have expired. The
 // caller must hold mgr.mu.
 func (mgr *Manager) prune(topo *topology.Topology) {
-	me := topo.LocalMember()
 	mgr.copies.expire(topo)
 	for incarnation, replica := range mgr.local { // A replica whose log has ended frees itself; see Promote.
-		if m := topo.ByIncarnation(incarnation); m != nil && !m.HasInSyncReplica(me) && !m.HasStaleReplica(me) &&
-			!m.HasRestoredReplica(me) && replica.disconnectedFor(disconnectedRetention) &&
+		if m := topo.ByIncarnation(incarnation); m != nil && !isListed(topo, m) &&
+			!topo.HasStaleCopy(m.Number, topo.Self) && replica.disconnectedFor(disconnectedRetention) &&
 			!(replica.restored.Load() && replicates(topo, m.Number)) {
 			mgr.wg.Go(replica.drop)
 		}
@@ -464,6 +462,11 @@ func (mgr *Manager) inSyncReplicas(topo *topology.Topology) (replicas []*localRe
 		}
 	}
 	return replicas
+}
+
+// isListed reports whether primary waits for a replica on this node, which may be a restored one.
+func isListed(topo *topology.Topology, primary *topology.Member) bool {
+	return primary.InSyncReplicaOn(topo.Self).Member != 0
 }
 
 // isInSync reports whether the replica is in sync and holds all of its primary's shards.

@@ -96,7 +96,7 @@ func failoverOf(topo *topology.Topology, log topology.IncarnationID) failover {
 			continue
 		}
 		f.cut, f.promoted = a.Origin.Cut, a.Primary == topo.Self
-		mayReplicate := a.ReplicatedOn(topo.LocalIncarnation()) || replicates(topo, a.Primary) ||
+		mayReplicate := a.InSync.Contains(topo.Self) || replicates(topo, a.Primary) ||
 			topo.Member(a.Primary).HasRestoredReplica(topo.LocalMember())
 		if f.promoted || f.cut != 0 && mayReplicate {
 			f.successors[n] = a.Epoch

@@ -76,9 +76,9 @@ func (f *failoverFixture) failOver(
 	topo.Members = []topology.Member{{Number: 2, IncarnationID: 2}, {Number: 3, IncarnationID: 3}}[failed-1:]
 	a := topology.Assignment{
 		Primary: topology.MemberNumber(failed + 1), SinceEpoch: 1, Epoch: uint64(failed) + 1,
-		Origin: topology.Origin{Kind: topology.OriginFailedOver, From: failed, Cut: cut}, UnderReplicated: true,
+		Origin: topology.Origin{Kind: topology.OriginFailedOver, From: failed, Cut: cut},
 	}
-	a.SurvivingReplicas[0] = 3
+	a.InSync = topology.NewMemberSet(a.Primary, 3)
 	topo.Assignments = slices.Repeat([]topology.Assignment{a}, shards)
 	f.topo.Advance(&topo)
 	return &topo

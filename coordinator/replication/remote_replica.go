@@ -28,13 +28,12 @@ type remoteReplica struct {
 	topologyChanged chan struct{} // signaled when the topology changes
 	switchovers     chan switchoverRequest
 	state           atomic.Int32
-	link            atomic.Pointer[replicaLink]    // nil while disconnected
-	inventory       atomic.Pointer[shardInventory] // set once the replica is in sync
-	lastPosition    atomic.Uint64                  // acknowledged position when the last link closed, or 0
-	progress        atomic.Pointer[syncProgress]   // nil unless a full sync is sending shards
-	lastAcked       uint64                         // bytes acknowledged as of the last tick; guarded by mgr.mu
-	silentTicks     int                            // consecutive ticks without a response; guarded by mgr.mu
-	warnedFull      bool                           // the warning about insufficient memory has been logged
+	link            atomic.Pointer[replicaLink]  // nil while disconnected
+	lastPosition    atomic.Uint64                // acknowledged position when the last link closed, or 0
+	progress        atomic.Pointer[syncProgress] // nil unless a full sync is sending shards
+	lastAcked       uint64                       // bytes acknowledged as of the last tick; guarded by mgr.mu
+	silentTicks     int                          // consecutive ticks without a response; guarded by mgr.mu
+	warnedFull      bool                         // the warning about insufficient memory has been logged
 }
 
 // States of a remoteReplica.
@@ -265,7 +264,6 @@ func (r *remoteReplica) joinInSyncSet(ctx context.Context, l *replicaLink) (adde
 		}
 		err = r.mgr.opts.Catalog.AddReplica(ctx, r.id, r.syncedShards(inventory))
 		if err == nil {
-			r.inventory.Store(&inventory)
 			return true, nil
 		}
 		if !errors.Is(err, catalog.ShardMissing) {
@@ -340,14 +338,10 @@ func (r *remoteReplica) sendDigest(l *replicaLink, slot int) int {
 	return slot
 }
 
-// replicatePromoted sends the replica any shards that are under-replicated after their promotion on this node. Once all
-// replicas hold a shard, the shard is marked as replicated in the catalog.
+// replicatePromoted sends the replica any shards that are under-replicated after their promotion on this node, and has
+// the catalog add it to their in-sync sets.
 func (r *remoteReplica) replicatePromoted(ctx context.Context, l *replicaLink) error {
-	topo := r.mgr.opts.Topology.Load()
-	underReplicated := func(a topology.Assignment) bool {
-		return a.Primary == topo.Self && a.UnderReplicated && (a.PreferredPrimary == 0 || topo.ReplicationFactor > 2)
-	}
-	if !slices.ContainsFunc(topo.Assignments, underReplicated) {
+	if !r.lacksShards(r.mgr.opts.Topology.Load()) {
 		return nil
 	}
 	inventory, err := r.fullSync(ctx, l)
@@ -355,36 +349,20 @@ func (r *remoteReplica) replicatePromoted(ctx context.Context, l *replicaLink) e
 		r.warnFull()
 		return nil
 	}
-	// Record the replica's shards now, so that it counts as a surviving replica while the other replicas catch up.
-	if err == nil && topo.ReplicationFactor > 2 {
-		err = r.mgr.opts.Catalog.AddReplica(ctx, r.id, r.syncedShards(inventory))
-	}
 	if err != nil {
 		return err
 	}
-	r.inventory.Store(&inventory)
-	var replicated []topology.StoredShard
-	for i, a := range topo.Assignments {
-		if underReplicated(a) && r.mgr.onAllReplicas(i, a.Epoch) {
-			replicated = append(replicated, topology.StoredShard{Shard: i, Epoch: a.Epoch})
-		}
-	}
-	if len(replicated) == 0 {
-		return nil // the last replica to finish updates the catalog
-	}
-	return r.mgr.opts.Catalog.MarkReplicated(ctx, replicated)
+	return r.mgr.opts.Catalog.AddReplica(ctx, r.id, r.syncedShards(inventory))
 }
 
-// onAllReplicas reports whether every synchronous replica holds the shard at the given epoch. The synchronous replicas
-// include all replicas that may be in the in-sync set.
-func (mgr *Manager) onAllReplicas(shard int, epoch uint64) bool {
-	mgr.mu.Lock()
-	defer mgr.mu.Unlock()
-	for _, replica := range mgr.remote {
-		if inventory, l := replica.inventory.Load(), replica.link.Load(); l != nil && l.isSynchronous() &&
-			(inventory == nil || inventory.epochs[shard] != epoch) {
-			return false
+// lacksShards reports whether the replica has yet to confirm an under-replicated shard of this node. A shard that this
+// node serves for its preferred primary is not sent, so it counts only if the replica may have started from a copy.
+func (r *remoteReplica) lacksShards(topo *topology.Topology) bool {
+	for i := range topo.Assignments {
+		if a := &topo.Assignments[i]; a.Primary == topo.Self && !a.IsConfirmedOn(r.id.Member) &&
+			topo.IsUnderReplicated(i) && (a.PreferredPrimary == 0 || topo.ReplicationFactor > 2) {
+			return true
 		}
 	}
-	return true
+	return false
 }

@@ -66,9 +66,6 @@ func (p *pair) DropReplica(context.Context, topology.Replica, bool, bool) error 
 	return nil
 }
 
-// MarkReplicated implements Catalog.
-func (p *pair) MarkReplicated(context.Context, []topology.StoredShard) error { return nil }
-
 // Switchover implements Catalog.
 func (p *pair) Switchover(context.Context, topology.Replica, []topology.StoredShard, uint64, bool) error {
 	return errIncomplete

@@ -294,7 +294,7 @@ const swapTimeout = 2 * time.Second
 // fail over until a full sync completes.
 func (mgr *Manager) SwapRoles(ctx context.Context, shard int, to topology.MemberNumber) bool {
 	topo := mgr.opts.Topology.Load()
-	if a := topo.Assignments[shard]; a.PreferredPrimary != 0 || a.UnderReplicated || !replicates(topo, to) ||
+	if topo.Assignments[shard].PreferredPrimary != 0 || topo.IsUnderReplicated(shard) || !replicates(topo, to) ||
 		!slices.Contains(topo.InSyncReplicas(to), topo.LocalMember()) ||
 		!slices.ContainsFunc(topo.InSyncReplicas(topo.Self), func(m *topology.Member) bool { return m.Number == to }) {
 		return false

@@ -51,7 +51,7 @@ func SplitsBetween(before, after *topology.Topology, now int64) (splits []SplitS
 		splits = append(splits, SplitStatus{
 			ID: a.MoveID, At: now, Shard: i, FirstSlot: a.SplitAt, LastSlot: first + count - 1,
 			FromName: name(a.Primary), ToName: name(a.MoveTarget), Reason: MoveReason(a),
-			Aborted: true, AbortCause: abortCause(before, after, a),
+			Aborted: true, AbortCause: abortCause(before, after, i),
 		})
 	}
 	for child := len(before.Assignments); child < len(after.Assignments); child++ {
@@ -80,8 +80,9 @@ func origin(slots *topology.Slots, child int) (parent, first, last int) {
 	return parent, first, above - 1
 }
 
-// abortCause returns the change in membership that ended the split a, or "" if there was none.
-func abortCause(before, after *topology.Topology, a *topology.Assignment) string {
+// abortCause returns the change in membership that ended the split of a shard, or "" if there was none.
+func abortCause(before, after *topology.Topology, shard int) string {
+	a := &before.Assignments[shard]
 	for _, n := range []topology.MemberNumber{a.Primary, a.MoveTarget} {
 		switch m, name := after.Member(n), MemberName(after, before, n); {
 		case m == nil:
@@ -92,7 +93,7 @@ func abortCause(before, after *topology.Topology, a *topology.Assignment) string
 			return name + " began to drain or shut down"
 		case m.Incarnation != before.Member(n).Incarnation:
 			return name + " restarted"
-		case m.Stale[0].Member != 0:
+		case n == a.Primary && after.AssignmentOf(shard).Stale.Len() > 0:
 			return "a replica of " + name + " fell out of sync"
 		}
 	}

@@ -1,6 +1,7 @@
 package control
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -200,7 +201,8 @@ type NodeData struct {
 	StoredAt topology.MemberNumber `json:"stored_at"`
 	// DownReplicas lists the nodes that are down, but whose disks held an in-sync replica of this node's shards.
 	DownReplicas []topology.MemberNumber `json:"down_replicas,omitempty"`
-	// StaleAt is the node whose stale replica is promoted if this node's data is discarded, or 0 if there is none.
+	// StaleAt is a node whose stale replica is promoted if this node's data is discarded. It is 0 if there is none, or
+	// if any shard would restart empty.
 	StaleAt topology.MemberNumber `json:"stale_at"`
 }
 
@@ -287,6 +289,8 @@ func StatusOf(topo *topology.Topology) *ClusterStatus {
 	for i, loss := range topo.Losses {
 		st.Losses[i] = LossStatusOf(loss)
 	}
+	dataNodes := slices.DeleteFunc(slices.Clone(topo.Members), func(m topology.Member) bool { return m.Witness })
+	canReplicate := topo.ReplicationFactor > 1 && len(dataNodes) > 1
 	shardCounts := map[topology.MemberNumber]int{}
 	for i, assignment := range topo.Assignments {
 		first, count := topo.Range(i)
@@ -297,7 +301,7 @@ func StatusOf(topo *topology.Topology) *ClusterStatus {
 			Up:    primary != nil && primary.State != topology.Down, Keys: Unknown,
 			LostAt: assignment.LostAt, LostKeys: assignment.LostKeys, To: assignment.MoveTarget,
 			ReturnsTo:       assignment.PreferredPrimary,
-			UnderReplicated: assignment.UnderReplicated, SplitAt: assignment.SplitAt,
+			UnderReplicated: canReplicate && topo.IsUnderReplicated(i), SplitAt: assignment.SplitAt,
 		}
 		shardCounts[assignment.Primary]++
 		if assignment.MoveTarget != 0 {
@@ -320,17 +324,27 @@ func StatusOf(topo *topology.Topology) *ClusterStatus {
 		}
 		st.Nodes[i].InSync, st.Nodes[i].Syncing = replicasOf(topo, m)
 		st.Nodes[i].DownReplicas = downReplicasOf(topo, m)
-		// m.Stale lists the most recent replica first, so iterating backwards leaves the most recent usable one.
-		for _, stale := range slices.Backward(m.Stale[:]) {
-			if replica := topo.Member(stale.Member); replica != nil && replica.State != topology.Down {
-				st.Nodes[i].StaleAt = replica.Number
-			}
-		}
+		st.Nodes[i].StaleAt = staleAt(topo, m)
 		if restored := topo.RestoredReplicas(m.Number); len(restored) > 0 {
 			st.Nodes[i].StoredAt = restored[0].Number
 		}
 	}
 	return st
+}
+
+// staleAt returns NodeData.StaleAt for m.
+func staleAt(topo *topology.Topology, m *topology.Member) (first topology.MemberNumber) {
+	isRunning := func(n topology.MemberNumber) bool { return n != m.Number && topo.Member(n).State != topology.Down }
+	for i := range topo.Assignments {
+		if a := &topo.Assignments[i]; a.Primary == m.Number && a.InSync.Filter(isRunning).Len() == 0 {
+			stale := a.Stale.Filter(isRunning)
+			if stale.Len() == 0 {
+				return 0
+			}
+			first = cmp.Or(first, stale[0])
+		}
+	}
+	return first
 }
 
 // downReplicasOf returns NodeData.DownReplicas for m.
@@ -365,7 +379,7 @@ func replicasOf(topo *topology.Topology, m *topology.Member) (inSync, syncing []
 // nothing, and a shard that has a preferred primary is synced only to that node.
 func needsFullSync(topo *topology.Topology, m, replica *topology.Member) bool {
 	missing := func(a topology.Assignment) bool {
-		return a.Primary == m.Number && !a.ReplicatedOn(replica.IncarnationID) &&
+		return a.Primary == m.Number && !a.InSync.Contains(replica.Number) &&
 			(a.PreferredPrimary == 0 || a.PreferredPrimary == replica.Number)
 	}
 	return !replica.Restarting && (!m.HasInSyncReplica(replica) || slices.ContainsFunc(topo.Assignments, missing))

@@ -174,9 +174,7 @@ func TestNodeFailsWithCommandsInFlight(t *testing.T) {
 func TestCommandsWaitForFailover(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
 		tc := newTestCluster(t, 3, portable, withOneLoop)
-		tc.changeTopology(func(topo *topology.Topology) {
-			topo.ReplicationFactor, topo.Members[1].InSync[0] = 2, topology.Replica{Member: 3, IncarnationID: 3}
-		})
+		tc.changeTopology(replicateSecondNode)
 		for i := range tc.nodes {
 			tc.applyTopology(i)
 		}
@@ -206,7 +204,7 @@ func TestCommandsWaitForFailover(t *testing.T) {
 			topo.Members[1].Incarnation, topo.Members[1].IncarnationID = 0, 4
 			for i := range topo.Assignments {
 				if p := &topo.Assignments[i]; p.Primary == 2 {
-					p.Primary, p.Epoch, p.UnderReplicated = 3, p.Epoch+1, true
+					p.Primary, p.Epoch, p.InSync = 3, p.Epoch+1, topology.MemberSet{3}
 				}
 			}
 		})
@@ -372,15 +370,23 @@ func TestPipelineTimesOutOnce(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
 	tc := newTestCluster(t, 3, false, withOneLoop)
-	tc.changeTopology(func(topo *topology.Topology) {
-		topo.ReplicationFactor, topo.Members[1].InSync[0] = 2, topology.Replica{Member: 3, IncarnationID: 3}
-	})
+	tc.changeTopology(replicateSecondNode)
 	tc.stop(1)
 	tc.setState(1, topology.Down, 0)
 	tc.await("the peer connection to close", func() bool { return !tc.nodes[0].Connected(2) })
 	for _, reply := range tc.dial(0).doAll(times(1000, "INCR", keyInShard(1, 1))) {
 		if !strings.Contains(reply, "failover is taking too long") {
 			t.Fatalf("got %s", reply)
+		}
+	}
+}
+
+// replicateSecondNode makes member 3 the in-sync replica of member 2.
+func replicateSecondNode(topo *topology.Topology) {
+	topo.ReplicationFactor, topo.Members[1].InSync[0] = 2, topology.Replica{Member: 3, IncarnationID: 3}
+	for i := range topo.Assignments {
+		if a := &topo.Assignments[i]; a.Primary == 2 {
+			a.InSync = topology.MemberSet{2, 3}
 		}
 	}
 }

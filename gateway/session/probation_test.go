@@ -14,9 +14,7 @@ import (
 func TestExpensiveRequestIsNotRetriedAfterFailover(t *testing.T) {
 	// With one loop the requests share a peer connection, so each has arrived by the time that the next one is counted.
 	tc := newTestCluster(t, 3, false, func(cfg *server.Config) { cfg.Loops = 1 })
-	tc.changeTopology(func(topo *topology.Topology) {
-		topo.ReplicationFactor, topo.Members[1].InSync[0] = 2, topology.Replica{Member: 3, IncarnationID: 3}
-	})
+	tc.changeTopology(replicateSecondNode)
 	for i := range tc.nodes {
 		tc.applyTopology(i)
 	}
@@ -53,7 +51,7 @@ func TestExpensiveRequestIsNotRetriedAfterFailover(t *testing.T) {
 			topology.Down, [topology.MaxReplicationFactor - 1]topology.Replica{}, 4
 		for i := range topo.Assignments {
 			if p := &topo.Assignments[i]; p.Primary == 2 {
-				p.Primary, p.Epoch, p.UnderReplicated = 3, p.Epoch+1, true
+				p.Primary, p.Epoch, p.InSync = 3, p.Epoch+1, topology.MemberSet{3}
 			}
 		}
 	})

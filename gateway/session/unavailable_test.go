@@ -79,9 +79,7 @@ func TestKeyInDoubtDoesNotStallMovingShard(t *testing.T) {
 func TestNodeWithoutQuorumFailsPipeline(t *testing.T) {
 	t.Parallel()
 	tc := newTestCluster(t, 3, false, withOneLoop)
-	tc.changeTopology(func(topo *topology.Topology) {
-		topo.ReplicationFactor, topo.Members[1].InSync[0] = 2, topology.Replica{Member: 3, IncarnationID: 3}
-	})
+	tc.changeTopology(replicateSecondNode)
 	tc.applyTopology(0)
 	tc.stop(1)
 	tc.await("the peer connection to close", func() bool { return !tc.nodes[0].Connected(2) })

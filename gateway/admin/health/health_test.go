@@ -156,7 +156,9 @@ func TestGracefulRestart(t *testing.T) {
 		topo.Members[1].State, topo.Members[1].Restarting = state, true
 		topo.Members[2].InSync[0] = topology.Replica{Member: 1, IncarnationID: 1}
 		topo.Assignments = []topology.Assignment{
-			{Primary: 1}, {Primary: 3, PreferredPrimary: 2, UnderReplicated: true}, {Primary: 3},
+			{Primary: 1, InSync: topology.MemberSet{1}},
+			{Primary: 3, InSync: topology.MemberSet{3}, PreferredPrimary: 2},
+			{Primary: 3, InSync: topology.MemberSet{3, 1}},
 		}
 		st := control.StatusOf(topo)
 		for _, n := range st.Nodes {

@@ -187,6 +187,9 @@ func TestReplicaCounts(t *testing.T) {
 		}
 		topo.Members[0].InSync[0] = topology.Replica{Member: 2, IncarnationID: 2}
 		topo.Members[1].InSync[0] = topology.Replica{Member: 1, IncarnationID: 1}
+		for i := range topo.Assignments {
+			topo.Assignments[i].InSync = topology.NewMemberSet(topo.Assignments[i].Primary, 1, 2)
+		}
 	})
 	c, clusterMode := servertest.Dial(t, node), servertest.DialAt(t, node.ClusterModeAddr())
 	c.Expect("ROLE", `["master" :0 [["10.0.0.2" "6380" "0"]]]`)
@@ -214,7 +217,7 @@ func TestReplicaCounts(t *testing.T) {
 		t.Errorf("WAIT: %s", got)
 	}
 	c.Expect("SET "+key+" v", "+OK")
-	applyChange(func(topo *topology.Topology) { topo.Assignments[3].UnderReplicated = true })
+	applyChange(func(topo *topology.Topology) { topo.Assignments[3].InSync = topology.MemberSet{1} })
 	c.Expect("WAIT 1 10", ":0")
 }
 

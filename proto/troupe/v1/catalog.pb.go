@@ -47,7 +47,6 @@ type CatalogEntry struct {
 	//	*CatalogEntry_Balance
 	//	*CatalogEntry_ReplicaAdd
 	//	*CatalogEntry_ReplicaDrop
-	//	*CatalogEntry_MarkReplicated
 	//	*CatalogEntry_RecoverLog
 	//	*CatalogEntry_RaiseVersion
 	//	*CatalogEntry_GracefulRestart
@@ -279,15 +278,6 @@ func (x *CatalogEntry) GetReplicaDrop() *CatalogReplicaDrop {
 	return nil
 }
 
-func (x *CatalogEntry) GetMarkReplicated() *CatalogMarkReplicated {
-	if x != nil {
-		if x, ok := x.Change.(*CatalogEntry_MarkReplicated); ok {
-			return x.MarkReplicated
-		}
-	}
-	return nil
-}
-
 func (x *CatalogEntry) GetRecoverLog() *CatalogRecoverLog {
 	if x != nil {
 		if x, ok := x.Change.(*CatalogEntry_RecoverLog); ok {
@@ -467,10 +457,6 @@ type CatalogEntry_ReplicaDrop struct {
 	ReplicaDrop *CatalogReplicaDrop `protobuf:"bytes,19,opt,name=replica_drop,json=replicaDrop,proto3,oneof"`
 }
 
-type CatalogEntry_MarkReplicated struct {
-	MarkReplicated *CatalogMarkReplicated `protobuf:"bytes,20,opt,name=mark_replicated,json=markReplicated,proto3,oneof"`
-}
-
 type CatalogEntry_RecoverLog struct {
 	RecoverLog *CatalogRecoverLog `protobuf:"bytes,21,opt,name=recover_log,json=recoverLog,proto3,oneof"`
 }
@@ -552,8 +538,6 @@ func (*CatalogEntry_Balance) isCatalogEntry_Change() {}
 func (*CatalogEntry_ReplicaAdd) isCatalogEntry_Change() {}
 
 func (*CatalogEntry_ReplicaDrop) isCatalogEntry_Change() {}
-
-func (*CatalogEntry_MarkReplicated) isCatalogEntry_Change() {}
 
 func (*CatalogEntry_RecoverLog) isCatalogEntry_Change() {}
 
@@ -2376,7 +2360,7 @@ func (x *CatalogIncarnation) GetIncarnation() uint64 {
 }
 
 // CatalogReplicaAdd adds a replica to a primary's in-sync set. The replica holds the primary's whole log, and the
-// primary commits nothing without it from now on.
+// primary commits nothing without it from now on. The entry is repeated when the replica has gained shards.
 type CatalogReplicaAdd struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Primary *CatalogIncarnation    `protobuf:"bytes,1,opt,name=primary,proto3" json:"primary,omitempty"`
@@ -2528,69 +2512,6 @@ func (x *CatalogReplicaDrop) GetRetained() bool {
 	return false
 }
 
-// CatalogMarkReplicated records that every in-sync replica of a primary now holds the given shards.
-type CatalogMarkReplicated struct {
-	state   protoimpl.MessageState `protogen:"open.v1"`
-	Primary *CatalogIncarnation    `protobuf:"bytes,1,opt,name=primary,proto3" json:"primary,omitempty"`
-	// The shards, with their current epochs.
-	Shards []*CatalogStoredShard `protobuf:"bytes,2,rep,name=shards,proto3" json:"shards,omitempty"`
-	// See CatalogReplicaAdd. A different in-sync set may lack the shards.
-	LogVersion    uint64 `protobuf:"varint,3,opt,name=log_version,json=logVersion,proto3" json:"log_version,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *CatalogMarkReplicated) Reset() {
-	*x = CatalogMarkReplicated{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[32]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *CatalogMarkReplicated) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*CatalogMarkReplicated) ProtoMessage() {}
-
-func (x *CatalogMarkReplicated) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[32]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use CatalogMarkReplicated.ProtoReflect.Descriptor instead.
-func (*CatalogMarkReplicated) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{32}
-}
-
-func (x *CatalogMarkReplicated) GetPrimary() *CatalogIncarnation {
-	if x != nil {
-		return x.Primary
-	}
-	return nil
-}
-
-func (x *CatalogMarkReplicated) GetShards() []*CatalogStoredShard {
-	if x != nil {
-		return x.Shards
-	}
-	return nil
-}
-
-func (x *CatalogMarkReplicated) GetLogVersion() uint64 {
-	if x != nil {
-		return x.LogVersion
-	}
-	return 0
-}
-
 // CatalogRecoverLog is the entry of a failover. It ends the log of a primary that can no longer serve, and promotes one
 // of its replicas.
 type CatalogRecoverLog struct {
@@ -2625,7 +2546,7 @@ type CatalogRecoverLog struct {
 
 func (x *CatalogRecoverLog) Reset() {
 	*x = CatalogRecoverLog{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[33]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2637,7 +2558,7 @@ func (x *CatalogRecoverLog) String() string {
 func (*CatalogRecoverLog) ProtoMessage() {}
 
 func (x *CatalogRecoverLog) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[33]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2650,7 +2571,7 @@ func (x *CatalogRecoverLog) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogRecoverLog.ProtoReflect.Descriptor instead.
 func (*CatalogRecoverLog) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{33}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *CatalogRecoverLog) GetDead() *CatalogIncarnation {
@@ -2749,7 +2670,7 @@ type CatalogRaiseVersion struct {
 
 func (x *CatalogRaiseVersion) Reset() {
 	*x = CatalogRaiseVersion{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[34]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2761,7 +2682,7 @@ func (x *CatalogRaiseVersion) String() string {
 func (*CatalogRaiseVersion) ProtoMessage() {}
 
 func (x *CatalogRaiseVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[34]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2774,7 +2695,7 @@ func (x *CatalogRaiseVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogRaiseVersion.ProtoReflect.Descriptor instead.
 func (*CatalogRaiseVersion) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{34}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *CatalogRaiseVersion) GetClusterVersion() uint32 {
@@ -2808,7 +2729,7 @@ type CatalogGracefulRestart struct {
 
 func (x *CatalogGracefulRestart) Reset() {
 	*x = CatalogGracefulRestart{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[35]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2820,7 +2741,7 @@ func (x *CatalogGracefulRestart) String() string {
 func (*CatalogGracefulRestart) ProtoMessage() {}
 
 func (x *CatalogGracefulRestart) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[35]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2833,7 +2754,7 @@ func (x *CatalogGracefulRestart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogGracefulRestart.ProtoReflect.Descriptor instead.
 func (*CatalogGracefulRestart) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{35}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *CatalogGracefulRestart) GetIncarnation() *CatalogIncarnation {
@@ -2877,7 +2798,7 @@ type CatalogStop struct {
 
 func (x *CatalogStop) Reset() {
 	*x = CatalogStop{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[36]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2889,7 +2810,7 @@ func (x *CatalogStop) String() string {
 func (*CatalogStop) ProtoMessage() {}
 
 func (x *CatalogStop) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[36]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2902,7 +2823,7 @@ func (x *CatalogStop) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogStop.ProtoReflect.Descriptor instead.
 func (*CatalogStop) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{36}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *CatalogStop) GetIncarnation() *CatalogIncarnation {
@@ -2938,7 +2859,7 @@ type CatalogSwitchover struct {
 
 func (x *CatalogSwitchover) Reset() {
 	*x = CatalogSwitchover{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[37]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2950,7 +2871,7 @@ func (x *CatalogSwitchover) String() string {
 func (*CatalogSwitchover) ProtoMessage() {}
 
 func (x *CatalogSwitchover) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[37]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2963,7 +2884,7 @@ func (x *CatalogSwitchover) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogSwitchover.ProtoReflect.Descriptor instead.
 func (*CatalogSwitchover) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{37}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *CatalogSwitchover) GetPrimary() *CatalogIncarnation {
@@ -3019,7 +2940,7 @@ type CatalogKeys struct {
 
 func (x *CatalogKeys) Reset() {
 	*x = CatalogKeys{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[38]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3031,7 +2952,7 @@ func (x *CatalogKeys) String() string {
 func (*CatalogKeys) ProtoMessage() {}
 
 func (x *CatalogKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[38]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3044,7 +2965,7 @@ func (x *CatalogKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogKeys.ProtoReflect.Descriptor instead.
 func (*CatalogKeys) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{38}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *CatalogKeys) GetShard() uint32 {
@@ -3073,7 +2994,7 @@ type CatalogPrimary struct {
 
 func (x *CatalogPrimary) Reset() {
 	*x = CatalogPrimary{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[39]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3085,7 +3006,7 @@ func (x *CatalogPrimary) String() string {
 func (*CatalogPrimary) ProtoMessage() {}
 
 func (x *CatalogPrimary) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[39]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3098,7 +3019,7 @@ func (x *CatalogPrimary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogPrimary.ProtoReflect.Descriptor instead.
 func (*CatalogPrimary) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{39}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *CatalogPrimary) GetShard() uint32 {
@@ -3151,11 +3072,9 @@ type CatalogMember struct {
 	// The range of cluster versions that the member supports. It is set in bootstrap and join entries, not in snapshots.
 	MinClusterVersion uint32 `protobuf:"varint,56,opt,name=min_cluster_version,json=minClusterVersion,proto3" json:"min_cluster_version,omitempty"`
 	MaxClusterVersion uint32 `protobuf:"varint,21,opt,name=max_cluster_version,json=maxClusterVersion,proto3" json:"max_cluster_version,omitempty"`
-	// The in-sync replica set, and the version of the member's log.
+	// The replicas that the member waits for, and the version of the member's log.
 	InSync     []*CatalogReplica `protobuf:"bytes,22,rep,name=in_sync,json=inSync,proto3" json:"in_sync,omitempty"`
 	LogVersion uint64            `protobuf:"varint,23,opt,name=log_version,json=logVersion,proto3" json:"log_version,omitempty"`
-	// Replicas that have left the in-sync set and still hold data, most recent first.
-	Stale []*CatalogReplica `protobuf:"bytes,27,rep,name=stale,proto3" json:"stale,omitempty"`
 	// See CatalogGracefulRestart.
 	Restarting bool `protobuf:"varint,24,opt,name=restarting,proto3" json:"restarting,omitempty"`
 	// A witness votes in the catalog but holds no data.
@@ -3174,7 +3093,7 @@ type CatalogMember struct {
 
 func (x *CatalogMember) Reset() {
 	*x = CatalogMember{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[40]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3186,7 +3105,7 @@ func (x *CatalogMember) String() string {
 func (*CatalogMember) ProtoMessage() {}
 
 func (x *CatalogMember) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[40]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3199,7 +3118,7 @@ func (x *CatalogMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogMember.ProtoReflect.Descriptor instead.
 func (*CatalogMember) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{40}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *CatalogMember) GetId() []byte {
@@ -3384,13 +3303,6 @@ func (x *CatalogMember) GetLogVersion() uint64 {
 	return 0
 }
 
-func (x *CatalogMember) GetStale() []*CatalogReplica {
-	if x != nil {
-		return x.Stale
-	}
-	return nil
-}
-
 func (x *CatalogMember) GetRestarting() bool {
 	if x != nil {
 		return x.Restarting
@@ -3447,7 +3359,7 @@ type CatalogAnnounced struct {
 
 func (x *CatalogAnnounced) Reset() {
 	*x = CatalogAnnounced{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[41]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3459,7 +3371,7 @@ func (x *CatalogAnnounced) String() string {
 func (*CatalogAnnounced) ProtoMessage() {}
 
 func (x *CatalogAnnounced) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[41]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3472,7 +3384,7 @@ func (x *CatalogAnnounced) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogAnnounced.ProtoReflect.Descriptor instead.
 func (*CatalogAnnounced) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{41}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *CatalogAnnounced) GetIp() []byte {
@@ -3521,7 +3433,7 @@ type CatalogReplica struct {
 
 func (x *CatalogReplica) Reset() {
 	*x = CatalogReplica{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[42]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3533,7 +3445,7 @@ func (x *CatalogReplica) String() string {
 func (*CatalogReplica) ProtoMessage() {}
 
 func (x *CatalogReplica) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[42]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3546,7 +3458,7 @@ func (x *CatalogReplica) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogReplica.ProtoReflect.Descriptor instead.
 func (*CatalogReplica) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{42}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *CatalogReplica) GetMember() uint32 {
@@ -3578,8 +3490,6 @@ type CatalogShard struct {
 	SourceMove uint64 `protobuf:"varint,9,opt,name=source_move,json=sourceMove,proto3" json:"source_move,omitempty"`
 	// The previous primary's incarnation ID if the shard arrived by failover or switchover, and 0 otherwise.
 	PromotedFrom uint32 `protobuf:"varint,10,opt,name=promoted_from,json=promotedFrom,proto3" json:"promoted_from,omitempty"`
-	// Some of the primary's in-sync replicas do not hold the shard yet.
-	UnderReplicated bool `protobuf:"varint,11,opt,name=under_replicated,json=underReplicated,proto3" json:"under_replicated,omitempty"`
 	// The member to which the shard returns after a graceful restart.
 	PreferredPrimary uint32 `protobuf:"varint,12,opt,name=preferred_primary,json=preferredPrimary,proto3" json:"preferred_primary,omitempty"`
 	// How the current epoch began, as a topology.OriginKind.
@@ -3590,8 +3500,6 @@ type CatalogShard struct {
 	SplitAt uint32 `protobuf:"varint,15,opt,name=split_at,json=splitAt,proto3" json:"split_at,omitempty"`
 	// The position at which a failover cut the log of promoted_from, or 0.
 	Cut uint64 `protobuf:"varint,16,opt,name=cut,proto3" json:"cut,omitempty"`
-	// The incarnation IDs of the replicas that do hold an under-replicated shard.
-	SurvivingReplicas []uint32 `protobuf:"varint,40,rep,packed,name=surviving_replicas,json=survivingReplicas,proto3" json:"surviving_replicas,omitempty"`
 	// The reason for the shard's last move.
 	MoveReason uint32 `protobuf:"varint,50,opt,name=move_reason,json=moveReason,proto3" json:"move_reason,omitempty"`
 	// The log and the position at which the switchover that delivered the shard took place, or 0.
@@ -3607,7 +3515,7 @@ type CatalogShard struct {
 
 func (x *CatalogShard) Reset() {
 	*x = CatalogShard{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[43]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3619,7 +3527,7 @@ func (x *CatalogShard) String() string {
 func (*CatalogShard) ProtoMessage() {}
 
 func (x *CatalogShard) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[43]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3632,7 +3540,7 @@ func (x *CatalogShard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogShard.ProtoReflect.Descriptor instead.
 func (*CatalogShard) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{43}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *CatalogShard) GetPrimary() uint32 {
@@ -3705,13 +3613,6 @@ func (x *CatalogShard) GetPromotedFrom() uint32 {
 	return 0
 }
 
-func (x *CatalogShard) GetUnderReplicated() bool {
-	if x != nil {
-		return x.UnderReplicated
-	}
-	return false
-}
-
 func (x *CatalogShard) GetPreferredPrimary() uint32 {
 	if x != nil {
 		return x.PreferredPrimary
@@ -3745,13 +3646,6 @@ func (x *CatalogShard) GetCut() uint64 {
 		return x.Cut
 	}
 	return 0
-}
-
-func (x *CatalogShard) GetSurvivingReplicas() []uint32 {
-	if x != nil {
-		return x.SurvivingReplicas
-	}
-	return nil
 }
 
 func (x *CatalogShard) GetMoveReason() uint32 {
@@ -3845,7 +3739,7 @@ type CatalogSnapshot struct {
 
 func (x *CatalogSnapshot) Reset() {
 	*x = CatalogSnapshot{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[44]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3857,7 +3751,7 @@ func (x *CatalogSnapshot) String() string {
 func (*CatalogSnapshot) ProtoMessage() {}
 
 func (x *CatalogSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[44]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3870,7 +3764,7 @@ func (x *CatalogSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogSnapshot.ProtoReflect.Descriptor instead.
 func (*CatalogSnapshot) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{44}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *CatalogSnapshot) GetApplied() uint64 {
@@ -4084,7 +3978,7 @@ type CatalogLoss struct {
 
 func (x *CatalogLoss) Reset() {
 	*x = CatalogLoss{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[45]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4096,7 +3990,7 @@ func (x *CatalogLoss) String() string {
 func (*CatalogLoss) ProtoMessage() {}
 
 func (x *CatalogLoss) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[45]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4109,7 +4003,7 @@ func (x *CatalogLoss) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogLoss.ProtoReflect.Descriptor instead.
 func (*CatalogLoss) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{45}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *CatalogLoss) GetId() uint64 {
@@ -4164,7 +4058,7 @@ type CatalogAcknowledgeLoss struct {
 
 func (x *CatalogAcknowledgeLoss) Reset() {
 	*x = CatalogAcknowledgeLoss{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[46]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4176,7 +4070,7 @@ func (x *CatalogAcknowledgeLoss) String() string {
 func (*CatalogAcknowledgeLoss) ProtoMessage() {}
 
 func (x *CatalogAcknowledgeLoss) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[46]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4189,7 +4083,7 @@ func (x *CatalogAcknowledgeLoss) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogAcknowledgeLoss.ProtoReflect.Descriptor instead.
 func (*CatalogAcknowledgeLoss) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{46}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *CatalogAcknowledgeLoss) GetThrough() uint64 {
@@ -4218,7 +4112,7 @@ type CatalogFailoverEvent struct {
 
 func (x *CatalogFailoverEvent) Reset() {
 	*x = CatalogFailoverEvent{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[47]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4230,7 +4124,7 @@ func (x *CatalogFailoverEvent) String() string {
 func (*CatalogFailoverEvent) ProtoMessage() {}
 
 func (x *CatalogFailoverEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[47]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4243,7 +4137,7 @@ func (x *CatalogFailoverEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogFailoverEvent.ProtoReflect.Descriptor instead.
 func (*CatalogFailoverEvent) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{47}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *CatalogFailoverEvent) GetFrom() uint32 {
@@ -4317,7 +4211,7 @@ type CatalogPreviousIncarnation struct {
 
 func (x *CatalogPreviousIncarnation) Reset() {
 	*x = CatalogPreviousIncarnation{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[48]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4329,7 +4223,7 @@ func (x *CatalogPreviousIncarnation) String() string {
 func (*CatalogPreviousIncarnation) ProtoMessage() {}
 
 func (x *CatalogPreviousIncarnation) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[48]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4342,7 +4236,7 @@ func (x *CatalogPreviousIncarnation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogPreviousIncarnation.ProtoReflect.Descriptor instead.
 func (*CatalogPreviousIncarnation) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{48}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *CatalogPreviousIncarnation) GetIncarnationId() uint32 {
@@ -4377,7 +4271,7 @@ var File_troupe_v1_catalog_proto protoreflect.FileDescriptor
 
 const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\n" +
-	"\x17troupe/v1/catalog.proto\x12\ttroupe.v1\"\xa6\x0f\n" +
+	"\x17troupe/v1/catalog.proto\x12\ttroupe.v1\"\xd9\x0e\n" +
 	"\fCatalogEntry\x12\x18\n" +
 	"\arequest\x18\x01 \x01(\x04R\arequest\x12;\n" +
 	"\tbootstrap\x18\x02 \x01(\v2\x1b.troupe.v1.CatalogBootstrapH\x00R\tbootstrap\x12,\n" +
@@ -4404,8 +4298,7 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\abalance\x18\x11 \x01(\v2\x19.troupe.v1.CatalogBalanceH\x00R\abalance\x12?\n" +
 	"\vreplica_add\x18\x12 \x01(\v2\x1c.troupe.v1.CatalogReplicaAddH\x00R\n" +
 	"replicaAdd\x12B\n" +
-	"\freplica_drop\x18\x13 \x01(\v2\x1d.troupe.v1.CatalogReplicaDropH\x00R\vreplicaDrop\x12K\n" +
-	"\x0fmark_replicated\x18\x14 \x01(\v2 .troupe.v1.CatalogMarkReplicatedH\x00R\x0emarkReplicated\x12?\n" +
+	"\freplica_drop\x18\x13 \x01(\v2\x1d.troupe.v1.CatalogReplicaDropH\x00R\vreplicaDrop\x12?\n" +
 	"\vrecover_log\x18\x15 \x01(\v2\x1c.troupe.v1.CatalogRecoverLogH\x00R\n" +
 	"recoverLog\x12E\n" +
 	"\rraise_version\x18\x16 \x01(\v2\x1e.troupe.v1.CatalogRaiseVersionH\x00R\fraiseVersion\x12N\n" +
@@ -4550,12 +4443,7 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\vlog_version\x18\x03 \x01(\x04R\n" +
 	"logVersion\x12\x1a\n" +
 	"\bisolated\x18\x04 \x01(\bR\bisolated\x12\x1a\n" +
-	"\bretained\x18\x05 \x01(\bR\bretained\"\xa8\x01\n" +
-	"\x15CatalogMarkReplicated\x127\n" +
-	"\aprimary\x18\x01 \x01(\v2\x1d.troupe.v1.CatalogIncarnationR\aprimary\x125\n" +
-	"\x06shards\x18\x02 \x03(\v2\x1d.troupe.v1.CatalogStoredShardR\x06shards\x12\x1f\n" +
-	"\vlog_version\x18\x03 \x01(\x04R\n" +
-	"logVersion\"\xa9\x03\n" +
+	"\bretained\x18\x05 \x01(\bR\bretained\"\xa9\x03\n" +
 	"\x11CatalogRecoverLog\x121\n" +
 	"\x04dead\x18\x01 \x01(\v2\x1d.troupe.v1.CatalogIncarnationR\x04dead\x12;\n" +
 	"\tcandidate\x18\x02 \x01(\v2\x1d.troupe.v1.CatalogIncarnationR\tcandidate\x12\x0e\n" +
@@ -4596,7 +4484,7 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\x04keys\x18\x02 \x01(\x03R\x04keys\"6\n" +
 	"\x0eCatalogPrimary\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x0e\n" +
-	"\x02to\x18\x02 \x01(\fR\x02to\"\xcc\b\n" +
+	"\x02to\x18\x02 \x01(\fR\x02to\"\x9b\b\n" +
 	"\rCatalogMember\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\fR\x04name\x12\x12\n" +
@@ -4628,8 +4516,7 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\x13max_cluster_version\x18\x15 \x01(\rR\x11maxClusterVersion\x122\n" +
 	"\ain_sync\x18\x16 \x03(\v2\x19.troupe.v1.CatalogReplicaR\x06inSync\x12\x1f\n" +
 	"\vlog_version\x18\x17 \x01(\x04R\n" +
-	"logVersion\x12/\n" +
-	"\x05stale\x18\x1b \x03(\v2\x19.troupe.v1.CatalogReplicaR\x05stale\x12\x1e\n" +
+	"logVersion\x12\x1e\n" +
 	"\n" +
 	"restarting\x18\x18 \x01(\bR\n" +
 	"restarting\x12\x18\n" +
@@ -4649,7 +4536,7 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\btls_port\x18\x05 \x01(\rR\atlsPort\"O\n" +
 	"\x0eCatalogReplica\x12\x16\n" +
 	"\x06member\x18\x01 \x01(\rR\x06member\x12%\n" +
-	"\x0eincarnation_id\x18\x02 \x01(\rR\rincarnationId\"\xbd\x05\n" +
+	"\x0eincarnation_id\x18\x02 \x01(\rR\rincarnationId\"\xe3\x04\n" +
 	"\fCatalogShard\x12\x18\n" +
 	"\aprimary\x18\x01 \x01(\rR\aprimary\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x1f\n" +
@@ -4663,16 +4550,14 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\vsource_move\x18\t \x01(\x04R\n" +
 	"sourceMove\x12#\n" +
 	"\rpromoted_from\x18\n" +
-	" \x01(\rR\fpromotedFrom\x12)\n" +
-	"\x10under_replicated\x18\v \x01(\bR\x0funderReplicated\x12+\n" +
+	" \x01(\rR\fpromotedFrom\x12+\n" +
 	"\x11preferred_primary\x18\f \x01(\rR\x10preferredPrimary\x12\x1f\n" +
 	"\vorigin_kind\x18\x11 \x01(\rR\n" +
 	"originKind\x12\x1f\n" +
 	"\vlost_before\x18\x0e \x01(\x04R\n" +
 	"lostBefore\x12\x19\n" +
 	"\bsplit_at\x18\x0f \x01(\rR\asplitAt\x12\x10\n" +
-	"\x03cut\x18\x10 \x01(\x04R\x03cut\x12-\n" +
-	"\x12surviving_replicas\x18( \x03(\rR\x11survivingReplicas\x12\x1f\n" +
+	"\x03cut\x18\x10 \x01(\x04R\x03cut\x12\x1f\n" +
 	"\vmove_reason\x182 \x01(\rR\n" +
 	"moveReason\x12\x19\n" +
 	"\bbase_log\x18\x14 \x01(\rR\abaseLog\x12#\n" +
@@ -4753,7 +4638,7 @@ func file_troupe_v1_catalog_proto_rawDescGZIP() []byte {
 	return file_troupe_v1_catalog_proto_rawDescData
 }
 
-var file_troupe_v1_catalog_proto_msgTypes = make([]protoimpl.MessageInfo, 49)
+var file_troupe_v1_catalog_proto_msgTypes = make([]protoimpl.MessageInfo, 48)
 var file_troupe_v1_catalog_proto_goTypes = []any{
 	(*CatalogEntry)(nil),               // 0: troupe.v1.CatalogEntry
 	(*CatalogBootstrap)(nil),           // 1: troupe.v1.CatalogBootstrap
@@ -4787,23 +4672,22 @@ var file_troupe_v1_catalog_proto_goTypes = []any{
 	(*CatalogIncarnation)(nil),         // 29: troupe.v1.CatalogIncarnation
 	(*CatalogReplicaAdd)(nil),          // 30: troupe.v1.CatalogReplicaAdd
 	(*CatalogReplicaDrop)(nil),         // 31: troupe.v1.CatalogReplicaDrop
-	(*CatalogMarkReplicated)(nil),      // 32: troupe.v1.CatalogMarkReplicated
-	(*CatalogRecoverLog)(nil),          // 33: troupe.v1.CatalogRecoverLog
-	(*CatalogRaiseVersion)(nil),        // 34: troupe.v1.CatalogRaiseVersion
-	(*CatalogGracefulRestart)(nil),     // 35: troupe.v1.CatalogGracefulRestart
-	(*CatalogStop)(nil),                // 36: troupe.v1.CatalogStop
-	(*CatalogSwitchover)(nil),          // 37: troupe.v1.CatalogSwitchover
-	(*CatalogKeys)(nil),                // 38: troupe.v1.CatalogKeys
-	(*CatalogPrimary)(nil),             // 39: troupe.v1.CatalogPrimary
-	(*CatalogMember)(nil),              // 40: troupe.v1.CatalogMember
-	(*CatalogAnnounced)(nil),           // 41: troupe.v1.CatalogAnnounced
-	(*CatalogReplica)(nil),             // 42: troupe.v1.CatalogReplica
-	(*CatalogShard)(nil),               // 43: troupe.v1.CatalogShard
-	(*CatalogSnapshot)(nil),            // 44: troupe.v1.CatalogSnapshot
-	(*CatalogLoss)(nil),                // 45: troupe.v1.CatalogLoss
-	(*CatalogAcknowledgeLoss)(nil),     // 46: troupe.v1.CatalogAcknowledgeLoss
-	(*CatalogFailoverEvent)(nil),       // 47: troupe.v1.CatalogFailoverEvent
-	(*CatalogPreviousIncarnation)(nil), // 48: troupe.v1.CatalogPreviousIncarnation
+	(*CatalogRecoverLog)(nil),          // 32: troupe.v1.CatalogRecoverLog
+	(*CatalogRaiseVersion)(nil),        // 33: troupe.v1.CatalogRaiseVersion
+	(*CatalogGracefulRestart)(nil),     // 34: troupe.v1.CatalogGracefulRestart
+	(*CatalogStop)(nil),                // 35: troupe.v1.CatalogStop
+	(*CatalogSwitchover)(nil),          // 36: troupe.v1.CatalogSwitchover
+	(*CatalogKeys)(nil),                // 37: troupe.v1.CatalogKeys
+	(*CatalogPrimary)(nil),             // 38: troupe.v1.CatalogPrimary
+	(*CatalogMember)(nil),              // 39: troupe.v1.CatalogMember
+	(*CatalogAnnounced)(nil),           // 40: troupe.v1.CatalogAnnounced
+	(*CatalogReplica)(nil),             // 41: troupe.v1.CatalogReplica
+	(*CatalogShard)(nil),               // 42: troupe.v1.CatalogShard
+	(*CatalogSnapshot)(nil),            // 43: troupe.v1.CatalogSnapshot
+	(*CatalogLoss)(nil),                // 44: troupe.v1.CatalogLoss
+	(*CatalogAcknowledgeLoss)(nil),     // 45: troupe.v1.CatalogAcknowledgeLoss
+	(*CatalogFailoverEvent)(nil),       // 46: troupe.v1.CatalogFailoverEvent
+	(*CatalogPreviousIncarnation)(nil), // 47: troupe.v1.CatalogPreviousIncarnation
 }
 var file_troupe_v1_catalog_proto_depIdxs = []int32{
 	1,  // 0: troupe.v1.CatalogEntry.bootstrap:type_name -> troupe.v1.CatalogBootstrap
@@ -4825,69 +4709,65 @@ var file_troupe_v1_catalog_proto_depIdxs = []int32{
 	28, // 16: troupe.v1.CatalogEntry.balance:type_name -> troupe.v1.CatalogBalance
 	30, // 17: troupe.v1.CatalogEntry.replica_add:type_name -> troupe.v1.CatalogReplicaAdd
 	31, // 18: troupe.v1.CatalogEntry.replica_drop:type_name -> troupe.v1.CatalogReplicaDrop
-	32, // 19: troupe.v1.CatalogEntry.mark_replicated:type_name -> troupe.v1.CatalogMarkReplicated
-	33, // 20: troupe.v1.CatalogEntry.recover_log:type_name -> troupe.v1.CatalogRecoverLog
-	34, // 21: troupe.v1.CatalogEntry.raise_version:type_name -> troupe.v1.CatalogRaiseVersion
-	35, // 22: troupe.v1.CatalogEntry.graceful_restart:type_name -> troupe.v1.CatalogGracefulRestart
-	37, // 23: troupe.v1.CatalogEntry.switchover:type_name -> troupe.v1.CatalogSwitchover
-	5,  // 24: troupe.v1.CatalogEntry.recovery_point:type_name -> troupe.v1.CatalogRecoveryPoint
-	8,  // 25: troupe.v1.CatalogEntry.rollback:type_name -> troupe.v1.CatalogRollback
-	20, // 26: troupe.v1.CatalogEntry.settings_swap:type_name -> troupe.v1.CatalogSettingsSwap
-	46, // 27: troupe.v1.CatalogEntry.acknowledge_loss:type_name -> troupe.v1.CatalogAcknowledgeLoss
-	2,  // 28: troupe.v1.CatalogEntry.key_patterns:type_name -> troupe.v1.CatalogKeyPatterns
-	36, // 29: troupe.v1.CatalogEntry.stop:type_name -> troupe.v1.CatalogStop
-	7,  // 30: troupe.v1.CatalogEntry.durable_offsets:type_name -> troupe.v1.CatalogDurableOffsets
-	40, // 31: troupe.v1.CatalogBootstrap.member:type_name -> troupe.v1.CatalogMember
-	21, // 32: troupe.v1.CatalogBootstrap.settings:type_name -> troupe.v1.CatalogSetting
-	40, // 33: troupe.v1.CatalogJoin.member:type_name -> troupe.v1.CatalogMember
-	38, // 34: troupe.v1.CatalogJoin.keys:type_name -> troupe.v1.CatalogKeys
-	9,  // 35: troupe.v1.CatalogJoin.stored_shards:type_name -> troupe.v1.CatalogStoredShard
-	6,  // 36: troupe.v1.CatalogJoin.replica_logs:type_name -> troupe.v1.CatalogPosition
-	9,  // 37: troupe.v1.CatalogJoin.copies:type_name -> troupe.v1.CatalogStoredShard
-	6,  // 38: troupe.v1.CatalogRecoveryPoint.positions:type_name -> troupe.v1.CatalogPosition
-	6,  // 39: troupe.v1.CatalogDurableOffsets.offsets:type_name -> troupe.v1.CatalogPosition
-	38, // 40: troupe.v1.CatalogDown.keys:type_name -> troupe.v1.CatalogKeys
-	38, // 41: troupe.v1.CatalogRemove.keys:type_name -> troupe.v1.CatalogKeys
-	39, // 42: troupe.v1.CatalogRemove.primaries:type_name -> troupe.v1.CatalogPrimary
-	21, // 43: troupe.v1.CatalogSettings.settings:type_name -> troupe.v1.CatalogSetting
-	21, // 44: troupe.v1.CatalogSettingsSwap.claims:type_name -> troupe.v1.CatalogSetting
-	21, // 45: troupe.v1.CatalogSettingsSwap.settings:type_name -> troupe.v1.CatalogSetting
-	26, // 46: troupe.v1.CatalogFunctionSwap.libraries:type_name -> troupe.v1.CatalogLibrary
-	26, // 47: troupe.v1.CatalogFunctions.libraries:type_name -> troupe.v1.CatalogLibrary
-	27, // 48: troupe.v1.CatalogLibrary.functions:type_name -> troupe.v1.CatalogFunction
-	29, // 49: troupe.v1.CatalogReplicaAdd.primary:type_name -> troupe.v1.CatalogIncarnation
-	29, // 50: troupe.v1.CatalogReplicaAdd.replica:type_name -> troupe.v1.CatalogIncarnation
-	9,  // 51: troupe.v1.CatalogReplicaAdd.shards:type_name -> troupe.v1.CatalogStoredShard
-	29, // 52: troupe.v1.CatalogReplicaDrop.primary:type_name -> troupe.v1.CatalogIncarnation
-	29, // 53: troupe.v1.CatalogReplicaDrop.replica:type_name -> troupe.v1.CatalogIncarnation
-	29, // 54: troupe.v1.CatalogMarkReplicated.primary:type_name -> troupe.v1.CatalogIncarnation
-	9,  // 55: troupe.v1.CatalogMarkReplicated.shards:type_name -> troupe.v1.CatalogStoredShard
-	29, // 56: troupe.v1.CatalogRecoverLog.dead:type_name -> troupe.v1.CatalogIncarnation
-	29, // 57: troupe.v1.CatalogRecoverLog.candidate:type_name -> troupe.v1.CatalogIncarnation
-	38, // 58: troupe.v1.CatalogRecoverLog.keys:type_name -> troupe.v1.CatalogKeys
-	29, // 59: troupe.v1.CatalogRaiseVersion.members:type_name -> troupe.v1.CatalogIncarnation
-	29, // 60: troupe.v1.CatalogGracefulRestart.incarnation:type_name -> troupe.v1.CatalogIncarnation
-	29, // 61: troupe.v1.CatalogStop.incarnation:type_name -> troupe.v1.CatalogIncarnation
-	29, // 62: troupe.v1.CatalogSwitchover.primary:type_name -> troupe.v1.CatalogIncarnation
-	29, // 63: troupe.v1.CatalogSwitchover.to:type_name -> troupe.v1.CatalogIncarnation
-	9,  // 64: troupe.v1.CatalogSwitchover.shards:type_name -> troupe.v1.CatalogStoredShard
-	41, // 65: troupe.v1.CatalogMember.announced:type_name -> troupe.v1.CatalogAnnounced
-	42, // 66: troupe.v1.CatalogMember.in_sync:type_name -> troupe.v1.CatalogReplica
-	42, // 67: troupe.v1.CatalogMember.stale:type_name -> troupe.v1.CatalogReplica
-	40, // 68: troupe.v1.CatalogSnapshot.members:type_name -> troupe.v1.CatalogMember
-	43, // 69: troupe.v1.CatalogSnapshot.shards:type_name -> troupe.v1.CatalogShard
-	21, // 70: troupe.v1.CatalogSnapshot.settings:type_name -> troupe.v1.CatalogSetting
-	25, // 71: troupe.v1.CatalogSnapshot.functions:type_name -> troupe.v1.CatalogFunctions
-	48, // 72: troupe.v1.CatalogSnapshot.previous_incarnations:type_name -> troupe.v1.CatalogPreviousIncarnation
-	47, // 73: troupe.v1.CatalogSnapshot.failovers:type_name -> troupe.v1.CatalogFailoverEvent
-	5,  // 74: troupe.v1.CatalogSnapshot.recovery_point:type_name -> troupe.v1.CatalogRecoveryPoint
-	43, // 75: troupe.v1.CatalogSnapshot.recovery_point_shards:type_name -> troupe.v1.CatalogShard
-	45, // 76: troupe.v1.CatalogSnapshot.losses:type_name -> troupe.v1.CatalogLoss
-	77, // [77:77] is the sub-list for method output_type
-	77, // [77:77] is the sub-list for method input_type
-	77, // [77:77] is the sub-list for extension type_name
-	77, // [77:77] is the sub-list for extension extendee
-	0,  // [0:77] is the sub-list for field type_name
+	32, // 19: troupe.v1.CatalogEntry.recover_log:type_name -> troupe.v1.CatalogRecoverLog
+	33, // 20: troupe.v1.CatalogEntry.raise_version:type_name -> troupe.v1.CatalogRaiseVersion
+	34, // 21: troupe.v1.CatalogEntry.graceful_restart:type_name -> troupe.v1.CatalogGracefulRestart
+	36, // 22: troupe.v1.CatalogEntry.switchover:type_name -> troupe.v1.CatalogSwitchover
+	5,  // 23: troupe.v1.CatalogEntry.recovery_point:type_name -> troupe.v1.CatalogRecoveryPoint
+	8,  // 24: troupe.v1.CatalogEntry.rollback:type_name -> troupe.v1.CatalogRollback
+	20, // 25: troupe.v1.CatalogEntry.settings_swap:type_name -> troupe.v1.CatalogSettingsSwap
+	45, // 26: troupe.v1.CatalogEntry.acknowledge_loss:type_name -> troupe.v1.CatalogAcknowledgeLoss
+	2,  // 27: troupe.v1.CatalogEntry.key_patterns:type_name -> troupe.v1.CatalogKeyPatterns
+	35, // 28: troupe.v1.CatalogEntry.stop:type_name -> troupe.v1.CatalogStop
+	7,  // 29: troupe.v1.CatalogEntry.durable_offsets:type_name -> troupe.v1.CatalogDurableOffsets
+	39, // 30: troupe.v1.CatalogBootstrap.member:type_name -> troupe.v1.CatalogMember
+	21, // 31: troupe.v1.CatalogBootstrap.settings:type_name -> troupe.v1.CatalogSetting
+	39, // 32: troupe.v1.CatalogJoin.member:type_name -> troupe.v1.CatalogMember
+	37, // 33: troupe.v1.CatalogJoin.keys:type_name -> troupe.v1.CatalogKeys
+	9,  // 34: troupe.v1.CatalogJoin.stored_shards:type_name -> troupe.v1.CatalogStoredShard
+	6,  // 35: troupe.v1.CatalogJoin.replica_logs:type_name -> troupe.v1.CatalogPosition
+	9,  // 36: troupe.v1.CatalogJoin.copies:type_name -> troupe.v1.CatalogStoredShard
+	6,  // 37: troupe.v1.CatalogRecoveryPoint.positions:type_name -> troupe.v1.CatalogPosition
+	6,  // 38: troupe.v1.CatalogDurableOffsets.offsets:type_name -> troupe.v1.CatalogPosition
+	37, // 39: troupe.v1.CatalogDown.keys:type_name -> troupe.v1.CatalogKeys
+	37, // 40: troupe.v1.CatalogRemove.keys:type_name -> troupe.v1.CatalogKeys
+	38, // 41: troupe.v1.CatalogRemove.primaries:type_name -> troupe.v1.CatalogPrimary
+	21, // 42: troupe.v1.CatalogSettings.settings:type_name -> troupe.v1.CatalogSetting
+	21, // 43: troupe.v1.CatalogSettingsSwap.claims:type_name -> troupe.v1.CatalogSetting
+	21, // 44: troupe.v1.CatalogSettingsSwap.settings:type_name -> troupe.v1.CatalogSetting
+	26, // 45: troupe.v1.CatalogFunctionSwap.libraries:type_name -> troupe.v1.CatalogLibrary
+	26, // 46: troupe.v1.CatalogFunctions.libraries:type_name -> troupe.v1.CatalogLibrary
+	27, // 47: troupe.v1.CatalogLibrary.functions:type_name -> troupe.v1.CatalogFunction
+	29, // 48: troupe.v1.CatalogReplicaAdd.primary:type_name -> troupe.v1.CatalogIncarnation
+	29, // 49: troupe.v1.CatalogReplicaAdd.replica:type_name -> troupe.v1.CatalogIncarnation
+	9,  // 50: troupe.v1.CatalogReplicaAdd.shards:type_name -> troupe.v1.CatalogStoredShard
+	29, // 51: troupe.v1.CatalogReplicaDrop.primary:type_name -> troupe.v1.CatalogIncarnation
+	29, // 52: troupe.v1.CatalogReplicaDrop.replica:type_name -> troupe.v1.CatalogIncarnation
+	29, // 53: troupe.v1.CatalogRecoverLog.dead:type_name -> troupe.v1.CatalogIncarnation
+	29, // 54: troupe.v1.CatalogRecoverLog.candidate:type_name -> troupe.v1.CatalogIncarnation
+	37, // 55: troupe.v1.CatalogRecoverLog.keys:type_name -> troupe.v1.CatalogKeys
+	29, // 56: troupe.v1.CatalogRaiseVersion.members:type_name -> troupe.v1.CatalogIncarnation
+	29, // 57: troupe.v1.CatalogGracefulRestart.incarnation:type_name -> troupe.v1.CatalogIncarnation
+	29, // 58: troupe.v1.CatalogStop.incarnation:type_name -> troupe.v1.CatalogIncarnation
+	29, // 59: troupe.v1.CatalogSwitchover.primary:type_name -> troupe.v1.CatalogIncarnation
+	29, // 60: troupe.v1.CatalogSwitchover.to:type_name -> troupe.v1.CatalogIncarnation
+	9,  // 61: troupe.v1.CatalogSwitchover.shards:type_name -> troupe.v1.CatalogStoredShard
+	40, // 62: troupe.v1.CatalogMember.announced:type_name -> troupe.v1.CatalogAnnounced
+	41, // 63: troupe.v1.CatalogMember.in_sync:type_name -> troupe.v1.CatalogReplica
+	39, // 64: troupe.v1.CatalogSnapshot.members:type_name -> troupe.v1.CatalogMember
+	42, // 65: troupe.v1.CatalogSnapshot.shards:type_name -> troupe.v1.CatalogShard
+	21, // 66: troupe.v1.CatalogSnapshot.settings:type_name -> troupe.v1.CatalogSetting
+	25, // 67: troupe.v1.CatalogSnapshot.functions:type_name -> troupe.v1.CatalogFunctions
+	47, // 68: troupe.v1.CatalogSnapshot.previous_incarnations:type_name -> troupe.v1.CatalogPreviousIncarnation
+	46, // 69: troupe.v1.CatalogSnapshot.failovers:type_name -> troupe.v1.CatalogFailoverEvent
+	5,  // 70: troupe.v1.CatalogSnapshot.recovery_point:type_name -> troupe.v1.CatalogRecoveryPoint
+	42, // 71: troupe.v1.CatalogSnapshot.recovery_point_shards:type_name -> troupe.v1.CatalogShard
+	44, // 72: troupe.v1.CatalogSnapshot.losses:type_name -> troupe.v1.CatalogLoss
+	73, // [73:73] is the sub-list for method output_type
+	73, // [73:73] is the sub-list for method input_type
+	73, // [73:73] is the sub-list for extension type_name
+	73, // [73:73] is the sub-list for extension extendee
+	0,  // [0:73] is the sub-list for field type_name
 }
 
 func init() { file_troupe_v1_catalog_proto_init() }
@@ -4915,7 +4795,6 @@ func file_troupe_v1_catalog_proto_init() {
 		(*CatalogEntry_Balance)(nil),
 		(*CatalogEntry_ReplicaAdd)(nil),
 		(*CatalogEntry_ReplicaDrop)(nil),
-		(*CatalogEntry_MarkReplicated)(nil),
 		(*CatalogEntry_RecoverLog)(nil),
 		(*CatalogEntry_RaiseVersion)(nil),
 		(*CatalogEntry_GracefulRestart)(nil),
@@ -4934,7 +4813,7 @@ func file_troupe_v1_catalog_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_troupe_v1_catalog_proto_rawDesc), len(file_troupe_v1_catalog_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   49,
+			NumMessages:   48,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
