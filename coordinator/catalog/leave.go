@@ -69,9 +69,9 @@ func (s *State) remove(m *Member) {
 	s.members = slices.DeleteFunc(s.members, func(o Member) bool { return o.Number == n })
 }
 
-// applyRemove removes a member that is down and reassigns its shards, which restart empty. The entry names the new
-// primaries, because different versions of Troupe might choose differently and an entry must have the same effect on
-// every node.
+// applyRemove removes a member that is down and reassigns its shards. Those of which no running member has a copy
+// restart empty. The entry names their new primaries, because different versions of Troupe might place them
+// differently and an entry must have the same effect on every node.
 func (s *State) applyRemove(e *troupev1.CatalogRemove) Result {
 	m := s.ByID(string(e.GetId()))
 	switch {

@@ -200,12 +200,12 @@ func (sh *shard) startsFromCopy(i int, e *troupev1.CatalogJoin) bool {
 	})
 }
 
-// discardMemoryState records that member n has lost its in-memory data. Its shards get new epochs and restart empty,
-// except for those that the join entry e reports on disk, either as its own or as the copy for a promotion.
-// Moves to and from the member are cancelled. e is nil if the member is not returning.
+// discardMemoryState records that member n has lost its in-memory data. Its shards get new epochs. It keeps those
+// that the join entry e reports on disk, either as its own or as the copy for a promotion; see useLastCopy for the
+// others. Moves to and from the member are cancelled. e is nil if the member is not returning.
 func (s *State) discardMemoryState(n topology.MemberNumber, e *troupev1.CatalogJoin, at int64) {
 	present := matchingShards(s.shards, e.GetStoredShards())
-	loss := topology.Loss{Kind: topology.LossEmptied, At: at, Node: s.ByNumber(n).Name}
+	losses := newShardLosses(s.ByNumber(n), at)
 	sameDisk := s.ByNumber(n).keepsStore(e)
 	for i := range s.shards {
 		sh := &s.shards[i]
@@ -219,7 +219,6 @@ func (s *State) discardMemoryState(n topology.MemberNumber, e *troupev1.CatalogJ
 		neverOpened := sameDisk && !present[i] && sh.justEmptied()
 		resumesPromotion := !present[i] && sh.startsFromCopy(i, e)
 		sh.Epoch++
-		sh.clearSet()
 		switch {
 		case present[i]:
 			sh.Origin = topology.Origin{Kind: topology.OriginRetained}
@@ -230,10 +229,12 @@ func (s *State) discardMemoryState(n topology.MemberNumber, e *troupev1.CatalogJ
 				sh.Origin.Kind, sh.Origin.From = topology.OriginFailedOver, s.ByNumber(n).IncarnationID
 			}
 		default:
-			sh.resetEmpty(&loss)
+			s.useLastCopy(sh, s.ByNumber(n), losses)
+			continue
 		}
+		sh.clearSet()
 	}
-	s.recordLoss(loss)
+	s.recordShardLosses(losses)
 }
 
 // resetEmpty restarts the shard empty at its current epoch, and adds it to loss.

@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/troupedb/troupe/actors/topology"
@@ -12,7 +13,10 @@ import (
 //
 // The leader first seals the log (see package failover), and adds the cut and the reporters to the entry. All reporters
 // cut the log at the same position, so they hold identical data and stay replicas of the shards. A promotion of last
-// resort has no seal: the promoted node applies everything that it has, and the other copies no longer count.
+// resort has no seal: the promoted node applies everything that it has, and the other copies leave the sets.
+//
+// The promoted replica can lack shards only if the primary's data is known to be gone. Each of those goes to whichever
+// member has the best copy of it.
 
 // NewRecoverLog returns an entry that transfers m's shards to promoted. m must be down, unless the caller sets
 // processExited to assert that m's process has exited. Once the entry is applied, that incarnation can never return.
@@ -115,7 +119,30 @@ func endsAtCut(m *Member, e *troupev1.CatalogRecoverLog) bool {
 	return e.GetCut() != 0 && slices.Contains(e.GetReporters(), uint32(m.IncarnationID))
 }
 
-// applyRecoverLog promotes a replica to primary for all shards of a failed incarnation.
+// failOver starts a new epoch of a failed primary's shard. The shard goes to the candidate of e if that is in its set,
+// and otherwise to another member of the set that has reported.
+func (s *State) failOver(sh *shard, candidate *Member, e *troupev1.CatalogRecoverLog, losses *shardLosses) {
+	sh.Epoch++
+	reporters := sh.InSync.Filter(func(n topology.MemberNumber) bool { return endsAtCut(s.ByNumber(n), e) })
+	promoted := candidate
+	if !sh.InSync.Contains(candidate.Number) {
+		running := reporters.Filter(func(n topology.MemberNumber) bool { return s.isRunning(s.ByNumber(n)) })
+		if running.Len() == 0 {
+			s.useLastCopy(sh, candidate, losses)
+			return
+		}
+		promoted = s.ByNumber(running[0])
+	}
+	sh.Origin = topology.Origin{
+		Kind: topology.OriginFailedOver, From: s.ByNumber(sh.Primary).IncarnationID, Base: sh.Origin.Base,
+		Cut: e.GetCut(),
+	}
+	s.changePrimary(sh, promoted, reporters.Filter(func(n topology.MemberNumber) bool {
+		return promoted.keptRunning(s.ByNumber(n))
+	}))
+}
+
+// applyRecoverLog gives all shards of a failed incarnation to other members.
 func (s *State) applyRecoverLog(e *troupev1.CatalogRecoverLog) Result {
 	failed, promoted, refused := s.CheckRecoverLog(e)
 	if refused == Accepted {
@@ -124,49 +151,25 @@ func (s *State) applyRecoverLog(e *troupev1.CatalogRecoverLog) Result {
 	if refused != Accepted {
 		return refuse(refused)
 	}
-	stale := !failed.hasInSyncStore(promoted)
-	loss := topology.Loss{Kind: topology.LossEmptied, At: e.GetAt(), Node: failed.Name}
-	staleLoss := topology.Loss{Kind: topology.LossStaleReplica, At: e.GetAt(), Node: failed.Name}
 	s.setKeyCounts(failed.Number, e.GetKeys())
-	if shardCount := s.ShardCount(failed.Number); shardCount > 0 {
-		s.recordFailover(topology.Failover{From: failed.Number, To: promoted.Number,
-			FromName: failed.Name, ToName: promoted.Name, At: e.GetAt(),
-			UnresponsiveMillis: e.GetUnresponsiveMillis(), Shards: shardCount, Early: e.GetEarly()})
-	}
+	losses, received := newShardLosses(failed, e.GetAt()), map[topology.MemberNumber]int{}
 	for i := range s.shards {
 		sh := &s.shards[i]
 		if sh.MoveTarget == failed.Number || sh.Primary == failed.Number {
 			sh.endMove()
 		}
-		if sh.Primary != failed.Number {
-			continue
+		if sh.Primary == failed.Number {
+			s.failOver(sh, promoted, e, losses)
+			received[sh.Primary]++
 		}
-		s.advanceLogVersions(promoted.Number)
-		if sh.Primary = promoted.Number; sh.PreferredPrimary == promoted.Number {
-			sh.PreferredPrimary = 0
-		}
-		sh.Epoch++
-		sh.Origin = topology.Origin{
-			Kind: topology.OriginFailedOver, From: failed.IncarnationID, Base: sh.Origin.Base, Cut: e.GetCut(),
-		}
-		holders := topology.MemberSet{}
-		switch {
-		case stale && sh.Stale.Contains(promoted.Number):
-			sh.Origin.Kind = topology.OriginStaleReplica
-			sh.LostAt, sh.LostKeys, sh.LostBefore = e.GetAt(), 0, sh.Epoch
-			staleLoss.Shards++
-		case sh.InSync.Contains(promoted.Number):
-			holders = sh.InSync.Filter(func(n topology.MemberNumber) bool {
-				return endsAtCut(s.ByNumber(n), e) && promoted.keptRunning(s.ByNumber(n))
-			})
-		default:
-			sh.resetEmpty(&loss)
-		}
-		sh.inheritSet(promoted, holders)
 	}
-	s.recordLoss(staleLoss)
-	s.recordLoss(loss)
-	if stale {
+	for _, n := range slices.Sorted(maps.Keys(received)) {
+		s.recordFailover(topology.Failover{From: failed.Number, To: n,
+			FromName: failed.Name, ToName: s.ByNumber(n).Name, At: e.GetAt(),
+			UnresponsiveMillis: e.GetUnresponsiveMillis(), Shards: received[n], Early: e.GetEarly()})
+	}
+	s.recordShardLosses(losses)
+	if !failed.hasInSyncStore(promoted) {
 		// A stale replica may have missed records, so it does not count as holding the primary's data.
 		s.dropPrevious(failed.Number)
 	} else {

@@ -7,10 +7,56 @@ import (
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
 
-// A replica that is dropped from the in-sync set becomes a stale replica, and keeps its data until its primary is fully
-// replicated again. Because it lacks acknowledged writes, it is never promoted while the primary's data may still
-// return. It is promoted only when the shards would otherwise restart empty: the primary restarts without a disk, or an
-// operator removes the primary.
+// A stale member lacks acknowledged writes, so it is never promoted while the primary's data may still return. It is
+// promoted only when the shard would otherwise restart empty: the primary returns without the shard, or an operator
+// removes the primary.
+//
+// Invariant S4: no shard restarts empty while the catalog lists a copy of it on a running member.
+
+// shardLosses collects what one entry loses of a failed member's shards.
+type shardLosses struct{ stale, emptied topology.Loss }
+
+func newShardLosses(failed *Member, at int64) *shardLosses {
+	return &shardLosses{
+		stale:   topology.Loss{Kind: topology.LossStaleReplica, At: at, Node: failed.Name},
+		emptied: topology.Loss{Kind: topology.LossEmptied, At: at, Node: failed.Name},
+	}
+}
+
+func (s *State) recordShardLosses(losses *shardLosses) {
+	s.recordLoss(losses.stale)
+	s.recordLoss(losses.emptied)
+}
+
+// useLastCopy starts a new epoch of a shard whose primary has lost it. It promotes the best running member that has a
+// copy: a member of the set, or else the stale member that left the set last. Either counts as a loss, because that
+// member's copy need not end where the copies of the primary's other shards do. If there is no such member, the shard
+// restarts empty on fallback. The caller must have raised the epoch.
+func (s *State) useLastCopy(sh *shard, fallback *Member, losses *shardLosses) {
+	holders := sh.InSync.Without(sh.Primary).Members()
+	holders = append(holders, sh.Stale.Members()...)
+	best := slices.IndexFunc(holders, func(n topology.MemberNumber) bool { return s.isRunning(s.ByNumber(n)) })
+	if best < 0 {
+		s.changePrimary(sh, fallback, topology.MemberSet{})
+		sh.resetEmpty(&losses.emptied)
+		return
+	}
+	sh.Origin = topology.Origin{
+		Kind: topology.OriginStaleReplica, From: s.ByNumber(sh.Primary).IncarnationID, Base: sh.Origin.Base,
+	}
+	s.changePrimary(sh, s.ByNumber(holders[best]), topology.MemberSet{})
+	sh.LostAt, sh.LostKeys, sh.LostBefore = losses.stale.At, 0, sh.Epoch
+	losses.stale.Shards++
+}
+
+// changePrimary gives a shard to promoted, which inherits those of the holders that it already waits for.
+func (s *State) changePrimary(sh *shard, promoted *Member, holders topology.MemberSet) {
+	s.advanceLogVersions(promoted.Number)
+	sh.inheritSet(promoted, holders)
+	if sh.Primary = promoted.Number; sh.PreferredPrimary == promoted.Number {
+		sh.PreferredPrimary = 0
+	}
+}
 
 // hasStaleCopy reports whether other is a stale member of any of m's shards.
 func (s *State) hasStaleCopy(m, other *Member) bool {

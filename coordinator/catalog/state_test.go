@@ -179,12 +179,28 @@ func checkStep(t *rapid.T, s *State, before []byte, r Result) {
 		t.Fatalf("%+v: epoch %d after %d", r, s.Epoch(), want)
 	}
 	checkLogVersions(t, prev, s)
+	checkEmptiedShards(t, prev, s)
 	prev.applied = s.applied
 	if current := s.Snapshot(); r.Changed == bytes.Equal(prev.Snapshot(), current) {
 		t.Fatalf("result %+v does not match the change in state", r)
 	}
 	if r.Changed && r.Refused != Accepted {
 		t.Fatalf("refused and changed: %+v", r)
+	}
+}
+
+// checkEmptiedShards verifies S4.
+func checkEmptiedShards(t *rapid.T, prev, s *State) {
+	for i, before := range prev.shards {
+		if sh := &s.shards[i]; sh.Epoch == before.Epoch || sh.Origin.Kind != topology.OriginEmpty ||
+			before.justEmptied() {
+			continue
+		}
+		for _, n := range slices.Concat(before.InSync.Without(before.Primary).Members(), before.Stale.Members()) {
+			if prev.isRunning(prev.ByNumber(n)) {
+				t.Fatalf("shard %d was emptied although member %d has a copy: %+v", i, n, before)
+			}
+		}
 	}
 }
 

@@ -85,7 +85,7 @@ func (r *localReplica) applyTopology(topo *topology.Topology) {
 type failover struct {
 	cut        uint64         // see topology.Origin.Cut
 	successors map[int]uint64 // the shards that this node will serve or replicate, with their new epochs
-	promoted   bool           // this node is the shards' new primary
+	promoted   bool           // this node is an in-sync replica, and the new primary of some of the shards
 }
 
 // failoverOf returns the failover of a log. It has no successors if the log has ended in any other way.
@@ -95,10 +95,12 @@ func failoverOf(topo *topology.Topology, log topology.IncarnationID) failover {
 		if !a.Origin.IsFailover() || a.Origin.From != log {
 			continue
 		}
-		f.cut, f.promoted = a.Origin.Cut, a.Primary == topo.Self
+		promoted := a.Primary == topo.Self
+		f.cut = max(f.cut, a.Origin.Cut)
+		f.promoted = f.promoted || promoted && a.Origin.Kind == topology.OriginFailedOver
 		mayReplicate := a.InSync.Contains(topo.Self) || replicates(topo, a.Primary) ||
 			topo.Member(a.Primary).HasRestoredReplica(topo.LocalMember())
-		if f.promoted || f.cut != 0 && mayReplicate {
+		if promoted || a.Origin.Cut != 0 && mayReplicate {
 			f.successors[n] = a.Epoch
 		}
 	}
