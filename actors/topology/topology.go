@@ -201,7 +201,8 @@ type Assignment struct {
 	// have applied the new primary's log to the shard. Until then they may hold it only in their table of copies.
 	Inherited MemberSet
 	// Stale lists the members that have left InSync but still have a copy, with the one that left last first. They lack
-	// acknowledged writes, so they are promoted only if the shard would otherwise restart empty.
+	// acknowledged writes, so they are promoted only if the shard would otherwise restart empty. The list outlasts
+	// changes of primary. It is cleared once InSync is full, and when the shard is moved, split or emptied.
 	Stale MemberSet
 	// PreferredPrimary is the member that handed the shard off for a graceful restart and will get it back, or 0.
 	PreferredPrimary MemberNumber
@@ -213,6 +214,12 @@ type Assignment struct {
 // IsConfirmedOn reports whether member n is in the in-sync set, and is known to hold the shard in its current epoch.
 func (a *Assignment) IsConfirmedOn(n MemberNumber) bool {
 	return a.InSync.Contains(n) && !a.Inherited.Contains(n)
+}
+
+// NeedsStaleCopy reports whether member n should keep a copy of the shard however old it is, because it is stale or has
+// been promoted for such a copy.
+func (a *Assignment) NeedsStaleCopy(n MemberNumber) bool {
+	return a.Stale.Contains(n) || a.Primary == n && a.Origin.Kind == OriginStaleReplica
 }
 
 // IsUnderReplicated reports whether the shard has yet to reach the replicas of its primary. That is the case if one of

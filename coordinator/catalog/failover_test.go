@@ -198,10 +198,12 @@ func TestInterruptedSwitchover(t *testing.T) {
 	s, apply := bootstrapped(t, 1, "a", "b", "c")
 	addReplicas(t, s, apply, "ab bc")
 	a, b := s.ByID(id("a")), s.ByID(id("b"))
+	b.DiskID = testDiskID
 	apply(NewSwitchover(a, b.incarnationRef(), []topology.StoredShard{{Epoch: 1}}, 100, false))
 	base := s.Assignment(0).Origin.Base
 	for incarnation := uint64(2); incarnation < 4; incarnation++ { // b crashes again before it opens the shard.
 		join := NewJoin(testMember("b", incarnation, 'b'), nil, 1)
+		join.GetJoin().Member.DiskId = testDiskID
 		if join.GetJoin().Ended = incarnation - 1; incarnation == 2 && s.Prerequisite(join, View{}) == nil {
 			t.Error("without the copy, the shard does not fail over")
 		}

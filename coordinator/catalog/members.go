@@ -195,8 +195,9 @@ const maxCopies = 8 * MaxShards
 func (sh *shard) startsFromCopy(i int, e *troupev1.CatalogJoin) bool {
 	return sh.Origin.IsPromotion() && slices.ContainsFunc(e.GetCopies(), func(c *troupev1.CatalogStoredShard) bool {
 		isBase := sh.Origin.Base.Log != 0 && c.GetEpoch() == sh.SinceEpoch-1
+		isStale := sh.Origin.Kind == topology.OriginStaleReplica && c.GetEpoch() != 0
 		return int(c.GetShard()) == i &&
-			(isBase || sh.Matches(topology.StoredShard{Shard: i, Epoch: c.GetEpoch(), MoveID: c.GetMove()}))
+			(isBase || isStale || sh.Matches(topology.StoredShard{Shard: i, Epoch: c.GetEpoch(), MoveID: c.GetMove()}))
 	})
 }
 
@@ -230,9 +231,7 @@ func (s *State) discardMemoryState(n topology.MemberNumber, e *troupev1.CatalogJ
 			}
 		default:
 			s.useLastCopy(sh, s.ByNumber(n), losses)
-			continue
 		}
-		sh.clearSet()
 	}
 	s.recordShardLosses(losses)
 }
@@ -252,6 +251,7 @@ func (sh *shard) justEmptied() bool {
 // startEmpty makes all data from before the shard's current epoch obsolete.
 func (sh *shard) startEmpty() {
 	sh.SinceEpoch, sh.SourceMoveID, sh.PreferredPrimary, sh.LostBefore = sh.Epoch, 0, 0, sh.Epoch
+	sh.clearSet()
 	sh.Origin = topology.Origin{Kind: topology.OriginEmpty}
 }
 

@@ -252,7 +252,7 @@ func (s *State) undoMoves(point RecoveryPoint) {
 			sh.Primary, sh.SinceEpoch, sh.SourceMoveID = then.Primary, then.SinceEpoch, then.SourceMoveID
 			sh.Origin, sh.PreferredPrimary = topology.Origin{Kind: topology.OriginRetained}, 0
 			sh.endMove()
-			sh.clearSet()
+			sh.inheritSet(s.ByNumber(sh.Primary), topology.MemberSet{})
 		}
 	}
 }

@@ -165,8 +165,8 @@ func (s *State) applyReplicaDrop(e *troupev1.CatalogReplicaDrop) Result {
 	}
 	if replica := s.ByID(string(e.GetReplica().GetId())); replica != nil {
 		primary.dropReplicaOn(replica.Number)
-		for _, sh := range s.shardsOf(primary) {
-			if sh.demote(replica.Number); !e.GetRetained() || replica.Incarnation == 0 {
+		if !e.GetRetained() || replica.Incarnation == 0 { // Otherwise pruneSets makes the replica stale.
+			for _, sh := range s.shardsOf(primary) {
 				sh.forget(replica.Number)
 			}
 		}

@@ -38,7 +38,7 @@ func (m *Member) hasInSyncStore(replica *Member) bool {
 // keepStoreInSync records that m has been failed over. It stays in the in-sync sets of other members until its next
 // join shows what its store holds, unless it has no disk or its disk is bad.
 func (s *State) keepStoreInSync(m *Member) {
-	s.forgetStale(m.Number)
+	defer s.forgetStale(m.Number)
 	if m.DiskID == 0 || m.BadDisk {
 		s.dropReplicasOn(m.Number)
 		return
@@ -74,11 +74,11 @@ func (s *State) classifyReplicas(m *Member, e *troupev1.CatalogJoin) {
 		switch {
 		case !m.bringsReplicaOf(primary, e):
 			primary.dropReplicaOn(m.Number)
+			for _, sh := range s.shardsOf(primary) {
+				sh.forget(m.Number)
+			}
 		case !intact:
 			primary.dropReplicaOn(m.Number)
-			for _, sh := range s.shardsOf(primary) {
-				sh.demote(m.Number)
-			}
 		}
 	}
 }

@@ -2,6 +2,7 @@ package catalog
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/troupedb/troupe/actors/topology"
 )
@@ -11,7 +12,7 @@ import (
 //
 // Invariants:
 //
-//   - S1. A set consists of the primary and some of the replicas that the primary waits for.
+//   - S1. A set consists of the primary, which comes first, and some of the replicas that the primary waits for.
 //   - S2. Inherited is a subset of those replicas.
 //   - S3. A stale member is not in the set, and a full set has no stale members.
 
@@ -30,12 +31,13 @@ func (sh *shard) startSet(primary *Member) {
 	sh.Inherited, sh.Stale = topology.MemberSet{}, topology.MemberSet{}
 }
 
-// inheritSet gives a shard that starts from a copy a new set. It consists of the new primary and the given holders of
-// the same copy, provided that the new primary already waits for them.
+// inheritSet gives a new set to a shard that starts from a copy. It consists of the new primary and the given holders
+// of the same copy, provided that the new primary already waits for them. The rest of the old set becomes stale.
 func (sh *shard) inheritSet(primary *Member, holders topology.MemberSet) {
+	former := sh.InSync.With(sh.Stale.Members()...)
 	sh.Inherited = holders.Filter(primary.replicas().Contains)
 	sh.InSync = topology.NewMemberSet(primary.Number).With(sh.Inherited.Members()...)
-	sh.Stale = topology.MemberSet{}
+	sh.Stale = former.Filter(func(n topology.MemberNumber) bool { return !sh.InSync.Contains(n) })
 }
 
 // clearSet records that only the primary holds the shard.
@@ -84,23 +86,24 @@ func (s *State) isUnderReplicated(sh *shard) bool {
 	return sh.IsUnderReplicated(&s.ByNumber(sh.Primary).Member)
 }
 
-// forgetStale removes member n from the stale members of all shards.
+// forgetStale removes member n from the stale members of all shards, including those whose sets it has just left.
 func (s *State) forgetStale(n topology.MemberNumber) {
+	s.pruneSets()
 	for i := range s.shards {
 		s.shards[i].Stale = s.shards[i].Stale.Without(n)
 	}
 }
 
-// pruneSets restores S1 to S3 after an entry. It removes the replicas that their primary no longer waits for, and lets
-// the stale members of a full set free their copies.
+// pruneSets restores S1 to S3 after an entry. The replicas that their primary no longer waits for become stale, and the
+// stale members of a full set may free their copies.
 func (s *State) pruneSets() {
 	factor := s.ReplicationFactor()
 	for i := range s.shards {
 		sh := &s.shards[i]
 		replicas := s.ByNumber(sh.Primary).replicas()
-		for _, n := range sh.InSync.Members() {
-			if n != sh.Primary && !replicas.Contains(n) {
-				sh.forget(n)
+		for _, n := range slices.Backward(sh.InSync.Members()) {
+			if !replicas.Contains(n) {
+				sh.demote(n)
 			}
 		}
 		if sh.InSync.Len() >= factor {
@@ -117,7 +120,7 @@ func (s *State) checkSets(i int) error {
 		return s.ByNumber(n) != nil && !sh.InSync.Contains(n) && sh.InSync.Len() < s.ReplicationFactor()
 	}
 	switch {
-	case !sh.InSync.Contains(sh.Primary) || replicas.Filter(primary.replicas().Contains) != replicas:
+	case sh.InSync[0] != sh.Primary || replicas.Filter(primary.replicas().Contains) != replicas:
 		return fmt.Errorf("shard %d: invalid in-sync set %v", i, sh.InSync.Members())
 	case sh.Inherited.Filter(replicas.Contains) != sh.Inherited:
 		return fmt.Errorf("shard %d: invalid inherited replicas %v", i, sh.Inherited.Members())

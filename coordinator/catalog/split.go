@@ -65,13 +65,15 @@ func (s *State) checkSplit(i, at int) Refusal {
 }
 
 // awaitsReplicas reports whether sh must be replicated before it is split. The commit forgets the shard's last
-// promotion, which the replicas must therefore have completed. A stale replica would never receive the child, and would
-// discard the child's keys if it were promoted. If there can be no replicas, there is nothing to wait for.
+// promotion, which the replicas must therefore have completed. It also forgets the stale members, whose
+// copies would not serve the child, so it waits for those that are running to catch up. If there can be no replicas,
+// there is nothing to wait for.
 func (s *State) awaitsReplicas(sh *shard) bool {
 	primary := s.ByNumber(sh.Primary)
 	possible := primary.hasReplicas() ||
 		s.ReplicationFactor() > 1 && s.find(func(m *Member) bool { return m != primary && !m.Witness }) != nil
-	return possible && (s.isUnderReplicated(sh) || sh.Stale.Len() > 0)
+	isUp := func(n topology.MemberNumber) bool { return s.ByNumber(n).State != topology.Down }
+	return possible && (s.isUnderReplicated(sh) || sh.Stale.Filter(isUp).Len() > 0)
 }
 
 // commitSplit narrows shard i and adds its child. Both get the parent's next epoch, so the catalog refuses a switchover

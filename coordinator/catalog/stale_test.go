@@ -52,3 +52,44 @@ func TestShardMissingFromDiskGoesToStaleMember(t *testing.T) {
 		t.Errorf("shards %+v, losses %+v, error %v", s.shards, s.losses, err)
 	}
 }
+
+// TestStaleMembersOutlastChangesOfPrimary follows a shard whose set does not fill up again.
+func TestStaleMembersOutlastChangesOfPrimary(t *testing.T) {
+	s, apply := bootstrapped(t, 1, "a", "b", "c", "d")
+	apply(NewSettings("replication-factor", "3"))
+	expect := func(step string, inSync, stale topology.MemberSet) {
+		t.Helper()
+		if a := s.Assignment(0); a.InSync != inSync || a.Stale != stale {
+			t.Fatalf("after %s: the set is %v, and the stale members are %v", step, a.InSync, a.Stale)
+		}
+	}
+	addReplicas(t, s, apply, "ab ac")
+	dropRetained(s, apply)
+	apply(NewSwitchover(s.ByID(id("a")), s.ByID(id("c")).incarnationRef(), []topology.StoredShard{{Epoch: 1}}, 9, false))
+	expect("a switchover", topology.MemberSet{3}, topology.MemberSet{1, 2})
+	addReplicas(t, s, apply, "cd")
+	apply(NewReplicaDrop(s.ByID(id("c")), s.ByID(id("b")).incarnationRef(), false))
+	expect("b has run out of memory", topology.MemberSet{3, 4}, topology.MemberSet{1})
+	join := rejoinEntry("c", 2, 'c', nil, 1)
+	AddStoredShards(join, []topology.StoredShard{{Epoch: 2}})
+	apply(NewDown(s.ByID(id("d")), 0, nil, 1))
+	apply(join)
+	expect("a restart of the primary", topology.MemberSet{3}, topology.MemberSet{4, 1})
+	addReplicas(t, s, apply, "ca cb")
+	expect("the set has filled up", topology.MemberSet{3, 1, 2}, topology.MemberSet{})
+}
+
+// TestOnlyRunningStaleMemberDelaysSplit also verifies that the split forgets a stale member that is down.
+func TestOnlyRunningStaleMemberDelaysSplit(t *testing.T) {
+	s, apply := bootstrapped(t, 1, "a", "b")
+	addReplicas(t, s, apply, "ab")
+	dropRetained(s, apply)
+	begin := NewSplitBegin(0, 1, 100, id("a"))
+	if r := apply(begin); r.Refused != NotReplicated {
+		t.Errorf("with a running stale member: %+v", r)
+	}
+	apply(NewDown(s.ByID(id("b")), 0, nil, 1))
+	if apply(NewMoveCommit(0, apply(begin).Move)); s.Shards() != 2 || s.hasStaleCopy(&s.members[0], &s.members[1]) {
+		t.Errorf("after the split: %+v", s.shards)
+	}
+}

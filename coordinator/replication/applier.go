@@ -207,8 +207,14 @@ func (r *localReplica) apply(e *replica.Entry, link *inboundLink) (err error) {
 			r.noteNewShard()
 		}
 	case replica.Frame:
-		if err = r.standby.Apply(e.Data); standby.IsSnapshot(e.Data) {
+		// The frame is examined first, because the standby takes ownership of it.
+		isSnapshot := standby.IsSnapshot(e.Data)
+		n, epoch, isComplete := standby.CompletedSnapshot(e.Data)
+		if err = r.standby.Apply(e.Data); isSnapshot {
 			r.noteNewShard()
+		}
+		if err == nil && isComplete { // A full sync thus needs memory for only one shard more than a stale copy.
+			r.mgr.copies.discardBefore(n, epoch+1)
 		}
 	case replica.Request:
 		return r.serve(e.Data, link)

@@ -137,6 +137,11 @@ func (l *replicaLink) start(
 		return false, false, errors.Join(err, l.cause())
 	}
 	replicaPos := response.GetPosition()
+	if _, available := b.since(replicaPos); replicaPos > 0 && !available {
+		if _, err := l.request(ctx, requestRelease); err != nil {
+			return false, false, errors.Join(err, l.cause())
+		}
+	}
 	log.Barrier(func(position uint64) {
 		l.mu.Lock()
 		defer l.mu.Unlock()

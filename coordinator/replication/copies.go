@@ -21,7 +21,8 @@ const copyRetention = 10 * time.Second
 //
 // A copy enters the table when its epoch ends: from this node's own shard after a switchover, or from a local replica
 // after a switchover or a failover. It is labelled with the topology.Base at which it ends. It leaves the table when
-// this node is promoted, when the new primary's log opens the shard from exactly that base, or when it expires.
+// this node is promoted, when the new primary's log opens the shard from exactly that base, or when it expires. A stale
+// member's copy does not expire, whatever its epoch.
 //
 // Invariant: a node that the catalog lists as holding a shard has either applied the current primary's log to the
 // shard, or has or expects a copy from which that log starts.
@@ -231,7 +232,8 @@ func (t *copyTable) expire(topo *topology.Topology) {
 	defer t.mu.Unlock()
 	for n, c := range t.copies { // iteration order does not matter
 		switch a := topo.AssignmentOf(n); {
-		case a.Epoch <= c.Epoch: // The copy's log is ahead of topo.
+		case a.Epoch < c.Epoch, a.Epoch == c.Epoch && a.InSync.Contains(topo.Self): // The copy's log is ahead of topo.
+		case a.Stale.Contains(topo.Self):
 		case !continues(a, c.Shard), !reliesOnCopy(topo, a) && time.Since(c.since) > copyRetention:
 			t.free(n)
 		}
@@ -245,7 +247,7 @@ func continues(a *topology.Assignment, c replay.Shard) bool {
 
 // reliesOnCopy reports whether the catalog may make this node a shard's primary on the strength of its copy.
 func reliesOnCopy(topo *topology.Topology, a *topology.Assignment) bool {
-	return a.PreferredPrimary == topo.Self || a.Inherited.Contains(topo.Self) || a.Stale.Contains(topo.Self) ||
+	return a.PreferredPrimary == topo.Self || a.Inherited.Contains(topo.Self) ||
 		a.InSync.Contains(topo.Self) && topo.Member(a.Primary).HasRestoredReplica(topo.LocalMember())
 }
 

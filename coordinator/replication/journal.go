@@ -80,17 +80,22 @@ func (r *localReplica) journaledProgress() uint64 {
 
 // handOver puts a shard that has left the replica in the table of copies. It runs on the applier's goroutine.
 func (r *localReplica) handOver(shard int, c replay.Shard) {
-	if journal := r.mgr.opts.Journal; journal != nil && c.KS != nil {
-		r.mu.Lock()
-		if r.resets == 0 {
-			_, _ = journal.Append(persist.ReleaseEntry(shard, c.Epoch, c.Base, r.applied))
-		} else {
-			// The journal no longer has the shard. The catalog does not rely on this copy, because a primary resets a
-			// replica only after the replica's node has applied all earlier switchovers; see awaitTopology.
-			go c.KS.Close()
-			c.KS = nil
-		}
-		r.mu.Unlock()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.handOverLocked(shard, c)
+}
+
+// handOverLocked is like handOver, for a caller that owns the standby and holds r.mu.
+func (r *localReplica) handOverLocked(shard int, c replay.Shard) {
+	switch journal := r.mgr.opts.Journal; {
+	case journal == nil || c.KS == nil:
+	case r.resets == 0:
+		_, _ = journal.Append(persist.ReleaseEntry(shard, c.Epoch, c.Base, r.applied))
+	default:
+		// The journal no longer has the shard. The catalog does not rely on this copy, because a primary resets a
+		// replica only after the replica's node has applied all earlier switchovers; see awaitTopology.
+		go c.KS.Close()
+		c.KS = nil
 	}
 	r.mgr.copies.put(shard, c)
 }

@@ -158,8 +158,8 @@ func (r *localReplica) release(shard int, epoch uint64, base topology.Base) {
 }
 
 // endAt closes the link and ends the log at cut. Once it has been applied that far, the shards in successors go to the
-// table of copies and the others are freed. All are freed if the replica cannot end exactly at cut. endAt does not
-// block. The caller must hold r.mu.
+// table of copies, provided that the replica can end exactly at cut. The others are freed unless the node is a stale
+// member. endAt does not block. The caller must hold r.mu.
 func (r *localReplica) endAt(cut uint64, successors map[int]uint64) {
 	if r.closed || r.log.Ended() {
 		return
@@ -174,7 +174,8 @@ func (r *localReplica) endAt(cut uint64, successors map[int]uint64) {
 	r.startApplier()
 }
 
-// drop frees the replica, after it has released the shards that were switched over. It does not block.
+// drop frees the replica, after it has released the shards that were switched over or are still needed. It does not
+// block.
 func (r *localReplica) drop() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -188,11 +189,12 @@ func (r *localReplica) finish(cut uint64) {
 	r.idle.Broadcast()
 	r.mu.Unlock()
 	defer r.exit(topology.Base{Log: r.primary.IncarnationID, Position: cut})
+	r.releaseListed()
 	if err := r.failure.Load(); len(r.successors) > 0 && (err == nil || !errors.Is(*err, errPanicked)) {
 		r.salvage(cut)
 	} else {
 		for n, epoch := range r.successors { // An earlier copy may have missed changes.
-			r.mgr.copies.discardBefore(n, epoch)
+			r.mgr.discardOutdated(n, epoch)
 		}
 		r.standby.Close()
 	}

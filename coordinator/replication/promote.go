@@ -1,7 +1,6 @@
 package replication
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 
@@ -45,18 +44,21 @@ func (mgr *Manager) Promote(topo *topology.Topology, shards []int) map[int]repla
 	if slices.ContainsFunc(shards, func(n int) bool { return topo.Assignments[n].Origin.IsFailover() }) {
 		mgr.waitOutLeases(topo)
 	}
+	isStale := func(n int) bool { return topo.Assignments[n].Origin.Kind == topology.OriginStaleReplica }
+	mgr.collectStale(topo, slices.DeleteFunc(slices.Clone(shards), func(n int) bool { return !isStale(n) }))
 	if mgr.copies.awaitCopies(mgr.ctx, shards) != nil {
 		return nil
 	}
 	promoted := map[int]replay.Shard{}
 	for _, n := range shards {
 		a := &topo.Assignments[n]
-		if a.Origin.IsFailover() && !hasLog[a.Origin.From] && !resumed {
+		if a.Origin.Kind == topology.OriginFailedOver && !hasLog[a.Origin.From] && !resumed {
 			continue // Without the failed primary's log, an earlier copy could lack acknowledged writes.
 		}
 		promoted[n] = mgr.copies.take(n, func(c replay.Shard) bool {
 			// After a power failure, the copy can end before the base.
-			return continues(a, c) || resumed && c.Base.Log == a.Origin.Base.Log && c.Epoch == a.SinceEpoch-1
+			return isStale(n) || continues(a, c) ||
+				resumed && c.Base.Log == a.Origin.Base.Log && c.Epoch == a.SinceEpoch-1
 		})
 	}
 	return promoted
@@ -92,12 +94,11 @@ type failover struct {
 func failoverOf(topo *topology.Topology, log topology.IncarnationID) failover {
 	f := failover{successors: map[int]uint64{}}
 	for n, a := range topo.Assignments {
-		if !a.Origin.IsFailover() || a.Origin.From != log {
+		if a.Origin.Kind != topology.OriginFailedOver || a.Origin.From != log {
 			continue
 		}
 		promoted := a.Primary == topo.Self
-		f.cut = max(f.cut, a.Origin.Cut)
-		f.promoted = f.promoted || promoted && a.Origin.Kind == topology.OriginFailedOver
+		f.cut, f.promoted = a.Origin.Cut, f.promoted || promoted
 		mayReplicate := a.InSync.Contains(topo.Self) || replicates(topo, a.Primary) ||
 			topo.Member(a.Primary).HasRestoredReplica(topo.LocalMember())
 		if promoted || a.Origin.Cut != 0 && mayReplicate {
@@ -119,10 +120,21 @@ func (r *localReplica) end(f failover) {
 		panic(fmt.Sprintf("replication: I1: log %d is cut at %d, but is committed up to %d and stored up to %d",
 			r.primary.IncarnationID, f.cut, r.log.Committed(), r.log.Stored()))
 	}
-	if len(f.successors) == 0 {
-		r.endAt(r.log.Committed(), nil)
-	} else {
-		r.endAt(cmp.Or(f.cut, r.log.Stored()), f.successors)
+	switch stored := r.log.Stored(); {
+	case f.cut == 0:
+		r.endAt(stored, f.successors)
+	case f.cut > stored: // The node is at best a stale member, which keeps all that it has received.
+		r.endAt(stored, nil)
+	default:
+		r.endAt(f.cut, f.successors)
+	}
+}
+
+// discardOutdated frees the table's copy of a shard if it is from before the given epoch, unless the node keeps it as a
+// stale member.
+func (mgr *Manager) discardOutdated(shard int, epoch uint64) {
+	if topo := mgr.opts.Topology.Load(); !topo.AssignmentOf(shard).NeedsStaleCopy(topo.Self) {
+		mgr.copies.discardBefore(shard, epoch)
 	}
 }
 
@@ -149,7 +161,7 @@ func (r *localReplica) salvage(cut uint64) {
 			c.KS = found.KS
 			delete(state.Shards, n)
 		}
-		mgr.copies.discardBefore(n, lastOpened[n])
+		mgr.discardOutdated(n, lastOpened[n])
 		r.handOver(n, c)
 	}
 }

@@ -22,7 +22,7 @@ type failoverFixture struct {
 	links    [2]*replicaLink
 }
 
-// connect streams an incarnation's log to a node.
+// connect streams an incarnation's log to a node, whose replica starts over.
 func connect(t *testing.T, primary topology.IncarnationID, log *changelog.Log, to *Manager) *replicaLink {
 	primaryConn, replicaConn := net.Pipe()
 	l := newLink(NewTestNetwork(t, true).NewWriter(primaryConn), clock.System(), log.Committed)
@@ -33,7 +33,7 @@ func connect(t *testing.T, primary topology.IncarnationID, log *changelog.Log, t
 	if err := to.opts.Network.Adopt(primaryConn, l); err != nil {
 		t.Fatal(err)
 	}
-	if _, _, err := l.start(t.Context(), log, &backlog{}, false); err != nil {
+	if _, _, err := l.start(t.Context(), log, &backlog{start: math.MaxUint64}, false); err != nil {
 		t.Fatal(err)
 	}
 	return l

@@ -155,6 +155,7 @@ func (r *remoteReplica) serve(ctx context.Context) (synced bool, err error) {
 	for {
 		added, err := r.syncAndMaintain(ctx, l)
 		if synced = synced || added; errors.Is(err, errFull) {
+			r.forgetStale(ctx)
 			freeRemote(ctx, r, l)
 		}
 		if ctx.Err() != nil || !errors.Is(err, errUnresponsive) || l.cause() != nil {

@@ -18,6 +18,7 @@ const (
 	requestFree               = troupev1.ReplicaRequest_KIND_FREE
 	requestTopologyEpoch      = troupev1.ReplicaRequest_KIND_TOPOLOGY_EPOCH
 	requestDiskTrouble        = troupev1.ReplicaRequest_KIND_DISK_TROUBLE
+	requestRelease            = troupev1.ReplicaRequest_KIND_RELEASE
 )
 
 // waitsForCommit reports whether a replica serves a request only after it has applied all earlier records. The other
@@ -82,6 +83,8 @@ func (r *localReplica) serve(encoded []byte, link *inboundLink) error {
 		response.TopologyEpoch = r.mgr.topologyEpoch()
 	case requestDiskTrouble:
 		response.DiskTrouble = r.mgr.opts.Journal != nil && r.mgr.opts.Journal.Full()
+	case requestRelease:
+		r.releaseListed()
 	case requestFree:
 		return errFull
 	default:

@@ -40,6 +40,8 @@ const (
 	ReplicaRequest_KIND_DISK_TROUBLE ReplicaRequest_Kind = 6
 	// Like KIND_INVENTORY, but waits only for the frames that were committed when the request was sent.
 	ReplicaRequest_KIND_COMMITTED_INVENTORY ReplicaRequest_Kind = 7
+	// Tells a replica that it is about to be reset, so that it keeps the shards that the catalog lists it for.
+	ReplicaRequest_KIND_RELEASE ReplicaRequest_Kind = 8
 )
 
 // Enum value maps for ReplicaRequest_Kind.
@@ -53,6 +55,7 @@ var (
 		5: "KIND_TOPOLOGY_EPOCH",
 		6: "KIND_DISK_TROUBLE",
 		7: "KIND_COMMITTED_INVENTORY",
+		8: "KIND_RELEASE",
 	}
 	ReplicaRequest_Kind_value = map[string]int32{
 		"KIND_UNSPECIFIED":         0,
@@ -63,6 +66,7 @@ var (
 		"KIND_TOPOLOGY_EPOCH":      5,
 		"KIND_DISK_TROUBLE":        6,
 		"KIND_COMMITTED_INVENTORY": 7,
+		"KIND_RELEASE":             8,
 	}
 )
 
@@ -232,9 +236,9 @@ var File_troupe_v1_replication_proto protoreflect.FileDescriptor
 
 const file_troupe_v1_replication_proto_rawDesc = "" +
 	"\n" +
-	"\x1btroupe/v1/replication.proto\x12\ttroupe.v1\"\xfa\x01\n" +
+	"\x1btroupe/v1/replication.proto\x12\ttroupe.v1\"\x8c\x02\n" +
 	"\x0eReplicaRequest\x122\n" +
-	"\x04kind\x18\x01 \x01(\x0e2\x1e.troupe.v1.ReplicaRequest.KindR\x04kind\"\xb3\x01\n" +
+	"\x04kind\x18\x01 \x01(\x0e2\x1e.troupe.v1.ReplicaRequest.KindR\x04kind\"\xc5\x01\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rKIND_POSITION\x10\x01\x12\x12\n" +
@@ -243,7 +247,8 @@ const file_troupe_v1_replication_proto_rawDesc = "" +
 	"\tKIND_FREE\x10\x04\x12\x17\n" +
 	"\x13KIND_TOPOLOGY_EPOCH\x10\x05\x12\x15\n" +
 	"\x11KIND_DISK_TROUBLE\x10\x06\x12\x1c\n" +
-	"\x18KIND_COMMITTED_INVENTORY\x10\a\"\xb7\x02\n" +
+	"\x18KIND_COMMITTED_INVENTORY\x10\a\x12\x10\n" +
+	"\fKIND_RELEASE\x10\b\"\xb7\x02\n" +
 	"\x0fReplicaResponse\x12\x1a\n" +
 	"\bposition\x18\x01 \x01(\x04R\bposition\x12>\n" +
 	"\x06epochs\x18\x02 \x03(\v2&.troupe.v1.ReplicaResponse.EpochsEntryR\x06epochs\x12\x1c\n" +

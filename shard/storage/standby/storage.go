@@ -16,6 +16,12 @@ func IsSnapshot(frame []byte) bool {
 	return len(frame) > 0 && frame[0] >= frameSnapshotBegin && frame[0] <= frameSnapshotEnd
 }
 
+// CompletedSnapshot returns the shard and the epoch of the snapshot that a frame completes, if it does.
+func CompletedSnapshot(frame []byte) (shard int, epoch uint64, ok bool) {
+	f, err := parse(frame)
+	return int(f.fields[0]), f.fields[1], err == nil && f.kind == frameSnapshotEnd
+}
+
 // ApplyStored is like Apply, but skips the rest of a snapshot whose first frame is no longer on disk. A checkpoint has
 // superseded such a snapshot.
 func (s *Standby) ApplyStored(b []byte) error {

@@ -1,0 +1,76 @@
+package replication
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/shard/storage/replay"
+)
+
+// A stale member of a shard keeps its copy until the shard's in-sync set is full again. The copy stays in its local
+// replica for as long as that exists, because the replica may yet catch up. It passes to the table of copies when the
+// replica is reset or freed, or when the node is promoted for it.
+
+// releaseCopies passes the shards that satisfy wanted to the table of copies, as far as the log has been applied. It
+// does nothing if the replica is unusable. The caller must own the standby and hold r.mu.
+func (r *localReplica) releaseCopies(topo *topology.Topology, wanted func(topology.StoredShard) bool) {
+	if r.failure.Load() != nil {
+		return
+	}
+	for _, stored := range r.standby.StoredShards() {
+		// The data of a move that has not committed may belong to another shard, because splits reuse numbers.
+		if a := topo.AssignmentOf(stored.Shard); wanted(stored) && (stored.Epoch != 0 || a.Matches(stored)) {
+			r.handOverLocked(stored.Shard, replay.Shard{
+				Epoch: cmp.Or(stored.Epoch, a.SinceEpoch), KS: r.standby.Take(stored.Shard),
+				Base: topology.Base{Log: r.primary.IncarnationID, Position: r.applied},
+			})
+		}
+	}
+}
+
+// releaseListed releases the shards that the catalog lists this node for, because the replica is about to be reset or
+// freed. That includes those whose set still has this node, because its removal may not have been applied here yet. It
+// leaves out the successors of a failover, which salvage releases. It runs on the applier's goroutine.
+func (r *localReplica) releaseListed() {
+	topo := r.mgr.opts.Topology.Load()
+	r.standby.Wait()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.releaseCopies(topo, func(stored topology.StoredShard) bool {
+		a := topo.AssignmentOf(stored.Shard)
+		if _, isSuccessor := r.successors[stored.Shard]; isSuccessor && a.Matches(stored) {
+			return false
+		}
+		return a.NeedsStaleCopy(topo.Self) || a.Primary == r.primary.Member && a.InSync.Contains(topo.Self)
+	})
+}
+
+// collectStale passes all of this node's copies of the given shards to the table, which keeps the newest of each. topo
+// must have been applied to the local replicas.
+func (mgr *Manager) collectStale(topo *topology.Topology, shards []int) {
+	if len(shards) == 0 {
+		return
+	}
+	wanted := func(stored topology.StoredShard) bool { return slices.Contains(shards, stored.Shard) }
+	for _, r := range mgr.localReplicas() {
+		if topo.IncarnationEnded(r.primary.IncarnationID) || !r.whenIdle(func() { r.releaseCopies(topo, wanted) }) {
+			select {
+			case <-r.done: // The replica releases its shards as it finishes.
+			case <-mgr.ctx.Done():
+			}
+		}
+	}
+}
+
+// forgetStale removes a replica that lacks memory from the stale members of this node's shards, so that it frees its
+// old copies. After an error, the next attempt to sync the replica repeats the call.
+func (r *remoteReplica) forgetStale(ctx context.Context) {
+	if topo := r.mgr.opts.Topology.Load(); !topo.HasStaleCopy(topo.Self, r.id.Member) {
+		return
+	}
+	if err := r.mgr.opts.Catalog.DropReplica(ctx, r.id, false, false); err != nil {
+		r.mgr.opts.Logger.Debug("cannot release stale replica yet", "replica", r.member.Name, "error", err)
+	}
+}
