@@ -126,9 +126,10 @@ func (t Transition) HandOff(base topology.Base) *keyspace.Keyspace {
 }
 
 // LogClosed records in the node's log that the shard has left this node. It is needed for a shard that only a previous
-// incarnation had opened, because Close and Release log nothing for a closed shard.
-func (t Transition) LogClosed() {
+// incarnation had opened, because Close and Release log nothing for a closed shard. Unless base is zero, the node keeps
+// the data as a copy with that label.
+func (t Transition) LogClosed(base topology.Base) {
 	if log := t.e.Changelog(); log != nil {
-		log.LogClosed(topology.Base{})
+		log.LogClosed(base)
 	}
 }

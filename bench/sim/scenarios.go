@@ -215,6 +215,19 @@ var Scenarios = []*Scenario{
 		faults: []fault{withShortWait(blackoutWithoutReturn)}, clients: 6, faultCount: 1,
 	},
 	{
+		Name: "lost-successor", Nodes: []int{5}, ReplicationFactor: 2, Sync: "everysec", MayLoseData: true,
+		faults: []fault{destroySuccessor}, workloads: onlyPipelines, clients: 2, faultCount: 1,
+	},
+	{
+		Name: "lost-switchover-target", Nodes: []int{5}, ReplicationFactor: 2, Sync: "everysec", MayLoseData: true,
+		faults: []fault{destroySwitchoverTarget}, workloads: onlyPipelines, clients: 2, faultCount: 1,
+	},
+	{
+		Name: "disk-lost-after-staggered-stop", Nodes: []int{3, 5}, ReplicationFactor: 2, Sync: "everysec",
+		MayLoseData: true, faults: []fault{destroyAfterStaggeredStop}, workloads: onlyPipelines, clients: 2,
+		faultCount: 1,
+	},
+	{
 		Name: "slow-start", Nodes: []int{3, 4}, ReplicationFactor: 2, Sync: "everysec",
 		faults: []fault{startOneLate}, workloads: onlyPipelines, clients: 2, faultCount: 1,
 	},

@@ -9,7 +9,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -57,7 +56,7 @@ func TestReservedSpaceIsReleasedAfterACrash(t *testing.T) {
 	}
 }
 
-func TestDataOfAFailedOverNodeIsRemoved(t *testing.T) {
+func TestFailedOverNodeKeepsItsDirectory(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
 	configs := bootstrapConfigs(t, 3)
@@ -82,16 +81,10 @@ func TestDataOfAFailedOverNodeIsRemoved(t *testing.T) {
 		}
 		return false
 	})
-	var output messageLog
-	configs[2].Progress = output.add
 	nodes, _ = joinAll(t, configs[2:])
 	defer nodes[0].Stop()
-	eventually(t, "the old data to be removed", func() bool {
-		left, _ := filepath.Glob(filepath.Join(configs[2].Cluster.Dir, "data-set-aside-*"))
-		return len(left) == 0
-	})
-	if !strings.Contains(output.text(), "data-set-aside-") {
-		t.Errorf("no data was set aside: %s", output.text())
+	if aside, _ := filepath.Glob(filepath.Join(configs[2].Cluster.Dir, "data-set-aside-*")); len(aside) > 0 {
+		t.Errorf("data was set aside although nothing was lost: %v", aside)
 	}
 }
 

@@ -61,11 +61,11 @@ func (s *State) remove(m *Member) {
 		if sh.MoveTarget == n {
 			sh.endMove()
 		}
+		sh.forget(n)
 	}
 	s.clearPreferredPrimary(n)
 	s.dropPrevious(n)
 	s.dropReplicasOn(n)
-	s.forgetStale(n)
 	s.members = slices.DeleteFunc(s.members, func(o Member) bool { return o.Number == n })
 }
 

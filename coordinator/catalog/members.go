@@ -130,9 +130,9 @@ func (s *State) rejoin(m *Member, next Member, e *troupev1.CatalogJoin) Result {
 	if slices.Contains(m.pastIncarnations, next.Incarnation) {
 		return refuse(StaleIncarnation) // This is a delayed duplicate from an incarnation that has ended.
 	}
-	// If the member was failed over, the shards on its disk are outdated. It keeps that disk only for the sake of a
-	// replica, and then closes those shards.
-	if m.Incarnation == 0 && len(e.GetStoredShards()) > 0 && !s.bringsReplica(m, e) {
+	// If the member was failed over, the shards on its disk are outdated. It frees them once they are fully
+	// replicated, so it must set them aside for an operator if they may have writes that the cluster has lost.
+	if m.Incarnation == 0 && s.holdsLostWrites(e) && !s.bringsReplica(m, e) {
 		return refuse(DataAbandoned)
 	}
 	candidate := s.candidateBeforeJoin(m, e, nil)
@@ -193,11 +193,15 @@ const maxCopies = 8 * MaxShards
 // startsFromCopy reports whether the join entry e lists the copy with which shard i was promoted. The previous
 // incarnation may have stopped before it opened the shard.
 func (sh *shard) startsFromCopy(i int, e *troupev1.CatalogJoin) bool {
+	isAnyVersion := func(c *troupev1.CatalogStoredShard) bool { return int(c.GetShard()) == i && c.GetEpoch() != 0 }
+	if sh.Origin.Kind == topology.OriginStaleReplica &&
+		(slices.ContainsFunc(e.GetCopies(), isAnyVersion) || slices.ContainsFunc(e.GetStoredShards(), isAnyVersion)) {
+		return true
+	}
 	return sh.Origin.IsPromotion() && slices.ContainsFunc(e.GetCopies(), func(c *troupev1.CatalogStoredShard) bool {
 		isBase := sh.Origin.Base.Log != 0 && c.GetEpoch() == sh.SinceEpoch-1
-		isStale := sh.Origin.Kind == topology.OriginStaleReplica && c.GetEpoch() != 0
 		return int(c.GetShard()) == i &&
-			(isBase || isStale || sh.Matches(topology.StoredShard{Shard: i, Epoch: c.GetEpoch(), MoveID: c.GetMove()}))
+			(isBase || sh.Matches(topology.StoredShard{Shard: i, Epoch: c.GetEpoch(), MoveID: c.GetMove()}))
 	})
 }
 

@@ -165,7 +165,7 @@ func (s *State) applyReplicaDrop(e *troupev1.CatalogReplicaDrop) Result {
 	}
 	if replica := s.ByID(string(e.GetReplica().GetId())); replica != nil {
 		primary.dropReplicaOn(replica.Number)
-		if !e.GetRetained() || replica.Incarnation == 0 { // Otherwise pruneSets makes the replica stale.
+		if !e.GetRetained() { // Otherwise pruneSets makes the replica stale.
 			for _, sh := range s.shardsOf(primary) {
 				sh.forget(replica.Number)
 			}

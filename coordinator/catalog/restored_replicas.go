@@ -38,7 +38,6 @@ func (m *Member) hasInSyncStore(replica *Member) bool {
 // keepStoreInSync records that m has been failed over. It stays in the in-sync sets of other members until its next
 // join shows what its store holds, unless it has no disk or its disk is bad.
 func (s *State) keepStoreInSync(m *Member) {
-	defer s.forgetStale(m.Number)
 	if m.DiskID == 0 || m.BadDisk {
 		s.dropReplicasOn(m.Number)
 		return
@@ -62,25 +61,20 @@ func (s *State) bringsReplica(m *Member, e *troupev1.CatalogJoin) bool {
 }
 
 // classifyReplicas decides what becomes of the replicas of m, whose next incarnation is joining with the entry e. A
-// replica stays in sync if the store is intact, and is stale otherwise. One that e does not list is forgotten.
+// replica stays in sync if the store is intact and has the log. Otherwise it leaves the sets; see verifyStale.
 func (s *State) classifyReplicas(m *Member, e *troupev1.CatalogJoin) {
 	intact := m.StoreCondition(e) == topology.StoreIntact && !m.BadDisk
-	s.forgetStale(m.Number)
 	for i := range s.members {
 		primary := &s.members[i]
 		if primary.hasInSyncStore(m) {
 			primary.LogVersion = s.applied
 		}
-		switch {
-		case !m.bringsReplicaOf(primary, e):
-			primary.dropReplicaOn(m.Number)
-			for _, sh := range s.shardsOf(primary) {
-				sh.forget(m.Number)
-			}
-		case !intact:
+		if !intact || !m.bringsReplicaOf(primary, e) {
 			primary.dropReplicaOn(m.Number)
 		}
 	}
+	s.pruneSets()
+	s.verifyStale(m, e)
 }
 
 // hasReplicaLog reports whether a joining member's disk holds a replica of the given incarnation's log.

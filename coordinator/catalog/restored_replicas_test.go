@@ -24,7 +24,9 @@ func withFailedPair(t *testing.T) (*State, func(*Entry) Result) {
 }
 
 // replicaOfA is what an intact store reports if it replicates the log of a.
-var replicaOfA = RestartInfo{ReplicaLogs: []LogPosition{{1, 100}}}
+var replicaOfA = RestartInfo{
+	ReplicaLogs: []LogPosition{{1, 100}}, Copies: []topology.StoredShard{{Shard: 0, Epoch: 1}, {Shard: 1, Epoch: 1}},
+}
 
 // withRestoredReplica is like withFailedPair, but b has joined again with its replica.
 func withRestoredReplica(t *testing.T) (*State, func(*Entry) Result) {
@@ -48,23 +50,20 @@ func TestJoinClassifiesReplica(t *testing.T) {
 		{name: "lost tail", condition: topology.StoreLostTail, want: "stale"},
 		{name: "damaged store", condition: topology.StoreDamaged, want: "stale"},
 		{name: "bad disk", full: true, want: "stale"},
-		{name: "store without the log", noLog: true, want: "abandoned"},
-		{name: "another disk", otherDisk: true, want: "abandoned"},
+		{name: "store without the log", noLog: true, want: "forgotten"},
+		{name: "another disk", otherDisk: true, want: "forgotten"},
 	} {
 		s, apply := withFailedPair(t)
 		a, b, info := s.ByID(id("a")), s.ByID(id("b")), replicaOfA
 		if info.Condition, b.BadDisk = c.condition, c.full; c.noLog {
-			info.ReplicaLogs = nil
+			info.ReplicaLogs, info.Copies = nil, nil
 		}
 		join, version := restartEntry("b", info), a.LogVersion
 		if c.otherDisk {
 			join.GetJoin().Member.DiskId++
 		}
-		AddStoredShards(join, []topology.StoredShard{{Shard: 1, Epoch: 1}}) // The failover has outdated this shard.
 		got := "forgotten"
 		switch r := apply(join); {
-		case r.Refused == DataAbandoned:
-			got = "abandoned"
 		case r.Refused != Accepted || a.LogVersion == version || a.keptRunning(b):
 			t.Errorf("%s: the result is %+v, and the primary is %+v", c.name, r, a)
 		case a.HasRestoredReplica(&b.Member):

@@ -86,14 +86,6 @@ func (s *State) isUnderReplicated(sh *shard) bool {
 	return sh.IsUnderReplicated(&s.ByNumber(sh.Primary).Member)
 }
 
-// forgetStale removes member n from the stale members of all shards, including those whose sets it has just left.
-func (s *State) forgetStale(n topology.MemberNumber) {
-	s.pruneSets()
-	for i := range s.shards {
-		s.shards[i].Stale = s.shards[i].Stale.Without(n)
-	}
-}
-
 // pruneSets restores S1 to S3 after an entry. The replicas that their primary no longer waits for become stale, and the
 // stale members of a full set may free their copies.
 func (s *State) pruneSets() {

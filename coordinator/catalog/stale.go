@@ -58,6 +58,46 @@ func (s *State) changePrimary(sh *shard, promoted *Member, holders topology.Memb
 	}
 }
 
+// verifyStale keeps m, whose next incarnation is joining with the entry e, as a stale member of only those shards of
+// which its store has a copy. A damaged store goes to the end of the lists, because its copies may be of any age.
+func (s *State) verifyStale(m *Member, e *troupev1.CatalogJoin) {
+	copies, damaged := s.storedCopies(e), m.StoreCondition(e) == topology.StoreDamaged
+	for i := range s.shards {
+		switch sh := &s.shards[i]; {
+		case !sh.Stale.Contains(m.Number):
+		case !m.keepsStore(e) || !copies[i]:
+			sh.forget(m.Number)
+		case damaged:
+			sh.Stale = sh.Stale.Without(m.Number).With(m.Number)
+		}
+	}
+}
+
+// storedCopies returns the shards of which the join entry e lists a version that could serve as a stale copy. The data
+// of a move counts only in a replica, and only if that move has committed.
+func (s *State) storedCopies(e *troupev1.CatalogJoin) map[int]bool {
+	copies := map[int]bool{}
+	for _, stored := range e.GetStoredShards() {
+		copies[int(stored.GetShard())] = stored.GetEpoch() != 0
+	}
+	for _, c := range e.GetCopies() {
+		if i := int(c.GetShard()); i < len(s.shards) &&
+			(c.GetEpoch() != 0 || s.shards[i].Matches(topology.StoredShard{Shard: i, MoveID: c.GetMove()})) {
+			copies[i] = true
+		}
+	}
+	return copies
+}
+
+// holdsLostWrites reports whether the join entry e lists a shard that has lost data since it was stored. That store may
+// have the last copy of the lost writes.
+func (s *State) holdsLostWrites(e *troupev1.CatalogJoin) bool {
+	return slices.ContainsFunc(e.GetStoredShards(), func(stored *troupev1.CatalogStoredShard) bool {
+		i := int(stored.GetShard())
+		return i < len(s.shards) && stored.GetEpoch() < s.shards[i].LostBefore
+	})
+}
+
 // hasStaleCopy reports whether other is a stale member of any of m's shards.
 func (s *State) hasStaleCopy(m, other *Member) bool {
 	return slices.ContainsFunc(s.shardsOf(m), func(sh *shard) bool { return sh.Stale.Contains(other.Number) })

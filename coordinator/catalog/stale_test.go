@@ -93,3 +93,42 @@ func TestOnlyRunningStaleMemberDelaysSplit(t *testing.T) {
 		t.Errorf("after the split: %+v", s.shards)
 	}
 }
+
+// TestFailedOverPrimaryStaysStale restarts a former primary while its successor has no replica.
+func TestFailedOverPrimaryStaysStale(t *testing.T) {
+	for name, c := range map[string]struct {
+		condition topology.StoreCondition
+		stored    []topology.StoredShard
+		want      topology.MemberSet
+	}{
+		"intact store":    {topology.StoreIntact, []topology.StoredShard{{Epoch: 1}}, topology.MemberSet{1, 3}},
+		"lost tail":       {topology.StoreLostTail, []topology.StoredShard{{Epoch: 1}}, topology.MemberSet{1, 3}},
+		"damaged store":   {topology.StoreDamaged, []topology.StoredShard{{Epoch: 1}}, topology.MemberSet{3, 1}},
+		"without a copy":  {topology.StoreIntact, nil, topology.MemberSet{3}},
+		"unfinished move": {topology.StoreIntact, []topology.StoredShard{{MoveID: 1}}, topology.MemberSet{3}},
+	} {
+		s, apply := bootstrapped(t, 1, "a", "b", "c")
+		s.ByID(id("a")).DiskID = testDiskID
+		addReplicas(t, s, apply, "ab ac")
+		apply(NewRecoverLog(s.ByID(id("a")), s.ByID(id("b")), true, nil, 1))
+		join := restartEntry("a", RestartInfo{Condition: c.condition})
+		AddStoredShards(join, c.stored)
+		if err := apply(join).Err(); err != nil || s.shards[0].Stale != c.want {
+			t.Errorf("%s: the stale members are %v, error %v", name, s.shards[0].Stale, err)
+		}
+	}
+}
+
+// TestLastCopyOfLostWritesIsSetAside restarts a former primary after its shard has been emptied.
+func TestLastCopyOfLostWritesIsSetAside(t *testing.T) {
+	s, apply := bootstrapped(t, 1, "a", "b")
+	s.ByID(id("a")).DiskID = testDiskID
+	addReplicas(t, s, apply, "ab")
+	apply(NewRecoverLog(s.ByID(id("a")), s.ByID(id("b")), true, nil, 1))
+	apply(rejoinEntry("b", 2, 'b', nil, 2))
+	join := restartEntry("a", RestartInfo{})
+	AddStoredShards(join, []topology.StoredShard{{Epoch: 1}})
+	if r := apply(join); r.Refused != DataAbandoned {
+		t.Errorf("got %+v for the shard %+v", r, s.shards[0])
+	}
+}

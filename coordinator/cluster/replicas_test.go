@@ -107,7 +107,7 @@ func TestFailover(t *testing.T) {
 }
 
 // TestFailoverPrecedesRejoin verifies that a restarted member rejoins only after its replica has been promoted, and
-// moves its outdated data aside.
+// keeps its outdated data.
 func TestFailoverPrecedesRejoin(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
@@ -125,7 +125,7 @@ func TestFailoverPrecedesRejoin(t *testing.T) {
 	n = g.start(g.restartOptions(n, true))
 	topo := n.Topology()
 	if shardCount(topo, topo.Self) != 0 || shardCount(topo, g.nodes[0].Topology().Self) != 12 ||
-		!n.log.contains("outdated data moved aside") {
+		disk.movedAside > 0 {
 		t.Errorf("%+v\n%s", topo.Assignments, n.log.text.String())
 	}
 }

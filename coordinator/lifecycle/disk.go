@@ -44,8 +44,8 @@ func (s *Storage) HoldsSlots(shard, first, count int) bool {
 	return storedFirst == first && storedCount >= count
 }
 
-// MoveAside implements cluster.Disk. The node's replicas are set aside too, because the catalog forgets them when it
-// fails a node over or removes it.
+// MoveAside implements cluster.Disk. The node's replicas are set aside too, because the catalog relies on none of them
+// when it abandons a node's data.
 func (s *Storage) MoveAside() (path string, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -12,9 +12,9 @@ import (
 	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
-// If a node restarts and finds that its shards were failed over or abandoned, it moves its data directory aside (see
-// Storage.MoveAside). Troupe never reads that directory again, but keeps it because it may hold the last copy of keys
-// that the cluster has lost.
+// If a node restarts and finds that it was removed, or that its shards were failed over and have lost data since, it
+// moves its data directory aside (see Storage.MoveAside). Troupe never reads that directory again, but keeps it because
+// it may hold the last copy of keys that the cluster has lost.
 
 // maxSetAside is the maximum number of set-aside directories that a node keeps.
 const maxSetAside = 2

@@ -20,7 +20,8 @@ const copyRetention = 10 * time.Second
 // from one primary's log to the next.
 //
 // A copy enters the table when its epoch ends: from this node's own shard after a switchover, or from a local replica
-// after a switchover or a failover. It is labelled with the topology.Base at which it ends. It leaves the table when
+// after a switchover or a failover. A stale copy also enters it from a replica that is given up, or from the node's own
+// disk after a restart. A copy is labelled with the topology.Base at which it ends. It leaves the table when
 // this node is promoted, when the new primary's log opens the shard from exactly that base, or when it expires. A stale
 // member's copy does not expire, whatever its epoch.
 //

@@ -27,9 +27,10 @@ func (s *RecoveredShard) discard() {
 
 // Replicas holds a node's copies of the shards that it does not serve.
 type Replicas interface {
-	// ExpectCopy announces that the node has switched a shard over at base. PutCopy follows once the shard has closed.
+	// ExpectCopy announces a copy of one of the node's own shards, which ends at base. PutCopy follows once the shard
+	// has closed.
 	ExpectCopy(shard int, base topology.Base)
-	// PutCopy takes ownership of the data of a shard that the node has switched over. KS is nil if there is none.
+	// PutCopy takes ownership of the data of a shard that the node no longer serves. KS is nil if there is none.
 	PutCopy(shard int, data replay.Shard)
 	// Promote is called for every topology, with the shards that the node has just received by switchover or failover.
 	// It blocks until the node may open them, and returns the data of those that it has. The caller owns the result.
@@ -56,6 +57,9 @@ func (tb *Table) Apply(topo *topology.Topology, replicas Replicas) bool {
 		tb.opts.Log.EnablePatches(keyspace.MinPatchBytes)
 	}
 	first := (prev.ClusterID == "") != (topo.ClusterID == "") || prev.Self != topo.Self
+	if first && replicas != nil {
+		tb.keepStaleCopies(topo, replicas)
+	}
 	tb.closeShards(prev, topo, first, replicas)
 	promoted := promote(prev, topo, replicas)
 	for i, assigned := range topo.Assignments {
@@ -75,6 +79,32 @@ func (tb *Table) Apply(topo *topology.Topology, replicas Replicas) bool {
 	return true
 }
 
+// keepStaleCopies passes the outdated shards on the node's disk to the table of copies, if the catalog lists the node
+// as a stale member. They are labelled with the current position of the node's log, from which no other copy starts.
+func (tb *Table) keepStaleCopies(topo *topology.Topology, replicas Replicas) {
+	for i := range topo.Assignments {
+		if !topo.Assignments[i].NeedsStaleCopy(topo.Self) {
+			continue
+		}
+		recovered := tb.claimRecovered(i)
+		if recovered.Data == nil {
+			continue
+		}
+		var base topology.Base
+		if recovered.Epoch != 0 {
+			base = topology.Base{Log: topo.LocalIncarnation(), Position: tb.opts.Log.Last()}
+		} else { // The log has never opened the shard, so a restart would not find the copy.
+			recovered.discard()
+			recovered.Data = nil
+		}
+		replicas.ExpectCopy(i, base)
+		tb.Get(i).Reassign(func(t shard.Transition) {
+			t.LogClosed(base)
+			replicas.PutCopy(i, replay.Shard{Epoch: recovered.Epoch, KS: recovered.Data, Base: base})
+		})
+	}
+}
+
 // sameRole reports whether two assignments differ at most in the members that hold the shard, which a shard need not
 // know.
 func sameRole(a, b topology.Assignment) bool {
@@ -85,6 +115,7 @@ func sameRole(a, b topology.Assignment) bool {
 // closeShards closes the shards that have left this node between prev and topo. first is set if the node had no shards
 // in prev.
 func (tb *Table) closeShards(prev, topo *topology.Topology, first bool, replicas Replicas) {
+	ended := topo.Self == 0 || !first && topo.LocalIncarnation() != prev.LocalIncarnation()
 	for i, assigned := range topo.Assignments {
 		h, before := tb.Get(i), *prev.AssignmentOf(i)
 		// Topologies can be skipped, so the switchover's target may already have failed over, even back to this node.
@@ -103,8 +134,8 @@ func (tb *Table) closeShards(prev, topo *topology.Topology, first bool, replicas
 				ks := t.HandOff(assigned.Origin.Base)
 				replicas.PutCopy(i, replay.Shard{Epoch: before.Epoch, KS: ks, Base: assigned.Origin.Base})
 			})
-		case tb.opts.RecoverShard != nil && topo.Self == 0 && migrate.OutcomeOf(before, assigned) != migrate.Committed:
-			// The node was removed from the cluster, and its disk must keep the data.
+		case tb.opts.RecoverShard != nil && ended && migrate.OutcomeOf(before, assigned) != migrate.Committed:
+			// The node was removed or failed over, and its disk must keep the data.
 		default:
 			h.Reassign(func(t shard.Transition) { tb.closeShard(h, t, primary) })
 		}
@@ -276,7 +307,7 @@ func (tb *Table) closeShard(h *shard.Handle, t shard.Transition, primary topolog
 	// If the disk still holds data for the shard, the shard moved away before the previous incarnation exited.
 	if recovered := tb.claimRecovered(h.Index); recovered.Data != nil {
 		recovered.Data.Close()
-		t.LogClosed()
+		t.LogClosed(topology.Base{})
 	}
 	t.Release()
 }

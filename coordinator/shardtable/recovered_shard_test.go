@@ -78,23 +78,29 @@ func TestShardStaysClosedWithoutRecoveredData(t *testing.T) {
 	f.expect(false, 0, 0)
 }
 
-// A node that was removed from the cluster keeps its data.
-func TestRemovedNodeKeepsData(t *testing.T) {
-	f := newTopologyFixture(t, localAssignment)
-	// Set this on the shard's goroutine, which reads it.
-	f.onShard(func(*engine.Engine) {
-		f.table.opts.RecoverShard = func(int) RecoveredShard { return RecoveredShard{} }
-	})
-	f.put()
-	f.applyNext(func(topo *topology.Topology) {
-		topo.Self, topo.Assignments[0] = 0, topology.Assignment{Primary: 2, Epoch: 6, SinceEpoch: 6}
-	})
-	f.onShard(func(e *engine.Engine) {
-		if e.Closed() || e.KS.Len(0) != 1 {
-			t.Error("the removed node has lost its data")
+// A node that was removed from the cluster or failed over keeps its data.
+func TestEndedIncarnationKeepsData(t *testing.T) {
+	for name, end := range map[string]func(topo *topology.Topology){
+		"removed":     func(topo *topology.Topology) { topo.Self = 0 },
+		"failed over": func(topo *topology.Topology) { topo.Members[0].IncarnationID = 3 },
+	} {
+		f := newTopologyFixture(t, localAssignment)
+		// Set this on the shard's goroutine, which reads it.
+		f.onShard(func(*engine.Engine) {
+			f.table.opts.RecoverShard = func(int) RecoveredShard { return RecoveredShard{} }
+		})
+		f.put()
+		f.applyNext(func(topo *topology.Topology) {
+			end(topo)
+			topo.Assignments[0] = topology.Assignment{Primary: 2, Epoch: 6, SinceEpoch: 6}
+		})
+		f.onShard(func(e *engine.Engine) {
+			if e.Closed() || e.KS.Len(0) != 1 {
+				t.Errorf("%s: the node has lost its data", name)
+			}
+		})
+		if primary := f.table.Get(0).RemotePrimary(); primary != 2 {
+			t.Errorf("%s: commands are routed to node %d", name, primary)
 		}
-	})
-	if primary := f.table.Get(0).RemotePrimary(); primary != 2 {
-		t.Errorf("commands are routed to node %d", primary)
 	}
 }
