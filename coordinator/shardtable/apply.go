@@ -202,16 +202,10 @@ type shardArrival struct {
 	promoted      replay.Shard // the data after a failover or switchover; KS is nil if there is none
 }
 
-// mayStartEmpty reports whether the shard may open although the node has no data for it.
+// mayStartEmpty reports whether the shard may open although the node has no data for it. That is so only if the
+// catalog has recorded the loss, or the shard is new.
 func (a *shardArrival) mayStartEmpty() bool {
-	switch a.Origin.Kind {
-	case topology.OriginEmpty, topology.OriginStaleReplica:
-		return true
-	case topology.OriginMoved, topology.OriginSwitchedOver:
-		return a.firstTopology // The node cannot have received data before its first topology.
-	case topology.OriginRetained, topology.OriginFailedOver:
-	}
-	return false
+	return a.Origin.Kind == topology.OriginEmpty || a.Origin.Kind == topology.OriginStaleReplica
 }
 
 // openShard opens a shard for which this node has become the primary, or reopens the parent of a split.

@@ -165,6 +165,21 @@ func TestShardOpensAfterMove(t *testing.T) {
 	}
 }
 
+// A join changes the origin of all of a node's shards, so none arrives by a move or a switchover in its first topology.
+// If one does nevertheless, it must not open without its data.
+func TestShardOfFirstTopologyNeedsData(t *testing.T) {
+	switchedOver := movedAssignment
+	switchedOver.Origin = topology.Origin{Kind: topology.OriginSwitchedOver, From: 2, Base: topology.Base{Log: 2}}
+	for _, assignment := range []topology.Assignment{movedAssignment, switchedOver} {
+		f := newTopologyFixture(t, assignment)
+		f.onShard(func(e *engine.Engine) {
+			if !e.Closed() {
+				t.Errorf("the shard has opened empty with the origin %+v", assignment.Origin)
+			}
+		})
+	}
+}
+
 // If the shard moved away and back without this node noticing, the node discards its stale data.
 func TestShardDiscardsStaleData(t *testing.T) {
 	f := newTopologyFixture(t, localAssignment)
