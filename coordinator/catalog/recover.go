@@ -3,7 +3,7 @@ package catalog
 import "github.com/troupedb/troupe/actors/topology"
 
 // Recover turns s into the state of a new cluster with the given ID, after a permanent loss of quorum. It keeps only
-// the members for which the function present returns true. The missing members' shards fail over to surviving replicas
+// the members for which the function present returns true. The missing members' shards fail over to the best copies
 // where possible, and restart empty otherwise. Recover bypasses the log, so the other surviving members receive the
 // result as a snapshot. If it returns an error, s is unchanged. The error is NoEligibleMember if no survivor can hold
 // the shards.
