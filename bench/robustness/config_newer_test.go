@@ -3,6 +3,7 @@ package robustness
 import (
 	"bytes"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -34,6 +35,9 @@ func TestEveryDirectiveOfNewerServers(t *testing.T) {
 	for name, start := range newerServers {
 		t.Run(name, func(t *testing.T) {
 			redisConfig := configOf(t, dial(t, start(t).Addr))
+			maps.DeleteFunc(redisConfig, func(name, value string) bool {
+				return value != "" && unsafeValues[name] == value
+			})
 			var text strings.Builder
 			for name, value := range redisConfig {
 				if !strings.Contains(value, " ") || name == "proc-title-template" {

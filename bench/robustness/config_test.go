@@ -116,6 +116,12 @@ func TestDebianConfig(t *testing.T) {
 	}
 }
 
+// unsafeValues holds the values with which a node refuses to start, because it does not give the promised protection.
+var unsafeValues = map[string]string{
+	"aof-timestamp-enabled": "yes", "hide-user-data-from-log": "yes", "replica-priority": "0", "slave-priority": "0",
+	"cluster-replica-no-failover": "yes", "cluster-slave-no-failover": "yes",
+}
+
 // TestEveryDirective changes every parameter of a live redis-server and has it rewrite its config file. A node must
 // interpret that file as Redis does. Then the node rewrites the file, and Redis must interpret it as the node does.
 func TestEveryDirective(t *testing.T) {
@@ -133,7 +139,7 @@ func TestEveryDirective(t *testing.T) {
 		if n, err := strconv.Atoi(value); err == nil {
 			other = strconv.Itoa(cmp.Or(n, 10001) - 1)
 		}
-		if other != "" && !strings.HasPrefix(name, "tls-") &&
+		if other != "" && !strings.HasPrefix(name, "tls-") && unsafeValues[name] != other &&
 			!slices.Contains([]string{"port", "appendonly", "maxclients", "maxmemory-clients"}, name) {
 			do(t, c, "CONFIG", "SET", name, other) // Redis rejects some of the values
 		}
@@ -175,18 +181,20 @@ func TestEveryDirective(t *testing.T) {
 func TestInvalidConfigPreventsStartup(t *testing.T) {
 	t.Parallel()
 	for line, wantText := range map[string]string{
-		"loadmodule x.so":             "does not support Redis modules",
-		`rename-command FLUSHALL ""`:  "-flushall",
-		"hide-user-data-from-log yes": "unsafe to ignore",
-		"slave-priority 0":            "unsafe to ignore",
-		"requirepas secret":           "did you mean requirepass?",
-		"requirepass a # b":           "expected one value",
-		"databases 32":                "between 1 and 16",
-		"maxmemory much":              "such as 2gb",
-		"requirepass-file /dev/null":  "is empty",
-		"logfile /dev/null/log":       "not a directory",
+		"loadmodule x.so":            "does not support Redis modules",
+		`rename-command FLUSHALL ""`: "-flushall",
+		"requirepas secret":          "did you mean requirepass?",
+		"requirepass a # b":          "expected one value",
+		"databases 32":               "between 1 and 16",
+		"maxmemory much":             "such as 2gb",
+		"requirepass-file /dev/null": "is empty",
+		"logfile /dev/null/log":      "not a directory",
 	} {
 		expectStartupError(t, nil, []string{writeFile(t, t.TempDir(), "a.conf", "port 0\n"+line)}, "a.conf:2", wantText)
+	}
+	for name, value := range unsafeValues {
+		expectStartupError(t, nil, []string{writeFile(t, t.TempDir(), "a.conf", "port 0\n"+name+" "+value)},
+			"a.conf:2", "unsafe to ignore")
 	}
 }
 

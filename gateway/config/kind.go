@@ -152,7 +152,8 @@ func (shutdownFlags) parse(_ value, text string) (value, string) {
 	if slices.Contains(given, "save") && slices.Contains(given, "nosave") {
 		return value{}, "shutdown options SAVE and NOSAVE can't be used simultaneously"
 	}
-	options := slices.DeleteFunc(append(known[1:], "safe"), func(word string) bool { return !slices.Contains(given, word) })
+	options := append(known[1:], "safe")
+	options = slices.DeleteFunc(options, func(word string) bool { return !slices.Contains(given, word) })
 	return value{text: cmp.Or(strings.Join(options, " "), "default")}, ""
 }
 
