@@ -72,7 +72,7 @@ func (c *checker) checkCycles() {
 }
 
 // addPipelineOrder orders an operation after those earlier ones of its pipeline that it must not overtake; see
-// "Pipelines" in docs/guarantees.md.
+// "Pipelines" in docs/ordering.md.
 func (c *checker) addPipelineOrder(t *txn) {
 	pushes := slices.ContainsFunc(t.steps, func(s step) bool { return s.push })
 	for op := t.follows; op != nil && t.committed; op = op.follows {

@@ -40,10 +40,10 @@ var (
 	anyCodeSpan = regexp.MustCompile("`([^`]+)`")
 )
 
-// TestGuaranteesNameTheirTests checks that the last cell of every table row in docs/guarantees.md names at least one
-// test or scenario, and that all of those exist.
+// TestGuaranteesNameTheirTests checks that the last cell of every table row on the page of their tests names at least
+// one test or scenario, and that all of those exist.
 func TestGuaranteesNameTheirTests(t *testing.T) {
-	page, err := os.ReadFile(filepath.Join(moduleRoot(t), "docs/guarantees.md"))
+	page, err := os.ReadFile(filepath.Join(moduleRoot(t), "docs/internals/guarantee-tests.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
