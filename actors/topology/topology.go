@@ -85,8 +85,8 @@ type Member struct {
 	// a shard, took one away, changed a shard's epoch, added or dropped a replica, or ended or began an incarnation of
 	// an in-sync replica. An entry that depends on any of these names the version, and is refused if it has changed.
 	LogVersion uint64
-	// InSync lists the replicas that the member's current incarnation waits for, followed by zero values. Each has every
-	// committed record of the log, and Assignment.InSync says which shards it holds. An element keeps naming the
+	// InSync lists the replicas that the member's current incarnation waits for, followed by zero values. Each has
+	// every committed record of the log, and Assignment.InSync says which shards it holds. An element keeps naming the
 	// incarnation that was added, even once that has ended; see HasRestoredReplica.
 	InSync [MaxReplicationFactor - 1]Replica
 }

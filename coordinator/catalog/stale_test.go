@@ -59,16 +59,17 @@ func TestStaleMembersOutlastChangesOfPrimary(t *testing.T) {
 	apply(NewSettings("replication-factor", "3"))
 	expect := func(step string, inSync, stale topology.MemberSet) {
 		t.Helper()
-		if a := s.Assignment(0); a.InSync != inSync || a.Stale != stale {
-			t.Fatalf("after %s: the set is %v, and the stale members are %v", step, a.InSync, a.Stale)
+		if sh := s.Assignment(0); sh.InSync != inSync || sh.Stale != stale {
+			t.Fatalf("after %s: the set is %v, and the stale members are %v", step, sh.InSync, sh.Stale)
 		}
 	}
 	addReplicas(t, s, apply, "ab ac")
 	dropRetained(s, apply)
-	apply(NewSwitchover(s.ByID(id("a")), s.ByID(id("c")).incarnationRef(), []topology.StoredShard{{Epoch: 1}}, 9, false))
+	a, c := s.ByID(id("a")), s.ByID(id("c"))
+	apply(NewSwitchover(a, c.incarnationRef(), []topology.StoredShard{{Epoch: 1}}, 9, false))
 	expect("a switchover", topology.MemberSet{3}, topology.MemberSet{1, 2})
 	addReplicas(t, s, apply, "cd")
-	apply(NewReplicaDrop(s.ByID(id("c")), s.ByID(id("b")).incarnationRef(), false))
+	apply(NewReplicaDrop(c, s.ByID(id("b")).incarnationRef(), false))
 	expect("b has run out of memory", topology.MemberSet{3, 4}, topology.MemberSet{1})
 	join := rejoinEntry("c", 2, 'c', nil, 1)
 	AddStoredShards(join, []topology.StoredShard{{Epoch: 2}})

@@ -40,6 +40,8 @@ type pair struct {
 	breaks  chan int64  // for each upcoming link, the number of bytes after which it breaks
 	stalled atomic.Bool // while set, the replica receives nothing
 	links   atomic.Int64
+	// forgotten is set if the replica was last dropped without keeping its data.
+	forgotten atomic.Bool
 
 	mu                 sync.Mutex
 	inSyncSet          bool   // the catalog lists the replica as in sync
@@ -58,7 +60,8 @@ func (p *pair) AddReplica(_ context.Context, id topology.Replica, synced []topol
 }
 
 // DropReplica implements Catalog.
-func (p *pair) DropReplica(context.Context, topology.Replica, bool, bool) error {
+func (p *pair) DropReplica(_ context.Context, _ topology.Replica, _, retained bool) error {
+	p.forgotten.Store(!retained)
 	time.Sleep(time.Millisecond)
 	p.mu.Lock()
 	defer p.mu.Unlock()

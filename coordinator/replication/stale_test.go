@@ -85,3 +85,14 @@ func TestStaleCopyIsFreed(t *testing.T) {
 		t.Error("the copies were kept although the set is full")
 	}
 }
+
+// TestFullNodeLeavesStaleLists verifies that a node without memory for a replica is told to give up its old copies.
+func TestFullNodeLeavesStaleLists(t *testing.T) {
+	p := newPair(t, 0, func(o *Options) { o.Memory.Headroom = func() int64 { return -1 } })
+	topo := *p.topo.Load()
+	topo.Assignments = slices.Clone(topo.Assignments)
+	topo.Assignments[0].Stale = topology.MemberSet{2}
+	p.topo.Reset(&topo)
+	p.primary.ApplyTopology(&topo)
+	p.workUntil("the replica to be forgotten", p.forgotten.Load)
+}
