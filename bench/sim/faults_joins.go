@@ -129,6 +129,23 @@ func cutPowerAndCrashReplica(c *cluster) {
 	}
 }
 
+// restoreOldDirectoryBesidePowerLoss restores a primary's directory from a copy that lacks the probes, while its replica
+// loses power. The replica has synced the probes, so it must take over although it is not intact either.
+func restoreOldDirectoryBesidePowerLoss(c *cluster) {
+	l, ok := c.balancedLayout()
+	if !ok {
+		return
+	}
+	restored := l.machines[l.status.Shards[0].Primary]
+	old := restored.disk.AfterProcessExit()
+	c.writeProbes(l)
+	c.crash(restored)
+	c.cutPower(l.replicaOf(restored))
+	restored.disk = old
+	c.restartReplicaLast(l.replicaOf(restored))
+	c.expectProbes(l)
+}
+
 // crashAllAndRebootOne crashes all nodes, of which one also loses power. Every shard keeps a complete copy, so the
 // cluster must not roll back.
 func crashAllAndRebootOne(c *cluster) {

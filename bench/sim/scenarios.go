@@ -289,6 +289,11 @@ var Scenarios = []*Scenario{
 		faults: []fault{restartAllWithOldDirectory}, workloads: onlyPipelines, clients: 2, faultCount: 1,
 	},
 	{
+		Name: "old-directory-beside-power-loss", Nodes: []int{5}, ReplicationFactor: 2, Sync: "everysec",
+		MayLoseData: true, faults: []fault{restoreOldDirectoryBesidePowerLoss}, workloads: onlyPipelines, clients: 2,
+		faultCount: 1,
+	},
+	{
 		Name: "power-loss-beside-crash", Nodes: []int{5}, ReplicationFactor: 2, Sync: "everysec",
 		faults: []fault{cutPowerAndCrashReplica}, clients: 4, faultCount: 1,
 	},

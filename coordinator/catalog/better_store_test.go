@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"errors"
 	"testing"
 
 	"github.com/troupedb/troupe/actors/topology"
@@ -55,6 +56,35 @@ func TestPrimaryDoesNotWaitForNodeWithoutItsReplica(t *testing.T) {
 	s, _, l := withAllDown(t)
 	l.expect(restartEntry("b", RestartInfo{}), "pass")
 	l.expect(joinOfA(s, topology.StoreDamaged), "pass")
+}
+
+// A damaged store yields to a replica that has only lost its tail, but not to one that may have missed more.
+func TestDamagedPrimaryYieldsToLostTail(t *testing.T) {
+	for _, c := range []struct {
+		primary, replica topology.StoreCondition
+		dropped, yields  bool
+	}{
+		{primary: topology.StoreDamaged, replica: topology.StoreLostTail, yields: true},
+		{primary: topology.StoreDamaged, replica: topology.StoreLostTail, dropped: true},
+		{primary: topology.StoreDamaged, replica: topology.StoreDamaged},
+		{primary: topology.StoreLostTail, replica: topology.StoreLostTail},
+	} {
+		s, apply, _ := withAllDown(t)
+		if c.dropped {
+			drop := NewReplicaDrop(s.ByID(id("a")), s.ByID(id("b")).incarnationRef(), false)
+			drop.GetReplicaDrop().Retained = true
+			apply(drop)
+		}
+		join, replica := joinOfA(s, c.primary), joinOfB(c.replica)
+		replica.GetJoin().Copies = join.GetJoin().GetStoredShards()
+		if err := errors.Join(apply(replica).Err(), s.Restore(s.Snapshot())); err != nil {
+			t.Fatal(err)
+		}
+		if failover := s.Prerequisite(join, View{}); (failover != nil) != c.yields ||
+			(apply(join).Refused == FailoverPending) != c.yields {
+			t.Errorf("%+v: the prerequisite is %v", c, failover)
+		}
+	}
 }
 
 func TestOnlyLostTailStopsWaiting(t *testing.T) {

@@ -31,7 +31,7 @@ func TestLargestCatalogFits(t *testing.T) {
 	for n := range MaxMembers {
 		s.members = append(s.members, Member{
 			RaftID: math.MaxUint64, Leaving: true, livenessEpoch: math.MaxUint64,
-			durableOffset:    math.MaxUint64,
+			durableOffset: math.MaxUint64, lostTailAt: math.MaxUint64,
 			pastIncarnations: slices.Repeat([]uint64{math.MaxUint64}, maxPastIncarnations),
 			Member: topology.Member{
 				Number: topology.MemberNumber(n + 1), ID: long(40), Name: long(MaxText), Zone: long(MaxText),

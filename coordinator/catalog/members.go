@@ -155,6 +155,9 @@ func (s *State) rejoin(m *Member, next Member, e *troupev1.CatalogJoin) Result {
 	if next.Witness {
 		s.clearPreferredPrimary(m.Number)
 	}
+	if m.StoreCondition(e) == topology.StoreLostTail {
+		next.lostTailAt = s.applied
+	}
 	s.recordStoreLoss(m, e)
 	s.setKeyCounts(m.Number, e.GetKeys())
 	s.discardMemoryState(m.Number, e, next.Since)

@@ -48,7 +48,7 @@ func (m *Member) encode() *troupev1.CatalogMember {
 		LivenessEpoch: m.livenessEpoch, IncarnationId: uint32(m.IncarnationID), Commands: []byte(m.Commands),
 		DiskId: m.DiskID, LogVersion: m.LogVersion, Restarting: m.Restarting, Witness: m.Witness,
 		Announced: encodeAnnounced(m.Announced), RollbackTo: m.RollbackTo, ConsolePort: uint32(m.ConsolePort),
-		DurableOffset: m.durableOffset, BadDisk: m.BadDisk, StopPhase: uint32(m.Stop),
+		DurableOffset: m.durableOffset, BadDisk: m.BadDisk, StopPhase: uint32(m.Stop), LostTailAt: m.lostTailAt,
 	}
 	e.InSync = encodeReplicas(m.InSync)
 	return e
@@ -100,7 +100,7 @@ func (s *State) Restore(data []byte) error {
 		m.setState(v.GetDown(), v.GetSince(), 0)
 		m.livenessEpoch, m.IncarnationID, m.LogVersion =
 			v.GetLivenessEpoch(), topology.IncarnationID(v.GetIncarnationId()), v.GetLogVersion()
-		m.RollbackTo = v.GetRollbackTo()
+		m.RollbackTo, m.lostTailAt = v.GetRollbackTo(), v.GetLostTailAt()
 		m.BadDisk, m.Stop = v.GetBadDisk(), topology.StopPhase(v.GetStopPhase())
 		if !restoreReplicas(&m.InSync, v.GetInSync()) {
 			return errors.New("restore catalog: invalid replica set")

@@ -9,7 +9,7 @@ import (
 
 // A stale member lacks acknowledged writes, so it is never promoted while the primary's data may still return. It is
 // promoted only when the shard would otherwise restart empty: the primary returns without the shard, or an operator
-// removes the primary.
+// removes the primary. A member that has only lost its tail also replaces a primary whose store is damaged.
 //
 // Invariant S4: no shard restarts empty while the catalog lists a copy of it on a running member.
 
@@ -123,10 +123,20 @@ func (s *State) staleCandidate(m *Member, eligible func(*Member) bool) *Member {
 func (s *State) isRunning(m *Member) bool { return m.State != topology.Down && !s.mayHaveStopped(m) }
 
 // staleCandidateBeforeJoin returns the stale replica to promote before m's next incarnation joins. It returns nil if
-// there is none, or if the new incarnation may have the data itself.
+// there is none, or if the new incarnation may have more data itself.
 func (s *State) staleCandidateBeforeJoin(m *Member, join *troupev1.CatalogJoin, eligible func(*Member) bool) *Member {
-	if m.DiskID != 0 || len(join.GetStoredShards()) > 0 {
-		return nil
+	switch {
+	case m.DiskID == 0 && len(join.GetStoredShards()) == 0:
+		return s.staleCandidate(m, eligible)
+	case m.keepsStore(join) && m.StoreCondition(join) == topology.StoreDamaged:
+		return s.staleCandidate(m, both(func(stale *Member) bool { return s.lacksOnlyTail(m, stale) }, eligible))
 	}
-	return s.staleCandidate(m, eligible)
+	return nil
+}
+
+// lacksOnlyTail reports whether stale was in sync for all of m's shards until it joined without the tail of its
+// journal, and m's log has not changed its version since. Any other stale copy may be older than a damaged store.
+func (s *State) lacksOnlyTail(m, stale *Member) bool {
+	return stale.lostTailAt != 0 && stale.lostTailAt == m.LogVersion &&
+		!slices.ContainsFunc(s.shardsOf(m), func(sh *shard) bool { return sh.Stale[0] != stale.Number })
 }

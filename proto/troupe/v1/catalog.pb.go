@@ -3086,7 +3086,9 @@ type CatalogMember struct {
 	// See CatalogGracefulRestart.
 	BadDisk bool `protobuf:"varint,44,opt,name=bad_disk,json=badDisk,proto3" json:"bad_disk,omitempty"`
 	// A topology.StopPhase; see CatalogStop.
-	StopPhase     uint32 `protobuf:"varint,60,opt,name=stop_phase,json=stopPhase,proto3" json:"stop_phase,omitempty"`
+	StopPhase uint32 `protobuf:"varint,60,opt,name=stop_phase,json=stopPhase,proto3" json:"stop_phase,omitempty"`
+	// The index of the incarnation's join entry if its store had lost its tail, and otherwise 0. It is set in snapshots.
+	LostTailAt    uint64 `protobuf:"varint,61,opt,name=lost_tail_at,json=lostTailAt,proto3" json:"lost_tail_at,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3341,6 +3343,13 @@ func (x *CatalogMember) GetBadDisk() bool {
 func (x *CatalogMember) GetStopPhase() uint32 {
 	if x != nil {
 		return x.StopPhase
+	}
+	return 0
+}
+
+func (x *CatalogMember) GetLostTailAt() uint64 {
+	if x != nil {
+		return x.LostTailAt
 	}
 	return 0
 }
@@ -4484,7 +4493,7 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\x04keys\x18\x02 \x01(\x03R\x04keys\"6\n" +
 	"\x0eCatalogPrimary\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x0e\n" +
-	"\x02to\x18\x02 \x01(\fR\x02to\"\x9b\b\n" +
+	"\x02to\x18\x02 \x01(\fR\x02to\"\xbd\b\n" +
 	"\rCatalogMember\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\fR\x04name\x12\x12\n" +
@@ -4526,7 +4535,9 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\x0edurable_offset\x18* \x01(\x04R\rdurableOffset\x12\x19\n" +
 	"\bbad_disk\x18, \x01(\bR\abadDisk\x12\x1d\n" +
 	"\n" +
-	"stop_phase\x18< \x01(\rR\tstopPhase\"\xa6\x01\n" +
+	"stop_phase\x18< \x01(\rR\tstopPhase\x12 \n" +
+	"\flost_tail_at\x18= \x01(\x04R\n" +
+	"lostTailAt\"\xa6\x01\n" +
 	"\x10CatalogAnnounced\x12\x0e\n" +
 	"\x02ip\x18\x01 \x01(\fR\x02ip\x12\x1a\n" +
 	"\bhostname\x18\x02 \x01(\fR\bhostname\x12\x1f\n" +
