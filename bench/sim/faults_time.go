@@ -5,7 +5,7 @@ import "time"
 const (
 	// maxDrift is the largest error of a clock's rate. Two clocks then differ by less than the 25% that leases allow.
 	maxDrift = 0.1
-	// maxClockSkew is the difference between clocks up to which docs/guarantees.md promises one time for each call.
+	// maxClockSkew is the difference between clocks up to which docs/ordering.md promises one time for each call.
 	maxClockSkew = time.Second
 )
 

@@ -213,7 +213,7 @@ func restartReason(cfg *server.Config) string {
 		return "This node's disk is full or failing, so other nodes have taken over its shards. It rejoins once the " +
 			"disk works again. No data was lost."
 	}
-	return "This node was unresponsive, so its shards failed over to other nodes. It is rejoining empty. No data " +
+	return "This node was unresponsive, so its shards failed over to other nodes. It is rejoining. No data " +
 		"was lost."
 }
 

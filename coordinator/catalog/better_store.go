@@ -61,7 +61,7 @@ func (w *WaitingJoins) awaitBetterStore(s *State, node *waitingNode, now int64) 
 	var awaited []*Member
 	for _, replica := range replicas {
 		other := w.joinOf(replica)
-		noBetter := other != nil && (!replica.bringsReplicaOf(m, other) || replica.StoreCondition(other) >= condition)
+		noBetter := other != nil && (!replica.hasReplicaOnDisk(m, other) || replica.StoreCondition(other) >= condition)
 		if givesUp || noBetter {
 			join.SkippedReplicas = append(join.SkippedReplicas, uint32(replica.Number))
 		} else {

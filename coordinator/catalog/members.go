@@ -109,10 +109,10 @@ func (s *State) nextIncarnationID() topology.IncarnationID {
 }
 
 // rejoin readmits the existing member m, which now describes itself as next. If next is a new incarnation, the member's
-// moves are cancelled, and its shards restart empty unless their data is on its disk. The previous incarnation must be
-// down or known to have ended, because otherwise both incarnations could serve. If a replica should be promoted in its
-// place, the join is refused until that failover has happened (see Prerequisite). It is also refused while a replica
-// that may have more data is down (see awaitedReplicas).
+// moves are cancelled, and a shard that is missing from its disk goes to the best remaining copy or restarts empty. The
+// previous incarnation must be down or known to have ended, because otherwise both incarnations could serve. If a
+// replica should be promoted in its place, the join is refused until that failover has happened (see Prerequisite). It
+// is also refused while a replica that may have more data is down (see awaitedReplicas).
 func (s *State) rejoin(m *Member, next Member, e *troupev1.CatalogJoin) Result {
 	next.Number, next.pastIncarnations, next.LogVersion = m.Number, m.pastIncarnations, m.LogVersion
 	if next.Incarnation == m.Incarnation {
@@ -132,7 +132,7 @@ func (s *State) rejoin(m *Member, next Member, e *troupev1.CatalogJoin) Result {
 	}
 	// If the member was failed over, the shards on its disk are outdated. It frees them once they are fully
 	// replicated, so it must set them aside for an operator if they may have writes that the cluster has lost.
-	if m.Incarnation == 0 && s.holdsLostWrites(e) && !s.bringsReplica(m, e) {
+	if m.Incarnation == 0 && s.holdsLostWrites(e) && !s.hasAnyReplicaOnDisk(m, e) {
 		return refuse(DataAbandoned)
 	}
 	candidate := s.candidateBeforeJoin(m, e, nil)

@@ -49,15 +49,15 @@ func (s *State) keepStoreInSync(m *Member) {
 	}
 }
 
-// bringsReplicaOf reports whether m, which is joining with the entry e, has the replica for which it is listed in
+// hasReplicaOnDisk reports whether m, which is joining with the entry e, has the replica for which it is listed in
 // primary's in-sync set. That replica may lack records if the store is not intact.
-func (m *Member) bringsReplicaOf(primary *Member, e *troupev1.CatalogJoin) bool {
+func (m *Member) hasReplicaOnDisk(primary *Member, e *troupev1.CatalogJoin) bool {
 	return primary.hasInSyncStore(m) && m.keepsStore(e) && hasReplicaLog(e, primary.IncarnationID)
 }
 
-// bringsReplica reports whether bringsReplicaOf is true for any primary.
-func (s *State) bringsReplica(m *Member, e *troupev1.CatalogJoin) bool {
-	return s.find(func(primary *Member) bool { return m.bringsReplicaOf(primary, e) }) != nil
+// hasAnyReplicaOnDisk reports whether hasReplicaOnDisk is true for any primary.
+func (s *State) hasAnyReplicaOnDisk(m *Member, e *troupev1.CatalogJoin) bool {
+	return s.find(func(primary *Member) bool { return m.hasReplicaOnDisk(primary, e) }) != nil
 }
 
 // classifyReplicas decides what becomes of the replicas of m, whose next incarnation is joining with the entry e. A
@@ -69,7 +69,7 @@ func (s *State) classifyReplicas(m *Member, e *troupev1.CatalogJoin) {
 		if primary.hasInSyncStore(m) {
 			primary.LogVersion = s.applied
 		}
-		if !intact || !m.bringsReplicaOf(primary, e) {
+		if !intact || !m.hasReplicaOnDisk(primary, e) {
 			primary.dropReplicaOn(m.Number)
 		}
 	}

@@ -46,7 +46,7 @@ func (sh *shard) clearSet() {
 	sh.Inherited, sh.Stale = topology.MemberSet{}, topology.MemberSet{}
 }
 
-// confirm records that a replica has applied the primary's log to the shard, and reports whether that is news.
+// confirm records that a replica has applied the primary's log to the shard, and reports whether the set has changed.
 func (sh *shard) confirm(replica topology.MemberNumber) bool {
 	if sh.IsConfirmedOn(replica) {
 		return false

@@ -203,7 +203,7 @@ func (w *WaitingJoins) intactStoresHaveAllShards(s *State) bool {
 			return false
 		}
 		return s.find(func(replica *Member) bool {
-			return w.isIntact(replica) && replica.bringsReplicaOf(primary, w.joinOf(replica)) &&
+			return w.isIntact(replica) && replica.hasReplicaOnDisk(primary, w.joinOf(replica)) &&
 				s.missingShards(primary, replica) == 0
 		}) == nil
 	}) == nil

@@ -19,7 +19,7 @@ import (
 // round. They have the same results there, because the keys are locked and both run at the call's time.
 //
 // Some commands must run on the shards instead: nondeterministic commands, whose results could differ, commands that
-// list a hash table, whose copy has another order, and commands on large values, which are not copied. Any pending
+// list a hash table, whose copy iterates differently, and commands on large values, which are not copied. Any pending
 // writes to the same keys run first. If the shards' replies to those writes differ from the workspace's, the script
 // restarts without a workspace.
 //

@@ -390,7 +390,7 @@ func TestRejectedCallRepliesInOrder(t *testing.T) {
 	})
 }
 
-// INFO asks a node with a busy shard again. A saga would queue for a lock on all of the shard's keys, and so make its
+// INFO retries a node whose shard is busy. A saga would queue for a lock on all of the shard's keys, and so make its
 // other commands wait for any slow transaction.
 func TestInfoDoesNotLockBusyShard(t *testing.T) {
 	tc := newTestCluster(t, 2, false)

@@ -193,7 +193,7 @@ func structUnpack(s *lua.State) int {
 	f := checkLayout(s)
 	data := lua.String(s.CheckString(2)).Bytes()
 	pos := s.OptLong(3, 1) - 1
-	if pos == -1 { // The C library takes a negative offset for a very large one.
+	if pos == -1 { // The C library treats a negative offset as a very large one.
 		s.FailArgument(3, "offset must be 1 or greater")
 	}
 	arguments := s.Top()
