@@ -129,8 +129,8 @@ func cutPowerAndCrashReplica(c *cluster) {
 	}
 }
 
-// restoreOldDirectoryBesidePowerLoss restores a primary's directory from a copy that lacks the probes, while its replica
-// loses power. The replica has synced the probes, so it must take over although it is not intact either.
+// restoreOldDirectoryBesidePowerLoss restores a primary's directory from a copy that lacks the probes, while its
+// replica loses power. The replica has synced the probes, so it must take over although it is not intact either.
 func restoreOldDirectoryBesidePowerLoss(c *cluster) {
 	l, ok := c.balancedLayout()
 	if !ok {

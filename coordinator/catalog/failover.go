@@ -47,7 +47,7 @@ func (v *View) promotionFilter(s *State, m *Member, considered func(*Member) boo
 // candidatePreferringRunning returns the best replica to promote in place of m, preferring members that are certainly
 // still running. It considers a member that may have stopped only if no other candidate holds all of m's shards.
 func (s *State) candidatePreferringRunning(m *Member, eligible func(*Member) bool) *Member {
-	chosen, complete := s.bestReplica(m, both(func(replica *Member) bool { return !s.mayHaveStopped(replica) }, eligible))
+	chosen, complete := s.bestReplica(m, both(s.isRunning, eligible))
 	if !complete {
 		chosen, _ = s.bestReplica(m, eligible)
 	}
@@ -72,7 +72,9 @@ func (c *Controller) failoverActions(s *State, v View) (actions []Action) {
 		if alreadyFailedOver := m.Incarnation == 0; m.State != topology.Down || alreadyFailedOver {
 			continue
 		}
-		isDue := func(replica *Member) bool { return m.keptRunning(replica) || c.hasWaitedForPrimary(s, replica, v.Now) }
+		isDue := func(replica *Member) bool {
+			return m.keptRunning(replica) || c.hasWaitedForPrimary(s, replica, v.Now)
+		}
 		if promoted, complete := s.bestReplica(m, v.promotionFilter(s, m, isDue)); complete {
 			// The description includes the version. If the version changes, the next attempt is then not suppressed as
 			// a repeat.

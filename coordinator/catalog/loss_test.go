@@ -22,7 +22,8 @@ func TestStaleReplicaPromotion(t *testing.T) {
 	dropRetained(s, apply)
 	dropRetained(s, apply)
 	apply(NewDown(s.ByID(id("a")), 0, nil, 1))
-	if actions := NewController(0).failoverActions(s, View{}); len(actions) > 0 || apply(delayed).Refused != IneligibleTarget {
+	if actions := NewController(0).failoverActions(s, View{}); len(actions) > 0 ||
+		apply(delayed).Refused != IneligibleTarget {
 		t.Fatalf("a stale replica was promoted even though its primary may return: %v", actions)
 	}
 	restored := New()

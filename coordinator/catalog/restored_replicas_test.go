@@ -121,8 +121,8 @@ func TestJoiningPrimaryAndRestoredReplica(t *testing.T) {
 	}
 }
 
-// TestPrimaryDropsRestoredReplica verifies that a primary that was only unresponsive must drop a restored replica before
-// it can add that member again, which also cancels a failover to it.
+// TestPrimaryDropsRestoredReplica verifies that a primary that was only unresponsive must drop a restored replica
+// before it can add that member again, which also cancels a failover to it.
 func TestPrimaryDropsRestoredReplica(t *testing.T) {
 	s, apply := withRestoredReplica(t)
 	a, b := s.ByID(id("a")), s.ByID(id("b"))

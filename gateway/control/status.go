@@ -196,7 +196,8 @@ type NodeData struct {
 	Syncing []topology.MemberNumber `json:"syncing"`
 	// SyncETA is the estimated completion time of those full syncs, or 0 if unknown.
 	SyncETA int64 `json:"sync_eta"`
-	// StoredAt is a node that has restarted with an in-sync replica of all of this node's shards, or 0 if there is none.
+	// StoredAt is a node that has restarted with an in-sync replica of all of this node's shards, or 0 if there is
+	// none.
 	// It is promoted if this node stays down, returns without its data, or is removed.
 	StoredAt topology.MemberNumber `json:"stored_at"`
 	// DownReplicas lists the nodes that are down, but whose disks held an in-sync replica of this node's shards.

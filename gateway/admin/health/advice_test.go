@@ -156,7 +156,8 @@ func TestAdviceFitsTheSituation(t *testing.T) {
 		"primary is down and has no replica": {func(_ *Cluster, st *control.ClusterStatus) {
 			failSecondNode(st)
 			st.Nodes[1].State, st.Nodes[1].OnDisk, st.Nodes[1].InSync = topology.Down.String(), true, nil
-		}, []string{"without a time limit. Restart b:", "removing it can empty its 4 shards", "Remove b and lose the"}, reassurance},
+		}, []string{"without a time limit. Restart b:", "removing it can empty its 4 shards", "Remove b and lose the"},
+			reassurance},
 		"one node is not persistent": {func(_ *Cluster, st *control.ClusterStatus) {
 			st.Nodes[0].OnDisk, st.Nodes[2].OnDisk = true, true
 		}, []string{"warn: b is not persistent"}, reassurance},
@@ -169,7 +170,8 @@ func TestAdviceFitsTheSituation(t *testing.T) {
 			st.Nodes[1].State, st.Nodes[1].InSync, st.Nodes[1].StoredAt = topology.Down.String(), nil, 3
 			st.Nodes[0].OnDisk, st.Nodes[2].OnDisk = true, true
 			st.Nodes[2].Since, c.Nodes[0].Vitals.ReplaceAfter = c.Now-18_000, 60
-		}, []string{"c has restarted", "takes over in about 42", "No data is lost", "`troupe cluster remove b`"}, "limit"},
+		}, []string{"c has restarted", "takes over in about 42", "No data is lost", "`troupe cluster remove b`"},
+			"limit"},
 		"a node that is not persistent has a replica on a stopped node": {func(_ *Cluster, st *control.ClusterStatus) {
 			failSecondNode(st)
 			st.Nodes[1].State, st.Nodes[1].InSync = topology.Down.String(), nil
