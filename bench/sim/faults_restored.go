@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -98,4 +99,61 @@ func startOneLate(c *cluster) {
 	if after, ok := c.currentLayout(); ok && len(after.status.Failovers) > len(l.status.Failovers) {
 		c.journal.fail(fmt.Errorf("the restart has caused failovers: %+v", after.status.Failovers))
 	}
+}
+
+// restoreOldDirectoryDuringRestart gives a node an old directory while it serves the shards of a restarting node. Its
+// replica has only its own shards, and must take those over.
+func restoreOldDirectoryDuringRestart(c *cluster) {
+	l, stopped, ok := c.withProbes()
+	if !ok {
+		return
+	}
+	restored := l.replicaOf(stopped)
+	old, via, key := restored.disk.AfterProcessExit(), l.replicaOf(restored), "{"+l.keyOn(restored)+"}latest"
+	c.terminate(stopped)
+	time.Sleep(3 * time.Second)
+	c.insist(via, "SET", key, probeValue)
+	time.Sleep(3 * time.Second) // The catalog must learn how far the journal has grown.
+	c.crash(restored)
+	restored.disk = old
+	c.outage()
+	if c.restartStopped(); !c.settle() || !c.expectProbes(l) {
+		return
+	}
+	if value, err := c.command(via, "GET", key); string(value) != probeValue {
+		c.journal.fail(fmt.Errorf("a write that the replica had is lost: got %q, %v", value, err))
+	}
+}
+
+// restoreOldDirectoryAfterPromotion gives a node that has just been promoted a directory in which it replicates an
+// earlier log of the failed primary. The shards must open from some copy, whether or not that primary returns first.
+func restoreOldDirectoryAfterPromotion(c *cluster) {
+	l, primary, ok := c.withProbes()
+	if !ok {
+		return
+	}
+	restored, shard := l.replicaOf(primary), l.shardOn(primary)
+	old := restored.disk.AfterProcessExit()
+	c.stopCluster()
+	if c.restartStopped(); !c.settle() {
+		return
+	}
+	time.Sleep(3 * time.Second)
+	c.net.SetDelay(restored.host, l.replicaOf(restored).host, 100*time.Millisecond) // This prolongs the full sync.
+	c.crash(primary)
+	c.retry("the failover", func() error {
+		status, err := c.status(restored)
+		if err == nil && status.Shards[shard.Shard].Primary == shard.Primary {
+			return errors.New("the shard has the same primary")
+		}
+		return err
+	})
+	c.crash(restored)
+	restored.disk = old
+	c.repairLinks()
+	for _, m := range pick(c.random, [][]*machine{{primary, restored}, {restored, primary}}) {
+		c.restart(m)
+		time.Sleep(5 * time.Second)
+	}
+	c.expectProbes(l)
 }

@@ -154,7 +154,8 @@ func (c *cluster) checkHistory(h *history.History) {
 		c.journal.fail(fmt.Errorf("read the final status: %w", err))
 	case len(status.Losses) == 0 || len(c.rollbacks) > 0 && onlyLosses(status, topology.LossPowerFailure):
 	case c.scenario.MayLoseLogTails && onlyLosses(status, topology.LossPowerFailure),
-		c.scenario.restoresOldCopy && onlyLosses(status, topology.LossDamagedStore):
+		c.scenario.restoresOldCopy && onlyLosses(status, topology.LossDamagedStore),
+		c.scenario.restoresOldCopy && c.scenario.MayLoseData && hasLoss(status, topology.LossDamagedStore):
 		return
 	case c.scenario.MayLoseData:
 		options.LostDurableShards = c.scenario.ReplicationFactor > 1 || c.scenario.Sync != ""
@@ -170,6 +171,11 @@ func (c *cluster) checkHistory(h *history.History) {
 	for _, anomaly := range h.Check(options) {
 		c.journal.fail(fmt.Errorf("anomaly: %v", anomaly))
 	}
+}
+
+// hasLoss reports whether a loss of the given kind is reported.
+func hasLoss(status *control.ClusterStatus, kind topology.LossKind) bool {
+	return slices.ContainsFunc(status.Losses, func(l control.LossStatus) bool { return l.Kind == kind.String() })
 }
 
 // onlyLosses reports whether all reported losses are of the given kind.

@@ -228,6 +228,16 @@ var Scenarios = []*Scenario{
 		faultCount: 1,
 	},
 	{
+		Name: "old-directory-during-restart", Nodes: []int{5}, ReplicationFactor: 2, Sync: "always", MayLoseData: true,
+		faults: []fault{restoreOldDirectoryDuringRestart}, workloads: onlyPipelines, clients: 2, faultCount: 1,
+		restoresOldCopy: true,
+	},
+	{
+		Name: "old-directory-after-promotion", Nodes: []int{5}, ReplicationFactor: 2, Sync: "always", MayLoseData: true,
+		faults: []fault{restoreOldDirectoryAfterPromotion}, workloads: onlyPipelines, clients: 2, faultCount: 1,
+		restoresOldCopy: true,
+	},
+	{
 		Name: "slow-start", Nodes: []int{3, 4}, ReplicationFactor: 2, Sync: "everysec",
 		faults: []fault{startOneLate}, workloads: onlyPipelines, clients: 2, faultCount: 1,
 	},

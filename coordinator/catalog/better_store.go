@@ -9,14 +9,26 @@ import (
 
 // A primary that returns with less data must not replace a complete copy merely because it joins first. If its store is
 // not intact, its join therefore waits while an in-sync replica with a journal is down. Once that replica is up, it is
-// promoted or has left the set; see candidateBeforeJoin.
+// promoted or has left the set; see candidateBeforeJoin. A replica that has only some of the shards receives those when
+// the primary joins; see hasBetterCopy.
 //
-// Invariant: no store replaces a better in-sync replica that has all its shards, unless the store has only lost its
-// tail and has waited for RestoredReplicaDelay, or an operator has resumed it. No two nodes wait for each other,
-// because a node does not wait for a replica that is itself waiting with a store that is no better.
+// Invariant: no store replaces a better in-sync replica of a shard, unless the store has only lost its tail and has
+// waited for RestoredReplicaDelay, or an operator has resumed it. No two nodes wait for each other, because a node does
+// not wait for a replica that is itself waiting with a store that is no better.
 
-// awaitedReplicas returns the replicas that must return before m's next incarnation can join with the entry e.
-func (s *State) awaitedReplicas(m *Member, e *troupev1.CatalogJoin) []*Member {
+// hasBetterCopy reports whether a running member of sh's in-sync set has more of the shard than its primary, which is
+// joining with the entry e.
+func (s *State) hasBetterCopy(sh *shard, e *troupev1.CatalogJoin) bool {
+	return s.ByNumber(sh.Primary).StoreCondition(e) != topology.StoreIntact &&
+		slices.ContainsFunc(sh.InSync.Without(sh.Primary).Members(), func(n topology.MemberNumber) bool {
+			return s.isRunning(s.ByNumber(n)) && !slices.Contains(e.GetSkippedReplicas(), uint32(n))
+		})
+}
+
+func isDown(m *Member) bool { return m.State == topology.Down }
+
+// awaitedReplicas returns the absent replicas that must return before m's next incarnation can join with the entry e.
+func (s *State) awaitedReplicas(m *Member, e *troupev1.CatalogJoin, absent func(*Member) bool) []*Member {
 	shards := s.ShardCount(m.Number)
 	if shards == 0 || m.StoreCondition(e) == topology.StoreIntact || m.DiskID != 0 && !m.keepsStore(e) {
 		return nil // In the last case, the join is refused with DiskMissing.
@@ -25,31 +37,27 @@ func (s *State) awaitedReplicas(m *Member, e *troupev1.CatalogJoin) []*Member {
 		return nil // That replica is about to be promoted.
 	}
 	return s.dataNodesWhere(func(replica *Member) bool {
-		if !m.hasInSyncStore(replica) || replica.State != topology.Down || replica.DiskID == 0 ||
-			slices.Contains(e.GetSkippedReplicas(), uint32(replica.Number)) {
-			return false
-		}
-		// A replica that lacks some shards would not be promoted in place of a store that has them.
-		missing := s.missingShards(m, replica)
-		return missing == 0 || missing < shards && len(e.GetStoredShards()) == 0
+		return m.hasInSyncStore(replica) && absent(replica) && replica.DiskID != 0 &&
+			!slices.Contains(e.GetSkippedReplicas(), uint32(replica.Number)) && s.missingShards(m, replica) < shards
 	})
 }
 
 // awaitBetterStore returns a wait if the node must wait for a replica. It lists in the node's join entry the replicas
 // that need not be waited for.
-func (w *WaitingJoins) awaitBetterStore(s *State, node *waitingNode, now int64) *JoinWait {
+func (w *WaitingJoins) awaitBetterStore(s *State, node *waitingNode, v View) *JoinWait {
 	join := node.join
 	join.SkippedReplicas = nil
 	var replicas []*Member
 	m := s.ByID(string(join.GetMember().GetId()))
 	if m != nil {
-		replicas = s.awaitedReplicas(m, join)
+		// A replica that has failed too must not receive shards merely because it has not been marked down yet.
+		replicas = s.awaitedReplicas(m, join, func(r *Member) bool { return isDown(r) || !v.responsive(r) })
 	}
 	if len(replicas) == 0 {
 		node.replicaWait, node.resumed = stopwatch{}, false
 		return nil
 	}
-	condition, elapsed := m.StoreCondition(join), node.replicaWait.elapsed(now)
+	condition, elapsed := m.StoreCondition(join), node.replicaWait.elapsed(v.Now)
 	reason, limit := DamagedAwaitsReplica, int64(0)
 	switch {
 	case m.DiskID == 0:

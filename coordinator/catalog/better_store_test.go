@@ -124,3 +124,31 @@ func TestResume(t *testing.T) {
 		t.Errorf("got %+v and the losses %+v", r, s.losses)
 	}
 }
+
+// A replica that has only some of a primary's shards receives those, and is waited for while it is down.
+func TestPrimaryYieldsSomeShards(t *testing.T) {
+	s, apply, l := withAllDown(t)
+	s.shards[1].Primary = 1
+	s.shards[1].clearSet()
+	join := joinOfA(s, topology.StoreDamaged)
+	l.expect(join, "damaged b")
+	if err := errors.Join(apply(joinOfB(topology.StoreIntact)).Err(), apply(join).Err()); err != nil {
+		t.Fatal(err)
+	}
+	if s.Assignment(0).Primary != 2 || s.Assignment(1).Primary != 1 {
+		t.Errorf("the shards are %+v and %+v", s.Assignment(0), s.Assignment(1))
+	}
+}
+
+// A promoted node that returns with a replica of an earlier log cannot complete the promotion.
+func TestCopyOfEarlierLogIsStale(t *testing.T) {
+	s, apply := withRestoredReplica(t)
+	s.shards[0].Epoch++ // The primary has restarted since the copy was made.
+	apply(NewRecoverLog(s.ByID(id("a")), s.ByID(id("b")), false, nil, 3))
+	join := NewJoin(testMember("b", 3, 'b'), nil, 4)
+	join.GetJoin().Member.DiskId, join.GetJoin().Ended = testDiskID, 2
+	RestartInfo{Condition: topology.StoreDamaged, Copies: []topology.StoredShard{{Epoch: 1}}}.AddTo(join)
+	if r := apply(join); !r.Changed || s.Assignment(0).Origin.Kind != topology.OriginStaleReplica {
+		t.Errorf("the result is %+v, and shard 0 is %+v", r, s.Assignment(0))
+	}
+}

@@ -143,7 +143,7 @@ func (s *State) rejoin(m *Member, next Member, e *troupev1.CatalogJoin) Result {
 	if m.State != topology.Down && e.GetEnded() != m.Incarnation {
 		return refuse(PreviousMayServe)
 	}
-	if candidate != nil || len(s.awaitedReplicas(m, e)) > 0 || s.staleCandidateBeforeJoin(m, e, nil) != nil {
+	if candidate != nil || len(s.awaitedReplicas(m, e, isDown)) > 0 || s.staleCandidateBeforeJoin(m, e, nil) != nil {
 		return refuse(FailoverPending)
 	}
 	if limits := s.rollbackLimits(m, e); len(limits) > 0 {
@@ -208,9 +208,21 @@ func (sh *shard) startsFromCopy(i int, e *troupev1.CatalogJoin) bool {
 	})
 }
 
+// missedFailover reports whether the primary of shard i is joining with a store from before it replicated the log from
+// which the shard was failed over. Its copy of the shard then comes from an earlier log.
+func (s *State) missedFailover(i int, e *troupev1.CatalogJoin) bool {
+	sh := &s.shards[i]
+	return sh.Origin.Kind == topology.OriginFailedOver &&
+		s.ByNumber(sh.Primary).StoreCondition(e) != topology.StoreIntact && !hasReplicaLog(e, sh.Origin.From) &&
+		!slices.ContainsFunc(e.GetCopies(), func(c *troupev1.CatalogStoredShard) bool {
+			return int(c.GetShard()) == i && c.GetEpoch()+1 == sh.Epoch
+		})
+}
+
 // discardMemoryState records that member n has lost its in-memory data. Its shards get new epochs. It keeps those
-// that the join entry e reports on disk, either as its own or as the copy for a promotion; see useLastCopy for the
-// others. Moves to and from the member are cancelled. e is nil if the member is not returning.
+// that the join entry e reports on disk, either as its own or as the copy for a promotion, unless another member has
+// more of them; see useLastCopy for the others. Moves to and from the member are cancelled. e is nil if the member is
+// not returning.
 func (s *State) discardMemoryState(n topology.MemberNumber, e *troupev1.CatalogJoin, at int64) {
 	present := matchingShards(s.shards, e.GetStoredShards())
 	losses := newShardLosses(s.ByNumber(n), at)
@@ -226,8 +238,13 @@ func (s *State) discardMemoryState(n topology.MemberNumber, e *troupev1.CatalogJ
 		// If the member had opened an emptied shard, its disk would have it.
 		neverOpened := sameDisk && !present[i] && sh.justEmptied()
 		resumesPromotion := !present[i] && sh.startsFromCopy(i, e)
+		hasOlderCopy := resumesPromotion && s.missedFailover(i, e)
 		sh.Epoch++
 		switch {
+		case s.hasBetterCopy(sh, e), hasOlderCopy && s.lastCopyHolder(sh) != nil:
+			s.useLastCopy(sh, s.ByNumber(n), losses)
+		case hasOlderCopy:
+			sh.Origin = topology.Origin{Kind: topology.OriginStaleReplica, From: sh.Origin.From, Base: sh.Origin.Base}
 		case present[i]:
 			sh.Origin = topology.Origin{Kind: topology.OriginRetained}
 		case neverOpened: // Nothing more has been lost.

@@ -28,15 +28,23 @@ func (s *State) recordShardLosses(losses *shardLosses) {
 	s.recordLoss(losses.emptied)
 }
 
-// useLastCopy starts a new epoch of a shard whose primary has lost it. It promotes the best running member that has a
-// copy: a member of the set, or else the stale member that left the set last. Either counts as a loss, because that
-// member's copy need not end where the copies of the primary's other shards do. If there is no such member, the shard
-// restarts empty on fallback. The caller must have raised the epoch.
+// lastCopyHolder returns the best running member other than the primary that has a copy of sh, or nil if there is none.
+// That is a member of the set, or else the stale member that left the set last.
+func (s *State) lastCopyHolder(sh *shard) *Member {
+	for _, n := range append(sh.InSync.Without(sh.Primary).Members(), sh.Stale.Members()...) {
+		if holder := s.ByNumber(n); s.isRunning(holder) {
+			return holder
+		}
+	}
+	return nil
+}
+
+// useLastCopy starts a new epoch of a shard whose primary has lost it, and promotes its lastCopyHolder. That counts as
+// a loss even for a member of the set, because its copy need not end where the copies of the primary's other shards do.
+// If there is no holder, the shard restarts empty on fallback. The caller must have raised the epoch.
 func (s *State) useLastCopy(sh *shard, fallback *Member, losses *shardLosses) {
-	holders := sh.InSync.Without(sh.Primary).Members()
-	holders = append(holders, sh.Stale.Members()...)
-	best := slices.IndexFunc(holders, func(n topology.MemberNumber) bool { return s.isRunning(s.ByNumber(n)) })
-	if best < 0 {
+	holder := s.lastCopyHolder(sh)
+	if holder == nil {
 		s.changePrimary(sh, fallback, topology.MemberSet{})
 		sh.resetEmpty(&losses.emptied)
 		return
@@ -44,7 +52,7 @@ func (s *State) useLastCopy(sh *shard, fallback *Member, losses *shardLosses) {
 	sh.Origin = topology.Origin{
 		Kind: topology.OriginStaleReplica, From: s.ByNumber(sh.Primary).IncarnationID, Base: sh.Origin.Base,
 	}
-	s.changePrimary(sh, s.ByNumber(holders[best]), topology.MemberSet{})
+	s.changePrimary(sh, holder, topology.MemberSet{})
 	sh.LostAt, sh.LostKeys, sh.LostBefore = losses.stale.At, 0, sh.Epoch
 	losses.stale.Shards++
 }

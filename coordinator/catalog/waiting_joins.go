@@ -100,7 +100,7 @@ func (w *WaitingJoins) Screen(s *State, e *Entry, v View) (prerequisite *Entry, 
 	}
 	rollback, wait := w.hold(s, node, v)
 	if wait == nil {
-		wait = w.awaitBetterStore(s, node, v.Now)
+		wait = w.awaitBetterStore(s, node, v)
 	}
 	if node.wait = wait; wait != nil {
 		return rollback, wait
