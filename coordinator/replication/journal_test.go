@@ -98,6 +98,20 @@ func TestReplicaOnDisk(t *testing.T) {
 	}
 }
 
+// TestSealOfRestoredReplicaEnds verifies that a replica without a link survives a new version of its sealed log.
+func TestSealOfRestoredReplicaEnds(t *testing.T) {
+	restarted, topo := newDurablePair(t, 1).afterPowerLoss()
+	for version := range uint64(2) {
+		next := *topo
+		next.Members = slices.Clone(topo.Members)
+		next.Members[0].LogVersion = version
+		restarted.Promote(&next, nil)
+		if stored, _, err := restarted.Seal(t.Context(), 1, version); err != nil || stored == 0 {
+			t.Errorf("version %d: got position %d, %v", version, stored, err)
+		}
+	}
+}
+
 // TestUnusableReplicaIsNotRestored verifies that a restart does not revive a replica whose data is known to be wrong.
 func TestUnusableReplicaIsNotRestored(t *testing.T) {
 	for _, withCheckpoint := range []bool{false, true} {

@@ -57,11 +57,11 @@ func (r *localReplica) seal(version uint64, primary string) (stored, committed u
 }
 
 // setVersion tells the replica its log's version. If that ends a seal, the replica acknowledges what it has received in
-// the meantime.
+// the meantime. A restored replica has no link.
 func (r *localReplica) setVersion(version uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.log.SetVersion(version) && r.link.acknowledge() != nil {
+	if r.log.SetVersion(version) && r.link != nil && r.link.acknowledge() != nil {
 		r.disconnect()
 	}
 }
