@@ -139,3 +139,24 @@ func TestKeepTornWrite(t *testing.T) {
 	}
 	_ = openInBoot(t, fs, "boot").Close()
 }
+
+// TestRestartsDoNotExtendJournal verifies that an older copy cannot catch up with the catalog's durable offset merely
+// by being started and stopped.
+func TestRestartsDoNotExtendJournal(t *testing.T) {
+	fs := vfs.NewMemory()
+	store := openInBoot(t, fs, "boot")
+	if _, err := store.Append(persist.Entry{Kind: persist.Discard, Log: followedLog}); err != nil {
+		t.Fatal(err)
+	}
+	var offsets []uint64
+	for range 3 {
+		if err := store.Close(); err != nil {
+			t.Fatal(err)
+		}
+		store = openInBoot(t, fs, "boot")
+		offsets = append(offsets, store.DurableOffset())
+	}
+	if err := store.Close(); err != nil || len(slices.Compact(offsets)) != 1 {
+		t.Errorf("the offsets are %v, and the error is %v", offsets, err)
+	}
+}

@@ -88,6 +88,7 @@ type Store struct {
 	file     vfs.File
 	reserved int64  // size up to which the last segment is preallocated
 	end      uint64 // offset up to which the journal has been written
+	openedAt uint64 // the value of end when the store was opened
 	position uint64 // position up to which the node's own log has been written
 	buf      []byte
 	failed   writeFailure
@@ -121,7 +122,7 @@ func (s *Store) SetPolicy(p Policy) {
 func start(l *loader, id uint64) (*Store, error) {
 	opts := l.opts
 	opts.SegmentSize = cmp.Or(opts.SegmentSize, segmentBytes)
-	s := &Store{opts: opts, log: opts.Log, segments: l.segments, end: l.end, position: l.position}
+	s := &Store{opts: opts, log: opts.Log, segments: l.segments, end: l.end, openedAt: l.end, position: l.position}
 	s.checkpoints.owed = len(l.rollbacks) > 0
 	s.policy.Store(int32(opts.Policy))
 	s.condition.reset(l.conditionText, opts.BootID)
@@ -317,9 +318,10 @@ func (s *Store) Close() error {
 
 // writeCloseMarker writes an entry that declares the whole journal durable, and closes the file. The marker ensures
 // that later corruption of the last records is not mistaken for a torn write. It is omitted if the journal is not in
-// fact durable.
+// fact durable. It is also omitted if nothing has been written since Open, because an older copy of the store is
+// recognized by its length, and must not grow while it waits to be admitted.
 func (s *Store) writeCloseMarker() error {
-	if s.syncer.durable.Load() != s.end {
+	if s.syncer.durable.Load() != s.end || s.end == s.openedAt {
 		return s.file.Close()
 	}
 	err := s.write(s.positionEntry())
