@@ -61,10 +61,11 @@ func TestPrimaryDoesNotWaitForNodeWithoutItsReplica(t *testing.T) {
 // A damaged store yields to a replica that has only lost its tail, but not to one that may have missed more.
 func TestDamagedPrimaryYieldsToLostTail(t *testing.T) {
 	for _, c := range []struct {
-		primary, replica topology.StoreCondition
-		dropped, yields  bool
+		primary, replica          topology.StoreCondition
+		dropped, restarts, yields bool
 	}{
 		{primary: topology.StoreDamaged, replica: topology.StoreLostTail, yields: true},
+		{primary: topology.StoreDamaged, replica: topology.StoreLostTail, restarts: true, yields: true},
 		{primary: topology.StoreDamaged, replica: topology.StoreLostTail, dropped: true},
 		{primary: topology.StoreDamaged, replica: topology.StoreDamaged},
 		{primary: topology.StoreLostTail, replica: topology.StoreLostTail},
@@ -79,6 +80,13 @@ func TestDamagedPrimaryYieldsToLostTail(t *testing.T) {
 		replica.GetJoin().Copies = join.GetJoin().GetStoredShards()
 		if err := errors.Join(apply(replica).Err(), s.Restore(s.Snapshot())); err != nil {
 			t.Fatal(err)
+		}
+		if again := joinOfB(topology.StoreIntact); c.restarts {
+			again.GetJoin().Member.Incarnation, again.GetJoin().Ended = 3, 2
+			again.GetJoin().Copies = replica.GetJoin().GetCopies()
+			if err := apply(again).Err(); err != nil {
+				t.Fatal(err)
+			}
 		}
 		if failover := s.Prerequisite(join, View{}); (failover != nil) != c.yields ||
 			(apply(join).Refused == FailoverPending) != c.yields {

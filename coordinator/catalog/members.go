@@ -155,9 +155,7 @@ func (s *State) rejoin(m *Member, next Member, e *troupev1.CatalogJoin) Result {
 	if next.Witness {
 		s.clearPreferredPrimary(m.Number)
 	}
-	if m.StoreCondition(e) == topology.StoreLostTail {
-		next.lostTailAt = s.applied
-	}
+	next.lostTailAt = s.lostTailAfterJoin(m, e)
 	s.recordStoreLoss(m, e)
 	s.setKeyCounts(m.Number, e.GetKeys())
 	s.discardMemoryState(m.Number, e, next.Since)

@@ -142,6 +142,18 @@ func (s *State) staleCandidateBeforeJoin(m *Member, join *troupev1.CatalogJoin, 
 	return nil
 }
 
+// lostTailAfterJoin returns the index of the join at which m left its in-sync sets because its store had lost its tail,
+// or 0 if the store is damaged. m is joining with the entry e. A later restart keeps the index.
+func (s *State) lostTailAfterJoin(m *Member, e *troupev1.CatalogJoin) uint64 {
+	switch condition := m.StoreCondition(e); {
+	case condition == topology.StoreDamaged:
+		return 0
+	case condition == topology.StoreLostTail && s.find(func(p *Member) bool { return p.hasInSyncStore(m) }) != nil:
+		return s.applied
+	}
+	return m.lostTailAt
+}
+
 // lacksOnlyTail reports whether stale was in sync for all of m's shards until it joined without the tail of its
 // journal, and m's log has not changed its version since. Any other stale copy may be older than a damaged store.
 func (s *State) lacksOnlyTail(m, stale *Member) bool {

@@ -17,7 +17,7 @@ type Member struct {
 	livenessEpoch    uint64   // the epoch at which the member last went down or came up
 	pastIncarnations []uint64 // oldest first
 	durableOffset    uint64   // the member's journal was once durable up to this offset
-	lostTailAt       uint64   // the index of the incarnation's join if its store had lost its tail, or else 0
+	lostTailAt       uint64   // see lostTailAfterJoin
 }
 
 // shard is a shard's assignment and its last known key count.
