@@ -29,6 +29,7 @@ func crashAllInTurn(c *cluster) {
 
 // blackoutInTurn cuts the power of all machines, up to a second and a half apart.
 func blackoutInTurn(c *cluster) {
+	time.Sleep(3 * time.Second) // A recovery point must cover the initial data, without which some workloads fail.
 	c.stopAndRestart(c.shuffled(), c.staggered(c.cutPower, 1500*time.Millisecond))
 }
 
