@@ -77,7 +77,9 @@ func (f *fakeCluster) Drain(_ context.Context, n topology.MemberNumber) error {
 func (f *fakeCluster) Remove(_ context.Context, n topology.MemberNumber) error {
 	return f.record("remove %d", n)
 }
-func (f *fakeCluster) Resume(_ context.Context, name string) error { return f.record("resume %s", name) }
+func (f *fakeCluster) Resume(_ context.Context, name string) error {
+	return f.record("resume %s", name)
+}
 
 func (f *fakeCluster) Recover(context.Context) error { return f.record("recover") }
 func (f *fakeCluster) Move(_ context.Context, shard int, to topology.MemberNumber) error {
