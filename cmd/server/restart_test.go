@@ -83,6 +83,8 @@ func TestNewerSnapshotOnAnotherNodeIsReportedAndPreserved(t *testing.T) {
 
 	log := &messageLog{}
 	clients, crash = startInOrder(t, log, older, newer)
+	// The first node may not have the second node's stats yet.
+	eventually(t, "the warning", func() bool { return unloadedSnapshot(t, clients[0]) != "" })
 	if reason := unloadedSnapshot(t, clients[0]); !strings.Contains(reason, path) ||
 		!strings.Contains(reason, "It is newer") || !strings.Contains(log.text(), path) {
 		t.Errorf("the newer snapshot is not reported: health says %q, and the log says\n%s", reason, log.text())
