@@ -41,7 +41,7 @@ bit point, absent, markedDown, rolledBack, released, timedOut;
 #define asks(s) (!holding && (asked & ~up & B(s)))
 #define replicaUp(s) (hasReplica(s) && (up & B(R(s))))
 #define noBetter(s) (BUG != 1 && (asked & B(R(s))) && (rank(R(s)) <= rank(s) || BUG == 7 && rank(R(s)) == 1))
-/* An empty primary has no timer. An operator ends its wait if the replica is gone for good. */
+/* An empty primary waits without a time limit. If the replica never returns, an operator ends the wait. */
 #define givesUp(s) (timedOut && (rank(s) == 1 || (gone & B(R(s)))))
 #define waits(s) (rank(s) < 2 && hasReplica(s) && !replicaUp(s) && !noBetter(s) && !givesUp(s) && BUG != 2)
 /* A replica that has lost its tail is stale, and only an empty primary yields to it. */

@@ -107,13 +107,7 @@ func restartAllWithOldDirectory(c *cluster) {
 	if !ok {
 		return
 	}
-	restored := l.machines[l.status.Shards[0].Primary]
-	old := restored.disk.AfterProcessExit()
-	c.writeProbes(l)
-	for _, m := range c.running() {
-		c.crash(m)
-	}
-	restored.disk = old
+	restored := c.crashAllAndRestoreOne(l)
 	c.restartReplicaLast(l.replicaOf(restored))
 	c.expectProbes(l)
 }

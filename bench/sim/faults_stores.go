@@ -40,13 +40,9 @@ func changePolicyWhileDown(c *cluster) {
 	c.expectLoss(l, failed, topology.LossPowerFailure)
 }
 
-// expectOldDirectoryReported crashes all nodes, and restores an older copy of the directory of a node without replicas.
-// The loss must be reported.
-func expectOldDirectoryReported(c *cluster) {
-	l, ok := c.balancedLayout()
-	if !ok {
-		return
-	}
+// crashAllAndRestoreOne writes the probes and crashes all nodes. It then gives one primary a copy of its directory from
+// before the probes, and returns that primary.
+func (c *cluster) crashAllAndRestoreOne(l layout) *machine {
 	restored := l.machines[l.status.Shards[0].Primary]
 	old := restored.disk.AfterProcessExit()
 	c.writeProbes(l)
@@ -54,6 +50,17 @@ func expectOldDirectoryReported(c *cluster) {
 		c.crash(m)
 	}
 	restored.disk = old
+	return restored
+}
+
+// expectOldDirectoryReported crashes all nodes, and restores an older copy of the directory of a node without replicas.
+// The loss must be reported.
+func expectOldDirectoryReported(c *cluster) {
+	l, ok := c.balancedLayout()
+	if !ok {
+		return
+	}
+	restored := c.crashAllAndRestoreOne(l)
 	c.restartStopped()
 	c.expectLoss(l, restored, topology.LossDamagedStore)
 }

@@ -49,7 +49,7 @@ type View struct {
 	Now int64 // monotonic milliseconds
 	// Alive reports whether gossip considers a member alive. If Alive is nil, all members are assumed to be alive.
 	Alive func(id string) bool
-	// IncarnationAlive reports whether gossip considers m's current incarnation alive. If it is nil, none is.
+	// IncarnationAlive reports whether gossip sees m's current incarnation. A nil function counts as false.
 	IncarnationAlive func(m *Member) bool
 	Raft             Raft
 	// Loads holds the shards' reported loads. It may be nil.

@@ -25,7 +25,7 @@ func (m *Member) replicas() (replicas topology.MemberSet) {
 }
 
 // startSet gives a new set to a shard that has arrived in a move. The primary's replicas have the shard too, because
-// the move is in the primary's log, and the primary adds no replica that has missed its start.
+// the primary logs the move, and does not add a replica that has missed the beginning of that move.
 func (sh *shard) startSet(primary *Member) {
 	sh.InSync = topology.NewMemberSet(primary.Number).With(primary.replicas().Members()...)
 	sh.Inherited, sh.Stale = topology.MemberSet{}, topology.MemberSet{}

@@ -78,7 +78,7 @@ func (g *raftGroup) replace(r *runner.Runner) {
 	g.install(r)
 }
 
-// stopped returns an error if Raft has stopped for good. It waits for any recovery in progress, because a recovery
+// stopped returns an error if Raft has stopped permanently. It waits for any recovery in progress, because a recovery
 // replaces the runner.
 func (g *raftGroup) stopped() error {
 	r := g.runner()

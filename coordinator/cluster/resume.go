@@ -9,8 +9,8 @@ import (
 )
 
 // Resume lets the node with the given name join with the data that it has, although it is waiting for a replica that
-// may have more. The writes that only that replica has are lost. The leader keeps the permission in memory until the
-// node's next request, so after a change of leader the node may still be waiting.
+// may have more. Writes that exist only on that replica are lost. The leader keeps this decision only in memory, so the
+// call must be repeated if the leader changes before the node has joined.
 func (c *Cluster) Resume(ctx context.Context, name string) error {
 	if c.raft.status().IsLeader {
 		return c.reports.resume(name)

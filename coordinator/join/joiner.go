@@ -47,7 +47,7 @@ type Wait struct {
 	Until int64
 	// Cause is why the last request has failed. It is nil if that was accepted, or if there has been none.
 	Cause error
-	// Detail says which nodes the join waits for, if the leader has told.
+	// Detail lists the nodes that the join is waiting for. It is nil if the leader's response did not include them.
 	Detail *catalog.JoinWait
 }
 
