@@ -46,14 +46,21 @@ func readFromFastReplica(c *cluster) {
 		c.insist(primary, "SET", key, "new")
 		acknowledged <- time.Now()
 	}()
-	for began := time.Now(); time.Since(began) < commandTimeout; time.Sleep(time.Millisecond) {
+	lastRead := time.Now()
+	for began := lastRead; time.Since(began) < commandTimeout; time.Sleep(time.Millisecond) {
+		lastRead = time.Now()
 		if v, _ := reader.do("GET", key); string(v.Text) == "new" {
 			break
 		}
 	}
-	// The replica may hear of the commit slightly before or after the writer does.
-	if revealed := time.Now(); (<-acknowledged).Sub(revealed).Abs() > delay/2 {
-		c.journal.fail(fmt.Errorf("%s did not reveal a write at the time of its acknowledgement", others[0]))
+	// The replica may hear of the commit slightly before or after the writer does. Lateness is measured at the start of
+	// the last read, because a read that is forwarded to the primary waits for the slow link.
+	revealed := time.Now()
+	ackTime := <-acknowledged
+	if early := ackTime.Sub(revealed); early > delay/2 {
+		c.journal.fail(fmt.Errorf("%s revealed a write %v before its acknowledgement", others[0], early))
+	} else if late := lastRead.Sub(ackTime); late > delay/2 {
+		c.journal.fail(fmt.Errorf("%s concealed a write for %v after its acknowledgement", others[0], late))
 	}
 	c.repairLinks()
 
