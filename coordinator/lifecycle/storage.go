@@ -311,9 +311,11 @@ func (s *Storage) Close() {
 			s.logger.Error("cannot flush the log to disk on shutdown", "error", err)
 		}
 	}
+	s.mu.Lock() // A shard may still have a message that makes it call TakeShard.
 	if s.restored != nil {
 		s.restored.Close() // The node may never have joined.
 	}
+	s.mu.Unlock()
 	if s.fs != nil {
 		_ = s.fs.Close()
 	}
