@@ -14,10 +14,11 @@ import (
 var growTo = flag.Int("grow-to", 24, "number of nodes to which TestGrowthUnderLoad grows its cluster")
 
 // TestGrowthUnderLoad adds nodes one at a time to a single node with default settings. No client may see an error, and
-// the cluster must balance itself after each node.
+// the cluster must balance itself after each node. The nodes have one event loop, because only such a cluster starts
+// with so few shards that most steps need splits.
 func TestGrowthUnderLoad(t *testing.T) {
 	slowtest.Nightly(t)
-	c := newCluster(t, 1)
+	c := newCluster(t, 1, "--io-threads", "1")
 	c.autoSplit = true
 	first := c.nodes[0]
 	c.start(first)
