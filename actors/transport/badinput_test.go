@@ -3,6 +3,7 @@ package transport
 import (
 	"bytes"
 	"context"
+	"encoding/binary"
 	"io"
 	"math/rand/v2"
 	"net"
@@ -11,13 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/asynkron/protoactor-go/actor"
-	"github.com/asynkron/protoactor-go/remote"
 	"github.com/troupedb/troupe/actors/nodeauth"
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials/insecure"
-	"google.golang.org/protobuf/proto"
 )
 
 // connect returns an authenticated connection without TLS.
@@ -59,9 +55,6 @@ func checkHealthy(t testing.TB, n, peer *node) {
 	if n.Panics() != 0 {
 		t.Errorf("%d panics: %s", n.Panics(), n.log)
 	}
-	if strings.Contains(n.log.String(), "Endpoint") {
-		t.Errorf("Proto.Actor logged the invalid input: %s", n.log)
-	}
 	lines := strings.Count(n.log.String(), "input refused on control port")
 	if n.Refused() > 0 && lines == 0 {
 		t.Error("refusals were not logged")
@@ -81,12 +74,11 @@ func TestRandomBytes(t *testing.T) {
 		for j := range junk {
 			junk[j] = byte(random.Uint32())
 		}
-		switch i % 3 {
-		case 1:
-			junk = append([]byte(preface), junk...)
-		case 2:
-			junk = append([]byte(preface+"\x00\x00\x00\x04\x00\x00\x00\x00\x00"), junk...)
+		size := len(junk)
+		if i%3 == 0 {
+			size = maxFrame + 1 + random.IntN(1<<30)
 		}
+		junk = append(binary.AppendUvarint(nil, uint64(size)), junk...)
 		sendRaw(t, b.Addr(), junk)
 	}
 	eventually(t, "all input is counted as refused", func() bool { return b.Refused() >= count })
@@ -126,53 +118,22 @@ func TestRecordedBytes(t *testing.T) {
 	for range 300 {
 		corrupted := bytes.Clone(recorded)
 		for range 1 + random.IntN(4) {
-			corrupted[len(preface)+random.IntN(len(corrupted)-len(preface))] = byte(random.Uint32())
+			corrupted[random.IntN(len(corrupted))] = byte(random.Uint32())
 		}
 		sendRaw(t, b.Addr(), corrupted)
 	}
 	checkHealthy(t, b, c) // Use c, because the corrupted replays may have advanced a's sequence numbers.
 }
 
-// openRawStream opens a stream on which the test can send arbitrary Proto.Actor messages.
-func openRawStream(t testing.TB, addr string) (remote.RemotingClient, remote.Remoting_ReceiveClient) {
+// openRaw returns an authenticated connection on which the test can write arbitrary frames.
+func openRaw(t testing.TB, addr string) net.Conn {
 	t.Helper()
-	conn, err := grpc.NewClient("passthrough:///"+addr, grpc.WithContextDialer(connect),
-		grpc.WithTransportCredentials(insecure.NewCredentials()))
+	conn, err := connect(t.Context(), addr)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { conn.Close() })
-	client := remote.NewRemotingClient(conn)
-	stream, err := client.Receive(testContext(t))
-	if err != nil {
-		t.Fatal(err)
-	}
-	return client, stream
-}
-
-func connectRequest() *remote.RemoteMessage {
-	return &remote.RemoteMessage{
-		MessageType: &remote.RemoteMessage_ConnectRequest{ConnectRequest: &remote.ConnectRequest{
-			ConnectionType: &remote.ConnectRequest_ServerConnection{
-				ServerConnection: &remote.ServerConnection{SystemId: "x", Address: "x:1"},
-			}}}}
-}
-
-// newBatch builds a valid batch with one envelope, and then applies change to it if change is not nil.
-func newBatch(t testing.TB, e *troupev1.Envelope, change func(*remote.MessageBatch)) *remote.RemoteMessage {
-	data, err := proto.Marshal(e)
-	if err != nil {
-		t.Fatal(err)
-	}
-	b := &remote.MessageBatch{
-		TypeNames: []string{troupev1.EnvelopeName},
-		Targets:   []*actor.PID{{Address: "any:1", Id: controlName}},
-		Envelopes: []*remote.MessageEnvelope{{MessageData: data}},
-	}
-	if change != nil {
-		change(b)
-	}
-	return &remote.RemoteMessage{MessageType: &remote.RemoteMessage_MessageBatch{MessageBatch: b}}
+	return conn
 }
 
 var sequences atomic.Uint64
@@ -182,131 +143,42 @@ func newEnvelope() *troupev1.Envelope {
 		Sequence: sequences.Add(1), Payload: []byte("x")}
 }
 
-// TestInvalidBatches sends batches that Proto.Actor would otherwise execute or crash on.
-func TestInvalidBatches(t *testing.T) {
+// TestInvalidFrames verifies that an invalid frame closes its connection, and that nothing after it is delivered. The
+// oversized frames have no body, so they must be refused for their size alone.
+func TestInvalidFrames(t *testing.T) {
 	a, b := start(t, "a", nil), start(t, "b", nil)
-	shard, err := b.system.Root.SpawnNamed(actor.PropsFromFunc(func(c actor.Context) {
-		if _, ok := c.Message().(string); ok {
-			c.Respond("alive")
-		}
-	}), "shard-1")
-	if err != nil {
-		t.Fatal(err)
-	}
-	cases := map[string]func(*remote.MessageBatch){
-		"another actor":             func(b *remote.MessageBatch) { b.Targets[0].Id = "shard-1" },
-		"the activator":             func(b *remote.MessageBatch) { b.Targets[0].Id = "activator" },
-		"no target":                 func(b *remote.MessageBatch) { b.Targets = nil },
-		"two targets":               func(b *remote.MessageBatch) { b.Targets = append(b.Targets, b.Targets[0]) },
-		"target index out of range": func(b *remote.MessageBatch) { b.Envelopes[0].Target = 9 },
-		"negative target index":     func(b *remote.MessageBatch) { b.Envelopes[0].Target = -1 },
-		"target request ID":         func(b *remote.MessageBatch) { b.Envelopes[0].TargetRequestId = 1 },
-		"type index out of range":   func(b *remote.MessageBatch) { b.Envelopes[0].TypeId = 5 },
-		"an unknown type":           func(b *remote.MessageBatch) { b.TypeNames[0] = "no.Such" },
-		"Stop message":              func(b *remote.MessageBatch) { b.TypeNames[0] = "actor.Stop" },
-		"PoisonPill message":        func(b *remote.MessageBatch) { b.TypeNames[0] = "actor.PoisonPill" },
-		"Watch message":             func(b *remote.MessageBatch) { b.TypeNames[0] = "actor.Watch" },
-		"no type":                   func(b *remote.MessageBatch) { b.TypeNames = nil },
-		"another serializer":        func(b *remote.MessageBatch) { b.Envelopes[0].SerializerId = 1 },
-		"unknown serializer":        func(b *remote.MessageBatch) { b.Envelopes[0].SerializerId = 99 },
-		"sender index out of range": func(b *remote.MessageBatch) { b.Envelopes[0].Sender = 3 },
-		"a sender": func(b *remote.MessageBatch) {
-			b.Senders = []*actor.PID{{Address: "x:1", Id: "x"}}
-		},
-		"a header": func(b *remote.MessageBatch) {
-			b.Envelopes[0].MessageHeader = &remote.MessageHeader{}
-		},
-		"malformed envelope": func(b *remote.MessageBatch) { b.Envelopes[0].MessageData = []byte{0xff, 0xff} },
-		"invalid UTF-8": func(b *remote.MessageBatch) {
-			b.Envelopes[0].MessageData = []byte{0x0a, 1, 0xff}
-		},
-		"oversized frame": func(b *remote.MessageBatch) {
-			b.Envelopes[0].MessageData = make([]byte, maxFrame+1)
-		},
-	}
-	for name, change := range cases {
+	for name, frame := range map[string][]byte{
+		"malformed envelope": {2, 0xff, 0xff},
+		"invalid UTF-8":      {3, 0x0a, 1, 0xff},
+		"oversized frame":    binary.AppendUvarint(nil, maxFrame+1),
+		"negative size":      binary.AppendUvarint(nil, 1<<63),
+		"overlong size":      bytes.Repeat([]byte{0xff}, 11),
+	} {
 		before := b.Refused()
-		_, stream := openRawStream(t, b.Addr())
-		_ = stream.Send(connectRequest())
-		_ = stream.Send(newBatch(t, newEnvelope(), change))
-		if _, err := stream.Recv(); err != nil {
-			t.Fatal(err)
+		conn := openRaw(t, b.Addr())
+		_, _ = conn.Write(frame)
+		_ = newEnvelope().WriteFrame(conn)
+		_, _ = io.Copy(io.Discard, conn)
+		if b.Refused() != before+1 {
+			t.Errorf("%s: %d refusals", name, b.Refused()-before)
 		}
-		if _, err := stream.Recv(); err == nil {
-			t.Errorf("%s: the stream was not closed", name)
-		}
-		eventually(t, name+" is counted", func() bool { return b.Refused() > before })
 	}
-	if got, err := b.system.Root.RequestFuture(shard, "are you there", 20*time.Second).Result(); err != nil ||
-		got != "alive" {
-		t.Errorf("the other actor: %v, %v", got, err)
-	}
+	checkHealthy(t, b, a)
 	if len(b.notes) != 0 {
 		t.Errorf("%d messages were delivered", len(b.notes))
 	}
-	checkHealthy(t, b, a)
-}
-
-// TestInvalidStreams verifies that a stream must start with exactly one connect request, and that no other gRPC methods
-// are served.
-func TestInvalidStreams(t *testing.T) {
-	a, b := start(t, "a", nil), start(t, "b", nil)
-	for name, messages := range map[string][]*remote.RemoteMessage{
-		"no connect request":   {newBatch(t, newEnvelope(), nil)},
-		"two connect requests": {connectRequest(), connectRequest()},
-		"disconnect request": {connectRequest(),
-			{MessageType: &remote.RemoteMessage_DisconnectRequest{DisconnectRequest: &remote.DisconnectRequest{}}}},
-		"empty message": {{}},
-		"client connect request": {
-			{MessageType: &remote.RemoteMessage_ConnectRequest{ConnectRequest: &remote.ConnectRequest{
-				ConnectionType: &remote.ConnectRequest_ClientConnection{
-					ClientConnection: &remote.ClientConnection{},
-				}}}}},
-	} {
-		before := b.Refused()
-		_, stream := openRawStream(t, b.Addr())
-		for _, m := range messages {
-			_ = stream.Send(m)
-		}
-		var err error
-		for err == nil {
-			_, err = stream.Recv()
-		}
-		eventually(t, name+" is counted", func() bool { return b.Refused() > before })
-	}
-	before := b.Refused()
-	client, _ := openRawStream(t, b.Addr())
-	if _, err := client.ListProcesses(testContext(t), &remote.ListProcessesRequest{}); err == nil {
-		t.Error("ListProcesses succeeded")
-	}
-	if _, err := client.GetProcessDiagnostics(testContext(t), &remote.GetProcessDiagnosticsRequest{}); err == nil {
-		t.Error("GetProcessDiagnostics succeeded")
-	}
-	conn, err := grpc.NewClient(b.Addr(), grpc.WithTransportCredentials(insecure.NewCredentials()))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close()
-	if conn.Invoke(testContext(t), "/no.Such/Method", &remote.DisconnectRequest{}, &remote.DisconnectRequest{}) == nil {
-		t.Error("an unknown method succeeded")
-	}
-	eventually(t, "all three calls are counted", func() bool { return b.Refused() >= before+3 })
-	checkHealthy(t, b, a)
 }
 
 // TestInvalidEnvelopes verifies that well-formed envelopes with invalid contents are refused without closing the
-// stream.
+// connection.
 func TestInvalidEnvelopes(t *testing.T) {
 	a, b := start(t, "a", nil), start(t, "b", nil)
-	_, stream := openRawStream(t, b.Addr())
+	conn := openRaw(t, b.Addr())
 	send := func(e *troupev1.Envelope) {
 		t.Helper()
-		if err := stream.Send(newBatch(t, e, nil)); err != nil {
+		if err := e.WriteFrame(conn); err != nil {
 			t.Fatal(err)
 		}
-	}
-	if err := stream.Send(connectRequest()); err != nil {
-		t.Fatal(err)
 	}
 	cases := map[string]func(*troupev1.Envelope){
 		"another cluster":                func(e *troupev1.Envelope) { e.ClusterId = "two" },
@@ -336,7 +208,8 @@ func TestInvalidEnvelopes(t *testing.T) {
 	}
 	late := newEnvelope()
 	late.Reply, late.Correlation = true, 12345
-	send(late) // A late response is not counted as refused.
+	send(late)                 // A late response is not counted as refused.
+	send(&troupev1.Envelope{}) // Neither is a keepalive.
 	send(newEnvelope())
 	b.awaitNote(t)
 	if b.Refused() != uint64(len(cases)) || len(b.notes) != 0 {
@@ -383,10 +256,7 @@ func TestInvalidPeers(t *testing.T) {
 func TestTooManyConnections(t *testing.T) {
 	a, b := start(t, "a", nil), start(t, "b", nil)
 	a.echo(t, b.Addr())
-	eventually(t, "the handshake has finished", func() bool { return b.guard.open.Load() == 1 })
-	b.guard.mu.Lock()
-	b.guard.limit = 4
-	b.guard.mu.Unlock()
+	b.connections.Add(maxConnections - 4) // One of the remaining four is a's connection.
 	var open []net.Conn
 	for range 6 {
 		c, err := net.Dial("tcp", b.Addr())
@@ -401,10 +271,6 @@ func TestTooManyConnections(t *testing.T) {
 	for _, c := range open {
 		c.Close()
 	}
-	eventually(t, "the pending handshakes have ended", func() bool {
-		b.guard.mu.Lock()
-		defer b.guard.mu.Unlock()
-		return len(b.guard.handshaking) == 0
-	})
+	eventually(t, "the pending handshakes have ended", func() bool { return b.connections.Load() == maxConnections-3 })
 	start(t, "c", nil).echo(t, b.Addr())
 }

@@ -1,165 +1,128 @@
 package transport
 
 import (
+	"bufio"
 	"context"
-	"errors"
-	"io"
+	"crypto/tls"
 	"net"
-	"sync"
-	"sync/atomic"
 	"time"
 
-	"github.com/asynkron/protoactor-go/remote"
+	"github.com/asynkron/protoactor-go/actor"
 	"github.com/troupedb/troupe/actors/network"
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/backoff"
-	"google.golang.org/grpc/keepalive"
+	"github.com/troupedb/troupe/actors/nodeauth"
+	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
 
-// outbound wraps the gRPC stream of a Proto.Actor endpoint, which is the actor that sends to one peer. It works around
-// two problems. An endpoint that cannot connect sleeps for two seconds with all of the peer's messages in its mailbox,
-// and an endpoint whose stream ends in certain ways stays in the endpoint table forever. Therefore:
-//
-//   - A failure to connect panics instead of returning, so the endpoint's supervisor stops the endpoint immediately.
-//   - Each stream ends with exactly one EndpointTerminatedEvent, which this package publishes itself. The next message
-//     then creates a new endpoint, and no late event from the old endpoint can stop the new one. Proto.Actor's reader
-//     goroutine sees a clean end of stream, which it only logs.
-type outbound struct {
-	grpc.ClientStream
-	transport    *Transport
-	peer         *peer
-	cancel       context.CancelFunc
-	connectTimer *time.Timer // cancels the stream unless the peer responds in time
-	connected    bool        // accessed only by the reader, one goroutine at a time
-	closed       atomic.Bool // set by terminate; later events are ignored
-	once         sync.Once
+// resolve is the actor system's resolver for the PIDs of other nodes. It declines after Stop, because a resolver cannot
+// be removed.
+func (t *Transport) resolve(pid *actor.PID) (actor.Process, bool) {
+	if pid.Id != controlName || t.ctx.Err() != nil {
+		return nil, false
+	}
+	p, err := t.peer(pid.Address)
+	return p, err == nil
 }
 
-// connectFailure is the panic value of an endpoint that cannot connect.
-type connectFailure struct{ error }
-
-var (
-	errUnexpectedMessage = errors.New("unexpected message from peer")
-	errClosed            = errors.New("connection closed by peer")
-)
-
-func (t *Transport) dialOptions() []grpc.DialOption {
-	return []grpc.DialOption{
-		grpc.WithTransportCredentials(t.guard),
-		grpc.WithContextDialer(func(ctx context.Context, addr string) (net.Conn, error) {
-			return network.DialTimeout(ctx, t.config.Network, addr, dialTimeout)
-		}),
-		grpc.WithStreamInterceptor(t.openStream),
-		grpc.WithConnectParams(grpc.ConnectParams{Backoff: backoff.DefaultConfig, MinConnectTimeout: connectTimeout}),
-		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: pingInterval, Timeout: pingTimeout}),
-		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxConnectResponse)),
-		grpc.WithMaxHeaderListSize(maxHeaders),
-		grpc.WithInitialWindowSize(maxConnectResponse),
-		grpc.WithInitialConnWindowSize(maxConnectResponse),
-		grpc.WithDisableServiceConfig(),
-		grpc.WithDisableRetry(),
+// SendUserMessage implements actor.Process. It queues an envelope, and starts a writer if the peer has none. It cannot
+// return an error, so Transport.send enforces the limits of the queue. Any other message is a dead letter.
+func (p *peer) SendUserMessage(pid *actor.PID, message any) {
+	t := p.transport
+	e, ok := message.(*troupev1.Envelope)
+	if !ok || t.ctx.Err() != nil {
+		t.system.DeadLetter.SendUserMessage(pid, message)
+		return
 	}
-}
-
-// openStream intercepts the stream that an endpoint opens when it starts.
-func (t *Transport) openStream(
-	_ context.Context, desc *grpc.StreamDesc, cc *grpc.ClientConn, method string, streamer grpc.Streamer,
-	options ...grpc.CallOption,
-) (grpc.ClientStream, error) {
-	p, err := t.peer(cc.Target())
-	if err != nil {
-		panic(connectFailure{err})
-	}
-	ctx, cancel := context.WithCancel(t.ctx)
-	o := &outbound{transport: t, peer: p, cancel: cancel, connectTimer: time.AfterFunc(connectTimeout, cancel)}
 	p.mu.Lock()
-	p.stream = o
-	p.mu.Unlock()
-	if o.ClientStream, err = streamer(ctx, desc, cc, method, options...); err != nil {
-		o.terminate(err)
-		panic(connectFailure{err})
+	defer p.mu.Unlock()
+	p.queue = append(p.queue, e)
+	p.queued++
+	p.queuedBytes += e.Size()
+	if p.disconnect == nil {
+		ctx, cancel := context.WithCancelCause(t.ctx)
+		p.disconnect = cancel
+		t.running.Go(func() {
+			cancel(p.connectAndWrite(ctx, cancel))
+			t.connectionLost(p, context.Cause(ctx))
+		})
 	}
-	return o, nil
+	select {
+	case p.wake <- struct{}{}:
+	default:
+	}
 }
 
-// terminate ends the stream. Only the first call has an effect.
-func (o *outbound) terminate(err error) {
-	o.once.Do(func() {
-		o.closed.Store(true)
-		o.connectTimer.Stop()
-		o.cancel()
-		o.transport.connectionLost(o.peer, o, err)
-	})
+// SendSystemMessage implements actor.Process. The message is a dead letter, because a node may not watch, stop or
+// supervise the actors of another node.
+func (p *peer) SendSystemMessage(pid *actor.PID, message any) {
+	p.transport.system.DeadLetter.SendSystemMessage(pid, message)
 }
 
-// RecvMsg implements grpc.ClientStream. The endpoint reads the connect response itself, and a goroutine then keeps
-// reading to detect the end of the stream.
-func (o *outbound) RecvMsg(m any) error {
-	err := o.ClientStream.RecvMsg(m)
-	if !o.connected {
-		return o.finishConnect(m, err)
-	}
-	if o.closed.Load() {
-		return io.EOF
-	}
-	if err == nil {
-		err = errUnexpectedMessage
-		if message, ok := m.(*remote.RemoteMessage); ok && message.GetDisconnectRequest() != nil {
-			err = errClosed
-		}
-	} else if errors.Is(err, io.EOF) {
-		err = errClosed
-	}
-	o.terminate(err)
-	return io.EOF
-}
+// Stop implements actor.Process. Like any other system message, the request is a dead letter.
+func (p *peer) Stop(pid *actor.PID) { p.transport.system.DeadLetter.Stop(pid) }
 
-// finishConnect handles the connect response. It ignores the response's "blocked" flag, because the catalog decides
-// which nodes are members.
-func (o *outbound) finishConnect(m any, err error) error {
-	if message, ok := m.(*remote.RemoteMessage); err == nil && (!ok || message.GetConnectResponse() == nil) {
-		err = errUnexpectedMessage
-	}
-	if err != nil || !o.connectTimer.Stop() {
-		if err == nil {
-			err = context.DeadlineExceeded
-		}
-		o.terminate(err)
-		panic(connectFailure{err})
-	}
-	o.connected = true
-	o.peer.resetBackoff()
-	return nil
-}
-
-// SendMsg implements grpc.ClientStream.
-func (o *outbound) SendMsg(m any) error {
-	err := o.ClientStream.SendMsg(m)
-	if message, ok := m.(*remote.RemoteMessage); ok && !o.closed.Load() {
-		bytes := 0
-		envelopes := message.GetMessageBatch().GetEnvelopes()
-		for _, e := range envelopes {
-			bytes += len(e.MessageData)
-		}
-		if len(envelopes) > 0 {
-			o.peer.release(len(envelopes), bytes)
-			if err != nil {
-				o.transport.dropped.Add(uint64(len(envelopes)))
-			}
-		} else if err != nil { // The connect request could not be sent.
-			o.terminate(err)
-			panic(connectFailure{err})
-		}
-	}
+// connectAndWrite opens a connection and writes the queue to it, until it fails or ctx is done. disconnect cancels ctx,
+// which closes the connection.
+func (p *peer) connectAndWrite(ctx context.Context, disconnect context.CancelCauseFunc) error {
+	conn, err := p.transport.dial(ctx, p.addr)
 	if err != nil {
-		o.terminate(err)
+		return err
+	}
+	p.resetBackoff()
+	p.transport.running.Go(func() { disconnect(readKeepalives(conn)) })
+	w := bufio.NewWriterSize(conn, bufferSize)
+	ticker := time.NewTicker(keepaliveInterval)
+	defer ticker.Stop()
+	for err == nil {
+		select {
+		case <-ctx.Done():
+			err = ctx.Err()
+		case <-ticker.C:
+			_, err = conn.Write([]byte{keepalive})
+		case <-p.wake:
+			err = p.writeQueue(w)
+		}
 	}
 	return err
 }
 
-// CloseSend implements grpc.ClientStream. It is called when the endpoint stops.
-func (o *outbound) CloseSend() error {
-	err := o.ClientStream.CloseSend()
-	o.terminate(errClosed)
-	return err
+// dial returns an authenticated connection to addr, which is closed once ctx is done.
+func (t *Transport) dial(ctx context.Context, addr string) (net.Conn, error) {
+	setup, cancel := context.WithTimeout(ctx, connectTimeout)
+	defer cancel()
+	conn, err := network.DialTimeout(setup, t.config.Network, addr, dialTimeout)
+	if err != nil {
+		return nil, err
+	}
+	t.closeWhenDone(ctx, conn)
+	network.SetUserTimeout(conn, ackTimeout)
+	if t.config.TLS != nil {
+		host, _, _ := net.SplitHostPort(addr) // Transport.peer has checked the address.
+		conn = tls.Client(conn, t.config.TLS.ToNode(host))
+	}
+	if err := t.config.Secret.Connect(setup, conn, nodeauth.Control, addr); err != nil {
+		if nodeauth.IsRejection(err) {
+			t.logRejection(addr, err)
+		}
+		return nil, err
+	}
+	return conn, nil
+}
+
+// writeQueue writes and flushes the queued envelopes. Each counts against the limits of the queue until w has taken it.
+func (p *peer) writeQueue(w *bufio.Writer) error {
+	p.mu.Lock()
+	batch := p.queue
+	p.queue = nil
+	p.mu.Unlock()
+	for i, e := range batch {
+		if err := e.WriteFrame(w); err != nil {
+			return err
+		}
+		batch[i] = nil
+		p.mu.Lock()
+		p.queued--
+		p.queuedBytes -= e.Size()
+		p.mu.Unlock()
+	}
+	return w.Flush()
 }

@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net"
@@ -9,7 +10,6 @@ import (
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
-	"github.com/asynkron/protoactor-go/remote"
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
 
@@ -28,18 +28,24 @@ type peers struct {
 	known map[string]*peer
 }
 
-// peer is the state of one destination address. Proto.Actor has at most one connection to it at a time, called an
-// endpoint. Messages wait in the endpoint's mailbox, which is unbounded, so peer counts and limits them.
+// peer is the actor.Process that stands for the control actor at one address. It outlives its connections, because a
+// PID caches its process. It has at most one writer goroutine, which owns the connection and ends with it.
 type peer struct {
-	addr string
-	pid  *actor.PID
-	self bool // the address is this node's own
+	transport *Transport
+	addr      string
+	pid       *actor.PID
+	self      bool          // the address is this node's own, so pid resolves to the local actor
+	wake      chan struct{} // tells the writer that the queue has grown; capacity 1
 
-	// mu is held while a message is passed to Proto.Actor, so that messages arrive in sequence order.
-	mu     sync.Mutex
-	down   bool
-	stream *outbound // the open or opening connection, or nil
-	// queued and queuedBytes count the messages that Proto.Actor has accepted but not yet written.
+	// sending is held from the check of the limits until the message is queued, so that the limits hold and messages
+	// arrive in sequence order. It is locked before mu.
+	sending sync.Mutex
+
+	mu         sync.Mutex
+	down       bool
+	disconnect context.CancelCauseFunc // ends the writer; nil if there is none
+	queue      []*troupev1.Envelope
+	// queued and queuedBytes count the messages in queue, and those that the writer has taken but not yet written.
 	queued, queuedBytes int
 	// After a failure, sends fail with lastErr until retryAt.
 	backoff          time.Duration
@@ -71,18 +77,21 @@ func (t *Transport) peer(addr string) (*peer, error) {
 	if len(t.peers.known) >= maxPeers && !t.peers.evict() {
 		return nil, ErrOverloaded
 	}
-	p := &peer{addr: addr, pid: actor.NewPID(addr, controlName), self: addr == t.addr, lastUsed: time.Now()}
+	p := &peer{
+		transport: t, addr: addr, pid: actor.NewPID(addr, controlName), self: addr == t.addr,
+		wake: make(chan struct{}, 1), lastUsed: time.Now(),
+	}
 	t.peers.known[addr] = p
 	return p, nil
 }
 
-// evict removes the least recently used peer that has no connection or queued messages and is not marked down. It
-// reports whether it found one.
+// evict removes the least recently used peer that has no writer and is not marked down. It reports whether it found
+// one.
 func (ps *peers) evict() bool {
 	var oldest *peer
 	for _, p := range ps.known {
 		p.mu.Lock()
-		idle := p.stream == nil && !p.down && p.queued == 0
+		idle := p.disconnect == nil && !p.down
 		if idle && (oldest == nil || p.lastUsed.Before(oldest.lastUsed)) {
 			oldest = p
 		}
@@ -104,11 +113,10 @@ func (t *Transport) MarkDown(addr string) {
 	}
 	p.mu.Lock()
 	p.down = true
-	stream := p.stream
-	p.mu.Unlock()
-	if stream != nil {
-		stream.cancel() // The writer may be blocked on a peer that does not read.
+	if p.disconnect != nil {
+		p.disconnect(ErrDown) // The writer may be blocked on a peer that does not read.
 	}
+	p.mu.Unlock()
 	t.requests.fail(p, ErrDown)
 }
 
@@ -140,7 +148,7 @@ func (t *Transport) Send(addr string, kind Kind, payload []byte) {
 	}
 }
 
-// send fills in the envelope's header and passes it to Proto.Actor.
+// send fills in the envelope's header and sends it to the peer's PID.
 func (t *Transport) send(p *peer, e *troupev1.Envelope) (err error) {
 	defer func() {
 		if err != nil {
@@ -159,80 +167,53 @@ func (t *Transport) send(p *peer, e *troupev1.Envelope) (err error) {
 	e.FromAddress, e.Epoch = t.addr, t.config.Epoch()
 	t.stopping.RLock()
 	defer t.stopping.RUnlock()
-	if t.stopped {
+	if t.ctx.Err() != nil {
 		return ErrStopped
 	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if err := p.checkSendable(e.Reply); err != nil {
+	p.sending.Lock()
+	defer p.sending.Unlock()
+	e.Sequence = t.sequence.Load() // The check needs the size of the field, but a dropped message takes no number.
+	if err := p.checkSendable(e); err != nil {
 		return err
 	}
 	e.Sequence = t.sequence.Add(1)
-	if p.self {
-		if t.inbox.full() {
-			return ErrOverloaded
-		}
-	} else if err := p.reserve(e.Size()); err != nil {
-		return err
-	}
 	t.system.Root.Send(p.pid, e)
 	return nil
 }
 
-// checkSendable returns an error if nothing may be sent to the peer now. A response is sent even if the peer is marked
+// checkSendable returns an error if e may not be sent to the peer now. A response is sent even if the peer is marked
 // down.
-func (p *peer) checkSendable(reply bool) error {
+func (p *peer) checkSendable(e *troupev1.Envelope) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
 	p.lastUsed = time.Now()
-	if p.down && !reply {
+	switch {
+	case p.down && !e.Reply:
 		return ErrDown
-	}
-	if p.lastUsed.Before(p.retryAt) {
+	case p.lastUsed.Before(p.retryAt):
 		return p.lastErr
-	}
-	return nil
-}
-
-func (p *peer) reserve(bytes int) error {
-	if p.queued >= MaxQueued || p.queuedBytes+bytes > MaxQueuedBytes {
+	case p.self && p.transport.inbox.full(), p.queued >= MaxQueued, p.queuedBytes+e.Size() > MaxQueuedBytes:
 		return ErrOverloaded
 	}
-	p.queued++
-	p.queuedBytes += bytes
 	return nil
 }
 
-// release removes written messages from the queue accounting.
-func (p *peer) release(messages, bytes int) {
-	p.mu.Lock()
-	p.queued = max(p.queued-messages, 0)
-	if p.queuedBytes = max(p.queuedBytes-bytes, 0); p.queued == 0 {
-		p.queuedBytes = 0
-	}
-	p.mu.Unlock()
-}
-
-// connectionLost cleans up after the peer's connection has ended. It first makes Proto.Actor discard the endpoint and
-// its queue, so that the old endpoint's messages are not counted against the next one. That step is skipped after Stop,
-// because an endpoint that is still starting would request a replacement from a supervisor that no longer exists.
-func (t *Transport) connectionLost(p *peer, o *outbound, err error) {
-	stopped := t.ctx.Err() != nil
-	if !stopped {
-		t.system.EventStream.Publish(&remote.EndpointTerminatedEvent{Address: p.addr})
+// connectionLost is the last action of a peer's writer. It drops the queue, fails the pending requests and starts the
+// retry delay. The first message after that delay starts a new writer.
+func (t *Transport) connectionLost(p *peer, err error) {
+	if t.ctx.Err() != nil {
+		return // Stop fails the pending requests with ErrStopped.
 	}
 	err = fmt.Errorf("%w: %v", ErrUnreachable, err)
 	p.mu.Lock()
-	if p.stream == o {
-		p.stream = nil
-	}
 	t.dropped.Add(uint64(p.queued))
-	p.queued, p.queuedBytes = 0, 0
+	p.disconnect, p.queue, p.queued, p.queuedBytes = nil, nil, 0, 0
 	if p.backoff == 0 {
 		p.unreachableSince = time.Now()
 	}
 	p.backoff = min(max(2*p.backoff, minBackoff), maxBackoff)
 	p.retryAt, p.lastErr = time.Now().Add(p.backoff), err
-	shouldLog := !p.unreachableSince.IsZero() && time.Since(p.unreachableSince) >= logUnreachableAfter && !p.down &&
-		!stopped
+	shouldLog := !p.unreachableSince.IsZero() && time.Since(p.unreachableSince) >= logUnreachableAfter && !p.down
 	if shouldLog {
 		p.unreachableSince = time.Time{}
 	}

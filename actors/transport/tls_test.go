@@ -91,7 +91,8 @@ func TestMutualTLS(t *testing.T) {
 		t.Errorf("certificate for another host: %v", err)
 	}
 	for _, junk := range []string{
-		"x", "GET / HTTP/1.1\r\n\r\n", preface, "\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03",
+		"x", "GET / HTTP/1.1\r\n\r\n", "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n",
+		"\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03",
 	} {
 		before := b.Refused()
 		c, err := net.Dial("tcp", b.Addr())

@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
-	"github.com/asynkron/protoactor-go/remote"
 	"github.com/troupedb/troupe/actors/certs"
 	"github.com/troupedb/troupe/actors/network"
 	"github.com/troupedb/troupe/actors/nodeauth"
@@ -72,26 +71,24 @@ type Transport struct {
 	addr     string
 	port     int
 	system   *actor.ActorSystem
-	remote   *remote.Remote
 	listener net.Listener
-	guard    *connGuard
+	auth     *nodeauth.Server
 	control  *actor.PID
 
 	ctx    context.Context // cancelled by Stop
 	cancel context.CancelFunc
-	// stopping is read-locked while a message is passed to Proto.Actor, whose remote package panics if it is used after
-	// shutdown.
+	// stopping is read-locked while a message is sent, so that no writer starts once Stop waits for running.
 	stopping     sync.RWMutex
-	stopped      bool
-	done         chan struct{} // closed when Stop has finished
-	running      sync.WaitGroup
-	handlerSlots chan struct{} // semaphore that limits concurrent request handlers
+	stopOnce     sync.Once
+	running      sync.WaitGroup // request handlers, and the goroutines of the port and its connections
+	handlerSlots chan struct{}  // semaphore that limits concurrent request handlers
 
 	peers                    peers
 	requests                 pendingRequests
 	handlers                 handlers
 	replayFilter             replayFilter // accessed only by the control actor
 	inbox                    inbox
+	connections              atomic.Int64 // incoming connections, including unauthenticated ones
 	sequence                 atomic.Uint64
 	refused, dropped, panics atomic.Uint64
 	lastRefusalLog           atomic.Int64 // nanoseconds since startedAt
@@ -100,7 +97,7 @@ type Transport struct {
 }
 
 // Start opens the control port. Incoming messages are refused until a handler is registered for their kind. Start sets
-// the actor system's address, so the system should not have any actors yet.
+// the actor system's address and registers a resolver, so the system must not have any actors yet.
 func Start(system *actor.ActorSystem, config Config) (*Transport, error) {
 	host := config.Advertise
 	if host == "" {
@@ -126,16 +123,11 @@ func Start(system *actor.ActorSystem, config Config) (*Transport, error) {
 func newTransport(system *actor.ActorSystem, config Config, host string, port int) *Transport {
 	t := &Transport{
 		config: config, addr: net.JoinHostPort(host, strconv.Itoa(port)), port: port, system: system,
-		done:         make(chan struct{}),
 		handlerSlots: make(chan struct{}, MaxRunning),
 		startedAt:    time.Now(),
 	}
 	t.ctx, t.cancel = context.WithCancel(context.Background())
-	t.guard = &connGuard{
-		auth: &nodeauth.Server{Secret: config.Secret, Purpose: nodeauth.Control, IsRecipient: t.isOwnAddr},
-		tls:  config.TLS, refuse: t.refuse, rejected: t.logRejection,
-		handshaking: map[net.Conn]struct{}{}, limit: maxConnections,
-	}
+	t.auth = &nodeauth.Server{Secret: config.Secret, Purpose: nodeauth.Control, IsRecipient: t.isOwnAddr}
 	t.peers.known = map[string]*peer{}
 	t.requests.byID = map[uint64]*pendingRequest{}
 	// Start the counters at the current time. If this transport replaces an earlier one, peers then do not mistake its
@@ -165,23 +157,19 @@ func (t *Transport) isOwnAddr(addr string) bool {
 	return slices.ContainsFunc(advertisedIPs, net.ParseIP(host).Equal)
 }
 
-// start starts Proto.Actor's remote server and the control actor.
+// start joins the transport to the actor system, starts the control actor and then accepts connections.
 func (t *Transport) start(listener net.Listener) (err error) {
-	config := remote.Configure(t.config.Bind, t.port,
-		remote.WithAdvertisedHost(t.addr),
-		remote.WithServerOptions(t.serverOptions()...),
-		remote.WithDialOptions(t.dialOptions()...),
-		remote.WithEndpointWriterBatchSize(maxBatch),
-		remote.WithEndpointWriterQueueSize(maxBatch), // initial size; the queue grows as needed
-		func(c *remote.Config) { c.MaxRetryCount = 1 })
-	r := remote.NewRemote(t.system, config)
-	startRemote(r, t.system, config, listener)
-	t.remote, t.listener = r, listener
+	t.listener = listener
+	t.system.ProcessRegistry.Address = t.addr
+	t.system.ProcessRegistry.RegisterAddressResolver(t.resolve)
 	props := actor.PropsFromFunc(t.receive, actor.WithMailbox(actor.Unbounded(&t.inbox)), system.AlwaysRestart())
 	if t.control, err = t.system.Root.SpawnNamed(props, controlName); err != nil {
-		t.shutdown()
+		t.cancel()
+		listener.Close()
+		return err
 	}
-	return err
+	t.running.Go(t.acceptLoop)
+	return nil
 }
 
 // Addr returns the host:port that other nodes use to reach this node.
@@ -203,31 +191,15 @@ func (t *Transport) Panics() uint64 { return t.panics.Load() }
 // Stop closes the port and all connections, fails pending requests, and waits for running request handlers to return.
 // It must not be called from a handler.
 func (t *Transport) Stop() {
-	t.stopping.Lock()
-	first := !t.stopped
-	t.stopped = true
-	t.stopping.Unlock()
-	if first {
-		t.shutdown()
-		close(t.done)
-	}
-	<-t.done
-}
-
-// shutdown undoes start. It avoids Proto.Actor's graceful shutdown, which may send on a closed channel and waits ten
-// seconds for streams that never end.
-func (t *Transport) shutdown() {
-	t.cancel()
-	t.requests.fail(nil, ErrStopped)
-	t.guard.close()
-	t.remote.Shutdown(false)
-	_ = t.listener.Close() // The server has not closed it if its goroutine has yet to start.
-	for _, id := range []string{controlName, "activator", "EndpointSupervisor"} {
-		if _, alive := t.system.ProcessRegistry.GetLocal(id); alive {
-			_ = t.system.Root.StopFuture(t.system.NewLocalPID(id)).Wait()
-		}
-	}
-	t.running.Wait()
+	t.stopOnce.Do(func() {
+		t.stopping.Lock()
+		t.cancel()
+		t.stopping.Unlock()
+		t.requests.fail(nil, ErrStopped)
+		t.listener.Close()
+		_ = t.system.Root.StopFuture(t.control).Wait()
+		t.running.Wait()
+	})
 }
 
 // refuse counts refused input, and logs it at most once per refusalLogInterval.

@@ -174,6 +174,29 @@ func TestMessagesArriveInOrder(t *testing.T) {
 	}
 }
 
+// TestRemotePID verifies that only the control actor of another node resolves, only until Stop, and that nothing but an
+// envelope is sent to it.
+func TestRemotePID(t *testing.T) {
+	a, b := start(t, "a", nil), start(t, "b", nil)
+	resolves := func(id string) bool {
+		_, ok := a.system.ProcessRegistry.Get(actor.NewPID(b.Addr(), id))
+		return ok
+	}
+	if !resolves(controlName) || resolves("shard-1") {
+		t.Errorf("control resolves: %t; shard-1 resolves: %t", resolves(controlName), resolves("shard-1"))
+	}
+	pid := actor.NewPID(b.Addr(), controlName)
+	a.system.Root.Stop(pid)
+	a.system.Root.Poison(pid)
+	a.system.Root.Send(pid, newEnvelope())
+	b.awaitNote(t)
+	checkHealthy(t, b, a)
+	a.Stop()
+	if resolves(controlName) {
+		t.Error("a PID resolves after Stop")
+	}
+}
+
 func TestSendToSelf(t *testing.T) {
 	a := start(t, "a", nil)
 	a.Send(a.Addr(), kindNote, []byte("me"))
@@ -284,7 +307,7 @@ func TestInboxIsBounded(t *testing.T) {
 	})
 	droppedBefore := b.Dropped()
 	b.Send(b.Addr(), 51, nil)
-	if waiting := b.inbox.waiting.Load(); waiting > MaxInbox+maxBatch || b.Dropped() == droppedBefore {
+	if waiting := b.inbox.waiting.Load(); waiting > MaxInbox || b.Dropped() == droppedBefore {
 		t.Errorf("%d messages are queued", waiting)
 	}
 	close(resume)
@@ -292,8 +315,7 @@ func TestInboxIsBounded(t *testing.T) {
 	a.echo(t, b.Addr())
 }
 
-// TestClosedPort verifies that a request to a closed port fails immediately. Proto.Actor alone would hang for ten
-// seconds.
+// TestClosedPort verifies that a request to a closed port fails immediately.
 func TestClosedPort(t *testing.T) {
 	a := start(t, "a", nil)
 	stopped := start(t, "b", nil)
@@ -488,7 +510,7 @@ func TestPeerDoesNotRead(t *testing.T) {
 	eventually(t, "the down peer's queue is empty", func() bool {
 		dest.mu.Lock()
 		defer dest.mu.Unlock()
-		return dest.queued == 0 && dest.stream == nil
+		return dest.queued == 0 && dest.disconnect == nil
 	})
 	p.paused.Store(false)
 	a.MarkUp(addr)

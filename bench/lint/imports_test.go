@@ -34,11 +34,10 @@ var allowedImporters = map[string][]string{
 	},
 	"go.etcd.io/raft/v3": {"coordinator/consensus"},
 	"golang.org/x/sys": {
-		"actors/clock", "shard/data", "shard/storage/vfs", "gateway/eventloop",
+		"actors/clock", "actors/network", "shard/data", "shard/storage/vfs", "gateway/eventloop",
 		"gateway/stats", "bench/load", "bench/terminal/terminaltest",
 	},
 	"golang.org/x/term":          {"bench/terminal"},
-	"google.golang.org/grpc":     {"actors/transport"},
 	"google.golang.org/protobuf": {"proto", "coordinator/consensus"},
 	"pgregory.net/rapid":         {},
 }

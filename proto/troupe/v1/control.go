@@ -1,42 +1,34 @@
 package troupev1
 
 import (
+	"bufio"
 	"errors"
-	"unicode/utf8"
+	"fmt"
+	"io"
 
-	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/encoding/protodelim"
 	"google.golang.org/protobuf/proto"
 )
 
-// EnvelopeName is the full protobuf name of Envelope.
-const EnvelopeName = "troupe.v1.Envelope"
-
-var errEnvelope = errors.New("malformed envelope")
+// ErrBadFrame reports a frame that is too large or does not hold an Envelope.
+var ErrBadFrame = errors.New("invalid frame")
 
 // Size returns the encoded size of e, in bytes.
 func (e *Envelope) Size() int { return proto.Size(e) }
 
-// CheckEnvelope verifies that b is a valid Envelope without decoding it, so that Proto.Actor's own decoding cannot
-// fail.
-func CheckEnvelope(b []byte) error {
-	for len(b) > 0 {
-		number, kind, n := protowire.ConsumeTag(b)
-		if n < 0 || !number.IsValid() {
-			return errEnvelope
-		}
-		b = b[n:]
-		if n = protowire.ConsumeFieldValue(number, kind, b); n < 0 {
-			return errEnvelope
-		}
-		if kind == protowire.BytesType && isText(number) {
-			if text, _ := protowire.ConsumeBytes(b); !utf8.Valid(text) {
-				return errEnvelope
-			}
-		}
-		b = b[n:]
-	}
-	return nil
+// WriteFrame writes the size of e as a varint, followed by e.
+func (e *Envelope) WriteFrame(w io.Writer) error {
+	_, err := protodelim.MarshalTo(w, e)
+	return err
 }
 
-// isText reports whether field n of an Envelope is a string.
-func isText(n protowire.Number) bool { return n == 1 || n == 2 || n == 4 || n == 11 }
+// ReadEnvelope reads a frame that WriteFrame wrote. It compares the size with limit, in bytes, before it allocates
+// memory. An error either wraps ErrBadFrame or comes from r.
+func ReadEnvelope(r *bufio.Reader, limit int64) (*Envelope, error) {
+	e := &Envelope{}
+	err := protodelim.UnmarshalOptions{MaxSize: limit}.UnmarshalFrom(r, e)
+	if _, tooLarge := errors.AsType[*protodelim.SizeTooLargeError](err); tooLarge || errors.Is(err, proto.Error) {
+		return nil, fmt.Errorf("%w: %w", ErrBadFrame, err)
+	}
+	return e, err
+}

@@ -1,11 +1,13 @@
 package troupev1
 
 import (
-	"math/rand/v2"
+	"bufio"
+	"bytes"
+	"errors"
+	"io"
 	"testing"
 
 	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
 func fullEnvelope() *Envelope {
@@ -22,41 +24,26 @@ func TestEnvelopeRoundTrip(t *testing.T) {
 	if err := proto.Unmarshal(b, got); err != nil || !proto.Equal(got, fullEnvelope()) {
 		t.Errorf("%v, %v", got, err)
 	}
-	if name := proto.MessageName(got); name != EnvelopeName {
-		t.Errorf("message name is %s", name)
-	}
 }
 
-func TestTextFields(t *testing.T) {
-	fields := (&Envelope{}).ProtoReflect().Descriptor().Fields()
-	for i := range fields.Len() {
-		if f := fields.Get(i); (f.Kind() == protoreflect.StringKind) != isText(f.Number()) {
-			t.Errorf("%s: isText = %v", f.Name(), isText(f.Number()))
-		}
+func TestEnvelopeFrames(t *testing.T) {
+	var buf bytes.Buffer
+	if err := fullEnvelope().WriteFrame(&buf); err != nil {
+		t.Fatal(err)
 	}
-}
-
-// TestCheckEnvelope verifies that CheckEnvelope accepts exactly the inputs that can be decoded.
-func TestCheckEnvelope(t *testing.T) {
-	encoded, _ := proto.Marshal(fullEnvelope())
-	random := rand.New(rand.NewPCG(1, 2))
-	bad := 0
-	for i := range 200000 {
-		b := append([]byte(nil), encoded[:random.IntN(len(encoded)+1)]...)
-		for range random.IntN(4) {
-			if len(b) > 0 {
-				b[random.IntN(len(b))] = byte(random.Uint32())
-			}
-		}
-		check, decode := CheckEnvelope(b), proto.Unmarshal(b, &Envelope{})
-		if (check == nil) != (decode == nil) {
-			t.Fatalf("%d: %x: CheckEnvelope returned %v, Unmarshal returned %v", i, b, check, decode)
-		}
-		if check != nil {
-			bad++
-		}
+	frame, size := buf.Bytes(), int64(fullEnvelope().Size())
+	read := func(b []byte, limit int64) (*Envelope, error) {
+		return ReadEnvelope(bufio.NewReader(bytes.NewReader(b)), limit)
 	}
-	if bad < 10000 || bad > 190000 {
-		t.Errorf("the inputs are not varied enough: %d were invalid", bad)
+	if got, err := read(frame, size); err != nil || !proto.Equal(got, fullEnvelope()) {
+		t.Errorf("%v, %v", got, err)
+	}
+	if _, err := read(frame, size-1); !errors.Is(err, ErrBadFrame) {
+		t.Errorf("frame above the limit: %v", err)
+	}
+	for cut := 1; cut < len(frame); cut++ {
+		if _, err := read(frame[:cut], size); err != io.ErrUnexpectedEOF {
+			t.Errorf("first %d bytes: %v", cut, err)
+		}
 	}
 }
