@@ -4,6 +4,7 @@ import (
 	"errors"
 	"log/slog"
 	"os"
+	"runtime/debug"
 	"strconv"
 	"strings"
 	"testing"
@@ -81,6 +82,21 @@ func (c *conn) wantDisconnect() {
 	if v, err := c.Read(timeout); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
 		c.t.Fatalf("got %v (error %v), want a disconnect", v, err)
 	}
+}
+
+// TestCommandsRunInReceive makes ECHO reply with its own stack trace, and reads that before and after a restart.
+func TestCommandsRunInReceive(t *testing.T) {
+	node := startNode(t, 1)
+	echo := session.Command{
+		Spec: node.Server.Table.Lookup([]byte("echo")).Spec,
+		Run:  func(_ *session.Session, r *session.LocalCall) { r.Out.Bulk(debug.Stack()) },
+	}
+	c := dial(t, node)
+	c.session.Conn.Post(func() { node.Server.Register([]session.Command{echo}) }) // runs before the next command
+	c.want("gateway.(*gatewayActor).Receive(", "ECHO", "")
+	c.failLoop()
+	c.wantDisconnect()
+	dial(t, node).want("gateway.(*gatewayActor).Receive(", "ECHO", "")
 }
 
 func TestRestartReleasesClients(t *testing.T) {

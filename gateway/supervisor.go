@@ -18,6 +18,10 @@ const (
 	failureWindow = time.Minute
 )
 
+// fencedDisconnectTicks is how many ticks a fenced node waits before disconnecting clients with uncommitted writes. The
+// node is partitioned or its peers are down, so the outcome of those writes is unknown.
+const fencedDisconnectTicks = int(2500 * time.Millisecond / TickInterval)
+
 // Options configures the gateway actors.
 type Options struct {
 	System *system.System
@@ -67,14 +71,15 @@ func (s *Supervisor) Stop() {
 	<-s.stopped
 }
 
-// supervisorActor spawns the gateway actors, passes ticks on to them, and decides what happens when one fails.
+// supervisorActor spawns the gateway actors, watches the lease for them, and decides what happens when one fails.
 type supervisorActor struct {
-	loops    []eventloop.Runner
-	server   *session.Server
-	escalate func(error)
-	stopping bool
-	started  chan<- struct{} // closed once all children have been spawned
-	stopped  chan<- struct{} // closed once all children have stopped
+	loops       []eventloop.Runner
+	server      *session.Server
+	escalate    func(error)
+	stopping    bool
+	fencedTicks int             // ticks since the lease expired; 0 while the node holds its lease
+	started     chan<- struct{} // closed once all children have been spawned
+	stopped     chan<- struct{} // closed once all children have stopped
 }
 
 // Receive implements actor.Actor.
@@ -82,19 +87,31 @@ func (s *supervisorActor) Receive(ctx actor.Context) {
 	switch m := ctx.Message().(type) {
 	case *actor.Started:
 		for i, loop := range s.loops {
-			child := &gatewayActor{loop: loop, server: s.server} // reused across restarts of the actor
-			ctx.SpawnPrefix(actor.PropsFromProducer(func() actor.Actor { return child }), "gateway-"+strconv.Itoa(i))
+			child := &gatewayActor{loop: loop, server: s.server}
+			ctx.SpawnPrefix(child.props(), "gateway-"+strconv.Itoa(i))
 		}
 		close(s.started)
 	case *tick:
 		m.received()
-		for _, child := range ctx.Children() {
-			ctx.Forward(child)
-		}
+		s.disconnectIfFenced(ctx)
 	case *actor.Stopping:
 		s.stopping = true
 	case *actor.Stopped:
 		close(s.stopped)
+	}
+}
+
+// disconnectIfFenced is called on every tick. While the node is fenced, it periodically has the clients disconnected
+// whose replies are waiting for a commit. The children do not receive the ticks, because each would wake an idle loop.
+func (s *supervisorActor) disconnectIfFenced(ctx actor.Context) {
+	if !s.server.Lease.Fenced() {
+		s.fencedTicks = 0
+		return
+	}
+	if s.fencedTicks++; s.fencedTicks%fencedDisconnectTicks == 0 {
+		for _, child := range ctx.Children() {
+			ctx.Send(child, closeHeldConns{})
+		}
 	}
 }
 

@@ -12,7 +12,7 @@
 // A client may send commands and go away without reading the replies. Its session still receives all input that has
 // arrived if it sets Conn.FinishInput. After the node itself has closed a connection, the session receives nothing.
 //
-// A loop can run under supervision and be restarted after a client's session has panicked; see Runner.
+// A loop can run under supervision and be restarted after a client's session has panicked; see Poller.
 //
 // Output that depends on uncommitted changes is held back by the OutputGate.
 package eventloop

@@ -168,7 +168,7 @@ type listener struct {
 // Close implements Driver.
 func (d *Epoll) Close() {
 	for _, l := range d.loops {
-		l.Stop()
+		l.stop()
 	}
 	d.wg.Wait()
 }
@@ -275,22 +275,15 @@ func (l *loop) post(f func()) bool {
 	return true
 }
 
+// stop makes run return once the functions that are already posted have run. It may be called from any goroutine.
+func (l *loop) stop() { l.post(func() { l.stopping = true }) }
+
 // run runs iterations until the loop is stopped.
 func (l *loop) run() {
-	step := func() {}
-	if len(l.driver.loops) == 1 {
-		step = l.driver.nesting.step
-	}
-	if l.driver.nesting.iterations.Load()%2 == 1 {
-		step() // end the iteration that a panic interrupted
-	}
 	for !l.stopping {
-		n := l.wait()
-		step()
-		l.iterate(n)
-		step()
+		l.iterateAsOuter(l.Wait())
 	}
-	step()
+	l.step()
 	l.shutdown()
 	l.driver.wg.Done()
 }
@@ -319,8 +312,8 @@ func (l *loop) iterate(n int) {
 	l.yielder.mayYield = l.releaseHeld() && mayYield
 }
 
-// wait returns the number of ready events. It blocks until there is one, unless connections have pending work.
-func (l *loop) wait() int {
+// Wait implements Poller. It does not block if connections have pending work.
+func (l *loop) Wait() int {
 	switch {
 	case len(l.pending.conns) > 0:
 		return l.poll(0, 0)

@@ -121,7 +121,7 @@ type Driver interface {
 	// Runners returns the Runner of each event loop. The portable driver has one Runner for all its connections.
 	Runners() []Runner
 	// Close sends whatever output the sockets accept promptly, closes all connections, and waits until all sessions are
-	// closed.
+	// closed. A supervised driver is closed through its Runners instead.
 	Close()
 }
 

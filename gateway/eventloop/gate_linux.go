@@ -40,7 +40,7 @@ func (h *heldConns) release(log *changelog.Log) {
 			}
 			// Force another iteration, because the closed session may have left work behind.
 			if c.flushAndRequeue(); c.closed {
-				c.loop.post(func() {})
+				c.loop.Wake()
 			}
 		})
 		if len(h.conns) > 0 && !h.watching {

@@ -33,8 +33,19 @@ type nesting struct {
 	iterations atomic.Uint64
 }
 
-// step records the start or end of an iteration.
-func (n *nesting) step() { n.iterations.Add(1) }
+// step records the start or end of an iteration, if another loop can be nested in l.
+func (l *loop) step() {
+	if len(l.driver.loops) == 1 {
+		l.driver.nesting.iterations.Add(1)
+	}
+}
+
+// iterateAsOuter is like iterate, but lets a nested loop detect that the iteration has stalled.
+func (l *loop) iterateAsOuter(n int) {
+	l.step()
+	l.iterate(n)
+	l.step()
+}
 
 // nestedLoop is a loop whose iterations may be run by an outer loop.
 type nestedLoop struct {
@@ -99,7 +110,7 @@ func (nl *nestedLoop) run() {
 			stalledAt = nl.standBy()
 		}
 		if !l.stopping {
-			l.iterate(l.wait())
+			l.iterate(l.Wait())
 		}
 	}
 	l.shutdown()

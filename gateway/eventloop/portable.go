@@ -156,23 +156,15 @@ func (d *Portable) postFuncs() (posts []PostFunc) {
 // Runners implements Driver.
 func (d *Portable) Runners() []Runner { return []Runner{d} }
 
-// Run implements Runner. It only waits, because the loops run on their own goroutines.
-func (d *Portable) Run() *Failure {
-	<-d.ctx.Done()
-	d.wg.Wait()
+// Shutdown implements Runner. It never fails, because the portable driver recovers no panics.
+func (d *Portable) Shutdown() *Failure {
+	d.Close()
 	return nil
 }
 
 // Close implements Driver.
 func (d *Portable) Close() {
-	d.Stop()
-	d.wg.Wait()
-}
-
-// Stop implements Runner.
-func (d *Portable) Stop() {
 	d.mu.Lock()
-	defer d.mu.Unlock()
 	if !d.closed {
 		d.closed = true
 		d.stop()
@@ -180,6 +172,8 @@ func (d *Portable) Stop() {
 			l.Close()
 		}
 	}
+	d.mu.Unlock()
+	d.wg.Wait()
 }
 
 // portableConn is a connection of the portable driver.

@@ -4,18 +4,30 @@ import "fmt"
 
 // Runner controls one event loop.
 type Runner interface {
-	// Run runs the loop on the calling goroutine. It may be used only with Options.Supervised, and calls must not
-	// overlap. It returns nil once the loop has stopped and its sessions are closed.
-	//
-	// If a Disposable session panics, Run closes all of the loop's connections, without flushing them, and returns the
-	// failure. The loop keeps its listeners, its worker and its posted functions, and the caller must call Run again.
-	// No other panic is recovered, and the portable driver never recovers panics.
-	Run() *Failure
-	// Stop asks the loop to stop as in Driver.Close, but does not wait. It may be called from any goroutine.
-	Stop()
+	// Shutdown stops the loop as in Driver.Close, and returns nil once its sessions are closed. It may be used only
+	// with Options.Supervised. A Poller shuts down on the calling goroutine and can fail as in Iterate, in which case
+	// the caller must call Shutdown again.
+	Shutdown() *Failure
 	// CloseHeldConns closes the connections whose output is waiting for a commit. The outcome of their commands is
 	// unknown. It may be called from any goroutine, and does not wait.
 	CloseHeldConns()
+}
+
+// Poller is a Runner that has no goroutine of its own under Options.Supervised. Its owner calls Wait and Iterate in
+// turn, and finally Shutdown. These calls must not overlap. Epoll's loops are Pollers, and the portable driver is not.
+type Poller interface {
+	Runner
+	// Wait blocks until the loop has work, and returns the number of ready events, which may be 0.
+	Wait() (events int)
+	// Wake makes the current or the next Wait return, unless an iteration is running. It may be called from any
+	// goroutine, and does not wait.
+	Wake()
+	// Iterate runs the posted functions and handles the events that Wait has found.
+	//
+	// If a Disposable session panics, Iterate closes all of the loop's connections, without flushing them, and returns
+	// the failure. The loop keeps its listeners, its worker and its posted functions, and can continue. No other panic
+	// is recovered.
+	Iterate(events int) *Failure
 }
 
 // Disposable is a Session that can safely be discarded after a panic in its Data method or in a function passed to
@@ -27,7 +39,7 @@ type Disposable interface {
 	Abandon()
 }
 
-// Failure describes a panic that ended a run of an event loop.
+// Failure describes a panic from which an event loop has recovered.
 type Failure struct {
 	Panic  any
 	Stack  []byte

@@ -14,22 +14,36 @@ func (d *Epoll) Runners() []Runner {
 	return runners
 }
 
-// Run implements Runner.
-func (l *loop) Run() (failure *Failure) {
-	defer func() {
-		// Call recover only for a recoverable panic, so that any other panic ends the process with its original stack
-		// trace.
-		if l.recoverable() {
-			failure = &Failure{Panic: recover(), Stack: debug.Stack(), Client: l.serving.Remote}
-			failure.Closed = l.reset()
-		}
-	}()
+var _ Poller = (*loop)(nil)
+
+// Wake implements Poller.
+func (l *loop) Wake() { l.post(func() {}) }
+
+// Iterate implements Poller.
+func (l *loop) Iterate(events int) (failure *Failure) {
+	defer l.recoverSession(&failure)
+	l.iterateAsOuter(events)
+	return nil
+}
+
+// Shutdown implements Runner.
+func (l *loop) Shutdown() (failure *Failure) {
+	defer l.recoverSession(&failure)
+	l.stop()
 	l.run()
 	return nil
 }
 
-// Stop implements Runner.
-func (l *loop) Stop() { l.post(func() { l.stopping = true }) }
+// recoverSession must be deferred. After a recoverable panic, it resets the loop and sets *failure. It does not call
+// recover otherwise, so that any other panic ends the process with its original stack trace.
+func (l *loop) recoverSession(failure **Failure) {
+	if l.recoverable() {
+		f := &Failure{Panic: recover(), Stack: debug.Stack(), Client: l.serving.Remote}
+		f.Closed = l.reset()
+		l.step() // ends the iteration that the panic interrupted
+		*failure = f
+	}
+}
 
 // recoverable reports whether the loop was interrupted in a call to a Disposable session. It is false if a connection
 // was being closed, because that connection's resources can no longer be released.
@@ -59,14 +73,13 @@ func (l *loop) reset() (closed int) {
 	l.pending, l.held.connList, l.batch = connList{}, connList{}, readBatch{}
 	l.writeBuf = make([]byte, 0, writeBufferSize)
 
-	// Posted functions must not be lost, because they drive transactions that hold locks. The empty function posted
-	// below makes the next run start with an iteration, which sends any output that the closed sessions left for other
-	// nodes.
+	// Posted functions must not be lost, because they drive transactions that hold locks. The wakeup below causes
+	// another iteration, which sends any output that the closed sessions left for other nodes.
 	l.mu.Lock()
 	notRun := slices.DeleteFunc(l.postedSpare, func(f func()) bool { return f == nil })
 	l.posted, l.postedSpare = append(notRun, l.posted...), nil
 	l.wakePending.Store(false)
 	l.mu.Unlock()
-	l.post(func() {})
+	l.Wake()
 	return closed
 }

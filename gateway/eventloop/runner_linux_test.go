@@ -65,13 +65,22 @@ func attach(t *testing.T, d Driver, s Session, base *faultySession) net.Conn {
 	return c
 }
 
+// runUntilFailure runs iterations until one fails.
+func runUntilFailure(l Poller) *Failure {
+	for {
+		if f := l.Iterate(l.Wait()); f != nil {
+			return f
+		}
+	}
+}
+
 func TestRunAfterSessionPanic(t *testing.T) {
 	d, l := supervisedLoop(t)
 	failing, bystander := &disposableSession{}, &faultySession{}
 	clients := []net.Conn{attach(t, d, failing, &failing.faultySession), attach(t, d, bystander, bystander)}
 	_, _ = io.WriteString(clients[0], "panic")
 
-	f := l.Run()
+	f := runUntilFailure(l)
 	if f.Panic != "injected" || f.Closed != 2 || !strings.Contains(string(f.Stack), "faultySession") {
 		t.Errorf("got panic %v, %d closed connections and stack %s", f.Panic, f.Closed, f.Stack)
 	}
@@ -86,7 +95,7 @@ func TestRunAfterSessionPanic(t *testing.T) {
 
 	next := &faultySession{}
 	c := attach(t, d, next, next)
-	go l.Run()
+	go l.run()
 	defer d.Close()
 	_, _ = io.WriteString(c, "x")
 	if _, err := io.ReadFull(c, make([]byte, 1)); err != nil {
@@ -107,12 +116,23 @@ func TestPostedFunctionsSurviveFailure(t *testing.T) {
 		})
 		s.conn.PostLoop(func() { ran += "b" })
 	})
-	if l.Run() == nil {
-		t.Fatal("the loop did not fail")
-	}
-	l.Stop()
-	if f := l.Run(); f != nil || ran != "abc" {
+	runUntilFailure(l)
+	if f := l.Shutdown(); f != nil || ran != "abc" {
 		t.Errorf("got failure %v and ran %q, want each function to run once and in order", f, ran)
+	}
+}
+
+func TestShutdownContinuesAfterFailure(t *testing.T) {
+	d, l := supervisedLoop(t)
+	s := &disposableSession{}
+	attach(t, d, s, &s.faultySession)
+	l.Iterate(l.Wait()) // opens the session
+	s.conn.Post(func() { panic("injected") })
+	if l.Shutdown() == nil {
+		t.Fatal("the shutdown did not fail")
+	}
+	if f := l.Shutdown(); f != nil || l.post(func() {}) {
+		t.Errorf("got failure %v, want a closed loop", f)
 	}
 }
 
@@ -137,7 +157,7 @@ func TestUnsafePanicsAreNotRecovered(t *testing.T) {
 				}
 			}()
 			provoke(t, d, l)
-			l.Run()
+			runUntilFailure(l)
 		})
 	}
 }
