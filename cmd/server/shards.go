@@ -2,11 +2,14 @@ package server
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"runtime"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/cluster"
@@ -73,7 +76,7 @@ func (n *Node) openShards(cfg *Config, libraries *functions.Store) error {
 	}
 	m := n.assembleMember(cfg, libraries)
 	n.membership.SetJoined(m)
-	n.followCatalog(m, libraries)
+	n.cluster.Run(subscriber{n, libraries}, m.Member)
 	n.warnIgnoredReplicationFactor(cfg.Cluster.ReplicationFactor)
 	if err := cfg.Users.Reconcile(n.Server, n.Settings, len(n.cluster.Topology().Members), n.log); err != nil {
 		return err
@@ -146,22 +149,39 @@ func (n *Node) partitioned() bool {
 	})
 }
 
-// followCatalog starts passing the cluster's events to the components that handle them.
-func (n *Node) followCatalog(m *memberParts, libraries *functions.Store) {
-	n.cluster.Run(cluster.Hooks{
-		Reporter:        m.Member,
-		TopologyChanged: n.ApplyTopology,
-		Suspect:         n.peers.Suspect,
-		LeaseChanged:    n.Server.RenewLease,
-		RecoveryPoint:   m.recovery.Node().Handle,
-		Seal:            m.replication.Seal,
-		Settings:        n.adoptClusterSettings,
-		Functions:       libraries.Install,
-		ScriptsFlushed:  n.Coordinator.Env.Scripts.Flush,
-		BeforeLeave:     n.Server.DrainClients,
-		Superseded:      n.shutdown.StopSuperseded,
-		Failed:          n.stopAfterFailure,
-	})
+// subscriber implements cluster.Subscriber.
+type subscriber struct {
+	n         *Node
+	libraries *functions.Store
+}
+
+func (s subscriber) Apply(prev, next cluster.Snapshot) {
+	first := prev.Topology == nil
+	if first || next.SettingsEpoch != prev.SettingsEpoch {
+		s.n.adoptClusterSettings(next.Settings)
+	}
+	if next.Topology != prev.Topology {
+		s.libraries.Install(next.Functions)
+		s.n.ApplyTopology(next.Topology)
+	}
+	for _, number := range slices.Sorted(maps.Keys(next.Suspected)) {
+		if was, known := prev.Suspected[number]; !known || was != next.Suspected[number] {
+			s.n.peers.Suspect(number, next.Suspected[number])
+		}
+	}
+	if !first && next.FlushEpoch != prev.FlushEpoch {
+		s.n.Coordinator.Env.Scripts.Flush()
+	}
+}
+
+func (s subscriber) RenewLease(until time.Duration) { s.n.Server.RenewLease(until) }
+
+func (s subscriber) Stop(cause error) {
+	if errors.Is(cause, cluster.ErrSuperseded) {
+		s.n.shutdown.StopSuperseded()
+	} else {
+		s.n.stopAfterFailure(cause)
+	}
 }
 
 // warnIgnoredReplicationFactor logs a warning if the node was started with a replication factor that the cluster does

@@ -63,8 +63,10 @@ type clientControl struct{ n *Node }
 
 func (c clientControl) Disconnect() {
 	c.n.refuseClients()
-	c.n.Server.DrainClients()
+	c.Drain()
 }
+
+func (c clientControl) Drain() { c.n.Server.DrainClients() }
 
 func (c clientControl) Resume() { c.n.Server.ResumeAccepting() }
 

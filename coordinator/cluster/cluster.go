@@ -8,7 +8,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/recovery"
 )
 
@@ -34,14 +33,16 @@ type Cluster struct {
 	recoverer  *recoverer
 	joiner     *joiner
 	heartbeats *heartbeatSender
+
+	pointHandler recovery.Handler // see RecoveryPoints.Register
 }
 
-// localNode holds this process's identity, and the hooks that connect the cluster to the rest of the node.
+// localNode holds this process's identity, and its connection to the rest of the node.
 type localNode struct {
 	id          identity
 	incarnation uint64
 	dir         *nodeDir
-	hooks       atomic.Pointer[Hooks] // nil until Cluster.Run is called
+	serving     atomic.Pointer[servingNode] // nil until Cluster.Run has delivered the first snapshot
 }
 
 // taskGroup tracks the goroutines that must end when the node stops.
@@ -205,24 +206,21 @@ func (c *Cluster) handleRequests() {
 	t.HandleRequest(kindRecoveryPoint, RecoveryPoints{c}.handleRequest)
 }
 
-// Run starts delivering changes to the hooks. The hooks have received the current state by the time Run returns.
-func (c *Cluster) Run(h Hooks) {
-	h.setDefaults()
+// Run connects the cluster to a node that is ready to serve. s has applied the current state by the time Run returns.
+func (c *Cluster) Run(s Subscriber, r Reporter) {
 	watcher := &catalogWatcher{
 		opts: c.opts, self: c.self, tasks: c.tasks, store: c.store, net: c.net, lease: c.lease,
-		joiner: c.joiner,
-		hooks:  &h, settingsEpoch: ^uint64(0),
-		suspected: map[topology.MemberNumber]bool{}, markedDown: map[string]bool{},
+		joiner: c.joiner, subscriber: s, markedDown: map[string]bool{},
 	}
-	watcher.poll()
-	c.self.hooks.Store(&h)
+	watcher.publish()
+	c.self.serving.Store(&servingNode{s, r})
 	c.lease.publish()
 	c.tasks.start(watcher.run)
-	c.tasks.start(func() { c.raft.watchFailure(c.tasks.ctx, h.Failed) })
+	c.tasks.start(func() { c.raft.watchFailure(c.tasks.ctx, s.Stop) })
 	c.tasks.start(func() { recovery.RunLeader(c.tasks.ctx, RecoveryPoints{c}, c.opts.Logger) })
 	if c.opts.Witness {
 		w := &witness{opts: c.opts, self: c.self, tasks: c.tasks, store: c.store, net: c.net}
-		c.tasks.start(func() { w.run(h.Superseded) })
+		c.tasks.start(func() { w.run(s) })
 	}
 }
 

@@ -26,7 +26,7 @@ type localData struct {
 // storedShards returns the shards that the node reports when it joins. Once the node is running, these are the shards
 // that the catalog last assigned to it.
 func (ld *localData) storedShards() (stored []topology.StoredShard) {
-	switch running := ld.self.hooks.Load() != nil; {
+	switch running := ld.self.serving.Load() != nil; {
 	case ld.opts.Disk == nil && (running || !ld.restored):
 		return nil
 	case ld.opts.Disk != nil && !running:

@@ -197,7 +197,7 @@ func TestSequentialShutdown(t *testing.T) {
 		if i == 2 {
 			want = ShardsRetained
 		}
-		if got, err := n.Leave(testContext(t), false); got != want || err != nil {
+		if got, err := n.Leave(testContext(t), false, func() {}); got != want || err != nil {
 			t.Fatalf("%s: Leave returned %v, %v; want %v", n.opts.Name, got, err, want)
 		}
 		n.Stop()
@@ -240,7 +240,7 @@ func TestSimultaneousShutdown(t *testing.T) {
 		wg.Go(func() {
 			// Stagger the nodes, so that some moves have started when the last node stops.
 			time.Sleep(rand.N(300 * time.Millisecond))
-			if got, err := n.Leave(testContext(t), false); err != nil || got == NoSuccessor {
+			if got, err := n.Leave(testContext(t), false, func() {}); err != nil || got == NoSuccessor {
 				t.Errorf("%s: Leave returned %v, %v", n.opts.Name, got, err)
 			}
 			n.Stop()
@@ -455,7 +455,7 @@ func TestLeaveKeepsShardsThatDoNotFit(t *testing.T) {
 		r, complete := n.Report(testContext(t))
 		return complete && !slices.Contains(r.Keys, Unknown)
 	})
-	if got, err := n.Leave(testContext(t), false); got != ShardsRetained || err != nil {
+	if got, err := n.Leave(testContext(t), false, func() {}); got != ShardsRetained || err != nil {
 		t.Errorf("Leave returned %v, %v", got, err)
 	}
 	if n.ShardCount() == 0 || g.nodes[0].ShardCount() > 100/15 {

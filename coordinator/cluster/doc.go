@@ -1,7 +1,7 @@
 // Package cluster manages a node's membership. It discovers other nodes, bootstraps or joins a cluster, runs this
 // node's Raft instance for the catalog, and renews the node's lease. On the catalog's leader it also marks members up
-// or down, changes the voters and starts shard moves. The rest of the node sees the cluster as a series of topology
-// snapshots, delivered through Hooks.
+// or down, changes the voters and starts shard moves. The rest of the node sees the cluster as a series of
+// snapshots, which a Subscriber applies, and tells it about itself through a Reporter.
 //
 // The decisions are made by the pure state machines in packages catalog, consensus, failover and join. Cluster drives
 // them through these components:
@@ -15,7 +15,7 @@
 //   - sealer seals the log of a failed primary on its replicas, through a supervised actor.
 //   - proposer submits entries to the catalog.
 //   - recoverer lets a cluster continue after it has permanently lost quorum.
-//   - catalogWatcher calls the hooks when the topology, the settings or a member's reachability changes.
+//   - catalogWatcher publishes a Snapshot when the catalog or a member's reachability changes.
 //
 // Start loads the node's identity and Raft log, opens the control port, replays the log and starts gossip. It then
 // discovers other nodes and either bootstraps a cluster or asks to join one, listing the shards that are on its disk.

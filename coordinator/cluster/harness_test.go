@@ -3,6 +3,7 @@ package cluster
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net"
@@ -91,7 +92,7 @@ type group struct {
 	nodes []*node
 }
 
-// node is a Cluster together with the values that its hooks have received.
+// node is a Cluster together with the values that its Subscriber has received.
 type node struct {
 	*Cluster
 	opts Options
@@ -141,55 +142,50 @@ func (n *node) boot(ctx context.Context) (err error) {
 	o.System = system.New(o.Logger)
 	o.Progress = n.log.progress
 	if n.Cluster, err = Start(ctx, o); err == nil {
-		n.Run(n.recordingHooks())
+		n.HandleSeals(n.seal)
+		n.Run(recorder{n}, n)
 	}
 	return err
 }
 
-// recordingHooks returns hooks that record their arguments.
-func (n *node) recordingHooks() Hooks {
-	return Hooks{
-		TopologyChanged: func(topo *topology.Topology) {
-			if disk, ok := n.opts.Disk.(*fakeDisk); ok {
-				disk.applyTopology(topo)
-			}
-			n.mu.Lock()
-			defer n.mu.Unlock()
-			n.epochs = append(n.epochs, topo.Epoch)
-		},
-		Suspect: func(m topology.MemberNumber, suspected bool) {
-			n.mu.Lock()
-			defer n.mu.Unlock()
-			n.suspected[m] = suspected
-		},
-		LeaseChanged: func(until time.Duration) {
-			n.mu.Lock()
-			defer n.mu.Unlock()
-			n.until = until
-		},
-		Reporter: n,
-		Seal: func(ctx context.Context, _ topology.IncarnationID, _ uint64) (stored, committed uint64, err error) {
-			n.mu.Lock()
-			onSeal := n.onSeal
-			n.mu.Unlock()
-			if onSeal != nil {
-				stored, err = onSeal(ctx)
-			}
-			return stored, 0, err
-		},
-		Superseded: func() {
-			n.mu.Lock()
-			defer n.mu.Unlock()
-			n.superseded = true
-		},
-		Settings: func(pairs []string) {
-			n.mu.Lock()
-			defer n.mu.Unlock()
-			for i := 0; i < len(pairs); i += 2 {
-				n.settings[pairs[i]] = pairs[i+1]
-			}
-		},
+// recorder is a Subscriber that records what it receives.
+type recorder struct{ *node }
+
+func (n recorder) Apply(prev, next Snapshot) {
+	if disk, ok := n.opts.Disk.(*fakeDisk); ok && next.Topology != prev.Topology {
+		disk.applyTopology(next.Topology)
 	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if next.Topology != prev.Topology {
+		n.epochs = append(n.epochs, next.Topology.Epoch)
+	}
+	n.suspected = next.Suspected
+	for i := 0; i < len(next.Settings); i += 2 {
+		n.settings[next.Settings[i]] = next.Settings[i+1]
+	}
+}
+
+func (n recorder) RenewLease(until time.Duration) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.until = until
+}
+
+func (n recorder) Stop(cause error) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.superseded = n.superseded || errors.Is(cause, ErrSuperseded)
+}
+
+func (n *node) seal(ctx context.Context, _ topology.IncarnationID, _ uint64) (stored, committed uint64, err error) {
+	n.mu.Lock()
+	onSeal := n.onSeal
+	n.mu.Unlock()
+	if onSeal != nil {
+		stored, err = onSeal(ctx)
+	}
+	return stored, 0, err
 }
 
 func (n *node) isSuperseded() bool {

@@ -75,10 +75,10 @@ func (hs *heartbeatSender) send(seq uint64, stalled bool) {
 		return
 	}
 	h := heartbeat{seq: seq, maxClusterVersion: catalog.ClusterVersion}
-	if hooks := hs.self.hooks.Load(); hooks != nil {
-		h.loads, h.moves, h.maxMemory = hooks.ShardLoads(), hooks.MoveProgress(), hooks.MaxMemory()
-		h.durableOffset = hooks.DurableOffset()
-		h.stall = Stall{Description: hooks.Stall().Description, TimedOut: stalled}
+	if node := hs.self.serving.Load(); node != nil {
+		h.loads, h.moves, h.maxMemory = node.ShardLoads(), node.MoveProgress(), node.MaxMemory()
+		h.durableOffset = node.DurableOffset()
+		h.stall = Stall{Description: node.Stall().Description, TimedOut: stalled}
 	}
 	if stalled {
 		h.seq = reportOnlySeq

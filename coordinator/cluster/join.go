@@ -231,7 +231,7 @@ func (j *joiner) request(ctx context.Context, bootstrap bool, passwordHash strin
 	entry.GetJoin().DiscardedRaftId = j.discardedRaftID
 	entry.GetJoin().Ended = j.endedIncarnation()
 	// A node that is already serving was admitted when it started.
-	entry.GetJoin().AllowEphemeral = j.opts.AllowEphemeral || j.self.hooks.Load() != nil
+	entry.GetJoin().AllowEphemeral = j.opts.AllowEphemeral || j.self.serving.Load() != nil
 	catalog.AddStoredShards(entry, j.data.storedShards())
 	if j.opts.Disk != nil {
 		j.opts.Disk.RestartInfo().AddTo(entry)

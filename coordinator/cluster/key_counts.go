@@ -27,12 +27,12 @@ func (ld *localData) recordKeyCounts() {
 			return
 		case <-ticker.C:
 		}
-		hooks := ld.self.hooks.Load()
-		if hooks == nil {
+		node := ld.self.serving.Load()
+		if node == nil {
 			continue
 		}
 		keys := []catalog.KeyCount{}
-		for _, l := range hooks.ShardLoads() {
+		for _, l := range node.ShardLoads() {
 			keys = append(keys, catalog.KeyCount{Shard: l.Shard, Keys: l.Keys})
 		}
 		if recorded == nil || !slices.Equal(keys, recorded) {

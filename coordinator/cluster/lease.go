@@ -96,8 +96,8 @@ func (h *leaseHolder) setAppliedEpoch(epoch uint64) {
 	h.publish()
 }
 
-// publish calls the LeaseChanged hook with the lease's expiry, or 0 if there is no lease. It holds h.mu during
-// the call, so that the last call always reflects the latest state.
+// publish passes the lease's expiry to the subscriber, or 0 if there is no lease. It holds h.mu during the
+// call, so that the last call always reflects the latest state.
 func (h *leaseHolder) publish() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -105,7 +105,7 @@ func (h *leaseHolder) publish() {
 	if !ok {
 		until = 0
 	}
-	if hooks := h.self.hooks.Load(); hooks != nil {
-		hooks.LeaseChanged(time.Duration(until) * time.Millisecond)
+	if node := h.self.serving.Load(); node != nil {
+		node.RenewLease(time.Duration(until) * time.Millisecond)
 	}
 }

@@ -44,9 +44,12 @@ const (
 // savesData means that this node has no Disk but saves the data when the whole cluster shuts down. If all members then
 // leave at once, the one with the lowest number stays and collects the shards of the others (see mustStay).
 //
+// drainClients is called when the node has no shards left, just before it is removed. It should wait for the node's
+// transactions to finish.
+//
 // The node announces its departure through gossip, unless the leave is interrupted, fails, or ends in NoSuccessor with
 // savesData set.
-func (c *Cluster) Leave(parent context.Context, savesData bool) (LeaveResult, error) {
+func (c *Cluster) Leave(parent context.Context, savesData bool, drainClients func()) (LeaveResult, error) {
 	c.joiner.leaving.Store(true)
 	if c.opts.Disk != nil && c.ShardCount() > 0 && c.IsLastMember(true) {
 		// Once this node is marked as leaving, the catalog may drain it to a member without a disk.
@@ -55,7 +58,7 @@ func (c *Cluster) Leave(parent context.Context, savesData bool) (LeaveResult, er
 	}
 	ctx, cancel := context.WithCancelCause(parent)
 	defer cancel(nil)
-	l := leaver{c, savesData && c.opts.Disk == nil}
+	l := leaver{c, savesData && c.opts.Disk == nil, drainClients}
 	c.tasks.start(func() { l.cancelIfStuck(ctx, cancel) })
 	err := l.drain(ctx)
 	if cause := context.Cause(ctx); err != nil && errors.Is(cause, catalog.NoEligibleMember) {
@@ -86,8 +89,9 @@ func (c *Cluster) announceDeparture() error {
 
 // leaver holds the state of one call to Leave.
 type leaver struct {
-	c         *Cluster
-	savesData bool // this node saves the data if it is the last to stop
+	c            *Cluster
+	savesData    bool // this node saves the data if it is the last to stop
+	drainClients func()
 }
 
 func (l leaver) drain(ctx context.Context) error {
@@ -107,9 +111,7 @@ func (l leaver) drain(ctx context.Context) error {
 		case <-time.After(pollInterval):
 		}
 	}
-	if hooks := l.c.self.hooks.Load(); hooks != nil {
-		hooks.BeforeLeave()
-	}
+	l.drainClients()
 	// UnknownMember means that an earlier attempt of this proposal succeeded.
 	_, err := l.c.Propose(ctx, catalog.NewLeft(l.c.self.id.ID))
 	if errors.Is(err, catalog.UnknownMember) {
@@ -165,8 +167,8 @@ func (l leaver) cancelIfStuck(ctx context.Context, cancel context.CancelCauseFun
 		if slices.ContainsFunc(l.c.store.topology().Assignments, moving) || l.c.ShardCount() == 0 {
 			movedAt = time.Now()
 		}
-		if hooks := l.c.self.hooks.Load(); hooks != nil {
-			progress.observe(l.c.store.topology().LayoutVersion(), hooks.MoveProgress(), time.Now())
+		if node := l.c.self.serving.Load(); node != nil {
+			progress.observe(l.c.store.topology().LayoutVersion(), node.MoveProgress(), time.Now())
 		}
 		switch {
 		case l.c.opts.Disk != nil && time.Since(movedAt) > timeout: // The other members probably lack the memory.

@@ -52,7 +52,7 @@ func TestLeave(t *testing.T) {
 	if n.ShardCount() == 0 {
 		t.Fatal("the first node has no shards")
 	}
-	if got, err := n.Leave(testContext(t), false); got != Left || err != nil {
+	if got, err := n.Leave(testContext(t), false, func() {}); got != Left || err != nil {
 		t.Fatalf("Leave returned %v, %v", got, err)
 	}
 	n.stop()
@@ -78,7 +78,7 @@ func TestLastNodeCannotLeave(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
 	g := newGroup(t)
-	if got, err := g.bootstrap().Leave(testContext(t), false); got != NoSuccessor || err != nil {
+	if got, err := g.bootstrap().Leave(testContext(t), false, func() {}); got != NoSuccessor || err != nil {
 		t.Errorf("Leave on the only node returned %v, %v", got, err)
 	}
 }
@@ -93,7 +93,7 @@ func TestAllLeave(t *testing.T) {
 	var wg sync.WaitGroup
 	for _, n := range g.nodes {
 		wg.Go(func() {
-			if got, err := n.Leave(testContext(t), false); err != nil || got == ShardsRetained {
+			if got, err := n.Leave(testContext(t), false, func() {}); err != nil || got == ShardsRetained {
 				t.Errorf("%s: Leave returned %v, %v", n.opts.Name, got, err)
 			}
 			n.Stop()
@@ -110,7 +110,7 @@ func TestLeaveWithoutQuorum(t *testing.T) {
 	g.waitVoters(3)
 	g.nodes[1].stop()
 	g.nodes[2].stop()
-	if _, err := g.nodes[0].Leave(testContext(t), false); !errors.Is(err, errNoLeader) {
+	if _, err := g.nodes[0].Leave(testContext(t), false, func() {}); !errors.Is(err, errNoLeader) {
 		t.Errorf("Leave returned %v", err)
 	}
 }

@@ -8,7 +8,6 @@ import (
 	"log/slog"
 	"net"
 	"strings"
-	"time"
 
 	"github.com/troupedb/troupe/actors/certs"
 	"github.com/troupedb/troupe/actors/clock"
@@ -18,7 +17,6 @@ import (
 	"github.com/troupedb/troupe/actors/system"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/catalog"
-	"github.com/troupedb/troupe/coordinator/recovery"
 	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
@@ -122,88 +120,6 @@ func (o *BootstrapOptions) initialSettings() []string {
 		return nil
 	}
 	return o.InitialSettings()
-}
-
-// Reporter supplies what a running node tells the leader in its heartbeats. Its methods must not block, and calls may
-// overlap.
-type Reporter interface {
-	// MaxMemory returns this node's maxmemory in bytes, or 0 if it has no limit.
-	MaxMemory() int64
-	// ShardLoads returns the loads of this node's shards.
-	ShardLoads() []catalog.ShardLoad
-	// MoveProgress returns the progress of this node's outgoing shard moves and full syncs.
-	MoveProgress() []Move
-	// Stall reports whether an event loop or shard of this node is blocked.
-	Stall() Stall
-	// DurableOffset returns the offset up to which this node has synced its journal, or 0 if it has none.
-	DurableOffset() uint64
-}
-
-// Hooks connects the rest of the node to the cluster. Calls to one hook do not overlap unless noted. Any hook may be
-// nil, but the Reporter is required.
-type Hooks struct {
-	Reporter
-	// TopologyChanged receives each newer topology, though intermediate versions may be skipped. The topology's leader
-	// and voters may be out of date; Cluster.Topology returns the current values.
-	TopologyChanged func(*topology.Topology)
-	// Suspect is called when this node starts or stops suspecting that member n is down.
-	Suspect func(n topology.MemberNumber, suspected bool)
-	// LeaseChanged receives the time until which the node may serve its shards, as measured by Clock.Elapsed.
-	LeaseChanged func(until time.Duration)
-	// Settings receives the cluster's settings initially and after each change.
-	Settings func(pairs []string)
-	// Functions receives the function libraries with each newer topology, before any lease granted at that epoch takes
-	// effect.
-	Functions func(*catalog.Functions)
-	// ScriptsFlushed is called when all cached scripts must be dropped.
-	ScriptsFlushed func()
-	// Superseded is called once if the cluster replaces this incarnation, typically by a failover. The incarnation must
-	// not serve again, but the member may rejoin as a new incarnation. On a witness, it is also called when all data
-	// nodes have stopped and none has a disk.
-	Superseded func()
-	// Failed is called once if this node's catalog stops, for example because its log cannot be synced. The node can
-	// then neither renew its lease nor hand off its shards, so it must restart.
-	Failed func(error)
-	// BeforeLeave is called when a leaving node has no shards left, just before it is removed. It should wait for the
-	// node's sagas to finish.
-	BeforeLeave func()
-	// RecoveryPoint handles the leader's requests while it takes a recovery point. Calls may overlap.
-	RecoveryPoint func(context.Context, recovery.Request) (recovery.Response, error)
-	// Seal stops this node from acknowledging a primary's log until the log's version changes, and returns the
-	// positions up to which its replica is stored and committed. It first waits until the node has applied that
-	// version. It fails if the version is obsolete or the node has no replica of the log. Calls may overlap.
-	Seal func(ctx context.Context, log topology.IncarnationID, version uint64) (stored, committed uint64, err error)
-}
-
-// setDefaults replaces nil hooks with functions that do nothing.
-func (h *Hooks) setDefaults() {
-	if h.TopologyChanged == nil {
-		h.TopologyChanged = func(*topology.Topology) {}
-	}
-	if h.Suspect == nil {
-		h.Suspect = func(topology.MemberNumber, bool) {}
-	}
-	if h.LeaseChanged == nil {
-		h.LeaseChanged = func(time.Duration) {}
-	}
-	if h.Functions == nil {
-		h.Functions = func(*catalog.Functions) {}
-	}
-	if h.ScriptsFlushed == nil {
-		h.ScriptsFlushed = func() {}
-	}
-	if h.Superseded == nil {
-		h.Superseded = func() {}
-	}
-	if h.Failed == nil {
-		h.Failed = func(error) {}
-	}
-	if h.BeforeLeave == nil {
-		h.BeforeLeave = func() {}
-	}
-	if h.Settings == nil {
-		h.Settings = func([]string) {}
-	}
 }
 
 // A node without a fixed control port uses the first free port in this range. The range lies below the discovery ports,

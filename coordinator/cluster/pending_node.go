@@ -60,8 +60,6 @@ func (p PendingNode) Recover(ctx context.Context) error { return p.c.Recover(ctx
 
 // Settings returns the cluster's settings as name-value pairs.
 func (p PendingNode) Settings() (pairs []string) {
-	p.c.store.read(func(s *catalog.State) {
-		s.EachSetting(func(name, value string) { pairs = append(pairs, name, value) })
-	})
+	p.c.store.read(func(s *catalog.State) { pairs = settingPairs(s) })
 	return pairs
 }

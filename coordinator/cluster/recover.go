@@ -190,7 +190,7 @@ func (rc *recoverer) recovered(snapshot []byte) (*catalog.State, error) {
 	if err := next.Restore(snapshot); err != nil {
 		return nil, err
 	}
-	if rc.opts.Disk != nil && rc.self.hooks.Load() == nil {
+	if rc.opts.Disk != nil && rc.self.serving.Load() == nil {
 		restart = rc.opts.Disk.RestartInfo()
 	}
 	next = next.AfterRestart(rc.self.id.ID, restart)

@@ -121,7 +121,7 @@ func TestRecoverLearner(t *testing.T) {
 	g.wait("quorum to be lost", func() bool {
 		return survivor.recoverer.checkQuorumLost(nil) == nil && len(survivor.Missing(t.Context()).Nodes) == 1
 	})
-	if got, err := survivor.Leave(testContext(t), false); got == Left && err == nil {
+	if got, err := survivor.Leave(testContext(t), false, func() {}); got == Left && err == nil {
 		t.Error("Leave succeeded without a quorum")
 	}
 	survivor.joiner.leaving.Store(false)

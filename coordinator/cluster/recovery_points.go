@@ -48,6 +48,9 @@ func (rp RecoveryPoints) Serving() (serving bool) {
 // Voided implements recovery.Cluster.
 func (rp RecoveryPoints) Voided() <-chan struct{} { return rp.Cluster.store.voided }
 
+// Register implements recovery.Cluster. It must be called before Cluster.Run, which puts the handler into effect.
+func (rp RecoveryPoints) Register(h recovery.Handler) { rp.Cluster.pointHandler = h }
+
 // Send implements recovery.Cluster.
 func (rp RecoveryPoints) Send(
 	ctx context.Context, to *topology.Member, req recovery.Request,
@@ -66,8 +69,8 @@ func (rp RecoveryPoints) Send(
 }
 
 func (rp RecoveryPoints) handleLocally(ctx context.Context, req recovery.Request) (recovery.Response, error) {
-	if hooks := rp.Cluster.self.hooks.Load(); hooks != nil && hooks.RecoveryPoint != nil {
-		return hooks.RecoveryPoint(ctx, req)
+	if c := rp.Cluster; c.self.serving.Load() != nil && c.pointHandler != nil {
+		return c.pointHandler(ctx, req)
 	}
 	return recovery.Response{}, errNoRecoveryPoints
 }

@@ -154,16 +154,16 @@ func (rs *reports) leaderReport() (r Report) {
 // from other members' heartbeats.
 func (rs *reports) localReport() (r Report) {
 	r.Keys = rs.leaderReport().Keys
-	hooks := rs.self.hooks.Load()
-	if hooks == nil {
+	node := rs.self.serving.Load()
+	if node == nil {
 		return r
 	}
-	for _, l := range hooks.ShardLoads() {
+	for _, l := range node.ShardLoads() {
 		if l.Shard < len(r.Keys) {
 			r.Keys[l.Shard] = l.Keys
 		}
 	}
-	r.Moves = hooks.MoveProgress()
+	r.Moves = node.MoveProgress()
 	return r
 }
 

@@ -38,8 +38,19 @@ type sealer struct {
 	net   *nodeNetwork
 	raft  *raftGroup
 
-	pid *actor.PID // the sealActor; nil until start
+	pid     *actor.PID  // the sealActor; nil until start
+	handler SealHandler // see Cluster.HandleSeals
 }
+
+// SealHandler stops this node from acknowledging a primary's log until the log's version changes, and returns the
+// positions up to which its replica is stored and committed. It first waits until the node has applied that version.
+// It fails if the version is obsolete or the node has no replica of the log. Calls may overlap.
+type SealHandler = func(
+	ctx context.Context, log topology.IncarnationID, version uint64,
+) (stored, committed uint64, err error)
+
+// HandleSeals registers the handler for the leader's seals. It must be called before Run, which puts it into effect.
+func (c *Cluster) HandleSeals(h SealHandler) { c.sealer.handler = h }
 
 // The messages of a sealActor.
 type (
@@ -202,11 +213,10 @@ func (s *sealer) handleSeal(ctx context.Context, from transport.From, payload []
 }
 
 func (s *sealer) sealLocally(ctx context.Context, request *troupev1.Seal) (*troupev1.Report, error) {
-	hooks := s.self.hooks.Load()
-	if hooks == nil || hooks.Seal == nil {
+	if s.self.serving.Load() == nil || s.handler == nil {
 		return nil, errNoReplicas
 	}
-	stored, committed, err := hooks.Seal(ctx, topology.IncarnationID(request.GetLog()), request.GetVersion())
+	stored, committed, err := s.handler(ctx, topology.IncarnationID(request.GetLog()), request.GetVersion())
 	if err != nil {
 		return nil, fmt.Errorf("seal version %d of log %d: %w", request.GetVersion(), request.GetLog(), err)
 	}

@@ -18,8 +18,8 @@ type Stall struct {
 // givesUpLease reports whether this node should let its lease expire because it is stalled. A sole voter always renews
 // its lease: a failover would restart the node, and the cluster cannot operate while its only voter is down.
 func (g *raftGroup) givesUpLease() bool {
-	hooks := g.self.hooks.Load()
-	if hooks == nil || !hooks.Stall().TimedOut {
+	node := g.self.serving.Load()
+	if node == nil || !node.Stall().TimedOut {
 		return false
 	}
 	st := g.status()

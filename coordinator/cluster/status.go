@@ -22,7 +22,10 @@ func (c *Cluster) Ports() (gossip, actor int) {
 func (c *Cluster) ShardCount() int { return c.store.shardCount() }
 
 // Functions returns the function libraries in this node's catalog state.
-func (c *Cluster) Functions() *catalog.Functions { return c.store.functions() }
+func (c *Cluster) Functions() (f *catalog.Functions) {
+	c.store.read(func(s *catalog.State) { f = s.Functions() })
+	return f
+}
 
 // Script returns the body of a script that is stored in the catalog.
 func (c *Cluster) Script(sha string) (body string, ok bool) {

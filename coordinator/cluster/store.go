@@ -241,13 +241,6 @@ func (s *store) preview(e *catalog.Entry) (r catalog.Result, unchanged bool) {
 	return s.state.Preview(e)
 }
 
-// functions returns the function libraries.
-func (s *store) functions() *catalog.Functions {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.state.Functions()
-}
-
 // superseded reports whether the given incarnation of this node may never serve again. See catalog.State.Superseded.
 func (s *store) superseded(incarnation uint64) bool {
 	s.mu.Lock()

@@ -13,7 +13,7 @@ import (
 // lossReminderInterval is how often a node logs a reminder of the data losses that no operator has acknowledged.
 const lossReminderInterval = 10 * time.Minute
 
-// catalogWatcher calls the hooks when the catalog changes.
+// catalogWatcher publishes a Snapshot whenever the catalog or gossip changes.
 type catalogWatcher struct {
 	opts   *Options
 	self   *localNode
@@ -23,15 +23,10 @@ type catalogWatcher struct {
 	lease  *leaseHolder
 	joiner *joiner
 
-	hooks         *Hooks
-	last          *topology.Topology // the last topology that was passed to the hooks
-	settingsEpoch uint64             // epoch of the last settings that were passed to the hooks
-	flushEpoch    *uint64            // epoch of the last script flush, or nil before the first poll
-	// suspected holds the suspicion state last reported to the hooks for each member. markedDown holds the addresses
-	// that are marked down in the transport.
-	suspected  map[topology.MemberNumber]bool
-	markedDown map[string]bool
-	superseded bool // the Superseded hook has been called
+	subscriber Subscriber
+	applied    Snapshot        // the last snapshot that the subscriber has applied
+	markedDown map[string]bool // the addresses that are marked down in the transport
+	superseded bool            // the subscriber has been told that it is superseded
 }
 
 func (w *catalogWatcher) run() {
@@ -39,11 +34,11 @@ func (w *catalogWatcher) run() {
 	defer reminder.Stop()
 	for {
 		changed := w.store.nextChange()
-		w.poll()
+		w.publish()
 		select {
 		case <-reminder.C:
-			if w.last != nil {
-				w.logLosses(nil, w.last.Losses)
+			if topo := w.applied.Topology; topo != nil {
+				w.logLosses(nil, topo.Losses)
 			}
 		case <-w.tasks.ctx.Done():
 			return
@@ -52,65 +47,64 @@ func (w *catalogWatcher) run() {
 	}
 }
 
-// poll calls the hooks for everything that has changed.
-func (w *catalogWatcher) poll() {
+// publish has the subscriber apply the current state.
+func (w *catalogWatcher) publish() {
 	topo := w.store.topology()
 	if topo == nil {
 		return
 	}
-	w.syncSettings() // Settings go first, so that a lease is never used with outdated ACL users.
-	if w.last == nil || topo.Epoch > w.last.Epoch {
-		if w.last == nil || topo.ClusterID != w.last.ClusterID || !topo.SameRanges(w.last.Slots) ||
-			topo.KeyPatterns().Version() != w.last.KeyPatterns().Version() {
-			origin, r := w.store.origin()
-			if r.Count > 0 {
-				w.net.gossip.SetRecovery(r)
-			}
-			if err := w.self.dir.recordCluster(&w.self.id, origin, r.Count, topo.Slots); err != nil {
-				w.opts.Logger.Error("cannot record cluster ID in --dir", "error", err)
-			}
+	prev, next := w.applied, w.applied
+	isNewer := prev.Topology == nil || topo.Epoch > prev.Topology.Epoch
+	// The rest is read after the topology, so that a lease is never used with outdated ACL users.
+	w.store.read(func(s *catalog.State) {
+		if isNewer {
+			next.Topology, next.Functions = topo, s.Functions()
 		}
-		if w.handleRemoval(topo) {
+		if prev.Topology == nil || s.SettingsEpoch() != prev.SettingsEpoch {
+			next.Settings, next.SettingsEpoch = settingPairs(s), s.SettingsEpoch()
+		}
+		next.FlushEpoch = s.FlushEpoch()
+	})
+	if isNewer {
+		w.recordCluster(prev.Topology, topo)
+		if w.handleRemoval(prev.Topology, topo) {
 			w.opts.Logger.Error(errRemoved.Error())
 		}
-		w.hooks.Functions(w.store.functions())
-		w.hooks.TopologyChanged(topo)
-		w.lease.setAppliedEpoch(topo.Epoch)
-		w.logChanges(topo)
-		w.last = topo
 	}
-	w.updateSuspicion(topo)
+	next.Suspected = w.updateSuspicion(topo)
+	w.subscriber.Apply(prev, next)
+	w.applied = next
+	if isNewer {
+		w.lease.setAppliedEpoch(topo.Epoch)
+		w.logChanges(prev.Topology, topo)
+	}
 	if !w.superseded && w.store.superseded(w.self.incarnation) {
 		w.superseded = true
 		w.opts.Logger.Warn("this node was failed over while it was unresponsive and can no longer serve")
-		w.hooks.Superseded()
-	}
-	w.syncScriptFlush()
-}
-
-// syncSettings calls the Settings hook if the settings have changed.
-func (w *catalogWatcher) syncSettings() {
-	var pairs []string
-	var epoch uint64
-	w.store.read(func(s *catalog.State) {
-		if epoch = s.SettingsEpoch(); epoch != w.settingsEpoch {
-			s.EachSetting(func(name, value string) { pairs = append(pairs, name, value) })
-		}
-	})
-	if epoch != w.settingsEpoch {
-		w.settingsEpoch = epoch
-		w.hooks.Settings(pairs)
+		w.subscriber.Stop(ErrSuperseded)
 	}
 }
 
-// syncScriptFlush calls the ScriptsFlushed hook if the script cache has been flushed since the previous poll.
-func (w *catalogWatcher) syncScriptFlush() {
-	var epoch uint64
-	w.store.read(func(s *catalog.State) { epoch = s.FlushEpoch() })
-	if w.flushEpoch != nil && *w.flushEpoch != epoch {
-		w.hooks.ScriptsFlushed()
+// settingPairs returns the cluster's settings as name-value pairs.
+func settingPairs(s *catalog.State) (pairs []string) {
+	s.EachSetting(func(name, value string) { pairs = append(pairs, name, value) })
+	return pairs
+}
+
+// recordCluster updates gossip and the node's directory if the cluster's ID or its mapping of keys to shards has
+// changed since last, which may be nil.
+func (w *catalogWatcher) recordCluster(last, topo *topology.Topology) {
+	if last != nil && topo.ClusterID == last.ClusterID && topo.SameRanges(last.Slots) &&
+		topo.KeyPatterns().Version() == last.KeyPatterns().Version() {
+		return
 	}
-	w.flushEpoch = &epoch
+	origin, r := w.store.origin()
+	if r.Count > 0 {
+		w.net.gossip.SetRecovery(r)
+	}
+	if err := w.self.dir.recordCluster(&w.self.id, origin, r.Count, topo.Slots); err != nil {
+		w.opts.Logger.Error("cannot record cluster ID in --dir", "error", err)
+	}
 }
 
 // updateSuspicion decides which members are suspected of being down. On the data path, a member is suspected if either
@@ -118,7 +112,7 @@ func (w *catalogWatcher) syncScriptFlush() {
 // has marked down needs those messages to be marked up again. Gossip does not make a member suspect if that member has
 // announced its departure and has no shards, because it still responds to outstanding requests and receives no new
 // requests.
-func (w *catalogWatcher) updateSuspicion(topo *topology.Topology) {
+func (w *catalogWatcher) updateSuspicion(topo *topology.Topology) map[topology.MemberNumber]bool {
 	unresponsive, suspected := map[string]bool{}, map[topology.MemberNumber]bool{}
 	for i := range topo.Members {
 		if m := &topo.Members[i]; m.Number != topo.Self {
@@ -145,34 +139,28 @@ func (w *catalogWatcher) updateSuspicion(topo *topology.Topology) {
 			w.markedDown[addr] = true
 		}
 	}
-	for i := range topo.Members {
-		n := topo.Members[i].Number
-		if wasSuspected, known := w.suspected[n]; n != topo.Self && (!known || wasSuspected != suspected[n]) {
-			w.hooks.Suspect(n, suspected[n])
-		}
-	}
-	w.suspected = suspected
+	return suspected
 }
 
 // logChanges logs changes in the members' states, as well as failovers and data losses.
-func (w *catalogWatcher) logChanges(topo *topology.Topology) {
+func (w *catalogWatcher) logChanges(last, topo *topology.Topology) {
 	log := w.opts.Logger
 	for i := range topo.Members {
 		m := &topo.Members[i]
 		prevState := topology.Up
-		if w.last != nil {
-			if before := w.last.Member(m.Number); before != nil && before.ID == m.ID {
+		if last != nil {
+			if before := last.Member(m.Number); before != nil && before.ID == m.ID {
 				prevState = before.State
 			}
 		}
 		switch down := m.State == topology.Down; {
 		case down && prevState != topology.Down && m.Restarting && !m.BadDisk && shardCount(topo, m.Number) == 0 &&
-			(w.last == nil || shardCount(w.last, m.Number) == 0):
+			(last == nil || shardCount(last, m.Number) == 0):
 			log.Info("node stopped after handing off its shards", "node", m.Name)
-		case down && prevState != topology.Down && shardCount(topo, m.Number) == 0 && w.last != nil &&
-			shardCount(w.last, m.Number) > 0:
+		case down && prevState != topology.Down && shardCount(topo, m.Number) == 0 && last != nil &&
+			shardCount(last, m.Number) > 0:
 			log.Warn("node down: its shards have been reassigned", "node", m.Name,
-				"shards", shardCount(w.last, m.Number))
+				"shards", shardCount(last, m.Number))
 		case down && prevState != topology.Down && shardCount(topo, m.Number) == 0:
 			log.Warn("node down: no shards affected", "node", m.Name)
 		case down && prevState != topology.Down && topo.CanFailOver(m.Number) && m.Stop == topology.NotStopping:
@@ -188,24 +176,24 @@ func (w *catalogWatcher) logChanges(topo *topology.Topology) {
 			log.Info("node up", "node", m.Name)
 		}
 	}
-	w.logMembershipChanges(topo)
-	w.logFailovers(topo)
+	w.logMembershipChanges(last, topo)
+	w.logFailovers(last, topo)
 	var known []topology.Loss
-	if w.last != nil {
-		known = w.last.Losses
+	if last != nil {
+		known = last.Losses
 	}
 	w.logLosses(known, topo.Losses)
 }
 
 // logFailovers logs the failovers that have occurred since the last topology.
-func (w *catalogWatcher) logFailovers(topo *topology.Topology) {
+func (w *catalogWatcher) logFailovers(last, topo *topology.Topology) {
 	for _, failover := range topo.Failovers {
-		if w.last == nil || slices.Contains(w.last.Failovers, failover) {
+		if last == nil || slices.Contains(last.Failovers, failover) {
 			continue
 		}
 		// The failed node is looked up in the previous topology, because removing it can be what caused the failover.
 		log := w.opts.Logger.With(
-			"node", topo.NameOf(failover.To), "from", w.last.NameOf(failover.From), "shards", failover.Shards)
+			"node", topo.NameOf(failover.To), "from", last.NameOf(failover.From), "shards", failover.Shards)
 		if failover.UnresponsiveMillis > 0 {
 			log = log.With("unresponsive_for", time.Duration(failover.UnresponsiveMillis)*time.Millisecond)
 		}
@@ -214,8 +202,8 @@ func (w *catalogWatcher) logFailovers(topo *topology.Topology) {
 }
 
 // logMembershipChanges logs the members that have joined or left since the last topology.
-func (w *catalogWatcher) logMembershipChanges(topo *topology.Topology) {
-	if w.last == nil {
+func (w *catalogWatcher) logMembershipChanges(last, topo *topology.Topology) {
+	if last == nil {
 		return
 	}
 	log := w.opts.Logger
@@ -223,17 +211,17 @@ func (w *catalogWatcher) logMembershipChanges(topo *topology.Topology) {
 		other := topo.Member(m.Number)
 		return other != nil && other.ID == m.ID
 	}
-	for i := range w.last.Members {
-		switch m := &w.last.Members[i]; {
-		case hasMember(topo, m) || m.Number == w.last.Self:
-		case m.State == topology.Down || w.last.ClusterID != topo.ClusterID: // A recovery changes the cluster ID.
+	for i := range last.Members {
+		switch m := &last.Members[i]; {
+		case hasMember(topo, m) || m.Number == last.Self:
+		case m.State == topology.Down || last.ClusterID != topo.ClusterID: // A recovery changes the cluster ID.
 			log.Warn("node removed from the cluster", "node", m.Name)
 		default:
 			log.Info("node left the cluster after draining", "node", m.Name)
 		}
 	}
 	for i := range topo.Members {
-		if m := &topo.Members[i]; !hasMember(w.last, m) {
+		if m := &topo.Members[i]; !hasMember(last, m) {
 			log.Info("node joined the cluster", "node", m.Name)
 		}
 	}
@@ -254,8 +242,8 @@ var errRemoved = errors.New("this node was removed from the cluster: restart it 
 
 // handleRemoval reports whether this node has just been removed from the catalog while it has shards on its disk. If
 // so, it also stops the node from rejoining automatically, which would discard those shards.
-func (w *catalogWatcher) handleRemoval(topo *topology.Topology) bool {
-	return w.opts.Disk != nil && w.last != nil && topo.Self == 0 && shardCount(w.last, w.last.Self) > 0 &&
+func (w *catalogWatcher) handleRemoval(last, topo *topology.Topology) bool {
+	return w.opts.Disk != nil && last != nil && topo.Self == 0 && shardCount(last, last.Self) > 0 &&
 		!w.joiner.leaving.Swap(true)
 }
 

@@ -20,9 +20,9 @@ type witness struct {
 }
 
 // run watches the data nodes until this node stops. When all of them have stopped and none has a disk, it discards the
-// witness's catalog and calls stop. New data nodes would otherwise wait for their predecessors, instead of
+// witness's catalog and stops s. New data nodes would otherwise wait for their predecessors, instead of
 // bootstrapping a new cluster from the saved data.
-func (w *witness) run(stop func()) {
+func (w *witness) run(s Subscriber) {
 	var goneSince time.Time // when the last data node disappeared
 	for {
 		select {
@@ -38,7 +38,7 @@ func (w *witness) run(stop func()) {
 		case left || time.Since(goneSince) > join.ClusterGoneTimeout*time.Millisecond:
 			w.opts.Logger.Warn("all data nodes have stopped and none has a disk: witness is waiting for a new cluster")
 			w.self.dir.dropLogOnClose.Store(true)
-			stop()
+			s.Stop(ErrSuperseded)
 			return
 		}
 	}

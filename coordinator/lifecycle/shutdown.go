@@ -61,7 +61,9 @@ type Saver interface {
 
 // Clients controls the node's client connections.
 type Clients interface {
-	// Disconnect refuses new clients, and closes existing connections once their replies have been sent.
+	// Drain closes the clients' connections once their replies have been sent. Resume reverses it.
+	Drain()
+	// Disconnect is like Drain, but also stops listening for new clients.
 	Disconnect()
 	// Resume serves clients again after a shutdown that was cancelled.
 	Resume()
@@ -446,7 +448,7 @@ func (s *Shutdown) leave(ctx context.Context, m *Member, willSave bool) (outcome
 	done := make(chan error, 1)
 	go func() {
 		var err error
-		result, err = m.Leave(ctx, willSave)
+		result, err = m.Leave(ctx, willSave, s.clients.Drain)
 		done <- err
 	}()
 	ticker := time.NewTicker(time.Second)

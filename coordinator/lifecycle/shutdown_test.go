@@ -35,6 +35,7 @@ func (f *fakeSaver) SealAndSave(ctx context.Context) error {
 type fakeClients struct{ resumed atomic.Bool }
 
 func (*fakeClients) Disconnect() {}
+func (c *fakeClients) Drain()    {}
 func (c *fakeClients) Resume()   { c.resumed.Store(true) }
 
 // newShutdown returns the Shutdown of a node that has no cluster and no log on disk.

@@ -19,7 +19,7 @@ func (s *Shutdown) leaveAsWitness(parent context.Context, m *Member) (outcome, e
 	var result cluster.LeaveResult
 	var err error
 	if !m.Persistent {
-		result, err = m.Leave(ctx, false)
+		result, err = m.Leave(ctx, false, s.clients.Drain)
 	} else if err = m.BeginGracefulRestart(ctx); parent.Err() == nil {
 		err = errors.Join(err, m.AnnounceShutdown())
 	}

@@ -62,6 +62,7 @@ func NewDriver(o DriverOptions) *Driver {
 	if o.Storage.Durable() {
 		dr.node.Log = o.Storage.Log()
 	}
+	o.Cluster.Register(dr.node.Handle)
 	return dr
 }
 

@@ -31,9 +31,14 @@ type Cluster interface {
 	Serving() bool
 	// Voided returns a channel that receives a value after an entry, such as a split, has ended the recovery point.
 	Voided() <-chan struct{}
-	// Send calls Node.Handle on a member.
+	// Register sets the handler for the requests that this node receives.
+	Register(Handler)
+	// Send calls the handler of a member.
 	Send(ctx context.Context, to *topology.Member, r Request) (Response, error)
 }
+
+// Handler responds to a Request. Calls may overlap.
+type Handler func(context.Context, Request) (Response, error)
 
 const (
 	// pointInterval is the time between recovery points. The shorter retryInterval applies after a failed attempt or

@@ -48,6 +48,8 @@ func (fc *fakeCluster) Serving() bool {
 
 func (fc *fakeCluster) Voided() <-chan struct{} { return nil }
 
+func (fc *fakeCluster) Register(Handler) {}
+
 func (fc *fakeCluster) Send(ctx context.Context, to *topology.Member, r Request) (Response, error) {
 	fc.beforeStep(int(to.IncarnationID-1), r)
 	return fc.nodes[to.IncarnationID-1].Handle(ctx, r)

@@ -32,6 +32,7 @@ type Catalog interface {
 	Switchover(
 		ctx context.Context, to topology.Replica, shards []topology.StoredShard, position uint64, temporary bool,
 	) error
+	HandleSeals(func(context.Context, topology.IncarnationID, uint64) (stored, committed uint64, err error))
 }
 
 // Options configures a Manager.
@@ -134,6 +135,7 @@ func New(o Options) *Manager {
 	mgr.grants, mgr.startedAt = map[topology.IncarnationID]*grantTime{}, o.Clock.Elapsed()
 	mgr.ctx, mgr.cancel = context.WithCancel(context.Background())
 	mgr.copies = newCopyTable(mgr.writeFree)
+	o.Catalog.HandleSeals(mgr.Seal)
 	return mgr
 }
 

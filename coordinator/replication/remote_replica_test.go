@@ -145,7 +145,7 @@ func newPair(t *testing.T, seed uint64, change ...func(*Options)) *pair {
 	}
 	o.Network = NewTestNetwork(t, seed%2 == 0)
 	p.primary = New(o)
-	o.Catalog = nil
+	o.Catalog = replicaCatalog{}
 	for _, f := range change {
 		f(&o)
 	}
@@ -362,4 +362,13 @@ func TestLinksResume(t *testing.T) {
 		p.awaitCommit()
 		p.promoteAndCompare()
 	}
+}
+
+func (p *pair) HandleSeals(func(context.Context, topology.IncarnationID, uint64) (uint64, uint64, error)) {
+}
+
+// replicaCatalog is the Catalog of a node that is only a replica. A proposal panics.
+type replicaCatalog struct{ Catalog }
+
+func (replicaCatalog) HandleSeals(func(context.Context, topology.IncarnationID, uint64) (uint64, uint64, error)) {
 }
