@@ -15,6 +15,7 @@
 //   - sealer seals the log of a failed primary on its replicas, through a supervised actor.
 //   - proposer submits entries to the catalog.
 //   - recoverer lets a cluster continue after it has permanently lost quorum.
+//   - leaveMachine decides how this node leaves the cluster, and a supervised actor drives it.
 //   - catalogWatcher publishes a Snapshot when the catalog or a member's reachability changes.
 //
 // Start loads the node's identity and Raft log, opens the control port, replays the log and starts gossip. It then

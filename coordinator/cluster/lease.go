@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"math"
 	"sync"
 	"time"
 
@@ -33,6 +34,17 @@ func (h *leaseHolder) valid() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.state.Valid(h.opts.leaseNow())
+}
+
+// remaining returns the time until the lease expires. It is not positive if the node has no valid lease.
+func (h *leaseHolder) remaining() time.Duration {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	until, ok := h.state.Until()
+	if !ok {
+		return math.MinInt64
+	}
+	return time.Duration(until-h.opts.leaseNow()) * time.Millisecond
 }
 
 // expired reports whether this node's lease has run out. It is false before the first lease is granted.

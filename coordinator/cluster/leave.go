@@ -3,25 +3,13 @@ package cluster
 import (
 	"context"
 	"errors"
-	"slices"
+	"sync"
 	"time"
 
-	"github.com/troupedb/troupe/actors/topology"
+	"github.com/asynkron/protoactor-go/actor"
+	"github.com/troupedb/troupe/actors/system"
 	"github.com/troupedb/troupe/coordinator/catalog"
 )
-
-// leaveTimeout is how long a leaving node waits for a catalog leader, or for down members to return and accept its
-// shards. The timeout is generous because an election takes a second and a slow machine can appear to be down.
-const leaveTimeout = 10 * time.Second
-
-// leaveTimeoutWithDisk replaces leaveTimeout for a node that persists its data, which loses nothing by giving up early.
-const leaveTimeoutWithDisk = 5 * time.Second
-
-// stuckLeaveTimeout is how long a leave may make no progress, although the catalog works and moves may be running. It
-// does not apply to a node that has shards but no disk, because that node would lose data by giving up.
-const stuckLeaveTimeout = 30 * time.Second
-
-var errLeaveStuck = errors.New("the handoff has stopped making progress")
 
 // LeaveResult is what became of a node's shards in a Leave that did not fail.
 type LeaveResult int
@@ -49,25 +37,18 @@ const (
 //
 // The node announces its departure through gossip, unless the leave is interrupted, fails, or ends in NoSuccessor with
 // savesData set.
-func (c *Cluster) Leave(parent context.Context, savesData bool, drainClients func()) (LeaveResult, error) {
+func (c *Cluster) Leave(ctx context.Context, savesData bool, drainClients func()) (LeaveResult, error) {
 	c.joiner.leaving.Store(true)
 	if c.opts.Disk != nil && c.ShardCount() > 0 && c.IsLastMember(true) {
 		// Once this node is marked as leaving, the catalog may drain it to a member without a disk.
 		_ = c.announceDeparture() // If this fails, the other nodes detect the stop as they would a crash.
 		return ShardsRetained, nil
 	}
-	ctx, cancel := context.WithCancelCause(parent)
-	defer cancel(nil)
-	l := leaver{c, savesData && c.opts.Disk == nil, drainClients}
-	c.tasks.start(func() { l.cancelIfStuck(ctx, cancel) })
-	err := l.drain(ctx)
-	if cause := context.Cause(ctx); err != nil && errors.Is(cause, catalog.NoEligibleMember) {
-		err = cause
-	}
+	err := (&leaver{c: c, savesData: savesData, drainClients: drainClients}).run(ctx)
 	switch {
 	case err == nil:
 		return Left, c.announceDeparture()
-	case c.opts.Disk != nil && parent.Err() == nil:
+	case c.opts.Disk != nil && ctx.Err() == nil:
 		_ = c.announceDeparture() // As above.
 		return ShardsRetained, nil
 	case errors.Is(err, catalog.NoEligibleMember):
@@ -87,137 +68,150 @@ func (c *Cluster) announceDeparture() error {
 	return c.net.gossip.Leave()
 }
 
-// leaver holds the state of one call to Leave.
+// leaver holds the part of a call to Leave that survives a restart of its leaveActor.
 type leaver struct {
 	c            *Cluster
-	savesData    bool // this node saves the data if it is the last to stop
+	savesData    bool
 	drainClients func()
+
+	timer      *time.Timer // fires when the machine must observe again
+	ended      chan error  // capacity 1; receives leaveMachine.err
+	operations sync.WaitGroup
 }
 
-func (l leaver) drain(ctx context.Context) error {
-	if err := l.markLeaving(ctx); err != nil {
-		return err
+// The messages of a leaveActor.
+type (
+	viewChanged       struct{}
+	operationFinished struct {
+		machine *leaveMachine // the machine for which the operation ran
+		err     error
 	}
-	for l.c.ShardCount() > 0 || l.c.raft.status().Conf.IsVoter(l.c.self.id.RaftID) {
-		if l.savesData && l.mustStay() { // Cancel the drain, so that the others can move their shards here.
-			if _, err := l.c.Propose(ctx, catalog.NewStay(l.c.self.id.ID, l.c.opts.Clock.UnixMilli())); err != nil {
-				return err
-			}
-			return l.drain(ctx)
-		}
-		select {
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		case <-time.After(pollInterval):
-		}
-	}
-	l.drainClients()
-	// UnknownMember means that an earlier attempt of this proposal succeeded.
-	_, err := l.c.Propose(ctx, catalog.NewLeft(l.c.self.id.ID))
-	if errors.Is(err, catalog.UnknownMember) {
-		return nil
-	}
-	return err
-}
+)
 
-// markLeaving marks this node as leaving, waiting until another member can accept its shards.
-func (l leaver) markLeaving(ctx context.Context) error {
+// run starts a leaveActor, and forwards changes to it until the leave has ended or ctx is done. No operation is running
+// when run returns, so none can undo a later CancelLeave.
+func (l *leaver) run(ctx context.Context) error {
+	l.timer, l.ended = time.NewTimer(moveSampleInterval), make(chan error, 1)
+	defer l.timer.Stop()
+	operationCtx, cancel := context.WithCancel(ctx)
+	root := l.c.opts.System.Root
+	pid := root.Spawn(actor.PropsFromProducer(func() actor.Actor {
+		a := &leaveActor{leaver: l}
+		a.ctx, a.cancel = context.WithCancel(operationCtx)
+		return a
+	}, system.AlwaysRestart()))
+	defer func() {
+		cancel()
+		_ = root.StopFuture(pid).Wait() // After a timeout, the actor's remaining operations fail at once.
+		l.operations.Wait()
+	}()
 	for {
-		_, err := l.c.Propose(ctx, catalog.NewLeaving(l.c.self.id.ID, l.c.opts.Clock.UnixMilli()))
-		if !errors.Is(err, catalog.NoEligibleMember) {
+		changed := l.c.store.nextChange()
+		l.timer.Reset(moveSampleInterval) // The actor shortens this, unless it panics.
+		root.Send(pid, viewChanged{})
+		select {
+		case err := <-l.ended:
 			return err
-		}
-		select { // Wait for another member to return.
 		case <-ctx.Done():
 			return context.Cause(ctx)
-		case <-time.After(pollInterval):
-		}
-	}
-}
-
-// mustStay reports whether this node must stay to collect the other members' shards. That is the case if no member
-// accepts shards, and this node has the lowest number among the leaving members that still have shards.
-func (l leaver) mustStay() bool {
-	topo := l.c.store.topology()
-	return !slices.ContainsFunc(topo.Members, func(m topology.Member) bool {
-		return m.AcceptsShards() ||
-			m.State == topology.Leaving && m.Number < topo.Self && shardCount(topo, m.Number) > 0
-	})
-}
-
-// cancelIfStuck cancels a Leave that cannot succeed.
-func (l leaver) cancelIfStuck(ctx context.Context, cancel context.CancelCauseFunc) {
-	start, timeout := time.Now(), leaveTimeout
-	if l.c.opts.Disk != nil {
-		timeout = leaveTimeoutWithDisk
-	}
-	leasedAt, movedAt, progress := start, start, leaveProgress{at: start}
-	for {
-		select {
-		case <-ctx.Done():
-			return
 		case <-l.c.tasks.ctx.Done():
-			cancel(errStopped)
-		case <-time.After(pollInterval):
-		}
-		if l.c.lease.valid() {
-			leasedAt = time.Now()
-		}
-		moving := func(a topology.Assignment) bool { return a.MoveTarget != 0 }
-		if slices.ContainsFunc(l.c.store.topology().Assignments, moving) || l.c.ShardCount() == 0 {
-			movedAt = time.Now()
-		}
-		if node := l.c.self.serving.Load(); node != nil {
-			progress.observe(l.c.store.topology().LayoutVersion(), node.MoveProgress(), time.Now())
-		}
-		switch {
-		case l.c.opts.Disk != nil && time.Since(movedAt) > timeout: // The other members probably lack the memory.
-			cancel(catalog.NoEligibleMember)
-		case l.noMemberRemains(time.Since(start) < timeout):
-			cancel(catalog.NoEligibleMember)
-		case time.Since(leasedAt) > timeout:
-			cancel(errNoLeader)
-		case time.Since(progress.at) > stuckLeaveTimeout && (l.c.opts.Disk != nil || l.c.ShardCount() == 0):
-			cancel(errLeaveStuck)
+			return errStopped
+		case <-changed:
+		case <-l.timer.C:
 		}
 	}
 }
 
-// leaveProgress tracks when a leave last advanced. It advances when any shard changes its primary, or when one of this
-// node's moves gets further than before. A move that keeps starting over therefore does not count.
-type leaveProgress struct {
-	at       time.Time
-	layout   uint64
-	mostSent map[int]int64 // in bytes, by shard
+func (l *leaver) view() *leaveView {
+	c := l.c
+	v := &leaveView{
+		now: time.Now(), topo: c.store.topology(), isVoter: c.raft.status().Conf.IsVoter(c.self.id.RaftID),
+		alive: c.net.nodes.alive, left: c.net.nodes.left,
+	}
+	v.leasedUntil = v.now.Add(c.lease.remaining())
+	if node := c.self.serving.Load(); node != nil {
+		v.moves = node.MoveProgress()
+	}
+	return v
 }
 
-func (p *leaveProgress) observe(layout uint64, moves []Move, now time.Time) {
-	if layout != p.layout {
-		*p = leaveProgress{at: now, layout: layout, mostSent: map[int]int64{}}
-	}
-	for _, m := range moves {
-		if m.Bytes > p.mostSent[m.Shard] {
-			p.at, p.mostSent[m.Shard] = now, m.Bytes
+// leaveActor drives a leaveMachine. Each operation runs on a goroutine, whose result is another message. After a
+// restart the leave begins again, which is safe because every operation can be repeated.
+type leaveActor struct {
+	*leaver
+	ctx     context.Context // for the operations
+	cancel  context.CancelFunc
+	machine *leaveMachine // nil until the first viewChanged
+}
+
+// Receive implements actor.Actor.
+func (a *leaveActor) Receive(ctx actor.Context) {
+	switch msg := ctx.Message().(type) {
+	case *actor.Restarting:
+		a.cancel()
+		a.operations.Wait()
+	case viewChanged:
+		v := a.view()
+		if a.machine == nil {
+			a.machine = newLeaveMachine(a.c.opts.Disk != nil, a.savesData, v)
+			a.enterState(ctx.Self())
+		}
+		a.observe(ctx.Self(), v)
+	case operationFinished:
+		if msg.machine == a.machine && a.machine.state != leaveEnded {
+			v := a.view()
+			a.machine.finish(msg.err, v)
+			a.enterState(ctx.Self())
+			a.observe(ctx.Self(), v)
 		}
 	}
 }
 
-// noMemberRemains reports whether no other data node is worth waiting for. If this node has a disk, it waits only for
-// members that are up and responsive, and that have a disk too while it has shards. Without a disk it waits for members
-// that are up, for down members if includeDown is set, and for leaving members with shards if l.savesData is set.
-func (l leaver) noMemberRemains(includeDown bool) bool {
-	topo := l.c.store.topology()
-	return !slices.ContainsFunc(topo.Members, func(m topology.Member) bool {
-		switch {
-		case m.Number == topo.Self || m.Witness || l.c.net.nodes.left(m.ID):
-			return false
-		case l.c.opts.Disk != nil:
-			return m.State == topology.Up && l.c.net.nodes.alive(m.ID) &&
-				(m.DiskID != 0 || shardCount(topo, topo.Self) == 0)
+func (a *leaveActor) observe(self *actor.PID, v *leaveView) {
+	before := a.machine.state
+	next := a.machine.observe(v)
+	if a.machine.state != before {
+		a.enterState(self)
+	}
+	if a.machine.state != leaveEnded {
+		a.timer.Reset(time.Until(next))
+	}
+}
+
+// enterState starts the operation of the state that the machine has just entered.
+func (a *leaveActor) enterState(self *actor.PID) {
+	c, machine := a.c, a.machine
+	start := func(operation func() error) {
+		a.operations.Go(func() {
+			if err := operation(); a.ctx.Err() == nil {
+				c.opts.System.Root.Send(self, operationFinished{machine, err})
+			}
+		})
+	}
+	propose := func(e *catalog.Entry) {
+		start(func() error {
+			_, err := c.Propose(a.ctx, e)
+			return err
+		})
+	}
+	switch machine.state {
+	case leaveMarking:
+		propose(catalog.NewLeaving(c.self.id.ID, c.opts.Clock.UnixMilli()))
+	case leaveStaying:
+		propose(catalog.NewStay(c.self.id.ID, c.opts.Clock.UnixMilli()))
+	case leaveDisconnecting:
+		start(func() error {
+			a.drainClients()
+			return nil
+		})
+	case leaveRemoving:
+		propose(catalog.NewLeft(c.self.id.ID))
+	case leaveEnded:
+		select {
+		case a.ended <- machine.err:
+		default: // The leave had already ended before a restart.
 		}
-		return m.State == topology.Up || m.State == topology.Down && includeDown ||
-			m.State == topology.Leaving && l.savesData && shardCount(topo, m.Number) > 0
-	})
+	}
 }
 
 // CancelLeave cancels a leave or graceful restart that has not finished.

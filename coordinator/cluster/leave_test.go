@@ -1,9 +1,12 @@
 package cluster
 
 import (
+	"bytes"
 	"errors"
+	"runtime/debug"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -194,16 +197,31 @@ func TestRemovedNodeRejoins(t *testing.T) {
 	g.waitAll("a lease", (*node).serves)
 }
 
-func TestRestartedMoveIsNoProgress(t *testing.T) {
-	var p leaveProgress
-	for i, step := range []struct {
-		layout   uint64
-		sent     int64
-		advances bool
-	}{{1, 100, true}, {1, 200, true}, {1, 200, false}, {1, 50, false}, {1, 200, false}, {1, 300, true}, {2, 0, true}} {
-		now := time.Unix(int64(i), 0)
-		if p.observe(step.layout, []Move{{Bytes: step.sent}}, now); p.at.Equal(now) != step.advances {
-			t.Errorf("step %d: advanced = %t", i, !step.advances)
-		}
+// panickyReporter panics when a leaveActor first asks it for the progress of moves.
+type panickyReporter struct {
+	Reporter
+	panicked atomic.Bool
+}
+
+func (r *panickyReporter) MoveProgress() []Move {
+	if bytes.Contains(debug.Stack(), []byte("leaveActor")) && !r.panicked.Swap(true) {
+		panic("injected")
+	}
+	return nil
+}
+
+func TestLeaveSurvivesPanic(t *testing.T) {
+	slowtest.Skip(t)
+	t.Parallel()
+	g := startCluster(t, 2)
+	g.autoCommitMoves()
+	n := g.nodes[1]
+	reporter, drained := &panickyReporter{Reporter: n}, false
+	n.self.serving.Store(&servingNode{recorder{n}, reporter})
+	if got, err := n.Leave(testContext(t), false, func() { drained = true }); got != Left || err != nil {
+		t.Fatalf("Leave returned %v, %v", got, err)
+	}
+	if !reporter.panicked.Load() || !drained {
+		t.Errorf("panicked: %t, clients drained: %t", reporter.panicked.Load(), drained)
 	}
 }
