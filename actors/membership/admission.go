@@ -34,6 +34,7 @@ type admission struct {
 	nameConflict atomic.Bool
 	// conflicting is the last known state of the node that caused the name conflict, or nil if there is none.
 	conflicting atomic.Pointer[Member]
+	conflicts   chan struct{}          // capacity 1; signals that conflicting has been set
 	self        atomic.Pointer[Member] // this node as other nodes see it
 }
 
@@ -62,6 +63,10 @@ func (a *admission) admit(nodes []*serf.Member) error {
 			if self := a.self.Load(); self != nil && (m.Addr != self.Addr || m.GossipPort != self.GossipPort) {
 				a.nameConflict.Store(true)
 				a.conflicting.Store(&m)
+				select {
+				case a.conflicts <- struct{}{}:
+				default:
+				}
 				if m.ID != a.conf.ID {
 					a.log.warn("node name conflict: names must be unique within a cluster",
 						fmt.Sprintf("name %s is or was used by node %s at %s", m.Name, m.ID, m.GossipAddr()))

@@ -72,7 +72,7 @@ func Start(c Config) (*Membership, error) {
 	}
 	m := &Membership{
 		conf: conf, port: port, logs: logs,
-		admission: &admission{conf: &conf, log: logs, ownClusterID: conf.ClusterID},
+		admission: &admission{conf: &conf, log: logs, ownClusterID: conf.ClusterID, conflicts: make(chan struct{}, 1)},
 		changed:   make(chan struct{}, 1), notifierDone: make(chan struct{}),
 	}
 	sc, err := conf.serfConfig(port, transport, logger)
@@ -118,6 +118,10 @@ func (m *Membership) Members() []Member { return parseMembers(m.serf.Members()) 
 // ConflictingNode returns the last node that was seen using this node's name at a different address, or nil if there is
 // none. The result may be this node's previous incarnation.
 func (m *Membership) ConflictingNode() *Member { return m.admission.conflicting.Load() }
+
+// Conflicts returns a channel that receives a value after the result of ConflictingNode has been set. It supports one
+// receiver.
+func (m *Membership) Conflicts() <-chan struct{} { return m.admission.conflicts }
 
 // Stats returns the counts of rejected traffic since Start.
 func (m *Membership) Stats() Stats {

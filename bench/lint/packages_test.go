@@ -107,3 +107,26 @@ func TestEnginesArePure(t *testing.T) {
 		})
 	}
 }
+
+// eventDrivenPackages wait for changes instead of polling. They may use timers for periodic work, deadlines and
+// retries, because a wait on a timer can also end early.
+var eventDrivenPackages = []string{"coordinator/cluster"}
+
+func TestEventDrivenPackagesDoNotSleep(t *testing.T) {
+	for _, dir := range eventDrivenPackages {
+		if _, err := os.Stat(filepath.Join(moduleRoot(t), dir)); err != nil {
+			t.Errorf("eventDrivenPackages lists a package that does not exist: %v", err)
+		}
+	}
+	for _, s := range sources(t) {
+		if s.isTest() || !slices.Contains(eventDrivenPackages, s.dir()) {
+			continue
+		}
+		ast.Inspect(s.file, func(n ast.Node) bool {
+			if call, ok := n.(*ast.SelectorExpr); ok && call.Sel.Name == "Sleep" {
+				t.Errorf("%s: calls Sleep; wait for the change instead", s.position(n.Pos()))
+			}
+			return true
+		})
+	}
+}

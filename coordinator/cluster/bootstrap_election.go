@@ -70,7 +70,7 @@ func (d *discovery) runBootstrapElection(ctx context.Context) bool {
 			d.election.withdraw()
 			select { // Wait a random time, so that two candidates do not retry in lockstep.
 			case <-ctx.Done():
-			case <-time.After(rand.N(4 * pollInterval)):
+			case <-time.After(rand.N(4 * retryInterval)):
 			}
 			return false
 		}

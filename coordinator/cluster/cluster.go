@@ -11,8 +11,9 @@ import (
 	"github.com/troupedb/troupe/coordinator/recovery"
 )
 
-// fastPollInterval is the polling interval for short waits, such as for the log to be replayed.
-const fastPollInterval = 5 * time.Millisecond
+// retryInterval is the delay before a request to another node is repeated. The request may have been lost, or refused
+// for a reason whose end this node cannot observe.
+const retryInterval = 100 * time.Millisecond
 
 // Cluster represents this node's membership in a cluster. Its state is divided among the components below. Each
 // component depends only on the ones listed before it.
@@ -111,7 +112,7 @@ func newCluster(opts *Options, self *localNode) *Cluster {
 		inbox: make(chan pendingHeartbeat, maxPendingHeartbeats), confirmed: make(chan confirmation, 1),
 	}
 	c.data = &localData{opts: c.opts, self: c.self, tasks: c.tasks, store: c.store, raft: c.raft}
-	c.discovery = &discovery{opts: c.opts, self: c.self, net: c.net, progress: progress}
+	c.discovery = &discovery{opts: c.opts, self: c.self, store: c.store, net: c.net, progress: progress}
 	c.recoverer = &recoverer{
 		opts: c.opts, self: c.self, store: c.store, net: c.net, raft: c.raft, lease: c.lease,
 		reports: c.reports, data: c.data,

@@ -14,17 +14,18 @@ import (
 )
 
 const (
-	// pollInterval is how often a waiting node rechecks its condition.
-	pollInterval = 100 * time.Millisecond
+	// progressInterval is how often a waiting node repeats its call of Options.Progress.
+	progressInterval = 250 * time.Millisecond
 	// The delay between rounds of join attempts doubles from minJoinBackoff to maxJoinBackoff.
 	minJoinBackoff, maxJoinBackoff = 200 * time.Millisecond, 3 * time.Second
 )
 
 // discovery finds other nodes at startup. If no cluster exists yet, it decides which node bootstraps one.
 type discovery struct {
-	opts *Options
-	self *localNode
-	net  *nodeNetwork
+	opts  *Options
+	self  *localNode
+	store *store
+	net   *nodeNetwork
 
 	progress func(status string) // reports what the node is waiting for
 	attempts *joinAttempts       // attempts to contact the other members after a restart
@@ -67,7 +68,7 @@ func (d *discovery) run(ctx, searchCtx context.Context) (bootstrap bool, err err
 			return o.bootstrap, nil
 		case <-ctx.Done():
 			return false, fmt.Errorf("discover local nodes: %w", ctx.Err())
-		case <-time.After(pollInterval):
+		case <-time.After(progressInterval):
 			d.progress(d.scanProgress())
 		}
 	}
@@ -130,6 +131,7 @@ func (d *discovery) startJoinAttempts(ctx context.Context, addrs []string) *join
 				attempts.mu.Lock()
 				attempts.lastErr = err
 				attempts.mu.Unlock()
+				d.store.wake()
 			}
 			finishFirstRound()
 			select {
@@ -155,6 +157,7 @@ func (d *discovery) discoverViaSeeds(ctx context.Context) (bootstrap bool, err e
 	defer cancel()
 	attempts := d.startJoinAttempts(ctx, d.opts.Join)
 	for {
+		changed, timeout := d.store.nextChange(), progressInterval
 		alive, hasCluster := d.net.aliveNodes()
 		switch joinErr := attempts.err(); {
 		case hasCluster:
@@ -163,15 +166,14 @@ func (d *discovery) discoverViaSeeds(ctx context.Context) (bootstrap bool, err e
 			if d.runBootstrapElection(ctx) {
 				return true, nil
 			}
+			changed, timeout = nil, retryInterval
 		case len(alive) < 2 && allRefused(joinErr):
 			return false, fmt.Errorf("every node in --join refused this node: %w", oneLineError(joinErr))
 		default:
 			d.progress(d.seedProgress(alive, joinErr))
 		}
-		select {
-		case <-ctx.Done():
+		if awaitChange(ctx, changed, timeout) != nil {
 			return false, fmt.Errorf("join %s: %w", strings.Join(d.opts.Join, ", "), ctx.Err())
-		case <-time.After(pollInterval):
 		}
 	}
 }

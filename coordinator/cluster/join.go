@@ -158,13 +158,8 @@ func (j *joiner) observe() join.Observation {
 
 // wait returns when changed is closed or the lease clock reaches until. It fails if the node can no longer join.
 func (j *joiner) wait(ctx context.Context, changed <-chan struct{}, until int64) error {
-	select {
-	case <-changed:
-	case <-time.After(time.Duration(until-j.opts.leaseNow()) * time.Millisecond):
-	case <-ctx.Done():
-	}
-	if err := ctx.Err(); err != nil {
-		return fmt.Errorf("join cluster: %w", err)
+	if awaitChange(ctx, changed, time.Duration(until-j.opts.leaseNow())*time.Millisecond) != nil {
+		return fmt.Errorf("join cluster: %w", ctx.Err())
 	}
 	return j.raft.stopped()
 }
@@ -305,17 +300,19 @@ func (j *joiner) moveDataAside() error {
 // awaitLease waits until the leader has acknowledged one of this node's heartbeats.
 func (j *joiner) awaitLease(ctx context.Context) error {
 	for {
+		changed := j.store.nextChange()
+		if err := j.raft.stopped(); err != nil {
+			return err
+		}
 		select {
 		case <-j.lease.granted:
 			return nil
 		case <-ctx.Done():
 			return fmt.Errorf("wait for catalog leader: %w", ctx.Err())
-		case <-time.After(pollInterval):
-			j.progress(j.raft.quorumProgress())
+		case <-changed:
+		case <-time.After(progressInterval):
 		}
-		if err := j.raft.stopped(); err != nil {
-			return err
-		}
+		j.progress(j.raft.quorumProgress())
 	}
 }
 

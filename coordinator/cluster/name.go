@@ -73,22 +73,23 @@ func (e *nameTakenError) Error() string {
 // watchName aborts startup if gossip finds a responsive node with the same name. If two such nodes start at about the
 // same time, the later one gives up.
 func (j *joiner) watchName(ctx context.Context, cancel context.CancelCauseFunc) {
-	ticker := j.opts.Clock.NewTicker(pollInterval)
-	defer ticker.Stop()
+	var retry <-chan time.Time
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-ticker.C:
+		case <-j.net.gossip.Conflicts():
+		case <-retry:
 		}
 		other := j.net.gossip.ConflictingNode()
-		if other == nil || other.ClusterID == "" && other.Incarnation > j.self.incarnation {
+		if other.ClusterID == "" && other.Incarnation > j.self.incarnation {
 			continue
 		}
 		if j.net.isRunning(ctx, net.JoinHostPort(other.Addr, strconv.Itoa(other.ActorPort)), other.Incarnation) {
 			cancel(j.newNameTakenError())
 			return
 		}
+		retry = time.After(retryInterval)
 	}
 }
 

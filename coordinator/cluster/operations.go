@@ -38,6 +38,7 @@ func (c *Cluster) Remove(ctx context.Context, n topology.MemberNumber) error {
 		return err
 	}
 	for {
+		changed := c.store.nextChange()
 		var e *catalog.Entry
 		c.store.read(func(s *catalog.State) {
 			c.reports.withLoads(func(loads *catalog.Loads) {
@@ -53,10 +54,9 @@ func (c *Cluster) Remove(ctx context.Context, n topology.MemberNumber) error {
 		case !errors.Is(err, catalog.StalePlan) && !errors.Is(err, catalog.FailoverPending):
 			return err
 		}
-		select { // This node's catalog state may be behind, or the leader may still be sealing the member's log.
-		case <-ctx.Done():
+		// This node's catalog state may be behind, or the leader may still be sealing the member's log.
+		if awaitChange(ctx, changed, retryInterval) != nil {
 			return err
-		case <-time.After(pollInterval):
 		}
 	}
 }
@@ -96,18 +96,19 @@ func (c *Cluster) Split(ctx context.Context, shard int, to topology.MemberNumber
 	})
 }
 
-// beginMove proposes the entry that build returns. It retries for a few seconds if the target lacks replicas.
+// beginMove proposes the entry that build returns. It waits for a few seconds if the target lacks replicas.
 func (c *Cluster) beginMove(ctx context.Context, build func(*catalog.State) (*catalog.Entry, error)) (err error) {
-	for deadline := time.Now().Add(catalog.ReplicaWaitTimeout * time.Millisecond); ; time.Sleep(pollInterval) {
-		var e *catalog.Entry
+	waitCtx, cancel := context.WithTimeout(ctx, catalog.ReplicaWaitTimeout*time.Millisecond)
+	defer cancel()
+	var e *catalog.Entry
+	_ = c.await(waitCtx, func() bool { // If the wait fails, err says why the move cannot begin.
 		c.store.read(func(s *catalog.State) { e, err = build(s) })
-		if err == nil {
-			_, err = c.Propose(ctx, e)
-		}
-		if !errors.Is(err, errReducesReplication) || ctx.Err() != nil || time.Now().After(deadline) {
-			return err
-		}
+		return !errors.Is(err, errReducesReplication)
+	})
+	if err == nil {
+		_, err = c.Propose(ctx, e)
 	}
+	return err
 }
 
 // newMove returns the entry that starts moving a shard to the member with the given ID. If splitAt is not 0, only the

@@ -48,7 +48,8 @@ type Options struct {
 	System *system.System
 	Clock  *clock.Clock
 	Logger *slog.Logger
-	// Progress receives a description of what the node is waiting for during Start.
+	// Progress receives a description of what the node is waiting for during Start. It is repeated while
+	// the wait lasts.
 	Progress func(node PendingNode, status string)
 
 	basePort int // first discovery port, or 0 for the default

@@ -55,7 +55,7 @@ func (j *joiner) endedIncarnation() uint64 {
 	switch {
 	case !ok || !st.IsLeader || prev.ended == m.Incarnation:
 		return prev.ended
-	case isSoleVoter(&st):
+	case st.Conf.IsSoleVoter(st.ID):
 		return m.Incarnation
 	case !prev.tenure.OutlastsLeases(st.Term, j.opts.leaseNow()):
 		return 0

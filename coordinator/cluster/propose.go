@@ -16,8 +16,6 @@ import (
 )
 
 const (
-	// proposeRetryInterval is the delay before a failed proposal is retried.
-	proposeRetryInterval = 100 * time.Millisecond
 	// proposeTimeout limits a single attempt.
 	proposeTimeout = 2 * time.Second
 	// prerequisiteWait is how long a join or a removal waits for a seal before it is refused with FailoverPending. Most
@@ -50,6 +48,7 @@ func (p *proposer) propose(ctx context.Context, e *catalog.Entry) (catalog.Resul
 		return catalog.Result{}, catalog.TooLarge
 	}
 	for {
+		changed := p.store.nextChange()
 		r, err := p.proposeOnce(ctx, e)
 		if err == nil {
 			return r, r.Err()
@@ -59,7 +58,8 @@ func (p *proposer) propose(ctx context.Context, e *catalog.Entry) (catalog.Resul
 			return r, fmt.Errorf("%w (%w)", err, context.Cause(ctx))
 		case <-p.tasks.ctx.Done():
 			return r, errStopped
-		case <-time.After(proposeRetryInterval):
+		case <-changed: // There may be a new leader.
+		case <-time.After(retryInterval):
 		}
 	}
 }

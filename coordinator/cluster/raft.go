@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
-	"time"
 
 	"github.com/troupedb/troupe/actors/syncutil"
 	"github.com/troupedb/troupe/actors/transport"
@@ -120,15 +119,12 @@ func (g *raftGroup) resume(ctx context.Context) error {
 		return err
 	}
 	r := g.runner()
-	commit := r.Status().Commit
-	for st := r.Status(); st.Applied < commit || isSoleVoter(&st) && !st.Settled; st = r.Status() {
-		select {
-		case <-ctx.Done():
-			return fmt.Errorf("replay catalog log: %w", ctx.Err())
-		case <-r.Done():
-			return fmt.Errorf("catalog log in --dir %s: %w", g.opts.Dir, r.Err())
-		case <-time.After(fastPollInterval):
-		}
+	select {
+	case <-r.Replayed():
+	case <-ctx.Done():
+		return fmt.Errorf("replay catalog log: %w", ctx.Err())
+	case <-r.Done():
+		return fmt.Errorf("catalog log in --dir %s: %w", g.opts.Dir, r.Err())
 	}
 	id, name := g.store.cluster()
 	if id != "" && name != g.opts.Cluster {
@@ -155,12 +151,6 @@ func (g *raftGroup) discard() error {
 	// Assign only RaftID, because other goroutines may be reading the other fields.
 	g.self.id.RaftID = newIdentity.RaftID
 	return err
-}
-
-// isSoleVoter reports whether this node is the only voter, in which case its whole log commits as soon as it becomes
-// leader.
-func isSoleVoter(st *consensus.Status) bool {
-	return len(st.Conf.Voters) == 1 && !st.Conf.Joint() && st.Conf.IsVoter(st.ID)
 }
 
 // leaderAddr returns the control address of the catalog's leader, or "" if the leader is unknown or is this node.

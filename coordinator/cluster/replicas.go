@@ -49,6 +49,10 @@ func (c *Cluster) DropReplica(ctx context.Context, replica topology.Replica, par
 	return err
 }
 
+// minDropBackoff is the first delay before a failed switchover repeats DropReplica. It is short because the shards are
+// not served in the meantime.
+const minDropBackoff = 5 * time.Millisecond
+
 // Switchover transfers shards at the given epochs to a replica that holds all of them. This node must have stopped
 // serving the shards at the given position of its log. temporary means that it is restarting and should get them back.
 //
@@ -66,12 +70,14 @@ func (c *Cluster) Switchover(
 		return nil
 	}
 	// Invalidate any delayed entry, and find out whether an earlier attempt succeeded.
-	for ctx.Err() == nil && c.tasks.ctx.Err() == nil {
+	for backoff := minDropBackoff; ctx.Err() == nil && c.tasks.ctx.Err() == nil; {
+		changed := c.store.nextChange()
 		if c.DropReplica(ctx, to, false, true) == nil && c.raft.runner().ReadIndex(ctx) == nil {
 			awaitEpoch(c.store.epoch())
 			break
 		}
-		time.Sleep(fastPollInterval)
+		_ = awaitChange(ctx, changed, backoff) // The loop checks ctx.
+		backoff = min(2*backoff, retryInterval)
 	}
 	return err
 }

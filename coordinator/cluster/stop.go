@@ -57,7 +57,10 @@ func (c *Cluster) ConfirmStop() error {
 		return err
 	}
 	if topo := c.awaitStopConfirmations(ctx, r.Epoch); len(topo.Members) > 1 && c.raft.status().IsLeader {
-		time.Sleep(leaderStopDelay)
+		select {
+		case <-c.tasks.ctx.Done():
+		case <-time.After(leaderStopDelay):
+		}
 	}
 	return nil
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/troupedb/troupe/actors/membership"
 	"github.com/troupedb/troupe/actors/topology"
@@ -104,6 +105,17 @@ func (s *store) Await(ctx context.Context, done func() bool) error {
 			return context.Cause(ctx)
 		}
 	}
+}
+
+// awaitChange blocks until changed, a result of nextChange, is closed or timeout has passed. The error is the cause of
+// ctx if that is done.
+func awaitChange(ctx context.Context, changed <-chan struct{}, timeout time.Duration) error {
+	select {
+	case <-changed:
+	case <-time.After(timeout):
+	case <-ctx.Done():
+	}
+	return context.Cause(ctx)
 }
 
 // notify sends a signal on c, unless one is already pending.

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"context"
 	"time"
 
 	"github.com/troupedb/troupe/actors/membership"
@@ -23,25 +24,31 @@ type witness struct {
 // witness's catalog and stops s. New data nodes would otherwise wait for their predecessors, instead of
 // bootstrapping a new cluster from the saved data.
 func (w *witness) run(s Subscriber) {
-	var goneSince time.Time // when the last data node disappeared
-	for {
-		select {
-		case <-w.tasks.ctx.Done():
-			return
-		case <-time.After(pollInterval):
-		}
-		switch alive, left := w.dataNodeStatus(); {
-		case alive:
-			goneSince = time.Time{}
-		case goneSince.IsZero() && !left:
-			goneSince = time.Now()
-		case left || time.Since(goneSince) > join.ClusterGoneTimeout*time.Millisecond:
-			w.opts.Logger.Warn("all data nodes have stopped and none has a disk: witness is waiting for a new cluster")
-			w.self.dir.dropLogOnClose.Store(true)
-			s.Stop(ErrSuperseded)
-			return
-		}
+	allStopped := func() bool {
+		alive, _ := w.dataNodeStatus()
+		return !alive
 	}
+	for returned := true; returned; {
+		returned = w.store.Await(w.tasks.ctx, allStopped) == nil && w.awaitReturn()
+	}
+	if w.tasks.ctx.Err() != nil {
+		return
+	}
+	w.opts.Logger.Warn("all data nodes have stopped and none has a disk: witness is waiting for a new cluster")
+	w.self.dir.dropLogOnClose.Store(true)
+	s.Stop(ErrSuperseded)
+}
+
+// awaitReturn reports whether a data node returns within join.ClusterGoneTimeout. It does not wait for nodes that have
+// announced their departure.
+func (w *witness) awaitReturn() (alive bool) {
+	ctx, cancel := context.WithTimeout(w.tasks.ctx, join.ClusterGoneTimeout*time.Millisecond)
+	defer cancel()
+	_ = w.store.Await(ctx, func() (left bool) { // After a timeout, alive is false.
+		alive, left = w.dataNodeStatus()
+		return alive || left
+	})
+	return alive
 }
 
 // dataNodeStatus reports whether any data node is alive or can return with its data. If alive is false, left reports

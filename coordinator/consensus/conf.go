@@ -55,8 +55,8 @@ func (c Conf) IsVoter(id uint64) bool {
 // Contains reports whether id is a voter or a learner.
 func (c Conf) Contains(id uint64) bool { return c.IsVoter(id) || slices.Contains(c.Learners, id) }
 
-// isSoleVoter reports whether id is the only voter.
-func (c Conf) isSoleVoter(id uint64) bool {
+// IsSoleVoter reports whether id is the only voter.
+func (c Conf) IsSoleVoter(id uint64) bool {
 	return !c.Joint() && len(c.Voters) == 1 && c.Voters[0] == id
 }
 

@@ -57,7 +57,7 @@ func (n *Node) tickElection() {
 	e := &n.election
 	e.ticks++
 	mayCampaign := n.conf.IsVoter(n.cfg.ID) && n.lost.condition == LogIntact
-	if !mayCampaign || e.ticks < e.limit && !n.conf.isSoleVoter(n.cfg.ID) {
+	if !mayCampaign || e.ticks < e.limit && !n.conf.IsSoleVoter(n.cfg.ID) {
 		return
 	}
 	n.resetElection()

@@ -48,14 +48,15 @@ type Config struct {
 
 // Runner runs one consensus node. It is safe for concurrent use.
 type Runner struct {
-	cfg     Config
-	node    *consensus.Node
-	inbox   chan event
-	stop    chan struct{}
-	done    chan struct{}
-	err     error // why the runner stopped; valid once done is closed
-	status  atomic.Pointer[consensus.Status]
-	waiters map[uint64]chan<- error
+	cfg      Config
+	node     *consensus.Node
+	inbox    chan event
+	stop     chan struct{}
+	done     chan struct{}
+	replayed chan struct{}
+	err      error // why the runner stopped; valid once done is closed
+	status   atomic.Pointer[consensus.Status]
+	waiters  map[uint64]chan<- error
 
 	stopping atomic.Bool
 	lost     atomic.Int64
@@ -101,7 +102,7 @@ func start(cfg Config, state wal.State) (*Runner, error) {
 	cfg.Node.State = wal.State{}
 	r := &Runner{
 		cfg: cfg, node: node, inbox: make(chan event, inboxSize), stop: make(chan struct{}), done: make(chan struct{}),
-		waiters: map[uint64]chan<- error{},
+		replayed: make(chan struct{}), waiters: map[uint64]chan<- error{},
 	}
 	r.publish()
 	go r.run()
@@ -228,6 +229,10 @@ func (r *Runner) Stop() {
 	<-r.done
 }
 
+// Replayed returns a channel that is closed once the node has applied the entries that it knew to be committed when it
+// started. For a sole voter that is its whole log, which commits as soon as the node becomes the leader.
+func (r *Runner) Replayed() <-chan struct{} { return r.replayed }
+
 // Done returns a channel that is closed when the runner has stopped.
 func (r *Runner) Done() <-chan struct{} { return r.done }
 
@@ -252,7 +257,12 @@ func (r *Runner) run() {
 	}()
 	ticker := r.cfg.Clock.NewSharedTicker(r.cfg.Tick)
 	defer ticker.Stop()
+	replaying, commit := true, r.Status().Commit
 	for ticks := 1; r.err == nil; {
+		if st := r.status.Load(); replaying && st.Applied >= commit && (st.Settled || !st.Conf.IsSoleVoter(st.ID)) {
+			replaying = false
+			close(r.replayed)
+		}
 		if want := r.ticksPerWakeup(); want != ticks {
 			ticks = want
 			ticker.Reset(time.Duration(ticks) * r.cfg.Tick)
