@@ -14,8 +14,8 @@ type Entry = troupev1.CatalogEntry
 
 // KeyCount is the number of keys in a shard, as last reported by its primary.
 type KeyCount struct {
-	Shard int   `json:"shard"`
-	Keys  int64 `json:"keys"`
+	Shard int
+	Keys  int64
 }
 
 // NewBootstrap returns an entry that creates a cluster with m as its first member. m.Number is ignored. settings holds

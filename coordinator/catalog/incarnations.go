@@ -84,7 +84,7 @@ func (h *incarnationHistory) isPrevious(n topology.IncarnationID) bool {
 func (h *incarnationHistory) encode(e *troupev1.CatalogSnapshot) {
 	e.LastIncarnationId = uint32(h.lastIncarnationID)
 	if h.recoveryPoint.Number != 0 {
-		e.RecoveryPoint, e.RecoveryPointShards = h.recoveryPoint.encode(), encodeShards(h.pointShards)
+		e.RecoveryPoint, e.RecoveryPointShards = h.recoveryPoint.Encode(), encodeShards(h.pointShards)
 	}
 	for _, failover := range h.failovers {
 		e.Failovers = append(e.Failovers, &troupev1.CatalogFailoverEvent{
@@ -105,7 +105,7 @@ func (h *incarnationHistory) encode(e *troupev1.CatalogSnapshot) {
 // restore decodes the output of encode, and reports whether it is valid.
 func (h *incarnationHistory) restore(e *troupev1.CatalogSnapshot) bool {
 	var ok bool
-	if h.recoveryPoint, ok = decodeRecoveryPoint(e.GetRecoveryPoint()); !ok ||
+	if h.recoveryPoint, ok = DecodeRecoveryPoint(e.GetRecoveryPoint()); !ok ||
 		e.GetLastIncarnationId() > topology.MaxIncarnationID ||
 		len(e.GetPreviousIncarnations()) > MaxPreviousIncarnations {
 		return false

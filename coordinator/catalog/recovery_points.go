@@ -15,19 +15,19 @@ import (
 
 // RecoveryPoint is a consistent cut across the logs of all members.
 type RecoveryPoint struct {
-	Number        uint64 `json:"number"`         // sequence number
-	LayoutVersion uint64 `json:"layout_version"` // see Topology.LayoutVersion
+	Number        uint64 // sequence number
+	LayoutVersion uint64 // see Topology.LayoutVersion
 	// Epoch is a catalog epoch that every data node had applied when it synced its journal. The catalog refuses the
 	// point if a replica has gained a shard since that epoch, because the shard may not be on the replica's disk.
-	Epoch uint64 `json:"epoch"`
+	Epoch uint64
 	// Positions is empty if there is no valid recovery point. The slice is replaced rather than modified.
-	Positions []LogPosition `json:"positions"`
+	Positions []LogPosition
 }
 
 // LogPosition is the position of a recovery point in one incarnation's log.
 type LogPosition struct {
-	IncarnationID topology.IncarnationID `json:"incarnation_id"`
-	Position      uint64                 `json:"position"`
+	IncarnationID topology.IncarnationID
+	Position      uint64
 }
 
 // PositionOf returns the recovery point's position in the log of incarnation id, or the zero value if it has none.
@@ -97,23 +97,26 @@ func (s *State) keepsFailover(i int) bool {
 // must equal the current recovery point's number. If it has none, the entry invalidates the current recovery point and
 // any that are still being taken.
 func NewRecoveryPoint(point RecoveryPoint) *Entry {
-	return &Entry{Change: &troupev1.CatalogEntry_RecoveryPoint{RecoveryPoint: point.encode()}}
+	return &Entry{Change: &troupev1.CatalogEntry_RecoveryPoint{RecoveryPoint: point.Encode()}}
 }
 
-func (rp *RecoveryPoint) encode() *troupev1.CatalogRecoveryPoint {
+// Encode returns the recovery point as a message.
+func (rp *RecoveryPoint) Encode() *troupev1.CatalogRecoveryPoint {
 	return &troupev1.CatalogRecoveryPoint{
-		Number: rp.Number, Layout: rp.LayoutVersion, Epoch: rp.Epoch, Positions: encodePositions(rp.Positions),
+		Number: rp.Number, Layout: rp.LayoutVersion, Epoch: rp.Epoch, Positions: EncodePositions(rp.Positions),
 	}
 }
 
-func encodePositions(positions []LogPosition) (e []*troupev1.CatalogPosition) {
+// EncodePositions returns log positions as messages.
+func EncodePositions(positions []LogPosition) (e []*troupev1.CatalogPosition) {
 	for _, p := range positions {
 		e = append(e, &troupev1.CatalogPosition{IncarnationId: uint32(p.IncarnationID), Position: p.Position})
 	}
 	return e
 }
 
-func decodeRecoveryPoint(e *troupev1.CatalogRecoveryPoint) (point RecoveryPoint, ok bool) {
+// DecodeRecoveryPoint is the inverse of RecoveryPoint.Encode. ok is false if the message is out of range.
+func DecodeRecoveryPoint(e *troupev1.CatalogRecoveryPoint) (point RecoveryPoint, ok bool) {
 	point = RecoveryPoint{Number: e.GetNumber(), LayoutVersion: e.GetLayout(), Epoch: e.GetEpoch()}
 	for _, p := range e.GetPositions() {
 		if p.GetIncarnationId() > topology.MaxIncarnationID || len(point.Positions) >= MaxMembers {
@@ -128,7 +131,7 @@ func decodeRecoveryPoint(e *troupev1.CatalogRecoveryPoint) (point RecoveryPoint,
 // applyRecoveryPoint stores a recovery point. It does not increment the epoch, because recovery points are taken every
 // second and do not affect routing.
 func (s *State) applyRecoveryPoint(e *troupev1.CatalogRecoveryPoint) Result {
-	point, ok := decodeRecoveryPoint(e)
+	point, ok := DecodeRecoveryPoint(e)
 	switch {
 	case !ok:
 		return refuse(Malformed)
@@ -172,7 +175,7 @@ func (r RestartInfo) AddTo(entry *Entry) {
 	e := entry.GetJoin()
 	e.StoreCondition, e.RolledBackTo = uint32(r.Condition), r.RolledBackTo
 	e.Member.DurableOffset = r.DurableOffset
-	e.ReplicaLogs, e.Copies = encodePositions(r.ReplicaLogs), encodeStoredShards(r.Copies)
+	e.ReplicaLogs, e.Copies = EncodePositions(r.ReplicaLogs), encodeStoredShards(r.Copies)
 }
 
 // mayNeedRollback reports whether a joining member may have lost the end of its log, and the cluster has a recovery

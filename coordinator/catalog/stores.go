@@ -59,7 +59,7 @@ func (s *State) DurableOffsetsEntry(v View) *Entry {
 	if len(offsets) == 0 || len(s.members) == 1 {
 		return nil
 	}
-	e := &troupev1.CatalogDurableOffsets{Offsets: encodePositions(offsets)}
+	e := &troupev1.CatalogDurableOffsets{Offsets: EncodePositions(offsets)}
 	return &Entry{Change: &troupev1.CatalogEntry_DurableOffsets{DurableOffsets: e}}
 }
 

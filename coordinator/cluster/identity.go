@@ -239,13 +239,9 @@ func (nd *nodeDir) writeIdentity(id identity) error {
 	return vfs.WriteAtomic(nd.files, identityFile, identityFile+tempSuffix, vfs.Contents(append(b, '\n')))
 }
 
-// writeUnsynced replaces a file with the JSON encoding of value. The replacement is atomic if the process crashes, but
-// a power loss can leave the file outdated or damaged.
-func (nd *nodeDir) writeUnsynced(name string, value any) error {
-	b, err := json.Marshal(value)
-	if err != nil {
-		return err
-	}
+// writeUnsynced replaces a file with b. The replacement is atomic if the process crashes, but a power loss can leave
+// the file outdated or damaged.
+func (nd *nodeDir) writeUnsynced(name string, b []byte) error {
 	f, err := nd.files.Create(name + tempSuffix)
 	if err != nil {
 		return err

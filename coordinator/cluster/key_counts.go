@@ -1,17 +1,17 @@
 package cluster
 
 import (
-	"encoding/json"
-	"slices"
+	"bytes"
 	"time"
 
 	"github.com/troupedb/troupe/coordinator/catalog"
+	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
 
 // When a process dies with in-memory data, the leader normally knows from heartbeats how many keys were lost. That
 // fails if all nodes stop at once, so a node with a directory also saves its key counts there.
 const (
-	keysFile = "keys.json"
+	keysFile = "keys.pb"
 	// keyCountInterval is how often the counts are saved. They do not need to be exact.
 	keyCountInterval = 3 * time.Second
 )
@@ -20,7 +20,7 @@ const (
 func (ld *localData) recordKeyCounts() {
 	ticker := ld.opts.Clock.NewSharedTicker(keyCountInterval)
 	defer ticker.Stop()
-	var recorded []catalog.KeyCount
+	var recorded []byte
 	for {
 		select {
 		case <-ld.tasks.ctx.Done():
@@ -31,13 +31,13 @@ func (ld *localData) recordKeyCounts() {
 		if node == nil {
 			continue
 		}
-		keys := []catalog.KeyCount{}
+		var counts troupev1.KeyCounts
 		for _, l := range node.ShardLoads() {
-			keys = append(keys, catalog.KeyCount{Shard: l.Shard, Keys: l.Keys})
+			counts.Shards = append(counts.Shards, &troupev1.CatalogKeys{Shard: uint32(l.Shard), Keys: l.Keys})
 		}
-		if recorded == nil || !slices.Equal(keys, recorded) {
-			recorded = keys
-			if err := ld.self.dir.writeUnsynced(keysFile, keys); err != nil {
+		if b := troupev1.Encode(&counts); recorded == nil || !bytes.Equal(b, recorded) {
+			recorded = b
+			if err := ld.self.dir.writeUnsynced(keysFile, b); err != nil {
 				ld.opts.Logger.Warn("cannot save key counts", "error", err)
 			}
 		}
@@ -46,9 +46,15 @@ func (ld *localData) recordKeyCounts() {
 
 // readKeys returns the key counts that the previous incarnation saved, or nil if they cannot be read.
 func (nd *nodeDir) readKeys() (keys []catalog.KeyCount) {
+	var counts troupev1.KeyCounts
 	b, err := nd.files.ReadFile(keysFile)
-	if err != nil || json.Unmarshal(b, &keys) != nil || len(keys) > catalog.MaxShards {
+	if err != nil || troupev1.Decode(b, &counts) != nil || len(counts.Shards) > catalog.MaxShards {
 		return nil
 	}
-	return slices.DeleteFunc(keys, func(k catalog.KeyCount) bool { return k.Shard < 0 || k.Shard >= catalog.MaxShards })
+	for _, k := range counts.Shards {
+		if k.Shard < catalog.MaxShards {
+			keys = append(keys, catalog.KeyCount{Shard: int(k.Shard), Keys: k.Keys})
+		}
+	}
+	return keys
 }

@@ -1,14 +1,13 @@
 package cluster
 
 import (
-	"encoding/binary"
 	"errors"
-	"math"
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/actors/transport"
 	"github.com/troupedb/troupe/coordinator/catalog"
 	"github.com/troupedb/troupe/coordinator/placement"
+	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
 
 // Kinds of control messages.
@@ -26,8 +25,8 @@ const (
 	kindLogPosition   // request: return the recipient's logPosition
 	kindRecover       // request: recover the cluster
 	kindMembership    // request: check whether the sender is a member
-	kindRecoveryPoint // request from the leader: a recovery.Request
-	kindSuspect       // replica to leader: the incarnation ID of a primary that it has lost
+	kindRecoveryPoint // request from the leader: a troupev1.RecoveryPointRequest
+	kindSuspect       // replica to leader: a troupev1.Suspicion
 	kindTakeOver      // request from the leader: agree to lead, if the member with the given ID is reachable
 	kindSeal          // request from the leader: a troupev1.Seal, whose response is a troupev1.Report
 	kindResume        // request to the leader: let the node with the given name join without its replicas
@@ -51,78 +50,48 @@ const (
 
 var errMalformed = errors.New("malformed message")
 
-// raftMessage prefixes a Raft message with the Raft IDs of its sender and recipient.
-func raftMessage(from, to uint64, msg []byte) []byte {
-	b := binary.LittleEndian.AppendUint64(make([]byte, 0, 16+len(msg)), from)
-	b = binary.LittleEndian.AppendUint64(b, to)
-	return append(b, msg...)
-}
+const (
+	// maxPhaseLen limits the length of a move's phase name.
+	maxPhaseLen = 32
+	// maxCount limits counts and durations, so that adding two of them cannot overflow.
+	maxCount = 1<<62 - 1
+)
 
-func parseRaft(b []byte) (from, to uint64, msg []byte, err error) {
-	if len(b) < 16 {
-		return 0, 0, nil, errMalformed
+// validator checks the ranges of a decoded message's fields, because many of them are used as indexes.
+type validator struct{ err error }
+
+func (v *validator) require(ok bool) {
+	if !ok && v.err == nil {
+		v.err = errMalformed
 	}
-	return binary.LittleEndian.Uint64(b), binary.LittleEndian.Uint64(b[8:]), b[16:], nil
 }
 
-// decoder reads varints and short strings. After an error it returns zero values, and finish reports the error.
-type decoder struct {
-	b   []byte
-	bad bool
+// below returns n, which must be less than limit.
+func (v *validator) below(n uint32, limit int) int {
+	v.require(int64(n) < int64(limit))
+	return int(n)
 }
 
-func (d *decoder) uint() uint64 {
-	v, n := binary.Uvarint(d.b)
-	if n <= 0 || d.bad {
-		d.bad, d.b = true, nil
-		return 0
-	}
-	d.b = d.b[n:]
-	return v
+func (v *validator) member(n uint32) topology.MemberNumber {
+	return topology.MemberNumber(v.below(n, topology.MaxMembers+1))
 }
 
-// count reads a non-negative number that fits in an int64.
-func (d *decoder) count() int64 {
-	v := d.uint()
-	if v > 1<<62 {
-		d.bad = true
-		return 0
-	}
-	return int64(v)
+func (v *validator) incarnationID(n uint32) topology.IncarnationID {
+	return topology.IncarnationID(v.below(n, topology.MaxIncarnationID+1))
 }
 
-// intBelow reads a number that must be less than limit.
-func (d *decoder) intBelow(limit int) int {
-	v := d.uint()
-	if v >= uint64(limit) {
-		d.bad = true
-		return 0
-	}
-	return int(v)
+// count returns n, which must not exceed maxCount. A negative estimate or age becomes 0.
+func (v *validator) count(n int64) int64 {
+	v.require(n <= maxCount)
+	return max(0, n)
 }
 
-func (d *decoder) member() topology.MemberNumber {
-	return topology.MemberNumber(d.intBelow(topology.MaxMembers + 1))
+func (v *validator) text(b []byte, limit int) string {
+	v.require(len(b) <= limit)
+	return string(b)
 }
 
-func (d *decoder) text(limit int) string {
-	n := d.intBelow(limit + 1)
-	if d.bad || n > len(d.b) {
-		d.bad = true
-		return ""
-	}
-	s := string(d.b[:n])
-	d.b = d.b[n:]
-	return s
-}
-
-// finish returns errMalformed if decoding failed. Trailing bytes are ignored, so that later versions can add fields.
-func (d *decoder) finish() error {
-	if d.bad {
-		return errMalformed
-	}
-	return nil
-}
+func truncate(text string, limit int) []byte { return []byte(text[:min(len(text), limit)]) }
 
 // heartbeat is a node's lease request and status report.
 type heartbeat struct {
@@ -136,74 +105,55 @@ type heartbeat struct {
 }
 
 func (h *heartbeat) encode() []byte {
-	b := appendBool(appendStallText(binary.AppendUvarint(nil, h.seq), h.stall.Description), h.stall.TimedOut)
-	b = binary.AppendUvarint(b, uint64(h.maxMemory))
-	b = binary.AppendUvarint(b, uint64(len(h.loads)))
-	for _, l := range h.loads {
-		for _, v := range []int64{
-			int64(l.Shard), l.Keys, l.Load, l.OpsPerSec, int64(l.DataMedian), int64(l.OpsMedian),
-		} {
-			b = binary.AppendUvarint(b, uint64(max(0, v)))
-		}
-		b = appendBool(binary.AppendUvarint(b, l.Epoch), l.Hot)
+	m := &troupev1.Heartbeat{
+		Sequence: h.seq, MaxMemory: h.maxMemory, Moves: encodeMoves(h.moves), MaxClusterVersion: h.maxClusterVersion,
+		Stall: truncate(h.stall.Description, maxStallText), StallTimedOut: h.stall.TimedOut,
+		DurableOffset: h.durableOffset,
 	}
-	b = binary.AppendUvarint(appendMoves(b, h.moves), uint64(h.maxClusterVersion))
-	return binary.AppendUvarint(b, h.durableOffset)
-}
-
-func parseHeartbeat(b []byte) (h heartbeat, err error) {
-	d := decoder{b: b}
-	h.seq = d.uint()
-	h.stall = Stall{Description: d.text(maxStallText), TimedOut: d.intBelow(2) == 1}
-	h.maxMemory = int64(min(d.uint(), math.MaxInt64))
-	for range d.intBelow(catalog.MaxShards + 1) {
-		h.loads = append(h.loads, catalog.ShardLoad{
-			Shard: d.intBelow(catalog.MaxShards), Keys: d.count(), Load: d.count(), OpsPerSec: d.count(),
-			DataMedian: d.intBelow(topology.SlotCount), OpsMedian: d.intBelow(topology.SlotCount),
-			Epoch: d.uint(), Hot: d.intBelow(2) == 1,
+	for _, l := range h.loads {
+		m.Loads = append(m.Loads, &troupev1.ShardLoad{
+			Shard: uint32(l.Shard), Keys: l.Keys, Load: l.Load, OpsPerSec: l.OpsPerSec, Epoch: l.Epoch, Hot: l.Hot,
+			DataMedian: uint32(max(0, l.DataMedian)), OpsMedian: uint32(max(0, l.OpsMedian)),
 		})
 	}
-	h.moves = d.moves()
-	h.maxClusterVersion = uint32(d.intBelow(1 << 16))
-	h.durableOffset = d.uint()
-	return h, d.finish()
+	return troupev1.Encode(m)
 }
 
-func appendBool(b []byte, v bool) []byte {
-	if v {
-		return append(b, 1)
+func parseHeartbeat(b []byte) (heartbeat, error) {
+	var m troupev1.Heartbeat
+	v := validator{troupev1.Decode(b, &m)}
+	h := heartbeat{
+		seq: m.Sequence, maxMemory: max(0, m.MaxMemory), moves: v.moves(m.Moves),
+		maxClusterVersion: uint32(v.below(m.MaxClusterVersion, 1<<16)),
+		stall:             Stall{v.text(m.Stall, maxStallText), m.StallTimedOut}, durableOffset: m.DurableOffset,
 	}
-	return append(b, 0)
+	v.require(len(m.Loads) <= catalog.MaxShards)
+	for _, l := range m.Loads {
+		h.loads = append(h.loads, catalog.ShardLoad{
+			Shard: v.below(l.Shard, catalog.MaxShards), Keys: v.count(l.Keys), Load: v.count(l.Load),
+			OpsPerSec: v.count(l.OpsPerSec), Epoch: l.Epoch, Hot: l.Hot,
+			DataMedian: v.below(l.DataMedian, topology.SlotCount), OpsMedian: v.below(l.OpsMedian, topology.SlotCount),
+		})
+	}
+	return h, v.err
 }
 
-func appendStallText(b []byte, text string) []byte {
-	text = text[:min(len(text), maxStallText)]
-	return append(binary.AppendUvarint(b, uint64(len(text))), text...)
-}
-
-// maxPhaseLen limits the length of a move's phase name.
-const maxPhaseLen = 32
-
-func appendMoves(b []byte, moves []Move) []byte {
-	b = binary.AppendUvarint(b, uint64(len(moves)))
+func encodeMoves(moves []Move) (encoded []*troupev1.MoveProgress) {
 	for _, m := range moves {
-		phase := m.Phase[:min(len(m.Phase), maxPhaseLen)]
-		b = binary.AppendUvarint(b, uint64(m.Shard))
-		b = binary.AppendUvarint(b, m.ID)
-		b = binary.AppendUvarint(b, uint64(len(phase)))
-		b = append(b, phase...)
-		for _, v := range []int64{m.Age, m.Keys, m.Bytes, m.KeysLeft} {
-			b = binary.AppendUvarint(b, uint64(max(0, v)))
-		}
+		encoded = append(encoded, &troupev1.MoveProgress{
+			Shard: uint32(m.Shard), Id: m.ID, Phase: truncate(m.Phase, maxPhaseLen),
+			Age: m.Age, Keys: m.Keys, Bytes: m.Bytes, KeysLeft: m.KeysLeft,
+		})
 	}
-	return b
+	return encoded
 }
 
-func (d *decoder) moves() (moves []Move) {
-	for range d.intBelow(catalog.MaxShards + 1) {
+func (v *validator) moves(encoded []*troupev1.MoveProgress) (moves []Move) {
+	v.require(len(encoded) <= catalog.MaxShards)
+	for _, m := range encoded {
 		moves = append(moves, Move{
-			Shard: d.intBelow(catalog.MaxShards), ID: d.uint(), Phase: d.text(maxPhaseLen),
-			Age: d.count(), Keys: d.count(), Bytes: d.count(), KeysLeft: d.count(),
+			Shard: v.below(m.Shard, catalog.MaxShards), ID: m.Id, Phase: v.text(m.Phase, maxPhaseLen),
+			Age: v.count(m.Age), Keys: v.count(m.Keys), Bytes: v.count(m.Bytes), KeysLeft: v.count(m.KeysLeft),
 		})
 	}
 	return moves
@@ -217,115 +167,108 @@ type heartbeatAck struct {
 }
 
 func (a *heartbeatAck) encode() []byte {
-	b := binary.AppendUvarint(nil, a.seq)
-	b = binary.AppendUvarint(b, uint64(a.response))
-	return binary.AppendUvarint(b, a.epoch)
+	return troupev1.Encode(&troupev1.HeartbeatAck{Sequence: a.seq, Response: uint32(a.response), Epoch: a.epoch})
 }
 
 func parseHeartbeatAck(b []byte) (heartbeatAck, error) {
-	d := decoder{b: b}
-	a := heartbeatAck{d.uint(), catalog.HeartbeatResponse(d.intBelow(int(catalog.UnknownIncarnation) + 1)), d.uint()}
-	return a, d.finish()
+	var m troupev1.HeartbeatAck
+	v := validator{troupev1.Decode(b, &m)}
+	response := catalog.HeartbeatResponse(v.below(m.Response, int(catalog.UnknownIncarnation)+1))
+	v.require(response != catalog.NoResponse && m.Epoch != 0) // An incomplete message must not grant a lease.
+	return heartbeatAck{m.Sequence, response, m.Epoch}, v.err
 }
 
 func encodeResult(r catalog.Result) []byte {
-	b := binary.AppendUvarint(nil, r.Epoch)
-	b = binary.AppendUvarint(b, uint64(r.Refused))
-	b = binary.AppendUvarint(b, uint64(r.Number))
-	b = binary.AppendUvarint(binary.AppendUvarint(b, r.Move), uint64(len(r.Limits)))
-	for _, limit := range r.Limits {
-		b = binary.AppendUvarint(binary.AppendUvarint(b, uint64(limit.IncarnationID)), limit.Position)
+	m := &troupev1.ProposalResult{Epoch: r.Epoch, Refusal: uint32(r.Refused), Member: uint32(r.Number), Move: r.Move}
+	m.Limits = catalog.EncodePositions(r.Limits)
+	if r.Wait != nil {
+		m.Wait = encodeJoinWait(r.Wait)
 	}
-	if b = appendBool(b, r.Wait != nil); r.Wait != nil {
-		b = appendJoinWait(b, r.Wait)
-	}
-	return b
+	return troupev1.Encode(m)
 }
 
-func appendName(b []byte, name string) []byte {
-	name = name[:min(len(name), catalog.MaxText)]
-	return append(binary.AppendUvarint(b, uint64(len(name))), name...)
+func parseResult(b []byte) (catalog.Result, error) {
+	var m troupev1.ProposalResult
+	v := validator{troupev1.Decode(b, &m)}
+	r := catalog.Result{
+		Epoch: m.Epoch, Refused: catalog.Refusal(v.below(m.Refusal, 1<<8)), Number: v.member(m.Member), Move: m.Move,
+	}
+	v.require(r.Epoch != 0 || r.Refused != catalog.Accepted) // An empty message must not mean success.
+	v.require(len(m.Limits) <= catalog.MaxMembers+1)         // the member's own log, and its replicas
+	for _, l := range m.Limits {
+		limit := catalog.LogPosition{IncarnationID: v.incarnationID(l.IncarnationId), Position: l.Position}
+		r.Limits = append(r.Limits, limit)
+	}
+	if m.Wait != nil {
+		r.Wait = new(v.joinWait(m.Wait))
+	}
+	return r, v.err
 }
 
-func appendJoinWait(b []byte, w *catalog.JoinWait) []byte {
-	b = appendName(b, w.Node)
-	for _, v := range []int64{int64(w.Shards), int64(w.Reason), w.Elapsed, w.Limit, int64(len(w.For))} {
-		b = binary.AppendUvarint(b, uint64(v))
+func encodeJoinWait(w *catalog.JoinWait) *troupev1.JoinWait {
+	m := &troupev1.JoinWait{
+		Node: truncate(w.Node, catalog.MaxText), Shards: uint32(w.Shards), Reason: uint32(w.Reason),
+		Elapsed: w.Elapsed, Limit: w.Limit,
 	}
 	for _, name := range w.For {
-		b = appendName(b, name)
+		m.Awaited = append(m.Awaited, truncate(name, catalog.MaxText))
 	}
-	return b
+	return m
 }
 
-func (d *decoder) joinWait() *catalog.JoinWait {
-	w := &catalog.JoinWait{
-		Node: d.text(catalog.MaxText), Shards: d.intBelow(catalog.MaxShards + 1),
-		Reason: catalog.WaitReason(d.intBelow(int(catalog.NumWaitReasons))), Elapsed: d.count(), Limit: d.count(),
+func (v *validator) joinWait(m *troupev1.JoinWait) catalog.JoinWait {
+	w := catalog.JoinWait{
+		Node: v.text(m.Node, catalog.MaxText), Shards: v.below(m.Shards, catalog.MaxShards+1),
+		Reason:  catalog.WaitReason(v.below(m.Reason, int(catalog.NumWaitReasons))),
+		Elapsed: v.count(m.Elapsed), Limit: v.count(m.Limit),
 	}
-	for range d.intBelow(catalog.MaxMembers + 1) {
-		w.For = append(w.For, d.text(catalog.MaxText))
+	v.require(len(m.Awaited) <= catalog.MaxMembers)
+	for _, name := range m.Awaited {
+		w.For = append(w.For, v.text(name, catalog.MaxText))
 	}
 	return w
 }
 
-func parseResult(b []byte) (catalog.Result, error) {
-	d := decoder{b: b}
-	r := catalog.Result{
-		Epoch: d.uint(), Refused: catalog.Refusal(d.intBelow(1 << 8)), Number: d.member(),
-		Move: d.uint(),
-	}
-	for range d.intBelow(catalog.MaxMembers + 2) { // the member's own log, and its replicas
-		log := topology.IncarnationID(d.intBelow(topology.MaxIncarnationID + 1))
-		r.Limits = append(r.Limits, catalog.LogPosition{IncarnationID: log, Position: d.uint()})
-	}
-	if d.intBelow(2) == 1 {
-		r.Wait = d.joinWait()
-	}
-	return r, d.finish()
-}
-
-// encode serializes a report. Key counts are offset by one, so that Unknown (-1) is encoded as 0.
 func (r *Report) encode() []byte {
-	b := binary.AppendUvarint(nil, uint64(len(r.Heartbeats)))
+	m := &troupev1.LeaderReport{Keys: r.Keys, Moves: encodeMoves(r.Moves)}
 	for _, h := range r.Heartbeats {
-		b = binary.AppendUvarint(b, uint64(h.Member))
-		b = binary.AppendUvarint(b, uint64(max(0, h.Age)))
-		b = appendStallText(b, h.Stall)
+		m.Heartbeats = append(m.Heartbeats,
+			&troupev1.HeartbeatAge{Member: uint32(h.Member), Age: h.Age, Stall: truncate(h.Stall, maxStallText)})
 	}
-	b = binary.AppendUvarint(b, uint64(len(r.Keys)))
-	for _, k := range r.Keys {
-		b = binary.AppendUvarint(b, uint64(max(Unknown, k)+1))
+	for _, p := range r.Plan {
+		m.Plan = append(m.Plan, &troupev1.PlannedMove{
+			Shard: uint32(p.Shard), From: uint32(p.From), To: uint32(p.To), Reason: uint32(p.Reason),
+			SplitAt: uint32(p.SplitAt),
+		})
 	}
-	b = binary.AppendUvarint(appendMoves(b, r.Moves), uint64(len(r.Plan)))
-	for _, m := range r.Plan {
-		for _, v := range []uint64{uint64(m.Shard), uint64(m.From), uint64(m.To), uint64(m.Reason), uint64(m.SplitAt)} {
-			b = binary.AppendUvarint(b, v)
-		}
-	}
-	b = binary.AppendUvarint(b, uint64(len(r.Waits)))
 	for i := range r.Waits {
-		b = appendJoinWait(b, &r.Waits[i])
+		m.Waits = append(m.Waits, encodeJoinWait(&r.Waits[i]))
 	}
-	return b
+	return troupev1.Encode(m)
 }
 
-func parseReport(b []byte) (r Report, err error) {
-	d := decoder{b: b}
-	for range d.intBelow(topology.MaxMembers + 1) {
-		r.Heartbeats = append(r.Heartbeats, HeartbeatAge{d.member(), d.count(), d.text(maxStallText)})
+func parseReport(b []byte) (Report, error) {
+	var m troupev1.LeaderReport
+	v := validator{troupev1.Decode(b, &m)}
+	r := Report{Keys: m.Keys, Moves: v.moves(m.Moves)}
+	v.require(len(m.Heartbeats) <= topology.MaxMembers && len(m.Waits) <= catalog.MaxMembers)
+	// A shard can have both a move and a split planned.
+	v.require(len(m.Keys) <= catalog.MaxShards && len(m.Plan) <= 2*catalog.MaxShards)
+	for _, keys := range m.Keys {
+		v.require(keys >= Unknown && keys <= maxCount)
 	}
-	for range d.intBelow(catalog.MaxShards + 1) {
-		r.Keys = append(r.Keys, d.count()-1)
+	for _, h := range m.Heartbeats {
+		age := HeartbeatAge{v.member(h.Member), v.count(h.Age), v.text(h.Stall, maxStallText)}
+		r.Heartbeats = append(r.Heartbeats, age)
 	}
-	r.Moves = d.moves()
-	for range d.intBelow(2*catalog.MaxShards + 1) { // A shard can have both a move and a split planned.
-		r.Plan = append(r.Plan,
-			placement.Move{Shard: d.intBelow(catalog.MaxShards), From: d.member(), To: d.member(),
-				Reason: placement.Reason(d.intBelow(1 << 8)), SplitAt: d.intBelow(topology.SlotCount)})
+	for _, p := range m.Plan {
+		r.Plan = append(r.Plan, placement.Move{
+			Shard: v.below(p.Shard, catalog.MaxShards), From: v.member(p.From), To: v.member(p.To),
+			Reason: placement.Reason(v.below(p.Reason, 1<<8)), SplitAt: v.below(p.SplitAt, topology.SlotCount),
+		})
 	}
-	for range d.intBelow(catalog.MaxMembers + 1) {
-		r.Waits = append(r.Waits, *d.joinWait())
+	for _, w := range m.Waits {
+		r.Waits = append(r.Waits, v.joinWait(w))
 	}
-	return r, d.finish()
+	return r, v.err
 }

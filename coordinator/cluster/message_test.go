@@ -8,6 +8,7 @@ import (
 
 	"github.com/troupedb/troupe/coordinator/catalog"
 	"github.com/troupedb/troupe/coordinator/placement"
+	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
 
 func TestMessages(t *testing.T) {
@@ -39,14 +40,10 @@ func TestMessages(t *testing.T) {
 	if got, err := parseReport(report.encode()); err != nil || !reflect.DeepEqual(got, report) {
 		t.Errorf("round trip returned %+v, %v", got, err)
 	}
-	from, to, msg, err := parseRaft(raftMessage(1, 1<<63, []byte("x")))
-	if from != 1 || to != 1<<63 || string(msg) != "x" || err != nil {
-		t.Error(from, to, msg, err)
-	}
 }
 
-// TestBadMessages verifies that arbitrary input never causes a panic, that truncated messages are rejected, and that
-// trailing fields from a later version are ignored.
+// TestBadMessages verifies that arbitrary input never causes a panic, that fields out of range are rejected, and that
+// fields from a later version are ignored.
 func TestBadMessages(t *testing.T) {
 	parsers := map[string]func([]byte) error{
 		"heartbeat": func(b []byte) error { _, err := parseHeartbeat(b); return err },
@@ -62,18 +59,30 @@ func TestBadMessages(t *testing.T) {
 		"result": encodeResult(catalog.Result{Epoch: 300, Number: 300, Move: 300}),
 	}
 	for name, parse := range parsers {
-		for n := range encoded[name] {
-			if parse(encoded[name][:n]) == nil {
-				t.Errorf("%s: accepted the first %d of %d bytes", name, n, len(encoded[name]))
-			}
+		if parse(encoded[name][:len(encoded[name])-1]) == nil {
+			t.Errorf("%s: accepted a truncated field", name)
 		}
-		if err := parse(append(encoded[name], 0)); err != nil {
-			t.Errorf("%s with trailing bytes: %v", name, err)
+		if err := parse(append(encoded[name], 0xf8, 0x07, 1)); err != nil { // Field 127 has the value 1.
+			t.Errorf("%s with an unknown field: %v", name, err)
 		}
 		rapid.Check(t, func(t *rapid.T) { _ = parse(rapid.SliceOfN(rapid.Byte(), 0, 64).Draw(t, "bytes")) })
 	}
-	if _, _, _, err := parseRaft(make([]byte, 15)); err == nil {
-		t.Error("a raft message without IDs was accepted")
+	for name, messages := range map[string][][]byte{
+		"heartbeat": {
+			(&heartbeat{loads: []catalog.ShardLoad{{Shard: catalog.MaxShards}}}).encode(),
+			(&heartbeat{loads: make([]catalog.ShardLoad, catalog.MaxShards+1)}).encode(),
+			(&heartbeat{moves: []Move{{Shard: -1}}}).encode(),
+			troupev1.Encode(&troupev1.Heartbeat{Stall: make([]byte, maxStallText+1)}),
+		},
+		"ack":    {nil, (&heartbeatAck{1, catalog.UnknownIncarnation + 1, 1}).encode()},
+		"result": {nil, troupev1.Encode(&troupev1.ProposalResult{Epoch: 1, Member: 1 << 20})},
+		"report": {(&Report{Keys: []int64{Unknown - 1}}).encode()},
+	} {
+		for i, b := range messages {
+			if parsers[name](b) == nil {
+				t.Errorf("%s: accepted invalid message %d", name, i)
+			}
+		}
 	}
 	long := heartbeat{seq: 1, moves: []Move{{Phase: string(make([]byte, 99))}}}
 	if got, err := parseHeartbeat(long.encode()); err != nil || len(got.moves[0].Phase) != maxPhaseLen {

@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"net"
@@ -16,6 +15,7 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/actors/transport"
 	"github.com/troupedb/troupe/coordinator/catalog"
+	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
 
 // nodeNetwork connects this node to the other nodes. It owns the control port and gossip, and tracks each node's
@@ -221,13 +221,13 @@ func (n *nodeNetwork) isRunning(ctx context.Context, addr string, incarnation ui
 	ctx, cancel := context.WithTimeout(ctx, nameCheckTimeout)
 	defer cancel()
 	b, err := n.transport.Request(ctx, addr, kindCheckName, nil)
-	d := decoder{b: b}
-	return err == nil && d.uint() == incarnation
+	var m troupev1.IncarnationResponse
+	return err == nil && troupev1.Decode(b, &m) == nil && m.Incarnation == incarnation
 }
 
 // handleCheckName responds to a query from isRunning.
 func (n *nodeNetwork) handleCheckName(context.Context, transport.From, []byte) ([]byte, error) {
-	return binary.AppendUvarint(nil, n.self.incarnation), nil
+	return troupev1.Encode(&troupev1.IncarnationResponse{Incarnation: n.self.incarnation}), nil
 }
 
 // otherMemberFlags returns the flags that direct a suggested command to another live node of the cluster. They contain

@@ -32,7 +32,11 @@ func (nd *nodeDir) recordIncarnation(incarnation uint64, bootID string) (ended u
 		previous.Boot == current.Boot && current.Boot != "" {
 		ended = previous.Incarnation
 	}
-	if err := nd.writeUnsynced(incarnationFile, current); err != nil {
+	b, err := json.Marshal(current)
+	if err == nil {
+		err = nd.writeUnsynced(incarnationFile, b)
+	}
+	if err != nil {
 		return 0, fmt.Errorf("--dir %s: %w", nd.dir, err)
 	}
 	return ended, nil

@@ -13,6 +13,7 @@ import (
 	"github.com/troupedb/troupe/coordinator/catalog"
 	"github.com/troupedb/troupe/coordinator/consensus"
 	"github.com/troupedb/troupe/coordinator/consensus/runner"
+	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
 
 // raftGroup runs this node's instance of the catalog's Raft group, which applies entries to the store. It replaces the
@@ -163,19 +164,19 @@ func (g *raftGroup) leaderAddr() string {
 
 func (g *raftGroup) send(from, to uint64, msg []byte) {
 	if addr := g.net.raftAddr(to); addr != "" {
-		g.net.transport.Send(addr, kindRaft, raftMessage(from, to, msg))
+		g.net.transport.Send(addr, kindRaft, troupev1.Encode(&troupev1.RaftMessage{From: from, To: to, Message: msg}))
 	}
 }
 
 func (g *raftGroup) handleMessage(from transport.From, payload []byte) {
-	sender, to, msg, err := parseRaft(payload)
-	if err != nil {
+	var m troupev1.RaftMessage
+	if err := troupev1.Decode(payload, &m); err != nil {
 		g.opts.Logger.Warn("invalid raft message", "from", from.Address, "error", err)
 		return
 	}
-	g.net.nodes.setRaftAddr(sender, from.Address)
-	if r := g.runner(); r != nil && to == r.Status().ID {
-		r.Step(append([]byte(nil), msg...))
+	g.net.nodes.setRaftAddr(m.From, from.Address)
+	if r := g.runner(); r != nil && m.To == r.Status().ID {
+		r.Step(m.Message)
 	}
 }
 

@@ -3,7 +3,6 @@ package cluster
 import (
 	"cmp"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
@@ -12,6 +11,7 @@ import (
 	"github.com/troupedb/troupe/actors/membership"
 	"github.com/troupedb/troupe/actors/transport"
 	"github.com/troupedb/troupe/coordinator/catalog"
+	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
 
 // A cluster that has permanently lost a majority of its voters cannot agree on anything, not even on removing them. An
@@ -255,12 +255,13 @@ func (rc *recoverer) joinRecoveredCluster(ctx context.Context, node *membership.
 	if err != nil {
 		return err
 	}
-	d := decoder{b: b}
-	isMember, id := d.intBelow(2), d.text(len(node.ID))
+	var m troupev1.MembershipResponse
+	v := validator{troupev1.Decode(b, &m)}
+	id := v.text(m.ClusterId, len(node.ID))
 	switch {
-	case d.bad:
-		return errMalformed
-	case isMember == 0:
+	case v.err != nil:
+		return v.err
+	case !m.IsMember:
 		return errors.New("the cluster was recovered without this node and has abandoned its data: restart the node " +
 			"to rejoin empty")
 	}
@@ -283,11 +284,8 @@ func (rc *recoverer) handleCheckMembership(_ context.Context, from transport.Fro
 	rc.store.read(func(s *catalog.State) {
 		m := s.ByID(from.ID)
 		id, _ := s.Cluster()
-		isMember := 0
-		if m != nil && m.Incarnation == from.Incarnation {
-			isMember = 1
-		}
-		b = append(binary.AppendUvarint([]byte{byte(isMember)}, uint64(len(id))), id...)
+		isMember := m != nil && m.Incarnation == from.Incarnation
+		b = troupev1.Encode(&troupev1.MembershipResponse{IsMember: isMember, ClusterId: []byte(id)})
 	})
 	return b, nil
 }

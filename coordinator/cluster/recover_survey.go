@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"encoding/binary"
 	"fmt"
 	"net"
 	"slices"
@@ -12,6 +11,7 @@ import (
 	"github.com/troupedb/troupe/actors/membership"
 	"github.com/troupedb/troupe/actors/transport"
 	"github.com/troupedb/troupe/coordinator/catalog"
+	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
 
 // logPosition is the end of a node's catalog log: the number of recoveries, and the term and index of the last entry.
@@ -67,20 +67,15 @@ func (rc *recoverer) requestLogPosition(ctx context.Context, node *membership.Me
 	if err != nil {
 		return logPosition{}, err
 	}
-	d := decoder{b: b}
-	position := logPosition{d.uint(), d.uint(), d.uint()}
-	if d.bad {
-		return logPosition{}, errMalformed
-	}
-	return position, nil
+	var m troupev1.LogPositionResponse
+	err = troupev1.Decode(b, &m)
+	return logPosition{m.Recoveries, m.Term, m.Index}, err
 }
 
 // handleCheckLog responds to a query from requestLogPosition.
-func (rc *recoverer) handleCheckLog(context.Context, transport.From, []byte) (b []byte, err error) {
-	for _, n := range rc.logPosition() {
-		b = binary.AppendUvarint(b, n)
-	}
-	return b, nil
+func (rc *recoverer) handleCheckLog(context.Context, transport.From, []byte) ([]byte, error) {
+	p := rc.logPosition()
+	return troupev1.Encode(&troupev1.LogPositionResponse{Recoveries: p[0], Term: p[1], Index: p[2]}), nil
 }
 
 // logPosition returns the position of the local log.

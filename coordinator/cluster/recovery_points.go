@@ -2,14 +2,15 @@ package cluster
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
+	"time"
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/actors/transport"
 	"github.com/troupedb/troupe/coordinator/catalog"
 	"github.com/troupedb/troupe/coordinator/consensus"
 	"github.com/troupedb/troupe/coordinator/recovery"
+	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
 
 // RecoveryPoints adapts a Cluster to the recovery.Cluster interface.
@@ -54,18 +55,21 @@ func (rp RecoveryPoints) Register(h recovery.Handler) { rp.Cluster.pointHandler 
 // Send implements recovery.Cluster.
 func (rp RecoveryPoints) Send(
 	ctx context.Context, to *topology.Member, req recovery.Request,
-) (resp recovery.Response, err error) {
+) (recovery.Response, error) {
 	if to.ID == rp.Cluster.store.selfID {
 		return rp.handleLocally(ctx, req)
 	}
-	b, err := json.Marshal(req)
-	if err == nil {
-		b, err = rp.Cluster.net.transport.Request(ctx, rp.Cluster.net.actorAddr(to), kindRecoveryPoint, b)
+	payload := troupev1.Encode(&troupev1.RecoveryPointRequest{
+		Step: uint32(req.Step), To: uint32(req.To), Round: req.Round, HoldNanos: req.Hold.Nanoseconds(),
+		Point: req.Point.Encode(),
+	})
+	b, err := rp.Cluster.net.transport.Request(ctx, rp.Cluster.net.actorAddr(to), kindRecoveryPoint, payload)
+	if err != nil {
+		return recovery.Response{}, err
 	}
-	if err == nil {
-		err = json.Unmarshal(b, &resp)
-	}
-	return resp, err
+	var m troupev1.RecoveryPointResponse
+	err = troupev1.Decode(b, &m)
+	return recovery.Response{Position: m.Position, Waiting: m.Waiting, Epoch: m.Epoch, Disabled: m.Disabled}, err
 }
 
 func (rp RecoveryPoints) handleLocally(ctx context.Context, req recovery.Request) (recovery.Response, error) {
@@ -77,13 +81,21 @@ func (rp RecoveryPoints) handleLocally(ctx context.Context, req recovery.Request
 
 // handleRequest responds to a recovery point request from the leader.
 func (rp RecoveryPoints) handleRequest(ctx context.Context, _ transport.From, payload []byte) ([]byte, error) {
-	var req recovery.Request
-	if err := json.Unmarshal(payload, &req); err != nil {
-		return nil, errMalformed
+	var m troupev1.RecoveryPointRequest
+	v := validator{troupev1.Decode(payload, &m)}
+	point, ok := catalog.DecodeRecoveryPoint(m.Point)
+	v.require(ok)
+	req := recovery.Request{
+		Step: int(m.Step), To: v.incarnationID(m.To), Round: m.Round, Hold: time.Duration(m.HoldNanos), Point: point,
+	}
+	if v.err != nil {
+		return nil, v.err
 	}
 	resp, err := rp.handleLocally(ctx, req)
 	if err != nil {
 		return nil, err
 	}
-	return json.Marshal(resp)
+	return troupev1.Encode(&troupev1.RecoveryPointResponse{
+		Position: resp.Position, Waiting: resp.Waiting, Epoch: resp.Epoch, Disabled: resp.Disabled,
+	}), nil
 }

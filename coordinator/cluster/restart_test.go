@@ -5,12 +5,12 @@ import (
 	"path/filepath"
 	"reflect"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/coordinator/catalog"
+	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
 
 // withDir adds a directory to o.
@@ -248,16 +248,16 @@ func TestLostDataAfterFullRestart(t *testing.T) {
 	n.mu.Unlock()
 	name := filepath.Join(o.Dir, keysFile)
 	g.wait("the key counts to be saved", func() bool {
-		b, err := os.ReadFile(name)
-		return err == nil && strings.Contains(string(b), "77")
+		return slices.Contains(n.self.dir.readKeys(), catalog.KeyCount{Shard: 2, Keys: 77})
 	})
 	n = g.start(g.restartOptions(n, false))
 	if p := n.Topology().Assignments[2]; p.LostKeys != 77 || p.LostAt == 0 {
 		t.Errorf("the loss of 77 keys was not recorded: %+v", p)
 	}
 	n.stop()
-	for _, text := range []string{"[{", `[{"Shard":-1},{"Shard":99999}]`} {
-		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
+	outOfRange := &troupev1.KeyCounts{Shards: []*troupev1.CatalogKeys{{Shard: 1<<32 - 1}, {Shard: 99999}}}
+	for _, b := range [][]byte{[]byte("[{"), troupev1.Encode(outOfRange)} {
+		if err := os.WriteFile(name, b, 0o600); err != nil {
 			t.Fatal(err)
 		}
 		n = g.start(n.opts)

@@ -186,18 +186,19 @@ func (s *sealer) requestReport(replica *topology.Member, request *troupev1.Seal)
 	if replica.ID == s.self.id.ID {
 		return s.sealLocally(ctx, request)
 	}
-	b, err := s.net.transport.Request(ctx, s.net.actorAddr(replica), kindSeal, request.Encode())
+	b, err := s.net.transport.Request(ctx, s.net.actorAddr(replica), kindSeal, troupev1.Encode(request))
 	if err != nil {
 		return nil, err
 	}
-	return troupev1.DecodeReport(b)
+	report := &troupev1.Report{}
+	return report, troupev1.Decode(b, report)
 }
 
 // handleSeal responds to a Seal. It does not check that the sender leads the catalog, because this node may learn of a
 // new leader late, and a seal by a former leader affects only availability.
 func (s *sealer) handleSeal(ctx context.Context, from transport.From, payload []byte) ([]byte, error) {
-	request, err := troupev1.DecodeSeal(payload)
-	if err != nil || request.GetLog() > topology.MaxIncarnationID {
+	request := &troupev1.Seal{}
+	if troupev1.Decode(payload, request) != nil || request.GetLog() > topology.MaxIncarnationID {
 		return nil, errMalformed
 	}
 	isMember := false
@@ -209,7 +210,7 @@ func (s *sealer) handleSeal(ctx context.Context, from transport.From, payload []
 	if err != nil {
 		return nil, err
 	}
-	return report.Encode(), nil
+	return troupev1.Encode(report), nil
 }
 
 func (s *sealer) sealLocally(ctx context.Context, request *troupev1.Seal) (*troupev1.Report, error) {

@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"encoding/binary"
 	"errors"
 	"net"
 	"slices"
@@ -14,6 +13,7 @@ import (
 	"github.com/troupedb/troupe/actors/transport"
 	"github.com/troupedb/troupe/coordinator/catalog"
 	"github.com/troupedb/troupe/coordinator/consensus"
+	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
 
 // A replica that loses contact with its primary tells the leader, which then dials the primary's peer port. The kernel
@@ -26,7 +26,7 @@ const probeTimeout = 300 * time.Millisecond
 // Suspect tells the leader that this node has lost contact with a primary that it replicates. It does not block. The
 // message may be lost, so the caller must repeat it.
 func (c *Cluster) Suspect(primary topology.IncarnationID) {
-	payload := binary.AppendUvarint(nil, uint64(primary))
+	payload := troupev1.Encode(&troupev1.Suspicion{Primary: uint32(primary)})
 	if addr := c.raft.leaderAddr(); addr != "" {
 		c.net.transport.Send(addr, kindSuspect, payload)
 	} else {
@@ -36,9 +36,10 @@ func (c *Cluster) Suspect(primary topology.IncarnationID) {
 
 // handleSuspect probes a primary, and fails it over to the sender if it is gone.
 func (l *leader) handleSuspect(from transport.From, payload []byte) {
-	d := decoder{b: payload}
-	id := topology.IncarnationID(d.intBelow(topology.MaxIncarnationID + 1))
-	if d.finish() != nil || !l.raft.status().IsLeader || l.tasks.ctx.Err() != nil {
+	var m troupev1.Suspicion
+	v := validator{troupev1.Decode(payload, &m)}
+	id := v.incarnationID(m.Primary)
+	if v.err != nil || !l.raft.status().IsLeader || l.tasks.ctx.Err() != nil {
 		return
 	}
 	suspect, entry := l.earlyFailover(id, from)

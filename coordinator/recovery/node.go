@@ -12,15 +12,15 @@ import (
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
-// Request is one step in the creation of a recovery point. It is sent between nodes as JSON, so its tags and step
-// values must not change.
+// Request is one step in the creation of a recovery point. It is sent between nodes, so its step values must not
+// change.
 type Request struct {
-	Step  int                    `json:"step"`
-	To    topology.IncarnationID `json:"to"`
-	Round uint64                 `json:"round"` // identifies the attempt
-	Hold  time.Duration          `json:"hold"`  // maximum time that output may be held back
+	Step  int
+	To    topology.IncarnationID
+	Round uint64        // identifies the attempt
+	Hold  time.Duration // maximum time that output may be held back
 	// The previous point's number and, for the sync steps, the log positions.
-	Point catalog.RecoveryPoint `json:"point"`
+	Point catalog.RecoveryPoint
 }
 
 // Values of Request.Step. The first three create a recovery point, and the last two implement Flush. In
@@ -34,12 +34,12 @@ const (
 	stepFlushSync
 )
 
-// Response is a node's response to a Request. It is also sent as JSON.
+// Response is a node's response to a Request.
 type Response struct {
-	Position uint64 `json:"position"` // see catalog.LogPosition
-	Waiting  bool   `json:"waiting"`  // The node needs a new recovery point even if nothing has changed.
-	Epoch    uint64 `json:"epoch"`    // In StepSync, the epoch of the topology whose replicas the node has synced.
-	Disabled bool   `json:"disabled"` // The node does not take part in recovery points.
+	Position uint64 // see catalog.LogPosition
+	Waiting  bool   // The node needs a new recovery point even if nothing has changed.
+	Epoch    uint64 // In StepSync, the epoch of the topology whose replicas the node has synced.
+	Disabled bool   // The node does not take part in recovery points.
 }
 
 // Disk is the storage of a node's log and replicas.

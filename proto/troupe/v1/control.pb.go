@@ -163,11 +163,1219 @@ func (x *Envelope) GetPayload() []byte {
 	return nil
 }
 
+// RaftMessage carries a message of the catalog's Raft group between two Raft IDs.
+type RaftMessage struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	From          uint64                 `protobuf:"varint,1,opt,name=from,proto3" json:"from,omitempty"`
+	To            uint64                 `protobuf:"varint,2,opt,name=to,proto3" json:"to,omitempty"`
+	Message       []byte                 `protobuf:"bytes,3,opt,name=message,proto3" json:"message,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RaftMessage) Reset() {
+	*x = RaftMessage{}
+	mi := &file_troupe_v1_control_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RaftMessage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RaftMessage) ProtoMessage() {}
+
+func (x *RaftMessage) ProtoReflect() protoreflect.Message {
+	mi := &file_troupe_v1_control_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RaftMessage.ProtoReflect.Descriptor instead.
+func (*RaftMessage) Descriptor() ([]byte, []int) {
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *RaftMessage) GetFrom() uint64 {
+	if x != nil {
+		return x.From
+	}
+	return 0
+}
+
+func (x *RaftMessage) GetTo() uint64 {
+	if x != nil {
+		return x.To
+	}
+	return 0
+}
+
+func (x *RaftMessage) GetMessage() []byte {
+	if x != nil {
+		return x.Message
+	}
+	return nil
+}
+
+// Heartbeat is a node's lease request and status report.
+type Heartbeat struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// 0 if the node does not request a lease.
+	Sequence          uint64          `protobuf:"varint,1,opt,name=sequence,proto3" json:"sequence,omitempty"`
+	MaxMemory         int64           `protobuf:"varint,2,opt,name=max_memory,json=maxMemory,proto3" json:"max_memory,omitempty"`
+	Loads             []*ShardLoad    `protobuf:"bytes,3,rep,name=loads,proto3" json:"loads,omitempty"`
+	Moves             []*MoveProgress `protobuf:"bytes,4,rep,name=moves,proto3" json:"moves,omitempty"`
+	MaxClusterVersion uint32          `protobuf:"varint,5,opt,name=max_cluster_version,json=maxClusterVersion,proto3" json:"max_cluster_version,omitempty"`
+	Stall             []byte          `protobuf:"bytes,6,opt,name=stall,proto3" json:"stall,omitempty"`
+	StallTimedOut     bool            `protobuf:"varint,7,opt,name=stall_timed_out,json=stallTimedOut,proto3" json:"stall_timed_out,omitempty"`
+	DurableOffset     uint64          `protobuf:"varint,8,opt,name=durable_offset,json=durableOffset,proto3" json:"durable_offset,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
+}
+
+func (x *Heartbeat) Reset() {
+	*x = Heartbeat{}
+	mi := &file_troupe_v1_control_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Heartbeat) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Heartbeat) ProtoMessage() {}
+
+func (x *Heartbeat) ProtoReflect() protoreflect.Message {
+	mi := &file_troupe_v1_control_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Heartbeat.ProtoReflect.Descriptor instead.
+func (*Heartbeat) Descriptor() ([]byte, []int) {
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *Heartbeat) GetSequence() uint64 {
+	if x != nil {
+		return x.Sequence
+	}
+	return 0
+}
+
+func (x *Heartbeat) GetMaxMemory() int64 {
+	if x != nil {
+		return x.MaxMemory
+	}
+	return 0
+}
+
+func (x *Heartbeat) GetLoads() []*ShardLoad {
+	if x != nil {
+		return x.Loads
+	}
+	return nil
+}
+
+func (x *Heartbeat) GetMoves() []*MoveProgress {
+	if x != nil {
+		return x.Moves
+	}
+	return nil
+}
+
+func (x *Heartbeat) GetMaxClusterVersion() uint32 {
+	if x != nil {
+		return x.MaxClusterVersion
+	}
+	return 0
+}
+
+func (x *Heartbeat) GetStall() []byte {
+	if x != nil {
+		return x.Stall
+	}
+	return nil
+}
+
+func (x *Heartbeat) GetStallTimedOut() bool {
+	if x != nil {
+		return x.StallTimedOut
+	}
+	return false
+}
+
+func (x *Heartbeat) GetDurableOffset() uint64 {
+	if x != nil {
+		return x.DurableOffset
+	}
+	return 0
+}
+
+// ShardLoad is a catalog.ShardLoad.
+type ShardLoad struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Shard         uint32                 `protobuf:"varint,1,opt,name=shard,proto3" json:"shard,omitempty"`
+	Keys          int64                  `protobuf:"varint,2,opt,name=keys,proto3" json:"keys,omitempty"`
+	Load          int64                  `protobuf:"varint,3,opt,name=load,proto3" json:"load,omitempty"`
+	OpsPerSec     int64                  `protobuf:"varint,4,opt,name=ops_per_sec,json=opsPerSec,proto3" json:"ops_per_sec,omitempty"`
+	Epoch         uint64                 `protobuf:"varint,5,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	Hot           bool                   `protobuf:"varint,6,opt,name=hot,proto3" json:"hot,omitempty"`
+	DataMedian    uint32                 `protobuf:"varint,7,opt,name=data_median,json=dataMedian,proto3" json:"data_median,omitempty"`
+	OpsMedian     uint32                 `protobuf:"varint,8,opt,name=ops_median,json=opsMedian,proto3" json:"ops_median,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ShardLoad) Reset() {
+	*x = ShardLoad{}
+	mi := &file_troupe_v1_control_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ShardLoad) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ShardLoad) ProtoMessage() {}
+
+func (x *ShardLoad) ProtoReflect() protoreflect.Message {
+	mi := &file_troupe_v1_control_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ShardLoad.ProtoReflect.Descriptor instead.
+func (*ShardLoad) Descriptor() ([]byte, []int) {
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *ShardLoad) GetShard() uint32 {
+	if x != nil {
+		return x.Shard
+	}
+	return 0
+}
+
+func (x *ShardLoad) GetKeys() int64 {
+	if x != nil {
+		return x.Keys
+	}
+	return 0
+}
+
+func (x *ShardLoad) GetLoad() int64 {
+	if x != nil {
+		return x.Load
+	}
+	return 0
+}
+
+func (x *ShardLoad) GetOpsPerSec() int64 {
+	if x != nil {
+		return x.OpsPerSec
+	}
+	return 0
+}
+
+func (x *ShardLoad) GetEpoch() uint64 {
+	if x != nil {
+		return x.Epoch
+	}
+	return 0
+}
+
+func (x *ShardLoad) GetHot() bool {
+	if x != nil {
+		return x.Hot
+	}
+	return false
+}
+
+func (x *ShardLoad) GetDataMedian() uint32 {
+	if x != nil {
+		return x.DataMedian
+	}
+	return 0
+}
+
+func (x *ShardLoad) GetOpsMedian() uint32 {
+	if x != nil {
+		return x.OpsMedian
+	}
+	return 0
+}
+
+// MoveProgress is a cluster.Move.
+type MoveProgress struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Shard         uint32                 `protobuf:"varint,1,opt,name=shard,proto3" json:"shard,omitempty"`
+	Id            uint64                 `protobuf:"varint,2,opt,name=id,proto3" json:"id,omitempty"`
+	Phase         []byte                 `protobuf:"bytes,3,opt,name=phase,proto3" json:"phase,omitempty"`
+	Age           int64                  `protobuf:"varint,4,opt,name=age,proto3" json:"age,omitempty"`
+	Keys          int64                  `protobuf:"varint,5,opt,name=keys,proto3" json:"keys,omitempty"`
+	Bytes         int64                  `protobuf:"varint,6,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	KeysLeft      int64                  `protobuf:"varint,7,opt,name=keys_left,json=keysLeft,proto3" json:"keys_left,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MoveProgress) Reset() {
+	*x = MoveProgress{}
+	mi := &file_troupe_v1_control_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MoveProgress) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MoveProgress) ProtoMessage() {}
+
+func (x *MoveProgress) ProtoReflect() protoreflect.Message {
+	mi := &file_troupe_v1_control_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MoveProgress.ProtoReflect.Descriptor instead.
+func (*MoveProgress) Descriptor() ([]byte, []int) {
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *MoveProgress) GetShard() uint32 {
+	if x != nil {
+		return x.Shard
+	}
+	return 0
+}
+
+func (x *MoveProgress) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *MoveProgress) GetPhase() []byte {
+	if x != nil {
+		return x.Phase
+	}
+	return nil
+}
+
+func (x *MoveProgress) GetAge() int64 {
+	if x != nil {
+		return x.Age
+	}
+	return 0
+}
+
+func (x *MoveProgress) GetKeys() int64 {
+	if x != nil {
+		return x.Keys
+	}
+	return 0
+}
+
+func (x *MoveProgress) GetBytes() int64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
+func (x *MoveProgress) GetKeysLeft() int64 {
+	if x != nil {
+		return x.KeysLeft
+	}
+	return 0
+}
+
+// HeartbeatAck is the leader's response to a Heartbeat.
+type HeartbeatAck struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Sequence uint64                 `protobuf:"varint,1,opt,name=sequence,proto3" json:"sequence,omitempty"`
+	// A catalog.HeartbeatResponse.
+	Response      uint32 `protobuf:"varint,2,opt,name=response,proto3" json:"response,omitempty"`
+	Epoch         uint64 `protobuf:"varint,3,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HeartbeatAck) Reset() {
+	*x = HeartbeatAck{}
+	mi := &file_troupe_v1_control_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HeartbeatAck) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HeartbeatAck) ProtoMessage() {}
+
+func (x *HeartbeatAck) ProtoReflect() protoreflect.Message {
+	mi := &file_troupe_v1_control_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HeartbeatAck.ProtoReflect.Descriptor instead.
+func (*HeartbeatAck) Descriptor() ([]byte, []int) {
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *HeartbeatAck) GetSequence() uint64 {
+	if x != nil {
+		return x.Sequence
+	}
+	return 0
+}
+
+func (x *HeartbeatAck) GetResponse() uint32 {
+	if x != nil {
+		return x.Response
+	}
+	return 0
+}
+
+func (x *HeartbeatAck) GetEpoch() uint64 {
+	if x != nil {
+		return x.Epoch
+	}
+	return 0
+}
+
+// ProposalResult is the response to a CatalogEntry. It holds a catalog.Result, unless no_leader is set.
+type ProposalResult struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Epoch   uint64                 `protobuf:"varint,1,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	Refusal uint32                 `protobuf:"varint,2,opt,name=refusal,proto3" json:"refusal,omitempty"`
+	Member  uint32                 `protobuf:"varint,3,opt,name=member,proto3" json:"member,omitempty"`
+	Move    uint64                 `protobuf:"varint,4,opt,name=move,proto3" json:"move,omitempty"`
+	Limits  []*CatalogPosition     `protobuf:"bytes,5,rep,name=limits,proto3" json:"limits,omitempty"`
+	Wait    *JoinWait              `protobuf:"bytes,6,opt,name=wait,proto3" json:"wait,omitempty"`
+	// Nothing was proposed, because the recipient is not the leader and cannot forward the entry.
+	NoLeader      bool `protobuf:"varint,7,opt,name=no_leader,json=noLeader,proto3" json:"no_leader,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ProposalResult) Reset() {
+	*x = ProposalResult{}
+	mi := &file_troupe_v1_control_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ProposalResult) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ProposalResult) ProtoMessage() {}
+
+func (x *ProposalResult) ProtoReflect() protoreflect.Message {
+	mi := &file_troupe_v1_control_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ProposalResult.ProtoReflect.Descriptor instead.
+func (*ProposalResult) Descriptor() ([]byte, []int) {
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *ProposalResult) GetEpoch() uint64 {
+	if x != nil {
+		return x.Epoch
+	}
+	return 0
+}
+
+func (x *ProposalResult) GetRefusal() uint32 {
+	if x != nil {
+		return x.Refusal
+	}
+	return 0
+}
+
+func (x *ProposalResult) GetMember() uint32 {
+	if x != nil {
+		return x.Member
+	}
+	return 0
+}
+
+func (x *ProposalResult) GetMove() uint64 {
+	if x != nil {
+		return x.Move
+	}
+	return 0
+}
+
+func (x *ProposalResult) GetLimits() []*CatalogPosition {
+	if x != nil {
+		return x.Limits
+	}
+	return nil
+}
+
+func (x *ProposalResult) GetWait() *JoinWait {
+	if x != nil {
+		return x.Wait
+	}
+	return nil
+}
+
+func (x *ProposalResult) GetNoLeader() bool {
+	if x != nil {
+		return x.NoLeader
+	}
+	return false
+}
+
+// JoinWait is a catalog.JoinWait.
+type JoinWait struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Node          []byte                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	Shards        uint32                 `protobuf:"varint,2,opt,name=shards,proto3" json:"shards,omitempty"`
+	Reason        uint32                 `protobuf:"varint,3,opt,name=reason,proto3" json:"reason,omitempty"`
+	Awaited       [][]byte               `protobuf:"bytes,4,rep,name=awaited,proto3" json:"awaited,omitempty"`
+	Elapsed       int64                  `protobuf:"varint,5,opt,name=elapsed,proto3" json:"elapsed,omitempty"`
+	Limit         int64                  `protobuf:"varint,6,opt,name=limit,proto3" json:"limit,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *JoinWait) Reset() {
+	*x = JoinWait{}
+	mi := &file_troupe_v1_control_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *JoinWait) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*JoinWait) ProtoMessage() {}
+
+func (x *JoinWait) ProtoReflect() protoreflect.Message {
+	mi := &file_troupe_v1_control_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use JoinWait.ProtoReflect.Descriptor instead.
+func (*JoinWait) Descriptor() ([]byte, []int) {
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *JoinWait) GetNode() []byte {
+	if x != nil {
+		return x.Node
+	}
+	return nil
+}
+
+func (x *JoinWait) GetShards() uint32 {
+	if x != nil {
+		return x.Shards
+	}
+	return 0
+}
+
+func (x *JoinWait) GetReason() uint32 {
+	if x != nil {
+		return x.Reason
+	}
+	return 0
+}
+
+func (x *JoinWait) GetAwaited() [][]byte {
+	if x != nil {
+		return x.Awaited
+	}
+	return nil
+}
+
+func (x *JoinWait) GetElapsed() int64 {
+	if x != nil {
+		return x.Elapsed
+	}
+	return 0
+}
+
+func (x *JoinWait) GetLimit() int64 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
+}
+
+// LeaderReport is a cluster.Report.
+type LeaderReport struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Heartbeats    []*HeartbeatAge        `protobuf:"bytes,1,rep,name=heartbeats,proto3" json:"heartbeats,omitempty"`
+	Keys          []int64                `protobuf:"zigzag64,2,rep,packed,name=keys,proto3" json:"keys,omitempty"`
+	Moves         []*MoveProgress        `protobuf:"bytes,3,rep,name=moves,proto3" json:"moves,omitempty"`
+	Plan          []*PlannedMove         `protobuf:"bytes,4,rep,name=plan,proto3" json:"plan,omitempty"`
+	Waits         []*JoinWait            `protobuf:"bytes,5,rep,name=waits,proto3" json:"waits,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LeaderReport) Reset() {
+	*x = LeaderReport{}
+	mi := &file_troupe_v1_control_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LeaderReport) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LeaderReport) ProtoMessage() {}
+
+func (x *LeaderReport) ProtoReflect() protoreflect.Message {
+	mi := &file_troupe_v1_control_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LeaderReport.ProtoReflect.Descriptor instead.
+func (*LeaderReport) Descriptor() ([]byte, []int) {
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *LeaderReport) GetHeartbeats() []*HeartbeatAge {
+	if x != nil {
+		return x.Heartbeats
+	}
+	return nil
+}
+
+func (x *LeaderReport) GetKeys() []int64 {
+	if x != nil {
+		return x.Keys
+	}
+	return nil
+}
+
+func (x *LeaderReport) GetMoves() []*MoveProgress {
+	if x != nil {
+		return x.Moves
+	}
+	return nil
+}
+
+func (x *LeaderReport) GetPlan() []*PlannedMove {
+	if x != nil {
+		return x.Plan
+	}
+	return nil
+}
+
+func (x *LeaderReport) GetWaits() []*JoinWait {
+	if x != nil {
+		return x.Waits
+	}
+	return nil
+}
+
+// HeartbeatAge is the age of a member's last heartbeat.
+type HeartbeatAge struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Member        uint32                 `protobuf:"varint,1,opt,name=member,proto3" json:"member,omitempty"`
+	Age           int64                  `protobuf:"varint,2,opt,name=age,proto3" json:"age,omitempty"`
+	Stall         []byte                 `protobuf:"bytes,3,opt,name=stall,proto3" json:"stall,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HeartbeatAge) Reset() {
+	*x = HeartbeatAge{}
+	mi := &file_troupe_v1_control_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HeartbeatAge) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HeartbeatAge) ProtoMessage() {}
+
+func (x *HeartbeatAge) ProtoReflect() protoreflect.Message {
+	mi := &file_troupe_v1_control_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HeartbeatAge.ProtoReflect.Descriptor instead.
+func (*HeartbeatAge) Descriptor() ([]byte, []int) {
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *HeartbeatAge) GetMember() uint32 {
+	if x != nil {
+		return x.Member
+	}
+	return 0
+}
+
+func (x *HeartbeatAge) GetAge() int64 {
+	if x != nil {
+		return x.Age
+	}
+	return 0
+}
+
+func (x *HeartbeatAge) GetStall() []byte {
+	if x != nil {
+		return x.Stall
+	}
+	return nil
+}
+
+// PlannedMove is a placement.Move.
+type PlannedMove struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Shard         uint32                 `protobuf:"varint,1,opt,name=shard,proto3" json:"shard,omitempty"`
+	From          uint32                 `protobuf:"varint,2,opt,name=from,proto3" json:"from,omitempty"`
+	To            uint32                 `protobuf:"varint,3,opt,name=to,proto3" json:"to,omitempty"`
+	Reason        uint32                 `protobuf:"varint,4,opt,name=reason,proto3" json:"reason,omitempty"`
+	SplitAt       uint32                 `protobuf:"varint,5,opt,name=split_at,json=splitAt,proto3" json:"split_at,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PlannedMove) Reset() {
+	*x = PlannedMove{}
+	mi := &file_troupe_v1_control_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PlannedMove) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PlannedMove) ProtoMessage() {}
+
+func (x *PlannedMove) ProtoReflect() protoreflect.Message {
+	mi := &file_troupe_v1_control_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PlannedMove.ProtoReflect.Descriptor instead.
+func (*PlannedMove) Descriptor() ([]byte, []int) {
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *PlannedMove) GetShard() uint32 {
+	if x != nil {
+		return x.Shard
+	}
+	return 0
+}
+
+func (x *PlannedMove) GetFrom() uint32 {
+	if x != nil {
+		return x.From
+	}
+	return 0
+}
+
+func (x *PlannedMove) GetTo() uint32 {
+	if x != nil {
+		return x.To
+	}
+	return 0
+}
+
+func (x *PlannedMove) GetReason() uint32 {
+	if x != nil {
+		return x.Reason
+	}
+	return 0
+}
+
+func (x *PlannedMove) GetSplitAt() uint32 {
+	if x != nil {
+		return x.SplitAt
+	}
+	return 0
+}
+
+// Suspicion tells the leader the incarnation ID of a primary with which a replica has lost contact.
+type Suspicion struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Primary       uint32                 `protobuf:"varint,1,opt,name=primary,proto3" json:"primary,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Suspicion) Reset() {
+	*x = Suspicion{}
+	mi := &file_troupe_v1_control_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Suspicion) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Suspicion) ProtoMessage() {}
+
+func (x *Suspicion) ProtoReflect() protoreflect.Message {
+	mi := &file_troupe_v1_control_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Suspicion.ProtoReflect.Descriptor instead.
+func (*Suspicion) Descriptor() ([]byte, []int) {
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *Suspicion) GetPrimary() uint32 {
+	if x != nil {
+		return x.Primary
+	}
+	return 0
+}
+
+// IncarnationResponse identifies the process that listens at an address.
+type IncarnationResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Incarnation   uint64                 `protobuf:"varint,1,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *IncarnationResponse) Reset() {
+	*x = IncarnationResponse{}
+	mi := &file_troupe_v1_control_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *IncarnationResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*IncarnationResponse) ProtoMessage() {}
+
+func (x *IncarnationResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_troupe_v1_control_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use IncarnationResponse.ProtoReflect.Descriptor instead.
+func (*IncarnationResponse) Descriptor() ([]byte, []int) {
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *IncarnationResponse) GetIncarnation() uint64 {
+	if x != nil {
+		return x.Incarnation
+	}
+	return 0
+}
+
+// LogPositionResponse is the end of a node's catalog log. It is empty if the node has no catalog.
+type LogPositionResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Recoveries    uint64                 `protobuf:"varint,1,opt,name=recoveries,proto3" json:"recoveries,omitempty"`
+	Term          uint64                 `protobuf:"varint,2,opt,name=term,proto3" json:"term,omitempty"`
+	Index         uint64                 `protobuf:"varint,3,opt,name=index,proto3" json:"index,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LogPositionResponse) Reset() {
+	*x = LogPositionResponse{}
+	mi := &file_troupe_v1_control_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LogPositionResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LogPositionResponse) ProtoMessage() {}
+
+func (x *LogPositionResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_troupe_v1_control_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LogPositionResponse.ProtoReflect.Descriptor instead.
+func (*LogPositionResponse) Descriptor() ([]byte, []int) {
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *LogPositionResponse) GetRecoveries() uint64 {
+	if x != nil {
+		return x.Recoveries
+	}
+	return 0
+}
+
+func (x *LogPositionResponse) GetTerm() uint64 {
+	if x != nil {
+		return x.Term
+	}
+	return 0
+}
+
+func (x *LogPositionResponse) GetIndex() uint64 {
+	if x != nil {
+		return x.Index
+	}
+	return 0
+}
+
+// MembershipResponse says whether the requester's incarnation is a member of a recovered cluster.
+type MembershipResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	IsMember      bool                   `protobuf:"varint,1,opt,name=is_member,json=isMember,proto3" json:"is_member,omitempty"`
+	ClusterId     []byte                 `protobuf:"bytes,2,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MembershipResponse) Reset() {
+	*x = MembershipResponse{}
+	mi := &file_troupe_v1_control_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MembershipResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MembershipResponse) ProtoMessage() {}
+
+func (x *MembershipResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_troupe_v1_control_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MembershipResponse.ProtoReflect.Descriptor instead.
+func (*MembershipResponse) Descriptor() ([]byte, []int) {
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *MembershipResponse) GetIsMember() bool {
+	if x != nil {
+		return x.IsMember
+	}
+	return false
+}
+
+func (x *MembershipResponse) GetClusterId() []byte {
+	if x != nil {
+		return x.ClusterId
+	}
+	return nil
+}
+
+// RecoveryPointRequest is a recovery.Request.
+type RecoveryPointRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Step          uint32                 `protobuf:"varint,1,opt,name=step,proto3" json:"step,omitempty"`
+	To            uint32                 `protobuf:"varint,2,opt,name=to,proto3" json:"to,omitempty"`
+	Round         uint64                 `protobuf:"varint,3,opt,name=round,proto3" json:"round,omitempty"`
+	HoldNanos     int64                  `protobuf:"varint,4,opt,name=hold_nanos,json=holdNanos,proto3" json:"hold_nanos,omitempty"`
+	Point         *CatalogRecoveryPoint  `protobuf:"bytes,5,opt,name=point,proto3" json:"point,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RecoveryPointRequest) Reset() {
+	*x = RecoveryPointRequest{}
+	mi := &file_troupe_v1_control_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RecoveryPointRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RecoveryPointRequest) ProtoMessage() {}
+
+func (x *RecoveryPointRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_troupe_v1_control_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RecoveryPointRequest.ProtoReflect.Descriptor instead.
+func (*RecoveryPointRequest) Descriptor() ([]byte, []int) {
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *RecoveryPointRequest) GetStep() uint32 {
+	if x != nil {
+		return x.Step
+	}
+	return 0
+}
+
+func (x *RecoveryPointRequest) GetTo() uint32 {
+	if x != nil {
+		return x.To
+	}
+	return 0
+}
+
+func (x *RecoveryPointRequest) GetRound() uint64 {
+	if x != nil {
+		return x.Round
+	}
+	return 0
+}
+
+func (x *RecoveryPointRequest) GetHoldNanos() int64 {
+	if x != nil {
+		return x.HoldNanos
+	}
+	return 0
+}
+
+func (x *RecoveryPointRequest) GetPoint() *CatalogRecoveryPoint {
+	if x != nil {
+		return x.Point
+	}
+	return nil
+}
+
+// RecoveryPointResponse is a recovery.Response.
+type RecoveryPointResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Position      uint64                 `protobuf:"varint,1,opt,name=position,proto3" json:"position,omitempty"`
+	Waiting       bool                   `protobuf:"varint,2,opt,name=waiting,proto3" json:"waiting,omitempty"`
+	Epoch         uint64                 `protobuf:"varint,3,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	Disabled      bool                   `protobuf:"varint,4,opt,name=disabled,proto3" json:"disabled,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RecoveryPointResponse) Reset() {
+	*x = RecoveryPointResponse{}
+	mi := &file_troupe_v1_control_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RecoveryPointResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RecoveryPointResponse) ProtoMessage() {}
+
+func (x *RecoveryPointResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_troupe_v1_control_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RecoveryPointResponse.ProtoReflect.Descriptor instead.
+func (*RecoveryPointResponse) Descriptor() ([]byte, []int) {
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *RecoveryPointResponse) GetPosition() uint64 {
+	if x != nil {
+		return x.Position
+	}
+	return 0
+}
+
+func (x *RecoveryPointResponse) GetWaiting() bool {
+	if x != nil {
+		return x.Waiting
+	}
+	return false
+}
+
+func (x *RecoveryPointResponse) GetEpoch() uint64 {
+	if x != nil {
+		return x.Epoch
+	}
+	return 0
+}
+
+func (x *RecoveryPointResponse) GetDisabled() bool {
+	if x != nil {
+		return x.Disabled
+	}
+	return false
+}
+
+// KeyCounts is the file in which a node saves the key counts of its shards.
+type KeyCounts struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Shards        []*CatalogKeys         `protobuf:"bytes,1,rep,name=shards,proto3" json:"shards,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KeyCounts) Reset() {
+	*x = KeyCounts{}
+	mi := &file_troupe_v1_control_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KeyCounts) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KeyCounts) ProtoMessage() {}
+
+func (x *KeyCounts) ProtoReflect() protoreflect.Message {
+	mi := &file_troupe_v1_control_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KeyCounts.ProtoReflect.Descriptor instead.
+func (*KeyCounts) Descriptor() ([]byte, []int) {
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *KeyCounts) GetShards() []*CatalogKeys {
+	if x != nil {
+		return x.Shards
+	}
+	return nil
+}
+
 var File_troupe_v1_control_proto protoreflect.FileDescriptor
 
 const file_troupe_v1_control_proto_rawDesc = "" +
 	"\n" +
-	"\x17troupe/v1/control.proto\x12\ttroupe.v1\"\xd2\x02\n" +
+	"\x17troupe/v1/control.proto\x12\ttroupe.v1\x1a\x17troupe/v1/catalog.proto\"\xd2\x02\n" +
 	"\bEnvelope\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x17\n" +
@@ -182,7 +1390,105 @@ const file_troupe_v1_control_proto_rawDesc = "" +
 	"\x04wait\x18\n" +
 	" \x01(\rR\x04wait\x12\x14\n" +
 	"\x05error\x18\v \x01(\tR\x05error\x12\x18\n" +
-	"\apayload\x18\f \x01(\fR\apayloadB5Z3github.com/troupedb/troupe/proto/troupe/v1;troupev1b\x06proto3"
+	"\apayload\x18\f \x01(\fR\apayload\"K\n" +
+	"\vRaftMessage\x12\x12\n" +
+	"\x04from\x18\x01 \x01(\x04R\x04from\x12\x0e\n" +
+	"\x02to\x18\x02 \x01(\x04R\x02to\x12\x18\n" +
+	"\amessage\x18\x03 \x01(\fR\amessage\"\xb6\x02\n" +
+	"\tHeartbeat\x12\x1a\n" +
+	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12\x1d\n" +
+	"\n" +
+	"max_memory\x18\x02 \x01(\x03R\tmaxMemory\x12*\n" +
+	"\x05loads\x18\x03 \x03(\v2\x14.troupe.v1.ShardLoadR\x05loads\x12-\n" +
+	"\x05moves\x18\x04 \x03(\v2\x17.troupe.v1.MoveProgressR\x05moves\x12.\n" +
+	"\x13max_cluster_version\x18\x05 \x01(\rR\x11maxClusterVersion\x12\x14\n" +
+	"\x05stall\x18\x06 \x01(\fR\x05stall\x12&\n" +
+	"\x0fstall_timed_out\x18\a \x01(\bR\rstallTimedOut\x12%\n" +
+	"\x0edurable_offset\x18\b \x01(\x04R\rdurableOffset\"\xd1\x01\n" +
+	"\tShardLoad\x12\x14\n" +
+	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x12\n" +
+	"\x04keys\x18\x02 \x01(\x03R\x04keys\x12\x12\n" +
+	"\x04load\x18\x03 \x01(\x03R\x04load\x12\x1e\n" +
+	"\vops_per_sec\x18\x04 \x01(\x03R\topsPerSec\x12\x14\n" +
+	"\x05epoch\x18\x05 \x01(\x04R\x05epoch\x12\x10\n" +
+	"\x03hot\x18\x06 \x01(\bR\x03hot\x12\x1f\n" +
+	"\vdata_median\x18\a \x01(\rR\n" +
+	"dataMedian\x12\x1d\n" +
+	"\n" +
+	"ops_median\x18\b \x01(\rR\topsMedian\"\xa3\x01\n" +
+	"\fMoveProgress\x12\x14\n" +
+	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x0e\n" +
+	"\x02id\x18\x02 \x01(\x04R\x02id\x12\x14\n" +
+	"\x05phase\x18\x03 \x01(\fR\x05phase\x12\x10\n" +
+	"\x03age\x18\x04 \x01(\x03R\x03age\x12\x12\n" +
+	"\x04keys\x18\x05 \x01(\x03R\x04keys\x12\x14\n" +
+	"\x05bytes\x18\x06 \x01(\x03R\x05bytes\x12\x1b\n" +
+	"\tkeys_left\x18\a \x01(\x03R\bkeysLeft\"\\\n" +
+	"\fHeartbeatAck\x12\x1a\n" +
+	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12\x1a\n" +
+	"\bresponse\x18\x02 \x01(\rR\bresponse\x12\x14\n" +
+	"\x05epoch\x18\x03 \x01(\x04R\x05epoch\"\xe6\x01\n" +
+	"\x0eProposalResult\x12\x14\n" +
+	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x18\n" +
+	"\arefusal\x18\x02 \x01(\rR\arefusal\x12\x16\n" +
+	"\x06member\x18\x03 \x01(\rR\x06member\x12\x12\n" +
+	"\x04move\x18\x04 \x01(\x04R\x04move\x122\n" +
+	"\x06limits\x18\x05 \x03(\v2\x1a.troupe.v1.CatalogPositionR\x06limits\x12'\n" +
+	"\x04wait\x18\x06 \x01(\v2\x13.troupe.v1.JoinWaitR\x04wait\x12\x1b\n" +
+	"\tno_leader\x18\a \x01(\bR\bnoLeader\"\x98\x01\n" +
+	"\bJoinWait\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\fR\x04node\x12\x16\n" +
+	"\x06shards\x18\x02 \x01(\rR\x06shards\x12\x16\n" +
+	"\x06reason\x18\x03 \x01(\rR\x06reason\x12\x18\n" +
+	"\aawaited\x18\x04 \x03(\fR\aawaited\x12\x18\n" +
+	"\aelapsed\x18\x05 \x01(\x03R\aelapsed\x12\x14\n" +
+	"\x05limit\x18\x06 \x01(\x03R\x05limit\"\xe1\x01\n" +
+	"\fLeaderReport\x127\n" +
+	"\n" +
+	"heartbeats\x18\x01 \x03(\v2\x17.troupe.v1.HeartbeatAgeR\n" +
+	"heartbeats\x12\x12\n" +
+	"\x04keys\x18\x02 \x03(\x12R\x04keys\x12-\n" +
+	"\x05moves\x18\x03 \x03(\v2\x17.troupe.v1.MoveProgressR\x05moves\x12*\n" +
+	"\x04plan\x18\x04 \x03(\v2\x16.troupe.v1.PlannedMoveR\x04plan\x12)\n" +
+	"\x05waits\x18\x05 \x03(\v2\x13.troupe.v1.JoinWaitR\x05waits\"N\n" +
+	"\fHeartbeatAge\x12\x16\n" +
+	"\x06member\x18\x01 \x01(\rR\x06member\x12\x10\n" +
+	"\x03age\x18\x02 \x01(\x03R\x03age\x12\x14\n" +
+	"\x05stall\x18\x03 \x01(\fR\x05stall\"z\n" +
+	"\vPlannedMove\x12\x14\n" +
+	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x12\n" +
+	"\x04from\x18\x02 \x01(\rR\x04from\x12\x0e\n" +
+	"\x02to\x18\x03 \x01(\rR\x02to\x12\x16\n" +
+	"\x06reason\x18\x04 \x01(\rR\x06reason\x12\x19\n" +
+	"\bsplit_at\x18\x05 \x01(\rR\asplitAt\"%\n" +
+	"\tSuspicion\x12\x18\n" +
+	"\aprimary\x18\x01 \x01(\rR\aprimary\"7\n" +
+	"\x13IncarnationResponse\x12 \n" +
+	"\vincarnation\x18\x01 \x01(\x04R\vincarnation\"_\n" +
+	"\x13LogPositionResponse\x12\x1e\n" +
+	"\n" +
+	"recoveries\x18\x01 \x01(\x04R\n" +
+	"recoveries\x12\x12\n" +
+	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x14\n" +
+	"\x05index\x18\x03 \x01(\x04R\x05index\"P\n" +
+	"\x12MembershipResponse\x12\x1b\n" +
+	"\tis_member\x18\x01 \x01(\bR\bisMember\x12\x1d\n" +
+	"\n" +
+	"cluster_id\x18\x02 \x01(\fR\tclusterId\"\xa6\x01\n" +
+	"\x14RecoveryPointRequest\x12\x12\n" +
+	"\x04step\x18\x01 \x01(\rR\x04step\x12\x0e\n" +
+	"\x02to\x18\x02 \x01(\rR\x02to\x12\x14\n" +
+	"\x05round\x18\x03 \x01(\x04R\x05round\x12\x1d\n" +
+	"\n" +
+	"hold_nanos\x18\x04 \x01(\x03R\tholdNanos\x125\n" +
+	"\x05point\x18\x05 \x01(\v2\x1f.troupe.v1.CatalogRecoveryPointR\x05point\"\x7f\n" +
+	"\x15RecoveryPointResponse\x12\x1a\n" +
+	"\bposition\x18\x01 \x01(\x04R\bposition\x12\x18\n" +
+	"\awaiting\x18\x02 \x01(\bR\awaiting\x12\x14\n" +
+	"\x05epoch\x18\x03 \x01(\x04R\x05epoch\x12\x1a\n" +
+	"\bdisabled\x18\x04 \x01(\bR\bdisabled\";\n" +
+	"\tKeyCounts\x12.\n" +
+	"\x06shards\x18\x01 \x03(\v2\x16.troupe.v1.CatalogKeysR\x06shardsB5Z3github.com/troupedb/troupe/proto/troupe/v1;troupev1b\x06proto3"
 
 var (
 	file_troupe_v1_control_proto_rawDescOnce sync.Once
@@ -196,16 +1502,46 @@ func file_troupe_v1_control_proto_rawDescGZIP() []byte {
 	return file_troupe_v1_control_proto_rawDescData
 }
 
-var file_troupe_v1_control_proto_msgTypes = make([]protoimpl.MessageInfo, 1)
+var file_troupe_v1_control_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
 var file_troupe_v1_control_proto_goTypes = []any{
-	(*Envelope)(nil), // 0: troupe.v1.Envelope
+	(*Envelope)(nil),              // 0: troupe.v1.Envelope
+	(*RaftMessage)(nil),           // 1: troupe.v1.RaftMessage
+	(*Heartbeat)(nil),             // 2: troupe.v1.Heartbeat
+	(*ShardLoad)(nil),             // 3: troupe.v1.ShardLoad
+	(*MoveProgress)(nil),          // 4: troupe.v1.MoveProgress
+	(*HeartbeatAck)(nil),          // 5: troupe.v1.HeartbeatAck
+	(*ProposalResult)(nil),        // 6: troupe.v1.ProposalResult
+	(*JoinWait)(nil),              // 7: troupe.v1.JoinWait
+	(*LeaderReport)(nil),          // 8: troupe.v1.LeaderReport
+	(*HeartbeatAge)(nil),          // 9: troupe.v1.HeartbeatAge
+	(*PlannedMove)(nil),           // 10: troupe.v1.PlannedMove
+	(*Suspicion)(nil),             // 11: troupe.v1.Suspicion
+	(*IncarnationResponse)(nil),   // 12: troupe.v1.IncarnationResponse
+	(*LogPositionResponse)(nil),   // 13: troupe.v1.LogPositionResponse
+	(*MembershipResponse)(nil),    // 14: troupe.v1.MembershipResponse
+	(*RecoveryPointRequest)(nil),  // 15: troupe.v1.RecoveryPointRequest
+	(*RecoveryPointResponse)(nil), // 16: troupe.v1.RecoveryPointResponse
+	(*KeyCounts)(nil),             // 17: troupe.v1.KeyCounts
+	(*CatalogPosition)(nil),       // 18: troupe.v1.CatalogPosition
+	(*CatalogRecoveryPoint)(nil),  // 19: troupe.v1.CatalogRecoveryPoint
+	(*CatalogKeys)(nil),           // 20: troupe.v1.CatalogKeys
 }
 var file_troupe_v1_control_proto_depIdxs = []int32{
-	0, // [0:0] is the sub-list for method output_type
-	0, // [0:0] is the sub-list for method input_type
-	0, // [0:0] is the sub-list for extension type_name
-	0, // [0:0] is the sub-list for extension extendee
-	0, // [0:0] is the sub-list for field type_name
+	3,  // 0: troupe.v1.Heartbeat.loads:type_name -> troupe.v1.ShardLoad
+	4,  // 1: troupe.v1.Heartbeat.moves:type_name -> troupe.v1.MoveProgress
+	18, // 2: troupe.v1.ProposalResult.limits:type_name -> troupe.v1.CatalogPosition
+	7,  // 3: troupe.v1.ProposalResult.wait:type_name -> troupe.v1.JoinWait
+	9,  // 4: troupe.v1.LeaderReport.heartbeats:type_name -> troupe.v1.HeartbeatAge
+	4,  // 5: troupe.v1.LeaderReport.moves:type_name -> troupe.v1.MoveProgress
+	10, // 6: troupe.v1.LeaderReport.plan:type_name -> troupe.v1.PlannedMove
+	7,  // 7: troupe.v1.LeaderReport.waits:type_name -> troupe.v1.JoinWait
+	19, // 8: troupe.v1.RecoveryPointRequest.point:type_name -> troupe.v1.CatalogRecoveryPoint
+	20, // 9: troupe.v1.KeyCounts.shards:type_name -> troupe.v1.CatalogKeys
+	10, // [10:10] is the sub-list for method output_type
+	10, // [10:10] is the sub-list for method input_type
+	10, // [10:10] is the sub-list for extension type_name
+	10, // [10:10] is the sub-list for extension extendee
+	0,  // [0:10] is the sub-list for field type_name
 }
 
 func init() { file_troupe_v1_control_proto_init() }
@@ -213,13 +1549,14 @@ func file_troupe_v1_control_proto_init() {
 	if File_troupe_v1_control_proto != nil {
 		return
 	}
+	file_troupe_v1_catalog_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_troupe_v1_control_proto_rawDesc), len(file_troupe_v1_control_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   1,
+			NumMessages:   18,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

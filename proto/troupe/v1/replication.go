@@ -7,7 +7,7 @@ import (
 )
 
 // Encode returns the wire encoding of r.
-func (r *ReplicaRequest) Encode() []byte { return encodeNumbers(r) }
+func (r *ReplicaRequest) Encode() []byte { return Encode(r) }
 
 // DecodeReplicaRequest decodes the output of ReplicaRequest.Encode. It returns an error if b is malformed.
 func DecodeReplicaRequest(b []byte) (*ReplicaRequest, error) {
@@ -19,7 +19,7 @@ func DecodeReplicaRequest(b []byte) (*ReplicaRequest, error) {
 }
 
 // Encode returns the wire encoding of r.
-func (r *ReplicaResponse) Encode() []byte { return encodeNumbers(r) }
+func (r *ReplicaResponse) Encode() []byte { return Encode(r) }
 
 // DecodeReplicaResponse decodes the output of ReplicaResponse.Encode. It returns an error if b is malformed.
 func DecodeReplicaResponse(b []byte) (*ReplicaResponse, error) {
