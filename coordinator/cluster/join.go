@@ -8,7 +8,6 @@ import (
 	"net"
 	"slices"
 	"strconv"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -270,7 +269,7 @@ func (j *joiner) joinProgress(err error) string {
 	}
 	if progress == "" {
 		progress = "trying to join the cluster: " + err.Error()
-		if strings.Contains(progress, errNoLeader.Error()) {
+		if errors.Is(err, errNoLeader) {
 			progress += ". Start the missing nodes. Only if they are permanently lost, run `troupe cluster recover " +
 				j.net.otherMemberFlags() + "`"
 		}

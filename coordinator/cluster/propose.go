@@ -216,7 +216,7 @@ func (p *proposer) handleJoin(ctx context.Context, from transport.From, payload 
 // handlePropose receives a proposal that is addressed to the leader.
 func (p *proposer) handlePropose(ctx context.Context, from transport.From, payload []byte) ([]byte, error) {
 	if !p.raft.status().IsLeader {
-		return nil, errNoLeader
+		return troupev1.Encode(&troupev1.ProposalResult{NoLeader: true}), nil
 	}
 	e, err := troupev1.DecodeCatalogEntry(payload)
 	if err != nil {

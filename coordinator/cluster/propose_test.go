@@ -48,7 +48,7 @@ func TestNonMemberProposesOnlyItsOwnJoin(t *testing.T) {
 				if errors.Is(err, transport.ErrUnreachable) || errors.Is(err, context.DeadlineExceeded) {
 					t.Fatal(err)
 				}
-				if result, _ := parseResult(reply); err == nil && result.Err() == nil {
+				if result, parseErr := parseResult(reply); err == nil && parseErr == nil && result.Err() == nil {
 					t.Errorf("%s, kind %#x, at %s: accepted", name, kind, n.opts.Name)
 				}
 			}
@@ -58,5 +58,17 @@ func TestNonMemberProposesOnlyItsOwnJoin(t *testing.T) {
 	if settings := (PendingNode{leader.Cluster}).Settings(); slices.Contains(settings, "stolen") ||
 		len(leader.Topology().Members) != 2 {
 		t.Errorf("the catalog has changed: settings %q, members %v", settings, leader.Topology().Members)
+	}
+}
+
+// TestNoLeaderCrossesTheNetwork verifies that a joining node can recognize errNoLeader in another node's response.
+func TestNoLeaderCrossesTheNetwork(t *testing.T) {
+	p := &proposer{raft: &raftGroup{}}
+	reply, err := p.handlePropose(t.Context(), transport.From{}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := parseResult(reply); !errors.Is(err, errNoLeader) {
+		t.Errorf("got error %v, want %v", err, errNoLeader)
 	}
 }
