@@ -1,16 +1,17 @@
 package conformance
 
 import (
-	"bufio"
 	"net"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/tidwall/redcon"
 )
 
 // fakeServer starts a server and returns its address. The server looks up each command's reply by name in replies, and
-// defaults to +OK. It parses only the encoding that client.Conn sends.
+// defaults to +OK.
 func fakeServer(t *testing.T, replies map[string]string) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -18,49 +19,21 @@ func fakeServer(t *testing.T, replies map[string]string) string {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { l.Close() })
-	go func() {
-		for {
-			c, err := l.Accept()
-			if err != nil {
-				return
-			}
-			go serveFake(c, replies)
-		}
-	}()
-	return l.Addr().String()
-}
-
-func serveFake(c net.Conn, replies map[string]string) {
-	defer c.Close()
-	in := bufio.NewScanner(c)
-	var args []string
-	left := 0
-	for in.Scan() {
-		line := in.Text()
-		switch {
-		case left == 0 && line[0] == '*':
-			left = int(line[1] - '0')
-			args = nil
-		case line[0] == '$' && in.Scan():
-			args = append(args, in.Text())
-			left--
-		}
-		if left > 0 {
-			continue
-		}
-		reply, ok := replies[args[0]]
-		switch {
-		case args[0] == "PING" && !ok:
-			reply = "+" + args[len(args)-1] + "\r\n"
-		case args[0] == "INFO":
-			reply = "$19\r\nconnected_clients:1\r\n"
-		case !ok:
-			reply = "+OK\r\n"
-		}
-		if _, err := c.Write([]byte(reply)); err != nil {
-			return
+	serve := func(c redcon.Conn, cmd redcon.Command) {
+		name := string(cmd.Args[0])
+		switch reply, ok := replies[name]; {
+		case name == "INFO":
+			c.WriteBulkString("connected_clients:1")
+		case ok:
+			c.WriteRaw([]byte(reply))
+		case name == "PING":
+			c.WriteString(string(cmd.Args[len(cmd.Args)-1]))
+		default:
+			c.WriteString("OK")
 		}
 	}
+	go func() { _ = redcon.Serve(l, serve, nil, nil) }() // returns nil once the listener is closed
+	return l.Addr().String()
 }
 
 func oneCase(t *testing.T, src string) *Case {

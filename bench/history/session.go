@@ -144,11 +144,7 @@ func (s *session) pipeline(requests ...request) []*Op {
 
 func appendCommands(out []byte, commands [][]string) []byte {
 	for _, args := range commands {
-		raw := make([][]byte, len(args))
-		for i, arg := range args {
-			raw[i] = []byte(arg)
-		}
-		out = append(out, client.Command(raw...)...)
+		out = client.AppendCommand(out, args...)
 	}
 	return out
 }

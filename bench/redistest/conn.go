@@ -34,11 +34,7 @@ func (c *Conn) Send(commands ...[]string) {
 	c.t.Helper()
 	var encoded []byte
 	for _, command := range commands {
-		args := make([][]byte, len(command))
-		for i, arg := range command {
-			args[i] = []byte(arg)
-		}
-		encoded = append(encoded, client.Command(args...)...)
+		encoded = client.AppendCommand(encoded, command...)
 	}
 	if err := c.client.SendRaw(encoded); err != nil {
 		c.t.Fatal(err)

@@ -2,13 +2,14 @@ package client
 
 import (
 	"bufio"
-	"bytes"
 	"errors"
 	"fmt"
 	"io"
 	"net"
 	"strings"
 	"time"
+
+	"github.com/tidwall/redcon"
 
 	"github.com/troupedb/troupe/shard/reply"
 )
@@ -54,11 +55,7 @@ func (c *Conn) SendRaw(b []byte) error {
 
 // Do sends one command and reads its reply.
 func (c *Conn) Do(timeout time.Duration, args ...string) (Value, error) {
-	raw := make([][]byte, len(args))
-	for i, a := range args {
-		raw[i] = []byte(a)
-	}
-	if err := c.Send(raw...); err != nil {
+	if err := c.SendRaw(AppendCommand(nil, args...)); err != nil {
 		return Value{}, err
 	}
 	return c.Read(timeout)
@@ -83,16 +80,22 @@ func (c *Conn) Ready(wait time.Duration) bool {
 	return !(errors.As(err, &ne) && ne.Timeout())
 }
 
+// AppendCommand appends a command to b, encoded as an array of bulk strings.
+func AppendCommand(b []byte, args ...string) []byte {
+	b = redcon.AppendArray(b, len(args))
+	for _, arg := range args {
+		b = redcon.AppendBulkString(b, arg)
+	}
+	return b
+}
+
 // Command encodes a command as an array of bulk strings.
 func Command(args ...[]byte) []byte {
-	var b bytes.Buffer
-	fmt.Fprintf(&b, "*%d\r\n", len(args))
-	for _, a := range args {
-		fmt.Fprintf(&b, "$%d\r\n", len(a))
-		b.Write(a)
-		b.WriteString("\r\n")
+	b := redcon.AppendArray(nil, len(args))
+	for _, arg := range args {
+		b = redcon.AppendBulk(b, arg)
 	}
-	return b.Bytes()
+	return b
 }
 
 func (c *Conn) read(depth int) (Value, error) {

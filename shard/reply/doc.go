@@ -2,7 +2,9 @@
 // connection's own output buffer, so that a shard's reply is copied only once. The package also defines the error
 // replies that commands share. Errors that also exist in Redis match its text byte for byte.
 //
-// Some plain RESP2 values are encoded by the redcon library. The RESP3 encoders are Troupe's own.
+// The redcon library encodes simple strings, errors, integers and the null of RESP2. Bulk strings and the headers of
+// aggregates have their own encoders, which are faster for common lengths and copy large values in chunks. The RESP3
+// encoders are Troupe's own too, because redcon has none.
 //
 // The package also holds Troupe's only parser for replies from other servers. The parser lives here because MIGRATE
 // needs it below the gateway layer. Read returns values, Skip discards a reply, and Counter counts replies without

@@ -5,6 +5,7 @@ import (
 	"strconv"
 
 	"github.com/tidwall/redcon"
+
 	"github.com/troupedb/troupe/shard/data/bulk"
 	"github.com/troupedb/troupe/shard/data/num"
 )
@@ -34,7 +35,7 @@ type Writer struct {
 func (w *Writer) Resp3() bool { return w.Proto == RESP3 }
 
 // OK appends +OK.
-func (w *Writer) OK() { w.Buf = append(w.Buf, "+OK\r\n"...) }
+func (w *Writer) OK() { w.Buf = redcon.AppendOK(w.Buf) }
 
 // Simple appends a simple string. s must not contain a line break.
 func (w *Writer) Simple(s string) {
@@ -46,9 +47,7 @@ func (w *Writer) Simple(s string) {
 // Error appends e as an error reply.
 func (w *Writer) Error(e Error) {
 	w.Errs++
-	w.Buf = append(w.Buf, '-')
-	w.Buf = append(w.Buf, e...)
-	w.Buf = append(w.Buf, '\r', '\n')
+	w.Buf = redcon.AppendError(w.Buf, string(e))
 }
 
 // Int appends an integer reply.
@@ -94,7 +93,8 @@ func (w *Writer) bulkHeader(n int) {
 	w.length(n)
 }
 
-// length appends n and a line break. Most replies are short, so lengths of up to two digits take a fast path.
+// length appends n and a line break. Most replies are short, so lengths of up to two digits take a fast path,
+// which redcon has only for one digit; see BenchmarkEncoders.
 func (w *Writer) length(n int) {
 	switch {
 	case n < 10:
@@ -116,7 +116,7 @@ func (w *Writer) Null() {
 		w.Buf = append(w.Buf, "_\r\n"...)
 		return
 	}
-	w.Buf = append(w.Buf, "$-1\r\n"...)
+	w.Buf = redcon.AppendNull(w.Buf)
 }
 
 // NullArray appends a null array: *-1 in RESP2, or _ in RESP3.
@@ -138,8 +138,7 @@ func (w *Writer) Array(n int) { w.aggregate('*', n) }
 // after writing the elements.
 func (w *Writer) ArrayAt(offset, n int) {
 	var head [24]byte
-	digits := num.AppendInt(append(head[:0], '*'), int64(n))
-	w.Buf = slices.Insert(w.Buf, offset, append(digits, '\r', '\n')...)
+	w.Buf = slices.Insert(w.Buf, offset, redcon.AppendArray(head[:0], n)...)
 }
 
 // Map appends the header of a map of n pairs or, in RESP2, of an array of 2n elements.

@@ -85,7 +85,7 @@ func (s *server) read(node int) client.Value {
 
 func (s *server) requester(node int) requester {
 	return func(args ...string) client.Value {
-		s.send(node, client.Command(toBytes(args)...))
+		s.send(node, client.AppendCommand(nil, args...))
 		return s.read(node)
 	}
 }
@@ -94,14 +94,6 @@ func (s *server) send(node int, commands []byte) {
 	if s.err == nil {
 		s.err = s.nodes[node].SendRaw(commands)
 	}
-}
-
-func toBytes(args []string) [][]byte {
-	out := make([][]byte, len(args))
-	for i, arg := range args {
-		out[i] = []byte(arg)
-	}
-	return out
 }
 
 // maxPipeline is the maximum number of calls sent in one pipeline.
@@ -167,7 +159,7 @@ func (cmp *Comparer) runPipeline(calls []Call) *Difference {
 	var buf []byte
 	for i := range calls {
 		for _, line := range calls[i].lines() {
-			buf = append(buf, client.Command(toBytes(line)...)...)
+			buf = client.AppendCommand(buf, line...)
 		}
 	}
 	node := calls[0].Node
@@ -258,7 +250,7 @@ func (cmp *Comparer) compareKeys() string {
 func (s *server) pipeline(lines [][]string) []client.Value {
 	var sent []byte
 	for _, line := range lines {
-		sent = append(sent, client.Command(toBytes(line)...)...)
+		sent = client.AppendCommand(sent, line...)
 	}
 	s.send(0, sent)
 	out := make([]client.Value, len(lines))

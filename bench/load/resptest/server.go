@@ -1,14 +1,13 @@
 package resptest
 
 import (
-	"bufio"
-	"fmt"
 	"io"
 	"net"
-	"strconv"
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/tidwall/redcon"
 )
 
 // HangUp is a special handler result that makes the server close the connection.
@@ -23,8 +22,6 @@ type Server struct {
 	chunk    int
 	mu       sync.Mutex
 	commands [][]string
-	conns    map[net.Conn]bool
-	serving  sync.WaitGroup
 }
 
 // Start starts a server. The handler returns a complete RESP reply, "" for no reply, or HangUp. Replies are sent in
@@ -35,16 +32,18 @@ func Start(t *testing.T, chunk int, handler func(args []string) string) *Server 
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := &Server{Addr: l.Addr().String(), handler: handler, chunk: chunk, conns: map[net.Conn]bool{}}
-	s.serving.Go(func() { s.accept(l) })
+	s := &Server{Addr: l.Addr().String(), handler: handler, chunk: chunk}
+	var serving sync.WaitGroup
+	accepted := func(redcon.Conn) bool {
+		serving.Add(1)
+		return true
+	}
+	closed := func(redcon.Conn, error) { serving.Done() }
+	// Serve closes the connections and returns nil once the listener is closed.
+	serving.Go(func() { _ = redcon.Serve(l, s.serve, accepted, closed) })
 	t.Cleanup(func() {
 		l.Close()
-		s.mu.Lock()
-		for c := range s.conns {
-			c.Close()
-		}
-		s.mu.Unlock()
-		s.serving.Wait()
+		serving.Wait()
 	})
 	return s
 }
@@ -63,41 +62,22 @@ func (s *Server) Commands(name string) [][]string {
 	return found
 }
 
-func (s *Server) accept(l net.Listener) {
-	for {
-		c, err := l.Accept()
-		if err != nil {
-			return
-		}
-		s.mu.Lock()
-		s.conns[c] = true
-		s.mu.Unlock()
-		s.serving.Go(func() {
-			defer c.Close()
-			s.serve(c)
-		})
+// serve handles one command. It writes to the socket itself, because redcon would hold back the reply until the end of
+// the pipeline. It does not report a failed write, because the client under test notices the closed connection.
+func (s *Server) serve(c redcon.Conn, cmd redcon.Command) {
+	if c.Context() == HangUp {
+		return // redcon still delivers the rest of a pipeline after Close
 	}
-}
-
-// serve handles a connection until the first error. It does not report the error, because the client under test notices
-// the closed connection.
-func (s *Server) serve(c net.Conn) {
-	r := bufio.NewReader(c)
-	for {
-		args, err := readCommand(r)
-		if err != nil {
-			return
-		}
-		s.mu.Lock()
-		s.commands = append(s.commands, args)
-		s.mu.Unlock()
-		text := s.handler(args)
-		if text == HangUp {
-			return
-		}
-		if s.send(c, text) != nil {
-			return
-		}
+	args := make([]string, len(cmd.Args))
+	for i, arg := range cmd.Args {
+		args[i] = string(arg)
+	}
+	s.mu.Lock()
+	s.commands = append(s.commands, args)
+	s.mu.Unlock()
+	if text := s.handler(args); text == HangUp || s.send(c.NetConn(), text) != nil {
+		c.SetContext(HangUp)
+		c.Close()
 	}
 }
 
@@ -113,36 +93,4 @@ func (s *Server) send(c net.Conn, text string) error {
 		text = text[n:]
 	}
 	return nil
-}
-
-func readCommand(r *bufio.Reader) ([]string, error) {
-	count, err := readLength(r, '*')
-	if err != nil {
-		return nil, err
-	}
-	args := make([]string, count)
-	for i := range args {
-		n, err := readLength(r, '$')
-		if err != nil {
-			return nil, err
-		}
-		b := make([]byte, n+2)
-		if _, err := io.ReadFull(r, b); err != nil {
-			return nil, err
-		}
-		args[i] = string(b[:n])
-	}
-	return args, nil
-}
-
-func readLength(r *bufio.Reader, kind byte) (int, error) {
-	line, err := r.ReadString('\n')
-	if err != nil {
-		return 0, err
-	}
-	n, err := strconv.Atoi(strings.TrimRight(line[1:], "\r\n"))
-	if err != nil || line[0] != kind || n < 1 && kind == '*' || n < 0 {
-		return 0, fmt.Errorf("%q is not a valid %c line", line, kind)
-	}
-	return n, nil
 }

@@ -1,6 +1,7 @@
 package target
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"net"
@@ -12,9 +13,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tidwall/redcon"
+
 	"github.com/troupedb/troupe/bench/reaper"
 	"github.com/troupedb/troupe/bench/slowtest"
-	"github.com/troupedb/troupe/gateway/client"
 )
 
 // fakeNodeFlag is the argument that makes the test binary act as a node of a fake cluster.
@@ -53,45 +55,24 @@ func runFakeNode(args []string) error {
 	}
 	stop := make(chan os.Signal, 1)
 	signal.Notify(stop, syscall.SIGTERM)
-	go func() {
-		for {
-			c, err := l.Accept()
-			if err != nil {
-				return
-			}
-			go serveNode(c, sharedDir)
-		}
-	}()
+	serve := func(c redcon.Conn, cmd redcon.Command) { serveNode(c, cmd, sharedDir) }
+	go func() { _ = redcon.Serve(l, serve, nil, nil) }() // runs until the process exits
 	<-stop
 	return nil
 }
 
-func serveNode(c net.Conn, sharedDir string) {
-	defer c.Close()
-	r := client.NewConn(c)
-	for {
-		v, err := r.Read(time.Hour)
-		if err != nil {
-			return
-		}
-		var text strings.Builder
-		for _, w := range v.Elems {
-			text.WriteString(string(w.Text) + " ")
-		}
-		reply := "-ERR no\r\n"
-		switch strings.TrimSpace(text.String()) {
-		case "PING":
-			reply = "+PONG\r\n"
-		case "INFO":
-			reply = bulk(fmt.Sprintf("process_id:%d\r\n", os.Getpid()))
-		case "CLUSTER INFO":
-			reply = bulk("cluster_state:ok\r\n")
-		case "CLUSTER SLOTS":
-			reply = assignSlots(sharedDir)
-		}
-		if _, err := c.Write([]byte(reply)); err != nil {
-			return
-		}
+func serveNode(c redcon.Conn, cmd redcon.Command, sharedDir string) {
+	switch string(bytes.Join(cmd.Args, []byte(" "))) {
+	case "PING":
+		c.WriteString("PONG")
+	case "INFO":
+		c.WriteBulkString(fmt.Sprintf("process_id:%d\r\n", os.Getpid()))
+	case "CLUSTER INFO":
+		c.WriteBulkString("cluster_state:ok\r\n")
+	case "CLUSTER SLOTS":
+		c.WriteRaw([]byte(assignSlots(sharedDir)))
+	default:
+		c.WriteError("ERR no")
 	}
 }
 

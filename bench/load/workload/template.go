@@ -1,8 +1,9 @@
 package workload
 
 import (
-	"strconv"
 	"strings"
+
+	"github.com/troupedb/troupe/gateway/client"
 )
 
 // Space identifies the range that a placeholder's numbers are drawn from.
@@ -60,7 +61,7 @@ func Compile(request [][]string, pipeline int) *Template {
 	for range pipeline {
 		from := len(t.Bytes)
 		for _, args := range request {
-			t.Bytes = appendCommand(t.Bytes, args)
+			t.Bytes = client.AppendCommand(t.Bytes, args...)
 		}
 		t.findPlaceholders(from)
 	}
@@ -103,20 +104,6 @@ func spaceOf(s string) (Space, bool) {
 		return SameSpace, true
 	}
 	return 0, false
-}
-
-func appendCommand(b []byte, args []string) []byte {
-	b = append(b, '*')
-	b = strconv.AppendInt(b, int64(len(args)), 10)
-	b = append(b, "\r\n"...)
-	for _, w := range args {
-		b = append(b, '$')
-		b = strconv.AppendInt(b, int64(len(w)), 10)
-		b = append(b, "\r\n"...)
-		b = append(b, w...)
-		b = append(b, "\r\n"...)
-	}
-	return b
 }
 
 // Sources holds one Source for each Space.

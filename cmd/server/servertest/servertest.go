@@ -2,7 +2,6 @@ package servertest
 
 import (
 	"bufio"
-	"fmt"
 	"io"
 	"log/slog"
 	"net"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/troupedb/troupe/bench/conformance/target"
 	"github.com/troupedb/troupe/cmd/server"
+	"github.com/troupedb/troupe/gateway/client"
 )
 
 // Timeout is how long a test waits for an expected event.
@@ -84,12 +84,7 @@ func (c *Client) Send(line string) {
 
 func (c *Client) SendArgs(args ...string) {
 	c.T.Helper()
-	var b strings.Builder
-	fmt.Fprintf(&b, "*%d\r\n", len(args))
-	for _, arg := range args {
-		fmt.Fprintf(&b, "$%d\r\n%s\r\n", len(arg), arg)
-	}
-	if _, err := io.WriteString(c.Conn, b.String()); err != nil {
+	if _, err := c.Conn.Write(client.AppendCommand(nil, args...)); err != nil {
 		c.T.Fatalf("send: %v", err)
 	}
 }

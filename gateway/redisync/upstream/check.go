@@ -343,10 +343,7 @@ type checkConn struct {
 func (c *checkConn) do(requests ...request) (replies []client.Value, err error) {
 	var text []byte
 	for _, r := range requests {
-		text = fmt.Appendf(text, "*%d\r\n", len(r))
-		for _, arg := range r {
-			text = fmt.Appendf(text, "$%d\r\n%s\r\n", len(arg), arg)
-		}
+		text = client.AppendCommand(text, r...)
 	}
 	// Write concurrently, because a server may stop reading requests until its replies have been read.
 	var writer sync.WaitGroup
