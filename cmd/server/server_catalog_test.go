@@ -13,12 +13,12 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/cmd/server"
-	"github.com/troupedb/troupe/gateway/control"
+	"github.com/troupedb/troupe/gateway/control/controltest"
 )
 
 // sharedCatalog is a fake catalog shared by all nodes of a test. Changes reach the nodes after a delay.
 type sharedCatalog struct {
-	control.Cluster
+	controltest.Idle
 	nodes []*server.Node
 
 	mu       sync.Mutex

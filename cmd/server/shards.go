@@ -81,7 +81,7 @@ func (n *Node) openShards(cfg *Config, libraries *functions.Store) error {
 	if err := cfg.Users.Reconcile(n.Server, n.Settings, len(n.cluster.Topology().Members), n.log); err != nil {
 		return err
 	}
-	return n.accessReset.Apply(n.Server, n.cluster, n.log)
+	return n.accessReset.Apply(n.Server, n.log)
 }
 
 // assembleMember creates the components that need both the cluster and the shards.

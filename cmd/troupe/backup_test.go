@@ -75,6 +75,7 @@ func TestBackupAfterLoss(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer node.Stop()
+	cluster.Settings = node.Settings
 	node.Server.Membership.SetJoined(cluster)
 	port, dir := strconv.Itoa(node.Addr().Port), t.TempDir()
 	backUp := func(want string, count int) []backup.Entry {

@@ -18,6 +18,7 @@ import (
 	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/cmd/server"
 	"github.com/troupedb/troupe/gateway/control"
+	"github.com/troupedb/troupe/gateway/control/controltest"
 	"github.com/troupedb/troupe/gateway/stats"
 )
 
@@ -206,6 +207,7 @@ func TestStatusGroupsAdjacentShards(t *testing.T) {
 // fakeCluster is a control.Cluster that records the calls made to it. During a drain, each status request moves one
 // shard off the node; once the node is empty, the next request transfers its vote.
 type fakeCluster struct {
+	controltest.Idle
 	mu    sync.Mutex
 	st    *control.ClusterStatus
 	calls []string
@@ -274,8 +276,6 @@ func (f *fakeCluster) Split(_ context.Context, shard int, to topology.MemberNumb
 	return f.record("split %d to %d", shard, to)
 }
 
-func (f *fakeCluster) Links() []control.PeerLink { return nil }
-
 // startTestNode starts an in-process node and returns its port. If c is not nil, the node uses it as its cluster.
 func startTestNode(t *testing.T, c control.Cluster, change ...func(*server.Config)) string {
 	t.Helper()
@@ -291,6 +291,9 @@ func startTestNode(t *testing.T, c control.Cluster, change ...func(*server.Confi
 	}
 	t.Cleanup(node.Stop)
 	if c != nil {
+		if f, ok := c.(*fakeCluster); ok {
+			f.Settings = node.Settings
+		}
 		node.Server.Membership.SetJoined(c)
 		topo := *node.Server.Topology.Load()
 		topo.Epoch, topo.Members = 2, nil

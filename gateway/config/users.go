@@ -30,7 +30,7 @@ func StoredUsers(setting func(name string) string) acl.Stored {
 		Superseded: setting(requirepassSuperseded) != ""}
 }
 
-// SwapSettings implements control.SettingsSwapper for a node that has no catalog or has not joined yet.
+// SwapSettings is like control.Cluster.SwapSettings, for a node that has no catalog or has not joined yet.
 func (s *Store) SwapSettings(_ context.Context, before, after []string) (bool, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

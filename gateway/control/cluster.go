@@ -16,6 +16,7 @@ import (
 // to users.
 type Cluster interface {
 	Recoverer
+
 	// Rebalance starts the moves that spread the shards evenly, and returns the number of moves.
 	Rebalance(ctx context.Context) (moves int, err error)
 	// Drain starts moving all shards off a member. It returns once the catalog has committed the request. Use Status to
@@ -28,28 +29,65 @@ type Cluster interface {
 	// Split starts moving the upper half of a shard's slots to a new shard on the given node, which may be the shard's
 	// primary. If to is 0, the cluster chooses the node.
 	Split(ctx context.Context, shard int, to topology.MemberNumber) error
-	// Links returns the connections between this node and its peers. It does not block.
-	Links() []PeerLink
-}
-
-// Stopper is implemented by a Cluster whose nodes can stop together.
-type Stopper interface {
 	// StopCluster makes all nodes stop without handoffs. It returns once the other nodes have confirmed that.
 	StopCluster(ctx context.Context) error
-}
+	// AcknowledgeLoss acknowledges all losses up to and including the given ID, so that they are no longer reported.
+	AcknowledgeLoss(ctx context.Context, through uint64) error
 
-// ReplicaSource is implemented by a Cluster that replicates its shards.
-type ReplicaSource interface {
+	// SetSettings atomically sets CONFIG values for the whole cluster. The arguments are pairs of name and value that
+	// have already been validated. When it returns, the catalog has committed them, and each node applies them shortly
+	// afterwards through config.Store.Adopt.
+	SetSettings(ctx context.Context, pairs ...string) error
+	// UnsetSettings removes the cluster's values of the named settings. Each node applies that shortly afterwards
+	// through config.Store.AdoptAll.
+	UnsetSettings(ctx context.Context, names ...string) error
+	// SwapSettings takes two lists of name-value pairs. If the current settings match the first list, it applies the
+	// second.
+	SwapSettings(ctx context.Context, before, after []string) (swapped bool, err error)
+	// AdvanceKeyPatterns installs the next version of the key patterns. It returns false if another version came first,
+	// or if next commits a change and the topology's LayoutVersion is no longer layout.
+	AdvanceKeyPatterns(ctx context.Context, next *topology.KeyPatterns, layout uint64) (advanced bool, err error)
+	// FlushDisks waits until all earlier changes are durable on every running node that has a disk.
+	FlushDisks(ctx context.Context) error
+
+	// LoadScript stores a script.
+	LoadScript(ctx context.Context, body []byte) error
+	// FlushScripts removes all scripts and returns the catalog epoch at which they were removed. Each node empties its
+	// cache (script.Engine.Flush) when it reaches that epoch.
+	FlushScripts(ctx context.Context) (epoch uint64, err error)
+	// Script returns the body of the script with the given lower-case SHA1. It does not block.
+	Script(sha string) (body string, ok bool)
+	// SwapFunctions replaces the cluster's libraries with next, provided that their version still equals was.Version.
+	// It returns false if another change committed first. Each node installs the new libraries
+	// (script.Engine.SetFunctions) shortly afterwards, and always before its lease is renewed.
+	SwapFunctions(ctx context.Context, was, next *script.Functions) (swapped bool, err error)
+
+	// ReplicationStats returns this node's counters, both as a primary and as a replica.
 	ReplicationStats() replication.Stats
 	// HasRecoveryPoint reports whether there is a recovery point to which all nodes return after a power loss.
 	HasRecoveryPoint() bool
 	// ViewReplica calls f with this node's replica of another node's shard, and returns f's result. It never blocks,
 	// and returns false if there is no up-to-date replica. f must not modify the keyspace.
 	ViewReplica(shard int, f func(*keyspace.Keyspace) bool) bool
-}
+	// Flusher returns the component that reports when changes are durable on disk.
+	Flusher() *recovery.Flusher
 
-// FlusherSource is implemented by a Cluster that can report when changes are durable on disk.
-type FlusherSource interface{ Flusher() *recovery.Flusher }
+	// Links returns the connections between this node and its peers. It does not block.
+	Links() []PeerLink
+	// JoinCommand returns the value of ClusterStatus.JoinCommand, which is "" if the node is isolated.
+	JoinCommand() string
+	// RecentSplits returns the result of SplitHistory.Recent.
+	RecentSplits() []SplitStatus
+	// LastAbort returns the ID of the last move or split that this node gave up and the cause, or zero values if there
+	// has been none.
+	LastAbort() (move uint64, cause string)
+	// RejectionStats counts the traffic rejected on the cluster's ports. Rejections on the peer port are counted by
+	// peer.Network.
+	RejectionStats() cluster.RejectionStats
+	// CatalogLog returns the index of the catalog's last applied entry, and the size in bytes of the applied entries
+	// that are still in the log.
+	CatalogLog() (index, bytes uint64)
+}
 
 // Recoverer is the subset of Cluster that is also available while a restarted node is waiting to rejoin.
 type Recoverer interface {
@@ -61,66 +99,4 @@ type Recoverer interface {
 	// Resume lets the node with the given name join without the replicas that it is waiting for. The writes that only
 	// those replicas have are lost.
 	Resume(ctx context.Context, name string) error
-}
-
-// RejectionCounter is implemented by a Cluster that counts the traffic rejected on its ports. Rejections on the peer
-// port are counted by peer.Network.
-type RejectionCounter interface{ RejectionStats() cluster.RejectionStats }
-
-// CatalogLog is implemented by a Cluster whose catalog has a Raft log.
-type CatalogLog interface {
-	// CatalogLog returns the index of the last applied entry, and the size in bytes of the applied entries that are
-	// still in the log.
-	CatalogLog() (index, bytes uint64)
-}
-
-// ClusterSettings is implemented by a Cluster that stores cluster-wide settings.
-type ClusterSettings interface {
-	// SetSettings atomically sets CONFIG values for the whole cluster. The arguments are pairs of name and value that
-	// have already been validated. When it returns, the catalog has committed them, and each node applies them shortly
-	// afterwards through config.Store.Adopt.
-	SetSettings(ctx context.Context, pairs ...string) error
-}
-
-// SettingsRemover is implemented by a Cluster that can return settings to the nodes' own values.
-type SettingsRemover interface {
-	// UnsetSettings removes the cluster's values of the named settings. Each node applies that shortly afterwards
-	// through config.Store.AdoptAll.
-	UnsetSettings(ctx context.Context, names ...string) error
-}
-
-// SettingsSwapper changes settings by compare-and-swap. A Cluster with a catalog does so for all nodes, and a
-// config.Store for its own node.
-type SettingsSwapper interface {
-	// SwapSettings takes two lists of name-value pairs. If the current settings match the first list, it applies the
-	// second.
-	SwapSettings(ctx context.Context, before, after []string) (swapped bool, err error)
-}
-
-// KeyPatternStore is implemented by a Cluster that stores key patterns.
-type KeyPatternStore interface {
-	// AdvanceKeyPatterns installs the next version of the key patterns. It returns false if another version came first,
-	// or if next commits a change and the topology's LayoutVersion is no longer layout.
-	AdvanceKeyPatterns(ctx context.Context, next *topology.KeyPatterns, layout uint64) (advanced bool, err error)
-	// FlushDisks waits until all earlier changes are durable on every running node that has a disk.
-	FlushDisks(ctx context.Context) error
-}
-
-// ScriptStore is implemented by a Cluster that stores scripts, so that they outlive the nodes that have cached them.
-type ScriptStore interface {
-	// LoadScript stores a script.
-	LoadScript(ctx context.Context, body []byte) error
-	// FlushScripts removes all scripts and returns the catalog epoch at which they were removed. Each node empties its
-	// cache (script.Engine.Flush) when it reaches that epoch.
-	FlushScripts(ctx context.Context) (epoch uint64, err error)
-	// Script returns the body of the script with the given lower-case SHA1. It does not block.
-	Script(sha string) (body string, ok bool)
-}
-
-// FunctionStore is implemented by a Cluster that stores function libraries.
-type FunctionStore interface {
-	// SwapFunctions replaces the cluster's libraries with next, provided that their version still equals was.Version.
-	// It returns false if another change committed first. Each node installs the new libraries
-	// (script.Engine.SetFunctions) shortly afterwards, and always before its lease is renewed.
-	SwapFunctions(ctx context.Context, was, next *script.Functions) (swapped bool, err error)
 }

@@ -25,18 +25,6 @@ type SplitStatus struct {
 	AbortCause string `json:"abort_cause,omitempty"`
 }
 
-// SplitSource is implemented by a Cluster that keeps a SplitHistory.
-type SplitSource interface {
-	// RecentSplits returns the result of SplitHistory.Recent.
-	RecentSplits() []SplitStatus
-}
-
-// AbortSource is implemented by a Cluster that remembers why this node last gave up a move or a split.
-type AbortSource interface {
-	// LastAbort returns the move's ID and the cause, or zero values if there has been none.
-	LastAbort() (move uint64, cause string)
-}
-
 // SplitsBetween returns the splits that ended between two topologies of one cluster, oldest first. It cannot see a
 // split that both began and was aborted between them. now is in Unix milliseconds.
 func SplitsBetween(before, after *topology.Topology, now int64) (splits []SplitStatus) {

@@ -2,7 +2,6 @@ package control
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -89,15 +88,6 @@ type LossStatus struct {
 // LossStatusOf converts a loss to its JSON form.
 func LossStatusOf(l topology.Loss) LossStatus {
 	return LossStatus{ID: l.ID, Kind: l.Kind.String(), At: l.At, Node: l.Node, Shards: l.Shards, Keys: l.Keys}
-}
-
-// Joinable is implemented by a Cluster that can provide ClusterStatus.JoinCommand.
-type Joinable interface{ JoinCommand() string }
-
-// LossAcknowledger is implemented by a Cluster that records data losses.
-type LossAcknowledger interface {
-	// AcknowledgeLoss acknowledges all losses up to and including the given ID, so that they are no longer reported.
-	AcknowledgeLoss(ctx context.Context, through uint64) error
 }
 
 // ReplicationStatus describes the cluster's replication.

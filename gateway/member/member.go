@@ -34,7 +34,7 @@ type Options struct {
 	JoinCommand func() string
 }
 
-// Member implements cluster.Reporter, control.Cluster, and the optional interfaces that commands look for in it.
+// Member implements cluster.Reporter and control.Cluster.
 type Member struct {
 	*cluster.Cluster
 	srv    *session.Server
@@ -42,24 +42,7 @@ type Member struct {
 	splits control.SplitHistory
 }
 
-// Commands look for these interfaces with type assertions, so a missing method would otherwise go unnoticed.
-var _ interface {
-	control.Cluster
-	control.AbortSource
-	control.CatalogLog
-	control.ClusterSettings
-	control.FlusherSource
-	control.FunctionStore
-	control.Joinable
-	control.KeyPatternStore
-	control.LossAcknowledger
-	control.RejectionCounter
-	control.ReplicaSource
-	control.ScriptStore
-	control.SettingsRemover
-	control.SettingsSwapper
-	control.Stopper
-} = (*Member)(nil)
+var _ control.Cluster = (*Member)(nil)
 
 // New returns the Member of a node that has joined c.
 func New(c *cluster.Cluster, srv *session.Server, o Options) *Member {
@@ -110,7 +93,7 @@ func (m *Member) MoveProgress() (moves []cluster.Move) {
 	return append(moves, m.opts.Replication.SyncProgress()...)
 }
 
-// RecentSplits implements control.SplitSource.
+// RecentSplits implements control.Cluster.
 func (m *Member) RecentSplits() []control.SplitStatus { return m.splits.Recent() }
 
 // RecordSplits remembers, for Status, the splits that ended between two successive topologies.
@@ -118,10 +101,10 @@ func (m *Member) RecordSplits(before, after *topology.Topology) {
 	m.splits.Observe(before, after, m.srv.Clock.UnixMilli())
 }
 
-// LastAbort implements control.AbortSource.
+// LastAbort implements control.Cluster.
 func (m *Member) LastAbort() (move uint64, cause string) { return m.opts.Moves.LastAbort() }
 
-// JoinCommand implements control.Joinable.
+// JoinCommand implements control.Cluster.
 func (m *Member) JoinCommand() string { return m.opts.JoinCommand() }
 
 // Links implements control.Cluster.
@@ -133,29 +116,29 @@ func (m *Member) Links() []control.PeerLink {
 	return links
 }
 
-// SwapFunctions implements control.FunctionStore.
+// SwapFunctions implements control.Cluster.
 func (m *Member) SwapFunctions(ctx context.Context, prev, next *script.Functions) (swapped bool, err error) {
 	return m.opts.Functions.SwapFunctions(ctx, prev, next)
 }
 
-// FlushDisks implements control.KeyPatternStore.
+// FlushDisks implements control.Cluster.
 func (m *Member) FlushDisks(ctx context.Context) error {
 	_, err := recovery.Flush(ctx, cluster.RecoveryPoints{Cluster: m.Cluster}, m.srv.Topology.Load())
 	return err
 }
 
-// Flusher implements control.FlusherSource.
+// Flusher implements control.Cluster.
 func (m *Member) Flusher() *recovery.Flusher { return m.opts.Recovery.Flusher() }
 
-// ReplicationStats implements control.ReplicaSource.
+// ReplicationStats implements control.Cluster.
 func (m *Member) ReplicationStats() replication.Stats { return m.opts.Replication.Stats() }
 
-// HasRecoveryPoint implements control.ReplicaSource.
+// HasRecoveryPoint implements control.Cluster.
 func (m *Member) HasRecoveryPoint() bool {
 	return len(cluster.RecoveryPoints{Cluster: m.Cluster}.LastPoint().Positions) > 0
 }
 
-// ViewReplica implements control.ReplicaSource.
+// ViewReplica implements control.Cluster.
 func (m *Member) ViewReplica(shard int, f func(*keyspace.Keyspace) bool) bool {
 	return m.opts.Replication.Peek(shard, f)
 }

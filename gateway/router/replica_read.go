@@ -1,7 +1,6 @@
 package router
 
 import (
-	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
 )
@@ -13,9 +12,9 @@ import (
 // replica from the in-sync set, this node either learns of the removal or is fenced when its lease expires. A reply is
 // therefore never stale by more than the lease duration.
 func (rt *Router) readFromReplica(c keyCommand) bool {
-	replicas, ok := rt.node.Membership.Cluster().(control.ReplicaSource)
+	replicas := rt.node.Membership.Cluster()
 	// An earlier in-flight command could still change the key.
-	if !ok || rt.loop.fenced || rt.replies.Len() > 0 {
+	if replicas == nil || rt.loop.fenced || rt.replies.Len() > 0 {
 		return false
 	}
 	env := rt.env

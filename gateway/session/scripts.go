@@ -6,7 +6,6 @@ import (
 
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/coordinator/script"
-	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/shard/argbuf"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/reply"
@@ -71,8 +70,8 @@ func (srv *Server) HasScript(sha []byte) bool {
 	if _, _, ok := srv.Scripts.Script(sha); ok {
 		return true
 	}
-	store, ok := srv.Membership.Cluster().(control.ScriptStore)
-	if !ok || len(sha) != script.SHALength {
+	store := srv.Membership.Cluster()
+	if store == nil || len(sha) != script.SHALength {
 		return false
 	}
 	generation := srv.Scripts.Generation()

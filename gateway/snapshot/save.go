@@ -13,7 +13,6 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/notice"
 	"github.com/troupedb/troupe/gateway/config"
-	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/snapshot/dump"
 	"github.com/troupedb/troupe/gateway/stats"
 )
@@ -270,12 +269,16 @@ const publishTimeout = 5 * time.Second
 
 // publish stores save-related settings, given as name-value pairs, in the catalog and on this node.
 func (sv *Saver) publish(ctx context.Context, pairs ...string) {
-	catalog, _ := sv.srv.Membership.Cluster().(control.ClusterSettings)
-	sv.publishTo(ctx, catalog, pairs...)
+	sv.publishTo(ctx, sv.srv.Membership.Cluster(), pairs...)
+}
+
+// settingsCatalog is the part of control.Cluster that a node can already use before it has opened its shards.
+type settingsCatalog interface {
+	SetSettings(ctx context.Context, pairs ...string) error
 }
 
 // publishTo is like publish, for the given catalog. catalog is nil if the node is not in a cluster.
-func (sv *Saver) publishTo(ctx context.Context, catalog control.ClusterSettings, pairs ...string) {
+func (sv *Saver) publishTo(ctx context.Context, catalog settingsCatalog, pairs ...string) {
 	if catalog != nil {
 		ctx, cancel := context.WithTimeout(ctx, publishTimeout)
 		defer cancel()

@@ -18,7 +18,6 @@ import (
 	"github.com/troupedb/troupe/coordinator/notice"
 	"github.com/troupedb/troupe/coordinator/script"
 	"github.com/troupedb/troupe/gateway/config"
-	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/peer"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/snapshot/dump"
@@ -118,7 +117,7 @@ func (sv *Saver) BeginRun(ctx context.Context, c *cluster.Cluster) {
 	if sv.ancestors == nil && c != nil {
 		return
 	}
-	var catalog control.ClusterSettings
+	var catalog settingsCatalog
 	losses := int64(0)
 	if c != nil {
 		catalog, losses = c, LossMarker(c.Topology())

@@ -10,7 +10,6 @@ import (
 
 	"github.com/troupedb/troupe/gateway/commands/aclcmd"
 	"github.com/troupedb/troupe/gateway/config"
-	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/command/acl"
 )
@@ -52,7 +51,7 @@ func (r *Reset) Pending(pairs []string) bool {
 
 // Apply performs a pending reset on a node that has joined. It stores the label last, so that the next start repeats an
 // interrupted reset.
-func (r *Reset) Apply(srv *session.Server, cluster control.ClusterSettings, log *slog.Logger) error {
+func (r *Reset) Apply(srv *session.Server, log *slog.Logger) error {
 	used := r.settings.Value(config.AccessResets)
 	if !r.Pending([]string{config.AccessResets, used}) {
 		if r.label != "" {
@@ -71,7 +70,8 @@ func (r *Reset) Apply(srv *session.Server, cluster control.ClusterSettings, log 
 	if err == nil {
 		labels := append(strings.Fields(used), r.label)
 		used = strings.Join(labels[max(0, len(labels)-maxResetLabels):], " ")
-		err = cluster.SetSettings(ctx, append(r.limits(log), "requirepass", r.password, config.AccessResets, used)...)
+		pairs := append(r.limits(log), "requirepass", r.password, config.AccessResets, used)
+		err = srv.Membership.Cluster().SetSettings(ctx, pairs...)
 	}
 	if err != nil {
 		return fmt.Errorf("--reset-access did not finish (%w): start this node again with the same label", err)

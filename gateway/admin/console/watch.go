@@ -103,7 +103,7 @@ func (w *watcher) run(ctx context.Context) {
 // moves the importer's events into the journal.
 func (w *watcher) publishEvents(before, after *topology.Topology) {
 	var splits []control.SplitStatus
-	if source, ok := w.srv.Membership.Cluster().(control.SplitSource); ok {
+	if source := w.srv.Membership.Cluster(); source != nil {
 		splits = source.RecentSplits()
 	}
 	for _, e := range w.journal.Observe(after, w.srv.Clock.UnixMilli(), splits...) {

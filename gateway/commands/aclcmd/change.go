@@ -16,7 +16,6 @@ import (
 	"github.com/troupedb/troupe/gateway/commands/internal/handler"
 	"github.com/troupedb/troupe/gateway/config"
 	"github.com/troupedb/troupe/gateway/config/conf"
-	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/command/acl"
 	"github.com/troupedb/troupe/shard/reply"
@@ -85,7 +84,7 @@ func (h *handlers) runUserChange(
 		}
 	}
 	change := func(ctx context.Context) error { return ChangeUsers(ctx, s.Server, h.settings, edit) }
-	if _, shared := s.Server.Membership.Cluster().(control.SettingsSwapper); !shared {
+	if s.Server.Membership.Cluster() == nil {
 		finish(r, change(context.Background()))
 		return
 	}
@@ -117,9 +116,9 @@ func aclEpochForPeer(srv *session.Server, _ [][]byte, w *reply.Writer) {
 // joined yet. It returns once this node enforces the result. If a concurrent change commits first, edit is called again
 // on the updated users.
 func ChangeUsers(ctx context.Context, srv *session.Server, settings *config.Store, edit func(*acl.Draft) error) error {
-	store, ok := srv.Membership.Cluster().(control.SettingsSwapper)
-	if !ok {
-		store = settings
+	swap := settings.SwapSettings
+	if c := srv.Membership.Cluster(); c != nil {
+		swap = c.SwapSettings
 	}
 	for {
 		before, d := DraftUsers(srv)
@@ -136,7 +135,7 @@ func ChangeUsers(ctx context.Context, srv *session.Server, settings *config.Stor
 		if unchanged { // A no-op swap only checks that this node's users are current, and needs no Raft log entry.
 			after = before.Stored
 		}
-		swapped, err := store.SwapSettings(ctx, config.UserSettings(before.Stored), config.UserSettings(after))
+		swapped, err := swap(ctx, config.UserSettings(before.Stored), config.UserSettings(after))
 		if err != nil || swapped && unchanged {
 			return err
 		}

@@ -17,6 +17,7 @@ import (
 	"github.com/troupedb/troupe/cmd/server/servertest"
 	"github.com/troupedb/troupe/gateway/commands"
 	"github.com/troupedb/troupe/gateway/control"
+	"github.com/troupedb/troupe/gateway/control/controltest"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/command/commandtest"
 	"github.com/troupedb/troupe/shard/slot"
@@ -24,6 +25,7 @@ import (
 
 // fakeCluster is a control.Cluster that records the operations requested of it.
 type fakeCluster struct {
+	controltest.Idle
 	mu       sync.Mutex
 	calls    []string
 	err      error
@@ -123,6 +125,7 @@ func startWithFakeCluster(t *testing.T) (*server.Node, *fakeCluster) {
 		{Peer: 2, Up: true, Since: 12},
 		{Peer: 3, Since: 13},
 	}}
+	f.Settings = node.Settings
 	node.Server.Membership.SetJoined(f)
 	return node, f
 }

@@ -51,8 +51,8 @@ func troupeKeyPattern(s *session.Session, r *session.LocalCall) {
 			r.Out.Bulk([]byte(p.String()))
 		}
 	case len(r.Args) == 4 && (add || engine.IsKeyword(r.Args[2], "REMOVE")):
-		store, ok := s.Server.Membership.Cluster().(control.KeyPatternStore)
-		if !ok {
+		store := s.Server.Membership.Cluster()
+		if store == nil {
 			r.Out.Error("ERR an isolated node cannot change its key patterns: restart it with --key-patterns")
 			return
 		}
@@ -85,7 +85,7 @@ const (
 // patternChange adds or removes one key pattern. docs/internals/key-patterns.md describes the protocol.
 type patternChange struct {
 	srv     *session.Server
-	store   control.KeyPatternStore
+	store   control.Cluster
 	pattern string
 	add     bool
 }

@@ -10,15 +10,14 @@ import (
 
 func troupeAcknowledgeLoss(s *session.Session, r *session.LocalCall) {
 	id, ok := num.ParseInt(r.Args[2])
-	losses, inCluster := s.Server.Membership.Cluster().(control.LossAcknowledger)
 	switch {
 	case !ok || id < 1:
 		r.Out.Error("ERR value is out of range, must be positive")
-	case !inCluster:
+	case s.Server.Membership.Cluster() == nil:
 		r.Out.Error("ERR an isolated node does not record data losses")
 	default:
-		runClusterChange(s, r, func(ctx context.Context, _ control.Cluster) error {
-			return losses.AcknowledgeLoss(ctx, uint64(id))
+		runClusterChange(s, r, func(ctx context.Context, c control.Cluster) error {
+			return c.AcknowledgeLoss(ctx, uint64(id))
 		})
 	}
 }

@@ -152,13 +152,12 @@ func importIsLoading(srv *session.Server) bool {
 // troupeStop implements TROUPE STOP. If the stop could lose keys, the client must confirm with YES.
 func troupeStop(s *session.Session, r *session.LocalCall) {
 	confirmed := len(r.Args) == 3 && handler.ArgIs(r, 2, "yes")
-	stopper, inCluster := s.Server.Membership.Cluster().(control.Stopper)
 	switch {
 	case len(r.Args) > 2 && !confirmed:
 		r.Out.Error(reply.ErrSyntax)
 	case importIsLoading(s.Server):
 		r.Out.Error(errStopDuringImport)
-	case !inCluster:
+	case s.Server.Membership.Cluster() == nil:
 		r.Out.Error("ERR this node is isolated: stop it with SHUTDOWN or SIGTERM")
 	case s.Server.Lease.Fenced():
 		r.Out.Error(errStopWithoutQuorum)
@@ -168,7 +167,7 @@ func troupeStop(s *session.Session, r *session.LocalCall) {
 			r.Out.Error(reply.Error("ERR " + warning + " Run TROUPE STOP YES to stop anyway"))
 			return
 		}
-		runClusterChange(s, r, func(ctx context.Context, _ control.Cluster) error { return stopper.StopCluster(ctx) })
+		runClusterChange(s, r, func(ctx context.Context, c control.Cluster) error { return c.StopCluster(ctx) })
 	}
 }
 

@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/reply"
@@ -30,8 +29,8 @@ const (
 
 // clusterMeet rejects CLUSTER MEET with an error that contains the command line for adding a node to this cluster.
 func clusterMeet(s *session.Session, r *session.LocalCall) {
-	c, ok := s.Server.Membership.Cluster().(control.Joinable)
-	if !ok || c.JoinCommand() == "" {
+	c := s.Server.Membership.Cluster()
+	if c == nil || c.JoinCommand() == "" {
 		r.Out.Error("ERR this node is isolated, so no other node can join it: see --isolated in `troupe node --help`")
 		return
 	}

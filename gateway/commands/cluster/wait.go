@@ -7,7 +7,6 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/recovery"
 	"github.com/troupedb/troupe/gateway/commands/internal/handler"
-	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/data/num"
@@ -126,7 +125,7 @@ func waitAOF(s *session.Session, r *session.LocalCall) {
 	}
 	var reached recovery.Durability
 	poll := func() (recovery.Durability, bool) { return reached, wanted == reached }
-	if c, ok := s.Server.Membership.Cluster().(control.FlusherSource); ok {
+	if c := s.Server.Membership.Cluster(); c != nil {
 		poll = c.Flusher().Watch(wanted)
 	}
 	r.WaitUntil(s, func() (enough bool) {

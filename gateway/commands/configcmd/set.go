@@ -5,7 +5,6 @@ import (
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/commands/internal/handler"
-	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/reply"
 )
@@ -18,8 +17,8 @@ func (h *handlers) configSet(s *session.Session, r *session.LocalCall) {
 		r.Out.Error(reason)
 		return
 	}
-	catalog, ok := s.Server.Membership.Cluster().(control.ClusterSettings)
-	if !ok || r.Tx != nil {
+	catalog := s.Server.Membership.Cluster()
+	if catalog == nil || r.Tx != nil {
 		h.setLocalConfig(s, r, r.Args[2:])
 		return
 	}

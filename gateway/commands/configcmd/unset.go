@@ -5,7 +5,6 @@ import (
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/commands/internal/handler"
-	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/version"
 	"github.com/troupedb/troupe/shard/command"
@@ -31,12 +30,12 @@ var TroupeUnsetSpec = command.Spec{
 // troupeUnset implements TROUPE UNSET. Like CONFIG SET, it replies once all nodes have applied the change.
 func (h *handlers) troupeUnset(s *session.Session, r *session.LocalCall) {
 	names, invalid := h.settings.Removable(r.Args[2:])
-	catalog, inCluster := s.Server.Membership.Cluster().(control.SettingsRemover)
+	catalog := s.Server.Membership.Cluster()
 	switch {
 	case invalid != "":
 		r.Out.Error(invalid)
 		return
-	case !inCluster:
+	case catalog == nil:
 		r.Out.Error("ERR this node is isolated, so CONFIG SET lasts only until it restarts")
 		return
 	}

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/gateway/config"
-	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/gateway/version"
@@ -133,7 +132,7 @@ func memorySection(w *infoReport) {
 		"troupe_container_limit", w.node.Memory.ContainerLimit(),
 		"troupe_gc_pause_max_us", process.Sample().gcPause.Microseconds(),
 	)
-	if log, ok := w.srv.Membership.Cluster().(control.CatalogLog); ok {
+	if log := w.srv.Membership.Cluster(); log != nil {
 		index, bytes := log.CatalogLog()
 		w.fields("troupe_catalog_log_index", int64(index), "troupe_catalog_log_bytes", int64(bytes))
 	}

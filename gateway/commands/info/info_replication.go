@@ -5,7 +5,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/redisync"
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
@@ -32,7 +31,7 @@ func replicationSection(w *infoReport) {
 		w.field("slave"+strconv.Itoa(len(downstream)+i),
 			fmt.Sprintf("ip=%s,port=%d,state=online,offset=%d,lag=0", m.Host, m.ClientPort, committed))
 	}
-	if c, ok := w.srv.Membership.Cluster().(control.ReplicaSource); ok {
+	if c := w.srv.Membership.Cluster(); c != nil {
 		st, hasRecoveryPoint := c.ReplicationStats(), 0
 		if c.HasRecoveryPoint() {
 			hasRecoveryPoint = 1

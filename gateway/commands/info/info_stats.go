@@ -10,7 +10,6 @@ import (
 	"github.com/troupedb/troupe/coordinator/cluster"
 	"github.com/troupedb/troupe/coordinator/replication"
 	"github.com/troupedb/troupe/gateway/commands/persistence"
-	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/shard/command/acl"
@@ -211,7 +210,7 @@ func clusterSection(w *infoReport) {
 
 // replicationStats returns this node's replication counters, both as a primary and as a replica.
 func replicationStats(srv *session.Server) (s replication.Stats) {
-	if c, ok := srv.Membership.Cluster().(control.ReplicaSource); ok {
+	if c := srv.Membership.Cluster(); c != nil {
 		s = c.ReplicationStats()
 	}
 	return s
@@ -220,7 +219,7 @@ func replicationStats(srv *session.Server) (s replication.Stats) {
 // rejectedTraffic returns the rejection counters of the gossip and control ports, or zeros if the node has no such
 // ports.
 func rejectedTraffic(srv *session.Server) (t cluster.RejectionStats) {
-	if c, ok := srv.Membership.Cluster().(control.RejectionCounter); ok {
+	if c := srv.Membership.Cluster(); c != nil {
 		t = c.RejectionStats()
 	}
 	return t

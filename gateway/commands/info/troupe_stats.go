@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/snapshot"
 	"github.com/troupedb/troupe/gateway/stats"
@@ -134,7 +133,7 @@ func (rp *Reporter) NodeStats(args [][]byte) *stats.Node {
 	saves := rp.Saver.Status()
 	n.Vitals, n.Jobs = rp.vitals(&saves), rp.backgroundJobs(&saves)
 	n.HotKeys, n.Vitals.KeyTime = srv.Metrics.HotKeys.Between(req.since, req.until)
-	if c, ok := srv.Membership.Cluster().(control.AbortSource); ok {
+	if c := srv.Membership.Cluster(); c != nil {
 		n.LastAbort.Move, n.LastAbort.Cause = c.LastAbort()
 	}
 	if req.patterns {

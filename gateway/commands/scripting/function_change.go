@@ -13,7 +13,6 @@ import (
 	"github.com/troupedb/troupe/coordinator/catalog"
 	"github.com/troupedb/troupe/coordinator/script"
 	"github.com/troupedb/troupe/gateway/commands/internal/handler"
-	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/storage/rdb"
@@ -233,7 +232,7 @@ func swapFunctions(ctx context.Context, srv *session.Server, edit libraryEdit) (
 			return 0, errLibrariesFull
 		}
 		var swapped bool
-		if c, ok := srv.Membership.Cluster().(control.FunctionStore); ok {
+		if c := srv.Membership.Cluster(); c != nil {
 			swapped, err = c.SwapFunctions(ctx, current, next)
 		} else {
 			swapped = srv.Scripts.SetFunctions(current.Version+1, next)

@@ -10,7 +10,6 @@ import (
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/commands/internal/handler"
-	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/reply"
 )
@@ -70,8 +69,8 @@ func scriptFlush(s *session.Session, r *session.LocalCall) {
 		r.Out.Error(errScriptFlushOption)
 		return
 	}
-	store, ok := s.Server.Membership.Cluster().(control.ScriptStore)
-	if !ok || r.Tx != nil {
+	store := s.Server.Membership.Cluster()
+	if store == nil || r.Tx != nil {
 		flushScriptCaches(s, r, 0)
 		return
 	}
@@ -166,8 +165,8 @@ func distributeScript(s *session.Session, r *session.LocalCall, loaded loadResul
 	sendToPeers := func(r *session.LocalCall) {
 		r.QueryPeers(s, func(r *session.LocalCall, _ session.PeerReplies) { r.Out.BulkString(loaded.sha) })
 	}
-	store, ok := s.Server.Membership.Cluster().(control.ScriptStore)
-	if !ok || r.Tx != nil {
+	store := s.Server.Membership.Cluster()
+	if store == nil || r.Tx != nil {
 		sendToPeers(r)
 		return
 	}

@@ -18,7 +18,6 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/gateway/config"
-	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/eventloop"
 	"github.com/troupedb/troupe/gateway/redisync"
 	"github.com/troupedb/troupe/gateway/session"
@@ -145,8 +144,8 @@ func (im *Importer) setClusterSetting(ctx context.Context, name, value string) e
 	ctx, cancel := context.WithTimeoutCause(ctx, catalogTimeout,
 		errors.New("some nodes are not responding; see `troupe cluster status`"))
 	defer cancel()
-	catalog, ok := im.Server.Membership.Cluster().(control.ClusterSettings)
-	if !ok {
+	catalog := im.Server.Membership.Cluster()
+	if catalog == nil {
 		return im.Settings.Adopt([]string{name, value})
 	}
 	if err := catalog.SetSettings(ctx, name, value); err != nil {
