@@ -4,6 +4,7 @@ package server
 
 import (
 	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/gateway/peer"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/engine"
@@ -75,7 +76,7 @@ func nextCount(t *saga.Tx) {
 
 // nextNodes queries every node and replies with the number of nodes.
 func nextNodes(s *session.Session, r *session.LocalCall) {
-	r.QueryPeers(s, func(r *session.LocalCall, replies session.PeerReplies) { r.Out.Int(1 + replies.Sum()) })
+	r.QueryPeers(s, func(r *session.LocalCall, replies peer.Replies) { r.Out.Int(1 + replies.Sum()) })
 }
 
 func nextNodesForPeer(_ *session.Server, _ [][]byte, w *reply.Writer) { w.Int(1) }

@@ -1,6 +1,7 @@
 package pubsub
 
 import (
+	"github.com/troupedb/troupe/gateway/peer"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/data/glob"
@@ -170,11 +171,11 @@ func rejectIfViewStale(s *session.Session, r *session.LocalCall) bool {
 	if s.Port.NodeScoped(r.Cmd) {
 		return false
 	}
-	var unreachable session.PeerReplies
+	var unreachable peer.Replies
 	for _, n := range s.Server.Peers() {
 		if peers := s.Server.PeerNet; peers.Suspected(n) ||
 			peers.UnreachableMillis(n) >= confirmTimeout.Milliseconds() {
-			unreachable = append(unreachable, session.PeerReply{From: n})
+			unreachable = append(unreachable, peer.Reply{From: n})
 		}
 	}
 	if len(unreachable) == 0 {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/gateway/peer"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/data/num"
 	"github.com/troupedb/troupe/shard/reply"
@@ -35,7 +36,7 @@ func (srv *Server) reportBusy() <-chan struct{} {
 		args = append(args, strconv.AppendInt(nil, n, 10))
 	}
 	done := make(chan struct{})
-	srv.Query(peers, cmd, args, nil, func(PeerReplies) { close(done) })
+	srv.Query(peers, cmd, args, nil, func(peer.Replies) { close(done) })
 	return done
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/coordinator/script"
+	"github.com/troupedb/troupe/gateway/peer"
 	"github.com/troupedb/troupe/shard/argbuf"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/reply"
@@ -99,7 +100,7 @@ func (srv *Server) fetchScripts(shas map[string]bool, done func()) {
 	generation, cmd := srv.Scripts.Generation(), srv.Table.Find(scriptBodyName)
 	found := func(v reply.Value) bool { return v.Kind == '$' && !v.Null() }
 	for sha := range shas {
-		srv.Query(srv.Peers(), cmd, [][]byte{nil, []byte(sha)}, found, func(replies PeerReplies) {
+		srv.Query(srv.Peers(), cmd, [][]byte{nil, []byte(sha)}, found, func(replies peer.Replies) {
 			for i := range replies {
 				if replies[i].Reply == nil {
 					continue

@@ -140,8 +140,7 @@ func NewServer(o Options) *Server {
 	env.ReportBusy = func() { <-srv.reportBusy() }
 	if o.PeerNet != nil {
 		o.PeerNet.Listen(topicScriptCalls, srv.scriptCallsListener())
-		o.PeerNet.Listen(topicQuery, srv.handleQuery)
-		o.PeerNet.ListenUngated(topicDiagnosticQuery, srv.handleQuery)
+		o.PeerNet.ListenForCommands(srv.serveQuery)
 	}
 	return srv
 }

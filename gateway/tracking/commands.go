@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/gateway/peer"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/data/num"
@@ -126,7 +127,7 @@ func (t *Tracker) clientTracking(s *session.Session, r *session.LocalCall) {
 		r.QueryNodes(s,
 			slices.DeleteFunc(s.Server.Peers(), func(n topology.MemberNumber) bool { return n != nodeOf(target) }),
 			r.Args,
-			func(r *session.LocalCall, replies session.PeerReplies) {
+			func(r *session.LocalCall, replies peer.Replies) {
 				if unresponsive := s.Server.Unresponsive(replies); unresponsive != "" {
 					r.Out.Error(reply.Error("CLUSTERDOWN no response from " + unresponsive +
 						": the redirect target could not be checked"))

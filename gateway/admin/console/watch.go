@@ -12,6 +12,7 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/admin/health"
 	"github.com/troupedb/troupe/gateway/control"
+	"github.com/troupedb/troupe/gateway/peer"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/shard/command"
@@ -181,7 +182,7 @@ func (w *watcher) pollNodes(now time.Time) {
 		if pending {
 			continue
 		}
-		w.srv.Query([]topology.MemberNumber{n}, w.statsCommand, args, nil, func(replies session.PeerReplies) {
+		w.srv.Query([]topology.MemberNumber{n}, w.statsCommand, args, nil, func(replies peer.Replies) {
 			eachNode(replies, func(node *stats.Node) { w.storeReport(node, now) })
 			w.mu.Lock()
 			close(w.pending[n])
@@ -223,7 +224,7 @@ func (w *watcher) freshReports(ctx context.Context) (nodes []stats.Node) {
 }
 
 // eachNode calls f with the stats in each node's response. It skips nodes that responded with an error.
-func eachNode(replies session.PeerReplies, f func(*stats.Node)) {
+func eachNode(replies peer.Replies, f func(*stats.Node)) {
 	replies.Each(func(_ topology.MemberNumber, v reply.Value) {
 		n := &stats.Node{}
 		if !v.IsError() && json.Unmarshal(v.Bulk, n) == nil {
@@ -288,8 +289,8 @@ func (w *watcher) gather(ctx context.Context, step, since int64, extraArgs ...st
 		args = append(args, []byte(arg))
 	}
 	nodes := []stats.Node{*w.cfg.Info.NodeStats(args)}
-	responses := make(chan session.PeerReplies, 1)
-	w.srv.Query(w.srv.Peers(), w.statsCommand, args, nil, func(replies session.PeerReplies) { responses <- replies })
+	responses := make(chan peer.Replies, 1)
+	w.srv.Query(w.srv.Peers(), w.statsCommand, args, nil, func(replies peer.Replies) { responses <- replies })
 	select {
 	case replies := <-responses:
 		eachNode(replies, func(n *stats.Node) { nodes = append(nodes, *n) })

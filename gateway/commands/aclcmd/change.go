@@ -16,6 +16,7 @@ import (
 	"github.com/troupedb/troupe/gateway/commands/internal/handler"
 	"github.com/troupedb/troupe/gateway/config"
 	"github.com/troupedb/troupe/gateway/config/conf"
+	"github.com/troupedb/troupe/gateway/peer"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/command/acl"
 	"github.com/troupedb/troupe/shard/reply"
@@ -94,7 +95,7 @@ func (h *handlers) runUserChange(
 			return
 		}
 		epoch := int64(currentUsers(s.Server).Epoch)
-		r.QueryUntil(s, nil, func(replies session.PeerReplies) bool {
+		r.QueryUntil(s, nil, func(replies peer.Replies) bool {
 			behind := len(replies)
 			replies.Each(func(_ topology.MemberNumber, v reply.Value) {
 				if v.Int >= epoch {
@@ -102,7 +103,7 @@ func (h *handlers) runUserChange(
 				}
 			})
 			return behind == 0
-		}, func(r *session.LocalCall, _ session.PeerReplies) { finish(r, nil) })
+		}, func(r *session.LocalCall, _ peer.Replies) { finish(r, nil) })
 	})
 }
 
@@ -172,7 +173,7 @@ func (h *handlers) aclSave(s *session.Session, r *session.LocalCall) {
 		r.Out.Error(err)
 		return
 	}
-	r.QueryPeers(s, func(r *session.LocalCall, replies session.PeerReplies) {
+	r.QueryPeers(s, func(r *session.LocalCall, replies peer.Replies) {
 		if unresponsive := s.Server.Unresponsive(replies); unresponsive != "" {
 			r.Out.Error(handler.ErrUnresponsive(unresponsive, "its aclfile may not have been written"))
 			return

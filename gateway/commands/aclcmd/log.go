@@ -6,6 +6,7 @@ import (
 
 	"github.com/troupedb/troupe/gateway/auth"
 	"github.com/troupedb/troupe/gateway/commands/internal/handler"
+	"github.com/troupedb/troupe/gateway/peer"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/reply"
 )
@@ -24,7 +25,7 @@ func aclLog(s *session.Session, r *session.LocalCall) {
 	if !ok {
 		return
 	}
-	r.QueryPeers(s, func(r *session.LocalCall, replies session.PeerReplies) {
+	r.QueryPeers(s, func(r *session.LocalCall, replies peer.Replies) {
 		switch unresponsive := s.Server.Unresponsive(replies); {
 		case unresponsive != "":
 			r.Out.Error(handler.ErrUnresponsive(unresponsive, "its ACL log is unavailable"))
@@ -58,7 +59,7 @@ func aclLogForPeer(srv *session.Server, args [][]byte, w *reply.Writer) {
 }
 
 // mergeDenials merges this node's entries with those of the peers that responded, newest first.
-func mergeDenials(srv *session.Server, replies session.PeerReplies) []auth.LogEntry {
+func mergeDenials(srv *session.Server, replies peer.Replies) []auth.LogEntry {
 	list := srv.Denials.Entries()
 	for i := range replies {
 		var v []reply.Value

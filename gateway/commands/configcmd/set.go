@@ -5,6 +5,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/commands/internal/handler"
+	"github.com/troupedb/troupe/gateway/peer"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/reply"
 )
@@ -37,14 +38,14 @@ func (h *handlers) configSet(s *session.Session, r *session.LocalCall) {
 			r.Out.Error(handler.ClientError(s.Server, err))
 			return
 		}
-		applied := func(replies session.PeerReplies) bool {
+		applied := func(replies peer.Replies) bool {
 			// Like changes to ACL users and functions, CONFIG SET waits for an unresponsive node until that node's
 			// lease has expired.
 			allApplied := h.configApplied(clusterWide) && s.Server.Unresponsive(replies) == ""
 			replies.Each(func(_ topology.MemberNumber, v reply.Value) { allApplied = allApplied && v.Int == 1 })
 			return allApplied
 		}
-		r.QueryUntil(s, toByteSlices(clusterWide), applied, func(r *session.LocalCall, _ session.PeerReplies) {
+		r.QueryUntil(s, toByteSlices(clusterWide), applied, func(r *session.LocalCall, _ peer.Replies) {
 			// Split again, because local referred to the original argument buffer.
 			_, local, err := h.settings.Split(r.Args[2:])
 			if err != "" {
@@ -99,7 +100,7 @@ func toByteSlices(values []string) [][]byte {
 func (h *handlers) configResetstat(s *session.Session, r *session.LocalCall) {
 	s.FlushStats()
 	h.resetLocalStats(s.Server) // as in Redis, this call is counted after the reset
-	r.QueryPeers(s, func(r *session.LocalCall, replies session.PeerReplies) {
+	r.QueryPeers(s, func(r *session.LocalCall, replies peer.Replies) {
 		if unresponsive := s.Server.Unresponsive(replies); unresponsive != "" {
 			r.Out.Error(handler.ErrUnresponsive(unresponsive, "its counters may not have been reset"))
 			return

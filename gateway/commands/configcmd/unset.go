@@ -5,6 +5,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/commands/internal/handler"
+	"github.com/troupedb/troupe/gateway/peer"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/version"
 	"github.com/troupedb/troupe/shard/command"
@@ -45,12 +46,12 @@ func (h *handlers) troupeUnset(s *session.Session, r *session.LocalCall) {
 			r.Out.Error(handler.ClientError(s.Server, err))
 			return
 		}
-		applied := func(replies session.PeerReplies) bool {
+		applied := func(replies peer.Replies) bool {
 			allApplied := !h.settings.Overridden(names...) && s.Server.Unresponsive(replies) == ""
 			replies.Each(func(_ topology.MemberNumber, v reply.Value) { allApplied = allApplied && v.Int == 0 })
 			return allApplied
 		}
-		r.QueryUntil(s, toByteSlices(names), applied, func(r *session.LocalCall, _ session.PeerReplies) {
+		r.QueryUntil(s, toByteSlices(names), applied, func(r *session.LocalCall, _ peer.Replies) {
 			s.Refresh()
 			r.Out.OK()
 		})

@@ -5,6 +5,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/commands/internal/handler"
+	"github.com/troupedb/troupe/gateway/peer"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/data/num"
@@ -77,7 +78,7 @@ func clientKill(s *session.Session, r *session.LocalCall) {
 		return
 	}
 	legacy := isLegacyKill(r.Args)
-	respond := func(r *session.LocalCall, replies session.PeerReplies) {
+	respond := func(r *session.LocalCall, replies peer.Replies) {
 		killed := replies.Sum() + killMatching(s.Server, f, s)
 		unresponsive := s.Server.Unresponsive(replies)
 		switch {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/commands/internal/handler"
+	"github.com/troupedb/troupe/gateway/peer"
 	"github.com/troupedb/troupe/gateway/redisync"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/tracking"
@@ -92,7 +93,7 @@ func clientList(s *session.Session, r *session.LocalCall) {
 	if s.Port.NodeScoped(r.Cmd) || s.Server.Lease.Fenced() {
 		peers = nil
 	}
-	r.QueryNodes(s, peers, r.Args, func(r *session.LocalCall, replies session.PeerReplies) {
+	r.QueryNodes(s, peers, r.Args, func(r *session.LocalCall, replies peer.Replies) {
 		if unresponsive := s.Server.Unresponsive(replies); unresponsive != "" {
 			r.Out.Error(handler.ErrUnresponsive(unresponsive, "its clients cannot be listed"))
 			return

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/gateway/commands/internal/handler"
+	"github.com/troupedb/troupe/gateway/peer"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/reply"
@@ -64,7 +65,7 @@ func clientPause(s *session.Session, r *session.LocalCall) {
 	if _, ok := handler.TimeoutArg(r, 2); !ok {
 		return
 	}
-	r.QueryPeers(s, func(r *session.LocalCall, replies session.PeerReplies) {
+	r.QueryPeers(s, func(r *session.LocalCall, replies peer.Replies) {
 		pauseClients(s.Server, r.Args)
 		if unresponsive := s.Server.Unresponsive(replies); unresponsive != "" {
 			r.Out.Error(handler.ErrUnresponsive(unresponsive,
@@ -86,7 +87,7 @@ func pauseClients(srv *session.Server, args [][]byte) {
 }
 
 func clientUnpause(s *session.Session, r *session.LocalCall) {
-	r.QueryPeers(s, func(r *session.LocalCall, replies session.PeerReplies) {
+	r.QueryPeers(s, func(r *session.LocalCall, replies peer.Replies) {
 		s.Server.UnpauseClients()
 		if unresponsive := s.Server.Unresponsive(replies); unresponsive != "" {
 			r.Out.Error(handler.ErrUnresponsive(unresponsive, "its clients may still be paused"))

@@ -2,6 +2,7 @@ package connection
 
 import (
 	"github.com/troupedb/troupe/gateway/commands/internal/handler"
+	"github.com/troupedb/troupe/gateway/peer"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/reply"
@@ -46,7 +47,7 @@ func clientUnblock(s *session.Session, r *session.LocalCall) {
 	if !ok {
 		return
 	}
-	r.QueryNodes(s, remoteNodeOfClient(s, id), r.Args, func(r *session.LocalCall, replies session.PeerReplies) {
+	r.QueryNodes(s, remoteNodeOfClient(s, id), r.Args, func(r *session.LocalCall, replies peer.Replies) {
 		if unresponsive := s.Server.Unresponsive(replies); unresponsive != "" {
 			r.Out.Error(handler.ErrUnresponsive(unresponsive, "the client may still be blocked"))
 			return

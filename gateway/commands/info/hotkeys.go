@@ -3,6 +3,7 @@ package info
 import (
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/commands/internal/handler"
+	"github.com/troupedb/troupe/gateway/peer"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/reply"
@@ -130,8 +131,8 @@ var hotkeysHelpLines = []string{
 func hotkeysHelp(_ *session.Session, r *session.LocalCall) { handler.WriteHelp(r, hotkeysHelpLines) }
 
 // repeatOnPeers sends a command that has changed this node's tracking state to the other nodes, and then calls done.
-func repeatOnPeers(s *session.Session, r *session.LocalCall, done func(*reply.Writer, session.PeerReplies)) {
-	r.QueryPeers(s, func(r *session.LocalCall, replies session.PeerReplies) {
+func repeatOnPeers(s *session.Session, r *session.LocalCall, done func(*reply.Writer, peer.Replies)) {
+	r.QueryPeers(s, func(r *session.LocalCall, replies peer.Replies) {
 		if unresponsive := s.Server.Unresponsive(replies); unresponsive != "" {
 			r.Out.Error(handler.ErrUnresponsive(unresponsive, "the command was applied only on the other nodes"))
 			return
@@ -140,12 +141,12 @@ func repeatOnPeers(s *session.Session, r *session.LocalCall, done func(*reply.Wr
 	})
 }
 
-func replyOK(w *reply.Writer, _ session.PeerReplies) { w.OK() }
+func replyOK(w *reply.Writer, _ peer.Replies) { w.OK() }
 
 // hotkeysStop replies with a null if no node was tracking.
 func hotkeysStop(s *session.Session, r *session.LocalCall) {
 	stopped := s.Server.Metrics.HotTracker.Stop()
-	repeatOnPeers(s, r, func(w *reply.Writer, replies session.PeerReplies) {
+	repeatOnPeers(s, r, func(w *reply.Writer, replies peer.Replies) {
 		replies.Each(func(_ topology.MemberNumber, v reply.Value) { stopped = stopped || v.Int == 1 })
 		if stopped {
 			w.OK()

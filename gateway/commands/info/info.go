@@ -7,6 +7,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/gateway/peer"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/admin"
 	"github.com/troupedb/troupe/shard/command"
@@ -155,12 +156,12 @@ func (rp *Reporter) info(s *session.Session, r *session.LocalCall) {
 		rp.infoFromPeers(s, r)
 		return
 	}
-	r.QueryPeers(s, func(r *session.LocalCall, replies session.PeerReplies) { rp.infoWithTotals(s, r, replies) })
+	r.QueryPeers(s, func(r *session.LocalCall, replies peer.Replies) { rp.infoWithTotals(s, r, replies) })
 }
 
 // infoWithTotals writes the reply to INFO, through a saga if it needs shard statistics and the node is not fenced.
 // replies holds the peers' values for the cluster totals, and is nil if the peers were not asked for them.
-func (rp *Reporter) infoWithTotals(s *session.Session, r *session.LocalCall, replies session.PeerReplies) {
+func (rp *Reporter) infoWithTotals(s *session.Session, r *session.LocalCall, replies peer.Replies) {
 	if r.Tx == nil && s.Server.Lease.Fenced() {
 		rp.infoFenced(s, r, replies)
 		return
@@ -198,7 +199,7 @@ func infoProgramName(s *session.Session, totals bool) string {
 
 // infoFenced implements INFO on a fenced node, which has lost quorum, without running a saga. INFO must keep working in
 // that state, because that is when an operator needs it most.
-func (rp *Reporter) infoFenced(s *session.Session, r *session.LocalCall, replies session.PeerReplies) {
+func (rp *Reporter) infoFenced(s *session.Session, r *session.LocalCall, replies peer.Replies) {
 	s.FlushStats()
 	w := infoReport{
 		node: rp, srv: s.Server, port: s.Port, log: s.Conn.Log(), totals: sumTotals(replies),

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/troupedb/troupe/gateway/peer"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/admin"
 	"github.com/troupedb/troupe/shard/reply"
@@ -79,7 +80,7 @@ type statsSource func(done func(sum *admin.Stats))
 func (rp *Reporter) collectStats(done func(*admin.Stats)) {
 	srv, args := rp.Server, [][]byte{[]byte(shardStatsArg)}
 	peers := slices.DeleteFunc(srv.Peers(), srv.PeerNet.Suspected)
-	srv.Query(peers, srv.Table.Find(infoSpec.Name), args, nil, func(replies session.PeerReplies) {
+	srv.Query(peers, srv.Table.Find(infoSpec.Name), args, nil, func(replies peer.Replies) {
 		sum, epoch, ok := localShardStats(srv)
 		for i := range replies {
 			ok = ok && replies[i].Reply != nil && addNode(&sum, replies[i].Reply, epoch)

@@ -5,6 +5,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/commands/internal/handler"
+	"github.com/troupedb/troupe/gateway/peer"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/data/num"
 	"github.com/troupedb/troupe/shard/reply"
@@ -58,7 +59,7 @@ func (rp *Reporter) infoForPeer(srv *session.Server, args [][]byte, w *reply.Wri
 }
 
 // sumTotals sums the peers' responses.
-func sumTotals(replies session.PeerReplies) (t totals) {
+func sumTotals(replies peer.Replies) (t totals) {
 	for i := range replies {
 		if replies[i].Reply == nil {
 			t[1]++

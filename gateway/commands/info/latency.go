@@ -8,6 +8,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/commands/internal/handler"
+	"github.com/troupedb/troupe/gateway/peer"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/shard/reply"
@@ -61,7 +62,7 @@ type histories [len(stats.EventNames)]stats.LatencyHistory
 func withClusterLatencies(
 	s *session.Session, r *session.LocalCall, respond func(r *session.LocalCall, merged *histories),
 ) {
-	r.QueryPeers(s, func(r *session.LocalCall, replies session.PeerReplies) {
+	r.QueryPeers(s, func(r *session.LocalCall, replies peer.Replies) {
 		if unresponsive := s.Server.Unresponsive(replies); unresponsive != "" {
 			r.Out.Error(handler.ErrUnresponsive(unresponsive, "its latency data is unavailable"))
 			return
@@ -211,7 +212,7 @@ var latencyAdvice = [...]string{
 // latencyReset implements LATENCY RESET. It replies with the number of events whose history was cleared. If that number
 // differs between nodes, it uses the highest.
 func latencyReset(s *session.Session, r *session.LocalCall) {
-	r.QueryPeers(s, func(r *session.LocalCall, replies session.PeerReplies) {
+	r.QueryPeers(s, func(r *session.LocalCall, replies peer.Replies) {
 		n := resetLatency(s.Server, r.Args)
 		replies.Each(func(_ topology.MemberNumber, v reply.Value) { n = max(n, v.Int) })
 		if unresponsive := s.Server.Unresponsive(replies); unresponsive != "" {

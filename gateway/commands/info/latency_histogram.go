@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/gateway/commands/internal/handler"
+	"github.com/troupedb/troupe/gateway/peer"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/shard/command"
@@ -16,7 +17,7 @@ import (
 
 // latencyHistogram implements LATENCY HISTOGRAM by summing the histograms of all nodes.
 func latencyHistogram(s *session.Session, r *session.LocalCall) {
-	r.QueryPeers(s, func(r *session.LocalCall, replies session.PeerReplies) {
+	r.QueryPeers(s, func(r *session.LocalCall, replies peer.Replies) {
 		if unresponsive := s.Server.Unresponsive(replies); unresponsive != "" {
 			r.Out.Error(handler.ErrUnresponsive(unresponsive, "its latency data is unavailable"))
 			return

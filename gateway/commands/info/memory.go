@@ -9,6 +9,7 @@ import (
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/gateway/commands/internal/handler"
 	"github.com/troupedb/troupe/gateway/memory"
+	"github.com/troupedb/troupe/gateway/peer"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/admin"
 	"github.com/troupedb/troupe/shard/data"
@@ -184,7 +185,7 @@ func memoryPurge(s *session.Session, r *session.LocalCall) {
 		r.Out.OK()
 		return
 	}
-	r.QueryPeers(s, func(r *session.LocalCall, replies session.PeerReplies) {
+	r.QueryPeers(s, func(r *session.LocalCall, replies peer.Replies) {
 		r.Async(s, func(done func(any)) {
 			go func() {
 				godebug.FreeOSMemory()

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/troupedb/troupe/gateway/commands/internal/handler"
+	"github.com/troupedb/troupe/gateway/peer"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/shard/command"
@@ -115,14 +116,14 @@ var slowLog logSelector = func(m *stats.CommandMetrics, _ [][]byte) *stats.Comma
 
 // query collects the replies of all peers, and calls respond with this node's log.
 func (selectLog logSelector) query(
-	s *session.Session, r *session.LocalCall, respond func(*session.LocalCall, *stats.CommandLog, session.PeerReplies),
+	s *session.Session, r *session.LocalCall, respond func(*session.LocalCall, *stats.CommandLog, peer.Replies),
 ) {
 	log := selectLog(s.Server.Metrics, r.Args)
 	if log == nil {
 		r.Out.Error(errLogType)
 		return
 	}
-	r.QueryPeers(s, func(r *session.LocalCall, replies session.PeerReplies) { respond(r, log, replies) })
+	r.QueryPeers(s, func(r *session.LocalCall, replies peer.Replies) { respond(r, log, replies) })
 }
 
 // forPeer returns a handler that calls write with the log that a peer's query selects.
@@ -153,7 +154,7 @@ func (selectLog logSelector) get(s *session.Session, r *session.LocalCall) {
 			return
 		}
 	}
-	selectLog.query(s, r, func(r *session.LocalCall, log *stats.CommandLog, replies session.PeerReplies) {
+	selectLog.query(s, r, func(r *session.LocalCall, log *stats.CommandLog, replies peer.Replies) {
 		if unresponsive := s.Server.Unresponsive(replies); unresponsive != "" {
 			r.Out.Error(handler.ErrUnresponsive(unresponsive, "its slow log is unavailable"))
 			return
@@ -239,7 +240,7 @@ func parseSlowlogEntries(response []byte) (list []stats.LoggedCommand) {
 }
 
 func (selectLog logSelector) length(s *session.Session, r *session.LocalCall) {
-	selectLog.query(s, r, func(r *session.LocalCall, log *stats.CommandLog, replies session.PeerReplies) {
+	selectLog.query(s, r, func(r *session.LocalCall, log *stats.CommandLog, replies peer.Replies) {
 		if unresponsive := s.Server.Unresponsive(replies); unresponsive != "" {
 			r.Out.Error(handler.ErrUnresponsive(unresponsive, "its slow log is unavailable"))
 			return
@@ -253,7 +254,7 @@ func slowlogLenForPeer(log *stats.CommandLog, _ [][]byte, w *reply.Writer) {
 }
 
 func (selectLog logSelector) reset(s *session.Session, r *session.LocalCall) {
-	selectLog.query(s, r, func(r *session.LocalCall, log *stats.CommandLog, replies session.PeerReplies) {
+	selectLog.query(s, r, func(r *session.LocalCall, log *stats.CommandLog, replies peer.Replies) {
 		log.Reset()
 		if unresponsive := s.Server.Unresponsive(replies); unresponsive != "" {
 			r.Out.Error(handler.ErrUnresponsive(unresponsive, "its slow log may not have been reset"))

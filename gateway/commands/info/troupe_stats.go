@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/gateway/peer"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/snapshot"
 	"github.com/troupedb/troupe/gateway/stats"
@@ -49,7 +50,7 @@ func (rp *Reporter) troupeStats(s *session.Session, r *session.LocalCall) {
 			"<unix-time> [COMMANDS] [LOG] [PATTERNS] [UNTIL <unix-time>]")
 		return
 	}
-	r.QueryPeers(s, func(r *session.LocalCall, replies session.PeerReplies) {
+	r.QueryPeers(s, func(r *session.LocalCall, replies peer.Replies) {
 		s.Conn.SkipCommitWait() // see session.Command.Diagnostic
 		local, err := json.Marshal(rp.NodeStats(r.Args))
 		nodes := []json.RawMessage{local}

@@ -6,6 +6,7 @@ import (
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/coordinator/script"
 	"github.com/troupedb/troupe/gateway/commands/internal/handler"
+	"github.com/troupedb/troupe/gateway/peer"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/data/glob"
 	"github.com/troupedb/troupe/shard/reply"
@@ -128,7 +129,7 @@ func functionStats(s *session.Session, r *session.LocalCall) {
 		r.Out.Error(busy.BusyError())
 		return
 	}
-	r.QueryPeers(s, func(r *session.LocalCall, replies session.PeerReplies) {
+	r.QueryPeers(s, func(r *session.LocalCall, replies peer.Replies) {
 		call, millis := s.Server.ScriptTracker.Function()
 		for _, peerReply := range replies {
 			if other, otherMillis := parseFunctionCall(peerReply.Reply); other != nil && otherMillis >= millis {

@@ -13,6 +13,7 @@ import (
 	"github.com/troupedb/troupe/coordinator/catalog"
 	"github.com/troupedb/troupe/coordinator/script"
 	"github.com/troupedb/troupe/gateway/commands/internal/handler"
+	"github.com/troupedb/troupe/gateway/peer"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/storage/rdb"
@@ -194,7 +195,7 @@ func changeFunctions(s *session.Session, r *session.LocalCall, writeReply func(*
 	}
 	// The command waits for an unresponsive node until that node's lease has expired. The node cannot renew the lease
 	// until it has applied the change.
-	allApplied := func(replies session.PeerReplies) bool {
+	allApplied := func(replies peer.Replies) bool {
 		applied := 0
 		replies.Each(func(_ topology.MemberNumber, v reply.Value) {
 			if uint64(v.Int) >= version {
@@ -210,7 +211,7 @@ func changeFunctions(s *session.Session, r *session.LocalCall, writeReply func(*
 		case version == 0: // no library has ever been loaded, so no node can have stale ones
 			writeReply(r.Out)
 		default:
-			r.QueryUntil(s, nil, allApplied, func(r *session.LocalCall, _ session.PeerReplies) { writeReply(r.Out) })
+			r.QueryUntil(s, nil, allApplied, func(r *session.LocalCall, _ peer.Replies) { writeReply(r.Out) })
 		}
 	})
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/commands/internal/handler"
+	"github.com/troupedb/troupe/gateway/peer"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/reply"
 )
@@ -23,7 +24,7 @@ import (
 const scriptStoreTimeout = 3 * time.Second
 
 func scriptExists(s *session.Session, r *session.LocalCall) {
-	r.QueryPeers(s, func(r *session.LocalCall, replies session.PeerReplies) {
+	r.QueryPeers(s, func(r *session.LocalCall, replies peer.Replies) {
 		found := make([]bool, len(r.Args)-2)
 		for i, sha := range r.Args[2:] {
 			found[i] = s.Server.HasScript(sha)
@@ -98,12 +99,12 @@ func flushScriptCaches(s *session.Session, r *session.LocalCall, epoch uint64) {
 		return
 	}
 	topo := s.Server.Topology
-	flushed := func(replies session.PeerReplies) bool {
+	flushed := func(replies peer.Replies) bool {
 		caughtUp := topo.Load().Epoch >= epoch
 		replies.Each(func(_ topology.MemberNumber, v reply.Value) { caughtUp = caughtUp && uint64(v.Int) >= epoch })
 		return caughtUp
 	}
-	r.QueryUntil(s, r.Args, flushed, func(r *session.LocalCall, replies session.PeerReplies) {
+	r.QueryUntil(s, r.Args, flushed, func(r *session.LocalCall, replies peer.Replies) {
 		s.Server.Scripts.Flush()
 		if unresponsive := s.Server.Unresponsive(replies); unresponsive != "" {
 			r.Out.Error(handler.ErrUnresponsive(unresponsive, "its script cache may not have been flushed"))
@@ -163,7 +164,7 @@ func distributeScript(s *session.Session, r *session.LocalCall, loaded loadResul
 	}
 	// A node that does not respond fetches the script when it first needs to run it.
 	sendToPeers := func(r *session.LocalCall) {
-		r.QueryPeers(s, func(r *session.LocalCall, _ session.PeerReplies) { r.Out.BulkString(loaded.sha) })
+		r.QueryPeers(s, func(r *session.LocalCall, _ peer.Replies) { r.Out.BulkString(loaded.sha) })
 	}
 	store := s.Server.Membership.Cluster()
 	if store == nil || r.Tx != nil {

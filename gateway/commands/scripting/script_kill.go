@@ -4,6 +4,7 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/gateway/commands/internal/handler"
+	"github.com/troupedb/troupe/gateway/peer"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/reply"
 )
@@ -20,7 +21,7 @@ func (k scriptKiller) run(s *session.Session, r *session.LocalCall) {
 		k.killLocal(s, r)
 		return
 	}
-	r.QueryNodes(s, peers, [][]byte{killSlow}, func(r *session.LocalCall, replies session.PeerReplies) {
+	r.QueryNodes(s, peers, [][]byte{killSlow}, func(r *session.LocalCall, replies peer.Replies) {
 		local := s.Server.ScriptTracker.KillSlow(k.kind)
 		// oldest is the start time of the longest-running script. oldestNode is 0 while that script is on this node.
 		running, slow, killed, oldest, oldestNode :=
@@ -37,7 +38,7 @@ func (k scriptKiller) run(s *session.Session, r *session.LocalCall) {
 			k.killLocal(s, r)
 		case running > 0 && slow == 0:
 			r.QueryNodes(s, []topology.MemberNumber{oldestNode}, [][]byte{killOldest},
-				func(r *session.LocalCall, replies session.PeerReplies) {
+				func(r *session.LocalCall, replies peer.Replies) {
 					if unresponsive := s.Server.Unresponsive(replies); unresponsive != "" {
 						r.Out.Error(handler.ErrUnresponsive(unresponsive, "its script may still be running"))
 						return

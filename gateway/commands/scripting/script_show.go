@@ -2,6 +2,7 @@ package scripting
 
 import (
 	"github.com/troupedb/troupe/gateway/commands/internal/handler"
+	"github.com/troupedb/troupe/gateway/peer"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/reply"
@@ -28,7 +29,7 @@ const errNoScriptToShow reply.Error = "NOSCRIPT No matching script."
 
 // scriptShow looks for the script on all nodes, as SCRIPT EXISTS does.
 func scriptShow(s *session.Session, r *session.LocalCall) {
-	r.QueryPeers(s, func(r *session.LocalCall, replies session.PeerReplies) {
+	r.QueryPeers(s, func(r *session.LocalCall, replies peer.Replies) {
 		if body, ok := localScript(s.Server, r.Args[2]); ok {
 			r.Out.BulkString(body)
 			return

@@ -1,4 +1,4 @@
-package session
+package peer
 
 import (
 	"bytes"
@@ -15,8 +15,8 @@ func TestQueryEncoding(t *testing.T) {
 		for _, a := range args {
 			encoded = append(encoded, []byte(a))
 		}
-		b := appendQuery(nil, &command.Info{Number: 300}, encoded)
-		id, got, err := parseQuery(b)
+		b := appendCommandQuery(nil, &command.Info{Number: 300}, encoded)
+		id, got, err := parseCommandQuery(b)
 		if err != nil || id != 300 || len(got) != len(encoded) {
 			t.Fatalf("%q: %d %q %v", args, id, got, err)
 		}
@@ -26,19 +26,19 @@ func TestQueryEncoding(t *testing.T) {
 			}
 		}
 		if len(args) > 0 && len(args[len(args)-1]) > 0 {
-			if _, _, err := parseQuery(b[:len(b)-1]); err == nil {
+			if _, _, err := parseCommandQuery(b[:len(b)-1]); err == nil {
 				t.Errorf("%q: a truncated query was accepted", args)
 			}
 		}
 	}
 }
 
-func FuzzParseQuery(f *testing.F) {
+func FuzzParseCommandQuery(f *testing.F) {
 	f.Add([]byte{3, 1, 'a', 0})
 	f.Add([]byte{0x80})
 	f.Add([]byte{0, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 1})
 	f.Fuzz(func(t *testing.T, b []byte) {
-		_, args, err := parseQuery(b)
+		_, args, err := parseCommandQuery(b)
 		size := 0
 		for _, a := range args {
 			size += len(a)
@@ -50,7 +50,7 @@ func FuzzParseQuery(f *testing.F) {
 }
 
 // A query completes exactly once: when all nodes have responded, or as soon as one response is sufficient.
-func TestPendingQueryCompletesOnce(t *testing.T) {
+func TestPendingCommandCompletesOnce(t *testing.T) {
 	intReply := func(n int64) []byte {
 		w := reply.Writer{}
 		w.Int(n)
@@ -68,8 +68,8 @@ func TestPendingQueryCompletesOnce(t *testing.T) {
 		{"enough", func(v reply.Value) bool { return v.Int == 2 }, []int64{1, 2, 4}, 3, 2},
 	} {
 		called := 0
-		var got PeerReplies
-		query := newPendingQuery([]topology.MemberNumber{1, 2, 3}, c.enough, func(replies PeerReplies) {
+		var got Replies
+		query := newPendingCommand([]topology.MemberNumber{1, 2, 3}, c.enough, func(replies Replies) {
 			called, got = called+1, replies
 		})
 		for i, n := range c.answers {
@@ -81,15 +81,6 @@ func TestPendingQueryCompletesOnce(t *testing.T) {
 		query.finish() // simulates the timeout
 		if called != 1 || got.Sum() != c.sum {
 			t.Errorf("%s: called %d times, sum %d", c.name, called, got.Sum())
-		}
-	}
-}
-
-func TestSkipValue(t *testing.T) {
-	for _, v := range []string{"+OK\r\n", "$-1\r\n", "*-1\r\n", "_\r\n", "*2\r\n*1\r\n$1\r\na\r\n:1\r\n",
-		"%1\r\n+a\r\n*0\r\n", "=5\r\ntxt:a\r\n"} {
-		if got := skipValue([]byte(v + ":7\r\n")); string(got) != ":7\r\n" {
-			t.Errorf("after skipping %q, the rest is %q", v, got)
 		}
 	}
 }
