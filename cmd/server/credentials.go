@@ -52,7 +52,10 @@ func (n *Node) withCurrentTLS(startup map[string]string) map[string]string {
 }
 
 func (n *Node) watchCredentials(cfg *Config) {
-	o := credentials.Options{Server: n.Server, Settings: n.Settings, Logger: cmp.Or(n.log, slog.Default())}
+	o := credentials.Options{
+		Clock: n.Server.Clock, Topology: n.Server.Topology, Peers: n.peers, Samples: n.Server.Samples,
+		Settings: n.Settings, Logger: cmp.Or(n.log, slog.Default()),
+	}
 	if cfg.Cluster != nil {
 		o.Secret = cfg.Cluster.Secret
 	}

@@ -10,10 +10,11 @@ import (
 	"sync"
 	"time"
 
+	"github.com/troupedb/troupe/actors/clock"
 	"github.com/troupedb/troupe/actors/nodeauth"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/config"
-	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/peer"
 	"github.com/troupedb/troupe/gateway/stats"
 )
 
@@ -26,7 +27,10 @@ const (
 
 // Options configures a Monitor.
 type Options struct {
-	Server   *session.Server // provides the peers, and receives the reports in Samples.Credentials
+	Clock    *clock.Clock
+	Topology *topology.Store
+	Peers    *peer.Network
+	Samples  *stats.Sampler // receives the reports in its field Credentials
 	Settings *config.Store
 	Secret   nodeauth.Secret
 	Logger   *slog.Logger
@@ -51,7 +55,7 @@ func Start(o Options) *Monitor {
 	ctx, cancel := context.WithCancel(context.Background())
 	m := &Monitor{Options: o, cancel: cancel}
 	m.running.Go(func() {
-		ticker := o.Server.Clock.NewSharedTicker(checkInterval)
+		ticker := o.Clock.NewSharedTicker(checkInterval)
 		defer ticker.Stop()
 		for ; ctx.Err() == nil; m.checks++ {
 			m.check(ctx)
@@ -94,13 +98,13 @@ func (m *Monitor) check(ctx context.Context) {
 		report.CertExpiry, report.CertFile = tls.Expiry.UnixMilli(), tls.ExpiryFile
 	}
 	report.NodeCAs, report.ClientCAs, report.TwoSecrets = tls.NodeCAs, tls.ClientCAs, m.Secret.Rotating()
-	m.Server.Samples.Credentials.Store(report)
+	m.Samples.Credentials.Store(report)
 	m.probe(ctx, reloaded)
 }
 
 // peers returns the other members.
 func (m *Monitor) peers() []topology.Member {
-	topo := m.Server.Topology.Load()
+	topo := m.Topology.Load()
 	return slices.DeleteFunc(slices.Clone(topo.Members), func(p topology.Member) bool { return p.Number == topo.Self })
 }
 
@@ -112,7 +116,7 @@ func (m *Monitor) probe(ctx context.Context, reloaded bool) {
 		return
 	}
 	var probes sync.WaitGroup
-	peers, net := m.peers(), m.Server.PeerNet
+	peers, net := m.peers(), m.Peers
 	for i, p := range peers {
 		due := net.ClientTLS != nil && (reloaded || i == m.checks/probeEvery%len(peers))
 		if net.Reachable(p.Number) && (due || net.Rejection(&p) != nil) { // An unreachable peer is redialed anyway.
@@ -167,7 +171,7 @@ func (m *Monitor) trySecret(ctx context.Context, next nodeauth.Secret, purpose n
 	errs := make([]error, len(peers))
 	for i, p := range peers {
 		probes.Go(func() {
-			switch err := m.Server.PeerNet.TrySecret(ctx, &p, next, purpose); {
+			switch err := m.Peers.TrySecret(ctx, &p, next, purpose); {
 			case errors.Is(err, nodeauth.ErrWrongRecipient): // The peer has restarted, and accepts next.
 			case errors.Is(err, nodeauth.ErrMismatch):
 				errs[i] = fmt.Errorf("%s would cut this node off from %s; give all nodes the same file, and "+
