@@ -114,8 +114,10 @@ func (n *Node) assembleMember(cfg *Config, libraries *functions.Store) *memberPa
 	})
 	env.Shards.Memory.SetReplicaCollector(m.replication.FreeDeleted)
 	n.movers = n.newMovers(n.cluster, m.replication)
-	m.Member = member.New(n.cluster, n.Server, member.Options{
-		Peers: n.peers, Replication: m.replication, Recovery: m.recovery, Moves: n.movers, Functions: libraries,
+	m.Member = member.New(n.cluster, member.Options{
+		Clock: env.Clock, Topology: env.Topology, Shards: env.Shards, Lease: n.Server.Lease, Samples: n.Server.Samples,
+		Target: n.Server.Target,
+		Peers:  n.peers, Replication: m.replication, Recovery: m.recovery, Moves: n.movers, Functions: libraries,
 		Journal: n.storage.Journal(), Watchdog: n.Watchdog, JoinCommand: func() string { return n.joinCommand(c) },
 	})
 	m.handoff = &lifecycle.Member{Cluster: n.cluster, Replication: m.replication, Persistent: c.Dir != ""}

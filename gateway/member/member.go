@@ -5,6 +5,7 @@ package member
 import (
 	"context"
 
+	"github.com/troupedb/troupe/actors/clock"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/catalog"
 	"github.com/troupedb/troupe/coordinator/cluster"
@@ -13,9 +14,12 @@ import (
 	"github.com/troupedb/troupe/coordinator/recovery"
 	"github.com/troupedb/troupe/coordinator/replication"
 	"github.com/troupedb/troupe/coordinator/script"
+	"github.com/troupedb/troupe/coordinator/shardtable"
+	"github.com/troupedb/troupe/gateway/admission"
 	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/peer"
-	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/stats"
+	"github.com/troupedb/troupe/gateway/suggest"
 	"github.com/troupedb/troupe/gateway/watchdog"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/storage/persist"
@@ -23,6 +27,11 @@ import (
 
 // Options holds the dependencies of a Member.
 type Options struct {
+	Clock       *clock.Clock
+	Topology    *topology.Store
+	Shards      *shardtable.Table
+	Lease       *admission.Lease
+	Samples     *stats.Sampler
 	Peers       *peer.Network
 	Replication *replication.Manager
 	Recovery    *recovery.Driver
@@ -30,6 +39,8 @@ type Options struct {
 	Functions   *functions.Store
 	Watchdog    *watchdog.Watchdog
 	Journal     *persist.Store // nil if the node has none
+	// Target returns the connection options for the commands that warnings suggest.
+	Target func() suggest.Target
 	// JoinCommand returns the command that adds a node to the cluster, or "" if the node is isolated.
 	JoinCommand func() string
 }
@@ -37,7 +48,6 @@ type Options struct {
 // Member implements cluster.Reporter and control.Cluster.
 type Member struct {
 	*cluster.Cluster
-	srv    *session.Server
 	opts   Options
 	splits control.SplitHistory
 }
@@ -45,12 +55,12 @@ type Member struct {
 var _ control.Cluster = (*Member)(nil)
 
 // New returns the Member of a node that has joined c.
-func New(c *cluster.Cluster, srv *session.Server, o Options) *Member {
-	return &Member{Cluster: c, srv: srv, opts: o}
+func New(c *cluster.Cluster, o Options) *Member {
+	return &Member{Cluster: c, opts: o}
 }
 
 // MaxMemory implements cluster.Reporter.
-func (m *Member) MaxMemory() int64 { return m.srv.Shards.Config().MaxMemory }
+func (m *Member) MaxMemory() int64 { return m.opts.Shards.Config().MaxMemory }
 
 // Stall implements cluster.Reporter.
 func (m *Member) Stall() cluster.Stall { return m.opts.Watchdog.Stall() }
@@ -66,14 +76,14 @@ func (m *Member) DurableOffset() uint64 {
 // ShardLoads returns the size and load of the shards that are open on this node. Shards that are assigned here but not
 // yet open are omitted, so the previous primary's last report stays in effect.
 func (m *Member) ShardLoads() (loads []catalog.ShardLoad) {
-	topo := m.srv.Topology.Load()
-	for i, h := range m.srv.Shards.All() {
+	topo := m.opts.Topology.Load()
+	for i, h := range m.opts.Shards.All() {
 		if topo.IsLocal(i) && h.RemotePrimary() == 0 {
 			epoch := topo.Assignments[i].Epoch
 			points := h.SplitPoints(epoch)
 			loads = append(loads, catalog.ShardLoad{
 				Shard: i, Keys: h.Stats().Keys.Load(), Load: h.Stats().Used.Load() / catalog.LoadUnit,
-				OpsPerSec: int64(m.srv.Samples.ShardRates.Rate(i)), Epoch: epoch, Hot: h.Hot(),
+				OpsPerSec: int64(m.opts.Samples.ShardRates.Rate(i)), Epoch: epoch, Hot: h.Hot(),
 				DataMedian: points.ByBytes.Median(), OpsMedian: points.ByCommands.Median(),
 			})
 		}
@@ -83,7 +93,7 @@ func (m *Member) ShardLoads() (loads []catalog.ShardLoad) {
 
 // MoveProgress returns the progress of this node's outgoing shard moves and full syncs.
 func (m *Member) MoveProgress() (moves []cluster.Move) {
-	now := m.srv.Clock.UnixMilli()
+	now := m.opts.Clock.UnixMilli()
 	for _, move := range m.opts.Moves.Moves() {
 		moves = append(moves, cluster.Move{
 			Shard: move.Shard, ID: move.ID, Phase: move.Phase, Age: now - move.Started,
@@ -98,7 +108,7 @@ func (m *Member) RecentSplits() []control.SplitStatus { return m.splits.Recent()
 
 // RecordSplits remembers, for Status, the splits that ended between two successive topologies.
 func (m *Member) RecordSplits(before, after *topology.Topology) {
-	m.splits.Observe(before, after, m.srv.Clock.UnixMilli())
+	m.splits.Observe(before, after, m.opts.Clock.UnixMilli())
 }
 
 // LastAbort implements control.Cluster.
@@ -123,7 +133,7 @@ func (m *Member) SwapFunctions(ctx context.Context, prev, next *script.Functions
 
 // FlushDisks implements control.Cluster.
 func (m *Member) FlushDisks(ctx context.Context) error {
-	_, err := recovery.Flush(ctx, cluster.RecoveryPoints{Cluster: m.Cluster}, m.srv.Topology.Load())
+	_, err := recovery.Flush(ctx, cluster.RecoveryPoints{Cluster: m.Cluster}, m.opts.Topology.Load())
 	return err
 }
 

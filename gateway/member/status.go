@@ -20,11 +20,11 @@ import (
 func (m *Member) Status(ctx context.Context) (*control.ClusterStatus, error) {
 	r, _ := m.Report(ctx)
 	st := control.StatusOf(m.Topology())
-	addReport(st, &r, m.srv.Clock.UnixMilli())
+	addReport(st, &r, m.opts.Clock.UnixMilli())
 	if self := st.Node(st.Self); self != nil {
 		self.Stall = m.opts.Watchdog.Stall().Description
 	}
-	st.ApplyLocalView(!m.srv.Lease.Fenced(), m.opts.Peers.Suspected)
+	st.ApplyLocalView(!m.opts.Lease.Fenced(), m.opts.Peers.Suspected)
 	if !st.Quorum {
 		addMissing(st, m.Missing(ctx))
 	}
@@ -177,7 +177,7 @@ func (m *Member) QuorumWarning() string {
 		}
 	}
 	witness := m.JoinCommand() + " --witness"
-	return m.srv.Target().Complete(fmt.Sprintf(
+	return m.opts.Target().Complete(fmt.Sprintf(
 		"A two-node cluster can lose quorum: if %s fails, all keys are unavailable until %s. "+
 			"Add a third node, or start a witness with `%s`.", criticalNode, until, witness))
 }
@@ -188,6 +188,6 @@ func (m *Member) PersistenceWarning() string {
 	if !slices.ContainsFunc(st.Nodes, func(n control.NodeStatus) bool { return st.Ephemeral(&n) }) {
 		return ""
 	}
-	return m.srv.Target().Complete("Only some data nodes have a --dir, so keys can be lost when the whole cluster " +
+	return m.opts.Target().Complete("Only some data nodes have a --dir, so keys can be lost when the whole cluster " +
 		"stops. `troupe cluster status` names the nodes without one.")
 }
