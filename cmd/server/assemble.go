@@ -141,7 +141,10 @@ func (n *Node) assembleServices(cfg *Config) {
 		Network: cfg.Network,
 		Server:  n.Server, Settings: n.Settings, Snapshots: n.snapshots, Log: log, Connect: n.connect,
 	})
-	n.Memory = memory.NewMeter(n.Server, n.downstream, cfg.ContainerMemory)
+	n.Memory = memory.NewMeter(memory.MeterOptions{
+		Shards: env.Shards, Scripts: env.Scripts, Clients: n.Server, DownstreamBytes: n.downstream.BufferedBytes,
+		ContainerLimit: cfg.ContainerMemory,
+	})
 	n.memoryReporter = memory.NewReporter(env.Shards, n.peers, n.Server.Admission)
 	n.Info = &info.Reporter{
 		Server: n.Server, Settings: n.Settings, Saver: n.saver, Importer: n.upstream, Exporter: n.downstream,

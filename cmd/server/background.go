@@ -28,7 +28,7 @@ func (n *Node) tick(at time.Time, seq int) {
 		}
 	}
 	n.tracker.Tick()
-	n.Memory.Sample(now)
+	n.Server.Samples.Sample(now, n.Memory.Measure(), n.Server.Clients.Count())
 	n.Coordinator.Shards.Memory.EnforceLimit(&n.Coordinator.Shards.Config().Eviction, gateway.TickInterval/2)
 	n.Server.WatchScripts(now)
 	if m := n.member(); m != nil {

@@ -3,8 +3,8 @@ package memory
 import (
 	"sync/atomic"
 
-	"github.com/troupedb/troupe/gateway/redisync/downstream"
-	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/coordinator/script"
+	"github.com/troupedb/troupe/coordinator/shardtable"
 )
 
 // Overhead is the memory that a node uses for purposes other than data, in bytes. It causes neither eviction nor
@@ -25,21 +25,34 @@ type Overhead struct {
 // Total returns the sum of all kinds of overhead.
 func (o Overhead) Total() int64 { return o.Clients + o.Downstream + o.Backlog + o.Transit + o.Scripts }
 
+// Clients measures the memory of a node's clients.
+type Clients interface {
+	// ClientBytes returns the memory that all clients use, as of their last measurement.
+	ClientBytes() int64
+	// RecountClientMemory measures all clients again.
+	RecountClientMemory()
+}
+
+// MeterOptions holds the components that a Meter measures.
+type MeterOptions struct {
+	Shards          *shardtable.Table
+	Scripts         *script.Engine
+	Clients         Clients
+	DownstreamBytes func() int64 // returns the value of Overhead.Downstream
+	ContainerLimit  int64        // the value that the function ContainerLimit returns
+}
+
 // Meter adds up the memory that the components of a node use. It is safe for concurrent use.
 type Meter struct {
-	srv            *session.Server
-	downstream     *downstream.Exporter
-	containerLimit int64
-	backlog        atomic.Int64
+	opts    MeterOptions
+	backlog atomic.Int64
 }
 
-// NewMeter returns a Meter. containerLimit is the value that ContainerLimit returns.
-func NewMeter(srv *session.Server, exporter *downstream.Exporter, containerLimit int64) *Meter {
-	return &Meter{srv: srv, downstream: exporter, containerLimit: containerLimit}
-}
+// NewMeter returns a Meter.
+func NewMeter(o MeterOptions) *Meter { return &Meter{opts: o} }
 
 // ContainerLimit returns the memory limit of the node's container in bytes, or 0 if there is none.
-func (m *Meter) ContainerLimit() int64 { return m.containerLimit }
+func (m *Meter) ContainerLimit() int64 { return m.opts.ContainerLimit }
 
 // SetBacklog sets the value of Overhead.Backlog.
 func (m *Meter) SetBacklog(bytes int64) { m.backlog.Store(bytes) }
@@ -47,20 +60,19 @@ func (m *Meter) SetBacklog(bytes int64) { m.backlog.Store(bytes) }
 // Overhead returns the node's overhead.
 func (m *Meter) Overhead() Overhead {
 	return Overhead{
-		Clients: m.srv.ClientBytes(), Downstream: m.downstream.BufferedBytes(), Backlog: m.backlog.Load(),
-		Transit: m.srv.Shards.Memory.Transit.Load(),
-		Scripts: int64(m.srv.Scripts.Stats().Bytes + m.srv.Scripts.Functions().Bytes()),
+		Clients: m.opts.Clients.ClientBytes(), Downstream: m.opts.DownstreamBytes(), Backlog: m.backlog.Load(),
+		Transit: m.opts.Shards.Memory.Transit.Load(),
+		Scripts: int64(m.opts.Scripts.Stats().Bytes + m.opts.Scripts.Functions().Bytes()),
 	}
 }
 
 // Used returns the value of used_memory, which is the node's data plus its overhead.
-func (m *Meter) Used() int64 { return m.srv.Shards.Memory.Used() + m.Overhead().Total() }
+func (m *Meter) Used() int64 { return m.opts.Shards.Memory.Used() + m.Overhead().Total() }
 
-// Sample records the node's memory usage and rates. It is called a few times per second, and calls must not overlap.
-// now is in Unix milliseconds.
-func (m *Meter) Sample(now int64) {
-	if m.srv.Shards.Memory.Limited() {
-		m.srv.RecountClientMemory()
+// Measure is like Used, but first measures the clients again if the node has a memory limit.
+func (m *Meter) Measure() int64 {
+	if m.opts.Shards.Memory.Limited() {
+		m.opts.Clients.RecountClientMemory()
 	}
-	m.srv.Samples.Sample(now, m.Used(), m.srv.Clients.Count())
+	return m.Used()
 }
