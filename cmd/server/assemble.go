@@ -30,6 +30,7 @@ import (
 	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/gateway/suggest"
 	"github.com/troupedb/troupe/gateway/tracking"
+	"github.com/troupedb/troupe/gateway/users"
 	"github.com/troupedb/troupe/gateway/version"
 	"github.com/troupedb/troupe/gateway/watchdog"
 	"github.com/troupedb/troupe/shard/engine"
@@ -54,7 +55,7 @@ func (n *Node) assemble(ctx context.Context, cfg *Config) (err error) {
 	n.assembleServices(cfg)
 	commands.Register(n.Server, commands.Deps{
 		Settings: n.Settings, Info: n.Info, Saver: n.saver, Shutdown: n.shutdown, Hub: n.hub, Tracker: n.tracker,
-		Feed: n.snapshots.Feed(), Exporter: n.downstream, Importer: n.upstream,
+		Feed: n.snapshots.Feed(), Exporter: n.downstream, Importer: n.upstream, Users: n.users,
 	})
 	n.Server.Register(cfg.Test.Commands)
 	if err := n.applySettings(cfg); err != nil {
@@ -129,6 +130,9 @@ func (n *Node) assembleSessions(cfg *Config, lease *admission.Lease) {
 // assembleServices creates the components that commands, the console and the background work use.
 func (n *Node) assembleServices(cfg *Config) {
 	env, log := n.Coordinator.Env, cmp.Or(n.log, slog.Default())
+	n.users = users.Store{
+		Table: env.Table, Admission: n.Server.Admission, Membership: &n.membership, Settings: n.Settings,
+	}
 	n.snapshots = snapshot.New(n.Server, n.Settings, cfg.Disk, version.Redis)
 	n.saver = snapshot.NewSaver(n.Server, snapshot.SaverOptions{
 		Disk: cfg.Disk, Dir: cfg.Dump.Dir, Name: cfg.Dump.Name, Load: cfg.Dump.Load, Clustered: cfg.Cluster != nil,
@@ -194,7 +198,7 @@ func (n *Node) startConsole(cfg *Config) (err error) {
 		MaxConns: n.files.Console,
 		Server:   n.Server, Settings: n.Settings, Info: n.Info, Importer: n.upstream, Watchdog: n.Watchdog,
 		Log: n.log, Connect: n.connect, Disk: cfg.Disk, Dir: n.storage.Dir(),
-		UsersDifference: func() string { return cfg.Users.Difference(n.Server, cfg.RequirePass) },
+		UsersDifference: func() string { return cfg.Users.Difference(n.users, cfg.RequirePass) },
 		Publish:         func(channel, message string) { n.hub.Announce(channel, message) },
 	}
 	if n.listeners.Addr.Port == 0 && !c.PortGiven { // A TCP console would bypass the Unix socket's permissions.

@@ -113,11 +113,11 @@ func (n *Node) joinCluster(ctx context.Context, cfg *Config) error {
 
 // bootstrapOptions returns what the node contributes to a cluster that it bootstraps.
 func (n *Node) bootstrapOptions(cfg *Config) cluster.BootstrapOptions {
-	initial := append(n.catalogSettings(cfg), users.BootstrapSettings(n.Server)...)
+	initial := append(n.catalogSettings(cfg), users.BootstrapSettings(n.users)...)
 	if label := cfg.Users.ResetLabel; label != "" { // A new cluster has nothing to reset.
 		initial = append(initial, config.AccessResets, label)
 	}
-	passwordHash := users.PasswordHash(n.Server)
+	passwordHash := users.PasswordHash(n.users)
 	if cfg.Cluster.rejoining || cfg.Users.ResetLabel != "" {
 		passwordHash = ""
 	}

@@ -56,6 +56,7 @@ type Node struct {
 	// These components are created by assemble, before the node knows its cluster.
 	storage        *lifecycle.Storage
 	files          filebudget.Budget
+	users          users.Store
 	accessReset    *users.Reset
 	sagas          *coordinator.Coordinators
 	peers          *peer.Network

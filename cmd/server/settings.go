@@ -41,7 +41,7 @@ func (n *Node) applySettings(cfg *Config) error {
 		n.Coordinator.Env.Dial = coordinator.DialTLS(cfg.Network, n.Settings.TLS().ToServer)
 	}
 	n.accessReset = users.NewReset(cfg.Users.ResetLabel, n.Settings)
-	return cfg.Users.Apply(n.Server, n.Settings)
+	return cfg.Users.Apply(n.users)
 }
 
 // defaultDumpName is Redis's default name for the RDB file.
@@ -106,3 +106,6 @@ func listenBacklog() int {
 	}
 	return n
 }
+
+// Users returns the node's ACL users.
+func (n *Node) Users() users.Store { return n.users }

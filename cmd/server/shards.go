@@ -78,10 +78,10 @@ func (n *Node) openShards(cfg *Config, libraries *functions.Store) error {
 	n.membership.SetJoined(m)
 	n.cluster.Run(subscriber{n, libraries}, m.Member)
 	n.warnIgnoredReplicationFactor(cfg.Cluster.ReplicationFactor)
-	if err := cfg.Users.Reconcile(n.Server, n.Settings, len(n.cluster.Topology().Members), n.log); err != nil {
+	if err := cfg.Users.Reconcile(n.users, len(n.cluster.Topology().Members), n.log); err != nil {
 		return err
 	}
-	return n.accessReset.Apply(n.Server, n.log)
+	return n.accessReset.Apply(n.users, n.log)
 }
 
 // assembleMember creates the components that need both the cluster and the shards.

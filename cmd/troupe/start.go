@@ -142,7 +142,7 @@ func (n *nodeOptions) serve(cmd *cobra.Command) error {
 		for _, note := range overriddenSettings(cmd.Flags(), node) {
 			cfg.Notify(note)
 		}
-		if difference := cfg.Users.Difference(node.Server, cfg.RequirePass); difference != "" {
+		if difference := cfg.Users.Difference(node.Users(), cfg.RequirePass); difference != "" {
 			cfg.Notify("Warning: " + difference + ". The cluster's users and passwords apply; change them with ACL " +
 				"SETUSER, or update this node's configuration.")
 		}

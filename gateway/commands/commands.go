@@ -20,6 +20,7 @@ import (
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/snapshot"
 	"github.com/troupedb/troupe/gateway/tracking"
+	"github.com/troupedb/troupe/gateway/users"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/feed"
 )
@@ -28,6 +29,7 @@ import (
 // handlers reach them through session.Server.
 type Deps struct {
 	Settings *config.Store
+	Users    users.Store
 	Info     *info.Reporter
 	Saver    *snapshot.Saver
 	Shutdown *lifecycle.Shutdown
@@ -58,9 +60,9 @@ func Specs() []*command.Spec {
 
 func (d *Deps) commands() []session.Command {
 	return slices.Concat(
-		aclcmd.Commands(d.Settings),
+		aclcmd.Commands(d.Settings, d.Users),
 		cluster.Commands(d.Settings, d.Importer, d.Exporter),
-		configcmd.Commands(d.Settings, d.Info),
+		configcmd.Commands(d.Settings, d.Users, d.Info),
 		connection.Commands,
 		debug.Commands,
 		info.Commands(d.Info),

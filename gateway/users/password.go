@@ -4,17 +4,15 @@ import (
 	"slices"
 
 	"github.com/troupedb/troupe/coordinator/catalog"
-	"github.com/troupedb/troupe/gateway/commands/aclcmd"
 	"github.com/troupedb/troupe/gateway/config"
-	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/command/acl"
 )
 
 // PasswordHash returns the hash of the requirepass of a node that has not joined yet. It returns "" if there is none,
 // or if the configured users override it.
-func PasswordHash(srv *session.Server) string {
-	users := srv.Admission.Limits().Users
+func PasswordHash(store Store) string {
+	users := store.current()
 	if users.RequirePass == "" || !users.Default.HasPassword(users.RequirePass) {
 		return ""
 	}
@@ -48,7 +46,7 @@ func isOutdated(users *acl.Users, hash string) bool {
 // Difference describes how the password and the users that the node would be restarted with differ from those in force.
 // It returns "" if they do not, and never includes a password. password is the requirepass that the node was started
 // with. Difference reads files, so it must not be called on an event loop.
-func (c *Config) Difference(srv *session.Server, password string) string {
+func (c *Config) Difference(store Store, password string) string {
 	next := *c
 	if c.Reread != nil {
 		var err error
@@ -56,7 +54,7 @@ func (c *Config) Difference(srv *session.Server, password string) string {
 			return "the configuration cannot be read (" + err.Error() + ")"
 		}
 	}
-	users, configured := aclcmd.DraftUsers(srv)
+	users, configured := store.Draft()
 	if next.isSet() {
 		if err := next.load(configured); err != nil {
 			return "the configured users cannot be loaded (" + err.Error() + ")"

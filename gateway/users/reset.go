@@ -8,9 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/troupedb/troupe/gateway/commands/aclcmd"
 	"github.com/troupedb/troupe/gateway/config"
-	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/command/acl"
 )
 
@@ -51,7 +49,7 @@ func (r *Reset) Pending(pairs []string) bool {
 
 // Apply performs a pending reset on a node that has joined. It stores the label last, so that the next start repeats an
 // interrupted reset.
-func (r *Reset) Apply(srv *session.Server, log *slog.Logger) error {
+func (r *Reset) Apply(store Store, log *slog.Logger) error {
 	used := r.settings.Value(config.AccessResets)
 	if !r.Pending([]string{config.AccessResets, used}) {
 		if r.label != "" {
@@ -63,7 +61,7 @@ func (r *Reset) Apply(srv *session.Server, log *slog.Logger) error {
 	ctx, cancel := context.WithTimeout(context.Background(), storeTimeout)
 	defer cancel()
 	log.Warn("access reset: the default user gets all permissions and this node's password", "label", r.label)
-	err := aclcmd.ChangeUsers(ctx, srv, r.settings, func(d *acl.Draft) error {
+	err := store.Change(ctx, func(d *acl.Draft) error {
 		d.ResetDefault(r.password)
 		return nil
 	})
@@ -71,7 +69,7 @@ func (r *Reset) Apply(srv *session.Server, log *slog.Logger) error {
 		labels := append(strings.Fields(used), r.label)
 		used = strings.Join(labels[max(0, len(labels)-maxResetLabels):], " ")
 		pairs := append(r.limits(log), "requirepass", r.password, config.AccessResets, used)
-		err = srv.Membership.Cluster().SetSettings(ctx, pairs...)
+		err = store.Membership.Cluster().SetSettings(ctx, pairs...)
 	}
 	if err != nil {
 		return fmt.Errorf("--reset-access did not finish (%w): start this node again with the same label", err)

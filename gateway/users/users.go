@@ -1,4 +1,4 @@
-// Package users loads a node's configured ACL users and reconciles them with the cluster's users.
+// Package users changes the cluster's ACL users, and reconciles a node's configured users with them.
 package users
 
 import (
@@ -10,9 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/troupedb/troupe/gateway/commands/aclcmd"
 	"github.com/troupedb/troupe/gateway/config"
-	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/command/acl"
 )
 
@@ -45,22 +43,22 @@ func (c *Config) load(d *acl.Draft) error {
 }
 
 // Apply activates the configured users on a node that has not joined a cluster yet.
-func (c *Config) Apply(srv *session.Server, settings *config.Store) error {
+func (c *Config) Apply(store Store) error {
 	if !c.isSet() {
 		return nil
 	}
-	return aclcmd.ChangeUsers(context.Background(), srv, settings, func(d *acl.Draft) error {
+	return store.Change(context.Background(), func(d *acl.Draft) error {
 		if err := c.load(d); err != nil {
 			return err
 		}
-		aclcmd.LogSkippedRules(d)
+		LogSkippedRules(d)
 		return nil
 	})
 }
 
 // BootstrapSettings returns the settings that seed a new cluster with this node's users.
-func BootstrapSettings(srv *session.Server) []string {
-	if users := srv.Admission.Limits().Users; users.Stored != (acl.Stored{}) {
+func BootstrapSettings(store Store) []string {
+	if users := store.current(); users.Stored != (acl.Stored{}) {
 		return config.UserSettings(users.Stored)
 	}
 	return nil
@@ -72,11 +70,11 @@ const storeTimeout = 30 * time.Second
 // Reconcile decides which users apply once the node is a member. The node's configured users replace the cluster's if
 // the cluster has no users or no other members. Otherwise the cluster's users are kept, because an outdated file on one
 // machine must not bring back a deleted user. members is the size of the cluster.
-func (c *Config) Reconcile(srv *session.Server, settings *config.Store, members int, log *slog.Logger) error {
+func (c *Config) Reconcile(store Store, members int, log *slog.Logger) error {
 	if !c.isSet() {
 		return nil
 	}
-	clusterUsers, configured := aclcmd.DraftUsers(srv)
+	clusterUsers, configured := store.Draft()
 	if err := c.load(configured); err != nil || configured.File() == clusterUsers.File() {
 		return err
 	}
@@ -88,7 +86,7 @@ func (c *Config) Reconcile(srv *session.Server, settings *config.Store, members 
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), storeTimeout)
 	defer cancel()
-	if err := aclcmd.ChangeUsers(ctx, srv, settings, c.load); err != nil {
+	if err := store.Change(ctx, c.load); err != nil {
 		return fmt.Errorf("store the users from --user or --aclfile in the cluster: %w", err)
 	}
 	log.Warn("replaced the cluster's ACL users with this node's configured users")

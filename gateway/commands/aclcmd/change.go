@@ -3,21 +3,16 @@ package aclcmd
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
-	"log/slog"
 	"os"
-	"strings"
-	"time"
 
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/coordinator/catalog"
 	"github.com/troupedb/troupe/gateway/commands/internal/handler"
-	"github.com/troupedb/troupe/gateway/config"
 	"github.com/troupedb/troupe/gateway/config/conf"
 	"github.com/troupedb/troupe/gateway/peer"
 	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/users"
 	"github.com/troupedb/troupe/shard/command/acl"
 	"github.com/troupedb/troupe/shard/reply"
 )
@@ -54,17 +49,9 @@ func (h *handlers) aclLoad(s *session.Session, r *session.LocalCall) {
 			return fmt.Errorf("%w WARNING: ACL errors detected, no change to the previously active ACL rules was "+
 				"performed", err)
 		}
-		LogSkippedRules(d)
+		users.LogSkippedRules(d)
 		return nil
 	}, (*reply.Writer).OK)
-}
-
-// LogSkippedRules logs the rules that were skipped when the draft was loaded from a file.
-func LogSkippedRules(d *acl.Draft) {
-	if skipped := d.Skipped(); len(skipped) > 0 {
-		slog.Warn("ignoring ACL rules for commands that Troupe does not implement",
-			"rules", strings.Join(skipped, ", "))
-	}
 }
 
 // runUserChange applies edit to the ACL users and replies once every node enforces the result. It is safe to stop
@@ -84,7 +71,7 @@ func (h *handlers) runUserChange(
 			writeReply(r.Out)
 		}
 	}
-	change := func(ctx context.Context) error { return ChangeUsers(ctx, s.Server, h.settings, edit) }
+	change := func(ctx context.Context) error { return h.users.Change(ctx, edit) }
 	if s.Server.Membership.Cluster() == nil {
 		finish(r, change(context.Background()))
 		return
@@ -111,55 +98,6 @@ func (h *handlers) runUserChange(
 // themselves are distributed through the catalog.
 func aclEpochForPeer(srv *session.Server, _ [][]byte, w *reply.Writer) {
 	w.Int(int64(currentUsers(srv).Epoch))
-}
-
-// ChangeUsers applies edit to the cluster's ACL users, or to the node's own users if it has no catalog or has not
-// joined yet. It returns once this node enforces the result. If a concurrent change commits first, edit is called again
-// on the updated users.
-func ChangeUsers(ctx context.Context, srv *session.Server, settings *config.Store, edit func(*acl.Draft) error) error {
-	swap := settings.SwapSettings
-	if c := srv.Membership.Cluster(); c != nil {
-		swap = c.SwapSettings
-	}
-	for {
-		before, d := DraftUsers(srv)
-		if err := edit(d); err != nil {
-			return err
-		}
-		after := d.Store(rand.Text())
-		d.ResetDefault("any") // The users must leave room for --reset-access.
-		if max(len(after.Text), len(d.Store(rand.Text()).Text)) > catalog.MaxUsersBytes {
-			return fmt.Errorf("the rules of all users are limited to %d KiB in total; delete users or shorten "+
-				"their rules", catalog.MaxUsersBytes>>10)
-		}
-		unchanged := after.SameUsers(before.Stored)
-		if unchanged { // A no-op swap only checks that this node's users are current, and needs no Raft log entry.
-			after = before.Stored
-		}
-		swapped, err := swap(ctx, config.UserSettings(before.Stored), config.UserSettings(after))
-		if err != nil || swapped && unchanged {
-			return err
-		}
-		// Wait until this node enforces newer users: the result of this swap or, if the swap failed, the concurrent
-		// change.
-		for current := currentUsers(srv); current == before ||
-			swapped && current.Epoch == before.Epoch; current = currentUsers(srv) {
-			select {
-			case <-ctx.Done():
-				return ctx.Err()
-			case <-time.After(time.Millisecond):
-			}
-		}
-		if swapped {
-			return nil
-		}
-	}
-}
-
-// DraftUsers returns the ACL users that the node currently enforces, and an editable draft of them.
-func DraftUsers(srv *session.Server) (*acl.Users, *acl.Draft) {
-	l := srv.Admission.Limits()
-	return l.Users, l.Users.Draft(acl.RuleContext{Table: srv.Table, AllChannels: l.AllChannels})
 }
 
 // aclSave implements ACL SAVE. It writes the aclfile on every node that has one, because any of them may bootstrap the
@@ -202,11 +140,11 @@ func (h *handlers) saveUsers(srv *session.Server) reply.Error {
 	if name == "" {
 		return ""
 	}
-	users, draft := DraftUsers(srv)
-	err := draft.Load(name, users.File()) // the file format cannot express a selector pattern that ends in ")"
+	current, draft := h.users.Draft()
+	err := draft.Load(name, current.File()) // the file format cannot express a selector pattern that ends in ")"
 	if err != nil {
 		err = fmt.Errorf("the saved file would not be loadable: %w", err)
-	} else if err = conf.ReplaceFile(name, users.File(), 0o600); err == nil {
+	} else if err = conf.ReplaceFile(name, current.File(), 0o600); err == nil {
 		return ""
 	}
 	node := cmp.Or(srv.Topology.Load().LocalMember(), &topology.Member{}).Name

@@ -4,13 +4,14 @@ import (
 	"github.com/troupedb/troupe/gateway/commands/internal/handler"
 	"github.com/troupedb/troupe/gateway/config"
 	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/users"
 	"github.com/troupedb/troupe/shard/command"
 )
 
 // Commands returns the ACL subcommands. Those that only read users also have a ForPeer handler, so that a transaction
 // runs them in order with the subcommands that change users.
-func Commands(settings *config.Store) []session.Command {
-	h := &handlers{settings: settings}
+func Commands(settings *config.Store, store users.Store) []session.Command {
+	h := &handlers{settings: settings, users: store}
 	return []session.Command{
 		{Spec: &aclSpec},
 		{Spec: &aclCatSpec, Run: aclCat},
@@ -30,7 +31,10 @@ func Commands(settings *config.Store) []session.Command {
 }
 
 // handlers holds the dependencies of the commands.
-type handlers struct{ settings *config.Store }
+type handlers struct {
+	settings *config.Store
+	users    users.Store
+}
 
 const aclFlags = command.NoScript | command.Loading | command.Stale
 

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/troupedb/troupe/gateway/commands/aclcmd"
 	"github.com/troupedb/troupe/gateway/commands/internal/handler"
 	"github.com/troupedb/troupe/gateway/config"
 	"github.com/troupedb/troupe/gateway/config/conf"
@@ -20,7 +19,7 @@ func (h *handlers) configRewrite(s *session.Session, r *session.LocalCall) {
 	path := h.settings.Value(config.ConfigFile)
 	rewrite := func() error {
 		return h.settings.Rewrite(func(changes []conf.Change) error {
-			return h.rewriteFile(s.Server, path, changes)
+			return h.rewriteFile(path, changes)
 		})
 	}
 	respond := func(r *session.LocalCall, result any) {
@@ -40,7 +39,7 @@ func (h *handlers) configRewrite(s *session.Session, r *session.LocalCall) {
 	}
 }
 
-func (h *handlers) rewriteFile(srv *session.Server, path string, changes []conf.Change) error {
+func (h *handlers) rewriteFile(path string, changes []conf.Change) error {
 	path, err := filepath.EvalSymlinks(path)
 	if err != nil {
 		return err
@@ -52,7 +51,7 @@ func (h *handlers) rewriteFile(srv *session.Server, path string, changes []conf.
 	// Secrets that were read from separate files are not written to the configuration file.
 	secrets := strings.Fields(h.settings.Value(config.SecretsInFiles))
 	changes = slices.DeleteFunc(changes, func(c conf.Change) bool { return slices.Contains(secrets, c.Name) })
-	users, draft := aclcmd.DraftUsers(srv)
+	users, draft := h.users.Draft()
 	// As in Redis, requirepass keeps its value when ACL SETUSER changes the passwords. An outdated value must not
 	// replace the password in the file.
 	if users.Superseded && !users.Default.NoPass() && !users.Default.HasPassword(users.RequirePass) {

@@ -4,11 +4,12 @@ import (
 	"github.com/troupedb/troupe/gateway/commands/info"
 	"github.com/troupedb/troupe/gateway/config"
 	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/users"
 )
 
 // Commands returns the commands that this package implements.
-func Commands(settings *config.Store, reporter *info.Reporter) []session.Command {
-	h := &handlers{settings: settings, info: reporter}
+func Commands(settings *config.Store, store users.Store, reporter *info.Reporter) []session.Command {
+	h := &handlers{settings: settings, users: store, info: reporter}
 	return []session.Command{
 		{Spec: &configSpec},
 		{Spec: &configGetSpec, Run: h.configGet},
@@ -23,5 +24,6 @@ func Commands(settings *config.Store, reporter *info.Reporter) []session.Command
 // handlers holds the dependencies of the commands.
 type handlers struct {
 	settings *config.Store
+	users    users.Store
 	info     *info.Reporter
 }

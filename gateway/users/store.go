@@ -1,0 +1,84 @@
+package users
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"log/slog"
+	"strings"
+	"time"
+
+	"github.com/troupedb/troupe/coordinator/catalog"
+	"github.com/troupedb/troupe/gateway/admission"
+	"github.com/troupedb/troupe/gateway/config"
+	"github.com/troupedb/troupe/gateway/control"
+	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/command/acl"
+)
+
+// Store reads and changes the ACL users of a node. It has no state of its own, and is safe for concurrent use.
+type Store struct {
+	Table      *command.Table
+	Admission  *admission.Controller // holds the users that the node enforces
+	Membership *control.Membership
+	Settings   *config.Store
+}
+
+func (s Store) current() *acl.Users { return s.Admission.Limits().Users }
+
+// Draft returns the ACL users that the node currently enforces, and an editable draft of them.
+func (s Store) Draft() (*acl.Users, *acl.Draft) {
+	l := s.Admission.Limits()
+	return l.Users, l.Users.Draft(acl.RuleContext{Table: s.Table, AllChannels: l.AllChannels})
+}
+
+// Change applies edit to the cluster's ACL users, or to the node's own users if it has no catalog or has not
+// joined yet. It returns once this node enforces the result. If a concurrent change commits first, edit is called again
+// on the updated users.
+func (s Store) Change(ctx context.Context, edit func(*acl.Draft) error) error {
+	swap := s.Settings.SwapSettings
+	if c := s.Membership.Cluster(); c != nil {
+		swap = c.SwapSettings
+	}
+	for {
+		before, d := s.Draft()
+		if err := edit(d); err != nil {
+			return err
+		}
+		after := d.Store(rand.Text())
+		d.ResetDefault("any") // The users must leave room for --reset-access.
+		if max(len(after.Text), len(d.Store(rand.Text()).Text)) > catalog.MaxUsersBytes {
+			return fmt.Errorf("the rules of all users are limited to %d KiB in total; delete users or shorten "+
+				"their rules", catalog.MaxUsersBytes>>10)
+		}
+		unchanged := after.SameUsers(before.Stored)
+		if unchanged { // A no-op swap only checks that this node's users are current, and needs no Raft log entry.
+			after = before.Stored
+		}
+		swapped, err := swap(ctx, config.UserSettings(before.Stored), config.UserSettings(after))
+		if err != nil || swapped && unchanged {
+			return err
+		}
+		// Wait until this node enforces newer users: the result of this swap or, if the swap failed, the concurrent
+		// change.
+		for current := s.current(); current == before ||
+			swapped && current.Epoch == before.Epoch; current = s.current() {
+			select {
+			case <-ctx.Done():
+				return ctx.Err()
+			case <-time.After(time.Millisecond):
+			}
+		}
+		if swapped {
+			return nil
+		}
+	}
+}
+
+// LogSkippedRules logs the rules that were skipped when the draft was loaded from a file.
+func LogSkippedRules(d *acl.Draft) {
+	if skipped := d.Skipped(); len(skipped) > 0 {
+		slog.Warn("ignoring ACL rules for commands that Troupe does not implement",
+			"rules", strings.Join(skipped, ", "))
+	}
+}
