@@ -34,7 +34,8 @@ func (n *Node) loadSettings(cfg *Config) error {
 // applySettings puts the node's settings, and all later changes to them, into effect on its components.
 func (n *Node) applySettings(cfg *Config) error {
 	apply.Follow(n.Settings, apply.Targets{
-		Server: n.Server, Storage: n.storage, Saver: n.saver, Upstream: n.upstream, Memory: n.memoryReporter,
+		Table: n.Server.Table, Shards: n.Server.Shards, Admission: n.Server.Admission, Metrics: n.Server.Metrics,
+		Clients: n.Server, Storage: n.storage, Saver: n.saver, Upstream: n.upstream, Memory: n.memoryReporter,
 		Level: cfg.Level, Logger: n.log,
 	})
 	if n.Settings.Value("tls-cluster") == "yes" { // MIGRATE then uses TLS, as in Redis.

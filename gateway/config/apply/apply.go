@@ -6,25 +6,39 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/coordinator/lifecycle"
+	"github.com/troupedb/troupe/coordinator/shardtable"
+	"github.com/troupedb/troupe/gateway/admission"
 	"github.com/troupedb/troupe/gateway/config"
 	"github.com/troupedb/troupe/gateway/memory"
 	"github.com/troupedb/troupe/gateway/redisync/upstream"
-	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/snapshot"
 	"github.com/troupedb/troupe/gateway/stats"
+	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/command/acl"
 	"github.com/troupedb/troupe/shard/storage/persist"
 )
 
+// Clients applies settings to the clients that are already connected.
+type Clients interface {
+	// UsersChanged makes the clients follow a change to the ACL users.
+	UsersChanged()
+	// EvictClients disconnects clients until their memory is within maxmemory-clients.
+	EvictClients()
+}
+
 // Targets holds the components that settings apply to.
 type Targets struct {
-	Server   *session.Server
-	Storage  *lifecycle.Storage
-	Saver    *snapshot.Saver
-	Upstream *upstream.Importer
-	Memory   *memory.Reporter
-	Level    *slog.LevelVar // nil if the log level cannot be changed
-	Logger   *slog.Logger
+	Table     *command.Table
+	Shards    *shardtable.Table
+	Admission *admission.Controller
+	Metrics   *stats.CommandMetrics
+	Clients   Clients
+	Storage   *lifecycle.Storage
+	Saver     *snapshot.Saver
+	Upstream  *upstream.Importer
+	Memory    *memory.Reporter
+	Level     *slog.LevelVar // nil if the log level cannot be changed
+	Logger    *slog.Logger
 }
 
 // Follow applies the current settings of store, and all later changes, to t.
@@ -40,7 +54,6 @@ var syncPolicies = map[string]persist.Policy{
 
 // apply puts a complete set of settings into effect.
 func (a *applier) apply(s *config.Snapshot) {
-	srv := a.Server
 	if a.Level != nil {
 		a.Level.Set(s.Level)
 	}
@@ -55,32 +68,33 @@ func (a *applier) apply(s *config.Snapshot) {
 	s.Limits.DiskFull = a.Storage.Full()
 	users, changed := a.loadUsers(s.Users)
 	s.Limits.Users = users
-	if old := srv.Admission.Limits(); old != nil {
+	if old := a.Admission.Limits(); old != nil {
 		s.Limits.FullShards = old.FullShards
 	}
-	if srv.Admission.SetLimits(s.Limits); changed {
-		srv.UsersChanged()
+	a.Admission.SetLimits(s.Limits)
+	if changed {
+		a.Clients.UsersChanged()
 	}
-	srv.Shards.SetConfig(s.Engine)
-	srv.Shards.Memory.SetLimit(s.Engine.MaxMemory)
-	srv.Shards.Memory.SetLatencyHook(nil)
-	if threshold, l := s.Limits.Slow.SpikeMillis, &srv.Metrics.Latency; threshold > 0 {
-		srv.Shards.Memory.SetLatencyHook(func(total, longest time.Duration) {
+	a.Shards.SetConfig(s.Engine)
+	a.Shards.Memory.SetLimit(s.Engine.MaxMemory)
+	a.Shards.Memory.SetLatencyHook(nil)
+	if threshold, l := s.Limits.Slow.SpikeMillis, &a.Metrics.Latency; threshold > 0 {
+		a.Shards.Memory.SetLatencyHook(func(total, longest time.Duration) {
 			l.Record(stats.EvictionCycleEvent, total, threshold)
 			l.Record(stats.EvictionDelEvent, longest, threshold)
 		})
 	}
 	a.Upstream.Changed()
-	srv.EvictClients()
+	a.Clients.EvictClients()
 	a.Memory.Broadcast(false)
 }
 
 // loadUsers parses the stored users and reports whether they differ from the current ones.
 func (a *applier) loadUsers(stored acl.Stored) (users *acl.Users, changed bool) {
-	if l := a.Server.Admission.Limits(); l != nil && l.Users.Stored == stored {
+	if l := a.Admission.Limits(); l != nil && l.Users.Stored == stored {
 		return l.Users, false
 	}
-	users, err := acl.Read(a.Server.Table, stored)
+	users, err := acl.Read(a.Table, stored)
 	if err != nil {
 		a.Logger.Error("cannot parse some ACL users; they are denied all commands on this node", "error", err)
 	}
