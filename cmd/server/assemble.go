@@ -23,6 +23,7 @@ import (
 	"github.com/troupedb/troupe/gateway/memory"
 	"github.com/troupedb/troupe/gateway/peer"
 	"github.com/troupedb/troupe/gateway/pubsub"
+	"github.com/troupedb/troupe/gateway/redisync"
 	"github.com/troupedb/troupe/gateway/redisync/downstream"
 	"github.com/troupedb/troupe/gateway/redisync/upstream"
 	"github.com/troupedb/troupe/gateway/session"
@@ -133,13 +134,17 @@ func (n *Node) assembleServices(cfg *Config) {
 	n.users = users.Store{
 		Table: env.Table, Admission: n.Server.Admission, Membership: &n.membership, Settings: n.Settings,
 	}
-	n.snapshots = snapshot.New(n.Server, n.Settings, cfg.Disk, version.Redis)
-	n.saver = snapshot.NewSaver(n.Server, snapshot.SaverOptions{
-		Disk: cfg.Disk, Dir: cfg.Dump.Dir, Name: cfg.Dump.Name, Load: cfg.Dump.Load, Clustered: cfg.Cluster != nil,
-		Settings: n.Settings, Snapshots: n.snapshots, Peers: n.peers, Storage: n.storage,
+	n.snapshots = snapshot.New(snapshot.Options{
+		Clock: env.Clock, Table: env.Table, Topology: env.Topology, Shards: env.Shards, Scripts: env.Scripts,
+		Log: env.Log, Peers: n.peers, Lease: n.Server.Lease, Membership: &n.membership, Settings: n.Settings,
+		Disk: cfg.Disk, RunProgram: n.Server.RunProgram, RedisVersion: version.Redis,
+	})
+	n.saver = snapshot.NewSaver(snapshot.SaverOptions{
+		Dir: cfg.Dump.Dir, Name: cfg.Dump.Name, Load: cfg.Dump.Load, Clustered: cfg.Cluster != nil,
+		Snapshots: n.snapshots, Started: n.Server.Started, Storage: n.storage,
 		CommandCount: n.CommandCount, Notices: cfg.Notify, Logger: n.log,
 	})
-	env.OnFlushAll = n.saver.OnFlushAll
+	env.OnFlushAll = n.onFlushAll
 	n.downstream = downstream.New(n.Server, n.Settings, log, n.snapshots)
 	n.upstream = upstream.New(upstream.Node{
 		Network: cfg.Network,
@@ -160,6 +165,14 @@ func (n *Node) assembleServices(cfg *Config) {
 		Shards: env.Shards, Storage: n.storage, Saver: n.saver, Clients: clientControl{n}, Member: n.handoffMember,
 		Notices: cfg.Notify,
 	})
+}
+
+// onFlushAll implements saga.Env.OnFlushAll.
+func (n *Node) onFlushAll(call *saga.Call) (beforeReply func(done func())) {
+	if s, ok := call.Local.(*session.Session); ok && s.Link.Is(redisync.RoleUpstream) {
+		return nil // An import is about to replace the keys. If it fails, the file is the only copy of the old keys.
+	}
+	return n.saver.OnFlushAll()
 }
 
 // startGateways starts the gateway actors, whose event loops serve clients and peers.

@@ -86,13 +86,13 @@ func (srv *Server) UpstreamOpener(remote string) eventloop.Opener {
 
 // RunProgram runs a program as a message-driven saga and returns its error reply, if any. It blocks, so it must not be
 // called on an event loop. If ctx is done first, the saga may still be using args after RunProgram returns.
-func RunProgram(ctx context.Context, srv *Server, name string, args ...[]byte) error {
-	_, err := CallProgram(ctx, srv, name, args...)
+func (srv *Server) RunProgram(ctx context.Context, name string, args ...[]byte) error {
+	_, err := srv.CallProgram(ctx, name, args...)
 	return err
 }
 
 // CallProgram is like RunProgram, but also returns the program's reply.
-func CallProgram(ctx context.Context, srv *Server, name string, args ...[]byte) (reply.Value, error) {
+func (srv *Server) CallProgram(ctx context.Context, name string, args ...[]byte) (reply.Value, error) {
 	call := &saga.Call{
 		Cmd: srv.Table.Find(name), Args: append([][]byte{nil}, args...), Now: srv.Clock.UnixMilli(),
 		Out: &reply.Writer{Proto: reply.RESP2}, Post: func(f func()) { go f() },

@@ -43,21 +43,21 @@ func (sv *Saver) Load(
 		}
 		return false, nil
 	case !sv.opts.Storage.Durable():
-		if err := lifecycle.CheckNoLog(sv.opts.Disk, sv.opts.Dir); err != nil {
+		if err := lifecycle.CheckNoLog(sv.node.Disk, sv.opts.Dir); err != nil {
 			return false, err
 		}
 	}
 	for _, setting := range []string{"appenddirname", "appendfilename"} { // the AOF of Redis 7, and of older versions
-		aofName := sv.opts.Settings.Value(setting)
-		if _, err := sv.opts.Disk.Stat(filepath.Join(sv.opts.Dir, aofName)); !errors.Is(err, fs.ErrNotExist) {
+		aofName := sv.node.Settings.Value(setting)
+		if _, err := sv.node.Disk.Stat(filepath.Join(sv.opts.Dir, aofName)); !errors.Is(err, fs.ErrNotExist) {
 			return false, fmt.Errorf("%s contains a Redis AOF (%s) that may be newer than %s. "+
 				"Nothing was changed. Start in another directory or with another --dir, "+
 				"then load it with `troupe import %s`",
 				sv.opts.Dir, aofName, sv.opts.Name, suggest.Quote(filepath.Join(sv.opts.Dir, aofName)))
 		}
 	}
-	began, now := time.Now(), sv.srv.Clock.Now()
-	sv.content, err = sv.file.ReadFile(ctx, slots, sv.srv.Shards.Config(), now, func(read, total int64) {
+	began, now := time.Now(), sv.node.Clock.Now()
+	sv.content, err = sv.file.ReadFile(ctx, slots, sv.node.Shards.Config(), now, func(read, total int64) {
 		sv.loadProgress.Store(&LoadProgress{Began: began, Read: read, Total: total})
 		progress(fmt.Sprintf("loading %s, %d%%", sv.opts.Name, 100*read/max(total, 1)))
 	})
@@ -103,7 +103,7 @@ func (sv *Saver) TakeKeyspaces() []*keyspace.Keyspace {
 // readFunctions validates the function libraries in the loaded RDB file. It runs before any of the file's keys are
 // stored.
 func (sv *Saver) readFunctions() (err error) {
-	sv.functions, err = sv.srv.Scripts.ReadLibraries(sv.content.Libraries)
+	sv.functions, err = sv.node.Scripts.ReadLibraries(sv.content.Libraries)
 	if err == nil && sv.opts.Clustered && !functions.Fit(sv.functions) {
 		err = fmt.Errorf("its function libraries exceed %d KiB", catalog.MaxLibraryBytes>>10)
 	}
@@ -118,7 +118,7 @@ func (sv *Saver) readFunctions() (err error) {
 // on-disk log and the catalog already holds libraries, the catalog's libraries are newer and are kept. store is nil if
 // the node is not in a cluster.
 func (sv *Saver) PublishFunctions(ctx context.Context, store *functions.Store) error {
-	scripts := sv.srv.Scripts
+	scripts := sv.node.Scripts
 	if sv.functions == nil {
 		return nil
 	}

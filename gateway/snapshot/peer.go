@@ -103,7 +103,7 @@ func (s *Sources) requestOne(
 		var chunk []byte
 		if node == s.topo.Self {
 			chunk = s.svc.handleRequest(req, s.name)
-		} else if chunk, err = peer.QueryAndWait(ctx, s.svc.srv.PeerNet, node, topic,
+		} else if chunk, err = peer.QueryAndWait(ctx, s.svc.node.Peers, node, topic,
 			append([]byte{byte(req)}, s.name...)); err != nil {
 			return nil, err
 		}
@@ -131,15 +131,15 @@ const confirmTimeout = 5 * time.Second
 // checkUnmoved returns an error if any shard's slots or primary may have changed. The check is needed because a former
 // primary may not know about the change.
 func (s *Sources) checkUnmoved(ctx context.Context) error {
-	if s.svc.srv.Lease.Fenced() {
+	if s.svc.node.Lease.Fenced() {
 		return errFenced
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, confirmTimeout, errUnconfirmed)
 	defer cancel()
-	if err := s.svc.srv.Log.AwaitConfirmation(ctx); err != nil {
+	if err := s.svc.node.Log.AwaitConfirmation(ctx); err != nil {
 		return err
 	}
-	if current := s.svc.srv.Topology.Load(); current != s.topo {
+	if current := s.svc.node.Topology.Load(); current != s.topo {
 		if !current.SameRanges(s.topo.Slots) {
 			return errSplit
 		}

@@ -66,7 +66,7 @@ func (sv *Saver) finishSave(ctx context.Context, job *saveJob, saved config.Save
 	if err != nil && ctx.Err() == nil && reason != sv.lastError {
 		sv.opts.Logger.Error("snapshot save failed", "file", sv.Path(), "error", err)
 	}
-	if sv.running, sv.lastAttempt, sv.lastError = nil, sv.srv.Clock.Now(), reason; err == nil {
+	if sv.running, sv.lastAttempt, sv.lastError = nil, sv.node.Clock.Now(), reason; err == nil {
 		sv.lastDuration = time.Since(job.began)
 		sv.saveCount, sv.saveFailures = sv.saveCount+1, 0
 	} else if ctx.Err() == nil {
@@ -207,7 +207,7 @@ func (sv *Saver) Status() SaveStatus {
 // StartCheckpoint starts compacting the node's on-disk log, for BGREWRITEAOF. It returns false if a checkpoint is
 // already in progress.
 func (sv *Saver) StartCheckpoint() bool {
-	return sv.opts.Storage.StartCheckpoint(sv.srv.Shards.List(), sv.opts.CommandCount)
+	return sv.opts.Storage.StartCheckpoint(sv.node.Shards.List(), sv.opts.CommandCount)
 }
 
 // saveRetryDelay is how long save points are suspended after a failed save.
@@ -230,15 +230,15 @@ func (sv *Saver) Tick(now time.Time) {
 // saveDue reports whether a save point requires this node to save. The lowest-numbered node that is up is responsible
 // for save points.
 func (sv *Saver) saveDue(now time.Time) bool {
-	settings, topo := sv.settings.Load(), sv.srv.Topology.Load()
+	settings, topo := sv.settings.Load(), sv.node.Topology.Load()
 	lowerNumbered := func(m topology.Member) bool { return m.AcceptsShards() && m.Number < topo.Self }
-	if sv.srv.Lease.Fenced() || sv.unavailableShards() > 0 || slices.ContainsFunc(topo.Members, lowerNumbered) {
+	if sv.node.Lease.Fenced() || sv.unavailableShards() > 0 || slices.ContainsFunc(topo.Members, lowerNumbered) {
 		return false
 	}
 	sv.saveMu.Lock()
 	blocked := sv.running != nil || sv.lastError != "" && now.Sub(sv.lastAttempt) < saveRetryDelay
 	sv.saveMu.Unlock()
-	since := sv.srv.Started
+	since := sv.opts.Started
 	if settings.Last.At != 0 {
 		since = time.Unix(settings.Last.At, 0)
 	}
@@ -251,7 +251,7 @@ func (sv *Saver) saveDue(now time.Time) bool {
 	if blocked || minChanges == math.MaxUint64 {
 		return false
 	}
-	changes := sv.localChanges() + sv.peerChanges() + sv.srv.Scripts.Functions().Version
+	changes := sv.localChanges() + sv.peerChanges() + sv.node.Scripts.Functions().Version
 	return changesSince(changes, settings.Last.Changes) >= minChanges
 }
 
@@ -269,7 +269,7 @@ const publishTimeout = 5 * time.Second
 
 // publish stores save-related settings, given as name-value pairs, in the catalog and on this node.
 func (sv *Saver) publish(ctx context.Context, pairs ...string) {
-	sv.publishTo(ctx, sv.srv.Membership.Cluster(), pairs...)
+	sv.publishTo(ctx, sv.node.Membership.Cluster(), pairs...)
 }
 
 // settingsCatalog is the part of control.Cluster that a node can already use before it has opened its shards.
@@ -286,7 +286,7 @@ func (sv *Saver) publishTo(ctx context.Context, catalog settingsCatalog, pairs .
 			sv.opts.Logger.Warn("cannot publish save status to the cluster", "file", sv.Path(), "error", err)
 		}
 	}
-	if err := sv.opts.Settings.Adopt(pairs); err != nil { // other nodes apply them from the catalog
+	if err := sv.node.Settings.Adopt(pairs); err != nil { // other nodes apply them from the catalog
 		sv.opts.Logger.Error("cannot apply save status", "error", err)
 	}
 }

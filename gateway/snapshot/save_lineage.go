@@ -52,7 +52,7 @@ func runName(seed string, n int64) string {
 func (sv *Saver) lineage() dump.Lineage {
 	seed, rest, _ := strings.Cut(sv.settings.Load().Lineage, "/")
 	lossesAtStart, ancestors, _ := strings.Cut(rest, "/")
-	losses := LossMarker(sv.srv.Topology.Load())
+	losses := LossMarker(sv.node.Topology.Load())
 	if lossesAtStart != strconv.FormatInt(losses, 10) {
 		ancestors = ""
 	}

@@ -7,10 +7,7 @@ import (
 	"sync"
 
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/gateway/peer"
-	"github.com/troupedb/troupe/gateway/redisync"
-	"github.com/troupedb/troupe/gateway/session"
 )
 
 // topicSave is the peer topic for save-related requests. Each request is a single byte, one of the constants below.
@@ -49,10 +46,10 @@ func (sv *Saver) handleRequest(_ topology.MemberNumber, request []byte, respond 
 
 // unavailableShards returns the number of shards that no node serves, as far as this node knows.
 func (sv *Saver) unavailableShards() (n int) {
-	topo := sv.srv.Topology.Load()
+	topo := sv.node.Topology.Load()
 	for _, a := range topo.Assignments {
 		m := topo.Member(a.Primary)
-		if m == nil || m.State == topology.Down || a.Primary != topo.Self && sv.opts.Peers.Suspected(a.Primary) {
+		if m == nil || m.State == topology.Down || a.Primary != topo.Self && sv.node.Peers.Suspected(a.Primary) {
 			n++
 		}
 	}
@@ -62,24 +59,21 @@ func (sv *Saver) unavailableShards() (n int) {
 // queryPeers sends a request to all peers that are not suspected to be down, and returns those peers and their
 // responses, in the same order. The response is nil for a peer that did not respond in time.
 func (sv *Saver) queryPeers(request byte) (peers []topology.MemberNumber, responses [][]byte) {
-	peers = slices.DeleteFunc(sv.srv.Peers(), sv.opts.Peers.Suspected)
+	peers = slices.DeleteFunc(sv.node.Peers.Peers(), sv.node.Peers.Suspected)
 	responses = make([][]byte, len(peers))
 	var wg sync.WaitGroup
 	for i, n := range peers {
-		wg.Go(func() { responses[i], _ = peer.QueryAndWait(sv.ctx, sv.opts.Peers, n, topicSave, []byte{request}) })
+		wg.Go(func() { responses[i], _ = peer.QueryAndWait(sv.ctx, sv.node.Peers, n, topicSave, []byte{request}) })
 	}
 	wg.Wait()
 	return peers, responses
 }
 
-// OnFlushAll implements saga.Env.OnFlushAll. With save points, Redis replaces its file before it replies to FLUSHALL,
-// so that a crash cannot bring the keys back. In Troupe any node may have a file, and any node may be the first to
-// start after a crash, so every node that has a file replaces it.
-func (sv *Saver) OnFlushAll(call *saga.Call) (beforeReply func(done func())) {
-	if s, ok := call.Local.(*session.Session); ok && s.Link.Is(redisync.RoleUpstream) {
-		return nil // An import is about to replace the keys. If it fails, the file is the only copy of the old keys.
-	}
-	if !sv.HasSavePoints() && len(sv.srv.Peers()) == 0 {
+// OnFlushAll is called by saga.Env.OnFlushAll. With save points, Redis replaces its file before it replies to
+// FLUSHALL, so that a crash cannot bring the keys back. In Troupe any node may have a file, and any node may be the
+// first to start after a crash, so every node that has a file replaces it.
+func (sv *Saver) OnFlushAll() (beforeReply func(done func())) {
+	if !sv.HasSavePoints() && len(sv.node.Peers.Peers()) == 0 {
 		return nil
 	}
 	return func(done func()) {
@@ -102,7 +96,7 @@ func (sv *Saver) savePeersAfterFlush() {
 		if response == nil && sv.HasSavePoints() && sv.ctx.Err() == nil {
 			sv.opts.Logger.Warn(
 				"peer did not confirm its save after FLUSHALL; its snapshot file may still hold the deleted keys",
-				"node", sv.srv.Topology.Load().NameOf(peers[i]))
+				"node", sv.node.Topology.Load().NameOf(peers[i]))
 		}
 	}
 }
@@ -134,7 +128,7 @@ func (sv *Saver) peerChanges() (sum uint64) {
 
 // localChanges returns the total change count of this node's shards, as of their last tick.
 func (sv *Saver) localChanges() (n uint64) {
-	for _, h := range sv.srv.Shards.All() {
+	for _, h := range sv.node.Shards.All() {
 		if h.RemotePrimary() == 0 {
 			n += h.Stats().ChangeCount.Load()
 		}

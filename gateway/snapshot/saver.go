@@ -18,12 +18,9 @@ import (
 	"github.com/troupedb/troupe/coordinator/notice"
 	"github.com/troupedb/troupe/coordinator/script"
 	"github.com/troupedb/troupe/gateway/config"
-	"github.com/troupedb/troupe/gateway/peer"
-	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/snapshot/dump"
 	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/shard"
-	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
 // Saver loads the node's RDB file at startup and saves the cluster's keys to it: for SAVE and BGSAVE, at save
@@ -44,7 +41,7 @@ type Saver struct {
 	flushSavesStarted atomic.Uint64 // number of saves started after FLUSHALL
 
 	opts SaverOptions
-	srv  *session.Server
+	node *Options // those of opts.Snapshots
 
 	ctx    context.Context // cancelled when the node stops
 	cancel context.CancelFunc
@@ -69,17 +66,15 @@ type Saver struct {
 
 // SaverOptions holds the configuration and the dependencies of a Saver.
 type SaverOptions struct {
-	// Disk, Dir and Name locate the file. If Dir is "", there is no file and every save fails.
-	Disk      vfs.Disk
+	// Dir and Name locate the file. If Dir is "", there is no file and every save fails.
 	Dir, Name string
 	// Load makes the node load the file if it bootstraps a cluster.
 	Load bool
 	// Clustered is true if the node is going to join a cluster.
 	Clustered bool
 
-	Settings  *config.Store
 	Snapshots *Service
-	Peers     *peer.Network
+	Started   time.Time // when the node started, by its clock
 	Storage   *lifecycle.Storage
 	// CommandCount returns the number of commands served. A save slows down while it rises.
 	CommandCount func() uint64
@@ -88,13 +83,13 @@ type SaverOptions struct {
 }
 
 // NewSaver returns a Saver. It must be called before peer connections are opened.
-func NewSaver(srv *session.Server, o SaverOptions) *Saver {
-	sv := &Saver{opts: o, srv: srv, runID: strconv.FormatUint(rand.Uint64(), 16)}
+func NewSaver(o SaverOptions) *Saver {
+	sv := &Saver{opts: o, node: &o.Snapshots.node, runID: strconv.FormatUint(rand.Uint64(), 16)}
 	sv.ctx, sv.cancel = context.WithCancel(context.Background())
 	if o.Dir != "" {
-		sv.file = dump.NewFile(o.Disk, o.Dir, o.Name)
+		sv.file = dump.NewFile(sv.node.Disk, o.Dir, o.Name)
 	}
-	o.Peers.Listen(topicSave, sv.handleRequest)
+	sv.node.Peers.Listen(topicSave, sv.handleRequest)
 	return sv
 }
 
@@ -122,7 +117,7 @@ func (sv *Saver) BeginRun(ctx context.Context, c *cluster.Cluster) {
 	if c != nil {
 		catalog, losses = c, LossMarker(c.Topology())
 	}
-	last := config.SaveRecord{Changes: sv.srv.Scripts.Functions().Version}
+	last := config.SaveRecord{Changes: sv.node.Scripts.Functions().Version}
 	sv.publishTo(ctx, catalog, append(sv.lineageSetting(losses), config.LastSave, last.String())...)
 }
 
@@ -151,8 +146,8 @@ var errNoDirectory = errors.New("no directory is configured for the snapshot fil
 func (sv *Saver) SealAndSave(ctx context.Context) error {
 	for {
 		// A split that was about to commit when its parent was sealed still does, and leaves both parts unsealed.
-		topo := sv.srv.Shards.Settled()
-		if err := sv.sealAndSave(ctx, topo); sv.srv.Shards.Settled().SameRanges(topo.Slots) {
+		topo := sv.node.Shards.Settled()
+		if err := sv.sealAndSave(ctx, topo); sv.node.Shards.Settled().SameRanges(topo.Slots) {
 			return err
 		}
 	}
@@ -161,7 +156,7 @@ func (sv *Saver) SealAndSave(ctx context.Context) error {
 // sealAndSave makes one attempt at SealAndSave. It leaves the file unchanged if a shard has been split since topo.
 func (sv *Saver) sealAndSave(ctx context.Context, topo *topology.Topology) (err error) {
 	var shards []*shard.Handle
-	for _, h := range sv.srv.Shards.Local() {
+	for _, h := range sv.node.Shards.Local() {
 		shards = append(shards, h)
 	}
 	defer func() {
@@ -206,7 +201,7 @@ func shardsEmpty(shards []*shard.Handle) bool {
 
 // progressReporter returns a callback that reports the progress of a save to the operator at most once per second.
 func (sv *Saver) progressReporter() func(keys int) {
-	lastReport, total := time.Now(), sv.srv.Shards.ApproximateKeys()
+	lastReport, total := time.Now(), sv.node.Shards.ApproximateKeys()
 	return func(keys int) {
 		if time.Since(lastReport) >= time.Second {
 			lastReport = time.Now()

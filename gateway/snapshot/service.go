@@ -6,37 +6,58 @@ import (
 	"math/rand/v2"
 	"sync"
 
+	"github.com/troupedb/troupe/actors/clock"
+	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/coordinator/script"
+	"github.com/troupedb/troupe/coordinator/shardtable"
+	"github.com/troupedb/troupe/gateway/admission"
 	"github.com/troupedb/troupe/gateway/config"
-	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/control"
+	"github.com/troupedb/troupe/gateway/peer"
 	"github.com/troupedb/troupe/gateway/snapshot/dump"
+	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/feed"
+	"github.com/troupedb/troupe/shard/storage/changelog"
 	"github.com/troupedb/troupe/shard/storage/vfs"
 )
+
+// Options holds the parts of a node that its Service and its Saver use.
+type Options struct {
+	Clock      *clock.Clock
+	Table      *command.Table
+	Topology   *topology.Store
+	Shards     *shardtable.Table
+	Scripts    *script.Engine
+	Log        *changelog.Log // may be nil
+	Peers      *peer.Network
+	Lease      *admission.Lease
+	Membership *control.Membership
+	Settings   *config.Store
+	Disk       vfs.Disk // holds the temporary files and the RDB file
+	// RunProgram runs one of Programs as a saga, waits for it, and returns its error reply, if any.
+	RunProgram   func(ctx context.Context, name string, args ...[]byte) error
+	RedisVersion string // for the header of RDB files
+}
 
 // Service takes snapshots of the cluster, and contributes this node's shards to snapshots taken by other nodes. It is
 // safe for concurrent use.
 type Service struct {
-	srv          *session.Server
-	settings     *config.Store
-	disk         vfs.Disk // holds the temporary files
-	redisVersion string   // for the header of RDB files
-	feed         feed.Feed
-	ctx          context.Context // cancelled when the node stops
-	cancel       context.CancelFunc
-	running      sync.WaitGroup
+	node    Options
+	feed    feed.Feed
+	ctx     context.Context // cancelled when the node stops
+	cancel  context.CancelFunc
+	running sync.WaitGroup
 
 	mu      sync.Mutex
 	sources map[string]*source // by snapshot name
 }
 
 // New returns a Service. It must be called before peer connections are opened, and the caller must call Stop.
-func New(srv *session.Server, settings *config.Store, disk vfs.Disk, redisVersion string) *Service {
-	svc := &Service{
-		srv: srv, settings: settings, disk: disk, redisVersion: redisVersion, sources: map[string]*source{},
-	}
-	svc.feed.Now = func() int64 { return srv.Clock.Now().UnixNano() }
+func New(o Options) *Service {
+	svc := &Service{node: o, sources: map[string]*source{}}
+	svc.feed.Now = func() int64 { return o.Clock.Now().UnixNano() }
 	svc.ctx, svc.cancel = context.WithCancel(context.Background())
-	srv.PeerNet.Listen(topic, svc.handlePeerMessage)
+	o.Peers.Listen(topic, svc.handlePeerMessage)
 	return svc
 }
 
@@ -45,7 +66,7 @@ func (svc *Service) Feed() *feed.Feed { return &svc.feed }
 
 // TempFile returns a temporary file in the node's directory; see dump.TempFile.
 func (svc *Service) TempFile() (vfs.Handle, error) {
-	return dump.TempFile(svc.disk, svc.settings.Value("dir"))
+	return dump.TempFile(svc.node.Disk, svc.node.Settings.Value("dir"))
 }
 
 // Stop closes this node's sources for all snapshots. The shards must still be running.

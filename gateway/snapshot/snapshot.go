@@ -11,7 +11,6 @@ import (
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/saga"
-	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/snapshot/dump"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/reply"
@@ -89,7 +88,7 @@ func (svc *Service) TakeAndFollow(ctx context.Context) (*Snapshot, *Sources, err
 // limit. The begin request is reqSnapshot or reqStream.
 func (svc *Service) retry(ctx context.Context, begin request) (*Snapshot, *Sources, error) {
 	for attempts, sameLayout := 1, 0; ; attempts++ {
-		layout := svc.srv.Topology.Load().LayoutVersion()
+		layout := svc.node.Topology.Load().LayoutVersion()
 		snap, sources, err := svc.attempt(ctx, begin)
 		if !errors.As(err, new(UnavailableError)) {
 			return snap, sources, err
@@ -99,7 +98,7 @@ func (svc *Service) retry(ctx context.Context, begin request) (*Snapshot, *Sourc
 			return nil, nil, context.Cause(ctx)
 		case <-time.After(retryDelay):
 		}
-		if svc.srv.Topology.Load().LayoutVersion() == layout {
+		if svc.node.Topology.Load().LayoutVersion() == layout {
 			sameLayout++
 		}
 		if sameLayout == maxAttempts || attempts == maxAttemptsWhileMoving {
@@ -110,15 +109,15 @@ func (svc *Service) retry(ctx context.Context, begin request) (*Snapshot, *Sourc
 
 // attempt makes one attempt at a snapshot.
 func (svc *Service) attempt(ctx context.Context, begin request) (*Snapshot, *Sources, error) {
-	topo := svc.srv.Topology.Load()
-	s := &Sources{svc: svc, name: newName(), topo: topo, nodes: append(svc.srv.Peers(), topo.Self)}
+	topo := svc.node.Topology.Load()
+	s := &Sources{svc: svc, name: newName(), topo: topo, nodes: append(svc.node.Peers.Peers(), topo.Self)}
 	if begin == reqSnapshot { // Skip nodes without shards. They only contribute pub/sub messages to the change feeds.
 		s.nodes = slices.DeleteFunc(s.nodes, func(n topology.MemberNumber) bool {
 			owns := func(a topology.Assignment) bool { return a.Primary == n }
 			return n != topo.Self && !slices.ContainsFunc(topo.Assignments, owns)
 		})
 	}
-	keys, err := dump.NewSpool(svc.disk, svc.settings.Value("dir"), topo.Slots)
+	keys, err := dump.NewSpool(svc.node.Disk, svc.node.Settings.Value("dir"), topo.Slots)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -182,10 +181,10 @@ func (s *Sources) copyAll(ctx context.Context, snap *Snapshot) error {
 			time.Sleep(idleScanDelay)
 		}
 	}
-	if err := session.RunProgram(ctx, s.svc.srv, snapshotSpec.Name, []byte(s.name)); err != nil {
+	if err := s.svc.node.RunProgram(ctx, snapshotSpec.Name, []byte(s.name)); err != nil {
 		return err
 	}
-	snap.Time = s.svc.srv.Clock.Now()
+	snap.Time = s.svc.node.Clock.Now()
 	_, err := s.copyNext(ctx, spool)
 	return err
 }

@@ -65,11 +65,11 @@ func (svc *Service) startSource(name string, withFeed bool) error {
 		cancel()
 		return errTooManySources
 	}
-	opts := shard.ScanOptions{SnapshotID: name, OnCut: s.onCut, Table: svc.srv.Table}
+	opts := shard.ScanOptions{SnapshotID: name, OnCut: s.onCut, Table: svc.node.Table}
 	if withFeed {
 		opts.Feed = &svc.feed
 	}
-	for _, h := range svc.srv.Shards.All() {
+	for _, h := range svc.node.Shards.All() {
 		if scan := h.BeginScan(opts); scan != nil {
 			s.scans = append(s.scans, scan)
 		}
@@ -84,7 +84,7 @@ func (s *source) onCut(exact bool) {
 	if exact && s.reader != nil {
 		s.reader()
 	}
-	functions := s.svc.srv.Scripts.Functions()
+	functions := s.svc.node.Scripts.Functions()
 	s.functionsMu.Lock()
 	defer s.functionsMu.Unlock()
 	if functions != nil && functions.Version > s.functions.Version {
@@ -196,7 +196,7 @@ func (s *source) close(name string) {
 	}
 	if s.reader != nil {
 		s.reader().Close()
-		for _, h := range s.svc.srv.Shards.All() {
+		for _, h := range s.svc.node.Shards.All() {
 			h.EndUnusedFeed(&s.svc.feed)
 		}
 	}

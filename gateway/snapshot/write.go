@@ -36,9 +36,9 @@ type Snapshot struct {
 // written. slots is the mapping to which the shards belong. The snapshot is partial unless it has all shards, and holds
 // only the function libraries if it has none, in which case slots may be nil.
 func (svc *Service) Sealed(slots *topology.Slots, shards []*shard.Handle) *Snapshot {
-	functions := svc.srv.Scripts.Functions()
+	functions := svc.node.Scripts.Functions()
 	s := &Snapshot{
-		Time: svc.srv.Clock.Now(), Libraries: functions.Sources(), LibrariesVersion: functions.Version,
+		Time: svc.node.Clock.Now(), Libraries: functions.Sources(), LibrariesVersion: functions.Version,
 		svc: svc, sealed: shards,
 	}
 	covers := &dump.SlotSet{}
@@ -81,8 +81,8 @@ type WriteOptions struct {
 
 // WriteRDB writes the snapshot as an RDB file, and returns the number of keys in it.
 func (s *Snapshot) WriteRDB(ctx context.Context, out io.Writer, o WriteOptions) (keys int, err error) {
-	compress := s.svc.settings.Value("rdbcompression") == "yes"
-	w := dump.NewWriter(out, s.svc.redisVersion, compress, s.svc.srv.Clock.Now())
+	compress := s.svc.node.Settings.Value("rdbcompression") == "yes"
+	w := dump.NewWriter(out, s.svc.node.RedisVersion, compress, s.svc.node.Clock.Now())
 	if w.MinVersion = o.MinVersion; o.Progress != nil {
 		w.AfterChunk = func() { o.Progress(w.Keys()) }
 	}
@@ -104,7 +104,7 @@ func (s *Snapshot) eachShard(ctx context.Context, f func(*keyspace.Keyspace) err
 	for i := 0; s.Keys != nil && i < s.Keys.Shards() && err == nil; i++ {
 		err = s.Keys.WithShard(ctx, i, func(ks *keyspace.Keyspace) error {
 			// Account for the rebuilt shard as transit memory, which does not count toward maxmemory.
-			transit, size := &s.svc.srv.Shards.Memory.Transit, ks.Arena.Footprint()
+			transit, size := &s.svc.node.Shards.Memory.Transit, ks.Arena.Footprint()
 			transit.Add(size)
 			defer transit.Add(-size)
 			return f(ks)
@@ -113,7 +113,7 @@ func (s *Snapshot) eachShard(ctx context.Context, f func(*keyspace.Keyspace) err
 	for i := 0; i < len(s.sealed) && err == nil; i++ {
 		err = s.sealed[i].ReadSealed(f)
 	}
-	if err == nil && s.slots != nil && !s.svc.srv.Shards.Settled().SameRanges(s.slots) {
+	if err == nil && s.slots != nil && !s.svc.node.Shards.Settled().SameRanges(s.slots) {
 		return errSplit
 	}
 	return err

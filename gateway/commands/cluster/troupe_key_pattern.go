@@ -153,7 +153,7 @@ func (c *patternChange) search(ctx context.Context, patterns *topology.KeyPatter
 	defer cancel()
 	pattern, wanted := []byte(c.pattern), strconv.AppendUint(nil, patterns.Version(), 10)
 	for from := int64(0); from < slot.Count; {
-		v, err := session.CallProgram(ctx, c.srv, findMatchSpec.Name, num.AppendInt(nil, from), pattern, wanted)
+		v, err := c.srv.CallProgram(ctx, findMatchSpec.Name, num.AppendInt(nil, from), pattern, wanted)
 		switch {
 		case err != nil:
 			return err

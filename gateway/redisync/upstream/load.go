@@ -175,7 +175,7 @@ func sendOps(ctx context.Context, j *job, slots *topology.Slots, index int, ops 
 		return classifyError(errReply)
 	}
 	patterns := num.AppendInt(nil, int64(slots.KeyPatterns().Generation()))
-	if err := session.RunProgram(j.Importer.ctx, srv, loadShardSpec.Name, num.AppendInt(nil, int64(index)),
+	if err := srv.RunProgram(j.Importer.ctx, loadShardSpec.Name, num.AppendInt(nil, int64(index)),
 		num.AppendInt(nil, int64(count)), patterns, ops); err != nil {
 		return classifyError(err)
 	}
