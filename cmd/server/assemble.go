@@ -15,6 +15,7 @@ import (
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/gateway"
 	"github.com/troupedb/troupe/gateway/admin/console"
+	"github.com/troupedb/troupe/gateway/admin/metrics"
 	"github.com/troupedb/troupe/gateway/admission"
 	"github.com/troupedb/troupe/gateway/commands"
 	"github.com/troupedb/troupe/gateway/commands/connection"
@@ -200,6 +201,15 @@ func (n *Node) connect(open eventloop.Opener) (net.Conn, error) {
 	return eventloop.Connect(n.driver, open)
 }
 
+// MetricSources returns the components from which the node's Prometheus metrics are read.
+func (n *Node) MetricSources() metrics.Options {
+	srv := n.Server
+	return metrics.Options{
+		Info: n.Info, Watchdog: n.Watchdog, Topology: srv.Topology, Shards: srv.Shards, Lease: srv.Lease,
+		Loading: srv.Loading, Commands: srv.Metrics, Started: srv.Started, Port: srv.Ports.Main.Number,
+	}
+}
+
 // startConsole starts the web console, unless it is disabled.
 func (n *Node) startConsole(cfg *Config) (err error) {
 	if cfg.Console == (ConsoleConfig{}) {
@@ -210,7 +220,7 @@ func (n *Node) startConsole(cfg *Config) (err error) {
 		Bind:    cfg.internalHost(n.listeners.Hosts), Port: cfg.Console.Port, PortGiven: cfg.Console.Explicit,
 		MaxConns: n.files.Console,
 		Server:   n.Server, Settings: n.Settings, Info: n.Info, Importer: n.upstream, Watchdog: n.Watchdog,
-		Log: n.log, Connect: n.connect, Disk: cfg.Disk, Dir: n.storage.Dir(),
+		Log: n.log, Connect: n.connect, Disk: cfg.Disk, Dir: n.storage.Dir(), Metrics: n.MetricSources(),
 		UsersDifference: func() string { return cfg.Users.Difference(n.users, cfg.RequirePass) },
 		Publish:         func(channel, message string) { n.hub.Announce(channel, message) },
 	}

@@ -60,6 +60,7 @@ type Config struct {
 	Server    *session.Server
 	Settings  *config.Store
 	Info      *info.Reporter
+	Metrics   metrics.Options
 	Importer  *upstream.Importer
 	Watchdog  *watchdog.Watchdog
 	Secret    nodeauth.Secret                          // signs login tokens; if zero, a random key is used
@@ -146,7 +147,7 @@ func (c *Console) routes() http.Handler {
 	mux.HandleFunc("GET /health", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })
 	mux.HandleFunc("GET /ready", c.handleReady)
 	mux.HandleFunc("GET /safe-to-stop", c.handleSafeToStop)
-	scrape := bufferResponse(metrics.Handler(c.cfg.Info, c.cfg.Watchdog, c.watcher.alerts.active))
+	scrape := bufferResponse(metrics.Handler(c.cfg.Metrics, c.watcher.alerts.active))
 	mux.Handle("GET /metrics", scrape)
 	mux.Handle("GET /scrape", scrape) // redis_exporter's target parameter is ignored; the target is always this node
 	mux.HandleFunc("POST /login", c.handleLogin)

@@ -11,7 +11,7 @@ func (c *collector) collectLatencies(s sink) {
 	sum, buckets := 0.0, map[float64]uint64{}
 	// The sum is an overestimate, because it counts each command at its bucket's upper bound. Only every second bucket
 	// is exported, which loses no commands, because Prometheus buckets are cumulative.
-	for bucket, n := range c.srv.Metrics.LatencyCounts() {
+	for bucket, n := range c.Commands.LatencyCounts() {
 		count += n
 		sum += float64(n) * stats.BucketUpperBound(bucket).Seconds()
 		if bucket%2 == 0 {
@@ -23,7 +23,7 @@ func (c *collector) collectLatencies(s sink) {
 			"Command latency in seconds, from the start of execution to the reply", nil, nil), count, sum, buckets)
 	byCommand := prometheus.NewDesc("redis_commands_latencies_usec", "Latency of each command in microseconds",
 		[]string{"cmd"}, nil)
-	for _, call := range c.srv.Metrics.List() {
+	for _, call := range c.Commands.List() {
 		count, buckets = 0, map[float64]uint64{}
 		for i, n := range call.Latency {
 			count += n

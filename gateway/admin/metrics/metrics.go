@@ -12,26 +12,39 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/coordinator/shardtable"
 	"github.com/troupedb/troupe/gateway/admin/health"
+	"github.com/troupedb/troupe/gateway/admission"
 	"github.com/troupedb/troupe/gateway/commands/info"
 	"github.com/troupedb/troupe/gateway/control"
-	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/gateway/version"
 	"github.com/troupedb/troupe/gateway/watchdog"
 )
 
+// Options holds the sources of a node's metrics.
+type Options struct {
+	Info     *info.Reporter
+	Watchdog *watchdog.Watchdog
+	Topology *topology.Store
+	Shards   *shardtable.Table
+	Lease    *admission.Lease
+	Loading  *admission.Loading
+	Commands *stats.CommandMetrics
+	Started  time.Time // by the node's clock
+	Port     int       // the main port for clients
+}
+
 // Handler serves a node's metrics. alerts returns the alerts that the node is currently raising.
-func Handler(reporter *info.Reporter, dog *watchdog.Watchdog, alerts func() []health.Finding) http.Handler {
+func Handler(o Options, alerts func() []health.Finding) http.Handler {
 	r := prometheus.NewRegistry()
-	r.MustRegister(&collector{srv: reporter.Server, info: reporter, watchdog: dog, alerts: alerts})
+	r.MustRegister(&collector{Options: o, alerts: alerts})
 	return promhttp.HandlerFor(r, promhttp.HandlerOpts{MaxRequestsInFlight: 4, ErrorHandling: promhttp.ContinueOnError})
 }
 
 // collector reads the node's metrics at each scrape. Collect may run concurrently.
 type collector struct {
-	srv       *session.Server
-	info      *info.Reporter
-	watchdog  *watchdog.Watchdog
+	Options
 	alerts    func() []health.Finding
 	failovers failoverCounter
 }
@@ -58,7 +71,7 @@ func (s sink) emit(k kind, name, help string, value float64, labels ...string) {
 
 // Collect implements prometheus.Collector.
 func (c *collector) Collect(out chan<- prometheus.Metric) {
-	if loading := c.srv.Loading; loading.Active() {
+	if loading := c.Loading; loading.Active() {
 		loading.Hold() // The node must not install its shards while they are being read.
 		defer loading.Release()
 	}
@@ -66,7 +79,7 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 }
 
 func (c *collector) collect(s sink) {
-	began, fields := time.Now(), c.info.LocalFields()
+	began, fields := time.Now(), c.Info.LocalFields()
 	for _, m := range redisMetrics {
 		if v, ok := parseNumber(fields[m.field]); ok {
 			s.emit(m.kind, "redis_"+m.name, m.help, v)
@@ -107,17 +120,16 @@ func parseNumber(text string) (v float64, ok bool) {
 
 // collectDerived exports the metrics that combine several INFO fields or do not come from INFO.
 func (c *collector) collectDerived(s sink, fields map[string]string) {
-	srv := c.srv
-	s.emit(gauge, "redis_start_time_seconds", "Start time of the node as a Unix timestamp", float64(srv.Started.Unix()))
+	s.emit(gauge, "redis_start_time_seconds", "Start time of the node as a Unix timestamp", float64(c.Started.Unix()))
 	s.emit(gauge, "redis_memory_max_bytes", "Memory limit of the node: maxmemory, or else the container's limit, or "+
-		"else the machine's memory", float64(c.info.MemoryLimit()))
+		"else the machine's memory", float64(c.Info.MemoryLimit()))
 	s.emit(gauge, "redis_total_system_memory_bytes", "Total memory of the machine",
 		numberOrZero(fields["total_system_memory"]))
 	s.emit(gauge, "redis_config_maxclients", "The maxclients setting", numberOrZero(fields["maxclients"]))
 	s.emit(gauge, "redis_config_maxmemory", "The maxmemory setting", numberOrZero(fields["maxmemory"]))
-	s.emit(gauge, "redis_slowlog_length", "Number of SLOWLOG entries", float64(srv.Metrics.SlowLog.Len()))
+	s.emit(gauge, "redis_slowlog_length", "Number of SLOWLOG entries", float64(c.Commands.SlowLog.Len()))
 	var last uint64
-	if l := srv.Metrics.SlowLog.Latest(1); len(l) > 0 {
+	if l := c.Commands.SlowLog.Latest(1); len(l) > 0 {
 		last = l[0].ID
 	}
 	s.emit(gauge, "redis_slowlog_last_id", "ID of the latest SLOWLOG entry", float64(last))
@@ -125,7 +137,7 @@ func (c *collector) collectDerived(s sink, fields map[string]string) {
 		"role", fields["role"], "redis_version", fields["redis_version"], "redis_build_id", fields["redis_build_id"],
 		"redis_mode", fields["redis_mode"],
 		"os", fields["os"], "maxmemory_policy", fields["maxmemory_policy"], "tcp_port",
-		strconv.Itoa(srv.Ports.Main.Number), "run_id", fields["run_id"],
+		strconv.Itoa(c.Port), "run_id", fields["run_id"],
 		"process_id", fields["process_id"], "master_replid", fields["master_replid"])
 	s.emit(gauge, "troupe_build_info", "Troupe and Go versions, as labels", 1, "version", version.Number, "go_version",
 		runtime.Version())
@@ -171,7 +183,7 @@ func collectLabelled(s sink, name, value string) {
 
 // collectCluster exports the cluster state from this node's topology, without contacting other nodes.
 func (c *collector) collectCluster(s sink) {
-	topo := c.srv.Topology.Load()
+	topo := c.Topology.Load()
 	states, slots, down := map[topology.State]int{}, 0, 0
 	for i := range topo.Members {
 		states[topo.Members[i].State]++
@@ -184,7 +196,7 @@ func (c *collector) collectCluster(s sink) {
 		}
 	}
 	ok := 1.0
-	if down > 0 || c.srv.Lease.Fenced() {
+	if down > 0 || c.Lease.Fenced() {
 		ok = 0
 	}
 	s.emit(gauge, "redis_cluster_state", "1 if all slots are available and this node has quorum", ok)
@@ -198,7 +210,7 @@ func (c *collector) collectCluster(s sink) {
 		s.emit(gauge, "troupe_nodes", "Number of nodes in each state", float64(states[state]), "state", state.String())
 	}
 	stalled := 0.0
-	if c.watchdog.Stall().Description != "" {
+	if c.Watchdog.Stall().Description != "" {
 		stalled = 1
 	}
 	s.emit(gauge, "troupe_stalled", "1 if an event loop or shard on this node is making no progress", stalled)
@@ -217,8 +229,8 @@ func (c *collector) collectCluster(s sink) {
 
 // collectShards exports the metrics of the shards that this node serves.
 func (c *collector) collectShards(s sink) {
-	topo, moving := c.srv.Topology.Load(), 0.0
-	for i, h := range c.srv.Shards.All() {
+	topo, moving := c.Topology.Load(), 0.0
+	for i, h := range c.Shards.All() {
 		if topo.IsLocal(i) {
 			if a := &topo.Assignments[i]; a.SplitAt != 0 {
 				s.emit(gauge, "troupe_shard_splitting", "1 while the shard is being split", 1,
