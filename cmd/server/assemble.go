@@ -35,6 +35,7 @@ import (
 	"github.com/troupedb/troupe/gateway/users"
 	"github.com/troupedb/troupe/gateway/version"
 	"github.com/troupedb/troupe/gateway/watchdog"
+	"github.com/troupedb/troupe/shard/command/acl"
 	"github.com/troupedb/troupe/shard/engine"
 )
 
@@ -215,12 +216,19 @@ func (n *Node) startConsole(cfg *Config) (err error) {
 	if cfg.Console == (ConsoleConfig{}) {
 		return nil
 	}
+	srv := n.Server
 	c := console.Config{
 		Network: cfg.Network,
 		Bind:    cfg.internalHost(n.listeners.Hosts), Port: cfg.Console.Port, PortGiven: cfg.Console.Explicit,
 		MaxConns: n.files.Console,
-		Server:   n.Server, Settings: n.Settings, Info: n.Info, Importer: n.upstream, Watchdog: n.Watchdog,
-		Log: n.log, Connect: n.connect, Disk: cfg.Disk, Dir: n.storage.Dir(), Metrics: n.MetricSources(),
+		Clock:    srv.Clock, Table: srv.Table, Topology: srv.Topology, Peers: n.peers, Admission: srv.Admission,
+		Lease: srv.Lease, Loading: srv.Loading, Membership: &n.membership, Samples: srv.Samples, Denials: srv.Denials,
+		Settings: n.Settings, Info: n.Info, Importer: n.upstream, Watchdog: n.Watchdog,
+		Log: n.log, Disk: cfg.Disk, Dir: n.storage.Dir(), Metrics: n.MetricSources(),
+		Authenticate: srv.Authenticate, Target: srv.Target,
+		Connect: func(user *acl.User, remote string) (net.Conn, error) {
+			return n.connect(srv.Ports.Main.OpenerAs(user, remote))
+		},
 		UsersDifference: func() string { return cfg.Users.Difference(n.users, cfg.RequirePass) },
 		Publish:         func(channel, message string) { n.hub.Announce(channel, message) },
 	}
@@ -233,6 +241,11 @@ func (n *Node) startConsole(cfg *Config) (err error) {
 	if cfg.Cluster != nil {
 		c.Secret = cfg.Cluster.Secret
 	}
-	n.console, err = console.Start(c)
-	return err
+	if n.console, err = console.Start(c); err != nil {
+		return err
+	}
+	if addr := n.console.Addr(); addr != nil {
+		srv.Ports.Console.Store(int32(addr.Port))
+	}
+	return nil
 }

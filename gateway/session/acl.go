@@ -12,15 +12,8 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// These are the authentication errors.
-const (
-	ErrWrongPass       reply.Error = "WRONGPASS invalid username-password pair or user is disabled."
-	ErrTooManyFailures reply.Error = "ERR too many wrong passwords from this address (auth-max-failures): try again " +
-		"in a minute"
-)
-
 // Authenticate returns the user with this name and password, for a client at remote ("ip:port"). It fails with
-// ErrWrongPass, ErrTooManyFailures or a LOADING error. It may be called from any goroutine.
+// auth.ErrWrongPass, auth.ErrTooManyFailures or a LOADING error. It may be called from any goroutine.
 func (srv *Server) Authenticate(remote, name, password string) (*acl.User, reply.Error) {
 	l := srv.Admission.Limits()
 	var u *acl.User
@@ -28,7 +21,7 @@ func (srv *Server) Authenticate(remote, name, password string) (*acl.User, reply
 		u = l.Users.Authenticate(name, password)
 		return u != nil
 	}) {
-		return nil, ErrTooManyFailures
+		return nil, auth.ErrTooManyFailures
 	}
 	loading := srv.Loading.Err()
 	// A loading node does not know the cluster's users yet. It therefore cannot reject a named user, or trust that the
@@ -37,7 +30,7 @@ func (srv *Server) Authenticate(remote, name, password string) (*acl.User, reply
 		return nil, loading
 	}
 	if u == nil {
-		return nil, ErrWrongPass
+		return nil, auth.ErrWrongPass
 	}
 	return u, ""
 }

@@ -16,19 +16,26 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/actors/certs"
+	"github.com/troupedb/troupe/actors/clock"
 	"github.com/troupedb/troupe/actors/network"
 	"github.com/troupedb/troupe/actors/nodeauth"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/admin/health"
 	"github.com/troupedb/troupe/gateway/admin/metrics"
+	"github.com/troupedb/troupe/gateway/admission"
+	"github.com/troupedb/troupe/gateway/auth"
 	"github.com/troupedb/troupe/gateway/commands/info"
 	"github.com/troupedb/troupe/gateway/config"
 	"github.com/troupedb/troupe/gateway/connlimit"
-	"github.com/troupedb/troupe/gateway/eventloop"
+	"github.com/troupedb/troupe/gateway/control"
+	"github.com/troupedb/troupe/gateway/peer"
 	"github.com/troupedb/troupe/gateway/redisync/upstream"
-	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/stats"
+	"github.com/troupedb/troupe/gateway/suggest"
 	"github.com/troupedb/troupe/gateway/watchdog"
+	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/command/acl"
+	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
@@ -57,22 +64,46 @@ type Config struct {
 	Port      int  // 0 disables the HTTP server; alerts still run
 	PortGiven bool // if false, listen on any free port instead of Port
 	MaxConns  int  // maximum open connections; at least 2
-	Server    *session.Server
-	Settings  *config.Store
-	Info      *info.Reporter
-	Metrics   metrics.Options
-	Importer  *upstream.Importer
-	Watchdog  *watchdog.Watchdog
-	Secret    nodeauth.Secret                          // signs login tokens; if zero, a random key is used
-	Certs     *certs.Source                            // enables HTTPS unless nil
-	Connect   func(eventloop.Opener) (net.Conn, error) // opens a client connection to this node
-	Log       *slog.Logger
-	Disk      vfs.Disk                      // holds Dir
-	Dir       string                        // directory of the node's change log, or "" if the node has no log
-	Publish   func(channel, message string) // publishes to this node's subscribers
 
+	Clock      *clock.Clock
+	Table      *command.Table
+	Topology   *topology.Store
+	Peers      *peer.Network
+	Admission  *admission.Controller
+	Lease      *admission.Lease
+	Loading    *admission.Loading
+	Membership *control.Membership
+	Samples    *stats.Sampler
+	Denials    *auth.DenialLog // receives failed logins
+	Settings   *config.Store
+	Info       *info.Reporter
+	Metrics    metrics.Options
+	Importer   *upstream.Importer
+	Watchdog   *watchdog.Watchdog
+	Secret     nodeauth.Secret // signs login tokens; if zero, a random key is used
+	Certs      *certs.Source   // enables HTTPS unless nil
+	Log        *slog.Logger
+	Disk       vfs.Disk                      // holds Dir
+	Dir        string                        // directory of the node's change log, or "" if the node has no log
+	Publish    func(channel, message string) // publishes to this node's subscribers
+
+	// Authenticate checks the password of a client at remote ("ip:port"). It fails with auth.ErrWrongPass,
+	// auth.ErrTooManyFailures or a LOADING error.
+	Authenticate func(remote, name, password string) (*acl.User, reply.Error)
+	// Connect opens a client connection to this node that is already authenticated as user.
+	Connect func(user *acl.User, remote string) (net.Conn, error)
+	// Target returns the connection options for the commands that findings suggest.
+	Target func() suggest.Target
 	// UsersDifference returns the value of stats.Access.UsersDifference. It may read files.
 	UsersDifference func() string
+}
+
+// scheme returns the scheme prefix of the console's URL.
+func (cfg *Config) scheme() string {
+	if cfg.Certs != nil {
+		return "https://"
+	}
+	return "http://"
 }
 
 // Console is a node's running console server.
@@ -101,9 +132,9 @@ func Start(cfg Config) (*Console, error) {
 		return nil, err
 	}
 	c.addr = l.Addr().(*net.TCPAddr)
-	cfg.Server.Ports.Console.Store(int32(c.addr.Port))
 	l = connlimit.New(cfg.MaxConns, evictionGrace).Listener(l)
-	if c.guard = (guard{cfg.Server, cfg.Settings, cfg.Certs, cfg.Secret}); cfg.Certs != nil {
+	c.guard = guard{cfg.Clock, cfg.Table, cfg.Admission, cfg.Settings, cfg.Certs, cfg.Secret}
+	if cfg.Certs != nil {
 		l = tls.NewListener(l, &tls.Config{GetConfigForClient: c.guard.tlsConfigForClient})
 	}
 	c.http = http.Server{
@@ -167,13 +198,13 @@ func (c *Console) routes() http.Handler {
 
 // handleReady reports whether this node is ready to receive client traffic.
 func (c *Console) handleReady(w http.ResponseWriter, _ *http.Request) {
-	srv, stall := c.cfg.Server, c.cfg.Watchdog.Stall()
-	switch loadingErr := srv.Loading.Err(); {
+	stall := c.cfg.Watchdog.Stall()
+	switch loadingErr := c.cfg.Loading.Err(); {
 	case loadingErr != "":
 		http.Error(w, string(loadingErr), http.StatusServiceUnavailable)
 	case stall.Description != "":
 		http.Error(w, stall.Description, http.StatusServiceUnavailable)
-	case srv.Lease.Fenced():
+	case c.cfg.Lease.Fenced():
 		http.Error(w, "this node has lost quorum", http.StatusServiceUnavailable)
 	default:
 		fmt.Fprintln(w, "ready")
@@ -181,7 +212,7 @@ func (c *Console) handleReady(w http.ResponseWriter, _ *http.Request) {
 }
 
 // now returns the node's wall-clock time.
-func (c *Console) now() time.Time { return c.cfg.Server.Clock.Now() }
+func (c *Console) now() time.Time { return c.cfg.Clock.Now() }
 
 // handleLive streams a view every second as server-sent events.
 func (c *Console) handleLive(w http.ResponseWriter, r *http.Request) {
@@ -318,7 +349,7 @@ type logEntry struct {
 // handleLog sends the logs of all nodes and the cluster events, newest first.
 func (c *Console) handleLog(w http.ResponseWriter, r *http.Request) {
 	list := []logEntry{}
-	topo := c.cfg.Server.Topology.Load()
+	topo := c.cfg.Topology.Load()
 	for _, n := range c.watcher.gather(r.Context(), 60, c.now().AddDate(0, 0, -logDays).Unix(), "LOG") {
 		name := strconv.Itoa(n.Number)
 		if m := topo.Member(topology.MemberNumber(n.Number)); m != nil {

@@ -17,7 +17,6 @@ import (
 	"github.com/troupedb/troupe/actors/nodeauth"
 	"github.com/troupedb/troupe/gateway/admin/health"
 	"github.com/troupedb/troupe/gateway/admission"
-	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/command/acl"
 )
 
@@ -76,12 +75,11 @@ func TestTokens(t *testing.T) {
 		"no token":                          {"", "secret"},
 		"unsigned":                          {token[:strings.LastIndex(token, ".")+1], "secret"},
 	} {
-		srv := &session.Server{Clock: clock.System(), Admission: admission.NewController(nil, clock.System())}
-		g := guard{srv: srv, secret: secret}
+		g := guard{clock: clock.System(), admission: admission.NewController(nil, clock.System()), secret: secret}
 		r := httptest.NewRequest("GET", "/view", nil)
 		var limits admission.Limits
 		limits.Users = usersWithPassword(c.password)
-		g.srv.Admission.SetLimits(&limits)
+		g.admission.SetLimits(&limits)
 		r.Header.Set("Authorization", "Bearer "+c.token)
 		if loggedIn := g.authenticate(r) != nil; loggedIn != (name == "valid") {
 			t.Errorf("%s: logged in: %v", name, loggedIn)

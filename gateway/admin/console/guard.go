@@ -9,9 +9,11 @@ import (
 	"strings"
 
 	"github.com/troupedb/troupe/actors/certs"
+	"github.com/troupedb/troupe/actors/clock"
 	"github.com/troupedb/troupe/actors/nodeauth"
+	"github.com/troupedb/troupe/gateway/admission"
 	"github.com/troupedb/troupe/gateway/config"
-	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/command/acl"
 )
 
@@ -19,10 +21,12 @@ import (
 // only to browsers on the node's own machine. Otherwise it requires a login. The monitoring endpoints are public, as
 // with redis_exporter.
 type guard struct {
-	srv      *session.Server
-	settings *config.Store
-	certs    *certs.Source
-	secret   nodeauth.Secret
+	clock     *clock.Clock
+	table     *command.Table
+	admission *admission.Controller
+	settings  *config.Store
+	certs     *certs.Source
+	secret    nodeauth.Secret
 }
 
 // tlsConfigForClient returns the node's TLS configuration with client certificates made optional, because monitoring
@@ -47,7 +51,7 @@ var publicPaths = map[string]bool{
 	"/metrics": true, "/scrape": true, "/health": true, "/ready": true, "/safe-to-stop": true,
 }
 
-func (g *guard) users() *acl.Users { return g.srv.Admission.Limits().Users }
+func (g *guard) users() *acl.Users { return g.admission.Limits().Users }
 
 // isTrusted reports whether a request has a verified client certificate or comes from a browser on this machine. A
 // local request must also have a local Host header, to prevent DNS rebinding.
@@ -109,7 +113,7 @@ func (w *watcher) isConsoleOrigin(origin string) bool {
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" {
 		return false
 	}
-	for _, m := range w.srv.Topology.Load().Members {
+	for _, m := range w.cfg.Topology.Load().Members {
 		if m.ConsolePort == 0 || strconv.Itoa(m.ConsolePort) != u.Port() {
 			continue
 		}

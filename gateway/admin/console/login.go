@@ -14,7 +14,6 @@ import (
 
 	"github.com/troupedb/troupe/actors/nodeauth"
 	"github.com/troupedb/troupe/gateway/auth"
-	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/command/acl"
 )
 
@@ -31,18 +30,18 @@ func (c *Console) handleLogin(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "malformed login request", http.StatusBadRequest)
 		return
 	}
-	srv, name := c.cfg.Server, cmp.Or(credentials.User, acl.DefaultName)
-	switch user, err := srv.Authenticate(r.RemoteAddr, name, credentials.Password); err {
+	name := cmp.Or(credentials.User, acl.DefaultName)
+	switch user, err := c.cfg.Authenticate(r.RemoteAddr, name, credentials.Password); err {
 	case "":
 		writeJSON(w,
 			map[string]string{"token": c.guard.newToken(c.guard.users(), user, c.now().Add(tokenLifetime).Unix())})
-	case session.ErrTooManyFailures:
+	case auth.ErrTooManyFailures:
 		http.Error(w, "Too many failed logins. Try again in a minute.", http.StatusTooManyRequests)
-	case session.ErrWrongPass:
-		srv.Denials.Add(auth.LogEntry{
+	case auth.ErrWrongPass:
+		c.cfg.Denials.Add(auth.LogEntry{
 			Denial: auth.Denial{Reason: acl.DeniedAuth.String(), Context: "toplevel", Object: "AUTH", User: name},
 			Count:  1, At: c.now().UnixMilli(), Client: "addr=" + r.RemoteAddr + " name=console",
-		}, srv.Admission.Limits().LogEntries)
+		}, c.cfg.Admission.Limits().LogEntries)
 		http.Error(w, "Wrong user name or password.", http.StatusForbidden)
 	default:
 		http.Error(w, string(err), http.StatusServiceUnavailable)
@@ -73,7 +72,7 @@ func validExpiry(expiry int64, now time.Time) bool {
 func (g *guard) authenticate(r *http.Request) *acl.User {
 	users, token := g.users(), strings.TrimPrefix(r.Header.Get("Authorization"), "Bearer ")
 	expiry, name := int64(0), ""
-	if _, err := fmt.Sscanf(token, "%d.%x.", &expiry, &name); err == nil && validExpiry(expiry, g.srv.Clock.Now()) {
+	if _, err := fmt.Sscanf(token, "%d.%x.", &expiry, &name); err == nil && validExpiry(expiry, g.clock.Now()) {
 		u := users.Find(name)
 		for _, key := range g.secret.Keys(nodeauth.ConsoleTokens) {
 			if u != nil && hmac.Equal([]byte(token), []byte(signToken(key, users, u, expiry))) {
@@ -110,7 +109,7 @@ func (g *guard) authorize(next http.HandlerFunc, allowed func(*acl.User) bool, s
 // mayView reports whether a user may use the console. That requires permission to run INFO, because the console shows
 // the same data.
 func (g *guard) mayView(u *acl.User) bool {
-	return u.MayRun(g.srv.Table.ByFullName([]byte("info")), nil)
+	return u.MayRun(g.table.ByFullName([]byte("info")), nil)
 }
 
 // requireViewer admits every user who may use the console. next must redact the keys that the user may not read.
@@ -122,7 +121,7 @@ func (g *guard) requireViewer(next http.HandlerFunc) http.Handler {
 // requireFullAccess admits only users who may read all keys and run TROUPE STATS, so next need not redact anything.
 func (g *guard) requireFullAccess(next http.HandlerFunc) http.Handler {
 	return g.authorize(next, func(u *acl.User) bool {
-		return u.MayReadAll() && u.MayRun(g.srv.Table.ByFullName([]byte("troupe|stats")), nil)
+		return u.MayReadAll() && u.MayRun(g.table.ByFullName([]byte("troupe|stats")), nil)
 	}, http.StatusForbidden,
 		"may not view this. It requires read access to all keys and permission to run TROUPE STATS.")
 }

@@ -90,7 +90,7 @@ func (c *Console) execute(req *runRequest) runResult {
 	if len(args) == 0 {
 		return runResult{}
 	}
-	info, resolveErr := c.cfg.Server.Table.Resolve(args)
+	info, resolveErr := c.cfg.Table.Resolve(args)
 	req.auditText = auditText(info, args)
 	switch {
 	case info == nil:
@@ -181,7 +181,7 @@ func auditText(info *command.Info, args [][]byte) string {
 
 // confirmFlush runs FLUSHALL or FLUSHDB only if the last argument is the cluster's name, to prevent accidents.
 func (c *Console) confirmFlush(req *runRequest, info *command.Info, args [][]byte) runResult {
-	name := cmp.Or(c.cfg.Server.Topology.Load().ClusterName, "troupe")
+	name := cmp.Or(c.cfg.Topology.Load().ClusterName, "troupe")
 	if last := len(args) - 1; string(args[last]) == name {
 		return c.send(req, args[:last])
 	}
@@ -211,7 +211,7 @@ func (c *Console) describeKeys(req runRequest, first, last int) string {
 
 // send runs the command on this node, over a connection that is authenticated as the request's user.
 func (c *Console) send(req *runRequest, args [][]byte) runResult {
-	sock, err := c.cfg.Connect(c.cfg.Server.Ports.Main.OpenerAs(req.user, req.remote))
+	sock, err := c.cfg.Connect(req.user, req.remote)
 	if err != nil {
 		return failedResult("Cannot connect to this node: " + err.Error())
 	}
@@ -230,7 +230,7 @@ func (c *Console) send(req *runRequest, args [][]byte) runResult {
 	if err != nil {
 		return failedResult("No reply: " + err.Error())
 	}
-	redactReply(req.user, c.cfg.Server.Table, args, &v)
+	redactReply(req.user, c.cfg.Table, args, &v)
 	return runResult{
 		Text: formatCLI(v), Value: jsonValue(v), Failed: v.Kind == client.Error || v.Kind == client.BlobError,
 	}

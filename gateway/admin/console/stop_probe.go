@@ -37,7 +37,7 @@ func (p *stopProbe) get(check func() health.StopCheck) health.StopCheck {
 // handleSafeToStop reports whether any one node of the cluster can be stopped now. Unlike /ready, it fails on all nodes
 // when one of them fails.
 func (c *Console) handleSafeToStop(w http.ResponseWriter, r *http.Request) {
-	if reason := c.cfg.Server.Loading.Err(); reason != "" {
+	if reason := c.cfg.Loading.Err(); reason != "" {
 		http.Error(w, string(reason), http.StatusServiceUnavailable)
 		return
 	}

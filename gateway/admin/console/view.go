@@ -140,14 +140,14 @@ func (w *watcher) buildView(st *control.ClusterStatus, now time.Time) *view {
 		At: now.UnixMilli(), Cluster: st.Name, ReplicationFactor: st.ReplicationFactor, Events: w.journal.Latest(),
 		Shards: make([]shardView, len(st.Shards)), Planned: plannedMoves(st),
 	}
-	c := health.Cluster{Status: st, Now: v.At, Target: w.srv.Target()}
+	c := health.Cluster{Status: st, Now: v.At, Target: w.cfg.Target()}
 	v.Commands = commandsFor(c.Target, st)
 	var total stats.Sample
 	machines := map[string]bool{} // hosts already counted, because several nodes may share a machine's memory
 	for i := range st.Nodes {
 		n := newNodeView(st, &st.Nodes[i])
 		if m := &st.Nodes[i]; m.ConsolePort != 0 {
-			n.Console = w.srv.Ports.ConsoleScheme() + net.JoinHostPort(m.Host, strconv.Itoa(m.ConsolePort))
+			n.Console = w.cfg.scheme() + net.JoinHostPort(m.Host, strconv.Itoa(m.ConsolePort))
 		}
 		if report := w.reports[n.Number]; report != nil {
 			n.Age = now.Sub(report.at).Milliseconds()
@@ -188,7 +188,7 @@ func (w *watcher) buildView(st *control.ClusterStatus, now time.Time) *view {
 	v.Tasks, c.Stalled = w.tasks.update(jobsOf(st, c.Nodes), now)
 	v.StopAdvice[0], v.StopAdvice[1] = health.StopAdvice(&c)
 	v.Second, v.Findings, v.Hot = newSecondStats(&total), health.Evaluate(&c), health.HotKeys(c.Nodes)
-	if reason := w.srv.Loading.Err(); reason != "" && v.Findings[0].Level == health.Unused {
+	if reason := w.cfg.Loading.Err(); reason != "" && v.Findings[0].Level == health.Unused {
 		// A node that has not joined knows nothing about the cluster, which must not look as if it were empty.
 		v.Findings[0] = health.Finding{
 			Name: "loading", Level: health.Critical, Summary: "This node is not serving yet.",

@@ -13,7 +13,6 @@ import (
 	"github.com/troupedb/troupe/gateway/admin/health"
 	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/peer"
-	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/command/acl"
@@ -37,7 +36,6 @@ const (
 // watcher polls all nodes for stats: every second while a console is open, and periodically for alerts.
 type watcher struct {
 	cfg          *Config
-	srv          *session.Server
 	statsCommand *command.Info
 	journal      health.Journal
 	alerts       alertState
@@ -60,8 +58,8 @@ type statsReport struct {
 
 func newWatcher(cfg *Config) *watcher {
 	return &watcher{
-		cfg: cfg, srv: cfg.Server, done: make(chan struct{}),
-		statsCommand: cfg.Server.Table.ByFullName([]byte("troupe|stats")), viewers: map[chan []byte]bool{},
+		cfg: cfg, done: make(chan struct{}),
+		statsCommand: cfg.Table.ByFullName([]byte("troupe|stats")), viewers: map[chan []byte]bool{},
 		reports: map[topology.MemberNumber]*statsReport{}, pending: map[topology.MemberNumber]chan struct{}{},
 	}
 }
@@ -71,21 +69,21 @@ func newWatcher(cfg *Config) *watcher {
 // disconnects or the catalog changes.
 func (w *watcher) run(ctx context.Context) {
 	defer close(w.done)
-	t := w.srv.Clock.NewSharedTicker(time.Second / ticksPerSecond)
+	t := w.cfg.Clock.NewSharedTicker(time.Second / ticksPerSecond)
 	defer t.Stop()
-	before, disconnected := w.srv.Topology.Load(), 0
+	before, disconnected := w.cfg.Topology.Load(), 0
 	for tick := 1; ; tick++ {
 		select {
 		case <-ctx.Done():
 			return
 		case <-t.C:
 		}
-		topo, hasViewers, wasDisconnected := w.srv.Topology.Load(), w.viewerCount() > 0, disconnected
+		topo, hasViewers, wasDisconnected := w.cfg.Topology.Load(), w.viewerCount() > 0, disconnected
 		w.publishEvents(before, topo)
 		changed := before.Epoch != topo.Epoch
 		before = topo
 		if tick%ticksPerSecond == 0 && hasViewers {
-			w.pollNodes(w.srv.Clock.Now())
+			w.pollNodes(w.cfg.Clock.Now())
 		}
 		if hasViewers {
 			if disconnected = len(w.disconnectedNodes()); tick%ticksPerSecond == 1 || changed ||
@@ -93,7 +91,7 @@ func (w *watcher) run(ctx context.Context) {
 				w.broadcast(w.currentView(ctx))
 			}
 		}
-		if !w.srv.Loading.Active() {
+		if !w.cfg.Loading.Active() {
 			w.sampleUsers(tick)
 			w.checkAlerts(ctx, topo, tick%(alertIntervalSeconds*ticksPerSecond))
 		}
@@ -104,16 +102,16 @@ func (w *watcher) run(ctx context.Context) {
 // moves the importer's events into the journal.
 func (w *watcher) publishEvents(before, after *topology.Topology) {
 	var splits []control.SplitStatus
-	if source := w.srv.Membership.Cluster(); source != nil {
+	if source := w.cfg.Membership.Cluster(); source != nil {
 		splits = source.RecentSplits()
 	}
-	for _, e := range w.journal.Observe(after, w.srv.Clock.UnixMilli(), splits...) {
+	for _, e := range w.journal.Observe(after, w.cfg.Clock.UnixMilli(), splits...) {
 		if e.IsLoadBalancing() && after.Leader == after.Self {
 			w.cfg.Log.Warn("shards rebalanced", "detail", e.Message)
 		}
 	}
 	for _, text := range w.cfg.Importer.TakeEvents() {
-		w.journal.Record(health.Event{At: w.srv.Clock.UnixMilli(), Message: text, Label: "import"})
+		w.journal.Record(health.Event{At: w.cfg.Clock.UnixMilli(), Message: text, Label: "import"})
 	}
 	for _, m := range health.SentinelEvents(before, after) {
 		w.cfg.Publish(m.Channel, m.Text)
@@ -125,25 +123,25 @@ func (w *watcher) publishEvents(before, after *topology.Topology) {
 // node that raised an alert also reports its resolution.
 func (w *watcher) checkAlerts(ctx context.Context, topo *topology.Topology, tick int) {
 	if tick == 0 && w.cfg.Dir != "" {
-		w.srv.Samples.DiskUsage.Store(int64(1000 * w.cfg.Disk.Usage(w.cfg.Dir)))
+		w.cfg.Samples.DiskUsage.Store(int64(1000 * w.cfg.Disk.Usage(w.cfg.Dir)))
 	}
-	switch mayRaise := topo.Leader == topo.Self || len(topo.Members) < 2 || w.srv.Lease.Fenced(); {
+	switch mayRaise := topo.Leader == topo.Self || len(topo.Members) < 2 || w.cfg.Lease.Fenced(); {
 	case !mayRaise && w.alerts.idle():
 	case tick == 0:
-		w.pollNodes(w.srv.Clock.Now())
+		w.pollNodes(w.cfg.Clock.Now())
 	case tick == ticksPerSecond:
-		notifyAlerts(w.alerts.update(w.currentView(ctx).Findings, w.srv.Clock.Now(), mayRaise), topo.ClusterName,
+		notifyAlerts(w.alerts.update(w.currentView(ctx).Findings, w.cfg.Clock.Now(), mayRaise), topo.ClusterName,
 			w.cfg.Settings.Value("alert-webhook"), w.cfg.Network, w.cfg.Log)
 	}
 }
 
 // sampleUsers compares the node's configured users with those in force, once per alert interval and after each change.
 func (w *watcher) sampleUsers(tick int) {
-	users := w.srv.Admission.Limits().Users
+	users := w.cfg.Admission.Limits().Users
 	if users != w.sampledUsers || tick%(alertIntervalSeconds*ticksPerSecond) == 0 {
 		w.sampledUsers = users
-		w.srv.Samples.Access.Store(&stats.Access{
-			UsersDifference: w.cfg.UsersDifference(), NoAdministrator: !users.HasAdministrator(w.srv.Table),
+		w.cfg.Samples.Access.Store(&stats.Access{
+			UsersDifference: w.cfg.UsersDifference(), NoAdministrator: !users.HasAdministrator(w.cfg.Table),
 		})
 	}
 }
@@ -153,10 +151,10 @@ func (w *watcher) sampleUsers(tick int) {
 func (w *watcher) disconnectedNodes() (nodes []topology.MemberNumber) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	topo := w.srv.Topology.Load()
+	topo := w.cfg.Topology.Load()
 	for n, report := range w.reports {
 		if m := topo.Member(n); m != nil && n != topo.Self && m.IncarnationID == report.incarnation &&
-			!w.srv.PeerNet.Reachable(n) {
+			!w.cfg.Peers.Reachable(n) {
 			nodes = append(nodes, n)
 		}
 	}
@@ -172,7 +170,7 @@ func (w *watcher) statsArgs(step, since int64) [][]byte {
 func (w *watcher) pollNodes(now time.Time) {
 	args := w.statsArgs(1, now.Unix()-lookbackSeconds)
 	w.storeReport(w.cfg.Info.NodeStats(args), now)
-	for _, n := range w.srv.Peers() {
+	for _, n := range w.cfg.Peers.Peers() {
 		w.mu.Lock()
 		_, pending := w.pending[n]
 		if !pending {
@@ -182,7 +180,7 @@ func (w *watcher) pollNodes(now time.Time) {
 		if pending {
 			continue
 		}
-		w.srv.Query([]topology.MemberNumber{n}, w.statsCommand, args, nil, func(replies peer.Replies) {
+		w.queryStats([]topology.MemberNumber{n}, args, func(replies peer.Replies) {
 			eachNode(replies, func(node *stats.Node) { w.storeReport(node, now) })
 			w.mu.Lock()
 			close(w.pending[n])
@@ -197,7 +195,7 @@ func (w *watcher) pollNodes(now time.Time) {
 func (w *watcher) refreshReports(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
-	w.pollNodes(w.srv.Clock.Now())
+	w.pollNodes(w.cfg.Clock.Now())
 	w.mu.Lock()
 	requests := slices.Collect(maps.Values(w.pending))
 	w.mu.Unlock()
@@ -211,7 +209,7 @@ func (w *watcher) refreshReports(ctx context.Context) {
 
 // freshReports polls the nodes, and returns the stats that have arrived since the call.
 func (w *watcher) freshReports(ctx context.Context) (nodes []stats.Node) {
-	began := w.srv.Clock.Now()
+	began := w.cfg.Clock.Now()
 	w.refreshReports(ctx)
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -221,6 +219,12 @@ func (w *watcher) freshReports(ctx context.Context) (nodes []stats.Node) {
 		}
 	}
 	return nodes
+}
+
+// queryStats asks the given nodes for their part of TROUPE STATS. The query is diagnostic, so that a node whose disk
+// has failed still responds.
+func (w *watcher) queryStats(nodes []topology.MemberNumber, args [][]byte, done func(peer.Replies)) {
+	w.cfg.Peers.QueryCommand(nodes, peer.CommandQuery{Cmd: w.statsCommand, Args: args, Diagnostic: true}, done)
 }
 
 // eachNode calls f with the stats in each node's response. It skips nodes that responded with an error.
@@ -237,9 +241,9 @@ func eachNode(replies peer.Replies, f func(*stats.Node)) {
 func (w *watcher) storeReport(node *stats.Node, requested time.Time) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	next := &statsReport{at: w.srv.Clock.Now(), node: node}
+	next := &statsReport{at: w.cfg.Clock.Now(), node: node}
 	node.Received(requested, next.at)
-	if m := w.srv.Topology.Load().Member(topology.MemberNumber(node.Number)); m != nil && !w.srv.Loading.Active() {
+	if m := w.cfg.Topology.Load().Member(topology.MemberNumber(node.Number)); m != nil && !w.cfg.Loading.Active() {
 		next.incarnation = m.IncarnationID
 	}
 	w.reports[topology.MemberNumber(node.Number)] = next
@@ -247,7 +251,7 @@ func (w *watcher) storeReport(node *stats.Node, requested time.Time) {
 
 // currentView builds a view from the latest reports.
 func (w *watcher) currentView(ctx context.Context) *view {
-	now := w.srv.Clock.Now()
+	now := w.cfg.Clock.Now()
 	st := w.status(ctx)
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -257,7 +261,7 @@ func (w *watcher) currentView(ctx context.Context) *view {
 // status returns the cluster status. Details that only the catalog leader knows are missing unless it responds within
 // statusTimeout.
 func (w *watcher) status(ctx context.Context) *control.ClusterStatus {
-	if c := w.srv.Membership.Recoverer(); c != nil {
+	if c := w.cfg.Membership.Recoverer(); c != nil {
 		ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 		defer cancel()
 		if st, err := c.Status(ctx); err == nil {
@@ -266,7 +270,7 @@ func (w *watcher) status(ctx context.Context) *control.ClusterStatus {
 			return st
 		}
 	}
-	topo := *w.srv.Topology.Load()
+	topo := *w.cfg.Topology.Load()
 	if len(topo.Members) == 0 { // a standalone node
 		topo.Members = []topology.Member{
 			{Number: topo.Self, Name: "this node", Status: topology.Status{State: topology.Up}},
@@ -290,7 +294,7 @@ func (w *watcher) gather(ctx context.Context, step, since int64, extraArgs ...st
 	}
 	nodes := []stats.Node{*w.cfg.Info.NodeStats(args)}
 	responses := make(chan peer.Replies, 1)
-	w.srv.Query(w.srv.Peers(), w.statsCommand, args, nil, func(replies peer.Replies) { responses <- replies })
+	w.queryStats(w.cfg.Peers.Peers(), args, func(replies peer.Replies) { responses <- replies })
 	select {
 	case replies := <-responses:
 		eachNode(replies, func(n *stats.Node) { nodes = append(nodes, *n) })
