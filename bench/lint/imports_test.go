@@ -114,3 +114,45 @@ func TestLuaStandsAlone(t *testing.T) {
 		}
 	}
 }
+
+// sessionImporters lists the packages that may import gateway/session, because they serve a client's session. Any other
+// package names the components that it uses in its options, and cmd/server provides them.
+var sessionImporters = []string{
+	"cmd/server", // creates the session server
+	"gateway",    // accepts clients and runs their event loops
+	"gateway/commands",
+	"gateway/commands/aclcmd",
+	"gateway/commands/cluster",
+	"gateway/commands/configcmd",
+	"gateway/commands/connection",
+	"gateway/commands/debug",
+	"gateway/commands/info",
+	"gateway/commands/internal/handler",
+	"gateway/commands/persistence",
+	"gateway/commands/scripting",
+	"gateway/pubsub",
+	"gateway/redisync/downstream", // a downstream server is a client that has sent PSYNC
+	"gateway/redisync/upstream",   // an upstream server's commands run in a session
+	"gateway/tracking",
+}
+
+func TestSessionImporters(t *testing.T) {
+	imports := map[string]bool{}
+	for _, s := range sources(t) {
+		for _, imp := range s.file.Imports {
+			if s.isTest() || imp.Path.Value != strconv.Quote(module+"gateway/session") {
+				continue
+			}
+			imports[s.dir()] = true
+			if !slices.Contains(sessionImporters, s.dir()) {
+				t.Errorf("%s: only packages that serve a client's session may import gateway/session",
+					s.position(imp.Pos()))
+			}
+		}
+	}
+	for _, dir := range sessionImporters {
+		if !imports[dir] {
+			t.Errorf("%s no longer imports gateway/session; remove it from sessionImporters", dir)
+		}
+	}
+}
