@@ -46,23 +46,25 @@ func (t *wakeupTimer) arm() {
 	}
 }
 
-// putInFlight starts a call from the client's input that could not run inline, or holds it. a describes the call under
-// topo, and v is the verdict for it.
-func (rt *Router) putInFlight(call *saga.Call, topo *topology.Topology, a *access, v verdict) {
-	ticket := rt.begin(call.Cmd, topo)
-	if rt.mayWithdraw = rt.mayWithdraw || a.blocks; rt.isKeyspaceRead(call.Cmd, call.Args) {
+// putInFlight gives a described call from the client's input a ticket, and starts or holds it as p says.
+func (rt *Router) putInFlight(call *saga.Call, r *callRoute, p callPath) {
+	ticket := rt.begin(call.Cmd, r.topo)
+	rt.mayWithdraw = rt.mayWithdraw || r.blocks
+	if rt.isKeyspaceRead(call.Cmd, call.Args) {
 		rt.keyspaceReads++
 	}
-	switch {
-	case rt.isClusterDBSize(call.Cmd):
+	if p == pathDelegated && !rt.delegate(call, &r.access, r.verdict, ticket) {
+		r.triedDelegation = true
+		p = choosePath(&r.callFacts)
+	}
+	switch p {
+	case pathDBSize:
 		rt.loop.coordinating++
 		rt.queueDBSize(call, ticket)
-	case v != mustWait && a.path == unordered:
-		rt.wave.add(a, v)
-		rt.loop.coordinating++
-		rt.coordinate(call, ticket)
-	case v == mustWait || !rt.delegate(call, a, v, ticket):
-		rt.wave.addUnordered(*a)
+	case pathLoop:
+		rt.startOnLoop(call, r, ticket)
+	case pathHeld:
+		rt.wave.addUnordered(r.access)
 		rt.hold(heldCommand{ticket: ticket, call: call.Clone()})
 	}
 }
@@ -74,37 +76,34 @@ func (rt *Router) startHeldCall(c *heldCommand) bool {
 		rt.fail(c.ticket, admission.ErrFenced)
 		return true
 	}
-	if rt.awaitsRecoveryPoint(call.Cmd) {
-		return false
+	r := callRoute{callFacts: callFacts{
+		position: positionHeld, canChain: rt.canChain(call), awaitsRecoveryPoint: rt.awaitsRecoveryPoint(call.Cmd),
+		triedDelegation: c.refused,
+	}}
+	p := rt.routeCall(call, &r)
+	if p == pathDelegated && !rt.delegate(call, &r.access, r.verdict, c.ticket) {
+		r.triedDelegation, r.described = true, false // The wave must admit it again, as a saga.
+		p = rt.routeCall(call, &r)
 	}
-	if rt.canChain(call) {
-		rt.chain(call, c.ticket)
-		return true
-	}
-	a := rt.accessOfCall(rt.topo, call)
-	if a.path != unordered && !c.refused {
-		v := rt.wave.admit(&a)
-		if v == mustWait {
-			return false
-		}
-		if rt.delegate(call, &a, v, c.ticket) {
-			return true
-		}
-	}
-	switch a.path = unordered; {
-	case rt.wave.admit(&a) == mustWait:
-		return false
-	case a.blocks:
-		rt.withdrawBlocking()
-	case rt.runInline(call):
+	switch p {
+	case pathInline:
 		rt.conn.AwaitCommit()
 		rt.complete(c.ticket, call.Out.Buf)
-	default:
-		rt.wave.add(&a, mayStart)
-		rt.loop.coordinating++
-		rt.coordinate(call, c.ticket)
+	case pathChained:
+		rt.chain(call, c.ticket)
+	case pathLoop:
+		rt.startOnLoop(call, &r, c.ticket)
+	case pathActor:
+		rt.withdrawBlocking()
 	}
-	return true
+	return p != pathHeld
+}
+
+// startOnLoop starts a described call on pathLoop.
+func (rt *Router) startOnLoop(call *saga.Call, r *callRoute, ticket uint64) {
+	rt.wave.add(&r.access, r.verdict)
+	rt.loop.coordinating++
+	rt.coordinate(call, ticket)
 }
 
 // coordinate adds the call to a batch, or starts it as a separate saga.

@@ -10,6 +10,8 @@
 //   - Any other call is a saga. The event loop coordinates it, in a batch if possible, unless the call could occupy the
 //     loop for too long or block its client. Such a call goes to a coordinator actor.
 //
+// choosePath makes that choice for every call.
+//
 // Commands that do not run inline are in flight. Those of one client start in waves, each of which takes about one
 // round trip. order.go defines which commands may share a wave, and held.go keeps a command that may not until
 // the next wave.

@@ -211,35 +211,30 @@ const (
 // replyToClient is true, because the reply to an in-flight call goes straight to the client. The router must not hold a
 // mailbox lock.
 func (rt *Router) RunCall(call *saga.Call, replyToClient bool) Outcome {
-	pipelined := replyToClient && rt.replies.Len() > 0
-	switch {
-	case rt.loop.fenced:
+	if rt.loop.fenced {
 		call.Out.Error(admission.ErrFenced)
 		return Completed
-	case pipelined && rt.canChain(call) && !rt.awaitsRecoveryPoint(call.Cmd):
-		rt.node.Stats.CoordinatedSagas.Add(1)
+	}
+	var r callRoute
+	r.needsActor = !replyToClient
+	if replyToClient && rt.replies.Len() > 0 {
+		r.position, r.canChain = positionPipelined, rt.canChain(call)
+		r.awaitsRecoveryPoint = rt.awaitsRecoveryPoint(call.Cmd)
+	}
+	p := rt.routeCall(call, &r)
+	if p == pathInline {
+		return Completed
+	}
+	rt.node.Stats.CoordinatedSagas.Add(1)
+	switch p {
+	case pathActor:
+		return NeedsActor
+	case pathChained:
 		rt.chain(call, rt.begin(call.Cmd, rt.topo))
 		return InFlight
-	case !pipelined && rt.runInline(call):
-		return Completed
-	case !replyToClient || rt.loop.peers == nil || !rt.env.LoopSafe(call):
-		rt.node.Stats.CoordinatedSagas.Add(1)
-		return NeedsActor
 	}
-	topo := rt.topology()
-	a := rt.accessOfCall(topo, call)
-	v := rt.wave.admit(&a)
-	if rt.awaitsRecoveryPoint(call.Cmd) {
-		v = mustWait
-	}
-	if pipelined && v != mustWait && a.path == unordered && !a.remote && rt.runInline(call) {
-		return Completed
-	}
-	if rt.node.Stats.CoordinatedSagas.Add(1); !pipelined && a.blocks && a.path == unordered {
-		return NeedsActor
-	}
-	rt.putInFlight(call, topo, &a, v)
-	if runner := rt.loop.runner; !pipelined && runner != nil && runner.FoundShardBusy() {
+	rt.putInFlight(call, &r, p)
+	if runner := rt.loop.runner; r.position == positionFirst && runner != nil && runner.FoundShardBusy() {
 		// The rest of the pipeline can probably run inline once this call has completed, which costs much less than
 		// joining its batch.
 		rt.wave.closed = true
