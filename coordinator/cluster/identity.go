@@ -108,7 +108,7 @@ func openNodeDir(opts *Options) (id identity, nd *nodeDir, err error) {
 	if err != nil {
 		return id, nil, fmt.Errorf("--dir %s: %w", opts.Dir, err)
 	}
-	if nd.log, err = wal.Open(nd.lock, wal.Options{}); err != nil {
+	if nd.log, err = wal.Open(nd.lock); err != nil {
 		nd.close()
 		return id, nil,
 			fmt.Errorf("cannot read the catalog log in %s (%w): first start the other nodes, if there are any. Then "+
@@ -136,7 +136,7 @@ func (c *Cluster) MemoryLog() MemoryLog { return MemoryLog{c.self.dir.memory, c.
 
 func openMemoryDir(opts *Options) (id identity, nd *nodeDir, err error) {
 	id, nd = ephemeralIdentity(opts.Cluster, opts.Name), &nodeDir{memory: cmp.Or(opts.MemoryLog.files, vfs.NewMemory())}
-	if nd.log, err = wal.Open(nd.memory, wal.Options{}); err == nil && len(nd.log.Groups()) > 0 {
+	if nd.log, err = wal.Open(nd.memory); err == nil && !nd.log.Empty() {
 		id.RaftID = opts.MemoryLog.raftID
 	}
 	return id, nd, err
@@ -166,7 +166,7 @@ func (nd *nodeDir) loadIdentity(hasData bool) (identity, error) {
 	if id.ID == "" {
 		id.ID, id.RaftID = newID(), 0
 	}
-	if id.RaftID != 0 && len(nd.log.Groups()) > 0 {
+	if id.RaftID != 0 && !nd.log.Empty() {
 		return id, nil
 	}
 	return nd.resetLog(id)
@@ -175,10 +175,8 @@ func (nd *nodeDir) loadIdentity(hasData bool) (identity, error) {
 // resetLog gives the node a new Raft ID and an empty log, because the votes cast under the old ID are unknown or
 // obsolete. It removes the log first, so that a crash can never leave the old log with the new ID.
 func (nd *nodeDir) resetLog(id identity) (identity, error) {
-	for _, group := range nd.log.Groups() {
-		if err := nd.log.Drop(group); err != nil {
-			return id, fmt.Errorf("reset catalog log: %w", err)
-		}
+	if err := nd.log.Clear(); err != nil {
+		return id, fmt.Errorf("reset catalog log: %w", err)
 	}
 	id.RaftID = newRaftID()
 	if nd.dir == "" {
@@ -203,10 +201,8 @@ func (nd *nodeDir) recordCluster(id *identity, cluster string, recoveries int, s
 
 func (nd *nodeDir) close() (err error) {
 	if nd.log != nil {
-		for _, group := range nd.log.Groups() {
-			if nd.dropLogOnClose.Load() {
-				err = errors.Join(err, nd.log.Drop(group))
-			}
+		if nd.dropLogOnClose.Load() {
+			err = nd.log.Clear()
 		}
 		if closeErr := nd.log.Close(); !errors.Is(closeErr, wal.ErrClosed) {
 			err = errors.Join(err, closeErr)

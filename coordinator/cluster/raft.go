@@ -113,7 +113,7 @@ func (g *raftGroup) watchFailure(ctx context.Context, failed func(error)) {
 // resume starts Raft on an existing log, and returns once the entries known to be committed have been applied. If the
 // log contains no cluster, the node stopped before it became a member, and resume discards the log.
 func (g *raftGroup) resume(ctx context.Context) error {
-	if len(g.self.dir.log.Groups()) == 0 {
+	if g.self.dir.log.Empty() {
 		return nil
 	}
 	if err := g.start(false); err != nil {

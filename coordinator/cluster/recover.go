@@ -266,10 +266,8 @@ func (rc *recoverer) joinRecoveredCluster(ctx context.Context, node *membership.
 			"to rejoin empty")
 	}
 	rc.raft.runner().Stop()
-	for _, group := range rc.self.dir.log.Groups() {
-		if err := rc.self.dir.log.Drop(group); err != nil {
-			return fmt.Errorf("reset catalog log: %w", err)
-		}
+	if err := rc.self.dir.log.Clear(); err != nil {
+		return fmt.Errorf("reset catalog log: %w", err)
 	}
 	rc.store.switchCluster(id)
 	if err := rc.raft.start(false); err != nil {

@@ -285,13 +285,13 @@ func (b *growingMachine) Restore(data []byte) error   { b.size = len(data); retu
 
 // TestOversizedSnapshot verifies that the log is not compacted while the state machine is too large for a snapshot.
 func TestOversizedSnapshot(t *testing.T) {
-	log, err := wal.Open(vfs.NewMemory(), wal.Options{})
+	log, err := wal.Open(vfs.NewMemory())
 	if err != nil {
 		t.Fatal(err)
 	}
 	state, initial, err := Bootstrap(1, nil)
 	if err == nil {
-		err = log.Save(0, initial)
+		err = log.Save(initial)
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -305,7 +305,7 @@ func TestOversizedSnapshot(t *testing.T) {
 	for range MaxSnapshot/(MaxProposal/2) + 4 {
 		for r.HasReady() {
 			rd := r.Ready()
-			if err := log.Save(0, rd.Save); err != nil {
+			if err := log.Save(rd.Save); err != nil {
 				t.Fatal(err)
 			}
 			if _, err := r.Advance(); err != nil {
@@ -410,7 +410,8 @@ func (stateless) Snapshot() []byte     { return nil }
 func (stateless) Restore([]byte) error { return nil }
 
 func TestLogIsBoundedInBytes(t *testing.T) {
-	log, err := wal.Open(vfs.NewMemory(), wal.Options{})
+	disk := vfs.NewMemory()
+	log, err := wal.Open(disk)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -418,7 +419,7 @@ func TestLogIsBoundedInBytes(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := log.Save(0, initial); err != nil {
+	if err := log.Save(initial); err != nil {
 		t.Fatal(err)
 	}
 	r, err := New(Config{ID: 1, Machine: stateless{}, State: state})
@@ -429,17 +430,22 @@ func TestLogIsBoundedInBytes(t *testing.T) {
 	const size, limit = 500 << 10, 6 << 20
 	for range 60 {
 		for r.HasReady() {
-			if err := log.Save(0, r.Ready().Save); err != nil {
+			if err := log.Save(r.Ready().Save); err != nil {
 				t.Fatal(err)
 			}
 			if _, err := r.Advance(); err != nil {
 				t.Fatal(err)
 			}
 		}
-		s, segments := r.Status(), log.Stats().Segments
-		if (s.Last+1-s.First)*size > limit || s.LogBytes > limit || segments > 4 {
-			t.Fatalf("the log has entries %d to %d, with %d bytes in %d segments",
-				s.First, s.Last, s.LogBytes, segments)
+		s, onDisk := r.Status(), 0
+		names, _ := disk.List()
+		for _, name := range names {
+			b, _ := disk.ReadFile(name)
+			onDisk += len(b)
+		}
+		if (s.Last+1-s.First)*size > limit || s.LogBytes > limit || onDisk > limit {
+			t.Fatalf("the log has entries %d to %d, with %d bytes in memory and %d on disk",
+				s.First, s.Last, s.LogBytes, onDisk)
 		}
 		if _, err := r.Propose(make([]byte, size)); err != nil {
 			t.Fatal(err)

@@ -142,17 +142,17 @@ func (w *world) randomNode() *node { return w.nodes[w.ids[w.rnd.IntN(len(w.ids))
 // start starts a node from its disk.
 func (n *node) start(bootstrap bool) {
 	w := n.w
-	log, err := wal.Open(n.fs, wal.Options{SegmentSize: 2000})
+	log, err := wal.Open(n.fs)
 	if err != nil {
 		w.fail("node %d: %v", n.id, err)
 	}
-	w.stats.Torn += int(min(log.Stats().Truncated, 1))
-	state, err := log.Load(3)
+	w.stats.Torn += int(min(log.Truncated(), 1))
+	state, err := log.Load()
 	n.m = &machine{w: w}
 	if bootstrap && err == nil {
 		var u wal.Update
 		if state, u, err = Bootstrap(n.id, n.m.Snapshot()); err == nil {
-			err = log.Save(3, u)
+			err = log.Save(u)
 		}
 	}
 	if err == nil {
@@ -210,7 +210,7 @@ func (n *node) save(u *wal.Update) bool {
 		}
 		return nil
 	}
-	err := n.log.Save(3, *u)
+	err := n.log.Save(*u)
 	if err != nil && !errors.Is(err, errCrash) {
 		w.fail("node %d: %v", n.id, err)
 	}

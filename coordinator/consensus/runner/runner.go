@@ -31,11 +31,10 @@ var ErrStopped = errors.New("runner: stopped")
 
 // Config configures a Runner.
 type Config struct {
-	Group uint64
-	Log   *wal.Log
+	Log *wal.Log
 	// Node configures the consensus node. Its State is ignored, and loaded from Log instead.
 	Node consensus.Config
-	// Bootstrap makes this the first node of a new group, unless the log already has state for the group.
+	// Bootstrap makes this the first node of a new group, if the log is empty.
 	Bootstrap bool
 	Clock     *clock.Clock  // drives the ticks
 	Tick      time.Duration // 0 selects DefaultTick
@@ -72,19 +71,19 @@ type event struct {
 	result chan<- error
 }
 
-// Start resumes the node from the log, or starts a new one if the log has no state for the group.
+// Start resumes the node from the log, or starts a new one if the log is empty.
 func Start(cfg Config) (*Runner, error) {
 	if cfg.Tick == 0 {
 		cfg.Tick = DefaultTick
 	}
-	state, err := cfg.Log.Load(cfg.Group)
+	state, err := cfg.Log.Load()
 	if err != nil {
 		return nil, err
 	}
 	if cfg.Bootstrap && state.Empty() {
 		var update wal.Update
 		if state, update, err = consensus.Bootstrap(cfg.Node.ID, cfg.Node.Machine.Snapshot()); err == nil {
-			err = cfg.Log.Save(cfg.Group, update)
+			err = cfg.Log.Save(update)
 		}
 		if err != nil {
 			return nil, err
@@ -129,7 +128,7 @@ func (r *Runner) ForceNewGroup(change func() (applied uint64, err error)) (*Runn
 	state, update, err := consensus.BootstrapAt(r.cfg.Node.ID, max(index, applied+1), term,
 		r.cfg.Node.Machine.Snapshot())
 	if err == nil {
-		err = r.cfg.Log.Save(r.cfg.Group, update)
+		err = r.cfg.Log.Save(update)
 	}
 	if err != nil {
 		return nil, err
@@ -320,7 +319,7 @@ func (r *Runner) processReady() error {
 		rd := r.node.Ready()
 		r.send(rd.BeforeSave)
 		if rd.NeedsSave {
-			if err := r.cfg.Log.Save(r.cfg.Group, rd.Save); err != nil {
+			if err := r.cfg.Log.Save(rd.Save); err != nil {
 				return err
 			}
 		}

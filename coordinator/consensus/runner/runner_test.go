@@ -92,7 +92,7 @@ func (c *cluster) send(from, to uint64, msg []byte) {
 
 func (c *cluster) start(id uint64, fs *vfs.Memory, bootstrap bool) *member {
 	c.t.Helper()
-	log, err := wal.Open(fs, wal.Options{SegmentSize: 4 << 10})
+	log, err := wal.Open(fs)
 	if err != nil {
 		c.t.Fatal(err)
 	}

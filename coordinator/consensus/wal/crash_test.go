@@ -4,7 +4,6 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"maps"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -19,14 +18,14 @@ var seeds = flag.Int("seeds", 400, "number of seeds to run")
 // hold any of those states after a crash.
 type model struct {
 	rnd    *rand.Rand
-	states []map[uint64]State // states[0] is durable
+	states []State // states[0] is durable
 }
 
-func (m *model) latest() map[uint64]State { return m.states[len(m.states)-1] }
+func (m *model) latest() State { return m.states[len(m.states)-1] }
 
-// update returns a random update for a group, and the resulting state.
-func (m *model) update(id uint64) (Update, State) {
-	s, rnd := m.latest()[id], m.rnd
+// update returns a random update, and the resulting state.
+func (m *model) update() (Update, State) {
+	s, rnd := m.latest(), m.rnd
 	first, last := s.Snapshot.Index+1, s.Snapshot.Index
 	if n := len(s.Entries); n > 0 {
 		first, last = s.Entries[0].Index, s.Entries[n-1].Index
@@ -66,20 +65,16 @@ func (m *model) update(id uint64) (Update, State) {
 
 // step performs one random operation on the log, which may fail at any point.
 func (m *model) step(l *Log) error {
-	id := uint64(m.rnd.IntN(3))
-	next := maps.Clone(m.latest())
 	sync := true
 	var err error
-	if _, ok := next[id]; ok && m.rnd.IntN(25) == 0 {
-		delete(next, id)
-		m.states = append(m.states, next)
-		err = l.Drop(id)
+	if m.rnd.IntN(25) == 0 {
+		m.states = append(m.states, State{})
+		err = l.Clear()
 	} else {
-		var u Update
-		u, next[id] = m.update(id)
+		u, next := m.update()
 		sync = u.Sync
 		m.states = append(m.states, next)
-		err = l.Save(id, u)
+		err = l.Save(u)
 	}
 	if err == nil && sync {
 		m.states = m.states[len(m.states)-1:]
@@ -90,12 +85,9 @@ func (m *model) step(l *Log) error {
 // match returns the index in m.states of the state that the log holds, and fails the test if there is none.
 func (m *model) match(t *testing.T, l *Log) int {
 	t.Helper()
-	got := map[uint64]State{}
-	for _, id := range l.Groups() {
-		got[id] = load(t, l, id)
-	}
+	got := load(t, l)
 	for i := len(m.states) - 1; i >= 0; i-- {
-		if maps.EqualFunc(got, m.states[i], func(a, b State) bool { return statesEqual(&a, &b) }) {
+		if statesEqual(&got, &m.states[i]) {
 			return i
 		}
 	}
@@ -104,38 +96,38 @@ func (m *model) match(t *testing.T, l *Log) int {
 	return 0
 }
 
-// TestCrashes applies random updates to three groups with small segments, fails at a random file operation and discards
-// unsynced data. The log must then hold exactly one of the states since the last sync.
+// TestCrashes applies random updates, fails at a random file operation and discards unsynced data. The log must then
+// hold exactly one of the states since the last sync.
 func TestCrashes(t *testing.T) {
 	slowtest.Skip(t)
 	stopped := errors.New("stopped")
-	unsyncedRecovered, truncated, rotated := 0, int64(0), 0
+	unsyncedRecovered, truncated, failedRenames := 0, int64(0), 0
 	for seed := range uint64(*seeds) {
-		m := &model{rand.New(rand.NewPCG(seed, 1)), []map[uint64]State{{}}}
+		m := &model{rand.New(rand.NewPCG(seed, 1)), []State{{}}}
 		fs := vfs.NewMemory()
 		for range 6 {
 			steps := m.rnd.IntN(150)
-			fs.Fail = func(string, string) error {
+			fs.Fail = func(op, _ string) error {
 				if steps--; steps < 0 {
+					if op == "rename" {
+						failedRenames++
+					}
 					return stopped
 				}
 				return nil
 			}
-			l, err := Open(fs, Options{SegmentSize: int64(m.rnd.IntN(2000) + 100)})
+			l, err := Open(fs)
 			if err == nil {
 				i := m.match(t, l)
 				m.states = m.states[i : i+1]
 				unsyncedRecovered += min(i, 1)
-				truncated += l.Stats().Truncated
+				truncated += l.Truncated()
 			}
 			for err == nil {
 				err = m.step(l)
 			}
 			if !errors.Is(err, stopped) {
 				t.Fatalf("seed %d: %v", seed, err)
-			}
-			if l != nil {
-				rotated = max(rotated, int(l.seq))
 			}
 			if fs.Fail = nil; m.rnd.IntN(3) > 0 { // Otherwise only the process crashes, and unsynced data survives.
 				fs = fs.AfterPowerLoss(m.rnd.Uint64())
@@ -145,9 +137,9 @@ func TestCrashes(t *testing.T) {
 			t.Fatalf("seed %d", seed)
 		}
 	}
-	t.Logf("recovered unsynced updates %d times, truncated %d bytes, reached %d segments",
-		unsyncedRecovered, truncated, rotated)
-	if unsyncedRecovered == 0 || truncated == 0 || rotated < 5 {
+	t.Logf("recovered unsynced updates %d times, truncated %d bytes, failed %d renames",
+		unsyncedRecovered, truncated, failedRenames)
+	if unsyncedRecovered == 0 || truncated == 0 || failedRenames == 0 {
 		t.Error("the seeds did not cover all scenarios")
 	}
 }

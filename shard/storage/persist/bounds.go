@@ -33,7 +33,7 @@ func (b journalBounds) encode() (data []byte) {
 	for _, n := range []uint64{b.directory, b.start, b.end} {
 		data = binary.LittleEndian.AppendUint64(data, n)
 	}
-	return binary.LittleEndian.AppendUint32(data, crc32.Checksum(data, castagnoli))
+	return binary.LittleEndian.AppendUint32(data, crc32.Checksum(data, crc32.MakeTable(crc32.Castagnoli)))
 }
 
 func (b journalBounds) write(fs vfs.FS) error {

@@ -10,6 +10,7 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/slot"
+	"github.com/troupedb/troupe/shard/storage/framing"
 	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
@@ -180,7 +181,7 @@ type checkpointFile struct {
 
 func (w *checkpointFile) write(body []byte) error {
 	w.frames++
-	w.buf = appendFrame(w.buf[:0], w.frames, w.flag, body)
+	w.buf = framing.Append(w.buf[:0], w.frames, w.flag, body)
 	n, err := w.Write(w.buf)
 	w.size += int64(n)
 	return err

@@ -5,6 +5,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/slot"
+	"github.com/troupedb/troupe/shard/storage/framing"
 )
 
 // OwnLog identifies the node's own log in the journal. That log continues across the node's incarnations, and no
@@ -103,7 +104,7 @@ func parseQueue(payload []byte) (queue []Entry, ok bool) {
 }
 
 // size returns the number of bytes that the entry's frame adds to the journal.
-func (e *Entry) size() uint64 { return uint64(frameHeaderSize + entryHeaderSize + len(e.Payload)) }
+func (e *Entry) size() uint64 { return uint64(framing.HeaderSize + entryHeaderSize + len(e.Payload)) }
 
 func (e *Entry) header() (b [entryHeaderSize]byte) {
 	b[0] = byte(e.Kind)
@@ -116,7 +117,7 @@ func (e *Entry) header() (b [entryHeaderSize]byte) {
 // appendFrame appends the entry's frame, which starts at the given offset of the journal.
 func (e *Entry) appendFrame(dst []byte, offset, durable uint64) []byte {
 	header := e.header()
-	return appendFrame(dst, offset+e.size(), durable, header[:], e.Payload)
+	return framing.Append(dst, offset+e.size(), durable, header[:], e.Payload)
 }
 
 // parseEntry decodes the body of a frame. The payload refers to body.

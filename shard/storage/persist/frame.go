@@ -2,28 +2,20 @@ package persist
 
 import (
 	"bufio"
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io"
+
+	"github.com/troupedb/troupe/shard/storage/framing"
 )
 
-// A file starts with a magic number, whose last byte is the format version, and continues with frames. Each frame has a
-// little-endian header followed by a body. The header is:
-//
-//   - bytes 0-3: the length of the body
-//   - bytes 4-7: the CRC32C of the rest of the frame
-//   - bytes 8-15: in the journal, the offset of the frame's end; in a checkpoint, the frame number, starting at 1
-//   - bytes 16-23: in the journal, the offset up to which it was durable when the frame was written
+// A file starts with a magic number, whose last byte is the format version, and continues with frames (see package
+// framing). In a checkpoint, a frame's End is not an offset but the frame's number, starting at 1.
 const (
 	journalMagic    = "troupe\x01\x02"
 	checkpointMagic = "troupe\x02\x02"
 	magicBytes      = len(journalMagic)
-	frameHeaderSize = 24
 )
-
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // Errors returned by Open. They are wrapped with the name of the affected file and, where possible, the offset.
 var (
@@ -35,29 +27,6 @@ var (
 
 func corrupt(name string, offset int64, reason string) error {
 	return fmt.Errorf("%s is %w at byte %d: %s", name, ErrCorrupt, offset, reason)
-}
-
-// appendFrame appends a frame whose body is the concatenation of the given slices.
-func appendFrame(dst []byte, end, durable uint64, body ...[]byte) []byte {
-	start, size := len(dst), 0
-	for _, b := range body {
-		size += len(b)
-	}
-	dst = binary.LittleEndian.AppendUint32(dst, uint32(size))
-	dst = append(dst, 0, 0, 0, 0)
-	dst = binary.LittleEndian.AppendUint64(dst, end)
-	dst = binary.LittleEndian.AppendUint64(dst, durable)
-	for _, b := range body {
-		dst = append(dst, b...)
-	}
-	binary.LittleEndian.PutUint32(dst[start+4:], crc32.Checksum(dst[start+8:], castagnoli))
-	return dst
-}
-
-// frame is a decoded frame.
-type frame struct {
-	end, durable uint64
-	body         []byte
 }
 
 // frameReader reads the frames of a file.
@@ -97,29 +66,29 @@ func newFrameReader(name, magic string, file io.ReadCloser) (*frameReader, error
 }
 
 // next reads the next frame or returns errNoFrame.
-func (f *frameReader) next() (fr frame, err error) {
-	head, err := f.in.Peek(frameHeaderSize)
-	if len(head) < frameHeaderSize {
+func (f *frameReader) next() (fr framing.Frame, err error) {
+	head, err := f.in.Peek(framing.HeaderSize)
+	if len(head) < framing.HeaderSize {
 		if err != nil && !errors.Is(err, io.EOF) {
 			return fr, fmt.Errorf("%s: %w", f.name, err)
 		}
 		f.atEnd = len(head) == 0
 		return fr, errNoFrame
 	}
-	size, sum := int64(binary.LittleEndian.Uint32(head)), binary.LittleEndian.Uint32(head[4:])
-	fr.end, fr.durable = binary.LittleEndian.Uint64(head[8:]), binary.LittleEndian.Uint64(head[16:])
-	check := crc32.Update(0, castagnoli, head[8:])
-	if fr.end == 0 {
+	h := framing.ParseHeader(head)
+	if h.End == 0 {
 		return fr, errNoFrame // zeros, as in preallocated space
 	}
-	_, _ = f.in.Discard(frameHeaderSize)
-	if fr.body, err = f.read(size); err != nil {
+	_, _ = f.in.Discard(framing.HeaderSize)
+	body, err := f.read(h.BodySize)
+	if err != nil {
 		return fr, err
 	}
-	if crc32.Update(check, castagnoli, fr.body) != sum {
-		return fr, errNoFrame
+	fr, ok := h.Verify(body)
+	if !ok {
+		return framing.Frame{}, errNoFrame
 	}
-	f.offset += frameHeaderSize + size
+	f.offset += int64(fr.Size())
 	return fr, nil
 }
 
@@ -156,25 +125,4 @@ func (f *frameReader) read(size int64) ([]byte, error) {
 		f.buf = b
 	}
 	return b, nil
-}
-
-// maxOffsetJump bounds how far a frame's offset can plausibly be beyond that of the last valid frame.
-const maxOffsetJump = 1 << 40
-
-// isTornWrite reports whether rest, the unreadable tail of a file, could be the result of an unfinished write. end is
-// the offset of the last readable frame. The damage counts as corruption instead if rest contains an intact frame
-// whose durable offset is beyond end.
-func isTornWrite(rest []byte, end uint64) bool {
-	for at := 0; at+frameHeaderSize <= len(rest); at++ {
-		h := rest[at:]
-		size, frameEnd := uint64(binary.LittleEndian.Uint32(h)), binary.LittleEndian.Uint64(h[8:])
-		if frameEnd <= end || frameEnd > end+maxOffsetJump || size > uint64(len(h)-frameHeaderSize) {
-			continue
-		}
-		if crc32.Checksum(h[8:frameHeaderSize+size], castagnoli) == binary.LittleEndian.Uint32(h[4:]) &&
-			binary.LittleEndian.Uint64(h[16:]) > end {
-			return false
-		}
-	}
-	return true
 }

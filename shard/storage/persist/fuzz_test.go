@@ -11,6 +11,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/enginetest"
 	"github.com/troupedb/troupe/shard/storage/changelog"
+	"github.com/troupedb/troupe/shard/storage/framing"
 	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
@@ -52,7 +53,7 @@ func FuzzOpen(f *testing.F) {
 		fs.SetFile(segment{}.name(), journal)
 		b := []byte(checkpointMagic)
 		for i, body := range [][]byte{head, ops, nil, head} {
-			b = appendFrame(b, uint64(i+1), 0, body)
+			b = framing.Append(b, uint64(i+1), 0, body)
 		}
 		if len(head) > 0 {
 			id := checkpointID{checkpointKey: checkpointKey{role: rolePrimary}}

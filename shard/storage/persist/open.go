@@ -13,6 +13,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/keyspace"
+	"github.com/troupedb/troupe/shard/storage/framing"
 	"github.com/troupedb/troupe/shard/storage/replay"
 )
 
@@ -213,27 +214,27 @@ func (l *loader) readCheckpoint(id checkpointID) (*loadedShard, error) {
 	}
 	first, err := f.next()
 	var meta checkpointMeta
-	if err != nil || !meta.decode(first.body) {
+	if err != nil || !meta.decode(first.Body) {
 		return nil, incompleteCheckpoint(f, err)
 	}
 	s := &loadedShard{id: id, Data: replay.NewData(l.opts.Makers, meta.First, meta.Slots, meta.Seed)}
-	s.Lenient = first.durable == repairedFlag
+	s.Lenient = first.Durable == repairedFlag
 	for {
 		r, err := f.next()
 		if err != nil {
 			return nil, incompleteCheckpoint(f, err)
 		}
-		if len(r.body) == 0 {
+		if len(r.Body) == 0 {
 			break
 		}
-		if err := s.Apply(r.body); err != nil {
+		if err := s.Apply(r.Body); err != nil {
 			return nil, corrupt(name, f.offset, err.Error())
 		}
-		l.progress.add(int64(len(r.body)), l.opts.Progress)
+		l.progress.add(int64(len(r.Body)), l.opts.Progress)
 	}
 	s.Finish()
 	last, err := f.next()
-	if err != nil || !meta.decode(last.body) || meta.Shard != id.shard || meta.Position != id.position ||
+	if err != nil || !meta.decode(last.Body) || meta.Shard != id.shard || meta.Position != id.position ||
 		meta.Offset != id.offset {
 		return nil, incompleteCheckpoint(f, err)
 	}
@@ -346,22 +347,22 @@ func (l *loader) readSegment(r *replay.Replay, seg *segment) (intact bool, err e
 	defer f.close()
 	f.retain = true
 	for err == nil {
-		var next frame
+		var next framing.Frame
 		if next, err = f.next(); err != nil {
 			break
 		}
-		l.durable = max(l.durable, next.durable)
-		e, ok := parseEntry(next.body)
-		if !ok || next.end < l.end+e.size() || next.end > l.end+e.size() && e.Kind != kindGap {
+		l.durable = max(l.durable, next.Durable)
+		e, ok := parseEntry(next.Body)
+		if !ok || next.End < l.end+e.size() || next.End > l.end+e.size() && e.Kind != kindGap {
 			return false, corrupt(f.name, f.offset, "malformed or misplaced entry")
 		}
-		if err := l.readEntry(r, &e, next.end); errors.Is(err, errStartOver) || errors.Is(err, errLimitRemoved) {
+		if err := l.readEntry(r, &e, next.End); errors.Is(err, errStartOver) || errors.Is(err, errLimitRemoved) {
 			return false, err
 		} else if err != nil {
 			return false, corrupt(f.name, f.offset, err.Error())
 		}
-		l.end = next.end
-		l.progress.add(int64(len(next.body)), l.opts.Progress)
+		l.end = next.End
+		l.progress.add(int64(len(next.Body)), l.opts.Progress)
 	}
 	if !errors.Is(err, errNoFrame) {
 		return false, err
@@ -418,7 +419,7 @@ func (l *loader) truncateTail(i int) error {
 		if readErr != nil {
 			return readErr
 		}
-		if err == nil && !isTornWrite(rest, l.end) {
+		if err == nil && !framing.IsTornWrite(rest, l.end) {
 			return corrupt(l.segments[i].name(), l.segments[i].size,
 				"unreadable record in a part of the journal that had been synced")
 		}

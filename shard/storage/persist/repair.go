@@ -2,14 +2,13 @@ package persist
 
 import (
 	"bytes"
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"math"
 	"slices"
 	"strings"
 
+	"github.com/troupedb/troupe/shard/storage/framing"
 	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
@@ -84,41 +83,28 @@ type repair struct {
 
 // intactFrames returns the readable frames of a file and the number of unreadable bytes between them. sequential means
 // that the frames carry increasing frame numbers instead of offsets.
-func intactFrames(b []byte, magic string, sequential bool) (frames []frame, lost int) {
+func intactFrames(b []byte, magic string, sequential bool) (frames []framing.Frame, lost int) {
 	at := 0
 	if bytes.HasPrefix(b, []byte(magic)) {
 		at = len(magic)
 	}
 	last := uint64(0)
 	for at < len(b) {
-		f, size := frameAt(b[at:], last, sequential)
-		if size == 0 {
+		f, ok := frameAt(b[at:], last, sequential)
+		if !ok {
 			at++
 			lost++
 			continue
 		}
-		frames, last, at = append(frames, f), f.end, at+size
+		frames, last, at = append(frames, f), f.End, at+f.Size()
 	}
 	return frames, lost
 }
 
-// frameAt returns the frame at the start of b and its size, which is 0 if there is no valid frame.
-func frameAt(b []byte, last uint64, sequential bool) (f frame, size int) {
-	if len(b) < frameHeaderSize {
-		return f, 0
-	}
-	bodySize := uint64(binary.LittleEndian.Uint32(b))
-	f.end, f.durable = binary.LittleEndian.Uint64(b[8:]), binary.LittleEndian.Uint64(b[16:])
-	if f.end < last || f.end > last+maxOffsetJump || sequential && f.end == last ||
-		bodySize > uint64(len(b)-frameHeaderSize) {
-		return f, 0
-	}
-	size = frameHeaderSize + int(bodySize)
-	if crc32.Checksum(b[8:size], castagnoli) != binary.LittleEndian.Uint32(b[4:]) {
-		return f, 0
-	}
-	f.body = b[frameHeaderSize:size]
-	return f, size
+// frameAt reports whether b starts with a valid frame that can follow the frame whose End is last.
+func frameAt(b []byte, last uint64, sequential bool) (framing.Frame, bool) {
+	f, ok := framing.Parse(b, last, last+framing.MaxOffsetJump)
+	return f, ok && (!sequential || f.End > last)
 }
 
 // repairCheckpoint drops the unreadable frames from a checkpoint.
@@ -130,8 +116,8 @@ func (r *repair) repairCheckpoint(id checkpointID) error {
 	}
 	r.lastCheckpoint, r.neededFrom = max(r.lastCheckpoint, id.offset), min(r.neededFrom, id.offset)
 	frames, lost := intactFrames(b, checkpointMagic, true)
-	if lost == 0 && len(frames) > 2 && frames[len(frames)-1].end == uint64(len(frames)) &&
-		len(frames[len(frames)-2].body) == 0 {
+	if lost == 0 && len(frames) > 2 && frames[len(frames)-1].End == uint64(len(frames)) &&
+		len(frames[len(frames)-2].Body) == 0 {
 		return nil
 	}
 	var meta checkpointMeta
@@ -140,11 +126,11 @@ func (r *repair) repairCheckpoint(id checkpointID) error {
 	for _, f := range frames {
 		var other checkpointMeta
 		switch {
-		case len(f.body) == 0:
-		case (f.end == 1 || len(f.body) == len(meta.encode())) && other.decode(f.body) && other.Shard == n:
+		case len(f.Body) == 0:
+		case (f.End == 1 || len(f.Body) == len(meta.encode())) && other.decode(f.Body) && other.Shard == n:
 			meta, hasMeta = other, true // the last metadata frame is the most complete
 		default:
-			data = append(data, f.body)
+			data = append(data, f.Body)
 		}
 	}
 	description := fmt.Sprintf("about %d bytes of shard %d are lost, out of %d", max(lost, 1), n, len(b))
@@ -275,7 +261,7 @@ func (r *repair) repairJournal(segments []segment) (kept []segment, end uint64, 
 		}
 		intactLen, last := intactPrefix(b, end)
 		kept = append(kept, segment{start: seg.start, size: int64(intactLen)})
-		if end = last; intactLen == len(b) || i == len(segments)-1 && isTornWrite(b[intactLen:], end) {
+		if end = last; intactLen == len(b) || i == len(segments)-1 && framing.IsTornWrite(b[intactLen:], end) {
 			continue
 		}
 		truncated = true
@@ -296,11 +282,11 @@ func intactPrefix(b []byte, end uint64) (intactLen int, last uint64) {
 		return 0, end
 	}
 	for intactLen = len(journalMagic); ; {
-		f, size := frameAt(b[intactLen:], end, false)
-		if size == 0 {
+		f, ok := frameAt(b[intactLen:], end, false)
+		if !ok {
 			return intactLen, end
 		}
-		intactLen, end = intactLen+size, f.end
+		intactLen, end = intactLen+f.Size(), f.End
 	}
 }
 
