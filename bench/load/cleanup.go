@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/troupedb/troupe/bench/load/drive"
@@ -17,9 +16,8 @@ const deleteKeysTimeout = 3 * time.Minute
 
 // sentCommand is a command that may have written keys to the target.
 type sentCommand struct {
-	args        []string
-	shape       workload.Shape
-	builtinTest bool // redis-benchmark may have run its equivalent built-in test instead of args
+	args  []string
+	shape workload.Shape
 }
 
 // recordKeys records the commands of a workload, so that deleteKeys can find their keys.
@@ -29,8 +27,7 @@ func (r *run) recordKeys(w workload.Workload, shape workload.Shape) {
 		requests = slices.Concat(requests, w.Prefill.Request)
 	}
 	for _, args := range requests {
-		r.sent = append(r.sent,
-			sentCommand{args, shape, w.RedisBenchmarkTest != "" && r.cfg.Driver == DriverRedisBenchmark})
+		r.sent = append(r.sent, sentCommand{args, shape})
 	}
 }
 
@@ -51,9 +48,6 @@ func (r *run) deleteKeys(ctx context.Context) error {
 		for _, name := range names {
 			if keys[name].Keys < cmd.shape.Keys {
 				keys[name] = cmd.shape
-			}
-			if baseKey, _, hasSuffix := strings.Cut(name, ":"); hasSuffix && cmd.builtinTest {
-				keys[baseKey] = cmd.shape
 			}
 		}
 	}

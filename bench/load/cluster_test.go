@@ -103,25 +103,21 @@ func TestClusterPeerWithStandaloneTarget(t *testing.T) {
 	server := liveTarget(t)
 	cfg := tinyConfig(server.Addr)
 	cfg.Workloads, cfg.Pipelines, cfg.Rounds = []string{"SET", "MGET", "EXEC"}, []int{2}, 1
-	cfg.Driver, cfg.Flush = DriverRedisBenchmark, true
+	cfg.Flush = true
 	cfg.Peers = []string{PeerCluster}
 	cfg.Out = filepath.Join(t.TempDir(), "r.json")
 	stdout, _ := mustRun(t, cfg)
 	stdout = strings.ReplaceAll(stdout, "\n  ", " ") // undo the line wrapping of notes
 	r := readReport(t, cfg.Out)
 	for _, row := range r.Rows {
-		if row.Driver != DriverBuiltin || len(row.Peers) != 1 || row.Peers[0].Name != server.Version+" cluster" {
-			t.Errorf("row is %+v, want the built-in driver and one cluster peer", row)
+		if len(row.Peers) != 1 || row.Peers[0].Name != server.Version+" cluster" {
+			t.Errorf("row is %+v, want one cluster peer", row)
 		}
 	}
-	for _, want := range []string{
-		"note: MGET: the keys of each request share a hash tag on the " + server.Version +
-			" cluster, because Redis Cluster",
-		"note: SET used the built-in driver",
-	} {
-		if !strings.Contains(stdout, want) {
-			t.Errorf("no %q in\n%s", want, stdout)
-		}
+	want := "note: MGET: the keys of each request share a hash tag on the " + server.Version +
+		" cluster, because Redis Cluster"
+	if !strings.Contains(stdout, want) {
+		t.Errorf("no %q in\n%s", want, stdout)
 	}
 }
 

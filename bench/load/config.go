@@ -14,11 +14,8 @@ import (
 	"github.com/troupedb/troupe/bench/load/workload"
 )
 
-// Names of the drivers and the memory workloads.
+// Names of the memory workloads.
 const (
-	DriverBuiltin        = "builtin"
-	DriverRedisBenchmark = "redis-benchmark"
-
 	MemoryFill = "fill" // RSS per key
 	MemoryIdle = "idle" // RSS per idle connection, and CPU share
 )
@@ -117,13 +114,12 @@ type Config struct {
 	// Keys is the number of distinct keys, fields or members.
 	Keys int
 	// Collections is the number of lists, hashes, sets and sorted sets that the elements are spread across.
-	// redis-benchmark always uses one of each.
 	Collections int
 	// ValueSize is the length of values in bytes.
 	ValueSize int
 	// Clients is the number of connections.
 	Clients int
-	// Threads is the number of event loops of the built-in driver.
+	// Threads is the number of event loops that send the load.
 	Threads int
 	// Skew is the exponent of the Zipf distribution of keys. 0 is uniform, and 0.99 is the customary skewed value.
 	Skew float64
@@ -138,12 +134,6 @@ type Config struct {
 	Requests int
 	// Duration is the length of a round when Requests is 0.
 	Duration time.Duration
-
-	// Driver is DriverBuiltin or DriverRedisBenchmark. Workloads that redis-benchmark cannot send use the built-in
-	// driver, and the report notes this.
-	Driver string
-	// RedisBenchmark is the redis-benchmark binary.
-	RedisBenchmark string
 
 	// Flush deletes all data on the target before each workload. Without it, the target must be empty at the start.
 	Flush bool
@@ -180,26 +170,24 @@ type Config struct {
 // key and client counts are typical of redis-benchmark runs.
 func DefaultConfig() Config {
 	return Config{
-		Addrs:          []string{"127.0.0.1:6379"},
-		Workloads:      []string{"all"},
-		Pipelines:      []int{1, 16},
-		Keys:           1_000_000,
-		Collections:    1000,
-		ValueSize:      64,
-		Clients:        50,
-		Threads:        1,
-		Seed:           1,
-		Rounds:         3,
-		Warmup:         1,
-		Duration:       500 * time.Millisecond,
-		Driver:         DriverBuiltin,
-		RedisBenchmark: "redis-benchmark",
-		PeerReplicas:   topology.DefaultReplicationFactor - 1,
-		FillKeys:       1_000_000,
-		FillValueSize:  32,
-		IdleClients:    5000, // half the default maxclients
-		IdleDuration:   5 * time.Second,
-		Settle:         3 * time.Second,
+		Addrs:         []string{"127.0.0.1:6379"},
+		Workloads:     []string{"all"},
+		Pipelines:     []int{1, 16},
+		Keys:          1_000_000,
+		Collections:   1000,
+		ValueSize:     64,
+		Clients:       50,
+		Threads:       1,
+		Seed:          1,
+		Rounds:        3,
+		Warmup:        1,
+		Duration:      500 * time.Millisecond,
+		PeerReplicas:  topology.DefaultReplicationFactor - 1,
+		FillKeys:      1_000_000,
+		FillValueSize: 32,
+		IdleClients:   5000, // half the default maxclients
+		IdleDuration:  5 * time.Second,
+		Settle:        3 * time.Second,
 	}
 }
 
@@ -292,6 +280,9 @@ func (c *Config) validateWatch() error {
 	if len(c.Peers) > 0 {
 		errs = append(errs, errors.New("--watch-latency cannot be combined with --peer"))
 	}
+	if c.Chart != "" {
+		errs = append(errs, errors.New("--watch-latency cannot be combined with --chart; use --out"))
+	}
 	if c.Requests > 0 || c.Duration <= 0 {
 		errs = append(errs,
 			errors.New("--watch-latency requires a positive --duration and cannot be combined with --requests"))
@@ -362,16 +353,6 @@ func (c *Config) validateRounds() error {
 	if c.Requests == 0 && c.Duration <= 0 {
 		errs = append(errs,
 			fmt.Errorf("--duration %v: must be positive, such as 2s, unless --requests is set", c.Duration))
-	}
-	switch c.Driver {
-	case DriverBuiltin:
-	case DriverRedisBenchmark:
-		if c.Skew != 0 {
-			errs = append(errs,
-				fmt.Errorf("--skew %v: redis-benchmark draws keys uniformly; use --driver %s", c.Skew, DriverBuiltin))
-		}
-	default:
-		errs = append(errs, fmt.Errorf("--driver %q: expected %s or %s", c.Driver, DriverBuiltin, DriverRedisBenchmark))
 	}
 	return errors.Join(errs...)
 }

@@ -10,7 +10,7 @@
 // With --watch-latency, a run instead applies a single steady load and prints its results every second. This mode is
 // for observing a cluster during an event such as a failover.
 //
-// The subpackages are workload (what is sent), drive (how it is sent), reply (counting replies), target (the servers
-// and their processes) and report (output). This package validates the configuration and orchestrates the run. It does
-// not depend on Troupe's internals. The subpackage scale implements `troupe bench scale` from the same parts.
+// The subpackages are workload (what is sent), drive (how it is sent), target (the servers and their processes) and
+// report (output). This package validates the configuration and orchestrates the run. The subpackage loops and the
+// command bench/scale are built from the same parts.
 package load

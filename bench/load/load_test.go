@@ -136,67 +136,6 @@ func TestEveryWorkloadAgainstRedisWithPeer(t *testing.T) {
 	}
 }
 
-func TestRedisBenchmarkDriver(t *testing.T) {
-	redistest.Program(t, "redis-benchmark")
-	server := liveTarget(t)
-	c := tinyConfig(server.Addr)
-	c.Driver = DriverRedisBenchmark
-	c.Pipelines = []int{16}
-	c.Rounds, c.Requests = 1, 5001
-	c.Flush = true
-	c.Out = filepath.Join(t.TempDir(), "r.json")
-	stdout, _ := mustRun(t, c)
-	r := readReport(t, c.Out)
-	if len(r.Rows) != len(workload.Names()) {
-		t.Fatalf("%d rows", len(r.Rows))
-	}
-	for _, row := range r.Rows {
-		checkSide(t, row.Workload, &row.Target, 1)
-		want := DriverRedisBenchmark
-		if row.Workload == "EXEC" {
-			want = DriverBuiltin
-		}
-		if row.Driver != want || row.Target.Rounds[0].Requests != 5008 {
-			t.Errorf("%s with driver %s: %d requests, want 5001 rounded up to whole pipelines",
-				row.Workload, row.Driver, row.Target.Rounds[0].Requests)
-		}
-	}
-	if !strings.Contains(stdout, "note: EXEC used the built-in driver") {
-		t.Errorf("no note about EXEC:\n%s", stdout)
-	}
-}
-
-// redis-benchmark draws a separate number for each placeholder in a command. If it did not, 1,000 two-key scripts could
-// touch at most 1,000 keys.
-func TestRedisBenchmarkDrawsEachKey(t *testing.T) {
-	redistest.Program(t, "redis-benchmark")
-	server := liveTarget(t)
-	c := tinyConfig(server.Addr)
-	c.Driver, c.Workloads, c.Pipelines = DriverRedisBenchmark, []string{"EVAL"}, []int{1}
-	c.Keys, c.Requests, c.Rounds, c.KeepKeys = 1_000_000, 1000, 1, true
-	mustRun(t, c)
-	n, err := server.Keys()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if n <= 1000 {
-		t.Fatalf("1000 scripts on two keys each touched only %d keys", n)
-	}
-}
-
-func TestRedisBenchmarkWithDuration(t *testing.T) {
-	redistest.Program(t, "redis-benchmark")
-	server := liveTarget(t)
-	c := tinyConfig(server.Addr)
-	c.Driver, c.Workloads, c.Pipelines = DriverRedisBenchmark, []string{"SET"}, []int{1}
-	c.Requests, c.Duration, c.Rounds = 0, 20*time.Millisecond, 1
-	c.Out = filepath.Join(t.TempDir(), "r.json")
-	mustRun(t, c)
-	if n := readReport(t, c.Out).Rows[0].Target.Rounds[0].Requests; n < 1 {
-		t.Fatalf("%d requests", n)
-	}
-}
-
 func TestNonEmptyServerRequiresFlush(t *testing.T) {
 	server := liveTarget(t)
 	c := tinyConfig(server.Addr)
@@ -220,20 +159,15 @@ func TestNonEmptyServerRequiresFlush(t *testing.T) {
 	}
 }
 
-// A run deletes its keys with either driver.
 func TestRunDeletesItsKeys(t *testing.T) {
 	slowtest.Skip(t)
-	redistest.Program(t, "redis-benchmark")
 	server := liveTarget(t)
-	for _, driver := range []string{DriverBuiltin, DriverRedisBenchmark} {
-		c := tinyConfig(server.Addr)
-		c.Workloads, c.Driver = []string{"all", "fill"}, driver
-		c.Commands = []string{"LPUSH queue x", "SET mine:__rand_int__ 1"}
-		c.Requests = 3000 // redis-benchmark has a resolution of one millisecond
-		mustRun(t, c)
-		if n, err := server.Keys(); err != nil || n != 0 {
-			t.Errorf("%s: %d keys remain, %v", driver, n, err)
-		}
+	c := tinyConfig(server.Addr)
+	c.Workloads, c.Commands = []string{"all", "fill"}, []string{"LPUSH queue x", "SET mine:__rand_int__ 1"}
+	c.Requests = 3000
+	mustRun(t, c)
+	if n, err := server.Keys(); err != nil || n != 0 {
+		t.Errorf("%d keys remain, %v", n, err)
 	}
 }
 
@@ -340,9 +274,6 @@ func TestRunErrorsSuggestFix(t *testing.T) {
 		"no redis-server": {func(c *Config) {
 			c.Peers = []string{"redis=no-such-server"}
 		}, "install redis-server (apt-get install redis-server) or omit --peer"},
-		"no redis-benchmark": {func(c *Config) {
-			c.Driver, c.RedisBenchmark = DriverRedisBenchmark, "no-such-benchmark"
-		}, "use --driver builtin"},
 		"missing output directory": {func(c *Config) {
 			c.Out = "/no/such/dir/r.json"
 		}, "--out /no/such/dir/r.json cannot be written"},
@@ -387,8 +318,7 @@ func TestValidateErrorsNameFlag(t *testing.T) {
 		"--warmup":               func(c *Config) { c.Warmup = -1 },
 		"--requests":             func(c *Config) { c.Requests = -1 },
 		"--duration":             func(c *Config) { c.Duration = 0 },
-		`--driver "memtier"`:     func(c *Config) { c.Driver = "memtier" },
-		"draws keys uniformly":   func(c *Config) { c.Driver, c.Skew = DriverRedisBenchmark, 1 },
+		"combined with --chart":  func(c *Config) { c.WatchLatency, c.Chart = true, "x.svg" },
 		"--fill-keys":            func(c *Config) { c.FillKeys = 0 },
 		"--fill-value-size":      func(c *Config) { c.FillValueSize = -1 },
 		"--idle-clients":         func(c *Config) { c.IdleClients = maxClients + 1 },

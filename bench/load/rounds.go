@@ -2,7 +2,6 @@ package load
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
@@ -12,16 +11,8 @@ import (
 	"github.com/troupedb/troupe/bench/load/workload"
 )
 
-const (
-	// calibrationTime is the minimum length of the round that is used to estimate how many requests redis-benchmark
-	// must send. The first calibration round sends calibrationRequests pipelines, and each further round sends
-	// calibrationGrowth times as many.
-	calibrationTime     = 500 * time.Millisecond
-	calibrationRequests = 1000
-	calibrationGrowth   = 8
-	// busyCoreThreshold is the CPU utilization above which a driver thread is probably the bottleneck.
-	busyCoreThreshold = 0.95
-)
+// busyCoreThreshold is the CPU utilization above which a driver thread is probably the bottleneck.
+const busyCoreThreshold = 0.95
 
 // runWorkload runs one workload at every pipeline depth.
 func (r *run) runWorkload(ctx context.Context, w workload.Workload) error {
@@ -100,48 +91,22 @@ func (r *run) newJob(ctx context.Context, s *side, w workload.Workload, pipeline
 	return job, err
 }
 
-// chooseDriver returns the requested driver if it supports all the jobs, and the built-in driver otherwise. All sides
-// must use the same driver, because results from different drivers are not comparable.
-func (r *run) chooseDriver(jobs []drive.Job) drive.Driver {
-	external := drive.RedisBenchmark{Path: r.cfg.RedisBenchmark}
-	if r.cfg.Driver != DriverRedisBenchmark {
-		return drive.Builtin{}
-	}
-	for _, job := range jobs {
-		if !external.Supports(job) {
-			r.note("%s used the built-in driver, because redis-benchmark cannot send it", job.Workload.Name)
-			return drive.Builtin{}
-		}
-	}
-	if r.cfg.Password != "" {
-		r.note("redis-benchmark takes the password as an argument, so other users of this machine could see it with ps")
-	}
-	return external
-}
-
 // openSessions opens a session on every side. The caller must close the sessions.
-func (r *run) openSessions(
-	ctx context.Context, w workload.Workload, pipeline int,
-) (drive.Driver, []drive.Session, error) {
-	var jobs []drive.Job
-	for _, s := range r.sides {
-		job, err := r.newJob(ctx, s, w, pipeline)
-		if err != nil {
-			return nil, nil, err
-		}
-		jobs = append(jobs, job)
-	}
-	driver := r.chooseDriver(jobs)
+func (r *run) openSessions(ctx context.Context, w workload.Workload, pipeline int) ([]drive.Session, error) {
 	var sessions []drive.Session
-	for _, job := range jobs {
-		session, err := driver.Open(ctx, job)
+	for _, s := range r.sides {
+		var session drive.Session
+		job, err := r.newJob(ctx, s, w, pipeline)
+		if err == nil {
+			session, err = drive.Builtin{}.Open(ctx, job)
+		}
 		if err != nil {
 			closeAll(sessions)
-			return nil, nil, err
+			return nil, err
 		}
 		sessions = append(sessions, session)
 	}
-	return driver, sessions, nil
+	return sessions, nil
 }
 
 func closeAll(sessions []drive.Session) {
@@ -153,16 +118,13 @@ func closeAll(sessions []drive.Session) {
 // measureRow measures one workload at one pipeline depth, alternating between the sides.
 func (r *run) measureRow(ctx context.Context, w workload.Workload, pipeline int) error {
 	begin := time.Now()
-	driver, sessions, err := r.openSessions(ctx, w, pipeline)
+	sessions, err := r.openSessions(ctx, w, pipeline)
 	if err != nil {
 		return err
 	}
 	defer closeAll(sessions)
 	name := fmt.Sprintf("%s P=%d", w.Name, pipeline)
-	limit, err := r.roundLimit(ctx, driver, sessions[0], name, pipeline)
-	if err != nil {
-		return err
-	}
+	limit := drive.Limit{Requests: int64(r.cfg.Requests), Duration: r.cfg.Duration}
 	rounds := make([][]report.Round, len(r.sides))
 	for n := range r.cfg.Warmup + r.cfg.Rounds {
 		label := fmt.Sprintf("%s round %d/%d", name, n-r.cfg.Warmup+1, r.cfg.Rounds)
@@ -179,7 +141,7 @@ func (r *run) measureRow(ctx context.Context, w workload.Workload, pipeline int)
 			}
 		}
 	}
-	row := report.NewRow(w.Name, pipeline, driver.Name(), rounds[0])
+	row := report.NewRow(w.Name, pipeline, rounds[0])
 	for i, s := range r.sides[1:] {
 		row.Add(s.Name, rounds[i+1])
 	}
@@ -253,42 +215,7 @@ func newRound(out drive.Outcome, cpu, driverCPU time.Duration, memory target.Mem
 	}
 }
 
-// roundLimit returns the limit that ends each round. redis-benchmark does not accept a duration, so the equivalent
-// number of requests is estimated by running rounds of growing size on the target.
-func (r *run) roundLimit(
-	ctx context.Context, driver drive.Driver, session drive.Session, name string, pipeline int,
-) (drive.Limit, error) {
-	limit := drive.Limit{Requests: int64(r.cfg.Requests), Duration: r.cfg.Duration}
-	if limit.Requests > 0 || driver.Name() != DriverRedisBenchmark {
-		return limit, nil
-	}
-	requests := int64(calibrationRequests * pipeline)
-	err := r.progress.during(name+" calibrating", func() error {
-		for {
-			out, err := session.Round(ctx, drive.Limit{Requests: requests})
-			if err != nil {
-				return err
-			}
-			if out.Elapsed <= 0 {
-				return errors.New("redis-benchmark reported an elapsed time of zero; set --requests")
-			}
-			if out.Elapsed >= min(calibrationTime, r.cfg.Duration) {
-				limit.Requests = max(1, int64(float64(out.Requests)*r.cfg.Duration.Seconds()/out.Elapsed.Seconds()))
-				return nil
-			}
-			requests *= calibrationGrowth
-		}
-	})
-	if err != nil {
-		return limit, fmt.Errorf("%s: calibrating the number of requests: %w", name, err)
-	}
-	return limit, nil
-}
-
 func (r *run) noteBusyDriver(row report.Row) {
-	if row.Driver != DriverBuiltin {
-		return
-	}
 	sides := []report.Side{row.Target}
 	for _, p := range row.Peers {
 		sides = append(sides, p.Side)

@@ -13,8 +13,8 @@ import (
 	"github.com/troupedb/troupe/bench/load/target"
 )
 
-// spareClients is the number of connections that a peer must accept in addition to the load: control connections,
-// prefill connections, and liveness checks while redis-benchmark runs.
+// spareClients is the number of connections that a peer must accept in addition to the load: control connections
+// and prefill connections.
 const spareClients = 100
 
 // Run runs the benchmark that cfg describes. It writes the table to stdout, progress to stderr, and the JSON report and

@@ -48,7 +48,7 @@ func benchCommand() *cobra.Command {
 			"  troupe bench --command 'LRANGE mylist 0 9' --command DBSIZE --peer\n" +
 			"  troupe bench --target-cluster 1 --peer redis,redis=valkey-server\n" +
 			"  troupe bench --target-cluster 3 --slot-aware --hash-tags --peer cluster\n" +
-			"  troupe bench --watch-latency --rate 5000 --duration 60s --chart latency.html",
+			"  troupe bench --watch-latency --rate 5000 --duration 60s --out latency.json",
 		Args: func(cmd *cobra.Command, args []string) error { return parsePeerArgs(cmd.Flags(), &cfg, args) },
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := resolveBenchTarget(&cfg, addrs, net.JoinHostPort(host, strconv.Itoa(port))); err != nil {
@@ -194,13 +194,9 @@ func loadFlags(f *pflag.FlagSet, cfg *load.Config) {
 		"send each single-key command to the primary of its slot, and multi-key commands to any node")
 	f.BoolVar(&cfg.HashTags, "hash-tags", cfg.HashTags,
 		"give all keys of a request the same hash tag, as Redis Cluster requires")
-	f.StringVar(&cfg.Driver, "driver", cfg.Driver,
-		"load `generator`: "+load.DriverBuiltin+" or "+load.DriverRedisBenchmark)
-	f.IntVar(&cfg.Threads, "threads", cfg.Threads, "number of event loops in the built-in driver")
-	f.StringVar(&cfg.RedisBenchmark, "redis-benchmark", cfg.RedisBenchmark, "`path` of the redis-benchmark binary")
+	f.IntVar(&cfg.Threads, "threads", cfg.Threads, "number of event loops that send the load")
 	setSection(f, "Load", "workloads", "command", "pipelines", "clients", "keys", "collections", "value-size", "skew",
-		"seed", "slot-aware",
-		"hash-tags", "driver", "threads", "redis-benchmark")
+		"seed", "slot-aware", "hash-tags", "threads")
 }
 
 func roundFlags(f *pflag.FlagSet, cfg *load.Config) {

@@ -24,9 +24,6 @@ type Builtin struct {
 	newLoop func([]net.Conn, []*pipe) (loop, error) // nil selects the best loop for the platform
 }
 
-// Name returns "builtin".
-func (Builtin) Name() string { return "builtin" }
-
 // loop owns a set of connections and drives them through a round.
 type loop interface {
 	// run returns when the quota is used up and every reply has arrived, or at the first error. It adds completed

@@ -49,21 +49,13 @@ type Outcome struct {
 	Requests int64
 	Elapsed  time.Duration
 	Latency  Latency
-	Nulls    int64 // null replies, including nested ones; RedisBenchmark does not count them
+	Nulls    int64 // null replies, including nested ones
 }
 
 // Latency holds the latency percentiles of a round. A request's latency is measured from the write of its pipeline to
 // its reply.
 type Latency struct {
 	P50, P99, P999, Max time.Duration
-}
-
-// Driver opens sessions.
-type Driver interface {
-	// Name returns the driver's name for --driver and the report.
-	Name() string
-	// Open connects to the job's servers. The caller must close the session.
-	Open(ctx context.Context, job Job) (Session, error)
 }
 
 // Session runs rounds of one job, one at a time.

@@ -35,7 +35,11 @@ func jobFor(t *testing.T, addr, name string, pipeline, clients, threads int) Job
 	}
 }
 
-func openSession(t *testing.T, d Driver, job Job) Session {
+type driver interface {
+	Open(context.Context, Job) (Session, error)
+}
+
+func openSession(t *testing.T, d driver, job Job) Session {
 	t.Helper()
 	s, err := d.Open(context.Background(), job)
 	if err != nil {

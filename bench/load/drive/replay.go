@@ -25,9 +25,6 @@ const preparedBytes = 4 << 20
 // endOfPipeline is the argument of the final ECHO. It cannot be a value of a workload, because it contains a dot.
 const endOfPipeline = "end.of.pipeline"
 
-// Name returns "replay".
-func (Replay) Name() string { return "replay" }
-
 // Open opens job.Clients connections and prepares their pipelines.
 func (Replay) Open(ctx context.Context, job Job) (Session, error) {
 	s := &replaySession{job: job}

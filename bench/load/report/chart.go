@@ -88,17 +88,10 @@ func panels() []panel {
 }
 
 // WriteSVG writes the chart as a standalone SVG image.
-func (r *Report) WriteSVG(w io.Writer) error { return r.chart().write(w, "svg") }
+func (r *Report) WriteSVG(w io.Writer) error { return r.layout().write(w, "svg") }
 
 // WriteHTML writes the chart as a self-contained HTML page.
-func (r *Report) WriteHTML(w io.Writer) error { return r.chart().write(w, "page") }
-
-func (r *Report) chart() chart {
-	if r.Watch != nil {
-		return r.watchLayout()
-	}
-	return r.layout()
-}
+func (r *Report) WriteHTML(w io.Writer) error { return r.layout().write(w, "page") }
 
 // write renders the chart with the template "svg" or "page".
 func (c chart) write(w io.Writer, name string) error {
@@ -197,12 +190,12 @@ var chartTemplate = template.Must(template.New("chart").Parse(`
 {{- define "svg" -}}
 <svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {{.Width}} {{.Height}}" width="100%" style="max-width:1200px;display:block;margin:auto" font-family="system-ui, sans-serif" font-size="12">
 <style>
-svg { --ground: #fff; --text: #1f2328; --soft: #636c76; --grid: #e4e7eb; --target: #2a6fbb; --peer0: #b4bac2; --peer1: #d6a53e; --peer2: #74a57f; --bad: #c8422b }
+svg { --ground: #fff; --text: #1f2328; --soft: #636c76; --grid: #e4e7eb; --target: #2a6fbb; --peer0: #b4bac2; --peer1: #d6a53e; --peer2: #74a57f; }
 @media (prefers-color-scheme: dark) {
-svg { --ground: #14171b; --text: #e6e9ed; --soft: #9aa4af; --grid: #2b3138; --target: #5b9fe6; --peer0: #6b747e; --peer1: #c2963f; --peer2: #5f8f6b; --bad: #ef6a52 }
+svg { --ground: #14171b; --text: #e6e9ed; --soft: #9aa4af; --grid: #2b3138; --target: #5b9fe6; --peer0: #6b747e; --peer1: #c2963f; --peer2: #5f8f6b; }
 }
 .ground { fill: var(--ground) } text { fill: var(--text) } text.soft { fill: var(--soft) }
-.target { fill: var(--target) } .peer0 { fill: var(--peer0) } .peer1 { fill: var(--peer1) } .peer2 { fill: var(--peer2) } .bad { fill: var(--bad) }
+.target { fill: var(--target) } .peer0 { fill: var(--peer0) } .peer1 { fill: var(--peer1) } .peer2 { fill: var(--peer2) }
 polyline { stroke-width: 2; stroke-linejoin: round } polyline.grid { stroke: var(--grid); stroke-width: 1 }
 polyline.target { fill: none; stroke: var(--target) } polyline.peer0 { fill: none; stroke: var(--peer0) } polyline.peer1 { fill: none; stroke: var(--peer1) }
 polyline.peer2 { fill: none; stroke: var(--peer2) } polyline.dashed { stroke-dasharray: 4 3; stroke-width: 1.5 }

@@ -85,7 +85,6 @@ type Side struct {
 type Row struct {
 	Workload string     `json:"workload"`
 	Pipeline int        `json:"pipeline"`
-	Driver   string     `json:"driver"`
 	Target   Side       `json:"target"`
 	Peers    []PeerSide `json:"peers,omitempty"`
 }
@@ -153,8 +152,8 @@ func (r *Row) Add(peer string, rounds []Round) {
 }
 
 // NewRow returns a row with the target's rounds and their medians.
-func NewRow(workload string, pipeline int, driver string, target []Round) Row {
-	return Row{Workload: workload, Pipeline: pipeline, Driver: driver,
+func NewRow(workload string, pipeline int, target []Round) Row {
+	return Row{Workload: workload, Pipeline: pipeline,
 		Target: Side{Rounds: target, Median: medianRound(target)}}
 }
 

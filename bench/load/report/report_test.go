@@ -37,7 +37,7 @@ func round(ops float64) Round {
 }
 
 func row(name string, pipeline int, target, peer []Round) Row {
-	r := NewRow(name, pipeline, "builtin", target)
+	r := NewRow(name, pipeline, target)
 	r.Add("peer", peer)
 	return r
 }
@@ -133,7 +133,7 @@ note: <careful> & slow
 func TestTableWithTwoPeers(t *testing.T) {
 	r := sample()
 	r.Peers = []Server{{Name: "redis"}, {Name: "cluster", Addr: "a:1,b:2", PIDs: []int{1, 2}, SlotAware: true}}
-	r.Rows = []Row{NewRow("GET", 1, "builtin", []Round{round(200)})}
+	r.Rows = []Row{NewRow("GET", 1, []Round{round(200)})}
 	r.Rows[0].Add("redis", []Round{round(100)})
 	r.Rows[0].Add("cluster", []Round{round(400)})
 	r.Memory[0].Add("cluster", Footprint{AfterBytes: 4 << 20})
@@ -174,7 +174,7 @@ func TestWatchSummary(t *testing.T) {
 
 func TestTableWithoutPeerNamesCPUSource(t *testing.T) {
 	r := &Report{Target: Server{Addr: "far:1", CPUSource: "none"}, Interrupted: true,
-		Rows: []Row{NewRow("SET", 1, "builtin", []Round{round(5)})}}
+		Rows: []Row{NewRow("SET", 1, []Round{round(5)})}}
 	var b bytes.Buffer
 	if err := r.WriteTable(&b); err != nil {
 		t.Fatal(err)
@@ -196,7 +196,7 @@ func TestOutputFitsATerminal(t *testing.T) {
 	r.Rows = append(r.Rows, row("GETRANGE key:__rand_int__ 0 100000", 64, []Round{round(1.5e6)}, []Round{round(2.5e6)}))
 	r.Notes = []string{strings.Repeat("a word and another ", 20)}
 	withoutPeers := &Report{Target: r.Target,
-		Rows: []Row{NewRow("GETRANGE key:__rand_int__ 0 100000", 64, "builtin", []Round{round(1.5e6)})}}
+		Rows: []Row{NewRow("GETRANGE key:__rand_int__ 0 100000", 64, []Round{round(1.5e6)})}}
 	var b bytes.Buffer
 	if err := errors.Join(r.WriteTable(&b), withoutPeers.WriteTable(&b)); err != nil {
 		t.Fatal(err)
@@ -266,33 +266,6 @@ func TestChartsAreWellFormedAndEscaped(t *testing.T) {
 		if strings.Contains(page.String(), externalRef) {
 			t.Errorf("the page is not self-contained: %s", externalRef)
 		}
-	}
-}
-
-// The time-series chart has a curve for each percentile, and marks even a single error.
-func TestWatchChart(t *testing.T) {
-	r := &Report{Watch: &Watch{Workloads: []string{"GET"}, Seconds: []WatchSecond{
-		{At: 1, Requests: 5000, P50Micros: 100, P99Micros: 300, MaxMicros: 900},
-		{At: 2, Requests: 4000, P50Micros: 120, P99Micros: 90_000, MaxMicros: 250_000, Errors: 1},
-		{At: 3, Requests: 0},
-	}}}
-	var b bytes.Buffer
-	if err := r.WriteSVG(&b); err != nil {
-		t.Fatal(err)
-	}
-	svg := b.String()
-	if n := strings.Count(svg, `<rect class="bad"`); n != 2 { // one is in the legend
-		t.Errorf("%d error markers, want 2", n)
-	}
-	for _, want := range []string{
-		`<polyline class="target"`, `<polyline class="peer1"`, ">1000<", ">3 s<", "latency, ms",
-	} {
-		if !strings.Contains(svg, want) {
-			t.Errorf("no %q in\n%s", want, svg)
-		}
-	}
-	if strings.Contains(svg, "NaN") || strings.Contains(svg, "Inf") {
-		t.Errorf("non-finite coordinate in\n%s", svg)
 	}
 }
 

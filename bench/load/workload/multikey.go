@@ -32,8 +32,6 @@ func multiKeyWorkloads(value string, keys *Prefill) []Workload {
 	all := multiKeyWorkloadsWith(untagged, value)
 	for i := range all {
 		switch all[i].Name {
-		case "MSET":
-			all[i].RedisBenchmarkTest = "mset"
 		case "MGET":
 			all[i].Prefill = keys
 		case "SUNION":

@@ -100,8 +100,6 @@ type Workload struct {
 	MustHit bool
 	// Slow is set if a request takes milliseconds, so that one client saturates a server.
 	Slow bool
-	// RedisBenchmarkTest is the name of the equivalent redis-benchmark test (-t), or empty if there is none.
-	RedisBenchmarkTest string
 	// Draws is the space that the random numbers in Request come from.
 	Draws Space
 }
@@ -162,19 +160,17 @@ func suite(shape Shape) []Workload {
 	keys := Fill(shape)
 	single := []Workload{
 		{Name: "GET", Description: "read one key", Request: singleCommand("GET", "key:"+KeyPlaceholder), Prefill: &keys,
-			MustHit: true, RedisBenchmarkTest: "get"},
-		{Name: "SET", Description: "write one key", Request: singleCommand("SET", "key:"+KeyPlaceholder, value),
-			RedisBenchmarkTest: "set"},
-		{Name: "INCR", Description: "increment one key", Request: singleCommand("INCR", "counter:"+KeyPlaceholder),
-			RedisBenchmarkTest: "incr"},
+			MustHit: true},
+		{Name: "SET", Description: "write one key", Request: singleCommand("SET", "key:"+KeyPlaceholder, value)},
+		{Name: "INCR", Description: "increment one key", Request: singleCommand("INCR", "counter:"+KeyPlaceholder)},
 		{Name: "LPUSH", Description: "push one value", Request: singleCommand("LPUSH", "mylist:"+CollectionPlaceholder,
-			value), RedisBenchmarkTest: "lpush", Draws: CollectionSpace},
+			value), Draws: CollectionSpace},
 		{Name: "HSET", Description: "write one field", Request: singleCommand("HSET", "myhash:"+CollectionPlaceholder,
-			"element:"+KeyPlaceholder, value), RedisBenchmarkTest: "hset"},
+			"element:"+KeyPlaceholder, value)},
 		{Name: "ZADD", Description: "add one member with a score", Request: singleCommand("ZADD",
-			"myzset:"+CollectionPlaceholder, KeyPlaceholder, "element:"+KeyPlaceholder), RedisBenchmarkTest: "zadd"},
+			"myzset:"+CollectionPlaceholder, KeyPlaceholder, "element:"+KeyPlaceholder)},
 		{Name: "SADD", Description: "add one member", Request: singleCommand("SADD", "myset:"+CollectionPlaceholder,
-			"element:"+KeyPlaceholder), RedisBenchmarkTest: "sadd"},
+			"element:"+KeyPlaceholder)},
 	}
 	for i := range single {
 		single[i].Key = single[i].Request[0][1]
