@@ -25,7 +25,7 @@ var allowedImporters = map[string][]string{
 	"github.com/hashicorp/serf":               {"actors/membership"},
 	"github.com/prometheus/client_golang":     {"gateway/admin/metrics"},
 	"github.com/redis/go-redis/v9":            {"bench"},
-	"github.com/spf13/cobra":                  {"cmd/troupe"},
+	"github.com/spf13/cobra":                  {"bench/scale", "cmd/troupe"},
 	"github.com/spf13/pflag":                  {"cmd/troupe"},
 	"github.com/tidwall/redcon":               {"shard/reply", "gateway/client", "bench/load/resptest"},
 	"github.com/zeebo/xxh3": {

@@ -77,7 +77,7 @@ func benchCommand() *cobra.Command {
 	roundFlags(f, &cfg)
 	memoryFlags(f, &cfg)
 	watchFlags(f, &cfg)
-	cmd.AddCommand(benchLoopsCommand(), benchScaleCommand())
+	cmd.AddCommand(benchLoopsCommand())
 	return cmd
 }
 

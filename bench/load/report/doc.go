@@ -6,6 +6,6 @@
 // target-to-peer ratios. It also keeps every round of every side, so that readers can judge the variance. A value that
 // could not be measured is 0 and is shown as a dash; it is never estimated.
 //
-// A Scale is the report of `troupe bench scale`, which measures clusters of several sizes. Zero is a possible result
+// A Scale is the report of the command bench/scale, which measures clusters of several sizes. Zero is a possible result
 // there, so its unmeasured values are Unknown instead.
 package report

@@ -42,7 +42,7 @@ func (v Value) String() string {
 	return formatSignificant(float64(v))
 }
 
-// Scale holds the results of `troupe bench scale`.
+// Scale holds the results of the command bench/scale.
 type Scale struct {
 	Format   int       `json:"format"`
 	Started  time.Time `json:"started"`

@@ -35,7 +35,7 @@ func (s *Scale) WriteHTML(w io.Writer) error { return s.layout().write(w, "page"
 
 func (s *Scale) layout() chart {
 	c := chart{
-		Width: chartWidth, Title: "troupe bench scale: cost by number of nodes",
+		Width: chartWidth, Title: "Cost by number of nodes",
 		Subtitle: fmt.Sprintf("%s, %s. Commands go through all gateways (solid lines) or through one (dashed lines).",
 			s.Started.UTC().Format("2006-01-02 15:04 UTC"), s.Machine),
 	}

@@ -1,4 +1,4 @@
-package scale
+package main
 
 import (
 	"fmt"
@@ -17,7 +17,7 @@ import (
 	"github.com/troupedb/troupe/shard/slot"
 )
 
-// The run on real nodes is TestBenchScale in cmd/troupe, whose test binary can act as a node.
+// The run on real nodes is TestMeasuresJoinAndFailure.
 
 func validConfig() Config {
 	c := DefaultConfig()

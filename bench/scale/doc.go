@@ -1,4 +1,4 @@
-// Package scale implements `troupe bench scale`, which measures how the costs of a Troupe cluster grow with its size.
+// Command scale measures how the costs of a Troupe cluster grow with its size.
 //
 // A run starts one cluster after another on this machine, and takes these measurements of each:
 //
@@ -11,4 +11,4 @@
 // All nodes share the machine's cores, so throughput says little about a real cluster. The report therefore shows
 // costs, summed over all nodes. The idle cost of step 2 is subtracted in the later steps, because it would dominate
 // them in a large cluster. After steps 4 and 5, every key is read back and compared with its value.
-package scale
+package main

@@ -16,15 +16,33 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupedb/troupe/bench/conformance/target"
 	"github.com/troupedb/troupe/bench/load/report"
+	"github.com/troupedb/troupe/bench/reaper"
 	"github.com/troupedb/troupe/bench/slowtest"
 )
+
+func TestMain(m *testing.M) {
+	reaper.Start()
+	m.Run()
+}
+
+// runCommand runs the command with the given arguments, and returns its output.
+func runCommand(ctx context.Context, args ...string) (string, error) {
+	var out strings.Builder
+	cmd := command()
+	cmd.SetArgs(args)
+	cmd.SetOut(&out)
+	cmd.SetErr(&out)
+	err := cmd.ExecuteContext(ctx)
+	return out.String(), err
+}
 
 // recordingBinary writes a script for --binary that runs the given command. The function that it returns lists the
 // process IDs of the script's runs so far.
 func recordingBinary(t *testing.T, command string) (path string, pids func() []string) {
 	path = filepath.Join(t.TempDir(), "troupe")
-	script := fmt.Sprintf("#!/bin/sh\necho $$ >>\"$0.pids\"\n%s=1 exec %s\n", runAsTroupeEnv, command)
+	script := fmt.Sprintf("#!/bin/sh\necho $$ >>\"$0.pids\"\nexec %s\n", command)
 	if err := os.WriteFile(path, []byte(script), 0o700); err != nil {
 		t.Fatal(err)
 	}
@@ -46,15 +64,15 @@ func requireExited(t *testing.T, pids []string, want int) {
 	}
 }
 
-func TestBenchScale(t *testing.T) {
+func TestMeasuresJoinAndFailure(t *testing.T) {
 	slowtest.Skip(t)
-	self, err := os.Executable()
+	troupe, err := target.Build()
 	if err != nil {
 		t.Fatal(err)
 	}
-	binary, pids := recordingBinary(t, "'"+self+`' "$@"`)
+	binary, pids := recordingBinary(t, "'"+troupe+`' "$@"`)
 	path := filepath.Join(t.TempDir(), "scale.json")
-	out, err := runCommand(t.Context(), append(strings.Fields("bench scale --sizes 2 --workloads GET,PUBLISH,failure "+
+	out, err := runCommand(t.Context(), append(strings.Fields("--sizes 2 --workloads GET,PUBLISH,failure "+
 		"--gateways one --clients 1 --keys 100 --fill-keys 4000 --duration 50ms --rounds 1 --idle-duration 1s"),
 		"--binary", binary, "--out", path)...)
 	requireExited(t, pids(), 3)
@@ -77,16 +95,16 @@ func TestBenchScale(t *testing.T) {
 	}
 }
 
-func TestBenchScaleKillsItsNodesWhenInterrupted(t *testing.T) {
+func TestRunKillsItsNodesWhenInterrupted(t *testing.T) {
 	binary, pids := recordingBinary(t, "sleep 600")
-	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	go func() {
 		defer cancel()
 		for len(pids()) < 2 && ctx.Err() == nil {
 			time.Sleep(10 * time.Millisecond)
 		}
 	}()
-	_, err := runCommand(ctx, "bench", "scale", "--sizes", "2", "--binary", binary)
+	_, err := runCommand(ctx, "--sizes", "2", "--binary", binary)
 	if !errors.Is(err, context.Canceled) {
 		t.Errorf("got error %v, want the cancellation", err)
 	}
