@@ -74,8 +74,8 @@ func (s Sealer) Seal(e *Engine) {
 		return
 	}
 	e.assignment.sealing = true
-	e.locks.Acquire(locks.Key{All: true}, sealOwner)
-	e.woundForSeal()
+	e.branches.locks.Acquire(locks.Key{All: true}, sealOwner)
+	e.branches.woundForSeal()
 }
 
 // Sealed reports whether the seal is complete: every saga that ran on the shard has ended or is in doubt, so the data
@@ -90,7 +90,7 @@ func (s Sealer) Unseal(e *Engine) {
 	if e.assignment.sealers &^= s; e.assignment.sealing && e.assignment.sealers == 0 {
 		e.assignment.sealing = false
 		e.applyKeyPatterns()
-		e.locks.Release(sealOwner)
+		e.branches.locks.Release(sealOwner)
 		e.runUnblocked()
 	}
 }
@@ -113,7 +113,7 @@ func (e *Engine) stopServing() {
 	e.assignment.closed = true
 	e.counters.retire(e.KS)
 	e.breakFeed()
-	e.dropBranches()
+	e.branches.dropAll(e.KS)
 	e.blocked.clear()
 	e.watches.clear()
 	e.tracking.invalidateAll() // the new primary does not know which clients have cached the keys
@@ -126,17 +126,11 @@ func (e *Engine) stopServing() {
 func (e *Engine) RejectWaiters() {
 	e.assignment.rejectingWaiters = true
 	// Each function calls runAfterWait, which refuses its request while rejectingWaiters is set.
-	for _, reject := range e.locks.RemoveCommands() {
+	for _, reject := range e.branches.locks.RemoveCommands() {
 		reject()
 	}
 	e.assignment.rejectingWaiters = false
 	e.runUnblocked()
-}
-
-func (e *Engine) woundForSeal() {
-	for _, key := range e.locks.WaitingFor(sealOwner) {
-		e.woundHolders(key, sealOwner)
-	}
 }
 
 // Importing reports whether the shard is importing data for the given move. If move is 0, any move matches.

@@ -160,9 +160,9 @@ func (e *Engine) waitForPrepared(b *branch, t *Task) {
 func (e *Engine) lockAndRun(b *branch, t *Task) {
 	owner := uint64(b.saga)
 	if t.locksAllKeys() {
-		e.locks.Acquire(locks.Key{All: true}, owner)
+		e.branches.locks.Acquire(locks.Key{All: true}, owner)
 	} else {
-		e.lockKeys(owner, t)
+		e.branches.lockKeys(e.KS, owner, t)
 	}
 	for _, l := range t.Locks {
 		if l.Serve {
@@ -171,8 +171,8 @@ func (e *Engine) lockAndRun(b *branch, t *Task) {
 			b.recheck = append(b.recheck, k)
 		}
 	}
-	switch waits := e.locks.WaitingFor(owner); {
-	case slices.ContainsFunc(waits, e.branches.lockedInDoubt(&e.locks)):
+	switch waits := e.branches.locks.WaitingFor(owner); {
+	case slices.ContainsFunc(waits, e.branches.lockedInDoubt):
 		t.finish(InDoubt)
 	case waits != nil:
 		e.parkTask(b, t)
@@ -181,45 +181,66 @@ func (e *Engine) lockAndRun(b *branch, t *Task) {
 	}
 }
 
-// lockKeys requests the locks on a task's individual keys.
-func (e *Engine) lockKeys(owner uint64, t *Task) {
-	e.locks.SetSeed(e.KS.Seed())
-	for i := range t.Locks {
-		e.locks.AcquireKey(t.Locks[i].Key, owner, t.ReadOnly)
+// runUnblocked resumes the commands and sagas whose locks have become available. If one of them panics, the rest are
+// still resumed.
+func (e *Engine) runUnblocked() {
+	if !e.branches.locks.MayHaveRunnable() {
+		return
 	}
-	for i := range t.Steps {
-		if s := &t.Steps[i]; s.Each == nil {
-			e.locks.AcquireKey(locks.KeyOf(s.DB, s.Args[s.Key]), owner, t.ReadOnly)
-		} else {
-			s.eachLock(func(key locks.Key) { e.locks.AcquireKey(key, owner, t.ReadOnly) })
+	done := false
+	defer func() {
+		if !done {
+			e.runUnblocked()
 		}
+	}()
+	for {
+		w, ok := e.branches.locks.Next()
+		if !ok {
+			done = true
+			return
+		}
+		if w.Owner == sealOwner {
+			continue
+		}
+		if w.Run != nil {
+			w.Run()
+			if len(e.blocked.ready) > 0 {
+				e.ServeReady()
+			}
+			continue
+		}
+		b := e.branches.live.Get(SagaID(w.Owner))
+		if e.branches.locks.WaitingFor(w.Owner) == nil && b.waitingTask != nil {
+			e.resumeTask(b)
+		}
+	}
+}
+
+// resumeTask runs the task that has been waiting for b's locks, unless the key patterns have since ruled out its keys.
+func (e *Engine) resumeTask(b *branch) {
+	if t := b.waitingTask; e.servesKeysOf(t) {
+		e.runTask(b, t)
+	} else {
+		b.waitingTask = nil
+		t.finish(Rejected)
+	}
+}
+
+// resendNotifications repeats the wounds of a seal, and the notifications of sagas that are overdue.
+func (e *Engine) resendNotifications(now int64) {
+	if e.assignment.sealing {
+		e.branches.woundForSeal()
+	}
+	if e.SagaCount() > 0 {
+		e.runUnblocked() // in case a bug cut the previous call short
+		e.branches.resendOverdue(now)
 	}
 }
 
 // parkTask stores a task that is waiting for locks.
 func (e *Engine) parkTask(b *branch, t *Task) {
 	b.waitingTask = t.retain()
-	e.reportBlocked(b)
-}
-
-// upgradeExpiredLocks upgrades b's shared locks on expired keys to exclusive locks, and reports whether b must wait for
-// an upgrade. The upgrade is needed because the first access to an expired key removes it. That must not happen while
-// another saga that has read the key still holds a shared lock on it.
-func (e *Engine) upgradeExpiredLocks(b *branch, t *Task) (waits bool) {
-	if !t.ReadOnly || !e.locks.HasSharedKeys() {
-		return false
-	}
-	t.eachKey(func(s *SagaStep, key locks.Key) {
-		if !e.KS.MayExpire(s.DB) {
-			return
-		}
-		var k keyspace.Key
-		e.KS.Key(&k, s.DB, []byte(key.Name))
-		if e.KS.IsExpired(&k) && !e.locks.Upgrade(key, uint64(b.saga)) {
-			waits = true
-		}
-	})
-	return waits
+	e.branches.reportBlocked(b, e.clock.resendTime(e.KS))
 }
 
 // expireSharedKeys removes the expired keys of a read-only task before its steps run, and logs the removals as a
@@ -252,7 +273,7 @@ func (e *Engine) expireSharedKeys(t *Task) {
 func (e *Engine) runTask(b *branch, t *Task) {
 	e.freezeTime(b)
 	defer e.KS.Thaw()
-	if e.upgradeExpiredLocks(b, t) {
+	if e.branches.upgradeExpiredLocks(e.KS, b, t) {
 		e.LockUpgradeWaits++
 		b.time.locks = 0 // The branch has given up a lock, so it reports all of them again.
 		e.parkTask(b, t)
@@ -289,7 +310,7 @@ func (e *Engine) runTask(b *branch, t *Task) {
 	}
 	for i := range t.Steps {
 		if i%keyspace.MaxPrefetch == 0 && len(t.Steps) > SmallTaskSteps {
-			e.prefetch(t.Steps[i:])
+			e.branches.prefetch(e.KS, t.Steps[i:])
 		}
 		if t.DiscardReplies { // discarded replies do not count toward a combined limit
 			w.Buf = w.Buf[:0]
@@ -324,16 +345,6 @@ const SmallTaskSteps = 6
 
 // maxDiscardBuffer limits the size of the buffer that is kept for discarded replies.
 const maxDiscardBuffer = 16 << 10
-
-// prefetch prefetches the keys of the next steps.
-func (e *Engine) prefetch(steps []SagaStep) {
-	for i := range steps[:min(len(steps), keyspace.MaxPrefetch)] {
-		if s := &steps[i]; s.Key > 0 && s.Each == nil {
-			e.branches.scratch.prefetcher.Add(e.KS, s.DB, e.KS.SlotOf(s.Args[s.Key]), s.Args[s.Key])
-		}
-	}
-	e.branches.scratch.prefetcher.Fetch()
-}
 
 func (e *Engine) runSagaStep(b *branch, s *SagaStep, w *reply.Writer, t *Task) {
 	r := &e.branches.request
@@ -407,22 +418,5 @@ func (e *Engine) endBranch(b *branch, kind TaskKind) {
 	}
 	if next != nil {
 		e.handleBranchTask(next)
-	}
-}
-
-// dropBranches ends all branches of a closed shard. Their changes have either been lost or been transferred to another
-// node, so their journals are released without a rollback.
-func (e *Engine) dropBranches() {
-	for _, id := range e.branches.sagaIDs() {
-		b := e.branches.live.Get(id)
-		e.branches.remove(b)
-		e.locks.Release(uint64(id))
-		e.KS.Commit(&b.journal)
-		if b.waitingTask != nil {
-			b.waitingTask.finish(Rejected)
-		}
-		if b.nextAttempt != nil {
-			b.nextAttempt.finish(Rejected)
-		}
 	}
 }

@@ -7,10 +7,14 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/locks"
 	"github.com/troupedb/troupe/shard/reply"
+	"github.com/troupedb/troupe/shard/txn"
 )
 
-// branchTable holds the branches of the sagas that are active on a shard.
+// branchTable holds the branches of the sagas that are active on a shard, and their locks. It decides which saga
+// waits and which is wounded, whereas the Engine runs their tasks.
 type branchTable struct {
+	locks locks.Table
+
 	makers       *keyspace.Makers // for applying the changes of prepared transactions
 	shard        int              // the shard's number
 	coordinators Coordinators
@@ -39,30 +43,30 @@ type scratch struct {
 }
 
 // add creates and registers a branch.
-func (t *branchTable) add(saga SagaID, attempt uint64, readOnly bool) *branch {
-	b := t.spare
+func (bt *branchTable) add(saga SagaID, attempt uint64, readOnly bool) *branch {
+	b := bt.spare
 	if b != nil {
-		t.spare, b.next = b.next, nil
-		t.spareCount--
+		bt.spare, b.next = b.next, nil
+		bt.spareCount--
 	} else {
 		b = &branch{}
 	}
 	b.saga, b.attempt, b.readOnly = saga, attempt, readOnly
-	t.live.Put(saga, b)
+	bt.live.Put(saga, b)
 	if !readOnly {
-		t.writers++
+		bt.writers++
 	}
 	return b
 }
 
 // remove unregisters a branch that is ending.
-func (t *branchTable) remove(b *branch) {
-	t.live.Delete(b.saga)
+func (bt *branchTable) remove(b *branch) {
+	bt.live.Delete(b.saga)
 	if !b.readOnly {
-		t.writers--
+		bt.writers--
 	}
 	if b.inDoubt {
-		t.inDoubt--
+		bt.inDoubt--
 	}
 }
 
@@ -70,17 +74,17 @@ func (t *branchTable) remove(b *branch) {
 const maxSpare = 256
 
 // recycle keeps a branch that has ended for reuse.
-func (t *branchTable) recycle(b *branch) {
-	if t.spareCount < maxSpare {
-		*b = branch{journal: b.journal, logged: b.logged, next: t.spare}
-		t.spare = b
-		t.spareCount++
+func (bt *branchTable) recycle(b *branch) {
+	if bt.spareCount < maxSpare {
+		*b = branch{journal: b.journal, logged: b.logged, next: bt.spare}
+		bt.spare = b
+		bt.spareCount++
 	}
 }
 
 // sagaIDs returns the IDs of the active sagas, sorted so that map iteration order has no effect.
-func (t *branchTable) sagaIDs() (ids []SagaID) {
-	for id := range t.live.All() {
+func (bt *branchTable) sagaIDs() (ids []SagaID) {
+	for id := range bt.live.All() {
 		ids = append(ids, id)
 	}
 	slices.Sort(ids)
@@ -88,21 +92,21 @@ func (t *branchTable) sagaIDs() (ids []SagaID) {
 }
 
 // wound tells a saga's coordinator that an older saga is waiting for one of its locks.
-func (t *branchTable) wound(saga SagaID) {
-	if b := t.live.Get(saga); b != nil {
-		t.notifyCoordinator(&SagaResponse{Kind: ResponseWound, Saga: saga, Attempt: b.attempt})
+func (bt *branchTable) wound(saga SagaID) {
+	if b := bt.live.Get(saga); b != nil {
+		bt.notifyCoordinator(&SagaResponse{Kind: ResponseWound, Saga: saga, Attempt: b.attempt})
 	}
 }
 
 // notifyCoordinator sends an unsolicited response, such as a wound or a key offer, to a saga's coordinator.
-func (t *branchTable) notifyCoordinator(resp *SagaResponse) {
-	resp.Shard = t.shard
-	t.coordinators.Respond(resp)
+func (bt *branchTable) notifyCoordinator(resp *SagaResponse) {
+	resp.Shard = bt.shard
+	bt.coordinators.Respond(resp)
 }
 
 // appendUncommitted appends to list the sagas that have uncommitted changes on the shard.
-func (t *branchTable) appendUncommitted(list []attempt) []attempt {
-	for id, b := range t.live.All() { // iteration order does not matter
+func (bt *branchTable) appendUncommitted(list []attempt) []attempt {
+	for id, b := range bt.live.All() { // iteration order does not matter
 		if !b.journal.Empty() {
 			list = append(list, attempt{id, b.attempt})
 		}
@@ -110,24 +114,44 @@ func (t *branchTable) appendUncommitted(list []attempt) []attempt {
 	return list
 }
 
-// lockedInDoubt returns a function that reports whether a key is locked by a saga in doubt.
-func (t *branchTable) lockedInDoubt(table *locks.Table) func(locks.Key) bool {
-	return func(key locks.Key) bool {
-		if t.inDoubt == 0 {
-			return false
+// isRunning reports whether an attempt has a branch on the shard. A tick drops the staged changes of any other attempt,
+// which a previous primary has left behind.
+func (bt *branchTable) isRunning(a txn.Attempt) bool {
+	b := bt.live.Get(SagaID(a.Saga))
+	return b != nil && b.attempt == a.Number
+}
+
+// dropAll ends all branches of a closed shard. Their changes have either been lost or been transferred to another
+// node, so their journals are released without a rollback.
+func (bt *branchTable) dropAll(ks *keyspace.Keyspace) {
+	for _, id := range bt.sagaIDs() {
+		b := bt.live.Get(id)
+		bt.remove(b)
+		bt.locks.Release(uint64(id))
+		ks.Commit(&b.journal)
+		if b.waitingTask != nil {
+			b.waitingTask.finish(Rejected)
 		}
-		t.scratch.holders = table.Holders(t.scratch.holders[:0], key, 0)
-		return slices.ContainsFunc(t.scratch.holders, func(saga uint64) bool {
-			b := t.live.Get(SagaID(saga))
-			return b != nil && b.inDoubt
-		})
+		if b.nextAttempt != nil {
+			b.nextAttempt.finish(Rejected)
+		}
 	}
 }
 
+// prefetch prefetches the keys of the next steps.
+func (bt *branchTable) prefetch(ks *keyspace.Keyspace, steps []SagaStep) {
+	for i := range steps[:min(len(steps), keyspace.MaxPrefetch)] {
+		if s := &steps[i]; s.Key > 0 && s.Each == nil {
+			bt.scratch.prefetcher.Add(ks, s.DB, ks.SlotOf(s.Args[s.Key]), s.Args[s.Key])
+		}
+	}
+	bt.scratch.prefetcher.Fetch()
+}
+
 // checkInvariants panics if the table's counts do not match its branches.
-func (t *branchTable) checkInvariants() {
+func (bt *branchTable) checkInvariants() {
 	writers, inDoubt := 0, 0
-	for _, b := range t.live.All() {
+	for _, b := range bt.live.All() {
 		if !b.readOnly {
 			writers++
 		}
@@ -135,8 +159,8 @@ func (t *branchTable) checkInvariants() {
 			inDoubt++
 		}
 	}
-	if writers != t.writers || inDoubt != t.inDoubt {
+	if writers != bt.writers || inDoubt != bt.inDoubt {
 		panic(fmt.Sprintf("engine: found %d writing and %d in-doubt branches, but the counts are %d and %d",
-			writers, inDoubt, t.writers, t.inDoubt))
+			writers, inDoubt, bt.writers, bt.inDoubt))
 	}
 }

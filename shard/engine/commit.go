@@ -2,7 +2,6 @@ package engine
 
 import (
 	"fmt"
-	"slices"
 
 	"github.com/troupedb/troupe/actors/invariants"
 	"github.com/troupedb/troupe/shard/keyspace"
@@ -97,7 +96,7 @@ func (e *Engine) tickCommitRoles(now int64) {
 	roles.lastTick = now / txn.TickMillis
 	if roles.home.Tick(sealed, &roles.actions); !sealed {
 		roles.participant.Tick(&roles.actions)
-		e.KS.Txns.DropStaged(e.isRunning, &roles.actions)
+		e.KS.Txns.DropStaged(e.branches.isRunning, &roles.actions)
 		if previous/txn.TrimTicks != roles.lastTick/txn.TrimTicks { // All shards of the node trim on the same tick.
 			roles.participant.Trim(&roles.actions)
 		}
@@ -170,7 +169,7 @@ func (e *Engine) prepare(b *branch, t *Task, changes []byte) (tableOps []byte) {
 		ID: t.Txn, Saga: uint64(b.saga), Attempt: b.attempt, Participants: t.Voters, Shared: b.readOnly,
 		Changes: changes, Locks: roles.locks[:0],
 	}
-	entry.AllKeys = e.locks.Held(uint64(b.saga), func(db uint8, name []byte) {
+	entry.AllKeys = e.branches.locks.Held(uint64(b.saga), func(db uint8, name []byte) {
 		entry.Locks = append(entry.Locks, txn.Lock{DB: db, Name: name})
 	})
 	if cap(entry.Locks) <= maxReusedLocks {
@@ -208,15 +207,7 @@ func (e *Engine) setInDoubt(b *branch, inDoubt bool) {
 		b.nextAttempt = nil
 		t.finish(InDoubt)
 	}
-	lockedInDoubt := e.branches.lockedInDoubt(&e.locks)
-	for _, id := range e.branches.sagaIDs() {
-		other := e.branches.live.Get(id)
-		if other.waitingTask != nil && slices.ContainsFunc(e.locks.WaitingFor(uint64(id)), lockedInDoubt) {
-			t := other.waitingTask
-			other.waitingTask = nil
-			t.finish(InDoubt)
-		}
-	}
+	e.branches.finishTasksInDoubt()
 }
 
 // RestorePrepared recreates the locks and changes of the transactions in the prepared table, after Adopt or
@@ -233,9 +224,9 @@ func (e *Engine) restoreBranch(p *txn.Prepared) error {
 	e.keyCounts.markDirty()
 	b := e.branches.add(SagaID(p.Saga), p.Attempt, p.Shared)
 	b.txn, b.prepared = p.ID, true
-	acquire, granted := e.locks.Acquire, !p.AllKeys || e.locks.Acquire(locks.Key{All: true}, p.Saga)
+	acquire, granted := e.branches.locks.Acquire, !p.AllKeys || e.branches.locks.Acquire(locks.Key{All: true}, p.Saga)
 	if p.Shared {
-		acquire = e.locks.AcquireShared
+		acquire = e.branches.locks.AcquireShared
 	}
 	for _, l := range p.Locks {
 		granted = granted && acquire(locks.KeyOf(int(l.DB), l.Name), p.Saga)
@@ -307,7 +298,7 @@ func (e *Engine) assertPreparedLocks() {
 	}
 	for _, p := range prepared {
 		held := 0
-		allKeys := e.locks.Held(p.Saga, func(uint8, []byte) { held++ })
+		allKeys := e.branches.locks.Held(p.Saga, func(uint8, []byte) { held++ })
 		if p.AllKeys != allKeys || !allKeys && held != len(p.Locks) {
 			panic(fmt.Sprintf("engine: I8: prepared transaction %v does not hold its locks", p.ID))
 		}

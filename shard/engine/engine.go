@@ -70,7 +70,6 @@ type Engine struct {
 	samples        *commandSamples
 
 	// Sagas and their locks.
-	locks    locks.Table
 	branches branchTable
 
 	// Clients that watch, block on or cache keys.
@@ -116,8 +115,7 @@ func New(opts Options) *Engine {
 		handlers:   opts.Handlers,
 		rand:       rng.New(opts.Seed),
 		samples:    &commandSamples{rand: *rng.New(opts.Seed)},
-		locks:      locks.Table{Seed: opts.Seed},
-		branches:   branchTable{scratch: &scratch{}, makers: opts.Makers},
+		branches:   branchTable{locks: locks.Table{Seed: opts.Seed}, scratch: &scratch{}, makers: opts.Makers},
 		tracking:   trackingTable{node: opts.Tracking},
 		outbox:     newOutbox(&opts),
 		memory:     memoryAccount{node: opts.Memory},
@@ -202,7 +200,7 @@ func (e *Engine) Handle(r *Request) (waits bool) {
 		return false
 	}
 	e.clock.advance(e.KS, r.Now)
-	if e.abandoned = false; e.locks.Len() > 0 {
+	if e.abandoned = false; e.branches.locks.Len() > 0 {
 		if waits = e.waitIfLocked(r); waits || r.Refused {
 			return waits
 		}
@@ -334,15 +332,15 @@ func (e *Engine) waitIfLocked(r *Request) bool {
 	} else {
 		key.All = true
 	}
-	if !e.locks.Blocks(key) || r.Cmd.Flags&command.ReadOnly != 0 && e.canReadShared(key) {
+	if !e.branches.locks.Blocks(key) || r.Cmd.Flags&command.ReadOnly != 0 && e.canReadShared(key) {
 		return false
 	}
-	if r.Refused = e.branches.lockedInDoubt(&e.locks)(key); r.Refused {
+	if r.Refused = e.branches.lockedInDoubt(key); r.Refused {
 		r.InDoubt = true
 		return false
 	}
 	if r.Done != nil {
-		e.locks.QueueCommand(key, func() { e.runAfterWait(r) })
+		e.branches.locks.QueueCommand(key, func() { e.runAfterWait(r) })
 	}
 	return true
 }
@@ -367,13 +365,13 @@ func (e *Engine) runAfterWait(r *Request) {
 
 // Locked reports whether a saga holds or is waiting for a lock on the key.
 func (e *Engine) Locked(db int, name []byte) bool {
-	return e.locks.Len() > 0 && e.locks.Blocks(locks.KeyOf(db, name))
+	return e.branches.locks.Len() > 0 && e.branches.locks.Blocks(locks.KeyOf(db, name))
 }
 
 // MustWait reports whether a lock on the key blocks a command at time now. Shared locks do not block read-only
 // commands. A key to which a changing key pattern applies blocks all commands.
 func (e *Engine) MustWait(db int, name []byte, now int64, readOnly bool) bool {
-	return (e.locks.Len() > 0 || e.KS.KeyPatterns() != nil) && e.mustWait(db, name, now, readOnly)
+	return (e.branches.locks.Len() > 0 || e.KS.KeyPatterns() != nil) && e.mustWait(db, name, now, readOnly)
 }
 
 func (e *Engine) mustWait(db int, name []byte, now int64, readOnly bool) bool {
@@ -390,7 +388,7 @@ func (e *Engine) mustWait(db int, name []byte, now int64, readOnly bool) bool {
 // canReadShared reports whether a read-only command may run on a locked key. All locks on the key must be shared. The
 // key must also not have expired, because the read would then remove it while the lock holders are using it.
 func (e *Engine) canReadShared(key locks.Key) bool {
-	if !e.locks.OnlyShared(key) {
+	if !e.branches.locks.OnlyShared(key) {
 		return false
 	}
 	var k keyspace.Key
@@ -399,10 +397,10 @@ func (e *Engine) canReadShared(key locks.Key) bool {
 }
 
 // AnyLocked reports whether any lock on the shard is held or waited for.
-func (e *Engine) AnyLocked() bool { return e.locks.Len() > 0 }
+func (e *Engine) AnyLocked() bool { return e.branches.locks.Len() > 0 }
 
 // HasSharedKeys reports whether any key is shared by more than one saga.
-func (e *Engine) HasSharedKeys() bool { return e.locks.HasSharedKeys() }
+func (e *Engine) HasSharedKeys() bool { return e.branches.locks.HasSharedKeys() }
 
 // Step runs one command of a saga without checking locks. If j is not nil, the command's changes are recorded in j so
 // that they can be undone.
@@ -438,7 +436,7 @@ func (e *Engine) FlushEffects() {
 	if len(e.tracking.pending) > 0 {
 		e.tracking.node.Invalidate(e.tracking.drain(nil))
 	}
-	if e.keyCounts.dirty && (e.locks.Len() == 0 || e.hasOnlyReaders()) {
+	if e.keyCounts.dirty && (e.branches.locks.Len() == 0 || e.hasOnlyReaders()) {
 		e.keyCounts.publish(e.KS, !e.assignment.closed)
 	}
 }

@@ -105,7 +105,7 @@ func (e *Engine) ExportProgress() Progress {
 	}
 	return Progress{
 		Keys: x.scan.Sent(), Bytes: x.bytes, Remaining: x.scan.Remaining(), PendingBytes: x.pendingBytes(),
-		Unsealable: e.unsealable(),
+		Unsealable: e.branches.unsealable(),
 	}
 }
 

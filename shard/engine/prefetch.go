@@ -27,7 +27,7 @@ func (e *Engine) PrefetchForCommand(writes bool) {
 // of pointers between the engine and that level. The caller must hold the shard's mailbox lock and must already have
 // prefetched the lower depths.
 func (e *Engine) PrefetchTask(saga SagaID, depth int) {
-	e.locks.Prefetch(uint64(saga), depth)
+	e.branches.locks.Prefetch(uint64(saga), depth)
 	b := e.branches.live.Get(saga)
 	isNew := b == nil
 	if isNew {

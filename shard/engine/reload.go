@@ -9,7 +9,7 @@ import (
 // Reload replaces the keyspace of an open shard with ks, which must have the same keys and hash seed. It does nothing
 // and returns false if the shard is closed, is being scanned, or has any saga locks.
 func (e *Engine) Reload(ks *keyspace.Keyspace) bool {
-	if e.assignment.closed || len(e.transfers.scans) > 0 || e.locks.Len() > 0 {
+	if e.assignment.closed || len(e.transfers.scans) > 0 || e.branches.locks.Len() > 0 {
 		return false
 	}
 	ks.Advance(e.KS.Now())

@@ -32,7 +32,7 @@ type attempt struct {
 
 // NewSnapshotScan starts a scan of the shard's data. The caller must call End.
 func NewSnapshotScan(e *Engine) *SnapshotScan {
-	s := &SnapshotScan{SnapshotScan: keyspace.NewSnapshotScan(e.KS, e.hasUncommittedChanges), e: e, ks: e.KS}
+	s := &SnapshotScan{SnapshotScan: keyspace.NewSnapshotScan(e.KS, e.branches.hasUncommittedChanges), e: e, ks: e.KS}
 	e.transfers.scans = append(e.transfers.scans, s)
 	return s
 }

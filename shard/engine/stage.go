@@ -29,10 +29,3 @@ func (e *Engine) unstage(b *branch) {
 		e.outbox.log.LogTableChanges(op)
 	}
 }
-
-// isRunning reports whether an attempt has a branch on the shard. A tick drops the staged changes of any other attempt,
-// which a previous primary has left behind.
-func (e *Engine) isRunning(a txn.Attempt) bool {
-	b := e.branches.live.Get(SagaID(a.Saga))
-	return b != nil && b.attempt == a.Number
-}

@@ -60,7 +60,7 @@ func (e *Engine) prefetchNames(db int, names argbuf.Packed) {
 
 // MustWaitForAny reports whether MustWait is true for a read-only command on any of the named keys.
 func (e *Engine) MustWaitForAny(db int, names argbuf.Packed, now int64) bool {
-	mayWait := e.locks.Len() > 0 || e.KS.KeyPatterns().Changing() != nil
+	mayWait := e.branches.locks.Len() > 0 || e.KS.KeyPatterns().Changing() != nil
 	for name := []byte(nil); len(names) > 0 && mayWait; {
 		if name, names = names.Next(); e.MustWait(db, name, now, true) {
 			return true

@@ -66,13 +66,13 @@ func (e *Engine) beginTiming(b *branch) {
 	var stamp int64
 	since := b.time.at
 	mayBeStamped := since != 0 && e.stamps.latest() >= since
-	total, allKeys := e.locks.Count(uint64(b.saga))
+	total, allKeys := e.branches.locks.Count(uint64(b.saga))
 	switch {
 	case !mayBeStamped || total == b.time.locks:
 	case allKeys:
 		stamp = e.stamps.latest()
 	default:
-		e.locks.Hashes(uint64(b.saga), b.time.locks, e.KS.Seed(), func(hash uint64) {
+		e.branches.locks.Hashes(uint64(b.saga), b.time.locks, e.KS.Seed(), func(hash uint64) {
 			stamp = max(stamp, e.stamps.find(hash, since))
 		})
 	}
@@ -119,8 +119,8 @@ func (e *Engine) noteExpiries(s *SagaStep) {
 // stampLockedKeys stamps the keys that a saga is about to unlock.
 func (e *Engine) stampLockedKeys(saga SagaID) {
 	now := e.KS.Now()
-	e.locks.Hashes(uint64(saga), 0, e.KS.Seed(), func(hash uint64) { e.stamps.add(hash, now) })
-	if _, allKeys := e.locks.Count(uint64(saga)); allKeys {
+	e.branches.locks.Hashes(uint64(saga), 0, e.KS.Seed(), func(hash uint64) { e.stamps.add(hash, now) })
+	if _, allKeys := e.branches.locks.Count(uint64(saga)); allKeys {
 		e.stamps.addAll(now)
 	}
 }

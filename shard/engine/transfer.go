@@ -60,32 +60,11 @@ func (t *transfers) footprint() (n int64) {
 	return n
 }
 
-// hasUncommittedChanges reports whether k is locked by a saga that has made changes and may still roll them back. If k
-// is nil, it reports whether such a saga has locked all keys. While the lock on all keys is held, the result for any
-// individual key is false, so callers must ask both questions.
-func (e *Engine) hasUncommittedChanges(k *keyspace.Key) bool {
-	if e.locks.Len() == 0 {
-		return false
-	}
-	key, allLocked := locks.Key{All: true}, e.locks.Locked(locks.Key{All: true})
-	switch {
-	case k != nil && !allLocked:
-		key = lockOf(k)
-	case k != nil || !allLocked:
-		return false
-	}
-	e.branches.scratch.holders = e.locks.Holders(e.branches.scratch.holders[:0], key, sealOwner)
-	return slices.ContainsFunc(e.branches.scratch.holders, func(saga uint64) bool {
-		b := e.branches.live.Get(SagaID(saga))
-		return b != nil && !b.journal.Empty()
-	})
-}
-
 // releaseLocks releases the locks of a saga that has ended. It first lets the snapshot scans copy the locked keys,
 // before another saga can change them.
 func (e *Engine) releaseLocks(saga SagaID) {
 	e.copyLockedKeys(saga)
-	e.locks.Release(uint64(saga))
+	e.branches.locks.Release(uint64(saga))
 }
 
 // copyLockedKeys lets the snapshot scans copy the keys of a saga that has no uncommitted changes any more.
@@ -93,7 +72,7 @@ func (e *Engine) copyLockedKeys(saga SagaID) {
 	if len(e.transfers.scans) == 0 {
 		return
 	}
-	e.locks.Keys(uint64(saga), func(key locks.Key) {
+	e.branches.locks.Keys(uint64(saga), func(key locks.Key) {
 		var k keyspace.Key
 		e.KS.Key(&k, int(key.DB), []byte(key.Name))
 		for _, scan := range e.transfers.scans {
@@ -109,20 +88,9 @@ func (e *Engine) sealHeld() bool {
 	if !e.assignment.sealing {
 		return false
 	}
-	return !slices.ContainsFunc(e.locks.Holders(nil, locks.Key{All: true}, sealOwner), func(saga uint64) bool {
+	return !slices.ContainsFunc(e.branches.locks.Holders(nil, locks.Key{All: true}, sealOwner), func(saga uint64) bool {
 		b := e.branches.live.Get(SagaID(saga))
 		return b == nil || !b.suspended
-	})
-}
-
-// unsealable reports whether a seal would wait for a branch that is in doubt and could not be suspended.
-func (e *Engine) unsealable() bool {
-	if e.branches.inDoubt == 0 {
-		return false
-	}
-	return slices.ContainsFunc(e.locks.Holders(nil, locks.Key{All: true}, sealOwner), func(saga uint64) bool {
-		b := e.branches.live.Get(SagaID(saga))
-		return b != nil && b.inDoubt && !b.suspended
 	})
 }
 

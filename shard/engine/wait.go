@@ -131,7 +131,7 @@ func (e *Engine) ServeReady() {
 	for len(e.blocked.ready) > 0 {
 		k := e.blocked.ready[0]
 		e.blocked.ready = e.blocked.ready[1:]
-		if e.locks.Locked(lockOf(&k)) { // the key becomes ready again when the lock holder ends
+		if e.branches.locks.Locked(lockOf(&k)) { // the key becomes ready again when the lock holder ends
 			continue
 		}
 		if b := e.precedingSaga(&k); b != nil {
@@ -263,13 +263,13 @@ func (e *Engine) offer(k *keyspace.Key, w queuedWaiter) serveResult {
 	if e.branches.live.Get(w.Saga) != nil {
 		return notServable
 	}
-	b := e.grantKey(w.Saga, k)
+	b := e.branches.grantKey(w.Saga, k)
 	b.offer = &SagaResponse{
 		Kind: ResponseKeyOffered, Saga: w.Saga, DB: int(k.DB), Key: slices.Clone(k.Name),
 	}
 	b.lastNotified = e.clock.resendTime(e.KS)
 	e.branches.notifyCoordinator(b.offer)
-	e.woundIfOlderWaits(w.Saga, lockOf(k))
+	e.branches.woundIfOlderWaits(w.Saga, lockOf(k))
 	return handedOver
 }
 
@@ -293,9 +293,9 @@ func (e *Engine) handOver(k *keyspace.Key, w queuedWaiter) serveResult {
 	if !w.Claim() {
 		return alreadyClaimed
 	}
-	e.grantKey(w.Saga, k)
+	e.branches.grantKey(w.Saga, k)
 	w.Handoff(int(k.DB), k.Name)
-	e.woundIfOlderWaits(w.Saga, lockOf(k))
+	e.branches.woundIfOlderWaits(w.Saga, lockOf(k))
 	return handedOver
 }
 
