@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/troupedb/troupe/actors/pace"
 	"github.com/troupedb/troupe/shard/engine"
 )
 
@@ -51,7 +52,7 @@ const (
 // Snapshot copies the shard's data while the shard keeps serving, and returns once the snapshot is consistent. The
 // error is ErrShardMoved or comes from ctx, opts.Begin or opts.Write.
 func (h *Handle) Snapshot(ctx context.Context, opts SnapshotOptions) error {
-	run := snapshotRun{SnapshotOptions: opts, h: h}
+	run := snapshotRun{SnapshotOptions: opts, h: h, pacer: pace.Pacer{Factor: pauseFactor}}
 	state, err := State{}, ErrShardMoved
 	h.call(func(e *engine.Engine) {
 		if !e.Closed() {
@@ -78,19 +79,23 @@ func (h *Handle) Snapshot(ctx context.Context, opts SnapshotOptions) error {
 	return nil
 }
 
+// pauseFactor is how long a snapshot pauses while clients are being served, as a multiple of the time that it spends
+// copying. A full sync also costs the replica's node about 1.5 times as much as it costs the primary's.
+const pauseFactor = 4
+
 // snapshotRun is the state of a snapshot in progress.
 type snapshotRun struct {
 	SnapshotOptions
 	h     *Handle
 	scan  *engine.SnapshotScan
-	pacer snapshotPacer
+	pacer pace.Pacer
 	done  bool
 }
 
 // next copies the next chunk, or finishes the snapshot if little remains.
 func (r *snapshotRun) next() error {
 	start, ops, hasMore, invalidated, chunk := time.Now(), []byte(nil), false, false, idleChunkSize
-	if r.pacer.busy(start) {
+	if r.pacer.Busy(start) {
 		chunk = busyChunkSize
 	}
 	r.h.call(func(e *engine.Engine) {
@@ -116,9 +121,7 @@ func (r *snapshotRun) next() error {
 		time.Sleep(lockedRetryDelay)
 	}
 	if r.CommandCount != nil {
-		if pause := r.pacer.afterChunk(start, time.Now(), r.CommandCount()); pause > 0 {
-			time.Sleep(pause)
-		}
+		r.pacer.Pause(start, r.CommandCount())
 	}
 	return nil
 }

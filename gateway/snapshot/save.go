@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/troupedb/troupe/actors/pace"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/notice"
 	"github.com/troupedb/troupe/gateway/config"
@@ -125,13 +126,17 @@ func (sv *Saver) save(ctx context.Context) (saved config.SaveRecord, err error) 
 	saved = config.SaveRecord{
 		At: snap.Time.Unix(), Changes: snap.Changes + snap.LibrariesVersion, Sequence: sv.sequence(snap),
 	}
-	throttle := dump.Throttle{CommandCount: sv.opts.CommandCount}
+	pacer, chunkStart := pace.Pacer{Factor: savePauseFactor}, time.Now()
 	_, err = sv.write(ctx, snap, saved.Sequence, func(keys int) {
 		sv.keysWritten.Store(int64(keys))
-		throttle.Pause()
+		pacer.Pause(chunkStart, sv.opts.CommandCount())
+		chunkStart = time.Now()
 	})
 	return saved, err
 }
+
+// savePauseFactor is how long a save pauses while clients are being served, as a multiple of the time that it works.
+const savePauseFactor = 3
 
 // sequence returns the sequence number that orders snap among the cluster's snapshots.
 func (sv *Saver) sequence(snap *Snapshot) int64 {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/troupedb/troupe/actors/pace"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/keyspace"
 )
@@ -99,20 +100,19 @@ func (w *checkpointFile) writeCopy(ctx context.Context, c Copy, offset func() ui
 	if err == nil {
 		err = w.begin(&scan.meta)
 	}
+	pacer := pace.Pacer{Factor: copyPauseFactor}
 	for err == nil && !scan.done {
 		if err := ctx.Err(); err != nil {
 			return scan.meta, err
 		}
-		began, position := time.Now(), scan.meta.Position
+		began := time.Now()
 		var ops []byte
 		if ops, err = scan.next(); len(ops) > 0 {
 			err = w.write(ops)
 		} else if err == nil && !scan.done {
 			time.Sleep(copyRetryDelay)
 		}
-		if scan.meta.Position != position {
-			time.Sleep(copyPauseFactor * time.Since(began))
-		}
+		pacer.Pause(began, scan.meta.Position)
 	}
 	if err == nil {
 		err = w.end(&scan.meta)

@@ -1,4 +1,4 @@
-package shard
+package pace
 
 import (
 	"math"
@@ -6,10 +6,10 @@ import (
 	"time"
 )
 
-// TestSnapshotPacer verifies the share of the time that a snapshot uses, on a simulated clock whose sleeps take whole
+// TestShareOfTime verifies the share of the time that the work uses, on a simulated clock whose sleeps take whole
 // milliseconds. The share must not depend on the size of the chunks.
-func TestSnapshotPacer(t *testing.T) {
-	const busyShare = 1.0 / (1 + pauseFactor)
+func TestShareOfTime(t *testing.T) {
+	const factor, busyShare = 4, 0.2
 	for _, c := range []struct {
 		chunk, commandInterval time.Duration
 		want                   float64
@@ -19,7 +19,7 @@ func TestSnapshotPacer(t *testing.T) {
 		{2 * time.Millisecond, 50 * time.Microsecond, busyShare},
 		{40 * time.Microsecond, time.Hour, 1},
 	} {
-		var pacer snapshotPacer
+		pacer := Pacer{Factor: factor}
 		var elapsed, copying time.Duration
 		for began := time.Unix(0, 0); elapsed < 10*time.Second; copying += c.chunk {
 			start := began.Add(elapsed)
