@@ -52,5 +52,6 @@ install_test_programs() {
 # The packages that run under the race detector.
 concurrent_packages=(
   ./actors/... ./cmd/server ./gateway/... ./shard/engine ./shard/locks ./coordinator
-  ./coordinator/{cluster,consensus/runner,consensus/wal,dispatch/dispatcher,lifecycle,recovery,replication,saga}
+  ./coordinator/{cluster,dispatch/dispatcher,saga}
+  ./coordinator/cluster/{consensus/runner,consensus/wal,lifecycle,recovery,replication}
 )

@@ -32,13 +32,13 @@ var allowedImporters = map[string][]string{
 		"shard/keyspace", "shard/locks", "shard/storage/rdb/codec", "shard/types/str", "shard/types/stream",
 		"shard/types/vectorset", "coordinator/batch", "coordinator/programs",
 	},
-	"go.etcd.io/raft/v3": {"coordinator/consensus"},
+	"go.etcd.io/raft/v3": {"coordinator/cluster/consensus"},
 	"golang.org/x/sys": {
 		"actors/clock", "actors/network", "shard/data", "shard/storage/vfs", "gateway/eventloop",
 		"gateway/stats", "bench/load", "bench/terminal/terminaltest",
 	},
 	"golang.org/x/term":          {"bench/terminal"},
-	"google.golang.org/protobuf": {"proto", "coordinator/consensus"},
+	"google.golang.org/protobuf": {"proto", "coordinator/cluster/consensus"},
 	"pgregory.net/rapid":         {},
 }
 

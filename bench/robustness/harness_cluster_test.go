@@ -21,7 +21,7 @@ import (
 	"github.com/troupedb/troupe/bench/freeport"
 	"github.com/troupedb/troupe/bench/reaper"
 	"github.com/troupedb/troupe/bench/slowtest"
-	"github.com/troupedb/troupe/coordinator/catalog"
+	"github.com/troupedb/troupe/coordinator/cluster/catalog"
 	"github.com/troupedb/troupe/gateway/client"
 	"github.com/troupedb/troupe/gateway/control"
 )

@@ -11,7 +11,7 @@ import (
 
 	"github.com/troupedb/troupe/bench/load/report"
 	"github.com/troupedb/troupe/bench/load/workload"
-	"github.com/troupedb/troupe/coordinator/catalog"
+	"github.com/troupedb/troupe/coordinator/cluster/catalog"
 )
 
 // The elements of Config.Workloads that are not commands.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/coordinator/lifecycle"
+	"github.com/troupedb/troupe/coordinator/cluster/lifecycle"
 	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/shard/storage/vfs"
 )

@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"github.com/troupedb/troupe/coordinator"
-	"github.com/troupedb/troupe/coordinator/lifecycle"
+	"github.com/troupedb/troupe/coordinator/cluster/lifecycle"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/gateway"
 	"github.com/troupedb/troupe/gateway/admin/console"

@@ -16,7 +16,7 @@ import (
 	"github.com/troupedb/troupe/actors/nodeauth"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/cluster"
-	"github.com/troupedb/troupe/coordinator/migrate/mover"
+	"github.com/troupedb/troupe/coordinator/cluster/migrate/mover"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/gateway/config"
 	"github.com/troupedb/troupe/gateway/session"

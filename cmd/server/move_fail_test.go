@@ -12,7 +12,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/bench/slowtest"
-	"github.com/troupedb/troupe/coordinator/migrate"
+	"github.com/troupedb/troupe/coordinator/cluster/migrate"
 )
 
 // fill writes n keys across all shards and returns n.

@@ -4,7 +4,7 @@ import (
 	"net"
 
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/coordinator/migrate/mover"
+	"github.com/troupedb/troupe/coordinator/cluster/migrate/mover"
 	"github.com/troupedb/troupe/gateway/admission"
 	"github.com/troupedb/troupe/gateway/peer"
 	"github.com/troupedb/troupe/gateway/session"

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/troupedb/troupe/coordinator/lifecycle"
+	"github.com/troupedb/troupe/coordinator/cluster/lifecycle"
 )
 
 // Shutdown starts a shutdown and returns without waiting for it. The node hands its shards off to other nodes, or saves

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/troupedb/troupe/coordinator/recovery"
+	"github.com/troupedb/troupe/coordinator/cluster/recovery"
 )
 
 // retryInterval is the delay before a request to another node is repeated. The request may have been lost, or refused

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/coordinator/catalog"
+	"github.com/troupedb/troupe/coordinator/cluster/catalog"
 )
 
 // localData describes the shard data that this node brings to the cluster. A node with a disk keeps its data across

@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/coordinator/catalog"
-	"github.com/troupedb/troupe/coordinator/failover"
+	"github.com/troupedb/troupe/coordinator/cluster/catalog"
+	"github.com/troupedb/troupe/coordinator/cluster/failover"
 )
 
 // failOver seals the log of a failed primary and then proposes e, which promotes one of its replicas. If ctx is done

@@ -9,7 +9,7 @@ import (
 	"sync"
 
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/coordinator/catalog"
+	"github.com/troupedb/troupe/coordinator/cluster/catalog"
 )
 
 // fakeDisk is an in-memory Disk that stores only shard epochs, and survives node restarts.

@@ -20,7 +20,7 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/bench/freeport"
 	"github.com/troupedb/troupe/bench/slowtest"
-	"github.com/troupedb/troupe/coordinator/catalog"
+	"github.com/troupedb/troupe/coordinator/cluster/catalog"
 	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 

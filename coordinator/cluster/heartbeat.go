@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/actors/transport"
-	"github.com/troupedb/troupe/coordinator/catalog"
+	"github.com/troupedb/troupe/coordinator/cluster/catalog"
 )
 
 // voterHeartbeatRatio controls how often a heartbeat is also sent to the other voters: one in every

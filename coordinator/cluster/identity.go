@@ -14,7 +14,7 @@ import (
 	"sync/atomic"
 
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/coordinator/consensus/wal"
+	"github.com/troupedb/troupe/coordinator/cluster/consensus/wal"
 	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 

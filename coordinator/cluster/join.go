@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/actors/membership"
-	"github.com/troupedb/troupe/coordinator/catalog"
-	"github.com/troupedb/troupe/coordinator/join"
+	"github.com/troupedb/troupe/coordinator/cluster/catalog"
+	"github.com/troupedb/troupe/coordinator/cluster/join"
 )
 
 // joinRetryInterval is the minimum time between two attempts of a running node to rejoin.

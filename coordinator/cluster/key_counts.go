@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"time"
 
-	"github.com/troupedb/troupe/coordinator/catalog"
+	"github.com/troupedb/troupe/coordinator/cluster/catalog"
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
 

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/actors/transport"
-	"github.com/troupedb/troupe/coordinator/catalog"
-	"github.com/troupedb/troupe/coordinator/consensus"
+	"github.com/troupedb/troupe/coordinator/cluster/catalog"
+	"github.com/troupedb/troupe/coordinator/cluster/consensus"
 )
 
 const (

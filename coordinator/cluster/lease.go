@@ -7,7 +7,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/clock"
 	"github.com/troupedb/troupe/actors/transport"
-	"github.com/troupedb/troupe/coordinator/catalog"
+	"github.com/troupedb/troupe/coordinator/cluster/catalog"
 )
 
 // leaseHolder holds this node's lease, which the leader's heartbeat acknowledgements renew.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 	"github.com/troupedb/troupe/actors/system"
-	"github.com/troupedb/troupe/coordinator/catalog"
+	"github.com/troupedb/troupe/coordinator/cluster/catalog"
 )
 
 // LeaveResult is what became of a node's shards in a Leave that did not fail.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/coordinator/catalog"
+	"github.com/troupedb/troupe/coordinator/cluster/catalog"
 )
 
 // leavingView returns the view of member 1, which is leaving and has the only shard. Member 2 is up.

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/coordinator/catalog"
+	"github.com/troupedb/troupe/coordinator/cluster/catalog"
 )
 
 // PendingNode is a handle to a node that has not finished joining. If the node was a member before, an operator can use

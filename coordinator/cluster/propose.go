@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/actors/transport"
-	"github.com/troupedb/troupe/coordinator/catalog"
-	"github.com/troupedb/troupe/coordinator/consensus"
-	"github.com/troupedb/troupe/coordinator/failover"
+	"github.com/troupedb/troupe/coordinator/cluster/catalog"
+	"github.com/troupedb/troupe/coordinator/cluster/consensus"
+	"github.com/troupedb/troupe/coordinator/cluster/failover"
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
 

@@ -13,7 +13,7 @@ import (
 	"github.com/troupedb/troupe/actors/system"
 	"github.com/troupedb/troupe/actors/transport"
 	"github.com/troupedb/troupe/bench/slowtest"
-	"github.com/troupedb/troupe/coordinator/catalog"
+	"github.com/troupedb/troupe/coordinator/cluster/catalog"
 )
 
 // TestNonMemberProposesOnlyItsOwnJoin verifies that a non-member with the cluster secret can propose nothing but its

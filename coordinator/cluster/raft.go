@@ -10,9 +10,9 @@ import (
 
 	"github.com/troupedb/troupe/actors/syncutil"
 	"github.com/troupedb/troupe/actors/transport"
-	"github.com/troupedb/troupe/coordinator/catalog"
-	"github.com/troupedb/troupe/coordinator/consensus"
-	"github.com/troupedb/troupe/coordinator/consensus/runner"
+	"github.com/troupedb/troupe/coordinator/cluster/catalog"
+	"github.com/troupedb/troupe/coordinator/cluster/consensus"
+	"github.com/troupedb/troupe/coordinator/cluster/consensus/runner"
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
 

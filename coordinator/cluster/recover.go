@@ -10,7 +10,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/membership"
 	"github.com/troupedb/troupe/actors/transport"
-	"github.com/troupedb/troupe/coordinator/catalog"
+	"github.com/troupedb/troupe/coordinator/cluster/catalog"
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
 

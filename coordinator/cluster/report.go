@@ -9,9 +9,9 @@ import (
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/actors/transport"
-	"github.com/troupedb/troupe/coordinator/catalog"
-	"github.com/troupedb/troupe/coordinator/consensus"
-	"github.com/troupedb/troupe/coordinator/placement"
+	"github.com/troupedb/troupe/coordinator/cluster/catalog"
+	"github.com/troupedb/troupe/coordinator/cluster/consensus"
+	"github.com/troupedb/troupe/coordinator/cluster/placement"
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
 

@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/troupedb/troupe/actors/transport"
-	"github.com/troupedb/troupe/coordinator/catalog"
+	"github.com/troupedb/troupe/coordinator/cluster/catalog"
 )
 
 // Resume lets the node with the given name join with the data that it has, although it is waiting for a replica that

@@ -10,8 +10,8 @@ import (
 	"github.com/troupedb/troupe/actors/system"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/actors/transport"
-	"github.com/troupedb/troupe/coordinator/catalog"
-	"github.com/troupedb/troupe/coordinator/failover"
+	"github.com/troupedb/troupe/coordinator/cluster/catalog"
+	"github.com/troupedb/troupe/coordinator/cluster/failover"
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
 

@@ -1,8 +1,8 @@
 package cluster
 
 import (
-	"github.com/troupedb/troupe/coordinator/catalog"
-	"github.com/troupedb/troupe/coordinator/consensus"
+	"github.com/troupedb/troupe/coordinator/cluster/catalog"
+	"github.com/troupedb/troupe/coordinator/cluster/consensus"
 )
 
 // maxStallText limits the length of Stall.Description in control messages.

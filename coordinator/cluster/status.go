@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/coordinator/catalog"
+	"github.com/troupedb/troupe/coordinator/cluster/catalog"
 )
 
 // Topology returns this node's view of the catalog, including the current leader and voters.

@@ -7,8 +7,8 @@ import (
 	"testing/synctest"
 
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/coordinator/catalog"
-	"github.com/troupedb/troupe/coordinator/consensus"
+	"github.com/troupedb/troupe/coordinator/cluster/catalog"
+	"github.com/troupedb/troupe/coordinator/cluster/consensus"
 )
 
 // A node that discards its catalog may then join a cluster with a different number of shards.

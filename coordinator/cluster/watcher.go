@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/coordinator/catalog"
+	"github.com/troupedb/troupe/coordinator/cluster/catalog"
 )
 
 // lossReminderInterval is how often a node logs a reminder of the data losses that no operator has acknowledged.

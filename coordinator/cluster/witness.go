@@ -6,7 +6,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/membership"
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/coordinator/join"
+	"github.com/troupedb/troupe/coordinator/cluster/join"
 )
 
 // witness runs on a node that votes but stores no data, and watches the data nodes. A witness lets a cluster with two

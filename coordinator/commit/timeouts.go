@@ -1,7 +1,7 @@
 package commit
 
 import (
-	"github.com/troupedb/troupe/coordinator/catalog"
+	"github.com/troupedb/troupe/coordinator/cluster/catalog"
 	"github.com/troupedb/troupe/shard/txn"
 )
 

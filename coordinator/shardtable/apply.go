@@ -5,7 +5,7 @@ import (
 	"sync"
 
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/coordinator/migrate"
+	"github.com/troupedb/troupe/coordinator/cluster/migrate"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/storage/replay"

@@ -10,7 +10,7 @@ import (
 	"sync"
 
 	"github.com/troupedb/troupe/actors/certs"
-	"github.com/troupedb/troupe/coordinator/catalog"
+	"github.com/troupedb/troupe/coordinator/cluster/catalog"
 	"github.com/troupedb/troupe/shard/data/glob"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"

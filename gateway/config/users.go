@@ -4,7 +4,7 @@ import (
 	"context"
 	"maps"
 
-	"github.com/troupedb/troupe/coordinator/catalog"
+	"github.com/troupedb/troupe/coordinator/cluster/catalog"
 	"github.com/troupedb/troupe/shard/command/acl"
 )
 

@@ -5,8 +5,8 @@ import (
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/cluster"
-	"github.com/troupedb/troupe/coordinator/recovery"
-	"github.com/troupedb/troupe/coordinator/replication"
+	"github.com/troupedb/troupe/coordinator/cluster/recovery"
+	"github.com/troupedb/troupe/coordinator/cluster/replication"
 	"github.com/troupedb/troupe/coordinator/script"
 	"github.com/troupedb/troupe/shard/keyspace"
 )

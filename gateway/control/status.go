@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/coordinator/placement"
+	"github.com/troupedb/troupe/coordinator/cluster/placement"
 )
 
 // Unknown is the value of a number in a ClusterStatus that no node could report.

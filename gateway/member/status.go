@@ -9,9 +9,9 @@ import (
 	"github.com/troupedb/troupe/actors/clock"
 	"github.com/troupedb/troupe/actors/membership"
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/coordinator/catalog"
 	"github.com/troupedb/troupe/coordinator/cluster"
-	"github.com/troupedb/troupe/coordinator/join"
+	"github.com/troupedb/troupe/coordinator/cluster/catalog"
+	"github.com/troupedb/troupe/coordinator/cluster/join"
 	"github.com/troupedb/troupe/gateway/control"
 )
 

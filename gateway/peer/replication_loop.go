@@ -5,7 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/troupedb/troupe/coordinator/replication"
+	"github.com/troupedb/troupe/coordinator/cluster/replication"
 	"github.com/troupedb/troupe/gateway/eventloop"
 )
 

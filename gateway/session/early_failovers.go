@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/coordinator/catalog"
+	"github.com/troupedb/troupe/coordinator/cluster/catalog"
 )
 
 // earlyFailovers tracks the catalog leases of nodes that were failed over early. Such a node is down, so no query

@@ -12,7 +12,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/pace"
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/coordinator/notice"
+	"github.com/troupedb/troupe/coordinator/cluster/notice"
 	"github.com/troupedb/troupe/gateway/config"
 	"github.com/troupedb/troupe/gateway/snapshot/dump"
 	"github.com/troupedb/troupe/gateway/stats"

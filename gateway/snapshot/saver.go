@@ -14,8 +14,8 @@ import (
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/cluster"
-	"github.com/troupedb/troupe/coordinator/lifecycle"
-	"github.com/troupedb/troupe/coordinator/notice"
+	"github.com/troupedb/troupe/coordinator/cluster/lifecycle"
+	"github.com/troupedb/troupe/coordinator/cluster/notice"
 	"github.com/troupedb/troupe/coordinator/script"
 	"github.com/troupedb/troupe/gateway/config"
 	"github.com/troupedb/troupe/gateway/snapshot/dump"

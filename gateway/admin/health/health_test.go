@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/coordinator/placement"
+	"github.com/troupedb/troupe/coordinator/cluster/placement"
 	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/stats"
 )

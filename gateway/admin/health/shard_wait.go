@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/troupedb/troupe/coordinator/catalog"
+	"github.com/troupedb/troupe/coordinator/cluster/catalog"
 	"github.com/troupedb/troupe/gateway/control"
 )
 

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/coordinator/placement"
+	"github.com/troupedb/troupe/coordinator/cluster/placement"
 )
 
 func TestJournalReportsSplits(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/coordinator/cluster"
-	"github.com/troupedb/troupe/coordinator/replication"
+	"github.com/troupedb/troupe/coordinator/cluster/replication"
 	"github.com/troupedb/troupe/gateway/commands/persistence"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/stats"

@@ -5,7 +5,7 @@ import (
 	"context"
 
 	"github.com/troupedb/troupe/coordinator/cluster"
-	"github.com/troupedb/troupe/coordinator/replication"
+	"github.com/troupedb/troupe/coordinator/cluster/replication"
 	"github.com/troupedb/troupe/gateway/config"
 	"github.com/troupedb/troupe/gateway/control"
 )

@@ -1,0 +1,167 @@
+package catalog
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+
+	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/coordinator/cluster/placement"
+)
+
+// proposedMove is a move that has been proposed but may not have been applied yet.
+type proposedMove struct {
+	shard int
+	epoch uint64
+	to    topology.MemberNumber
+	at    int64
+}
+
+// abortMoves proposes to abort the moves that cannot finish, and a split that would delay a drain or a restart.
+func (c *Controller) abortMoves(s *State, v View) (actions []Action) {
+	for i := range s.shards {
+		sh := &s.shards[i]
+		if sh.MoveTarget == 0 {
+			continue
+		}
+		from, to := s.ByNumber(sh.Primary), s.ByNumber(sh.MoveTarget)
+		if from.State == topology.Down || to.State != topology.Up || sh.SplitAt != 0 && from.State != topology.Up {
+			actions = append(actions,
+				Propose{NewMoveAbort(i, sh.MoveID), fmt.Sprint("abort move ", sh.MoveID, " of shard ", i)})
+		}
+	}
+	return actions
+}
+
+// activeMoves counts the moves in progress, and records which pairs of members they connect.
+type activeMoves struct {
+	total int
+	pairs map[route]bool
+}
+
+func (a *activeMoves) add(from, to topology.MemberNumber) {
+	a.total++
+	a.pairs[route{from, to}] = true
+}
+
+// beginMoves proposes new moves. Draining starts immediately. Moves that even out slot counts wait until membership
+// has been stable for settleTime. Load-balancing moves also require a sustained imbalance and no other moves in
+// progress.
+func (c *Controller) beginMoves(s *State, v View) (actions []Action) {
+	shards, active := c.placementShards(s, v)
+	noActiveMoves := active.total == 0
+	plan := s.planMoves(shards)
+	c.trackImbalance(plan, v.Now)
+	for _, m := range plan {
+		if active.total >= MaxMoves {
+			break
+		}
+		m.To = c.moves.target(s, v, m)
+		from, to := s.ByNumber(m.From), s.ByNumber(m.To)
+		if from.DiskID != 0 && !v.Loads.fits(s, m.Shard, 0, to) {
+			// The shard does not fit on the target. The source can keep it on disk, even if the source shuts down.
+			continue
+		}
+		if s.MoveReducesReplication(from, to) && v.Now-c.membersChangedAt < ReplicaWaitTimeout {
+			continue // The target's replicas should be in sync soon, unless no node has memory for them.
+		}
+		if !c.mayBegin(m.Reason, s, v, noActiveMoves) || active.pairs[route{m.From, m.To}] ||
+			!v.alive(from) || !v.alive(to) {
+			continue
+		}
+		if isLoadMove(m) {
+			c.movedForLoad, c.lastLoadMoveAt = true, v.Now
+		}
+		active.add(m.From, m.To)
+		epoch := s.shards[m.Shard].Epoch
+		c.proposedMoves = append(c.proposedMoves, proposedMove{m.Shard, epoch, m.To, v.Now})
+		entry := NewMoveBegin(m.Shard, epoch, to.ID)
+		entry.GetMoveBegin().Reason = uint32(m.Reason)
+		actions = append(actions, Propose{entry,
+			fmt.Sprintf("move shard %d at epoch %d from member %d to member %d: %s",
+				m.Shard, epoch, m.From, m.To, m.Reason)})
+	}
+	return actions
+}
+
+// planMoves returns the moves that are worth making. It balances command rates only once slot counts and sizes are
+// balanced.
+func (s *State) planMoves(shards []placement.Shard) []placement.Move {
+	minOps := int64(topology.DefaultRebalanceOps)
+	if text, ok := s.Setting("rebalance-min-ops"); ok {
+		minOps, _ = strconv.ParseInt(text, 10, 64) // validated by CONFIG SET
+	}
+	members := s.placementMembers()
+	if plan := placement.Plan(shards, members, minSizeImbalance); len(plan) > 0 || minOps <= 0 {
+		return plan
+	}
+	return placement.PlanOpsBalance(shards, members, minSizeImbalance, minOps)
+}
+
+// isLoadMove reports whether m balances data size or command rate.
+func isLoadMove(m placement.Move) bool {
+	return m.Reason == placement.Load || m.Reason == placement.Busy
+}
+
+// trackImbalance records when the load became unbalanced.
+func (c *Controller) trackImbalance(plan []placement.Move, now int64) {
+	imbalanced := slices.ContainsFunc(plan, isLoadMove)
+	if imbalanced && !c.imbalanced {
+		c.imbalancedSince = now
+	}
+	c.imbalanced = imbalanced
+}
+
+// mayBegin reports whether a move for the given reason may start now.
+func (c *Controller) mayBegin(reason placement.Reason, s *State, v View, noActiveMoves bool) bool {
+	switch settled := !s.paused && v.Now-c.membersChangedAt >= settleTime; reason {
+	case placement.Evacuate:
+		return true
+	case placement.Even:
+		return settled && s.splitting() < 0 // The plan does not know where the slots of a split will end up.
+	case placement.Load, placement.Busy:
+		sustained := v.Now-c.imbalancedSince >= opsImbalanceTime ||
+			reason == placement.Load && v.Now-c.imbalancedSince >= sizeImbalanceTime
+		// Load-balancing moves may come in pairs, and do not overlap with other moves. All moves of a round start
+		// in the same call, which is why lastLoadMoveAt may equal v.Now.
+		return settled && noActiveMoves && sustained &&
+			(!c.movedForLoad || c.lastLoadMoveAt == v.Now || v.Now-c.lastLoadMoveAt >= loadMoveInterval)
+	}
+	return false // placement.Orphan cannot occur, because every shard in the catalog has a primary.
+}
+
+// placementShards returns the shards in the form that placement.Plan expects, and the moves in progress. A moving shard
+// counts toward its target, unless the move is about to be aborted.
+func (c *Controller) placementShards(s *State, v View) ([]placement.Shard, *activeMoves) {
+	shards, active := make([]placement.Shard, len(s.shards)), &activeMoves{pairs: map[route]bool{}}
+	for i := range s.shards {
+		sh := &s.shards[i]
+		shards[i] = s.placementShard(i, v.Loads)
+		if sh.PreferredPrimary != 0 { // The shard will return to its preferred primary by switchover, without a move.
+			shards[i].Primary, shards[i].Pinned = sh.PreferredPrimary, true
+		}
+		if sh.MoveTarget == 0 {
+			continue
+		}
+		active.add(sh.Primary, sh.MoveTarget)
+		shards[i].Pinned = true
+		if sh.SplitAt == 0 && s.ByNumber(sh.MoveTarget).State == topology.Up &&
+			s.ByNumber(sh.Primary).State != topology.Down {
+			shards[i].Primary = sh.MoveTarget
+		}
+	}
+	for _, move := range c.proposedMoves {
+		active.add(s.shards[move.shard].Primary, move.to)
+		shards[move.shard].Pinned = true
+		if s.ByNumber(move.to) != nil {
+			shards[move.shard].Primary = move.to
+		}
+	}
+	return shards, active
+}
+
+// Plan returns the next moves and splits of a rebalance, other than those in progress. loads may be nil.
+func (s *State) Plan(loads *Loads) []placement.Move {
+	shards, _ := new(Controller).placementShards(s, View{Loads: loads})
+	return append(s.planMoves(shards), s.planSplits(shards, loads)...)
+}

@@ -1,0 +1,155 @@
+package catalog
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"strconv"
+
+	"github.com/troupedb/troupe/coordinator/cluster/placement"
+)
+
+// DefaultSplitSize is the default of the auto-split-size setting, in bytes. A shard of this size moves within seconds.
+const DefaultSplitSize = 2 << 30
+
+// Delays before automatic splits, in milliseconds. They are longer than those of moves, because splits are permanent.
+const (
+	// splitSettleTime is how long membership must be stable before any split.
+	splitSettleTime = 10_000
+	// shrunkSettleTime applies instead to splits for balance, if the cluster has had more data nodes before. A node
+	// without a disk leaves the cluster when it restarts, so the missing nodes may be about to return.
+	shrunkSettleTime = 600_000
+	// A shard's next split waits for minSplitBackoff after an abort. Each further abort doubles the delay.
+	minSplitBackoff = 5000
+	maxSplitBackoff = 300_000
+)
+
+// splitDelays holds how long a split must have been planned without interruption, by reason.
+var splitDelays = map[placement.Reason]int64{
+	placement.Load: sizeImbalanceTime, placement.Oversized: sizeImbalanceTime, placement.Hot: opsImbalanceTime,
+}
+
+// splitTimers decides when planned splits are due.
+type splitTimers struct {
+	stableSince int64                // when membership last changed
+	dueAt       map[splitCause]int64 // for each planned split
+	attempts    map[int]splitAttempt // by shard
+}
+
+// splitCause identifies a planned split, whose boundary and target may vary with the measurements.
+type splitCause struct {
+	shard  int
+	epoch  uint64
+	reason placement.Reason
+}
+
+// splitAttempt is the latest split that was proposed for a shard. It has failed if it ends without a new epoch.
+type splitAttempt struct {
+	epoch               uint64
+	lastActive, backoff int64
+}
+
+// observe updates the timers from the current state and plan.
+func (t *splitTimers) observe(s *State, plan []placement.Move, now int64) {
+	maps.DeleteFunc(t.attempts, func(i int, a splitAttempt) bool { return a.epoch != s.shards[i].Epoch })
+	if a, ok := t.attempts[s.splitting()]; ok {
+		a.lastActive = now
+		t.attempts[s.splitting()] = a
+	}
+	dueAt := map[splitCause]int64{}
+	for _, m := range plan {
+		cause := splitCause{m.Shard, s.shards[m.Shard].Epoch, m.Reason}
+		dueAt[cause] = cmp.Or(t.dueAt[cause], now+splitDelays[m.Reason])
+	}
+	t.dueAt = dueAt
+}
+
+// expire ends all current delays.
+func (t *splitTimers) expire(now int64) {
+	t.stableSince = now - shrunkSettleTime
+	clear(t.attempts)
+	for cause := range t.dueAt {
+		t.dueAt[cause] = now
+	}
+}
+
+// due reports whether a split of the last observed plan has waited long enough.
+func (t *splitTimers) due(s *State, m placement.Move, now int64) bool {
+	settle, last := int64(splitSettleTime), t.attempts[m.Shard]
+	if (m.Reason == placement.Even || m.Reason == placement.Load) && s.dataNodes() < s.peakDataNodes {
+		settle = shrunkSettleTime
+	}
+	return now >= max(t.stableSince+settle, last.lastActive+last.backoff,
+		t.dueAt[splitCause{m.Shard, s.shards[m.Shard].Epoch, m.Reason}])
+}
+
+// recordAttempt records that a split of the shard is being proposed.
+func (t *splitTimers) recordAttempt(shard int, epoch uint64, now int64) {
+	backoff := min(max(2*t.attempts[shard].backoff, minSplitBackoff), maxSplitBackoff)
+	t.attempts[shard] = splitAttempt{epoch, now, backoff}
+}
+
+// dataNodes returns the number of members that are not witnesses.
+func (s *State) dataNodes() uint32 { return uint32(len(s.placementMembers())) }
+
+// planSplits returns the splits that are worth making and that have room. It adds the reported medians to shards.
+func (s *State) planSplits(shards []placement.Shard, loads *Loads) (plan []placement.Move) {
+	if text, _ := s.Setting("auto-split"); text == "no" {
+		return nil
+	}
+	maxSize := int64(DefaultSplitSize)
+	if text, ok := s.Setting("auto-split-size"); ok {
+		maxSize, _ = strconv.ParseInt(text, 10, 64) // validated by CONFIG SET
+	}
+	for i := range shards {
+		if load, ok := loads.current(s, i); ok {
+			sh := &shards[i]
+			sh.Oversized, sh.Hot = load.Load >= maxSize/LoadUnit, load.Hot
+			sh.DataMedian, sh.OpsMedian = load.DataMedian, load.OpsMedian
+		}
+	}
+	for _, m := range placement.PlanSplits(shards, s.placementMembers(), minSizeImbalance) {
+		fits := func(to *Member) bool { return to.AcceptsShards() && loads.fits(s, m.Shard, m.SplitAt, to) }
+		if fits(s.ByNumber(m.To)) {
+			plan = append(plan, m)
+		} else if to := s.find(fits); to != nil && (m.Reason == placement.Oversized || m.Reason == placement.Hot) {
+			m.To = to.Number
+			plan = append(plan, m)
+		}
+	}
+	return plan
+}
+
+// beginSplit proposes the most urgent split that is due, provided that the cluster is steady and nothing is moving.
+func (c *Controller) beginSplit(s *State, v View) []Action {
+	shards, active := c.placementShards(s, v)
+	plan := s.planSplits(shards, v.Loads)
+	c.splits.observe(s, plan, v.Now)
+	if len(plan) == 0 || s.paused || active.total > 0 || !s.steady(v) {
+		return nil
+	}
+	for _, m := range plan {
+		to, epoch := s.ByNumber(m.To), s.shards[m.Shard].Epoch
+		if !c.splits.due(s, m, v.Now) || s.checkSplit(m.Shard, m.SplitAt) != Accepted ||
+			s.MoveReducesReplication(s.ByNumber(m.From), to) {
+			continue
+		}
+		c.splits.recordAttempt(m.Shard, epoch, v.Now)
+		c.proposedMoves = append(c.proposedMoves, proposedMove{m.Shard, epoch, m.From, v.Now}) // The parent stays.
+		entry := NewSplitBegin(m.Shard, epoch, m.SplitAt, to.ID)
+		entry.GetMoveBegin().Reason = uint32(m.Reason)
+		return []Action{Propose{entry, fmt.Sprintf("split shard %d at slot %d from member %d to member %d: %s",
+			m.Shard, m.SplitAt, m.From, m.To, m.Reason)}}
+	}
+	return nil
+}
+
+// steady reports whether all data nodes respond, and all shards have been reported since they last changed.
+func (s *State) steady(v View) bool {
+	for i := range s.shards {
+		if _, ok := v.Loads.current(s, i); !ok {
+			return false
+		}
+	}
+	return s.find(func(m *Member) bool { return !m.Witness && !(v.alive(m) && v.responsive(m)) }) == nil
+}

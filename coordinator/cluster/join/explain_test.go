@@ -1,0 +1,29 @@
+package join
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/troupedb/troupe/coordinator/cluster/catalog"
+)
+
+// Every explanation names the awaited nodes and the limit. None suggests a recovery, which would abandon other nodes.
+func TestExplain(t *testing.T) {
+	const resume = "`troupe cluster resume a --host h --port 7`"
+	for reason, wants := range [catalog.NumWaitReasons][]string{
+		catalog.HeldForPeers:          {"up to 60 s", "partially applied"},
+		catalog.HeldForRollback:       {"up to 60 s", "rolls back"},
+		catalog.LostTailAwaitsReplica: {"up to 60 s", resume, "had not synced"},
+		catalog.DamagedAwaitsReplica:  {"without a time limit", resume, "every write that its own disk lacks"},
+		catalog.EmptyAwaitsReplica:    {"without a time limit", resume, "all keys in its 5 shards"},
+	} {
+		text := Explain(&catalog.JoinWait{
+			Node: "a", Shards: 5, Reason: catalog.WaitReason(reason), For: strings.Fields("b c d e f"), Limit: 60_000,
+		}, "--host h --port 7")
+		for _, want := range append(wants, "b, c, d and 2 other nodes") {
+			if !strings.Contains(text, want) || strings.Contains(text, "cluster recover") {
+				t.Errorf("want %q and no recovery in %q", want, text)
+			}
+		}
+	}
+}

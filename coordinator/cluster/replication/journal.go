@@ -1,0 +1,301 @@
+package replication
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/coordinator/cluster/catalog"
+	"github.com/troupedb/troupe/coordinator/cluster/replication/replica"
+	"github.com/troupedb/troupe/shard/keyspace"
+	"github.com/troupedb/troupe/shard/storage/changelog"
+	"github.com/troupedb/troupe/shard/storage/persist"
+	"github.com/troupedb/troupe/shard/storage/replay"
+	"github.com/troupedb/troupe/shard/storage/standby"
+)
+
+// A node with a data directory writes everything that changes its replicas and its table of copies to its journal, in
+// the same order as its own log. See docs/internals/storage.md.
+//
+// An error from Append matters only before an acknowledgement, because the store keeps the entries and writes them once
+// the disk works again.
+//
+// Invariant: the journal and the checkpoints reproduce every replica and every copy that the node has in memory. A
+// frame is written before it is acknowledged, and a shard's release before another log can take the shard.
+
+// journalState is a local replica's part in the journal. It is guarded by the replica's mutex.
+type journalState struct {
+	applied uint64          // the position up to which the applier has finished
+	resets  int             // resets that are in the journal but have not been applied
+	batch   []persist.Entry // entries that write has yet to append
+	offset  uint64          // the journal's offset after the last frame
+	// shardsOffset is the journal's offset when the replica last gained a shard. Only the applier uses it.
+	shardsOffset uint64
+}
+
+// record prepares the journal entry for a frame that is about to be received, if it needs one. It returns an error if
+// the disk cannot take it. The caller must hold r.mu.
+func (r *localReplica) record(frame []byte) error {
+	journal := r.mgr.opts.Journal
+	if journal == nil {
+		return nil
+	}
+	e := persist.Entry{Log: r.primary.IncarnationID, Position: r.log.Stored(), Applied: r.journaledProgress()}
+	switch records, isRecords := standby.ParseRecords(frame); {
+	case isRecords:
+		e.Kind, e.Position, e.Payload = persist.Records, records.End, records.Data
+	case standby.IsSnapshot(frame):
+		e.Kind, e.Payload = persist.Snapshot, frame
+	case frame[0] == frameReset:
+		e.Kind = persist.Discard
+	default:
+		return nil
+	}
+	if err := journal.ReplicaErr(); err != nil {
+		return err
+	}
+	r.batch = append(r.batch, e)
+	return nil
+}
+
+// write appends the entries that record has prepared. The caller must hold r.mu.
+func (r *localReplica) write() (err error) {
+	if len(r.batch) > 0 {
+		r.offset, err = r.mgr.opts.Journal.Append(r.batch...)
+		clear(r.batch) // The payloads point into the link's buffer.
+		r.batch = r.batch[:0]
+	}
+	return err
+}
+
+// journaledProgress returns persist.Entry.Applied. The caller must hold r.mu.
+func (r *localReplica) journaledProgress() uint64 {
+	if r.resets > 0 { // The applier is still working on data that the journal has discarded.
+		return 0
+	}
+	return r.applied
+}
+
+// handOver puts a shard that has left the replica in the table of copies. It runs on the applier's goroutine.
+func (r *localReplica) handOver(shard int, c replay.Shard) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.handOverLocked(shard, c)
+}
+
+// handOverLocked is like handOver, for a caller that owns the standby and holds r.mu.
+func (r *localReplica) handOverLocked(shard int, c replay.Shard) {
+	switch journal := r.mgr.opts.Journal; {
+	case journal == nil || c.KS == nil:
+	case r.resets == 0:
+		_, _ = journal.Append(persist.ReleaseEntry(shard, c.Epoch, c.Base, r.applied))
+	default:
+		// The journal no longer has the shard. The catalog does not rely on this copy, because a primary resets a
+		// replica only after the replica's node has applied all earlier switchovers; see awaitTopology.
+		go c.KS.Close()
+		c.KS = nil
+	}
+	r.mgr.copies.put(shard, c)
+}
+
+// writeDiscard records that the node has given up its replica of a log, which ended at position.
+func (mgr *Manager) writeDiscard(log topology.IncarnationID, position uint64) {
+	if journal := mgr.opts.Journal; journal != nil {
+		_, _ = journal.Append(persist.Entry{Kind: persist.Discard, Log: log, Position: position})
+	}
+}
+
+// writeUnusable records that the replica must not be restored, because the catalog may still list it as in sync. The
+// caller must hold r.mu.
+func (r *localReplica) writeUnusable() {
+	if journal := r.mgr.opts.Journal; journal != nil {
+		_, _ = journal.Append(persist.Entry{
+			Kind: persist.Unusable, Log: r.primary.IncarnationID, Position: r.log.Stored(),
+		})
+	}
+}
+
+// syncReported makes the records that the replica has reported durable, if the fsync policy promises that. A failover
+// may cut the log at that position, and the store still counts as intact after a power failure.
+func (r *localReplica) syncReported() error {
+	journal := r.mgr.opts.Journal
+	if journal == nil || journal.Policy() != persist.Always {
+		return nil
+	}
+	return journal.SyncTo(journal.Offset())
+}
+
+// writeFree records that the table of copies has freed a copy.
+func (mgr *Manager) writeFree(shard int, base topology.Base) {
+	if journal := mgr.opts.Journal; journal != nil {
+		_, _ = journal.Append(persist.FreeEntry(shard, base))
+	}
+}
+
+// noteNewShard is called by the applier when the replica may have gained a shard.
+func (r *localReplica) noteNewShard() {
+	if journal := r.mgr.opts.Journal; journal != nil {
+		r.shardsOffset = journal.Offset()
+	}
+}
+
+// syncShards syncs the entries that delivered the replica's shards, before the primary and the catalog rely on them. A
+// power failure may then cost the latest changes, but not a whole shard. It runs on the applier's goroutine.
+func (r *localReplica) syncShards() error {
+	if journal := r.mgr.opts.Journal; journal != nil && journal.Policy() != persist.Never {
+		return journal.SyncTo(r.shardsOffset)
+	}
+	return nil
+}
+
+// Restore takes ownership of the replicas and the copies that the previous incarnation left on disk. It must be called
+// before any other method, with a topology that includes this node's join. Unless the node has rejoined as the same
+// member, it frees them at once, because their logs' IDs may come from another cluster.
+func (mgr *Manager) Restore(copies persist.Copies, topo *topology.Topology, rejoined bool) {
+	if !rejoined {
+		for log, loaded := range copies.Replicas { // iteration order does not matter
+			mgr.writeDiscard(log, loaded.Stored)
+		}
+		for _, s := range copies.Released {
+			mgr.writeFree(s.Index, s.Base)
+		}
+		copies.Close()
+	}
+	for _, s := range copies.Released {
+		mgr.copies.put(s.Index, s.Shard)
+	}
+	for log, loaded := range copies.Replicas { // iteration order does not matter
+		primary := topology.Replica{IncarnationID: log}
+		if m := topo.ByIncarnation(log); m != nil {
+			primary.Member = m.Number
+		}
+		r := newLocalReplica(primary, mgr, mgr.lastGrantTo(log), loaded.Standby)
+		r.disconnectedAt.Store(new(time.Now()))
+		r.restored.Store(true)
+		r.applied = loaded.Applied
+		r.log.StartAt(loaded.Applied)
+		for _, e := range loaded.Queue {
+			if e.Kind == persist.Records {
+				r.log.ReceiveRecords(r.buffers.clone(e.Payload), e.Position)
+			} else {
+				r.log.Receive(replica.Frame, r.buffers.clone(e.Payload))
+			}
+		}
+		mgr.local[log] = r
+	}
+}
+
+// Receiving implements persist.CopyHolder.
+func (mgr *Manager) Receiving() (receiving bool) {
+	for _, r := range mgr.localReplicas() {
+		r.whenIdle(func() { receiving = receiving || r.isReceiving() })
+	}
+	return receiving
+}
+
+// isReceiving reports whether a shard has only partly arrived. It must be called from whenIdle.
+//
+// A replica without a link can be kept for a long time, so it first gives up what it does not need. A primary that
+// reconnects has removed the replica from the in-sync set, and sends whatever is missing.
+func (r *localReplica) isReceiving() bool {
+	if r.disconnectedAt.Load() == nil {
+		return r.standby.Receiving()
+	}
+	if !slices.ContainsFunc(r.log.Queued(), isSnapshot) {
+		r.standby.DiscardSnapshots()
+	}
+	// A move that has delivered all its data may have committed. That does not matter if the catalog no longer counts
+	// on this replica to have every shard.
+	topo := r.mgr.opts.Topology.Load()
+	m := topo.ByIncarnation(r.primary.IncarnationID)
+	outdated := m != nil && topo.LocalMember() != nil && !isListed(topo, m) &&
+		(topo.HasStaleCopy(m.Number, topo.Self) || r.restored.Load())
+	if outdated || !slices.ContainsFunc(r.log.Queued(), finishesMove) {
+		r.standby.DiscardMoves(outdated)
+	}
+	return r.standby.Receiving()
+}
+
+func finishesMove(e replica.Entry) (found bool) {
+	if e.Kind == replica.Records { // Applying the records reports any error in them.
+		_ = changelog.Each(e.Data, func(record *changelog.Record) error {
+			found = found || record.Kind == changelog.MoveFinished
+			return nil
+		})
+	}
+	return found
+}
+
+func isSnapshot(e replica.Entry) bool { return e.Kind == replica.Frame && standby.IsSnapshot(e.Data) }
+
+// BeginCheckpoints implements persist.CopyHolder.
+func (mgr *Manager) BeginCheckpoints() (copies []persist.Copy, complete func() bool) {
+	// A copy that is on its way between two logs is in no list. It has either arrived after the following waits, or it
+	// will change the number of transfers.
+	transfers := mgr.copies.transferCount()
+	settled := mgr.topologyEpoch() == mgr.opts.Topology.Load().Epoch
+	var opened sync.WaitGroup
+	for _, h := range mgr.opts.Shards.All() {
+		opened.Add(1)
+		h.Ping(opened.Done)
+	}
+	opened.Wait()
+	for _, r := range mgr.localReplicas() {
+		shards, ok := r.beginCheckpoint()
+		copies, settled = append(copies, shards...), settled && ok
+	}
+	return append(copies, mgr.copies.list()...), func() bool {
+		return settled && mgr.copies.transferCount() == transfers
+	}
+}
+
+// beginCheckpoint repeats the replica's queue in the journal and returns its shards. It returns false if those would
+// not replace the replica's earlier entries, because a shard has only partly arrived or the replica is changing.
+func (r *localReplica) beginCheckpoint() (copies []persist.Copy, ok bool) {
+	log := r.primary.IncarnationID
+	r.whenIdle(func() {
+		if ok = r.resets == 0 && !r.isReceiving(); !ok {
+			return
+		}
+		var queue []persist.Entry
+		for _, e := range r.log.Queued() {
+			if e.Kind == replica.Records {
+				queue = append(queue, persist.Entry{Kind: persist.Records, Position: e.Position, Payload: e.Data})
+			} else if isSnapshot(e) {
+				queue = append(queue, persist.Entry{Kind: persist.Snapshot, Position: e.Position, Payload: e.Data})
+			}
+		}
+		// If this fails, so does the round.
+		_, _ = r.mgr.opts.Journal.Append(persist.QueueEntry(log, r.log.Stored(), r.applied, queue))
+		if r.failure.Load() != nil { // The round removes the earlier entry, and skips the replica's shards.
+			r.writeUnusable()
+		}
+		for n := range r.standby.Epochs() { // iteration order does not matter
+			copies = append(copies, persist.Copy{Log: log, Shard: n, With: r.withShard(n)})
+		}
+	})
+	return copies, ok
+}
+
+// withShard returns persist.Copy.With for one of the replica's shards.
+func (r *localReplica) withShard(n int) func(func(*keyspace.Keyspace, uint64, uint64)) {
+	return func(f func(ks *keyspace.Keyspace, epoch, position uint64)) {
+		r.whenIdle(func() {
+			if r.resets == 0 && r.failure.Load() == nil {
+				r.standby.With(n, func(ks *keyspace.Keyspace, epoch uint64) { f(ks, epoch, r.applied) })
+			}
+		})
+	}
+}
+
+// AwaitPoint waits until this node's in-sync replicas have received their logs up to a recovery point.
+func (mgr *Manager) AwaitPoint(ctx context.Context, point *catalog.RecoveryPoint) error {
+	for _, r := range mgr.inSyncReplicas(mgr.opts.Topology.Load()) {
+		if err := r.awaitStored(ctx, point.PositionOf(r.primary.IncarnationID).Position); err != nil {
+			return err
+		}
+	}
+	return nil
+}

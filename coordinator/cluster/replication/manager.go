@@ -1,0 +1,492 @@
+package replication
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"maps"
+	"math"
+	"net"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/troupedb/troupe/actors/clock"
+	"github.com/troupedb/troupe/actors/syncutil"
+	"github.com/troupedb/troupe/actors/system"
+	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/coordinator/cluster/placement"
+	"github.com/troupedb/troupe/shard"
+	"github.com/troupedb/troupe/shard/keyspace"
+	"github.com/troupedb/troupe/shard/storage/changelog"
+	"github.com/troupedb/troupe/shard/storage/persist"
+	"github.com/troupedb/troupe/shard/storage/replay"
+	"github.com/troupedb/troupe/shard/storage/standby"
+)
+
+// Catalog records this node's in-sync set and switchovers. See the methods of the same names on cluster.Cluster.
+type Catalog interface {
+	AddReplica(ctx context.Context, at topology.Replica, has []topology.StoredShard) error
+	DropReplica(ctx context.Context, at topology.Replica, alone, retained bool) error
+	Switchover(
+		ctx context.Context, to topology.Replica, shards []topology.StoredShard, position uint64, temporary bool,
+	) error
+	HandleSeals(func(context.Context, topology.IncarnationID, uint64) (stored, committed uint64, err error))
+}
+
+// Options configures a Manager.
+type Options struct {
+	System   *system.System // runs the actors of the local replicas
+	Catalog  Catalog
+	Log      *changelog.Log
+	Topology *topology.Store
+	Shards   *shard.List
+	// EnableLog makes the node's shards and transactions start appending to Log, if they do not already.
+	EnableLog func(context.Context) error
+	// Dial opens a replication link to a member.
+	Dial func(ctx context.Context, m *topology.Member) (net.Conn, error)
+	// Network reads and writes the links. The Manager closes it when it stops.
+	Network Network
+	// CommandCount returns the number of commands served. A full sync slows down while it rises.
+	CommandCount func() uint64
+	// Suspected reports whether gossip suspects that a member is down.
+	Suspected func(topology.MemberNumber) bool
+	Memory    Memory
+	// Partitioned reports whether this node has no peer connection to any other node.
+	Partitioned func() bool
+	// Journal stores the node's replicas. If it is nil, they are kept in memory only.
+	Journal    *persist.Store
+	Clock      *clock.Clock
+	Logger     *slog.Logger
+	RetryDelay time.Duration // initial delay between attempts to sync a replica; 0 means defaultRetryDelay
+}
+
+// Manager runs both sides of replication for one node. It streams the node's log to its replicas, and holds the node's
+// replicas of other primaries.
+type Manager struct {
+	opts   Options
+	ctx    context.Context
+	cancel context.CancelFunc
+	wg     sync.WaitGroup
+
+	startedAt time.Duration // by Clock.Elapsed
+	stopping  atomic.Bool
+	counters  counters
+	backlog   backlog
+	copies    *copyTable
+	// swapMu is held while a local replica is created.
+	swapMu syncutil.LongMutex
+
+	mu     sync.Mutex
+	remote map[topology.Replica]*remoteReplica      // the replicas of this node
+	local  map[topology.IncarnationID]*localReplica // this node's replicas of other primaries
+	grants map[topology.IncarnationID]*grantTime    // at most topology.MaxIncarnationID entries
+	// copyBytes is the memory that updateAccounts has charged for the table of copies.
+	copyBytes int64
+	// restarting holds the replicas that are restarting gracefully and have not reconnected yet. The backlog is trimmed
+	// only while this map is empty.
+	restarting map[topology.MemberNumber]topology.IncarnationID
+	// applied is the last topology passed to ApplyTopology. This node has completed all of its promotions in that
+	// topology.
+	applied *topology.Topology
+}
+
+// counters counts how replicas were brought up to date, and the reads that they served.
+type counters struct {
+	fullSyncs atomic.Uint64 // shards sent to a replica by full sync
+	reused    atomic.Uint64 // replicated shards that started from data already on this node
+	resumed   atomic.Uint64 // links that resumed from the replica's position
+	expired   atomic.Uint64 // links that could not resume because the backlog was too short
+	reads     atomic.Uint64 // reads served by Peek
+}
+
+// Stats counts a node's replication activity.
+type Stats struct {
+	// Sent and Unsent are the numbers of keys sent and remaining in the full syncs that are in progress.
+	Sent, Unsent int64
+
+	FullSyncs      uint64 // shards of this node that were sent to a replica by full sync
+	Adopted        uint64 // shard replicas that reused data already on this node instead of a full sync
+	Resumed        uint64 // replication links that resumed from the replica's position
+	ResumeFailures uint64 // links that could not resume because the backlog had been trimmed
+	ReplicaReads   uint64 // commands served from a replica
+}
+
+// Stats returns the node's replication statistics.
+func (mgr *Manager) Stats() Stats {
+	c := &mgr.counters
+	st := Stats{
+		FullSyncs: c.fullSyncs.Load(), Adopted: c.reused.Load(), Resumed: c.resumed.Load(),
+		ResumeFailures: c.expired.Load(), ReplicaReads: c.reads.Load(),
+	}
+	for _, p := range mgr.SyncProgress() {
+		st.Sent, st.Unsent = st.Sent+p.Keys, st.Unsent+p.KeysLeft
+	}
+	return st
+}
+
+// New returns a Manager. It opens no links until ApplyTopology is called.
+func New(o Options) *Manager {
+	o.RetryDelay = cmp.Or(o.RetryDelay, defaultRetryDelay)
+	mgr := &Manager{opts: o, remote: map[topology.Replica]*remoteReplica{},
+		local: map[topology.IncarnationID]*localReplica{}}
+	mgr.restarting = map[topology.MemberNumber]topology.IncarnationID{}
+	mgr.grants, mgr.startedAt = map[topology.IncarnationID]*grantTime{}, o.Clock.Elapsed()
+	mgr.ctx, mgr.cancel = context.WithCancel(context.Background())
+	mgr.copies = newCopyTable(mgr.writeFree)
+	o.Catalog.HandleSeals(mgr.Seal)
+	return mgr
+}
+
+// Stop closes all links and frees the local replicas. The node must send no output after this, because commits no
+// longer wait for replicas.
+func (mgr *Manager) Stop() {
+	mgr.stopping.Store(true)
+	mgr.cancel()
+	mgr.mu.Lock()
+	replicas := mgr.local
+	mgr.local = nil
+	mgr.mu.Unlock()
+	for _, replica := range replicas { // iteration order does not matter
+		replica.stop()
+	}
+	mgr.copies.close()
+	mgr.wg.Wait()
+	mgr.opts.Network.Close()
+}
+
+// ApplyTopology starts and stops replicating to other nodes as topo requires, and frees local replicas that are no
+// longer needed. Calls must not overlap.
+func (mgr *Manager) ApplyTopology(topo *topology.Topology) {
+	mgr.selectReplicas(topo)
+	mgr.releaseUnneeded(topo)
+}
+
+// CloseLinks closes the links to this node's replicas when its incarnation is no longer a member. Call it before
+// closing shards. Closing is logged, and a replica that does not yet know of its promotion would apply that record and
+// drop the data.
+func (mgr *Manager) CloseLinks() {
+	mgr.mu.Lock()
+	defer mgr.mu.Unlock()
+	for _, replica := range mgr.remote { // iteration order does not matter
+		if l := replica.link.Load(); l != nil {
+			l.fail(errClosed)
+		}
+	}
+}
+
+// selectReplicas starts replicating to the nodes that topo requires. Replicas that are no longer wanted are kept until
+// their replacements are in sync.
+func (mgr *Manager) selectReplicas(topo *topology.Topology) {
+	mgr.mu.Lock()
+	defer mgr.mu.Unlock()
+	if mgr.ctx.Err() != nil {
+		return
+	}
+	wanted, ready := wantedReplicas(topo, mgr.remote), true
+	maps.DeleteFunc(mgr.restarting, func(n topology.MemberNumber, prev topology.IncarnationID) bool {
+		m := topo.Member(n)
+		return m == nil || !m.Restarting && m.IncarnationID == prev ||
+			!wanted[topology.Replica{Member: n, IncarnationID: m.IncarnationID}]
+	})
+	for id, permanent := range wanted { // iteration order does not matter
+		m, replica := topo.Member(id.Member), mgr.remote[id]
+		if m.Restarting {
+			mgr.restarting[id.Member] = id.IncarnationID
+		}
+		if replica == nil && m.State != topology.Down && !mgr.hasRemoteOn(id.Member) {
+			replica = mgr.startReplica(*m, id, !permanent)
+			mgr.remote[id] = replica
+		}
+		ready = ready && (!permanent || replica != nil && replica.inState(stateInSync))
+	}
+	for id, replica := range mgr.remote {
+		m := topo.Member(id.Member)
+		permanent, known := wanted[id]
+		obsolete := m == nil || m.IncarnationID != id.IncarnationID || m.State == topology.Down ||
+			replica.switchbackOnly && (permanent || !known)
+		if obsolete || !known && placement.CanDropReplica(topo, m, ready) {
+			replica.cancel()
+		}
+		replica.wake()
+	}
+}
+
+// hasRemoteOn reports whether this node has a replica on any incarnation of a member. An earlier incarnation must leave
+// the in-sync set before the next gets a link, because that link may reset the replica on the member's disk. The caller
+// must hold mgr.mu.
+func (mgr *Manager) hasRemoteOn(member topology.MemberNumber) bool {
+	for id := range mgr.remote { // iteration order does not matter
+		if id.Member == member {
+			return true
+		}
+	}
+	return false
+}
+
+// wantedReplicas returns the nodes that should receive this node's log. The value is true for a regular replica, and
+// false for a preferred primary that only needs the log for a switchback. For each unreachable replica, the next node
+// in the ring is included as well.
+func wantedReplicas(topo *topology.Topology, remote map[topology.Replica]*remoteReplica) map[topology.Replica]bool {
+	wanted := map[topology.Replica]bool{}
+	if topo.LocalMember() == nil {
+		return wanted
+	}
+	for _, a := range topo.Assignments {
+		if preferred := topo.Member(a.PreferredPrimary); a.Primary == topo.Self && preferred != nil &&
+			preferred.State == topology.Up {
+			wanted[topology.Replica{Member: preferred.Number, IncarnationID: preferred.IncarnationID}] = false
+		}
+	}
+	missing := topo.ReplicationFactor - 1
+	for _, n := range placement.Replicas(topo.Members, topo.Self, len(topo.Members)) {
+		if missing <= 0 {
+			break
+		}
+		m := topo.Member(n)
+		id := topology.Replica{Member: n, IncarnationID: m.IncarnationID}
+		if wanted[id] = true; remote[id] == nil || !remote[id].unreachable() || m.Restarting {
+			missing--
+		}
+	}
+	return wanted
+}
+
+// removeReplica forgets a replica whose goroutine has finished, and selects replicas again.
+func (mgr *Manager) removeReplica(replica *remoteReplica) {
+	mgr.mu.Lock()
+	delete(mgr.remote, replica.id)
+	mgr.mu.Unlock()
+	if mgr.ctx.Err() == nil {
+		mgr.selectReplicas(mgr.opts.Topology.Load())
+	}
+}
+
+// disconnectedRetention is how long a disconnected local replica is kept when the catalog does not list it as in sync.
+// It is not freed immediately because the catalog may be about to list it.
+const disconnectedRetention = 10 * time.Second
+
+// releaseUnneeded frees the replica data that is no longer needed in topo.
+func (mgr *Manager) releaseUnneeded(topo *topology.Topology) {
+	mgr.mu.Lock()
+	defer mgr.mu.Unlock()
+	if mgr.applied = topo; topo.LocalMember() == nil {
+		return
+	}
+	for _, replica := range mgr.local { // iteration order does not matter
+		mgr.wg.Go(replica.markServedElsewhere)
+	}
+	mgr.prune(topo)
+}
+
+// topologyEpoch returns the epoch of the last topology passed to ApplyTopology.
+func (mgr *Manager) topologyEpoch() uint64 {
+	mgr.mu.Lock()
+	defer mgr.mu.Unlock()
+	if mgr.applied == nil {
+		return 0
+	}
+	return mgr.applied.Epoch
+}
+
+// Expire frees data whose retention period has passed. It must be called periodically, because the topology may not
+// change for a long time. Call it only while the node holds its lease; otherwise the catalog could list a replica as in
+// sync without this node knowing.
+func (mgr *Manager) Expire() {
+	mgr.mu.Lock()
+	defer mgr.mu.Unlock()
+	if topo := mgr.applied; topo != nil && topo.LocalMember() != nil {
+		mgr.prune(topo)
+	}
+}
+
+// prune frees the local replicas that can no longer be promoted, and the copies that have expired. The
+// caller must hold mgr.mu.
+func (mgr *Manager) prune(topo *topology.Topology) {
+	mgr.copies.expire(topo)
+	for incarnation, replica := range mgr.local { // A replica whose log has ended frees itself; see Promote.
+		if m := topo.ByIncarnation(incarnation); m != nil && !isListed(topo, m) &&
+			!topo.HasStaleCopy(m.Number, topo.Self) && replica.disconnectedFor(disconnectedRetention) &&
+			!(replica.restored.Load() && replicates(topo, m.Number)) {
+			mgr.wg.Go(replica.drop)
+		}
+	}
+}
+
+// Tick checks the liveness of replicas, updates memory accounting and trims the backlog. It must be called several
+// times a second, and returns the backlog's size in bytes.
+func (mgr *Manager) Tick() (backlogBytes int64) {
+	mgr.mu.Lock()
+	defer mgr.mu.Unlock()
+	mgr.updateAccounts()
+	oldestNeeded := mgr.opts.Log.Last()
+	for _, replica := range mgr.remote { // iteration order does not matter
+		replica.tick()
+		if l := replica.link.Load(); l != nil {
+			oldestNeeded = min(oldestNeeded, l.ackedPosition())
+		} else if lastPosition := replica.lastPosition.Load(); lastPosition > 0 {
+			oldestNeeded = min(oldestNeeded, lastPosition)
+		}
+	}
+	if len(mgr.restarting) == 0 && len(borrowedShards(mgr.opts.Topology.Load(), 0)) == 0 {
+		mgr.backlog.trim(oldestNeeded)
+	}
+	return mgr.backlog.size()
+}
+
+// attach gives a link to this node's replica of primary. It creates the replica if there is none or the existing one is
+// unusable. It returns false if the Manager has stopped.
+func (mgr *Manager) attach(primary topology.Replica, l *inboundLink) bool {
+	lastGrant := mgr.lastGrantTo(primary.IncarnationID)
+	mgr.swapMu.Lock()
+	defer mgr.swapMu.Unlock()
+	if prev := mgr.findLocal(primary.IncarnationID); prev != nil {
+		if prev.attach(l) {
+			return true
+		}
+		prev.drop()
+		mgr.swapMu.Unlock() // A parked replica may need the next topology in order to finish.
+		<-prev.done
+		mgr.swapMu.Lock()
+	}
+	mgr.mu.Lock()
+	if mgr.local != nil && mgr.local[primary.IncarnationID] == nil {
+		mgr.local[primary.IncarnationID] = newLocalReplica(primary, mgr, lastGrant, standby.New(shard.Makers()))
+	}
+	r := mgr.local[primary.IncarnationID]
+	mgr.mu.Unlock()
+	return r != nil && r.attach(l)
+}
+
+// forget removes a replica that has given up its data.
+func (mgr *Manager) forget(r *localReplica) {
+	mgr.mu.Lock()
+	defer mgr.mu.Unlock()
+	delete(mgr.local, r.primary.IncarnationID)
+}
+
+// Accept takes ownership of an incoming replication link from a primary. It continues from the existing replica of that
+// primary, if there is one. That is safe because a primary only opens a new link after the catalog has removed the
+// replica from the in-sync set.
+func (mgr *Manager) Accept(from *topology.Member, sock net.Conn) {
+	l := newInboundLink(&lockedWriter{LinkWriter: mgr.opts.Network.NewWriter(sock)})
+	if !mgr.attach(topology.Replica{Member: from.Number, IncarnationID: from.IncarnationID}, l) {
+		sock.Close()
+		return
+	}
+	err := mgr.opts.EnableLog(mgr.ctx) // this node needs its own log in case it is promoted
+	if err == nil {
+		err = mgr.opts.Network.Adopt(sock, l)
+	}
+	if err != nil {
+		mgr.opts.Logger.Debug("cannot accept replication link", "primary", from.Name, "error", err)
+		l.OnClose(err)
+		sock.Close()
+	}
+}
+
+// Peek calls f with this node's in-sync replica of a shard, to serve a read. It does not wait for the replica, and
+// returns false if the replica is busy or unavailable, or if f returns false. See session.ReplicaSource.
+func (mgr *Manager) Peek(shard int, f func(*keyspace.Keyspace) bool) bool {
+	topo := mgr.opts.Topology.Load()
+	a, me := topo.AssignmentOf(shard), topo.LocalMember()
+	primary := topo.Member(a.Primary)
+	if me == nil || primary == nil || !primary.HasInSyncReplica(me) {
+		return false
+	}
+	replica := mgr.findLocal(primary.IncarnationID)
+	if replica == nil || !replica.mu.TryLock() {
+		return false
+	}
+	defer replica.mu.Unlock()
+	if replica.applying || replica.closed || replica.disconnectedAt.Load() != nil || !replica.link.admitRead() {
+		return false
+	}
+	if ks := replica.standby.ReadableKeyspace(shard, a.Epoch); ks == nil || !f(ks) {
+		return false
+	}
+	mgr.counters.reads.Add(1)
+	return true
+}
+
+// findLocal returns this node's replica of the given incarnation, or nil if there is none.
+func (mgr *Manager) findLocal(primary topology.IncarnationID) *localReplica {
+	mgr.mu.Lock()
+	defer mgr.mu.Unlock()
+	return mgr.local[primary]
+}
+
+// localReplicas returns this node's replicas, in no particular order.
+func (mgr *Manager) localReplicas() []*localReplica {
+	mgr.mu.Lock()
+	defer mgr.mu.Unlock()
+	return slices.Collect(maps.Values(mgr.local))
+}
+
+// TestingTakeReplica ends this node's replica of a primary at its stored position, and returns its shards. The result
+// is nil if there is no such replica.
+func (mgr *Manager) TestingTakeReplica(primary topology.IncarnationID) (*replay.State, error) {
+	r := mgr.findLocal(primary)
+	if r == nil {
+		return nil, nil
+	}
+	r.mu.Lock()
+	r.log.Seal(math.MaxUint64)
+	r.log.Commit(r.log.Stored())
+	r.startApplier()
+	r.mu.Unlock()
+	var epochs map[int]uint64
+	r.whenIdle(func() {
+		epochs = r.standby.Epochs()
+		for n := range epochs {
+			epochs[n]++
+		}
+		r.endAt(r.log.Stored(), epochs)
+	})
+	<-r.done
+	state := &replay.State{Shards: map[int]replay.Shard{}}
+	for n := range epochs { // iteration order does not matter
+		if state.Shards[n] = mgr.copies.take(n, func(replay.Shard) bool { return true }); state.Shards[n].KS == nil {
+			return nil, standby.ErrDamaged
+		}
+	}
+	return state, nil
+}
+
+// inSyncReplicas returns the local replicas that the catalog lists in their primary's in-sync set.
+func (mgr *Manager) inSyncReplicas(topo *topology.Topology) (replicas []*localReplica) {
+	for i := range topo.Members {
+		if m, me := &topo.Members[i], topo.LocalMember(); me != nil && m.HasInSyncReplica(me) {
+			if replica := mgr.findLocal(m.IncarnationID); replica != nil {
+				replicas = append(replicas, replica)
+			}
+		}
+	}
+	return replicas
+}
+
+// isListed reports whether primary waits for a replica on this node, which may be a restored one.
+func isListed(topo *topology.Topology, primary *topology.Member) bool {
+	return primary.InSyncReplicaOn(topo.Self).Member != 0
+}
+
+// isInSync reports whether the replica is in sync and holds all of its primary's shards.
+func isInSync(topo *topology.Topology, replica *localReplica) bool {
+	return slices.Contains(topo.InSyncReplicas(replica.primary.Member), topo.LocalMember())
+}
+
+// sleep waits for d. It returns false if ctx is done first.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(d):
+		return true
+	}
+}
+
+// replicates reports whether the placement policy makes this node a replica of primary.
+func replicates(topo *topology.Topology, primary topology.MemberNumber) bool {
+	return slices.Contains(placement.Replicas(topo.Members, primary, topo.ReplicationFactor-1), topo.Self)
+}
