@@ -15,7 +15,7 @@ var layers = []string{"cmd", "bench", "gateway", "coordinator", "shard", "actors
 // Tests may import any library.
 var allowedImporters = map[string][]string{
 	"github.com/HdrHistogram/hdrhistogram-go": {"bench/load"},
-	"github.com/KimMachineGun/automemlimit":   {"gateway/memory"},
+	"github.com/KimMachineGun/automemlimit":   {"gateway/node/memory"},
 	"github.com/anishathalye/porcupine":       {"bench"},
 	"github.com/asynkron/protoactor-go":       {"actors", "shard", "coordinator", "gateway", "cmd/server"},
 	"github.com/coreos/go-systemd/v22":        {"cmd/troupe"},

@@ -6,7 +6,7 @@ import (
 
 	"github.com/troupedb/troupe/gateway"
 	"github.com/troupedb/troupe/gateway/eventloop"
-	"github.com/troupedb/troupe/gateway/watchdog"
+	"github.com/troupedb/troupe/gateway/node/watchdog"
 )
 
 // ticksPerSecond is the number of ticks between runs of the once-per-second work, such as closing idle clients.

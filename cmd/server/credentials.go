@@ -8,7 +8,7 @@ import (
 	"maps"
 
 	"github.com/troupedb/troupe/actors/certs"
-	"github.com/troupedb/troupe/gateway/credentials"
+	"github.com/troupedb/troupe/gateway/node/credentials"
 )
 
 // loadTLS loads and verifies the node's certificates.

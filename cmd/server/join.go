@@ -14,8 +14,8 @@ import (
 	"github.com/troupedb/troupe/coordinator/cluster"
 	"github.com/troupedb/troupe/coordinator/cluster/catalog"
 	"github.com/troupedb/troupe/gateway/config"
-	"github.com/troupedb/troupe/gateway/member"
-	"github.com/troupedb/troupe/gateway/users"
+	"github.com/troupedb/troupe/gateway/node/member"
+	"github.com/troupedb/troupe/gateway/node/users"
 )
 
 // loadingReplyDelay is how long startup may take before the node begins answering clients with LOADING. Most nodes

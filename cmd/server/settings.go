@@ -11,9 +11,9 @@ import (
 	"github.com/troupedb/troupe/coordinator"
 	"github.com/troupedb/troupe/gateway/config"
 	"github.com/troupedb/troupe/gateway/config/apply"
-	"github.com/troupedb/troupe/gateway/filebudget"
-	"github.com/troupedb/troupe/gateway/memory"
-	"github.com/troupedb/troupe/gateway/users"
+	"github.com/troupedb/troupe/gateway/node/filebudget"
+	"github.com/troupedb/troupe/gateway/node/memory"
+	"github.com/troupedb/troupe/gateway/node/users"
 	"github.com/troupedb/troupe/shard/command/acl"
 )
 

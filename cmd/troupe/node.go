@@ -22,8 +22,8 @@ import (
 	"github.com/troupedb/troupe/gateway"
 	"github.com/troupedb/troupe/gateway/admin/console"
 	"github.com/troupedb/troupe/gateway/config"
-	"github.com/troupedb/troupe/gateway/gcpolicy"
-	"github.com/troupedb/troupe/gateway/memory"
+	"github.com/troupedb/troupe/gateway/node/gcpolicy"
+	"github.com/troupedb/troupe/gateway/node/memory"
 )
 
 const nodeHelp = "Starts a node and serves Redis clients until Ctrl-C or SIGTERM. On shutdown, the node hands off " +

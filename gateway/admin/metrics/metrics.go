@@ -17,9 +17,9 @@ import (
 	"github.com/troupedb/troupe/gateway/admission"
 	"github.com/troupedb/troupe/gateway/commands/info"
 	"github.com/troupedb/troupe/gateway/control"
+	"github.com/troupedb/troupe/gateway/node/watchdog"
 	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/gateway/version"
-	"github.com/troupedb/troupe/gateway/watchdog"
 )
 
 // Options holds the sources of a node's metrics.

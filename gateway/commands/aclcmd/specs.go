@@ -3,8 +3,8 @@ package aclcmd
 import (
 	"github.com/troupedb/troupe/gateway/commands/internal/handler"
 	"github.com/troupedb/troupe/gateway/config"
+	"github.com/troupedb/troupe/gateway/node/users"
 	"github.com/troupedb/troupe/gateway/session"
-	"github.com/troupedb/troupe/gateway/users"
 	"github.com/troupedb/troupe/shard/command"
 )
 

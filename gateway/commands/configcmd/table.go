@@ -3,8 +3,8 @@ package configcmd
 import (
 	"github.com/troupedb/troupe/gateway/commands/info"
 	"github.com/troupedb/troupe/gateway/config"
+	"github.com/troupedb/troupe/gateway/node/users"
 	"github.com/troupedb/troupe/gateway/session"
-	"github.com/troupedb/troupe/gateway/users"
 )
 
 // Commands returns the commands that this package implements.

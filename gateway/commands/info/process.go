@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/troupedb/troupe/gateway/gcpolicy"
+	"github.com/troupedb/troupe/gateway/node/gcpolicy"
 )
 
 // process provides information about this process and its host. A query to the operating system costs tens of

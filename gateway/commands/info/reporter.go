@@ -2,7 +2,7 @@ package info
 
 import (
 	"github.com/troupedb/troupe/gateway/config"
-	"github.com/troupedb/troupe/gateway/memory"
+	"github.com/troupedb/troupe/gateway/node/memory"
 	"github.com/troupedb/troupe/gateway/pubsub"
 	"github.com/troupedb/troupe/gateway/redisync/downstream"
 	"github.com/troupedb/troupe/gateway/redisync/upstream"
