@@ -1,4 +1,5 @@
-// Package certs loads a node's TLS files, verifies them, and reloads them when they change.
+// Package certs loads a node's TLS files, verifies them, and reloads them when they change. It also generates the
+// certificates of `troupe cert`.
 //
 // One Source provides the configuration for every kind of connection: from clients, between nodes, and to other servers
 // for imports and MIGRATE. Connections between nodes stay open for months, so a bad certificate would go unnoticed

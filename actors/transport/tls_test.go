@@ -19,9 +19,9 @@ import (
 	"github.com/troupedb/troupe/actors/nodeauth"
 )
 
-func newTestAuthority(t testing.TB, name string) KeyPair {
+func newTestAuthority(t testing.TB, name string) certs.PEMPair {
 	t.Helper()
-	ca, err := NewAuthority(name)
+	ca, err := certs.NewAuthority(name)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -30,9 +30,9 @@ func newTestAuthority(t testing.TB, name string) KeyPair {
 
 // writeTLSFiles writes a node's TLS files: a certificate signed by issuer, its private key, and the certificates of
 // the issuer and of another trusted CA.
-func writeTLSFiles(t testing.TB, dir string, issuer, trusted KeyPair, hosts ...string) [3]string {
+func writeTLSFiles(t testing.TB, dir string, issuer, trusted certs.PEMPair, hosts ...string) [3]string {
 	t.Helper()
-	pair, err := NewCertificate(issuer, hosts...)
+	pair, err := certs.NewCertificate(issuer, hosts...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -59,7 +59,7 @@ func mustLoadTLS(t testing.TB, names [3]string) *certs.Source {
 	return loaded
 }
 
-func startTLSNode(t testing.TB, name string, issuer, trusted KeyPair, hosts ...string) *node {
+func startTLSNode(t testing.TB, name string, issuer, trusted certs.PEMPair, hosts ...string) *node {
 	t.Helper()
 	certificate := mustLoadTLS(t, writeTLSFiles(t, t.TempDir(), issuer, trusted, hosts...))
 	return start(t, name, func(c *Config) { c.TLS = certificate })
@@ -237,7 +237,7 @@ func TestLoadTLSRejectsBadFiles(t *testing.T) {
 
 func TestNewCertificate(t *testing.T) {
 	ca := newTestAuthority(t, "ours")
-	pair, err := NewCertificate(ca, "node.example", "192.0.2.7", "::1")
+	pair, err := certs.NewCertificate(ca, "node.example", "192.0.2.7", "::1")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -256,13 +256,13 @@ func TestNewCertificate(t *testing.T) {
 			}
 		}
 	}
-	if _, err := NewCertificate(pair, "node.example"); err == nil {
+	if _, err := certs.NewCertificate(pair, "node.example"); err == nil {
 		t.Error("a node certificate was accepted as a CA")
 	}
-	if _, err := NewCertificate(ca); err == nil {
+	if _, err := certs.NewCertificate(ca); err == nil {
 		t.Error("a certificate without hosts was issued")
 	}
-	if _, err := NewCertificate(KeyPair{}, "node.example"); err == nil {
+	if _, err := certs.NewCertificate(certs.PEMPair{}, "node.example"); err == nil {
 		t.Error("an empty CA was accepted")
 	}
 }

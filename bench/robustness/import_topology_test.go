@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/troupedb/troupe/actors/transport"
+	"github.com/troupedb/troupe/actors/certs"
 	"github.com/troupedb/troupe/bench/conformance/target"
 	"github.com/troupedb/troupe/shard/slot"
 )
@@ -68,11 +68,11 @@ func writeTempFile(t *testing.T, name string, content []byte) string {
 func withHostName(
 	t *testing.T, start func(testing.TB, ...string) *target.Server, endpointType string,
 ) (func(testing.TB, ...string) *target.Server, string) {
-	authority, err := transport.NewAuthority("source")
+	authority, err := certs.NewAuthority("source")
 	if err != nil {
 		t.Fatal(err)
 	}
-	pair, err := transport.NewCertificate(authority, "localhost")
+	pair, err := certs.NewCertificate(authority, "localhost")
 	if err != nil {
 		t.Fatal(err)
 	}

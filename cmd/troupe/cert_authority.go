@@ -15,7 +15,6 @@ import (
 
 	"github.com/troupedb/troupe/actors/certs"
 	"github.com/troupedb/troupe/actors/nodeauth"
-	"github.com/troupedb/troupe/actors/transport"
 	"github.com/troupedb/troupe/bench/terminal"
 )
 
@@ -63,7 +62,7 @@ func (a authority) generate(c credential, prefix string) error {
 		return writeSecret(string(a), prefix+c.file, []byte(nodeauth.Generate()+"\n"))
 	}
 	// The name is unique, because some TLS libraries try only the first trusted CA that has the issuer's name.
-	pair, err := transport.NewAuthority(fmt.Sprintf("Troupe %s %.8s", c.name, rand.Text()))
+	pair, err := certs.NewAuthority(fmt.Sprintf("Troupe %s %.8s", c.name, rand.Text()))
 	if err != nil {
 		return err
 	}
@@ -105,7 +104,7 @@ func (a authority) checkSecrets(holders []holder) error {
 }
 
 // signer returns a CA with its private key.
-func (a authority) signer(c credential) (pair transport.KeyPair, err error) {
+func (a authority) signer(c credential) (pair certs.PEMPair, err error) {
 	if pair.Cert, err = os.ReadFile(a.path(c.file)); err != nil {
 		return pair, err
 	}
@@ -126,7 +125,7 @@ func (a authority) issue(h holder) error {
 	if err != nil {
 		return err
 	}
-	pair, err := transport.NewCertificate(signer, h.names...)
+	pair, err := certs.NewCertificate(signer, h.names...)
 	if err != nil {
 		return err
 	}

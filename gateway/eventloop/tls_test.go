@@ -6,7 +6,7 @@ import (
 	"net"
 	"testing"
 
-	"github.com/troupedb/troupe/actors/transport"
+	"github.com/troupedb/troupe/actors/certs"
 )
 
 // withTLS is the name of the driver configuration whose clients use TLS.
@@ -24,7 +24,7 @@ func (d withListener) Close() {
 }
 
 func tlsServer(t *testing.T, open Opener) TLSServer {
-	pair, _ := transport.NewAuthority("test")
+	pair, _ := certs.NewAuthority("test")
 	cert, err := tls.X509KeyPair(pair.Cert, pair.Key)
 	if err != nil {
 		t.Fatal(err)

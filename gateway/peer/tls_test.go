@@ -12,14 +12,13 @@ import (
 
 	"github.com/troupedb/troupe/actors/certs"
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/actors/transport"
 	"github.com/troupedb/troupe/bench/slowtest"
 )
 
 // newNodeTLS returns the TLS configuration of a node whose certificate is signed by authority.
-func newNodeTLS(t *testing.T, authority transport.KeyPair) *certs.Source {
+func newNodeTLS(t *testing.T, authority certs.PEMPair) *certs.Source {
 	t.Helper()
-	pair, err := transport.NewCertificate(authority, "127.0.0.1")
+	pair, err := certs.NewCertificate(authority, "127.0.0.1")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -41,9 +40,9 @@ func newNodeTLS(t *testing.T, authority transport.KeyPair) *certs.Source {
 	return c
 }
 
-func newAuthority(t *testing.T) transport.KeyPair {
+func newAuthority(t *testing.T) certs.PEMPair {
 	t.Helper()
-	pair, err := transport.NewAuthority("test")
+	pair, err := certs.NewAuthority("test")
 	if err != nil {
 		t.Fatal(err)
 	}

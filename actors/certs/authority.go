@@ -1,4 +1,4 @@
-package transport
+package certs
 
 import (
 	"crypto/ecdsa"
@@ -23,12 +23,12 @@ const (
 	maxClockSkew = time.Hour
 )
 
-// KeyPair is a certificate and its private key, both PEM-encoded.
-type KeyPair struct{ Cert, Key []byte }
+// PEMPair is a certificate and its private key, both PEM-encoded.
+type PEMPair struct{ Cert, Key []byte }
 
 // NewAuthority generates a self-signed certificate authority for one cluster.
-func NewAuthority(name string) (KeyPair, error) {
-	return issue(&x509.Certificate{
+func NewAuthority(name string) (PEMPair, error) {
+	return sign(&x509.Certificate{
 		Subject:               pkix.Name{CommonName: name},
 		NotAfter:              time.Now().Add(authorityLifetime),
 		KeyUsage:              x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
@@ -40,13 +40,13 @@ func NewAuthority(name string) (KeyPair, error) {
 
 // NewCertificate issues a certificate for a node that is reachable at hosts, which may be DNS names or IP addresses.
 // The certificate is valid for both server and client authentication.
-func NewCertificate(authority KeyPair, hosts ...string) (KeyPair, error) {
+func NewCertificate(authority PEMPair, hosts ...string) (PEMPair, error) {
 	if len(hosts) == 0 {
-		return KeyPair{}, errors.New("certificate: at least one host is required")
+		return PEMPair{}, errors.New("certificate: at least one host is required")
 	}
 	parent, err := tls.X509KeyPair(authority.Cert, authority.Key)
 	if err != nil {
-		return KeyPair{}, fmt.Errorf("certificate: load CA: %w", err)
+		return PEMPair{}, fmt.Errorf("certificate: load CA: %w", err)
 	}
 	template := &x509.Certificate{
 		Subject:               pkix.Name{CommonName: hosts[0]},
@@ -62,24 +62,24 @@ func NewCertificate(authority KeyPair, hosts ...string) (KeyPair, error) {
 			template.DNSNames = append(template.DNSNames, host)
 		}
 	}
-	return issue(template, &parent)
+	return sign(template, &parent)
 }
 
-// issue generates a key and signs a certificate for it based on template. If parent is nil, the certificate is
+// sign generates a key and signs a certificate for it based on template. If parent is nil, the certificate is
 // self-signed.
-func issue(template *x509.Certificate, parent *tls.Certificate) (KeyPair, error) {
+func sign(template *x509.Certificate, parent *tls.Certificate) (PEMPair, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
-		return KeyPair{}, fmt.Errorf("certificate: %w", err)
+		return PEMPair{}, fmt.Errorf("certificate: %w", err)
 	}
 	if template.SerialNumber, err = rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 127)); err != nil {
-		return KeyPair{}, fmt.Errorf("certificate: %w", err)
+		return PEMPair{}, fmt.Errorf("certificate: %w", err)
 	}
 	template.NotBefore = time.Now().Add(-maxClockSkew)
 	signer, signKey := template, any(key)
 	if parent != nil {
 		if !parent.Leaf.IsCA {
-			return KeyPair{}, errors.New("certificate: issuer is not a CA")
+			return PEMPair{}, errors.New("certificate: issuer is not a CA")
 		}
 		signer, signKey = parent.Leaf, parent.PrivateKey
 		if template.NotAfter.After(signer.NotAfter) {
@@ -88,13 +88,13 @@ func issue(template *x509.Certificate, parent *tls.Certificate) (KeyPair, error)
 	}
 	cert, err := x509.CreateCertificate(rand.Reader, template, signer, &key.PublicKey, signKey)
 	if err != nil {
-		return KeyPair{}, fmt.Errorf("certificate: %w", err)
+		return PEMPair{}, fmt.Errorf("certificate: %w", err)
 	}
 	encoded, err := x509.MarshalPKCS8PrivateKey(key)
 	if err != nil {
-		return KeyPair{}, fmt.Errorf("certificate: %w", err)
+		return PEMPair{}, fmt.Errorf("certificate: %w", err)
 	}
-	return KeyPair{
+	return PEMPair{
 		Cert: pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert}),
 		Key:  pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: encoded}),
 	}, nil
