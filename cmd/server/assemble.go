@@ -61,7 +61,7 @@ func (n *Node) assemble(ctx context.Context, cfg *Config) (err error) {
 		Feed: n.snapshots.Feed(), Exporter: n.downstream, Importer: n.upstream, Users: n.users,
 	})
 	n.Server.Register(cfg.Test.Commands)
-	if err := n.applySettings(cfg); err != nil {
+	if err := n.followSettings(cfg); err != nil {
 		return err
 	}
 	return n.startGateways(cfg)

@@ -10,7 +10,6 @@ import (
 
 	"github.com/troupedb/troupe/coordinator"
 	"github.com/troupedb/troupe/gateway/config"
-	"github.com/troupedb/troupe/gateway/config/apply"
 	"github.com/troupedb/troupe/gateway/node/filebudget"
 	"github.com/troupedb/troupe/gateway/node/memory"
 	"github.com/troupedb/troupe/gateway/node/users"
@@ -31,13 +30,9 @@ func (n *Node) loadSettings(cfg *Config) error {
 	return err
 }
 
-// applySettings puts the node's settings, and all later changes to them, into effect on its components.
-func (n *Node) applySettings(cfg *Config) error {
-	apply.Follow(n.Settings, apply.Targets{
-		Table: n.Server.Table, Shards: n.Server.Shards, Admission: n.Server.Admission, Metrics: n.Server.Metrics,
-		Clients: n.Server, Storage: n.storage, Saver: n.saver, Upstream: n.upstream, Memory: n.memoryReporter,
-		Level: cfg.Level, Logger: n.log,
-	})
+// followSettings puts the node's settings, and all later changes to them, into effect on its components.
+func (n *Node) followSettings(cfg *Config) error {
+	n.Settings.Subscribe(func(s *config.Snapshot) { n.applySettings(s, cfg.Level) })
 	if n.Settings.Value("tls-cluster") == "yes" { // MIGRATE then uses TLS, as in Redis.
 		n.Coordinator.Env.Dial = coordinator.DialTLS(cfg.Network, n.Settings.TLS().ToServer)
 	}
