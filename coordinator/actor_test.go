@@ -26,7 +26,7 @@ import (
 // fixture is a node under test, plus the minimal gateway functionality that sagas need.
 type fixture struct {
 	t          testing.TB
-	node       *Node
+	node       *Service
 	sagas      *Coordinators
 	runner     *saga.Runner
 	db         int

@@ -2,7 +2,7 @@
 // is isolated: it uses two-phase locking and two-phase commit. The protocol logic is in the packages saga, dispatch and
 // script. This package contains the actors and drivers that run that logic.
 //
-// Node assembles the command table, the node's shards (see package shardtable) and the environment of its sagas.
+// Service assembles the command table, the node's shards (see package shardtable) and the environment of its sagas.
 //
 // Coordinators runs the calls that cannot run inline. Each saga has a state machine, a saga.Coordinator, and an
 // instance that feeds the state machine with nodes' responses, completions of posted functions, and ticks. A

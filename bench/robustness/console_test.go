@@ -20,7 +20,7 @@ import (
 // consoleURL returns the URL of the node's console.
 func (n *node) consoleURL() string {
 	n.c.t.Helper()
-	var all []stats.Node
+	var all []stats.NodeReport
 	if err := json.Unmarshal([]byte(n.mustDo("TROUPE", "STATS", "1", fmt.Sprint(time.Now().Unix()))),
 		&all); err != nil {
 		n.c.t.Fatal(err)

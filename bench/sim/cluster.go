@@ -34,7 +34,7 @@ type cluster struct {
 	random      *rand.Rand
 	slots       *topology.Slots // the initial ranges
 	shards      int             // the number of shards when the cluster last settled
-	sharedLoops int             // see Node.SharedLoops
+	sharedLoops int             // see NodeConfig.SharedLoops
 	net         *memnet.Net
 	clients     *memnet.Process // the network of the clients and the operator, which no fault affects
 	machines    []*machine
@@ -61,7 +61,7 @@ func unevenSlots(seed uint64, n int) *topology.Slots {
 	return slots
 }
 
-// sharedLoopsBySeed holds the values of Node.SharedLoops that consecutive seeds use. The default seeds, 1 and 2, get
+// sharedLoopsBySeed holds the values of NodeConfig.SharedLoops that consecutive seeds use. The default seeds, 1 and 2, get
 // one loop and four. The length is odd, so that each value occurs both with and without splits.
 var sharedLoopsBySeed = []int{0, 1, 4, 0, 2}
 

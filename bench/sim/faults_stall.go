@@ -10,7 +10,7 @@ import (
 // Part is a kind of actor or event loop, which can stall while the rest of its node keeps running.
 type Part string
 
-// The parts that can stall. If a node has several of a kind, the first to call Node.Stall is affected.
+// The parts that can stall. If a node has several of a kind, the first to call NodeConfig.Stall is affected.
 const (
 	EventLoop       Part = "event loop"
 	ReplicationLoop Part = "replication loop"
@@ -25,7 +25,7 @@ type stall struct {
 	began    chan struct{}
 }
 
-// beginStall implements Node.Stall.
+// beginStall implements NodeConfig.Stall.
 func (p *process) beginStall(part Part) time.Duration {
 	s := p.stall.Load()
 	if s == nil || s.part != part || !p.stall.CompareAndSwap(s, nil) {

@@ -31,8 +31,8 @@ const dataDir = "/data"
 // restartDelay is how long a machine waits before it restarts a process that has failed, as a service manager does.
 const restartDelay = time.Second
 
-// Node describes one process of a node. Its fields correspond to those of server.Config and server.ClusterConfig.
-type Node struct {
+// NodeConfig describes one process of a node. Its fields correspond to those of server.Config and server.ClusterConfig.
+type NodeConfig struct {
 	Name, Host        string
 	Join              []string
 	Expect            int
@@ -56,7 +56,7 @@ type Node struct {
 // RunNode runs a node as the binary does, and returns when the binary would exit. Once ctx is done, the node has lost
 // its network and its disk and must stop at once. The caller supplies this function, because this package may not
 // import cmd/server.
-type RunNode func(ctx context.Context, n Node) error
+type RunNode func(ctx context.Context, n NodeConfig) error
 
 // machine is a host with a disk and a clock. It runs at most one process at a time.
 type machine struct {
@@ -100,7 +100,7 @@ func (m *machine) start(expect int) {
 	}
 	m.process = p
 	m.setClock(m.offset, m.drift)
-	n := Node{
+	n := NodeConfig{
 		Name: m.name, Host: m.host.IP().String(), Expect: expect, Slots: c.slots,
 		ReplicationFactor: c.scenario.ReplicationFactor, Witness: m.witness, AutoSplit: c.scenario.autoSplit,
 		Network: p.network, Disk: m.disk.Disk(), Clock: p.clock.Clock(),
@@ -120,7 +120,7 @@ func (m *machine) start(expect int) {
 }
 
 // supervise runs a node until it is killed or terminated, and restarts it if it exits for any other reason.
-func (p *process) supervise(ctx context.Context, run RunNode, n Node) {
+func (p *process) supervise(ctx context.Context, run RunNode, n NodeConfig) {
 	for {
 		if n.Logger.Info("process exited", "error", run(ctx, n)); p.unsupervised.Load() {
 			return

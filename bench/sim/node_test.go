@@ -13,7 +13,7 @@ import (
 )
 
 // runNode implements sim.RunNode with the same calls that cmd/troupe makes.
-func runNode(ctx context.Context, n sim.Node) error {
+func runNode(ctx context.Context, n sim.NodeConfig) error {
 	cfg, err := serverConfig(n)
 	if err != nil {
 		return err
@@ -42,7 +42,7 @@ func runNode(ctx context.Context, n sim.Node) error {
 const iterationTime = time.Millisecond
 
 // stallHooks returns the hooks through which the simulation delays parts of the current node.
-func stallHooks(n sim.Node, current *atomic.Pointer[server.Node]) server.TestHooks {
+func stallHooks(n sim.NodeConfig, current *atomic.Pointer[server.Node]) server.TestHooks {
 	return server.TestHooks{
 		SharedLoops: n.SharedLoops > 0,
 		BeforeIteration: func() {
@@ -88,7 +88,7 @@ func awaitShutdown(ctx context.Context, node *server.Node, terminate <-chan stru
 	}
 }
 
-func serverConfig(n sim.Node) (server.Config, error) {
+func serverConfig(n sim.NodeConfig) (server.Config, error) {
 	secret, err := nodeauth.Parse("the secret of the simulated cluster")
 	cfg := server.DefaultConfig()
 	cfg.Network, cfg.Disk, cfg.Clock, cfg.Logger = n.Network, n.Disk, n.Clock, n.Logger

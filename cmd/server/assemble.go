@@ -148,7 +148,7 @@ func (n *Node) assembleServices(cfg *Config) {
 	})
 	env.OnFlushAll = n.onFlushAll
 	n.downstream = downstream.New(n.Server, n.Settings, log, n.snapshots)
-	n.upstream = upstream.New(upstream.Node{
+	n.upstream = upstream.New(upstream.Options{
 		Network: cfg.Network,
 		Server:  n.Server, Settings: n.Settings, Snapshots: n.snapshots, Log: log, Connect: n.connect,
 	})
@@ -163,7 +163,7 @@ func (n *Node) assembleServices(cfg *Config) {
 	}
 	n.Info.Listen(n.peers)
 	n.Watchdog = watchdog.New(env.Shards, cfg.Clock, n.Settings, n.log)
-	n.shutdown = lifecycle.NewShutdown(lifecycle.Node{
+	n.shutdown = lifecycle.NewShutdown(lifecycle.ShutdownParts{
 		Shards: env.Shards, Storage: n.storage, Saver: n.saver, Clients: clientControl{n}, Member: n.handoffMember,
 		Notices: cfg.Notify,
 	})

@@ -103,7 +103,7 @@ func TestLargeSlotIsReportedInsteadOfSplit(t *testing.T) {
 		expect(t, c, "OK", "SET", i, i)
 	}
 	eventually(t, "a finding that names the hash tag", func() bool {
-		var nodes []stats.Node
+		var nodes []stats.NodeReport
 		text, err := c.Do(t.Context(), "TROUPE", "STATS", 1, 0).Text()
 		if err := errors.Join(err, json.Unmarshal([]byte(text), &nodes)); err != nil {
 			t.Fatal(err)

@@ -39,8 +39,8 @@ import (
 
 // Node is a running node. It owns the components and connects them to each other.
 type Node struct {
-	Coordinator *coordinator.Node // the shards, and the environment of the transactions that span them
-	Server      *session.Server   // what client sessions share
+	Coordinator *coordinator.Service // the shards, and the environment of the transactions that span them
+	Server      *session.Server      // what client sessions share
 	Settings    *config.Store
 	Watchdog    *watchdog.Watchdog
 	Memory      *memory.Meter

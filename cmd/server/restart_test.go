@@ -26,7 +26,7 @@ func (l *messageLog) Write(line []byte) (int, error) {
 // warning.
 func unloadedSnapshot(t *testing.T, c *redis.Client) string {
 	t.Helper()
-	var nodes []stats.Node
+	var nodes []stats.NodeReport
 	text, err := c.Do(t.Context(), "TROUPE", "STATS", "1", "0").Text()
 	if err == nil {
 		err = json.Unmarshal([]byte(text), &nodes)

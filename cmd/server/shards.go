@@ -42,7 +42,7 @@ func (n *Node) member() *memberParts {
 	return m
 }
 
-// handoffMember implements lifecycle.Node.Member.
+// handoffMember implements lifecycle.ShutdownParts.Member.
 func (n *Node) handoffMember() *lifecycle.Member {
 	if m := n.member(); m != nil {
 		return m.handoff
@@ -54,7 +54,7 @@ func (n *Node) handoffMember() *lifecycle.Member {
 // part in no recovery point since it started, so it has nothing to wait for.
 func (n *Node) awaitRecoveryPoint(ctx context.Context) error {
 	if m := n.member(); m != nil {
-		return m.recovery.Node().AwaitNewPoint(ctx)
+		return m.recovery.Responder().AwaitNewPoint(ctx)
 	}
 	return nil
 }

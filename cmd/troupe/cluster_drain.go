@@ -128,7 +128,7 @@ func remainingNodes(st *control.ClusterStatus, drainedIDs ...string) []control.N
 }
 
 // checkFit implements checkMemory. Every node receives an equal share of the data, so the smallest limit decides.
-func checkFit(st *control.ClusterStatus, reports []stats.Node, drainedIDs []string) error {
+func checkFit(st *control.ClusterStatus, reports []stats.NodeReport, drainedIDs []string) error {
 	remaining := remainingNodes(st, drainedIDs...)
 	if len(remaining) == 0 {
 		return nil // The catalog refuses the drain, and says why.
@@ -137,7 +137,7 @@ func checkFit(st *control.ClusterStatus, reports []stats.Node, drainedIDs []stri
 	var smallest string
 	for _, n := range sortedNodes(st.Nodes) {
 		remains := slices.ContainsFunc(remaining, func(r control.NodeStatus) bool { return r.Number == n.Number })
-		i := slices.IndexFunc(reports, func(r stats.Node) bool { return r.Number == int(n.Number) })
+		i := slices.IndexFunc(reports, func(r stats.NodeReport) bool { return r.Number == int(n.Number) })
 		if i < 0 && (remains || n.Shards > 0) {
 			return fmt.Errorf("the memory of %s could not be checked: the node does not respond", nodeName(n))
 		} else if i < 0 {

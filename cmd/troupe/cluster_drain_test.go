@@ -65,10 +65,10 @@ func TestCheckFit(t *testing.T) {
 		"only the total fits":     {[]int64{60, 4, 60}, "but n2 has only"},
 		"no report":               {[]int64{8}, "the memory of n2 could not be checked"},
 	} {
-		var reports []stats.Node
+		var reports []stats.NodeReport
 		for i, limit := range c.limitsMB {
 			reports = append(reports,
-				stats.Node{Number: i + 1, MemoryLimit: limit << 20, Shards: []stats.Shard{{Bytes: 2 << 20}}})
+				stats.NodeReport{Number: i + 1, MemoryLimit: limit << 20, Shards: []stats.Shard{{Bytes: 2 << 20}}})
 		}
 		if err := checkFit(afterDrain(), reports, []string{testID(3)}); !strings.Contains(fmt.Sprint(err), c.want) {
 			t.Errorf("%s: got %v, want %q", name, err, c.want)

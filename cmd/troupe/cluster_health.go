@@ -32,7 +32,7 @@ func allShardsAvailable(st *control.ClusterStatus) bool {
 const statsWindowSeconds = 4
 
 // fetchStats returns the recent stats of all nodes. extraArgs are appended to TROUPE STATS.
-func fetchStats(node *nodeClient, now time.Time, extraArgs ...string) (nodes []stats.Node, err error) {
+func fetchStats(node *nodeClient, now time.Time, extraArgs ...string) (nodes []stats.NodeReport, err error) {
 	requested := time.Now()
 	text, err := node.call(
 		append([]string{"TROUPE", "STATS", "1", fmt.Sprint(now.Unix() - statsWindowSeconds)}, extraArgs...)...)
@@ -49,7 +49,7 @@ func fetchStats(node *nodeClient, now time.Time, extraArgs ...string) (nodes []s
 }
 
 // printHealth writes the health findings. The console and the alerts use the same findings.
-func (v *statusView) printHealth(w io.Writer, st *control.ClusterStatus, nodes []stats.Node, now time.Time) {
+func (v *statusView) printHealth(w io.Writer, st *control.ClusterStatus, nodes []stats.NodeReport, now time.Time) {
 	for _, f := range health.Evaluate(&health.Cluster{
 		Status: st, Nodes: nodes, Now: now.UnixMilli(), Target: v.target,
 	}) {

@@ -93,7 +93,7 @@ func reportSplit(p *progressLine, node *nodeClient, s *control.SplitStatus) erro
 }
 
 // showSplits writes the most recent splits that have ended.
-func showSplits(w io.Writer, st *control.ClusterStatus, reports []stats.Node, now time.Time) {
+func showSplits(w io.Writer, st *control.ClusterStatus, reports []stats.NodeReport, now time.Time) {
 	recent := slices.DeleteFunc(slices.Clone(st.Splits), func(s control.SplitStatus) bool {
 		return now.Sub(time.UnixMilli(s.At)) > eventDisplayPeriod
 	})

@@ -31,7 +31,7 @@ type statusView struct {
 
 // show writes the health summary, followed by the nodes, moves, and recent splits and failovers.
 func (v *statusView) show(w io.Writer, st *control.ClusterStatus, now time.Time) error {
-	var nodes []stats.Node
+	var nodes []stats.NodeReport
 	var err error
 	if v.node != nil {
 		nodes, err = fetchStats(v.node, now)
@@ -57,7 +57,7 @@ func (v *statusView) show(w io.Writer, st *control.ClusterStatus, now time.Time)
 
 // updateKeyCounts replaces the key counts in st, which date from each node's last heartbeat, with the fresher ones in
 // the reports. A node's total is replaced only if its report covers all of its shards.
-func updateKeyCounts(st *control.ClusterStatus, reports []stats.Node) {
+func updateKeyCounts(st *control.ClusterStatus, reports []stats.NodeReport) {
 	for i := range reports {
 		n := st.Node(topology.MemberNumber(reports[i].Number))
 		if n == nil {
@@ -94,7 +94,7 @@ func showCatalog(w io.Writer, st *control.ClusterStatus) {
 
 // printNodes writes the table of nodes. The state is the last column, because its color codes would distort the column
 // widths.
-func (v *statusView) printNodes(w io.Writer, st *control.ClusterStatus, reports []stats.Node, now time.Time) {
+func (v *statusView) printNodes(w io.Writer, st *control.ClusterStatus, reports []stats.NodeReport, now time.Time) {
 	hasZones := slices.ContainsFunc(st.Nodes, func(n control.NodeStatus) bool { return n.Zone != "" })
 	zoneColumn := func(text string) string {
 		if !hasZones {
@@ -146,7 +146,7 @@ func (v *statusView) printNodes(w io.Writer, st *control.ClusterStatus, reports 
 // replicaList names a node's in-sync replicas, the replicas that are still syncing and, if the node is down, its
 // on-disk replica. A syncing replica is a replacement if the node already has enough in-sync replicas. A node without
 // shards has nothing to replicate, so its list is empty.
-func replicaList(st *control.ClusterStatus, reports []stats.Node, n *control.NodeStatus) string {
+func replicaList(st *control.ClusterStatus, reports []stats.NodeReport, n *control.NodeStatus) string {
 	if n.Shards == 0 {
 		return ""
 	}
@@ -270,7 +270,7 @@ func moveBar(m *control.MoveStatus) string {
 // the same state share a line.
 const maxUngroupedShards = 32
 
-func showShards(w io.Writer, st *control.ClusterStatus, reports []stats.Node, now time.Time) {
+func showShards(w io.Writer, st *control.ClusterStatus, reports []stats.NodeReport, now time.Time) {
 	replicasColumn := func(text string) string {
 		if st.ReplicationFactor < 2 {
 			return ""
@@ -306,7 +306,7 @@ func sameShardState(a, b *control.ShardStatus) bool {
 
 // shardReplicas lists a shard's replicas. If the shard is under-replicated after a failover, every replica is shown as
 // syncing.
-func shardReplicas(st *control.ClusterStatus, reports []stats.Node, s *control.ShardStatus) string {
+func shardReplicas(st *control.ClusterStatus, reports []stats.NodeReport, s *control.ShardStatus) string {
 	n := st.Node(s.Primary)
 	switch {
 	case n == nil:

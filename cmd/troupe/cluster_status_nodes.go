@@ -16,7 +16,7 @@ const maxListedNodes = 32
 
 // selectNodes divides the nodes into those that get a line of their own and those that are only summarized.
 func (v *statusView) selectNodes(
-	st *control.ClusterStatus, reports []stats.Node,
+	st *control.ClusterStatus, reports []stats.NodeReport,
 ) (listed, omitted []*control.NodeStatus) {
 	for _, n := range sortedNodes(st.Nodes) {
 		ordinary := n.State == topology.Up.String() && n.Stall == "" && !n.BadDisk && !n.Restarting && n.Shards > 0 &&
@@ -32,9 +32,9 @@ func (v *statusView) selectNodes(
 }
 
 // lacksReport reports whether n should be among the nodes that have reported, but is not.
-func lacksReport(n *control.NodeStatus, reports []stats.Node) bool {
+func lacksReport(n *control.NodeStatus, reports []stats.NodeReport) bool {
 	return n.State == topology.Up.String() && !n.Witness && len(reports) > 0 &&
-		!slices.ContainsFunc(reports, func(r stats.Node) bool { return r.Number == int(n.Number) })
+		!slices.ContainsFunc(reports, func(r stats.NodeReport) bool { return r.Number == int(n.Number) })
 }
 
 // summarizeNodes writes one line for the nodes that the table omits.

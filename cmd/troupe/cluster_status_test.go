@@ -20,7 +20,7 @@ func TestNodeTableExplainsReplicas(t *testing.T) {
 		200: "node-3, node-2 (replacement, syncing)",
 		100: "node-3, node-2 (replacement, waiting, may not fit)",
 	} {
-		reports := []stats.Node{{Number: 1, Shards: []stats.Shard{{Bytes: 80}}}, {Number: 2}}
+		reports := []stats.NodeReport{{Number: 1, Shards: []stats.Shard{{Bytes: 80}}}, {Number: 2}}
 		reports[1].Vitals.Memory.MaxMemory = maxMemory
 		reports[1].History.Samples = []stats.Sample{{Values: stats.Values{stats.Memory: 40}}}
 		var out strings.Builder

@@ -137,7 +137,7 @@ func TestNodeTableUsesReports(t *testing.T) {
 	st.ReplicationFactor, st.Voters = 2, []topology.MemberNumber{1}
 	st.Nodes[0].InSync, st.Nodes[1].InSync = []topology.MemberNumber{2}, []topology.MemberNumber{1}
 	st.Nodes[1].Shards = 0
-	reports := []stats.Node{
+	reports := []stats.NodeReport{
 		{Number: 1, Shards: []stats.Shard{{Shard: 0, Keys: 40}, {Shard: 1, Keys: 2}}},
 		{Number: 2},
 	}
@@ -175,7 +175,7 @@ func TestHealthSummary(t *testing.T) {
 		st := threeNodeStatus()
 		change(st)
 		var out strings.Builder
-		new(statusView).printHealth(&out, st, []stats.Node{{Number: 1}, {Number: 3}}, time.UnixMilli(testTime))
+		new(statusView).printHealth(&out, st, []stats.NodeReport{{Number: 1}, {Number: 3}}, time.UnixMilli(testTime))
 		if got := out.String(); !strings.HasPrefix(got, want) ||
 			allShardsAvailable(st) != strings.Contains(want, "healthy") {
 			t.Errorf("%+v, want %s", got, want)

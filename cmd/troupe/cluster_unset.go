@@ -33,7 +33,7 @@ func unsetCommand(node *nodeClient) *cobra.Command {
 }
 
 // showOverrides writes the values from CONFIG SET that differ from the value in the flags or the file of some node.
-func (v *statusView) showOverrides(w io.Writer, st *control.ClusterStatus, reports []stats.Node) {
+func (v *statusView) showOverrides(w io.Writer, st *control.ClusterStatus, reports []stats.NodeReport) {
 	overrides := map[string]string{}
 	for i := range reports {
 		for _, s := range reports[i].Vitals.Settings {

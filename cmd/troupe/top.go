@@ -72,7 +72,7 @@ func (t *top) show(out io.Writer, st *control.ClusterStatus, now time.Time) erro
 }
 
 // showLoad writes a line for each node that responded, and a total.
-func showLoad(w io.Writer, st *control.ClusterStatus, nodes []stats.Node) {
+func showLoad(w io.Writer, st *control.ClusterStatus, nodes []stats.NodeReport) {
 	fmt.Fprintln(w, "\nNODE\tCOMMANDS/S\tP99\tMEMORY\tCPU\tCLIENTS")
 	var total stats.Sample
 	line := func(name string, sample *stats.Sample, processors int) {
@@ -85,7 +85,7 @@ func showLoad(w io.Writer, st *control.ClusterStatus, nodes []stats.Node) {
 			formatBytes(float64(sample.Values[stats.Memory])), 100*sample.Values[stats.CPU]/float32(max(processors, 1)),
 			sample.Values[stats.Clients])
 	}
-	slices.SortFunc(nodes, func(a, b stats.Node) int { return cmp.Compare(a.Number, b.Number) })
+	slices.SortFunc(nodes, func(a, b stats.NodeReport) int { return cmp.Compare(a.Number, b.Number) })
 	processors := 0
 	for i := range nodes {
 		n := &nodes[i]
@@ -101,7 +101,7 @@ func showLoad(w io.Writer, st *control.ClusterStatus, nodes []stats.Node) {
 }
 
 // showCommands writes the commands that took the most time since the previous refresh.
-func (t *top) showCommands(w io.Writer, nodes []stats.Node, now time.Time) {
+func (t *top) showCommands(w io.Writer, nodes []stats.NodeReport, now time.Time) {
 	total := map[string]stats.Command{}
 	for i := range nodes {
 		for _, c := range nodes[i].Commands {

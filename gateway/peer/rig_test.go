@@ -89,7 +89,7 @@ func modifiedTopology(topo *topology.Topology, change func(topo *topology.Topolo
 type node struct {
 	t        testing.TB
 	net      *Network
-	node     *coordinator.Node
+	node     *coordinator.Service
 	driver   eventloop.Driver
 	addr     *net.TCPAddr // the peer port
 	log      *logBuffer

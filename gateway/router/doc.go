@@ -16,7 +16,7 @@
 // round trip. order.go defines which commands may share a wave, and held.go keeps a command that may not until
 // the next wave.
 //
-// The state has three levels: a Node is shared by all clients, a Loop by the clients of one event loop, and a Router
+// The state has three levels: a Shared is shared by all clients, a Loop by the clients of one event loop, and a Router
 // belongs to one client. The router knows its client's session only as a Client, which it never calls for a command
 // that runs inline.
 package router

@@ -316,7 +316,7 @@ func (rt *Router) runHeldInline(h *shard.Handle, req engine.Request, ticket uint
 
 // isDown reports whether a member of topo is down or suspected. It also returns true for a node that has left the
 // cluster, whose shards have moved.
-func (n *Node) isDown(topo *topology.Topology, number topology.MemberNumber) bool {
+func (n *Shared) isDown(topo *topology.Topology, number topology.MemberNumber) bool {
 	m := topo.Member(number)
 	return m == nil || m.State == topology.Down || n.Peers.Suspected(number)
 }

@@ -16,7 +16,7 @@ import (
 
 // Loop holds the state that the routers of one event loop share. It must be used only on that loop.
 type Loop struct {
-	node  *Node
+	node  *Shared
 	env   *saga.Env
 	peers *peer.Loop // nil if the node never has peers
 	stats *stats.Loop
@@ -44,7 +44,7 @@ type Loop struct {
 }
 
 // NewLoop returns the state of a new event loop, whose commands are counted in counters.
-func (n *Node) NewLoop(counters *stats.Loop) *Loop {
+func (n *Shared) NewLoop(counters *stats.Loop) *Loop {
 	l := &Loop{node: n, env: n.Env, stats: counters}
 	l.dbSize.loop = l
 	if n.Peers != nil {

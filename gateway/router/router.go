@@ -64,7 +64,7 @@ type Options struct {
 
 // Router routes the commands of one client. It must be used only on the client's event loop.
 type Router struct {
-	node        *Node
+	node        *Shared
 	env         *saga.Env
 	loop        *Loop
 	conn        *eventloop.Conn

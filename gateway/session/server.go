@@ -95,7 +95,7 @@ type Server struct {
 	commands       []Command // indexed by command ID; the zero value for non-local commands
 	logins         auth.LoginLimiter
 	pause          pauseState
-	routing        router.Node
+	routing        router.Shared
 	reapingPaused  atomic.Bool // disables ReapIdle; set by DEBUG PAUSE-CRON
 }
 
@@ -126,7 +126,7 @@ func NewServer(o Options) *Server {
 		hub: o.Hub, tracker: o.Tracker, describeClient: o.DescribeClient,
 		commands: make([]Command, env.Table.Len()),
 	}
-	srv.routing = router.Node{
+	srv.routing = router.Shared{
 		Env: env, Sagas: o.Sagas, Peers: o.PeerNet, Lease: o.Lease, Loading: o.Loading, Membership: o.Membership,
 		Tracker: o.Tracker, Stats: o.Stats,
 	}

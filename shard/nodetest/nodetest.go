@@ -18,8 +18,8 @@ import (
 	"github.com/troupedb/troupe/shard/txn"
 )
 
-// Node is a set of shards that share a log. Each shard covers all slots.
-type Node struct {
+// Harness is a set of shards that share a log. Each shard covers all slots.
+type Harness struct {
 	Log      *changelog.Log
 	Shards   []*shard.Handle
 	Clients  []*enginetest.Harness // one per shard
@@ -29,10 +29,10 @@ type Node struct {
 	decided  []txn.ID                // the decisions that have not been acknowledged, oldest first
 }
 
-// New returns a Node with the given number of shards. The shards start out closed, and open is called to open each one.
-func New(t testing.TB, r *rand.Rand, log *changelog.Log, shards int, open func(i int, c *enginetest.Harness)) *Node {
+// New returns a Harness with the given number of shards. The shards start out closed, and open is called to open each one.
+func New(t testing.TB, r *rand.Rand, log *changelog.Log, shards int, open func(i int, c *enginetest.Harness)) *Harness {
 	t.Helper()
-	n := &Node{t: t, Rand: r, Log: log, prepared: map[engine.SagaID][]int{}}
+	n := &Harness{t: t, Rand: r, Log: log, prepared: map[engine.SagaID][]int{}}
 	actors := system.New(slog.New(slog.DiscardHandler))
 	t.Cleanup(actors.Shutdown)
 	for i := range shards {
@@ -53,7 +53,7 @@ func New(t testing.TB, r *rand.Rand, log *changelog.Log, shards int, open func(i
 }
 
 // lockShards locks the mailboxes of all shards until release is called.
-func (n *Node) lockShards() (release func()) {
+func (n *Harness) lockShards() (release func()) {
 	for _, h := range n.Shards {
 		for !h.TryLock() {
 			runtime.Gosched()
@@ -67,7 +67,7 @@ func (n *Node) lockShards() (release func()) {
 }
 
 // RandomOp performs a random operation, which sometimes spans several shards.
-func (n *Node) RandomOp() {
+func (n *Harness) RandomOp() {
 	defer n.lockShards()()
 	i := n.Rand.IntN(len(n.Shards))
 	switch n.Rand.IntN(15) {
@@ -100,19 +100,19 @@ func (n *Node) RandomOp() {
 }
 
 // Change makes a random change to shard i.
-func (n *Node) Change(i int) {
+func (n *Harness) Change(i int) {
 	defer n.lockShards()()
 	n.change(i)
 }
 
-func (n *Node) change(i int) {
+func (n *Harness) change(i int) {
 	r := n.request(i)
 	n.Clients[i].Engine.Handle(&r) // does nothing if a saga has locked the key
 }
 
 // Narrow ends all transactions, and then narrows shard i to count slots under its next epoch, as a split does. RandomOp
 // must not be used afterwards, but Change may be.
-func (n *Node) Narrow(i, count int) {
+func (n *Harness) Narrow(i, count int) {
 	n.ResolveAll(true)
 	defer n.lockShards()()
 	e := n.Clients[i].Engine
@@ -122,7 +122,7 @@ func (n *Node) Narrow(i, count int) {
 }
 
 // request returns a random write command.
-func (n *Node) request(i int) engine.Request {
+func (n *Harness) request(i int) engine.Request {
 	k, v, c := n.Rand.IntN(40), n.Rand.IntN(1000), n.Clients[i]
 	line := []string{
 		fmt.Sprintf("SET s%d %0*d", k, 1+n.Rand.IntN(300), v), fmt.Sprintf("HSET h%d f%d %d", k%5, v, k),

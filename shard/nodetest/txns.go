@@ -15,10 +15,10 @@ import (
 var remote = txn.ShardEpoch{Shard: enginetest.RemoteShard, Epoch: 1}
 
 // nextSaga returns a saga ID that is not in the log, even in the records of a previous incarnation.
-func (n *Node) nextSaga() engine.SagaID { return engine.SagaID(n.Log.Last() + 1) }
+func (n *Harness) nextSaga() engine.SagaID { return engine.SagaID(n.Log.Last() + 1) }
 
 // run executes a task on shard i. The task must succeed.
-func (n *Node) run(i int, t *engine.Task) {
+func (n *Harness) run(i int, t *engine.Task) {
 	t.Attempt, t.Now = 1, n.Clients[i].Now
 	if n.Clients[i].Engine.HandleTask(t); t.Result != engine.Ran {
 		n.t.Fatalf("task of kind %d on shard %d: result = %d, want Ran", t.Kind, i, t.Result)
@@ -26,12 +26,12 @@ func (n *Node) run(i int, t *engine.Task) {
 }
 
 // deliver passes a message from the remote shard to shard i.
-func (n *Node) deliver(i int, m *txn.Message) {
+func (n *Harness) deliver(i int, m *txn.Message) {
 	n.Clients[i].Engine.HandleTask(&engine.Task{Kind: engine.TaskMessage, Message: m, Now: n.Clients[i].Now})
 }
 
 // vote runs a random write on a random subset of the shards, and returns those shards, which have voted yes.
-func (n *Node) vote(saga engine.SagaID, id txn.ID) (shards []int) {
+func (n *Harness) vote(saga engine.SagaID, id txn.ID) (shards []int) {
 	for i := range n.Shards {
 		r := n.request(i)
 		if n.Rand.IntN(2) == 0 || n.Clients[i].Engine.Locked(0, r.Args[1]) {
@@ -50,7 +50,7 @@ func (n *Node) vote(saga engine.SagaID, id txn.ID) (shards []int) {
 }
 
 // stage stores a string on shard i in several tasks, so that all chunks but the last are staged.
-func (n *Node) stage(i int, saga engine.SagaID, key string) {
+func (n *Harness) stage(i int, saga engine.SagaID, key string) {
 	const chunks, chunkSize = 3, 20
 	for from := 0; from < chunks*chunkSize; from += chunkSize {
 		args := bytes.Fields(fmt.Appendf(nil, "~putchunk %s %d 0 copy_to %d %d %020d",
@@ -62,7 +62,7 @@ func (n *Node) stage(i int, saga engine.SagaID, key string) {
 }
 
 // prepare prepares a transaction whose home is on another node.
-func (n *Node) prepare() {
+func (n *Harness) prepare() {
 	saga := n.nextSaga()
 	if shards := n.vote(saga, enginetest.RemoteTxn(saga)); len(shards) > 0 {
 		n.prepared[saga] = shards
@@ -70,7 +70,7 @@ func (n *Node) prepare() {
 }
 
 // findPrepared takes over the transactions that shard i has restored from a previous incarnation.
-func (n *Node) findPrepared(i int) {
+func (n *Harness) findPrepared(i int) {
 	entries, err := n.Clients[i].Engine.KS.Txns.Prepared()
 	if err != nil {
 		n.t.Fatal(err)
@@ -80,10 +80,10 @@ func (n *Node) findPrepared(i int) {
 	}
 }
 
-func (n *Node) preparedSagas() []engine.SagaID { return slices.Sorted(maps.Keys(n.prepared)) }
+func (n *Harness) preparedSagas() []engine.SagaID { return slices.Sorted(maps.Keys(n.prepared)) }
 
 // resolve commits or aborts a prepared transaction.
-func (n *Node) resolve(saga engine.SagaID, commit bool) {
+func (n *Harness) resolve(saga engine.SagaID, commit bool) {
 	for _, i := range n.prepared[saga] {
 		n.Clients[i].Resolve(saga, commit)
 	}
@@ -91,7 +91,7 @@ func (n *Node) resolve(saga engine.SagaID, commit bool) {
 }
 
 // ResolveAll commits or aborts all prepared transactions.
-func (n *Node) ResolveAll(commit bool) {
+func (n *Harness) ResolveAll(commit bool) {
 	defer n.lockShards()()
 	for _, saga := range n.preparedSagas() {
 		n.resolve(saga, commit)
@@ -99,7 +99,7 @@ func (n *Node) ResolveAll(commit bool) {
 }
 
 // decide commits a transaction whose home is one of the node's shards. The decision stays until forget is called.
-func (n *Node) decide(home int) {
+func (n *Harness) decide(home int) {
 	saga, begin := n.nextSaga(), &engine.Task{Kind: engine.TaskBegin}
 	n.run(home, begin)
 	shards := n.vote(saga, begin.Txn)
@@ -113,7 +113,7 @@ func (n *Node) decide(home int) {
 }
 
 // forget acknowledges the oldest decision, and then sends an Ask, which makes the home delete the decision.
-func (n *Node) forget() {
+func (n *Harness) forget() {
 	id := n.decided[0]
 	n.decided = n.decided[1:]
 	for _, kind := range []txn.Kind{txn.Ack, txn.Ask} {
@@ -124,7 +124,7 @@ func (n *Node) forget() {
 }
 
 // trim lets shard i delete the remote home's resolved transactions from its done table.
-func (n *Node) trim(i int) {
+func (n *Harness) trim(i int) {
 	progress := txn.Progress{Next: enginetest.RemoteTxn(n.nextSaga())}
 	for _, saga := range n.preparedSagas() {
 		progress.Pending = append(progress.Pending, enginetest.RemoteTxn(saga))
@@ -133,7 +133,7 @@ func (n *Node) trim(i int) {
 }
 
 // Tables returns the transaction tables of each shard, as encoded by txn.Tables.AppendSnapshot.
-func (n *Node) Tables() (tables [][]byte) {
+func (n *Harness) Tables() (tables [][]byte) {
 	defer n.lockShards()()
 	for _, c := range n.Clients {
 		tables = append(tables, c.Engine.KS.Txns.AppendSnapshot(nil))

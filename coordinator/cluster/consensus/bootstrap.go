@@ -32,7 +32,7 @@ func BootstrapAt(id, index, term uint64, initial []byte) (wal.State, wal.Update,
 
 // Salvage applies the log entries that are not known to be committed, because the lost quorum may have committed them.
 // It returns an index and a term greater than any that this node has seen. The node must not be used afterwards.
-func (n *Node) Salvage() (index, term uint64, err error) {
+func (n *RaftMember) Salvage() (index, term uint64, err error) {
 	last, err := n.store.LastIndex()
 	if err != nil {
 		return 0, 0, fmt.Errorf("consensus: %w", err)

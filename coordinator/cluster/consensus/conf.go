@@ -110,7 +110,7 @@ type Change struct {
 
 // ProposeConf proposes configuration changes, which take effect together. It returns a ticket that identifies the
 // request. Advance delivers an Outcome with that ticket when the change is complete.
-func (n *Node) ProposeConf(changes ...Change) (ticket uint64, err error) {
+func (n *RaftMember) ProposeConf(changes ...Change) (ticket uint64, err error) {
 	switch {
 	case !n.isLeader():
 		return 0, &NotLeaderError{n.lead}
@@ -142,7 +142,7 @@ func (n *Node) ProposeConf(changes ...Change) (ticket uint64, err error) {
 }
 
 // toRaftChange validates c against the current configuration and converts it to raft's representation.
-func (n *Node) toRaftChange(c Change) (*pb.ConfChangeSingle, error) {
+func (n *RaftMember) toRaftChange(c Change) (*pb.ConfChangeSingle, error) {
 	voter, learner := slices.Contains(n.conf.Voters, c.ID), slices.Contains(n.conf.Learners, c.ID)
 	var kind pb.ConfChangeType
 	var valid bool
@@ -170,7 +170,7 @@ func (n *Node) toRaftChange(c Change) (*pb.ConfChangeSingle, error) {
 	return &pb.ConfChangeSingle{Type: kind.Enum(), NodeId: &c.ID}, nil
 }
 
-func (n *Node) upToDate(id uint64) bool {
+func (n *RaftMember) upToDate(id uint64) bool {
 	for _, p := range n.peers() {
 		if p.ID == id {
 			// New peers start out as active, but Match is 0 until they respond.

@@ -21,7 +21,7 @@ type electionTimer struct {
 	limit  int
 }
 
-func (n *Node) resetElection() {
+func (n *RaftMember) resetElection() {
 	e, minTicks := &n.election, n.cfg.ElectionTicks
 	e.ticks, e.limit = 0, minTicks+int(e.random.next()%uint64(minTicks))
 }
@@ -33,7 +33,7 @@ type pendingSnapshot struct {
 }
 
 // Tick advances the node's logical clock by one tick.
-func (n *Node) Tick() {
+func (n *RaftMember) Tick() {
 	if n.activeBeforeTick = n.activeBeforeTick[:0]; n.isLeader() {
 		n.node.WithProgress(func(id uint64, _ raft.ProgressType, p progress) {
 			if p.RecentActive {
@@ -53,7 +53,7 @@ func (n *Node) Tick() {
 	n.tickReads()
 }
 
-func (n *Node) tickElection() {
+func (n *RaftMember) tickElection() {
 	e := &n.election
 	e.ticks++
 	mayCampaign := n.conf.IsVoter(n.cfg.ID) && n.lost.condition == LogIntact
@@ -65,7 +65,7 @@ func (n *Node) tickElection() {
 }
 
 // tickSnapshots times out unacknowledged snapshots. They may have been lost, and raft would wait for them forever.
-func (n *Node) tickSnapshots() {
+func (n *RaftMember) tickSnapshots() {
 	for i := 0; i < len(n.pendingSnapshots); i++ {
 		s := &n.pendingSnapshots[i]
 		if s.ticks++; s.ticks >= 2*n.cfg.ElectionTicks {
@@ -76,7 +76,7 @@ func (n *Node) tickSnapshots() {
 	}
 }
 
-func (n *Node) trackSnapshot(to uint64) {
+func (n *RaftMember) trackSnapshot(to uint64) {
 	for i := range n.pendingSnapshots {
 		if n.pendingSnapshots[i].to == to {
 			n.pendingSnapshots[i].ticks = 0
@@ -87,11 +87,11 @@ func (n *Node) trackSnapshot(to uint64) {
 }
 
 // ReportUnreachable records that a message to node id was not delivered.
-func (n *Node) ReportUnreachable(id uint64) { n.node.ReportUnreachable(id) }
+func (n *RaftMember) ReportUnreachable(id uint64) { n.node.ReportUnreachable(id) }
 
 // ReportSnapshot records whether the last snapshot sent to node id was delivered. Calling it is optional, because the
 // follower's response or a timeout has the same effect.
-func (n *Node) ReportSnapshot(id uint64, delivered bool) {
+func (n *RaftMember) ReportSnapshot(id uint64, delivered bool) {
 	status := raft.SnapshotFinish
 	if !delivered {
 		status = raft.SnapshotFailure

@@ -42,7 +42,7 @@ type lostEntries struct {
 }
 
 // detectLostEntries notes whether m shows that the log has lost entries.
-func (n *Node) detectLostEntries(m *pb.Message) {
+func (n *RaftMember) detectLostEntries(m *pb.Message) {
 	lost := &n.lost
 	last, _ := n.store.LastIndex()
 	if m.GetType() != pb.MsgHeartbeat || m.GetCommit() <= last || m.GetTerm() < lost.term {
@@ -72,7 +72,7 @@ func (l *lostEntries) forbids(m *pb.Message) bool {
 
 // tickLostEntries advances the timer of an outdated log, and ends that condition once a later leader has replaced the
 // lost entries.
-func (n *Node) tickLostEntries() {
+func (n *RaftMember) tickLostEntries() {
 	if n.lost.ticks++; n.applied >= n.lost.index {
 		n.lost = lostEntries{}
 	}

@@ -34,12 +34,12 @@ type Result struct {
 }
 
 // HasReady reports whether there is work for Ready to return.
-func (n *Node) HasReady() bool {
+func (n *RaftMember) HasReady() bool {
 	return n.unsavedSnapshot != nil || len(n.outcomes) > 0 || n.changed || n.node.HasReady()
 }
 
 // Ready returns the pending work. It must be followed by a call to Advance.
-func (n *Node) Ready() Ready {
+func (n *RaftMember) Ready() Ready {
 	if n.ready != nil {
 		panic("consensus: Ready called twice without Advance")
 	}
@@ -77,7 +77,7 @@ func (n *Node) Ready() Ready {
 // currentLearners returns the learners that hold the whole log and have responded since the last quorum check. They
 // need no heartbeat, because they neither campaign nor confirm reads. A learner is thus sent one heartbeat per election
 // timeout, which is enough to tell whether it is active. Most nodes of a large cluster are learners.
-func (n *Node) currentLearners() map[uint64]bool {
+func (n *RaftMember) currentLearners() map[uint64]bool {
 	last, _ := n.store.LastIndex()
 	current := map[uint64]bool{}
 	n.node.WithProgress(func(id uint64, _ raft.ProgressType, p progress) {
@@ -98,7 +98,7 @@ func requiresDurability(t pb.MessageType) bool {
 }
 
 // buildUpdate returns what must be saved: raft's output, and any snapshot that was taken locally.
-func (n *Node) buildUpdate(rd *raft.Ready) wal.Update {
+func (n *RaftMember) buildUpdate(rd *raft.Ready) wal.Update {
 	u := wal.Update{Entries: fromRaft(rd.Entries), Sync: rd.MustSync}
 	if h := rd.HardState; !raft.IsEmptyHardState(h) {
 		u.HardState = wal.HardState{Term: h.GetTerm(), Vote: h.GetVote(), Commit: h.GetCommit()}
@@ -123,7 +123,7 @@ func fromSnapshot(s *pb.Snapshot) *wal.Snapshot {
 
 // Advance must be called once the last Ready has been handled. It applies committed entries and takes a snapshot if one
 // is due. After an error the node must not be used.
-func (n *Node) Advance() (Result, error) {
+func (n *RaftMember) Advance() (Result, error) {
 	rd := n.ready
 	n.ready = nil
 	if err := n.applySaved(rd); err != nil {
@@ -149,7 +149,7 @@ func (n *Node) Advance() (Result, error) {
 }
 
 // applySaved updates the in-memory state to match what the caller has just saved.
-func (n *Node) applySaved(rd *raft.Ready) error {
+func (n *RaftMember) applySaved(rd *raft.Ready) error {
 	if s := rd.Snapshot; !raft.IsEmptySnap(s) {
 		meta := s.GetMetadata()
 		if err := n.cfg.Machine.Restore(s.GetData()); err != nil {
@@ -172,12 +172,12 @@ func (n *Node) applySaved(rd *raft.Ready) error {
 	return n.store.SetHardState(rd.HardState)
 }
 
-func (n *Node) setConf(c *pb.ConfState) {
+func (n *RaftMember) setConf(c *pb.ConfState) {
 	n.confState, n.conf, n.changed = pb.EnsureConfState(c), confOf(c), true
 }
 
 // apply applies one committed entry.
-func (n *Node) apply(e *pb.Entry) error {
+func (n *RaftMember) apply(e *pb.Entry) error {
 	data := e.GetData()
 	n.bytesSinceAttempt += uint64(len(data))
 	if e.GetType() == pb.EntryNormal {
@@ -203,7 +203,7 @@ func (n *Node) apply(e *pb.Entry) error {
 }
 
 // freshSnapshot takes a snapshot of the current state, which raft sends to a follower that is too far behind.
-func (n *Node) freshSnapshot() (*pb.Snapshot, error) {
+func (n *RaftMember) freshSnapshot() (*pb.Snapshot, error) {
 	data := n.cfg.Machine.Snapshot()
 	if len(data) > MaxSnapshot {
 		n.cfg.Warn("consensus: snapshot of %d bytes is too large to send", len(data))
@@ -216,7 +216,7 @@ func (n *Node) freshSnapshot() (*pb.Snapshot, error) {
 
 // compact snapshots the state machine and trims the log, if a snapshot is due. The snapshot is saved with the next
 // Ready.
-func (n *Node) compact() error {
+func (n *RaftMember) compact() error {
 	if n.applied-n.snapshotAttemptIndex < n.cfg.SnapshotEvery &&
 		(n.bytesSinceAttempt < n.cfg.SnapshotBytes || n.applied == n.snapshotAttemptIndex) {
 		return nil

@@ -22,13 +22,13 @@ type pendingChange struct {
 	applied bool // the entry has been applied, but the configuration may still be joint
 }
 
-func (n *Node) finish(ticket uint64, err error) {
+func (n *RaftMember) finish(ticket uint64, err error) {
 	n.outcomes = append(n.outcomes, Outcome{ticket, err})
 }
 
 // Propose appends an entry to the log, and must be called on the leader. It returns a ticket that identifies the
 // request. A later Advance delivers an Outcome with that ticket, though possibly not until the group has a leader.
-func (n *Node) Propose(data []byte) (ticket uint64, err error) {
+func (n *RaftMember) Propose(data []byte) (ticket uint64, err error) {
 	switch {
 	case !n.isLeader():
 		return 0, &NotLeaderError{n.lead}
@@ -50,7 +50,7 @@ func (n *Node) Propose(data []byte) (ticket uint64, err error) {
 // resolveProposals matches an applied entry to its proposal. Only a term's leader appends entries in that term, and it
 // appends proposals in order, so an entry with data belongs to the term's oldest pending proposal. Terms never decrease
 // within a log, so pending proposals from earlier terms have been dropped.
-func (n *Node) resolveProposals(term uint64, hasData bool) {
+func (n *RaftMember) resolveProposals(term uint64, hasData bool) {
 	for len(n.proposals) > 0 && n.proposals[0].term < term {
 		n.finish(n.proposals[0].ticket, ErrDropped)
 		n.proposals = n.proposals[1:]
@@ -64,7 +64,7 @@ func (n *Node) resolveProposals(term uint64, hasData bool) {
 // resolveChange completes the pending configuration change when its entry is applied. If that entry starts a joint
 // configuration, the change completes only when the group leaves the joint configuration, possibly under a later
 // leader.
-func (n *Node) resolveChange(term uint64, isConfChange bool) {
+func (n *RaftMember) resolveChange(term uint64, isConfChange bool) {
 	c := n.change
 	if c == nil {
 		return
@@ -83,7 +83,7 @@ func (n *Node) resolveChange(term uint64, isConfChange bool) {
 
 // abandonProposals fails all pending proposals with ErrUnknown. It is called when a snapshot replaces the log, because
 // the snapshot may or may not include them.
-func (n *Node) abandonProposals() {
+func (n *RaftMember) abandonProposals() {
 	for _, p := range n.proposals {
 		n.finish(p.ticket, ErrUnknown)
 	}
@@ -95,7 +95,7 @@ func (n *Node) abandonProposals() {
 }
 
 // TransferLeader starts transferring leadership to another voter. Status shows whether the transfer succeeds.
-func (n *Node) TransferLeader(to uint64) error {
+func (n *RaftMember) TransferLeader(to uint64) error {
 	switch {
 	case !n.isLeader():
 		return &NotLeaderError{n.lead}
@@ -125,7 +125,7 @@ type confirmedReads struct {
 
 // ReadIndex starts a linearizable read. When the Outcome is delivered, the state machine has applied every entry that
 // was committed before the call. ReadIndex also works on followers and learners, and waits while there is no leader.
-func (n *Node) ReadIndex() (ticket uint64, err error) {
+func (n *RaftMember) ReadIndex() (ticket uint64, err error) {
 	q := &n.reads
 	pending := len(q.waiting) + len(q.inFlight)
 	for i := range q.confirmed {
@@ -143,7 +143,7 @@ func (n *Node) ReadIndex() (ticket uint64, err error) {
 // requestReadIndex sends a ReadIndex request if reads are waiting and no request is in flight. A leader must first
 // apply an entry from its own term (see settled). Otherwise, on a restarted sole voter, raft would respond immediately
 // with a commit index that may omit entries acknowledged before the restart.
-func (n *Node) requestReadIndex() {
+func (n *RaftMember) requestReadIndex() {
 	q := &n.reads
 	if len(q.waiting) == 0 || len(q.inFlight) > 0 || n.lead == 0 || n.isLeader() && !n.settled() {
 		return
@@ -160,7 +160,7 @@ func (q *readQueue) requeue() {
 	}
 }
 
-func (n *Node) tickReads() {
+func (n *RaftMember) tickReads() {
 	if n.reads.ticks++; n.reads.ticks >= n.cfg.ElectionTicks {
 		n.reads.requeue()
 	}
@@ -168,7 +168,7 @@ func (n *Node) tickReads() {
 }
 
 // handleReadState processes the response to a ReadIndex request.
-func (n *Node) handleReadState(requestID []byte, index uint64) {
+func (n *RaftMember) handleReadState(requestID []byte, index uint64) {
 	q := &n.reads
 	if len(q.inFlight) > 0 && len(requestID) == 8 && binary.LittleEndian.Uint64(requestID) == q.requestID {
 		q.confirmed = append(q.confirmed, confirmedReads{index, q.inFlight})
@@ -177,7 +177,7 @@ func (n *Node) handleReadState(requestID []byte, index uint64) {
 }
 
 // resolveReads completes the reads whose index has been applied.
-func (n *Node) resolveReads() {
+func (n *RaftMember) resolveReads() {
 	q := &n.reads
 	q.confirmed = slices.DeleteFunc(q.confirmed, func(c confirmedReads) bool {
 		if c.index > n.applied {

@@ -18,7 +18,7 @@ func invalidMessage(format string, args ...any) error {
 
 // Step processes a message from another node. If it returns an error, the message was rejected and nothing has changed.
 // It does not retain msg.
-func (n *Node) Step(msg []byte) error {
+func (n *RaftMember) Step(msg []byte) error {
 	if len(msg) > MaxMessage {
 		return fmt.Errorf("%w: message of %d bytes", ErrTooLarge, len(msg))
 	}
@@ -55,7 +55,7 @@ func (n *Node) Step(msg []byte) error {
 }
 
 // validate rejects messages that raft does not expect and that would make it panic.
-func (n *Node) validate(m *pb.Message) error {
+func (n *RaftMember) validate(m *pb.Message) error {
 	from := m.GetFrom()
 	if m.GetTo() != n.cfg.ID || from == n.cfg.ID || from == raft.None || raft.IsLocalMsgTarget(from) {
 		return invalidMessage("message from %d to %d received by node %d", from, m.GetTo(), n.cfg.ID)

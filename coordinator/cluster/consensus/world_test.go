@@ -53,7 +53,7 @@ type node struct {
 	id      uint64
 	fs      *vfs.Memory
 	log     *wal.Log
-	raft    *Node // nil while the node is down
+	raft    *RaftMember // nil while the node is down
 	m       *machine
 	paused  bool
 	pending map[uint64]pending // by ticket

@@ -77,8 +77,8 @@ type Member struct {
 	Persistent bool
 }
 
-// Node holds the parts of a node that a Shutdown acts on.
-type Node struct {
+// ShutdownParts holds the parts of a node that a Shutdown acts on.
+type ShutdownParts struct {
 	Shards  *shardtable.Table
 	Storage *Storage
 	Saver   Saver
@@ -89,7 +89,7 @@ type Node struct {
 }
 
 // NewShutdown returns the Shutdown of a node.
-func NewShutdown(n Node) *Shutdown {
+func NewShutdown(n ShutdownParts) *Shutdown {
 	return &Shutdown{
 		shards: n.Shards, storage: n.Storage, saver: n.Saver, clients: n.Clients, member: n.Member,
 		notices: n.Notices,

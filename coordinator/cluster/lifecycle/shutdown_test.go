@@ -48,7 +48,7 @@ func newShutdown(t *testing.T, saver Saver) (*Shutdown, *fakeClients) {
 	clients := &fakeClients{}
 	notJoined := func() *Member { return nil }
 	shards := shardtable.New(shardtable.Options{})
-	node := Node{Shards: shards, Storage: storage, Saver: saver, Clients: clients, Member: notJoined}
+	node := ShutdownParts{Shards: shards, Storage: storage, Saver: saver, Clients: clients, Member: notJoined}
 	return NewShutdown(node), clients
 }
 

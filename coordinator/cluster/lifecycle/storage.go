@@ -67,7 +67,7 @@ type StorageOptions struct {
 	KeepTornWrite bool
 	// RepairCommand is the command to suggest if the data in Dir is corrupt.
 	RepairCommand string
-	// AwaitRecoveryPoint is called before a checkpoint deletes log segments; see recovery.Node.AwaitNewPoint.
+	// AwaitRecoveryPoint is called before a checkpoint deletes log segments; see recovery.Responder.AwaitNewPoint.
 	AwaitRecoveryPoint func(context.Context) error
 	// CommitDelay, if not nil, delays the commit of every change. Tests use it to simulate a disk or a replica.
 	CommitDelay *time.Duration

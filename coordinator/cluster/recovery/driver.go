@@ -42,7 +42,7 @@ type DriverOptions struct {
 // point and after each promotion. It implements Disk.
 type Driver struct {
 	opts    DriverOptions
-	node    *Node
+	node    *Responder
 	flusher Flusher
 
 	ctx    context.Context // cancelled by Stop
@@ -58,7 +58,7 @@ func NewDriver(o DriverOptions) *Driver {
 	dr := &Driver{opts: o}
 	dr.flusher.Flush = dr.flush
 	dr.ctx, dr.cancel = context.WithCancel(context.Background())
-	dr.node = &Node{Disk: dr, Catalog: o.Cluster}
+	dr.node = &Responder{Disk: dr, Catalog: o.Cluster}
 	if o.Storage.Durable() {
 		dr.node.Log = o.Storage.Log()
 	}
@@ -66,8 +66,8 @@ func NewDriver(o DriverOptions) *Driver {
 	return dr
 }
 
-// Node returns the member's side of the recovery point protocol.
-func (dr *Driver) Node() *Node { return dr.node }
+// Responder returns the member's side of the recovery point protocol.
+func (dr *Driver) Responder() *Responder { return dr.node }
 
 // Stop cancels the driver's syncs and waits for them. It must be called before the shards are stopped.
 func (dr *Driver) Stop() {

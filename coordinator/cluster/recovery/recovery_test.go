@@ -18,7 +18,7 @@ import (
 // fakeCluster is a simulated cluster whose nodes have logs and infinitely fast disks.
 type fakeCluster struct {
 	topo       *topology.Topology
-	nodes      []*Node
+	nodes      []*Responder
 	beforeStep func(to int, r Request) // called before a node handles a step
 
 	mu   sync.Mutex
@@ -31,7 +31,7 @@ func newFakeCluster() *fakeCluster {
 		fc.topo.Members = append(fc.topo.Members, topology.Member{
 			IncarnationID: topology.IncarnationID(i + 1), Capabilities: topology.Capabilities{DiskID: 1},
 		})
-		fc.nodes = append(fc.nodes, &Node{Log: changelog.New(), Disk: fc, Catalog: fc})
+		fc.nodes = append(fc.nodes, &Responder{Log: changelog.New(), Disk: fc, Catalog: fc})
 	}
 	return fc
 }

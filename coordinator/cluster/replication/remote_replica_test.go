@@ -32,7 +32,7 @@ const shards = 3
 // pair is a primary with one replica and a fake catalog.
 type pair struct {
 	t       *testing.T
-	node    *nodetest.Node
+	node    *nodetest.Harness
 	tables  [][]byte // the primary's transaction tables before compare first aborted its prepared transactions
 	topo    *topology.Store
 	primary *Manager

@@ -21,7 +21,7 @@ const (
 )
 
 // jobsOf returns the cluster's long-running jobs: shard moves, and the jobs that the nodes report.
-func jobsOf(st *control.ClusterStatus, nodes []stats.Node) []stats.Job {
+func jobsOf(st *control.ClusterStatus, nodes []stats.NodeReport) []stats.Job {
 	jobs, keys := movesOf(st), int64(0)
 	for i := range nodes {
 		for _, s := range nodes[i].Shards {

@@ -206,7 +206,7 @@ func plannedMoves(st *control.ClusterStatus) []control.PlannedMove {
 	return moves
 }
 
-func clusterBaseline(nodes []stats.Node) *stats.Baseline {
+func clusterBaseline(nodes []stats.NodeReport) *stats.Baseline {
 	if len(nodes) == 0 {
 		return nil
 	}

@@ -52,7 +52,7 @@ type watcher struct {
 // statsReport is a node's latest stats.
 type statsReport struct {
 	at          time.Time
-	node        *stats.Node
+	node        *stats.NodeReport
 	incarnation topology.IncarnationID
 }
 
@@ -181,7 +181,7 @@ func (w *watcher) pollNodes(now time.Time) {
 			continue
 		}
 		w.queryStats([]topology.MemberNumber{n}, args, func(replies peer.Replies) {
-			eachNode(replies, func(node *stats.Node) { w.storeReport(node, now) })
+			eachNode(replies, func(node *stats.NodeReport) { w.storeReport(node, now) })
 			w.mu.Lock()
 			close(w.pending[n])
 			delete(w.pending, n)
@@ -208,7 +208,7 @@ func (w *watcher) refreshReports(ctx context.Context) {
 }
 
 // freshReports polls the nodes, and returns the stats that have arrived since the call.
-func (w *watcher) freshReports(ctx context.Context) (nodes []stats.Node) {
+func (w *watcher) freshReports(ctx context.Context) (nodes []stats.NodeReport) {
 	began := w.cfg.Clock.Now()
 	w.refreshReports(ctx)
 	w.mu.Lock()
@@ -228,9 +228,9 @@ func (w *watcher) queryStats(nodes []topology.MemberNumber, args [][]byte, done 
 }
 
 // eachNode calls f with the stats in each node's response. It skips nodes that responded with an error.
-func eachNode(replies peer.Replies, f func(*stats.Node)) {
+func eachNode(replies peer.Replies, f func(*stats.NodeReport)) {
 	replies.Each(func(_ topology.MemberNumber, v reply.Value) {
-		n := &stats.Node{}
+		n := &stats.NodeReport{}
 		if !v.IsError() && json.Unmarshal(v.Bulk, n) == nil {
 			f(n)
 		}
@@ -238,7 +238,7 @@ func eachNode(replies peer.Replies, f func(*stats.Node)) {
 }
 
 // storeReport stores a node's stats, which were requested at the given time.
-func (w *watcher) storeReport(node *stats.Node, requested time.Time) {
+func (w *watcher) storeReport(node *stats.NodeReport, requested time.Time) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	next := &statsReport{at: w.cfg.Clock.Now(), node: node}
@@ -285,19 +285,19 @@ func (w *watcher) status(ctx context.Context) *control.ClusterStatus {
 
 // gather requests stats from all nodes and waits for the responses. If they do not arrive in time, it returns only this
 // node's stats. step is the resolution of the history in seconds, and since is its start in Unix seconds.
-func (w *watcher) gather(ctx context.Context, step, since int64, extraArgs ...string) []stats.Node {
+func (w *watcher) gather(ctx context.Context, step, since int64, extraArgs ...string) []stats.NodeReport {
 	ctx, cancel := context.WithTimeout(ctx, writeTimeout/2)
 	defer cancel()
 	args := w.statsArgs(step, since)
 	for _, arg := range extraArgs {
 		args = append(args, []byte(arg))
 	}
-	nodes := []stats.Node{*w.cfg.Info.NodeStats(args)}
+	nodes := []stats.NodeReport{*w.cfg.Info.NodeStats(args)}
 	responses := make(chan peer.Replies, 1)
 	w.queryStats(w.cfg.Peers.Peers(), args, func(replies peer.Replies) { responses <- replies })
 	select {
 	case replies := <-responses:
-		eachNode(replies, func(n *stats.Node) { nodes = append(nodes, *n) })
+		eachNode(replies, func(n *stats.NodeReport) { nodes = append(nodes, *n) })
 	case <-ctx.Done():
 	}
 	return nodes

@@ -19,10 +19,10 @@ func checkClocks(c *Cluster) *Finding {
 	if len(c.Nodes) < 2 {
 		return nil
 	}
-	ahead := slices.MaxFunc(c.Nodes, func(a, b stats.Node) int {
+	ahead := slices.MaxFunc(c.Nodes, func(a, b stats.NodeReport) int {
 		return cmp.Compare(a.ClockOffset.Min, b.ClockOffset.Min)
 	})
-	behind := slices.MinFunc(c.Nodes, func(a, b stats.Node) int {
+	behind := slices.MinFunc(c.Nodes, func(a, b stats.NodeReport) int {
 		return cmp.Compare(a.ClockOffset.Max, b.ClockOffset.Max)
 	})
 	skew := time.Duration(ahead.ClockOffset.Min-behind.ClockOffset.Max) * time.Millisecond

@@ -60,9 +60,9 @@ func (f *Finding) Advice() string {
 // Cluster is the input to the health checks.
 type Cluster struct {
 	Status  *control.ClusterStatus
-	Nodes   []stats.Node // the nodes that have reported recently
-	Stalled string       // the name of a task that has made no progress for a minute, if any
-	Now     int64        // Unix milliseconds
+	Nodes   []stats.NodeReport // the nodes that have reported recently
+	Stalled string             // the name of a task that has made no progress for a minute, if any
+	Now     int64              // Unix milliseconds
 	// Target is the node to connect to in any suggested command.
 	Target suggest.Target
 }
@@ -141,7 +141,7 @@ var checks = []func(*Cluster) *Finding{
 }
 
 // report returns the stats of a node, or nil if it has not reported recently.
-func (c *Cluster) report(number topology.MemberNumber) *stats.Node {
+func (c *Cluster) report(number topology.MemberNumber) *stats.NodeReport {
 	for i := range c.Nodes {
 		if c.Nodes[i].Number == int(number) {
 			return &c.Nodes[i]

@@ -34,7 +34,7 @@ func threeNodeStatus(replicationFactor int) *control.ClusterStatus {
 func reporting(st *control.ClusterStatus) *Cluster {
 	c := &Cluster{Status: st, Now: 100_000}
 	for _, n := range upDataNodes(st) {
-		c.Nodes = append(c.Nodes, stats.Node{Number: int(n.Number), Shards: []stats.Shard{{Keys: 1}}})
+		c.Nodes = append(c.Nodes, stats.NodeReport{Number: int(n.Number), Shards: []stats.Shard{{Keys: 1}}})
 	}
 	return c
 }
@@ -166,7 +166,7 @@ func TestGracefulRestart(t *testing.T) {
 				t.Errorf("%s: %s is reported as syncing to %v", state, n.Name, n.Syncing)
 			}
 		}
-		findings := Evaluate(&Cluster{Status: st, Nodes: []stats.Node{{Vitals: stats.Vitals{ReplaceAfter: 90}}}})
+		findings := Evaluate(&Cluster{Status: st, Nodes: []stats.NodeReport{{Vitals: stats.Vitals{ReplaceAfter: 90}}}})
 		if len(findings) != 1 || findings[0].Name != "node_restarting" ||
 			!strings.Contains(findings[0].Detail, "down for 90 s (replace-after). Until then, 3 shards are under") {
 			t.Errorf("%s: %+v", state, findings)
@@ -175,7 +175,7 @@ func TestGracefulRestart(t *testing.T) {
 }
 
 func TestVitals(t *testing.T) {
-	type node = stats.Node
+	type node = stats.NodeReport
 	baseline := &stats.Baseline{P99: stats.Range{0.5, 1}}
 	for want, change := range map[string]func(*node){
 		"b has used 91%":          func(n *node) { n.MemoryLimit = 100 },
@@ -296,7 +296,7 @@ func TestFindingsCoverAllNodes(t *testing.T) {
 	for i, name := range []string{"d", "e"} {
 		st.Nodes = append(st.Nodes, control.NodeStatus{Number: topology.MemberNumber(4 + i), Name: name, State: "down"})
 	}
-	nodes := []stats.Node{{Number: 1}, {Number: 2}, {Number: 3}}
+	nodes := []stats.NodeReport{{Number: 1}, {Number: 2}, {Number: 3}}
 	nodes[0].Vitals.DiskUsage, nodes[1].Vitals.DiskFull, nodes[2].Vitals.DiskUsage = 0.9, true, 0.95
 	var text string
 	for _, f := range Evaluate(&Cluster{Status: st, Nodes: nodes}) {

@@ -21,8 +21,8 @@ func TestImportOffersItsNextStep(t *testing.T) {
 		{stats.Import{Following: true, Problem: "keys differ"}, Warn, "TROUPE IMPORT STOP"},
 	} {
 		c.report.Local = true
-		other := stats.Node{Vitals: stats.Vitals{Import: &stats.Import{Following: true}}}
-		f := checkImport(&Cluster{Nodes: []stats.Node{other, {Vitals: stats.Vitals{Import: &c.report}}, other}})
+		other := stats.NodeReport{Vitals: stats.Vitals{Import: &stats.Import{Following: true}}}
+		f := checkImport(&Cluster{Nodes: []stats.NodeReport{other, {Vitals: stats.Vitals{Import: &c.report}}, other}})
 		if f.Level != c.level || commands(f) != c.action {
 			t.Errorf("%+v: %+v", c.report, f)
 		}

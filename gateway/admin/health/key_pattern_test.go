@@ -19,7 +19,7 @@ func TestKeyPatternIsSuggested(t *testing.T) {
 		"bull:q:{a} bull:q:{b}":                  "",
 		"it's:q:a it's:q:b":                      "",
 	} {
-		c := &Cluster{Nodes: make([]stats.Node, 2), Target: suggest.Target{Host: "127.0.0.1", Port: 7000}}
+		c := &Cluster{Nodes: make([]stats.NodeReport, 2), Target: suggest.Target{Host: "127.0.0.1", Port: 7000}}
 		var calls stats.SpanningCalls
 		for range minSpanningRate * 40 / stats.SpanningSampleRatio {
 			calls.Add(bytes.Fields([]byte(keys)), now)

@@ -17,7 +17,7 @@ const (
 )
 
 // HotKeys merges the hot keys of all nodes and returns them with the most time-consuming first.
-func HotKeys(nodes []stats.Node) []stats.HotKey {
+func HotKeys(nodes []stats.NodeReport) []stats.HotKey {
 	var keys []stats.HotKey
 	busy := 0.0
 	for i := range nodes {

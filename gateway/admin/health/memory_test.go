@@ -25,11 +25,11 @@ func TestMemoryFindingsNameTheConsequence(t *testing.T) {
 		{0, vitals{FullestShard: 3, ShardUtilization: 0.75}, "Shard 3 on b is 75% full", "at most 14 GiB"},
 		{0, vitals{FullestShard: 3, ShardUtilization: 1}, "Shard 3 on b is full", "refuses writes"},
 	} {
-		n := stats.Node{Number: 2, MemoryLimit: tc.limit, MachineMemory: 1000}
+		n := stats.NodeReport{Number: 2, MemoryLimit: tc.limit, MachineMemory: 1000}
 		n.History = stats.Series{Step: 1, Samples: []stats.Sample{{Values: stats.Values{stats.Memory: 90}}}}
 		n.Vitals.Memory, n.Vitals.Evicts = tc.memory, tc.memory.MaxMemory > 0 && tc.memory.Policy == "allkeys-lru"
 		f := Evaluate(&Cluster{
-			Status: threeNodeStatus(2), Nodes: []stats.Node{n, {Number: 1}, {Number: 3}}, Now: 100_000,
+			Status: threeNodeStatus(2), Nodes: []stats.NodeReport{n, {Number: 1}, {Number: 3}}, Now: 100_000,
 		})[0]
 		if !strings.Contains(f.Summary, tc.wantSummary) || !strings.Contains(f.Detail, tc.wantDetail) {
 			t.Errorf("%+v: got %q %q, want %q and %q", tc.memory, f.Summary, f.Detail, tc.wantSummary, tc.wantDetail)

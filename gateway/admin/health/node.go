@@ -25,7 +25,7 @@ const (
 
 // nodeStats is the input to a per-node check.
 type nodeStats struct {
-	*stats.Node
+	*stats.NodeReport
 	status *control.ClusterStatus
 	name   string
 	last   stats.Values // the most recent second
@@ -36,7 +36,7 @@ func perNode(check func(*nodeStats) *Finding) func(*Cluster) *Finding {
 	return func(c *Cluster) *Finding {
 		var findings []*Finding
 		for i := range c.Nodes {
-			n := nodeStats{Node: &c.Nodes[i], status: c.Status}
+			n := nodeStats{NodeReport: &c.Nodes[i], status: c.Status}
 			n.name = NameOf(c.Status, topology.MemberNumber(n.Number))
 			if last := n.History.Last(); last != nil {
 				n.last = last.Values

@@ -41,7 +41,7 @@ func TestPartitions(t *testing.T) {
 			cluster.Status.Self = 1
 			c.change(cluster.Status)
 			for n := 1; n <= 3; n++ {
-				cluster.Nodes = append(cluster.Nodes, stats.Node{
+				cluster.Nodes = append(cluster.Nodes, stats.NodeReport{
 					Number: n, Vitals: stats.Vitals{Connectivity: stats.Connectivity{Unreachable: c.lost[n]}},
 				})
 			}

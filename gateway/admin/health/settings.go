@@ -21,13 +21,13 @@ func FormatSetting(value string) string {
 // OwnValues describes the values of a setting in the flags or files of the data nodes that have reported, such as
 // "300 on a and b; 0 on c".
 func (c *Cluster) OwnValues(name string) string {
-	return describeGroups(c.groupNodes(func(report *stats.Node) string {
+	return describeGroups(c.groupNodes(func(report *stats.NodeReport) string {
 		return FormatSetting(settingOf(report, name).Own)
 	}))
 }
 
 // settingOf returns a node's value of a setting. A report omits the settings that have their default.
-func settingOf(report *stats.Node, name string) stats.Setting {
+func settingOf(report *stats.NodeReport, name string) stats.Setting {
 	for _, s := range report.Vitals.Settings {
 		if s.Name == name {
 			return s
@@ -48,7 +48,7 @@ type nodeGroup struct {
 
 // groupNodes groups the data nodes that are up and have reported by a property. The smallest group comes first, because
 // it is the likeliest to be wrong.
-func (c *Cluster) groupNodes(property func(*stats.Node) string) (groups []nodeGroup) {
+func (c *Cluster) groupNodes(property func(*stats.NodeReport) string) (groups []nodeGroup) {
 	for _, n := range upDataNodes(c.Status) {
 		report := c.report(n.Number)
 		if report == nil {

@@ -12,7 +12,7 @@ import (
 func TestPlainImportIsOfferedForNewerSnapshot(t *testing.T) {
 	detail := checkUnloadedSnapshots(&Cluster{
 		Status: &control.ClusterStatus{Nodes: []control.NodeStatus{{Number: 1}}},
-		Nodes: []stats.Node{{Number: 1, Vitals: stats.Vitals{Unloaded: []stats.SnapshotFile{
+		Nodes: []stats.NodeReport{{Number: 1, Vitals: stats.Vitals{Unloaded: []stats.SnapshotFile{
 			{Path: "/earlier", Modified: 1, Newer: true},
 			{Path: "/latest", Modified: 2, Newer: true},
 			{Path: "/partial", Modified: 3, Newer: true, Partial: true},

@@ -9,7 +9,7 @@ import (
 
 // DescribeSplit describes the outcome of a split, as a sentence without the final period. nodes may be nil; their
 // reports can supply the cause of an abort.
-func DescribeSplit(s *control.SplitStatus, nodes []stats.Node) string {
+func DescribeSplit(s *control.SplitStatus, nodes []stats.NodeReport) string {
 	if !s.Aborted {
 		return fmt.Sprintf("Shard %d on %s split off shard %d (slots %s) to %s: %s", s.Shard, s.FromName, s.NewShard,
 			formatRange(s.FirstSlot, s.LastSlot), s.ToName, MoveReason(s.Reason))
@@ -19,7 +19,7 @@ func DescribeSplit(s *control.SplitStatus, nodes []stats.Node) string {
 }
 
 // AbortCause says why a split was aborted, or else where to find out, as a sentence fragment. nodes may be nil.
-func AbortCause(s *control.SplitStatus, nodes []stats.Node) string {
+func AbortCause(s *control.SplitStatus, nodes []stats.NodeReport) string {
 	if s.AbortCause != "" {
 		return s.AbortCause
 	}

@@ -119,7 +119,7 @@ func nodeObstacle(c *Cluster) string {
 	if cutOff := c.nodesReporting(func(v *stats.Vitals) bool { return len(v.Unreachable) > 0 }); len(cutOff) > 0 {
 		return DisplayName(cutOff[0]) + " cannot reach all other nodes"
 	}
-	if slices.ContainsFunc(c.Nodes, func(report stats.Node) bool { return report.Epoch > st.Epoch }) {
+	if slices.ContainsFunc(c.Nodes, func(report stats.NodeReport) bool { return report.Epoch > st.Epoch }) {
 		return "The cluster has just changed"
 	}
 	if voter := quorumCriticalNode(st); voter != nil {

@@ -17,7 +17,7 @@ const evenMemoryRatio = 0.9
 // the memory beyond the smallest limit is never used.
 func checkMemoryLimits(c *Cluster) *Finding {
 	var limits []int64
-	groups := c.groupNodes(func(report *stats.Node) string {
+	groups := c.groupNodes(func(report *stats.NodeReport) string {
 		limit := cmp.Or(report.MemoryLimit, report.MachineMemory)
 		limits = append(limits, limit)
 		return formatMemory(limit)
@@ -73,7 +73,7 @@ func checkSettings(c *Cluster) *Finding {
 	}
 	slices.Sort(names)
 	for _, name := range slices.Compact(names) {
-		groups := c.groupNodes(func(report *stats.Node) string { return FormatSetting(settingOf(report, name).Value) })
+		groups := c.groupNodes(func(report *stats.NodeReport) string { return FormatSetting(settingOf(report, name).Value) })
 		if len(groups) > 1 && !slices.Contains(ignored, name) {
 			differing, details = append(differing, name), append(details, name+" is "+describeGroups(groups)+".")
 		}

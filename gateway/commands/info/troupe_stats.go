@@ -114,11 +114,11 @@ func parseStatsRequest(args [][]byte) (req statsRequest, ok bool) {
 }
 
 // NodeStats returns this node's statistics. args holds the arguments of a TROUPE STATS command.
-func (rp *Reporter) NodeStats(args [][]byte) *stats.Node {
+func (rp *Reporter) NodeStats(args [][]byte) *stats.NodeReport {
 	srv := rp.Server
 	req, _ := parseStatsRequest(args)
 	topo := srv.Topology.Load()
-	n := &stats.Node{
+	n := &stats.NodeReport{
 		Number: int(topo.Self), At: srv.Clock.UnixMilli(), Started: srv.Started.UnixMilli(),
 		Epoch: topo.Epoch, Version: version.Number, ConsolePort: int(srv.Ports.Console.Load()),
 		Processors: runtime.NumCPU(), MemoryLimit: rp.configuredMemoryLimit(), MachineMemory: process.SystemBytes(),

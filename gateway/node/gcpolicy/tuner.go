@@ -21,13 +21,13 @@ type Tuner struct {
 	policy     policy
 	trimmer    trimSchedule
 	executable executablePages
-	node       Node
+	node       Readings
 	stop       chan struct{}
 	done       chan struct{}
 }
 
-// Node provides the readings of a node that the policy depends on.
-type Node struct {
+// Readings provides the readings of a node that the policy depends on.
+type Readings struct {
 	// CommandCount returns the number of commands served so far. Periodic collections are forced only if it has
 	// changed.
 	CommandCount func() uint64
@@ -39,7 +39,7 @@ type Node struct {
 
 // Start starts a Tuner. minimizeHeap trades CPU for a smaller heap, which suits a mostly idle process. If GOGC is set
 // in the environment, the Tuner does nothing.
-func Start(c *clock.Clock, node Node, minimizeHeap bool) *Tuner {
+func Start(c *clock.Clock, node Readings, minimizeHeap bool) *Tuner {
 	t := &Tuner{
 		policy: policy{minimizeHeap: minimizeHeap}, node: node, stop: make(chan struct{}), done: make(chan struct{}),
 	}

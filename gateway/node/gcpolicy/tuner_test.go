@@ -141,7 +141,7 @@ func TestReleasesMemoryAfterBurst(t *testing.T) {
 
 func TestForcedCollectionRecordsCostAndPause(t *testing.T) {
 	t.Setenv("GOGC", "")
-	tuner := Start(clock.System(), Node{
+	tuner := Start(clock.System(), Readings{
 		CommandCount: func() uint64 { return 0 }, UsedMemory: func() int64 { return 0 },
 		ScriptMemory: func() int { return 0 },
 	}, false)

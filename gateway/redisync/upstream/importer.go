@@ -34,8 +34,8 @@ const (
 	pollInterval = time.Millisecond
 )
 
-// Node holds the dependencies of an Importer.
-type Node struct {
+// Options holds the dependencies of an Importer.
+type Options struct {
 	Network   network.Network
 	Server    *session.Server
 	Settings  *config.Store
@@ -49,7 +49,7 @@ type Node struct {
 // Importer runs the import job if the cluster's settings assign it to this node. Otherwise it forwards import requests
 // to the node that runs the job.
 type Importer struct {
-	Node
+	Options
 	ctx       context.Context // cancelled when the node stops
 	cancel    context.CancelFunc
 	changed   chan struct{}
@@ -61,8 +61,8 @@ type Importer struct {
 
 // New returns a node's Importer. It must be called before the node opens its peer connections. The caller must call
 // Stop.
-func New(n Node) *Importer {
-	im := &Importer{Node: n, changed: make(chan struct{}, 1), announcer: announcer{log: n.Log}}
+func New(n Options) *Importer {
+	im := &Importer{Options: n, changed: make(chan struct{}, 1), announcer: announcer{log: n.Log}}
 	im.ctx, im.cancel = context.WithCancel(context.Background())
 	n.Server.PeerNet.Listen(topic, im.handlePeerMessage)
 	return im

@@ -32,7 +32,7 @@ type node struct {
 	rand  *rand.Rand
 	fs    *vfs.Memory
 	store *persist.Store
-	*nodetest.Node
+	*nodetest.Harness
 	epoch uint64
 	// records holds every batch of records that has been in the log. committed is the last commit position that the
 	// node reported.
@@ -74,7 +74,7 @@ func (n *node) start() {
 		n.check(restored, o.Log.Last())
 	}
 	n.epoch++
-	n.Node = nodetest.New(n.t, n.rand, o.Log, shards, func(i int, c *enginetest.Harness) {
+	n.Harness = nodetest.New(n.t, n.rand, o.Log, shards, func(i int, c *enginetest.Harness) {
 		if data, ok := restored.Shards[i]; ok {
 			// The epoch may be older than n.epoch-1 if power was lost before the Opened record was durable.
 			if data.Epoch >= n.epoch {

@@ -22,7 +22,7 @@ func TestSplit(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n.Node = nodetest.New(t, n.rand, o.Log, 1, func(_ int, c *enginetest.Harness) {
+	n.Harness = nodetest.New(t, n.rand, o.Log, 1, func(_ int, c *enginetest.Harness) {
 		c.Engine.Adopt(c.Engine.KS.NewReplacement(1), topology.Base{Log: 1}, c.Now)
 		c.Engine.Open(2)
 	})

@@ -44,7 +44,7 @@ func (l *directLink) Enqueue(frame []byte) {
 }
 
 // moveAwayAndBack moves a shard to another node and back, while the other shards keep changing.
-func moveAwayAndBack(t *testing.T, n *nodetest.Node, i int, number, epoch uint64) {
+func moveAwayAndBack(t *testing.T, n *nodetest.Harness, i int, number, epoch uint64) {
 	t.Helper()
 	remote := enginetest.New(t, shard.Commands(), func(o *engine.Options) { o.Closed = true })
 	localEngine := n.Clients[i].Engine

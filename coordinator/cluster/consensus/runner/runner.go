@@ -48,7 +48,7 @@ type Config struct {
 // Runner runs one consensus node. It is safe for concurrent use.
 type Runner struct {
 	cfg      Config
-	node     *consensus.Node
+	node     *consensus.RaftMember
 	inbox    chan event
 	stop     chan struct{}
 	done     chan struct{}
@@ -65,7 +65,7 @@ type Runner struct {
 // event is either a message or a request.
 type event struct {
 	msg []byte
-	do  func(*consensus.Node) (ticket uint64, err error)
+	do  func(*consensus.RaftMember) (ticket uint64, err error)
 	// result receives the error from do or, if do returns a ticket, the ticket's outcome. It is nil if no caller is
 	// waiting.
 	result chan<- error
@@ -153,20 +153,20 @@ func (r *Runner) Step(msg []byte) {
 //   - consensus.ErrDropped if the entry was not applied and never will be.
 //   - consensus.ErrUnknown if the outcome cannot be determined, joined with the context's error if ctx was done first.
 func (r *Runner) Propose(ctx context.Context, data []byte) error {
-	return r.submit(ctx, consensus.ErrUnknown, func(node *consensus.Node) (uint64, error) { return node.Propose(data) })
+	return r.submit(ctx, consensus.ErrUnknown, func(node *consensus.RaftMember) (uint64, error) { return node.Propose(data) })
 }
 
 // ReadIndex waits until the state machine has applied every entry that was committed before the call. It may be called
 // on any node.
 func (r *Runner) ReadIndex(ctx context.Context) error {
-	return r.submit(ctx, nil, func(node *consensus.Node) (uint64, error) { return node.ReadIndex() })
+	return r.submit(ctx, nil, func(node *consensus.RaftMember) (uint64, error) { return node.ReadIndex() })
 }
 
 // ChangeConf changes the configuration and waits until the change is complete. It must be called on the leader. In
 // addition to the errors of Propose, it can return consensus.ErrChangeInProgress, consensus.ErrInvalidChange or
 // consensus.ErrLearnerBehind.
 func (r *Runner) ChangeConf(ctx context.Context, changes ...consensus.Change) error {
-	return r.submit(ctx, consensus.ErrUnknown, func(node *consensus.Node) (uint64, error) {
+	return r.submit(ctx, consensus.ErrUnknown, func(node *consensus.RaftMember) (uint64, error) {
 		return node.ProposeConf(changes...)
 	})
 }
@@ -174,20 +174,20 @@ func (r *Runner) ChangeConf(ctx context.Context, changes ...consensus.Change) er
 // TransferLeader starts transferring leadership to another voter, and must be called on the leader. Status shows
 // whether the transfer succeeds.
 func (r *Runner) TransferLeader(ctx context.Context, to uint64) error {
-	return r.submit(ctx, nil, func(node *consensus.Node) (uint64, error) { return 0, node.TransferLeader(to) })
+	return r.submit(ctx, nil, func(node *consensus.RaftMember) (uint64, error) { return 0, node.TransferLeader(to) })
 }
 
 // ReportUnreachable records that a message to node id could not be delivered.
 func (r *Runner) ReportUnreachable(id uint64) {
 	select {
-	case r.inbox <- event{do: func(node *consensus.Node) (uint64, error) { node.ReportUnreachable(id); return 0, nil }}:
+	case r.inbox <- event{do: func(node *consensus.RaftMember) (uint64, error) { node.ReportUnreachable(id); return 0, nil }}:
 	default:
 	}
 }
 
 // submit runs do on the runner's goroutine and waits for its outcome. If ctx is done or the runner stops after the
 // request was queued, uncertainErr is joined to the returned error.
-func (r *Runner) submit(ctx context.Context, uncertainErr error, do func(*consensus.Node) (uint64, error)) error {
+func (r *Runner) submit(ctx context.Context, uncertainErr error, do func(*consensus.RaftMember) (uint64, error)) error {
 	result := make(chan error, 1)
 	select {
 	case r.inbox <- event{do: do, result: result}:

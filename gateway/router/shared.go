@@ -9,8 +9,8 @@ import (
 	"github.com/troupedb/troupe/gateway/stats"
 )
 
-// Node holds what all routers of a node share. Its fields must not change once a Loop has been created.
-type Node struct {
+// Shared holds what all routers of a node share. Its fields must not change once a Loop has been created.
+type Shared struct {
 	Env        *saga.Env
 	Sagas      Sagas
 	Peers      *peer.Network // nil if the node never has peers

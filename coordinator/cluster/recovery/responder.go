@@ -54,8 +54,8 @@ type Disk interface {
 	SyncTo(ctx context.Context, point *catalog.RecoveryPoint) (epoch uint64, err error)
 }
 
-// Node is one node's side of the recovery point protocol. Its exported fields must be set before use.
-type Node struct {
+// Responder is one node's side of the recovery point protocol. Its exported fields must be set before use.
+type Responder struct {
 	Log     *changelog.Log
 	Disk    Disk
 	Catalog Catalog
@@ -74,7 +74,7 @@ var (
 )
 
 // Handle executes one step of the protocol.
-func (n *Node) Handle(ctx context.Context, r Request) (Response, error) {
+func (n *Responder) Handle(ctx context.Context, r Request) (Response, error) {
 	switch {
 	case r.Step == StepSync && !n.release(r.Round):
 		return Response{}, errHoldExpired
@@ -102,7 +102,7 @@ func (n *Node) Handle(ctx context.Context, r Request) (Response, error) {
 }
 
 // release releases the output that was held back for a round. It returns false if the hold has already ended.
-func (n *Node) release(round uint64) bool {
+func (n *Responder) release(round uint64) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.outputHold == nil || n.round != round {
@@ -119,7 +119,7 @@ const pollInterval = 10 * time.Millisecond
 // AwaitNewPoint blocks until recovery can no longer roll the cluster back to a time before the call. It usually takes
 // about a second, and returns immediately if this node has not taken part in any recovery point. If no new recovery
 // point arrives within maxAge, it invalidates the latest recovery point.
-func (n *Node) AwaitNewPoint(ctx context.Context) error {
+func (n *Responder) AwaitNewPoint(ctx context.Context) error {
 	n.mu.Lock()
 	old := n.maxStarted // Recovery points up to this number may predate the call.
 	n.mu.Unlock()

@@ -62,7 +62,7 @@ type Machine interface {
 	Restore(data []byte) error
 }
 
-// Config configures a Node. Zero values select the defaults.
+// Config configures a RaftMember. Zero values select the defaults.
 type Config struct {
 	// ID permanently identifies the node in its group. A log that was written under one ID must never be continued
 	// under another. 0 and the two largest values are reserved.
@@ -108,8 +108,8 @@ func setDefault[T int | uint64](v *T, def T) {
 	}
 }
 
-// Node is one voter or learner of a Raft group. It is not safe for concurrent use.
-type Node struct {
+// RaftMember is one voter or learner of a Raft group. It is not safe for concurrent use.
+type RaftMember struct {
 	cfg   Config
 	node  *raft.RawNode
 	store *storage
@@ -148,10 +148,10 @@ type Node struct {
 	ready *raft.Ready // the Ready that awaits Advance
 }
 
-// New returns a Node that resumes from cfg.State.
-func New(cfg Config) (*Node, error) {
+// New returns a RaftMember that resumes from cfg.State.
+func New(cfg Config) (*RaftMember, error) {
 	cfg.setDefaults()
-	n := &Node{cfg: cfg}
+	n := &RaftMember{cfg: cfg}
 	state := &cfg.State
 	n.cfg.State = wal.State{}
 	n.confState = &pb.ConfState{}
@@ -192,7 +192,7 @@ func New(cfg Config) (*Node, error) {
 
 // observe detects changes of term, leader and role. After a change, it queues the reads in flight again and forgets the
 // pending snapshots. A new term or role also restarts the election timer.
-func (n *Node) observe() {
+func (n *RaftMember) observe() {
 	s := n.node.BasicStatus()
 	if s.GetTerm() != n.term || s.RaftState != n.role || n.election.limit == 0 {
 		n.resetElection()
@@ -206,13 +206,13 @@ func (n *Node) observe() {
 }
 
 // isLeader reports whether this node believes that it is the leader.
-func (n *Node) isLeader() bool { return n.role == raft.StateLeader }
+func (n *RaftMember) isLeader() bool { return n.role == raft.StateLeader }
 
 // settled reports whether this node is the leader and has applied an entry from its own term, which implies that it has
 // applied everything committed in earlier terms.
-func (n *Node) settled() bool { return n.isLeader() && n.appliedTerm == n.term }
+func (n *RaftMember) settled() bool { return n.isLeader() && n.appliedTerm == n.term }
 
-// Status is a snapshot of a Node's state.
+// Status is a snapshot of a RaftMember's state.
 type Status struct {
 	ID, Term uint64
 	Leader   uint64 // 0 if unknown
@@ -239,7 +239,7 @@ type Peer struct {
 }
 
 // Status returns the node's current status. The node never modifies the returned slices.
-func (n *Node) Status() Status {
+func (n *RaftMember) Status() Status {
 	b := n.node.BasicStatus()
 	first, _ := n.store.FirstIndex()
 	last, _ := n.store.LastIndex()
@@ -253,7 +253,7 @@ func (n *Node) Status() Status {
 }
 
 // peers returns the other nodes. They are sorted by ID, because raft visits them in that order.
-func (n *Node) peers() []Peer {
+func (n *RaftMember) peers() []Peer {
 	if !n.isLeader() {
 		return nil
 	}

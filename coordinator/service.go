@@ -21,16 +21,16 @@ import (
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
-// Node holds a node's command table, its shards, and the environment for cross-shard sagas. The gateway runs on top of
+// Service holds a node's command table, its shards, and the environment for cross-shard sagas. The gateway runs on top of
 // it.
-type Node struct {
+type Service struct {
 	System *actor.ActorSystem
 	Table  *command.Table
 	Env    *saga.Env
 	Shards *shardtable.Table
 }
 
-// Options configures a Node.
+// Options configures a Service.
 type Options struct {
 	Shards int    // the number of shards; if 0, Open creates them once the number is known
 	Seed   uint64 // for the shards' hash functions and random numbers
@@ -56,14 +56,14 @@ type Options struct {
 }
 
 // Start builds the command table and, if opts.Shards is not 0, starts the shards.
-func Start(opts Options) (*Node, error) {
+func Start(opts Options) (*Service, error) {
 	engineCommands := append(shard.Commands(), opts.ShardCommands...)
 	multiShard := append(programs.Commands(), opts.Programs...)
 	table, err := command.NewTable(topLevelSpecs(engineCommands, multiShard, opts.Locals))
 	if err != nil {
 		return nil, fmt.Errorf("command table: %w", err)
 	}
-	n, handlers := &Node{System: opts.System, Table: table}, engine.Handlers(table, engineCommands)
+	n, handlers := &Service{System: opts.System, Table: table}, engine.Handlers(table, engineCommands)
 	if n.System == nil {
 		n.System = system.New(opts.Logger)
 	}
@@ -87,7 +87,7 @@ func Start(opts Options) (*Node, error) {
 }
 
 // Open starts the shards of a node that was started without any; see shardtable.Table.Open.
-func (n *Node) Open(slots *topology.Slots, data []*keyspace.Keyspace, o shardtable.Observers) error {
+func (n *Service) Open(slots *topology.Slots, data []*keyspace.Keyspace, o shardtable.Observers) error {
 	return n.Shards.Open(slots, data, n.Shards.Config(), o)
 }
 
@@ -123,6 +123,6 @@ func topLevelSpecs(engines []engine.Command, programs []saga.Command, locals []*
 }
 
 // Stop shuts down all actors.
-func (n *Node) Stop() {
+func (n *Service) Stop() {
 	n.System.Shutdown()
 }

@@ -2,8 +2,8 @@ package stats
 
 import "time"
 
-// Node is a node's report about itself. Its JSON field names are a stable interface.
-type Node struct {
+// NodeReport is a node's report about itself. Its JSON field names are a stable interface.
+type NodeReport struct {
 	Number         int      `json:"node"`
 	At             int64    `json:"at"`      // the node's clock, in Unix milliseconds
 	Started        int64    `json:"started"` // Unix milliseconds
@@ -29,7 +29,7 @@ type Node struct {
 type ClockOffset struct{ Min, Max int64 }
 
 // Received sets ClockOffset from the times, by the recipient's clock, at which the report was requested and received.
-func (n *Node) Received(requested, received time.Time) {
+func (n *NodeReport) Received(requested, received time.Time) {
 	n.ClockOffset = ClockOffset{Min: n.At - received.UnixMilli(), Max: n.At - requested.UnixMilli()}
 }
 
@@ -39,7 +39,7 @@ type Abort struct {
 	Cause string `json:"cause"` // a sentence fragment
 }
 
-// Vitals holds the inputs to a node's health checks, other than the load in Node.History.
+// Vitals holds the inputs to a node's health checks, other than the load in NodeReport.History.
 type Vitals struct {
 	Trend
 	Connectivity
@@ -58,7 +58,7 @@ type Vitals struct {
 	Panics          uint64  `json:"panics"`        // recovered panics
 	LargestKey      KeySize `json:"largest_key"`   // from a key survey in the last few minutes
 	AlertSilence    string  `json:"alert_silence"` // the alert-silence setting
-	// KeyTime is the command time spent on all keys, in seconds per elapsed second. The fractions in Node.HotKeys are
+	// KeyTime is the command time spent on all keys, in seconds per elapsed second. The fractions in NodeReport.HotKeys are
 	// relative to it.
 	KeyTime float64 `json:"key_time"`
 	// Spanning is the key pattern that would keep the most scripts and transactions of the node's clients on one node.
