@@ -6,8 +6,9 @@ import (
 	"github.com/troupedb/troupe/shard/data"
 )
 
-// garbage is memory that Collect frees incrementally.
+// garbage is memory that Collect frees incrementally: an Object or a flushedDB.
 type garbage interface {
+	Len() int // number of elements or keys
 	// Release frees up to n elements and reports whether everything has been freed.
 	Release(n int) bool
 }
@@ -16,7 +17,8 @@ type garbage interface {
 // Freeing that many is about as much work as an ordinary command.
 const freeInlineElements = 64
 
-func (ks *Keyspace) discardObject(o Object) {
+// discard frees o now if it is small, and otherwise leaves it to Collect.
+func (ks *Keyspace) discard(o garbage) {
 	if dead, ok := o.(*flushedDB); ok {
 		ks.discardDatabase(dead)
 	} else if o.Len() > freeInlineElements || !o.Release(freeInlineElements) {
@@ -119,9 +121,8 @@ func (ks *Keyspace) allKeys(db int) []Key {
 }
 
 // flushedDB frees the records and objects of a flushed database, or of the slots that Narrow has dropped from a
-// database. It implements Object so that a journal can retain it.
+// database.
 type flushedDB struct {
-	Link
 	ks   *Keyspace
 	db   db
 	slot int
@@ -129,10 +130,7 @@ type flushedDB struct {
 	refs []data.Ref
 }
 
-func (*flushedDB) Kind() Kind       { return String }
-func (*flushedDB) Encoding() string { return "" }
-func (d *flushedDB) Len() int       { return d.db.keys }
-func (*flushedDB) MemBytes() int64  { return 0 }
+func (d *flushedDB) Len() int { return d.db.keys }
 
 // wholeSegmentScanSize is a count large enough to make data.Table.Scan read whole segments.
 const wholeSegmentScanSize = 512
@@ -156,7 +154,7 @@ func (d *flushedDB) releaseRecords(n int) bool {
 		for _, r := range d.refs {
 			d.db.sizes[d.ks.countedCell(r)]--
 			if d.ks.isLinked(r) {
-				d.ks.discardObject(d.ks.detachObject(r))
+				d.ks.discard(d.ks.detachObject(r))
 			}
 			if d.ks.Expiry(r) != 0 {
 				d.db.volatile.removeDropped(d.ks, r)

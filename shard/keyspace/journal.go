@@ -10,7 +10,7 @@ type Journal struct {
 	bytes       []byte        // names and values of the entries
 	funcs       []func()      // functions of the undoFunc entries
 	elements    []NamedObject // the values to which the undoElement entries refer
-	replaced    []Object
+	replaced    []garbage
 	shared      []data.SharedValue // previous contents of large strings
 	lastInserts *insertRun         // the most recent insertRun, or nil
 	// created is the most recent large value created under this journal. Changes to its elements need no entries,
@@ -91,7 +91,7 @@ func (ks *Keyspace) Rollback(j *Journal) {
 // Commit makes the changes in j final and clears it.
 func (ks *Keyspace) Commit(j *Journal) {
 	for _, o := range j.replaced {
-		ks.discardObject(o)
+		ks.discard(o)
 	}
 	j.clear()
 }
@@ -265,5 +265,5 @@ func (ks *Keyspace) dispose(o Object) {
 		ks.journal.replaced = append(ks.journal.replaced, o)
 		return
 	}
-	ks.discardObject(o)
+	ks.discard(o)
 }
