@@ -122,7 +122,8 @@ func topLevelSpecs(engines []engine.Command, programs []saga.Command, locals []*
 	return top
 }
 
-// Stop shuts down all actors.
+// Stop shuts down the actor system. It does not wait for the shards, which still handle the messages in their
+// mailboxes.
 func (n *Service) Stop() {
 	n.System.Shutdown()
 }

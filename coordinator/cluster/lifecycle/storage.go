@@ -304,7 +304,7 @@ func (s *Storage) Stop() {
 	s.wg.Wait()
 }
 
-// Close syncs and closes the journal. It must be called after the shards have stopped.
+// Close syncs and closes the journal. It must be called after the node has stopped sending replies.
 func (s *Storage) Close() {
 	if s.store != nil {
 		if err := errors.Join(s.Sync(), s.store.Close()); err != nil {

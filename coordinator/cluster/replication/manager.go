@@ -387,7 +387,7 @@ func (mgr *Manager) Accept(from *topology.Member, sock net.Conn) {
 }
 
 // Peek calls f with this node's in-sync replica of a shard, to serve a read. It does not wait for the replica, and
-// returns false if the replica is busy or unavailable, or if f returns false. See session.ReplicaSource.
+// returns false if the replica is busy or unavailable, or if f returns false.
 func (mgr *Manager) Peek(shard int, f func(*keyspace.Keyspace) bool) bool {
 	topo := mgr.opts.Topology.Load()
 	a, me := topo.AssignmentOf(shard), topo.LocalMember()
