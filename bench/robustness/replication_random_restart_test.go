@@ -22,8 +22,9 @@ func TestRandomRestarts(t *testing.T) {
 	slowtest.Nightly(t)
 	t.Parallel()
 	const keys = 20_000
-	c := startPersistentReplicated(t, 2+rand.IntN(3), keys)
 	seed := testSeed(t)
+	rng := rand.New(rand.NewPCG(seed, 0))
+	c := startPersistentReplicated(t, 2+rng.IntN(3), keys)
 	var events strings.Builder // events of the latest round
 	defer func() {
 		if t.Failed() {
@@ -33,7 +34,7 @@ func TestRandomRestarts(t *testing.T) {
 	for round := 0; round < *restartRounds && !t.Failed(); round++ {
 		events.Reset()
 		wl := c.startWorkloads(seed + uint64(round))
-		c.restartRandomly(&events)
+		c.restartRandomly(rng, &events)
 		c.awaitBalanced(c.nodes...)
 		c.awaitInSync(c.nodes...)
 		wl.check()
@@ -43,8 +44,9 @@ func TestRandomRestarts(t *testing.T) {
 	}
 }
 
-// restartRandomly stops and starts nodes at random, and finally starts all of them.
-func (c *cluster) restartRandomly(events io.Writer) {
+// restartRandomly stops and starts nodes at random, and finally starts all of them. rng determines the delays, the
+// nodes and the signals, but whether a terminated node has exited by its next turn depends on real time.
+func (c *cluster) restartRandomly(rng *rand.Rand, events io.Writer) {
 	const actions = 10
 	terminating := map[*node]bool{}
 	logEvent := func(n *node, desc string) { fmt.Fprintln(events, time.Now().Format(time.StampMilli), n.name, desc) }
@@ -57,11 +59,12 @@ func (c *cluster) restartRandomly(events io.Writer) {
 		n.start()
 	}
 	for range actions {
-		time.Sleep(rand.N([]time.Duration{50 * time.Millisecond, time.Second, 3 * time.Second}[rand.IntN(3)]))
-		switch n := c.nodes[rand.IntN(len(c.nodes))]; {
+		maxDelay := []time.Duration{50 * time.Millisecond, time.Second, 3 * time.Second}[rng.IntN(3)]
+		time.Sleep(time.Duration(rng.Int64N(int64(maxDelay))))
+		switch n, graceful := c.nodes[rng.IntN(len(c.nodes))], rng.IntN(3) > 0; {
 		case n.exited():
 			restart(n)
-		case !terminating[n] && rand.IntN(3) > 0:
+		case !terminating[n] && graceful:
 			logEvent(n, "sent SIGTERM")
 			terminating[n] = true
 			_ = n.cmd.Process.Signal(syscall.SIGTERM) // it may have just exited

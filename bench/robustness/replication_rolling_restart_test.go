@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+	"github.com/troupedb/troupe/bench/slowtest"
 )
 
 var restarts = flag.Int("restarts", 3, "number of nodes that TestRollingRestart restarts, one at a time")
@@ -89,7 +90,8 @@ func fullSyncCount(t *testing.T, nodes ...*node) (shards int) {
 }
 
 // TestRollingRestart stops and restarts the nodes of a replicated cluster one at a time under load. Clients must see no
-// errors, no data may be lost, and a restart should not need a full sync.
+// errors, no data may be lost, and no restart may need a full sync. Only the nightly tier requires that of every
+// restart, because a replica on a busy machine can reconnect too late.
 func TestRollingRestart(t *testing.T) {
 	t.Parallel()
 	// A node with one event loop also runs replication on it, so this test covers that mode.
@@ -112,9 +114,9 @@ func TestRollingRestart(t *testing.T) {
 		t.Logf("%s is back after %v; highest latency %v", n.name, time.Since(start), finish())
 		fullSyncs = append(fullSyncs, fullSyncCount(t, c.nodes...)-before)
 	}
-	// On a busy machine a replica may reconnect too late, so tolerate some full syncs.
-	if t.Logf("shards fully synced per restart: %v", fullSyncs); slices.Min(fullSyncs) > 0 {
-		t.Error("every restart needed a full sync")
+	t.Logf("shards fully synced per restart: %v", fullSyncs)
+	if slices.Min(fullSyncs) > 0 || slowtest.IsNightly() && slices.Max(fullSyncs) > 0 {
+		t.Error("restarts needed full syncs")
 	}
 	tr.verify(c.nodes[0])
 }

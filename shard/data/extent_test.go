@@ -3,7 +3,9 @@ package data
 import (
 	"bytes"
 	"math/rand/v2"
+	"slices"
 	"testing"
+	"unsafe"
 )
 
 func TestExtentSizeClasses(t *testing.T) {
@@ -27,28 +29,23 @@ func TestExtentSizeClasses(t *testing.T) {
 func TestExtentsDoNotOverlap(t *testing.T) {
 	p := extentPool{}
 	r := rand.New(rand.NewPCG(1, 2))
-	type allocation struct {
-		buf  []byte
-		mark byte
-	}
-	var held []allocation
+	var held [][]byte
 	idle := 0
-	for step := range 5000 {
-		switch {
-		case len(held) < 50 || len(held) < 300 && r.IntN(2) == 0:
+	for range 5000 {
+		if len(held) < 50 || len(held) < 300 && r.IntN(2) == 0 {
 			buf := p.get(MinExtentSize + r.IntN(1<<r.IntN(22)))
-			mark := byte(step)
-			buf[0], buf[len(buf)-1] = mark, mark
-			held = append(held, allocation{buf, mark})
-		default:
-			i := r.IntN(len(held))
-			h := held[i]
-			if h.buf[0] != h.mark || h.buf[len(h.buf)-1] != h.mark {
-				t.Fatal("extent was overwritten")
+			buf[0], buf[len(buf)-1] = 1, 1
+			if slices.ContainsFunc(held, func(other []byte) bool { return overlap(buf, other) }) {
+				t.Fatal("a new extent overlaps one that is in use")
 			}
-			held[i] = held[len(held)-1]
-			held = held[:len(held)-1]
-			p.put(h.buf)
+			held = append(held, buf)
+		} else {
+			i := r.IntN(len(held))
+			if buf := held[i]; buf[0] != 1 || buf[len(buf)-1] != 1 {
+				t.Fatal("an extent was reclaimed while it was in use")
+			}
+			p.put(held[i])
+			held = slices.Delete(held, i, i+1)
 		}
 		if idle = max(idle, p.idle); p.idle > maxIdleExtents || p.idle < 0 {
 			t.Fatalf("idle byte count %d is out of range", p.idle)
@@ -57,8 +54,8 @@ func TestExtentsDoNotOverlap(t *testing.T) {
 			p.reclaim()
 		}
 	}
-	for _, h := range held {
-		p.put(h.buf)
+	for _, buf := range held {
+		p.put(buf)
 	}
 	for range 64 {
 		p.reclaim()
@@ -66,6 +63,12 @@ func TestExtentsDoNotOverlap(t *testing.T) {
 	if idle == 0 || p.idle != 0 {
 		t.Errorf("idle bytes peaked at %d and are %d after reclaim, want a positive peak and 0", idle, p.idle)
 	}
+}
+
+// overlap reports whether two slices share any memory, up to their capacities.
+func overlap(a, b []byte) bool {
+	startA, startB := uintptr(unsafe.Pointer(unsafe.SliceData(a))), uintptr(unsafe.Pointer(unsafe.SliceData(b)))
+	return startA < startB+uintptr(cap(b)) && startB < startA+uintptr(cap(a))
 }
 
 // TestOfferedValue verifies that the arena adopts an offered value without copying it, and does not modify the value
