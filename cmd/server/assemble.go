@@ -230,7 +230,6 @@ func (n *Node) startConsole(cfg *Config) (err error) {
 			return n.connect(srv.Ports.Main.OpenerAs(user, remote))
 		},
 		UsersDifference: func() string { return cfg.Users.Difference(n.users, cfg.RequirePass) },
-		Publish:         func(channel, message string) { n.hub.Announce(channel, message) },
 	}
 	if n.listeners.Addr.Port == 0 && !c.PortGiven { // A TCP console would bypass the Unix socket's permissions.
 		c.Port = 0

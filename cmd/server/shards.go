@@ -18,6 +18,7 @@ import (
 	"github.com/troupedb/troupe/coordinator/cluster/recovery"
 	"github.com/troupedb/troupe/coordinator/cluster/replication"
 	"github.com/troupedb/troupe/coordinator/shardtable"
+	"github.com/troupedb/troupe/gateway/admin/health"
 	"github.com/troupedb/troupe/gateway/eventloop"
 	"github.com/troupedb/troupe/gateway/node/member"
 	"github.com/troupedb/troupe/gateway/peer"
@@ -225,6 +226,9 @@ func (n *Node) ApplyTopology(topo *topology.Topology) {
 	n.Server.Admission.ApplyTopology(topo)
 	n.Server.TopologyChanged(before, topo)
 	n.sagas.TickSagas()
+	for _, event := range health.SentinelEvents(before, topo) {
+		n.hub.Announce(event.Channel, event.Text)
+	}
 	if m != nil {
 		m.replication.ApplyTopology(topo)
 		if me := topo.LocalMember(); me != nil && me.Incarnation == m.incarnation && me.Stop != topology.NotStopping {

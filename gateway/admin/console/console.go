@@ -83,9 +83,8 @@ type Config struct {
 	Secret     nodeauth.Secret // signs login tokens; if zero, a random key is used
 	Certs      *certs.Source   // enables HTTPS unless nil
 	Log        *slog.Logger
-	Disk       vfs.Disk                      // holds Dir
-	Dir        string                        // directory of the node's change log, or "" if the node has no log
-	Publish    func(channel, message string) // publishes to this node's subscribers
+	Disk       vfs.Disk // holds Dir
+	Dir        string   // directory of the node's change log, or "" if the node has no log
 
 	// Authenticate checks the password of a client at remote ("ip:port"). It fails with auth.ErrWrongPass,
 	// auth.ErrTooManyFailures or a LOADING error.

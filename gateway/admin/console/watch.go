@@ -64,8 +64,26 @@ func newWatcher(cfg *Config) *watcher {
 	}
 }
 
-// run is the watcher's loop, which ends when ctx is done. While a console is open, it polls the nodes every second, and
-// sends a view one tick later, when their responses have had time to arrive. It also sends a view as soon as a node
+// dueWork says which of the watcher's periodic jobs are due at a tick.
+type dueWork struct {
+	// For open consoles, the nodes are polled every second. The view is sent one tick later, when their responses have
+	// had time to arrive.
+	pollForViewers, sendView bool
+	// For alerts, the nodes are polled once in each alert interval, and their responses are evaluated a second later.
+	pollForAlerts, evaluateAlerts bool
+}
+
+func dueAt(tick int) dueWork {
+	inSecond, inAlertInterval := tick%ticksPerSecond, tick%(alertIntervalSeconds*ticksPerSecond)
+	return dueWork{
+		pollForViewers: inSecond == 0,
+		sendView:       inSecond == 1,
+		pollForAlerts:  inAlertInterval == 0,
+		evaluateAlerts: inAlertInterval == ticksPerSecond,
+	}
+}
+
+// run is the watcher's loop, which ends when ctx is done. Besides the periodic views, it sends one as soon as a node
 // disconnects or the catalog changes.
 func (w *watcher) run(ctx context.Context) {
 	defer close(w.done)
@@ -78,67 +96,63 @@ func (w *watcher) run(ctx context.Context) {
 			return
 		case <-t.C:
 		}
-		topo, hasViewers, wasDisconnected := w.cfg.Topology.Load(), w.viewerCount() > 0, disconnected
-		w.publishEvents(before, topo)
+		topo, due := w.cfg.Topology.Load(), dueAt(tick)
+		w.recordEvents(topo)
 		changed := before.Epoch != topo.Epoch
 		before = topo
-		if tick%ticksPerSecond == 0 && hasViewers {
-			w.pollNodes(w.cfg.Clock.Now())
-		}
-		if hasViewers {
-			if disconnected = len(w.disconnectedNodes()); tick%ticksPerSecond == 1 || changed ||
-				disconnected != wasDisconnected {
+		if w.viewerCount() > 0 {
+			if due.pollForViewers {
+				w.pollNodes(w.cfg.Clock.Now())
+			}
+			wasDisconnected := disconnected
+			disconnected = len(w.disconnectedNodes())
+			if due.sendView || changed || disconnected != wasDisconnected {
 				w.broadcast(w.currentView(ctx))
 			}
 		}
 		if !w.cfg.Loading.Active() {
-			w.sampleUsers(tick)
-			w.checkAlerts(ctx, topo, tick%(alertIntervalSeconds*ticksPerSecond))
+			w.sampleUsers(due)
+			w.checkAlerts(ctx, topo, due)
 		}
 	}
 }
 
-// publishEvents reports the changes between two topologies to the journal, the log and Sentinel subscribers. It also
-// moves the importer's events into the journal.
-func (w *watcher) publishEvents(before, after *topology.Topology) {
+// recordEvents adds the changes of the topology and the importer's events to the journal.
+func (w *watcher) recordEvents(topo *topology.Topology) {
 	var splits []control.SplitStatus
 	if source := w.cfg.Membership.Cluster(); source != nil {
 		splits = source.RecentSplits()
 	}
-	for _, e := range w.journal.Observe(after, w.cfg.Clock.UnixMilli(), splits...) {
-		if e.IsLoadBalancing() && after.Leader == after.Self {
+	for _, e := range w.journal.Observe(topo, w.cfg.Clock.UnixMilli(), splits...) {
+		if e.IsLoadBalancing() && topo.Leader == topo.Self {
 			w.cfg.Log.Warn("shards rebalanced", "detail", e.Message)
 		}
 	}
 	for _, text := range w.cfg.Importer.TakeEvents() {
 		w.journal.Record(health.Event{At: w.cfg.Clock.UnixMilli(), Message: text, Label: "import"})
 	}
-	for _, m := range health.SentinelEvents(before, after) {
-		w.cfg.Publish(m.Channel, m.Text)
-	}
 }
 
-// checkAlerts does the alert work for one tick of the alert interval: it polls the nodes at tick 0 and evaluates the
-// alerts one second later. Only the catalog leader, a standalone node or a node that has lost quorum raises alerts. The
-// node that raised an alert also reports its resolution.
-func (w *watcher) checkAlerts(ctx context.Context, topo *topology.Topology, tick int) {
-	if tick == 0 && w.cfg.Dir != "" {
+// checkAlerts does the alert work that is due. Only the catalog leader, a standalone node or a node that has lost
+// quorum raises alerts. The node that raised an alert also reports its resolution.
+func (w *watcher) checkAlerts(ctx context.Context, topo *topology.Topology, due dueWork) {
+	if due.pollForAlerts && w.cfg.Dir != "" {
 		w.cfg.Samples.DiskUsage.Store(int64(1000 * w.cfg.Disk.Usage(w.cfg.Dir)))
 	}
 	switch mayRaise := topo.Leader == topo.Self || len(topo.Members) < 2 || w.cfg.Lease.Fenced(); {
 	case !mayRaise && w.alerts.idle():
-	case tick == 0:
+	case due.pollForAlerts:
 		w.pollNodes(w.cfg.Clock.Now())
-	case tick == ticksPerSecond:
+	case due.evaluateAlerts:
 		notifyAlerts(w.alerts.update(w.currentView(ctx).Findings, w.cfg.Clock.Now(), mayRaise), topo.ClusterName,
 			w.cfg.Settings.Value("alert-webhook"), w.cfg.Network, w.cfg.Log)
 	}
 }
 
 // sampleUsers compares the node's configured users with those in force, once per alert interval and after each change.
-func (w *watcher) sampleUsers(tick int) {
+func (w *watcher) sampleUsers(due dueWork) {
 	users := w.cfg.Admission.Limits().Users
-	if users != w.sampledUsers || tick%(alertIntervalSeconds*ticksPerSecond) == 0 {
+	if users != w.sampledUsers || due.pollForAlerts {
 		w.sampledUsers = users
 		w.cfg.Samples.Access.Store(&stats.Access{
 			UsersDifference: w.cfg.UsersDifference(), NoAdministrator: !users.HasAdministrator(w.cfg.Table),
