@@ -32,6 +32,8 @@ const (
 	rollbackTimeout = 10 * time.Minute
 	// pollInterval is how often waitUntil checks its condition.
 	pollInterval = time.Millisecond
+	// maxRequestDelay is the longest pause between the attempts of retryUntil.
+	maxRequestDelay = 100 * time.Millisecond
 )
 
 // Options holds the dependencies of an Importer.
@@ -155,7 +157,7 @@ func (im *Importer) setClusterSetting(ctx context.Context, name, value string) e
 		_, err := im.callNode(ctx, n, peerRequest{Op: opConfirmSetting, Name: name, Value: value})
 		return err != nil
 	}
-	return waitUntil(ctx, func() bool {
+	return retryUntil(ctx, func() bool {
 		return im.Settings.Value(name) == value && !slices.ContainsFunc(im.Server.Peers(), notApplied) &&
 			im.Server.DownPeersFencedIn() == 0
 	})
@@ -200,7 +202,7 @@ func (im *Importer) setMaster(master string) error {
 func (im *Importer) requestJobStop(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, rollbackTimeout)
 	defer cancel()
-	_ = waitUntil(ctx, func() bool {
+	_ = retryUntil(ctx, func() bool {
 		_, err := im.callJobNode(opStop)
 		m := im.master()
 		return err == nil || m == nil || m.State != redisync.UpstreamLoading ||
@@ -208,7 +210,18 @@ func (im *Importer) requestJobStop(ctx context.Context) {
 	})
 }
 
-// waitUntil polls until ready returns true or ctx is done.
+// retryUntil repeats an attempt that sends requests to other nodes until it succeeds or ctx is done. The pause between
+// attempts doubles each time.
+func retryUntil(ctx context.Context, attempt func() bool) error {
+	for delay := pollInterval; !attempt(); delay = min(2*delay, maxRequestDelay) {
+		if err := sleep(ctx, delay); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// waitUntil polls until ready returns true or ctx is done. ready must read only this node's state.
 func waitUntil(ctx context.Context, ready func() bool) error {
 	for !ready() {
 		if err := sleep(ctx, pollInterval); err != nil {
