@@ -84,7 +84,8 @@ func TestBatchingWithDeadMember(t *testing.T) {
 	topo := *f.node.Env.Topology.Load()
 	topo.Epoch, topo.Assignments = topo.Epoch+1, slices.Clone(topo.Assignments)
 	topo.Assignments[downShard] = topology.Assignment{Primary: 2, Epoch: 2}
-	if f.node.Shards.Apply(&topo, nil); !batched(downShard) {
+	f.node.Shards.Apply(&topo, nil)
+	if !batched(downShard) {
 		t.Error("a call was not batched after its shard failed over")
 	}
 }

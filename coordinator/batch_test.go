@@ -38,7 +38,8 @@ func (l *batchLoop) await(f *fixture, batcher *Batcher, n int) {
 	t := f.t
 	t.Helper()
 	for deadline := time.After(waitTimeout); len(l.out) < n; {
-		if batcher.StartReady(f.now); len(l.out) >= n {
+		batcher.StartReady(f.now)
+		if len(l.out) >= n {
 			return
 		}
 		select {

@@ -95,7 +95,8 @@ func (inst *instance) Handle(message any) {
 		inst.coords.mu.Lock()
 		inst.tickQueued = false
 		inst.coords.mu.Unlock()
-		if stateMachine.Tick(); stateMachine.Replied() && !stateMachine.Ended() {
+		stateMachine.Tick()
+		if stateMachine.Replied() && !stateMachine.Ended() {
 			inst.declineOffersEarly()
 		}
 	case fencedMsg:

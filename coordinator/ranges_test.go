@@ -31,7 +31,8 @@ func TestShardsRefuseCommandsForOtherRanges(t *testing.T) {
 	f.onShard(0, func(e *engine.Engine) {
 		argv := fields("SET a 1")
 		r := engine.Request{Cmd: f.resolve(argv), Slot: slot.Of(key), Key: 1, Args: toArgs(argv), Out: &reply.Writer{}}
-		if e.Handle(&r); !r.Refused {
+		e.Handle(&r)
+		if !r.Refused {
 			t.Errorf("SET replied %q", r.Out.Buf)
 		}
 	})

@@ -145,7 +145,8 @@ func (tr *transcript) respond(name string, node topology.MemberNumber, kind engi
 
 func (tr *transcript) expectNoReply() {
 	tr.t.Helper()
-	if tr.runLoop(); tr.loop.done {
+	tr.runLoop()
+	if tr.loop.done {
 		tr.t.Fatalf("the call has already replied %q", tr.loop.out)
 	}
 }

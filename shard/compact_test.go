@@ -75,11 +75,13 @@ func TestCompactionAfterNarrowing(t *testing.T) {
 	}
 	ks.Narrow(slot.Count / 2)
 	want := dump(h)
-	if tickUntilIdle(h); ks.Arena.Unused() > 128<<10 || dump(h) != want {
+	tickUntilIdle(h)
+	if ks.Arena.Unused() > 128<<10 || dump(h) != want {
 		t.Fatalf("%d bytes are unused, and compaction changed:\n%s", ks.Arena.Unused(), diff(dump(h), want))
 	}
 	h.Now += 1000_000
-	if tickUntilIdle(h); ks.Arena.Used() != 0 {
+	tickUntilIdle(h)
+	if ks.Arena.Used() != 0 {
 		t.Errorf("%d bytes remain after all keys have expired", ks.Arena.Used())
 	}
 }
@@ -96,7 +98,8 @@ func TestCompactionShrinksTables(t *testing.T) {
 	}
 	tableBytes := func() int64 { return h.Engine.KS.Arena.Footprint() - h.Engine.KS.Arena.Used() }
 	before := tableBytes()
-	if tickUntilIdle(h); tableBytes() > before*6/10 {
+	tickUntilIdle(h)
+	if tableBytes() > before*6/10 {
 		t.Errorf("the tables went from %d to %d bytes", before, tableBytes())
 	}
 }
@@ -126,7 +129,8 @@ func forceCompaction(t *testing.T, ks *keyspace.Keyspace, now int64) {
 		ks.Arena.Free(ballast[i])
 	}
 	ks.Compact(now - keyspace.CompactionDelay)
-	if ks.Compact(now); ks.Compacting() {
+	ks.Compact(now)
+	if ks.Compacting() {
 		ks.Arena.StopDraining()
 		ks.Arena.DrainAll()
 	} else if ks.Len(0) > 0 {
@@ -145,7 +149,8 @@ func TestCompactionDuringRandomChanges(t *testing.T) {
 			m := newShardFixture(t, seed)
 			ks := m.source.Engine.KS
 			for step := range 400 {
-				if m.randomChange(); !ks.Compacting() {
+				m.randomChange()
+				if !ks.Compacting() {
 					forceCompaction(t, ks, m.source.Now)
 				}
 				for range m.rand.Intn(20) {

@@ -102,7 +102,8 @@ func (t *InlineTxn) Holds(shard int) bool { return t.position[shard] != 0 }
 // not match slots (see Matches), in which case the transaction must roll back. The shard may stay locked until End.
 func (t *InlineTxn) TryAdd(shard int, slots *topology.Slots) bool {
 	h := t.shards[shard]
-	if h.prefetchForLock(); h.RemotePrimary() != 0 || !h.TryLock() && !t.waitFor(h.mailbox.TryLockOutOfOrder) {
+	h.prefetchForLock()
+	if h.RemotePrimary() != 0 || !h.TryLock() && !t.waitFor(h.mailbox.TryLockOutOfOrder) {
 		return false
 	}
 	t.hold(h)
@@ -183,7 +184,8 @@ func (t *InlineTxn) Step(shard int, r *engine.Request) (ran bool) {
 		journal = t.held[t.position[shard]-1].journal
 	}
 	r.Scratch = &t.scratch
-	if e.Step(r, journal); e.Abandoned() {
+	e.Step(r, journal)
+	if e.Abandoned() {
 		return false
 	}
 	t.collectEffects(e, r.Out)

@@ -66,10 +66,12 @@ func TestSealedShardDefersKeyPatterns(t *testing.T) {
 	e := enginetest.New(t, shard.Commands()).Engine
 	patterns, _ := topology.NewKeyPatterns("bull:*:")
 	engine.SealForHandoff.Seal(e)
-	if e.SetKeyPatterns(patterns); e.KS.KeyPatterns() == patterns {
+	e.SetKeyPatterns(patterns)
+	if e.KS.KeyPatterns() == patterns {
 		t.Error("the sealed shard has changed")
 	}
-	if engine.SealForHandoff.Unseal(e); e.KS.KeyPatterns() != patterns {
+	engine.SealForHandoff.Unseal(e)
+	if e.KS.KeyPatterns() != patterns {
 		t.Error("the shard serves again under its old patterns")
 	}
 }

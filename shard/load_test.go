@@ -17,7 +17,8 @@ func TestSplitPoints(t *testing.T) {
 	run := func(n int, command func(i int) string) shard.SplitPoints {
 		locked(h, func() {
 			for i := range n {
-				if c.Do(command(i)); i%100 == 0 {
+				c.Do(command(i))
+				if i%100 == 0 {
 					c.Now += 100
 					c.Engine.Tick(c.Now)
 				}

@@ -221,7 +221,8 @@ func (ev *evictor) run(start time.Time, timeout time.Duration) MemoryState {
 // evictOne samples the keys of one shard and evicts the best candidate in the pool. It reports whether it freed any
 // memory.
 func (ev *evictor) evictOne() bool {
-	if ev.visit(ev.pickShard(), ev.sampleFunc, 1); ev.progressed {
+	ev.visit(ev.pickShard(), ev.sampleFunc, 1)
+	if ev.progressed {
 		return true // the shard freed deleted values instead
 	}
 	for {
@@ -230,7 +231,8 @@ func (ev *evictor) evictOne() bool {
 			return false
 		}
 		ev.victim = c
-		if ev.visit(c.Shard, ev.evictFunc, 1); ev.progressed {
+		ev.visit(c.Shard, ev.evictFunc, 1)
+		if ev.progressed {
 			return true
 		}
 	}

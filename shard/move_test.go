@@ -396,7 +396,8 @@ func (m *shardFixture) beginSaga() {
 		t.Steps = append(t.Steps, engine.SagaStep{Cmd: info, DB: m.source.DB, Key: key, Args: args})
 	}
 	m.liveSagas = append(m.liveSagas, s)
-	if m.source.Engine.HandleTask(t); t.Result == engine.Ran {
+	m.source.Engine.HandleTask(t)
+	if t.Result == engine.Ran {
 		s.ran = true
 	}
 }

@@ -50,7 +50,8 @@ func (m *shardFixture) prepare(id engine.SagaID, generator func() []string) []en
 		info, args, key := m.resolve(generator())
 		t.Steps = append(t.Steps, engine.SagaStep{Cmd: info, DB: m.source.DB, Key: key, Args: args})
 	}
-	if m.source.Engine.HandleTask(t); t.Result != engine.Ran {
+	m.source.Engine.HandleTask(t)
+	if t.Result != engine.Ran {
 		m.t.Fatalf("saga %d did not run: result %d", id, t.Result)
 	}
 	return t.Steps

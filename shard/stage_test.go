@@ -49,7 +49,8 @@ func newStagingShard(t *testing.T) *stagingShard {
 				return in.Apply(p.Operations)
 			})
 		})
-		if r.Commit(end); err != nil {
+		r.Commit(end)
+		if err != nil {
 			t.Error(err)
 		}
 	})
@@ -68,7 +69,8 @@ func newStagingShard(t *testing.T) *stagingShard {
 
 func (s *stagingShard) run(task *engine.Task) {
 	task.Saga, task.Attempt, task.Now = 7, 1, s.Now
-	if s.Engine.HandleTask(task); task.Result != engine.Ran {
+	s.Engine.HandleTask(task)
+	if task.Result != engine.Ran {
 		s.t.Fatalf("task of kind %d: result = %d, want Ran", task.Kind, task.Result)
 	}
 }
@@ -105,7 +107,8 @@ func TestStagedChanges(t *testing.T) {
 			s := newStagingShard(t)
 			switch {
 			case state != "unprepared":
-				if s.run(&engine.Task{Txn: enginetest.RemoteTxn(7)}); state == "in doubt" {
+				s.run(&engine.Task{Txn: enginetest.RemoteTxn(7)})
+				if state == "in doubt" {
 					tickFor(s.Harness, 50)
 				}
 				s.Resolve(7, commits)
@@ -114,7 +117,8 @@ func TestStagedChanges(t *testing.T) {
 			default:
 				s.run(&engine.Task{Kind: engine.TaskAbort})
 			}
-			if s.log.Flush(); s.largestRecord >= 2*stagedChunk {
+			s.log.Flush()
+			if s.largestRecord >= 2*stagedChunk {
 				t.Errorf("%s: a record has %d bytes", state, s.largestRecord)
 			}
 			expectStagedOutcome(t, s.Engine.KS, commits)
@@ -164,7 +168,8 @@ func TestStagedChangesAfterFailover(t *testing.T) {
 		}
 		promoted.Engine.Open(2)
 		promoted.Now = s.Now
-		if tickFor(promoted, 50); prepared {
+		tickFor(promoted, 50)
+		if prepared {
 			promoted.Resolve(7, true)
 			tickFor(promoted, 1)
 		}

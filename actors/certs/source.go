@@ -101,7 +101,8 @@ func (s *Source) reload(force bool) {
 	if s.status.Refused = err; err != nil {
 		return
 	}
-	if s.install(next); v != s.loaded {
+	s.install(next)
+	if v != s.loaded {
 		s.loaded, s.clients = v, nil
 		s.status.Generation++
 	}

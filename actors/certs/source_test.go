@@ -148,7 +148,8 @@ func TestCertificateOnlyForClients(t *testing.T) {
 	if st := s.Status(); st.Defect == nil || st.Generation != 1 {
 		t.Errorf("an expired certificate must be reported, and must not prevent a change of CA: %+v", st)
 	}
-	if issue(t, "node", "ca", elsewhere); s.Status().Refused == nil {
+	issue(t, "node", "ca", elsewhere)
+	if s.Status().Refused == nil {
 		t.Error("another node's certificate was accepted")
 	}
 }

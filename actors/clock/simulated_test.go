@@ -32,7 +32,8 @@ func TestSimulatedTime(t *testing.T) {
 		time.Sleep(4 * time.Second)
 		check("running slow while paused", -2*time.Second, 8*time.Second)
 		before := c.BootID()
-		if s.SetBootID("second"); before != "first" || c.BootID() != "second" {
+		s.SetBootID("second")
+		if before != "first" || c.BootID() != "second" {
 			t.Errorf("boot IDs: got %q and %q", before, c.BootID())
 		}
 	})

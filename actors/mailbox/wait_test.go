@@ -24,7 +24,8 @@ func TestWaitIsNotRepeated(t *testing.T) {
 func TestOutOfOrderYieldsToBlockedHolder(t *testing.T) {
 	m := newParallel()
 	m.TryLock()
-	if m.SetBlocked(true); m.TryLockOutOfOrder() || m.state.Load() != locked {
+	m.SetBlocked(true)
+	if m.TryLockOutOfOrder() || m.state.Load() != locked {
 		t.Error("TryLockOutOfOrder waited for a blocked holder")
 	}
 	if m.TryLockWait() || m.state.Load() != lockedLong {

@@ -15,7 +15,8 @@ func TestKeyringFollowsTheSecret(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if m.conf.Secret.Adopt(next); !reflect.DeepEqual(ring.GetKeys(), next.Keys(nodeauth.GossipEncryption)) {
+		m.conf.Secret.Adopt(next)
+		if !reflect.DeepEqual(ring.GetKeys(), next.Keys(nodeauth.GossipEncryption)) {
 			t.Errorf("step %d: gossip uses other keys", step)
 		}
 	}

@@ -514,7 +514,8 @@ func (s *Store) Await(ctx context.Context, done func(*Topology) bool) error {
 			s.changed = make(chan struct{})
 		}
 		changed := s.changed
-		if s.mu.Unlock(); done(s.Load()) {
+		s.mu.Unlock()
+		if done(s.Load()) {
 			return nil
 		}
 		select {

@@ -399,7 +399,8 @@ func TestClassify(t *testing.T) {
 		t.Run(strconv.Itoa(i), func(t *testing.T) {
 			r := multi(appendTo("x", "a"))
 			op := &Op{Commands: r.commands, steps: r.steps, Replies: append(slices.Clone(c.queued), c.exec)}
-			if classify(op, r.decode); op.Outcome != c.want {
+			classify(op, r.decode)
+			if op.Outcome != c.want {
 				t.Errorf("got %v, want %s", op, c.want)
 			}
 		})

@@ -130,3 +130,18 @@ func TestEventDrivenPackagesDoNotSleep(t *testing.T) {
 		})
 	}
 }
+
+// TestCallsStandAlone verifies that no if statement begins with a call whose result is unused, because a reader who
+// skims the conditions would miss its side effect.
+func TestCallsStandAlone(t *testing.T) {
+	for _, s := range sources(t) {
+		ast.Inspect(s.file, func(n ast.Node) bool {
+			if statement, ok := n.(*ast.IfStmt); ok {
+				if call, ok := statement.Init.(*ast.ExprStmt); ok {
+					t.Errorf("%s: put the call on its own line", s.position(call.Pos()))
+				}
+			}
+			return true
+		})
+	}
+}

@@ -197,7 +197,8 @@ func TestClusterWhileShardsMove(t *testing.T) {
 	recorded := checkHistoriesDuring(t, c, seed, func() { time.Sleep(time.Until(until)) })
 	wg.Wait()
 	mover.stop()
-	if t.Logf("%d histories, %d manual moves", recorded, mover.moves); mover.moves == 0 {
+	t.Logf("%d histories, %d manual moves", recorded, mover.moves)
+	if mover.moves == 0 {
 		t.Error("no manual move succeeded")
 	}
 	checkHistoriesDuring(t, c, seed+1000, func() {

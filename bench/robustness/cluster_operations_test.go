@@ -124,7 +124,8 @@ func TestStopCluster(t *testing.T) {
 	if got, err := late.client(1).DBSize(t.Context()).Result(); err != nil || got != keys {
 		t.Errorf("%d of %d keys remain (%v)", got, keys, err)
 	}
-	if late.terminate(); !strings.Contains(late.stdout.String(), "Handed off") {
+	late.terminate()
+	if !strings.Contains(late.stdout.String(), "Handed off") {
 		t.Errorf("after the restart, a node stops without a handoff:\n%s", late.stdout.String())
 	}
 }

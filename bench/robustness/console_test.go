@@ -351,7 +351,8 @@ func TestConsoleManyNodes(t *testing.T) {
 	page := openTab(t, c.nodes[0].consoleURL()+"#cluster")
 	page.awaitText(".card h3", c.nodes[1].name)
 	names, millis, _ := strings.Cut(page.awaitPromise(manyNodesScript), " ")
-	if t.Logf("an update of 100 nodes with 1,024 shards takes %s ms", millis); names != "100" {
+	t.Logf("an update of 100 nodes with 1,024 shards takes %s ms", millis)
+	if names != "100" {
 		t.Errorf("%s of 100 names are shown", names)
 	}
 

@@ -233,7 +233,8 @@ func (c *encryptedCluster) rollOut(tr *traffic) {
 		for _, port := range []string{c.tlsPort, strconv.Itoa(n.consolePort)} {
 			conn, err := tls.Dial("tcp", net.JoinHostPort(n.host, port), c.clientTLS.Load())
 			c.must(err)
-			if conn.Close(); !conn.ConnectionState().PeerCertificates[0].Equal(want.Leaf) {
+			conn.Close()
+			if !conn.ConnectionState().PeerCertificates[0].Equal(want.Leaf) {
 				c.t.Errorf("%s presents an old certificate on port %s", n.name, port)
 			}
 		}

@@ -129,7 +129,8 @@ func TestFullDiskGivesUpShards(t *testing.T) {
 		if err != nil {
 			return err.Error()
 		}
-		if response.Body.Close(); response.StatusCode != http.StatusServiceUnavailable {
+		response.Body.Close()
+		if response.StatusCode != http.StatusServiceUnavailable {
 			return response.Status
 		}
 		return ""

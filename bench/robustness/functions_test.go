@@ -69,7 +69,8 @@ func checkConcurrentFunctionLoads(t *testing.T, c *cluster) {
 			}
 		})
 	}
-	if wg.Wait(); len(won) != 1 || c.nodes[0].mustDo("FCALL", "rival", "0") != strconv.Itoa(<-won) {
+	wg.Wait()
+	if len(won) != 1 || c.nodes[0].mustDo("FCALL", "rival", "0") != strconv.Itoa(<-won) {
 		t.Error("expected exactly one of the conflicting loads to succeed")
 	}
 	if got := infoField(t, c.nodes[0].addr(), "number_of_libraries"); got != "6" {

@@ -55,7 +55,8 @@ func (n *node) awaitStatusText(want string) {
 	pattern := regexp.MustCompile(want)
 	n.c.await("the status to say "+want, func() string {
 		p := launch(n.c.t, nil, "cluster", "status", "--port", strconv.Itoa(n.port), "--pass", n.c.pass)
-		if p.exitCode(n.c.t); pattern.MatchString(p.stdout.String()) {
+		p.exitCode(n.c.t)
+		if pattern.MatchString(p.stdout.String()) {
 			return ""
 		}
 		time.Sleep(10 * pollInterval)

@@ -32,8 +32,11 @@ func TestPersistenceOptionsSurviveACrash(t *testing.T) {
 			do(t, c, "SET", "k", "v")
 			if usesLog {
 				expectStartupError(t, nil, args, "in use by another node", "its own --dir")
-			} else if do(t, c, "SAVE"); readFileOrEmpty(filepath.Join("d", "dump.rdb")) == "" {
-				t.Error("the snapshot is not in --dir")
+			} else {
+				do(t, c, "SAVE")
+				if readFileOrEmpty(filepath.Join("d", "dump.rdb")) == "" {
+					t.Error("the snapshot is not in --dir")
+				}
 			}
 			_ = p.cmd.Process.Kill()
 			<-p.done

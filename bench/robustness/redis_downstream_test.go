@@ -82,7 +82,8 @@ func TestRedisReplicatesCluster(t *testing.T) {
 	}
 	loaded := startRedis(t, "--dir", dir).Addr
 	awaitField(t, loaded, "loading", "0")
-	if checkBalances(t, dial(t, loaded)); string(mustDoAt(t, loaded, "SCARD", "{l}set").Text) != "17000" {
+	checkBalances(t, dial(t, loaded))
+	if string(mustDoAt(t, loaded, "SCARD", "{l}set").Text) != "17000" {
 		t.Error("the RDB file is missing keys")
 	}
 	for _, line := range []string{"SUNIONSTORE a {l}set set0", "ZUNIONSTORE b 1 {l}zset", "SORT {l}list ALPHA STORE c",

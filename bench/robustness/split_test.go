@@ -80,7 +80,8 @@ func TestSplitDuringSnapshots(t *testing.T) {
 	}
 	checkCopy(startRedis(t, "--dir", first.dir).Addr)
 	backup := startProcess(t, c.nodes[1].cliCommand("backup", dir))
-	if c.splitBothWays(0); backup.exitCode(t) != 0 {
+	c.splitBothWays(0)
+	if backup.exitCode(t) != 0 {
 		t.Fatal(backup.stderr.String())
 	}
 	stop()

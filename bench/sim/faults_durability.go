@@ -100,7 +100,8 @@ func (c *cluster) expectKey(via *machine, key, value string, want keyState) {
 func inTurn(faults ...fault) fault {
 	return func(c *cluster) {
 		for _, f := range faults {
-			if f(c); c.journal.err() != nil || !c.settle() {
+			f(c)
+			if c.journal.err() != nil || !c.settle() {
 				return
 			}
 		}

@@ -78,7 +78,8 @@ func loseDiskInBlackout(c *cluster) {
 	}
 	time.Sleep(3 * time.Second) // A recovery point must cover the last move.
 	lost := c.shuffled()[0]
-	if c.destroy(lost); c.scenario.Sync == "everysec" {
+	c.destroy(lost)
+	if c.scenario.Sync == "everysec" {
 		c.cutAllPower()
 	} else {
 		powerLossAll(c)

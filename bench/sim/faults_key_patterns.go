@@ -45,7 +45,8 @@ func changePatternAnd(f fault) fault {
 		}
 		time.Sleep(c.between(took/4, took*5/4))
 		f(c)
-		if running.Wait(); c.settle() {
+		running.Wait()
+		if c.settle() {
 			c.checkRacingWrites(writes)
 		}
 	}
@@ -108,7 +109,8 @@ func blackoutAfterPatternChange(c *cluster) {
 	c.insist(via, "RENAME", name, parked)
 	c.togglePattern(via, c.insist)
 	c.insist(via, "RENAME", parked, name)
-	if c.cutAllPower(); !c.settle() {
+	c.cutAllPower()
+	if !c.settle() {
 		return
 	}
 	c.retry("the key to be readable", func() error {

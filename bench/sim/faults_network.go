@@ -14,7 +14,8 @@ func (c *cluster) cutLinks(from, to []*machine, bothWays bool) {
 	c.journal.event("cut the links from %v to %v (both ways: %t)", from, to, bothWays)
 	for _, a := range from {
 		for _, b := range to {
-			if c.net.Cut(a.host, b.host); bothWays {
+			c.net.Cut(a.host, b.host)
+			if bothWays {
 				c.net.Cut(b.host, a.host)
 			}
 		}

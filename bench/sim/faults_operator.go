@@ -174,7 +174,8 @@ func (c *cluster) destroy(m *machine) {
 func replaceMachine(c *cluster) {
 	nodes := c.shuffled()
 	c.destroy(nodes[0])
-	if c.outage(); c.random.IntN(2) == 0 {
+	c.outage()
+	if c.random.IntN(2) == 0 {
 		time.Sleep(4 * time.Second)
 		c.insist(nodes[1], "TROUPE", "REMOVE", nodes[0].name)
 	}

@@ -41,7 +41,8 @@ func blackoutDuringPipelines(c *cluster) {
 	time.Sleep(c.between(3*time.Second, 4*time.Second))
 	c.cutAllPower()
 	c.repairLinks()
-	if running.Wait(); !c.settle() {
+	running.Wait()
+	if !c.settle() {
 		return
 	}
 	for i := range clients {

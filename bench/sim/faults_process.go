@@ -157,7 +157,8 @@ func failSyncsBeforeBlackout(c *cluster) {
 	c.request(c.shuffled()[0], "CONFIG", "SET", "slowlog-max-len", "77") // This writes to the catalog's log.
 	m.crash()
 	m.disk.SetFail(nil)
-	if c.restart(m); c.settle() {
+	c.restart(m)
+	if c.settle() {
 		powerLossAll(c)
 	}
 }

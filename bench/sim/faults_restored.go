@@ -93,7 +93,8 @@ func startOneLate(c *cluster) {
 		}
 	}
 	time.Sleep(20 * time.Second)
-	if c.restart(late); !c.expectProbes(l) || !c.settle() {
+	c.restart(late)
+	if !c.expectProbes(l) || !c.settle() {
 		return
 	}
 	if after, ok := c.currentLayout(); ok && len(after.status.Failovers) > len(l.status.Failovers) {
@@ -117,7 +118,8 @@ func restoreOldDirectoryDuringRestart(c *cluster) {
 	c.crash(restored)
 	restored.disk = old
 	c.outage()
-	if c.restartStopped(); !c.settle() || !c.expectProbes(l) {
+	c.restartStopped()
+	if !c.settle() || !c.expectProbes(l) {
 		return
 	}
 	if value, err := c.command(via, "GET", key); string(value) != probeValue {
@@ -135,7 +137,8 @@ func restoreOldDirectoryAfterPromotion(c *cluster) {
 	restored, shard := l.replicaOf(primary), l.shardOn(primary)
 	old := restored.disk.AfterProcessExit()
 	c.stopCluster()
-	if c.restartStopped(); !c.settle() {
+	c.restartStopped()
+	if !c.settle() {
 		return
 	}
 	time.Sleep(3 * time.Second)

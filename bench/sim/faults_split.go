@@ -126,7 +126,8 @@ func reuseChildNumber(c *cluster) {
 	other := slices.DeleteFunc(c.shuffled(), func(m *machine) bool { return m == first.target })[0]
 	c.request(other, "TROUPE", "SPLIT", strconv.Itoa(c.random.IntN(first.shards)), other.name)
 	time.Sleep(c.between(0, 300*time.Millisecond))
-	if resume(); c.settle() {
+	resume()
+	if c.settle() {
 		c.request(other, "TROUPE", "MOVE", strconv.Itoa(first.shards), first.target.name)
 		if c.settle() {
 			crashOne(c)
@@ -202,12 +203,14 @@ func splitThroughout(f fault) fault {
 // growAndCrash adds a node, and crashes one while the cluster is moving and splitting shards for it. The slots must end
 // up balanced.
 func growAndCrash(c *cluster) {
-	if addNode(c); !c.settle() {
+	addNode(c)
+	if !c.settle() {
 		return
 	}
 	c.request(c.shuffled()[0], "TROUPE", "REBALANCE")
 	time.Sleep(c.between(0, 1500*time.Millisecond))
-	if crashOne(c); !c.settle() {
+	crashOne(c)
+	if !c.settle() {
 		return
 	}
 	l, ok := c.balancedLayout()

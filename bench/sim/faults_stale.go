@@ -42,7 +42,8 @@ func destroySuccessor(c *cluster) {
 		return
 	}
 	c.destroy(successor)
-	if c.repairLinks(); crashes {
+	c.repairLinks()
+	if crashes {
 		c.restart(primary)
 	}
 	c.removeLastHolder(l, primary, successor)

@@ -47,7 +47,8 @@ func (c *cluster) stall(m *machine, part Part, d time.Duration) (began <-chan st
 func stallOne(c *cluster) {
 	m, d := pick(c.random, c.dataNodes()), c.outageDuration()
 	part := pick(c.random, []Part{EventLoop, ReplicationLoop, Shard, Maintenance, CatalogWatcher})
-	if c.stall(m, part, d); part == CatalogWatcher || c.random.IntN(3) == 0 {
+	c.stall(m, part, d)
+	if part == CatalogWatcher || c.random.IntN(3) == 0 {
 		moveShards(c)
 	}
 	time.Sleep(d)

@@ -122,7 +122,8 @@ func (m *machine) start(expect int) {
 // supervise runs a node until it is killed or terminated, and restarts it if it exits for any other reason.
 func (p *process) supervise(ctx context.Context, run RunNode, n NodeConfig) {
 	for {
-		if n.Logger.Info("process exited", "error", run(ctx, n)); p.unsupervised.Load() {
+		n.Logger.Info("process exited", "error", run(ctx, n))
+		if p.unsupervised.Load() {
 			return
 		}
 		select {

@@ -46,7 +46,8 @@ func stallHooks(n sim.NodeConfig, current *atomic.Pointer[server.Node]) server.T
 	return server.TestHooks{
 		SharedLoops: n.SharedLoops > 0,
 		BeforeIteration: func() {
-			if time.Sleep(n.Stall(sim.EventLoop)); n.SharedLoops > 0 {
+			time.Sleep(n.Stall(sim.EventLoop))
+			if n.SharedLoops > 0 {
 				time.Sleep(iterationTime)
 			}
 		},

@@ -111,7 +111,8 @@ func (c *cluster) runWorkload(o Options) error {
 func (c *cluster) injectFaults(splits bool) {
 	inject := anyOf(c.scenario.faults...)
 	if splits {
-		if completeSplit(c); !c.settle() {
+		completeSplit(c)
+		if !c.settle() {
 			return
 		}
 		inject = splitAnd(inject)

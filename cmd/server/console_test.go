@@ -37,7 +37,8 @@ func fetch(t *testing.T, method, url, body string, headers ...string) (int, stri
 		t.Fatal(err)
 	}
 	for i := 0; i < len(headers); i += 2 {
-		if r.Header.Set(headers[i], headers[i+1]); headers[i] == "Host" {
+		r.Header.Set(headers[i], headers[i+1])
+		if headers[i] == "Host" {
 			r.Host = headers[i+1]
 		}
 	}

@@ -136,7 +136,8 @@ func TestShardsAreNotHandedToEphemeralNodes(t *testing.T) {
 					return a.Primary != self
 				})
 				// A rebalance between the two remaining nodes may give it half of the shards.
-				if node.Stop(); len(received) > len(topo.Assignments)/2 {
+				node.Stop()
+				if len(received) > len(topo.Assignments)/2 {
 					t.Errorf("the node without a directory has %d shards", len(received))
 				}
 			}

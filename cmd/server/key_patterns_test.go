@@ -110,7 +110,8 @@ func TestKeyPatternChangeAndClients(t *testing.T) {
 		}
 		watcher.send("MULTI", "SET bull:q:watched 2", "EXEC", "PING")
 		watcher.expect("+OK", "+QUEUED")
-		if watcher.readReply(); do(t, clients[2], "GET", "bull:q:watched") != "1" {
+		watcher.readReply()
+		if do(t, clients[2], "GET", "bull:q:watched") != "1" {
 			t.Errorf("%s: EXEC ignored a change to its watched key", operation)
 		}
 		mustDo(t, clients[0], "FLUSHALL")

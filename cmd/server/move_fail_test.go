@@ -119,7 +119,8 @@ func TestMovesOverBrokenConnections(t *testing.T) {
 		}
 	}
 	s.expectKeys(n + len(tried))
-	if t.Logf("%d moves committed, %d aborted", s.commits, s.aborts); s.commits == 0 {
+	t.Logf("%d moves committed, %d aborted", s.commits, s.aborts)
+	if s.commits == 0 {
 		t.Error("no move completed")
 	}
 }

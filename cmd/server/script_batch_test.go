@@ -45,7 +45,8 @@ func TestPipelinedScripts(t *testing.T) {
 						if r.IntN(30) == 0 {
 							script = fmt.Sprint(counterScripts[r.IntN(len(counterScripts))], " --", i, round, n)
 						}
-						if pipe.Eval(t.Context(), script, []string{clientKey, shared[n%len(shared)]}); r.IntN(15) == 0 {
+						pipe.Eval(t.Context(), script, []string{clientKey, shared[n%len(shared)]})
+						if r.IntN(15) == 0 {
 							pipe.Do(t.Context(), "INCRBY", clientKey, 0)
 						}
 					}
@@ -125,7 +126,8 @@ func TestBusyQueueSharesSagas(t *testing.T) {
 	wg.Wait()
 	expect(t, clients[0], fmt.Sprint(workers*depth*rounds), "LLEN", k[2])
 	requests := nodes[1].Server.PeerNet.Served()
-	if t.Log(requests, " saga requests"); requests > workers*depth*rounds/3 {
+	t.Log(requests, " saga requests")
+	if requests > workers*depth*rounds/3 {
 		t.Errorf("%d saga requests for %d moves", requests, workers*depth*rounds)
 	}
 }

@@ -310,7 +310,8 @@ func TestClusterWideInfo(t *testing.T) {
 				}
 			}
 			var commands int
-			if fmt.Sscan(got["cluster_total_commands_processed"], &commands); commands < 90 {
+			fmt.Sscan(got["cluster_total_commands_processed"], &commands)
+			if commands < 90 {
 				t.Errorf("only %d commands were counted", commands)
 			}
 		}

@@ -115,11 +115,13 @@ func runAlongside(t *testing.T, clients []*redis.Client, longCmd, sizeCmd []any,
 	for completed := 0; ; completed++ {
 		select {
 		case err := <-ended:
-			if stop.Store(true); err != nil {
+			stop.Store(true)
+			if err != nil {
 				t.Error(err)
 			}
 			<-pollerDone
-			if t.Logf("%d concurrent commands", completed); completed < minConcurrentCommands {
+			t.Logf("%d concurrent commands", completed)
+			if completed < minConcurrentCommands {
 				t.Errorf("only %d concurrent commands completed", completed)
 			}
 			return

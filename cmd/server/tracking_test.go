@@ -209,7 +209,8 @@ func TestClientCachesConverge(t *testing.T) {
 			reading.Go(func() {
 				r := rand.New(rand.NewPCG(uint64(i), uint64(len(mode))))
 				for left := keys; left > 0; { // keep reading for a while after the writers have stopped
-					if c.read(fmt.Sprint("k", r.IntN(keys))); r.IntN(20) == 0 {
+					c.read(fmt.Sprint("k", r.IntN(keys)))
+					if r.IntN(20) == 0 {
 						time.Sleep(time.Millisecond)
 					}
 					select {

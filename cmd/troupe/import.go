@@ -121,7 +121,8 @@ func (r *importRun) printf(format string, args ...any) {
 // one line every few seconds.
 func (r *importRun) progress(line string) {
 	const interval = 5 * time.Second
-	if r.clearProgress(); terminal.IsTerminal(r.out) {
+	r.clearProgress()
+	if terminal.IsTerminal(r.out) {
 		fmt.Fprintf(r.out, "%.*s", terminal.Width(r.out)-1, line)
 		r.progressVisible = true
 	} else if time.Since(r.lastProgress) >= interval {
@@ -288,7 +289,8 @@ func (r *importRun) status() error {
 		return errors.New(describeImport(&st))
 	}
 	r.printWarnings(&st)
-	if r.printf("%s", describeImport(&st)); st.Syncs > 1 || st.Resumes > 0 {
+	r.printf("%s", describeImport(&st))
+	if st.Syncs > 1 || st.Resumes > 0 {
 		r.printf("Partial resyncs: %d. Full syncs: %d.", st.Resumes, st.Syncs)
 	}
 	return nil

@@ -146,7 +146,8 @@ func (n *nodeOptions) serve(cmd *cobra.Command) error {
 			cfg.Notify("Warning: " + difference + ". The cluster's users and passwords apply; change them with ACL " +
 				"SETUSER, or update this node's configuration.")
 		}
-		if printStarted(cmd, cfg, node, n.child); n.daemon {
+		printStarted(cmd, cfg, node, n.child)
+		if n.daemon {
 			fmt.Print(readySignal)
 		}
 	})

@@ -19,7 +19,8 @@ func notifySystemd(state string) {
 func withSystemdStatus(print func(string)) func(string) {
 	var last atomic.Value // a waiting node repeats its message ten times per second
 	return func(message string) {
-		if print(message); last.Swap(message) == message {
+		print(message)
+		if last.Swap(message) == message {
 			return
 		}
 		notifySystemd("STATUS=" + strings.ReplaceAll(message, "\n", " "))

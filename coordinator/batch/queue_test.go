@@ -69,13 +69,16 @@ func TestCollectsUnderLoad(t *testing.T) {
 func TestDelayIsBounded(t *testing.T) {
 	q := newTestQueue(planWrites)
 	q.waitsForLocks = true
-	if q.iterate(5*MaxCalls, 0); len(q.started) != maxRunning {
+	q.iterate(5*MaxCalls, 0)
+	if len(q.started) != maxRunning {
 		t.Fatalf("%d full batches have started", len(q.started))
 	}
-	if q.iterate(1, MaxDelayMillis-1); len(q.started) != maxRunning {
+	q.iterate(1, MaxDelayMillis-1)
+	if len(q.started) != maxRunning {
 		t.Fatal("another batch started too early")
 	}
-	if q.iterate(0, 1); len(q.full) > 0 {
+	q.iterate(0, 1)
+	if len(q.full) > 0 {
 		t.Error("full batches are still held back")
 	}
 	if !q.iterate(0, MaxDelayMillis) {
@@ -88,10 +91,12 @@ func TestWoundedBatchesDelayOthersForLonger(t *testing.T) {
 	q := newTestQueue(planWrites)
 	q.iterate(9*MaxCalls, 0)
 	q.wounds = 1
-	if q.iterate(0, congestedDelayMillis-1); len(q.started) != maxRunning {
+	q.iterate(0, congestedDelayMillis-1)
+	if len(q.started) != maxRunning {
 		t.Fatalf("%d batches have started", len(q.started))
 	}
-	if q.iterate(0, 1); len(q.started) != 2*maxRunning {
+	q.iterate(0, 1)
+	if len(q.started) != 2*maxRunning {
 		t.Fatalf("%d batches have started after the longer delay", len(q.started))
 	}
 	if q.wounds = 0; !q.iterate(0, congestedDelayMillis) && !q.iterate(0, MaxDelayMillis) {
@@ -103,14 +108,17 @@ func TestWoundedBatchesDelayOthersForLonger(t *testing.T) {
 func TestLargeBatchesRunOneAtATime(t *testing.T) {
 	q, reads := newTestQueue(planWrites), newTestQueue(planReads)
 	q.adjustLimit(MaxCalls, MaxCalls, manyShards-1)
-	if reads.adjustLimit(MaxCalls, MaxCalls, manyShards); q.maxCalls != MaxCalls || reads.maxCalls != MaxCalls {
+	reads.adjustLimit(MaxCalls, MaxCalls, manyShards)
+	if q.maxCalls != MaxCalls || reads.maxCalls != MaxCalls {
 		t.Fatalf("the limits are %d with few shards and %d for reads, want MaxCalls", q.maxCalls, reads.maxCalls)
 	}
 	q.adjustLimit(MaxCalls, MaxCalls, manyShards)
-	if q.iterate(2*maxRunningCalls, 0); len(q.started) != 1 || len(q.started[0].members) != maxRunningCalls {
+	q.iterate(2*maxRunningCalls, 0)
+	if len(q.started) != 1 || len(q.started[0].members) != maxRunningCalls {
 		t.Fatalf("%d batches have started, want one with maxRunningCalls", len(q.started))
 	}
-	if q.end(q.started[0], q.now, 0); !q.iterate(0, 0) {
+	q.end(q.started[0], q.now, 0)
+	if !q.iterate(0, 0) {
 		t.Error("the second batch did not start after the first had ended")
 	}
 }
@@ -118,7 +126,8 @@ func TestLargeBatchesRunOneAtATime(t *testing.T) {
 func TestBatchCountsAsRunningUntilItsDecisionIsCommitted(t *testing.T) {
 	q := newTestQueue(planWrites)
 	q.iterate(8, 0)
-	if q.end(q.started[0], q.now, 7); q.iterate(1, 0) {
+	q.end(q.started[0], q.now, 7)
+	if q.iterate(1, 0) {
 		t.Error("a small batch started while the replies of a larger one were held")
 	}
 	if q.commitPosition = 7; !q.iterate(0, 0) {
@@ -137,7 +146,8 @@ func TestWaitingBatchesDelayOnlyRepeats(t *testing.T) {
 		if len(q.started) != want {
 			t.Errorf("kind %d: %d batches have started, want %d", k, len(q.started), want)
 		}
-		if q.end(q.started[0], q.now, 0); !q.iterate(0, 0) {
+		q.end(q.started[0], q.now, 0)
+		if !q.iterate(0, 0) {
 			t.Errorf("kind %d: the last batch did not start after the first had ended", k)
 		}
 	}

@@ -103,7 +103,8 @@ func TestRestartedMoveIsNoProgress(t *testing.T) {
 		advances bool
 	}{{1, 100, true}, {1, 200, true}, {1, 200, false}, {1, 50, false}, {1, 200, false}, {1, 300, true}, {2, 0, true}} {
 		now := time.Unix(int64(i), 0)
-		if p.observe(step.layout, []Move{{Bytes: step.sent}}, now); p.at.Equal(now) != step.advances {
+		p.observe(step.layout, []Move{{Bytes: step.sent}}, now)
+		if p.at.Equal(now) != step.advances {
 			t.Errorf("step %d: advanced = %t", i, !step.advances)
 		}
 	}

@@ -54,7 +54,8 @@ func (r *rejections) expire() {
 func (r *rejections) advice() string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.expire(); len(r.byAddr) == 0 {
+	r.expire()
+	if len(r.byAddr) == 0 {
 		return ""
 	}
 	addr := slices.Min(slices.Collect(maps.Keys(r.byAddr)))

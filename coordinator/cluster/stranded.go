@@ -61,7 +61,8 @@ func (l *leader) transferFor(m *topology.Member) bool {
 		}
 		ctx, cancel := context.WithTimeout(l.tasks.ctx, proposeTimeout)
 		_, err := l.net.transport.Request(ctx, addr, kindTakeOver, []byte(m.ID))
-		if cancel(); err == nil {
+		cancel()
+		if err == nil {
 			l.opts.Logger.Warn("cannot reach a node that another voter can reach; transferring catalog leadership",
 				"node", m.Name)
 			l.execute(catalog.Transfer{RaftID: voter})

@@ -70,7 +70,8 @@ func (c *testCluster) run(line string) string {
 	words := strings.Fields(line)
 	c.args, c.output = words[1:], nil
 	commands[words[0]](c, c.args)
-	if c.proceed(); len(c.output) == 0 {
+	c.proceed()
+	if len(c.output) == 0 {
 		return "no actions"
 	}
 	return strings.Join(c.output, "\n")
@@ -91,7 +92,8 @@ func (c *testCluster) proceed() {
 			c.printf("send %v message to %s txn=%v", action.Message.Kind, formatShards(action.Message.Shards),
 				action.Message.Txn)
 		case Stop:
-			if c.printf("stop: %s", causeNames[c.attempt.Cause()]); c.args.has("give-up") {
+			c.printf("stop: %s", causeNames[c.attempt.Cause()])
+			if c.args.has("give-up") {
 				c.attempt.Abort(CallerFailed)
 			}
 		case ReportCommitted, ReportFailed, ReportUnknown:
@@ -173,7 +175,8 @@ func (c *testCluster) respond(a args) {
 }
 
 func (c *testCluster) setImmediate(a args) {
-	if delete(c.immediate, a.node(0)); len(a) > 1 {
+	delete(c.immediate, a.node(0))
+	if len(a) > 1 {
 		c.immediate[a.node(0)] = lookUp(responseNames, a[1])
 	}
 }

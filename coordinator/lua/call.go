@@ -38,7 +38,8 @@ func (s *State) Call(arguments, results int) {
 	}
 	base, floor, at := s.base, len(s.frames), s.top-arguments-1
 	s.ensure(at + results)
-	if s.enter(at, results); len(s.frames) > floor {
+	s.enter(at, results)
+	if len(s.frames) > floor {
 		s.execute(floor)
 	}
 	s.base = base

@@ -147,7 +147,8 @@ func (h *Heap) checkLimits(n int) {
 	if n > h.limits.Memory {
 		panic(Halt{ErrMemory})
 	}
-	if h.Work(0); h.allocated <= h.threshold {
+	h.Work(0)
+	if h.allocated <= h.threshold {
 		return
 	}
 	if h.allocated > h.measureInterval() || !h.extendReservation() {

@@ -23,7 +23,8 @@ func (s *State) Measure(roots ...Value) int {
 	m.reachAll(roots)
 	m.reach(s.Globals.Value())
 	m.reach(s.raised)
-	if m.visitStack(&s.callStack); s.running != nil {
+	m.visitStack(&s.callStack)
+	if s.running != nil {
 		m.reach(s.running.Value())
 	}
 	m.drain()
@@ -92,7 +93,8 @@ func (m *measurement) reachAll(values []Value) {
 
 func (m *measurement) visitTable(t *Table) {
 	m.bytes += t.size()
-	if m.reachAll(t.array); t.meta != nil {
+	m.reachAll(t.array)
+	if t.meta != nil {
 		m.reach(t.meta.Value())
 	}
 	m.heap.Work(len(t.nodes))
@@ -104,7 +106,8 @@ func (m *measurement) visitTable(t *Table) {
 
 func (m *measurement) visitFunction(f *Function) {
 	m.bytes += f.size()
-	if m.reachAll(f.upvalues); f.IsNative() || f.proto.Chunk == m.lastChunk {
+	m.reachAll(f.upvalues)
+	if f.IsNative() || f.proto.Chunk == m.lastChunk {
 		return
 	}
 	m.lastChunk = f.proto.Chunk
@@ -117,7 +120,8 @@ func (m *measurement) visitFunction(f *Function) {
 func (m *measurement) visitCoroutine(c *Coroutine) {
 	m.bytes += coroutineSize
 	m.reach(c.body)
-	if m.visitStack(&c.calls); c.resumer != nil {
+	m.visitStack(&c.calls)
+	if c.resumer != nil {
 		m.reach(c.resumer.Value())
 	}
 }

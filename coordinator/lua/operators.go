@@ -183,7 +183,8 @@ func compute(op Op, a, b float64) float64 {
 // arithmetic applies OpNegate or one of the operations from OpAdd to OpPow. For OpNegate, both operands are the same.
 func (s *State) arithmetic(op Op, a, b Value, registerA, registerB int) Value {
 	const steps, stepsPerPower = 8, 64
-	if s.Work(steps); op == OpPow {
+	s.Work(steps)
+	if op == OpPow {
 		s.Work(stepsPerPower)
 	}
 	x, aIsNumeric := s.ToNumber(a)

@@ -159,7 +159,8 @@ var (
 // is treated as if it were padded with zeros.
 func (fold bitFold) step(dst, partial, source []byte) {
 	n := len(source)
-	if fold.combine(dst[:n], partial, source); fold.zeroClears {
+	fold.combine(dst[:n], partial, source)
+	if fold.zeroClears {
 		clear(dst[n:])
 	} else {
 		copy(dst[n:], partial[n:])

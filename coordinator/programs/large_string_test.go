@@ -150,7 +150,8 @@ func TestSharedStringsAreCopiedOnWrite(t *testing.T) {
 			line := fmt.Sprintf(write, keys[0])
 			n.reset()
 			n.expect("COPY a c", ":1")
-			if n.do(line); bytes.Equal(n.value(0, keys[0]), want) || !bytes.Equal(n.value(0, keys[1]), want) {
+			n.do(line)
+			if bytes.Equal(n.value(0, keys[0]), want) || !bytes.Equal(n.value(0, keys[1]), want) {
 				t.Errorf("%s did not change exactly one key", line)
 			}
 			n.expectUnshared(line, "a", "c")
@@ -222,7 +223,8 @@ func TestAbortsReleaseLargeStrings(t *testing.T) {
 					return rounds == failAt
 				}
 				mapped := data.MappedBytes()
-				if n.doIn(mode, line); rounds < failAt {
+				n.doIn(mode, line)
+				if rounds < failAt {
 					break
 				}
 				if !bytes.Equal(n.value(0, "a"), a) || !bytes.Equal(n.value(0, "b"), b) ||

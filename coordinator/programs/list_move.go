@@ -129,7 +129,8 @@ func (m *listMove) move(t *saga.Tx, val []byte) {
 	steps[0] = saga.Step{Cmd: t.Find(m.to.push), Args: t.StepArgs(nil, t.Args[2], val), Key: 1}
 	steps[1] = saga.Step{Cmd: t.Find(m.from.pop), Args: t.StepArgs(nil, t.Args[1]), Key: 1}
 	if !t.Mode().Coordinated() {
-		if t.Do(steps[:1]); !checkStepReply(t, steps[0].Reply) {
+		t.Do(steps[:1])
+		if !checkStepReply(t, steps[0].Reply) {
 			return
 		}
 		steps = steps[1:]

@@ -245,7 +245,8 @@ func TestInterCardStopsAtLimit(t *testing.T) {
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
 		n.expect(line, fmt.Sprint(":", want))
-		if runtime.ReadMemStats(&after); after.TotalAlloc-before.TotalAlloc > maxBytes {
+		runtime.ReadMemStats(&after)
+		if after.TotalAlloc-before.TotalAlloc > maxBytes {
 			t.Errorf("%s allocated %d bytes", line, after.TotalAlloc-before.TotalAlloc)
 		}
 	}

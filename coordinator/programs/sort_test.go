@@ -23,7 +23,8 @@ func TestSortByKey(t *testing.T) {
 		for i, r := range list {
 			got[i] = scores[r.element]
 		}
-		if slices.Sort(scores); !slices.EqualFunc(got, scores, func(a, b float64) bool { return a == b }) {
+		slices.Sort(scores)
+		if !slices.EqualFunc(got, scores, func(a, b float64) bool { return a == b }) {
 			t.Fatalf("wrong order: %v", got)
 		}
 	})

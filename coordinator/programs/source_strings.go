@@ -29,7 +29,8 @@ func (src *sourceStrings) load(t *saga.Tx) {
 	for i := range src.large {
 		s := &src.large[i]
 		restartIfSlow(t, s.size)
-		if s.tryPin(t); s.pinned {
+		s.tryPin(t)
+		if s.pinned {
 			src.values[s.index] = s.bytes
 			continue
 		}

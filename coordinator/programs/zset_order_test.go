@@ -23,7 +23,8 @@ func TestSortByScore(t *testing.T) {
 		slices.SortFunc(want, func(a, b zsetElement) int {
 			return cmp.Or(cmp.Compare(a.score, b.score), bytes.Compare(a.member, b.member))
 		})
-		if sortByScore(got); !reflect.DeepEqual(got, want) {
+		sortByScore(got)
+		if !reflect.DeepEqual(got, want) {
 			t.Fatalf("got %v, want %v", got, want)
 		}
 	})

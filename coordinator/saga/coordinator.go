@@ -204,7 +204,8 @@ func (c *Coordinator) HandleLeaseLoss() {
 // HandlePanic handles a panic in the program or the coordinator. It aborts the saga unless it may have committed.
 func (c *Coordinator) HandlePanic() {
 	c.unpause()
-	if c.attempt.HandlePanic(); c.attempt.Cause() == commit.CallerFailed {
+	c.attempt.HandlePanic()
+	if c.attempt.Cause() == commit.CallerFailed {
 		c.failure = cmp.Or(c.failure, ErrRolledBack)
 	}
 	c.proceed()

@@ -122,7 +122,8 @@ func (r *run) resetForPlan(e *Env, call *Call, slots *topology.Slots, plan *Plan
 
 // next resumes the run. It returns false once the run has finished.
 func (r *run) next() (more bool) {
-	if r.tx.setWaiting(false); r.plan == nil {
+	r.tx.setWaiting(false)
+	if r.plan == nil {
 		_, more = r.resume()
 	} else {
 		more = r.nextOfPlan()

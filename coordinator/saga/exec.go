@@ -106,7 +106,8 @@ func watchesUnchanged(t *Tx, watches []Watch) bool {
 			w := &watches[i]
 			steps[i] = Step{Cmd: cmd, Args: [][]byte{nil, w.Key, num.AppendInt(nil, w.Version)}, Key: 1}
 		}
-		if t.Do(steps); SumReplies(steps) < int64(n) {
+		t.Do(steps)
+		if SumReplies(steps) < int64(n) {
 			return false
 		}
 		watches = watches[n:]

@@ -117,7 +117,8 @@ func (r *Runner) attempt(call *Call) (done bool) {
 		return false
 	}
 	r.prefetchFootprint()
-	if r.chooseTime(call, writes); r.mustWait() {
+	r.chooseTime(call, writes)
+	if r.mustWait() {
 		return false
 	}
 	r.env.Log.HoldUnconfirmed(call.Out)
@@ -145,7 +146,8 @@ func (r *Runner) chooseTime(call *Call, writes bool) {
 
 // addShard extends the call to a shard that is not in its footprint. It returns false if the call must be rolled back.
 func (r *Runner) addShard(t *Tx, shard int) bool {
-	if r.shards.Add(shard); !r.txn.TryAdd(shard, r.slots) {
+	r.shards.Add(shard)
+	if !r.txn.TryAdd(shard, r.slots) {
 		r.lockedTooLate = true
 		return false
 	}
@@ -412,7 +414,8 @@ func (r *Runner) runLocal(t *Tx, cmd *command.Info, args [][]byte) {
 		panic(escalate{})
 	}
 	checkLimit(t.Out)
-	if t.Call.Local.RunLocal(cmd, args, &t.DB, t.Out, t); r.time.isOutdated() {
+	t.Call.Local.RunLocal(cmd, args, &t.DB, t.Out, t)
+	if r.time.isOutdated() {
 		panic(escalate{})
 	}
 }

@@ -76,7 +76,8 @@ func (u *usedKeys) addTo(f *footprint) {
 // false if the call must run again.
 func (c *Coordinator) checkTime() bool {
 	timing := c.attempt.TakeTiming()
-	if c.time.observe(timing); timing.LockedAt != 0 && c.discoversKeys {
+	c.time.observe(timing)
+	if timing.LockedAt != 0 && c.discoversKeys {
 		c.used.add(c.round.steps, c.run.tx.DB)
 	}
 	switch {

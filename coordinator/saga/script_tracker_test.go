@@ -35,10 +35,12 @@ func TestKillChoosesSlowScripts(t *testing.T) {
 	if st.tryBeginWrite(a) {
 		t.Error("a killed script is allowed to write")
 	}
-	if st.end(a); !st.Busy() {
+	st.end(a)
+	if !st.Busy() {
 		t.Error("not busy although a slow script is running")
 	}
-	if st.end(b); st.Busy() {
+	st.end(b)
+	if st.Busy() {
 		t.Error("busy although no script is slow")
 	}
 	st.expectKill(t, 1, 1)
@@ -75,7 +77,8 @@ func TestScriptExecutionTime(t *testing.T) {
 	if slow := st.Tick(3100, 100); len(slow) != 1 {
 		t.Error("not slow 100 ms after the clock was set back")
 	}
-	if st.Tick(3101, 0); st.Busy() {
+	st.Tick(3101, 0)
+	if st.Busy() {
 		t.Error("still busy after the threshold was disabled")
 	}
 }
@@ -94,7 +97,8 @@ func TestKillAll(t *testing.T) {
 func TestStalledProcessIsNotBusy(t *testing.T) {
 	var st ScriptTracker
 	st.begin(1, 1000, nil)
-	if st.Tick(61_000, 5000); st.Busy() {
+	st.Tick(61_000, 5000)
+	if st.Busy() {
 		t.Error("one late tick made the node busy")
 	}
 }

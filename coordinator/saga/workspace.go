@@ -239,7 +239,8 @@ func (ws *workspace) do(t *Tx, steps []Step, w *reply.Writer) {
 	for i := range steps {
 		s := &steps[i]
 		errs := w.Errs
-		if ws.step(t, s, w); w.Errs != errs && reply.Is(w.Buf[s.from:s.to], reply.ErrOOM) {
+		ws.step(t, s, w)
+		if w.Errs != errs && reply.Is(w.Buf[s.from:s.to], reply.ErrOOM) {
 			panic(diverged{}) // Only the key's primary knows whether it has enough memory. See engine.Ctx.MayPad.
 		}
 		if s.Cmd.Flags&command.ReadOnly == 0 {

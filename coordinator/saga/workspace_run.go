@@ -132,7 +132,8 @@ func (r *run) postpone(t *Tx, steps []Step, w *reply.Writer) bool {
 	}
 	ws, s := r.ensureWorkspace(), &steps[0]
 	if !ws.canAdd(steps) {
-		if r.flush(); !ws.canAdd(steps) {
+		r.flush()
+		if !ws.canAdd(steps) {
 			return false
 		}
 	}
@@ -170,7 +171,8 @@ func (r *run) loadStepKeys(t *Tx, steps []Step) bool {
 	if ws := r.workspace; ws != nil && len(ws.keys.list)+len(names) > maxWorkspaceKeys {
 		r.flushAndEndWorkspace()
 	}
-	if r.loadKeys(names); len(steps) == 1 && !r.workspace.holds(names[0]) {
+	r.loadKeys(names)
+	if len(steps) == 1 && !r.workspace.holds(names[0]) {
 		// The key turned out to be shard-only, so stop reading ahead from this reply.
 		r.readahead.window = 0
 	}
@@ -185,7 +187,8 @@ func (r *run) runAtShards(t *Tx, steps []Step, w *reply.Writer) {
 	switch {
 	case ws == nil:
 	case slices.ContainsFunc(steps, func(s Step) bool { return !s.isSingleKey(t) }):
-		if r.flush(); !readOnlySteps(steps) {
+		r.flush()
+		if !readOnlySteps(steps) {
 			r.endWorkspace()
 		}
 	default:

@@ -41,7 +41,8 @@ func (m *vm) arguments(s *lua.State) (args [][]byte, message string) {
 		}
 	}
 	// Check the total size, because the command copies every argument even if they all share one Lua string.
-	if s.Work(stepsPerCommand + size/lua.BytesPerStep); size > s.Borrowed+m.engine.opts.MemoryLimit {
+	s.Work(stepsPerCommand + size/lua.BytesPerStep)
+	if size > s.Borrowed+m.engine.opts.MemoryLimit {
 		panic(lua.Halt{Reason: lua.ErrMemory})
 	}
 	return m.args, ""

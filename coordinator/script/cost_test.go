@@ -36,7 +36,8 @@ func TestLongTextIsNotCompiledOnAnEventLoop(t *testing.T) {
 			t.Errorf("%s compiled on the event loop", name)
 		}
 	}
-	if eval(t, e, string(body), Request{}); runOnLoop(e, Request{Body: body}) {
+	eval(t, e, string(body), Request{})
+	if runOnLoop(e, Request{Body: body}) {
 		t.Error("a script that is already compiled left the event loop")
 	}
 }

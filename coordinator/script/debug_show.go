@@ -61,7 +61,8 @@ func (l *Log) addTrimmed(line []byte) {
 		l.Add(string(line))
 		return
 	}
-	if l.Add(string(line[:l.limit()]) + " ..."); !l.hintShown {
+	l.Add(string(line[:l.limit()]) + " ...")
+	if !l.hintShown {
 		l.hintShown = true
 		l.Add("<hint> The above reply was trimmed. Use 'maxlen 0' to disable trimming.")
 	}

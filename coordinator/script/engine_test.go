@@ -129,7 +129,8 @@ func TestInterpreterAffinity(t *testing.T) {
 	if again, _ := e.interpreter(false, 1); again != first || second == first {
 		t.Error("two event loops do not each keep their own interpreter")
 	}
-	if e.Flush(); pool.get(2) != nil {
+	e.Flush()
+	if pool.get(2) != nil {
 		t.Error("Flush kept an interpreter")
 	}
 }

@@ -70,7 +70,8 @@ func deriveFootprint(main *syntax.Function, kind chunkKind) *Footprint {
 		kind: kind, contained: map[syntax.Expr]bool{}, targets: map[syntax.Expr]bool{},
 		escapes: map[*syntax.Variable]bool{}, initial: map[*syntax.Variable]syntax.Expr{},
 	}
-	if syntax.Inspect(main, a.observe); a.gaveUp || len(a.calls) > maxCallSites {
+	syntax.Inspect(main, a.observe)
+	if a.gaveUp || len(a.calls) > maxCallSites {
 		return nil
 	}
 	tables, result := a.keyTables(), &Footprint{}

@@ -43,7 +43,8 @@ func (r *replyReader) value() lua.Value {
 	s := r.s
 	var v reply.Value
 	v, r.rest = reply.Parse(r.rest)
-	if s.Work(2); v.Len < 0 {
+	s.Work(2)
+	if v.Len < 0 {
 		return lua.Bool(false)
 	}
 	switch v.Kind {

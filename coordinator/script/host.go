@@ -74,7 +74,8 @@ func (h *host) load(c *compiled) *registry {
 	defer func() { s.Globals, h.loading = h.globals, nil }()
 	s.Globals, h.loading = h.loadGlobals, &registry{names: map[string]bool{}, callbacks: s.NewTable(0, 0)}
 	s.Push(h.loading.callbacks.Value())
-	if s.Push(s.Load(c.chunk)); !s.TryCall(0, 0, h.m.onError) {
+	s.Push(s.Load(c.chunk))
+	if !s.TryCall(0, 0, h.m.onError) {
 		return nil
 	}
 	return h.loading

@@ -250,13 +250,15 @@ func (m *vm) finish() {
 	m.argv.Clear()
 	m.json = codec.DefaultJSON()
 	m.req, m.errorPos, m.mayForwardReply, m.forwardsReply = nil, nil, false, false
-	if clear(m.args); cap(m.args) > maxRetainedArgs {
+	clear(m.args)
+	if cap(m.args) > maxRetainedArgs {
 		m.args = nil
 	}
 	if cap(m.argText) > maxRetainedBytes {
 		m.argText = nil
 	}
-	if m.releaseLargeReply(); m.host != nil {
+	m.releaseLargeReply()
+	if m.host != nil {
 		m.host.limitRetained()
 	}
 }

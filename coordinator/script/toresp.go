@@ -31,7 +31,8 @@ func (m *vm) writeResult(v lua.Value, out *reply.Writer) {
 }
 
 func (w *resultWriter) value(v lua.Value, depth int) {
-	if w.s.Work(2); w.out.Exceeded() || len(w.out.Buf) > w.limit {
+	w.s.Work(2)
+	if w.out.Exceeded() || len(w.out.Buf) > w.limit {
 		panic(lua.Halt{Reason: lua.ErrMemory})
 	}
 	switch kind := v.Type(); {

@@ -52,7 +52,8 @@ func TestTicksLeaveKeyCountsUnchanged(t *testing.T) {
 	}
 	f.run("SET", "key", "value", "PX", "1000")
 	before := counts()
-	if f.table.Tick(enginetest.StartTime+100, 0); counts() != before || before.Keys[0] != 1 {
+	f.table.Tick(enginetest.StartTime+100, 0)
+	if counts() != before || before.Keys[0] != 1 {
 		t.Errorf("a tick changed the counts from %+v to %+v", before, counts())
 	}
 	f.table.Tick(enginetest.StartTime+2000, 0)

@@ -74,7 +74,8 @@ func TestDBSizeIsAtomicWithTransactions(t *testing.T) {
 			t.Fatalf("DBSIZE counted part of a transaction: %s", size)
 		}
 	}
-	if c.Send("DBSIZE"); c.Read() != ":0" {
+	c.Send("DBSIZE")
+	if c.Read() != ":0" {
 		t.Error("DBSIZE is not 0 after all keys were deleted")
 	}
 }

@@ -48,7 +48,8 @@ func TestOnlyHalfOfThePoolCanBeProtected(t *testing.T) {
 	if !first.Protect() || second.Protect() {
 		t.Fatal("exactly one of two connections must be protected")
 	}
-	if first.Close(); !second.Protect() {
+	first.Close()
+	if !second.Protect() {
 		t.Error("closing a connection did not release its protection")
 	}
 }

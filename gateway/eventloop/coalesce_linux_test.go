@@ -28,7 +28,8 @@ func TestPollMore(t *testing.T) {
 		}
 		s.loop = l
 		l.iterate(0)
-		if l.close(); s.ran != want || s.iterations.Load() != 1 {
+		l.close()
+		if s.ran != want || s.iterations.Load() != 1 {
 			t.Errorf("sends %v: %d events in %d iterations, want %d in one", sends, s.ran, s.iterations.Load(), want)
 		}
 	}

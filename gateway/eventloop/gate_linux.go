@@ -13,7 +13,8 @@ type heldConns struct {
 // gateOutput holds back output that depends on uncommitted changes.
 func (c *epollConn) gateOutput() {
 	c.borrowBuffer()
-	if c.applyGate(); c.held != nil && !c.registered {
+	c.applyGate()
+	if c.held != nil && !c.registered {
 		c.registered = true
 		c.loop.held.add(c)
 	}
@@ -39,7 +40,8 @@ func (h *heldConns) release(log *changelog.Log) {
 				return
 			}
 			// Force another iteration, because the closed session may have left work behind.
-			if c.flushAndRequeue(); c.closed {
+			c.flushAndRequeue()
+			if c.closed {
 				c.loop.Wake()
 			}
 		})

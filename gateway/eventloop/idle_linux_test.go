@@ -18,10 +18,12 @@ func TestHeartbeatsLeaveALoopIdle(t *testing.T) {
 			t.Fatal("a short burst of events made the loop busy")
 		}
 	}
-	if a.recordWait(0); a.idle() {
+	a.recordWait(0)
+	if a.idle() {
 		t.Error("a steady stream of events left the loop idle")
 	}
-	if a.recordWait(idleWait); !a.idle() {
+	a.recordWait(idleWait)
+	if !a.idle() {
 		t.Error("a long wait left the loop busy")
 	}
 }

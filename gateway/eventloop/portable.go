@@ -209,7 +209,8 @@ func (c *portableConn) open(open Opener) {
 	if c.session = open(&c.Conn, c.worker); c.session == nil {
 		c.closing = true
 	}
-	if c.flushAndMaybeClose(); !c.closed {
+	c.flushAndMaybeClose()
+	if !c.closed {
 		c.driver.wg.Go(c.readLoop)
 	}
 }
@@ -312,7 +313,8 @@ func (c *portableConn) notify(f func(b *connInbox)) {
 	l := c.loop
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if f(&c.inbox); !c.ready {
+	f(&c.inbox)
+	if !c.ready {
 		c.ready, l.ready = true, append(l.ready, c)
 	}
 	l.wakeLocked()

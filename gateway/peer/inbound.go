@@ -385,7 +385,8 @@ func (c *inboundConn) postToShard(h *shard.Handle, barrier *barrier, f *frame) {
 	}
 	run.Done = func() { // runs with the shard's mailbox lock held
 		deferred := run.Refused && !b.withinWindow()
-		if b.count(len(out.Buf)); !run.Refused {
+		b.count(len(out.Buf))
+		if !run.Refused {
 			b.countTime(time.Since(started))
 		} else if !deferred {
 			barrier.raiseFor(run, generation)

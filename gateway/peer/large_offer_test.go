@@ -12,7 +12,8 @@ func TestOnlyArgsThatFillTheFrameAreOffered(t *testing.T) {
 	defer l.release()
 	buf := l.extent.Bytes()
 	small, large := buf[:data.MinExtentSize], buf[data.MinExtentSize:]
-	if l.offer([][]byte{small, large}); data.Offered(small) || !data.Offered(large) {
+	l.offer([][]byte{small, large})
+	if data.Offered(small) || !data.Offered(large) {
 		t.Errorf("offered: small argument %v, large argument %v", data.Offered(small), data.Offered(large))
 	}
 }

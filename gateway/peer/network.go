@@ -365,7 +365,8 @@ func (n *Network) openConn(ctx context.Context, m *topology.Member, worker any) 
 // dialAndHandshake dials a member, authenticates, and exchanges the hello and the welcome. id is for hello.conn.
 func dialAndHandshake(ctx context.Context, n *Network, m *topology.Member, k frameKind, id uint64) (net.Conn, error) {
 	c, err := n.dialAuthenticated(ctx, m, n.Secret, nodeauth.Peer)
-	if n.recordHandshake(m, err); err != nil {
+	n.recordHandshake(m, err)
+	if err != nil {
 		return nil, err
 	}
 	topo := n.Shards.Topology.Load()

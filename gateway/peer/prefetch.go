@@ -43,7 +43,8 @@ func (c *inboundConn) nextFrame(in []byte, limit int) (f frame, n int, err error
 			!c.net.Shards.Cold.Load() {
 			return f, n, err
 		}
-		if c.prefetch(in); batch.n == 0 {
+		c.prefetch(in)
+		if batch.n == 0 {
 			return f, n, err // the request is malformed
 		}
 	}

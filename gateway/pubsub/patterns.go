@@ -57,7 +57,8 @@ func (h *Hub) checkPatterns(s *session.Session, patterns [][]byte) reply.Error {
 		if _, exists := subscribed[string(p)]; exists || seen[string(p)] || !glob.Searches(p) {
 			continue
 		}
-		if quota.add(p, 1); quota.count > maxSearchPatterns || quota.bytes > maxSearchPatternBytes {
+		quota.add(p, 1)
+		if quota.count > maxSearchPatterns || quota.bytes > maxSearchPatternBytes {
 			return errTooManyPatterns
 		}
 		seen[string(p)] = true

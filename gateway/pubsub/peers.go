@@ -231,7 +231,8 @@ func (h *Hub) nextUpdate(p *peerNode) (update interestUpdate, version uint64) {
 		if key.kind != monitorKind || !h.shards.Topology.Load().LacksCommand(p.number, monitorSpec.Number) {
 			update.entries = appendEntry(update.entries, key, uint32(count))
 		}
-		if delete(out.dirty, key); len(update.entries) >= maxUpdateBytes {
+		delete(out.dirty, key)
+		if len(update.entries) >= maxUpdateBytes {
 			break
 		}
 	}

@@ -43,7 +43,8 @@ func (h *Hub) send(m *message, publisher *eventloop.Conn) (receivers, steps int)
 	targets, remoteSteps := h.appendTargets(buf[:0], m.kind, m.name)
 	for _, t := range targets {
 		outbox := h.peers[t.node].outbox
-		if outbox.send(m, publisher); outbox.expectsDelivery() {
+		outbox.send(m, publisher)
+		if outbox.expectsDelivery() {
 			receivers += t.count
 		}
 		h.sent.Add(1)

@@ -140,7 +140,8 @@ func (h *Hub) finishReplies(s *session.Session, r *session.LocalCall) {
 	if r.Tx != nil {
 		return
 	}
-	if s.Replies.ProtectOutput(); waits {
+	s.Replies.ProtectOutput()
+	if waits {
 		resume := s.ReplyLater()
 		h.awaitPeers(func() { resume(func(*reply.Writer) {}) })
 	}

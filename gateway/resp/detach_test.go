@@ -83,7 +83,8 @@ func TestDetachedArgsCountTowardQueryLimit(t *testing.T) {
 		d := detacher{lim: &lim}
 		stream := encode(slices.Repeat([]string{large}, n)...)
 		for chunk := range slices.Chunk(stream, 1000) {
-			if d.chunk(chunk); d.err != "" {
+			d.chunk(chunk)
+			if d.err != "" {
 				break
 			}
 		}

@@ -172,7 +172,8 @@ func (r *redisServer) send(t *testing.T, in string, unauth bool, want exchange) 
 	}()
 	var b bytes.Buffer
 	_, _ = io.CopyN(&b, conn, int64(len(want.reply))) // A shorter reply fails the comparison.
-	if <-written; !want.closed {
+	<-written
+	if !want.closed {
 		_ = conn.(*net.TCPConn).CloseWrite()
 	}
 	_, err = b.ReadFrom(conn)

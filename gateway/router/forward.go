@@ -100,7 +100,8 @@ func (rt *Router) send(r *wire.Request, a *access, v verdict, ticket uint64) (se
 	if pending.ReadOnly, pending.Ordered, pending.Slot = readOnly, r.Ordered, r.Slot; r.Ordered && !readOnly {
 		rt.oldestResendable = max(rt.oldestResendable, ticket)
 	}
-	if rt.markRunning(pending); !alone {
+	rt.markRunning(pending)
+	if !alone {
 		rt.wave.add(a, v)
 	}
 	return true

@@ -56,7 +56,8 @@ func (rt *Router) complete(ticket uint64, out []byte) {
 	if pending == nil || rt.poster.Closed() {
 		return
 	}
-	if rt.markStopped(pending); pending.Ordered {
+	rt.markStopped(pending)
+	if pending.Ordered {
 		rt.oldestResendable = max(rt.oldestResendable, ticket)
 	}
 	rt.client.RecordReply(pending, out)
@@ -64,7 +65,8 @@ func (rt *Router) complete(ticket uint64, out []byte) {
 		pending.FlushInvalidations()
 	}
 	pending.Timing, pending.FlushInvalidations = nil, nil
-	if rt.replies.Complete(ticket, out); rt.replies.Len() == 0 {
+	rt.replies.Complete(ticket, out)
+	if rt.replies.Len() == 0 {
 		rt.drained()
 	} else if rt.held != nil {
 		rt.held.resetBackoff()

@@ -247,7 +247,8 @@ func (rt *Router) RunCall(call *saga.Call, replyToClient bool) Outcome {
 // When the reply is in call.Out or the call has blocked, done runs on the event loop, unless the connection has closed.
 func (rt *Router) Submit(call *saga.Call, done func()) {
 	call.Post = rt.poster.PostAlways
-	if rt.conn.Pause(); rt.awaitsRecoveryPoint(call.Cmd) {
+	rt.conn.Pause()
+	if rt.awaitsRecoveryPoint(call.Cmd) {
 		retry := func() {
 			call.Now = rt.loop.Now()
 			rt.Submit(call, done)

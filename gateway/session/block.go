@@ -79,7 +79,8 @@ func (b *blockedCommand) enableHandoff() {
 		othersBlocked := srv.Stats.Blocked.Load() > 1
 		// A list move may wake another client when the shard of its destination commits. The handoff must last until
 		// then.
-		if b.rerunDone(); b.block.Destination != nil && othersBlocked {
+		b.rerunDone()
+		if b.block.Destination != nil && othersBlocked {
 			afterQueued(srv.env.Shards.Get(slot.ShardIn(srv.env.Topology.Load().Slots, b.block.Destination)), end)
 		} else {
 			end()

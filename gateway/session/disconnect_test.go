@@ -173,7 +173,8 @@ func sendAndDisconnect(t *testing.T, addr string, calls [][]byte) {
 	if _, err := c.Write(out); err != nil {
 		t.Error(err)
 	}
-	if time.Sleep(rand.N(2 * time.Millisecond)); rand.IntN(2) == 0 {
+	time.Sleep(rand.N(2 * time.Millisecond))
+	if rand.IntN(2) == 0 {
 		_ = c.(*net.TCPConn).SetLinger(0) // reset the connection instead of closing it normally
 	}
 }

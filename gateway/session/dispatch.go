@@ -152,7 +152,8 @@ func (s *Session) onCallReply(out *reply.Writer, onReply func(*reply.Writer)) {
 	default:
 		s.Conn.Resume()
 		s.Replies.ProtectOutput()
-		if s.deliver(out, onReply); !s.Conn.Paused() { // the callback may have paused the client again
+		s.deliver(out, onReply)
+		if !s.Conn.Paused() { // the callback may have paused the client again
 			s.finishCommand()
 			s.Replies.ApplyMode()
 		}
@@ -187,7 +188,8 @@ func (s *Session) runLocal(info *command.Info, args [][]byte) {
 	}
 	out, start := &s.Conn.W, len(s.Conn.W.Buf)
 	out.Limit(s.Server.Shards.Config().ReplyLimit(engine.Normal))
-	if s.Server.commands[info.ID].Run(s, c); out.EndLimit() {
+	s.Server.commands[info.ID].Run(s, c)
+	if out.EndLimit() {
 		s.router.ReplaceWithError(out, start, reply.ErrTooLarge)
 	}
 }
@@ -206,7 +208,8 @@ func (s *Session) replyAndResume(out *reply.Writer) {
 	s.finishCommand()
 	s.Replies.Write(out.Buf)
 	if out.Errs > 0 {
-		if s.w.stats.CountErrors(s.last, out.Buf, out.Errs); s.last.Spec == &execSpec {
+		s.w.stats.CountErrors(s.last, out.Buf, out.Errs)
+		if s.last.Spec == &execSpec {
 			s.countFailed(s.tx.execCommands, out.Buf)
 		}
 	}

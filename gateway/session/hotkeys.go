@@ -50,7 +50,8 @@ func (s *Session) appendKeys(dst argbuf.Packed, info *command.Info, args [][]byt
 // measureLateReply passes the size of a reply that has arrived asynchronously to COMMANDLOG and HOTKEYS. timing may be
 // nil.
 func (s *Session) measureLateReply(info *command.Info, timing *stats.Timing, size int) {
-	if s.checkLateReply(info, timing, size); timing != nil && timing.Hot != nil {
+	s.checkLateReply(info, timing, size)
+	if timing != nil && timing.Hot != nil {
 		timing.Hot.Bytes += int64(size)
 	}
 }

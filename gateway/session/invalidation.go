@@ -112,7 +112,8 @@ func (s *Session) flushInvalidations() {
 		list[i].write(out, s.Subs > 0)
 	}
 	s.Replies.CountOutput(len(out.Buf) - start)
-	if s.Replies.MarkImmediate(); s.Replies.Len() == 0 {
+	s.Replies.MarkImmediate()
+	if s.Replies.Len() == 0 {
 		s.Replies.ProtectOutput()
 	}
 }

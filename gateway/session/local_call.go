@@ -38,7 +38,8 @@ func (r *LocalCall) Async(s *Session, start func(done func(any)), respond func(r
 	s.Conn.Pause()
 	start(func(v any) {
 		s.poster.PostAlways(func() {
-			if respond(owned, v); !owned.async {
+			respond(owned, v)
+			if !owned.async {
 				owned.done(owned.Out)
 			}
 		})

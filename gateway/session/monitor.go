@@ -26,7 +26,8 @@ func (s *Session) runMonitored(info *command.Info, args [][]byte) {
 	}
 	// If EXEC has paused the connection, it reports its queued commands only when it completes, so EXEC itself must be
 	// reported after that. A pipelined EXEC has already reported them.
-	if s.run(info, args); info.Spec == &execSpec && s.Conn.Paused() && s.Replies.Len() == 0 {
+	s.run(info, args)
+	if info.Spec == &execSpec && s.Conn.Paused() && s.Replies.Len() == 0 {
 		s.current.pendingMonitor = redacted
 		return
 	}

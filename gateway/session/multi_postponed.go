@@ -92,7 +92,8 @@ func (t *transaction) runPostponed(postponedCmds []postponed, parts [][]byte, do
 			storeReply(out)
 			t.runPostponed(postponedCmds[i+1:], parts, done)
 		}
-		if s.Server.commands[owned.Cmd.ID].Run(s, &owned); owned.async {
+		s.Server.commands[owned.Cmd.ID].Run(s, &owned)
+		if owned.async {
 			return
 		}
 		storeReply(owned.Out)

@@ -67,7 +67,8 @@ func (srv *Server) resumePaused() {
 			if !held || s.Replies.Len() > 0 { // the last pending reply resumes the connection
 				return
 			}
-			if s.Conn.Resume(); s.input.heldArgs != nil {
+			s.Conn.Resume()
+			if s.input.heldArgs != nil {
 				s.Data(nil) // run the held command, because no further input may arrive
 			}
 		})

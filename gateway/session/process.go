@@ -75,7 +75,8 @@ func (s *Session) runCommands(in []byte) (consumed int, done bool) {
 		}
 	}()
 	for !s.Conn.Paused() && !s.Conn.Closing() && len(s.Conn.W.Buf) < eventloop.SoftOutputLimit {
-		if s.Replies.FlushReady(); len(s.input.withdrawn) > 0 {
+		s.Replies.FlushReady()
+		if len(s.input.withdrawn) > 0 {
 			s.input.drained = len(s.input.withdrawn) == 1 && consumed == len(in)
 			s.runWithdrawn()
 			continue

@@ -158,7 +158,8 @@ func TestOvertakenReadIsNotResent(t *testing.T) {
 	for _, readers := range []int{0, 2} { // Earlier reads make the key hot, so that the next one is a combined read.
 		key := keyInShard(1, readers)
 		tc.await("a write that is answered after a lost read", func() bool {
-			if tc.dial(1).do("SET", key, "before"); c.do("EXISTS", keyInShard(1, 9)) != ":0" {
+			tc.dial(1).do("SET", key, "before")
+			if c.do("EXISTS", keyInShard(1, 9)) != ":0" {
 				return false
 			}
 			c.doAll(times(readers, "GET", key))

@@ -226,7 +226,8 @@ func (sv *Saver) Tick(now time.Time) {
 	}
 	sv.wg.Go(func() {
 		defer sv.ticking.Store(false)
-		if sv.CheckFiles(); sv.saveDue(now) {
+		sv.CheckFiles()
+		if sv.saveDue(now) {
 			sv.Begin(func(error) {})
 		}
 	})

@@ -41,7 +41,8 @@ func (s *SpanningCalls) Add(keys [][]byte, now int64) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.advance(now); len(s.current) < maxSpanningPatterns || s.current[pattern] > 0 {
+	s.advance(now)
+	if len(s.current) < maxSpanningPatterns || s.current[pattern] > 0 {
 		s.current[pattern]++
 	}
 }

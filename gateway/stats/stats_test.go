@@ -86,7 +86,8 @@ func TestSeriesAdd(t *testing.T) {
 		{series(120, 5), Series{}, series(120, 5)},
 	} {
 		got := c.a
-		if got.Add(&c.b); !reflect.DeepEqual(got, c.want) {
+		got.Add(&c.b)
+		if !reflect.DeepEqual(got, c.want) {
 			t.Errorf("got %v, want %v", got, c.want)
 		}
 	}

@@ -67,7 +67,8 @@ func TestUnfinishedBatchIsDeliveredOnce(t *testing.T) {
 	s := batches{flush: func(_, _ []engine.Invalidation) { flushed <- struct{}{} }}
 	flush := s.Batch([]string{"a"})
 	<-flushed // wait for the timer to flush the batch
-	if flush(); len(flushed) > 0 {
+	flush()
+	if len(flushed) > 0 {
 		t.Error("the batch was delivered twice")
 	}
 }

@@ -96,7 +96,8 @@ func (t *Tracker) setMode(s *session.Session, mode *session.Tracking) {
 // RemoveSession implements session.Tracker.
 func (t *Tracker) RemoveSession(s *session.Session) {
 	broadcast := s.Tracking.Broadcast
-	if t.setMode(s, nil); broadcast {
+	t.setMode(s, nil)
+	if broadcast {
 		t.syncPeers()
 		t.updateTrackAll(func() {})
 	}

@@ -195,7 +195,8 @@ func (a *Arena) unlink(i int32, class uint8) {
 // it was draining, so that compaction cannot exhaust it.
 func (a *Arena) addPage(class int8) int32 {
 	if a.draining && a.Full() {
-		if a.StopDraining(); a.partial[class] != noPage {
+		a.StopDraining()
+		if a.partial[class] != noPage {
 			return a.partial[class]
 		}
 	}

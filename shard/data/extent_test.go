@@ -134,7 +134,8 @@ func TestValuesShareAnExtent(t *testing.T) {
 	if string(b.Val(r3)) != want || e.refs.Load() != 1 {
 		t.Errorf("extent has %d references, want 1 with its value intact", e.refs.Load())
 	}
-	if b.Close(); e.buf != nil {
+	b.Close()
+	if e.buf != nil {
 		t.Error("extent still holds memory after its last reference was released")
 	}
 }

@@ -191,7 +191,8 @@ func TestSubpagePoolPrefersFullestPage(t *testing.T) {
 	if got := p.get(size); got != held[perPage] {
 		t.Error("subpage was allocated from the emptier page")
 	}
-	if p.put(held[perPage-1], size); len(p.byAddr) != 1 {
+	p.put(held[perPage-1], size)
+	if len(p.byAddr) != 1 {
 		t.Errorf("%d pages are split, want 1", len(p.byAddr))
 	}
 }

@@ -25,7 +25,8 @@ func TestPinsShareValuesUntilWritten(t *testing.T) {
 		t.Error("the records do not share the value, or are not charged alike")
 	}
 	dst = b.Resize(dst, size)
-	if clear(b.Val(dst)); !bytes.Equal(a.Val(src), want) {
+	clear(b.Val(dst))
+	if !bytes.Equal(a.Val(src), want) {
 		t.Error("a write to the copy has changed the original")
 	}
 	a.FillPin(pin.ID(), src) // a step that runs after its saga has aborted
@@ -40,7 +41,8 @@ func TestReservedValueGrowsInPlace(t *testing.T) {
 	defer a.Close()
 	r := a.Alloc(0, []byte("k"), MinExtentSize, 0)
 	before := a.Footprint()
-	if a.Reserve(r, size); a.Reserved(r) < size || a.Footprint() != before {
+	a.Reserve(r, size)
+	if a.Reserved(r) < size || a.Footprint() != before {
 		t.Errorf("reserved %d bytes, and the footprint grew by %d", a.Reserved(r), a.Footprint()-before)
 	}
 	start := &a.Val(r)[0]

@@ -280,10 +280,12 @@ func TestArenaTrim(t *testing.T) {
 			t.Fatalf("%d bytes resident with a value of %d bytes", a.Resident(), n)
 		}
 	}
-	if a.Trim(); a.Resident() != minSubpageBytes+maxBlock {
+	a.Trim()
+	if a.Resident() != minSubpageBytes+maxBlock {
 		t.Errorf("%d bytes resident after Trim", a.Resident())
 	}
-	if a.Free(r); a.Resident() != minSubpageBytes+maxBlock {
+	a.Free(r)
+	if a.Resident() != minSubpageBytes+maxBlock {
 		t.Errorf("%d bytes resident with one empty page retained", a.Resident())
 	}
 }

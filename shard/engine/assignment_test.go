@@ -142,10 +142,12 @@ func TestTwoSealers(t *testing.T) {
 		e := newTestShard(t).Engine
 		order[0].Seal(e)
 		order[1].Seal(e)
-		if order[0].Unseal(e); !e.Sealed() {
+		order[0].Unseal(e)
+		if !e.Sealed() {
 			t.Errorf("%v: the first sealer removed the seal of the second", order)
 		}
-		if order[1].Unseal(e); e.Sealed() {
+		order[1].Unseal(e)
+		if e.Sealed() {
 			t.Errorf("%v: still sealed after both unsealed", order)
 		}
 	}

@@ -110,7 +110,8 @@ func (b *blockedClients) keyChanged(k *keyspace.Key) {
 	if q == nil {
 		return
 	}
-	if q.unsettled.Store(true); q.watchesDeletion() {
+	q.unsettled.Store(true)
+	if q.watchesDeletion() {
 		b.markReady(k)
 	}
 }

@@ -256,7 +256,8 @@ func (e *Engine) expireSharedKeys(t *Task) {
 		}
 		s.eachName(func(name []byte) {
 			var k keyspace.Key
-			if e.KS.Key(&k, s.DB, name); e.KS.IsExpired(&k) {
+			e.KS.Key(&k, s.DB, name)
+			if e.KS.IsExpired(&k) {
 				e.KS.Peek(new(k)) // pass a copy, so that k does not escape to the heap
 			}
 		})
@@ -318,7 +319,8 @@ func (e *Engine) runTask(b *branch, t *Task) {
 		}
 		step, from := &t.Steps[i], len(w.Buf)
 		e.abandoned = false
-		if e.runSagaStep(b, step, w, t); e.abandoned || w.Exceeded() {
+		e.runSagaStep(b, step, w, t)
+		if e.abandoned || w.Exceeded() {
 			w.MarkExceeded() // so that the round's remaining tasks stop at their first step
 			w.Buf, t.Budget, result = nil, w.Budget, TooLarge
 			return
@@ -361,7 +363,8 @@ func (e *Engine) runSagaStep(b *branch, s *SagaStep, w *reply.Writer, t *Task) {
 		r.Slot = e.KS.SlotOf(s.Args[s.Key])
 	}
 	if s.Wait == nil {
-		if e.Step(r, &b.journal); s.Cmd.Flags&command.ReadOnly == 0 {
+		e.Step(r, &b.journal)
+		if s.Cmd.Flags&command.ReadOnly == 0 {
 			e.noteExpiries(s)
 		}
 		return

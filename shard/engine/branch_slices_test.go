@@ -45,13 +45,15 @@ func TestSlicedStoreIsAtomic(t *testing.T) {
 						return info.FullName == strs[0]
 					})]
 					task.Steps = []engine.SagaStep{{Cmd: info, Key: 1, Args: args}}
-					if s.Engine.HandleTask(task); task.Result != engine.Ran {
+					s.Engine.HandleTask(task)
+					if task.Result != engine.Ran {
 						t.Fatalf("%s: task result %d", strs[0], task.Result)
 					}
 				}
 			}
 			store(5)
-			if s.abort(5); s.Snapshot() != before {
+			s.abort(5)
+			if s.Snapshot() != before {
 				t.Errorf("got %s after the abort, want %s", s.Snapshot(), before)
 			}
 			store(6)

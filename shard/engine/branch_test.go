@@ -86,7 +86,8 @@ func splitArgs(line string) (args [][]byte) {
 func (s *testShard) do(t *engine.Task, want ...string) {
 	s.t.Helper()
 	s.got = nil
-	if s.Engine.HandleTask(t); t.Kind == engine.TaskRun && t.Result != engine.Waiting {
+	s.Engine.HandleTask(t)
+	if t.Kind == engine.TaskRun && t.Result != engine.Waiting {
 		s.done(t)
 	}
 	s.expect(want...)

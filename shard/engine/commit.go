@@ -94,7 +94,8 @@ func (e *Engine) tickCommitRoles(now int64) {
 	}
 	previous, sealed := roles.lastTick, e.sealHeld()
 	roles.lastTick = now / txn.TickMillis
-	if roles.home.Tick(sealed, &roles.actions); !sealed {
+	roles.home.Tick(sealed, &roles.actions)
+	if !sealed {
 		roles.participant.Tick(&roles.actions)
 		e.KS.Txns.DropStaged(e.branches.isRunning, &roles.actions)
 		if previous/txn.TrimTicks != roles.lastTick/txn.TrimTicks { // All shards of the node trim on the same tick.
@@ -254,7 +255,8 @@ func (e *Engine) applyPrepared(b *branch, changes []byte) (err error) {
 func (e *Engine) changeUnlogged(b *branch, change func()) {
 	e.outbox.beginSaga()
 	change()
-	if e.outbox.endSaga(b); e.outbox.log != nil {
+	e.outbox.endSaga(b)
+	if e.outbox.log != nil {
 		e.outbox.log.TakeChanges(nil, &b.logged)
 	}
 	e.notifyRecorders()

@@ -28,7 +28,8 @@ func (c *NodeCounters) update(change func(*closedCounters)) closedCounters {
 		if old != nil {
 			next = *old
 		}
-		if change(&next); c.state.CompareAndSwap(old, &next) {
+		change(&next)
+		if c.state.CompareAndSwap(old, &next) {
 			return next
 		}
 	}

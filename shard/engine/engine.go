@@ -209,7 +209,8 @@ func (e *Engine) Handle(r *Request) (waits bool) {
 		r.Out.Error(reply.ErrShardFull)
 		return false
 	}
-	if e.runStandalone(r); e.abandoned {
+	e.runStandalone(r)
+	if e.abandoned {
 		return true
 	}
 	e.outbox.finishCommand(r.Out)
@@ -494,7 +495,8 @@ func (e *Engine) Expired(k *keyspace.Key) {
 // keyExpired accounts for the removal of a key that has expired, or whose fields have all expired.
 func (e *Engine) keyExpired(k *keyspace.Key) {
 	e.stamps.add(k.Hash, e.KS.Now())
-	if e.keyChanged(k); e.outbox.feed != nil {
+	e.keyChanged(k)
+	if e.outbox.feed != nil {
 		e.outbox.feed.AddRemoval(k, e.cfg.LazyFree.Expire)
 	}
 	if b := e.branches.running; b != nil {

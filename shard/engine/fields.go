@@ -52,7 +52,8 @@ func (e *Engine) NeedsFieldNames() bool { return e.cfg != nil && e.cfg.Notify.pu
 
 // HashExpired implements keyspace.Events.
 func (e *Engine) HashExpired(k *keyspace.Key, fields int, names [][]byte) {
-	if e.keyExpired(k); fields > 1 || e.fieldExpiry.omitted != "hexpired" {
+	e.keyExpired(k)
+	if fields > 1 || e.fieldExpiry.omitted != "hexpired" {
 		e.notifyIfEnabled(k, NotifyHash, "hexpired", names...)
 	}
 	if fields > 1 || e.fieldExpiry.omitted != "del" {
@@ -63,7 +64,8 @@ func (e *Engine) HashExpired(k *keyspace.Key, fields int, names [][]byte) {
 // FieldsExpired implements keyspace.Events.
 func (e *Engine) FieldsExpired(k *keyspace.Key, names [][]byte, changes int) {
 	e.stamps.add(k.Hash, e.KS.Now())
-	if e.keyChanged(k); e.outbox.feed != nil {
+	e.keyChanged(k)
+	if e.outbox.feed != nil {
 		e.outbox.feed.AddFieldRemoval(k, names, changes)
 	}
 	if e.fieldExpiry.order != nil {

@@ -91,7 +91,8 @@ func TestSnapshotWhileInDoubt(t *testing.T) {
 				t.Fatal(err)
 			}
 		})
-		if in.Finish(); !consistent || !scan.CanFinish() {
+		in.Finish()
+		if !consistent || !scan.CanFinish() {
 			t.Fatal("the snapshot waits for the saga")
 		}
 		scan.End()
@@ -114,7 +115,8 @@ func TestMoveWhileInDoubt(t *testing.T) {
 		expectOutcome(target, commits)
 
 		abort := &engine.Task{Kind: engine.TaskAbort, Saga: 7, Attempt: 1, Txn: enginetest.RemoteTxn(7), Now: s.Now}
-		if s.Engine.HandleTask(abort); abort.Result != engine.InDoubt {
+		s.Engine.HandleTask(abort)
+		if abort.Result != engine.InDoubt {
 			t.Errorf("an abort on the sealed shard returned %d", abort.Result)
 		}
 		s.Engine.EndExport(true)
@@ -139,7 +141,8 @@ func TestSplitWhileInDoubt(t *testing.T) {
 	if finishes() {
 		t.Fatal("the split finished with a prepared transaction")
 	}
-	if s.Resolve(7, true); !finishes() {
+	s.Resolve(7, true)
+	if !finishes() {
 		t.Error("the split did not finish after the transaction")
 	}
 }

@@ -63,7 +63,8 @@ func (e *Engine) runRead(r *Request) {
 	}
 	out.Limit(e.cfg.ReplyLimit(r.Limits))
 	hits, misses := e.KS.Lookups()
-	if e.run(r); r.Readers > 1 {
+	e.run(r)
+	if r.Readers > 1 {
 		e.KS.RepeatLookups(hits, misses, uint64(r.Readers-1))
 	}
 	if out.EndLimit() || e.abandoned && r.Limits == Probation {

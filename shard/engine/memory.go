@@ -142,7 +142,8 @@ func (e *Engine) reportMemory(minChange int64) {
 	}
 	e.memory.setBytes(size, minChange)
 	if freeing != e.Stats.Freeing.Load() {
-		if e.Stats.Freeing.Store(freeing); freeing {
+		e.Stats.Freeing.Store(freeing)
+		if freeing {
 			e.memory.node.FreeingShards.Add(1)
 		} else {
 			e.memory.node.FreeingShards.Add(-1)
@@ -177,7 +178,8 @@ func (e *Engine) Evict(c *evict.Candidate) bool {
 		return false
 	}
 	e.Stats.Evictable.Add(-1)
-	if e.keyChanged(&k); e.outbox.feed != nil {
+	e.keyChanged(&k)
+	if e.outbox.feed != nil {
 		e.outbox.feed.AddRemoval(&k, e.cfg.LazyFree.Eviction)
 	}
 	if e.cfg.Notify&NotifyEvicted != 0 {

@@ -18,7 +18,8 @@ func (e *Engine) PrefetchFields() {
 // PrefetchForCommand starts loading the lines besides the engine's first that a command writes on any key. writes is
 // set if the command may change the key. The caller must hold the shard's mailbox lock.
 func (e *Engine) PrefetchForCommand(writes bool) {
-	if data.PrefetchForWrite(e.KS); writes {
+	data.PrefetchForWrite(e.KS)
+	if writes {
 		data.PrefetchForWrite(&e.stamps.ring[e.stamps.next%stampRingSize])
 	}
 }

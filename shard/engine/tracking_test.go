@@ -31,14 +31,16 @@ func TestTrackingSurvivesRepeatedFlushes(t *testing.T) {
 		}
 		for flushes := range 20 {
 			h.Engine.Handle(&get)
-			if h.Engine.FlushEffects(); evicted || tracking.Keys.Load() != 1 {
+			h.Engine.FlushEffects()
+			if evicted || tracking.Keys.Load() != 1 {
 				t.Errorf("the only key is no longer tracked after %d flushes (rolled back: %v)", flushes, rollBack)
 				break
 			}
 			if rollBack {
 				h.Journal = &keyspace.Journal{}
 			}
-			if h.Do("~flushall"); rollBack {
+			h.Do("~flushall")
+			if rollBack {
 				h.Engine.KS.Rollback(h.Journal)
 			}
 		}

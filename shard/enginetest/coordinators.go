@@ -40,7 +40,8 @@ func (h *Harness) Resolve(saga engine.SagaID, commit bool) {
 		t.Kind = engine.TaskMessage
 		t.Message = &txn.Message{Kind: txn.Commit, Home: txn.ShardEpoch{Shard: RemoteShard, Epoch: 1}, Txn: t.Txn}
 	}
-	if h.Engine.HandleTask(t); t.Result != engine.Ran {
+	h.Engine.HandleTask(t)
+	if t.Result != engine.Ran {
 		h.t.Fatalf("resolving saga %d: result = %d, want Ran", saga, t.Result)
 	}
 }

@@ -110,7 +110,8 @@ func (m *Merger) process(e *entry) bool {
 	case p.decidedRound == 0 || p.decidedRound == m.round:
 		return false
 	default:
-		if delete(m.sagas, e.saga); p.committed { // a late part of an aborted saga is always followed by another abort
+		delete(m.sagas, e.saga)
+		if p.committed { // a late part of an aborted saga is always followed by another abort
 			m.out.transaction(append(p.commands, e.commands...))
 		}
 	}

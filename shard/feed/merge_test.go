@@ -47,7 +47,8 @@ func (sim *mergeSim) sagaSteps(number int, nodes []int, commits bool) (steps []f
 			sim.predecessors[name] = append(sim.predecessors[name], sim.committed[n]...)
 			sim.shards[n].BeginSagaTask()
 			sim.shards[n].Add(Plain, 0, name)
-			if sim.shards[n].EndSagaTask(id, false); sim.skew == 0 && n == nodes[len(nodes)-1] {
+			sim.shards[n].EndSagaTask(id, false)
+			if sim.skew == 0 && n == nodes[len(nodes)-1] {
 				sim.predecessors[name], sim.acknowledged =
 					append(sim.predecessors[name], sim.acknowledged...), append(sim.acknowledged, name)
 			}
@@ -55,7 +56,8 @@ func (sim *mergeSim) sagaSteps(number int, nodes []int, commits bool) (steps []f
 	}
 	for _, n := range nodes {
 		steps = append(steps, func() {
-			if sim.shards[n].EndSaga(id, commits); commits {
+			sim.shards[n].EndSaga(id, commits)
+			if commits {
 				sim.committed[n], sim.parts[name] = append(sim.committed[n], name), len(nodes)
 			}
 		})

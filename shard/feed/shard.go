@@ -106,7 +106,8 @@ func (s *Shard) CheckPropagated() {
 
 // Flush adds the collected commands to the feed as one transaction.
 func (s *Shard) Flush() {
-	if s.CheckPropagated(); len(s.commands) > 0 {
+	s.CheckPropagated()
+	if len(s.commands) > 0 {
 		s.feed.add(entryChanges, Saga{}, s.drain())
 	}
 }

@@ -37,7 +37,8 @@ func (t *Touched) Key(k *keyspace.Key) {
 
 // Part implements keyspace.Observer.
 func (t *Touched) Part(k *keyspace.Key, obj keyspace.OrderedObject, name []byte) {
-	if t.Key(k); t.Detailed {
+	t.Key(k)
+	if t.Detailed {
 		_, existed := obj.Part(name)
 		t.Parts = append(t.Parts, Part{bytes.Clone(name), !existed})
 	}

@@ -141,7 +141,8 @@ func (ks *Keyspace) expireAllFields(k *Key, r data.Ref) {
 		names = ks.expiringFieldNames(r)
 	}
 	ks.counters.expiredFields += uint64(fields)
-	if ks.Remove(k, r); ks.Events != nil {
+	ks.Remove(k, r)
+	if ks.Events != nil {
 		ks.Events.HashExpired(k, fields, names)
 	}
 }

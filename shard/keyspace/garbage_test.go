@@ -39,7 +39,8 @@ func TestFlushFreesSmallDatabaseAtOnce(t *testing.T) {
 		ks.Key(&k, 0, []byte("k0"))
 		ks.PutInt(&k, 0, 1, 0)
 		ks.SetJournal(journal)
-		if ks.Flush(0); journal != nil {
+		ks.Flush(0)
+		if journal != nil {
 			ks.Commit(journal)
 		}
 		if freed := ks.Counters()[keyspace.CountCollected]; ks.HasGarbage() || ks.Arena.Used() != 0 || freed != 1 {

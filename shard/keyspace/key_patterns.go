@@ -89,7 +89,8 @@ func (ks *Keyspace) FindMatch(p *topology.KeyPattern, from, limit int) (found *K
 	for next = from; next < ks.first+ks.count && limit > 0; next++ {
 		keys, visited := ks.appendSlotKeys(nil, next, func(name []byte) bool { return slot.Applies(p, name) })
 		for i := range keys {
-			if ks.Peek(&keys[i]); ks.lookup(&keys[i]) != 0 {
+			ks.Peek(&keys[i])
+			if ks.lookup(&keys[i]) != 0 {
 				return &keys[i], next
 			}
 		}

@@ -17,7 +17,8 @@ func narrowedKeyspace(t *testing.T) (ks *keyspace.Keyspace, keys, volatile int) 
 	ks = newKeyspace(t)
 	for i := range 6000 {
 		name := fmt.Sprint("k", i)
-		if put(ks, 0, name, "v", int64(i%2)*(startTime+1)); slot.Of([]byte(name)) < count {
+		put(ks, 0, name, "v", int64(i%2)*(startTime+1))
+		if slot.Of([]byte(name)) < count {
 			keys, volatile = keys+1, volatile+i%2
 		}
 	}
@@ -74,7 +75,8 @@ func TestDroppedKeysAreFreed(t *testing.T) {
 		},
 	} {
 		ks, _, want := narrowedKeyspace(t)
-		if change(ks); name == "flush" {
+		change(ks)
+		if name == "flush" {
 			want = 0
 		}
 		collect(ks)
@@ -83,7 +85,8 @@ func TestDroppedKeysAreFreed(t *testing.T) {
 		}
 		ks.Flush(0)
 		ks.Flush(1)
-		if collect(ks); ks.Arena.Used() != 0 {
+		collect(ks)
+		if ks.Arena.Used() != 0 {
 			t.Errorf("%s: %d bytes were not freed", name, ks.Arena.Used())
 		}
 	}

@@ -48,7 +48,8 @@ func (r *opReader) skipEntry(op byte) (name []byte) {
 	r.number() // access clock
 	switch {
 	case ok && op == opOpen:
-		if r.byte(); a.kind == List {
+		r.byte()
+		if a.kind == List {
 			r.number() // fill
 		}
 	case ok && (a.kind == String || a.form == formPacked):

@@ -69,7 +69,8 @@ func TestPatchIsShort(t *testing.T) {
 			list = slices.Insert(list, rapid.IntRange(0, len(list)).Draw(t, "added"), []byte("another|value"))
 		}
 		ops, copied, _ := recordPatch(pack(elements), pack(list))
-		if copied.Close(); len(ops) > 1024 {
+		copied.Close()
+		if len(ops) > 1024 {
 			t.Fatalf("the patch has %d bytes", len(ops))
 		}
 	})

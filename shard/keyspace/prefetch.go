@@ -90,7 +90,8 @@ func (ks *Keyspace) PrefetchWrite() {
 // Prefetch starts loading the memory for the journal's first entry.
 func (j *Journal) Prefetch() {
 	data.PrefetchSlice(j.undo)
-	if data.PrefetchSlice(j.bytes); cap(j.bytes) > lineBytes {
+	data.PrefetchSlice(j.bytes)
+	if cap(j.bytes) > lineBytes {
 		data.PrefetchSlice(j.bytes[lineBytes:lineBytes])
 	}
 }

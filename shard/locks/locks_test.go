@@ -116,7 +116,8 @@ func TestCanceledWaiters(t *testing.T) {
 	l.Release(4)
 	l.Release(1)
 	l.Release(3)
-	if drainRunnable(&l); l.Len() != 0 || l.keys.len != 0 {
+	drainRunnable(&l)
+	if l.Len() != 0 || l.keys.len != 0 {
 		t.Errorf("table is not empty: %+v", l)
 	}
 }
@@ -214,7 +215,8 @@ func TestHashes(t *testing.T) {
 	l.Acquire(key("a"), 1)
 	l.Acquire(allKeysLock, 1)
 	l.Acquire(key("b"), 1) // The lock on all keys already covers b.
-	if l.SetSeed(2); !l.Locked(key("a")) || l.Seed != 1 {
+	l.SetSeed(2)
+	if !l.Locked(key("a")) || l.Seed != 1 {
 		t.Fatal("the seed has changed while a key is locked")
 	}
 	for _, seed := range []uint64{1, 2} {

@@ -20,7 +20,8 @@ func (t *Table) Prefetch(owner uint64, depth int) {
 			data.PrefetchAll(spare)
 		}
 	case depth == 2:
-		if data.PrefetchSlice(c.keys); c == t.spare && spare != nil {
+		data.PrefetchSlice(c.keys)
+		if c == t.spare && spare != nil {
 			data.PrefetchSlice(spare.name)
 			data.PrefetchSlice(spare.sharers)
 		}

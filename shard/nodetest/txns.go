@@ -20,7 +20,8 @@ func (n *Harness) nextSaga() engine.SagaID { return engine.SagaID(n.Log.Last() +
 // run executes a task on shard i. The task must succeed.
 func (n *Harness) run(i int, t *engine.Task) {
 	t.Attempt, t.Now = 1, n.Clients[i].Now
-	if n.Clients[i].Engine.HandleTask(t); t.Result != engine.Ran {
+	n.Clients[i].Engine.HandleTask(t)
+	if t.Result != engine.Ran {
 		n.t.Fatalf("task of kind %d on shard %d: result = %d, want Ran", t.Kind, i, t.Result)
 	}
 }

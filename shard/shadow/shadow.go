@@ -75,7 +75,8 @@ func (s *Shadow) Done() {
 
 // Compare compares the full values of all keys.
 func (s *Shadow) Compare() {
-	if s.Done(); !s.failed && s.ks != nil {
+	s.Done()
+	if !s.failed && s.ks != nil {
 		s.report(s.ks.FirstDifference(s.copy, math.MaxInt))
 	}
 }

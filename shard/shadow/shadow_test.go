@@ -33,11 +33,13 @@ func TestShadow(t *testing.T) {
 	h.Engine.KS.Key(&k, 0, []byte("long"))
 	h.Engine.KS.SetExpiry(&k, h.Record("long"), enginetest.StartTime+1000)
 	h.Do("RPUSH long y")
-	if s.Compare(); diffs != nil {
+	s.Compare()
+	if diffs != nil {
 		t.Fatal(diffs)
 	}
 	h.Engine.KS.Arena.Val(h.Record("s"))[0] = '9'
-	if h.Do("GET s"); len(diffs) != 1 || !strings.Contains(diffs[0], `"s": the value differs`) {
+	h.Do("GET s")
+	if len(diffs) != 1 || !strings.Contains(diffs[0], `"s": the value differs`) {
 		t.Errorf("differences after an unreported change: %q", diffs)
 	}
 }

@@ -29,7 +29,8 @@ func TestChangesOutliveTheirEntry(t *testing.T) {
 	tables.prepare(&first)
 	changes := tables.Changes(first.ID)
 	tables.deletePrepared(first.ID)
-	if tables.prepare(&second); !bytes.Equal(changes, first.Changes) {
+	tables.prepare(&second)
+	if !bytes.Equal(changes, first.Changes) {
 		t.Errorf("the changes have become %q", changes)
 	}
 }
@@ -52,7 +53,8 @@ func TestSpareBuffersAreBounded(t *testing.T) {
 		}
 		id := samplePrepared(1).ID
 		tables.addDone(id)
-		if tables.trimDone(&Progress{Next: samplePrepared(2).ID}); tables.prepared.spare != nil {
+		tables.trimDone(&Progress{Next: samplePrepared(2).ID})
+		if tables.prepared.spare != nil {
 			t.Error("empty tables keep spare buffers")
 		}
 	}

@@ -129,7 +129,8 @@ var commands = map[string]func(c *testCluster, a args){
 func (c *testCluster) run(line string) string {
 	words := strings.Fields(line)
 	c.output = nil
-	if commands[words[0]](c, words[1:]); len(c.output) == 0 {
+	commands[words[0]](c, words[1:])
+	if len(c.output) == 0 {
 		return "no actions"
 	}
 	return strings.Join(c.output, "\n")
@@ -206,7 +207,8 @@ func (c *testCluster) tick(a args) {
 	p, count, sealed := c.shard(a, 0), append(a.option("n"), 1)[0], a.has("sealed")
 	for i := range count {
 		c.perform(p, fmt.Sprintf("tick %d: ", i+1), func(out *Actions) {
-			if p.home.Tick(sealed, out); !sealed {
+			p.home.Tick(sealed, out)
+			if !sealed {
 				p.participant.Tick(out)
 			}
 			if a.has("quiet") {

@@ -76,7 +76,8 @@ func goTool(t *testing.T, dir string, args ...string) []byte {
 
 // fetchModule downloads a module and returns a directory with a writable copy of it.
 func fetchModule(t *testing.T, module string) string {
-	if t.Parallel(); !*suites {
+	t.Parallel()
+	if !*suites {
 		t.Skip("pass -suites to run this test")
 	}
 	var info struct{ Dir string }

@@ -61,7 +61,8 @@ func (p *pair) expectRead(c net.Conn, want string, wantErr error) {
 	p.Helper()
 	p.expect(c.SetReadDeadline(time.Now().Add(10*time.Second)), nil)
 	got, err := io.ReadAll(c)
-	if p.expect(err, wantErr); string(got) != want {
+	p.expect(err, wantErr)
+	if string(got) != want {
 		p.Fatalf("read %q, want %q", got, want)
 	}
 }
@@ -88,7 +89,8 @@ func TestFullWindowBlocksWrites(t *testing.T) {
 	withPair(t, func(p *pair) {
 		p.expect(p.client.SetWriteDeadline(time.Now().Add(time.Second)), nil)
 		n, err := p.client.Write(make([]byte, windowSize+1))
-		if p.expect(err, os.ErrDeadlineExceeded); n != windowSize {
+		p.expect(err, os.ErrDeadlineExceeded)
+		if n != windowSize {
 			t.Fatalf("wrote %d bytes", n)
 		}
 		p.expect(p.client.SetWriteDeadline(time.Time{}), nil)
@@ -189,7 +191,8 @@ func TestCutDropsPackets(t *testing.T) {
 		}
 		buf := make([]byte, 4)
 		_, sender, err := to.ReadFrom(buf)
-		if p.expect(err, nil); string(buf) != "kept" || sender.String() != from.LocalAddr().String() {
+		p.expect(err, nil)
+		if string(buf) != "kept" || sender.String() != from.LocalAddr().String() {
 			p.Fatalf("received %q from %v", buf, sender)
 		}
 	})

@@ -41,7 +41,8 @@ func TestPrimaryWaitsOnlyForBetterStore(t *testing.T) {
 				wait = "pass"
 			}
 			l.expect(join, wait)
-			if l.expect(joinOfB(replica), "pass"); replica >= primary {
+			l.expect(joinOfB(replica), "pass")
+			if replica >= primary {
 				wait = "pass"
 			}
 			l.expect(join, wait)

@@ -171,7 +171,8 @@ func (w *clusterWorld) propose(e *Entry) {
 // tick advances the simulation by 100 ms.
 func (w *clusterWorld) tick() {
 	w.now += 100
-	if w.ensureLeader(); w.leader == nil {
+	w.ensureLeader()
+	if w.leader == nil {
 		return
 	}
 	for _, e := range w.due[w.now] {
@@ -429,7 +430,8 @@ func TestClusterConverges(t *testing.T) {
 		for w.now < 230_000 {
 			w.tick()
 		}
-		if w.checkConverged(seed); t.Failed() {
+		w.checkConverged(seed)
+		if t.Failed() {
 			return
 		}
 	}

@@ -182,7 +182,8 @@ func TestInheritedReplicaMustConfirm(t *testing.T) {
 		if promoted, complete := s.PromotionCandidate(b, nil); promoted != c || !complete || !s.isUnderReplicated(sh) {
 			t.Fatalf("after the failover: %+v", sh)
 		}
-		if addReplicas(t, s, apply, confirms); s.isUnderReplicated(sh) == want.Contains(c.Number) {
+		addReplicas(t, s, apply, confirms)
+		if s.isUnderReplicated(sh) == want.Contains(c.Number) {
 			t.Errorf("after adding %s: %+v", confirms, sh)
 		}
 		apply(NewSwitchover(b, d.incarnationRef(), []topology.StoredShard{{Epoch: sh.Epoch}}, 100, false))

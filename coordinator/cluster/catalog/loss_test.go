@@ -49,7 +49,8 @@ func TestStaleReplicaIsReleasedOnceReplaced(t *testing.T) {
 	s, apply := bootstrapped(t, 2, "a", "b", "c")
 	addReplicas(t, s, apply, "ab")
 	dropRetained(s, apply)
-	if addReplicas(t, s, apply, "ac"); s.shards[0].Stale.Len() > 0 {
+	addReplicas(t, s, apply, "ac")
+	if s.shards[0].Stale.Len() > 0 {
 		t.Error("the stale replica was kept even though the primary is fully replicated")
 	}
 }
@@ -60,7 +61,8 @@ func TestAcknowledgeLossKeepsLaterLosses(t *testing.T) {
 		apply(NewDown(s.ByID(id("a")), 0, nil, 1))
 		apply(NewJoin(testMember("a", incarnation, 200+incarnation), nil, 2))
 	}
-	if apply(NewAcknowledgeLoss(1)); len(s.losses) != 1 || s.losses[0].ID != 2 {
+	apply(NewAcknowledgeLoss(1))
+	if len(s.losses) != 1 || s.losses[0].ID != 2 {
 		t.Errorf("losses %+v", s.losses)
 	}
 }

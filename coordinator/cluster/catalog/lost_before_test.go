@@ -46,7 +46,8 @@ func TestLostBeforeAfterRestart(t *testing.T) {
 			if err := apply(join).Err(); err != nil {
 				t.Fatal(err)
 			}
-			if expectLostBefore(t, s, c.lost); (len(s.losses) > 0) != c.lost {
+			expectLostBefore(t, s, c.lost)
+			if (len(s.losses) > 0) != c.lost {
 				t.Errorf("losses: %+v", s.losses)
 			}
 		})
@@ -57,7 +58,8 @@ func TestLostBeforeAfterRestart(t *testing.T) {
 func TestLostBeforeAfterFailover(t *testing.T) {
 	for _, stale := range []bool{false, true} {
 		s, apply := bootstrapped(t, 1, "a", "b", "c")
-		if addReplicas(t, s, apply, "ab"); stale {
+		addReplicas(t, s, apply, "ab")
+		if stale {
 			dropRetained(s, apply)
 		}
 		apply(NewDown(s.ByID(id("a")), 0, nil, 1))

@@ -303,7 +303,8 @@ func (s *State) AfterRestart(id string, r RestartInfo) *State {
 		return s
 	}
 	join := NewJoin(*m, nil, 0)
-	if r.AddTo(join); !s.mayNeedRollback(m, join.GetJoin()) {
+	r.AddTo(join)
+	if !s.mayNeedRollback(m, join.GetJoin()) {
 		return s
 	}
 	next := *s

@@ -18,14 +18,16 @@ func TestConsecutiveFailovers(t *testing.T) {
 		if promoted, _ := s.PromotionCandidate(a, nil); promoted != b {
 			t.Fatalf("the promotion candidate is member %d", promoted.Number)
 		}
-		if apply(NewRecoverLog(a, b, true, nil, 1)); dropped {
+		apply(NewRecoverLog(a, b, true, nil, 1))
+		if dropped {
 			apply(NewReplicaDrop(b, c.incarnationRef(), false))
 			apply(NewReplicaAdd(b, c.incarnationRef(), nil))
 		}
 		if promoted, complete := s.PromotionCandidate(b, nil); complete == dropped || complete && promoted != c {
 			t.Fatalf("dropped %v: the next candidate is member %d, complete = %v", dropped, promoted.Number, complete)
 		}
-		if apply(NewRecoverLog(b, c, true, nil, 2)); (s.Assignment(0).LostAt != 0) != dropped {
+		apply(NewRecoverLog(b, c, true, nil, 2))
+		if (s.Assignment(0).LostAt != 0) != dropped {
 			t.Errorf("dropped %v: %+v", dropped, s.Assignment(0))
 		}
 	}
@@ -157,7 +159,8 @@ func TestRollbackKeepsFailover(t *testing.T) {
 		if !synced {
 			apply(NewReplicaDrop(a, b.incarnationRef(), false))
 		}
-		if apply(NewRecoveryPoint(point)); !synced {
+		apply(NewRecoveryPoint(point))
+		if !synced {
 			addReplicas(t, s, apply, "ab")
 		}
 		apply(NewRecoverLog(a, b, true, nil, 1))

@@ -195,7 +195,8 @@ func (s *State) dropReplicasOn(member topology.MemberNumber) {
 	for i := range s.members {
 		m := &s.members[i]
 		inSync := m.InSync
-		if m.dropReplicaOn(member); m.InSync != inSync {
+		m.dropReplicaOn(member)
+		if m.InSync != inSync {
 			m.LogVersion = s.applied
 		}
 	}

@@ -115,7 +115,8 @@ func TestJoiningPrimaryAndRestoredReplica(t *testing.T) {
 			}
 			apply(failover)
 		}
-		if apply(join); s.Assignment(0).Primary != primary || len(s.losses) > 0 {
+		apply(join)
+		if s.Assignment(0).Primary != primary || len(s.losses) > 0 {
 			t.Errorf("%v: shard 0 is %+v, and the losses are %v", condition, s.Assignment(0), s.losses)
 		}
 	}
@@ -136,7 +137,8 @@ func TestPrimaryDropsRestoredReplica(t *testing.T) {
 	}
 	drop := NewReplicaDrop(a, IncarnationRef{ID: b.ID}, false)
 	drop.GetReplicaDrop().Retained = true
-	if apply(drop); a.hasReplicas() || !s.hasStaleCopy(a, b) {
+	apply(drop)
+	if a.hasReplicas() || !s.hasStaleCopy(a, b) {
 		t.Errorf("after the drop: %+v", a)
 	}
 	apply(NewDown(a, 0, nil, 4))

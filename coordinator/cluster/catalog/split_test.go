@@ -122,7 +122,8 @@ func TestPowerLossAfterSplit(t *testing.T) {
 	if e := s.Prerequisite(join, View{}); e != nil {
 		t.Fatalf("unexpected prerequisite %v", e)
 	}
-	if apply(join); len(s.losses) != 1 || s.losses[0].Kind != topology.LossPowerFailure {
+	apply(join)
+	if len(s.losses) != 1 || s.losses[0].Kind != topology.LossPowerFailure {
 		t.Errorf("losses: %+v", s.losses)
 	}
 }
@@ -136,7 +137,8 @@ func TestSplitAbortsIfChildWouldBeAtRisk(t *testing.T) {
 		addReplicas(t, s, apply, "ab ba")
 		move := apply(NewSplitBegin(0, 1, 100, id("b"))).Move
 		change(s, apply)
-		if apply(NewMoveCommit(0, move)); s.Shards() != 1 || s.splitting() >= 0 {
+		apply(NewMoveCommit(0, move))
+		if s.Shards() != 1 || s.splitting() >= 0 {
 			t.Errorf("%s: the split was not aborted", name)
 		}
 	}

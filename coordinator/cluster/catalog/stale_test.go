@@ -90,7 +90,8 @@ func TestOnlyRunningStaleMemberDelaysSplit(t *testing.T) {
 		t.Errorf("with a running stale member: %+v", r)
 	}
 	apply(NewDown(s.ByID(id("b")), 0, nil, 1))
-	if apply(NewMoveCommit(0, apply(begin).Move)); s.Shards() != 2 || s.hasStaleCopy(&s.members[0], &s.members[1]) {
+	apply(NewMoveCommit(0, apply(begin).Move))
+	if s.Shards() != 2 || s.hasStaleCopy(&s.members[0], &s.members[1]) {
 		t.Errorf("after the split: %+v", s.shards)
 	}
 }

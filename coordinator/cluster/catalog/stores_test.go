@@ -56,7 +56,8 @@ func TestOlderCopyIsReportedOnce(t *testing.T) {
 		if err := apply(join).Err(); err != nil {
 			t.Fatal(err)
 		}
-		if apply(offsets); len(s.losses) != 1 || s.losses[0].Kind != topology.LossDamagedStore {
+		apply(offsets)
+		if len(s.losses) != 1 || s.losses[0].Kind != topology.LossDamagedStore {
 			t.Fatalf("losses after the join of incarnation %d: %+v", incarnation, s.losses)
 		}
 	}

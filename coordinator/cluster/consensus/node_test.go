@@ -102,7 +102,8 @@ func TestPeerStaysActiveAcrossQuorumCheck(t *testing.T) {
 		w.runUntil("the learner to respond", func() bool {
 			return l.raft.upToDate(2) && l.raft.node.Status().Progress[2].RecentActive
 		})
-		if l.raft.Tick(); !l.raft.upToDate(2) {
+		l.raft.Tick()
+		if !l.raft.upToDate(2) {
 			t.Fatalf("the learner cannot be promoted after tick %d", tick)
 		}
 		l.processReady()
@@ -227,7 +228,8 @@ func TestIdleLearnerGetsFewHeartbeats(t *testing.T) {
 	}
 	w.nodes[learner].crash()
 	w.nodes[learner].start(false)
-	if run(); w.nodes[learner].raft.Status().Leader != leader.id {
+	run()
+	if w.nodes[learner].raft.Status().Leader != leader.id {
 		t.Error("a restarted learner has not found the leader")
 	}
 }

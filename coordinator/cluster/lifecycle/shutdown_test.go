@@ -26,7 +26,8 @@ func (*fakeSaver) SaveAndWait(context.Context) error {
 }
 
 func (f *fakeSaver) SealAndSave(ctx context.Context) error {
-	if f.saves.Add(1); f.save == nil {
+	f.saves.Add(1)
+	if f.save == nil {
 		return nil
 	}
 	return f.save(ctx)

@@ -353,7 +353,8 @@ func TestSplitDoesNotWaitForTransactionInDoubt(t *testing.T) {
 		now   int64
 		phase string
 	}{{0, "sealed"}, {SplitWaitTimeout - 1, "sealed"}, {SplitWaitTimeout, "aborting"}} {
-		if s.Chunk(nil, false, nil, engine.Progress{}, c.now); s.Status().Phase != c.phase {
+		s.Chunk(nil, false, nil, engine.Progress{}, c.now)
+		if s.Status().Phase != c.phase {
 			t.Errorf("after %d ms: phase %s, want %s", c.now, s.Status().Phase, c.phase)
 		}
 	}

@@ -110,7 +110,8 @@ func Plan(shards []Shard, members []Member, minDiff int64) []Move {
 	for _, m := range p.unassigned {
 		p.place(m)
 	}
-	if p.balanceSlots(); len(p.moves) == 0 {
+	p.balanceSlots()
+	if len(p.moves) == 0 {
 		p.balanceSizes()
 	}
 	return p.moves

@@ -88,7 +88,8 @@ func newPlanner(shards []Shard, members []Member, minDiff int64) *planner {
 			p.unassigned = append(p.unassigned, Move{Shard: i, From: s.Primary, Reason: Orphan})
 		case state == topology.Up:
 			n := nodes[s.Primary]
-			if n.add(*s, 1); !s.Pinned {
+			n.add(*s, 1)
+			if !s.Pinned {
 				n.movable = append(n.movable, i)
 			}
 		case state == topology.Down || s.Pinned:

@@ -26,7 +26,8 @@ func (p *planner) relieve(hi *node) {
 			continue
 		}
 		if give, take, ok := p.bestSwap(hi, lo, max(1, p.loadSlack()/4)); ok {
-			if p.move(give, hi, lo, Load); take >= 0 {
+			p.move(give, hi, lo, Load)
+			if take >= 0 {
 				p.move(take, lo, hi, Load)
 			}
 			return

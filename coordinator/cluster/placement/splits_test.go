@@ -113,7 +113,8 @@ func TestRepeatedResizingReusesShards(t *testing.T) {
 	for range 1000 {
 		m.resize(3 + r.IntN(10))
 	}
-	if t.Logf("%d shards", len(m.shards)); len(m.shards) > 80 {
+	t.Logf("%d shards", len(m.shards))
+	if len(m.shards) > 80 {
 		t.Error("too many shards for at most 12 nodes")
 	}
 }
@@ -124,7 +125,8 @@ func TestSkewedDataSettles(t *testing.T) {
 		loads := rapid.SliceOfN(rapid.SampledFrom([]int64{0, 0, 1, 10, 1000}), 1, 40).Draw(t, "loads")
 		m := newModel(t, 16, func(slot int) int64 { return loads[slot*len(loads)/topology.SlotCount] })
 		n := rapid.IntRange(2, 12).Draw(t, "members")
-		if m.resize(n); len(m.shards) > 16+8*n {
+		m.resize(n)
+		if len(m.shards) > 16+8*n {
 			t.Fatalf("%d shards on %d nodes", len(m.shards), n)
 		}
 	})

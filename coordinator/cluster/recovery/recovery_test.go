@@ -102,7 +102,8 @@ func TestRecoveryPointIsConsistent(t *testing.T) {
 			if _, err := l.createPoint(t.Context(), fc.topo); (err == nil) != inTime {
 				t.Errorf("with a node that is %v late: %v", delay, err)
 			}
-			if client.Wait(); fc.last.PositionOf(1).Position < first && fc.last.PositionOf(2).Position >= second {
+			client.Wait()
+			if fc.last.PositionOf(1).Position < first && fc.last.PositionOf(2).Position >= second {
 				t.Errorf("recovery point %v falls between the writes at %d and %d", fc.last, first, second)
 			}
 		}
@@ -120,7 +121,8 @@ func TestAwaitNewPoint(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		go RunLeader(ctx, fc, slog.New(slog.DiscardHandler))
-		if time.Sleep(time.Minute + pointInterval/2); fc.LastPoint().Number != 1 {
+		time.Sleep(time.Minute + pointInterval/2)
+		if fc.LastPoint().Number != 1 {
 			t.Errorf("%d recovery points were created", fc.LastPoint().Number)
 		}
 		for _, leaderRunning := range []bool{true, false} {
@@ -143,7 +145,8 @@ func TestPointOutlastsOutage(t *testing.T) {
 			fc.topo.Members[i].State = topology.Down
 		}
 		go RunLeader(t.Context(), fc, slog.New(slog.DiscardHandler))
-		if time.Sleep(time.Hour); len(fc.LastPoint().Positions) == 0 {
+		time.Sleep(time.Hour)
+		if len(fc.LastPoint().Positions) == 0 {
 			t.Error("the recovery point was invalidated")
 		}
 	})

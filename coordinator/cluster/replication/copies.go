@@ -216,7 +216,8 @@ func (t *copyTable) await(ctx context.Context, done func() bool) error {
 	for {
 		t.mu.Lock()
 		changed, isDone := t.changed, done()
-		if t.mu.Unlock(); isDone {
+		t.mu.Unlock()
+		if isDone {
 			return nil
 		}
 		select {

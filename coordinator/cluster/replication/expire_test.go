@@ -23,11 +23,13 @@ func TestExpire(t *testing.T) {
 		replica := p.replica.findLocal(1)
 		p.replica.releaseUnneeded(&topo)
 		replica.disconnectedAt.Store(new(time.Now().Add(time.Hour)))
-		if p.replica.Expire(); !isAlive(replica) {
+		p.replica.Expire()
+		if !isAlive(replica) {
 			t.Fatal("the replica was freed too early")
 		}
 		replica.disconnectedAt.Store(new(time.Now().Add(-disconnectedRetention)))
-		if p.replica.Expire(); !inSync {
+		p.replica.Expire()
+		if !inSync {
 			<-replica.done
 		} else if !isAlive(replica) {
 			t.Error("an in-sync replica was freed")

@@ -100,7 +100,8 @@ func (r *remoteReplica) sendShards(ctx context.Context, l *replicaLink, shards [
 		for _, s := range shards[i:] {
 			st.keysLeft += s.Stats().Keys.Load()
 		}
-		if r.progress.Store(new(st)); i == 0 {
+		r.progress.Store(new(st))
+		if i == 0 {
 			r.mgr.opts.Logger.Info("full sync started", "replica", r.member.Name, "shards", len(shards), "keys",
 				st.keysLeft)
 		}

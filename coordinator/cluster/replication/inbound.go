@@ -79,7 +79,8 @@ func (l *inboundLink) OnData(flow FlowControl, in []byte) (used int, err error) 
 	if err = l.acknowledge(); min(uncommitted, r.log.UncommittedBytes()) > l.uncommittedLimit {
 		err = errUncommitted
 	}
-	if r.applyInline(); r.isBehind() {
+	r.applyInline()
+	if r.isBehind() {
 		flow.Pause()
 		l.paused = flow
 	}

@@ -196,7 +196,8 @@ func (p *durablePair) beginMove() (finish func()) {
 			err = errors.Join(err, e.EndImport(enginetest.StartTime))
 			e.Open(2)
 		})
-		if p.awaitCommit(); err != nil {
+		p.awaitCommit()
+		if err != nil {
 			p.t.Fatal(err)
 		}
 	}

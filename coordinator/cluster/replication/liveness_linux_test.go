@@ -43,7 +43,8 @@ func TestUnreachableMachine(t *testing.T) {
 		}
 		return len(l.unresponsive) > 0
 	}
-	if l.Enqueue([]byte{frameReset}); dropped() {
+	l.Enqueue([]byte{frameReset})
+	if dropped() {
 		t.Fatal("a busy replica was removed")
 	}
 	l.silentTicks = 0
@@ -56,7 +57,8 @@ func TestUnreachableMachine(t *testing.T) {
 		t.Skip("packets cannot be dropped here: ", err)
 	}
 	l.Enqueue([]byte{frameReset})
-	if p.workUntil("the kernel to retransmit", l.sock.Retransmitting); !dropped() {
+	p.workUntil("the kernel to retransmit", l.sock.Retransmitting)
+	if !dropped() {
 		t.Error("the unreachable replica was not removed")
 	}
 	l.synchronous = false // after removal, the replica would continue to receive the log

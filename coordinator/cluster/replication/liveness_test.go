@@ -101,7 +101,8 @@ func TestLinkWaitsForTopology(t *testing.T) {
 	p.topo.Advance(&topo)
 	p.primary.ApplyTopology(&topo)
 	p.workUntil("a link to open", func() bool { return p.replica.findLocal(1) != nil })
-	if time.Sleep(5 * pollInterval); p.primary.remote[topology.Replica{Member: 2, IncarnationID: 2}].link.Load() !=
+	time.Sleep(5 * pollInterval)
+	if p.primary.remote[topology.Replica{Member: 2, IncarnationID: 2}].link.Load() !=
 		nil {
 		t.Fatal("the link started too early")
 	}

@@ -161,7 +161,8 @@ func (r *remoteReplica) warnFull() {
 // freeRemote tells a replica that is not in the in-sync set to free its data. The replica closes the link instead of
 // responding.
 func freeRemote(ctx context.Context, r *remoteReplica, l *replicaLink) {
-	if r.warnFull(); awaitTopology(ctx, r, l) == nil {
+	r.warnFull()
+	if awaitTopology(ctx, r, l) == nil {
 		_, _ = l.request(ctx, requestFree)
 	}
 }

@@ -281,7 +281,8 @@ func TestUnresponsiveReplica(t *testing.T) {
 	p.work(100)
 	p.node.Shards[0].TestingCall(func(*engine.Engine) { p.node.Clients[0].Do("SET a b") })
 	p.node.Log.Flush()
-	if time.Sleep(10 * time.Millisecond); p.node.Log.Committed() == p.node.Log.Last() {
+	time.Sleep(10 * time.Millisecond)
+	if p.node.Log.Committed() == p.node.Log.Last() {
 		t.Fatal("records were committed without the replica")
 	}
 	for range suspectedTimeoutTicks {

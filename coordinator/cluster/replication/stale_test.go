@@ -81,7 +81,8 @@ func TestStaleCopyIsFreed(t *testing.T) {
 	}
 	a.InSync, a.Stale = topology.MemberSet{1, 3}, topology.MemberSet{}
 	ageCopies(f.replica)
-	if f.replica.copies.expire(f.reassign(a, 1, 2, 3)); len(f.replica.copies.list()) > 0 {
+	f.replica.copies.expire(f.reassign(a, 1, 2, 3))
+	if len(f.replica.copies.list()) > 0 {
 		t.Error("the copies were kept although the set is full")
 	}
 }

@@ -84,7 +84,8 @@ func (s *stripe) abort(a *dispatch.Abort) *engine.SagaResponse {
 	for i := range a.Tasks {
 		t := &a.Tasks[i]
 		t.Done = done
-		if s.host.Do(t); t.Result != engine.Waiting {
+		s.host.Do(t)
+		if t.Result != engine.Waiting {
 			results = append(results, t.Result)
 		}
 	}
@@ -93,7 +94,8 @@ func (s *stripe) abort(a *dispatch.Abort) *engine.SagaResponse {
 
 func (s *stripe) callHome(t *engine.Task) *engine.SagaResponse {
 	t.Done = func(t *engine.Task) { s.respond(s.homeDone(t)) }
-	if s.host.Do(t); t.Result == engine.Waiting {
+	s.host.Do(t)
+	if t.Result == engine.Waiting {
 		return nil
 	}
 	return s.homeDone(t)

@@ -139,7 +139,8 @@ func (d *Dispatcher) Deliver(m *txn.Message, now int64, acked []txn.ShardEpoch) 
 			prefetched += d.host.Prefetch(engine.SagaID(m.Saga), mem.work[i:])
 		}
 		*t = engine.Task{Kind: engine.TaskMessage, Message: m, Now: now, Work: mem.work[i]}
-		if d.host.Do(t); t.Result == engine.Ran {
+		d.host.Do(t)
+		if t.Result == engine.Ran {
 			acked = append(acked, to)
 		}
 	}

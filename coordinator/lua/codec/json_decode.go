@@ -230,7 +230,8 @@ func (r *jsonReader) read() lua.Value {
 		r.s.Fail(1, fmt.Sprintf("Found too many nested data structures (%d) at character %d", r.depth, r.pos))
 	}
 	t := r.s.NewTable(0, 0)
-	if r.s.Push(t.Value()); r.token == objectBegin {
+	r.s.Push(t.Value())
+	if r.token == objectBegin {
 		r.readObject(t)
 	} else {
 		r.readArray(t)
@@ -240,7 +241,8 @@ func (r *jsonReader) read() lua.Value {
 }
 
 func (r *jsonReader) readObject(t *lua.Table) {
-	if r.next(); r.token == objectEnd {
+	r.next()
+	if r.token == objectEnd {
 		return
 	}
 	for {
@@ -250,7 +252,8 @@ func (r *jsonReader) readObject(t *lua.Table) {
 		r.expect(colon, "colon")
 		r.next()
 		r.s.Set(t, key, r.read())
-		if r.next(); r.token == objectEnd {
+		r.next()
+		if r.token == objectEnd {
 			return
 		}
 		r.expect(comma, "comma or object end")
@@ -265,12 +268,14 @@ func (r *jsonReader) readArray(t *lua.Table) {
 		meta.MakeReadOnly()
 		r.s.SetMetatable(t, meta)
 	}
-	if r.next(); r.token == arrayEnd {
+	r.next()
+	if r.token == arrayEnd {
 		return
 	}
 	for n := 1; ; n++ {
 		r.s.SetInt(t, n, r.read())
-		if r.next(); r.token == arrayEnd {
+		r.next()
+		if r.token == arrayEnd {
 			return
 		}
 		r.expect(comma, "comma or array end")

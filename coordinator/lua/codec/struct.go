@@ -164,7 +164,8 @@ func packString(s *lua.State, out *lua.Buffer, opt byte, size, arg int) {
 	if len(text) < size {
 		s.FailArgument(arg+1, "string too short") // The C library also reports the position of the next argument.
 	}
-	if out.Add(text[:size]); opt == 's' {
+	out.Add(text[:size])
+	if opt == 's' {
 		out.AddByte(0)
 	}
 }

@@ -151,7 +151,8 @@ func (f *function) store(t target, value, line int) {
 		if !isField && t.key == unread {
 			t.key = f.register(e.Key)
 		}
-		if f.describe(t.table, e.Table); isField {
+		f.describe(t.table, e.Table)
+		if isField {
 			f.emit(lua.OpSetField, value, t.table, 0, f.constant(name))
 		} else {
 			f.emit(lua.OpSetIndex, value, t.table, t.key, 0)
@@ -181,7 +182,8 @@ func (f *function) ifStatement(s *syntax.If) {
 		}
 		var next label
 		f.branch(branch.Condition, false, &next)
-		if f.block(branch.Body); i < len(s.Branches)-1 || len(s.Else) > 0 {
+		f.block(branch.Body)
+		if i < len(s.Branches)-1 || len(s.Else) > 0 {
 			f.skipTo(&end)
 		}
 		f.bind(next)

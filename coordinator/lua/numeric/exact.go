@@ -64,7 +64,8 @@ func exactDecimal(digits string, exponent int) float64 {
 	} else {
 		// The quotient has at least 64 bits, of which the last records whether the division was inexact.
 		shift := power.BitLen() + 64
-		if n.QuoRem(n.Lsh(&n, uint(shift)), &power, &remainder); remainder.Sign() != 0 {
+		n.QuoRem(n.Lsh(&n, uint(shift)), &power, &remainder)
+		if remainder.Sign() != 0 {
 			n.SetBit(&n, 0, 1)
 		}
 		exponent -= shift

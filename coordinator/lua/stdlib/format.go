@@ -26,7 +26,8 @@ func format(s *lua.State) int {
 	text, out := s.CheckString(1), s.NewBuffer()
 	for arg := 1; ; {
 		literal, rest, found := strings.Cut(text, "%")
-		if out.Add(literal); !found {
+		out.Add(literal)
+		if !found {
 			return s.Return(out.Finish())
 		}
 		if text, found = strings.CutPrefix(rest, "%"); found {

@@ -28,7 +28,8 @@ func concat(s *lua.State) int {
 		if !v.IsString() && !v.IsNumber() {
 			s.Fail(1, fmt.Sprintf("invalid value (%s) at index %d in table for 'concat'", v.Type(), i))
 		}
-		if out.AddValue(v); i < last {
+		out.AddValue(v)
+		if i < last {
 			out.Add(separator)
 		}
 	}
@@ -142,7 +143,8 @@ func (q *sorter) swap(i, j int) {
 }
 
 func (q *sorter) before(a, b lua.Value) bool {
-	if q.s.Work(2); q.less.IsNil() {
+	q.s.Work(2)
+	if q.less.IsNil() {
 		return q.s.Less(a, b)
 	}
 	return q.s.Invoke(q.less, a, b).Truthy()

@@ -159,10 +159,12 @@ func (p *parser) arguments(call *Call) Expr {
 	switch call.MethodLine, call.Line = p.lastLine, p.line; p.kind {
 	case "(":
 		p.require(p.line == p.lastLine, "ambiguous syntax (function call x new statement)")
-		if p.next(); p.kind != ")" {
+		p.next()
+		if p.kind != ")" {
 			call.Args = p.expressions()
 		}
-		if p.close(")", "(", call.Line); len(call.Args) > 0 {
+		p.close(")", "(", call.Line)
+		if len(call.Args) > 0 {
 			p.settle(call.Args[len(call.Args)-1])
 		}
 	case "{":

@@ -140,7 +140,8 @@ func (l *lexer) skip() {
 		case c != '-' || l.at(1) != '-':
 			return
 		default:
-			if l.consume(2); l.bracket() > 0 {
+			l.consume(2)
+			if l.bracket() > 0 {
 				l.long("comment")
 			} else {
 				l.consume(l.span(0, func(c byte) bool { return !isNewline(c) }))

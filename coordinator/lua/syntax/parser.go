@@ -169,7 +169,8 @@ func (p *parser) capture(s *scope, v *Variable) {
 	if f == v.Owner || slices.Contains(f.Upvalues, v) {
 		return
 	}
-	if p.capture(s.outer, v); len(f.Upvalues) == maxUpvalues {
+	p.capture(s.outer, v)
+	if len(f.Upvalues) == maxUpvalues {
 		p.failLimit(f, maxUpvalues, "upvalues")
 	}
 	v.Captured, f.Upvalues = true, append(f.Upvalues, v)
@@ -179,7 +180,8 @@ func (p *parser) capture(s *scope, v *Variable) {
 func (p *parser) function(line int, isMethod bool) *Function {
 	f := &Function{Line: line}
 	p.scope = &scope{function: f, outer: p.scope}
-	if p.expect("("); isMethod {
+	p.expect("(")
+	if isMethod {
 		f.Parameters = append(f.Parameters, p.newVariable("self", 0))
 	}
 	for more := p.kind != ")"; more; more = !f.IsVararg && p.accept(",") {
@@ -190,7 +192,8 @@ func (p *parser) function(line int, isMethod bool) *Function {
 			f.Parameters = append(f.Parameters, p.newVariable(p.expect(name), len(f.Parameters)))
 		}
 	}
-	if p.declare(f.Parameters...); f.IsVararg {
+	p.declare(f.Parameters...)
+	if f.IsVararg {
 		p.declare(f.Arg)
 	}
 	p.expect(")")

@@ -17,7 +17,8 @@ const truncatedNote = "\n(the rest is too large for the console; use redis-cli)"
 // formatCLI formats a reply the way redis-cli displays it.
 func formatCLI(v client.Value) string {
 	var b strings.Builder
-	if writeCLI(&b, &v, ""); b.Len() > maxReplyText {
+	writeCLI(&b, &v, "")
+	if b.Len() > maxReplyText {
 		return b.String()[:maxReplyText] + truncatedNote
 	}
 	return b.String()

@@ -45,7 +45,8 @@ func TestAssetsAreSmall(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if t.Logf("the console's assets total %d bytes", total); total > maxAssetBytes {
+	t.Logf("the console's assets total %d bytes", total)
+	if total > maxAssetBytes {
 		t.Errorf("the limit is %d bytes", maxAssetBytes)
 	}
 }

@@ -65,7 +65,8 @@ func (h *handlers) runUserChange(
 		return
 	}
 	finish := func(r *session.LocalCall, err error) {
-		if s.Refresh(); err != nil {
+		s.Refresh()
+		if err != nil {
 			r.Out.Error(handler.ClientError(s.Server, err))
 		} else {
 			writeReply(r.Out)

@@ -183,7 +183,8 @@ func (h *handlers) clusterLinks(s *session.Session, r *session.LocalCall) {
 // writeSlotsNode writes one node entry of a CLUSTER SLOTS reply: the endpoint, port, ID and alternative addresses.
 func (h *handlers) writeSlotsNode(s *session.Session, w *reply.Writer, m *topology.Member) {
 	endpoint := h.advertisedEndpoint(s, m)
-	if w.Array(4); endpoint == "" {
+	w.Array(4)
+	if endpoint == "" {
 		w.Null()
 	} else {
 		w.BulkString(endpoint)

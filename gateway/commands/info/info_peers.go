@@ -131,7 +131,8 @@ func localShardStats(srv *session.Server) (sum admin.Stats, epoch uint64, ok boo
 		}
 		closed := h.View().Closed() // true if the shard has just moved
 		h.View().AddStatsTo(&sum)
-		if h.Unlock(); closed {
+		h.Unlock()
+		if closed {
 			return sum, 0, false
 		}
 	}

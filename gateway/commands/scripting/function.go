@@ -106,7 +106,8 @@ func writeLibrary(w *reply.Writer, l *script.Library, withCode bool) {
 	w.Array(len(l.Functions))
 	for _, f := range l.Functions {
 		w.Map(3)
-		if handler.WriteStrings(w, "name", f.Name, "description"); f.Description == nil {
+		handler.WriteStrings(w, "name", f.Name, "description")
+		if f.Description == nil {
 			w.Null()
 		} else {
 			w.BulkString(*f.Description)
@@ -142,7 +143,8 @@ func functionStats(s *session.Session, r *session.LocalCall) {
 		}
 		w, functions := r.Out, VisibleFunctions(s, r)
 		w.Map(2)
-		if w.BulkString("running_script"); call == nil {
+		w.BulkString("running_script")
+		if call == nil {
 			w.Null()
 		} else {
 			w.Map(3)

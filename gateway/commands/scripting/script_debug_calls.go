@@ -86,7 +86,8 @@ func (e *debugExecutor) Call(args [][]byte, w *reply.Writer, _ bool) {
 	if e.diverged && !wasDiverged {
 		e.log.Add(hintReplayDiverged)
 	}
-	if w.Raw(call.out.Buf); e.historyBytes > maxDebuggedBytes {
+	w.Raw(call.out.Buf)
+	if e.historyBytes > maxDebuggedBytes {
 		panic(script.Abort{Reason: errors.New(string(errDebugHistoryFull))})
 	}
 }
@@ -163,7 +164,8 @@ func debugSagaProgram(t *saga.Tx) {
 		s.served <- true
 		<-s.proceed
 	}
-	if t.Out.OK(); !executor.commit || executor.diverged {
+	t.Out.OK()
+	if !executor.commit || executor.diverged {
 		proxy.Undo()
 	}
 }

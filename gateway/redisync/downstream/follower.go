@@ -106,7 +106,8 @@ func (f *follower) serve(resumed bool, offset int64) {
 			err = f.follow(offset)
 		}
 		// A server that refuses its snapshot retries every second, and its streams must not pile up.
-		if st.detach(f); !mayResume || f.mayHaveRefusedSnapshot() {
+		st.detach(f)
+		if !mayResume || f.mayHaveRefusedSnapshot() {
 			st.cancel(err)
 		}
 	}

@@ -79,7 +79,8 @@ func TestReconnect(t *testing.T) {
 	if err := context.Cause(first.ctx); !errors.Is(err, errDisconnected) {
 		t.Errorf("the replaced follower got %v, want %v", err, errDisconnected)
 	}
-	if s.detach(first); s.reader != second {
+	s.detach(first)
+	if s.reader != second {
 		t.Fatal("the replaced follower detached its successor")
 	}
 	s.detach(second)
@@ -104,13 +105,16 @@ func TestRequestAck(t *testing.T) {
 		t.Fatalf("got stream %q, want the last GETACK after round 2", text)
 	}
 	end := int64(bytes.IndexByte(text, 'b') + 1) // end of round 2
-	if s.acknowledge(end-1, true); acked() {
+	s.acknowledge(end-1, true)
+	if acked() {
 		t.Error("an earlier round satisfied the request")
 	}
-	if s.acknowledge(end, false); acked() {
+	s.acknowledge(end, false)
+	if acked() {
 		t.Error("sending the round satisfied the request")
 	}
-	if s.acknowledge(end, true); !acked() {
+	s.acknowledge(end, true)
+	if !acked() {
 		t.Error("the follower's confirmation did not satisfy the request")
 	}
 }

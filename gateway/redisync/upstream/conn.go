@@ -144,7 +144,8 @@ func (d *dialer) dial(ctx context.Context, addr string) (*sourceConn, error) {
 		stopAutoClose: context.AfterFunc(ctx, func() { socket.Close() })}
 	s.in = bufio.NewReader(s)
 	if _, err := s.do(d.greeting()...); err != nil {
-		if s.close(); strings.Contains(err.Error(), "NOAUTH") {
+		s.close()
+		if strings.Contains(err.Error(), "NOAUTH") {
 			err = fmt.Errorf("%s requires a password; use redis://:PASSWORD@%s, or set masterauth", addr, d.url.Host)
 		}
 		return nil, err

@@ -102,7 +102,8 @@ func (j *job) followSource() error {
 			return context.Cause(j.ctx)
 		}
 		j.recordInterruption(err)
-		if j.publishLinkDown(); errors.As(err, &fatalError{}) {
+		j.publishLinkDown()
+		if errors.As(err, &fatalError{}) {
 			return err
 		}
 		if err := sleep(j.ctx, pause); err != nil {

@@ -205,7 +205,8 @@ func (d *dialer) discover(ctx context.Context) *clusterLayout {
 			continue
 		}
 		layout, err := d.readLayout(s, n.id)
-		if s.close(); err == nil {
+		s.close()
+		if err == nil {
 			return layout
 		}
 	}

@@ -129,7 +129,8 @@ func (l *masterLink) run() (err error) {
 	s, in := l.server, l.stream
 	for err == nil {
 		err = l.follow(s, in)
-		if s.close(); errors.As(err, &connError{}) && l.ctx.Err() == nil {
+		s.close()
+		if errors.As(err, &connError{}) && l.ctx.Err() == nil {
 			if s, err = l.resume(err); err == nil {
 				in = s.in
 			}

@@ -88,7 +88,8 @@ func TestPsync(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%q: %v", tc.psync, err)
 		}
-		if c.close(); pos != tc.want || full != tc.full {
+		c.close()
+		if pos != tc.want || full != tc.full {
 			t.Errorf("%q: got %v, full = %v", tc.psync, pos, full)
 		}
 	}

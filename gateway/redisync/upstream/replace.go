@@ -124,7 +124,8 @@ func (j *job) checkStaged(parts []*stagedData) error {
 	if limit := j.Server.Shards.Config().MaxMemory; limit > 0 && memory > limit {
 		return errOutOfMemory
 	}
-	if slices.Sort(modules); len(modules) > 0 {
+	slices.Sort(modules)
+	if len(modules) > 0 {
 		names := strings.Join(slices.Compact(modules), ", ")
 		j.Log.Warn("module data outside of keys is not imported", "modules", names)
 		j.updateStatus(func(s *Status) {

@@ -34,7 +34,8 @@ func TestOperations(t *testing.T) {
 				for i := range n {
 					want[i] = op.bytes(a[i], b[i])
 				}
-				if op.slices(dst[:n], a, b); !bytes.Equal(dst, want) {
+				op.slices(dst[:n], a, b)
+				if !bytes.Equal(dst, want) {
 					t.Fatalf("%s of %d bytes into operand %d: got %x, want %x", name, n, target, dst, want)
 				}
 			}

@@ -54,7 +54,8 @@ func (f *fixture) add(n int) {
 func (f *fixture) remove(n int) {
 	for range n {
 		id, last := uint32(f.rand.IntN(f.Len())), uint32(f.Len()-1)
-		if f.Disconnect(id); id != last {
+		f.Disconnect(id)
+		if id != last {
 			f.SetNode(id, *f.Node(last))
 			f.MoveEdges(last, id)
 		}
@@ -133,7 +134,8 @@ func TestRecall(t *testing.T) {
 			expect("after removals", nil)
 			f.add(1000)
 			expect("after more additions", nil)
-			if f.remove(f.Len()); f.bytes != 0 || f.Edges() != 0 {
+			f.remove(f.Len())
+			if f.bytes != 0 || f.Edges() != 0 {
 				t.Errorf("the empty graph has %d bytes and %d edges", f.bytes, f.Edges())
 			}
 		})

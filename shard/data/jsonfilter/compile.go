@@ -45,7 +45,8 @@ func Compile(expression []byte) (*Filter, error) {
 			return nil, &SyntaxError{c.rest}
 		}
 	}
-	if c.reduce(disjunction); c.misordered || !c.afterOperand || len(c.waiting) > 0 {
+	c.reduce(disjunction)
+	if c.misordered || !c.afterOperand || len(c.waiting) > 0 {
 		return nil, &SyntaxError{expression}
 	}
 	return c.Filter, nil
@@ -121,7 +122,8 @@ func (c *compiler) reduce(precedence int) {
 }
 
 func (c *compiler) closeParenthesis() {
-	if c.reduce(disjunction); len(c.waiting) == 0 || !c.afterOperand {
+	c.reduce(disjunction)
+	if len(c.waiting) == 0 || !c.afterOperand {
 		c.misordered = true
 		return
 	}

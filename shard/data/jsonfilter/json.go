@@ -111,7 +111,8 @@ func (r *jsonReader) skipNested() bool {
 		case ']', '}':
 			depth--
 		}
-		if r.next(1); depth == 0 {
+		r.next(1)
+		if depth == 0 {
 			return true
 		}
 	}

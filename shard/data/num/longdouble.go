@@ -202,7 +202,8 @@ const tenTo17 = 1e17
 func (v LongDouble) Append(dst []byte) []byte {
 	if v.exp > 0 {
 		n := new(big.Int).SetUint64(v.mant)
-		if n.Lsh(n, uint(v.exp)); v.neg {
+		n.Lsh(n, uint(v.exp))
+		if v.neg {
 			n.Neg(n)
 		}
 		return n.Append(dst, 10)

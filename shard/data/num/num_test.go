@@ -222,7 +222,8 @@ func TestLongDoubleAgainstBig(t *testing.T) {
 	})
 	asBig := func(v LongDouble) *big.Float {
 		f := new(big.Float).SetUint64(v.mant)
-		if f.SetMantExp(f, v.exp); v.neg {
+		f.SetMantExp(f, v.exp)
+		if v.neg {
 			f.Neg(f)
 		}
 		return f
@@ -243,7 +244,8 @@ func TestLongDoubleAgainstBig(t *testing.T) {
 		q.setQuotient(hi, lo, den)
 		n := new(big.Int).SetUint64(hi)
 		n.Add(n.Lsh(n, 64), new(big.Int).SetUint64(lo))
-		if want.Quo(new(big.Float).SetInt(n), new(big.Float).SetUint64(den)); asBig(q).Cmp(want) != 0 {
+		want.Quo(new(big.Float).SetInt(n), new(big.Float).SetUint64(den))
+		if asBig(q).Cmp(want) != 0 {
 			t.Errorf("%d:%d / %d = %v, want %v", hi, lo, den, q, want)
 		}
 	})

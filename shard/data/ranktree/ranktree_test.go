@@ -458,7 +458,8 @@ func BenchmarkMillion(b *testing.B) {
 	b.Run("Next", func(b *testing.B) {
 		it := tree.At(0)
 		for b.Loop() {
-			if it.Next(); !it.Valid() {
+			it.Next()
+			if !it.Valid() {
 				it = tree.At(0)
 			}
 		}

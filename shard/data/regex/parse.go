@@ -215,7 +215,8 @@ func (p *parser) atom() expr {
 
 func (p *parser) literal(b byte) expr {
 	e := expr{op: opByte}
-	if e.set.addRange(b, b); p.nocase {
+	e.set.addRange(b, b)
+	if p.nocase {
 		e.set = e.set.folded()
 	}
 	return e

@@ -76,7 +76,8 @@ func TestManyStates(t *testing.T) {
 		}
 	}
 	budget := 1000
-	if re.Match(text, &budget); budget >= 0 || budget < -100 {
+	re.Match(text, &budget)
+	if budget >= 0 || budget < -100 {
 		t.Errorf("matching ended with a budget of %d", budget)
 	}
 }

@@ -164,7 +164,8 @@ func emitExpiringHash(c *call, r data.Ref) {
 	c.Require(fieldExpiry)
 	c.emit("DEL")
 	h := hash.At(c.ks, &c.key, r)
-	if h.Rebuild(c.emit); c.ks.Expiry(r) != 0 {
+	h.Rebuild(c.emit)
+	if c.ks.Expiry(r) != 0 {
 		c.emit("PEXPIREAT", formatInt(c.ks.Expiry(r)))
 	}
 }

@@ -55,7 +55,8 @@ func (s *Shard) EndSagaAndPrepare(b *Branch, prepare func(changes []byte) (table
 		changes = s.tableOps
 	}
 	s.LogTableChanges(prepare(changes))
-	if recycleRecorder(r); cap(s.tableOps) > maxReusedSagaBytes {
+	recycleRecorder(r)
+	if cap(s.tableOps) > maxReusedSagaBytes {
 		s.tableOps = nil
 	}
 }

@@ -59,7 +59,8 @@ func TestCommitPosition(t *testing.T) {
 	calls := 0
 	l.NotifyOnCommit(first, func() { calls++ })
 	b.Commit(third)
-	if expect(first); calls != 0 {
+	expect(first)
+	if calls != 0 {
 		t.Fatal("notified before the commit position advanced")
 	}
 	a.Commit(second)
@@ -67,7 +68,8 @@ func TestCommitPosition(t *testing.T) {
 	c := newTestReader(t, l)
 	expect(second)
 	a.Close()
-	if expect(third); calls != 1 {
+	expect(third)
+	if calls != 1 {
 		t.Fatalf("notified %d times, want 1", calls)
 	}
 	c.Close()
@@ -135,7 +137,8 @@ func TestSagaIsOneRecord(t *testing.T) {
 		t.Errorf("the shards got different positions: %d and %d", at, again)
 	}
 	b.end(one, 2, false)
-	if l.Flush(); string(tr.text) != "abclater" || len(l.sagas.live) > 0 {
+	l.Flush()
+	if string(tr.text) != "abclater" || len(l.sagas.live) > 0 {
 		t.Errorf("logged %q, with %d sagas remaining", tr.text, len(l.sagas.live))
 	}
 }
@@ -154,7 +157,8 @@ func TestTakeChanges(t *testing.T) {
 			t.Errorf("shard %d: took %q, want %q", i+1, got, want)
 		}
 	}
-	if l.Flush(); len(tr.text) > 0 || len(l.sagas.live) > 0 {
+	l.Flush()
+	if len(tr.text) > 0 || len(l.sagas.live) > 0 {
 		t.Errorf("logged %q, with %d sagas remaining", tr.text, len(l.sagas.live))
 	}
 }
@@ -184,7 +188,8 @@ func TestDecisionIsOneRecord(t *testing.T) {
 	if b.end(id, 2, true) != at || b.end(id, 1, true) != at {
 		t.Error("endBranch did not return the position of the decision")
 	}
-	if l.Flush(); !slices.Equal(got, []string{"abX", "Y"}) || len(l.sagas.live) > 0 {
+	l.Flush()
+	if !slices.Equal(got, []string{"abX", "Y"}) || len(l.sagas.live) > 0 {
 		t.Errorf("logged %q, with %d sagas remaining", got, len(l.sagas.live))
 	}
 }
@@ -252,7 +257,8 @@ func TestDeferredRecords(t *testing.T) {
 		if unsent := l.HasUnsent(); unsent != (string(r.text) != want) {
 			t.Errorf("HasUnsent = %v between %q and %q", unsent, r.text, want)
 		}
-		if l.FlushDue(); string(r.text) != want {
+		l.FlushDue()
+		if string(r.text) != want {
 			t.Fatalf("the reader has %q, want %q", r.text, want)
 		}
 	}
@@ -284,11 +290,13 @@ func TestFlushIsRelayed(t *testing.T) {
 		r.Commit(end)
 	})
 	l.appendText("first")
-	if l.FlushDue(); l.Committed() != second {
+	l.FlushDue()
+	if l.Committed() != second {
 		t.Errorf("commit position = %d, want %d", l.Committed(), second)
 	}
 	third := l.appendText("third")
-	if l.FlushDue(); l.Committed() != third {
+	l.FlushDue()
+	if l.Committed() != third {
 		t.Errorf("commit position = %d after a relay, want %d", l.Committed(), third)
 	}
 }
@@ -310,7 +318,8 @@ func TestConcurrentFlushes(t *testing.T) {
 				}
 			})
 		}
-		if loops.Wait(); l.Committed() != l.Last() {
+		loops.Wait()
+		if l.Committed() != l.Last() {
 			t.Fatalf("commit position = %d, want %d", l.Committed(), l.Last())
 		}
 	}

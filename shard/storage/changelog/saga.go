@@ -76,7 +76,8 @@ func (t *sagaTable) removeIfFinished(c *sagaChanges) {
 	if c.openBranches > 0 {
 		return
 	}
-	if delete(t.live, c.id); len(t.spare) < maxSpare && cap(c.parts)*maxPartHeaderSize <= maxReusedSagaBytes {
+	delete(t.live, c.id)
+	if len(t.spare) < maxSpare && cap(c.parts)*maxPartHeaderSize <= maxReusedSagaBytes {
 		clear(c.parts[:cap(c.parts)])
 		*c = sagaChanges{parts: c.parts[:0], ops: c.ops[:0]}
 		t.spare = append(t.spare, c)

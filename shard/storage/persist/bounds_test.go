@@ -40,7 +40,8 @@ func TestMissingSegments(t *testing.T) {
 				t.Run(fmt.Sprintf("%s/%s/deleted=%t", kind, which, deleted), func(t *testing.T) {
 					fs := intact.AfterProcessExit()
 					for _, name := range lost {
-						if fs.SetFile(name, nil); deleted {
+						fs.SetFile(name, nil)
+						if deleted {
 							_ = fs.Remove(name)
 						}
 					}

@@ -116,7 +116,8 @@ func TestSyncsFirstWithoutConditionFile(t *testing.T) {
 		t.Error("an unsynced write may be acknowledged without the file")
 	}
 	fs.SetFail(nil)
-	if store.Admit(); !store.Stored(unsynced, func() {}) {
+	store.Admit()
+	if !store.Stored(unsynced, func() {}) {
 		t.Error("a write waits for a sync although the file exists")
 	}
 }

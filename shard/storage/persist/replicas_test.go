@@ -168,7 +168,8 @@ func (f *follower) BeginCheckpoints() (copies []persist.Copy, complete func() bo
 func (f *follower) expectAt(position uint64) {
 	f.t.Helper()
 	r := f.replica()
-	if f.apply(len(r.Queue)); r.Stored != position || len(r.Standby.Epochs()) != shards {
+	f.apply(len(r.Queue))
+	if r.Stored != position || len(r.Standby.Epochs()) != shards {
 		f.t.Fatalf("the replica has %v at position %d, want all shards at %d", r.Standby.Epochs(), r.Stored, position)
 	}
 	for n, want := range f.primary.expected(position) {
@@ -191,7 +192,8 @@ func TestReplicaInJournal(t *testing.T) {
 				f.checkpoint(10 * writes)
 			}
 			applied := f.replica().Applied
-			if f.losePower(); f.replica().Applied > applied {
+			f.losePower()
+			if f.replica().Applied > applied {
 				t.Fatalf("Open has applied the log up to %d, but the node only up to %d", f.replica().Applied, applied)
 			}
 			f.expectAt(f.primary.Log.Last())
@@ -201,7 +203,8 @@ func TestReplicaInJournal(t *testing.T) {
 			t.Errorf("the journal has %d bytes after a checkpoint", size)
 		}
 		_, _ = f.store.Append(persist.Entry{Kind: persist.Discard, Log: followedLog, Position: f.replica().Stored})
-		if f.losePower(); len(f.Replicas) > 0 {
+		f.losePower()
+		if len(f.Replicas) > 0 {
 			t.Error("a discarded replica has been restored from its checkpoints")
 		}
 	}
@@ -232,7 +235,8 @@ func TestPromotionInJournal(t *testing.T) {
 		f.primary.ResolveAll(true)
 		base := topology.Base{Log: followedLog, Position: f.primary.write(0)}
 		_, _ = f.store.Append(persist.ReleaseEntry(0, 1, base, f.replica().Applied))
-		if f.losePower(); seed&2 != 0 {
+		f.losePower()
+		if seed&2 != 0 {
 			f.checkpoint(5)
 			f.losePower()
 		}
@@ -311,7 +315,8 @@ func TestRepairedReplicaIsDiscarded(t *testing.T) {
 	if found, err := persist.Repair(f.fs, false); err != nil || len(found) != 1 {
 		t.Fatalf("Repair = %v, %v", found, err)
 	}
-	if f.losePower(); len(f.Replicas) > 0 {
+	f.losePower()
+	if len(f.Replicas) > 0 {
 		t.Error("the repaired replica has been restored")
 	}
 }
@@ -325,7 +330,8 @@ func TestStored(t *testing.T) {
 	if f.store.Stored(offset, func() { close(synced) }) {
 		t.Fatal("an entry counts as stored before a sync")
 	}
-	if <-synced; !f.store.Stored(offset, nil) {
+	<-synced
+	if !f.store.Stored(offset, nil) {
 		t.Error("an entry does not count as stored after a sync")
 	}
 	f.fs.SetFail(func(string, string) error { return syscall.EIO })

@@ -31,7 +31,8 @@ func TestStalledDisk(t *testing.T) {
 		go func() {
 			defer close(commandsDone)
 			for from := n.Log.Last(); n.Log.Last() < from+3<<19; { // more than one chunk of the log
-				if n.RandomOp(); op == "sync" {
+				n.RandomOp()
+				if op == "sync" {
 					n.Log.Flush()
 				}
 			}

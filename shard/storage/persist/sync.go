@@ -185,7 +185,8 @@ func (s *Store) Sync() error {
 		_ = f.Close()
 	}
 	sy.durablePosition.Store(position)
-	if sy.durable.Store(end); state == stateHealthy {
+	sy.durable.Store(end)
+	if state == stateHealthy {
 		s.reader.Commit(position)
 	}
 	return nil

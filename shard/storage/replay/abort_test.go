@@ -23,7 +23,8 @@ func TestAbortedMoveIsFreed(t *testing.T) {
 	s.LogMoveStarted(7, ks)
 	s.LogMoveFinished(7)
 	s.LogMoveAborted(7)
-	if log.Flush(); len(r.Arriving()) > 0 {
+	log.Flush()
+	if len(r.Arriving()) > 0 {
 		t.Error("the replay still holds the move's data")
 	}
 }

@@ -50,7 +50,8 @@ func prepareSet(t *testing.T, log *changelog.Log, size int) *enginetest.Harness 
 		Saga: 1, Attempt: 1, First: true, Txn: enginetest.RemoteTxn(1), Now: h.Now,
 		Work: engine.Work{Steps: []engine.SagaStep{{Cmd: h.Table.Lookup(args[0]), Key: 1, Args: args}}},
 	}
-	if h.Engine.HandleTask(task); task.Result != engine.Ran {
+	h.Engine.HandleTask(task)
+	if task.Result != engine.Ran {
 		t.Fatalf("task result = %d, want Ran", task.Result)
 	}
 	return h

@@ -150,7 +150,8 @@ func TestCapacity(t *testing.T) {
 	disk := m.Disk()
 	f, other := create(t, disk, "f", "12"), create(t, disk, "other", "1234")
 	must(t, f.Reserve(2))
-	if m.SetCapacity(m.Used()); m.Used() != 8 || disk.Usage("/") != 1 {
+	m.SetCapacity(m.Used())
+	if m.Used() != 8 || disk.Usage("/") != 1 {
 		t.Errorf("Used = %d and Usage = %v, want 8 and 1", m.Used(), disk.Usage("/"))
 	}
 	_, err := vfs.Dir(disk, "/").Create("new")

@@ -44,7 +44,8 @@ func ardel(c *engine.Ctx) {
 // finishDeletion replies to a command that has removed elements, and removes the key if they were the last ones.
 func finishDeletion(c *engine.Ctx, event string, deleted int, emptied bool) {
 	if deleted > 0 {
-		if c.Changed(engine.NotifyArray, event); emptied {
+		c.Changed(engine.NotifyArray, event)
+		if emptied {
 			c.DeleteEmpty()
 		}
 	}

@@ -47,7 +47,8 @@ func stepImportChunk(c *engine.Ctx, makers *keyspace.Makers) {
 	if err := imp.Apply(c.Args[2]); err != nil {
 		panic(err) // the operations were generated internally
 	}
-	if imp.Finish(); len(c.Args) > 3 {
+	imp.Finish()
+	if len(c.Args) > 3 {
 		notifyStored(c, c.Key, string(c.Args[3]))
 	} else {
 		c.HoldPriorValue()

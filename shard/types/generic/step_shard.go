@@ -140,7 +140,8 @@ func stepImport(c *engine.Ctx, makers *keyspace.Makers) {
 	}
 	imp := keyspace.NewImport(c.KS, makers)
 	err := imp.Apply(c.Args[1])
-	if imp.Finish(); err != nil {
+	imp.Finish()
+	if err != nil {
 		c.Out.Error(reply.Error("ERR " + err.Error()))
 		return
 	}

@@ -90,7 +90,8 @@ func (o *options) failUnknown() {
 // takeFields consumes the count and the fields that follow FIELDS, with width arguments for each field. errCount is
 // the error for an invalid count.
 func (o *options) takeFields(width int, errCount reply.Error) {
-	if o.failIf(o.fields != nil, errRepeatedFields); o.err == "" && len(o.rest) == 0 {
+	o.failIf(o.fields != nil, errRepeatedFields)
+	if o.err == "" && len(o.rest) == 0 {
 		o.err = reply.WrongArity(o.command)
 	}
 	if o.err != "" {
@@ -134,7 +135,8 @@ func (u timeUnit) origin(now int64) int64 {
 
 // takeTime consumes a time and stores it in expiry.
 func (o *options) takeTime(unit timeUnit) {
-	if o.failIf(len(o.rest) == 0, errMissingTime); o.err != "" {
+	o.failIf(len(o.rest) == 0, errMissingTime)
+	if o.err != "" {
 		return
 	}
 	switch n, ok := num.ParseInt(o.rest[0]); {

@@ -182,11 +182,13 @@ func (m model) step(t *rapid.T, h *enginetest.Harness) {
 		h.DoArgs("HSETEX", "h", "KEEPTTL", "FIELDS", "1", field, value)
 		m[field] = modelField{value, old.expiry}
 	case 3:
-		if h.DoArgs("HPEXPIRE", "h", ms, "FIELDS", "1", field); exists {
+		h.DoArgs("HPEXPIRE", "h", ms, "FIELDS", "1", field)
+		if exists {
 			m[field] = modelField{old.value, expiry}
 		}
 	case 4:
-		if h.DoArgs("HPERSIST", "h", "FIELDS", "1", field); exists {
+		h.DoArgs("HPERSIST", "h", "FIELDS", "1", field)
+		if exists {
 			m[field] = modelField{old.value, 0}
 		}
 	case 5:

@@ -131,7 +131,8 @@ const keepExpiry = -1
 // setAll implements Set. expiry is in Unix milliseconds, 0 for none, or keepExpiry.
 func (h *Hash) setAll(cfg *engine.Config, pairs [][]byte, expiry int64) (created int64) {
 	if h.dict == nil {
-		if h.edit(); expiry > 0 {
+		h.edit()
+		if expiry > 0 {
 			h.allowExpiries()
 		}
 		if len(pairs)/2 > cfg.HashMaxEntries { // As in Redis, this assumes that the fields are distinct.

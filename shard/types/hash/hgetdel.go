@@ -31,7 +31,8 @@ func hgetdel(c *engine.Ctx) {
 	h, deleted := openToWrite(c, r, fields, 1), changedFields{}
 	c.Out.Array(len(fields))
 	for _, field := range fields {
-		if writeField(c, &h, field); h.Delete(field) > 0 {
+		writeField(c, &h, field)
+		if h.Delete(field) > 0 {
 			deleted.add(c, field)
 		}
 	}

@@ -46,7 +46,8 @@ func hgetex(c *engine.Ctx) {
 			c.Out.Null()
 			continue
 		}
-		if write(c, value); o.timed {
+		write(c, value)
+		if o.timed {
 			h.expire(c, field, o.expiry)
 		}
 		if o.timed || persist && h.persist(field) {

@@ -64,7 +64,8 @@ func hscan(c *engine.Ctx) {
 		scan.WriteHeader(c, next, 2*len(found))
 	}
 	for _, r := range found {
-		if c.Out.Bulk(c.KS.Arena.Key(r)); !opts.NamesOnly {
+		c.Out.Bulk(c.KS.Arena.Key(r))
+		if !opts.NamesOnly {
 			c.Out.Bulk(c.KS.Arena.Val(r))
 		}
 	}

@@ -71,7 +71,8 @@ func hsetex(c *engine.Ctx) {
 		h.setAll(c.Cfg, o.fields, o.expiry)
 	}
 	fields := eventFields(c, o.fields)
-	if c.FieldsChanged("hset", fields); o.timed {
+	c.FieldsChanged("hset", fields)
+	if o.timed {
 		h.notifyExpire(c, o.expiry, fields)
 	}
 	c.Out.Int(1)

@@ -155,7 +155,8 @@ func xackdel(c *engine.Ctx) {
 		if g.pending.get(id) == nil {
 			return resultMissing
 		}
-		if s.acknowledge(g, id); !s.prepareDeletion(id, d.policy) {
+		s.acknowledge(g, id)
+		if !s.prepareDeletion(id, d.policy) {
 			return resultReferenced
 		}
 		s.delete(id)

@@ -76,7 +76,8 @@ func (r *rdbReader) readHeader() (count int) {
 		r.Fail("a vector set is empty or has unsupported settings")
 	}
 	r.Open()
-	if r.Put(nil, r.encode()); flags&flagProjection != 0 {
+	r.Put(nil, r.encode())
+	if flags&flagProjection != 0 {
 		r.readProjection()
 	}
 	return count

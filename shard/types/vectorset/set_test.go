@@ -77,13 +77,17 @@ func TestRollbackAndReplication(t *testing.T) {
 			}
 			if r.IntN(3) > 0 {
 				h.Engine.KS.Commit(h.Journal)
-			} else if h.Engine.KS.Rollback(h.Journal); describe(t, h) != before {
-				t.Fatalf("after a rollback:\n got %s\nwant %s", describe(t, h), before)
+			} else {
+				h.Engine.KS.Rollback(h.Journal)
+				if after := describe(t, h); after != before {
+					t.Fatalf("after a rollback:\n got %s\nwant %s", after, before)
+				}
 			}
 			if err := imp.Apply(recorder.Drain()); err != nil {
 				t.Fatal(err)
 			}
-			if imp.Finish(); describe(t, replica) != describe(t, h) {
+			imp.Finish()
+			if describe(t, replica) != describe(t, h) {
 				t.Fatalf("the replica differs:\n got %s\nwant %s", describe(t, replica), describe(t, h))
 			}
 		}

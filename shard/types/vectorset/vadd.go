@@ -185,7 +185,8 @@ func (a *addition) work(s *Set) int {
 // create stores a new set under the key. The caller must then add an element.
 func (a *addition) create(c *engine.Ctx) *Set {
 	s, h := newSet(c.KS), a.header()
-	if s.setHeader(h); h.inputDim != 0 {
+	s.setHeader(h)
+	if h.inputDim != 0 {
 		s.projection = vector.NewProjection(h.inputDim, h.space.Dim)
 	}
 	c.KS.PutObject(&c.Key, 0, s, 0)

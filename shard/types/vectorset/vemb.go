@@ -48,7 +48,8 @@ func vemb(c *engine.Ctx) {
 		return
 	}
 	values := space.Decode(nil, v)
-	if c.Out.Array(len(values)); space.Quantization == vector.Int8 {
+	c.Out.Array(len(values))
+	if space.Quantization == vector.Int8 {
 		writeQuantized(c.Out, values, v.Components())
 		return
 	}

@@ -44,7 +44,8 @@ func vlinks(c *engine.Ctx) {
 			c.Out.Array(len(neighbors))
 		}
 		for _, other := range neighbors {
-			if c.Out.BulkString(g.Node(other).Name); withScores {
+			c.Out.BulkString(g.Node(other).Name)
+			if withScores {
 				// Unlike in VSIM, Redis rounds the score to 32 bits.
 				c.Out.Double(float64(float32(score(g.Space.Distance(node.Vector, g.Node(other).Vector)))))
 			}

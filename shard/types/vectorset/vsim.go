@@ -212,7 +212,8 @@ func (q *similarity) writeHeader(w *reply.Writer, matches int) {
 }
 
 func (q *similarity) writeMatch(w *reply.Writer, node *hnsw.Node, distance float32) {
-	if w.BulkString(node.Name); w.Resp3() && q.details() > 1 {
+	w.BulkString(node.Name)
+	if w.Resp3() && q.details() > 1 {
 		w.Array(q.details())
 	}
 	if q.withScores {

@@ -72,7 +72,8 @@ func scanPack(c *engine.Ctx, o *scan.Options, p listpack.Pack) {
 	scan.WriteHeader(c, 0, matching*valuesPerMember(o))
 	for off := p.First(); off != listpack.None; off = packNext(p, off) {
 		if member := textOf(p.Get(off), &scratch); o.Matches(member) {
-			if c.Out.Bulk(member); !o.NamesOnly {
+			c.Out.Bulk(member)
+			if !o.NamesOnly {
 				c.Out.Bulk(textOf(p.Get(p.Next(off)), &scratch))
 			}
 		}
@@ -86,7 +87,8 @@ func scanLarge(c *engine.Ctx, o *scan.Options, l *large, cursor uint64) {
 	scan.WriteHeader(c, next, len(found)*valuesPerMember(o))
 	var scratch [num.MaxDoubleLen]byte
 	for _, r := range found {
-		if c.Out.Bulk(l.arena.Key(r)); !o.NamesOnly {
+		c.Out.Bulk(l.arena.Key(r))
+		if !o.NamesOnly {
 			c.Out.Bulk(num.AppendFloat17(scratch[:0], l.score(r)))
 		}
 	}

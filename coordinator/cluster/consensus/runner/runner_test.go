@@ -361,7 +361,8 @@ func TestFailure(t *testing.T) {
 		if err := m.Propose(testContext(t), []byte("panic")); !errors.Is(err, consensus.ErrUnknown) {
 			t.Fatal(err)
 		}
-		if <-m.Done(); m.Err() == nil {
+		<-m.Done()
+		if m.Err() == nil {
 			t.Fatal("no error")
 		}
 	})

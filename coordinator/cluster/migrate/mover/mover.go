@@ -90,12 +90,14 @@ func (m *mover) step(ev events) {
 // handleAssignment applies a new assignment of the shard, which may end one move and begin the next.
 func (m *mover) handleAssignment(update assignmentUpdate) {
 	if s := m.source; s != nil {
-		if m.execute(s.Assigned(update.Assignment, m.now())); s.Done() {
+		m.execute(s.Assigned(update.Assignment, m.now()))
+		if s.Done() {
 			m.finish(update.Assignment)
 		}
 	}
 	if t := m.target; t != nil {
-		if m.execute(t.Assigned(update.Assignment)); t.Done() {
+		m.execute(t.Assigned(update.Assignment))
+		if t.Done() {
 			m.finish(update.Assignment)
 		}
 	}

@@ -155,7 +155,8 @@ func (m *Machine) Seal(version uint64) bool {
 	if m.state == ended || version < m.version {
 		return false
 	}
-	if m.SetVersion(version); m.state == following {
+	m.SetVersion(version)
+	if m.state == following {
 		m.state, m.reported = sealed, m.stored
 	}
 	return true
