@@ -67,6 +67,7 @@ func Start(opts Options) (*Service, error) {
 	if n.System == nil {
 		n.System = system.New(opts.Logger)
 	}
+	// Shadows check that a shard's records reproduce it (storage.md, invariant 1).
 	n.Shards = shardtable.New(shardtable.Options{
 		System: n.System, Handlers: handlers, Seed: opts.Seed, Clock: opts.Clock, Log: opts.Log,
 		RecoverShard: opts.RecoverShard, Shadows: opts.Shadows || invariants.Enabled, ColdKeys: opts.ColdKeys,

@@ -153,11 +153,13 @@ func (h *Handle) Execute(r *engine.Request) (ok bool) {
 func (h *Handle) Unlock() {
 	if invariants.Enabled {
 		h.assertLocked()
+		h.assertLogged() // write-path.md, invariant 1
 	}
 	h.mailbox.Unlock()
 }
 
-// lockedEngine returns the shard's engine. The caller must hold the mailbox lock.
+// lockedEngine returns the shard's engine. The caller must hold the mailbox lock (actors.md, invariant 1; memory.md,
+// invariant 5).
 func (h *Handle) lockedEngine() *engine.Engine {
 	if invariants.Enabled {
 		h.assertLocked()
@@ -169,5 +171,13 @@ func (h *Handle) lockedEngine() *engine.Engine {
 func (h *Handle) assertLocked() {
 	if !h.mailbox.Locked() {
 		panic(fmt.Sprintf("shard %d is used without its mailbox lock", h.Index))
+	}
+}
+
+// assertLogged panics if the shard has changes that are not in the log. A command that has panicked may leave some
+// behind, because the mailbox is then suspended, and the actor logs them when it restarts.
+func (h *Handle) assertLogged() {
+	if log := h.engine.Changelog(); log != nil && log.HasPendingChanges() && !h.mailbox.Suspended() {
+		panic(fmt.Sprintf("shard %d is unlocked before its changes are logged", h.Index))
 	}
 }

@@ -1,10 +1,12 @@
 package shard
 
 import (
+	"fmt"
 	"math"
 	"math/bits"
 	"slices"
 
+	"github.com/troupedb/troupe/actors/invariants"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/argbuf"
 	"github.com/troupedb/troupe/shard/engine"
@@ -137,6 +139,11 @@ func (t *InlineTxn) AgreeOnTime(now int64) int64 {
 	for _, s := range t.held {
 		shardTime := s.engine.Advance(now)
 		earliest, latest = min(earliest, shardTime), max(latest, shardTime)
+		// An inline call checks no stamps, so its time must cover all of them (time.md, invariant 3).
+		if invariants.Enabled && !s.engine.Closed() && s.engine.LatestStamp() > latest {
+			panic(fmt.Sprintf("shard %d has a stamp at %d, after its time %d",
+				s.Index, s.engine.LatestStamp(), shardTime))
+		}
 	}
 	if earliest < latest {
 		for _, s := range t.held {

@@ -3,8 +3,10 @@ package shard
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
+	"github.com/troupedb/troupe/actors/invariants"
 	"github.com/troupedb/troupe/actors/pace"
 	"github.com/troupedb/troupe/shard/engine"
 )
@@ -134,6 +136,10 @@ func (r *snapshotRun) tryFinish(e *engine.Engine, finalOps []byte) (done bool) {
 		return true
 	}
 	log := e.Changelog().Log()
+	// The records after the position must not repeat changes that the snapshot has (storage.md, invariant 1).
+	if invariants.Enabled && e.Changelog().HasPendingChanges() {
+		panic(fmt.Sprintf("shard %d finishes a snapshot that has changes which are not in the log", r.h.Index))
+	}
 	log.Barrier(func(position uint64) {
 		if done = r.scan.CanFinish(); done {
 			r.OnConsistent(finalOps, SnapshotPoint{position, stateOf(e)})

@@ -2,7 +2,9 @@ package shard
 
 import (
 	"errors"
+	"fmt"
 
+	"github.com/troupedb/troupe/actors/invariants"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
@@ -93,6 +95,23 @@ func (t Transition) OpenUnder(epoch uint64, patterns *topology.KeyPatterns) (rem
 	}
 	t.SetKeyPatterns(patterns)
 	return len(stale), nil
+}
+
+// AssertMatches checks, if the build has the invariants tag, that a shard that has just opened has the given slots
+// (splits.md, invariant 5) and key patterns (key-patterns.md, invariant 4), wherever its data has come from. A shard
+// that is sealed may take the patterns later.
+func (t Transition) AssertMatches(slots *topology.Slots, shard int) {
+	if !invariants.Enabled {
+		return
+	}
+	first, count, _ := t.e.KS.Params()
+	if wantFirst, wantCount := slots.Range(shard); first != wantFirst || count != wantCount {
+		panic(fmt.Sprintf("shard %d opens with %d slots from %d, instead of %d from %d",
+			shard, count, first, wantCount, wantFirst))
+	}
+	if got, want := t.e.KS.KeyPatterns().Encode(), slots.KeyPatterns().Encode(); got != want && !t.e.Sealed() {
+		panic(fmt.Sprintf("shard %d opens with the key patterns %q, instead of %q", shard, got, want))
+	}
 }
 
 // SetKeyPatterns changes the key patterns of a shard that has been open since its last patterns were set.

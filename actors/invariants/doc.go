@@ -11,4 +11,8 @@
 //	}
 //
 // A check must not change the state that it inspects.
+//
+// A check of a numbered invariant in docs/internals cites it in a comment in or above the function that uses Enabled,
+// as in "write-path.md, invariant 3" or "splits.md, invariants 2 and 4". A test in bench/lint requires such a citation
+// for each of those invariants, or a reason why it has no check.
 package invariants

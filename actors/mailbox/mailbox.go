@@ -162,6 +162,9 @@ func (m *Mailbox) wait(outOfOrder bool) bool {
 // Locked reports whether any goroutine holds the mailbox lock. It is meant for assertions.
 func (m *Mailbox) Locked() bool { return m.state.Load() != unlocked }
 
+// Suspended reports whether the actor is waiting for its supervisor after a panic. It is meant for assertions.
+func (m *Mailbox) Suspended() bool { return m.suspended.Load() }
+
 // Unlock releases the mailbox lock. It first processes messages that were posted while the lock was held, so that brief
 // contention costs no goroutine switch. It processes at most maxRunOnUnlock of them, to limit how long the next caller
 // waits, and schedules drain for the rest.

@@ -2,8 +2,11 @@ package topology
 
 import (
 	"errors"
+	"fmt"
 	"math"
 	"slices"
+
+	"github.com/troupedb/troupe/actors/invariants"
 )
 
 // SlotCount is the number of hash slots, as in Redis Cluster.
@@ -56,7 +59,23 @@ func NewSlots(firsts []uint32) (*Slots, error) {
 			s.blocks[b] = mixedBlock
 		}
 	}
+	if invariants.Enabled {
+		s.assertPartition() // splits.md, invariant 1
+	}
 	return s, nil
+}
+
+// assertPartition panics unless each slot is in the range of its shard, and the ranges have no other slots.
+func (s *Slots) assertPartition() {
+	total := 0
+	for _, count := range s.counts {
+		total += count
+	}
+	for slot := range SlotCount {
+		if first, count := s.Range(s.Shard(uint16(slot))); total != SlotCount || slot < first || slot >= first+count {
+			panic(fmt.Sprintf("topology: the ranges at %v of sizes %v do not partition the slots", s.firsts, s.counts))
+		}
+	}
 }
 
 // EvenSlots returns a mapping that divides the slots into n ascending ranges of nearly equal size. It panics unless n

@@ -95,8 +95,8 @@ func within(path, parent string) bool {
 	return path == parent || strings.HasPrefix(path, parent+"/")
 }
 
-// TestLuaStandsAlone verifies that the Lua packages depend on no other part of Troupe, and that only the file that
-// defines values can convert pointers.
+// TestLuaStandsAlone verifies that the Lua packages depend on no other part of Troupe than the constant that enables
+// assertions, and that only the file that defines values can convert pointers.
 func TestLuaStandsAlone(t *testing.T) {
 	const language = "coordinator/lua"
 	for _, s := range sources(t) {
@@ -107,7 +107,7 @@ func TestLuaStandsAlone(t *testing.T) {
 		for _, imp := range s.file.Imports {
 			name := strings.Trim(imp.Path.Value, `"`)
 			internal, inModule := strings.CutPrefix(name, module)
-			if inLanguage && inModule && !within(internal, language) ||
+			if inLanguage && inModule && !within(internal, language) && internal != "actors/invariants" ||
 				name == "unsafe" && s.path != language+"/value.go" {
 				t.Errorf("%s: must not import %s", s.position(imp.Pos()), name)
 			}

@@ -157,7 +157,7 @@ func (a *Attempt) commitNodes(next state) {
 func (a *Attempt) Next() Action {
 	action := a.next()
 	if invariants.Enabled {
-		a.check(action)
+		a.check(action) // transactions.md, invariants I10, I11, I12 and I13
 	}
 	return action
 }

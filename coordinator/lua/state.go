@@ -1,5 +1,7 @@
 package lua
 
+import "github.com/troupedb/troupe/actors/invariants"
+
 // State is a virtual machine. It performs one run at a time, and is not safe for concurrent use.
 type State struct {
 	Heap
@@ -82,6 +84,10 @@ func (c *callStack) clearReturnedFrames(first int) {
 // then share these objects without affecting each other.
 func (s *State) Freeze(v Value) {
 	o := v.header()
+	// An object with an identifier is skipped, so it must already be frozen (lua.md, invariant 6).
+	if invariants.Enabled && v.Table() != nil && o.id != 0 && !v.Table().readOnly {
+		panic("lua: a table that runs share stays writable")
+	}
 	if o == nil || o.id != 0 {
 		return
 	}

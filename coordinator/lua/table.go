@@ -3,6 +3,8 @@ package lua
 import (
 	"iter"
 	"math"
+
+	"github.com/troupedb/troupe/actors/invariants"
 )
 
 // Table is a Lua table.
@@ -225,10 +227,30 @@ func (h *Heap) insert(t *Table, key Value) *Value {
 		}
 	}
 	h.rehash(t, key)
+	if invariants.Enabled {
+		h.assertPlacement(t) // lua.md, invariant 1
+	}
 	if i, ok := t.arrayIndex(key); ok {
 		return &t.array[i]
 	}
 	return h.placeInNode(t, key)
+}
+
+// assertPlacement panics unless each key in t's nodes is outside the array and is linked from its home node, as in Lua
+// 5.1. It does not call find, because that counts steps.
+func (h *Heap) assertPlacement(t *Table) {
+	for i, n := range t.nodes {
+		if n.value.IsNil() {
+			continue
+		}
+		at := h.home(t, n.key)
+		for at >= 0 && at != i {
+			at = int(t.nodes[at].link) - 1
+		}
+		if _, inArray := t.arrayIndex(n.key); inArray || at < 0 {
+			panic("lua: a table has a key in the wrong place")
+		}
+	}
 }
 
 // placeInNode inserts a new key into the hash part and returns the location of its value, or nil if that part is full.

@@ -3,6 +3,7 @@ package saga
 import (
 	"sync/atomic"
 
+	"github.com/troupedb/troupe/actors/invariants"
 	"github.com/troupedb/troupe/coordinator/commit"
 	"github.com/troupedb/troupe/shard/argbuf"
 	"github.com/troupedb/troupe/shard/slot"
@@ -94,6 +95,10 @@ func (c *Coordinator) checkTime() bool {
 
 // restart aborts an attempt whose time is outdated.
 func (c *Coordinator) restart() {
+	// An attempt that has locked all shards first cannot be outdated (time.md, invariant 5).
+	if invariants.Enabled && c.restarts >= maxTimeRestarts {
+		panic("saga: a call restarts for its time although it has locked all shards")
+	}
 	if c.restarts, c.locksFirst = c.restarts+1, true; !c.discoversKeys {
 		c.env.contention.of(c.call).Store(lockFirstCalls)
 	}

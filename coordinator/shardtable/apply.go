@@ -242,6 +242,7 @@ func (tb *Table) openShard(h *shard.Handle, t shard.Transition, arrival shardArr
 		tb.opts.System.Logger().Warn("shard has returned to a state from before a key pattern changed; matching keys "+
 			"removed", "shard", h.Index, "keys", removed)
 	}
+	t.AssertMatches(topo.Slots, h.Index)
 	h.SetRemotePrimary(0)
 }
 

@@ -1,8 +1,10 @@
 package replies
 
 import (
+	"fmt"
 	"time"
 
+	"github.com/troupedb/troupe/actors/invariants"
 	"github.com/troupedb/troupe/gateway/eventloop"
 	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/shard/command"
@@ -138,6 +140,10 @@ func (b *reorderBuffer) Complete(ticket uint64, reply []byte) bool {
 	index := ticket - b.first
 	if index >= uint64(b.Len()) {
 		return false
+	}
+	// A second reply would replace the first, which is waiting for its turn (write-path.md, invariant 5).
+	if invariants.Enabled && b.pending[b.head+int(index)].arrived {
+		panic(fmt.Sprintf("replies: ticket %d is completed twice", ticket))
 	}
 	if index > 0 {
 		if b.stash == nil {

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/troupedb/troupe/actors/invariants"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/gateway/admission"
@@ -175,6 +176,10 @@ func (c *forwardedCommand) Unknown(ticket uint64, request []byte, fence *peer.Fe
 		rt.poster.RunGuarded(func() { rt.fail(ticket, errNodeDown) })
 	default:
 		rt.whenReturned(ticket, request, func(c heldCommand) {
+			// The request may have been executed (write-path.md, invariant 7).
+			if invariants.Enabled && c.call == nil && !c.cmd.CannotWrite() {
+				panic("router: a request that may write is resent: " + c.cmd.FullName)
+			}
 			if startProbation(pending, &c) {
 				rt.holdRefused(c)
 			} else {
@@ -300,6 +305,7 @@ func (rt *Router) runHeldInline(h *shard.Handle, req engine.Request, ticket uint
 	}
 	req.Out, req.MaxElements, req.Scratch = rt.newWriter(), rt.env.Chunks.MaxInline, &rt.loop.scratch
 	handoffsBefore := rt.node.Handoffs.started.Load()
+	rt.loop.assertNotFenced()
 	ok := h.Execute(&req)
 	h.Unlock()
 	switch rt.conn.AwaitCommit(); {

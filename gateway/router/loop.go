@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/troupedb/troupe/actors/invariants"
 	"github.com/troupedb/troupe/coordinator"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/gateway/admission"
@@ -101,6 +102,14 @@ func (l *Loop) Now() int64 {
 		l.fenced, l.leased = l.node.Lease.FencedAt(now), l.env.Log.LeasedAt(now)
 	}
 	return l.now
+}
+
+// assertNotFenced checks, if the build has the invariants tag, that the node has been found to hold its lease since the
+// current input was read (write-path.md, invariant 6).
+func (l *Loop) assertNotFenced() {
+	if invariants.Enabled && (!l.clockRead || l.fenced) {
+		panic("router: a command runs although the lease has not been checked, or has expired")
+	}
 }
 
 // ExpireClock makes the next call to Now read the clock. It must be called whenever a client's input has been read.

@@ -1,8 +1,10 @@
 package router
 
 import (
+	"fmt"
 	"time"
 
+	"github.com/troupedb/troupe/actors/invariants"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator"
 	"github.com/troupedb/troupe/coordinator/saga"
@@ -160,6 +162,7 @@ func (rt *Router) RunSingle(info *command.Info, args [][]byte, db int, client en
 		rt.postToShard(h, req)
 		return true
 	}
+	l.assertNotFenced()
 	start, handoffsBefore := len(out.Buf), rt.node.Handoffs.started.Load()
 	switch ok := h.Execute(req); {
 	case !ok:
@@ -211,6 +214,7 @@ const (
 // replyToClient is true, because the reply to an in-flight call goes straight to the client. The router must not hold a
 // mailbox lock.
 func (rt *Router) RunCall(call *saga.Call, replyToClient bool) Outcome {
+	rt.AssertUnlocked()
 	if rt.loop.fenced {
 		call.Out.Error(admission.ErrFenced)
 		return Completed
@@ -246,6 +250,7 @@ func (rt *Router) RunCall(call *saga.Call, replyToClient bool) Outcome {
 // blocking call is coordinated by the event loop instead, so that its first requests precede the loop's later commands.
 // When the reply is in call.Out or the call has blocked, done runs on the event loop, unless the connection has closed.
 func (rt *Router) Submit(call *saga.Call, done func()) {
+	rt.AssertUnlocked()
 	call.Post = rt.poster.PostAlways
 	rt.conn.Pause()
 	if rt.awaitsRecoveryPoint(call.Cmd) {
@@ -266,6 +271,7 @@ func (rt *Router) Submit(call *saga.Call, done func()) {
 // runInline tries to run the call on this goroutine and reports whether it completed. A panic in the program results in
 // an internal error reply.
 func (rt *Router) runInline(call *saga.Call) (done bool) {
+	rt.loop.assertNotFenced()
 	l, start := rt.loop, len(call.Out.Buf)
 	defer func() {
 		if p := recover(); p != nil {
@@ -313,6 +319,14 @@ func (rt *Router) UnlockShard() {
 	if rt.locked != nil {
 		rt.locked.Unlock()
 		rt.locked = nil
+	}
+}
+
+// AssertUnlocked checks, if the build has the invariants tag, that the router holds no mailbox lock. It must hold none
+// during a system call, or when it starts a transaction (actors.md, invariant 3).
+func (rt *Router) AssertUnlocked() {
+	if invariants.Enabled && rt.locked != nil {
+		panic(fmt.Sprintf("router: the mailbox of shard %d is still locked", rt.locked.Index))
 	}
 }
 

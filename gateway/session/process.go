@@ -13,6 +13,7 @@ import (
 // Data implements eventloop.Session. It runs the commands in the input until no complete command remains, the
 // connection is paused, or there is too much unsent output.
 func (s *Session) Data(in []byte) (consumed int) {
+	s.router.AssertUnlocked() // The loop has made system calls since the last input.
 	if loading := s.Server.Loading; loading.Active() {
 		loading.Hold()
 		defer loading.Release()

@@ -107,7 +107,8 @@ func copyMemory(to, from unsafe.Pointer, size int64) {
 	copy(unsafe.Slice((*byte)(to), size), unsafe.Slice((*byte)(from), size))
 }
 
-// poison erases vacated memory if invariants are enabled, so that a stale reference cannot go unnoticed.
+// poison erases vacated memory if invariants are enabled, so that a stale reference cannot go unnoticed (memory.md,
+// invariant 6).
 func poison(p unsafe.Pointer, size int64) {
 	if invariants.Enabled {
 		clear(unsafe.Slice((*byte)(p), size))

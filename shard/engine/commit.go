@@ -289,7 +289,8 @@ func (e *Engine) commitPrepared(b *branch, position uint64) {
 	e.endBranch(b, TaskCommit)
 }
 
-// assertPreparedLocks panics unless the shard holds the locks of its prepared transactions (I8).
+// assertPreparedLocks panics unless the shard holds the locks of its prepared transactions (transactions.md,
+// invariant I8).
 func (e *Engine) assertPreparedLocks() {
 	if !invariants.Enabled || e.assignment.closed {
 		return

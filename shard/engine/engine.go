@@ -252,6 +252,9 @@ func (r *Request) fail() {
 
 // run executes the command. The caller must have checked the locks.
 func (e *Engine) run(r *Request) {
+	if invariants.Enabled {
+		e.assertHoldsKey(r) // key-patterns.md, invariant 2; splits.md, invariant 3
+	}
 	c := r.Scratch
 	if c == nil {
 		c = &e.ctx

@@ -1,9 +1,11 @@
 package engine
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 
+	"github.com/troupedb/troupe/actors/invariants"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/locks"
 	"github.com/troupedb/troupe/shard/slot"
@@ -37,6 +39,10 @@ func (e *Engine) SetKeyPatterns(next *topology.KeyPatterns) {
 func (e *Engine) applyKeyPatterns() {
 	pending := e.assignment.patternsPending
 	if e.assignment.patternsPending = false; pending && !e.assignment.closed {
+		// Shards that are one step apart agree on the slots of the stored keys (key-patterns.md, invariant 1).
+		if invariants.Enabled && len(e.KS.KeysChangingSlot(e.assignment.nextPatterns)) > 0 {
+			panic("engine: the new key patterns change the slot of a stored key")
+		}
 		e.KS.SetKeyPatterns(e.assignment.nextPatterns)
 		e.notifyRecorders()
 		e.outbox.appendLog()
@@ -52,6 +58,15 @@ func (e *Engine) frozen(name []byte) bool {
 // servesKeyOf reports whether the shard serves a request's key, if it has one.
 func (e *Engine) servesKeyOf(r *Request) bool {
 	return r.Key == 0 || e.KS.Serves(r.Args[r.Key], r.Slot)
+}
+
+// assertHoldsKey panics if a command is about to run on a key that belongs to another shard, or to another slot under
+// the shard's key patterns. A changing pattern does not matter, because the sagas that it finds running may finish.
+func (e *Engine) assertHoldsKey(r *Request) {
+	if r.Key > 0 && (!e.KS.Covers(r.Slot) || e.KS.KeyPatterns() != nil && e.KS.SlotOf(r.Args[r.Key]) != r.Slot) {
+		panic(fmt.Sprintf("engine: %s runs on key %q in slot %d, where the shard does not keep it",
+			r.Cmd.FullName, r.Args[r.Key], r.Slot))
+	}
 }
 
 // servesKeysOf reports whether the shard serves all keys of a task. Without key patterns, the task's epoch implies

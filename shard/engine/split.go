@@ -3,6 +3,7 @@ package engine
 import (
 	"fmt"
 
+	"github.com/troupedb/troupe/actors/invariants"
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
@@ -21,6 +22,10 @@ func (e *Engine) BeginSplit(move uint64, at int) {
 // keeps its first count slots. It does not log that it has closed, so its replicas keep their data. They narrow it when
 // they apply the record that the following Open logs.
 func (e *Engine) Narrow(count int) {
+	// The child has every write, and no transaction is divided (splits.md, invariants 2 and 4).
+	if invariants.Enabled && (!e.Sealed() || e.KS.Txns.HasPrepared()) {
+		panic("engine: the parent of a split is not sealed, or has a prepared transaction")
+	}
 	e.outbox.appendLog()
 	e.EndExport(true)
 	e.transfers.endScans()

@@ -1,6 +1,9 @@
 package engine
 
 import (
+	"fmt"
+
+	"github.com/troupedb/troupe/actors/invariants"
 	"github.com/troupedb/troupe/shard/data"
 	"github.com/troupedb/troupe/shard/keyspace"
 )
@@ -55,6 +58,11 @@ func (e *Engine) adoptCallTime(b *branch, t *Task) {
 func (e *Engine) freezeTime(b *branch) {
 	if b.time.ignored && b.time.at == 0 {
 		b.time.at = e.KS.Now()
+	}
+	// If steps ran ahead of the shard's time, a later call could run at an earlier time, and find a key that they have
+	// seen expired (time.md, invariants 1 and 2).
+	if invariants.Enabled && b.time.at > e.KS.Now() {
+		panic(fmt.Sprintf("engine: saga %d runs at %d, but the shard is at %d", b.saga, b.time.at, e.KS.Now()))
 	}
 	if b.time.at != 0 {
 		e.KS.Freeze(b.time.at)

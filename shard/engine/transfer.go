@@ -1,8 +1,10 @@
 package engine
 
 import (
+	"fmt"
 	"slices"
 
+	"github.com/troupedb/troupe/actors/invariants"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/locks"
 	"github.com/troupedb/troupe/shard/storage/changelog"
@@ -122,6 +124,11 @@ func (e *Engine) DetachKeyspace() *keyspace.Keyspace {
 
 // replaceKeyspace replaces the shard's keyspace with fresh and returns the old one.
 func (e *Engine) replaceKeyspace(fresh *keyspace.Keyspace) (old *keyspace.Keyspace) {
+	// A keyspace's time only advances, so this is the one place at which an open shard's time could decrease
+	// (actors.md, invariant 5; time.md, invariant 4).
+	if invariants.Enabled && !e.assignment.closed && fresh.Now() < e.KS.Now() {
+		panic(fmt.Sprintf("engine: the time of an open shard moves from %d back to %d", e.KS.Now(), fresh.Now()))
+	}
 	e.keyCounts.markDirty()
 	e.breakFeed()
 	e.transfers.origin = changelog.OpenInfo{}

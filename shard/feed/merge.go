@@ -1,6 +1,11 @@
 package feed
 
-import "errors"
+import (
+	"errors"
+	"maps"
+
+	"github.com/troupedb/troupe/actors/invariants"
+)
 
 // Merger combines the feeds of all nodes into one replication stream. It preserves the order within each feed. A saga
 // is written as one transaction at the position of its last part, which precedes all of its commit entries. These two
@@ -48,11 +53,30 @@ func (m *Merger) Round(feeds [][]byte) (stream []byte, err error) {
 		m.queuedBytes -= (*q)[0].size
 		(*q)[0], *q = entry{}, (*q)[1:]
 	}
+	if invariants.Enabled {
+		m.assertPartsCounted() // redis-replication.md, invariant 6
+	}
 	if m.queuedBytes > maxUnread {
 		return nil, errUndecided
 	}
 	stream, m.out.stream = m.out.stream, nil
 	return stream, m.out.err
+}
+
+// assertPartsCounted panics unless each pending saga knows how many of its parts are queued. With a wrong count, the
+// saga would be written in pieces or not at all.
+func (m *Merger) assertPartsCounted() {
+	queued := map[Saga]int{}
+	for _, q := range m.queues {
+		for i := range q {
+			if q[i].kind == entrySagaPart {
+				queued[q[i].saga]++
+			}
+		}
+	}
+	if !maps.EqualFunc(m.sagas, queued, func(p *pendingSaga, parts int) bool { return p.queued == parts }) {
+		panic("feed: the pending sagas do not match the queued parts")
+	}
 }
 
 var errUndecided = errors.New("too many changes are queued behind an unfinished transaction")

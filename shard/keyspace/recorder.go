@@ -124,6 +124,9 @@ func (r *Recorder) Discard() {
 	r.ops = r.ops[:0]
 }
 
+// HasChanges reports whether anything has been recorded since the last Drain.
+func (r *Recorder) HasChanges() bool { return len(r.touched) > 0 || len(r.ops) > 0 }
+
 // EachTouched calls f for each key that the next Drain will include.
 func (r *Recorder) EachTouched(f func(k *Key)) {
 	for i := range r.touched {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 
+	"github.com/troupedb/troupe/actors/invariants"
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
@@ -59,6 +60,10 @@ func (s *Shadow) Done() {
 			return
 		}
 		s.importer.Finish()
+	}
+	// The records carry the key patterns (key-patterns.md, invariant 3).
+	if invariants.Enabled && s.copy.KeyPatterns().Encode() != s.ks.KeyPatterns().Encode() {
+		s.report("the key patterns differ")
 	}
 	keys := 0
 	for db := range keyspace.Databases {

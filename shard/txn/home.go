@@ -89,6 +89,7 @@ func (h *Home) Decide(id ID, prepared []ShardEpoch, out *Actions) bool {
 }
 
 func (h *Home) commit(id ID, prepared []ShardEpoch, out *Actions) {
+	// A transaction has one committed entry (transactions.md, invariant I6).
 	if _, decided := h.tables.committed[id]; invariants.Enabled && decided {
 		panic(fmt.Sprintf("txn: I6: transaction %v is decided twice", id))
 	}
@@ -126,6 +127,7 @@ func (h *Home) recordAck(m *Message) {
 // on each Ack, so that one log record covers many decisions.
 func (h *Home) forgetAcked(out *Actions) {
 	for _, id := range h.acked {
+		// The entry outlives all prepared entries (transactions.md, invariant I7).
 		if unacked := h.deliveries[id].unacked; invariants.Enabled && len(unacked) > 0 {
 			panic(fmt.Sprintf("txn: I7: transaction %v is forgotten before %v have acknowledged it", id, unacked))
 		}

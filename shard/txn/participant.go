@@ -66,7 +66,7 @@ func (p *Participant) Abort(id ID, out *Actions) bool {
 func (p *Participant) resolve(id ID, outcome State, out *Actions) {
 	entry, ok := p.tables.deletePrepared(id)
 	if invariants.Enabled {
-		p.assertAgreement(id, outcome, ok)
+		p.assertAgreement(id, outcome, ok) // transactions.md, invariant I9
 	}
 	if !ok {
 		return
@@ -133,7 +133,7 @@ func (p *Participant) handleStatus(progress *Progress, out *Actions) {
 		}
 	}
 	if invariants.Enabled {
-		progress.assertDisjoint()
+		progress.assertDisjoint() // transactions.md, invariant I6
 	}
 	if p.tables.trimDone(progress) {
 		out.Log = progress.append(append(out.Log, opTrim))

@@ -216,7 +216,7 @@ func (t *Tables) addDone(id ID) {
 	t.version++
 }
 
-// assertNotDone panics if the shard has already applied the transaction (I8).
+// assertNotDone panics if the shard has already applied the transaction (transactions.md, invariant I8).
 func (t *Tables) assertNotDone(id ID) {
 	if invariants.Enabled && slices.Contains(t.done[id.Home], id) {
 		panic(fmt.Sprintf("txn: I8: transaction %v has already been applied", id))

@@ -1,8 +1,10 @@
 package catalog
 
 import (
+	"fmt"
 	"slices"
 
+	"github.com/troupedb/troupe/actors/invariants"
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
 
@@ -23,6 +25,11 @@ func (s *State) Apply(index uint64, data []byte) Result {
 	if r.Changed {
 		s.epoch++
 		s.pruneSets()
+		if invariants.Enabled {
+			if err := s.check(); err != nil {
+				panic(fmt.Sprintf("catalog: entry %d leaves an invalid state: %v", index, err))
+			}
+		}
 	}
 	r.Request, r.Epoch = e.GetRequest(), s.epoch
 	return r

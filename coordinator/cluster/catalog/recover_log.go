@@ -1,9 +1,11 @@
 package catalog
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 
+	"github.com/troupedb/troupe/actors/invariants"
 	"github.com/troupedb/troupe/actors/topology"
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
@@ -122,6 +124,10 @@ func endsAtCut(m *Member, e *troupev1.CatalogRecoverLog) bool {
 // failOver starts a new epoch of a failed primary's shard. The shard goes to the candidate of e if that is in its set,
 // and otherwise to another member of the set that has reported.
 func (s *State) failOver(sh *shard, candidate *Member, e *troupev1.CatalogRecoverLog, losses *shardLosses) {
+	// The primary may still be running, and only a member of the set can stop it (failover.md, invariant 1).
+	if invariants.Enabled && e.GetEarly() && !sh.InSync.Contains(candidate.Number) {
+		panic(fmt.Sprintf("catalog: member %d is promoted early, but the set is %v", candidate.Number, sh.InSync))
+	}
 	sh.Epoch++
 	reporters := sh.InSync.Filter(func(n topology.MemberNumber) bool { return endsAtCut(s.ByNumber(n), e) })
 	promoted := candidate

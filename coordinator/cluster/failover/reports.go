@@ -39,7 +39,7 @@ func (rs Reports) Cut() (cut uint64) {
 // position, and at or below every stored position.
 //
 // Call it only once the catalog has accepted the reports. Until then their version may be obsolete, in which case the
-// primary may have dropped one reporter and committed more records with another.
+// primary may have dropped one reporter and committed more records with another. See replication.md, invariant I1.
 func (rs Reports) AssertCut(cut uint64) {
 	if !invariants.Enabled {
 		return

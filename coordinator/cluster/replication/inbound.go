@@ -7,6 +7,7 @@ import (
 	"iter"
 	"time"
 
+	"github.com/troupedb/troupe/actors/invariants"
 	"github.com/troupedb/troupe/coordinator/cluster/replication/replica"
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 	"github.com/troupedb/troupe/shard/storage/standby"
@@ -142,6 +143,10 @@ func (l *inboundLink) acknowledge() error {
 		return nil
 	}
 	r := l.replica
+	// The journal has whatever the replica acknowledges (storage.md, invariant 8).
+	if invariants.Enabled && len(r.batch) > 0 {
+		panic("replication: frames are acknowledged before they are in the journal")
+	}
 	p := progress{l.received, r.log.Stored()}
 	if journal := r.mgr.opts.Journal; journal != nil && !journal.Stored(r.offset, l.synced) {
 		l.deferred, l.awaitingSync = p, true

@@ -1,6 +1,7 @@
 package replication
 
 import (
+	"fmt"
 	"sync/atomic"
 	"time"
 
@@ -92,6 +93,20 @@ func (mgr *Manager) waitOutLeases(topo *topology.Topology) {
 	mgr.mu.Unlock()
 	for end := last + promotionDelay; mgr.opts.Clock.Elapsed() < end; {
 		time.Sleep(end - mgr.opts.Clock.Elapsed())
+	}
+}
+
+// assertLeaseExpired panics if a failed primary may still hold a read lease from this node. That would be the case if
+// its replica had sent another acknowledgement during waitOutLeases.
+func (mgr *Manager) assertLeaseExpired(primary topology.IncarnationID) {
+	mgr.mu.Lock()
+	grant := mgr.grants[primary]
+	mgr.mu.Unlock()
+	if grant == nil {
+		return
+	}
+	if age := mgr.opts.Clock.Elapsed() - time.Duration(grant.Load()); age < promotionDelay {
+		panic(fmt.Sprintf("replication: log %d is taken over %v after it was granted a lease", primary, age))
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/troupedb/troupe/actors/clock"
+	"github.com/troupedb/troupe/actors/invariants"
 	"github.com/troupedb/troupe/actors/syncutil"
 	"github.com/troupedb/troupe/shard/data/bulk"
 	"github.com/troupedb/troupe/shard/storage/changelog"
@@ -372,6 +373,19 @@ func (l *replicaLink) makeAsynchronous(log *changelog.Log) {
 	select {
 	case <-l.unresponsive:
 	default:
+	}
+}
+
+// assertSynchronous checks, if the build has the invariants tag, that commits wait for the replica. They must do so
+// from before it is proposed for the in-sync set until it has been removed (replication.md, invariant I2).
+func (l *replicaLink) assertSynchronous() {
+	if !invariants.Enabled {
+		return
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !l.synchronous {
+		panic("replication: I2: commits do not wait for a replica that may be in the in-sync set")
 	}
 }
 

@@ -60,6 +60,15 @@ func (mgr *Manager) Promote(topo *topology.Topology, shards []int) map[int]repla
 			return isStale(n) || continues(a, c) ||
 				resumed && c.Base.Log == a.Origin.Base.Log && c.Epoch == a.SinceEpoch-1
 		})
+		if invariants.Enabled && a.Origin.Kind == topology.OriginFailedOver {
+			mgr.assertLeaseExpired(a.Origin.From) // failover.md, invariant 1
+		}
+		// The catalog switches a shard over only to a node that has its data (replication.md, invariant I5). Only
+		// a restart can cost the copy.
+		if invariants.Enabled && a.Origin.Kind == topology.OriginSwitchedOver && promoted[n].KS == nil && !resumed &&
+			mgr.ctx.Err() == nil {
+			panic(fmt.Sprintf("replication: I5: shard %d is promoted without the copy at %+v", n, a.Origin.Base))
+		}
 	}
 	return promoted
 }
@@ -115,6 +124,7 @@ func (r *localReplica) end(f failover) {
 	if r.restored.Load() && f.promoted { // The catalog has recorded any loss.
 		f.cut = min(f.cut, r.log.Stored())
 	}
+	// The cut keeps every committed record, and the new primary has the log up to it (replication.md, invariant I1).
 	if invariants.Enabled && f.cut != 0 && !r.log.Ended() &&
 		(f.cut < r.log.Committed() || f.promoted && f.cut > r.log.Stored()) {
 		panic(fmt.Sprintf("replication: I1: log %d is cut at %d, but is committed up to %d and stored up to %d",

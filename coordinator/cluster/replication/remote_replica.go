@@ -237,6 +237,7 @@ func (r *remoteReplica) leaveInSyncSet(ctx context.Context, l *replicaLink, reas
 			"reason", reason)
 	}
 	for r.mgr.ctx.Err() == nil {
+		l.assertSynchronous()
 		err := r.mgr.opts.Catalog.DropReplica(r.mgr.ctx, r.id, r.mgr.opts.Partitioned(), !errors.Is(reason, errFull))
 		if err == nil {
 			return
@@ -263,6 +264,7 @@ func (r *remoteReplica) joinInSyncSet(ctx context.Context, l *replicaLink) (adde
 			}
 			added = true
 		}
+		l.assertSynchronous()
 		err = r.mgr.opts.Catalog.AddReplica(ctx, r.id, r.syncedShards(inventory))
 		if err == nil {
 			return true, nil
@@ -353,6 +355,7 @@ func (r *remoteReplica) replicatePromoted(ctx context.Context, l *replicaLink) e
 	if err != nil {
 		return err
 	}
+	l.assertSynchronous()
 	return r.mgr.opts.Catalog.AddReplica(ctx, r.id, r.syncedShards(inventory))
 }
 

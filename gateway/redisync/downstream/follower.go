@@ -253,6 +253,7 @@ func (x *Exporter) runStream(s *stream, sources *snapshot.Sources, functionsVers
 
 // follow sends the stream, starting at offset.
 func (f *follower) follow(offset int64) error {
+	f.stream.guard.assertProved()
 	f.setState(stateOnline)
 	for {
 		b, grown, ok := f.stream.readFrom(offset)

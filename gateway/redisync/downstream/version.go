@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"sync"
 
+	"github.com/troupedb/troupe/actors/invariants"
 	"github.com/troupedb/troupe/gateway/redisync"
 	"github.com/troupedb/troupe/shard/feed"
 	"github.com/troupedb/troupe/shard/storage/rdb"
@@ -64,6 +65,19 @@ func (g *versionGuard) check() error {
 		return versionError{g.target, g.required}
 	}
 	return nil
+}
+
+// assertProved checks, if the build has the invariants tag, that the follower's version is known. Until then the guard
+// allows every command, so none may be sent (redis-replication.md, invariant 8).
+func (g *versionGuard) assertProved() {
+	if !invariants.Enabled || g == nil {
+		return
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.proved == 0 {
+		panic("downstream: a stream is sent before the version of its follower is known")
+	}
 }
 
 // versionError ends a stream before a command that needs the given RDB version.

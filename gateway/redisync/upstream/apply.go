@@ -12,6 +12,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/troupedb/troupe/actors/invariants"
 	"github.com/troupedb/troupe/gateway/resp"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/data/num"
@@ -71,6 +72,12 @@ func (a *applier) apply(b *batch, from, to boundary) error {
 	n := to.commands - from.commands
 	if n == 0 {
 		return nil
+	}
+	if invariants.Enabled { // redis-replication.md, invariant 3
+		b.assertEach(from, to, "a command that no master propagates is applied", func(args [][]byte) bool {
+			allowed, _ := a.checkAllowed(args)
+			return allowed
+		})
 	}
 	err := a.run(b.encoded[from.size:to.size], n, to.transactions > from.transactions)
 	if err == nil {

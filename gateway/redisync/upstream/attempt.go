@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/troupedb/troupe/actors/invariants"
 	"github.com/troupedb/troupe/gateway/redisync"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/snapshot"
@@ -89,6 +90,10 @@ func (a *attempt) eachLink(f func(*masterLink) error) {
 func (a *attempt) install() {
 	var parts []*stagedData
 	for _, l := range a.links {
+		// Decoding a snapshot ends with its libraries, and precedes any deletion (redis-replication.md, invariant 1).
+		if invariants.Enabled && len(l.staged.libraries) == 0 {
+			panic("upstream: the data is replaced before the snapshot of " + l.addr + " has been decoded")
+		}
 		parts, a.libraries = append(parts, l.staged), append(a.libraries, l.staged.libraries...)
 	}
 	err := a.job.replaceData(a.ctx, parts, func() error {

@@ -28,6 +28,19 @@ type batch struct {
 	ends      []boundary // where the batch may be split: after each EXEC and each command outside a transaction
 }
 
+// assertEach panics with the given message unless holds is true for each command between two boundaries.
+func (b *batch) assertEach(from, to boundary, violation string, holds func(args [][]byte) bool) {
+	var p resp.Parser
+	limits := resp.DefaultLimits()
+	for rest := b.encoded[from.size:to.size]; len(rest) > 0; {
+		args, n, _ := p.Next(rest, &limits)
+		if !holds(args) {
+			panic(fmt.Sprintf("upstream: %s: %.40q", violation, args[0]))
+		}
+		rest = rest[n:]
+	}
+}
+
 // boundary is a position in a batch. Its counts are cumulative.
 type boundary struct {
 	size         int // bytes of batch.encoded

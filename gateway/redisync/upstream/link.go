@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/troupedb/troupe/actors/invariants"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/storage/rdb"
@@ -217,6 +218,9 @@ func (l *masterLink) shouldApply(args [][]byte) (bool, error) {
 
 // apply executes a batch. If a check has set l.limit, apply pauses at that offset until the limit is raised.
 func (l *masterLink) apply(b *batch) error {
+	if invariants.Enabled && len(b.ends) > 0 { // redis-replication.md, invariant 7
+		b.assertEach(boundary{}, b.ends[len(b.ends)-1], "a master writes to a slot of another", l.ownsKeys)
+	}
 	from, applied := l.offset.Load(), boundary{}
 	for rest := b.ends; len(rest) > 0; {
 		n := 0

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/troupedb/troupe/actors/invariants"
 	"github.com/troupedb/troupe/shard/command"
 )
 
@@ -155,6 +156,11 @@ func tooExpensive(rules []string) bool {
 
 // applyRules applies rules to u and adds u to the draft. On error, it also returns the offending rule.
 func (d *Draft) applyRules(u *User, rules []string) (badRule string, err error) {
+	// Rules change a user and its root selector, so neither may have been published (users.md, invariant 1).
+	if published := d.base.byName[u.Name]; invariants.Enabled && published != nil &&
+		u.Selectors[0] == published.Selectors[0] {
+		panic(fmt.Sprintf("acl: the published user %q is about to change", u.Name))
+	}
 	d.byName[u.Name] = u
 	for i, rule := range rules {
 		if err := u.apply(d.rules, rule); err != nil {

@@ -101,7 +101,8 @@ func (l *Log) Last() uint64 { return l.last.Load() }
 // Committed returns the commit position: the highest position that every reader has acknowledged.
 func (l *Log) Committed() uint64 { return l.committed.Load() }
 
-// setCommitted advances the commit position. The caller must hold l.mu.
+// setCommitted advances the commit position, which never decreases (write-path.md, invariant 3). The caller must hold
+// l.mu.
 func (l *Log) setCommitted(position uint64) {
 	if invariants.Enabled && (position < l.committed.Load() || position > l.last.Load()) {
 		panic(fmt.Sprintf("changelog: commit position moves from %d to %d in a log that ends at %d",

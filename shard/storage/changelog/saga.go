@@ -1,8 +1,11 @@
 package changelog
 
 import (
+	"fmt"
 	"slices"
 	"sync"
+
+	"github.com/troupedb/troupe/actors/invariants"
 )
 
 // A message-based saga can still be rolled back while other commands change other keys on the same shards, so its
@@ -131,6 +134,10 @@ func (l *Log) takeChanges(dst []byte, c *sagaChanges, shard int) []byte {
 
 // writeCommit appends the record that makes a saga's changes take effect.
 func (l *Log) writeCommit(c *sagaChanges) {
+	// A transaction's changes on a node are one record (write-path.md, invariant 2).
+	if invariants.Enabled && c.commitPos != 0 {
+		panic(fmt.Sprintf("changelog: saga %v needs a second record after the one at %d", c.id, c.commitPos))
+	}
 	c.commitPos = l.append(c.parts)
 	c.parts = c.parts[:0]
 }

@@ -87,7 +87,8 @@ func (s *Shard) AttachAtEpoch(ks *keyspace.Keyspace, epoch uint64) {
 }
 
 // LogClosed logs that another node has become the shard's primary. base is where the shard was switched over, or zero
-// if it left in any other way. The shard must not have changed since its base, because all copies must be identical.
+// if it left in any other way. The shard must not have changed since its base, because all copies must be identical
+// (replication.md, invariant I3).
 func (s *Shard) LogClosed(base topology.Base) {
 	if invariants.Enabled && base != (topology.Base{}) && s.last > base.Position {
 		panic(fmt.Sprintf("changelog: shard %d changed at %d, after its base at %d", s.number, s.last, base.Position))
@@ -202,6 +203,9 @@ func (s *Shard) AppendRecord() uint64 {
 	s.advance(&s.touched, s.log.append(s.parts))
 	return s.last
 }
+
+// HasPendingChanges reports whether the shard has changed, outside a message-based saga, since its last record.
+func (s *Shard) HasPendingChanges() bool { return s.commandRecorder.HasChanges() }
 
 // AppendCombined appends a single record with the pending changes of several shards and returns its position, or 0 if
 // there were no changes. The shards must share one log, and the caller must hold all their mailbox locks.

@@ -101,3 +101,14 @@ func (s *Store) shrinkBounds(start uint64) error {
 	s.bounds.start = start
 	return s.bounds.write(s.opts.FS)
 }
+
+// assertBounds panics unless the durable part of the journal covers the bounds, as Open will require.
+func (s *Store) assertBounds() {
+	s.syncer.syncMu.Lock()
+	defer s.syncer.syncMu.Unlock()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if err := s.bounds.check(s.segments, s.syncer.durable.Load()); err != nil {
+		panic(fmt.Sprintf("persist: the bounds claim too much: %v", err))
+	}
+}

@@ -1,11 +1,13 @@
 package persist
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 
+	"github.com/troupedb/troupe/actors/invariants"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/storage/vfs"
 )
@@ -104,6 +106,20 @@ func (s *Store) updateCondition() {
 			"error", err)
 	}
 	f.failing = err != nil
+	if invariants.Enabled {
+		f.assertConsistent(s.opts.BootID) // storage.md, invariant 11
+	}
+}
+
+// assertConsistent panics unless the invariants of f hold. The caller must hold f.mu.
+func (f *conditionFile) assertConsistent(bootID string) {
+	namesBoot := f.text == unsyncedPrefix+bootID
+	switch {
+	case bootID != "" && f.coversUnsynced.Load() && !namesBoot:
+		panic(fmt.Sprintf("persist: unsynced writes are acknowledged while the condition file says %q", f.text))
+	case f.condition != topology.StoreIntact && (f.text == "" || namesBoot):
+		panic("persist: the condition file no longer shows a loss that the cluster has yet to accept")
+	}
 }
 
 // allowUnsynced makes the condition file name the current boot. The caller must hold s.condition.mu.

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/troupedb/troupe/actors/invariants"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/storage/changelog"
@@ -269,6 +270,10 @@ func (s *Store) write(entries ...Entry) error {
 		}
 		last = &s.segments[len(s.segments)-1]
 	}
+	// A frame that claimed more would make a torn write look like corruption (storage.md, invariant 4).
+	if invariants.Enabled && s.syncer.durable.Load() > s.end {
+		panic(fmt.Sprintf("persist: the journal ends at %d, but is durable up to %d", s.end, s.syncer.durable.Load()))
+	}
 	position := s.position
 	s.buf = s.buf[:0]
 	for i := range entries {
@@ -385,6 +390,9 @@ func (s *Store) removeSegments(upTo uint64) error {
 		s.mu.Lock()
 		s.segments = s.segments[1:]
 		s.mu.Unlock()
+	}
+	if invariants.Enabled {
+		s.assertBounds() // storage.md, invariant 7
 	}
 	return s.opts.FS.SyncDir()
 }

@@ -175,7 +175,7 @@ func (m *Machine) SetVersion(version uint64) (unsealed bool) {
 	return unsealed
 }
 
-// checkSeal asserts I4.
+// checkSeal asserts that a sealed replica has acknowledged nothing more (replication.md, invariant I4).
 func (m *Machine) checkSeal() {
 	if invariants.Enabled && m.state == sealed && m.acknowledged > m.reported {
 		panic(fmt.Sprintf("replica: I4: position %d is acknowledged after reporting %d", m.acknowledged, m.reported))
@@ -236,6 +236,7 @@ func (m *Machine) Pop() Entry {
 	case Reset:
 		m.applied = 0
 	}
+	// Only committed records are applied (replication.md, invariant I1).
 	if invariants.Enabled && m.applied > m.committed {
 		panic(fmt.Sprintf("replica: I1: position %d is applied, but only %d is committed", m.applied, m.committed))
 	}
