@@ -21,8 +21,8 @@ import (
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
-// Service holds a node's command table, its shards, and the environment for cross-shard sagas. The gateway runs on top of
-// it.
+// Service holds a node's command table, its shards, and the environment for cross-shard sagas. The gateway runs on top
+// of it.
 type Service struct {
 	System *actor.ActorSystem
 	Table  *command.Table

@@ -61,8 +61,8 @@ func unevenSlots(seed uint64, n int) *topology.Slots {
 	return slots
 }
 
-// sharedLoopsBySeed holds the values of NodeConfig.SharedLoops that consecutive seeds use. The default seeds, 1 and 2, get
-// one loop and four. The length is odd, so that each value occurs both with and without splits.
+// sharedLoopsBySeed holds the values of NodeConfig.SharedLoops that consecutive seeds use. The default seeds, 1 and 2,
+// get one loop and four. The length is odd, so that each value occurs both with and without splits.
 var sharedLoopsBySeed = []int{0, 1, 4, 0, 2}
 
 // newCluster creates the machines without starting their nodes.

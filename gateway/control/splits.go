@@ -21,7 +21,8 @@ type SplitStatus struct {
 	ToName    string `json:"to_name"`
 	Reason    string `json:"reason"` // as in MoveStatus
 	Aborted   bool   `json:"aborted"`
-	// AbortCause is a sentence fragment. It is empty if only the source knows the cause; see stats.NodeReport.LastAbort.
+	// AbortCause is a sentence fragment. It is empty if only the source knows the cause; see
+	// stats.NodeReport.LastAbort.
 	AbortCause string `json:"abort_cause,omitempty"`
 }
 

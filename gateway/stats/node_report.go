@@ -58,8 +58,8 @@ type Vitals struct {
 	Panics          uint64  `json:"panics"`        // recovered panics
 	LargestKey      KeySize `json:"largest_key"`   // from a key survey in the last few minutes
 	AlertSilence    string  `json:"alert_silence"` // the alert-silence setting
-	// KeyTime is the command time spent on all keys, in seconds per elapsed second. The fractions in NodeReport.HotKeys are
-	// relative to it.
+	// KeyTime is the command time spent on all keys, in seconds per elapsed second. The fractions in NodeReport.HotKeys
+	// are relative to it.
 	KeyTime float64 `json:"key_time"`
 	// Spanning is the key pattern that would keep the most scripts and transactions of the node's clients on one node.
 	Spanning SuggestedPattern `json:"spanning,omitzero"`

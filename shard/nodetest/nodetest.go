@@ -29,7 +29,8 @@ type Harness struct {
 	decided  []txn.ID                // the decisions that have not been acknowledged, oldest first
 }
 
-// New returns a Harness with the given number of shards. The shards start out closed, and open is called to open each one.
+// New returns a Harness with the given number of shards. The shards start out closed, and open is called to open each
+// one.
 func New(t testing.TB, r *rand.Rand, log *changelog.Log, shards int, open func(i int, c *enginetest.Harness)) *Harness {
 	t.Helper()
 	n := &Harness{t: t, Rand: r, Log: log, prepared: map[engine.SagaID][]int{}}

@@ -9,5 +9,6 @@
 // As a result, nothing before the cut on one node depends on anything after the cut on another, whether through a
 // transaction or through a client. The recovery point takes effect when it is committed to the catalog.
 //
-// A rollback needs older data, such as the log before a checkpoint. Call Responder.AwaitNewPoint before deleting such data.
+// A rollback needs older data, such as the log before a checkpoint. Call Responder.AwaitNewPoint before deleting such
+// data.
 package recovery

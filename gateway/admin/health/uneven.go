@@ -73,7 +73,7 @@ func checkSettings(c *Cluster) *Finding {
 	}
 	slices.Sort(names)
 	for _, name := range slices.Compact(names) {
-		groups := c.groupNodes(func(report *stats.NodeReport) string { return FormatSetting(settingOf(report, name).Value) })
+		groups := c.groupNodes(func(r *stats.NodeReport) string { return FormatSetting(settingOf(r, name).Value) })
 		if len(groups) > 1 && !slices.Contains(ignored, name) {
 			differing, details = append(differing, name), append(details, name+" is "+describeGroups(groups)+".")
 		}

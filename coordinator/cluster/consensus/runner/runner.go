@@ -153,7 +153,9 @@ func (r *Runner) Step(msg []byte) {
 //   - consensus.ErrDropped if the entry was not applied and never will be.
 //   - consensus.ErrUnknown if the outcome cannot be determined, joined with the context's error if ctx was done first.
 func (r *Runner) Propose(ctx context.Context, data []byte) error {
-	return r.submit(ctx, consensus.ErrUnknown, func(node *consensus.RaftMember) (uint64, error) { return node.Propose(data) })
+	return r.submit(ctx, consensus.ErrUnknown, func(node *consensus.RaftMember) (uint64, error) {
+		return node.Propose(data)
+	})
 }
 
 // ReadIndex waits until the state machine has applied every entry that was committed before the call. It may be called
@@ -180,7 +182,7 @@ func (r *Runner) TransferLeader(ctx context.Context, to uint64) error {
 // ReportUnreachable records that a message to node id could not be delivered.
 func (r *Runner) ReportUnreachable(id uint64) {
 	select {
-	case r.inbox <- event{do: func(node *consensus.RaftMember) (uint64, error) { node.ReportUnreachable(id); return 0, nil }}:
+	case r.inbox <- event{do: func(m *consensus.RaftMember) (uint64, error) { m.ReportUnreachable(id); return 0, nil }}:
 	default:
 	}
 }

@@ -21,7 +21,8 @@ const (
 	// preallocateBytes is the disk space reserved for the updates in each new file, which lets the log keep working for
 	// a long time after other files have filled the disk.
 	preallocateBytes = 4 << 20
-	// flushThreshold is the number of buffered bytes at which updates are written even though none of them asked for it.
+	// flushThreshold is the number of buffered bytes at which updates are written even though none of them asked for
+	// it.
 	flushThreshold = 256 << 10
 )
 

@@ -44,8 +44,8 @@ type Snapshot struct {
 
 // Update is an addition to the log. It survives a crash completely or not at all.
 type Update struct {
-	// Snapshot, if not nil, replaces the snapshot. If Reset is set, it also discards all existing entries, and otherwise
-	// those before the index First. Reset and First require a snapshot.
+	// Snapshot, if not nil, replaces the snapshot. If Reset is set, it also discards all existing entries, and
+	// otherwise those before the index First. Reset and First require a snapshot.
 	Snapshot *Snapshot
 	Reset    bool
 	First    uint64
