@@ -62,10 +62,8 @@ func clientUnblockForPeer(srv *session.Server, args [][]byte, w *reply.Writer) {
 
 // unblock unblocks a client of this node. It returns 1 if the client was blocked, and 0 otherwise.
 func unblock(srv *session.Server, id int64, withError bool) int64 {
-	for _, c := range srv.Clients.List() {
-		if int64(c.ID) == id && c.Unblock(withError) {
-			return 1
-		}
+	if c := srv.Clients.Find(uint64(id)); c != nil && c.Unblock(withError) {
+		return 1
 	}
 	return 0
 }
