@@ -46,7 +46,7 @@ func TestRoundTrips(t *testing.T) {
 		if n.env.Table.Lookup(args[0]).Flags&command.ReadOnly != 0 {
 			limit = 1
 		}
-		if rounds > limit {
+		if rounds < 0 || rounds > limit {
 			t.Errorf("%s: too many rounds: %q, reply %s", line, lb.kinds, lb.reply)
 		}
 	}
