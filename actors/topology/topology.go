@@ -14,9 +14,8 @@ type MemberNumber uint16
 // MaxMembers is the largest MemberNumber.
 const MaxMembers = 1<<10 - 1
 
-// IncarnationID is the compact number that the catalog assigns to an incarnation, which is one run of a member's
-// process. IDs start at 1, and 0 means none. An ID is reused only after the counter has wrapped around at
-// MaxIncarnationID.
+// IncarnationID is the compact number that the catalog assigns to an incarnation, which is one run of a member. IDs
+// start at 1, and 0 means none. An ID is reused only after the counter has wrapped around at MaxIncarnationID.
 type IncarnationID uint16
 
 // MaxIncarnationID is the largest IncarnationID. Saga IDs reserve 14 bits for it.

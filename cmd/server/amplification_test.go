@@ -11,7 +11,7 @@ import (
 	"github.com/troupedb/troupe/shard/types/stream"
 )
 
-// numbered returns n arguments, formatted with the numbers 0 to n-1.
+// numberedArgs returns n arguments, formatted with the numbers 0 to n-1.
 func numberedArgs(format string, n int) []any {
 	args := make([]any, n)
 	for i := range args {

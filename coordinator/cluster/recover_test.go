@@ -134,7 +134,7 @@ func TestRecoverLearner(t *testing.T) {
 }
 
 // TestRecoverWithLostCatalogs restarts three nodes of which two have lost their catalog. A recovery must be refused on
-// those two, and must keep all shards when it runs on the third.
+// such a node, and must keep all shards when it runs on the third.
 func TestRecoverWithLostCatalogs(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()

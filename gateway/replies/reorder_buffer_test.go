@@ -42,7 +42,7 @@ func (c *fakeConn) forward(padding int) {
 	c.replies[ticket] = c.nextReply(padding)
 }
 
-// runInline simulates a command that runs inline.
+// run simulates a command that runs inline.
 func (c *fakeConn) run(padding int) {
 	reply := c.nextReply(padding)
 	if c.reorderBuffer.Len() == 0 {
@@ -53,7 +53,7 @@ func (c *fakeConn) run(padding int) {
 	c.MarkImmediate()
 }
 
-// deliverReply delivers the reply to the i-th in-flight command.
+// arrive delivers the reply to the i-th in-flight command.
 func (c *fakeConn) arrive(i int) bool {
 	ticket := c.inFlight[i]
 	c.inFlight = append(c.inFlight[:i], c.inFlight[i+1:]...)

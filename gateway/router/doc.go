@@ -8,7 +8,7 @@
 //   - A multi-shard call, a transaction or a blocking command whose keys are all on one other node is delegated to that
 //     node, which refuses it unless it can complete there at once.
 //   - Any other call is a saga. The event loop coordinates it, in a batch if possible, unless the call could occupy the
-//     loop for too long or block its client. Such a call goes to a coordinator actor.
+//     loop for too long. Such a call goes to a coordinator actor.
 //
 // choosePath makes that choice for every call.
 //
@@ -16,7 +16,6 @@
 // round trip. order.go defines which commands may share a wave, and held.go keeps a command that may not until
 // the next wave.
 //
-// The state has three levels: a Shared is shared by all clients, a Loop by the clients of one event loop, and a Router
-// belongs to one client. The router knows its client's session only as a Client, which it never calls for a command
-// that runs inline.
+// The state has three levels: Shared belongs to all clients, a Loop to those of one event loop, and a Router to one
+// client. The router knows its client's session only as a Client, which it calls only if a reply must wait.
 package router

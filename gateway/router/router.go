@@ -20,7 +20,7 @@ import (
 )
 
 // Client is the session that a Router works for. Its methods are called on the session's event loop, and only for
-// commands that do not run inline.
+// commands whose replies must wait.
 type Client interface {
 	// ClientID returns the client's ID, which is unique in the cluster.
 	ClientID() uint64

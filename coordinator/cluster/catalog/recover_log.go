@@ -14,14 +14,16 @@ import (
 // unrelated to State.Recover, which recovers the whole cluster from a loss of quorum.
 //
 // The leader first seals the log (see package failover), and adds the cut and the reporters to the entry. All reporters
-// cut the log at the same position, so they hold identical data and stay replicas of the shards. A promotion of last
-// resort has no seal: the promoted node applies everything that it has, and the other copies leave the sets.
+// cut the log at the same position, so they hold identical data. A reporter stays in sync if it has kept running and is
+// already a replica of the new primary, and becomes stale otherwise. A promotion of last resort has no seal: the
+// promoted node applies everything that it has, and the other copies leave the sets.
 //
 // The promoted replica can lack shards only if the primary's data is known to be gone. Each of those goes to whichever
 // member has the best copy of it.
 
 // NewRecoverLog returns an entry that transfers m's shards to promoted. m must be down, unless the caller sets
-// processExited to assert that m's process has exited. Once the entry is applied, that incarnation can never return.
+// processExited to assert that m's process has exited, or turns the entry into an early failover (see failover.go).
+// Once the entry is applied, that incarnation can never return.
 //
 // If promoted is an in-sync replica of m, the entry is refused until WithReports has completed it. Otherwise it is a
 // promotion of last resort, and promoted must be a fallback that lastResortCandidate allows.

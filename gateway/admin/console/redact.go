@@ -111,8 +111,8 @@ func redactReply(u *acl.User, table *command.Table, args [][]byte, v *client.Val
 	}
 }
 
-// mayReadAllArgs reports whether a SLOWLOG entry may be shown to the user. The entry's command must have at least one
-// key, and the user must be allowed to read every key that appears in the entry.
+// mayShowSlowlogEntry reports whether a SLOWLOG entry may be shown to the user. The entry's command must have at least
+// one key, and the user must be allowed to read every key that appears in the entry.
 func mayShowSlowlogEntry(u *acl.User, table *command.Table, elems []client.Value) bool {
 	args := make([][]byte, len(elems))
 	for i := range elems {

@@ -135,7 +135,7 @@ func errAttributeTooLong(attribute string) reply.Error {
 	return reply.Error(fmt.Sprintf("ERR %s cannot be longer than %d bytes.", attribute, maxClientAttribute))
 }
 
-// setClientName sets the client's name, or returns an error if the name is invalid.
+// parseClientName returns the name as a string, or an error if the name is invalid.
 func parseClientName(name []byte) (string, reply.Error) {
 	switch {
 	case len(name) > maxClientAttribute:

@@ -35,7 +35,7 @@ func (rp *Reporter) LocalFields() map[string]string {
 // shardLockTimeout is how long LocalFields waits for a busy shard.
 const shardLockTimeout = 500 * time.Millisecond
 
-// lockShard tries to lock a shard's mailbox for up to shardLockTimeout, and reports whether it succeeded.
+// tryLockShard tries to lock a shard's mailbox for up to shardLockTimeout, and reports whether it succeeded.
 func tryLockShard(h *shard.Handle) bool {
 	for end := time.Now().Add(shardLockTimeout); !h.TryLockSpin(); time.Sleep(100 * time.Microsecond) {
 		if time.Now().After(end) {
