@@ -21,7 +21,7 @@ type iteration struct {
 // loop's events and delivers them as an iteration. It has one goroutine, which runs until the actor has stopped.
 //
 // Functions that are posted to the loop stay in the loop's own queue, so they keep their order and survive a restart.
-// Unlike other mailboxes, this one recovers no panics, because only the loop can tell whether that is safe.
+// The mailbox does not recover from panics, because only the loop can tell whether it is safe to continue.
 type loopMailbox struct {
 	iteration  iteration
 	invoker    actor.MessageInvoker

@@ -213,7 +213,7 @@ func (n *Node) Stop() {
 		n.cluster.Stop()
 	}
 
-	// 5. Stop the shards, and then close the log that they write to.
+	// 5. Shut down the actor system, and close the journal. Shards may still handle queued messages.
 	if n.Coordinator != nil {
 		n.Coordinator.Stop()
 	}

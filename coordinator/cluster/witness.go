@@ -21,8 +21,8 @@ type witness struct {
 }
 
 // run watches the data nodes until this node stops. When all of them have stopped and none has a disk, it discards the
-// witness's catalog and stops s. New data nodes would otherwise wait for their predecessors, instead of
-// bootstrapping a new cluster from the saved data.
+// witness's catalog and tells the subscriber to stop the node. New data nodes would otherwise wait for their
+// predecessors, instead of bootstrapping a new cluster from the saved data.
 func (w *witness) run(s Subscriber) {
 	allStopped := func() bool {
 		alive, _ := w.dataNodeStatus()

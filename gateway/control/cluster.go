@@ -74,7 +74,7 @@ type Cluster interface {
 
 	// Links returns the connections between this node and its peers. It does not block.
 	Links() []PeerLink
-	// JoinCommand returns the value of ClusterStatus.JoinCommand, which is "" if the node is isolated.
+	// JoinCommand returns the command line that adds a node to the cluster, or "" if this node is isolated.
 	JoinCommand() string
 	// RecentSplits returns the result of SplitHistory.Recent.
 	RecentSplits() []SplitStatus

@@ -127,7 +127,7 @@ func (h *Home) recordAck(m *Message) {
 // on each Ack, so that one log record covers many decisions.
 func (h *Home) forgetAcked(out *Actions) {
 	for _, id := range h.acked {
-		// The entry outlives all prepared entries (transactions.md, invariant I7).
+		// A decision must be kept until all participants have acknowledged it (transactions.md, invariant I7).
 		if unacked := h.deliveries[id].unacked; invariants.Enabled && len(unacked) > 0 {
 			panic(fmt.Sprintf("txn: I7: transaction %v is forgotten before %v have acknowledged it", id, unacked))
 		}
