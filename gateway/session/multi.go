@@ -372,7 +372,7 @@ func (s *Session) countFailed(commands []*command.Info, exec []byte) (failed uin
 			s.w.stats.CountFailed(info)
 			failed++
 		}
-		rest = skipValue(rest)
+		rest = reply.SkipValue(rest)
 	}
 	return failed
 }

@@ -60,7 +60,7 @@ func (t *transaction) splice(exec []byte, postponedCmds []postponed) {
 	head := append([]byte(nil), exec[:len(exec)-len(rest)]...)
 	parts := make([][]byte, v.Len)
 	for i := range parts {
-		next := skipValue(rest)
+		next := reply.SkipValue(rest)
 		parts[i] = append([]byte(nil), rest[:len(rest)-len(next)]...)
 		rest = next
 	}
@@ -99,13 +99,4 @@ func (t *transaction) runPostponed(postponedCmds []postponed, parts [][]byte, do
 		storeReply(owned.Out)
 	}
 	done()
-}
-
-// skipValue returns the bytes that follow the first RESP value in b, including its nested elements.
-func skipValue(b []byte) []byte {
-	v, rest := reply.Parse(b)
-	for range v.Len {
-		rest = skipValue(rest)
-	}
-	return rest
 }

@@ -76,3 +76,13 @@ func Bulk(b []byte) (text []byte, size int) {
 	at += len("\r\n")
 	return b[at : at+n : at+n], at + n + len("\r\n")
 }
+
+// SkipValue returns the bytes that follow the first value in b, including its nested elements. Like Parse, it panics on
+// malformed data.
+func SkipValue(b []byte) []byte {
+	v, rest := Parse(b)
+	for range v.Len {
+		rest = SkipValue(rest)
+	}
+	return rest
+}

@@ -1,4 +1,4 @@
-package eventloop_test
+package session_test
 
 import (
 	"io"

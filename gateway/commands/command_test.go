@@ -1,4 +1,4 @@
-package info_test
+package commands_test
 
 import (
 	"fmt"

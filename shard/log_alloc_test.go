@@ -1,4 +1,4 @@
-package changelog_test
+package shard_test
 
 import (
 	"bytes"
@@ -11,7 +11,7 @@ import (
 // TestPushesDoNotAllocate verifies that neither recording a push to a long list nor applying it allocates memory, other
 // than for the list's nodes.
 func TestPushesDoNotAllocate(t *testing.T) {
-	f := newFixture(t)
+	f := newLoggedShard(t)
 	f.Config.Notify = 0
 	push := bytes.Fields([]byte("LPUSH list " + value))
 	for range 1000 {
@@ -32,7 +32,7 @@ func TestPushesDoNotAllocate(t *testing.T) {
 }
 
 // expectEqualCopy verifies that the log has given the copy the same data as the shard in the slot of a key.
-func (f *fixture) expectEqualCopy(t *testing.T, name string) {
+func (f *loggedShard) expectEqualCopy(t *testing.T, name string) {
 	t.Helper()
 	f.log.Flush()
 	if s := int(slot.Of([]byte(name))); f.copy.Digest(s) != f.Engine.KS.Digest(s) {
@@ -44,7 +44,7 @@ func (f *fixture) expectEqualCopy(t *testing.T, name string) {
 func TestLargeStringsDoNotAllocate(t *testing.T) {
 	const perFlush, flushes = 4, 10
 	for _, size := range []int{16 << 10, 1 << 20} {
-		f := newFixture(t)
+		f := newLoggedShard(t)
 		set := [][]byte{[]byte("SET"), []byte("key"), bytes.Repeat([]byte{'v'}, size)}
 		var before, after runtime.MemStats
 		for round := range 2 * flushes {

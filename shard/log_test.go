@@ -1,4 +1,4 @@
-package changelog_test
+package shard_test
 
 import (
 	"strings"
@@ -13,8 +13,8 @@ import (
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
-// fixture is a shard whose log commits only when the test calls reader.Commit.
-type fixture struct {
+// loggedShard is a shard whose log commits only when the test calls reader.Commit.
+type loggedShard struct {
 	*enginetest.Harness
 	log    *changelog.Log
 	reader *changelog.Reader
@@ -23,8 +23,8 @@ type fixture struct {
 	seq    uint64
 }
 
-func newFixture(t *testing.T) *fixture {
-	f := &fixture{log: changelog.New()}
+func newLoggedShard(t *testing.T) *loggedShard {
+	f := &loggedShard{log: changelog.New()}
 	f.reader = f.log.AddReader(func(_ *changelog.Reader, records []byte, _ uint64) {
 		if err := changelog.Each(records, func(rec *changelog.Record) error {
 			return rec.Parts(func(p *changelog.Part) error {
@@ -47,7 +47,7 @@ func newFixture(t *testing.T) *fixture {
 }
 
 // replyPosition runs a command and returns the position on which its reply depends.
-func (f *fixture) replyPosition(args ...string) uint64 {
+func (f *loggedShard) replyPosition(args ...string) uint64 {
 	out := reply.Writer{Proto: reply.RESP2}
 	req := engine.Request{Cmd: f.Table.Lookup([]byte(args[0])), Out: &out, Now: f.Now}
 	if req.Cmd == nil {
@@ -66,7 +66,7 @@ func (f *fixture) replyPosition(args ...string) uint64 {
 // TestReplyDependencies verifies that the reply to a write depends on the write's log record, as does any reply that
 // reveals the write. Other replies must not depend on that record.
 func TestReplyDependencies(t *testing.T) {
-	f := newFixture(t)
+	f := newLoggedShard(t)
 	expect := func(got, want uint64) {
 		t.Helper()
 		if got != want {
@@ -92,7 +92,7 @@ func TestReplyDependencies(t *testing.T) {
 
 // TestRecordsReproduceShard verifies that applying the log's records reproduces the shard's data.
 func TestRecordsReproduceShard(t *testing.T) {
-	f := newFixture(t)
+	f := newLoggedShard(t)
 	for _, line := range []string{
 		"SET s 1", "INCR s", "APPEND s abc", "EXPIRE s 100", "HSET h f v", "HDEL h f", "RPUSH l a b c",
 		"LINSERT l BEFORE b x", "SADD set 1 2 3", "SADD set x", "ZADD z 1 a 2 b", "ZINCRBY z 5 a", "~del set", "GET s",
@@ -114,11 +114,11 @@ func TestRecordsReproduceShard(t *testing.T) {
 // TestReloadLogsReencodedValues covers a large collection that has shrunk, which DEBUG RELOAD re-encodes as a small
 // collection. The re-encoding must be logged, or the next patch would not apply.
 func TestReloadLogsReencodedValues(t *testing.T) {
-	f := newFixture(t)
+	f := newLoggedShard(t)
 	f.log.EnablePatches(1)
 	f.replyPosition("HSET", "h", "long", strings.Repeat("x", 100), "a", "1")
 	f.replyPosition("HDEL", "h", "long")
-	other := newFixture(t)
+	other := newLoggedShard(t)
 	other.replyPosition("HSET", "h", "a", "1")
 	reloaded := f.Engine.KS.NewReplacement(1)
 	if err := keyspace.NewImport(reloaded,

@@ -1,4 +1,4 @@
-package changelog_test
+package shard_test
 
 import (
 	"bytes"

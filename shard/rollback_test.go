@@ -1,4 +1,4 @@
-package keyspace_test
+package shard_test
 
 import (
 	"testing"
