@@ -1,6 +1,9 @@
 # Linters for all Go code. Rules that are specific to Troupe's design are tests in bench/lint.
 version: "2"
 
+run:
+  build-tags: [browser]
+
 linters:
   default: none
   enable:

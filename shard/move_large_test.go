@@ -171,7 +171,7 @@ func (m *shardFixture) checkTargetEqualsSource() {
 // TestMoveOfHotLargeValue verifies that a large value that is constantly rewritten does not keep the export from making
 // progress, and is complete after the seal.
 func TestMoveOfHotLargeValue(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.Nightly(t)
 	long := strings.Repeat("l", 400_000)
 	for name, c := range map[string]struct{ fill, change []string }{
 		"string":          {[]string{"SET", "big", long}, []string{"APPEND", "big", "x"}},
@@ -368,7 +368,7 @@ func TestAbortedMove(t *testing.T) {
 
 // TestMoveOfLargeValues moves a single large value of each type in small chunks while random commands change it.
 func TestMoveOfLargeValues(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.Nightly(t)
 	element := func(m *shardFixture) string {
 		if m.rand.Intn(50) == 0 {
 			return strings.Repeat(m.pick("E", "F"), 70_000)

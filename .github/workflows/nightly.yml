@@ -13,7 +13,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [simulation, processes, one_loop, race, suites, packages]
+        part: [simulation, processes, slow, one_loop, race, scripts, suites, packages]
     runs-on: ubuntu-24.04
     timeout-minutes: 45
     container:

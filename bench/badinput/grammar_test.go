@@ -31,7 +31,7 @@ var skippedCommands = map[string]bool{
 // TestNumericArgumentBounds sends values at and beyond the limits for every numeric argument of every command. It gets
 // the arguments from the node's COMMAND DOCS.
 func TestNumericArgumentBounds(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.Nightly(t)
 	n := startNode(t)
 	commands := parseCommandDocs(n.do(t, "COMMAND", "DOCS"))
 	if len(commands) < 100 {

@@ -229,7 +229,7 @@ func (s *peerTarget) checkCluster(t *testing.T) {
 
 // TestPeerPortAttacks attacks the port used for peer connections.
 func TestPeerPortAttacks(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.Nightly(t)
 	s := startPeerTarget(t)
 	t.Run("bad handshakes", s.testBadHandshakes)
 	t.Run("wrong epochs", s.testWrongEpochs)

@@ -65,6 +65,8 @@ func TestTargetEqualsClusterGolden(t *testing.T) {
 }
 
 func TestClusterGoldenEqualsLiveRedis(t *testing.T) {
-	slowtest.Skip(t)
+	if !*rewrite {
+		slowtest.Nightly(t)
+	}
 	checkGoldenFiles(t, clusterFiles(t), 1, startRedisCluster)
 }

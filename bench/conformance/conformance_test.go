@@ -127,7 +127,9 @@ func TestTargetWithSlicedExecution(t *testing.T) {
 }
 
 func TestGoldenEqualsLiveRedis(t *testing.T) {
-	slowtest.Skip(t)
+	if !*rewrite {
+		slowtest.Nightly(t)
+	}
 	for _, c := range configurations {
 		t.Run(c.name, func(t *testing.T) {
 			checkGoldenFiles(t, c.files(t), c.servers, func(t *testing.T, start startFunc) string {

@@ -29,7 +29,7 @@ const (
 )
 
 func TestHitRatio(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.Nightly(t)
 	for _, policy := range []string{"allkeys-lru", "allkeys-lfu"} {
 		t.Run(policy, func(t *testing.T) {
 			// Both servers evict by random sampling, so a single short run can be worse by chance.

@@ -40,7 +40,7 @@ func tinyClusterConfig(c *target.Started) Config {
 
 // Every workload runs with slot-aware clients and hash tags against a Redis Cluster target and both kinds of peer.
 func TestEveryWorkloadOnClusterWithBothPeers(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.Nightly(t)
 	c := liveCluster(t)
 	cfg := tinyClusterConfig(c)
 	cfg.Addrs = cfg.Addrs[:1] // the other nodes are discovered

@@ -160,7 +160,7 @@ func TestNonEmptyServerRequiresFlush(t *testing.T) {
 }
 
 func TestRunDeletesItsKeys(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.Nightly(t)
 	server := liveTarget(t)
 	c := tinyConfig(server.Addr)
 	c.Workloads, c.Commands = []string{"all", "fill"}, []string{"LPUSH queue x", "SET mine:__rand_int__ 1"}

@@ -53,7 +53,7 @@ func TestScriptWorkloadsReply(t *testing.T) {
 // The scripts run in a Redis Cluster, where undeclared keys must be in the slot of the declared ones. The run deletes
 // only declared keys, so the queue must leave no others behind, even if many clients share it.
 func TestScriptWorkloadsOnClusterLeaveNoKeys(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.Nightly(t)
 	cluster := liveCluster(t)
 	c := tinyClusterConfig(cluster)
 	c.Workloads, c.SlotAware, c.HashTags = []string{"scripts"}, true, true

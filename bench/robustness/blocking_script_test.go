@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/bench/conformance/target"
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/gateway/client"
 )
 
@@ -18,6 +19,7 @@ import (
 // step, the same clients must be blocked on both servers, and the unblocked clients must have received the same
 // replies.
 func TestBlockingMatchesRedis(t *testing.T) {
+	slowtest.Nightly(t)
 	first := testSeed(t)
 	redisAddr := target.StartRedis8(t).Addr
 	addr := startNode(t).Addr

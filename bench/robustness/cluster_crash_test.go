@@ -239,6 +239,7 @@ func TestClusterSurvivesPause(t *testing.T) {
 // TestRemovedNodeIsFenced removes a node while it is paused, and checks that it does not serve its stale data after it
 // resumes.
 func TestRemovedNodeIsFenced(t *testing.T) {
+	slowtest.Nightly(t)
 	t.Parallel()
 	c := startCluster(t, 3)
 	victim, a := c.nodes[2], c.nodes[0]

@@ -111,6 +111,7 @@ func checkPipelineOrder(t *testing.T, c *cluster, until time.Time) {
 // TestClusterServesDuringBootstrap checks that a node serves all keys as soon as it reports that it is listening, while
 // the other initial nodes are still joining and receiving their first shards.
 func TestClusterServesDuringBootstrap(t *testing.T) {
+	slowtest.Nightly(t)
 	t.Parallel()
 	seed := testSeed(t)
 	c := newCluster(t, 3)

@@ -6,11 +6,14 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/troupedb/troupe/bench/slowtest"
 )
 
 // TestClusterNameInUse checks that a node is rejected immediately, without leaving any state, if a live node has the
 // same name. Once the live node has crashed, a new node can take its name and its place in the cluster.
 func TestClusterNameInUse(t *testing.T) {
+	slowtest.Nightly(t)
 	t.Parallel()
 	c := startCluster(t, 2)
 	for _, dir := range []string{"", t.TempDir()} {
@@ -32,6 +35,7 @@ func TestClusterNameInUse(t *testing.T) {
 
 // TestReplacementSuggestsAnotherNode runs the command that is suggested at a node that waits for its name.
 func TestReplacementSuggestsAnotherNode(t *testing.T) {
+	slowtest.Nightly(t)
 	t.Parallel()
 	c := newCluster(t, 3, "--replication-factor", "1", "--shards", "3", "--allow-ephemeral")
 	lost := c.nodes[2]

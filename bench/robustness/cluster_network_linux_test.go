@@ -200,6 +200,7 @@ var partitions = flag.Int("partitions", 1, "number of partitions in TestPartitio
 // TestPartitionsKeepAcknowledgedWrites isolates a random node under load, in one or both directions, until the others
 // have declared it down. It always uses the proxy, so that the fallback of TestClusterPartition is exercised too.
 func TestPartitionsKeepAcknowledgedWrites(t *testing.T) {
+	slowtest.Nightly(t)
 	t.Parallel()
 	seed := testSeed(t)
 	c := newCluster(t, 3, "--insecure", "--replication-factor", "2")

@@ -70,6 +70,7 @@ func (n *node) probe(path string) int {
 // Once `status --wait` has succeeded after a restart, the next node can be killed at once. While a node is missing, the
 // command and its probe fail, but the other nodes stay ready.
 func TestWaitUntilSafeToStop(t *testing.T) {
+	slowtest.Nightly(t)
 	t.Parallel()
 	const keys = 1000
 	c := startPersistentReplicated(t, 3, keys)
@@ -95,6 +96,7 @@ func TestWaitUntilSafeToStop(t *testing.T) {
 
 // `troupe cluster stop` leaves every shard where it is, even if one node starts long after the others.
 func TestStopCluster(t *testing.T) {
+	slowtest.Nightly(t)
 	t.Parallel()
 	const keys = 1000
 	c := startPersistentReplicated(t, 3, keys)

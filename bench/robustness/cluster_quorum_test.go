@@ -5,11 +5,14 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/troupedb/troupe/bench/slowtest"
 )
 
 // A node without quorum refuses the commands that need the catalog instead of waiting for it, and they have no effect
 // when the quorum returns. The commands that an operator needs keep working.
 func TestCatalogCommandsWithoutQuorum(t *testing.T) {
+	slowtest.Nightly(t)
 	t.Parallel()
 	const refused = "CLUSTERDOWN This node has lost quorum"
 	c := startCluster(t, 3)

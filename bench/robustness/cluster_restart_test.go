@@ -169,6 +169,7 @@ func TestClusterStopsSequentially(t *testing.T) {
 
 // TestClusterStopsSimultaneously stops all nodes at the same time and checks that they do not wait for each other.
 func TestClusterStopsSimultaneously(t *testing.T) {
+	slowtest.Nightly(t)
 	t.Parallel()
 	c := startCluster(t, 4)
 	for _, n := range c.nodes {

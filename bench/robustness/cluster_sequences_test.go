@@ -5,11 +5,13 @@ import (
 
 	"github.com/troupedb/troupe/bench/conformance/sequences"
 	"github.com/troupedb/troupe/bench/conformance/target"
+	"github.com/troupedb/troupe/bench/slowtest"
 )
 
 // TestClusterRandomSequences checks that a cluster's replies and final keys match those of redis-server for random
 // commands sent to varying nodes. See package sequences.
 func TestClusterRandomSequences(t *testing.T) {
+	slowtest.Nightly(t)
 	t.Parallel()
 	redis := target.StartRedis8(t, "--enable-debug-command", "yes")
 	var addrs []string

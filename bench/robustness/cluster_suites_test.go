@@ -7,11 +7,13 @@ import (
 	"github.com/anishathalye/porcupine"
 
 	"github.com/troupedb/troupe/bench/conformance/target"
+	"github.com/troupedb/troupe/bench/slowtest"
 )
 
 // TestClusterBehavesLikeSingleRedis runs the single-node test suites against every node of a cluster, using clients
 // that are unaware of the other nodes.
 func TestClusterBehavesLikeSingleRedis(t *testing.T) {
+	slowtest.Nightly(t)
 	t.Parallel()
 	const shards, rounds = 16, 3
 	seed := testSeed(t)

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/slot"
 )
@@ -30,6 +31,7 @@ func (c *cluster) keyOf(n *node, prefix string) string {
 // commands. A new command that involves the older node must be rejected without any effect, and must succeed once that
 // node is upgraded.
 func TestMixedVersions(t *testing.T) {
+	slowtest.Nightly(t)
 	t.Parallel()
 	c := newCluster(t, 2)
 	older, newer := c.nodes[0], c.nodes[1]

@@ -1,15 +1,14 @@
+//go:build browser
+
 package robustness
 
 import (
 	"fmt"
 	"testing"
-
-	"github.com/troupedb/troupe/bench/slowtest"
 )
 
 // TestConsoleOfIdleClusterWithLongNames checks that labels fit, and that no latency is shown without commands.
 func TestConsoleOfIdleClusterWithLongNames(t *testing.T) {
-	slowtest.Nightly(t)
 	c := newCluster(t, 3)
 	for _, n := range c.nodes {
 		n.name = "production-cache-" + n.name + ".example.com-6379"

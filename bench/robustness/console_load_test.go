@@ -1,3 +1,5 @@
+//go:build browser
+
 package robustness
 
 import (
@@ -10,17 +12,8 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/shard/slot"
 )
-
-// outputOf runs troupe and returns its standard output.
-func outputOf(t *testing.T, args ...string) string {
-	t.Helper()
-	p := startTroupe(t, args...)
-	<-p.done
-	return p.stdout.String()
-}
 
 // startReadLoad reads several thousand keys per second until stop is called. key(i) returns the i-th key to read.
 func startReadLoad(n *node, key func(i int) string) (stop func()) {
@@ -56,7 +49,6 @@ func writeKeys(n *node, prefix string, keys, size int) {
 // TestConsoleKeyAnalysis checks that the console shows hot keys, large keys and memory by prefix without any setup, and
 // that selecting a time range shows the data for that range.
 func TestConsoleKeyAnalysis(t *testing.T) {
-	slowtest.Nightly(t)
 	t.Parallel()
 	c := startCluster(t, 1)
 	a := c.nodes[0]
@@ -124,7 +116,6 @@ func keyPerShard(n *node) (keys []string) {
 // TestConsoleShowsTasks checks that the console previews a rebalance, explains load-based shard moves, shows the
 // progress of a drain, and reports when the drained node can be stopped.
 func TestConsoleShowsTasks(t *testing.T) {
-	slowtest.Nightly(t)
 	t.Parallel()
 	// With 64 shards, a drain takes a few seconds.
 	c := startCluster(t, 2, "--replication-factor", "1", "--shards", "64")

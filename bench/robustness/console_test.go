@@ -1,7 +1,8 @@
+//go:build browser
+
 package robustness
 
 import (
-	"encoding/json"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -13,25 +14,11 @@ import (
 	"time"
 
 	"github.com/chromedp/chromedp"
-	"github.com/troupedb/troupe/bench/slowtest"
-	"github.com/troupedb/troupe/gateway/stats"
 )
-
-// consoleURL returns the URL of the node's console.
-func (n *node) consoleURL() string {
-	n.c.t.Helper()
-	var all []stats.NodeReport
-	if err := json.Unmarshal([]byte(n.mustDo("TROUPE", "STATS", "1", fmt.Sprint(time.Now().Unix()))),
-		&all); err != nil {
-		n.c.t.Fatal(err)
-	}
-	return fmt.Sprintf("http://%s:%d", n.host, all[0].ConsolePort)
-}
 
 // TestConsoleReportsFailures checks that the console's headline tracks the cluster's health without user action, even
 // when the node that serves the console fails.
 func TestConsoleReportsFailures(t *testing.T) {
-	slowtest.Nightly(t)
 	t.Parallel()
 	c := startCluster(t, 3, "--replication-factor", "2")
 	a, b, victim := c.nodes[0], c.nodes[1], c.nodes[2]
@@ -193,7 +180,6 @@ func TestConsoleKeepsSelectedDatabase(t *testing.T) {
 // TestConsoleSplitsShard checks that the console's button and the command-line tool both split a shard, and that each
 // shows the other's split.
 func TestConsoleSplitsShard(t *testing.T) {
-	slowtest.Nightly(t)
 	t.Parallel()
 	a := startCluster(t, 2, "--replication-factor", "1", "--shards", "16").nodes[0]
 	port := fmt.Sprint(a.port)
@@ -217,7 +203,6 @@ func TestConsoleSplitsShard(t *testing.T) {
 // TestConsoleFindsKeysAndSlowCommands checks that searching for an exact key name opens the key, and that keyboard
 // shortcuts reach the slow commands and the other screens.
 func TestConsoleFindsKeysAndSlowCommands(t *testing.T) {
-	slowtest.Nightly(t)
 	t.Parallel()
 	c := startCluster(t, 2)
 	a := c.nodes[0]
@@ -245,7 +230,6 @@ func TestConsoleFindsKeysAndSlowCommands(t *testing.T) {
 
 // TestConsolePagesThroughAnArray uses indexes that a JavaScript number cannot hold.
 func TestConsolePagesThroughAnArray(t *testing.T) {
-	slowtest.Nightly(t)
 	t.Parallel()
 	a := startCluster(t, 1).nodes[0]
 	a.mustDo(strings.Fields("ARSET readings 9007199254740993 " + strings.Repeat("old ", 100) + "newest")...)
@@ -257,7 +241,6 @@ func TestConsolePagesThroughAnArray(t *testing.T) {
 }
 
 func TestConsolePagesThroughAVectorSet(t *testing.T) {
-	slowtest.Nightly(t)
 	t.Parallel()
 	a := startCluster(t, 1).nodes[0]
 	a.mustDo("EVAL", "for i = 100, 200 do redis.call('VADD', KEYS[1], 'VALUES', 2, i, 1, 'e' .. i) end", "1", "points")
@@ -281,7 +264,7 @@ func openKey(t *testing.T, address, key string) *tab {
 
 // TestConsoleScreenshot writes the screenshot for the README. It runs only if TROUPE_PICTURE is set:
 //
-//	TROUPE_PICTURE=$PWD/docs/images/console.png go test ./bench/robustness -run TestConsoleScreenshot
+//	TROUPE_PICTURE=$PWD/docs/images/console.png go test ./bench/robustness -tags browser -run ConsoleScreenshot
 func TestConsoleScreenshot(t *testing.T) {
 	file := os.Getenv("TROUPE_PICTURE")
 	if file == "" {
@@ -345,7 +328,6 @@ const manyNodesScript = `(async () => {
 
 // TestConsoleManyNodes checks that the console shows every node's name even in a large cluster.
 func TestConsoleManyNodes(t *testing.T) {
-	slowtest.Nightly(t)
 	t.Parallel()
 	c := startCluster(t, 2)
 	page := openTab(t, c.nodes[0].consoleURL()+"#cluster")

@@ -190,6 +190,7 @@ func (c *encryptedCluster) tryCredentials(n *node) map[string]error {
 
 // TestCredentialRotation follows the procedures in docs/operating/security.md under load, and restarts every node.
 func TestCredentialRotation(t *testing.T) {
+	slowtest.Nightly(t)
 	t.Parallel()
 	for i, names := range []string{"node-ca,client-ca,secret", "node-ca", "client-ca", "secret", ""} {
 		t.Run(cmp.Or(strings.ReplaceAll(names, ",", "_"), "renewal"), func(t *testing.T) {
@@ -245,6 +246,7 @@ func (c *encryptedCluster) rollOut(tr *traffic) {
 
 // Wrong files raise an alert at once, and do not keep another node from restarting.
 func TestCredentialMistakes(t *testing.T) {
+	slowtest.Nightly(t)
 	t.Parallel()
 	c := startEncrypted(t, tlsDirFlags)
 	c.copyFiles("n2/*.pem", "n3")
@@ -262,6 +264,7 @@ func TestCredentialMistakes(t *testing.T) {
 
 // With tls-cluster, CONFIG SET changes the connections between nodes, as in Redis Cluster.
 func TestCredentialsFollowConfigSet(t *testing.T) {
+	slowtest.Nightly(t)
 	t.Parallel()
 	c := startEncrypted(t, func(dir string) []string {
 		return []string{"--tls-cluster", "yes", "--tls-cert-file", dir + "/cert.pem",
@@ -286,6 +289,7 @@ func TestCredentialsFollowConfigSet(t *testing.T) {
 
 // A node that has missed all steps of a rotation needs only the final files, and clients notice nothing.
 func TestCredentialStepsMissed(t *testing.T) {
+	slowtest.Nightly(t)
 	t.Parallel()
 	c := startEncrypted(t, tlsDirFlags)
 	c.copyFiles("n1/*", "old-node")
@@ -314,6 +318,7 @@ func TestCredentialStepsMissed(t *testing.T) {
 
 // A node whose peers reject its credentials neither suggests nor allows a recovery.
 func TestCredentialRejectionPreventsRecovery(t *testing.T) {
+	slowtest.Nightly(t)
 	t.Parallel()
 	c := startEncrypted(t, tlsDirFlags)
 	n := c.nodes[0]

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/bench/conformance/target"
+	"github.com/troupedb/troupe/bench/slowtest"
 )
 
 // fillExpiringHashes stores small hashes and a large one, which takes several batches to transfer. Two thirds of their
@@ -75,6 +76,7 @@ func awaitFields(t *testing.T, desc, addr string, want map[string]string) {
 
 // TestImportFieldExpiry moves expiring fields from Redis and Valkey to a node by every method.
 func TestImportFieldExpiry(t *testing.T) {
+	slowtest.Nightly(t)
 	t.Parallel()
 	for _, name := range []string{"Redis8.8", "Valkey9.1"} {
 		t.Run(name, func(t *testing.T) {
@@ -114,6 +116,7 @@ func TestImportFieldExpiry(t *testing.T) {
 // TestFieldExpirySurvives checks expiring fields after a split, a failover and a restart, and in a Redis server that
 // loads the cluster's RDB file or DUMP payloads.
 func TestFieldExpirySurvives(t *testing.T) {
+	slowtest.Nightly(t)
 	t.Parallel()
 	c := startPersistentReplicated(t, 3, 0, splitFlags...)
 	first := c.nodes[0]

@@ -10,6 +10,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 	"github.com/troupedb/troupe/bench/conformance/target"
+	"github.com/troupedb/troupe/bench/slowtest"
 )
 
 // constantLibrary returns a library with a single function that returns n. Both are called name.
@@ -20,6 +21,7 @@ func constantLibrary(name string, n int) string {
 // TestClusterFunctions checks that libraries are shared by the whole cluster. It then checks that functions, scripts
 // with computed keys, transactions and blocking pops stay linearizable while one node is killed and another joins.
 func TestClusterFunctions(t *testing.T) {
+	slowtest.Nightly(t)
 	t.Parallel()
 	c := startReplicated(t, 3)
 	for i := range 12 {

@@ -27,7 +27,7 @@ const maxReplyLatency = 5 * time.Second
 // tooSlow reports whether an operation has exceeded its time limit. Outside the nightly tier the machine may be busy,
 // so an operation is too slow only if its client has given up waiting for the reply.
 func tooSlow(took, limit time.Duration) bool {
-	return took >= waitTimeout || slowtest.IsNightly() && took > limit
+	return took >= waitTimeout || slowtest.TimeLimits() && took > limit
 }
 
 // traffic is a set of clients that run until they are stopped. Each client writes only its own keys, so it knows what

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/bench/conformance/target"
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/gateway/client"
 	"github.com/troupedb/troupe/gateway/redisync/upstream"
 )
@@ -97,6 +98,7 @@ func TestSwitchBlocksReplicas(t *testing.T) {
 }
 
 func TestSwitchAndRedisClusterFailover(t *testing.T) {
+	slowtest.Nightly(t)
 	t.Parallel()
 	for _, superseded := range []bool{false, true} {
 		t.Run(fmt.Sprint("superseded=", superseded), func(t *testing.T) {
@@ -123,6 +125,7 @@ func TestSwitchAndRedisClusterFailover(t *testing.T) {
 }
 
 func TestImportSurvivesAtomicSlotMigration(t *testing.T) {
+	slowtest.Nightly(t)
 	t.Parallel()
 	for _, name := range []string{"Redis8.8", "Valkey9.1"} {
 		t.Run(name, func(t *testing.T) {

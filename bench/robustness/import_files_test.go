@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/bench/conformance/target"
+	"github.com/troupedb/troupe/bench/slowtest"
 )
 
 func TestImportFilesOfSeveralServers(t *testing.T) {
@@ -74,6 +75,7 @@ func TestImportTrimmedSlots(t *testing.T) {
 // deletes keys that now belong to the other master. The keys b and c start on the first master, and a and d on the
 // second.
 func TestImportAOFsAfterSlotMigration(t *testing.T) {
+	slowtest.Nightly(t)
 	t.Parallel()
 	for name, start := range map[string]startFunc{"redis": target.StartRedis8, "valkey": target.StartValkey} {
 		t.Run(name, func(t *testing.T) {

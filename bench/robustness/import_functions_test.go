@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/bench/conformance/target"
+	"github.com/troupedb/troupe/bench/slowtest"
 )
 
 // loadFunction loads or replaces a library with one function that returns result.
@@ -15,6 +16,7 @@ func loadFunction(t *testing.T, addr, library, function, result string) {
 }
 
 func TestImportMergesFunctionsOfAllMasters(t *testing.T) {
+	slowtest.Nightly(t)
 	t.Parallel()
 	node, source := startNode(t).Addr, startRedisCluster(t, target.StartRedis, 3, 0)
 	expectLibraries := func(want string) {

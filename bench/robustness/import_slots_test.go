@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/bench/conformance/target"
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/gateway/client"
 	"github.com/troupedb/troupe/shard/slot"
 )
@@ -24,6 +25,7 @@ func writeAtOtherMaster(t *testing.T, at, owner redisClusterNode, line string) {
 }
 
 func TestImportTakesEachSlotFromItsOwner(t *testing.T) {
+	slowtest.Nightly(t)
 	t.Parallel()
 	node, source := startNode(t).Addr, startRedisCluster(t, target.StartRedis, 2, 0)
 	owner, other := source[0], source[1]

@@ -11,6 +11,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/certs"
 	"github.com/troupedb/troupe/bench/conformance/target"
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/shard/slot"
 )
 
@@ -89,6 +90,7 @@ func withHostName(
 // TestImportFollowsRedisClusterTopology imports over TLS from a cluster that announces host names. The master that the
 // URL names dies, and one of its replicas takes over.
 func TestImportFollowsRedisClusterTopology(t *testing.T) {
+	slowtest.Nightly(t)
 	t.Parallel()
 	for _, tc := range []struct {
 		endpointType, host string
@@ -130,6 +132,7 @@ func TestImportFollowsRedisClusterTopology(t *testing.T) {
 // TestImportOutlivesItsFirstAddress moves all slots to a new master, and removes the node that the URL names from the
 // cluster. That node keeps responding.
 func TestImportOutlivesItsFirstAddress(t *testing.T) {
+	slowtest.Nightly(t)
 	t.Parallel()
 	node := startNode(t).Addr
 	addrs, ids := startRedisClusterPair(t, target.StartRedis, slot.Count-1)

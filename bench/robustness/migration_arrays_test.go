@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/bench/conformance/target"
+	"github.com/troupedb/troupe/bench/slowtest"
 )
 
 // arrayWrites uses every command that changes an array, directly, in a transaction and in a script.
@@ -51,6 +52,7 @@ func awaitSameArrays(t *testing.T, label, from, to string) {
 }
 
 func TestImportArrays(t *testing.T) {
+	slowtest.Nightly(t)
 	t.Parallel()
 	dir, node := t.TempDir(), startNode(t).Addr
 	source := target.StartRedis8(t, append([]string{"--dir", dir}, immediateSync...)...).Addr
@@ -75,6 +77,7 @@ func TestImportArrays(t *testing.T) {
 
 // TestExportArrays checks snapshot files and a downstream server. Only a file with arrays needs RDB version 14.
 func TestExportArrays(t *testing.T) {
+	slowtest.Nightly(t)
 	t.Parallel()
 	dir := t.TempDir()
 	node := startNode(t, "--dir", dir).Addr

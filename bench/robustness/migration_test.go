@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/bench/conformance/target"
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/gateway/client"
 )
 
@@ -74,6 +75,7 @@ func TestMigration(t *testing.T) {
 // TestMigrationBack moves a node's data to a server, as a backup and by replication. It runs every write command whose
 // result the server can store, including the commands that the server does not know.
 func TestMigrationBack(t *testing.T) {
+	slowtest.Nightly(t)
 	withEachServer(t, func(t *testing.T, start startFunc) {
 		m := migration{T: t, node: startNode(t).Addr}
 		downstream := start(t, "--propagation-error-behavior", "panic").Addr

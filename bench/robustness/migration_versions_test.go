@@ -6,11 +6,13 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/bench/conformance/target"
+	"github.com/troupedb/troupe/bench/slowtest"
 )
 
 // TestListpackLayouts moves strings of the sizes at which the two layouts of a listpack differ, in both directions.
 // Only a stream cannot avoid the layout, so the servers with the older one must refuse it.
 func TestListpackLayouts(t *testing.T) {
+	slowtest.Nightly(t)
 	withEachServer(t, func(t *testing.T, start startFunc) {
 		m := migration{T: t, node: startNode(t).Addr, source: start(t, immediateSync...).Addr}
 		r := releaseAt(t, m.source)

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/gateway/client"
 )
 
@@ -98,6 +99,7 @@ func startLogins(t *testing.T, password string, acked *atomic.Int64, nodes ...*n
 
 // TestPasswordRotation follows the documented procedure under load, and then restarts every node.
 func TestPasswordRotation(t *testing.T) {
+	slowtest.Nightly(t)
 	t.Parallel()
 	steps, file := documentedCommands(t, "Rotate a password"), filepath.Join(t.TempDir(), "password")
 	c := newCluster(t, 3, "--requirepass-file", file, "--shards", "3")
@@ -151,6 +153,7 @@ func TestPasswordRotation(t *testing.T) {
 // TestOutdatedPasswordInConfiguration checks that a revoked password in a node's configuration is reported, does not
 // prevent a restart, and is not brought back by a restart, ACL LOAD or CONFIG REWRITE.
 func TestOutdatedPasswordInConfiguration(t *testing.T) {
+	slowtest.Nightly(t)
 	t.Parallel()
 	conf, users := filepath.Join(t.TempDir(), "troupe.conf"), filepath.Join(t.TempDir(), "users.acl")
 	putFile(t, conf, "requirepass old\n")

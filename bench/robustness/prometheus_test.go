@@ -17,6 +17,7 @@ import (
 
 	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/gateway/client"
+	"github.com/troupedb/troupe/gateway/stats"
 )
 
 // queries holds the queries of Grafana dashboard 763, from redis_exporter's contrib directory, and the metrics that
@@ -207,4 +208,15 @@ func checkDashboardAndRules(c *cluster, p *prometheus) {
 	found(`ALERTS{alertname="TroupeAlert",name="no_quorum",severity="critical",alertstate="firing"}`)
 	found(`ALERTS{alertname="TroupeNodeDown"}`)
 	found(`ALERTS{alertname="TroupeKeysUnavailable"}`)
+}
+
+// consoleURL returns the URL of the node's console.
+func (n *node) consoleURL() string {
+	n.c.t.Helper()
+	var all []stats.NodeReport
+	if err := json.Unmarshal([]byte(n.mustDo("TROUPE", "STATS", "1", fmt.Sprint(time.Now().Unix()))),
+		&all); err != nil {
+		n.c.t.Fatal(err)
+	}
+	return fmt.Sprintf("http://%s:%d", n.host, all[0].ConsolePort)
 }

@@ -15,12 +15,14 @@ import (
 
 	"github.com/troupedb/troupe/bench/conformance/sequences"
 	"github.com/troupedb/troupe/bench/conformance/target"
+	"github.com/troupedb/troupe/bench/slowtest"
 )
 
 // TestRedisReplicationRandomSequences runs random commands with replication in both directions: a redis-server follows
 // a three-node cluster, and a node follows a redis-server. Both followers must match their sources without a second
 // full sync.
 func TestRedisReplicationRandomSequences(t *testing.T) {
+	slowtest.Nightly(t)
 	t.Parallel()
 	var addrs []string
 	for _, n := range startCluster(t, 3, withDebug...).nodes {
@@ -57,6 +59,7 @@ func TestRedisReplicationRandomSequences(t *testing.T) {
 // shard move and a failover. A partial transaction must never be visible on that server or in a file saved by redis-cli
 // --rdb. The final data must match.
 func TestRedisReplicatesCluster(t *testing.T) {
+	slowtest.Nightly(t)
 	t.Parallel()
 	c := startCluster(t, 3, withDebug...)
 	first, replica := c.nodes[0], startRedis(t)

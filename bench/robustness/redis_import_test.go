@@ -14,6 +14,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 	"github.com/troupedb/troupe/bench/conformance/target"
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/gateway/client"
 	"github.com/troupedb/troupe/gateway/redisync/upstream"
 	"github.com/troupedb/troupe/shard/slot"
@@ -63,6 +64,7 @@ func expectReply(t *testing.T, addr, want string, args ...string) {
 // TestImport follows the documented migration procedure, under load and over an unreliable connection. No acknowledged
 // write may be lost or applied twice.
 func TestImport(t *testing.T) {
+	slowtest.Nightly(t)
 	t.Parallel()
 	nodes := startCluster(t, 3, withDebug...).nodes
 	first, other := nodes[0].addr(), nodes[1].addr()
@@ -161,6 +163,7 @@ func TestImportCheckNamesKeyThatExceedsReplyLimit(t *testing.T) {
 // TestImportingNodeDies kills the node that is running an import and checks that the other nodes report the link as
 // down. The import is then stopped, and must not resume when the node restarts with its old settings.
 func TestImportingNodeDies(t *testing.T) {
+	slowtest.Nightly(t)
 	t.Parallel()
 	c := newCluster(t, 3)
 	for _, n := range c.nodes {

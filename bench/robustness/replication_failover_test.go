@@ -201,6 +201,7 @@ func TestFailoverIsLinearizable(t *testing.T) {
 // TestWatchAcrossFailover watches a key whose primary then fails. The client must get no error, and its EXEC must abort
 // because the key was changed.
 func TestWatchAcrossFailover(t *testing.T) {
+	slowtest.Nightly(t)
 	t.Parallel()
 	c := startReplicated(t, 3)
 	victim, via := c.nodes[0], c.nodes[1]

@@ -6,6 +6,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/troupedb/troupe/bench/slowtest"
 )
 
 var pauses = flag.Int("pauses", 2, "number of pauses in TestPausesNearLeaseExpiry")
@@ -13,6 +15,7 @@ var pauses = flag.Int("pauses", 2, "number of pauses in TestPausesNearLeaseExpir
 // TestPausesNearLeaseExpiry pauses a node, usually for about as long as a failover takes, while clients of all nodes
 // run the workloads. The node must neither serve stale reads nor acknowledge writes that are then lost.
 func TestPausesNearLeaseExpiry(t *testing.T) {
+	slowtest.Nightly(t)
 	t.Parallel()
 	c := startReplicated(t, 3)
 	seed := testSeed(t)

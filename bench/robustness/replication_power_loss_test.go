@@ -196,6 +196,7 @@ func (chain *causalChain) cutPower(c *cluster) (durable int64) {
 // restart in random order, and in the last round one node never returns. All keys must be present and from a single
 // point in time.
 func TestPowerLoss(t *testing.T) {
+	slowtest.Nightly(t)
 	t.Parallel()
 	for _, nodes := range []int{2, 3} {
 		t.Run(fmt.Sprint(nodes, " nodes"), func(t *testing.T) {

@@ -6,11 +6,13 @@ import (
 	"testing"
 
 	"github.com/redis/go-redis/v9"
+	"github.com/troupedb/troupe/bench/slowtest"
 )
 
 // TestReplicaReads checks that a replica serves reads locally after READONLY, with the same results as the primary, and
 // that READWRITE disables local reads.
 func TestReplicaReads(t *testing.T) {
+	slowtest.Nightly(t)
 	t.Parallel()
 	c := startReplicated(t, 2)
 	primary, key := c.nodes[0].client(1), c.keyOf(c.nodes[0], "k")

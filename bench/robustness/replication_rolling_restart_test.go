@@ -115,7 +115,7 @@ func TestRollingRestart(t *testing.T) {
 		fullSyncs = append(fullSyncs, fullSyncCount(t, c.nodes...)-before)
 	}
 	t.Logf("shards fully synced per restart: %v", fullSyncs)
-	if slices.Min(fullSyncs) > 0 || slowtest.IsNightly() && slices.Max(fullSyncs) > 0 {
+	if slices.Min(fullSyncs) > 0 || slowtest.TimeLimits() && slices.Max(fullSyncs) > 0 {
 		t.Error("restarts needed full syncs")
 	}
 	tr.verify(c.nodes[0])

@@ -4,6 +4,8 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"github.com/troupedb/troupe/bench/slowtest"
 )
 
 // withFlags makes the node's next processes start with additional flags.
@@ -30,6 +32,7 @@ func (n *node) awaitAccess() {
 
 // TestResetAccess checks that a reset needs the cluster secret, applies to all nodes, is logged, and happens once.
 func TestResetAccess(t *testing.T) {
+	slowtest.Nightly(t)
 	t.Parallel()
 	c := newCluster(t, 3, "--shards", "3")
 	c.pass = "first"

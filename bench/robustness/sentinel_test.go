@@ -46,6 +46,7 @@ func TestSentinelAcceptsValkeyNames(t *testing.T) {
 
 // TestAnnouncedAddresses checks that each node reports the other nodes' announced addresses to clients.
 func TestAnnouncedAddresses(t *testing.T) {
+	slowtest.Nightly(t)
 	t.Parallel()
 	c := startCluster(t, 2, "--cluster-announce-ip", "192.0.2.1", "--cluster-announce-hostname", "db.example",
 		"--cluster-announce-port", "7001", "--replica-announce-port", "7002")

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/gateway/client"
 )
 
@@ -57,6 +58,7 @@ func (c *cluster) splitBothWays(shard int) {
 // TestSplitDuringSnapshots splits shards under load while a node saves and a redis-server follows the cluster. All
 // copies must be complete and consistent.
 func TestSplitDuringSnapshots(t *testing.T) {
+	slowtest.Nightly(t)
 	t.Parallel()
 	const keys = 1000
 	c := startPersistentReplicated(t, 3, keys, splitFlags...)
@@ -97,6 +99,7 @@ func TestSplitDuringSnapshots(t *testing.T) {
 // TestSplitDuringImport splits shards while an import loads its snapshot and while it follows its source. Neither may
 // need a second full sync.
 func TestSplitDuringImport(t *testing.T) {
+	slowtest.Nightly(t)
 	t.Parallel()
 	c := startCluster(t, 2, append([]string{"--shards", "2"}, withDebug...)...)
 	first, source := c.nodes[0], startRedis(t).Addr
@@ -126,6 +129,7 @@ func TestSplitDuringImport(t *testing.T) {
 // TestSplitSurvivesCrashes kills all nodes after some splits and during another one. It then recovers the cluster from
 // one node, first with its catalog log and then without.
 func TestSplitSurvivesCrashes(t *testing.T) {
+	slowtest.Nightly(t)
 	t.Parallel()
 	c := startWithDirs(t, 3, append([]string{"--replication-factor", "3"}, splitFlags...)...)
 	c.expectedError = "data lost"

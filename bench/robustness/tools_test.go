@@ -188,3 +188,11 @@ func TestKeyPatternCommands(t *testing.T) {
 		}
 	}
 }
+
+// outputOf runs troupe and returns its standard output.
+func outputOf(t *testing.T, args ...string) string {
+	t.Helper()
+	p := startTroupe(t, args...)
+	<-p.done
+	return p.stdout.String()
+}

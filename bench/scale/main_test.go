@@ -65,7 +65,7 @@ func requireExited(t *testing.T, pids []string, want int) {
 }
 
 func TestMeasuresJoinAndFailure(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.Nightly(t)
 	troupe, err := target.Build()
 	if err != nil {
 		t.Fatal(err)

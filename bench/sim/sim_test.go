@@ -17,11 +17,12 @@ import (
 
 	"github.com/troupedb/troupe/bench/reaper"
 	"github.com/troupedb/troupe/bench/sim"
+	"github.com/troupedb/troupe/bench/slowtest"
 )
 
 var (
 	firstSeed = flag.Uint64("seed", 1, "the first seed of each scenario")
-	seeds     = flag.Uint64("seeds", 2, "the number of seeds of each scenario")
+	seeds     = flag.Uint64("seeds", 1, "the number of seeds of each scenario")
 	splits    = flag.Bool("splits", false, "split shards in every run, instead of only in those with even seeds")
 	keep      = flag.Bool("keep", false, "keep the files of runs that pass")
 	outputDir = flag.String("out", os.TempDir(), "the `directory` in which each run gets a directory for its files")
@@ -36,10 +37,40 @@ const outputFile = "output.txt"
 // maxReport limits how much of outputFile a failure prints.
 const maxReport = 3000
 
+// everyday lists the scenarios of a plain `go test`, which cover each kind of fault. The nightly tier runs them all.
+var everyday = []string{
+	// Crashes, stalls and partitions
+	"crashes", "coordinator-crashes", "staggered-crashes", "two-failures", "dead-candidate", "failovers-in-turn",
+	"stalls", "read-across-stall", "partitions", "one-way-node", "failed-link", "lost-quorum", "witness",
+	"replication-factor-3", "factor-1-in-memory", "lost-shards",
+	// Transactions, pipelines, reads and expiry
+	"in-doubt", "lost-homes", "late-decisions", "late-writes", "pipelines", "strict-pipelines", "replica-reads",
+	"expiry-with-clock-skew", "replaced-functions",
+	// Planned changes
+	"moves", "safe-shutdown", "staggered-shutdowns", "crashes-during-switchovers", "replaced-primaries",
+	"key-pattern-changes", "splits", "splits-and-crashes", "splits-in-doubt", "splits-and-blackouts",
+	// Disks and power failures
+	"disks", "bad-disk", "full-disks", "unsynced-crashes", "unsynced-blackouts", "partial-power-loss",
+	"power-loss-after-failovers", "power-loss-during-checkpoints", "restarts-during-checkpoints",
+	"disk-lost-in-blackout", "old-directory",
+}
+
+func TestEverydayScenariosExist(t *testing.T) {
+	for _, name := range everyday {
+		if !slices.ContainsFunc(sim.Scenarios, func(s *sim.Scenario) bool { return s.Name == name }) {
+			t.Errorf("there is no scenario %q", name)
+		}
+	}
+}
+
 func TestScenarios(t *testing.T) {
+	slowtest.Skip(t)
 	reaper.Start()
 	for _, s := range sim.Scenarios {
 		t.Run(s.Name, func(t *testing.T) {
+			if !slices.Contains(everyday, s.Name) {
+				slowtest.Nightly(t)
+			}
 			t.Parallel()
 			for seed := *firstSeed; seed < *firstSeed+*seeds; seed++ {
 				t.Run(fmt.Sprint(seed), func(t *testing.T) {

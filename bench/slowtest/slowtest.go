@@ -12,9 +12,12 @@ import (
 	"testing"
 )
 
-// nightlyEnv names the environment variable that selects the nightly tier. It is not a flag, because `go test` rejects
-// a flag unless every package defines it.
-const nightlyEnv = "TROUPE_TEST_NIGHTLY"
+// These environment variables configure the nightly tier. They are not flags, because `go test` rejects a flag unless
+// every package defines it.
+const (
+	nightlyEnv    = "TROUPE_TEST_NIGHTLY"
+	timeLimitsEnv = "TROUPE_TEST_TIME_LIMITS"
+)
 
 // Skip skips the test under -short. Call it at the start of any test that takes a second or more, or that starts a
 // cluster and waits for timeouts.
@@ -25,18 +28,19 @@ func Skip(t testing.TB) {
 	}
 }
 
-// IsNightly reports whether the nightly tier is running. That tier has the machine to itself, so it is the only one in
-// which a test may put an upper bound on real time.
-func IsNightly() bool { return os.Getenv(nightlyEnv) != "" }
-
-// Nightly skips the test unless the nightly tier is running. It is for slow tests that run third-party
-// programs, or whose behaviour the simulation or a faster test also covers.
+// Nightly skips the test unless the nightly tier is running, or the -run flag has selected it. It is for slow tests
+// that run third-party programs, or whose main behaviour the simulation or a faster test also covers.
 func Nightly(t testing.TB) {
 	t.Helper()
-	if !IsNightly() {
-		t.Skipf("this test belongs to the nightly tier; set %s=1 to run it", nightlyEnv)
+	Skip(t)
+	if os.Getenv(nightlyEnv) == "" && flag.Lookup("test.run").Value.String() == "" {
+		t.Skipf("this test belongs to the nightly tier; select it with -run, or set %s=1", nightlyEnv)
 	}
 }
+
+// TimeLimits reports whether a test may put an upper bound on real time. That requires an idle machine and no race
+// detector, so only one part of the nightly tier turns it on.
+func TimeLimits() bool { return os.Getenv(timeLimitsEnv) != "" }
 
 // RaiseParallelism lets at least n tests run in parallel, unless the -parallel flag was given. Call it from the
 // TestMain of a package whose tests spend most of their time waiting.

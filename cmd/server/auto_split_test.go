@@ -119,6 +119,7 @@ func TestLargeSlotIsReportedInsteadOfSplit(t *testing.T) {
 }
 
 func TestAutoSplitForHeat(t *testing.T) {
+	slowtest.Nightly(t)
 	node, c := startSplitting(t, 1, nil)
 	var load sync.WaitGroup
 	t.Cleanup(load.Wait)

@@ -69,7 +69,7 @@ func commitDelay(d time.Duration) func(*server.Config) {
 // TestOutputGate verifies that a reply is held until the changes it depends on are committed, and that unrelated
 // replies are not held.
 func TestOutputGate(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.Nightly(t)
 	t.Parallel()
 	for _, portable := range []bool{false, true} {
 		nodes, _ := startStaticCluster(t, 2, 2, portable, commitDelay(0))

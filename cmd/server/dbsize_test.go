@@ -43,7 +43,7 @@ func TestPipelinedDBSize(t *testing.T) {
 // TestDBSizeIsAtomic verifies that DBSIZE is always even while keys on different nodes are created and deleted in
 // pairs.
 func TestDBSizeIsAtomic(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.Nightly(t)
 	t.Parallel()
 	_, clients := startStaticCluster(t, 3, 16, false)
 	ctx := t.Context()
@@ -74,7 +74,7 @@ func TestDBSizeIsAtomic(t *testing.T) {
 
 // TestConcurrentScans verifies that concurrent scans on three nodes each find all keys.
 func TestConcurrentScans(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.Nightly(t)
 	t.Parallel()
 	_, clients := startStaticCluster(t, 3, 16, false)
 	ctx := t.Context()

@@ -67,7 +67,7 @@ func adviceOf(st *control.ClusterStatus) (text string) {
 // A node without a directory joins a persistent cluster only on request. If the whole cluster then restarts, following
 // the advice of the status must keep all keys.
 func TestEphemeralNodeInPersistentCluster(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.Nightly(t)
 	t.Parallel()
 	configs := mixedConfigs(t, 4, 3)
 	nodes, clients := joinAll(t, configs[:3])
@@ -116,7 +116,7 @@ func stopTogether(nodes []*server.Node, now bool) {
 
 // When the persistent nodes stop one after another, their shards must stay on their disks.
 func TestShardsAreNotHandedToEphemeralNodes(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.Nightly(t)
 	t.Parallel()
 	for _, factor := range []int{1, 2} {
 		t.Run(fmt.Sprint("factor-", factor), func(t *testing.T) {
@@ -148,7 +148,7 @@ func TestShardsAreNotHandedToEphemeralNodes(t *testing.T) {
 // A node with a directory may join nodes without one, because that is how a cluster becomes persistent. It must not
 // lock the other members out, and must not return without its directory.
 func TestPersistentNodeInEphemeralCluster(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.Nightly(t)
 	t.Parallel()
 	configs := bootstrapConfigs(t, 3)
 	configs[0].Cluster.Expect, configs[1].Cluster.Expect, configs[2].Cluster.Expect = 1, 0, 0

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/bench/history"
+	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/cmd/server"
 	"github.com/troupedb/troupe/cmd/server/servertest"
 	"github.com/troupedb/troupe/gateway/control"
@@ -26,6 +27,7 @@ func TestHistoryOfOneNode(t *testing.T) {
 
 // TestHistoryOfCluster gives one of three nodes a single event loop, which then runs replication too.
 func TestHistoryOfCluster(t *testing.T) {
+	slowtest.Nightly(t)
 	t.Parallel()
 	configs := bootstrapConfigs(t, 3)
 	for i := range configs {

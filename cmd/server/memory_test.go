@@ -155,7 +155,7 @@ func awaitBalanced(t *testing.T, node *server.Node, nodes int) {
 // Three nodes are at 85% of maxmemory when a fourth node joins and then fails. No key may be evicted. No counter may
 // decrease, either in the cluster's INFO or in the per-node stats that /metrics exports.
 func TestMaintenanceEvictsNothing(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.Nightly(t)
 	t.Parallel()
 	const keys = 3000
 	configs := bootstrapConfigs(t, 4)

@@ -77,7 +77,7 @@ func TestMovesAborted(t *testing.T) {
 // A move continues after the connections between its source and target break. Commands that were in flight have an
 // unknown outcome, but no other command may be lost or run twice.
 func TestMovesOverBrokenConnections(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.Nightly(t)
 	t.Parallel()
 	s := newMoveFixture(t, 3, 16)
 	n := s.fill(50_000)
@@ -165,7 +165,7 @@ func TestMoveUndecided(t *testing.T) {
 // If a shard's primary fails and loses its data in the middle of a move, the shard opens empty on the node that the
 // catalog chooses, and the move leaves no state behind.
 func TestMoveOfLostShard(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.Nightly(t)
 	t.Parallel()
 	for _, successor := range []topology.MemberNumber{1, 2, 3} {
 		t.Run(fmt.Sprint(successor), func(t *testing.T) {
@@ -255,7 +255,7 @@ func TestMoveEndsWhenItsTargetIsSuspected(t *testing.T) {
 	began := time.Now()
 	s.nodes[0].Suspect(2, true)
 	s.eventually("the source to abort the move", phase("aborting"))
-	if took := time.Since(began).Milliseconds(); slowtest.IsNightly() && took >= migrate.SealTimeout/2 {
+	if took := time.Since(began).Milliseconds(); slowtest.TimeLimits() && took >= migrate.SealTimeout/2 {
 		t.Errorf("aborting took %d ms", took)
 	}
 	s.nodes[0].Suspect(2, false)

@@ -196,7 +196,7 @@ func TestMovesUnderLoad(t *testing.T) {
 
 // A move transfers all of a shard's data, including TTLs and large values that span several chunks.
 func TestMoveTransfersAllData(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.Nightly(t)
 	t.Parallel()
 	s := newMoveFixture(t, 2, 2)
 	ctx, a, b := t.Context(), s.clients[0], s.clients[1]

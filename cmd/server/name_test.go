@@ -11,7 +11,7 @@ import (
 // A node that once ran under another name finds its own name taken by a member that has stopped since. It must not call
 // that member running, and must join once the member has been removed.
 func TestNameOfStoppedMember(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.Nightly(t)
 	t.Parallel()
 	configs := mixedConfigs(t, 5, 3)
 	for _, cfg := range configs {

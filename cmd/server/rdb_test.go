@@ -213,7 +213,7 @@ func TestFailedSaveCancelsShutdown(t *testing.T) {
 // TestLastNodeSaves verifies that a simultaneous shutdown of all nodes leaves one file with all keys, and that the next
 // cluster loads it.
 func TestLastNodeSaves(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.Nightly(t)
 	t.Parallel() // mostly waiting
 	dir, output := t.TempDir(), &messageLog{}
 	begin := func() (nodes []*server.Node, clients []*redis.Client) {
@@ -351,7 +351,7 @@ func TestClusterSave(t *testing.T) {
 
 // TestSavePoints verifies that a save point triggers a save, and that writes are refused while saves are failing.
 func TestSavePoints(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.Nightly(t)
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "keys")
 	if err := os.Mkdir(dir, 0o700); err != nil {
@@ -416,7 +416,7 @@ func TestShutdownSave(t *testing.T) {
 // TestFileWithLostShardsIsPreserved verifies that a cluster does not overwrite the snapshot file after losing shards,
 // because the file still holds their keys. The remaining keys are saved to another file.
 func TestFileWithLostShardsIsPreserved(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.Nightly(t)
 	t.Parallel() // mostly waiting
 	configs, dir, output := bootstrapConfigs(t, 2), t.TempDir(), &messageLog{}
 	for i := range configs {

@@ -77,7 +77,7 @@ func mutateKeys(t testing.TB, c *redis.Client, seed uint64, times int) {
 
 // TestReplicasCountTowardMaxMemory verifies that a node's replicas of other nodes count toward its maxmemory.
 func TestReplicasCountTowardMaxMemory(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.Nightly(t)
 	t.Parallel()
 	nodes, clients := startCluster(t, 2)
 	setReplicationFactor(t, nodes, 2)
@@ -104,7 +104,7 @@ func TestReplicasCountTowardMaxMemory(t *testing.T) {
 // TestReplicasNeedMemoryHeadroom verifies that a replica is only created on a node with enough memory, and is dropped
 // when it outgrows that memory. Its primary keeps serving.
 func TestReplicasNeedMemoryHeadroom(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.Nightly(t)
 	t.Parallel()
 	nodes, clients := startCluster(t, 3)
 	const mb = 1 << 20

@@ -206,7 +206,7 @@ func TestSnapshotFromBeforeALossIsPreserved(t *testing.T) {
 }
 
 func TestFlushAllReplacesEverySnapshotFile(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.Nightly(t)
 	t.Parallel()
 	flushes := map[string][][]any{
 		"command":     {{"FLUSHALL"}},

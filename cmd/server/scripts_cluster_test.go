@@ -115,6 +115,7 @@ func TestNodesDrawDifferentRandomNumbers(t *testing.T) {
 
 // A script runs again if it chooses a key on another node. That must not make the keys on its own node more likely.
 func TestRestartedScriptsChooseUniformly(t *testing.T) {
+	slowtest.Nightly(t)
 	t.Parallel()
 	s := newMoveFixture(t, 2, 2)
 	set, near, far := s.keyAt(1, "set"), s.keyAt(1, "near"), s.keyAt(2, "far")

@@ -43,7 +43,7 @@ func TestLongCommandsDoNotBlockOthers(t *testing.T) {
 
 // TestLongSearchesDoNotBlockOthers runs VSIM with an expensive filter, on both a local and a remote shard.
 func TestLongSearchesDoNotBlockOthers(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.Nightly(t)
 	const elements = 2000
 	ctx := context.Background()
 	_, clients := startStaticCluster(t, 2, 4, false)
@@ -152,7 +152,7 @@ func fillCollection(t *testing.T, c *redis.Client, add, key string, first, n int
 // TestCopyInSlices verifies that large values of all types are copied and renamed intact across shards, nodes and
 // databases.
 func TestCopyInSlices(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.Nightly(t)
 	t.Parallel()
 	for nodes := 1; nodes <= 3; nodes += 2 {
 		_, clients := startStaticCluster(t, nodes, 4, false, func(c *server.Config) { c.Test.SliceSize = 50 })

@@ -159,6 +159,7 @@ func (c *observedCluster) removeNode(i, dead int) {
 // TestStaleReplicaIsPreferredToNothing stops a diskless primary while its replica is out of the in-sync set. The stale
 // replica must be promoted.
 func TestStaleReplicaIsPreferredToNothing(t *testing.T) {
+	slowtest.Nightly(t)
 	t.Parallel()
 	for _, mode := range []string{"restart", "remove"} {
 		t.Run(mode, func(t *testing.T) {
@@ -187,7 +188,7 @@ func TestStaleReplicaIsPreferredToNothing(t *testing.T) {
 }
 
 func TestEmptiedShardsAreReported(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.Nightly(t)
 	t.Parallel()
 	c := startObserved(t, 3, 1)
 	c.fill(1)

@@ -57,7 +57,7 @@ func TestReservedSpaceIsReleasedAfterACrash(t *testing.T) {
 }
 
 func TestFailedOverNodeKeepsItsDirectory(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.Nightly(t)
 	t.Parallel()
 	configs := bootstrapConfigs(t, 3)
 	for i := range configs {

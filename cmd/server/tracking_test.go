@@ -194,7 +194,7 @@ func (c *cachingClient) findStale(other *redis.Client) string {
 // TestClientCachesConverge verifies that client-side caches on all nodes match the data once writes stop, despite all
 // kinds of writes, shard moves and broken peer connections.
 func TestClientCachesConverge(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.Nightly(t)
 	t.Parallel()
 	const keys = 300
 	s := newMoveFixture(t, 3, 16)

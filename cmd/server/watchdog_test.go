@@ -21,7 +21,7 @@ func (c *observedCluster) awaitReady(i, want int) (text string) {
 
 // TestBlockedLoopFailsOver blocks one of two event loops on the catalog leader.
 func TestBlockedLoopFailsOver(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.Nightly(t)
 	t.Parallel()
 	c := startObserved(t, 3, 2)
 	leader := status(t, c.clients[0]).Leader

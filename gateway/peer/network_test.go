@@ -373,7 +373,7 @@ func TestStopLeaksNothing(t *testing.T) {
 				}), 1)
 				began := time.Now()
 				n.stop()
-				if took := time.Since(began); took > handshakeTimeout && slowtest.IsNightly() {
+				if took := time.Since(began); took > handshakeTimeout && slowtest.TimeLimits() {
 					t.Errorf("stopping took %v", took)
 				}
 				if !portable { // with the portable driver, the handler's loop may have stopped first

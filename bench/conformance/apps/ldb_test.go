@@ -73,7 +73,7 @@ func runDebugSession(t *testing.T, port, mode, session string) string {
 }
 
 func TestDebugger(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.Nightly(t)
 	t.Parallel()
 	redis, troupe := startServers(t)
 	for _, mode := range []string{"YES", "SYNC"} {

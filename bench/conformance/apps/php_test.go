@@ -12,7 +12,7 @@ import (
 // TestPHPRedis checks that a PHP program that uses sessions, transactions, scripts and an ACL user prints the same
 // output with both servers.
 func TestPHPRedis(t *testing.T) {
-	slowtest.Skip(t)
+	slowtest.Nightly(t)
 	t.Parallel()
 	if err := exec.Command("php", "--ri", "redis").Run(); err != nil {
 		if os.Getenv("TROUPE_REQUIRE_CLIENTS") == "1" {
