@@ -84,9 +84,9 @@ type Member struct {
 	// a shard, took one away, changed a shard's epoch, added or dropped a replica, or ended or began an incarnation of
 	// an in-sync replica. An entry that depends on any of these names the version, and is refused if it has changed.
 	LogVersion uint64
-	// InSync lists the replicas that the member's current incarnation waits for, followed by zero values. Each has
-	// every committed record of the log, and Assignment.InSync says which shards it holds. An element keeps naming the
-	// incarnation that was added, even once that has ended; see HasRestoredReplica.
+	// InSync is the in-sync set of the member's log: the replicas that its current incarnation waits for, followed by
+	// zero values. Each has every committed record of the log, and Assignment.InSync says which shards it holds. An
+	// element keeps naming the incarnation that was added, even once that has ended; see HasRestoredReplica.
 	InSync [MaxReplicationFactor - 1]Replica
 }
 
@@ -109,7 +109,7 @@ type Announced struct {
 // AcceptsShards reports whether shards can be assigned to the member.
 func (m *Member) AcceptsShards() bool { return m.State == Up && !m.Witness }
 
-// HasInSyncReplica reports whether the current incarnation of other is in m's in-sync replica set.
+// HasInSyncReplica reports whether other is in the in-sync set of m's log, and has not restarted since it was added.
 func (m *Member) HasInSyncReplica(other *Member) bool {
 	return other.IncarnationID != 0 && slices.Contains(m.InSync[:], Replica{other.Number, other.IncarnationID})
 }

@@ -7,7 +7,7 @@
 
    Sets name stores. A join raises the version, and makes the store stale if it has lost power. A primary waits for a
    replica until the catalog has removed it. A replica can be cut anywhere above the commit position, but the own store
-   cannot be cut at all. RecoverLog needs a report for every shard. The cut is the own store's position if that has
+   cannot be cut at all. Failover needs a report for every shard. The cut is the own store's position if that has
    reported and some shard has no report from a replica that kept running. Otherwise it is the lowest position that a
    replica reports. A store that cannot end at the cut becomes stale.
 

@@ -57,12 +57,12 @@ func (p *proposer) sealAndPropose(e *catalog.Entry, removal bool) (catalog.Resul
 	case sealed != nil:
 		r, err := p.appendToLog(ctx, sealed)
 		if r.Changed {
-			reports.AssertCut(sealed.GetRecoverLog().GetCut())
+			reports.AssertCut(sealed.GetFailover().GetCut())
 		}
 		return r, err
 	case removal:
 		return p.appendToLog(ctx, catalog.AsLastResort(e))
-	case !e.GetRecoverLog().GetEarly():
+	case !e.GetFailover().GetEarly():
 		p.warnNoReport(request)
 	}
 	return catalog.Result{Refused: catalog.NoReport}, nil
@@ -88,13 +88,15 @@ func (p *proposer) warnNoReport(request failover.Request) {
 func (p *proposer) sealRequest(e *catalog.Entry) (request failover.Request, refused catalog.Refusal) {
 	p.store.read(func(s *catalog.State) {
 		var failed, candidate *catalog.Member
-		if failed, candidate, refused = s.CheckRecoverLog(e.GetRecoverLog()); refused != catalog.Accepted {
+		if failed, candidate, refused = s.CheckFailover(e.GetFailover()); refused != catalog.Accepted {
 			return
 		}
 		request.Log = failover.Log{Primary: failed.IncarnationID, Version: failed.LogVersion}
 		request.Candidate = candidate.IncarnationID
-		// A restored replica acknowledges nothing, so it needs no seal. Its report is left out if the candidate kept
-		// running, because damage to its store that has gone unnoticed would then lower the cut.
+		// failed.InSync lists two kinds of replica: those that kept running (HasInSyncReplica), and those that have
+		// restarted with the log on their disks (HasRestoredReplica). The first kind is always asked to seal the log.
+		// A restored replica acknowledges nothing, so it is asked only if the candidate is a restored replica too.
+		// Otherwise, unnoticed damage to its store could lower the cut.
 		includesRestored := failed.HasRestoredReplica(&candidate.Member)
 		for _, ref := range failed.InSync {
 			m := s.ByNumber(ref.Member)

@@ -221,19 +221,21 @@ func (l *leader) beginTerm(term uint64) {
 	})
 }
 
-func (l *leader) propose(e *catalog.Entry) { l.tasks.start(func() { l.proposeAndWait(e) }) }
+// propose proposes an entry in the background. If the entry is a failover, the primary's log is sealed first.
+func (l *leader) propose(e *catalog.Entry) {
+	l.tasks.start(func() {
+		ctx, cancel := context.WithTimeout(l.tasks.ctx, proposeTimeout)
+		defer cancel()
+		l.logFailedProposal(l.proposer.proposeLocally(ctx, e))
+	})
+}
 
-// proposeAndWait proposes an entry, and reports whether it has changed the catalog.
-func (l *leader) proposeAndWait(e *catalog.Entry) bool {
-	ctx, cancel := context.WithTimeout(l.tasks.ctx, proposeTimeout)
-	defer cancel()
-	r, err := l.proposer.proposeLocally(ctx, e)
+func (l *leader) logFailedProposal(r catalog.Result, err error) {
 	if err != nil {
 		l.opts.Logger.Debug("leader proposal failed", "error", err)
 	} else if err := r.Err(); err != nil {
 		l.opts.Logger.Debug("leader proposal refused", "error", err)
 	}
-	return r.Changed
 }
 
 func (l *leader) execute(a catalog.Action) {

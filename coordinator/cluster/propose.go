@@ -87,9 +87,9 @@ func (p *proposer) proposeAt(
 	return parseResult(b)
 }
 
-// proposeLocally proposes an entry on this node, which must be the leader. If the entry has a prerequisite, such as a
-// failover before a join, it proposes that first. An entry that the leader refuses, or that would change nothing, may
-// never reach the log.
+// proposeLocally proposes an entry on this node, which must be the leader. It passes a failover to failOver, which
+// seals the primary's log first. If the entry has a prerequisite, such as a failover before a join, it proposes that
+// first. An entry that the leader refuses, or that would change nothing, may never reach the log.
 func (p *proposer) proposeLocally(ctx context.Context, e *catalog.Entry) (catalog.Result, error) {
 	if catalog.NeedsSeal(e) {
 		return p.failOver(ctx, e, false)
@@ -227,8 +227,8 @@ func (p *proposer) handlePropose(ctx context.Context, from transport.From, paylo
 		*troupev1.CatalogEntry_Up, *troupev1.CatalogEntry_RaiseVersion, *troupev1.CatalogEntry_Rollback,
 		*troupev1.CatalogEntry_DurableOffsets:
 		return nil, errMalformed // Only the leader itself may propose these.
-	case *troupev1.CatalogEntry_RecoverLog:
-		if f := e.GetRecoverLog(); !f.GetEarly() || !f.GetBadDisk() || string(f.GetDead().GetId()) != from.ID {
+	case *troupev1.CatalogEntry_Failover:
+		if f := e.GetFailover(); !f.GetEarly() || !f.GetBadDisk() || string(f.GetPrimary().GetId()) != from.ID {
 			return nil, errMalformed // A node may ask only for its own failover.
 		}
 	}

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"context"
 	"errors"
 	"net"
 	"slices"
@@ -34,7 +35,8 @@ func (c *Cluster) Suspect(primary topology.IncarnationID) {
 	}
 }
 
-// handleSuspect probes a primary, and fails it over to the sender if it is gone.
+// handleSuspect ignores a suspicion unless its sender is the best candidate to replace the primary. It then dials the
+// primary. If the primary is gone, it seals the primary's log and proposes to promote the sender.
 func (l *leader) handleSuspect(from transport.From, payload []byte) {
 	var m troupev1.Suspicion
 	v := validator{troupev1.Decode(payload, &m)}
@@ -52,8 +54,17 @@ func (l *leader) handleSuspect(from transport.From, payload []byte) {
 	l.tasks.start(func() {
 		defer l.probing.Delete(suspect.ID)
 		term := l.raft.status().Term
-		if err := l.probe(&suspect); err != nil && l.raft.status().Term == term && l.proposeAndWait(entry) {
-			l.opts.Logger.Warn("node failed over because it accepts no connections", "node", suspect.Name, "error", err)
+		dialErr := l.probe(&suspect)
+		if dialErr == nil || l.raft.status().Term != term {
+			return
+		}
+		ctx, cancel := context.WithTimeout(l.tasks.ctx, proposeTimeout)
+		defer cancel()
+		r, err := l.proposer.failOver(ctx, entry, false) // This seals the log before it proposes the entry.
+		l.logFailedProposal(r, err)
+		if r.Changed {
+			l.opts.Logger.Warn("node failed over because it accepts no connections", "node", suspect.Name,
+				"error", dialErr)
 		}
 	})
 }

@@ -99,8 +99,8 @@ func (s *State) dispatch(e *Entry) Result {
 		return s.applyReplicaAdd(c.ReplicaAdd)
 	case *troupev1.CatalogEntry_ReplicaDrop:
 		return s.applyReplicaDrop(c.ReplicaDrop)
-	case *troupev1.CatalogEntry_RecoverLog:
-		return s.applyRecoverLog(c.RecoverLog)
+	case *troupev1.CatalogEntry_Failover:
+		return s.applyFailover(c.Failover)
 	case *troupev1.CatalogEntry_RaiseVersion:
 		return s.applyRaiseVersion(c.RaiseVersion)
 	case *troupev1.CatalogEntry_GracefulRestart:

@@ -28,9 +28,9 @@ func NewBadDiskRestart(m *Member, at int64) *Entry {
 // NewBadDiskFailover returns the entry with which m, whose log no longer commits, asks for an early failover. The entry
 // is refused with CannotSpare if the cluster needs m.
 func NewBadDiskFailover(m, promoted *Member, at int64) *Entry {
-	e := NewRecoverLog(m, promoted, false, nil, at)
-	e.GetRecoverLog().Early, e.GetRecoverLog().BadDisk = true, true
-	e.GetRecoverLog().LastResort = false // m may not have applied the entry that added promoted to its in-sync set.
+	e := NewFailover(m, promoted, false, nil, at)
+	e.GetFailover().Early, e.GetFailover().BadDisk = true, true
+	e.GetFailover().LastResort = false // m may not have applied the entry that added promoted to its in-sync set.
 	return e
 }
 

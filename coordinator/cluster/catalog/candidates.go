@@ -27,7 +27,7 @@ func (s *State) missingShards(m, replica *Member) (count int) {
 // better. bestReplica describes the criteria.
 func (s *State) promotionCost(m, replica *Member) []int {
 	restored, leaving, unshared, shared, ringDistance := 0, 0, 0, 0, 0
-	if !m.keptRunning(replica) {
+	if !m.HasInSyncReplica(&replica.Member) {
 		restored = 1
 	}
 	if replica.Leaving {

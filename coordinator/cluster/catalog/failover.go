@@ -57,9 +57,9 @@ func (s *State) candidatePreferringRunning(m *Member, eligible func(*Member) boo
 // failoverEntry returns the entry that transfers m's shards to promoted. The caller sets processExited if it knows that
 // m's process has exited, in which case m need not be marked down first.
 func (v *View) failoverEntry(s *State, m, promoted *Member, processExited bool) *Entry {
-	e := NewRecoverLog(m, promoted, processExited, v.Loads.Keys(s, m.Number), v.At)
+	e := NewFailover(m, promoted, processExited, v.Loads.Keys(s, m.Number), v.At)
 	if age := v.lastHeartbeat(m).Age; age < math.MaxInt64 {
-		e.GetRecoverLog().UnresponsiveMillis = age
+		e.GetFailover().UnresponsiveMillis = age
 	}
 	return e
 }
@@ -73,7 +73,7 @@ func (c *Controller) failoverActions(s *State, v View) (actions []Action) {
 			continue
 		}
 		isDue := func(replica *Member) bool {
-			return m.keptRunning(replica) || c.hasWaitedForPrimary(s, replica, v.Now)
+			return m.HasInSyncReplica(&replica.Member) || c.hasWaitedForPrimary(s, replica, v.Now)
 		}
 		if promoted, complete := s.bestReplica(m, v.promotionFilter(s, m, isDue)); complete {
 			// The description includes the version. If the version changes, the next attempt is then not suppressed as
@@ -89,13 +89,14 @@ func (c *Controller) failoverActions(s *State, v View) (actions []Action) {
 }
 
 // EarlyFailover returns the entry that promotes replica without waiting for m's catalog lease to expire. It returns nil
-// unless that is safe and replica is the best candidate.
+// unless that is safe and replica is the best candidate. replica is the member that suspects m, so the suspicions of
+// m's other replicas have no effect.
 func (s *State) EarlyFailover(m, replica *Member, v View) *Entry {
 	if best, _ := s.PromotionCandidate(m, nil); best == nil || best != replica || !s.canFailOverEarly(m, replica) {
 		return nil
 	}
 	e := v.failoverEntry(s, m, replica, false)
-	e.GetRecoverLog().Early = true
+	e.GetFailover().Early = true
 	return e
 }
 

@@ -178,7 +178,7 @@ func TestInheritedReplicaMustConfirm(t *testing.T) {
 		s, apply := bootstrapped(t, 1, "a", "b", "c", "d")
 		addReplicas(t, s, apply, "ab ac bc dc")
 		b, c, d, sh := s.ByID(id("b")), s.ByID(id("c")), s.ByID(id("d")), &s.shards[0]
-		apply(NewRecoverLog(s.ByID(id("a")), b, true, nil, 1))
+		apply(NewFailover(s.ByID(id("a")), b, true, nil, 1))
 		if promoted, complete := s.PromotionCandidate(b, nil); promoted != c || !complete || !s.isUnderReplicated(sh) {
 			t.Fatalf("after the failover: %+v", sh)
 		}

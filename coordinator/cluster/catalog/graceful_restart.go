@@ -131,7 +131,7 @@ func (s *State) applySwitchover(e *troupev1.CatalogSwitchover) Result {
 func copyHolders(sh *shard, primary, target *Member) topology.MemberSet {
 	return sh.InSync.Filter(func(n topology.MemberNumber) bool {
 		if n == primary.Number {
-			return !primary.Restarting && target.keptRunning(primary)
+			return !primary.Restarting && target.HasInSyncReplica(&primary.Member)
 		}
 		return sh.IsConfirmedOn(n) && primary.InSyncReplicaOn(n) == target.InSyncReplicaOn(n)
 	})

@@ -94,7 +94,7 @@ func (s *State) removeMissingMembers(present func(*Member) bool, loads *Loads, a
 	for _, id := range missing {
 		m := s.ByID(id)
 		if promoted := s.lastResortCandidate(m, nil); promoted != nil {
-			e := AsLastResort(NewRecoverLog(m, promoted, false, loads.Keys(s, m.Number), at))
+			e := AsLastResort(NewFailover(m, promoted, false, loads.Keys(s, m.Number), at))
 			if r := s.Apply(s.applied+1, e.Encode()); r.Refused != Accepted {
 				return r.Refused
 			}

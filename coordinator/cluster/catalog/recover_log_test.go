@@ -11,8 +11,8 @@ const testCut = 100
 
 // sealed does the leader's part for an entry that needs a seal and has no reports: all in-sync replicas report.
 func sealed(s *State, e *Entry) *Entry {
-	m := s.ByID(string(e.GetRecoverLog().GetDead().GetId()))
-	if m == nil || !NeedsSeal(e) || len(e.GetRecoverLog().GetReporters()) > 0 {
+	m := s.ByID(string(e.GetFailover().GetPrimary().GetId()))
+	if m == nil || !NeedsSeal(e) || len(e.GetFailover().GetReporters()) > 0 {
 		return e
 	}
 	var reporters []topology.IncarnationID
@@ -27,7 +27,7 @@ func sealed(s *State, e *Entry) *Entry {
 func TestCutSurvivesInterruptedPromotion(t *testing.T) {
 	s, apply := bootstrapped(t, 1, "a", "b")
 	addReplicas(t, s, apply, "ab")
-	apply(NewRecoverLog(s.ByID(id("a")), s.ByID(id("b")), true, nil, 1))
+	apply(NewFailover(s.ByID(id("a")), s.ByID(id("b")), true, nil, 1))
 	join := rejoinEntry("b", 2, 'b', nil, 2)
 	RestartInfo{Copies: []topology.StoredShard{{Epoch: 1}}}.AddTo(join)
 	if err := apply(join).Err(); err != nil {
@@ -60,7 +60,7 @@ func TestInheritedReplicasHaveReported(t *testing.T) {
 		s, apply := bootstrapped(t, 1, "a", "b", "c", "d")
 		addReplicas(t, s, apply, "ab ac ad bc bd")
 		a := s.ByID(id("a"))
-		e := WithReports(NewRecoverLog(a, s.ByID(id("b")), true, nil, 1), a.LogVersion, tc.cut, tc.reporters)
+		e := WithReports(NewFailover(a, s.ByID(id("b")), true, nil, 1), a.LogVersion, tc.cut, tc.reporters)
 		if tc.reporters == nil {
 			e = AsLastResort(e)
 		}
@@ -76,7 +76,7 @@ func TestOtherCandidateHoldsAllShards(t *testing.T) {
 	s, apply := bootstrapped(t, 1, "a", "b", "c")
 	addReplicas(t, s, apply, "ab ac")
 	a, b, c := s.ByID(id("a")), s.ByID(id("b")), s.ByID(id("c"))
-	e, reporters := NewRecoverLog(a, b, true, nil, 1), []topology.IncarnationID{c.IncarnationID}
+	e, reporters := NewFailover(a, b, true, nil, 1), []topology.IncarnationID{c.IncarnationID}
 	if s.WithOtherCandidate(e, nil) != nil || s.WithOtherCandidate(NewBadDiskFailover(a, b, 1), reporters) != nil {
 		t.Error("the candidate was replaced without a report, or in an early failover")
 	}

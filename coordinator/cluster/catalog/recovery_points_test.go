@@ -18,7 +18,7 @@ func TestConsecutiveFailovers(t *testing.T) {
 		if promoted, _ := s.PromotionCandidate(a, nil); promoted != b {
 			t.Fatalf("the promotion candidate is member %d", promoted.Number)
 		}
-		apply(NewRecoverLog(a, b, true, nil, 1))
+		apply(NewFailover(a, b, true, nil, 1))
 		if dropped {
 			apply(NewReplicaDrop(b, c.incarnationRef(), false))
 			apply(NewReplicaAdd(b, c.incarnationRef(), nil))
@@ -26,7 +26,7 @@ func TestConsecutiveFailovers(t *testing.T) {
 		if promoted, complete := s.PromotionCandidate(b, nil); complete == dropped || complete && promoted != c {
 			t.Fatalf("dropped %v: the next candidate is member %d, complete = %v", dropped, promoted.Number, complete)
 		}
-		apply(NewRecoverLog(b, c, true, nil, 2))
+		apply(NewFailover(b, c, true, nil, 2))
 		if (s.Assignment(0).LostAt != 0) != dropped {
 			t.Errorf("dropped %v: %+v", dropped, s.Assignment(0))
 		}
@@ -163,7 +163,7 @@ func TestRollbackKeepsFailover(t *testing.T) {
 		if !synced {
 			addReplicas(t, s, apply, "ab")
 		}
-		apply(NewRecoverLog(a, b, true, nil, 1))
+		apply(NewFailover(a, b, true, nil, 1))
 		apply(NewDown(s.ByID(id("b")), 0, nil, 1))
 		apply(NewDown(s.ByID(id("c")), 0, nil, 1))
 		if err := s.Restore(s.Snapshot()); err != nil {

@@ -59,7 +59,8 @@ func (s *State) ReplicationFactor() int {
 
 // PromotionCandidate is like bestReplica, but ignores restored replicas.
 func (s *State) PromotionCandidate(m *Member, eligible func(*Member) bool) (chosen *Member, complete bool) {
-	return s.bestReplica(m, both(m.keptRunning, eligible))
+	inSync := func(replica *Member) bool { return m.HasInSyncReplica(&replica.Member) }
+	return s.bestReplica(m, both(inSync, eligible))
 }
 
 // bestReplica returns the best in-sync replica to promote in place of m, or nil if none is up and satisfies eligible. A

@@ -27,9 +27,6 @@ func RestoredReplicaDelay(replaceAfter int64) int64 {
 	return max(replaceAfter, minRestoredReplicaDelay)
 }
 
-// keptRunning reports whether replica is in m's in-sync set, and has not restarted since it was added.
-func (m *Member) keptRunning(replica *Member) bool { return m.HasInSyncReplica(&replica.Member) }
-
 // hasInSyncStore reports whether replica is in m's in-sync set, whether or not it has restarted since it was added.
 func (m *Member) hasInSyncStore(replica *Member) bool {
 	return m.InSyncReplicaOn(replica.Number).Member != 0
@@ -88,7 +85,7 @@ func hasReplicaLog(e *troupev1.CatalogJoin, id topology.IncarnationID) bool {
 // is joining in the entry e. An intact store yields only to a replica that kept running.
 func (m *Member) successorsAtJoin(e *troupev1.CatalogJoin) func(*Member) bool {
 	if m.StoreCondition(e) == topology.StoreIntact {
-		return m.keptRunning
+		return func(replica *Member) bool { return m.HasInSyncReplica(&replica.Member) }
 	}
 	return m.hasInSyncStore
 }

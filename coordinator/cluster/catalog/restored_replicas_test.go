@@ -17,7 +17,7 @@ func withFailedPair(t *testing.T) (*State, func(*Entry) Result) {
 	addReplicas(t, s, apply, "ab bc")
 	apply(NewDown(s.ByID(id("a")), 0, nil, 1))
 	apply(NewDown(s.ByID(id("b")), 0, nil, 1))
-	if err := apply(NewRecoverLog(s.ByID(id("b")), s.ByID(id("c")), false, nil, 1)).Err(); err != nil {
+	if err := apply(NewFailover(s.ByID(id("b")), s.ByID(id("c")), false, nil, 1)).Err(); err != nil {
 		t.Fatal(err)
 	}
 	return s, apply
@@ -64,7 +64,7 @@ func TestJoinClassifiesReplica(t *testing.T) {
 		}
 		got := "forgotten"
 		switch r := apply(join); {
-		case r.Refused != Accepted || a.LogVersion == version || a.keptRunning(b):
+		case r.Refused != Accepted || a.LogVersion == version || a.HasInSyncReplica(&b.Member):
 			t.Errorf("%s: the result is %+v, and the primary is %+v", c.name, r, a)
 		case a.HasRestoredReplica(&b.Member):
 			got = "restored"
@@ -127,7 +127,7 @@ func TestJoiningPrimaryAndRestoredReplica(t *testing.T) {
 func TestPrimaryDropsRestoredReplica(t *testing.T) {
 	s, apply := withRestoredReplica(t)
 	a, b := s.ByID(id("a")), s.ByID(id("b"))
-	late := sealed(s, NewRecoverLog(a, b, false, nil, 2))
+	late := sealed(s, NewFailover(a, b, false, nil, 2))
 	apply(NewUp(a, 0, 3))
 	if r := apply(NewReplicaAdd(a, b.incarnationRef(), nil)); r.Refused != IneligibleTarget {
 		t.Errorf("adding the replica again: %+v", r)

@@ -112,7 +112,7 @@ func TestFailedOverPrimaryStaysStale(t *testing.T) {
 		s, apply := bootstrapped(t, 1, "a", "b", "c")
 		s.ByID(id("a")).DiskID = testDiskID
 		addReplicas(t, s, apply, "ab ac")
-		apply(NewRecoverLog(s.ByID(id("a")), s.ByID(id("b")), true, nil, 1))
+		apply(NewFailover(s.ByID(id("a")), s.ByID(id("b")), true, nil, 1))
 		join := restartEntry("a", RestartInfo{Condition: c.condition})
 		AddStoredShards(join, c.stored)
 		if err := apply(join).Err(); err != nil || s.shards[0].Stale != c.want {
@@ -126,7 +126,7 @@ func TestLastCopyOfLostWritesIsSetAside(t *testing.T) {
 	s, apply := bootstrapped(t, 1, "a", "b")
 	s.ByID(id("a")).DiskID = testDiskID
 	addReplicas(t, s, apply, "ab")
-	apply(NewRecoverLog(s.ByID(id("a")), s.ByID(id("b")), true, nil, 1))
+	apply(NewFailover(s.ByID(id("a")), s.ByID(id("b")), true, nil, 1))
 	apply(rejoinEntry("b", 2, 'b', nil, 2))
 	join := restartEntry("a", RestartInfo{})
 	AddStoredShards(join, []topology.StoredShard{{Epoch: 1}})

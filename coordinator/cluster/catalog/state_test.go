@@ -119,7 +119,7 @@ func randomReplicationEntry(t *rapid.T, s *State, member *Member) *Entry {
 	if promoted, _ := s.PromotionCandidate(member, nil); promoted != nil {
 		other = promoted
 	}
-	e := NewRecoverLog(&primary, other, rapid.Bool().Draw(t, "ended"), []KeyCount{{0, 3}}, 1)
+	e := NewFailover(&primary, other, rapid.Bool().Draw(t, "ended"), []KeyCount{{0, 3}}, 1)
 	return rapid.SampledFrom([]*Entry{sealed(s, e), sealed(s, e), AsLastResort(e), e}).Draw(t, "seal")
 }
 
@@ -505,7 +505,7 @@ func FuzzApply(f *testing.F) {
 			Remove: &troupev1.CatalogRemove{Id: []byte(id("b")), Primaries: []*troupev1.CatalogPrimary{{Shard: 9}}},
 		}},
 		{Change: &troupev1.CatalogEntry_ReplicaAdd{}}, {Change: &troupev1.CatalogEntry_ReplicaDrop{}},
-		{Change: &troupev1.CatalogEntry_RecoverLog{}}, {Change: &troupev1.CatalogEntry_Down{}},
+		{Change: &troupev1.CatalogEntry_Failover{}}, {Change: &troupev1.CatalogEntry_Down{}},
 		{Change: &troupev1.CatalogEntry_Bootstrap{}},
 	} {
 		f.Add(e.Encode())

@@ -173,9 +173,9 @@ func (tr *transcript) entry(command string, a args) *Entry {
 		return NewReplicaAdd(&subject, tr.incarnationRef(a), a.storedShards())
 	case "drop-replica":
 		return NewReplicaDrop(&subject, tr.incarnationRef(a), false)
-	case "recover-log":
+	case "failover":
 		promoted := tr.s.ByID(id(a.arg(1)))
-		e := NewRecoverLog(&subject, promoted, a.arg(2) == "ended", a.keys(), at)
+		e := NewFailover(&subject, promoted, a.arg(2) == "ended", a.keys(), at)
 		letters, ok := a.values["reporters"]
 		if !ok {
 			return sealed(tr.s, e)

@@ -47,7 +47,7 @@ type CatalogEntry struct {
 	//	*CatalogEntry_Balance
 	//	*CatalogEntry_ReplicaAdd
 	//	*CatalogEntry_ReplicaDrop
-	//	*CatalogEntry_RecoverLog
+	//	*CatalogEntry_Failover
 	//	*CatalogEntry_RaiseVersion
 	//	*CatalogEntry_GracefulRestart
 	//	*CatalogEntry_Switchover
@@ -278,10 +278,10 @@ func (x *CatalogEntry) GetReplicaDrop() *CatalogReplicaDrop {
 	return nil
 }
 
-func (x *CatalogEntry) GetRecoverLog() *CatalogRecoverLog {
+func (x *CatalogEntry) GetFailover() *CatalogFailover {
 	if x != nil {
-		if x, ok := x.Change.(*CatalogEntry_RecoverLog); ok {
-			return x.RecoverLog
+		if x, ok := x.Change.(*CatalogEntry_Failover); ok {
+			return x.Failover
 		}
 	}
 	return nil
@@ -457,8 +457,8 @@ type CatalogEntry_ReplicaDrop struct {
 	ReplicaDrop *CatalogReplicaDrop `protobuf:"bytes,19,opt,name=replica_drop,json=replicaDrop,proto3,oneof"`
 }
 
-type CatalogEntry_RecoverLog struct {
-	RecoverLog *CatalogRecoverLog `protobuf:"bytes,21,opt,name=recover_log,json=recoverLog,proto3,oneof"`
+type CatalogEntry_Failover struct {
+	Failover *CatalogFailover `protobuf:"bytes,21,opt,name=failover,proto3,oneof"`
 }
 
 type CatalogEntry_RaiseVersion struct {
@@ -539,7 +539,7 @@ func (*CatalogEntry_ReplicaAdd) isCatalogEntry_Change() {}
 
 func (*CatalogEntry_ReplicaDrop) isCatalogEntry_Change() {}
 
-func (*CatalogEntry_RecoverLog) isCatalogEntry_Change() {}
+func (*CatalogEntry_Failover) isCatalogEntry_Change() {}
 
 func (*CatalogEntry_RaiseVersion) isCatalogEntry_Change() {}
 
@@ -2512,15 +2512,16 @@ func (x *CatalogReplicaDrop) GetRetained() bool {
 	return false
 }
 
-// CatalogRecoverLog is the entry of a failover. It ends the log of a primary that can no longer serve, and promotes one
+// CatalogFailover is the entry of a failover. It ends the log of a primary that can no longer serve, and promotes one
 // of its replicas.
-type CatalogRecoverLog struct {
-	state     protoimpl.MessageState `protogen:"open.v1"`
-	Dead      *CatalogIncarnation    `protobuf:"bytes,1,opt,name=dead,proto3" json:"dead,omitempty"`
-	Candidate *CatalogIncarnation    `protobuf:"bytes,2,opt,name=candidate,proto3" json:"candidate,omitempty"`
-	At        int64                  `protobuf:"varint,3,opt,name=at,proto3" json:"at,omitempty"`
-	Keys      []*CatalogKeys         `protobuf:"bytes,4,rep,name=keys,proto3" json:"keys,omitempty"`
-	// The dead incarnation is known to have stopped, so its member need not be declared down first.
+type CatalogFailover struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The primary that is replaced. It may still be running, unless ended is set.
+	Primary   *CatalogIncarnation `protobuf:"bytes,1,opt,name=primary,proto3" json:"primary,omitempty"`
+	Candidate *CatalogIncarnation `protobuf:"bytes,2,opt,name=candidate,proto3" json:"candidate,omitempty"`
+	At        int64               `protobuf:"varint,3,opt,name=at,proto3" json:"at,omitempty"`
+	Keys      []*CatalogKeys      `protobuf:"bytes,4,rep,name=keys,proto3" json:"keys,omitempty"`
+	// The primary is known to have stopped, so its member need not be declared down first.
 	Ended bool `protobuf:"varint,5,opt,name=ended,proto3" json:"ended,omitempty"`
 	// How long the primary had been unresponsive. It is 0 if unknown.
 	UnresponsiveMillis int64 `protobuf:"varint,6,opt,name=unresponsive_millis,json=unresponsiveMillis,proto3" json:"unresponsive_millis,omitempty"`
@@ -2533,7 +2534,7 @@ type CatalogRecoverLog struct {
 	// The primary asks for an early failover because its disk has failed. The entry is rejected unless the cluster can
 	// spare the member.
 	BadDisk bool `protobuf:"varint,9,opt,name=bad_disk,json=badDisk,proto3" json:"bad_disk,omitempty"`
-	// The version of the dead incarnation's log, for which the leader has sealed its in-sync replicas. If it is outdated,
+	// The version of the primary's log, for which the leader has sealed its in-sync replicas. If it is outdated,
 	// this entry has no effect.
 	LogVersion uint64 `protobuf:"varint,10,opt,name=log_version,json=logVersion,proto3" json:"log_version,omitempty"`
 	// The position at which the log ends, which is the lowest stored position that was reported.
@@ -2544,20 +2545,20 @@ type CatalogRecoverLog struct {
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *CatalogRecoverLog) Reset() {
-	*x = CatalogRecoverLog{}
+func (x *CatalogFailover) Reset() {
+	*x = CatalogFailover{}
 	mi := &file_troupe_v1_catalog_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *CatalogRecoverLog) String() string {
+func (x *CatalogFailover) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*CatalogRecoverLog) ProtoMessage() {}
+func (*CatalogFailover) ProtoMessage() {}
 
-func (x *CatalogRecoverLog) ProtoReflect() protoreflect.Message {
+func (x *CatalogFailover) ProtoReflect() protoreflect.Message {
 	mi := &file_troupe_v1_catalog_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -2569,89 +2570,89 @@ func (x *CatalogRecoverLog) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use CatalogRecoverLog.ProtoReflect.Descriptor instead.
-func (*CatalogRecoverLog) Descriptor() ([]byte, []int) {
+// Deprecated: Use CatalogFailover.ProtoReflect.Descriptor instead.
+func (*CatalogFailover) Descriptor() ([]byte, []int) {
 	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{32}
 }
 
-func (x *CatalogRecoverLog) GetDead() *CatalogIncarnation {
+func (x *CatalogFailover) GetPrimary() *CatalogIncarnation {
 	if x != nil {
-		return x.Dead
+		return x.Primary
 	}
 	return nil
 }
 
-func (x *CatalogRecoverLog) GetCandidate() *CatalogIncarnation {
+func (x *CatalogFailover) GetCandidate() *CatalogIncarnation {
 	if x != nil {
 		return x.Candidate
 	}
 	return nil
 }
 
-func (x *CatalogRecoverLog) GetAt() int64 {
+func (x *CatalogFailover) GetAt() int64 {
 	if x != nil {
 		return x.At
 	}
 	return 0
 }
 
-func (x *CatalogRecoverLog) GetKeys() []*CatalogKeys {
+func (x *CatalogFailover) GetKeys() []*CatalogKeys {
 	if x != nil {
 		return x.Keys
 	}
 	return nil
 }
 
-func (x *CatalogRecoverLog) GetEnded() bool {
+func (x *CatalogFailover) GetEnded() bool {
 	if x != nil {
 		return x.Ended
 	}
 	return false
 }
 
-func (x *CatalogRecoverLog) GetUnresponsiveMillis() int64 {
+func (x *CatalogFailover) GetUnresponsiveMillis() int64 {
 	if x != nil {
 		return x.UnresponsiveMillis
 	}
 	return 0
 }
 
-func (x *CatalogRecoverLog) GetLastResort() bool {
+func (x *CatalogFailover) GetLastResort() bool {
 	if x != nil {
 		return x.LastResort
 	}
 	return false
 }
 
-func (x *CatalogRecoverLog) GetEarly() bool {
+func (x *CatalogFailover) GetEarly() bool {
 	if x != nil {
 		return x.Early
 	}
 	return false
 }
 
-func (x *CatalogRecoverLog) GetBadDisk() bool {
+func (x *CatalogFailover) GetBadDisk() bool {
 	if x != nil {
 		return x.BadDisk
 	}
 	return false
 }
 
-func (x *CatalogRecoverLog) GetLogVersion() uint64 {
+func (x *CatalogFailover) GetLogVersion() uint64 {
 	if x != nil {
 		return x.LogVersion
 	}
 	return 0
 }
 
-func (x *CatalogRecoverLog) GetCut() uint64 {
+func (x *CatalogFailover) GetCut() uint64 {
 	if x != nil {
 		return x.Cut
 	}
 	return 0
 }
 
-func (x *CatalogRecoverLog) GetReporters() []uint32 {
+func (x *CatalogFailover) GetReporters() []uint32 {
 	if x != nil {
 		return x.Reporters
 	}
@@ -4113,7 +4114,7 @@ type CatalogFailoverEvent struct {
 	// The members' names, because the event outlives a member that is removed.
 	FromName []byte `protobuf:"bytes,6,opt,name=from_name,json=fromName,proto3" json:"from_name,omitempty"`
 	ToName   []byte `protobuf:"bytes,7,opt,name=to_name,json=toName,proto3" json:"to_name,omitempty"`
-	// See CatalogRecoverLog.
+	// See CatalogFailover.
 	Early         bool `protobuf:"varint,8,opt,name=early,proto3" json:"early,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4280,7 +4281,7 @@ var File_troupe_v1_catalog_proto protoreflect.FileDescriptor
 
 const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\n" +
-	"\x17troupe/v1/catalog.proto\x12\ttroupe.v1\"\xd9\x0e\n" +
+	"\x17troupe/v1/catalog.proto\x12\ttroupe.v1\"\xd2\x0e\n" +
 	"\fCatalogEntry\x12\x18\n" +
 	"\arequest\x18\x01 \x01(\x04R\arequest\x12;\n" +
 	"\tbootstrap\x18\x02 \x01(\v2\x1b.troupe.v1.CatalogBootstrapH\x00R\tbootstrap\x12,\n" +
@@ -4307,9 +4308,8 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\abalance\x18\x11 \x01(\v2\x19.troupe.v1.CatalogBalanceH\x00R\abalance\x12?\n" +
 	"\vreplica_add\x18\x12 \x01(\v2\x1c.troupe.v1.CatalogReplicaAddH\x00R\n" +
 	"replicaAdd\x12B\n" +
-	"\freplica_drop\x18\x13 \x01(\v2\x1d.troupe.v1.CatalogReplicaDropH\x00R\vreplicaDrop\x12?\n" +
-	"\vrecover_log\x18\x15 \x01(\v2\x1c.troupe.v1.CatalogRecoverLogH\x00R\n" +
-	"recoverLog\x12E\n" +
+	"\freplica_drop\x18\x13 \x01(\v2\x1d.troupe.v1.CatalogReplicaDropH\x00R\vreplicaDrop\x128\n" +
+	"\bfailover\x18\x15 \x01(\v2\x1a.troupe.v1.CatalogFailoverH\x00R\bfailover\x12E\n" +
 	"\rraise_version\x18\x16 \x01(\v2\x1e.troupe.v1.CatalogRaiseVersionH\x00R\fraiseVersion\x12N\n" +
 	"\x10graceful_restart\x18\x17 \x01(\v2!.troupe.v1.CatalogGracefulRestartH\x00R\x0fgracefulRestart\x12>\n" +
 	"\n" +
@@ -4452,9 +4452,9 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\vlog_version\x18\x03 \x01(\x04R\n" +
 	"logVersion\x12\x1a\n" +
 	"\bisolated\x18\x04 \x01(\bR\bisolated\x12\x1a\n" +
-	"\bretained\x18\x05 \x01(\bR\bretained\"\xa9\x03\n" +
-	"\x11CatalogRecoverLog\x121\n" +
-	"\x04dead\x18\x01 \x01(\v2\x1d.troupe.v1.CatalogIncarnationR\x04dead\x12;\n" +
+	"\bretained\x18\x05 \x01(\bR\bretained\"\xad\x03\n" +
+	"\x0fCatalogFailover\x127\n" +
+	"\aprimary\x18\x01 \x01(\v2\x1d.troupe.v1.CatalogIncarnationR\aprimary\x12;\n" +
 	"\tcandidate\x18\x02 \x01(\v2\x1d.troupe.v1.CatalogIncarnationR\tcandidate\x12\x0e\n" +
 	"\x02at\x18\x03 \x01(\x03R\x02at\x12*\n" +
 	"\x04keys\x18\x04 \x03(\v2\x16.troupe.v1.CatalogKeysR\x04keys\x12\x14\n" +
@@ -4683,7 +4683,7 @@ var file_troupe_v1_catalog_proto_goTypes = []any{
 	(*CatalogIncarnation)(nil),         // 29: troupe.v1.CatalogIncarnation
 	(*CatalogReplicaAdd)(nil),          // 30: troupe.v1.CatalogReplicaAdd
 	(*CatalogReplicaDrop)(nil),         // 31: troupe.v1.CatalogReplicaDrop
-	(*CatalogRecoverLog)(nil),          // 32: troupe.v1.CatalogRecoverLog
+	(*CatalogFailover)(nil),            // 32: troupe.v1.CatalogFailover
 	(*CatalogRaiseVersion)(nil),        // 33: troupe.v1.CatalogRaiseVersion
 	(*CatalogGracefulRestart)(nil),     // 34: troupe.v1.CatalogGracefulRestart
 	(*CatalogStop)(nil),                // 35: troupe.v1.CatalogStop
@@ -4720,7 +4720,7 @@ var file_troupe_v1_catalog_proto_depIdxs = []int32{
 	28, // 16: troupe.v1.CatalogEntry.balance:type_name -> troupe.v1.CatalogBalance
 	30, // 17: troupe.v1.CatalogEntry.replica_add:type_name -> troupe.v1.CatalogReplicaAdd
 	31, // 18: troupe.v1.CatalogEntry.replica_drop:type_name -> troupe.v1.CatalogReplicaDrop
-	32, // 19: troupe.v1.CatalogEntry.recover_log:type_name -> troupe.v1.CatalogRecoverLog
+	32, // 19: troupe.v1.CatalogEntry.failover:type_name -> troupe.v1.CatalogFailover
 	33, // 20: troupe.v1.CatalogEntry.raise_version:type_name -> troupe.v1.CatalogRaiseVersion
 	34, // 21: troupe.v1.CatalogEntry.graceful_restart:type_name -> troupe.v1.CatalogGracefulRestart
 	36, // 22: troupe.v1.CatalogEntry.switchover:type_name -> troupe.v1.CatalogSwitchover
@@ -4754,9 +4754,9 @@ var file_troupe_v1_catalog_proto_depIdxs = []int32{
 	9,  // 50: troupe.v1.CatalogReplicaAdd.shards:type_name -> troupe.v1.CatalogStoredShard
 	29, // 51: troupe.v1.CatalogReplicaDrop.primary:type_name -> troupe.v1.CatalogIncarnation
 	29, // 52: troupe.v1.CatalogReplicaDrop.replica:type_name -> troupe.v1.CatalogIncarnation
-	29, // 53: troupe.v1.CatalogRecoverLog.dead:type_name -> troupe.v1.CatalogIncarnation
-	29, // 54: troupe.v1.CatalogRecoverLog.candidate:type_name -> troupe.v1.CatalogIncarnation
-	37, // 55: troupe.v1.CatalogRecoverLog.keys:type_name -> troupe.v1.CatalogKeys
+	29, // 53: troupe.v1.CatalogFailover.primary:type_name -> troupe.v1.CatalogIncarnation
+	29, // 54: troupe.v1.CatalogFailover.candidate:type_name -> troupe.v1.CatalogIncarnation
+	37, // 55: troupe.v1.CatalogFailover.keys:type_name -> troupe.v1.CatalogKeys
 	29, // 56: troupe.v1.CatalogRaiseVersion.members:type_name -> troupe.v1.CatalogIncarnation
 	29, // 57: troupe.v1.CatalogGracefulRestart.incarnation:type_name -> troupe.v1.CatalogIncarnation
 	29, // 58: troupe.v1.CatalogStop.incarnation:type_name -> troupe.v1.CatalogIncarnation
@@ -4806,7 +4806,7 @@ func file_troupe_v1_catalog_proto_init() {
 		(*CatalogEntry_Balance)(nil),
 		(*CatalogEntry_ReplicaAdd)(nil),
 		(*CatalogEntry_ReplicaDrop)(nil),
-		(*CatalogEntry_RecoverLog)(nil),
+		(*CatalogEntry_Failover)(nil),
 		(*CatalogEntry_RaiseVersion)(nil),
 		(*CatalogEntry_GracefulRestart)(nil),
 		(*CatalogEntry_Switchover)(nil),

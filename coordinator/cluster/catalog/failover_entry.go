@@ -10,8 +10,7 @@ import (
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
 
-// A failover is one RecoverLog entry, which ends a primary's log and promotes one replica for all of its shards. It is
-// unrelated to State.Recover, which recovers the whole cluster from a loss of quorum.
+// A failover is one catalog entry, which ends a primary's log and promotes one replica for all of its shards.
 //
 // The leader first seals the log (see package failover), and adds the cut and the reporters to the entry. All reporters
 // cut the log at the same position, so they hold identical data. A reporter stays in sync if it has kept running and is
@@ -21,28 +20,28 @@ import (
 // The promoted replica can lack shards only if the primary's data is known to be gone. Each of those goes to whichever
 // member has the best copy of it.
 
-// NewRecoverLog returns an entry that transfers m's shards to promoted. m must be down, unless the caller sets
+// NewFailover returns an entry that transfers m's shards to promoted. m must be down, unless the caller sets
 // processExited to assert that m's process has exited, or turns the entry into an early failover (see failover.go).
 // Once the entry is applied, that incarnation can never return.
 //
 // If promoted is an in-sync replica of m, the entry is refused until WithReports has completed it. Otherwise it is a
 // promotion of last resort, and promoted must be a fallback that lastResortCandidate allows.
-func NewRecoverLog(m, promoted *Member, processExited bool, keys []KeyCount, at int64) *Entry {
-	return &Entry{Change: &troupev1.CatalogEntry_RecoverLog{RecoverLog: &troupev1.CatalogRecoverLog{
-		Dead: m.incarnationRef().encode(), Candidate: promoted.incarnationRef().encode(), At: at,
+func NewFailover(m, promoted *Member, processExited bool, keys []KeyCount, at int64) *Entry {
+	return &Entry{Change: &troupev1.CatalogEntry_Failover{Failover: &troupev1.CatalogFailover{
+		Primary: m.incarnationRef().encode(), Candidate: promoted.incarnationRef().encode(), At: at,
 		Keys: encodeKeys(keys), Ended: processExited, LogVersion: m.LogVersion,
 		LastResort: !m.hasInSyncStore(promoted),
 	}}}
 }
 
-// NeedsSeal reports whether e is a RecoverLog entry that depends on a seal.
-func NeedsSeal(e *Entry) bool { return e.GetRecoverLog() != nil && !e.GetRecoverLog().GetLastResort() }
+// NeedsSeal reports whether e is a Failover entry that depends on a seal.
+func NeedsSeal(e *Entry) bool { return e.GetFailover() != nil && !e.GetFailover().GetLastResort() }
 
-// WithReports returns a copy of a RecoverLog entry that has the outcome of sealing the given version of the log. cut is
+// WithReports returns a copy of a Failover entry that has the outcome of sealing the given version of the log. cut is
 // the lowest stored position among the reporters.
 func WithReports(e *Entry, version, cut uint64, reporters []topology.IncarnationID) *Entry {
 	e = e.Clone()
-	r := e.GetRecoverLog()
+	r := e.GetFailover()
 	r.LogVersion, r.Cut, r.Reporters = version, cut, nil
 	for _, id := range reporters {
 		r.Reporters = append(r.Reporters, uint32(id))
@@ -50,19 +49,19 @@ func WithReports(e *Entry, version, cut uint64, reporters []topology.Incarnation
 	return e
 }
 
-// AsLastResort returns a copy of a RecoverLog entry that promotes its candidate without a seal.
+// AsLastResort returns a copy of a Failover entry that promotes its candidate without a seal.
 func AsLastResort(e *Entry) *Entry {
-	e = WithReports(e, e.GetRecoverLog().GetLogVersion(), 0, nil)
-	e.GetRecoverLog().LastResort = true
+	e = WithReports(e, e.GetFailover().GetLogVersion(), 0, nil)
+	e.GetFailover().LastResort = true
 	return e
 }
 
-// WithOtherCandidate returns a copy of a RecoverLog entry that promotes the best of the reporters, for use if its own
+// WithOtherCandidate returns a copy of a Failover entry that promotes the best of the reporters, for use if its own
 // candidate has not reported. It returns nil if no reporter holds all shards. It also returns nil for an early
 // failover, whose candidate has suspected the primary or was chosen for the state of its disk.
 func (s *State) WithOtherCandidate(e *Entry, reporters []topology.IncarnationID) *Entry {
-	failed, refused := s.lookupRef(e.GetRecoverLog().GetDead())
-	if refused != Accepted || e.GetRecoverLog().GetEarly() {
+	failed, refused := s.lookupRef(e.GetFailover().GetPrimary())
+	if refused != Accepted || e.GetFailover().GetEarly() {
 		return nil
 	}
 	promoted, complete := s.bestReplica(failed, func(replica *Member) bool {
@@ -72,14 +71,14 @@ func (s *State) WithOtherCandidate(e *Entry, reporters []topology.IncarnationID)
 		return nil
 	}
 	e = e.Clone()
-	e.GetRecoverLog().Candidate = promoted.incarnationRef().encode()
+	e.GetFailover().Candidate = promoted.incarnationRef().encode()
 	return e
 }
 
-// CheckRecoverLog returns the members that e names, or the reason why e would be refused whatever a seal yields. The
+// CheckFailover returns the members that e names, or the reason why e would be refused whatever a seal yields. The
 // leader calls it first, because a seal stops a running primary from committing.
-func (s *State) CheckRecoverLog(e *troupev1.CatalogRecoverLog) (failed, promoted *Member, refused Refusal) {
-	if failed, refused = s.lookupRef(e.GetDead()); refused != Accepted {
+func (s *State) CheckFailover(e *troupev1.CatalogFailover) (failed, promoted *Member, refused Refusal) {
+	if failed, refused = s.lookupRef(e.GetPrimary()); refused != Accepted {
 		return nil, nil, refused
 	}
 	if promoted, refused = s.lookupRef(e.GetCandidate()); refused != Accepted {
@@ -100,7 +99,7 @@ func (s *State) CheckRecoverLog(e *troupev1.CatalogRecoverLog) (failed, promoted
 }
 
 // checkReports returns the reason, if any, why the version, cut and reporters of e are not valid for failed's log.
-func (s *State) checkReports(e *troupev1.CatalogRecoverLog, failed, promoted *Member) Refusal {
+func (s *State) checkReports(e *troupev1.CatalogFailover, failed, promoted *Member) Refusal {
 	notInSync := func(id uint32) bool {
 		return s.find(func(m *Member) bool { return uint32(m.IncarnationID) == id && failed.hasInSyncStore(m) }) == nil
 	}
@@ -119,13 +118,13 @@ func (s *State) checkReports(e *troupev1.CatalogRecoverLog, failed, promoted *Me
 // endsAtCut reports whether m ends its replica at the cut of e, because it has reported. That is never the case
 // if the cut is 0, because the nodes cannot tell that from a promotion of last resort, after which each of them would
 // keep a different part of the log.
-func endsAtCut(m *Member, e *troupev1.CatalogRecoverLog) bool {
+func endsAtCut(m *Member, e *troupev1.CatalogFailover) bool {
 	return e.GetCut() != 0 && slices.Contains(e.GetReporters(), uint32(m.IncarnationID))
 }
 
-// failOver starts a new epoch of a failed primary's shard. The shard goes to the candidate of e if that is in its set,
-// and otherwise to another member of the set that has reported.
-func (s *State) failOver(sh *shard, candidate *Member, e *troupev1.CatalogRecoverLog, losses *shardLosses) {
+// reassignShard starts a new epoch of a failed primary's shard. The shard goes to the candidate of e if that is in its
+// set, and otherwise to another member of the set that has reported.
+func (s *State) reassignShard(sh *shard, candidate *Member, e *troupev1.CatalogFailover, losses *shardLosses) {
 	// The primary may still be running, and only a member of the set can stop it (failover.md, invariant 1).
 	if invariants.Enabled && e.GetEarly() && !sh.InSync.Contains(candidate.Number) {
 		panic(fmt.Sprintf("catalog: member %d is promoted early, but the set is %v", candidate.Number, sh.InSync))
@@ -146,13 +145,13 @@ func (s *State) failOver(sh *shard, candidate *Member, e *troupev1.CatalogRecove
 		Cut: e.GetCut(),
 	}
 	s.changePrimary(sh, promoted, reporters.Filter(func(n topology.MemberNumber) bool {
-		return promoted.keptRunning(s.ByNumber(n))
+		return promoted.HasInSyncReplica(&s.ByNumber(n).Member)
 	}))
 }
 
-// applyRecoverLog gives all shards of a failed incarnation to other members.
-func (s *State) applyRecoverLog(e *troupev1.CatalogRecoverLog) Result {
-	failed, promoted, refused := s.CheckRecoverLog(e)
+// applyFailover gives all shards of a failed incarnation to other members.
+func (s *State) applyFailover(e *troupev1.CatalogFailover) Result {
+	failed, promoted, refused := s.CheckFailover(e)
 	if refused == Accepted {
 		refused = s.checkReports(e, failed, promoted)
 	}
@@ -167,7 +166,7 @@ func (s *State) applyRecoverLog(e *troupev1.CatalogRecoverLog) Result {
 			sh.endMove()
 		}
 		if sh.Primary == failed.Number {
-			s.failOver(sh, promoted, e, losses)
+			s.reassignShard(sh, promoted, e, losses)
 			received[sh.Primary]++
 		}
 	}
