@@ -46,7 +46,7 @@ type liveSaga struct {
 func newShardFixture(t testing.TB, seed uint64, options ...func(*engine.Options)) *shardFixture {
 	m := &shardFixture{t: t, rand: rng.New(seed), lastSagaID: 100}
 	m.shadow = shadow.New(shard.Makers(), func(diff string) { t.Error(diff) })
-	options = append(options, func(o *engine.Options) { o.Recorder = m.shadow })
+	options = append(options, func(o *engine.Options) { o.Shadow = m.shadow })
 	m.source = enginetest.New(t, shard.Commands(), options...)
 	m.source.Engine.SetCoordinators(0, enginetest.Coordinators{})
 	m.target = enginetest.New(t, shard.Commands())

@@ -24,7 +24,7 @@ func (m *shardFixture) newRecoveredShard() *recoveredShard {
 	m.t.Helper()
 	h := &recoveredShard{shadow: shadow.New(shard.Makers(), func(diff string) { m.t.Error(diff) })}
 	h.Harness = enginetest.New(m.t, shard.Commands(), func(o *engine.Options) {
-		o.Recorder, o.Makers = h.shadow, shard.Makers()
+		o.Shadow, o.Makers = h.shadow, shard.Makers()
 	})
 	*h.Config = *m.source.Config
 	h.Now = m.source.Now

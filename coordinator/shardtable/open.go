@@ -69,7 +69,7 @@ func (tb *Table) newEngine(first, count int, closed bool) *engine.Engine {
 	index := len(tb.All())
 	e := engine.New(engine.Options{
 		FirstSlot: first, Slots: count, Seed: tb.opts.Seed + uint64(index), Closed: closed, Config: tb.Config(),
-		Handlers: tb.opts.Handlers, Makers: shard.Makers(), Recorder: tb.newRecorder(),
+		Handlers: tb.opts.Handlers, Makers: shard.Makers(), Shadow: tb.newShadow(),
 		Changelog: tb.opts.Log.Shard(index), Effects: tb.effects, Tracking: tb.Tracking,
 		Memory: &tb.Memory.Memory, Counters: tb.Counters,
 	})
@@ -98,9 +98,9 @@ func (tb *Table) add(e *engine.Engine, primary topology.MemberNumber) error {
 	return nil
 }
 
-// newRecorder returns the recorder for a new shard, or nil unless shadows are enabled. The recorder keeps a shadow
-// copy of the shard and panics if a command's change record does not match what the command did.
-func (tb *Table) newRecorder() engine.Recorder {
+// newShadow returns the shadow for a new shard, or nil unless shadows are enabled. The shadow keeps a copy of the
+// shard and panics if a command's change record does not match what the command did.
+func (tb *Table) newShadow() engine.Shadow {
 	if !tb.opts.Shadows {
 		return nil
 	}

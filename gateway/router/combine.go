@@ -18,8 +18,8 @@ import (
 // Invariants:
 //  1. A read joins only a request that has not been sent, so it sees every write that was acknowledged before it began.
 //  2. Any other command on the key closes the request, so a read never overtakes an earlier command on its key.
-//  3. A combined read belongs to no burst, because its clients cannot be deferred together. It therefore neither
-//     follows a command of a burst, nor is followed by an ordered one; see wave.admit.
+//  3. A combined read carries no wire.Burst, because its clients cannot be deferred together. It therefore neither
+//     follows a command of a wave, nor is followed by an ordered one; see wave.admit.
 
 const (
 	// recentReadCount is the number of keys that a loop remembers. It is a power of two.
@@ -83,7 +83,7 @@ func (rc *readCombiner) close(e *recentRead) {
 }
 
 // combine sends a request as a combined read, and reports whether it did. Otherwise it closes the requests for the
-// command's keys, and the caller must send it. r must not belong to a burst yet.
+// command's keys, and the caller must send it. r.Burst must not be set yet.
 func (rt *Router) combine(r *wire.Request, a *access, v verdict, ticket uint64) bool {
 	rc, to := &rt.loop.reads, topology.MemberNumber(a.path)
 	if a.call || r.Cmd.Flags&(command.ReadOnly|command.Nondeterministic|command.NoScript) != command.ReadOnly {
@@ -127,7 +127,7 @@ func (rt *Router) combine(r *wire.Request, a *access, v verdict, ticket uint64) 
 func (rt *Router) mayCombine(r *wire.Request, a *access, v verdict, e *recentRead) bool {
 	switch w := &rt.wave; {
 	case v != mayStart, w.combined < w.size && w.forwarded.mayContain(a.keys[0]):
-		return false // The read must stay behind a command of the burst.
+		return false // The read must stay behind a command of the wave.
 	case w.returnable, w.strict && !rt.alone():
 		return false // The next commands are likely to be ordered, and each would have to wait for another wave.
 	case w.combined > 0 && e.small != r.Cmd:
@@ -209,7 +209,7 @@ func (c *combinedRead) Refused(_ uint64, request []byte) {
 	c.finish(func(to *forwardedCommand, ticket uint64) { to.Refused(ticket, request) })
 }
 
-// Deferred implements peer.ReplyHandler. A correct peer does not defer a request that belongs to no burst.
+// Deferred implements peer.ReplyHandler. A correct peer does not defer a request without a wire.Burst.
 func (c *combinedRead) Deferred(_ uint64, request []byte) { c.Refused(0, request) }
 
 // Unknown implements peer.ReplyHandler. The connection does not know who the readers are, so it has not checked whether

@@ -82,7 +82,7 @@ func (rt *Router) send(r *wire.Request, a *access, v verdict, ticket uint64) (se
 	r.Proto, r.Epoch, r.Limits = rt.conn.W.Proto, rt.topo.Assignments[rt.topo.Shard(r.Slot)].Epoch, pending.Limits
 	alone, combined := rt.alone(), rt.combine(r, a, v, ticket)
 	if !alone && !combined {
-		r.Burst, r.Ordered = wire.Burst{Client: rt.client.ClientID(), Number: rt.burst}, v == mayFollow
+		r.Burst, r.Ordered = wire.Burst{Client: rt.client.ClientID(), Number: rt.waveNumber}, v == mayFollow
 	}
 	switch {
 	case combined:

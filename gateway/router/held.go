@@ -172,12 +172,12 @@ func (rt *Router) startHeld(c *heldCommand) bool {
 	case rt.running > 0:
 		return false
 	}
-	rt.client.TakeBack(rt.withdraw())
+	rt.client.ResumeWithdrawn(rt.withdraw())
 	return true
 }
 
-// HoldPublish holds a command that publishes a message until all earlier commands have completed, and then gives it
-// back to the client, which runs it. Later commands on keys may start meanwhile. CanPipeline must have accepted it.
+// HoldPublish holds a command that publishes a message until all earlier commands have completed, and then withdraws
+// it, so that the client runs it. Later commands on keys may start meanwhile. CanPipeline must have accepted it.
 func (rt *Router) HoldPublish(info *command.Info, args [][]byte) {
 	rt.UnlockShard()
 	rt.wave.addUnordered(access{})
@@ -185,16 +185,16 @@ func (rt *Router) HoldPublish(info *command.Info, args [][]byte) {
 	rt.mayWithdraw = true
 }
 
-// Withdrawn is a part of a pipeline that the router gives back to its client. It is either a command that has not been
-// executed, or replies that are due at this position.
+// Withdrawn is a part of a pipeline that the router has removed from its queue for the client to process. It is either
+// a command that has not been executed, or replies that are due at this position. Only held commands are withdrawn.
 type Withdrawn struct {
 	Args    [][]byte
 	Replies []byte
 }
 
-// withdrawBlocking gives the first held command, a call that may block, back to the client together with all later
-// ones. The client may stay blocked for a long time, so they must pass its checks again before they run. None of them
-// has been executed, because the call is a barrier.
+// withdrawBlocking withdraws the first held command, a call that may block, together with all later ones. The client
+// may stay blocked for a long time, so they must pass its checks again before they run. None of them has been executed,
+// because the call is a barrier.
 func (rt *Router) withdrawBlocking() {
 	first := rt.held.list[0]
 	timing := rt.replies.Find(first.ticket).Timing

@@ -32,7 +32,7 @@ func (rt *Router) begin(info *command.Info, topo *topology.Topology) (ticket uin
 // newWave begins an empty wave that is routed with topo. No command may be running.
 func (rt *Router) newWave(topo *topology.Topology) {
 	rt.endWave()
-	rt.topo, rt.burst, rt.window = topo, rt.burst+1, min(2*rt.window, maxWindow)
+	rt.topo, rt.waveNumber, rt.window = topo, rt.waveNumber+1, min(2*rt.window, maxWindow)
 	rt.wave.strict = rt.client.StrictOrder()
 	rt.wave.forwarded, rt.wave.exclusive = rt.loop.keySets.get(), rt.loop.keySets.get()
 }
@@ -111,8 +111,8 @@ func (rt *Router) AcceptsMore() bool {
 		rt.topo == rt.env.Topology.Load()
 }
 
-// MayWithdraw reports whether the router may give commands back to the client, because one that is in flight may block
-// or is a PUBLISH. See Client.Block and Client.TakeBack.
+// MayWithdraw reports whether the router may withdraw commands, because one that is in flight may block or is a
+// PUBLISH. See Client.Block and Client.ResumeWithdrawn.
 func (rt *Router) MayWithdraw() bool { return rt.mayWithdraw }
 
 // CanPipeline reports whether the router accepts a command while others are in flight. Otherwise the client must wait

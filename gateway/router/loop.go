@@ -22,10 +22,10 @@ type Loop struct {
 	peers *peer.Loop // nil if the node never has peers
 	stats *stats.Loop
 
-	now       int64 // the last clock reading, in Unix milliseconds
-	clockRead bool  // now was read in this iteration, after the current input arrived
-	fenced    bool  // the node was fenced when the clock was last read
-	leased    bool  // the node had a read lease then; see changelog.Log.LeasedAt
+	now          int64 // the last clock reading, in Unix milliseconds
+	clockRead    bool  // now was read in this iteration, after the current input arrived
+	fenced       bool  // the node had no catalog lease when the clock was last read
+	hasReadLease bool  // it had read leases from its replicas then; see changelog.Log.LeasedAt
 
 	runner       *saga.Runner         // created on first use
 	batcher      *coordinator.Batcher // created on first use
@@ -99,7 +99,7 @@ func (l *Loop) Now() int64 {
 	if !l.clockRead {
 		now := time.Now()
 		l.now, l.clockRead = l.env.Clock.WallAt(now).UnixMilli(), true
-		l.fenced, l.leased = l.node.Lease.FencedAt(now), l.env.Log.LeasedAt(now)
+		l.fenced, l.hasReadLease = l.node.Lease.FencedAt(now), l.env.Log.LeasedAt(now)
 	}
 	return l.now
 }

@@ -37,12 +37,12 @@ type Client interface {
 	StrictOrder() bool
 	// HasMoreInput reports whether another command may follow the current one without waiting for its reply.
 	HasMoreInput() bool
-	// Block takes back a prepared call that is likely to block, and must pass it to Router.Submit. timing is that of
+	// Block receives a withdrawn call that is likely to block, and must pass it to Router.Submit. timing is that of
 	// its pending reply. The client no longer has commands in flight, and must process rest before any further input.
 	Block(call *saga.Call, timing *stats.Timing, rest []Withdrawn)
-	// TakeBack takes back a part of the pipeline. The client no longer has commands in flight, and must resume its
-	// connection and process rest before any further input.
-	TakeBack(rest []Withdrawn)
+	// ResumeWithdrawn receives a withdrawn part of the pipeline. The client no longer has commands in flight, and must
+	// resume its connection and process rest before any further input.
+	ResumeWithdrawn(rest []Withdrawn)
 	// PrepareCall fills in the client's fields of a call that the router has rebuilt, and directs its reply to out.
 	PrepareCall(call *saga.Call, out *reply.Writer)
 	// RecordReply adds the reply to an in-flight command to the statistics.
@@ -81,12 +81,12 @@ type Router struct {
 
 	// topo is used to route all commands of the wave, so that commands on the same key take the same path. It is nil
 	// while no command is in flight.
-	topo    *topology.Topology
-	wave    wave
-	burst   uint64     // the number of the wave; see wire.Burst
-	window  int        // the maximum size of a wave
-	held    *heldQueue // nil until a command is held
-	running int        // commands that are in flight and not held
+	topo       *topology.Topology
+	wave       wave
+	waveNumber uint64     // sent to other nodes as wire.Burst.Number
+	window     int        // the maximum size of a wave
+	held       *heldQueue // nil until a command is held
+	running    int        // commands that are in flight and not held
 	// oldestResendable is the lowest ticket of a read that may run again after its connection has broken. An earlier
 	// one could take effect after an ordered command that has written or been answered.
 	oldestResendable uint64
@@ -136,14 +136,16 @@ func (rt *Router) RunSingle(info *command.Info, args [][]byte, db int, client en
 		rt.forward(primary, keyCommand{info, db, keySlot, args, client})
 		return true
 	}
-	if rt.topo != nil {
+	if rt.hasInFlight() {
+		// The command waits if it depends on a command in flight. It also waits if the wave's topology still places the
+		// shard on another node, because earlier commands on its key may have been forwarded there.
 		if a := rt.accessOf(info, args, keySlot); a.path != unordered || rt.wave.admit(&a) == mustWait {
 			rt.holdCurrent(keyCommand{info, db, keySlot, args, client})
 			return true
 		}
 	}
 	out := rt.replies.Out()
-	if l.fenced {
+	if l.fenced { // Without a catalog lease, the node executes nothing.
 		out.Error(admission.ErrFenced)
 		return true
 	}
@@ -152,10 +154,10 @@ func (rt *Router) RunSingle(info *command.Info, args [][]byte, db int, client en
 		Cmd: info, DB: db, Slot: keySlot, Key: key, Args: args, Out: out, Now: l.Now(),
 		Client: client, MaxElements: env.Chunks.MaxInline, Scratch: &l.scratch,
 	}
-	if !l.leased {
+	if !l.hasReadLease { // The reply then waits until the replicas confirm that this node is still the primary.
 		env.Log.HoldUnconfirmed(out)
 	}
-	if rt.topo != nil {
+	if rt.hasInFlight() {
 		req.Epoch = rt.topo.Assignments[h.Index].Epoch
 	}
 	if h != rt.locked && !rt.lockShard(h) {
@@ -190,9 +192,12 @@ func (rt *Router) holdCurrent(c keyCommand) {
 	rt.holdKeyCommand(c, rt.begin(rt.client.CurrentCommand(), rt.topology()))
 }
 
+// hasInFlight reports whether any of the client's commands is in flight, whether it is running or held.
+func (rt *Router) hasInFlight() bool { return rt.topo != nil }
+
 // topology returns the topology with which the client's next command is routed.
 func (rt *Router) topology() *topology.Topology {
-	if rt.topo != nil {
+	if rt.hasInFlight() {
 		return rt.topo
 	}
 	return rt.env.Topology.Load()

@@ -21,7 +21,7 @@ type input struct {
 	largeArgBytes int                 // their total size
 	size          int                 // bytes of input in the current iteration
 	heldArgs      [][]byte            // a command with large arguments that CLIENT PAUSE has held, or nil
-	withdrawn     []router.Withdrawn  // what the router has given back; it precedes all other input
+	withdrawn     []router.Withdrawn  // what the router has withdrawn; it precedes all other input
 	held          bool                // a command is being held by CLIENT PAUSE
 	drained       bool                // no input follows the running command
 	lastActive    int64               // time of the last input, in Unix milliseconds

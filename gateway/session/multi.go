@@ -118,7 +118,7 @@ func discard(s *Session, r *LocalCall) {
 }
 
 // canPipeline is Session.canPipeline for MULTI and the commands after it. A transaction is never queued behind a
-// command that may be withdrawn, because the router could not give the transaction back with it.
+// command that may be withdrawn, because the router could not withdraw the transaction with it.
 func (t *transaction) canPipeline(info *command.Info, args [][]byte) bool {
 	s, q := t.s, t.queue
 	switch {

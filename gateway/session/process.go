@@ -120,7 +120,7 @@ func (s *Session) runCommands(in []byte) (consumed int, done bool) {
 	return consumed, true
 }
 
-// runWithdrawn processes the first item that the router has given back, or pauses the connection if it has to wait. A
+// runWithdrawn processes the first item that the router has withdrawn, or pauses the connection if it has to wait. A
 // command is checked again, but it has already been counted and reported to MONITOR clients.
 func (s *Session) runWithdrawn() {
 	next := s.input.withdrawn[0]

@@ -40,7 +40,7 @@ func (c *routerClient) Block(call *saga.Call, timing *stats.Timing, rest []route
 	s.submit(call, nil)
 }
 
-func (c *routerClient) TakeBack(rest []router.Withdrawn) {
+func (c *routerClient) ResumeWithdrawn(rest []router.Withdrawn) {
 	c.input.withdrawn = append(rest, c.input.withdrawn...)
 	c.Conn.Redeliver()
 	c.Conn.Resume()

@@ -263,7 +263,7 @@ func (e *Engine) expireSharedKeys(t *Task) {
 		})
 	}
 	if e.KS.ExpiredTotal() != before {
-		e.notifyRecorders()
+		e.notifyShadowAndScans()
 		e.outbox.appendLog()
 	}
 }
@@ -402,7 +402,7 @@ func (e *Engine) endBranch(b *branch, kind TaskKind) {
 		for i := range b.expired { // other sagas that share the key may have seen it expire
 			e.KS.Peek(&b.expired[i])
 		}
-		e.notifyRecorders()
+		e.notifyShadowAndScans()
 	}
 	e.unstage(b)
 	// A saga whose commit has been lost ends with TaskAbort, although its client may have its reply.

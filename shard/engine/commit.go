@@ -259,7 +259,7 @@ func (e *Engine) changeUnlogged(b *branch, change func()) {
 	if e.outbox.log != nil {
 		e.outbox.log.TakeChanges(nil, &b.logged)
 	}
-	e.notifyRecorders()
+	e.notifyShadowAndScans()
 }
 
 // suspend takes the changes of a prepared branch out of the keyspace, and keeps its locks. The shard's data is then the

@@ -95,7 +95,7 @@ type Options struct {
 	Makers           *keyspace.Makers // needed only by a shard that takes part in two-phase commit
 	Effects          Effects
 	Config           *Config
-	Recorder         Recorder         // optional
+	Shadow           Shadow           // nil except in tests
 	Tracking         *Tracking        // nil disables client-side caching
 	Changelog        *changelog.Shard // nil if the node has no log
 	// Closed creates the shard in the closed state. It does not serve until Open is called.
@@ -297,7 +297,7 @@ func (e *Engine) run(r *Request) {
 	if r.Client.Tracks && reads {
 		e.tracking.track(e.KS, c.Key.Name, r.Client.ID, e.cfg.TrackedKeys)
 	}
-	e.notifyRecorders()
+	e.notifyShadowAndScans()
 	if e.outbox.log != nil {
 		e.outbox.log.AddDependency(&c.Key, r.Out)
 	}
@@ -311,10 +311,11 @@ func isInternalLookup(args [][]byte) bool {
 	return len(args) > 0 && len(args[0]) == 1 && args[0][0] == InternalLookup[0]
 }
 
-// notifyRecorders signals to the recorder and the snapshot scans that a command has finished and may have changed data.
-func (e *Engine) notifyRecorders() {
-	if e.outbox.recorder != nil {
-		e.outbox.recorder.Done()
+// notifyShadowAndScans tells the shadow and the snapshot scans that a command has finished and may have changed data.
+// It does not append to the log; see outbox.finishCommand.
+func (e *Engine) notifyShadowAndScans() {
+	if e.outbox.shadow != nil {
+		e.outbox.shadow.Done()
 	}
 	if len(e.transfers.scans) > 0 {
 		for _, scan := range e.transfers.scans {
@@ -457,7 +458,7 @@ func (e *Engine) Tick(now int64) (hasMore bool) {
 	e.clock.advance(e.KS, now)
 	e.tracking.writer = 0
 	hasMore = e.KS.ExpireSome(expirePerTick, e.isLocked) > expirePerTick/4
-	e.notifyRecorders()
+	e.notifyShadowAndScans()
 	e.KS.Collect(collectPerTick)
 	hasMore = !e.assignment.closed && e.KS.Compact(now) || hasMore
 	e.KS.Trim()

@@ -44,7 +44,7 @@ func (e *Engine) applyKeyPatterns() {
 			panic("engine: the new key patterns change the slot of a stored key")
 		}
 		e.KS.SetKeyPatterns(e.assignment.nextPatterns)
-		e.notifyRecorders()
+		e.notifyShadowAndScans()
 		e.outbox.appendLog()
 	}
 }

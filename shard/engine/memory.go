@@ -185,7 +185,7 @@ func (e *Engine) Evict(c *evict.Candidate) bool {
 	if e.cfg.Notify&NotifyEvicted != 0 {
 		e.notify(&k, "evicted")
 	}
-	e.notifyRecorders()
+	e.notifyShadowAndScans()
 	return true
 }
 

@@ -7,8 +7,9 @@ import (
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
-// Recorder observes the data of a shard.
-type Recorder interface {
+// Shadow verifies in tests that a shard's records reproduce its data; see package shadow. It takes no part in writing
+// the log, which outbox.appendLog does.
+type Shadow interface {
 	// Follow is called with the shard's keyspace, initially and whenever it is replaced.
 	Follow(ks *keyspace.Keyspace)
 	// Done is called after every command, and after anything else that may have changed data.
@@ -24,13 +25,13 @@ type outbox struct {
 	log         *changelog.Shard // nil if the node has no log or the log is disabled
 	disabledLog *changelog.Shard // becomes log when Engine.EnableLog is called
 	feed        *feed.Shard      // nil if there are no downstream servers
-	recorder    Recorder         // optional
+	shadow      Shadow           // nil except in tests
 	effects     Effects
 	events      Events // events of the running command, or of changes that have not been logged yet
 }
 
 func newOutbox(opts *Options) outbox {
-	o := outbox{effects: opts.Effects, recorder: opts.Recorder, log: opts.Changelog}
+	o := outbox{effects: opts.Effects, shadow: opts.Shadow, log: opts.Changelog}
 	if o.log != nil && o.log.Log().Disabled() {
 		o.log, o.disabledLog = nil, o.log
 	}
@@ -39,8 +40,8 @@ func newOutbox(opts *Options) outbox {
 
 // attach starts recording the changes of ks.
 func (o *outbox) attach(ks *keyspace.Keyspace) {
-	if o.recorder != nil {
-		o.recorder.Follow(ks)
+	if o.shadow != nil {
+		o.shadow.Follow(ks)
 	}
 	if o.log != nil {
 		o.log.Attach(ks)

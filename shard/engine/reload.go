@@ -21,7 +21,7 @@ func (e *Engine) Reload(ks *keyspace.Keyspace) bool {
 	if e.transfers.origin = origin; e.cfg != nil {
 		e.KS.SetAccessPolicy(e.cfg.AccessPolicy)
 	}
-	e.notifyRecorders()
+	e.notifyShadowAndScans()
 	return true
 }
 

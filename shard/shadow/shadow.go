@@ -17,7 +17,7 @@ const (
 	maxComparedLen = 256
 )
 
-// Shadow implements engine.Recorder.
+// Shadow implements engine.Shadow.
 type Shadow struct {
 	makers   *keyspace.Makers
 	fail     func(string)
@@ -33,7 +33,7 @@ func New(makers *keyspace.Makers, fail func(string)) *Shadow {
 	return &Shadow{makers: makers, fail: fail}
 }
 
-// Follow implements engine.Recorder.
+// Follow implements engine.Shadow.
 func (s *Shadow) Follow(ks *keyspace.Keyspace) {
 	if s.ks != nil {
 		s.recorder.Close()
@@ -46,7 +46,7 @@ func (s *Shadow) Follow(ks *keyspace.Keyspace) {
 	s.recorder.MinPatchBytes = 1 // so that every change to a small collection exercises patches
 }
 
-// Done implements engine.Recorder.
+// Done implements engine.Shadow.
 func (s *Shadow) Done() {
 	if s.failed || s.ks == nil {
 		return

@@ -15,7 +15,7 @@ import (
 func TestShadow(t *testing.T) {
 	var diffs []string
 	s := shadow.New(shard.Makers(), func(diff string) { diffs = append(diffs, diff) })
-	h := enginetest.New(t, shard.Commands(), func(o *engine.Options) { o.Recorder = s })
+	h := enginetest.New(t, shard.Commands(), func(o *engine.Options) { o.Shadow = s })
 	for _, line := range []string{
 		"SET s 1", "INCR s", "APPEND s abc", "SETRANGE s 9 x", "EXPIRE s 100", "PERSIST s", "HSET h f v", "HDEL h f",
 		"RPUSH l a b c",

@@ -37,8 +37,8 @@ type Request struct {
 	Seed uint64
 }
 
-// Burst identifies a group of pipelined requests, which one client sends together without waiting for replies. Number
-// starts at 1.
+// Burst identifies a group of pipelined requests, which one client sends together without waiting for replies. It is
+// the part of one of the router's waves that goes to one node. Number is the number of that wave, and starts at 1.
 type Burst struct{ Client, Number uint64 }
 
 // Flags that share a byte with the RESP version.
