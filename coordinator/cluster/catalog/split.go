@@ -17,7 +17,8 @@ func NewSplitBegin(shard int, epoch uint64, at int, targetID string) *Entry {
 	return e
 }
 
-// MiddleSlot returns the slot that halves a shard's range. It returns UnknownShard, or SingleSlot if there is none.
+// MiddleSlot returns the slot that halves a shard's range. The error is UnknownShard if the shard does not exist,
+// and SingleSlot if it has only one slot.
 func (s *State) MiddleSlot(shard int) (int, error) {
 	if shard < 0 || shard >= len(s.shards) {
 		return 0, UnknownShard
@@ -64,16 +65,16 @@ func (s *State) checkSplit(i, at int) Refusal {
 	return Accepted
 }
 
-// awaitsReplicas reports whether sh must be replicated before it is split. The commit forgets the shard's last
-// promotion, which the replicas must therefore have completed. It also forgets the stale members, whose
-// copies would not serve the child, so it waits for those that are running to catch up. If there can be no replicas,
-// there is nothing to wait for.
+// awaitsReplicas reports whether a split of sh must wait for its replicas. The commit of a split overwrites the shard's
+// Origin, which a replica needs in order to follow the last change of primary, so the shard must be fully replicated
+// first. The commit also clears the list of stale members, whose copies are of no use to the child, so those that are
+// not down must catch up first. The result is false if the cluster cannot have replicas.
 func (s *State) awaitsReplicas(sh *shard) bool {
 	primary := s.ByNumber(sh.Primary)
 	possible := primary.hasReplicas() ||
 		s.ReplicationFactor() > 1 && s.find(func(m *Member) bool { return m != primary && !m.Witness }) != nil
-	isUp := func(n topology.MemberNumber) bool { return s.ByNumber(n).State != topology.Down }
-	return possible && (s.isUnderReplicated(sh) || sh.Stale.Filter(isUp).Len() > 0)
+	notDown := func(n topology.MemberNumber) bool { return s.ByNumber(n).State != topology.Down }
+	return possible && (s.isUnderReplicated(sh) || sh.Stale.Filter(notDown).Len() > 0)
 }
 
 // commitSplit narrows shard i and adds its child. Both get the parent's next epoch, so the catalog refuses a switchover

@@ -24,7 +24,8 @@ type (
 	Unseal struct{}
 	// AbortExport ends the export and unseals the shard, which then serves as it did before the move.
 	AbortExport struct{}
-	// Drop closes the shard and ends the export, because this node is no longer the primary.
+	// Drop reports that the exported slots have left this shard. The mover ignores it, because shardtable.Table.Apply
+	// closes the shard, or narrows the parent of a split, when the node applies the new topology.
 	Drop struct{}
 	// ProposeCommit proposes to the catalog that the target become the shard's primary.
 	ProposeCommit struct{ Move uint64 }
@@ -41,7 +42,8 @@ type (
 	BeginImport struct{ Move uint64 }
 	// ImportChunk imports a chunk and passes the result to Target.Imported. At most one ImportChunk is outstanding.
 	ImportChunk struct{ Chunk []byte }
-	// Open ends the import and opens the shard at the given epoch.
+	// Open reports that the imported shard may serve at the given epoch. The mover ignores it, because
+	// shardtable.Table.Apply ends the import and opens the shard when the node applies the new topology.
 	Open struct{ Epoch uint64 }
 	// Discard aborts the import and frees its data.
 	Discard struct{}

@@ -95,7 +95,9 @@ func (s *Source) Status() Status {
 	}
 }
 
-// Chunk receives the result of an ExportChunk action, and the export's progress after it.
+// Chunk receives the result of an ExportChunk action, and the export's progress after it. chunk is nil if
+// the shard has nothing to send yet. During a split, a sealed parent withholds its last chunk in this way while a
+// script is running or a transaction is prepared on it; see engine.Engine.ExportChunk.
 func (s *Source) Chunk(chunk []byte, done bool, err error, p engine.Progress, now int64) []Action {
 	s.requested, s.progress = false, p
 	if s.phase != copying && s.phase != sealed {
@@ -275,7 +277,8 @@ func (s *Source) propose(now int64) {
 	}
 }
 
-// Assigned receives the shard's latest assignment.
+// Assigned receives the shard's latest assignment, and finishes the move if the catalog has decided it. It does not
+// narrow the parent of a split: shardtable.Table.Apply does that, through engine.Engine.Narrow.
 func (s *Source) Assigned(assignment topology.Assignment, now int64) []Action {
 	if s.phase == finished {
 		return nil
