@@ -22,7 +22,7 @@ func BenchmarkRequest(b *testing.B) {
 			for i := range benchKeys {
 				f.inline(f.call([]string{"MSET", fmt.Sprint("key", i), "value"}))
 			}
-			f.node.Shards.Cold.Store(true)
+			f.node.Shards.ShouldPrefetch.Store(true)
 			attempt := uint32(0)
 			for _, name := range []string{"GET", "SET"} {
 				b.Run(name, func(b *testing.B) { benchmarkRequest(b, f, name, &attempt) })

@@ -77,7 +77,7 @@ func (a *actorRuntime) Do(t *engine.Task) {
 
 // Prefetch implements Runtime.
 func (a *actorRuntime) Prefetch(id engine.SagaID, work []engine.Work) int {
-	if !a.env.Shards.Cold.Load() {
+	if !a.env.Shards.ShouldPrefetch.Load() {
 		return len(work)
 	}
 	prefetcher, _ := a.prefetchers.Get().(*shard.Prefetcher)

@@ -23,7 +23,7 @@ type Maintenance struct {
 }
 
 // StartMaintenance calls work every TickInterval, with the wall-clock time and the sequence number of the tick. Calls
-// do not overlap, and the ticks that a slow call has missed are not made up for.
+// do not overlap, and at most one tick is queued during a slow call. The others are dropped.
 func StartMaintenance(sys *system.System, c *clock.Clock, work func(now time.Time, n int)) (*Maintenance, error) {
 	produce := func() actor.Actor { return &maintenanceActor{clock: c, work: work} }
 	props := actor.PropsFromProducer(produce, system.AlwaysRestart())
@@ -56,8 +56,9 @@ func (a *maintenanceActor) Receive(ctx actor.Context) {
 	}
 }
 
-// tick asks an actor to do its periodic work. Each ticker has one tick, which it sends again only after it has been
-// received. Ticks would otherwise pile up behind a slow one, and the burst would expire every timeout that counts them.
+// tick asks an actor to do its periodic work. A ticker sends the next tick only after the actor has received the
+// previous one. Otherwise ticks would accumulate while the actor is busy and then arrive all at once, so that timeouts
+// that are measured in ticks would expire early.
 type tick struct{ queued atomic.Bool }
 
 func (t *tick) received() { t.queued.Store(false) }

@@ -101,8 +101,9 @@ func (s *supervisorActor) Receive(ctx actor.Context) {
 	}
 }
 
-// disconnectIfFenced is called on every tick. While the node is fenced, it periodically has the clients disconnected
-// whose replies are waiting for a commit. The children do not receive the ticks, because each would wake an idle loop.
+// disconnectIfFenced is called on every tick. While the node is fenced, it periodically tells its children to
+// disconnect the clients whose replies are waiting for a commit. The children do not receive the ticks themselves,
+// because every tick would wake their idle event loops.
 func (s *supervisorActor) disconnectIfFenced(ctx actor.Context) {
 	if !s.server.Lease.Fenced() {
 		s.fencedTicks = 0

@@ -9,7 +9,8 @@ import (
 	"github.com/troupedb/troupe/actors/nodeauth"
 )
 
-// newKeyring returns the keys that encrypt gossip. They follow the cluster secret until shutdown.
+// newKeyring returns the keys that encrypt gossip. The keyring is updated whenever the cluster secret changes, until
+// the node shuts down.
 func (m *Membership) newKeyring() *memberlist.Keyring {
 	ring := &memberlist.Keyring{}
 	stop := m.conf.Secret.Follow(nodeauth.GossipEncryption, func(keys [][]byte) { setKeys(ring, keys) })

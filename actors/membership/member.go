@@ -33,14 +33,17 @@ type Member struct {
 	// Addr is an IP address.
 	Addr                                        string
 	GossipPort, ActorPort, PeerPort, ClientPort int
-	DiscoveryPort                               int // 0 if the node listens only on its gossip port
-	Zone                                        string
-	Cluster, ClusterID                          string
-	Recovery                                    Recovery
-	Incarnation                                 uint64
-	Isolated                                    bool
-	Witness                                     bool // A witness never bootstraps a cluster.
-	Status                                      Status
+	// DiscoveryPort is an additional port on which other nodes on the same machine find the node, or 0 if it has none.
+	DiscoveryPort      int
+	Zone               string
+	Cluster, ClusterID string
+	Recovery           Recovery
+	Incarnation        uint64
+	// Isolated means that the node neither joins other nodes nor lets them join.
+	Isolated bool
+	// Witness means that the node stores no data, and therefore never bootstraps a cluster.
+	Witness bool
+	Status  Status
 }
 
 // Recovery identifies the new cluster that the surviving nodes formed after a permanent loss of quorum. Nodes of the
@@ -61,8 +64,9 @@ func (m *Member) GossipAddr() string { return net.JoinHostPort(m.Addr, strconv.I
 // port bootstraps the cluster.
 func (m *Member) localPort() int { return cmp.Or(m.DiscoveryPort, m.GossipPort) }
 
-// wireVersion covers the format of the tags and the semantics of catalog entries. Nodes with a different version are
-// refused.
+// wireVersion is the version of the gossip tags and of the basic meaning of catalog entries. Nodes with different
+// values refuse each other, so raising it rules out a rolling upgrade. Raise it only if old and new nodes cannot share
+// a cluster at all. For an addition that can wait until all nodes are upgraded, raise catalog.ClusterVersion instead.
 const wireVersion = "2"
 
 // Tag names. They are short because all tags share a 512-byte limit.

@@ -47,14 +47,14 @@ type mergeFlags struct {
 
 func (m *mergeFlags) add(cmd *cobra.Command) {
 	f := cmd.Flags()
-	f.BoolVar(&m.merge, "merge", false, "add the keys that the cluster lacks, and delete or change no key")
+	f.BoolVar(&m.merge, "merge", false, "add missing keys to the cluster and leave existing keys unchanged")
 	f.Func("slots", "merge only the keys in these `slots`, such as 0-1023,5000", func(text string) (err error) {
 		if m.slots, err = dump.ParseSlotSet(text); err == nil && m.slots.Len() == 0 {
 			return errors.New("name at least one slot")
 		}
 		return err
 	})
-	f.BoolVar(&m.overwrite, "overwrite", false, "merge, and also give existing keys their values from the files")
+	f.BoolVar(&m.overwrite, "overwrite", false, "like --merge, but also overwrite existing keys")
 }
 
 func (m *mergeFlags) given() bool { return m.merge || m.overwrite || m.slots != nil }
@@ -80,7 +80,7 @@ func (r *importRun) reportPartialSnapshots(paths []string) (found bool) {
 type mergeRun struct {
 	*importRun
 	mergeFlags
-	patterns   *topology.KeyPatterns // the cluster's, which determine the slot of a key
+	patterns   *topology.KeyPatterns // the cluster's key patterns, which determine the slot of a key
 	maxPayload int64                 // the cluster's proto-max-bulk-len
 
 	db      int      // the database that the connection has selected
@@ -268,7 +268,7 @@ func (m *mergeRun) printSummary() {
 	}
 	m.printf("%s in %.1f s. No key was deleted.", text, time.Since(m.began).Seconds())
 	if m.kept > 0 {
-		m.printf("%s already existed, and such keys keep their current values. If the values in the files are newer, "+
+		m.printf("%s already existed. Existing keys were not changed. To replace them with the values in the files, "+
 			"run the command again with --overwrite.", formatKeys(m.kept))
 	}
 }

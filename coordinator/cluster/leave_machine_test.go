@@ -56,7 +56,8 @@ func TestLeaveStates(t *testing.T) {
 	}
 }
 
-// TestLeaveDeadlines observes only at the times that the machine asks for, and verifies when it gives up.
+// TestLeaveDeadlines verifies when the state machine gives up. It calls observe only at the times that the state
+// machine requests.
 func TestLeaveDeadlines(t *testing.T) {
 	const never = time.Minute
 	moving := func(v *leaveView) { v.topo.Assignments[0].MoveTarget = 2 }
@@ -95,7 +96,7 @@ func TestLeaveDeadlines(t *testing.T) {
 	}
 }
 
-func TestRestartedMoveIsNoProgress(t *testing.T) {
+func TestRestartedMoveDoesNotCountAsProgress(t *testing.T) {
 	var p leaveProgress
 	for i, step := range []struct {
 		layout   uint64

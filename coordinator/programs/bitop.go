@@ -54,10 +54,11 @@ type bitOperation struct {
 	name string
 	// compute fills result, which is as long as the longest source. It may reorder sources.
 	compute func(result []byte, sources [][]byte)
-	// occurrences returns how often a source that is named n times must be read to get the same result.
+	// occurrences returns how many times compute needs a source key that appears n times in the command. Further
+	// repetitions would not change the result.
 	occurrences func(n int) int
-	// contrastsFirst is set if the operation combines the first source with the union of the others.
-	contrastsFirst bool
+	// needsTwoSources is set if the operation combines the first source with the union of the others.
+	needsTwoSources bool
 }
 
 var bitOperations = []bitOperation{
@@ -66,9 +67,9 @@ var bitOperations = []bitOperation{
 	// Pairs cancel out, but still count for the length.
 	{name: "XOR", compute: foldXor.apply, occurrences: func(n int) int { return 2 - n%2 }},
 	{name: "NOT", compute: negate, occurrences: once},
-	{name: "DIFF", compute: contrast(foldRemoveFrom), occurrences: atMostTwice, contrastsFirst: true},
-	{name: "DIFF1", compute: contrast(foldRemove), occurrences: atMostTwice, contrastsFirst: true},
-	{name: "ANDOR", compute: contrast(foldAnd), occurrences: atMostTwice, contrastsFirst: true},
+	{name: "DIFF", compute: againstFirst(foldRemoveFrom), occurrences: atMostTwice, needsTwoSources: true},
+	{name: "DIFF1", compute: againstFirst(foldRemove), occurrences: atMostTwice, needsTwoSources: true},
+	{name: "ANDOR", compute: againstFirst(foldAnd), occurrences: atMostTwice, needsTwoSources: true},
 	{name: "ONE", compute: exactlyOne, occurrences: atMostTwice},
 }
 
@@ -84,7 +85,7 @@ func parseBitOperation(t *saga.Tx) *bitOperation {
 		t.Out.Error(reply.ErrSyntax)
 	case bitOperations[i].name == "NOT" && !single:
 		t.Out.Error(errBitopNot)
-	case bitOperations[i].contrastsFirst && single:
+	case bitOperations[i].needsTwoSources && single:
 		t.Out.Error(reply.Error("ERR BITOP " + bitOperations[i].name +
 			" must be called with at least two source keys."))
 	default:
@@ -102,8 +103,9 @@ func negate(result []byte, sources [][]byte) {
 	}
 }
 
-// contrast returns the operation that applies fold to the union of all sources but the first, and to the first source.
-func contrast(fold bitFold) func(result []byte, sources [][]byte) {
+// againstFirst returns an operation that computes the union of all sources except the first, and then uses fold to
+// combine that union with the first source.
+func againstFirst(fold bitFold) func(result []byte, sources [][]byte) {
 	return func(result []byte, sources [][]byte) {
 		foldOr.apply(result, sources[1:])
 		for from := 0; from < len(result); from += foldBlock {
@@ -145,9 +147,10 @@ type bitFold struct {
 }
 
 var (
-	foldAnd    = bitFold{combine: bitwise.And, zeroClears: true}
-	foldOr     = bitFold{combine: bitwise.Or}
-	foldXor    = bitFold{combine: bitwise.Xor}
+	foldAnd = bitFold{combine: bitwise.And, zeroClears: true}
+	foldOr  = bitFold{combine: bitwise.Or}
+	foldXor = bitFold{combine: bitwise.Xor}
+	// foldRemove keeps the bits of the intermediate result that are not in the source.
 	foldRemove = bitFold{combine: bitwise.AndNot}
 	// foldRemoveFrom keeps the bits of the source that are not in the intermediate result.
 	foldRemoveFrom = bitFold{
@@ -231,8 +234,9 @@ func bitop(t *saga.Tx) {
 // bytesPerElementCost is the number of bytes that can be combined in the time it takes to store one set element.
 const bytesPerElementCost = 1 << 10
 
-// largeBitop computes and stores a result that passes by reference or in chunks. It stores nothing until the result is
-// complete, because the destination may also be a source.
+// largeBitop computes and stores a result from sources that are too large to copy in one step, and are therefore read
+// by reference or in chunks. It stores nothing until the result is complete, because the destination may also be a
+// source.
 func largeBitop(t *saga.Tx, op *bitOperation, sources *sourceStrings) {
 	restartIfSlow(t, sources.longest)
 	defer sources.release()

@@ -15,13 +15,13 @@ type Blocked struct {
 	RetryAfter int64
 	// Positions holds the waiter's place in the queue of each key.
 	Positions []uint64
-	// Destination is the list to which the command moves an element, or nil if it is not a move.
+	// Destination is the destination key of a command such as BLMOVE. It is nil for commands that only pop or read.
 	Destination []byte
 	// Args, if not nil, replaces the call's arguments when it runs again.
 	Args [][]byte
 	// TimedOut is the reply to send when the timeout expires.
 	TimedOut []byte
-	// Retry runs the command again, unless the client has received a reply in the meantime. It is set by the code that
-	// blocks the client, and is called when one of the waiter's shards has moved.
+	// Retry runs the command again, unless the client has received a reply in the meantime. The session sets it
+	// when it blocks the client. It is called when one of the waiter's shards has moved, or when RetryAfter has passed.
 	Retry func()
 }

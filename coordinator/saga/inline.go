@@ -287,7 +287,7 @@ func (r *Runner) do(t *Tx, steps []Step, w *reply.Writer) {
 		w.Limit(t.ReplyLimit())
 	}
 	for i := range steps {
-		if i%keyspace.MaxPrefetch == 0 && len(steps)-i > 1 && r.env.Shards.Cold.Load() && !r.wasPrefetched(&steps[i]) {
+		if i%keyspace.MaxPrefetch == 0 && len(steps)-i > 1 && r.env.Shards.ShouldPrefetch.Load() && !r.wasPrefetched(&steps[i]) {
 			r.prefetch(t, steps[i:])
 		}
 		s := &steps[i]
@@ -309,7 +309,7 @@ func (r *Runner) do(t *Tx, steps []Step, w *reply.Writer) {
 // prefetchFootprint warms the CPU cache for the lookups of the call's first keys. Their misses then overlap even if the
 // program uses one key at a time, as a script or a transaction does.
 func (r *Runner) prefetchFootprint() {
-	if r.nextKey = 0; len(r.keys) < 2 || !r.env.Shards.Cold.Load() {
+	if r.nextKey = 0; len(r.keys) < 2 || !r.env.Shards.ShouldPrefetch.Load() {
 		return
 	}
 	for i := range r.keys[:min(len(r.keys), keyspace.MaxPrefetch)] {

@@ -45,7 +45,7 @@ func (tb *Table) Open(slots *topology.Slots, data []*keyspace.Keyspace, cfg *eng
 		}
 	}
 	tb.Topology.Reset(topology.SingleNode(slots))
-	tb.Cold.Store(tb.opts.ColdKeys < 0)
+	tb.ShouldPrefetch.Store(tb.opts.ColdKeys < 0)
 	return nil
 }
 

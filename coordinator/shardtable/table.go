@@ -37,10 +37,10 @@ type Options struct {
 type Table struct {
 	// Topology holds the latest topology that was applied. Only the table changes it.
 	Topology *topology.Store
-	// Cold is set when the node holds so many keys that prefetching pays off.
-	Cold    atomic.Bool
-	handles *shard.List
-	config  atomic.Pointer[engine.Config]
+	// ShouldPrefetch is set when the node holds so many keys that prefetching makes lookups faster; see ColdKeys.
+	ShouldPrefetch atomic.Bool
+	handles        *shard.List
+	config         atomic.Pointer[engine.Config]
 
 	Memory   *shard.Memory        // keeps the node within its maxmemory
 	Keys     *engine.KeyCounter   // counts the keys in the shards; nil before Open

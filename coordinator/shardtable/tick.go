@@ -48,7 +48,7 @@ func (tb *Table) Tick(now int64, budget time.Duration) {
 			break // One measurement per tick spreads out the pauses.
 		}
 	}
-	tb.Cold.Store(keys >= int64(tb.opts.ColdKeys))
+	tb.ShouldPrefetch.Store(keys >= int64(tb.opts.ColdKeys))
 	data.Reclaim()
 }
 

@@ -40,7 +40,7 @@ func (c *inboundConn) nextFrame(in []byte, limit int) (f frame, n int, err error
 	if batch.current = nil; batch.next == batch.n {
 		f, n, err = parseFrame(in, limit)
 		if err != nil || n == 0 || n == len(in) || f.kind != kindRequest || c.from == 0 ||
-			!c.net.Shards.Cold.Load() {
+			!c.net.Shards.ShouldPrefetch.Load() {
 			return f, n, err
 		}
 		c.prefetch(in)

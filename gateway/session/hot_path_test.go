@@ -142,7 +142,7 @@ func TestPipelinesDoNotAllocate(t *testing.T) {
 
 func TestPrefetchAcrossClientsDoesNotAllocate(t *testing.T) {
 	c := newClientWithColdKeys(t, -1)
-	if !c.server.Shards.Cold.Load() {
+	if !c.server.Shards.ShouldPrefetch.Load() {
 		t.Fatal("prefetching is not enabled")
 	}
 	in := []byte(encodeLine("SET key:1 value"))

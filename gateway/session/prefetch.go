@@ -64,7 +64,7 @@ func (s *Session) nextCommand(in []byte) (args [][]byte, n int, err *resp.Protoc
 		return next.args, next.size, nil
 	}
 	args, n, err = s.input.parser.Next(in, &s.input.limits)
-	if n < len(in) && len(args) > 0 && s.Server.Shards.Cold.Load() && s.tx.queue == nil &&
+	if n < len(in) && len(args) > 0 && s.Server.Shards.ShouldPrefetch.Load() && s.tx.queue == nil &&
 		l.addKey(s.Server.env, s.DB, args) {
 		l.parse(s, in[n:])
 		s.router.UnlockShard()
@@ -90,8 +90,8 @@ func (l *lookahead) parse(s *Session, in []byte) {
 	}
 }
 
-// addKey queues a command's key for prefetching if the key is on this node. It returns false for anything but a
-// single-key command, because such a command may change how the following ones are parsed.
+// addKey queues a command's key for prefetching if the key is on this node. It returns false unless the command is a
+// single-key command. The lookahead stops at any other command, which may change how later commands are parsed.
 func (l *lookahead) addKey(env *saga.Env, db int, args [][]byte) bool {
 	info := env.Table.Lookup(args[0])
 	if info == nil {
@@ -111,7 +111,7 @@ func (l *lookahead) addKey(env *saga.Env, db int, args [][]byte) bool {
 
 // Prefetch implements eventloop.Handler. It prefetches the keys of the first command of each client that has input.
 func (srv *Server) Prefetch(w any, list []eventloop.Input) {
-	if !srv.Shards.Cold.Load() {
+	if !srv.Shards.ShouldPrefetch.Load() {
 		return
 	}
 	l := &w.(*worker).lookahead

@@ -15,7 +15,7 @@ type ThreadCounters struct {
 	_             [40]byte // avoids false sharing
 }
 
-// Threads returns the counters of the event loops that have been started, in that order.
+// Threads returns the counters of the event loops, in the order in which the loops were started.
 func (c *Counters) Threads() []ThreadCounters { return c.threads[:min(c.loops.Load(), MaxThreads)] }
 
 // ReadsAndWrites returns the sums over all event loops.

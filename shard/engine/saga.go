@@ -14,9 +14,10 @@ import (
 // is retried.
 type SagaID uint64
 
-// SagaRequest is a message from a saga's coordinator to the dispatcher of a node, which passes it on to the saga's
-// participants there or to the attempt's home. Requests may be lost or reordered, but are never duplicated unless their
-// kind says that they are resent. A request and its contents are valid only during the call that receives it.
+// SagaRequest is a message from a saga's coordinator to the dispatcher of a node. The dispatcher passes it to the
+// participating shards on that node, or to the home, which is the shard that stores the decision. Requests may be lost
+// or reordered. They are duplicated only if the comment on their RequestKind says that they are resent. A request and
+// its contents are valid only during the call that receives it.
 type SagaRequest struct {
 	Kind RequestKind
 	Saga SagaID
@@ -42,10 +43,11 @@ type SagaRequest struct {
 	// Txn identifies the attempt at its home; see package txn. In a RequestRun, it asks the shards to vote after their
 	// steps. In a RequestBegin, only Txn.Home is set.
 	Txn txn.ID
-	// Participants lists shards. A RequestRun that asks for votes lists all shards of the saga, a RequestDecide those
-	// that have prepared, and a RequestAbort those on the receiving node.
+	// Participants depends on Kind. In a RequestRun that asks for votes, it lists all shards of the saga. In a
+	// RequestDecide, it lists the shards that have prepared. In a RequestAbort, it lists those on the receiving node.
 	Participants []txn.ShardEpoch
-	// SharesLog is as in Task. It is not sent to other nodes.
+	// SharesLog means that the coordinator, the home and the receiving shards are on one node, so those shards need
+	// not prepare. It is not sent to other nodes.
 	SharesLog bool
 	// Timeouts, in a RequestBegin, is passed to txn.Home.Begin. It is at most txn.MaxTimeouts.
 	Timeouts int
@@ -231,19 +233,19 @@ const (
 	// ResponseTooLarge means that the steps exceeded the request's limits. The saga must abort.
 	ResponseTooLarge
 
-	// The remaining kinds do not come from the addressed node. The coordinator's own node generates them when it cannot
-	// send a request.
+	// The coordinator's own node generates the remaining kinds when it cannot send a request. They describe the state
+	// of the destination node.
 
-	// ResponseLost means that the node's incarnation no longer exists.
+	// ResponseLost means that the destination's incarnation has ended.
 	ResponseLost
-	// ResponseDown means that the node is down. It may return with its data.
+	// ResponseDown means that the destination is down, but may return with its data.
 	ResponseDown
-	// ResponseUnreachable means that the node is not responding at the moment.
+	// ResponseUnreachable means that the destination is temporarily not responding.
 	ResponseUnreachable
-	// ResponsePartitioned means that there has been no connection to the node for several seconds. Unlike
-	// with ResponseDown, the node is still running, and other nodes may be able to reach it.
+	// ResponsePartitioned means that there has been no connection to the destination for several seconds, although it
+	// is still running. Other nodes may be able to reach it.
 	ResponsePartitioned
-	// ResponseUnsent means that there is no connection to the node yet. A retry at the next tick may
+	// ResponseUnsent means that the connection to the destination is not open yet. A retry at the next tick may
 	// succeed.
 	ResponseUnsent
 )

@@ -43,7 +43,8 @@ type ShardEpoch struct {
 type Catalog interface {
 	// ShardCount returns the number of shards in the cluster.
 	ShardCount() int
-	// LostBefore returns the epoch in which a shard last reopened after losing committed records, or 0.
+	// LostBefore returns the first epoch after the shard's most recent loss of committed records, or 0 if it has lost
+	// none. Records from earlier epochs may be missing.
 	LostBefore(shard int) uint64
 	// CanFailOver reports whether a replica can replace the shard's primary.
 	CanFailOver(shard int) bool

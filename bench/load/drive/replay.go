@@ -13,10 +13,11 @@ import (
 	"github.com/troupedb/troupe/bench/load/workload"
 )
 
-// Replay is the driver that leaves the most CPU time to a server on the same machine. Each connection prepares its
-// pipelines in advance and sends them in a cycle. It does not parse replies, but ends every pipeline with an ECHO and
-// reads until that has been answered. Replay therefore measures no latency and notices no error replies, for which the
-// caller must check the server's statistics. It ignores Job.Slots, Job.Threads and Job.Progress.
+// Replay is the driver that uses the least CPU time, which matters if the server runs on the same machine. Each
+// connection prepares its pipelines in advance and sends them repeatedly. Instead of parsing replies, it ends every
+// pipeline with an ECHO and reads until the reply to that ECHO arrives. Replay therefore does not measure latency or
+// detect errors, so the caller must check the server's error statistics. It ignores Job.Slots, Job.Threads and
+// Job.Progress.
 type Replay struct{}
 
 // preparedBytes is the approximate size of the pipelines that one connection prepares.

@@ -30,9 +30,9 @@ type scriptCall struct {
 	keys, args []string
 }
 
-// calling returns w with a request that consists of the calls. It uses EVALSHA, as client libraries do, because EVAL
-// would mostly measure how fast a server hashes the source.
-func (w Workload) calling(calls ...scriptCall) Workload {
+// withCalls returns a copy of w whose request runs the given scripts. It uses EVALSHA, as client libraries do, because
+// EVAL would mostly measure how fast a server hashes the source.
+func (w Workload) withCalls(calls ...scriptCall) Workload {
 	for _, c := range calls {
 		digest := fmt.Sprintf("%x", sha1.Sum([]byte(c.source)))
 		w.Scripts = append(w.Scripts, c.source)
@@ -42,7 +42,7 @@ func (w Workload) calling(calls ...scriptCall) Workload {
 	if keys := calls[0].keys; len(keys) == 1 {
 		w.Key = keys[0]
 	}
-	w.Draws = SameSpace
+	w.Draws = SameSpace // All keys of a request use the same random number.
 	return w
 }
 
@@ -54,41 +54,41 @@ func scriptWorkloads(shape Shape) []Workload {
 		return scriptCall{readScript(file), []string{key(name)}, args}
 	}
 	keyless := func(file string, args ...string) scriptCall { return scriptCall{readScript(file), nil, args} }
-	owner := "client:" + TagPlaceholder // is the same in both calls of a request
+	owner := "client:" + TagPlaceholder // The placeholder has the same value in both calls of a request.
 	return []Workload{
 		// The window is short, so that it is full for most of a round. With the default number of collections, no
 		// server reaches the limit, so all servers do the same work.
 		Workload{Name: "LIMITER", Description: "admit a request to a sliding window"}.
-			calling(onKey("limiter", "window", "100", "100", KeyPlaceholder)),
+			withCalls(onKey("limiter", "window", "100", "100", KeyPlaceholder)),
 		Workload{Name: "LOCK", Description: "acquire and release a lock"}.
-			calling(onKey("lock_acquire", "lock", owner, "30000"), onKey("lock_release", "lock", owner)),
+			withCalls(onKey("lock_acquire", "lock", owner, "30000"), onKey("lock_release", "lock", owner)),
 		queueWorkload(key("tasks")+":", shape.Value()),
 		Workload{Name: "JSON-EDIT", Description: "decode, change and encode a JSON document",
 			Prefill: prefillCollections([]string{"SET", key("order"), orderJSON()})}.
-			calling(onKey("json_edit", "order", "SKU-1003", "5")),
+			withCalls(onKey("json_edit", "order", "SKU-1003", "5")),
 		Workload{Name: "JSON-FILTER", Description: "decode and filter 50 JSON jobs",
 			Prefill: prefillCollections([]string{"DEL", key("backlog")},
 				buildCommand("RPUSH", key("backlog"), 50, jobJSON))}.
-			calling(onKey("json_filter", "backlog", "failed")),
+			withCalls(onKey("json_filter", "backlog", "failed")),
 		Workload{Name: "HASH-TO-TABLE", Description: "read a hash of 100 fields into a table",
 			Prefill: prefillCollections(buildCommand("HSET", key("totals"), 100, func(i int) []string {
 				return []string{memberName(i), strconv.Itoa(i)}
 			}))}.
-			calling(onKey("hash_to_table", "totals")),
+			withCalls(onKey("hash_to_table", "totals")),
 		Workload{Name: "MSGPACK", Description: "pack and unpack a nested table 20 times"}.
-			calling(keyless("msgpack", "20")),
+			withCalls(keyless("msgpack", "20")),
 		Workload{Name: "USER-IDS", Description: "use 20 user IDs below 3,000,000 as table keys"}.
-			calling(keyless("user_ids", userIDs()...)),
+			withCalls(keyless("user_ids", userIDs()...)),
 		Workload{Name: "ARITHMETIC", Description: "compute a checksum of 5,000 numbers with %"}.
-			calling(keyless("arithmetic", "5000")),
+			withCalls(keyless("arithmetic", "5000")),
 		Workload{Name: "CALLS", Description: "call a Lua function 2,000 times"}.
-			calling(keyless("calls", "2000")),
+			withCalls(keyless("calls", "2000")),
 		Workload{Name: "ARRAYS", Description: "fill, update and sum an array of 1,000 numbers"}.
-			calling(keyless("arrays", "1000")),
+			withCalls(keyless("arrays", "1000")),
 		Workload{Name: "RECORDS", Description: "build and update 500 records"}.
-			calling(keyless("records", "500")),
+			withCalls(keyless("records", "500")),
 		Workload{Name: "SMALL-TABLES", Slow: true, Description: "build 300,000 tables of two fields"}.
-			calling(keyless("small_tables", "300000")),
+			withCalls(keyless("small_tables", "300000")),
 	}
 }
 
@@ -112,7 +112,7 @@ func queueWorkload(prefix, value string) Workload {
 	}
 	return Workload{Name: "QUEUE", Description: "add, start and finish one job", MustHit: true,
 		Prefill: prefillCollections([]string{"HSET", keys[0], "concurrency", "1000000", "maxEvents", "100"}),
-	}.calling(
+	}.withCalls(
 		step("queue_add", jobOptions, `{"to":"ada@example.com","body":"`+value+`"}`),
 		step("queue_start", workerOptions),
 		step("queue_finish", workerOptions, `{"sent":true}`),

@@ -11,7 +11,8 @@ import (
 //
 // The cluster version makes rolling upgrades safe. A release must increment ClusterVersion if it adds a catalog entry,
 // message or file format that the previous release cannot read. It may use the addition only once the new version is in
-// force (see topology.Topology.ClusterVersion).
+// force (see topology.Topology.ClusterVersion). Only a change that keeps old and new nodes from sharing a cluster at
+// all raises wireVersion in package membership instead.
 //
 // Invariant: every member supports the version in force. A node without that support is refused when it joins or
 // restarts, and the leader raises the version only when all members support the next one. The version never decreases.

@@ -1,4 +1,5 @@
-// Package credentials watches a node's certificates and cluster secret, so that a mistake shows at once.
+// Package credentials monitors a node's certificates and cluster secret, so that a configuration error is reported
+// immediately instead of at the next restart.
 //
 // Credentials are checked only when a connection opens, and nodes keep their connections until one of them restarts.
 // A Monitor therefore does what a restart would do: it reads the files, and makes new handshakes with the other nodes.

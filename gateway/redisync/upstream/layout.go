@@ -112,7 +112,8 @@ func (c *clusterLayout) setEndpoints(slots client.Value, via string) {
 		}
 	}
 	sameHost, byName := false, false
-	for _, n := range c.nodes { // The reply can list other masters than c does, if a failover has just happened.
+	// Only the nodes in c are considered. Just after a failover, the reply and c can disagree about the masters.
+	for _, n := range c.nodes {
 		e := replyElem(listed[n.id], endpoint)
 		sameHost, byName = sameHost || e.Nil, byName || n.hostname != "" && string(e.Text) == n.hostname
 	}
@@ -180,7 +181,7 @@ func (d *dialer) readLayout(s *sourceConn, id string) (*clusterLayout, error) {
 	case id != "" && layout.self != id:
 		return nil, errLayoutChanged
 	case len(layout.masters) == 0:
-		return nil, fmt.Errorf("%s is a Redis Cluster node that knows no master with slots", s.addr)
+		return nil, fmt.Errorf("%s is a Redis Cluster node, but it reports no master that serves any slots", s.addr)
 	}
 	slots, err := s.query("CLUSTER", "SLOTS")
 	if err != nil {

@@ -171,7 +171,8 @@ func (s *Store) Sync() error {
 	if state == stateFailed {
 		return ErrSyncFailed
 	}
-	defer s.extendBounds(last.start) // This writes only until the bounds include an entry of the last segment.
+	// The bounds are rewritten about once per segment, because extendBounds does nothing once they reach into the last.
+	defer s.extendBounds(last.start)
 	if end == sy.durable.Load() && len(retired) == 0 {
 		sy.lastDuration.Store(0)
 		return nil

@@ -131,7 +131,8 @@ func (r *Replay) Detach(n int, epoch uint64) (Shard, error) {
 	return Shard{Epoch: epoch, KS: data.KS}, nil
 }
 
-// Take is like Detach, but returns whatever Finish would return for shard n.
+// Take is like Detach, but accepts the shard in any epoch. If the shard has no data of its own, Take returns the data
+// of a completed move, as Finish does.
 func (r *Replay) Take(n int) (Shard, error) {
 	s := r.shard(n)
 	if s.data == nil && s.finishedMove != 0 {
@@ -348,7 +349,7 @@ func (r *Replay) applyPart(kind changelog.Kind, p *changelog.Part, position uint
 		}
 	case changelog.MoveFinished:
 		if s.arriving != nil {
-			s.finishedMove = p.Epoch
+			s.finishedMove = p.Epoch // In this kind of record, the epoch field holds the move's ID.
 		}
 	case changelog.MoveAborted:
 		r.AbortMove(p.Shard)

@@ -7,7 +7,8 @@ import (
 	"github.com/troupedb/troupe/shard/data/bitwise"
 )
 
-// scanBlock is the number of bytes that one call of package bitwise scans, because such a call cannot be preempted.
+// scanBlock limits the number of bytes that are passed to package bitwise at a time, because the Go scheduler cannot
+// preempt its functions.
 const scanBlock = 256 << 10
 
 // countBits counts the set bits of s in the bit range [from, to).
