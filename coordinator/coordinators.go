@@ -35,7 +35,8 @@ type Coordinators struct {
 // later commands. Otherwise an actor drives it.
 func (cs *Coordinators) Submit(driver Driver, call *saga.Call, done func()) {
 	inst := &instance{coords: cs, id: cs.env.NewID(call.Now), call: call, done: done}
-	if inst.driver = driver; driver != nil {
+	inst.driver = driver
+	if driver != nil {
 		cs.launch(inst)
 		return
 	}

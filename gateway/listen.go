@@ -105,7 +105,8 @@ func (l *Listeners) listen(cfg ListenConfig) (err error) {
 	}
 	l.FixedPort = cfg.Port != 0 || l.TLSPort != 0 && !cfg.TLSOnly
 	l.ClusterModeTLS = l.Port == 0 && l.TLSPort != 0 || cfg.ClusterModeTLS
-	if l.ClusterModeAddr = l.Addr; l.ClusterModeTLS {
+	l.ClusterModeAddr = l.Addr
+	if l.ClusterModeTLS {
 		l.ClusterModeAddr = tlsAddr
 	}
 	return l.listenClusterMode(cfg)

@@ -91,7 +91,8 @@ func (t *InlineTxn) hold(h *Handle) {
 	h.engine.PrefetchForCommand(t.writes)
 	n := len(t.held)
 	t.held = slices.Grow(t.held, 1)[:n+1]
-	if t.held[n].Handle = h; t.held[n].journal == nil {
+	t.held[n].Handle = h
+	if t.held[n].journal == nil {
 		t.held[n].journal = new(keyspace.Journal)
 	}
 	t.position[h.Index] = uint16(n + 1)

@@ -52,7 +52,8 @@ func (o *Options) load(accepts bool) (id *identity, err error) {
 		}
 	}
 	// As in Redis, the client certificate takes effect once its key is set too, so the two can be set one by one.
-	if id.client = id.server; o.ClientCertFile != "" && o.ClientKeyFile != "" {
+	id.client = id.server
+	if o.ClientCertFile != "" && o.ClientKeyFile != "" {
 		id.client, err = loadKeyPair("tls-client-cert-file", o.ClientCertFile, "tls-client-key-file", o.ClientKeyFile)
 		if err != nil {
 			return nil, err
@@ -99,7 +100,8 @@ func (id *identity) clientConfig(roots *x509.CertPool) *tls.Config {
 	for _, ca := range id.trusted.certs {
 		roots.AddCert(ca)
 	}
-	if c.RootCAs = roots; id.client != nil {
+	c.RootCAs = roots
+	if id.client != nil {
 		c.GetClientCertificate = id.client.present
 	}
 	return c

@@ -70,7 +70,8 @@ func (o *Options) applyVersions(c *tls.Config) error {
 	if slices.Contains(versions, 0) {
 		return errorf("tls-protocols", "must be TLSv1.2, TLSv1.3 or both")
 	}
-	if c.MinVersion = tls.VersionTLS12; len(versions) > 0 {
+	c.MinVersion = tls.VersionTLS12
+	if len(versions) > 0 {
 		c.MinVersion, c.MaxVersion = slices.Min(versions), slices.Max(versions)
 	}
 	return nil

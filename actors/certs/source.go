@@ -98,7 +98,8 @@ func (s *Source) reload(force bool) {
 	if err == nil {
 		err = s.bundle.checkReplacement(next)
 	}
-	if s.status.Refused = err; err != nil {
+	s.status.Refused = err
+	if err != nil {
 		return
 	}
 	s.install(next)

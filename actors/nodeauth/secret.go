@@ -145,7 +145,8 @@ func ReadFile(path string) (Secret, error) {
 	if err != nil {
 		return Secret{}, fmt.Errorf("%s: %w", path, err)
 	}
-	if s.file = path; info.Mode().IsRegular() {
+	s.file = path
+	if info.Mode().IsRegular() {
 		s.reread = func() (Secret, error) { return ReadFile(path) }
 	}
 	return s, nil

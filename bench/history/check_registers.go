@@ -72,7 +72,8 @@ func (c *checker) lifetimes(accesses []access) []*lifetime {
 		if a.txn.Return < l.from() {
 			l.first = a.txn
 		}
-		if l.last = a.txn; write.txn != nil && write.txn.Call > a.txn.Call {
+		l.last = a.txn
+		if write.txn != nil && write.txn.Call > a.txn.Call {
 			l.last = write.txn
 		}
 	}

@@ -36,7 +36,8 @@ func Run(ctx context.Context, cfg Config, stdout, stderr io.Writer) error {
 	if err != nil && ctx.Err() != nil {
 		err = ctx.Err() // Ctrl-C also reaches the nodes, so the cancellation explains any other error.
 	}
-	if r.report.Incomplete = err != nil; len(r.report.Builds[0].Clusters) == 0 {
+	r.report.Incomplete = err != nil
+	if len(r.report.Builds[0].Clusters) == 0 {
 		return err
 	}
 	tableErr := r.report.WriteTable(stdout)
@@ -175,7 +176,8 @@ func (t *trial) attach(ctx context.Context) error {
 	if err == nil && traffic.Packets == 0 && t.result.Nodes > 1 {
 		err = errors.New("the kernel reports no packets between the nodes, although they have formed a cluster")
 	}
-	if t.countsTraffic = err == nil; err != nil {
+	t.countsTraffic = err == nil
+	if err != nil {
 		t.note("packets and bytes were not counted: %v", err)
 	}
 	return nil

@@ -109,7 +109,8 @@ func configureLaunch(cfg *load.Config) error {
 	if err != nil {
 		return fmt.Errorf("cannot locate this executable: %w", err)
 	}
-	if cfg.Launch = target.TroupeLaunch(program); cfg.Persist {
+	cfg.Launch = target.TroupeLaunch(program)
+	if cfg.Persist {
 		cfg.Launch.Args = append(cfg.Launch.Args, "--dir={dir}")
 	}
 	if cfg.SlotAware { // Such clients keep one slot map for a whole measurement.

@@ -31,7 +31,8 @@ func (n *nodeClient) fallBackToLocalNode(c *cobra.Command, _ []string) error {
 		return nil // The command reports the error when it connects.
 	}
 	for other := *n; other.port < n.port+localPortsToTry; {
-		if other.port++; other.isOpenNode() {
+		other.port++
+		if other.isOpenNode() {
 			fmt.Fprintf(c.ErrOrStderr(), "No node is listening at %s; using %s instead.\n", n.addr(), other.addr())
 			return c.Flags().Set("port", strconv.Itoa(other.port))
 		}

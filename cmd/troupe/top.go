@@ -113,7 +113,8 @@ func (t *top) showCommands(w io.Writer, nodes []stats.NodeReport, now time.Time)
 	}
 	seconds := now.Sub(t.previousAt).Seconds()
 	before := t.previous
-	if t.previous, t.previousAt = total, now; before == nil {
+	t.previous, t.previousAt = total, now
+	if before == nil {
 		return
 	}
 	var list []stats.Command

@@ -44,7 +44,8 @@ func (b *Batcher[C]) kindOf(call *saga.Call) kind {
 	if b.env.CanRepeat(call) {
 		h := hashArgs(call)
 		repeated := h == b.lastHash
-		if b.lastHash = h; repeated {
+		b.lastHash = h
+		if repeated {
 			return repeatedCalls
 		}
 	}

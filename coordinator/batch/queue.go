@@ -61,7 +61,8 @@ func (q *queue[C]) startReady(now int64) {
 		if b == nil {
 			return
 		}
-		if q.running = append(q.running, b); q.kind == repeatedCalls {
+		q.running = append(q.running, b)
+		if q.kind == repeatedCalls {
 			if q.repeats == nil {
 				q.repeats = map[uint64]int{}
 			}
@@ -154,13 +155,15 @@ func (q *queue[C]) adjustLimit(calls, replyBytes, shards int) {
 
 // end records that a batch has ended. position is as in Ending.
 func (q *queue[C]) end(b *Batch[C], now int64, position uint64) {
-	if q.lastEnded = now; q.kind == repeatedCalls {
+	q.lastEnded = now
+	if q.kind == repeatedCalls {
 		if q.repeats[b.hash]--; q.repeats[b.hash] == 0 {
 			delete(q.repeats, b.hash)
 		}
 	}
 	if i := slices.Index(q.running, b); i >= 0 {
-		if q.running = slices.Delete(q.running, i, i+1); position != 0 {
+		q.running = slices.Delete(q.running, i, i+1)
+		if position != 0 {
 			q.gated = append(q.gated, gatedBatch{position: position, started: b.call.Now, calls: len(b.members)})
 		}
 	}

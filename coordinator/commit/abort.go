@@ -60,12 +60,14 @@ func (a *Attempt) Abort(cause Cause) {
 // undecided transaction aborts.
 func (a *Attempt) beginAbort(cause Cause) {
 	a.moveTo(stopping)
-	if a.cause, a.home.due = cause, nothingDue; !a.id.IsZero() {
+	a.cause, a.home.due = cause, nothingDue
+	if !a.id.IsZero() {
 		a.home.due = cancelDue
 	}
 	for i := range a.nodes {
 		n := &a.nodes[i]
-		if n.state = nodeIdle; n.holds != holdsNothing {
+		n.state = nodeIdle
+		if n.holds != holdsNothing {
 			n.state = nodeAbortDue
 		}
 	}

@@ -275,7 +275,8 @@ func (a *Attempt) handleNodeResponse(n *node, resp *engine.SagaResponse) {
 			a.handleRoundResponse(n, resp)
 		}
 	case engine.ResponseWaiting:
-		if n.silentSince = 0; n.isInRound() {
+		n.silentSince = 0
+		if n.isInRound() {
 			n.state = nodeBlocked
 			a.abortIfDeadlockIsPossible()
 		}

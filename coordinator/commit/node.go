@@ -68,7 +68,8 @@ func (n *node) confirmAbort(kind engine.ResponseKind) {
 	if n.state != nodeAborting {
 		return
 	}
-	if n.state = nodeIdle; kind == engine.ResponseStillPrepared {
+	n.state = nodeIdle
+	if kind == engine.ResponseStillPrepared {
 		n.holds = holdsPreparedAfterAbort
 	} else if n.holds != holdsPreparedAfterAbort {
 		n.holds = holdsNothing
@@ -89,7 +90,8 @@ func (a *Attempt) nodeRequest(i int) Action {
 		req.Kind, req.Txn, req.WillRetry = engine.RequestAbort, a.id, a.cause.allowsRetry()
 		req.Participants = a.appendShardsOn(req.Participants, i)
 	case nodeCommitDue:
-		if n.state = nodeIdle; n.holds == holdsPrepared {
+		n.state = nodeIdle
+		if n.holds == holdsPrepared {
 			return a.commitMessage(i)
 		}
 		req.Kind = engine.RequestCommit

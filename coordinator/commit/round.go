@@ -30,7 +30,8 @@ type buffers struct {
 }
 
 func (b *buffers) reset(shards int) {
-	if b.nodes, b.participants = b.nodes[:0], b.participants[:0]; len(b.indexOf) < shards {
+	b.nodes, b.participants = b.nodes[:0], b.participants[:0]
+	if len(b.indexOf) < shards {
 		b.indexOf = make([]int32, shards)
 	}
 }

@@ -102,7 +102,8 @@ func (t *Table) abort(req *engine.SagaRequest) *Abort {
 // otherwise.
 func (a *Abort) Finish(results ...engine.TaskResult) (resp *engine.SagaResponse) {
 	for _, result := range results {
-		if a.unfinished--; result != engine.Ran {
+		a.unfinished--
+		if result != engine.Ran {
 			a.response.Kind = engine.ResponseStillPrepared
 		}
 	}

@@ -36,7 +36,8 @@ func (r *Round) begin(req *engine.SagaRequest) {
 	r.response = engine.SagaResponse{
 		Saga: req.Saga, Attempt: req.Attempt, Round: req.Round, Out: r.response.Out[:0], Ends: r.response.Ends[:0],
 	}
-	if r.voters = r.voters[:0]; !req.SharesLog {
+	r.voters = r.voters[:0]
+	if !req.SharesLog {
 		r.participants = append(r.participants[:0], req.Participants...)
 		r.voters = txn.AppendShardSet(r.voters, r.participants)
 	}

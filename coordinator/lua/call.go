@@ -192,7 +192,8 @@ func (s *State) TryCall(arguments, results int, handler Value) (ok bool) {
 	if s.catch(func() { s.Call(arguments, results) }) {
 		return true
 	}
-	if s.buffered = buffered; !handler.IsNil() {
+	s.buffered = buffered
+	if !handler.IsNil() {
 		s.handleError(handler, nativeDepth)
 	}
 	s.frames, s.base, s.top, s.nativeDepth, s.buffered = s.frames[:frames], base, at, nativeDepth, buffered

@@ -57,7 +57,8 @@ func (s *State) Resume(c *Coroutine, arguments int) (ok bool) {
 	default:
 		results, ok = s.switchTo(c, s.stack[first:s.top])
 	}
-	if s.top = first; ok {
+	s.top = first
+	if ok {
 		s.Work(s.Return(results...))
 	} else {
 		s.Push(s.takeRaised())

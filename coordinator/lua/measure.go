@@ -61,7 +61,8 @@ func (m *measurement) countString(v Value) {
 		m.lastBlock = address
 	}
 	before := len(m.strings)
-	if m.strings[address] = struct{}{}; len(m.strings) > before {
+	m.strings[address] = struct{}{}
+	if len(m.strings) > before {
 		m.bytes += size
 	}
 }

@@ -98,7 +98,8 @@ func (s *State) Freeze(v Value) {
 			s.Freeze(upvalue)
 		}
 	} else if t := v.Table(); t != nil {
-		if t.readOnly = true; t.meta != nil {
+		t.readOnly = true
+		if t.meta != nil {
 			s.Freeze(t.meta.Value())
 		}
 		for _, field := range s.All(t) {

@@ -50,7 +50,8 @@ func (h *Heap) NewTable(elements, fields int) *Table {
 	fields = GrownSize(fields)
 	h.Allocate(tableSize + elements*valueSize + fields*nodeSize)
 	t := allocateTable(fields)
-	if t.unsearched = int32(fields); elements > 0 {
+	t.unsearched = int32(fields)
+	if elements > 0 {
 		t.array = make([]Value, elements)
 	}
 	return t

@@ -152,7 +152,8 @@ func (m *migration) parse() reply.Error {
 	if _, isDB := num.ParseInt(args[4]); !ok || !isDB {
 		return reply.ErrNotInteger
 	}
-	if m.timeout = time.Duration(min(timeout, math.MaxInt64/int64(time.Millisecond))) * time.Millisecond; timeout <= 0 {
+	m.timeout = time.Duration(min(timeout, math.MaxInt64/int64(time.Millisecond))) * time.Millisecond
+	if timeout <= 0 {
 		m.timeout = migrateTimeout
 	}
 	return ""
@@ -211,7 +212,8 @@ func (m *migration) write(args ...[]byte) {
 // flush sends the buffered commands and reads their replies. It returns false if the connection failed.
 func (m *migration) flush() bool {
 	_, err := m.conn.Write(m.out.Buf)
-	if m.out.Buf = m.out.Buf[:0]; err != nil {
+	m.out.Buf = m.out.Buf[:0]
+	if err != nil {
 		return m.fail(errMigrateWrite)
 	}
 	for ; m.setupReplies > 0; m.setupReplies-- {

@@ -84,7 +84,8 @@ func (s *sorter) fetch(plan []*sortLookup, n int, element func(i int) int) {
 		}
 		reads[i] = read
 	}
-	if s.found.Buf = s.found.Buf[:0]; s.alpha {
+	s.found.Buf = s.found.Buf[:0]
+	if s.alpha {
 		s.found.Buf = nil // the weights from earlier rounds are still needed for comparisons
 	}
 	s.found.Limit(s.t.ReplyLimit())

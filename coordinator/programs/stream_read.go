@@ -83,7 +83,8 @@ func (r *streamRead) parse(t *saga.Tx, grouped bool) (ok bool) {
 			return r.parseKeys(t, rest, grouped, noAck)
 		case len(rest) > 1 && engine.IsKeyword(arg, "GROUP"):
 			i += 2
-			if r.group = rest[:2:2]; !grouped {
+			r.group = rest[:2:2]
+			if !grouped {
 				t.Out.Error(errGroupOnly)
 				return false
 			}

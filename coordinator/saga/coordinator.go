@@ -235,7 +235,8 @@ func (c *Coordinator) beginAttempt(timeouts int) {
 	} else {
 		c.beginProgram(slots)
 	}
-	if c.run.tx.time = &c.time; c.locksFirst {
+	c.run.tx.time = &c.time
+	if c.locksFirst {
 		c.lockFirst()
 	}
 }

@@ -162,7 +162,8 @@ func (r *run) pause() {
 
 // stop unwinds an unfinished run.
 func (r *run) stop() {
-	if r.finished = true; r.plan == nil {
+	r.finished = true
+	if r.plan == nil {
 		r.cancel()
 	}
 }

@@ -126,7 +126,8 @@ func (t *Tx) runScript(request script.Request) {
 	req.Seed, req.Caller = t.random.Uint64(), caller
 	onCalls := t.env.OnScriptCalls
 	if r, isInline := t.exec.(*Runner); isInline {
-		if req.Affinity = r.number; r.OnScriptCalls != nil {
+		req.Affinity = r.number
+		if r.OnScriptCalls != nil {
 			onCalls = r.OnScriptCalls
 		}
 	}

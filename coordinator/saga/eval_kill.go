@@ -20,7 +20,8 @@ func (st *ScriptTracker) KillSlow(kind ScriptKind) (result KillResult) {
 		if !s.slow {
 			continue
 		}
-		if result.Slow++; !s.wrote {
+		result.Slow++
+		if !s.wrote {
 			s.kill.Store(true)
 			result.Killed++
 		}

@@ -108,7 +108,8 @@ func (r *Runner) addLocalShards() {
 // attempt locks the shards of the footprint and runs the call. Its result is that of Inline.
 func (r *Runner) attempt(call *Call) (done bool) {
 	writes := mayWrite(call)
-	if r.time = (callTime{}); !r.begin(writes) {
+	r.time = callTime{}
+	if !r.begin(writes) {
 		r.busy = true
 		return false
 	}
@@ -124,7 +125,8 @@ func (r *Runner) attempt(call *Call) (done bool) {
 	r.env.Log.HoldUnconfirmed(call.Out)
 	start, errs := len(call.Out.Buf), call.Out.Errs
 	if !r.run(call) {
-		if call.Out.Buf, call.Out.Errs = call.Out.Buf[:start], errs; r.tooLarge {
+		call.Out.Buf, call.Out.Errs = call.Out.Buf[:start], errs
+		if r.tooLarge {
 			call.Out.Error(call.Limits.LimitError())
 		}
 		return r.tooLarge
@@ -136,7 +138,8 @@ func (r *Runner) attempt(call *Call) (done bool) {
 // microseconds, because the time at which the call was submitted serves as well otherwise.
 func (r *Runner) chooseTime(call *Call, writes bool) {
 	clock, mayCallTime := call.Now*1000, r.env.registry.commands[call.Cmd.ID].Dynamic || !isSimpleExec(call)
-	if r.stampsReads = writes || mayCallTime; mayCallTime {
+	r.stampsReads = writes || mayCallTime
+	if mayCallTime {
 		clock = r.env.Liveness.wallMicros(call)
 	}
 	r.now = clock / 1000
@@ -309,7 +312,8 @@ func (r *Runner) do(t *Tx, steps []Step, w *reply.Writer) {
 // prefetchFootprint warms the CPU cache for the lookups of the call's first keys. Their misses then overlap even if the
 // program uses one key at a time, as a script or a transaction does.
 func (r *Runner) prefetchFootprint() {
-	if r.nextKey = 0; len(r.keys) < 2 || !r.env.Shards.ShouldPrefetch.Load() {
+	r.nextKey = 0
+	if len(r.keys) < 2 || !r.env.Shards.ShouldPrefetch.Load() {
 		return
 	}
 	for i := range r.keys[:min(len(r.keys), keyspace.MaxPrefetch)] {

@@ -45,7 +45,8 @@ func (r *registry) bind(table *command.Table, commands []Command) {
 			continue
 		}
 		r.commands[info.ID], r.fastPaths[info.ID] = c, c.FastPath
-		if r.programs[info.ID], r.plans[info.ID] = c.Run, c.Plan; c.Run == nil && c.Plan != nil {
+		r.programs[info.ID], r.plans[info.ID] = c.Run, c.Plan
+		if c.Run == nil && c.Plan != nil {
 			r.programs[info.ID] = c.Plan.run
 		}
 		if c.Plan != nil && c.Plan.SingleKey != "" {

@@ -40,7 +40,8 @@ func (e *Env) ReadFromReplica(replica *keyspace.Keyspace, r *engine.Request) boo
 	start := len(r.Out.Buf)
 	r.Out.Limit(e.Shards.Config().ReplyLimit(engine.Normal))
 	ws.engine.Step(r, &ws.journal)
-	if ws.executing = false; r.Out.EndLimit() {
+	ws.executing = false
+	if r.Out.EndLimit() {
 		r.Out.Buf = r.Out.Buf[:start]
 		r.Out.Error(reply.ErrTooLarge)
 	}

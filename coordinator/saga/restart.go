@@ -99,7 +99,8 @@ func (c *Coordinator) restart() {
 	if invariants.Enabled && c.restarts >= maxTimeRestarts {
 		panic("saga: a call restarts for its time although it has locked all shards")
 	}
-	if c.restarts, c.locksFirst = c.restarts+1, true; !c.discoversKeys {
+	c.restarts, c.locksFirst = c.restarts+1, true
+	if !c.discoversKeys {
 		c.env.contention.of(c.call).Store(lockFirstCalls)
 	}
 	c.env.TimeRestarts.Add(1)

@@ -167,7 +167,8 @@ func hasStepOn(w *engine.Work, k *keyRef) bool {
 // destination writer. It returns false if they exceed that writer's limit.
 func (c *Coordinator) deliverReplies() (complete bool) {
 	r := c.round
-	if c.round = (round{locations: r.locations[:0]}); r.dest == nil {
+	c.round = round{locations: r.locations[:0]}
+	if r.dest == nil {
 		return true
 	}
 	w := r.dest

@@ -141,7 +141,8 @@ func (r *run) postpone(t *Tx, steps []Step, w *reply.Writer) bool {
 	ws.ends = append(ws.ends, len(ws.replies.Buf))
 	ws.postponed++
 	postponed := &ws.steps[len(ws.steps)-1]
-	if postponed.ReplyUnused = true; !ws.shardOnly.contains(postponed.Args[s.Key]) {
+	postponed.ReplyUnused = true
+	if !ws.shardOnly.contains(postponed.Args[s.Key]) {
 		ws.shardOnly.add(bytes.Clone(postponed.Args[s.Key]))
 	}
 	s.from = len(w.Buf)

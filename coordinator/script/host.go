@@ -99,7 +99,8 @@ func (h *host) call(f *Function, c *compiled) (ok bool) {
 	}
 	// A function of a stateless library cannot retain its arguments, so they need not be copied.
 	keys, argv, toValue := m.keys, m.argv, lua.Borrow
-	if s.LastID, m.json = inst.lastID, inst.json; inst.stateful {
+	s.LastID, m.json = inst.lastID, inst.json
+	if inst.stateful {
 		keys, argv, toValue = s.NewTable(0, 0), s.NewTable(0, 0), s.CopyBytes
 	}
 	s.Return(keys.Value(), argv.Value()) // These count toward the memory limit even if the function drops them.
@@ -122,7 +123,8 @@ func (h *host) limitRetained() {
 		roots = append(roots, inst.callbacks.Value())
 	}
 	size := h.m.state.Measure(roots...)
-	if h.allocated = 0; size <= maxRetainedPerInterpreter && h.m.engine.retainedMemory.Resize(h.retained, size) {
+	h.allocated = 0
+	if size <= maxRetainedPerInterpreter && h.m.engine.retainedMemory.Resize(h.retained, size) {
 		h.retained = size
 	} else {
 		h.dropInstances()

@@ -48,7 +48,8 @@ func (h *host) register(s *lua.State) int {
 
 // add registers a function. Like the methods of registration, it returns an error message, or "" on success.
 func (reg *registry) add(r *registration) (reason string) {
-	if reg.bytes += len(r.Name); r.Description != nil {
+	reg.bytes += len(r.Name)
+	if r.Description != nil {
 		reg.bytes += len(*r.Description)
 	}
 	switch {
@@ -69,7 +70,8 @@ func (r *registration) readPositional(name, callback lua.Value) (reason string) 
 	if r.Name, r.named = r.text(name); !r.named {
 		return "first argument to redis.register_function must be a string"
 	}
-	if r.callback = callback; callback.Function() == nil {
+	r.callback = callback
+	if callback.Function() == nil {
 		return "second argument to redis.register_function must be a function"
 	}
 	return ""
@@ -112,7 +114,8 @@ func (r *registration) readArgument(key string, v lua.Value) (reason string) {
 		}
 		r.Description = &text
 	case "callback":
-		if r.callback = v; v.Function() == nil {
+		r.callback = v
+		if v.Function() == nil {
 			return "callback argument given to redis.register_function must be a function"
 		}
 	case "flags":

@@ -162,7 +162,8 @@ func (m *vm) runRequest(req *Request, c *compiled, out *reply.Writer) error {
 	if reason == nil {
 		return nil
 	}
-	if out.Buf, out.Errs = out.Buf[:start], errs; m.host != nil {
+	out.Buf, out.Errs = out.Buf[:start], errs
+	if m.host != nil {
 		delete(m.host.instances, req.Function.library) // The call may have left its variables inconsistent.
 	}
 	if isAbort(reason) {

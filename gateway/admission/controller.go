@@ -40,7 +40,8 @@ func (c *Controller) SetDiskFull(full bool) {
 	for {
 		old := c.limits.Load()
 		next := *old
-		if next.DiskFull = full; c.limits.CompareAndSwap(old, &next) {
+		next.DiskFull = full
+		if c.limits.CompareAndSwap(old, &next) {
 			return
 		}
 	}

@@ -88,7 +88,8 @@ func (c *Controller) ReportFullShards(node topology.MemberNumber, shards []int) 
 			return
 		}
 		next := *old
-		if next.FullShards = full; c.limits.CompareAndSwap(old, &next) {
+		next.FullShards = full
+		if c.limits.CompareAndSwap(old, &next) {
 			return
 		}
 	}

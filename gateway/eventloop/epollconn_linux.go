@@ -82,7 +82,8 @@ func (l *loop) open(fd int, sa unix.Sockaddr, tls *tlsState, open Opener) {
 	if sa == nil {
 		sa, _ = unix.Getpeername(fd) // on failure the client has no address and is treated as untrusted
 	}
-	if c.Remote = formatAddr(sa); sa == nil && tls != nil {
+	c.Remote = formatAddr(sa)
+	if sa == nil && tls != nil {
 		c.Remote = tls.RemoteAddr().String() // the client has reset the connection since its handshake
 	}
 	if local, err := unix.Getsockname(fd); err == nil {
@@ -220,7 +221,8 @@ func (c *epollConn) readInput() (fresh []byte, ok bool) {
 		fresh = c.loop.readBuf[:n]
 	} else if n, ok = c.receive(c.in.space(size)); ok {
 		c.in.extend(n)
-		if c.unprocessed = n > 0; n == 0 {
+		c.unprocessed = n > 0
+		if n == 0 {
 			c.in.consume(0)
 		}
 	}

@@ -62,7 +62,8 @@ func (o *connOutput) applyGate() (committed uint64) {
 	if !o.Framed && (o.held != nil || o.W.WaitForPosition > committed) {
 		o.holdFrom(o.released)
 	}
-	if o.W.WaitForPosition = 0; o.held == nil {
+	o.W.WaitForPosition = 0
+	if o.held == nil {
 		return committed
 	}
 	out := o.held.Release(committed)

@@ -36,7 +36,8 @@ func (l *loop) releaseHeld() bool {
 func (h *heldConns) release(log *changelog.Log) {
 	if committed := log.Committed(); len(h.conns) > 0 && (!h.watching || committed != h.committed) {
 		h.drain(func(c *epollConn) {
-			if c.registered = false; c.closed {
+			c.registered = false
+			if c.closed {
 				return
 			}
 			// Force another iteration, because the closed session may have left work behind.
@@ -56,7 +57,8 @@ func (h *heldConns) release(log *changelog.Log) {
 func (l *loop) CloseHeldConns() {
 	l.post(func() {
 		l.held.drain(func(c *epollConn) {
-			if c.registered = false; !c.closed && c.held != nil {
+			c.registered = false
+			if !c.closed && c.held != nil {
 				c.close()
 			}
 		})

@@ -47,7 +47,8 @@ func (b *inputBuffer) extend(n int) { b.buf = b.buf[:len(b.buf)+n] }
 // consume removes n bytes from the start of the input, and releases the buffer's memory if most of it is unused. It
 // keeps the memory that has been reserved for a large request that has not arrived completely.
 func (b *inputBuffer) consume(n int) {
-	if b.start += n; n > 2*ReadBufferSize {
+	b.start += n
+	if n > 2*ReadBufferSize {
 		b.lastLarge = min(n, bulk.MaxPooled/2)
 	}
 	if b.len() <= cap(b.buf)/4 && (n > 0 || b.len() < ReadBufferSize) {

@@ -24,7 +24,8 @@ func (t *ReadTarget) Put(b []byte) int {
 }
 
 func (t *ReadTarget) advance(n int) (full bool) {
-	if t.Filled += n; t.published != nil {
+	t.Filled += n
+	if t.published != nil {
 		t.published.Store(int64(t.Filled))
 	}
 	if t.Total != nil {

@@ -71,7 +71,8 @@ func (b *barrier) raiseFor(r *engine.Request, generation uint64) {
 	}
 	key := hashKey(r)
 	b.lowestByKey[key] = max(b.lowestByKey[key], generation+1)
-	if b.lowestForAll = max(b.lowestForAll, generation+1); len(b.lowestByKey) > maxBarrierKeys {
+	b.lowestForAll = max(b.lowestForAll, generation+1)
+	if len(b.lowestByKey) > maxBarrierKeys {
 		b.raise(b.lowestForAll - 1) // This covers all the keys, and costs the others one more round trip.
 		b.lowestByKey = nil
 	}

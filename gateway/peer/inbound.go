@@ -343,7 +343,8 @@ func (n *Network) Served() uint64 { return n.served.Load() }
 // clearArgs drops a request's references to its arguments. It keeps the slices for the next request, unless they are
 // large.
 func clearArgs(r *wire.Request) {
-	if r.Args = cleared(r.Args); cap(r.Queue) > maxRetainedArgs {
+	r.Args = cleared(r.Args)
+	if cap(r.Queue) > maxRetainedArgs {
 		r.Queue = nil
 	}
 	for i, queue := 0, r.Queue[:cap(r.Queue)]; i < len(queue); i++ {
@@ -424,7 +425,8 @@ func (c *inboundConn) handleSagaRequest(content []byte) error {
 	var resp *engine.SagaResponse
 	switch err := c.net.checkSagaRequest(req); {
 	case err == nil:
-		if req.Now = c.now; req.Kind == engine.RequestRun {
+		req.Now = c.now
+		if req.Kind == engine.RequestRun {
 			c.net.Evict(nil)
 		}
 		defer c.net.sagas.FinishRequest(req)

@@ -353,7 +353,8 @@ func (n *Network) openConn(ctx context.Context, m *topology.Member, worker any) 
 		outbound := &outboundConn{
 			net: n, loop: n.LoopOf(worker), to: m.Number, conn: c, since: n.Clock.UnixMilli(), fence: fence,
 		}
-		if c.Framed = true; !n.addConn(ctx, outbound) {
+		c.Framed = true
+		if !n.addConn(ctx, outbound) {
 			return nil
 		}
 		eventloop.EnableProbes(c)

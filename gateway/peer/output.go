@@ -26,7 +26,8 @@ func (c *outboundConn) resetOutput() {
 		c.out, c.sent = nil, 0
 		return
 	}
-	if c.sent = 0; !c.midFrame && c.net.Shards.Topology.Load().ReplicationFactor > 1 {
+	c.sent = 0
+	if !c.midFrame && c.net.Shards.Topology.Load().ReplicationFactor > 1 {
 		c.out = c.history.retain(c.out, &c.pending)
 	}
 	if c.out, c.midFrame = c.out[:0], false; cap(c.out) > maxRetainedOutput {

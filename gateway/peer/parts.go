@@ -52,7 +52,8 @@ func (p *partBuffer) add(part *frame, handle func(*frame) error) error {
 		return nil
 	}
 	body := p.body
-	if p.body = nil; len(body) < minFrame || frameKind(body[0]) == kindPart {
+	p.body = nil
+	if len(body) < minFrame || frameKind(body[0]) == kindPart {
 		return errFrame
 	}
 	id, used := binary.Uvarint(body[1:])

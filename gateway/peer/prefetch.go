@@ -37,7 +37,8 @@ func (b *prefetchBatch) reset() {
 // requests ahead of time and prefetch their keys.
 func (c *inboundConn) nextFrame(in []byte, limit int) (f frame, n int, err error) {
 	batch := &c.prefetched
-	if batch.current = nil; batch.next == batch.n {
+	batch.current = nil
+	if batch.next == batch.n {
 		f, n, err = parseFrame(in, limit)
 		if err != nil || n == 0 || n == len(in) || f.kind != kindRequest || c.from == 0 ||
 			!c.net.Shards.ShouldPrefetch.Load() {

@@ -33,7 +33,8 @@ func (s *sentFrames) retain(frames []byte, pending *requestRing) []byte {
 	expired := 0
 	for ; expired < len(s.batches) && (s.batches[expired].next <= pending.first || s.bytes > maxSentBytes); expired++ {
 		b := s.batches[expired].frames
-		if s.bytes -= len(b); cap(b) <= maxSentBytes/4 && len(s.spare) < maxSpareBatches {
+		s.bytes -= len(b)
+		if cap(b) <= maxSentBytes/4 && len(s.spare) < maxSpareBatches {
 			s.spare = append(s.spare, b[:0])
 		} else {
 			bulk.Put(b)

@@ -174,7 +174,8 @@ func (h *Hub) releaseTopic(t *topic) {
 	case patternKind:
 		// Released patterns are removed from the slice in batches, because a disconnecting client may have had a very
 		// large number of them.
-		if t.glob = nil; len(h.patterns) > 2*len(h.topics[patternKind]) {
+		t.glob = nil
+		if len(h.patterns) > 2*len(h.topics[patternKind]) {
 			h.patterns = slices.DeleteFunc(h.patterns, func(t *topic) bool { return t.glob == nil })
 		}
 	case monitorKind:

@@ -138,7 +138,8 @@ func (o *outbox) enqueue(m *message, awaited bool) *batch {
 	before := len(b.content)
 	b.content = m.append(b.content)
 	size := len(b.content) - before
-	if o.bytes += size; !awaited {
+	o.bytes += size
+	if !awaited {
 		b.unawaitedBytes, o.unawaitedBytes = b.unawaitedBytes+size, o.unawaitedBytes+size
 	}
 	return b
@@ -163,7 +164,8 @@ func (o *outbox) Emit() {
 
 func (o *outbox) onResponse(_ []byte, acknowledged bool) {
 	o.mu.Lock()
-	if o.inFlight = false; acknowledged && len(o.batches) > 0 {
+	o.inFlight = false
+	if acknowledged && len(o.batches) > 0 {
 		o.late = false
 		o.removeOldest().recycle()
 	}
@@ -192,7 +194,8 @@ func (o *outbox) removeOldest() *batch {
 func (o *outbox) setLate(late bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if o.late = late; late {
+	o.late = late
+	if late {
 		for _, b := range o.batches {
 			b.releasePublishers()
 		}

@@ -150,7 +150,8 @@ func (s *outboundState) restart() { s.needsFull, s.sendingFull, s.acked, s.dirty
 // ack records that the peer has applied an update. The acknowledgement is ignored if a full update is pending, because
 // the peer may have lost its state after it applied the update.
 func (s *outboundState) ack(version uint64) {
-	if s.late = false; !s.needsFull {
+	s.late = false
+	if !s.needsFull {
 		s.acked = version
 	}
 }

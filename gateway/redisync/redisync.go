@@ -68,7 +68,8 @@ func (c *SyncCounts) Add(resumed, resumeRequested bool) {
 		c.Resumed++
 		return
 	}
-	if c.Full++; resumeRequested {
+	c.Full++
+	if resumeRequested {
 		c.ResumeFailures++
 	}
 }

@@ -91,7 +91,8 @@ func (q *Queue) send(replies []byte) {
 // CountOutput counts a batch of n bytes of output, for the client and for the node.
 func (q *Queue) CountOutput(n int) {
 	q.OutputBytes += uint64(n)
-	if q.stats.NetOut += uint64(n); n > 0 {
+	q.stats.NetOut += uint64(n)
+	if n > 0 {
 		q.stats.Writes++
 	}
 }

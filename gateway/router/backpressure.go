@@ -10,7 +10,8 @@ import (
 // most twice the reply limit.
 func (rt *Router) admitSagaReply(size int) bool {
 	before := rt.sagaBytes
-	if rt.sagaBytes += size; before < eventloop.SoftOutputLimit {
+	rt.sagaBytes += size
+	if before < eventloop.SoftOutputLimit {
 		return true
 	}
 	buffered := rt.replies.Buffered()

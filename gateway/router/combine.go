@@ -184,7 +184,8 @@ func (c *combinedRead) finish(deliver func(*forwardedCommand, uint64)) {
 		deliver((*forwardedCommand)(r.rt), r.ticket)
 	}
 	clear(c.readers)
-	if c.readers, c.queued = c.readers[:0], (peer.CombinedRead{}); len(rc.idle) < maxIdleReads {
+	c.readers, c.queued = c.readers[:0], peer.CombinedRead{}
+	if len(rc.idle) < maxIdleReads {
 		rc.idle = append(rc.idle, c)
 	}
 }
@@ -193,7 +194,8 @@ func (c *combinedRead) finish(deliver func(*forwardedCommand, uint64)) {
 func (c *combinedRead) Replied(_ uint64, out []byte) {
 	small := len(out) <= maxSmallReply
 	if e := c.loop.reads.entry(c.hash); e.hash == c.hash {
-		if e.small = nil; small {
+		e.small = nil
+		if small {
 			e.small = c.read.cmd
 		}
 	}

@@ -72,7 +72,8 @@ func (rt *Router) putInFlight(call *saga.Call, r *callRoute, p callPath) {
 // startHeldCall is startHeld for a call.
 func (rt *Router) startHeldCall(c *heldCommand) bool {
 	call := c.call
-	if call.Now = rt.loop.Now(); rt.loop.fenced {
+	call.Now = rt.loop.Now()
+	if rt.loop.fenced {
 		rt.fail(c.ticket, admission.ErrFenced)
 		return true
 	}

@@ -27,7 +27,8 @@ func (rt *Router) accessOfCall(topo *topology.Topology, call *saga.Call) access 
 		include(q.Cmd, q.Args)
 	}
 	blocking := env.BlockingOf(call.Cmd, call.Args)
-	if a.blocks = blocking != saga.NeverBlocks; len(call.Queue) == 0 && !rt.isKeyspaceRead(call.Cmd, call.Args) {
+	a.blocks = blocking != saga.NeverBlocks
+	if len(call.Queue) == 0 && !rt.isKeyspaceRead(call.Cmd, call.Args) {
 		include(call.Cmd, call.Args)
 	}
 	l.accessKeys = a.keys

@@ -98,7 +98,8 @@ func (rt *Router) send(r *wire.Request, a *access, v verdict, ticket uint64) (se
 	if !sent {
 		return false
 	}
-	if pending.ReadOnly, pending.Ordered, pending.Slot = readOnly, r.Ordered, r.Slot; r.Ordered && !readOnly {
+	pending.ReadOnly, pending.Ordered, pending.Slot = readOnly, r.Ordered, r.Slot
+	if r.Ordered && !readOnly {
 		rt.oldestResendable = max(rt.oldestResendable, ticket)
 	}
 	rt.markRunning(pending)
@@ -226,7 +227,8 @@ func startProbation(p *replies.Pending, c *heldCommand) bool {
 		c.call != nil && slices.ContainsFunc(c.call.Queue, isScript) {
 		return false
 	}
-	if p.Limits = engine.Probation; c.call != nil {
+	p.Limits = engine.Probation
+	if c.call != nil {
 		c.call.Limits = engine.Probation
 	}
 	return true

@@ -26,7 +26,8 @@ func (s *keySet) add(key []byte) {
 		s.bits = new([keySetWords]uint64)
 	}
 	word, bits := keyBits(key)
-	if s.bits[word] |= bits; s.keys < len(s.dirtyWords) {
+	s.bits[word] |= bits
+	if s.keys < len(s.dirtyWords) {
 		s.dirtyWords[s.keys] = word
 	}
 	s.keys++

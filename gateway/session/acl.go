@@ -137,7 +137,8 @@ func (s *Session) revalidateLogin(users *acl.Users) {
 	}
 	current := users.Find(s.User.Name)
 	stale := s.Authed && (current == nil || current.LoginRules() != s.User.LoginRules())
-	if s.User = current; stale || !s.Authed {
+	s.User = current
+	if stale || !s.Authed {
 		s.User, s.Authed = users.Default, users.NoAuthRequired()
 	}
 	if stale || (s.Monitors || s.Subs > 0 || s.Tracking != nil) && (!s.Authed || s.User.Restricted) {

@@ -69,7 +69,8 @@ func (s *Session) checkRestrictions(info *command.Info, args [][]byte) reply.Err
 		return reason
 	}
 	l := s.input.settings
-	if s.current.outOfMemory, s.current.scriptOOM = false, ""; l.MaxMemory > 0 || l.FullShards != nil {
+	s.current.outOfMemory, s.current.scriptOOM = false, ""
+	if l.MaxMemory > 0 || l.FullShards != nil {
 		if s.current.outOfMemory = s.Server.Admission.EvictAndCheckOOM(s.router.LockedShard()); s.current.outOfMemory {
 			s.current.scriptOOM = reply.ErrOOM
 		}

@@ -153,7 +153,8 @@ func exec(s *Session, r *LocalCall) {
 	if t.watchError != "" { // Clients pipeline WATCH, so they may have sent EXEC before they saw the WATCH error.
 		reason = "WATCH failed: " + t.watchError
 	}
-	if t.queue = nil; reason != "" {
+	t.queue = nil
+	if reason != "" {
 		t.unwatch()
 		r.Out.Error(errExecAbort(reason))
 		return

@@ -45,7 +45,8 @@ func (l *lookahead) reset() {
 // releaseArgs drops the references to the arguments, whose memory belongs to the input buffer.
 func (l *lookahead) releaseArgs() {
 	clear(l.args[:min(l.peakArgs, cap(l.args))])
-	if l.peakArgs = 0; cap(l.args) > maxReusedPrefetchArgs {
+	l.peakArgs = 0
+	if cap(l.args) > maxReusedPrefetchArgs {
 		l.args = nil
 	}
 }
@@ -122,7 +123,8 @@ func (srv *Server) Prefetch(w any, list []eventloop.Input) {
 		}
 		args, size := resp.ParseComplete(l.args[:0], list[i].In, &s.input.limits)
 		l.peakArgs = max(l.peakArgs, len(args))
-		if l.args = args[:0]; size > 0 {
+		l.args = args[:0]
+		if size > 0 {
 			l.addKey(srv.env, s.DB, args)
 		}
 	}

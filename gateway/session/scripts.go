@@ -125,7 +125,8 @@ func (s *Session) redispatch(cmd *command.Info, args [][]byte) {
 	s.Replies.ProtectOutput()
 	s.current.scriptsFetched = true
 	s.dispatch(cmd, args)
-	if s.current.scriptsFetched = false; s.Replies.Len() > 0 {
+	s.current.scriptsFetched = false
+	if s.Replies.Len() > 0 {
 		s.Replies.PauseUntilDrained() // as at the end of Data
 	}
 	if w.Errs > errs {

@@ -204,10 +204,12 @@ func (s *Session) UpdateInfo(minUnread int) {
 	info.Unread = max(s.Conn.Unread(), s.input.size, minUnread)
 	info.ArgBytes, info.LargeArgSize, info.Watches = s.input.largeArgBytes, s.input.largeArg.Size(), len(s.tx.watches)
 	info.QueuedArgs, info.Traffic = queuedArgs, s.traffic
-	if info.Traffic.BytesOut = s.Replies.OutputBytes; s.blocked != nil {
+	info.Traffic.BytesOut = s.Replies.OutputBytes
+	if s.blocked != nil {
 		info.Traffic.Commands-- // A command counts only once it has finished.
 	}
-	if info.WatchBytes = 0; info.Watches > 0 {
+	info.WatchBytes = 0
+	if info.Watches > 0 {
 		info.WatchBytes = s.tx.watchBytes
 	}
 	shared.blocked = s.blocked

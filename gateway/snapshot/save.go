@@ -50,7 +50,8 @@ func (sv *Saver) Begin(done func(error)) bool {
 // failed with an UnavailableError.
 func (sv *Saver) finishSave(ctx context.Context, job *saveJob, saved config.SaveRecord, err error) {
 	last, reason := sv.settings.Load().Last, ""
-	if last.Failed = err != nil; err == nil {
+	last.Failed = err != nil
+	if err == nil {
 		last = saved
 	} else {
 		reason = err.Error()
@@ -67,7 +68,8 @@ func (sv *Saver) finishSave(ctx context.Context, job *saveJob, saved config.Save
 	if err != nil && ctx.Err() == nil && reason != sv.lastError {
 		sv.opts.Logger.Error("snapshot save failed", "file", sv.Path(), "error", err)
 	}
-	if sv.running, sv.lastAttempt, sv.lastError = nil, sv.node.Clock.Now(), reason; err == nil {
+	sv.running, sv.lastAttempt, sv.lastError = nil, sv.node.Clock.Now(), reason
+	if err == nil {
 		sv.lastDuration = time.Since(job.began)
 		sv.saveCount, sv.saveFailures = sv.saveCount+1, 0
 	} else if ctx.Err() == nil {
@@ -203,7 +205,8 @@ func (sv *Saver) Status() SaveStatus {
 	}
 	sv.saveMu.Lock()
 	defer sv.saveMu.Unlock()
-	if st.Took, st.Count, st.Failures = sv.lastDuration, sv.saveCount, sv.saveFailures; sv.running != nil {
+	st.Took, st.Count, st.Failures = sv.lastDuration, sv.saveCount, sv.saveFailures
+	if sv.running != nil {
 		st.Began = sv.running.began
 	}
 	return st

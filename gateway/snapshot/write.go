@@ -83,7 +83,8 @@ type WriteOptions struct {
 func (s *Snapshot) WriteRDB(ctx context.Context, out io.Writer, o WriteOptions) (keys int, err error) {
 	compress := s.svc.node.Settings.Value("rdbcompression") == "yes"
 	w := dump.NewWriter(out, s.svc.node.RedisVersion, compress, s.svc.node.Clock.Now())
-	if w.MinVersion = o.MinVersion; o.Progress != nil {
+	w.MinVersion = o.MinVersion
+	if o.Progress != nil {
 		w.AfterChunk = func() { o.Progress(w.Keys()) }
 	}
 	w.SetTarget(o.Target)

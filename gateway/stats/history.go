@@ -37,7 +37,8 @@ func (h *History) Add(second int64, sample *Sample) {
 	for i := 1; i < len(Resolutions); i++ {
 		w, step := &h.windows[i], Resolutions[i].Step
 		w.sum.Add(sample)
-		if w.seconds++; (second+1)%step != 0 {
+		w.seconds++
+		if (second+1)%step != 0 {
 			continue
 		}
 		for v := range w.sum.Values {

@@ -45,7 +45,8 @@ func (l *Loop) AlreadySampled(info *command.Info) bool { return l.byID[info.ID].
 
 // StartTimer reads the clock at the start of a timed command.
 func (l *Loop) StartTimer() time.Time {
-	if l.lastStart = time.Now(); l.firstStart.IsZero() {
+	l.lastStart = time.Now()
+	if l.firstStart.IsZero() {
 		l.firstStart = l.lastStart
 	}
 	return l.lastStart
@@ -79,7 +80,8 @@ func (l *Loop) recycle(t *Timing) {
 // calls that are not timed individually. If pending is not nil, the reply has not arrived yet, and FinishTiming
 // supplies the duration later.
 func (l *Loop) RecordSample(info *command.Info, took time.Duration, pending *Timing) {
-	if l.byID[info.ID].nanos = int64(took); pending != nil {
+	l.byID[info.ID].nanos = int64(took)
+	if pending != nil {
 		pending.info = info
 		l.pending = append(l.pending, pendingSample{info.ID, pending})
 	}

@@ -38,7 +38,8 @@ var topSeed = maphash.MakeSeed()
 
 // Add records that the given number of calls on a key took a total of nanos nanoseconds. It copies name.
 func (t *Top) Add(name []byte, nanos, calls float64) {
-	if t.total += nanos; len(name) > cmp.Or(t.maxKeyLength, maxTopKeyLength) {
+	t.total += nanos
+	if len(name) > cmp.Or(t.maxKeyLength, maxTopKeyLength) {
 		return
 	}
 	hash := maphash.Bytes(topSeed, name)

@@ -52,7 +52,8 @@ func (h *History) Trend(now int64) (t Trend) {
 	if h.baselineMinute != now/60 {
 		h.baselineMinute, h.baseline = now/60, minutes.baseline(now/60)
 	}
-	if t.Baseline = h.baseline; len(tenSecondSamples) >= p99Samples {
+	t.Baseline = h.baseline
+	if len(tenSecondSamples) >= p99Samples {
 		t.P99 = math.MaxFloat64
 		for i := len(tenSecondSamples) - p99Samples; i < len(tenSecondSamples); i++ {
 			t.P99 = min(t.P99, p99(&tenSecondSamples[i]))

@@ -164,7 +164,8 @@ func parseOptions(args [][]byte, mode *session.Tracking) reply.Error {
 			if !ok {
 				return reply.ErrNotInteger
 			}
-			if mode.Redirect = uint64(id); id <= 0 {
+			mode.Redirect = uint64(id)
+			if id <= 0 {
 				return errNoClient
 			}
 		case engine.IsKeyword(arg, "BCAST"):
@@ -204,7 +205,8 @@ func (t *Tracker) applyTracking(s *session.Session, r *session.LocalCall, mode *
 	}
 	prev := s.Tracking
 	if !on {
-		if s.Caching = false; prev != nil {
+		s.Caching = false
+		if prev != nil {
 			t.RemoveSession(s)
 		}
 		r.Out.OK()

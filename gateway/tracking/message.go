@@ -139,7 +139,8 @@ func (m *message) parse(b []byte) error {
 			for range in.readCount() {
 				c.Readers = append(c.Readers, in.readUint())
 			}
-			if m.changes = append(m.changes, c); kind == recordBroadcastChange {
+			m.changes = append(m.changes, c)
+			if kind == recordBroadcastChange {
 				m.broadcast = append(m.broadcast, c)
 			}
 		case recordRedirected:

@@ -61,7 +61,8 @@ func (t *Tracker) Tick() {
 		up, version := p.reachable(t.net), t.prefixVersion()
 		p.mu.Lock()
 		disconnected := p.up && !up
-		if p.up = up; disconnected { // the peer may have dropped its state for this node
+		p.up = up
+		if disconnected { // the peer may have dropped its state for this node
 			p.ackedVersion, p.missedPrefixes = 0, version > 0
 		}
 		due := up && !p.sending && (p.lost || len(p.pending) > 0 || p.ackedVersion != version)
@@ -137,7 +138,8 @@ func (p *peerState) sendPending(t *Tracker) {
 		disconnected, ok := parseResponse(response, ok)
 		p.mu.Lock()
 		missed := ok && p.missedPrefixes && version > 0
-		if p.missedPrefixes = p.missedPrefixes && !missed; ok {
+		p.missedPrefixes = p.missedPrefixes && !missed
+		if ok {
 			p.ackedVersion = version
 		} else {
 			p.lost, p.sending = true, false // Tick retries

@@ -292,7 +292,8 @@ type countdown struct {
 }
 
 func (c *countdown) start(n int, onZero func()) {
-	if c.remaining, c.onZero = n, onZero; n == 0 {
+	c.remaining, c.onZero = n, onZero
+	if n == 0 {
 		onZero()
 	}
 }

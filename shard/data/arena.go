@@ -208,7 +208,8 @@ func (a *Arena) addPage(class int8) int32 {
 		a.Trim()
 	}
 	i := a.empty
-	if a.empty = noPage; i == noPage {
+	a.empty = noPage
+	if i == noPage {
 		i = a.acquirePage(size)
 	}
 	p := &a.pages[i]

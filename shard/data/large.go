@@ -60,7 +60,8 @@ func (a *Arena) allocLarge(tag byte, key []byte, vlen int, expiry int64) Ref {
 
 // allocValue allocates a record's value with length vlen and at least the given capacity.
 func (a *Arena) allocValue(l *largeRecord, vlen, capacity int) {
-	if l.extent = nil; capacity < MinExtentSize {
+	l.extent = nil
+	if capacity < MinExtentSize {
 		// Unlike make, Grow rounds the capacity up to the size of the allocated block. An empty value must not be nil,
 		// because a listpack.Value uses nil to mark an integer.
 		l.val = slices.Grow([]byte{}, capacity)[:vlen]

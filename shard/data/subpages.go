@@ -106,7 +106,8 @@ func (s *subpageClass) unlist(p *splitPage, size uint8) {
 	last := list[len(list)-1]
 	list[p.listIndex], last.listIndex = last, p.listIndex
 	list[len(list)-1] = nil
-	if s.byInUse[n] = list[:len(list)-1]; len(list) == 1 {
+	s.byInUse[n] = list[:len(list)-1]
+	if len(list) == 1 {
 		s.nonEmpty &^= 1 << n
 	}
 }

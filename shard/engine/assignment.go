@@ -67,7 +67,8 @@ const (
 
 // Seal starts sealing e on behalf of s; see Engine.Seal.
 func (s Sealer) Seal(e *Engine) {
-	if e.assignment.sealers |= s; e.memory.limited {
+	e.assignment.sealers |= s
+	if e.memory.limited {
 		e.reportMemory(1) // see cutoverBytes
 	}
 	if e.assignment.sealing {

@@ -148,7 +148,8 @@ func (e *Engine) endSteps(b *branch, t *Task, result TaskResult) TaskResult {
 		return Rejected
 	case t.SharesLog:
 		e.outbox.endSaga(b)
-		if b.txn = t.Txn; e.outbox.log != nil {
+		b.txn = t.Txn
+		if e.outbox.log != nil {
 			var buf [32]byte
 			e.outbox.log.AddTableChanges(&b.logged, b.logID(), txn.AppendDone(buf[:0], t.Txn))
 		}
@@ -196,11 +197,13 @@ func (e *Engine) abortPrepared(b *branch) (aborted bool) {
 // home returns, which may take a long time, so nothing is allowed to wait for them: commands are rejected, and the
 // tasks of other sagas finish with InDoubt.
 func (e *Engine) setInDoubt(b *branch, inDoubt bool) {
-	if b.inDoubt = inDoubt; !inDoubt {
+	b.inDoubt = inDoubt
+	if !inDoubt {
 		e.branches.inDoubt--
 		return
 	}
-	if e.branches.inDoubt++; !b.suspended && !b.unlogged {
+	e.branches.inDoubt++
+	if !b.suspended && !b.unlogged {
 		e.suspend(b)
 	}
 	e.RejectWaiters() // also rejects commands waiting for other sagas; those are retried
@@ -266,7 +269,8 @@ func (e *Engine) changeUnlogged(b *branch, change func()) {
 // same as a replica's, so snapshots and seals need not wait for the branch to end. The branch must have been logged,
 // because its prepared entry has no changes otherwise.
 func (e *Engine) suspend(b *branch) {
-	if b.suspended = true; b.journal.Empty() {
+	b.suspended = true
+	if b.journal.Empty() {
 		return
 	}
 	b.changes = e.KS.Txns.Changes(b.txn)
@@ -281,7 +285,8 @@ func (e *Engine) suspend(b *branch) {
 
 // commitPrepared ends a prepared branch whose commit has been logged at the given position.
 func (e *Engine) commitPrepared(b *branch, position uint64) {
-	if b.appliedAt = position; len(b.changes) > 0 {
+	b.appliedAt = position
+	if len(b.changes) > 0 {
 		if err := e.applyPrepared(b, b.changes); err != nil {
 			panic(fmt.Sprintf("engine: cannot apply the changes of transaction %v again: %v", b.txn, err))
 		}

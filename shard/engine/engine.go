@@ -200,7 +200,8 @@ func (e *Engine) Handle(r *Request) (waits bool) {
 		return false
 	}
 	e.clock.advance(e.KS, r.Now)
-	if e.abandoned = false; e.branches.locks.Len() > 0 {
+	e.abandoned = false
+	if e.branches.locks.Len() > 0 {
 		if waits = e.waitIfLocked(r); waits || r.Refused {
 			return waits
 		}
@@ -237,7 +238,8 @@ func (e *Engine) HandleMessage(r *Request) {
 		}
 	}()
 	waits := e.Handle(r)
-	if completed = true; !waits {
+	completed = true
+	if !waits {
 		r.Done()
 	}
 }
@@ -280,7 +282,8 @@ func (e *Engine) run(r *Request) {
 		c.NotePriorValue(&c.Key)
 	}
 	e.handlers[r.Cmd.ID](c)
-	if e.KS.OnNewOrMiss, e.KS.HideExpired = nil, false; e.abandoned {
+	e.KS.OnNewOrMiss, e.KS.HideExpired = nil, false
+	if e.abandoned {
 		e.Commands--
 		if e.KS.CountLookups {
 			e.KS.UncountHit()

@@ -38,7 +38,8 @@ func (e *Engine) SetKeyPatterns(next *topology.KeyPatterns) {
 // been done or the shard has closed.
 func (e *Engine) applyKeyPatterns() {
 	pending := e.assignment.patternsPending
-	if e.assignment.patternsPending = false; pending && !e.assignment.closed {
+	e.assignment.patternsPending = false
+	if pending && !e.assignment.closed {
 		// Shards that are one step apart agree on the slots of the stored keys (key-patterns.md, invariant 1).
 		if invariants.Enabled && len(e.KS.KeysChangingSlot(e.assignment.nextPatterns)) > 0 {
 			panic("engine: the new key patterns change the slot of a stored key")

@@ -92,7 +92,8 @@ func (c *Ctx) ReplyFits(write func(*reply.Writer)) bool {
 	c.Out.Limit(c.Cfg.ReplyLimit(Normal))
 	write(c.Out)
 	exceeded := c.Out.EndLimit()
-	if c.Out.Buf = c.Out.Buf[:start]; exceeded {
+	c.Out.Buf = c.Out.Buf[:start]
+	if exceeded {
 		c.Out.Error(reply.ErrTooLarge)
 	}
 	return !exceeded

@@ -18,7 +18,8 @@ func (e *Engine) Reload(ks *keyspace.Keyspace) bool {
 	old := e.replaceKeyspace(ks)
 	keyspace.ReportRepacked(old, ks)
 	e.transfers.discard(old)
-	if e.transfers.origin = origin; e.cfg != nil {
+	e.transfers.origin = origin
+	if e.cfg != nil {
 		e.KS.SetAccessPolicy(e.cfg.AccessPolicy)
 	}
 	e.notifyShadowAndScans()
@@ -34,7 +35,8 @@ func (e *Engine) Adopt(ks *keyspace.Keyspace, base topology.Base, now int64) {
 	}
 	ks.Advance(now)
 	e.installKeyspace(ks)
-	if e.transfers.origin.From = changelog.Retained; base != (topology.Base{}) {
+	e.transfers.origin.From = changelog.Retained
+	if base != (topology.Base{}) {
 		e.transfers.origin = changelog.OpenInfo{From: changelog.Promoted, Base: base}
 	}
 	e.clock.rebase(e.KS, now)

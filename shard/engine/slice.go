@@ -56,7 +56,8 @@ func NewReadSliceCommand(commands []Command) Command {
 		c.Out.Buf = append(c.Out.Buf, make([]byte, SliceHeaderSize)...)
 		run(c)
 		binary.LittleEndian.PutUint64(c.Out.Buf[start:], c.Slice.Next)
-		if c.Slice = nil; from != 0 {
+		c.Slice = nil
+		if from != 0 {
 			c.KS.UncountHit()
 		}
 	}}

@@ -122,7 +122,8 @@ func (t *Task) retain() *Task {
 }
 
 func (t *Task) finish(r TaskResult) {
-	if t.Result = r; t.async && t.Done != nil {
+	t.Result = r
+	if t.async && t.Done != nil {
 		t.Done(t)
 	}
 }

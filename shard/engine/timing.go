@@ -84,7 +84,8 @@ func (e *Engine) beginTiming(b *branch) {
 			stamp = max(stamp, e.stamps.find(hash, since))
 		})
 	}
-	if e.timing = (Timing{}); total == b.time.locks && since != 0 {
+	e.timing = Timing{}
+	if total == b.time.locks && since != 0 {
 		return
 	}
 	b.time.locks, e.timing.LockedAt = total, e.KS.Now()

@@ -115,7 +115,8 @@ func (s *Shard) Flush() {
 // drain removes and returns the collected commands. They are valid until the next Add.
 func (s *Shard) drain() []byte {
 	commands := s.commands
-	if s.commands = commands[:0]; cap(commands) > maxReusedCommandBytes {
+	s.commands = commands[:0]
+	if cap(commands) > maxReusedCommandBytes {
 		s.commands = nil
 	}
 	return commands
@@ -140,7 +141,8 @@ func (s *Shard) BeginSagaTask() {
 // EndSagaTask adds the commands collected since BeginSagaTask to the feed. readOnly means that the saga writes on no
 // shard. Any other saga gets an entry even if there are no commands.
 func (s *Shard) EndSagaTask(id Saga, readOnly bool) {
-	if s.inSaga = false; len(s.commands) > 0 || !readOnly {
+	s.inSaga = false
+	if len(s.commands) > 0 || !readOnly {
 		s.sagas[id] = true
 		s.feed.add(entrySagaPart, id, s.drain())
 	}

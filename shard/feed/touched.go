@@ -25,7 +25,8 @@ type Part struct {
 
 // Key implements keyspace.Observer.
 func (t *Touched) Key(k *keyspace.Key) {
-	if t.Count++; !t.Detailed {
+	t.Count++
+	if !t.Detailed {
 		return
 	}
 	if n := len(t.Keys); n == 0 || t.Keys[n-1].DB != k.DB || !bytes.Equal(t.Keys[n-1].Name, k.Name) {

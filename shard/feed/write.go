@@ -67,7 +67,8 @@ func (w *writer) sortCommands(list []command) []command {
 		counts := map[int]int{} // AllShards commands seen, by shard
 		for i := range list {
 			c := &list[i]
-			if c.phase = 2 * counts[c.shard]; c.flag == AllShards {
+			c.phase = 2 * counts[c.shard]
+			if c.flag == AllShards {
 				c.phase++
 				counts[c.shard]++
 			}

@@ -147,7 +147,8 @@ func (ks *Keyspace) compactObject(o Object) (visited int) {
 	if r, ok := o.(Relocator); ok {
 		next, visited = r.Relocate(c.pos)
 	}
-	if c.pos = next; next == 0 {
+	c.pos = next
+	if next == 0 {
 		c.index++
 	}
 	return visited

@@ -13,7 +13,8 @@ const extractChunkBytes = 128 << 10
 // and the returned next on each later call. next is nil after the last piece. The value must not change between calls.
 func (ks *Keyspace) Extract(src *Key, cursor []byte, dst *Key) (ops, next []byte) {
 	vc := newValueCursor(ks, src.clone(), ks.lookup(src))
-	if vc.destKey = dst; len(cursor) > 0 {
+	vc.destKey = dst
+	if len(cursor) > 0 {
 		at, n := binary.Uvarint(cursor)
 		vc.started, vc.offset, vc.pos = true, int(at), binary.LittleEndian.Uint64(cursor[n:])
 		vc.next = slices.Clone(cursor[n+8:])

@@ -200,7 +200,8 @@ func (ks *Keyspace) ExpireField(k *Key, d *Dict, name []byte) {
 }
 
 func (ks *Keyspace) reportExpiredFields(k *Key, names [][]byte, changes int) {
-	if ks.counters.expiredFields += uint64(len(names)); ks.Events != nil {
+	ks.counters.expiredFields += uint64(len(names))
+	if ks.Events != nil {
 		ks.Events.FieldsExpired(k, names, changes)
 	}
 }
@@ -230,7 +231,8 @@ func (ks *Keyspace) expireSomeFieldsIn(db, n int, skip func(*Key) bool) (removed
 			break
 		}
 	}
-	if d.fieldCursor = next; done {
+	d.fieldCursor = next
+	if done {
 		d.fieldCursor = 0
 	}
 	ks.counters.activelyExpiredFields += ks.counters.expiredFields - before

@@ -63,7 +63,8 @@ const freeInlineKeys = 256
 
 // discardDatabase frees a flushed database now if it is small, and otherwise leaves it to Collect.
 func (ks *Keyspace) discardDatabase(dead *flushedDB) {
-	if ks.garbage = append(ks.garbage, dead); dead.Len() <= freeInlineKeys {
+	ks.garbage = append(ks.garbage, dead)
+	if dead.Len() <= freeInlineKeys {
 		ks.collectDeleted(math.MaxInt)
 	}
 }

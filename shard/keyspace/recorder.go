@@ -99,7 +99,8 @@ func (r *Recorder) Drain() []byte {
 		r.writePending()
 	}
 	ops := r.ops
-	if r.ops = r.ops[:0]; cap(ops) > maxReusedOpsBytes {
+	r.ops = r.ops[:0]
+	if cap(ops) > maxReusedOpsBytes {
 		r.ops = nil
 	}
 	return ops
@@ -160,7 +161,8 @@ func (r *Recorder) writePending() {
 			}
 		}
 	}
-	if r.touched, r.sized, r.pendingBytes = r.touched[:kept], kept, 0; kept == 0 {
+	r.touched, r.sized, r.pendingBytes = r.touched[:kept], kept, 0
+	if kept == 0 {
 		clear(r.filter[:])
 	}
 	// Discarding the old values is safe. Only locked keys remain pending, and a Recorder that writes patches never has

@@ -179,7 +179,8 @@ func (s *SnapshotScan) Next(targetBytes int, frozen bool) (ops []byte, hasMore b
 		hasMore = s.step(end)
 	}
 	ops, r.ops = r.ops, s.spare[:0]
-	if s.spare = ops; cap(ops) > 4*maxInlineCopyBytes {
+	s.spare = ops
+	if cap(ops) > 4*maxInlineCopyBytes {
 		s.spare = nil
 	}
 	return ops, hasMore

@@ -82,7 +82,8 @@ func (t *Table) removeHolder(e *entry, owner uint64) {
 	}
 	i, last := slices.Index(e.sharers, owner), len(e.sharers)-1
 	e.sharers[i] = e.sharers[last]
-	if e.sharers = e.sharers[:last]; last == 1 {
+	e.sharers = e.sharers[:last]
+	if last == 1 {
 		t.multiShared--
 	}
 }

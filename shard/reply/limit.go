@@ -33,7 +33,8 @@ const scalarSize = 48
 // Limit bounds further output to n bytes plus one value of any size. The extra value ensures that every stored value
 // can be read regardless of the limit. If n is 0, there is no limit.
 func (w *Writer) Limit(n int) {
-	if w.Budget = (Budget{}); n > 0 {
+	w.Budget = Budget{}
+	if n > 0 {
 		w.end = len(w.Buf) + n
 	}
 }

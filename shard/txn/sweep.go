@@ -55,7 +55,8 @@ func (h *Home) recordReport(m *Message, out *Actions) {
 	for _, id := range m.Done {
 		r.done[id] = true
 	}
-	if s.reports[from.Shard] = r; len(s.reports) == h.catalog.ShardCount() {
+	s.reports[from.Shard] = r
+	if len(s.reports) == h.catalog.ShardCount() {
 		h.completeSweep(out)
 	}
 }

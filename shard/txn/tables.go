@@ -231,7 +231,8 @@ func (t *Tables) trimDone(p *Progress) bool {
 	if len(remaining) == before {
 		return false
 	}
-	if t.done[home] = remaining; len(remaining) == 0 {
+	t.done[home] = remaining
+	if len(remaining) == 0 {
 		delete(t.done, home)
 	}
 	if len(t.done)+len(t.prepared.entries) == 0 { // Transactions have stopped, so the spare memory is not needed.

@@ -171,34 +171,40 @@ func parseRequest(b []byte, table *command.Table, r *Request) error {
 	db := in.byte()
 	r.DB = int(db &^ hasReaders)
 	proto := in.byte()
-	if r.Proto, r.Client = proto&^(clientFlags|inBurst|onProbation), (engine.Client{}); proto&clientFlags != 0 {
+	r.Proto, r.Client = proto&^(clientFlags|inBurst|onProbation), engine.Client{}
+	if proto&clientFlags != 0 {
 		r.Client = engine.Client{
 			ID: in.uint(), Tracks: proto&clientTracks != 0, NoLoop: proto&clientNoLoop != 0,
 			NoTouch: proto&clientNoTouch != 0,
 		}
 	}
-	if r.Burst, r.Ordered = (Burst{}), false; proto&inBurst != 0 {
+	r.Burst, r.Ordered = Burst{}, false
+	if proto&inBurst != 0 {
 		client, number := in.uint(), in.uint()
 		if r.Burst, r.Ordered = (Burst{client, number >> 1}), number&1 != 0; r.Burst.Number == 0 {
 			in.fail()
 		}
 	}
-	if r.Limits = engine.Normal; proto&onProbation != 0 {
+	r.Limits = engine.Normal
+	if proto&onProbation != 0 {
 		r.Limits = engine.Probation
 	}
-	if r.User = nil; proto&clientUser != 0 {
+	r.User = nil
+	if proto&clientUser != 0 {
 		if r.User = in.bytes(); r.User == nil {
 			r.User = []byte{} // an empty name is valid, and differs from nil
 		}
 	}
-	if r.Seed, r.Queue = 0, r.Queue[:0]; r.Cmd.Route == command.RouteSaga {
+	r.Seed, r.Queue = 0, r.Queue[:0]
+	if r.Cmd.Route == command.RouteSaga {
 		r.Seed = in.uint()
 		r.Queue = in.queue(r.Queue, table)
 	}
 	r.Epoch = in.uint()
 	r.Slot = uint16(in.upTo(slot.Count - 1))
 	r.Args = in.args(r.Args[:0])
-	if r.Readers = 0; db&hasReaders != 0 {
+	r.Readers = 0
+	if db&hasReaders != 0 {
 		if r.Readers = uint16(in.byte()) | uint16(in.byte())<<8; r.Readers == 0 {
 			in.fail()
 		}

@@ -224,7 +224,8 @@ func (p *SagaRequestParser) parseWork(in *reader, table *command.Table) {
 			p.steps = append(p.steps, engine.SagaStep{})
 			in.step(&p.steps[len(p.steps)-1], table)
 		}
-		if w.Steps = p.steps[from:len(p.steps):len(p.steps)]; w.Epoch == 0 {
+		w.Steps = p.steps[from:len(p.steps):len(p.steps)]
+		if w.Epoch == 0 {
 			in.fail()
 		}
 	}

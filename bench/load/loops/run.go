@@ -101,7 +101,8 @@ func (s *setup) start(ctx context.Context, cfg *Config, l load) (err error) {
 		s.started = append(s.started, node)
 		s.group.Servers = append(s.group.Servers, node.Servers...)
 		s.group.Endpoints = append(s.group.Endpoints, node.Endpoints...)
-		if job.Endpoints = node.Endpoints; l.Prefill != nil {
+		job.Endpoints = node.Endpoints
+		if l.Prefill != nil {
 			if _, err := (drive.Builtin{}).Prefill(ctx, job, *l.Prefill); err != nil {
 				return err
 			}

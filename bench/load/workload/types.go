@@ -75,7 +75,8 @@ func typeWorkloads(shape Shape, filled bool) []Workload {
 	}
 	for i := range all {
 		w := &all[i]
-		if w.Draws = SameSpace; w.Key == "" {
+		w.Draws = SameSpace
+		if w.Key == "" {
 			w.Key = w.Request[0][1]
 		}
 	}

@@ -47,7 +47,8 @@ type sender struct {
 func (c *conn) send(data []byte) {
 	transit := c.net.transitTime(c.host(), c.peer.host())
 	c.queue = append(c.queue, segment{data, time.Now().Add(transit), c.process.paused})
-	if c.queuedBytes += len(data); len(c.queue) == 1 {
+	c.queuedBytes += len(data)
+	if len(c.queue) == 1 {
 		c.deliverAfter(transit)
 	}
 }

@@ -142,7 +142,8 @@ func (s *State) applyRecoveryPoint(e *troupev1.CatalogRecoveryPoint) Result {
 		return refuse(StaleEpoch) // The catalog lists a replica that may not have the shard at this point.
 	}
 	point.Number = s.recoveryPoint.Number + 1
-	if s.recoveryPoint, s.pointShards = point, nil; len(point.Positions) > 0 {
+	s.recoveryPoint, s.pointShards = point, nil
+	if len(point.Positions) > 0 {
 		s.pointShards = s.shardsForRollback()
 	}
 	return unchanged()

@@ -61,7 +61,8 @@ func (s *State) useLastCopy(sh *shard, fallback *Member, losses *shardLosses) {
 func (s *State) changePrimary(sh *shard, promoted *Member, holders topology.MemberSet) {
 	s.advanceLogVersions(promoted.Number)
 	sh.inheritSet(promoted, holders)
-	if sh.Primary = promoted.Number; sh.PreferredPrimary == promoted.Number {
+	sh.Primary = promoted.Number
+	if sh.PreferredPrimary == promoted.Number {
 		sh.PreferredPrimary = 0
 	}
 }

@@ -102,7 +102,8 @@ func (w *WaitingJoins) Screen(s *State, e *Entry, v View) (prerequisite *Entry, 
 	if wait == nil {
 		wait = w.awaitBetterStore(s, node, v)
 	}
-	if node.wait = wait; wait != nil {
+	node.wait = wait
+	if wait != nil {
 		return rollback, wait
 	}
 	return s.Prerequisite(e, v), nil

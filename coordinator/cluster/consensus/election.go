@@ -34,7 +34,8 @@ type pendingSnapshot struct {
 
 // Tick advances the node's logical clock by one tick.
 func (n *RaftMember) Tick() {
-	if n.activeBeforeTick = n.activeBeforeTick[:0]; n.isLeader() {
+	n.activeBeforeTick = n.activeBeforeTick[:0]
+	if n.isLeader() {
 		n.node.WithProgress(func(id uint64, _ raft.ProgressType, p progress) {
 			if p.RecentActive {
 				n.activeBeforeTick = append(n.activeBeforeTick, id)

@@ -73,7 +73,8 @@ func (l *lostEntries) forbids(m *pb.Message) bool {
 // tickLostEntries advances the timer of an outdated log, and ends that condition once a later leader has replaced the
 // lost entries.
 func (n *RaftMember) tickLostEntries() {
-	if n.lost.ticks++; n.applied >= n.lost.index {
+	n.lost.ticks++
+	if n.applied >= n.lost.index {
 		n.lost = lostEntries{}
 	}
 }

@@ -144,7 +144,8 @@ func (l *Leader) OnTimer(a Attempt) []Action {
 		return nil
 	}
 	if s.state == collecting {
-		if s.state = awaitingCandidates; !s.complete() {
+		s.state = awaitingCandidates
+		if !s.complete() {
 			return []Action{SetTimer{a, MaxWaitMillis - replicaWaitMillis}}
 		}
 	}

@@ -116,7 +116,8 @@ func (s *Source) Chunk(chunk []byte, done bool, err error, p engine.Progress, no
 		s.push(chunk, now)
 	}
 	s.exportDone = done
-	if s.scanIdleSince = min(s.scanIdleSince, now); chunk != nil && p.Remaining > 0 {
+	s.scanIdleSince = min(s.scanIdleSince, now)
+	if chunk != nil && p.Remaining > 0 {
 		s.scanIdleSince = math.MaxInt64
 	}
 	s.updateSeal(now)

@@ -90,7 +90,8 @@ func (n *Responder) Handle(ctx context.Context, r Request) (Response, error) {
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.maxStarted = max(n.maxStarted, r.Point.Number+1); r.Step == StepProbe {
+	n.maxStarted = max(n.maxStarted, r.Point.Number+1)
+	if r.Step == StepProbe {
 		return Response{Position: n.Log.Last(), Waiting: n.waiting.Load() > 0}, nil
 	}
 	if n.outputHold != nil {

@@ -69,7 +69,8 @@ func (r *localReplica) applyInline() {
 
 // startApplier wakes the actor unless it is awake. The caller must hold r.mu.
 func (r *localReplica) startApplier() {
-	if r.parked = false; !r.applying && !r.closed {
+	r.parked = false
+	if !r.applying && !r.closed {
 		r.applying = true
 		r.mgr.opts.System.Root.Send(r.pid, entriesReady{})
 	}
@@ -249,7 +250,8 @@ func (r *localReplica) whenIdle(f func()) bool {
 	for !r.closed && r.applying {
 		r.idle.Wait()
 	}
-	if r.waiters--; !r.closed {
+	r.waiters--
+	if !r.closed {
 		f()
 	}
 	return !r.closed

@@ -149,7 +149,8 @@ func (l *replicaLink) start(
 		if l.position, resumed, expired = replicaPos, replicaPos > 0 && available, replicaPos > 0 &&
 			!available; !resumed {
 			l.send(make([]byte, lengthBytes), []byte{frameReset}, true)
-			if l.position, missed = position, nil; forSwitchback {
+			l.position, missed = position, nil
+			if forSwitchback {
 				missed = b.all()
 			}
 		}

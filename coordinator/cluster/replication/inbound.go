@@ -160,7 +160,8 @@ func (l *inboundLink) onSync() {
 	r := l.replica
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if l.awaitingSync = false; r.link != l || r.closed {
+	l.awaitingSync = false
+	if r.link != l || r.closed {
 		return
 	}
 	if l.sendAck(l.deferred) != nil || l.received > l.deferred.received && l.acknowledge() != nil {

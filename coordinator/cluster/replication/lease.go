@@ -48,7 +48,8 @@ func (r *leaseRenewal) beforeSend(offset uint64) {
 // l.mu.
 func (l *replicaLink) renewLease() {
 	if r := &l.renewal; r.pending && l.received > r.offset {
-		if r.pending = false; l.synchronous {
+		r.pending = false
+		if l.synchronous {
 			l.log.GrantLease(r.clock, r.sentAt+readLease)
 		}
 	}

@@ -186,7 +186,8 @@ func (l *replicaLink) write(b []byte, owned bool) {
 		b = bulk.AppendPooled(nil, b)
 		l.copies = append(l.copies, b)
 	}
-	if l.unsent += len(b); len(l.queue) == 0 {
+	l.unsent += len(b)
+	if len(l.queue) == 0 {
 		l.cond.Broadcast() // wakes writeLoop
 	}
 	l.queue = append(l.queue, b)
@@ -229,7 +230,8 @@ func (l *replicaLink) writeLoop() {
 			bulk.Put(b)
 		}
 		l.mu.Lock()
-		if l.unsent -= int(n); err != nil {
+		l.unsent -= int(n)
+		if err != nil {
 			l.failLocked(err)
 		}
 		l.cond.Broadcast()
@@ -283,7 +285,8 @@ func (l *replicaLink) onAck(received, position uint64, servesReads bool) uint64 
 		l.received, l.silentTicks = received, 0
 		l.renewLease()
 	}
-	if l.position = max(l.position, position); !l.synchronous {
+	l.position = max(l.position, position)
+	if !l.synchronous {
 		return 0
 	}
 	l.checkCaughtUp()

@@ -271,7 +271,8 @@ const disconnectedRetention = 10 * time.Second
 func (mgr *Manager) releaseUnneeded(topo *topology.Topology) {
 	mgr.mu.Lock()
 	defer mgr.mu.Unlock()
-	if mgr.applied = topo; topo.LocalMember() == nil {
+	mgr.applied = topo
+	if topo.LocalMember() == nil {
 		return
 	}
 	for _, replica := range mgr.local { // iteration order does not matter

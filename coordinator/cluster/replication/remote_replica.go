@@ -109,7 +109,8 @@ func (r *remoteReplica) tick() {
 		}
 		l.sendHeartbeatIfIdle()
 	}
-	if r.silentTicks++; !silent || r.switchbackOnly {
+	r.silentTicks++
+	if !silent || r.switchbackOnly {
 		r.silentTicks = 0
 	}
 	if r.silentTicks == unreachableTicks {

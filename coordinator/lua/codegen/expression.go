@@ -161,7 +161,8 @@ func (f *function) call(e *syntax.Call, op lua.Op, results int) {
 	if arguments != lua.Many {
 		arguments = f.free - base - 1
 	}
-	if f.line, f.free = e.Line, base; e.Method == "" {
+	f.line, f.free = e.Line, base
+	if e.Method == "" {
 		f.describe(base, e.Callee)
 	} else {
 		f.describeAs(base, lua.OriginMethod, e.Method)

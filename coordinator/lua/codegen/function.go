@@ -120,7 +120,8 @@ func inCell(v *syntax.Variable) bool { return v.Captured && v.Assigned }
 // declare assigns the next registers, which must hold their initial values, to variables.
 func (f *function) declare(variables ...*syntax.Variable) {
 	for _, v := range variables {
-		if f.registers[v] = len(f.locals); inCell(v) {
+		f.registers[v] = len(f.locals)
+		if inCell(v) {
 			f.emit(lua.OpNewCell, len(f.locals), 0, 0, 0)
 		}
 		f.declareName(v.Name)

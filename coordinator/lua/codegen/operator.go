@@ -35,7 +35,8 @@ func isComparison(e *syntax.Binary) bool {
 
 func (f *function) unary(e *syntax.Unary, dst int) {
 	operand := f.register(e.Operand)
-	if f.line = e.Line; e.Operator != "not" {
+	f.line = e.Line
+	if e.Operator != "not" {
 		f.describe(operand, e.Operand)
 	}
 	f.emit(unaryOps[e.Operator], dst, operand, 0, 0)

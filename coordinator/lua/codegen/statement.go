@@ -17,7 +17,8 @@ func (f *function) statements(list []syntax.Stmt) {
 
 // hook continues the code at a line where a debugger can stop.
 func (f *function) hook(line int) {
-	if f.line = line; f.hooks {
+	f.line = line
+	if f.hooks {
 		f.emit(lua.OpHook, 0, 0, 0, 0)
 	}
 }

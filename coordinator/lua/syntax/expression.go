@@ -193,7 +193,8 @@ func (p *parser) table() Expr {
 		}
 		field.Value = p.expression(0)
 		field.Line = p.lastLine
-		if t.Fields, element = append(t.Fields, field), nil; field.Key == nil {
+		t.Fields, element = append(t.Fields, field), nil
+		if field.Key == nil {
 			element = field.Value
 		}
 	}

@@ -89,7 +89,8 @@ func (l *lexer) char() byte {
 
 // next advances to the next token.
 func (l *lexer) next() {
-	if l.lastLine = l.line; l.ahead != nil {
+	l.lastLine = l.line
+	if l.ahead != nil {
 		l.token, l.ahead = *l.ahead, nil
 	} else {
 		l.read()

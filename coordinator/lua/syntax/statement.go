@@ -114,7 +114,8 @@ const loopRegisters = 3
 func (p *parser) numericFor(s *NumericFor) Stmt {
 	s.Start = p.expression(0)
 	p.expect(",")
-	if s.Limit, s.Step = p.expression(0), (&Constant{Value: 1.0}); p.accept(",") {
+	s.Limit, s.Step = p.expression(0), (&Constant{Value: 1.0})
+	if p.accept(",") {
 		s.Step = p.expression(0)
 	}
 	p.expect("do")
@@ -177,7 +178,8 @@ func (p *parser) callOrAssignment(node stmtNode) Stmt {
 		_, isCall := target.(*Call)
 		p.require(!parenthesized && !isCall, "syntax error")
 		markAssigned(target)
-		if s.Targets = append(s.Targets, target); !p.accept(",") {
+		s.Targets = append(s.Targets, target)
+		if !p.accept(",") {
 			break
 		}
 		if target, parenthesized = p.primary(); len(s.Targets) > maxLevels-p.levels {

@@ -107,7 +107,8 @@ func (a *alertState) update(found []health.Finding, now time.Time, mayRaise bool
 // notifyAlerts logs the state changes and posts them to the webhook, if one is configured.
 func notifyAlerts(changes []alert, cluster, webhook string, n network.Network, log *slog.Logger) {
 	for _, a := range changes {
-		if a.Cluster = cluster; a.State == "resolved" {
+		a.Cluster = cluster
+		if a.State == "resolved" {
 			a.Text = cluster + ": resolved: " + a.Summary
 			log.Warn("alert resolved", "alert", a.Name, "summary", a.Summary)
 		} else {

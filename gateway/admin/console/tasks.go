@@ -112,7 +112,8 @@ func (t *taskTracker) update(jobs []stats.Job, now time.Time) (tasks []task, sta
 			progress = &taskProgress{began: now, changed: now, initialLeft: j.Left, left: j.Left}
 		}
 		t.jobs[j.Name+j.Reason] = progress
-		if progress.total = max(progress.total, j.Done+j.Left); j.Left != progress.left {
+		progress.total = max(progress.total, j.Done+j.Left)
+		if j.Left != progress.left {
 			progress.changed, progress.left = now, j.Left
 		}
 		if now.Sub(progress.changed) > stallAfter {

@@ -84,7 +84,8 @@ func checkUnavailableShards(c *Cluster) *Finding {
 		}
 		wait := waitFor(c, n)
 		details = append(details, DisplayName(n)+" stopped responding"+agoSuffix(c, n)+". "+wait.advice)
-		if f.Reasons = append(f.Reasons, wait.reason); wait.removal != "" {
+		f.Reasons = append(f.Reasons, wait.reason)
+		if wait.removal != "" {
 			f.suggestRemoval(st, wait.removal, n)
 		}
 	}

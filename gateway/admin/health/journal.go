@@ -54,7 +54,8 @@ func (j *Journal) Observe(topo *topology.Topology, now int64, known ...control.S
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	before := j.previous
-	if j.previous = topo; before == nil || before.Epoch == topo.Epoch || before.ClusterID != topo.ClusterID {
+	j.previous = topo
+	if before == nil || before.Epoch == topo.Epoch || before.ClusterID != topo.ClusterID {
 		return nil
 	}
 	j.added = nil

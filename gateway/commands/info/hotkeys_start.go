@@ -110,15 +110,18 @@ func parseHotNumber(o *stats.HotOptions, name, value []byte) reply.Error {
 	n, ok := parseInRange(value, math.MaxInt32)
 	switch strings.ToLower(string(name)) {
 	case "count":
-		if o.Count = int(n); !ok || n > maxHotKeys {
+		o.Count = int(n)
+		if !ok || n > maxHotKeys {
 			return "ERR COUNT must be between 1 and 64"
 		}
 	case "duration":
-		if o.Duration = time.Duration(n) * time.Second; !ok || n > maxTrackedSeconds {
+		o.Duration = time.Duration(n) * time.Second
+		if !ok || n > maxTrackedSeconds {
 			return "ERR DURATION must be between 1 and 1000000"
 		}
 	case "sample":
-		if o.SampleRatio = n; !ok {
+		o.SampleRatio = n
+		if !ok {
 			return "ERR SAMPLE ratio must be positive"
 		}
 	default:

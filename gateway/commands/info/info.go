@@ -255,7 +255,8 @@ func (rp *Reporter) infoProgram(t *saga.Tx) {
 	} else {
 		w.queryShards(t, unavailable)
 	}
-	if w.portStats = w.clusterStats; w.port.ClusterMode {
+	w.portStats = w.clusterStats
+	if w.port.ClusterMode {
 		w.portStats = w.nodeStats
 	}
 	if string(t.Args[0]) == memoryStatsArg {

@@ -100,7 +100,8 @@ func (e *debugExecutor) CheckACL(args [][]byte) script.ACLVerdict {
 // sendToSaga passes call to the saga and waits for the result. A nil call ends the saga. If no saga is running,
 // sendToSaga starts one. It returns false if the saga has ended.
 func (e *debugExecutor) sendToSaga(call *debuggedCall) bool {
-	if e.next = call; e.saga != nil {
+	e.next = call
+	if e.saga != nil {
 		e.saga.proceed <- struct{}{}
 		return <-e.saga.served
 	}

@@ -85,7 +85,8 @@ func parseLine(line string) (d Directive, err error) {
 func (r *reader) read(path, text string) error {
 	for i, line := range strings.Split(text, "\n") {
 		d, err := parseLine(line)
-		if d.File, d.Line = path, i+1; err != nil {
+		d.File, d.Line = path, i+1
+		if err != nil {
 			return fmt.Errorf("%s: %w", d.Location(), err)
 		}
 		switch d.Name {

@@ -77,7 +77,8 @@ func (m *Monitor) Stop() {
 func (m *Monitor) check(ctx context.Context) {
 	tls, report := m.Settings.TLS().Status(), &stats.Credentials{}
 	reloaded := tls.Generation != m.generation
-	if m.generation = tls.Generation; reloaded {
+	m.generation = tls.Generation
+	if reloaded {
 		m.Logger.Info("TLS configuration reloaded")
 	}
 	add := func(problem string, err error) {
@@ -85,7 +86,8 @@ func (m *Monitor) check(ctx context.Context) {
 			return
 		}
 		text := fmt.Sprintf("%s: %v", problem, err)
-		if report.Problems = append(report.Problems, text); !slices.Contains(m.problems, text) {
+		report.Problems = append(report.Problems, text)
+		if !slices.Contains(m.problems, text) {
 			m.Logger.Warn(problem, "error", err)
 		}
 	}

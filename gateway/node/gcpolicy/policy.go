@@ -145,7 +145,8 @@ type trimSchedule struct {
 // due processes a sample, and reports whether to call bulk.Trim now.
 func (t *trimSchedule) due(s *sample) bool {
 	busy := s.commandCount != t.commandCount
-	if t.commandCount = s.commandCount; busy && s.now.Sub(t.last) < busyTrimInterval {
+	t.commandCount = s.commandCount
+	if busy && s.now.Sub(t.last) < busyTrimInterval {
 		return false
 	}
 	t.last = s.now

@@ -43,7 +43,8 @@ func (g *versionGuard) require(r feed.Requirement) error {
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.required = r.Redis; g.target != codec.Redis {
+	g.required = r.Redis
+	if g.target != codec.Redis {
 		g.required = r.Valkey
 	}
 	return g.check()

@@ -85,7 +85,8 @@ func (r *batchReader) next() (*batch, error) {
 		if parseErr != nil {
 			return b, fatalError{parseErr}
 		}
-		if r.parsed, pos.offset = r.parsed+n, pos.offset+int64(n); len(args) == 0 {
+		r.parsed, pos.offset = r.parsed+n, pos.offset+int64(n)
+		if len(args) == 0 {
 			if !inTxn && len(b.ends) > 0 {
 				return b, nil
 			}
@@ -128,7 +129,8 @@ func (r *batchReader) next() (*batch, error) {
 		}
 		if !inTxn {
 			*r.missingDB = missingDB
-			if b.ends = append(b.ends, pos); len(b.encoded) >= readBytes {
+			b.ends = append(b.ends, pos)
+			if len(b.encoded) >= readBytes {
 				return b, nil
 			}
 		}
@@ -158,7 +160,8 @@ func (r *batchReader) fill(inTxn bool) error {
 	buffered := len(r.buffer)
 	r.buffer, r.parsed = slices.Grow(r.buffer, readBytes), 0
 	n, err := io.ReadAtLeast(r.in, r.buffer[buffered:buffered+readBytes], 1)
-	if r.buffer = r.buffer[:buffered+n]; err == io.EOF && (inTxn || buffered > 0) {
+	r.buffer = r.buffer[:buffered+n]
+	if err == io.EOF && (inTxn || buffered > 0) {
 		return io.ErrUnexpectedEOF
 	}
 	return err

@@ -321,7 +321,8 @@ func (c *checker) report(p probe, difference string) error {
 		c.differing[p.key], c.slots[keySlot] = true, true
 		example = fmt.Sprintf("%.100q (database %d, slot %d) %s", p.key, c.db, keySlot, difference)
 	}
-	if c.result.Differences++; len(c.result.Examples) < maxExamples {
+	c.result.Differences++
+	if len(c.result.Examples) < maxExamples {
 		c.result.Examples = append(c.result.Examples, example)
 	}
 	if c.result.Differences >= maxDifferences {

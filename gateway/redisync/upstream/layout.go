@@ -94,7 +94,8 @@ func (c *clusterLayout) add(n *clusterNode, ranges []string) error {
 			c.owners[i], servesSlots = int16(len(c.masters)), true
 		}
 	}
-	if c.nodes = append(c.nodes, n); servesSlots {
+	c.nodes = append(c.nodes, n)
+	if servesSlots {
 		c.masters = append(c.masters, n)
 	}
 	return nil

@@ -87,11 +87,13 @@ func (im *Importer) Stats() *stats.Import {
 		return report
 	}
 	st := j.currentStatus()
-	if report.Local, report.Problem = true, cmp.Or(st.Problem, st.Conflict); st.Phase == Failed {
+	report.Local, report.Problem = true, cmp.Or(st.Problem, st.Conflict)
+	if st.Phase == Failed {
 		report.Problem = "the import failed; run `troupe import status` for details" // the details may name a key
 	}
 	if c := st.Check; c != nil {
-		if report.Checking, report.Equal = !c.Done, c.Done && c.Problem == "" && c.Differences == 0; c.Differences > 0 {
+		report.Checking, report.Equal = !c.Done, c.Done && c.Problem == "" && c.Differences == 0
+		if c.Differences > 0 {
 			report.Problem = fmt.Sprintf("a check found %d differing keys", c.Differences)
 		}
 	}

@@ -217,7 +217,8 @@ func (m *sourceMaster) catchUp() error {
 // relies on blockWrites alone.
 func (m *sourceMaster) pause() error {
 	_, err := m.do("CLIENT", "PAUSE", shortPause, "WRITE")
-	if m.paused = err == nil; !isErrorReply(err) {
+	m.paused = err == nil
+	if !isErrorReply(err) {
 		return err
 	}
 	if m.savedConfig == nil {

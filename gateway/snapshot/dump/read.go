@@ -79,7 +79,8 @@ func (r *progressReader) Read(b []byte) (int, error) {
 		return 0, err
 	}
 	n, err := r.Reader.Read(b)
-	if r.read += int64(n); r.report != nil {
+	r.read += int64(n)
+	if r.report != nil {
 		r.report(r.read, r.total)
 	}
 	return n, err

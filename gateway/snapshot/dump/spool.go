@@ -65,7 +65,8 @@ func (s *Spool) Add(index int, ops []byte) error {
 	}
 	offset := s.size
 	n, err := s.file.Write(ops)
-	if s.size += int64(n); err != nil {
+	s.size += int64(n)
+	if err != nil {
 		return err
 	}
 	s.extents[index] = append(s.extents[index], extent{offset, n})

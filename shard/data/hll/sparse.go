@@ -113,7 +113,8 @@ func skip(h []byte, index int) (offset, first int) {
 func find(h []byte, index int) (pos sparsePos, ok bool) {
 	pos.offset, pos.first = skip(h, index)
 	for pos.prev = -1; pos.offset < len(h); {
-		if pos.run = runAt(h, pos.offset); index < pos.first+pos.len {
+		pos.run = runAt(h, pos.offset)
+		if index < pos.first+pos.len {
 			return pos, pos.offset+pos.size <= len(h)
 		}
 		pos.prev, pos.offset, pos.first = pos.offset, pos.offset+pos.size, pos.first+pos.len

@@ -150,7 +150,8 @@ func (s *Search) improves(m Match) bool { return len(s.best) < s.query.EF || m <
 func (s *Search) offer(m Match) {
 	if s.query.Filter != nil {
 		accepted, work := s.query.Filter(&s.graph.at(m.ID()).Node)
-		if s.work += work; !accepted {
+		s.work += work
+		if !accepted {
 			return
 		}
 	}

@@ -106,7 +106,8 @@ func (c *compiler) operator() bool {
 }
 
 func (c *compiler) addOperator(op *operator) {
-	if c.misordered = c.misordered || c.afterOperand == (op == not); op == not || op == raise {
+	c.misordered = c.misordered || c.afterOperand == (op == not)
+	if op == not || op == raise {
 		c.reduce(op.precedence + 1) // These operators group from the right.
 	} else {
 		c.reduce(op.precedence)
@@ -163,7 +164,8 @@ func (c *compiler) list() (v value, ok bool) {
 			return v, false
 		}
 		element, ok := c.literal()
-		if v.elements = append(v.elements, element); !ok || !c.punctuation(",") && c.peek() != ']' {
+		v.elements = append(v.elements, element)
+		if !ok || !c.punctuation(",") && c.peek() != ']' {
 			return v, false
 		}
 	}

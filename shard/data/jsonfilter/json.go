@@ -40,7 +40,8 @@ func (r *jsonReader) member(v *value) bool {
 	if !r.punctuation("[") {
 		return r.element(v)
 	}
-	if v.kind = list; r.skip("]") {
+	v.kind = list
+	if r.skip("]") {
 		return true
 	}
 	for {

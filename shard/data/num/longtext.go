@@ -42,7 +42,8 @@ func (t *floatText) setShort(v *LongDouble) (ok bool) {
 // setQuotient sets the magnitude of v to hi:lo / den. Neither operand may be 0.
 func (v *LongDouble) setQuotient(hi, lo, den uint64) {
 	// Both operands are normalized, so the quotient has 64 or 65 bits.
-	if v.exp = 64; hi == 0 {
+	v.exp = 64
+	if hi == 0 {
 		v.exp, hi, lo = 0, lo, 0
 	}
 	n, d := bits.LeadingZeros64(hi), bits.LeadingZeros64(den)

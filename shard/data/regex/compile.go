@@ -108,7 +108,8 @@ func (c *compiler) repeat(e *expr, next int32) int32 {
 	if e.max == unbounded {
 		entry = c.emit(instruction{op: opChoice, alt: next})
 		body := c.compile(operand, entry)
-		if c.program[entry].next = body; mandatory > 0 {
+		c.program[entry].next = body
+		if mandatory > 0 {
 			entry, mandatory = body, mandatory-1
 		}
 	}

@@ -158,7 +158,8 @@ func (re *Regexp) advance(key string, b byte, after neighbor, budget *int) (comp
 	}
 	for len(re.stack) > 0 {
 		pc := re.stack[len(re.stack)-1]
-		if re.stack = re.stack[:len(re.stack)-1]; re.visited[pc] == re.current {
+		re.stack = re.stack[:len(re.stack)-1]
+		if re.visited[pc] == re.current {
 			continue
 		}
 		re.visited[pc] = re.current

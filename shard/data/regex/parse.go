@@ -91,7 +91,8 @@ func parse(pattern []byte, nocase bool) (expr, error) {
 }
 
 func (p *parser) fail(err SyntaxError) expr {
-	if p.rest = nil; p.err == nil {
+	p.rest = nil
+	if p.err == nil {
 		p.err = err
 	}
 	return expr{}
@@ -257,7 +258,8 @@ func (p *parser) group() expr {
 func (p *parser) groupBody() expr {
 	p.depth++
 	e := p.choice()
-	if p.depth--; !p.accept(")") {
+	p.depth--
+	if !p.accept(")") {
 		return p.fail(errParenthesis)
 	}
 	return e
@@ -335,7 +337,8 @@ func (p *parser) brackets() expr {
 func (p *parser) bracketItem(first bool) (set byteSet) {
 	switch r := p.rest; {
 	case len(r) > 2 && r[1] == '-' && r[2] != ']':
-		if p.rest = r[3:]; r[0] > r[2] {
+		p.rest = r[3:]
+		if r[0] > r[2] {
 			p.fail(errRange)
 		}
 		set.addRange(r[0], r[2])

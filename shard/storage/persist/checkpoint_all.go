@@ -77,7 +77,8 @@ func (s *Store) Checkpoint(
 	defer state.running.Unlock()
 	start, postponed := time.Now(), !s.syncer.syncFailed() && isReceiving(shards, copies)
 	state.mu.Lock()
-	if state.owed = true; postponed {
+	state.owed = true
+	if postponed {
 		state.mu.Unlock()
 		return nil
 	}
@@ -92,10 +93,12 @@ func (s *Store) Checkpoint(
 		return nil
 	}
 	state.stats.Running, state.stats.Duration, state.stats.Err = false, time.Since(start), err
-	if state.owed = false; err == nil {
+	state.owed = false
+	if err == nil {
 		state.stats.Bytes, state.stats.Keys, state.stats.Failures = 0, 0, 0
 		for _, c := range written {
-			if state.stats.Bytes += c.size; c.role == rolePrimary {
+			state.stats.Bytes += c.size
+			if c.role == rolePrimary {
 				state.stats.Keys += c.keys
 			}
 		}

@@ -461,7 +461,8 @@ func (p *progress) add(bytes int64, report func(done int64)) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.done += bytes; time.Since(p.lastReport) >= progressInterval {
+	p.done += bytes
+	if time.Since(p.lastReport) >= progressInterval {
 		p.lastReport = time.Now()
 		report(p.done)
 	}

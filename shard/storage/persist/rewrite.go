@@ -70,7 +70,8 @@ func (sy *syncer) untilSyncFails(ctx context.Context) (context.Context, context.
 	ctx, cancel := context.WithCancel(ctx)
 	sy.mu.Lock()
 	defer sy.mu.Unlock()
-	if sy.abort = cancel; sy.state == stateFailed {
+	sy.abort = cancel
+	if sy.state == stateFailed {
 		cancel()
 	}
 	return ctx, cancel

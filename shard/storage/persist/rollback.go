@@ -56,10 +56,12 @@ func (l *loader) admit(e *Entry, offset uint64) (bool, error) {
 	limit := l.rollbacks.limit(e.Log, offset)
 	// A replica that starts over can receive earlier positions again. A shard can leave it long after its position.
 	wasPast := l.pastLimit[e.Log] && e.Kind != kindRelease && e.Kind != kindFree
-	if e.Applied = min(e.Applied, limit); wasPast || e.Position <= limit {
+	e.Applied = min(e.Applied, limit)
+	if wasPast || e.Position <= limit {
 		return !wasPast, nil
 	}
-	if l.pastLimit[e.Log] = true; e.start() >= limit {
+	l.pastLimit[e.Log] = true
+	if e.start() >= limit {
 		return false, nil
 	}
 	e.Payload, e.Position = e.Payload[:limit-e.start()], limit

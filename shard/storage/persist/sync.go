@@ -58,7 +58,8 @@ func (sy *syncer) setState(state syncState) {
 	if sy.state == stateHealthy {
 		sy.durableAtFailure = sy.durable.Load()
 	}
-	if sy.state = state; state == stateFailed && sy.abort != nil {
+	sy.state = state
+	if state == stateFailed && sy.abort != nil {
 		sy.abort()
 	}
 }

@@ -281,7 +281,8 @@ func (r *reader) entry(rdbType byte) {
 		r.Memory[r.shard] += int64(len(r.key)) + codec.TableOverhead + r.Stored()
 		r.visit(rdbType, valueOffset)
 	}
-	if r.batches[r.shard] = r.Ops; len(r.Ops) >= codec.BatchBytes {
+	r.batches[r.shard] = r.Ops
+	if len(r.Ops) >= codec.BatchBytes {
 		r.flushShard(r.shard)
 	}
 	r.ReleaseBuffers()

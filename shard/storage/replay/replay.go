@@ -407,7 +407,8 @@ func (r *Replay) applyOpened(s *shard, p *changelog.Part) error {
 		return err
 	}
 	promoted := info.From == changelog.Promoted && s.epoch == p.Epoch
-	if s.epoch = p.Epoch; s.data != nil && (info.From == changelog.Retained || promoted) {
+	s.epoch = p.Epoch
+	if s.data != nil && (info.From == changelog.Retained || promoted) {
 		r.narrow(p.Shard, s.data, info.Slots)
 		return nil
 	}

@@ -55,7 +55,8 @@ func stepDump(c *engine.Ctx) {
 		binary.LittleEndian.PutUint64(chunk[8:], uint64(expiry-c.Now()))
 	}
 	c.Out.Bulk(chunk)
-	if scratch.chunk = chunk; max(cap(chunk), e.LargestBuffer()) > engine.MaxScratchBytes {
+	scratch.chunk = chunk
+	if max(cap(chunk), e.LargestBuffer()) > engine.MaxScratchBytes {
 		*scratch = dumpScratch{}
 	}
 }

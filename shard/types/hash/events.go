@@ -9,7 +9,8 @@ type changedFields struct {
 }
 
 func (f *changedFields) add(c *engine.Ctx, field []byte) {
-	if f.count++; c.PublishesFields() {
+	f.count++
+	if c.PublishesFields() {
 		f.names = append(f.names, field)
 	}
 }

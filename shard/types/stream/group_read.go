@@ -99,7 +99,8 @@ func (r *groupRead) deliver(c *engine.Ctx, id ID, count int64) {
 
 // write writes an entry. With CLAIM, it includes the entry's idle time and its number of earlier deliveries.
 func (r *groupRead) write(w *reply.Writer, e *Entry, idle, deliveries int64) {
-	if r.n++; !r.claims {
+	r.n++
+	if !r.claims {
 		writeEntry(w, e)
 		return
 	}

@@ -83,7 +83,8 @@ func ParseID(text []byte, seq uint64) (id ID, ok bool) {
 	if id.Ms, ok = num.ParseUint(ms); !ok {
 		return id, false
 	}
-	if id.Seq = seq; hasSeq {
+	id.Seq = seq
+	if hasSeq {
 		id.Seq, ok = num.ParseUint(rest)
 	}
 	return id, ok

@@ -50,7 +50,8 @@ func (s *nodes) heapBytes() int64 { return int64(s.slots) * int64(unsafe.Sizeof(
 // insert adds a node at position i.
 func (s *nodes) insert(i int, n node) {
 	grows := len(s.list) == cap(s.list)
-	if s.list = slices.Insert(s.list, i, n); grows {
+	s.list = slices.Insert(s.list, i, n)
+	if grows {
 		s.slots = cap(s.list)
 	}
 }

@@ -263,7 +263,8 @@ func readRDB(d *codec.Decoder, rdbType byte) {
 
 // producers reads the deduplication state, which Redis 8.6 and later write even if XADD IDMP was never used.
 func (r *rdbReader) producers(dedup *dedupState) {
-	if dedup.seconds, dedup.size = int64(r.Length()), int64(r.Length()); !dedup.valid() {
+	dedup.seconds, dedup.size = int64(r.Length()), int64(r.Length())
+	if !dedup.valid() {
 		r.Fail("invalid deduplication settings of a stream")
 	}
 	names := map[string]bool{}
@@ -383,7 +384,8 @@ func (r *rdbReader) entry(s items, sameFields bool) (fields, stored int) {
 	if perNode := min(max((nodeBytes-nameBytes)/stored, 1), nodeEntries); r.sameFieldsRun%perNode == 0 {
 		stored += nameBytes
 	}
-	if r.sameFieldsRun++; !sameFields {
+	r.sameFieldsRun++
+	if !sameFields {
 		r.sameFieldsRun = 0
 	}
 	return fields, stored
@@ -437,7 +439,8 @@ func (r *rdbReader) group(rdbType byte, st *state, name string) {
 	for n := r.Length(); n > 0 && r.Err() == nil; n-- {
 		c := &consumer{name: r.uniqueName("consumer", consumers)}
 		c.seenTime = int64(r.Uint64())
-		if c.activeTime = c.seenTime; rdbType >= rdbStream3 {
+		c.activeTime = c.seenTime
+		if rdbType >= rdbStream3 {
 			c.activeTime = int64(r.Uint64())
 		}
 		g.byNumber = []*consumer{c}
@@ -478,7 +481,8 @@ func (r *rdbReader) assign(g *group, unassigned map[ID]delivery, consumerNum int
 			return
 		}
 		delete(unassigned, id)
-		if d.consumerNum = consumerNum; d.isReleased() {
+		d.consumerNum = consumerNum
+		if d.isReleased() {
 			d.time, d.order = 0, i
 		}
 		r.part(r.enc.pendingName(g, id), r.enc.pendingValue(g, &d))

@@ -77,7 +77,8 @@ func parseSetting(c *engine.Ctx, i int, name string, setting *int64, limit int64
 
 func (s *Stream) configureDedup(c *engine.Ctx, seconds, size int64) {
 	newState := s.state
-	if newState.dedup.seconds, newState.dedup.size = seconds, size; newState == s.state {
+	newState.dedup.seconds, newState.dedup.size = seconds, size
+	if newState == s.state {
 		return
 	}
 	for len(s.producers.list) > 0 {

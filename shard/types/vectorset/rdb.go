@@ -71,7 +71,8 @@ func writeElements(e *codec.Encoder, dst []byte, c *codec.Cursor, end int) (out 
 	s := c.Object.(*Set)
 	for c.Pos < uint64(s.graph.Len()) {
 		dst = s.appendRDBElement(e, dst, uint32(c.Pos))
-		if c.Pos++; len(dst) >= end {
+		c.Pos++
+		if len(dst) >= end {
 			return dst, true
 		}
 	}

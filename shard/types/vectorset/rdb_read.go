@@ -69,7 +69,8 @@ func (r *rdbReader) readHeader() (count int) {
 	r.space.Dim, count = r.number("dimension", vector.MaxDim), r.number("size", hnsw.MaxNodes)
 	settings, flags := r.number("M", math.MaxInt32), r.number("flags", flagProjection|flagAttributes)
 	r.space.Quantization, r.m = vector.Quantization(settings), cmp.Or(settings>>mShift, defaultM)
-	if r.hasAttributes = flags&flagAttributes != 0; flags&flagProjection != 0 {
+	r.hasAttributes = flags&flagAttributes != 0
+	if flags&flagProjection != 0 {
 		r.inputDim = r.number("input dimension", vector.MaxDim)
 	}
 	if count == 0 || !r.valid() {
@@ -99,7 +100,8 @@ func (r *rdbReader) readElement() {
 	if r.hasAttributes {
 		node.Attributes = string(r.ModuleText())
 	}
-	if r.nameHashes[xxh3.HashString128(node.Name)] = struct{}{}; len(r.nameHashes) <= int(id) {
+	r.nameHashes[xxh3.HashString128(node.Name)] = struct{}{}
+	if len(r.nameHashes) <= int(id) {
 		r.Fail("a vector set has a duplicate element")
 	}
 	r.buffer = append(r.buffer[:0], r.ModuleText()...)
@@ -123,7 +125,8 @@ func (r *rdbReader) readElement() {
 // readLinks reads the numbers of an element except for the last one. It sets r.edges and returns the level.
 func (r *rdbReader) readLinks(id uint32) (level int) {
 	numbers, inputID := r.number("count", math.MaxInt32), r.ModuleNumber()
-	if r.ids[inputID] = id; len(r.ids) <= int(id) {
+	r.ids[inputID] = id
+	if len(r.ids) <= int(id) {
 		r.Fail("a vector set has a duplicate ID")
 	}
 	versionAndLevel := r.number("version", 1<<versionShift|hnsw.MaxLevel)

@@ -277,7 +277,8 @@ func (m *Machine) split(i, size int) {
 	e := m.queue[i]
 	first := Entry{Kind: Records, Position: e.start() + uint64(size), Data: e.Data[:size:size]}
 	m.queue[i].Data = e.Data[size:]
-	if m.queue = slices.Insert(m.queue, i, first); i < m.ready {
+	m.queue = slices.Insert(m.queue, i, first)
+	if i < m.ready {
 		m.ready++
 	}
 }

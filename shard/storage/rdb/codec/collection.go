@@ -67,7 +67,8 @@ func (d *Decoder) Add(name, val []byte) {
 	if !d.Charge(size, stored) {
 		return
 	}
-	if d.n++; d.kind != keyspace.List && d.checksDuplicates() {
+	d.n++
+	if d.kind != keyspace.List && d.checksDuplicates() {
 		if d.names = append(d.names, xxh3.Hash(name)); len(d.names) >= d.nextCheck && d.hasDuplicate() {
 			d.Fail("%w", errDuplicate)
 			return
@@ -91,7 +92,8 @@ const expiryBytes = 8
 // AddExpiring is like Add for a hash whose fields can expire, and must then be used for all of its fields. expiry is in
 // Unix milliseconds, or 0 for none. The Packer receives it at the end of the value; see CutExpiry.
 func (d *Decoder) AddExpiring(name, value []byte, expiry int64) {
-	if d.expiring = true; expiry < 0 {
+	d.expiring = true
+	if expiry < 0 {
 		d.Fail("invalid expiry of a hash field")
 	}
 	d.value = AppendExpiry(append(d.value[:0], value...), expiry)
