@@ -290,7 +290,8 @@ func (r *Runner) do(t *Tx, steps []Step, w *reply.Writer) {
 		w.Limit(t.ReplyLimit())
 	}
 	for i := range steps {
-		if i%keyspace.MaxPrefetch == 0 && len(steps)-i > 1 && r.env.Shards.ShouldPrefetch.Load() && !r.wasPrefetched(&steps[i]) {
+		if i%keyspace.MaxPrefetch == 0 && len(steps)-i > 1 && r.env.Shards.ShouldPrefetch.Load() &&
+			!r.wasPrefetched(&steps[i]) {
 			r.prefetch(t, steps[i:])
 		}
 		s := &steps[i]
