@@ -66,7 +66,7 @@ func TestRecordAndRollback(t *testing.T) {
 	outer := t
 	rapid.Check(t, func(t *rapid.T) {
 		replica := shadow.New(&keyspace.Makers{Kind: Type.Maker}, func(diff string) { t.Fatal(diff) })
-		h := enginetest.New(outer, Commands, func(o *engine.Options) { o.Recorder = replica })
+		h := enginetest.New(outer, Commands, func(o *engine.Options) { o.Shadow = replica })
 		run := func() {
 			for range rapid.IntRange(0, 30).Draw(t, "commands") {
 				h.DoArgs(DrawCommand(t)...)

@@ -69,7 +69,7 @@ func TestRecordAndRollback(t *testing.T) {
 	outer := t
 	rapid.Check(t, func(t *rapid.T) {
 		replica := shadow.New(&keyspace.Makers{keyspace.Stream: Type.Maker}, func(diff string) { t.Fatal(diff) })
-		h := enginetest.New(outer, Commands, func(o *engine.Options) { o.Recorder = replica })
+		h := enginetest.New(outer, Commands, func(o *engine.Options) { o.Shadow = replica })
 		h.Config.StreamMaxEntries = rapid.IntRange(1, 9).Draw(t, "entriesPerNode")
 		step := func() {
 			args := drawCommand(t)
