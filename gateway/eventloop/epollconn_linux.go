@@ -408,10 +408,7 @@ func (c *epollConn) close() {
 	c.closed = true
 	c.loop.closesInProgress++
 	c.loop.remove(c)
-	if c.tls != nil {
-		_ = c.tls.conn.CloseWrite() // best effort: close_notify tells the client that the output was not truncated
-	}
-	unix.Close(c.sock)
+	defer c.closeSocket()
 	c.privateBuf = nil // not recycled, because the session may be in the middle of a reply
 	c.returnBuffer()
 	c.dropHeld()
@@ -422,6 +419,13 @@ func (c *epollConn) close() {
 		c.session.Closed()
 	}
 	c.loop.closesInProgress--
+}
+
+func (c *epollConn) closeSocket() {
+	if c.tls != nil {
+		_ = c.tls.conn.CloseWrite() // best effort: close_notify tells the client that the output was not truncated
+	}
+	unix.Close(c.sock)
 }
 
 // detach implements connDriver.

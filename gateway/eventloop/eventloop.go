@@ -45,7 +45,8 @@ type Session interface {
 	//
 	// The driver owns the input and reuses its memory, possibly for another connection, as soon as Data returns.
 	Data(in []byte) (consumed int)
-	// Closed is called once, after the connection has been closed.
+	// Closed is called once, when the connection has stopped reading and writing. The socket is closed afterwards, so a
+	// client that sees the end of the connection no longer finds its session through another connection.
 	Closed()
 }
 

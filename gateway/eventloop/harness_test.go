@@ -53,6 +53,8 @@ type harness struct {
 	iterations atomic.Int64
 	// maxBatch is the largest number of inputs passed to one Prefetch call.
 	maxBatch atomic.Int64
+	// ending keeps every session inside its Closed method for as long as a test holds the write lock.
+	ending sync.RWMutex
 
 	mu       sync.Mutex
 	sessions map[string]*echoSession // keyed by client address
@@ -125,6 +127,8 @@ func (e *echoSession) Closed() {
 	if !e.ended.CompareAndSwap(false, true) {
 		e.h.t.Error("Closed was called twice")
 	}
+	e.h.ending.RLock()
+	defer e.h.ending.RUnlock()
 	e.h.mu.Lock()
 	defer e.h.mu.Unlock()
 	e.h.closed++

@@ -2,9 +2,11 @@ package eventloop
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"io"
 	"net"
+	"os"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -28,6 +30,23 @@ func TestPipelines(t *testing.T) {
 			for i := range depth {
 				c.expect(fmt.Sprint(i))
 			}
+		}
+	})
+}
+
+// A client that has seen the end of a connection expects its subscriptions and its entry in CLIENT LIST to be gone.
+func TestSessionEndsBeforeItsSocketCloses(t *testing.T) {
+	eachDriver(t, func(t *testing.T, h *harness) {
+		c := h.dial()
+		e := c.session()
+		h.ending.Lock()
+		defer h.ending.Unlock()
+		c.send("q\n")
+		c.expect("bye")
+		h.await("the session to begin closing", e.ended.Load)
+		c.SetReadDeadline(time.Now().Add(20 * time.Millisecond))
+		if _, err := c.in.ReadByte(); !errors.Is(err, os.ErrDeadlineExceeded) {
+			t.Errorf("a read returned %v while the session was still closing", err)
 		}
 	})
 }
