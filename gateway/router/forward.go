@@ -288,6 +288,8 @@ func (rt *Router) route(c *keyCommand, a *access, v verdict, ticket uint64) (rea
 	case h.RemotePrimary() != 0: // the shard has not arrived here yet
 		return "", false
 	}
+	// The position is not needed, because the reply waits for the whole log: both runHeldInline and Conn.Post, which
+	// delivers the reply to a posted command, call AwaitCommit.
 	rt.env.Log.ConfirmRead()
 	req := engine.Request{
 		Cmd: c.cmd, DB: c.db, Slot: c.slot, Key: c.cmd.KeyPos, Args: c.args, Now: now, Epoch: assigned.Epoch,

@@ -160,7 +160,7 @@ func (rt *Router) postToShard(h *shard.Handle, req *engine.Request) {
 }
 
 // postOwned posts a request that already owns its memory and has a ticket. If the shard has moved, the command is
-// retried.
+// retried. The leases are not checked again before the request runs (write-path.md, invariant 6).
 func (rt *Router) postOwned(h *shard.Handle, owned *engine.Request, ticket uint64) {
 	owned.Out, owned.Refused = rt.newWriter(), false
 	rt.markRunning(rt.replies.Find(ticket))

@@ -145,7 +145,7 @@ func (rt *Router) RunSingle(info *command.Info, args [][]byte, db int, client en
 		}
 	}
 	out := rt.replies.Out()
-	if l.fenced { // Without a catalog lease, the node executes nothing.
+	if l.fenced { // Without a catalog lease, the node accepts no new command.
 		out.Error(admission.ErrFenced)
 		return true
 	}

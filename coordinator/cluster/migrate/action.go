@@ -1,6 +1,7 @@
 package migrate
 
-// Action is a step that the caller must perform for a Source or a Target. Actions must be performed in order.
+// Action is a step that the caller must perform for a Source or a Target. Actions must be performed in order, except
+// that the caller may postpone an ExportChunk past later actions to pace the move. Drop and Open require no work.
 type Action interface{ action() }
 
 // Actions for both sides.

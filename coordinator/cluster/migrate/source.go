@@ -192,7 +192,8 @@ func (s *Source) Frame(f *Frame, now int64) []Action {
 	return s.takeActions()
 }
 
-// handleAck discards the chunks before seq.
+// handleAck discards the chunks before seq. Once the last chunk of the export has been acknowledged, it proposes the
+// cutover.
 func (s *Source) handleAck(seq uint64, now int64) {
 	if seq <= s.base || seq > s.next {
 		return // The acknowledgement is late or invalid.

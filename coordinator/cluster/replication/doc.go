@@ -3,8 +3,8 @@
 //
 // On the primary, each replica is a remoteReplica with its own replicaLink. The link carries the log records (see
 // package changelog), interleaved with snapshots of the shards during a full sync (see package standby). On the
-// replica, a localReplica reads the link on a dedicated event loop. It acknowledges frames as soon as they arrive, and
-// applies them once they are committed (see package replica).
+// replica, a localReplica reads the link on a dedicated event loop. It acknowledges frames once they are in its
+// journal, or on arrival if it has none, and applies them once they are committed (see package replica).
 //
 // Once a replica holds every shard, the catalog adds it to the in-sync set, which makes it eligible for promotion.
 // Invariant: every member of a shard's in-sync set holds every acknowledged write to it (see

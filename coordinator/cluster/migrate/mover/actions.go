@@ -57,7 +57,7 @@ func (m *mover) applyToShard(a migrate.Action) {
 			m.handle.BeginExport(epoch, a.Move)
 		}
 	case migrate.ExportChunk:
-		m.pacer.pending = &a // see exportChunk
+		m.pacer.pending = &a // exportChunk, in pace.go, performs the export once mayExport allows it.
 	case migrate.Seal:
 		m.pacer.sealing = true
 		m.handle.SealForMove(epoch, func() { m.sealedAt.Store(int64(time.Since(m.started))) })

@@ -123,6 +123,9 @@ func (m *Manager) ApplyTopology(topo *topology.Topology) {
 	if m.ctx.Err() != nil {
 		return
 	}
+	// The child of a split is not in the topology until the split commits. Its target therefore gets a second mover,
+	// which runs under the child's future number and follows the parent's assignment. That mover gets the child's own
+	// assignment after a commit, and an empty one after an abort.
 	child, ofChild := topo.Shards(), assignmentUpdate{}
 	for i, a := range topo.Assignments {
 		update := assignmentUpdate{Assignment: a, peerShard: i}

@@ -87,7 +87,8 @@ func (m *mover) step(ev events) {
 	}
 }
 
-// handleAssignment applies a new assignment of the shard, which may end one move and begin the next.
+// handleAssignment applies a new assignment of the shard, which may end one move and begin the next. It starts
+// either a Source or a Target, because the two sides of a move have separate movers even within one node.
 func (m *mover) handleAssignment(update assignmentUpdate) {
 	if s := m.source; s != nil {
 		m.execute(s.Assigned(update.Assignment, m.now()))

@@ -64,6 +64,8 @@ func (m *mover) exportChunk() {
 	})
 }
 
+// mayExport reports whether the requested chunk may be exported now. Apart from pacing the move, it holds back the
+// split of a promoted shard until recovery.Driver has synced the journal.
 func (m *mover) mayExport() bool {
 	p := &m.pacer
 	if p.sealing {
