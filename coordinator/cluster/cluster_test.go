@@ -138,20 +138,12 @@ func TestSettingsReachAllNodes(t *testing.T) {
 		}
 	}
 	wg.Wait()
-	g.waitAll("settings", func(n *node) bool {
-		n.mu.Lock()
-		defer n.mu.Unlock()
-		return len(n.settings) == 31
-	})
-	lastWriter := g.nodes[0].settings["who"]
-	g.waitAll("identical settings", func(n *node) bool {
-		n.mu.Lock()
-		defer n.mu.Unlock()
-		return n.settings["who"] == lastWriter
-	})
+	g.waitAll("settings", func(n *node) bool { return len(n.appliedSettings()) == 31 })
+	lastWriter := g.nodes[0].appliedSettings()["who"]
+	g.waitAll("identical settings", func(n *node) bool { return n.appliedSettings()["who"] == lastWriter })
 	late := g.start(g.joiner())
-	if len(late.settings) != 31 {
-		t.Errorf("a newly joined node has settings %v", late.settings)
+	if settings := late.appliedSettings(); len(settings) != 31 {
+		t.Errorf("a newly joined node has settings %v", settings)
 	}
 	for _, n := range g.runningNodes() {
 		n.mu.Lock()

@@ -27,7 +27,10 @@ func TestBootstrapAlone(t *testing.T) {
 	if !n.serves() {
 		t.Error("the node has no lease")
 	}
-	if len(n.epochs) == 0 {
+	n.mu.Lock()
+	applied := len(n.epochs)
+	n.mu.Unlock()
+	if applied == 0 {
 		t.Error("Run did not deliver a topology")
 	}
 }

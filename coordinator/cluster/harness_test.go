@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net"
 	"strconv"
 	"strings"
@@ -186,6 +187,13 @@ func (n *node) seal(ctx context.Context, _ topology.IncarnationID, _ uint64) (st
 		stored, err = onSeal(ctx)
 	}
 	return stored, 0, err
+}
+
+// appliedSettings returns a copy of the settings that the node has applied.
+func (n *node) appliedSettings() map[string]string {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return maps.Clone(n.settings)
 }
 
 func (n *node) isSuperseded() bool {

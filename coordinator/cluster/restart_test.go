@@ -68,8 +68,8 @@ func TestRestartWithDirectory(t *testing.T) {
 			after.Assignments[0].Epoch <= before.Assignments[0].Epoch {
 			t.Error("the catalog did not record the new incarnation")
 		}
-		if n.settings["maxmemory"] != "7" {
-			t.Errorf("settings %v", n.settings)
+		if settings := n.appliedSettings(); settings["maxmemory"] != "7" {
+			t.Errorf("settings %v", settings)
 		}
 		before = after
 	}
