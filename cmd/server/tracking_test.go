@@ -286,9 +286,11 @@ func changeKeys(c *redis.Client, seed uint64, keys int) {
 
 // TestInvalidationOrder verifies that once a write is acknowledged, clients on the same node get its invalidation
 // before any later reply. BCAST clients get one message per transaction, whichever nodes hold the keys.
+//
+// It does not run in parallel, because a batch of invalidations ends after 20 ms, and a busy test in the same process
+// can delay most transactions for longer than that.
 func TestInvalidationOrder(t *testing.T) {
 	slowtest.Skip(t)
-	t.Parallel()
 	nodes, clients := startStaticCluster(t, 3, 16, false)
 	w, bcast := dialRESP3(t, nodes[0]), dialRESP3(t, nodes[0])
 	w.do("CLIENT TRACKING ON", "+OK")
