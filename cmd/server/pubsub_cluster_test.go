@@ -181,11 +181,9 @@ func (c *respClient) send(lines ...string) {
 	}
 }
 
-// readReply reads one reply and returns its elements on a single line. It renews the connection's deadline, which
-// therefore limits one exchange and not the whole test.
+// readReply reads one reply and returns its elements on a single line.
 func (c *respClient) readReply() string {
 	c.t.Helper()
-	c.SetDeadline(time.Now().Add(2 * pubsubTimeout))
 	v, err := reply.Read(c.in, math.MaxInt)
 	switch {
 	case err != nil:

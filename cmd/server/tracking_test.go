@@ -128,13 +128,13 @@ type cachingClient struct {
 func newCachingClient(t *testing.T, node *server.Node, mode string) *cachingClient {
 	c := &cachingClient{respClient: dialRESP3(t, node), cache: map[string]string{}, pending: make(chan string, 1000)}
 	c.do("CLIENT TRACKING ON "+mode, "+OK")
+	c.SetDeadline(time.Time{})
 	return c
 }
 
 // listen processes replies and invalidations until the connection closes.
 func (c *cachingClient) listen() {
 	for {
-		c.SetDeadline(time.Time{}) // There may be no invalidation for a long time.
 		kind, err := c.in.Peek(1)
 		if err != nil {
 			return
