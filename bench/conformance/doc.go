@@ -10,8 +10,8 @@
 // The oracle is Redis 8.8.0, which TROUPE_REDIS8_SERVER names. The exception is the "valkey" group, which covers
 // what only Valkey has, and is recorded from Valkey 9.1, which TROUPE_VALKEY_SERVER names.
 //
-// A normal run compares a Troupe process with the golden files. The nightly tier also compares the golden files with
-// a live redis-server so that they cannot go stale; set TROUPE_REQUIRE_REDIS=1 to fail if that is missing.
+// A normal run compares a Troupe process with the golden files. The nightly tier also checks the files against a live
+// redis-server, so that they cannot go stale. With TROUPE_REQUIRE_REDIS=1, a missing redis-server is a failure.
 // Set TROUPE_TARGET=host:port to test a running server instead of a new Troupe process.
 //
 // Servers run with Redis's default configuration and DEBUG enabled, except in the "defaults" group, which sets nothing.

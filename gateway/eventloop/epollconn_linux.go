@@ -408,6 +408,7 @@ func (c *epollConn) close() {
 	c.closed = true
 	c.loop.closesInProgress++
 	c.loop.remove(c)
+	// The session must end before the socket closes; see Session.Closed.
 	defer c.closeSocket()
 	c.privateBuf = nil // not recycled, because the session may be in the middle of a reply
 	c.returnBuffer()

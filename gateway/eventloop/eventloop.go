@@ -45,8 +45,8 @@ type Session interface {
 	//
 	// The driver owns the input and reuses its memory, possibly for another connection, as soon as Data returns.
 	Data(in []byte) (consumed int)
-	// Closed is called once, when the connection has stopped reading and writing. The socket is closed afterwards, so a
-	// client that sees the end of the connection no longer finds its session through another connection.
+	// Closed is called once, after the last read and write but before the socket is closed. A client that sees EOF can
+	// therefore rely on the session's state, such as its subscriptions, being gone.
 	Closed()
 }
 

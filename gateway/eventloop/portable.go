@@ -431,7 +431,7 @@ func (c *portableConn) close() {
 	c.closed = true
 	c.cancelStop()
 	c.loop.closed++
-	defer c.sock.Close()
+	defer c.sock.Close() // The session must end first; see Session.Closed.
 	close(c.consumed)
 	c.in.abandon()
 	c.W.Buf, c.chunk, c.spareBuf, c.target, c.unprocessed = nil, nil, nil, nil, false

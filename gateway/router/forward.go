@@ -288,8 +288,8 @@ func (rt *Router) route(c *keyCommand, a *access, v verdict, ticket uint64) (rea
 	case h.RemotePrimary() != 0: // the shard has not arrived here yet
 		return "", false
 	}
-	// The position is not needed, because the reply waits for the whole log: both runHeldInline and Conn.Post, which
-	// delivers the reply to a posted command, call AwaitCommit.
+	// The position that ConfirmRead returns can be ignored, because the reply waits for the whole log. runHeldInline
+	// calls AwaitCommit for an inline command, and Conn.Post does so for a posted one.
 	rt.env.Log.ConfirmRead()
 	req := engine.Request{
 		Cmd: c.cmd, DB: c.db, Slot: c.slot, Key: c.cmd.KeyPos, Args: c.args, Now: now, Epoch: assigned.Epoch,

@@ -46,9 +46,9 @@ func (mgr *Manager) Promote(topo *topology.Topology, shards []int) map[int]repla
 	}
 	isStale := func(n int) bool { return topo.Assignments[n].Origin.Kind == topology.OriginStaleReplica }
 	mgr.collectStale(topo, slices.DeleteFunc(slices.Clone(shards), func(n int) bool { return !isStale(n) }))
-	// applyTopology has marked the copies as expected, through release after a switchover and endAt after a failover.
-	// Each replica's applier supplies them once it has applied the log that far: on a replica.Release entry, or on
-	// replica.End through finish and salvage. The copies of the node's own shards come from PutCopy.
+	// The copies arrive asynchronously, because a replica must first apply its log up to the switchover or the cut.
+	// localReplica.release requests a copy after a switchover, and localReplica.endAt does so after a failover. The
+	// node's own shards are added by PutCopy.
 	if mgr.copies.awaitCopies(mgr.ctx, shards) != nil {
 		return nil
 	}
