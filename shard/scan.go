@@ -37,6 +37,7 @@ func (h *Handle) BeginScan(opts ScanOptions) (s *Scan) {
 	h.call(func(e *engine.Engine) {
 		if !e.Closed() {
 			s = &Scan{h: h, opts: opts, active: engine.NewSnapshotScan(e)}
+			s.active.OmitBacklog()
 			s.active.SnapshotID, s.active.OnSnapshotPoint = opts.SnapshotID, func() bool { return s.cut(e) }
 		}
 	})

@@ -8,11 +8,15 @@ import (
 
 	"github.com/troupedb/troupe/actors/invariants"
 	"github.com/troupedb/troupe/actors/pace"
+	"github.com/troupedb/troupe/shard/backlog"
 	"github.com/troupedb/troupe/shard/engine"
 )
 
 // ErrShardMoved means that the shard is no longer on this node, or that its data has been replaced or split.
 var ErrShardMoved = errors.New("the shard has moved or has been split")
+
+// ErrSnapshotTooSlow means that a snapshot has exceeded SnapshotOptions.MaxPendingBytes.
+var ErrSnapshotTooSlow = errors.New("the shard changes faster than its snapshot can be written")
 
 // SnapshotOptions configures Handle.Snapshot.
 type SnapshotOptions struct {
@@ -29,6 +33,10 @@ type SnapshotOptions struct {
 	// CommandCount, if not nil, returns the number of commands that the node has run. The snapshot pauses between
 	// chunks while that number rises.
 	CommandCount func() uint64
+	// OmitBacklog leaves out the shard's backlog.
+	OmitBacklog bool
+	// MaxPendingBytes, if not 0, limits the changes that may accumulate while Write blocks.
+	MaxPendingBytes int
 }
 
 // SnapshotPoint is the position in the node's log at which a snapshot is consistent. The log's readers have received
@@ -37,6 +45,8 @@ type SnapshotPoint struct {
 	Position uint64
 	// State is the state of the shard at Position.
 	State State
+	// Backlog is the position of the shard's backlog at that point. It is zero if the backlog is stopped.
+	Backlog backlog.Position
 }
 
 const (
@@ -52,13 +62,18 @@ const (
 )
 
 // Snapshot copies the shard's data while the shard keeps serving, and returns once the snapshot is consistent. The
-// error is ErrShardMoved or comes from ctx, opts.Begin or opts.Write.
+// error is ErrShardMoved or ErrSnapshotTooSlow, or comes from ctx, opts.Begin or opts.Write.
 func (h *Handle) Snapshot(ctx context.Context, opts SnapshotOptions) error {
 	run := snapshotRun{SnapshotOptions: opts, h: h, pacer: pace.Pacer{Factor: pauseFactor}}
 	state, err := State{}, ErrShardMoved
 	h.call(func(e *engine.Engine) {
-		if !e.Closed() {
-			run.scan, state, err = engine.NewSnapshotScan(e), stateOf(e), nil
+		if e.Closed() {
+			return
+		}
+		run.scan, state, err = engine.NewSnapshotScan(e), stateOf(e), nil
+		run.scan.MaxPendingBytes = opts.MaxPendingBytes
+		if opts.OmitBacklog {
+			run.scan.OmitBacklog()
 		}
 	})
 	if err != nil {
@@ -96,23 +111,26 @@ type snapshotRun struct {
 
 // next copies the next chunk, or finishes the snapshot if little remains.
 func (r *snapshotRun) next() error {
-	start, ops, hasMore, invalidated, chunk := time.Now(), []byte(nil), false, false, idleChunkSize
+	start, ops, hasMore, chunk := time.Now(), []byte(nil), false, idleChunkSize
+	var invalid error
 	if r.pacer.Busy(start) {
 		chunk = busyChunkSize
 	}
 	r.h.call(func(e *engine.Engine) {
-		if invalidated = r.scan.Invalidated(); invalidated {
-			return
-		}
-		if r.scan.PendingBytes() < finishBelowBytes && r.scan.CanFinish() && !r.scan.WaitsForStaged() {
+		switch {
+		case r.scan.Overflowed:
+			invalid = ErrSnapshotTooSlow
+		case r.scan.Invalidated():
+			invalid = ErrShardMoved
+		case r.scan.PendingBytes() < finishBelowBytes && r.scan.CanFinish() && !r.scan.WaitsForStaged():
 			r.done = r.scan.Finish(func(b []byte) { ops = append(ops, b...) }) && r.tryFinish(e, ops)
-			return
+		default:
+			ops, hasMore = r.scan.Next(chunk, false)
 		}
-		ops, hasMore = r.scan.Next(chunk, false)
 	})
 	switch {
-	case invalidated:
-		return ErrShardMoved
+	case invalid != nil:
+		return invalid
 	case r.done:
 		return nil
 	case len(ops) > 0:
@@ -141,8 +159,10 @@ func (r *snapshotRun) tryFinish(e *engine.Engine, finalOps []byte) (done bool) {
 		panic(fmt.Sprintf("shard %d finishes a snapshot that has changes which are not in the log", r.h.Index))
 	}
 	log.Barrier(func(position uint64) {
+		// This comes before CanFinish, because Log.CommitSaga appends to the backlog without the mailbox lock.
+		end, _ := e.KS.Backlog.End()
 		if done = r.scan.CanFinish(); done {
-			r.OnConsistent(finalOps, SnapshotPoint{position, stateOf(e)})
+			r.OnConsistent(finalOps, SnapshotPoint{position, stateOf(e), end})
 		}
 	})
 	return done

@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"github.com/troupedb/troupe/shard/backlog"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
 )
@@ -8,6 +9,8 @@ import (
 // State describes a shard at one instant.
 type State struct {
 	Closed    bool   // this node does not serve the shard
+	Sealing   bool   // a move, split or switchover has sealed the shard, or is about to
+	InDoubt   bool   // a transaction on the shard is in doubt
 	Importing bool   // a move is bringing the shard to this node
 	Epoch     uint64 // the epoch under which the shard serves or last served
 	Time      int64  // the shard's time in Unix milliseconds
@@ -17,11 +20,15 @@ type State struct {
 	// FirstSlot, Slots and Seed are the parameters of the keyspace; see keyspace.Keyspace.Params.
 	FirstSlot, Slots int
 	Seed             uint64
+
+	// Backlog is the backlog of the shard's data. Unlike the other fields, it keeps changing.
+	Backlog *backlog.Backlog
 }
 
 // stateOf returns the state of an engine that the caller owns.
 func stateOf(e *engine.Engine) State {
 	s := State{Closed: e.Closed(), Importing: e.Importing(0), Epoch: e.Epoch(), Time: e.KS.Now(), Changes: e.Changes}
+	s.Sealing, s.InDoubt, s.Backlog = e.Sealing(), e.HasInDoubt(), e.KS.Backlog
 	s.FirstSlot, s.Slots, s.Seed = e.KS.Params()
 	for db := range keyspace.Databases {
 		s.Keys += e.KS.Len(db)

@@ -45,6 +45,8 @@ func (e *Engine) Open(epoch uint64) {
 	e.assignment.closed, e.assignment.epoch, e.branches.roles = false, epoch, nil
 	if e.outbox.log != nil {
 		e.outbox.log.LogOpened(epoch, e.transfers.origin)
+	} else {
+		e.KS.Backlog.Stop() // Without a log, it would miss the shard's changes.
 	}
 	e.watches.skipTo(min(epoch, maxEpoch) << epochShift)
 	e.samples.count = 0
@@ -82,6 +84,9 @@ func (s Sealer) Seal(e *Engine) {
 // Sealed reports whether the seal is complete: every saga that ran on the shard has ended or is in doubt, so the data
 // can no longer change. Other sagas may still be waiting for their first lock.
 func (e *Engine) Sealed() bool { return e.sealHeld() }
+
+// Sealing reports whether the shard is sealed or is being sealed.
+func (e *Engine) Sealing() bool { return e.assignment.sealing }
 
 // Unseal undoes Seal. Once no Sealer remains, the commands and sagas that were held back resume.
 func (e *Engine) Unseal() { SealForMove.Unseal(e) }

@@ -214,6 +214,9 @@ func (e *Engine) setInDoubt(b *branch, inDoubt bool) {
 	e.branches.finishTasksInDoubt()
 }
 
+// HasInDoubt reports whether any transaction on the shard is in doubt.
+func (e *Engine) HasInDoubt() bool { return e.branches.inDoubt > 0 }
+
 // RestorePrepared recreates the locks and changes of the transactions in the prepared table, after Adopt or
 // EndImport and before Open. After an error the shard must not be opened.
 func (e *Engine) RestorePrepared() error {

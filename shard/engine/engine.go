@@ -123,6 +123,7 @@ func New(opts Options) *Engine {
 	}
 	e.KS.Events = e
 	e.outbox.attach(e.KS)
+	e.memory.chargeBacklog(e.KS)
 	if opts.Config != nil {
 		e.SetConfig(opts.Config)
 	}
@@ -324,6 +325,7 @@ func (e *Engine) notifyShadowAndScans() {
 		for _, scan := range e.transfers.scans {
 			scan.CommandDone()
 		}
+		e.transfers.endOverflowingScans()
 		if e.transfers.export != nil {
 			e.Stats.ExportPendingBytes.Store(int64(e.transfers.export.pendingBytes()))
 		}

@@ -125,6 +125,7 @@ func (e *Engine) importParams(imp *importState, body []byte) error {
 	}
 	imp.ks = e.KS.NewReplacementFor(first, count, binary.LittleEndian.Uint64(body[4:]))
 	imp.data = keyspace.NewImport(imp.ks, imp.makers)
+	e.memory.chargeBacklog(imp.ks)
 	if e.outbox.log != nil {
 		e.outbox.log.LogMoveStarted(imp.move, imp.ks)
 	}

@@ -3,6 +3,7 @@ package engine
 import (
 	"sync/atomic"
 
+	"github.com/troupedb/troupe/shard/backlog"
 	"github.com/troupedb/troupe/shard/data"
 	"github.com/troupedb/troupe/shard/evict"
 	"github.com/troupedb/troupe/shard/keyspace"
@@ -29,6 +30,9 @@ type Memory struct {
 	Transit atomic.Int64
 	// FreeingShards and FreeingReplicas count the shards with deleted values whose memory has not been freed yet.
 	FreeingShards, FreeingReplicas atomic.Int64
+
+	// Backlogs holds the changes that wait for the backup archive. They do not count toward maxmemory either.
+	Backlogs backlog.Pool
 }
 
 // A shard's reported size may be off by 1/granularityDivisor of the limit or by minGranularity bytes, whichever is

@@ -14,6 +14,9 @@ type SnapshotScan struct {
 	// when the shard reaches that snapshot's consistent point; see Engine.ReachSnapshotPoint.
 	SnapshotID      string
 	OnSnapshotPoint func() (exact bool)
+	// MaxPendingBytes, if not 0, limits PendingBytes. A scan that exceeds it is invalidated, and has Overflowed set.
+	MaxPendingBytes int
+	Overflowed      bool
 
 	e  *Engine
 	ks *keyspace.Keyspace

@@ -36,6 +36,16 @@ func (t *transfers) endScans() {
 	}
 }
 
+// endOverflowingScans ends the scans that exceed their MaxPendingBytes.
+func (t *transfers) endOverflowingScans() {
+	for i := len(t.scans) - 1; i >= 0; i-- {
+		if s := t.scans[i]; s.MaxPendingBytes > 0 && s.PendingBytes() > s.MaxPendingBytes {
+			s.Overflowed = true
+			s.End()
+		}
+	}
+}
+
 // collectRetired frees a bounded part of the retired keyspaces and reports whether more remains.
 func (t *transfers) collectRetired() (hasMore bool) {
 	if len(t.retired) == 0 {
@@ -139,6 +149,7 @@ func (e *Engine) replaceKeyspace(fresh *keyspace.Keyspace) (old *keyspace.Keyspa
 	e.KS, e.ctx.KS = fresh, nil
 	fresh.Events = e
 	e.outbox.attach(fresh)
+	e.memory.chargeBacklog(fresh)
 	fresh.DirtyCounts = 1<<keyspace.Databases - 1
 	fresh.BeforeCountChange, old.BeforeCountChange = old.BeforeCountChange, nil
 	return old

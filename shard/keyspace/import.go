@@ -115,6 +115,8 @@ func (imp *Import) applyOp(op byte) bool {
 		return imp.applyTxnOps()
 	case opStaged:
 		return imp.applyStaged()
+	case opBacklog:
+		return imp.ks.Backlog.Apply(imp.in.byteString()) == nil
 	}
 	switch {
 	case !imp.current.valid:

@@ -5,6 +5,7 @@ import (
 	"math/bits"
 
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/shard/backlog"
 	"github.com/troupedb/troupe/shard/data"
 	"github.com/troupedb/troupe/shard/slot"
 	"github.com/troupedb/troupe/shard/txn"
@@ -162,6 +163,8 @@ type Keyspace struct {
 	// Txns holds the shard's transaction tables. They are kept here so that they go wherever the keys go. Journals and
 	// observers do not see their changes; see AppendTxnOps.
 	Txns *txn.Tables
+	// Backlog holds the shard's changes that are not in the backup archive yet. It also goes wherever the keys go.
+	Backlog *backlog.Backlog
 }
 
 type db struct {
@@ -180,14 +183,17 @@ type db struct {
 // New returns an empty keyspace for the slots [first, first+count). seed is the seed of its hash function.
 func New(first, count int, seed uint64) *Keyspace {
 	return &Keyspace{
-		Arena: data.NewArena(), Txns: &txn.Tables{},
+		Arena: data.NewArena(), Txns: &txn.Tables{}, Backlog: &backlog.Backlog{},
 		first: first, count: count, seed: seed,
 		hash: func(key []byte) uint64 { return xxh3.HashSeed(key, seed) },
 	}
 }
 
 // Close frees the keyspace's memory.
-func (ks *Keyspace) Close() { ks.Arena.Close() }
+func (ks *Keyspace) Close() {
+	ks.Backlog.Close()
+	ks.Arena.Close()
+}
 
 // Hasher returns the keyspace's hash function, which the tables of its large values also use.
 func (ks *Keyspace) Hasher() data.Hasher { return ks.hash }

@@ -46,6 +46,8 @@ const (
 	opReserve = 21
 	// opStaged is followed by a saga and an attempt number, and stands for the operations that this attempt has staged.
 	opStaged = 22
+	// opBacklog is followed by an operation for backlog.Backlog.Apply.
+	opBacklog = 23
 )
 
 // AppendStaged appends an operation that makes an Import apply the result of txn.Tables.Staged.

@@ -290,8 +290,14 @@ func (r *Recorder) Bytes(k *Key, from, to int) {
 	r.pendingBytes += partOverheadBytes
 }
 
-// Renamed implements Observer.
+// Renamed implements Observer. While the backlog is on, every operation must stay within one slot, because an archive
+// can be read with any division of the slots into shards.
 func (r *Recorder) Renamed(from, to *Key) {
+	if from.Slot != to.Slot && r.ks.Backlog.On() {
+		r.Key(from)
+		r.Key(to)
+		return
+	}
 	r.writePending()
 	r.appendHeader(opRename, from)
 	r.ops = appendText(append(r.ops, to.DB), to.Name)

@@ -31,6 +31,7 @@ type SnapshotScan struct {
 	avgKeyBytes   int    // average encoded size of the most recent keys
 	spare         []byte // reusable buffer for operations
 	refs          []data.Ref
+	backlog       backlogCopy
 	stopObserving func()
 }
 
@@ -120,13 +121,20 @@ func (s *SnapshotScan) KeyUnlocked(k *Key) {
 }
 
 // PendingBytes returns the approximate size of the changes that Next has not returned yet.
-func (s *SnapshotScan) PendingBytes() int { return len(s.changes.ops) + s.changes.estimatePending() }
+func (s *SnapshotScan) PendingBytes() int {
+	return len(s.changes.ops) + s.changes.estimatePending() + s.backlogBehind(backlogCaughtUp)
+}
 
 // Sent returns the number of keys copied. A large value is counted again whenever it is recopied.
 func (s *SnapshotScan) Sent() int { return s.sent }
 
-// Remaining estimates the number of keys still to be copied. When it returns 0, only changes remain.
-func (s *SnapshotScan) Remaining() (n int) {
+// Remaining estimates the number of keys still to be copied, and counts the backlog as one. When it returns 0, only
+// changes remain.
+func (s *SnapshotScan) Remaining() int {
+	return s.remainingKeys() + min(s.backlogBehind(backlogUncopied), 1)
+}
+
+func (s *SnapshotScan) remainingKeys() (n int) {
 	for db, d := range s.dbs {
 		n += d.pending.len() + len(d.locked)
 		if d.pos < s.ks.scanEnd() && s.ks.Len(db) > 0 {
@@ -178,6 +186,7 @@ func (s *SnapshotScan) Next(targetBytes int, frozen bool) (ops []byte, hasMore b
 	for i := 0; hasMore && i < maxBatches && len(r.ops) < end; i++ {
 		hasMore = s.step(end)
 	}
+	hasMore = s.copyBacklog(min(targetBytes, maxInlineCopyBytes), frozen) || hasMore
 	ops, r.ops = r.ops, s.spare[:0]
 	s.spare = ops
 	if cap(ops) > 4*maxInlineCopyBytes {
@@ -207,7 +216,7 @@ func (s *SnapshotScan) Finish(write func(ops []byte)) (consistent bool) {
 		if len(ops) > 0 {
 			write(ops)
 		} else if !hasMore {
-			return s.Remaining() == 0 && !s.locked(nil)
+			return s.remainingKeys() == 0 && !s.locked(nil)
 		}
 	}
 }

@@ -97,7 +97,7 @@ func (n *Responder) Handle(ctx context.Context, r Request) (Response, error) {
 	if n.outputHold != nil {
 		n.outputHold.Release()
 	}
-	n.round, n.outputHold = r.Round, n.Log.Hold()
+	n.round, n.outputHold = r.Round, n.Log.Hold(nil)
 	time.AfterFunc(min(r.Hold, maxHold), func() { n.release(r.Round) })
 	return Response{Position: n.outputHold.Position()}, nil
 }

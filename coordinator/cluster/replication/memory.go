@@ -43,9 +43,11 @@ func (r *localReplica) accounts() replay.Accounts {
 	m := topo.Member(r.primary.Member)
 	if m == nil || m.IncarnationID != r.primary.IncarnationID || !replicates(topo, m.Number) ||
 		r.disconnectedAt.Load() != nil && !isInSync(topo, r) {
-		return replay.Accounts{Data: &node.Transit, Transit: &node.Transit}
+		return replay.Accounts{Data: &node.Transit, Transit: &node.Transit, Backlogs: &node.Backlogs}
 	}
-	return replay.Accounts{Data: &node.Replicas, Transit: &node.Transit, Freeing: &node.FreeingReplicas}
+	return replay.Accounts{
+		Data: &node.Replicas, Transit: &node.Transit, Freeing: &node.FreeingReplicas, Backlogs: &node.Backlogs,
+	}
 }
 
 // updateAccounts applies topology changes to the accounts of the local replicas, and charges the memory of the table

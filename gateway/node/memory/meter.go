@@ -16,6 +16,8 @@ type Overhead struct {
 	Downstream int64
 	// Backlog covers the part of the log that is retained for replicas that may reconnect.
 	Backlog int64
+	// Backup covers the changes that are not in the backup archive yet.
+	Backup int64
 	// Transit covers shards and replicas that are arriving, are no longer needed, or are being written to a snapshot.
 	Transit int64
 	// Scripts covers the script cache and the function libraries.
@@ -23,7 +25,9 @@ type Overhead struct {
 }
 
 // Total returns the sum of all kinds of overhead.
-func (o Overhead) Total() int64 { return o.Clients + o.Downstream + o.Backlog + o.Transit + o.Scripts }
+func (o Overhead) Total() int64 {
+	return o.Clients + o.Downstream + o.Backlog + o.Backup + o.Transit + o.Scripts
+}
 
 // Clients measures the memory of a node's clients.
 type Clients interface {
@@ -61,7 +65,7 @@ func (m *Meter) SetBacklog(bytes int64) { m.backlog.Store(bytes) }
 func (m *Meter) Overhead() Overhead {
 	return Overhead{
 		Clients: m.opts.Clients.ClientBytes(), Downstream: m.opts.DownstreamBytes(), Backlog: m.backlog.Load(),
-		Transit: m.opts.Shards.Memory.Transit.Load(),
+		Backup: m.opts.Shards.Memory.Backlogs.Used(), Transit: m.opts.Shards.Memory.Transit.Load(),
 		Scripts: int64(m.opts.Scripts.Stats().Bytes + m.opts.Scripts.Functions().Bytes()),
 	}
 }

@@ -37,8 +37,8 @@ type Log struct {
 	leaseUntil atomic.Int64 // the end of the read lease on leaseClock, or 0
 	leaseClock atomic.Pointer[clock.Clock]
 
-	// heldFrom is a lower bound on the positions that a Hold holds, or 0. It completes the cache line, so that loads of
-	// the fields above do not contend with appends.
+	// heldFrom is the lowest position that a Hold holds, or 0. It completes the cache line, so that loads of the
+	// fields above do not contend with appends.
 	heldFrom atomic.Uint64
 
 	// mu guards the fields in this group, which buffer records until they are flushed.
@@ -52,6 +52,7 @@ type Log struct {
 	sequences     []sequence // indexed by shard
 	readers       []*Reader  // copy-on-write, so that a flush can use it without mu
 	commitWaiters []func()   // called once when the commit position advances
+	holds         []*Hold
 
 	// flushMu is held while readers consume records, and is acquired before mu.
 	flushMu sync.Mutex
@@ -128,12 +129,21 @@ func (l *Log) write(kind Kind, parts []Part) uint64 {
 
 // writeDeferred is like write, except that the record is not due; see FlushDue.
 func (l *Log) writeDeferred(kind Kind, parts []Part) uint64 {
-	size := recordHeaderSize
-	for i := range parts {
-		size += maxPartHeaderSize + len(parts[i].Operations) + len(parts[i].tail)
-	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	return l.writeLocked(kind, parts)
+}
+
+// writeLocked implements writeDeferred. The caller must hold l.mu.
+func (l *Log) writeLocked(kind Kind, parts []Part) uint64 {
+	size := recordHeaderSize
+	for i := range parts {
+		p := &parts[i]
+		size += maxPartHeaderSize + len(p.Operations) + len(p.tail)
+		if kind == Changes && p.backlog != nil && p.backlog.On() {
+			p.backlog.Append(p.Operations, p.tail)
+		}
+	}
 	// Without readers, the record is never encoded. The position advances by an upper bound on the record's size.
 	if len(l.readers) == 0 {
 		end := l.last.Load() + uint64(size)
@@ -330,6 +340,11 @@ type Reader struct {
 func (l *Log) AddReader(consume func(r *Reader, records []byte, end uint64)) *Reader {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	return l.addReaderLocked(consume)
+}
+
+// addReaderLocked implements AddReader. The caller must hold l.mu.
+func (l *Log) addReaderLocked(consume func(r *Reader, records []byte, end uint64)) *Reader {
 	l.queueUnread() // so that no batch mixes earlier records with the new reader's
 	last := l.last.Load()
 	r := &Reader{log: l, consume: consume, from: last, committed: last}

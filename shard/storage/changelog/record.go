@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 
+	"github.com/troupedb/troupe/shard/backlog"
 	"github.com/troupedb/troupe/shard/data/bulk"
 	"github.com/troupedb/troupe/shard/slot"
 )
@@ -60,6 +61,8 @@ type Part struct {
 	Operations []byte
 	// tail continues Operations in a part that is being appended; see keyspace.Recorder.DrainBorrowing.
 	tail []byte
+	// backlog, if not nil, receives the operations of a part that is being appended.
+	backlog *backlog.Backlog
 }
 
 func (p *Part) append(b []byte) []byte {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/invariants"
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/shard/backlog"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/reply"
 )
@@ -22,6 +23,7 @@ type Shard struct {
 	number            int
 	epoch             uint64
 	ks                *keyspace.Keyspace
+	backlog           *backlog.Backlog   // that of ks
 	stopObserving     func()             // unregisters the Shard as an observer of ks
 	commandRecorder   *keyspace.Recorder // changes of commands and inline transactions
 	sagaRecorder      *keyspace.Recorder // changes of the running message-based saga, or nil
@@ -66,7 +68,7 @@ func (s *Shard) Attach(ks *keyspace.Keyspace) {
 	for s.branches != nil {
 		s.Abort(s.branches)
 	}
-	s.ks, s.commandRecorder = ks, keyspace.NewDetachedRecorder(ks)
+	s.ks, s.backlog, s.commandRecorder = ks, ks.Backlog, keyspace.NewDetachedRecorder(ks)
 	s.Observer, s.stopObserving = s.commandRecorder, ks.Observe(s)
 }
 
@@ -186,7 +188,21 @@ func (s *Shard) KeyPatterns(next *topology.KeyPatterns) {
 
 // part wraps ops in a Part for this shard.
 func (s *Shard) part(ops []byte) Part {
-	return Part{Shard: s.number, Epoch: s.epoch, Time: s.ks.Now(), Operations: ops}
+	return Part{Shard: s.number, Epoch: s.epoch, Time: s.ks.Now(), Operations: ops, backlog: s.backlog}
+}
+
+// LogBacklogOp applies an operation of package backlog to the shard's backlog, and logs it. Both happen under one lock,
+// because Log.CommitSaga appends to the backlog without the shard's mailbox lock.
+func (s *Shard) LogBacklogOp(op []byte) {
+	p := s.part(keyspace.AppendBacklogOp(nil, op))
+	p.backlog = nil
+	s.log.mu.Lock()
+	defer s.log.mu.Unlock()
+	if err := s.backlog.Apply(op); err != nil {
+		panic(err)
+	}
+	s.last = s.log.writeLocked(Changes, []Part{p})
+	s.log.Expedite(s.last)
 }
 
 // AppendRecord appends a record of the changes since the previous record and returns its position, or 0 if there were

@@ -3,6 +3,8 @@ package replay
 import (
 	"sync"
 	"sync/atomic"
+
+	"github.com/troupedb/troupe/shard/backlog"
 )
 
 // Accounts holds the node-wide counters to which a Replay charges its memory; see engine.Memory. Any of them may be
@@ -16,6 +18,8 @@ type Accounts struct {
 	Transit *atomic.Int64
 	// Freeing counts the shards charged to Data that are still freeing deleted values.
 	Freeing *atomic.Int64
+	// Backlogs is charged with the shards' backlogs, each until its keyspace is closed.
+	Backlogs *backlog.Pool
 }
 
 // usage is an amount for each of the Accounts.
@@ -52,6 +56,12 @@ func (l *ledger) add(u usage) {
 	l.accounts.add(u)
 }
 
+func (l *ledger) backlogs() *backlog.Pool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.accounts.Backlogs
+}
+
 // moveTo moves the total to other accounts. After a call with final set, further calls have no effect.
 func (l *ledger) moveTo(accounts Accounts, final bool) {
 	l.mu.Lock()
@@ -84,6 +94,12 @@ const chargeGranularity = 16 << 10
 
 // charge updates the ledger if the size of the data has changed by at least granularity bytes.
 func (d *Data) charge(l *ledger, granularity int64) {
+	if !d.pooled && d.KS.Backlog.On() {
+		if pool := l.backlogs(); pool != nil {
+			d.KS.Backlog.ChargeTo(pool)
+			d.pooled = true
+		}
+	}
 	current := usage{data: d.KS.Arena.Footprint()}
 	if d.inTransit || d.KS.HasDropped() {
 		current = usage{transit: current.data}

@@ -329,7 +329,7 @@ func (r *Replay) applyPart(kind changelog.Kind, p *changelog.Part, position uint
 		if s.data == nil && !s.missing && !r.partial {
 			s.changesWithoutData = true
 		} else if !s.missing {
-			return r.apply(s.data, p)
+			return r.apply(s.data, p, !keyspace.IsBacklogOp(p.Operations))
 		}
 	case changelog.Opened:
 		return r.applyOpened(s, p)
@@ -345,7 +345,7 @@ func (r *Replay) applyPart(kind changelog.Kind, p *changelog.Part, position uint
 		s.arriving.inTransit = true
 	case changelog.MoveData:
 		if s.arriving != nil { // otherwise the move started before the first record
-			return r.apply(s.arriving, p)
+			return r.apply(s.arriving, p, false)
 		}
 	case changelog.MoveFinished:
 		if s.arriving != nil {
@@ -378,11 +378,11 @@ func (r *Replay) checkComplete() error {
 	return nil
 }
 
-func (r *Replay) apply(target *Data, p *changelog.Part) error {
+func (r *Replay) apply(target *Data, p *changelog.Part, toBacklog bool) error {
 	if target == nil {
 		return errNoShard
 	}
-	r.workers.send(p.Shard, change{target: target, time: p.Time, ops: p.Operations})
+	r.workers.send(p.Shard, change{target: target, time: p.Time, ops: p.Operations, toBacklog: toBacklog})
 	return nil
 }
 

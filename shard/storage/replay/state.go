@@ -37,9 +37,10 @@ type Data struct {
 	// Lenient skips operations that cannot be applied. It is set when part of the data is known to be lost.
 	Lenient  bool
 	importer *keyspace.Import
-	// inTransit and charged belong to the worker that applies the shard's operations. See charge.
+	// The remaining fields belong to the worker that applies the shard's operations. See charge.
 	inTransit bool
 	charged   usage
+	pooled    bool // The backlog is charged to Accounts.Backlogs.
 }
 
 // NewData returns a Data with an empty keyspace. first, slots and seed are as in keyspace.New.
@@ -58,5 +59,11 @@ func (d *Data) Apply(ops []byte) error {
 	return err
 }
 
-// Finish completes the last operation, so that the keyspace can be used.
-func (d *Data) Finish() { d.importer.Finish() }
+// Finish completes the last operation, so that the keyspace can be used. Data that is partly lost gives up its backlog,
+// because it is no longer the result of that history.
+func (d *Data) Finish() {
+	d.importer.Finish()
+	if d.Lenient {
+		d.KS.Backlog.Stop()
+	}
+}

@@ -41,6 +41,8 @@ type change struct {
 	time   int64
 	ops    []byte
 	fn     func() // if not nil, called instead of applying ops
+	// toBacklog is set if the primary has appended ops to its backlog, provided that the backlog is on.
+	toBacklog bool
 }
 
 const (
@@ -114,6 +116,9 @@ func (w *worker) apply(c *change) {
 		c.fn()
 	default:
 		c.target.KS.Advance(c.time)
+		if b := c.target.KS.Backlog; c.toBacklog && b.On() {
+			b.Append(c.ops, nil)
+		}
 		if err := c.target.Apply(c.ops); err != nil {
 			w.err.Store(new(err))
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/shard"
+	"github.com/troupedb/troupe/shard/backlog"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/enginetest"
 	"github.com/troupedb/troupe/shard/nodetest"
@@ -46,11 +47,14 @@ func (l *directLink) Enqueue(frame []byte) {
 // moveAwayAndBack moves a shard to another node and back, while the other shards keep changing.
 func moveAwayAndBack(t *testing.T, n *nodetest.Harness, i int, number, epoch uint64) {
 	t.Helper()
-	remote := enginetest.New(t, shard.Commands(), func(o *engine.Options) { o.Closed = true })
+	remote := enginetest.New(t, shard.Commands(), func(o *engine.Options) {
+		o.Closed, o.Changelog = true, changelog.New().Shard(i)
+	})
 	localEngine := n.Clients[i].Engine
 	for k, pair := range [][2]*engine.Engine{{localEngine, remote.Engine}, {remote.Engine, localEngine}} {
 		from, to, number := pair[0], pair[1], number+uint64(k)
 		n.ResolveAll(true)
+		before, _ := from.KS.Backlog.End()
 		from.BeginExport(number)
 		to.BeginImport(number, shard.Makers())
 		from.Seal()
@@ -71,22 +75,40 @@ func moveAwayAndBack(t *testing.T, n *nodetest.Harness, i int, number, epoch uin
 			t.Fatal(err)
 		}
 		to.Open(epoch + uint64(k))
+		if after, _ := to.KS.Backlog.End(); after != before {
+			t.Errorf("the move has changed the end of the backlog from %v to %v", before, after)
+		}
 	}
 }
 
 // TestStandby starts a replica at a random point and compares it with its primary later. The two must hold the same
-// data and the same transaction tables, even after shards have moved.
+// data, transaction tables and backlogs, even after shards have moved.
 func TestStandby(t *testing.T) {
 	slowtest.Skip(t)
 	for seed := range *seeds {
 		r := rand.New(rand.NewPCG(seed, 7))
 		log := changelog.New()
 		n := nodetest.New(t, r, log, 3, func(_ int, c *enginetest.Harness) { c.Engine.Open(1) })
+		archived := make([]backlog.Position, len(n.Shards))
 		work := func(limit int) {
 			for range r.IntN(limit) {
 				n.RandomOp()
 			}
+			switch i := r.IntN(len(n.Shards)); r.IntN(8) {
+			case 0:
+				n.Shards[i].StopBacklog()
+			case 1, 2, 3:
+				n.Shards[i].StartBacklog(r.Uint32())
+				archived[i], _ = n.Shards[i].State().Backlog.End()
+				n.RandomOp()
+			case 4:
+				archived[i], _ = n.Shards[i].State().Backlog.End()
+				n.Shards[i].TrimBacklog(archived[i])
+			}
 			log.Flush()
+		}
+		for _, h := range n.Shards {
+			h.StartBacklog(r.Uint32())
 		}
 		work(2000)
 		s := standby.New(shard.Makers())
@@ -126,6 +148,15 @@ func TestStandby(t *testing.T) {
 		for i, want := range n.Tables() {
 			if got := state.Shards[i].KS.Txns.AppendSnapshot(nil); !bytes.Equal(got, want) {
 				t.Errorf("seed %d, shard %d: transaction tables = %x, want %x", seed, i, got, want)
+			}
+		}
+		for i, c := range n.Clients {
+			end, _ := c.Engine.KS.Backlog.End()
+			want, wantOK := c.Engine.KS.Backlog.Read(archived[i], end)
+			got, ok := state.Shards[i].KS.Backlog.Read(archived[i], end)
+			copyEnd, _ := state.Shards[i].KS.Backlog.End()
+			if copyEnd != end || wantOK && (!ok || !bytes.Equal(slices.Concat(got...), slices.Concat(want...))) {
+				t.Errorf("seed %d, shard %d: the backlogs differ, and end at %v and %v", seed, i, end, copyEnd)
 			}
 		}
 		n.ResolveAll(false)
