@@ -23,6 +23,7 @@ var allowedImporters = map[string][]string{
 	"github.com/goreleaser/nfpm/v2":           {"cmd/package"},
 	"github.com/hashicorp/memberlist":         {"actors/membership"},
 	"github.com/hashicorp/serf":               {"actors/membership"},
+	"github.com/klauspost/compress":           {"shard/storage/archive"},
 	"github.com/prometheus/client_golang":     {"gateway/admin/metrics"},
 	"github.com/redis/go-redis/v9":            {"bench"},
 	"github.com/spf13/cobra":                  {"bench/scale", "cmd/troupe"},
@@ -33,6 +34,7 @@ var allowedImporters = map[string][]string{
 		"shard/types/vectorset", "coordinator/batch", "coordinator/programs",
 	},
 	"go.etcd.io/raft/v3": {"coordinator/cluster/consensus"},
+	"golang.org/x/sync":  {"shard/storage/archive", "gateway/archiver"},
 	"golang.org/x/sys": {
 		"actors/clock", "actors/network", "shard/data", "shard/storage/vfs", "gateway/eventloop",
 		"gateway/stats", "bench/load", "bench/terminal/terminaltest",

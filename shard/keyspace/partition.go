@@ -3,59 +3,170 @@ package keyspace
 import (
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/slot"
+	"github.com/troupedb/troupe/shard/txn"
 )
 
-// Partition divides operations that were built with an Entry among the shards of their keys, and keeps their order
-// within each shard. The result is indexed by shard and does not refer to ops. Any other operation is an error.
-func Partition(ops []byte, slots *topology.Slots) ([][]byte, error) {
-	parts, shard := make([][]byte, slots.Shards()), -1
-	for in := (opReader{rest: ops}); len(in.rest) > 0; {
-		start := in.rest
-		switch op := in.byte(); op {
-		case opPut, opOpen:
-			shard = slot.ShardIn(slots, in.skipEntry(op))
-		case opBytes:
-			in.number()
-			in.byteString()
-		case opElement:
-			in.byteString()
-			in.byteString()
-		case opField:
-			in.byteString()
-			in.byteString()
-			in.number()
-		case opItem:
-			in.byteString()
-		case opCount:
-			in.number()
-		default:
-			in.fail()
-		}
-		if in.failed || shard < 0 {
-			return nil, errMalformed
-		}
-		parts[shard] = append(parts[shard], start[:len(start)-len(in.rest)]...)
-	}
-	return parts, nil
+// Scope says what an operation acts on.
+type Scope uint8
+
+// The scopes of operations. An operation OnOpenValue belongs to the key of the last operation OnKey.
+const (
+	OnKey Scope = iota + 1
+	OnOpenValue
+	OnDatabases   // flushes or swaps databases
+	OnKeyPatterns // Op.Payload is for topology.DecodeKeyPatterns.
+	OnTxns        // Op.Payload is for txn.Tables.Apply.
+	OnStaged      // stands for the operations that Op.Attempt has staged
+	OnBacklog
+)
+
+// Op describes an encoded operation, as far as is needed to route it. Its slices point into the encoding.
+type Op struct {
+	Scope   Scope
+	Key     []byte
+	Renamed bool // The operation renames Key to NewKey.
+	NewKey  []byte
+	Payload []byte
+	Attempt txn.Attempt
 }
 
-// skipEntry reads the arguments of an opPut or opOpen that an Entry has written, and returns the name of the key.
-func (r *opReader) skipEntry(op byte) (name []byte) {
-	r.number() // database
-	name = r.byteString()
+// Parse describes the first operation in ops and returns its length. It returns 0 if the operation is incomplete or
+// malformed. It does not validate values, so an Import may still reject the operation.
+func (op *Op) Parse(ops []byte) (n int) {
+	in := opReader{rest: ops}
+	*op = Op{}
+	switch code := in.byte(); code {
+	case opDelete, opPut, opOpen, opRename, opExpire, opPatch:
+		op.Scope, op.Key = OnKey, in.keyName()
+		op.parseKeyArguments(code, &in)
+	case opDatabases:
+		op.Scope, op.Payload = OnDatabases, in.bytes(Databases)
+	case opKeyPatterns:
+		op.Scope, op.Payload = OnKeyPatterns, in.byteString()
+	case opTxns:
+		op.Scope, op.Payload = OnTxns, in.byteString()
+	case opStaged:
+		op.Scope, op.Attempt = OnStaged, txn.Attempt{Saga: in.number(), Number: in.number()}
+	case opBacklog:
+		op.Scope, op.Payload = OnBacklog, in.byteString()
+	default:
+		op.Scope = OnOpenValue
+		in.skipValueArguments(code)
+	}
+	if in.failed {
+		return 0
+	}
+	return len(ops) - len(in.rest)
+}
+
+// keyName reads a key and returns its name.
+func (r *opReader) keyName() []byte {
+	r.index(Databases - 1)
+	return r.byteString()
+}
+
+// parseKeyArguments reads what follows the key in an operation OnKey.
+func (op *Op) parseKeyArguments(code byte, in *opReader) {
+	switch code {
+	case opRename:
+		op.Renamed, op.NewKey = true, in.keyName()
+	case opExpire:
+		in.number()
+	case opPut:
+		in.skipContent(in.skipAttributes())
+	case opOpen:
+		a := in.skipAttributes()
+		in.byte() // whether the value is fresh
+		if a.kind == List {
+			in.number() // fill
+		}
+	case opPatch:
+		in.skipAttributes()
+		in.skipPatch()
+	}
+}
+
+// skipAttributes reads the attributes of a key, and returns only its kind and form.
+func (r *opReader) skipAttributes() attributes {
 	a, ok := formOf(r.byte())
 	r.number() // expiry
 	r.number() // access clock
-	switch {
-	case ok && op == opOpen:
-		r.byte()
-		if a.kind == List {
-			r.number() // fill
-		}
-	case ok && (a.kind == String || a.form == formPacked):
+	if !ok {
+		r.fail()
+	}
+	return a
+}
+
+// skipContent reads the output of appendContent.
+func (r *opReader) skipContent(a attributes) {
+	if a.kind == String || a.form == formPacked {
 		r.byteString()
+		return
+	}
+	if a.kind == List {
+		r.number() // fill
+	}
+	for n := r.number(); n > 0 && !r.failed; n-- {
+		r.byteString()
+		if a.kind != List {
+			r.byteString()
+		}
+		if a.form == formFields {
+			r.number() // expiry
+		}
+	}
+}
+
+// skipPatch reads the output of appendPatch.
+func (r *opReader) skipPatch() {
+	size := r.index(maxText)
+	r.number() // checksum
+	for size > 0 && !r.failed {
+		size -= len(r.byteString())
+		r.number() // offset in the old value
+		size -= r.index(maxText)
+	}
+}
+
+// skipValueArguments reads the arguments of an operation OnOpenValue.
+func (r *opReader) skipValueArguments(code byte) {
+	switch code {
+	case opBytes, opInsert, opReplace:
+		r.number()
+		r.byteString()
+	case opElement:
+		r.byteString()
+		r.byteString()
+	case opField:
+		r.byteString()
+		r.byteString()
+		r.number()
+	case opItem, opDrop:
+		r.byteString()
+	case opCount, opReserve:
+		r.number()
+	case opRemove:
+		r.number()
+		r.number()
 	default:
 		r.fail()
 	}
-	return name
+}
+
+// Partition divides operations on keys and their values among the shards of those keys, and keeps their order within
+// each shard. The result is indexed by shard and does not refer to ops. A rename between shards, or an operation with
+// another scope, is an error.
+func Partition(ops []byte, slots *topology.Slots) ([][]byte, error) {
+	parts, shard := make([][]byte, slots.Shards()), -1
+	for op := (Op{}); len(ops) > 0; {
+		n := op.Parse(ops)
+		if op.Scope == OnKey {
+			shard = slot.ShardIn(slots, op.Key)
+		}
+		if n == 0 || shard < 0 || op.Scope > OnOpenValue || op.Renamed && slot.ShardIn(slots, op.NewKey) != shard {
+			return nil, errMalformed
+		}
+		parts[shard], ops = append(parts[shard], ops[:n]...), ops[n:]
+	}
+	return parts, nil
 }

@@ -1,0 +1,236 @@
+package archive
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"runtime"
+	"slices"
+	"sync"
+
+	"github.com/troupedb/troupe/shard/backlog"
+	"golang.org/x/sync/errgroup"
+	"golang.org/x/sync/semaphore"
+)
+
+// File is an empty temporary file.
+type File interface {
+	io.Writer
+	io.ReaderAt
+}
+
+// DownloadOptions configures Archive.Download.
+type DownloadOptions struct {
+	// File receives the point's objects as they are stored. It must stay open while the Point is used.
+	File File
+	// MemoryLimit is the number of bytes that one range may need in memory. Zero means no limit.
+	MemoryLimit int64
+	// Progress, if not nil, is called after each piece of work, by one goroutine at a time.
+	Progress func(stage Stage, done, total int64)
+}
+
+// Stage is a part of the work of Archive.Download.
+type Stage int
+
+// The stages, in order.
+const (
+	ReadingManifests Stage = iota // counts manifests
+	ReadingObjects                // counts bytes
+	CheckingRanges                // counts ranges
+)
+
+const (
+	// maxRequests and maxRequestBytes limit the objects that are read at a time.
+	maxRequests     = 32
+	maxRequestBytes = 8 * partBytes
+)
+
+// Download copies everything that a restore point needs into a file, and reads it once. That verifies every checksum,
+// and finds the decisions of the transactions that were in progress. Damage is reported as an *ObjectError.
+func (a *Archive) Download(ctx context.Context, m *Manifest, opts DownloadOptions) (*Point, error) {
+	if !m.IsPoint() {
+		return nil, ErrNoPoint
+	}
+	p := &Point{
+		Manifest: m, file: opts.File, memoryLimit: cmp.Or(opts.MemoryLimit, math.MaxInt64),
+		sections: make([][]storedSection, len(m.Ranges)), parts: map[blobPart]int64{},
+	}
+	d := &download{Point: p, archive: a, progress: opts.Progress, blobs: map[Blob]struct{}{}}
+	for _, step := range []func(context.Context) error{d.readState, d.readManifests, d.readBlobs, d.checkRanges} {
+		d.done = 0
+		if err := step(ctx); err != nil {
+			return nil, err
+		}
+	}
+	return p, nil
+}
+
+// download fills in a Point.
+type download struct {
+	*Point
+	archive  *Archive
+	progress func(stage Stage, done, total int64)
+
+	mu    sync.Mutex // guards the Point and the following fields
+	size  int64      // of the file
+	blobs map[Blob]struct{}
+	done  int64 // the progress of the current stage
+}
+
+// advance reports progress. The caller must hold d.mu.
+func (d *download) advance(stage Stage, by, total int64) {
+	d.done += by
+	if d.progress != nil {
+		d.progress(stage, d.done, total)
+	}
+}
+
+// append adds b to the file and returns its offset. The caller must hold d.mu.
+func (d *download) append(b []byte) (offset int64, _ error) {
+	offset = d.size
+	d.size += int64(len(b))
+	if _, err := d.file.Write(b); err != nil {
+		return 0, fmt.Errorf("write temporary file: %w", err)
+	}
+	return offset, nil
+}
+
+func (d *download) readState(ctx context.Context) (err error) {
+	d.State, err = d.archive.State(ctx, d.Manifest)
+	return err
+}
+
+// FirstNeeded returns the number of the first manifest that is needed to restore m.
+func (m *Manifest) FirstNeeded() uint64 {
+	first := m.Number
+	for i := range m.Ranges {
+		first = min(first, cmp.Or(m.Ranges[i].FirstChanges.Number, first))
+	}
+	return first
+}
+
+// readManifests finds the sections that follow each range's base backup.
+func (d *download) readManifests(ctx context.Context) error {
+	first, last := d.Manifest.FirstNeeded(), d.Manifest.Number
+	group, groupCtx := errgroup.WithContext(ctx)
+	group.SetLimit(maxRequests)
+	for number := first; number <= last && groupCtx.Err() == nil; number++ {
+		group.Go(func() (err error) {
+			m := d.Manifest
+			if number < last {
+				if m, err = d.archive.Manifest(groupCtx, number); err != nil {
+					return err
+				}
+			}
+			d.mu.Lock()
+			defer d.mu.Unlock()
+			d.advance(ReadingManifests, 1, int64(last-first+1))
+			return d.addSections(m)
+		})
+	}
+	err := cmp.Or(group.Wait(), context.Cause(ctx))
+	for _, sections := range d.sections {
+		slices.SortFunc(sections, func(a, b storedSection) int { return cmp.Compare(a.manifest, b.manifest) })
+	}
+	return err
+}
+
+// addSections adds those sections of m that the point needs. The caller must hold d.mu.
+func (d *download) addSections(m *Manifest) error {
+	inlineAt, err := d.append(m.Inline)
+	if err != nil {
+		return err
+	}
+	for i := range d.Manifest.Ranges {
+		r := &d.Manifest.Ranges[i]
+		if r.FirstChanges.Number == 0 || m.Number < r.FirstChanges.Number {
+			continue
+		}
+		earlier := m.Covering(r.First, r.Slots)
+		if earlier == nil {
+			return &ObjectError{ManifestName(m.Number), errors.New("its ranges do not fit those of later manifests")}
+		}
+		s := storedSection{earlier.Section, m.Number, earlier.End}
+		if s.Length == 0 || s.end.Offset <= r.Base.Position.Offset {
+			continue
+		}
+		if s.Blob == (Blob{}) {
+			s.Offset += inlineAt
+		} else {
+			d.blobs[s.Blob] = struct{}{}
+		}
+		d.sections[i] = append(d.sections[i], s)
+	}
+	return nil
+}
+
+// storedSection is a section of a Point. Its offset refers to the file if it has no blob.
+type storedSection struct {
+	Section
+	manifest uint64
+	end      backlog.Position
+}
+
+// blobPart identifies an object of a blob.
+type blobPart struct {
+	blob  Blob
+	index int64
+}
+
+// readBlobs copies the base backups, and the blobs that hold the sections.
+func (d *download) readBlobs(ctx context.Context) error {
+	for i := range d.Manifest.Ranges {
+		d.blobs[d.Manifest.Ranges[i].Base.Blob] = struct{}{}
+	}
+	var total int64
+	for blob := range d.blobs { // iteration order does not matter
+		total += blob.Size
+	}
+	group, groupCtx := errgroup.WithContext(ctx)
+	budget := semaphore.NewWeighted(maxRequestBytes)
+	for blob := range d.blobs { // iteration order does not matter
+		for i := range blob.parts() {
+			weight := max(blob.partSize(i), maxRequestBytes/maxRequests)
+			if budget.Acquire(groupCtx, weight) != nil {
+				return cmp.Or(group.Wait(), context.Cause(ctx))
+			}
+			group.Go(func() error {
+				defer budget.Release(weight)
+				return d.readPart(groupCtx, blobPart{blob, i}, total)
+			})
+		}
+	}
+	return group.Wait()
+}
+
+func (d *download) readPart(ctx context.Context, part blobPart, total int64) error {
+	payload, err := d.archive.getPart(ctx, part.blob, part.index)
+	if err != nil {
+		return err
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.parts[part], err = d.append(payload)
+	d.advance(ReadingObjects, int64(len(payload)), total)
+	return err
+}
+
+// checkRanges reads every range, for its transaction tables.
+func (d *download) checkRanges(ctx context.Context) error {
+	d.readers = make([]*RangeReader, len(d.Manifest.Ranges))
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(runtime.GOMAXPROCS(0))
+	for i := range d.readers {
+		group.Go(func() (err error) {
+			d.readers[i], err = d.readHistory(ctx, i, func([]byte) error { return nil })
+			d.mu.Lock()
+			defer d.mu.Unlock()
+			d.advance(CheckingRanges, 1, int64(len(d.readers)))
+			return err
+		})
+	}
+	return group.Wait()
+}

@@ -1,0 +1,39 @@
+// Package objectstore stores the immutable objects of a backup archive.
+package objectstore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+)
+
+// Store is a set of named objects. A name consists of parts that are separated by slashes, and all parts but the last
+// are called directories. The methods are safe for concurrent use, and return promptly once their context is done.
+type Store interface {
+	// Create stores an object durably and atomically. If the name exists, it changes nothing and returns an error that
+	// matches fs.ErrExist. After any other error, the object may or may not exist, and the store may still be reading
+	// data, so the caller must not modify it.
+	Create(ctx context.Context, name string, data []byte) error
+	// Get returns an object. The error matches fs.ErrNotExist if there is none, and ErrTooLarge if it is too large.
+	Get(ctx context.Context, name string) ([]byte, error)
+	// List returns the last parts of the names of the objects and directories in dir, in order. The names of
+	// directories end in a slash, as must dir unless it is "", the root. A directory that does not exist is empty.
+	List(ctx context.Context, dir string) ([]string, error)
+	// Delete removes an object, if it exists. A directory disappears with its last object.
+	Delete(ctx context.Context, name string) error
+}
+
+// MaxObjectBytes is the size of the largest object.
+const MaxObjectBytes = 17 << 20
+
+// ErrTooLarge means that an object has more than MaxObjectBytes.
+var ErrTooLarge = fmt.Errorf("object is larger than %d MiB", MaxObjectBytes>>20)
+
+// Open returns the store at a URL, which is an absolute path. It does not access the store.
+func Open(url string) (Store, error) {
+	if !filepath.IsAbs(url) {
+		return nil, errors.New("must be the absolute path of a directory")
+	}
+	return newDir(url), nil
+}
