@@ -43,6 +43,7 @@ var purePackages = []string{
 	"coordinator/programs",
 	"coordinator/cluster/replication/replica",
 	"coordinator/saga",
+	"gateway/archiver/rounds",
 	"shard/engine",
 	"shard/keyspace",
 	"shard/locks",

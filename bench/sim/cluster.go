@@ -42,7 +42,9 @@ type cluster struct {
 	outages     []period           // the times during which a node or link may have been unhealthy
 	clockSkew   time.Duration      // see history.CheckOptions
 	wrongClocks bool               // see history.CheckOptions
-	processes   sync.WaitGroup     // includes crashed processes that are still stopping
+	store       *store             // nil unless the scenario has backups
+	faultsBegan time.Time
+	processes   sync.WaitGroup // includes crashed processes that are still stopping
 }
 
 // unevenSlots returns n shards whose ranges differ in size and are in a random order.
@@ -83,6 +85,9 @@ func newCluster(o Options, j *journal) *cluster {
 	c.net = memnet.New(o.Seed, latency)
 	// The addresses are on loopback, so that code that bypasses the simulated network cannot reach another machine.
 	c.clients = c.net.AddHost(netip.AddrFrom4([4]byte{127, 77, 1, 1})).Start()
+	if s.backups {
+		c.store = newStore(o.Seed)
+	}
 	nodes := pick(r, s.Nodes)
 	for range nodes {
 		c.addMachine()
@@ -123,6 +128,9 @@ func (c *cluster) stopAll() {
 	stopped := make(chan struct{})
 	go func() {
 		c.processes.Wait()
+		if c.store != nil {
+			c.store.delayed.Wait()
+		}
 		close(stopped)
 	}()
 	c.await("the nodes to stop", stopped)

@@ -13,6 +13,7 @@ import (
 	"github.com/troupedb/troupe/actors/network"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/bench/sim/memnet"
+	"github.com/troupedb/troupe/shard/storage/objectstore"
 	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
@@ -45,6 +46,7 @@ type NodeConfig struct {
 	Disk              vfs.Disk
 	Clock             *clock.Clock
 	Logger            *slog.Logger
+	Store             objectstore.Store // holds the backup archive; nil if backups are off
 	// SharedLoops is the number of event loops that all connections share, or 0 if each has its own.
 	SharedLoops int
 	// Stall returns how long the calling part of the node must block before it continues, which is usually 0.
@@ -112,6 +114,9 @@ func (m *machine) start(expect int) {
 	}
 	if c.scenario.Sync != "" && !m.ephemeral {
 		n.Dir, n.Sync = dataDir, c.scenario.Sync
+	}
+	if c.store != nil {
+		n.Store = storeClient{c.store, ctx}
 	}
 	c.processes.Go(func() {
 		defer close(p.exited)

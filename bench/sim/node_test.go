@@ -10,6 +10,7 @@ import (
 	"github.com/troupedb/troupe/bench/sim"
 	"github.com/troupedb/troupe/cmd/server"
 	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/storage/objectstore"
 )
 
 // runNode implements sim.RunNode with the same calls that cmd/troupe makes.
@@ -97,8 +98,13 @@ func serverConfig(n sim.NodeConfig) (server.Config, error) {
 	cfg.ClusterModePort = sim.ClusterModePort
 	cfg.Loops, cfg.Portable = max(n.SharedLoops, 1), true
 	cfg.Dump = server.DumpConfig{Dir: n.Dir, Sync: n.Sync}
+	cfg.Settings = map[string]string{}
 	if !n.AutoSplit {
-		cfg.Settings = map[string]string{"auto-split": "no"}
+		cfg.Settings["auto-split"] = "no"
+	}
+	if n.Store != nil {
+		cfg.Settings["backup-url"], cfg.Settings["backup-interval"] = "/archive", "300ms"
+		cfg.OpenStore = func(string) (objectstore.Store, error) { return n.Store, nil }
 	}
 	cfg.Notify = func(message string) { n.Logger.Info(message) }
 	status := ""

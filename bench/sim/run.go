@@ -94,7 +94,16 @@ func (c *cluster) runWorkload(o Options) error {
 	if err != nil {
 		return fmt.Errorf("start the clients: %w", err)
 	}
+	var ledger *ledger
+	if c.store != nil {
+		ledger = c.startLedger()
+		c.awaitFirstPoint()
+	}
+	c.faultsBegan = time.Now()
 	c.injectFaults(o.Splits)
+	if ledger != nil {
+		ledger.finish()
+	}
 	ctx, cancel := context.WithTimeout(context.Background(), settleTimeout)
 	defer cancel()
 	if c.journal.err() != nil {
@@ -104,6 +113,9 @@ func (c *cluster) runWorkload(o Options) error {
 	c.journal.event("%d operations were done, %d not executed and %d unknown",
 		h.Count(history.Done), h.Count(history.NotExecuted), h.Count(history.Unknown))
 	c.checkHistory(h)
+	if ledger != nil && c.journal.err() == nil {
+		c.checkBackups(ledger)
+	}
 	return errors.Join(err, saveHistory(h, filepath.Join(o.Dir, HistoryFile)))
 }
 

@@ -26,6 +26,7 @@ type Scenario struct {
 	allShards    bool               // the clients also run history.AllShards
 	workloads    []history.Workload // replaces the default workloads if it is not nil
 	strictOrder  bool               // pipeline-order is strict
+	backups      bool               // see withBackups
 	keyPatterns  []string           // the cluster's initial key patterns
 	refusals     []string           // see history.CheckOptions
 	// restoresOldCopy is like MayLoseLogTails, for a node that returns with an older copy of its directory.
@@ -67,7 +68,13 @@ var (
 )
 
 // Scenarios lists all scenarios.
-var Scenarios = []*Scenario{
+var Scenarios = withBackups(baseScenarios,
+	"crashes", "partitions", "moves", "stalls", "witness", "disks", "restarts", "replication-factor-3",
+	"coordinator-crashes", "in-doubt", "partitions-in-turn", "crashes-during-switchovers", "splits-and-crashes",
+	"splits-on-disk", "splits-in-doubt", "key-pattern-changes-and-crashes", "restarts-during-checkpoints", "blackouts",
+	"lost-shards", "lost-quorum")
+
+var baseScenarios = []*Scenario{
 	{Name: "crashes", Nodes: []int{3, 4}, ReplicationFactor: 2, faults: crashes},
 	{Name: "partitions", Nodes: []int{3, 4}, ReplicationFactor: 2, faults: partitions},
 	{Name: "moves", Nodes: []int{3, 4}, ReplicationFactor: 2, faults: changes},

@@ -53,6 +53,8 @@ var everyday = []string{
 	"disks", "bad-disk", "full-disks", "unsynced-crashes", "unsynced-blackouts", "partial-power-loss",
 	"power-loss-after-failovers", "power-loss-during-checkpoints", "restarts-during-checkpoints",
 	"disk-lost-in-blackout", "old-directory",
+	// Backups
+	"backups-crashes", "backups-splits-on-disk", "backups-blackouts",
 }
 
 func TestEverydayScenariosExist(t *testing.T) {

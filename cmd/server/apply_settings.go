@@ -26,6 +26,7 @@ func (n *Node) applySettings(s *config.Snapshot, level *slog.LevelVar) {
 		n.log.Warn("setting has no effect", "name", setting.Name, "reason", setting.NoEffectReason)
 	}
 	n.saver.ApplySettings(s.Persistence)
+	n.Archiver.ApplySettings(s.Backup)
 	log := s.Persistence.Log
 	n.storage.ApplySettings(&lifecycle.LogSettings{
 		Policy: syncPolicies[log.Sync], GrowthPercent: log.GrowthPercent, MinBytes: log.MinBytes,

@@ -59,6 +59,7 @@ func (n *Node) assemble(ctx context.Context, cfg *Config) (err error) {
 	commands.Register(n.Server, commands.Deps{
 		Settings: n.Settings, Info: n.Info, Saver: n.saver, Shutdown: n.shutdown, Hub: n.hub, Tracker: n.tracker,
 		Feed: n.snapshots.Feed(), Exporter: n.downstream, Importer: n.upstream, Users: n.users,
+		Archiver: n.Archiver,
 	})
 	n.Server.Register(cfg.Test.Commands)
 	if err := n.followSettings(cfg); err != nil {
@@ -147,6 +148,7 @@ func (n *Node) assembleServices(cfg *Config) {
 		CommandCount: n.CommandCount, Notices: cfg.Notify, Logger: n.log,
 	})
 	env.OnFlushAll = n.onFlushAll
+	n.Archiver = n.newArchiver(cfg)
 	n.downstream = downstream.New(n.Server, n.Settings, log, n.snapshots)
 	n.upstream = upstream.New(upstream.Options{
 		Network: cfg.Network,

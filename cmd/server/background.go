@@ -18,9 +18,8 @@ func (n *Node) tick(at time.Time, seq int) {
 	now := at.UnixMilli()
 	n.Coordinator.Shards.Tick(now, gateway.TickInterval/4) // the same share of time that Redis spends on active expiry
 	n.sagas.Tick(now)
-	if log := n.Coordinator.Env.Log; log != nil {
-		log.Flush() // This bounds the delay of the records that nothing waits for.
-	}
+	n.storage.Log().Flush() // This bounds the delay of the records that nothing waits for.
+	n.Archiver.Tick()
 	if n.Server.Lease.Fenced() {
 		n.sagas.Fence()
 		for _, h := range n.Coordinator.Shards.All() {

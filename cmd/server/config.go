@@ -23,6 +23,7 @@ import (
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/suggest"
 	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/storage/objectstore"
 	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
@@ -58,6 +59,8 @@ type Config struct {
 	// Disk holds the data directory, the RDB file and temporary files. If it is nil, the operating system's is used.
 	// Configuration, TLS, ACL and secret files always come from the operating system.
 	Disk vfs.Disk
+	// OpenStore returns the store of the backup archive at a URL. If it is nil, objectstore.Open is used.
+	OpenStore func(url string) (objectstore.Store, error)
 	// PeerListener accepts connections from other nodes. It is nil if there are no peers, or if the listener is opened
 	// from the Cluster configuration.
 	PeerListener net.Listener

@@ -16,6 +16,7 @@ import (
 	"github.com/troupedb/troupe/coordinator/cluster/migrate/mover"
 	"github.com/troupedb/troupe/gateway"
 	"github.com/troupedb/troupe/gateway/admin/console"
+	"github.com/troupedb/troupe/gateway/archiver"
 	"github.com/troupedb/troupe/gateway/commands/info"
 	"github.com/troupedb/troupe/gateway/config"
 	"github.com/troupedb/troupe/gateway/control"
@@ -34,6 +35,7 @@ import (
 	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/gateway/suggest"
 	"github.com/troupedb/troupe/gateway/tracking"
+	"github.com/troupedb/troupe/shard/storage/objectstore"
 	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
@@ -45,6 +47,7 @@ type Node struct {
 	Watchdog    *watchdog.Watchdog
 	Memory      *memory.Meter
 	Info        *info.Reporter
+	Archiver    *archiver.Service
 
 	log       *slog.Logger
 	logLines  *stats.LogBuffer // recent log lines, for the console
@@ -94,6 +97,9 @@ func Join(ctx context.Context, cfg Config) (*Node, error) {
 	}
 	if cfg.Disk == nil {
 		cfg.Disk = vfs.OS{}
+	}
+	if cfg.OpenStore == nil {
+		cfg.OpenStore = objectstore.Open
 	}
 	if cfg.Clock == nil {
 		cfg.Clock = clock.System()
@@ -156,6 +162,9 @@ func (n *Node) start(ctx context.Context, cfg *Config) error {
 		return err
 	}
 	n.saver.CheckFiles()
+	if err := n.startArchiver(); err != nil {
+		return err
+	}
 
 	// 6. Serve peers and clients.
 	if cfg.PeerListener != nil {
@@ -224,6 +233,7 @@ func (n *Node) Stop() {
 
 // interruptWork ends the long-running work on the node's shards.
 func (n *Node) interruptWork() {
+	n.Archiver.Stop()
 	n.upstream.Stop()
 	n.downstream.Stop()
 	n.storage.Stop()

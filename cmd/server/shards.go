@@ -113,6 +113,7 @@ func (n *Node) assembleMember(cfg *Config, libraries *functions.Store) *memberPa
 		Storage: n.storage, Cluster: cluster.RecoveryPoints{Cluster: n.cluster}, Shards: env.Shards,
 		AwaitReplicas: m.replication.AwaitPoint, Logger: n.log,
 	})
+	cluster.Backups{Cluster: n.cluster}.Register(n.Archiver.Handle)
 	env.Shards.Memory.SetReplicaCollector(m.replication.FreeDeleted)
 	n.movers = n.newMovers(n.cluster, m.replication)
 	m.Member = member.New(n.cluster, member.Options{

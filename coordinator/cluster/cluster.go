@@ -36,6 +36,8 @@ type Cluster struct {
 	heartbeats *heartbeatSender
 
 	pointHandler recovery.Handler // see RecoveryPoints.Register
+	// backupHandler is set by Backups.Register.
+	backupHandler func(context.Context, []byte) ([]byte, error)
 }
 
 // localNode holds this process's identity, and its connection to the rest of the node.
@@ -205,6 +207,7 @@ func (c *Cluster) handleRequests() {
 	t.HandleRequest(kindForwardRecover, c.recoverer.handleRecover)
 	t.HandleRequest(kindCheckMembership, c.recoverer.handleCheckMembership)
 	t.HandleRequest(kindRecoveryPoint, RecoveryPoints{c}.handleRequest)
+	t.HandleRequest(kindBackup, Backups{c}.handleRequest)
 }
 
 // Run connects the cluster to a node that is ready to serve. s has applied the current state by the time Run returns.

@@ -30,6 +30,7 @@ const (
 	kindTakeOver      // request from the leader: agree to lead, if the member with the given ID is reachable
 	kindSeal          // request from the leader: a troupev1.Seal, whose response is a troupev1.Report
 	kindResume        // request to the leader: let the node with the given name join without its replicas
+	kindBackup        // request: a troupev1.BackupRequest
 )
 
 // kindCheckMembership is sent by a node that has learned that its cluster was recovered under a new ID.

@@ -5,6 +5,7 @@ import (
 
 	"github.com/troupedb/troupe/coordinator/cluster/lifecycle"
 	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/gateway/archiver"
 	"github.com/troupedb/troupe/gateway/commands/aclcmd"
 	"github.com/troupedb/troupe/gateway/commands/cluster"
 	"github.com/troupedb/troupe/gateway/commands/configcmd"
@@ -38,6 +39,7 @@ type Deps struct {
 	Feed     *feed.Feed // carries commands other than key changes to downstream servers
 	Exporter *downstream.Exporter
 	Importer *upstream.Importer
+	Archiver *archiver.Service
 }
 
 // Register installs a handler in srv for each command in Specs. The handlers use the components in d.
@@ -62,7 +64,7 @@ func (d *Deps) commands() []session.Command {
 	return slices.Concat(
 		aclcmd.Commands(d.Settings, d.Users),
 		cluster.Commands(d.Settings, d.Importer, d.Exporter),
-		configcmd.Commands(d.Settings, d.Users, d.Info),
+		configcmd.Commands(d.Settings, d.Users, d.Info, d.Archiver),
 		connection.Commands,
 		debug.Commands,
 		info.Commands(d.Info),

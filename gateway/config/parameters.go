@@ -4,6 +4,7 @@ import (
 	"math"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/cluster/catalog"
@@ -333,6 +334,18 @@ var parameters = slices.Concat([]parameter{
 		doc: "Whether a cluster with save points refuses writes after a failed save, until a save succeeds."},
 	{name: "sanitize-dump-payload", kind: enum{"no", "yes", "clients"}, defaultValue: "no",
 		noEffectReason: "payloads and files are always validated"},
+
+	// Continuous backup.
+	{name: BackupURL, kind: storeURL{},
+		doc: "Where continuous backups go: the absolute path of a directory that all nodes share. Empty means that " +
+			"backups are off."},
+	{name: "backup-interval", kind: duration{100 * time.Millisecond, time.Hour}, defaultValue: "2s",
+		doc: "The time between restore points, from 100ms to 1h."},
+	{name: "backup-retention", kind: duration{time.Hour, 3650 * day}, defaultValue: "7d",
+		doc: "How far back a restore can go; at least 1h."},
+	{name: "backup-backlog-size", kind: anyBytes, defaultValue: "0",
+		doc: "The bytes of changes that each node keeps until they are archived, including those of its replicas; " +
+			"0 means a tenth of maxmemory, or 512mb without one."},
 
 	// Replication. As in Redis, all writes are rejected while there are fewer replicas than min-replicas-to-write.
 	{name: "replication-factor", kind: integer{min: 1, max: topology.MaxReplicationFactor},

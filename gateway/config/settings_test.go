@@ -196,6 +196,10 @@ func candidateValues(p *parameter) []string {
 		return []string{"KEA"}
 	case savePoints:
 		return []string{"60 1"}
+	case storeURL:
+		return []string{"/backups"}
+	case duration:
+		return []string{formatDuration(k.max)}
 	case outputLimits:
 		return []string{"normal 1 2 3"}
 	}

@@ -18,6 +18,7 @@ type Snapshot struct {
 	Engine      *engine.Config
 	Level       slog.Level // from loglevel
 	Persistence *Persistence
+	Backup      Backup
 	TLS         certs.Options
 	Users       acl.Stored // the subscriber derives Limits.Users from this
 	// Ineffective lists the settings that have just changed but have no effect. CONFIG SET accepts them for
@@ -28,8 +29,8 @@ type Snapshot struct {
 func (s *Store) snapshot() *Snapshot {
 	return &Snapshot{
 		Limits: s.limits(), Engine: s.engine(), Level: logLevels[s.number("loglevel")].level,
-		Persistence: s.persistence(),
-		Users:       StoredUsers(s.text), TLS: s.tlsOptions(s.values),
+		Persistence: s.persistence(), Backup: s.backup(),
+		Users: StoredUsers(s.text), TLS: s.tlsOptions(s.values),
 	}
 }
 

@@ -274,15 +274,15 @@ func (s *Store) previewPairs(pairs [][]byte) ([]*parameter, map[*parameter]value
 			reason = p.fixedReason
 		}
 		if reason != "" {
-			return nil, nil, errConfigSet(strings.ToLower(string(pairs[2*i])), reason)
+			return nil, nil, SetError(strings.ToLower(string(pairs[2*i])), reason)
 		}
 		values[p] = v
 	}
 	if name, reason := s.checkCapacity(values); reason != "" {
-		return nil, nil, errConfigSet(name, reason)
+		return nil, nil, SetError(name, reason)
 	}
 	if name, reason := s.validateTLS(changes, values); reason != "" {
-		return nil, nil, errConfigSet(name, reason)
+		return nil, nil, SetError(name, reason)
 	}
 	if p := s.params["requirepass"]; values[p] != s.values[p] {
 		changes, values[s.params[requirepassSuperseded]] = append(changes, s.params[requirepassSuperseded]), value{}
@@ -301,12 +301,12 @@ func (s *Store) lookupSettable(pairs [][]byte) ([]*parameter, reply.Error) {
 			return nil,
 				reply.Error("ERR Unknown option or number of arguments for CONFIG SET - '" + oneLine(name) + "'")
 		case p.immutable:
-			return nil, errConfigSet(name, "can't set immutable config")
+			return nil, SetError(name, "can't set immutable config")
 		case slices.Contains(found, p):
-			return nil, errConfigSet(name, "duplicate parameter")
+			return nil, SetError(name, "duplicate parameter")
 		case len(pairs[i+1]) > catalog.MaxSettingValue:
 			return nil,
-				errConfigSet(name, fmt.Sprintf("argument must not be longer than %d bytes", catalog.MaxSettingValue))
+				SetError(name, fmt.Sprintf("argument must not be longer than %d bytes", catalog.MaxSettingValue))
 		}
 		found = append(found, p)
 	}
@@ -324,7 +324,8 @@ func (s *Store) checkCapacity(values map[*parameter]value) (name, reason string)
 	return "", ""
 }
 
-func errConfigSet(name, reason string) reply.Error {
+// SetError returns the reply to a CONFIG SET that has failed because of the named setting.
+func SetError(name, reason string) reply.Error {
 	return reply.Error("ERR CONFIG SET failed (possibly related to argument '" + oneLine(name) + "') - " + reason)
 }
 

@@ -25,7 +25,7 @@ import (
 // Storage holds a node's change log and, if the node has a data directory, its journal and checkpoints. It is safe
 // for concurrent use once the node has joined a cluster, or once Restore has returned if it joins none.
 type Storage struct {
-	log           *changelog.Log // nil if the log can never have a reader
+	log           *changelog.Log
 	disk          vfs.Disk
 	dir           string // "" if there is no journal
 	repairCommand string
@@ -57,7 +57,7 @@ type Storage struct {
 
 // StorageOptions configures a Storage.
 type StorageOptions struct {
-	// Clustered is true if the node is a cluster member. Only members have replicas that read the log.
+	// Clustered is true if the node is a cluster member.
 	Clustered bool
 	Disk      vfs.Disk // holds Dir; required if Dir is set
 	Dir       string   // the node's --dir, or "" if it has none
@@ -114,14 +114,14 @@ func NewStorage(o StorageOptions) (*Storage, error) {
 		s.stopDelay = s.log.AddDelayedReader(*o.CommitDelay)
 	case s.dir != "":
 		s.log = changelog.New()
-	case o.Clustered:
-		s.log = changelog.NewDisabled() // The log stays disabled until replication needs it.
+	default:
+		s.log = changelog.NewDisabled() // The log stays disabled until replication or a backup needs it.
 	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	return s, nil
 }
 
-// Log returns the node's change log, or nil if the node has neither a journal nor a cluster to replicate to.
+// Log returns the node's change log.
 func (s *Storage) Log() *changelog.Log { return s.log }
 
 // Dir returns the directory that holds the journal, or "" if there is none.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/cluster/catalog"
+	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
 // Catalog stores the latest recovery point.
@@ -45,10 +46,6 @@ const (
 	// while a node is waiting for a new recovery point.
 	pointInterval = time.Second
 	retryInterval = 100 * time.Millisecond
-	// minHold is how long a node initially holds back output while it waits for the others. The time doubles, up to
-	// maxHold, whenever it proves too short.
-	minHold = 50 * time.Millisecond
-	maxHold = 400 * time.Millisecond
 	// maxAge is how long a recovery point stays valid if it cannot be replaced. Rolling back any further would lose too
 	// much data. It does not apply while no data node is serving, because nothing is written then.
 	maxAge = 5 * time.Second
@@ -69,7 +66,7 @@ type leader struct {
 
 // RunLeader creates recovery points whenever this node leads the catalog, until ctx is done.
 func RunLeader(ctx context.Context, c Cluster, log *slog.Logger) {
-	l := leader{c, minHold, time.Now()}
+	l := leader{c, changelog.MinHold, time.Now()}
 	for pause := pointInterval; ; {
 		select {
 		case <-ctx.Done():
@@ -139,10 +136,10 @@ func (l *leader) createPoint(ctx context.Context, topo *topology.Topology) (want
 	}
 	r.Step, r.Point.Positions = StepSync, positions(nodes, responses)
 	if responses, err = broadcast(ctx, l, nodes, r); err != nil {
-		l.hold = min(2*l.hold, maxHold)
+		l.hold = min(2*l.hold, changelog.MaxHold)
 		return false, err
 	}
-	l.hold = max(l.hold/2, minHold)
+	l.hold = max(l.hold/2, changelog.MinHold)
 	r.Point.Epoch = topo.Epoch
 	for _, resp := range responses {
 		r.Point.Epoch = min(r.Point.Epoch, resp.Epoch)

@@ -87,8 +87,9 @@ func (fc *fakeCluster) write(nodeIndex int) uint64 {
 func TestRecoveryPointIsConsistent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fc := newFakeCluster()
-		l := leader{Cluster: fc, hold: minHold}
-		for _, delay := range []time.Duration{minHold / 2, 3 * minHold, 3 * minHold, 3 * minHold} {
+		l := leader{Cluster: fc, hold: changelog.MinHold}
+		const long = 3 * changelog.MinHold
+		for _, delay := range []time.Duration{changelog.MinHold / 2, long, long, long} {
 			var first, second uint64
 			var client sync.WaitGroup
 			fc.beforeStep = func(to int, r Request) {

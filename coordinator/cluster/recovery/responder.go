@@ -62,10 +62,10 @@ type Responder struct {
 
 	waiting atomic.Int32 // the number of AwaitNewPoint calls in progress
 
+	hold changelog.RoundHold
+
 	mu         sync.Mutex
-	maxStarted uint64          // upper bound on the number of any recovery point that is already in progress
-	round      uint64          // the round for which output is held back
-	outputHold *changelog.Hold // nil if no output is held back
+	maxStarted uint64 // upper bound on the number of any recovery point that is already in progress
 }
 
 var (
@@ -76,7 +76,7 @@ var (
 // Handle executes one step of the protocol.
 func (n *Responder) Handle(ctx context.Context, r Request) (Response, error) {
 	switch {
-	case r.Step == StepSync && !n.release(r.Round):
+	case r.Step == StepSync && !n.hold.End(r.Round):
 		return Response{}, errHoldExpired
 	case r.Step == StepProbe && !n.Disk.RecoveryPointsEnabled():
 		return Response{Disabled: true}, nil
@@ -94,24 +94,7 @@ func (n *Responder) Handle(ctx context.Context, r Request) (Response, error) {
 	if r.Step == StepProbe {
 		return Response{Position: n.Log.Last(), Waiting: n.waiting.Load() > 0}, nil
 	}
-	if n.outputHold != nil {
-		n.outputHold.Release()
-	}
-	n.round, n.outputHold = r.Round, n.Log.Hold(nil)
-	time.AfterFunc(min(r.Hold, maxHold), func() { n.release(r.Round) })
-	return Response{Position: n.outputHold.Position()}, nil
-}
-
-// release releases the output that was held back for a round. It returns false if the hold has already ended.
-func (n *Responder) release(round uint64) bool {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.outputHold == nil || n.round != round {
-		return false
-	}
-	n.outputHold.Release()
-	n.outputHold = nil
-	return true
+	return Response{Position: n.hold.Begin(n.Log, r.Round, r.Hold, nil)}, nil
 }
 
 // pollInterval is how often AwaitNewPoint checks the catalog.

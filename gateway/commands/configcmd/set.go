@@ -2,22 +2,56 @@ package configcmd
 
 import (
 	"context"
+	"slices"
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/commands/internal/handler"
+	"github.com/troupedb/troupe/gateway/config"
 	"github.com/troupedb/troupe/gateway/peer"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// configSet implements CONFIG SET. It commits cluster-wide settings to the catalog and waits for the other nodes to
-// apply them. It then applies the node-local settings and replies. A node without a catalog applies all settings
-// locally.
+// configSet implements CONFIG SET.
 func (h *handlers) configSet(s *session.Session, r *session.LocalCall) {
 	if reason := s.Server.Loading.Err(); reason != "" { // the catalog is not available yet
 		r.Out.Error(reason)
 		return
 	}
+	clusterWide, _, _ := h.settings.Split(r.Args[2:]) // setConfig reports an error.
+	for pair := range slices.Chunk(clusterWide, 2) {
+		if pair[0] == config.BackupURL {
+			h.setBackupURL(s, r, pair[1])
+			return
+		}
+	}
+	h.setConfig(s, r)
+}
+
+// setBackupURL runs a CONFIG SET that includes backup-url, once the store has proved usable. A call in a transaction
+// cannot wait for that, so only the alerts would report a bad store.
+func (h *handlers) setBackupURL(s *session.Session, r *session.LocalCall, url string) {
+	switch {
+	case !s.User.MayReadAll():
+		r.Out.Error(reply.Error("NOPERM User " + s.User.Name + " may not set backup-url. That requires permission " +
+			"to read all keys, because it sends them elsewhere."))
+	case url == "" || r.Tx != nil:
+		h.setConfig(s, r)
+	default:
+		check := func(done func(any)) { go func() { done(h.backups.CheckURL(url)) }() }
+		r.Async(s, check, func(r *session.LocalCall, v any) {
+			if err, failed := v.(error); failed {
+				r.Out.Error(config.SetError(config.BackupURL, handler.OneLine([]byte(err.Error()))))
+				return
+			}
+			h.setConfig(s, r)
+		})
+	}
+}
+
+// setConfig commits cluster-wide settings to the catalog and waits for the other nodes to apply them. It then applies
+// the node-local settings and replies. A node without a catalog applies all settings locally.
+func (h *handlers) setConfig(s *session.Session, r *session.LocalCall) {
 	catalog := s.Server.Membership.Cluster()
 	if catalog == nil || r.Tx != nil {
 		h.setLocalConfig(s, r, r.Args[2:])

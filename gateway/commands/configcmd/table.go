@@ -1,6 +1,7 @@
 package configcmd
 
 import (
+	"github.com/troupedb/troupe/gateway/archiver"
 	"github.com/troupedb/troupe/gateway/commands/info"
 	"github.com/troupedb/troupe/gateway/config"
 	"github.com/troupedb/troupe/gateway/node/users"
@@ -8,8 +9,10 @@ import (
 )
 
 // Commands returns the commands that this package implements.
-func Commands(settings *config.Store, store users.Store, reporter *info.Reporter) []session.Command {
-	h := &handlers{settings: settings, users: store, info: reporter}
+func Commands(
+	settings *config.Store, store users.Store, reporter *info.Reporter, backups *archiver.Service,
+) []session.Command {
+	h := &handlers{settings: settings, users: store, info: reporter, backups: backups}
 	return []session.Command{
 		{Spec: &configSpec},
 		{Spec: &configGetSpec, Run: h.configGet},
@@ -26,4 +29,5 @@ type handlers struct {
 	settings *config.Store
 	users    users.Store
 	info     *info.Reporter
+	backups  *archiver.Service
 }

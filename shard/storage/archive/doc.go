@@ -7,7 +7,7 @@
 //	points/000412/000412345            manifest 412345
 //	changes/000412/000412345-ID.0      one node's sections for that manifest
 //	bases/000398211-SLOT-ID.0          a base backup that began after manifest 398211
-//	state/000371002-ID.0               the cluster's functions, settings and key patterns
+//	state/000371002-ID.0               the cluster's functions, users, settings and key patterns
 //
 // A Manifest describes all slot ranges at one instant. For each range it names a base backup, which is a snapshot of a
 // shard, and a section, which holds the range's changes since the previous manifest. Both are zstd streams of keyspace

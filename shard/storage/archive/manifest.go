@@ -24,6 +24,8 @@ type Manifest struct {
 	Interval time.Duration `json:"interval"`
 
 	Owner Owner `json:"owner"`
+	// OwnedSince is the number of the first manifest with the owner's Origin.
+	OwnedSince uint64 `json:"owned_since"`
 	// FormerOwners holds the Owner.Origin of the clusters that must not write to the archive again.
 	FormerOwners []string `json:"former_owners,omitempty"`
 
@@ -38,6 +40,8 @@ type Manifest struct {
 	// manifest that has any, or 0.
 	Events         []Event `json:"events,omitempty"`
 	PreviousEvents uint64  `json:"previous_events,omitzero"`
+	// LastLoss is the ID of the owner's last topology.Loss for which there has been an event.
+	LastLoss uint64 `json:"last_loss,omitzero"`
 
 	// Inline holds the sections that are too small for a blob of their own.
 	Inline []byte `json:"-"`

@@ -12,7 +12,8 @@ import (
 // cannot hold arbitrary bytes.
 type State struct {
 	Functions   [][]byte          `json:"functions,omitempty"`    // the source code of each library
-	Settings    map[string][]byte `json:"settings,omitempty"`     // the cluster's settings, which include its users
+	Settings    map[string][]byte `json:"settings,omitempty"`     // those that differ from their defaults
+	Users       [][]byte          `json:"users,omitempty"`        // lines of ACL LIST, with password hashes
 	KeyPatterns []byte            `json:"key_patterns,omitempty"` // see topology.DecodeKeyPatterns
 }
 

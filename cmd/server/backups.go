@@ -1,0 +1,54 @@
+package server
+
+import (
+	"cmp"
+	"log/slog"
+
+	"github.com/troupedb/troupe/coordinator/cluster"
+	"github.com/troupedb/troupe/gateway/archiver"
+	"github.com/troupedb/troupe/shard/storage/archive"
+)
+
+// defaultClusterName is the name under which a node without a cluster owns a backup archive.
+const defaultClusterName = "troupe"
+
+// newArchiver creates the node's part in continuous backup.
+func (n *Node) newArchiver(cfg *Config) *archiver.Service {
+	name := defaultClusterName
+	if cfg.Cluster != nil {
+		name = cfg.Cluster.Cluster
+	}
+	return archiver.New(archiver.Options{
+		System: n.Coordinator.System, Clock: cfg.Clock, Logger: cmp.Or(n.log, slog.Default()),
+		Shards: n.Coordinator.Shards, Log: n.storage.Log(), ClusterName: name, OpenStore: cfg.OpenStore,
+		Fenced: n.Server.Lease.Fenced, CommandCount: n.CommandCount, Following: n.following, State: n.archivedState,
+	})
+}
+
+func (n *Node) startArchiver() error {
+	if n.cluster == nil {
+		return n.Archiver.Start(nil)
+	}
+	return n.Archiver.Start(cluster.Backups{Cluster: n.cluster})
+}
+
+// following reports whether the cluster's keys come from elsewhere.
+func (n *Node) following() bool {
+	r := &n.Server.Admission.Limits().Replication
+	return r.Upstream != nil || r.IncompleteImport != ""
+}
+
+// archivedState returns what a restore point holds besides the keys.
+func (n *Node) archivedState() *archive.State {
+	state := &archive.State{
+		Settings:    n.Settings.Archivable(),
+		KeyPatterns: []byte(n.Coordinator.Shards.Topology.Load().KeyPatterns().Encode()),
+	}
+	for _, library := range n.Server.Scripts.Functions().Libraries {
+		state.Functions = append(state.Functions, []byte(library.Code))
+	}
+	for _, user := range n.Server.Admission.Limits().Users.All() {
+		state.Users = append(state.Users, []byte(user.Line()))
+	}
+	return state
+}
