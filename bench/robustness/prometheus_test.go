@@ -122,7 +122,9 @@ func (p *prometheus) query(expr string) []sample {
 func TestPrometheus(t *testing.T) {
 	slowtest.Nightly(t)
 	t.Parallel()
+	archive := t.TempDir() // It is removed after the nodes have stopped.
 	c := startCluster(t, 3)
+	c.nodes[0].mustDo("CONFIG", "SET", "backup-url", archive)
 	var urls []string
 	for _, n := range c.nodes {
 		urls = append(urls, n.consoleURL())

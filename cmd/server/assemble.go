@@ -161,7 +161,7 @@ func (n *Node) assembleServices(cfg *Config) {
 	n.memoryReporter = memory.NewReporter(env.Shards, n.peers, n.Server.Admission)
 	n.Info = &info.Reporter{
 		Server: n.Server, Settings: n.Settings, Saver: n.saver, Importer: n.upstream, Exporter: n.downstream,
-		Hub: n.hub, Tracker: n.tracker, Memory: n.Memory, RecentLog: n.logLines,
+		Hub: n.hub, Tracker: n.tracker, Memory: n.Memory, RecentLog: n.logLines, Archiver: n.Archiver,
 	}
 	n.Info.Listen(n.peers)
 	n.Watchdog = watchdog.New(env.Shards, cfg.Clock, n.Settings, n.log)

@@ -43,6 +43,7 @@ func (v *statusView) show(w io.Writer, st *control.ClusterStatus, now time.Time)
 	}
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	v.printNodes(t, st, nodes, now)
+	showBackup(t, st, nodes)
 	v.showOverrides(t, st, nodes)
 	showKeyPatterns(t, st)
 	showMoves(t, st)
@@ -73,6 +74,23 @@ func updateKeyCounts(st *control.ClusterStatus, reports []stats.NodeReport) {
 		if shards == n.Shards {
 			n.Keys = keys
 		}
+	}
+}
+
+// showBackup writes the state of continuous backup, if it is on. It agrees with the alerts unless there are no reports.
+func showBackup(w io.Writer, st *control.ClusterStatus, reports []stats.NodeReport) {
+	cluster := health.Cluster{Status: st, Nodes: reports}
+	b := cmp.Or(cluster.Backup(), st.Backup)
+	if b == nil {
+		return
+	}
+	point := "there is no restore point yet"
+	if b.Point != 0 {
+		point = "the newest restore point is " + formatDuration(time.Duration(b.AgeMillis)*time.Millisecond) + " old"
+	}
+	fmt.Fprintf(w, "\nBackups to %s: %s; %s.\n", b.URL, b.State, point)
+	if b.Reason != "" && b.State != stats.BackupBehind && b.State != stats.BackupFenced { // An alert says it then.
+		fmt.Fprintf(w, "Reason: %s\n", b.Reason)
 	}
 }
 

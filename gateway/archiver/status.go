@@ -3,10 +3,13 @@ package archiver
 import (
 	"cmp"
 	"context"
+	"strings"
 	"sync/atomic"
 	"time"
+	"unicode"
 
 	"github.com/troupedb/troupe/gateway/archiver/rounds"
+	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/shard/storage/objectstore"
 )
 
@@ -58,6 +61,42 @@ func (s *Service) Status() Status {
 		st.Reason = cmp.Or(st.Reason, "a base backup has failed") + ": " + err.Error()
 	}
 	return st
+}
+
+// Report returns the status in the form that operators see, or nil if backups are off.
+func (st Status) Report() *stats.Backup {
+	if st.URL == "" {
+		return nil
+	}
+	b := &stats.Backup{
+		URL: printable(st.URL), State: stats.BackupRunning, Reason: printable(st.Reason),
+		AgeMillis: st.PointAge.Milliseconds(),
+	}
+	if !st.Point.IsZero() {
+		b.Point = st.Point.UnixMilli()
+	}
+	switch {
+	case st.Condition == rounds.Fenced:
+		b.State = stats.BackupFenced
+	case st.Behind:
+		b.State = stats.BackupBehind
+	case st.Condition == rounds.Failing:
+		b.State = stats.BackupFailing
+	case st.Point.IsZero():
+		b.State = stats.BackupStarting
+	}
+	return b
+}
+
+// printable replaces the characters with which a store or an archive could control a terminal, or present its own text
+// as a suggested command.
+func printable(text string) string {
+	return strings.Map(func(r rune) rune {
+		if r == '`' || !unicode.IsPrint(r) {
+			return ' '
+		}
+		return r
+	}, text)
 }
 
 // RestorePoint returns the time of the newest restore point that has been announced to this node, or zero if there is

@@ -63,7 +63,7 @@ func Specs() []*command.Spec {
 func (d *Deps) commands() []session.Command {
 	return slices.Concat(
 		aclcmd.Commands(d.Settings, d.Users),
-		cluster.Commands(d.Settings, d.Importer, d.Exporter),
+		cluster.Commands(d.Settings, d.Importer, d.Exporter, d.Archiver),
 		configcmd.Commands(d.Settings, d.Users, d.Info, d.Archiver),
 		connection.Commands,
 		debug.Commands,
@@ -79,5 +79,7 @@ func (d *Deps) commands() []session.Command {
 
 // programs returns the saga programs of all subpackages. The Local field of their call must be a *session.Session.
 func (d *Deps) programs() []saga.Command {
-	return slices.Concat(cluster.Programs(d.Settings), debug.Programs, info.Programs(d.Info), scripting.Programs)
+	return slices.Concat(
+		cluster.Programs(d.Settings, d.Archiver), debug.Programs, info.Programs(d.Info), scripting.Programs,
+	)
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/cluster/placement"
+	"github.com/troupedb/troupe/gateway/stats"
 )
 
 // Unknown is the value of a number in a ClusterStatus that no node could report.
@@ -43,6 +44,8 @@ type ClusterStatus struct {
 	Losses []LossStatus `json:"losses"`
 	// Waiting lists the nodes that are running, but whose joins must wait for other nodes.
 	Waiting []WaitStatus `json:"waiting,omitempty"`
+	// Backup is the responding node's view of continuous backup. Only TROUPE STATUS sets it, if backups are on.
+	Backup *stats.Backup `json:"backup,omitempty"`
 	ReplicationStatus
 }
 

@@ -45,6 +45,7 @@ type Vitals struct {
 	Connectivity
 	Credentials
 	Import          *Import `json:"import,omitempty"` // nil if no import is in progress
+	Backup          *Backup `json:"backup,omitempty"` // nil if backups are off
 	MaxClients      int     `json:"max_clients"`
 	MaxOutputBuffer int64   `json:"max_output_buffer"` // the largest client output buffer, in bytes
 	Evicts          bool    `json:"evicts"`            // the node evicts at maxmemory, so being full is normal

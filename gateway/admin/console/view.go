@@ -33,6 +33,7 @@ type view struct {
 	Baseline          *stats.Baseline       `json:"baseline"` // nil until every node has a baseline
 	ReplicationFactor int                   `json:"replication_factor"`
 	Limit             int64                 `json:"memory_limit"` // total memory limit of all nodes, in bytes
+	Backup            *stats.Backup         `json:"backup"`       // nil if backups are off
 	Commands          shellCommands         `json:"commands"`
 }
 
@@ -184,7 +185,7 @@ func (w *watcher) buildView(st *control.ClusterStatus, now time.Time) *view {
 		s.Slots = [2]int{st.Shards[i].FirstSlot, st.Shards[i].LastSlot}
 		s.Primary, s.Up, s.To, s.SplitAt = st.Shards[i].Primary, st.Shards[i].Up, st.Shards[i].To, st.Shards[i].SplitAt
 	}
-	v.Baseline = clusterBaseline(c.Nodes)
+	v.Baseline, v.Backup = clusterBaseline(c.Nodes), c.Backup()
 	v.Tasks, c.Stalled = w.tasks.update(jobsOf(st, c.Nodes), now)
 	v.StopAdvice[0], v.StopAdvice[1] = health.StopAdvice(&c)
 	v.Second, v.Findings, v.Hot = newSecondStats(&total), health.Evaluate(&c), health.HotKeys(c.Nodes)

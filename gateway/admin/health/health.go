@@ -133,7 +133,7 @@ var checks = []func(*Cluster) *Finding{
 	checkOutOfMemory, perNode(checkMinReplicas), perNode(checkShardCapacity), checkDownNodes, checkRestartingNodes,
 	perNode(checkAdministrator), perNode(checkConfiguredUsers),
 	checkUnderReplicated, checkNodeCount, checkEphemeralNodes, perNode(checkLastSave),
-	checkUnloadedSnapshots, checkMemoryPressure, checkHotKey, checkHotShard, perNode(checkLatency),
+	checkBackup, checkUnloadedSnapshots, checkMemoryPressure, checkHotKey, checkHotShard, perNode(checkLatency),
 	perNode(checkClients), perNode(checkOutputBuffers), perNode(checkDiskUsage), perNode(checkFsyncTime),
 	perNode(checkCertificate), perNode(checkLargeKey), checkStalledTasks, perNode(checkPanics), checkShardCount,
 	checkClocks, checkVersions, checkImport, perNode(checkHandshakes), perNode(checkCredentials), checkRotation,

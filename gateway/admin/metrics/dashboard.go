@@ -25,6 +25,9 @@ var overview = []panel{
 	{"Keys", "short", "{{instance}}", `sum by (instance) (troupe_shard_keys{})`},
 	{"Shard moves in progress", "none", "from {{instance}}", `troupe_moves_running{}`},
 	{"Shards", "none", "shards", `max(troupe_cluster_shards{})`},
+	{"Age of the newest restore point", "s", "age", `min(troupe_backup_point_age_seconds{})`},
+	{"Backup backlog in use", "percentunit", "{{instance}}",
+		`troupe_backup_backlog_bytes{} / troupe_backup_backlog_limit_bytes{}`},
 }
 
 // panel returns the metric's chart. prefix is "redis_" or "troupe_".

@@ -11,7 +11,8 @@ import (
 var severities = map[health.Level]string{health.Warn: "warning", health.Critical: "critical"}
 
 // rules lists the Prometheus alerting rules. The cluster evaluates its own health, so the first rule simply forwards
-// its alerts. The other rules cover failures that may keep the cluster from raising an alert itself.
+// its alerts. The other rules cover failures that may keep the cluster from raising an alert itself, and
+// escalate a warning about backups that nobody has acted on.
 var rules = []struct{ name, query, duration, severity, summary, action string }{
 	{"TroupeAlert", `max by (job, name, severity) (troupe_alert) == 1`, "0s", "{{ $labels.severity }}",
 		"Troupe has raised the alert {{ $labels.name }}.", "Run `troupe cluster status --host HOST --port PORT` or " +
@@ -26,6 +27,10 @@ var rules = []struct{ name, query, duration, severity, summary, action string }{
 	{"TroupeKeysUnavailable", `redis_cluster_state == 0 and on (job, instance) troupe_build_info`, "30s", "critical",
 		"{{ $labels.instance }} cannot serve some keys.",
 		"Run `troupe cluster status --host HOST --port PORT`, which says whether to restart or remove each node."},
+	// The threshold is twice the longest backup-interval.
+	{"TroupeBackupStale", `min by (job) (troupe_backup_point_age_seconds) > 7200`, "0s", "critical",
+		"{{ $labels.job }} has taken no restore point for {{ $value | humanizeDuration }}.",
+		"Run `troupe cluster status --host HOST --port PORT`, which says why backups have stopped."},
 }
 
 // Rules writes a Prometheus rule file as YAML.

@@ -108,4 +108,16 @@ var troupeMetrics = []metric{
 	{"troupe_time_restarts", "time_restarts_total", counter,
 		"Restarts of multi-shard commands that met a key which had expired or changed since their time was chosen"},
 	{"troupe_gc_pause_max_us", "gc_pause_max_microseconds", gauge, "Longest garbage collection pause"},
+
+	{"troupe_backup_enabled", "backup_enabled", gauge, "1 if backup-url is set"},
+	{"troupe_backup_point_age_seconds", "backup_point_age_seconds", gauge,
+		"Age of the newest restore point, or the time since backups were turned on if there is none"},
+	{"troupe_backup_backlog", "backup_backlog_bytes", gauge, "Changes on this node that are not in the archive yet"},
+	{"troupe_backup_backlog_limit", "backup_backlog_limit_bytes", gauge,
+		"Size of the backup backlog at which this node discards changes"},
+	{"troupe_backup_gaps", "backup_gaps_total", counter,
+		"Gaps in the archive that this node has recorded as the catalog leader"},
+	{"troupe_backup_failed_rounds", "backup_failed_rounds_total", counter,
+		"Attempts to take a restore point that have failed while this node was the catalog leader"},
+	{"troupe_backup_uploaded_bytes", "backup_uploaded_bytes_total", counter, "Bytes written to the backup archive"},
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/gateway/archiver"
 	"github.com/troupedb/troupe/gateway/config"
 	"github.com/troupedb/troupe/gateway/redisync/downstream"
 	"github.com/troupedb/troupe/gateway/redisync/upstream"
@@ -11,8 +12,10 @@ import (
 )
 
 // Commands returns the commands that this package implements.
-func Commands(settings *config.Store, importer *upstream.Importer, exporter *downstream.Exporter) []session.Command {
-	h := &handlers{settings: settings, importer: importer, exporter: exporter}
+func Commands(
+	settings *config.Store, importer *upstream.Importer, exporter *downstream.Exporter, backups *archiver.Service,
+) []session.Command {
+	h := &handlers{settings: settings, importer: importer, exporter: exporter, backups: backups}
 	return slices.Concat(h.clusterCommands(), h.troupeCommands(), []session.Command{
 		{Spec: &failoverSpec, Run: failover},
 		{Spec: &roleSpec, Run: h.role},
@@ -23,8 +26,8 @@ func Commands(settings *config.Store, importer *upstream.Importer, exporter *dow
 }
 
 // Programs returns the saga programs through which the commands access shards.
-func Programs(settings *config.Store) []saga.Command {
-	h := &handlers{settings: settings}
+func Programs(settings *config.Store, backups *archiver.Service) []saga.Command {
+	h := &handlers{settings: settings, backups: backups}
 	return slices.Concat(clusterPrograms, []saga.Command{{Spec: &isolatedStatusSpec, Run: h.isolatedStatus}})
 }
 
@@ -33,4 +36,5 @@ type handlers struct {
 	settings *config.Store
 	importer *upstream.Importer
 	exporter *downstream.Exporter
+	backups  *archiver.Service
 }

@@ -23,7 +23,7 @@ func (h *handlers) troupeCommands() []session.Command {
 		{Spec: &troupeRebalanceSpec, Run: troupeRebalance},
 		{Spec: &troupeRecoverSpec, Run: troupeRecover},
 		{Spec: &troupeResumeSpec, Run: troupeResume},
-		{Spec: &troupeStatusSpec, Run: troupeStatus},
+		{Spec: &troupeStatusSpec, Run: h.troupeStatus},
 		{Spec: &troupeStopSpec, Run: troupeStop},
 	}
 }

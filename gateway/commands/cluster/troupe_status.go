@@ -13,7 +13,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-func troupeStatus(s *session.Session, r *session.LocalCall) {
+func (h *handlers) troupeStatus(s *session.Session, r *session.LocalCall) {
 	c := s.Server.Membership.Recoverer()
 	switch reason := s.Server.Loading.Err(); {
 	case c == nil && reason != "":
@@ -25,12 +25,15 @@ func troupeStatus(s *session.Session, r *session.LocalCall) {
 	}
 	replyAsync(s, r, func(ctx context.Context) (func(*reply.Writer), error) {
 		st, err := c.Status(ctx)
-		return func(w *reply.Writer) { writeStatus(w, st) }, err
+		return func(w *reply.Writer) { h.writeStatus(w, st) }, err
 	})
 }
 
-func writeStatus(w *reply.Writer, st *control.ClusterStatus) {
-	text, err := json.Marshal(st)
+// writeStatus writes the status as JSON, with the state of backups.
+func (h *handlers) writeStatus(w *reply.Writer, st *control.ClusterStatus) {
+	complete := *st
+	complete.Backup = h.backups.Status().Report()
+	text, err := json.Marshal(&complete)
 	if err != nil {
 		w.Error(reply.ErrInternal) // not expected: Marshal accepts even invalid UTF-8
 		return
@@ -70,5 +73,5 @@ func (h *handlers) isolatedStatus(t *saga.Tx) {
 		st.Shards[i].Keys = keys
 		node.Keys += keys
 	}
-	writeStatus(t.Out, st)
+	h.writeStatus(t.Out, st)
 }

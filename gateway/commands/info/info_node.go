@@ -129,7 +129,7 @@ func memorySection(w *infoReport) {
 		stats.HeapBytes(),
 		"troupe_mapped", data.MappedBytes(), "troupe_replica_memory", m.replicas, "troupe_transit_used",
 		m.overhead.Transit,
-		"troupe_container_limit", w.node.Memory.ContainerLimit(),
+		"troupe_backup_backlog", m.overhead.Backup, "troupe_container_limit", w.node.Memory.ContainerLimit(),
 		"troupe_gc_pause_max_us", process.Sample().gcPause.Microseconds(),
 	)
 	if log := w.srv.Membership.Cluster(); log != nil {

@@ -63,6 +63,25 @@ func persistenceSection(w *infoReport) {
 			"loading_eta_seconds", int64(remaining/time.Second),
 		)
 	}
+	writeBackup(w)
+}
+
+// writeBackup writes the fields of the persistence section that describe continuous backup.
+func writeBackup(w *infoReport) {
+	st := w.node.Archiver.Status()
+	if b := st.Report(); b == nil {
+		w.fields("troupe_backup_enabled", 0, "troupe_backup_state", "off")
+	} else {
+		w.fields(
+			"troupe_backup_enabled", 1, "troupe_backup_state", b.State, "troupe_backup_point_time", b.Point/1000,
+			"troupe_backup_point_age_seconds", twoDecimals(st.PointAge.Seconds()),
+			"troupe_backup_backlog_limit", st.BacklogLimit,
+		)
+	}
+	w.fields(
+		"troupe_backup_gaps", st.Gaps, "troupe_backup_failed_rounds", st.FailedRounds,
+		"troupe_backup_uploaded_bytes", st.UploadedBytes,
+	)
 }
 
 // boolToInt converts a boolean to the 0 or 1 that INFO reports.

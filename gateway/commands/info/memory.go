@@ -51,7 +51,7 @@ func memoryStats(s *session.Session, r *session.LocalCall) {
 }
 
 // writeMemoryStats writes the reply to MEMORY STATS. The reply has the same fields as in Redis. Fields that do not
-// apply to Troupe are zero.
+// apply to Troupe are zero. backup.backlog is added while backups are on.
 func (w *infoReport) writeMemoryStats(out *reply.Writer) {
 	m, keys := w.memory(), int64(0)
 	for _, db := range w.nodeStats.DBs {
@@ -72,6 +72,9 @@ func (w *infoReport) writeMemoryStats(out *reply.Writer) {
 		"aof.buffer", int64(0),
 		"lua.caches", int64(w.srv.Scripts.Stats().Bytes),
 		"functions.caches", int64(w.srv.Scripts.Functions().Bytes()),
+	}
+	if w.node.Archiver.Status().URL != "" {
+		fields = append(fields, "backup.backlog", m.overhead.Backup)
 	}
 	for i, db := range w.nodeStats.DBs {
 		if db.Keys > 0 {

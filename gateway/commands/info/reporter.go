@@ -1,6 +1,7 @@
 package info
 
 import (
+	"github.com/troupedb/troupe/gateway/archiver"
 	"github.com/troupedb/troupe/gateway/config"
 	"github.com/troupedb/troupe/gateway/node/memory"
 	"github.com/troupedb/troupe/gateway/pubsub"
@@ -19,6 +20,7 @@ type Reporter struct {
 	Server    *session.Server
 	Settings  *config.Store
 	Saver     *snapshot.Saver
+	Archiver  *archiver.Service
 	Importer  *upstream.Importer
 	Exporter  *downstream.Exporter
 	Hub       *pubsub.Hub

@@ -167,6 +167,7 @@ func (rp *Reporter) vitals(saves *snapshot.SaveStatus) stats.Vitals {
 		Panics: recoveredPanics(srv), LargestKey: s.Survey.Largest(now),
 		AlertSilence: rp.Settings.Value("alert-silence"), Spanning: srv.Stats.Spanning.Top(now.UnixMilli()),
 		ReplaceAfter: replaceAfter, SaveBlocksWrites: limits.CannotSave, MinReplicas: limits.MinReplicas,
+		Backup:       rp.Archiver.Status().Report(),
 		Access:       s.Access.Load(),
 		Settings:     rp.settingOrigins(),
 		Memory:       rp.memoryVitals(),

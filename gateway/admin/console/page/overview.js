@@ -5,7 +5,7 @@ import { CommandButton, PrefillButton, runAndShow } from './command-line.js'
 import { Charts } from './charts.js'
 import { isResponsive } from './cluster.js'
 import { EventRow, ProgressBar, Prose, StatusIcon, squareGrid } from './components.js'
-import { formatSeconds, formatTimeOrDate, shortNames } from './format.js'
+import { capitalize, formatSeconds, formatTimeOrDate, shortNames } from './format.js'
 import { sumOf } from './lists.js'
 
 const MAX_DETAILED_NODES = 4 // In a larger cluster, each square of the shard map is a node.
@@ -87,6 +87,17 @@ const TaskSummary = ({ task }) => html`
     </span>
   </div>`
 
+function BackupSummary({ backup }) {
+  if (!backup) return html`<p class="muted">Backups are off. Set <code>backup-url</code> to turn them on.</p>`
+  const { url, state, reason, point, age_ms } = backup
+  return html`
+    <p class="backup-summary">
+      <b class=${['starting', 'running'].includes(state) ? '' : 'text-warn'}>${capitalize(state)}.</b>
+      ${point ? ` The newest restore point is ${formatSeconds(age_ms / 1000)} old.` : ' There is no restore point yet.'}
+      <br/><span class="muted">${url}${reason && ': ' + reason}</span>
+    </p>`
+}
+
 const Step = ({ title, hint, children }) => html`
   <div><div><b>${title}</b><br/><span class="muted">${hint}</span></div>${children}</div>`
 
@@ -108,7 +119,7 @@ function GettingStarted() {
 }
 
 export function Overview() {
-  const { findings, tasks, events } = view.value
+  const { findings, tasks, events, backup } = view.value
   if (findings[0].level == 'unused') return html`<${GettingStarted}/>`
   return html`
     <div class="overview">
@@ -120,6 +131,8 @@ export function Overview() {
         <h3>Tasks</h3>
         ${tasks.map(task => html`<${TaskSummary} key=${task.name} task=${task}/>`)}
         ${!tasks.length && html`<p class="muted">No tasks are running.</p>`}
+        <h3>Backups</h3>
+        <${BackupSummary} backup=${backup}/>
         <h3>Recent events</h3>
         ${events.map(event => html`<${EventRow} time=${formatTimeOrDate(event.at)} message=${event.message}/>`)}
         ${!events.length && html`<p class="muted">No events since this node started.</p>`}

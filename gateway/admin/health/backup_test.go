@@ -1,0 +1,41 @@
+package health
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/troupedb/troupe/gateway/stats"
+)
+
+func TestBackupAlerts(t *testing.T) {
+	const waiting = "4 of 12 shards are waiting for a base backup"
+	running := &stats.Backup{State: stats.BackupRunning, Point: 99_000, AgeMillis: 1000}
+	behind := &stats.Backup{URL: "/b", State: stats.BackupBehind, Point: 1, AgeMillis: 45_000, Reason: "disk full"}
+	first := &stats.Backup{URL: "/b", State: stats.BackupBehind, AgeMillis: 45_000, Reason: waiting}
+	failed := &stats.Backup{URL: "/b", State: stats.BackupBehind, AgeMillis: 45_000, Reason: waiting + ": denied"}
+	fenced := &stats.Backup{URL: "/b", State: stats.BackupFenced, AgeMillis: 45_000, Reason: "it is taken"}
+	for name, c := range map[string]struct {
+		reports     [3]*stats.Backup // the second node is the leader
+		alert, text string
+	}{
+		"off":                  {alert: "healthy"},
+		"briefly failing":      {[3]*stats.Backup{1: {State: stats.BackupFailing}}, "healthy", ""},
+		"one node is outdated": {[3]*stats.Backup{behind, running, running}, "healthy", ""},
+		"no leader":            {[3]*stats.Backup{behind, nil, running}, "healthy", ""},
+		"behind": {[3]*stats.Backup{behind, behind, behind}, "backup_behind",
+			"is 45 s old. Later changes cannot be restored from /b: disk full."},
+		"base backup fails": {[3]*stats.Backup{first, first, failed}, "backup_behind",
+			"on for 45 s. The cluster's data cannot be restored from /b yet: " + waiting + ": denied (on c)."},
+		"fenced": {[3]*stats.Backup{fenced, fenced, fenced}, "backup_fenced", "backed up to /b: it is taken."},
+	} {
+		cluster := reporting(threeNodeStatus(2))
+		cluster.Status.Leader = 2
+		for i, b := range c.reports {
+			cluster.Nodes[i].Vitals.Backup = b
+		}
+		found := Evaluate(cluster)
+		if f := found[0]; len(found) != 1 || f.Name != c.alert || !strings.Contains(f.Summary+" "+f.Detail, c.text) {
+			t.Errorf("%s: %+v", name, found)
+		}
+	}
+}
