@@ -127,6 +127,7 @@ func (d *driver) step(event func(rounds.View) rounds.Action) {
 		d.counters.failedRounds.Add(1)
 		d.opts.Logger.Debug("backup round failed", "error", err)
 	}
+	d.startExpiry(v)
 	if action == nil {
 		return
 	}
@@ -159,7 +160,8 @@ func (d *driver) perform(t *term, action rounds.Action) func(rounds.View) rounds
 
 func (d *driver) openArchive(t *term) (id uint64, latest *archive.Manifest, err error) {
 	if t.archive == nil {
-		if t.archive, err = d.open(t.url); err != nil {
+		t.archive, err = d.open(t.url)
+		if err != nil {
 			return 0, nil, err
 		}
 	}
@@ -171,7 +173,8 @@ func (d *driver) openArchive(t *term) (id uint64, latest *archive.Manifest, err 
 
 func (d *driver) commit(t *term, c rounds.Commit) (err error) {
 	if c.State != nil {
-		if c.Manifest.State, err = t.archive.WriteState(t.ctx, c.Manifest.Number, c.State); err != nil {
+		c.Manifest.State, err = t.archive.WriteState(t.ctx, c.Manifest.Number, c.State)
+		if err != nil {
 			return err
 		}
 	}

@@ -240,7 +240,8 @@ func (r *responder) prepareShards(request *rounds.Request) (shards []roundShard,
 		}
 		s.handle.StartBacklog(rand.Uint32())
 		var err error
-		if s.backlog, err = s.confirm(); err != nil {
+		s.backlog, err = s.confirm()
+		if err != nil {
 			return nil, err
 		}
 		s.end, _ = s.backlog.End() // This also leaves little for the hold to add to the checksum.
@@ -283,7 +284,8 @@ func (r *responder) upload(ctx context.Context, current *round, inlineLimit int)
 	response.Shards = make([]rounds.Report, len(current.shards))
 	for i, s := range current.shards {
 		report := &response.Shards[i]
-		if report.End = s.end; s.Archived != nil {
+		report.End = s.end
+		if s.Archived != nil {
 			pieces[i], report.Continues = s.backlog.Read(*s.Archived, s.end)
 		}
 	}

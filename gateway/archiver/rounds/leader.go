@@ -77,6 +77,7 @@ type Leader struct {
 	uploadTimeout time.Duration
 	failure       failure
 	failedRounds  int
+	expiry        expiry
 }
 
 // round is the state of the round in progress.

@@ -60,10 +60,12 @@ func (l *Leader) nextManifest(v View, results []Result) *archive.Manifest {
 			m.Time = last.Time.Add(time.Millisecond)
 		}
 		m.LastPoint, m.Retention, m.State = last.LastPoint, last.Retention, last.State
-		if m.PreviousEvents = last.PreviousEvents; len(last.Events) > 0 {
+		m.PreviousEvents = last.PreviousEvents
+		if len(last.Events) > 0 {
 			m.PreviousEvents = last.Number
 		}
 	}
+	l.publishRetention(m)
 	l.recordOwner(v, m)
 	l.recordLosses(v, m)
 	l.addRanges(v, m, results)

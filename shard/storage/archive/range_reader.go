@@ -140,7 +140,8 @@ func (r *RangeReader) expand(op *keyspace.Op, encoded []byte, level nesting, emi
 	case op.Scope == keyspace.OnKey, op.Scope == keyspace.OnOpenValue:
 		return nil
 	case op.Scope == keyspace.OnKeyPatterns && level == topLevel:
-		if r.patterns, err = topology.DecodeKeyPatterns(string(op.Payload)); err != nil {
+		r.patterns, err = topology.DecodeKeyPatterns(string(op.Payload))
+		if err != nil {
 			return err
 		}
 		return emit(encoded)

@@ -1,0 +1,230 @@
+package rounds
+
+import (
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/shard/backlog"
+	"github.com/troupedb/troupe/shard/storage/archive"
+)
+
+var rewrite = flag.Bool("rewrite", false, "regenerate the expected output in the transcripts")
+
+// TestTranscripts runs the files in testdata. A file is a list of events that are separated by empty lines. Each event
+// consists of optional comments, commands, a line of four dashes, and the actions that result from the commands. The
+// cluster has the nodes a and b with one shard each. The commands are:
+//
+//	tick DURATION            lets time pass, and ticks
+//	hurry                    delivers a node's request for a round
+//	opened [error]           delivers the result of Open, with the newest manifest that has been stored
+//	respond RESULT...        delivers the results of a Broadcast: ok, changed, keys, expired, error, gap, or an
+//	                         offset, optionally followed by /MANIFEST for a base backup that is consistent there
+//	committed [lost]         delivers the result of Commit; a lost reply means that the manifest has been stored
+//	round RESULT...          runs a round to its end with the given results of the upload, and shows only the Commit
+//	become NAME ID [RECOVERIES]  replaces the leader by one of the given cluster; the origin is the ID's first letter
+//	lose SHARD               makes a shard lose data
+//	down NODE                marks a node down
+//	clock DURATION           changes the wall clock
+func TestTranscripts(t *testing.T) {
+	paths, err := filepath.Glob("testdata/*.txt")
+	if err != nil || len(paths) == 0 {
+		t.Fatalf("found no transcripts: %v", err)
+	}
+	for _, path := range paths {
+		t.Run(strings.TrimSuffix(filepath.Base(path), ".txt"), func(t *testing.T) { runTranscript(t, path) })
+	}
+}
+
+func runTranscript(t *testing.T, path string) {
+	content, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	h := newHarness()
+	var events []string
+	for event := range strings.SplitSeq(strings.TrimSpace(string(content)), "\n\n") {
+		input, _, _ := strings.Cut(event, "----")
+		output := ""
+		for line := range strings.Lines(input) {
+			if !strings.HasPrefix(line, "#") {
+				output += h.run(strings.Fields(line))
+			}
+		}
+		events = append(events, strings.TrimSpace(input)+"\n----\n"+output)
+		if got := strings.TrimSpace(events[len(events)-1]); got != event && !*rewrite {
+			t.Fatalf("got:\n%s\nwant:\n%s", got, event)
+		}
+	}
+	if *rewrite {
+		if err := os.WriteFile(path, []byte(strings.Join(events, "\n")), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+type harness struct {
+	leader *Leader
+	view   View
+	action Action
+	stored *archive.Manifest // the newest manifest in the archive
+}
+
+var start = time.Unix(0, 0).UTC().Add(time.Hour)
+
+func newHarness() *harness {
+	topo := &topology.Topology{
+		Slots: topology.EvenSlots(2), Members: []topology.Member{{Number: 1, Name: "a"}, {Number: 2, Name: "b"}},
+		Assignments: []topology.Assignment{{Primary: 1, Epoch: 1}, {Primary: 2, Epoch: 1}},
+	}
+	return &harness{leader: NewLeader("/archive"), view: View{
+		Now: start, Topology: topo, Owner: archive.Owner{Name: "shop", Origin: "x", ID: "x"}, Interval: 2 * time.Second,
+		State: func() *archive.State { return &archive.State{} },
+	}}
+}
+
+func (h *harness) run(words []string) string {
+	l, v, args := h.leader, &h.view, words[1:]
+	d, _ := time.ParseDuration(strings.Join(args, ""))
+	var action Action
+	switch words[0] {
+	case "tick":
+		v.Now, v.Elapsed = v.Now.Add(d), v.Elapsed+d
+		action = l.Tick(*v)
+	case "opened":
+		action = l.Opened(*v, 7, h.stored, errorIf(len(args) > 0))
+	case "respond":
+		action = l.Responded(*v, results(args))
+	case "committed":
+		action = h.commit(strings.Join(args, ""))
+	case "round":
+		return h.round(args)
+	default:
+		h.change(words, d)
+		return ""
+	}
+	h.action = action
+	return describe(action)
+}
+
+func (h *harness) change(words []string, d time.Duration) {
+	v, topo := &h.view, h.view.Topology
+	number, _ := strconv.Atoi(words[len(words)-1])
+	switch words[0] {
+	case "hurry":
+		h.leader.Hurry()
+	case "become":
+		h.leader = NewLeader("/archive")
+		v.Owner = archive.Owner{Name: words[1], Origin: words[2][:1], ID: words[2], Recoveries: number}
+	case "lose":
+		topo.Assignments[number].LostBefore++
+		topo.Losses = append(topo.Losses, topology.Loss{ID: uint64(len(topo.Losses) + 1), Shards: 1})
+	case "down":
+		topo.Members[words[1][0]-'a'].State = topology.Down
+	case "clock":
+		v.Now = v.Now.Add(d)
+	default:
+		panic("unknown command " + words[0])
+	}
+}
+
+func errorIf(failed bool) error {
+	if failed {
+		return errors.New("broken")
+	}
+	return nil
+}
+
+func results(words []string) (list []Result) {
+	for _, word := range words {
+		r := Result{Err: errorIf(word == "error")}
+		r.Changed, r.HasKeys, r.HoldExpired = word == "changed", word == "changed" || word == "keys", word == "expired"
+		report := Report{Continues: word != "gap"}
+		if n, _ := fmt.Sscanf(word, "%d/%d", &report.End.Offset, &report.Base.Blob.Manifest); n == 2 {
+			report.Base.Position = backlog.Position{Offset: report.End.Offset}
+		}
+		r.Shards = []Report{report}
+		list = append(list, r)
+	}
+	return list
+}
+
+func (h *harness) commit(outcome string) Action {
+	c := h.action.(Commit)
+	if c.State != nil {
+		c.Manifest.State.Digest = c.State.Digest()
+	}
+	h.stored = c.Manifest
+	return h.leader.Committed(h.view, c.Manifest, errorIf(outcome == "lost"))
+}
+
+func (h *harness) round(uploads []string) string {
+	h.run([]string{"tick", "2s"})
+	if _, opening := h.action.(Open); opening {
+		h.run([]string{"opened"})
+	}
+	h.run([]string{"respond", "changed", "changed"})
+	h.run([]string{"respond", "ok", "ok"})
+	commit := h.run(slices.Concat([]string{"respond"}, uploads))
+	h.run([]string{"committed"})
+	h.run([]string{"respond", "keys", "keys"})
+	return commit
+}
+
+func describe(action Action) string {
+	switch a := action.(type) {
+	case Open:
+		return "open\n"
+	case Commit:
+		return describeCommit(a)
+	case Broadcast:
+		return describeBroadcast(a)
+	}
+	return "nothing\n"
+}
+
+func describeBroadcast(b Broadcast) string {
+	first := b.Calls[0]
+	text := map[Step]string{Probe: "probe", Hold: "hold", Upload: "upload"}[first.Step]
+	if a := first.Announcement; first.Round == 0 {
+		text = fmt.Sprintf("announce manifest %d, %v", a.Manifest, a.Condition)
+		if a.Reason != "" {
+			text += " (" + a.Reason + ")"
+		}
+	}
+	text += fmt.Sprintf(", within %v:", b.Timeout)
+	for _, call := range b.Calls {
+		text += " " + call.To.Name
+		for _, plan := range call.Shards {
+			if plan.Archived != nil {
+				text += fmt.Sprintf("@%d", plan.Archived.Offset)
+			}
+			if plan.BaseFrom != 0 {
+				text += fmt.Sprintf("(base from %d)", plan.BaseFrom)
+			}
+		}
+	}
+	return text + "\n"
+}
+
+func describeCommit(c Commit) string {
+	m := c.Manifest
+	text := fmt.Sprintf("commit manifest %d at %v, last point %d, new state %t\n", m.Number, m.Time.Sub(start),
+		m.LastPoint.Number, c.State != nil)
+	for _, r := range m.Ranges {
+		text += fmt.Sprintf("  slot %d: end %d, unbroken since %d, base from %d, first changes %d\n", r.First,
+			r.End.Offset, r.Since, r.Base.Blob.Manifest, r.FirstChanges.Number)
+	}
+	for _, e := range m.Events {
+		text += fmt.Sprintf("  %s: %s\n", e.Kind, e.Text)
+	}
+	return text
+}
