@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupedb/troupe/gateway/snapshot/dump"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/enginetest"
 	"github.com/troupedb/troupe/shard/keyspace"
@@ -168,7 +169,9 @@ func TestForgedOperations(t *testing.T) {
 		err := f.restore(f.withBase(func(w io.Writer) error {
 			_, err := w.Write(forged)
 			return err
-		}), func(*keyspace.Keyspace) {})
+		}), func(ks *keyspace.Keyspace) {
+			_ = dump.NewWriter(io.Discard, "", true, time.Time{}).Add(t.Context(), ks)
+		})
 		if _, named := errors.AsType[*archive.ObjectError](err); err != nil && !named {
 			t.Fatal(err)
 		}

@@ -26,7 +26,8 @@ type File interface {
 type DownloadOptions struct {
 	// File receives the point's objects as they are stored. It must stay open while the Point is used.
 	File File
-	// MemoryLimit is the number of bytes that one range may need in memory. Zero means no limit.
+	// MemoryLimit is in bytes, and applies separately to the keys of one range, to the operations that are being read,
+	// and to what the Point keeps about all ranges. Zero means no limit.
 	MemoryLimit int64
 	// Progress, if not nil, is called after each piece of work, by one goroutine at a time.
 	Progress func(stage Stage, done, total int64)
@@ -78,6 +79,19 @@ type download struct {
 	size  int64      // of the file
 	blobs map[Blob]struct{}
 	done  int64 // the progress of the current stage
+	kept  int64 // the memory of the sections and the transaction tables, in bytes
+}
+
+// sectionBytes is the approximate memory of a storedSection in a slice.
+const sectionBytes = 128
+
+// keep accounts for memory that the Point holds. The caller must hold d.mu.
+func (d *download) keep(bytes int64) error {
+	d.kept += bytes
+	if d.kept > d.memoryLimit {
+		return ErrMemoryLimit
+	}
+	return nil
 }
 
 // advance reports progress. The caller must hold d.mu.
@@ -163,6 +177,9 @@ func (d *download) addSections(m *Manifest) error {
 			d.blobs[s.Blob] = struct{}{}
 		}
 		d.sections[i] = append(d.sections[i], s)
+		if err := d.keep(sectionBytes); err != nil {
+			return err
+		}
 	}
 	return nil
 }
@@ -218,19 +235,40 @@ func (d *download) readPart(ctx context.Context, part blobPart, total int64) err
 	return err
 }
 
-// checkRanges reads every range, for its transaction tables.
+// checkRanges reads every range, for its transaction tables. Concurrent readers divide the memory limit, and a range
+// that needs more than its share is read again by itself.
 func (d *download) checkRanges(ctx context.Context) error {
 	d.readers = make([]*RangeReader, len(d.Manifest.Ranges))
-	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(runtime.GOMAXPROCS(0))
+	workers := runtime.GOMAXPROCS(0)
+	group, groupCtx := errgroup.WithContext(ctx)
+	group.SetLimit(workers)
 	for i := range d.readers {
-		group.Go(func() (err error) {
-			d.readers[i], err = d.readHistory(ctx, i, func([]byte) error { return nil })
-			d.mu.Lock()
-			defer d.mu.Unlock()
-			d.advance(CheckingRanges, 1, int64(len(d.readers)))
+		group.Go(func() error {
+			err := d.checkRange(groupCtx, i, d.memoryLimit/int64(workers))
+			if errors.Is(err, ErrMemoryLimit) && d.readers[i] == nil {
+				return nil
+			}
 			return err
 		})
 	}
-	return group.Wait()
+	err := group.Wait()
+	for i := 0; i < len(d.readers) && err == nil; i++ {
+		if d.readers[i] == nil {
+			err = d.checkRange(ctx, i, d.memoryLimit)
+		}
+	}
+	return err
+}
+
+func (d *download) checkRange(ctx context.Context, index int, memoryLimit int64) error {
+	reader, err := d.readHistory(ctx, index, memoryLimit, func([]byte) error { return nil })
+	if err != nil {
+		return err
+	}
+	reader.memoryLimit = d.memoryLimit
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.readers[index] = reader
+	d.advance(CheckingRanges, 1, int64(len(d.readers)))
+	return d.keep(int64(reader.tableBytes()))
 }

@@ -11,18 +11,8 @@ import (
 
 // LatestNumber returns the number of the newest manifest, or 0 if there is none.
 func (a *Archive) LatestNumber(ctx context.Context) (uint64, error) {
-	dirs, err := a.listNumbers(ctx, manifestDir+"/", "/")
-	if err != nil {
-		return 0, err
-	}
-	for _, dir := range slices.Backward(dirs) {
-		numbers, err := a.listNumbers(ctx, directoryOf(manifestDir, dir), "")
-		if err != nil {
-			return 0, err
-		}
-		if len(numbers) > 0 {
-			return numbers[len(numbers)-1], nil
-		}
+	for number, err := range a.Numbers(ctx, true) {
+		return number, err
 	}
 	return 0, nil
 }

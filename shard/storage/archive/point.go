@@ -40,7 +40,7 @@ func (p *Point) Rebuild(ctx context.Context, index int, makers *keyspace.Makers)
 		}
 		return ErrMemoryLimit
 	}
-	reader, err := p.readHistory(ctx, index, emit)
+	reader, err := p.readHistory(ctx, index, p.memoryLimit, emit)
 	if err == nil {
 		err = blame(ctx, ManifestName(p.Manifest.Number), reader.Settle(p.readers, emit))
 	}
@@ -53,9 +53,9 @@ func (p *Point) Rebuild(ctx context.Context, index int, makers *keyspace.Makers)
 }
 
 // readHistory reads the base backup and the sections of a range, and returns the reader.
-func (p *Point) readHistory(ctx context.Context, index int, emit Emit) (*RangeReader, error) {
+func (p *Point) readHistory(ctx context.Context, index int, memoryLimit int64, emit Emit) (*RangeReader, error) {
 	r := &p.Manifest.Ranges[index]
-	reader := NewRangeReader(r.First, r.Slots, p.memoryLimit)
+	reader := NewRangeReader(r.First, r.Slots, memoryLimit)
 	var buffer []byte
 	read := func(src io.Reader) (err error) {
 		buffer, err = reader.Read(src, buffer, emit)

@@ -56,13 +56,12 @@ func (r *RangeReader) Read(src io.Reader, buffer []byte, emit Emit) ([]byte, err
 		}
 		atEnd := err != nil
 		rest, err := r.filter(buffer[:len(buffer)+n], topLevel, emit)
-		tableBytes := r.tables.PreparedBytes() + r.tables.StagedBytes() + r.tables.Len()*tableEntryBytes
 		switch {
 		case err != nil:
 			return nil, err
 		case atEnd && len(rest) > 0:
 			return nil, errMalformed
-		case int64(max(2*len(rest), tableBytes)) > r.memoryLimit:
+		case int64(max(2*len(rest), r.tableBytes())) > r.memoryLimit:
 			return nil, ErrMemoryLimit
 		case atEnd:
 			return buffer, nil
@@ -70,6 +69,11 @@ func (r *RangeReader) Read(src io.Reader, buffer []byte, emit Emit) ([]byte, err
 		// A long operation is parsed again only once twice as much of it has arrived, which keeps the time linear.
 		buffer = slices.Grow(append(buffer[:0], rest...), len(rest))
 	}
+}
+
+// tableBytes returns the approximate memory of the transaction tables.
+func (r *RangeReader) tableBytes() int {
+	return r.tables.PreparedBytes() + r.tables.StagedBytes() + r.tables.Len()*tableEntryBytes
 }
 
 // fill is like io.ReadFull, but returns io.EOF whenever src has ended. io.ErrUnexpectedEOF then always comes from src.
