@@ -11,7 +11,6 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/troupedb/troupe/bench/conformance/target"
-	"github.com/troupedb/troupe/gateway/snapshot/backup"
 )
 
 // cliCommand returns a troupe CLI command that connects to the node.
@@ -19,50 +18,40 @@ func (n *node) cliCommand(args ...string) *exec.Cmd {
 	return exec.Command(n.cmd.Path, append(args, "--port", strconv.Itoa(n.port))...)
 }
 
-// TestBackup checks that backups taken under write load are point-in-time consistent. Both redis-server and an empty
-// cluster of a different size must be able to load them.
+// TestBackup checks that an RDB file that is saved under write load is point-in-time consistent. Both redis-server and
+// an empty cluster of a different size must be able to load it.
 func TestBackup(t *testing.T) {
 	t.Parallel()
 	c, chain, dir := startReplicated(t, 3), &causalChain{t: t}, t.TempDir()
+	run := func(n *node, command, name, want string, succeeds bool) {
+		t.Helper()
+		out, err := n.cliCommand(command, filepath.Join(dir, name)).CombinedOutput()
+		if !strings.Contains(string(out), want) || (err == nil) != succeeds {
+			t.Fatalf("%s printed %q and returned %v; want output that contains %q", command, out, err, want)
+		}
+	}
 	stop := chain.start(c.nodes...)
 	defer stop()
 	chain.awaitProgress(c)
-	before, p :=
-		chain.acked.Load(), startProcess(t, c.nodes[1].cliCommand("backup", dir, "--every", "100ms", "--keep", "2"))
-	c.await("four backups", func() string {
-		if strings.Count(p.stdout.String(), "Saved 60 keys") < 4 {
-			return "output so far: " + p.stdout.String() + p.stderr.String()
-		}
-		return ""
-	})
-	_ = p.cmd.Process.Signal(os.Interrupt)
-	<-p.done
+	before := chain.acked.Load()
+	run(c.nodes[1], "backup", "dump.rdb", "Saved 60 keys", true)
 	stop()
-	all, err := backup.List(dir)
-	if files, _ := filepath.Glob(filepath.Join(dir, "*.rdb")); err != nil || len(all) != 2 || len(files) != 2 {
-		t.Fatal(all, files, err)
+	whole, err := os.ReadFile(filepath.Join(dir, "dump.rdb"))
+	if err == nil {
+		err = os.WriteFile(filepath.Join(dir, "truncated.rdb"), whole[:len(whole)-1], 0o600)
 	}
-	restore := func(to *node, path, want string) {
-		t.Helper()
-		if out, err := to.cliCommand("restore", path).CombinedOutput(); !strings.Contains(string(out), want) ||
-			(err == nil) != (want[0] == 'I') {
-			t.Fatalf("restore printed %q and returned %v; want output that contains %q", out, err, want)
-		}
-	}
-	empty, older := startCluster(t, 1).nodes[0], filepath.Join(dir, all[0].File)
-	if err := os.Truncate(older, all[0].Bytes-1); err != nil {
+	if err != nil {
 		t.Fatal(err)
 	}
-	restore(c.nodes[0], dir, "the cluster is not empty")
-	restore(empty, t.TempDir(), "is not a backup")
-	restore(empty, older, "is corrupt")
-	restore(empty, dir, "Imported 60 keys")
+	empty := startCluster(t, 1).nodes[0]
+	run(c.nodes[0], "restore", "dump.rdb", "the cluster is not empty", false)
+	run(empty, "restore", "truncated.rdb", "the cluster's data is unchanged", false)
+	run(empty, "restore", "dump.rdb", "Restored 60 keys", true)
 	step := chain.checkConsistent(empty.client(1))
-	peer := redis.NewClient(&redis.Options{Addr: target.StartRedis(t, "--dir", dir, "--dbfilename", all[1].File).Addr})
+	peer := redis.NewClient(&redis.Options{Addr: target.StartRedis(t, "--dir", dir, "--dbfilename", "dump.rdb").Addr})
 	defer peer.Close()
 	if redisStep := chain.checkConsistent(peer); step < before || redisStep != step {
 		t.Errorf("step %d was acknowledged before the backup, but the backup restores to step %d in Troupe and "+
-			"step %d in "+
-			"redis-server", before, step, redisStep)
+			"step %d in redis-server", before, step, redisStep)
 	}
 }

@@ -130,13 +130,12 @@ func (m *migration) eachRound(use func(feature) bool, round func()) {
 func (m *migration) loadBackup(start startFunc, r release) string {
 	dir := m.TempDir()
 	host, port, _ := net.SplitHostPort(m.node)
-	p := launch(m.T, nil, "backup", dir, "--host", host, "--port", port, fmt.Sprint("--valkey=", r.isValkey))
-	code := p.exitCode(m.T)
-	files, _ := filepath.Glob(filepath.Join(dir, "*.rdb"))
-	if code != 0 || len(files) != 1 {
-		m.Fatalf("troupe backup exited with %d and wrote %q:\n%s", code, files, p.stderr.String())
+	p := launch(m.T, nil, "backup", filepath.Join(dir, "dump.rdb"), "--host", host, "--port", port,
+		fmt.Sprint("--valkey=", r.isValkey))
+	if code := p.exitCode(m.T); code != 0 {
+		m.Fatalf("troupe backup exited with %d:\n%s", code, p.stderr.String())
 	}
-	addr := start(m.T, "--dir", dir, "--dbfilename", filepath.Base(files[0])).Addr
+	addr := start(m.T, "--dir", dir, "--dbfilename", "dump.rdb").Addr
 	awaitField(m.T, addr, "loading", "0")
 	return addr
 }

@@ -73,7 +73,7 @@ func TestSplitDuringSnapshots(t *testing.T) {
 			t.Errorf("the copy has %d keys, want %d", n, keys)
 		}
 	}
-	saver, dir := dial(t, first.addr()), t.TempDir()
+	saver, file := dial(t, first.addr()), filepath.Join(t.TempDir(), "dump.rdb")
 	const saves = 5
 	_ = saver.SendRaw([]byte(strings.Repeat("SAVE\r\n", saves)))
 	c.splitBothWays(0)
@@ -81,7 +81,7 @@ func TestSplitDuringSnapshots(t *testing.T) {
 		expectNext(t, saver, "OK")
 	}
 	checkCopy(startRedis(t, "--dir", first.dir).Addr)
-	backup := startProcess(t, c.nodes[1].cliCommand("backup", dir))
+	backup := startProcess(t, c.nodes[1].cliCommand("backup", file))
 	c.splitBothWays(0)
 	if backup.exitCode(t) != 0 {
 		t.Fatal(backup.stderr.String())
@@ -90,7 +90,7 @@ func TestSplitDuringSnapshots(t *testing.T) {
 	awaitEqual(t, "after the splits", downstream, first.addr())
 	first.mustDo("FLUSHALL")
 	awaitEqual(t, "after FLUSHALL", downstream, first.addr())
-	if out, err := first.cliCommand("restore", dir).CombinedOutput(); err != nil {
+	if out, err := first.cliCommand("restore", file).CombinedOutput(); err != nil {
 		t.Fatalf("restore: %v\n%s", err, out)
 	}
 	checkCopy(first.addr())

@@ -1,6 +1,7 @@
 package robustness
 
 import (
+	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -8,7 +9,7 @@ import (
 // TestDocumentedToolUsers runs each tool as the user that the security page defines for it. Nothing may be denied.
 func TestDocumentedToolUsers(t *testing.T) {
 	t.Parallel()
-	n, dir := startCluster(t, 2, "--shards", "2").nodes[0], t.TempDir()
+	n, file := startCluster(t, 2, "--shards", "2").nodes[0], filepath.Join(t.TempDir(), "dump.rdb")
 	for _, command := range documentedCommands(t, "Create users for tools") {
 		n.mustDo(command...)
 	}
@@ -21,9 +22,9 @@ func TestDocumentedToolUsers(t *testing.T) {
 		}
 	}
 	n.mustDo("SET", "key", "value")
-	run("backup", "backup", dir, "--keep", "1")
+	run("backup", "backup", file)
 	n.mustDo("FLUSHALL")
-	run("restore", "restore", dir)
+	run("restore", "restore", file)
 	if got := n.mustDo("GET", "key"); got != "value" {
 		t.Errorf("restored %q", got)
 	}

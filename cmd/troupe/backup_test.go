@@ -3,6 +3,8 @@ package main
 import (
 	"errors"
 	"log/slog"
+	"os"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
@@ -10,37 +12,26 @@ import (
 
 	"github.com/troupedb/troupe/cmd/server"
 	"github.com/troupedb/troupe/gateway/control"
-	"github.com/troupedb/troupe/gateway/snapshot/backup"
 )
 
-// An empty or much smaller backup neither displaces nor hides the last full one, and deleted backups are named.
-func TestEmptyBackupKeepsLastData(t *testing.T) {
-	port, dir := startTestNode(t, nil), t.TempDir()
-	node := &nodeClient{host: "127.0.0.1"}
-	node.port, _ = strconv.Atoi(port)
-	defer node.close()
-	for _, step := range []struct{ redis, troupe, want string }{
-		{"SET k v", "backup DIR --keep 1", "Saved 1 key"},
-		{"FLUSHALL", "backup DIR --keep 1", "(1 key) despite --keep 1"},
-		{"PING", "backup DIR --keep 1", "(0 keys) because of --keep 1"},
-		{"PING", "restore DIR", "to restore the newest one with keys (1)"},
-		{"PING", "import DIR", "is a directory of backups"},
-		{"SET k v", "backup DIR --keep 1", "(1 key) because of --keep 1"},
-		{"MSET a 1 b 1 c 1 d 1", "backup DIR --keep 1", "Saved 5 keys"},
-		{"DEL a b c d", "backup DIR --keep 1", "(5 keys) despite --keep 1"},
-		{"MSET a 1 b 1", "backup DIR --keep 1", "(5 keys) despite --keep 1"},
-		{"FLUSHALL", "restore DIR", "after an earlier backup with 5 keys"},
-		{"FLUSHALL", "backup DIR --keep 1", "(5 keys) despite --keep 1"},
-		{"MSET a 1 b 1 c 1 d 1 e 1", "backup DIR --keep 1", "(5 keys) because of --keep 1"},
-	} {
-		time.Sleep(time.Millisecond) // Backups are named after the millisecond in which they start.
-		if _, err := node.call(strings.Fields(step.redis)...); err != nil {
-			t.Fatal(err)
-		}
-		args := append(strings.Fields(step.troupe), "--port", port)
-		args[1] = dir
-		expectText(t, step.want, args...)
+func TestBackupFile(t *testing.T) {
+	node, dir := newTestNode(t, 4, nil), t.TempDir()
+	file := filepath.Join(dir, "dump.rdb")
+	node.expect("OK", "SET", "a", "1")
+	expectText(t, "Saved 1 key", "backup", file, "--port", node.port)
+	node.expect("OK", "SET", "b", "1")
+	expectText(t, "Saved 2 keys", "backup", file, "--port", node.port)
+	expectText(t, "--backup-url", "backup", dir, "--port", node.port)
+	expectText(t, "not a regular file", "backup", os.DevNull, "--port", node.port)
+	expectText(t, "did you mean `troupe backup verify`", "backup", "verfy", dir)
+	expectText(t, "rejected the password", "backup", file, "--port", node.port, "--pass", "wrong")
+	if entries, err := os.ReadDir(dir); err != nil || len(entries) != 1 {
+		t.Errorf("the directory has %v (%v)", entries, err)
 	}
+	node.restore("the cluster is not empty", file)
+	node.expect("1", "DEL", "a")
+	node.restore("Added 1 key", file, "--merge")
+	newTestNode(t, 3, nil).restore("Restored 2 keys", file)
 }
 
 func TestSnapshotErrorAdvice(t *testing.T) {
@@ -64,9 +55,9 @@ func TestSnapshotErrorAdvice(t *testing.T) {
 	}
 }
 
-// While a loss is unacknowledged, a backup warns, names the last backup from before the loss, and deletes nothing.
+// While a loss is unacknowledged, a backup warns that it may lack data.
 func TestBackupAfterLoss(t *testing.T) {
-	cluster := &fakeCluster{st: &control.ClusterStatus{}}
+	cluster := &fakeCluster{st: &control.ClusterStatus{Losses: []control.LossStatus{{ID: 1, Shards: 1}}}}
 	// startTestNode would also fake the topology, which makes the shards unavailable.
 	cfg := server.DefaultConfig()
 	cfg.Port, cfg.PortExplicit, cfg.Shards, cfg.Loops, cfg.Logger = 0, true, 4, 1, slog.New(slog.DiscardHandler)
@@ -77,30 +68,8 @@ func TestBackupAfterLoss(t *testing.T) {
 	defer node.Stop()
 	cluster.Settings = node.Settings
 	node.Server.Membership.SetJoined(cluster)
-	port, dir := strconv.Itoa(node.Addr().Port), t.TempDir()
-	backUp := func(want string, count int) []backup.Entry {
-		t.Helper()
-		time.Sleep(time.Millisecond) // Backups are named after the millisecond in which they start.
-		expectText(t, want, "backup", dir, "--keep", "1", "--port", port)
-		entries, err := backup.List(dir)
-		if err != nil || len(entries) != count {
-			t.Fatalf("got %v, %v; want %d backups", entries, err, count)
-		}
-		return entries
-	}
-	setLosses := func(losses ...control.LossStatus) {
-		cluster.mu.Lock()
-		defer cluster.mu.Unlock()
-		cluster.st.Losses = losses
-	}
-	good := backUp("Saved", 1)[0]
-	// The later backups start before the time of the loss, like one that has waited for the lost shards.
-	setLosses(control.LossStatus{ID: 1, Shards: 1, At: time.Now().Add(time.Hour).UnixMilli()})
-	backUp("WARNING: this backup follows an unacknowledged data loss", 2)
-	backUp(good.File, 3)
-	expectText(t, "WARNING: this backup follows a data loss", "restore", dir, "--port", port)
-	setLosses()
-	backUp("because of --keep 1", 1)
+	expectText(t, "WARNING: this backup follows an unacknowledged data loss",
+		"backup", filepath.Join(t.TempDir(), "dump.rdb"), "--port", strconv.Itoa(node.Addr().Port))
 }
 
 // expectText runs a command, and checks that its output or its error contains want.

@@ -21,8 +21,8 @@ const splitBrainWarning = "Make sure that the missing nodes are really stopped. 
 	"here, you will end up with two clusters that both accept writes (split brain)."
 
 const staleWarning = "The surviving nodes have been down and may be stale. If the missing nodes continued without " +
-	"them, every shard loses the writes since then. Afterwards, add the missing keys from the whole of the newest " +
-	"backup with `troupe import --merge FILE`."
+	"them, every shard loses the writes since then. Afterwards, add the missing keys from the last point " +
+	"before the recovery with `troupe restore URL --at TIME --merge`."
 
 func recoverCommand(node *nodeClient) *cobra.Command {
 	var confirmer confirmation

@@ -37,7 +37,7 @@ func TestRedisCLIHabits(t *testing.T) {
 	expectOutput(t, "ADDRESS", "cluster status -p %s", startTestNode(t, nil))
 }
 
-// A long-running command, such as a periodic backup, follows a rotation of the password in --pass-file.
+// A long-running command, such as top, follows a rotation of the password in --pass-file.
 func TestPassFileIsReadForEachConnection(t *testing.T) {
 	port := startTestNode(t, nil, func(c *server.Config) { c.RequirePass = "old" })
 	node, flags, file := &nodeClient{}, &pflag.FlagSet{}, filepath.Join(t.TempDir(), "password")

@@ -11,8 +11,8 @@ import (
 func TestRemoteLocationsAreRejected(t *testing.T) {
 	t.Chdir(t.TempDir())
 	for _, line := range []string{
-		"backup s3://bucket/prefix", "backup admin@host:/backups", "backup -", "restore gs://bucket",
-		"cert --out s3://bucket", "repair --dir s3://bucket", "node --dir s3://bucket",
+		"backup gs://bucket/prefix", "backup list gs://bucket", "backup admin@host:/backups", "backup -",
+		"restore gs://bucket", "cert --out s3://bucket", "repair --dir s3://bucket", "node --dir s3://bucket",
 	} {
 		if _, err := runCommand(t.Context(), strings.Fields(line)...); err == nil ||
 			!strings.Contains(err.Error(), "not a local path") {

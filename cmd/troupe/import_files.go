@@ -17,7 +17,6 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/gateway/redisync/upstream"
-	"github.com/troupedb/troupe/gateway/snapshot/backup"
 	"github.com/troupedb/troupe/gateway/suggest"
 	"github.com/troupedb/troupe/shard/argbuf"
 )
@@ -28,34 +27,10 @@ const uploadChunk = 256 << 10
 // fromFiles replaces the cluster's keys with the contents of the files. It calls confirm after opening the files and
 // before uploading them.
 func (r *importRun) fromFiles(paths []string, confirm func() error) error {
-	files, err := listFiles(paths)
+	st, err := r.loadFiles(paths, confirm, func() error { return nil })
 	if err != nil {
 		return err
 	}
-	var contents []io.Reader
-	size := int64(0)
-	for i, file := range files {
-		f, n, err := openRedisFile(file)
-		if err != nil {
-			return err
-		}
-		defer f.Close()
-		files[i].Size = n
-		// Limit the read, because a running server keeps appending to its AOF.
-		contents, size = append(contents, io.LimitReader(f, n)), size+n
-	}
-	list, err := json.Marshal(files)
-	if err != nil {
-		return err
-	}
-	if err := confirm(); err != nil {
-		return err
-	}
-	st, err := r.upload(io.MultiReader(bytes.NewReader(append(list, '\n')), io.MultiReader(contents...)), size)
-	if err != nil {
-		return err
-	}
-	r.printWarnings(&st)
 	summary := formatCount(st.Keys) + " keys"
 	if st.Applied > 0 {
 		summary += " and " + formatCount(st.Applied) + " commands"
@@ -65,13 +40,50 @@ func (r *importRun) fromFiles(paths []string, confirm func() error) error {
 	return nil
 }
 
+// loadFiles is like fromFiles, but prints no summary. It calls check once clients can no longer write, and leaves the
+// cluster unchanged if that fails.
+func (r *importRun) loadFiles(paths []string, confirm, check func() error) (st upstream.Status, _ error) {
+	files, err := listFiles(paths)
+	if err != nil {
+		return st, err
+	}
+	var contents []io.Reader
+	size := int64(0)
+	for i, file := range files {
+		f, n, err := openRedisFile(file)
+		if err != nil {
+			return st, err
+		}
+		defer f.Close()
+		files[i].Size = n
+		// Limit the read, because a running server keeps appending to its AOF.
+		contents, size = append(contents, io.LimitReader(f, n)), size+n
+	}
+	list, err := json.Marshal(files)
+	if err != nil {
+		return st, err
+	}
+	if err := confirm(); err != nil {
+		return st, err
+	}
+	if _, err := r.call("FILES"); err != nil {
+		return st, err
+	}
+	if err := check(); err != nil {
+		_, stopErr := r.call("STOP")
+		return st, errors.Join(err, stopErr)
+	}
+	st, err = r.upload(io.MultiReader(bytes.NewReader(append(list, '\n')), io.MultiReader(contents...)), size)
+	if err == nil {
+		r.printWarnings(&st)
+	}
+	return st, err
+}
+
 // upload streams the files to the node, and returns when the cluster has loaded them. size is their total length, for
 // the progress line.
 func (r *importRun) upload(in io.Reader, size int64) (st upstream.Status, err error) {
 	defer r.clearProgress()
-	if st, err = r.call("FILES"); err != nil {
-		return st, err
-	}
 	r.began = time.Now()
 	chunk := make([]byte, uploadChunk)
 	for sent := int64(0); ; {
@@ -173,8 +185,8 @@ func expandPath(path string) (files []upstream.File, err error) {
 
 // directoryError explains what to pass instead of a directory that is not an appendonlydir.
 func directoryError(dir string) error {
-	if backups, err := backup.List(dir); err == nil && len(backups) > 0 {
-		return fmt.Errorf("%s is a directory of backups; to load the newest one, run `troupe restore %s`",
+	if pathExists(filepath.Join(dir, "troupe-archive")) {
+		return fmt.Errorf("%s is the archive of a continuous backup; to load its newest point, run `troupe restore %s`",
 			dir, suggest.Quote(dir))
 	}
 	return fmt.Errorf("%s is a directory, but not an appendonlydir with exactly one manifest; pass the RDB file, AOF "+

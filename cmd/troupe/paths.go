@@ -1,10 +1,15 @@
 package main
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
 	"regexp"
 
 	"github.com/troupedb/troupe/bench/terminal"
+	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
 // remoteLocation matches a URL such as s3://bucket/prefix and an scp target such as user@host:/backups.
@@ -21,4 +26,35 @@ func requireLocalPath(path string) error {
 		return fmt.Errorf("%s is not a local path: standard input and output are not supported here", path)
 	}
 	return nil
+}
+
+// replaceFile calls write with a temporary file, and then gives it the path durably. If anything fails, an existing
+// file stays as it is.
+func replaceFile(path string, write func(*os.File) error) error {
+	if err := requireLocalPath(path); err != nil {
+		return err
+	}
+	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
+		return fmt.Errorf("%s is not a regular file", terminal.Quote(path))
+	}
+	temp, err := os.CreateTemp(filepath.Dir(path), "troupe-temp-*")
+	if pathErr, ok := errors.AsType[*fs.PathError](err); ok {
+		return fmt.Errorf("cannot create %s: %w", terminal.Quote(path), pathErr.Err)
+	}
+	if err != nil {
+		return err
+	}
+	defer os.Remove(temp.Name()) // does nothing after a successful rename
+	defer temp.Close()           // Sync reports the errors that matter.
+	_ = temp.Chmod(0o640)        // Some file systems have no modes. The file is private if this fails.
+	if err := write(temp); err != nil {
+		return err
+	}
+	if err := temp.Sync(); err != nil {
+		return err
+	}
+	if err := os.Rename(temp.Name(), path); err != nil {
+		return err
+	}
+	return vfs.OS{}.SyncDir(filepath.Dir(path))
 }

@@ -44,7 +44,7 @@ func runAsUser(t *testing.T, line string) (string, error) {
 	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
 	var out syncBuffer
-	if regexp.MustCompile(`--watch|--every| top`).MatchString(line) {
+	if regexp.MustCompile(`--watch| top`).MatchString(line) {
 		go func() {
 			for out.String() == "" && ctx.Err() == nil {
 				time.Sleep(10 * time.Millisecond)
@@ -137,6 +137,12 @@ func TestSuggestedCommands(t *testing.T) {
 	if out, err := runAsUser(t, connect+" --rdb dump.rdb"); err != nil {
 		t.Fatalf("%s%v", out, err)
 	}
+	archiveDir := absPath("backups")
+	if out, err := runAsUser(t, connect+" CONFIG SET backup-url "+archiveDir); !strings.Contains(out, "OK") {
+		t.Fatalf("%s%v", out, err)
+	}
+	runSuggestion(t, connect+" SET key value")
+	awaitOutput(t, "troupe backup list backups", "Restorable")
 	flags := strings.TrimPrefix(target.Troupe(""), "troupe  ")
 	placeholders := strings.NewReplacer(
 		"resume %s %s", "resume n2 "+flags, "resume %s", "resume n2",
@@ -145,7 +151,9 @@ func TestSuggestedCommands(t *testing.T) {
 		"unset %s", "unset timeout", "SETTING", "timeout",
 		"NODE", "n2", "%[1]s", "n2", "remove %s", "remove n2", "drain %s", "drain n2", "SHARD", "0",
 		"shrink N", "shrink 2", "HOST:PORT", source, "old:6379", source, "restore %s", "restore backups",
-		"/var/lib/redis/", "", "/backups", "backups", "DIR", "backups", "FILE", "dump.rdb", "%s", "dump.rdb", "%d", "1")
+		"--at %s", "--at 0s", "TIME", "0s", "15m", "0s", "2026-12-29T14:02:10Z", "0s", "URL", "backups",
+		"/var/lib/redis/", "", "/mnt/backups", "backups", "DIR", "backups", "FILE", "dump.rdb",
+		"%s", "dump.rdb", "%d", "1")
 	for _, action := range actions {
 		runSuggestion(t, target.Shell(placeholders.Replace(action)))
 	}

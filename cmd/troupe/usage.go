@@ -91,6 +91,9 @@ func useLine(cmd *cobra.Command) string {
 	if _, ok := cmd.Annotations[optionalCommandAnnotation]; ok {
 		return withProgramName(cmd.CommandPath()) + " [COMMAND] [flags]"
 	}
+	if cmd.HasAvailableSubCommands() && cmd.Use != cmd.Name() && cmd.HasParent() { // It also takes arguments.
+		return withProgramName(cmd.CommandPath()) + strings.TrimPrefix(cmd.Use, cmd.Name()) + "|COMMAND [flags]"
+	}
 	if cmd.HasParent() && cmd.HasAvailableSubCommands() {
 		return withProgramName(cmd.CommandPath()) + " COMMAND [flags]"
 	}

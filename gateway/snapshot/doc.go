@@ -1,5 +1,5 @@
-// Package snapshot is the only writer of cluster-wide snapshots. SAVE, BGSAVE, save points, shutdown, backups and the
-// full sync of a downstream Redis server all obtain a Snapshot here and write it with Snapshot.WriteRDB.
+// Package snapshot is the only writer of cluster-wide snapshots. SAVE, BGSAVE, save points, shutdown, `troupe backup`
+// and the full sync of a downstream Redis server all obtain a Snapshot here and write it with Snapshot.WriteRDB.
 //
 // A snapshot holds the keys and the function libraries at a single point in time, called the cut. It is taken while the
 // cluster is online, in three steps:

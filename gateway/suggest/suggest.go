@@ -107,6 +107,9 @@ func (t Target) Shell(command string) string {
 // backup`, which merely refers to the command and cannot be run without arguments.
 var remoteCommand = regexp.MustCompile("`troupe ((?:cluster|import|backup|restore) [^`]+|top)`")
 
+// archiveCommand matches those results of remoteCommand that read an archive instead of connecting to a node.
+var archiveCommand = regexp.MustCompile(`^backup (?:list|verify)(?: |$)`)
+
 // addressOption matches a command's first connection option. Target.Troupe always puts the address before the other
 // connection options.
 var addressOption = regexp.MustCompile(` --(?:host|port|socket) `)
@@ -126,7 +129,8 @@ func (t Target) Complete(text string) string {
 			login := t
 			login.Host, login.Socket = "", ""
 			return login.Troupe(subcommand)
-		case addressOption.MatchString(subcommand), strings.HasSuffix(subcommand, "--help"):
+		case addressOption.MatchString(subcommand), archiveCommand.MatchString(subcommand),
+			strings.HasSuffix(subcommand, "--help"):
 			return "troupe " + subcommand
 		}
 		return t.Troupe(subcommand)

@@ -9,6 +9,7 @@ func TestComplete(t *testing.T) {
 		"`troupe cluster remove n4`":                    "`troupe cluster remove n4 --host n1 --port 6379" + login,
 		"`troupe cluster remove n4 --host n3 --port 1`": "`troupe cluster remove n4 --host n3 --port 1" + login,
 		"`troupe cluster remove --help`":                "`troupe cluster remove --help`",
+		"`troupe backup list /mnt/backups`":             "`troupe backup list /mnt/backups`",
 	} {
 		got := target.Complete(text)
 		if got != want {

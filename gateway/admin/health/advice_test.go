@@ -210,12 +210,12 @@ func TestAdviceFitsTheSituation(t *testing.T) {
 				st.Shards[i].LostAt, st.Shards[i].FirstSlot, st.Shards[i].LastSlot = 7, 10*i, 10*i+9
 			}
 			st.Shards[5].LostAt = 3 // already acknowledged
-		}, []string{"Affected shards: 1-2, 11 (slots 10-29, 110-119).", "`troupe import --slots 10-29,110-119 FILE`"},
-			reassurance},
+		}, []string{"Affected shards: 1-2, 11 (slots 10-29, 110-119).",
+			"`troupe restore URL --at 1970-01-01T00:00:00.007Z --slots 10-29,110-119`"}, reassurance},
 		"the survivors of a recovery may be stale": {func(_ *Cluster, st *control.ClusterStatus) {
 			st.Losses, st.Shards[1].LostAt = []control.LossStatus{{ID: 1, At: 7, Shards: 1},
 				{ID: 2, At: 7, Shards: len(st.Shards), Kind: topology.LossStaleRecovery.String()}}, 7
-		}, []string{"may be stale", "`troupe import --merge FILE`"}, "--slots"},
+		}, []string{"may be stale", "`troupe restore URL --at 1970-01-01T00:00:00.007Z --merge`"}, "--slots"},
 		"another survivor has a newer catalog": {func(_ *Cluster, st *control.ClusterStatus) {
 			st.Quorum, st.Missing = false, &control.MissingStatus{Nodes: []string{"c"},
 				Newest: &control.Survivor{Name: "b", Host: "b.test", ClientPort: 7}}

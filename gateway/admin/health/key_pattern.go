@@ -28,7 +28,7 @@ func checkKeyPattern(c *Cluster) *Finding {
 		fmt.Sprintf("About %s of them per second use keys that match %[2]s*. The key pattern %[2]s would keep each "+
 			"group of these keys on one shard, which makes the calls several times cheaper but limits each group to "+
 			"one core. A pattern can be added only while no key matches it. Stop the clients that use these keys, "+
-			"and run `troupe backup DIR`. Then delete the keys in all databases, run `%s`, and load them again with "+
+			"and run `troupe backup FILE`. Then delete the keys in all databases, run `%s`, and load them again with "+
 			"`troupe import --merge FILE`. That also brings back any other key that was deleted after the backup.",
 			FormatCount(int64(top.Rate)), top.Pattern, c.Target.Shell("TROUPE KEY-PATTERN ADD "+top.Pattern)))
 	f.Key, _, _ = strings.Cut(top.Pattern, "*")

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/control"
@@ -23,14 +24,16 @@ func checkDataLoss(c *Cluster) *Finding {
 		details = append(details,
 			fmt.Sprintf("%s ago, %s.", FormatSeconds(max(0, c.Now-loss.At)/1000), DescribeLoss(loss)))
 	}
-	restore := "To add the missing keys from a backup, run `troupe import --merge FILE`, which also brings back the " +
-		"keys that have been deleted since."
+	// No restore point is taken while a shard is unavailable, so the last one before this time has the lost keys.
+	at := time.UnixMilli(losses[0].At).UTC().Format("2006-01-02T15:04:05.000Z")
+	restore := fmt.Sprintf("To add the missing keys from a continuous backup, run `troupe restore URL --at %s "+
+		"--merge`, which also brings back the keys that have been deleted since.", at)
 	if shards, slots := lostRanges(c.Status); shards != "" {
-		restore = fmt.Sprintf("Affected shards: %s (slots %s). To add their missing keys from a backup, run "+
-			"`troupe import --slots %s FILE`.", shards, slots, strings.ReplaceAll(slots, " ", ""))
+		restore = fmt.Sprintf("Affected shards: %s (slots %s). To add their missing keys from a continuous backup, "+
+			"run `troupe restore URL --at %s --slots %s`.", shards, slots, at, strings.ReplaceAll(slots, " ", ""))
 	}
-	details = append(details, restore, "Use the newest backup from before the loss. This is reported until you "+
-		"acknowledge it. Do that last, because it allows the --keep option of backups to delete that file.")
+	details = append(details, restore, "For an RDB file from before the loss, pass the file and leave out --at. This "+
+		"is reported until you acknowledge it. Do that last, because old restore points are kept until then.")
 	f := &Finding{Name: "data_lost", Level: Critical, Summary: "Data was lost.", Detail: strings.Join(details, " ")}
 	return f.withAction("Acknowledge the loss",
 		"TROUPE ACKNOWLEDGE-LOSS "+strconv.FormatUint(losses[len(losses)-1].ID, 10))

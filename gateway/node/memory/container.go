@@ -25,6 +25,19 @@ func ContainerLimit() (int64, error) {
 	return int64(min(limit, math.MaxInt64)), nil
 }
 
+// Available returns the memory of the machine in bytes, or the limit of the process's control group if that is lower.
+func Available() (int64, error) {
+	machine, err := memlimit.FromSystem()
+	if err != nil {
+		return 0, errors.New("the size of the machine's memory is unknown")
+	}
+	container, err := ContainerLimit()
+	if container > 0 && uint64(container) < machine {
+		return container, nil
+	}
+	return int64(machine), err
+}
+
 // These constants divide a container's memory by default. Memory that is not assigned to data is headroom for overhead,
 // fragmentation and garbage on the Go heap.
 const (

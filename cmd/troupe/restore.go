@@ -1,0 +1,267 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/gateway/archiver/restore"
+	"github.com/troupedb/troupe/gateway/suggest"
+	"github.com/troupedb/troupe/shard/storage/archive"
+)
+
+// A restore without --at shows up to maxRecentEvents events from the last recentEventsPeriod.
+const (
+	maxRecentEvents    = 20
+	recentEventsPeriod = 24 * time.Hour
+)
+
+// restoreRun holds the state of `troupe restore`.
+type restoreRun struct {
+	*importRun
+	at          time.Time // zero selects the newest point
+	to          string
+	replace     bool
+	merge       mergeFlags
+	memoryLimit memoryLimit
+	confirm     func(warning string) error
+}
+
+func restoreCommand() *cobra.Command {
+	node, r := &nodeClient{}, &restoreRun{}
+	var confirmer confirmation
+	cmd := &cobra.Command{
+		Use:   "restore URL|FILE",
+		Short: "Restore a continuous backup to a point in time, or restore an RDB file",
+		Long: "Loads the keys and functions of a restore point, or of an RDB file, into a cluster of any size. " +
+			"Everything is verified before the cluster is changed. Keys that have expired since are left out.\n\n" +
+			"The cluster must be empty, unless you pass --merge or --replace. With --merge, the missing keys are " +
+			"added while clients keep reading and writing, and existing keys keep their values. With --replace, the " +
+			"whole cluster returns to the point, and clients cannot write in the meantime.\n\n" +
+			archiveURLHelp + " It also needs space in TMPDIR for twice the size of the data.",
+		Example: "  troupe restore /mnt/backups\n  troupe restore /mnt/backups --at 15m --merge\n" +
+			"  troupe restore /mnt/backups --at 2026-12-29T14:02:10Z\n" +
+			"  troupe restore /mnt/backups --at 15m --to before.rdb\n  troupe restore dump.rdb",
+		Args: cobra.ExactArgs(1),
+		RunE: func(c *cobra.Command, args []string) error {
+			defer node.close()
+			r.importRun = newImportRun(c, node)
+			r.confirm = func(warning string) error { return confirmer.confirm(c, warning) }
+			return r.run(args[0])
+		},
+	}
+	f := cmd.Flags()
+	f.Func("at", "restore the newest point at or before this `time`, such as 2026-12-29T14:02:10Z, or this long ago, "+
+		"such as 15m; by default the newest point of all", func(text string) (err error) {
+		r.at, err = restore.ParseTime(text, time.Now())
+		return err
+	})
+	f.StringVar(&r.to, "to", "", "write the point to this RDB `file` instead of a cluster")
+	f.BoolVar(&r.replace, "replace", false, "delete the cluster's keys and functions first")
+	r.merge.add(cmd)
+	r.memoryLimit.addFlag(cmd)
+	confirmer.addFlag(cmd)
+	node.addFlags(f)
+	return cmd
+}
+
+func (r *restoreRun) run(source string) error {
+	switch {
+	case r.replace && r.merge.given():
+		return errors.New("--replace cannot be combined with --merge, --overwrite or --slots")
+	case r.to != "" && (r.replace || r.merge.given()):
+		return errors.New("--to changes no cluster, so it cannot be combined with --replace, --merge, --overwrite " +
+			"or --slots")
+	case isArchiveURL(source) || requireLocalPath(source) != nil:
+		return r.fromArchive(source)
+	}
+	if _, err := os.Stat(source); err != nil {
+		return err
+	}
+	if !r.at.IsZero() || r.to != "" {
+		return fmt.Errorf("--at and --to need an archive, but %s is a file", suggest.Quote(source))
+	}
+	if err := r.checkCluster(); err != nil {
+		return err
+	}
+	return r.load(source)
+}
+
+func (r *restoreRun) fromArchive(url string) error {
+	h, m, err := r.choosePoint(url)
+	if err != nil {
+		return printable(err)
+	}
+	if r.to != "" {
+		return printable(r.toFile(h, m))
+	}
+	if err := r.checkCluster(); err != nil {
+		return err
+	}
+	file, err := os.CreateTemp("", "troupe-restore-*.rdb")
+	if err != nil {
+		return fmt.Errorf("%w; set TMPDIR to a writable directory", err)
+	}
+	defer os.Remove(file.Name())
+	contents, err := r.writePoint(h, m, file, "")
+	if err := errors.Join(err, file.Close()); err != nil {
+		return fmt.Errorf("%w\nThe cluster's data is unchanged", printable(err))
+	}
+	r.printf("The point has %s, and is intact.", formatKeys(contents.Keys))
+	if !r.merge.given() {
+		r.addKeyPatterns(contents.State)
+	}
+	return printable(r.load(file.Name())) // The node's errors can quote keys and functions.
+}
+
+// choosePoint opens an archive and finds the point that --at selects.
+func (r *restoreRun) choosePoint(url string) (h *restore.History, m *archive.Manifest, err error) {
+	if h, err = r.openArchive(url); err != nil {
+		return nil, nil, err
+	}
+	if r.at.IsZero() {
+		r.printRange(h)
+		since := h.Newest().Time.Add(-recentEventsPeriod)
+		more := fmt.Sprintf("run `troupe backup list %s` to see them", suggest.Quote(url))
+		if err := r.printEvents(h, since, maxRecentEvents, more); err != nil {
+			return nil, nil, err
+		}
+	}
+	if err := r.showSteps("Finding the point", func(progressFunc) (err error) {
+		m, err = h.Find(r.ctx, r.at)
+		return err
+	}); err != nil {
+		return nil, nil, err
+	}
+	r.printf("Restoring the point at %s, %s.", restore.FormatTime(m.Time), r.describeChoice(h, m))
+	return h, m, nil
+}
+
+// describeChoice says how a point relates to the time that the user has asked for.
+func (r *restoreRun) describeChoice(h *restore.History, m *archive.Manifest) string {
+	early := r.at.Sub(m.Time)
+	switch {
+	case r.at.IsZero():
+		return "which is the newest and " + formatDuration(time.Since(m.Time)) + " old"
+	case early < time.Millisecond:
+		return "which is exactly the requested time"
+	}
+	distance := formatDuration(early)
+	if early < time.Second {
+		distance = fmt.Sprintf("%d ms", early.Milliseconds())
+	}
+	if m.Number == h.Newest().Number {
+		distance = "the newest and " + distance
+	}
+	return fmt.Sprintf("which is %s before the requested time, %s", distance, restore.FormatTime(r.at))
+}
+
+var errNewestPointEmpty = errors.New("the newest point has no keys; choose an earlier point with --at, or pass " +
+	"--at 0s to restore it anyway")
+
+// writePoint writes a point as an RDB file.
+func (r *restoreRun) writePoint(
+	h *restore.History, m *archive.Manifest, file *os.File, tempDir string,
+) (contents restore.Contents, _ error) {
+	err := r.rebuild(r.memoryLimit, tempDir, func(opts restore.Options) (err error) {
+		contents, err = h.WriteRDB(r.ctx, m, file, opts)
+		return err
+	})
+	if err == nil && contents.Keys == 0 && r.at.IsZero() { // The user most likely means to undo a FLUSHALL.
+		err = errNewestPointEmpty
+	}
+	return contents, err
+}
+
+func (r *restoreRun) toFile(h *restore.History, m *archive.Manifest) error {
+	var contents restore.Contents
+	err := replaceFile(r.to, func(file *os.File) (err error) {
+		contents, err = r.writePoint(h, m, file, filepath.Dir(r.to))
+		return err
+	})
+	if err == nil {
+		r.printf("Saved %s to %s in %s.", formatKeys(contents.Keys), r.to, formatDuration(time.Since(r.began)))
+	}
+	return err
+}
+
+var errNotEmpty = errors.New("nothing was restored, because the cluster is not empty; add --merge to restore only " +
+	"the keys that it lacks, --replace to discard its keys, or --to FILE to get an RDB file from an archive, or " +
+	"restore into a new cluster")
+
+// checkCluster fails if the flags do not allow for the cluster's keys, or if the user does not agree to losing them. It
+// runs before the long work, so that nobody has to wait for a refusal or a question.
+func (r *restoreRun) checkCluster() error {
+	if r.merge.given() {
+		if err := (&mergeRun{importRun: r.importRun}).readSettings(); err != nil || !r.merge.overwrite {
+			return err
+		}
+		return r.confirm("Keys that are both in the cluster and in the backup will lose their current values.")
+	}
+	if r.replace {
+		if _, err := hasKeys(r.node); err != nil {
+			return err
+		}
+		return r.confirm("All keys and functions of the cluster will be replaced, which discards every write since " +
+			"the backup. To keep those writes and add only the missing keys, pass --merge instead.")
+	}
+	return r.requireEmpty()
+}
+
+func (r *restoreRun) requireEmpty() error {
+	if nonEmpty, err := hasKeys(r.node); err != nil || !nonEmpty {
+		return err
+	}
+	return errNotEmpty
+}
+
+// hasKeys reports whether any node may hold keys.
+func hasKeys(node *nodeClient) (bool, error) {
+	text, err := node.call("INFO", "keyspace", "cluster")
+	if found := strings.Contains(text, ":keys="); found || !strings.Contains(text, "cluster_enabled:1") {
+		return found, err
+	}
+	st, err := node.status() // on a cluster-mode port, INFO counts only the node's own keys
+	return err == nil && len(st.Nodes) > 1 && totalKeys(st) != 0, err
+}
+
+// addKeyPatterns gives the cluster the key patterns of a point, because that is impossible once the keys are loaded.
+// A failure is only reported, because the keys load under any patterns.
+func (r *restoreRun) addKeyPatterns(state *archive.State) {
+	patterns, err := topology.DecodeKeyPatterns(string(state.KeyPatterns))
+	if err != nil {
+		r.printf("WARNING: the point's key patterns were not restored: %s.", restore.Printable(err.Error()))
+	}
+	r.node.extraReplyTime = keyPatternSearchTime
+	defer func() { r.node.extraReplyTime = 0 }()
+	for _, pattern := range patterns.Active() {
+		name := restore.Printable(suggest.Quote(pattern.String()))
+		if _, err := r.node.call("TROUPE", "KEY-PATTERN", "ADD", pattern.String()); err != nil {
+			r.printf("WARNING: key pattern %s was not restored: %s.", name, printable(err))
+		} else {
+			r.printf("Key pattern %s is active.", name)
+		}
+	}
+}
+
+// load loads an RDB file into the cluster, once checkCluster has succeeded.
+func (r *restoreRun) load(path string) error {
+	confirmed := func() error { return nil }
+	if r.merge.given() {
+		return r.mergeFiles([]string{path}, r.merge, confirmed)
+	}
+	began, check := r.began, r.requireEmpty // Clients may have written since checkCluster.
+	if r.replace {
+		check = confirmed
+	}
+	st, err := r.loadFiles([]string{path}, confirmed, check)
+	if err == nil {
+		r.printf("Restored %s in %s.", formatKeys(st.Keys), formatDuration(time.Since(began)))
+	}
+	return err
+}
