@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
@@ -203,5 +204,28 @@ func TestCrossNodeReadsNeedLease(t *testing.T) {
 			t.Errorf("MGET: %s, want %s", got, want)
 		}
 		fenced.Store(true)
+	}
+}
+
+// A flush whose outcome is unknown may have deleted the keys, so it must be reported too.
+func TestFlushWithUnknownOutcomeIsReported(t *testing.T) {
+	tr := newTranscript(t)
+	tr.changeTopology(func(topo *topology.Topology) {
+		topo.Assignments[downShard] = topology.Assignment{Primary: 2, Epoch: 2}
+		topo.Assignments[unassignedShard] = topology.Assignment{Primary: 2, Epoch: 2}
+	})
+	var unknown []bool
+	tr.node.Env.BeginFlush = func(*saga.Call) saga.FlushReporter {
+		return func(_ []saga.Flush, outcomeUnknown bool) { unknown = append(unknown, outcomeUnknown) }
+	}
+	tr.start("FLUSHALL")
+	tr.expect("Run to node 2")
+	tr.respond("Run", 2, engine.ResponseRan)
+	tr.expect("Prepare to node 2")
+	tr.peers.setUnreachable(connectTimeoutMillis)
+	tr.tick(2)
+	tr.expectEnd("-" + string(saga.ErrUnknown))
+	if len(unknown) != 1 || !unknown[0] {
+		t.Errorf("the reports have outcomeUnknown = %v", unknown)
 	}
 }

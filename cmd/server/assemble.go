@@ -17,6 +17,7 @@ import (
 	"github.com/troupedb/troupe/gateway/admin/console"
 	"github.com/troupedb/troupe/gateway/admin/metrics"
 	"github.com/troupedb/troupe/gateway/admission"
+	"github.com/troupedb/troupe/gateway/audit"
 	"github.com/troupedb/troupe/gateway/commands"
 	"github.com/troupedb/troupe/gateway/commands/connection"
 	"github.com/troupedb/troupe/gateway/commands/info"
@@ -50,6 +51,9 @@ func (n *Node) assemble(ctx context.Context, cfg *Config) (err error) {
 	if err := n.loadTLS(ctx, cfg); err != nil {
 		return err
 	}
+	n.audit = audit.Open(audit.Options{
+		Disk: cfg.Disk, Dir: cfg.auditDir(), Clock: cfg.Clock, Logger: cmp.Or(n.log, slog.Default()),
+	})
 	lease := admission.NewLease(cfg.Clock)
 	if err := n.startCoordinators(cfg, lease); err != nil {
 		return fmt.Errorf("start node: %w", err)
@@ -62,6 +66,7 @@ func (n *Node) assemble(ctx context.Context, cfg *Config) (err error) {
 		Archiver: n.Archiver,
 	})
 	n.Server.Register(cfg.Test.Commands)
+	n.audit.WatchCommands(n.Server)
 	if err := n.followSettings(cfg); err != nil {
 		return err
 	}
@@ -122,7 +127,7 @@ func (n *Node) assembleSessions(cfg *Config, lease *admission.Lease) {
 	n.Server = session.NewServer(session.Options{
 		Env: env, Sagas: sagas, PeerNet: n.peers, Admission: controller, Lease: lease, Loading: &admission.Loading{},
 		Membership: &n.membership, Clients: clients, Stats: counters, Hub: n.hub, Tracker: n.tracker,
-		DescribeClient: connection.DescribeClient,
+		DescribeClient: connection.DescribeClient, OnFailedLogin: n.audit.FailedLogin,
 		Ports: session.PortOptions{
 			MainNumber: l.Addr.Port, ClusterModeNumber: l.ClusterModeAddr.Port, ClusterEnabled: cfg.ClusterEnabled,
 			SecureTLS: l.TLSPort != 0, ClusterModeTLS: l.ClusterModeTLS, NonLoopback: l.Remote,
@@ -147,7 +152,7 @@ func (n *Node) assembleServices(cfg *Config) {
 		Snapshots: n.snapshots, Started: n.Server.Started, Storage: n.storage,
 		CommandCount: n.CommandCount, Notices: cfg.Notify, Logger: n.log,
 	})
-	env.OnFlushAll = n.onFlushAll
+	env.OnFlushAll, env.BeginFlush = n.onFlushAll, n.audit.BeginFlush
 	n.Archiver = n.newArchiver(cfg)
 	n.downstream = downstream.New(n.Server, n.Settings, log, n.snapshots)
 	n.upstream = upstream.New(upstream.Options{

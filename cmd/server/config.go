@@ -216,6 +216,8 @@ type ClusterConfig struct {
 // the file.
 type DumpConfig struct {
 	Dir, Name string
+	// DirExplicit is true if the operator has chosen Dir, which then also holds the audit log.
+	DirExplicit bool
 	// Save holds Redis save points, such as "3600 1 300 100". If any are set, the file is also written when the
 	// cluster's last node shuts down.
 	Save string
@@ -231,4 +233,15 @@ type DumpConfig struct {
 func (c *Config) initialSlots() *topology.Slots {
 	shards := cmp.Or(c.Shards, DefaultShards(cmp.Or(c.Loops, DefaultLoops())))
 	return cmp.Or(c.Test.Slots, topology.EvenSlots(shards).WithKeyPatterns(c.KeyPatterns))
+}
+
+// auditDir returns the directory of the audit log, or "" if the node has none.
+func (c *Config) auditDir() string {
+	switch {
+	case c.Cluster != nil && c.Cluster.Dir != "":
+		return c.Cluster.Dir
+	case c.Dump.DirExplicit:
+		return c.Dump.Dir
+	}
+	return ""
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/troupedb/troupe/gateway"
 	"github.com/troupedb/troupe/gateway/admin/console"
 	"github.com/troupedb/troupe/gateway/archiver"
+	"github.com/troupedb/troupe/gateway/audit"
 	"github.com/troupedb/troupe/gateway/commands/info"
 	"github.com/troupedb/troupe/gateway/config"
 	"github.com/troupedb/troupe/gateway/control"
@@ -59,6 +60,7 @@ type Node struct {
 	// These components are created by assemble, before the node knows its cluster.
 	storage        *lifecycle.Storage
 	files          filebudget.Budget
+	audit          *audit.Log
 	users          users.Store
 	accessReset    *users.Reset
 	sagas          *coordinator.Coordinators
@@ -225,6 +227,9 @@ func (n *Node) Stop() {
 	// 5. Shut down the actor system, and close the journal. Shards may still handle queued messages.
 	if n.Coordinator != nil {
 		n.Coordinator.Stop()
+	}
+	if n.audit != nil {
+		n.audit.Close()
 	}
 	if n.storage != nil {
 		n.storage.Close()

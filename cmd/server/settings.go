@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/troupedb/troupe/coordinator"
+	"github.com/troupedb/troupe/gateway/audit"
 	"github.com/troupedb/troupe/gateway/config"
 	"github.com/troupedb/troupe/gateway/node/filebudget"
 	"github.com/troupedb/troupe/gateway/node/memory"
@@ -84,8 +85,9 @@ func (n *Node) adoptClusterSettings(pairs []string) {
 		n.log.Warn("cannot apply some cluster settings on this node", "error", err)
 	}
 	if labels := n.Settings.Value(config.AccessResets); labels != resets && !n.Server.Loading.Active() {
-		n.log.Warn("access reset: a node with --reset-access has replaced the default user",
-			"label", labels[strings.LastIndex(labels, " ")+1:])
+		label := labels[strings.LastIndex(labels, " ")+1:]
+		n.log.Warn("access reset: a node with --reset-access has replaced the default user", "label", label)
+		n.audit.Record(audit.Entry{Action: "reset-access", Args: []string{label}})
 	}
 }
 

@@ -19,6 +19,8 @@ import (
 	"github.com/troupedb/troupe/coordinator/cluster/replication"
 	"github.com/troupedb/troupe/coordinator/shardtable"
 	"github.com/troupedb/troupe/gateway/admin/health"
+	"github.com/troupedb/troupe/gateway/audit"
+	"github.com/troupedb/troupe/gateway/config"
 	"github.com/troupedb/troupe/gateway/eventloop"
 	"github.com/troupedb/troupe/gateway/node/member"
 	"github.com/troupedb/troupe/gateway/peer"
@@ -81,6 +83,9 @@ func (n *Node) openShards(cfg *Config, libraries *functions.Store) error {
 	n.warnIgnoredReplicationFactor(cfg.Cluster.ReplicationFactor)
 	if err := cfg.Users.Reconcile(n.users, len(n.cluster.Topology().Members), n.log); err != nil {
 		return err
+	}
+	if n.accessReset.Pending([]string{config.AccessResets, n.Settings.Value(config.AccessResets)}) {
+		n.audit.Record(audit.Entry{Action: "reset-access", Args: []string{cfg.Users.ResetLabel}})
 	}
 	return n.accessReset.Apply(n.users, n.log)
 }
@@ -167,6 +172,9 @@ func (s subscriber) Apply(prev, next cluster.Snapshot) {
 	if next.Topology != prev.Topology {
 		s.libraries.Install(next.Functions)
 		s.n.ApplyTopology(next.Topology)
+		if !first {
+			s.n.audit.MembersChanged(prev.Topology, next.Topology)
+		}
 	}
 	for _, number := range slices.Sorted(maps.Keys(next.Suspected)) {
 		if was, known := prev.Suspected[number]; !known || was != next.Suspected[number] {

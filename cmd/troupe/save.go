@@ -36,7 +36,7 @@ func configureSnapshots(cfg *server.Config, dir, save string, saveExplicit bool)
 		}
 		return nil
 	}
-	cfg.Dump.NoLog = false
+	cfg.Dump.NoLog, cfg.Dump.DirExplicit = false, dir != ""
 	dir, err := filepath.Abs(dir) // Without --dir, this is the working directory.
 	if err != nil {
 		return fmt.Errorf("find the working directory for %s: %w", dumpName, err)

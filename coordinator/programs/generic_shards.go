@@ -164,6 +164,11 @@ func flush(step string) saga.Program {
 			return
 		}
 		holdReplyForSave(t)
+		if t.Cmd.Spec == &flushdbSpec {
+			t.NoteFlush(t.DB)
+		} else {
+			t.NoteFlush()
+		}
 		runOnAllShards(t, step)
 		notifyFlushed(t)
 		t.Out.OK()
@@ -208,6 +213,7 @@ func swapdb(t *saga.Tx) {
 		t.Out.Error(reply.ErrDBIndex)
 		return
 	}
+	t.NoteFlush(int(a), int(b))
 	runOnAllShards(t, "~swapdb", t.Args[1], t.Args[2])
 	notifyFlushed(t)
 	t.Out.OK()

@@ -289,7 +289,7 @@ func (c *Coordinator) proceed() {
 		case commit.ReportFailed:
 			c.replyWithError(cmp.Or(c.failure, ErrDown))
 		case commit.ReportUnknown:
-			c.replyWithError(ErrUnknown)
+			c.reportUnknown()
 		case commit.End:
 			c.phase = ended
 		case commit.Retry, commit.RetryLater:

@@ -65,6 +65,9 @@ type Env struct {
 	// OnFlushAll, if not nil, is called when a call executes FLUSHALL. It returns the argument for Tx.HoldReply, or nil
 	// if the reply need not wait.
 	OnFlushAll func(*Call) (beforeReply func(done func()))
+	// BeginFlush, if not nil, is called before the first FLUSHALL, FLUSHDB or SWAPDB of each run of a call, on any
+	// goroutine. It returns the function that receives the run's flushes, which is never called if the run aborts.
+	BeginFlush func(*Call) FlushReporter
 
 	// TimeRestarts counts the runs of calls that were rolled back because their time was outdated.
 	TimeRestarts atomic.Uint64

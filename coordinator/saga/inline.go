@@ -196,7 +196,7 @@ func (r *Runner) run(call *Call) (ok bool) {
 	t := &r.tx
 	t.env, t.slots, t.time, t.exec, t.random = r.env, r.slots, &r.time, r, *rng.New(call.Seed)
 	t.Call, t.Cmd, t.Args, t.DB, t.Out = call, call.Cmd, call.Args, call.DB, call.Out
-	t.Nested, t.deferred, t.deferredBytes, t.nextCommand = false, t.deferred[:0], 0, Queued{}
+	t.Nested, t.deferred, t.deferredBytes, t.flushes, t.nextCommand = false, t.deferred[:0], 0, nil, Queued{}
 	t.scratch = reply.Writer{Buf: t.scratch.Buf[:0], Proto: reply.RESP2}
 	if cap(t.scratch.Buf) > maxScratchBytes {
 		t.scratch.Buf = nil

@@ -8,6 +8,7 @@ import (
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/argbuf"
 	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/command/acl"
 	"github.com/troupedb/troupe/shard/data/rng"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"
@@ -92,6 +93,8 @@ type Call struct {
 	Out  *reply.Writer
 	// Client identifies the sender. Its ID is 0 if the sender is unknown.
 	Client engine.Client
+	// Sender is the user who sent the call, whether restricted or not. It is nil unless Local is set.
+	Sender *acl.User
 	// Seed determines the random choices of the call's scripts. Every attempt must use the same seed. Otherwise the
 	// choices that need no second attempt, such as those of keys on this node, would be more likely than the others.
 	Seed uint64
@@ -217,6 +220,7 @@ type Tx struct {
 	deferred      []func()
 	deferredBytes int               // see ReserveDeferred
 	beforeReply   func(done func()) // see HoldReply
+	flushes       *flushReport      // see NoteFlush
 
 	scripted    bool // The running program was called by a script.
 	replyUnused bool // The script ignores that program's reply.

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/troupedb/troupe/shard/command/acl"
 )
 
 const (
@@ -21,6 +23,9 @@ const (
 // so an application with an outdated password does not lock out other clients at its address. The zero value is ready
 // to use, and a LoginLimiter is safe for concurrent use.
 type LoginLimiter struct {
+	// OnFailure, if not nil, receives the failures that are passed to Report. It must not block.
+	OnFailure func(remote, user string)
+
 	mu        sync.Mutex
 	byAddress map[netip.Prefix]failures
 }
@@ -93,4 +98,16 @@ func (l *LoginLimiter) RecordFailure(remote, name, password string, limit int, n
 	f.hashes = append(f.hashes, hash)
 	l.byAddress[prefix] = f
 	return false
+}
+
+// Report passes a refused login from remote ("ip:port") to OnFailure. It omits the user's name unless that user exists,
+// because the name may otherwise be a misplaced password.
+func (l *LoginLimiter) Report(remote, name string, users *acl.Users) {
+	if l.OnFailure == nil {
+		return
+	}
+	if users.Find(name) == nil {
+		name = ""
+	}
+	l.OnFailure(remote, name)
 }

@@ -21,6 +21,7 @@ func (srv *Server) Authenticate(remote, name, password string) (*acl.User, reply
 		u = l.Users.Authenticate(name, password)
 		return u != nil
 	}) {
+		srv.logins.Report(remote, name, l.Users)
 		return nil, auth.ErrTooManyFailures
 	}
 	loading := srv.Loading.Err()
@@ -30,6 +31,7 @@ func (srv *Server) Authenticate(remote, name, password string) (*acl.User, reply
 		return nil, loading
 	}
 	if u == nil {
+		srv.logins.Report(remote, name, l.Users)
 		return nil, auth.ErrWrongPass
 	}
 	return u, ""
@@ -65,6 +67,7 @@ func (s *Session) loginWithCertificate(cert *x509.Certificate) reply.Error {
 	if err := s.Server.Loading.Err(); err != "" {
 		return err
 	}
+	s.Server.logins.Report(s.Conn.Remote, names[0], l.Users)
 	s.logDenial(acl.Denial{Reason: acl.DeniedCertificate}, denialContext(false), names[0])
 	return ""
 }

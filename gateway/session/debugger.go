@@ -58,7 +58,7 @@ func (s *Session) Submitter() func(call *saga.Call, done func()) {
 		}
 		call.Now, call.Client, call.NodeScope, call.Policy =
 			s.Server.Clock.UnixMilli(), template.Client, template.NodeScope, template.Policy
-		call.Local, call.Post, call.Seed = s, s.poster.PostAlways, template.Seed
+		call.Local, call.Sender, call.Post, call.Seed = s, template.Sender, s.poster.PostAlways, template.Seed
 		s.Server.Sagas.Submit(nil, call, done)
 	}
 }

@@ -124,7 +124,7 @@ func (s *Session) submit(call *saga.Call, onReply func(out *reply.Writer)) {
 // prepareCall fills in the session's fields of a call.
 func (s *Session) prepareCall(call *saga.Call, out *reply.Writer) {
 	call.Now, call.Out, call.Local, call.Client = s.w.routing.Now(), out, s, s.engineClient()
-	call.Seed = rand.Uint64()
+	call.Sender, call.Seed = s.User, rand.Uint64()
 	if s.User.Restricted {
 		call.User = s.User
 	}

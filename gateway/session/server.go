@@ -51,7 +51,9 @@ type Options struct {
 	Tracker    Tracker // nil if client-side caching is unavailable
 	// DescribeClient returns a client's CLIENT LIST line, for the ACL log.
 	DescribeClient func(*Session) string
-	Ports          PortOptions
+	// OnFailedLogin is described in auth.LoginLimiter, as OnFailure.
+	OnFailedLogin func(remote, user string)
+	Ports         PortOptions
 }
 
 // Server holds what the sessions of a node share. NewServer sets its dependencies, and they never change.
@@ -124,7 +126,7 @@ func NewServer(o Options) *Server {
 		Metrics: metrics, Samples: stats.NewSampler(o.Stats, metrics, env.Shards, env.Clock),
 		Denials: &auth.DenialLog{}, Started: env.Clock.Now(), RunID: newRunID(),
 		hub: o.Hub, tracker: o.Tracker, describeClient: o.DescribeClient,
-		commands: make([]Command, env.Table.Len()),
+		commands: make([]Command, env.Table.Len()), logins: auth.LoginLimiter{OnFailure: o.OnFailedLogin},
 	}
 	srv.routing = router.Shared{
 		Env: env, Sagas: o.Sagas, Peers: o.PeerNet, Lease: o.Lease, Loading: o.Loading, Membership: o.Membership,

@@ -248,6 +248,9 @@ func (s *Session) Closed() {
 	s.w.stats.Thread.Clients.Add(-1)
 }
 
+// Disconnected reports whether the session's connection has closed. It may be called from any goroutine.
+func (s *Session) Disconnected() bool { return s.poster.Closed() }
+
 // isLocal reports whether a client is connected from this machine.
 func isLocal(c *eventloop.Conn) bool {
 	a, err := netip.ParseAddrPort(c.Remote)

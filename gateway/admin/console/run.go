@@ -31,9 +31,9 @@ type runRequest struct {
 	// Unlocked is set if the user has enabled write access in the console.
 	Unlocked bool `json:"unlocked"`
 
-	user      *acl.User
-	remote    string // the browser's address
-	auditText string // the text for the audit log; empty if the command modifies nothing
+	user    *acl.User
+	remote  string // the browser's address
+	logText string // the text for the node's log; empty if the command modifies nothing
 }
 
 // runResult is the response to a runRequest.
@@ -63,8 +63,8 @@ func (c *Console) handleRun(w http.ResponseWriter, r *http.Request) {
 	result := c.execute(&req)
 	// Renew the write deadline, which may have passed while the command was running.
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(writeTimeout))
-	if req.auditText != "" && !result.Failed {
-		c.cfg.Log.Warn("write command executed from the console", "command", req.auditText, "from", r.RemoteAddr,
+	if req.logText != "" && !result.Failed {
+		c.cfg.Log.Warn("write command executed from the console", "command", req.logText, "from", r.RemoteAddr,
 			"user", req.user.Name, "db", req.DB)
 	}
 	w.Header().Set("Content-Type", "application/json")
@@ -91,7 +91,7 @@ func (c *Console) execute(req *runRequest) runResult {
 		return runResult{}
 	}
 	info, resolveErr := c.cfg.Table.Resolve(args)
-	req.auditText = auditText(info, args)
+	req.logText = logText(info, args)
 	switch {
 	case info == nil:
 		return failedResult(string(resolveErr))
@@ -167,9 +167,9 @@ func mayModify(info *command.Info) bool {
 	return info.Flags&modifyingFlags != 0 && !readOnlyAdminCommands[info.FullName]
 }
 
-// auditText returns the text to log for a modifying command, or "" for any other command. It omits the values of data
+// logText returns the text to log for a modifying command, or "" for any other command. It omits the values of data
 // commands.
-func auditText(info *command.Info, args [][]byte) string {
+func logText(info *command.Info, args [][]byte) string {
 	if info == nil || !mayModify(info) {
 		return ""
 	}

@@ -81,19 +81,22 @@ func replyAsync(s *session.Session, r *session.LocalCall, request func(context.C
 		r.Out.Error(errInTransaction)
 		return
 	}
-	respond := s.ReplyLater()
-	go func() {
-		ctx, cancel := context.WithTimeout(context.Background(), handler.CatalogTimeout)
-		defer cancel()
-		write, err := request(ctx)
-		if err != nil {
-			write = func(w *reply.Writer) { w.Error(handler.ClientError(s.Server, err)) }
-		}
-		respond(func(w *reply.Writer) {
+	r.Async(s, func(done func(any)) {
+		go func() {
+			ctx, cancel := context.WithTimeout(context.Background(), handler.CatalogTimeout)
+			defer cancel()
+			write, err := request(ctx)
+			if err != nil {
+				write = func(w *reply.Writer) { w.Error(handler.ClientError(s.Server, err)) }
+			}
+			done(write)
+		}()
+	}, func(r *session.LocalCall, write any) {
+		if !s.Disconnected() {
 			s.Conn.SkipCommitWait()
-			write(w)
-		})
-	}()
+		}
+		write.(func(*reply.Writer))(r.Out)
+	})
 }
 
 // runClusterChange runs a cluster operation that needs quorum, and replies with OK if it succeeds.

@@ -58,7 +58,7 @@ func ClientError(srv *session.Server, err error) reply.Error {
 		return srv.Suggest(known)
 	case errors.Is(err, context.DeadlineExceeded):
 		return srv.Suggest("TRYAGAIN the cluster's catalog did not respond in time and may have lost quorum: see " +
-			"`troupe cluster status`. The request may still take effect.")
+			"`troupe cluster status`. " + session.MayStillTakeEffect)
 	}
 	return srv.Suggest(reply.Error("ERR " + OneLine([]byte(err.Error()))))
 }

@@ -1,0 +1,132 @@
+package audit
+
+import (
+	"bytes"
+	"slices"
+	"strings"
+
+	"github.com/troupedb/troupe/coordinator/script"
+	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/stats"
+	"github.com/troupedb/troupe/shard/command"
+)
+
+// describer returns the arguments to record for a command, without its name and without secrets. args is the whole
+// command, which has the right number of arguments but may be invalid otherwise. audited is false if the command
+// changes nothing with these arguments.
+type describer func(cmd *command.Info, args [][]byte) (shown []string, audited bool)
+
+// auditedCommands maps the full name of each local command that is recorded to its describer.
+var auditedCommands = map[string]describer{
+	"config|set":     describeArgs,
+	"config|rewrite": describeArgs,
+	"troupe|unset":   describeArgs,
+
+	"acl|setuser": describeUser,
+	"acl|deluser": describeVerbatim,
+	"acl|load":    describeArgs,
+	"acl|save":    describeArgs,
+
+	"function|load":    describeLibrary,
+	"function|restore": describePayload,
+	"function|delete":  describeArgs,
+	"function|flush":   describeArgs,
+
+	"cluster|forget":          describeArgs,
+	"shutdown":                describeArgs,
+	"troupe|acknowledge-loss": describeArgs,
+	"troupe|drain":            describeArgs,
+	"troupe|key-pattern":      describeActions("add", "remove"),
+	"troupe|move":             describeArgs,
+	"troupe|rebalance":        describeArgs,
+	"troupe|recover":          describeArgs,
+	"troupe|remove":           describeArgs,
+	"troupe|resume":           describeArgs,
+	"troupe|split":            describeArgs,
+	"troupe|stop":             describeArgs,
+
+	"replicaof":     describeArgs,
+	"slaveof":       describeArgs,
+	"troupe|import": describeActions("start", "files", "switch", "stop"),
+}
+
+// WatchCommands makes the log record the administrative commands of srv's clients. It must be called after the commands
+// have been registered, and before any client connects.
+//
+// A command that fails is not recorded, unless it may still take effect. It has changed nothing, and its arguments may
+// have a secret where none is expected. SHUTDOWN is recorded when it begins, because it replies only if it fails.
+func (l *Log) WatchCommands(srv *session.Server) {
+	for name, describe := range auditedCommands {
+		srv.Observe(name, func(s *session.Session, r *session.LocalCall) func([]byte) {
+			args, audited := describe(r.Cmd, r.Args)
+			if !audited {
+				return nil
+			}
+			e := Entry{Action: name, Args: args, User: s.User.Name, Addr: s.Conn.Remote}
+			return func(reply []byte) {
+				failed := bytes.HasPrefix(reply, []byte("-"))
+				e.OutcomeUnknown = failed && bytes.Contains(reply, []byte(session.MayStillTakeEffect))
+				if !failed || e.OutcomeUnknown {
+					l.Record(e)
+				}
+			}
+		})
+	}
+}
+
+// describeVerbatim describes a command that takes no secrets.
+func describeVerbatim(cmd *command.Info, args [][]byte) (shown []string, audited bool) {
+	if cmd.Parent != nil {
+		args = args[1:]
+	}
+	for _, arg := range args[1:] {
+		shown = append(shown, string(arg))
+	}
+	return shown, true
+}
+
+// describeArgs omits what the slow log omits, and the credentials in URLs.
+func describeArgs(cmd *command.Info, args [][]byte) ([]string, bool) {
+	shown, _ := describeVerbatim(cmd, stats.Redacted(cmd, args))
+	for i := range shown {
+		shown[i] = redactURL(shown[i])
+	}
+	return shown, true
+}
+
+// describeActions returns the describer of a subcommand whose first argument is an action, and whose other arguments
+// have secrets only in URLs. Only the given actions are recorded.
+func describeActions(actions ...string) describer {
+	return func(cmd *command.Info, args [][]byte) ([]string, bool) {
+		if !slices.ContainsFunc(actions, func(a string) bool { return bytes.EqualFold(args[2], []byte(a)) }) {
+			return nil, false
+		}
+		shown, _ := describeVerbatim(cmd, args)
+		for i := range shown {
+			shown[i] = redactURL(shown[i])
+		}
+		return shown, true
+	}
+}
+
+// describeUser describes ACL SETUSER.
+func describeUser(_ *command.Info, args [][]byte) ([]string, bool) {
+	shown := []string{string(args[2])}
+	for _, rule := range args[3:] {
+		shown = append(shown, redactRule(string(rule)))
+	}
+	return shown, true
+}
+
+// describeLibrary describes FUNCTION LOAD, with the library's name in place of its code, which may contain anything.
+func describeLibrary(cmd *command.Info, args [][]byte) ([]string, bool) {
+	last := len(args) - 1
+	shown, _ := describeVerbatim(cmd, args[:last])
+	name, _ := script.LibraryName(string(args[last])) // The command fails if there is no name.
+	return append(shown, strings.Clone(name)), true
+}
+
+// describePayload describes FUNCTION RESTORE without its payload.
+func describePayload(cmd *command.Info, args [][]byte) ([]string, bool) {
+	return describeVerbatim(cmd, slices.Concat(args[:2], args[3:]))
+}
