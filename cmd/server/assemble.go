@@ -152,8 +152,8 @@ func (n *Node) assembleServices(cfg *Config) {
 		Snapshots: n.snapshots, Started: n.Server.Started, Storage: n.storage,
 		CommandCount: n.CommandCount, Notices: cfg.Notify, Logger: n.log,
 	})
-	env.OnFlushAll, env.BeginFlush = n.onFlushAll, n.audit.BeginFlush
 	n.Archiver = n.newArchiver(cfg)
+	env.OnFlushAll, env.BeginFlush = n.onFlushAll, n.audit.FlushRecorder(n.Archiver)
 	n.downstream = downstream.New(n.Server, n.Settings, log, n.snapshots)
 	n.upstream = upstream.New(upstream.Options{
 		Network: cfg.Network,

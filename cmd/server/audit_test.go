@@ -9,12 +9,19 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
+	"github.com/troupedb/troupe/actors/clock"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/cmd/server"
 	"github.com/troupedb/troupe/cmd/server/servertest"
 	"github.com/troupedb/troupe/gateway/audit"
+	"github.com/troupedb/troupe/shard"
+	"github.com/troupedb/troupe/shard/data"
+	"github.com/troupedb/troupe/shard/storage/archive"
+	"github.com/troupedb/troupe/shard/storage/objectstore"
+	"github.com/troupedb/troupe/shard/storage/objectstore/objectstoretest"
 )
 
 // readAudit returns the complete entries of the audit log in dir. It checks that none contains the word "secret".
@@ -194,4 +201,122 @@ func TestAuditOfTheConsoleAndOfLogins(t *testing.T) {
 	stop()
 	expectAudit(t, dirs[0], "default: flushdb 3", "default: config|set requirepass (redacted)",
 		"default: shutdown NOSAVE", "default: login-failed x3")
+}
+
+// keysAt returns the keys in database 0 of the restore point that `restore --at` selects.
+func keysAt(t *testing.T, a *archive.Archive, at time.Time) (keys []string) {
+	t.Helper()
+	ctx := t.Context()
+	m, err := a.Latest(ctx)
+	if err == nil {
+		m, err = a.PointAt(ctx, m, at)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	point, err := a.Download(ctx, m, archive.DownloadOptions{File: &objectstoretest.File{}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i := range m.Ranges {
+		ks, err := point.Rebuild(ctx, i, shard.Makers())
+		if err != nil {
+			t.Fatal(err)
+		}
+		ks.Walk(0, func(r data.Ref) { keys = append(keys, string(ks.Arena.Key(r))) })
+		ks.Close()
+	}
+	return keys
+}
+
+// flushEvents returns the flushes in an archive, newest first.
+func flushEvents(t *testing.T, a *archive.Archive) (events []archive.Event) {
+	t.Helper()
+	m, err := a.Latest(t.Context())
+	for ; err == nil; m, err = a.Manifest(t.Context(), m.PreviousEvents) {
+		for _, e := range slices.Backward(m.Events) {
+			if e.Kind == archive.FlushEvent {
+				events = append(events, e)
+			}
+		}
+		if m.PreviousEvents == 0 {
+			return events
+		}
+	}
+	t.Fatal(err)
+	return nil
+}
+
+// TestRestoreToUndoesAFlush verifies that the time in the audit log and in the archive leads to the keys that a script
+// has flushed. The nodes' clocks are a minute apart, one node has no shards, and the catalog's leader changes.
+func TestRestoreToUndoesAFlush(t *testing.T) {
+	slowtest.Skip(t)
+	t.Parallel()
+	var dirs []string
+	store, configs := &objectstoretest.Memory{}, bootstrapConfigs(t, 4)
+	const witness = 3
+	for i := range configs {
+		cfg, c := &configs[i], clock.NewSimulated("boot")
+		c.SetOffset(time.Duration(i) * time.Minute)
+		cfg.Clock, cfg.Cluster.Witness = c.Clock(), i == witness
+		cfg.OpenStore = func(string) (objectstore.Store, error) { return store, nil }
+		auditIn(t, &dirs)(cfg)
+	}
+	nodes, clients := joinAll(t, configs)
+	stop := make([]func(), len(nodes))
+	for i, node := range nodes {
+		stop[i] = sync.OnceFunc(node.Stop)
+		t.Cleanup(stop[i])
+	}
+	expect(t, clients[0], "OK", "CONFIG", "SET", "backup-url", "/archive", "backup-interval", "100ms",
+		"masterauth", "secret")
+	a, flushes := archive.New(store), 0
+	undoFlushOn := func(i int) {
+		t.Helper()
+		key := fmt.Sprint("key", flushes)
+		eventually(t, "a write", func() bool { return do(t, clients[i], "SET", key, 1) == "OK" })
+		eventually(t, "a point with the key", func() bool {
+			point := nodes[i].Archiver.RestorePoint()
+			return !point.IsZero() && slices.Contains(keysAt(t, a, point), key)
+		})
+		expect(t, clients[i], "OK", "EVAL",
+			"redis.call('DEL', KEYS[1]) redis.call('FLUSHALL') return redis.call('SET', 'later', 1)", 1, key)
+		flushes++
+		eventually(t, "the event", func() bool { return len(flushEvents(t, a)) >= flushes })
+		events := flushEvents(t, a)
+		if len(events) != flushes || events[0].Text != "FLUSHALL by default" {
+			t.Fatalf("after %d flushes, the archive has %v", flushes, events)
+		}
+		if keys := keysAt(t, a, events[0].RestoreTo); !slices.Contains(keys, key) {
+			t.Errorf("%v leads to the keys %q", events[0], keys)
+		}
+		if keys := keysAt(t, a, time.Now().Add(time.Hour)); !slices.Equal(keys, []string{"later"}) {
+			t.Errorf("the newest point has the keys %q", keys)
+		}
+		if configs[i].Cluster.Witness { // A witness ignores Dump, so it has no file.
+			return
+		}
+		eventually(t, "the same time in the audit log", func() bool {
+			return slices.ContainsFunc(readAudit(t, dirs[i]), func(e audit.Entry) bool {
+				return e.Action == "flushall" && int64(e.RestoreTo) == events[0].RestoreTo.UnixMilli()
+			})
+		})
+	}
+	for i := range nodes {
+		undoFlushOn(i)
+	}
+	leader := -1
+	eventually(t, "a leader", func() bool {
+		number := status(t, clients[0]).Leader
+		leader = slices.IndexFunc(nodes, func(n *server.Node) bool { return n.Server.Topology.Load().Self == number })
+		return leader >= 0
+	})
+	nodes[leader].Shutdown(false)
+	<-nodes[leader].Done()
+	stop[leader]()
+	for i := range nodes {
+		if i != leader {
+			undoFlushOn(i)
+		}
+	}
 }

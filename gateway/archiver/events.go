@@ -55,8 +55,10 @@ func (q *eventQueue) confirm(round uint64) {
 	}
 }
 
-func (q *eventQueue) clear() {
+// drain empties the queue and returns its events.
+func (q *eventQueue) drain() (events []archive.Event) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.events, q.taken = nil, 0
+	events, q.events, q.taken = q.events, nil, 0
+	return events
 }

@@ -72,7 +72,7 @@ func (r *responder) reset() {
 	defer r.mu.Unlock()
 	r.setRound(nil)
 	r.bases.update(nil, 0, nil)
-	r.events.clear()
+	r.events.drain()
 	now := r.svc.opts.Clock.Elapsed()
 	r.target, r.announcement, r.announcedAt, r.enabledAt = nil, rounds.Announcement{}, now, now
 }
@@ -132,6 +132,9 @@ func (r *responder) probe(ctx context.Context, request *rounds.Request) (respons
 	}
 	if err := r.enableLog(ctx); err != nil {
 		return response, err
+	}
+	if len(request.Shards) == 0 { // The node takes no part in rounds, but its clients can still flush the others.
+		response.Events = r.events.drain()
 	}
 	next := &round{id: request.Round, manifest: request.Announcement.Manifest + 1, target: t}
 	err = r.visit(ctx, func() (err error) {

@@ -5,7 +5,7 @@
 // entries come from these sources:
 //
 //   - Log.WatchCommands observes the administrative commands, which auditedCommands lists.
-//   - Log.BeginFlush is called by the transaction that runs FLUSHALL, FLUSHDB or SWAPDB.
+//   - Log.FlushRecorder serves the transactions that run FLUSHALL, FLUSHDB or SWAPDB.
 //   - Log.FailedLogin and Log.MembersChanged are called by the node.
 //   - Any other component may call Log.Record.
 //

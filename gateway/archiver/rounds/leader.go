@@ -71,6 +71,7 @@ type Leader struct {
 	last      *archive.Manifest // the newest manifest, or nil
 	lastSeen  time.Duration     // when last was created or first read
 	hasKeys   bool              // as of the last probe
+	events    []archive.Event   // from nodes without shards, for the next manifest; at most MaxEvents
 
 	round         round
 	holdLimit     time.Duration
@@ -182,6 +183,9 @@ func (l *Leader) Responded(v View, results []Result) Action {
 		l.hasKeys = slices.ContainsFunc(results, func(r Result) bool { return r.HasKeys })
 	}
 	if l.phase == announcing {
+		for _, r := range results {
+			l.events = append(l.events, r.Events[:min(len(r.Events), MaxEvents-len(l.events))]...)
+		}
 		l.phase = idle
 		return nil
 	}
@@ -232,7 +236,7 @@ func (l *Leader) firstError(results []Result) error {
 
 // probed continues a round, unless it would add nothing to the archive.
 func (l *Leader) probed(v View, results []Result) Action {
-	changed := slices.ContainsFunc(results, func(r Result) bool { return r.Changed })
+	changed := len(l.events) > 0 || slices.ContainsFunc(results, func(r Result) bool { return r.Changed })
 	upToDate := l.last != nil && l.last.Owner == v.Owner && l.round.began-l.lastSeen < idleInterval
 	if !changed && upToDate && l.failure.err == nil {
 		l.phase, l.due = idle, l.round.began+v.Interval
@@ -253,7 +257,7 @@ func (l *Leader) Committed(v View, m *archive.Manifest, err error) Action {
 		}
 		return l.fail(v, err)
 	}
-	l.last, l.lastSeen, l.failure = m, l.round.began, failure{}
+	l.last, l.lastSeen, l.failure, l.events = m, l.round.began, failure{}, nil
 	return l.announce(v, l.round.began+v.Interval)
 }
 

@@ -68,6 +68,7 @@ func (l *Leader) nextManifest(v View, results []Result) *archive.Manifest {
 	l.publishRetention(m)
 	l.recordOwner(v, m)
 	l.recordLosses(v, m)
+	m.Events = append(m.Events, l.events...)
 	l.addRanges(v, m, results)
 	if m.IsPoint() {
 		m.LastPoint = m.Stamp

@@ -74,12 +74,13 @@ type Plan struct {
 type Response struct {
 	// In a probe, Changed means that the node has something to add to the archive.
 	Changed, HasKeys bool
+	// Events is set in an upload or, by a node without shards, in a probe that only announces.
+	Events []archive.Event
 
 	// The remaining fields are set in an upload.
 	HoldExpired bool // The hold had already ended, so the node has uploaded nothing.
 	Shards      []Report
 	Inline      []byte
-	Events      []archive.Event
 }
 
 // Report is the result of an upload for one shard.
