@@ -63,10 +63,9 @@ func (n *Node) assemble(ctx context.Context, cfg *Config) (err error) {
 	commands.Register(n.Server, commands.Deps{
 		Settings: n.Settings, Info: n.Info, Saver: n.saver, Shutdown: n.shutdown, Hub: n.hub, Tracker: n.tracker,
 		Feed: n.snapshots.Feed(), Exporter: n.downstream, Importer: n.upstream, Users: n.users,
-		Archiver: n.Archiver,
+		Archiver: n.Archiver, Audit: n.audit,
 	})
 	n.Server.Register(cfg.Test.Commands)
-	n.audit.WatchCommands(n.Server)
 	if err := n.followSettings(cfg); err != nil {
 		return err
 	}

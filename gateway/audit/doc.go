@@ -4,7 +4,7 @@
 // Each node has one Log, which records the actions of the node's own clients, including those of the console. The
 // entries come from these sources:
 //
-//   - Log.WatchCommands observes the administrative commands, which auditedCommands lists.
+//   - Package commands records the administrative commands in its table auditedCommands.
 //   - Log.FlushRecorder serves the transactions that run FLUSHALL, FLUSHDB or SWAPDB.
 //   - Log.FailedLogin and Log.MembersChanged are called by the node.
 //   - Any other component may call Log.Record.

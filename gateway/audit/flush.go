@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/coordinator/saga"
-	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/storage/archive"
 )
 
@@ -16,6 +15,9 @@ type Backups interface {
 	AddEvent(archive.Event)
 }
 
+// client is the session that has sent a call.
+type client interface{ RemoteAddr() string }
+
 // FlushRecorder returns the value of saga.Env.BeginFlush. It records each flush, and makes it an event in the archive
 // if there is a restore point before it.
 //
@@ -24,8 +26,8 @@ type Backups interface {
 func (l *Log) FlushRecorder(backups Backups) func(*saga.Call) saga.FlushReporter {
 	return func(call *saga.Call) saga.FlushReporter {
 		var template Entry
-		if s, ok := call.Local.(*session.Session); ok {
-			template.User, template.Addr = call.Sender.Name, s.Conn.Remote
+		if c, ok := call.Local.(client); ok {
+			template.User, template.Addr = call.Sender.Name, c.RemoteAddr()
 		}
 		point := backups.RestorePoint()
 		if !point.IsZero() {

@@ -213,8 +213,8 @@ func TestRedaction(t *testing.T) {
 		"redis://:sec?ret@host":           "redis://(redacted)",
 		"s3://key:secret@bucket?t=secret": "s3://(redacted)@bucket?(redacted)",
 	} {
-		if got := redactURL(text); got != want {
-			t.Errorf("redactURL(%q) = %q, want %q", text, got, want)
+		if got := RedactURL(text); got != want {
+			t.Errorf("RedactURL(%q) = %q, want %q", text, got, want)
 		}
 	}
 	for rule, want := range map[string]string{
@@ -222,8 +222,8 @@ func TestRedaction(t *testing.T) {
 		">secret +get": ">(redacted)", "<secret": "<(redacted)", "#abc": "#(redacted)", "!abc": "!(redacted)",
 		"secret": "(redacted)", "(+get >secret)": "(redacted)",
 	} {
-		if got := redactRule(rule); got != want {
-			t.Errorf("redactRule(%q) = %q, want %q", rule, got, want)
+		if got := RedactRule(rule); got != want {
+			t.Errorf("RedactRule(%q) = %q, want %q", rule, got, want)
 		}
 	}
 }

@@ -7,9 +7,9 @@ import (
 
 const redacted = "(redacted)"
 
-// redactURL removes the credentials and the query from text if it is a URL. It does not parse the URL, because a parser
+// RedactURL removes the credentials and the query from text if it is a URL. It does not parse the URL, because a parser
 // would take a part of a password that is not escaped for the host or the path.
-func redactURL(text string) string {
+func RedactURL(text string) string {
 	scheme, rest, isURL := strings.Cut(text, "://")
 	if !isURL {
 		return text
@@ -33,9 +33,9 @@ var ruleKeywords = []string{
 	"allkeys", "resetkeys", "allchannels", "resetchannels", "allcommands", "nocommands", "alldbs",
 }
 
-// redactRule removes the password or hash from an argument of ACL SETUSER. It also removes an argument that is not a
+// RedactRule removes the password or hash from an argument of ACL SETUSER. It also removes an argument that is not a
 // rule, because that may be a password whose prefix was forgotten.
-func redactRule(arg string) string {
+func RedactRule(arg string) string {
 	if strings.IndexAny(arg, "><#!") == 0 {
 		return arg[:1] + redacted
 	}

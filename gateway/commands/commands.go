@@ -6,6 +6,7 @@ import (
 	"github.com/troupedb/troupe/coordinator/cluster/lifecycle"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/gateway/archiver"
+	"github.com/troupedb/troupe/gateway/audit"
 	"github.com/troupedb/troupe/gateway/commands/aclcmd"
 	"github.com/troupedb/troupe/gateway/commands/cluster"
 	"github.com/troupedb/troupe/gateway/commands/configcmd"
@@ -39,6 +40,7 @@ type Deps struct {
 	Feed     *feed.Feed // carries commands other than key changes to downstream servers
 	Exporter *downstream.Exporter
 	Importer *upstream.Importer
+	Audit    *audit.Log
 	Archiver *archiver.Service
 }
 
@@ -47,6 +49,7 @@ func Register(srv *session.Server, d Deps) {
 	srv.Register(d.commands())
 	srv.RedirectAddress = cluster.RedirectAddress(d.Settings)
 	srv.RegisterPrograms(d.programs())
+	auditCommands(srv, d.Audit)
 }
 
 // Specs returns the specs of all commands that Register provides. They are separate from the handlers because the

@@ -248,6 +248,9 @@ func (s *Session) Closed() {
 	s.w.stats.Thread.Clients.Add(-1)
 }
 
+// RemoteAddr returns the client's address as "ip:port". It may be called from any goroutine.
+func (s *Session) RemoteAddr() string { return s.Conn.Remote }
+
 // Disconnected reports whether the session's connection has closed. It may be called from any goroutine.
 func (s *Session) Disconnected() bool { return s.poster.Closed() }
 

@@ -1,4 +1,4 @@
-package audit
+package commands
 
 import (
 	"bytes"
@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/troupedb/troupe/coordinator/script"
+	"github.com/troupedb/troupe/gateway/audit"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/shard/command"
@@ -50,24 +51,23 @@ var auditedCommands = map[string]describer{
 	"troupe|import": describeActions("start", "files", "switch", "stop"),
 }
 
-// WatchCommands makes the log record the administrative commands of srv's clients. It must be called after the commands
-// have been registered, and before any client connects.
+// auditCommands makes log record the commands in auditedCommands, which must have been registered.
 //
 // A command that fails is not recorded, unless it may still take effect. It has changed nothing, and its arguments may
 // have a secret where none is expected. SHUTDOWN is recorded when it begins, because it replies only if it fails.
-func (l *Log) WatchCommands(srv *session.Server) {
+func auditCommands(srv *session.Server, log *audit.Log) {
 	for name, describe := range auditedCommands {
 		srv.Observe(name, func(s *session.Session, r *session.LocalCall) func([]byte) {
 			args, audited := describe(r.Cmd, r.Args)
 			if !audited {
 				return nil
 			}
-			e := Entry{Action: name, Args: args, User: s.User.Name, Addr: s.Conn.Remote}
+			e := audit.Entry{Action: name, Args: args, User: s.User.Name, Addr: s.Conn.Remote}
 			return func(reply []byte) {
 				failed := bytes.HasPrefix(reply, []byte("-"))
 				e.OutcomeUnknown = failed && bytes.Contains(reply, []byte(session.MayStillTakeEffect))
 				if !failed || e.OutcomeUnknown {
-					l.Record(e)
+					log.Record(e)
 				}
 			}
 		})
@@ -89,7 +89,7 @@ func describeVerbatim(cmd *command.Info, args [][]byte) (shown []string, audited
 func describeArgs(cmd *command.Info, args [][]byte) ([]string, bool) {
 	shown, _ := describeVerbatim(cmd, stats.Redacted(cmd, args))
 	for i := range shown {
-		shown[i] = redactURL(shown[i])
+		shown[i] = audit.RedactURL(shown[i])
 	}
 	return shown, true
 }
@@ -103,7 +103,7 @@ func describeActions(actions ...string) describer {
 		}
 		shown, _ := describeVerbatim(cmd, args)
 		for i := range shown {
-			shown[i] = redactURL(shown[i])
+			shown[i] = audit.RedactURL(shown[i])
 		}
 		return shown, true
 	}
@@ -113,7 +113,7 @@ func describeActions(actions ...string) describer {
 func describeUser(_ *command.Info, args [][]byte) ([]string, bool) {
 	shown := []string{string(args[2])}
 	for _, rule := range args[3:] {
-		shown = append(shown, redactRule(string(rule)))
+		shown = append(shown, audit.RedactRule(string(rule)))
 	}
 	return shown, true
 }
