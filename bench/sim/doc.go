@@ -10,7 +10,7 @@
 // cluster has recovered completely, so faults do not overlap. Only scenarios with MayLoseData or MayLoseLogTails exceed
 // the failures that docs/guarantees.md allows. The run fails if the cluster does not recover, the history has an
 // anomaly, the cluster reports a loss of data that the scenario does not allow, a node logs a panic, or a node does not
-// stop.
+// stop. In a scenario with backups, random restore points must also show a state that the clients could have seen.
 //
 // Goroutines cannot be killed or suspended, so two faults are approximations:
 //

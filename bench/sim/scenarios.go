@@ -79,6 +79,14 @@ var baseScenarios = []*Scenario{
 	{Name: "partitions", Nodes: []int{3, 4}, ReplicationFactor: 2, faults: partitions},
 	{Name: "moves", Nodes: []int{3, 4}, ReplicationFactor: 2, faults: changes},
 	{
+		Name: "backups-late-holds", Nodes: []int{3, 4}, ReplicationFactor: 1, backups: true, clients: 3, faultCount: 1,
+		faults: []fault{delayHolds},
+	},
+	{
+		Name: "backups-hung-node", Nodes: []int{3}, ReplicationFactor: 1, backups: true, clients: 3, faultCount: 1,
+		faults: []fault{hangDuringRounds},
+	},
+	{
 		Name: "healthy-nodes", Nodes: []int{3, 4}, ReplicationFactor: 2, staysHealthy: true,
 		faults: []fault{onSlowLinks(moveShards), onSlowLinks(addNode)}, clients: 16, faultCount: 2,
 	},
