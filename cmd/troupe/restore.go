@@ -27,6 +27,8 @@ type restoreRun struct {
 	at          time.Time // zero selects the newest point
 	to          string
 	replace     bool
+	users       bool
+	settings    bool
 	merge       mergeFlags
 	memoryLimit memoryLimit
 	confirm     func(warning string) error
@@ -63,6 +65,9 @@ func restoreCommand() *cobra.Command {
 	})
 	f.StringVar(&r.to, "to", "", "write the point to this RDB `file` instead of a cluster")
 	f.BoolVar(&r.replace, "replace", false, "delete the cluster's keys and functions first")
+	f.BoolVar(&r.users, "users", false, "also restore the point's users and their passwords; other users are kept")
+	f.BoolVar(&r.settings, "settings", false, "also restore the point's settings, except backup-*, passwords, and "+
+		"those that depend on the cluster's size or network")
 	r.merge.add(cmd)
 	r.memoryLimit.addFlag(cmd)
 	confirmer.addFlag(cmd)
@@ -74,17 +79,18 @@ func (r *restoreRun) run(source string) error {
 	switch {
 	case r.replace && r.merge.given():
 		return errors.New("--replace cannot be combined with --merge, --overwrite or --slots")
-	case r.to != "" && (r.replace || r.merge.given()):
-		return errors.New("--to changes no cluster, so it cannot be combined with --replace, --merge, --overwrite " +
-			"or --slots")
+	case r.to != "" && (r.replace || r.merge.given() || r.users || r.settings):
+		return errors.New("--to changes no cluster, so it cannot be combined with --replace, --merge, --overwrite, " +
+			"--slots, --users or --settings")
 	case isArchiveURL(source) || requireLocalPath(source) != nil:
 		return r.fromArchive(source)
 	}
 	if _, err := os.Stat(source); err != nil {
 		return err
 	}
-	if !r.at.IsZero() || r.to != "" {
-		return fmt.Errorf("--at and --to need an archive, but %s is a file", suggest.Quote(source))
+	if !r.at.IsZero() || r.to != "" || r.users || r.settings {
+		return fmt.Errorf("--at, --to, --users and --settings need an archive, but %s is a file",
+			suggest.Quote(source))
 	}
 	if err := r.checkCluster(); err != nil {
 		return err
@@ -113,10 +119,23 @@ func (r *restoreRun) fromArchive(url string) error {
 		return fmt.Errorf("%w\nThe cluster's data is unchanged", printable(err))
 	}
 	r.printf("The point has %s, and is intact.", formatKeys(contents.Keys))
-	if !r.merge.given() {
-		r.addKeyPatterns(contents.State)
+	return printable(r.apply(contents.State, file.Name())) // The node's errors can quote keys and functions.
+}
+
+// apply changes the cluster to a verified point, whose keys and functions are in the RDB file at path.
+func (r *restoreRun) apply(state *archive.State, path string) error {
+	if r.settings {
+		if err := r.restoreSettings(state.Settings); err != nil {
+			return err
+		}
 	}
-	return printable(r.load(file.Name())) // The node's errors can quote keys and functions.
+	if !r.merge.given() {
+		r.addKeyPatterns(state)
+	}
+	if err := r.load(path); err != nil || !r.users {
+		return err
+	}
+	return r.restoreUsers(state.Users)
 }
 
 // choosePoint opens an archive and finds the point that --at selects.

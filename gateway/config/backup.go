@@ -3,6 +3,7 @@ package config
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -36,16 +37,27 @@ func (s *Store) backup() Backup {
 	}
 }
 
-// Archivable returns the cluster-wide settings that differ from their defaults, by name. It omits those whose values
-// are free text, because they include passwords.
+// archivable reports whether p is a cluster-wide setting that CONFIG SET can change. It excludes those whose values are
+// free text, because they include passwords.
+func (p *parameter) archivable() bool {
+	_, freeText := p.kind.(plainText)
+	return !freeText && !p.internal && p.scope == scopeCluster && !p.immutable && p.fixedReason == "" &&
+		p.noEffectReason == ""
+}
+
+// IsArchivable reports whether Archivable can return a setting with exactly this name.
+func IsArchivable(name string) bool {
+	return slices.ContainsFunc(parameters, func(p parameter) bool { return p.name == name && p.archivable() })
+}
+
+// Archivable returns the settings that belong in a backup and differ from their defaults, by name.
 func (s *Store) Archivable() map[string][]byte {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	settings := map[string][]byte{}
 	for i := range parameters {
 		p := &parameters[i]
-		if _, freeText := p.kind.(plainText); freeText || p.internal || p.scope == scopeNode || p.immutable ||
-			p.fixedReason != "" || p.noEffectReason != "" {
+		if !p.archivable() {
 			continue
 		}
 		if standard, _ := p.kind.parse(value{text: p.defaultValue}, p.defaultValue); s.values[p] != standard {

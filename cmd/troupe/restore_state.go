@@ -1,0 +1,107 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/troupedb/troupe/gateway/archiver/restore"
+	"github.com/troupedb/troupe/gateway/config"
+	"github.com/troupedb/troupe/gateway/suggest"
+	"github.com/troupedb/troupe/shard/command/acl"
+)
+
+// deploymentSettings lists the settings that --settings only reports. Their values suit the machines, the number of
+// nodes or the network of the old cluster, and could make another one refuse writes, evict keys or accept strangers.
+// replica-read-only is here because it must keep clients from writing during the restore itself.
+var deploymentSettings = []string{
+	"maxclients", "maxmemory", "maxmemory-clients", "min-replicas-to-write", "protected-mode", "replica-read-only",
+	"replication-factor",
+}
+
+// restoreSettings applies the settings of a point, either all or none. It must precede the keys, because some settings
+// limit the size of values or choose their encodings.
+func (r *restoreRun) restoreSettings(settings map[string][]byte) error {
+	var pairs, skipped []string
+	for _, name := range slices.Sorted(maps.Keys(settings)) {
+		switch value := string(settings[name]); {
+		case strings.HasPrefix(name, "backup-"):
+		// The archive is not trusted to hold only what a node would have written, such as no requirepass.
+		case slices.Contains(deploymentSettings, name) || !config.IsArchivable(name):
+			skipped = append(skipped, suggest.Quote(name)+" "+suggest.Quote(value))
+		default:
+			pairs = append(pairs, name, value)
+		}
+	}
+	if len(pairs) > 0 {
+		if _, err := r.node.call(append([]string{"CONFIG", "SET"}, pairs...)...); err != nil {
+			return fmt.Errorf("cannot restore the settings: %w\nThe cluster's data is unchanged", err)
+		}
+	}
+	r.printf("Restored %s.", plural(len(pairs)/2, "setting"))
+	if len(skipped) > 0 {
+		r.printf("These settings were not restored, because they may not suit this cluster: %s. Use CONFIG SET for "+
+			"those that do.", restore.Printable(strings.Join(skipped, ", ")))
+	}
+	return nil
+}
+
+// archivedUser is a user of a restore point.
+type archivedUser struct {
+	name  string
+	rules []string // arguments of ACL SETUSER
+}
+
+// parseUser parses a line of ACL LIST. Each selector becomes one rule, because its patterns may contain parentheses.
+func parseUser(line []byte) archivedUser {
+	name, rest, _ := strings.Cut(strings.TrimPrefix(string(line), "user "), " ")
+	parts := strings.Split(rest, " (")
+	u := archivedUser{name, strings.Split(parts[0], " ")}
+	for _, selector := range parts[1:] {
+		u.rules = append(u.rules, "("+selector)
+	}
+	return u
+}
+
+// accepts reports whether the user is enabled and has the given password.
+func (u archivedUser) accepts(password string) bool {
+	return slices.Contains(u.rules, "on") && slices.Contains(u.rules, "#"+acl.HashPassword(password))
+}
+
+// restoreUsers gives the cluster the users of a point, and keeps its other users. It must be the last step, so that no
+// application can log in before its keys are there.
+//
+// The operator's own user changes last, and only if all others have been restored, because it may lose the permission
+// to continue. It does not change at all if that would revoke the password with which the operator has logged in.
+func (r *restoreRun) restoreUsers(lines [][]byte) error {
+	self, err := r.node.call("ACL", "WHOAMI")
+	if err != nil { // The user may be allowed to run only ACL SETUSER.
+		self = cmp.Or(r.node.user, acl.DefaultName)
+	}
+	var users, last []archivedUser
+	for _, line := range lines {
+		switch u := parseUser(line); {
+		case u.name != self:
+			users = append(users, u)
+		case r.node.pass == "" || u.accepts(r.node.pass):
+			last = append(last, u)
+		default:
+			r.printf("WARNING: user %s was not restored, because that would revoke the password with which you have "+
+				"logged in. Change it with ACL SETUSER.", restore.Printable(suggest.Quote(self)))
+		}
+	}
+	users = append(users, last...)
+	for _, u := range users {
+		if _, err := r.node.call(slices.Concat([]string{"ACL", "SETUSER", u.name, "reset"}, u.rules)...); err != nil {
+			return errors.Join(fmt.Errorf("cannot restore user %s: %w", suggest.Quote(u.name), err), errUsersIncomplete)
+		}
+	}
+	r.printf("Restored %s. Logins now need the passwords from the time of the point.", plural(len(users), "user"))
+	return nil
+}
+
+var errUsersIncomplete = errors.New("the keys have been restored, but not all users; correct the cause, and repeat " +
+	"the command with --merge in place of any --replace")
