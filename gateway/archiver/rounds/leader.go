@@ -42,6 +42,8 @@ const (
 	maxUploadTimeout = 512 * time.Second
 	// maxInlineBytes is the size up to which a node's sections go into the manifest, which saves a request.
 	maxInlineBytes = 64 << 10
+	// maxPointAge keeps the arithmetic on the age of a point from overflowing.
+	maxPointAge = 100 * 365 * 24 * time.Hour
 )
 
 // phase says which action a Leader is waiting for.
@@ -70,8 +72,11 @@ type Leader struct {
 	stale     bool              // The archive must be opened before the next round.
 	last      *archive.Manifest // the newest manifest, or nil
 	lastSeen  time.Duration     // when last was created or first read
-	hasKeys   bool              // as of the last probe
-	events    []archive.Event   // from nodes without shards, for the next manifest; at most MaxEvents
+	// pointAt is when last.LastPoint was taken, by View.Elapsed. A point's age must rise even if an earlier leader's
+	// clock has put the times of the manifests in the future.
+	pointAt time.Duration
+	hasKeys bool            // as of the last probe
+	events  []archive.Event // from nodes without shards, for the next manifest; at most MaxEvents
 
 	round         round
 	holdLimit     time.Duration
@@ -126,6 +131,9 @@ func (l *Leader) Opened(v View, archiveID uint64, latest *archive.Manifest, err 
 	}
 	if latest != nil && (l.last == nil || latest.Number != l.last.Number || archiveID != l.archiveID) {
 		l.lastSeen = v.Elapsed
+		if l.last == nil || latest.LastPoint.Number != l.last.LastPoint.Number {
+			l.pointAt = v.Elapsed - min(max(v.Now.Sub(latest.LastPoint.Time), 0), maxPointAge)
+		}
 	}
 	l.archiveID, l.last, l.stale = archiveID, latest, false
 	if l.fencedBecause(v) != "" {
@@ -258,6 +266,9 @@ func (l *Leader) Committed(v View, m *archive.Manifest, err error) Action {
 		return l.fail(v, err)
 	}
 	l.last, l.lastSeen, l.failure, l.events = m, l.round.began, failure{}, nil
+	if m.IsPoint() {
+		l.pointAt = l.round.began
+	}
 	return l.announce(v, l.round.began+v.Interval)
 }
 
@@ -287,7 +298,7 @@ func (l *Leader) Announcement(v View) (a Announcement) {
 	if m := l.own(v); m != nil {
 		a.Manifest, a.Round = m.Number, m.Round
 		if m.LastPoint.Number >= m.OwnedSince {
-			a.Point, a.PointAge = m.LastPoint.Time, max(0, v.Now.Sub(m.LastPoint.Time))
+			a.Point, a.PointAge = m.LastPoint.Time, v.Elapsed-l.pointAt
 		}
 		if !m.IsPoint() {
 			a.Reason = fmt.Sprintf("%d of %d shards are waiting for a base backup", withoutBase(m), len(m.Ranges))

@@ -228,3 +228,17 @@ func describeCommit(c Commit) string {
 	}
 	return text
 }
+
+// TestPointAgeIgnoresTheWallClock covers an archive whose times are in the future, which must not hide that backups
+// have stopped.
+func TestPointAgeIgnoresTheWallClock(t *testing.T) {
+	h := newHarness()
+	for _, line := range []string{
+		"clock 24h", "round 10 20", "round 10/1 20/1", "clock -24h", "become shop x", "tick 0s", "opened", "tick 40s",
+	} {
+		h.run(strings.Fields(line))
+	}
+	if age := h.leader.Announcement(h.view).PointAge; age != 40*time.Second {
+		t.Errorf("the point's age is %v", age)
+	}
+}
