@@ -24,6 +24,7 @@ import (
 	"github.com/troupedb/troupe/coordinator/cluster/catalog"
 	"github.com/troupedb/troupe/gateway/client"
 	"github.com/troupedb/troupe/gateway/control"
+	"github.com/troupedb/troupe/shard/storage/objectstore/s3test"
 )
 
 const (
@@ -79,6 +80,7 @@ func TestMain(m *testing.M) {
 		return
 	}
 	reaper.Start()
+	s3test.Isolate()
 	slowtest.RaiseParallelism(3)
 	code := m.Run()
 	if npmDir.path != "" {

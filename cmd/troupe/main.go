@@ -33,7 +33,8 @@ func main() {
 		}
 		if !errors.Is(err, context.Canceled) {
 			out := cmd.ErrOrStderr()
-			fmt.Fprint(out, wrapForTerminal(hideURLCredentials(formatError(err), os.Args), out))
+			message := hideURLCredentials(formatError(err), append(os.Environ(), os.Args...))
+			fmt.Fprint(out, wrapForTerminal(message, out))
 		}
 		os.Exit(1)
 	}

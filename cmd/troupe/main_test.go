@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/bench/reaper"
+	"github.com/troupedb/troupe/shard/storage/objectstore/s3test"
 )
 
 // testTimeout is how long a test waits for something that must happen.
@@ -26,6 +27,7 @@ func TestMain(m *testing.M) {
 		return
 	}
 	reaper.Start()
+	s3test.Isolate()
 	os.Setenv(envName("save"), noSave) // applies to all nodes in these tests, including child processes
 	// Use free ports, because a port derived from a random client port could be in use by another test.
 	os.Setenv(envName("cluster-mode-port"), "0")

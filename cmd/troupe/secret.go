@@ -53,16 +53,23 @@ func isSecretFlag(name string) bool {
 var (
 	// urlCredentials matches the user name and password of a URL.
 	urlCredentials = regexp.MustCompile(`(?s)://(.*)@`)
+	// s3Query matches the query of an S3 URL, in which other tools accept credentials, and captures the rest.
+	s3Query = regexp.MustCompile(`(?s)(s3://[^?]*\?).*`)
 	// userRules matches the value of a node's --user flag and captures the ACL rules that follow the user name.
 	userRules = regexp.MustCompile(`(?s)^\s*\S+\s(.*)`)
 )
 
 // hideURLCredentials removes the credentials of any URL in args from an error message. Many errors quote a misplaced
-// argument, such as a URL where a file is expected.
+// argument, such as a URL where a file is expected, or only the value of an argument of the form NAME=VALUE.
 func hideURLCredentials(message string, args []string) string {
+	var values []string
 	for _, arg := range args {
-		if urlCredentials.MatchString(arg) {
-			hidden := urlCredentials.ReplaceAllString(arg, "://***@")
+		_, value, _ := strings.Cut(arg, "=")
+		values = append(values, arg, value)
+	}
+	for _, arg := range values {
+		hidden := s3Query.ReplaceAllString(urlCredentials.ReplaceAllString(arg, "://***@"), "$1***")
+		if hidden != arg {
 			message = strings.NewReplacer(terminal.Quote(arg), hidden, strconv.Quote(arg), hidden, arg, hidden,
 				filepath.Clean(arg), hidden).Replace(message)
 		}

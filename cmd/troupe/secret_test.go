@@ -147,3 +147,19 @@ func TestDefaultPortsOfNeighborsDoNotCollide(t *testing.T) {
 		}
 	}
 }
+
+func TestErrorsHideCredentialsOfS3URLs(t *testing.T) {
+	for _, url := range []string{"s3://key:hun/ter2@backups", "s3://backups/shop?secret=hun/ter2"} {
+		for _, args := range [][]string{{"backup", "list", url}, {"node", "--backup-url=" + url}, {"node"}} {
+			cmd := exec.Command(os.Args[0], args...)
+			cmd.Env = append(os.Environ(), runAsTroupeEnv+"=1")
+			if len(args) == 1 {
+				cmd.Env = append(cmd.Env, envName("backup-url")+"="+url)
+			}
+			out, _ := cmd.CombinedOutput()
+			if text := string(out); !strings.Contains(text, "must not contain") || strings.Contains(text, "ter2") {
+				t.Errorf("%s: %s", args, out)
+			}
+		}
+	}
+}

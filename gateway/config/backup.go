@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/troupedb/troupe/shard/storage/objectstore"
+	"github.com/troupedb/troupe/shard/storage/objectstore/location"
 )
 
 // BackupURL is the setting that turns continuous backup on.
@@ -74,7 +74,7 @@ func (storeURL) parse(_ value, text string) (value, string) {
 	if text == "" {
 		return value{}, ""
 	}
-	if _, err := objectstore.Open(text); err != nil {
+	if _, err := location.Parse(text); err != nil {
 		return value{}, "argument " + err.Error()
 	}
 	return value{text: cmp.Or(strings.TrimRight(text, "/"), text)}, ""

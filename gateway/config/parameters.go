@@ -337,8 +337,8 @@ var parameters = slices.Concat([]parameter{
 
 	// Continuous backup.
 	{name: BackupURL, kind: storeURL{},
-		doc: "Where continuous backups go: the absolute path of a directory that all nodes share. Empty means that " +
-			"backups are off."},
+		doc: "Where continuous backups go: the absolute path of a directory that all nodes share, or " +
+			"s3://bucket/prefix. Empty means that backups are off."},
 	{name: "backup-interval", kind: duration{100 * time.Millisecond, time.Hour}, defaultValue: "2s",
 		doc: "The time between restore points, from 100ms to 1h."},
 	{name: "backup-retention", kind: duration{time.Hour, 3650 * day}, defaultValue: "7d",

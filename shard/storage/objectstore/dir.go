@@ -16,7 +16,7 @@ import (
 // dir is a Store in a directory, which several machines may share. Its file system must support hard links.
 type dir struct {
 	root    string
-	running chan struct{} // has a value for each operation in progress
+	running limiter
 	sweep   sync.Once
 }
 
@@ -25,46 +25,21 @@ const (
 	tempDir = "tmp"
 	// maxTempAge is the age at which a file in tempDir must have been left behind by a crash.
 	maxTempAge = 24 * time.Hour
-	// maxRunning limits the operations in progress, and with them the threads and the memory that a file system can
-	// tie up when it hangs.
-	maxRunning = 32
 	// An archive holds all keys and password hashes, so other users must not read it.
 	dirMode, fileMode = 0o750, 0o640
 )
 
 func newDir(root string) *dir {
-	return &dir{root: filepath.Clean(root), running: make(chan struct{}, maxRunning)}
-}
-
-// interruptibly runs f on another goroutine and abandons it when ctx is done, because a call to a network file system
-// can block indefinitely.
-func interruptibly[T any](ctx context.Context, d *dir, f func() (T, error)) (zero T, _ error) {
-	select {
-	case d.running <- struct{}{}:
-	case <-ctx.Done():
-		return zero, context.Cause(ctx)
-	}
-	var result T
-	done := make(chan error, 1)
-	go func() {
-		defer func() { <-d.running }()
-		var err error
-		result, err = f()
-		done <- err
-	}()
-	select {
-	case err := <-done:
-		return result, err
-	case <-ctx.Done():
-		return zero, context.Cause(ctx)
-	}
+	return &dir{root: filepath.Clean(root), running: make(limiter, maxRunning)}
 }
 
 func (d *dir) path(name string) string { return filepath.Join(d.root, filepath.FromSlash(name)) }
 
 // Create implements Store. It links a complete file to the name, because a link, unlike a rename, fails if that exists.
 func (d *dir) Create(ctx context.Context, name string, data []byte) error {
-	_, err := interruptibly(ctx, d, func() (struct{}, error) { return struct{}{}, d.create(d.path(name), data) })
+	_, err := interruptibly(ctx, d.running, func() (struct{}, error) {
+		return struct{}{}, d.create(d.path(name), data)
+	})
 	return err
 }
 
@@ -130,7 +105,7 @@ func isTempName(name string) bool { return strings.Trim(name, "0123456789") == "
 
 // Get implements Store.
 func (d *dir) Get(ctx context.Context, name string) ([]byte, error) {
-	return interruptibly(ctx, d, func() ([]byte, error) {
+	return interruptibly(ctx, d.running, func() ([]byte, error) {
 		f, err := os.Open(d.path(name))
 		if err != nil {
 			return nil, err
@@ -151,7 +126,7 @@ func (d *dir) Get(ctx context.Context, name string) ([]byte, error) {
 
 // List implements Store. It leaves out what the store or its file system keeps in the root for its own purposes.
 func (d *dir) List(ctx context.Context, name string) ([]string, error) {
-	return interruptibly(ctx, d, func() (names []string, _ error) {
+	return interruptibly(ctx, d.running, func() (names []string, _ error) {
 		entries, err := os.ReadDir(d.path(name))
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return nil, err
@@ -182,7 +157,7 @@ func (d *dir) isInternal(entry fs.DirEntry) bool {
 
 // Delete implements Store.
 func (d *dir) Delete(ctx context.Context, name string) error {
-	_, err := interruptibly(ctx, d, func() (struct{}, error) {
+	_, err := interruptibly(ctx, d.running, func() (struct{}, error) {
 		path := d.path(name)
 		if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return struct{}{}, err

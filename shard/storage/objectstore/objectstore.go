@@ -3,9 +3,9 @@ package objectstore
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"path/filepath"
+
+	"github.com/troupedb/troupe/shard/storage/objectstore/location"
 )
 
 // Store is a set of named objects. A name consists of parts that are separated by slashes, and all parts but the last
@@ -20,7 +20,8 @@ type Store interface {
 	// List returns the last parts of the names of the objects and directories in dir, in order. The names of
 	// directories end in a slash, as must dir unless it is "", the root. A directory that does not exist is empty.
 	List(ctx context.Context, dir string) ([]string, error)
-	// Delete removes an object, if it exists. A directory disappears with its last object.
+	// Delete removes an object, if it exists. A directory disappears with its last object, but callers must not rely
+	// on that, because some S3 servers remove empty directories in the background.
 	Delete(ctx context.Context, name string) error
 }
 
@@ -30,10 +31,15 @@ const MaxObjectBytes = 17 << 20
 // ErrTooLarge means that an object has more than MaxObjectBytes.
 var ErrTooLarge = fmt.Errorf("object is larger than %d MiB", MaxObjectBytes>>20)
 
-// Open returns the store at a URL, which is an absolute path. It does not access the store.
+// Open returns the store at a URL; see location.Parse for its syntax and the errors. Open is cheap, and accesses
+// neither the store nor its credentials. An S3 store reads the AWS_* environment variables when it is first used.
 func Open(url string) (Store, error) {
-	if !filepath.IsAbs(url) {
-		return nil, errors.New("must be the absolute path of a directory")
+	l, err := location.Parse(url)
+	switch {
+	case err != nil:
+		return nil, err
+	case l.Bucket != "":
+		return &bucket{name: l.Bucket, prefix: l.Prefix, running: make(limiter, maxRunning)}, nil
 	}
-	return newDir(url), nil
+	return newDir(l.Dir), nil
 }
