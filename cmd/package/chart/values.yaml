@@ -35,6 +35,19 @@ persistence:
   size: 8Gi
   storageClass: ""
 
+# Continuous backup is off unless url is set.
+backup:
+  url: "" # s3://bucket/prefix, or a directory under /backup if existingClaim is set
+  existingClaim: "" # a ReadWriteMany claim, which every pod mounts at /backup
+  s3:
+    region: ""
+    endpoint: "" # for a server other than Amazon S3, such as https://s3.example.com
+    # A secret with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. Pods read it only when they start. To use a
+    # role instead, leave this empty and set serviceAccountName.
+    existingSecret: ""
+    caSecret: "" # a secret with the key ca.crt, if the endpoint has a private certificate authority
+serviceAccountName: "" # an existing service account for the nodes
+
 metrics:
   serviceMonitor:
     enabled: false # for the Prometheus operator

@@ -19,6 +19,9 @@ spec:
       annotations: {{ toJson .Values.podAnnotations }}
     spec:
       {{- include "troupe.pod" . | nindent 6 }}
+      {{- with .Values.serviceAccountName }}
+      serviceAccountName: {{ quote . }}
+      {{- end }}
       terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds }}
       {{- with .Values.affinity }}
       affinity: {{ toJson . }}
@@ -61,6 +64,12 @@ spec:
             - --tls-cert=/secrets/tls/tls.crt
             - --tls-key=/secrets/tls/tls.key
             - --tls-name={{ .Values.tls.name }}
+            {{- with .Values.backup.url }}
+            {{- if not (or (hasPrefix "s3://" .) (and $.Values.backup.existingClaim (hasPrefix "/backup/" .))) }}
+            {{- fail "backup.url must be s3://bucket/prefix, or a directory under /backup with backup.existingClaim" }}
+            {{- end }}
+            - {{ printf "--backup-url=%s" . | quote }}
+            {{- end }}
             {{- range $flag, $value := .Values.config }}
             - {{ printf "--%s=%v" $flag $value | quote }}
             {{- end }}
@@ -73,6 +82,21 @@ spec:
             # to the secret.
             - {name: TROUPE_PASS_FILE, value: /secrets/auth/password}
             - {name: TROUPE_USER, value: {{ .Values.auth.user | default "" | quote }}}
+            {{- with .Values.backup.s3 }}
+            {{- with .region }}
+            - {name: AWS_REGION, value: {{ quote . }}}
+            {{- end }}
+            {{- with .endpoint }}
+            - {name: AWS_ENDPOINT_URL_S3, value: {{ quote . }}}
+            {{- end }}
+            {{- if .caSecret }}
+            - {name: AWS_CA_BUNDLE, value: /secrets/s3/ca.crt}
+            {{- end }}
+            {{- end }}
+          {{- with .Values.backup.s3.existingSecret }}
+          envFrom:
+            - secretRef: {name: {{ quote . }}}
+          {{- end }}
           ports:
             {{- range $port, $number := .Values.ports }}
             - {name: {{ kebabcase $port }}, containerPort: {{ $number }}}
@@ -102,10 +126,22 @@ spec:
             - {name: tmp, mountPath: /tmp}
             - {name: auth, mountPath: /secrets/auth, readOnly: true}
             - {name: tls, mountPath: /secrets/tls, readOnly: true}
+            {{- if .Values.backup.existingClaim }}
+            - {name: backup, mountPath: /backup}
+            {{- end }}
+            {{- if .Values.backup.s3.caSecret }}
+            - {name: s3-ca, mountPath: /secrets/s3, readOnly: true}
+            {{- end }}
       volumes:
         - {name: tmp, emptyDir: {}}
         - {name: auth, secret: {secretName: {{ include "troupe.authSecret" . }}}}
         - {name: tls, secret: {secretName: {{ include "troupe.tlsSecret" . }}}}
+        {{- with .Values.backup.existingClaim }}
+        - {name: backup, persistentVolumeClaim: {claimName: {{ quote . }}}}
+        {{- end }}
+        {{- with .Values.backup.s3.caSecret }}
+        - {name: s3-ca, secret: {secretName: {{ quote . }}}}
+        {{- end }}
   {{- if not .Values.persistence.enabled }}
         - {name: data, emptyDir: {}}
   {{- else }}
