@@ -3,10 +3,7 @@ package archive
 import (
 	"context"
 	"iter"
-	"path"
 	"slices"
-	"strconv"
-	"strings"
 )
 
 // Numbers yields the numbers of the manifests that exist, in ascending order or, if backward is set, in descending
@@ -39,17 +36,15 @@ func (a *Archive) Numbers(ctx context.Context, backward bool) iter.Seq2[uint64, 
 
 // NumberOf returns the manifest number in an object's name, or 0 if there is none.
 func NumberOf(name string) uint64 {
-	digits, _, _ := strings.Cut(path.Base(name), "-")
-	number, _ := strconv.ParseUint(digits, 10, 56) // No name that this package writes causes an error.
-	return number
+	b, _ := parseName(name)
+	return b.Manifest
 }
 
 // Needs reports whether restoring m may read the object with the given name.
 func (m *Manifest) Needs(name string) bool {
-	if dir, _, _ := strings.Cut(name, "/"); dir == manifestDir || dir == string(ChangesBlob) {
-		return m.FirstNeeded() <= NumberOf(name) && NumberOf(name) <= m.Number
+	b, _ := parseName(name)
+	if b.Kind == BaseBlob || b.Kind == StateBlob {
+		return m.State.Blob.is(b) || slices.ContainsFunc(m.Ranges, func(r Range) bool { return r.Base.Blob.is(b) })
 	}
-	firstPart := strings.TrimSuffix(name, path.Ext(name)) + ".0"
-	return m.State.Blob.partName(0) == firstPart ||
-		slices.ContainsFunc(m.Ranges, func(r Range) bool { return r.Base.Blob.partName(0) == firstPart })
+	return m.FirstNeeded() <= b.Manifest && b.Manifest <= m.Number
 }
