@@ -20,6 +20,8 @@
 //     node pauses, when nodes restart in turn or in random order, or when a primary cannot reach its replica. Durable
 //     writes survive the loss of power on all nodes, even together with the loss of one disk. As root, the
 //     nightly tier also cuts the power of real file systems.
+//   - A continuous backup continues through kills and splits. Its points have whole transactions, and survive the loss
+//     of all nodes and disks.
 //
 // The tests that kill, pause or isolate nodes under load use the workloads and the checker of package history. They
 // save a history that has an anomaly in a temporary file.
