@@ -11,8 +11,8 @@ import (
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/data/bulk"
 	"github.com/troupedb/troupe/shard/storage/changelog"
+	"github.com/troupedb/troupe/shard/storage/mirror"
 	"github.com/troupedb/troupe/shard/storage/replay"
-	"github.com/troupedb/troupe/shard/storage/standby"
 )
 
 // The applier carries out the entries of a local replica's state machine. A few records at a time are applied inline,
@@ -37,7 +37,7 @@ var (
 // applierState is guarded by the replica's mutex.
 type applierState struct {
 	pid      *actor.PID
-	applying bool // the actor has work, and owns the standby
+	applying bool // the actor has work, and owns the mirror
 	// parked is set while the next record opens a shard from a copy that has yet to arrive. The applier does not block
 	// then, because another replica may be waiting for a shard that it can release.
 	parked       bool
@@ -56,9 +56,9 @@ func (r *localReplica) applyInline() {
 		done := false
 		if e.Kind == replica.Records {
 			// An error is permanent, so the actor gets it too.
-			done, _ = r.standby.TryApplyInline(e.Data, e.Position)
+			done, _ = r.mirror.TryApplyInline(e.Data, e.Position)
 		}
-		if done && r.standby.Err() == nil {
+		if done && r.mirror.Err() == nil {
 			r.applied = e.Position
 			r.buffers.recycle(r.log.Pop().Data)
 		} else {
@@ -116,7 +116,7 @@ func (r *localReplica) work() {
 		case taskApply:
 			r.completeEntry(&e, r.apply(&e, link))
 		case taskCollect:
-			r.standby.Wait()
+			r.mirror.Wait()
 			hasGarbage = r.collect()
 		case taskNone:
 			return
@@ -125,7 +125,7 @@ func (r *localReplica) work() {
 }
 
 // nextTask returns the actor's next task. For taskApply, it also returns the entry and the replica's current link. With
-// taskNone, the actor gives up the standby.
+// taskNone, the actor gives up the mirror.
 func (r *localReplica) nextTask(hasGarbage bool) (t task, e replica.Entry, link *inboundLink) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -201,17 +201,17 @@ func (r *localReplica) apply(e *replica.Entry, link *inboundLink) (err error) {
 	switch e.Kind {
 	case replica.Records:
 		done := false
-		if done, err = r.standby.TryApplyInline(e.Data, e.Position); !done { // avoids waking the replay's workers
-			err = r.standby.ApplyRecords(e.Data, e.Position)
+		if done, err = r.mirror.TryApplyInline(e.Data, e.Position); !done { // avoids waking the replay's workers
+			err = r.mirror.ApplyRecords(e.Data, e.Position)
 		}
 		if start, end := changelog.FindOpenedOrClosed(e.Data); start < end {
 			r.noteNewShard()
 		}
 	case replica.Frame:
-		// The frame is examined first, because the standby takes ownership of it.
-		isSnapshot := standby.IsSnapshot(e.Data)
-		n, epoch, isComplete := standby.CompletedSnapshot(e.Data)
-		if err = r.standby.Apply(e.Data); isSnapshot {
+		// The frame is examined first, because the mirror takes ownership of it.
+		isSnapshot := mirror.IsSnapshot(e.Data)
+		n, epoch, isComplete := mirror.CompletedSnapshot(e.Data)
+		if err = r.mirror.Apply(e.Data); isSnapshot {
 			r.noteNewShard()
 		}
 		if err == nil && isComplete { // A full sync thus needs memory for only one shard more than a stale copy.
@@ -220,20 +220,20 @@ func (r *localReplica) apply(e *replica.Entry, link *inboundLink) (err error) {
 	case replica.Request:
 		return r.serve(e.Data, link)
 	case replica.Reset:
-		r.standby.Close()
-		r.setStandby(standby.New(shard.Makers()))
+		r.mirror.Close()
+		r.setMirror(mirror.New(shard.Makers()))
 	case replica.Release:
 		var released replay.Shard
 		defer func() { // A promotion may be waiting for the shard, even if Detach panics.
 			released.Base = topology.Base{Log: r.primary.IncarnationID, Position: e.Position}
 			r.handOver(e.Shard, released)
 		}()
-		released, err = r.standby.Detach(e.Shard, e.Epoch)
+		released, err = r.mirror.Detach(e.Shard, e.Epoch)
 	case replica.End:
 		r.finish(e.Position)
 		return nil
 	}
-	if err == nil && r.standby.Diverged.Load() { // the primary will perform a full sync
+	if err == nil && r.mirror.Diverged.Load() { // the primary will perform a full sync
 		return errDiverged
 	}
 	return err

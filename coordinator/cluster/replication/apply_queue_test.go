@@ -10,7 +10,7 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/shard/engine"
-	"github.com/troupedb/troupe/shard/storage/standby"
+	"github.com/troupedb/troupe/shard/storage/mirror"
 )
 
 // TestSlowReplicaStopsReading verifies that a lagging replica stops reading at maxApplyQueue while the primary keeps
@@ -72,7 +72,7 @@ func TestUncommittedLimit(t *testing.T) {
 	p := newPair(t, 1)
 	p.replica.attach(topology.Replica{Member: 1, IncarnationID: 1}, l)
 	receive := func(start, end uint64) error {
-		frame := append(standby.AppendRecordsHeader(nil, end, 0), make([]byte, end-start)...)
+		frame := append(mirror.AppendRecordsHeader(nil, end, 0), make([]byte, end-start)...)
 		_, err := l.OnData(nil, append(binary.LittleEndian.AppendUint32(nil, uint32(len(frame))), frame...))
 		return err
 	}

@@ -2,7 +2,7 @@
 // Manager is the entry point for both roles.
 //
 // On the primary, each replica is a remoteReplica with its own replicaLink. The link carries the log records (see
-// package changelog), interleaved with snapshots of the shards during a full sync (see package standby). On the
+// package changelog), interleaved with snapshots of the shards during a full sync (see package mirror). On the
 // replica, a localReplica reads the link on a dedicated event loop. It acknowledges frames once they are in its
 // journal, or on arrival if it has none, and applies them once they are committed (see package replica).
 //

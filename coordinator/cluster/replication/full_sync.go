@@ -8,7 +8,7 @@ import (
 
 	"github.com/troupedb/troupe/coordinator/cluster"
 	"github.com/troupedb/troupe/shard"
-	"github.com/troupedb/troupe/shard/storage/standby"
+	"github.com/troupedb/troupe/shard/storage/mirror"
 )
 
 // fullSync sends missing shards until the replica has them all, and returns the replica's inventory.
@@ -105,7 +105,7 @@ func (r *remoteReplica) sendShards(ctx context.Context, l *replicaLink, shards [
 			r.mgr.opts.Logger.Info("full sync started", "replica", r.member.Name, "shards", len(shards), "keys",
 				st.keysLeft)
 		}
-		if err := standby.FullSync(ctx, s, l, r.mgr.opts.CommandCount); err != nil &&
+		if err := mirror.FullSync(ctx, s, l, r.mgr.opts.CommandCount); err != nil &&
 			!errors.Is(err, shard.ErrShardMoved) {
 			return err
 		}

@@ -10,7 +10,7 @@ import (
 	"github.com/troupedb/troupe/actors/invariants"
 	"github.com/troupedb/troupe/coordinator/cluster/replication/replica"
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
-	"github.com/troupedb/troupe/shard/storage/standby"
+	"github.com/troupedb/troupe/shard/storage/mirror"
 )
 
 const (
@@ -96,7 +96,7 @@ func (r *localReplica) receive(frame []byte) error {
 	if err := r.record(frame); err != nil {
 		return err
 	}
-	switch records, isRecords := standby.ParseRecords(frame); {
+	switch records, isRecords := mirror.ParseRecords(frame); {
 	case isRecords:
 		r.log.ReceiveRecords(r.buffers.clone(records.Data), records.End)
 		r.log.Commit(records.Committed)

@@ -11,9 +11,9 @@ import (
 	"github.com/troupedb/troupe/coordinator/cluster/replication/replica"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/storage/changelog"
+	"github.com/troupedb/troupe/shard/storage/mirror"
 	"github.com/troupedb/troupe/shard/storage/persist"
 	"github.com/troupedb/troupe/shard/storage/replay"
-	"github.com/troupedb/troupe/shard/storage/standby"
 )
 
 // A node with a data directory writes everything that changes its replicas and its table of copies to its journal, in
@@ -43,10 +43,10 @@ func (r *localReplica) record(frame []byte) error {
 		return nil
 	}
 	e := persist.Entry{Log: r.primary.IncarnationID, Position: r.log.Stored(), Applied: r.journaledProgress()}
-	switch records, isRecords := standby.ParseRecords(frame); {
+	switch records, isRecords := mirror.ParseRecords(frame); {
 	case isRecords:
 		e.Kind, e.Position, e.Payload = persist.Records, records.End, records.Data
-	case standby.IsSnapshot(frame):
+	case mirror.IsSnapshot(frame):
 		e.Kind, e.Payload = persist.Snapshot, frame
 	case frame[0] == frameReset:
 		e.Kind = persist.Discard
@@ -85,7 +85,7 @@ func (r *localReplica) handOver(shard int, c replay.Shard) {
 	r.handOverLocked(shard, c)
 }
 
-// handOverLocked is like handOver, for a caller that owns the standby and holds r.mu.
+// handOverLocked is like handOver, for a caller that owns the mirror and holds r.mu.
 func (r *localReplica) handOverLocked(shard int, c replay.Shard) {
 	switch journal := r.mgr.opts.Journal; {
 	case journal == nil || c.KS == nil:
@@ -171,7 +171,7 @@ func (mgr *Manager) Restore(copies persist.Copies, topo *topology.Topology, rejo
 		if m := topo.ByIncarnation(log); m != nil {
 			primary.Member = m.Number
 		}
-		r := newLocalReplica(primary, mgr, mgr.lastGrantTo(log), loaded.Standby)
+		r := newLocalReplica(primary, mgr, mgr.lastGrantTo(log), loaded.Mirror)
 		r.disconnectedAt.Store(new(time.Now()))
 		r.restored.Store(true)
 		r.applied = loaded.Applied
@@ -201,10 +201,10 @@ func (mgr *Manager) Receiving() (receiving bool) {
 // reconnects has removed the replica from the in-sync set, and sends whatever is missing.
 func (r *localReplica) isReceiving() bool {
 	if r.disconnectedAt.Load() == nil {
-		return r.standby.Receiving()
+		return r.mirror.Receiving()
 	}
 	if !slices.ContainsFunc(r.log.Queued(), isSnapshot) {
-		r.standby.DiscardSnapshots()
+		r.mirror.DiscardSnapshots()
 	}
 	// A move that has delivered all its data may have committed. That does not matter if the catalog no longer counts
 	// on this replica to have every shard.
@@ -213,9 +213,9 @@ func (r *localReplica) isReceiving() bool {
 	outdated := m != nil && topo.LocalMember() != nil && !isListed(topo, m) &&
 		(topo.HasStaleCopy(m.Number, topo.Self) || r.restored.Load())
 	if outdated || !slices.ContainsFunc(r.log.Queued(), finishesMove) {
-		r.standby.DiscardMoves(outdated)
+		r.mirror.DiscardMoves(outdated)
 	}
-	return r.standby.Receiving()
+	return r.mirror.Receiving()
 }
 
 func finishesMove(e replica.Entry) (found bool) {
@@ -228,7 +228,7 @@ func finishesMove(e replica.Entry) (found bool) {
 	return found
 }
 
-func isSnapshot(e replica.Entry) bool { return e.Kind == replica.Frame && standby.IsSnapshot(e.Data) }
+func isSnapshot(e replica.Entry) bool { return e.Kind == replica.Frame && mirror.IsSnapshot(e.Data) }
 
 // BeginCheckpoints implements persist.CopyHolder.
 func (mgr *Manager) BeginCheckpoints() (copies []persist.Copy, complete func() bool) {
@@ -272,7 +272,7 @@ func (r *localReplica) beginCheckpoint() (copies []persist.Copy, ok bool) {
 		if r.failure.Load() != nil { // The round removes the earlier entry, and skips the replica's shards.
 			r.writeUnusable()
 		}
-		for n := range r.standby.Epochs() { // iteration order does not matter
+		for n := range r.mirror.Epochs() { // iteration order does not matter
 			copies = append(copies, persist.Copy{Log: log, Shard: n, With: r.withShard(n)})
 		}
 	})
@@ -284,7 +284,7 @@ func (r *localReplica) withShard(n int) func(func(*keyspace.Keyspace, uint64, ui
 	return func(f func(ks *keyspace.Keyspace, epoch, position uint64)) {
 		r.whenIdle(func() {
 			if r.resets == 0 && r.failure.Load() == nil {
-				r.standby.With(n, func(ks *keyspace.Keyspace, epoch uint64) { f(ks, epoch, r.applied) })
+				r.mirror.With(n, func(ks *keyspace.Keyspace, epoch uint64) { f(ks, epoch, r.applied) })
 			}
 		})
 	}

@@ -13,15 +13,15 @@ import (
 	"github.com/troupedb/troupe/actors/syncutil"
 	"github.com/troupedb/troupe/shard/data/bulk"
 	"github.com/troupedb/troupe/shard/storage/changelog"
-	"github.com/troupedb/troupe/shard/storage/standby"
+	"github.com/troupedb/troupe/shard/storage/mirror"
 )
 
 // Each frame on a link is preceded by its length as a 4-byte little-endian integer. The primary sends the frames of
-// package standby, which carry the log and the snapshots, as well as frameCommit, frameReset and frameRequest. The
+// package mirror, which carry the log and the snapshots, as well as frameCommit, frameReset and frameRequest. The
 // replica sends frameAck and frameResponse.
 const (
 	lengthBytes = 4
-	// firstLinkFrame is the lowest kind of frame that does not belong to package standby.
+	// firstLinkFrame is the lowest kind of frame that does not belong to package mirror.
 	firstLinkFrame = 64
 )
 
@@ -141,9 +141,9 @@ func (l *replicaLink) onRecords(r *changelog.Reader, records []byte, end uint64)
 // sendRecords sends records that end at position end, along with the commit position. See send for owned. The caller
 // must hold l.mu.
 func (l *replicaLink) sendRecords(records []byte, end uint64, owned bool) {
-	var head [lengthBytes + standby.MaxHeaderSize]byte
+	var head [lengthBytes + mirror.MaxHeaderSize]byte
 	l.commits.sent = end
-	l.send(standby.AppendRecordsHeader(head[:lengthBytes], end, l.commits.announce()), records, owned)
+	l.send(mirror.AppendRecordsHeader(head[:lengthBytes], end, l.commits.announce()), records, owned)
 	l.commits.wakeIfWanted()
 }
 
@@ -193,7 +193,7 @@ func (l *replicaLink) write(b []byte, owned bool) {
 	l.queue = append(l.queue, b)
 }
 
-// Send implements standby.Link.
+// Send implements mirror.Link.
 func (l *replicaLink) Send(frame []byte) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -204,7 +204,7 @@ func (l *replicaLink) Send(frame []byte) error {
 	return l.err
 }
 
-// Enqueue implements standby.Link.
+// Enqueue implements mirror.Link.
 func (l *replicaLink) Enqueue(frame []byte) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -12,8 +12,8 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/cluster/replication/replica"
 	"github.com/troupedb/troupe/shard/keyspace"
+	"github.com/troupedb/troupe/shard/storage/mirror"
 	"github.com/troupedb/troupe/shard/storage/replay"
-	"github.com/troupedb/troupe/shard/storage/standby"
 )
 
 // localReplica is this node's replica of one log, which is to say of one incarnation of another node. It drives a
@@ -30,15 +30,15 @@ type localReplica struct {
 	// restored is set if the replica comes from the disk and has had no link since. After a power failure, it may lack
 	// the last records that the previous incarnation acknowledged.
 	restored atomic.Bool
-	// standbyRef mirrors standby, so that memory accounting can read it without the lock.
-	standbyRef atomic.Pointer[standby.Standby]
-	done       chan struct{} // closed once the replica has given up its data
+	// mirrorRef equals mirror, so that memory accounting can read it without the lock.
+	mirrorRef atomic.Pointer[mirror.Mirror]
+	done      chan struct{} // closed once the replica has given up its data
 
-	mu      sync.Mutex
-	log     replica.Machine
-	link    *inboundLink     // the latest link, which may have closed
-	standby *standby.Standby // owned by the applier while applying is set
-	closed  bool             // the standby is gone, or about to be
+	mu     sync.Mutex
+	log    replica.Machine
+	link   *inboundLink   // the latest link, which may have closed
+	mirror *mirror.Mirror // owned by the applier while applying is set
+	closed bool           // the mirror is gone, or about to be
 	// linkActivity, if not nil, is closed when the link next delivers frames or closes.
 	linkActivity chan struct{}
 	// successors holds, once the log has ended, the new epochs of the shards that go to the table of copies.
@@ -47,18 +47,18 @@ type localReplica struct {
 	journalState
 }
 
-func newLocalReplica(primary topology.Replica, mgr *Manager, lastGrant *grantTime, s *standby.Standby) *localReplica {
+func newLocalReplica(primary topology.Replica, mgr *Manager, lastGrant *grantTime, s *mirror.Mirror) *localReplica {
 	r := &localReplica{primary: primary, mgr: mgr, lastGrant: lastGrant, done: make(chan struct{})}
-	r.setStandby(s)
+	r.setMirror(s)
 	r.idle.L = &r.mu
 	r.pid = mgr.opts.System.Root.Spawn(
 		actor.PropsFromProducer(func() actor.Actor { return r }, system.AlwaysRestart()))
 	return r
 }
 
-func (r *localReplica) setStandby(s *standby.Standby) {
-	r.standby = s
-	r.standbyRef.Store(s)
+func (r *localReplica) setMirror(s *mirror.Mirror) {
+	r.mirror = s
+	r.mirrorRef.Store(s)
 	s.SetHooks(r.takeCopy, r.handOver)
 	s.ChargeTo(r.accounts())
 }
@@ -196,7 +196,7 @@ func (r *localReplica) finish(cut uint64) {
 		for n, epoch := range r.successors { // An earlier copy may have missed changes.
 			r.mgr.discardOutdated(n, epoch)
 		}
-		r.standby.Close()
+		r.mirror.Close()
 	}
 	r.mgr.writeDiscard(r.primary.IncarnationID, cut)
 }
@@ -225,7 +225,7 @@ func (r *localReplica) stop() {
 	select {
 	case <-r.done:
 	default:
-		r.standby.Close()
+		r.mirror.Close()
 		r.exit(topology.Base{})
 	}
 }
@@ -240,6 +240,6 @@ func (r *localReplica) markServedElsewhere() {
 		r.idle.Wait()
 	}
 	if topo := r.mgr.opts.Topology.Load(); !r.closed {
-		r.standby.MarkServedElsewhere(func(n int) bool { return topo.AssignmentOf(n).Primary != r.primary.Member })
+		r.mirror.MarkServedElsewhere(func(n int) bool { return topo.AssignmentOf(n).Primary != r.primary.Member })
 	}
 }

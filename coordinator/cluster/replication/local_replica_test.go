@@ -96,8 +96,8 @@ func TestReplicaCollectsGarbage(t *testing.T) {
 	replica := p.replica.findLocal(1)
 	hasGarbage := func() (found bool) {
 		replica.whenIdle(func() {
-			replica.standby.Wait()
-			replica.standby.With(0, func(ks *keyspace.Keyspace, _ uint64) { found = ks.HasGarbage() })
+			replica.mirror.Wait()
+			replica.mirror.With(0, func(ks *keyspace.Keyspace, _ uint64) { found = ks.HasGarbage() })
 		})
 		return found
 	}

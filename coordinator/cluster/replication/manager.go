@@ -20,9 +20,9 @@ import (
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/storage/changelog"
+	"github.com/troupedb/troupe/shard/storage/mirror"
 	"github.com/troupedb/troupe/shard/storage/persist"
 	"github.com/troupedb/troupe/shard/storage/replay"
-	"github.com/troupedb/troupe/shard/storage/standby"
 )
 
 // Catalog records this node's in-sync set and switchovers. See the methods of the same names on cluster.Cluster.
@@ -353,7 +353,7 @@ func (mgr *Manager) attach(primary topology.Replica, l *inboundLink) bool {
 	}
 	mgr.mu.Lock()
 	if mgr.local != nil && mgr.local[primary.IncarnationID] == nil {
-		mgr.local[primary.IncarnationID] = newLocalReplica(primary, mgr, lastGrant, standby.New(shard.Makers()))
+		mgr.local[primary.IncarnationID] = newLocalReplica(primary, mgr, lastGrant, mirror.New(shard.Makers()))
 	}
 	r := mgr.local[primary.IncarnationID]
 	mgr.mu.Unlock()
@@ -404,7 +404,7 @@ func (mgr *Manager) Peek(shard int, f func(*keyspace.Keyspace) bool) bool {
 	if replica.applying || replica.closed || replica.disconnectedAt.Load() != nil || !replica.link.admitRead() {
 		return false
 	}
-	if ks := replica.standby.ReadableKeyspace(shard, a.Epoch); ks == nil || !f(ks) {
+	if ks := replica.mirror.ReadableKeyspace(shard, a.Epoch); ks == nil || !f(ks) {
 		return false
 	}
 	mgr.counters.reads.Add(1)
@@ -439,7 +439,7 @@ func (mgr *Manager) TestingTakeReplica(primary topology.IncarnationID) (*replay.
 	r.mu.Unlock()
 	var epochs map[int]uint64
 	r.whenIdle(func() {
-		epochs = r.standby.Epochs()
+		epochs = r.mirror.Epochs()
 		for n := range epochs {
 			epochs[n]++
 		}
@@ -449,7 +449,7 @@ func (mgr *Manager) TestingTakeReplica(primary topology.IncarnationID) (*replay.
 	state := &replay.State{Shards: map[int]replay.Shard{}}
 	for n := range epochs { // iteration order does not matter
 		if state.Shards[n] = mgr.copies.take(n, func(replay.Shard) bool { return true }); state.Shards[n].KS == nil {
-			return nil, standby.ErrDamaged
+			return nil, mirror.ErrDamaged
 		}
 	}
 	return state, nil

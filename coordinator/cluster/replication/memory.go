@@ -54,7 +54,7 @@ func (r *localReplica) accounts() replay.Accounts {
 // of copies. The caller must hold mgr.mu.
 func (mgr *Manager) updateAccounts() {
 	for _, replica := range mgr.local {
-		replica.standbyRef.Load().ChargeTo(replica.accounts())
+		replica.mirrorRef.Load().ChargeTo(replica.accounts())
 	}
 	copyBytes := mgr.copies.bytes()
 	if node := mgr.opts.Memory.Node; node != nil {
@@ -81,9 +81,9 @@ func (mgr *Manager) Collect(budget time.Duration) {
 }
 
 // collect does one step of freeing the values that the primary has deleted, or else of compacting the replica. The
-// caller must own the standby.
+// caller must own the mirror.
 func (r *localReplica) collect() (hasMore bool) {
-	return r.standby.Collect() || r.standby.Compact(time.Now().UnixMilli())
+	return r.mirror.Collect() || r.mirror.Compact(time.Now().UnixMilli())
 }
 
 // FreeDeleted frees a bounded batch of deleted values in this node's replicas, and reports whether another call may
@@ -99,7 +99,7 @@ func (mgr *Manager) FreeDeleted() (hasMore bool) {
 			hasMore = true
 			continue
 		}
-		hasMore = !replica.applying && !replica.closed && replica.standby.Collect() || hasMore
+		hasMore = !replica.applying && !replica.closed && replica.mirror.Collect() || hasMore
 		replica.mu.Unlock()
 	}
 	return hasMore

@@ -151,12 +151,12 @@ func (mgr *Manager) discardOutdated(shard int, epoch uint64) {
 	}
 }
 
-// salvage finishes the standby of a log that has ended at cut, and puts r.successors in the table of copies.
+// salvage finishes the mirror of a log that has ended at cut, and puts r.successors in the table of copies.
 //
-// The standby lacks a shard that the log has never opened. The copy from which it would have been opened is then still
+// The mirror lacks a shard that the log has never opened. The copy from which it would have been opened is then still
 // in the table, and remains current. Any other copy in the table has missed changes.
 func (r *localReplica) salvage(cut uint64) {
-	mgr, s, successors := r.mgr, r.standby, r.successors
+	mgr, s, successors := r.mgr, r.mirror, r.successors
 	topo, lastOpened := mgr.opts.Topology.Load(), map[int]uint64{}
 	for n := range successors { // iteration order does not matter
 		lastOpened[n] = s.LastEpoch(n)

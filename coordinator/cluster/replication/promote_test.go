@@ -11,8 +11,8 @@ import (
 	"github.com/troupedb/troupe/actors/clock"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/storage/changelog"
+	"github.com/troupedb/troupe/shard/storage/mirror"
 	"github.com/troupedb/troupe/shard/storage/replay"
-	"github.com/troupedb/troupe/shard/storage/standby"
 )
 
 // failoverFixture has a primary that fails, which is incarnation 1, and two replicas of its log.
@@ -48,7 +48,7 @@ func newFailoverFixture(t *testing.T) *failoverFixture {
 	for i, mgr := range f.replicas {
 		f.links[i] = connect(t, 1, f.node.Log, mgr)
 		for _, s := range f.node.Shards {
-			if err := standby.FullSync(t.Context(), s, f.links[i], nil); err != nil {
+			if err := mirror.FullSync(t.Context(), s, f.links[i], nil); err != nil {
 				t.Fatal(err)
 			}
 		}

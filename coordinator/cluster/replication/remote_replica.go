@@ -12,7 +12,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/cluster/catalog"
-	"github.com/troupedb/troupe/shard/storage/standby"
+	"github.com/troupedb/troupe/shard/storage/mirror"
 )
 
 // remoteReplica is the primary's handle for one replica, which is an incarnation of another node. Its goroutine
@@ -334,7 +334,7 @@ func (r *remoteReplica) sendDigest(l *replicaLink, slot int) int {
 	for range topology.SlotCount {
 		shard, next := topo.Shard(uint16(slot)), (slot+1)%topology.SlotCount
 		if topo.IsLocal(shard) {
-			standby.SendDigest(r.mgr.opts.Shards.Get(shard), slot, r.mgr.opts.Log, l)
+			mirror.SendDigest(r.mgr.opts.Shards.Get(shard), slot, r.mgr.opts.Log, l)
 			return next
 		}
 		slot = next

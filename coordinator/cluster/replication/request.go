@@ -65,16 +65,16 @@ func (r *localReplica) serve(encoded []byte, link *inboundLink) error {
 	case requestPosition:
 		response.Position = r.stored()
 	case requestInventory, requestCommittedInventory:
-		r.standby.DiscardSnapshots() // The primary has abandoned any that it has not finished.
+		r.mirror.DiscardSnapshots() // The primary has abandoned any that it has not finished.
 		if r.syncShards() != nil {
 			link.sock.Disconnect()
 			return nil
 		}
 		response.Epochs = map[uint32]uint64{}
-		for n, epoch := range r.standby.Epochs() {
+		for n, epoch := range r.mirror.Epochs() {
 			response.Epochs[uint32(n)] = epoch
 		}
-		for _, n := range r.standby.Arriving() {
+		for _, n := range r.mirror.Arriving() {
 			response.Importing = append(response.Importing, uint32(n))
 		}
 	case requestHeadroom:

@@ -14,16 +14,16 @@ import (
 // replica is reset or freed, or when the node is promoted for it.
 
 // releaseCopies passes the shards that satisfy wanted to the table of copies, as far as the log has been applied. It
-// does nothing if the replica is unusable. The caller must own the standby and hold r.mu.
+// does nothing if the replica is unusable. The caller must own the mirror and hold r.mu.
 func (r *localReplica) releaseCopies(topo *topology.Topology, wanted func(topology.StoredShard) bool) {
 	if r.failure.Load() != nil {
 		return
 	}
-	for _, stored := range r.standby.StoredShards() {
+	for _, stored := range r.mirror.StoredShards() {
 		// The data of a move that has not committed may belong to another shard, because splits reuse numbers.
 		if a := topo.AssignmentOf(stored.Shard); wanted(stored) && (stored.Epoch != 0 || a.Matches(stored)) {
 			r.handOverLocked(stored.Shard, replay.Shard{
-				Epoch: cmp.Or(stored.Epoch, a.SinceEpoch), KS: r.standby.Take(stored.Shard),
+				Epoch: cmp.Or(stored.Epoch, a.SinceEpoch), KS: r.mirror.Take(stored.Shard),
 				Base: topology.Base{Log: r.primary.IncarnationID, Position: r.applied},
 			})
 		}
@@ -35,7 +35,7 @@ func (r *localReplica) releaseCopies(topo *topology.Topology, wanted func(topolo
 // leaves out the successors of a failover, which salvage releases. It runs on the applier's goroutine.
 func (r *localReplica) releaseListed() {
 	topo := r.mgr.opts.Topology.Load()
-	r.standby.Wait()
+	r.mirror.Wait()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.releaseCopies(topo, func(stored topology.StoredShard) bool {

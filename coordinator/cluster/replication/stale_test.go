@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/shard/storage/standby"
+	"github.com/troupedb/troupe/shard/storage/mirror"
 )
 
 // reassign returns the topology that member 2 sees once all shards have the assignment a, and the given members exist.
@@ -72,7 +72,7 @@ func TestStaleCopyIsFreed(t *testing.T) {
 	f.reassign(a, 1, 2, 3)
 	l := connect(t, 1, f.node.Log, f.replica)
 	f.node.ResolveAll(true)
-	if err := standby.FullSync(t.Context(), f.node.Shards[0], l, nil); err != nil {
+	if err := mirror.FullSync(t.Context(), f.node.Shards[0], l, nil); err != nil {
 		t.Fatal(err)
 	}
 	f.awaitCommit()

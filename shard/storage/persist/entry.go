@@ -23,7 +23,7 @@ const (
 	kindRollback
 	// kindGap stands for the entries that Repair has removed.
 	kindGap
-	// Snapshot holds a snapshot frame of package standby, which arrived when the log had reached the entry's position.
+	// Snapshot holds a snapshot frame of package mirror, which arrived when the log had reached the entry's position.
 	Snapshot
 	// Discard states that the node has given up its replica of the log. Any later entries start a new replica.
 	Discard

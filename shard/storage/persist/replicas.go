@@ -9,8 +9,8 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/storage/changelog"
+	"github.com/troupedb/troupe/shard/storage/mirror"
 	"github.com/troupedb/troupe/shard/storage/replay"
-	"github.com/troupedb/troupe/shard/storage/standby"
 )
 
 // Copies holds the shards that a node stores but does not serve, as Open has restored them.
@@ -23,8 +23,8 @@ type Copies struct {
 
 // Replica is a restored replica of one log.
 type Replica struct {
-	Standby *standby.Standby
-	// Stored is the position up to which the log had been received, and Applied is the position of Standby.
+	Mirror *mirror.Mirror
+	// Stored is the position up to which the log had been received, and Applied is the position of Mirror.
 	Stored, Applied uint64
 	// Queue holds the Records and Snapshot entries in between, which may not be committed.
 	Queue []Entry
@@ -41,7 +41,7 @@ type ReleasedShard struct {
 // Close frees the copies.
 func (c *Copies) Close() {
 	for _, r := range c.Replicas { // iteration order does not matter
-		r.Standby.Close()
+		r.Mirror.Close()
 	}
 	for _, s := range c.Released {
 		s.KS.Close()
@@ -56,7 +56,7 @@ func (c *Copies) Versions() (versions []topology.StoredShard) {
 	}
 	for _, log := range slices.Sorted(maps.Keys(c.Replicas)) {
 		r := c.Replicas[log]
-		versions = append(versions, r.Standby.StoredShards()...)
+		versions = append(versions, r.Mirror.StoredShards()...)
 		for _, e := range r.Queue {
 			if e.Kind == Records {
 				versions = appendArrivals(versions, e.Payload)
@@ -106,7 +106,7 @@ func (c *Copies) free(n int, base topology.Base) {
 
 func (c *Copies) discard(log topology.IncarnationID) {
 	if r := c.Replicas[log]; r != nil {
-		r.Standby.Close()
+		r.Mirror.Close()
 		delete(c.Replicas, log)
 	}
 }
@@ -144,9 +144,9 @@ func (c *Copies) read(e *Entry, makers *keyspace.Makers) error {
 // replica returns the replica of a log, which it creates if necessary.
 func (c *Copies) replica(log topology.IncarnationID, makers *keyspace.Makers) *Replica {
 	if c.Replicas[log] == nil {
-		c.Replicas[log] = &Replica{Standby: standby.New(makers)}
+		c.Replicas[log] = &Replica{Mirror: mirror.New(makers)}
 		// It needs no hook for Closed records, because a kindRelease precedes each one that matters.
-		c.Replicas[log].Standby.SetHooks(c.take, nil)
+		c.Replicas[log].Mirror.SetHooks(c.take, nil)
 	}
 	return c.Replicas[log]
 }
@@ -161,24 +161,24 @@ func (c *Copies) readRelease(e *Entry) error {
 		c.free(n, base)
 	case r != nil:
 		r.advance(e.Applied)
-		if ks := r.Standby.Take(n); ks != nil {
+		if ks := r.Mirror.Take(n); ks != nil {
 			c.release(n, replay.Shard{Epoch: epoch, KS: ks, Base: base})
 		}
 	}
 	return nil
 }
 
-// advance applies the queue up to position. An error stays in the standby.
+// advance applies the queue up to position. An error stays in the mirror.
 func (r *Replica) advance(position uint64) {
 	for len(r.Queue) > 0 {
 		switch e := &r.Queue[0]; {
 		case e.Position <= position && e.Kind == Records:
-			_ = r.Standby.ApplyRecords(e.Payload, e.Position)
+			_ = r.Mirror.ApplyRecords(e.Payload, e.Position)
 		case e.Position <= position:
-			_ = r.Standby.ApplyStored(e.Payload)
+			_ = r.Mirror.ApplyStored(e.Payload)
 		case e.start() < position:
 			size := position - e.start()
-			_ = r.Standby.ApplyRecords(e.Payload[:size], position)
+			_ = r.Mirror.ApplyRecords(e.Payload[:size], position)
 			e.Payload = e.Payload[size:]
 			fallthrough
 		default:
@@ -205,7 +205,7 @@ func (c *Copies) install(s *loadedShard) bool {
 		return false
 	}
 	r.advance(s.id.position)
-	r.Standby.Install(s.id.shard, s.Data, s.epoch, s.id.position)
+	r.Mirror.Install(s.id.shard, s.Data, s.epoch, s.id.position)
 	return true
 }
 
@@ -220,14 +220,14 @@ func (c *Copies) discardUnusable(repaired map[*keyspace.Keyspace]bool, opts *Opt
 	})
 	for log, r := range c.Replicas { // iteration order does not matter
 		var err error
-		for n := range r.Standby.Epochs() { // iteration order does not matter
-			r.Standby.With(n, func(ks *keyspace.Keyspace, _ uint64) {
+		for n := range r.Mirror.Epochs() { // iteration order does not matter
+			r.Mirror.With(n, func(ks *keyspace.Keyspace, _ uint64) {
 				if repaired[ks] {
 					err = errors.New("one of its checkpoints has been repaired")
 				}
 			})
 		}
-		if err = cmp.Or(r.Standby.Err(), err); err != nil {
+		if err = cmp.Or(r.Mirror.Err(), err); err != nil {
 			opts.Logger.Warn("cannot load replica from disk; it needs a full sync", "error", err)
 		}
 		if err != nil || r.unusable || r.Stored == 0 {

@@ -15,8 +15,8 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/nodetest"
 	"github.com/troupedb/troupe/shard/storage/changelog"
+	"github.com/troupedb/troupe/shard/storage/mirror"
 	"github.com/troupedb/troupe/shard/storage/persist"
-	"github.com/troupedb/troupe/shard/storage/standby"
 	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
@@ -43,7 +43,7 @@ func newFollower(t *testing.T, seed uint64) *follower {
 		f.Close()
 		_, _ = f.store.Close(), f.primary.store.Close()
 	})
-	f.Replicas[followedLog] = &persist.Replica{Standby: standby.New(shard.Makers())}
+	f.Replicas[followedLog] = &persist.Replica{Mirror: mirror.New(shard.Makers())}
 	f.receive(persist.Records, f.primary.Log.Last(), nil)
 	f.primary.Log.AddReader(func(r *changelog.Reader, records []byte, end uint64) {
 		f.receive(persist.Records, end, records)
@@ -54,7 +54,7 @@ func newFollower(t *testing.T, seed uint64) *follower {
 		return 0
 	}
 	for _, h := range f.primary.Shards {
-		if err := standby.FullSync(t.Context(), h, f, finishSagas); err != nil {
+		if err := mirror.FullSync(t.Context(), h, f, finishSagas); err != nil {
 			t.Fatal(err)
 		}
 		f.primary.write(20)
@@ -90,13 +90,13 @@ func (f *follower) losePower() *persist.Restored {
 	return f.open()
 }
 
-// Send implements standby.Link.
+// Send implements mirror.Link.
 func (f *follower) Send(frame []byte) error {
 	f.receive(persist.Snapshot, f.replica().Stored, frame)
 	return nil
 }
 
-// Enqueue implements standby.Link.
+// Enqueue implements mirror.Link.
 func (f *follower) Enqueue(frame []byte) { _ = f.Send(frame) }
 
 func (f *follower) receive(kind persist.Kind, position uint64, payload []byte) {
@@ -118,9 +118,9 @@ func (f *follower) apply(count int) {
 	for r := f.replica(); len(r.Queue) > 0 && (count > 0 || r.Queue[0].Position == r.Applied); count-- {
 		var err error
 		if e := r.Queue[0]; e.Kind == persist.Records {
-			r.Applied, err = e.Position, r.Standby.ApplyRecords(e.Payload, e.Position)
+			r.Applied, err = e.Position, r.Mirror.ApplyRecords(e.Payload, e.Position)
 		} else {
-			err = r.Standby.Apply(e.Payload)
+			err = r.Mirror.Apply(e.Payload)
 		}
 		if r.Queue = r.Queue[1:]; err != nil {
 			f.t.Fatal(err)
@@ -144,7 +144,7 @@ func (f *follower) checkpointWhile(onStep func()) {
 }
 
 // Receiving implements persist.CopyHolder.
-func (f *follower) Receiving() bool { return f.replica().Standby.Receiving() }
+func (f *follower) Receiving() bool { return f.replica().Mirror.Receiving() }
 
 // BeginCheckpoints implements persist.CopyHolder.
 func (f *follower) BeginCheckpoints() (copies []persist.Copy, complete func() bool) {
@@ -154,11 +154,11 @@ func (f *follower) BeginCheckpoints() (copies []persist.Copy, complete func() bo
 	}
 	r := f.replica()
 	_, _ = f.store.Append(persist.QueueEntry(followedLog, r.Stored, r.Applied, r.Queue))
-	for n := range r.Standby.Epochs() {
+	for n := range r.Mirror.Epochs() {
 		copies = append(copies, persist.Copy{Log: followedLog, Shard: n,
 			With: func(use func(*keyspace.Keyspace, uint64, uint64)) {
 				f.onStep()
-				r.Standby.With(n, func(ks *keyspace.Keyspace, epoch uint64) { use(ks, epoch, r.Applied) })
+				r.Mirror.With(n, func(ks *keyspace.Keyspace, epoch uint64) { use(ks, epoch, r.Applied) })
 			}})
 	}
 	return copies, func() bool { return true }
@@ -169,11 +169,11 @@ func (f *follower) expectAt(position uint64) {
 	f.t.Helper()
 	r := f.replica()
 	f.apply(len(r.Queue))
-	if r.Stored != position || len(r.Standby.Epochs()) != shards {
-		f.t.Fatalf("the replica has %v at position %d, want all shards at %d", r.Standby.Epochs(), r.Stored, position)
+	if r.Stored != position || len(r.Mirror.Epochs()) != shards {
+		f.t.Fatalf("the replica has %v at position %d, want all shards at %d", r.Mirror.Epochs(), r.Stored, position)
 	}
 	for n, want := range f.primary.expected(position) {
-		r.Standby.With(n, func(ks *keyspace.Keyspace, _ uint64) {
+		r.Mirror.With(n, func(ks *keyspace.Keyspace, _ uint64) {
 			if diff := ks.FirstDifference(want, math.MaxInt); diff != "" {
 				f.t.Errorf("shard %d: %s", n, diff)
 			}
@@ -274,7 +274,7 @@ func TestOpenedRecordChoosesItsCopy(t *testing.T) {
 	}
 	_, _ = f.store.Append(
 		persist.ReleaseEntry(0, 1, base, 0),
-		snapshot(standby.SnapshotBeginFrame(0, state)), snapshot(standby.SnapshotEndFrame(0, state, nil, 1)),
+		snapshot(mirror.SnapshotBeginFrame(0, state)), snapshot(mirror.SnapshotEndFrame(0, state, nil, 1)),
 		persist.ReleaseEntry(0, 1, other, 0))
 	nodetest.New(t, f.rand, f.log, 1, func(_ int, c *enginetest.Harness) {
 		c.Engine.Adopt(c.Engine.KS.NewReplacement(1), base, c.Now)

@@ -1,4 +1,4 @@
-package standby_test
+package mirror_test
 
 import (
 	"errors"
@@ -10,16 +10,16 @@ import (
 	"github.com/troupedb/troupe/shard/enginetest"
 	"github.com/troupedb/troupe/shard/nodetest"
 	"github.com/troupedb/troupe/shard/storage/changelog"
-	"github.com/troupedb/troupe/shard/storage/standby"
+	"github.com/troupedb/troupe/shard/storage/mirror"
 )
 
 // TestSplit narrows a shard during its full sync, and again afterwards.
 func TestSplit(t *testing.T) {
-	log, s := changelog.New(), standby.New(shard.Makers())
+	log, s := changelog.New(), mirror.New(shard.Makers())
 	n := nodetest.New(t, rand.New(rand.NewPCG(1, 7)), log, 1, func(_ int, c *enginetest.Harness) { c.Engine.Open(1) })
 	link := &directLink{t, s}
 	log.AddReader(func(r *changelog.Reader, records []byte, end uint64) {
-		link.Enqueue(append(standby.AppendRecordsHeader(nil, end, end), records...))
+		link.Enqueue(append(mirror.AppendRecordsHeader(nil, end, end), records...))
 		r.Commit(end)
 	})
 	work := func() {
@@ -29,7 +29,7 @@ func TestSplit(t *testing.T) {
 		log.Flush()
 	}
 	work()
-	err := standby.FullSync(t.Context(), n.Shards[0], link, func() uint64 {
+	err := mirror.FullSync(t.Context(), n.Shards[0], link, func() uint64 {
 		work()
 		n.Narrow(0, 10_000)
 		work()
@@ -38,13 +38,13 @@ func TestSplit(t *testing.T) {
 	if !errors.Is(err, shard.ErrShardMoved) {
 		t.Fatalf("a full sync across a split returned %v, want ErrShardMoved", err)
 	}
-	if err := standby.FullSync(t.Context(), n.Shards[0], link, nil); err != nil {
+	if err := mirror.FullSync(t.Context(), n.Shards[0], link, nil); err != nil {
 		t.Fatal(err)
 	}
 	work()
 	n.Narrow(0, 5000)
 	work()
-	standby.SendDigest(n.Shards[0], 6000, log, link)
+	mirror.SendDigest(n.Shards[0], 6000, log, link)
 	state, err := s.Finish()
 	if err != nil {
 		t.Fatal(err)

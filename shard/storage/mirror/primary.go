@@ -1,4 +1,4 @@
-package standby
+package mirror
 
 import (
 	"context"
@@ -7,7 +7,7 @@ import (
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
-// Link delivers frames to a Standby, in order.
+// Link delivers frames to a Mirror, in order.
 type Link interface {
 	// Send sends a frame, which is valid only during the call. It may block.
 	Send(frame []byte) error
@@ -15,8 +15,8 @@ type Link interface {
 	Enqueue(frame []byte)
 }
 
-// FullSync sends a snapshot of one of this node's shards to a standby, while the shard keeps serving. The node's
-// records must already be going to the standby over the same link. commandCount is used as
+// FullSync sends a snapshot of one of this node's shards to a mirror, while the shard keeps serving. The node's
+// records must already be going to the mirror over the same link. commandCount is used as
 // shard.SnapshotOptions.CommandCount. The error is shard.ErrShardMoved or comes from ctx or the link.
 func FullSync(ctx context.Context, h *shard.Handle, link Link, commandCount func() uint64) error {
 	var buf []byte
@@ -51,12 +51,12 @@ func SnapshotEndFrame(n int, state shard.State, ops []byte, position uint64) []b
 		uint64(state.Time), position), ops...)
 }
 
-// DigestFrame returns a frame with the current digest of one slot of shard n, which the standby compares with its own.
+// DigestFrame returns a frame with the current digest of one slot of shard n, which the mirror compares with its own.
 func DigestFrame(n int, epoch uint64, slot int, digest uint64) []byte {
 	return appendHeader(nil, frameDigest, uint64(n), epoch, uint64(slot), digest)
 }
 
-// SendDigest makes the standby compare a slot with the primary's; see Standby.Diverged. It does nothing if the shard is
+// SendDigest makes the mirror compare a slot with the primary's; see Mirror.Diverged. It does nothing if the shard is
 // closed or has any saga locks.
 func SendDigest(h *shard.Handle, slot int, log *changelog.Log, link Link) {
 	h.Digest(slot, func(epoch, digest uint64) {

@@ -1,4 +1,4 @@
-package standby
+package mirror
 
 import (
 	"errors"
@@ -11,9 +11,9 @@ import (
 	"github.com/troupedb/troupe/shard/storage/replay"
 )
 
-// Standby is a replica of another node's shards. It is not safe for concurrent use, except where a field or method says
+// Mirror is a replica of another node's shards. It is not safe for concurrent use, except where a field or method says
 // otherwise.
-type Standby struct {
+type Mirror struct {
 	makers    *keyspace.Makers
 	replay    *replay.Replay
 	snapshots map[int]*replay.Data // by shard, the snapshots that are not complete yet
@@ -22,13 +22,13 @@ type Standby struct {
 	Diverged atomic.Bool
 }
 
-// New returns a Standby without shards. The caller must call Close or Finish.
-func New(makers *keyspace.Makers) *Standby {
-	return &Standby{makers: makers, replay: replay.New(makers, true), snapshots: map[int]*replay.Data{}}
+// New returns a Mirror without shards. The caller must call Close or Finish.
+func New(makers *keyspace.Makers) *Mirror {
+	return &Mirror{makers: makers, replay: replay.New(makers, true), snapshots: map[int]*replay.Data{}}
 }
 
 // SetHooks sets replay.Replay.PromotedData and replay.Replay.HandOff.
-func (s *Standby) SetHooks(
+func (s *Mirror) SetHooks(
 	promotedData func(n int, epoch uint64, base topology.Base) *keyspace.Keyspace, handOff func(int, replay.Shard),
 ) {
 	s.replay.PromotedData, s.replay.HandOff = promotedData, handOff
@@ -60,7 +60,7 @@ func isSmall(records []byte) bool {
 // TryApplyInline applies a few records that end at position end, without retaining their memory. It does nothing and
 // returns false if they are too many, if they open or close a shard or may commit a large transaction, or if earlier
 // records are still being applied.
-func (s *Standby) TryApplyInline(records []byte, end uint64) (done bool, err error) {
+func (s *Mirror) TryApplyInline(records []byte, end uint64) (done bool, err error) {
 	if at, _ := changelog.FindOpenedOrClosed(records); s.err != nil || at < len(records) || !isSmall(records) {
 		return false, s.err
 	}
@@ -70,19 +70,19 @@ func (s *Standby) TryApplyInline(records []byte, end uint64) (done bool, err err
 
 // ApplyRecords applies records that end at position end, and takes ownership of their memory. After an error, all later
 // calls return the same error.
-func (s *Standby) ApplyRecords(records []byte, end uint64) error {
+func (s *Mirror) ApplyRecords(records []byte, end uint64) error {
 	if s.err == nil {
 		s.err = s.applyFrame(&frame{kind: frameRecords, fields: [4]uint64{end}, body: records})
 	}
 	return s.err
 }
 
-// Err returns the error that has made the standby unusable, or nil.
-func (s *Standby) Err() error { return s.err }
+// Err returns the error that has made the mirror unusable, or nil.
+func (s *Mirror) Err() error { return s.err }
 
 // Apply applies a frame from the network and takes ownership of its memory. After an error, all later calls return the
 // same error.
-func (s *Standby) Apply(b []byte) error {
+func (s *Mirror) Apply(b []byte) error {
 	if s.err != nil {
 		return s.err
 	}
@@ -94,7 +94,7 @@ func (s *Standby) Apply(b []byte) error {
 	return err
 }
 
-func (s *Standby) applyFrame(f *frame) error {
+func (s *Mirror) applyFrame(f *frame) error {
 	n := int(f.fields[0])
 	switch f.kind {
 	case frameRecords:
@@ -122,7 +122,7 @@ func (s *Standby) applyFrame(f *frame) error {
 
 // checkDigest compares a slot with the primary's digest. It does nothing if the shard is missing or has since been
 // replaced.
-func (s *Standby) checkDigest(n int, f *frame) {
+func (s *Mirror) checkDigest(n int, f *frame) {
 	d := s.replay.Data(n, f.fields[1])
 	if d == nil {
 		return
@@ -136,7 +136,7 @@ func (s *Standby) checkDigest(n int, f *frame) {
 }
 
 // applySnapshot applies the operations in a snapshot frame.
-func (s *Standby) applySnapshot(n int, f *frame) error {
+func (s *Mirror) applySnapshot(n int, f *frame) error {
 	d := s.snapshots[n]
 	if d == nil {
 		return errFrame
@@ -156,7 +156,7 @@ func (s *Standby) applySnapshot(n int, f *frame) error {
 }
 
 // discard frees an incomplete snapshot.
-func (s *Standby) discard(n int) {
+func (s *Mirror) discard(n int) {
 	if d := s.snapshots[n]; d != nil {
 		s.replay.Discard(n, d)
 		delete(s.snapshots, n)
@@ -164,7 +164,7 @@ func (s *Standby) discard(n int) {
 }
 
 // DiscardSnapshots frees the snapshots that are not complete. The primary must send no more frames of them.
-func (s *Standby) DiscardSnapshots() {
+func (s *Mirror) DiscardSnapshots() {
 	for n := range s.snapshots { // iteration order does not matter
 		s.discard(n)
 	}
@@ -172,22 +172,22 @@ func (s *Standby) DiscardSnapshots() {
 
 // ReadableKeyspace returns the keyspace of a shard if it can serve reads now, and nil otherwise; see
 // replay.Replay.ReadableKeyspace.
-func (s *Standby) ReadableKeyspace(n int, epoch uint64) *keyspace.Keyspace {
+func (s *Mirror) ReadableKeyspace(n int, epoch uint64) *keyspace.Keyspace {
 	if s.err != nil {
 		return nil
 	}
 	return s.replay.ReadableKeyspace(n, epoch)
 }
 
-// Epochs returns the epoch of each shard for which the standby has consistent data.
-func (s *Standby) Epochs() map[int]uint64 { return s.replay.Epochs() }
+// Epochs returns the epoch of each shard for which the mirror has consistent data.
+func (s *Mirror) Epochs() map[int]uint64 { return s.replay.Epochs() }
 
 // LastEpoch returns the last epoch in which the primary served shard n, or 0.
-func (s *Standby) LastEpoch(n int) uint64 { return s.replay.LastEpoch(n) }
+func (s *Mirror) LastEpoch(n int) uint64 { return s.replay.LastEpoch(n) }
 
-// Detach removes a shard from the standby and returns it. KS is nil if the standby does not have the shard under the
+// Detach removes a shard from the mirror and returns it. KS is nil if the mirror does not have the shard under the
 // given epoch.
-func (s *Standby) Detach(n int, epoch uint64) (replay.Shard, error) {
+func (s *Mirror) Detach(n int, epoch uint64) (replay.Shard, error) {
 	if s.err != nil {
 		return replay.Shard{}, errors.Join(ErrDamaged, s.err)
 	}
@@ -195,7 +195,7 @@ func (s *Standby) Detach(n int, epoch uint64) (replay.Shard, error) {
 }
 
 // MarkServedElsewhere stops counting the shards that another node now serves; see replay.Replay.MarkServedElsewhere.
-func (s *Standby) MarkServedElsewhere(elsewhere func(n int) bool) {
+func (s *Mirror) MarkServedElsewhere(elsewhere func(n int) bool) {
 	if s.err == nil {
 		s.replay.MarkServedElsewhere(elsewhere)
 		s.err = s.replay.Flush()
@@ -203,27 +203,27 @@ func (s *Standby) MarkServedElsewhere(elsewhere func(n int) bool) {
 }
 
 // Collect frees one batch of deleted values and reports whether more remain; see replay.Replay.Collect.
-func (s *Standby) Collect() (hasMore bool) { return s.err == nil && s.replay.Collect() }
+func (s *Mirror) Collect() (hasMore bool) { return s.err == nil && s.replay.Collect() }
 
 // Compact does one step of memory compaction and reports whether more remain; see replay.Replay.Compact.
-func (s *Standby) Compact(now int64) (hasMore bool) { return s.replay.Compact(now) }
+func (s *Mirror) Compact(now int64) (hasMore bool) { return s.replay.Compact(now) }
 
-// Wait blocks until the frames that the standby was given have been applied.
-func (s *Standby) Wait() { s.replay.Wait() }
+// Wait blocks until the frames that the mirror was given have been applied.
+func (s *Mirror) Wait() { s.replay.Wait() }
 
 // Used returns the size of the replica in bytes. It may be called from any goroutine.
-func (s *Standby) Used() int64 { return s.replay.Used() }
+func (s *Mirror) Used() int64 { return s.replay.Used() }
 
 // ChargeTo transfers the replica's memory charges to the given accounts; see replay.Replay.ChargeTo. It may be called
 // from any goroutine.
-func (s *Standby) ChargeTo(accounts replay.Accounts) { s.replay.ChargeTo(accounts) }
+func (s *Mirror) ChargeTo(accounts replay.Accounts) { s.replay.ChargeTo(accounts) }
 
-// Arriving returns the shards that are moving to the primary. It includes only moves that the standby has seen from
+// Arriving returns the shards that are moving to the primary. It includes only moves that the mirror has seen from
 // their start.
-func (s *Standby) Arriving() []int { return s.replay.Arriving() }
+func (s *Mirror) Arriving() []int { return s.replay.Arriving() }
 
 // Close frees the replica. It does nothing after Finish.
-func (s *Standby) Close() {
+func (s *Mirror) Close() {
 	s.DiscardSnapshots()
 	s.replay.Close()
 }
@@ -231,8 +231,8 @@ func (s *Standby) Close() {
 // ErrDamaged means that a frame could not be applied, so the replica no longer matches the primary's data.
 var ErrDamaged = errors.New("replica data is damaged")
 
-// Finish stops the standby and returns its state once all frames have been applied.
-func (s *Standby) Finish() (*replay.State, error) {
+// Finish stops the mirror and returns its state once all frames have been applied.
+func (s *Mirror) Finish() (*replay.State, error) {
 	if s.err != nil {
 		s.Close()
 		return nil, errors.Join(ErrDamaged, s.err)

@@ -1,4 +1,4 @@
-package standby
+package mirror
 
 import (
 	"cmp"
@@ -9,7 +9,7 @@ import (
 	"github.com/troupedb/troupe/shard/storage/replay"
 )
 
-// This file has what package persist needs in order to checkpoint a standby and to rebuild it.
+// This file has what package persist needs in order to checkpoint a mirror and to rebuild it.
 
 // IsSnapshot reports whether a frame is part of a snapshot.
 func IsSnapshot(frame []byte) bool {
@@ -24,7 +24,7 @@ func CompletedSnapshot(frame []byte) (shard int, epoch uint64, ok bool) {
 
 // ApplyStored is like Apply, but skips the rest of a snapshot whose first frame is no longer on disk. A checkpoint has
 // superseded such a snapshot.
-func (s *Standby) ApplyStored(b []byte) error {
+func (s *Mirror) ApplyStored(b []byte) error {
 	if f, err := parse(b); err == nil && f.kind != frameSnapshotBegin && s.snapshots[int(f.fields[0])] == nil {
 		return s.err
 	}
@@ -32,13 +32,13 @@ func (s *Standby) ApplyStored(b []byte) error {
 }
 
 // Install sets the data of shard n to a checkpoint; see replay.Replay.Install.
-func (s *Standby) Install(n int, d *replay.Data, epoch, position uint64) {
+func (s *Mirror) Install(n int, d *replay.Data, epoch, position uint64) {
 	s.replay.Install(n, d, epoch, position)
 }
 
-// Take removes shard n and returns its data, or nil if the standby lacks it or has failed. The shard may have arrived
+// Take removes shard n and returns its data, or nil if the mirror lacks it or has failed. The shard may have arrived
 // by a move that the log has not decided yet.
-func (s *Standby) Take(n int) *keyspace.Keyspace {
+func (s *Mirror) Take(n int) *keyspace.Keyspace {
 	if s.err != nil {
 		return nil
 	}
@@ -48,8 +48,8 @@ func (s *Standby) Take(n int) *keyspace.Keyspace {
 }
 
 // With calls f with the data and the epoch of shard n, once all frames have been applied to it. It does nothing if the
-// standby lacks the shard or has failed.
-func (s *Standby) With(n int, f func(ks *keyspace.Keyspace, epoch uint64)) {
+// mirror lacks the shard or has failed.
+func (s *Mirror) With(n int, f func(ks *keyspace.Keyspace, epoch uint64)) {
 	epoch := s.replay.LastEpoch(n)
 	if d := s.replay.Data(n, epoch); d != nil && s.err == nil {
 		s.err = s.replay.DoAndWait(n, func() {
@@ -60,7 +60,7 @@ func (s *Standby) With(n int, f func(ks *keyspace.Keyspace, epoch uint64)) {
 }
 
 // StoredShards describes the shards that Finish would return.
-func (s *Standby) StoredShards() (shards []topology.StoredShard) {
+func (s *Mirror) StoredShards() (shards []topology.StoredShard) {
 	for n, epoch := range s.Epochs() {
 		shards = append(shards, topology.StoredShard{Shard: n, Epoch: epoch})
 	}
@@ -74,11 +74,11 @@ func (s *Standby) StoredShards() (shards []topology.StoredShard) {
 }
 
 // Receiving reports whether a shard has begun to arrive, by a snapshot or a move, and is not open yet.
-func (s *Standby) Receiving() bool { return len(s.snapshots) > 0 || len(s.Arriving()) > 0 }
+func (s *Mirror) Receiving() bool { return len(s.snapshots) > 0 || len(s.Arriving()) > 0 }
 
 // DiscardMoves frees the shards that are arriving by a move, so that they will be missing if the log opens them. It
 // keeps those whose data is complete, unless finishedToo is set.
-func (s *Standby) DiscardMoves(finishedToo bool) {
+func (s *Mirror) DiscardMoves(finishedToo bool) {
 	for _, n := range s.Arriving() {
 		if finishedToo || s.replay.FinishedMove(n) == 0 {
 			s.replay.AbortMove(n)

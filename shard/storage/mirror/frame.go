@@ -1,4 +1,4 @@
-package standby
+package mirror
 
 import (
 	"encoding/binary"
@@ -30,7 +30,7 @@ const (
 	MaxHeaderSize = 1 + 4*fieldBytes
 )
 
-var errFrame = errors.New("standby: malformed frame")
+var errFrame = errors.New("mirror: malformed frame")
 
 // appendHeader appends the kind and header fields of a frame.
 func appendHeader(dst []byte, kind byte, numbers ...uint64) []byte {

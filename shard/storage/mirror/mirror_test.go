@@ -1,4 +1,4 @@
-package standby_test
+package mirror_test
 
 import (
 	"bytes"
@@ -17,20 +17,20 @@ import (
 	"github.com/troupedb/troupe/shard/nodetest"
 	"github.com/troupedb/troupe/shard/slot"
 	"github.com/troupedb/troupe/shard/storage/changelog"
-	"github.com/troupedb/troupe/shard/storage/standby"
+	"github.com/troupedb/troupe/shard/storage/mirror"
 )
 
-// For a longer run, use: go test ./shard/storage/standby -seeds 1000
-var seeds = flag.Uint64("seeds", 12, "how many histories TestStandby tries")
+// For a longer run, use: go test ./shard/storage/mirror -seeds 1000
+var seeds = flag.Uint64("seeds", 12, "how many histories TestMirror tries")
 
-// directLink delivers frames to a standby synchronously.
+// directLink delivers frames to a mirror synchronously.
 type directLink struct {
 	t       *testing.T
-	replica *standby.Standby
+	replica *mirror.Mirror
 }
 
 func (l *directLink) Send(frame []byte) error {
-	if records, ok := standby.ParseRecords(frame); ok {
+	if records, ok := mirror.ParseRecords(frame); ok {
 		if done, err := l.replica.TryApplyInline(records.Data, records.End); done || err != nil {
 			return err
 		}
@@ -81,9 +81,9 @@ func moveAwayAndBack(t *testing.T, n *nodetest.Harness, i int, number, epoch uin
 	}
 }
 
-// TestStandby starts a replica at a random point and compares it with its primary later. The two must hold the same
+// TestMirror starts a replica at a random point and compares it with its primary later. The two must hold the same
 // data, transaction tables and backlogs, even after shards have moved.
-func TestStandby(t *testing.T) {
+func TestMirror(t *testing.T) {
 	slowtest.Skip(t)
 	for seed := range *seeds {
 		r := rand.New(rand.NewPCG(seed, 7))
@@ -111,10 +111,10 @@ func TestStandby(t *testing.T) {
 			h.StartBacklog(r.Uint32())
 		}
 		work(2000)
-		s := standby.New(shard.Makers())
+		s := mirror.New(shard.Makers())
 		l := &directLink{t, s}
 		reader := log.AddReader(func(r *changelog.Reader, records []byte, end uint64) {
-			l.Enqueue(append(standby.AppendRecordsHeader(nil, end, end), records...))
+			l.Enqueue(append(mirror.AppendRecordsHeader(nil, end, end), records...))
 			r.Commit(end)
 		})
 		load := func() uint64 {
@@ -123,7 +123,7 @@ func TestStandby(t *testing.T) {
 		}
 		for _, h := range n.Shards {
 			work(100)
-			if err := standby.FullSync(t.Context(), h, l, load); err != nil {
+			if err := mirror.FullSync(t.Context(), h, l, load); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -137,7 +137,7 @@ func TestStandby(t *testing.T) {
 		work(50)
 		n.ResolveAll(false)
 		for at := range topology.SlotCount / 16 {
-			standby.SendDigest(n.Shards[at%3], 16*at+int(seed%16), log, l)
+			mirror.SendDigest(n.Shards[at%3], 16*at+int(seed%16), log, l)
 		}
 		work(50)
 		reader.Close()
