@@ -28,6 +28,9 @@ type Config struct {
 	// NestedScansKeepExpired makes SCAN and RANDOMKEY skip expired keys without removing them when they run in a
 	// transaction or script. It is the opposite of lazyexpire-nested-arbitrary-keys.
 	NestedScansKeepExpired bool
+	// Standby is set while the cluster follows a backup archive. No read may then change a value, because the archive's
+	// changes apply to exact bytes. It implies HasUpstream.
+	Standby bool
 }
 
 // LazyFree selects the deletions that are sent to downstream servers as UNLINK instead of DEL.
@@ -37,8 +40,8 @@ type LazyFree struct {
 	ServerDel bool // lazyfree-lazy-server-del
 }
 
-// HasUpstream reports whether the cluster follows an upstream Redis server. If so, all writes come from that server.
-// NoExpiry is set only in that case, so it doubles as the flag.
+// HasUpstream reports whether the cluster follows an upstream Redis server or a backup archive. If so, all writes come
+// from there. NoExpiry is set only in that case, so it doubles as the flag.
 func (c *Config) HasUpstream() bool { return c.NoExpiry }
 
 // Eviction holds the settings that control eviction when a node exceeds maxmemory.

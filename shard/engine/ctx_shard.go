@@ -3,6 +3,7 @@ package engine
 import (
 	"github.com/troupedb/troupe/shard/data"
 	"github.com/troupedb/troupe/shard/data/glob"
+	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/reply"
 )
 
@@ -51,4 +52,28 @@ func (c *Ctx) SwapDB(a, b int) {
 	c.KS.Swap(a, b)
 	c.engine.blocked.markDBReady(c.KS, a)
 	c.engine.blocked.markDBReady(c.KS, b)
+}
+
+// Imported marks the keys that ops has changed, for WATCH and for blocked clients. It publishes no keyspace events.
+func (c *Ctx) Imported(ops []byte) {
+	e := c.engine
+	if e.watches.len() == 0 && e.blocked.len() == 0 {
+		return
+	}
+	mark := func(db int, name []byte) {
+		var k keyspace.Key
+		c.KS.Key(&k, db, name)
+		e.watches.touch(c.KS, &k)
+		e.blocked.markReady(&k)
+	}
+	var op keyspace.Op
+	for n := op.Parse(ops); n > 0; n = op.Parse(ops) {
+		if op.Scope == keyspace.OnKey {
+			mark(op.DB, op.Key)
+		}
+		if op.Renamed {
+			mark(op.NewDB, op.NewKey)
+		}
+		ops = ops[n:]
+	}
 }

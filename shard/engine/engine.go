@@ -196,7 +196,7 @@ type Request struct {
 // If the key is locked and r.Done is set, the request is queued on the lock and runs later, so it must own its memory.
 // If r.Done is nil, the request is not queued and is left unexecuted.
 func (e *Engine) Handle(r *Request) (waits bool) {
-	if !e.assignment.serves(r.Epoch) || r.Key > 0 && !e.KS.Serves(r.Args[r.Key], r.Slot) {
+	if !e.assignment.serves(r.Epoch) || r.Key > 0 && (!e.KS.Serves(r.Args[r.Key], r.Slot) || e.awaitsPoint()) {
 		r.Refused = true
 		return false
 	}
@@ -381,11 +381,12 @@ func (e *Engine) Locked(db int, name []byte) bool {
 // MustWait reports whether a lock on the key blocks a command at time now. Shared locks do not block read-only
 // commands. A key to which a changing key pattern applies blocks all commands.
 func (e *Engine) MustWait(db int, name []byte, now int64, readOnly bool) bool {
-	return (e.branches.locks.Len() > 0 || e.KS.KeyPatterns() != nil) && e.mustWait(db, name, now, readOnly)
+	return (e.branches.locks.Len() > 0 || e.KS.KeyPatterns() != nil || e.cfg.Standby) &&
+		e.mustWait(db, name, now, readOnly)
 }
 
 func (e *Engine) mustWait(db int, name []byte, now int64, readOnly bool) bool {
-	if e.frozen(name) {
+	if e.frozen(name) || e.awaitsPoint() {
 		return true
 	}
 	if !e.Locked(db, name) {
@@ -394,6 +395,10 @@ func (e *Engine) mustWait(db int, name []byte, now int64, readOnly bool) bool {
 	e.clock.advance(e.KS, now)
 	return !readOnly || !e.canReadShared(locks.KeyOf(db, name))
 }
+
+// awaitsPoint reports whether the shard belongs to a standby and lacks a complete restore point. It then refuses all
+// keys. Gateways reply with LOADING, but a read may have been on its way, and they learn only later of a lost shard.
+func (e *Engine) awaitsPoint() bool { return e.cfg.Standby && !e.KS.HasStandbyPoint() }
 
 // canReadShared reports whether a read-only command may run on a locked key. All locks on the key must be shared. The
 // key must also not have expired, because the read would then remove it while the lock holders are using it.

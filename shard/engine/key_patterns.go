@@ -58,7 +58,7 @@ func (e *Engine) frozen(name []byte) bool {
 
 // servesKeyOf reports whether the shard serves a request's key, if it has one.
 func (e *Engine) servesKeyOf(r *Request) bool {
-	return r.Key == 0 || e.KS.Serves(r.Args[r.Key], r.Slot)
+	return r.Key == 0 || e.KS.Serves(r.Args[r.Key], r.Slot) && !e.awaitsPoint()
 }
 
 // assertHoldsKey panics if a command is about to run on a key that belongs to another shard, or to another slot under
@@ -73,6 +73,9 @@ func (e *Engine) assertHoldsKey(r *Request) {
 // servesKeysOf reports whether the shard serves all keys of a task. Without key patterns, the task's epoch implies
 // that.
 func (e *Engine) servesKeysOf(t *Task) bool {
+	if e.awaitsPoint() {
+		return !slices.ContainsFunc(t.Steps, func(s SagaStep) bool { return s.Key > 0 })
+	}
 	if e.KS.KeyPatterns() == nil {
 		return true
 	}

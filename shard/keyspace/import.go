@@ -30,6 +30,7 @@ type Import struct {
 	// committing is set while the changes of a prepared transaction are being applied, and inStaged while staged
 	// changes are.
 	committing, inStaged bool
+	archived             *archivedInput // nil except after NewArchiveImport
 }
 
 // openValue is the value selected by the last opOpen. Operations on elements and byte ranges apply to it.
@@ -117,6 +118,9 @@ func (imp *Import) applyOp(op byte) bool {
 		return imp.applyStaged()
 	case opBacklog:
 		return imp.ks.Backlog.Apply(imp.in.byteString()) == nil
+	case opStandbyPosition:
+		imp.ks.SetStandbyPosition(string(imp.in.byteString()))
+		return true
 	}
 	switch {
 	case !imp.current.valid:
@@ -162,6 +166,9 @@ func (imp *Import) applyStaged() bool {
 // remapDatabases applies an opDatabases, which swaps and flushes databases.
 func (imp *Import) remapDatabases() bool {
 	imp.closeCurrent()
+	if imp.archived != nil {
+		clear(imp.archived.saved)
+	}
 	from := imp.in.bytes(Databases)
 	if imp.in.failed {
 		return false
@@ -312,6 +319,9 @@ func (imp *Import) rename() bool {
 	r := imp.ks.lookup(&from)
 	if !ok || !dstOK || r == 0 || imp.ks.lookup(&to) != 0 {
 		return false
+	}
+	if imp.archived != nil { // The journal has not saved the value under its new name.
+		delete(imp.archived.saved, touchedKey{to.DB, string(to.Name)})
 	}
 	imp.ks.Move(&from, r, &to)
 	return true

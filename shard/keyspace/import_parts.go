@@ -69,6 +69,9 @@ func (imp *Import) setCurrent(r data.Ref, a attributes) bool {
 		}
 		if t := tag(String, a.form); imp.ks.Arena.Tag(r) != t {
 			if imp.ks.observed {
+				if !imp.mayCopy(r) {
+					return false
+				}
 				imp.ks.willChange(k, r)
 			}
 			imp.ks.Arena.SetTag(r, t)

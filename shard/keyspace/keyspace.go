@@ -165,6 +165,8 @@ type Keyspace struct {
 	Txns *txn.Tables
 	// Backlog holds the shard's changes that are not in the backup archive yet. It also goes wherever the keys go.
 	Backlog *backlog.Backlog
+
+	standbyPosition string // see SetStandbyPosition
 }
 
 type db struct {

@@ -48,6 +48,8 @@ const (
 	opStaged = 22
 	// opBacklog is followed by an operation for backlog.Backlog.Apply.
 	opBacklog = 23
+	// opStandbyPosition is followed by the argument of Keyspace.SetStandbyPosition.
+	opStandbyPosition = 24
 )
 
 // AppendStaged appends an operation that makes an Import apply the result of txn.Tables.Staged.

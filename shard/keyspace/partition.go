@@ -1,6 +1,8 @@
 package keyspace
 
 import (
+	"bytes"
+
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/slot"
 	"github.com/troupedb/troupe/shard/txn"
@@ -18,13 +20,16 @@ const (
 	OnTxns        // Op.Payload is for txn.Tables.Apply.
 	OnStaged      // stands for the operations that Op.Attempt has staged
 	OnBacklog
+	OnStandbyPosition
 )
 
 // Op describes an encoded operation, as far as is needed to route it. Its slices point into the encoding.
 type Op struct {
 	Scope   Scope
+	DB      int
 	Key     []byte
 	Renamed bool // The operation renames Key to NewKey.
+	NewDB   int
 	NewKey  []byte
 	Payload []byte
 	Attempt txn.Attempt
@@ -37,7 +42,8 @@ func (op *Op) Parse(ops []byte) (n int) {
 	*op = Op{}
 	switch code := in.byte(); code {
 	case opDelete, opPut, opOpen, opRename, opExpire, opPatch:
-		op.Scope, op.Key = OnKey, in.keyName()
+		op.Scope = OnKey
+		op.DB, op.Key = in.keyName()
 		op.parseKeyArguments(code, &in)
 	case opDatabases:
 		op.Scope, op.Payload = OnDatabases, in.bytes(Databases)
@@ -49,6 +55,8 @@ func (op *Op) Parse(ops []byte) (n int) {
 		op.Scope, op.Attempt = OnStaged, txn.Attempt{Saga: in.number(), Number: in.number()}
 	case opBacklog:
 		op.Scope, op.Payload = OnBacklog, in.byteString()
+	case opStandbyPosition:
+		op.Scope, op.Payload = OnStandbyPosition, in.byteString()
 	default:
 		op.Scope = OnOpenValue
 		in.skipValueArguments(code)
@@ -59,17 +67,40 @@ func (op *Op) Parse(ops []byte) (n int) {
 	return len(ops) - len(in.rest)
 }
 
-// keyName reads a key and returns its name.
-func (r *opReader) keyName() []byte {
-	r.index(Databases - 1)
-	return r.byteString()
+// Flushes reports whether the operation flushes one database and does nothing else.
+func (op *Op) Flushes() (db int, ok bool) {
+	db = bytes.IndexByte(op.Payload, emptyDB)
+	if op.Scope != OnDatabases || db < 0 {
+		return 0, false
+	}
+	mapping := identityMapping
+	mapping[db] = emptyDB
+	return db, bytes.Equal(op.Payload, mapping[:])
 }
+
+// Swaps reports whether the operation swaps two databases and does nothing else.
+func (op *Op) Swaps() (a, b int, ok bool) {
+	if op.Scope != OnDatabases {
+		return 0, 0, false
+	}
+	a = commonPrefix(op.Payload, identityMapping[:])
+	if a == Databases || op.Payload[a] >= Databases {
+		return 0, 0, false
+	}
+	b, mapping := int(op.Payload[a]), identityMapping
+	mapping[a], mapping[b] = mapping[b], mapping[a]
+	return a, b, bytes.Equal(op.Payload, mapping[:])
+}
+
+// keyName reads a key and returns its database and name.
+func (r *opReader) keyName() (db int, name []byte) { return r.index(Databases - 1), r.byteString() }
 
 // parseKeyArguments reads what follows the key in an operation OnKey.
 func (op *Op) parseKeyArguments(code byte, in *opReader) {
 	switch code {
 	case opRename:
-		op.Renamed, op.NewKey = true, in.keyName()
+		op.Renamed = true
+		op.NewDB, op.NewKey = in.keyName()
 	case opExpire:
 		in.number()
 	case opPut:

@@ -113,8 +113,8 @@ func commonSuffix(a, b []byte) (n int) {
 	return n
 }
 
-// patch applies an opPatch. The checksum shows that the result equals the sender's value, so patch does not validate
-// the elements, which would take ten times as long.
+// patch applies an opPatch. The checksum shows that the result equals the sender's value. If the sender is another
+// node, patch therefore does not validate the elements, which would take ten times as long.
 func (imp *Import) patch() bool {
 	imp.closeCurrent()
 	k, ok := imp.key()
@@ -126,7 +126,7 @@ func (imp *Import) patch() bool {
 	if r == 0 || !imp.ks.IsPacked(r) || imp.ks.Kind(r) != a.kind || a.form != formPacked {
 		return false
 	}
-	old := imp.ks.Arena.Val(r)
+	old, input := imp.ks.Arena.Val(r), len(imp.in.rest)
 	size, sum := imp.in.index(len(old)+len(imp.in.rest)), imp.in.number()
 	b := imp.ks.GrowPacked(nil, size)
 	for len(b) < size && !imp.in.failed {
@@ -136,7 +136,11 @@ func (imp *Import) patch() bool {
 	if imp.in.failed || size == 0 || len(b) != size || xxh3.Hash(b) != sum {
 		return false
 	}
-	imp.ks.EditPacked(&k, r)
+	if imp.archived == nil {
+		imp.ks.EditPacked(&k, r)
+	} else if !imp.editArchived(&k, r, b, input-len(imp.in.rest)) {
+		return false
+	}
 	if r, _ = imp.ks.StorePacked(&k, r, b); a.kind == Hash {
 		imp.ks.IndexFields(&k, r)
 	}

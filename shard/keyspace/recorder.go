@@ -65,6 +65,9 @@ func NewRecorder(ks *Keyspace) *Recorder {
 	if ks.patterns != nil {
 		r.KeyPatterns(ks.patterns)
 	}
+	if ks.standbyPosition != "" {
+		r.StandbyPosition(ks.standbyPosition)
+	}
 	for db := range ks.dbs {
 		for _, k := range ks.allKeys(db) {
 			r.Key(&k)

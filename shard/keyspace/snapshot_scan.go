@@ -33,6 +33,8 @@ type SnapshotScan struct {
 	refs          []data.Ref
 	backlog       backlogCopy
 	stopObserving func()
+
+	standbyPosition string // the one that was last copied
 }
 
 // cursor is the progress of a scan in one database.
@@ -178,6 +180,7 @@ func (s *SnapshotScan) Next(targetBytes int, frozen bool) (ops []byte, hasMore b
 	}
 	r := s.changes
 	r.writePending()
+	s.copyStandbyPosition()
 	if frozen && s.start == 0 && s.txnsVersion != s.ks.Txns.Version() {
 		r.ops, s.txnsVersion = AppendTxnOps(r.ops, s.ks.Txns.AppendSnapshot(nil)), s.ks.Txns.Version()
 	}

@@ -28,3 +28,6 @@ func (t *Tables) TakeCommitted(committed func(ID) bool, applyChanges func([]byte
 	}
 	return nil
 }
+
+// DropDone empties the table of applied transactions, which only a sweep needs.
+func (t *Tables) DropDone() { t.done = nil }

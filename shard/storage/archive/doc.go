@@ -17,5 +17,5 @@
 // the format's version, and a checksum that also covers its name.
 //
 // To read a point, find it with Archive.PointAt, fetch it with Archive.Download, and call Point.Rebuild for each range.
-// The contents of an archive are not trusted.
+// A Cursor continues from there, one manifest at a time. The contents of an archive are not trusted.
 package archive

@@ -202,6 +202,11 @@ func (d *download) readBlobs(ctx context.Context) error {
 	for i := range d.Manifest.Ranges {
 		d.blobs[d.Manifest.Ranges[i].Base.Blob] = struct{}{}
 	}
+	return d.copyBlobs(ctx)
+}
+
+// copyBlobs copies the objects of d.blobs into the file.
+func (d *download) copyBlobs(ctx context.Context) error {
 	var total int64
 	for blob := range d.blobs { // iteration order does not matter
 		total += blob.Size

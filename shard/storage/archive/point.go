@@ -28,7 +28,7 @@ type Point struct {
 func (p *Point) Rebuild(ctx context.Context, index int, makers *keyspace.Makers) (*keyspace.Keyspace, error) {
 	r := &p.Manifest.Ranges[index]
 	ks := keyspace.New(r.First, r.Slots, rand.Uint64())
-	importer := keyspace.NewImport(ks, makers)
+	importer := keyspace.NewArchiveImport(ks, makers)
 	emit := func(ops []byte) (err error) {
 		defer func() { // Values are validated, but a forged archive must not be able to crash a standby's leader.
 			if failure := recover(); failure != nil {
@@ -65,11 +65,15 @@ func (p *Point) readHistory(ctx context.Context, index int, memoryLimit int64, e
 	if _, err := readSection(ctx, p.open(base), base.Length, 0, r.Base.Position, read); err != nil {
 		return nil, blame(ctx, base.Blob.partName(0), err)
 	}
-	at := r.Base.Position
+	return reader, p.readSections(ctx, index, r.Base.Position, read)
+}
+
+// readSections passes to read the changes of a range from a position up to the point.
+func (p *Point) readSections(ctx context.Context, index int, at backlog.Position, read func(io.Reader) error) error {
 	for _, s := range p.sections[index] {
 		name, start := ManifestName(s.manifest), s.end.Offset-s.Length
 		if start > at.Offset || s.end.Offset < at.Offset {
-			return nil, &ObjectError{name, errBrokenHistory}
+			return &ObjectError{name, errBrokenHistory}
 		}
 		if s.Blob != (Blob{}) {
 			name = s.Blob.partName(s.Offset / partBytes)
@@ -80,13 +84,13 @@ func (p *Point) readHistory(ctx context.Context, index int, memoryLimit int64, e
 			err = errBrokenHistory
 		}
 		if err != nil {
-			return nil, blame(ctx, name, err)
+			return blame(ctx, name, err)
 		}
 	}
-	if at != r.End {
-		return nil, &ObjectError{ManifestName(p.Manifest.Number), errBrokenHistory}
+	if at != p.Manifest.Ranges[index].End {
+		return &ObjectError{ManifestName(p.Manifest.Number), errBrokenHistory}
 	}
-	return reader, nil
+	return nil
 }
 
 var errBrokenHistory = errors.New("its changes do not continue those before it")

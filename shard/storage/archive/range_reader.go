@@ -141,7 +141,7 @@ func (r *RangeReader) expand(op *keyspace.Op, encoded []byte, level nesting, emi
 	switch {
 	case op.Renamed && (r.inRange || r.covers(op.NewKey)):
 		return fmt.Errorf("it renames %q to another slot", op.Key)
-	case op.Scope == keyspace.OnKey, op.Scope == keyspace.OnOpenValue:
+	case op.Scope == keyspace.OnKey, op.Scope == keyspace.OnOpenValue, op.Scope == keyspace.OnStandbyPosition:
 		return nil
 	case op.Scope == keyspace.OnKeyPatterns && level == topLevel:
 		r.patterns, err = topology.DecodeKeyPatterns(string(op.Payload))

@@ -186,6 +186,11 @@ func (s *Shard) KeyPatterns(next *topology.KeyPatterns) {
 	s.commandRecorder.KeyPatterns(next)
 }
 
+// StandbyPosition implements keyspace.StandbyObserver.
+func (s *Shard) StandbyPosition(next string) {
+	cmp.Or(s.sagaRecorder, s.commandRecorder).StandbyPosition(next)
+}
+
 // part wraps ops in a Part for this shard.
 func (s *Shard) part(ops []byte) Part {
 	return Part{Shard: s.number, Epoch: s.epoch, Time: s.ks.Now(), Operations: ops, backlog: s.backlog}

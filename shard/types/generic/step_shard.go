@@ -138,13 +138,18 @@ func stepImport(c *engine.Ctx, makers *keyspace.Makers) {
 		c.Out.Error("TRYAGAIN keys cannot be loaded while a key pattern is being changed")
 		return
 	}
-	imp := keyspace.NewImport(c.KS, makers)
-	err := imp.Apply(c.Args[1])
+	runImport(c, keyspace.NewImport(c.KS, makers), c.Args[1])
+}
+
+// runImport applies ops with imp, and replies with OK or an error.
+func runImport(c *engine.Ctx, imp *keyspace.Import, ops []byte) {
+	err := imp.Apply(ops)
 	imp.Finish()
 	if err != nil {
 		c.Out.Error(reply.Error("ERR " + err.Error()))
 		return
 	}
 	c.Engine().Changes += uint64(imp.Keys())
+	c.Imported(ops)
 	c.Out.OK()
 }

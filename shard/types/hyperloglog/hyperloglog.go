@@ -34,7 +34,7 @@ func find(c *engine.Ctx) (h []byte, r data.Ref, ok bool) {
 		c.Out.Error(ErrNotSketch)
 		return nil, 0, false
 	}
-	if !c.KS.IsEdited(r) { // like Redis, switch to the raw encoding for in-place updates
+	if !c.KS.IsEdited(r) && !c.Cfg.Standby { // like Redis, switch to the raw encoding for in-place updates
 		h = c.KS.EditString(&c.Key, r, 0, 1)
 		r = c.KS.Peek(&c.Key)
 	}

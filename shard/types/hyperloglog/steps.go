@@ -6,7 +6,8 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// ~pfcount implements PFCOUNT for one key. It is a write, because it caches the count in the sketch.
+// ~pfcount implements PFCOUNT for one key. It is a write, because it caches the count in the sketch, except on a
+// standby.
 var countStepSpec = command.Spec{
 	Name: "~pfcount", Number: 364, Group: command.GroupHyperLogLog, Arity: 2,
 	Flags: command.Write | command.Internal,
@@ -31,6 +32,8 @@ func count(c *engine.Ctx) {
 			c.Out.Error(ErrCorrupted)
 			return
 		}
+	}
+	if !fresh && !c.Cfg.Standby {
 		hll.SetCachedCount(c.KS.EditString(&c.Key, r, hll.CacheFrom, hll.CacheTo), n)
 		c.Changed(0, "") // invalidates WATCH without emitting an event
 	}
