@@ -34,6 +34,7 @@ var allowedInfoDifferences = map[string]string{
 	"troupe|rebalance":        "Troupe only",
 	"troupe|recover":          "Troupe only",
 	"troupe|resume":           "Troupe only",
+	"troupe|standby":          "Troupe only",
 	"troupe|stop":             "Troupe only",
 	"troupe|unset":            "Troupe only",
 	"troupe|status":           "Troupe only",

@@ -27,6 +27,7 @@ var uncoveredCommands = map[string]string{
 	"troupe|rebalance":        "Troupe only; has its own unit test",
 	"troupe|recover":          "Troupe only; has its own unit test",
 	"troupe|resume":           "Troupe only; tested in bench/sim",
+	"troupe|standby":          "Troupe only; tested in gateway/standby",
 	"troupe|stop":             "Troupe only; tested in bench/robustness",
 	"troupe|unset":            "Troupe only; tested in bench/robustness",
 	"troupe|status":           "Troupe only; has its own unit test",

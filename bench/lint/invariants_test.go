@@ -30,6 +30,7 @@ var unasserted = map[string]string{
 	"backup.md 5":            "the store enforces it, and a reader verifies it",
 	"backup.md 7":            oneCondition,
 	"backup.md 8":            describesCode,
+	"backup.md 9":            spansProcesses,
 	"failover.md 2":          spansProcesses,
 	"failover.md 3":          describesCode,
 	"failover.md 4":          spansProcesses,

@@ -43,6 +43,7 @@ type cluster struct {
 	clockSkew   time.Duration      // see history.CheckOptions
 	wrongClocks bool               // see history.CheckOptions
 	store       *store             // nil unless the scenario has backups
+	isStandby   bool               // see standbyCluster
 	faultsBegan time.Time
 	processes   sync.WaitGroup // includes crashed processes that are still stopping
 }
@@ -103,10 +104,13 @@ func newCluster(o Options, j *journal) *cluster {
 }
 
 func (c *cluster) addMachine() *machine {
-	number := len(c.machines) + 1
+	number, prefix, subnet := len(c.machines)+1, "n", byte(0)
+	if c.isStandby {
+		prefix, subnet = "s", 2
+	}
 	m := &machine{
-		cluster: c, name: fmt.Sprint("n", number), disk: vfs.NewMemory(),
-		host: c.net.AddHost(netip.AddrFrom4([4]byte{127, 77, 0, byte(number)})),
+		cluster: c, name: fmt.Sprint(prefix, number), disk: vfs.NewMemory(),
+		host: c.net.AddHost(netip.AddrFrom4([4]byte{127, 77, subnet, byte(number)})),
 	}
 	c.machines = append(c.machines, m)
 	return m

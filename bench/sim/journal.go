@@ -90,7 +90,7 @@ type nodeLog struct {
 // because a node recovers from most panics, including failed assertions, and a full sync replaces a damaged replica.
 var forbiddenMessages = []string{
 	"panic", "local replica is unusable", "local replica of a failed primary is unusable",
-	"cannot load replica from disk", "ignoring a replica's checkpoint",
+	"cannot load replica from disk", "ignoring a replica's checkpoint", "cannot be applied to the standby's keys",
 }
 
 // Write implements io.Writer. It fails the run if the line contains one of forbiddenMessages.

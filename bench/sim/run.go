@@ -99,8 +99,16 @@ func (c *cluster) runWorkload(o Options) error {
 		ledger = c.startLedger()
 		c.awaitFirstPoint()
 	}
+	var standby *standbyCluster
+	if c.scenario.standby {
+		standby = c.startStandby(o.Splits)
+		defer standby.stop()
+	}
 	c.faultsBegan = time.Now()
 	c.injectFaults(o.Splits)
+	if standby != nil {
+		standby.faults.Wait()
+	}
 	if ledger != nil {
 		ledger.finish()
 	}
@@ -115,6 +123,9 @@ func (c *cluster) runWorkload(o Options) error {
 	c.checkHistory(h)
 	if ledger != nil && c.journal.err() == nil {
 		c.checkBackups(ledger)
+	}
+	if standby != nil && c.journal.err() == nil {
+		standby.failOver()
 	}
 	return errors.Join(err, saveHistory(h, filepath.Join(o.Dir, HistoryFile)))
 }

@@ -27,6 +27,7 @@ type Scenario struct {
 	workloads    []history.Workload // replaces the default workloads if it is not nil
 	strictOrder  bool               // pipeline-order is strict
 	backups      bool               // see withBackups
+	standby      bool               // see withStandby
 	keyPatterns  []string           // the cluster's initial key patterns
 	refusals     []string           // see history.CheckOptions
 	// restoresOldCopy is like MayLoseLogTails, for a node that returns with an older copy of its directory.
@@ -68,7 +69,11 @@ var (
 )
 
 // Scenarios lists all scenarios.
-var Scenarios = withBackups(baseScenarios,
+var Scenarios = withStandby(backupScenarios,
+	"crashes", "partitions", "moves", "stalls", "witness", "restarts", "coordinator-crashes", "in-doubt",
+	"splits-and-crashes", "splits-on-disk", "key-pattern-changes-and-crashes", "blackouts", "lost-shards")
+
+var backupScenarios = withBackups(baseScenarios,
 	"crashes", "partitions", "moves", "stalls", "witness", "disks", "restarts", "replication-factor-3",
 	"coordinator-crashes", "in-doubt", "partitions-in-turn", "crashes-during-switchovers", "splits-and-crashes",
 	"splits-on-disk", "splits-in-doubt", "key-pattern-changes-and-crashes", "restarts-during-checkpoints", "blackouts",

@@ -54,7 +54,7 @@ var everyday = []string{
 	"power-loss-after-failovers", "power-loss-during-checkpoints", "restarts-during-checkpoints",
 	"disk-lost-in-blackout", "old-directory",
 	// Backups
-	"backups-crashes", "backups-late-holds", "backups-splits-on-disk", "backups-blackouts",
+	"backups-crashes", "backups-late-holds", "backups-splits-on-disk", "backups-blackouts", "standby-crashes",
 }
 
 func TestEverydayScenariosExist(t *testing.T) {

@@ -51,6 +51,7 @@ func (n *Node) applySettings(s *config.Snapshot, level *slog.LevelVar) {
 		})
 	}
 	n.upstream.Changed()
+	n.Standby.Changed()
 	srv.EvictClients()
 	n.memoryReporter.Broadcast(false)
 }

@@ -32,6 +32,7 @@ import (
 	"github.com/troupedb/troupe/gateway/redisync/upstream"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/snapshot"
+	"github.com/troupedb/troupe/gateway/standby"
 	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/gateway/suggest"
 	"github.com/troupedb/troupe/gateway/tracking"
@@ -63,7 +64,7 @@ func (n *Node) assemble(ctx context.Context, cfg *Config) (err error) {
 	commands.Register(n.Server, commands.Deps{
 		Settings: n.Settings, Info: n.Info, Saver: n.saver, Shutdown: n.shutdown, Hub: n.hub, Tracker: n.tracker,
 		Feed: n.snapshots.Feed(), Exporter: n.downstream, Importer: n.upstream, Users: n.users,
-		Archiver: n.Archiver, Audit: n.audit,
+		Archiver: n.Archiver, Audit: n.audit, Standby: n.Standby,
 	})
 	n.Server.Register(cfg.Test.Commands)
 	if err := n.followSettings(cfg); err != nil {
@@ -88,9 +89,10 @@ func (n *Node) storageOptions(cfg *Config) lifecycle.StorageOptions {
 // startCoordinators starts the actor system and the transaction coordinators.
 func (n *Node) startCoordinators(cfg *Config, lease *admission.Lease) (err error) {
 	opts := coordinator.Options{
-		Seed: rand.Uint64(), Programs: slices.Concat(snapshot.Programs, upstream.Programs, cfg.Test.Programs),
-		Locals: slices.Concat(session.Specs(session.Commands), commands.Specs(), session.Specs(cfg.Test.Commands)),
-		Config: engine.DefaultConfig(), Logger: n.log, ColdKeys: cfg.ColdKeys, Log: n.storage.Log(),
+		Seed:     rand.Uint64(),
+		Programs: slices.Concat(snapshot.Programs, upstream.Programs, standby.Programs, cfg.Test.Programs),
+		Locals:   slices.Concat(session.Specs(session.Commands), commands.Specs(), session.Specs(cfg.Test.Commands)),
+		Config:   engine.DefaultConfig(), Logger: n.log, ColdKeys: cfg.ColdKeys, Log: n.storage.Log(),
 		Clock: cfg.Clock, ShardCommands: cfg.Test.ShardCommands, Shadows: cfg.Test.Shadows,
 	}
 	if n.storage.Durable() {
@@ -158,6 +160,7 @@ func (n *Node) assembleServices(cfg *Config) {
 		Network: cfg.Network,
 		Server:  n.Server, Settings: n.Settings, Snapshots: n.snapshots, Log: log, Connect: n.connect,
 	})
+	n.Standby = n.newStandby(cfg, log)
 	n.Memory = memory.NewMeter(memory.MeterOptions{
 		Shards: env.Shards, Scripts: env.Scripts, Clients: n.Server, DownstreamBytes: n.downstream.BufferedBytes,
 		ContainerLimit: cfg.ContainerMemory,

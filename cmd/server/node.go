@@ -33,6 +33,7 @@ import (
 	"github.com/troupedb/troupe/gateway/redisync/upstream"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/snapshot"
+	"github.com/troupedb/troupe/gateway/standby"
 	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/gateway/suggest"
 	"github.com/troupedb/troupe/gateway/tracking"
@@ -46,6 +47,7 @@ type Node struct {
 	Server      *session.Server      // what client sessions share
 	Settings    *config.Store
 	Watchdog    *watchdog.Watchdog
+	Standby     *standby.Service
 	Memory      *memory.Meter
 	Info        *info.Reporter
 	Archiver    *archiver.Service
@@ -184,6 +186,7 @@ func (n *Node) start(ctx context.Context, cfg *Config) error {
 	}
 	n.startWatchdog()
 	n.upstream.Start()
+	n.Standby.Start()
 	return nil
 }
 
@@ -240,6 +243,7 @@ func (n *Node) Stop() {
 func (n *Node) interruptWork() {
 	n.Archiver.Stop()
 	n.upstream.Stop()
+	n.Standby.Stop()
 	n.downstream.Stop()
 	n.storage.Stop()
 	if m := n.member(); m != nil {

@@ -78,6 +78,15 @@ func (c *Controller) CheckForwarded(flags command.Flag) reply.Error {
 	return c.CheckWritable(l, flags)
 }
 
+// HasHeadroom reports whether the primary of a shard is below maxmemory. It is meant for an import or a standby, during
+// which nodes do not evict.
+func (c *Controller) HasHeadroom(shard int) bool {
+	if primary := c.shards.Get(shard).RemotePrimary(); primary != 0 {
+		return !c.PeerFull(primary)
+	}
+	return c.CheckForwarded(command.DenyOOM) == ""
+}
+
 // CheckWritable returns the error for a write command if the node cannot persist data or some keys have too few
 // replicas. Otherwise it returns "".
 func (c *Controller) CheckWritable(l *Limits, flags command.Flag) reply.Error {

@@ -3,10 +3,8 @@ package archiver
 import (
 	"cmp"
 	"context"
-	"strings"
 	"sync/atomic"
 	"time"
-	"unicode"
 
 	"github.com/troupedb/troupe/gateway/archiver/rounds"
 	"github.com/troupedb/troupe/gateway/stats"
@@ -69,7 +67,7 @@ func (st Status) Report() *stats.Backup {
 		return nil
 	}
 	b := &stats.Backup{
-		URL: printable(st.URL), State: stats.BackupRunning, Reason: printable(st.Reason),
+		URL: stats.Printable(st.URL), State: stats.BackupRunning, Reason: stats.Printable(st.Reason),
 		AgeMillis: st.PointAge.Milliseconds(),
 	}
 	if !st.Point.IsZero() {
@@ -86,17 +84,6 @@ func (st Status) Report() *stats.Backup {
 		b.State = stats.BackupStarting
 	}
 	return b
-}
-
-// printable replaces the characters with which a store or an archive could control a terminal, or present its own text
-// as a suggested command.
-func printable(text string) string {
-	return strings.Map(func(r rune) rune {
-		if r == '`' || !unicode.IsPrint(r) {
-			return ' '
-		}
-		return r
-	}, text)
 }
 
 // RestorePoint returns the time of the newest restore point that has been announced to this node, or zero if there is

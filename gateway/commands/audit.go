@@ -46,9 +46,10 @@ var auditedCommands = map[string]describer{
 	"troupe|split":            describeArgs,
 	"troupe|stop":             describeArgs,
 
-	"replicaof":     describeArgs,
-	"slaveof":       describeArgs,
-	"troupe|import": describeActions("start", "files", "switch", "stop"),
+	"replicaof":      describeArgs,
+	"slaveof":        describeArgs,
+	"troupe|import":  describeActions("start", "files", "switch", "stop"),
+	"troupe|standby": describeActions("start", "promote", "reset"),
 }
 
 // auditCommands makes log record the commands in auditedCommands, which must have been registered.

@@ -22,6 +22,7 @@ import (
 	"github.com/troupedb/troupe/gateway/redisync/upstream"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/snapshot"
+	"github.com/troupedb/troupe/gateway/standby"
 	"github.com/troupedb/troupe/gateway/tracking"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/feed"
@@ -42,6 +43,7 @@ type Deps struct {
 	Importer *upstream.Importer
 	Audit    *audit.Log
 	Archiver *archiver.Service
+	Standby  *standby.Service
 }
 
 // Register installs a handler in srv for each command in Specs. The handlers use the components in d.
@@ -66,7 +68,7 @@ func Specs() []*command.Spec {
 func (d *Deps) commands() []session.Command {
 	return slices.Concat(
 		aclcmd.Commands(d.Settings, d.Users),
-		cluster.Commands(d.Settings, d.Importer, d.Exporter, d.Archiver),
+		cluster.Commands(d.Settings, d.Importer, d.Exporter, d.Archiver, d.Standby),
 		configcmd.Commands(d.Settings, d.Users, d.Info, d.Archiver),
 		connection.Commands,
 		debug.Commands,

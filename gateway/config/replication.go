@@ -9,7 +9,7 @@ import (
 	"github.com/troupedb/troupe/gateway/redisync"
 )
 
-// These internal settings distribute the source and state of an import to all nodes.
+// These internal settings distribute the source and state of an import or a standby to all nodes.
 const (
 	Upstream = "master" // a redisync.Upstream as JSON, or empty
 	// UpstreamState holds the import's ID, a redisync.UpstreamState and a nonce, separated by spaces. It is a separate
@@ -26,8 +26,8 @@ func (s *Store) replication() redisync.Replication {
 		MasterAuth: s.text("masterauth"),
 		PingPeriod: seconds("repl-ping-replica-period"), Timeout: seconds("repl-timeout"),
 		BacklogTTL: seconds("repl-backlog-ttl"),
-		ReadOnly:   s.enabled("replica-read-only"), ServeStale: s.enabled("replica-serve-stale-data"),
-		IncompleteImport: s.incompleteImport(),
+		ReadOnly:   s.enabled("replica-read-only") || s.upstream().IsStandby(),
+		ServeStale: s.enabled("replica-serve-stale-data"), IncompleteImport: s.incompleteImport(),
 	}
 }
 
@@ -36,22 +36,27 @@ func (s *Store) upstream() *redisync.Upstream {
 	if json.Unmarshal([]byte(s.text(Upstream)), upstream) != nil {
 		return nil
 	}
-	if id, state := s.reportedState(); id == upstream.ID && state != "" {
+	if id, state := ParseUpstreamState(s.text(UpstreamState)); id == upstream.ID && state != "" {
 		upstream.State = state
 	}
 	return upstream
 }
 
 func (s *Store) incompleteImport() string {
-	if id, state := s.reportedState(); state == redisync.UpstreamLoading {
+	if id, state := ParseUpstreamState(s.text(UpstreamState)); state == redisync.UpstreamLoading {
 		return id
 	}
 	return ""
 }
 
-// reportedState parses the setting UpstreamState. Both results are empty if no import has reported a state.
-func (s *Store) reportedState() (importID string, state redisync.UpstreamState) {
-	if fields := strings.Fields(s.text(UpstreamState)); len(fields) > 1 {
+// FormatUpstreamState returns a value for the setting UpstreamState.
+func FormatUpstreamState(id string, state redisync.UpstreamState, nonce string) string {
+	return id + " " + string(state) + " " + nonce
+}
+
+// ParseUpstreamState parses the setting UpstreamState. Both results are empty if no state has been reported.
+func ParseUpstreamState(value string) (id string, state redisync.UpstreamState) {
+	if fields := strings.Fields(value); len(fields) > 1 {
 		return fields[0], redisync.UpstreamState(fields[1])
 	}
 	return "", ""

@@ -149,6 +149,7 @@ func (s *Store) engine() *engine.Config {
 			Expire: s.number("lazyfree-lazy-expire") != 0, Eviction: s.number("lazyfree-lazy-eviction") != 0,
 			ServerDel: s.number("lazyfree-lazy-server-del") != 0,
 		},
+		Standby:                s.upstream().IsStandby(),
 		NestedScansKeepExpired: s.number("lazyexpire-nested-arbitrary-keys") == 0,
 		AccessPolicy: keyspace.AccessPolicy{
 			LFU: lfu, LRM: lrm, NoExpiry: importing,

@@ -80,9 +80,9 @@ type Replication struct {
 	PingPeriod             time.Duration // repl-ping-replica-period
 	Timeout                time.Duration // repl-timeout
 	BacklogTTL             time.Duration // repl-backlog-ttl; 0 means forever
-	Upstream               *Upstream     // nil unless an import is in progress
+	Upstream               *Upstream     // nil unless an import is in progress or the cluster is a standby
 	MasterUser, MasterAuth string        // used if the upstream URL has no credentials
-	ReadOnly               bool          // replica-read-only
+	ReadOnly               bool          // replica-read-only, which a standby ignores
 	ServeStale             bool          // replica-serve-stale-data
 
 	// IncompleteImport is the ID of the import that has begun to load data and has not finished, or "" if there is
@@ -90,7 +90,8 @@ type Replication struct {
 	IncompleteImport string
 }
 
-// Upstream describes the source of an import. It is stored in the catalog as JSON.
+// Upstream describes the source of an import, or the archive that a standby follows. It is stored in the catalog as
+// JSON.
 type Upstream struct {
 	ID    string                `json:"id"`   // unique for each import
 	Node  topology.MemberNumber `json:"node"` // the node that runs the import
@@ -100,7 +101,13 @@ type Upstream struct {
 	State UpstreamState         `json:"-"` // as last reported by Node
 	// RequestedBy describes the client that started the import.
 	RequestedBy string `json:"requested_by"`
+	// Archive is the URL of a standby's archive, and empty for an import. A standby has no Node, URL or Port, because
+	// the catalog's leader follows the archive; see package standby.
+	Archive string `json:"archive,omitempty"`
 }
+
+// IsStandby reports whether u makes the cluster a standby. u may be nil.
+func (u *Upstream) IsStandby() bool { return u != nil && u.Archive != "" }
 
 // Address returns the upstream server's host and port, or "files" for an import from files.
 func (u *Upstream) Address() string {
@@ -114,7 +121,7 @@ func (u *Upstream) Address() string {
 // itself.
 func (u *Upstream) Orphaned(topo *topology.Topology) bool {
 	node := topo.Member(u.Node)
-	return node == nil || node.State == topology.Down
+	return !u.IsStandby() && (node == nil || node.State == topology.Down)
 }
 
 // EffectiveState returns the state of the upstream link under the given topology. An orphaned link is never reported as

@@ -23,6 +23,7 @@ func (rt *Router) readFromReplica(c keyCommand) bool {
 			Cmd: c.cmd, DB: c.db, Slot: c.slot, Key: c.cmd.KeyPos, Args: c.args, Out: rt.replies.Out(),
 			Now: rt.loop.Now(),
 		}
-		return ks.Serves(c.args[c.cmd.KeyPos], c.slot) && env.ReadFromReplica(ks, &rt.loop.req)
+		return ks.Serves(c.args[c.cmd.KeyPos], c.slot) && (!env.Shards.Config().Standby || ks.HasStandbyPoint()) &&
+			env.ReadFromReplica(ks, &rt.loop.req)
 	})
 }

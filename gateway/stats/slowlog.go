@@ -164,7 +164,8 @@ var secretArgs = map[string]map[string]int{
 	"migrate":     {"auth": 1, "auth2": 2},
 	"config|set": {"alert-webhook": 1, "masterauth": 1, "masteruser": 1, "requirepass": 1, "tls-key-file-pass": 1,
 		"tls-client-key-file-pass": 1},
-	"troupe|import": {"inspect": 1, "start": 1, "data": 1},
+	"troupe|standby": {"start": 1},
+	"troupe|import":  {"inspect": 1, "start": 1, "data": 1},
 }
 
 // AppendLoggedArgs appends a command's arguments in the form in which they are logged: truncated, and with secrets

@@ -105,7 +105,7 @@ func (t Target) Shell(command string) string {
 
 // remoteCommand matches a suggested command that connects to a node. It does not match a bare name such as `troupe
 // backup`, which merely refers to the command and cannot be run without arguments.
-var remoteCommand = regexp.MustCompile("`troupe ((?:cluster|import|backup|restore) [^`]+|top)`")
+var remoteCommand = regexp.MustCompile("`troupe ((?:cluster|import|backup|restore|standby) [^`]+|top)`")
 
 // archiveCommand matches those results of remoteCommand that read an archive instead of connecting to a node.
 var archiveCommand = regexp.MustCompile(`^backup (?:list|verify)(?: |$)`)

@@ -158,7 +158,7 @@ func (cmp *Comparer) prepare(setup [][2]string) error {
 func (cmp *Comparer) runPipeline(calls []Call) *Difference {
 	var buf []byte
 	for i := range calls {
-		for _, line := range calls[i].lines() {
+		for _, line := range calls[i].Lines() {
 			buf = client.AppendCommand(buf, line...)
 		}
 	}

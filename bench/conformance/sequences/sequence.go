@@ -96,8 +96,8 @@ func (g *generator) transaction(first Call) Call {
 	return txn
 }
 
-// lines returns the commands that a client sends for the call.
-func (c *Call) lines() [][]string {
+// Lines returns the commands that a client sends for the call.
+func (c *Call) Lines() [][]string {
 	switch {
 	case c.Inner != nil:
 		out := [][]string{{"MULTI"}}
@@ -116,7 +116,7 @@ func (c *Call) lines() [][]string {
 // String formats the call as case file lines, which redis-cli also accepts.
 func (c *Call) String() string {
 	var out []string
-	for _, line := range c.lines() {
+	for _, line := range c.Lines() {
 		out = append(out, FormatCommand(line))
 	}
 	return strings.Join(out, "\n")

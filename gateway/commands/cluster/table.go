@@ -9,13 +9,15 @@ import (
 	"github.com/troupedb/troupe/gateway/redisync/downstream"
 	"github.com/troupedb/troupe/gateway/redisync/upstream"
 	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/standby"
 )
 
 // Commands returns the commands that this package implements.
 func Commands(
 	settings *config.Store, importer *upstream.Importer, exporter *downstream.Exporter, backups *archiver.Service,
+	standby *standby.Service,
 ) []session.Command {
-	h := &handlers{settings: settings, importer: importer, exporter: exporter, backups: backups}
+	h := &handlers{settings: settings, importer: importer, exporter: exporter, backups: backups, standby: standby}
 	return slices.Concat(h.clusterCommands(), h.troupeCommands(), []session.Command{
 		{Spec: &failoverSpec, Run: failover},
 		{Spec: &roleSpec, Run: h.role},
@@ -37,4 +39,5 @@ type handlers struct {
 	importer *upstream.Importer
 	exporter *downstream.Exporter
 	backups  *archiver.Service
+	standby  *standby.Service
 }

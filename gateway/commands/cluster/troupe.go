@@ -23,6 +23,7 @@ func (h *handlers) troupeCommands() []session.Command {
 		{Spec: &troupeRebalanceSpec, Run: troupeRebalance},
 		{Spec: &troupeRecoverSpec, Run: troupeRecover},
 		{Spec: &troupeResumeSpec, Run: troupeResume},
+		{Spec: &troupeStandbySpec, Run: h.troupeStandby},
 		{Spec: &troupeStatusSpec, Run: h.troupeStatus},
 		{Spec: &troupeStopSpec, Run: troupeStop},
 	}
@@ -55,6 +56,8 @@ var troupeHelpLines = []string{
 	"    Restarts the cluster from the surviving nodes after a permanent loss of quorum.",
 	"RESUME <name> [YES]",
 	"    Lets a node that has lost data join without the replica that it is waiting for. YES is required.",
+	"STANDBY START <url> | STATUS | PROMOTE [FORCE] | RESET",
+	"    Runs a step of `troupe standby` and returns the result as JSON. RESET deletes all keys.",
 	"STATUS",
 	"    Returns the status of nodes, shards and moves as JSON.",
 	"STOP [YES]",

@@ -51,15 +51,18 @@ func troupeKeyPattern(s *session.Session, r *session.LocalCall) {
 			r.Out.Bulk([]byte(p.String()))
 		}
 	case len(r.Args) == 4 && (add || engine.IsKeyword(r.Args[2], "REMOVE")):
-		store := s.Server.Membership.Cluster()
-		if store == nil {
-			r.Out.Error("ERR an isolated node cannot change its key patterns: restart it with --key-patterns")
+		pattern := string(r.Args[3])
+		if s.Server.Membership.Cluster() == nil {
+			r.Out.Error(errPatternIsolated)
 			return
 		}
-		change := &patternChange{srv: s.Server, store: store, pattern: string(r.Args[3]), add: add}
+		if s.Server.Admission.Limits().Upstream.IsStandby() {
+			r.Out.Error("ERR a standby has the key patterns of its source: change them there")
+			return
+		}
 		runClusterChange(s, r, func(ctx context.Context, _ control.Cluster) error {
 			// Each step has its own time limit, because searching a large cluster takes longer than ctx allows.
-			return change.run(context.WithoutCancel(ctx))
+			return ChangeKeyPattern(context.WithoutCancel(ctx), s.Server, pattern, add)
 		})
 	default:
 		r.Out.Error(reply.ErrSyntax)
@@ -74,6 +77,8 @@ const (
 )
 
 const (
+	errPatternIsolated reply.Error = "ERR an isolated node cannot change its key patterns: restart it with " +
+		"--key-patterns"
 	errPatternInterrupted reply.Error = "TRYAGAIN the key pattern was not changed, because the cluster's nodes, " +
 		"shards or key patterns changed at the same time"
 	errPatternTimeout reply.Error = "TRYAGAIN the key pattern was not changed, because the search for matching keys " +
@@ -81,6 +86,15 @@ const (
 	errPatternNotDurable reply.Error = "TRYAGAIN the key pattern was not changed, because a node could not sync " +
 		"its disk: see `troupe cluster status`"
 )
+
+// ChangeKeyPattern adds or removes a key pattern, as TROUPE KEY-PATTERN does.
+func ChangeKeyPattern(ctx context.Context, srv *session.Server, pattern string, add bool) error {
+	store := srv.Membership.Cluster()
+	if store == nil {
+		return errPatternIsolated
+	}
+	return (&patternChange{srv: srv, store: store, pattern: pattern, add: add}).run(ctx)
+}
 
 // patternChange adds or removes one key pattern. docs/internals/key-patterns.md describes the protocol.
 type patternChange struct {

@@ -146,7 +146,8 @@ const errStopDuringImport reply.Error = "ERR an import is replacing the cluster'
 // importIsLoading reports whether an import has deleted the cluster's keys and can still bring them back.
 func importIsLoading(srv *session.Server) bool {
 	upstream := srv.Admission.Limits().Upstream
-	return upstream != nil && upstream.State == redisync.UpstreamLoading && !upstream.Orphaned(srv.Topology.Load())
+	return upstream != nil && !upstream.IsStandby() && upstream.State == redisync.UpstreamLoading &&
+		!upstream.Orphaned(srv.Topology.Load())
 }
 
 // troupeStop implements TROUPE STOP. If the stop could lose keys, the client must confirm with YES.

@@ -30,6 +30,7 @@ var troupeSpec = command.Spec{
 		&troupeRebalanceSpec,
 		&troupeRecoverSpec,
 		&troupeResumeSpec,
+		&troupeStandbySpec,
 		&troupeStatusSpec,
 		&troupeStopSpec,
 		&configcmd.TroupeUnsetSpec,

@@ -83,3 +83,6 @@ func intField(text string, i int) int64 {
 	}
 	return n
 }
+
+// MachineBytes returns the machine's total memory, or 0 if that is unknown.
+func MachineBytes() int64 { return process.SystemBytes() }

@@ -38,7 +38,7 @@ func (a *announcer) start() {
 func (a *announcer) observe(settings *redisync.Replication) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	before, after := a.current, settings.Upstream
+	before, after := a.current, importIn(settings)
 	a.current = after
 	if !a.started {
 		return

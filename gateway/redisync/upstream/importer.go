@@ -122,7 +122,21 @@ func (im *Importer) Offset() (sum int64) {
 }
 
 // master returns the import's source according to the cluster's settings, or nil if no import is in progress.
-func (im *Importer) master() *redisync.Upstream { return im.Server.Admission.Limits().Upstream }
+func (im *Importer) master() *redisync.Upstream {
+	return importIn(&im.Server.Admission.Limits().Replication)
+}
+
+// importIn returns the source of the import that the settings describe, or nil if there is none.
+func importIn(settings *redisync.Replication) *redisync.Upstream {
+	if settings.Upstream.IsStandby() {
+		return nil
+	}
+	return settings.Upstream
+}
+
+// ErrStandby is the error for a request that a standby cannot serve.
+var ErrStandby = errors.New("the cluster is a standby; see `troupe standby status`, or make it writable with " +
+	"`troupe standby promote`")
 
 // reconcile makes this node's job match the cluster's settings. It stops a job whose import has ended or been replaced,
 // and starts a job if the import is assigned to this node.
@@ -143,21 +157,29 @@ func (im *Importer) reconcile() {
 
 // setClusterSetting changes a cluster setting, and returns when every live node has applied it.
 func (im *Importer) setClusterSetting(ctx context.Context, name, value string) error {
+	_, err := im.SwapSettings(ctx, nil, []string{name, value})
+	return err
+}
+
+// SwapSettings applies the name-value pairs in after if the cluster's settings match those in before. It returns when
+// every live node has applied the first pair, which must set config.Upstream or config.UpstreamState.
+func (im *Importer) SwapSettings(ctx context.Context, before, after []string) (swapped bool, err error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, catalogTimeout,
 		errors.New("some nodes are not responding; see `troupe cluster status`"))
 	defer cancel()
 	catalog := im.Server.Membership.Cluster()
 	if catalog == nil {
-		return im.Settings.Adopt([]string{name, value})
+		return im.Settings.SwapSettings(ctx, before, after)
 	}
-	if err := catalog.SetSettings(ctx, name, value); err != nil {
-		return err
+	if swapped, err = catalog.SwapSettings(ctx, before, after); !swapped {
+		return false, err
 	}
+	name, value := after[0], after[1]
 	notApplied := func(n topology.MemberNumber) bool {
 		_, err := im.callNode(ctx, n, peerRequest{Op: opConfirmSetting, Name: name, Value: value})
 		return err != nil
 	}
-	return retryUntil(ctx, func() bool {
+	return true, retryUntil(ctx, func() bool {
 		return im.Settings.Value(name) == value && !slices.ContainsFunc(im.Server.Peers(), notApplied) &&
 			im.Server.DownPeersFencedIn() == 0
 	})
@@ -187,6 +209,9 @@ func (im *Importer) follow(u *url.URL, requestedBy string) error {
 // setMaster stops the current job and then sets the cluster's source, given as a redisync.Upstream in JSON. An empty
 // string clears the source.
 func (im *Importer) setMaster(master string) error {
+	if im.Server.Admission.Limits().Upstream.IsStandby() {
+		return ErrStandby
+	}
 	if im.master() == nil && master == "" {
 		return nil
 	}

@@ -138,7 +138,8 @@ func (j *job) publish(ctx context.Context, state redisync.UpstreamState) error {
 	if err := j.awaitActive(ctx); err != nil {
 		return err
 	}
-	if err := j.setClusterSetting(ctx, config.UpstreamState, j.master.ID+" "+string(state)+" "+nonce()); err != nil {
+	value := config.FormatUpstreamState(j.master.ID, state, nonce())
+	if err := j.setClusterSetting(ctx, config.UpstreamState, value); err != nil {
 		return err
 	}
 	return j.awaitActive(ctx)

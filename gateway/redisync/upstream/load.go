@@ -138,20 +138,12 @@ var errOutOfMemory = fatalError{
 	errors.New("the data does not fit within maxmemory; raise it or add nodes, and import again"),
 }
 
-// hasHeadroom reports whether the primary of a shard is below maxmemory. Nodes do not evict during an import.
-func hasHeadroom(srv *session.Server, shard int) bool {
-	if primary := srv.Shards.Get(shard).RemotePrimary(); primary != 0 {
-		return !srv.Admission.PeerFull(primary)
-	}
-	return srv.Admission.CheckForwarded(command.DenyOOM) == ""
-}
-
-// rangeHasHeadroom reports whether hasHeadroom holds for all shards that now have the slots [first, first+count).
+// rangeHasHeadroom reports whether all shards that now have the slots [first, first+count) are below maxmemory.
 func rangeHasHeadroom(srv *session.Server, first, count int) bool {
 	topo := srv.Topology.Load()
 	for next := first; next < first+count; {
 		shard := topo.Shard(uint16(next))
-		if !hasHeadroom(srv, shard) {
+		if !srv.Admission.HasHeadroom(shard) {
 			return false
 		}
 		start, n := topo.Range(shard)

@@ -57,7 +57,7 @@ func (j *job) switchWrites() error {
 		return errors.New("the last check found differing keys; run the import again")
 	}
 	for shard := range j.Server.Shards.Len() {
-		if !hasHeadroom(j.Server, shard) {
+		if !j.Server.Admission.HasHeadroom(shard) {
 			return errors.New("a node has reached maxmemory or is out of disk space, so it would evict keys or " +
 				"refuse writes right after the switch; raise maxmemory or free some space, and switch again")
 		}

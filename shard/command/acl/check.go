@@ -92,6 +92,11 @@ func (u *User) MayReadAllWith(info *command.Info, args [][]byte) bool {
 // MayReadAll reports whether some selector allows reading every key.
 func (u *User) MayReadAll() bool { return slices.ContainsFunc(u.Selectors, (*Selector).mayReadAll) }
 
+// MayWriteAll reports whether some selector allows writing every key.
+func (u *User) MayWriteAll() bool {
+	return slices.ContainsFunc(u.Selectors, func(s *Selector) bool { return s.mayUseAll(write) })
+}
+
 // MayRead reports whether some selector allows reading key.
 func (u *User) MayRead(key []byte) bool {
 	return slices.ContainsFunc(u.Selectors, func(s *Selector) bool { return s.mayUseKey(key, read) })
@@ -151,9 +156,11 @@ func (s *Selector) mayUseKey(key []byte, need permission) bool {
 	})
 }
 
-func (s *Selector) mayReadAll() bool {
+func (s *Selector) mayReadAll() bool { return s.mayUseAll(read) }
+
+func (s *Selector) mayUseAll(need permission) bool {
 	return s.allKeys ||
-		slices.ContainsFunc(s.keys, func(p keyPattern) bool { return p.glob == "*" && p.perm&read != 0 })
+		slices.ContainsFunc(s.keys, func(p keyPattern) bool { return p.glob == "*" && p.perm&need != 0 })
 }
 
 // mayUseChannel reports whether the selector allows a channel or, if pattern is true, a channel pattern. A pattern is

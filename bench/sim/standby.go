@@ -1,0 +1,191 @@
+package sim
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/troupedb/troupe/gateway/client"
+	"github.com/troupedb/troupe/gateway/standby"
+	"github.com/troupedb/troupe/shard/storage/archive"
+)
+
+// withStandby adds a variant of each named scenario, in which a second cluster follows the first one's backups while
+// both suffer the scenario's faults.
+func withStandby(scenarios []*Scenario, names ...string) []*Scenario {
+	for _, name := range names {
+		s := *scenarios[slices.IndexFunc(scenarios, func(s *Scenario) bool { return s.Name == name })]
+		s.Name, s.backups, s.standby = "standby-"+name, true, true
+		s.allShards, s.clients = false, 3
+		scenarios = append(scenarios, &s)
+	}
+	return scenarios
+}
+
+// standbyCluster is a cluster that follows the archive of another. It has the same name and backup-url, so it would
+// take the archive over if it were not a standby.
+type standbyCluster struct {
+	*cluster
+	source      *cluster
+	faults      sync.WaitGroup
+	readers     sync.WaitGroup
+	stopReaders context.CancelFunc
+	reads       atomic.Int64 // those that have succeeded
+}
+
+// startStandby creates a standby with other shards than c has, and injects its faults in the background.
+func (c *cluster) startStandby(splits bool) *standbyCluster {
+	scenario, r := *c.scenario, rand.New(rand.NewPCG(c.random.Uint64(), 0))
+	if strings.Contains(scenario.Name, "key-pattern") { // An operator cannot change a standby's key patterns.
+		scenario.faults = crashes
+	}
+	s := &standbyCluster{source: c, cluster: &cluster{
+		scenario: &scenario, runNode: c.runNode, journal: c.journal, random: r, net: c.net, clients: c.clients,
+		store: c.store, sharedLoops: c.sharedLoops, slots: unevenSlots(r.Uint64(), pick(r, []int{3, 7, 12})),
+		isStandby: true,
+	}}
+	for range pick(r, scenario.Nodes) {
+		s.addMachine()
+	}
+	for range scenario.Witnesses {
+		s.addMachine().witness = true
+	}
+	for _, m := range s.machines {
+		s.restart(m)
+	}
+	ctx, stop := context.WithCancel(context.Background())
+	s.stopReaders = stop
+	if !s.settle() || !s.rebalance() {
+		return s
+	}
+	s.insist(s.running()[0], "TROUPE", "STANDBY", "START", "/archive")
+	for _, m := range s.machines {
+		s.readers.Go(func() { s.read(ctx, m) })
+	}
+	s.faults.Go(func() { s.injectFaults(splits) })
+	return s
+}
+
+// read checks that reads through one node see whole transfers and, unless the standby loses data, never an earlier
+// point than before.
+func (s *standbyCluster) read(ctx context.Context, m *machine) {
+	client := s.connect(m)
+	defer func() { client.close() }()
+	mayGoBack := s.scenario.MayLoseData || strings.Contains(s.scenario.Name, "blackout")
+	for seen := 0; ctx.Err() == nil; time.Sleep(thinkTime) {
+		mget := []string{"MGET"}
+		for account := range ledgerAccounts {
+			mget = append(mget, accountKey(account))
+		}
+		from := max(seen-1, 0)
+		for number := from; number < from+readEntries; number++ {
+			mget = append(mget, entryKey(0, number))
+		}
+		v, err := client.do(mget...)
+		if err != nil {
+			client.close()
+			client = s.connect(m)
+			continue
+		}
+		sum, present := 0, 0
+		for i, value := range v.Elems {
+			if i < ledgerAccounts {
+				balance, _ := strconv.Atoi(string(value.Text)) // An account that is missing has the balance 0.
+				sum += balance
+			} else if len(value.Text) > 0 {
+				present++
+			}
+		}
+		switch {
+		case sum != 0:
+			s.journal.fail(fmt.Errorf("a read at %s saw balances that add up to %d", m, sum))
+		case slices.ContainsFunc(v.Elems[ledgerAccounts:][:present], isMissing):
+			s.journal.fail(fmt.Errorf("a read at %s saw an entry without an earlier one", m))
+		case from+present < seen && !mayGoBack:
+			s.journal.fail(fmt.Errorf("a read at %s no longer saw %s", m, entryKey(0, from)))
+		}
+		seen = max(seen, from+present)
+		s.reads.Add(1)
+	}
+}
+
+// readEntries is the number of one writer's entries in each read.
+const readEntries = 20
+
+func isMissing(v client.Value) bool { return len(v.Text) == 0 }
+
+// failOver destroys the source, promotes the standby, and checks that it has what a restore would give.
+func (s *standbyCluster) failOver() {
+	ctx, a := context.Background(), archive.New(&s.store.objects)
+	for _, m := range s.source.running() {
+		s.source.crash(m)
+	}
+	awaitsTakeover := s.random.IntN(4) == 0 // This costs as much CPU as the rest of the run.
+	if awaitsTakeover {
+		time.Sleep(takeoverTime)
+	}
+	time.Sleep(5 * time.Second) // A request of the source may take effect late.
+	last, err := a.Latest(ctx)
+	var promotion standby.Promotion
+	promoted := err == nil && s.retry("the promotion", func() error {
+		text, err := s.command(pick(s.random, s.running()), "TROUPE", "STANDBY", "PROMOTE")
+		return errors.Join(err, json.Unmarshal(text, &promotion))
+	})
+	s.stopReaders()
+	if promoted {
+		s.journal.event("promoted after %d reads: %+v", s.reads.Load(), promotion)
+		err = s.checkPromotion(a, last, promotion)
+	}
+	if err != nil {
+		s.journal.fail(err)
+	} else if promoted && awaitsTakeover {
+		s.insist(s.running()[0], "SET", entryKey(ledgerWriters, 0), "1")
+		time.Sleep(takeoverTime)
+		s.awaitFinalPoint(a)
+	}
+}
+
+// takeoverTime is longer than a cluster waits before it takes over an archive that has no new manifests.
+const takeoverTime = 70 * time.Second
+
+// checkPromotion compares a promoted standby with the archive, whose newest manifest before the promotion was last.
+func (s *standbyCluster) checkPromotion(a *archive.Archive, last *archive.Manifest, p standby.Promotion) error {
+	if s.reads.Load() == 0 {
+		return errors.New("the standby has served no reads")
+	}
+	if last.OwnedSince != 1 {
+		return errors.New("the standby has taken the archive over before its promotion")
+	}
+	if last.LastLoss == 0 && (p.Incomplete != "" || !p.Point.Equal(last.Time)) {
+		return fmt.Errorf("the promotion has not reached the last point, of %v", last.Time)
+	}
+	m, err := a.PointAt(context.Background(), last, p.Point)
+	if err != nil {
+		return err
+	}
+	restored, err := restoreLedger(a, m)
+	if err != nil {
+		return err
+	}
+	live, err := s.liveLedger()
+	if err == nil && !maps.Equal(restored, live) {
+		return fmt.Errorf("the %d keys of point %d differ from the standby's %d", len(restored), m.Number, len(live))
+	}
+	return err
+}
+
+// stop ends the readers and the nodes.
+func (s *standbyCluster) stop() {
+	s.stopReaders()
+	s.readers.Wait()
+	s.stopAll()
+}

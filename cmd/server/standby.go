@@ -1,0 +1,24 @@
+package server
+
+import (
+	"context"
+	"log/slog"
+
+	"github.com/troupedb/troupe/gateway/commands/cluster"
+	"github.com/troupedb/troupe/gateway/commands/info"
+	"github.com/troupedb/troupe/gateway/standby"
+)
+
+// newStandby creates the node's part in following a backup archive.
+func (n *Node) newStandby(cfg *Config, log *slog.Logger) *standby.Service {
+	srv := n.Server
+	return standby.New(standby.Options{
+		Clock: srv.Clock, Logger: log, Topology: srv.Topology, Scripts: srv.Scripts, Log: srv.Log, Peers: n.peers,
+		Admission: srv.Admission, Lease: srv.Lease, Membership: &n.membership, Settings: n.Settings,
+		MemoryBytes: info.MachineBytes(), OpenStore: cfg.OpenStore, TempFile: n.snapshots.TempFile,
+		CallProgram: srv.CallProgram, SwapSettings: n.upstream.SwapSettings,
+		ChangeKeyPattern: func(ctx context.Context, pattern string, add bool) error {
+			return cluster.ChangeKeyPattern(ctx, srv, pattern, add)
+		},
+	})
+}

@@ -1,0 +1,206 @@
+package main
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/troupedb/troupe/gateway/archiver/restore"
+	"github.com/troupedb/troupe/gateway/standby"
+	"github.com/troupedb/troupe/gateway/stats"
+	"github.com/troupedb/troupe/gateway/suggest"
+)
+
+// promotionTimeout is how long `standby promote` waits while the standby applies the remaining points.
+const promotionTimeout = time.Hour
+
+func standbyCommand() *cobra.Command {
+	node := &nodeClient{}
+	cmd := &cobra.Command{
+		Use:   "standby",
+		Short: "Follow another cluster's backups, and take over if it is lost",
+		Long: "A standby is a cluster that applies the restore points of a backup archive as they appear. It needs " +
+			"no connection to the source, and may have another size. Clients can read from it, and each read sees " +
+			"one restore point. They can write once it has been promoted.",
+		Example: "  troupe standby start s3://backups/shop\n  troupe standby status\n  troupe standby promote",
+	}
+	node.addFlags(cmd.PersistentFlags())
+	cmd.AddCommand(standbyStartCommand(node), standbyStatusCommand(node), standbyPromoteCommand(node),
+		standbyResetCommand(node))
+	return cmd
+}
+
+// callStandby sends TROUPE STANDBY with the given arguments, and decodes the reply.
+func callStandby[T any](node *nodeClient, args ...string) (result *T, _ error) {
+	text, err := node.call(append([]string{"TROUPE", "STANDBY"}, args...)...)
+	if err != nil {
+		return nil, err
+	}
+	err = json.Unmarshal([]byte(text), &result)
+	return result, err
+}
+
+var errNotStandby = errors.New("the cluster is not a standby; make it one with `troupe standby start URL`")
+
+func standbyStartCommand(node *nodeClient) *cobra.Command {
+	var confirmer confirmation
+	cmd := &cobra.Command{
+		Use:   "start URL",
+		Short: "Make an empty cluster follow a backup archive",
+		Long: "Makes an empty cluster follow the archive at URL, which is the source's backup-url and which all " +
+			"nodes must be able to read. The cluster takes the source's keys, functions and key patterns, but not " +
+			"its users or settings. This command waits until clients can read, and the cluster keeps following " +
+			"after it exits.\n\nOn a standby, this command replaces the data with the archive's newest restore point.",
+		Args: cobra.ExactArgs(1),
+		RunE: func(c *cobra.Command, args []string) error {
+			defer node.close()
+			before, err := callStandby[stats.Standby](node, "STATUS")
+			if err == nil && before != nil && before.Phase != stats.StandbyLoading {
+				err = confirmer.confirm(c, "The cluster is already a standby. Its keys will be replaced with the "+
+					"newest restore point, even if that lacks some of them.")
+			}
+			if err == nil {
+				_, err = callStandby[stats.Standby](node, "START", args[0])
+			}
+			if err != nil {
+				return err
+			}
+			return awaitStandby(newImportRun(c, node))
+		},
+	}
+	confirmer.addFlag(cmd)
+	return cmd
+}
+
+// awaitStandby shows the standby's progress until it follows its archive.
+func awaitStandby(r *importRun) error {
+	defer r.clearProgress()
+	for shownProblem := ""; ; {
+		st, err := callStandby[stats.Standby](r.node, "STATUS")
+		switch {
+		case err != nil:
+			return err
+		case st == nil:
+			return errNotStandby
+		case st.Phase == stats.StandbyStopped:
+			return errors.New(describeStandby(st))
+		case st.Phase == stats.StandbyFollowing && !st.Point.IsZero():
+			r.printf("%s Clients can read.", describeStandby(st))
+			return nil
+		case st.Problem != "" && st.Problem != shownProblem:
+			r.printf("Waiting, because %s.", st.Problem)
+			shownProblem = st.Problem
+		case st.Progress != "":
+			r.progress(fmt.Sprintf("Restore point from %s: %s.", st.URL, st.Progress))
+		}
+		select {
+		case <-time.After(importPollInterval):
+		case <-r.ctx.Done():
+			return errors.New("the standby keeps loading in the background; see `troupe standby status`")
+		}
+	}
+}
+
+func describeStandby(st *stats.Standby) string {
+	at := ""
+	if !st.Point.IsZero() {
+		at = fmt.Sprintf(" at %s (%.1f s behind)", restore.FormatTime(st.Point), st.LagSeconds)
+	}
+	text := fmt.Sprintf("Following %s%s.", st.URL, at)
+	switch st.Phase {
+	case stats.StandbyStopped:
+		return fmt.Sprintf("Stopped following %s%s, because %s. This cluster may have the better copy. Keep it with "+
+			"`troupe standby promote`, or replace it with `troupe standby start %s`.", st.URL, at, st.Problem,
+			suggest.Quote(st.URL))
+	case stats.StandbyLoading:
+		text = fmt.Sprintf("Loading from %s, so clients cannot read yet.", st.URL)
+	}
+	if st.Progress != "" {
+		text += " A whole restore point is needed: " + st.Progress + "."
+	}
+	if st.Problem != "" {
+		text += " The last attempt to continue failed: " + st.Problem + "."
+	}
+	return text
+}
+
+func standbyStatusCommand(node *nodeClient) *cobra.Command {
+	return &cobra.Command{
+		Use:   "status",
+		Short: "Show the standby's restore point and lag",
+		Long: "Shows the restore point that the standby serves, and its age. Exits with an error if the cluster is " +
+			"not a standby, has stopped following, or cannot get the next point.",
+		Args: cobra.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error {
+			defer node.close()
+			st, err := callStandby[stats.Standby](node, "STATUS")
+			switch {
+			case err != nil:
+				return err
+			case st == nil:
+				return errNotStandby
+			case st.Problem != "":
+				return errors.New(describeStandby(st))
+			}
+			newImportRun(c, node).printf("%s", describeStandby(st))
+			return nil
+		},
+	}
+}
+
+func standbyPromoteCommand(node *nodeClient) *cobra.Command {
+	var force bool
+	cmd := &cobra.Command{
+		Use:   "promote",
+		Short: "Apply the remaining restore points and accept writes",
+		Long: "Applies the restore points that the cluster can still read, prints the time of the last one, and " +
+			"lets clients write. It also works if the store is unreachable, but not while the standby is loading. " +
+			"It does not stop the source, so make sure that clients no longer write there.",
+		Args: cobra.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error {
+			defer node.close()
+			node.extraReplyTime = promotionTimeout
+			args := []string{"PROMOTE"}
+			if force {
+				args = append(args, "FORCE")
+			}
+			result, err := callStandby[standby.Promotion](node, args...)
+			if err != nil {
+				return err
+			}
+			r := newImportRun(c, node)
+			r.printf("Promoted at restore point %s. Clients can write.", restore.FormatTime(result.Point))
+			if result.Incomplete != "" {
+				r.printf("The archive may have later points, which were not applied: %s.", result.Incomplete)
+			}
+			return nil
+		},
+	}
+	cmd.Flags().BoolVar(&force, "force", false, "keep the current restore point, without reading the archive")
+	return cmd
+}
+
+func standbyResetCommand(node *nodeClient) *cobra.Command {
+	var confirmer confirmation
+	cmd := &cobra.Command{
+		Use:   "reset",
+		Short: "Stop following and delete all keys",
+		Long:  "Turns a standby into an empty cluster that accepts writes. Unlike a promotion, it works while loading.",
+		Args:  cobra.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error {
+			defer node.close()
+			if err := confirmer.confirm(c, "The standby will stop following and delete all keys."); err != nil {
+				return err
+			}
+			if _, err := node.call("TROUPE", "STANDBY", "RESET"); err != nil {
+				return err
+			}
+			fmt.Fprintln(c.OutOrStdout(), "The cluster is no longer a standby. Clients can write.")
+			return nil
+		},
+	}
+	confirmer.addFlag(cmd)
+	return cmd
+}
