@@ -200,8 +200,9 @@ func checkDashboardAndRules(c *cluster, p *prometheus) {
 		c.t.Errorf("the dashboard has only %d charts", len(charts))
 	}
 	for _, chart := range charts {
-		// File sizes are absent because these nodes have no persistence.
-		if expr, _ := strconv.Unquote(chart[1]); !strings.Contains(expr, "_size_bytes") {
+		// File sizes are absent because these nodes have no persistence, and the lag because they are no standby.
+		expr, _ := strconv.Unquote(chart[1])
+		if !strings.Contains(expr, "_size_bytes") && !strings.Contains(expr, "standby_lag") {
 			found(expr)
 		}
 	}

@@ -169,6 +169,7 @@ func (n *Node) assembleServices(cfg *Config) {
 	n.Info = &info.Reporter{
 		Server: n.Server, Settings: n.Settings, Saver: n.saver, Importer: n.upstream, Exporter: n.downstream,
 		Hub: n.hub, Tracker: n.tracker, Memory: n.Memory, RecentLog: n.logLines, Archiver: n.Archiver,
+		Standby: n.Standby,
 	}
 	n.Info.Listen(n.peers)
 	n.Watchdog = watchdog.New(env.Shards, cfg.Clock, n.Settings, n.log)

@@ -3,14 +3,17 @@ package main
 import (
 	"regexp"
 	"strconv"
+	"strings"
 	"testing"
 
+	"github.com/troupedb/troupe/cmd/server"
 	"github.com/troupedb/troupe/cmd/server/servertest"
 )
 
 func TestStandbyCommands(t *testing.T) {
 	dir := t.TempDir() // It is removed after the nodes have stopped.
-	source, node := servertest.Dial(t, servertest.Start(t)), servertest.Start(t)
+	source := servertest.Dial(t, servertest.Start(t))
+	node := servertest.Start(t, func(cfg *server.Config) { cfg.Console.Port = 9121 }) // or the next free port
 	source.Expect("SET k v", "+OK")
 	source.Expect("CONFIG SET backup-interval 100ms backup-url "+dir, "+OK")
 	expect := func(pattern string, args ...string) {
@@ -28,6 +31,12 @@ func TestStandbyCommands(t *testing.T) {
 	expect("^error: there is no backup archive at", "standby", "start", t.TempDir())
 	expect("Following /.* at "+point+` \([\d.]+ s behind\)\. Clients can read\.\n$`, "standby", "start", dir)
 	expect("^Following /", "standby", "status")
+	expect(`"phase": "following"`, "cluster", "status", "--json")
+	expect(`standby of /\S+,\s+\d+ s behind`, "cluster", "status")
+	if page := consolePage(t, node, "/metrics"); !strings.Contains(page, "\ntroupe_standby_enabled 1\n") ||
+		!strings.Contains(page, "\ntroupe_standby_lag_seconds ") {
+		t.Errorf("the metrics lack the standby:\n%s", page)
+	}
 	expect("already a standby(.|\n)*--yes", "standby", "start", dir)
 	expect("--yes", "standby", "reset")
 	expect("^Promoted at restore point "+point+`\. Clients can write\.\n$`, "standby", "promote")

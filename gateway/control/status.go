@@ -46,6 +46,8 @@ type ClusterStatus struct {
 	Waiting []WaitStatus `json:"waiting,omitempty"`
 	// Backup is the responding node's view of continuous backup. Only TROUPE STATUS sets it, if backups are on.
 	Backup *stats.Backup `json:"backup,omitempty"`
+	// Standby is the responding node's view of a standby. Only TROUPE STATUS sets it, if the cluster is one.
+	Standby *stats.Standby `json:"standby,omitempty"`
 	ReplicationStatus
 }
 

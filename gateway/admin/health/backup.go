@@ -47,6 +47,8 @@ func checkBackup(c *Cluster) *Finding {
 	}
 	age := FormatSeconds(b.AgeMillis / 1000)
 	switch {
+	case b.State == stats.BackupFenced && c.standby() != nil: // It takes the archive over once it is promoted.
+		return nil
 	case b.State == stats.BackupFenced:
 		return warning("backup_fenced", "The cluster may not write to its backup archive.",
 			"No changes are being backed up to "+b.URL+because(b.Reason))

@@ -136,8 +136,8 @@ var checks = []func(*Cluster) *Finding{
 	checkBackup, checkUnloadedSnapshots, checkMemoryPressure, checkHotKey, checkHotShard, perNode(checkLatency),
 	perNode(checkClients), perNode(checkOutputBuffers), perNode(checkDiskUsage), perNode(checkFsyncTime),
 	perNode(checkCertificate), perNode(checkLargeKey), checkStalledTasks, perNode(checkPanics), checkShardCount,
-	checkClocks, checkVersions, checkImport, perNode(checkHandshakes), perNode(checkCredentials), checkRotation,
-	checkHotSlot, perNode(checkLargeSlot), checkKeyPattern, checkMemoryLimits, checkZones, checkSettings,
+	checkClocks, checkVersions, checkImport, checkStandby, perNode(checkHandshakes), perNode(checkCredentials),
+	checkRotation, checkHotSlot, perNode(checkLargeSlot), checkKeyPattern, checkMemoryLimits, checkZones, checkSettings,
 }
 
 // report returns the stats of a node, or nil if it has not reported recently.

@@ -28,6 +28,7 @@ var overview = []panel{
 	{"Age of the newest restore point", "s", "age", `min(troupe_backup_point_age_seconds{})`},
 	{"Backup backlog in use", "percentunit", "{{instance}}",
 		`troupe_backup_backlog_bytes{} / troupe_backup_backlog_limit_bytes{}`},
+	{"Standby lag", "s", "lag", `min(troupe_standby_lag_seconds{})`},
 }
 
 // panel returns the metric's chart. prefix is "redis_" or "troupe_".

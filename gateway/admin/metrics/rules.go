@@ -28,9 +28,14 @@ var rules = []struct{ name, query, duration, severity, summary, action string }{
 		"{{ $labels.instance }} cannot serve some keys.",
 		"Run `troupe cluster status --host HOST --port PORT`, which says whether to restart or remove each node."},
 	// The threshold is twice the longest backup-interval.
-	{"TroupeBackupStale", `min by (job) (troupe_backup_point_age_seconds) > 7200`, "0s", "critical",
+	{"TroupeBackupStale",
+		`min by (job) (troupe_backup_point_age_seconds) > 7200 unless on (job) troupe_standby_enabled == 1`,
+		"0s", "critical",
 		"{{ $labels.job }} has taken no restore point for {{ $value | humanizeDuration }}.",
 		"Run `troupe cluster status --host HOST --port PORT`, which says why backups have stopped."},
+	{"TroupeStandbyStale", `min by (job) (troupe_standby_lag_seconds) > 7200`, "0s", "critical",
+		"The standby {{ $labels.job }} is {{ $value | humanizeDuration }} behind.",
+		"Run `troupe standby status --host HOST --port PORT`, which says why it gets no restore points."},
 }
 
 // Rules writes a Prometheus rule file as YAML.

@@ -120,4 +120,7 @@ var troupeMetrics = []metric{
 	{"troupe_backup_failed_rounds", "backup_failed_rounds_total", counter,
 		"Attempts to take a restore point that have failed while this node was the catalog leader"},
 	{"troupe_backup_uploaded_bytes", "backup_uploaded_bytes_total", counter, "Bytes written to the backup archive"},
+
+	{"troupe_standby_enabled", "standby_enabled", gauge, "1 if the cluster is a standby"},
+	{"troupe_standby_lag_seconds", "standby_lag_seconds", gauge, "Age of the restore point that the standby serves"},
 }

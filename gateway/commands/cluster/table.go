@@ -28,8 +28,8 @@ func Commands(
 }
 
 // Programs returns the saga programs through which the commands access shards.
-func Programs(settings *config.Store, backups *archiver.Service) []saga.Command {
-	h := &handlers{settings: settings, backups: backups}
+func Programs(settings *config.Store, backups *archiver.Service, standby *standby.Service) []saga.Command {
+	h := &handlers{settings: settings, backups: backups, standby: standby}
 	return slices.Concat(clusterPrograms, []saga.Command{{Spec: &isolatedStatusSpec, Run: h.isolatedStatus}})
 }
 

@@ -29,10 +29,10 @@ func (h *handlers) troupeStatus(s *session.Session, r *session.LocalCall) {
 	})
 }
 
-// writeStatus writes the status as JSON, with the state of backups.
+// writeStatus writes the status as JSON, with the state of backups and of a standby.
 func (h *handlers) writeStatus(w *reply.Writer, st *control.ClusterStatus) {
 	complete := *st
-	complete.Backup = h.backups.Status().Report()
+	complete.Backup, complete.Standby = h.backups.Status().Report(), h.standby.Stats()
 	text, err := json.Marshal(&complete)
 	if err != nil {
 		w.Error(reply.ErrInternal) // not expected: Marshal accepts even invalid UTF-8

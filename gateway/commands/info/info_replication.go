@@ -38,6 +38,7 @@ func replicationSection(w *infoReport) {
 		}
 		w.fields("troupe_has_recovery_point", hasRecoveryPoint, "troupe_replica_reads", st.ReplicaReads)
 	}
+	writeStandbyFields(w)
 	w.fields(
 		"master_failover_state", "no-failover", "troupe_replication_factor", topo.ReplicationFactor,
 		"troupe_replicas_in_sync", topo.FaultTolerance()+1, // counts the primary, as the replication factor does
@@ -74,6 +75,19 @@ func writeRoleFields(w *infoReport) {
 		w.node.Importer.Offset(),
 		// Priority 0 stops Sentinel from promoting the cluster.
 		"slave_priority", 0, "slave_read_only", asInt[l.ReadOnly])
+}
+
+// writeStandbyFields writes the fields that describe a cluster that follows a backup archive.
+func writeStandbyFields(w *infoReport) {
+	st := w.node.Standby.Stats()
+	if st == nil {
+		w.field("troupe_standby_enabled", 0)
+		return
+	}
+	w.fields("troupe_standby_enabled", 1, "troupe_standby_phase", string(st.Phase))
+	if !st.Point.IsZero() {
+		w.fields("troupe_standby_point_time", st.Point.Unix(), "troupe_standby_lag_seconds", twoDecimals(st.LagSeconds))
+	}
 }
 
 // LogOffsets returns the last position and the commit position of a node's log. Both are 0 if the log is not in use.

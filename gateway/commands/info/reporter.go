@@ -9,6 +9,7 @@ import (
 	"github.com/troupedb/troupe/gateway/redisync/upstream"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/snapshot"
+	"github.com/troupedb/troupe/gateway/standby"
 	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/gateway/tracking"
 	"github.com/troupedb/troupe/shard/admin"
@@ -21,6 +22,7 @@ type Reporter struct {
 	Settings  *config.Store
 	Saver     *snapshot.Saver
 	Archiver  *archiver.Service
+	Standby   *standby.Service
 	Importer  *upstream.Importer
 	Exporter  *downstream.Exporter
 	Hub       *pubsub.Hub

@@ -168,6 +168,7 @@ func (rp *Reporter) vitals(saves *snapshot.SaveStatus) stats.Vitals {
 		AlertSilence: rp.Settings.Value("alert-silence"), Spanning: srv.Stats.Spanning.Top(now.UnixMilli()),
 		ReplaceAfter: replaceAfter, SaveBlocksWrites: limits.CannotSave, MinReplicas: limits.MinReplicas,
 		Backup:       rp.Archiver.Status().Report(),
+		Standby:      rp.Standby.Stats(),
 		Access:       s.Access.Load(),
 		Settings:     rp.settingOrigins(),
 		Memory:       rp.memoryVitals(),
