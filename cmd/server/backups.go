@@ -6,6 +6,7 @@ import (
 
 	"github.com/troupedb/troupe/coordinator/cluster"
 	"github.com/troupedb/troupe/gateway/archiver"
+	"github.com/troupedb/troupe/gateway/redisync"
 	"github.com/troupedb/troupe/shard/storage/archive"
 )
 
@@ -21,7 +22,8 @@ func (n *Node) newArchiver(cfg *Config) *archiver.Service {
 	return archiver.New(archiver.Options{
 		System: n.Coordinator.System, Clock: cfg.Clock, Logger: cmp.Or(n.log, slog.Default()),
 		Shards: n.Coordinator.Shards, Log: n.storage.Log(), ClusterName: name, OpenStore: cfg.OpenStore,
-		Fenced: n.Server.Lease.Fenced, CommandCount: n.CommandCount, Following: n.following, State: n.archivedState,
+		Fenced: n.Server.Lease.Fenced, CommandCount: n.CommandCount, State: n.archivedState,
+		Following: n.following, Loading: n.loadingImport,
 	})
 }
 
@@ -36,6 +38,12 @@ func (n *Node) startArchiver() error {
 func (n *Node) following() bool {
 	r := &n.Server.Admission.Limits().Replication
 	return r.Upstream != nil || r.IncompleteImport != ""
+}
+
+// loadingImport reports whether an import or a standby has loaded only some of its keys.
+func (n *Node) loadingImport() bool {
+	upstream := n.Server.Admission.Limits().Replication.Upstream
+	return upstream != nil && upstream.State == redisync.UpstreamLoading
 }
 
 // archivedState returns what a restore point holds besides the keys.

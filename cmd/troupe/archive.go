@@ -154,7 +154,10 @@ func printable(err error) error {
 func (r *importRun) printRange(h *restore.History) {
 	r.printf("Restorable from %s to %s (%s ago).", restore.FormatTime(h.Oldest().Time),
 		restore.FormatTime(h.Newest().Time), formatDuration(time.Since(h.Newest().Time)))
-	if !h.Latest.IsPoint() {
+	if h.Latest.Loading {
+		r.printf("There is no later point, because an import or a restore was still loading at %s.",
+			restore.FormatTime(h.Latest.Time))
+	} else if !h.Latest.IsPoint() {
 		r.printf("There is no later point, because base backups had not finished at %s.",
 			restore.FormatTime(h.Latest.Time))
 	}

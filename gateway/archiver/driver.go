@@ -114,7 +114,8 @@ func (d *driver) view() rounds.View {
 	owner.ID = cmp.Or(topo.ClusterID, owner.Origin)
 	return rounds.View{
 		Now: d.opts.Clock.Now(), Elapsed: d.opts.Clock.Elapsed(), Random: rand.Uint64(), Topology: topo, Owner: owner,
-		Interval: settings.Interval, Retention: settings.Retention, Following: d.opts.Following(), State: d.opts.State,
+		Interval: settings.Interval, Retention: settings.Retention, State: d.opts.State,
+		Following: d.opts.Following(), Loading: d.opts.Loading(),
 	}
 }
 

@@ -38,9 +38,9 @@ type Options struct {
 	Fenced func() bool
 	// CommandCount returns the number of commands that the node has run. Background work slows down while it rises.
 	CommandCount func() uint64
-	// Following and State supply the fields of rounds.View with those names.
-	Following func() bool
-	State     func() *archive.State
+	// Following, Loading and State supply the fields of rounds.View with those names.
+	Following, Loading func() bool
+	State              func() *archive.State
 }
 
 // Cluster connects a Service to the other nodes.

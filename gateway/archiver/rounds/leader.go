@@ -21,8 +21,9 @@ type View struct {
 	Owner    archive.Owner
 	// Interval and Retention are the values of backup-interval and backup-retention.
 	Interval, Retention time.Duration
-	// Following is true while the cluster's keys come from elsewhere, as in an import.
-	Following bool
+	// Following is true while the cluster's keys come from elsewhere, as in an import. Loading is true while that
+	// has delivered only some of them.
+	Following, Loading bool
 	// State returns the cluster's current state.
 	State func() *archive.State
 }
@@ -93,6 +94,7 @@ type round struct {
 	topology *topology.Topology
 	nodes    []Call // the probes of the nodes that have shards
 	state    *archive.State
+	loading  bool      // View.Loading was set just before or after the hold
 	time     time.Time // when all nodes were holding
 }
 
@@ -210,7 +212,7 @@ func (l *Leader) Responded(v View, results []Result) Action {
 	case l.phase == probing:
 		return l.probed(v, results)
 	case l.phase == holding:
-		l.round.time = v.Now
+		l.round.time, l.round.loading = v.Now, l.round.loading || v.Loading
 		inlineLimit := min(maxInlineBytes, archive.MaxInlineBytes/len(results))
 		return l.broadcast(uploading, Request{Step: Upload, InlineLimit: inlineLimit}, l.uploadTimeout)
 	}
@@ -245,12 +247,13 @@ func (l *Leader) firstError(results []Result) error {
 // probed continues a round, unless it would add nothing to the archive.
 func (l *Leader) probed(v View, results []Result) Action {
 	changed := len(l.events) > 0 || slices.ContainsFunc(results, func(r Result) bool { return r.Changed })
-	upToDate := l.last != nil && l.last.Owner == v.Owner && l.round.began-l.lastSeen < idleInterval
+	upToDate := l.last != nil && l.last.Owner == v.Owner && l.last.Loading == v.Loading &&
+		l.round.began-l.lastSeen < idleInterval
 	if !changed && upToDate && l.failure.err == nil {
 		l.phase, l.due = idle, l.round.began+v.Interval
 		return nil
 	}
-	l.round.state = v.State()
+	l.round.state, l.round.loading = v.State(), v.Loading
 	return l.broadcast(holding, Request{Step: Hold, HoldLimit: l.holdLimit}, l.holdLimit)
 }
 
@@ -300,7 +303,9 @@ func (l *Leader) Announcement(v View) (a Announcement) {
 		if m.LastPoint.Number >= m.OwnedSince {
 			a.Point, a.PointAge = m.LastPoint.Time, v.Elapsed-l.pointAt
 		}
-		if !m.IsPoint() {
+		if m.Loading {
+			a.Reason = "an import or a restore is loading its keys"
+		} else if !m.IsPoint() {
 			a.Reason = fmt.Sprintf("%d of %d shards are waiting for a base backup", withoutBase(m), len(m.Ranges))
 		}
 	}

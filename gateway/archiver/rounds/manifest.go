@@ -52,7 +52,7 @@ func baseFrom(r *archive.Range, now time.Time) uint64 {
 func (l *Leader) nextManifest(v View, results []Result) *archive.Manifest {
 	m := &archive.Manifest{
 		Stamp: archive.Stamp{Number: 1, Time: l.round.time.UTC().Truncate(time.Millisecond)}, Round: l.round.id,
-		Interval: max(v.Interval, idleInterval), Owner: v.Owner,
+		Interval: max(v.Interval, idleInterval), Owner: v.Owner, Loading: l.round.loading,
 	}
 	if last := l.last; last != nil {
 		m.Number = last.Number + 1
@@ -68,6 +68,9 @@ func (l *Leader) nextManifest(v View, results []Result) *archive.Manifest {
 	l.publishRetention(m)
 	l.recordOwner(v, m)
 	l.recordLosses(v, m)
+	if last := l.own(v); m.Loading && last != nil && !last.Loading {
+		addEvent(m, archive.ImportEvent, "An import or a restore began to replace the keys")
+	}
 	m.Events = append(m.Events, l.events...)
 	l.addRanges(v, m, results)
 	if m.IsPoint() {

@@ -33,6 +33,7 @@ var rewrite = flag.Bool("rewrite", false, "regenerate the expected output in the
 //	become NAME ID [RECOVERIES]  replaces the leader by one of the given cluster; the origin is the ID's first letter
 //	lose SHARD               makes a shard lose data
 //	down NODE                marks a node down
+//	loading yes|no           begins or ends the loading of an import
 //	clock DURATION           changes the wall clock
 func TestTranscripts(t *testing.T) {
 	paths, err := filepath.Glob("testdata/*.txt")
@@ -129,6 +130,8 @@ func (h *harness) change(words []string, d time.Duration) {
 		topo.Losses = append(topo.Losses, topology.Loss{ID: uint64(len(topo.Losses) + 1), Shards: 1})
 	case "down":
 		topo.Members[words[1][0]-'a'].State = topology.Down
+	case "loading":
+		v.Loading = words[1] == "yes"
 	case "clock":
 		v.Now = v.Now.Add(d)
 	default:

@@ -81,7 +81,8 @@ func (c *Cursor) HasKeyPatterns(patterns *topology.KeyPatterns) bool {
 	return true
 }
 
-// ErrGap means that some changes between two manifests are not in the archive.
+// ErrGap means that a manifest is not the restore point that follows a cursor, because some changes are not in the
+// archive or an import was loading.
 var ErrGap = errors.New("the archive has a gap")
 
 // Advance reads the changes between a cursor and next, which must be the following manifest. It returns the cursor at
@@ -147,7 +148,7 @@ func (a *Archive) downloadChanges(ctx context.Context, previous, next *Manifest,
 	var stored, length int64
 	for i := range next.Ranges {
 		r := &next.Ranges[i]
-		if r.Since > previous.Number || previous.Covering(r.First, r.Slots) == nil {
+		if next.Loading || r.Since > previous.Number || previous.Covering(r.First, r.Slots) == nil {
 			return nil, ErrGap
 		}
 		if r.Section.Length == 0 {

@@ -11,7 +11,7 @@
 //
 // A Manifest describes all slot ranges at one instant. For each range it names a base backup, which is a snapshot of a
 // shard, and a section, which holds the range's changes since the previous manifest. Both are zstd streams of keyspace
-// operations. A manifest is a restore point if every range has a base backup.
+// operations. A manifest is a restore point if every range has a base backup and no import was loading.
 //
 // Everything but a manifest is stored in a Blob, which is divided into numbered objects. Each object has a header with
 // the format's version, and a checksum that also covers its name.

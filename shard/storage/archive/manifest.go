@@ -29,6 +29,8 @@ type Manifest struct {
 	// FormerOwners holds the Owner.Origin of the clusters that must not write to the archive again.
 	FormerOwners []string `json:"former_owners,omitempty"`
 
+	// Loading means that an import was replacing the cluster's keys, so the ranges have only some of them.
+	Loading bool `json:"loading,omitzero"`
 	// LastPoint is the newest restore point up to this manifest. It is zero if there has been none.
 	LastPoint Stamp     `json:"last_point,omitzero"`
 	Retention Retention `json:"retention,omitzero"`
@@ -124,10 +126,11 @@ type EventKind string
 
 // The kinds of Event.
 const (
-	GapEvent   EventKind = "gap"   // Some changes are not in the archive.
-	LossEvent  EventKind = "loss"  // The cluster has lost data.
-	OwnerEvent EventKind = "owner" // A cluster has begun writing to the archive.
-	FlushEvent EventKind = "flush" // A client has flushed or swapped databases.
+	GapEvent    EventKind = "gap"    // Some changes are not in the archive.
+	LossEvent   EventKind = "loss"   // The cluster has lost data.
+	OwnerEvent  EventKind = "owner"  // A cluster has begun writing to the archive.
+	ImportEvent EventKind = "import" // See Manifest.Loading.
+	FlushEvent  EventKind = "flush"  // A client has flushed or swapped databases.
 )
 
 // HasBase reports whether the range has a base backup.
@@ -135,7 +138,7 @@ func (r *Range) HasBase() bool { return r.Base != Base{} }
 
 // IsPoint reports whether the manifest is a restore point.
 func (m *Manifest) IsPoint() bool {
-	return !slices.ContainsFunc(m.Ranges, func(r Range) bool { return !r.HasBase() })
+	return !m.Loading && !slices.ContainsFunc(m.Ranges, func(r Range) bool { return !r.HasBase() })
 }
 
 // Covering returns the range that contains all slots in [first, first+slots), or nil if there is none. m may be nil.
