@@ -35,10 +35,7 @@ func (n *Node) startArchiver() error {
 }
 
 // following reports whether the cluster's keys come from elsewhere.
-func (n *Node) following() bool {
-	r := &n.Server.Admission.Limits().Replication
-	return r.Upstream != nil || r.IncompleteImport != ""
-}
+func (n *Node) following() bool { return n.Server.Admission.Limits().Replication.Upstream != nil }
 
 // loadingImport reports whether an import or a standby has loaded only some of its keys.
 func (n *Node) loadingImport() bool {

@@ -186,10 +186,12 @@ func TestSettingTheURL(t *testing.T) {
 	c.Expect("CONFIG SET backup-retention 48h", "+OK")
 	c.Expect("CONFIG GET backup-retention backup-url", `["backup-retention" "2d" "backup-url" ""]`)
 
-	c.Expect("ACL SETUSER tuner on nopass +config ~cache:*", "+OK")
+	c.Expect("ACL SETUSER tuner on nopass +config +troupe|unset ~cache:*", "+OK")
 	c.Expect("AUTH tuner any", "+OK")
 	missing := filepath.Join(used, "archive")
 	c.Match("CONFIG SET timeout 0 BACKUP-URL "+missing, "^-NOPERM ")
+	c.Match("CONFIG SET backup-retention 1h", "^-NOPERM .* backup-retention")
+	c.Match("TROUPE UNSET backup-url", "^-NOPERM .* backup-url")
 	if _, err := os.Stat(missing); err == nil {
 		t.Error("a refused command has created the directory")
 	}

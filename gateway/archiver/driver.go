@@ -3,6 +3,8 @@ package archiver
 import (
 	"cmp"
 	"context"
+	"errors"
+	"io/fs"
 	"math/rand/v2"
 	"time"
 
@@ -32,12 +34,13 @@ type driver struct {
 
 // term is the time for which a node leads the catalog with one value of backup-url.
 type term struct {
-	leader    *rounds.Leader
-	url       string
-	archive   *archive.Archive
-	ctx       context.Context // cancelled when the term ends
-	cancel    context.CancelFunc
-	condition rounds.Condition // the last that was logged
+	leader      *rounds.Leader
+	url         string
+	archive     *archive.Archive
+	initialized bool            // The archive has existed in this term.
+	ctx         context.Context // cancelled when the term ends
+	cancel      context.CancelFunc
+	condition   rounds.Condition // the last that was logged
 }
 
 // Receive implements actor.Actor.
@@ -166,9 +169,17 @@ func (d *driver) openArchive(t *term) (id uint64, latest *archive.Manifest, err 
 			return 0, nil, err
 		}
 	}
-	if id, err = t.archive.Init(t.ctx); err == nil {
-		latest, err = t.archive.Latest(t.ctx)
+	// An archive that has disappeared is not created again, because its file system may only be unmounted.
+	if !t.initialized {
+		id, err = t.archive.Init(t.ctx)
+	} else if id, err = t.archive.ID(t.ctx); errors.Is(err, fs.ErrNotExist) {
+		err = errors.New("the archive has disappeared; bring it back, or run CONFIG SET backup-url to start a new one")
 	}
+	if err != nil {
+		return 0, nil, err
+	}
+	t.initialized = true
+	latest, err = t.archive.Latest(t.ctx)
 	return id, latest, err
 }
 

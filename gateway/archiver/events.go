@@ -27,6 +27,9 @@ type eventQueue struct {
 func (q *eventQueue) add(e archive.Event) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+	if len(q.events) == rounds.MaxEvents-1 {
+		e.Text += ", and possibly more that only the audit log has"
+	}
 	if len(q.events) < rounds.MaxEvents {
 		q.events = append(q.events, e)
 	}

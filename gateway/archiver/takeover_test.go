@@ -13,6 +13,7 @@ import (
 	"github.com/troupedb/troupe/cmd/server"
 	"github.com/troupedb/troupe/cmd/server/servertest"
 	"github.com/troupedb/troupe/gateway/archiver/rounds"
+	"github.com/troupedb/troupe/gateway/config"
 	"github.com/troupedb/troupe/shard/storage/archive"
 	"github.com/troupedb/troupe/shard/storage/objectstore"
 	"github.com/troupedb/troupe/shard/storage/objectstore/objectstoretest"
@@ -46,6 +47,11 @@ func TestTakeover(t *testing.T) {
 
 		second := startSimulated(t, store)
 		second.Expect("SET new 1", "+OK")
+		// A restore that has ended leaves this setting behind, which must not count as an import in progress.
+		if err := second.node.Settings.Adopt([]string{config.UpstreamState, "id sync"}); err != nil ||
+			second.node.Server.Admission.Limits().Replication.IncompleteImport == "" {
+			t.Fatalf("cannot imitate a restore: %v", err)
+		}
 		time.Sleep(3 * time.Minute)
 		if st := second.node.Archiver.Status(); st.Condition != rounds.Fenced || st.BacklogBytes > 0 {
 			t.Errorf("while the owner is alive, the second node has the status %+v", st)
@@ -70,5 +76,26 @@ func TestTakeover(t *testing.T) {
 		if st := first.node.Archiver.Status(); st.Condition != rounds.Fenced || !st.Behind {
 			t.Errorf("the former owner has the status %+v", st)
 		}
+	})
+}
+
+// TestArchiveDisappears verifies that a node does not silently start a new archive where the old one has been.
+func TestArchiveDisappears(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := &objectstoretest.Memory{}
+		f := startSimulated(t, store)
+		f.Expect("SET k 1", "+OK")
+		f.awaitKey("k")
+		for range 2 { // The node writes to the empty store until it next verifies the archive's ID.
+			for _, name := range store.Names() {
+				_ = store.Delete(t.Context(), name) // A store in memory does not fail.
+			}
+			time.Sleep(time.Minute)
+		}
+		if st := f.node.Archiver.Status(); st.Condition != rounds.Failing || len(store.Names()) > 0 {
+			t.Fatalf("the status is %+v, and the store has %q", st, store.Names())
+		}
+		f.Expect("CONFIG SET backup-url /archive", "+OK")
+		f.awaitKey("k")
 	})
 }

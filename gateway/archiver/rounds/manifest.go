@@ -17,6 +17,9 @@ const (
 	minChangesBytes = 64 << 20
 )
 
+// maxManifestEvents keeps a manifest within the size that readers accept.
+const maxManifestEvents = 512
+
 // continued returns the range of the newest manifest that a shard may continue, or nil if there is none. Shard numbers
 // mean nothing across owners, so only slots are compared.
 func (l *Leader) continued(v View, topo *topology.Topology, shard int) *archive.Range {
@@ -73,6 +76,7 @@ func (l *Leader) nextManifest(v View, results []Result) *archive.Manifest {
 	}
 	m.Events = append(m.Events, l.events...)
 	l.addRanges(v, m, results)
+	m.Events = m.Events[:min(len(m.Events), maxManifestEvents)]
 	if m.IsPoint() {
 		m.LastPoint = m.Stamp
 		if m.Retention.Oldest.Number == 0 {

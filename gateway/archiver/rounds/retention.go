@@ -28,6 +28,7 @@ type Expire struct {
 type expiry struct {
 	running   *Expire
 	notBefore time.Duration
+	published time.Time // the Retention.Advanced that was seen last
 	// next replaces from in the next manifest. It is zero if there is nothing to publish.
 	from, next archive.Retention
 }
@@ -36,9 +37,16 @@ type expiry struct {
 // unacknowledged, because the old points may then be the only good ones.
 func (l *Leader) DueExpiry(v View) *Expire {
 	m, e := l.own(v), &l.expiry
-	if m == nil || !m.IsPoint() || m.Round != l.round.id || len(v.Topology.Losses) > 0 ||
+	if m == nil {
+		return nil
+	}
+	// The leader measures the interval itself, because the times in a manifest may be wrong or forged.
+	if !m.Retention.Advanced.Equal(e.published) {
+		e.published, e.notBefore = m.Retention.Advanced, v.Elapsed+expiryInterval
+	}
+	if !m.IsPoint() || m.Round != l.round.id || len(v.Topology.Losses) > 0 ||
 		e.running != nil || e.next != (archive.Retention{}) || v.Elapsed < e.notBefore ||
-		m.Time.Sub(m.Retention.Advanced) < expiryInterval {
+		m.Time.Sub(m.Retention.Oldest.Time) < v.Retention {
 		return nil
 	}
 	advance := min(max(m.Time.Add(-v.Retention).Sub(m.Retention.Horizon), 0), maxHorizonAdvance)

@@ -3,6 +3,7 @@ package configcmd
 import (
 	"context"
 	"slices"
+	"strings"
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/commands/internal/handler"
@@ -19,34 +20,44 @@ func (h *handlers) configSet(s *session.Session, r *session.LocalCall) {
 		return
 	}
 	clusterWide, _, _ := h.settings.Split(r.Args[2:]) // setConfig reports an error.
+	url := ""
 	for pair := range slices.Chunk(clusterWide, 2) {
-		if pair[0] == config.BackupURL {
-			h.setBackupURL(s, r, pair[1])
+		if err := checkBackupAccess(s, pair[0]); err != "" {
+			r.Out.Error(err)
 			return
 		}
+		if pair[0] == config.BackupURL {
+			url = pair[1]
+		}
 	}
-	h.setConfig(s, r)
+	if url == "" || r.Tx != nil {
+		h.setConfig(s, r)
+	} else {
+		h.setBackupURL(s, r, url)
+	}
+}
+
+// checkBackupAccess returns an error if the named setting concerns backups and the user may not read all keys.
+// Such a setting can send all keys elsewhere, or stop protecting them.
+func checkBackupAccess(s *session.Session, name string) reply.Error {
+	if !strings.HasPrefix(name, "backup-") || s.User.MayReadAll() {
+		return ""
+	}
+	return reply.Error("NOPERM User " + s.User.Name + " may not change " + name + ", because that requires " +
+		"permission to read all keys")
 }
 
 // setBackupURL runs a CONFIG SET that includes backup-url, once the store has proved usable. A call in a transaction
 // cannot wait for that, so only the alerts would report a bad store.
 func (h *handlers) setBackupURL(s *session.Session, r *session.LocalCall, url string) {
-	switch {
-	case !s.User.MayReadAll():
-		r.Out.Error(reply.Error("NOPERM User " + s.User.Name + " may not set backup-url. That requires permission " +
-			"to read all keys, because it sends them elsewhere."))
-	case url == "" || r.Tx != nil:
+	check := func(done func(any)) { go func() { done(h.backups.CheckURL(url)) }() }
+	r.Async(s, check, func(r *session.LocalCall, v any) {
+		if err, failed := v.(error); failed {
+			r.Out.Error(config.SetError(config.BackupURL, handler.OneLine([]byte(err.Error()))))
+			return
+		}
 		h.setConfig(s, r)
-	default:
-		check := func(done func(any)) { go func() { done(h.backups.CheckURL(url)) }() }
-		r.Async(s, check, func(r *session.LocalCall, v any) {
-			if err, failed := v.(error); failed {
-				r.Out.Error(config.SetError(config.BackupURL, handler.OneLine([]byte(err.Error()))))
-				return
-			}
-			h.setConfig(s, r)
-		})
-	}
+	})
 }
 
 // setConfig commits cluster-wide settings to the catalog and waits for the other nodes to apply them. It then applies

@@ -1,6 +1,7 @@
 package configcmd
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/troupedb/troupe/actors/topology"
@@ -31,6 +32,9 @@ var TroupeUnsetSpec = command.Spec{
 // troupeUnset implements TROUPE UNSET. Like CONFIG SET, it replies once all nodes have applied the change.
 func (h *handlers) troupeUnset(s *session.Session, r *session.LocalCall) {
 	names, invalid := h.settings.Removable(r.Args[2:])
+	for _, name := range names {
+		invalid = cmp.Or(invalid, checkBackupAccess(s, name))
+	}
 	catalog := s.Server.Membership.Cluster()
 	switch {
 	case invalid != "":

@@ -84,8 +84,8 @@ func readJSON(src io.Reader, v any, limit int) error {
 }
 
 // maxJSONValues limits the number of values in a JSON text, because a value of two bytes can need a hundred times as
-// much memory once it is decoded.
-const maxJSONValues = 1 << 19
+// much memory once it is decoded. A manifest of the largest cluster has about half as many.
+const maxJSONValues = 1 << 16
 
 func checkJSONSize(text []byte, limit int) error {
 	if len(text) > limit || bytes.Count(text, []byte(",")) > maxJSONValues {

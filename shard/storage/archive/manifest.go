@@ -157,7 +157,7 @@ func (m *Manifest) Covering(first, slots int) *Range {
 
 const (
 	// maxManifestBytes limits the JSON text of a manifest, and MaxInlineBytes its inline sections.
-	maxManifestBytes = 8 << 20
+	maxManifestBytes = 4 << 20
 	MaxInlineBytes   = 8 << 20
 	manifestDir      = "points"
 )

@@ -152,7 +152,9 @@ func (r *RangeReader) expand(op *keyspace.Op, encoded []byte, level nesting, emi
 	case op.Scope == keyspace.OnTxns && level == topLevel:
 		return r.tables.Apply(op.Payload, func(changes []byte) error { return r.filterAll(changes, inPrepared, emit) })
 	case op.Scope == keyspace.OnStaged && level < inStaged && len(r.tables.Staged(op.Attempt)) > 0:
-		for _, chunk := range r.tables.Staged(op.Attempt) {
+		chunks := r.tables.Staged(op.Attempt)
+		r.tables.Unstage(op.Attempt) // A transaction refers to them once, and forged references must not multiply them.
+		for _, chunk := range chunks {
 			if err := r.filterAll(chunk, inStaged, emit); err != nil {
 				return err
 			}

@@ -24,7 +24,7 @@ type StateRef struct {
 }
 
 // maxStateBytes limits the JSON text of a State.
-const maxStateBytes = 256 << 20
+const maxStateBytes = 32 << 20
 
 // Digest returns a hash of the state, which shows whether it must be written again.
 func (s *State) Digest() string {

@@ -91,6 +91,9 @@ func syncDir(path string) error {
 
 // removeOldTempFiles ignores errors, because the files only waste space.
 func (d *dir) removeOldTempFiles() {
+	if info, err := os.Lstat(d.path(tempDir)); err != nil || !info.IsDir() { // A link could lead to anybody's files.
+		return
+	}
 	entries, _ := os.ReadDir(d.path(tempDir))
 	for _, entry := range entries {
 		info, err := entry.Info()
