@@ -24,7 +24,12 @@ func withBackups(scenarios []*Scenario, names ...string) []*Scenario {
 	for _, name := range names {
 		s := *scenarios[slices.IndexFunc(scenarios, func(s *Scenario) bool { return s.Name == name })]
 		s.Name, s.backups = "backups-"+name, true
-		s.allShards, s.clients = false, 3 // The ledger adds both keys and load.
+		s.allShards = false // The ledger's keys would confuse those workloads.
+		// The ledger also adds load. But a workload whose keys are lost needs many turns before history.Run.Finish
+		// gives up on it, and so few clients would not make them in time.
+		if !s.MayLoseData {
+			s.clients = 3
+		}
 		scenarios = append(scenarios, &s)
 	}
 	return scenarios
