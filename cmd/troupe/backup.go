@@ -29,7 +29,8 @@ func backupCommand() *cobra.Command {
 		Short: "Save the cluster to an RDB file, or inspect a continuous backup",
 		Long: "Saves the keys and functions of all nodes at one point in time to the local RDB file FILE, which " +
 			"redis-server can read. The cluster stays online. An existing file is replaced only once the new one " +
-			"has been verified. The node that you connect to needs free disk space for twice the size of the data.\n\n" +
+			"has been verified. The node that you connect to needs free disk space for twice the size of the " +
+			"data.\n\n" +
 			"For regular backups, give the nodes --backup-url instead. They then back up continuously, and the " +
 			"commands below inspect their archive.",
 		Example: "  troupe backup dump.rdb\n  troupe backup list /mnt/backups",

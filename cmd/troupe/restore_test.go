@@ -153,7 +153,8 @@ func TestDamagedArchive(t *testing.T) {
 		}
 	}
 	out, err := runCommand(t.Context(), "backup", "verify", dir)
-	if err == nil || !strings.Contains(out, filepath.Base(bases[0])) || !strings.Contains(out, filepath.Base(bases[1])) {
+	if err == nil || !strings.Contains(out, filepath.Base(bases[0])) ||
+		!strings.Contains(out, filepath.Base(bases[1])) {
 		t.Errorf("verify: %s%v", out, err)
 	}
 	target := newTestNode(t, 2, nil)
