@@ -1,6 +1,7 @@
 package robustness
 
 import (
+	"regexp"
 	"strings"
 	"testing"
 
@@ -124,7 +125,9 @@ func TestClusterStopsCleanlyWhileStarting(t *testing.T) {
 		} else {
 			n.terminate()
 		}
-		if code := n.cmd.ProcessState.ExitCode(); code != 0 || n.stderr.String() != "" {
+		// A node without --dir writes its audit log to standard error.
+		stderr := regexp.MustCompile(`(?m)^.* msg=audit action=shutdown .*\n`).ReplaceAllString(n.stderr.String(), "")
+		if code := n.cmd.ProcessState.ExitCode(); code != 0 || stderr != "" {
 			t.Errorf("%s: exit code %d, standard error: %s", method, code, n.stderr.String())
 		}
 	}

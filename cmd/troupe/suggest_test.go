@@ -159,7 +159,8 @@ func TestSuggestedCommands(t *testing.T) {
 	}
 	for _, line := range commands {
 		line = placeholders.Replace(line)
-		if parseSuggestion(t, line) {
+		// The commands for a standby are only parsed, because a cluster with keys refuses them.
+		if parseSuggestion(t, line) && !strings.Contains(line, "troupe standby ") {
 			runSuggestion(t, strings.Trim(target.Complete("`"+line+"`"), "`"))
 		}
 	}
