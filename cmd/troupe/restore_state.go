@@ -15,7 +15,8 @@ import (
 )
 
 // deploymentSettings lists the settings that --settings only reports. Their values suit the machines, the number of
-// nodes or the network of the old cluster, and could make another one refuse writes, evict keys or accept strangers.
+// nodes or the network of the old cluster, and could make a new cluster refuse writes, evict keys or accept
+// remote clients without a password.
 // replica-read-only is here because it must keep clients from writing during the restore itself.
 var deploymentSettings = []string{
 	"maxclients", "maxmemory", "maxmemory-clients", "min-replicas-to-write", "protected-mode", "replica-read-only",

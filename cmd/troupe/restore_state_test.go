@@ -54,7 +54,7 @@ func TestRestoreUsersAndSettings(t *testing.T) {
 	plain.expect("OK", "AUTH", "new-secret")
 }
 
-// Whoever can write to an archive must not be able to set a password or redirect the backups through --settings.
+// A forged archive must not be able to set a password or redirect the backups through --settings.
 func TestRestoreAppliesOnlyArchivableSettings(t *testing.T) {
 	node := newTestNode(t, 1, nil)
 	r := &restoreRun{importRun: &importRun{ctx: t.Context(), node: node.conn, out: &syncBuffer{}}}

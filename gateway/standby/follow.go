@@ -177,7 +177,7 @@ func checkLineage(earlier, later *archive.Manifest) error {
 	if later.Owner.Origin != earlier.Owner.Origin || later.OwnedSince != earlier.OwnedSince {
 		return stopError("another cluster has taken the archive over")
 	}
-	// A catalog that has been recovered numbers its losses anew.
+	// Loss IDs may restart after a recovery, so any loss of a recovered cluster counts as new.
 	lost := later.LastLoss > earlier.LastLoss || later.LastLoss > 0 && later.Owner != earlier.Owner
 	for i := range later.Ranges {
 		r := &later.Ranges[i]

@@ -51,7 +51,8 @@ var (
 	errNoMemory   = errors.New("a node has reached maxmemory; raise it or add nodes")
 )
 
-// job changes the standby with one ID. It is not safe for concurrent use.
+// job loads restore points into the cluster and follows the archive, on behalf of the standby that id identifies. It is
+// not safe for concurrent use.
 type job struct {
 	*Service
 	id string // see position

@@ -132,8 +132,8 @@ func (j *job) repair(ctx context.Context) error {
 	return j.downloadAndLoad(ctx, point)
 }
 
-// downloadAndLoad replaces the cluster's data with a point. If the cluster serves another one, it first verifies that
-// every range can be rebuilt.
+// downloadAndLoad replaces the cluster's data with a point. If the cluster already serves a point, it first verifies
+// that every range can be rebuilt.
 func (j *job) downloadAndLoad(ctx context.Context, m *archive.Manifest) (err error) {
 	if j.downloaded, err = j.download(ctx, m); err != nil {
 		return err

@@ -54,7 +54,8 @@ func (c *Ctx) SwapDB(a, b int) {
 	c.engine.blocked.markDBReady(c.KS, b)
 }
 
-// Imported marks the keys that ops has changed, for WATCH and for blocked clients. It publishes no keyspace events.
+// Imported tells watchers and blocked clients which keys the operations in ops have changed. It publishes no keyspace
+// events.
 func (c *Ctx) Imported(ops []byte) {
 	e := c.engine
 	if e.watches.len() == 0 && e.blocked.len() == 0 {

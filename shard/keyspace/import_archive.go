@@ -2,7 +2,7 @@ package keyspace
 
 import "github.com/troupedb/troupe/shard/data"
 
-// archivedInput is the state of an Import whose operations come from a backup archive. Whoever can write to the store
+// archivedInput is the state of an Import whose operations come from a backup archive. A writer of the store
 // can forge them, including their checksums.
 type archivedInput struct {
 	// copyBudget is the number of bytes of existing values that the journal and the observers may still copy. Without

@@ -96,7 +96,7 @@ func addEvent(m *archive.Manifest, kind archive.EventKind, format string, args .
 
 // recordLosses adds an event for each data loss that the archive does not know yet.
 func (l *Leader) recordLosses(v View, m *archive.Manifest) {
-	if last := l.own(v); last != nil && last.Owner == v.Owner { // A rebuilt catalog numbers its losses anew.
+	if last := l.own(v); last != nil && last.Owner == v.Owner { // Loss IDs may restart after a recovery.
 		m.LastLoss = last.LastLoss
 	}
 	for _, loss := range l.round.topology.Losses {

@@ -35,7 +35,7 @@ func (l *Leader) fencedBecause(v View) string {
 	case m == nil || l.own(v) != nil:
 		return ""
 	case m.Owner.Origin == v.Owner.Origin:
-		return "a cluster that was recovered from this one has taken the archive over" + needsNewURL
+		return "the nodes that ran cluster recover have taken the archive over" + needsNewURL
 	case slices.Contains(m.FormerOwners, v.Owner.Origin):
 		return "another cluster has taken the archive over" + needsNewURL
 	case m.Owner.Name != v.Owner.Name:

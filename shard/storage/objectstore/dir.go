@@ -91,7 +91,7 @@ func syncDir(path string) error {
 
 // removeOldTempFiles ignores errors, because the files only waste space.
 func (d *dir) removeOldTempFiles() {
-	if info, err := os.Lstat(d.path(tempDir)); err != nil || !info.IsDir() { // A link could lead to anybody's files.
+	if info, err := os.Lstat(d.path(tempDir)); err != nil || !info.IsDir() { // A symlink could point outside the store.
 		return
 	}
 	entries, _ := os.ReadDir(d.path(tempDir))

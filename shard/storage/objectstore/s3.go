@@ -135,7 +135,7 @@ func (b *bucket) List(ctx context.Context, dir string) ([]string, error) {
 				return nil, object.Err
 			case len(names) == maxListed:
 				return nil, errTooManyNames
-			case name != "": // Web consoles create a folder as an empty object that has the name of the directory.
+			case name != "": // Web consoles represent a directory as an empty object with its name.
 				names = append(names, name)
 			}
 		}
