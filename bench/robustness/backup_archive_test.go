@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -18,6 +19,7 @@ import (
 	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/gateway/archiver/restore"
 	"github.com/troupedb/troupe/gateway/control"
+	"github.com/troupedb/troupe/gateway/redisync/upstream"
 	"github.com/troupedb/troupe/shard/storage/objectstore"
 )
 
@@ -268,4 +270,62 @@ func (c *cluster) destroy() {
 			c.t.Fatal(err)
 		}
 	}
+}
+
+// TestRestoreInterruptedByCrash kills the node that is loading a restore. The partial data must reach neither clients
+// nor a restore point, and repeating the restore must bring all keys back.
+func TestRestoreInterruptedByCrash(t *testing.T) {
+	slowtest.Nightly(t)
+	const keys, batch = 1_000_000, 10_000
+	dir := t.TempDir()
+	c := startWithDirs(t, 3, "--replication-factor", "2", "--backup-url", dir, "--shards", "6")
+	c.awaitInSync(c.nodes...)
+	c.expectedError = "import failed"
+	loader, other := c.nodes[0], c.nodes[1]
+	other.mustDo("CONFIG", "SET", "backup-interval", "200ms")
+	for first := 0; first < keys; first += batch {
+		args := []string{"MSET"}
+		for i := range batch {
+			args = append(args, "key:"+strconv.Itoa(first+i), "value")
+		}
+		other.mustDo(args...)
+	}
+	c.awaitPoint(dir)
+
+	interrupted := startProcess(t, loader.cliCommand("restore", dir, "--replace", "--yes"))
+	eventuallySlow(t, "the restore to load keys", func() bool { return importStatus(t, loader.addr()).Keys > 0 })
+	loader.kill()
+	crashed := time.Now()
+	<-interrupted.done
+	c.start(loader)
+	c.awaitRejoined(loader)
+	eventuallySlow(t, "the import to fail", func() bool {
+		return importStatus(t, other.addr()).Phase == upstream.Failed
+	})
+	expectRefusal := func() {
+		t.Helper()
+		expectReply(t, other.addr(), "LOADING", "GET", "key:1")
+		expectReply(t, other.addr(), "READONLY", "SET", "key:1", "x")
+	}
+	expectRefusal()
+	troupeImport(t, other.addr(), 1, "only a part of the keys", "status")
+
+	// An attempt that fails before it loads anything must not pass the partial data off as complete.
+	damaged := filepath.Join(t.TempDir(), "damaged.rdb")
+	if err := os.WriteFile(damaged, []byte("REDIS0011"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	troupeImport(t, other.addr(), 1, "only a part of the keys", damaged, "--yes")
+	expectRefusal()
+
+	out, err := other.cliCommand("restore", dir, "--replace", "--yes").CombinedOutput()
+	if err != nil {
+		t.Fatalf("restore: %v\n%s", err, out)
+	}
+	if point := string(restoredPoint.FindSubmatch(out)[1]); point > restore.FormatTime(crashed) {
+		t.Errorf("a point was taken at %s, after the crash at %v", point, crashed)
+	}
+	expectReply(t, loader.addr(), strconv.Itoa(keys), "DBSIZE")
+	loader.mustDo("SET", "key:1", "x")
+	c.awaitPoint(dir)
 }

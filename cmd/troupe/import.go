@@ -261,6 +261,8 @@ func describeImport(st *upstream.Status) string {
 	switch {
 	case st.Phase == upstream.None:
 		return "No import is in progress."
+	case st.Phase == upstream.Failed && from == upstream.FilesSource:
+		return "the import from files failed: " + st.Problem
 	case st.Phase == upstream.Failed:
 		return fmt.Sprintf("the import from %s failed: %s\nIf a replicated command failed, the cluster may contain "+
 			"part of its transaction or later writes.\nRestart the import, or make the cluster writable with `troupe "+
@@ -362,8 +364,9 @@ func (r *importRun) stop() error {
 		r.printf("%s", describeImport(&st))
 		return nil
 	}
-	_, err := r.call("STOP")
+	st, err := r.call("STOP")
 	if err == nil {
+		r.printWarnings(&st)
 		r.printf("The import is stopped. The cluster accepts writes.")
 	}
 	return err

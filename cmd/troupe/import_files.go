@@ -70,8 +70,8 @@ func (r *importRun) loadFiles(paths []string, confirm, check func() error) (st u
 		return st, err
 	}
 	if err := check(); err != nil {
-		_, stopErr := r.call("STOP")
-		return st, errors.Join(err, stopErr)
+		_, cancelErr := r.call("CANCEL")
+		return st, errors.Join(err, cancelErr)
 	}
 	st, err = r.upload(io.MultiReader(bytes.NewReader(append(list, '\n')), io.MultiReader(contents...)), size)
 	if err == nil {
@@ -89,8 +89,7 @@ func (r *importRun) upload(in io.Reader, size int64) (st upstream.Status, err er
 	for sent := int64(0); ; {
 		n, err := in.Read(chunk)
 		if err = cmp.Or(context.Cause(r.ctx), err); err != nil && err != io.EOF {
-			_, stopErr := r.call("STOP")
-			return st, errors.Join(fmt.Errorf("the import was stopped: %w", err), stopErr)
+			return r.cancelUpload(err)
 		}
 		// At the end of the input, the chunk is empty. That marks the end of the upload, and repeating it polls the
 		// node until the files are loaded.
@@ -103,6 +102,20 @@ func (r *importRun) upload(in io.Reader, size int64) (st upstream.Status, err er
 		}
 		r.progress(fmt.Sprintf("Sent and verified %d%%.%s", 100*sent/max(size, sent), timeLeft(r.began, sent, size)))
 	}
+}
+
+// cancelUpload stops an upload because of cause, and waits while the node brings the previous keys back. It succeeds if
+// the import had already finished.
+func (r *importRun) cancelUpload(cause error) (upstream.Status, error) {
+	r.printf("Stopping. If keys have already been replaced, the previous ones are loaded again first.")
+	st, err := r.call("CANCEL")
+	switch {
+	case err != nil:
+		return st, errors.Join(cause, err)
+	case st.Phase == upstream.Failed:
+		return st, fmt.Errorf("%w: %s", cause, st.Problem)
+	}
+	return st, nil
 }
 
 // openRedisFile opens an RDB file or an AOF, and returns its size.

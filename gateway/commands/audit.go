@@ -48,7 +48,7 @@ var auditedCommands = map[string]describer{
 
 	"replicaof":      describeArgs,
 	"slaveof":        describeArgs,
-	"troupe|import":  describeActions("start", "files", "switch", "stop"),
+	"troupe|import":  describeActions("start", "files", "cancel", "switch", "stop"),
 	"troupe|standby": describeActions("start", "promote", "reset"),
 }
 

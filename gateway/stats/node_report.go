@@ -209,6 +209,7 @@ func (c *Command) Add(other *Command) {
 type Import struct {
 	Source    string `json:"source"`
 	Following bool   `json:"following"` // the full sync is complete and the link is up
+	Loading   bool   `json:"loading"`   // the cluster has only a part of the keys
 	Problem   string `json:"problem"`
 	Local     bool   `json:"local"` // this node runs the import, so the fields below are valid
 	Checking  bool   `json:"checking"`

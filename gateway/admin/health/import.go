@@ -22,6 +22,11 @@ func checkImport(c *Cluster) *Finding {
 	f := &Finding{Name: "importing", Level: OK, Summary: "The cluster is replicating from " + imp.Source + ".",
 		Detail: "Clients can read now, and can write after the switch."}
 	switch {
+	case imp.Problem != "" && imp.Loading:
+		return &Finding{Name: "import_interrupted", Level: Critical,
+			Summary: "The import from " + imp.Source + " was interrupted while it was replacing all keys.",
+			Detail: "Clients can neither read nor write: " + imp.Problem + ". Repeat the import or the restore. " +
+				"Stopping it instead leaves the cluster with only a part of the keys."}
 	case imp.Problem != "":
 		return warning("import", "The cluster is out of sync with "+imp.Source+".",
 			"Clients cannot write and may read stale values: "+imp.Problem+".").

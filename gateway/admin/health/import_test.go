@@ -19,6 +19,7 @@ func TestImportOffersItsNextStep(t *testing.T) {
 		{stats.Import{Following: true, Checking: true}, OK, ""},
 		{stats.Import{Following: true, Equal: true}, OK, "TROUPE IMPORT SWITCH"},
 		{stats.Import{Following: true, Problem: "keys differ"}, Warn, "TROUPE IMPORT STOP"},
+		{stats.Import{Loading: true, Problem: "the node is unavailable"}, Critical, ""},
 	} {
 		c.report.Local = true
 		other := stats.NodeReport{Vitals: stats.Vitals{Import: &stats.Import{Following: true}}}

@@ -104,7 +104,7 @@ func (im *Importer) replicaof(s *session.Session, r *session.LocalCall) {
 			requestedBy)
 		r.Out.Error(session.ErrSentinel)
 	case engine.IsKeyword(r.Args[1], "NO") && engine.IsKeyword(r.Args[2], "ONE"):
-		runAsync(s, r, func() error { return im.setMaster("") }, (*reply.Writer).OK)
+		runAsync(s, r, func() error { return im.setMaster(nil) }, (*reply.Writer).OK)
 	case !ok || port < 0 || port > math.MaxUint16:
 		r.Out.Error(errPort)
 	case isMemberAddress(s.Server.Topology.Load(), u.Hostname(), int(port)):
@@ -175,8 +175,10 @@ func (im *Importer) runAction(action string, args [][]byte, requestedBy string) 
 	case len(args) > 0:
 	case action == "files":
 		return Status{Phase: Connecting}, im.follow(nil, requestedBy)
+	case action == "cancel":
+		return im.cancelUpload()
 	case action == opStop:
-		return Status{Phase: None}, im.setMaster("")
+		return im.stopImport()
 	case action == opStatus, action == opCheck, action == opSwitch:
 		return im.callJobNode(action)
 	}

@@ -54,7 +54,7 @@ func (a *announcer) observe(settings *redisync.Replication) {
 
 // announceEnd announces that an import has ended. incomplete is true if it was still loading.
 func (a *announcer) announceEnd(ended *redisync.Upstream, incomplete bool) {
-	if incomplete && ended.URL != "" {
+	if incomplete {
 		a.log.Error("import ended while loading; the data is incomplete", "source", ended.Address())
 		a.record("The import from %s ended while loading, so the data is incomplete", ended.Address())
 		return

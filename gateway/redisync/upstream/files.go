@@ -23,7 +23,15 @@ const uploadIdleTimeout = time.Minute
 // loadPollInterval is how long receive waits for the job to finish before it returns a progress report.
 const loadPollInterval = 250 * time.Millisecond
 
-var errUploadTimeout = errors.New("the client stopped sending files")
+var (
+	errUploadTimeout = errors.New("the client stopped sending files")
+	errUploadLost    = errors.New("the node that was receiving the files has restarted")
+	errNoUpload      = errors.New("no file import is in progress on this node")
+)
+
+// incompleteAdvice follows the error of an import from files that has left the data incomplete.
+const incompleteAdvice = "the cluster has only a part of the keys and refuses clients; repeat the import, or the " +
+	"restore with --replace, or accept the loss with `troupe import stop`"
 
 // maxFileList is the maximum size in bytes of the file list at the start of an upload.
 const maxFileList = 1 << 20
@@ -72,12 +80,9 @@ func (u *upload) Read(b []byte) (int, error) {
 // receive passes the next chunk of an upload to the job. An empty chunk marks the end, and makes receive wait up to
 // loadPollInterval for the job to finish. The client repeats the empty chunk until the job is done.
 func (im *Importer) receive(chunk []byte) (Status, error) {
-	j, err := im.currentJob()
-	if err != nil {
-		j = im.job.Load() // the job may have failed since the last chunk
-	}
-	if j == nil || j.upload == nil || len(chunk) > 0 && j.upload.endReceived.Load() {
-		return Status{}, errors.New("no file import is in progress on this node")
+	j, err := im.uploadJob()
+	if err != nil || len(chunk) > 0 && j.upload.endReceived.Load() {
+		return Status{}, errNoUpload
 	}
 	if len(chunk) > 0 || !j.upload.endReceived.Swap(true) {
 		select {
@@ -98,24 +103,58 @@ func (im *Importer) receive(chunk []byte) (Status, error) {
 	return st, nil
 }
 
-// readFiles replaces the cluster's keys with the uploaded data, and then makes the cluster writable again.
+// cancelUpload stops the import from files that this node runs, and returns its final status. Unlike a stop request, it
+// does not make the cluster writable if the data is incomplete.
+func (im *Importer) cancelUpload() (Status, error) {
+	j, err := im.uploadJob()
+	if err != nil {
+		return Status{}, err
+	}
+	j.stop()
+	return j.currentStatus(), nil
+}
+
+// uploadJob returns this node's most recent job, which may have ended, if that is an import from files.
+func (im *Importer) uploadJob() (*job, error) {
+	j, err := im.currentJob()
+	if err != nil {
+		j = im.job.Load()
+	}
+	if j == nil || j.upload == nil {
+		return nil, errNoUpload
+	}
+	return j, nil
+}
+
+// readFiles replaces the cluster's keys with the uploaded data, and then makes the cluster writable again. If it fails
+// and leaves the data incomplete, the import stays in the settings, so that clients are refused and no restore point is
+// taken until an operator has decided what to do.
 func (j *job) readFiles() error {
-	err := j.replaceFromUpload()
-	nodeCtx := j.Importer.ctx // the job's own context is cancelled when the setting is cleared
-	if inactiveErr := j.awaitActive(nodeCtx); inactiveErr != nil {
-		return cmp.Or(err, inactiveErr)
+	err := errUploadLost
+	if j.uploadID.Load() == j.master.ID {
+		err = j.replaceFromUpload()
 	}
-	switch m := j.Importer.master(); {
-	case err == nil:
-	case m != nil && m.State == redisync.UpstreamLoading: // partial data must not be mistaken for a complete import
-		if flushErr := j.flushAll(nil); flushErr != nil {
-			return errors.Join(err, flushErr)
+	ctx := j.Importer.ctx // The job's own context is cancelled when the setting is cleared.
+	for {
+		// The settings are compared and swapped, because those of a node that has restarted may be out of date.
+		source, state := j.Settings.Value(config.Upstream), j.Settings.Value(config.UpstreamState)
+		if inactiveErr := j.awaitActive(ctx); inactiveErr != nil {
+			return cmp.Or(err, inactiveErr)
 		}
-		err = fmt.Errorf("%w; the cluster is now empty", err)
-	default:
-		err = fmt.Errorf("%w; the cluster's data is unchanged", err)
+		id, loadState := config.ParseUpstreamState(state)
+		if err != nil && id == j.master.ID && loadState == redisync.UpstreamLoading {
+			return fmt.Errorf("%w; %s", err, incompleteAdvice)
+		}
+		swapped, swapErr := j.SwapSettings(ctx, []string{config.Upstream, source, config.UpstreamState, state},
+			[]string{config.Upstream, "", config.UpstreamState, ""})
+		if !swapped && swapErr == nil && sleep(ctx, maxRequestDelay) == nil {
+			continue
+		}
+		if err != nil {
+			err = fmt.Errorf("%w; the cluster's data is unchanged", err)
+		}
+		return errors.Join(err, swapErr)
 	}
-	return errors.Join(err, j.setClusterSetting(nodeCtx, config.Upstream, ""))
 }
 
 // IsRDB reports whether a file that starts with head is an RDB file, or an AOF with an RDB preamble.

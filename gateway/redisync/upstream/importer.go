@@ -57,6 +57,7 @@ type Importer struct {
 	changed   chan struct{}
 	running   sync.WaitGroup
 	job       atomic.Pointer[job] // the most recent job
+	uploadID  atomic.Value        // the ID of the last import from files that a client of this process has begun
 	importing bool                // whether an import was in progress at the last call to Changed
 	announcer announcer
 }
@@ -194,31 +195,48 @@ func (im *Importer) follow(u *url.URL, requestedBy string) error {
 	}) {
 		return saga.ErrUnsupported
 	}
-	m := redisync.Upstream{ID: nonce(), Node: topo.Self, Host: "files", RequestedBy: requestedBy}
+	m := redisync.Upstream{ID: nonce(), Node: topo.Self, Host: FilesSource, RequestedBy: requestedBy}
 	if u != nil {
 		m.URL, m.Host = u.String(), u.Hostname()
 		m.Port, _ = strconv.Atoi(u.Port()) // ParseURL has validated it
+	} else {
+		im.uploadID.Store(m.ID)
 	}
-	text, err := json.Marshal(m)
-	if err != nil {
-		return err
-	}
-	return im.setMaster(string(text))
+	return im.setMaster(&m)
 }
 
-// setMaster stops the current job and then sets the cluster's source, given as a redisync.Upstream in JSON. An empty
-// string clears the source.
-func (im *Importer) setMaster(master string) error {
+// setMaster stops the current job and then sets the cluster's source, or clears it if master is nil. If the current job
+// leaves the data incomplete, the new import begins in the loading state.
+func (im *Importer) setMaster(master *redisync.Upstream) error {
 	if im.Server.Admission.Limits().Upstream.IsStandby() {
 		return ErrStandby
 	}
-	if im.master() == nil && master == "" {
+	if im.master() == nil && master == nil {
 		return nil
 	}
 	return im.Server.Lease.WithQuorum(im.ctx, func(ctx context.Context) error {
 		im.requestJobStop(ctx)
-		return im.setClusterSetting(ctx, config.Upstream, master)
+		if master == nil {
+			return im.setClusterSetting(ctx, config.Upstream, "")
+		}
+		text, _ := json.Marshal(master) // It cannot fail, because all fields are strings or integers.
+		pairs := []string{config.Upstream, string(text)}
+		if m := im.master(); m != nil && m.State == redisync.UpstreamLoading {
+			pairs = append(pairs, config.UpstreamState, config.FormatUpstreamState(master.ID, m.State, nonce()))
+		}
+		_, err := im.SwapSettings(ctx, nil, pairs)
+		return err
 	})
+}
+
+// stopImport makes the cluster writable. The status has a warning if the data is incomplete.
+func (im *Importer) stopImport() (Status, error) {
+	st, stopped := Status{Phase: None}, im.master()
+	err := im.setMaster(nil)
+	if stopped != nil && stopped.ID == im.Server.Admission.Limits().IncompleteImport {
+		st.Warning = "WARNING: the import had not finished loading, so the cluster has only a part of its keys."
+	}
+	return st, err
 }
 
 // requestJobStop asks the job's node to stop the job. A failed request is normally harmless, because that node also

@@ -49,6 +49,9 @@ type Status struct {
 	unowned unownedData // job.currentStatus describes it in Skipped
 }
 
+// FilesSource is the Source.Address of an import from files.
+const FilesSource = "files"
+
 // Source describes the source, based on its INFO.
 type Source struct {
 	Address string   `json:"address"`
@@ -79,7 +82,9 @@ func (im *Importer) Stats() *stats.Import {
 		return nil
 	}
 	state := m.EffectiveState(im.Server.Topology.Load())
-	report := &stats.Import{Source: m.Address(), Following: state == redisync.UpstreamUp}
+	report := &stats.Import{
+		Source: m.Address(), Following: state == redisync.UpstreamUp, Loading: state == redisync.UpstreamLoading,
+	}
 	if j == nil || j.master.ID != m.ID {
 		if m.Orphaned(im.Server.Topology.Load()) {
 			report.Problem = "the node that was running the import is unavailable"
