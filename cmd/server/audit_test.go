@@ -99,11 +99,12 @@ func TestAuditOfCommands(t *testing.T) {
 			{"TROUPE", "IMPORT", "STATUS"},
 			{"TROUPE", "IMPORT", "START", "secret"},
 			{"TROUPE", "IMPORT", "STOP"},
-			{"ACL", "DELUSER", "alice"},
+			{"PSYNC", "?", "-1"},
 		} {
 			c.SendArgs(args...)
 			c.Read()
 		}
+		servertest.Dial(t, node).Expect("ACL DELUSER alice", ":1")
 		expectAudit(t, dir,
 			"default: acl|setuser alice on >(redacted) #(redacted) ~* +@all",
 			"alice: config|set masterauth (redacted) timeout 99 tls-key-file-pass (redacted)",
@@ -117,7 +118,8 @@ func TestAuditOfCommands(t *testing.T) {
 			"alice: config|set timeout 98",
 			"alice: function|delete lib",
 			"alice: troupe|import STOP",
-			"alice: acl|deluser alice")
+			"alice: psync ? -1",
+			"default: acl|deluser alice")
 	}
 	t.Run("single", func(t *testing.T) {
 		var dirs []string

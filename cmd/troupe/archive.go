@@ -150,10 +150,19 @@ func printable(err error) error {
 	return printableError{err}
 }
 
+// maxClockDifference is how far a restore point may lie in the future without a warning.
+const maxClockDifference = time.Minute
+
 // printRange says which times an archive can be restored to.
 func (r *importRun) printRange(h *restore.History) {
+	age := time.Since(h.Newest().Time)
 	r.printf("Restorable from %s to %s (%s ago).", restore.FormatTime(h.Oldest().Time),
-		restore.FormatTime(h.Newest().Time), formatDuration(time.Since(h.Newest().Time)))
+		restore.FormatTime(h.Newest().Time), formatDuration(max(age, 0)))
+	if -age > maxClockDifference {
+		r.printf("WARNING: the newest point is %s in the future, so the clock of a node or of this machine has been "+
+			"wrong. --at may select an earlier point than you intend, unless you pass a time that an event suggests.",
+			formatDuration(-age))
+	}
 	if h.Latest.Loading {
 		r.printf("There is no later point, because an import or a restore was still loading at %s.",
 			restore.FormatTime(h.Latest.Time))

@@ -40,7 +40,7 @@ func backupCommand() *cobra.Command {
 			switch {
 			case len(args) == 0:
 				return &usageError{c, "backup: expected FILE or a command"}
-			case len(args) > 1:
+			case len(args) > 1 || isMistypedCommand(args[0]):
 				return argsError(c, args)
 			case isArchiveURL(args[0]):
 				return fmt.Errorf("%s is not a file; pass the name of an RDB file, or give the nodes --backup-url "+
@@ -55,6 +55,11 @@ func backupCommand() *cobra.Command {
 	node.addFlags(cmd.Flags())
 	cmd.AddCommand(backupListCommand(), backupVerifyCommand())
 	return cmd
+}
+
+// isMistypedCommand reports whether the argument of `troupe backup` is more likely a subcommand than a file.
+func isMistypedCommand(arg string) bool {
+	return !strings.ContainsAny(arg, "./") && terminal.Closest(arg, []string{"list", "verify"}) != ""
 }
 
 // backupRun holds the state of `troupe backup`.

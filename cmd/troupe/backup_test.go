@@ -24,6 +24,7 @@ func TestBackupFile(t *testing.T) {
 	expectText(t, "--backup-url", "backup", dir, "--port", node.port)
 	expectText(t, "not a regular file", "backup", os.DevNull, "--port", node.port)
 	expectText(t, "did you mean `troupe backup verify`", "backup", "verfy", dir)
+	expectText(t, "did you mean `troupe backup list`", "backup", "lst", "--port", node.port)
 	expectText(t, "rejected the password", "backup", file, "--port", node.port, "--pass", "wrong")
 	if entries, err := os.ReadDir(dir); err != nil || len(entries) != 1 {
 		t.Errorf("the directory has %v (%v)", entries, err)

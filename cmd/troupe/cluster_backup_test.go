@@ -59,7 +59,8 @@ func TestBackupsAreVisible(t *testing.T) {
 
 	second, c := start()
 	enable(c, "fenced")
-	expect(statusOf(t, second), "may not write to its backup archive", "fenced; there is no restore point")
+	expect(statusOf(t, second), "may not write to its backup archive",
+		"fenced; the archive has the restore points of another cluster")
 }
 
 func statusOf(t *testing.T, node *server.Node, flags ...string) string {

@@ -87,6 +87,8 @@ func showBackup(w io.Writer, st *control.ClusterStatus, reports []stats.NodeRepo
 	point := "there is no restore point yet"
 	if b.Point != 0 {
 		point = "the newest restore point is " + formatDuration(time.Duration(b.AgeMillis)*time.Millisecond) + " old"
+	} else if b.State == stats.BackupFenced {
+		point = "the archive has the restore points of another cluster"
 	}
 	fmt.Fprintf(w, "\nBackups to %s: %s; %s.\n", b.URL, b.State, point)
 	if b.Reason != "" && b.State != stats.BackupBehind && b.State != stats.BackupFenced { // An alert says it then.

@@ -271,6 +271,9 @@ func (r *restoreRun) addKeyPatterns(state *archive.State) {
 // load loads an RDB file into the cluster, once checkCluster has succeeded.
 func (r *restoreRun) load(path string) error {
 	confirmed := func() error { return nil }
+	if r.replace || r.merge.given() {
+		r.printUndoPoint()
+	}
 	if r.merge.given() {
 		return r.mergeFiles([]string{path}, r.merge, confirmed)
 	}
@@ -283,4 +286,12 @@ func (r *restoreRun) load(path string) error {
 		r.printf("Restored %s in %s.", formatKeys(st.Keys), formatDuration(time.Since(began)))
 	}
 	return err
+}
+
+// printUndoPoint names the cluster's newest restore point, if it has one and the user may see it.
+func (r *restoreRun) printUndoPoint() {
+	if st, err := r.node.status(); err == nil && st.Backup != nil && st.Backup.Point != 0 {
+		fmt.Fprintln(r.out, "To undo this restore, restore --replace --at",
+			restore.FormatTime(time.UnixMilli(st.Backup.Point)))
+	}
 }

@@ -26,15 +26,16 @@ var deploymentSettings = []string{
 // restoreSettings applies the settings of a point, either all or none. It must precede the keys, because some settings
 // limit the size of values or choose their encodings.
 func (r *restoreRun) restoreSettings(settings map[string][]byte) error {
-	var pairs, skipped []string
+	var pairs, restored, skipped []string
 	for _, name := range slices.Sorted(maps.Keys(settings)) {
-		switch value := string(settings[name]); {
+		value := string(settings[name])
+		switch shown := suggest.Quote(name) + " " + suggest.Quote(value); {
 		case strings.HasPrefix(name, "backup-"):
 		// The archive is not trusted to hold only what a node would have written, such as no requirepass.
 		case slices.Contains(deploymentSettings, name) || !config.IsArchivable(name):
-			skipped = append(skipped, suggest.Quote(name)+" "+suggest.Quote(value))
+			skipped = append(skipped, shown)
 		default:
-			pairs = append(pairs, name, value)
+			pairs, restored = append(pairs, name, value), append(restored, shown)
 		}
 	}
 	if len(pairs) > 0 {
@@ -42,7 +43,7 @@ func (r *restoreRun) restoreSettings(settings map[string][]byte) error {
 			return fmt.Errorf("cannot restore the settings: %w\nThe cluster's data is unchanged", err)
 		}
 	}
-	r.printf("Restored %s.", plural(len(pairs)/2, "setting"))
+	r.printf("Restored %s.", countAndList(restored, "setting"))
 	if len(skipped) > 0 {
 		r.printf("These settings were not restored, because they may not suit this cluster: %s. Use CONFIG SET for "+
 			"those that do.", restore.Printable(strings.Join(skipped, ", ")))
@@ -94,14 +95,23 @@ func (r *restoreRun) restoreUsers(lines [][]byte) error {
 				"logged in. Change it with ACL SETUSER.", restore.Printable(suggest.Quote(self)))
 		}
 	}
-	users = append(users, last...)
-	for _, u := range users {
+	var restored []string
+	for _, u := range append(users, last...) {
 		if _, err := r.node.call(slices.Concat([]string{"ACL", "SETUSER", u.name, "reset"}, u.rules)...); err != nil {
 			return errors.Join(fmt.Errorf("cannot restore user %s: %w", suggest.Quote(u.name), err), errUsersIncomplete)
 		}
+		restored = append(restored, suggest.Quote(u.name))
 	}
-	r.printf("Restored %s. Logins now need the passwords from the time of the point.", plural(len(users), "user"))
+	r.printf("Restored %s. Logins now need the passwords from the time of the point.", countAndList(restored, "user"))
 	return nil
+}
+
+// countAndList returns a text such as "2 users: app, default". The items may come from an archive.
+func countAndList(items []string, noun string) string {
+	if len(items) == 0 {
+		return plural(0, noun)
+	}
+	return plural(len(items), noun) + ": " + restore.Printable(strings.Join(items, ", "))
 }
 
 var errUsersIncomplete = errors.New("the keys have been restored, but not all users; correct the cause, and repeat " +

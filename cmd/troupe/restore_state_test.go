@@ -45,7 +45,8 @@ func TestRestoreUsersAndSettings(t *testing.T) {
 	target.expect("hashtable", "OBJECT", "ENCODING", "h")
 	target.restore("requires a password", dir, "--merge")
 	target.restore("cannot restore user", dir, "--merge", "--users", "--pass", "old-secret")
-	target.restore("Restored 3 users", dir, "--merge", "--users", "--user", "zed", "--pass", "zed-secret")
+	target.restore("Restored 3 users: '(app', default, zed",
+		dir, "--merge", "--users", "--user", "zed", "--pass", "zed-secret")
 
 	// The operator's password stays valid.
 	plain.expect("OK", "CONFIG", "SET", "requirepass", "new-secret")

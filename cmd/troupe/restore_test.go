@@ -113,7 +113,7 @@ func TestUndoFlushInPlace(t *testing.T) {
 	node.restore("Added 1 key", dir, "--at", before, "--merge")
 	node.expect("old new new", "MGET", "a", "b", "c")
 	merged := node.awaitPoint(dir)
-	node.restore("Restored 2 keys", dir, "--at", before, "--replace", "--yes")
+	node.restore("To undo this restore, restore --replace --at", dir, "--at", before, "--replace", "--yes")
 	node.expect("old old", "MGET", "a", "b", "c")
 
 	// The archive has followed both restores.

@@ -101,7 +101,7 @@ func TestSuggestedCommands(t *testing.T) {
 	commands, actions := suggestionsInSource(t)
 	t.Chdir(t.TempDir())
 	expectOutput(t, "--tls-dir troupe-tls/client", "cert")
-	ports := findPorts(t, 8)
+	ports := findPorts(t, 10)
 	var outs [3]*syncBuffer
 	var stops [3]func()
 	for i := range outs {
@@ -152,17 +152,28 @@ func TestSuggestedCommands(t *testing.T) {
 		"NODE", "n2", "%[1]s", "n2", "remove %s", "remove n2", "drain %s", "drain n2", "SHARD", "0",
 		"shrink N", "shrink 2", "HOST:PORT", source, "old:6379", source, "restore %s", "restore backups",
 		"--at %s", "--at 0s", "TIME", "0s", "15m", "0s", "2026-12-29T14:02:10Z", "0s", "URL", "backups",
-		"/var/lib/redis/", "", "/mnt/backups", "backups", "DIR", "backups", "FILE", "dump.rdb",
+		"/var/lib/redis/", "", "s3://backups/shop", "backups", "start %s", "start backups",
+		"/mnt/backups", "backups", "DIR", "backups", "FILE", "dump.rdb",
 		"%s", "dump.rdb", "%d", "1")
 	for _, action := range actions {
 		runSuggestion(t, target.Shell(placeholders.Replace(action)))
 	}
+	standby := target
+	standby.Port = ports[8]
+	standbyOut, _ := startNodeInBackground(t, "--name standby --tls-dir troupe-tls/127.0.0.1 --port %d "+
+		"--gossip-port %d --console-port 0 --requirepass %s --shards 2 --cluster standby",
+		ports[8], ports[9], suggestPassword)
+	standbyOut.await(t, "Stop:")
 	for _, line := range commands {
-		line = placeholders.Replace(line)
-		// The commands for a standby are only parsed, because a cluster with keys refuses them.
-		if parseSuggestion(t, line) && !strings.Contains(line, "troupe standby ") {
-			runSuggestion(t, strings.Trim(target.Complete("`"+line+"`"), "`"))
+		line, to := placeholders.Replace(line), target
+		if !parseSuggestion(t, line) {
+			continue
 		}
+		if strings.HasPrefix(line, "troupe standby ") {
+			to = standby
+			prepareStandby(t, to, !strings.HasPrefix(line, "troupe standby start"))
+		}
+		runSuggestion(t, strings.Trim(to.Complete("`"+line+"`"), "`"))
 	}
 
 	out, _ := runAsUser(t, status+" --json")
@@ -173,6 +184,16 @@ func TestSuggestedCommands(t *testing.T) {
 	startNodeInBackground(t, "%s --witness --name joined --port %d --gossip-port %d --console-port 0",
 		strings.NewReplacer("troupe --", "--", "--save ''", "").Replace(st.JoinCommand), ports[6], ports[7])
 	awaitOutput(t, status, "\njoined ")
+}
+
+// prepareStandby empties a cluster, and makes it a standby of the test's archive if follow is set.
+func prepareStandby(t *testing.T, cluster suggest.Target, follow bool) {
+	t.Helper()
+	_, _ = runAsUser(t, cluster.Troupe("standby reset --yes")) // It fails if the cluster is not a standby.
+	runSuggestion(t, cluster.Shell("FLUSHALL"))
+	if follow {
+		runSuggestion(t, cluster.Troupe("standby start backups"))
+	}
 }
 
 func awaitOutput(t *testing.T, line, want string) {

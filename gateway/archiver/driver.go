@@ -37,7 +37,7 @@ type term struct {
 	leader      *rounds.Leader
 	url         string
 	archive     *archive.Archive
-	initialized bool            // The archive has existed in this term.
+	initialized bool            // The archive is known to have existed.
 	ctx         context.Context // cancelled when the term ends
 	cancel      context.CancelFunc
 	condition   rounds.Condition // the last that was logged
@@ -99,7 +99,7 @@ func (d *driver) hurryLeader() {
 }
 
 func (d *driver) beginTerm(url string) {
-	d.term = &term{leader: rounds.NewLeader(url), url: url}
+	d.term = &term{leader: rounds.NewLeader(url), url: url, initialized: d.responder.hasSeenArchive()}
 	d.term.ctx, d.term.cancel = context.WithCancel(d.ctx)
 }
 

@@ -77,6 +77,13 @@ func (r *responder) reset() {
 	r.target, r.announcement, r.announcedAt, r.enabledAt = nil, rounds.Announcement{}, now, now
 }
 
+// hasSeenArchive reports whether the node has used the archive since backup-url was set.
+func (r *responder) hasSeenArchive() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.target != nil
+}
+
 // setRound ends the current round, including its hold and its upload. The caller must hold r.mu.
 func (r *responder) setRound(next *round) {
 	if r.round != nil {

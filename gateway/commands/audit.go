@@ -14,7 +14,7 @@ import (
 
 // describer returns the arguments to record for a command, without its name and without secrets. args is the whole
 // command, which has the right number of arguments but may be invalid otherwise. audited is false if the command
-// changes nothing with these arguments.
+// is not recorded with these arguments.
 type describer func(cmd *command.Info, args [][]byte) (shown []string, audited bool)
 
 // auditedCommands maps the full name of each local command that is recorded to its describer.
@@ -46,6 +46,8 @@ var auditedCommands = map[string]describer{
 	"troupe|split":            describeArgs,
 	"troupe|stop":             describeArgs,
 
+	"psync":          describeArgs,
+	"sync":           describeArgs,
 	"replicaof":      describeArgs,
 	"slaveof":        describeArgs,
 	"troupe|import":  describeActions("start", "files", "cancel", "switch", "stop"),

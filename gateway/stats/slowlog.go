@@ -1,6 +1,7 @@
 package stats
 
 import (
+	"bytes"
 	"fmt"
 	"math"
 	"slices"
@@ -198,6 +199,10 @@ func Redacted(info *command.Info, args [][]byte) [][]byte {
 	for i, arg := range args {
 		for j := range min(secretCounts[strings.ToLower(string(arg))], len(shown)-i-1) {
 			shown[i+1+j] = []byte("(redacted)")
+		}
+		// Such a URL is refused, but is logged all the same.
+		if i > 0 && bytes.EqualFold(args[i-1], []byte("backup-url")) && bytes.ContainsAny(arg, "@?#") {
+			shown[i] = []byte("(redacted)")
 		}
 	}
 	return shown

@@ -13,7 +13,7 @@ func TestRedactionSurvivesArgumentsThatLookLikeKeywords(t *testing.T) {
 	for name, line := range map[string]string{
 		"hello":      "HELLO 3 SETNAME auth AUTH user s3cret",
 		"migrate":    "MIGRATE host 6379 auth2 0 1000 AUTH s3cret",
-		"config|set": "CONFIG SET dbfilename masteruser requirepass s3cret",
+		"config|set": "CONFIG SET dbfilename masteruser requirepass s3cret BACKUP-URL s3://id:s3cret@bucket",
 	} {
 		shown := bytes.Join(Redacted(&command.Info{FullName: name}, bytes.Fields([]byte(line))), []byte(" "))
 		if bytes.Contains(shown, []byte("s3cret")) {
