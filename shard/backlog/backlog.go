@@ -6,6 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/troupedb/troupe/shard/data"
 	"github.com/troupedb/troupe/shard/data/bulk"
 )
 
@@ -66,6 +67,7 @@ func (b *Backlog) Append(ops, tail []byte) {
 	if b.On() {
 		b.append(ops)
 		b.append(tail)
+		b.prefetchEnd()
 	}
 	grew := b.size.Load() > size
 	b.mu.Unlock()
@@ -74,15 +76,29 @@ func (b *Backlog) Append(ops, tail []byte) {
 	}
 }
 
-// append appends data. The caller must hold b.mu, as for all unexported methods.
-func (b *Backlog) append(data []byte) {
-	for len(data) > 0 {
+// prefetchBytes covers the record of a typical small command.
+const prefetchBytes, cacheLineBytes = 192, 64
+
+// prefetchEnd prefetches the memory that the next Append will write, because unlocking b.mu waits for those writes.
+func (b *Backlog) prefetchEnd() {
+	if n := len(b.chunks); n > 0 {
+		used := b.chunks[n-1].bytes
+		free := used[len(used):cap(used)]
+		for i := 0; i < min(len(free), prefetchBytes); i += cacheLineBytes {
+			data.PrefetchForWrite(&free[i])
+		}
+	}
+}
+
+// append appends p. The caller must hold b.mu, as for all unexported methods.
+func (b *Backlog) append(p []byte) {
+	for len(p) > 0 {
 		if n := len(b.chunks); n == 0 || len(b.chunks[n-1].bytes) == cap(b.chunks[n-1].bytes) {
-			b.addChunk(len(data))
+			b.addChunk(len(p))
 		}
 		c := &b.chunks[len(b.chunks)-1]
-		n := min(len(data), cap(c.bytes)-len(c.bytes))
-		c.bytes, data = append(c.bytes, data[:n]...), data[n:]
+		n := min(len(p), cap(c.bytes)-len(c.bytes))
+		c.bytes, p = append(c.bytes, p[:n]...), p[n:]
 		b.end += uint64(n)
 	}
 }
