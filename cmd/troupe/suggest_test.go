@@ -164,13 +164,14 @@ func TestSuggestedCommands(t *testing.T) {
 		"--gossip-port %d --console-port 0 --requirepass %s --shards 2 --cluster standby",
 		ports[8], ports[9], suggestPassword)
 	standbyOut.await(t, "Stop:")
+	forStandby := strings.NewReplacer(flags, "", "backups", archiveDir, "reset", "reset --yes")
 	for _, line := range commands {
 		line, to := placeholders.Replace(line), target
 		if !parseSuggestion(t, line) {
 			continue
 		}
 		if strings.HasPrefix(line, "troupe standby ") {
-			to = standby
+			to, line = standby, forStandby.Replace(line)
 			prepareStandby(t, to, !strings.HasPrefix(line, "troupe standby start"))
 		}
 		runSuggestion(t, strings.Trim(to.Complete("`"+line+"`"), "`"))
@@ -192,7 +193,7 @@ func prepareStandby(t *testing.T, cluster suggest.Target, follow bool) {
 	_, _ = runAsUser(t, cluster.Troupe("standby reset --yes")) // It fails if the cluster is not a standby.
 	runSuggestion(t, cluster.Shell("FLUSHALL"))
 	if follow {
-		runSuggestion(t, cluster.Troupe("standby start backups"))
+		runSuggestion(t, cluster.Troupe("standby start "+absPath("backups")))
 	}
 }
 
