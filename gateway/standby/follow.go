@@ -17,8 +17,11 @@ const (
 	pollInterval = 500 * time.Millisecond
 	// holeScanInterval is how often it also lists the manifests, in case the next one has been deleted.
 	holeScanInterval = 15 * time.Second
-	// maxPointBytes limits the changes that are applied as one transaction, for which all reads wait.
-	maxPointBytes = 64 << 20
+	// The changes that are applied as one transaction are limited to maxPointBytes, because all reads wait for it. The
+	// limit is at most one part in pointMemoryDivisor of the node's memory, because keys can be far larger than the
+	// operations that create them, but it is at least minPointBytes.
+	minPointBytes, maxPointBytes = 4 << 20, 64 << 20
+	pointMemoryDivisor           = 16
 )
 
 const errPointGone stopError = "the archive no longer has the point that the standby serves"
@@ -66,7 +69,11 @@ func (j *job) readNext(ctx context.Context) (*increment, error) {
 	if err := checkLineage(j.cursor.Manifest, m); err != nil {
 		return nil, err
 	}
-	cursor, ops, err := j.archive.Advance(ctx, j.cursor, m, maxPointBytes)
+	limit := min(max(j.memoryLimit()/pointMemoryDivisor, minPointBytes), maxPointBytes)
+	cursor, ops, err := j.archive.Advance(ctx, j.cursor, m, limit)
+	if errors.Is(err, archive.ErrMemoryLimit) {
+		return nil, reloadError(fmt.Sprintf("a restore point has more than %d MiB of changes", limit>>20))
+	}
 	if err != nil {
 		return nil, reloadIfDamaged(err)
 	}
@@ -85,10 +92,8 @@ func (j *job) readNext(ctx context.Context) (*increment, error) {
 
 // reloadIfDamaged converts an error of the archive that reading the same objects again cannot cure. err may be nil.
 func reloadIfDamaged(err error) error {
-	switch {
-	case errors.Is(err, archive.ErrMemoryLimit):
-		return reloadError(fmt.Sprintf("a restore point has more than %d MiB of changes", maxPointBytes>>20))
-	case errors.Is(err, archive.ErrGap), errors.As(err, new(*archive.ObjectError)):
+	if errors.Is(err, archive.ErrMemoryLimit) || errors.Is(err, archive.ErrGap) ||
+		errors.As(err, new(*archive.ObjectError)) {
 		return reloadError(err.Error())
 	}
 	return err

@@ -157,7 +157,7 @@ func (j *job) download(ctx context.Context, m *archive.Manifest) (_ *download, e
 		return nil, fmt.Errorf("cannot create a temporary file: %w", err)
 	}
 	d.Point, err = archive.New(retryingStore{j.store}).Download(ctx, m, archive.DownloadOptions{
-		File: d.file, MemoryLimit: cmp.Or(j.node.Admission.Limits().MaxMemory, j.node.MemoryBytes/2),
+		File: d.file, MemoryLimit: j.memoryLimit(),
 		Progress: func(stage archive.Stage, done, total int64) {
 			if stage == archive.ReadingObjects {
 				j.reportProgress("downloading", done, total)
@@ -178,6 +178,11 @@ func (j *job) download(ctx context.Context, m *archive.Manifest) (_ *download, e
 		return nil, classify(err)
 	}
 	return d, nil
+}
+
+// memoryLimit returns the memory in bytes that one of the source's shards may need on this node.
+func (j *job) memoryLimit() int64 {
+	return cmp.Or(j.node.Admission.Limits().MaxMemory, j.node.MemoryBytes/2)
 }
 
 // retryingStore repeats a read that fails, so that one failure among thousands of requests does not end a download.
@@ -269,7 +274,7 @@ func (j *job) loadRange(ctx context.Context, index int) error {
 		if len(ops) == 0 {
 			continue
 		}
-		if err := j.loadBatch(ctx, slices.Concat(change{changeKeys}, ops)); err != nil {
+		if err := j.loadBatch(ctx, slices.Concat(change{changeLoad}, ops)); err != nil {
 			return err
 		}
 	}

@@ -67,9 +67,12 @@ type change []byte
 
 const (
 	changeKeys  = 'k' // followed by operations on keys and their values
+	changeLoad  = 'l' // followed by a part of the scan of a range that has been rebuilt, and thereby validated
 	changeFlush = 'f' // followed by a database, and the set of slots that ~flushslots takes
 	changeSwap  = 's' // followed by two databases
 )
+
+func isFlushOrSwap(c []byte) bool { return c[0] == changeFlush || c[0] == changeSwap }
 
 func runApply(t *saga.Tx) {
 	expected, next, cursor, changes := t.Args[1], t.Args[2], t.Args[3], t.Args[4:]
@@ -98,7 +101,7 @@ func runApply(t *saga.Tx) {
 		return
 	}
 	invalidateAll := t.Env().InvalidateAll
-	if invalidateAll != nil && slices.ContainsFunc(changes, func(c []byte) bool { return c[0] != changeKeys }) {
+	if invalidateAll != nil && slices.ContainsFunc(changes, isFlushOrSwap) {
 		t.Defer(invalidateAll) // A flush or a swap does not invalidate each key that clients have cached.
 	}
 	t.DoAtPrepare(steps)
@@ -123,9 +126,13 @@ func route(t *saga.Tx, changes [][]byte) (steps []saga.Step, _ error) {
 			if err != nil {
 				return nil, err
 			}
+			name := "~importarchived"
+			if c[0] == changeLoad { // It may end within a value.
+				name = "~import"
+			}
 			for shard, part := range parts {
 				if len(part) > 0 {
-					steps = append(steps, shardStep(t, shard, "~importarchived", part))
+					steps = append(steps, shardStep(t, shard, name, part))
 				}
 			}
 		}

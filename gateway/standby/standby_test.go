@@ -1,6 +1,7 @@
 package standby_test
 
 import (
+	"encoding/binary"
 	"flag"
 	"fmt"
 	"slices"
@@ -14,6 +15,7 @@ import (
 	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/storage/archive"
+	"github.com/troupedb/troupe/shard/types/vectorset"
 )
 
 func TestMain(m *testing.M) {
@@ -255,19 +257,39 @@ func TestStops(t *testing.T) {
 
 // TestForgedPoint verifies that a point with valid checksums and invalid operations changes nothing.
 func TestForgedPoint(t *testing.T) {
-	f := newFixture(t)
-	f.start()
-	last := f.archived()
-	f.appendManifest(func(m *archive.Manifest) {
-		e := &keyspace.Entry{Name: []byte("{f}")}
-		f.setChanges(m, e.AppendPacked(e.AppendInt(nil, 1), keyspace.Hash, []byte("not a listpack")))
-	})
-	f.awaitProblem(stats.StandbyFollowing, "is corrupt")
-	if p := f.promote("FORCE"); !p.Point.Equal(last.Time) {
-		t.Errorf("promotion = %+v, want the point %v", p, last.Time)
+	e := &keyspace.Entry{Name: []byte("{f}")}
+	// sparseSet returns a vector set with two dimensions, whose elements are on the given number of pages of IDs.
+	sparseSet := func(pages uint32) []byte {
+		header := []byte{0, 0, 0, 0, 2, 0, 0, 0, 16, 0, 0, 0, 0, 0, 0, 0, 0}
+		ops := keyspace.AppendElement(e.AppendLarge(nil, vectorset.Kind, 0), nil, header)
+		for page := range pages {
+			id := binary.BigEndian.AppendUint32(nil, page<<10|1023)
+			ops = keyspace.AppendElement(ops, id, append(make([]byte, 17), id...))
+		}
+		return ops
 	}
-	if err := compare(f.restore(last), keysOf(f.node)); err != nil {
-		t.Error(err)
+	for name, c := range map[string]struct {
+		ops     []byte
+		problem string
+	}{
+		"invalid value":      {e.AppendPacked(e.AppendInt(nil, 1), keyspace.Hash, []byte("junk")), "is corrupt"},
+		"inconsistent value": {sparseSet(1), "do not fit together"},
+		"value that expands": {sparseSet(20_000), "not enough memory"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newFixture(t)
+			f.start()
+			f.standby.Expect("CONFIG SET maxmemory 64mb", "+OK")
+			last := f.archived()
+			f.appendManifest(func(m *archive.Manifest) { f.setChanges(m, c.ops) })
+			f.awaitProblem(stats.StandbyFollowing, c.problem)
+			if p := f.promote("FORCE"); !p.Point.Equal(last.Time) {
+				t.Errorf("promotion = %+v, want the point %v", p, last.Time)
+			}
+			if err := compare(f.restore(last), keysOf(f.node)); err != nil {
+				t.Error(err)
+			}
+		})
 	}
 }
 

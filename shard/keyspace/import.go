@@ -68,7 +68,11 @@ func (imp *Import) Apply(ops []byte) error {
 	imp.in = opReader{rest: ops}
 	for len(imp.in.rest) > 0 {
 		op := imp.in.byte()
-		if !imp.applyOp(op) || imp.in.failed {
+		applied := imp.applyOp(op)
+		if imp.exceedsMemoryLimit() {
+			return ErrMemoryLimit
+		}
+		if !applied || imp.in.failed {
 			if op == opCount && imp.current.valid && !imp.in.failed {
 				return fmt.Errorf("%w: %q has a duplicate element", errMalformed, imp.current.key.Name)
 			}
@@ -387,9 +391,10 @@ func (imp *Import) readTable(maker *Maker, form byte) (Object, bool) {
 		if form == formFields {
 			expiry = imp.in.number()
 		}
-		if !imp.in.failed && !putElement(t, name, val, expiry) {
+		if !imp.in.failed && !imp.putElement(t, name, val, expiry) {
 			return t, false
 		}
 	}
+	imp.noteParts(t)
 	return t, !imp.in.failed
 }

@@ -96,6 +96,7 @@ func (imp *Import) closeCurrent() {
 			imp.ks.Remove(&v.key, r)
 		}
 	}
+	imp.noteParts(v.table)
 	v.list, v.table, v.valid = nil, nil, false
 }
 
@@ -124,10 +125,10 @@ func (imp *Import) element(op byte) bool {
 	switch op {
 	case opElement:
 		val := imp.in.byteString()
-		return !imp.in.failed && imp.current.table.Put(name, val)
+		return !imp.in.failed && imp.putElement(imp.current.table, name, val, 0)
 	case opField:
 		val, expiry := imp.in.byteString(), imp.in.number()
-		return !imp.in.failed && putElement(imp.current.table, name, val, expiry)
+		return !imp.in.failed && imp.putElement(imp.current.table, name, val, expiry)
 	case opDrop:
 		if !imp.in.failed {
 			imp.current.table.Drop(name)

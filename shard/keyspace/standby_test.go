@@ -93,7 +93,7 @@ func TestArchivedPatches(t *testing.T) {
 	ops = append(patch(ops, b, "b", "y"), opDelete, 0, 2, 'b', opRename, 0, 2, 'a', 0, 2, 'b')
 	var j Journal
 	ks.SetJournal(&j)
-	if err := NewArchiveImport(ks, makers).Apply(patch(ops, b, "a", "z")); err != nil || len(j.bytes) > 20_000 {
+	if err := NewArchiveImport(ks, makers, 1<<30).Apply(patch(ops, b, "a", "z")); err != nil || len(j.bytes) > 20_000 {
 		t.Fatalf("got %v, with a journal of %d bytes", err, len(j.bytes))
 	}
 	ks.SetJournal(nil)
@@ -105,7 +105,7 @@ func TestArchivedPatches(t *testing.T) {
 			t.Errorf("%s = %q after the rollback", name, got[8:12])
 		}
 	}
-	if NewArchiveImport(ks, makers).Apply(patch(nil, a, "a", "bad")) == nil {
+	if NewArchiveImport(ks, makers, 1<<30).Apply(patch(nil, a, "a", "bad")) == nil {
 		t.Error("accepted a patch with an invalid result")
 	}
 }
@@ -122,7 +122,7 @@ func TestArchivedOperationsCannotAmplify(t *testing.T) {
 	var j Journal
 	ks.SetJournal(&j)
 	defer ks.Rollback(&j)
-	if NewArchiveImport(ks, &Makers{}).Apply(ops) == nil {
+	if NewArchiveImport(ks, &Makers{}, 1<<30).Apply(ops) == nil {
 		t.Error("the operations were accepted")
 	}
 }

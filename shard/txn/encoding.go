@@ -43,7 +43,9 @@ func appendList[T any](dst []byte, list []T, appendItem func([]byte, T) []byte) 
 type reader struct {
 	rest   []byte
 	shards int // shard numbers must be below this limit
-	failed bool
+	// skipLists makes the reader discard the elements of lists, which need far more memory than their encoding.
+	skipLists bool
+	failed    bool
 }
 
 // newReader returns a reader that accepts every possible shard number.
@@ -100,14 +102,18 @@ func (r *reader) shardEpoch() ShardEpoch {
 // shardEpochs appends a list of shards to dst.
 func (r *reader) shardEpochs(dst []ShardEpoch) []ShardEpoch {
 	for n := r.length(); n > 0 && !r.failed; n-- {
-		dst = append(dst, r.shardEpoch())
+		if s := r.shardEpoch(); !r.skipLists {
+			dst = append(dst, s)
+		}
 	}
 	return dst
 }
 
 func (r *reader) ids() (list []ID) {
 	for n := r.length(); n > 0 && !r.failed; n-- {
-		list = append(list, r.id())
+		if id := r.id(); !r.skipLists {
+			list = append(list, id)
+		}
 	}
 	return list
 }

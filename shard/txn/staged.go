@@ -81,10 +81,12 @@ func (t *Tables) addStaged(a Attempt, chunk []byte) {
 		t.staged = map[Attempt][][]byte{}
 	}
 	t.staged[a] = append(t.staged[a], chunk)
+	t.chunks++
 	t.version++
 }
 
 func (t *Tables) deleteStaged(a Attempt) {
+	t.chunks -= len(t.staged[a])
 	delete(t.staged, a)
 	t.version++
 }

@@ -16,6 +16,7 @@ type Tables struct {
 	prepared preparedTable
 	done     map[int][]ID         // by home, the transactions applied here that the home may not have forgotten yet
 	staged   map[Attempt][][]byte // see Stage
+	chunks   int                  // the number of chunks in staged
 
 	// As a home:
 	committed map[ID][]ShardEpoch // the participants that prepared each committed transaction

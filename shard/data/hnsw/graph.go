@@ -82,6 +82,16 @@ type Graph struct {
 // Len returns the number of nodes.
 func (g *Graph) Len() int { return g.nodes }
 
+// Consistent reports whether the IDs are dense, every edge joins two nodes, and the entry point exists. It does not
+// check the layers of the edges, which cannot make a search fail.
+func (g *Graph) Consistent() bool {
+	ids := 0 // The last slot is always in use, and every slot that an edge refers to is allocated.
+	if n := len(g.pages); n > 0 {
+		ids = (n-1)*pageNodes + len(g.pages[n-1])
+	}
+	return ids == g.nodes && int(g.entry) < g.nodes
+}
+
 // Edges returns the number of edges.
 func (g *Graph) Edges() int { return g.edges }
 

@@ -190,6 +190,15 @@ func TestDecompressionBombs(t *testing.T) {
 			}
 			return megabyte
 		},
+		"many empty staged chunks": func(int) []byte {
+			const opStage = 10
+			ops := bytes.Repeat([]byte{opStage, 1, 1, 0}, 1<<18)
+			return append(keyspace.AppendTxnHeader(nil, len(ops)), ops...)
+		},
+		"a stream entry with many fields": func(int) []byte {
+			ops := (&keyspace.Entry{Name: []byte("{b}")}).AppendLarge(nil, keyspace.Stream, 0)
+			return keyspace.AppendElement(ops, append([]byte{1}, megabyte[:16]...), make([]byte, 4<<20))
+		},
 		"many large keys": func(i int) []byte {
 			return (&keyspace.Entry{Name: []byte{'{', 'b', '}', byte(i)}}).AppendString(nil, megabyte)
 		},

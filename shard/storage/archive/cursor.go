@@ -28,14 +28,12 @@ func (s *rangeState) reader(r *Range, memoryLimit int64) (_ *RangeReader, err er
 	if reader.patterns, err = topology.DecodeKeyPatterns(s.KeyPatterns); err != nil {
 		return nil, err
 	}
-	return reader, reader.tables.Apply(s.Tables, func([]byte) error { return errMalformed })
+	return reader, reader.applyTxns(s.Tables, func([]byte) error { return errMalformed })
 }
 
 // state returns a copy of the reader's state.
 func (r *RangeReader) state() rangeState {
-	tables := r.tables
-	tables.DropDone()
-	return rangeState{r.patterns.Encode(), tables.AppendSnapshot(nil)}
+	return rangeState{r.patterns.Encode(), r.tables.AppendSnapshot(nil)}
 }
 
 // Cursor returns the cursor that follows the keys that Rebuild returns.
@@ -123,7 +121,7 @@ func (a *Archive) Advance(ctx context.Context, c *Cursor, next *Manifest, limit 
 		if err != nil {
 			return nil, nil, err
 		}
-		p.readers, tableBytes = append(p.readers, reader), tableBytes+int64(reader.tableBytes())
+		p.readers, tableBytes = append(p.readers, reader), tableBytes+reader.tables.MemBytes()
 		if tableBytes > limit {
 			return nil, nil, ErrMemoryLimit
 		}

@@ -59,7 +59,7 @@ func TestCursorMatchesRestore(t *testing.T) {
 				for _, parent := range previous {
 					if parent.Covers(uint16(first)) {
 						ks := copyRange(parent, first, slots)
-						must(0, keyspace.NewArchiveImport(ks, shard.Makers()).Apply(changes[len(followed)]))
+						must(0, keyspace.NewArchiveImport(ks, shard.Makers(), 1<<30).Apply(changes[len(followed)]))
 						followed = append(followed, ks)
 					}
 				}

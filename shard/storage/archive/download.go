@@ -275,5 +275,5 @@ func (d *download) checkRange(ctx context.Context, index int, memoryLimit int64)
 	defer d.mu.Unlock()
 	d.readers[index] = reader
 	d.advance(CheckingRanges, 1, int64(len(d.readers)))
-	return d.keep(int64(reader.tableBytes()))
+	return d.keep(reader.tables.MemBytes())
 }

@@ -28,27 +28,26 @@ type Point struct {
 func (p *Point) Rebuild(ctx context.Context, index int, makers *keyspace.Makers) (*keyspace.Keyspace, error) {
 	r := &p.Manifest.Ranges[index]
 	ks := keyspace.New(r.First, r.Slots, rand.Uint64())
-	importer := keyspace.NewArchiveImport(ks, makers)
+	importer := keyspace.NewArchiveImport(ks, makers, p.memoryLimit)
 	emit := func(ops []byte) (err error) {
 		defer func() { // Values are validated, but a forged archive must not be able to crash a standby's leader.
 			if failure := recover(); failure != nil {
 				err = fmt.Errorf("its operations cannot be applied: %v", failure)
 			}
 		}()
-		if err := importer.Apply(ops); err != nil || ks.Arena.Footprint() <= p.memoryLimit {
-			return err
-		}
-		return ErrMemoryLimit
+		return importer.Apply(ops)
 	}
 	reader, err := p.readHistory(ctx, index, p.memoryLimit, emit)
 	if err == nil {
 		err = blame(ctx, ManifestName(p.Manifest.Number), reader.Settle(p.readers, emit))
 	}
+	if err == nil {
+		err = blame(ctx, ManifestName(p.Manifest.Number), importer.FinishArchived())
+	}
 	if err != nil {
 		ks.Close()
 		return nil, err
 	}
-	importer.Finish()
 	return ks, nil
 }
 

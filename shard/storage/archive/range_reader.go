@@ -36,14 +36,10 @@ func NewRangeReader(first, slots int, memoryLimit int64) *RangeReader {
 }
 
 // ErrMemoryLimit means that reading an archive would need more memory than its reader allows.
-var ErrMemoryLimit = errors.New("not enough memory")
+var ErrMemoryLimit = keyspace.ErrMemoryLimit
 
-const (
-	// readBytes is the amount that Read parses at a time, unless an operation is longer.
-	readBytes = 256 << 10
-	// tableEntryBytes is the approximate memory of an entry in the transaction tables, without its changes.
-	tableEntryBytes = 128
-)
+// readBytes is the amount that Read parses at a time, unless an operation is longer.
+const readBytes = 256 << 10
 
 // Read reads src, which must consist of whole operations, to its end. buffer is scratch space, which Read returns for
 // the next call. It may be nil.
@@ -61,7 +57,7 @@ func (r *RangeReader) Read(src io.Reader, buffer []byte, emit Emit) ([]byte, err
 			return nil, err
 		case atEnd && len(rest) > 0:
 			return nil, errMalformed
-		case int64(max(2*len(rest), r.tableBytes())) > r.memoryLimit:
+		case max(2*int64(len(rest)), r.tables.MemBytes()) > r.memoryLimit:
 			return nil, ErrMemoryLimit
 		case atEnd:
 			return buffer, nil
@@ -71,9 +67,13 @@ func (r *RangeReader) Read(src io.Reader, buffer []byte, emit Emit) ([]byte, err
 	}
 }
 
-// tableBytes returns the approximate memory of the transaction tables.
-func (r *RangeReader) tableBytes() int {
-	return r.tables.PreparedBytes() + r.tables.StagedBytes() + r.tables.Len()*tableEntryBytes
+// applyTxns applies operations on the transaction tables.
+func (r *RangeReader) applyTxns(ops []byte, applyChanges func([]byte) error) error {
+	err := r.tables.ApplyArchived(ops, r.memoryLimit, applyChanges)
+	if errors.Is(err, txn.ErrTooLarge) {
+		return ErrMemoryLimit
+	}
+	return err
 }
 
 // fill is like io.ReadFull, but returns io.EOF whenever src has ended. io.ErrUnexpectedEOF then always comes from src.
@@ -150,7 +150,7 @@ func (r *RangeReader) expand(op *keyspace.Op, encoded []byte, level nesting, emi
 		}
 		return emit(encoded)
 	case op.Scope == keyspace.OnTxns && level == topLevel:
-		return r.tables.Apply(op.Payload, func(changes []byte) error { return r.filterAll(changes, inPrepared, emit) })
+		return r.applyTxns(op.Payload, func(changes []byte) error { return r.filterAll(changes, inPrepared, emit) })
 	case op.Scope == keyspace.OnStaged && level < inStaged && len(r.tables.Staged(op.Attempt)) > 0:
 		chunks := r.tables.Staged(op.Attempt)
 		r.tables.Unstage(op.Attempt) // A transaction refers to them once, and forged references must not multiply them.

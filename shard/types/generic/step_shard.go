@@ -145,6 +145,11 @@ func stepImport(c *engine.Ctx, makers *keyspace.Makers) {
 func runImport(c *engine.Ctx, imp *keyspace.Import, ops []byte) {
 	err := imp.Apply(ops)
 	imp.Finish()
+	replyImported(c, imp, ops, err)
+}
+
+// replyImported ends a step that has applied ops with the given result.
+func replyImported(c *engine.Ctx, imp *keyspace.Import, ops []byte, err error) {
 	if err != nil {
 		c.Out.Error(reply.Error("ERR " + err.Error()))
 		return

@@ -1,6 +1,8 @@
 package generic
 
 import (
+	"cmp"
+
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
@@ -31,8 +33,16 @@ func stepSetPosition(c *engine.Ctx) { c.KS.SetStandbyPosition(string(c.Args[1]))
 // ~importarchived <operations> is like ~import for operations from a backup archive.
 var stepImportArchivedSpec = shardStep(742, "~importarchived", 2, command.Write|command.DenyOOM)
 
+// Genuine operations make a shard grow by at most maxGrowthFactor times their length, besides what the resizing of
+// existing values and extraGrowthBytes account for. Even the smallest streams and vector sets stay below that.
+const maxGrowthFactor, extraGrowthBytes = 64, 1 << 20
+
 func stepImportArchived(c *engine.Ctx, makers *keyspace.Makers) {
-	runImport(c, keyspace.NewArchiveImport(c.KS, makers), c.Args[1])
+	ops := c.Args[1]
+	imp := keyspace.NewArchiveImport(c.KS, makers,
+		2*c.KS.Arena.Footprint()+maxGrowthFactor*int64(len(ops))+extraGrowthBytes)
+	err := imp.Apply(ops)
+	replyImported(c, imp, ops, cmp.Or(err, imp.FinishArchived()))
 }
 
 // ~flushslots <db> <slots> deletes the keys that a database has in some slots. slots has a bit for each slot of the

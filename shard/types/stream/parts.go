@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"slices"
+	"unsafe"
 )
 
 // For snapshots and the change log, a stream is a sequence of named parts; see keyspace.OrderedObject. The first byte
@@ -351,8 +352,26 @@ func (s *Stream) Put(name, val []byte) bool {
 // complete reports whether the value was well-formed and has been read to its end.
 func (v *valueReader) complete() bool { return !v.malformed && len(v.rest) == 0 }
 
+// DecodingBytes implements keyspace.DecodingObject. An entry needs a slice for each of its fields and values.
+func (*Stream) DecodingBytes(name, val []byte) int64 {
+	if len(name) == 0 || name[0] != partEntry {
+		return 0
+	}
+	return int64(countTexts(val)) * int64(unsafe.Sizeof(val))
+}
+
+func countTexts(val []byte) (n int) {
+	for v := (valueReader{rest: val}); len(v.rest) > 0; n++ {
+		v.text()
+	}
+	return n
+}
+
 func (s *Stream) putEntry(id ID, v *valueReader) bool {
 	pairs := make([][]byte, 0, 16)
+	if len(v.rest) > maxNode { // Appending to a long list would allocate several times its size.
+		pairs = slices.Grow(pairs, countTexts(v.rest)+1)
+	}
 	for len(v.rest) > 0 {
 		pairs = append(pairs, v.text(), v.text())
 	}

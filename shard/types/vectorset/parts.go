@@ -161,6 +161,11 @@ func (s *Set) visitEdges(id uint32, visit func(name, val []byte) bool) bool {
 	return true
 }
 
+// Consistent implements keyspace.ConsistentObject.
+func (s *Set) Consistent() bool {
+	return s.graph.Consistent() && (s.inputDim != 0) == (s.projection != nil)
+}
+
 // Put implements keyspace.NamedObject. The header must be the first part of a new set.
 func (s *Set) Put(name, val []byte) (ok bool) {
 	e, ok := parseName(name)

@@ -18,9 +18,11 @@ import (
 )
 
 // dump returns the encoded value of the key "k".
-func dump(h *enginetest.Harness) []byte {
+func dump(h *enginetest.Harness) []byte { return dumpKey(h, "k") }
+
+func dumpKey(h *enginetest.Harness, key string) []byte {
 	var e rdb.Encoder
-	value, cursor := e.Value(nil, h.Engine.KS, h.Record("k"))
+	value, cursor := e.Value(nil, h.Engine.KS, h.Record(key))
 	for more := true; more; {
 		value, more = e.More(value, cursor, 50)
 	}
@@ -116,6 +118,11 @@ func useForged(t *testing.T, h *enginetest.Harness, value []byte) {
 		restore(t, h, rdb.AppendFooter(slices.Clone(value))) != nil {
 		return
 	}
+	useCopy(h)
+}
+
+// useCopy runs commands on the key "copy", which may fail but must not panic.
+func useCopy(h *enginetest.Harness) {
 	for name := 'a'; name <= 'l'; name++ {
 		for _, line := range []string{"VSIM copy ELE %c COUNT 1 EF 1", "VLINKS copy %c WITHSCORES", "VEMB copy %c",
 			"VADD copy REDUCE 2 VALUES 3 1 2 3 new%c M 4", "VREM copy %c"} {
@@ -159,4 +166,50 @@ func TestReadsDuringImport(t *testing.T) {
 func FuzzPayload(f *testing.F) {
 	f.Add(smallValue(f))
 	f.Fuzz(func(t *testing.T, value []byte) { useForged(t, enginetest.New(t, vectorset.Commands), value) })
+}
+
+// TestForgedParts changes the parts of a set at random, as an archive can. Every set that is accepted must be usable.
+func TestForgedParts(t *testing.T) {
+	r, h := rand.New(rand.NewPCG(2, 2)), enginetest.New(t, vectorset.Commands)
+	intact, err := decode(h, rdb.AppendFooter(smallValue(t)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	accepted := 0
+	for range 2000 {
+		imp := keyspace.NewArchiveImport(h.Engine.KS, vectorset.Makers, 1<<30)
+		if err := imp.Apply(intact); err != nil {
+			t.Fatal(err)
+		}
+		set := h.Engine.KS.Object(h.Record("copy")).(keyspace.OrderedObject)
+		for range 1 + r.IntN(2) {
+			forgePart(r, set)
+		}
+		if imp.FinishArchived() == nil {
+			accepted++
+			dumpKey(h, "copy")
+			useCopy(h)
+		}
+	}
+	if accepted == 0 || accepted == 2000 {
+		t.Errorf("%d sets were accepted", accepted)
+	}
+}
+
+// forgePart drops a random part, or sets it again with a small change to its name or its value.
+func forgePart(r *rand.Rand, set keyspace.OrderedObject) {
+	var name, val []byte
+	skip := r.IntN(set.Len())
+	set.Parts(nil, func(n, v []byte) bool {
+		name, val = slices.Clone(n), slices.Clone(v)
+		skip--
+		return skip >= 0
+	})
+	changed := [][]byte{nil, name[min(3, len(name)):], val}[r.IntN(3)]
+	if len(changed) == 0 {
+		set.Drop(name)
+		return
+	}
+	changed[r.IntN(len(changed))] = byte(r.IntN(16))
+	set.Put(name, val)
 }

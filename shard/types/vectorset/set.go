@@ -34,7 +34,10 @@ type Set struct {
 	nameScratch [edgeNameBytes]byte // see partName
 }
 
-var _ keyspace.OrderedObject = (*Set)(nil)
+var (
+	_ keyspace.OrderedObject    = (*Set)(nil)
+	_ keyspace.ConsistentObject = (*Set)(nil)
+)
 
 func newSet(ks *keyspace.Keyspace) *Set {
 	s := &Set{ks: ks, ids: map[string]uint32{}}
