@@ -329,3 +329,26 @@ func TestRestoreInterruptedByCrash(t *testing.T) {
 	loader.mustDo("SET", "key:1", "x")
 	c.awaitPoint(dir)
 }
+
+// TestClusterStopTakesLastPoint verifies that a planned stop leaves every write in the archive, whichever node leads.
+func TestClusterStopTakesLastPoint(t *testing.T) {
+	slowtest.Nightly(t)
+	dir := t.TempDir()
+	c := startWithDirs(t, 3, "--replication-factor", "2", "--backup-url", dir, "--shards", "6")
+	c.awaitInSync(c.nodes...)
+	c.awaitPoint(dir)
+	st := c.nodes[0].mustStatus()
+	follows := func(n *node) bool { return memberOf(st, n.name).Number != st.Leader }
+	follower := c.nodes[slices.IndexFunc(c.nodes, follows)]
+	follower.mustDo("CONFIG", "SET", "backup-interval", "1h")
+	time.Sleep(3 * time.Second) // The round that has already been scheduled passes.
+	follower.mustDo("MSET", "a", "1", "b", "1", "c", "1")
+	follower.mustDo("TROUPE", "STOP")
+	for _, n := range c.nodes {
+		n.exitCode(t)
+	}
+	into := startCluster(t, 1).nodes[0]
+	if out, err := into.cliCommand("restore", dir).CombinedOutput(); !bytes.Contains(out, []byte("Restored 3 keys")) {
+		t.Errorf("restore: %v\n%s", err, out)
+	}
+}

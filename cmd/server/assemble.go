@@ -157,8 +157,8 @@ func (n *Node) assembleServices(cfg *Config) {
 	env.OnFlushAll, env.BeginFlush = n.onFlushAll, n.audit.FlushRecorder(n.Archiver)
 	n.downstream = downstream.New(n.Server, n.Settings, log, n.snapshots)
 	n.upstream = upstream.New(upstream.Options{
-		Network: cfg.Network,
-		Server:  n.Server, Settings: n.Settings, Snapshots: n.snapshots, Log: log, Connect: n.connect,
+		Network: cfg.Network, Backups: n.Archiver,
+		Server: n.Server, Settings: n.Settings, Snapshots: n.snapshots, Log: log, Connect: n.connect,
 	})
 	n.Standby = n.newStandby(cfg, log)
 	n.Memory = memory.NewMeter(memory.MeterOptions{

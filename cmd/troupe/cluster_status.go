@@ -84,6 +84,10 @@ func showBackup(w io.Writer, st *control.ClusterStatus, reports []stats.NodeRepo
 	if b == nil {
 		return
 	}
+	if b.State == stats.BackupFenced && st.Standby != nil {
+		fmt.Fprintf(w, "\nBackups to %s begin about a minute after this standby is promoted.\n", b.URL)
+		return
+	}
 	point := "there is no restore point yet"
 	if b.Point != 0 {
 		point = "the newest restore point is " + formatDuration(time.Duration(b.AgeMillis)*time.Millisecond) + " old"

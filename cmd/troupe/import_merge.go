@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -88,6 +89,7 @@ type mergeRun struct {
 	pending []string // the key of each command in batch
 
 	total, written, kept, libraries int64
+	evictedBefore                   int64 // see evictedKeys
 }
 
 // mergeFiles merges RDB files into the cluster. It verifies all files before it changes anything. Unless the flags ask
@@ -107,7 +109,7 @@ func (r *importRun) mergeFiles(paths []string, flags mergeFlags, confirm func() 
 			return err
 		}
 	}
-	m.began = time.Now()
+	m.began, m.evictedBefore = time.Now(), m.evictedKeys()
 	for _, path := range paths {
 		if err := m.load(path); err != nil {
 			return fmt.Errorf("%w\nThe merge is incomplete. Run the same command again to finish it", err)
@@ -256,6 +258,17 @@ func (m *mergeRun) flush() error {
 	return nil
 }
 
+var evictedKeysField = regexp.MustCompile(`(?m)^evicted_keys:(\d+)`)
+
+// evictedKeys returns the number of keys that the cluster has evicted so far, or 0 if the user may not run INFO.
+func (m *mergeRun) evictedKeys() (n int64) {
+	text, _ := m.node.call("INFO", "stats")
+	if match := evictedKeysField.FindStringSubmatch(text); match != nil {
+		n, _ = strconv.ParseInt(match[1], 10, 64) // The pattern allows only digits.
+	}
+	return n
+}
+
 func (m *mergeRun) printSummary() {
 	text := "Added " + formatKeys(m.written)
 	if m.overwrite {
@@ -266,7 +279,12 @@ func (m *mergeRun) printSummary() {
 	} else if m.libraries > 1 {
 		text += fmt.Sprintf(" and %d function libraries", m.libraries)
 	}
-	m.printf("%s in %.1f s. No key was deleted.", text, time.Since(m.began).Seconds())
+	deleted := "No key was deleted."
+	if evicted := m.evictedKeys() - m.evictedBefore; evicted > 0 {
+		deleted = fmt.Sprintf("WARNING: the cluster evicted %s meanwhile, because it has reached maxmemory. They may "+
+			"include keys that it had before.", formatKeys(evicted))
+	}
+	m.printf("%s in %.1f s. %s", text, time.Since(m.began).Seconds(), deleted)
 	if m.kept > 0 {
 		m.printf("%s already existed. Existing keys were not changed. To replace them with the values in the files, "+
 			"run the command again with --overwrite.", formatKeys(m.kept))

@@ -11,6 +11,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/archiver/restore"
+	"github.com/troupedb/troupe/gateway/redisync/upstream"
+	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/gateway/suggest"
 	"github.com/troupedb/troupe/shard/storage/archive"
 )
@@ -216,18 +218,23 @@ var errNotEmpty = errors.New("nothing was restored, because the cluster is not e
 // checkCluster fails if the flags do not allow for the cluster's keys, or if the user does not agree to losing them. It
 // runs before the long work, so that nobody has to wait for a refusal or a question.
 func (r *restoreRun) checkCluster() error {
+	// A user who may not see the status gets the node's refusal later.
+	if st, err := r.call("STATUS"); err == nil && st.Phase == upstream.Failed && !r.replace {
+		return errors.New(describeImport(&st))
+	}
 	if r.merge.given() {
 		if err := (&mergeRun{importRun: r.importRun}).readSettings(); err != nil || !r.merge.overwrite {
 			return err
 		}
-		return r.confirm("Keys that are both in the cluster and in the backup will lose their current values.")
+		return r.confirm("Keys that are both in the cluster and in the backup will lose their current values." +
+			r.undoWarning())
 	}
 	if r.replace {
 		if _, err := hasKeys(r.node); err != nil {
 			return err
 		}
 		return r.confirm("All keys and functions of the cluster will be replaced, which discards every write since " +
-			"the backup. To keep those writes and add only the missing keys, pass --merge instead.")
+			"the backup. To keep those writes and add only the missing keys, pass --merge instead." + r.undoWarning())
 	}
 	return r.requireEmpty()
 }
@@ -271,10 +278,11 @@ func (r *restoreRun) addKeyPatterns(state *archive.State) {
 // load loads an RDB file into the cluster, once checkCluster has succeeded.
 func (r *restoreRun) load(path string) error {
 	confirmed := func() error { return nil }
-	if r.replace || r.merge.given() {
-		r.printUndoPoint()
-	}
+	backup := r.clusterBackup()
 	if r.merge.given() {
+		if backup != nil && backup.Point != 0 {
+			r.printUndo(backup.URL, time.UnixMilli(backup.Point))
+		}
 		return r.mergeFiles([]string{path}, r.merge, confirmed)
 	}
 	began, check := r.began, r.requireEmpty // Clients may have written since checkCluster.
@@ -285,13 +293,39 @@ func (r *restoreRun) load(path string) error {
 	if err == nil {
 		r.printf("Restored %s in %s.", formatKeys(st.Keys), formatDuration(time.Since(began)))
 	}
+	if err == nil && r.replace && backup != nil && !st.UndoPoint.IsZero() {
+		r.printUndo(backup.URL, st.UndoPoint)
+	}
 	return err
 }
 
-// printUndoPoint names the cluster's newest restore point, if it has one and the user may see it.
-func (r *restoreRun) printUndoPoint() {
-	if st, err := r.node.status(); err == nil && st.Backup != nil && st.Backup.Point != 0 {
-		fmt.Fprintln(r.out, "To undo this restore, restore --replace --at",
-			restore.FormatTime(time.UnixMilli(st.Backup.Point)))
+// clusterBackup returns the state of the cluster's own backups. It is nil if they are off, or if the user may not know.
+func (r *restoreRun) clusterBackup() *stats.Backup {
+	if st, err := r.node.status(); err == nil {
+		return st.Backup
 	}
+	return nil
+}
+
+// printUndo shows the command that returns the cluster to a point. It is not wrapped, so that it can be pasted.
+func (r *restoreRun) printUndo(url string, point time.Time) {
+	fmt.Fprintf(r.out, "To undo this restore, run `troupe restore %s --at %s --replace`.\n",
+		suggest.Quote(restore.Printable(url)), restore.FormatTime(point))
+}
+
+// maxUndoLoss is the age of the cluster's newest point beyond which a confirmation mentions it.
+const maxUndoLoss = 15 * time.Second
+
+// undoWarning returns a sentence that says why the restore could not be undone completely, or "".
+func (r *restoreRun) undoWarning() string {
+	switch b := r.clusterBackup(); {
+	case b == nil:
+		return ""
+	case b.Point == 0:
+		return " This cannot be undone, because the cluster has no restore point of its own."
+	case b.State != stats.BackupRunning || !r.replace && b.AgeMillis > maxUndoLoss.Milliseconds():
+		return fmt.Sprintf(" The cluster's newest restore point is %s old, so undoing this would lose the writes of "+
+			"that period.", formatDuration(time.Duration(b.AgeMillis)*time.Millisecond))
+	}
+	return ""
 }

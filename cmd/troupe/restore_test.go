@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 	"testing"
@@ -113,7 +114,7 @@ func TestUndoFlushInPlace(t *testing.T) {
 	node.restore("Added 1 key", dir, "--at", before, "--merge")
 	node.expect("old new new", "MGET", "a", "b", "c")
 	merged := node.awaitPoint(dir)
-	node.restore("To undo this restore, restore --replace --at", dir, "--at", before, "--replace", "--yes")
+	node.restore("Restored 2 keys", dir, "--at", before, "--replace", "--yes")
 	node.expect("old old", "MGET", "a", "b", "c")
 
 	// The archive has followed both restores.
@@ -123,6 +124,32 @@ func TestUndoFlushInPlace(t *testing.T) {
 		other.expect(want, "MGET", "a", "b", "c")
 	}
 	expectText(t, "All restore points are intact", "backup", "verify", dir)
+}
+
+// The command that a restore suggests must bring back even the writes since the last regular point.
+func TestUndoRestore(t *testing.T) {
+	node, dir := newArchivingNode(t)
+	node.expect("OK", "SET", "k", "old")
+	before := node.awaitPoint(dir)
+	node.expect("OK", "CONFIG", "SET", "backup-interval", "1h")
+	time.Sleep(300 * time.Millisecond) // The round that has already been scheduled passes.
+	node.expect("OK", "SET", "k", "new")
+	out, err := runCommand(t.Context(), "restore", dir, "--at", before, "--replace", "--yes", "--port", node.port)
+	undo := regexp.MustCompile("run `troupe (restore .*)`").FindStringSubmatch(out)
+	if err != nil || undo == nil {
+		t.Fatalf("%s%v", out, err)
+	}
+	node.expect("old", "GET", "k")
+	expectText(t, "Restored 1 key", append(strings.Fields(undo[1]), "--yes")...)
+	node.expect("new", "GET", "k")
+}
+
+func TestMergeReportsEvictions(t *testing.T) {
+	node, file := newTestNode(t, 2, nil), filepath.Join(t.TempDir(), "dump.rdb")
+	node.expect("", "EVAL", "for i = 1, 200 do redis.call('SET', i, string.rep('x', 100000)) end", "0")
+	expectText(t, "Saved 200 keys", "backup", file, "--port", node.port)
+	small := newTestNode(t, 2, map[string]string{"maxmemory": "10mb", "maxmemory-policy": "allkeys-lru"})
+	small.restore("WARNING: the cluster evicted", file, "--merge")
 }
 
 // A key that a client writes while a restore prepares its file must not be deleted.

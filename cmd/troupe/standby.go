@@ -111,9 +111,10 @@ func describeStandby(st *stats.Standby) string {
 	text := fmt.Sprintf("Following %s%s.", st.URL, at)
 	switch st.Phase {
 	case stats.StandbyStopped:
-		return fmt.Sprintf("Stopped following %s%s, because %s. This cluster may have the better copy. Keep it with "+
-			"`troupe standby promote`, or replace it with `troupe standby start %s`.", st.URL, at, st.Problem,
-			suggest.Quote(st.URL))
+		return fmt.Sprintf("Stopped following %s%s, because %s. Compare this cluster with the one that now "+
+			"writes the archive. If that has the right data, as after a failover, follow it with `troupe standby "+
+			"start %s`. If this cluster has the better copy, keep it with `troupe standby promote`.",
+			st.URL, at, st.Problem, suggest.Quote(st.URL))
 	case stats.StandbyLoading:
 		text = fmt.Sprintf("Loading from %s, so clients cannot read yet.", st.URL)
 	}

@@ -151,6 +151,7 @@ func TestSuggestedCommands(t *testing.T) {
 		"unset %s", "unset timeout", "SETTING", "timeout",
 		"NODE", "n2", "%[1]s", "n2", "remove %s", "remove n2", "drain %s", "drain n2", "SHARD", "0",
 		"shrink N", "shrink 2", "HOST:PORT", source, "old:6379", source, "restore %s", "restore backups",
+		"--at %s --replace", "--at 0s --replace --yes",
 		"--at %s", "--at 0s", "TIME", "0s", "15m", "0s", "2026-12-29T14:02:10Z", "0s", "URL", "backups",
 		"/var/lib/redis/", "", "s3://backups/shop", "backups", "start %s", "start backups",
 		"/mnt/backups", "backups", "DIR", "backups", "FILE", "dump.rdb",

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"io/fs"
 	"math/rand/v2"
-	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
 	"github.com/troupedb/troupe/gateway/archiver/rounds"
@@ -16,7 +15,7 @@ import (
 // The messages of a driver.
 type (
 	tick  struct{}
-	hurry struct{}
+	hurry struct{ round uint64 } // see rounds.Leader.Hurry
 	// completion reports that an action has ended. deliver passes its result to the leader.
 	completion struct {
 		term    *term
@@ -51,7 +50,7 @@ func (d *driver) Receive(ctx actor.Context) {
 		d.tick()
 	case hurry:
 		if d.term != nil {
-			d.term.leader.Hurry()
+			d.term.leader.Hurry(m.round)
 			d.tick()
 		}
 	case completion:
@@ -77,24 +76,12 @@ func (d *driver) tick() {
 		d.responder.stopBacklogs()
 	case !d.opts.Shards.Memory.Backlogs.HalfFull():
 	case d.term != nil:
-		d.term.leader.Hurry()
+		d.term.leader.Hurry(0)
 	default:
-		d.hurryLeader()
+		d.spawn(func() { d.hurryLeader(d.ctx, d.cluster, 0) })
 	}
 	if d.term != nil {
 		d.step(d.term.leader.Tick)
-	}
-}
-
-// hurryTimeout limits a request to the leader, which is repeated at the next tick in any case.
-const hurryTimeout = 200 * time.Millisecond
-
-func (d *driver) hurryLeader() {
-	topo := d.cluster.Topology()
-	if leader := topo.Member(topo.Leader); leader != nil && leader.Number != topo.Self {
-		call := rounds.Call{To: leader, Request: rounds.Request{Step: rounds.Hurry}}
-		request := rounds.Broadcast{Calls: []rounds.Call{call}, Timeout: hurryTimeout}
-		d.spawn(func() { d.broadcast(d.ctx, d.cluster, request) })
 	}
 }
 

@@ -34,6 +34,8 @@ type responder struct {
 	announcement rounds.Announcement
 	announcedAt  time.Duration // by Clock.Elapsed; or when backup-url changed, if there has been no announcement since
 	enabledAt    time.Duration // when backup-url changed
+
+	awaited map[uint64]chan<- struct{} // by round; guarded by mu; see awaitRound
 }
 
 // target is the archive that a node writes to.
@@ -178,6 +180,7 @@ func (r *responder) acceptAnnouncement(request *rounds.Request) (*target, error)
 	}
 	r.announcement, r.announcedAt = a, now
 	r.events.confirm(a.Round)
+	r.signalRound(&a)
 	switch {
 	case request.ArchiveID == 0:
 		return nil, nil

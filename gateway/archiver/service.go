@@ -149,6 +149,16 @@ func (s *Service) open(url string) (*archive.Archive, error) {
 	return archive.New(countingStore{store, &s.counters.uploadedBytes}), nil
 }
 
+// Owns reports whether this cluster has written a manifest.
+func (s *Service) Owns(m *archive.Manifest) bool {
+	st := s.started.Load()
+	if st == nil {
+		return false
+	}
+	origin, _ := st.cluster.Origin()
+	return m.Owner.Origin == origin
+}
+
 var errNotRunning = errors.New("the node is starting or stopping")
 
 // Handle responds to an encoded request from another node.
@@ -171,7 +181,7 @@ func (s *Service) handle(ctx context.Context, r *rounds.Request) (rounds.Respons
 	case st == nil:
 		return rounds.Response{}, errNotRunning
 	case r.Step == rounds.Hurry:
-		s.opts.System.Root.Send(st.driver, hurry{})
+		s.opts.System.Root.Send(st.driver, hurry{r.Round})
 		return rounds.Response{}, nil
 	}
 	ctx, cancel := context.WithCancel(ctx)

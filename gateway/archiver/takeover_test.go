@@ -99,3 +99,29 @@ func TestArchiveDisappears(t *testing.T) {
 		f.awaitKey("k")
 	})
 }
+
+// TestLongInterval verifies that a long backup-interval delays neither a point on demand nor a shorter interval.
+func TestLongInterval(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := startSimulated(t, &objectstoretest.Memory{})
+		f.Expect("SET first 1", "+OK")
+		f.awaitKey("first")
+		f.Expect("CONFIG SET backup-interval 1h", "+OK")
+		time.Sleep(time.Minute)
+		for _, write := range []string{"SET second 1", "SELECT 0"} { // The latter changes nothing.
+			f.Expect(write, "+OK")
+			asked := time.Now().Truncate(time.Millisecond)
+			err := f.node.Archiver.TakePoint(t.Context())
+			if point := f.node.Archiver.RestorePoint(); err != nil || point.Before(asked) {
+				t.Errorf("asked at %v, and got the point %v, %v", asked, point, err)
+			}
+			time.Sleep(time.Second)
+		}
+		f.Expect("SET third 1", "+OK")
+		f.Expect("CONFIG SET backup-interval 2s", "+OK")
+		time.Sleep(5 * time.Second)
+		if st := f.node.Archiver.Status(); st.PointAge > 5*time.Second {
+			t.Errorf("after the interval was lowered, the status is %+v", st)
+		}
+	})
+}

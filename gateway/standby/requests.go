@@ -22,6 +22,8 @@ var (
 	errImporting    = errors.New("an import is in progress; see `troupe import status`")
 	errLoading      = errors.New("the standby is loading, so it has no complete restore point; wait until " +
 		"`troupe standby status` shows one, or give up with `troupe standby reset`")
+	errOwnArchive = errors.New("this cluster itself writes the archive, which keeps the source from doing so; " +
+		"clear backup-url here with CONFIG SET, and set it again once the source has taken the archive over")
 )
 
 // request runs an operator's request until the node stops or loses quorum.
@@ -82,7 +84,7 @@ func (s *Service) checkEmpty(ctx context.Context) error {
 	return err
 }
 
-// checkArchive returns an error unless this node can read an archive at url.
+// checkArchive returns an error unless this node can read another cluster's archive at url.
 func (s *Service) checkArchive(ctx context.Context, url string) error {
 	store, err := s.node.OpenStore(url)
 	if err != nil {
@@ -90,11 +92,16 @@ func (s *Service) checkArchive(ctx context.Context, url string) error {
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, storeTimeout, errStoreTimeout)
 	defer cancel()
-	switch _, err = archive.New(store).ID(ctx); {
+	a := archive.New(store)
+	switch _, err = a.ID(ctx); {
 	case errors.Is(err, fs.ErrNotExist):
 		return fmt.Errorf("there is no backup archive at %s; pass the source's backup-url", url)
 	case err != nil:
 		return fmt.Errorf("cannot read the archive: %v", err)
+	}
+	// If the manifest cannot be read, the job reports that.
+	if latest, _ := a.Latest(ctx); latest != nil && s.node.Owns(latest) {
+		return errOwnArchive
 	}
 	return nil
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/troupedb/troupe/gateway/snapshot"
 	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/shard/reply"
+	"github.com/troupedb/troupe/shard/storage/archive"
 	"github.com/troupedb/troupe/shard/storage/changelog"
 	"github.com/troupedb/troupe/shard/storage/objectstore"
 	"github.com/troupedb/troupe/shard/storage/vfs"
@@ -46,6 +47,8 @@ type Options struct {
 	CallProgram func(ctx context.Context, name string, args ...[]byte) (reply.Value, error)
 	// SwapSettings is upstream.Importer.SwapSettings.
 	SwapSettings func(ctx context.Context, before, after []string) (swapped bool, err error)
+	// Owns reports whether this cluster has written a manifest.
+	Owns func(*archive.Manifest) bool
 	// ChangeKeyPattern adds or removes one of the cluster's key patterns.
 	ChangeKeyPattern func(ctx context.Context, pattern string, add bool) error
 }

@@ -83,6 +83,11 @@ func TestStartIsRefused(t *testing.T) {
 	f.standby.Match("TROUPE STANDBY START /archive", "has keys")
 	f.standby.Expect("TROUPE STANDBY STATUS", `"null"`)
 	f.standby.Expect("DEL k", ":1")
+
+	if err := f.sourceNode.Archiver.TakePoint(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	f.source.Match("TROUPE STANDBY START /archive", "itself writes the archive")
 }
 
 // TestClientsOfStandby checks what clients may do, and that they learn of the changes.

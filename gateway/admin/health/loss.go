@@ -10,6 +10,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/control"
+	"github.com/troupedb/troupe/gateway/suggest"
 )
 
 // checkDataLoss reports the data losses that no operator has acknowledged. The finding is Critical so that it alerts
@@ -26,11 +27,15 @@ func checkDataLoss(c *Cluster) *Finding {
 	}
 	// No restore point is taken while a shard is unavailable, so the last one before this time has the lost keys.
 	at := time.UnixMilli(losses[0].At).UTC().Format("2006-01-02T15:04:05.000Z")
-	restore := fmt.Sprintf("To add the missing keys from a continuous backup, run `troupe restore URL --at %s "+
-		"--merge`, which also brings back the keys that have been deleted since.", at)
+	url := "URL"
+	if b := c.Backup(); b != nil {
+		url = suggest.Quote(b.URL)
+	}
+	restore := fmt.Sprintf("To add the missing keys from a continuous backup, run `troupe restore %s --at %s "+
+		"--merge`, which also brings back the keys that have been deleted since.", url, at)
 	if shards, slots := lostRanges(c.Status); shards != "" {
 		restore = fmt.Sprintf("Affected shards: %s (slots %s). To add their missing keys from a continuous backup, "+
-			"run `troupe restore URL --at %s --slots %s`.", shards, slots, at, strings.ReplaceAll(slots, " ", ""))
+			"run `troupe restore %s --at %s --slots %s`.", shards, slots, url, at, strings.ReplaceAll(slots, " ", ""))
 	}
 	details = append(details, restore, "For an RDB file from before the loss, pass the file and leave out --at. This "+
 		"is reported until you acknowledge it. Do that last, because old restore points are kept until then.")

@@ -1,6 +1,7 @@
 package rounds
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -68,6 +69,9 @@ type Leader struct {
 	due   time.Duration // when the next round starts
 	// hurried is set if a node has asked for a round since the last one began.
 	hurried bool
+	// demanded is the ID that a node has chosen for the next round, or 0.
+	demanded uint64
+	interval time.Duration // the View.Interval of the last Tick
 
 	archiveID uint64
 	stale     bool              // The archive must be opened before the next round.
@@ -90,6 +94,7 @@ type Leader struct {
 // round is the state of the round in progress.
 type round struct {
 	id       uint64
+	demanded bool // A node has chosen id.
 	began    time.Duration
 	topology *topology.Topology
 	nodes    []Call // the probes of the nodes that have shards
@@ -110,15 +115,19 @@ func NewLeader(url string) *Leader {
 	return &Leader{url: url, stale: true, holdLimit: changelog.MinHold, uploadTimeout: minUploadTimeout}
 }
 
-// Hurry makes the next Tick start a round, unless rounds are failing.
-func (l *Leader) Hurry() { l.hurried = true }
+// Hurry makes the next Tick start a round, unless rounds are failing. If id is not 0, the next round that starts has
+// that ID, and creates a manifest even if nothing has changed.
+func (l *Leader) Hurry(id uint64) { l.hurried, l.demanded = true, cmp.Or(id, l.demanded) }
 
 // Tick starts a round if one is due.
 func (l *Leader) Tick(v View) Action {
+	// The round that is due was scheduled with the previous interval.
+	l.hurried, l.interval = l.hurried || v.Interval < l.interval, v.Interval
 	if l.phase != idle || v.Elapsed < l.due && (!l.hurried || l.failure.err != nil || l.fencedBecause(v) != "") {
 		return nil
 	}
-	l.hurried, l.round = false, round{began: v.Elapsed}
+	l.round = round{id: cmp.Or(l.demanded, v.Random|1), demanded: l.demanded != 0, began: v.Elapsed}
+	l.hurried, l.demanded = false, 0
 	if l.stale || l.fencedBecause(v) != "" {
 		l.phase = opening
 		return Open{}
@@ -146,7 +155,7 @@ func (l *Leader) Opened(v View, archiveID uint64, latest *archive.Manifest, err 
 }
 
 func (l *Leader) probe(v View) Action {
-	l.phase, l.round.id, l.round.topology = probing, v.Random|1, v.Topology
+	l.phase, l.round.topology = probing, v.Topology
 	for shard := range v.Topology.Assignments {
 		if m := v.Topology.Member(v.Topology.Assignments[shard].Primary); m == nil || m.State == topology.Down {
 			return l.fail(v, fmt.Errorf("shard %d is unavailable", shard))
@@ -249,7 +258,7 @@ func (l *Leader) probed(v View, results []Result) Action {
 	changed := len(l.events) > 0 || slices.ContainsFunc(results, func(r Result) bool { return r.Changed })
 	upToDate := l.last != nil && l.last.Owner == v.Owner && l.last.Loading == v.Loading &&
 		l.round.began-l.lastSeen < idleInterval
-	if !changed && upToDate && l.failure.err == nil {
+	if !changed && !l.round.demanded && upToDate && l.failure.err == nil {
 		l.phase, l.due = idle, l.round.began+v.Interval
 		return nil
 	}

@@ -17,13 +17,13 @@ const (
 	Hold
 	Upload
 	Check // verifies that the recipient can read the archive, before backup-url is set
-	Hurry // asks the leader for a round, because the sender's backlogs are half full
+	Hurry // asks the leader for a round, because the sender's backlogs are half full or it needs a point
 )
 
 // Request is a message to a node.
 type Request struct {
 	Step Step
-	// Round is random and not zero, except in a probe that only announces.
+	// Round is random and not zero, except in a probe that only announces. For Hurry, see Leader.Hurry.
 	Round     uint64
 	URL       string
 	ArchiveID uint64 // 0 until the leader has opened the archive

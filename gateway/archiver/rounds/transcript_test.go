@@ -121,7 +121,7 @@ func (h *harness) change(words []string, d time.Duration) {
 	number, _ := strconv.Atoi(words[len(words)-1])
 	switch words[0] {
 	case "hurry":
-		h.leader.Hurry()
+		h.leader.Hurry(0)
 	case "become":
 		h.leader = NewLeader("/archive")
 		v.Owner = archive.Owner{Name: words[1], Origin: words[2][:1], ID: words[2], Recoveries: number}

@@ -25,7 +25,7 @@ func (h *handlers) troupeCommands() []session.Command {
 		{Spec: &troupeResumeSpec, Run: troupeResume},
 		{Spec: &troupeStandbySpec, Run: h.troupeStandby},
 		{Spec: &troupeStatusSpec, Run: h.troupeStatus},
-		{Spec: &troupeStopSpec, Run: troupeStop},
+		{Spec: &troupeStopSpec, Run: h.troupeStop},
 	}
 }
 

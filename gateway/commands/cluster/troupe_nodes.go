@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"log/slog"
 	"strconv"
 	"strings"
 
@@ -150,8 +151,9 @@ func importIsLoading(srv *session.Server) bool {
 		!upstream.Orphaned(srv.Topology.Load())
 }
 
-// troupeStop implements TROUPE STOP. If the stop could lose keys, the client must confirm with YES.
-func troupeStop(s *session.Session, r *session.LocalCall) {
+// troupeStop implements TROUPE STOP. If the stop could lose keys, the client must confirm with YES. It takes a
+// last restore point, so that a standby gets all writes.
+func (h *handlers) troupeStop(s *session.Session, r *session.LocalCall) {
 	confirmed := len(r.Args) == 3 && handler.ArgIs(r, 2, "yes")
 	switch {
 	case len(r.Args) > 2 && !confirmed:
@@ -168,7 +170,12 @@ func troupeStop(s *session.Session, r *session.LocalCall) {
 			r.Out.Error(reply.Error("ERR " + warning + " Run TROUPE STOP YES to stop anyway"))
 			return
 		}
-		runClusterChange(s, r, func(ctx context.Context, c control.Cluster) error { return c.StopCluster(ctx) })
+		runClusterChange(s, r, func(ctx context.Context, c control.Cluster) error {
+			if err := h.backups.TakePoint(ctx); err != nil {
+				slog.Warn("stopping the cluster, although its newest writes are in no restore point", "error", err)
+			}
+			return c.StopCluster(ctx)
+		})
 	}
 }
 

@@ -43,9 +43,16 @@ type Options struct {
 	Settings  *config.Store
 	Snapshots *snapshot.Service
 	Log       *slog.Logger
+	Backups   Backups
 	// Connect returns the client end of an in-process connection to this node. open creates the session for the server
 	// end.
 	Connect func(open eventloop.Opener) (net.Conn, error)
+}
+
+// Backups is the part of archiver.Service that an import uses.
+type Backups interface {
+	TakePoint(context.Context) error
+	RestorePoint() time.Time
 }
 
 // Importer runs the import job if the cluster's settings assign it to this node. Otherwise it forwards import requests

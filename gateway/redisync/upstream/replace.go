@@ -94,6 +94,11 @@ func (j *job) replaceData(ctx context.Context, parts []*stagedData, loadData fun
 		// An earlier attempt was interrupted, so the current data is not worth keeping.
 		return j.flushAndLoad(ctx, loadData)
 	}
+	// Clients cannot write by now, so this point undoes the import without any loss.
+	if err := j.Backups.TakePoint(ctx); err != nil {
+		j.Log.Warn("the newest writes that the import replaces are in no restore point", "error", err)
+	}
+	j.updateStatus(func(s *Status) { s.UndoPoint = j.Backups.RestorePoint() })
 	previous, err := j.Snapshots.Take(ctx)
 	if err != nil {
 		return fmt.Errorf("cannot take a snapshot of the existing data before replacing it: %w", err)
@@ -142,7 +147,10 @@ func (j *job) flushAndLoad(ctx context.Context, loadData func() error) error {
 		return err
 	}
 	j.updateStatus(func(s *Status) {
-		*s = Status{Phase: Copying, Source: s.Source, Syncs: s.Syncs + 1, Resumes: s.Resumes, Skipped: s.Skipped}
+		*s = Status{
+			Phase: Copying, Source: s.Source, Syncs: s.Syncs + 1, Resumes: s.Resumes, Skipped: s.Skipped,
+			UndoPoint: s.UndoPoint,
+		}
 	})
 	if err := j.flushAll(nil); err != nil {
 		return err

@@ -3,6 +3,7 @@ package upstream
 import (
 	"cmp"
 	"fmt"
+	"time"
 
 	"github.com/troupedb/troupe/gateway/redisync"
 	"github.com/troupedb/troupe/gateway/stats"
@@ -35,6 +36,8 @@ type Status struct {
 	Verified int64 `json:"verified,omitempty"`
 	// Unchanged is true as long as the cluster still holds its pre-import data.
 	Unchanged bool `json:"unchanged,omitempty"`
+	// UndoPoint is the last restore point before the data was replaced. It is zero if the cluster has none.
+	UndoPoint time.Time `json:"undo_point,omitzero"`
 	// Skipped describes any source data that is not imported.
 	Skipped string `json:"skipped,omitempty"`
 	// Warning describes any imported data that may not behave as it did at the source.
