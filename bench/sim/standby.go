@@ -71,6 +71,13 @@ func (c *cluster) startStandby(splits bool) *standbyCluster {
 	for _, m := range s.machines {
 		s.readers.Go(func() { s.read(ctx, m) })
 	}
+	// A standby without any point loads the newest, whose balances would not add up once the source has lost data.
+	if scenario.MayLoseData {
+		s.retry("the first load", func() error {
+			_, err := s.command(s.running()[0], "EXISTS", accountKey(0))
+			return err
+		})
+	}
 	s.faults.Go(func() { s.injectFaults(splits) })
 	return s
 }
