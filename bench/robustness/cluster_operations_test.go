@@ -43,6 +43,13 @@ func TestShrinkChecksMemory(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.awaitInSync(c.nodes...)
+	eventually(t, "the shards to publish their sizes", func() bool { // They do so once per tick.
+		var keys int64
+		for _, n := range first.mustStatus().Nodes {
+			keys += n.Keys
+		}
+		return keys == 900
+	})
 	first.expectCLI("shrink 2", 1, "nothing was drained")
 	if state := memberOf(first.mustStatus(), "n3").State; state != "up" {
 		t.Fatalf("n3 is %s after a shrink that was refused", state)

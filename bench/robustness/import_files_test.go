@@ -119,6 +119,7 @@ func TestImportAOFsAfterSlotMigration(t *testing.T) {
 			migrate("15495", 1, 0)
 			awaitMigration("a", 1, 0, "3")
 			runLines(t, addrs[0], "INCR a")
+			awaitField(t, addrs[1], "rdb_bgsave_in_progress", "0") // The child process of the migration has exited.
 			runLines(t, addrs[1], "RPUSH {b}list y|SAVE")
 
 			expectKeys := func(keys, count string, paths ...string) {
