@@ -93,8 +93,9 @@ func (tc *testCluster) withLockedShard(node, shardIndex int, f func(awaitQueued 
 		runtime.Gosched()
 	}
 	defer h.Unlock()
+	h.SendTick(time.Now().UnixMilli()) // The mailbox then has exactly one tick, which must not count as a request.
 	f(func(n int) {
-		tc.await("requests to queue on the locked shard", func() bool { return h.QueueLen() >= n })
+		tc.await("requests to queue on the locked shard", func() bool { return h.QueueLen() >= n+1 })
 	})
 }
 
