@@ -13,6 +13,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
+        # The part "deployment" is missing, because it needs cgroup v1, which the hosted runners do not have.
         part: [simulation, processes, slow, one_loop, race, scripts, suites, packages]
     runs-on: ubuntu-24.04
     timeout-minutes: 45

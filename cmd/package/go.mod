@@ -7,7 +7,6 @@ require (
 	github.com/goreleaser/nfpm/v2 v2.48.0
 	github.com/redis/go-redis/v9 v9.23.0
 	github.com/troupedb/troupe v0.0.0
-	sigs.k8s.io/yaml v1.6.0
 )
 
 require (
@@ -50,7 +49,6 @@ require (
 	gitlab.com/digitalxero/go-conventional-commit v1.0.7 // indirect
 	go.digitalxero.dev/rpm v0.3.4 // indirect
 	go.uber.org/atomic v1.12.0 // indirect
-	go.yaml.in/yaml/v2 v2.4.2 // indirect
 	go.yaml.in/yaml/v3 v3.0.6 // indirect
 	golang.org/x/crypto v0.60.0 // indirect
 	golang.org/x/net v0.64.0 // indirect
