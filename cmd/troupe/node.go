@@ -323,9 +323,11 @@ func printBanner(w io.Writer, node *server.Node, cfg *server.Config) {
 		fmt.Fprintln(w, "  No password is set, so remote clients are refused (protected mode). Set one with CONFIG "+
 			"SET requirepass.")
 	}
-	stop := "Ctrl-C"
+	stop := "send SIGTERM" // The output goes to a log, as under systemd or Kubernetes.
 	if node.Settings.Value("daemonize") == "yes" {
 		stop = fmt.Sprint("kill ", os.Getpid())
+	} else if terminal.IsTerminal(w) {
+		stop = "Ctrl-C"
 	}
 	fmt.Fprintf(w, "  Stop:     %s\n", stop)
 }

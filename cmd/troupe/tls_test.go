@@ -137,7 +137,7 @@ func TestTLSDirectives(t *testing.T) {
 	flags += " --tls-cert-file a/127.0.0.1/cert.pem --tls-key-file a/127.0.0.1/key.pem"
 	expectOutput(t, "or set tls-auth-clients to no", "node %s", flags)
 	out, _ := startNodeInBackground(t, "%s --tls-ca-cert-file a/127.0.0.1/clients-ca.pem", flags)
-	out.await(t, "Ctrl-C")
+	out.await(t, "Stop:")
 
 	plain := nodeClient{host: "127.0.0.1", port: ports[0]}
 	clientWith := func(c clientTLS) nodeClient { return nodeClient{host: "127.0.0.1", port: ports[1], tls: c} }
@@ -199,7 +199,7 @@ func TestTLSWithRedis(t *testing.T) {
 		strings.Fields(fmt.Sprintf("%s --tls-port %d --repl-diskless-sync-delay 0", files, ports[0]))...)
 	out, _ := startNodeInBackground(t, "--isolated --console-port 0 --port 0 --tls-port %d --tls-cluster yes %s",
 		ports[1], files)
-	out.await(t, "Ctrl-C")
+	out.await(t, "Stop:")
 	redisNode := nodeClient{host: "127.0.0.1", port: ports[0], tls: clientTLS{dir: dir}}
 	troupeNode := nodeClient{host: "127.0.0.1", port: ports[1], tls: redisNode.tls}
 	awaitValue := func(node nodeClient, want string) {
@@ -279,7 +279,7 @@ func TestCertificateNamesUser(t *testing.T) {
 	out, _ := startNodeInBackground(t, "--isolated --console-port 0 --port %d --tls-port %d --requirepass secret "+
 		"--tls-cert-file a/127.0.0.1/cert.pem --tls-key-file a/127.0.0.1/key.pem "+
 		"--tls-ca-cert-file a/127.0.0.1/clients-ca.pem --tls-auth-clients optional", ports[0], ports[1])
-	out.await(t, "Ctrl-C")
+	out.await(t, "Stop:")
 	admin := redis.NewClient(&redis.Options{Addr: fmt.Sprint("127.0.0.1:", ports[0]), Password: "secret"})
 	defer admin.Close()
 	named := nodeClient{host: "127.0.0.1", port: ports[1], tls: clientTLS{dir: "a/client"}}

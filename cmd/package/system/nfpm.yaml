@@ -27,6 +27,7 @@ scripts:
   preinstall: system/preinstall
   postinstall: system/postinstall
   preremove: system/preremove
+  postremove: system/postremove
 deb:
   predepends: [passwd]
 overrides:
