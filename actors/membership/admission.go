@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/serf/serf"
 )
@@ -36,6 +37,25 @@ type admission struct {
 	conflicting atomic.Pointer[Member]
 	conflicts   chan struct{}          // capacity 1; signals that conflicting has been set
 	self        atomic.Pointer[Member] // this node as other nodes see it
+	twin        atomic.Pointer[sighting]
+}
+
+// sighting records a node of another cluster that has the same name as this node's cluster.
+type sighting struct {
+	node string
+	at   time.Time
+}
+
+// twinRejoins is the number of intervals of Timing.Rejoin for which a sighting counts.
+const twinRejoins = 6
+
+// Twin describes a node, as "NAME at ADDRESS", of another cluster with the same name that has recently been in contact
+// with this node. It returns "" if there is none.
+func (m *Membership) Twin() string {
+	if s := m.admission.twin.Load(); s != nil && time.Since(s.at) < twinRejoins*m.conf.Timing.Rejoin {
+		return s.node
+	}
+	return ""
 }
 
 // NotifyMerge implements serf.MergeDelegate.
@@ -103,6 +123,9 @@ func (a *admission) check(m *Member, learned string) error {
 			fmt.Sprintf("this node was started with --isolated and cannot join %s at %s", m.Name, m.GossipAddr()),
 		}
 	case m.Cluster != a.conf.Cluster || m.ClusterID != "" && expected != "" && m.ClusterID != expected:
+		if m.Cluster == a.conf.Cluster && a.ownClusterID != "" {
+			a.twin.Store(&sighting{m.Name + " at " + m.GossipAddr(), time.Now()})
+		}
 		return &Refusal{
 			fmt.Sprintf("node %s at %s belongs to cluster %s, but this node belongs to %s: clusters cannot be merged",
 				m.Name, m.GossipAddr(), clusterName(m.Cluster, m.ClusterID), clusterName(a.conf.Cluster, expected))}

@@ -79,8 +79,8 @@ func (m *Membership) JoinLoop(ctx context.Context, addrs []string) error {
 	}
 }
 
-// SetKnownAddrs sets the function that returns the gossip addresses (host:port) of the members in the catalog. Members
-// that are not alive are contacted periodically. This is needed because serf forgets a member after a day's absence.
+// SetKnownAddrs sets the function that returns addresses as Join takes them. Those at which no member is alive are
+// contacted periodically, because serf forgets a member after a day's absence, and so that Twin finds another cluster.
 func (m *Membership) SetKnownAddrs(known func() []string) { m.knownAddrs.Store(&known) }
 
 // maintain periodically contacts missing members, and re-announces this node while other nodes know it by a different
@@ -154,7 +154,9 @@ func (m *Membership) missingAddrs() []string {
 	}
 	slices.Sort(addrs)
 	addrs = slices.Compact(addrs)
-	return slices.DeleteFunc(addrs, func(addr string) bool { return alive[addr] })
+	return slices.DeleteFunc(addrs, func(addr string) bool {
+		return slices.ContainsFunc(m.candidates(addr), func(candidate string) bool { return alive[candidate] })
+	})
 }
 
 // joinAll contacts all of addrs concurrently, and returns the addresses that accepted this node.

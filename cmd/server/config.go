@@ -192,6 +192,7 @@ type ClusterConfig struct {
 	Dir                             string   // the data directory, or "" if the node keeps nothing on disk
 	Join                            []string // gossip addresses of other nodes
 	Expect                          int      // see cluster.Options
+	Founders                        []string // see cluster.Options
 	ReplicationFactor               int      // applies if this node bootstraps the cluster; 0 means the default
 	Witness                         bool
 	Discoverable                    bool // see cluster.Options

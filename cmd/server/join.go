@@ -98,7 +98,7 @@ func (n *Node) joinCluster(ctx context.Context, cfg *Config) error {
 		},
 		ClientPort: n.listeners.Addr.Port, PeerPort: l.Addr().(*net.TCPAddr).Port,
 		GossipPort: c.GossipPort, ActorPort: c.ActorPort,
-		Storage: storage, Join: c.Join, Expect: c.Expect, Discoverable: c.Discoverable,
+		Storage: storage, Join: c.Join, Expect: c.Expect, Founders: c.Founders, Discoverable: c.Discoverable,
 		Secret: c.Secret, TLS: n.nodeTLS(cfg),
 		System: n.Coordinator.System, Commands: n.Coordinator.Table.NumberSet(), Clock: cfg.Clock,
 		Logger: n.log, Progress: n.joinProgress(cfg.Progress), BootstrapOptions: n.bootstrapOptions(cfg),

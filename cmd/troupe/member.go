@@ -36,6 +36,9 @@ func (m *memberFlags) add(f *pflag.FlagSet) {
 			"the node joins other nodes on this machine")
 	f.IntVar(&m.Expect, "bootstrap-expect", 0, "bootstrap a cluster once `n` nodes are present\n"+
 		"all of them need the same --join and n; 0 waits for an existing cluster")
+	f.StringSliceVar(&m.Founders, "bootstrap-from", nil,
+		"comma-separated `names` of the nodes that count for --bootstrap-expect\nnodes that are added with the same "+
+			"flags then cannot bootstrap a second cluster while the first is down. By default all nodes count")
 	f.StringVar(&m.Dir, "dir", "", "`directory` for data and cluster state\nboth survive restarts and crashes; "+
 		"without it they last only as long as the process")
 	f.BoolVar(&m.AllowEphemeral, "allow-ephemeral", false,
@@ -58,8 +61,8 @@ func (m *memberFlags) add(f *pflag.FlagSet) {
 		"vote without storing keys\nwith a witness on a third machine, a two-node cluster survives the loss of "+
 			"either node. A witness uses about 15 MB and forwards client commands like any other node")
 	f.BoolVar(&m.isolated, "isolated", false, "run as a standalone node that neither joins a cluster nor can be joined")
-	setSection(f, "Cluster", "cluster", "join", "bootstrap-expect", "name", "zone", "dir", "allow-ephemeral",
-		"shards", "key-patterns", "replication-factor", "witness", "isolated")
+	setSection(f, "Cluster", "cluster", "join", "bootstrap-expect", "bootstrap-from", "name", "zone", "dir",
+		"allow-ephemeral", "shards", "key-patterns", "replication-factor", "witness", "isolated")
 
 	f.StringVar(&m.Host, "advertise", "", "`address` at which this node is reachable\n"+
 		"used by both nodes and clients; the default is the first --bind address")

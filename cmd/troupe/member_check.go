@@ -51,6 +51,9 @@ func (m *memberFlags) check() error {
 	if m.Expect > 0 && len(m.Join) == 0 {
 		return errors.New("--bootstrap-expect requires --join with the addresses of the expected nodes")
 	}
+	if len(m.Founders) > 0 && (m.Expect == 0 || m.Expect > len(m.Founders)) {
+		return fmt.Errorf("--bootstrap-from requires --bootstrap-expect with a number from 1 to %d", len(m.Founders))
+	}
 	return nil
 }
 

@@ -174,13 +174,16 @@ func (c *Cluster) start(ctx context.Context, cancel context.CancelCauseFunc) (er
 	if err := c.net.gossip.SetClusterID(origin); err != nil {
 		return fmt.Errorf("advertise cluster ID: %w", err)
 	}
-	c.net.gossip.SetKnownAddrs(c.net.memberAddrs)
+	c.net.gossip.SetKnownAddrs(func() []string { return append(c.net.memberAddrs(), c.opts.Join...) })
 	c.tasks.start(c.heartbeats.run)
 	if c.opts.Dir != "" {
 		c.tasks.start(c.data.recordKeyCounts)
 	}
 	return c.joiner.awaitLease(ctx)
 }
+
+// Twin describes a node of another cluster with the same name; see membership.Membership.Twin.
+func (c *Cluster) Twin() string { return c.net.gossip.Twin() }
 
 // handleMessages routes one-way messages from other nodes to the components.
 func (c *Cluster) handleMessages() {

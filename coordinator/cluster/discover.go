@@ -162,7 +162,7 @@ func (d *discovery) discoverViaSeeds(ctx context.Context) (bootstrap bool, err e
 		switch joinErr := attempts.err(); {
 		case hasCluster:
 			return false, nil
-		case d.opts.Expect > 0 && len(alive) >= d.opts.Expect && d.bootstrapCandidate() == d.opts.Name:
+		case d.opts.Expect > 0 && len(d.founders(alive)) >= d.opts.Expect && d.bootstrapCandidate() == d.opts.Name:
 			if d.runBootstrapElection(ctx) {
 				return true, nil
 			}
@@ -237,6 +237,9 @@ func (d *discovery) seedProgress(alive []string, joinErr error) string {
 		return fmt.Sprintf("found %d nodes (%s), but none belongs to a cluster: start them with --bootstrap-expect "+
 			"%d to create one",
 			count, strings.Join(alive, ", "), count)
+	case len(d.opts.Founders) > 0 && len(d.founders(alive)) < d.opts.Expect:
+		return fmt.Sprintf("found %s, but a new cluster needs %d of the nodes %s", strings.Join(alive, ", "),
+			d.opts.Expect, strings.Join(d.opts.Founders, ", "))
 	case count < d.opts.Expect:
 		return fmt.Sprintf("found %d of %d expected nodes (%s)", count, d.opts.Expect, strings.Join(alive, ", "))
 	}
@@ -249,9 +252,18 @@ func (d *discovery) seedProgress(alive []string, joinErr error) string {
 // bootstrapCandidate returns the name of the live node that should bootstrap the cluster, or "" if all are witnesses.
 func (d *discovery) bootstrapCandidate() string {
 	for _, m := range d.net.gossip.Members() { // sorted by name
-		if m.Status == membership.Alive && !m.Witness {
+		if m.Status == membership.Alive && !m.Witness && d.isFounder(m.Name) {
 			return m.Name
 		}
 	}
 	return ""
+}
+
+func (d *discovery) isFounder(name string) bool {
+	return len(d.opts.Founders) == 0 || slices.Contains(d.opts.Founders, name)
+}
+
+// founders returns those of the named nodes that count for Options.Expect.
+func (d *discovery) founders(names []string) []string {
+	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !d.isFounder(name) })
 }

@@ -85,6 +85,52 @@ func TestMoreNodesThanExpected(t *testing.T) {
 	g.waitVoters(5)
 }
 
+// TestOnlyFoundersBootstrap verifies that nodes that are added during an outage do not create a second cluster.
+func TestOnlyFoundersBootstrap(t *testing.T) {
+	slowtest.Skip(t)
+	t.Parallel()
+	g := newGroup(t)
+	opts := g.expectOptions(3, 1)
+	started := make(chan *node, 2)
+	for i := range opts {
+		opts[i].Founders = []string{"n3"}
+	}
+	added := []*node{newNode(opts[0]), newNode(opts[1])}
+	for _, n := range added {
+		go func() {
+			if err := n.boot(testContext(t)); err != nil {
+				t.Errorf("%s: %v", n.opts.Name, err)
+			}
+			started <- n
+		}()
+	}
+	for _, n := range added {
+		g.wait("a progress message", func() bool { return n.log.contains("a new cluster needs 1 of the nodes n3") })
+	}
+	g.start(opts[2])
+	for range added {
+		g.add(<-started)
+	}
+	g.waitOneCluster(3)
+}
+
+// TestTwinIsNoticed verifies that two clusters with one name notice each other, although both have already formed.
+func TestTwinIsNoticed(t *testing.T) {
+	slowtest.Skip(t)
+	t.Parallel()
+	g := newGroup(t)
+	opts := g.expectOptions(2, 1)
+	opts[1].Join = opts[1].Join[1:] // The second node does not know the first, and forms a cluster of its own.
+	first := g.start(opts[0])
+	if twin := first.Twin(); twin != "" {
+		t.Fatalf("a single cluster has the twin %q", twin)
+	}
+	second := g.start(opts[1])
+	g.wait("both clusters to notice", func() bool {
+		return strings.HasPrefix(first.Twin(), "n2 at ") && strings.HasPrefix(second.Twin(), "n1 at ")
+	})
+}
+
 // TestExpectWaits verifies that no node bootstraps until enough are up, and that waiting nodes report their progress.
 func TestExpectWaits(t *testing.T) {
 	slowtest.Skip(t)

@@ -39,6 +39,8 @@ type Options struct {
 	// cluster is bootstrapped, or 0 if this node should never bootstrap a cluster.
 	Join   []string
 	Expect int
+	// Founders, if it is not empty, lists the names of the only nodes that count for Expect and may bootstrap.
+	Founders []string
 	// Discoverable lets other nodes on this machine find this node even though its GossipPort is fixed.
 	Discoverable bool
 	// Secret authenticates the nodes to each other. TLS, if it is not nil, encrypts control messages.

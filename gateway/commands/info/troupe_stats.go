@@ -173,7 +173,7 @@ func (rp *Reporter) vitals(saves *snapshot.SaveStatus) stats.Vitals {
 		Settings:     rp.settingOrigins(),
 		Memory:       rp.memoryVitals(),
 		Unloaded:     saves.Unloaded,
-		Connectivity: stats.Connectivity{Rejections: rejections(srv), Unreachable: unreachablePeers(srv)},
+		Connectivity: connectivity(srv),
 		Credentials:  *cmp.Or(s.Credentials.Load(), &stats.Credentials{}),
 	}
 }
@@ -206,6 +206,14 @@ func unreachablePeers(srv *session.Server) map[int]int64 {
 		}
 	}
 	return millisByPeer
+}
+
+func connectivity(srv *session.Server) stats.Connectivity {
+	v := stats.Connectivity{Rejections: rejections(srv), Unreachable: unreachablePeers(srv)}
+	if c := srv.Membership.Cluster(); c != nil {
+		v.Twin = stats.Printable(c.Twin())
+	}
+	return v
 }
 
 // rejections returns the reasons for rejected handshakes with the peers that are not marked down.
