@@ -3,7 +3,6 @@
 package main
 
 import (
-	"os/exec"
 	"strings"
 	"testing"
 )
@@ -13,7 +12,34 @@ import (
 func TestChartLint(t *testing.T) {
 	requireTools(t, "helm")
 	output(t, "helm", "lint", "--strict", "chart",
-		"--set", "metrics.serviceMonitor.enabled=true,persistence.storageClass=fast")
+		"--set", "metrics.serviceMonitor.enabled=true,metrics.rules.enabled=true,metrics.dashboard.enabled=true",
+		"--set", "persistence.storageClass=fast,clientTLS.enabled=true,networkPolicy.enabled=true")
+}
+
+func TestChartRefusesBadValues(t *testing.T) {
+	requireTools(t, "helm")
+	for values, want := range map[string]string{
+		"replica=5": "replica", "replicas=-1": "replicas", "replicationFactor=6": "replicationFactor",
+		"persistence.size=8": "size", "clientTLS.enable=true": "enable", "ports.console=6379": "must all differ",
+		"config.tls-port=6380": "the chart sets it", "backup.url=/data/backup": "backup.existingClaim",
+	} {
+		_, err := run("", "helm", "template", "troupe", "chart", "--set", values)
+		if err == nil || !strings.Contains(strings.ReplaceAll(err.Error(), values, ""), want) {
+			t.Errorf("%s: got %v, want an error with %q", values, err, want)
+		}
+	}
+}
+
+func TestChartFormatsSettings(t *testing.T) {
+	requireTools(t, "helm")
+	text, err := run("config: {proto-max-bulk-len: 100000000, appendonly: yes, maxmemory: 2gb}",
+		"helm", "template", "troupe", "chart", "--values", "-")
+	check(t, err)
+	for _, want := range []string{`"--proto-max-bulk-len=100000000"`, `"--appendonly=yes"`, `"--maxmemory=2gb"`} {
+		if !strings.Contains(text, want) {
+			t.Errorf("the chart lacks %s", want)
+		}
+	}
 }
 
 func TestChartConfiguresBackups(t *testing.T) {
@@ -32,8 +58,5 @@ func TestChartConfiguresBackups(t *testing.T) {
 				t.Errorf("with %s, the chart lacks %s", values, want)
 			}
 		}
-	}
-	if exec.Command("helm", "template", "troupe", "chart", "--set", "backup.url=/data/backup").Run() == nil {
-		t.Error("the chart accepts a backup directory that the pods do not share")
 	}
 }

@@ -149,9 +149,13 @@ func (in *installation) helm(pods int, args ...string) {
 	in.awaitSettled(pods)
 }
 
+// smallRequests lets the pods of all tests fit on one small machine.
+const smallRequests = "resources.requests.cpu=10m,resources.requests.memory=64Mi"
+
 func (in *installation) install(pods int, values string) {
 	in.t.Helper()
-	in.helm(pods, "install", "troupe", "chart", "--set", fmt.Sprintf("replicas=%d,%s", pods, values))
+	in.helm(pods, "install", "troupe", "chart", "--set", smallRequests,
+		"--set", fmt.Sprintf("replicas=%d,%s", pods, values))
 }
 
 // upgrade runs the command that the documentation gives.
@@ -229,6 +233,30 @@ func (in *installation) replacePods(remove func(), ordinals ...int) {
 	}
 }
 
+// breakVolume keeps the next pod that needs the volume in dir from starting, until repair is called.
+func (in *installation) breakVolume(dir string) (repair func()) {
+	check(in.t, os.Rename(dir, dir+"-away"))
+	return func() { check(in.t, os.Rename(dir+"-away", dir)) }
+}
+
+// awaitOutput repeats a kubectl command until its output contains want.
+func (in *installation) awaitOutput(want string, args ...string) {
+	in.t.Helper()
+	await(in.t, func() error {
+		out, err := in.tryKubectl("", args...)
+		if !strings.Contains(out, want) {
+			time.Sleep(time.Second)
+			return fmt.Errorf("kubectl %v does not print %q: %s%v", args, want, out, err)
+		}
+		return nil
+	})
+}
+
+// secret returns a value from a secret.
+func (in *installation) secret(name, key string) string {
+	return in.kubectl("get", "secret", name, "-o", fmt.Sprintf("go-template={{index .data %q | base64decode}}", key))
+}
+
 // evict asks for the eviction of a pod, as the drain of a machine does.
 func (in *installation) evict(ordinal int) error {
 	body := fmt.Sprintf(`{"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": %q}}`, pod(ordinal))
@@ -241,7 +269,7 @@ func (in *installation) evict(ordinal int) error {
 func (in *installation) clientOptions() *redis.Options {
 	return &redis.Options{
 		Addr:       in.kubectl("get", "service", "troupe", "-o", "jsonpath={.spec.clusterIP}") + ":6379",
-		Password:   in.kubectl("get", "secret", "troupe-auth", "-o", "go-template={{.data.password | base64decode}}"),
+		Password:   in.secret("troupe-auth", "password"),
 		MaxRetries: -1, ReadTimeout: 15 * time.Second,
 	}
 }

@@ -3,10 +3,14 @@
 package main
 
 import (
+	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
+	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/redis/go-redis/v9"
 )
@@ -49,14 +53,107 @@ func TestKubernetesPods(t *testing.T) {
 func TestKubernetesScaling(t *testing.T) {
 	in := newInstallation(t)
 	in.addDataVolumes(5)
-	in.install(3, "")
+	in.apply(`{apiVersion: v1, kind: ResourceQuota, metadata: {name: quota}, spec: {hard: {limits.memory: 6Gi}}}`)
+	in.install(3, "config.proto-max-bulk-len=100000000")
 	w, _ := startWriter(t, in.clientOptions())
 	in.upgrade(5, "replicas=5")
 	w.check("scaling up")
-	in.upgrade(3, "replicas=3")
-	w.check("scaling down")
+	in.helm(3, "rollback", "troupe")
+	w.check("a rollback to fewer pods")
 	in.upgrade(4, "replicas=4")
 	w.check("scaling up onto an old volume")
+	in.upgrade(3, "replicas=3")
+	w.check("scaling down")
+
+	output(t, "helm", "upgrade", "troupe", "chart", "-n", in.namespace, "--reuse-values", "--set", "replicas=0")
+	in.kubectl("wait", "pods", "--for=delete", "-l", "app.kubernetes.io/name=troupe", "--timeout=2m")
+	in.helm(3, "rollback", "troupe") // The job must succeed, although there is no cluster to ask.
+	w.check("scaling to zero and back")
+}
+
+// TestKubernetesOutage adds pods while the first three cannot start. The new pods must wait for them.
+func TestKubernetesOutage(t *testing.T) {
+	in := newInstallation(t)
+	volumes := in.addDataVolumes(6)
+	in.install(3, "")
+	w, _ := startWriter(t, in.clientOptions())
+	w.check("the installation")
+	var repairs []func()
+	for _, dir := range volumes[:3] {
+		repairs = append(repairs, in.breakVolume(dir))
+	}
+	in.replacePods(func() { in.kubectl("delete", "pods", "--all", "--grace-period=1", "--wait=false") }, 0, 1, 2)
+	output(t, "helm", "upgrade", "troupe", "chart", "-n", in.namespace, "--reuse-values", "--set", "replicas=6")
+	in.awaitOutput("found troupe-3, troupe-4, troupe-5, but a new cluster needs", "logs", pod(3))
+	for _, repair := range repairs {
+		repair()
+	}
+	in.awaitSettled(6)
+	w.check("scaling up during an outage")
+}
+
+// TestKubernetesUpdateWaits starts an update while a pod is down. No other pod may stop until that is back.
+func TestKubernetesUpdateWaits(t *testing.T) {
+	in := newInstallation(t)
+	volumes := in.addDataVolumes(3)
+	in.install(3, "")
+	w, _ := startWriter(t, in.clientOptions())
+	repair := in.breakVolume(volumes[0])
+	in.replacePods(func() { in.kubectl("delete", "pod", pod(0), "--grace-period=1", "--wait=false") }, 0)
+	output(t, "helm", "upgrade", "troupe", "chart", "-n", in.namespace, "--reuse-values", "--set", "image.tag="+nextTag)
+	in.awaitOutput("Terminating", "get", "pod", pod(2))
+	time.Sleep(20 * time.Second) // The pod would have stopped by now if it did not wait.
+	in.awaitOutput("Terminating", "get", "pod", pod(2))
+	if _, err := in.tryKubectl("", "exec", pod(2), "--", "troupe", "cluster", "status"); err != nil {
+		t.Errorf("the terminating pod does not serve: %v", err)
+	}
+	w.check("the start of the update")
+	repair()
+	in.awaitSettled(3)
+	w.check("the update")
+}
+
+// TestKubernetesSinglePod verifies that a cluster that can never spare a pod is updated, with a warning.
+func TestKubernetesSinglePod(t *testing.T) {
+	in := newInstallation(t)
+	in.addDataVolumes(1)
+	in.install(1, "")
+	w, _ := startWriter(t, in.clientOptions())
+	w.check("the installation")
+	in.upgrade(1, "image.tag="+nextTag)
+	w.check("an upgrade")
+	in.awaitOutput("FailedPreStopHook", "events", "--types=Warning")
+	notes := output(t, "helm", "get", "notes", "troupe", "-n", in.namespace)
+	if !strings.Contains(notes, "cannot spare") {
+		t.Errorf("the notes have no warning:\n%s", notes)
+	}
+}
+
+// TestKubernetesClientTLS also checks what a node learns from its pod.
+func TestKubernetesClientTLS(t *testing.T) {
+	in := newInstallation(t)
+	in.addDataVolumes(4)
+	in.install(4, "clientTLS.enabled=true,networkPolicy.enabled=true,metrics.dashboard.enabled=true")
+	options := in.clientOptions()
+	plain := redis.NewClient(in.clientOptions())
+	defer plain.Close()
+	if plain.Ping(t.Context()).Err() == nil {
+		t.Error("a client without TLS was served")
+	}
+	options.TLSConfig = &tls.Config{ServerName: "troupe." + in.namespace, RootCAs: x509.NewCertPool()}
+	options.TLSConfig.RootCAs.AppendCertsFromPEM([]byte(in.secret("troupe-client-tls", "ca.crt")))
+	w, _ := startWriter(t, options)
+	in.upgrade(3, "replicas=3")
+	w.check("scaling down")
+
+	limit, _ := strconv.Atoi(w.client.ConfigGet(t.Context(), "maxmemory").Val()["maxmemory"])
+	if limit < 1<<29 || limit > 1<<30*7/10 {
+		t.Errorf("maxmemory is %d in a pod with 1 GiB", limit)
+	}
+	if st, err := in.status(); err != nil || st.Nodes[0].Zone != "east" {
+		t.Errorf("the nodes are %+v (%v), and the pod's labels %s", st.Nodes, err,
+			in.kubectl("get", "pod", pod(0), "-o", "jsonpath={.metadata.labels}"))
+	}
 }
 
 // TestKubernetesEphemeral verifies that replication alone carries the keys through the replacement of all pods.

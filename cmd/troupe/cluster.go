@@ -33,7 +33,8 @@ func clusterCommand() *cobra.Command {
 	node.addFlags(cmd.PersistentFlags())
 	cmd.AddCommand(statusCommand(node), rebalanceCommand(node), drainCommand(node), shrinkCommand(node),
 		removeCommand(node), moveCommand(node), splitCommand(node), recoverCommand(node), resumeCommand(node),
-		stopCommand(node), unsetCommand(node), keyPatternCommand(node), acknowledgeLossCommand(node))
+		stopCommand(node), unsetCommand(node), keyPatternCommand(node), acknowledgeLossCommand(node),
+		awaitStopCommand(node))
 	return cmd
 }
 

@@ -11,6 +11,7 @@ import (
 
 func shrinkCommand(node *nodeClient) *cobra.Command {
 	d := drainer{node: node}
+	var running string
 	cmd := &cobra.Command{
 		Use:   "shrink N",
 		Short: "Drain all but the first N nodes and wait until they are empty",
@@ -24,6 +25,13 @@ func shrinkCommand(node *nodeClient) *cobra.Command {
 			}
 			defer node.close()
 			st, err := node.status()
+			if (err != nil || !st.Quorum) && running != "" {
+				if n, dnsErr := countAddresses(c.Context(), running); dnsErr == nil && n <= keep {
+					fmt.Fprintf(c.OutOrStdout(), "The cluster is unavailable, and has %s. Nothing to drain.\n",
+						plural(n, "running node"))
+					return nil
+				}
+			}
 			if err != nil {
 				return err
 			}
@@ -36,5 +44,7 @@ func shrinkCommand(node *nodeClient) *cobra.Command {
 		},
 	}
 	d.addFlag(cmd)
+	cmd.Flags().StringVar(&running, "running", "", "DNS `name` that has the addresses of all running nodes; if it "+
+		"has at most N, the command succeeds even if the cluster is unavailable")
 	return cmd
 }

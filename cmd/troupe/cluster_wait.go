@@ -22,7 +22,7 @@ func waitUntilSafeToStop(ctx context.Context, node *nodeClient, timeout time.Dur
 		check, err := checkStop(node)
 		switch {
 		case errors.As(err, new(unavailableError)):
-			check = health.StopCheck{Verdict: health.NotYetSafe, Advice: "Do not stop any node.", Reason: err.Error()}
+			check.Verdict, check.Advice, check.Reason = health.NotYetSafe, "Do not stop any node.", err.Error()
 		case err != nil:
 			return p.finish(err)
 		}
@@ -43,18 +43,24 @@ func waitUntilSafeToStop(ctx context.Context, node *nodeClient, timeout time.Dur
 	}
 }
 
+// stopCheck is the result of checkStop.
+type stopCheck struct {
+	health.StopCheck
+	noQuorum bool
+}
+
 // checkStop asks the cluster whether it can spare a node. It reads the stats after the status, so that they reveal a
 // status that is out of date.
-func checkStop(node *nodeClient) (health.StopCheck, error) {
+func checkStop(node *nodeClient) (stopCheck, error) {
 	st, err := node.status()
 	if err != nil {
-		return health.StopCheck{}, err
+		return stopCheck{}, err
 	}
 	c := health.Cluster{Status: st, Now: time.Now().UnixMilli()}
 	if st.Quorum {
 		if c.Nodes, err = fetchStats(node, time.Now()); err != nil {
-			return health.StopCheck{}, err
+			return stopCheck{}, err
 		}
 	}
-	return health.CheckStop(&c), nil
+	return stopCheck{health.CheckStop(&c), !st.Quorum}, nil
 }

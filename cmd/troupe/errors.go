@@ -185,11 +185,13 @@ var servicePort = regexp.MustCompile(`^(tcp|udp|sctp)://.+:\d+$`)
 // environment files often leave values blank.
 func fromEnvironment(flags *pflag.FlagSet) error {
 	var firstErr error
+	// A socket takes precedence over an address, so its variable must yield to an address on the command line.
+	hasAddress := slices.ContainsFunc([]string{"host", "port", "uri"}, flags.Changed)
 	flags.VisitAll(func(f *pflag.Flag) {
 		value := os.Getenv(envName(f.Name))
 		isServiceAddr := strings.HasSuffix(f.Name, "port") && servicePort.MatchString(value)
 		if _, noEnv := f.Annotations[noEnvAnnotation]; noEnv || f.Changed || value == "" || firstErr != nil ||
-			isServiceAddr ||
+			isServiceAddr || f.Name == "socket" && hasAddress ||
 			f.Name == "help" || f.Name == "version" {
 			return // "version" is skipped because container images may set TROUPE_VERSION
 		}

@@ -174,3 +174,11 @@ func TestHelp(t *testing.T) {
 		}
 	}
 }
+
+// The Helm chart sets TROUPE_SOCKET in its pods, where a command with an address must not reach the local node instead.
+func TestAddressOverridesSocketVariable(t *testing.T) {
+	node := newTestNode(t, 1, nil)
+	t.Setenv("TROUPE_SOCKET", t.TempDir()+"/missing.sock")
+	expectText(t, "missing.sock", "cluster", "status")
+	expectText(t, "SHARDS", "cluster", "status", "--port", node.port)
+}

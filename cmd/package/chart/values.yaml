@@ -3,6 +3,15 @@
 replicas: 3
 # Lowering `replicas` fails if the data would not fit on the remaining nodes. Set this to try anyway, as for a full cache.
 forceShrink: false
+# The resources of the job that drains the nodes.
+shrinkResources:
+  requests: {cpu: 50m, memory: 64Mi}
+  limits: {cpu: 500m, memory: 128Mi}
+
+# A node sets maxmemory to at most 70% of its memory limit, unless `config` has a value.
+resources:
+  requests: {cpu: 250m, memory: 1Gi}
+  limits: {memory: 1Gi}
 
 image:
   repository: troupe # the repository that you pushed the image to
@@ -15,11 +24,11 @@ image:
 shards: 0
 replicationFactor: 2
 
-# Additional flags for `troupe node`, such as maxmemory: 2gb. Quote numbers, "yes" and "no".
+# Additional flags for `troupe node`, such as maxmemory-policy: allkeys-lru. Those that the chart sets are refused.
 config: {}
 
 # Secrets that you do not provide are generated on the first install and then reused. Tools that only render the chart
-# (helm template, Argo CD) would generate new ones each time, so set both existingSecret values for them.
+# (helm template, Argo CD) would generate new ones each time, so set every existingSecret value for them.
 auth:
   # Changing this does not change the password of a running cluster; see "Rotate a password" in the security guide.
   password: ""
@@ -29,6 +38,13 @@ auth:
 tls:
   existingSecret: "" # must contain cluster-secret (openssl rand -base64 32), ca.crt, tls.crt and tls.key
   name: troupe-node # the name that tls.crt is issued for
+# TLS for clients, on both client ports and on the console. Plaintext connections are then refused.
+clientTLS:
+  enabled: false
+  # A secret with ca.crt, tls.crt and tls.key, as cert-manager writes it. The certificate must be valid for the name
+  # SERVICE.NAMESPACE.svc. Renewals need no restart.
+  existingSecret: ""
+  requireClientCertificates: false # signed by ca.crt; tls.crt must then be valid as a client certificate too
 
 persistence:
   enabled: true # if false, replication protects the data from the loss of one pod, but not of all pods
@@ -52,12 +68,25 @@ metrics:
   serviceMonitor:
     enabled: false # for the Prometheus operator
     labels: {}
+  rules:
+    enabled: false # a PrometheusRule with the output of `troupe metrics rules`
+    labels: {}
+  dashboard:
+    enabled: false # a ConfigMap for the sidecar of Grafana's chart
+    labels: {grafana_dashboard: "1"}
+
+# If this is enabled, only the pods of this release and the listed peers can connect.
+networkPolicy:
+  enabled: false
+  clientsFrom: [] # entries of a NetworkPolicy's `from`, such as {podSelector: {}} for the whole namespace
+  consoleFrom: [] # the same for the console and its metrics
 
 service:
   type: ClusterIP
   annotations: {}
 
-bind: 0.0.0.0 # must include 127.0.0.1, through which a terminating pod asks whether it may stop
+clusterDomain: cluster.local
+bind: 0.0.0.0
 ports:
   redis: 6379
   clusterMode: 7579 # for cluster-mode (Redis Cluster) clients
@@ -66,14 +95,20 @@ ports:
   actor: 8609
   peer: 8729
 
-# The maximum time that a terminating pod waits until the cluster can spare it. It then stops regardless. The last pods
-# can take this long when all are deleted at once.
-stopWaitSeconds: 300
-# The maximum time for that wait and for the handoff of the pod's shards. It exits as soon as it has finished.
-terminationGracePeriodSeconds: 3600
+# A terminating pod waits until the cluster can spare it, and then hands off its shards. It exits as soon as it has
+# finished. Kubernetes kills it after this time, so the default is a week.
+terminationGracePeriodSeconds: 604800
 
-resources: {}
-podAnnotations: {}
+# The label of a pod that names its zone. Troupe keeps a shard and its replicas in different zones. From version 1.35 on,
+# Kubernetes copies this label from the pod's machine. Earlier versions need an admission controller that does so.
+zoneLabel: topology.kubernetes.io/zone
+topologySpreadConstraints: [] # by default, pods prefer an even spread over the zones
+affinity: {} # by default, pods prefer to run on different machines
 nodeSelector: {}
 tolerations: []
-affinity: {} # by default, pods prefer to run on different machines
+priorityClassName: ""
+podAnnotations: {}
+
+extraEnv: []
+extraVolumes: []
+extraVolumeMounts: []

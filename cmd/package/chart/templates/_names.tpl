@@ -7,6 +7,10 @@
 {app.kubernetes.io/name: troupe, app.kubernetes.io/instance: {{ quote .Release.Name }}}
 {{- end }}
 
+{{- define "troupe.jobLabels" -}}
+{app.kubernetes.io/name: troupe-shrink, app.kubernetes.io/instance: {{ quote .Release.Name }}}
+{{- end }}
+
 {{- define "troupe.authSecret" -}}
 {{ .Values.auth.existingSecret | default (printf "%s-auth" (include "troupe.name" .)) }}
 {{- end }}
@@ -37,4 +41,24 @@ securityContext:
   allowPrivilegeEscalation: false
   readOnlyRootFilesystem: true
   capabilities: {drop: [ALL]}
+{{- end }}
+
+{{- define "troupe.clientTLSSecret" -}}
+{{ .Values.clientTLS.existingSecret | default (printf "%s-client-tls" (include "troupe.name" .)) }}
+{{- end }}
+
+{{/* The part of a service's full DNS name that follows the service's own name. */}}
+{{- define "troupe.domain" -}}
+{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
+{{- end }}
+
+{{/*
+The text of a setting's value. Helm reads every number from a file or an earlier release as a float, which it would
+print as 1e+08, and YAML reads yes and no as booleans.
+*/}}
+{{- define "troupe.setting" -}}
+{{- if kindIs "bool" . }}{{ ternary "yes" "no" . }}
+{{- else if kindIs "string" . }}{{ . }}
+{{- else }}{{ toJson . }}
+{{- end }}
 {{- end }}

@@ -1,4 +1,6 @@
 {{- $name := include "troupe.name" . -}}
+{{- $domain := include "troupe.domain" . -}}
+{{- $scheme := ternary "HTTPS" "HTTP" .Values.clientTLS.enabled -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -22,7 +24,20 @@ spec:
       {{- with .Values.serviceAccountName }}
       serviceAccountName: {{ quote . }}
       {{- end }}
-      terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds }}
+      terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds | int }}
+      {{- with .Values.priorityClassName }}
+      priorityClassName: {{ quote . }}
+      {{- end }}
+      {{- with .Values.topologySpreadConstraints }}
+      topologySpreadConstraints: {{ toJson . }}
+      {{- else }}
+      topologySpreadConstraints:
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: {{ include "troupe.labels" . }}
+      {{- end }}
       {{- with .Values.affinity }}
       affinity: {{ toJson . }}
       {{- else }}
@@ -41,17 +56,32 @@ spec:
           args:
             - --cluster={{ $name }}
             - --name=$(POD_NAME)
+            - --zone=$(POD_ZONE)
             - --bind={{ .Values.bind }}
+            - --unixsocket=/tmp/troupe.sock
             - --advertise=$(POD_IP)
-            - --join={{ $name }}-nodes:{{ .Values.ports.gossip }}
+            - --join={{ $name }}-nodes.{{ $domain }}:{{ .Values.ports.gossip }}
             # Capped at three, so that scaling a cluster of three or more nodes does not restart its pods.
             - --bootstrap-expect={{ .Values.replicas | min 3 | max 1 }}
+            # Pods that are added during an outage must not create a second cluster.
+            - --bootstrap-from={{ $name }}-0,{{ $name }}-1,{{ $name }}-2
             {{- with .Values.shards }}
             - --shards={{ . }}
             {{- end }}
             - --replication-factor={{ .Values.replicationFactor }}
-            {{- range $port, $number := .Values.ports }}
-            - --{{ ternary "port" (printf "%s-port" (kebabcase $port)) (eq $port "redis") }}={{ $number }}
+            {{- range $port, $number := omit .Values.ports "redis" }}
+            - --{{ kebabcase $port }}-port={{ $number }}
+            {{- end }}
+            {{- if .Values.clientTLS.enabled }}
+            - --port=0
+            - --tls-port={{ .Values.ports.redis }}
+            - --tls-cluster=yes
+            - --tls-cert-file=/secrets/client-tls/tls.crt
+            - --tls-key-file=/secrets/client-tls/tls.key
+            - --tls-ca-cert-file=/secrets/client-tls/ca.crt
+            - --tls-auth-clients={{ ternary "yes" "no" .Values.clientTLS.requireClientCertificates }}
+            {{- else }}
+            - --port={{ .Values.ports.redis }}
             {{- end }}
             {{- if .Values.persistence.enabled }}
             - --dir=/data/node
@@ -71,15 +101,18 @@ spec:
             - {{ printf "--backup-url=%s" . | quote }}
             {{- end }}
             {{- range $flag, $value := .Values.config }}
-            - {{ printf "--%s=%v" $flag $value | quote }}
+            - {{ printf "--%s=%s" $flag (include "troupe.setting" $value) | quote }}
             {{- end }}
           env:
             - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: POD_IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}
+            - name: POD_ZONE
+              valueFrom: {fieldRef: {fieldPath: {{ printf "metadata.labels['%s']" .Values.zoneLabel | quote }}}}
             - name: TROUPE_CLUSTER_SECRET
               valueFrom: {secretKeyRef: {name: {{ include "troupe.tlsSecret" . }}, key: cluster-secret}}
-            # Lets `kubectl exec POD -- troupe cluster status` authenticate. Unlike a variable, the file follows changes
-            # to the secret.
+            # These let `kubectl exec POD -- troupe cluster status` connect and authenticate. Unlike a variable, the
+            # file follows changes to the secret.
+            - {name: TROUPE_SOCKET, value: /tmp/troupe.sock}
             - {name: TROUPE_PASS_FILE, value: /secrets/auth/password}
             - {name: TROUPE_USER, value: {{ .Values.auth.user | default "" | quote }}}
             {{- with .Values.backup.s3 }}
@@ -92,6 +125,9 @@ spec:
             {{- if .caSecret }}
             - {name: AWS_CA_BUNDLE, value: /secrets/s3/ca.crt}
             {{- end }}
+            {{- end }}
+            {{- range .Values.extraEnv }}
+            - {{ toJson . }}
             {{- end }}
           {{- with .Values.backup.s3.existingSecret }}
           envFrom:
@@ -106,18 +142,12 @@ spec:
           lifecycle:
             preStop:
               exec:
-                command:
-                  - troupe
-                  - cluster
-                  - status
-                  - --wait
-                  - --wait-timeout={{ .Values.stopWaitSeconds | int }}s
-                  - --port={{ .Values.ports.redis }}
+                command: [troupe, cluster, await-stop, "--remaining={{ $name }}-ready.{{ $domain }}."]
           readinessProbe:
-            httpGet: {path: /ready, port: {{ .Values.ports.console }}}
+            httpGet: {path: /ready, port: {{ .Values.ports.console }}, scheme: {{ $scheme }}}
             periodSeconds: 2
           livenessProbe:
-            httpGet: {path: /health, port: {{ .Values.ports.console }}}
+            httpGet: {path: /health, port: {{ .Values.ports.console }}, scheme: {{ $scheme }}}
             timeoutSeconds: 5
             failureThreshold: 6
           resources: {{ toJson .Values.resources }}
@@ -132,7 +162,19 @@ spec:
             {{- if .Values.backup.s3.caSecret }}
             - {name: s3-ca, mountPath: /secrets/s3, readOnly: true}
             {{- end }}
+            {{- if .Values.clientTLS.enabled }}
+            - {name: client-tls, mountPath: /secrets/client-tls, readOnly: true}
+            {{- end }}
+            {{- range .Values.extraVolumeMounts }}
+            - {{ toJson . }}
+            {{- end }}
       volumes:
+        {{- range .Values.extraVolumes }}
+        - {{ toJson . }}
+        {{- end }}
+        {{- if .Values.clientTLS.enabled }}
+        - {name: client-tls, secret: {secretName: {{ include "troupe.clientTLSSecret" . }}}}
+        {{- end }}
         - {name: tmp, emptyDir: {}}
         - {name: auth, secret: {secretName: {{ include "troupe.authSecret" . }}}}
         - {name: tls, secret: {secretName: {{ include "troupe.tlsSecret" . }}}}

@@ -1,4 +1,4 @@
-{{- /* Both secrets outlive the release, because its volumes do and the data on them needs the same credentials. */}}
+{{- /* The secrets outlive the release, because its volumes do and the data on them needs the same credentials. */}}
 {{- if not .Values.auth.existingSecret }}
 {{- $existing := lookup "v1" "Secret" .Release.Namespace (include "troupe.authSecret" .) }}
 ---
@@ -30,5 +30,27 @@ data:
   ca.crt: {{ b64enc $ca.Cert }}
   tls.crt: {{ b64enc $node.Cert }}
   tls.key: {{ b64enc $node.Key }}
+{{- end }}
+{{- end }}
+{{- if and .Values.clientTLS.enabled (not .Values.clientTLS.existingSecret) }}
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  name: {{ include "troupe.clientTLSSecret" . }}
+  labels: {{ include "troupe.labels" . }}
+  annotations: {helm.sh/resource-policy: keep}
+{{- with lookup "v1" "Secret" .Release.Namespace (include "troupe.clientTLSSecret" .) }}
+data: {{ toJson .data }}
+{{- else }}
+{{- $name := include "troupe.name" . }}
+{{- $service := printf "%s.%s" $name .Release.Namespace }}
+{{- $names := list $name $service (print $service ".svc") (print $name "." (include "troupe.domain" .)) "localhost" }}
+{{- $ca := genCA "troupe-clients" 3650 }}
+{{- $server := genSignedCert $name (list "127.0.0.1") $names 3650 $ca }}
+data:
+  ca.crt: {{ b64enc $ca.Cert }}
+  tls.crt: {{ b64enc $server.Cert }}
+  tls.key: {{ b64enc $server.Key }}
 {{- end }}
 {{- end }}

@@ -24,16 +24,14 @@ spec:
   selector: {{ include "troupe.labels" . }}
   ports:
     - {name: console, port: {{ .Values.ports.console }}}
-{{- if .Values.metrics.serviceMonitor.enabled }}
 ---
-apiVersion: monitoring.coreos.com/v1
-kind: ServiceMonitor
+# This headless service lists only the pods that are ready and are not terminating. If it is empty, all pods are being
+# stopped, so a terminating pod need not wait for the others.
+apiVersion: v1
+kind: Service
 metadata:
-  name: {{ include "troupe.name" . }}
-  labels: {{ toJson .Values.metrics.serviceMonitor.labels }}
+  name: {{ include "troupe.name" . }}-ready
+  labels: {{ include "troupe.labels" . }}
 spec:
-  selector:
-    matchLabels: {{ include "troupe.labels" . }}
-  endpoints:
-    - port: console
-{{- end }}
+  clusterIP: None
+  selector: {{ include "troupe.labels" . }}

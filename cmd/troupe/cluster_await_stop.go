@@ -1,0 +1,101 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/troupedb/troupe/gateway/admin/health"
+)
+
+// notServingTimeout is how long a node must have been out of service before await-stop lets it go. It is longer than a
+// failover or an election.
+const notServingTimeout = 10 * time.Second
+
+func awaitStopCommand(node *nodeClient) *cobra.Command {
+	var w stopWaiter
+	cmd := &cobra.Command{
+		Use:   "await-stop",
+		Short: "Wait until a node that is about to be terminated may stop",
+		Long: "Waits without a time limit until the cluster can spare the node that you connect to. The Helm chart " +
+			"runs this command before it stops a pod.\n" +
+			"Unlike `status --wait`, it also succeeds if waiting protects nothing: if the node has been without " +
+			"quorum or unreachable for ten seconds, or if --remaining shows that all nodes are being stopped. It " +
+			"exits with 4 and a warning if the cluster has too few nodes or replicas ever to spare a node.",
+		Args: cobra.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error {
+			defer node.close()
+			w.check = func() (stopCheck, error) { return checkStop(node) }
+			w.addresses = countAddresses
+			return w.wait(c.Context(), c.OutOrStdout())
+		},
+	}
+	cmd.Flags().StringVar(&w.remaining, "remaining", "",
+		"DNS `name` that has the addresses of the nodes that are ready and are not being terminated")
+	return cmd
+}
+
+// stopWaiter implements await-stop.
+type stopWaiter struct {
+	remaining string
+	check     func() (stopCheck, error)
+	addresses func(ctx context.Context, host string) (int, error)
+}
+
+func (w *stopWaiter) wait(ctx context.Context, out io.Writer) error {
+	p := progressLine{w: out}
+	for lastServed := time.Now(); ; {
+		check, err := w.check()
+		unavailable := errors.As(err, new(unavailableError))
+		if !unavailable && !check.noQuorum {
+			lastServed = time.Now()
+		}
+		switch {
+		case unavailable:
+			check.Reason = err.Error()
+		case err != nil:
+			return p.finish(err)
+		case check.Verdict == health.SafeToStop:
+			return p.finish(nil, check.String())
+		case check.Verdict == health.NeverSafe:
+			return p.finish(exitNeverSafe, "WARNING: the node is stopping, although this cluster cannot spare one.",
+				check.String())
+		}
+		if time.Since(lastServed) >= notServingTimeout {
+			return p.finish(nil, "The node may stop, because it is not serving: "+check.Reason+".")
+		}
+		// A name without addresses is not enough while the node has no quorum, because that can be brief.
+		if !unavailable && !check.noQuorum && w.noneRemains(ctx) {
+			return p.finish(nil, "The node may stop, because all others are being stopped too.")
+		}
+		p.show("Waiting: " + check.Reason + ".")
+		select {
+		case <-ctx.Done():
+			return p.finish(ctx.Err())
+		case <-time.After(pollInterval):
+		}
+	}
+}
+
+func (w *stopWaiter) noneRemains(ctx context.Context) bool {
+	if w.remaining == "" {
+		return false
+	}
+	n, err := w.addresses(ctx, w.remaining)
+	return n == 0 && err == nil
+}
+
+// countAddresses returns the number of addresses that a DNS name has. A name that does not exist has none.
+func countAddresses(ctx context.Context, host string) (int, error) {
+	addrs, err := net.DefaultResolver.LookupHost(ctx, host)
+	if dns, ok := errors.AsType[*net.DNSError](err); ok && dns.IsNotFound {
+		return 0, nil
+	} else if err != nil {
+		return 0, fmt.Errorf("cannot count the nodes: %w", err)
+	}
+	return len(addrs), nil
+}
