@@ -34,10 +34,10 @@ type admission struct {
 	// node's previous incarnation.
 	nameConflict atomic.Bool
 	// conflicting is the last known state of the node that caused the name conflict, or nil if there is none.
-	conflicting atomic.Pointer[Member]
-	conflicts   chan struct{}          // capacity 1; signals that conflicting has been set
-	self        atomic.Pointer[Member] // this node as other nodes see it
-	twin        atomic.Pointer[sighting]
+	conflicting   atomic.Pointer[Member]
+	conflicts     chan struct{}          // capacity 1; signals that conflicting has been set
+	self          atomic.Pointer[Member] // this node as other nodes see it
+	secondCluster atomic.Pointer[sighting]
 }
 
 // sighting records a node of another cluster that has the same name as this node's cluster.
@@ -46,13 +46,13 @@ type sighting struct {
 	at   time.Time
 }
 
-// twinRejoins is the number of intervals of Timing.Rejoin for which a sighting counts.
-const twinRejoins = 6
+// sightingRejoins is the number of intervals of Timing.Rejoin for which a sighting counts.
+const sightingRejoins = 6
 
-// Twin describes a node, as "NAME at ADDRESS", of another cluster with the same name that has recently been in contact
-// with this node. It returns "" if there is none.
-func (m *Membership) Twin() string {
-	if s := m.admission.twin.Load(); s != nil && time.Since(s.at) < twinRejoins*m.conf.Timing.Rejoin {
+// SecondCluster returns "NAME at ADDRESS" for a node that was recently refused because its cluster has the same name as
+// this node's cluster but a different ID. It returns "" if there is none.
+func (m *Membership) SecondCluster() string {
+	if s := m.admission.secondCluster.Load(); s != nil && time.Since(s.at) < sightingRejoins*m.conf.Timing.Rejoin {
 		return s.node
 	}
 	return ""
@@ -124,7 +124,7 @@ func (a *admission) check(m *Member, learned string) error {
 		}
 	case m.Cluster != a.conf.Cluster || m.ClusterID != "" && expected != "" && m.ClusterID != expected:
 		if m.Cluster == a.conf.Cluster && a.ownClusterID != "" {
-			a.twin.Store(&sighting{m.Name + " at " + m.GossipAddr(), time.Now()})
+			a.secondCluster.Store(&sighting{m.Name + " at " + m.GossipAddr(), time.Now()})
 		}
 		return &Refusal{
 			fmt.Sprintf("node %s at %s belongs to cluster %s, but this node belongs to %s: clusters cannot be merged",

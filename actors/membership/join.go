@@ -80,7 +80,8 @@ func (m *Membership) JoinLoop(ctx context.Context, addrs []string) error {
 }
 
 // SetKnownAddrs sets the function that returns addresses as Join takes them. Those at which no member is alive are
-// contacted periodically, because serf forgets a member after a day's absence, and so that Twin finds another cluster.
+// contacted periodically, because serf forgets a member after a day's absence. These attempts also detect a second
+// cluster with the same name.
 func (m *Membership) SetKnownAddrs(known func() []string) { m.knownAddrs.Store(&known) }
 
 // maintain periodically contacts missing members, and re-announces this node while other nodes know it by a different

@@ -69,7 +69,7 @@ type installation struct {
 func newInstallation(t *testing.T) *installation {
 	sandbox := os.Getenv("SANDBOX")
 	if sandbox == "" || !strings.HasPrefix(os.Getenv("KUBECONFIG"), sandbox) {
-		t.Skip("run .ci/nightly deployment")
+		t.Skip("this test needs the cluster of sandbox/kubernetes, which `.ci/nightly deployment` starts")
 	}
 	t.Parallel()
 	check(t, importImages())

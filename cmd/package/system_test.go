@@ -41,7 +41,8 @@ func TestRPM(t *testing.T) {
 	}
 }
 
-// TestDeb unpacks the deb and stands in for systemd: it runs the unit's command with the unit's limits.
+// TestDeb traces the unit's command, and checks every system call against the unit's restrictions. try-deb runs the
+// unit under a real systemd, but cannot notice a refused call whose error the node ignores.
 func TestDeb(t *testing.T) {
 	requireTools(t, "dpkg-deb", "systemd-analyze", "strace", "prlimit", "setpriv")
 	file, err := built.systemPackage("deb")

@@ -25,7 +25,8 @@ func awaitStopCommand(node *nodeClient) *cobra.Command {
 			"runs this command before it stops a pod.\n" +
 			"Unlike `status --wait`, it also succeeds if waiting protects nothing: if the node has been without " +
 			"quorum or unreachable for ten seconds, or if --remaining shows that all nodes are being stopped. It " +
-			"exits with 4 and a warning if the cluster has too few nodes or replicas ever to spare a node.",
+			"exits with 4 and a warning if the cluster has too few nodes or replicas ever to spare a node, and " +
+			"with 1 if the node has refused the check for ten seconds, as it does for a wrong password.",
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			defer node.close()
@@ -50,26 +51,24 @@ func (w *stopWaiter) wait(ctx context.Context, out io.Writer) error {
 	p := progressLine{w: out}
 	for lastServed := time.Now(); ; {
 		check, err := w.check()
-		unavailable := errors.As(err, new(unavailableError))
-		if !unavailable && !check.noQuorum {
+		serving := err == nil && !check.noQuorum
+		if serving {
 			lastServed = time.Now()
+		} else if err != nil {
+			check.Verdict, check.Reason = health.NotYetSafe, err.Error()
 		}
+		timedOut := time.Since(lastServed) >= notServingTimeout
 		switch {
-		case unavailable:
-			check.Reason = err.Error()
-		case err != nil:
-			return p.finish(err)
 		case check.Verdict == health.SafeToStop:
 			return p.finish(nil, check.String())
 		case check.Verdict == health.NeverSafe:
 			return p.finish(exitNeverSafe, "WARNING: the node is stopping, although this cluster cannot spare one.",
 				check.String())
-		}
-		if time.Since(lastServed) >= notServingTimeout {
+		case timedOut && err != nil && !errors.As(err, new(unavailableError)):
+			return p.finish(err)
+		case timedOut:
 			return p.finish(nil, "The node may stop, because it is not serving: "+check.Reason+".")
-		}
-		// A name without addresses is not enough while the node has no quorum, because that can be brief.
-		if !unavailable && !check.noQuorum && w.noneRemains(ctx) {
+		case serving && w.noneRemains(ctx): // A brief loss of quorum also makes all nodes unready.
 			return p.finish(nil, "The node may stop, because all others are being stopped too.")
 		}
 		p.show("Waiting: " + check.Reason + ".")
@@ -89,7 +88,8 @@ func (w *stopWaiter) noneRemains(ctx context.Context) bool {
 	return n == 0 && err == nil
 }
 
-// countAddresses returns the number of addresses that a DNS name has. A name that does not exist has none.
+// countAddresses resolves host and returns the number of addresses. If the name does not exist, it returns 0 and no
+// error, because that is the response for a headless Kubernetes service without pods.
 func countAddresses(ctx context.Context, host string) (int, error) {
 	addrs, err := net.DefaultResolver.LookupHost(ctx, host)
 	if dns, ok := errors.AsType[*net.DNSError](err); ok && dns.IsNotFound {

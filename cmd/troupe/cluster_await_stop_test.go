@@ -29,6 +29,7 @@ func TestAwaitStop(t *testing.T) {
 		"DNS fails":         {check: notYet, dnsErr: io.EOF, after: forever, want: context.DeadlineExceeded},
 		"all are stopping":  {check: notYet},
 		"no quorum":         {check: noQuorum, after: notServingTimeout},
+		"check is refused":  {checkErr: io.EOF, remaining: 2, after: notServingTimeout, want: io.EOF},
 		"still starting up": {checkErr: unavailableError{io.EOF}, remaining: 2, after: notServingTimeout},
 	} {
 		synctest.Test(t, func(t *testing.T) {

@@ -16,6 +16,7 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/admin/health"
 	"github.com/troupedb/troupe/gateway/client"
+	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/redisync/upstream"
 	"github.com/troupedb/troupe/gateway/resp"
 	"github.com/troupedb/troupe/gateway/snapshot/dump"
@@ -260,12 +261,14 @@ func (m *mergeRun) flush() error {
 
 var evictedKeysField = regexp.MustCompile(`(?m)^evicted_keys:(\d+)`)
 
-// evictedKeys returns the number of keys that the cluster has evicted so far, or 0 if the user may not run INFO.
-func (m *mergeRun) evictedKeys() (n int64) {
-	text, _ := m.node.call("INFO", "stats")
-	if match := evictedKeysField.FindStringSubmatch(text); match != nil {
-		n, _ = strconv.ParseInt(match[1], 10, 64) // The pattern allows only digits.
+// evictedKeys returns the number of keys that the cluster has evicted so far, or control.Unknown if INFO fails.
+func (m *mergeRun) evictedKeys() int64 {
+	text, err := m.node.call("INFO", "stats")
+	match := evictedKeysField.FindStringSubmatch(text)
+	if err != nil || match == nil {
+		return control.Unknown
 	}
+	n, _ := strconv.ParseInt(match[1], 10, 64) // The pattern allows only digits.
 	return n
 }
 
@@ -280,7 +283,9 @@ func (m *mergeRun) printSummary() {
 		text += fmt.Sprintf(" and %d function libraries", m.libraries)
 	}
 	deleted := "No key was deleted."
-	if evicted := m.evictedKeys() - m.evictedBefore; evicted > 0 {
+	if after := m.evictedKeys(); after == control.Unknown || m.evictedBefore == control.Unknown {
+		deleted = "INFO failed, so it is unknown whether the cluster evicted keys to make room."
+	} else if evicted := after - m.evictedBefore; evicted > 0 {
 		deleted = fmt.Sprintf("WARNING: the cluster evicted %s meanwhile, because it has reached maxmemory. They may "+
 			"include keys that it had before.", formatKeys(evicted))
 	}

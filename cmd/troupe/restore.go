@@ -299,7 +299,7 @@ func (r *restoreRun) load(path string) error {
 	return err
 }
 
-// clusterBackup returns the state of the cluster's own backups. It is nil if they are off, or if the user may not know.
+// clusterBackup returns the state of the cluster's own backups, or nil if they are off or the status cannot be read.
 func (r *restoreRun) clusterBackup() *stats.Backup {
 	if st, err := r.node.status(); err == nil {
 		return st.Backup
@@ -318,7 +318,12 @@ const maxUndoLoss = 15 * time.Second
 
 // undoWarning returns a sentence that says why the restore could not be undone completely, or "".
 func (r *restoreRun) undoWarning() string {
-	switch b := r.clusterBackup(); {
+	st, err := r.node.status()
+	if err != nil {
+		return fmt.Sprintf(" It is unknown whether this can be undone, because the cluster's status cannot be read "+
+			"(%v).", err)
+	}
+	switch b := st.Backup; {
 	case b == nil:
 		return ""
 	case b.Point == 0:

@@ -150,6 +150,8 @@ func TestMergeReportsEvictions(t *testing.T) {
 	expectText(t, "Saved 200 keys", "backup", file, "--port", node.port)
 	small := newTestNode(t, 2, map[string]string{"maxmemory": "10mb", "maxmemory-policy": "allkeys-lru"})
 	small.restore("WARNING: the cluster evicted", file, "--merge")
+	small.expect("OK", "ACL", "SETUSER", "default", "-info")
+	small.restore("it is unknown whether the cluster evicted", file, "--merge")
 }
 
 // A key that a client writes while a restore prepares its file must not be deleted.

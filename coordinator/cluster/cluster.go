@@ -182,8 +182,8 @@ func (c *Cluster) start(ctx context.Context, cancel context.CancelCauseFunc) (er
 	return c.joiner.awaitLease(ctx)
 }
 
-// Twin describes a node of another cluster with the same name; see membership.Membership.Twin.
-func (c *Cluster) Twin() string { return c.net.gossip.Twin() }
+// SecondCluster returns the result of membership.Membership.SecondCluster.
+func (c *Cluster) SecondCluster() string { return c.net.gossip.SecondCluster() }
 
 // handleMessages routes one-way messages from other nodes to the components.
 func (c *Cluster) handleMessages() {

@@ -85,18 +85,10 @@ func TestMoreNodesThanExpected(t *testing.T) {
 	g.waitVoters(5)
 }
 
-// TestOnlyFoundersBootstrap verifies that nodes that are added during an outage do not create a second cluster.
-func TestOnlyFoundersBootstrap(t *testing.T) {
-	slowtest.Skip(t)
-	t.Parallel()
-	g := newGroup(t)
-	opts := g.expectOptions(3, 1)
-	started := make(chan *node, 2)
-	for i := range opts {
-		opts[i].Founders = []string{"n3"}
-	}
-	added := []*node{newNode(opts[0]), newNode(opts[1])}
-	for _, n := range added {
+// bootInBackground starts nodes concurrently. The channel receives each node once its start has ended.
+func bootInBackground(t *testing.T, nodes []*node) <-chan *node {
+	started := make(chan *node, len(nodes))
+	for _, n := range nodes {
 		go func() {
 			if err := n.boot(testContext(t)); err != nil {
 				t.Errorf("%s: %v", n.opts.Name, err)
@@ -104,6 +96,20 @@ func TestOnlyFoundersBootstrap(t *testing.T) {
 			started <- n
 		}()
 	}
+	return started
+}
+
+// TestOnlyFoundersBootstrap verifies that nodes that are added during an outage do not create a second cluster.
+func TestOnlyFoundersBootstrap(t *testing.T) {
+	slowtest.Skip(t)
+	t.Parallel()
+	g := newGroup(t)
+	opts := g.expectOptions(3, 1)
+	for i := range opts {
+		opts[i].Founders = []string{"n3"}
+	}
+	added := []*node{newNode(opts[0]), newNode(opts[1])}
+	started := bootInBackground(t, added)
 	for _, n := range added {
 		g.wait("a progress message", func() bool { return n.log.contains("a new cluster needs 1 of the nodes n3") })
 	}
@@ -114,20 +120,20 @@ func TestOnlyFoundersBootstrap(t *testing.T) {
 	g.waitOneCluster(3)
 }
 
-// TestTwinIsNoticed verifies that two clusters with one name notice each other, although both have already formed.
-func TestTwinIsNoticed(t *testing.T) {
+// TestSecondClusterIsNoticed verifies that two clusters with one name notice each other after both have formed.
+func TestSecondClusterIsNoticed(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
 	g := newGroup(t)
 	opts := g.expectOptions(2, 1)
 	opts[1].Join = opts[1].Join[1:] // The second node does not know the first, and forms a cluster of its own.
 	first := g.start(opts[0])
-	if twin := first.Twin(); twin != "" {
-		t.Fatalf("a single cluster has the twin %q", twin)
+	if other := first.SecondCluster(); other != "" {
+		t.Fatalf("a single cluster reports the second cluster %q", other)
 	}
 	second := g.start(opts[1])
 	g.wait("both clusters to notice", func() bool {
-		return strings.HasPrefix(first.Twin(), "n2 at ") && strings.HasPrefix(second.Twin(), "n1 at ")
+		return strings.HasPrefix(first.SecondCluster(), "n2 at ") && strings.HasPrefix(second.SecondCluster(), "n1 at ")
 	})
 }
 
@@ -137,16 +143,8 @@ func TestExpectWaits(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t)
 	opts := g.expectOptions(3, 3)
-	started := make(chan *node, 2)
 	early := []*node{newNode(opts[1]), newNode(opts[2])}
-	for _, n := range early {
-		go func() {
-			if err := n.boot(testContext(t)); err != nil {
-				t.Errorf("%s: %v", n.opts.Name, err)
-			}
-			started <- n
-		}()
-	}
+	started := bootInBackground(t, early)
 	for _, n := range early {
 		g.wait("a progress message", func() bool { return n.log.contains("found 2 of 3 expected nodes (n2, n3)") })
 	}

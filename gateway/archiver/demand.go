@@ -17,9 +17,9 @@ const (
 	demandInterval = time.Second
 )
 
-// TakePoint asks the leader for a restore point, and waits for it. After a success, the point that RestorePoint returns
-// has every write that was acknowledged before the call. TakePoint does nothing if backups are off, or if the archive
-// belongs to another cluster.
+// TakePoint asks the leader for a restore point that includes every write acknowledged before the call, and waits up to
+// demandTimeout for it. RestorePoint then returns its time. If backups are off, or if the archive belongs to another
+// cluster, TakePoint returns nil without taking a point.
 func (s *Service) TakePoint(ctx context.Context) error {
 	st, status := s.started.Load(), s.Status()
 	switch {

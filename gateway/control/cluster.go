@@ -66,8 +66,8 @@ type Cluster interface {
 	ReplicationStats() replication.Stats
 	// HasRecoveryPoint reports whether there is a recovery point to which all nodes return after a power loss.
 	HasRecoveryPoint() bool
-	// Twin describes a node of another cluster with the same name that this node is in contact with, or returns "".
-	Twin() string
+	// SecondCluster returns the name and address of a node in another cluster with the same name, or "".
+	SecondCluster() string
 	// ViewReplica calls f with this node's replica of another node's shard, and returns f's result. It never blocks,
 	// and returns false if there is no up-to-date replica. f must not modify the keyspace.
 	ViewReplica(shard int, f func(*keyspace.Keyspace) bool) bool

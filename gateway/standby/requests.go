@@ -99,8 +99,11 @@ func (s *Service) checkArchive(ctx context.Context, url string) error {
 	case err != nil:
 		return fmt.Errorf("cannot read the archive: %v", err)
 	}
-	// If the manifest cannot be read, the job reports that.
-	if latest, _ := a.Latest(ctx); latest != nil && s.node.Owns(latest) {
+	switch latest, err := a.Latest(ctx); {
+	case errors.As(err, new(*archive.ObjectError)): // The job reports the damage, and a later manifest may be intact.
+	case err != nil:
+		return fmt.Errorf("cannot read the archive: %v", err)
+	case latest != nil && s.node.Owns(latest):
 		return errOwnArchive
 	}
 	return nil

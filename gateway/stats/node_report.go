@@ -133,8 +133,8 @@ type Connectivity struct {
 	// Unreachable lists the nodes that this node cannot reach although they are not marked down. It maps each node
 	// number to the length of the outage in milliseconds.
 	Unreachable map[int]int64 `json:"unreachable,omitempty"`
-	// Twin describes a node of another cluster with the same name, which this node is in contact with.
-	Twin string `json:"twin,omitempty"`
+	// SecondCluster is "NAME at ADDRESS" if this node has recently met a node of another cluster with the same name.
+	SecondCluster string `json:"second_cluster,omitempty"`
 }
 
 // Credentials describes a node's certificates and cluster secret. It holds nothing that is derived from a secret.

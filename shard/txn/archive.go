@@ -35,7 +35,8 @@ func (t *Tables) entriesBytes() int64 {
 	return int64(len(t.prepared.entries)+len(t.committed)+t.chunks) * entryBytes
 }
 
-// MemBytes returns the approximate memory of tables that only ApplyArchived has filled. It visits every entry.
+// MemBytes returns the approximate size of the tables in bytes, in linear time. It omits the data that ApplyArchived
+// discards, so it is too low for tables that were filled by Apply.
 func (t *Tables) MemBytes() int64 {
 	n := t.StagedBytes()
 	for _, entry := range t.prepared.entries {

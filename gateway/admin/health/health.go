@@ -129,7 +129,7 @@ func (f *Finding) withAction(label, command string) *Finding {
 // checks lists the health checks. Findings of equal severity are shown in this order.
 var checks = []func(*Cluster) *Finding{
 	checkQuorum, checkWaitingNodes, checkStalledNodes, checkUnavailableShards, checkPartitions,
-	checkDataLoss, perNode(checkTwin), checkDisks,
+	checkDataLoss, perNode(checkSecondCluster), checkDisks,
 	checkOutOfMemory, perNode(checkMinReplicas), perNode(checkShardCapacity), checkDownNodes, checkRestartingNodes,
 	perNode(checkAdministrator), perNode(checkConfiguredUsers),
 	checkUnderReplicated, checkNodeCount, checkEphemeralNodes, perNode(checkLastSave),

@@ -83,13 +83,13 @@ func checkPartitions(c *Cluster) *Finding {
 	}
 }
 
-// checkTwin reports a second cluster with the same name, which clients may reach through the same addresses.
-func checkTwin(n *nodeStats) *Finding {
-	if n.Vitals.Twin == "" {
+// checkSecondCluster reports a second cluster with the same name, which clients may reach through the same addresses.
+func checkSecondCluster(n *nodeStats) *Finding {
+	if n.Vitals.SecondCluster == "" {
 		return nil
 	}
 	return &Finding{Name: "second_cluster", Level: Critical,
 		Summary: "Another cluster has the same name, so clients may be writing to either of them.",
-		Detail: n.name + " is in contact with its node " + n.Vitals.Twin + ". Clusters cannot be merged. Keep " +
-			"clients away from the wrong one, save its keys if you need them, and stop it."}
+		Detail: n.name + " is in contact with its node " + n.Vitals.SecondCluster + ". Clusters cannot be " +
+			"merged. Keep clients away from the wrong one, save its keys if you need them, and stop it."}
 }

@@ -69,7 +69,7 @@ type Leader struct {
 	due   time.Duration // when the next round starts
 	// hurried is set if a node has asked for a round since the last one began.
 	hurried bool
-	// demanded is the ID that a node has chosen for the next round, or 0.
+	// demanded is the round ID from a pending request for a restore point, or 0 if there is none; see Hurry.
 	demanded uint64
 	interval time.Duration // the View.Interval of the last Tick
 
@@ -94,7 +94,7 @@ type Leader struct {
 // round is the state of the round in progress.
 type round struct {
 	id       uint64
-	demanded bool // A node has chosen id.
+	demanded bool // A node has requested this round; see Hurry.
 	began    time.Duration
 	topology *topology.Topology
 	nodes    []Call // the probes of the nodes that have shards
@@ -115,8 +115,9 @@ func NewLeader(url string) *Leader {
 	return &Leader{url: url, stale: true, holdLimit: changelog.MinHold, uploadTimeout: minUploadTimeout}
 }
 
-// Hurry makes the next Tick start a round, unless rounds are failing. If id is not 0, the next round that starts has
-// that ID, and creates a manifest even if nothing has changed.
+// Hurry makes the next Tick start a round, unless rounds are failing. A nonzero id also requests a restore point: the
+// next round creates a manifest even if nothing has changed, and uses id as its ID so that the requester can recognize
+// that manifest.
 func (l *Leader) Hurry(id uint64) { l.hurried, l.demanded = true, cmp.Or(id, l.demanded) }
 
 // Tick starts a round if one is due.

@@ -23,7 +23,8 @@ const (
 // Request is a message to a node.
 type Request struct {
 	Step Step
-	// Round is random and not zero, except in a probe that only announces. For Hurry, see Leader.Hurry.
+	// Round is the random ID of the round. It is 0 in a probe that only announces. In a Hurry request, it is the
+	// argument for Leader.Hurry.
 	Round     uint64
 	URL       string
 	ArchiveID uint64 // 0 until the leader has opened the archive

@@ -38,7 +38,8 @@ func (h *handlers) configSet(s *session.Session, r *session.LocalCall) {
 }
 
 // checkBackupAccess returns an error if the named setting concerns backups and the user may not read all keys.
-// Such a setting can send all keys elsewhere, or stop protecting them.
+// That permission is required because backup-url can send a copy of all keys to another location, and the other
+// backup settings can delay backups or expire restore points.
 func checkBackupAccess(s *session.Session, name string) reply.Error {
 	if !strings.HasPrefix(name, "backup-") || s.User.MayReadAll() {
 		return ""

@@ -211,7 +211,7 @@ func unreachablePeers(srv *session.Server) map[int]int64 {
 func connectivity(srv *session.Server) stats.Connectivity {
 	v := stats.Connectivity{Rejections: rejections(srv), Unreachable: unreachablePeers(srv)}
 	if c := srv.Membership.Cluster(); c != nil {
-		v.Twin = stats.Printable(c.Twin())
+		v.SecondCluster = stats.Printable(c.SecondCluster())
 	}
 	return v
 }

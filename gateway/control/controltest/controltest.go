@@ -31,8 +31,8 @@ func (Idle) ReplicationStats() replication.Stats { return replication.Stats{} }
 // HasRecoveryPoint implements control.Cluster.
 func (Idle) HasRecoveryPoint() bool { return false }
 
-// Twin implements control.Cluster.
-func (Idle) Twin() string { return "" }
+// SecondCluster implements control.Cluster.
+func (Idle) SecondCluster() string { return "" }
 
 // Links implements control.Cluster.
 func (Idle) Links() []control.PeerLink { return nil }

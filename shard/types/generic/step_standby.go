@@ -33,8 +33,9 @@ func stepSetPosition(c *engine.Ctx) { c.KS.SetStandbyPosition(string(c.Args[1]))
 // ~importarchived <operations> is like ~import for operations from a backup archive.
 var stepImportArchivedSpec = shardStep(742, "~importarchived", 2, command.Write|command.DenyOOM)
 
-// Genuine operations make a shard grow by at most maxGrowthFactor times their length, besides what the resizing of
-// existing values and extraGrowthBytes account for. Even the smallest streams and vector sets stay below that.
+// One step may double a shard's footprint, because existing values can be resized, and may add maxGrowthFactor times
+// the length of its operations and extraGrowthBytes. The factor is an estimate. If genuine operations exceed the limit,
+// the standby reloads the point instead.
 const maxGrowthFactor, extraGrowthBytes = 64, 1 << 20
 
 func stepImportArchived(c *engine.Ctx, makers *keyspace.Makers) {
