@@ -59,7 +59,8 @@ func startStaticCluster(
 	}
 	for _, node := range nodes {
 		for _, m := range topo.Members {
-			for deadline := time.Now().Add(clusterTimeout); !node.Connected(m.Number); time.Sleep(time.Millisecond) {
+			deadline := time.Now().Add(clusterTimeout)
+			for ; !node.FullyConnected(m.Number); time.Sleep(time.Millisecond) {
 				if time.Now().After(deadline) {
 					t.Fatalf("timed out waiting for a connection to node %d", m.Number)
 				}

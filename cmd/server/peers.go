@@ -53,6 +53,11 @@ func (n *Node) Connected(number topology.MemberNumber) bool {
 	return number == n.Coordinator.Shards.Topology.Load().Self || n.peers.Reachable(number)
 }
 
+// FullyConnected is like Connected, but requires a connection for every event loop.
+func (n *Node) FullyConnected(number topology.MemberNumber) bool {
+	return number == n.Coordinator.Shards.Topology.Load().Self || n.peers.FullyConnected(number)
+}
+
 // CommandCount returns how many client commands the node has run, including forwarded ones. Background work slows down
 // while the count is rising.
 func (n *Node) CommandCount() uint64 { return n.Server.Stats.Commands.Load() + n.peers.Served() }

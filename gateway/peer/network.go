@@ -156,6 +156,13 @@ func (n *Network) Wait() { n.wg.Wait() }
 // Reachable reports whether there is an open connection to the given node.
 func (n *Network) Reachable(to topology.MemberNumber) bool { return n.pickConn(to, 0) != nil }
 
+// FullyConnected reports whether every event loop has an open connection to the given node. A loop without one holds
+// the commands for that node.
+func (n *Network) FullyConnected(to topology.MemberNumber) bool {
+	list := n.conns[to].Load()
+	return list != nil && len(*list) >= max(1, len(n.driver.Workers()))
+}
+
 // Refused returns the number of connections and frames that have been refused.
 func (n *Network) Refused() uint64 { return n.refusals.count.Load() }
 

@@ -78,7 +78,7 @@ func newTestClusterWithPorts(
 	}
 	for _, node := range tc.nodes {
 		for _, m := range tc.topo.Members {
-			tc.await("a peer connection to "+m.Name, func() bool { return node.Connected(m.Number) })
+			tc.await("the peer connections to "+m.Name, func() bool { return node.FullyConnected(m.Number) })
 		}
 	}
 	return tc
