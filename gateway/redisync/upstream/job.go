@@ -82,7 +82,12 @@ func (j *job) run() {
 		j.updateStatus(func(s *Status) { s.Phase = Done })
 		return
 	}
-	if j.ctx.Err() == nil {
+	switch {
+	case j.upload != nil && j.currentStatus().Unchanged:
+		// The client has the error, and the cluster needs no attention. The context says nothing here, because the job
+		// has ended its own import, which cancels the context a little later.
+		j.Log.Warn("files were not imported", "error", err)
+	case j.ctx.Err() == nil:
 		j.Log.Error("import failed", "source", j.master.Address(), "error", err)
 	}
 	j.updateStatus(func(s *Status) { s.Phase, s.Problem = Failed, err.Error() })
