@@ -23,6 +23,13 @@ from_debian() {
 # from_conda NAME PACKAGE... installs packages from conda-forge in $scratch/NAME.
 from_conda() { micromamba create -y -q -p "$scratch/$1" -c conda-forge "${@:2}"; }
 
+# install_release_tools installs what cmd/package/release and cmd/package/publish need. The versions are fixed, because
+# a release is reproducible only with the same ones.
+install_release_tools() {
+  from_conda release-tools goreleaser=2.11.2 syft=1.44.0 kubernetes-helm=4.2.0 crane=0.21.6 jq
+  PATH=$scratch/release-tools/bin:$PATH
+}
+
 # install_test_programs installs the programs that `go test ./...` uses, and makes the tests fail instead of being
 # skipped if one is missing.
 install_test_programs() {

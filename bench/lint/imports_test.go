@@ -20,7 +20,7 @@ var allowedImporters = map[string][]string{
 	"github.com/asynkron/protoactor-go":       {"actors", "shard", "coordinator", "gateway", "cmd/server"},
 	"github.com/coreos/go-systemd/v22":        {"cmd/troupe"},
 	"github.com/google/go-containerregistry":  {"cmd/package"},
-	"github.com/goreleaser/nfpm/v2":           {"cmd/package"},
+	"golang.org/x/crypto/x509roots/fallback":  {"cmd/package"},
 	"github.com/hashicorp/memberlist":         {"actors/membership"},
 	"github.com/hashicorp/serf":               {"actors/membership"},
 	"github.com/johannesboyne/gofakes3":       {"shard/storage/objectstore/s3test"},

@@ -19,33 +19,39 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/troupedb/troupe/gateway/version"
 )
 
 // nextTag is a second tag of the image. An upgrade to it replaces every pod.
 const nextTag = "next"
 
-// importImages gives the container runtime the image that would be published, and that of the pods' sandboxes.
-var importImages = sync.OnceValue(func() error {
-	pause := built
-	pause.version, pause.binary = "pause", filepath.Join(built.out, "pause")
-	build := exec.Command("go", "build", "-o", pause.binary, "./sandbox/pause")
-	build.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := build.CombinedOutput(); err != nil {
-		return fmt.Errorf("%w: %s", err, out)
+// importedImages makes the tests share one call of importImages.
+var importedImages struct {
+	once sync.Once
+	err  error
+}
+
+// importImages gives the container runtime the image in the given file, and that of the pods' sandboxes, which it
+// builds in dir.
+func importImages(file, dir string) error {
+	pause := image{tag: "pause", binary: filepath.Join(dir, "pause")}
+	if _, err := run("", "env", "CGO_ENABLED=0", "go", "build", "-o", pause.binary, "./sandbox/pause"); err != nil {
+		return err
+	}
+	pauseFile, err := pause.write(dir)
+	if err != nil {
+		return err
+	}
+	for _, f := range []string{pauseFile, file} {
+		if _, err := run("", "ctr", "-n", "k8s.io", "images", "import", f); err != nil {
+			return err
+		}
 	}
 	const repository = "docker.io/library/troupe:"
-	for _, r := range []*release{&pause, &built} {
-		file, err := r.image()
-		if err != nil {
-			return err
-		}
-		if _, err := run("", "ctr", "-n", "k8s.io", "images", "import", file); err != nil {
-			return err
-		}
-	}
-	_, err := run("", "ctr", "-n", "k8s.io", "images", "tag", repository+built.version, repository+nextTag)
+	_, err = run("", "ctr", "-n", "k8s.io", "images", "tag", repository+version.Number, repository+nextTag)
 	return err
-})
+}
 
 // run runs a program with the given input, and returns its standard output. The error includes its standard error.
 func run(input, program string, args ...string) (string, error) {
@@ -63,6 +69,7 @@ type installation struct {
 	t         *testing.T
 	namespace string
 	volumes   string // the directory of its volumes
+	chart     string // the path of the packaged chart
 }
 
 // newInstallation prepares a namespace. It skips the test unless that runs under sandbox/kubernetes.
@@ -71,10 +78,12 @@ func newInstallation(t *testing.T) *installation {
 	if sandbox == "" || !strings.HasPrefix(os.Getenv("KUBECONFIG"), sandbox) {
 		t.Skip("this test needs the cluster of sandbox/kubernetes, which `.ci/nightly deployment` starts")
 	}
+	file := released(t, imageFile)
 	t.Parallel()
-	check(t, importImages())
+	importedImages.once.Do(func() { importedImages.err = importImages(file, t.TempDir()) })
+	check(t, importedImages.err)
 	name := strings.ToLower(strings.TrimPrefix(t.Name(), "TestKubernetes"))
-	in := &installation{t, name, filepath.Join(sandbox, "volumes", name)}
+	in := &installation{t, name, filepath.Join(sandbox, "volumes", name), released(t, chartFile)}
 	in.apply(`{apiVersion: v1, kind: Namespace,
 		metadata: {name: %s, labels: {pod-security.kubernetes.io/enforce: restricted}}}`, name)
 	t.Cleanup(func() {
@@ -154,14 +163,14 @@ const smallRequests = "resources.requests.cpu=10m,resources.requests.memory=64Mi
 
 func (in *installation) install(pods int, values string) {
 	in.t.Helper()
-	in.helm(pods, "install", "troupe", "chart", "--set", smallRequests,
+	in.helm(pods, "install", "troupe", in.chart, "--set", smallRequests,
 		"--set", fmt.Sprintf("replicas=%d,%s", pods, values))
 }
 
 // upgrade runs the command that the documentation gives.
 func (in *installation) upgrade(pods int, values string) {
 	in.t.Helper()
-	in.helm(pods, "upgrade", "troupe", "chart", "--reuse-values", "--set", values)
+	in.helm(pods, "upgrade", "troupe", in.chart, "--reuse-values", "--set", values)
 }
 
 // awaitSettled waits until the given number of pods are up to date and ready, and are the cluster's only members.

@@ -65,7 +65,7 @@ func TestKubernetesScaling(t *testing.T) {
 	in.upgrade(3, "replicas=3")
 	w.check("scaling down")
 
-	output(t, "helm", "upgrade", "troupe", "chart", "-n", in.namespace, "--reuse-values", "--set", "replicas=0")
+	output(t, "helm", "upgrade", "troupe", in.chart, "-n", in.namespace, "--reuse-values", "--set", "replicas=0")
 	in.kubectl("wait", "pods", "--for=delete", "-l", "app.kubernetes.io/name=troupe", "--timeout=2m")
 	in.helm(3, "rollback", "troupe") // The job must succeed, although there is no cluster to ask.
 	w.check("scaling to zero and back")
@@ -83,7 +83,7 @@ func TestKubernetesOutage(t *testing.T) {
 		repairs = append(repairs, in.breakVolume(dir))
 	}
 	in.replacePods(func() { in.kubectl("delete", "pods", "--all", "--grace-period=1", "--wait=false") }, 0, 1, 2)
-	output(t, "helm", "upgrade", "troupe", "chart", "-n", in.namespace, "--reuse-values", "--set", "replicas=6")
+	output(t, "helm", "upgrade", "troupe", in.chart, "-n", in.namespace, "--reuse-values", "--set", "replicas=6")
 	in.awaitOutput("found troupe-3, troupe-4, troupe-5, but a new cluster needs", "logs", pod(3))
 	for _, repair := range repairs {
 		repair()
@@ -100,7 +100,8 @@ func TestKubernetesUpdateWaits(t *testing.T) {
 	w, _ := startWriter(t, in.clientOptions())
 	repair := in.breakVolume(volumes[0])
 	in.replacePods(func() { in.kubectl("delete", "pod", pod(0), "--grace-period=1", "--wait=false") }, 0)
-	output(t, "helm", "upgrade", "troupe", "chart", "-n", in.namespace, "--reuse-values", "--set", "image.tag="+nextTag)
+	output(t, "helm", "upgrade", "troupe", in.chart, "-n", in.namespace, "--reuse-values",
+		"--set", "image.tag="+nextTag)
 	in.awaitOutput("Terminating", "get", "pod", pod(2))
 	time.Sleep(20 * time.Second) // The pod would have stopped by now if it did not wait.
 	in.awaitOutput("Terminating", "get", "pod", pod(2))

@@ -8,7 +8,6 @@ import (
 	"net"
 	"os"
 	"os/exec"
-	"runtime"
 	"syscall"
 	"testing"
 	"time"
@@ -16,22 +15,11 @@ import (
 	"github.com/troupedb/troupe/bench/reaper"
 )
 
-// built describes the binary that TestMain builds and all tests package.
-var built = release{arch: runtime.GOARCH, caBundle: defaultCABundle}
-
 // waitTimeout is generous enough for a busy machine.
 const waitTimeout = 2 * time.Minute
 
 func TestMain(m *testing.M) {
 	reaper.Start()
-	var err error
-	if built.out, err = os.MkdirTemp("", "troupe-package"); err == nil {
-		defer os.RemoveAll(built.out)
-		err = built.build()
-	}
-	if err != nil {
-		panic(err)
-	}
 	m.Run()
 }
 

@@ -33,8 +33,7 @@ func checkListing(t *testing.T, listing string) {
 
 func TestRPM(t *testing.T) {
 	requireTools(t, "rpm")
-	file, err := built.systemPackage("rpm")
-	check(t, err)
+	file := released(t, "troupe_VERSION_ARCH.rpm")
 	checkListing(t, output(t, "rpm", "-qplv", file))
 	if got := output(t, "rpm", "-qpc", file); got != "/etc/troupe/troupe.conf\n" {
 		t.Errorf("configuration files: %q", got)
@@ -45,8 +44,7 @@ func TestRPM(t *testing.T) {
 // unit under a real systemd, but cannot notice a refused call whose error the node ignores.
 func TestDeb(t *testing.T) {
 	requireTools(t, "dpkg-deb", "systemd-analyze", "strace", "prlimit", "setpriv")
-	file, err := built.systemPackage("deb")
-	check(t, err)
+	file := released(t, "troupe_VERSION_ARCH.deb")
 	checkListing(t, output(t, "dpkg-deb", "--contents", file))
 	dir, ports := t.TempDir(), freePorts(t, 2)
 	output(t, "dpkg-deb", "--extract", file, dir)
@@ -143,9 +141,7 @@ func checkSandbox(t *testing.T, trace string, unit map[string]string, dir string
 
 // TestImage runs the image's entry point as the image's user, in a chroot that holds only the image's files.
 func TestImage(t *testing.T) {
-	file, err := built.image()
-	check(t, err)
-	image, err := tarball.ImageFromPath(file, nil)
+	image, err := tarball.ImageFromPath(released(t, imageFile), nil)
 	check(t, err)
 	config, err := image.ConfigFile()
 	check(t, err)
