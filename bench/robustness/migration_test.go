@@ -177,7 +177,12 @@ func (m *migration) write(c *client.Conn, commands [][]string) {
 // expect checks that the keys on the server at addr match want, which is a result of readAll.
 func (m *migration) expect(label, addr string, f fidelity, want map[string]string) {
 	m.Helper()
-	got := readAll(m.T, addr, f)
+	expectEntries(m.T, label, readAll(m.T, addr, f), want)
+}
+
+// expectEntries compares two results of readAll.
+func expectEntries(t *testing.T, label string, got, want map[string]string) {
+	t.Helper()
 	for key, value := range want {
 		a, b := strings.Split(value, "\n"), strings.Split(got[key], "\n")
 		same := 0
@@ -185,12 +190,12 @@ func (m *migration) expect(label, addr string, f fidelity, want map[string]strin
 			same++
 		}
 		if value != got[key] {
-			m.Errorf("%s: %s differs at line %d:\n got %.200s\nwant %.200s", label, key, same,
+			t.Errorf("%s: %s differs at line %d:\n got %.200s\nwant %.200s", label, key, same,
 				strings.Join(b[same:], " | "), strings.Join(a[same:], " | "))
 		}
 	}
 	if len(got) != len(want) || len(want) <= 1 {
-		m.Errorf("%s: got %d keys, want %d", label, len(got), len(want))
+		t.Errorf("%s: got %d keys, want %d", label, len(got), len(want))
 	}
 }
 
@@ -247,27 +252,8 @@ func (m *migration) viaLiveImportAndAOF() {
 		info := string(mustDoAt(m, m.source, "INFO", "persistence").Text)
 		return strings.Contains(info, "aof_rewrite_in_progress:0") && strings.Contains(info, "aof_rewrite_scheduled:0")
 	})
-	writer, background := dial(m, m.source), m.random.fork()
-	var stopped atomic.Bool
-	var writing sync.WaitGroup
-	stop := func() {
-		stopped.Store(true)
-		writing.Wait()
-	}
+	writer, stop := dial(m, m.source), m.startWriter()
 	defer stop()
-	writing.Go(func() {
-		for !stopped.Load() {
-			for commands := background.writes(); len(commands) > 0 &&
-				!stopped.Load(); time.Sleep(5 * time.Millisecond) {
-				n := 1
-				if commands[0][0] == "MULTI" {
-					n += slices.IndexFunc(commands, func(c []string) bool { return c[0] == "EXEC" })
-				}
-				m.write(writer, commands[:n])
-				commands = commands[n:]
-			}
-		}
-	})
 	troupeImport(m.T, m.node, 0, "replicates every change", "redis://"+m.source, "--yes")
 	troupeImport(m.T, m.node, 0, "are equal", "check")
 	stop()
@@ -282,4 +268,28 @@ func (m *migration) viaLiveImportAndAOF() {
 	m.chooseLimits(m.node, encodingLimits)
 	troupeImport(m.T, m.node, 0, "Imported", filepath.Join(m.dir, "appendonlydir"), "--yes")
 	m.expect("AOF", m.node, rewritten, readAll(m.T, m.source, rewritten))
+}
+
+// startWriter sends random writes to the source until stop is called.
+func (m *migration) startWriter() (stop func()) {
+	writer, background := dial(m, m.source), m.random.fork()
+	var stopped atomic.Bool
+	var writing sync.WaitGroup
+	writing.Go(func() {
+		for !stopped.Load() {
+			for commands := background.writes(); len(commands) > 0 &&
+				!stopped.Load(); time.Sleep(5 * time.Millisecond) {
+				n := 1
+				if commands[0][0] == "MULTI" {
+					n += slices.IndexFunc(commands, func(c []string) bool { return c[0] == "EXEC" })
+				}
+				m.write(writer, commands[:n])
+				commands = commands[n:]
+			}
+		}
+	})
+	return func() {
+		stopped.Store(true)
+		writing.Wait()
+	}
 }

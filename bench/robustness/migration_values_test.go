@@ -239,6 +239,12 @@ const (
 // readAll returns a description of every key on a server, using only client commands.
 func readAll(t *testing.T, addr string, f fidelity) map[string]string {
 	t.Helper()
+	return readKeys(t, addr, f, func(string) bool { return true })
+}
+
+// readKeys is like readAll, but reads only the keys for whose entry in the result keep returns true.
+func readKeys(t *testing.T, addr string, f fidelity, keep func(entry string) bool) map[string]string {
+	t.Helper()
 	c, all := dial(t, addr), map[string]string{}
 	defer c.Close()
 	query := func(commands ...[]string) []client.Value {
@@ -252,7 +258,8 @@ func readAll(t *testing.T, addr string, f fidelity) map[string]string {
 	for db := range 16 {
 		for _, name := range query([]string{"SELECT", strconv.Itoa(db)}, []string{"KEYS", "*"})[1].Elems {
 			key := string(name.Text)
-			if key == "brief" {
+			entry := fmt.Sprintf("%s in database %d", key, db)
+			if key == "brief" || !keep(entry) {
 				continue
 			}
 			info := query([]string{"TYPE", key}, []string{"PEXPIRETIME", key})
@@ -274,8 +281,7 @@ func readAll(t *testing.T, addr string, f fidelity) map[string]string {
 			case "hash":
 				lines = append(lines, describeFieldExpiries(t, c, key, value.Elems)...)
 			}
-			all[fmt.Sprintf("%s in database %d", key, db)] = fmt.Sprintf("%s, expires %s\n%s",
-				info[0].Text, info[1].Text, strings.Join(lines, "\n"))
+			all[entry] = fmt.Sprintf("%s, expires %s\n%s", info[0].Text, info[1].Text, strings.Join(lines, "\n"))
 		}
 	}
 	var codes []string
