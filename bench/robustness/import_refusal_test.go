@@ -79,10 +79,10 @@ func TestImportRefusesSourceWithoutReplication(t *testing.T) {
 	node, unchanged := startNodeWithData(t)
 	source := startRedis(t, "--rename-command", "PSYNC", "").Addr
 	troupeImport(t, node, 1, "It monitors m at redis://"+source, "redis://"+startSentinel(t, source, ""), "--yes")
-	troupeImport(t, node, 1, "needs PSYNC", "redis://"+source, "--yes")
-	source = startRedis(t).Addr
-	runLines(t, source, "ACL SETUSER default -psync -sync")
-	troupeImport(t, node, 1, "needs PSYNC", "redis://"+source, "--yes")
+	// REPLICAOF must not continue without PSYNC, because REPLICAOF NO ONE would skip the final comparison.
+	runLines(t, node, "REPLICAOF "+strings.Replace(source, ":", " ", 1))
+	awaitReply(t, node, "needs PSYNC", "TROUPE", "IMPORT", "STATUS")
+	runLines(t, node, "REPLICAOF NO ONE")
 	unchanged()
 }
 

@@ -31,7 +31,9 @@ func importCommand() *cobra.Command {
 			"node of a Redis Cluster. Percent-encode special characters in the password, such as %40 for @. " +
 			"The cluster copies its keys and then replicates every change, even after this " +
 			"command exits. Clients can read from the cluster during that time, and can write after `troupe import " +
-			"switch`.\n\nSOURCE can also be local files: an RDB file, an AOF or an appendonlydir, or one of " +
+			"switch`. If the server refuses PSYNC, as many managed services do, the cluster reads it with SCAN and " +
+			"DUMP and follows its keyspace notifications; set its notify-keyspace-events to EA first." +
+			"\n\nSOURCE can also be local files: an RDB file, an AOF or an appendonlydir, or one of " +
 			"these for each of several servers that have no key in common.\n\n" +
 			"With --merge or --slots, the keys of RDB files are added to the cluster instead, while clients keep " +
 			"reading and writing. No key is deleted, and existing keys keep their values. A snapshot that covers " +
@@ -77,12 +79,15 @@ func importCommand() *cobra.Command {
 		"Shows the progress of the import. Exits with an error if the import has failed.")
 	add("check", (*importRun).check, "Compare every key with the source",
 		"Reads every key, value and expiry from both the source and the cluster with ordinary read commands, while "+
-			"the source stays online. Exits with an error if any key differs.")
+			"the source stays online. Exits with an error if any key differs. If the source refuses PSYNC, a key that "+
+			"differs is first copied again.")
 	add("switch", (*importRun).switchWrites, "Stop writes on the source and accept them on the cluster",
 		"Pauses writes on the source, waits for the cluster to catch up, and makes the cluster writable. The source "+
 			"keeps its keys, but it and its replicas refuse writes from then on, so that no write is lost there. The "+
 			"switch is refused if a failover has replaced the source. Afterwards, stop any Sentinels before you stop "+
-			"the source. Restarting a source server lifts its write block.")
+			"the source. Restarting a source server lifts its write block.\n\n"+
+			"If the source refuses PSYNC, stop its writers yourself first. The switch then compares all keys, copies "+
+			"those that differ, and fails if a client writes meanwhile. It does not block the source.")
 	add("stop", (*importRun).stop, "Stop the import and leave the source unchanged",
 		"Stops the import, like REPLICAOF NO ONE. The cluster keeps its current data, and both the cluster and the "+
 			"source accept writes.")
@@ -224,6 +229,12 @@ func (r *importRun) fromServer(source string, confirm func() error) error {
 				st.Source.Address, st.Problem)
 		}
 	}
+	if err == nil && st.Source.WithoutPSYNC {
+		r.printf("The source refuses PSYNC, so %s keys were copied with SCAN and DUMP, in %.1f s. The cluster now "+
+			"follows the source's keyspace notifications and serves reads. Comparing all keys, to measure how long "+
+			"the switch will take.", formatCount(st.Keys), time.Since(r.began).Seconds())
+		return r.check()
+	}
 	if err == nil {
 		r.printWarnings(&st)
 		r.printf("Copied %s keys in %.1f s. The cluster now replicates every change and serves reads.",
@@ -244,6 +255,9 @@ func (r *importRun) printWarnings(st *upstream.Status) {
 	}
 	if st.Conflict != "" {
 		r.printf("Warning: %s.", st.Conflict)
+	}
+	if st.Notifications != "" {
+		r.printf("Warning: %s.", st.Notifications)
 	}
 }
 
@@ -270,10 +284,16 @@ func describeImport(st *upstream.Status) string {
 			from, st.Problem)
 	case st.Phase == upstream.Connecting && st.Verified > 0:
 		return fmt.Sprintf("Receiving and verifying the snapshot from %s: %s keys.", from, formatCount(st.Verified))
+	case st.Phase == upstream.Connecting && st.Scanned > 0:
+		return fmt.Sprintf("Reading %s with SCAN and DUMP: %s of %s keys.",
+			from, formatCount(st.Scanned), formatCount(max(st.Source.Keys, st.Scanned)))
 	case st.Phase == upstream.Connecting && st.Problem != "":
 		return "Retrying: " + st.Problem
 	case st.Phase == upstream.Connecting:
 		return "Waiting for the snapshot from " + from + "."
+	case st.Phase == upstream.Following && st.Source.WithoutPSYNC:
+		return fmt.Sprintf("Following the keyspace notifications of %s: %s keys copied, and %s again after a change.",
+			from, formatCount(st.Keys), formatCount(st.Applied))
 	case st.Phase == upstream.Following:
 		return fmt.Sprintf("Following %s, %s bytes behind: %s keys copied, %s commands applied.",
 			from, formatCount(st.LagBytes), formatCount(st.Keys), formatCount(st.Applied))
@@ -295,7 +315,25 @@ func (r *importRun) status() error {
 	if st.Syncs > 1 || st.Resumes > 0 {
 		r.printf("Partial resyncs: %d. Full syncs: %d.", st.Resumes, st.Syncs)
 	}
+	if st.Phase == upstream.Following && st.Source.WithoutPSYNC {
+		r.printNextWithoutPSYNC(&st)
+	}
 	return nil
+}
+
+// printNextWithoutPSYNC says how to finish an import without PSYNC, and for how long writes must stop.
+func (r *importRun) printNextWithoutPSYNC(st *upstream.Status) {
+	if st.CheckSeconds == 0 {
+		r.printf("Next: run `troupe import check` to measure how long the switch will take.")
+		return
+	}
+	r.printf("Next: stop all clients that write to the source, and run `troupe import switch`. It compares all keys "+
+		"again, so expect writes to stop for about %s.", checkDuration(st))
+}
+
+// checkDuration returns the duration of the last complete check, rounded up to seconds.
+func checkDuration(st *upstream.Status) string {
+	return formatDuration(time.Duration(math.Ceil(st.CheckSeconds)) * time.Second)
 }
 
 // replayAdvice names the commands that Redis replicates verbatim and whose result can differ in Troupe. The migration
@@ -309,9 +347,24 @@ const replayAdvice = `The difference can return if the source's clients use one 
 Suspend these commands until the switch, or accept the difference in their keys.`
 
 func (r *importRun) check() error {
-	if _, err := r.call("CHECK"); err != nil {
+	st, err := r.compare("CHECK")
+	if err != nil {
 		return err
 	}
+	r.printWarnings(&st)
+	if st.Source.WithoutPSYNC {
+		r.printNextWithoutPSYNC(&st)
+	}
+	return nil
+}
+
+// compare starts a check with the given action of TROUPE IMPORT, and waits for it. It returns an error unless all keys
+// are equal.
+func (r *importRun) compare(action string) (upstream.Status, error) {
+	if _, err := r.call(action); err != nil {
+		return upstream.Status{}, err
+	}
+	began := time.Now()
 	st, err := r.await(func(st *upstream.Status) string {
 		switch {
 		case st.Check == nil || st.Check.Done:
@@ -319,31 +372,63 @@ func (r *importRun) check() error {
 		case st.Check.Keys == 0:
 			return "Starting the comparison."
 		}
-		return "Compared " + formatCount(st.Check.Keys) + " keys."
+		return "Compared " + formatCount(st.Check.Keys) + " keys." + timeLeft(began, st.Check.Keys, st.Source.Keys)
 	})
+	advice := replayAdvice
+	if st.Source.WithoutPSYNC {
+		advice = "These keys still differed after they had been copied again."
+	}
 	switch c := st.Check; {
 	case err != nil:
-		return err
+		return st, err
 	case c == nil:
-		return errors.New("a new full sync is in progress; run the check when it has finished")
+		return st, errors.New("a new full sync is in progress; try again when it has finished")
 	case c.Problem != "":
-		return errors.New("the check could not run: " + c.Problem)
+		return st, errors.New("the check could not finish: " + c.Problem)
 	case c.Partial:
-		return fmt.Errorf("the check stopped after %s differing keys; do not switch, and run the import again:\n  "+
-			"%s\n%s", formatCount(c.Differences), strings.Join(c.Examples, "\n  "), replayAdvice)
+		return st, fmt.Errorf("the check stopped after %s differing keys; do not switch, and run the import again:\n  "+
+			"%s\n%s", formatCount(c.Differences), strings.Join(c.Examples, "\n  "), advice)
 	case c.Differences > 0:
-		return fmt.Errorf("%s keys in %d slots differ; do not switch, and run the import again:\n  %s\n%s",
-			formatCount(c.Differences), c.Slots, strings.Join(c.Examples, "\n  "), replayAdvice)
+		return st, fmt.Errorf("%s keys in %d slots differ; do not switch, and run the import again:\n  %s\n%s",
+			formatCount(c.Differences), c.Slots, strings.Join(c.Examples, "\n  "), advice)
+	case c.Copied > 0:
+		r.printf("Keys that were out of date, and have been copied again or deleted: %s.", formatCount(c.Copied))
 	}
-	r.printWarnings(&st)
 	r.printf("All %s keys are equal, including values and expiries.", formatCount(st.Check.Keys))
-	return nil
+	return st, nil
+}
+
+// switchWithoutPSYNC runs the final comparison and then the switch.
+func (r *importRun) switchWithoutPSYNC(st *upstream.Status) error {
+	if st.CheckSeconds > 0 {
+		r.printf("Comparing all keys, which takes about %s. No client may write to the source.", checkDuration(st))
+	} else {
+		r.printf("Comparing all keys. No client may write to the source.")
+	}
+	if _, err := r.compare("COMPARE"); err != nil {
+		return fmt.Errorf("the cluster has not switched: %w", err)
+	}
+	done, err := r.call("SWITCH")
+	if err == nil {
+		r.printf("Switched after %.1f s. The cluster has all data of %s; point its clients at the cluster now.",
+			time.Since(r.began).Seconds(), done.Source.Address)
+		r.printWarnings(&done)
+		r.printf("%s", done.Note)
+	}
+	return err
 }
 
 func (r *importRun) switchWrites() error {
 	const maxAttempts = 20
 	defer r.clearProgress()
-	st, err := r.call("SWITCH")
+	st, err := r.call("STATUS")
+	if err != nil {
+		return err
+	}
+	if st.Source.WithoutPSYNC {
+		return r.switchWithoutPSYNC(&st)
+	}
+	st, err = r.call("SWITCH")
 	for attempt := 1; err != nil && err.Error() == upstream.ErrBehind.Error() && attempt < maxAttempts &&
 		r.ctx.Err() == nil; attempt++ {
 		r.progress("Catching up with the source.")
@@ -360,13 +445,17 @@ func (r *importRun) switchWrites() error {
 
 func (r *importRun) stop() error {
 	// STATUS fails if the importing node is down, and stopping the import is the remedy for that.
-	if st, err := r.call("STATUS"); err == nil && st.Phase == upstream.None {
-		r.printf("%s", describeImport(&st))
+	before, err := r.call("STATUS")
+	if err == nil && before.Phase == upstream.None {
+		r.printf("%s", describeImport(&before))
 		return nil
 	}
 	st, err := r.call("STOP")
 	if err == nil {
 		r.printWarnings(&st)
+		if before.Source.WithoutPSYNC && before.Syncs > 0 {
+			r.printf("Warning: the keys have not had their final comparison, so some may be missing or out of date.")
+		}
 		r.printf("The import is stopped. The cluster accepts writes.")
 	}
 	return err

@@ -23,8 +23,9 @@ const (
 
 // Conn is one client connection. It is not safe for concurrent use.
 type Conn struct {
-	net net.Conn
-	in  *bufio.Reader
+	net     net.Conn
+	in      *bufio.Reader
+	maxBulk int
 }
 
 // Dial connects to addr ("host:port") within timeout.
@@ -37,7 +38,15 @@ func Dial(addr string, timeout time.Duration) (*Conn, error) {
 }
 
 // NewConn returns a client that uses an established connection.
-func NewConn(c net.Conn) *Conn { return &Conn{net: c, in: bufio.NewReader(c)} }
+func NewConn(c net.Conn) *Conn { return NewBufferedConn(c, bufio.NewReader(c)) }
+
+// NewBufferedConn is like NewConn, but reads the connection through in, which may already hold replies.
+func NewBufferedConn(c net.Conn, in *bufio.Reader) *Conn {
+	return &Conn{net: c, in: in, maxBulk: maxBulkBytes}
+}
+
+// SetMaxBulk sets the maximum size of a string in a reply, in bytes. The default is 64 MiB.
+func (c *Conn) SetMaxBulk(bytes int) { c.maxBulk = bytes }
 
 // Close closes the connection.
 func (c *Conn) Close() error { return c.net.Close() }
@@ -102,7 +111,7 @@ func (c *Conn) read(depth int) (Value, error) {
 	if depth > maxDepth {
 		return Value{}, fmt.Errorf("%w: nested too deeply", reply.ErrProtocol)
 	}
-	head, err := reply.Read(c.in, maxBulkBytes)
+	head, err := reply.Read(c.in, c.maxBulk)
 	if err != nil {
 		return Value{}, err
 	}

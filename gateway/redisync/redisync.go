@@ -101,6 +101,9 @@ type Upstream struct {
 	State UpstreamState         `json:"-"` // as last reported by Node
 	// RequestedBy describes the client that started the import.
 	RequestedBy string `json:"requested_by"`
+	// MayScan lets the import use SCAN and DUMP if the source refuses PSYNC. REPLICAOF does not set it, because such an
+	// import is complete only after the comparison of `troupe import switch`.
+	MayScan bool `json:"may_scan,omitempty"`
 	// Archive is the URL of a standby's archive, and empty for an import. A standby has no Node, URL or Port, because
 	// the catalog's leader follows the archive; see package standby.
 	Archive string `json:"archive,omitempty"`

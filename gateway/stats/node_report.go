@@ -217,4 +217,6 @@ type Import struct {
 	Checking  bool   `json:"checking"`
 	Equal     bool   `json:"equal"` // the last check found no differences
 	FullSync  *Job   `json:"-"`     // nil unless a full sync is in progress
+	// WithoutPSYNC is set if the source refuses PSYNC, so that the operator must stop its writers before the switch.
+	WithoutPSYNC bool `json:"without_psync"`
 }

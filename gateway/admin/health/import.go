@@ -36,6 +36,9 @@ func checkImport(c *Cluster) *Finding {
 			".", "Clients can read once the full sync has finished."
 	case imp.Checking:
 		f.Detail = "All keys are being compared. " + f.Detail
+	case imp.WithoutPSYNC:
+		f.Detail = "The source refuses PSYNC, so some keys may be out of date. Stop its writers, and run `troupe " +
+			"import switch`, which compares all keys and lets clients write."
 	case imp.Equal:
 		f.Detail = "The last check found no differences. " + f.Detail
 		return f.withAction("Switch writes to this cluster", "TROUPE IMPORT SWITCH")

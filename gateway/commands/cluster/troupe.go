@@ -40,7 +40,7 @@ var troupeHelpLines = []string{
 	"    Hot keys are reported from <unix-time> to UNTIL (default: now) and are kept for 10 minutes.",
 	"REMOVE <node> [YES]",
 	"    Removes a node that is down. YES is required if this would lose keys.",
-	"IMPORT INSPECT <url> | START <url> | STATUS | CHECK | SWITCH | STOP | FILES | DATA <bytes>",
+	"IMPORT INSPECT <url> | START <url> | STATUS | CHECK | COMPARE | SWITCH | STOP | FILES | DATA <bytes>",
 	"    Runs a step of `troupe import` and returns the import status as JSON. START and FILES delete all keys.",
 	"    After FILES, send the contents of RDB and AOF files with DATA, and finish with an empty DATA.",
 	"KEY-PATTERN LIST | ADD <pattern> | REMOVE <pattern>",

@@ -31,6 +31,10 @@ type attempt struct {
 	mu     sync.Mutex // serializes setLinkState
 	loaded bool       // all links have been up at the same time at least once
 
+	// compared is the masters' activity before the last check, if that was a successful final comparison. It is guarded
+	// by job.busy.
+	compared []activity
+
 	librariesMu sync.Mutex        // held while a link changes libraries and installs their union
 	libraries   []sourceLibraries // in the order of the links
 }
@@ -41,13 +45,17 @@ func (j *job) runAttempt(d *dialer) error {
 	if err != nil {
 		return err
 	}
-	j.updateStatus(func(s *Status) { s.Source = source.Source })
+	source.WithoutPSYNC = j.withoutPSYNC
+	j.updateStatus(func(s *Status) { s.Source, s.Scanned = source.Source, 0 })
 	j.failover.addReplicas(source.replicas)
 	a := &attempt{job: j, dialer: d, sourceInfo: source, lossMarker: lossMarker(j.Server)}
 	a.ctx, a.cancel = context.WithCancelCause(j.ctx)
 	for i, addr := range source.Masters {
 		l := &masterLink{attempt: a, index: i, addr: addr}
 		l.limit.Store(noLimit)
+		if source.WithoutPSYNC {
+			l.scanner = &scanner{masterLink: l, dumpKeys: 1}
+		}
 		a.links = append(a.links, l)
 	}
 	j.attempt.Store(a)
@@ -56,7 +64,12 @@ func (j *job) runAttempt(d *dialer) error {
 	for _, l := range a.links {
 		monitors.Go(func() { a.cancel(a.monitorLag(l)) })
 	}
-	a.eachLink((*masterLink).receive)
+	receive, run := (*masterLink).receive, (*masterLink).run
+	if source.WithoutPSYNC {
+		receive = func(l *masterLink) error { return l.scanner.receive() }
+		run = func(l *masterLink) error { return l.scanner.run() }
+	}
+	a.eachLink(receive)
 	if a.ctx.Err() == nil && a.layout != nil {
 		a.eachLink((*masterLink).checkLayout)
 	}
@@ -64,7 +77,7 @@ func (j *job) runAttempt(d *dialer) error {
 		a.install()
 	}
 	if a.ctx.Err() == nil {
-		a.eachLink((*masterLink).run)
+		a.eachLink(run)
 	}
 	monitors.Wait()
 	for _, l := range a.links {
@@ -146,7 +159,7 @@ func (a *attempt) monitorLag(l *masterLink) error {
 		}
 		var pos position
 		info, err := s.info("replication")
-		if err == nil {
+		if err == nil && l.scanner == nil {
 			pos, _, err = parsePosition(info)
 		}
 		if a.layout == nil {

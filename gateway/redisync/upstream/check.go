@@ -7,13 +7,10 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"strings"
-	"sync"
 	"time"
 
 	"github.com/troupedb/troupe/gateway/client"
 	"github.com/troupedb/troupe/shard/keyspace"
-	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/slot"
 )
 
@@ -42,22 +39,32 @@ const (
 
 var errTooManyDifferences = errors.New("too many differences")
 
-// beginCheck starts a check in the background. The result appears in the job's status.
-func (j *job) beginCheck() error {
+// beginCheck starts a check in the background. The result appears in the job's status. If final is set, it is the final
+// comparison of an import without PSYNC.
+func (j *job) beginCheck(final bool) error {
 	a, err := j.reserve()
 	if err != nil {
 		return err
 	}
+	c := &checker{attempt: a, final: final && a.WithoutPSYNC, slots: map[uint16]bool{}}
+	run := func() error { return c.run(c.ctx) }
+	if c.final {
+		run = c.runFinal
+	}
+	a.compared = nil
 	j.updateStatus(func(s *Status) { s.Check = &Check{} })
 	go func() {
-		c := &checker{attempt: a, slots: map[uint16]bool{}}
-		err := c.run()
+		began := time.Now()
+		err := run()
 		if c.result.Partial = errors.Is(err, errTooManyDifferences); err != nil && !c.result.Partial {
 			c.result = Check{Problem: err.Error()}
 		}
 		c.result.Done, c.result.Slots = true, len(c.slots)
 		j.updateStatus(func(s *Status) {
 			s.Check = &c.result
+			if err == nil {
+				s.CheckSeconds = time.Since(began).Seconds()
+			}
 			j.busy.Unlock() // Unlock here, so that a client that sees the result can start a switch at once.
 		})
 	}()
@@ -67,6 +74,7 @@ func (j *job) beginCheck() error {
 // checker is a check in progress.
 type checker struct {
 	*attempt
+	final         bool // see runFinal
 	local         *checkConn
 	sources       []*checkConn // in the order of the links
 	relativeTTL   bool         // the source is older than Redis 7.0 and reports only relative TTLs
@@ -77,11 +85,16 @@ type checker struct {
 	result        Check
 }
 
-func (c *checker) run() error {
-	ctx, cancel := context.WithCancel(c.ctx)
+func (c *checker) run(ctx context.Context) error {
+	ctx, cancel := context.WithCancel(ctx)
 	defer cancel() // closes the connections
 	if err := c.connect(ctx); err != nil {
 		return err
+	}
+	if c.WithoutPSYNC {
+		if err := c.prepareRepair(); err != nil {
+			return err
+		}
 	}
 	if err := c.compareLibraries(); err != nil {
 		return err
@@ -100,31 +113,30 @@ func (c *checker) connect(ctx context.Context) error {
 		return err
 	}
 	context.AfterFunc(ctx, func() { conn.Close() })
-	c.local = &checkConn{client.NewConn(conn), "this cluster"}
+	c.local = &checkConn{conn: client.NewConn(conn), name: "this cluster"}
 	for _, l := range c.links {
-		s, err := c.dialer.dial(ctx, l.addr)
+		source, err := l.connect(ctx)
 		if err != nil {
 			return err
 		}
-		c.sources = append(c.sources, &checkConn{client.NewConn(s.socket), l.addr})
+		c.sources = append(c.sources, source)
 	}
-	for _, cc := range append([]*checkConn{c.local}, c.sources...) {
-		// Servers before Redis 7.2 reject NO-TOUCH, in which case the check counts as an access to each key.
-		// The other two commands are sent only to find out whether the server has them.
-		replies, err := cc.do(request{"CLIENT", "NO-TOUCH", "ON"}, request{"PEXPIRETIME", ""},
-			request{"HPEXPIRETIME", "", "FIELDS", "1", ""})
+	for _, source := range c.sources {
+		// These commands are sent only to find out whether the server has them.
+		replies, err := source.do(request{"PEXPIRETIME", ""}, request{"HPEXPIRETIME", "", "FIELDS", "1", ""})
 		if err != nil {
 			return err
 		}
-		c.relativeTTL = c.relativeTTL || isUnknownCommand(replies[1])
-		c.noFieldExpiry = c.noFieldExpiry || isUnknownCommand(replies[2])
+		c.relativeTTL = c.relativeTTL || isUnknownCommand(replies[0])
+		c.noFieldExpiry = c.noFieldExpiry || isUnknownCommand(replies[1])
 	}
-	return nil
+	_, err = c.local.doOne(request{"CLIENT", "NO-TOUCH", "ON"})
+	return err
 }
 
 // compareLibraries compares the cluster's function libraries with those of all masters together.
 func (c *checker) compareLibraries() error {
-	for _, exact := range []bool{false, true} {
+	for _, exact := range []bool{false, !c.WithoutPSYNC} {
 		if same, err := c.sameLibraries(exact); same || err != nil {
 			return err
 		}
@@ -204,21 +216,26 @@ func (c *checker) findExtraKeys(keys []probe, sourceHasDB bool) error {
 // compare runs probes against one source and the cluster. If deep is set, each matching probe also queues its follow-up
 // probes, which read the key's value.
 func (c *checker) compare(source int, queue []probe, deep bool) error {
-	now := c.job.Server.Clock.UnixMilli
+	copied := map[string]bool{} // see readAndRepair
+	// Without PSYNC, an exact read copies the whole key. To spare the source, a key that keeps changing is therefore
+	// compared exactly in one page only, until the final comparison.
+	changing := map[string]bool{}
 	for len(queue) > 0 {
 		batch := queue[:min(len(queue), probesPerBatch)]
 		queue = queue[len(batch):]
-		sourceReply, localReply, err := c.read(source, batch)
+		sourceReply, localReply, err := c.readAndRepair(source, batch, copied)
 		if err != nil {
 			return err
 		}
 		for i, p := range batch {
-			difference := p.difference(sourceReply[i], localReply[i], c.relativeTTL, now())
-			for try := 0; difference != "" && try < exactAttempts && !c.differing[p.key]; try++ {
-				if sourceReply[i], localReply[i], err = c.readExactly(source, p); err != nil {
+			difference := c.difference(p, sourceReply[i], localReply[i])
+			if difference != "" && changing[p.key] {
+				difference = ""
+			} else if difference != "" {
+				if sourceReply[i], difference, err = c.confirm(source, p, difference); err != nil {
 					return err
 				}
-				difference = p.difference(sourceReply[i], localReply[i], c.relativeTTL, now())
+				changing[p.key] = c.WithoutPSYNC && !c.final && p.kind != probeKey
 			}
 			if difference != "" {
 				err = c.report(p, difference)
@@ -233,6 +250,27 @@ func (c *checker) compare(source int, queue []probe, deep bool) error {
 	return nil
 }
 
+func (c *checker) difference(p probe, sourceReply, localReply []client.Value) string {
+	return p.difference(sourceReply, localReply, c.relativeTTL, c.job.Server.Clock.UnixMilli())
+}
+
+// confirm repeats a probe that has found a difference, with exact reads. It returns the difference that remains, or ""
+// and the source's replies to the read that matched.
+func (c *checker) confirm(source int, p probe, difference string) (sourceReply []client.Value, _ string, err error) {
+	read := c.readExactly
+	if c.WithoutPSYNC {
+		read = c.copyAndRead
+	}
+	for try := 0; difference != "" && try < exactAttempts && !c.differing[p.key]; try++ {
+		var localReply []client.Value
+		if sourceReply, localReply, err = read(source, p); err != nil {
+			return nil, "", err
+		}
+		difference = c.difference(p, sourceReply, localReply)
+	}
+	return sourceReply, difference, nil
+}
+
 // read runs the probes on the source, waits for the cluster to catch up, and then runs them on the cluster. It returns
 // both sets of replies.
 func (c *checker) read(source int, batch []probe) (sourceReply, localReply [][]client.Value, err error) {
@@ -243,11 +281,7 @@ func (c *checker) read(source int, batch []probe) (sourceReply, localReply [][]c
 	if sourceReply, err = c.sources[source].doGroups(append(requests, []request{infoReplication})); err != nil {
 		return nil, nil, err
 	}
-	offset, err := c.links[source].offsetIn(sourceReply[len(batch)][0])
-	if err != nil {
-		return nil, nil, err
-	}
-	if err := c.links[source].waitForOffset(offset); err != nil {
+	if err := c.links[source].catchUpWith(sourceReply[len(batch)][0]); err != nil {
 		return nil, nil, err
 	}
 	for i, p := range batch {
@@ -265,32 +299,47 @@ func (c *checker) readExactly(source int, p probe) (sourceReply, localReply []cl
 	if sourceReply, err = c.readAndPause(source, p.sourceRequests(c.relativeTTL)); err != nil {
 		return nil, nil, err
 	}
+	localReply, err = c.readLocal(p, sourceReply)
+	return sourceReply, localReply, err
+}
+
+// readLocal runs a probe on the cluster, given the source's replies.
+func (c *checker) readLocal(p probe, sourceReply []client.Value) ([]client.Value, error) {
 	groups, err := c.local.doGroups([][]request{p.localRequests(sourceReply, c.relativeTTL)})
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	return sourceReply, groups[0], nil
+	return groups[0], nil
 }
 
 // readAndPause runs requests on a source in one transaction, and returns once the link is paused at the offset of that
 // transaction. The caller must lift the link's limit, even after an error.
 func (c *checker) readAndPause(source int, requests []request) ([]client.Value, error) {
-	l, conn := c.links[source], c.sources[source]
+	l := c.links[source]
 	l.limit.Store(holdLink)
-	replies, err := conn.do(slices.Concat([]request{{"MULTI"}, infoReplication}, requests, []request{{"EXEC"}})...)
+	replies, err := c.sources[source].transaction(append([]request{infoReplication}, requests...))
 	if err != nil {
 		return nil, err
 	}
-	result := replies[len(replies)-1]
-	if len(result.Elems) != 1+len(requests) {
-		return nil, conn.failure(request{"EXEC"}, result)
-	}
-	offset, err := l.offsetIn(result.Elems[0])
-	if err = cmp.Or(err, conn.checkErrors(requests, result.Elems[1:])); err != nil {
+	offset, err := l.offsetIn(replies[0])
+	if err != nil {
 		return nil, err
 	}
 	l.limit.Store(offset)
-	return result.Elems[1:], l.waitForOffset(offset)
+	return replies[1:], l.waitForOffset(offset)
+}
+
+// catchUpWith waits until the link has applied the source's stream up to the offset in an INFO replication reply. A
+// link with a scanner has no stream to wait for.
+func (l *masterLink) catchUpWith(info client.Value) error {
+	if l.scanner != nil {
+		return nil
+	}
+	offset, err := l.offsetIn(info)
+	if err != nil {
+		return err
+	}
+	return l.waitForOffset(offset)
 }
 
 // offsetIn extracts the replication offset from an INFO replication reply. It fails if the reply's replication ID does
@@ -330,101 +379,3 @@ func (c *checker) report(p probe, difference string) error {
 	}
 	return nil
 }
-
-// request is a command with its arguments.
-type request []string
-
-// checkConn is a check's connection to the source or to the cluster.
-type checkConn struct {
-	conn *client.Conn
-	name string
-}
-
-// do sends requests in a pipeline and returns their replies, including error replies.
-func (c *checkConn) do(requests ...request) (replies []client.Value, err error) {
-	var text []byte
-	for _, r := range requests {
-		text = client.AppendCommand(text, r...)
-	}
-	// Write concurrently, because a server may stop reading requests until its replies have been read.
-	var writer sync.WaitGroup
-	writer.Go(func() { _ = c.conn.SendRaw(text) }) // if this fails, so does a read
-	defer writer.Wait()
-	replies = make([]client.Value, len(requests))
-	for i := range replies {
-		if replies[i], err = c.conn.Read(checkTimeout); err != nil {
-			c.conn.Close()
-			return nil, fmt.Errorf("cannot read the reply from %s to %s: %w", c.name, requests[i][0], err)
-		}
-	}
-	return replies, nil
-}
-
-// doGroups sends groups of requests in one pipeline and returns the replies in the same grouping. It fails on an
-// unexpected error reply.
-func (c *checkConn) doGroups(groups [][]request) ([][]client.Value, error) {
-	requests := slices.Concat(groups...)
-	replies, err := c.do(requests...)
-	if err != nil {
-		return nil, err
-	}
-	grouped, rest := make([][]client.Value, len(groups)), replies
-	for i, g := range groups {
-		grouped[i], rest = rest[:len(g)], rest[len(g):]
-	}
-	return grouped, c.checkErrors(requests, replies)
-}
-
-func (c *checkConn) doOne(r request) (client.Value, error) {
-	replies, err := c.doGroups([][]request{{r}})
-	if err != nil {
-		return client.Value{}, err
-	}
-	return replies[0][0], nil
-}
-
-// checkErrors returns the first error reply that is unrelated to the data, such as a missing permission.
-func (c *checkConn) checkErrors(requests []request, replies []client.Value) error {
-	for i, v := range replies {
-		isDataError := hasErrorPrefix(v, "WRONGTYPE") || hasErrorPrefix(v, "NOGROUP") ||
-			hasErrorPrefix(v, "ERR no such key") || requests[i][0] == "FUNCTION" && isUnknownCommand(v)
-		if v.Kind == client.Error && !isDataError {
-			return c.failure(requests[i], v)
-		}
-	}
-	return nil
-}
-
-func (c *checkConn) failure(r request, v client.Value) error {
-	if string(v.Text) == string(reply.ErrTooLarge) {
-		return fmt.Errorf("the elements of %.100q are too large for one reply; raise the limit with `CONFIG SET "+
-			"proto-max-reply-len 2gb` on the cluster, and check again", r[min(1, len(r)-1)])
-	}
-	return fmt.Errorf("%s replied to %s with: %.200s", c.name, r[0], v.Text)
-}
-
-// scan calls f with a probe for each key of the selected database, a page at a time.
-func (c *checkConn) scan(f func([]probe) error) error {
-	for cursor := "0"; ; {
-		page, err := c.doOne(request{"SCAN", cursor, "COUNT", strconv.Itoa(probesPerBatch)})
-		if err != nil {
-			return err
-		}
-		if len(page.Elems) != 2 {
-			return c.failure(request{"SCAN"}, page)
-		}
-		var keys []probe
-		for _, key := range page.Elems[1].Elems {
-			keys = append(keys, probe{kind: probeKey, key: string(key.Text)})
-		}
-		if cursor, err = string(page.Elems[0].Text), f(keys); err != nil || cursor == "0" {
-			return err
-		}
-	}
-}
-
-func hasErrorPrefix(v client.Value, prefix string) bool {
-	return v.Kind == client.Error && strings.HasPrefix(string(v.Text), prefix)
-}
-
-func isUnknownCommand(v client.Value) bool { return hasErrorPrefix(v, "ERR unknown command") }

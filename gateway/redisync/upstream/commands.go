@@ -113,7 +113,7 @@ func (im *Importer) replicaof(s *session.Session, r *session.LocalCall) {
 		m.Host == u.Hostname() && m.Port == int(port):
 		r.Out.Simple("OK Already connected to specified master")
 	default:
-		runAsync(s, r, func() error { return im.follow(u, requestedBy) }, (*reply.Writer).OK)
+		runAsync(s, r, func() error { return im.follow(u, requestedBy, false) }, (*reply.Writer).OK)
 	}
 }
 
@@ -171,15 +171,15 @@ func (im *Importer) runAction(action string, args [][]byte, requestedBy string) 
 		if action == "inspect" {
 			return Status{Phase: None, Source: source.Source}, nil
 		}
-		return Status{Phase: Connecting, Source: source.Source}, im.follow(u, requestedBy)
+		return Status{Phase: Connecting, Source: source.Source}, im.follow(u, requestedBy, true)
 	case len(args) > 0:
 	case action == "files":
-		return Status{Phase: Connecting}, im.follow(nil, requestedBy)
+		return Status{Phase: Connecting}, im.follow(nil, requestedBy, false)
 	case action == "cancel":
 		return im.cancelUpload()
 	case action == opStop:
 		return im.stopImport()
-	case action == opStatus, action == opCheck, action == opSwitch:
+	case action == opStatus, action == opCheck, action == opCompare, action == opSwitch:
 		return im.callJobNode(action)
 	}
 	return Status{}, reply.ErrSyntax

@@ -13,4 +13,6 @@
 // The operator finishes a live import in two steps. A check compares every key with the source (check.go). A switch
 // makes the source refuse writes and the cluster accept them (switch.go). It is unrelated to a switchover of shards
 // between Troupe nodes.
+//
+// If the source refuses PSYNC, the job reads it with SCAN and DUMP and follows its keyspace notifications (scan.go).
 package upstream

@@ -194,15 +194,15 @@ func (im *Importer) SwapSettings(ctx context.Context, before, after []string) (s
 }
 
 // follow makes the cluster follow the source u, replacing any current source. If u is nil, the source is an upload of
-// files. requestedBy describes the client.
-func (im *Importer) follow(u *url.URL, requestedBy string) error {
+// files. requestedBy describes the client, and mayScan is as in redisync.Upstream.
+func (im *Importer) follow(u *url.URL, requestedBy string, mayScan bool) error {
 	topo := im.Server.Topology.Load()
 	if topo.MixedVersions && slices.ContainsFunc(im.Server.Peers(), func(n topology.MemberNumber) bool {
 		return topo.LacksCommand(n, replicaofSpec.Number)
 	}) {
 		return saga.ErrUnsupported
 	}
-	m := redisync.Upstream{ID: nonce(), Node: topo.Self, Host: FilesSource, RequestedBy: requestedBy}
+	m := redisync.Upstream{ID: nonce(), Node: topo.Self, Host: FilesSource, RequestedBy: requestedBy, MayScan: mayScan}
 	if u != nil {
 		m.URL, m.Host = u.String(), u.Hostname()
 		m.Port, _ = strconv.Atoi(u.Port()) // ParseURL has validated it

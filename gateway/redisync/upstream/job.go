@@ -34,7 +34,8 @@ type job struct {
 	attempt atomic.Pointer[attempt] // nil between attempts
 	busy    sync.Mutex              // held by a check or a switch
 
-	failover failoverInfo
+	failover     failoverInfo
+	withoutPSYNC bool // the source has refused PSYNC; used only by the job's goroutine
 
 	mu     sync.Mutex
 	status Status
@@ -106,9 +107,16 @@ func (j *job) followSource() error {
 		if j.ctx.Err() != nil {
 			return context.Cause(j.ctx)
 		}
-		j.recordInterruption(err)
+		fatal, isFatal := errors.AsType[fatalError](err)
+		if isFatal && errors.Is(fatal.error, errNeedsPSYNC) && j.mayScan() {
+			j.Log.Info("the source refuses PSYNC; importing with SCAN and DUMP", "source", j.master.Address())
+			j.withoutPSYNC, isFatal = true, false
+			j.updateStatus(func(s *Status) { s.Phase = Connecting })
+		} else {
+			j.recordInterruption(err)
+		}
 		j.publishLinkDown()
-		if errors.As(err, &fatalError{}) {
+		if isFatal {
 			return err
 		}
 		if err := sleep(j.ctx, pause); err != nil {
@@ -116,6 +124,10 @@ func (j *job) followSource() error {
 		}
 	}
 }
+
+// mayScan reports whether the job may continue without PSYNC. A Troupe source is excluded, because it supports no
+// check.
+func (j *job) mayScan() bool { return j.master.MayScan && j.currentStatus().Source.Product != "Troupe" }
 
 // publishLinkDown notifies all nodes that the link is down. If that fails, it is retried after the next attempt.
 func (j *job) publishLinkDown() {
@@ -130,7 +142,7 @@ func (j *job) recordInterruption(err error) {
 		if s.Problem != err.Error() {
 			j.Log.Warn("import interrupted", "source", s.Source.Address, "error", err)
 		}
-		s.Phase, s.Problem, s.Verified = Connecting, err.Error(), 0
+		s.Phase, s.Problem, s.Verified, s.Scanned = Connecting, err.Error(), 0, 0
 	})
 }
 

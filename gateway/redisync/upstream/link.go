@@ -35,6 +35,7 @@ type masterLink struct {
 	applier *applier
 	keys    []command.KeyPos // scratch space for ownsKeys
 	staged  *stagedData      // the master's snapshot
+	scanner *scanner         // replaces the replication stream if the source refuses PSYNC; otherwise nil
 	// server is the connection that delivered the snapshot. stream reads the commands that follow the snapshot on that
 	// connection.
 	server        *sourceConn
@@ -114,6 +115,10 @@ func (l *masterLink) load() (err error) {
 }
 
 func (l *masterLink) close() {
+	if l.scanner != nil { // A check may be storing keys, and must finish before clients are allowed to write.
+		l.scanner.copying.Lock()
+		defer l.scanner.copying.Unlock()
+	}
 	if l.staged != nil {
 		l.staged.close()
 	}

@@ -20,6 +20,7 @@ const (
 	opConfirmSetting = "confirm-setting" // confirms that a setting has the given value
 	opStatus         = "status"
 	opCheck          = "check"
+	opCompare        = "compare" // the final comparison of an import without PSYNC
 	opSwitch         = "switch"
 	opStop           = "stop"
 )
@@ -96,8 +97,8 @@ func (im *Importer) handleRequest(req peerRequest) (Status, error) {
 		return Status{}, err
 	}
 	switch req.Op {
-	case opCheck:
-		err = j.beginCheck()
+	case opCheck, opCompare:
+		err = j.beginCheck(req.Op == opCompare)
 	case opSwitch:
 		err = j.switchWrites()
 	case opStop:

@@ -19,10 +19,19 @@ import (
 // noPosition is the position that requests a full sync. psync adds 1 to the offset, which gives PSYNC ? -1.
 var noPosition = position{"?", -2}
 
-// psyncRefused matches the error from a server that does not support PSYNC or forbids it. Other errors, such as
+// refusal matches the error from a server that does not support a command or forbids it. Other errors, such as
 // LOADING, NOMASTERLINK or a failed background save, are temporary.
-var psyncRefused = regexp.MustCompile(`(?i)^NOPERM |^ERR .*(unknown command|unsupported|not ` +
-	`(supported|allowed)|disabled)`)
+var refusal = regexp.MustCompile(`(?i)^NOPERM |^ERR .*(unknown command|unsupported|not ` +
+	`(supported|allowed|available)|disabled)`)
+
+// isRefusal reports whether err holds an error reply that matches refusal.
+func isRefusal(err error) bool {
+	errReply, ok := errors.AsType[reply.Error](err)
+	return ok && refusal.MatchString(string(errReply))
+}
+
+var errNeedsPSYNC = errors.New("replication needs PSYNC and REPLCONF, so allow them on the source; `troupe import` " +
+	"can do without them if the source is Redis or Valkey")
 
 // psync connects to a master and requests its stream from a position. If the master cannot resume from there, full is
 // true, and the master sends a snapshot as of the returned position.
@@ -41,12 +50,9 @@ func (d *dialer) psync(
 	_, _ = s.do("REPLCONF", "version", redisync.ValkeyRelease)
 	s.timeout = d.srv.Admission.Limits().Timeout
 	text, err := s.do("PSYNC", from.id, strconv.FormatInt(from.offset+1, 10))
-	if errReply := reply.Error(""); errors.As(err, &errReply) && psyncRefused.MatchString(string(errReply)) {
+	if isRefusal(err) {
 		s.close()
-		return nil, pos, false, fatalError{
-			fmt.Errorf("%w; a live import needs PSYNC and REPLCONF, so allow them on the source or import its RDB file",
-				err),
-		}
+		return nil, pos, false, fatalError{fmt.Errorf("%w; %w", err, errNeedsPSYNC)}
 	}
 	if id, resumes := strings.CutPrefix(text, "CONTINUE"); resumes && from != noPosition {
 		return s, position{cmp.Or(strings.TrimSpace(id), from.id), from.offset}, false, nil

@@ -165,7 +165,8 @@ func (j *job) flushAndLoad(ctx context.Context, loadData func() error) error {
 // contains duplicate keys, whether in one file or in different files, because one value then overwrites the other.
 func (j *job) confirmKeyCount() error {
 	loaded := j.currentStatus()
-	if loaded.Applied > 0 { // AOF commands may have added and removed keys
+	// The commands of an AOF may have added and removed keys, and SCAN may return a key twice.
+	if loaded.Applied > 0 || loaded.Source.WithoutPSYNC {
 		return nil
 	}
 	conn, err := j.Connect(j.Server.UpstreamOpener("import:0"))
@@ -177,7 +178,7 @@ func (j *job) confirmKeyCount() error {
 	for db := range keyspace.Databases {
 		requests = append(requests, []request{{"SELECT", strconv.Itoa(db)}, {"DBSIZE"}})
 	}
-	replies, err := (&checkConn{client.NewConn(conn), "this cluster"}).doGroups(requests)
+	replies, err := (&checkConn{conn: client.NewConn(conn), name: "this cluster"}).doGroups(requests)
 	if err != nil {
 		return err
 	}

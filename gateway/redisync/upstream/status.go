@@ -27,11 +27,17 @@ type Status struct {
 	Source   Source `json:"source"`
 	Problem  string `json:"problem,omitempty"` // why the import failed or is reconnecting
 	Keys     int64  `json:"keys"`              // keys loaded from snapshots so far
-	Applied  int64  `json:"applied"`           // commands applied after the snapshots
+	Applied  int64  `json:"applied"`           // commands applied after the snapshots; without PSYNC, keys
 	LagBytes int64  `json:"lag_bytes"`         // replication lag, measured within the last second
 	Syncs    int    `json:"syncs"`             // number of full syncs
 	Resumes  int    `json:"resumes"`           // number of partial resyncs
 	Check    *Check `json:"check,omitempty"`   // the most recent check
+	// CheckSeconds is the duration of the most recent check that has read all keys.
+	CheckSeconds float64 `json:"check_seconds,omitempty"`
+	// Scanned is the number of keys read with DUMP so far, before they are verified.
+	Scanned int64 `json:"scanned,omitempty"`
+	// Notifications describes a problem with the source's keyspace notifications, in an import without PSYNC.
+	Notifications string `json:"notifications,omitempty"`
 	// Verified is the number of keys received and decoded so far, before the cluster's existing data is replaced.
 	Verified int64 `json:"verified,omitempty"`
 	// Unchanged is true as long as the cluster still holds its pre-import data.
@@ -65,6 +71,8 @@ type Source struct {
 	Memory  int64    `json:"memory"` // bytes
 	// UnsupportedCommands lists the commands that the source's clients have used and Troupe does not support.
 	UnsupportedCommands []string `json:"unsupported_commands"`
+	// WithoutPSYNC is set once the source has refused PSYNC. The import then uses SCAN, DUMP and notifications.
+	WithoutPSYNC bool `json:"without_psync,omitempty"`
 }
 
 // Check is the result of comparing the source with the cluster.
@@ -73,6 +81,7 @@ type Check struct {
 	Problem     string   `json:"problem,omitempty"` // why the check could not finish
 	Keys        int64    `json:"keys"`              // source keys compared
 	Differences int64    `json:"differences"`       // differing keys; the function libraries count as one
+	Copied      int64    `json:"copied,omitempty"`  // keys that were out of date and were copied again, without PSYNC
 	Slots       int      `json:"slots"`             // slots with differing keys
 	Partial     bool     `json:"partial,omitempty"` // the check stopped early, because too many keys differ
 	Examples    []string `json:"examples,omitempty"`
@@ -95,7 +104,7 @@ func (im *Importer) Stats() *stats.Import {
 		return report
 	}
 	st := j.currentStatus()
-	report.Local, report.Problem = true, cmp.Or(st.Problem, st.Conflict)
+	report.Local, report.Problem, report.WithoutPSYNC = true, cmp.Or(st.Problem, st.Conflict), st.Source.WithoutPSYNC
 	if st.Phase == Failed {
 		report.Problem = "the import failed; run `troupe import status` for details" // the details may name a key
 	}

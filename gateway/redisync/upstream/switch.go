@@ -44,9 +44,7 @@ type sourceMaster struct {
 	monitored bool // at least one Sentinel monitors this master
 }
 
-// switchWrites moves writes from the source to the cluster. The source stops accepting writes, the links apply the
-// remaining commands, and the cluster becomes writable. The source continues to refuse writes afterwards, because they
-// would never reach the cluster.
+// switchWrites moves writes from the source to the cluster.
 func (j *job) switchWrites() error {
 	a, err := j.reserve()
 	if err != nil {
@@ -64,7 +62,26 @@ func (j *job) switchWrites() error {
 	}
 	ctx, cancel := context.WithCancel(j.Importer.ctx)
 	defer cancel() // closes the connections
-	masters := make(sourceMasters, len(a.links))
+	if a.WithoutPSYNC {
+		return a.switchAfterComparison(ctx)
+	}
+	return a.switchAfterPause(ctx)
+}
+
+// makeWritable ends the import once the cluster has all of the source's data.
+func (j *job) makeWritable(ctx context.Context) error {
+	j.stop()
+	if err := j.setClusterSetting(ctx, config.Upstream, ""); err != nil {
+		return fmt.Errorf("the cluster has all the data, but is still read-only; run `troupe import stop` to make it "+
+			"writable: %w", err)
+	}
+	return nil
+}
+
+// switchAfterPause stops the source's writes, lets the links apply the remaining commands, and makes the cluster
+// writable. The source continues to refuse writes afterwards, because they would never reach the cluster.
+func (a *attempt) switchAfterPause(ctx context.Context) error {
+	j, masters := a.job, make(sourceMasters, len(a.links))
 	for i, l := range a.links {
 		masters[i].link = l
 	}
@@ -82,10 +99,8 @@ func (j *job) switchWrites() error {
 		}
 		return err
 	}
-	j.stop()
-	if err := j.setClusterSetting(ctx, config.Upstream, ""); err != nil {
-		return fmt.Errorf("the cluster has all the data and the source refuses writes, but the cluster is still "+
-			"read-only; run `troupe import stop` to make it writable: %w", err)
+	if err := j.makeWritable(ctx); err != nil {
+		return fmt.Errorf("the source refuses writes, and %w", err)
 	}
 	pause := time.Since(began)
 	note := "The source keeps its keys and refuses writes. To undo that, run CONFIG SET min-replicas-to-write 0 on it."

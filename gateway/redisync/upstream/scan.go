@@ -1,0 +1,364 @@
+package upstream
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/troupedb/troupe/gateway/client"
+	"github.com/troupedb/troupe/shard/feed"
+	"github.com/troupedb/troupe/shard/keyspace"
+	"github.com/troupedb/troupe/shard/reply"
+	"github.com/troupedb/troupe/shard/storage/rdb"
+)
+
+// If the source refuses PSYNC, each link has a scanner instead of a replication stream. The scanner assembles an RDB
+// file with SCAN and DUMP, which is verified and loaded like a master's snapshot. It then copies each key again that a
+// keyspace notification names (notifications.go).
+//
+// That keeps the cluster close to the source, but guarantees nothing: notifications can be lost, and some changes send
+// none. Correctness rests on the comparison before the switch, which also repairs what it finds (scan_check.go).
+
+const (
+	// One round trip requests at most maxDumpKeys values. It requests fewer if the previous one has shown that they
+	// would exceed targetDumpBytes, because the source holds all replies in its memory.
+	maxDumpKeys     = 256
+	targetDumpBytes = 4 << 20
+	// The scanner pauses between rounds for copyInterval, and for one more second per maxCopyRate bytes that it has
+	// copied. DUMP blocks the source, and a large key that changes all the time is copied in every round.
+	copyInterval = 100 * time.Millisecond
+	maxCopyRate  = 16 << 20
+)
+
+// permissionAdvice is added to an error about a command that the source has refused.
+const permissionAdvice = "without PSYNC, the source's user needs the ACL rules `~* &* +@read +@connection " +
+	"+@transaction +info +psubscribe +subscribe +function|list`; otherwise import an RDB file"
+
+// scanner copies the keys of one master with ordinary commands.
+type scanner struct {
+	*masterLink
+	changes     changedKeys
+	relativeTTL bool // the master is older than Redis 7.0 and reports only relative TTLs
+
+	// copying is held from reading a key at the source until it has been stored, so that an older value never replaces
+	// a newer one. After the snapshot has been loaded, it also guards the applier and dumpKeys.
+	copying  sync.Mutex
+	dumpKeys int // the number of values to request in the next round trip
+}
+
+// dumpedKey is a key as the source had it at one time.
+type dumpedKey struct {
+	name    string
+	payload []byte // the reply to DUMP, or nil if the key does not exist
+	expiry  int64  // Unix milliseconds, or 0
+}
+
+// receive subscribes to the master's notifications, and then stages and verifies all of its keys.
+func (s *scanner) receive() (err error) {
+	defer func() { err = fatalIfRefused(err) }()
+	ctx, cancel := context.WithCancel(s.ctx)
+	defer cancel()
+	if s.staged, err = newStagedData(s.job); err != nil {
+		return err
+	}
+	conn, err := s.connect(ctx)
+	if err != nil {
+		return err
+	}
+	if err := s.checkPermissions(conn); err != nil {
+		return err
+	}
+	libraries, err := s.readLibraries(conn)
+	if err != nil {
+		return err
+	}
+	if err := s.startListening(); err != nil {
+		return err
+	}
+	if err := s.writeSnapshot(conn); err != nil {
+		return err
+	}
+	_, err = s.staged.verify(s.addr, s.staged.replay(), rdbHooks{skip: s.isUnowned})
+	s.staged.libraries = []sourceLibraries{libraries}
+	return err
+}
+
+// fatalIfRefused marks an error as fatal if the source lacks or forbids a command.
+func fatalIfRefused(err error) error {
+	if isRefusal(err) {
+		return fatalError{fmt.Errorf("%w; %s", err, permissionAdvice)}
+	}
+	return err
+}
+
+// checkPermissions tries the commands that are not needed until the comparison, so that a missing permission is
+// reported before any data has been replaced, and not while the application is stopped.
+func (s *scanner) checkPermissions(conn *checkConn) error {
+	if _, err := s.readWriteCalls(conn); err != nil {
+		return err
+	}
+	if _, err := conn.doGroups([][]request{{{"PING"}, {"MULTI"}, {"EXEC"}}}); err != nil {
+		return err
+	}
+	requests := []request{{"PEXPIRETIME", ""}, {"PTTL", ""}, {"DUMP", ""}}
+	for kind := probeKey; kind <= probePending; kind++ {
+		requests = append(requests, probe{kind: kind}.sourceRequests(true)...)
+	}
+	replies, err := conn.do(requests...)
+	if err != nil {
+		return err
+	}
+	s.relativeTTL = isUnknownCommand(replies[0])
+	for i, v := range replies {
+		// Other errors are expected, because the key and the arguments are arbitrary.
+		if hasErrorPrefix(v, "NOPERM") && strings.Contains(string(v.Text), "to run") {
+			return conn.failure(requests[i], v)
+		}
+	}
+	return nil
+}
+
+// databases returns the numbers of the databases that have keys, according to a reply to INFO.
+func (s *scanner) databases(info map[string]string) (numbers []int, err error) {
+	for name := range info {
+		digits, ok := strings.CutPrefix(name, "db")
+		switch db, parseErr := strconv.Atoi(digits); {
+		case !ok || parseErr != nil:
+		case db >= keyspace.Databases:
+			return nil, fatalError{fmt.Errorf("%s has keys in database %d: %s", s.addr, db, databaseAdvice)}
+		default:
+			numbers = append(numbers, db)
+		}
+	}
+	slices.Sort(numbers)
+	return numbers, nil
+}
+
+// writeSnapshot writes the master's keys to the staged file, in the RDB format.
+func (s *scanner) writeSnapshot(conn *checkConn) error {
+	info, err := conn.doOne(request{"INFO", "keyspace"})
+	if err != nil {
+		return err
+	}
+	databases, err := s.databases(parseInfo(string(info.Text)))
+	if err != nil {
+		return err
+	}
+	out := bufio.NewWriterSize(s.staged.file, targetDumpBytes)
+	file := rdb.NewPayloadWriter(out)
+	for _, db := range databases {
+		write := func(keys []dumpedKey) error {
+			s.job.updateStatus(func(st *Status) { st.Scanned += int64(len(keys)) })
+			for _, k := range keys {
+				if k.payload == nil {
+					continue
+				}
+				if err := file.Add(db, k.name, k.expiry, k.payload); err != nil {
+					return fatalError{fmt.Errorf("cannot stage %.100q of %s: %w", k.name, s.addr, err)}
+				}
+			}
+			return nil
+		}
+		if err := conn.selectDB(db); err != nil {
+			return err
+		}
+		if err := conn.scan(func(page []probe) error { return s.dump(conn, keysOf(page), write) }); err != nil {
+			return err
+		}
+	}
+	if err := cmp.Or(file.Close(), out.Flush()); err != nil {
+		return fatalError{fmt.Errorf("cannot stage the keys of %s: %w", s.addr, err)}
+	}
+	return nil
+}
+
+// keysOf returns the keys of the probes.
+func keysOf(probes []probe) (keys []string) {
+	for _, p := range probes {
+		keys = append(keys, p.key)
+	}
+	return keys
+}
+
+// dumpRequests returns the commands that read a key for parseDump.
+func (s *scanner) dumpRequests(key string) []request {
+	if s.relativeTTL {
+		return []request{{"DUMP", key}, {"PTTL", key}}
+	}
+	return []request{{"DUMP", key}, {"PEXPIRETIME", key}}
+}
+
+func (s *scanner) parseDump(key string, payload, expiry client.Value) dumpedKey {
+	const noKey, noExpiry = -2, -1
+	switch at := replyInt(expiry); {
+	case payload.Nil || at == noKey:
+		return dumpedKey{name: key}
+	case at == noExpiry:
+		return dumpedKey{key, payload.Text, 0}
+	case s.relativeTTL:
+		return dumpedKey{key, payload.Text, s.job.Server.Clock.UnixMilli() + at}
+	default:
+		return dumpedKey{key, payload.Text, at}
+	}
+}
+
+// dump reads keys from the connection's selected database, and passes them to store in groups of about
+// targetDumpBytes. The connection is unusable after an error.
+func (s *scanner) dump(conn *checkConn, keys []string, store func([]dumpedKey) error) error {
+	for len(keys) > 0 {
+		batch := keys[:min(len(keys), s.dumpKeys)]
+		keys = keys[len(batch):]
+		var requests []request
+		for _, key := range batch {
+			requests = append(requests, s.dumpRequests(key)...)
+		}
+		var group []dumpedKey
+		var payload client.Value
+		total, stored := 0, 0 // bytes
+		err := conn.pipeline(requests, func(i int, v client.Value) (err error) {
+			if v.Kind == client.Error {
+				return conn.failure(requests[i], v)
+			}
+			if i%2 == 0 {
+				payload, total = v, total+len(v.Text)
+				return nil
+			}
+			group = append(group, s.parseDump(batch[i/2], payload, v))
+			if total-stored >= targetDumpBytes || i == len(requests)-1 {
+				err, group, stored = store(group), nil, total
+			}
+			return err
+		})
+		if errors.Is(err, reply.ErrProtocol) {
+			return fatalError{fmt.Errorf("%w; if a value is that large, raise proto-max-bulk-len on the cluster", err)}
+		} else if err != nil {
+			return err
+		}
+		s.dumpKeys = max(1, min(maxDumpKeys, 2*s.dumpKeys, len(batch)*targetDumpBytes/max(total, 1)))
+	}
+	return nil
+}
+
+// run copies the keys that change, reconnecting as needed, until the attempt ends.
+func (s *scanner) run() error {
+	s.staged.close()
+	for pause := minRetryDelay; ; pause = min(2*pause, maxRetryDelay) {
+		err := fatalIfRefused(s.connectAndFollow())
+		if errors.As(err, &fatalError{}) {
+			return err
+		}
+		if err := sleep(s.ctx, pause); err != nil {
+			return err
+		}
+	}
+}
+
+// connectAndFollow keeps the link up for as long as one connection works, and returns the reason why it ended.
+func (s *scanner) connectAndFollow() error {
+	ctx, cancel := context.WithCancel(s.ctx)
+	defer cancel()
+	conn, err := s.connect(ctx)
+	if err == nil {
+		err = s.setLinkState(s.masterLink, nil)
+	}
+	if err != nil {
+		return err
+	}
+	err = s.follow(conn)
+	if s.ctx.Err() != nil {
+		return err
+	}
+	return cmp.Or(s.setLinkState(s.masterLink, err), err)
+}
+
+// follow copies the keys that change, in rounds, until an error occurs.
+func (s *scanner) follow(conn *checkConn) error {
+	for {
+		s.job.updateStatus(s.describeNotifications)
+		if _, err := conn.doOne(request{"PING"}); err != nil { // An idle connection would not notice a failure.
+			return err
+		}
+		changed := s.changes.take()
+		bytes, err := s.copyChanged(conn, changed)
+		if err != nil {
+			s.changes.putBack(changed)
+			return err
+		}
+		if err := sleep(s.ctx, copyInterval+time.Duration(bytes)*time.Second/maxCopyRate); err != nil {
+			return err
+		}
+	}
+}
+
+// copyChanged copies the given keys of each database, and returns the size of their values.
+func (s *scanner) copyChanged(conn *checkConn, changed [keyspace.Databases][]string) (bytes int, err error) {
+	for db, keys := range changed {
+		if len(keys) == 0 {
+			continue
+		}
+		if err := conn.selectDB(db); err != nil {
+			return 0, err
+		}
+		for batch := range slices.Chunk(keys, maxDumpKeys) { // A check gets its turn between the batches.
+			n, err := s.copyKeys(conn, db, batch)
+			if err != nil {
+				return 0, err
+			}
+			bytes += n
+			s.job.updateStatus(func(st *Status) { st.Applied += int64(len(batch)) })
+		}
+	}
+	return bytes, nil
+}
+
+// copyKeys gives keys the values that they now have at the source, and returns the size of those values. The
+// connection must have selected db.
+func (s *scanner) copyKeys(conn *checkConn, db int, keys []string) (bytes int, err error) {
+	s.copying.Lock()
+	defer s.copying.Unlock()
+	err = s.dump(conn, keys, func(group []dumpedKey) error {
+		for _, k := range group {
+			bytes += len(k.payload)
+		}
+		return s.store(db, group...)
+	})
+	return bytes, err
+}
+
+// store replaces or deletes keys in the cluster. A failure ends the attempt. The caller must hold s.copying.
+func (s *scanner) store(db int, keys ...dumpedKey) error {
+	if err := s.job.awaitActive(s.ctx); err != nil {
+		return err
+	}
+	commands := feed.AppendCommand(nil, "SELECT", []byte(strconv.Itoa(db)))
+	for _, k := range keys {
+		if k.payload == nil {
+			commands = feed.AppendCommand(commands, "DEL", []byte(k.name))
+		} else {
+			commands = feed.AppendCommand(commands, "RESTORE", []byte(k.name), []byte(itoa(k.expiry)), k.payload,
+				[]byte("REPLACE"), []byte("ABSTTL"))
+		}
+	}
+	err := s.applier.run(commands, 1+len(keys), false)
+	if err != nil {
+		s.cancel(err)
+	}
+	return err
+}
+
+// readLibraries reads and compiles the master's function libraries. A server before Redis 7.0 has none.
+func (s *scanner) readLibraries(conn *checkConn) (sourceLibraries, error) {
+	list, err := conn.doOne(probe{kind: probeLibraries}.sourceRequests(s.relativeTTL)[0])
+	if err != nil {
+		return sourceLibraries{}, err
+	}
+	set, err := s.job.compileLibraries(libraryCodes([]client.Value{list}))
+	return sourceLibraries{s.addr, set}, err
+}

@@ -1,0 +1,229 @@
+package upstream
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/troupedb/troupe/gateway/client"
+	"github.com/troupedb/troupe/shard/command"
+)
+
+// Without PSYNC, the cluster is expected to differ from the source, so a check copies a differing key again and reports
+// it only if it still differs.
+//
+// A switch requires a final comparison, which is a check during which no client wrote to the source. Nor may a client
+// have written since. The evidence is the source's own count of write commands, because it does not depend on
+// notifications. The notifications are counted as well, because a command of a module is not known to be a write.
+
+// activityInterval is how often a final comparison looks for writes, so that it fails early.
+const activityInterval = time.Second
+
+var errNotCompared = errors.New("without PSYNC, a switch must first compare all keys; stop the source's writers " +
+	"and run `troupe import switch`")
+
+// activity is a master's record of its clients' writes. It changes with every write.
+type activity struct {
+	calls map[string]string // the number of calls of each write command
+	notificationState
+}
+
+// readWriteCalls returns the number of calls of each write command that the master has run, including those in
+// scripts. It also records the master's replication ID, which a check needs to recognize a promoted replica.
+func (s *scanner) readWriteCalls(conn *checkConn) (calls map[string]string, err error) {
+	text, err := conn.doOne(request{"INFO", "all"})
+	if err != nil {
+		return nil, err
+	}
+	info := parseInfo(string(text.Text))
+	if _, err := s.databases(info); err != nil {
+		return nil, err
+	}
+	if role := info["role"]; role != "master" {
+		return nil, fatalError{fmt.Errorf("%s has the role %.20q and may lack the latest writes; without PSYNC, "+
+			"import from the master, which managed services call the primary endpoint", s.addr, role)}
+	}
+	s.id.Store(info["master_replid"])
+	hasStatistics := false
+	calls = map[string]string{}
+	for field, value := range info {
+		name, ok := strings.CutPrefix(field, "cmdstat_")
+		if !ok {
+			continue
+		}
+		hasStatistics = true
+		// A command that has only ever been rejected is listed with no calls.
+		cmd, n := s.job.Server.Table.ByFullName([]byte(name)), parsePairs(value, ",")["calls"]
+		if cmd != nil && cmd.Flags&command.Write != 0 && n != "0" {
+			calls[strings.ToUpper(cmd.DisplayName())] = n
+		}
+	}
+	if !hasStatistics {
+		return nil, fatalError{fmt.Errorf("%s refuses PSYNC and has no command statistics in INFO, so the import "+
+			"could not tell whether its writes have stopped; import an RDB file", s.addr)}
+	}
+	return calls, nil
+}
+
+// readActivity returns the activity of each master.
+func (a *attempt) readActivity(ctx context.Context) ([]activity, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel() // closes the connections
+	all := make([]activity, len(a.links))
+	return all, concurrently(a.links, func(link **masterLink) error {
+		s := (*link).scanner
+		conn, err := s.connect(ctx)
+		if err != nil {
+			return err
+		}
+		calls, err := s.readWriteCalls(conn)
+		if err != nil {
+			return err
+		}
+		err = s.awaitNotifications(ctx)
+		all[s.index] = activity{calls, s.changes.state()}
+		return err
+	})
+}
+
+// checkNoWrites returns an error if a client has written to the source since readActivity returned before.
+func (a *attempt) checkNoWrites(ctx context.Context, before []activity) error {
+	after, err := a.readActivity(ctx)
+	if err != nil {
+		return err
+	}
+	for i, now := range after {
+		var evidence []string
+		for name := range now.calls {
+			if now.calls[name] != before[i].calls[name] {
+				evidence = append(evidence, name)
+			}
+		}
+		slices.Sort(evidence)
+		switch {
+		case now.writes != before[i].writes:
+			evidence = append(evidence, fmt.Sprintf("last notification: %q", now.lastWrite))
+		case len(evidence) == 0 && len(now.calls) != len(before[i].calls):
+			evidence = []string{"or its statistics were reset"}
+		}
+		if len(evidence) > 0 {
+			return fmt.Errorf("a client wrote to %s after the comparison began (%s); stop all writers, including "+
+				"workers that wait for jobs, and switch again", a.links[i].addr, strings.Join(evidence, ", "))
+		}
+	}
+	return nil
+}
+
+// runFinal runs a final comparison, and permits a switch if that finds no difference.
+func (c *checker) runFinal() error {
+	before, err := c.readActivity(c.ctx)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithCancelCause(c.ctx)
+	defer cancel(nil)
+	go func() {
+		for sleep(ctx, activityInterval) == nil {
+			if err := c.checkNoWrites(ctx, before); err != nil {
+				cancel(err)
+			}
+		}
+	}()
+	if err := c.run(ctx); err != nil {
+		return cmp.Or(context.Cause(ctx), err)
+	}
+	if err := c.checkNoWrites(c.ctx, before); err != nil || c.result.Differences > 0 {
+		return err
+	}
+	c.compared = before
+	return nil
+}
+
+// switchAfterComparison makes the cluster writable if it equals the source. It cannot keep clients from writing there.
+func (a *attempt) switchAfterComparison(ctx context.Context) error {
+	if a.compared == nil {
+		return errNotCompared
+	}
+	err := concurrently(a.links, func(l **masterLink) error { return (*l).checkCurrent(ctx) })
+	if err := cmp.Or(err, a.checkNoWrites(ctx, a.compared), a.checkNoLoss(), context.Cause(a.ctx)); err != nil {
+		return err
+	}
+	if err := a.job.makeWritable(ctx); err != nil {
+		return err
+	}
+	a.job.Log.Info("import switch complete", "source", a.Address)
+	a.job.updateStatus(func(s *Status) {
+		s.Phase, s.Problem, s.Notifications = Done, "", ""
+		s.Note = "The source still accepts writes, and they no longer reach the cluster. Make sure that no client " +
+			"connects to it again, for example by changing its password."
+	})
+	return nil
+}
+
+// prepareRepair brings the function libraries up to date, because a change to them sends no notification.
+func (c *checker) prepareRepair() error {
+	for i, l := range c.links {
+		l.scanner.changes.update(func(n *notificationState) { n.lost = false })
+		if _, err := l.scanner.readWriteCalls(c.sources[i]); err != nil {
+			return err
+		}
+		libraries, err := l.scanner.readLibraries(c.sources[i])
+		if err != nil {
+			return err
+		}
+		c.libraries[i] = libraries
+	}
+	s := c.links[0].scanner
+	s.copying.Lock()
+	defer s.copying.Unlock()
+	if err := c.job.awaitActive(c.ctx); err != nil {
+		return err
+	}
+	c.job.updateStatus(c.describeNotifications)
+	return s.applier.installLibraries(c.libraries)
+}
+
+// readAndRepair is like read, but copies each key that differs and then reads the batch again. It copies a key only if
+// that is not in copied, to which it adds the key.
+func (c *checker) readAndRepair(
+	source int, batch []probe, copied map[string]bool,
+) (sourceReply, localReply [][]client.Value, err error) {
+	if sourceReply, localReply, err = c.read(source, batch); err != nil || !c.WithoutPSYNC {
+		return sourceReply, localReply, err
+	}
+	var keys []string
+	for i, p := range batch {
+		if !copied[p.key] && c.difference(p, sourceReply[i], localReply[i]) != "" {
+			keys, copied[p.key] = append(keys, p.key), true
+		}
+	}
+	if len(keys) == 0 {
+		return sourceReply, localReply, nil
+	}
+	c.result.Copied += int64(len(keys))
+	if _, err := c.links[source].scanner.copyKeys(c.sources[source], c.db, keys); err != nil {
+		return nil, nil, err
+	}
+	return c.read(source, batch)
+}
+
+// copyAndRead is readExactly for a link with a scanner. The source runs the probe in a transaction that also dumps its
+// key, and the cluster runs the probe on that value.
+func (c *checker) copyAndRead(source int, p probe) (sourceReply, localReply []client.Value, err error) {
+	s := c.links[source].scanner
+	s.copying.Lock()
+	defer s.copying.Unlock()
+	replies, err := c.sources[source].transaction(append(s.dumpRequests(p.key), p.sourceRequests(c.relativeTTL)...))
+	if err != nil {
+		return nil, nil, err
+	}
+	if err := s.store(c.db, s.parseDump(p.key, replies[0], replies[1])); err != nil {
+		return nil, nil, err
+	}
+	localReply, err = c.readLocal(p, replies[2:])
+	return replies[2:], localReply, err
+}
