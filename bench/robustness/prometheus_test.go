@@ -200,9 +200,9 @@ func checkDashboardAndRules(c *cluster, p *prometheus) {
 		c.t.Errorf("the dashboard has only %d charts", len(charts))
 	}
 	for _, chart := range charts {
-		// File sizes are absent because these nodes have no persistence, and the lag because they are no standby.
+		// These nodes have no files, disk or certificates, and are no standby.
 		expr, _ := strconv.Unquote(chart[1])
-		if !strings.Contains(expr, "_size_bytes") && !strings.Contains(expr, "standby_lag") {
+		if !regexp.MustCompile("_size_bytes|troupe_disk_|troupe_certificate_|standby_lag").MatchString(expr) {
 			found(expr)
 		}
 	}
@@ -210,7 +210,8 @@ func checkDashboardAndRules(c *cluster, p *prometheus) {
 	c.nodes[2].kill()
 	found(`ALERTS{alertname="TroupeAlert",name="no_quorum",severity="critical",alertstate="firing"}`)
 	found(`ALERTS{alertname="TroupeNodeDown"}`)
-	found(`ALERTS{alertname="TroupeKeysUnavailable"}`)
+	found(`troupe_alert_node{name="no_quorum",node_name="n2"}`)
+	found(`count(ALERTS{severity="critical"}) == 1`)
 }
 
 // consoleURL returns the URL of the node's console.

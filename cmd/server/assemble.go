@@ -218,6 +218,7 @@ func (n *Node) MetricSources() metrics.Options {
 	return metrics.Options{
 		Info: n.Info, Watchdog: n.Watchdog, Topology: srv.Topology, Shards: srv.Shards, Lease: srv.Lease,
 		Loading: srv.Loading, Commands: srv.Metrics, Started: srv.Started, Port: srv.Ports.Main.Number,
+		Samples: srv.Samples, Disk: n.disk, Dir: n.storage.Dir(),
 	}
 }
 

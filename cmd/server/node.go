@@ -55,6 +55,7 @@ type Node struct {
 	log       *slog.Logger
 	logLines  *stats.LogBuffer // recent log lines, for the console
 	listeners *gateway.Listeners
+	disk      vfs.Disk
 	failure   atomic.Pointer[error] // see Err
 	// Components that are created before the node joins reach the cluster only through membership; see Node.member.
 	membership control.Membership
@@ -116,7 +117,7 @@ func Join(ctx context.Context, cfg Config) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	n := &Node{listeners: listeners, test: cfg.Test}
+	n := &Node{listeners: listeners, disk: cfg.Disk, test: cfg.Test}
 	if cfg.Logger != nil {
 		n.logLines = stats.NewLogBuffer(cfg.Logger.Handler(), cfg.Clock)
 		n.log = slog.New(suggest.LogHandler(n.logLines, n.Target))

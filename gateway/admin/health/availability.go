@@ -21,6 +21,7 @@ func checkQuorum(c *Cluster) *Finding {
 	m := cmp.Or(st.Missing, &control.MissingStatus{})
 	missing := cmp.Or(joinNames(unresponsiveNodes(st)), strings.Join(m.Nodes, ", "))
 	f := &Finding{Name: "no_quorum", Level: Critical, Summary: "This node has lost quorum."}
+	f.about(unresponsiveNodes(st)...)
 	lostCatalog := ""
 	if len(m.WithoutCatalog) > 0 {
 		lostCatalog = "The directory catalog/ is missing from the --dir of " + strings.Join(m.WithoutCatalog, ", ") +
@@ -90,7 +91,7 @@ func checkUnavailableShards(c *Cluster) *Finding {
 		}
 	}
 	f.Detail = strings.Join(details, " ") + alsoAffected(len(primaries))
-	return f
+	return f.about(primaries...)
 }
 
 // suggestRemoval suggests removing a node if the cluster would allow it. A node that is unreachable but not yet down
@@ -142,7 +143,7 @@ func checkDownNodes(c *Cluster) *Finding {
 	}
 	f.Detail += " A node that is running but cannot rejoin logs the reason. If it has lost its data directory, it " +
 		"rejoins empty by itself, provided that all shards are available."
-	return f
+	return f.about(down...)
 }
 
 // stoppedForDisk reports whether n, which may be nil, has given up all of its shards because of its disk.
@@ -165,7 +166,7 @@ func checkDisks(c *Cluster) *Finding {
 				f.Detail += " Until it returns, one more failure could lose quorum."
 			}
 		}
-		found = found.merge(f)
+		found = found.merge(f.about(n))
 	}
 	return found
 }
@@ -204,7 +205,7 @@ func checkRestartingNodes(c *Cluster) *Finding {
 		return nil
 	}
 	f := warning("node_restarting", namesAre(stopped)+" stopped and expected to restart.",
-		"Restart "+joinNames(stopped)+". Other nodes are serving the keys.")
+		"Restart "+joinNames(stopped)+". Other nodes are serving the keys.").about(stopped...)
 	f.Summary += dataSummary(c)
 	if len(c.Nodes) > 0 {
 		f.Detail += fmt.Sprintf(" Re-replication starts once a node has been down for %d s (replace-after).",

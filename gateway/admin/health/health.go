@@ -38,6 +38,8 @@ type Finding struct {
 	// Reasons holds stable identifiers for the causes that Detail describes, if the finding can have several. An alert
 	// is reported again when they change, because the advice changes with them.
 	Reasons []string `json:"reasons,omitempty"`
+	// Nodes holds the names of the nodes that the finding is about. It is empty if that is the cluster as a whole.
+	Nodes []string `json:"nodes,omitempty"`
 }
 
 // Action is a command that a finding suggests.
@@ -90,6 +92,8 @@ func Evaluate(c *Cluster) []Finding {
 	for i := range findings {
 		f := &findings[i]
 		f.Detail = c.Target.Complete(f.Detail)
+		slices.Sort(f.Nodes)
+		f.Nodes = slices.Compact(f.Nodes)
 		for j := range f.Actions {
 			f.Actions[j].Shell = c.Target.Shell(f.Actions[j].Redis)
 		}
@@ -116,6 +120,15 @@ func (f *Finding) merge(other *Finding) *Finding {
 	}
 	if severityRank[other.Level] > severityRank[f.Level] {
 		f.Level = other.Level
+	}
+	f.Nodes = append(f.Nodes, other.Nodes...)
+	return f
+}
+
+// about adds nodes to those that the finding is about.
+func (f *Finding) about(nodes ...*control.NodeStatus) *Finding {
+	for _, n := range nodes {
+		f.Nodes = append(f.Nodes, DisplayName(n))
 	}
 	return f
 }

@@ -310,3 +310,19 @@ func TestFindingsCoverAllNodes(t *testing.T) {
 		}
 	}
 }
+
+func TestFindingsNameTheirNodes(t *testing.T) {
+	st := threeNodeStatus(2)
+	failSecondNode(st)
+	c := reporting(st)
+	for i := range c.Nodes {
+		c.Nodes[i].Vitals.DiskUsage = 0.9
+	}
+	got := map[string]string{}
+	for _, f := range Evaluate(c) {
+		got[f.Name] = strings.Join(f.Nodes, " ")
+	}
+	if got["shards_unavailable"] != "b" || got["disk"] != "a c" {
+		t.Errorf("the nodes of each finding: %v", got)
+	}
+}

@@ -20,8 +20,11 @@ func checkDataLoss(c *Cluster) *Finding {
 	if len(losses) == 0 {
 		return nil
 	}
-	var details []string
+	var details, nodes []string
 	for _, loss := range losses {
+		if loss.Node != "" {
+			nodes = append(nodes, loss.Node)
+		}
 		details = append(details,
 			fmt.Sprintf("%s ago, %s.", FormatSeconds(max(0, c.Now-loss.At)/1000), DescribeLoss(loss)))
 	}
@@ -39,7 +42,8 @@ func checkDataLoss(c *Cluster) *Finding {
 	}
 	details = append(details, restore, "For an RDB file from before the loss, pass the file and leave out --at. This "+
 		"is reported until you acknowledge it. Do that last, because old restore points are kept until then.")
-	f := &Finding{Name: "data_lost", Level: Critical, Summary: "Data was lost.", Detail: strings.Join(details, " ")}
+	f := &Finding{Name: "data_lost", Level: Critical, Summary: "Data was lost.", Detail: strings.Join(details, " "),
+		Nodes: nodes}
 	return f.withAction("Acknowledge the loss",
 		"TROUPE ACKNOWLEDGE-LOSS "+strconv.FormatUint(losses[len(losses)-1].ID, 10))
 }

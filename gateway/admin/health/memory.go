@@ -17,10 +17,11 @@ func checkOutOfMemory(c *Cluster) *Finding {
 	if len(full) == 0 {
 		return nil
 	}
-	return &Finding{Name: "out_of_memory", Level: Critical,
+	f := &Finding{Name: "out_of_memory", Level: Critical,
 		Summary: namesAre(full) + " out of memory and refusing writes.",
 		Detail: "Writes that need memory there fail with an OOM error, because maxmemory is reached and no key can " +
 			"be evicted. Reads and deletions still work. Raise maxmemory, delete keys, or add a node."}
+	return f.about(full...)
 }
 
 // ReplicaMayNotFit reports whether a replica that lacks shards of the primary appears to be waiting for memory. Nodes
@@ -57,7 +58,7 @@ func checkMemoryPressure(c *Cluster) *Finding {
 					fmt.Sprintf("A replica of %s may not fit on %s.", DisplayName(n), NameOf(c.Status, replica)),
 					"The previous replica is kept until its replacement is in sync. It does not count toward "+
 						"maxmemory, so the node that holds it can use more than maxmemory. Raise maxmemory, or "+
-						"delete keys."))
+						"delete keys.").about(c.Status.Node(replica)))
 			}
 		}
 	}

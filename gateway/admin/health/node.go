@@ -42,6 +42,7 @@ func perNode(check func(*nodeStats) *Finding) func(*Cluster) *Finding {
 				n.last = last.Values
 			}
 			if f := check(&n); f != nil {
+				f.Nodes = append(f.Nodes, n.name)
 				findings = append(findings, f)
 			}
 		}
@@ -55,6 +56,9 @@ func mergeWorst(findings []*Finding) (merged *Finding) {
 	slices.SortStableFunc(findings, func(a, b *Finding) int { return severityRank[b.Level] - severityRank[a.Level] })
 	for _, f := range findings[:min(len(findings), maxDetailedNodes)] {
 		merged = merged.merge(f)
+	}
+	for _, f := range findings[min(len(findings), maxDetailedNodes):] {
+		merged.Nodes = append(merged.Nodes, f.Nodes...)
 	}
 	if slices.ContainsFunc(findings, func(f *Finding) bool { return !strings.Contains(merged.Summary, f.Summary) }) {
 		merged.Summary += alsoAffected(len(findings))

@@ -70,13 +70,15 @@ func checkPartitions(c *Cluster) *Finding {
 		summary = "Network partition between nodes that are up: " + strings.Join(pairs, "; ") + "."
 	}
 	advice := "Check the routes and firewalls. The cluster recovers automatically once the network does."
+	var nodes []string
 	for _, p := range partitions {
+		nodes = append(nodes, DisplayName(p.from), DisplayName(p.to))
 		if reason := c.report(p.from.Number).Vitals.Rejections[int(p.to.Number)]; reason != "" {
 			advice = "Correct the credentials of the nodes, because their handshake fails: " + reason + "."
 		}
 	}
 	return &Finding{
-		Name: "network_partition", Level: Critical, Summary: summary,
+		Name: "network_partition", Level: Critical, Summary: summary, Nodes: nodes,
 		Detail: "Clients of one node get CLUSTERDOWN for keys on the other, and all clients get it for keys in a " +
 			"transaction that was in progress between them. Their replicas of each other are rebuilt on other nodes, " +
 			"and there is no failover. " + advice,

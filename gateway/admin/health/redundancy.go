@@ -48,7 +48,7 @@ func checkUnderReplicated(c *Cluster) *Finding {
 		risk = "They have an in-sync replica, but fewer than the replication factor requires."
 	}
 	return warning("under_replicated", countIs(count, "shard")+" under-replicated.",
-		"They are served by "+joinNames(primaries)+". "+risk+" "+replicationAdvice(c))
+		"They are served by "+joinNames(primaries)+". "+risk+" "+replicationAdvice(c)).about(primaries...)
 }
 
 // replicationAdvice names the most likely cause of under-replication, and says what to do about it.

@@ -9,6 +9,7 @@ func checkStalledNodes(c *Cluster) (found *Finding) {
 				Detail: "Commands that need it are blocked. After stall-timeout seconds the node gives up its lease " +
 					"and its replicas take over, unless it is the only voter. If it does not recover, restart it, " +
 					"but only if it has --dir or an in-sync replica, because its keys would otherwise be lost.",
+				Nodes: []string{DisplayName(n)},
 			})
 		}
 	}

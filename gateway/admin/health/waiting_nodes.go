@@ -27,6 +27,7 @@ func checkWaitingNodes(c *Cluster) *Finding {
 		}
 		details = append(details, detail+".")
 	}
+	f.Nodes = names
 	f.Summary = joinWords(names) + " is waiting to join the cluster."
 	if len(waits) > 1 {
 		f.Summary = joinWords(names) + " are waiting to join the cluster."

@@ -21,6 +21,8 @@ var overview = []panel{
 	{"Latency (p99)", "s", "{{instance}}",
 		`histogram_quantile(0.99, sum by (instance, le) (rate(troupe_request_seconds_bucket{}[])))`},
 	{"Memory in use", "percentunit", "{{instance}}", `redis_memory_used_bytes{} / redis_memory_max_bytes{}`},
+	{"Disk in use", "percentunit", "{{instance}}", `troupe_disk_used_ratio{}`},
+	{"Time until a certificate expires", "s", "{{instance}}", `troupe_certificate_expiry_timestamp_seconds{} - time()`},
 	{"Busiest shards", "ops", "shard {{shard}}", `topk(10, sum by (shard) (rate(troupe_shard_commands_total{}[])))`},
 	{"Keys", "short", "{{instance}}", `sum by (instance) (troupe_shard_keys{})`},
 	{"Shard moves in progress", "none", "from {{instance}}", `troupe_moves_running{}`},

@@ -20,6 +20,7 @@ import (
 	"github.com/troupedb/troupe/gateway/node/watchdog"
 	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/gateway/version"
+	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
 // Options holds the sources of a node's metrics.
@@ -31,6 +32,9 @@ type Options struct {
 	Lease    *admission.Lease
 	Loading  *admission.Loading
 	Commands *stats.CommandMetrics
+	Samples  *stats.Sampler
+	Disk     vfs.Disk  // holds Dir
+	Dir      string    // the directory of the node's change log, or "" if the node has no log
 	Started  time.Time // by the node's clock
 	Port     int       // the main port for clients
 }
@@ -97,9 +101,19 @@ func (c *collector) collect(s sink) {
 	c.collectLatencies(s)
 	c.collectCluster(s)
 	c.collectShards(s)
+	c.collectDisk(s)
+	if report := c.Samples.Credentials.Load(); report != nil && report.CertExpiry != 0 {
+		s.emit(gauge, "troupe_certificate_expiry_timestamp_seconds",
+			"Unix time at which the first of the node's certificates and their authorities expires",
+			float64(report.CertExpiry/1000))
+	}
 	for _, f := range c.alerts() {
 		s.emit(gauge, "troupe_alert", "1 for each alert that this node is currently raising", 1, "name", f.Name,
 			"severity", severities[f.Level])
+		for _, node := range f.Nodes {
+			s.emit(gauge, "troupe_alert_node", "1 for each node that an alert is about", 1, "name", f.Name,
+				"node_name", strings.ToValidUTF8(node, "?"))
+		}
 	}
 	s.emit(gauge, "redis_up", "1 if the node is responding", 1)
 	s.emit(gauge, "redis_exporter_last_scrape_duration_seconds", "Duration of this scrape in seconds",
@@ -225,6 +239,17 @@ func (c *collector) collectCluster(s sink) {
 	s.emit(gauge, "troupe_cluster_shards", "Shards in the cluster; each split adds one", float64(topo.Shards()))
 	s.emit(counter, "troupe_failovers_total", "Failovers in the cluster that this node has seen",
 		float64(c.failovers.observe(topo)))
+}
+
+// collectDisk exports the space in the file system of the change log, if there is one and its size is known.
+func (c *collector) collectDisk(s sink) {
+	if c.Dir == "" {
+		return
+	}
+	if free := c.Disk.Available(c.Dir); free != vfs.Unlimited {
+		s.emit(gauge, "troupe_disk_available_bytes", "Free space on the disk of the change log", float64(free))
+		s.emit(gauge, "troupe_disk_used_ratio", "Used fraction of the disk of the change log", c.Disk.Usage(c.Dir))
+	}
 }
 
 // collectShards exports the metrics of the shards that this node serves.

@@ -47,7 +47,7 @@ var redisMetrics = []metric{
 	{"mem_total_replication_buffers", "mem_total_replication_buffers_bytes", gauge,
 		"Memory used by downstream buffers and the replication backlog"},
 	{"lazyfree_pending_objects", "lazyfree_pending_objects", gauge, "Deleted values waiting to be freed"},
-	{"lazyfreed_objects", "lazyfreed_objects", gauge, "Values freed in the background"},
+	{"lazyfreed_objects", "lazyfreed_objects", counter, "Values freed in the background"},
 
 	{"loading", "loading_dump_file", gauge, "1 while the node is loading its data"},
 	{"rdb_changes_since_last_save", "rdb_changes_since_last_save", gauge, "Changes since the last RDB save"},
@@ -57,7 +57,7 @@ var redisMetrics = []metric{
 	{"rdb_last_bgsave_time_sec", "rdb_last_bgsave_duration_sec", gauge, "Duration of the last RDB save"},
 	{"rdb_current_bgsave_time_sec", "rdb_current_bgsave_duration_sec", gauge,
 		"Duration of the current RDB save so far"},
-	{"rdb_saves", "rdb_saves_total", gauge, "Number of RDB saves"},
+	{"rdb_saves", "rdb_saves_total", counter, "Number of RDB saves"},
 	{"aof_enabled", "aof_enabled", gauge, "1 if every change is logged to disk"},
 	{"aof_rewrite_in_progress", "aof_rewrite_in_progress", gauge, "1 while a checkpoint is being written"},
 	{"aof_last_rewrite_time_sec", "aof_last_rewrite_duration_sec", gauge, "Duration of the last checkpoint"},
