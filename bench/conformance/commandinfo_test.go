@@ -24,6 +24,7 @@ var allowedInfoDifferences = map[string]string{
 	"troupe":                  "Troupe only",
 	"troupe|acknowledge-loss": "Troupe only",
 	"troupe|key-pattern":      "Troupe only",
+	"troupe|diagnose":         "Troupe only",
 	"troupe|drain":            "Troupe only",
 	"troupe|stats":            "Troupe only",
 	"troupe|remove":           "Troupe only",

@@ -15,6 +15,7 @@ import (
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/gateway"
 	"github.com/troupedb/troupe/gateway/admin/console"
+	"github.com/troupedb/troupe/gateway/admin/diagnostics"
 	"github.com/troupedb/troupe/gateway/admin/metrics"
 	"github.com/troupedb/troupe/gateway/admission"
 	"github.com/troupedb/troupe/gateway/audit"
@@ -64,7 +65,7 @@ func (n *Node) assemble(ctx context.Context, cfg *Config) (err error) {
 	commands.Register(n.Server, commands.Deps{
 		Settings: n.Settings, Info: n.Info, Saver: n.saver, Shutdown: n.shutdown, Hub: n.hub, Tracker: n.tracker,
 		Feed: n.snapshots.Feed(), Exporter: n.downstream, Importer: n.upstream, Users: n.users,
-		Archiver: n.Archiver, Audit: n.audit, Standby: n.Standby,
+		Archiver: n.Archiver, Audit: n.audit, Standby: n.Standby, Diagnostics: n.diagnostics,
 	})
 	n.Server.Register(cfg.Test.Commands)
 	if err := n.followSettings(cfg); err != nil {
@@ -172,6 +173,9 @@ func (n *Node) assembleServices(cfg *Config) {
 		Standby: n.Standby,
 	}
 	n.Info.Listen(n.peers)
+	n.diagnostics = diagnostics.New(diagnostics.Sources{
+		InfoFields: n.Info.LocalFields, Settings: n.Settings, Log: n.logLines, Loading: n.Server.Loading,
+	}, n.peers)
 	n.Watchdog = watchdog.New(env.Shards, cfg.Clock, n.Settings, n.log)
 	n.shutdown = lifecycle.NewShutdown(lifecycle.ShutdownParts{
 		Shards: env.Shards, Storage: n.storage, Saver: n.saver, Clients: clientControl{n}, Member: n.handoffMember,
@@ -254,6 +258,7 @@ func (n *Node) startConsole(cfg *Config) (err error) {
 	if n.console, err = console.Start(c); err != nil {
 		return err
 	}
+	n.diagnostics.SetMetrics(n.console.Metrics())
 	if addr := n.console.Addr(); addr != nil {
 		srv.Ports.Console.Store(int32(addr.Port))
 	}

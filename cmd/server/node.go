@@ -16,6 +16,7 @@ import (
 	"github.com/troupedb/troupe/coordinator/cluster/migrate/mover"
 	"github.com/troupedb/troupe/gateway"
 	"github.com/troupedb/troupe/gateway/admin/console"
+	"github.com/troupedb/troupe/gateway/admin/diagnostics"
 	"github.com/troupedb/troupe/gateway/archiver"
 	"github.com/troupedb/troupe/gateway/audit"
 	"github.com/troupedb/troupe/gateway/commands/info"
@@ -53,7 +54,7 @@ type Node struct {
 	Archiver    *archiver.Service
 
 	log       *slog.Logger
-	logLines  *stats.LogBuffer // recent log lines, for the console
+	logLines  *stats.LogBuffer // recent log lines, for the console and for diagnostics
 	listeners *gateway.Listeners
 	disk      vfs.Disk
 	failure   atomic.Pointer[error] // see Err
@@ -74,6 +75,7 @@ type Node struct {
 	saver          *snapshot.Saver
 	downstream     *downstream.Exporter
 	upstream       *upstream.Importer
+	diagnostics    *diagnostics.Collector
 	memoryReporter *memory.Reporter
 	shutdown       *lifecycle.Shutdown
 	gateways       *gateway.Supervisor

@@ -36,10 +36,17 @@ func (v *statusView) show(w io.Writer, st *control.ClusterStatus, now time.Time)
 	if v.node != nil {
 		nodes, err = fetchStats(v.node, now)
 	}
+	return v.render(w, st, nodes, err, now)
+}
+
+// render is like show, but takes the nodes' stats, or the reason why there are none.
+func (v *statusView) render(
+	w io.Writer, st *control.ClusterStatus, nodes []stats.NodeReport, statsErr error, now time.Time,
+) error {
 	updateKeyCounts(st, nodes)
 	v.printHealth(w, st, nodes, now)
-	if err != nil && st.Quorum { // Without quorum, the error would only repeat the finding above.
-		fmt.Fprintf(w, "Memory, disk and client checks were skipped: %v\n", err)
+	if statsErr != nil && st.Quorum { // Without quorum, the error would only repeat the finding above.
+		fmt.Fprintf(w, "Memory, disk and client checks were skipped: %v\n", statsErr)
 	}
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	v.printNodes(t, st, nodes, now)

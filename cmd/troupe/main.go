@@ -76,7 +76,7 @@ func rootCommand() *cobra.Command {
 	cmd.Flags().AddFlagSet(node.Flags())
 	cmd.Flags().BoolP("version", "v", false, "print the version")
 	cmd.AddCommand(node, benchCommand(), certCommand(), clusterCommand(), devCommand(), topCommand(), metricsCommand(),
-		importCommand(), standbyCommand(),
+		importCommand(), standbyCommand(), diagnoseCommand(),
 		backupCommand(), restoreCommand(), repairCommand(), versionCommand())
 	cmd.PersistentPreRunE = func(c *cobra.Command, _ []string) error { return resolveFlags(c) }
 	cmd.CompletionOptions.HiddenDefaultCmd = true

@@ -17,6 +17,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+	"github.com/troupedb/troupe/actors/clock"
 	"github.com/troupedb/troupe/bench/terminal"
 	"github.com/troupedb/troupe/cmd/server"
 	"github.com/troupedb/troupe/gateway"
@@ -24,6 +25,7 @@ import (
 	"github.com/troupedb/troupe/gateway/config"
 	"github.com/troupedb/troupe/gateway/node/gcpolicy"
 	"github.com/troupedb/troupe/gateway/node/memory"
+	"github.com/troupedb/troupe/gateway/stats"
 )
 
 const nodeHelp = "Starts a node and serves Redis clients until Ctrl-C or SIGTERM. On shutdown, the node hands off " +
@@ -127,6 +129,9 @@ func addServiceFlags(f *pflag.FlagSet, n *nodeOptions) {
 // runNode runs the node until it shuts down. It calls started each time the node starts serving, which happens again
 // after an in-process restart.
 func runNode(cmd *cobra.Command, cfg server.Config, started func(*server.Config, *server.Node)) error {
+	// The buffer belongs to the process, so that it also receives the lines of the default logger, such as panics, and
+	// keeps its lines when the node restarts.
+	cfg.Logger = slog.New(stats.NewLogBuffer(cfg.Logger.Handler(), clock.System()))
 	slog.SetDefault(cfg.Logger)
 	if err := cfg.Validate(); err != nil {
 		return err

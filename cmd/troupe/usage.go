@@ -53,7 +53,7 @@ func showRootHelp(out io.Writer, cmd *cobra.Command) {
 	} {
 		fmt.Fprintf(out, "  %s%s\n", style.Bold(fmt.Sprintf("%-*s", len(program)+17, program+l[0])), l[1])
 	}
-	fmt.Fprintln(out, "  Other commands: backup, restore, standby, import, cert, repair, metrics, top")
+	fmt.Fprintln(out, "  Also: backup, restore, standby, import, cert, repair, metrics, top, diagnose")
 	fmt.Fprintf(out, "\n%s\n", style.Bold("Common node flags (or environment variables, such as TROUPE_PORT)"))
 	for _, name := range commonFlags {
 		if f := cmd.Flags().Lookup(name); f != nil {

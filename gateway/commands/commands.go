@@ -5,6 +5,7 @@ import (
 
 	"github.com/troupedb/troupe/coordinator/cluster/lifecycle"
 	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/gateway/admin/diagnostics"
 	"github.com/troupedb/troupe/gateway/archiver"
 	"github.com/troupedb/troupe/gateway/audit"
 	"github.com/troupedb/troupe/gateway/commands/aclcmd"
@@ -31,19 +32,20 @@ import (
 // Deps holds the components that commands act on. Components that sessions also use are not listed here, because
 // handlers reach them through session.Server.
 type Deps struct {
-	Settings *config.Store
-	Users    users.Store
-	Info     *info.Reporter
-	Saver    *snapshot.Saver
-	Shutdown *lifecycle.Shutdown
-	Hub      *pubsub.Hub
-	Tracker  *tracking.Tracker
-	Feed     *feed.Feed // carries commands other than key changes to downstream servers
-	Exporter *downstream.Exporter
-	Importer *upstream.Importer
-	Audit    *audit.Log
-	Archiver *archiver.Service
-	Standby  *standby.Service
+	Settings    *config.Store
+	Users       users.Store
+	Info        *info.Reporter
+	Saver       *snapshot.Saver
+	Shutdown    *lifecycle.Shutdown
+	Hub         *pubsub.Hub
+	Tracker     *tracking.Tracker
+	Feed        *feed.Feed // carries commands other than key changes to downstream servers
+	Exporter    *downstream.Exporter
+	Importer    *upstream.Importer
+	Audit       *audit.Log
+	Archiver    *archiver.Service
+	Standby     *standby.Service
+	Diagnostics *diagnostics.Collector
 }
 
 // Register installs a handler in srv for each command in Specs. The handlers use the components in d.
@@ -68,7 +70,7 @@ func Specs() []*command.Spec {
 func (d *Deps) commands() []session.Command {
 	return slices.Concat(
 		aclcmd.Commands(d.Settings, d.Users),
-		cluster.Commands(d.Settings, d.Importer, d.Exporter, d.Archiver, d.Standby),
+		cluster.Commands(d.Settings, d.Importer, d.Exporter, d.Archiver, d.Standby, d.Diagnostics),
 		configcmd.Commands(d.Settings, d.Users, d.Info, d.Archiver),
 		connection.Commands,
 		debug.Commands,

@@ -14,7 +14,7 @@ import (
 const maxLines = 1000
 
 // maxLineText is the maximum retained size in bytes of a line's message. The same limit applies separately to its
-// attributes.
+// attributes and to its redacted form.
 const maxLineText = 4 << 10
 
 // truncate shortens text to maxLineText bytes. A shortened result is a copy, so it does not keep the original alive.
@@ -31,6 +31,8 @@ type LogLine struct {
 	Level   string `json:"level"`
 	Message string `json:"message"`
 	Attrs   string `json:"attrs"` // space-separated name=value pairs
+	// Redacted holds the message and the attributes without secrets, keys, values or command arguments.
+	Redacted string `json:"-"`
 }
 
 // LogBuffer is a slog.Handler that retains the most recent lines and forwards every record to another handler.
@@ -46,8 +48,12 @@ type lineStore struct {
 	lines []LogLine
 }
 
-// NewLogBuffer returns a LogBuffer that passes records to next, and dates the retained lines by c.
+// NewLogBuffer returns a LogBuffer that passes records to next, and dates the retained lines by c. If next is a
+// LogBuffer already, it returns next.
 func NewLogBuffer(next slog.Handler, c *clock.Clock) *LogBuffer {
+	if existing, ok := next.(*LogBuffer); ok {
+		return existing
+	}
 	return &LogBuffer{Handler: next, store: &lineStore{clock: c}}
 }
 
@@ -55,16 +61,12 @@ func NewLogBuffer(next slog.Handler, c *clock.Clock) *LogBuffer {
 func (l *LogBuffer) Handle(ctx context.Context, r slog.Record) error {
 	at := l.store.clock.WallAt(r.Time)
 	line := LogLine{At: at.UnixMilli(), Level: r.Level.String(), Message: truncate(r.Message)}
+	attrs := slices.AppendSeq(slices.Clip(l.attrs), r.Attrs)
 	var pairs []string
-	add := func(a slog.Attr) bool {
+	for _, a := range attrs {
 		pairs = append(pairs, a.String())
-		return true
 	}
-	for _, a := range l.attrs {
-		add(a)
-	}
-	r.Attrs(add)
-	line.Attrs = truncate(strings.Join(pairs, " "))
+	line.Attrs, line.Redacted = truncate(strings.Join(pairs, " ")), truncate(redactRecord(&r, attrs))
 	l.store.mu.Lock()
 	if len(l.store.lines) == maxLines {
 		l.store.lines = slices.Delete(l.store.lines, 0, maxLines/10)

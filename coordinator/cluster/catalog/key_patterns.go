@@ -67,6 +67,6 @@ func (c *Controller) abortPatternChange(s *State, v View) []Action {
 	if patterns.Changing() == nil || c.membersChangedAt <= since && v.Now-since < PatternChangeTimeout {
 		return nil
 	}
-	description := "abort the change of key pattern " + patterns.Changing().String()
-	return []Action{Propose{NewKeyPatterns(patterns.Abort(), 0), description}}
+	// The description omits the pattern, because diagnostics show it, and must not show parts of keys.
+	return []Action{Propose{NewKeyPatterns(patterns.Abort(), 0), "abort the change of a key pattern"}}
 }

@@ -15,6 +15,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"github.com/troupedb/troupe/actors/certs"
 	"github.com/troupedb/troupe/actors/clock"
 	"github.com/troupedb/troupe/actors/network"
@@ -111,6 +112,7 @@ type Console struct {
 	addr    *net.TCPAddr
 	http    http.Server
 	watcher *watcher
+	metrics *prometheus.Registry
 	cancel  context.CancelFunc
 	guard   guard
 	runs    *runSlots
@@ -121,6 +123,7 @@ type Console struct {
 func Start(cfg Config) (*Console, error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	c := &Console{cfg: cfg, watcher: newWatcher(&cfg), cancel: cancel, runs: newRunSlots()}
+	c.metrics = metrics.NewRegistry(cfg.Metrics, c.watcher.alerts.active)
 	go c.watcher.run(ctx)
 	if cfg.Port == 0 {
 		return c, nil
@@ -165,6 +168,9 @@ func listen(cfg *Config) (net.Listener, error) {
 // Addr returns the console's address, or nil if the HTTP server is disabled.
 func (c *Console) Addr() *net.TCPAddr { return c.addr }
 
+// Metrics returns the node's metrics, which exist even if the HTTP server is disabled.
+func (c *Console) Metrics() *prometheus.Registry { return c.metrics }
+
 // Stop stops the console. Call it before stopping the server that it monitors.
 func (c *Console) Stop() {
 	c.cancel()
@@ -177,7 +183,7 @@ func (c *Console) routes() http.Handler {
 	mux.HandleFunc("GET /health", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })
 	mux.HandleFunc("GET /ready", c.handleReady)
 	mux.HandleFunc("GET /safe-to-stop", c.handleSafeToStop)
-	scrape := bufferResponse(metrics.Handler(c.cfg.Metrics, c.watcher.alerts.active))
+	scrape := bufferResponse(metrics.Handler(c.metrics))
 	mux.Handle("GET /metrics", scrape)
 	mux.Handle("GET /scrape", scrape) // redis_exporter's target parameter is ignored; the target is always this node
 	mux.HandleFunc("POST /login", c.handleLogin)

@@ -187,5 +187,5 @@ func checkPanics(n *nodeStats) *Finding {
 		return nil
 	}
 	return warning("panic", n.name+" recovered from a panic and is still running.",
-		"A command failed because of a bug in Troupe. Please report it and include the node's log.")
+		"A command failed because of a bug in Troupe. Please report it, with the archive from `troupe diagnose`.")
 }

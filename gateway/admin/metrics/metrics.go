@@ -39,10 +39,15 @@ type Options struct {
 	Port     int       // the main port for clients
 }
 
-// Handler serves a node's metrics. alerts returns the alerts that the node is currently raising.
-func Handler(o Options, alerts func() []health.Finding) http.Handler {
+// NewRegistry returns a node's metrics. alerts returns the alerts that the node is currently raising.
+func NewRegistry(o Options, alerts func() []health.Finding) *prometheus.Registry {
 	r := prometheus.NewRegistry()
 	r.MustRegister(&collector{Options: o, alerts: alerts})
+	return r
+}
+
+// Handler serves the metrics in r.
+func Handler(r *prometheus.Registry) http.Handler {
 	return promhttp.HandlerFor(r, promhttp.HandlerOpts{MaxRequestsInFlight: 4, ErrorHandling: promhttp.ContinueOnError})
 }
 

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/gateway/admin/diagnostics"
 	"github.com/troupedb/troupe/gateway/archiver"
 	"github.com/troupedb/troupe/gateway/config"
 	"github.com/troupedb/troupe/gateway/redisync/downstream"
@@ -15,9 +16,12 @@ import (
 // Commands returns the commands that this package implements.
 func Commands(
 	settings *config.Store, importer *upstream.Importer, exporter *downstream.Exporter, backups *archiver.Service,
-	standby *standby.Service,
+	standby *standby.Service, collector *diagnostics.Collector,
 ) []session.Command {
-	h := &handlers{settings: settings, importer: importer, exporter: exporter, backups: backups, standby: standby}
+	h := &handlers{
+		settings: settings, importer: importer, exporter: exporter, backups: backups, standby: standby,
+		diagnostics: collector,
+	}
 	return slices.Concat(h.clusterCommands(), h.troupeCommands(), []session.Command{
 		{Spec: &failoverSpec, Run: failover},
 		{Spec: &roleSpec, Run: h.role},
@@ -35,9 +39,10 @@ func Programs(settings *config.Store, backups *archiver.Service, standby *standb
 
 // handlers holds the dependencies of the commands.
 type handlers struct {
-	settings *config.Store
-	importer *upstream.Importer
-	exporter *downstream.Exporter
-	backups  *archiver.Service
-	standby  *standby.Service
+	settings    *config.Store
+	importer    *upstream.Importer
+	exporter    *downstream.Exporter
+	backups     *archiver.Service
+	standby     *standby.Service
+	diagnostics *diagnostics.Collector
 }

@@ -14,6 +14,7 @@ func (h *handlers) troupeCommands() []session.Command {
 	return []session.Command{
 		{Spec: &troupeSpec},
 		{Spec: &troupeAcknowledgeLossSpec, Run: troupeAcknowledgeLoss},
+		{Spec: &troupeDiagnoseSpec, Run: h.troupeDiagnose},
 		{Spec: &troupeDrainSpec, Run: h.troupeDrain},
 		{Spec: &troupeRemoveSpec, Run: h.troupeRemove},
 		{Spec: &troupeHelpSpec, Run: troupeHelp},
@@ -32,6 +33,8 @@ func (h *handlers) troupeCommands() []session.Command {
 var troupeHelpLines = []string{
 	"ACKNOWLEDGE-LOSS <id>",
 	"    Acknowledges the data loss with this ID and all earlier ones, so that STATUS no longer reports them.",
+	"DIAGNOSE <node-number> <cpu-seconds>",
+	"    Returns a node's files for `troupe diagnose` as JSON. The number 0 means this node.",
 	"DRAIN <node>",
 	"    Moves all shards off a node so that it can be stopped.",
 	"STATS 1|10|60 <unix-time> [COMMANDS] [LOG] [PATTERNS] [UNTIL <unix-time>]",

@@ -19,6 +19,7 @@ var troupeSpec = command.Spec{
 	Route:      command.RouteLocal,
 	Subs: []*command.Spec{
 		&troupeAcknowledgeLossSpec,
+		&troupeDiagnoseSpec,
 		&troupeDrainSpec,
 		&info.TroupeStatsSpec,
 		&troupeRemoveSpec,
