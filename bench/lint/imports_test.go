@@ -27,6 +27,7 @@ var allowedImporters = map[string][]string{
 	"github.com/klauspost/compress":           {"shard/storage/archive"},
 	"github.com/minio/minio-go/v7":            {"shard/storage/objectstore"},
 	"github.com/prometheus/client_golang":     {"gateway/admin/metrics"},
+	"github.com/prometheus/common":            {"gateway/admin/metrics"},
 	"github.com/redis/go-redis/v9":            {"bench"},
 	"github.com/spf13/cobra":                  {"bench/scale", "cmd/troupe"},
 	"github.com/spf13/pflag":                  {"cmd/troupe"},

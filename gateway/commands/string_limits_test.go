@@ -48,7 +48,7 @@ func TestErrorCodesInInfoAndMetrics(t *testing.T) {
 	c.Expect("INFO errorstats", want)
 
 	w := httptest.NewRecorder()
-	metrics.Handler(metrics.NewRegistry(node.MetricSources(), func() []health.Finding { return nil })).
+	metrics.NewRegistry(node.MetricSources(), func() []health.Finding { return nil }).Handler().
 		ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/metrics", nil))
 	if text := w.Body.String(); strings.Contains(text, "alice") || !strings.Contains(text, `{err="MY_CODE"} 1`) {
 		t.Errorf("want MY_CODE and no application data in the metrics:\n%s", text)

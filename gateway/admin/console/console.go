@@ -15,7 +15,6 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
 	"github.com/troupedb/troupe/actors/certs"
 	"github.com/troupedb/troupe/actors/clock"
 	"github.com/troupedb/troupe/actors/network"
@@ -112,7 +111,7 @@ type Console struct {
 	addr    *net.TCPAddr
 	http    http.Server
 	watcher *watcher
-	metrics *prometheus.Registry
+	metrics *metrics.Registry
 	cancel  context.CancelFunc
 	guard   guard
 	runs    *runSlots
@@ -169,7 +168,7 @@ func listen(cfg *Config) (net.Listener, error) {
 func (c *Console) Addr() *net.TCPAddr { return c.addr }
 
 // Metrics returns the node's metrics, which exist even if the HTTP server is disabled.
-func (c *Console) Metrics() *prometheus.Registry { return c.metrics }
+func (c *Console) Metrics() *metrics.Registry { return c.metrics }
 
 // Stop stops the console. Call it before stopping the server that it monitors.
 func (c *Console) Stop() {
@@ -183,7 +182,7 @@ func (c *Console) routes() http.Handler {
 	mux.HandleFunc("GET /health", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })
 	mux.HandleFunc("GET /ready", c.handleReady)
 	mux.HandleFunc("GET /safe-to-stop", c.handleSafeToStop)
-	scrape := bufferResponse(metrics.Handler(c.metrics))
+	scrape := bufferResponse(c.metrics.Handler())
 	mux.Handle("GET /metrics", scrape)
 	mux.Handle("GET /scrape", scrape) // redis_exporter's target parameter is ignored; the target is always this node
 	mux.HandleFunc("POST /login", c.handleLogin)

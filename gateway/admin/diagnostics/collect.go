@@ -13,8 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-	"github.com/prometheus/common/expfmt"
+	"github.com/troupedb/troupe/gateway/admin/metrics"
 	"github.com/troupedb/troupe/gateway/admission"
 	"github.com/troupedb/troupe/gateway/config"
 	"github.com/troupedb/troupe/gateway/stats"
@@ -88,12 +87,12 @@ type Sources struct {
 type Collector struct {
 	sources Sources
 	network Network
-	metrics atomic.Pointer[prometheus.Registry]
+	metrics atomic.Pointer[metrics.Registry]
 	writers []atomic.Int32 // the number of goroutines that are writing each of Files
 }
 
 // SetMetrics provides the node's metrics. They are not part of Sources, because the console creates them later.
-func (c *Collector) SetMetrics(r *prometheus.Registry) { c.metrics.Store(r) }
+func (c *Collector) SetMetrics(r *metrics.Registry) { c.metrics.Store(r) }
 
 // collectLocal returns the requested files of this node. It writes them concurrently, so that a component that hangs
 // withholds only its own file. It ignores names that it does not know, which a newer node may send.
@@ -162,20 +161,7 @@ func (c *Collector) writeMetrics(w io.Writer, _ Request) error {
 	if registry == nil {
 		return errors.New("the node has not started its metrics")
 	}
-	families, err := registry.Gather()
-	if err != nil { // The error is not passed on, because it quotes the labels of the metric.
-		return errors.New("some of the node's metrics are invalid")
-	}
-	for _, family := range families {
-		// The label of this metric is an error code, which a script can choose. info.txt has the known codes.
-		if family.GetName() == "redis_errors_total" {
-			continue
-		}
-		if _, err := expfmt.MetricFamilyToText(w, family); err != nil {
-			return err
-		}
-	}
-	return nil
+	return registry.WriteRedacted(w)
 }
 
 func (c *Collector) writeSettings(w io.Writer, _ Request) error {

@@ -2,6 +2,8 @@ package metrics
 
 import (
 	"cmp"
+	"errors"
+	"io"
 	"net/http"
 	"regexp"
 	"runtime"
@@ -11,6 +13,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
+	"github.com/prometheus/common/expfmt"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/shardtable"
 	"github.com/troupedb/troupe/gateway/admin/health"
@@ -39,16 +42,40 @@ type Options struct {
 	Port     int       // the main port for clients
 }
 
+// Registry provides a node's metrics. It is safe for concurrent use.
+type Registry struct{ gatherer prometheus.Gatherer }
+
 // NewRegistry returns a node's metrics. alerts returns the alerts that the node is currently raising.
-func NewRegistry(o Options, alerts func() []health.Finding) *prometheus.Registry {
+func NewRegistry(o Options, alerts func() []health.Finding) *Registry {
 	r := prometheus.NewRegistry()
 	r.MustRegister(&collector{Options: o, alerts: alerts})
-	return r
+	return &Registry{r}
 }
 
-// Handler serves the metrics in r.
-func Handler(r *prometheus.Registry) http.Handler {
-	return promhttp.HandlerFor(r, promhttp.HandlerOpts{MaxRequestsInFlight: 4, ErrorHandling: promhttp.ContinueOnError})
+// Handler returns a handler that serves the metrics.
+func (r *Registry) Handler() http.Handler {
+	return promhttp.HandlerFor(r.gatherer,
+		promhttp.HandlerOpts{MaxRequestsInFlight: 4, ErrorHandling: promhttp.ContinueOnError})
+}
+
+// errorsMetric is the only metric with a label that clients can choose, because a script can return any error code.
+const errorsMetric = "redis_errors_total"
+
+// WriteRedacted writes all metrics but errorsMetric in the text format. Its errors do not quote labels either.
+func (r *Registry) WriteRedacted(w io.Writer) error {
+	families, err := r.gatherer.Gather()
+	if err != nil {
+		return errors.New("some of the node's metrics are invalid")
+	}
+	for _, family := range families {
+		if family.GetName() == errorsMetric {
+			continue
+		}
+		if _, err := expfmt.MetricFamilyToText(w, family); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // collector reads the node's metrics at each scrape. Collect may run concurrently.
@@ -189,7 +216,7 @@ func collectLabelled(s sink, name, value string) {
 		return
 	}
 	if err, ok := strings.CutPrefix(name, "errorstat_"); ok && errorCodePattern.MatchString(err) {
-		s.emit(counter, "redis_errors_total", "Error replies by error code", values["count"], "err", err)
+		s.emit(counter, errorsMetric, "Error replies by error code", values["count"], "err", err)
 		return
 	}
 	if _, err := strconv.Atoi(strings.TrimPrefix(name, "db")); err == nil && strings.HasPrefix(name, "db") {
