@@ -364,7 +364,6 @@ func (r *importRun) compare(action string) (upstream.Status, error) {
 	if _, err := r.call(action); err != nil {
 		return upstream.Status{}, err
 	}
-	began := time.Now()
 	st, err := r.await(func(st *upstream.Status) string {
 		switch {
 		case st.Check == nil || st.Check.Done:
@@ -372,7 +371,8 @@ func (r *importRun) compare(action string) (upstream.Status, error) {
 		case st.Check.Keys == 0:
 			return "Starting the comparison."
 		}
-		return "Compared " + formatCount(st.Check.Keys) + " keys." + timeLeft(began, st.Check.Keys, st.Source.Keys)
+		return fmt.Sprintf("Compared %s keys of the source, and %s of the cluster.", formatCount(st.Check.Keys),
+			formatCount(st.Check.ClusterKeys))
 	})
 	advice := replayAdvice
 	if st.Source.WithoutPSYNC {

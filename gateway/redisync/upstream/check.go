@@ -184,14 +184,22 @@ func (c *checker) compareDatabase() error {
 		err := c.sources[i].scan(func(keys []probe) error {
 			keys = slices.DeleteFunc(keys, func(p probe) bool { return c.links[i].isUnowned([]byte(p.key)) })
 			c.result.Keys += int64(len(keys))
-			c.job.updateStatus(func(s *Status) { s.Check = &Check{Keys: c.result.Keys} })
+			c.reportProgress()
 			return c.compare(i, keys, true)
 		})
 		if err != nil {
 			return err
 		}
 	}
-	return c.local.scan(func(keys []probe) error { return c.findExtraKeys(keys, sourceHasDB) })
+	return c.local.scan(func(keys []probe) error {
+		c.result.ClusterKeys += int64(len(keys))
+		c.reportProgress()
+		return c.findExtraKeys(keys, sourceHasDB)
+	})
+}
+
+func (c *checker) reportProgress() {
+	c.job.updateStatus(func(s *Status) { s.Check = &Check{Keys: c.result.Keys, ClusterKeys: c.result.ClusterKeys} })
 }
 
 // findExtraKeys reports those of the cluster's keys that are missing from the source. sourceHasDB is false if the

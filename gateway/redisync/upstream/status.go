@@ -80,6 +80,7 @@ type Check struct {
 	Done        bool     `json:"done"`
 	Problem     string   `json:"problem,omitempty"` // why the check could not finish
 	Keys        int64    `json:"keys"`              // source keys compared
+	ClusterKeys int64    `json:"cluster_keys"`      // the cluster's keys that were then looked up at the source
 	Differences int64    `json:"differences"`       // differing keys; the function libraries count as one
 	Copied      int64    `json:"copied,omitempty"`  // keys that were out of date and were copied again, without PSYNC
 	Slots       int      `json:"slots"`             // slots with differing keys
