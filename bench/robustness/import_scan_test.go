@@ -3,6 +3,8 @@ package robustness
 import (
 	"fmt"
 	"maps"
+	"net"
+	"os/exec"
 	"slices"
 	"strings"
 	"testing"
@@ -16,8 +18,8 @@ import (
 )
 
 // importerRules are the rules that the migration guide asks for. They exclude PSYNC, SYNC, CONFIG and CLIENT PAUSE.
-const importerRules = "~* &* +@read +@connection +@transaction +info +psubscribe +subscribe +function|list " +
-	"+cluster|info +cluster|nodes +cluster|slots -client|pause"
+const importerRules = "~* &* +@read +@connection +@transaction +info +select +psubscribe +subscribe " +
+	"+function|list +cluster|info +cluster|nodes +cluster|slots -client|pause"
 
 // restrictSource makes servers resemble a managed service, and returns the URL for an import from the first one. The
 // tests keep the default user.
@@ -93,6 +95,9 @@ func TestSwitchRepairsUnnotifiedChanges(t *testing.T) {
 	runLines(t, source, "FLUSHALL|MSET changed 1 volatile 2|XADD stream * a b|XGROUP CREATE stream g 0")
 	troupeImport(t, node, 0, "copied again or deleted: 5.", "check")
 	runLines(t, source, "SET changed 2|EXPIRE volatile 90000|XREADGROUP GROUP g c STREAMS stream >")
+	runLines(t, source, "XADD quiet * a b|XGROUP CREATE quiet g 0")
+	troupeImport(t, node, 0, "are equal", "check")
+	runLines(t, source, "XGROUP CREATECONSUMER quiet g idle")
 	fillLarge(t, source)
 
 	stop := startWriters(t, redis.NewClient(&redis.Options{Addr: source}), false)
@@ -106,6 +111,44 @@ func TestSwitchRepairsUnnotifiedChanges(t *testing.T) {
 
 	troupeImport(t, node, 0, "Switched", "switch")
 	awaitEqual(t, "after the switch", node, source)
+	expectReply(t, node, "idle", "XINFO", "CONSUMERS", "quiet", "g")
+}
+
+// The cluster may have the only copy of the keys that the source has lost.
+func TestImportKeepsKeysThatTheSourceLoses(t *testing.T) {
+	t.Parallel()
+	node, _ := startNodeWithData(t)
+	source := startRedis(t, "--rename-command", "PSYNC", "")
+	runLines(t, source.Addr, "SET a precious")
+	troupeImport(t, node, 0, "are equal", "redis://"+source.Addr, "--yes")
+	source.Kill()
+	_, port, _ := net.SplitHostPort(source.Addr)
+	startProcess(t, exec.Command("redis-server", "--bind", "127.0.0.1", "--port", port, "--dir", t.TempDir()))
+	awaitReply(t, node, "has restarted", "TROUPE", "IMPORT", "STATUS")
+	troupeImport(t, node, 1, "not currently following", "switch")
+	expectReply(t, node, "precious", "GET", "a")
+
+	masters := startRedisCluster(t, target.StartRedis, 2, 0)
+	runLines(t, masters[1].Addr, "SET a precious")
+	troupeImport(t, node, 0, "are equal", restrictSource(t, "EA", masters[0].Addr, masters[1].Addr), "--yes")
+	runLines(t, masters[1].Addr, "CLUSTER DELSLOTSRANGE 8192 16383")
+	masters[1].Kill()
+	runLines(t, masters[0].Addr, "CLUSTER FORGET "+masters[1].id+"|CONFIG SET cluster-require-full-coverage no")
+	awaitReply(t, node, "8192 slots of the source have no master", "TROUPE", "IMPORT", "STATUS")
+	troupeImport(t, node, 1, "not currently following", "switch")
+	expectReply(t, node, "precious", "GET", "a")
+}
+
+// Redis 8.8 refuses subscriptions when it has reached maxmemory.
+func TestImportFullSourceWithoutPSYNC(t *testing.T) {
+	t.Parallel()
+	node, source := startNode(t).Addr, target.StartRedis8(t).Addr
+	url := restrictSource(t, "EA", source)
+	runLines(t, source, "SET a 1|CONFIG SET maxmemory 1")
+	troupeImport(t, node, 0, "receives no keyspace notifications", url)
+	runLines(t, source, "DEL a")
+	troupeImport(t, node, 0, "Switched", "switch")
+	expectReply(t, node, "0", "DBSIZE")
 }
 
 func TestImportRedisClusterWithoutPSYNC(t *testing.T) {
@@ -151,6 +194,11 @@ func TestImportRefusesHalfPermittedSource(t *testing.T) {
 		troupeImport(t, node, 1, want, url, "--yes")
 		unchanged()
 	}
+	renamed := startRedis(t, "--rename-command", "XINFO", "", "--rename-command", "FUNCTION", "hidden").Addr
+	runLines(t, renamed, "XADD stream * a b")
+	troupeImport(t, node, 1, "replied to XINFO", restrictSource(t, "EA", renamed), "--yes")
+	mustDoAt(t, renamed, "hidden", "LOAD", library)
+	troupeImport(t, node, 1, "no FUNCTION command", restrictSource(t, "EA", renamed), "--yes")
 	troupeImport(t, node, 1, "primary endpoint", restrictSource(t, "EA", startRedisReplica(t, source)), "--yes")
 	source = startRedis(t, "--databases", "20").Addr
 	runLines(t, source, "SET a 1|MOVE a 17")

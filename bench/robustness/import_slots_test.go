@@ -51,11 +51,12 @@ func TestImportTakesEachSlotFromItsOwner(t *testing.T) {
 	expectReply(t, node, "2", "EXISTS", "a", "b", "c")
 	runLines(t, owner.Addr, "CLUSTER DELSLOTS 3300")
 	c := dial(t, other.Addr)
-	eventuallySlow(t, "another full sync", func() bool {
+	eventuallySlow(t, "the import to notice", func() bool {
 		do(t, c, "CLUSTER", "DELSLOTS", "3300") // A delayed message from the owner can assign the slot again.
-		return importStatus(t, node).Syncs >= 3
+		return strings.Contains(importStatus(t, node).Problem, "have no master")
 	})
-	awaitSync(t, node, 3)
+	expectReply(t, node, `"current"`, "GET", "b")
+	troupeImport(t, node, 0, "1 slots of the source have no master", "redis://"+other.Addr, "--yes")
 	troupeImport(t, node, 0, "All 1 keys are equal", "check")
 	troupeImport(t, node, 0, `such as "b"`, "switch")
 	expectReply(t, node, "1", "DBSIZE")

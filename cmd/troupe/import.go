@@ -256,6 +256,9 @@ func (r *importRun) printWarnings(st *upstream.Status) {
 	if st.Conflict != "" {
 		r.printf("Warning: %s.", st.Conflict)
 	}
+	if n := st.Source.UnownedSlots; n > 0 {
+		r.printf("Warning: %d slots of the source have no master, so no key in them is imported.", n)
+	}
 	if st.Notifications != "" {
 		r.printf("Warning: %s.", st.Notifications)
 	}
@@ -277,6 +280,9 @@ func describeImport(st *upstream.Status) string {
 		return "No import is in progress."
 	case st.Phase == upstream.Failed && from == upstream.FilesSource:
 		return "the import from files failed: " + st.Problem
+	case st.Phase == upstream.Failed && st.Source.WithoutPSYNC:
+		return fmt.Sprintf("the import from %s failed: %s\nRestart the import, or make the cluster writable with "+
+			"`troupe import stop`", from, st.Problem)
 	case st.Phase == upstream.Failed:
 		return fmt.Sprintf("the import from %s failed: %s\nIf a replicated command failed, the cluster may contain "+
 			"part of its transaction or later writes.\nRestart the import, or make the cluster writable with `troupe "+

@@ -45,7 +45,12 @@ func (j *job) runAttempt(d *dialer) error {
 	if err != nil {
 		return err
 	}
-	source.WithoutPSYNC = j.withoutPSYNC
+	source.WithoutPSYNC, source.UnownedSlots = j.withoutPSYNC, source.layout.unownedSlots()
+	// A new full sync would delete the keys of those slots, of which the cluster may have the only copy.
+	if before := j.currentStatus(); before.Syncs > 0 && source.UnownedSlots > before.Source.UnownedSlots {
+		return fmt.Errorf("%d slots of the source have no master. The cluster keeps its copy of their keys until they "+
+			"have one, or until you import again", source.UnownedSlots)
+	}
 	j.updateStatus(func(s *Status) { s.Source, s.Scanned = source.Source, 0 })
 	j.failover.addReplicas(source.replicas)
 	a := &attempt{job: j, dialer: d, sourceInfo: source, lossMarker: lossMarker(j.Server)}

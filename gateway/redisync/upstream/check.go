@@ -231,7 +231,7 @@ func (c *checker) compare(source int, queue []probe, deep bool) error {
 	for len(queue) > 0 {
 		batch := queue[:min(len(queue), probesPerBatch)]
 		queue = queue[len(batch):]
-		sourceReply, localReply, err := c.readAndRepair(source, batch, copied)
+		sourceReply, localReply, err := c.readAndRepair(source, batch, deep, copied)
 		if err != nil {
 			return err
 		}

@@ -145,6 +145,16 @@ func (c *clusterLayout) owner(key []byte) int {
 	return int(c.owners[slot.Of(key)])
 }
 
+// unownedSlots returns the number of slots that no master serves. A nil layout has none.
+func (c *clusterLayout) unownedSlots() (n int) {
+	for i := 0; c != nil && i < slot.Count; i++ {
+		if c.owners[i] == noOwner {
+			n++
+		}
+	}
+	return n
+}
+
 // idleNodes returns the addresses of the nodes that neither serve slots nor replicate a node that does, such as a
 // failed master that has been replaced. A nil layout has none.
 func (c *clusterLayout) idleNodes() (addrs []string) {

@@ -1,6 +1,7 @@
 package upstream
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -39,9 +40,12 @@ type changedKeys struct {
 
 // notificationState describes the notifications of a master since the attempt began.
 type notificationState struct {
-	writes    int64  // notifications that a client has caused
-	lastWrite string // the event and the key of the latest one
-	lost      bool   // some notifications have been lost since the last check began
+	writes        int64  // notifications that a client has caused
+	lastWrite     string // the event and the key of the latest one
+	lost          bool   // some notifications have been lost since the last check began
+	lastWriteTime time.Time
+	// problem is the reason why the scanner is not subscribed, or nil if it is.
+	problem error
 	// pings counts the PINGs that have been sent, and pongs those that are no longer outstanding.
 	pings, pongs int64
 }
@@ -68,6 +72,7 @@ func (c *changedKeys) observe(db int, event, key string) {
 	case "expired", "hexpired", "evicted":
 	default:
 		c.writes, c.lastWrite = c.writes+1, event+" "+key[:min(len(key), 100)]
+		c.lastWriteTime = time.Now()
 	}
 	c.add(db, key)
 }
@@ -108,22 +113,23 @@ func (c *changedKeys) putBack(keys [keyspace.Databases][]string) {
 	}
 }
 
-// startListening returns once the master sends its notifications to the scanner. From then until the attempt ends, the
-// scanner subscribes again whenever the connection breaks.
+// startListening subscribes to the master's notifications, and does so again after each failure until the attempt
+// ends. It fails only if the master forbids the subscription. The import can do without one, which a server that has
+// reached maxmemory refuses.
 func (s *scanner) startListening() error {
 	conn, err := s.subscribe()
-	if err != nil {
+	if isRefusal(err) {
 		return err
 	}
 	go func() {
 		for pause := minRetryDelay; ; pause = min(2*pause, maxRetryDelay) {
 			if err == nil {
 				pause, err = minRetryDelay, s.listen(conn)
+				s.changes.update(func(n *notificationState) { n.problem, n.lost = err, true })
 				if s.ctx.Err() == nil {
 					s.job.Log.Warn("import lost keyspace notifications", "master", s.addr, "error", err)
 				}
 			}
-			s.changes.update(func(n *notificationState) { n.lost = true })
 			if errors.As(fatalIfRefused(err), &fatalError{}) {
 				s.cancel(fatalIfRefused(err))
 			}
@@ -136,9 +142,11 @@ func (s *scanner) startListening() error {
 	return nil
 }
 
-func (s *scanner) subscribe() (*sourceConn, error) {
-	conn, err := s.dialer.dial(s.ctx, s.addr)
-	if err != nil {
+func (s *scanner) subscribe() (conn *sourceConn, err error) {
+	defer func() {
+		s.changes.update(func(n *notificationState) { n.lost, n.problem = n.lost || n.problem != nil, err })
+	}()
+	if conn, err = s.dialer.dial(s.ctx, s.addr); err != nil {
 		return nil, err
 	}
 	if _, err := conn.do("PSUBSCRIBE", eventPattern); err != nil {
@@ -199,28 +207,35 @@ func (s *scanner) observe(channel string, key []byte) error {
 // awaitNotifications waits until the notifications that the master has sent so far have arrived or been lost.
 func (s *scanner) awaitNotifications(ctx context.Context) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, replyTimeout,
-		fmt.Errorf("the connection for the notifications of %s is down", s.addr))
+		fmt.Errorf("the notifications of %s are delayed; try again", s.addr))
 	defer cancel()
 	sent := s.changes.state().pings
-	return waitUntil(ctx, func() bool { return s.changes.state().pongs > sent })
+	return waitUntil(ctx, func() bool {
+		n := s.changes.state()
+		return n.problem != nil || n.pongs > sent
+	})
 }
 
 // describeNotifications sets the status's warning about the notifications of all masters.
 func (a *attempt) describeNotifications(s *Status) {
 	var silent []string
+	var problem error
 	lost := false
 	for _, l := range a.links {
 		n := l.scanner.changes.state()
-		lost = lost || n.lost
+		lost, problem = lost || n.lost, cmp.Or(problem, n.problem)
 		if n.writes == 0 {
 			silent = append(silent, l.addr)
 		}
 	}
 	switch {
+	case problem != nil:
+		s.Notifications = "the import receives no keyspace notifications, because " + problem.Error() + ". The " +
+			"switch takes longer, because it has to copy the changes"
 	case len(silent) > 0:
 		s.Notifications = "no keyspace notification of a write has arrived from " + strings.Join(silent, ", ") +
-			". If its clients write, set its notify-keyspace-events to EA. Otherwise the cluster does not follow " +
-			"their changes, and the switch takes longer, because it has to copy them"
+			". Unless it is idle, make sure that its notify-keyspace-events is EA. Otherwise the cluster does not " +
+			"follow its changes, and the switch takes longer, because it has to copy them"
 	case lost:
 		s.Notifications = "keyspace notifications have been lost, so some keys may be out of date. Run `troupe " +
 			"import check` to copy them now instead of during the switch"

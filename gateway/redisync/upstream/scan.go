@@ -39,13 +39,20 @@ const (
 
 // permissionAdvice is added to an error about a command that the source has refused.
 const permissionAdvice = "without PSYNC, the source's user needs the ACL rules `~* &* +@read +@connection " +
-	"+@transaction +info +psubscribe +subscribe +function|list`; otherwise import an RDB file"
+	"+@transaction +info +select +psubscribe +subscribe +function|list`, and for vector sets `+vcard +vrange " +
+	"+vemb +vgetattr`; otherwise import an RDB file"
 
 // scanner copies the keys of one master with ordinary commands.
 type scanner struct {
 	*masterLink
-	changes     changedKeys
+	changes changedKeys
+
+	identityMu sync.Mutex // held while checkIdentity compares and updates runID and the link's replication ID
+	runID      string     // identifies the master's process
+
+	// These fields are set when the scanner first connects.
 	relativeTTL bool // the master is older than Redis 7.0 and reports only relative TTLs
+	fieldExpiry bool // the master's hash fields can expire
 
 	// copying is held from reading a key at the source until it has been stored, so that an older value never replaces
 	// a newer one. After the snapshot has been loaded, it also guards the applier and dumpKeys.
@@ -85,7 +92,7 @@ func (s *scanner) receive() (err error) {
 	if err := s.writeSnapshot(conn); err != nil {
 		return err
 	}
-	_, err = s.staged.verify(s.addr, s.staged.replay(), rdbHooks{skip: s.isUnowned})
+	_, err = s.staged.verify(s.addr, s.staged.replay(), rdbHooks{})
 	s.staged.libraries = []sourceLibraries{libraries}
 	return err
 }
@@ -101,13 +108,15 @@ func fatalIfRefused(err error) error {
 // checkPermissions tries the commands that are not needed until the comparison, so that a missing permission is
 // reported before any data has been replaced, and not while the application is stopped.
 func (s *scanner) checkPermissions(conn *checkConn) error {
-	if _, err := s.readWriteCalls(conn); err != nil {
+	if _, err := s.readCalls(conn); errors.Is(err, errNotMaster) && s.layout == nil {
+		return fatalError{err}
+	} else if err != nil {
 		return err
 	}
 	if _, err := conn.doGroups([][]request{{{"PING"}, {"MULTI"}, {"EXEC"}}}); err != nil {
 		return err
 	}
-	requests := []request{{"PEXPIRETIME", ""}, {"PTTL", ""}, {"DUMP", ""}}
+	requests := []request{{"PEXPIRETIME", ""}, {"HPEXPIRETIME", "", "FIELDS", "1", ""}, {"DUMP", ""}, {"SELECT", "0"}}
 	for kind := probeKey; kind <= probePending; kind++ {
 		requests = append(requests, probe{kind: kind}.sourceRequests(true)...)
 	}
@@ -115,11 +124,27 @@ func (s *scanner) checkPermissions(conn *checkConn) error {
 	if err != nil {
 		return err
 	}
-	s.relativeTTL = isUnknownCommand(replies[0])
+	s.relativeTTL, s.fieldExpiry = isUnknownCommand(replies[0]), !isUnknownCommand(replies[1])
 	for i, v := range replies {
 		// Other errors are expected, because the key and the arguments are arbitrary.
 		if hasErrorPrefix(v, "NOPERM") && strings.Contains(string(v.Text), "to run") {
 			return conn.failure(requests[i], v)
+		}
+	}
+	return nil
+}
+
+// tryProbes runs each kind of probe that a check needs for a key, and returns an error if the master refuses one.
+func (s *scanner) tryProbes(conn *checkConn, key string) error {
+	tried := map[probeKind]bool{}
+	for queue := []probe{{kind: probeKey, key: key}}; len(queue) > 0; queue = queue[1:] {
+		if p := queue[0]; !tried[p.kind] {
+			tried[p.kind] = true
+			replies, err := conn.doGroups([][]request{p.sourceRequests(s.relativeTTL)})
+			if err != nil {
+				return err
+			}
+			queue = append(queue, p.next(replies[0], s.fieldExpiry)...)
 		}
 	}
 	return nil
@@ -154,27 +179,46 @@ func (s *scanner) writeSnapshot(conn *checkConn) error {
 	out := bufio.NewWriterSize(s.staged.file, targetDumpBytes)
 	file := rdb.NewPayloadWriter(out)
 	for _, db := range databases {
-		write := func(keys []dumpedKey) error {
-			s.job.updateStatus(func(st *Status) { st.Scanned += int64(len(keys)) })
-			for _, k := range keys {
-				if k.payload == nil {
-					continue
-				}
-				if err := file.Add(db, k.name, k.expiry, k.payload); err != nil {
-					return fatalError{fmt.Errorf("cannot stage %.100q of %s: %w", k.name, s.addr, err)}
-				}
-			}
-			return nil
-		}
-		if err := conn.selectDB(db); err != nil {
-			return err
-		}
-		if err := conn.scan(func(page []probe) error { return s.dump(conn, keysOf(page), write) }); err != nil {
+		if err := s.writeDatabase(conn, db, file); err != nil {
 			return err
 		}
 	}
 	if err := cmp.Or(file.Close(), out.Flush()); err != nil {
 		return fatalError{fmt.Errorf("cannot stage the keys of %s: %w", s.addr, err)}
+	}
+	return nil
+}
+
+// writeDatabase adds the keys of one database to file. It also makes sure that a check can read each of their types.
+func (s *scanner) writeDatabase(conn *checkConn, db int, file *rdb.PayloadWriter) error {
+	examples := map[byte]string{} // a key of each RDB type
+	write := func(keys []dumpedKey) error {
+		s.job.updateStatus(func(st *Status) { st.Scanned += int64(len(keys)) })
+		for _, k := range keys {
+			if k.payload == nil {
+				continue
+			}
+			if err := file.Add(db, k.name, k.expiry, k.payload); err != nil {
+				return fatalError{fmt.Errorf("cannot stage %.100q of %s: %w", k.name, s.addr, err)}
+			}
+			examples[k.payload[0]] = k.name
+		}
+		return nil
+	}
+	if err := conn.selectDB(db); err != nil {
+		return err
+	}
+	err := conn.scan(func(page []probe) error {
+		page = slices.DeleteFunc(page, func(p probe) bool { return s.skipUnownedKey([]byte(p.key)) })
+		return s.dump(conn, keysOf(page), write)
+	})
+	if err != nil {
+		return err
+	}
+	for _, key := range examples {
+		if err := s.tryProbes(conn, key); err != nil {
+			return err
+		}
 	}
 	return nil
 }
@@ -266,9 +310,13 @@ func (s *scanner) connectAndFollow() error {
 	defer cancel()
 	conn, err := s.connect(ctx)
 	if err == nil {
-		err = s.setLinkState(s.masterLink, nil)
+		err = s.checkMaster(conn)
 	}
 	if err != nil {
+		s.job.updateStatus(func(st *Status) { st.Problem = err.Error() })
+		return err
+	}
+	if err := s.setLinkState(s.masterLink, nil); err != nil {
 		return err
 	}
 	err = s.follow(conn)
@@ -278,11 +326,44 @@ func (s *scanner) connectAndFollow() error {
 	return cmp.Or(s.setLinkState(s.masterLink, err), err)
 }
 
+// checkMaster is checkIdentity for the server at the other end of conn.
+func (s *scanner) checkMaster(conn *checkConn) error {
+	info, err := conn.doOne(request{"INFO"})
+	if err != nil {
+		return err
+	}
+	return s.checkIdentity(parseInfo(string(info.Text)))
+}
+
+var errNotMaster = errors.New("without PSYNC, import from the master, which managed services call the primary " +
+	"endpoint")
+
+// checkIdentity returns an error unless a reply to INFO comes from a master that has the data of the earlier replies.
+// That is the same process, or one that continues its replication stream, such as a promoted replica. A server that has
+// restarted may be empty, and copying from it would then destroy the only copy of the data.
+func (s *scanner) checkIdentity(info map[string]string) error {
+	s.identityMu.Lock()
+	defer s.identityMu.Unlock()
+	stream := s.id.Load()
+	switch {
+	case info["role"] != "master":
+		return fmt.Errorf("%s has the role %.20q and may lack the latest writes; %w", s.addr, info["role"],
+			errNotMaster)
+	case stream != nil && info["run_id"] != s.runID && info["master_replid2"] != stream &&
+		info["master_replid"] != stream:
+		return fatalError{fmt.Errorf("%s has restarted or been replaced, and may have lost keys. The cluster keeps "+
+			"its copy of them, which importing again would replace", s.addr)}
+	}
+	s.runID = info["run_id"]
+	s.id.Store(info["master_replid"])
+	return nil
+}
+
 // follow copies the keys that change, in rounds, until an error occurs.
 func (s *scanner) follow(conn *checkConn) error {
 	for {
 		s.job.updateStatus(s.describeNotifications)
-		if _, err := conn.doOne(request{"PING"}); err != nil { // An idle connection would not notice a failure.
+		if err := s.checkMaster(conn); err != nil {
 			return err
 		}
 		changed := s.changes.take()
@@ -358,6 +439,16 @@ func (s *scanner) readLibraries(conn *checkConn) (sourceLibraries, error) {
 	list, err := conn.doOne(probe{kind: probeLibraries}.sourceRequests(s.relativeTTL)[0])
 	if err != nil {
 		return sourceLibraries{}, err
+	}
+	if isUnknownCommand(list) {
+		info, err := conn.doOne(request{"INFO", "memory"})
+		if err != nil {
+			return sourceLibraries{}, err
+		}
+		if n := parseInfo(string(info.Text))["number_of_libraries"]; n != "" && n != "0" {
+			return sourceLibraries{}, fatalError{fmt.Errorf("%s has function libraries, but no FUNCTION command with "+
+				"which to read them; allow that command, or import an RDB file", s.addr)}
+		}
 	}
 	set, err := s.job.compileLibraries(libraryCodes([]client.Value{list}))
 	return sourceLibraries{s.addr, set}, err

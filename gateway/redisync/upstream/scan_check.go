@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -20,53 +21,66 @@ import (
 // have written since. The evidence is the source's own count of write commands, because it does not depend on
 // notifications. The notifications are counted as well, because a command of a module is not known to be a write.
 
-// activityInterval is how often a final comparison looks for writes, so that it fails early.
-const activityInterval = time.Second
+const (
+	// activityInterval is how often a final comparison looks for writes, so that it fails early.
+	activityInterval = time.Second
+	// minQuietTime is how long the source must have been without a notified write when a final comparison ends. The
+	// comparison of a few keys could otherwise fit between two writes of a client that has not been stopped.
+	minQuietTime = 3 * time.Second
+)
 
 var errNotCompared = errors.New("without PSYNC, a switch must first compare all keys; stop the source's writers " +
 	"and run `troupe import switch`")
 
-// activity is a master's record of its clients' writes. It changes with every write.
+// activity is a master's record of its clients' commands.
 type activity struct {
-	calls map[string]string // the number of calls of each write command
+	calls map[string]int64 // by the command's name in INFO
 	notificationState
 }
 
-// readWriteCalls returns the number of calls of each write command that the master has run, including those in
-// scripts. It also records the master's replication ID, which a check needs to recognize a promoted replica.
-func (s *scanner) readWriteCalls(conn *checkConn) (calls map[string]string, err error) {
+// readCalls returns how often the master has run each command, including the calls in scripts. It fails if the server
+// does not pass checkIdentity, or has keys in a database that Troupe lacks.
+func (s *scanner) readCalls(conn *checkConn) (map[string]int64, error) {
 	text, err := conn.doOne(request{"INFO", "all"})
 	if err != nil {
 		return nil, err
 	}
 	info := parseInfo(string(text.Text))
-	if _, err := s.databases(info); err != nil {
+	_, err = s.databases(info)
+	if err := cmp.Or(s.checkIdentity(info), err); err != nil {
 		return nil, err
 	}
-	if role := info["role"]; role != "master" {
-		return nil, fatalError{fmt.Errorf("%s has the role %.20q and may lack the latest writes; without PSYNC, "+
-			"import from the master, which managed services call the primary endpoint", s.addr, role)}
-	}
-	s.id.Store(info["master_replid"])
-	hasStatistics := false
-	calls = map[string]string{}
+	calls := map[string]int64{}
 	for field, value := range info {
-		name, ok := strings.CutPrefix(field, "cmdstat_")
-		if !ok {
-			continue
-		}
-		hasStatistics = true
-		// A command that has only ever been rejected is listed with no calls.
-		cmd, n := s.job.Server.Table.ByFullName([]byte(name)), parsePairs(value, ",")["calls"]
-		if cmd != nil && cmd.Flags&command.Write != 0 && n != "0" {
-			calls[strings.ToUpper(cmd.DisplayName())] = n
+		name, isCommand := strings.CutPrefix(field, "cmdstat_")
+		if n, err := strconv.ParseInt(parsePairs(value, ",")["calls"], 10, 64); isCommand && err == nil {
+			calls[name] = n
 		}
 	}
-	if !hasStatistics {
+	if len(calls) == 0 {
 		return nil, fatalError{fmt.Errorf("%s refuses PSYNC and has no command statistics in INFO, so the import "+
 			"could not tell whether its writes have stopped; import an RDB file", s.addr)}
 	}
 	return calls, nil
+}
+
+// writesSince describes the evidence that a client has written since an earlier record, or returns nil.
+func (now activity) writesSince(before activity, table *command.Table) (evidence []string) {
+	for name, n := range before.calls {
+		if now.calls[name] < n {
+			return []string{"or its statistics were reset"}
+		}
+	}
+	for name, n := range now.calls {
+		if cmd := table.ByFullName([]byte(name)); cmd != nil && cmd.Flags&command.Write != 0 && n > before.calls[name] {
+			evidence = append(evidence, strings.ToUpper(cmd.DisplayName()))
+		}
+	}
+	slices.Sort(evidence)
+	if now.writes != before.writes {
+		evidence = append(evidence, fmt.Sprintf("last notification: %q", now.lastWrite))
+	}
+	return evidence
 }
 
 // readActivity returns the activity of each master.
@@ -80,7 +94,7 @@ func (a *attempt) readActivity(ctx context.Context) ([]activity, error) {
 		if err != nil {
 			return err
 		}
-		calls, err := s.readWriteCalls(conn)
+		calls, err := s.readCalls(conn)
 		if err != nil {
 			return err
 		}
@@ -97,20 +111,7 @@ func (a *attempt) checkNoWrites(ctx context.Context, before []activity) error {
 		return err
 	}
 	for i, now := range after {
-		var evidence []string
-		for name := range now.calls {
-			if now.calls[name] != before[i].calls[name] {
-				evidence = append(evidence, name)
-			}
-		}
-		slices.Sort(evidence)
-		switch {
-		case now.writes != before[i].writes:
-			evidence = append(evidence, fmt.Sprintf("last notification: %q", now.lastWrite))
-		case len(evidence) == 0 && len(now.calls) != len(before[i].calls):
-			evidence = []string{"or its statistics were reset"}
-		}
-		if len(evidence) > 0 {
+		if evidence := now.writesSince(before[i], a.job.Server.Table); len(evidence) > 0 {
 			return fmt.Errorf("a client wrote to %s after the comparison began (%s); stop all writers, including "+
 				"workers that wait for jobs, and switch again", a.links[i].addr, strings.Join(evidence, ", "))
 		}
@@ -135,6 +136,11 @@ func (c *checker) runFinal() error {
 	}()
 	if err := c.run(ctx); err != nil {
 		return cmp.Or(context.Cause(ctx), err)
+	}
+	for _, master := range before {
+		if err := sleep(ctx, time.Until(master.lastWriteTime.Add(minQuietTime))); err != nil {
+			return err
+		}
 	}
 	if err := c.checkNoWrites(c.ctx, before); err != nil || c.result.Differences > 0 {
 		return err
@@ -168,7 +174,7 @@ func (a *attempt) switchAfterComparison(ctx context.Context) error {
 func (c *checker) prepareRepair() error {
 	for i, l := range c.links {
 		l.scanner.changes.update(func(n *notificationState) { n.lost = false })
-		if _, err := l.scanner.readWriteCalls(c.sources[i]); err != nil {
+		if _, err := l.scanner.readCalls(c.sources[i]); err != nil {
 			return err
 		}
 		libraries, err := l.scanner.readLibraries(c.sources[i])
@@ -187,24 +193,33 @@ func (c *checker) prepareRepair() error {
 	return s.applier.installLibraries(c.libraries)
 }
 
+// typesWithHiddenState lists the types whose probes do not read all of a value, such as a stream's consumers and their
+// delivery counts. Many changes to that state send no notification either, so a check copies every such key.
+var typesWithHiddenState = []string{"stream", "vectorset"}
+
 // readAndRepair is like read, but copies each key that differs and then reads the batch again. It copies a key only if
-// that is not in copied, to which it adds the key.
+// that is not in copied, to which it adds the key. deep is as for compare.
 func (c *checker) readAndRepair(
-	source int, batch []probe, copied map[string]bool,
+	source int, batch []probe, deep bool, copied map[string]bool,
 ) (sourceReply, localReply [][]client.Value, err error) {
 	if sourceReply, localReply, err = c.read(source, batch); err != nil || !c.WithoutPSYNC {
 		return sourceReply, localReply, err
 	}
 	var keys []string
 	for i, p := range batch {
-		if !copied[p.key] && c.difference(p, sourceReply[i], localReply[i]) != "" {
-			keys, copied[p.key] = append(keys, p.key), true
+		switch {
+		case copied[p.key]:
+			continue
+		case c.difference(p, sourceReply[i], localReply[i]) != "":
+			c.result.Copied++
+		case !deep || p.kind != probeKey || !slices.Contains(typesWithHiddenState, string(sourceReply[i][0].Text)):
+			continue
 		}
+		keys, copied[p.key] = append(keys, p.key), true
 	}
 	if len(keys) == 0 {
 		return sourceReply, localReply, nil
 	}
-	c.result.Copied += int64(len(keys))
 	if _, err := c.links[source].scanner.copyKeys(c.sources[source], c.db, keys); err != nil {
 		return nil, nil, err
 	}
