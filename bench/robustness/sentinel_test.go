@@ -31,6 +31,21 @@ func TestSentinelClients(t *testing.T) {
 	})
 }
 
+// TestSentinelClientSkipsNodeWithoutQuorum checks that redis-py asks the next node, which it does not do after an error
+// reply. A separate cluster stands in for the side of a partition that has the quorum.
+func TestSentinelClientSkipsNodeWithoutQuorum(t *testing.T) {
+	slowtest.Nightly(t)
+	t.Parallel()
+	c, healthy := startCluster(t, 3), startCluster(t, 1).nodes[0]
+	c.nodes[1].kill()
+	c.nodes[2].kill()
+	conn := dial(t, c.nodes[0].addr())
+	eventually(t, "the node to lose quorum", func() bool {
+		return strings.Contains(do(t, conn, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster"), "NOQUORUM")
+	})
+	runClientScript(t, "sentinel-quorum.py", c.nodes[0].addr(), fmt.Sprint(healthy.port))
+}
+
 func TestSentinelAcceptsValkeyNames(t *testing.T) {
 	t.Parallel()
 	conn := dial(t, startCluster(t, 1).nodes[0].addr())

@@ -77,6 +77,9 @@ func (h *handlers) sentinel(s *session.Session, r *session.LocalCall) {
 		r.Out.Error(s.Server.Suggest(errNoSentinel))
 	case arg == "failover":
 		r.Out.Error(s.Server.Suggest(errNoFailover))
+	case noArgs && arg == "masters" && s.Server.Lease.Fenced():
+		// redis-py asks the next Sentinel if the master is missing from this list, but not after an error.
+		r.Out.Array(0)
 	case s.Server.Lease.Fenced():
 		r.Out.Error(errNoQuorum)
 	case named && arg == "get-master-addr-by-name":
