@@ -45,5 +45,6 @@
 // failing history is therefore printed, and -visualize FILE saves it as an HTML page.
 //
 // The tests of non-Go clients and job queues need Node.js with npm, which installs the packages, and Python
-// with redis-py and RQ. They are skipped if one of these is missing, unless TROUPE_REQUIRE_CLIENTS=1 is set.
+// with redis-py and RQ. Those of docs/clients.md also need Celery and Sidekiq. They are skipped if one of these is
+// missing, unless TROUPE_REQUIRE_CLIENTS=1 is set.
 package robustness
