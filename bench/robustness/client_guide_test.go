@@ -166,6 +166,11 @@ func (p *guideProgram) send(input string) string {
 		p.c.t.Fatal(err)
 	}
 	p.c.await("the outcome of "+input, func() string {
+		select {
+		case <-p.done:
+			p.c.t.Fatal("the program has exited")
+		default:
+		}
 		if len(p.printed("outcome")) == before {
 			return "the program has not reported it"
 		}
