@@ -90,8 +90,17 @@ func TestNodeLeavesNothingBehind(t *testing.T) {
 	t.Chdir(dir)
 	settings, goroutines := processSettings(t), runtime.NumGoroutine()
 	var node *troupetest.Node
+	parent := t
 	t.Run("node", func(t *testing.T) {
 		node = troupetest.Start(t)
+		blocked, err := net.Dial("tcp", node.Addr()) // This client is still connected when the node stops.
+		if err != nil {
+			t.Fatal(err)
+		}
+		parent.Cleanup(func() { blocked.Close() })
+		if _, err := blocked.Write(client.AppendCommand(nil, "BLPOP", "x", "y", "0")); err != nil {
+			t.Fatal(err)
+		}
 		expect(t, node, "MSET|a|1|b|2", "OK", "EVAL|return redis.call('INCR', 'a')|0", ":2", "SAVE", "OK",
 			"SUBSCRIBE|news", "news")
 		if got := processSettings(t); got != settings {
