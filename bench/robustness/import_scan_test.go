@@ -117,14 +117,19 @@ func TestSwitchRepairsUnnotifiedChanges(t *testing.T) {
 // The cluster may have the only copy of the keys that the source has lost.
 func TestImportKeepsKeysThatTheSourceLoses(t *testing.T) {
 	t.Parallel()
-	node, _ := startNodeWithData(t)
-	source := startRedis(t, "--rename-command", "PSYNC", "")
+	c := startWithDirs(t, 1)
+	c.expectedError = "import failed"
+	node, source := c.nodes[0].addr(), startRedis(t, "--rename-command", "PSYNC", "")
 	runLines(t, source.Addr, "SET a precious")
 	troupeImport(t, node, 0, "are equal", "redis://"+source.Addr, "--yes")
 	source.Kill()
 	_, port, _ := net.SplitHostPort(source.Addr)
-	startProcess(t, exec.Command("redis-server", "--bind", "127.0.0.1", "--port", port, "--dir", t.TempDir()))
-	awaitReply(t, node, "has restarted", "TROUPE", "IMPORT", "STATUS")
+	startProcess(t, exec.Command("redis-server", "--bind", "127.0.0.1", "--port", port, "--dir", t.TempDir(),
+		"--rename-command", "PSYNC", ""))
+	awaitReply(t, node, "has restarted or been replaced", "TROUPE", "IMPORT", "STATUS")
+	c.nodes[0].terminate()
+	c.start(c.nodes...)
+	awaitReply(t, node, "the importing node has restarted", "TROUPE", "IMPORT", "STATUS")
 	troupeImport(t, node, 1, "not currently following", "switch")
 	expectReply(t, node, "precious", "GET", "a")
 
@@ -137,6 +142,18 @@ func TestImportKeepsKeysThatTheSourceLoses(t *testing.T) {
 	awaitReply(t, node, "8192 slots of the source have no master", "TROUPE", "IMPORT", "STATUS")
 	troupeImport(t, node, 1, "not currently following", "switch")
 	expectReply(t, node, "precious", "GET", "a")
+}
+
+// A reset of the statistics could hide a write that sends no notification.
+func TestSwitchNoticesResetStatistics(t *testing.T) {
+	t.Parallel()
+	node, source := startNode(t).Addr, startRedis(t).Addr
+	troupeImport(t, node, 0, "are equal", restrictSource(t, "", source))
+	runLines(t, source, "CONFIG RESETSTAT")
+	mustDoAt(t, node, "TROUPE", "IMPORT", "COMPARE")
+	eventuallySlow(t, "the comparison", func() bool { return importStatus(t, node).Check.Done })
+	runLines(t, source, "SET a 1|CONFIG RESETSTAT")
+	expectReply(t, node, "statistics were reset", "TROUPE", "IMPORT", "SWITCH")
 }
 
 // Redis 8.8 refuses subscriptions when it has reached maxmemory.

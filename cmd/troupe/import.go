@@ -281,8 +281,8 @@ func describeImport(st *upstream.Status) string {
 	case st.Phase == upstream.Failed && from == upstream.FilesSource:
 		return "the import from files failed: " + st.Problem
 	case st.Phase == upstream.Failed && st.Source.WithoutPSYNC:
-		return fmt.Sprintf("the import from %s failed: %s\nRestart the import, or make the cluster writable with "+
-			"`troupe import stop`", from, st.Problem)
+		return fmt.Sprintf("the import from %s failed: %s\nMake the cluster writable with `troupe import stop`, or "+
+			"import again", from, st.Problem)
 	case st.Phase == upstream.Failed:
 		return fmt.Sprintf("the import from %s failed: %s\nIf a replicated command failed, the cluster may contain "+
 			"part of its transaction or later writes.\nRestart the import, or make the cluster writable with `troupe "+

@@ -71,6 +71,7 @@ func (j *job) runAttempt(d *dialer) error {
 	}
 	receive, run := (*masterLink).receive, (*masterLink).run
 	if source.WithoutPSYNC {
+		a.assignIdentities()
 		receive = func(l *masterLink) error { return l.scanner.receive() }
 		run = func(l *masterLink) error { return l.scanner.run() }
 	}

@@ -34,8 +34,11 @@ type job struct {
 	attempt atomic.Pointer[attempt] // nil between attempts
 	busy    sync.Mutex              // held by a check or a switch
 
-	failover     failoverInfo
-	withoutPSYNC bool // the source has refused PSYNC; used only by the job's goroutine
+	failover failoverInfo
+
+	// These fields are used only by the job's goroutine.
+	withoutPSYNC bool                       // the source has refused PSYNC
+	identities   map[string]*masterIdentity // by ID in a Redis Cluster; see assignIdentities
 
 	mu     sync.Mutex
 	status Status
@@ -100,6 +103,9 @@ func (j *job) followSource() error {
 	if err != nil {
 		return err
 	}
+	// The import has a state of its own at this point only if it was running before the node restarted.
+	id, state := config.ParseUpstreamState(j.Settings.Value(config.UpstreamState))
+	loadedEarlier := id == j.master.ID && state != redisync.UpstreamLoading
 	j.publishLinkDown() // the link may still be marked as up from before this node restarted
 	d := newDialer(j.Network, j.Server, j.Settings, u)
 	for pause := minRetryDelay; ; pause = min(2*pause, maxRetryDelay) {
@@ -108,11 +114,15 @@ func (j *job) followSource() error {
 			return context.Cause(j.ctx)
 		}
 		fatal, isFatal := errors.AsType[fatalError](err)
-		if isFatal && errors.Is(fatal.error, errNeedsPSYNC) && j.mayScan() {
+		switch needsScan := isFatal && errors.Is(fatal.error, errNeedsPSYNC) && j.mayScan(); {
+		case needsScan && loadedEarlier:
+			err = errHistoryLost
+			j.updateStatus(func(s *Status) { s.Source.WithoutPSYNC = true })
+		case needsScan:
 			j.Log.Info("the source refuses PSYNC; importing with SCAN and DUMP", "source", j.master.Address())
 			j.withoutPSYNC, isFatal = true, false
 			j.updateStatus(func(s *Status) { s.Phase = Connecting })
-		} else {
+		default:
 			j.recordInterruption(err)
 		}
 		j.publishLinkDown()

@@ -32,10 +32,16 @@ const (
 
 // changedKeys holds what a master's notifications have reported. It is safe for concurrent use.
 type changedKeys struct {
-	mu    sync.Mutex
-	keys  [keyspace.Databases]map[string]struct{} // to be copied
-	bytes int
+	mu     sync.Mutex
+	keys   [keyspace.Databases]map[string]struct{} // to be copied
+	bytes  int
+	latest notification
 	notificationState
+}
+
+type notification struct {
+	db         int
+	event, key string
 }
 
 // notificationState describes the notifications of a master since the attempt began.
@@ -66,10 +72,13 @@ func (c *changedKeys) state() notificationState {
 func (c *changedKeys) observe(db int, event, key string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	switch event {
-	case "keymiss": // Nothing has changed, and copying the key would cause the event again.
+	previous := c.latest
+	c.latest = notification{db, event, key}
+	switch {
+	case event == "keymiss": // Nothing has changed, and copying the key would cause the event again.
 		return
-	case "expired", "hexpired", "evicted":
+	case event == "expired", event == "hexpired", event == "evicted":
+	case event == "del" && previous == notification{db, "hexpired", key}: // The last field of a hash has expired.
 	default:
 		c.writes, c.lastWrite = c.writes+1, event+" "+key[:min(len(key), 100)]
 		c.lastWriteTime = time.Now()
@@ -126,6 +135,7 @@ func (s *scanner) startListening() error {
 			if err == nil {
 				pause, err = minRetryDelay, s.listen(conn)
 				s.changes.update(func(n *notificationState) { n.problem, n.lost = err, true })
+				s.job.updateStatus(s.describeNotifications)
 				if s.ctx.Err() == nil {
 					s.job.Log.Warn("import lost keyspace notifications", "master", s.addr, "error", err)
 				}

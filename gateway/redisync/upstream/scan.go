@@ -45,10 +45,8 @@ const permissionAdvice = "without PSYNC, the source's user needs the ACL rules `
 // scanner copies the keys of one master with ordinary commands.
 type scanner struct {
 	*masterLink
-	changes changedKeys
-
-	identityMu sync.Mutex // held while checkIdentity compares and updates runID and the link's replication ID
-	runID      string     // identifies the master's process
+	changes  changedKeys
+	identity *masterIdentity
 
 	// These fields are set when the scanner first connects.
 	relativeTTL bool // the master is older than Redis 7.0 and reports only relative TTLs
@@ -324,39 +322,6 @@ func (s *scanner) connectAndFollow() error {
 		return err
 	}
 	return cmp.Or(s.setLinkState(s.masterLink, err), err)
-}
-
-// checkMaster is checkIdentity for the server at the other end of conn.
-func (s *scanner) checkMaster(conn *checkConn) error {
-	info, err := conn.doOne(request{"INFO"})
-	if err != nil {
-		return err
-	}
-	return s.checkIdentity(parseInfo(string(info.Text)))
-}
-
-var errNotMaster = errors.New("without PSYNC, import from the master, which managed services call the primary " +
-	"endpoint")
-
-// checkIdentity returns an error unless a reply to INFO comes from a master that has the data of the earlier replies.
-// That is the same process, or one that continues its replication stream, such as a promoted replica. A server that has
-// restarted may be empty, and copying from it would then destroy the only copy of the data.
-func (s *scanner) checkIdentity(info map[string]string) error {
-	s.identityMu.Lock()
-	defer s.identityMu.Unlock()
-	stream := s.id.Load()
-	switch {
-	case info["role"] != "master":
-		return fmt.Errorf("%s has the role %.20q and may lack the latest writes; %w", s.addr, info["role"],
-			errNotMaster)
-	case stream != nil && info["run_id"] != s.runID && info["master_replid2"] != stream &&
-		info["master_replid"] != stream:
-		return fatalError{fmt.Errorf("%s has restarted or been replaced, and may have lost keys. The cluster keeps "+
-			"its copy of them, which importing again would replace", s.addr)}
-	}
-	s.runID = info["run_id"]
-	s.id.Store(info["master_replid"])
-	return nil
 }
 
 // follow copies the keys that change, in rounds, until an error occurs.

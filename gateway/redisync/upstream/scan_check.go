@@ -64,6 +64,9 @@ func (s *scanner) readCalls(conn *checkConn) (map[string]int64, error) {
 	return calls, nil
 }
 
+// otherWrites lists the commands that delete keys at a source, but are not writes of Troupe's own.
+var otherWrites = []string{"cluster|flushslot", "sflush", "trimslots"}
+
 // writesSince describes the evidence that a client has written since an earlier record, or returns nil.
 func (now activity) writesSince(before activity, table *command.Table) (evidence []string) {
 	for name, n := range before.calls {
@@ -72,8 +75,10 @@ func (now activity) writesSince(before activity, table *command.Table) (evidence
 		}
 	}
 	for name, n := range now.calls {
-		if cmd := table.ByFullName([]byte(name)); cmd != nil && cmd.Flags&command.Write != 0 && n > before.calls[name] {
-			evidence = append(evidence, strings.ToUpper(cmd.DisplayName()))
+		cmd := table.ByFullName([]byte(name))
+		isWrite := cmd != nil && cmd.Flags&command.Write != 0 || slices.Contains(otherWrites, name)
+		if isWrite && n > before.calls[name] {
+			evidence = append(evidence, strings.ToUpper(strings.ReplaceAll(name, "|", " ")))
 		}
 	}
 	slices.Sort(evidence)
@@ -83,14 +88,17 @@ func (now activity) writesSince(before activity, table *command.Table) (evidence
 	return evidence
 }
 
-// readActivity returns the activity of each master.
-func (a *attempt) readActivity(ctx context.Context) ([]activity, error) {
+// readActivity returns the activity of each master, after sending it the given commands.
+func (a *attempt) readActivity(ctx context.Context, first ...request) ([]activity, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel() // closes the connections
 	all := make([]activity, len(a.links))
 	return all, concurrently(a.links, func(link **masterLink) error {
 		s := (*link).scanner
 		conn, err := s.connect(ctx)
+		if err == nil {
+			_, err = conn.do(first...)
+		}
 		if err != nil {
 			return err
 		}
@@ -121,7 +129,8 @@ func (a *attempt) checkNoWrites(ctx context.Context, before []activity) error {
 
 // runFinal runs a final comparison, and permits a switch if that finds no difference.
 func (c *checker) runFinal() error {
-	before, err := c.readActivity(c.ctx)
+	// The import sends ECHO only here, so its count reveals a reset of the statistics, however recent the last one was.
+	before, err := c.readActivity(c.ctx, request{"ECHO", ""})
 	if err != nil {
 		return err
 	}
