@@ -22,6 +22,7 @@ import (
 	"github.com/troupedb/troupe/cmd/server"
 	"github.com/troupedb/troupe/gateway"
 	"github.com/troupedb/troupe/gateway/admin/console"
+	"github.com/troupedb/troupe/gateway/commands/info"
 	"github.com/troupedb/troupe/gateway/config"
 	"github.com/troupedb/troupe/gateway/node/gcpolicy"
 	"github.com/troupedb/troupe/gateway/node/memory"
@@ -141,6 +142,7 @@ func runNode(cmd *cobra.Command, cfg server.Config, started func(*server.Config,
 		cfg.Logger.Warn("cannot read the container's memory limit; maxmemory has no default, so set --maxmemory",
 			"error", err)
 	}
+	defer gcpolicy.LimitToContainer(cfg.ContainerMemory, info.ResidentBytes)()
 	// An event loop holds on to its P (Go scheduler slot) while it waits for I/O, so add one P per loop. The rest of
 	// the program, including the garbage collector, then still has the usual number of Ps.
 	cfg.Loops, cfg.DedicatedProcs = server.DefaultLoops(), true

@@ -43,7 +43,7 @@ func (p *processInfo) Sample() processSample {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if now := time.Now(); now.Sub(p.last.at) >= processSampleTTL {
-		p.last = processSample{at: now, resident: residentBytes(), gcPause: gcpolicy.LongestPause()}
+		p.last = processSample{at: now, resident: ResidentBytes(), gcPause: gcpolicy.LongestPause()}
 	}
 	return p.last
 }
@@ -56,7 +56,8 @@ func executable() string {
 	return path
 }
 
-func residentBytes() int64 {
+// ResidentBytes returns the resident memory of the process, or 0 if it is unknown.
+func ResidentBytes() int64 {
 	text, err := os.ReadFile("/proc/self/statm")
 	if err != nil {
 		return 0
