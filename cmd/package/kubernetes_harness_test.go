@@ -173,6 +173,15 @@ func (in *installation) upgrade(pods int, values string) {
 	in.helm(pods, "upgrade", "troupe", in.chart, "--reuse-values", "--set", values)
 }
 
+// expectRefusal checks that an upgrade with the given values fails with an error that contains want.
+func (in *installation) expectRefusal(values, want string) {
+	in.t.Helper()
+	_, err := run("", "helm", "upgrade", "troupe", in.chart, "-n", in.namespace, "--reuse-values", "--set", values)
+	if err == nil || !strings.Contains(err.Error(), want) {
+		in.t.Fatalf("an upgrade with %s returned %v, want %q", values, err, want)
+	}
+}
+
 // awaitSettled waits until the given number of pods are up to date and ready, and are the cluster's only members.
 func (in *installation) awaitSettled(pods int) {
 	in.t.Helper()

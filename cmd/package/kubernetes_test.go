@@ -3,6 +3,7 @@
 package main
 
 import (
+	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -67,6 +68,7 @@ func TestKubernetesScaling(t *testing.T) {
 
 	output(t, "helm", "upgrade", "troupe", in.chart, "-n", in.namespace, "--reuse-values", "--set", "replicas=0")
 	in.kubectl("wait", "pods", "--for=delete", "-l", "app.kubernetes.io/name=troupe", "--timeout=2m")
+	in.expectRefusal("replicas=2", "set replicas=3 first")
 	in.helm(3, "rollback", "troupe") // The job must succeed, although there is no cluster to ask.
 	w.check("scaling to zero and back")
 }
@@ -144,6 +146,11 @@ func TestKubernetesClientTLS(t *testing.T) {
 	options.TLSConfig = &tls.Config{ServerName: "troupe." + in.namespace, RootCAs: x509.NewCertPool()}
 	options.TLSConfig.RootCAs.AppendCertsFromPEM([]byte(in.secret("troupe-client-tls", "ca.crt")))
 	w, _ := startWriter(t, options)
+	in.expectRefusal("replicas=3,clientTLS.enabled=false", "separate upgrades")
+	in.expectRefusal("replicas=3,persistence.size=16Gi", "persistence cannot be changed")
+	in.expectRefusal("ports.gossip=7000", "ports.gossip cannot be changed")
+	in.kubectl("delete", "statefulset", "troupe", "--cascade=orphan") // as documented for larger volumes
+	in.upgrade(4, "persistence.size=16Gi")
 	in.upgrade(3, "replicas=3")
 	w.check("scaling down")
 
@@ -165,6 +172,59 @@ func TestKubernetesEphemeral(t *testing.T) {
 	w.check("the installation")
 	in.upgrade(3, "image.tag="+nextTag)
 	w.check("an upgrade")
+	in.upgrade(1, "replicas=1")
+	w.check("scaling down to one pod")
+
+	in.kubectl("patch", "secret", "troupe-tls", "-p", `{"stringData":{"ca.crt":"rotated"}}`)
+	output(t, "helm", "rollback", "troupe", "1", "-n", in.namespace)
+	if got := in.secret("troupe-tls", "ca.crt"); got != "rotated" {
+		t.Error("a rollback has replaced a secret")
+	}
+}
+
+// TestKubernetesFullPods fills small pods with values that live on the Go heap. The clients must get OOM errors, and no
+// pod may be killed, neither then nor when it loads its data again.
+func TestKubernetesFullPods(t *testing.T) {
+	in := newInstallation(t)
+	in.addDataVolumes(3)
+	in.addVolume("backup")
+	in.apply(`{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: backup},
+		spec: {accessModes: [ReadWriteMany], resources: {requests: {storage: 1Gi}}}}`)
+	in.install(3, "resources.limits.memory=400Mi,backup.existingClaim=backup,backup.url=/backup/full")
+	options := in.clientOptions()
+	options.ReadTimeout = waitTimeout
+	client, value := redis.NewClient(options), make([]byte, 8000)
+	defer client.Close()
+	keys := 0
+	await(t, func() error {
+		for ; ; keys++ {
+			_, _ = rand.Read(value) // It never fails.
+			if err := client.Set(t.Context(), strconv.Itoa(keys), value, 0).Err(); redis.IsOOMError(err) {
+				return nil
+			} else if err != nil {
+				return err
+			}
+		}
+	})
+	expectNoKill := func(after string) {
+		await(t, func() error {
+			if n, err := client.DBSize(t.Context()).Result(); n < int64(keys) {
+				return fmt.Errorf("after %s, the cluster has %d of %d keys (%v)", after, n, keys, err)
+			}
+			return nil
+		})
+		if pods := in.kubectl("get", "pods", "-o", "json"); strings.Contains(pods, "OOMKilled") {
+			t.Fatalf("a pod was killed after %s", after)
+		}
+	}
+	expectNoKill("filling")
+	in.replacePods(func() { in.kubectl("delete", "pod", pod(2), "--wait=false") }, 2)
+	in.kubectl("wait", "pod", pod(2), "--for=condition=Ready", "--timeout=2m")
+	expectNoKill("the restart of a pod")
+	in.replacePods(func() { in.kubectl("delete", "pods", "--all", "--grace-period=1", "--wait=false") }, 0, 1, 2)
+	expectNoKill("the restart of all pods")
+	time.Sleep(20 * time.Second) // The nodes move shards and replicas in this time.
+	expectNoKill("re-replication")
 }
 
 // TestKubernetesRestore loses all pods and their volumes, and restores a new installation from the backup.

@@ -30,7 +30,7 @@ config: {}
 # Secrets that you do not provide are generated on the first install and then reused. Tools that only render the chart
 # (helm template, Argo CD) would generate new ones each time, so set every existingSecret value for them.
 auth:
-  # Changing this does not change the password of a running cluster; see "Rotate a password" in the security guide.
+  # This is used only when the secret is created. To change it later, see "Rotate a password" in the security guide.
   password: ""
   user: "" # if you disable the default user, an administrator with this password, for scaling down and `kubectl exec`
   existingSecret: "" # must contain the key "password"
@@ -46,6 +46,7 @@ clientTLS:
   existingSecret: ""
   requireClientCertificates: false # signed by ca.crt; tls.crt must then be valid as a client certificate too
 
+# An upgrade cannot change these values; for larger volumes, see "On Kubernetes" in the scaling guide.
 persistence:
   enabled: true # if false, replication protects the data from the loss of one pod, but not of all pods
   size: 8Gi
@@ -91,7 +92,7 @@ ports:
   redis: 6379
   clusterMode: 7579 # for cluster-mode (Redis Cluster) clients
   console: 9121
-  gossip: 7946
+  gossip: 7946 # cannot be changed by an upgrade
   actor: 8609
   peer: 8729
 

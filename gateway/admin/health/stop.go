@@ -53,7 +53,7 @@ func CheckStop(c *Cluster) StopCheck {
 	if reason := nodeObstacle(c); reason != "" {
 		return StopCheck{NotYetSafe, wait, reason}
 	}
-	if reason := shardObstacle(c.Status); reason != "" {
+	if reason := shardObstacle(c); reason != "" {
 		return StopCheck{NotYetSafe, wait, reason}
 	}
 	return StopCheck{Verdict: SafeToStop, Advice: "Any one node can be stopped now."}
@@ -129,11 +129,20 @@ func nodeObstacle(c *Cluster) string {
 }
 
 // shardObstacle returns the reason why some shards might not survive the loss of a node, or "" if there is none.
-func shardObstacle(st *control.ClusterStatus) string {
+func shardObstacle(c *Cluster) string {
+	st := c.Status
 	count, primaries := underReplicated(st, func(*control.NodeStatus) bool { return true })
+	lacksRoom := func(n *control.NodeStatus) bool {
+		return slices.ContainsFunc(n.Syncing, func(replica topology.MemberNumber) bool {
+			return c.ReplicaMayNotFit(n.Number, replica)
+		})
+	}
 	switch {
 	case slices.ContainsFunc(st.Shards, func(s control.ShardStatus) bool { return !s.Up }):
 		return "Some shards are unavailable"
+	case slices.ContainsFunc(primaries, lacksRoom):
+		return "A replica may not fit within maxmemory, so re-replication is waiting. Delete keys, raise maxmemory " +
+			"or add a node"
 	case count > 0:
 		return fmt.Sprintf("Re-replication is in progress for %s of %s",
 			Plural(strconv.Itoa(count), "shard"), joinNames(primaries))

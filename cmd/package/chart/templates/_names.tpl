@@ -62,3 +62,16 @@ print as 1e+08, and YAML reads yes and no as booleans.
 {{- else }}{{ toJson . }}
 {{- end }}
 {{- end }}
+
+{{/* The values that decide how a client, such as the job that drains pods, connects to the cluster. */}}
+{{- define "troupe.clientSettings" -}}
+{{ toJson (list .Values.ports.redis .Values.clientTLS) }}
+{{- end }}
+
+{{/*
+Annotations that make Helm create a secret and then leave it alone. It must outlive the release, because the volumes do
+and the data on them needs the same credentials. Nor may a rollback bring back credentials that have been rotated.
+*/}}
+{{- define "troupe.createOnce" -}}
+{helm.sh/hook: "pre-install,pre-upgrade", helm.sh/hook-weight: "-1"}
+{{- end }}

@@ -1,11 +1,27 @@
 {{- $name := include "troupe.name" . -}}
 {{- $domain := include "troupe.domain" . -}}
 {{- $scheme := ternary "HTTPS" "HTTP" .Values.clientTLS.enabled -}}
+{{- $running := dig "metadata" "annotations" dict (lookup "apps/v1" "StatefulSet" .Release.Namespace $name) -}}
+# This setting is not part of the pods' template, because a change of that would restart the pods that remain after
+# scaling. A single pod without persistence would then lose all keys.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ $name }}-bootstrap
+  labels: {{ include "troupe.labels" . }}
+data:
+  expect: {{ .Values.replicas | min 3 | max 1 | quote }}
+---
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: {{ $name }}
   labels: {{ include "troupe.labels" . }}
+  annotations: # checks.yaml compares the values of the next upgrade with these.
+    troupe/members: {{ .Values.replicas | int | default (get $running "troupe/members") | quote }}
+    troupe/persistence: {{ toJson .Values.persistence | quote }}
+    troupe/gossip-port: {{ .Values.ports.gossip | quote }}
+    troupe/client-settings: {{ include "troupe.clientSettings" . | quote }}
 spec:
   replicas: {{ .Values.replicas }}
   serviceName: {{ $name }}-nodes
@@ -61,8 +77,7 @@ spec:
             - --unixsocket=/tmp/troupe.sock
             - --advertise=$(POD_IP)
             - --join={{ $name }}-nodes.{{ $domain }}:{{ .Values.ports.gossip }}
-            # Capped at three, so that scaling a cluster of three or more nodes does not restart its pods.
-            - --bootstrap-expect={{ .Values.replicas | min 3 | max 1 }}
+            - --bootstrap-expect=$(BOOTSTRAP_EXPECT)
             # Pods that are added during an outage must not create a second cluster.
             - --bootstrap-from={{ $name }}-0,{{ $name }}-1,{{ $name }}-2
             {{- with .Values.shards }}
@@ -106,6 +121,7 @@ spec:
           env:
             - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: POD_IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}
+            - {name: BOOTSTRAP_EXPECT, valueFrom: {configMapKeyRef: {name: {{ $name }}-bootstrap, key: expect}}}
             - name: POD_ZONE
               valueFrom: {fieldRef: {fieldPath: {{ printf "metadata.labels['%s']" .Values.zoneLabel | quote }}}}
             - name: TROUPE_CLUSTER_SECRET

@@ -17,7 +17,9 @@ metadata:
   name: {{ $name }}-shrink
   annotations:
     helm.sh/hook: {{ ternary "pre-upgrade,pre-rollback" "pre-rollback" $shrinks }}
-    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+    # A job that outlived a failed upgrade could later drain a pod that is wanted again.
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded,hook-failed
+    helm.sh/hook-output-log-policy: hook-failed
 spec:
   backoffLimit: 2
   template:
