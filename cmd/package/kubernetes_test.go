@@ -172,7 +172,8 @@ func TestKubernetesEphemeral(t *testing.T) {
 	w.check("the installation")
 	in.upgrade(3, "image.tag="+nextTag)
 	w.check("an upgrade")
-	in.upgrade(1, "replicas=1")
+	in.expectRefusal("replicas=1", "only in the memory of troupe-0")
+	in.upgrade(1, "replicas=1,forceShrink=true")
 	w.check("scaling down to one pod")
 
 	in.kubectl("patch", "secret", "troupe-tls", "-p", `{"stringData":{"ca.crt":"rotated"}}`)

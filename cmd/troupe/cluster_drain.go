@@ -81,8 +81,9 @@ func (d *drainer) drain(
 	if slices.ContainsFunc(nodes, func(n *control.NodeStatus) bool { return !isDraining(n) && !n.Witness }) {
 		switch err := d.checkMemory(st, ids); {
 		case err != nil && !d.force:
-			return fmt.Errorf("nothing was drained, because %w. To drain anyway, pass --force; the remaining nodes "+
-				"may then evict keys, refuse writes or run out of memory", err)
+			return fmt.Errorf("nothing was drained, because %w. To drain anyway, pass --force, or "+
+				"forceShrink=true to the chart; the remaining nodes may then evict keys, refuse writes or run out "+
+				"of memory", err)
 		case err != nil:
 			fmt.Fprintln(out, wrapForTerminal(fmt.Sprintf("Warning: %v.", err), out))
 		}

@@ -1,7 +1,8 @@
 # The number of nodes. Change it with `helm upgrade`: shards move to new nodes, and nodes are drained before they are
 # removed. A cluster of three or more nodes tolerates the failure of any one.
 replicas: 3
-# Lowering `replicas` fails if the data would not fit on the remaining nodes. Set this to try anyway, as for a full cache.
+# Lowering `replicas` fails if the data would not fit on the remaining nodes, or be left in one pod without persistence.
+# Set this to try anyway, as for a full cache.
 forceShrink: false
 # The resources of the job that drains the nodes.
 shrinkResources:
@@ -25,6 +26,7 @@ shards: 0
 replicationFactor: 2
 
 # Additional flags for `troupe node`, such as maxmemory-policy: allkeys-lru. Those that the chart sets are refused.
+# The chart does not check the others: a pod with a wrong one logs it and exits, which stops the update.
 config: {}
 
 # Secrets that you do not provide are generated on the first install and then reused. Tools that only render the chart

@@ -97,7 +97,7 @@ func drainMessage(st *control.ClusterStatus) string {
 	}
 	var sentences []string
 	if len(safe) > 0 {
-		sentences = append(sentences, namesAre(safe)+" drained and safe to stop.")
+		sentences = append(sentences, namesAre(safe)+" drained and safe to stop. A restart undoes the drain.")
 	}
 	if len(needed) > 0 {
 		sentences = append(sentences,

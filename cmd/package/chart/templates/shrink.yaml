@@ -35,6 +35,7 @@ spec:
             - cluster
             - shrink
             - {{ quote $replicas }}
+            - --stateful-set
             - --force={{ .Values.forceShrink }}
             - --running={{ $name }}-nodes.{{ include "troupe.domain" . }}.
             - --host={{ $name }}.{{ .Release.Namespace }}.svc
