@@ -8,6 +8,7 @@ import {
 } from './state.js'
 import { CommandLine, outputOpen } from './command-line.js'
 import { Prose, StatusIcon, Tabs, onEnter } from './components.js'
+import { Confirmation } from './confirm.js'
 import { capitalize, formatBytes, formatCount, formatLatency, formatRate, formatSeconds } from './format.js'
 import { Overview, ShardMap, FindingActions } from './overview.js'
 import { Cluster } from './cluster.js'
@@ -147,7 +148,8 @@ function App() {
     <${Banner}/>
     <main><${COMPONENTS[screen.value]}/></main>
     <${CommandLine} onHelp=${toggleHelp}/>
-    <${Help}/>`
+    <${Help}/>
+    <${Confirmation}/>`
 }
 
 const KEY_ACTIONS = {
