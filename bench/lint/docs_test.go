@@ -56,7 +56,7 @@ var (
 	sourcePath    = regexp.MustCompile(`^(actors|bench|cmd|coordinator|gateway|proto|shard)/`)
 	qualifiedName = regexp.MustCompile(`^[A-Za-z]\w*(\.\w+)+$`)
 	mixedCaseName = regexp.MustCompile(`^(\w*[a-z][A-Z]|[A-Z][a-z])\w*$`)
-	dataFile      = regexp.MustCompile(`\.(conf|json|md|mod|pml|proto|rdb|secret|txt)$`)
+	dataFile      = regexp.MustCompile(`\.(conf|jsonl?|md|mod|pml|proto|rdb|secret|txt)$`)
 )
 
 // TestDocumentedNamesExist checks the paths and Go identifiers that the pages for developers mention.

@@ -54,7 +54,7 @@ func (n *Node) assemble(ctx context.Context, cfg *Config) (err error) {
 		return err
 	}
 	n.audit = audit.Open(audit.Options{
-		Disk: cfg.Disk, Dir: cfg.auditDir(), Clock: cfg.Clock, Logger: cmp.Or(n.log, slog.Default()),
+		Disk: cfg.Disk, Dir: cfg.stateDir(), Clock: cfg.Clock, Logger: cmp.Or(n.log, slog.Default()),
 	})
 	lease := admission.NewLease(cfg.Clock)
 	if err := n.startCoordinators(cfg, lease); err != nil {
@@ -239,7 +239,7 @@ func (n *Node) startConsole(cfg *Config) (err error) {
 		Clock:    srv.Clock, Table: srv.Table, Topology: srv.Topology, Peers: n.peers, Admission: srv.Admission,
 		Lease: srv.Lease, Loading: srv.Loading, Membership: &n.membership, Samples: srv.Samples, Denials: srv.Denials,
 		Settings: n.Settings, Info: n.Info, Importer: n.upstream, Watchdog: n.Watchdog,
-		Log: n.log, Disk: cfg.Disk, Dir: n.storage.Dir(), Metrics: n.MetricSources(),
+		Log: n.log, Disk: cfg.Disk, Dir: n.storage.Dir(), StateDir: cfg.stateDir(), Metrics: n.MetricSources(),
 		Authenticate: srv.Authenticate, Target: srv.Target,
 		Connect: func(user *acl.User, remote string) (net.Conn, error) {
 			return n.connect(srv.Ports.Main.OpenerAs(user, remote))

@@ -27,7 +27,7 @@ func (n *Node) tick(at time.Time, seq int) {
 		}
 	}
 	n.tracker.Tick()
-	n.Server.Samples.Sample(now, n.Memory.Measure(), n.Server.Clients.Count())
+	n.Server.Samples.Sample(now, n.Memory.Measure(), n.Server.Clients.Count(), n.Server.Topology.Load())
 	n.Coordinator.Shards.Memory.EnforceLimit(&n.Coordinator.Shards.Config().Eviction, gateway.TickInterval/2)
 	n.Server.WatchScripts(now)
 	if m := n.member(); m != nil {

@@ -236,8 +236,8 @@ func (c *Config) initialSlots() *topology.Slots {
 	return cmp.Or(c.Test.Slots, topology.EvenSlots(shards).WithKeyPatterns(c.KeyPatterns))
 }
 
-// auditDir returns the directory of the audit log, or "" if the node has none.
-func (c *Config) auditDir() string {
+// stateDir returns the directory of the audit log and the console's history, or "" if the node has none.
+func (c *Config) stateDir() string {
 	switch {
 	case c.Cluster != nil && c.Cluster.Dir != "":
 		return c.Cluster.Dir

@@ -103,7 +103,8 @@ func (m *CommandMetrics) countErrors(replies []byte) {
 			continue
 		}
 		code := errorCode(v.Bulk)
-		if _, known := m.errors[code]; known || len(m.errors) < maxErrorCodes {
+		_, hasKind := errorKinds[code] // A script must not be able to hide an outage by using up the limit.
+		if _, known := m.errors[code]; known || hasKind || len(m.errors) < maxErrorCodes {
 			m.errors[code]++
 		}
 	}

@@ -13,7 +13,7 @@ var Resolutions = [...]struct{ Step, MaxSamples int64 }{
 	{60, 7 * 1440}, // 7 days
 }
 
-// History holds a node's samples at each resolution. It grows to 2.5 MB over a week. It is safe for concurrent use.
+// History holds a node's samples at each resolution. It grows to 3 MB over a week. It is safe for concurrent use.
 type History struct {
 	mu             sync.Mutex
 	windows        [len(Resolutions)]window
@@ -27,6 +27,7 @@ type window struct {
 	samples []Sample
 	sum     Sample  // sum of the one-second samples that will form the next sample
 	seconds float32 // number of samples in sum
+	sumAt   int64   // the time of the sample that sum will form, in steps since the Unix epoch
 }
 
 // Add records the sample for a second, given in Unix time. Skipped seconds get empty samples.
@@ -35,17 +36,54 @@ func (h *History) Add(second int64, sample *Sample) {
 	defer h.mu.Unlock()
 	h.windows[0].put(second, sample, Resolutions[0].MaxSamples)
 	for i := 1; i < len(Resolutions); i++ {
-		w, step := &h.windows[i], Resolutions[i].Step
+		w, res := &h.windows[i], Resolutions[i]
+		if second/res.Step != w.sumAt { // The last second of the previous step may have been skipped.
+			w.putSum(res.MaxSamples)
+		}
 		w.sum.Add(sample)
-		w.seconds++
-		if (second+1)%step != 0 {
-			continue
+		w.seconds, w.sumAt = w.seconds+1, second/res.Step
+		if (second+1)%res.Step == 0 {
+			w.putSum(res.MaxSamples)
 		}
-		for v := range w.sum.Values {
-			w.sum.Values[v] /= w.seconds
+	}
+}
+
+// putSum turns the sum, if it has any seconds, into a sample.
+func (w *window) putSum(limit int64) {
+	if w.seconds == 0 {
+		return
+	}
+	for v := range w.sum.Values {
+		w.sum.Values[v] /= w.seconds
+	}
+	w.put(w.sumAt, &w.sum, limit)
+	w.sum, w.seconds = Sample{}, 0
+}
+
+// Append adds the samples of a series that precede the Unix time before, unless h already has later ones. It ignores a
+// series whose step is not in Resolutions.
+func (h *History) Append(s *Series, before int64) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for i, res := range Resolutions {
+		for k := 0; res.Step == s.Step && k < len(s.Samples) && s.From+int64(k+1)*s.Step <= before; k++ {
+			if !isGap(s.Samples[k]) { // A gap at the end would hide the samples that Prepend adds.
+				h.windows[i].put(s.From/s.Step+int64(k), &s.Samples[k], res.MaxSamples)
+			}
 		}
-		w.put(second/step, &w.sum, Resolutions[i].MaxSamples)
-		w.sum, w.seconds = Sample{}, 0
+	}
+}
+
+// Prepend adds the samples of an earlier run of the node, which must precede those of h. It takes over their memory.
+func (h *History) Prepend(earlier *History) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for i, res := range Resolutions {
+		w, all := &h.windows[i], &earlier.windows[i]
+		for k := range w.samples {
+			all.put(w.first+int64(k), &w.samples[k], res.MaxSamples)
+		}
+		w.first, w.samples = all.first, all.samples
 	}
 }
 
@@ -82,6 +120,9 @@ func (h *History) Since(resolution int, from int64) Series {
 	skip = min(skip, int64(len(w.samples)))
 	return Series{Step: res.Step, From: (w.first + skip) * res.Step, Samples: slices.Clone(w.samples[skip:])}
 }
+
+// End returns the Unix time at which the sample after the last one begins.
+func (s *Series) End() int64 { return s.From + int64(len(s.Samples))*s.Step }
 
 // Last returns the latest sample, or nil if there is none.
 func (s *Series) Last() *Sample {

@@ -54,6 +54,15 @@ func (s *Series) UnmarshalJSON(b []byte) error {
 	return nil
 }
 
+// ByName returns the values by the names of their metrics, rounded as in the JSON form of a Series.
+func (v *Values) ByName() map[string]float32 {
+	byName := map[string]float32{}
+	for i, name := range MetricNames {
+		byName[name] = round(v[i])
+	}
+	return byName
+}
+
 // round rounds v to five significant digits, to keep the JSON short.
 func round(v float32) float32 {
 	if v == 0 || v != v {

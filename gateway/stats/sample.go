@@ -11,19 +11,41 @@ type Metric int
 
 // The metrics. Values from several nodes are summed.
 const (
-	Commands Metric = iota // commands per second
-	Reads                  // read-only commands per second
-	Errors                 // error replies per second
-	BytesIn                // bytes per second from clients
-	BytesOut               // bytes per second to clients
-	Memory                 // bytes in use
-	Clients                // connected clients
-	CPU                    // cores in use, such as 1.5
+	Commands  Metric = iota // commands per second
+	Reads                   // read-only commands per second
+	Errors                  // error replies per second
+	BytesIn                 // bytes per second from clients
+	BytesOut                // bytes per second to clients
+	Memory                  // bytes in use
+	Clients                 // connected clients
+	CPU                     // cores in use, such as 1.5
+	Hits                    // lookups per second that found their key
+	Misses                  // lookups per second that did not
+	Evictions               // keys evicted per second
+	// These are the parts of Errors that have the codes in errorKinds.
+	UnavailableErrors
+	UnknownErrors
+	MemoryErrors
+	DeniedErrors
+	// Coverage is 1/N in the sample of a node while N nodes are running. It is therefore 1 in a sum that includes all
+	// nodes, and 0 for a time of which there is no record.
+	Coverage
 	NumMetrics
 )
 
+// errorKinds maps error codes to the metrics that count them.
+var errorKinds = map[string]Metric{
+	"CLUSTERDOWN": UnavailableErrors, "LOADING": UnavailableErrors, "TRYAGAIN": UnavailableErrors,
+	"NOREPLICAS": UnavailableErrors, "MISCONF": UnavailableErrors, "READONLY": UnavailableErrors,
+	"BUSY": UnavailableErrors, "UNKNOWN": UnknownErrors, "OOM": MemoryErrors,
+	"NOAUTH": DeniedErrors, "NOPERM": DeniedErrors, "WRONGPASS": DeniedErrors,
+}
+
 // MetricNames holds the JSON names of the metrics.
-var MetricNames = [NumMetrics]string{"commands", "reads", "errors", "in", "out", "memory", "clients", "cpu"}
+var MetricNames = [NumMetrics]string{
+	"commands", "reads", "errors", "in", "out", "memory", "clients", "cpu", "hits", "misses", "evictions",
+	"unavailable_errors", "unknown_errors", "memory_errors", "denied_errors", "coverage",
+}
 
 // NumBuckets is the number of buckets in a Histogram.
 const NumBuckets = 44

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/troupedb/troupe/actors/clock"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/shardtable"
 )
 
@@ -36,8 +37,12 @@ type Sampler struct {
 	// Credentials is nil until the first check by package credentials.
 	Credentials atomic.Pointer[Credentials]
 
-	previous counterSnapshot
+	previous    counterSnapshot
+	keyCounters []keyCounters // the latest values, by shard
 }
+
+// keyCounters holds a shard's counters for Hits, Misses and Evictions.
+type keyCounters [3]uint64
 
 // sample holds the counter values at a point in time, given in Unix milliseconds.
 type sample struct {
@@ -56,8 +61,8 @@ func NewSampler(totals *Counters, metrics *CommandMetrics, shards *shardtable.Ta
 }
 
 // Sample records the node's memory usage in bytes, its number of clients and its counters. It is called a few times per
-// second, and calls must not be concurrent. now is in Unix milliseconds.
-func (s *Sampler) Sample(now, usedMemory int64, clients int) {
+// second, and calls must not be concurrent. now is in Unix milliseconds, and topo is the current topology.
+func (s *Sampler) Sample(now, usedMemory int64, clients int, topo *topology.Topology) {
 	s.UpdatePeak(usedMemory)
 	c := s.totals
 	elapsed := s.add(sample{
@@ -70,7 +75,7 @@ func (s *Sampler) Sample(now, usedMemory int64, clients int) {
 		c.OverLimitStreakMillis.Store(0)
 	}
 	if now/1000 != s.previous.at/1000 {
-		s.recordHistory(now, clients)
+		s.recordHistory(now, clients, topo)
 	}
 }
 
@@ -82,7 +87,7 @@ type counterSnapshot struct {
 }
 
 // recordHistory adds the activity since its previous call to the history.
-func (s *Sampler) recordHistory(now int64, clients int) {
+func (s *Sampler) recordHistory(now int64, clients int, topo *topology.Topology) {
 	s.metrics.HotKeys.closeSecond(now / 1000)
 	s.metrics.HotTracker.Active() // ends a period whose duration has passed, even if no command arrives
 	totals := s.totals
@@ -92,6 +97,14 @@ func (s *Sampler) recordHistory(now int64, clients int) {
 		Commands: float64(totals.Commands.Load()), Reads: float64(s.metrics.readCount()),
 		Errors:  float64(totals.Errors.Load()),
 		BytesIn: float64(totals.NetIn.Load()), BytesOut: float64(totals.NetOut.Load()), CPU: (system + user).Seconds(),
+	}
+	for code, n := range s.metrics.Errors() {
+		if kind, ok := errorKinds[code]; ok {
+			next.counts[kind] += float64(n)
+		}
+	}
+	for i, n := range s.keyCounterGrowth() {
+		next.counts[Hits+Metric(i)] = before.counts[Hits+Metric(i)] + float64(n)
 	}
 	shards := s.shards.All()
 	shardCommands := make([]uint64, len(shards))
@@ -107,6 +120,7 @@ func (s *Sampler) recordHistory(now int64, clients int) {
 		entry.Values[i] = float32((n - before.counts[i]) * 1000 / float64(max(now-before.at, 1)))
 	}
 	entry.Values[Memory], entry.Values[Clients] = float32(s.shards.Memory.Used()), float32(clients)
+	entry.Values[Coverage] = 1 / float32(runningNodes(topo))
 	next.latency = s.metrics.LatencyCounts()
 	for i := range entry.Latency {
 		entry.Latency[i] = uint32(next.latency[i] - min(before.latency[i], next.latency[i]))
@@ -115,6 +129,34 @@ func (s *Sampler) recordHistory(now int64, clients int) {
 		s.History.Add(now/1000, &entry)
 	}
 	*before = next
+}
+
+// keyCounterGrowth returns by how much the shards' counters have grown since the previous call. It looks at each shard
+// separately, because the counters of a shard start again when it moves.
+func (s *Sampler) keyCounterGrowth() (growth keyCounters) {
+	for shard, h := range s.shards.All() {
+		if shard == len(s.keyCounters) {
+			s.keyCounters = append(s.keyCounters, keyCounters{})
+		}
+		stats := h.Stats()
+		latest := keyCounters{stats.Hits.Load(), stats.Misses.Load(), stats.Evicted.Load()}
+		for i, n := range latest {
+			growth[i] += n - min(n, s.keyCounters[shard][i])
+		}
+		s.keyCounters[shard] = latest
+	}
+	return growth
+}
+
+// runningNodes returns the number of members that are not down. It always includes this node.
+func runningNodes(topo *topology.Topology) int {
+	n := 1
+	for i := range topo.Members {
+		if m := &topo.Members[i]; m.Number != topo.Self && m.State != topology.Down {
+			n++
+		}
+	}
+	return n
 }
 
 // add stores a sample and returns the milliseconds since the previous one, or 0 if there is none.

@@ -59,7 +59,8 @@ func (h *History) Trend(now int64) (t Trend) {
 			t.P99 = min(t.P99, p99(&tenSecondSamples[i]))
 		}
 	}
-	if last := len(minutes.samples) - 1; last >= 2*growthMinutes {
+	if last := len(minutes.samples) - 1; last >= 2*growthMinutes &&
+		!slices.ContainsFunc(minutes.samples[last-2*growthMinutes:], isGap) {
 		ago := func(spans int) float64 { return float64(minutes.samples[last-spans*growthMinutes].Values[Memory]) }
 		t.Growth = max(0, min(ago(0)-ago(1), ago(1)-ago(2))) / (60 * growthMinutes)
 	}
@@ -107,8 +108,11 @@ func (w *window) baseline(now int64) *Baseline {
 	}
 }
 
-// between returns the samples in [from, to), with both in steps since the Unix epoch.
+// isGap reports whether a sample stands for a time at which the node was not running.
+func isGap(s Sample) bool { return s == Sample{} }
+
+// between returns the samples in [from, to) that are not gaps, with both times in steps since the Unix epoch.
 func (w *window) between(from, to int64) []Sample {
 	index := func(at int64) int64 { return min(max(at-w.first, 0), int64(len(w.samples))) }
-	return w.samples[index(from):index(to)]
+	return slices.DeleteFunc(slices.Clone(w.samples[index(from):index(to)]), isGap)
 }

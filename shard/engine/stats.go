@@ -16,6 +16,8 @@ type Stats struct {
 	Utilization  atomic.Int64  // data.Arena.Utilization, in thousandths
 	ChangeCount  atomic.Uint64 // Engine.Changes
 	CommandCount atomic.Uint64 // Engine.Commands
+	// Hits, Misses and Evicted are the keyspace's counters of those names.
+	Hits, Misses, Evicted atomic.Uint64
 
 	// ExportPendingBytes is the current export's Progress.PendingBytes, or 0 if there is no export. It is updated after
 	// every command and chunk.
@@ -32,6 +34,10 @@ func (e *Engine) publishStats() {
 	e.PublishKeyCount()
 	e.Stats.ChangeCount.Store(e.Changes)
 	e.Stats.CommandCount.Store(e.Commands)
+	hits, misses := e.KS.Lookups()
+	e.Stats.Hits.Store(hits)
+	e.Stats.Misses.Store(misses)
+	e.Stats.Evicted.Store(e.KS.EvictedTotal())
 	if e.cfg != nil {
 		e.Stats.Evictable.Store(int64(e.KS.Evictable(e.cfg.Policy)))
 	}

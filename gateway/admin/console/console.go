@@ -85,6 +85,8 @@ type Config struct {
 	Log        *slog.Logger
 	Disk       vfs.Disk // holds Dir
 	Dir        string   // directory of the node's change log, or "" if the node has no log
+	// StateDir is the directory in which the charts and events are kept across restarts, or "" if there is none.
+	StateDir string
 
 	// Authenticate checks the password of a client at remote ("ip:port"). It fails with auth.ErrWrongPass,
 	// auth.ErrTooManyFailures or a LOADING error.
@@ -116,6 +118,7 @@ type Console struct {
 	guard   guard
 	runs    *runSlots
 	probe   stopProbe
+	saved   chan struct{} // closed when the history has been saved for the last time
 }
 
 // Start starts the console, which runs until Stop is called. The port is bound when Start returns.
@@ -124,6 +127,16 @@ func Start(cfg Config) (*Console, error) {
 	c := &Console{cfg: cfg, watcher: newWatcher(&cfg), cancel: cancel, runs: newRunSlots()}
 	c.metrics = metrics.NewRegistry(cfg.Metrics, c.watcher.alerts.active)
 	go c.watcher.run(ctx)
+	c.saved = make(chan struct{})
+	go func() {
+		defer close(c.saved)
+		if cfg.StateDir != "" {
+			(&historyFile{
+				dir: vfs.Dir(cfg.Disk, cfg.StateDir), clock: cfg.Clock, log: cfg.Log, history: &cfg.Samples.History,
+				journal: &c.watcher.journal,
+			}).run(ctx)
+		}
+	}()
 	if cfg.Port == 0 {
 		return c, nil
 	}
@@ -175,6 +188,11 @@ func (c *Console) Stop() {
 	c.cancel()
 	_ = c.http.Close() // the node is shutting down anyway
 	<-c.watcher.done
+	select {
+	case <-c.saved:
+	case <-time.After(lastSaveTimeout):
+		c.cfg.Log.Warn("the console's latest history may be lost, because the disk is not responding")
+	}
 }
 
 func (c *Console) routes() http.Handler {
@@ -264,7 +282,8 @@ func (c *Console) handleView(w http.ResponseWriter, r *http.Request) {
 	_, _ = w.Write(redactView(userOf(r), c.currentView(r))) // the client may have disconnected
 }
 
-// handleHistory sends the cluster-wide stats history at a resolution of ?step=1, 10 or 60 seconds.
+// handleHistory sends the cluster-wide stats history at a resolution of ?step=1, 10 or 60 seconds. If ?node= is the
+// number of a node, it sends only that node's.
 func (c *Console) handleHistory(w http.ResponseWriter, r *http.Request) {
 	step, err := strconv.ParseInt(r.URL.Query().Get("step"), 10, 64)
 	if err != nil || step != 1 && step != 10 && step != 60 {
@@ -274,7 +293,9 @@ func (c *Console) handleHistory(w http.ResponseWriter, r *http.Request) {
 	nodes := c.watcher.gather(r.Context(), step, 0)
 	total := stats.Series{Step: step}
 	for i := range nodes {
-		total.Add(&nodes[i].History)
+		if only := r.URL.Query().Get("node"); only == "" || only == strconv.Itoa(nodes[i].Number) {
+			total.Add(&nodes[i].History)
+		}
 	}
 	writeJSON(w, total)
 }

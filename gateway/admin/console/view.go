@@ -95,21 +95,9 @@ type shardView struct {
 	Rate    int64                 `json:"rate"` // commands per second
 }
 
-// secondStats holds one second of the metrics in stats.Values. Durations are in milliseconds.
-type secondStats struct {
-	Commands float32  `json:"commands"`
-	Reads    float32  `json:"reads"`
-	Errors   float32  `json:"errors"`
-	In       float32  `json:"in"`
-	Out      float32  `json:"out"`
-	Memory   float32  `json:"memory"`
-	Clients  float32  `json:"clients"`
-	CPU      float32  `json:"cpu"`
-	P50      float64  `json:"p50"`
-	P99      float64  `json:"p99"`
-	Max      float64  `json:"max"`
-	Latency  []uint32 `json:"latency"` // (bucket, count) pairs from stats.Histogram.Pairs
-}
+// secondStats holds one second of each metric under its name in stats.MetricNames. It also has the latency percentiles
+// "p50", "p99" and "max" in milliseconds, and "latency", the (bucket, count) pairs from stats.Histogram.Pairs.
+type secondStats map[string]any
 
 // task describes a long-running operation in progress.
 type task struct {
@@ -124,15 +112,14 @@ func newSecondStats(sample *stats.Sample) secondStats {
 	if sample == nil {
 		sample = &stats.Sample{}
 	}
-	v, millis := &sample.Values, func(quantile float64) float64 {
-		return float64(sample.Latency.Quantile(quantile).Microseconds()) / 1000
+	second := secondStats{"latency": sample.Latency.Pairs()}
+	for name, value := range sample.Values.ByName() {
+		second[name] = value
 	}
-	return secondStats{
-		Commands: v[stats.Commands], Reads: v[stats.Reads], Errors: v[stats.Errors], In: v[stats.BytesIn],
-		Out:    v[stats.BytesOut],
-		Memory: v[stats.Memory], Clients: v[stats.Clients], CPU: v[stats.CPU],
-		P50: millis(0.5), P99: millis(0.99), Max: millis(1), Latency: sample.Latency.Pairs(),
+	for name, quantile := range map[string]float64{"p50": 0.5, "p99": 0.99, "max": 1} {
+		second[name] = float64(sample.Latency.Quantile(quantile).Microseconds()) / 1000
 	}
+	return second
 }
 
 // buildView combines the cluster status with the nodes' latest reports. The caller must hold w.mu.
@@ -225,7 +212,8 @@ func newNodeView(st *control.ClusterStatus, m *control.NodeStatus) nodeView {
 	n := nodeView{
 		Number: m.Number, Name: health.DisplayName(m), Zone: m.Zone, State: m.DisplayState(), Since: m.Since,
 		IsLeader: m.Number == st.Leader, Witness: m.Witness,
-		Shards: m.Shards, InSync: m.InSync, Syncing: m.Syncing, nodeReport: nodeReport{Age: -1},
+		Shards: m.Shards, InSync: m.InSync, Syncing: m.Syncing,
+		nodeReport: nodeReport{Age: -1, Second: newSecondStats(nil)},
 	}
 	if m.Host != "" {
 		n.Address = net.JoinHostPort(m.Host, strconv.Itoa(m.ClientPort))

@@ -200,6 +200,15 @@ func (j *Journal) Record(e Event) {
 	j.added = nil
 }
 
+// Prepend adds the events of an earlier run of the node, which are given newest first.
+func (j *Journal) Prepend(earlier []Event) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	earlier = slices.Clone(earlier[:min(len(earlier), maxEvents-len(j.events))])
+	slices.Reverse(earlier)
+	j.events = append(earlier, j.events...)
+}
+
 // Latest returns the most recent events, newest first.
 func (j *Journal) Latest() []Event {
 	all := j.All()

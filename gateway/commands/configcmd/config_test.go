@@ -39,7 +39,7 @@ func TestMaxMemory(t *testing.T) {
 	c.Expect("SET k v", "+OK")
 	c.Expect("MULTI", "+OK")
 	c.Expect("SET k w", "+QUEUED")
-	node.Server.Samples.Sample(1, node.Memory.Measure(), node.Server.Clients.Count())
+	node.Server.Samples.Sample(1, node.Memory.Measure(), node.Server.Clients.Count(), node.Server.Topology.Load())
 	other.Expect("CONFIG SET maxmemory 1", "+OK")
 	c.Expect("EXEC",
 		"-EXECABORT Transaction discarded because of: OOM command not allowed when used memory > 'maxmemory'.")

@@ -4,7 +4,7 @@ import { signal } from '@preact/signals'
 import { html } from './html.js'
 import {
   SCREENS, TIME_RANGES, view, lastUpdate, screen, timeRange, history, selectedRange, loginPrompt, unlockedUntil, clock,
-  darkMode, writable, headline, followCluster, navigate, logIn,
+  chartedNode, darkMode, writable, headline, followCluster, navigate, logIn,
 } from './state.js'
 import { CommandLine, outputOpen } from './command-line.js'
 import { Prose, StatusIcon, Tabs, onEnter } from './components.js'
@@ -65,7 +65,7 @@ const Header = () => html`
 // Sparkline draws the last minute of a metric.
 function Sparkline({ metric }) {
   const values = (history.value?.step == 1 && history.value.values[metric] || []).slice(-60)
-  if (values.length < 2) return null
+  if (values.length < 2 || chartedNode.value) return null
   const low = Math.min(...values) * 0.96, high = Math.max(...values) * 1.02
   const y = value => (17 - 16 * (value - low) / (high - low || 1)).toFixed(1)
   const points = values.map((value, i) => `${i + 60 - values.length},${y(value)}`)
@@ -79,6 +79,7 @@ function Sparkline({ metric }) {
 const Vitals = ({ stats }) => html`
   <div class="vitals">
     <span><${Sparkline} metric="commands"/><b>${formatRate(stats.commands)}/s</b></span>
+    ${stats.errors >= 0.5 && html`<span><b>${formatRate(stats.errors)}/s</b>errors</span>`}
     <span><b>${formatLatency(stats.p99)}</b>p99</span>
     <span><${Sparkline} metric="memory"/><b>${formatBytes(stats.memory)}</b></span>
     <span><b>${formatCount(stats.clients)}</b>${stats.clients == 1 ? 'client' : 'clients'}</span>

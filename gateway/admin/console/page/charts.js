@@ -1,33 +1,67 @@
-// The Overview screen's charts of commands, latency, memory and traffic, which share a time axis.
+// The charts of the cluster or of one node, which share a time axis.
 import { computed, signal } from '@preact/signals'
 import { useEffect, useRef } from 'preact/hooks'
 import { html } from './html.js'
-import { view, history, darkMode, selectedRange, navigate } from './state.js'
+import { view, history, chartedNode, chartedSecond, darkMode, selectedRange, navigate } from './state.js'
 import { chartFont, themeColor } from './components.js'
 import { formatBytes, formatLatency, formatMillis, formatPercent, formatRate } from './format.js'
 import { percentile } from './histogram.js'
 
 const MIN_LATENCY_MILLIS = 0.001 // the bottom of the logarithmic axis
-const TICK_SECONDS = [60, 120, 300, 600, 1800, 3600, 7200, 43200, 86400]
+const COMPLETE_COVERAGE = 0.9995 // allows for rounding
+const TICK_SECONDS = [60, 120, 300, 600, 1800, 3600, 7200, 43200, 86400, 4 * 86400]
 
 const hoveredIndex = signal(-1) // the sample under the pointer, or -1
 
 const trimZeros = text => text.replace(/\.0+ /, ' ').replace(/(\.\d)0 /, '$1 ')
-const memoryLimit = () => view.value.memory_limit
+const memoryLimit = () => (view.value.nodes.find(node => node.number == chartedNode.value) || view.value).memory_limit
+
+const ERROR_KINDS = {
+  unavailable_errors: 'unavailable', unknown_errors: 'outcome unknown', memory_errors: 'out of memory',
+  denied_errors: 'access denied',
+}
+
+// describeErrors lists the kinds of errors with their rates, the most frequent first.
+function describeErrors(stats) {
+  const kinds = Object.entries(ERROR_KINDS).map(([metric, name]) => [stats[metric], name])
+  const other = stats.errors - kinds.reduce((sum, [rate]) => sum + rate, 0)
+  return [...kinds, [other, 'other']].filter(([rate]) => rate > 0.01 * stats.errors).sort((a, b) => b[0] - a[0])
+    .map(([rate, name]) => `${formatRare(rate)} ${name}`).join(', ')
+}
+
+// formatRare formats a rate without rounding a few events per minute down to 0.
+const formatRare = rate => rate > 0 && rate < 0.95 ? rate.toPrecision(1) : formatRate(rate).trim()
+const hitRatio = (hits, misses) => hits + misses ? hits / (hits + misses) : null
+
+// isIncomplete reports whether a total lacks a node that was running; see stats.Coverage.
+const isIncomplete = coverage => !chartedNode.value && coverage > 0 && coverage < COMPLETE_COVERAGE
 
 const CHARTS = [
   {
     name: 'Commands', baseline: 'commands', lines: data => [data.values.commands], format: formatRate,
     value: stats => formatRate(stats.commands) + '/s',
-    caption: stats => {
-      if (stats.commands) return formatPercent(stats.reads / stats.commands) + ' reads'
-      return stats.errors ? formatRate(stats.errors) + ' errors/s' : 'idle'
-    },
+    caption: stats => stats.commands ? formatPercent(stats.reads / stats.commands) + ' reads' : 'idle',
+  },
+  {
+    name: 'Errors', color: 'critical-text', lines: data => [data.values.errors], format: formatRate,
+    value: stats => formatRare(stats.errors) + ' /s',
+    caption: stats => stats.errors ? describeErrors(stats) : 'none',
   },
   {
     name: 'Latency, p99', baseline: 'p99', logarithmic: true, lines: data => [data.p99, data.p50], format: formatMillis,
     value: stats => formatLatency(stats.p99),
     caption: stats => stats.p50 ? 'p50 ' + formatMillis(stats.p50) : 'no commands',
+  },
+  {
+    name: 'Hit ratio', format: percent => percent + '%', range: [0, 100],
+    lines: ({ values: { hits, misses } }) => [hits.map((n, i) => n + misses[i] ? 100 * hitRatio(n, misses[i]) : null)],
+    value: ({ hits, misses }) => hits + misses ? formatPercent(hitRatio(hits, misses)) : '–',
+    caption: ({ hits, misses }) => hits + misses ? formatRare(misses) + ' misses/s' : 'no lookups',
+  },
+  {
+    name: 'Evictions', lines: data => [data.values.evictions], format: formatRate,
+    value: stats => formatRare(stats.evictions) + ' /s',
+    caption: stats => stats.evictions ? 'keys, because of maxmemory' : 'none',
   },
   {
     name: 'Memory', filled: true, lines: data => [data.values.memory], format: formatBytes,
@@ -43,19 +77,22 @@ const CHARTS = [
   },
 ]
 
-// chartData is the history with timestamps and percentiles added. A sample without commands leaves a gap in latency.
+// chartData is the history with timestamps and percentiles added. A sample without commands leaves a gap in latency,
+// and a time without a record leaves one in every chart.
 const chartData = computed(() => {
   const series = history.value
   if (!series) return null
   const line = fraction => series.latency.map(histogram => percentile(histogram, fraction) || null)
   const times = series.latency.map((_, i) => series.from + i * series.step)
-  return { ...series, times, p99: line(0.99), p50: line(0.5) }
+  const values = Object.fromEntries(Object.entries(series.values)
+    .map(([name, list]) => [name, list.map((value, i) => series.values.coverage[i] ? value : null)]))
+  return { ...series, values, times, p99: line(0.99), p50: line(0.5) }
 })
 
 // displayedStats returns the hovered sample, or else the latest one.
 function displayedStats(data) {
   const i = hoveredIndex.value
-  if (i < 0 || i >= data.times.length) return view.value.last_second
+  if (i < 0 || i >= data.times.length) return chartedSecond(view.value)
   const values = Object.fromEntries(Object.entries(data.values).map(([name, list]) => [name, list[i]]))
   return { ...values, p50: data.p50[i] || 0, p99: data.p99[i] || 0 }
 }
@@ -80,8 +117,22 @@ function drawEvents(plot, withLabels) {
   ctx.restore()
 }
 
-// baselineOf returns a chart's typical range. It applies to the current hour, so only the shortest time range has one.
-const baselineOf = chart => history.peek()?.step == 1 && view.peek().baseline?.[chart.baseline] || [0, 0]
+// drawIncomplete shades the times for which the total lacks a node.
+function drawIncomplete(plot) {
+  const { ctx, bbox } = plot, data = chartData.peek(), x = at => Math.round(plot.valToPos(at, 'x', true))
+  ctx.save()
+  ctx.fillStyle = themeColor('warn') + '40'
+  data?.times.forEach((at, i) => {
+    if (isIncomplete(data.values.coverage[i])) ctx.fillRect(x(at), bbox.top, x(at + data.step) - x(at), bbox.height)
+  })
+  ctx.restore()
+}
+
+// currentBaseline returns the typical ranges, which apply to the whole cluster and to the current hour.
+const currentBaseline = () => history.peek()?.step == 1 && !chartedNode.peek() && view.peek().baseline
+
+// baselineOf returns a chart's typical range.
+const baselineOf = chart => currentBaseline()?.[chart.baseline] || [0, 0]
 
 function drawBaseline(plot, chart) {
   if (!baselineOf(chart)[1]) return
@@ -101,6 +152,7 @@ function openSelection(plot) {
 }
 
 function axisRange(chart, peak) {
+  if (chart.range) return chart.range
   const top = Math.max(peak, baselineOf(chart)[1]) || 1
   if (chart.logarithmic) return [MIN_LATENCY_MILLIS, Math.max(10, 10 ** Math.ceil(Math.log10(top)))]
   // A shorter axis would have fractional ticks, whose rounded labels repeat.
@@ -116,7 +168,7 @@ function plotOptions(chart, lineCount) {
   const label = value => value > bottom ? trimZeros(chart.format(value)).replace('.00', '') : ''
   const fill = chart.filled && (() => themeColor('load-0') + '80')
   const lines = [
-    { points: { show: false }, stroke: () => themeColor('accent'), width: 1.5, fill },
+    { points: { show: false }, stroke: () => themeColor(chart.color || 'accent'), width: 1.5, fill },
     { points: { show: false }, stroke: () => themeColor('load-2'), width: 1 },
   ]
   return {
@@ -127,12 +179,12 @@ function plotOptions(chart, lineCount) {
       x: { time: false },
       y: { distr: chart.logarithmic ? 3 : 1, range: (_plot, _min, max) => axisRange(chart, max) },
     },
-    axes: [{ ...axis, show: false }, { ...axis, size: 64, space: 36, values: (_plot, ticks) => ticks.map(label) }],
+    axes: [{ ...axis, show: false }, { ...axis, size: 64, space: 26, values: (_plot, ticks) => ticks.map(label) }],
     series: [{}, ...lines.slice(0, lineCount)],
     hooks: {
       setCursor: [plot => { hoveredIndex.value = plot.cursor.idx ?? -1 }],
       setSelect: [openSelection],
-      drawAxes: [plot => drawBaseline(plot, chart)],
+      drawAxes: [plot => drawBaseline(plot, chart), drawIncomplete],
       draw: [plot => drawEvents(plot, first)],
     },
   }
@@ -156,14 +208,15 @@ function Plot({ chart, data }) {
 }
 
 function TimeAxis({ data }) {
-  const duration = data.times.length * data.step, interval = TICK_SECONDS.find(seconds => duration / seconds <= 6)
+  const duration = data.times.length * data.step, maxTicks = innerWidth > 700 ? 6 : 2
+  const interval = TICK_SECONDS.find(seconds => duration / seconds <= maxTicks)
   const zoneOffset = new Date().getTimezoneOffset() * 60
   const firstTick = Math.ceil((data.from - zoneOffset) / interval) * interval + zoneOffset
   const ticks = []
-  for (let at = firstTick; at < data.from + duration * 7 / 8; at += interval) ticks.push(at)
+  for (let at = firstTick; at < data.from + duration * (1 - 0.9 / maxTicks); at += interval) ticks.push(at)
   const label = date => interval < 43200 ? date.toTimeString().slice(0, 5) :
     date.toLocaleDateString('en', { weekday: 'short', hour: '2-digit', hour12: false })
-  const baseline = data.step == 1 && view.value.baseline
+  const baseline = currentBaseline()
   return html`
     <p class="time-axis">
       ${baseline && html`
@@ -182,21 +235,40 @@ function Metric({ text }) {
   return html`<p class="metric">${number} <i>${unit}</i></p>`
 }
 
+// NodeChoice selects the node that the charts show. Other screens always show the cluster.
+function NodeChoice() {
+  useEffect(() => () => { chartedNode.value = 0 }, [])
+  return view.value.nodes.length > 1 && html`
+    <select id="charted-node" aria-label="Node to chart" value=${chartedNode.value}
+        onChange=${event => { chartedNode.value = +event.target.value }}>
+      <option value="0">All nodes</option>
+      ${view.value.nodes.map(node => html`<option key=${node.number} value=${node.number}>${node.name}</option>`)}
+    </select>`
+}
+
+function CoverageNote({ data, stats }) {
+  if (!data || !isIncomplete(stats.coverage) && !data.values.coverage.some(isIncomplete)) return null
+  return html`
+    <span id="incomplete" class="muted">
+      <i class="swatch"></i> Shaded totals are too low, because the history of a node is missing.
+    </span>`
+}
+
 export function Charts() {
   const data = chartData.value
-  if (!data) return html`<div class="charts"></div>`
-  const stats = displayedStats(data)
+  const stats = data && displayedStats(data), known = stats?.coverage > 0
   return html`
     <div class="charts">
-      ${CHARTS.map(chart => html`
+      <p class="chart-controls"><${NodeChoice}/><${CoverageNote} data=${data} stats=${stats}/></p>
+      ${data && CHARTS.map(chart => html`
         <div class="chart" key=${chart.name}>
           <div>
             <span class="muted">${chart.name}</span>
-            <${Metric} text=${chart.value(stats)}/>
-            <span class="muted">${chart.caption(stats)}</span>
+            <${Metric} text=${known ? chart.value(stats) : '–'}/>
+            <span class="muted caption">${known ? chart.caption(stats) : 'no record'}</span>
           </div>
           <${Plot} chart=${chart} data=${data}/>
         </div>`)}
-      <${TimeAxis} data=${data}/>
+      ${data && html`<${TimeAxis} data=${data}/>`}
     </div>`
 }

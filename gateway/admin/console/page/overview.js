@@ -135,7 +135,7 @@ export function Overview() {
         <${BackupSummary} backup=${backup}/>
         <h3>Recent events</h3>
         ${events.map(event => html`<${EventRow} time=${formatTimeOrDate(event.at)} message=${event.message}/>`)}
-        ${!events.length && html`<p class="muted">No events since this node started.</p>`}
+        ${!events.length && html`<p class="muted">No events.</p>`}
       </div>
     </div>`
 }

@@ -11,7 +11,8 @@ export const lastUpdate = signal(0) // when it arrived, by the browser's clock
 export const screen = signal('overview')
 export const screenArgument = signal('') // the rest of the URL fragment, such as a key name
 export const timeRange = signal('10 min')
-export const history = signal(null) // {step, from, values, latency}, summed across all nodes
+export const history = signal(null) // {step, from, values, latency}, summed across all nodes or of chartedNode
+export const chartedNode = signal(0) // the number of the node that the charts show, or 0 for all nodes
 export const selectedRange = signal(null) // [from, to] in Unix seconds, selected by dragging over a chart
 export const loginPrompt = signal('') // the text of the login form, or '' if no login is needed
 export const unlockedUntil = signal(0) // when write access ends
@@ -111,20 +112,29 @@ export async function followCluster() {
 // History.
 
 async function loadHistory() {
-  const step = TIME_RANGES[timeRange.value]
-  const series = await getJSON('/history?step=' + step).catch(() => null) // The next view triggers a retry.
-  if (series && TIME_RANGES[timeRange.value] == step) history.value = series
+  const path = () => `/history?step=${TIME_RANGES[timeRange.value]}&node=${chartedNode.value || ''}`, requested = path()
+  const series = await getJSON(requested).catch(() => null) // The next view triggers a retry.
+  if (series && path() == requested) history.value = series
+}
+
+// chartedSecond returns the latest stats of what the charts show. Those of a node that does not respond are all 0.
+export function chartedSecond({ nodes, last_second: total }) {
+  if (!chartedNode.value) return total
+  const node = nodes.find(node => node.number == chartedNode.value)
+  if (node && node.age >= 0 && node.age < STREAM_TIMEOUT_MILLIS) return node.last_second
+  return { ...Object.fromEntries(Object.keys(total).map(name => [name, 0])), latency: [] }
 }
 
 // extendHistory appends a view's stats to the per-second history. Coarser histories are reloaded periodically instead.
-function extendHistory({ at, last_second: stats }) {
-  const series = history.value
+function extendHistory(latest) {
+  const series = history.value, { at } = latest, stats = chartedSecond(latest)
   const now = Math.floor(at / 1000), next = series.from + series.latency.length
   if (series.step != 1 || now < next) return
-  if (now - next > 5) {
+  if (now - next > 5 && stats.coverage) {
     loadHistory()
     return
   }
+  if (!series.latency.length) return // The node has no history yet, or does not respond.
   const columns = Object.entries({ ...series.values, latency: series.latency })
   const excess = Math.max(0, now + 1 - series.from - MAX_LIVE_SAMPLES)
   for (const [name, values] of columns) {
@@ -135,7 +145,7 @@ function extendHistory({ at, last_second: stats }) {
 }
 
 effect(() => {
-  timeRange.value // Reading the signal subscribes to it.
+  timeRange.value, chartedNode.value // Reading the signals subscribes to them.
   if (!view.peek()) return
   history.value = null
   loadHistory()
