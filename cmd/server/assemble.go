@@ -170,7 +170,7 @@ func (n *Node) assembleServices(cfg *Config) {
 	n.Info = &info.Reporter{
 		Server: n.Server, Settings: n.Settings, Saver: n.saver, Importer: n.upstream, Exporter: n.downstream,
 		Hub: n.hub, Tracker: n.tracker, Memory: n.Memory, RecentLog: n.logLines, Archiver: n.Archiver,
-		Standby: n.Standby,
+		Standby: n.Standby, Audit: n.audit,
 	}
 	n.Info.Listen(n.peers)
 	n.diagnostics = diagnostics.New(diagnostics.Sources{
@@ -240,7 +240,7 @@ func (n *Node) startConsole(cfg *Config) (err error) {
 		Lease: srv.Lease, Loading: srv.Loading, Membership: &n.membership, Samples: srv.Samples, Denials: srv.Denials,
 		Settings: n.Settings, Info: n.Info, Importer: n.upstream, Watchdog: n.Watchdog,
 		Log: n.log, Disk: cfg.Disk, Dir: n.storage.Dir(), StateDir: cfg.stateDir(), Metrics: n.MetricSources(),
-		Authenticate: srv.Authenticate, Target: srv.Target,
+		Authenticate: srv.Authenticate, Target: srv.Target, OpenStore: cfg.OpenStore,
 		Connect: func(user *acl.User, remote string) (net.Conn, error) {
 			return n.connect(srv.Ports.Main.OpenerAs(user, remote))
 		},

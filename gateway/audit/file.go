@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -21,6 +22,8 @@ const (
 	maxFileBytes = 16 << 20
 	// maxOldFiles is the number of older files that are kept.
 	maxOldFiles = 4
+	// maxReadBytes is how much of the end of the file readLatest reads.
+	maxReadBytes = 1 << 20
 )
 
 // appendEntries durably appends entries to the file in dir. The file does not stay open, so that an operator may move
@@ -71,6 +74,29 @@ func appendLines(f vfs.Handle, entries []Entry) (size int64, err error) {
 		return size, err
 	}
 	return size, f.Sync()
+}
+
+// readLatest returns the entries at the end of the file in dir. It skips incomplete lines.
+func readLatest(disk vfs.Disk, dir string) (entries []Entry, err error) {
+	f, err := vfs.Open(disk, filepath.Join(dir, FileName))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	} else if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	info, err := f.Stat()
+	if err != nil {
+		return nil, err
+	}
+	text, err := io.ReadAll(io.NewSectionReader(f, max(0, info.Size()-maxReadBytes), maxReadBytes))
+	for line := range bytes.Lines(text) {
+		var e Entry
+		if json.Unmarshal(line, &e) == nil {
+			entries = append(entries, e)
+		}
+	}
+	return entries, err
 }
 
 // rotate gives each file the next higher suffix, which replaces the oldest file.

@@ -2,6 +2,7 @@ package audit
 
 import (
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
@@ -12,6 +13,8 @@ import (
 const (
 	// maxQueued limits the entries that wait for the disk. Further ones are dropped and counted.
 	maxQueued = 4096
+	// maxRecent is the number of entries that Recent returns.
+	maxRecent = 200
 	// closeTimeout is how long Close waits for the disk.
 	closeTimeout = 5 * time.Second
 )
@@ -36,6 +39,7 @@ type Log struct {
 	dropped int // the number of entries that have not fit into queue
 	logins  failedLogins
 	closed  bool
+	recent  []Entry // oldest first; only the writer changes it
 }
 
 // Open returns a log and starts its writer. The file is created when the first entry is written.
@@ -91,6 +95,13 @@ func (l *Log) wakeWriter() {
 // run is the writer.
 func (l *Log) run() {
 	defer close(l.stopped)
+	if l.opts.Dir != "" {
+		earlier, err := readLatest(l.opts.Disk, l.opts.Dir)
+		if err != nil {
+			l.opts.Logger.Warn("cannot read the audit log, so the console lacks its earlier entries", "error", err)
+		}
+		l.remember(earlier)
+	}
 	for closed := false; !closed; {
 		<-l.wake
 		l.mu.Lock()
@@ -101,9 +112,24 @@ func (l *Log) run() {
 			entries = append(entries, Entry{Time: l.now(), Action: "entries-dropped", Count: dropped})
 		}
 		if len(entries) > 0 {
+			l.remember(entries)
 			l.write(entries)
 		}
 	}
+}
+
+// Recent returns the latest entries, oldest first. They include those of earlier runs that are in the current file.
+func (l *Log) Recent() []Entry {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.Clone(l.recent)
+}
+
+func (l *Log) remember(entries []Entry) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.recent = append(l.recent, entries[max(0, len(entries)-maxRecent):]...)
+	l.recent = slices.Delete(l.recent, 0, max(0, len(l.recent)-maxRecent))
 }
 
 // write appends entries to the file. It sends them to the node's log if there is no file, or if writing it fails.

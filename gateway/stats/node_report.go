@@ -1,6 +1,10 @@
 package stats
 
-import "time"
+import (
+	"time"
+
+	"github.com/troupedb/troupe/gateway/audit"
+)
 
 // NodeReport is a node's report about itself. Its JSON field names are a stable interface.
 type NodeReport struct {
@@ -51,6 +55,7 @@ type Vitals struct {
 	MaxOutputBuffer int64    `json:"max_output_buffer"` // the largest client output buffer, in bytes
 	Evicts          bool     `json:"evicts"`            // the node evicts at maxmemory, so being full is normal
 	DiskUsage       float64  `json:"disk_usage"`        // used fraction of the change log's disk, from 0 to 1
+	DiskAvailable   int64    `json:"disk_available"`    // free bytes on that disk, or 0 if the node keeps no log
 	DiskFull        bool     `json:"disk_full"`         // the disk accepts no more writes
 	LogStalled      bool     `json:"log_stalled"`       // the disk has failed a write, so the log commits nothing
 	TooFewReplicas  bool     `json:"too_few_replicas"`  // writes are refused because of min-replicas-to-write
@@ -166,9 +171,10 @@ const RemainingKeys = -1
 
 // Details holds the parts of a report that are included only on request.
 type Details struct {
-	Commands  []Command `json:"commands,omitempty"`
-	KeySurvey *Survey   `json:"key_survey,omitempty"`
-	Log       []LogLine `json:"log,omitempty"`
+	Commands  []Command     `json:"commands,omitempty"`
+	KeySurvey *Survey       `json:"key_survey,omitempty"`
+	Log       []LogLine     `json:"log,omitempty"`
+	Audit     []audit.Entry `json:"audit,omitempty"`
 }
 
 // Command holds the statistics of one command since the node started or the statistics were reset.

@@ -33,7 +33,8 @@ type Sampler struct {
 	Survey     Surveyor
 	Access     atomic.Pointer[Access] // probed outside the event loops; nil until then
 
-	DiskUsage atomic.Int64 // usage of the log's disk in thousandths; probed outside the event loops
+	DiskUsage     atomic.Int64 // usage of the log's disk in thousandths; probed outside the event loops
+	DiskAvailable atomic.Int64 // free bytes on that disk
 	// Credentials is nil until the first check by package credentials.
 	Credentials atomic.Pointer[Credentials]
 

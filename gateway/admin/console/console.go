@@ -36,6 +36,7 @@ import (
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/command/acl"
 	"github.com/troupedb/troupe/shard/reply"
+	"github.com/troupedb/troupe/shard/storage/objectstore"
 	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
@@ -93,6 +94,8 @@ type Config struct {
 	Authenticate func(remote, name, password string) (*acl.User, reply.Error)
 	// Connect opens a client connection to this node that is already authenticated as user.
 	Connect func(user *acl.User, remote string) (net.Conn, error)
+	// OpenStore returns the store of the backup archive at a URL.
+	OpenStore func(url string) (objectstore.Store, error)
 	// Target returns the connection options for the commands that findings suggest.
 	Target func() suggest.Target
 	// UsersDifference returns the value of stats.Access.UsersDifference. It may read files.
@@ -118,7 +121,9 @@ type Console struct {
 	guard   guard
 	runs    *runSlots
 	probe   stopProbe
-	saved   chan struct{} // closed when the history has been saved for the last time
+	// archiveReader has one slot, because reading a manifest can take much memory and time.
+	archiveReader chan struct{}
+	saved         chan struct{} // closed when the history has been saved for the last time
 }
 
 // Start starts the console, which runs until Stop is called. The port is bound when Start returns.
@@ -127,7 +132,7 @@ func Start(cfg Config) (*Console, error) {
 	c := &Console{cfg: cfg, watcher: newWatcher(&cfg), cancel: cancel, runs: newRunSlots()}
 	c.metrics = metrics.NewRegistry(cfg.Metrics, c.watcher.alerts.active)
 	go c.watcher.run(ctx)
-	c.saved = make(chan struct{})
+	c.archiveReader, c.saved = make(chan struct{}, 1), make(chan struct{})
 	go func() {
 		defer close(c.saved)
 		if cfg.StateDir != "" {
@@ -209,6 +214,8 @@ func (c *Console) routes() http.Handler {
 	mux.Handle("GET /history", c.guard.requireViewer(c.handleHistory))
 	mux.Handle("GET /commands", c.guard.requireViewer(c.handleCommands))
 	mux.Handle("GET /log", c.guard.requireFullAccess(c.handleLog))
+	mux.Handle("GET /audit", c.guard.requireFullAccess(c.handleAudit))
+	mux.Handle("GET /archive", c.guard.requireFullAccess(c.handleArchive))
 	mux.Handle("GET /key-patterns", c.guard.requireViewer(c.handleKeyPatterns))
 	mux.Handle("GET /hot-keys", c.guard.requireViewer(c.handleHotKeys))
 	mux.Handle("GET /settings",
@@ -371,17 +378,20 @@ type logEntry struct {
 	stats.LogLine
 }
 
+// nameOf returns the name of the node that has made a report.
+func (c *Console) nameOf(n *stats.NodeReport) string {
+	if m := c.cfg.Topology.Load().Member(topology.MemberNumber(n.Number)); m != nil {
+		return m.Name
+	}
+	return strconv.Itoa(n.Number)
+}
+
 // handleLog sends the logs of all nodes and the cluster events, newest first.
 func (c *Console) handleLog(w http.ResponseWriter, r *http.Request) {
 	list := []logEntry{}
-	topo := c.cfg.Topology.Load()
 	for _, n := range c.watcher.gather(r.Context(), 60, c.now().AddDate(0, 0, -logDays).Unix(), "LOG") {
-		name := strconv.Itoa(n.Number)
-		if m := topo.Member(topology.MemberNumber(n.Number)); m != nil {
-			name = m.Name
-		}
 		for _, line := range n.Log {
-			list = append(list, logEntry{name, line})
+			list = append(list, logEntry{c.nameOf(&n), line})
 		}
 	}
 	for _, e := range c.watcher.journal.All() {

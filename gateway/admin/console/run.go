@@ -100,7 +100,7 @@ func (c *Console) execute(req *runRequest) runResult {
 	case needsConnection(info):
 		return failedResult("Not executed: the console keeps no connection between commands, and runs each one " +
 			"immediately. Use redis-cli for " + strings.ToUpper(strings.ReplaceAll(info.FullName, "|", " ")) + ".")
-	case !req.Unlocked && mayModify(info):
+	case !req.Unlocked && mayModify(info, args):
 		return runResult{Text: "Not executed: the console is read-only. Press u for 10 minutes of write access.",
 			Failed: true, Locked: true}
 	case info.FullName == "flushall" || info.FullName == "flushdb":
@@ -162,7 +162,10 @@ var readOnlyAdminCommands = map[string]bool{
 }
 
 // mayModify reports whether a command may modify keys, settings, clients or the cluster.
-func mayModify(info *command.Info) bool {
+func mayModify(info *command.Info, args [][]byte) bool {
+	if info.FullName == "acl|log" {
+		return len(args) > 2 && strings.EqualFold(string(args[2]), "reset")
+	}
 	const modifyingFlags = command.Write | command.Admin | command.NoScript | command.MayReplicate | command.Debugging
 	return info.Flags&modifyingFlags != 0 && !readOnlyAdminCommands[info.FullName]
 }
@@ -170,7 +173,7 @@ func mayModify(info *command.Info) bool {
 // logText returns the text to log for a modifying command, or "" for any other command. It omits the values of data
 // commands.
 func logText(info *command.Info, args [][]byte) string {
-	if info == nil || !mayModify(info) {
+	if info == nil || !mayModify(info, args) {
 		return ""
 	}
 	if info.Flags&command.Admin == 0 && len(args) > 2 {

@@ -66,6 +66,7 @@ type nodeView struct {
 	IsLeader bool                    `json:"is_leader"` // whether it is the catalog leader
 	IsVoter  bool                    `json:"is_voter"`
 	Witness  bool                    `json:"witness"`
+	OnDisk   bool                    `json:"on_disk"` // whether it persists its data
 	Shards   int                     `json:"shards"`
 	InSync   []topology.MemberNumber `json:"in_sync"`
 	Syncing  []topology.MemberNumber `json:"syncing"`
@@ -80,6 +81,10 @@ type nodeReport struct {
 	Processors int         `json:"processors"`
 	Limit      int64       `json:"memory_limit"` // memory limit in bytes
 	Second     secondStats `json:"last_second"`
+	// DiskAvailable is in bytes, and 0 if the node keeps no log or has not probed its disk yet.
+	DiskAvailable int64   `json:"disk_available"`
+	DiskUsage     float64 `json:"disk_usage"`  // from 0 to 1
+	CertExpiry    int64   `json:"cert_expiry"` // Unix milliseconds, or 0 without TLS
 }
 
 // shardView describes one shard. Replicas are tracked per node, so a shard's replicas are listed in its primary's
@@ -141,6 +146,8 @@ func (w *watcher) buildView(st *control.ClusterStatus, now time.Time) *view {
 			n.Age = now.Sub(report.at).Milliseconds()
 			n.Version, n.Started, n.Processors = report.node.Version, report.node.Started, report.node.Processors
 			n.Limit = cmp.Or(report.node.MemoryLimit, report.node.MachineMemory)
+			vitals := &report.node.Vitals
+			n.DiskAvailable, n.DiskUsage, n.CertExpiry = vitals.DiskAvailable, vitals.DiskUsage, vitals.CertExpiry
 			last := report.node.History.Last()
 			n.Second = newSecondStats(last)
 			if n.Age < maxStatsAge.Milliseconds() {
@@ -211,7 +218,7 @@ func clusterBaseline(nodes []stats.NodeReport) *stats.Baseline {
 func newNodeView(st *control.ClusterStatus, m *control.NodeStatus) nodeView {
 	n := nodeView{
 		Number: m.Number, Name: health.DisplayName(m), Zone: m.Zone, State: m.DisplayState(), Since: m.Since,
-		IsLeader: m.Number == st.Leader, Witness: m.Witness,
+		IsLeader: m.Number == st.Leader, Witness: m.Witness, OnDisk: m.OnDisk,
 		Shards: m.Shards, InSync: m.InSync, Syncing: m.Syncing,
 		nodeReport: nodeReport{Age: -1, Second: newSecondStats(nil)},
 	}

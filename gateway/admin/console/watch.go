@@ -138,6 +138,7 @@ func (w *watcher) recordEvents(topo *topology.Topology) {
 func (w *watcher) checkAlerts(ctx context.Context, topo *topology.Topology, due dueWork) {
 	if due.pollForAlerts && w.cfg.Dir != "" {
 		w.cfg.Samples.DiskUsage.Store(int64(1000 * w.cfg.Disk.Usage(w.cfg.Dir)))
+		w.cfg.Samples.DiskAvailable.Store(w.cfg.Disk.Available(w.cfg.Dir))
 	}
 	switch mayRaise := topo.Leader == topo.Self || len(topo.Members) < 2 || w.cfg.Lease.Fenced(); {
 	case !mayRaise && w.alerts.idle():

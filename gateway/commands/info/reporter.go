@@ -2,6 +2,7 @@ package info
 
 import (
 	"github.com/troupedb/troupe/gateway/archiver"
+	"github.com/troupedb/troupe/gateway/audit"
 	"github.com/troupedb/troupe/gateway/config"
 	"github.com/troupedb/troupe/gateway/node/memory"
 	"github.com/troupedb/troupe/gateway/pubsub"
@@ -28,6 +29,7 @@ type Reporter struct {
 	Hub       *pubsub.Hub
 	Tracker   *tracking.Tracker
 	Memory    *memory.Meter
+	Audit     *audit.Log
 	RecentLog *stats.LogBuffer // recent lines of the node's log, or nil if they are not retained
 
 	// These histories keep the key counters of INFO from decreasing, for this node and for all nodes.

@@ -39,6 +39,7 @@ var TroupeStatsSpec = command.Spec{
 		{Name: "commands", Type: command.ArgPureToken, Token: "COMMANDS", Optional: true},
 		{Name: "log", Type: command.ArgPureToken, Token: "LOG", Optional: true},
 		{Name: "patterns", Type: command.ArgPureToken, Token: "PATTERNS", Optional: true},
+		{Name: "audit", Type: command.ArgPureToken, Token: "AUDIT", Optional: true},
 		{Name: "until", Type: command.ArgUnixTime, Token: "UNTIL", Optional: true},
 	},
 }
@@ -47,7 +48,7 @@ var TroupeStatsSpec = command.Spec{
 func (rp *Reporter) troupeStats(s *session.Session, r *session.LocalCall) {
 	if _, ok := parseStatsRequest(r.Args); !ok {
 		r.Out.Error("ERR invalid arguments; the resolution must be 1, 10 or 60 seconds: TROUPE STATS 1|10|60 " +
-			"<unix-time> [COMMANDS] [LOG] [PATTERNS] [UNTIL <unix-time>]")
+			"<unix-time> [COMMANDS] [LOG] [PATTERNS] [AUDIT] [UNTIL <unix-time>]")
 		return
 	}
 	r.QueryPeers(s, func(r *session.LocalCall, replies peer.Replies) {
@@ -80,9 +81,9 @@ func (rp *Reporter) troupeStatsForPeer(srv *session.Server, args [][]byte, w *re
 
 // statsRequest holds the parsed arguments of TROUPE STATS.
 type statsRequest struct {
-	resolution              int   // index into stats.Resolutions
-	since, until            int64 // Unix times; until applies only to hot keys
-	commands, log, patterns bool
+	resolution                     int   // index into stats.Resolutions
+	since, until                   int64 // Unix times; until applies only to hot keys
+	commands, log, patterns, audit bool
 }
 
 func parseStatsRequest(args [][]byte) (req statsRequest, ok bool) {
@@ -96,6 +97,8 @@ func parseStatsRequest(args [][]byte) (req statsRequest, ok bool) {
 			req.log = true
 		case arg == "patterns":
 			req.patterns = true
+		case arg == "audit":
+			req.audit = true
 		case arg == "until" && i+1 < len(args):
 			i++
 			req.until, ok = num.ParseInt(args[i])
@@ -127,6 +130,9 @@ func (rp *Reporter) NodeStats(args [][]byte) *stats.NodeReport {
 	}
 	if req.log {
 		n.Log = rp.RecentLog.Since(req.since * 1000)
+	}
+	if req.audit {
+		n.Audit = rp.Audit.Recent()
 	}
 	if srv.Loading.Active() { // the node has no shards or cluster yet
 		return n
@@ -167,14 +173,15 @@ func (rp *Reporter) vitals(saves *snapshot.SaveStatus) stats.Vitals {
 		Panics: recoveredPanics(srv), LargestKey: s.Survey.Largest(now),
 		AlertSilence: rp.Settings.Value("alert-silence"), Spanning: srv.Stats.Spanning.Top(now.UnixMilli()),
 		ReplaceAfter: replaceAfter, SaveBlocksWrites: limits.CannotSave, MinReplicas: limits.MinReplicas,
-		Backup:       rp.Archiver.Status().Report(),
-		Standby:      rp.Standby.Stats(),
-		Access:       s.Access.Load(),
-		Settings:     rp.settingOrigins(),
-		Memory:       rp.memoryVitals(),
-		Unloaded:     saves.Unloaded,
-		Connectivity: connectivity(srv),
-		Credentials:  *cmp.Or(s.Credentials.Load(), &stats.Credentials{}),
+		DiskAvailable: s.DiskAvailable.Load(),
+		Backup:        rp.Archiver.Status().Report(),
+		Standby:       rp.Standby.Stats(),
+		Access:        s.Access.Load(),
+		Settings:      rp.settingOrigins(),
+		Memory:        rp.memoryVitals(),
+		Unloaded:      saves.Unloaded,
+		Connectivity:  connectivity(srv),
+		Credentials:   *cmp.Or(s.Credentials.Load(), &stats.Credentials{}),
 	}
 }
 

@@ -16,6 +16,9 @@ import { Performance } from './performance.js'
 import { Keys } from './keys.js'
 import { Clients } from './clients.js'
 import { Tasks } from './tasks.js'
+import { Node } from './node.js'
+import { Backups } from './backups.js'
+import { Users } from './users.js'
 import { Log } from './log.js'
 import { Settings } from './settings.js'
 
@@ -25,10 +28,11 @@ const CHORD_MILLIS = 1500 // maximum time between g and the next key
 
 const COMPONENTS = {
   overview: Overview, cluster: Cluster, performance: Performance, keys: Keys, clients: Clients, tasks: Tasks, log: Log,
-  settings: Settings,
+  settings: Settings, node: Node, backups: Backups, users: Users,
 }
 const SCREEN_KEYS = {
   o: 'overview', c: 'cluster', p: 'performance', k: 'keys', i: 'clients', t: 'tasks', l: 'log', s: 'settings',
+  b: 'backups', a: 'users',
 }
 
 const helpOpen = signal(false)
@@ -43,7 +47,7 @@ function toggleTheme() {
 // search opens the node with this name, or else searches the keys.
 function search(text, input) {
   input.blur()
-  if (text) navigate(view.value.nodes.some(node => node.name == text) ? 'cluster' : 'keys', text)
+  if (text) navigate(view.value.nodes.some(node => node.name == text) ? 'node' : 'keys', text)
 }
 
 const countdown = millis => Math.floor(millis / 60e3) + ':' + String(Math.floor(millis / 1e3) % 60).padStart(2, '0')

@@ -1,6 +1,6 @@
 // The charts of the cluster or of one node, which share a time axis.
 import { computed, signal } from '@preact/signals'
-import { useEffect, useRef } from 'preact/hooks'
+import { useEffect, useLayoutEffect, useRef } from 'preact/hooks'
 import { html } from './html.js'
 import { view, history, chartedNode, chartedSecond, darkMode, selectedRange, navigate } from './state.js'
 import { chartFont, themeColor } from './components.js'
@@ -235,9 +235,8 @@ function Metric({ text }) {
   return html`<p class="metric">${number} <i>${unit}</i></p>`
 }
 
-// NodeChoice selects the node that the charts show. Other screens always show the cluster.
+// NodeChoice selects the node that the charts show.
 function NodeChoice() {
-  useEffect(() => () => { chartedNode.value = 0 }, [])
   return view.value.nodes.length > 1 && html`
     <select id="charted-node" aria-label="Node to chart" value=${chartedNode.value}
         onChange=${event => { chartedNode.value = +event.target.value }}>
@@ -254,12 +253,16 @@ function CoverageNote({ data, stats }) {
     </span>`
 }
 
-export function Charts() {
+// Charts shows chartedNode, which the user can choose unless fixedNode is set.
+export function Charts({ fixedNode }) {
+  useLayoutEffect(() => () => { chartedNode.value = 0 }, []) // Screens without these charts show the whole cluster.
   const data = chartData.value
   const stats = data && displayedStats(data), known = stats?.coverage > 0
   return html`
     <div class="charts">
-      <p class="chart-controls"><${NodeChoice}/><${CoverageNote} data=${data} stats=${stats}/></p>
+      <p class="chart-controls">
+        ${!fixedNode && html`<${NodeChoice}/>`}<${CoverageNote} data=${data} stats=${stats}/>
+      </p>
       ${data && CHARTS.map(chart => html`
         <div class="chart" key=${chart.name}>
           <div>

@@ -4,8 +4,8 @@ import { html } from './html.js'
 import { view, screenArgument } from './state.js'
 import { CommandButton, PrefillButton } from './command-line.js'
 import { RebalanceLink, describePlan } from './rebalance.js'
-import { ProgressBar, ScreenHeader, squareGrid } from './components.js'
-import { formatBytes, formatPercent, formatRate, formatSeconds, plural } from './format.js'
+import { ProgressBar, ScreenHeader, nodeURL, squareGrid } from './components.js'
+import { formatBytes, formatPercent, formatRate, formatSeconds, plural, quoteArgument } from './format.js'
 import { sumOf } from './lists.js'
 
 const CELL_PIXELS = 27
@@ -68,6 +68,13 @@ function describeNode(node, down, shardCount) {
   ].filter(Boolean).join(', ')
 }
 
+export function NodeActions({ node }) {
+  const name = quoteArgument(node.name)
+  if (node.state == 'down') return html`<${CommandButton} command=${'TROUPE REMOVE ' + name}>Remove node…<//>`
+  return view.value.nodes.length > 1 && node.state == 'up' && html`
+    <${CommandButton} command=${'TROUPE DRAIN ' + name}>Drain<//>`
+}
+
 function NodeCard({ node, styles }) {
   const { nodes, shards, replication_factor: replicationFactor } = view.value, stats = node.last_second
   const down = !isResponsive(node)
@@ -77,7 +84,8 @@ function NodeCard({ node, styles }) {
   return html`
     <div class=${'card' + (down || node.age > STALE_MILLIS ? ' stale' : '')} id=${'node-' + node.number}>
       <h3>
-        ${node.name}<span class=${down ? 'text-critical' : 'muted'}>${describeNode(node, down, served.length)}</span>
+        <a class="node-link" href=${nodeURL(node.name)}>${node.name}</a>
+        <span class=${down ? 'text-critical' : 'muted'}>${describeNode(node, down, served.length)}</span>
       </h3>
       <div class="node-stats">
         <span class="muted">CPU</span>
@@ -88,17 +96,15 @@ function NodeCard({ node, styles }) {
         <${ProgressBar} fraction=${stats.memory / (node.memory_limit || 1)}/>
         <span class="muted">Load</span>
         <span><b>${formatRate(stats.commands)}</b>/s</span>
-        <span class="right">
-          ${node.state == 'down' && html`<${CommandButton} command=${'TROUPE REMOVE ' + node.name}>Remove node<//>`}
-          ${nodes.length > 1 && node.state == 'up' && html`
-            <${CommandButton} command=${'TROUPE DRAIN ' + node.name}>Drain<//>`}
-        </span>
+      </div>
+      <div class="actions">
+        <a class="button safe" href=${nodeURL(node.name)}>Details</a><${NodeActions} node=${node}/>
       </div>
       <h4>Primary for ${plural(served.length, 'shard')}${down && served.length > 0 && ' (unavailable)'}</h4>
       <${ShardGrid} numbers=${served} styleOf=${styles.primary}/>
       ${replicationFactor > 1 && !down && !node.witness && html`
         <h4>
-          ${replicated.length ? `Replica for ${plural(replicated.length, 'shard')}` : 'No replicas'}
+          ${replicated.length ? `Replica for ${plural(replicated.length, 'shard')}` : 'Not a replica for other nodes'}
           ${syncingFrom && html`, <b class="text-warn">syncing from ${syncingFrom}</b>`}
         </h4>
         <${ShardGrid} numbers=${replicated} styleOf=${styles.replica}/>`}

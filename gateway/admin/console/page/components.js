@@ -56,6 +56,14 @@ export const ProgressBar = ({ fraction }) => html`
 export const EventRow = ({ time, message }) => html`
   <div class="event"><span class="muted">${time}</span><span>${message}</span></div>`
 
+// Details lists [name, value] pairs, without those that have no value.
+export const Details = ({ rows }) => html`
+  <dl class="details">
+    ${rows.filter(([, value]) => value).map(([name, value]) => html`<dt class="muted">${name}</dt><dd>${value}</dd>`)}
+  </dl>`
+
+export const nodeURL = name => '#node/' + encodeURIComponent(name)
+
 export const HotKeys = ({ keys }) => html`
   <table id="hot-keys" class="spaced">
     <thead><tr><th><b>Hot keys</b></th><th>Share of time</th><th class="right">Calls/s</th></tr></thead>

@@ -43,6 +43,12 @@ export function formatTimeOrDate(at) {
   return date.toLocaleDateString('en', recent ? { weekday: 'long' } : { day: 'numeric', month: 'short' })
 }
 
+// formatDateTime formats Unix milliseconds as a local date and time of day.
+export const formatDateTime = at =>
+  new Date(at).toLocaleDateString('en', { day: 'numeric', month: 'short', year: 'numeric' }) + ', ' + formatTime(at)
+
+export const quoteForShell = text => /^[\w:./@-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`
+
 // quoteArgument quotes a command argument in the syntax of redis-cli.
 export function quoteArgument(text) {
   if (/^[\w:.\-{}@/]+$/.test(text)) return text

@@ -131,7 +131,7 @@ export function Overview() {
         <h3>Tasks</h3>
         ${tasks.map(task => html`<${TaskSummary} key=${task.name} task=${task}/>`)}
         ${!tasks.length && html`<p class="muted">No tasks are running.</p>`}
-        <h3>Backups</h3>
+        <h3><a href="#backups">Backups</a></h3>
         <${BackupSummary} backup=${backup}/>
         <h3>Recent events</h3>
         ${events.map(event => html`<${EventRow} time=${formatTimeOrDate(event.at)} message=${event.message}/>`)}

@@ -1,7 +1,9 @@
 // The console's shared state, and the requests that keep it up to date.
 import { signal, computed, effect } from '@preact/signals'
 
-export const SCREENS = ['overview', 'cluster', 'performance', 'keys', 'clients', 'tasks', 'log', 'settings']
+export const SCREENS = [
+  'overview', 'cluster', 'performance', 'keys', 'clients', 'tasks', 'backups', 'users', 'log', 'settings',
+]
 export const TIME_RANGES = { '10 min': 1, '6 h': 10, '7 d': 60 } // seconds per sample
 const MAX_LIVE_SAMPLES = 600
 const STREAM_TIMEOUT_MILLIS = 2500 // time without an update before the console tries another node
@@ -165,7 +167,7 @@ export function navigate(name, argument = '') {
 
 function route() {
   const [name, argument] = location.hash.slice(1).split('/')
-  screen.value = SCREENS.includes(name) ? name : 'overview'
+  screen.value = SCREENS.includes(name) || name == 'node' ? name : 'overview'
   screenArgument.value = decodeURIComponent(argument || '')
 }
 addEventListener('hashchange', route)

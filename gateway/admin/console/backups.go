@@ -1,0 +1,85 @@
+package console
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/troupedb/troupe/gateway/archiver/restore"
+	"github.com/troupedb/troupe/gateway/audit"
+	"github.com/troupedb/troupe/shard/storage/archive"
+)
+
+const (
+	// maxAuditEntries limits the entries of all nodes together, and maxArchiveEvents the events of an archive.
+	maxAuditEntries  = 500
+	maxArchiveEvents = 50
+	// archiveTimeout is how long the store has to supply an archiveView.
+	archiveTimeout = writeTimeout - time.Second
+)
+
+// auditEntry is an entry of a node's audit log.
+type auditEntry struct {
+	Node string `json:"node"`
+	audit.Entry
+}
+
+// handleAudit sends the latest entries of the audit logs of all nodes, newest first.
+func (c *Console) handleAudit(w http.ResponseWriter, r *http.Request) {
+	list := []auditEntry{}
+	for _, n := range c.watcher.gather(r.Context(), 1, c.now().Unix(), "AUDIT") {
+		for _, e := range slices.Backward(n.Audit) {
+			list = append(list, auditEntry{c.nameOf(&n), e})
+		}
+	}
+	slices.SortStableFunc(list, func(a, b auditEntry) int { return cmp.Compare(b.Time, a.Time) })
+	writeJSON(w, list[:min(len(list), maxAuditEntries)])
+}
+
+// archiveView describes what the backup archive can restore.
+type archiveView struct {
+	Oldest time.Time       `json:"oldest"`
+	Newest time.Time       `json:"newest"`
+	Events []archive.Event `json:"events"`           // oldest first
+	Damage string          `json:"damage,omitempty"` // why later points or some events cannot be read
+}
+
+// handleArchive sends an archiveView. It reads the archive itself, so that it shows what a restore would find.
+func (c *Console) handleArchive(w http.ResponseWriter, r *http.Request) {
+	ctx, cancel := context.WithTimeout(r.Context(), archiveTimeout)
+	defer cancel()
+	select {
+	case c.archiveReader <- struct{}{}:
+		defer func() { <-c.archiveReader }()
+	case <-ctx.Done():
+		http.Error(w, "the store is not responding", http.StatusServiceUnavailable)
+		return
+	}
+	v, err := c.readArchive(ctx)
+	if err != nil {
+		http.Error(w, restore.Printable(err.Error()), http.StatusServiceUnavailable)
+		return
+	}
+	writeJSON(w, v)
+}
+
+func (c *Console) readArchive(ctx context.Context) (*archiveView, error) {
+	store, err := c.cfg.OpenStore(c.cfg.Settings.Value("backup-url"))
+	if err != nil {
+		return nil, err
+	}
+	h, err := restore.Open(ctx, store)
+	if err != nil {
+		return nil, err
+	}
+	events, err := h.Events(ctx, time.Time{}, maxArchiveEvents)
+	v := &archiveView{Oldest: h.Oldest().Time, Newest: h.Newest().Time, Events: events.List}
+	if len(h.Damaged) > 0 {
+		v.Damage = restore.Printable(h.Damaged[0].Error())
+	} else if events.Damaged != nil {
+		v.Damage = restore.Printable(events.Damaged.Error())
+	}
+	return v, err
+}
