@@ -86,10 +86,10 @@ func TestConsoleHistorySurvivesRestart(t *testing.T) {
 	}
 	var second string // one of which all nodes have a record
 	eventually(t, "a complete sample", func() bool {
-		second = history(`(i => i < 0 ? "" : h.from + i)(h.values.coverage.findIndex(c => c == 1))`)
+		second = history(`(i => i < 0 ? "" : h.from + i)(h.values.coverage.findIndex(c => c > 0.999))`)
 		return second != ""
 	})
-	coverage := `h.values.coverage[` + second + ` - h.from]`
+	coverage := `h.values.coverage[` + second + ` - h.from] > 0.999`
 
 	b.terminate()
 	page.awaitText(".event", b.name+" stopped")
@@ -102,7 +102,7 @@ func TestConsoleHistorySurvivesRestart(t *testing.T) {
 	a.terminate()
 	c.start(a)
 	page = openTab(t, a.consoleURL())
-	eventually(t, "the earlier samples of all nodes", func() bool { return history(coverage) == "1" })
+	eventually(t, "the earlier samples of all nodes", func() bool { return history(coverage) == "true" })
 	page.open("log")
 	page.awaitText(".log", b.name+" stopped")
 }

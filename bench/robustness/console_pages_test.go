@@ -34,7 +34,7 @@ func TestConsoleBackupsPage(t *testing.T) {
 	page := openTab(t, a.consoleURL()+"/#backups")
 	page.awaitText("h2", "Backups are off.")
 	b.mustDo("CONFIG", "SET", "backup-url", archive, "backup-interval", "200ms")
-	c.awaitPoint(archive)
+	eventually(t, "a restore point", func() bool { return infoField(t, b.addr(), "troupe_backup_point_time") != "0" })
 	b.mustDo("FLUSHALL")
 	c.awaitPoint(archive)
 	page.awaitText("h2", "The newest restore point is")
@@ -48,7 +48,7 @@ func TestConsoleBackupsPage(t *testing.T) {
 	b.terminate()
 	c.start(b)
 	page = openTab(t, a.consoleURL()+"/#backups")
-	page.awaitText("#audit", "FLUSHALL by default from 127.0.0.1:")
+	page.awaitText("#audit", "FLUSHALL by user default from 127.0.0.1:")
 }
 
 func TestConsoleUsersPage(t *testing.T) {

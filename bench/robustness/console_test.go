@@ -189,6 +189,7 @@ func TestConsoleSplitsShard(t *testing.T) {
 	page.awaitText("#lock", "Write access")
 	page.click(".button", "Split shard")
 	page.do(chromedp.KeyEvent("\r"))
+	page.click("#confirm .button", "Split")
 	page.awaitText(".card h3", "slots 0 to 511")
 	if out := outputOf(t, "cluster", "split", "1", "--port", port); !strings.Contains(out, "new shard 17") {
 		t.Errorf("troupe cluster split: %s", out)

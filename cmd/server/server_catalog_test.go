@@ -109,7 +109,7 @@ func TestClusterWideSettings(t *testing.T) {
 		before := c.storedSettings()
 		// Node-local settings are not propagated.
 		expect(t, clients[1], "OK", "CONFIG", "SET", "loglevel", "debug")
-		if get(0, "loglevel") != "notice" || get(1, "loglevel") != "debug" ||
+		if get(0, "loglevel") != "warning" || get(1, "loglevel") != "debug" ||
 			!slices.Equal(before, c.storedSettings()) {
 			t.Errorf("loglevel was propagated to other nodes or the catalog: %q", c.storedSettings())
 		}
@@ -132,8 +132,8 @@ func TestClusterWideSettings(t *testing.T) {
 		if get(1, "timeout") != "77" || get(1, "loglevel") != "debug" || !slices.Equal(before, c.storedSettings()) {
 			t.Errorf("a rejected CONFIG SET changed a setting: %q", c.storedSettings())
 		}
-		expect(t, clients[2], "OK", "CONFIG", "SET", "timeout", 5, "loglevel", "warning")
-		if get(0, "timeout") != "5" || get(2, "loglevel") != "warning" || get(0, "loglevel") != "notice" {
+		expect(t, clients[2], "OK", "CONFIG", "SET", "timeout", 5, "loglevel", "notice")
+		if get(0, "timeout") != "5" || get(2, "loglevel") != "notice" || get(0, "loglevel") != "warning" {
 			t.Error("CONFIG SET with both local and cluster-wide settings was not applied correctly")
 		}
 		expect(t, clients[0], "OK", "CONFIG", "SET", "requirepass", "secret")

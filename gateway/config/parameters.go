@@ -156,7 +156,7 @@ var parameters = slices.Concat([]parameter{
 	// General node settings.
 	{name: "databases", kind: integer{min: 1, max: 16}, defaultValue: "16", immutable: true,
 		fixedReason: reasonDatabases, noEffectReason: reasonDatabases},
-	{name: "loglevel", scope: scopeNode, kind: levelNames(), defaultValue: "notice",
+	{name: "loglevel", scope: scopeNode, kind: levelNames(), defaultValue: "warning",
 		doc: "The lowest severity that is logged: debug, notice (or verbose, which is the same), warning or " +
 			"nothing."},
 	{name: "io-threads", scope: scopeNode, kind: integer{min: 1, max: 1024}, defaultValue: "1", immutable: true,

@@ -346,7 +346,7 @@ func TestSplit(t *testing.T) {
 			t.Errorf("%q: %q, %q", invalid, clusterWide, local)
 		}
 	}
-	if node.applyCount != applied || s.Value("loglevel") != "notice" || s.Value("maxmemory") != "0" {
+	if node.applyCount != applied || s.Value("loglevel") != "warning" || s.Value("maxmemory") != "0" {
 		t.Error("Split changed a setting")
 	}
 }
@@ -363,7 +363,7 @@ func TestAdopt(t *testing.T) {
 		}
 	}
 	if got := get(s, "maxclients", "timeout", "loglevel", "hz", "databases", "maxmemory"); got != "maxclients=7 "+
-		"timeout=3 loglevel=notice hz=10 databases=16 maxmemory=0" {
+		"timeout=3 loglevel=warning hz=10 databases=16 maxmemory=0" {
 		t.Error(got)
 	}
 	if node.applyCount != applied+1 || node.last.Limits.MaxClients != 7 || node.last.Limits.IdleSeconds != 3 {

@@ -1,7 +1,6 @@
 package console
 
 import (
-	"log/slog"
 	"slices"
 	"testing"
 
@@ -16,7 +15,7 @@ func TestHistorySurvivesRestarts(t *testing.T) {
 	now := c.Now().Unix()
 	// run simulates a process that records a sample at the first time before it has loaded the file.
 	run := func(message string, seconds ...int64) *historyFile {
-		f := &historyFile{dir: dir, clock: c, log: slog.Default(), history: &stats.History{}, journal: &health.Journal{}}
+		f := &historyFile{dir: dir, clock: c, history: &stats.History{}, journal: &health.Journal{}}
 		f.journal.Record(health.Event{Message: message})
 		for i, second := range seconds {
 			f.history.Add(now+second, &stats.Sample{Values: stats.Values{stats.Commands: float32(second)}})

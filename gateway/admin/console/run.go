@@ -2,6 +2,7 @@ package console
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -30,6 +31,8 @@ type runRequest struct {
 	DB   int      `json:"db"`   // the database that the page has selected
 	// Unlocked is set if the user has enabled write access in the console.
 	Unlocked bool `json:"unlocked"`
+	// Confirmed is set if the user has answered the question of an earlier runResult for this command.
+	Confirmed bool `json:"confirmed"`
 
 	user    *acl.User
 	remote  string // the browser's address
@@ -42,6 +45,8 @@ type runResult struct {
 	Value  any    `json:"value"` // the reply as strings, numbers and lists; maps are flat lists of pairs
 	Failed bool   `json:"failed"`
 	Locked bool   `json:"locked"` // not executed, because the console is read-only or needs confirmation
+	// Question is set if the command was not executed because the user must confirm it.
+	Question *question `json:"question,omitempty"`
 	// Selected is the new database after a successful SELECT. The page sends it as DB in its later requests.
 	Selected *int `json:"selected,omitempty"`
 }
@@ -60,7 +65,7 @@ func (c *Console) handleRun(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer release()
-	result := c.execute(&req)
+	result := c.execute(r.Context(), &req)
 	// Renew the write deadline, which may have passed while the command was running.
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(writeTimeout))
 	if req.logText != "" && !result.Failed {
@@ -73,7 +78,7 @@ func (c *Console) handleRun(w http.ResponseWriter, r *http.Request) {
 
 func failedResult(text string) runResult { return runResult{Text: text, Failed: true} }
 
-func (c *Console) execute(req *runRequest) runResult {
+func (c *Console) execute(ctx context.Context, req *runRequest) runResult {
 	args := make([][]byte, len(req.Args))
 	for i, arg := range req.Args {
 		args[i] = []byte(arg)
@@ -112,6 +117,10 @@ func (c *Console) execute(req *runRequest) runResult {
 		return failedResult("The console runs " + strings.ToUpper(info.FullName) +
 			" only for users who may read all keys, " +
 			"because its reply can contain any key.")
+	case !req.Confirmed && resolveErr == "" && req.user.MayRun(info, args):
+		if q := c.questionFor(ctx, req, info, args); q != nil {
+			return runResult{Text: "Not executed: it was not confirmed.", Failed: true, Locked: true, Question: q}
+		}
 	}
 	return c.send(req, args)
 }

@@ -41,7 +41,9 @@ function Archive({ backup }) {
             ${events.map(event => html`
               <tr>
                 <td class="muted">${dateTime(event.time)}</td>
-                <td class="wrap">${event.text}${event.restore_to && html`<${RestoreHint} time=${event.restore_to}/>`}</td>
+                <td class="wrap">
+                  ${event.text}${event.restore_to && html`<${RestoreHint} time=${event.restore_to}/>`}
+                </td>
               </tr>`)}
           </tbody>
         </table>`}
@@ -72,7 +74,7 @@ function AuditLog() {
             <td class="wide-only">${entry.node}</td>
             <td class="wrap">
               <span class="mono">${describeAction(entry)}</span>
-              ${entry.addr && html`<span class="muted"> ${entry.user && 'by ' + entry.user} from ${entry.addr}</span>`}
+              <span class="muted">${entry.user && ' by user ' + entry.user}${entry.addr && ' from ' + entry.addr}</span>
             </td>
           </tr>`)}
         ${!entries.length && html`<tr><td class="muted wrap">${error || 'No entries.'}</td></tr>`}

@@ -121,7 +121,7 @@ function drawEvents(plot, withLabels) {
 function drawIncomplete(plot) {
   const { ctx, bbox } = plot, data = chartData.peek(), x = at => Math.round(plot.valToPos(at, 'x', true))
   ctx.save()
-  ctx.fillStyle = themeColor('warn') + '40'
+  ctx.fillStyle = themeColor('warn') + '28'
   data?.times.forEach((at, i) => {
     if (isIncomplete(data.values.coverage[i])) ctx.fillRect(x(at), bbox.top, x(at + data.step) - x(at), bbox.height)
   })
@@ -165,7 +165,9 @@ function plotOptions(chart, lineCount) {
   const hidden = { show: false }, first = chart == CHARTS[0]
   const axis = { stroke: () => themeColor('text-faint'), font: chartFont(), ticks: hidden, grid: hidden }
   const bottom = chart.logarithmic ? MIN_LATENCY_MILLIS : 0
-  const label = value => value > bottom ? trimZeros(chart.format(value)).replace('.00', '') : ''
+  const hasRoom = value => !chart.logarithmic || [0.01, 1, 100, 10000].includes(value)
+  const label = value => value > bottom && hasRoom(value) ? trimZeros(chart.format(value)).replace('.00', '') : ''
+  const values = (_plot, ticks) => ticks.map(label)
   const fill = chart.filled && (() => themeColor('load-0') + '80')
   const lines = [
     { points: { show: false }, stroke: () => themeColor(chart.color || 'accent'), width: 1.5, fill },
@@ -179,7 +181,7 @@ function plotOptions(chart, lineCount) {
       x: { time: false },
       y: { distr: chart.logarithmic ? 3 : 1, range: (_plot, _min, max) => axisRange(chart, max) },
     },
-    axes: [{ ...axis, show: false }, { ...axis, size: 64, space: 26, values: (_plot, ticks) => ticks.map(label) }],
+    axes: [{ ...axis, show: false }, { ...axis, size: 64, space: 26, filter: (_plot, ticks) => ticks, values }],
     series: [{}, ...lines.slice(0, lineCount)],
     hooks: {
       setCursor: [plot => { hoveredIndex.value = plot.cursor.idx ?? -1 }],

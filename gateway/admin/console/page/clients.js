@@ -51,14 +51,14 @@ const topCommands = group => [...group.commands]
 
 const GroupRow = ({ group }) => html`
   <tr>
-    <td>${group.name}</td>
+    <td class="wrap">${group.name}</td>
     <td class="right">${formatCount(group.ids.length)}</td>
     <td class="wide-only">${[...group.hosts].slice(0, 3).join(', ')}</td>
-    <td class="mono">${topCommands(group)}</td>
+    <td class="mono wide-only">${topCommands(group)}</td>
     <td class="right wide-only">${formatBytes(group.outputBytes)}</td>
     <td class="right wide-only">${formatSeconds(group.idleSeconds)}</td>
     <td class="right">
-      ${group.ids.length == 1 && html`<${CommandButton} command=${'CLIENT KILL ID ' + group.ids[0]}>Disconnect<//>`}
+      ${group.ids.length == 1 && html`<${CommandButton} command=${'CLIENT KILL ID ' + group.ids[0]}>Disconnect…<//>`}
     </td>
   </tr>`
 
@@ -76,8 +76,8 @@ export function Clients() {
       <thead>
         <tr>
           <th><b>${capitalize(groupBy.value)}</b></th><th class="right">Connections</th>
-          <th class="wide-only">Hosts</th><th>Last command</th><th class="right wide-only">Output buffer</th>
-          <th class="right wide-only">Idle</th><th></th>
+          <th class="wide-only">Hosts</th><th class="wide-only">Last command</th>
+          <th class="right wide-only">Output buffer</th><th class="right wide-only">Idle</th><th></th>
         </tr>
       </thead>
       <tbody>${groups.map(group => html`<${GroupRow} key=${group.name} group=${group}/>`)}</tbody>

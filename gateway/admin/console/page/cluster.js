@@ -38,7 +38,8 @@ const Legend = () => html`
     ${[0, 1, 2, 3, 4].map(i => html`<span class="swatch" style=${{ background: `var(--load-${i})` }}></span>`)} busy
   </span>`
 
-// ShardGrid draws the shards with the given numbers. Hovering over a shard selects it and outlines its replicas.
+// ShardGrid draws the shards with the given numbers. The pointer or the arrow keys select one, which outlines its
+// replicas.
 function ShardGrid({ numbers, styleOf }) {
   const { shards } = view.value, columns = shards.length > 64 ? 16 : 8
   const rows = Math.max(1, Math.ceil(numbers.length / columns))
@@ -49,8 +50,17 @@ function ShardGrid({ numbers, styleOf }) {
     const row = Math.floor((event.clientY - box.top) / cell), column = Math.floor((event.clientX - box.left) / cell)
     selectedShard.value = numbers[row * columns + column] ?? selectedShard.value
   }
+  const step = event => {
+    const distance = { ArrowLeft: -1, ArrowRight: 1, ArrowUp: -columns, ArrowDown: columns }[event.key]
+    if (!distance) return
+    event.preventDefault()
+    const index = numbers.indexOf(selectedShard.value)
+    selectionPinned = true
+    selectedShard.value = numbers[index < 0 ? 0 : index + distance] ?? selectedShard.value
+  }
   return html`
-    <svg viewBox=${`0 0 ${CELL_PIXELS * columns} ${CELL_PIXELS * rows}`} onPointerMove=${select} onClick=${select}>
+    <svg viewBox=${`0 0 ${CELL_PIXELS * columns} ${CELL_PIXELS * rows}`} onPointerMove=${select} onClick=${select}
+        tabindex=${numbers.length ? 0 : -1} aria-label="Shards. Select one with the arrow keys" onKeyDown=${step}>
       ${squareGrid(numbers, columns, CELL_PIXELS, i => styleOf(shards[i]), numbers.indexOf(selectedShard.value))}
     </svg>`
 }

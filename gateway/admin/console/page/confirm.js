@@ -2,6 +2,7 @@
 import { signal } from '@preact/signals'
 import { useEffect, useRef } from 'preact/hooks'
 import { html } from './html.js'
+import { Prose } from './components.js'
 
 const question = signal(null)
 
@@ -25,7 +26,7 @@ function Dialog({ title, detail, action, answer }) {
     <dialog id="confirm" ref=${dialog} aria-labelledby="confirm-title" onCancel=${() => close(false)}
         onKeyDown=${event => event.stopPropagation()}>
       <h2 id="confirm-title">${title}</h2>
-      <p>${detail}</p>
+      <p>${typeof detail == 'string' ? html`<${Prose} text=${detail}/>` : detail}</p>
       <div class="actions">
         <button class="button safe" onClick=${() => close(false)}>Cancel</button>
         <button class="button safe text-critical" onClick=${() => close(true)}>${action}</button>

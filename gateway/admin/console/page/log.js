@@ -6,13 +6,30 @@ import { FilterInput, PermissionDenied, ScreenHeader, usePolling } from './compo
 import { formatTime, formatTimeOrDate, plural } from './format.js'
 
 const MAX_LINES = 500
+const REPEAT_MILLIS = 2000
 const LEVELS = { WARN: html`<td class="text-warn">warning</td>`, ERROR: html`<td class="text-critical">error</td>` }
 
 const lines = signal([]), filter = signal(''), denied = signal(false)
 
+// mergeRepeats turns a line that several nodes have logged at about the same time into one that names them all.
+function mergeRepeats(all) {
+  const latest = new Map() // by text
+  return all.filter(line => {
+    const text = line.message + '\n' + line.attrs, other = latest.get(text)
+    if (line.node && other?.at - line.at < REPEAT_MILLIS && !other.nodes.includes(line.node)) {
+      other.nodes.push(line.node)
+      return false
+    }
+    latest.set(text, Object.assign(line, { nodes: [line.node] }))
+    return true
+  })
+}
+
+const describeNodes = ({ nodes }) => nodes.length > 3 ? `${nodes.length} nodes` : [...nodes].sort().join(', ')
+
 async function refresh() {
   try {
-    lines.value = await getJSON('/log')
+    lines.value = mergeRepeats(await getJSON('/log'))
     denied.value = false
   } catch (error) {
     denied.value = error.cause == 403
@@ -28,7 +45,7 @@ function download() {
 }
 
 const matchesFilter = line =>
-  [formatTime(line.at), line.node, line.message, line.attrs].join(' ').toLowerCase()
+  [formatTime(line.at), ...line.nodes, line.message, line.attrs].join(' ').toLowerCase()
     .includes(filter.value.toLowerCase())
 
 export function Log() {
@@ -46,7 +63,7 @@ export function Log() {
         ${shown.map(line => html`
           <tr>
             <td class="muted">${formatTimeOrDate(line.at)}</td>
-            <td class="wide-only">${line.node}</td>
+            <td class="wide-only">${describeNodes(line)}</td>
             ${LEVELS[line.level] || html`<td></td>`}
             <td class="wrap">${line.message}<br/><span class="muted mono">${line.attrs}</span></td>
           </tr>`)}

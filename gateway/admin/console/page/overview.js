@@ -4,11 +4,12 @@ import { view, runCommand } from './state.js'
 import { CommandButton, PrefillButton, runAndShow } from './command-line.js'
 import { Charts } from './charts.js'
 import { isResponsive } from './cluster.js'
-import { EventRow, ProgressBar, Prose, StatusIcon, squareGrid } from './components.js'
+import { EventRow, ProgressBar, Prose, StatusIcon, nodeURL, squareGrid } from './components.js'
 import { capitalize, formatSeconds, formatTimeOrDate, shortNames } from './format.js'
 import { sumOf } from './lists.js'
 
 const MAX_DETAILED_NODES = 4 // In a larger cluster, each square of the shard map is a node.
+const MAX_LINKED_NODES = 3
 const LABEL_CHARACTER_PIXELS = 7.5
 
 // fittedGrid draws a grid with the largest square size at which capacity squares fit into the width.
@@ -56,9 +57,12 @@ async function silenceAlert(name, seconds) {
 }
 
 export function FindingActions({ finding }) {
-  const { name, level, actions = [], key } = finding, silenced = level == 'silenced'
+  const { name, level, actions = [], nodes = [], key } = finding, silenced = level == 'silenced'
+  // Looking at the nodes is always safe, so it comes before the actions, some of which lose data.
   return html`
     <div class="actions">
+      ${nodes.slice(0, MAX_LINKED_NODES).map(node => html`
+        <a class="button safe" href=${nodeURL(node)}>Inspect ${node}</a>`)}
       ${actions.map(({ label, redis }) => html`<${CommandButton} command=${redis}>${label}<//><code>${redis}</code>`)}
       ${key && html`<a class="button safe" href=${'#keys/' + encodeURIComponent(key)}>Open key</a>`}
       ${(level == 'warn' || silenced) && html`

@@ -19,10 +19,12 @@ const slowLog = signal([])
 const rangeDetails = signal(null) // {hotKeys, logLines} for the selected range
 let previousCounters = null // the previous response from /commands, whose counters are cumulative
 
-// commandPattern replaces the IDs in a command's key with *, so that similar calls are grouped: HGETALL user:*.
-function commandPattern([name, ...args]) {
-  const shown = args.slice(0, 3).map((arg, i) => i ? arg : arg.replace(/\d+|[0-9a-f]{8,}(-[0-9a-f]+)*/g, '*'))
-  return [name.toUpperCase(), ...shown].join(' ') + (args.length > 3 ? ' …' : '')
+// commandPattern replaces the IDs in a command's key with *, so that similar calls are grouped: HGETALL user:*. Of the
+// other arguments it keeps only a range, which often explains why a call was slow: LRANGE queue 0 -1.
+function commandPattern([name, key, ...rest]) {
+  const range = /range/i.test(name) ? rest.slice(0, 2) : []
+  return [name.toUpperCase(), key?.replace(/[0-9a-f]{8,}(-[0-9a-f]+)*|\d+/g, '*'), ...range,
+    rest.length > range.length && '…'].filter(Boolean).join(' ')
 }
 
 // groupSlowLog groups the slow log entries within a time range by pattern, most expensive first.

@@ -1,5 +1,6 @@
 // The console's shared state, and the requests that keep it up to date.
 import { signal, computed, effect } from '@preact/signals'
+import { confirmAction } from './confirm.js'
 
 export const SCREENS = [
   'overview', 'cluster', 'performance', 'keys', 'clients', 'tasks', 'backups', 'users', 'log', 'settings',
@@ -45,13 +46,14 @@ async function request(path, options = {}) {
 export const getJSON = async path => (await request(path)).json()
 
 // runCommand runs a command, given as a line or as a list of arguments, in the database db. It returns
-// {text, value, failed, locked, selected}.
-export async function runCommand(command, db = 0) {
+// {text, value, failed, locked, selected}. It asks the user first if the node finds the command irreversible.
+export async function runCommand(command, db = 0, confirmed = false) {
   const input = typeof command == 'string' ? { line: command } : { args: command }
-  const body = JSON.stringify({ ...input, db, unlocked: writable.value })
+  const body = JSON.stringify({ ...input, db, confirmed, unlocked: writable.value })
   try {
     const response = await request('/run', { method: 'POST', body, headers: { 'Content-Type': 'application/json' } })
-    return await response.json()
+    const result = await response.json()
+    return result.question && await confirmAction(result.question) ? runCommand(command, db, true) : result
   } catch (error) {
     return { text: 'Request failed: ' + error.message, failed: true }
   }
