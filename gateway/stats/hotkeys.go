@@ -2,6 +2,7 @@ package stats
 
 import (
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"time"
 
@@ -97,6 +98,10 @@ func (h *hotKeySampler) aggregate(metrics *CommandMetrics, now time.Time) {
 // hotKeyHistorySeconds is how long hot keys are retained.
 const hotKeyHistorySeconds = 600
 
+// minRareKeyBusy is the command time, in seconds per second, that makes a key hot even if it has no more calls than one
+// sample represents.
+const minRareKeyBusy = 0.1
+
 // HotKeys records, for each second, the keys on which this node's clients spent the most time.
 type HotKeys struct {
 	mu      sync.Mutex
@@ -123,7 +128,11 @@ func (h *HotKeys) Between(from, to int64) (keys []HotKey, busy float64) {
 		}
 	}
 	sum = sum.Significant()
-	return sum.List(seconds), sum.Nanos() / 1e9 / max(seconds, 1)
+	// On a quiet node, a single sample can be a large share of the time although its key was used only once.
+	keys = slices.DeleteFunc(sum.List(seconds), func(k HotKey) bool {
+		return k.Calls <= fastSampleRatio/seconds && k.Busy < minRareKeyBusy
+	})
+	return keys, sum.Nanos() / 1e9 / max(seconds, 1)
 }
 
 // closeSecond moves the current second into the history. at is the Unix time at which it ended.
