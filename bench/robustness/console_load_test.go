@@ -63,9 +63,9 @@ func TestConsoleKeyAnalysis(t *testing.T) {
 	}
 	a.mustDo("CONFIG", "SET", "slowlog-log-slower-than", "1000")
 	page := openTab(t, a.consoleURL()+"#keys")
-	page.awaitText("#key-patterns", "3,000\t3.1")
+	page.awaitText("#memory-by-prefix", "3,000\t3.1")
 	page.awaitText("#largest-keys tbody tr:first-child", "cart:7")
-	page.awaitText("main", "of 4,501 keys. Load more")
+	page.awaitText("#scan-status", "of 4,501. Counts")
 
 	start := time.Now()
 	stop := startReadLoad(a, func(i int) string { return fmt.Sprint("user:", min(i%5, 1)*i) })
@@ -90,9 +90,8 @@ func TestConsoleKeyAnalysis(t *testing.T) {
 	page.open("keys/session:*")
 	page.click("#lock", "Read-only")
 	page.click("#bulk-delete button", "Delete matching keys")
-	page.awaitText("#bulk-delete", "This deletes 1,500 keys in database 0.")
-	page.click("#bulk-delete button", "Delete keys")
-	page.awaitText("#bulk-delete", "1,500 keys deleted from database 0.")
+	page.confirm("Delete 1,500 keys in database 0?", "Delete keys")
+	page.awaitText("#bulk-delete", "1,500 keys deleted in database 0.")
 	if got := a.mustDo("DBSIZE"); got != "3001" {
 		t.Errorf("%s keys remain, want 3001", got)
 	}

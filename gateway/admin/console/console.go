@@ -221,6 +221,9 @@ func (c *Console) routes() http.Handler {
 	mux.Handle("GET /settings",
 		c.guard.requireViewer(func(w http.ResponseWriter, _ *http.Request) { writeJSON(w, config.Describe()) }))
 	mux.Handle("POST /run", c.guard.requireViewer(c.handleRun))
+	mux.Handle("POST /keys/scan", c.keyHandler(scanKeys))
+	mux.Handle("POST /keys/read", c.keyHandler(c.readKeys))
+	mux.Handle("POST /keys/edit", c.keyHandler(c.editKey))
 	mux.Handle("GET /", staticHandler())
 	return c.guard.checkAccess(c.watcher.isConsoleOrigin, mux)
 }

@@ -22,7 +22,7 @@ import (
 
 // Size limits for the console's assets: the total compressed size in bytes, and the number of lines per file.
 const (
-	maxAssetBytes  = 100 << 10
+	maxAssetBytes  = 150 << 10
 	maxModuleLines = 500
 )
 

@@ -34,7 +34,7 @@ export const sleep = millis => new Promise(resolve => setTimeout(resolve, millis
 let baseURL = '' // the URL of the node in use, or '' for the node that served the page
 
 // request is fetch with the login token. If the request fails, the error's cause is the HTTP status.
-async function request(path, options = {}) {
+export async function request(path, options = {}) {
   const auth = sessionStorage.token ? { Authorization: 'Bearer ' + sessionStorage.token } : {}
   const response = await fetch(baseURL + path, { ...options, headers: { ...auth, ...options.headers } })
   if (response.ok) return response
