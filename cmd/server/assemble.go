@@ -16,6 +16,7 @@ import (
 	"github.com/troupedb/troupe/gateway"
 	"github.com/troupedb/troupe/gateway/admin/console"
 	"github.com/troupedb/troupe/gateway/admin/diagnostics"
+	"github.com/troupedb/troupe/gateway/admin/live"
 	"github.com/troupedb/troupe/gateway/admin/metrics"
 	"github.com/troupedb/troupe/gateway/admission"
 	"github.com/troupedb/troupe/gateway/audit"
@@ -120,6 +121,7 @@ func (n *Node) assembleSessions(cfg *Config, lease *admission.Lease) {
 	clients, counters := &session.Clients{}, &stats.Counters{}
 	n.peers = n.newPeerNetwork(cfg, controller, lease, counters)
 	n.hub = pubsub.New(env.Shards, env.Clock, n.peers, controller, &env.Monitored)
+	n.live = live.New(&counters.Live, n.peers, env.Topology, controller)
 	n.tracker = tracking.New(env.Shards, n.peers, clients)
 	env.InvalidateAll = n.tracker.InvalidateAll
 	var sagas session.Sagas = n.sagas
@@ -240,7 +242,7 @@ func (n *Node) startConsole(cfg *Config) (err error) {
 		Lease: srv.Lease, Loading: srv.Loading, Membership: &n.membership, Samples: srv.Samples, Denials: srv.Denials,
 		Settings: n.Settings, Info: n.Info, Importer: n.upstream, Watchdog: n.Watchdog,
 		Log: n.log, Disk: cfg.Disk, Dir: n.storage.Dir(), StateDir: cfg.stateDir(), Metrics: n.MetricSources(),
-		Authenticate: srv.Authenticate, Target: srv.Target, OpenStore: cfg.OpenStore,
+		Authenticate: srv.Authenticate, Target: srv.Target, OpenStore: cfg.OpenStore, Live: n.live,
 		Connect: func(user *acl.User, remote string) (net.Conn, error) {
 			return n.connect(srv.Ports.Main.OpenerAs(user, remote))
 		},

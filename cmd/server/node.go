@@ -17,6 +17,7 @@ import (
 	"github.com/troupedb/troupe/gateway"
 	"github.com/troupedb/troupe/gateway/admin/console"
 	"github.com/troupedb/troupe/gateway/admin/diagnostics"
+	"github.com/troupedb/troupe/gateway/admin/live"
 	"github.com/troupedb/troupe/gateway/archiver"
 	"github.com/troupedb/troupe/gateway/audit"
 	"github.com/troupedb/troupe/gateway/commands/info"
@@ -70,6 +71,7 @@ type Node struct {
 	sagas          *coordinator.Coordinators
 	peers          *peer.Network
 	hub            *pubsub.Hub
+	live           *live.Service
 	tracker        *tracking.Tracker
 	snapshots      *snapshot.Service
 	saver          *snapshot.Saver

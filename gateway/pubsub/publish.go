@@ -71,7 +71,7 @@ func (h *Hub) publishHandler(k kind, downstream *feed.Feed) session.LocalHandler
 		}
 		n, mustSend := h.countReceivers(k, name)
 		r.Out.Int(int64(n))
-		if mustSend {
+		if mustSend || s.Server.Stats.Live.Active() {
 			m := &message{kind: k, name: bytes.Clone(name), payload: bytes.Clone(payload)}
 			r.Tx.Defer(func() { h.publish(m, s) })
 		}

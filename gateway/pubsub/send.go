@@ -26,6 +26,13 @@ const stackMatches = 8
 // publish sends a client's message to all subscribers; see send. It must be called on the session's event loop, unless
 // the connection has closed.
 func (h *Hub) publish(m *message, from *session.Session) (receivers, steps int) {
+	if live := &from.Server.Stats.Live; live.Active() {
+		subscribe := &psubscribeSpec
+		if m.kind == shardChannelKind {
+			subscribe = &ssubscribeSpec
+		}
+		live.Message(from.Conn.Remote, from.Server.Table.ByFullName([]byte(subscribe.Name)), m.name, m.payload)
+	}
 	h.flushEvents()
 	if from.Conn.Closing() {
 		return h.send(m, nil)

@@ -177,6 +177,9 @@ func (s *Session) handleCommand(args [][]byte, size int) {
 	if s.input.settings.Slow.LargeRequests.ExceededBy(size) && err == "" {
 		s.logLargeRequest(info, args, size)
 	}
+	if live := &s.Server.Stats.Live; live.Active() && err == "" {
+		live.Command(s.Conn.Remote, s.DB, info, args)
+	}
 	if s.Debugger != nil && s.routeToDebugger(info, args, err) {
 		info = nil
 	} else if err != "" {

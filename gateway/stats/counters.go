@@ -33,6 +33,8 @@ type Counters struct {
 	CoordinatedSagas atomic.Uint64
 	// Spanning counts some of those sagas by the key pattern that would have kept them on one node.
 	Spanning SpanningCalls
+	// Live passes commands and messages to the live views of the console.
+	Live LiveTap
 	// PartialArgBytes is the number of bytes received so far for large arguments of incomplete commands.
 	PartialArgBytes atomic.Int64
 	// OverLimitMillis is the total time for which the node has been over maxmemory, and OverLimitStreakMillis is the

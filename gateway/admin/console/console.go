@@ -21,6 +21,7 @@ import (
 	"github.com/troupedb/troupe/actors/nodeauth"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/admin/health"
+	"github.com/troupedb/troupe/gateway/admin/live"
 	"github.com/troupedb/troupe/gateway/admin/metrics"
 	"github.com/troupedb/troupe/gateway/admission"
 	"github.com/troupedb/troupe/gateway/auth"
@@ -79,6 +80,7 @@ type Config struct {
 	Settings   *config.Store
 	Info       *info.Reporter
 	Metrics    metrics.Options
+	Live       *live.Service
 	Importer   *upstream.Importer
 	Watchdog   *watchdog.Watchdog
 	Secret     nodeauth.Secret // signs login tokens; if zero, a random key is used
@@ -210,6 +212,7 @@ func (c *Console) routes() http.Handler {
 	mux.Handle("GET /scrape", scrape) // redis_exporter's target parameter is ignored; the target is always this node
 	mux.HandleFunc("POST /login", c.handleLogin)
 	mux.Handle("GET /live", c.guard.requireViewer(c.handleLive))
+	mux.Handle("GET /tail", c.guard.requireViewer(c.handleTail))
 	mux.Handle("GET /view", c.guard.requireViewer(c.handleView))
 	mux.Handle("GET /history", c.guard.requireViewer(c.handleHistory))
 	mux.Handle("GET /commands", c.guard.requireViewer(c.handleCommands))

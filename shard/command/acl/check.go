@@ -107,6 +107,13 @@ func (u *User) MayUseChannel(name []byte, pattern bool) bool {
 	return slices.ContainsFunc(u.Selectors, func(s *Selector) bool { return s.mayUseChannel(name, pattern) })
 }
 
+// MayUseChannelWith reports whether a single selector allows both the command and the channel.
+func (u *User) MayUseChannelWith(info *command.Info, name []byte) bool {
+	return slices.ContainsFunc(u.Selectors, func(s *Selector) bool {
+		return s.mayRun(info, nil) && s.mayUseChannel(name, false)
+	})
+}
+
 // check returns the reason why the selector denies a command, and the position of the offending key or channel.
 func (s *Selector) check(info *command.Info, args [][]byte, keys []command.KeyPos) (Reason, int) {
 	if !s.mayRun(info, args) {

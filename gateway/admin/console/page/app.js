@@ -14,6 +14,7 @@ import { Overview, ShardMap, FindingActions } from './overview.js'
 import { Cluster } from './cluster.js'
 import { Performance } from './performance.js'
 import { Keys } from './keys.js'
+import { Live } from './live.js'
 import { Clients } from './clients.js'
 import { Tasks } from './tasks.js'
 import { Node } from './node.js'
@@ -28,11 +29,11 @@ const CHORD_MILLIS = 1500 // maximum time between g and the next key
 
 const COMPONENTS = {
   overview: Overview, cluster: Cluster, performance: Performance, keys: Keys, clients: Clients, tasks: Tasks, log: Log,
-  settings: Settings, node: Node, backups: Backups, users: Users,
+  settings: Settings, node: Node, backups: Backups, users: Users, live: Live,
 }
 const SCREEN_KEYS = {
   o: 'overview', c: 'cluster', p: 'performance', k: 'keys', i: 'clients', t: 'tasks', l: 'log', s: 'settings',
-  b: 'backups', a: 'users',
+  b: 'backups', a: 'users', v: 'live',
 }
 
 const helpOpen = signal(false)

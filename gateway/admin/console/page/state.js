@@ -3,7 +3,7 @@ import { signal, computed, effect } from '@preact/signals'
 import { confirmAction } from './confirm.js'
 
 export const SCREENS = [
-  'overview', 'cluster', 'performance', 'keys', 'clients', 'tasks', 'backups', 'users', 'log', 'settings',
+  'overview', 'cluster', 'performance', 'keys', 'live', 'clients', 'tasks', 'backups', 'users', 'log', 'settings',
 ]
 export const TIME_RANGES = { '10 min': 1, '6 h': 10, '7 d': 60 } // seconds per sample
 const MAX_LIVE_SAMPLES = 600
