@@ -26,6 +26,7 @@ function mergeColumns(histograms, columnCount) {
 
 function paint(canvas, series) {
   const scale = devicePixelRatio || 1, { width, height } = canvas.getBoundingClientRect(), ctx = canvas.getContext('2d')
+  if (width < LEFT_MARGIN + MIN_COLUMN_WIDTH) return // A hidden or very narrow canvas has no room for a column.
   canvas.width = width * scale
   canvas.height = height * scale
   ctx.scale(scale, scale)
