@@ -136,6 +136,7 @@ func (rt *Router) canChain(call *saga.Call) bool {
 
 // chain starts a call for which canChain has returned true.
 func (rt *Router) chain(call *saga.Call, ticket uint64) {
+	rt.loop.sampleSpanning(call)
 	rt.wave.chained++
 	rt.wave.addUnordered(rt.accessOfCall(rt.topo, call))
 	rt.markRunning(rt.replies.Find(ticket))

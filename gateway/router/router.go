@@ -266,6 +266,7 @@ func (rt *Router) Submit(call *saga.Call, done func()) {
 		time.AfterFunc(minRetryDelay, func() { rt.poster.PostIfOpen(retry) })
 		return
 	}
+	rt.loop.sampleSpanning(call)
 	var loop coordinator.Driver
 	if call.Block != nil && rt.loop.peers != nil && rt.env.LoopSafe(call) {
 		loop = (*driver)(rt)

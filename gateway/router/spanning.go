@@ -10,25 +10,41 @@ import (
 	"github.com/troupedb/troupe/shard/slot"
 )
 
-// sampleSpanning records some of the scripts and transactions whose declared keys are on several nodes, so that a
-// health check can suggest a key pattern for them.
+// sampleSpanning records some of the calls whose declared keys are on several nodes, so that the console and a health
+// check can suggest a key pattern for them. Every path that can run such a call must call it.
 func (l *Loop) sampleSpanning(call *saga.Call) {
-	isScript := call.Cmd.Group == command.GroupScripting
-	if !isScript && len(call.Queue) == 0 || rand.IntN(stats.SpanningSampleRatio) != 0 {
-		return
+	if rand.IntN(stats.SpanningSampleRatio) == 0 {
+		l.recordSpanning(call)
 	}
-	var keys [][]byte
-	for _, q := range append([]saga.Queued{{Cmd: call.Cmd, Args: call.Args}}, call.Queue...) {
-		for _, k := range l.KeysOf(q.Cmd, q.Args) {
-			keys = append(keys, q.Args[k.Pos])
+}
+
+func (l *Loop) recordSpanning(call *saga.Call) {
+	keys := make([][]byte, 0, 16)
+	include := func(cmd *command.Info, args [][]byte) {
+		for _, k := range l.KeysOf(cmd, args) {
+			keys = append(keys, args[k.Pos])
 		}
 	}
-	topo := l.env.Topology.Load()
-	elsewhere := func(key []byte) bool {
-		return topo.Assignments[slot.ShardIn(topo.Slots, key)].Primary !=
-			topo.Assignments[slot.ShardIn(topo.Slots, keys[0])].Primary
+	name, scripted := call.Cmd.FullName, call.Cmd.Group == command.GroupScripting
+	switch {
+	case len(call.Queue) > 0:
+		name, scripted = "exec", true
+		for _, q := range call.Queue {
+			include(q.Cmd, q.Args)
+		}
+		for _, w := range call.Watches {
+			keys = append(keys, w.Key)
+		}
+	case call.Cmd.Flags&command.Internal == 0:
+		include(call.Cmd, call.Args)
 	}
-	if slices.ContainsFunc(keys, elsewhere) {
-		l.node.Stats.Spanning.Add(keys, call.Now)
+	if len(keys) < 2 {
+		return
+	}
+	topo := l.env.Topology.Load()
+	first := topo.Assignments[slot.ShardIn(topo.Slots, keys[0])].Primary
+	elsewhere := func(key []byte) bool { return topo.Assignments[slot.ShardIn(topo.Slots, key)].Primary != first }
+	if slices.ContainsFunc(keys[1:], elsewhere) {
+		l.node.Stats.Spanning.Add(name, scripted, keys, topo.KeyPatterns(), call.Now)
 	}
 }

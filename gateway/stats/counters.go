@@ -31,7 +31,7 @@ type Counters struct {
 	CombinedReads atomic.Uint64
 	// CoordinatedSagas counts the sagas that could not run inline and needed a coordinator.
 	CoordinatedSagas atomic.Uint64
-	// Spanning counts some of those sagas by the key pattern that would have kept them on one node.
+	// Spanning counts a sample of the calls whose keys are on several nodes.
 	Spanning SpanningCalls
 	// Live passes commands and messages to the live views of the console.
 	Live LiveTap

@@ -175,6 +175,8 @@ type Details struct {
 	KeySurvey *Survey       `json:"key_survey,omitempty"`
 	Log       []LogLine     `json:"log,omitempty"`
 	Audit     []audit.Entry `json:"audit,omitempty"`
+	// Spanning holds the calls of the node's clients whose keys span nodes. It is included together with Commands.
+	Spanning []SpanningRate `json:"spanning,omitempty"`
 }
 
 // Command holds the statistics of one command since the node started or the statistics were reset.

@@ -10,6 +10,7 @@ import (
 const (
 	maxPatterns         = 2000 // further patterns are counted under OtherPatterns
 	maxSegments         = 4
+	maxSegmentBytes     = 40 // a longer segment of a key name counts as an ID
 	maxLargestKeys      = 8
 	maxKeyNameBytes     = 1 << 10 // bytes retained of a large key's name
 	maxReportedPatterns = 200     // patterns included in a node's report
@@ -129,7 +130,7 @@ func appendPattern(dst, name []byte) []byte {
 		if i == maxSegments-1 && hasMore {
 			return append(dst, '*')
 		}
-		if bytes.ContainsAny(part, "0123456789@") || len(part) > 40 {
+		if looksLikeID(part) {
 			part = []byte("*")
 		}
 		dst = append(dst, part...)
@@ -138,4 +139,9 @@ func appendPattern(dst, name []byte) []byte {
 		}
 		dst, name = append(dst, ':'), rest
 	}
+}
+
+// looksLikeID reports whether a part of a key name is likely to identify one entity, rather than a kind of key.
+func looksLikeID(part []byte) bool {
+	return bytes.ContainsAny(part, "0123456789@") || len(part) > maxSegmentBytes
 }

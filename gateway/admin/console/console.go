@@ -220,6 +220,7 @@ func (c *Console) routes() http.Handler {
 	mux.Handle("GET /audit", c.guard.requireFullAccess(c.handleAudit))
 	mux.Handle("GET /archive", c.guard.requireFullAccess(c.handleArchive))
 	mux.Handle("GET /key-patterns", c.guard.requireViewer(c.handleKeyPatterns))
+	mux.Handle("GET /spanning", c.guard.requireViewer(c.handleSpanning))
 	mux.Handle("GET /hot-keys", c.guard.requireViewer(c.handleHotKeys))
 	mux.Handle("GET /settings",
 		c.guard.requireViewer(func(w http.ResponseWriter, _ *http.Request) { writeJSON(w, config.Describe()) }))

@@ -22,17 +22,17 @@ func TestKeyPatternIsSuggested(t *testing.T) {
 		c := &Cluster{Nodes: make([]stats.NodeReport, 2), Target: suggest.Target{Host: "127.0.0.1", Port: 7000}}
 		var calls stats.SpanningCalls
 		for range minSpanningRate * 40 / stats.SpanningSampleRatio {
-			calls.Add(bytes.Fields([]byte(keys)), now)
+			calls.Add("eval", true, bytes.Fields([]byte(keys)), nil, now)
 		}
-		if c.Nodes[0].Vitals.Spanning = calls.Top(now); checkKeyPattern(c) != nil {
+		if c.Nodes[0].Vitals.Spanning = calls.Top(nil, now); checkKeyPattern(c) != nil {
 			t.Errorf("%s: the calls of one node are enough", keys)
 		}
-		c.Nodes[1].Vitals.Spanning = calls.Top(now + minute)
+		c.Nodes[1].Vitals.Spanning = calls.Top(nil, now+minute)
 		command := "`troupe cluster key-pattern add " + want + " --host 127.0.0.1 --port 7000`"
 		if f := checkKeyPattern(c); (f == nil) != (want == "") || f != nil && !strings.Contains(f.Detail, command) {
 			t.Errorf("%s: got %+v, want the pattern %s", keys, f, want)
 		}
-		if top := calls.Top(now + 2*minute); top.Rate != 0 {
+		if top := calls.Top(nil, now+2*minute); top.Rate != 0 {
 			t.Errorf("%s: %+v is still reported after two minutes", keys, top)
 		}
 	}

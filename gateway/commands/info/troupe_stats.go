@@ -149,6 +149,7 @@ func (rp *Reporter) NodeStats(args [][]byte) *stats.NodeReport {
 	}
 	if req.commands {
 		n.Commands = commandStats(srv)
+		n.Spanning = srv.Stats.Spanning.Rates(topo.KeyPatterns(), n.At)
 	}
 	for i, h := range srv.Shards.All() {
 		if topo.IsLocal(i) {
@@ -164,6 +165,7 @@ func (rp *Reporter) vitals(saves *snapshot.SaveStatus) stats.Vitals {
 	_, unsent := s.Buffers()
 	now := srv.Clock.Now()
 	replaceAfter, _ := strconv.Atoi(rp.Settings.Value("replace-after")) // The setting accepts only integers.
+	spanning := srv.Stats.Spanning.Top(srv.Topology.Load().KeyPatterns(), now.UnixMilli())
 	return stats.Vitals{
 		Import: rp.Importer.Stats(), TooFewReplicas: srv.Admission.TooFewReplicas(limits),
 		Trend: s.History.Trend(now.Unix()), MaxClients: limits.MaxClients, MaxOutputBuffer: unsent,
@@ -171,7 +173,7 @@ func (rp *Reporter) vitals(saves *snapshot.SaveStatus) stats.Vitals {
 		DiskUsage: float64(s.DiskUsage.Load()) / 1000, DiskFull: saves.Log.Full, LogStalled: saves.Log.Stalled,
 		SyncMillis: saves.Log.SyncDuration.Milliseconds(), SaveFailed: saves.Failed,
 		Panics: recoveredPanics(srv), LargestKey: s.Survey.Largest(now),
-		AlertSilence: rp.Settings.Value("alert-silence"), Spanning: srv.Stats.Spanning.Top(now.UnixMilli()),
+		AlertSilence: rp.Settings.Value("alert-silence"), Spanning: spanning,
 		ReplaceAfter: replaceAfter, SaveBlocksWrites: limits.CannotSave, MinReplicas: limits.MinReplicas,
 		DiskAvailable: s.DiskAvailable.Load(),
 		Backup:        rp.Archiver.Status().Report(),

@@ -9,6 +9,7 @@ import { formatLatency, formatMillis, formatPercent, formatRate, formatTime, wit
 import { Heatmap } from './heatmap.js'
 import { percentile } from './histogram.js'
 import { pairs, sumOf } from './lists.js'
+import { SpanningCommands } from './spanning.js'
 
 const MAX_ROWS = 12
 const DEBOUNCE_MILLIS = 150
@@ -169,5 +170,6 @@ export function Performance() {
     <div class="columns halves">
       ${range ? html`<${RangeDetails} details=${rangeDetails.value}/>` : html`<${LoadTable}/>`}
       <${SlowCommands} groups=${groups}/>
-    </div>`
+    </div>
+    <${SpanningCommands}/>`
 }
