@@ -109,7 +109,15 @@ export function Heatmap({ series }) {
     const range = selectedRange.value
     if (range && range[1] - range[0] < durationOf(series) / 400) selectedRange.value = null // It was only a click.
   }
+  // The arrow keys move a range of a tenth of the chart, which starts at its end.
+  const moveRange = event => {
+    const direction = { ArrowLeft: -1, ArrowRight: 1 }[event.key], width = durationOf(series) / 10
+    if (!direction) return
+    const last = series.from + 9 * width, from = selectedRange.value ? selectedRange.value[0] + direction * width : last
+    const start = Math.min(Math.max(from, series.from), last)
+    selectedRange.value = [start, start + width]
+  }
   return html`
-    <canvas id="heatmap" ref=${canvas} aria-label="Command latency over time"
-      onPointerDown=${startDrag} onPointerMove=${drag} onPointerUp=${endDrag}></canvas>`
+    <canvas id="heatmap" ref=${canvas} aria-label="Command latency over time. Select a range with the arrow keys"
+      tabindex="0" onKeyDown=${moveRange} onPointerDown=${startDrag} onPointerMove=${drag} onPointerUp=${endDrag}></canvas>`
 }

@@ -245,8 +245,8 @@ const isScanOf = query => ['db', 'pattern', 'type'].every(field => scan.value?.[
 function scanSummary({ keys, scanned, state }, total) {
   const found = plural(keys.size, 'key')
   if (state == 'complete') return keys.size ? `${found}. The scan is complete.` : 'No matching keys.'
-  const progress = `${found} found in about ${formatCount(Math.min(scanned, total ?? scanned))}` +
-    (total ? ` of ${formatCount(total)}` : '')
+  const covered = Math.max(keys.size, Math.min(scanned, total ?? scanned))
+  const progress = `${found} found in about ${formatCount(covered)}` + (total ? ` of ${formatCount(total)}` : '')
   if (state == 'running') return `Scanning: ${progress}…`
   return `Partial result: ${progress}. Counts, sizes and sorting cover only these keys.` +
     (state == 'full' ? ' The browser holds no more, so narrow the pattern.' : '')

@@ -41,12 +41,12 @@ const UserActions = ({ user: { name, enabled } }) => name != 'default' && html`
 
 const UserTable = ({ list }) => html`
   <table id="users">
-    <thead><tr><th><b>User</b></th><th>Login</th><th>Permissions</th><th></th></tr></thead>
+    <thead><tr><th><b>User</b></th><th class="wide-only">Login</th><th>Permissions</th><th></th></tr></thead>
     <tbody>
       ${list.map(user => html`
         <tr key=${user.name}>
-          <td class="wrap">${user.name}</td>
-          <td class=${user.enabled ? '' : 'muted'}>${user.enabled ? user.login : 'disabled'}</td>
+          <td class=${user.enabled ? 'wrap' : 'wrap muted'}>${user.name}</td>
+          <td class=${user.enabled ? 'wide-only' : 'wide-only muted'}>${user.enabled ? user.login : 'disabled'}</td>
           <td class="wrap mono">${user.rules}</td>
           <td><${UserActions} user=${user}/></td>
         </tr>`)}
