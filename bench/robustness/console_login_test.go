@@ -31,6 +31,16 @@ func TestConsoleLogin(t *testing.T) {
 		page.open(screen)
 		page.awaitText("body", "You do not have permission to view the "+screen)
 	}
+	page.click("#lock", "Read-only")
+	page.typeCommand("GET app1:mine")
+	page.awaitText("#output", `"1"`)
 	n.mustDo("ACL", "DELUSER", "one")
 	page.awaitText("#login", "Log in as a user")
+
+	// The next user inherits neither the output nor the write access. The page reloads, which interrupts evaluations.
+	page.do(chromedp.Focus("[name=password]"), chromedp.KeyEvent("s3cret\r"), chromedp.WaitVisible("#lock"))
+	page.awaitText("#lock", "Read-only")
+	if text := page.eval(`document.querySelector("#output").textContent`); text != "" {
+		t.Errorf("the output still has %q", text)
+	}
 }

@@ -369,6 +369,22 @@ func TestConsoleBoundsHostileValues(t *testing.T) {
 	page.submit(".key-value .filter", "n")
 	page.awaitText(".elements", "(1.05 MB, too long to open)")
 
+	entry, small := []string{"XADD", "stream", "1-1"}, gzipped(t, strings.Repeat("z", mebibyte), 1)
+	for i := range 100 {
+		entry = append(entry, strconv.Itoa(i), small)
+	}
+	a.mustDo(entry...)
+	page.showKey("stream", "1-1")
+	page.click(".elements td button", "1-1")
+	page.awaitText(".element", "after decompression")
+	if n := page.eval(`document.querySelectorAll(".element .value").length`); n != "1" {
+		t.Errorf("%s compressed fields are shown at once", n)
+	}
+	if got := page.awaitPromise(`fetch("/keys/edit", {method: "POST", body: '{"checks":[' + '{},'.repeat(6e5) + '{}]}'})
+		.then(r => r.text())`); !strings.Contains(got, "arguments") {
+		t.Errorf("a request with very many elements got %q", got)
+	}
+
 	// A page shrinks until the node's own limit on replies allows it.
 	a.mustRun("CONFIG SET proto-max-reply-len 1mb", "DEL list")
 	for range 30 {

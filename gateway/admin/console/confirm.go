@@ -43,6 +43,10 @@ func (c *Console) questionFor(ctx context.Context, req *runRequest, info *comman
 			"clients are disconnected. Disabling a user can be undone instead.", "Delete"}
 	case "function|delete":
 		return &question{"Delete the function library " + operands + "?", keepLibraries, "Delete"}
+	case "function|restore":
+		if policy := strings.ToLower(joinArgs(args, 3)); policy == "flush" || policy == "replace" {
+			return &question{"Replace the existing function libraries?", keepLibraries, "Replace"}
+		}
 	case "client|kill":
 		return &question{"Disconnect the clients that match " + operands + "?",
 			"They lose their open transactions, and the replies to the commands that they have sent.", "Disconnect"}

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"strconv"
 	"time"
@@ -22,6 +23,7 @@ import (
 const (
 	maxKeyRequestBytes = 2 << 20 // enough for a value of maxValueBytes in base64
 	maxKeyCommands     = 256     // in one request
+	maxKeyArguments    = 20_000  // of all those commands together
 	maxScanCount       = 1000
 	// describeBatch is the number of keys that one pipeline describes. It is small so that other clients get a turn.
 	describeBatch = 32
@@ -65,12 +67,8 @@ type keyRequest struct {
 // JSON. The status is 413 if the request or a reply is too large, so that the page can ask for less.
 func (c *Console) keyHandler(serve func(*keyRequest, *keyConn) (any, error)) http.Handler {
 	return c.guard.requireViewer(func(w http.ResponseWriter, r *http.Request) {
-		req := keyRequest{user: userOf(r), remote: r.RemoteAddr}
-		err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxKeyRequestBytes)).Decode(&req)
-		var result any
-		if err == nil {
-			result, err = c.serveKeys(r.Context(), &req, serve)
-		}
+		r.Body = http.MaxBytesReader(w, r.Body, maxKeyRequestBytes)
+		result, err := c.serveKeys(r, serve)
 		// Renew the write deadline, which may have passed while the commands were running.
 		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(writeTimeout))
 		var largeRequest *http.MaxBytesError
@@ -85,17 +83,35 @@ func (c *Console) keyHandler(serve func(*keyRequest, *keyConn) (any, error)) htt
 	})
 }
 
-func (c *Console) serveKeys(
-	ctx context.Context, req *keyRequest, serve func(*keyRequest, *keyConn) (any, error),
-) (any, error) {
-	if len(req.Commands)+len(req.Checks) > maxKeyCommands {
-		return nil, fmt.Errorf("a request may have at most %d commands", maxKeyCommands)
+// decode reads the request from body. It counts the elements first, because a short one takes many times its size in
+// memory. Binary data is in base64, so it contains no comma.
+func (req *keyRequest) decode(body io.Reader) error {
+	text, err := io.ReadAll(body)
+	if err != nil {
+		return err
 	}
-	release, err := c.runs.acquire(ctx, req.user.Name)
+	if bytes.Count(text, []byte(",")) > maxKeyArguments {
+		return fmt.Errorf("a request may have at most %d arguments", maxKeyArguments)
+	}
+	if err := json.Unmarshal(text, req); err != nil {
+		return err
+	}
+	if len(req.Commands)+len(req.Checks) > maxKeyCommands {
+		return fmt.Errorf("a request may have at most %d commands", maxKeyCommands)
+	}
+	return nil
+}
+
+func (c *Console) serveKeys(r *http.Request, serve func(*keyRequest, *keyConn) (any, error)) (any, error) {
+	ctx, req := r.Context(), &keyRequest{user: userOf(r), remote: r.RemoteAddr}
+	release, err := c.runs.acquire(ctx, req.user.Name) // The slots also limit the memory for requests.
 	if err != nil {
 		return nil, err
 	}
 	defer release()
+	if err := req.decode(r.Body); err != nil {
+		return nil, err
+	}
 	sock, err := c.cfg.Connect(req.user, req.remote)
 	if err != nil {
 		return nil, fmt.Errorf("cannot connect to this node: %w", err)

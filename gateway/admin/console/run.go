@@ -54,10 +54,6 @@ type runResult struct {
 // handleRun runs one command. Unless the console is unlocked, it runs only commands that modify nothing.
 func (c *Console) handleRun(w http.ResponseWriter, r *http.Request) {
 	req := runRequest{user: userOf(r), remote: r.RemoteAddr}
-	if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxRequestBytes)).Decode(&req); err != nil {
-		http.Error(w, "malformed command request", http.StatusBadRequest)
-		return
-	}
 	release, err := c.runs.acquire(r.Context(), req.user.Name)
 	if err != nil {
 		w.Header().Set("Content-Type", "application/json")
@@ -65,6 +61,11 @@ func (c *Console) handleRun(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer release()
+	// The request is decoded only now, so that the slots also limit the memory that this takes.
+	if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxRequestBytes)).Decode(&req); err != nil {
+		http.Error(w, "malformed command request", http.StatusBadRequest)
+		return
+	}
 	result := c.execute(r.Context(), &req)
 	// Renew the write deadline, which may have passed while the command was running.
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(writeTimeout))

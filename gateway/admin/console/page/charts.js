@@ -194,11 +194,11 @@ function plotOptions(chart, lineCount) {
 
 function Plot({ chart, data }) {
   const container = useRef(), plot = useRef(), lines = chart.lines(data)
-  useEffect(() => {
+  useLayoutEffect(() => {
     const size = () => ({ width: container.current.clientWidth, height: container.current.clientHeight })
     const options = { ...plotOptions(chart, lines.length), ...size() }
     plot.current = new uPlot(options, [data.times, ...lines], container.current)
-    const observer = new ResizeObserver(() => plot.current.setSize(size()))
+    const observer = new ResizeObserver(() => container.current && plot.current.setSize(size()))
     observer.observe(container.current)
     return () => {
       observer.disconnect()

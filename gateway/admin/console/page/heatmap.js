@@ -119,5 +119,6 @@ export function Heatmap({ series }) {
   }
   return html`
     <canvas id="heatmap" ref=${canvas} aria-label="Command latency over time. Select a range with the arrow keys"
-      tabindex="0" onKeyDown=${moveRange} onPointerDown=${startDrag} onPointerMove=${drag} onPointerUp=${endDrag}></canvas>`
+      tabindex="0" onKeyDown=${moveRange}
+      onPointerDown=${startDrag} onPointerMove=${drag} onPointerUp=${endDrag}></canvas>`
 }

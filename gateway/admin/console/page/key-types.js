@@ -1,14 +1,17 @@
 // How to page through, show and edit each type of collection.
+import { useState } from 'preact/hooks'
 import { html } from './html.js'
 import { fromText, isTruncated, preview } from './bytes.js'
 import { formatCount, formatTimeOrDate } from './format.js'
-import { Failure, Form, Table, Value, formatTTL, useLoad } from './key-controls.js'
+import { Failure, Form, LinkButton, Table, Value, formatTTL, useLoad } from './key-controls.js'
 import { confirmEdit, read, readReplies, valueOf } from './key-requests.js'
 import { pairs } from './lists.js'
+import { isGzip } from './value-formats.js'
 
 const MAX_ARRAY_INDEX = '18446744073709551614'
 const MAX_SEARCH_STEPS = 20 // calls of a SCAN command for one page
 const SEARCH_COUNT_FACTOR = 10 // how many more elements a step examines if there is a pattern
+const MAX_SMALL_VALUE = 1024 // bytes
 const MAX_SHOWN_FIELDS = 100 // of one stream entry
 const MAX_SHOWN_COMPONENTS = 64 // of one vector
 const NEIGHBORS = 10
@@ -91,11 +94,15 @@ function Position({ of: { db, name }, id, value, save }) {
     html`<${Failure} error=${error}/>`
 }
 
+// StreamEntry shows only one large or compressed value at a time, because each can take many megabytes to format.
 function StreamEntry({ value: [[, fields]] }) {
-  const all = pairs(fields)
+  const all = pairs(fields), [opened, setOpened] = useState(0)
+  const isSmall = value => value.length <= MAX_SMALL_VALUE && !isGzip(value)
   return html`
-    ${all.slice(0, MAX_SHOWN_FIELDS).map(([field, value]) => html`
-      <h3 class="mono">${preview(field)}</h3><${Value} value=${value}/>`)}
+    ${all.slice(0, MAX_SHOWN_FIELDS).map(([field, value], i) => html`
+      <h3 class="mono">${preview(field)}</h3>
+      ${i == opened || isSmall(value) ? html`<${Value} value=${value}/>` : html`
+        <p><${LinkButton} onClick=${() => setOpened(i)}>Show the value<//></p>`}`)}
     <p class="muted">
       ${all.length > MAX_SHOWN_FIELDS && `Only ${MAX_SHOWN_FIELDS} of ${formatCount(all.length)} fields are shown. `}
       The entries of a stream cannot be changed.

@@ -66,7 +66,9 @@ export async function logIn(user, password) {
     return
   }
   sessionStorage.token = (await response.json()).token
-  loginPrompt.value = ''
+  // The page still holds what the previous user has read and typed, and may be unlocked.
+  if (view.value) location.reload()
+  else loginPrompt.value = ''
 }
 
 // streamViews reads views from the current node until the stream ends or times out.
@@ -170,7 +172,11 @@ export function navigate(name, argument = '') {
 function route() {
   const [name, argument] = location.hash.slice(1).split('/')
   screen.value = SCREENS.includes(name) || name == 'node' ? name : 'overview'
-  screenArgument.value = decodeURIComponent(argument || '')
+  try {
+    screenArgument.value = decodeURIComponent(argument || '')
+  } catch {
+    screenArgument.value = argument // It has a % that starts no escape.
+  }
 }
 addEventListener('hashchange', route)
 route()
