@@ -105,4 +105,7 @@ func TestConsoleHistorySurvivesRestart(t *testing.T) {
 	eventually(t, "the earlier samples of all nodes", func() bool { return history(coverage) == "true" })
 	page.open("log")
 	page.awaitText(".log", b.name+" stopped")
+	b.kill()
+	c.nodes[2].kill()
+	page.awaitText(".log", a.name+" lost quorum")
 }

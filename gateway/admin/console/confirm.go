@@ -38,6 +38,15 @@ func (c *Console) questionFor(ctx context.Context, req *runRequest, info *comman
 		return &question{"Replace " + c.describeKeys(*req, 0, keyspace.Databases-1) + " in all databases?",
 			"The cluster's data is replaced with that of the source, and clients cannot write in the meantime. To " +
 				"keep a copy, run `troupe backup FILE` first.", "Replace the data"}
+	case "troupe|drain":
+		return &question{"Take " + operands + " out of service?", "Its shards and replicas move to the other nodes, " +
+			"which must have the memory for them and be at least as many as the replication factor. Only a restart " +
+			"of the node undoes that.", "Drain"}
+	case "acl|setuser":
+		if slices.ContainsFunc(args[min(3, len(args)):], isResetRule) {
+			return &question{"Reset the user " + joinArgs(args[:3], 2) + "?",
+				"Its passwords or permissions are deleted. Disabling a user can be undone instead.", "Reset"}
+		}
 	case "acl|deluser":
 		return &question{"Delete the user " + operands + "?", "Its passwords and permissions are deleted, and its " +
 			"clients are disconnected. Disabling a user can be undone instead.", "Delete"}
@@ -71,6 +80,10 @@ var fixedQuestions = map[string]*question{
 		"started, do that instead.", "Resume"},
 	"troupe|standby|promote": {"Stop following the source cluster?", "This cluster becomes writable, and never gets " +
 		"the source's later writes.", "Promote"},
+}
+
+func isResetRule(rule []byte) bool {
+	return strings.EqualFold(string(rule), "reset") || strings.EqualFold(string(rule), "resetpass")
 }
 
 // joinArgs returns the arguments from the given index on, for a message.

@@ -33,7 +33,7 @@ const (
 
 var (
 	errReadOnly = errors.New("not executed: the console is read-only; press u for 10 minutes of write access")
-	errConflict = errors.New("not saved: the value has changed since it was loaded; reload it and edit it again")
+	errConflict = errors.New("not saved: the value has changed since it was loaded; cancel, reload and edit it again")
 	errBusyKey  = errors.New("not saved: other clients kept modifying the key during the edit; try again")
 )
 

@@ -39,6 +39,7 @@ type watcher struct {
 	statsCommand *command.Info
 	journal      health.Journal
 	alerts       alertState
+	state        serviceState  // as last recorded in journal
 	sampledUsers *acl.Users    // the users at the last sample of sampleUsers
 	done         chan struct{} // closed when run has returned
 
@@ -128,9 +129,40 @@ func (w *watcher) recordEvents(topo *topology.Topology) {
 			w.cfg.Log.Warn("shards rebalanced", "detail", e.Message)
 		}
 	}
+	w.recordOwnState(topo)
 	for _, text := range w.cfg.Importer.TakeEvents() {
 		w.journal.Record(health.Event{At: w.cfg.Clock.UnixMilli(), Message: text, Label: "import"})
 	}
+}
+
+// serviceState says whether a node serves clients.
+type serviceState int
+
+const (
+	starting serviceState = iota
+	serving
+	fenced
+)
+
+// recordOwnState records that this node has started, or has lost or regained quorum. The topology shows none of that,
+// and these may be the only events of an outage of the whole cluster.
+func (w *watcher) recordOwnState(topo *topology.Topology) {
+	before, isFenced, summary := w.state, w.cfg.Lease.Fenced(), ""
+	switch {
+	case before == starting && !isFenced && !w.cfg.Loading.Active():
+		w.state, summary = serving, " started"
+	case before == serving && isFenced:
+		w.state, summary = fenced, " lost quorum"
+	case before == fenced && !isFenced:
+		w.state, summary = serving, " regained quorum"
+	default:
+		return
+	}
+	name := "This node"
+	if self := topo.Member(topo.Self); self != nil {
+		name = self.Name
+	}
+	w.journal.Record(health.Event{At: w.cfg.Clock.UnixMilli(), Message: name + summary, Label: name + summary})
 }
 
 // checkAlerts does the alert work that is due. Only the catalog leader, a standalone node or a node that has lost

@@ -247,8 +247,8 @@ function NodeChoice() {
     </select>`
 }
 
-function CoverageNote({ data, stats }) {
-  if (!data || !isIncomplete(stats.coverage) && !data.values.coverage.some(isIncomplete)) return null
+function CoverageNote({ data }) {
+  if (!data?.values.coverage.some(isIncomplete)) return null
   return html`
     <span id="incomplete" class="muted">
       <i class="swatch"></i> Shaded totals are too low, because the history of a node is missing.
@@ -263,7 +263,7 @@ export function Charts({ fixedNode }) {
   return html`
     <div class="charts">
       <p class="chart-controls">
-        ${!fixedNode && html`<${NodeChoice}/>`}<${CoverageNote} data=${data} stats=${stats}/>
+        ${!fixedNode && html`<${NodeChoice}/>`}<${CoverageNote} data=${data}/>
       </p>
       ${data && CHARTS.map(chart => html`
         <div class="chart" key=${chart.name}>

@@ -82,7 +82,7 @@ export function NodeActions({ node }) {
   const name = quoteArgument(node.name)
   if (node.state == 'down') return html`<${CommandButton} command=${'TROUPE REMOVE ' + name}>Remove node…<//>`
   return view.value.nodes.length > 1 && node.state == 'up' && html`
-    <${CommandButton} command=${'TROUPE DRAIN ' + name}>Drain<//>`
+    <${CommandButton} command=${'TROUPE DRAIN ' + name}>Drain…<//>`
 }
 
 function NodeCard({ node, styles }) {

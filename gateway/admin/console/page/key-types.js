@@ -109,6 +109,16 @@ function StreamEntry({ value: [[, fields]] }) {
     </p>`
 }
 
+function SetMember({ of: { db, name }, id, save }) {
+  const rename = async bytes => {
+    if (bytes == id) return
+    if (await read(db, 'SISMEMBER', name, bytes) == 1) throw new Error('Not saved: the set already has that member.')
+    // SADD comes first, because removing the only member would delete the key and its TTL.
+    await save(['SADD', name, bytes], ['SREM', name, id])
+  }
+  return html`<${Value} value=${id} save=${rename}/>`
+}
+
 function Vector({ of: { db, name }, id, value, save }) {
   const { data, error } = useLoad(async () => (await readReplies(db, [
     ['VEMB', name, id], ['VSIM', name, 'ELE', id, 'WITHSCORES', 'COUNT', NEIGHBORS + 1],
@@ -195,9 +205,7 @@ export const COLLECTIONS = {
     contains: (name, id) => ['SISMEMBER', name, id],
     remove: (name, id) => [['SREM', name, id]],
     addFields: ['Member'], add: ({ name }, id) => ['SADD', name, id],
-    // SADD comes first, because removing the only member would delete the key and its TTL.
-    Element: ({ of: { name }, id, save }) => html`
-      <${Value} value=${id} save=${bytes => bytes != id && save(['SADD', name, bytes], ['SREM', name, id])}/>`,
+    Element: SetMember,
   },
   zset,
   stream: {
