@@ -169,6 +169,12 @@ func TestLiveViewPermissions(t *testing.T) {
 		t.Errorf("PUBLISH counts %s receivers, but a view is not one", got)
 	}
 
+	a.mustDo("ACL", "SETUSER", "reader", "on", ">p", "~*", "&mine:*", "+info", "+monitor")
+	reader := mustOpenLive(t, base, liveToken(t, base, "reader", "p"), "show=commands&seconds=60&filter=news")
+	a.mustDo("PUBLISH", "theirs:news", "f")
+	a.mustDo("PUBLISH", "mine:news", "g")
+	reader.expect("PUBLISH mine:news g")
+
 	a.mustDo("ACL", "SETUSER", "one", "-monitor")
 	if got := commands.end(); got != "your user has lost access" {
 		t.Errorf("without MONITOR, the view ended because %s", got)

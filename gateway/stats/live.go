@@ -5,6 +5,7 @@ import (
 	"errors"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -140,10 +141,10 @@ func (t *LiveTap) Message(client string, subscribe *command.Info, channel, paylo
 }
 
 // mayReadCommand reports whether a command names only keys that the user may read. The arguments of a script, of SORT
-// and of a command without keys, such as SCAN, can name any key.
+// and of a command without keys, such as SCAN, can name any key. The channels of a command must be the user's too.
 func mayReadCommand(u *acl.User, info *command.Info, args [][]byte) bool {
 	if u.MayReadAll() {
-		return true
+		return info.Flags&command.PubSub == 0 || mayUseChannels(u, info, args)
 	}
 	if info.Group == command.GroupScripting || info.Name == "sort" || info.Name == "sort_ro" {
 		return false
@@ -151,6 +152,15 @@ func mayReadCommand(u *acl.User, info *command.Info, args [][]byte) bool {
 	keys, err := command.Keys(info, args, nil)
 	return err == nil && len(keys) > 0 &&
 		!slices.ContainsFunc(keys, func(k command.KeyPos) bool { return !u.MayRead(args[k.Pos]) })
+}
+
+func mayUseChannels(u *acl.User, info *command.Info, args [][]byte) bool {
+	channels := args[1:]
+	if strings.HasSuffix(info.Name, "publish") {
+		channels = args[1:2]
+	}
+	isPattern := info.Name == "psubscribe" || info.Name == "punsubscribe"
+	return !slices.ContainsFunc(channels, func(name []byte) bool { return !u.MayUseChannel(name, isPattern) })
 }
 
 // sample reports whether the view examines the next command or message.

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/admin/health"
 	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/shard/command"
@@ -43,9 +44,10 @@ func (c *Console) questionFor(ctx context.Context, req *runRequest, info *comman
 			"which must have the memory for them and be at least as many as the replication factor. Only a restart " +
 			"of the node undoes that.", "Drain"}
 	case "acl|setuser":
-		if slices.ContainsFunc(args[min(3, len(args)):], isResetRule) {
-			return &question{"Reset the user " + joinArgs(args[:3], 2) + "?",
-				"Its passwords or permissions are deleted. Disabling a user can be undone instead.", "Reset"}
+		return userQuestion(req.user.Name, string(args[2]), args[3:])
+	case "function|load":
+		if len(args) > 3 { // The only option is REPLACE.
+			return &question{"Replace the function library of the same name?", keepLibraries, "Replace"}
 		}
 	case "acl|deluser":
 		return &question{"Delete the user " + operands + "?", "Its passwords and permissions are deleted, and its " +
@@ -56,6 +58,9 @@ func (c *Console) questionFor(ctx context.Context, req *runRequest, info *comman
 		if policy := strings.ToLower(joinArgs(args, 3)); policy == "flush" || policy == "replace" {
 			return &question{"Replace the existing function libraries?", keepLibraries, "Replace"}
 		}
+	case "swapdb":
+		return &question{"Swap the databases " + joinArgs(args, 1) + "?",
+			"Their clients see the keys of the other database at once, until you swap them again.", "Swap"}
 	case "client|kill":
 		return &question{"Disconnect the clients that match " + operands + "?",
 			"They lose their open transactions, and the replies to the commands that they have sent.", "Disconnect"}
@@ -82,8 +87,22 @@ var fixedQuestions = map[string]*question{
 		"the source's later writes.", "Promote"},
 }
 
-func isResetRule(rule []byte) bool {
-	return strings.EqualFold(string(rule), "reset") || strings.EqualFold(string(rule), "resetpass")
+// userQuestion returns the question for ACL SETUSER, or nil if the rules only grant something or disable another user.
+func userQuestion(self, name string, rules [][]byte) *question {
+	for _, text := range rules {
+		rule := strings.ToLower(string(text))
+		removes := strings.IndexAny(rule, "-<!") == 0 || strings.HasPrefix(rule, "reset") ||
+			slices.Contains([]string{"nopass", "nocommands", "clearselectors"}, rule)
+		if removes || rule == "off" && name == self {
+			q := &question{fmt.Sprintf("Remove passwords or permissions of the user %.200s?", name),
+				"Its clients can be refused or disconnected. `ACL GETUSER` shows what it has now.", "Change the user"}
+			if name == self {
+				q.Detail += " You are logged in as this user, so you can lock yourself out."
+			}
+			return q
+		}
+	}
+	return nil
 }
 
 // joinArgs returns the arguments from the given index on, for a message.
@@ -105,6 +124,10 @@ func removalQuestion(st *control.ClusterStatus, name string) *question {
 		return q
 	}
 	n := &st.Nodes[i]
+	if n.State == topology.Up.String() {
+		q.Detail = "It is up, so the cluster will refuse. Drain it, and then stop it."
+		return q
+	}
 	q.Detail = "Its data directory can never be used again. "
 	if n.Shards > 0 && n.StoredAt == 0 {
 		q.Title = fmt.Sprintf("Permanently remove %s, and lose the keys of its %s?", name,

@@ -13,6 +13,12 @@ export function confirmAction({ title, detail, action }) {
   return new Promise(resolve => { question.value = { title, detail, action, answer: resolve } })
 }
 
+// A question belongs to the page that has asked it.
+addEventListener('hashchange', () => {
+  question.value?.answer(false)
+  question.value = null
+})
+
 // The Cancel button comes first and has the focus, so that neither Enter nor Esc destroys anything.
 function Dialog({ title, detail, action, answer }) {
   const dialog = useRef()
