@@ -37,10 +37,7 @@ func (d *dir) path(name string) string { return filepath.Join(d.root, filepath.F
 
 // Create implements Store. It links a complete file to the name, because a link, unlike a rename, fails if that exists.
 func (d *dir) Create(ctx context.Context, name string, data []byte) error {
-	_, err := interruptibly(ctx, d.running, func() (struct{}, error) {
-		return struct{}{}, d.create(d.path(name), data)
-	})
-	return err
+	return changeInterruptibly(ctx, d.running, func() error { return d.create(d.path(name), data) })
 }
 
 func (d *dir) create(path string, data []byte) error {
@@ -160,15 +157,14 @@ func (d *dir) isInternal(entry fs.DirEntry) bool {
 
 // Delete implements Store.
 func (d *dir) Delete(ctx context.Context, name string) error {
-	_, err := interruptibly(ctx, d.running, func() (struct{}, error) {
+	return changeInterruptibly(ctx, d.running, func() error {
 		path := d.path(name)
 		if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return struct{}{}, err
+			return err
 		}
 		for path = filepath.Dir(path); path != d.root && os.Remove(path) == nil; { // That fails unless it is empty.
 			path = filepath.Dir(path)
 		}
-		return struct{}{}, nil
+		return nil
 	})
-	return err
 }

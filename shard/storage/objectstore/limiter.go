@@ -1,6 +1,9 @@
 package objectstore
 
-import "context"
+import (
+	"context"
+	"time"
+)
 
 // maxRunning limits a store's operations in progress, and with them the threads and the memory that a file system or a
 // server can tie up when it hangs.
@@ -31,4 +34,27 @@ func interruptibly[T any](ctx context.Context, running limiter, f func() (T, err
 	case <-ctx.Done():
 		return zero, context.Cause(ctx)
 	}
+}
+
+// changeGrace is how long a change that has started may still take once its context is done.
+const changeGrace = 3 * time.Second
+
+// changeInterruptibly is like interruptibly, but gives f changeGrace to finish. Unless the file system hangs, a
+// directory therefore does not change after the node that uses it has stopped.
+func changeInterruptibly(ctx context.Context, running limiter, f func() error) error {
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	delayed, abandon := context.WithCancelCause(context.WithoutCancel(ctx))
+	defer abandon(nil)
+	stop := context.AfterFunc(ctx, func() {
+		select {
+		case <-time.After(changeGrace):
+			abandon(context.Cause(ctx))
+		case <-delayed.Done():
+		}
+	})
+	defer stop()
+	_, err := interruptibly(delayed, running, func() (struct{}, error) { return struct{}{}, f() })
+	return err
 }
