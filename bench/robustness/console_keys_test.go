@@ -200,7 +200,7 @@ const keepBrowsing = `window.browsing = setInterval(() => [...document.querySele
 // million. The test reports its measurements and does not judge them.
 func TestConsoleBrowsingSpeed(t *testing.T) {
 	if *consoleKeys == 0 {
-		t.Skip("-console.keys is not set")
+		t.Skip("set -console.keys to run this benchmark")
 	}
 	const rounds, phase, batch = 5, 10 * time.Second, 1000
 	a := startCluster(t, 3).nodes[0]

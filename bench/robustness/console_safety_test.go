@@ -54,8 +54,8 @@ func TestConsoleConfirmsIrreversibleCommands(t *testing.T) {
 	}
 }
 
-// TestConsoleLayout opens every screen at two widths, while the cluster is healthy and during an outage. Nothing may
-// stick out of the window, and no script may fail. If TROUPE_PICTURES names a directory, it saves screenshots there.
+// TestConsoleLayout opens every screen at two widths, while the cluster is healthy and during an outage. It fails if an
+// element overflows the window or a script throws. It saves screenshots in the directory TROUPE_PICTURES, if set.
 func TestConsoleLayout(t *testing.T) {
 	t.Parallel()
 	c := startWithDirs(t, 3, "--replication-factor", "1", "--shards", "18", "--backup-url", t.TempDir())

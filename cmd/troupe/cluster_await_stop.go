@@ -12,8 +12,8 @@ import (
 	"github.com/troupedb/troupe/gateway/admin/health"
 )
 
-// notServingTimeout is how long a node must have been out of service before await-stop lets it go. It is longer than a
-// failover or an election.
+// notServingTimeout is how long a node must have been out of service before await-stop allows it to stop. It is
+// longer than a failover or an election, so that a brief interruption does not count.
 const notServingTimeout = 10 * time.Second
 
 func awaitStopCommand(node *nodeClient) *cobra.Command {

@@ -44,10 +44,11 @@ func TestCPUProfileLimits(t *testing.T) {
 	if got := (Request{CPUSeconds: math.MaxInt}).cpuDuration(); got != MaxCPUProfile {
 		t.Errorf("a peer can ask for a profile of %v", got)
 	}
-	if err := pprof.StartCPUProfile(io.Discard); err != nil {
-		t.Skip(err)
+	// If this fails, the flag -cpuprofile has already started a profile, which serves the test equally well.
+	err := pprof.StartCPUProfile(io.Discard)
+	if err == nil {
+		defer pprof.StopCPUProfile()
 	}
-	defer pprof.StopCPUProfile()
 	report := newCollector(Sources{}).collectLocal(Request{Files: []string{CPUProfile}})
 	if !strings.Contains(report[CPUProfile].Missing, "only one CPU profile at a time") {
 		t.Errorf("a second profile: %q", report)

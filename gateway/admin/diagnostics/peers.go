@@ -46,7 +46,7 @@ func (c *Collector) serve(_ topology.MemberNumber, content []byte, respond func(
 }
 
 // Collect returns the files of a node, where 0 means this node. It blocks for at most the duration of the CPU profile
-// and a few seconds. It fails if the node is another one and does not respond.
+// and a few seconds. It returns an error if a remote node does not respond.
 func (c *Collector) Collect(node topology.MemberNumber, r Request) (Report, error) {
 	if node == 0 {
 		return c.collectLocal(r), nil

@@ -38,7 +38,7 @@ type Finding struct {
 	// Reasons holds stable identifiers for the causes that Detail describes, if the finding can have several. An alert
 	// is reported again when they change, because the advice changes with them.
 	Reasons []string `json:"reasons,omitempty"`
-	// Nodes holds the names of the nodes that the finding is about. It is empty if that is the cluster as a whole.
+	// Nodes holds the names of the nodes that the finding is about. It is empty for a cluster-wide finding.
 	Nodes []string `json:"nodes,omitempty"`
 }
 

@@ -117,7 +117,7 @@ func (s *Service) serve(req request) (resp response) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	user, v := s.admission.Limits().Users.Find(req.User), s.views[req.ID]
-	// Users are immutable. If this one has been replaced, it may have lost the right to see the buffered lines.
+	// A change of permissions replaces the user, who may then no longer be allowed to see the buffered lines.
 	if v != nil && (req.Close || v.user != user) {
 		s.remove(req.ID, v)
 		v = nil

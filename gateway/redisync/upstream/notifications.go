@@ -177,7 +177,8 @@ func (s *scanner) listen(conn *sourceConn) error {
 		s.changes.update(func(n *notificationState) { n.pongs = n.pings })
 	}()
 	pinger.Go(func() {
-		// If a write fails, so does a read. The subscription is needed only if the source has Sentinels.
+		// Errors of writes are not reported here, because the read below then fails too. Sentinels announce a failover
+		// on helloChannel, which is silent if the source has none.
 		for err := conn.send("SUBSCRIBE", helloChannel); err == nil && sleep(ctx, pingInterval) == nil; {
 			s.changes.update(func(n *notificationState) { n.pings++ })
 			err = conn.send("PING")

@@ -45,8 +45,9 @@ export async function request(path, options = {}) {
 
 export const getJSON = async path => (await request(path)).json()
 
-// runCommand runs a command, given as a line or as a list of arguments, in the database db. It returns
-// {text, value, failed, locked, selected}. It asks the user first if the node finds the command irreversible.
+// runCommand runs a command, given as a line or as a list of arguments, in the database db. If the node reports
+// that the command is irreversible, the user must confirm it first. The result is the node's response to /run, in which
+// text is the formatted reply and failed is true after an error, including a failure of the request itself.
 export async function runCommand(command, db = 0, confirmed = false) {
   const input = typeof command == 'string' ? { line: command } : { args: command }
   const body = JSON.stringify({ ...input, db, confirmed, unlocked: writable.value })
