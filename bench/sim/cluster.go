@@ -112,6 +112,12 @@ func (c *cluster) addMachine() *machine {
 		cluster: c, name: fmt.Sprint(prefix, number), disk: vfs.NewMemory(),
 		host: c.net.AddHost(netip.AddrFrom4([4]byte{127, 77, subnet, byte(number)})),
 	}
+	if number <= len(c.scenario.zones) {
+		m.zone = c.scenario.zones[number-1]
+	}
+	if number <= len(c.scenario.maxMemory) {
+		m.maxMemory = c.scenario.maxMemory[number-1]
+	}
 	c.machines = append(c.machines, m)
 	return m
 }
@@ -213,10 +219,11 @@ func (c *cluster) checkSettled(status *control.ClusterStatus) error {
 		return errors.New("no catalog leader")
 	case len(status.Nodes) != len(running):
 		return fmt.Errorf("%d members instead of %d", len(status.Nodes), len(running))
-	case len(status.Voters) < min((len(running)-1)|1, maxVoters):
-		return fmt.Errorf("only %d voters", len(status.Voters))
 	case len(status.Moves) > 0:
 		return fmt.Errorf("shard %d is moving", status.Moves[0].Shard)
+	}
+	if err := checkVoters(status); err != nil {
+		return err
 	}
 	replicas := min(c.scenario.ReplicationFactor, len(c.dataNodes())) - 1
 	for _, n := range status.Nodes {
@@ -240,6 +247,30 @@ func (c *cluster) checkSettled(status *control.ClusterStatus) error {
 
 // maxVoters is the largest number of catalog voters. A settled cluster has an odd number of them.
 const maxVoters = 5
+
+// checkVoters returns an error if there could be more voters, or if one of three or more zones is vital to the quorum.
+func checkVoters(status *control.ClusterStatus) error {
+	nodes, voters := map[string]int{}, map[string]int{}
+	for _, n := range status.Nodes {
+		nodes[n.Zone]++
+		if slices.Contains(status.Voters, n.Number) {
+			voters[n.Zone]++
+		}
+	}
+	eligible := len(status.Nodes)
+	if len(nodes) >= 3 {
+		for zone, count := range nodes {
+			if 2*voters[zone] >= len(status.Voters) {
+				return fmt.Errorf("zone %q has %d of %d voters", zone, voters[zone], len(status.Voters))
+			}
+			eligible -= max(count-maxVoters/2, 0)
+		}
+	}
+	if len(status.Voters) < min((eligible-1)|1, maxVoters) {
+		return fmt.Errorf("only %d voters", len(status.Voters))
+	}
+	return nil
+}
 
 func (c *cluster) running() []*machine {
 	return slices.DeleteFunc(slices.Clone(c.machines), func(m *machine) bool { return m.process == nil })

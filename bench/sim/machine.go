@@ -34,7 +34,8 @@ const restartDelay = time.Second
 
 // NodeConfig describes one process of a node. Its fields correspond to those of server.Config and server.ClusterConfig.
 type NodeConfig struct {
-	Name, Host        string
+	Name, Host, Zone  string
+	MaxMemory         string
 	Join              []string
 	Expect            int
 	Slots             *topology.Slots
@@ -64,6 +65,8 @@ type RunNode func(ctx context.Context, n NodeConfig) error
 type machine struct {
 	cluster   *cluster
 	name      string
+	zone      string
+	maxMemory string
 	witness   bool
 	ephemeral bool // the node has no --dir, although the scenario has a sync policy
 	host      *memnet.Host
@@ -103,7 +106,7 @@ func (m *machine) start(expect int) {
 	m.process = p
 	m.setClock(m.offset, m.drift)
 	n := NodeConfig{
-		Name: m.name, Host: m.host.IP().String(), Expect: expect, Slots: c.slots,
+		Name: m.name, Host: m.host.IP().String(), Zone: m.zone, MaxMemory: m.maxMemory, Expect: expect, Slots: c.slots,
 		ReplicationFactor: c.scenario.ReplicationFactor, Witness: m.witness, AutoSplit: c.scenario.autoSplit,
 		Network: p.network, Disk: m.disk.Disk(), Clock: p.clock.Clock(),
 		Logger: c.journal.nodeLogger(ctx, m.name), Terminate: p.terminate,

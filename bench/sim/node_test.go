@@ -95,7 +95,7 @@ func serverConfig(n sim.NodeConfig) (server.Config, error) {
 	cfg := server.DefaultConfig()
 	cfg.Network, cfg.Disk, cfg.Clock, cfg.Logger = n.Network, n.Disk, n.Clock, n.Logger
 	cfg.Bind, cfg.Port, cfg.PortExplicit = n.Host, sim.ClientPort, true
-	cfg.ClusterModePort = sim.ClusterModePort
+	cfg.ClusterModePort, cfg.MaxMemory = sim.ClusterModePort, n.MaxMemory
 	cfg.Loops, cfg.Portable = max(n.SharedLoops, 1), true
 	cfg.Dump = server.DumpConfig{Dir: n.Dir, Sync: n.Sync}
 	cfg.Settings = map[string]string{}
@@ -115,8 +115,8 @@ func serverConfig(n sim.NodeConfig) (server.Config, error) {
 		}
 	}
 	cfg.Cluster = &server.ClusterConfig{
-		Name: n.Name, Cluster: "sim", Host: n.Host, Dir: n.Dir, Join: n.Join, Expect: n.Expect, Secret: secret,
-		PeerPort: sim.PeerPort, GossipPort: sim.GossipPort, ActorPort: sim.ActorPort,
+		Name: n.Name, Zone: n.Zone, Cluster: "sim", Host: n.Host, Dir: n.Dir, Join: n.Join, Expect: n.Expect,
+		Secret: secret, PeerPort: sim.PeerPort, GossipPort: sim.GossipPort, ActorPort: sim.ActorPort,
 		ReplicationFactor: n.ReplicationFactor, Witness: n.Witness, AllowEphemeral: n.Dir == "",
 	}
 	return cfg, err

@@ -30,6 +30,9 @@ type Scenario struct {
 	standby      bool               // see withStandby
 	keyPatterns  []string           // the cluster's initial key patterns
 	refusals     []string           // see history.CheckOptions
+	// zones and maxMemory hold each machine's --zone and --maxmemory, in the order in which the machines are created:
+	// the data nodes, the witnesses, and then any that a fault adds. A machine without an element has the default.
+	zones, maxMemory []string
 	// restoresOldCopy is like MayLoseLogTails, for a node that returns with an older copy of its directory.
 	restoresOldCopy bool
 	// faultCount and clients override the defaults if they are not 0.
@@ -527,6 +530,11 @@ var baseScenarios = []*Scenario{
 	{
 		Name: "old-directory-unreplicated", Nodes: []int{2, 3}, ReplicationFactor: 1, Sync: "everysec",
 		restoresOldCopy: true, faults: []fault{restartOneWithOldDirectory}, workloads: onlyPipelines, clients: 2,
+		faultCount: 1,
+	},
+	{
+		Name: "zone-outage", Nodes: []int{5}, ReplicationFactor: 2, Sync: "everysec",
+		zones: []string{"a", "a", "a", "b", "c"}, faults: []fault{loseFirstZone}, workloads: onlyPipelines, clients: 2,
 		faultCount: 1,
 	},
 	{

@@ -471,9 +471,9 @@ func (w *clusterWorld) checkConverged(seed uint64) {
 			t.Errorf("seed %d: shard %d is still moving", seed, i)
 		}
 	}
-	voters, zones, allZones := 0, map[string]int{}, map[string]bool{}
+	voters, zones, allZones := 0, map[string]int{}, map[string]int{}
 	for i := range members {
-		allZones[members[i].Zone] = true
+		allZones[members[i].Zone]++
 	}
 	for _, p := range w.peers {
 		m := w.s.ByRaftID(p.ID)
@@ -485,7 +485,18 @@ func (w *clusterWorld) checkConverged(seed uint64) {
 			zones[m.Zone]++
 		}
 	}
-	if want := min(5, (len(members)+1)/2*2-1); voters != want || len(w.peers) != len(members) {
+	want := min(5, (len(members)+1)/2*2-1)
+	if len(allZones) == 3 {
+		for zone, count := range allZones {
+			if count == len(members)-2 {
+				want = 3
+			}
+			if 2*zones[zone] > voters {
+				t.Errorf("seed %d: zone %s has %d of %d voters", seed, zone, zones[zone], voters)
+			}
+		}
+	}
+	if voters != want || len(w.peers) != len(members) {
 		t.Errorf("seed %d: %d voters, %d peers, %d members", seed, voters, len(w.peers), len(members))
 	}
 	if len(zones) != min(voters, len(allZones)) {

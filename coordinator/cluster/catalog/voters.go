@@ -156,18 +156,33 @@ func (c *Controller) voterCandidates(s *State, v View) (candidates []voterCandid
 	return candidates
 }
 
+// minZones is the smallest number of zones with which a quorum can survive the loss of any one of them.
+const minZones = 3
+
+// voterCount returns the number of voters that the cluster should have. That is the largest odd number that the members
+// allow, up to MaxVoters, unless only a smaller number keeps every zone from having a majority. Members that are down
+// count too, so that an outage does not change the result. Members without a zone count as one zone.
+func (s *State) voterCount() int {
+	eligible, zones := 0, map[string]int{}
+	for i := range s.members {
+		if m := &s.members[i]; !m.Leaving {
+			eligible++
+			zones[m.Zone]++
+		}
+	}
+	if len(zones) >= minZones {
+		for _, members := range zones {
+			eligible -= max(members-MaxVoters/2, 0)
+		}
+	}
+	return min(MaxVoters, (eligible+1)/2*2-1)
+}
+
 // desiredVoters returns the Raft IDs of the one, three or five members that should be voters. It spreads them across
 // zones and excludes leaving members, but not down members. Current voters win ties. If every member is leaving, the
 // current voters remain.
 func (c *Controller) desiredVoters(s *State, v View) []uint64 {
-	staying := 0
-	for i := range s.members {
-		if !s.members[i].Leaving {
-			staying++
-		}
-	}
-	size := min(MaxVoters, (staying+1)/2*2-1) // the largest odd number that does not exceed staying
-	candidates := c.voterCandidates(s, v)
+	size, candidates := s.voterCount(), c.voterCandidates(s, v)
 	for i := range candidates {
 		candidates[i].dead = candidates[i].dead || size == 1 && candidates[i].member.Restarting
 	}

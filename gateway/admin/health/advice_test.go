@@ -29,6 +29,14 @@ func replicateEverywhere(st *control.ClusterStatus) {
 	}
 }
 
+// addWitnesses adds a witness in each of the zones.
+func addWitnesses(st *control.ClusterStatus, zones ...string) {
+	for _, zone := range zones {
+		st.Nodes = append(st.Nodes, control.NodeStatus{Number: topology.MemberNumber(len(st.Nodes) + 1), Zone: zone,
+			State: "up", NodeData: control.NodeData{Witness: true}})
+	}
+}
+
 // oversizedReplica chooses the third node as a replica of the first, whose shards do not fit there.
 func oversizedReplica(c *Cluster) {
 	c.Status.Nodes[0].Syncing, c.Nodes[0].Shards[0].Bytes = []topology.MemberNumber{3}, 56
@@ -69,6 +77,15 @@ func TestAdviceFitsTheSituation(t *testing.T) {
 		"most voters in one zone": {func(_ *Cluster, st *control.ClusterStatus) {
 			st.Nodes[0].Zone, st.Nodes[1].Zone, st.Nodes[2].Zone = "x", "x", "y"
 		}, []string{"but losing zone x would lose quorum"}, reassurance},
+		"three voters because of the zones": {func(_ *Cluster, st *control.ClusterStatus) {
+			st.Nodes[0].Zone, st.Nodes[1].Zone, st.Nodes[2].Zone = "x", "y", "z"
+			addWitnesses(st, "y", "y")
+		}, []string{"but losing two of its three voters would lose quorum", "zone y would otherwise have a majority",
+			"add a node or a witness outside zone y"}, reassurance},
+		"three voters until more are promoted": {func(_ *Cluster, st *control.ClusterStatus) {
+			st.Nodes[0].Zone, st.Nodes[1].Zone, st.Nodes[2].Zone = "x", "y", "z"
+			addWitnesses(st, "y", "z")
+		}, []string{"Any one node can fail"}, "zone"},
 		"all nodes in one zone": {func(_ *Cluster, st *control.ClusterStatus) {
 			st.Nodes[0].Zone, st.Nodes[1].Zone, st.Nodes[2].Zone = "x", "x", "x"
 		}, []string{reassurance}, "zone"},

@@ -20,7 +20,7 @@ func healthyFinding(c *Cluster) Finding {
 		replicated += " " + countIs(empty, "node") + " still empty."
 	}
 	f := Finding{Name: "healthy", Level: OK, Summary: "The cluster is healthy. No action is needed."}
-	switch voter, zone := quorumCriticalNode(st), quorumCriticalZone(st); {
+	switch voter, zone, crowded := quorumCriticalNode(st), quorumCriticalZone(st), zoneLimitingVoters(st); {
 	case drainMessage(st) != "":
 		f.Summary, f.Detail = available, drainMessage(st)+" "+shards+" served by the other nodes."
 	case dataNodeCount(st) < 2 && c.totalKeys() == 0 && len(c.Nodes) > 0:
@@ -47,6 +47,10 @@ func healthyFinding(c *Cluster) Finding {
 		f.Summary = "The cluster is healthy, but losing zone " + zone + " would lose quorum."
 		f.Detail = replicated + faultTolerance(st) + " To tolerate the loss of a zone, spread " +
 			"the nodes evenly over at least three zones."
+	case crowded != "":
+		f.Summary = "The cluster is healthy, but losing two of its three voters would lose quorum."
+		f.Detail = fmt.Sprintf("%s%s Only three nodes vote, because zone %s would otherwise have a majority. To get "+
+			"five voters, add a node or a witness outside zone %[3]s.", replicated, faultTolerance(st), crowded)
 	default:
 		f.Detail = replicated + faultTolerance(st)
 	}
@@ -141,6 +145,24 @@ func quorumCriticalZone(st *control.ClusterStatus) string {
 		elsewhere := func(other control.NodeStatus) bool { return other.Zone != n.Zone }
 		if voters[n.Zone]++; 2*voters[n.Zone] >= len(st.Voters) && slices.ContainsFunc(st.Nodes, elsewhere) {
 			return n.Zone
+		}
+	}
+	return ""
+}
+
+// zoneLimitingVoters returns the zone because of which a cluster of five or more nodes has only three voters, or "".
+// That zone has all nodes but two, so it would have three of five voters.
+func zoneLimitingVoters(st *control.ClusterStatus) string {
+	nodes := map[string]int{}
+	for i := range st.Nodes {
+		nodes[st.Nodes[i].Zone]++
+	}
+	if len(st.Voters) != 3 || len(nodes) != 3 {
+		return ""
+	}
+	for zone, count := range nodes {
+		if count >= 3 && count == len(st.Nodes)-2 {
+			return zone
 		}
 	}
 	return ""
