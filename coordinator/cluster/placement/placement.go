@@ -14,15 +14,6 @@ const tolerance = 10
 // maxLoad caps a shard's load and command rate, so that sums over all shards cannot overflow.
 const maxLoad = 1 << 48
 
-// Member describes a cluster member to Plan.
-type Member struct {
-	Number topology.MemberNumber
-	Zone   string
-	State  topology.State
-	// Persistent is set if the member keeps its shards on disk.
-	Persistent bool
-}
-
 // MayHandOff reports whether from, which is stopping, may give its shards to the member to. Shards that are on a disk
 // must stay on one, because the whole cluster may be stopping.
 func MayHandOff(from, to *topology.Member) bool { return from.DiskID == 0 || to.DiskID != 0 }
@@ -43,25 +34,6 @@ func SwitchoverTarget(replicas, candidates []*topology.Member) *topology.Member 
 	return slices.MinFunc(candidates, func(a, b *topology.Member) int {
 		return cmp.Or(cmp.Compare(shortcomings(a), shortcomings(b)), cmp.Compare(a.Number, b.Number))
 	})
-}
-
-// Shard describes a shard to Plan. For a moving shard, Primary should be the move's target.
-type Shard struct {
-	Primary topology.MemberNumber // the shard is unassigned if no member has this number
-	// FirstSlot and Slots are the shard's range, which must not be empty.
-	FirstSlot int
-	Slots     int64
-	// Load is the shard's size in any unit, or 0 if it is unknown.
-	Load int64
-	// OpsPerSec is the shard's command rate.
-	OpsPerSec int64
-	// Pinned prevents the shard from being moved, for example because it is already moving.
-	Pinned bool
-	// Oversized is set if the shard holds too much data, and Hot if it uses too much of a CPU core.
-	Oversized, Hot bool
-	// DataMedian and OpsMedian are the slots at which a split would about halve the shard's data and its commands. Each
-	// is 0 if no such slot is known.
-	DataMedian, OpsMedian int
 }
 
 // Reason is why a shard is moved or split.
