@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/troupedb/troupe/coordinator/cluster/catalog"
 	"github.com/troupedb/troupe/coordinator/cluster/recovery"
 )
 
@@ -25,6 +26,7 @@ type Cluster struct {
 	net        *nodeNetwork
 	raft       *raftGroup
 	lease      *leaseHolder
+	planner    *planner
 	reports    *reports
 	sealer     *sealer
 	proposer   *proposer
@@ -99,8 +101,9 @@ func newCluster(opts *Options, self *localNode) *Cluster {
 		renew:   opts.Clock.NewTicker(heartbeatInterval),
 		granted: make(chan struct{}), rejoinNeeded: make(chan struct{}, 1),
 	}
+	c.planner = &planner{opts: c.opts, tasks: c.tasks, queries: make(chan struct{}, maxPlanQueries)}
 	c.reports = &reports{
-		opts: c.opts, self: c.self, store: c.store, net: c.net, raft: c.raft,
+		opts: c.opts, self: c.self, store: c.store, net: c.net, raft: c.raft, planner: c.planner,
 		heartbeats: map[string]lastHeartbeat{}, partitioned: map[string]uint64{},
 	}
 	c.sealer = &sealer{opts: c.opts, self: c.self, tasks: c.tasks, store: c.store, net: c.net, raft: c.raft}
@@ -110,8 +113,9 @@ func newCluster(opts *Options, self *localNode) *Cluster {
 	}
 	c.leader = &leader{
 		opts: c.opts, self: c.self, tasks: c.tasks, store: c.store, net: c.net, raft: c.raft,
-		lease: c.lease, reports: c.reports, proposer: c.proposer,
+		lease: c.lease, planner: c.planner, reports: c.reports, proposer: c.proposer,
 		inbox: make(chan pendingHeartbeat, maxPendingHeartbeats), confirmed: make(chan confirmation, 1),
+		planned: make(chan *catalog.Plan, 1),
 	}
 	c.data = &localData{opts: c.opts, self: c.self, tasks: c.tasks, store: c.store, raft: c.raft}
 	c.discovery = &discovery{opts: c.opts, self: c.self, store: c.store, net: c.net, progress: progress}
@@ -144,6 +148,7 @@ func (c *Cluster) start(ctx context.Context, cancel context.CancelCauseFunc) (er
 		return err
 	}
 	c.sealer.start()
+	c.planner.start()
 	c.handleMessages()
 	c.joiner.previous.exclusiveSince = c.opts.leaseNow() + 1 // Round up to the next millisecond.
 	if err := c.raft.resume(ctx); err != nil {
@@ -242,6 +247,7 @@ func (c *Cluster) Stop() {
 		r.Stop()
 	}
 	c.tasks.wg.Wait()
+	errs = append(errs, c.planner.stop())
 	if c.net.transport != nil {
 		c.net.transport.Stop()
 	}

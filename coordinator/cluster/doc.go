@@ -11,6 +11,7 @@
 //   - discovery finds other nodes, and joiner bootstraps or joins a cluster with the shards in localData.
 //   - heartbeatSender sends heartbeats to the leader, whose acknowledgements renew the lease in leaseHolder.
 //   - leader responds to heartbeats and runs the lease manager and the controller while this node is the leader.
+//   - planner computes the plans for moves and splits in a supervised actor, so that they do not delay leases.
 //   - reports holds the status that members report in their heartbeats.
 //   - sealer seals the log of a failed primary on its replicas, through a supervised actor.
 //   - proposer submits entries to the catalog.

@@ -40,6 +40,7 @@ type leader struct {
 	net      *nodeNetwork
 	raft     *raftGroup
 	lease    *leaseHolder
+	planner  *planner
 	reports  *reports
 	proposer *proposer
 
@@ -56,6 +57,8 @@ type leader struct {
 	batchDue   <-chan time.Time // fires after batchDelay; nil if no batch is scheduled
 	confirming bool
 	confirmed  chan confirmation
+	planning   bool // the planner has yet to respond on planned, possibly to a request of an earlier term
+	planned    chan *catalog.Plan
 	// nextResignation is the earliest time at which resignIfStalled may try again.
 	nextResignation int64
 	// nextDurableOffsets is the earliest time at which the members' durable offsets are committed again.
@@ -91,6 +94,12 @@ func (l *leader) run() {
 				l.acknowledge(r.heartbeats)
 			}
 			l.scheduleBatch()
+		case plan := <-l.planned:
+			l.planning = false
+			if plan != nil && l.term != 0 { // After a panic, the next tick repeats the request.
+				l.controller.SetPlan(plan, l.opts.leaseNow())
+				l.tick()
+			}
 		}
 	}
 }
@@ -195,6 +204,10 @@ func (l *leader) tick() {
 	}
 	for _, a := range actions {
 		l.execute(a)
+	}
+	if in := l.controller.PlanRequest(); in != nil && !l.planning {
+		l.planning = true
+		l.planner.request(in, func(plan *catalog.Plan) { l.planned <- plan })
 	}
 }
 

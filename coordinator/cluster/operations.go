@@ -139,18 +139,19 @@ func (c *Cluster) EndMove(ctx context.Context, shard int, move uint64, commit bo
 // Rebalance asks the leader to balance the shards now, without the usual delay after a membership change. It returns
 // the number of moves in the current plan.
 func (c *Cluster) Rebalance(ctx context.Context) (moves int, err error) {
-	r, _ := c.Report(ctx) // An unresponsive leader is detected below.
-	moves = len(r.Plan)
-	if c.raft.status().IsLeader {
+	r, complete := c.Report(ctx)
+	switch addr := c.raft.leaderAddr(); {
+	case c.raft.status().IsLeader:
 		c.leader.rebalanceRequested.Store(true)
-		return moves, nil
-	}
-	addr := c.raft.leaderAddr()
-	if addr == "" {
+	case addr == "":
 		return 0, errNoLeader
+	default:
+		_, err = c.net.transport.Request(ctx, addr, kindRebalance, nil)
 	}
-	_, err = c.net.transport.Request(ctx, addr, kindRebalance, nil)
-	return moves, err
+	if err == nil && !complete {
+		return 0, errNoPlan
+	}
+	return len(r.Plan), err
 }
 
 // SetSettings changes cluster-wide settings, given as name-value pairs.

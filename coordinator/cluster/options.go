@@ -54,7 +54,8 @@ type Options struct {
 	// the wait lasts.
 	Progress func(node PendingNode, status string)
 
-	basePort int // first discovery port, or 0 for the default
+	basePort    int                                    // first discovery port, or 0 for the default
+	computePlan func(*catalog.PlanInput) *catalog.Plan // replaces catalog.ComputePlan in tests
 }
 
 // Storage describes the state that survives a restart.

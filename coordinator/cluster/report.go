@@ -53,11 +53,12 @@ type Move struct {
 // reports holds the contents of the heartbeats that this node has received as the leader or a voter. The lock order is
 // store.mu before reports.mu.
 type reports struct {
-	opts  *Options
-	self  *localNode
-	store *store
-	net   *nodeNetwork
-	raft  *raftGroup
+	opts    *Options
+	self    *localNode
+	store   *store
+	net     *nodeNetwork
+	raft    *raftGroup
+	planner *planner
 
 	mu         sync.Mutex
 	loads      catalog.Loads
@@ -99,7 +100,7 @@ func (rs *reports) record(s *catalog.State, from transport.From, h *heartbeat) {
 // fetch implements Cluster.Report.
 func (rs *reports) fetch(ctx context.Context) (r Report, complete bool) {
 	if rs.raft.status().IsLeader {
-		return rs.leaderReport(), true
+		return rs.reportWithPlan(ctx)
 	}
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
@@ -114,20 +115,43 @@ func (rs *reports) fetch(ctx context.Context) (r Report, complete bool) {
 }
 
 // handleRequest responds to a request for the leader's report.
-func (rs *reports) handleRequest(context.Context, transport.From, []byte) ([]byte, error) {
+func (rs *reports) handleRequest(ctx context.Context, _ transport.From, _ []byte) ([]byte, error) {
 	if !rs.raft.status().IsLeader {
 		return nil, errNoLeader
 	}
-	r := rs.leaderReport()
+	r, complete := rs.reportWithPlan(ctx)
+	if !complete {
+		return nil, errNoPlan
+	}
 	return r.encode(), nil
 }
 
-// leaderReport builds a report from the heartbeats that this node has received.
+// reportWithPlan builds the leader's report. The report lacks its plan and is incomplete if planning fails or takes
+// longer than reportTimeout.
+func (rs *reports) reportWithPlan(ctx context.Context) (r Report, complete bool) {
+	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
+	defer cancel()
+	var in *catalog.PlanInput
+	rs.store.read(func(s *catalog.State) {
+		rs.withLoads(func(loads *catalog.Loads) { in = s.PlanInput(loads) })
+	})
+	plan := rs.planner.query(ctx, in)
+	r = rs.leaderReport()
+	if plan == nil {
+		return r, false
+	}
+	rs.store.read(func(s *catalog.State) {
+		rs.withLoads(func(loads *catalog.Loads) { r.Plan = s.PlannedMoves(plan, loads) })
+	})
+	return r, true
+}
+
+// leaderReport builds a report without a plan from the heartbeats that this node has received.
 func (rs *reports) leaderReport() (r Report) {
 	rs.store.read(func(s *catalog.State) {
 		rs.mu.Lock()
 		defer rs.mu.Unlock()
-		r.Keys, r.Plan = slices.Repeat([]int64{Unknown}, s.Shards()), s.Plan(&rs.loads)
+		r.Keys = slices.Repeat([]int64{Unknown}, s.Shards())
 		r.Waits = rs.waiting.Waits(s, rs.opts.leaseNow())
 		for _, m := range s.Members() {
 			for _, k := range rs.loads.Keys(s, m.Number) {

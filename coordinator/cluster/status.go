@@ -40,8 +40,8 @@ func (c *Cluster) CatalogLog() (index, bytes uint64) {
 	return status.Applied, status.LogBytes
 }
 
-// Report returns the leader's report on all members. If the leader does not respond within reportTimeout, complete is
-// false and the report contains only what this node knows.
+// Report returns the leader's report on all members. If the leader does not respond or has no plan within
+// reportTimeout, complete is false and the report contains only what this node knows.
 func (c *Cluster) Report(ctx context.Context) (r Report, complete bool) { return c.reports.fetch(ctx) }
 
 // Missing returns the nodes and data that Recover would abandon.

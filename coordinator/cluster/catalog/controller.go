@@ -22,6 +22,9 @@ const (
 	// opsImbalanceTime is how long command rates must be continuously unbalanced before shards are moved. It exceeds
 	// sizeImbalanceTime because a short burst would end before the shards had moved.
 	opsImbalanceTime = 30_000
+	// replanInterval is how long a plan is used even if the loads have changed. It limits the work that fluctuating
+	// loads cause, and keeps them from invalidating every plan before it arrives.
+	replanInterval = 1000
 	// voterReplaceTimeout is how long a voter may be down before another member replaces it.
 	voterReplaceTimeout = 5000
 	// learnerRemovalDelay is how long a node stays in the Raft group after leaving the cluster, so that it can receive
@@ -136,6 +139,9 @@ type Controller struct {
 	moves            moveHistory
 	splits           splitTimers
 	patternChange    patternChange
+	plan             *Plan      // nil if there is none, or if it was out of date
+	plannedAt        int64      // when plan arrived
+	planRequest      *PlanInput // see PlanRequest
 }
 
 // memberState holds the member fields that must stay unchanged for settleTime before shards are rebalanced.
@@ -157,13 +163,16 @@ func NewController(now int64) *Controller {
 }
 
 // Decide returns the actions that are due, in the order in which to perform them. It should be called several times per
-// second. An action is returned again if it has had no effect after reproposeInterval.
+// second. An action is returned again if it has had no effect after reproposeInterval. Moves and splits begin only
+// while the controller has a current plan; see PlanRequest.
 func (c *Controller) Decide(s *State, v View) (actions []Action) {
+	c.planRequest = nil
 	if s.clusterID == "" {
 		return nil
 	}
 	c.observe(s, v)
 	c.moves.observe(s, v)
+	c.splits.observe(s, v.Now)
 	if s.stopInProgress() {
 		return nil
 	}
@@ -176,13 +185,20 @@ func (c *Controller) Decide(s *State, v View) (actions []Action) {
 	actions = append(actions, raiseVersionActions(s, v)...)
 	actions = append(actions, c.abortPatternChange(s, v)...)
 	actions = append(actions, c.abortMoves(s, v)...)
-	actions = append(actions, c.beginMoves(s, v)...)
-	actions = append(actions, c.beginSplit(s, v)...)
+	actions = append(actions, c.followPlan(s, v)...)
 	return slices.DeleteFunc(actions, func(a Action) bool { return c.suppressRepeat(a, v.Now) })
 }
 
-// Rebalance lets the next call to Decide start balancing moves and splits without the usual delays.
+// PlanRequest returns the input for which the last call to Decide lacked a plan, or nil. The caller must pass it to
+// ComputePlan and the result to SetPlan. It may ignore a request, because Decide repeats it.
+func (c *Controller) PlanRequest() *PlanInput { return c.planRequest }
+
+// SetPlan delivers a plan, which may stem from any earlier request. Decide discards it if it is out of date.
+func (c *Controller) SetPlan(p *Plan, now int64) { c.plan, c.plannedAt = p, now }
+
+// Rebalance lets the balancing moves and splits of the next plan start without the usual delays.
 func (c *Controller) Rebalance(now int64) {
+	c.plan = nil
 	c.membersChangedAt = now - settleTime
 	c.movedForLoad = false
 	c.imbalanced, c.imbalancedSince = true, now-opsImbalanceTime

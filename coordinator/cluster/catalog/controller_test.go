@@ -126,7 +126,7 @@ func TestVoters(t *testing.T) {
 		controller.Decide(s, View{Raft: raft, Alive: alive})
 		now := int64(voterReplaceTimeout + learnerRemovalDelay)
 		controller.issuedAt = map[string]int64{}
-		got := controller.Decide(s, View{Now: now, Raft: raft, Alive: alive})
+		got := decideWithPlan(controller, s, View{Now: now, Raft: raft, Alive: alive})
 		for i, a := range got {
 			if p, ok := a.(Propose); ok && strings.HasPrefix(p.description, "move") {
 				got = got[:i] // Ignore the moves that drain the leaving member.
@@ -211,9 +211,8 @@ func TestMovesBegin(t *testing.T) {
 	var loads Loads
 	expectAt := func(now int64, want string) []Action {
 		t.Helper()
-		actions := controller.Decide(s, View{Now: now, Raft: raft, Loads: &loads, Alive: func(member string) bool {
-			return member != id("d")
-		}})
+		alive := func(member string) bool { return member != id("d") }
+		actions := decideWithPlan(controller, s, View{Now: now, Raft: raft, Loads: &loads, Alive: alive})
 		actions = slices.DeleteFunc(actions, func(a Action) bool { _, ok := a.(Propose); return !ok })
 		if got := formatActions(s, actions); got != want {
 			t.Fatalf("at %d: got %s\nwant %s", now, got, want)

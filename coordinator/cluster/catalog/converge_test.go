@@ -25,6 +25,7 @@ type clusterWorld struct {
 	leader     *process
 	term       uint64
 	controller *Controller
+	planning   *PlanInput // the plan that is being computed, or nil
 	leases     LeaseManager
 	loads      Loads
 	due        map[int64][]*Entry
@@ -184,9 +185,16 @@ func (w *clusterWorld) tick() {
 		w.propose(e)
 	}
 	w.finishMoves()
+	if w.planning != nil && w.rng.IntN(2) == 0 { // Plans arrive late, and may belong to an earlier term.
+		w.controller.SetPlan(ComputePlan(w.planning), w.now)
+		w.planning = nil
+	}
 	for _, a := range w.controller.Decide(w.s, w.view()) {
 		w.actions++
 		w.performAction(a)
+	}
+	if w.planning == nil {
+		w.planning = w.controller.PlanRequest()
 	}
 	w.checkMoves()
 }
@@ -460,7 +468,7 @@ func (w *clusterWorld) checkConverged(seed uint64) {
 		owned := w.s.ShardCount(m.Number)
 		minShards, maxShards = min(minShards, owned), max(maxShards, owned)
 	}
-	if plan := w.s.Plan(&w.loads); len(plan) > 0 {
+	if plan := w.s.PlannedMoves(ComputePlan(w.s.PlanInput(&w.loads)), &w.loads); len(plan) > 0 {
 		t.Errorf("seed %d: moves remain: %v", seed, plan)
 	}
 	if maxShards-minShards > 1 && slices.Max(w.weights) == 0 && !w.splits {

@@ -44,13 +44,22 @@ func (a *activeMoves) add(from, to topology.MemberNumber) {
 	a.pairs[route{from, to}] = true
 }
 
-// beginMoves proposes new moves. Draining starts immediately. Moves that even out slot counts wait until membership
-// has been stable for settleTime. Load-balancing moves also require a sustained imbalance and no other moves in
-// progress.
-func (c *Controller) beginMoves(s *State, v View) (actions []Action) {
-	shards, active := c.placementShards(s, v)
+// followPlan begins the moves or the split of the current plan. If there is no such plan, it requests one.
+func (c *Controller) followPlan(s *State, v View) []Action {
+	in, active := s.planInput(v.Loads, c.proposedMoves)
+	if !c.plan.matchesLayout(in) || v.Now-c.plannedAt >= replanInterval && !c.plan.matchesMeasurements(in) {
+		c.plan, c.planRequest = nil, in
+		return nil
+	}
+	actions := c.beginMoves(s, v, c.plan.moves, active)
+	return append(actions, c.beginSplit(s, v, c.plan, active)...)
+}
+
+// beginMoves proposes new moves, and adds them to active. Draining starts immediately. Moves that even out slot counts
+// wait until membership has been stable for settleTime. Load-balancing moves also require a sustained imbalance and no
+// other moves in progress.
+func (c *Controller) beginMoves(s *State, v View, plan []placement.Move, active *activeMoves) (actions []Action) {
 	noActiveMoves := active.total == 0
-	plan := s.planMoves(shards)
 	c.trackImbalance(plan, v.Now)
 	for _, m := range plan {
 		if active.total >= MaxMoves {
@@ -58,16 +67,16 @@ func (c *Controller) beginMoves(s *State, v View) (actions []Action) {
 		}
 		m.To = c.moves.target(s, v, m)
 		from, to := s.ByNumber(m.From), s.ByNumber(m.To)
+		if !c.mayBegin(m.Reason, s, v, noActiveMoves) || active.pairs[route{m.From, m.To}] ||
+			!v.alive(from) || !v.alive(to) {
+			continue
+		}
 		if from.DiskID != 0 && !v.Loads.fits(s, m.Shard, 0, to) {
 			// The shard does not fit on the target. The source can keep it on disk, even if the source shuts down.
 			continue
 		}
 		if s.MoveReducesReplication(from, to) && v.Now-c.membersChangedAt < ReplicaWaitTimeout {
 			continue // The target's replicas should be in sync soon, unless no node has memory for them.
-		}
-		if !c.mayBegin(m.Reason, s, v, noActiveMoves) || active.pairs[route{m.From, m.To}] ||
-			!v.alive(from) || !v.alive(to) {
-			continue
 		}
 		if isLoadMove(m) {
 			c.movedForLoad, c.lastLoadMoveAt = true, v.Now
@@ -82,20 +91,6 @@ func (c *Controller) beginMoves(s *State, v View) (actions []Action) {
 				m.Shard, epoch, m.From, m.To, m.Reason)})
 	}
 	return actions
-}
-
-// planMoves returns the moves that are worth making. It balances command rates only once slot counts and sizes are
-// balanced.
-func (s *State) planMoves(shards []placement.Shard) []placement.Move {
-	minOps := int64(topology.DefaultRebalanceOps)
-	if text, ok := s.Setting("rebalance-min-ops"); ok {
-		minOps, _ = strconv.ParseInt(text, 10, 64) // validated by CONFIG SET
-	}
-	members := s.placementMembers()
-	if plan := placement.Plan(shards, members, minSizeImbalance); len(plan) > 0 || minOps <= 0 {
-		return plan
-	}
-	return placement.PlanOpsBalance(shards, members, minSizeImbalance, minOps)
 }
 
 // isLoadMove reports whether m balances data size or command rate.
@@ -132,11 +127,11 @@ func (c *Controller) mayBegin(reason placement.Reason, s *State, v View, noActiv
 
 // placementShards returns the shards in the form that placement.Plan expects, and the moves in progress. A moving shard
 // counts toward its target, unless the move is about to be aborted.
-func (c *Controller) placementShards(s *State, v View) ([]placement.Shard, *activeMoves) {
+func (s *State) placementShards(loads *Loads, proposed []proposedMove) ([]placement.Shard, *activeMoves) {
 	shards, active := make([]placement.Shard, len(s.shards)), &activeMoves{pairs: map[route]bool{}}
 	for i := range s.shards {
 		sh := &s.shards[i]
-		shards[i] = s.placementShard(i, v.Loads)
+		shards[i] = s.placementShard(i, loads)
 		if sh.PreferredPrimary != 0 { // The shard will return to its preferred primary by switchover, without a move.
 			shards[i].Primary, shards[i].Pinned = sh.PreferredPrimary, true
 		}
@@ -150,7 +145,7 @@ func (c *Controller) placementShards(s *State, v View) ([]placement.Shard, *acti
 			shards[i].Primary = sh.MoveTarget
 		}
 	}
-	for _, move := range c.proposedMoves {
+	for _, move := range proposed {
 		active.add(s.shards[move.shard].Primary, move.to)
 		shards[move.shard].Pinned = true
 		if s.ByNumber(move.to) != nil {
@@ -160,8 +155,41 @@ func (c *Controller) placementShards(s *State, v View) ([]placement.Shard, *acti
 	return shards, active
 }
 
-// Plan returns the next moves and splits of a rebalance, other than those in progress. loads may be nil.
-func (s *State) Plan(loads *Loads) []placement.Move {
-	shards, _ := new(Controller).placementShards(s, View{Loads: loads})
-	return append(s.planMoves(shards), s.planSplits(shards, loads)...)
+// planInput returns the input of a plan for the moves other than the active ones, which it also returns.
+func (s *State) planInput(loads *Loads, proposed []proposedMove) (*PlanInput, *activeMoves) {
+	shards, active := s.placementShards(loads, proposed)
+	autoSplit, _ := s.Setting("auto-split")
+	in := &PlanInput{
+		shards: shards, members: s.placementMembers(), autoSplit: autoSplit != "no", reported: true,
+		minOps: s.intSetting("rebalance-min-ops", topology.DefaultRebalanceOps),
+	}
+	maxSize := s.intSetting("auto-split-size", DefaultSplitSize)
+	for i := range shards {
+		load, ok := loads.current(s, i)
+		in.reported = in.reported && ok
+		if sh := &shards[i]; ok && in.autoSplit {
+			sh.Oversized, sh.Hot = load.Load >= maxSize/LoadUnit, load.Hot
+			sh.DataMedian, sh.OpsMedian = load.DataMedian, load.OpsMedian
+		}
+	}
+	return in, active
+}
+
+// intSetting returns the value of a numeric setting, or its default if the cluster has none.
+func (s *State) intSetting(name string, value int64) int64 {
+	if text, ok := s.Setting(name); ok {
+		value, _ = strconv.ParseInt(text, 10, 64) // validated by CONFIG SET
+	}
+	return value
+}
+
+// PlanInput returns the input of a plan for the next moves and splits, other than those in progress. loads may be nil.
+func (s *State) PlanInput(loads *Loads) *PlanInput {
+	in, _ := s.planInput(loads, nil)
+	return in
+}
+
+// PlannedMoves returns the moves of p, and its splits that have room. p may stem from an earlier state.
+func (s *State) PlannedMoves(p *Plan, loads *Loads) []placement.Move {
+	return slices.Concat(p.moves, s.fittingSplits(p.splits, loads))
 }

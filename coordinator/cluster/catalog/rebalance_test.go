@@ -38,7 +38,7 @@ func (b *balanceTest) report(sizes ...int64) {
 // expectActions runs the controller, checks its actions and applies them.
 func (b *balanceTest) expectActions(now int64, want string) {
 	b.t.Helper()
-	actions := b.controller.Decide(b.s, View{Now: now, Raft: b.raft, Loads: &b.loads})
+	actions := decideWithPlan(b.controller, b.s, View{Now: now, Raft: b.raft, Loads: &b.loads})
 	if got := formatActions(b.s, actions); got != want {
 		b.t.Fatalf("at %d: got %s\nwant %s", now, got, want)
 	}
@@ -99,7 +99,7 @@ func TestLoadMovesRequireSustainedImbalance(t *testing.T) {
 	for range 2 {
 		r.report(500, 500, 500, 500)
 		r.expectActions(now, "") // One balanced observation resets the timer.
-		now += 100
+		now += replanInterval
 		r.report(100, 100, 900, 900)
 		r.expectNoActions(now, now+sizeImbalanceTime)
 		now += sizeImbalanceTime
@@ -174,7 +174,7 @@ func TestMovesWaitForReplicas(t *testing.T) {
 		addReplicas(t, s, apply, "ab")
 		apply(NewLeaving(id("a"), 1))
 		controller, now := NewController(0), int64(ReplicaWaitTimeout-1)
-		if got := formatActions(s, controller.beginMoves(s, View{Now: now})); got != "" {
+		if got := formatActions(s, decideMoves(controller, s, View{Now: now})); got != "" {
 			t.Fatal("a move started although b has no replica:", got)
 		}
 		if replicaAdded {
@@ -182,7 +182,7 @@ func TestMovesWaitForReplicas(t *testing.T) {
 		} else {
 			now++
 		}
-		if got := formatActions(s, controller.beginMoves(s, View{Now: now})); got != move {
+		if got := formatActions(s, decideMoves(controller, s, View{Now: now})); got != move {
 			t.Errorf("replica added = %v: got %q, want %q", replicaAdded, got, move)
 		}
 	}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
-	"strconv"
 
 	"github.com/troupedb/troupe/coordinator/cluster/placement"
 )
@@ -34,6 +33,7 @@ type splitTimers struct {
 	stableSince int64                // when membership last changed
 	dueAt       map[splitCause]int64 // for each planned split
 	attempts    map[int]splitAttempt // by shard
+	skipDelays  bool                 // the splits of the next plan are due at once
 }
 
 // splitCause identifies a planned split, whose boundary and target may vary with the measurements.
@@ -49,28 +49,32 @@ type splitAttempt struct {
 	lastActive, backoff int64
 }
 
-// observe updates the timers from the current state and plan.
-func (t *splitTimers) observe(s *State, plan []placement.Move, now int64) {
+// observe updates the attempts from the current state.
+func (t *splitTimers) observe(s *State, now int64) {
 	maps.DeleteFunc(t.attempts, func(i int, a splitAttempt) bool { return a.epoch != s.shards[i].Epoch })
 	if a, ok := t.attempts[s.splitting()]; ok {
 		a.lastActive = now
 		t.attempts[s.splitting()] = a
 	}
+}
+
+// observePlan starts the delays of the splits that are new in the plan, and forgets the splits that it lacks.
+func (t *splitTimers) observePlan(s *State, plan []placement.Move, now int64) {
 	dueAt := map[splitCause]int64{}
 	for _, m := range plan {
 		cause := splitCause{m.Shard, s.shards[m.Shard].Epoch, m.Reason}
 		dueAt[cause] = cmp.Or(t.dueAt[cause], now+splitDelays[m.Reason])
+		if t.skipDelays {
+			dueAt[cause] = now
+		}
 	}
-	t.dueAt = dueAt
+	t.dueAt, t.skipDelays = dueAt, false
 }
 
-// expire ends all current delays.
+// expire ends all current delays, and those of the next plan.
 func (t *splitTimers) expire(now int64) {
-	t.stableSince = now - shrunkSettleTime
+	t.stableSince, t.skipDelays = now-shrunkSettleTime, true
 	clear(t.attempts)
-	for cause := range t.dueAt {
-		t.dueAt[cause] = now
-	}
 }
 
 // due reports whether a split of the last observed plan has waited long enough.
@@ -92,24 +96,12 @@ func (t *splitTimers) recordAttempt(shard int, epoch uint64, now int64) {
 // dataNodes returns the number of members that are not witnesses.
 func (s *State) dataNodes() uint32 { return uint32(len(s.placementMembers())) }
 
-// planSplits returns the splits that are worth making and that have room. It adds the reported medians to shards.
-func (s *State) planSplits(shards []placement.Shard, loads *Loads) (plan []placement.Move) {
-	if text, _ := s.Setting("auto-split"); text == "no" {
-		return nil
-	}
-	maxSize := int64(DefaultSplitSize)
-	if text, ok := s.Setting("auto-split-size"); ok {
-		maxSize, _ = strconv.ParseInt(text, 10, 64) // validated by CONFIG SET
-	}
-	for i := range shards {
-		if load, ok := loads.current(s, i); ok {
-			sh := &shards[i]
-			sh.Oversized, sh.Hot = load.Load >= maxSize/LoadUnit, load.Hot
-			sh.DataMedian, sh.OpsMedian = load.DataMedian, load.OpsMedian
+// fittingSplits returns the splits that have room, if necessary on another member than the planned one.
+func (s *State) fittingSplits(splits []placement.Move, loads *Loads) (plan []placement.Move) {
+	for _, m := range splits {
+		fits := func(to *Member) bool {
+			return to != nil && to.AcceptsShards() && loads.fits(s, m.Shard, m.SplitAt, to)
 		}
-	}
-	for _, m := range placement.PlanSplits(shards, s.placementMembers(), minSizeImbalance) {
-		fits := func(to *Member) bool { return to.AcceptsShards() && loads.fits(s, m.Shard, m.SplitAt, to) }
 		if fits(s.ByNumber(m.To)) {
 			plan = append(plan, m)
 		} else if to := s.find(fits); to != nil && (m.Reason == placement.Oversized || m.Reason == placement.Hot) {
@@ -120,12 +112,12 @@ func (s *State) planSplits(shards []placement.Shard, loads *Loads) (plan []place
 	return plan
 }
 
-// beginSplit proposes the most urgent split that is due, provided that the cluster is steady and nothing is moving.
-func (c *Controller) beginSplit(s *State, v View) []Action {
-	shards, active := c.placementShards(s, v)
-	plan := s.planSplits(shards, v.Loads)
-	c.splits.observe(s, plan, v.Now)
-	if len(plan) == 0 || s.paused || active.total > 0 || !s.steady(v) {
+// beginSplit proposes the most urgent split that is due, provided that the cluster is steady, nothing is moving, and
+// all shards have been reported since they last changed.
+func (c *Controller) beginSplit(s *State, v View, p *Plan, active *activeMoves) []Action {
+	plan := s.fittingSplits(p.splits, v.Loads)
+	c.splits.observePlan(s, plan, v.Now)
+	if len(plan) == 0 || s.paused || active.total > 0 || !p.input.reported || !s.steady(v) {
 		return nil
 	}
 	for _, m := range plan {
@@ -144,12 +136,7 @@ func (c *Controller) beginSplit(s *State, v View) []Action {
 	return nil
 }
 
-// steady reports whether all data nodes respond, and all shards have been reported since they last changed.
+// steady reports whether all data nodes respond.
 func (s *State) steady(v View) bool {
-	for i := range s.shards {
-		if _, ok := v.Loads.current(s, i); !ok {
-			return false
-		}
-	}
 	return s.find(func(m *Member) bool { return !m.Witness && !(v.alive(m) && v.responsive(m)) }) == nil
 }

@@ -29,7 +29,9 @@ func (p *policyTest) next() string {
 	for began := p.now; p.now-began < 2*shrunkSettleTime; p.now += 1000 {
 		v := View{Now: p.now, Loads: &loads}
 		p.controller.observe(p.s, v)
-		if actions := p.controller.beginSplit(p.s, v); len(actions) > 0 {
+		p.controller.splits.observe(p.s, v.Now)
+		in, active := p.s.planInput(&loads, p.controller.proposedMoves)
+		if actions := p.controller.beginSplit(p.s, v, ComputePlan(in), active); len(actions) > 0 {
 			p.apply(actions[0].(Propose).Entry)
 			a := p.s.Assignment(0)
 			return fmt.Sprintf("%ds: %d to %d, %v",

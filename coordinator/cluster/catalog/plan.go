@@ -1,0 +1,89 @@
+package catalog
+
+import (
+	"reflect"
+	"slices"
+
+	"github.com/troupedb/troupe/coordinator/cluster/placement"
+)
+
+// A measurement has changed materially if it differs by more than these amounts from the value that a plan is based on.
+const (
+	// materialSizePercent is well below the imbalance that placement tolerates, because the errors of a member's shards
+	// can add up.
+	materialSizePercent = 2
+	// materialOpsPercent and materialOpsPerSec must both be exceeded, because even steady traffic fluctuates.
+	materialOpsPercent = 10
+	materialOpsPerSec  = 100
+)
+
+// PlanInput holds everything that a Plan depends on. It is immutable and shares no memory with the State, so any
+// goroutine may use it. The shards' measurements are estimates, and everything else is called the layout.
+type PlanInput struct {
+	shards    []placement.Shard
+	members   []placement.Member
+	minOps    int64 // the setting rebalance-min-ops
+	autoSplit bool
+	// reported is set if every shard has been reported since it last changed. It is part of the layout so that no split
+	// is based on earlier reports.
+	reported bool
+}
+
+// Plan holds the moves and splits that are worth making. It is immutable.
+type Plan struct {
+	input         *PlanInput
+	moves, splits []placement.Move
+}
+
+// ComputePlan is a pure function. It is slow in a large cluster, so it must not run under a lock that leases need.
+func ComputePlan(in *PlanInput) *Plan {
+	p := &Plan{input: in, moves: placement.Plan(in.shards, in.members, minSizeImbalance)}
+	if len(p.moves) == 0 && in.minOps > 0 {
+		p.moves = placement.PlanOpsBalance(in.shards, in.members, minSizeImbalance, in.minOps)
+	}
+	if in.autoSplit {
+		p.splits = placement.PlanSplits(in.shards, in.members, minSizeImbalance)
+	}
+	return p
+}
+
+// Covers reports whether in differs so little from p's input that it needs no plan of its own. p may be nil.
+func (p *Plan) Covers(in *PlanInput) bool { return p.matchesLayout(in) && p.matchesMeasurements(in) }
+
+// matchesLayout reports whether p was computed for the layout of in. p may be nil.
+func (p *Plan) matchesLayout(in *PlanInput) bool {
+	return p != nil && reflect.DeepEqual(p.input.layout(), in.layout())
+}
+
+// layout returns a copy of in without the measurements.
+func (in *PlanInput) layout() PlanInput {
+	layout := *in
+	layout.shards = slices.Clone(in.shards)
+	for i := range layout.shards {
+		sh := &layout.shards[i]
+		sh.Load, sh.OpsPerSec, sh.Oversized, sh.Hot, sh.DataMedian, sh.OpsMedian = 0, 0, false, false, 0, 0
+	}
+	return layout
+}
+
+// matchesMeasurements reports whether no measurement has changed materially. The layouts must match. Medians come from
+// samples, so their exact values count only for a shard that is about to be split.
+func (p *Plan) matchesMeasurements(in *PlanInput) bool {
+	for _, m := range p.splits {
+		if a, b := &p.input.shards[m.Shard], &in.shards[m.Shard]; a.DataMedian != b.DataMedian ||
+			a.OpsMedian != b.OpsMedian {
+			return false
+		}
+	}
+	return slices.EqualFunc(p.input.shards, in.shards, func(a, b placement.Shard) bool {
+		return isNear(a.Load, b.Load, materialSizePercent, 0) &&
+			isNear(a.OpsPerSec, b.OpsPerSec, materialOpsPercent, materialOpsPerSec) &&
+			a.Oversized == b.Oversized && a.Hot == b.Hot &&
+			(a.DataMedian == 0) == (b.DataMedian == 0) && (!a.Hot || (a.OpsMedian == 0) == (b.OpsMedian == 0))
+	})
+}
+
+// isNear reports whether a and b differ by at most slack, or by at most the given percentage of the greater one.
+func isNear(a, b, percent, slack int64) bool {
+	return max(a, b)-min(a, b) <= max(slack, max(a, b)/(100/percent))
+}
