@@ -17,6 +17,9 @@ type State struct {
 	Keys      int    // the number of keys in all databases
 	Changes   uint64 // see engine.Engine.Changes
 
+	// ImportedBytes is how much that move has delivered. Unless it is 0, the log has the move's first record.
+	ImportedBytes int64
+
 	// FirstSlot, Slots and Seed are the parameters of the keyspace; see keyspace.Keyspace.Params.
 	FirstSlot, Slots int
 	Seed             uint64
@@ -29,6 +32,7 @@ type State struct {
 func stateOf(e *engine.Engine) State {
 	s := State{Closed: e.Closed(), Importing: e.Importing(0), Epoch: e.Epoch(), Time: e.KS.Now(), Changes: e.Changes}
 	s.Sealing, s.InDoubt, s.Backlog = e.Sealing(), e.HasInDoubt(), e.KS.Backlog
+	s.ImportedBytes = e.ImportProgress().Bytes
 	s.FirstSlot, s.Slots, s.Seed = e.KS.Params()
 	for db := range keyspace.Databases {
 		s.Keys += e.KS.Len(db)

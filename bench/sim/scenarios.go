@@ -368,6 +368,17 @@ var baseScenarios = []*Scenario{
 		faults: []fault{withCheckpoints(powerLossAll), withCheckpoints(anyOf(gracefulRestart, crashDuringMove))},
 	},
 	{
+		Name: "checkpoints-during-arrivals", Nodes: []int{3, 4}, ReplicationFactor: 2, Sync: "everysec", faultCount: 1,
+		faults: []fault{
+			afterArrivals(crashNode), afterArrivals(powerLossOnNode), afterArrivals(crashCluster),
+			afterArrivals(blackOutCluster),
+		},
+	},
+	{
+		Name: "checkpoints-during-unreplicated-arrivals", Nodes: []int{3}, ReplicationFactor: 1, Sync: "always",
+		faults: []fault{afterArrivals(crashNode)}, faultCount: 1,
+	},
+	{
 		Name: "disk-lost-in-power-loss", Nodes: []int{3}, ReplicationFactor: 2, Sync: "always", faultCount: 1,
 		faults: []fault{loseDiskInBlackout, withCheckpoints(loseDiskInBlackout)},
 	},

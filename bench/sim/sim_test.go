@@ -52,7 +52,7 @@ var everyday = []string{
 	// Disks and power failures
 	"disks", "bad-disk", "full-disks", "unsynced-crashes", "unsynced-blackouts", "partial-power-loss",
 	"power-loss-after-failovers", "power-loss-during-checkpoints", "restarts-during-checkpoints",
-	"disk-lost-in-blackout", "old-directory",
+	"checkpoints-during-arrivals", "disk-lost-in-blackout", "old-directory",
 	// Backups
 	"backups-crashes", "backups-late-holds", "backups-splits-on-disk", "backups-blackouts", "standby-crashes",
 }

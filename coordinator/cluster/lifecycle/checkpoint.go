@@ -30,7 +30,7 @@ func (s *Storage) checkpointIfDue(shards *shard.List, commandCount func() uint64
 	}
 	size, trigger := s.store.Bytes(), max(cfg.MinBytes, s.store.Stats().Bytes/100*cfg.GrowthPercent)
 	if overdue := size > max(overdueFactor*trigger, minOverdueBytes); s.overdue.Swap(overdue) != overdue && overdue {
-		s.logger.Warn("journal is far over its checkpoint size; checkpoints wait while shards move or replicas sync",
+		s.logger.Warn("journal is far over its checkpoint size; a shard may be stuck in a move or a full sync",
 			"bytes", size)
 	}
 	s.StartCheckpoint(shards, commandCount)

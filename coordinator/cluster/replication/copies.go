@@ -2,6 +2,7 @@ package replication
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -38,8 +39,8 @@ type copyTable struct {
 	changed chan struct{}                     // closed and replaced after every change
 	parked  map[topology.IncarnationID]func() // by log, the replicas to wake after the next change
 	closed  bool
-	// transfers counts the copies that have entered the table or been taken from it.
-	transfers uint64
+	// transfers counts, by shard, the copies that have entered the table or been taken from it.
+	transfers map[int]uint64
 	onFree    func(shard int, base topology.Base) // called under mu when a copy is given up
 }
 
@@ -57,7 +58,7 @@ type copyID struct {
 func newCopyTable(onFree func(shard int, base topology.Base)) *copyTable {
 	return &copyTable{
 		copies: map[int]idleCopy{}, expected: map[copyID]bool{}, changed: make(chan struct{}),
-		parked: map[topology.IncarnationID]func(){}, onFree: onFree,
+		parked: map[topology.IncarnationID]func(){}, transfers: map[int]uint64{}, onFree: onFree,
 	}
 }
 
@@ -84,7 +85,7 @@ func (t *copyTable) put(shard int, c replay.Shard) {
 	default:
 		t.free(shard)
 		t.copies[shard] = idleCopy{c, time.Now()}
-		t.transfers++
+		t.transfers[shard]++
 	}
 	t.notify()
 }
@@ -167,14 +168,21 @@ func (t *copyTable) take(shard int, accept func(replay.Shard) bool) replay.Shard
 	}
 	delete(t.copies, shard)
 	c.KS.CloseScans() // A checkpoint may be reading it.
-	t.transfers++
+	t.transfers[shard]++
 	return c.Shard
 }
 
-func (t *copyTable) transferCount() uint64 {
+// watchTransfers returns a function that reports whether a copy of a shard has entered the table, or been taken from
+// it, since this call.
+func (t *copyTable) watchTransfers() func(shard int) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.transfers
+	before := maps.Clone(t.transfers)
+	return func(shard int) bool {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		return t.transfers[shard] != before[shard]
+	}
 }
 
 // list returns the copies for a checkpoint.

@@ -187,21 +187,12 @@ func (mgr *Manager) Restore(copies persist.Copies, topo *topology.Topology, rejo
 	}
 }
 
-// Receiving implements persist.CopyHolder.
-func (mgr *Manager) Receiving() (receiving bool) {
-	for _, r := range mgr.localReplicas() {
-		r.whenIdle(func() { receiving = receiving || r.isReceiving() })
-	}
-	return receiving
-}
-
-// isReceiving reports whether a shard has only partly arrived. It must be called from whenIdle.
-//
-// A replica without a link can be kept for a long time, so it first gives up what it does not need. A primary that
-// reconnects has removed the replica from the in-sync set, and sends whatever is missing.
-func (r *localReplica) isReceiving() bool {
+// discardAbandoned gives up the arrivals that a replica without a link does not need, because the replica can be kept
+// for a long time, and the journal with it. A primary that reconnects has removed the replica from the in-sync set, and
+// sends whatever is missing. discardAbandoned must be called from whenIdle.
+func (r *localReplica) discardAbandoned() {
 	if r.disconnectedAt.Load() == nil {
-		return r.mirror.Receiving()
+		return
 	}
 	if !slices.ContainsFunc(r.log.Queued(), isSnapshot) {
 		r.mirror.DiscardSnapshots()
@@ -215,7 +206,6 @@ func (r *localReplica) isReceiving() bool {
 	if outdated || !slices.ContainsFunc(r.log.Queued(), finishesMove) {
 		r.mirror.DiscardMoves(outdated)
 	}
-	return r.mirror.Receiving()
 }
 
 func finishesMove(e replica.Entry) (found bool) {
@@ -230,53 +220,79 @@ func finishesMove(e replica.Entry) (found bool) {
 
 func isSnapshot(e replica.Entry) bool { return e.Kind == replica.Frame && mirror.IsSnapshot(e.Data) }
 
-// BeginCheckpoints implements persist.CopyHolder.
-func (mgr *Manager) BeginCheckpoints() (copies []persist.Copy, complete func() bool) {
+// RepeatQueues implements persist.CopyHolder.
+func (mgr *Manager) RepeatQueues() bool { return mgr.withEachReplica((*localReplica).repeatQueue) }
+
+// Inventory implements persist.CopyHolder.
+func (mgr *Manager) Inventory() (persist.Inventory, bool) {
 	// A copy that is on its way between two logs is in no list. It has either arrived after the following waits, or it
-	// will change the number of transfers.
-	transfers := mgr.copies.transferCount()
-	settled := mgr.topologyEpoch() == mgr.opts.Topology.Load().Epoch
+	// will count as transferred.
+	inventory := persist.Inventory{
+		Copies: map[int][]persist.Copy{}, Arrivals: map[int][]persist.Arrival{},
+		Transferred: mgr.copies.watchTransfers(),
+	}
+	if mgr.topologyEpoch() != mgr.opts.Topology.Load().Epoch {
+		return inventory, false
+	}
 	var opened sync.WaitGroup
 	for _, h := range mgr.opts.Shards.All() {
 		opened.Add(1)
 		h.Ping(opened.Done)
 	}
 	opened.Wait()
-	for _, r := range mgr.localReplicas() {
-		shards, ok := r.beginCheckpoint()
-		copies, settled = append(copies, shards...), settled && ok
+	ok := mgr.withEachReplica(func(r *localReplica) { r.addTo(&inventory) })
+	for _, c := range mgr.copies.list() {
+		inventory.Copies[c.Shard] = append(inventory.Copies[c.Shard], c)
 	}
-	return append(copies, mgr.copies.list()...), func() bool {
-		return settled && mgr.copies.transferCount() == transfers
+	return inventory, ok
+}
+
+// withEachReplica calls f from whenIdle for each replica, and waits until those that have closed have released their
+// shards. It returns false if a replica has shards that cannot get checkpoints until it has been reset or replaced.
+func (mgr *Manager) withEachReplica(f func(*localReplica)) bool {
+	for _, r := range mgr.localReplicas() {
+		blocked := false
+		open := r.whenIdle(func() {
+			blocked = r.resets > 0 || r.failure.Load() != nil && len(r.mirror.Epochs()) > 0
+			if !blocked {
+				f(r)
+			}
+		})
+		if !open {
+			<-r.done
+		}
+		if blocked {
+			return false
+		}
+	}
+	return mgr.ctx.Err() == nil // A stopping node frees its replicas, but the journal must keep them.
+}
+
+// repeatQueue repeats the replica's queue in the journal. It must be called from whenIdle.
+func (r *localReplica) repeatQueue() {
+	var queue []persist.Entry
+	for _, e := range r.log.Queued() {
+		if e.Kind == replica.Records {
+			queue = append(queue, persist.Entry{Kind: persist.Records, Position: e.Position, Payload: e.Data})
+		} else if isSnapshot(e) {
+			queue = append(queue, persist.Entry{Kind: persist.Snapshot, Position: e.Position, Payload: e.Data})
+		}
+	}
+	// If this fails, so does the round.
+	_, _ = r.mgr.opts.Journal.Append(persist.QueueEntry(r.primary.IncarnationID, r.log.Stored(), r.applied, queue))
+	if r.failure.Load() != nil { // The round may remove the earlier entry.
+		r.writeUnusable()
 	}
 }
 
-// beginCheckpoint repeats the replica's queue in the journal and returns its shards. It returns false if those would
-// not replace the replica's earlier entries, because a shard has only partly arrived or the replica is changing.
-func (r *localReplica) beginCheckpoint() (copies []persist.Copy, ok bool) {
+// addTo adds the replica's shards and arrivals to an inventory. It must be called from whenIdle.
+func (r *localReplica) addTo(inventory *persist.Inventory) {
+	r.discardAbandoned()
 	log := r.primary.IncarnationID
-	r.whenIdle(func() {
-		if ok = r.resets == 0 && !r.isReceiving(); !ok {
-			return
-		}
-		var queue []persist.Entry
-		for _, e := range r.log.Queued() {
-			if e.Kind == replica.Records {
-				queue = append(queue, persist.Entry{Kind: persist.Records, Position: e.Position, Payload: e.Data})
-			} else if isSnapshot(e) {
-				queue = append(queue, persist.Entry{Kind: persist.Snapshot, Position: e.Position, Payload: e.Data})
-			}
-		}
-		// If this fails, so does the round.
-		_, _ = r.mgr.opts.Journal.Append(persist.QueueEntry(log, r.log.Stored(), r.applied, queue))
-		if r.failure.Load() != nil { // The round removes the earlier entry, and skips the replica's shards.
-			r.writeUnusable()
-		}
-		for n := range r.mirror.Epochs() { // iteration order does not matter
-			copies = append(copies, persist.Copy{Log: log, Shard: n, With: r.withShard(n)})
-		}
-	})
-	return copies, ok
+	for n := range r.mirror.Epochs() { // iteration order does not matter
+		inventory.Copies[n] = append(inventory.Copies[n], persist.Copy{Log: log, Shard: n, With: r.withShard(n)})
+	}
+	inventory.AddArrivals(log, r.mirror, r.applied)
 }
 
 // withShard returns persist.Copy.With for one of the replica's shards.

@@ -5,6 +5,8 @@ import (
 	"log/slog"
 	"math"
 	"slices"
+	"strings"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -17,6 +19,7 @@ import (
 	"github.com/troupedb/troupe/shard/enginetest"
 	"github.com/troupedb/troupe/shard/storage/changelog"
 	"github.com/troupedb/troupe/shard/storage/persist"
+	"github.com/troupedb/troupe/shard/storage/replay"
 	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
@@ -87,7 +90,7 @@ func TestReplicaOnDisk(t *testing.T) {
 			go func() {
 				defer done.Store(true)
 				if !p.checkpoint() {
-					t.Error("the checkpoint round was postponed")
+					t.Error("the checkpoint round was abandoned")
 				}
 			}()
 			p.workUntil("the checkpoint round to end", done.Load)
@@ -147,7 +150,7 @@ func TestInterruptedSwitchover(t *testing.T) {
 			}
 		}
 		if progress == "checkpoint" && !p.checkpoint() {
-			t.Error("the checkpoint round was postponed")
+			t.Error("the checkpoint round was abandoned")
 		}
 		restarted, topo := p.afterPowerLoss()
 		topo.Assignments[0] = topology.Assignment{Primary: 2, Epoch: 3, SinceEpoch: 2,
@@ -158,6 +161,39 @@ func TestInterruptedSwitchover(t *testing.T) {
 		}
 		if diff := ks.FirstDifference(p.node.Clients[0].Engine.KS, math.MaxInt); diff != "" {
 			t.Errorf("%s: %s", progress, diff)
+		}
+		ks.Close()
+	}
+}
+
+// TestSwitchoversDuringCheckpoints verifies that a round is completed although a shard leaves the replica while it
+// runs, before or after the shard's checkpoint.
+func TestSwitchoversDuringCheckpoints(t *testing.T) {
+	for _, during := range []string{"0000-r1.new", "0001-r1.new"} {
+		p := newDurablePair(t, 1)
+		p.node.ResolveAll(true)
+		p.awaitCommit()
+		base := topology.Base{Log: 1, Position: p.node.Log.Last()}
+		release := sync.OnceValue(func() error {
+			p.replica.findLocal(1).release(0, 1, base)
+			return p.replica.copies.awaitCopies(t.Context(), []int{0})
+		})
+		p.fs.SetFail(func(op, path string) error {
+			if op == "write" && strings.HasSuffix(path, during) {
+				return release()
+			}
+			return nil
+		})
+		if !p.checkpoint() {
+			t.Errorf("%s: the checkpoint round was abandoned", during)
+		}
+		restarted, _ := p.afterPowerLoss()
+		ks := restarted.copies.take(0, func(c replay.Shard) bool { return c.Base == base }).KS
+		if ks == nil {
+			t.Fatalf("%s: the shard is missing", during)
+		}
+		if diff := ks.FirstDifference(p.node.Clients[0].Engine.KS, math.MaxInt); diff != "" {
+			t.Errorf("%s: %s", during, diff)
 		}
 		ks.Close()
 	}
@@ -213,16 +249,19 @@ func TestInterruptedMoveAllowsCheckpoints(t *testing.T) {
 		time.Sleep(time.Millisecond)
 	}
 	if !p.checkpoint() {
-		t.Error("the checkpoint round was postponed")
+		t.Error("the checkpoint round was abandoned")
 	}
 }
 
-// TestArrivingShardStaysOnDisk verifies that a checkpoint round does not remove the start of a move to the primary.
+// TestArrivingShardStaysOnDisk verifies that a checkpoint round shortens the journal during a move to the primary, but
+// does not remove the start of the move.
 func TestArrivingShardStaysOnDisk(t *testing.T) {
 	p := newDurablePair(t, 1)
+	p.workUntil("the journal to have several segments", func() bool { return p.journal.Bytes() > 100_000 })
 	finish := p.beginMove()
-	if p.checkpoint() {
-		t.Error("the checkpoint round was not postponed")
+	before := p.journal.Bytes()
+	if !p.checkpoint() || p.journal.Bytes() >= before {
+		t.Errorf("the journal had %d bytes before the round, and has %d", before, p.journal.Bytes())
 	}
 	finish()
 	restarted, topo := p.afterPowerLoss()

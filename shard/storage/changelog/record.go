@@ -88,6 +88,21 @@ func FindOpenedOrClosed(records []byte) (start, end int) {
 	return len(records), len(records)
 }
 
+// EachMoveStart calls f for each MoveStarted record in records, with its shard and the offset at which it ends. It
+// reads only the headers of the other records, and ignores malformed ones.
+func EachMoveStart(records []byte, f func(shard, end int)) {
+	for start, end := 0, 0; start+recordHeaderSize <= len(records); start = end {
+		end = start + 4 + int(binary.LittleEndian.Uint32(records[start:]))
+		if Kind(records[start+4]) != MoveStarted {
+			continue
+		}
+		var p Part
+		if _, ok := p.parse(records[start+recordHeaderSize:]); ok {
+			f(p.Shard, end)
+		}
+	}
+}
+
 // Each decodes records and calls f for each one. The Record is valid only during the call.
 func Each(records []byte, f func(r *Record) error) error {
 	var r Record

@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 
 	"github.com/troupedb/troupe/actors/topology"
@@ -14,6 +15,12 @@ import (
 // IsSnapshot reports whether a frame is part of a snapshot.
 func IsSnapshot(frame []byte) bool {
 	return len(frame) > 0 && frame[0] >= frameSnapshotBegin && frame[0] <= frameSnapshotEnd
+}
+
+// StartedSnapshot returns the shard of the snapshot that a frame starts, if it does.
+func StartedSnapshot(frame []byte) (shard int, ok bool) {
+	f, err := parse(frame)
+	return int(f.fields[0]), err == nil && f.kind == frameSnapshotBegin
 }
 
 // CompletedSnapshot returns the shard and the epoch of the snapshot that a frame completes, if it does.
@@ -73,8 +80,8 @@ func (s *Mirror) StoredShards() (shards []topology.StoredShard) {
 	return shards
 }
 
-// Receiving reports whether a shard has begun to arrive, by a snapshot or a move, and is not open yet.
-func (s *Mirror) Receiving() bool { return len(s.snapshots) > 0 || len(s.Arriving()) > 0 }
+// PartialSnapshots returns the shards whose snapshots have started but are not complete.
+func (s *Mirror) PartialSnapshots() []int { return slices.Sorted(maps.Keys(s.snapshots)) }
 
 // DiscardMoves frees the shards that are arriving by a move, so that they will be missing if the log opens them. It
 // keeps those whose data is complete, unless finishedToo is set.

@@ -1,11 +1,13 @@
 package persist
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard"
@@ -57,6 +59,7 @@ func (m *checkpointMeta) decode(b []byte) bool {
 }
 
 // role says in which capacity a node holds a shard. It is a letter in the name of the shard's checkpoint.
+// roleReleased must be the lowest value; see checkpointID.compare.
 type role rune
 
 const (
@@ -86,6 +89,13 @@ func (k checkpointKey) tempName() string {
 
 func (id checkpointID) name() string {
 	return fmt.Sprintf(checkpointPattern, id.shard, id.role, id.log, id.position, id.offset)
+}
+
+// compare orders checkpoints as Open must install them. A replica can apply records without writing an entry, so its
+// checkpoints at one offset can differ in position, and those records can open a shard that another log has released.
+func (id checkpointID) compare(other checkpointID) int {
+	return cmp.Or(cmp.Compare(id.offset, other.offset), cmp.Compare(id.role, other.role),
+		cmp.Compare(id.position, other.position), strings.Compare(id.name(), other.name()))
 }
 
 func parseCheckpointName(name string) (id checkpointID, ok bool) {

@@ -11,12 +11,30 @@ import (
 
 // CopyHolder lets a checkpoint round cover the shards that the node stores but does not serve.
 type CopyHolder interface {
-	// Receiving reports whether a copy has only partly arrived. A round could not cover it.
-	Receiving() bool
-	// BeginCheckpoints appends a QueueEntry for each replica, and returns all copies. A round calls it after it has
-	// started a new segment. Once the copies have checkpoints, the round calls complete, which reports whether the
-	// earlier segments can be deleted. They cannot if a shard has passed from one log to another in the meantime.
-	BeginCheckpoints() (copies []Copy, complete func() bool)
+	// RepeatQueues appends a QueueEntry for each replica, and returns false if it cannot. A round calls it after it has
+	// started a new segment.
+	RepeatQueues() bool
+	// Inventory lists the copies and the replicas' arrivals. It returns false if some data may be in no list, because
+	// it is on its way to one of the node's own shards.
+	Inventory() (Inventory, bool)
+}
+
+// Inventory lists what a CopyHolder has, by shard.
+type Inventory struct {
+	Copies   map[int][]Copy
+	Arrivals map[int][]Arrival
+	// Transferred reports whether a log has released the shard, or opened it from a released copy, since the holder
+	// began to take the inventory. The shard's lists may then be incomplete.
+	Transferred func(shard int) bool
+}
+
+// noCopies is the CopyHolder of a node that stores only its own shards.
+type noCopies struct{}
+
+func (noCopies) RepeatQueues() bool { return true }
+
+func (noCopies) Inventory() (Inventory, bool) {
+	return Inventory{Transferred: func(int) bool { return false }}, true
 }
 
 // Copy is a shard of a replica, or one that a log has released.
@@ -90,6 +108,13 @@ func (c *copyScan) abandon() {
 			}
 		})
 	}
+}
+
+// checkpointCopy writes a checkpoint of a copy. The error is errNotCovered if the copy does not last until the end.
+func (s *Store) checkpointCopy(ctx context.Context, c Copy) (checkpoint, error) {
+	return s.checkpoint(ctx, c.key(), func(ctx context.Context, w *checkpointFile) (checkpointMeta, error) {
+		return w.writeCopy(ctx, c, s.Offset)
+	})
 }
 
 // writeCopy writes a snapshot of a copy. offset returns the current end of the journal.

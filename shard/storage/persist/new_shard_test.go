@@ -10,7 +10,7 @@ import (
 	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
-// A shard that is added during a checkpoint round has no checkpoint, so the round must keep the log.
+// A checkpoint round must also cover a shard that is added while it runs.
 func TestShardAddedDuringCheckpointSurvivesCrash(t *testing.T) {
 	n := &node{t: t, rand: rand.New(rand.NewPCG(1, 1)), fs: vfs.NewMemory()}
 	n.start()

@@ -136,6 +136,9 @@ func (l *loader) load(names []string, restored *Restored) (err error) {
 	if err := l.find(names); err != nil {
 		return err
 	}
+	if err := l.checkOwnLimit(names); err != nil {
+		return err
+	}
 	if l.bounds, err = readBounds(l.opts.FS, names); err != nil {
 		return err
 	}
@@ -193,11 +196,7 @@ func (l *loader) readCheckpoints() error {
 		})
 	}
 	wg.Wait()
-	// A replica can apply records without writing an entry, so its checkpoints at one offset can differ in position.
-	slices.SortFunc(l.loaded, func(a, b *loadedShard) int {
-		return cmp.Or(cmp.Compare(a.id.offset, b.id.offset), cmp.Compare(a.id.position, b.id.position),
-			strings.Compare(a.id.name(), b.id.name()))
-	})
+	slices.SortFunc(l.loaded, func(a, b *loadedShard) int { return a.id.compare(b.id) })
 	return errors.Join(errs...)
 }
 
@@ -285,6 +284,7 @@ func (l *loader) readJournal(restored *Restored) error {
 			}
 			break
 		}
+		l.freeSuperseded()
 	}
 	if err := l.checkComplete(); err != nil {
 		return err
@@ -320,6 +320,18 @@ func (l *loader) installCopies() {
 	for ; len(l.loaded) > 0 && l.loaded[0].id.offset <= l.end; l.loaded = l.loaded[1:] {
 		if s := l.loaded[0]; !l.copies.install(s) {
 			l.opts.Logger.Warn("ignoring a replica's checkpoint that does not match the journal", "file", s.id.name())
+		}
+	}
+}
+
+// freeSuperseded frees the shards of replicas that a checkpoint further on will replace. The journal may have been kept
+// for one long arrival while many others completed, and the node may not have the memory to hold those twice.
+func (l *loader) freeSuperseded() {
+	for _, s := range l.loaded {
+		if r := l.copies.Replicas[s.id.log]; r != nil && s.id.role == roleReplica {
+			if ks := r.Mirror.Take(s.id.shard); ks != nil {
+				ks.Close()
+			}
 		}
 	}
 }

@@ -30,6 +30,8 @@ type follower struct {
 	persist.Copies
 	minQueued int    // how many entries receive leaves in the queue at least
 	onStep    func() // called before each step of a replica's checkpoint
+	// transferred holds the shards that have changed their logs since the last inventory.
+	transferred []int
 }
 
 func newFollower(t *testing.T, seed uint64) *follower {
@@ -143,25 +145,34 @@ func (f *follower) checkpointWhile(onStep func()) {
 	}
 }
 
-// Receiving implements persist.CopyHolder.
-func (f *follower) Receiving() bool { return f.replica().Mirror.Receiving() }
+// RepeatQueues implements persist.CopyHolder.
+func (f *follower) RepeatQueues() bool {
+	r := f.replica()
+	_, _ = f.store.Append(persist.QueueEntry(followedLog, r.Stored, r.Applied, r.Queue))
+	return true
+}
 
-// BeginCheckpoints implements persist.CopyHolder.
-func (f *follower) BeginCheckpoints() (copies []persist.Copy, complete func() bool) {
+// Inventory implements persist.CopyHolder.
+func (f *follower) Inventory() (persist.Inventory, bool) {
+	f.transferred = nil
+	inventory := persist.Inventory{
+		Copies: map[int][]persist.Copy{}, Arrivals: map[int][]persist.Arrival{},
+		Transferred: func(n int) bool { return slices.Contains(f.transferred, n) },
+	}
+	add := func(c persist.Copy) { inventory.Copies[c.Shard] = append(inventory.Copies[c.Shard], c) }
 	for _, s := range f.Released {
-		copies = append(copies, persist.Copy{Log: s.Base.Log, Shard: s.Index, Released: true,
+		add(persist.Copy{Log: s.Base.Log, Shard: s.Index, Released: true,
 			With: func(use func(*keyspace.Keyspace, uint64, uint64)) { use(s.KS, s.Epoch, s.Base.Position) }})
 	}
 	r := f.replica()
-	_, _ = f.store.Append(persist.QueueEntry(followedLog, r.Stored, r.Applied, r.Queue))
 	for n := range r.Mirror.Epochs() {
-		copies = append(copies, persist.Copy{Log: followedLog, Shard: n,
-			With: func(use func(*keyspace.Keyspace, uint64, uint64)) {
-				f.onStep()
-				r.Mirror.With(n, func(ks *keyspace.Keyspace, epoch uint64) { use(ks, epoch, r.Applied) })
-			}})
+		add(persist.Copy{Log: followedLog, Shard: n, With: func(use func(*keyspace.Keyspace, uint64, uint64)) {
+			f.onStep()
+			r.Mirror.With(n, func(ks *keyspace.Keyspace, epoch uint64) { use(ks, epoch, r.Applied) })
+		}})
 	}
-	return copies, func() bool { return true }
+	inventory.AddArrivals(followedLog, r.Mirror, r.Applied)
+	return inventory, true
 }
 
 // expectAt applies the whole queue, and compares the replica with the primary's shards at position.

@@ -12,7 +12,7 @@ import (
 
 // A rollback cannot truncate the journal, because each log has its own limit. Open instead skips what lies beyond the
 // limits, and then appends entries of kindRollback. A later Open that finds such an entry starts over with that limit.
-// The next checkpoint round removes the entry together with the entries that it voids, so that round is due at once.
+// A checkpoint round removes the entries that it voids before the entry itself, so such a round is due at once.
 
 // rollback voids the entries and checkpoints of a log that lie beyond a position and before a journal offset.
 type rollback struct {
@@ -45,6 +45,21 @@ func (list rollbacks) limit(log topology.IncarnationID, offset uint64) uint64 {
 		}
 	}
 	return limit
+}
+
+// checkOwnLimit returns errLimitRemoved if the node's own log is to be rolled back behind one of the named checkpoints.
+// The journal may still have that position because of an arrival, but not the data to which its records apply.
+func (l *loader) checkOwnLimit(names []string) error {
+	limit, ok := l.opts.Limits[OwnLog]
+	if !ok || len(l.segments) == 0 || l.segments[0].start == 0 {
+		return nil
+	}
+	for _, name := range names {
+		if id, ok := parseCheckpointName(name); ok && id.role == rolePrimary && id.position > limit {
+			return fmt.Errorf("cannot roll back to position %d: %w", limit, errLimitRemoved)
+		}
+	}
+	return nil
 }
 
 // admit cuts an entry that ends at the given offset to its log's limit, and reports whether anything remains of it.

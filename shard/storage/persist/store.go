@@ -102,6 +102,8 @@ type Store struct {
 type segment struct {
 	start uint64
 	size  int64
+	// arrivals lists the arrivals that this Store has started in the segment, each with the position of its start.
+	arrivals []Arrival
 }
 
 func (s segment) name() string { return fmt.Sprintf("%016x.log", s.start) }
@@ -286,6 +288,9 @@ func (s *Store) write(entries ...Entry) error {
 	_, err := s.file.Write(s.buf)
 	if err != nil {
 		return err
+	}
+	for i := range entries {
+		last.noteArrivals(&entries[i])
 	}
 	last.size += int64(len(s.buf))
 	s.end, s.position = s.end+uint64(len(s.buf)), position

@@ -322,7 +322,7 @@ func (r *Replay) Flush() error {
 func (r *Replay) applyPart(kind changelog.Kind, p *changelog.Part, position uint64) error {
 	s := r.shard(p.Shard)
 	if position <= s.position {
-		return nil
+		return r.skipPart(kind, p)
 	}
 	switch kind {
 	case changelog.Changes:
@@ -355,6 +355,21 @@ func (r *Replay) applyPart(kind changelog.Kind, p *changelog.Part, position uint
 		r.AbortMove(p.Shard)
 	}
 	return nil
+}
+
+// skipPart passes over a part that the shard's data already includes. If the part has opened the shard from the data of
+// another log, skipPart frees that data, which would otherwise outlive its successor.
+func (r *Replay) skipPart(kind changelog.Kind, p *changelog.Part) error {
+	if kind != changelog.Opened || r.PromotedData == nil {
+		return nil
+	}
+	info, err := changelog.ParseOpenInfo(p.Operations)
+	if err == nil && info.From == changelog.Promoted {
+		if ks := r.PromotedData(p.Shard, p.Epoch, info.Base); ks != nil {
+			ks.Close()
+		}
+	}
+	return err
 }
 
 // AbortMove frees the data that a move has delivered for shard n. Later records of that move are ignored.
