@@ -200,7 +200,7 @@ func TestUnconfirmedAbort(t *testing.T) {
 	}
 	withDisk := func(topo *topology.Topology) { topo.Member(4).DiskID = 1 }
 	withReplica := func(topo *topology.Topology) {
-		topo.Member(4).InSync[0] = topology.Replica{Member: 1, IncarnationID: 1}
+		topo.Member(4).InSync = []topology.Replica{{Member: 1, IncarnationID: 1}}
 		for i := range topo.Assignments {
 			topo.Assignments[i].InSync = topology.NewMemberSet(topo.Assignments[i].Primary, 1)
 		}

@@ -33,6 +33,8 @@ type SnapshotOptions struct {
 	// CommandCount, if not nil, returns the number of commands that the node has run. The snapshot pauses between
 	// chunks while that number rises.
 	CommandCount func() uint64
+	// Urgent shortens those pauses, so that the snapshot may use half of the time.
+	Urgent bool
 	// OmitBacklog leaves out the shard's backlog.
 	OmitBacklog bool
 	// MaxPendingBytes, if not 0, limits the changes that may accumulate while Write blocks.
@@ -65,6 +67,9 @@ const (
 // error is ErrShardMoved or ErrSnapshotTooSlow, or comes from ctx, opts.Begin or opts.Write.
 func (h *Handle) Snapshot(ctx context.Context, opts SnapshotOptions) error {
 	run := snapshotRun{SnapshotOptions: opts, h: h, pacer: pace.Pacer{Factor: pauseFactor}}
+	if opts.Urgent {
+		run.pacer.Factor = 1
+	}
 	state, err := State{}, ErrShardMoved
 	h.call(func(e *engine.Engine) {
 		if e.Closed() {

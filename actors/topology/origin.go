@@ -23,6 +23,8 @@ const (
 )
 
 // Origin describes how a shard's current epoch began. All fields but Kind are zero unless it began with a promotion.
+// A promotion keeps its origin if the new primary is failed over before it may open the shard (see
+// Assignment.Unlinked), because the next primary starts from the same data.
 type Origin struct {
 	Kind OriginKind
 	// From is the previous primary's incarnation. The new primary already holds the data, because it replicated that
@@ -65,7 +67,7 @@ func (a *Assignment) HasValidOrigin() bool {
 	case OriginMoved:
 		return newData && a.SourceMoveID != 0
 	case OriginSwitchedOver:
-		return newData && o.From != 0 && o.Base.Log == o.From && o.Cut == 0
+		return o.From != 0 && o.Base.Log == o.From && o.Cut == 0
 	case OriginFailedOver, OriginStaleReplica:
 		return !newData && o.From != 0
 	}

@@ -22,7 +22,7 @@ func TestHasValidOrigin(t *testing.T) {
 		{"switched over", Origin{Kind: OriginSwitchedOver, From: 3, Base: base}, epoch, 7, true},
 		{"switched over without a base", Origin{Kind: OriginSwitchedOver, From: 3}, epoch, 7, false},
 		{"switched over with a cut", Origin{Kind: OriginSwitchedOver, From: 3, Base: base, Cut: 9}, epoch, 7, false},
-		{"switched over in an earlier epoch", Origin{Kind: OriginSwitchedOver, From: 3, Base: base}, 4, 7, false},
+		{"switched over, and never opened", Origin{Kind: OriginSwitchedOver, From: 3, Base: base}, 4, 7, true},
 		{"failed over after a switchover", Origin{Kind: OriginFailedOver, From: 4, Base: base, Cut: 9}, 4, 7, true},
 		{"failed over without a previous primary", Origin{Kind: OriginFailedOver}, 1, 0, false},
 		{"stale replica promoted", Origin{Kind: OriginStaleReplica, From: 3}, 1, 0, true},

@@ -35,7 +35,7 @@ const DefaultRebalanceOps = 20_000
 // MaxReplicationFactor is the maximum number of nodes that store a shard, including its primary.
 const MaxReplicationFactor = 5
 
-// Replica identifies an incarnation that receives a primary's whole log, and therefore holds the data of its shards.
+// Replica identifies an incarnation that follows a primary's log, and holds the data of some or all of its shards.
 type Replica struct {
 	Member        MemberNumber
 	IncarnationID IncarnationID
@@ -84,10 +84,11 @@ type Member struct {
 	// a shard, took one away, changed a shard's epoch, added or dropped a replica, or ended or began an incarnation of
 	// an in-sync replica. An entry that depends on any of these names the version, and is refused if it has changed.
 	LogVersion uint64
-	// InSync is the in-sync set of the member's log: the replicas that its current incarnation waits for, followed by
-	// zero values. Each has every committed record of the log, and Assignment.InSync says which shards it holds. An
-	// element keeps naming the incarnation that was added, even once that has ended; see HasRestoredReplica.
-	InSync [MaxReplicationFactor - 1]Replica
+	// InSync is the in-sync set of the member's log: the replicas that its current incarnation waits for. Each has
+	// stored every committed position of the log, and Assignment.InSync says which shards it holds. An element keeps
+	// naming the incarnation that was added, even once that has ended; see HasRestoredReplica. Topologies share the
+	// slice, so it is replaced rather than modified.
+	InSync []Replica
 }
 
 // Endpoints holds a member's client-facing addresses other than Host and ClientPort.
@@ -111,12 +112,12 @@ func (m *Member) AcceptsShards() bool { return m.State == Up && !m.Witness }
 
 // HasInSyncReplica reports whether other is in the in-sync set of m's log, and has not restarted since it was added.
 func (m *Member) HasInSyncReplica(other *Member) bool {
-	return other.IncarnationID != 0 && slices.Contains(m.InSync[:], Replica{other.Number, other.IncarnationID})
+	return other.IncarnationID != 0 && slices.Contains(m.InSync, Replica{other.Number, other.IncarnationID})
 }
 
 // InSyncReplicaOn returns the element of m's in-sync set that names the given member, or the zero value.
 func (m *Member) InSyncReplicaOn(n MemberNumber) Replica {
-	if i := slices.IndexFunc(m.InSync[:], func(r Replica) bool { return r.Member == n }); i >= 0 {
+	if i := slices.IndexFunc(m.InSync, func(r Replica) bool { return r.Member == n }); i >= 0 {
 		return m.InSync[i]
 	}
 	return Replica{}
@@ -184,6 +185,9 @@ type Assignment struct {
 	MoveTarget MemberNumber
 	// MoveID identifies the move in progress, so that frames from an earlier move can be rejected.
 	MoveID uint64
+	// MoveReplicas lists the replicas that receive the moving data through the target's log. The target accepts data
+	// only once it waits for all of them, and a replica that it drops leaves the list.
+	MoveReplicas MemberSet
 	// SplitAt is 0 unless the move in progress is a split. The slots from SplitAt onward then move to a new shard,
 	// whose number is the current number of shards. MoveTarget may be the primary. A cluster runs one split at a time.
 	SplitAt int
@@ -199,6 +203,13 @@ type Assignment struct {
 	// Inherited lists the replicas that stayed in InSync at a change of primary, and have not confirmed yet that they
 	// have applied the new primary's log to the shard. Until then they may hold it only in their table of copies.
 	Inherited MemberSet
+	// Unlinked lists the inherited replicas that the new primary does not wait for yet. The primary opens the shard
+	// only once each of them has joined the in-sync set of its log, or has been dropped. A shard with an unlinked
+	// replica has therefore not changed since its last epoch ended, and all members of InSync have the same copy of it.
+	Unlinked MemberSet
+	// Wanted lists the replicas that the shard should have, without the primary. The primary syncs those that are not
+	// in InSync. Any other replica leaves InSync once the set is full without it.
+	Wanted MemberSet
 	// Stale lists the members that have left InSync but still have a copy, with the one that left last first. They lack
 	// acknowledged writes, so they are promoted only if the shard would otherwise restart empty. The list outlasts
 	// changes of primary. It is cleared once InSync is full, and when the shard is moved, split or emptied.
@@ -221,11 +232,17 @@ func (a *Assignment) NeedsStaleCopy(n MemberNumber) bool {
 	return a.Stale.Contains(n) || a.Primary == n && a.Origin.Kind == OriginStaleReplica
 }
 
-// IsUnderReplicated reports whether the shard has yet to reach the replicas of its primary. That is the case if one of
-// them has not confirmed it, or if it has no replica after a promotion.
-func (a *Assignment) IsUnderReplicated(primary *Member) bool {
-	lacks := func(r Replica) bool { return r.Member != 0 && !a.IsConfirmedOn(r.Member) }
-	return slices.ContainsFunc(primary.InSync[:], lacks) || a.Origin.IsPromotion() && a.InSync.Len() <= 1
+// Replicas returns the in-sync set without the primary.
+func (a *Assignment) Replicas() MemberSet { return a.InSync.Without(a.Primary) }
+
+// AwaitsLinks reports whether the primary may not open the shard yet; see Unlinked.
+func (a *Assignment) AwaitsLinks() bool { return a.Unlinked.Len() > 0 }
+
+// IsUnderReplicated reports whether the shard has fewer confirmed replicas than it should have, or none after a
+// promotion. An old replica that is being replaced counts until its replacement is in sync.
+func (a *Assignment) IsUnderReplicated() bool {
+	replicas := a.Replicas().Len()
+	return a.Inherited.Len() > 0 || replicas < a.Wanted.Len() || a.Origin.IsPromotion() && replicas == 0
 }
 
 // StoredShard identifies the version of a shard that is stored on a disk.
@@ -356,62 +373,6 @@ func (t *Topology) ByIncarnation(id IncarnationID) *Member {
 		}
 	}
 	return nil
-}
-
-// CanFailOver reports whether a live replica holds all of member n's data. If it does and n is down, n's shards are
-// about to fail over.
-func (t *Topology) CanFailOver(n MemberNumber) bool { return len(t.InSyncReplicas(n)) > 0 }
-
-// InSyncReplicas returns member n's replicas that hold all of n's data, are not down, and have not restarted.
-func (t *Topology) InSyncReplicas(n MemberNumber) []*Member {
-	return t.completeReplicas(n, (*Member).HasInSyncReplica)
-}
-
-// RestoredReplicas returns member n's restored replicas that hold all of n's data and are not down.
-func (t *Topology) RestoredReplicas(n MemberNumber) []*Member {
-	return t.completeReplicas(n, (*Member).HasRestoredReplica)
-}
-
-func (t *Topology) completeReplicas(n MemberNumber, include func(primary, replica *Member) bool) (replicas []*Member) {
-	m := t.Member(n)
-	if m == nil || m.InSync[0].Member == 0 {
-		return nil
-	}
-	for _, ref := range m.InSync {
-		missingShard := func(a Assignment) bool { return a.Primary == n && !a.InSync.Contains(ref.Member) }
-		if replica := t.Member(ref.Member); replica != nil && include(m, replica) &&
-			replica.State != Down && !slices.ContainsFunc(t.Assignments, missingShard) {
-			replicas = append(replicas, replica)
-		}
-	}
-	return replicas
-}
-
-// IsUnderReplicated calls Assignment.IsUnderReplicated for a shard. It is false for a shard that is newer than t.
-func (t *Topology) IsUnderReplicated(shard int) bool {
-	a := t.AssignmentOf(shard)
-	primary := t.Member(a.Primary)
-	return primary != nil && a.IsUnderReplicated(primary)
-}
-
-// HasStaleCopy reports whether member n is a stale member of any shard of the given primary.
-func (t *Topology) HasStaleCopy(primary, n MemberNumber) bool {
-	return slices.ContainsFunc(t.Assignments, func(a Assignment) bool {
-		return a.Primary == primary && a.Stale.Contains(n)
-	})
-}
-
-// FaultTolerance returns how many members can fail without data loss, which is the smallest number of in-sync replicas
-// that any primary has.
-func (t *Topology) FaultTolerance() int {
-	minReplicas := MaxReplicationFactor - 1
-	for i := range t.Members {
-		n := t.Members[i].Number
-		if slices.ContainsFunc(t.Assignments, func(a Assignment) bool { return a.Primary == n }) {
-			minReplicas = min(minReplicas, len(t.InSyncReplicas(n)))
-		}
-	}
-	return minReplicas
 }
 
 // IncarnationEnded reports whether incarnation id has ended. Its data may have survived; see Successor. The result is

@@ -64,7 +64,7 @@ func TestMembers(t *testing.T) {
 	}
 }
 
-// TestCanFailOver verifies that a member can fail over only while a live replica holds all of the member's shards.
+// TestCanFailOver verifies that a member can fail over only while each of its shards has a live replica.
 func TestCanFailOver(t *testing.T) {
 	for _, c := range []struct {
 		name   string
@@ -72,7 +72,7 @@ func TestCanFailOver(t *testing.T) {
 		want   bool
 	}{
 		{"one replica", func(*Topology) {}, true},
-		{"no replica", func(topo *Topology) { topo.Members[0].InSync = [MaxReplicationFactor - 1]Replica{} }, false},
+		{"replica is not linked yet", func(topo *Topology) { topo.Members[0].InSync = nil }, true},
 		{"replica has restarted", func(topo *Topology) { topo.Members[1].IncarnationID = 9 }, false},
 		{"replica is down", func(topo *Topology) { topo.Members[1].State = Down }, false},
 		{"replica is leaving", func(topo *Topology) { topo.Members[1].State = Leaving }, true},
@@ -85,7 +85,7 @@ func TestCanFailOver(t *testing.T) {
 			},
 			Assignments: []Assignment{{Primary: 2, InSync: MemberSet{2}}, {Primary: 1, InSync: MemberSet{1, 2}}},
 		}
-		topo.Members[0].InSync[0] = Replica{2, 5}
+		topo.Members[0].InSync = []Replica{{2, 5}}
 		c.change(topo)
 		if got := topo.CanFailOver(1); got != c.want {
 			t.Errorf("%s: CanFailOver = %v", c.name, got)

@@ -28,13 +28,7 @@ func setReplicationFactor(t testing.TB, nodes []*server.Node, n int) {
 		t.Fatal(err)
 	}
 	eventually(t, "all replicas to be in sync", func() bool {
-		topo := nodes[0].Coordinator.Shards.Topology.Load()
-		for i := range topo.Members {
-			if topo.Members[i].InSync[n-2].Member == 0 {
-				return false
-			}
-		}
-		return true
+		return nodes[0].Coordinator.Shards.Topology.Load().FaultTolerance() == n-1
 	})
 }
 
@@ -201,6 +195,7 @@ func TestReplicasMatchPrimaries(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
 	nodes, clients := startCluster(t, 2)
+	awaitStableTopology(t, nodes[1])
 	mutateKeys(t, clients[0], 1, 500)
 	setReplicationFactor(t, nodes, 2)
 	var wg sync.WaitGroup

@@ -127,11 +127,12 @@ func trySwitchoverToKilledNode(t *testing.T) error {
 	to := g.nodes[slices.IndexFunc(g.nodes, func(n *node) bool { return n != from })]
 	topo, target := from.Topology(), to.Topology().LocalMember()
 	shard := slices.IndexFunc(topo.Assignments, func(a topology.Assignment) bool { return a.Primary == topo.Self })
+	g.addReplica(from, to)
 	to.stop()
 	shards := []topology.StoredShard{{Shard: shard, Epoch: topo.Assignments[shard].Epoch}}
 	to.opts.Disk.(*fakeDisk).copies = shards
-	if err := from.Cluster.Switchover(testContext(t), topology.Replica{Member: target.Number,
-		IncarnationID: target.IncarnationID}, shards, 100, false, func(uint64) {}); err != nil {
+	if _, err := from.Cluster.Switchover(testContext(t), topology.Replica{Member: target.Number,
+		IncarnationID: target.IncarnationID}, shards, 100, false); err != nil {
 		return err
 	}
 	if emptied := lostShards(g.start(to.opts).Topology()); len(emptied) > 0 {

@@ -3,18 +3,17 @@ package cluster
 import (
 	"context"
 	"fmt"
-	"slices"
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/cluster/catalog"
 	"github.com/troupedb/troupe/coordinator/cluster/failover"
 )
 
-// failOver seals the log of a failed primary and then proposes e, which promotes one of its replicas. If ctx is done
+// failOver seals the log of a failed primary and then proposes e, which promotes its replicas. If ctx is done
 // first, the failover continues in the background, because the primary cannot commit once its replicas are sealed.
 //
-// If removal is set, an operator is removing the primary. The candidate is then promoted as a last resort if no
-// suitable replica reports.
+// If removal is set, an operator is removing the primary. The first candidate is then promoted as a last resort if the
+// reports do not suffice.
 func (p *proposer) failOver(ctx context.Context, e *catalog.Entry, removal bool) (catalog.Result, error) {
 	if p.tasks.ctx.Err() != nil {
 		return catalog.Result{}, errStopped
@@ -48,13 +47,10 @@ func (p *proposer) sealAndPropose(e *catalog.Entry, removal bool) (catalog.Resul
 	defer cancel()
 	// Only a reporter is known to hold the log up to the cut. Its report also shows that it is alive, which matters
 	// because a failover to a dead replica would make a running primary discard the last copy of its data.
-	reporters := reports.Reporters()
-	sealed := catalog.WithReports(e, request.Log.Version, reports.Cut(), reporters)
-	if !slices.Contains(reporters, request.Candidate) {
-		p.store.read(func(s *catalog.State) { sealed = s.WithOtherCandidate(sealed, reporters) })
-	}
+	sealed := catalog.WithReports(e, request.Log.Version, reports.Cut(), reports.Reporters())
+	p.store.read(func(s *catalog.State) { refused = s.CheckReports(sealed.GetFailover()) })
 	switch {
-	case sealed != nil:
+	case refused != catalog.NoReport:
 		r, err := p.appendToLog(ctx, sealed)
 		if r.Changed {
 			reports.AssertCut(sealed.GetFailover().GetCut())
@@ -63,18 +59,22 @@ func (p *proposer) sealAndPropose(e *catalog.Entry, removal bool) (catalog.Resul
 	case removal:
 		return p.appendToLog(ctx, catalog.AsLastResort(e))
 	case !e.GetFailover().GetEarly():
-		p.warnNoReport(request)
+		p.warnNoReport(request, reports)
 	}
 	return catalog.Result{Refused: catalog.NoReport}, nil
 }
 
 // warnNoReport tells the operator, once for each version of a log, that its failover cannot proceed.
-func (p *proposer) warnNoReport(request failover.Request) {
+func (p *proposer) warnNoReport(request failover.Request, reports failover.Reports) {
+	awaited := request.Awaited(reports)
+	if len(awaited) == 0 {
+		return
+	}
 	if last := p.lastUnreported.Swap(&request.Log); last != nil && *last == request.Log {
 		return
 	}
 	failed := p.store.memberByIncarnation(request.Log.Primary)
-	candidate := p.store.memberByIncarnation(request.Candidate)
+	candidate := p.store.memberByIncarnation(awaited[0])
 	if self, ok := p.store.selfMember(); ok && failed != nil && candidate != nil {
 		p.opts.Logger.Warn("failover is delayed because the replica has not reported its log position; if that "+
 			"persists, remove the failed node to promote the replica regardless", "node", failed.Name,
@@ -87,25 +87,17 @@ func (p *proposer) warnNoReport(request failover.Request) {
 // refused.
 func (p *proposer) sealRequest(e *catalog.Entry) (request failover.Request, refused catalog.Refusal) {
 	p.store.read(func(s *catalog.State) {
-		var failed, candidate *catalog.Member
-		if failed, candidate, refused = s.CheckFailover(e.GetFailover()); refused != catalog.Accepted {
+		var seal catalog.Seal
+		if seal, refused = s.SealFor(e.GetFailover()); refused != catalog.Accepted {
 			return
 		}
-		request.Log = failover.Log{Primary: failed.IncarnationID, Version: failed.LogVersion}
-		request.Candidate = candidate.IncarnationID
-		// failed.InSync lists two kinds of replica: those that kept running (HasInSyncReplica), and those that have
-		// restarted with the log on their disks (HasRestoredReplica). The first kind is always asked to seal the log.
-		// A restored replica acknowledges nothing, so it is asked only if the candidate is a restored replica too.
-		// Otherwise, unnoticed damage to its store could lower the cut.
-		includesRestored := failed.HasRestoredReplica(&candidate.Member)
-		for _, ref := range failed.InSync {
-			m := s.ByNumber(ref.Member)
-			if m != nil && (includesRestored || failed.HasInSyncReplica(&m.Member)) {
-				// The member's state shows whether its heartbeats arrive. Their age does not, because a new leader has
-				// none.
-				replica := failover.Replica{ID: m.IncarnationID, Down: m.State == topology.Down}
-				request.Replicas = append(request.Replicas, replica)
-			}
+		request.Log = failover.Log{Primary: seal.Primary.IncarnationID, Version: seal.Primary.LogVersion}
+		request.Needs = seal.Needs
+		for _, m := range seal.Replicas {
+			// The member's state shows whether its heartbeats arrive. Their age does not, because a new leader has
+			// none.
+			replica := failover.Replica{ID: m.IncarnationID, Down: m.State == topology.Down}
+			request.Replicas = append(request.Replicas, replica)
 		}
 	})
 	return request, refused

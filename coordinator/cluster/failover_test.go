@@ -28,7 +28,7 @@ func ignoreSeal(ctx context.Context) (uint64, error) {
 
 func refuseSeal(context.Context) (uint64, error) { return 0, errNoReplicas }
 
-// startBalanced starts three voters with four shards each, and pauses balancing.
+// startBalanced starts three voters with four shards each, pauses balancing, and makes room for two replicas.
 func startBalanced(t *testing.T) *group {
 	t.Helper()
 	slowtest.Skip(t)
@@ -38,6 +38,9 @@ func startBalanced(t *testing.T) *group {
 	g.autoCommitMoves()
 	g.waitAll("shards", func(n *node) bool { return n.ShardCount() == 4 })
 	g.pauseMoves()
+	if err := g.nodes[0].SetSettings(testContext(t), "replication-factor", "3"); err != nil {
+		t.Fatal(err)
+	}
 	return g
 }
 
@@ -46,7 +49,8 @@ func TestFailoverNeedsTheCandidatesReport(t *testing.T) {
 	primary, candidate := g.nodes[2], g.nodes[1]
 	g.addReplica(primary, candidate)
 	candidate.setOnSeal(refuseSeal)
-	if err := primary.FailOverTo(testContext(t), candidate.Topology().Self); !errors.Is(err, catalog.NoReport) {
+	candidates := []topology.MemberNumber{candidate.Topology().Self}
+	if err := primary.FailOverTo(testContext(t), candidates); !errors.Is(err, catalog.NoReport) {
 		t.Fatalf("a failover without a report ended with %v", err)
 	}
 	candidate.setOnSeal(reportStored(120))
@@ -55,7 +59,7 @@ func TestFailoverNeedsTheCandidatesReport(t *testing.T) {
 	g.addReplica(primary, other)
 	g.addReplica(candidate, other)
 	shard := primary.shards()[0].Shard
-	if err := primary.FailOverTo(testContext(t), candidate.Topology().Self); err != nil {
+	if err := primary.FailOverTo(testContext(t), candidates); err != nil {
 		t.Fatal(err)
 	}
 	g.wait("the failover", func() bool { return candidate.Topology().IsLocal(shard) })

@@ -27,14 +27,19 @@ func (c *Cluster) BeginBadDiskRestart(ctx context.Context) error {
 	return c.beginRestart(ctx, false, catalog.NewBadDiskRestart)
 }
 
-// FailOverTo fails this node over to one of its replicas, because its disk has failed. It returns catalog.CannotSpare
-// if the cluster needs this node.
-func (c *Cluster) FailOverTo(ctx context.Context, replica topology.MemberNumber) error {
+// FailOverTo fails this node over to the given replicas, because its disk has failed. It returns catalog.CannotSpare if
+// the cluster needs this node.
+func (c *Cluster) FailOverTo(ctx context.Context, replicas []topology.MemberNumber) error {
 	var e *catalog.Entry
 	c.store.read(func(s *catalog.State) {
-		m, to := s.ByID(c.self.id.ID), s.ByNumber(replica)
-		if m != nil && to != nil && m.Incarnation == c.self.incarnation {
-			e = catalog.NewBadDiskFailover(m, to, c.opts.Clock.UnixMilli())
+		var candidates []*catalog.Member
+		for _, n := range replicas {
+			if m := s.ByNumber(n); m != nil {
+				candidates = append(candidates, m)
+			}
+		}
+		if m := s.ByID(c.self.id.ID); m != nil && candidates != nil && m.Incarnation == c.self.incarnation {
+			e = catalog.NewBadDiskFailover(m, candidates, c.opts.Clock.UnixMilli())
 		}
 	})
 	if e == nil || !c.raft.othersFormQuorum() {

@@ -369,6 +369,8 @@ func (n *node) MaxMemory() int64      { return 0 }
 func (n *node) Stall() Stall          { return Stall{} }
 func (n *node) DurableOffset() uint64 { return 0 }
 
+func (n *node) UnusableReplicas() []topology.MemberNumber { return nil }
+
 func (n *node) ShardLoads() []catalog.ShardLoad {
 	n.mu.Lock()
 	defer n.mu.Unlock()

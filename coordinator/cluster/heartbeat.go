@@ -77,7 +77,7 @@ func (hs *heartbeatSender) send(seq uint64, stalled bool) {
 	h := heartbeat{seq: seq, maxClusterVersion: catalog.ClusterVersion}
 	if node := hs.self.serving.Load(); node != nil {
 		h.loads, h.moves, h.maxMemory = node.ShardLoads(), node.MoveProgress(), node.MaxMemory()
-		h.durableOffset = node.DurableOffset()
+		h.durableOffset, h.unusableReplicas = node.DurableOffset(), node.UnusableReplicas()
 		h.stall = Stall{Description: node.Stall().Description, TimedOut: stalled}
 	}
 	if stalled {

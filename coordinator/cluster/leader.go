@@ -195,7 +195,7 @@ func (l *leader) tick() {
 			if l.rebalanceRequested.Swap(false) {
 				l.controller.Rebalance(v.Now)
 			}
-			actions = l.controller.Decide(s, v)
+			actions = append(l.controller.Decide(s, v), l.controller.PlaceReplicas(s, v)...)
 			l.checkStranded(s, v)
 		})
 	})

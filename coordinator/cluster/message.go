@@ -103,6 +103,7 @@ type heartbeat struct {
 	maxClusterVersion uint32 // the sender's catalog.ClusterVersion
 	stall             Stall
 	durableOffset     uint64
+	unusableReplicas  []topology.MemberNumber
 }
 
 func (h *heartbeat) encode() []byte {
@@ -110,6 +111,9 @@ func (h *heartbeat) encode() []byte {
 		Sequence: h.seq, MaxMemory: h.maxMemory, Moves: encodeMoves(h.moves), MaxClusterVersion: h.maxClusterVersion,
 		Stall: truncate(h.stall.Description, maxStallText), StallTimedOut: h.stall.TimedOut,
 		DurableOffset: h.durableOffset,
+	}
+	for _, n := range h.unusableReplicas {
+		m.UnusableReplicas = append(m.UnusableReplicas, uint32(n))
 	}
 	for _, l := range h.loads {
 		m.Loads = append(m.Loads, &troupev1.ShardLoad{
@@ -127,6 +131,10 @@ func parseHeartbeat(b []byte) (heartbeat, error) {
 		seq: m.Sequence, maxMemory: max(0, m.MaxMemory), moves: v.moves(m.Moves),
 		maxClusterVersion: uint32(v.below(m.MaxClusterVersion, 1<<16)),
 		stall:             Stall{v.text(m.Stall, maxStallText), m.StallTimedOut}, durableOffset: m.DurableOffset,
+	}
+	v.require(len(m.UnusableReplicas) <= topology.MaxMembers)
+	for _, n := range m.UnusableReplicas {
+		h.unusableReplicas = append(h.unusableReplicas, v.member(n))
 	}
 	v.require(len(m.Loads) <= catalog.MaxShards)
 	for _, l := range m.Loads {

@@ -6,6 +6,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/cluster/catalog"
 	"github.com/troupedb/troupe/coordinator/cluster/placement"
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
@@ -18,7 +19,7 @@ func TestMessages(t *testing.T) {
 			{Load: 7, OpsPerSec: 900, Epoch: 3, Hot: true, DataMedian: 5, OpsMedian: 16383},
 			{Shard: 1023, Keys: 1 << 40},
 		}, moves,
-		3, Stall{"shard 1", true}, 1 << 50,
+		3, Stall{"shard 1", true}, 1 << 50, []topology.MemberNumber{2, 1023},
 	}
 	if got, err := parseHeartbeat(h.encode()); err != nil || !reflect.DeepEqual(got, h) {
 		t.Errorf("round trip returned %+v, %v", got, err)
@@ -52,7 +53,7 @@ func TestBadMessages(t *testing.T) {
 		"report":    func(b []byte) error { _, err := parseReport(b); return err },
 	}
 	move := []Move{{Shard: 3, ID: 4, Phase: "copy", Age: 300, Keys: 5, Bytes: 6, KeysLeft: 7}}
-	h := heartbeat{300, 9, []catalog.ShardLoad{{Shard: 1, Keys: 300, Load: 2}}, move, 300, Stall{}, 300}
+	h := heartbeat{300, 9, []catalog.ShardLoad{{Shard: 1, Keys: 300, Load: 2}}, move, 300, Stall{}, 300, nil}
 	report := Report{[]HeartbeatAge{{1, 300, ""}}, []int64{1, 300}, move, nil, nil}
 	encoded := map[string][]byte{
 		"heartbeat": h.encode(), "ack": (&heartbeatAck{300, catalog.Ack, 7}).encode(), "report": report.encode(),

@@ -3,7 +3,6 @@ package cluster
 import (
 	"context"
 	"errors"
-	"time"
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/cluster/catalog"
@@ -61,13 +60,7 @@ func (c *Cluster) Remove(ctx context.Context, n topology.MemberNumber) error {
 	}
 }
 
-// errReducesReplication is returned for a move that would leave the shard with fewer replicas. See
-// catalog.State.MoveReducesReplication.
-var errReducesReplication = errors.New("the target node has fewer in-sync replicas than the shard has now: retry " +
-	"when `troupe cluster status` shows that its replicas are in sync")
-
-// Move starts moving a shard. If the target has just joined, it waits a few seconds for the target's replicas to be in
-// sync.
+// Move starts moving a shard.
 func (c *Cluster) Move(ctx context.Context, shard int, to topology.MemberNumber) error {
 	id, err := c.store.memberID(to)
 	if err != nil {
@@ -77,8 +70,8 @@ func (c *Cluster) Move(ctx context.Context, shard int, to topology.MemberNumber)
 }
 
 // Split starts moving the upper half of a shard's slots to a new shard on member to, which may be the shard's primary.
-// If to is 0, it chooses the member with the fewest slots. Like Move, it waits a few seconds for replicas, and returns
-// once the split has begun. A catalog.Refusal says why the shard cannot be split.
+// If to is 0, it chooses the member with the fewest slots. It returns once the split has begun.
+// A catalog.Refusal says why the shard cannot be split.
 func (c *Cluster) Split(ctx context.Context, shard int, to topology.MemberNumber) error {
 	return c.beginMove(ctx, func(s *catalog.State) (*catalog.Entry, error) {
 		at, err := s.MiddleSlot(shard)
@@ -96,15 +89,10 @@ func (c *Cluster) Split(ctx context.Context, shard int, to topology.MemberNumber
 	})
 }
 
-// beginMove proposes the entry that build returns. It waits for a few seconds if the target lacks replicas.
+// beginMove proposes the entry that build returns.
 func (c *Cluster) beginMove(ctx context.Context, build func(*catalog.State) (*catalog.Entry, error)) (err error) {
-	waitCtx, cancel := context.WithTimeout(ctx, catalog.ReplicaWaitTimeout*time.Millisecond)
-	defer cancel()
 	var e *catalog.Entry
-	_ = c.await(waitCtx, func() bool { // If the wait fails, err says why the move cannot begin.
-		c.store.read(func(s *catalog.State) { e, err = build(s) })
-		return !errors.Is(err, errReducesReplication)
-	})
+	c.store.read(func(s *catalog.State) { e, err = build(s) })
 	if err == nil {
 		_, err = c.Propose(ctx, e)
 	}
@@ -114,15 +102,14 @@ func (c *Cluster) beginMove(ctx context.Context, build func(*catalog.State) (*ca
 // newMove returns the entry that starts moving a shard to the member with the given ID. If splitAt is not 0, only the
 // slots from there onward move.
 func newMove(s *catalog.State, shard, splitAt int, id string) (*catalog.Entry, error) {
-	if shard < 0 || shard >= s.Shards() {
+	to := s.ByID(id)
+	switch {
+	case shard < 0 || shard >= s.Shards():
 		return nil, catalog.UnknownShard
+	case to == nil:
+		return nil, catalog.UnknownMember
 	}
-	a := s.Assignment(shard)
-	if to := s.ByID(id); to != nil && to.AcceptsShards() && a.MoveTarget == 0 &&
-		s.MoveReducesReplication(s.ByNumber(a.Primary), to) {
-		return nil, errReducesReplication
-	}
-	return catalog.NewSplitBegin(shard, a.Epoch, splitAt, id), nil
+	return catalog.NewSplitBegin(shard, s.Assignment(shard).Epoch, splitAt, id, s.ReplicasAt(to, nil).Members()...), nil
 }
 
 // EndMove commits or aborts a move. It returns nil once the catalog has applied the decision. It returns

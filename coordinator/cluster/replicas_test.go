@@ -30,7 +30,7 @@ func (n *node) asReplica() topology.Replica {
 // addReplica adds another node to n's in-sync set.
 func (g *group) addReplica(n, replica *node) {
 	g.t.Helper()
-	if err := n.AddReplica(testContext(g.t), replica.asReplica(), n.shards()); err != nil {
+	if _, err := n.AddReplica(testContext(g.t), replica.asReplica(), n.shards()); err != nil {
 		g.t.Fatal(err)
 	}
 }
@@ -60,16 +60,16 @@ func TestFailover(t *testing.T) {
 	g.pauseMoves()
 	lost, candidate, other := g.nodes[2], g.nodes[1], g.nodes[0]
 	g.addReplica(lost, other)
-	g.addReplica(lost, candidate)
-	if err := lost.AddReplica(testContext(t), candidate.asReplica(), nil); err != nil {
-		t.Error("repeated AddReplica:", err)
+	if _, err := lost.DropReplica(testContext(t), other.asReplica(), DropOptions{Idle: true}); !errors.Is(err,
+		catalog.ReplicaInUse) {
+		t.Error("dropping a replica that holds shards as idle:", err)
 	}
-	if err := lost.DropReplica(testContext(t), other.asReplica(), false, false); err != nil {
+	if _, err := lost.DropReplica(testContext(t), other.asReplica(), DropOptions{Forget: true}); err != nil {
 		t.Fatal(err)
 	}
-	if err := lost.AddReplica(testContext(t), other.asReplica(), lost.shards()[1:]); !errors.Is(err,
-		catalog.ShardMissing) {
-		t.Error("adding a replica that lacks a shard:", err)
+	g.addReplica(lost, candidate)
+	if _, err := lost.AddReplica(testContext(t), candidate.asReplica(), nil); err != nil {
+		t.Error("repeated AddReplica:", err)
 	}
 	before := lost.Topology().LocalMember()
 	g.partition(lost, true)
@@ -90,7 +90,7 @@ func TestFailover(t *testing.T) {
 	}
 	g.partition(lost, false)
 	g.wait("the partitioned node to be superseded", lost.isSuperseded)
-	if err := lost.DropReplica(testContext(t), candidate.asReplica(), false, false); !errors.Is(err,
+	if _, err := lost.DropReplica(testContext(t), candidate.asReplica(), DropOptions{}); !errors.Is(err,
 		errIncarnationEnded) {
 		t.Error("DropReplica on a superseded incarnation:", err)
 	}
@@ -141,11 +141,11 @@ func TestPartitionedNodeFailsOver(t *testing.T) {
 	g.wait("the failover", func() bool {
 		// On a slow machine the leader may have changed or missed heartbeats, in which case the leader allows the drop.
 		// A request can also time out during an election.
-		switch err := n.DropReplica(testContext(t), replica.asReplica(), true, false); {
+		switch _, err := n.DropReplica(testContext(t), replica.asReplica(), DropOptions{Partitioned: true}); {
 		case errors.Is(err, catalog.ReplicaRequired):
 			refused = true
 		case err == nil || errors.Is(err, errIncarnationEnded) || errors.Is(err, context.DeadlineExceeded):
-			_ = n.AddReplica(testContext(t), replica.asReplica(), n.shards())
+			_, _ = n.AddReplica(testContext(t), replica.asReplica(), n.shards())
 		default:
 			t.Fatal(err)
 		}

@@ -89,6 +89,7 @@ func (rs *reports) record(s *catalog.State, from transport.From, h *heartbeat) {
 	defer rs.mu.Unlock()
 	rs.loads.Report(s, from.ID, from.Incarnation, h.loads)
 	rs.loads.ReportMaxMemory(m.Number, h.maxMemory)
+	rs.loads.ReportUnusable(m.Number, h.unusableReplicas)
 	if len(rs.heartbeats) > len(s.Members())+topology.MaxMembers {
 		maps.DeleteFunc(rs.heartbeats, func(id string, _ lastHeartbeat) bool { return s.ByID(id) == nil })
 	}
@@ -281,7 +282,7 @@ func (rs *reports) screenProposal(e *catalog.Entry) (prerequisite *catalog.Entry
 }
 
 // withholdsLease reports whether to ignore a heartbeat from a partitioned node, so that its lease expires and its
-// replica is promoted. If no replica holds all of the node's shards any more, it clears the node's entry in
+// replicas are promoted. If one of the node's shards has no replica any more, it clears the node's entry in
 // rs.partitioned and returns false.
 func (rs *reports) withholdsLease(s *catalog.State, hb pendingHeartbeat) bool {
 	rs.mu.Lock()
@@ -289,10 +290,8 @@ func (rs *reports) withholdsLease(s *catalog.State, hb pendingHeartbeat) bool {
 	if rs.partitioned[hb.id] != hb.incarnation {
 		return false
 	}
-	if m := s.ByID(hb.id); m != nil {
-		if candidate, complete := s.PromotionCandidate(m, nil); candidate != nil && complete {
-			return true
-		}
+	if m := s.ByID(hb.id); m != nil && s.CanFailOver(m) {
+		return true
 	}
 	delete(rs.partitioned, hb.id)
 	return false

@@ -92,7 +92,7 @@ func (s *sealer) post(msg any) {
 	}
 }
 
-// seal seals a log and returns the reports, which may lack the candidate's. It takes at most sealResponseTimeout.
+// seal seals a log and returns the reports, which may not suffice. It takes at most sealResponseTimeout.
 func (s *sealer) seal(request failover.Request) (failover.Reports, error) {
 	response := make(chan failover.Respond, 1)
 	s.post(sealRequested{request, response})

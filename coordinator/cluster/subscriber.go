@@ -57,6 +57,8 @@ type Reporter interface {
 	Stall() Stall
 	// DurableOffset returns the offset up to which this node has synced its journal, or 0 if it has none.
 	DurableOffset() uint64
+	// UnusableReplicas returns the members that this node has recently found to be unreachable or full.
+	UnusableReplicas() []topology.MemberNumber
 }
 
 // servingNode holds the arguments of Cluster.Run.

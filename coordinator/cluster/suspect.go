@@ -35,8 +35,8 @@ func (c *Cluster) Suspect(primary topology.IncarnationID) {
 	}
 }
 
-// handleSuspect ignores a suspicion unless its sender is the best candidate to replace the primary. It then dials the
-// primary. If the primary is gone, it seals the primary's log and proposes to promote the sender.
+// handleSuspect ignores a suspicion unless its sender is one of the replicas that could replace the primary. It then
+// dials the primary. If the primary is gone, it seals the primary's log and proposes to promote the replicas.
 func (l *leader) handleSuspect(from transport.From, payload []byte) {
 	var m troupev1.Suspicion
 	v := validator{troupev1.Decode(payload, &m)}
@@ -69,12 +69,12 @@ func (l *leader) handleSuspect(from transport.From, payload []byte) {
 	})
 }
 
-// earlyFailover returns the entry that fails the given incarnation over to a replica, or nil if that is not allowed.
-func (l *leader) earlyFailover(id topology.IncarnationID, to transport.From) (m topology.Member, e *catalog.Entry) {
+// earlyFailover returns the entry that fails the given incarnation over, or nil if that is not allowed.
+func (l *leader) earlyFailover(id topology.IncarnationID, from transport.From) (m topology.Member, e *catalog.Entry) {
 	l.store.read(func(s *catalog.State) {
-		members, replica := s.Members(), s.ByID(to.ID)
+		members, replica := s.Members(), s.ByID(from.ID)
 		i := slices.IndexFunc(members, func(m catalog.Member) bool { return m.IncarnationID == id })
-		if i < 0 || members[i].ID == l.self.id.ID || replica == nil || replica.Incarnation != to.Incarnation {
+		if i < 0 || members[i].ID == l.self.id.ID || replica == nil || replica.Incarnation != from.Incarnation {
 			return
 		}
 		l.reports.withView(&consensus.Status{}, func(v catalog.View) {

@@ -32,8 +32,10 @@ type Replicas interface {
 	ExpectCopy(shard int, base topology.Base)
 	// PutCopy takes ownership of the data of a shard that the node no longer serves. KS is nil if there is none.
 	PutCopy(shard int, data replay.Shard)
-	// Promote is called for every topology, with the shards that the node has just received by switchover or failover.
-	// It blocks until the node may open them, and returns the data of those that it has. The caller owns the result.
+	// Promote is called for every topology, after the shards that have left have been told to close, and before any
+	// shard opens. shards are those that the node has received by switchover or failover, and that no longer await
+	// links. Promote blocks until the node may open them, and returns the data of those that it has. The caller owns
+	// the result.
 	Promote(topo *topology.Topology, shards []int) map[int]replay.Shard
 }
 
@@ -63,7 +65,11 @@ func (tb *Table) Apply(topo *topology.Topology, replicas Replicas) bool {
 	tb.closeShards(prev, topo, first, replicas)
 	promoted := promote(prev, topo, replicas)
 	for i, assigned := range topo.Assignments {
-		if h := tb.Get(i); assigned.Primary == topo.Self && (first || !sameRole(*prev.AssignmentOf(i), assigned)) {
+		switch h := tb.Get(i); {
+		case assigned.Primary != topo.Self || !first && sameRole(*prev.AssignmentOf(i), assigned):
+		case assigned.AwaitsLinks(): // The data stays in the table of copies until a later topology.
+			h.SetRemotePrimary(notServed)
+		default:
 			arrival := shardArrival{assigned, first, tb.preloaded, promoted[i]}
 			h.Reassign(func(t shard.Transition) { tb.openShard(h, t, arrival) })
 		}
@@ -105,11 +111,13 @@ func (tb *Table) keepStaleCopies(topo *topology.Topology, replicas Replicas) {
 	}
 }
 
-// sameRole reports whether two assignments differ at most in the members that hold the shard, which a shard need not
-// know.
+// sameRole reports whether two assignments differ at most in the shard's replicas, which a shard need not know as long
+// as it may be open.
 func sameRole(a, b topology.Assignment) bool {
-	a.InSync, a.Inherited, a.Stale = b.InSync, b.Inherited, b.Stale
-	return a == b
+	sameWait := a.AwaitsLinks() == b.AwaitsLinks()
+	a.InSync, a.Inherited, a.Unlinked, a.Stale = b.InSync, b.Inherited, b.Unlinked, b.Stale
+	a.Wanted, a.MoveReplicas = b.Wanted, b.MoveReplicas
+	return sameWait && a == b
 }
 
 // closeShards closes the shards that have left this node between prev and topo. first is set if the node had no shards
@@ -142,14 +150,17 @@ func (tb *Table) closeShards(prev, topo *topology.Topology, first bool, replicas
 	}
 }
 
-// promote returns the data of the shards that this node has received by switchover or failover between prev and topo.
+// promote returns the data of the shards that this node has received by switchover or failover, and may open in topo
+// but not in prev.
 func promote(prev, topo *topology.Topology, replicas Replicas) map[int]replay.Shard {
 	if replicas == nil {
 		return nil
 	}
 	var shards []int
 	for i, a := range topo.Assignments {
-		if a.Primary == topo.Self && a.Origin.IsPromotion() && prev.AssignmentOf(i).Epoch != a.Epoch {
+		before := prev.AssignmentOf(i)
+		if a.Primary == topo.Self && a.Origin.IsPromotion() && !a.AwaitsLinks() &&
+			(before.Epoch != a.Epoch || before.AwaitsLinks()) {
 			shards = append(shards, i)
 		}
 	}

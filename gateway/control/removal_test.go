@@ -15,7 +15,7 @@ func TestBeforeRemoval(t *testing.T) {
 		m.Number, m.IncarnationID = topology.MemberNumber(i+1), topology.IncarnationID(i+1)
 		m.Name, m.State = name, topology.Down
 	}
-	topo.Members[0].InSync[0], topo.Members[1].DiskID = topology.Replica{Member: 2, IncarnationID: 2}, 1
+	topo.Members[0].InSync, topo.Members[1].DiskID = []topology.Replica{{Member: 2, IncarnationID: 2}}, 1
 	st := StatusOf(topo)
 	for i, want := range []string{"before you have restarted b", "Restart b instead", ""} {
 		if got := st.BeforeRemoval(&st.Nodes[i]); !strings.Contains(got, want) || want == "" && got != "" {

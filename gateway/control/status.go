@@ -363,22 +363,16 @@ func replicasOf(topo *topology.Topology, m *topology.Member) (inSync, syncing []
 	if m.State == topology.Down || m.Restarting {
 		return inSync, syncing
 	}
-	for _, n := range placement.Replicas(topo.Members, m.Number, topo.ReplicationFactor-1) {
-		if !slices.Contains(inSync, n) && needsFullSync(topo, m, topo.Member(n)) {
-			syncing = append(syncing, n)
+	for i := range topo.Assignments {
+		a := &topo.Assignments[i]
+		for _, n := range a.Wanted.Members() { // A replica in a graceful restart receives nothing.
+			if a.Primary == m.Number && !topo.RunningReplicas(a).Contains(n) && !slices.Contains(syncing, n) &&
+				!topo.Member(n).Restarting && topo.Member(n).State != topology.Down {
+				syncing = append(syncing, n)
+			}
 		}
 	}
 	return inSync, syncing
-}
-
-// needsFullSync reports whether m has shards that the replica still lacks. A replica in a graceful restart receives
-// nothing, and a shard that has a preferred primary is synced only to that node.
-func needsFullSync(topo *topology.Topology, m, replica *topology.Member) bool {
-	missing := func(a topology.Assignment) bool {
-		return a.Primary == m.Number && !a.InSync.Contains(replica.Number) &&
-			(a.PreferredPrimary == 0 || a.PreferredPrimary == replica.Number)
-	}
-	return !replica.Restarting && (!m.HasInSyncReplica(replica) || slices.ContainsFunc(topo.Assignments, missing))
 }
 
 // Unreachable is the state of a node that does not respond but that the catalog has not marked as down, either because

@@ -105,7 +105,8 @@ func placementChanged(before, after *topology.Topology) bool {
 	}
 	return slices.ContainsFunc(after.Members, func(m topology.Member) bool {
 		prev := before.Member(m.Number)
-		return m.State == topology.Down && (prev == nil || prev.State != topology.Down || prev.InSync != m.InSync)
+		return m.State == topology.Down &&
+			(prev == nil || prev.State != topology.Down || !slices.Equal(prev.InSync, m.InSync))
 	})
 }
 

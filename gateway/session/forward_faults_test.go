@@ -383,7 +383,7 @@ func TestPipelineTimesOutOnce(t *testing.T) {
 
 // replicateSecondNode makes member 3 the in-sync replica of member 2.
 func replicateSecondNode(topo *topology.Topology) {
-	topo.ReplicationFactor, topo.Members[1].InSync[0] = 2, topology.Replica{Member: 3, IncarnationID: 3}
+	topo.ReplicationFactor, topo.Members[1].InSync = 2, []topology.Replica{{Member: 3, IncarnationID: 3}}
 	for i := range topo.Assignments {
 		if a := &topo.Assignments[i]; a.Primary == 2 {
 			a.InSync = topology.MemberSet{2, 3}

@@ -48,7 +48,7 @@ func TestExpensiveRequestIsNotRetriedAfterFailover(t *testing.T) {
 	defer func() { <-stopped }()
 	tc.changeTopology(func(topo *topology.Topology) {
 		topo.Members[1].State, topo.Members[1].InSync, topo.Members[1].IncarnationID =
-			topology.Down, [topology.MaxReplicationFactor - 1]topology.Replica{}, 4
+			topology.Down, nil, 4
 		for i := range topo.Assignments {
 			if p := &topo.Assignments[i]; p.Primary == 2 {
 				p.Primary, p.Epoch, p.InSync = 3, p.Epoch+1, topology.MemberSet{3}

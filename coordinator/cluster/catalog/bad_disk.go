@@ -9,11 +9,10 @@ import (
 // minSpareMembers is the size of the smallest cluster that keeps its quorum without one of its members.
 const minSpareMembers = 3
 
-// canSpare reports whether m may stop because of a bad disk: all members are up, a quorum remains, and a replica holds
-// all of m's shards. Disks often fill together, and this rule lets at most one node stop, so that reads continue.
+// canSpare reports whether m may stop because of a bad disk: all members are up, a quorum remains, and each of m's
+// shards has a replica. Disks often fill together, and this rule lets at most one node stop, so that reads continue.
 func (s *State) canSpare(m *Member) bool {
-	_, replicated := s.PromotionCandidate(m, nil)
-	return len(s.members) >= minSpareMembers && (replicated || s.ShardCount(m.Number) == 0) &&
+	return len(s.members) >= minSpareMembers && (s.CanFailOver(m) || s.ShardCount(m.Number) == 0) &&
 		s.find(func(other *Member) bool { return other.State != topology.Up }) == nil
 }
 
@@ -27,10 +26,9 @@ func NewBadDiskRestart(m *Member, at int64) *Entry {
 
 // NewBadDiskFailover returns the entry with which m, whose log no longer commits, asks for an early failover. The entry
 // is refused with CannotSpare if the cluster needs m.
-func NewBadDiskFailover(m, promoted *Member, at int64) *Entry {
-	e := NewFailover(m, promoted, false, nil, at)
+func NewBadDiskFailover(m *Member, candidates []*Member, at int64) *Entry {
+	e := NewFailover(m, candidates, false, nil, at)
 	e.GetFailover().Early, e.GetFailover().BadDisk = true, true
-	e.GetFailover().LastResort = false // m may not have applied the entry that added promoted to its in-sync set.
 	return e
 }
 

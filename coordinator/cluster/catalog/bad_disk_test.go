@@ -15,9 +15,9 @@ func TestOnlyOneMemberStopsForABadDisk(t *testing.T) {
 	addReplicas(t, s, apply, "ab")
 	expect("the first member", NewBadDiskRestart(c, 1), Accepted)
 	expect("a second restart", NewBadDiskRestart(a, 1), CannotSpare)
-	expect("a failover during the restart", NewBadDiskFailover(a, b, 1), CannotSpare)
+	expect("a failover during the restart", NewBadDiskFailover(a, []*Member{b}, 1), CannotSpare)
 	apply(NewGracefulRestart(c, true, 1))
-	expect("a failover once all are up", NewBadDiskFailover(a, b, 1), Accepted)
+	expect("a failover once all are up", NewBadDiskFailover(a, []*Member{b}, 1), Accepted)
 }
 
 func TestBadDiskIsRememberedUntilTheMemberReturns(t *testing.T) {
@@ -36,5 +36,5 @@ func TestBadDiskIsRememberedUntilTheMemberReturns(t *testing.T) {
 	expect("the stop", NewDown(c, 0, nil, 1), c, true)
 	expect("the end of the wait", NewGracefulRestart(c, true, 1), c, true)
 	expect("the return", rejoinEntry("c", 2, 'c', nil, 2), c, false)
-	expect("a failover", NewBadDiskFailover(a, b, 3), a, true)
+	expect("a failover", NewBadDiskFailover(a, []*Member{b}, 3), a, true)
 }

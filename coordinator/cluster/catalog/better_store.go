@@ -9,8 +9,8 @@ import (
 
 // A primary that returns with less data must not replace a complete copy merely because it joins first. If its store is
 // not intact, its join therefore waits while an in-sync replica with a journal is down. Once that replica is up, it is
-// promoted or has left the set; see candidateBeforeJoin. A replica that has only some of the shards receives those when
-// the primary joins; see hasBetterCopy.
+// promoted or has left the set; see candidatesBeforeJoin. A replica that has only some of the shards receives those
+// when the primary joins; see hasBetterCopy.
 //
 // Invariant: no store replaces a better in-sync replica of a shard, unless the store has only lost its tail and has
 // waited for RestoredReplicaDelay, or an operator has resumed it. No two nodes wait for each other, because a node does
@@ -20,7 +20,7 @@ import (
 // joining with the entry e.
 func (s *State) hasBetterCopy(sh *shard, e *troupev1.CatalogJoin) bool {
 	return s.ByNumber(sh.Primary).StoreCondition(e) != topology.StoreIntact &&
-		slices.ContainsFunc(sh.InSync.Without(sh.Primary).Members(), func(n topology.MemberNumber) bool {
+		slices.ContainsFunc(sh.Replicas().Members(), func(n topology.MemberNumber) bool {
 			return s.isRunning(s.ByNumber(n)) && !slices.Contains(e.GetSkippedReplicas(), uint32(n))
 		})
 }
@@ -29,16 +29,15 @@ func isDown(m *Member) bool { return m.State == topology.Down }
 
 // awaitedReplicas returns the absent replicas that must return before m's next incarnation can join with the entry e.
 func (s *State) awaitedReplicas(m *Member, e *troupev1.CatalogJoin, absent func(*Member) bool) []*Member {
-	shards := s.ShardCount(m.Number)
-	if shards == 0 || m.StoreCondition(e) == topology.StoreIntact || m.DiskID != 0 && !m.keepsStore(e) {
+	if s.ShardCount(m.Number) == 0 || m.StoreCondition(e) == topology.StoreIntact || m.DiskID != 0 && !m.keepsStore(e) {
 		return nil // In the last case, the join is refused with DiskMissing.
 	}
-	if _, complete := s.bestReplica(m, nil); complete {
-		return nil // That replica is about to be promoted.
+	if s.canReplace(m, s.candidates(m, nil)) {
+		return nil // Those replicas are about to be promoted.
 	}
 	return s.dataNodesWhere(func(replica *Member) bool {
 		return m.hasInSyncStore(replica) && absent(replica) && replica.DiskID != 0 &&
-			!slices.Contains(e.GetSkippedReplicas(), uint32(replica.Number)) && s.missingShards(m, replica) < shards
+			!slices.Contains(e.GetSkippedReplicas(), uint32(replica.Number)) && s.holdsShardOf(m, replica)
 	})
 }
 

@@ -153,7 +153,7 @@ func TestPrimaryYieldsSomeShards(t *testing.T) {
 func TestCopyOfEarlierLogIsStale(t *testing.T) {
 	s, apply := withRestoredReplica(t)
 	s.shards[0].Epoch++ // The primary has restarted since the copy was made.
-	apply(NewFailover(s.ByID(id("a")), s.ByID(id("b")), false, nil, 3))
+	apply(failoverTo(s.ByID(id("a")), s.ByID(id("b")), false, nil, 3))
 	join := NewJoin(testMember("b", 3, 'b'), nil, 4)
 	join.GetJoin().Member.DiskId, join.GetJoin().Ended = testDiskID, 2
 	RestartInfo{Condition: topology.StoreDamaged, Copies: []topology.StoredShard{{Epoch: 1}}}.AddTo(join)

@@ -79,15 +79,14 @@ func (s *State) checkMembers() error {
 // checkReplicas verifies that every in-sync replica is another member and is listed only once, and that a restored
 // replica has a disk.
 func (s *State) checkReplicas() error {
+	if count := s.listedReplicas(); count > maxListedReplicas {
+		return fmt.Errorf("invalid size: %d replicas of logs", count)
+	}
 	for i := range s.members {
-		m, sawEmpty := &s.members[i], false
+		m := &s.members[i]
 		for pos, ref := range m.InSync {
-			if ref == (topology.Replica{}) {
-				sawEmpty = true
-				continue
-			}
 			switch replica := s.ByNumber(ref.Member); {
-			case sawEmpty || replica == nil || replica == m || replica.Witness ||
+			case replica == nil || replica == m || replica.Witness ||
 				replica.IncarnationID != ref.IncarnationID && replica.DiskID == 0 ||
 				slices.ContainsFunc(m.InSync[:pos], func(r topology.Replica) bool { return r.Member == ref.Member }):
 				return fmt.Errorf("member %d: invalid replica on member %d", m.Number, ref.Member)

@@ -33,9 +33,6 @@ const (
 )
 
 const (
-	// ReplicaWaitTimeout is how long a move waits for its target's replicas to be in sync, in milliseconds. See
-	// MoveReducesReplication.
-	ReplicaWaitTimeout = 5000
 	// MaxVoters limits the number of Raft voters, to keep the quorum small. Five voters tolerate two failures.
 	MaxVoters = 5
 	// MaxMoves limits concurrent shard moves. More would slow clients down without finishing sooner.

@@ -153,10 +153,11 @@ func (s *State) placementMembers() []placement.Member {
 }
 
 // NewMoveBegin returns an entry that starts moving a shard to the member targetID, provided that the shard is still at
-// the given epoch.
-func NewMoveBegin(shard int, epoch uint64, targetID string) *Entry {
+// the given epoch. The given members become its replicas there.
+func NewMoveBegin(shard int, epoch uint64, targetID string, replicas ...topology.MemberNumber) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_MoveBegin{MoveBegin: &troupev1.CatalogMoveBegin{
 		Shard: uint32(shard), Epoch: epoch, To: []byte(targetID),
+		Replicas: encodeMemberSet(topology.NewMemberSet(replicas...)),
 	}}}
 }
 

@@ -30,42 +30,28 @@ func (v *View) responsive(m *Member) bool {
 	return v.lastHeartbeat(m).Age <= maxCandidateHeartbeatAgeMillis
 }
 
-// promotionFilter returns a predicate that accepts those of the considered replicas that may replace m right now. A
-// replica must be responsive, must not be shutting down, and must rank as high as the best candidate.
+// readyCandidates returns those of the candidates that may replace m right now, because they are responsive and are not
+// shutting down. It leaves out the restored replicas unless they are needed.
 //
-// If the best candidate is unresponsive but not down, the failover waits for it. A new leader may simply not have
-// received its heartbeat yet, and a lower-ranked candidate may lack shards, or share no replica with m. In the second
-// case, it would hold the only copy of the shards until a full sync (see inheritSet).
-func (v *View) promotionFilter(s *State, m *Member, considered func(*Member) bool) func(*Member) bool {
-	best := s.candidatePreferringRunning(m, considered)
-	return func(replica *Member) bool {
-		return considered(replica) && v.responsive(replica) && !s.mayHaveStopped(replica) &&
-			slices.Equal(s.promotionCost(m, replica), s.promotionCost(m, best))
-	}
+// If one of the other candidates has the only replica of a shard, the result is nil, so that the failover waits until
+// that member responds or is down. A new leader may simply not have received its heartbeat yet.
+func (v *View) readyCandidates(s *State, m *Member, candidates []*Member) []*Member {
+	return s.prefer(m, s.narrow(m, candidates, both(v.responsive, s.isRunning)), m.keptRunning)
 }
 
-// candidatePreferringRunning returns the best replica to promote in place of m, preferring members that are certainly
-// still running. It considers a member that may have stopped only if no other candidate holds all of m's shards.
-func (s *State) candidatePreferringRunning(m *Member, eligible func(*Member) bool) *Member {
-	chosen, complete := s.bestReplica(m, both(s.isRunning, eligible))
-	if !complete {
-		chosen, _ = s.bestReplica(m, eligible)
-	}
-	return chosen
-}
-
-// failoverEntry returns the entry that transfers m's shards to promoted. The caller sets processExited if it knows that
-// m's process has exited, in which case m need not be marked down first.
-func (v *View) failoverEntry(s *State, m, promoted *Member, processExited bool) *Entry {
-	e := NewFailover(m, promoted, processExited, v.Loads.Keys(s, m.Number), v.At)
+// failoverEntry returns the entry that transfers m's shards to the candidates. The caller sets processExited if it
+// knows that m's process has exited, in which case m need not be marked down first.
+func (v *View) failoverEntry(s *State, m *Member, candidates []*Member, processExited bool) *Entry {
+	e := NewFailover(m, candidates, processExited, v.Loads.Keys(s, m.Number), v.At)
+	e.GetFailover().Partial = !s.canReplace(m, candidates)
 	if age := v.lastHeartbeat(m).Age; age < math.MaxInt64 {
 		e.GetFailover().UnresponsiveMillis = age
 	}
 	return e
 }
 
-// failoverActions proposes a failover for each down member whose shards are all held by one replica. If a shard exists
-// only on the down member, the cluster waits for the member to return or for an operator to remove it (see NewRemove).
+// failoverActions proposes a failover for each down member whose shards all have a replica. If a shard exists only on
+// the down member, the cluster waits for the member to return or for an operator to remove it (see NewRemove).
 func (c *Controller) failoverActions(s *State, v View) (actions []Action) {
 	for i := range s.members {
 		m := &s.members[i]
@@ -73,49 +59,63 @@ func (c *Controller) failoverActions(s *State, v View) (actions []Action) {
 			continue
 		}
 		isDue := func(replica *Member) bool {
-			return m.HasInSyncReplica(&replica.Member) || c.hasWaitedForPrimary(s, replica, v.Now)
+			return m.keptRunning(replica) || c.hasWaitedForPrimary(s, replica, v.Now)
 		}
-		if promoted, complete := s.bestReplica(m, v.promotionFilter(s, m, isDue)); complete {
+		if candidates := v.readyCandidates(s, m, s.candidates(m, isDue)); s.canReplace(m, candidates) {
 			// The description includes the version. If the version changes, the next attempt is then not suppressed as
 			// a repeat.
 			actions = append(actions, Propose{
-				v.failoverEntry(s, m, promoted, false),
-				fmt.Sprintf("promote member %d for member %d, incarnation ID %d, log version %d",
-					promoted.Number, m.Number, m.IncarnationID, m.LogVersion),
+				v.failoverEntry(s, m, candidates, false),
+				fmt.Sprintf("promote members %v for member %d, incarnation ID %d, log version %d",
+					numbersOf(candidates), m.Number, m.IncarnationID, m.LogVersion),
 			})
 		}
 	}
 	return actions
 }
 
-// EarlyFailover returns the entry that promotes replica without waiting for m's catalog lease to expire. It returns nil
-// unless that is safe and replica is the best candidate. replica is the member that suspects m, so the suspicions of
-// m's other replicas have no effect.
-func (s *State) EarlyFailover(m, replica *Member, v View) *Entry {
-	if best, _ := s.PromotionCandidate(m, nil); best == nil || best != replica || !s.canFailOverEarly(m, replica) {
+func numbersOf(members []*Member) (numbers []topology.MemberNumber) {
+	for _, m := range members {
+		numbers = append(numbers, m.Number)
+	}
+	return numbers
+}
+
+// EarlyFailover returns the entry that promotes m's replicas without waiting for its catalog lease to expire. It
+// returns nil unless that is safe, and the member that suspects m is one of them.
+func (s *State) EarlyFailover(m, suspecting *Member, v View) *Entry {
+	candidates := s.candidates(m, func(replica *Member) bool { return canBePromotedEarly(m, replica) })
+	if !slices.Contains(candidates, suspecting) || !s.canFailOverEarly(m, candidates) {
 		return nil
 	}
-	e := v.failoverEntry(s, m, replica, false)
+	e := v.failoverEntry(s, m, candidates, false)
 	e.GetFailover().Early = true
 	return e
 }
 
-// canFailOverEarly reports whether replica may replace m while m may still be running. m can neither commit nor read
-// without an in-sync replica. A node that is shutting down takes no part, because the whole cluster may be stopping.
-func (s *State) canFailOverEarly(m, replica *Member) bool {
-	return m.State == topology.Up && replica.State == topology.Up && m.HasInSyncReplica(&replica.Member) &&
-		s.ShardCount(m.Number) > 0 && s.missingShards(m, replica) == 0
+// canBePromotedEarly reports whether one of m's replicas may take part in an early failover. A node that is shutting
+// down does not, because the whole cluster may be stopping.
+func canBePromotedEarly(m, replica *Member) bool {
+	return replica.State == topology.Up && m.keptRunning(replica)
+}
+
+// canFailOverEarly reports whether the candidates may replace m while m may still be running. m can neither commit nor
+// read without each of its in-sync replicas.
+func (s *State) canFailOverEarly(m *Member, candidates []*Member) bool {
+	return m.State == topology.Up && s.ShardCount(m.Number) > 0 && s.canReplace(m, candidates) &&
+		!slices.ContainsFunc(candidates, func(replica *Member) bool { return !canBePromotedEarly(m, replica) })
 }
 
 // Stranded returns the members that may be unable to renew their leases, and whose shards will not fail over. Either
-// they have no complete replica, or their heartbeats still arrive although they do not respond to the leader.
+// one of their shards has no replica, or their heartbeats still arrive although they do not respond to the leader.
 func (s *State) Stranded(v View) (members []topology.Member) {
 	for i := range s.members {
 		m := &s.members[i]
-		_, complete := s.PromotionCandidate(m, nil)
-		stranded := !complete
+		var stranded bool
 		if v.responsive(m) && m.State != topology.Down {
 			stranded = slices.ContainsFunc(v.Raft.Peers, func(p Peer) bool { return p.ID == m.RaftID && !p.Active })
+		} else {
+			stranded = !s.CanFailOver(m)
 		}
 		if stranded && s.ShardCount(m.Number) > 0 {
 			members = append(members, m.Member)
@@ -125,7 +125,7 @@ func (s *State) Stranded(v View) (members []topology.Member) {
 }
 
 // ShouldFailOverPartitioned reports whether m, which has lost all of its peer connections but can still send control
-// messages to the leader, should fail over to a live replica that holds all of its shards. The alternative is for m to
+// messages to the leader, should fail over to live replicas that hold all of its shards. The alternative is for m to
 // continue alone and acknowledge writes that exist nowhere else. The result is false if there is only one other live
 // member, because it is then unclear which of the two is partitioned.
 func (s *State) ShouldFailOverPartitioned(m *Member, v View) bool {
@@ -135,8 +135,5 @@ func (s *State) ShouldFailOverPartitioned(m *Member, v View) bool {
 			others++
 		}
 	}
-	promoted, complete := s.PromotionCandidate(m, func(replica *Member) bool {
-		return v.responsive(replica) && !s.mayHaveStopped(replica)
-	})
-	return promoted != nil && complete && others > 1
+	return others > 1 && s.canReplace(m, s.candidates(m, both(m.keptRunning, both(v.responsive, s.isRunning))))
 }

@@ -10,28 +10,33 @@ import (
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
 
-// A failover is one catalog entry, which ends a primary's log and promotes one replica for all of its shards.
+// A failover is one catalog entry, which ends a primary's log and promotes a replica for each of its shards.
 //
 // The leader first seals the log (see package failover), and adds the cut and the reporters to the entry. All reporters
-// cut the log at the same position, so they hold identical data. A reporter stays in sync if it has kept running and is
-// already a replica of the new primary, and becomes stale otherwise. A promotion of last resort has no seal: the
-// promoted node applies everything that it has, and the other copies leave the sets.
+// cut the log at the same position, so no transaction is torn between them, and those that hold the same shard have
+// identical copies. They all stay in its set, and the others become stale. A shard that the primary was not allowed to
+// open yet does not depend on the log, so its whole set stays without a report (bench/models/inherit.pml).
 //
-// The promoted replica can lack shards only if the primary's data is known to be gone. Each of those goes to whichever
-// member has the best copy of it.
+// A promotion of last resort has no seal: the first candidate applies everything that it has, and the other copies
+// leave the sets.
+//
+// A shard can be left without an in-sync replica only if the primary's data is known to be gone. It then goes to
+// whichever member has the best copy of it.
 
-// NewFailover returns an entry that transfers m's shards to promoted. m must be down, unless the caller sets
-// processExited to assert that m's process has exited, or turns the entry into an early failover (see failover.go).
-// Once the entry is applied, that incarnation can never return.
+// NewFailover returns an entry that transfers m's shards to its in-sync replicas. There must be at least one candidate.
+// m must be down, unless the caller sets processExited to assert that m's process has exited, or turns the entry into
+// an early failover (see failover.go). Once the entry is applied, that incarnation can never return.
 //
-// If promoted is an in-sync replica of m, the entry is refused until WithReports has completed it. Otherwise it is a
-// promotion of last resort, and promoted must be a fallback that lastResortCandidate allows.
-func NewFailover(m, promoted *Member, processExited bool, keys []KeyCount, at int64) *Entry {
-	return &Entry{Change: &troupev1.CatalogEntry_Failover{Failover: &troupev1.CatalogFailover{
-		Primary: m.incarnationRef().encode(), Candidate: promoted.incarnationRef().encode(), At: at,
-		Keys: encodeKeys(keys), Ended: processExited, LogVersion: m.LogVersion,
-		LastResort: !m.hasInSyncStore(promoted),
-	}}}
+// The entry is refused until WithReports or AsLastResort has completed it.
+func NewFailover(m *Member, candidates []*Member, processExited bool, keys []KeyCount, at int64) *Entry {
+	e := &troupev1.CatalogFailover{
+		Primary: m.incarnationRef().encode(), At: at, Keys: encodeKeys(keys), Ended: processExited,
+		LogVersion: m.LogVersion,
+	}
+	for _, candidate := range candidates {
+		e.Candidates = append(e.Candidates, candidate.incarnationRef().encode())
+	}
+	return &Entry{Change: &troupev1.CatalogEntry_Failover{Failover: e}}
 }
 
 // NeedsSeal reports whether e is a Failover entry that depends on a seal.
@@ -49,115 +54,197 @@ func WithReports(e *Entry, version, cut uint64, reporters []topology.Incarnation
 	return e
 }
 
-// AsLastResort returns a copy of a Failover entry that promotes its candidate without a seal.
+// AsLastResort returns a copy of a Failover entry that promotes its first candidate without a seal. That may be a
+// stale member.
 func AsLastResort(e *Entry) *Entry {
 	e = WithReports(e, e.GetFailover().GetLogVersion(), 0, nil)
 	e.GetFailover().LastResort = true
 	return e
 }
 
-// WithOtherCandidate returns a copy of a Failover entry that promotes the best of the reporters, for use if its own
-// candidate has not reported. It returns nil if no reporter holds all shards. It also returns nil for an early
-// failover, whose candidate has suspected the primary or was chosen for the state of its disk.
-func (s *State) WithOtherCandidate(e *Entry, reporters []topology.IncarnationID) *Entry {
-	failed, refused := s.lookupRef(e.GetFailover().GetPrimary())
-	if refused != Accepted || e.GetFailover().GetEarly() {
-		return nil
-	}
-	promoted, complete := s.bestReplica(failed, func(replica *Member) bool {
-		return slices.Contains(reporters, replica.IncarnationID) && !s.mayHaveStopped(replica)
-	})
-	if !complete {
-		return nil
-	}
-	e = e.Clone()
-	e.GetFailover().Candidate = promoted.incarnationRef().encode()
-	return e
+// failover is a Failover entry together with the members that it names.
+type failover struct {
+	*troupev1.CatalogFailover
+	failed     *Member
+	candidates []*Member
 }
 
-// CheckFailover returns the members that e names, or the reason why e would be refused whatever a seal yields. The
-// leader calls it first, because a seal stops a running primary from committing.
-func (s *State) CheckFailover(e *troupev1.CatalogFailover) (failed, promoted *Member, refused Refusal) {
-	if failed, refused = s.lookupRef(e.GetPrimary()); refused != Accepted {
-		return nil, nil, refused
+// checkFailover looks up the members that e names, or returns the reason why e would be refused whatever a seal yields.
+func (s *State) checkFailover(e *troupev1.CatalogFailover) (f failover, refused Refusal) {
+	f.CatalogFailover = e
+	if f.failed, refused = s.lookupRef(e.GetPrimary()); refused != Accepted {
+		return f, refused
 	}
-	if promoted, refused = s.lookupRef(e.GetCandidate()); refused != Accepted {
-		return nil, nil, refused
+	if n := len(e.GetCandidates()); n == 0 || n > len(s.members) {
+		return f, Malformed
 	}
-	hasCopy := failed.hasInSyncStore(promoted) || e.GetLastResort() && s.hasStaleCopy(failed, promoted)
+	for _, ref := range e.GetCandidates() {
+		candidate, refused := s.lookupRef(ref)
+		if refused != Accepted {
+			return f, refused
+		}
+		f.candidates = append(f.candidates, candidate)
+	}
+	isIneligible := func(m *Member) bool {
+		hasCopy := f.failed.waitsFor(m.Number) || s.holdsShardOf(f.failed, m) ||
+			e.GetLastResort() && s.hasStaleCopy(f.failed, m)
+		return m == f.failed || !s.isRunning(m) || !hasCopy
+	}
 	switch {
-	case e.GetBadDisk() && !s.canSpare(failed):
-		return nil, nil, CannotSpare
-	case e.GetEarly() && (e.GetLastResort() || !s.canFailOverEarly(failed, promoted)):
-		return nil, nil, IneligibleTarget
-	case failed.State != topology.Down && !e.GetEnded() && !e.GetEarly():
-		return nil, nil, NotDown
-	case promoted.State == topology.Down || s.mayHaveStopped(promoted) || !hasCopy:
-		return nil, nil, IneligibleTarget
+	case e.GetBadDisk() && !s.canSpare(f.failed):
+		return f, CannotSpare
+	case e.GetEarly() && (e.GetLastResort() || !s.canFailOverEarly(f.failed, f.candidates)):
+		return f, IneligibleTarget
+	case f.failed.State != topology.Down && !e.GetEnded() && !e.GetEarly():
+		return f, NotDown
+	case slices.ContainsFunc(f.candidates, isIneligible):
+		return f, IneligibleTarget
 	}
-	return failed, promoted, Accepted
+	return f, Accepted
 }
 
-// checkReports returns the reason, if any, why the version, cut and reporters of e are not valid for failed's log.
-func (s *State) checkReports(e *troupev1.CatalogFailover, failed, promoted *Member) Refusal {
+// holdsShardOf reports whether other is in the set of any of m's shards.
+func (s *State) holdsShardOf(m, other *Member) bool {
+	return slices.ContainsFunc(s.shardsOf(m), func(sh *shard) bool { return sh.isHeldByAny(other) })
+}
+
+// Seal describes the seal that a Failover entry needs.
+type Seal struct {
+	Primary *Member
+	// Replicas are the members that must be asked to seal the log.
+	Replicas []*Member
+	// Needs has a list of candidates for each shard that depends on the log. One of each list has to report.
+	Needs [][]topology.IncarnationID
+}
+
+// SealFor returns the seal that e needs, or the reason why e would be refused whatever a seal yields. That is checked
+// first, because a seal stops a running primary from committing. The members belong to s.
+func (s *State) SealFor(e *troupev1.CatalogFailover) (Seal, Refusal) {
+	f, refused := s.checkFailover(e)
+	if refused != Accepted {
+		return Seal{}, refused
+	}
+	seal := Seal{Primary: f.failed}
+	// A restored replica acknowledges nothing, so it is asked only if a candidate is a restored replica too. Otherwise,
+	// unnoticed damage to its store could lower the cut.
+	includesRestored := slices.ContainsFunc(f.candidates, func(m *Member) bool { return !f.failed.keptRunning(m) })
+	for _, ref := range f.failed.InSync {
+		if m := s.ByNumber(ref.Member); includesRestored || f.failed.keptRunning(m) {
+			seal.Replicas = append(seal.Replicas, m)
+		}
+	}
+	for _, sh := range s.shardsOf(f.failed) {
+		var holders []topology.IncarnationID
+		for _, m := range f.candidates {
+			if sh.InSync.Contains(m.Number) {
+				holders = append(holders, m.IncarnationID)
+			}
+		}
+		if holders != nil && !sh.AwaitsLinks() {
+			seal.Needs = append(seal.Needs, holders)
+		}
+	}
+	return seal, Accepted
+}
+
+// CheckReports returns the reason, if any, why the catalog would refuse the Failover entry e now.
+func (s *State) CheckReports(e *troupev1.CatalogFailover) Refusal {
+	f, refused := s.checkFailover(e)
+	if refused != Accepted {
+		return refused
+	}
+	return s.checkReports(f)
+}
+
+// checkReports returns the reason, if any, why the version, cut and reporters of a failover are not valid.
+func (s *State) checkReports(f failover) Refusal {
 	notInSync := func(id uint32) bool {
-		return s.find(func(m *Member) bool { return uint32(m.IncarnationID) == id && failed.hasInSyncStore(m) }) == nil
+		m := s.find(func(m *Member) bool { return uint32(m.IncarnationID) == id })
+		return m == nil || !f.failed.waitsFor(m.Number)
+	}
+	lacksReport := func(sh *shard) bool {
+		return s.successors(sh, f).Len() == 0 && (!f.GetPartial() || sh.isHeldByAny(f.candidates...))
 	}
 	switch {
-	case e.GetLogVersion() != failed.LogVersion:
+	case f.GetLogVersion() != f.failed.LogVersion:
 		return StaleEpoch
-	case slices.ContainsFunc(e.GetReporters(), notInSync),
-		e.GetLastResort() && (e.GetCut() != 0 || len(e.GetReporters()) > 0):
+	case slices.ContainsFunc(f.GetReporters(), notInSync),
+		f.GetLastResort() && (f.GetCut() != 0 || len(f.GetReporters()) > 0):
 		return Malformed
-	case !e.GetLastResort() && !slices.Contains(e.GetReporters(), uint32(promoted.IncarnationID)):
+	case !f.GetLastResort() && slices.ContainsFunc(s.shardsOf(f.failed), lacksReport):
 		return NoReport
 	}
 	return Accepted
 }
 
-// endsAtCut reports whether m ends its replica at the cut of e, because it has reported. That is never the case
-// if the cut is 0, because the nodes cannot tell that from a promotion of last resort, after which each of them would
-// keep a different part of the log.
-func endsAtCut(m *Member, e *troupev1.CatalogFailover) bool {
-	return e.GetCut() != 0 && slices.Contains(e.GetReporters(), uint32(m.IncarnationID))
+// successors returns the running replicas of sh that have identical copies of it after a failover.
+//
+// Only one candidate qualifies without a cut, because each node would then keep a different part of the log. The nodes
+// cannot tell a cut of 0 from a promotion of last resort.
+func (s *State) successors(sh *shard, f failover) topology.MemberSet {
+	hasReported := func(m *Member) bool { return slices.Contains(f.GetReporters(), uint32(m.IncarnationID)) }
+	sole := slices.IndexFunc(f.candidates, func(m *Member) bool { return hasReported(m) || f.GetLastResort() })
+	return sh.Replicas().Filter(func(n topology.MemberNumber) bool {
+		switch m := s.ByNumber(n); {
+		case !s.isRunning(m):
+			return false
+		case sh.AwaitsLinks():
+			return true
+		case f.GetCut() == 0:
+			return sole >= 0 && m == f.candidates[sole]
+		default:
+			return hasReported(m)
+		}
+	})
 }
 
-// reassignShard starts a new epoch of a failed primary's shard. The shard goes to the candidate of e if that is in its
-// set, and otherwise to another member of the set that has reported.
-func (s *State) reassignShard(sh *shard, candidate *Member, e *troupev1.CatalogFailover, losses *shardLosses) {
-	// The primary may still be running, and only a member of the set can stop it (failover.md, invariant 1).
-	if invariants.Enabled && e.GetEarly() && !sh.InSync.Contains(candidate.Number) {
-		panic(fmt.Sprintf("catalog: member %d is promoted early, but the set is %v", candidate.Number, sh.InSync))
-	}
-	sh.Epoch++
-	reporters := sh.InSync.Filter(func(n topology.MemberNumber) bool { return endsAtCut(s.ByNumber(n), e) })
-	promoted := candidate
-	if !sh.InSync.Contains(candidate.Number) {
-		running := reporters.Filter(func(n topology.MemberNumber) bool { return s.isRunning(s.ByNumber(n)) })
-		if running.Len() == 0 {
-			s.useLastCopy(sh, candidate, losses)
-			return
+// bestSuccessor returns the successor that becomes the primary of sh. Among those that are equally suitable, it is the
+// one with the fewest slots, so that several members share the shards of the failed primary.
+func (s *State) bestSuccessor(sh *shard, f failover, successors topology.MemberSet) *Member {
+	rank := func(n topology.MemberNumber) []int {
+		m := s.ByNumber(n)
+		return []int{
+			boolToInt(!slices.Contains(f.candidates, m)), boolToInt(!f.failed.keptRunning(m)),
+			boolToInt(m.State != topology.Up), boolToInt(n != sh.PreferredPrimary), boolToInt(m.DiskID == 0),
+			s.slotCount(n), int(n),
 		}
-		promoted = s.ByNumber(running[0])
 	}
-	sh.Origin = topology.Origin{
-		Kind: topology.OriginFailedOver, From: s.ByNumber(sh.Primary).IncarnationID, Base: sh.Origin.Base,
-		Cut: e.GetCut(),
-	}
-	s.changePrimary(sh, promoted, reporters.Filter(func(n topology.MemberNumber) bool {
-		return promoted.HasInSyncReplica(&s.ByNumber(n).Member)
+	return s.ByNumber(slices.MinFunc(successors.Members(), func(a, b topology.MemberNumber) int {
+		return slices.Compare(rank(a), rank(b))
 	}))
+}
+
+// reassignShard starts a new epoch of a failed primary's shard.
+func (s *State) reassignShard(sh *shard, f failover, losses *shardLosses) {
+	sh.Epoch++
+	successors := s.successors(sh, f)
+	if successors.Len() == 0 {
+		// The primary may still be running, and only a member of the set can stop it (failover.md, invariant 1).
+		if invariants.Enabled && f.GetEarly() {
+			panic(fmt.Sprintf("catalog: no member of the set %v is promoted in an early failover", sh.InSync.Members()))
+		}
+		s.useLastCopy(sh, f.candidates[0], losses)
+		return
+	}
+	if !sh.AwaitsLinks() {
+		sh.Origin = topology.Origin{
+			Kind: topology.OriginFailedOver, From: f.failed.IncarnationID, Base: sh.Origin.Base, Cut: f.GetCut(),
+		}
+	}
+	promoted := s.bestSuccessor(sh, f, successors)
+	s.changePrimary(sh, promoted, s.heirs(promoted, successors))
 }
 
 // applyFailover gives all shards of a failed incarnation to other members.
 func (s *State) applyFailover(e *troupev1.CatalogFailover) Result {
-	failed, promoted, refused := s.CheckFailover(e)
+	f, refused := s.checkFailover(e)
 	if refused == Accepted {
-		refused = s.checkReports(e, failed, promoted)
+		refused = s.checkReports(f)
 	}
 	if refused != Accepted {
 		return refuse(refused)
 	}
+	failed := f.failed
 	s.setKeyCounts(failed.Number, e.GetKeys())
 	losses, received := newShardLosses(failed, e.GetAt()), map[topology.MemberNumber]int{}
 	for i := range s.shards {
@@ -166,7 +253,7 @@ func (s *State) applyFailover(e *troupev1.CatalogFailover) Result {
 			sh.endMove()
 		}
 		if sh.Primary == failed.Number {
-			s.reassignShard(sh, promoted, e, losses)
+			s.reassignShard(sh, f, losses)
 			received[sh.Primary]++
 		}
 	}
@@ -176,11 +263,12 @@ func (s *State) applyFailover(e *troupev1.CatalogFailover) Result {
 			UnresponsiveMillis: e.GetUnresponsiveMillis(), Shards: received[n], Early: e.GetEarly()})
 	}
 	s.recordShardLosses(losses)
-	if !failed.hasInSyncStore(promoted) {
-		// A stale replica may have missed records, so it does not count as holding the primary's data.
-		s.dropPrevious(failed.Number)
+	// A stale replica may have missed records, so it does not count as holding the primary's data.
+	heirs := append(slices.Sorted(maps.Keys(received)), f.candidates[0].Number)
+	if i := slices.IndexFunc(heirs, failed.waitsFor); i >= 0 {
+		s.transferPrevious(failed, heirs[i])
 	} else {
-		s.transferPrevious(failed, promoted.Number)
+		s.dropPrevious(failed.Number)
 	}
 	s.retireIncarnation(failed)
 	// Until it rejoins, the member gets an ID that no process uses, so that its old ID counts as ended (see

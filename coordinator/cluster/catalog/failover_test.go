@@ -7,11 +7,31 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 )
 
-// addReplicas adds in-sync replicas. For example, "ab ac bc" makes b and c replicas of a, and c a replica of b.
+// failoverTo returns a Failover entry with one candidate, as the leader proposes it once m's data is known to be gone.
+// It is a promotion of last resort if m does not wait for the candidate.
+func failoverTo(m, candidate *Member, processExited bool, keys []KeyCount, at int64) *Entry {
+	e := NewFailover(m, []*Member{candidate}, processExited, keys, at)
+	e.GetFailover().Partial, e.GetFailover().LastResort = true, !m.hasInSyncStore(candidate)
+	return e
+}
+
+// firstCandidate returns the best running replica of m, if there is one, and reports whether m can fail over.
+func firstCandidate(s *State, m *Member) (first *Member, complete bool) {
+	if candidates := s.candidates(m, m.keptRunning); candidates != nil {
+		first = candidates[0]
+	}
+	return first, s.CanFailOver(m)
+}
+
+// addReplicas adds wanted and in-sync replicas. For example, "ab ac bc" makes b and c replicas of a, and c a replica of
+// b.
 func addReplicas(t *testing.T, s *State, apply func(*Entry) Result, pairs string) {
 	t.Helper()
 	for pair := range strings.FieldsSeq(pairs) {
 		primary := s.ByID(id(pair[:1]))
+		for _, sh := range s.shardsOf(primary) {
+			sh.Wanted = sh.Wanted.With(s.ByID(id(pair[1:])).Number)
+		}
 		var present []topology.StoredShard
 		for i := range s.Shards() {
 			present = append(present, topology.StoredShard{Shard: i, Epoch: s.Assignment(i).Epoch})
@@ -22,46 +42,45 @@ func addReplicas(t *testing.T, s *State, apply func(*Entry) Result, pairs string
 	}
 }
 
-// TestFailoverActions verifies that a down member fails over to a replica only if that replica is responsive and holds
-// all of the member's shards.
+// TestFailoverActions verifies that a down member fails over only if each of its shards has a responsive replica.
 func TestFailoverActions(t *testing.T) {
+	spread := func(s *State) {
+		s.shards[0].forget(3)
+		s.shards[1].forget(2)
+	}
 	for _, c := range []struct {
 		name, replicas, down, unresponsive, want string
 		change                                   func(s *State)
 	}{
 		{name: "no replica", down: "a"},
 		{name: "no member is down", replicas: "ab ac"},
-		{name: "one replica", replicas: "ab", down: "a", want: "promote member 2 for member 1, incarnation ID 1"},
-		{name: "two replicas", replicas: "ab ac", down: "a", want: "promote member 2 for member 1, incarnation ID 1"},
-		{name: "first replica is unresponsive", replicas: "ab ac bc cb", down: "a", unresponsive: "b",
-			want: "promote member 3 for member 1, incarnation ID 1"},
-		{name: "only the unresponsive replica would inherit a replica", replicas: "ab ac bc", down: "a",
-			unresponsive: "b"},
-		{name: "ring order breaks a tie", replicas: "ac ab", down: "a",
-			want: "promote member 2 for member 1, incarnation ID 1"},
+		{name: "one replica", replicas: "ab", down: "a", want: "[2]"},
+		{name: "two replicas", replicas: "ac ab", down: "a", want: "[2 3]"},
+		{name: "first replica is unresponsive", replicas: "ab ac", down: "a", unresponsive: "b", want: "[3]"},
 		{name: "both replicas are unresponsive", replicas: "ab ac", down: "a", unresponsive: "bc"},
-		{name: "first replica is also down", replicas: "ab ac", down: "ab",
-			want: "promote member 3 for member 1, incarnation ID 1"},
-		{name: "first replica is leaving", replicas: "ab ac", down: "a",
-			want:   "promote member 3 for member 1, incarnation ID 1",
+		{name: "first replica is also down", replicas: "ab ac", down: "ab", want: "[3]"},
+		{name: "each replica has one shard", replicas: "ab ac", down: "a", change: spread, want: "[2 3]"},
+		{name: "the replica of one shard is unresponsive", replicas: "ab ac", down: "a", unresponsive: "c",
+			change: spread},
+		{name: "the replica of one shard is down", replicas: "ab ac", down: "ac", change: spread},
+		{name: "first replica is leaving", replicas: "ab ac", down: "a", want: "[3 2]",
 			change: func(s *State) { s.ByID(id("b")).Leaving = true }},
-		{name: "only replica is leaving", replicas: "ab", down: "a",
-			want:   "promote member 2 for member 1, incarnation ID 1",
+		{name: "only replica is leaving", replicas: "ab", down: "a", want: "[2]",
 			change: func(s *State) { s.ByID(id("b")).Leaving = true }},
 		{name: "only replica is restarting and has no shards", replicas: "ab", down: "a", change: func(s *State) {
 			s.ByID(id("b")).Restarting = true
 		}},
-		{name: "only replica is restarting but still has a shard", replicas: "ab", down: "a",
-			want:   "promote member 2 for member 1, incarnation ID 1",
-			change: func(s *State) { s.ByID(id("b")).Restarting, s.shards[1].Primary = true, 2 }},
-		{name: "first replica is restarting and has no shards", replicas: "ab ac bc", down: "a",
-			want:   "promote member 3 for member 1, incarnation ID 1",
+		{name: "only replica is restarting but still has a shard", replicas: "ab", down: "a", want: "[2]",
+			change: func(s *State) {
+				s.ByID(id("b")).Restarting, s.shards[1].Primary = true, 2
+				s.shards[1].clearSet()
+			}},
+		{name: "first replica is restarting and has no shards", replicas: "ab ac bc", down: "a", want: "[3]",
 			change: func(s *State) { s.ByID(id("b")).Restarting = true }},
 		{name: "replica lacks a shard", replicas: "ab", down: "a", change: func(s *State) {
 			s.shards[1].clearSet()
 		}},
-		{name: "member without shards may have prepared transactions", replicas: "bc", down: "b",
-			want: "promote member 3 for member 2, incarnation ID 2"},
+		{name: "member has just given up its last shard", replicas: "bc", down: "b", want: "[3]"},
 	} {
 		s, apply := bootstrapped(t, 2, "a", "b", "c", "d")
 		addReplicas(t, s, apply, c.replicas)
@@ -79,7 +98,8 @@ func TestFailoverActions(t *testing.T) {
 			return HeartbeatInfo{Age: age, MaxClusterVersion: ClusterVersion}, m.ID != id("d")
 		}
 		actions := NewController(0).failoverActions(s, View{LastHeartbeat: lastHeartbeat, At: 5})
-		if got, _, _ := strings.Cut(formatActions(s, actions), ", log version"); got != c.want {
+		got, _, _ := strings.Cut(strings.TrimPrefix(formatActions(s, actions), "promote members "), " for member")
+		if got != c.want {
 			t.Errorf("%s: got %q, want %q", c.name, got, c.want)
 		}
 		for _, a := range actions {
@@ -174,16 +194,17 @@ func TestReplicationFactor(t *testing.T) {
 // TestInheritedReplicaMustConfirm verifies that a replica that stays in a set at a failover can be promoted at once,
 // but stays in it at a switchover only once it has applied the new primary's log.
 func TestInheritedReplicaMustConfirm(t *testing.T) {
-	for confirms, want := range map[string]topology.MemberSet{"bd": {4}, "bd bc": {4, 3}} {
+	for confirms, want := range map[string]topology.MemberSet{"bd": {4, 2}, "bd bc": {4, 2, 3}} {
 		s, apply := bootstrapped(t, 1, "a", "b", "c", "d")
+		apply(NewSettings("replication-factor", "3"))
 		addReplicas(t, s, apply, "ab ac bc dc")
 		b, c, d, sh := s.ByID(id("b")), s.ByID(id("c")), s.ByID(id("d")), &s.shards[0]
-		apply(NewFailover(s.ByID(id("a")), b, true, nil, 1))
-		if promoted, complete := s.PromotionCandidate(b, nil); promoted != c || !complete || !s.isUnderReplicated(sh) {
+		apply(failoverTo(s.ByID(id("a")), b, true, nil, 1))
+		if promoted, complete := firstCandidate(s, b); promoted != c || !complete || !sh.IsUnderReplicated() {
 			t.Fatalf("after the failover: %+v", sh)
 		}
 		addReplicas(t, s, apply, confirms)
-		if s.isUnderReplicated(sh) == want.Contains(c.Number) {
+		if sh.IsUnderReplicated() == want.Contains(c.Number) {
 			t.Errorf("after adding %s: %+v", confirms, sh)
 		}
 		apply(NewSwitchover(b, d.incarnationRef(), []topology.StoredShard{{Epoch: sh.Epoch}}, 100, false))
@@ -200,14 +221,13 @@ func TestInterruptedSwitchover(t *testing.T) {
 	addReplicas(t, s, apply, "ab bc")
 	a, b := s.ByID(id("a")), s.ByID(id("b"))
 	b.DiskID = testDiskID
-	apply(NewSwitchover(a, b.incarnationRef(), []topology.StoredShard{{Epoch: 1}}, 100, false))
+	apply(NewGracefulRestart(a, false, 1))
+	apply(NewSwitchover(a, b.incarnationRef(), []topology.StoredShard{{Epoch: 1}}, 100, true))
 	base := s.Assignment(0).Origin.Base
 	for incarnation := uint64(2); incarnation < 4; incarnation++ { // b crashes again before it opens the shard.
 		join := NewJoin(testMember("b", incarnation, 'b'), nil, 1)
 		join.GetJoin().Member.DiskId = testDiskID
-		if join.GetJoin().Ended = incarnation - 1; incarnation == 2 && s.Prerequisite(join, View{}) == nil {
-			t.Error("without the copy, the shard does not fail over")
-		}
+		join.GetJoin().Ended = incarnation - 1
 		RestartInfo{Copies: []topology.StoredShard{{Epoch: 1}}}.AddTo(join)
 		if prerequisite, r := s.Prerequisite(join, View{}), apply(join); prerequisite != nil || r.Refused != Accepted {
 			t.Fatalf("prerequisite %v, join result %+v", prerequisite, r)
@@ -226,12 +246,13 @@ func TestEarlyFailoverIsCheckedWhenApplied(t *testing.T) {
 		a, b, c := s.ByID(id("a")), s.ByID(id("b")), s.ByID(id("c"))
 		addReplicas(t, s, apply, "ab")
 		s.shards[1].Primary, s.shards[1].InSync = c.Number, topology.MemberSet{c.Number}
+		s.shards[1].Wanted = topology.MemberSet{}
 		e := s.EarlyFailover(a, b, View{})
 		switch change {
 		case "drop":
 			apply(NewReplicaDrop(a, b.incarnationRef(), false))
 		case "new shard":
-			apply(NewSwitchover(c, a.incarnationRef(), []topology.StoredShard{{Shard: 1, Epoch: 1}}, 100, false))
+			apply(NewMoveCommit(1, apply(NewMoveBegin(1, 1, a.ID)).Move))
 		}
 		if r := apply(e); (r.Refused == Accepted) != (change == "none") {
 			t.Errorf("change %q: got %+v", change, r)

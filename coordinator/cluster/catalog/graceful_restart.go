@@ -6,7 +6,6 @@ import (
 	"strconv"
 
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/coordinator/cluster/placement"
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
 
@@ -91,7 +90,8 @@ func (s *State) applySwitchover(e *troupev1.CatalogSwitchover) Result {
 		case sh.Primary == target.Number && sh.Origin.Kind == topology.OriginSwitchedOver &&
 			sh.Origin.From == primary.IncarnationID && sh.Epoch == stored.GetEpoch()+1:
 			alreadyApplied++ // duplicate entry
-		case sh.Primary != primary.Number || sh.Epoch != stored.GetEpoch():
+		case sh.Primary != primary.Number || sh.Epoch != stored.GetEpoch() || !sh.InSync.Contains(target.Number) ||
+			sh.AwaitsLinks():
 			return refuse(StalePlan)
 		}
 	}
@@ -108,9 +108,13 @@ func (s *State) applySwitchover(e *troupev1.CatalogSwitchover) Result {
 	}
 	for _, stored := range e.GetShards() {
 		sh := &s.shards[stored.GetShard()]
-		sh.inheritSet(target, copyHolders(sh, primary, target))
+		sh.Wanted = sh.Wanted.With(primary.Number)
+		if sh.MoveTarget == target.Number && sh.SplitAt == 0 && !e.GetTemporary() {
+			sh.Wanted = sh.MoveReplicas
+		}
+		sh.inheritSet(target, s.heirs(target, s.copyHolders(sh, primary)))
 		sh.Epoch++
-		sh.Primary, sh.PreferredPrimary = target.Number, 0
+		sh.PreferredPrimary = 0
 		sh.endMove()
 		sh.SinceEpoch, sh.SourceMoveID = sh.Epoch, s.applied
 		sh.Origin = topology.Origin{
@@ -127,13 +131,13 @@ func (s *State) applySwitchover(e *troupev1.CatalogSwitchover) Result {
 
 // copyHolders returns the members that have a copy of sh once primary has switched it over: its replicas, and primary
 // itself unless it is about to stop. It omits the inherited replicas, because they may not have caught up with the
-// shard's previous change of primary.
-func copyHolders(sh *shard, primary, target *Member) topology.MemberSet {
+// shard's previous change of primary, and those that have restarted.
+func (s *State) copyHolders(sh *shard, primary *Member) topology.MemberSet {
 	return sh.InSync.Filter(func(n topology.MemberNumber) bool {
 		if n == primary.Number {
-			return !primary.Restarting && target.HasInSyncReplica(&primary.Member)
+			return !primary.Restarting
 		}
-		return sh.IsConfirmedOn(n) && primary.InSyncReplicaOn(n) == target.InSyncReplicaOn(n)
+		return sh.IsConfirmedOn(n) && primary.keptRunning(s.ByNumber(n))
 	})
 }
 
@@ -150,22 +154,15 @@ func (s *State) replaceAfterSeconds() int64 {
 // leaving member from handing off its shards to an available third member. That happens in two cases:
 //
 //   - m is the preferred primary of one of the leaving member's shards.
-//   - The leaving member is restarting, and so are all of its replicas, including m.
+//   - The leaving member is restarting, and so are all wanted replicas of one of its shards, including m.
 func (s *State) blocksHandoff(m *Member) bool {
-	members := s.topologyMembers()
-	restarting := func(n topology.MemberNumber) bool { return s.ByNumber(n).Restarting }
-	isBlocked := func(other topology.Member) bool {
-		if other.State != topology.Leaving || s.ShardCount(other.Number) == 0 {
-			return false
-		}
-		replicas := placement.Replicas(members, other.Number, s.ReplicationFactor()-1)
-		return slices.ContainsFunc(s.shards, func(sh shard) bool {
-			return sh.Primary == other.Number && sh.PreferredPrimary == m.Number
-		}) ||
-			other.Restarting && slices.Contains(replicas, m.Number) && len(slices.DeleteFunc(replicas, restarting)) == 0
+	isStaying := func(n topology.MemberNumber) bool { return !s.ByNumber(n).Restarting }
+	isBlocked := func(sh shard) bool {
+		primary := s.ByNumber(sh.Primary)
+		return primary.State == topology.Leaving && (sh.PreferredPrimary == m.Number ||
+			primary.Restarting && sh.Wanted.Contains(m.Number) && sh.Wanted.Filter(isStaying).Len() == 0)
 	}
-	return slices.ContainsFunc(members, isBlocked) &&
-		slices.ContainsFunc(members, func(other topology.Member) bool { return other.AcceptsShards() })
+	return slices.ContainsFunc(s.shards, isBlocked) && s.find((*Member).AcceptsShards) != nil
 }
 
 // restartActions stops waiting for restarting members that do not return in time, and transfers leadership away from a

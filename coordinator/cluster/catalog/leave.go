@@ -63,7 +63,7 @@ func (s *State) remove(m *Member) {
 		}
 		sh.forget(n)
 	}
-	s.clearPreferredPrimary(n)
+	s.stopWanting(n)
 	s.dropPrevious(n)
 	s.dropReplicasOn(n)
 	s.members = slices.DeleteFunc(s.members, func(o Member) bool { return o.Number == n })

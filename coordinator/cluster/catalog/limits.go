@@ -40,6 +40,9 @@ const (
 	// MaxPreviousIncarnations limits how many ended incarnations with surviving data are remembered. It is enough for
 	// months of restarts, yet leaves most incarnation IDs free for reuse.
 	MaxPreviousIncarnations = topology.MaxIncarnationID / 16
+	// maxListedReplicas limits the total size of the in-sync sets of all logs. It lets every replica of every shard
+	// have its own link, and leaves room for those that are being replaced.
+	maxListedReplicas = (topology.MaxReplicationFactor + 1) * MaxShards
 	// maxFailoverHistory is how many recent failovers are kept for reporting.
 	maxFailoverHistory = 8
 	// maxPastIncarnations is how many earlier incarnations of a member are remembered, so that a delayed duplicate of a

@@ -24,10 +24,8 @@ func TestLargestCatalogFits(t *testing.T) {
 		sharedConfig: sharedConfig{settingsEpoch: math.MaxUint64, scriptsEpoch: math.MaxUint64,
 			flushEpoch: math.MaxUint64}, paused: true, clusterVersion: ClusterVersion,
 	}
-	replicas := [topology.MaxReplicationFactor - 1]topology.Replica{}
-	for i := range replicas {
-		replicas[i] = topology.Replica{Member: MaxMembers, IncarnationID: topology.MaxIncarnationID}
-	}
+	replicas := slices.Repeat([]topology.Replica{{Member: MaxMembers, IncarnationID: topology.MaxIncarnationID}},
+		maxListedReplicas/MaxMembers+1)
 	for n := range MaxMembers {
 		s.members = append(s.members, Member{
 			RaftID: math.MaxUint64, Leaving: true, livenessEpoch: math.MaxUint64,
@@ -50,11 +48,13 @@ func TestLargestCatalogFits(t *testing.T) {
 	for i := range set {
 		set[i] = topology.MemberNumber(MaxMembers - i)
 	}
+	wanted := topology.NewMemberSet(set[:topology.MaxReplicationFactor]...)
 	for range MaxShards {
 		s.shards = append(s.shards, shard{keys: math.MaxInt64, Assignment: topology.Assignment{
 			Primary: MaxMembers, Epoch: math.MaxUint64, MoveTarget: MaxMembers, MoveID: math.MaxUint64,
 			LostAt: math.MaxInt64, LostKeys: math.MaxInt64, SinceEpoch: math.MaxUint64, SourceMoveID: math.MaxUint64,
-			LostBefore: math.MaxUint64, InSync: set, Inherited: set, Stale: set,
+			LostBefore: math.MaxUint64, InSync: set, Inherited: set, // A full set has no stale members.
+			Unlinked: set, Wanted: wanted, MoveReplicas: wanted,
 			Origin: topology.Origin{
 				Kind: topology.OriginFailedOver, From: topology.MaxIncarnationID, Cut: math.MaxUint64,
 				Base: topology.Base{Log: topology.MaxIncarnationID, Position: math.MaxUint64},

@@ -31,7 +31,8 @@ type ShardLoad struct {
 // replicated state, because they go out of date quickly.
 type Loads struct {
 	shards    []loadReport
-	maxMemory map[topology.MemberNumber]int64 // in bytes
+	maxMemory map[topology.MemberNumber]int64                   // in bytes
+	unusable  map[topology.MemberNumber][]topology.MemberNumber // by primary
 }
 
 type loadReport struct {
@@ -64,6 +65,19 @@ func (l *Loads) ReportMaxMemory(n topology.MemberNumber, bytes int64) {
 		l.maxMemory = map[topology.MemberNumber]int64{}
 	}
 	l.maxMemory[n] = bytes
+}
+
+// ReportUnusable records the members that a primary has recently been unable to use as replicas.
+func (l *Loads) ReportUnusable(primary topology.MemberNumber, replicas []topology.MemberNumber) {
+	if l.unusable == nil {
+		l.unusable = map[topology.MemberNumber][]topology.MemberNumber{}
+	}
+	l.unusable[primary] = replicas
+}
+
+// Avoids reports whether a primary has reported that it cannot use member n as a replica. l may be nil.
+func (l *Loads) Avoids(primary, n topology.MemberNumber) bool {
+	return l != nil && slices.Contains(l.unusable[primary], n)
 }
 
 // limit returns a member's maxmemory in LoadUnits. Unless the cluster has that setting, only splits are limited,

@@ -18,7 +18,7 @@ func dropRetained(s *State, apply func(*Entry) Result) {
 func TestStaleReplicaPromotion(t *testing.T) {
 	s, apply := bootstrapped(t, 2, "a", "b", "c")
 	addReplicas(t, s, apply, "ab")
-	delayed := NewFailover(s.ByID(id("a")), s.ByID(id("b")), false, nil, 1)
+	delayed := failoverTo(s.ByID(id("a")), s.ByID(id("b")), false, nil, 1)
 	dropRetained(s, apply)
 	dropRetained(s, apply)
 	apply(NewDown(s.ByID(id("a")), 0, nil, 1))

@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"reflect"
 	"slices"
 	"strings"
 
@@ -121,7 +122,7 @@ func (s *State) rejoin(m *Member, next Member, e *troupev1.CatalogJoin) Result {
 		}
 		next.Status, next.Leaving, next.livenessEpoch, next.IncarnationID, next.InSync =
 			m.Status, m.Leaving, m.livenessEpoch, m.IncarnationID, m.InSync
-		if next.Member == m.Member && next.RaftID == m.RaftID {
+		if reflect.DeepEqual(next.Member, m.Member) && next.RaftID == m.RaftID {
 			return Result{Number: m.Number}
 		}
 		*m = next
@@ -135,15 +136,15 @@ func (s *State) rejoin(m *Member, next Member, e *troupev1.CatalogJoin) Result {
 	if m.Incarnation == 0 && s.holdsLostWrites(e) && !s.hasAnyReplicaOnDisk(m, e) {
 		return refuse(DataAbandoned)
 	}
-	candidate := s.candidateBeforeJoin(m, e, nil)
-	if candidate == nil && m.DiskID != 0 && m.DiskID != next.DiskID && s.ShardCount(m.Number) > 0 {
+	candidates := s.candidatesBeforeJoin(m, e)
+	if candidates == nil && m.DiskID != 0 && m.DiskID != next.DiskID && s.ShardCount(m.Number) > 0 {
 		return refuse(DiskMissing)
 	}
 	// Ended names an incarnation that the proposer knows can no longer be serving.
 	if m.State != topology.Down && e.GetEnded() != m.Incarnation {
 		return refuse(PreviousMayServe)
 	}
-	if candidate != nil || len(s.awaitedReplicas(m, e, isDown)) > 0 || s.staleCandidateBeforeJoin(m, e, nil) != nil {
+	if candidates != nil || len(s.awaitedReplicas(m, e, isDown)) > 0 || s.staleCandidateBeforeJoin(m, e, nil) != nil {
 		return refuse(FailoverPending)
 	}
 	if limits := s.rollbackLimits(m, e); len(limits) > 0 {
@@ -153,7 +154,7 @@ func (s *State) rejoin(m *Member, next Member, e *troupev1.CatalogJoin) Result {
 		return refuse(WitnessHasShards)
 	}
 	if next.Witness {
-		s.clearPreferredPrimary(m.Number)
+		s.stopWanting(m.Number)
 	}
 	next.lostTailAt = s.lostTailAfterJoin(m, e)
 	s.recordStoreLoss(m, e)

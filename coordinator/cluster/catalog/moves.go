@@ -2,7 +2,6 @@ package catalog
 
 import (
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/coordinator/cluster/placement"
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
 
@@ -14,6 +13,8 @@ func (s *State) applyMoveBegin(e *troupev1.CatalogMoveBegin) Result {
 	sh, target := &s.shards[e.GetShard()], s.ByID(string(e.GetTo()))
 	splitAt := int(e.GetSplitAt())
 	switch {
+	case !isReplicaList(e.GetReplicas()):
+		return refuse(Malformed)
 	case sh.Epoch != e.GetEpoch():
 		return refuse(StaleEpoch)
 	case target == nil:
@@ -33,11 +34,14 @@ func (s *State) applyMoveBegin(e *troupev1.CatalogMoveBegin) Result {
 		}
 	}
 	sh.MoveTarget, sh.MoveID, sh.SplitAt, sh.MoveReason = target.Number, s.applied, splitAt, uint8(e.GetReason())
+	sh.MoveReplicas = decodeMemberSet(e.GetReplicas()).Filter(s.canHoldReplica).Without(target.Number)
 	return Result{Changed: true, Move: sh.MoveID}
 }
 
 // endMove forgets the move or split in progress, if there is one. That cancels it, unless the caller has committed it.
-func (sh *shard) endMove() { sh.MoveTarget, sh.MoveID, sh.SplitAt = 0, 0, 0 }
+func (sh *shard) endMove() {
+	sh.MoveTarget, sh.MoveID, sh.SplitAt, sh.MoveReplicas = 0, 0, 0, topology.MemberSet{}
+}
 
 // findMove returns shard i if the given move is in progress on it.
 func (s *State) findMove(i uint32, move uint64) (*shard, Refusal) {
@@ -51,12 +55,16 @@ func (s *State) findMove(i uint32, move uint64) (*shard, Refusal) {
 }
 
 // applyMoveCommit makes the move's target the shard's primary. The target holds all of the data, so the source does not
-// need to be up.
+// need to be up. It aborts the move instead if the shard would have fewer replicas, unless the source is leaving.
 func (s *State) applyMoveCommit(e *troupev1.CatalogMoveCommit) Result {
 	sh, refused := s.findMove(e.GetShard(), e.GetMove())
 	switch {
 	case refused != Accepted:
 		return refuse(refused)
+	case s.arrivedOn(sh).Len() < min(sh.InSync.Len(), s.ReplicationFactor())-1 &&
+		s.ByNumber(sh.Primary).State != topology.Leaving:
+		sh.endMove()
+		return changed()
 	case sh.SplitAt != 0:
 		return s.commitSplit(int(e.GetShard()))
 	case s.ByNumber(sh.MoveTarget).State != topology.Up: // A stopping node may already have handed off its shards.
@@ -66,7 +74,7 @@ func (s *State) applyMoveCommit(e *troupev1.CatalogMoveCommit) Result {
 	sh.Origin, sh.SinceEpoch, sh.SourceMoveID = topology.Origin{Kind: topology.OriginMoved}, sh.Epoch, sh.MoveID
 	s.advanceLogVersions(sh.Primary, sh.MoveTarget)
 	sh.Primary, sh.PreferredPrimary = sh.MoveTarget, 0
-	sh.startSet(s.ByNumber(sh.Primary))
+	sh.startSet(s.arrivedOn(sh))
 	sh.endMove()
 	return changed()
 }
@@ -81,9 +89,7 @@ func (s *State) applyMoveAbort(e *troupev1.CatalogMoveAbort) Result {
 	return changed()
 }
 
-// MoveReducesReplication reports whether a shard would have fewer replicas after the move, because not all of the
-// target's replicas are in sync yet.
-func (s *State) MoveReducesReplication(from, to *Member) bool {
-	wanted := len(placement.Replicas(s.topologyMembers(), to.Number, s.ReplicationFactor()-1))
-	return to.inSyncCount() < min(from.inSyncCount(), wanted)
+// arrivedOn returns the replicas that have the data of a completed move.
+func (s *State) arrivedOn(sh *shard) topology.MemberSet {
+	return sh.MoveReplicas.Filter(s.ByNumber(sh.MoveTarget).waitsFor)
 }

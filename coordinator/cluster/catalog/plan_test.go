@@ -95,10 +95,10 @@ func TestGradualGrowthIsPlanned(t *testing.T) {
 func TestOutdatedPlanIsDiscarded(t *testing.T) {
 	r := newBalanceTest(t)
 	r.apply(NewLeaving(id("b"), 1))
-	_, draining := r.decide(ReplicaWaitTimeout)
+	_, draining := r.decide(settleTime)
 	r.apply(NewStay(id("b"), 1))
-	r.controller.SetPlan(ComputePlan(draining), 2*ReplicaWaitTimeout)
-	if actions, request := r.decide(2 * ReplicaWaitTimeout); actions != "" || request == nil {
+	r.controller.SetPlan(ComputePlan(draining), 2*settleTime)
+	if actions, request := r.decide(2 * settleTime); actions != "" || request == nil {
 		t.Errorf("after the drain was cancelled: actions %q, request %v", actions, request)
 	}
 }
@@ -110,9 +110,9 @@ func TestChangingLoadsDoNotStarveDrain(t *testing.T) {
 	r.report(100, 100, 100, 100)
 	_, request := r.decide(0)
 	r.report(200, 200, 200, 200)
-	r.controller.SetPlan(ComputePlan(request), ReplicaWaitTimeout)
+	r.controller.SetPlan(ComputePlan(request), settleTime)
 	const want = "move shard 0 at epoch 2 from member 2 to member 1: evacuate"
-	if actions, _ := r.decide(ReplicaWaitTimeout); actions != want {
+	if actions, _ := r.decide(settleTime); actions != want {
 		t.Errorf("got %q, want %q", actions, want)
 	}
 }
@@ -133,8 +133,8 @@ func TestRebalanceAppliesToNextPlan(t *testing.T) {
 	r := newBalanceTest(t)
 	first, _ := r.s.Slots().Range(2)
 	r.reportShard2(func(*ShardLoad) {})
-	r.expectActions(ReplicaWaitTimeout, "")
+	r.expectActions(settleTime, "")
 	r.reportShard2(func(l *ShardLoad) { l.Hot, l.OpsMedian = true, first+6 })
-	r.controller.Rebalance(ReplicaWaitTimeout + 1)
-	r.expectActions(ReplicaWaitTimeout+1, fmt.Sprintf(hotSplit, first+6))
+	r.controller.Rebalance(settleTime + 1)
+	r.expectActions(settleTime+1, fmt.Sprintf(hotSplit, first+6))
 }

@@ -75,16 +75,13 @@ func (c *Controller) beginMoves(s *State, v View, plan []placement.Move, active 
 			// The shard does not fit on the target. The source can keep it on disk, even if the source shuts down.
 			continue
 		}
-		if s.MoveReducesReplication(from, to) && v.Now-c.membersChangedAt < ReplicaWaitTimeout {
-			continue // The target's replicas should be in sync soon, unless no node has memory for them.
-		}
 		if isLoadMove(m) {
 			c.movedForLoad, c.lastLoadMoveAt = true, v.Now
 		}
 		active.add(m.From, m.To)
 		epoch := s.shards[m.Shard].Epoch
 		c.proposedMoves = append(c.proposedMoves, proposedMove{m.Shard, epoch, m.To, v.Now})
-		entry := NewMoveBegin(m.Shard, epoch, to.ID)
+		entry := NewMoveBegin(m.Shard, epoch, to.ID, s.ReplicasAt(to, v.Loads).Members()...)
 		entry.GetMoveBegin().Reason = uint32(m.Reason)
 		actions = append(actions, Propose{entry,
 			fmt.Sprintf("move shard %d at epoch %d from member %d to member %d: %s",

@@ -164,26 +164,3 @@ func TestMovesForCommandRate(t *testing.T) {
 	r.reportOps(1, 1, 50, 50)
 	r.expectNoActions(0, 2*loadMoveInterval)
 }
-
-// TestMovesWaitForReplicas verifies that a shard does not move to a member whose replicas are not in sync yet, until
-// ReplicaWaitTimeout has passed.
-func TestMovesWaitForReplicas(t *testing.T) {
-	const move = "move shard 0 at epoch 1 from member 1 to member 2: evacuate"
-	for _, replicaAdded := range []bool{true, false} {
-		s, apply := bootstrapped(t, 1, "a", "b", "c")
-		addReplicas(t, s, apply, "ab")
-		apply(NewLeaving(id("a"), 1))
-		controller, now := NewController(0), int64(ReplicaWaitTimeout-1)
-		if got := formatActions(s, decideMoves(controller, s, View{Now: now})); got != "" {
-			t.Fatal("a move started although b has no replica:", got)
-		}
-		if replicaAdded {
-			addReplicas(t, s, apply, "bc")
-		} else {
-			now++
-		}
-		if got := formatActions(s, decideMoves(controller, s, View{Now: now})); got != move {
-			t.Errorf("replica added = %v: got %q, want %q", replicaAdded, got, move)
-		}
-	}
-}

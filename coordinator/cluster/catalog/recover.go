@@ -93,9 +93,9 @@ func (s *State) removeMissingMembers(present func(*Member) bool, loads *Loads, a
 	s.applied = max(s.applied, s.epoch)
 	for _, id := range missing {
 		m := s.ByID(id)
-		if promoted := s.lastResortCandidate(m, nil); promoted != nil {
-			e := AsLastResort(NewFailover(m, promoted, false, loads.Keys(s, m.Number), at))
-			if r := s.Apply(s.applied+1, e.Encode()); r.Refused != Accepted {
+		view := View{Loads: loads, At: at}
+		if e := view.failoverBeforeRemoval(s, m); e != nil {
+			if r := s.Apply(s.applied+1, AsLastResort(e).Encode()); r.Refused != Accepted {
 				return r.Refused
 			}
 		}
@@ -111,12 +111,15 @@ func (s *State) removeMissingMembers(present func(*Member) bool, loads *Loads, a
 }
 
 // Missing counts the shards and keys that a recovery would put at risk: those of absent members without a complete
-// replica on a present member. known is false if some of those shards have no reported key count.
+// replica on one present member. known is false if some of those shards have no reported key count.
 func (s *State) Missing(present func(*Member) bool, loads *Loads) (shards int, keys int64, known bool) {
 	known = true
 	for i := range s.members {
 		m := &s.members[i]
-		if _, complete := s.bestReplica(m, present); !present(m) && !complete {
+		if present(m) {
+			continue
+		}
+		if candidates := s.candidates(m, present); !s.canReplace(m, candidates[:min(len(candidates), 1)]) {
 			reported := loads.Keys(s, m.Number)
 			shards += s.ShardCount(m.Number)
 			known = known && len(reported) == s.ShardCount(m.Number)

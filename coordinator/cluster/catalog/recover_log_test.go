@@ -16,7 +16,7 @@ func sealed(s *State, e *Entry) *Entry {
 		return e
 	}
 	var reporters []topology.IncarnationID
-	for _, replica := range m.InSync[:m.inSyncCount()] {
+	for _, replica := range m.InSync {
 		reporters = append(reporters, s.ByNumber(replica.Member).IncarnationID)
 	}
 	return WithReports(e, m.LogVersion, testCut, reporters)
@@ -27,7 +27,7 @@ func sealed(s *State, e *Entry) *Entry {
 func TestCutSurvivesInterruptedPromotion(t *testing.T) {
 	s, apply := bootstrapped(t, 1, "a", "b")
 	addReplicas(t, s, apply, "ab")
-	apply(NewFailover(s.ByID(id("a")), s.ByID(id("b")), true, nil, 1))
+	apply(failoverTo(s.ByID(id("a")), s.ByID(id("b")), true, nil, 1))
 	join := rejoinEntry("b", 2, 'b', nil, 2)
 	RestartInfo{Copies: []topology.StoredShard{{Epoch: 1}}}.AddTo(join)
 	if err := apply(join).Err(); err != nil {
@@ -60,7 +60,7 @@ func TestInheritedReplicasHaveReported(t *testing.T) {
 		s, apply := bootstrapped(t, 1, "a", "b", "c", "d")
 		addReplicas(t, s, apply, "ab ac ad bc bd")
 		a := s.ByID(id("a"))
-		e := WithReports(NewFailover(a, s.ByID(id("b")), true, nil, 1), a.LogVersion, tc.cut, tc.reporters)
+		e := WithReports(failoverTo(a, s.ByID(id("b")), true, nil, 1), a.LogVersion, tc.cut, tc.reporters)
 		if tc.reporters == nil {
 			e = AsLastResort(e)
 		}
@@ -68,26 +68,6 @@ func TestInheritedReplicasHaveReported(t *testing.T) {
 		if got := s.Assignment(0); err != nil || got.Origin.Cut != tc.cut || got.Inherited != tc.want {
 			t.Errorf("%s: %+v, %v", name, got, err)
 		}
-	}
-}
-
-// TestOtherCandidateHoldsAllShards verifies which reporter may replace a candidate that has not reported.
-func TestOtherCandidateHoldsAllShards(t *testing.T) {
-	s, apply := bootstrapped(t, 1, "a", "b", "c")
-	addReplicas(t, s, apply, "ab ac")
-	a, b, c := s.ByID(id("a")), s.ByID(id("b")), s.ByID(id("c"))
-	e, reporters := NewFailover(a, b, true, nil, 1), []topology.IncarnationID{c.IncarnationID}
-	if s.WithOtherCandidate(e, nil) != nil || s.WithOtherCandidate(NewBadDiskFailover(a, b, 1), reporters) != nil {
-		t.Error("the candidate was replaced without a report, or in an early failover")
-	}
-	s.shards[0].forget(c.Number)
-	if s.WithOtherCandidate(e, reporters) != nil {
-		t.Error("the candidate was replaced by a replica that lacks a shard")
-	}
-	s.shards[0].confirm(c.Number)
-	err := apply(WithReports(s.WithOtherCandidate(e, reporters), a.LogVersion, testCut, reporters)).Err()
-	if err != nil || s.shards[0].Primary != c.Number {
-		t.Errorf("%+v, %v", s.Assignment(0), err)
 	}
 }
 

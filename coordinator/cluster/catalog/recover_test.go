@@ -13,7 +13,7 @@ import (
 func TestRecoverWithFailedOverSurvivor(t *testing.T) {
 	s, apply := bootstrapped(t, 2, "a", "b", "c")
 	addReplicas(t, s, apply, "ab")
-	apply(NewFailover(s.ByID(id("a")), s.ByID(id("b")), true, nil, 1))
+	apply(failoverTo(s.ByID(id("a")), s.ByID(id("b")), true, nil, 1))
 	if err := s.Recover(id("d"), func(m *Member) bool { return m.ID != id("b") }, &Loads{}, 5); err != nil {
 		t.Fatal(err)
 	}

@@ -253,10 +253,11 @@ func (s *State) undoMoves(point RecoveryPoint) {
 		default:
 			s.advanceLogVersions(sh.Primary, then.Primary)
 			sh.Epoch++
-			sh.Primary, sh.SinceEpoch, sh.SourceMoveID = then.Primary, then.SinceEpoch, then.SourceMoveID
+			sh.SinceEpoch, sh.SourceMoveID = then.SinceEpoch, then.SourceMoveID
 			sh.Origin, sh.PreferredPrimary = topology.Origin{Kind: topology.OriginRetained}, 0
 			sh.endMove()
-			sh.inheritSet(s.ByNumber(sh.Primary), topology.MemberSet{})
+			sh.Wanted = then.Replicas().Filter(s.canHoldReplica)
+			sh.inheritSet(s.ByNumber(then.Primary), topology.MemberSet{})
 		}
 	}
 }
@@ -265,8 +266,9 @@ func (s *State) undoMoves(point RecoveryPoint) {
 // point. That matters if its primary does not return.
 func (s *State) undoFullSyncs(point RecoveryPoint) {
 	for i, then := range s.pointShards {
-		if sh := &s.shards[i]; point.PositionOf(s.ByNumber(sh.Primary).IncarnationID).Position != 0 {
-			sh.inheritSet(s.ByNumber(sh.Primary), then.InSync.Without(then.Primary))
+		sh := &s.shards[i]
+		if primary := s.ByNumber(sh.Primary); point.PositionOf(primary.IncarnationID).Position != 0 {
+			sh.inheritSet(primary, then.Replicas().Filter(primary.waitsFor))
 		}
 	}
 	for i := range s.members {
@@ -289,9 +291,8 @@ func (s *State) dropLaterReplicas(m *Member) {
 		}
 	}
 	for _, ref := range m.InSync {
-		if ref.Member != 0 && hadShards && !holders[ref.Member] {
-			m.dropReplicaOn(ref.Member)
-			m.LogVersion = s.applied
+		if hadShards && !holders[ref.Member] {
+			s.dropReplica(m, ref.Member)
 		}
 	}
 }

@@ -15,18 +15,18 @@ func TestConsecutiveFailovers(t *testing.T) {
 		s, apply := bootstrapped(t, 2, "a", "b", "c", "d")
 		addReplicas(t, s, apply, "ac ab bd bc")
 		a, b, c := s.ByID(id("a")), s.ByID(id("b")), s.ByID(id("c"))
-		if promoted, _ := s.PromotionCandidate(a, nil); promoted != b {
+		if promoted, _ := firstCandidate(s, a); promoted != b {
 			t.Fatalf("the promotion candidate is member %d", promoted.Number)
 		}
-		apply(NewFailover(a, b, true, nil, 1))
+		apply(failoverTo(a, b, true, nil, 1))
 		if dropped {
 			apply(NewReplicaDrop(b, c.incarnationRef(), false))
 			apply(NewReplicaAdd(b, c.incarnationRef(), nil))
 		}
-		if promoted, complete := s.PromotionCandidate(b, nil); complete == dropped || complete && promoted != c {
+		if promoted, complete := firstCandidate(s, b); complete == dropped || complete && promoted != c {
 			t.Fatalf("dropped %v: the next candidate is member %d, complete = %v", dropped, promoted.Number, complete)
 		}
-		apply(NewFailover(b, c, true, nil, 2))
+		apply(failoverTo(b, c, true, nil, 2))
 		if (s.Assignment(0).LostAt != 0) != dropped {
 			t.Errorf("dropped %v: %+v", dropped, s.Assignment(0))
 		}
@@ -118,7 +118,7 @@ func TestRollbackRefusesLaterData(t *testing.T) {
 			RestartInfo{RolledBackTo: 200, ReplicaLogs: []LogPosition{{1, 100}, {3, 50}}})).Err(); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.Restore(s.Snapshot()); err != nil || s.ByID(id("c")).hasReplicas() ||
+	if err := s.Restore(s.Snapshot()); err != nil || len(s.ByID(id("c")).InSync) > 0 ||
 		len(NewController(0).failoverActions(s, View{})) > 0 {
 		t.Fatal("an out-of-sync replica was recorded, or a failover started at once: ", err)
 	}
@@ -163,7 +163,7 @@ func TestRollbackKeepsFailover(t *testing.T) {
 		if !synced {
 			addReplicas(t, s, apply, "ab")
 		}
-		apply(NewFailover(a, b, true, nil, 1))
+		apply(failoverTo(a, b, true, nil, 1))
 		apply(NewDown(s.ByID(id("b")), 0, nil, 1))
 		apply(NewDown(s.ByID(id("c")), 0, nil, 1))
 		if err := s.Restore(s.Snapshot()); err != nil {
@@ -224,8 +224,8 @@ func TestRollbackUndoesFullSync(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if a, b := s.ByID(id("a")), s.ByID(id("b")); a.inSyncCount() != 1 || !a.HasRestoredReplica(&b.Member) ||
-			s.missingShards(a, b) > 0 {
+		if a, b := s.ByID(id("a")), s.ByID(id("b")); len(a.InSync) != 1 || !a.HasRestoredReplica(&b.Member) ||
+			len(s.missingShards(a, b)) > 0 {
 			t.Errorf("order %s: the in-sync set is %v, and shard 0 is %+v", order, a.InSync, s.Assignment(0))
 		}
 	}

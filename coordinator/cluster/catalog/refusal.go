@@ -40,7 +40,7 @@ const (
 	UnsupportedVersion
 	TooManyReplicas
 	FailoverPending
-	ShardMissing
+	ReplicaInUse
 	ReplicaRequired
 	WitnessHasShards
 	RollbackRequired
@@ -95,9 +95,9 @@ var refusals = [numRefusals]string{
 	DiskMissing:      "member's shards are in a different data directory",
 	UnsupportedVersion: "this release of Troupe does not support the cluster version in force: run the same release " +
 		"as the other nodes",
-	TooManyReplicas:    "member has the maximum number of replicas",
+	TooManyReplicas:    "cluster has reached the maximum number of replication links",
 	FailoverPending:    "failover of the member's previous incarnation is pending",
-	ShardMissing:       "replica is missing a shard",
+	ReplicaInUse:       "a shard still needs the replica",
 	ReplicaRequired:    "primary is partitioned and will fail over to its replica",
 	WitnessHasShards:   "member has shards and cannot become a witness: drain it first",
 	RollbackRequired:   "cluster lost power: the member's log must be rolled back to the last recovery point",

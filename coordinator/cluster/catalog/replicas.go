@@ -1,16 +1,12 @@
 package catalog
 
 import (
-	"cmp"
 	"slices"
 	"strconv"
 
 	"github.com/troupedb/troupe/actors/topology"
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
-
-// replicaSet lists replicas, followed by zero values.
-type replicaSet = [topology.MaxReplicationFactor - 1]topology.Replica
 
 // IncarnationRef identifies one incarnation of a member in a catalog entry.
 type IncarnationRef struct {
@@ -25,10 +21,10 @@ func (r IncarnationRef) encode() *troupev1.CatalogIncarnation {
 	return &troupev1.CatalogIncarnation{Id: []byte(r.ID), Incarnation: r.Incarnation}
 }
 
-// NewReplicaAdd returns an entry that adds replica to m's in-sync set. The replica must hold all of m's log, and the
-// given shards at their current epochs. Before proposing the entry, m must start waiting for the replica's
-// acknowledgements. The entry has no effect if m's LogVersion has changed since m was read from the catalog. m proposes
-// it again whenever the replica has received further shards.
+// NewReplicaAdd returns an entry that adds replica to m's in-sync set. The replica must have stored every committed
+// position of m's log, and hold the given shards at their current epochs. There may be none. Before proposing the
+// entry, m must start waiting for the replica's acknowledgements. The entry has no effect if m's LogVersion has changed
+// since m was read from the catalog. m proposes it again whenever the replica has received further shards.
 func NewReplicaAdd(m *Member, replica IncarnationRef, shards []topology.StoredShard) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_ReplicaAdd{ReplicaAdd: &troupev1.CatalogReplicaAdd{
 		Primary: m.incarnationRef().encode(), Replica: replica.encode(), LogVersion: m.LogVersion,
@@ -57,31 +53,6 @@ func (s *State) ReplicationFactor() int {
 	return min(max(n, 1), topology.MaxReplicationFactor)
 }
 
-// PromotionCandidate is like bestReplica, but ignores restored replicas.
-func (s *State) PromotionCandidate(m *Member, eligible func(*Member) bool) (chosen *Member, complete bool) {
-	inSync := func(replica *Member) bool { return m.HasInSyncReplica(&replica.Member) }
-	return s.bestReplica(m, both(inSync, eligible))
-}
-
-// bestReplica returns the best in-sync replica to promote in place of m, or nil if none is up and satisfies eligible. A
-// nil eligible accepts every replica. complete reports whether the candidate holds all of m's shards. The best
-// candidate is the one that lacks the fewest shards. Ties go to a replica that kept running, then to a member that is
-// not leaving, then to the one that shares the most replicas with m, and finally to the first in ring order (see
-// placement.Replicas).
-func (s *State) bestReplica(m *Member, eligible func(*Member) bool) (chosen *Member, complete bool) {
-	var best []int
-	for _, ref := range m.InSync {
-		replica := s.ByNumber(ref.Member)
-		if replica == nil || replica.State == topology.Down || eligible != nil && !eligible(replica) {
-			continue
-		}
-		if cost := s.promotionCost(m, replica); chosen == nil || slices.Compare(cost, best) < 0 {
-			chosen, best = replica, cost
-		}
-	}
-	return chosen, chosen != nil && s.missingShards(m, chosen) == 0
-}
-
 // both returns a predicate that accepts the members that a and b accept. A nil b accepts every member.
 func both(a, b func(*Member) bool) func(*Member) bool {
 	return func(m *Member) bool { return a(m) && (b == nil || b(m)) }
@@ -94,7 +65,6 @@ func (s *State) applyReplicaAdd(e *troupev1.CatalogReplicaAdd) Result {
 		return refuse(refused)
 	}
 	replica, refused := s.lookupRef(e.GetReplica())
-	free := slices.Index(primary.InSync[:], topology.Replica{})
 	switch {
 	case refused != Accepted:
 		return refuse(refused)
@@ -108,19 +78,22 @@ func (s *State) applyReplicaAdd(e *troupev1.CatalogReplicaAdd) Result {
 			return unchanged()
 		}
 		return s.recordReplicaProgress()
-	case free < 0:
+	case s.listedReplicas() >= maxListedReplicas:
 		return refuse(TooManyReplicas)
 	}
-	present := s.currentShards(primary, e.GetShards())
-	for i := range s.shards {
-		if sh := &s.shards[i]; sh.Primary == primary.Number && !present[i] && !s.isUnderReplicated(sh) {
-			return refuse(ShardMissing)
-		}
-	}
-	primary.InSync[free] = topology.Replica{Member: replica.Number, IncarnationID: replica.IncarnationID}
+	primary.InSync = append(slices.Clone(primary.InSync),
+		topology.Replica{Member: replica.Number, IncarnationID: replica.IncarnationID})
 	primary.LogVersion = s.applied
-	s.confirmShards(replica.Number, present)
+	s.confirmShards(replica.Number, s.currentShards(primary, e.GetShards()))
 	return s.recordReplicaProgress()
+}
+
+// listedReplicas returns the total size of the in-sync sets of all logs.
+func (s *State) listedReplicas() (count int) {
+	for i := range s.members {
+		count += len(s.members[i].InSync)
+	}
+	return count
 }
 
 // confirmShards adds a replica to the sets of the given shards, and reports whether that changed anything.
@@ -138,12 +111,12 @@ func (s *State) recordReplicaProgress() Result {
 	return changed()
 }
 
-// currentShards returns the subset of shards that are still assigned to primary at the given epochs.
+// currentShards returns the subset of shards that are still assigned to primary at the given epochs, and may be open.
 func (s *State) currentShards(primary *Member, shards []*troupev1.CatalogStoredShard) map[int]bool {
 	present := map[int]bool{}
 	for _, stored := range shards {
 		if i := int(stored.GetShard()); i < len(s.shards) && s.shards[i].Primary == primary.Number &&
-			s.shards[i].Epoch == stored.GetEpoch() {
+			s.shards[i].Epoch == stored.GetEpoch() && !s.shards[i].AwaitsLinks() {
 			present[i] = true
 		}
 	}
@@ -165,8 +138,11 @@ func (s *State) applyReplicaDrop(e *troupev1.CatalogReplicaDrop) Result {
 		return refuse(ClusterStopping)
 	}
 	if replica := s.ByID(string(e.GetReplica().GetId())); replica != nil {
-		primary.dropReplicaOn(replica.Number)
-		if !e.GetRetained() { // Otherwise pruneSets makes the replica stale.
+		if e.GetIdle() && s.needsLink(primary, replica.Number) {
+			return refuse(ReplicaInUse)
+		}
+		s.dropReplica(primary, replica.Number)
+		if !e.GetRetained() {
 			for _, sh := range s.shardsOf(primary) {
 				sh.forget(replica.Number)
 			}
@@ -176,30 +152,51 @@ func (s *State) applyReplicaDrop(e *troupev1.CatalogReplicaDrop) Result {
 	return changed()
 }
 
-// hasReplicas reports whether m has at least one in-sync replica.
-func (m *Member) hasReplicas() bool { return m.InSync[0].Member != 0 }
-
-// inSyncCount returns the size of m's in-sync replica set.
-func (m *Member) inSyncCount() int {
-	return slices.Index(append(m.InSync[:], topology.Replica{}), topology.Replica{})
+// needsLink reports whether member n holds a shard of primary, or receives one that is moving to primary.
+func (s *State) needsLink(primary *Member, n topology.MemberNumber) bool {
+	return slices.ContainsFunc(s.shards, func(sh shard) bool {
+		return sh.Primary == primary.Number && sh.InSync.Contains(n) ||
+			sh.MoveTarget == primary.Number && sh.MoveReplicas.Contains(n)
+	})
 }
 
-// dropReplicaOn removes the given member from the replicas that m waits for.
-func (m *Member) dropReplicaOn(member topology.MemberNumber) {
-	var rest replicaSet
-	copy(rest[:], slices.DeleteFunc(m.InSync[:], func(r topology.Replica) bool { return r.Member == member }))
-	m.InSync = rest
-}
-
-// dropReplicasOn removes the given member from the replica lists of all members.
-func (s *State) dropReplicasOn(member topology.MemberNumber) {
-	for i := range s.members {
-		m := &s.members[i]
-		inSync := m.InSync
-		m.dropReplicaOn(member)
-		if m.InSync != inSync {
-			m.LogVersion = s.applied
+// dropReplica records that primary neither waits for member n nor will link to it. pruneSets then makes n stale.
+func (s *State) dropReplica(primary *Member, n topology.MemberNumber) {
+	var remaining []topology.Replica // stays nil if empty, to match a state restored from a snapshot
+	for _, ref := range primary.InSync {
+		if ref.Member != n {
+			remaining = append(remaining, ref)
 		}
+	}
+	if len(remaining) < len(primary.InSync) {
+		primary.InSync, primary.LogVersion = remaining, s.applied
+	}
+	for i := range s.shards {
+		sh := &s.shards[i]
+		if sh.Primary == primary.Number {
+			sh.Unlinked = sh.Unlinked.Without(n)
+		}
+		if sh.MoveTarget == primary.Number {
+			sh.MoveReplicas = sh.MoveReplicas.Without(n)
+		}
+	}
+}
+
+// dropReplicasOn removes member n from the in-sync sets of all logs.
+func (s *State) dropReplicasOn(n topology.MemberNumber) {
+	s.abandonLinksTo(n)
+	for i := range s.members {
+		if m := &s.members[i]; m.waitsFor(n) {
+			s.dropReplica(m, n)
+		}
+	}
+}
+
+// abandonLinksTo stops every shard and every move from relying on a link to member n, whose incarnation has ended.
+func (s *State) abandonLinksTo(n topology.MemberNumber) {
+	for i := range s.shards {
+		sh := &s.shards[i]
+		sh.Unlinked, sh.MoveReplicas = sh.Unlinked.Without(n), sh.MoveReplicas.Without(n)
 	}
 }
 
@@ -210,50 +207,56 @@ func (s *State) advanceLogVersions(members ...topology.MemberNumber) {
 	}
 }
 
-// candidateBeforeJoin returns the replica that must be promoted before m's next incarnation can join with the entry e.
-// It returns nil if no replica is eligible. It also returns nil if the best replica lacks some shards, and the joining
-// member can restore all of the missing shards from its disk.
-func (s *State) candidateBeforeJoin(m *Member, e *troupev1.CatalogJoin, eligible func(*Member) bool) *Member {
-	chosen, complete := s.bestReplica(m, both(m.successorsAtJoin(e), eligible))
-	if chosen == nil || complete {
-		return chosen
+// candidatesBeforeJoin returns the replicas that must be promoted before m's next incarnation can join with the entry
+// e. It returns nil if there are none. It also returns nil if they lack some shards, and the joining member can restore
+// all of the missing shards from its disk.
+func (s *State) candidatesBeforeJoin(m *Member, e *troupev1.CatalogJoin) []*Member {
+	candidates := s.candidates(m, m.successorsAtJoin(e))
+	missing, present := s.missingShards(m, candidates...), matchingShards(s.shards, e.GetStoredShards())
+	isLost := func(i int) bool { return !present[i] && !s.shards[i].startsFromCopy(i, e) }
+	if len(missing) > 0 && !slices.ContainsFunc(missing, isLost) {
+		return nil
 	}
-	present := matchingShards(s.shards, e.GetStoredShards())
-	for i := range s.shards {
-		if sh := &s.shards[i]; sh.Primary == m.Number && !sh.InSync.Contains(chosen.Number) && !present[i] &&
-			!sh.startsFromCopy(i, e) {
-			return chosen
-		}
-	}
-	return nil
+	return candidates
 }
 
 // Prerequisite returns the entry that must be applied before the join or remove entry e, or nil if there is none. The
-// prerequisite is usually a failover to a responsive replica, which preserves the previous incarnation's data. The
+// prerequisite is usually a failover to responsive replicas, which preserves the previous incarnation's data. The
 // leader must seal the log first if NeedsSeal says so. The prerequisite may instead mark the member down.
 func (s *State) Prerequisite(e *Entry, v View) *Entry {
 	join, remove := e.GetJoin(), e.GetRemove()
 	// At most one of join and remove is set, so the concatenation is the ID from that entry.
 	m := s.ByID(string(join.GetMember().GetId()) + string(remove.GetId()))
-	if m == nil || m.Incarnation == join.GetMember().GetIncarnation() || m.Incarnation == 0 {
-		return nil
-	}
-	processExited := join != nil && join.GetEnded() == m.Incarnation
-	promoted := s.candidateBeforeJoin(m, join, v.promotionFilter(s, m, m.successorsAtJoin(join)))
-	if remove != nil {
-		// An in-sync replica that is unresponsive but not yet down is still better than empty shards.
-		promoted = cmp.Or(s.lastResortCandidate(m, v.responsive), s.lastResortCandidate(m, nil))
-	} else if promoted == nil {
-		promoted = s.staleCandidateBeforeJoin(m, join, v.responsive)
-	}
 	switch {
-	case promoted != nil:
-		return v.failoverEntry(s, m, promoted, processExited)
-	case processExited && m.State != topology.Down &&
-		cmp.Or(s.candidateBeforeJoin(m, join, nil), s.staleCandidateBeforeJoin(m, join, nil)) != nil:
+	case m == nil || m.Incarnation == join.GetMember().GetIncarnation() || m.Incarnation == 0:
+		return nil
+	case remove != nil:
+		return v.failoverBeforeRemoval(s, m)
+	}
+	processExited, candidates := join.GetEnded() == m.Incarnation, s.candidatesBeforeJoin(m, join)
+	if ready := v.readyCandidates(s, m, candidates); ready != nil {
+		return v.failoverEntry(s, m, ready, processExited)
+	}
+	if stale := s.staleCandidateBeforeJoin(m, join, v.responsive); stale != nil {
+		return AsLastResort(v.failoverEntry(s, m, []*Member{stale}, processExited))
+	}
+	if processExited && m.State != topology.Down &&
+		(candidates != nil || s.staleCandidateBeforeJoin(m, join, nil) != nil) {
 		// Mark the ended incarnation down. Otherwise, after a restart of all nodes, each member would wait to fail over
 		// to another member's ended incarnation.
 		return NewDown(m, s.term, v.Loads.Keys(s, m.Number), v.At)
+	}
+	return nil
+}
+
+// failoverBeforeRemoval returns the failover that saves the most of m's data, or nil if no member has a copy. A replica
+// that is unresponsive but not yet down is still better than empty shards.
+func (v *View) failoverBeforeRemoval(s *State, m *Member) *Entry {
+	if candidates := s.lastResortCandidates(m, v.responsive); candidates != nil {
+		return v.failoverEntry(s, m, candidates, false)
+	}
+	if stale := s.staleCandidate(m, nil); stale != nil {
+		return AsLastResort(v.failoverEntry(s, m, []*Member{stale}, false))
 	}
 	return nil
 }
@@ -264,8 +267,10 @@ func (s *State) retireIncarnation(m *Member) {
 		m.pastIncarnations = append(slices.Clone(m.pastIncarnations), m.Incarnation)
 		m.pastIncarnations = m.pastIncarnations[max(0, len(m.pastIncarnations)-maxPastIncarnations):]
 	}
-	m.InSync, m.LogVersion = replicaSet{}, s.applied
-	m.RollbackTo = 0
+	m.InSync, m.LogVersion, m.RollbackTo = nil, s.applied, 0
+	for _, sh := range s.shardsOf(m) {
+		sh.Unlinked = topology.MemberSet{}
+	}
 }
 
 // HasRestarted reports whether the member has had an earlier incarnation in this cluster.

@@ -29,7 +29,7 @@ func RestoredReplicaDelay(replaceAfter int64) int64 {
 
 // hasInSyncStore reports whether replica is in m's in-sync set, whether or not it has restarted since it was added.
 func (m *Member) hasInSyncStore(replica *Member) bool {
-	return m.InSyncReplicaOn(replica.Number).Member != 0
+	return m.waitsFor(replica.Number)
 }
 
 // keepStoreInSync records that m has been failed over. It stays in the in-sync sets of other members until its next
@@ -39,6 +39,7 @@ func (s *State) keepStoreInSync(m *Member) {
 		s.dropReplicasOn(m.Number)
 		return
 	}
+	s.abandonLinksTo(m.Number)
 	for i := range s.members {
 		if primary := &s.members[i]; primary.hasInSyncStore(m) {
 			primary.LogVersion = s.applied
@@ -61,13 +62,15 @@ func (s *State) hasAnyReplicaOnDisk(m *Member, e *troupev1.CatalogJoin) bool {
 // replica stays in sync if the store is intact and has the log. Otherwise it leaves the sets; see verifyStale.
 func (s *State) classifyReplicas(m *Member, e *troupev1.CatalogJoin) {
 	intact := m.StoreCondition(e) == topology.StoreIntact && !m.BadDisk
+	s.abandonLinksTo(m.Number)
 	for i := range s.members {
 		primary := &s.members[i]
-		if primary.hasInSyncStore(m) {
-			primary.LogVersion = s.applied
+		if !primary.hasInSyncStore(m) {
+			continue
 		}
+		primary.LogVersion = s.applied
 		if !intact || !m.hasReplicaOnDisk(primary, e) {
-			primary.dropReplicaOn(m.Number)
+			s.dropReplica(primary, m.Number)
 		}
 	}
 	s.pruneSets()
@@ -85,9 +88,9 @@ func hasReplicaLog(e *troupev1.CatalogJoin, id topology.IncarnationID) bool {
 // is joining in the entry e. An intact store yields only to a replica that kept running.
 func (m *Member) successorsAtJoin(e *troupev1.CatalogJoin) func(*Member) bool {
 	if m.StoreCondition(e) == topology.StoreIntact {
-		return func(replica *Member) bool { return m.HasInSyncReplica(&replica.Member) }
+		return m.keptRunning
 	}
-	return m.hasInSyncStore
+	return func(*Member) bool { return true }
 }
 
 // hasWaitedForPrimary reports whether replica has been up for RestoredReplicaDelay.

@@ -17,7 +17,7 @@ func withFailedPair(t *testing.T) (*State, func(*Entry) Result) {
 	addReplicas(t, s, apply, "ab bc")
 	apply(NewDown(s.ByID(id("a")), 0, nil, 1))
 	apply(NewDown(s.ByID(id("b")), 0, nil, 1))
-	if err := apply(NewFailover(s.ByID(id("b")), s.ByID(id("c")), false, nil, 1)).Err(); err != nil {
+	if err := apply(failoverTo(s.ByID(id("b")), s.ByID(id("c")), false, nil, 1)).Err(); err != nil {
 		t.Fatal(err)
 	}
 	return s, apply
@@ -127,7 +127,7 @@ func TestJoiningPrimaryAndRestoredReplica(t *testing.T) {
 func TestPrimaryDropsRestoredReplica(t *testing.T) {
 	s, apply := withRestoredReplica(t)
 	a, b := s.ByID(id("a")), s.ByID(id("b"))
-	late := sealed(s, NewFailover(a, b, false, nil, 2))
+	late := sealed(s, failoverTo(a, b, false, nil, 2))
 	apply(NewUp(a, 0, 3))
 	if r := apply(NewReplicaAdd(a, b.incarnationRef(), nil)); r.Refused != IneligibleTarget {
 		t.Errorf("adding the replica again: %+v", r)
@@ -138,7 +138,7 @@ func TestPrimaryDropsRestoredReplica(t *testing.T) {
 	drop := NewReplicaDrop(a, IncarnationRef{ID: b.ID}, false)
 	drop.GetReplicaDrop().Retained = true
 	apply(drop)
-	if a.hasReplicas() || !s.hasStaleCopy(a, b) {
+	if len(a.InSync) > 0 || !s.hasStaleCopy(a, b) {
 		t.Errorf("after the drop: %+v", a)
 	}
 	apply(NewDown(a, 0, nil, 4))

@@ -50,16 +50,9 @@ func (m *Member) encode() *troupev1.CatalogMember {
 		Announced: encodeAnnounced(m.Announced), RollbackTo: m.RollbackTo, ConsolePort: uint32(m.ConsolePort),
 		DurableOffset: m.durableOffset, BadDisk: m.BadDisk, StopPhase: uint32(m.Stop), LostTailAt: m.lostTailAt,
 	}
-	e.InSync = encodeReplicas(m.InSync)
-	return e
-}
-
-func encodeReplicas(set replicaSet) (e []*troupev1.CatalogReplica) {
-	for _, replica := range set {
-		if replica != (topology.Replica{}) {
-			e = append(e,
-				&troupev1.CatalogReplica{Member: uint32(replica.Member), IncarnationId: uint32(replica.IncarnationID)})
-		}
+	for _, replica := range m.InSync {
+		e.InSync = append(e.InSync,
+			&troupev1.CatalogReplica{Member: uint32(replica.Member), IncarnationId: uint32(replica.IncarnationID)})
 	}
 	return e
 }
@@ -102,7 +95,7 @@ func (s *State) Restore(data []byte) error {
 			v.GetLivenessEpoch(), topology.IncarnationID(v.GetIncarnationId()), v.GetLogVersion()
 		m.RollbackTo, m.lostTailAt = v.GetRollbackTo(), v.GetLostTailAt()
 		m.BadDisk, m.Stop = v.GetBadDisk(), topology.StopPhase(v.GetStopPhase())
-		if !restoreReplicas(&m.InSync, v.GetInSync()) {
+		if m.InSync, ok = decodeReplicas(v.GetInSync()); !ok {
 			return errors.New("restore catalog: invalid replica set")
 		}
 		next.members = append(next.members, m)
@@ -135,20 +128,17 @@ func (s *State) restoreShards(e *troupev1.CatalogSnapshot) (err error) {
 	return nil
 }
 
-func restoreReplicas(set *replicaSet, replicas []*troupev1.CatalogReplica) bool {
-	if len(replicas) > len(set) {
-		return false
-	}
-	for i, replica := range replicas {
+func decodeReplicas(e []*troupev1.CatalogReplica) (replicas []topology.Replica, ok bool) {
+	for _, replica := range e {
 		if replica.GetMember() > MaxMembers || replica.GetIncarnationId() > topology.MaxIncarnationID {
-			return false
+			return nil, false
 		}
-		set[i] = topology.Replica{
+		replicas = append(replicas, topology.Replica{
 			Member:        topology.MemberNumber(replica.GetMember()),
 			IncarnationID: topology.IncarnationID(replica.GetIncarnationId()),
-		}
+		})
 	}
-	return true
+	return replicas, true
 }
 
 func encodeShards(shards []shard) (e []*troupev1.CatalogShard) {
@@ -168,6 +158,9 @@ func encodeShards(shards []shard) (e []*troupev1.CatalogShard) {
 			InSync:           encodeMemberSet(sh.InSync),
 			Inherited:        encodeMemberSet(sh.Inherited),
 			Stale:            encodeMemberSet(sh.Stale),
+			Unlinked:         encodeMemberSet(sh.Unlinked),
+			Wanted:           encodeMemberSet(sh.Wanted),
+			MoveReplicas:     encodeMemberSet(sh.MoveReplicas),
 		})
 	}
 	return e
@@ -176,6 +169,7 @@ func encodeShards(shards []shard) (e []*troupev1.CatalogShard) {
 func decodeShards(e []*troupev1.CatalogShard) (shards []shard, err error) {
 	for _, v := range e {
 		if !isMemberSet(v.GetInSync()) || !isMemberSet(v.GetInherited()) || !isMemberSet(v.GetStale()) ||
+			!isMemberSet(v.GetUnlinked()) || !isMemberSet(v.GetWanted()) || !isMemberSet(v.GetMoveReplicas()) ||
 			v.GetPrimary() > MaxMembers || max(v.GetMoveTarget(), v.GetPreferredPrimary()) > MaxMembers ||
 			max(v.GetPromotedFrom(), v.GetBaseLog()) > topology.MaxIncarnationID || v.GetOriginKind() > math.MaxUint8 {
 			return nil, errors.New("restore catalog: invalid shard")
@@ -187,7 +181,8 @@ func decodeShards(e []*troupev1.CatalogShard) (shards []shard, err error) {
 			LostBefore: v.GetLostBefore(), PreferredPrimary: topology.MemberNumber(v.GetPreferredPrimary()),
 			MoveReason: uint8(v.GetMoveReason()), SplitAt: int(v.GetSplitAt()),
 			InSync: decodeMemberSet(v.GetInSync()), Inherited: decodeMemberSet(v.GetInherited()),
-			Stale: decodeMemberSet(v.GetStale()),
+			Stale: decodeMemberSet(v.GetStale()), Unlinked: decodeMemberSet(v.GetUnlinked()),
+			Wanted: decodeMemberSet(v.GetWanted()), MoveReplicas: decodeMemberSet(v.GetMoveReplicas()),
 			Origin: topology.Origin{
 				Kind: topology.OriginKind(v.GetOriginKind()), From: topology.IncarnationID(v.GetPromotedFrom()),
 				Base: topology.Base{Log: topology.IncarnationID(v.GetBaseLog()), Position: v.GetBasePosition()},

@@ -10,9 +10,10 @@ import (
 // next unused number when the split commits, so only one split runs at a time, and an abort leaves no gap.
 
 // NewSplitBegin returns an entry that starts moving a shard's slots from at onward to a new shard on the member
-// targetID, provided that the shard is still at the given epoch. NewMoveCommit or NewMoveAbort ends the split.
-func NewSplitBegin(shard int, epoch uint64, at int, targetID string) *Entry {
-	e := NewMoveBegin(shard, epoch, targetID)
+// targetID, provided that the shard is still at the given epoch. The given members become the new shard's replicas.
+// NewMoveCommit or NewMoveAbort ends the split.
+func NewSplitBegin(shard int, epoch uint64, at int, targetID string, replicas ...topology.MemberNumber) *Entry {
+	e := NewMoveBegin(shard, epoch, targetID, replicas...)
 	e.GetMoveBegin().SplitAt = uint32(at)
 	return e
 }
@@ -71,10 +72,9 @@ func (s *State) checkSplit(i, at int) Refusal {
 // not down must catch up first. The result is false if the cluster cannot have replicas.
 func (s *State) awaitsReplicas(sh *shard) bool {
 	primary := s.ByNumber(sh.Primary)
-	possible := primary.hasReplicas() ||
+	possible := sh.InSync.Len() > 1 ||
 		s.ReplicationFactor() > 1 && s.find(func(m *Member) bool { return m != primary && !m.Witness }) != nil
-	notDown := func(n topology.MemberNumber) bool { return s.ByNumber(n).State != topology.Down }
-	return possible && (s.isUnderReplicated(sh) || sh.Stale.Filter(notDown).Len() > 0)
+	return possible && (sh.IsUnderReplicated() || sh.Stale.Filter(s.isNotDown).Len() > 0)
 }
 
 // commitSplit narrows shard i and adds its child. Both get the parent's next epoch, so the catalog refuses a switchover
@@ -99,7 +99,7 @@ func (s *State) commitSplit(i int) Result {
 		Primary: parent.MoveTarget, Epoch: parent.Epoch, SinceEpoch: parent.Epoch, SourceMoveID: parent.MoveID,
 		Origin: topology.Origin{Kind: topology.OriginMoved}, MoveReason: parent.MoveReason, LostAt: parent.LostAt,
 	}}
-	child.startSet(target)
+	child.startSet(s.arrivedOn(parent))
 	parent.Stale = topology.MemberSet{}
 	parent.keys -= child.keys
 	parent.Origin = topology.Origin{Kind: topology.OriginRetained}
@@ -124,7 +124,7 @@ func (s *State) SplitTarget(shard, at int, loads *Loads) *Member {
 	best := primary
 	for i := range s.members {
 		if m := &s.members[i]; m.AcceptsShards() && slots[m.Number] < slots[best.Number] &&
-			!s.MoveReducesReplication(primary, m) && loads.fits(s, shard, at, m) {
+			loads.fits(s, shard, at, m) {
 			best = m
 		}
 	}

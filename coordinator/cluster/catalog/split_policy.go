@@ -122,13 +122,12 @@ func (c *Controller) beginSplit(s *State, v View, p *Plan, active *activeMoves) 
 	}
 	for _, m := range plan {
 		to, epoch := s.ByNumber(m.To), s.shards[m.Shard].Epoch
-		if !c.splits.due(s, m, v.Now) || s.checkSplit(m.Shard, m.SplitAt) != Accepted ||
-			s.MoveReducesReplication(s.ByNumber(m.From), to) {
+		if !c.splits.due(s, m, v.Now) || s.checkSplit(m.Shard, m.SplitAt) != Accepted {
 			continue
 		}
 		c.splits.recordAttempt(m.Shard, epoch, v.Now)
 		c.proposedMoves = append(c.proposedMoves, proposedMove{m.Shard, epoch, m.From, v.Now}) // The parent stays.
-		entry := NewSplitBegin(m.Shard, epoch, m.SplitAt, to.ID)
+		entry := NewSplitBegin(m.Shard, epoch, m.SplitAt, to.ID, s.ReplicasAt(to, v.Loads).Members()...)
 		entry.GetMoveBegin().Reason = uint32(m.Reason)
 		return []Action{Propose{entry, fmt.Sprintf("split shard %d at slot %d from member %d to member %d: %s",
 			m.Shard, m.SplitAt, m.From, m.To, m.Reason)}}

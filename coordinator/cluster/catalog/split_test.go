@@ -14,7 +14,7 @@ func TestSplitCommit(t *testing.T) {
 	addReplicas(t, s, apply, "ab ba")
 	a, b, c := s.ByID(id("a")), s.ByID(id("b")), s.ByID(id("c"))
 	apply(NewSwitchover(a, b.incarnationRef(), []topology.StoredShard{{Epoch: 1}}, 100, false))
-	begin, undivided := NewSplitBegin(0, 2, 100, a.ID), []topology.StoredShard{{Epoch: 2}}
+	begin, undivided := NewSplitBegin(0, 2, 100, a.ID, b.Number), []topology.StoredShard{{Epoch: 2}}
 	if r := apply(begin); r.Refused != NotReplicated {
 		t.Fatalf("splitting an under-replicated shard: %+v", r)
 	}
@@ -26,25 +26,28 @@ func TestSplitCommit(t *testing.T) {
 	apply(NewMoveCommit(0, move))
 	want := []topology.Assignment{
 		{Primary: 2, Epoch: 3, SinceEpoch: 2, SourceMoveID: before.Assignments[0].SourceMoveID,
-			Origin: topology.Origin{Kind: topology.OriginRetained}, InSync: topology.MemberSet{2, 1}},
+			Origin: topology.Origin{Kind: topology.OriginRetained}, InSync: topology.MemberSet{2, 1},
+			Wanted: topology.MemberSet{1}},
 		before.Assignments[1],
 		{Primary: 1, Epoch: 3, SinceEpoch: 3, SourceMoveID: move, Origin: topology.Origin{Kind: topology.OriginMoved},
-			InSync: topology.MemberSet{1, 2}},
+			InSync: topology.MemberSet{1, 2}, Wanted: topology.MemberSet{2}},
 	}
 	if got := s.Topology("", 0, nil); !slices.Equal(got.Assignments, want) || before.Shards() != 2 ||
 		!slices.Equal(got.Firsts(), []uint32{0, 8192, 100}) {
 		t.Errorf("ranges %v, assignments %+v", got.Firsts(), got.Assignments)
 	}
 	for name, late := range map[string]*Entry{
-		"begin":                 begin,
-		"commit":                NewMoveCommit(0, move),
-		"switchover":            NewSwitchover(b, a.incarnationRef(), undivided, 100, false),
-		"replica of the source": NewReplicaAdd(b, c.incarnationRef(), undivided),
-		"replica of the target": NewReplicaAdd(a, c.incarnationRef(), []topology.StoredShard{{Shard: 1, Epoch: 1}}),
+		"begin":      begin,
+		"commit":     NewMoveCommit(0, move),
+		"switchover": NewSwitchover(b, a.incarnationRef(), undivided, 100, false),
 	} {
 		if apply(late).Refused == Accepted {
 			t.Errorf("%s: an entry from before the commit was accepted", name)
 		}
+	}
+	apply(NewReplicaAdd(b, c.incarnationRef(), undivided))
+	if s.holdsShardOf(b, c) {
+		t.Error("a replica of the undivided shard has joined its set")
 	}
 }
 
@@ -110,7 +113,9 @@ func TestRestartWithStoredChild(t *testing.T) {
 func TestPowerLossAfterSplit(t *testing.T) {
 	s, apply := withRecoveryPoint(t, "abc")
 	inFlight := NewRecoveryPoint(s.LastRecoveryPoint())
-	apply(NewMoveCommit(0, apply(NewSplitBegin(0, 1, 100, id("b"))).Move))
+	move := apply(NewSplitBegin(0, 1, 100, id("b"), 3)).Move
+	addReplicas(t, s, apply, "bc")
+	apply(NewMoveCommit(0, move))
 	if r := apply(inFlight); r.Refused != StaleEpoch || len(s.LastRecoveryPoint().Positions) > 0 {
 		t.Fatalf("result %+v, recovery point %+v", r, s.LastRecoveryPoint())
 	}
@@ -119,6 +124,7 @@ func TestPowerLossAfterSplit(t *testing.T) {
 	}
 	join := restartEntry("b", lostTail)
 	AddStoredShards(join, []topology.StoredShard{{Shard: 2, Epoch: 2}})
+	s.ByID(id("c")).DiskID = 0 // The join does not wait for a replica without a disk.
 	if e := s.Prerequisite(join, View{}); e != nil {
 		t.Fatalf("unexpected prerequisite %v", e)
 	}

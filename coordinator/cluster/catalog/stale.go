@@ -31,7 +31,7 @@ func (s *State) recordShardLosses(losses *shardLosses) {
 // lastCopyHolder returns the best running member other than the primary that has a copy of sh, or nil if there is none.
 // That is a member of the set, or else the stale member that left the set last.
 func (s *State) lastCopyHolder(sh *shard) *Member {
-	for _, n := range append(sh.InSync.Without(sh.Primary).Members(), sh.Stale.Members()...) {
+	for _, n := range append(sh.Replicas().Members(), sh.Stale.Members()...) {
 		if holder := s.ByNumber(n); s.isRunning(holder) {
 			return holder
 		}
@@ -57,11 +57,10 @@ func (s *State) useLastCopy(sh *shard, fallback *Member, losses *shardLosses) {
 	losses.stale.Shards++
 }
 
-// changePrimary gives a shard to promoted, which inherits those of the holders that it already waits for.
+// changePrimary gives a shard to promoted, which inherits the given holders of the same copy.
 func (s *State) changePrimary(sh *shard, promoted *Member, holders topology.MemberSet) {
 	s.advanceLogVersions(promoted.Number)
 	sh.inheritSet(promoted, holders)
-	sh.Primary = promoted.Number
 	if sh.PreferredPrimary == promoted.Number {
 		sh.PreferredPrimary = 0
 	}
@@ -115,7 +114,7 @@ func (s *State) hasStaleCopy(m, other *Member) bool {
 // staleCandidate returns the first stale member of m's shards that is up and satisfies eligible. A nil eligible accepts
 // all. The result is nil if there is no such member, or if an in-sync replica is up.
 func (s *State) staleCandidate(m *Member, eligible func(*Member) bool) *Member {
-	if inSync, _ := s.bestReplica(m, nil); inSync != nil {
+	if s.candidates(m, nil) != nil {
 		return nil
 	}
 	for _, sh := range s.shardsOf(m) {

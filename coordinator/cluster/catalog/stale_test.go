@@ -66,7 +66,8 @@ func TestStaleMembersOutlastChangesOfPrimary(t *testing.T) {
 	addReplicas(t, s, apply, "ab ac")
 	dropRetained(s, apply)
 	a, c := s.ByID(id("a")), s.ByID(id("c"))
-	apply(NewSwitchover(a, c.incarnationRef(), []topology.StoredShard{{Epoch: 1}}, 9, false))
+	apply(NewGracefulRestart(a, false, 1))
+	apply(NewSwitchover(a, c.incarnationRef(), []topology.StoredShard{{Epoch: 1}}, 9, true))
 	expect("a switchover", topology.MemberSet{3}, topology.MemberSet{1, 2})
 	addReplicas(t, s, apply, "cd")
 	apply(NewReplicaDrop(c, s.ByID(id("b")).incarnationRef(), false))
@@ -90,6 +91,7 @@ func TestOnlyRunningStaleMemberDelaysSplit(t *testing.T) {
 		t.Errorf("with a running stale member: %+v", r)
 	}
 	apply(NewDown(s.ByID(id("b")), 0, nil, 1))
+	apply(NewPlaceReplicas(Placement{Epoch: 1}))
 	apply(NewMoveCommit(0, apply(begin).Move))
 	if s.Shards() != 2 || s.hasStaleCopy(&s.members[0], &s.members[1]) {
 		t.Errorf("after the split: %+v", s.shards)
@@ -112,7 +114,9 @@ func TestFailedOverPrimaryStaysStale(t *testing.T) {
 		s, apply := bootstrapped(t, 1, "a", "b", "c")
 		s.ByID(id("a")).DiskID = testDiskID
 		addReplicas(t, s, apply, "ab ac")
-		apply(NewFailover(s.ByID(id("a")), s.ByID(id("b")), true, nil, 1))
+		a, b := s.ByID(id("a")), s.ByID(id("b"))
+		reporters := []topology.IncarnationID{b.IncarnationID}
+		apply(WithReports(failoverTo(a, b, true, nil, 1), a.LogVersion, testCut, reporters))
 		join := restartEntry("a", RestartInfo{Condition: c.condition})
 		AddStoredShards(join, c.stored)
 		if err := apply(join).Err(); err != nil || s.shards[0].Stale != c.want {
@@ -126,7 +130,7 @@ func TestLastCopyOfLostWritesIsSetAside(t *testing.T) {
 	s, apply := bootstrapped(t, 1, "a", "b")
 	s.ByID(id("a")).DiskID = testDiskID
 	addReplicas(t, s, apply, "ab")
-	apply(NewFailover(s.ByID(id("a")), s.ByID(id("b")), true, nil, 1))
+	apply(failoverTo(s.ByID(id("a")), s.ByID(id("b")), true, nil, 1))
 	apply(rejoinEntry("b", 2, 'b', nil, 2))
 	join := restartEntry("a", RestartInfo{})
 	AddStoredShards(join, []topology.StoredShard{{Epoch: 1}})

@@ -68,9 +68,10 @@ func randomEntry(t *rapid.T, s *State) *Entry {
 	case 9:
 		middle, _ := s.MiddleSlot(shard)
 		splitAt := rapid.SampledFrom([]int{middle, middle, 4096, topology.SlotCount}).Draw(t, "split at")
-		return NewSplitBegin(shard, maybeStale(assigned.Epoch, "epoch"), splitAt, letter("to"))
+		return NewSplitBegin(shard, maybeStale(assigned.Epoch, "epoch"), splitAt, letter("to"),
+			randomReplicas(t).Members()...)
 	case 10, 11:
-		return NewMoveBegin(shard, maybeStale(assigned.Epoch, "epoch"), letter("to"))
+		return NewMoveBegin(shard, maybeStale(assigned.Epoch, "epoch"), letter("to"), randomReplicas(t).Members()...)
 	case 12, 13:
 		return NewMoveCommit(shard, maybeStale(assigned.MoveID, "move"))
 	case 14:
@@ -81,6 +82,14 @@ func randomEntry(t *rapid.T, s *State) *Entry {
 		NewScriptFlush(), NewBalance(true), NewBalance(false), NewBootstrap(id("c"), "c", topology.EvenSlots(4),
 			testMember("a", 1, 1), 0),
 	}).Draw(t, "value")
+}
+
+// randomReplicas generates a few member numbers, which need not exist.
+func randomReplicas(t *rapid.T) (replicas topology.MemberSet) {
+	for _, n := range rapid.SliceOfN(rapid.IntRange(1, 5), 0, 3).Draw(t, "replicas") {
+		replicas = replicas.With(topology.MemberNumber(n))
+	}
+	return replicas
 }
 
 // randomReplicationEntry generates an entry about a member's replicas.
@@ -97,12 +106,20 @@ func randomReplicationEntry(t *rapid.T, s *State, member *Member) *Entry {
 	}
 	primary := *member
 	primary.LogVersion -= uint64(rapid.IntRange(0, 4).Draw(t, "stale log version") / 4)
-	switch rapid.IntRange(0, 11).Draw(t, "replication entry kind") {
+	switch rapid.IntRange(0, 13).Draw(t, "replication entry kind") {
+	case 12:
+		shard := rapid.IntRange(0, s.Shards()-1).Draw(t, "placed shard")
+		return NewPlaceReplicas(Placement{shard, s.Assignment(shard).Epoch, randomReplicas(t)})
+	case 13:
+		if candidates := s.candidates(member, nil); candidates != nil {
+			return sealed(s, NewFailover(&primary, candidates, true, nil, 1))
+		}
 	case 0, 1, 2:
 		return NewReplicaAdd(&primary, other.incarnationRef(), present)
 	case 3:
 		drop := NewReplicaDrop(&primary, other.incarnationRef(), false)
 		drop.GetReplicaDrop().Retained = rapid.Bool().Draw(t, "retained")
+		drop.GetReplicaDrop().Idle = rapid.Bool().Draw(t, "idle")
 		return drop
 	case 4:
 		return NewReplicaAdd(&primary, other.incarnationRef(), present[:len(present)/2])
@@ -116,10 +133,10 @@ func randomReplicationEntry(t *rapid.T, s *State, member *Member) *Entry {
 		})
 		return NewSwitchover(member, other.incarnationRef(), present, 100, rapid.Bool().Draw(t, "temporary"))
 	}
-	if promoted, _ := s.PromotionCandidate(member, nil); promoted != nil {
+	if promoted, _ := firstCandidate(s, member); promoted != nil {
 		other = promoted
 	}
-	e := NewFailover(&primary, other, rapid.Bool().Draw(t, "ended"), []KeyCount{{0, 3}}, 1)
+	e := failoverTo(&primary, other, rapid.Bool().Draw(t, "ended"), []KeyCount{{0, 3}}, 1)
 	return rapid.SampledFrom([]*Entry{sealed(s, e), sealed(s, e), AsLastResort(e), e}).Draw(t, "seal")
 }
 

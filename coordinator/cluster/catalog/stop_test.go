@@ -36,7 +36,7 @@ func TestStopKeepsShardsAndReplicasInPlace(t *testing.T) {
 	shards := []topology.StoredShard{{Shard: 0, Epoch: s.Assignment(0).Epoch}}
 	expect("a switchover", NewSwitchover(a, b.incarnationRef(), shards, 1, false), IneligibleTarget)
 	apply(NewDown(a, 0, nil, 2))
-	expect("a failover", NewFailover(a, b, false, nil, 2), IneligibleTarget)
+	expect("a failover", failoverTo(a, b, false, nil, 2), IneligibleTarget)
 	if actions := NewController(0).Decide(s, View{Now: 1 << 20}); len(actions) > 0 {
 		t.Errorf("the controller acts during the stop: %v", actions)
 	}

@@ -156,7 +156,13 @@ func (tr *transcript) entry(command string, a args) *Entry {
 	case "left":
 		return NewLeft(current.ID)
 	case "begin-move":
-		return NewMoveBegin(shard, a.number("epoch", 1), current.ID)
+		return NewMoveBegin(shard, a.number("epoch", 1), current.ID, tr.numbers(a.values["replicas"]).Members()...)
+	case "place":
+		var placements []Placement
+		for _, stored := range a.storedShards() {
+			placements = append(placements, Placement{stored.Shard, stored.Epoch, tr.numbers(a.arg(0))})
+		}
+		return NewPlaceReplicas(placements...)
 	case "commit-move":
 		return NewMoveCommit(shard, a.number("move", tr.moves[shard]))
 	case "abort-move":
@@ -172,10 +178,16 @@ func (tr *transcript) entry(command string, a args) *Entry {
 	case "add-replica":
 		return NewReplicaAdd(&subject, tr.incarnationRef(a), a.storedShards())
 	case "drop-replica":
-		return NewReplicaDrop(&subject, tr.incarnationRef(a), false)
+		e := NewReplicaDrop(&subject, tr.incarnationRef(a), false)
+		e.GetReplicaDrop().Idle, e.GetReplicaDrop().Retained = a.arg(2) == "idle", a.arg(2) == "retained"
+		return e
 	case "failover":
-		promoted := tr.s.ByID(id(a.arg(1)))
-		e := NewFailover(&subject, promoted, a.arg(2) == "ended", a.keys(), at)
+		var candidates []*Member
+		for _, letter := range a.arg(1) {
+			candidates = append(candidates, tr.s.ByID(id(string(letter))))
+		}
+		e := NewFailover(&subject, candidates, a.arg(2) == "ended", a.keys(), at)
+		e.GetFailover().Partial = a.number("partial", 0) == 1
 		letters, ok := a.values["reporters"]
 		if !ok {
 			return sealed(tr.s, e)
@@ -193,6 +205,14 @@ func (tr *transcript) entry(command string, a args) *Entry {
 		return &Entry{}
 	}
 	panic("unknown command " + command)
+}
+
+// numbers returns the members that the letters stand for.
+func (tr *transcript) numbers(letters string) (members topology.MemberSet) {
+	for _, letter := range letters {
+		members = members.With(tr.s.ByID(id(string(letter))).Number)
+	}
+	return members
 }
 
 // incarnationRef returns the incarnation that the second argument names.
@@ -279,10 +299,7 @@ func formatState(s *State) string {
 			b.WriteString("  restarting\n")
 		}
 		for _, replica := range m.InSync {
-			if replica != (topology.Replica{}) {
-				fmt.Fprintf(&b, "  in-sync replica: incarnation %d of member %d\n",
-					replica.IncarnationID, replica.Member)
-			}
+			fmt.Fprintf(&b, "  in-sync replica: incarnation %d of member %d\n", replica.IncarnationID, replica.Member)
 		}
 	}
 	for _, prev := range s.previous {
@@ -307,10 +324,16 @@ func formatState(s *State) string {
 		if assignment.InSync.Len() > 1 {
 			fmt.Fprintf(&b, " in sync %v", assignment.InSync.Members())
 		}
+		if assignment.AwaitsLinks() {
+			fmt.Fprintf(&b, " unlinked %v", assignment.Unlinked.Members())
+		}
+		if assignment.Wanted.Len() > 0 {
+			fmt.Fprintf(&b, " wanted %v", assignment.Wanted.Members())
+		}
 		if assignment.Stale.Len() > 0 {
 			fmt.Fprintf(&b, " stale %v", assignment.Stale.Members())
 		}
-		if s.isUnderReplicated(&s.shards[i]) {
+		if assignment.IsUnderReplicated() {
 			b.WriteString(" under-replicated")
 		}
 		if assignment.PreferredPrimary != 0 {
@@ -318,6 +341,9 @@ func formatState(s *State) string {
 		}
 		if assignment.MoveTarget != 0 {
 			fmt.Fprintf(&b, " to %d move %d", assignment.MoveTarget, assignment.MoveID)
+		}
+		if assignment.MoveReplicas.Len() > 0 {
+			fmt.Fprintf(&b, " with %v", assignment.MoveReplicas.Members())
 		}
 		if assignment.LostAt != 0 {
 			fmt.Fprintf(&b, " lost %d keys at %d", assignment.LostKeys, assignment.LostAt)

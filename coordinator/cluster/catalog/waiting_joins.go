@@ -196,18 +196,17 @@ func (w *WaitingJoins) hold(s *State, node *waitingNode, v View) (rollback *Entr
 	return nil, s.newJoinWait(node, reason, awaited, elapsed, maxHold)
 }
 
-// intactStoresHaveAllShards reports whether every primary with shards has an intact store waiting: its own, or that of
-// an in-sync replica with all of them. Nothing has been lost then, so a rollback would only discard writes.
+// intactStoresHaveAllShards reports whether every shard has an intact store waiting: that of its primary, or that of an
+// in-sync replica. Nothing has been lost then, so a rollback would only discard writes.
 func (w *WaitingJoins) intactStoresHaveAllShards(s *State) bool {
-	return s.find(func(primary *Member) bool {
-		if s.ShardCount(primary.Number) == 0 || w.isIntact(primary) {
-			return false
-		}
-		return s.find(func(replica *Member) bool {
-			return w.isIntact(replica) && replica.hasReplicaOnDisk(primary, w.joinOf(replica)) &&
-				s.missingShards(primary, replica) == 0
-		}) == nil
-	}) == nil
+	return !slices.ContainsFunc(s.shards, func(sh shard) bool {
+		primary := s.ByNumber(sh.Primary)
+		intactReplicas := sh.Replicas().Filter(func(n topology.MemberNumber) bool {
+			replica := s.ByNumber(n)
+			return w.isIntact(replica) && replica.hasReplicaOnDisk(primary, w.joinOf(replica))
+		})
+		return !w.isIntact(primary) && intactReplicas.Len() == 0
+	})
 }
 
 // membersThatMayHaveLostPower returns the absent members that have a position in the recovery point, unless a waiting

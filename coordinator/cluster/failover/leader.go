@@ -8,10 +8,10 @@ import (
 )
 
 const (
-	// replicaWaitMillis is how long a seal waits for a replica that is up but is not a candidate. A replica that misses
-	// the seal needs a full sync, and until then the shards tolerate one failure fewer.
+	// replicaWaitMillis is how long a seal waits for a replica that is up but is not needed. A replica that misses the
+	// seal needs a full sync, and until then the shards tolerate one failure fewer.
 	replicaWaitMillis = 1000
-	// MaxWaitMillis is how long a seal waits for a candidate.
+	// MaxWaitMillis is how long a seal waits for the candidates of a shard if none of them has reported.
 	MaxWaitMillis = 2000
 	// maxRequests limits the requests that share one seal.
 	maxRequests = 64
@@ -38,16 +38,28 @@ type Attempt struct {
 // Replica is a member of a log's in-sync set.
 type Replica struct {
 	ID topology.IncarnationID
-	// Down is set if the replica's heartbeats have stopped. It is sealed too, but only a candidate is waited for.
+	// Down is set if the replica's heartbeats have stopped. It is sealed too, but is waited for only if needed.
 	Down bool
 }
 
 // Request asks for a log to be sealed.
 type Request struct {
-	ID        uint64 // chosen by the caller, and returned in Respond
-	Log       Log
-	Replicas  []Replica              // the in-sync set in that version of the log
-	Candidate topology.IncarnationID // the replica that the caller wants to promote
+	ID       uint64 // chosen by the caller, and returned in Respond
+	Log      Log
+	Replicas []Replica // the in-sync set in that version of the log
+	// Needs has a list of candidates for each shard. The failover needs a report from one of each list.
+	Needs [][]topology.IncarnationID
+}
+
+// Awaited returns the candidates of the shards for which none of the given reports will do. It may repeat them.
+func (r *Request) Awaited(reports Reports) (candidates []topology.IncarnationID) {
+	reporters := reports.Reporters()
+	for _, need := range r.Needs {
+		if !slices.ContainsFunc(need, func(id topology.IncarnationID) bool { return slices.Contains(reporters, id) }) {
+			candidates = append(candidates, need...)
+		}
+	}
+	return candidates
 }
 
 // state is the state of a seal. A seal passes through the states in order, and can end in any of them.
@@ -56,9 +68,9 @@ type state uint8
 const (
 	// confirming waits for a quorum. An isolated leader sees every primary as failed, and must not stop their commits.
 	confirming state = iota
-	// collecting waits for the candidates, and for the other replicas that are up.
+	// collecting waits for the replicas that are needed, and for the others that are up.
 	collecting
-	// awaitingCandidates waits only for the candidates, because replicaWaitMillis have passed.
+	// awaitingCandidates waits only for the replicas that are needed, because replicaWaitMillis have passed.
 	awaitingCandidates
 )
 
@@ -110,6 +122,8 @@ func (l *Leader) OnQuorum(a Attempt, confirmed bool) (actions []Action) {
 		return nil
 	case !confirmed:
 		return l.end(s, ErrNoQuorum)
+	case len(s.pending) == 0:
+		return l.end(s, nil)
 	}
 	s.state = collecting
 	for _, replica := range s.pending {
@@ -188,8 +202,11 @@ func (s *seal) removePending(id topology.IncarnationID) bool {
 
 // complete reports whether none of the pending replicas is worth waiting for.
 func (s *seal) complete() bool {
+	var needed []topology.IncarnationID
+	for _, r := range s.requests {
+		needed = append(needed, r.Awaited(s.reports)...)
+	}
 	return !slices.ContainsFunc(s.pending, func(replica Replica) bool {
-		return s.state == collecting && !replica.Down ||
-			slices.ContainsFunc(s.requests, func(r Request) bool { return r.Candidate == replica.ID })
+		return s.state == collecting && !replica.Down || slices.Contains(needed, replica.ID)
 	})
 }

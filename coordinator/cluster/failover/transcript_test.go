@@ -20,7 +20,7 @@ var rewrite = flag.Bool("rewrite", false, "regenerate the expected output in the
 // consists of optional comments, a command, a line of four dashes, and the expected actions, followed by the state of
 // each seal in progress. Replicas are letters, and a replica that is down has a capital letter. The commands are:
 //
-//	seal PRIMARY VERSION REPLICAS CANDIDATE   makes a request; requests are numbered from 1
+//	seal PRIMARY VERSION REPLICAS NEEDS       makes a request, whose NEEDS are like ab,c; requests are numbered from 1
 //	quorum ATTEMPT confirmed|lost             delivers the result of a ConfirmQuorum
 //	report ATTEMPT REPLICA STORED COMMITTED   delivers a report
 //	fail ATTEMPT REPLICA                      fails a SendSeal
@@ -72,6 +72,9 @@ func number(word string) uint64 {
 	return n
 }
 
+// isSeparator reports whether r separates the elements of a list. An empty list is a dash.
+func isSeparator(r rune) bool { return r == ',' || r == '-' }
+
 func replicaID(letter string) topology.IncarnationID {
 	return topology.IncarnationID(strings.ToLower(letter)[0])
 }
@@ -79,8 +82,15 @@ func replicaID(letter string) topology.IncarnationID {
 func (tr *transcript) run(words []string) []Action {
 	if words[0] == "seal" {
 		tr.requests++
-		r := Request{ID: tr.requests, Log: Log{replicaID(words[1]), number(words[2])}, Candidate: replicaID(words[4])}
-		for letter := range strings.SplitSeq(words[3], ",") {
+		r := Request{ID: tr.requests, Log: Log{replicaID(words[1]), number(words[2])}}
+		for need := range strings.FieldsFuncSeq(words[4], isSeparator) {
+			var candidates []topology.IncarnationID
+			for _, letter := range need {
+				candidates = append(candidates, replicaID(string(letter)))
+			}
+			r.Needs = append(r.Needs, candidates)
+		}
+		for letter := range strings.FieldsFuncSeq(words[3], isSeparator) {
 			r.Replicas = append(r.Replicas, Replica{replicaID(letter), letter != strings.ToLower(letter)})
 		}
 		return tr.leader.Seal(r)

@@ -63,20 +63,20 @@ func (s *Shutdown) CheckDisk() {
 	go func() { s.finishBadDisk(ctx, s.giveUpShards(ctx, m)) }()
 }
 
-// giveUpShards makes a replica the primary of the node's shards.
+// giveUpShards makes replicas the primaries of the node's shards.
 func (s *Shutdown) giveUpShards(ctx context.Context, m *Member) (err error) {
-	var replica topology.MemberNumber
+	var replicas []topology.MemberNumber
 	if m.ShardCount() > 0 {
-		if replica, err = m.Replication.HealthyReplica(); err != nil {
+		if replicas, err = m.Replication.HealthyReplicas(); err != nil {
 			return err
 		}
 		if s.storage.store.Failed() { // A switchover needs the log to commit.
 			ctx, cancel := context.WithTimeout(ctx, switchoverTimeout)
 			defer cancel()
-			return m.FailOverTo(ctx, replica)
+			return m.FailOverTo(ctx, replicas)
 		}
 	}
-	switch err = switchOverAll(ctx, m, m.BeginBadDiskRestart, replica); {
+	switch err = switchOverAll(ctx, m, m.BeginBadDiskRestart, replicas); {
 	case ctx.Err() != nil, errors.Is(err, catalog.CannotSpare):
 	case err != nil:
 		s.cancelLeave(m)

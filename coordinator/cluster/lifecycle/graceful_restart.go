@@ -14,7 +14,7 @@ import (
 // back when it starts again.
 
 const (
-	// switchoverTimeout is how long a graceful restart waits for a replica that holds all of the node's shards.
+	// switchoverTimeout is how long a graceful restart waits for each of the node's shards to have a replica.
 	switchoverTimeout = 10 * time.Second
 	// pendingFailoverTimeout is how long a graceful restart waits for this node to be promoted in place of a failed
 	// node. If this node stopped first, the failed node's keys would be unavailable until one of the two restarts.
@@ -35,7 +35,7 @@ func (s *Shutdown) prepareRestart(ctx context.Context, m *Member) (outcome, erro
 	if me := m.Topology().LocalMember(); me != nil && me.State == topology.Leaving && !me.Restarting {
 		return nothingHandedOff, errors.New("the node was drained and is leaving permanently")
 	}
-	switch err := switchOverAll(ctx, m, m.BeginGracefulRestart, 0); {
+	switch err := switchOverAll(ctx, m, m.BeginGracefulRestart, nil); {
 	case errors.Is(err, cluster.ErrNoMemberRemains):
 		return announceShutdown(m, retained)
 	case err != nil:
@@ -45,9 +45,11 @@ func (s *Shutdown) prepareRestart(ctx context.Context, m *Member) (outcome, erro
 	return announceShutdown(m, switchedOver)
 }
 
-// switchOverAll calls begin to announce a restart, and then switches the node's shards over to the given replica, or to
-// any replica with a disk if that is 0. It returns cluster.ErrNoMemberRemains if all such nodes are stopping.
-func switchOverAll(ctx context.Context, m *Member, begin func(context.Context) error, to topology.MemberNumber) error {
+// switchOverAll calls begin to announce a restart, and then switches the node's shards over to the given replicas, or
+// to any replicas with a disk if that is nil. It returns cluster.ErrNoMemberRemains if all such nodes are stopping.
+func switchOverAll(
+	ctx context.Context, m *Member, begin func(context.Context) error, to []topology.MemberNumber,
+) error {
 	replicas := m.Replication
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -61,7 +63,7 @@ func switchOverAll(ctx context.Context, m *Member, begin func(context.Context) e
 		if len(owned)+temporary == 0 {
 			return nil
 		}
-		if m.IsLastMember(to == 0) {
+		if m.IsLastMember(to == nil) {
 			return cluster.ErrNoMemberRemains
 		}
 		err := errors.New("waiting to return shards to their preferred primaries")

@@ -1,9 +1,6 @@
 package placement
 
 import (
-	"cmp"
-	"slices"
-
 	"github.com/troupedb/troupe/actors/topology"
 )
 
@@ -17,24 +14,6 @@ const maxLoad = 1 << 48
 // MayHandOff reports whether from, which is stopping, may give its shards to the member to. Shards that are on a disk
 // must stay on one, because the whole cluster may be stopping.
 func MayHandOff(from, to *topology.Member) bool { return from.DiskID == 0 || to.DiskID != 0 }
-
-// SwitchoverTarget returns the candidate that should take over from a primary with the given in-sync replicas. It
-// prefers a member with a disk, and then one that shares a replica with the primary, because the shards then keep a
-// second copy when the primary stops. There must be at least one candidate.
-func SwitchoverTarget(replicas, candidates []*topology.Member) *topology.Member {
-	shortcomings := func(m *topology.Member) (n int) {
-		if m.DiskID == 0 {
-			n += 2
-		}
-		if !slices.ContainsFunc(replicas, m.HasInSyncReplica) {
-			n++
-		}
-		return n
-	}
-	return slices.MinFunc(candidates, func(a, b *topology.Member) int {
-		return cmp.Or(cmp.Compare(shortcomings(a), shortcomings(b)), cmp.Compare(a.Number, b.Number))
-	})
-}
 
 // Reason is why a shard is moved or split.
 type Reason uint8

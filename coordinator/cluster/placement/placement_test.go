@@ -372,23 +372,3 @@ func TestEveryMoveReducesImbalance(t *testing.T) {
 		}
 	})
 }
-
-func TestSwitchoverTarget(t *testing.T) {
-	member := func(n topology.MemberNumber) *topology.Member {
-		m := &topology.Member{}
-		m.Number, m.IncarnationID, m.DiskID = n, topology.IncarnationID(n), 1
-		return m
-	}
-	first, second := member(1), member(2)
-	replicas := []*topology.Member{second, first}
-	if SwitchoverTarget(replicas, replicas) != first {
-		t.Error("among equal candidates, the lowest number is not chosen")
-	}
-	second.InSync[0] = topology.Replica{Member: first.Number, IncarnationID: first.IncarnationID}
-	if SwitchoverTarget(replicas, replicas) != second {
-		t.Error("the candidate that shares a replica is not chosen")
-	}
-	if second.DiskID = 0; SwitchoverTarget(replicas, replicas) != first {
-		t.Error("the candidate with a disk is not chosen")
-	}
-}

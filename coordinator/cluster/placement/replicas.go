@@ -42,66 +42,6 @@ func Replicas(members []topology.Member, self topology.MemberNumber, count int) 
 	return replicas
 }
 
-// CanDropReplica reports whether the local node may now drop a replica that Replicas no longer selects. The caller sets
-// allSynced if all selected replicas are fully synced. Until then, the old replica may be dropped only if replication
-// is off, or to free a place in a full in-sync set.
-//
-// With a replication factor of three or more, each member needs a chained pair of replicas: replicas A and B, where B
-// is also a replica of A. The data then survives even if A is promoted and fails immediately. An old replica is
-// therefore kept until every member that relies on it has a chained pair among its selected replicas.
-func CanDropReplica(topo *topology.Topology, replica *topology.Member, allSynced bool) bool {
-	self := topo.LocalMember()
-	switch {
-	case topo.ReplicationFactor <= 1:
-		return true
-	case self == nil || !self.HasInSyncReplica(replica):
-		return allSynced
-	case !allSynced:
-		return replicaToEvict(topo, self) == replica.Number
-	}
-	return !slices.ContainsFunc(topo.Members, func(m topology.Member) bool {
-		relies := m.Number == self.Number ||
-			m.State == topology.Up && m.HasInSyncReplica(self) && m.HasInSyncReplica(replica)
-		return relies && !hasChainedReplicas(topo, &m)
-	})
-}
-
-// replicaToEvict returns the old replica to drop when m's in-sync set is full and a newly selected replica needs its
-// place. It returns 0 if no eviction is needed.
-func replicaToEvict(topo *topology.Topology, m *topology.Member) topology.MemberNumber {
-	wanted := Replicas(topo.Members, m.Number, topo.ReplicationFactor-1)
-	if slices.Contains(m.InSync[:], topology.Replica{}) ||
-		!slices.ContainsFunc(wanted, func(n topology.MemberNumber) bool {
-			return !m.HasInSyncReplica(topo.Member(n))
-		}) {
-		return 0
-	}
-	for _, replica := range m.InSync {
-		if !slices.Contains(wanted, replica.Member) {
-			return replica.Member
-		}
-	}
-	return 0
-}
-
-// hasChainedReplicas reports whether m has a chained pair of replicas (see CanDropReplica). Only replicas that are both
-// in sync and selected by Replicas count. It also returns true if m should have fewer than two replicas.
-func hasChainedReplicas(topo *topology.Topology, m *topology.Member) bool {
-	wanted := Replicas(topo.Members, m.Number, topo.ReplicationFactor-1)
-	for _, n := range wanted {
-		candidate := topo.Member(n)
-		holds := func(n topology.MemberNumber) bool {
-			return slices.Contains(wanted, n) && m.HasInSyncReplica(topo.Member(n)) &&
-				candidate.HasInSyncReplica(topo.Member(n))
-		}
-		if m.HasInSyncReplica(candidate) &&
-			slices.ContainsFunc(Replicas(topo.Members, n, topo.ReplicationFactor-1), holds) {
-			return true
-		}
-	}
-	return len(wanted) < 2
-}
-
 // ring arranges the members so that neighbors are in different zones, which is possible unless one zone has more than
 // half of them. It deals the members out to rows, one zone after another, and joins the rows. There is one row for each
 // member of the largest zone, which is dealt first, so no row has two members of a zone or ends with the largest one.

@@ -44,10 +44,8 @@ func Flush(ctx context.Context, c Cluster, topo *topology.Topology) (Durability,
 		if n := topo.Members[i].Number; slices.ContainsFunc(topo.Assignments, func(a topology.Assignment) bool {
 			return a.Primary == n
 		}) {
-			durable := slices.DeleteFunc(topo.InSyncReplicas(n), func(m *topology.Member) bool {
-				return !synced[m.Number]
-			})
-			durability = Durability{durability.Primaries && synced[n], min(durability.Replicas, len(durable))}
+			durable := topo.ReplicaCount(n, func(replica topology.MemberNumber) bool { return synced[replica] })
+			durability = Durability{durability.Primaries && synced[n], min(durability.Replicas, durable)}
 		}
 	}
 	return durability, nil

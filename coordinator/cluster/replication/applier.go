@@ -31,7 +31,8 @@ const (
 // These errors indicate a bug.
 var (
 	errDiverged = errors.New("replica has diverged from the primary") // a slot's digest differs from the primary's
-	errPanicked = errors.New("replica panicked while applying the log")
+	errNoCopy   = errors.New("replica lacks the copy from which the primary has opened a shard")
+	errPanicked = errors.New("replication has panicked")
 )
 
 // applierState is guarded by the replica's mutex.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/data/bulk"
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
@@ -126,12 +127,14 @@ func (b *backlog) all() []chunk {
 // still covers it, streaming resumes there. Otherwise the replica is reset and streaming starts at the current
 // position.
 //
-// forSwitchback is set if the replica is a preferred primary, which still has its shards as of the switchover. Such a
-// replica also receives the whole backlog after a reset. expired is true if the replica had a position that the backlog
-// no longer covers.
+// If replayBacklog is set, a replica that is reset also receives the whole backlog, because it may have the copies from
+// which the log has opened shards. expired is true if the replica had a position that the backlog no longer covers.
 func (l *replicaLink) start(
-	ctx context.Context, log *changelog.Log, b *backlog, forSwitchback bool,
+	ctx context.Context, log *changelog.Log, b *backlog, replayBacklog bool,
 ) (resumed, expired bool, err error) {
+	if log.Last() == 0 {
+		log.LogEmpty() // A position of 0 means that a replica has nothing.
+	}
 	response, err := l.request(ctx, requestPosition)
 	if err != nil {
 		return false, false, errors.Join(err, l.cause())
@@ -150,8 +153,13 @@ func (l *replicaLink) start(
 			!available; !resumed {
 			l.send(make([]byte, lengthBytes), []byte{frameReset}, true)
 			l.position, missed = position, nil
-			if forSwitchback {
+			if replayBacklog {
 				missed = b.all()
+			}
+		}
+		for _, n := range response.GetShards() {
+			if resumed && n < topology.MaxShards {
+				l.filter.Carry(int(n))
 			}
 		}
 		for _, c := range missed {

@@ -258,6 +258,7 @@ func continues(a *topology.Assignment, c replay.Shard) bool {
 // reliesOnCopy reports whether the catalog may make this node a shard's primary on the strength of its copy.
 func reliesOnCopy(topo *topology.Topology, a *topology.Assignment) bool {
 	return a.PreferredPrimary == topo.Self || a.Inherited.Contains(topo.Self) ||
+		a.Primary == topo.Self && a.AwaitsLinks() ||
 		a.InSync.Contains(topo.Self) && topo.Member(a.Primary).HasRestoredReplica(topo.LocalMember())
 }
 

@@ -16,12 +16,12 @@ func TestExpire(t *testing.T) {
 		topo := *p.topo.Load()
 		topo.Self, topo.Members = 2, []topology.Member{{Number: 1, IncarnationID: 1}, {Number: 2, IncarnationID: 2}}
 		if inSync {
-			topo.Members[0].InSync[0] = topology.Replica{Member: 2, IncarnationID: 2}
+			topo.Members[0].InSync = []topology.Replica{{Member: 2, IncarnationID: 2}}
 		}
 		sock, _ := net.Pipe()
 		p.replica.Accept(&topo.Members[0], sock)
 		replica := p.replica.findLocal(1)
-		p.replica.releaseUnneeded(&topo)
+		p.applyOnReplica(&topo)
 		replica.disconnectedAt.Store(new(time.Now().Add(time.Hour)))
 		p.replica.Expire()
 		if !isAlive(replica) {

@@ -3,116 +3,206 @@ package replication
 import (
 	"context"
 	"errors"
-	"slices"
+	"sync"
 	"time"
 
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/cluster"
+	"github.com/troupedb/troupe/coordinator/cluster/replication/primary"
+	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 	"github.com/troupedb/troupe/shard"
+	"github.com/troupedb/troupe/shard/storage/changelog"
 	"github.com/troupedb/troupe/shard/storage/mirror"
 )
 
-// fullSync sends missing shards until the replica has them all, and returns the replica's inventory.
-func (r *remoteReplica) fullSync(ctx context.Context, l *replicaLink) (shardInventory, error) {
-	for {
-		// The replica may create a shard as soon as it receives the shard-opened record, so check that the shards are
-		// open before requesting its inventory.
-		layout, opened := r.mgr.opts.Topology.Load().LayoutVersion(), r.shardsOpen()
-		r.mgr.opts.Log.Flush()
-		inventory, err := l.inventory(ctx, requestInventory)
-		if err != nil {
-			return inventory, err
+// maxFullSyncs is how many snapshots a node sends at a time, and how many it receives.
+const maxFullSyncs = 2
+
+// syncSlots limits the full syncs in one direction. The zero value has all slots free. It is safe for concurrent use.
+type syncSlots struct {
+	mu      sync.Mutex
+	holders map[any]bool
+}
+
+// acquire gives a slot to a link, and reports whether there was one. The last slot is kept for a repair.
+func (s *syncSlots) acquire(link any, repair bool) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.holders, link)
+	if free := maxFullSyncs - len(s.holders); free == 0 || free == 1 && !repair {
+		return false
+	}
+	if s.holders == nil {
+		s.holders = map[any]bool{}
+	}
+	s.holders[link] = true
+	return true
+}
+
+// release frees the slot of a link, if it has one.
+func (s *syncSlots) release(link any) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.holders, link)
+}
+
+// inspect carries out a primary.Inspect.
+func (r *remoteReplica) inspect(
+	ctx context.Context, l *replicaLink, shards []primary.Shard,
+) (held, missing []primary.Shard, err error) {
+	// The replica may create a shard from the record that opens it, so that record must precede the request.
+	var open []primary.Shard
+	for _, s := range shards {
+		if state := r.mgr.opts.Shards.Get(s.Number).State(); !state.Closed && state.Epoch == s.Epoch {
+			open = append(open, s)
 		}
-		missing, wait := r.missingShards(inventory)
-		if !opened || r.mgr.opts.Topology.Load().LayoutVersion() != layout {
-			missing, wait = nil, true
+	}
+	r.mgr.opts.Log.Flush()
+	response, err := l.request(ctx, requestInventory)
+	if err != nil {
+		return nil, nil, err
+	}
+	l.assertCarries(response.GetEpochs())
+	for _, s := range open {
+		if response.GetEpochs()[uint32(s.Number)] == s.Epoch {
+			held = append(held, s)
+		} else if s.Wanted {
+			missing = append(missing, s)
 		}
-		if len(missing) == 0 && !wait {
-			return inventory, nil
-		}
-		if err := checkHeadroom(ctx, r, l, missing, true); err != nil {
-			return inventory, err
-		}
-		if err := r.sendShards(ctx, l, missing); err != nil {
-			return inventory, err
-		}
-		if len(missing) == 0 {
-			select {
-			case <-ctx.Done():
-				return inventory, context.Cause(ctx)
-			case <-l.done:
-				return inventory, l.cause()
-			case <-time.After(pollInterval):
+	}
+	if missing == nil {
+		r.progress.Store(nil)
+	}
+	return held, missing, nil
+}
+
+// removeShards carries out a primary.RemoveShards. Each record is logged by its shard's actor, so that it follows the
+// record that closes a shard that has left, and cannot follow one that opens a shard that is selected again.
+func (r *remoteReplica) removeShards(l *replicaLink) {
+	var shards []int
+	l.withFilter(func(f *changelog.Filter) { shards = f.Unselected() })
+	var logged sync.WaitGroup
+	for _, n := range shards {
+		remove := func() {
+			defer logged.Done()
+			selected := false
+			l.withFilter(func(f *changelog.Filter) { selected = f.Selects(n) })
+			if !selected {
+				r.mgr.opts.Log.LogReplicaRemoved(n, r.id.Member)
 			}
 		}
+		logged.Add(1)
+		if n < len(r.mgr.opts.Shards.All()) {
+			r.mgr.opts.Shards.Get(n).Ping(remove)
+		} else {
+			remove()
+		}
+	}
+	logged.Wait()
+	r.mgr.opts.Log.Flush()
+}
+
+// free carries out a primary.Free. The replica closes the link instead of responding.
+func (r *remoteReplica) free(ctx context.Context, l *replicaLink, epoch uint64) {
+	if l.awaitTopology(ctx, epoch) == nil {
+		_, _ = l.request(ctx, requestFree)
 	}
 }
 
-// shardsOpen reports whether all shards that the topology assigns to this node are open.
-func (r *remoteReplica) shardsOpen() bool {
+// sendDigest sends the digest of the next slot that the replica holds.
+func (r *remoteReplica) sendDigest(l *replicaLink) {
 	topo := r.mgr.opts.Topology.Load()
-	return !slices.ContainsFunc(r.mgr.opts.Shards.All(), func(s *shard.Handle) bool {
-		return topo.IsLocal(s.Index) && s.RemotePrimary() != 0
-	})
-}
-
-// missingShards returns the local shards that the replica does not hold. wait is true if a shard that is not open yet
-// may also need a full sync.
-func (r *remoteReplica) missingShards(inventory shardInventory) (list []*shard.Handle, wait bool) {
-	topo := r.mgr.opts.Topology.Load()
-	for i, s := range r.mgr.opts.Shards.All() {
-		a := topo.AssignmentOf(i)
-		switch state := s.State(); {
-		case !r.switchbackOnly && state.Closed && state.Importing && !inventory.importing[i]:
-			// The catalog assumes that in-sync replicas hold the shard once the move commits.
-			wait = true
-		case a.PreferredPrimary != r.id.Member &&
-			(a.PreferredPrimary != 0 && topo.IsUnderReplicated(i) || r.switchbackOnly):
-			// The preferred primary still has its data from before the switchover.
-		case !state.Closed:
-			if inventory.epochs[i] != state.Epoch {
-				list = append(list, s)
-			}
-		case topo.IsLocal(i):
-			wait = true
+	for range topo.Shards() {
+		n := topo.Shard(uint16(r.digestSlot))
+		if topo.IsLocal(n) && topo.Assignments[n].InSync.Contains(r.id.Member) {
+			mirror.SendDigest(r.mgr.opts.Shards.Get(n), r.digestSlot, r.mgr.opts.Log, l)
+			r.digestSlot = (r.digestSlot + 1) % topology.SlotCount
+			return
 		}
+		first, count := topo.Range(n)
+		r.digestSlot = (first + count) % topology.SlotCount
 	}
-	return list, wait
 }
 
 // syncProgress is the progress of a full sync.
 type syncProgress struct {
-	began              time.Time
+	began, shardBegan  time.Time
 	shard              int           // the shard being sent
 	keysSent, keysLeft int64         // keys in the completed shards and in the remaining shards
 	took               time.Duration // time spent on the shards already sent
 }
 
-// sendShards sends snapshots of the given shards to the replica.
-func (r *remoteReplica) sendShards(ctx context.Context, l *replicaLink, shards []*shard.Handle) error {
-	defer r.progress.Store(nil)
-	st := syncProgress{began: time.Now()}
-	for i, s := range shards {
-		// The headroom may have shrunk since the last check.
-		if err := checkHeadroom(ctx, r, l, shards[i:i+1], false); err != nil {
-			return err
+// send carries out a primary.Send. Cancelling snapshotCtx ends the snapshot without affecting the link.
+func (r *remoteReplica) send(ctx, snapshotCtx context.Context, l *replicaLink, shards []primary.Shard) error {
+	next, mgr := shards[0], r.mgr
+	if !mgr.outgoing.acquire(l, next.Repair) {
+		return primary.ErrBusy
+	}
+	defer mgr.outgoing.release(l)
+	if err := r.requestFullSync(ctx, l, shards); err != nil {
+		return err
+	}
+	progress, h, began := r.startProgress(shards), mgr.opts.Shards.Get(next.Number), time.Now()
+	l.withFilter(func(f *changelog.Filter) { f.Carry(next.Number) })
+	replicaCommands := uint64(0)
+	commandCount := func() uint64 { // The count rises while either node serves clients.
+		if l.isReplicaBusy() {
+			replicaCommands++
 		}
-		st.shard, st.keysLeft = s.Index, 0
-		for _, s := range shards[i:] {
-			st.keysLeft += s.Stats().Keys.Load()
-		}
-		r.progress.Store(new(st))
-		if i == 0 {
-			r.mgr.opts.Logger.Info("full sync started", "replica", r.member.Name, "shards", len(shards), "keys",
-				st.keysLeft)
-		}
-		if err := mirror.FullSync(ctx, s, l, r.mgr.opts.CommandCount); err != nil &&
-			!errors.Is(err, shard.ErrShardMoved) {
-			return err
-		}
-		r.mgr.counters.fullSyncs.Add(1)
-		st.keysSent, st.took = st.keysSent+s.Stats().Keys.Load(), time.Since(st.began)
+		return mgr.opts.CommandCount() + replicaCommands
+	}
+	switch err := mirror.FullSync(snapshotCtx, h, l, commandCount, next.Repair && next.Copies == 1); {
+	case err == nil:
+		mgr.counters.fullSyncs.Add(1)
+		keys := h.Stats().Keys.Load()
+		progress.keysSent, progress.keysLeft = progress.keysSent+keys, max(progress.keysLeft-keys, 0)
+		progress.took += time.Since(began)
+		progress.shardBegan = time.Now()
+		r.progress.Store(&progress)
+	case !errors.Is(err, shard.ErrShardMoved) && snapshotCtx.Err() == nil:
+		return err
 	}
 	return nil
+}
+
+// requestFullSync asks the replica for permission to send the first of the given shards. It returns primary.ErrFull
+// unless the replica has room for all of them, and for an eighth more. Those that it has held as their primary do not
+// count.
+func (r *remoteReplica) requestFullSync(ctx context.Context, l *replicaLink, shards []primary.Shard) error {
+	request := &troupev1.ReplicaRequest{Kind: requestFullSync, Repair: shards[0].Repair}
+	for _, s := range shards {
+		if !s.Preferred {
+			request.Bytes += max(r.mgr.opts.Shards.Get(s.Number).UsedMemory()*9/8, 1)
+		}
+	}
+	if request.Bytes > 0 && !r.mgr.opts.Memory.HasHeadroom(r.id.Member) {
+		return primary.ErrFull
+	}
+	response, err := l.call(ctx, request)
+	switch {
+	case response.GetFull():
+		return primary.ErrFull
+	case response.GetBusy():
+		return primary.ErrBusy
+	}
+	return err
+}
+
+// startProgress records that the first of the given shards is about to be sent, and returns the progress so far.
+func (r *remoteReplica) startProgress(shards []primary.Shard) syncProgress {
+	var keys int64
+	for _, s := range shards {
+		keys += r.mgr.opts.Shards.Get(s.Number).Stats().Keys.Load()
+	}
+	progress := syncProgress{began: time.Now()}
+	if last := r.progress.Load(); last != nil {
+		progress = *last
+	} else {
+		r.mgr.opts.Logger.Info("full sync started", "replica", r.member.Name, "shards", len(shards), "keys", keys)
+	}
+	progress.shard, progress.shardBegan, progress.keysLeft = shards[0].Number, time.Now(), keys
+	r.progress.Store(new(progress))
+	return progress
 }
 
 // SyncProgress returns the progress of the running full syncs. Progress within the current shard is estimated from the
@@ -122,10 +212,10 @@ func (mgr *Manager) SyncProgress() (moves []cluster.Move) {
 	defer mgr.mu.Unlock()
 	for _, replica := range mgr.remote { // iteration order does not matter
 		if st := replica.progress.Load(); st != nil && st.took > 0 {
-			age := time.Since(st.began)
-			estimated := min(int64(float64(st.keysSent)*float64(age-st.took)/float64(st.took)), st.keysLeft)
+			keysPerSecond := float64(st.keysSent) / st.took.Seconds()
+			estimated := min(int64(keysPerSecond*time.Since(st.shardBegan).Seconds()), st.keysLeft)
 			moves = append(moves, cluster.Move{
-				Shard: st.shard, Age: age.Milliseconds(), Keys: st.keysSent + estimated,
+				Shard: st.shard, Age: time.Since(st.began).Milliseconds(), Keys: st.keysSent + estimated,
 				KeysLeft: st.keysLeft - estimated,
 			})
 		}

@@ -5,9 +5,11 @@ import (
 	"encoding/binary"
 	"errors"
 	"iter"
+	"sync/atomic"
 	"time"
 
 	"github.com/troupedb/troupe/actors/invariants"
+	"github.com/troupedb/troupe/coordinator/cluster/replication/primary"
 	"github.com/troupedb/troupe/coordinator/cluster/replication/replica"
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 	"github.com/troupedb/troupe/shard/storage/mirror"
@@ -23,14 +25,15 @@ const (
 
 var errUncommitted = errors.New("primary has sent too many uncommitted records")
 
-// inboundLink is the replica's side of a connection from a primary. Its fields other than sock are guarded by the
-// replica's mutex.
+// inboundLink is the replica's side of a connection from a primary. Its fields other than sock and awaitedEpoch are
+// guarded by the replica's mutex.
 type inboundLink struct {
 	replica      *localReplica
 	sock         LinkWriter
-	received     uint64      // total bytes received
-	partialBytes int         // bytes received so far of an incomplete frame
-	paused       FlowControl // not nil while reading is paused
+	awaitedEpoch atomic.Uint64 // the epoch that a waiting requestAwaitTopology names, or 0
+	received     uint64        // total bytes received
+	partialBytes int           // bytes received so far of an incomplete frame
+	paused       FlowControl   // not nil while reading is paused
 	ackBuf       []byte
 	// uncommittedLimit is maxUncommitted, except in tests.
 	uncommittedLimit int
@@ -181,13 +184,16 @@ func (l *inboundLink) sendAck(p progress) error {
 	if l.wasRead {
 		l.wasRead, l.readsUntil = false, now+readInterest
 	}
-	servesReads := byte(0)
+	flags := ackFlags(0)
 	if l.servesReads = now < l.readsUntil; l.servesReads {
-		servesReads = 1
+		flags |= ackServesReads
+	}
+	if r.mgr.servesClients.Load() {
+		flags |= ackBusy
 	}
 	b := binary.LittleEndian.AppendUint32(l.ackBuf[:0], ackBytes-lengthBytes)
 	b = binary.LittleEndian.AppendUint64(append(b, frameAck), p.received)
-	l.ackBuf = append(binary.LittleEndian.AppendUint64(b, p.position), servesReads)
+	l.ackBuf = append(binary.LittleEndian.AppendUint64(b, p.position), byte(flags))
 	_, err := l.sock.Write(l.ackBuf)
 	return err
 }
@@ -222,10 +228,11 @@ func (l *inboundLink) OnClose(error) {
 	l.sock.Disconnect()
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	r.mgr.incoming.release(l)
 	if r.link != l {
 		return
 	}
-	if err := r.failure.Load(); err != nil && !errors.Is(*err, errFull) {
+	if err := r.failure.Load(); err != nil && !errors.Is(*err, primary.ErrFull) {
 		r.mgr.opts.Logger.Error("local replica is unusable and needs a full sync",
 			"primary", r.mgr.opts.Topology.Load().NameOf(r.primary.Member), "error", *err)
 	}

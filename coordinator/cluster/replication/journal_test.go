@@ -74,7 +74,7 @@ func (p *durablePair) restart(topo *topology.Topology, rejoined bool) *Manager {
 	mgr := New(Options{
 		Journal: journal, Topology: topology.NewStore(topo), Clock: clock.System(),
 		Network: NewTestNetwork(p.t, true), Logger: slog.New(slog.DiscardHandler), System: p.replica.opts.System,
-		Catalog: replicaCatalog{},
+		Catalog: replicaCatalog{}, Log: changelog.New(),
 	})
 	mgr.Restore(restored.Copies, topo, rejoined)
 	p.t.Cleanup(mgr.Stop)
@@ -270,9 +270,7 @@ func TestArrivingShardStaysOnDisk(t *testing.T) {
 }
 
 func (p *durablePair) link() *replicaLink {
-	p.primary.mu.Lock()
-	defer p.primary.mu.Unlock()
-	return p.primary.remote[topology.Replica{Member: 2, IncarnationID: 2}].link.Load()
+	return p.primary.findRemote(2).link.Load()
 }
 
 // TestAcknowledgementWaitsForSync verifies that under appendfsync always a replica keeps reading while its disk syncs,

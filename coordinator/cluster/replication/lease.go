@@ -119,12 +119,13 @@ func (mgr *Manager) assertLeaseExpired(primary topology.IncarnationID) {
 const closedLinkGrace = 200 * time.Millisecond
 
 // Suspects returns the primaries whose links have closed or have been silent for the given time, and that this node
-// could replace right away. It does not block.
+// could help to replace right away. It does not block.
 func (mgr *Manager) Suspects(silence time.Duration) (primaries []topology.IncarnationID) {
 	topo, now := mgr.opts.Topology.Load(), mgr.opts.Clock.Elapsed()
 	for _, r := range mgr.inSyncReplicas(topo) {
 		lost := r.disconnectedFor(closedLinkGrace) || now-time.Duration(r.lastGrant.Load()) >= silence
-		if lost && isInSync(topo, r) && r.failure.Load() == nil {
+		n := r.primary.Member
+		if lost && topo.HoldsShardOf(n, topo.Self) && topo.CanFailOver(n) && r.failure.Load() == nil {
 			primaries = append(primaries, r.primary.IncarnationID)
 		}
 	}

@@ -4,13 +4,17 @@ import (
 	"cmp"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"math"
 	"net"
+	"slices"
 	"sync"
 
 	"github.com/troupedb/troupe/actors/clock"
 	"github.com/troupedb/troupe/actors/invariants"
 	"github.com/troupedb/troupe/actors/syncutil"
+	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/coordinator/cluster/replication/primary"
 	"github.com/troupedb/troupe/shard/data/bulk"
 	"github.com/troupedb/troupe/shard/storage/changelog"
 	"github.com/troupedb/troupe/shard/storage/mirror"
@@ -31,8 +35,8 @@ const (
 	frameCommit = firstLinkFrame + iota
 	// frameReset makes the replica start over with no data.
 	frameReset
-	// frameAck carries the number of bytes received and the replica's log position, as 8 bytes each. One more byte is 1
-	// if the replica serves reads, and therefore wants to hear of each commit at once.
+	// frameAck carries the number of bytes received and the replica's log position, as 8 bytes each, and one byte of
+	// ackFlags.
 	frameAck
 	// frameRequest carries a troupev1.ReplicaRequest, and frameResponse carries a troupev1.ReplicaResponse.
 	frameRequest
@@ -52,15 +56,24 @@ const (
 	// fullSyncUnsentLimit is the queue size above which a full sync pauses, so that log records do not queue behind
 	// snapshot data.
 	fullSyncUnsentLimit = 1 << 20
-	// maxCoalescedFrame is the largest frame whose header and body are copied into one buffer to save a write.
-	maxCoalescedFrame = 64 << 10
+	// maxCoalescedBytes is how many bytes of frames are copied into one buffer to save writes.
+	maxCoalescedBytes = 64 << 10
+)
+
+// ackFlags describes the replica in an acknowledgement.
+type ackFlags byte
+
+const (
+	// ackServesReads means that the replica serves reads, and therefore wants to hear of each commit at once.
+	ackServesReads ackFlags = 1 << iota
+	// ackBusy means that the replica's node serves clients, so a full sync should leave it time for them.
+	ackBusy
 )
 
 var (
-	errSlow         = errors.New("replica is too slow")
-	errUnresponsive = errors.New("replica is unresponsive")
-	errClosed       = errors.New("replication link closed")
-	errFrame        = errors.New("malformed frame on replication link")
+	errSlow   = errors.New("replica is too slow")
+	errClosed = errors.New("replication link closed")
+	errFrame  = errors.New("malformed frame on replication link")
 )
 
 // replicaLink is the primary's side of a connection to a replica.
@@ -78,7 +91,8 @@ type replicaLink struct {
 	queue  [][]byte // frames, or parts of frames, queued for writeLoop
 	copies [][]byte // the elements of queue that are in pooled memory, which writeLoop recycles
 	unsent int      // bytes queued or being written
-	buf    []byte   // scratch buffer for small frames
+	buf    []byte   // small frames that flush has yet to write
+	filter changelog.Filter
 
 	sent          uint64        // total bytes sent
 	received      uint64        // bytes that the replica has acknowledged
@@ -89,18 +103,19 @@ type replicaLink struct {
 	synchronous   bool          // the commit position waits for this replica
 	catchUpTarget uint64        // position that the replica must reach to count as in sync
 	caughtUp      chan struct{} // closed when the replica reaches catchUpTarget
-	unresponsive  chan struct{} // signaled when the replica has been silent for too long
+	replicaBusy   bool          // the last acknowledgement had ackBusy
 
 	renewal leaseRenewal
 	commits commitAnnouncer
 }
 
-// newLink returns a link to a replica. No records are sent until start is called.
-// committed returns the commit position to announce.
-func newLink(sock LinkWriter, c *clock.Clock, committed func() uint64) *replicaLink {
+// newLink returns a link to the replica on a member. No records are sent until start is called. committed returns the
+// commit position to announce.
+func newLink(sock LinkWriter, member topology.MemberNumber, c *clock.Clock, committed func() uint64) *replicaLink {
 	l := &replicaLink{
 		sock: sock, done: make(chan struct{}), responses: make(chan []byte, 1),
-		caughtUp: make(chan struct{}), unresponsive: make(chan struct{}, 1), renewal: leaseRenewal{clock: c},
+		filter:   changelog.Filter{Member: member},
+		caughtUp: make(chan struct{}), renewal: leaseRenewal{clock: c},
 		commits: commitAnnouncer{position: committed, wanted: make(chan struct{}, 1)},
 	}
 	l.cond.L = &l.mu
@@ -138,18 +153,37 @@ func (l *replicaLink) onRecords(r *changelog.Reader, records []byte, end uint64)
 	l.sendRecords(records, end, false)
 }
 
-// sendRecords sends records that end at position end, along with the commit position. See send for owned. The caller
-// must hold l.mu.
+// sendRecords sends those of the records that pass the filter, along with the commit position. The records end at
+// position end. Each run of them is a frame that names its own position, and the last frame ends at end even if it has
+// to be empty, so the replica acknowledges the omitted records too. See send for owned. The caller must hold l.mu.
 func (l *replicaLink) sendRecords(records []byte, end uint64, owned bool) {
+	start, last := end-uint64(len(records)), -1
+	for from, to := range l.filter.Runs(records) {
+		l.bufferRun(records[from:to], start+uint64(to), owned)
+		last = to
+	}
+	if last < len(records) {
+		l.bufferRun(nil, end, owned)
+	}
+	l.flush()
+	l.commits.wakeIfWanted()
+}
+
+func (l *replicaLink) bufferRun(records []byte, end uint64, owned bool) {
 	var head [lengthBytes + mirror.MaxHeaderSize]byte
 	l.commits.sent = end
-	l.send(mirror.AppendRecordsHeader(head[:lengthBytes], end, l.commits.announce()), records, owned)
-	l.commits.wakeIfWanted()
+	l.buffer(mirror.AppendRecordsHeader(head[:lengthBytes], end, l.commits.announce()), records, owned)
 }
 
 // send sends a frame. head must start with space for the length prefix. owned means that body will not be modified, so
 // it can be queued without copying. The caller must hold l.mu.
 func (l *replicaLink) send(head, body []byte, owned bool) {
+	l.buffer(head, body, owned)
+	l.flush()
+}
+
+// buffer is like send, but may leave the frame in l.buf until the next flush.
+func (l *replicaLink) buffer(head, body []byte, owned bool) {
 	size := len(head) + len(body)
 	switch {
 	case l.err != nil:
@@ -161,13 +195,21 @@ func (l *replicaLink) send(head, body []byte, owned bool) {
 	binary.LittleEndian.PutUint32(head, uint32(size-lengthBytes))
 	l.renewal.beforeSend(l.sent)
 	l.sent += uint64(size)
-	if size <= maxCoalescedFrame {
-		l.buf = append(append(l.buf[:0], head...), body...)
-		l.write(l.buf, false)
+	l.buf = append(l.buf, head...)
+	if len(l.buf)+len(body) <= maxCoalescedBytes {
+		l.buf = append(l.buf, body...)
 		return
 	}
-	l.write(head, false)
+	l.flush()
 	l.write(body, owned)
+}
+
+// flush writes the buffered frames. The caller must hold l.mu.
+func (l *replicaLink) flush() {
+	if len(l.buf) > 0 {
+		l.write(l.buf, false)
+		l.buf = l.buf[:0]
+	}
 }
 
 // write writes as much of b as the socket accepts without blocking, and queues the rest for writeLoop.
@@ -254,7 +296,7 @@ func (l *replicaLink) OnData(_ FlowControl, b []byte) (used int, err error) {
 		switch {
 		case body[0] == frameAck && len(body) == ackBytes-lengthBytes:
 			received, stored := binary.LittleEndian.Uint64(body[1:]), binary.LittleEndian.Uint64(body[9:])
-			position = l.onAck(received, stored, body[17] != 0)
+			position = l.onAck(received, stored, ackFlags(body[17]))
 		case body[0] == frameResponse:
 			select {
 			case l.responses <- append([]byte(nil), body[1:]...):
@@ -273,10 +315,10 @@ func (l *replicaLink) OnData(_ FlowControl, b []byte) (used int, err error) {
 
 // onAck records an acknowledgement. It returns the position that may now be committed, or 0 if the link is
 // asynchronous.
-func (l *replicaLink) onAck(received, position uint64, servesReads bool) uint64 {
+func (l *replicaLink) onAck(received, position uint64, flags ackFlags) uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.commits.servesReads = servesReads
+	l.commits.servesReads, l.replicaBusy = flags&ackServesReads != 0, flags&ackBusy != 0
 	l.commits.wakeIfWanted()
 	if received > l.received {
 		if l.silentTicks > l.slowestAck {
@@ -293,9 +335,13 @@ func (l *replicaLink) onAck(received, position uint64, servesReads bool) uint64 
 	return l.position
 }
 
-// checkLiveness is called on every tick, and signals l.unresponsive if the replica has been silent for too long.
-// suspected is true if gossip suspects the replica or its machine is not acknowledging packets.
-func (l *replicaLink) checkLiveness(suspected bool) {
+// checkLiveness is called on every tick, and reports whether commits have waited too long for the replica. suspected is
+// true if gossip suspects the replica or its machine is not acknowledging packets.
+//
+// The limit is normally primary.MaxSilentTicks. If the replica is suspected, it drops to primary.SuspectedSilentTicks.
+// To allow for busy machines, it is then extended to three times the slowest recent acknowledgement. Progress is
+// measured in bytes, not records, because a large value takes a long time to send.
+func (l *replicaLink) checkLiveness(suspected bool) (unresponsive bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.decayIn--; l.decayIn <= 0 {
@@ -303,35 +349,23 @@ func (l *replicaLink) checkLiveness(suspected bool) {
 	}
 	if l.received == l.sent || !l.synchronous {
 		l.silentTicks = 0
-		return
+		return false
 	}
-	limit := maxTimeoutTicks
+	limit := primary.MaxSilentTicks
 	if suspected {
-		limit = min(max(suspectedTimeoutTicks, 3*l.slowestAck), maxTimeoutTicks)
+		limit = min(max(primary.SuspectedSilentTicks, 3*l.slowestAck), limit)
 	}
-	if l.silentTicks++; l.silentTicks > limit {
-		// Raise the timeout, in case the replica is merely slow and recovers.
-		l.silentTicks, l.slowestAck, l.decayIn = 0, limit, slowAckHalfLife
-		select {
-		case l.unresponsive <- struct{}{}:
-		default: // the previous signal was not consumed, because Send is blocked on the replica
-			l.failLocked(errUnresponsive)
-		}
+	l.silentTicks++
+	if l.silentTicks <= limit {
+		return false
 	}
+	// Raise the timeout, in case the replica is merely slow and recovers.
+	l.silentTicks, l.slowestAck, l.decayIn = 0, limit, slowAckHalfLife
+	return true
 }
 
-// These constants limit how many ticks a replica may go without acknowledging outstanding data. The limit is normally
-// maxTimeoutTicks. If the replica is suspected to be down, it drops to suspectedTimeoutTicks. To allow for busy
-// machines, it is then extended to three times the slowest recent acknowledgement, up to maxTimeoutTicks.
-//
-// Progress is measured in bytes, not records, because a large value takes a long time to send. Time is measured in
-// ticks, because this node may itself have been paused.
-const (
-	suspectedTimeoutTicks = 3
-	maxTimeoutTicks       = 15
-	// slowAckHalfLife is the number of ticks after which the slowest recent acknowledgement is halved.
-	slowAckHalfLife = 300
-)
+// slowAckHalfLife is the number of ticks after which the slowest recent acknowledgement is halved.
+const slowAckHalfLife = 300
 
 // targetReached is stored in replicaLink.catchUpTarget once the replica has reached the target.
 const targetReached = math.MaxUint64
@@ -357,8 +391,6 @@ func (l *replicaLink) makeSynchronous(log *changelog.Log) error {
 	select {
 	case <-l.caughtUp:
 		return nil
-	case <-l.unresponsive:
-		return errUnresponsive
 	case <-l.done:
 		return l.cause()
 	}
@@ -373,10 +405,6 @@ func (l *replicaLink) makeAsynchronous(log *changelog.Log) {
 		l.mu.Unlock()
 		l.log.Commit(position)
 	})
-	select {
-	case <-l.unresponsive:
-	default:
-	}
 }
 
 // assertSynchronous checks, if the build has the invariants tag, that commits wait for the replica. They must do so
@@ -390,6 +418,35 @@ func (l *replicaLink) assertSynchronous() {
 	if !l.synchronous {
 		panic("replication: I2: commits do not wait for a replica that may be in the in-sync set")
 	}
+}
+
+// assertCarries checks, if the build has the invariants tag, that the link carries all shards in the replica's
+// inventory (replication.md, invariant I7).
+func (l *replicaLink) assertCarries(inventory map[uint32]uint64) {
+	if !invariants.Enabled {
+		return
+	}
+	l.withFilter(func(f *changelog.Filter) {
+		for n := range inventory { // iteration order does not matter
+			if !f.Selects(int(n)) && !slices.Contains(f.Unselected(), int(n)) {
+				panic(fmt.Sprintf("replication: I7: the link omits shard %d, which its replica holds", n))
+			}
+		}
+	})
+}
+
+// withFilter calls f with the link's filter, while no records are being sent.
+func (l *replicaLink) withFilter(f func(*changelog.Filter)) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	f(&l.filter)
+}
+
+// isReplicaBusy reports whether the replica's node serves clients.
+func (l *replicaLink) isReplicaBusy() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.replicaBusy
 }
 
 // ackedPosition returns the log position that the replica has acknowledged.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/bench/slowtest"
+	"github.com/troupedb/troupe/coordinator/cluster/replication/primary"
 )
 
 // A replica whose machine does not acknowledge packets is removed as quickly as a replica that gossip suspects. A
@@ -37,11 +38,12 @@ func TestUnreachableMachine(t *testing.T) {
 	defer l.fail(errClosed)
 	replica.mgr.opts.Suspected, l.synchronous = neverSuspected, true
 	replica.link.Store(l)
-	dropped := func() bool {
-		for range suspectedTimeoutTicks + 1 {
-			replica.tick()
+	replica.mgr.applied = p.topo.Load()
+	dropped := func() (unresponsive bool) {
+		for range primary.SuspectedSilentTicks + 1 {
+			unresponsive = replica.checkHealth().Unresponsive
 		}
-		return len(l.unresponsive) > 0
+		return unresponsive
 	}
 	l.Enqueue([]byte{frameReset})
 	if dropped() {
@@ -63,7 +65,7 @@ func TestUnreachableMachine(t *testing.T) {
 	}
 	l.synchronous = false // after removal, the replica would continue to receive the log
 	p.workUntil("the link to fail, so that it is redialed", func() bool {
-		replica.tick()
+		replica.checkHealth()
 		return l.cause() != nil
 	})
 }

@@ -3,26 +3,26 @@ package replication
 import (
 	"errors"
 	"net"
-	"slices"
 	"testing"
-	"time"
 
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/coordinator/cluster/replication/primary"
 )
 
 // A replica that was wrongly suspected, for example on a busy machine, gets a longer timeout afterwards, up to a limit.
 func TestAdaptiveTimeout(t *testing.T) {
-	l := &replicaLink{synchronous: true, catchUpTarget: targetReached, unresponsive: make(chan struct{}, 1)}
+	l := &replicaLink{synchronous: true, catchUpTarget: targetReached}
 	ticksUntilDropped := func(suspected bool) (ticks int) {
-		for l.sent++; len(l.unresponsive) == 0; ticks++ {
-			l.checkLiveness(suspected)
+		l.sent++
+		for ticks = 1; !l.checkLiveness(suspected); {
+			ticks++
 		}
-		<-l.unresponsive
-		l.onAck(l.sent, 0, false)
+		l.onAck(l.sent, 0, 0)
 		return ticks
 	}
 	for i, want := range []int{
-		suspectedTimeoutTicks + 1, 3*suspectedTimeoutTicks + 1, maxTimeoutTicks + 1, maxTimeoutTicks + 1,
+		primary.SuspectedSilentTicks + 1, 3*primary.SuspectedSilentTicks + 1,
+		primary.MaxSilentTicks + 1, primary.MaxSilentTicks + 1,
 	} {
 		if got := ticksUntilDropped(true); got != want {
 			t.Errorf("%d: removed after %d ticks, want %d", i, got, want)
@@ -31,10 +31,10 @@ func TestAdaptiveTimeout(t *testing.T) {
 	for range 10 * slowAckHalfLife { // a long period without delays
 		l.checkLiveness(true)
 	}
-	if got := ticksUntilDropped(true); got != suspectedTimeoutTicks+1 {
+	if got := ticksUntilDropped(true); got != primary.SuspectedSilentTicks+1 {
 		t.Errorf("after the timeout should have decayed: removed after %d ticks", got)
 	}
-	if got := ticksUntilDropped(false); got != maxTimeoutTicks+1 {
+	if got := ticksUntilDropped(false); got != primary.MaxSilentTicks+1 {
 		t.Errorf("not suspected: removed after %d ticks", got)
 	}
 }
@@ -55,13 +55,13 @@ func TestUnsentIsBounded(t *testing.T) {
 	}
 }
 
-// A link can fail with errUnresponsive, for example when a replica is too slow to catch up for a switchover. A new link
-// must then be opened.
+// A link can fail with primary.ErrUnresponsive, for example when a replica is too slow to catch up for a switchover. A
+// new link must then be opened.
 func TestUnresponsiveLinkIsRedialed(t *testing.T) {
 	p := newPair(t, 0)
 	p.primary.ApplyTopology(p.topo.Load())
 	p.workUntil("the replica to be in sync", p.synced)
-	p.primary.remote[topology.Replica{Member: 2, IncarnationID: 2}].link.Load().fail(errUnresponsive)
+	p.primary.findRemote(2).link.Load().fail(primary.ErrUnresponsive)
 	p.workUntil("the replica to sync over a new link", func() bool { return p.links.Load() > 1 && p.synced() })
 }
 
@@ -73,12 +73,8 @@ func TestUnresponsiveDuringRequest(t *testing.T) {
 	p.awaitCommit()
 	p.stalled.Store(true)
 	defer p.stalled.Store(false)
-	topo := *p.topo.Load()
-	topo.Epoch, topo.Assignments = topo.Epoch+1, slices.Clone(topo.Assignments)
-	topo.Assignments[0].Origin.Kind = topology.OriginFailedOver // The replica must confirm the shard.
-	p.topo.Advance(&topo)
-	p.primary.ApplyTopology(&topo)
-	l := p.primary.remote[topology.Replica{Member: 2, IncarnationID: 2}].link.Load()
+	p.change(func(topo *topology.Topology) { topo.Assignments[0].Inherited = topology.MemberSet{2} })
+	l := p.primary.findRemote(2).link.Load()
 	p.workUntil("a request to be in flight", func() bool {
 		idle := l.requestMu.TryLock()
 		if idle {
@@ -101,11 +97,15 @@ func TestLinkWaitsForTopology(t *testing.T) {
 	p.topo.Advance(&topo)
 	p.primary.ApplyTopology(&topo)
 	p.workUntil("a link to open", func() bool { return p.replica.findLocal(1) != nil })
-	time.Sleep(5 * pollInterval)
-	if p.primary.remote[topology.Replica{Member: 2, IncarnationID: 2}].link.Load() !=
-		nil {
+	p.workUntil("the primary to wait for the topology", func() bool {
+		r := p.replica.findLocal(1)
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		return r.link.awaitedEpoch.Load() == topo.Epoch
+	})
+	if p.replica.findLocal(1).stored() != 0 {
 		t.Fatal("the link started too early")
 	}
-	p.replica.releaseUnneeded(&topo)
+	p.applyOnReplica(&topo)
 	p.workUntil("the replica to be in sync", p.synced)
 }

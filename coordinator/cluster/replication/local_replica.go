@@ -63,11 +63,18 @@ func (r *localReplica) setMirror(s *mirror.Mirror) {
 	s.ChargeTo(r.accounts())
 }
 
-// takeCopy implements replay.Replay.PromotedData.
-func (r *localReplica) takeCopy(shard int, _ uint64, base topology.Base) *keyspace.Keyspace {
+// takeCopy implements replay.Replay.PromotedData. If the catalog relies on a copy that the node lacks, the replica
+// becomes unusable, so that it is not promoted without the shard.
+func (r *localReplica) takeCopy(shard int, epoch uint64, base topology.Base) *keyspace.Keyspace {
 	c := r.mgr.copies.take(shard, func(c replay.Shard) bool { return c.Base == base })
-	if c.KS != nil {
+	a := r.mgr.copies.assignment(shard)
+	switch {
+	case c.KS != nil:
 		r.mgr.counters.reused.Add(1)
+	case a.Epoch == epoch && a.Inherited.Contains(r.mgr.opts.Topology.Load().Self):
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.fail(errNoCopy)
 	}
 	return c.KS
 }
@@ -230,8 +237,19 @@ func (r *localReplica) stop() {
 	}
 }
 
-// markServedElsewhere stops counting toward maxmemory the shards that have left the primary. The replica may still have
-// some, because it can be disconnected or behind.
+// onTopology does what the replica can do only once the node has applied a topology. It may block.
+func (r *localReplica) onTopology(applied uint64) {
+	r.mu.Lock()
+	link := r.link
+	r.mu.Unlock()
+	if link != nil {
+		link.respondIfApplied(applied)
+	}
+	r.markServedElsewhere()
+}
+
+// markServedElsewhere stops counting toward maxmemory the shards that have left the primary, or whose replica on this
+// node is being replaced. The replica may still have the former, because it can be disconnected or behind.
 func (r *localReplica) markServedElsewhere() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -240,6 +258,9 @@ func (r *localReplica) markServedElsewhere() {
 		r.idle.Wait()
 	}
 	if topo := r.mgr.opts.Topology.Load(); !r.closed {
-		r.mirror.MarkServedElsewhere(func(n int) bool { return topo.AssignmentOf(n).Primary != r.primary.Member })
+		r.mirror.MarkServedElsewhere(func(n int) bool {
+			a := topo.AssignmentOf(n)
+			return a.Primary != r.primary.Member || !a.Wanted.Contains(topo.Self)
+		})
 	}
 }

@@ -89,8 +89,8 @@ func TestReplicaCollectsGarbage(t *testing.T) {
 	p.awaitCommit()
 	p.node.Shards[0].TestingCall(func(*engine.Engine) { p.node.Clients[0].Do("SET large small") })
 	p.awaitCommit()
-	link := p.primary.remote[topology.Replica{Member: 2, IncarnationID: 2}].link.Load()
-	if _, err := link.inventory(t.Context(), requestInventory); err != nil { // waits until the records are applied
+	link := p.primary.findRemote(2).link.Load()
+	if _, err := link.request(t.Context(), requestInventory); err != nil { // waits until the records are applied
 		t.Fatal(err)
 	}
 	replica := p.replica.findLocal(1)

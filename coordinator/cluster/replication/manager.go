@@ -1,7 +1,6 @@
 package replication
 
 import (
-	"cmp"
 	"context"
 	"log/slog"
 	"maps"
@@ -16,7 +15,8 @@ import (
 	"github.com/troupedb/troupe/actors/syncutil"
 	"github.com/troupedb/troupe/actors/system"
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/coordinator/cluster/placement"
+	"github.com/troupedb/troupe/coordinator/cluster"
+	"github.com/troupedb/troupe/coordinator/cluster/replication/primary"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/storage/changelog"
@@ -27,17 +27,17 @@ import (
 
 // Catalog records this node's in-sync set and switchovers. See the methods of the same names on cluster.Cluster.
 type Catalog interface {
-	AddReplica(ctx context.Context, at topology.Replica, has []topology.StoredShard) error
-	DropReplica(ctx context.Context, at topology.Replica, alone, retained bool) error
+	AddReplica(ctx context.Context, at topology.Replica, has []topology.StoredShard) (epoch uint64, err error)
+	DropReplica(ctx context.Context, at topology.Replica, o cluster.DropOptions) (epoch uint64, err error)
 	Switchover(
 		ctx context.Context, to topology.Replica, shards []topology.StoredShard, position uint64, temporary bool,
-	) error
+	) (epoch uint64, err error)
 	HandleSeals(func(context.Context, topology.IncarnationID, uint64) (stored, committed uint64, err error))
 }
 
 // Options configures a Manager.
 type Options struct {
-	System   *system.System // runs the actors of the local replicas
+	System   *system.System // runs the actors of the local and remote replicas
 	Catalog  Catalog
 	Log      *changelog.Log
 	Topology *topology.Store
@@ -56,10 +56,9 @@ type Options struct {
 	// Partitioned reports whether this node has no peer connection to any other node.
 	Partitioned func() bool
 	// Journal stores the node's replicas. If it is nil, they are kept in memory only.
-	Journal    *persist.Store
-	Clock      *clock.Clock
-	Logger     *slog.Logger
-	RetryDelay time.Duration // initial delay between attempts to sync a replica; 0 means defaultRetryDelay
+	Journal *persist.Store
+	Clock   *clock.Clock
+	Logger  *slog.Logger
 }
 
 // Manager runs both sides of replication for one node. It streams the node's log to its replicas, and holds the node's
@@ -75,18 +74,26 @@ type Manager struct {
 	counters  counters
 	backlog   backlog
 	copies    *copyTable
+	// servesClients is set if the node has run commands between the last two ticks.
+	servesClients atomic.Bool
+	// incoming and outgoing limit the full syncs that the node receives and sends.
+	incoming, outgoing syncSlots
 	// swapMu is held while a local replica is created.
 	swapMu syncutil.LongMutex
 
 	mu     sync.Mutex
-	remote map[topology.Replica]*remoteReplica      // the replicas of this node
+	remote map[topology.MemberNumber]*remoteReplica // the replicas of this node
 	local  map[topology.IncarnationID]*localReplica // this node's replicas of other primaries
 	grants map[topology.IncarnationID]*grantTime    // at most topology.MaxIncarnationID entries
 	// copyBytes is the memory that updateAccounts has charged for the table of copies.
 	copyBytes int64
-	// restarting holds the replicas that are restarting gracefully and have not reconnected yet. The backlog is trimmed
-	// only while this map is empty.
-	restarting map[topology.MemberNumber]topology.IncarnationID
+	// unusable holds, for the members that have been unreachable or full, the time by Clock.Elapsed when they last
+	// were.
+	unusable map[topology.MemberNumber]time.Duration
+	// commandCount is the result of Options.CommandCount at the last tick.
+	commandCount uint64
+	// selected is the topology by which the links choose their records. It can be ahead of applied.
+	selected *topology.Topology
 	// applied is the last topology passed to ApplyTopology. This node has completed all of its promotions in that
 	// topology.
 	applied *topology.Topology
@@ -128,10 +135,10 @@ func (mgr *Manager) Stats() Stats {
 
 // New returns a Manager. It opens no links until ApplyTopology is called.
 func New(o Options) *Manager {
-	o.RetryDelay = cmp.Or(o.RetryDelay, defaultRetryDelay)
-	mgr := &Manager{opts: o, remote: map[topology.Replica]*remoteReplica{},
-		local: map[topology.IncarnationID]*localReplica{}}
-	mgr.restarting = map[topology.MemberNumber]topology.IncarnationID{}
+	mgr := &Manager{
+		opts: o, remote: map[topology.MemberNumber]*remoteReplica{}, local: map[topology.IncarnationID]*localReplica{},
+		unusable: map[topology.MemberNumber]time.Duration{},
+	}
 	mgr.grants, mgr.startedAt = map[topology.IncarnationID]*grantTime{}, o.Clock.Elapsed()
 	mgr.ctx, mgr.cancel = context.WithCancel(context.Background())
 	mgr.copies = newCopyTable(mgr.writeFree)
@@ -146,7 +153,10 @@ func (mgr *Manager) Stop() {
 	mgr.cancel()
 	mgr.mu.Lock()
 	replicas := mgr.local
-	mgr.local = nil
+	for _, replica := range mgr.remote { // iteration order does not matter
+		mgr.opts.System.Root.Stop(replica.pid)
+	}
+	mgr.local, mgr.remote = nil, nil
 	mgr.mu.Unlock()
 	for _, replica := range replicas { // iteration order does not matter
 		replica.stop()
@@ -157,10 +167,25 @@ func (mgr *Manager) Stop() {
 }
 
 // ApplyTopology starts and stops replicating to other nodes as topo requires, and frees local replicas that are no
-// longer needed. Calls must not overlap.
+// longer needed. The shards must already have been told about topo. Calls must not overlap.
 func (mgr *Manager) ApplyTopology(topo *topology.Topology) {
-	mgr.selectReplicas(topo)
-	mgr.releaseUnneeded(topo)
+	mgr.selectShards(topo)
+	mgr.mu.Lock()
+	defer mgr.mu.Unlock()
+	if mgr.applied = topo; mgr.ctx.Err() != nil {
+		return
+	}
+	for _, replica := range mgr.remote { // iteration order does not matter
+		replica.applyTopology(topo)
+	}
+	if topo.LocalMember() == nil {
+		return
+	}
+	mgr.startReplicas()
+	for _, replica := range mgr.local { // iteration order does not matter
+		mgr.wg.Go(func() { replica.onTopology(topo.Epoch) })
+	}
+	mgr.prune(topo)
 }
 
 // CloseLinks closes the links to this node's replicas when its incarnation is no longer a member. Call it before
@@ -176,110 +201,69 @@ func (mgr *Manager) CloseLinks() {
 	}
 }
 
-// selectReplicas starts replicating to the nodes that topo requires. Replicas that are no longer wanted are kept until
-// their replacements are in sync.
-func (mgr *Manager) selectReplicas(topo *topology.Topology) {
+// selectShards makes each link carry the shards that its replica should hold in topo.
+func (mgr *Manager) selectShards(topo *topology.Topology) {
 	mgr.mu.Lock()
 	defer mgr.mu.Unlock()
-	if mgr.ctx.Err() != nil {
+	if mgr.selected == topo {
 		return
 	}
-	wanted, ready := wantedReplicas(topo, mgr.remote), true
-	maps.DeleteFunc(mgr.restarting, func(n topology.MemberNumber, prev topology.IncarnationID) bool {
-		m := topo.Member(n)
-		return m == nil || !m.Restarting && m.IncarnationID == prev ||
-			!wanted[topology.Replica{Member: n, IncarnationID: m.IncarnationID}]
-	})
-	for id, permanent := range wanted { // iteration order does not matter
-		m, replica := topo.Member(id.Member), mgr.remote[id]
-		if m.Restarting {
-			mgr.restarting[id.Member] = id.IncarnationID
-		}
-		if replica == nil && m.State != topology.Down && !mgr.hasRemoteOn(id.Member) {
-			replica = mgr.startReplica(*m, id, !permanent)
-			mgr.remote[id] = replica
-		}
-		ready = ready && (!permanent || replica != nil && replica.inState(stateInSync))
-	}
-	for id, replica := range mgr.remote {
-		m := topo.Member(id.Member)
-		permanent, known := wanted[id]
-		obsolete := m == nil || m.IncarnationID != id.IncarnationID || m.State == topology.Down ||
-			replica.switchbackOnly && (permanent || !known)
-		if obsolete || !known && placement.CanDropReplica(topo, m, ready) {
-			replica.cancel()
-		}
-		replica.wake()
+	mgr.selected = topo
+	for _, replica := range mgr.remote { // iteration order does not matter
+		replica.selectShards()
 	}
 }
 
-// hasRemoteOn reports whether this node has a replica on any incarnation of a member. An earlier incarnation must leave
-// the in-sync set before the next gets a link, because that link may reset the replica on the member's disk. The caller
-// must hold mgr.mu.
-func (mgr *Manager) hasRemoteOn(member topology.MemberNumber) bool {
-	for id := range mgr.remote { // iteration order does not matter
-		if id.Member == member {
-			return true
+// startReplicas starts replicating to the members that the applied topology requires. An earlier incarnation of a
+// member must leave the in-sync set before the next gets a link, because that link may reset the replica on the
+// member's disk. The caller must hold mgr.mu.
+func (mgr *Manager) startReplicas() {
+	for _, n := range primary.Peers(mgr.applied) {
+		if mgr.remote[n] != nil {
+			continue
+		}
+		if m := mgr.applied.Member(n); m != nil && m.State != topology.Down {
+			mgr.remote[n] = newRemoteReplica(mgr, m)
+			mgr.remote[n].applyTopology(mgr.applied)
 		}
 	}
-	return false
 }
 
-// wantedReplicas returns the nodes that should receive this node's log. The value is true for a regular replica, and
-// false for a preferred primary that only needs the log for a switchback. For each unreachable replica, the next node
-// in the ring is included as well.
-func wantedReplicas(topo *topology.Topology, remote map[topology.Replica]*remoteReplica) map[topology.Replica]bool {
-	wanted := map[topology.Replica]bool{}
-	if topo.LocalMember() == nil {
-		return wanted
-	}
-	for _, a := range topo.Assignments {
-		if preferred := topo.Member(a.PreferredPrimary); a.Primary == topo.Self && preferred != nil &&
-			preferred.State == topology.Up {
-			wanted[topology.Replica{Member: preferred.Number, IncarnationID: preferred.IncarnationID}] = false
-		}
-	}
-	missing := topo.ReplicationFactor - 1
-	for _, n := range placement.Replicas(topo.Members, topo.Self, len(topo.Members)) {
-		if missing <= 0 {
-			break
-		}
-		m := topo.Member(n)
-		id := topology.Replica{Member: n, IncarnationID: m.IncarnationID}
-		if wanted[id] = true; remote[id] == nil || !remote[id].unreachable() || m.Restarting {
-			missing--
-		}
-	}
-	return wanted
-}
-
-// removeReplica forgets a replica whose goroutine has finished, and selects replicas again.
+// removeReplica forgets a replica that has left all in-sync sets, and starts over if its member is needed again.
 func (mgr *Manager) removeReplica(replica *remoteReplica) {
 	mgr.mu.Lock()
-	delete(mgr.remote, replica.id)
-	mgr.mu.Unlock()
-	if mgr.ctx.Err() == nil {
-		mgr.selectReplicas(mgr.opts.Topology.Load())
+	defer mgr.mu.Unlock()
+	delete(mgr.remote, replica.id.Member)
+	if mgr.ctx.Err() == nil && mgr.applied.LocalMember() != nil {
+		mgr.startReplicas()
 	}
+}
+
+// findRemote returns this node's replica on a member, or nil if there is none.
+func (mgr *Manager) findRemote(n topology.MemberNumber) *remoteReplica {
+	mgr.mu.Lock()
+	defer mgr.mu.Unlock()
+	return mgr.remote[n]
+}
+
+// unusableRetention is how long a member is reported as unusable after this node has stopped trying to use it.
+const unusableRetention = time.Minute
+
+// UnusableReplicas returns the members that this node has recently been unable to use as replicas, because they were
+// unreachable or full. The catalog's leader then chooses others.
+func (mgr *Manager) UnusableReplicas() []topology.MemberNumber {
+	mgr.mu.Lock()
+	defer mgr.mu.Unlock()
+	now := mgr.opts.Clock.Elapsed()
+	maps.DeleteFunc(mgr.unusable, func(_ topology.MemberNumber, at time.Duration) bool {
+		return now-at > unusableRetention
+	})
+	return slices.Sorted(maps.Keys(mgr.unusable))
 }
 
 // disconnectedRetention is how long a disconnected local replica is kept when the catalog does not list it as in sync.
 // It is not freed immediately because the catalog may be about to list it.
 const disconnectedRetention = 10 * time.Second
-
-// releaseUnneeded frees the replica data that is no longer needed in topo.
-func (mgr *Manager) releaseUnneeded(topo *topology.Topology) {
-	mgr.mu.Lock()
-	defer mgr.mu.Unlock()
-	mgr.applied = topo
-	if topo.LocalMember() == nil {
-		return
-	}
-	for _, replica := range mgr.local { // iteration order does not matter
-		mgr.wg.Go(replica.markServedElsewhere)
-	}
-	mgr.prune(topo)
-}
 
 // topologyEpoch returns the epoch of the last topology passed to ApplyTopology.
 func (mgr *Manager) topologyEpoch() uint64 {
@@ -309,7 +293,7 @@ func (mgr *Manager) prune(topo *topology.Topology) {
 	for incarnation, replica := range mgr.local { // A replica whose log has ended frees itself; see Promote.
 		if m := topo.ByIncarnation(incarnation); m != nil && !isListed(topo, m) &&
 			!topo.HasStaleCopy(m.Number, topo.Self) && replica.disconnectedFor(disconnectedRetention) &&
-			!(replica.restored.Load() && replicates(topo, m.Number)) {
+			!(replica.restored.Load() && topo.WantsReplicaOn(m.Number, topo.Self)) {
 			mgr.wg.Go(replica.drop)
 		}
 	}
@@ -321,6 +305,9 @@ func (mgr *Manager) Tick() (backlogBytes int64) {
 	mgr.mu.Lock()
 	defer mgr.mu.Unlock()
 	mgr.updateAccounts()
+	count := mgr.opts.CommandCount()
+	mgr.servesClients.Store(count != mgr.commandCount)
+	mgr.commandCount = count
 	oldestNeeded := mgr.opts.Log.Last()
 	for _, replica := range mgr.remote { // iteration order does not matter
 		replica.tick()
@@ -330,10 +317,25 @@ func (mgr *Manager) Tick() (backlogBytes int64) {
 			oldestNeeded = min(oldestNeeded, lastPosition)
 		}
 	}
-	if len(mgr.restarting) == 0 && len(borrowedShards(mgr.opts.Topology.Load(), 0)) == 0 {
+	if !mgr.awaitsStaleMember(mgr.opts.Topology.Load()) {
 		mgr.backlog.trim(oldestNeeded)
 	}
 	return mgr.backlog.size()
+}
+
+// awaitsStaleMember reports whether one of this node's shards has a stale member that is expected to catch up, but has
+// no link, as during its graceful restart. The caller must hold mgr.mu.
+func (mgr *Manager) awaitsStaleMember(topo *topology.Topology) bool {
+	for i := range topo.Assignments {
+		a := &topo.Assignments[i]
+		isAwaited := func(n topology.MemberNumber) bool {
+			return a.Wanted.Contains(n) && (mgr.remote[n] == nil || mgr.remote[n].link.Load() == nil)
+		}
+		if a.Primary == topo.Self && a.Stale.Filter(isAwaited).Len() > 0 {
+			return true
+		}
+	}
+	return false
 }
 
 // attach gives a link to this node's replica of primary. It creates the replica if there is none or the existing one is
@@ -393,7 +395,7 @@ func (mgr *Manager) Peek(shard int, f func(*keyspace.Keyspace) bool) bool {
 	topo := mgr.opts.Topology.Load()
 	a, me := topo.AssignmentOf(shard), topo.LocalMember()
 	primary := topo.Member(a.Primary)
-	if me == nil || primary == nil || !primary.HasInSyncReplica(me) {
+	if me == nil || primary == nil || !primary.HasInSyncReplica(me) || !a.InSync.Contains(topo.Self) {
 		return false
 	}
 	replica := mgr.findLocal(primary.IncarnationID)
@@ -470,24 +472,4 @@ func (mgr *Manager) inSyncReplicas(topo *topology.Topology) (replicas []*localRe
 // isListed reports whether primary waits for a replica on this node, which may be a restored one.
 func isListed(topo *topology.Topology, primary *topology.Member) bool {
 	return primary.InSyncReplicaOn(topo.Self).Member != 0
-}
-
-// isInSync reports whether the replica is in sync and holds all of its primary's shards.
-func isInSync(topo *topology.Topology, replica *localReplica) bool {
-	return slices.Contains(topo.InSyncReplicas(replica.primary.Member), topo.LocalMember())
-}
-
-// sleep waits for d. It returns false if ctx is done first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
-	}
-}
-
-// replicates reports whether the placement policy makes this node a replica of primary.
-func replicates(topo *topology.Topology, primary topology.MemberNumber) bool {
-	return slices.Contains(placement.Replicas(topo.Members, primary, topo.ReplicationFactor-1), topo.Self)
 }

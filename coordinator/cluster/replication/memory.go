@@ -1,14 +1,11 @@
 package replication
 
 import (
-	"context"
-	"errors"
 	"maps"
 	"slices"
 	"time"
 
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/storage/replay"
 )
@@ -18,8 +15,6 @@ import (
 
 // minGrowthAllowance is how many bytes a replica may always grow while its node is full; see growthBaseline.exceeded.
 const minGrowthAllowance = 16 << 20
-
-var errFull = errors.New("replica does not fit within its node's maxmemory")
 
 // Memory gives a Manager access to memory accounting.
 type Memory struct {
@@ -41,8 +36,8 @@ func (r *localReplica) accounts() replay.Accounts {
 		return replay.Accounts{}
 	}
 	m := topo.Member(r.primary.Member)
-	if m == nil || m.IncarnationID != r.primary.IncarnationID || !replicates(topo, m.Number) ||
-		r.disconnectedAt.Load() != nil && !isInSync(topo, r) {
+	if m == nil || m.IncarnationID != r.primary.IncarnationID || !topo.WantsReplicaOn(m.Number, topo.Self) ||
+		r.disconnectedAt.Load() != nil && !topo.HoldsShardOf(m.Number, topo.Self) {
 		return replay.Accounts{Data: &node.Transit, Transit: &node.Transit, Backlogs: &node.Backlogs}
 	}
 	return replay.Accounts{
@@ -105,66 +100,25 @@ func (mgr *Manager) FreeDeleted() (hasMore bool) {
 	return hasMore
 }
 
-// checkHeadroom returns errFull unless the replica has enough memory for the given shards. If withMargin is set, it
-// requires an extra eighth of their size.
-func checkHeadroom(
-	ctx context.Context, r *remoteReplica, l *replicaLink, shards []*shard.Handle, withMargin bool,
-) error {
-	switch {
-	case len(shards) == 0 || r.switchbackOnly: // a preferred primary has held these shards before
-		return nil
-	case !r.mgr.opts.Memory.HasHeadroom(r.id.Member):
-		return errFull
-	}
-	need := int64(0)
-	for _, s := range shards {
-		need += s.UsedMemory()
-	}
-	if withMargin {
-		need += need / 8
-	}
-	response, err := l.request(ctx, requestHeadroom)
-	if err == nil && need > response.GetHeadroomBytes() {
-		return errFull
-	}
-	return err
-}
-
-// growthBaseline is the size in bytes that this node's shards had when the replica's node reached maxmemory. It is 0
+// growthBaseline is the size in bytes that the replica's shards had when the replica's node reached maxmemory. It is 0
 // while the replica's node has headroom.
-type growthBaseline int64
+type growthBaseline struct{ bytes int64 }
 
-// exceeded reports whether this node's shards have grown by more than an eighth since the replica's node became full.
+// exceeded reports whether the replica's shards have grown by more than an eighth since the replica's node became full.
 // The replica is not dropped before then, because the cause may be that node's own keys or a lowered maxmemory.
 func (g *growthBaseline) exceeded(r *remoteReplica) bool {
 	if r.mgr.opts.Memory.HasHeadroom(r.id.Member) {
-		*g = 0
+		g.bytes = 0
 		return false
 	}
-	size := growthBaseline(1)
-	for _, s := range r.mgr.opts.Shards.All() {
-		size += growthBaseline(s.Stats().Resident.Load())
+	size, topo := int64(1), r.mgr.opts.Topology.Load()
+	for i := range topo.Assignments {
+		if topo.IsLocal(i) && topo.Assignments[i].InSync.Contains(r.id.Member) {
+			size += r.mgr.opts.Shards.Get(i).Stats().Resident.Load()
+		}
 	}
-	if *g == 0 {
-		*g = size
+	if g.bytes == 0 {
+		g.bytes = size
 	}
-	return size-*g > max(*g/8, minGrowthAllowance)
-}
-
-// warnFull logs that the replica is short of memory. It does not log again until the replica has been back in sync.
-func (r *remoteReplica) warnFull() {
-	if !r.warnedFull {
-		r.mgr.opts.Logger.Warn("replica has insufficient memory; raise its maxmemory or add a node", "replica",
-			r.member.Name)
-	}
-	r.warnedFull = true
-}
-
-// freeRemote tells a replica that is not in the in-sync set to free its data. The replica closes the link instead of
-// responding.
-func freeRemote(ctx context.Context, r *remoteReplica, l *replicaLink) {
-	r.warnFull()
-	if awaitTopology(ctx, r, l) == nil {
-		_, _ = l.request(ctx, requestFree)
-	}
+	return size-g.bytes > max(g.bytes/8, minGrowthAllowance)
 }

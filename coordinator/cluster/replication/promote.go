@@ -39,6 +39,18 @@ func (mgr *Manager) Promote(topo *topology.Topology, shards []int) map[int]repla
 		r.applyTopology(topo)
 		hasLog[r.primary.IncarnationID] = true
 	}
+	// Without the failed primary's log, an earlier copy could lack acknowledged writes. A replica that has kept the
+	// origin from an earlier topology has already ended that log.
+	shards = slices.DeleteFunc(slices.Clone(shards), func(n int) bool {
+		origin := topo.Assignments[n].Origin
+		return origin.Kind == topology.OriginFailedOver && !hasLog[origin.From] && !resumed &&
+			origin != mgr.copies.assignment(n).Origin
+	})
+	// The links must carry a shard before its Opened record is logged, and the backlog keeps it for later links.
+	mgr.selectShards(topo)
+	if len(shards) > 0 {
+		mgr.backlog.attach(mgr.opts.Log)
+	}
 	// The replicas may be parked until they see this topology, so it is published before anything waits for them.
 	mgr.copies.advance(topo)
 	if slices.ContainsFunc(shards, func(n int) bool { return topo.Assignments[n].Origin.IsFailover() }) {
@@ -55,9 +67,6 @@ func (mgr *Manager) Promote(topo *topology.Topology, shards []int) map[int]repla
 	promoted := map[int]replay.Shard{}
 	for _, n := range shards {
 		a := &topo.Assignments[n]
-		if a.Origin.Kind == topology.OriginFailedOver && !hasLog[a.Origin.From] && !resumed {
-			continue // Without the failed primary's log, an earlier copy could lack acknowledged writes.
-		}
 		promoted[n] = mgr.copies.take(n, func(c replay.Shard) bool {
 			// After a power failure, the copy can end before the base.
 			return isStale(n) || continues(a, c) ||
@@ -111,7 +120,7 @@ func failoverOf(topo *topology.Topology, log topology.IncarnationID) failover {
 		}
 		promoted := a.Primary == topo.Self
 		f.cut, f.promoted = a.Origin.Cut, f.promoted || promoted
-		mayReplicate := a.InSync.Contains(topo.Self) || replicates(topo, a.Primary) ||
+		mayReplicate := a.InSync.Contains(topo.Self) || a.Wanted.Contains(topo.Self) ||
 			topo.Member(a.Primary).HasRestoredReplica(topo.LocalMember())
 		if promoted || a.Origin.Cut != 0 && mayReplicate {
 			f.successors[n] = a.Epoch

@@ -25,7 +25,10 @@ type failoverFixture struct {
 // connect streams an incarnation's log to a node, whose replica starts over.
 func connect(t *testing.T, primary topology.IncarnationID, log *changelog.Log, to *Manager) *replicaLink {
 	primaryConn, replicaConn := net.Pipe()
-	l := newLink(NewTestNetwork(t, true).NewWriter(primaryConn), clock.System(), log.Committed)
+	l := newLink(NewTestNetwork(t, true).NewWriter(primaryConn), 2, clock.System(), log.Committed)
+	for n := range shards {
+		l.filter.Carry(n)
+	}
 	go l.writeLoop()
 	go l.announceLoop(log)
 	t.Cleanup(func() { l.fail(errClosed) })
@@ -48,7 +51,7 @@ func newFailoverFixture(t *testing.T) *failoverFixture {
 	for i, mgr := range f.replicas {
 		f.links[i] = connect(t, 1, f.node.Log, mgr)
 		for _, s := range f.node.Shards {
-			if err := mirror.FullSync(t.Context(), s, f.links[i], nil); err != nil {
+			if err := mirror.FullSync(t.Context(), s, f.links[i], nil, false); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -104,7 +107,7 @@ func TestReportersEndAtTheCut(t *testing.T) {
 		for last := f.node.Log.Last(); f.node.Log.Last() == last; {
 			f.work(1000)
 		}
-		if _, err := f.links[1-behind].request(t.Context(), requestTopologyEpoch); err != nil {
+		if _, err := f.links[1-behind].request(t.Context(), requestDiskTrouble); err != nil {
 			t.Fatal(err)
 		}
 		var stored [2]uint64
@@ -147,7 +150,7 @@ func TestSealStopsCommits(t *testing.T) {
 	}
 	f.workUntil("the log to grow", func() bool { return f.node.Log.Last() > reported })
 	for _, l := range f.links { // A response follows the acknowledgements of all earlier frames.
-		if _, err := l.request(t.Context(), requestTopologyEpoch); err != nil {
+		if _, err := l.request(t.Context(), requestDiskTrouble); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -1,373 +1,416 @@
 package replication
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
-	"maps"
 	"math/rand/v2"
-	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/asynkron/protoactor-go/actor"
+	"github.com/troupedb/troupe/actors/system"
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/coordinator/cluster/catalog"
-	"github.com/troupedb/troupe/shard/storage/mirror"
+	"github.com/troupedb/troupe/coordinator/cluster"
+	"github.com/troupedb/troupe/coordinator/cluster/replication/primary"
+	"github.com/troupedb/troupe/shard"
+	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
-// remoteReplica is the primary's handle for one replica, which is an incarnation of another node. Its goroutine
-// connects to the replica, syncs it, and manages its membership in the in-sync set.
+// unreachableTicks is the number of ticks without a response after which a replica is reported as unusable. It is long
+// enough that a crashed node is marked down first.
+const unreachableTicks = 50
+
+// remoteReplica is the primary's handle for one replica, which is an incarnation of another node. It is a supervised
+// actor that feeds events to a primary.Machine and carries out its actions. The actor never blocks: an action that
+// waits runs as a task, whose result is another event.
 type remoteReplica struct {
 	mgr    *Manager
 	id     topology.Replica
 	member topology.Member
-	// switchbackOnly is set if the node is a preferred primary but not a regular replica. It receives the log only so
-	// that its shards can be switched back to it.
-	switchbackOnly  bool
-	cancel          context.CancelFunc
-	topologyChanged chan struct{} // signaled when the topology changes
-	switchovers     chan switchoverRequest
-	state           atomic.Int32
-	link            atomic.Pointer[replicaLink]  // nil while disconnected
-	lastPosition    atomic.Uint64                // acknowledged position when the last link closed, or 0
-	progress        atomic.Pointer[syncProgress] // nil unless a full sync is sending shards
-	lastAcked       uint64                       // bytes acknowledged as of the last tick; guarded by mgr.mu
-	silentTicks     int                          // consecutive ticks without a response; guarded by mgr.mu
-	warnedFull      bool                         // the warning about insufficient memory has been logged
+	pid    *actor.PID
+	done   chan struct{} // closed once the actor and its tasks have ended
+
+	link         atomic.Pointer[replicaLink]  // nil from a primary.Detach until the next connection is open
+	lastPosition atomic.Uint64                // acknowledged position when the last link was detached, or 0
+	progress     atomic.Pointer[syncProgress] // nil unless a full sync is sending shards
+	lacksMemory  atomic.Bool                  // see primary.Machine.LacksMemory
+	digesting    atomic.Bool                  // set while a task owns digestSlot
+	digestSlot   int
+
+	// These fields are guarded by mgr.mu.
+	lastAcked   uint64 // bytes acknowledged as of the last tick
+	silentTicks int    // consecutive ticks without a response
+	growth      growthBaseline
+
+	// The remaining fields belong to the actor.
+	machine *primary.Machine // nil from a panic until the tasks have ended
+	view    primary.View
+	tasks   sync.WaitGroup
+	// linkCtx ends with the current link, and with the attempt to open it.
+	linkCtx      context.Context
+	disconnect   context.CancelCauseFunc
+	cancelSend   context.CancelFunc
+	syncBegan    time.Time // when the replica last began to catch up; zero once it is in sync
+	droppedEpoch uint64    // the catalog's epoch after the last primary.Drop
+	dropFailed   bool      // the last primary.Drop has failed, so the next one repeats it
+	sealed       sealedShards
+	requests     map[uint64]switchoverRequest
+	lastRequest  uint64
 }
 
-// States of a remoteReplica.
-const (
-	stateIdle    int32 = iota // not connected, or receiving the log only for a switchback
-	stateDialing              // a dial is in progress, or the last dial failed
-	stateSyncing              // catching up, by full sync if necessary
-	stateInSync               // holds all shards and is in the catalog's in-sync set
+// event is a message of a remoteReplica. It runs on the actor, and returns the machine's actions.
+type event func() []primary.Action
+
+// The other messages of a remoteReplica.
+type (
+	viewChanged struct{ view primary.View }
+	// tasksEnded follows a panic.
+	tasksEnded struct{}
 )
 
-const (
-	// defaultRetryDelay is the default of Options.RetryDelay. The delay doubles after each failed attempt, up to
-	// maxBackoffFactor times its initial value.
-	defaultRetryDelay = 100 * time.Millisecond
-	maxBackoffFactor  = 50
-	// unreachableTicks is the number of ticks without a response after which another member is added as a replica. It
-	// is long enough that a crashed node is marked down first.
-	unreachableTicks = 50
-	// pollInterval is the delay between checks while waiting for a replica or for the topology to change.
-	pollInterval = 20 * time.Millisecond
-	// digestInterval is how often the digest of one slot is compared with the replica's.
-	digestInterval = 100 * time.Millisecond
-	// headroomRetryInterval is how often under-replicated shards are offered again to a replica that had no memory.
-	headroomRetryInterval = 10 * time.Second
-)
-
-// startReplica starts the goroutine that replicates to m and reconnects after failures. The caller must hold mgr.mu.
-func (mgr *Manager) startReplica(m topology.Member, id topology.Replica, switchbackOnly bool) *remoteReplica {
-	ctx, cancel := context.WithCancel(mgr.ctx)
-	replica := &remoteReplica{mgr: mgr, id: id, member: m, switchbackOnly: switchbackOnly, cancel: cancel,
-		topologyChanged: make(chan struct{}, 1), switchovers: make(chan switchoverRequest)}
-	mgr.wg.Go(func() {
-		defer mgr.removeReplica(replica)
-		defer cancel()
-		for wait := mgr.opts.RetryDelay; ctx.Err() == nil; wait = min(2*wait, maxBackoffFactor*mgr.opts.RetryDelay) {
-			if synced, err := replica.serve(ctx); synced {
-				wait = mgr.opts.RetryDelay
-			} else if ctx.Err() == nil {
-				mgr.opts.Logger.Debug("cannot sync replica yet", "replica", m.Name, "error", err)
-			}
-			select {
-			case <-ctx.Done():
-			case <-time.After(wait):
-			}
-		}
-	})
-	return replica
+// newRemoteReplica starts the actor for a replica on m. The caller must hold mgr.mu, and call applyTopology next.
+func newRemoteReplica(mgr *Manager, m *topology.Member) *remoteReplica {
+	r := &remoteReplica{
+		mgr: mgr, id: topology.Replica{Member: m.Number, IncarnationID: m.IncarnationID}, member: *m,
+		done: make(chan struct{}), digestSlot: rand.IntN(topology.SlotCount), machine: primary.New(),
+		requests: map[uint64]switchoverRequest{}, disconnect: func(error) {},
+	}
+	mgr.wg.Add(1)
+	r.pid = mgr.opts.System.Root.Spawn(
+		actor.PropsFromProducer(func() actor.Actor { return r }, system.AlwaysRestart()))
+	return r
 }
 
-func (r *remoteReplica) inState(state int32) bool { return r.state.Load() == state }
+// applyTopology passes a topology to the actor. The caller must hold mgr.mu.
+func (r *remoteReplica) applyTopology(topo *topology.Topology) {
+	r.mgr.opts.System.Root.Send(r.pid, viewChanged{primary.ViewOf(topo, r.id)})
+}
 
-// wake makes the replica's goroutine recheck the topology.
-func (r *remoteReplica) wake() {
-	select {
-	case r.topologyChanged <- struct{}{}:
-	default:
+// selectShards makes the link, if there is one, carry the shards that the replica should hold. The caller must hold
+// mgr.mu.
+func (r *remoteReplica) selectShards() {
+	if l := r.link.Load(); l != nil {
+		view := primary.ViewOf(r.mgr.selected, r.id)
+		l.withFilter(func(f *changelog.Filter) { f.Select(&view.Selected) })
 	}
 }
 
-// unreachable reports whether the replica has not responded for unreachableTicks. The caller must hold mgr.mu.
-func (r *remoteReplica) unreachable() bool { return r.silentTicks >= unreachableTicks }
-
-// tick checks that the replica is still responding. The caller must hold mgr.mu.
+// tick passes a tick to the actor. The caller must hold mgr.mu.
 func (r *remoteReplica) tick() {
-	wasUnreachable, silent := r.unreachable(), r.inState(stateDialing)
+	health := r.checkHealth()
+	r.post(func() []primary.Action { return r.machine.OnTick(health) })
+}
+
+// checkHealth checks that the replica is still responding, once per tick. The caller must hold mgr.mu.
+func (r *remoteReplica) checkHealth() primary.Health {
+	mgr, silent := r.mgr, true
+	health := primary.Health{Suspected: mgr.opts.Suspected(r.id.Member), Outgrown: r.growth.exceeded(r)}
 	if l := r.link.Load(); l != nil {
 		received, outstanding := l.ackedBytes()
 		silent, r.lastAcked = outstanding && received == r.lastAcked, received
-		l.checkLiveness(r.mgr.opts.Suspected(r.id.Member) || l.sock.Retransmitting())
+		health.Unresponsive = l.checkLiveness(health.Suspected || l.sock.Retransmitting())
 		// TCP backs off to two minutes between retransmissions, so it is faster to close the link and redial.
 		if l.sock.Unreachable() {
-			l.fail(errUnresponsive)
+			l.fail(primary.ErrUnresponsive)
 		}
 		l.sendHeartbeatIfIdle()
 	}
 	r.silentTicks++
-	if !silent || r.switchbackOnly {
+	if !silent {
 		r.silentTicks = 0
 	}
-	if r.silentTicks == unreachableTicks {
-		r.mgr.opts.Logger.Warn("replica unreachable; replicating to another node if one is available", "replica",
+	if r.silentTicks == unreachableTicks && !r.lacksMemory.Load() {
+		mgr.opts.Logger.Warn("replica unreachable; replicating to another node if one is available", "replica",
 			r.member.Name)
 	}
-	if r.unreachable() != wasUnreachable {
-		r.mgr.wg.Go(func() { r.mgr.selectReplicas(r.mgr.opts.Topology.Load()) })
+	if r.silentTicks >= unreachableTicks || r.lacksMemory.Load() {
+		mgr.unusable[r.id.Member] = mgr.opts.Clock.Elapsed()
+	} else if !silent && mgr.applied.HoldsShardOf(mgr.applied.Self, r.id.Member) {
+		delete(mgr.unusable, r.id.Member)
+	}
+	return health
+}
+
+// post sends an event to the actor. The event is lost if the actor has stopped or is recovering from a panic.
+func (r *remoteReplica) post(e event) {
+	if r.mgr.ctx.Err() == nil {
+		r.mgr.opts.System.Root.Send(r.pid, e)
 	}
 }
 
-// serve dials the replica and streams the log until the link fails or ctx is done. synced reports whether the replica
-// joined the in-sync set at any point.
-func (r *remoteReplica) serve(ctx context.Context) (synced bool, err error) {
-	if err := r.mgr.opts.EnableLog(ctx); err != nil {
-		return false, err
-	}
-	r.state.Store(stateDialing)
-	sock, err := r.mgr.opts.Dial(ctx, &r.member)
-	if err != nil {
-		return false, err
-	}
-	r.state.Store(stateIdle)
-	defer r.state.Store(stateIdle)
-	l := newLink(r.mgr.opts.Network.NewWriter(sock), r.mgr.opts.Clock, r.mgr.commitPosition)
-	r.mgr.wg.Go(l.writeLoop)
-	r.mgr.wg.Go(func() { l.announceLoop(r.mgr.opts.Log) })
-	if err := r.mgr.opts.Network.Adopt(sock, l); err != nil {
-		l.fail(err)
-	}
-	defer context.AfterFunc(ctx, func() { l.fail(errClosed) })()
-	if err := r.start(ctx, l); err != nil {
-		l.fail(err)
-		return false, err
-	}
-	r.link.Store(l)
-	if r.switchbackOnly {
-		err := r.serveSwitchback(ctx, l)
-		l.fail(err)
-		l.log.Close()
-		return false, err
-	}
-	for {
-		added, err := r.syncAndMaintain(ctx, l)
-		if synced = synced || added; errors.Is(err, errFull) {
-			r.forgetStale(ctx)
-			freeRemote(ctx, r, l)
+// start runs a task, and posts the event that it returns.
+func (r *remoteReplica) start(task func() event) { r.tasks.Go(func() { r.post(task()) }) }
+
+// Receive implements actor.Actor. After a panic, it is not known whether the catalog lists the replica. The actor then
+// closes the link, waits for its tasks, and continues with a machine that drops the replica.
+func (r *remoteReplica) Receive(ctx actor.Context) {
+	switch msg := ctx.Message().(type) {
+	case viewChanged:
+		r.view = msg.view
+		r.handle(func() []primary.Action { return r.machine.OnView(r.view) })
+	case event:
+		r.handle(msg)
+	case *actor.Restarting:
+		r.machine = nil
+		r.disconnect(errPanicked)
+		r.mgr.wg.Go(func() {
+			r.tasks.Wait()
+			r.mgr.opts.System.Root.Send(r.pid, tasksEnded{})
+		})
+	case tasksEnded:
+		r.unseal()
+		for id := range r.requests { // iteration order does not matter
+			r.respond(id, errPanicked)
 		}
-		if ctx.Err() != nil || !errors.Is(err, errUnresponsive) || l.cause() != nil {
-			r.lastPosition.Store(l.ackedPosition())
-			r.link.Store(nil)
-			l.fail(err)
-			l.log.Close()
-			return synced, err
-		}
-		l.makeAsynchronous(r.mgr.opts.Log) // keep streaming, because the replica may catch up soon
+		r.machine = primary.Recover(errPanicked)
+		r.handle(func() []primary.Action { return r.machine.OnView(r.view) })
+	case *actor.Stopped:
+		r.disconnect(errClosed)
+		go func() {
+			defer r.mgr.wg.Done()
+			r.tasks.Wait()
+			r.detach()
+			close(r.done)
+		}()
 	}
 }
 
-// start begins streaming the log, resuming from the position of an earlier link if possible.
-func (r *remoteReplica) start(ctx context.Context, l *replicaLink) error {
-	r.mgr.backlog.attach(r.mgr.opts.Log)
-	if err := awaitTopology(ctx, r, l); err != nil {
+// handle runs an event, and carries out its actions.
+func (r *remoteReplica) handle(e event) {
+	if r.machine == nil {
+		return
+	}
+	for _, action := range e() {
+		r.execute(action)
+	}
+	if lacks := r.machine.LacksMemory(); r.lacksMemory.Swap(lacks) != lacks && lacks {
+		r.mgr.opts.Logger.Warn("replica has insufficient memory; raise its maxmemory or add a node", "replica",
+			r.member.Name)
+	}
+	if !r.syncBegan.IsZero() && r.machine.Listed() && len(r.view.Unconfirmed) == 0 {
+		r.mgr.opts.Logger.Info("replica is in sync", "replica", r.member.Name, "duration",
+			time.Since(r.syncBegan).Round(time.Millisecond))
+		r.syncBegan = time.Time{}
+	}
+}
+
+// execute carries out an action, or starts the task that does.
+func (r *remoteReplica) execute(action primary.Action) {
+	mgr, m, ctx, l := r.mgr, r.machine, r.linkCtx, r.link.Load()
+	switch a := action.(type) {
+	case primary.Connect:
+		ctx, r.disconnect = context.WithCancelCause(mgr.ctx)
+		r.linkCtx, r.syncBegan = ctx, time.Now()
+		r.start(func() event {
+			err := r.connect(ctx, a.ReplayBacklog)
+			return func() []primary.Action { return m.OnConnected(err) }
+		})
+	case primary.Disconnect:
+		mgr.opts.Logger.Debug("closing replication link", "replica", r.member.Name, "reason", a.Cause)
+		r.disconnect(a.Cause)
+	case primary.Detach:
+		r.detach()
+	case primary.MakeSynchronous:
+		r.start(func() event {
+			err := l.makeSynchronous(mgr.opts.Log)
+			return func() []primary.Action { return m.OnCaughtUp(err) }
+		})
+	case primary.MakeAsynchronous:
+		r.syncBegan = time.Now()
+		l.makeAsynchronous(mgr.opts.Log)
+	case primary.Add:
+		l.assertSynchronous()
+		r.start(func() event {
+			epoch, err := mgr.opts.Catalog.AddReplica(ctx, r.id, a.Shards)
+			return func() []primary.Action { return m.OnAdded(epoch, err) }
+		})
+	case primary.Drop:
+		r.drop(a)
+	case primary.Stop:
+		mgr.removeReplica(r)
+		mgr.opts.System.Root.Stop(r.pid)
+	default:
+		r.executeOnShards(action)
+	}
+}
+
+// executeOnShards is the part of execute that handles the actions of full syncs and switchovers.
+func (r *remoteReplica) executeOnShards(action primary.Action) {
+	m, ctx, l := r.machine, r.linkCtx, r.link.Load()
+	switch a := action.(type) {
+	case primary.Inspect:
+		r.start(func() event {
+			held, missing, err := r.inspect(ctx, l, a.Shards)
+			return func() []primary.Action { return m.OnInspected(held, missing, err) }
+		})
+	case primary.Send:
+		snapshotCtx, cancel := context.WithCancel(ctx)
+		r.cancelSend, r.syncBegan = cancel, cmp.Or(r.syncBegan, time.Now())
+		r.start(func() event {
+			defer cancel()
+			err := r.send(ctx, snapshotCtx, l, a.Shards)
+			return func() []primary.Action { return m.OnSent(err) }
+		})
+	case primary.CancelSend:
+		r.cancelSend()
+	case primary.RemoveShards:
+		r.start(func() event {
+			r.removeShards(l)
+			return m.OnRemoved
+		})
+	case primary.Free:
+		epoch := max(r.droppedEpoch, r.view.Epoch)
+		r.start(func() event {
+			r.free(ctx, l, epoch)
+			return m.OnRemoved
+		})
+	case primary.CompareDigest:
+		if r.digesting.CompareAndSwap(false, true) {
+			r.tasks.Go(func() {
+				defer r.digesting.Store(false)
+				r.sendDigest(l)
+			})
+		}
+	case primary.Seal:
+		if request, ok := r.requests[a.ID]; ok {
+			ctx = request.ctx
+		}
+		r.start(func() event {
+			var err error
+			r.sealed, err = r.seal(ctx, l, a.Shards) // The actor does not use r.sealed until the task has ended.
+			return func() []primary.Action { return m.OnSealed(err) }
+		})
+	case primary.ProposeSwitchover:
+		r.start(func() event {
+			epoch, err := r.proposeSwitchover(r.sealed, a.Temporary)
+			if err == nil {
+				r.sealed = sealedShards{}
+			}
+			return func() []primary.Action { return m.OnSwitched(epoch, err) }
+		})
+	case primary.Unseal:
+		r.unseal()
+	case primary.Respond:
+		r.respond(a.ID, a.Err)
+	}
+}
+
+// connect carries out a primary.Connect. The link fails when ctx is done.
+func (r *remoteReplica) connect(ctx context.Context, replayBacklog bool) error {
+	mgr := r.mgr
+	if err := mgr.opts.EnableLog(ctx); err != nil {
 		return err
 	}
-	topo := r.mgr.opts.Topology.Load()
-	r.mgr.mu.Lock()
-	prev, restarted := r.mgr.restarting[r.id.Member]
-	r.mgr.mu.Unlock()
-	resumed, expired, err := l.start(ctx, r.mgr.opts.Log, &r.mgr.backlog, len(borrowedShards(topo, r.id.Member)) > 0)
-	if restarted && prev != r.id.IncarnationID && err == nil {
-		r.mgr.mu.Lock()
-		delete(r.mgr.restarting, r.id.Member)
-		r.mgr.mu.Unlock()
+	mgr.backlog.attach(mgr.opts.Log)
+	sock, err := mgr.opts.Dial(ctx, &r.member)
+	if err != nil {
+		return err
 	}
+	l := newLink(mgr.opts.Network.NewWriter(sock), r.id.Member, mgr.opts.Clock, mgr.commitPosition)
+	mgr.mu.Lock()
+	r.link.Store(l)
+	r.selectShards()
+	mgr.mu.Unlock()
+	r.tasks.Go(l.writeLoop)
+	r.tasks.Go(func() { l.announceLoop(mgr.opts.Log) })
+	r.start(func() event { return r.watch(ctx, l) })
+	if err := mgr.opts.Network.Adopt(sock, l); err != nil {
+		return err
+	}
+	if err := l.awaitTopology(ctx, mgr.opts.Topology.Load().Epoch); err != nil {
+		return err
+	}
+	resumed, expired, err := l.start(ctx, mgr.opts.Log, &mgr.backlog, replayBacklog)
 	switch {
 	case resumed:
-		r.mgr.counters.resumed.Add(1)
+		mgr.counters.resumed.Add(1)
 	case expired:
-		r.mgr.counters.expired.Add(1)
+		mgr.counters.expired.Add(1)
 	}
 	return err
 }
 
-// syncAndMaintain brings the replica in sync and maintains it until it fails or ctx is done. added reports whether the
-// replica may have joined the in-sync set. If so, syncAndMaintain removes it from the set before returning.
-func (r *remoteReplica) syncAndMaintain(ctx context.Context, l *replicaLink) (added bool, err error) {
-	began := time.Now()
-	r.state.Store(stateSyncing)
-	added, err = r.joinInSyncSet(ctx, l)
-	if err == nil {
-		r.state.Store(stateInSync)
-		r.warnedFull = false
-		r.mgr.opts.Logger.Info("replica is in sync", "replica", r.member.Name, "duration",
-			time.Since(began).Round(time.Millisecond))
-		r.mgr.selectReplicas(r.mgr.opts.Topology.Load()) // previous replicas may no longer be needed
-		err = r.maintain(ctx, l)
+// watch waits until a link has failed or ctx is done, and returns the event that reports it.
+func (r *remoteReplica) watch(ctx context.Context, l *replicaLink) event {
+	select {
+	case <-l.done:
+	case <-ctx.Done():
+		l.fail(context.Cause(ctx))
 	}
-	r.state.Store(stateSyncing)
-	if added {
-		r.leaveInSyncSet(ctx, l, err)
+	return func() []primary.Action {
+		if r.link.Load() != l {
+			return nil
+		}
+		return r.machine.OnLinkFailed(l.cause())
 	}
-	return added, err
 }
 
-// stopsAsPlanned reports whether the replica's node is being drained or restarted, or has already left the cluster.
-func (r *remoteReplica) stopsAsPlanned() bool {
-	m := r.mgr.opts.Topology.Load().Member(r.id.Member)
-	return m == nil || (m.State == topology.Leaving || m.Restarting) && !m.BadDisk
-}
-
-// leaveInSyncSet removes the replica from the in-sync set, retrying until the catalog confirms it. Commits wait for the
-// replica until then.
-func (r *remoteReplica) leaveInSyncSet(ctx context.Context, l *replicaLink, reason error) {
-	if me := r.mgr.opts.Topology.Load().LocalMember(); me != nil && me.Stop != topology.NotStopping {
-		<-r.mgr.ctx.Done() // The whole cluster is stopping, so the catalog keeps the set as it is.
+// detach carries out a primary.Detach.
+func (r *remoteReplica) detach() {
+	r.progress.Store(nil)
+	l := r.link.Load()
+	if l == nil {
 		return
 	}
-	if ctx.Err() == nil {
+	l.fail(errClosed)
+	if l.log != nil {
+		r.lastPosition.Store(l.ackedPosition())
+		l.log.Close()
+	}
+	r.link.Store(nil)
+}
+
+// drop starts a primary.Drop.
+func (r *remoteReplica) drop(a primary.Drop) {
+	mgr, m, cause := r.mgr, r.machine, a.Cause
+	o := cluster.DropOptions{Forget: errors.Is(cause, primary.ErrFull), Idle: a.Idle}
+	if !r.dropFailed && !o.Idle {
 		level := slog.LevelWarn
-		if r.stopsAsPlanned() {
+		if errors.Is(cause, primary.ErrGone) || r.stopsAsPlanned() {
 			level = slog.LevelInfo
 		}
-		r.mgr.opts.Logger.Log(ctx, level, "removing replica from in-sync set", "replica", r.member.Name,
-			"reason", reason)
+		mgr.opts.Logger.Log(mgr.ctx, level, "removing replica from in-sync set", "replica", r.member.Name,
+			"reason", cause)
 	}
-	for r.mgr.ctx.Err() == nil {
-		l.assertSynchronous()
-		err := r.mgr.opts.Catalog.DropReplica(r.mgr.ctx, r.id, r.mgr.opts.Partitioned(), !errors.Is(reason, errFull))
-		if err == nil {
-			return
-		}
-		r.mgr.opts.Logger.Debug("cannot remove replica from in-sync set yet", "replica", r.member.Name, "error", err)
-		select {
-		case <-r.mgr.ctx.Done():
-		case <-time.After(r.mgr.opts.RetryDelay):
-		}
-	}
-}
-
-// joinInSyncSet sends the replica any missing shards and adds it to the in-sync set. added is true if the catalog may
-// list the replica, even if err is not nil.
-func (r *remoteReplica) joinInSyncSet(ctx context.Context, l *replicaLink) (added bool, err error) {
-	for {
-		inventory, err := r.fullSync(ctx, l)
+	r.start(func() event {
+		o.Partitioned = !o.Idle && mgr.opts.Partitioned()
+		epoch, err := mgr.opts.Catalog.DropReplica(mgr.ctx, r.id, o)
 		if err != nil {
-			return added, err
+			mgr.opts.Logger.Debug("cannot remove replica from in-sync set yet", "replica", r.member.Name, "error", err)
 		}
-		if !added {
-			if err := l.makeSynchronous(r.mgr.opts.Log); err != nil {
-				return false, err
-			}
-			added = true
+		return func() []primary.Action {
+			r.droppedEpoch, r.dropFailed = epoch, err != nil && !o.Idle
+			return m.OnDropped(epoch, err)
 		}
-		l.assertSynchronous()
-		err = r.mgr.opts.Catalog.AddReplica(ctx, r.id, r.syncedShards(inventory))
-		if err == nil {
-			return true, nil
-		}
-		if !errors.Is(err, catalog.ShardMissing) {
-			return true, err
-		}
-		sleep(ctx, pollInterval)
-	}
+	})
 }
 
-// syncedShards returns the shards of this node that are in the replica's inventory, with their epochs.
-func (r *remoteReplica) syncedShards(inventory shardInventory) (shards []topology.StoredShard) {
+// stopsAsPlanned reports whether the replica's node is being drained or restarted, has already left the cluster, or
+// holds none of this node's shards.
+func (r *remoteReplica) stopsAsPlanned() bool {
 	topo := r.mgr.opts.Topology.Load()
-	for _, n := range slices.Sorted(maps.Keys(inventory.epochs)) {
-		if topo.IsLocal(n) {
-			shards = append(shards, topology.StoredShard{Shard: n, Epoch: inventory.epochs[n]})
-		}
-	}
-	return shards
+	m := topo.Member(r.id.Member)
+	return m == nil || (m.State == topology.Leaving || m.Restarting) && !m.BadDisk || !r.view.Needed
 }
 
-// maintain serves an in-sync replica until it fails or ctx is done. It handles topology changes and switchover
-// requests, and compares digests.
-func (r *remoteReplica) maintain(ctx context.Context, l *replicaLink) error {
-	retryTicker := r.mgr.opts.Clock.NewSharedTicker(headroomRetryInterval)
-	defer retryTicker.Stop()
-	digestTicker := r.mgr.opts.Clock.NewSharedTicker(digestInterval)
-	defer digestTicker.Stop()
-	slot, baseline := rand.IntN(topology.SlotCount), growthBaseline(0)
-	if err := r.switchBack(ctx, l); err != nil {
-		return err
+// unseal carries out a primary.Unseal. A node that is stopping keeps the shards sealed, because the outcome of the
+// switchover may be unknown.
+func (r *remoteReplica) unseal() {
+	if r.mgr.ctx.Err() == nil {
+		shard.Unseal(r.sealed.handles)
 	}
-	for {
-		select {
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		case <-l.done:
-			return l.cause()
-		case <-l.unresponsive:
-			return errUnresponsive
-		case <-r.topologyChanged:
-			if err := errors.Join(r.replicatePromoted(ctx, l), r.switchBack(ctx, l)); err != nil {
-				return err
-			}
-		case req := <-r.switchovers:
-			err := req.run(r, l)
-			if req.done <- err; l.cause() != nil {
-				return l.cause()
-			}
-		case <-digestTicker.C:
-			if baseline.exceeded(r) {
-				return errFull
-			}
-			slot = r.sendDigest(l, slot)
-		case <-retryTicker.C:
-			r.wake() // retry replicatePromoted, in case the replica has memory headroom now
-		}
-	}
+	r.sealed = sealedShards{}
 }
 
-// sendDigest sends the digest of this node's first slot at or after the given one, and returns the slot to continue
-// from.
-func (r *remoteReplica) sendDigest(l *replicaLink, slot int) int {
-	topo := r.mgr.opts.Topology.Load()
-	for range topology.SlotCount {
-		shard, next := topo.Shard(uint16(slot)), (slot+1)%topology.SlotCount
-		if topo.IsLocal(shard) {
-			mirror.SendDigest(r.mgr.opts.Shards.Get(shard), slot, r.mgr.opts.Log, l)
-			return next
-		}
-		slot = next
+// respond carries out a primary.Respond.
+func (r *remoteReplica) respond(id uint64, err error) {
+	if request, ok := r.requests[id]; ok {
+		request.done <- err
+		delete(r.requests, id)
+	} else if err != nil {
+		r.mgr.opts.Logger.Debug("cannot switch shards back yet", "to", r.member.Name, "error", err)
 	}
-	return slot
-}
-
-// replicatePromoted sends the replica any shards that are under-replicated after their promotion on this node, and has
-// the catalog add it to their in-sync sets.
-func (r *remoteReplica) replicatePromoted(ctx context.Context, l *replicaLink) error {
-	if !r.lacksShards(r.mgr.opts.Topology.Load()) {
-		return nil
-	}
-	inventory, err := r.fullSync(ctx, l)
-	if errors.Is(err, errFull) { // the replica keeps the shards that it already holds
-		r.warnFull()
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	l.assertSynchronous()
-	return r.mgr.opts.Catalog.AddReplica(ctx, r.id, r.syncedShards(inventory))
-}
-
-// lacksShards reports whether the replica has yet to confirm an under-replicated shard of this node. A shard that this
-// node serves for its preferred primary is not sent, so it counts only if the replica may have started from a copy.
-func (r *remoteReplica) lacksShards(topo *topology.Topology) bool {
-	for i := range topo.Assignments {
-		if a := &topo.Assignments[i]; a.Primary == topo.Self && !a.IsConfirmedOn(r.id.Member) &&
-			topo.IsUnderReplicated(i) && (a.PreferredPrimary == 0 || topo.ReplicationFactor > 2) {
-			return true
-		}
-	}
-	return false
 }

@@ -5,10 +5,12 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"maps"
 	"math"
 	"math/rand/v2"
 	"net"
 	"runtime"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -19,6 +21,8 @@ import (
 	"github.com/troupedb/troupe/actors/system"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/bench/slowtest"
+	"github.com/troupedb/troupe/coordinator/cluster"
+	"github.com/troupedb/troupe/coordinator/cluster/replication/primary"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/enginetest"
@@ -49,34 +53,78 @@ type pair struct {
 }
 
 // AddReplica implements Catalog.
-func (p *pair) AddReplica(_ context.Context, id topology.Replica, synced []topology.StoredShard) error {
+func (p *pair) AddReplica(_ context.Context, id topology.Replica, synced []topology.StoredShard) (uint64, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if id != (topology.Replica{Member: 2, IncarnationID: 2}) || len(synced) != shards {
-		p.t.Errorf("unexpected replica %v with shards %v", id, synced)
+	if id != (topology.Replica{Member: 2, IncarnationID: 2}) {
+		p.t.Errorf("unexpected replica %v", id)
 	}
 	p.inSyncSet = true
-	return nil
+	return p.changeLocked(func(topo *topology.Topology) {
+		topo.Members[0].InSync = []topology.Replica{id}
+		for _, s := range synced {
+			if a := &topo.Assignments[s.Shard]; a.Epoch == s.Epoch && a.Wanted.Contains(2) {
+				a.InSync, a.Stale = a.InSync.With(2), a.Stale.Without(2)
+			}
+		}
+	}), nil
 }
 
 // DropReplica implements Catalog.
-func (p *pair) DropReplica(_ context.Context, _ topology.Replica, _, retained bool) error {
-	p.forgotten.Store(!retained)
+func (p *pair) DropReplica(_ context.Context, _ topology.Replica, o cluster.DropOptions) (uint64, error) {
+	p.forgotten.Store(o.Forget)
 	time.Sleep(time.Millisecond)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.committedAtRemoval, p.inSyncSet = p.node.Log.Committed(), false
-	return nil
+	return p.changeLocked(func(topo *topology.Topology) {
+		topo.Members[0].InSync = nil
+		for i := range topo.Assignments {
+			topo.Assignments[i].InSync = topology.MemberSet{1}
+		}
+	}), nil
 }
 
 // Switchover implements Catalog.
-func (p *pair) Switchover(context.Context, topology.Replica, []topology.StoredShard, uint64, bool) error {
-	return errIncomplete
+func (p *pair) Switchover(context.Context, topology.Replica, []topology.StoredShard, uint64, bool) (uint64, error) {
+	return 0, errIncomplete
+}
+
+// change makes both nodes apply a changed copy of the topology.
+func (p *pair) change(f func(*topology.Topology)) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.changeLocked(f)
+}
+
+func (p *pair) changeLocked(f func(*topology.Topology)) (epoch uint64) {
+	topo := *p.topo.Load()
+	topo.Epoch++
+	topo.Members, topo.Assignments = slices.Clone(topo.Members), slices.Clone(topo.Assignments)
+	f(&topo)
+	p.topo.Advance(&topo)
+	p.applyOnReplica(&topo)
+	p.primary.ApplyTopology(&topo)
+	return topo.Epoch
+}
+
+// applyOnReplica makes the replica's node apply a topology, as member 2.
+func (p *pair) applyOnReplica(topo *topology.Topology) {
+	own := *topo
+	own.Self = 2
+	p.replica.ApplyTopology(&own)
+}
+
+// passTick lets a tick pass for the primary's state machine, without checking that the replica responds.
+func (p *pair) passTick() {
+	if r := p.primary.findRemote(2); r != nil && r.link.Load() == nil {
+		r.post(func() []primary.Action { return r.machine.OnTick(primary.Health{}) })
+	}
 }
 
 // newTestLink returns a link whose log never commits anything.
 func newTestLink(sock LinkWriter) *replicaLink {
-	return newLink(sock, clock.System(), changelog.New().Committed)
+	return newLink(sock, 2, clock.System(), changelog.New().Committed)
 }
 
 // faultyConn is the primary's end of a link. It can stall, or break after a number of bytes.
@@ -111,7 +159,9 @@ func newPair(t *testing.T, seed uint64, change ...func(*Options)) *pair {
 		Assignments: make([]topology.Assignment, shards),
 	}
 	for i := range topo.Assignments {
-		topo.Assignments[i] = topology.Assignment{Primary: 1, Epoch: 1}
+		topo.Assignments[i] = topology.Assignment{
+			Primary: 1, Epoch: 1, InSync: topology.MemberSet{1}, Wanted: topology.MemberSet{2},
+		}
 	}
 	p.topo = topology.NewStore(topo)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -126,8 +176,8 @@ func newPair(t *testing.T, seed uint64, change ...func(*Options)) *pair {
 			return math.MaxInt64
 		}},
 		Partitioned: func() bool { return false }, Logger: slog.New(slog.DiscardHandler),
-		CommandCount: func() uint64 { return 0 }, RetryDelay: time.Millisecond,
-		EnableLog: func(context.Context) error { return nil },
+		CommandCount: func() uint64 { return 0 },
+		EnableLog:    func(context.Context) error { return nil },
 		Dial: func(context.Context, *topology.Member) (net.Conn, error) {
 			p.links.Add(1)
 			c, err := net.Dial("tcp", l.Addr().String())
@@ -151,7 +201,7 @@ func newPair(t *testing.T, seed uint64, change ...func(*Options)) *pair {
 	}
 	o.Network = NewTestNetwork(t, seed%2 == 0)
 	p.replica = New(o)
-	p.replica.releaseUnneeded(topo) // A link starts only after the replica has applied the primary's topology.
+	p.applyOnReplica(topo) // A link starts only after the replica has applied the primary's topology.
 	var accepting sync.WaitGroup
 	accepting.Go(func() {
 		for {
@@ -189,13 +239,14 @@ func (p *pair) workUntil(desc string, cond func() bool) {
 			p.t.Fatal("timed out waiting for ", desc)
 		}
 		p.work(20)
+		p.passTick()
 	}
 }
 
 func (p *pair) synced() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.inSyncSet
+	return p.inSyncSet && len(p.topo.Load().InSyncReplicas(1)) == 1
 }
 
 // promoteAndCompare promotes the replica and compares it with the primary.
@@ -285,7 +336,7 @@ func TestUnresponsiveReplica(t *testing.T) {
 	if p.node.Log.Committed() == p.node.Log.Last() {
 		t.Fatal("records were committed without the replica")
 	}
-	for range suspectedTimeoutTicks {
+	for range primary.SuspectedSilentTicks {
 		p.primary.Tick()
 	}
 	if !p.synced() {
@@ -313,9 +364,9 @@ func TestLargeValue(t *testing.T) {
 	p.primary.ApplyTopology(p.topo.Load())
 	p.workUntil("the replica to be in sync", p.synced)
 	value := strings.Repeat("0123456789abcdef", 1<<20)
-	l := p.primary.remote[topology.Replica{Member: 2, IncarnationID: 2}].link.Load()
+	l := p.primary.findRemote(2).link.Load()
 	const tries = 50 // this goroutine may not be scheduled often enough during one transfer
-	for try, ticks := 0, 0; ticks <= suspectedTimeoutTicks; try++ {
+	for try, ticks := 0, 0; ticks <= primary.SuspectedSilentTicks; try++ {
 		if try == tries {
 			t.Fatalf("saw only %d partial acknowledgements", ticks)
 		}
@@ -352,7 +403,7 @@ func TestLinksResume(t *testing.T) {
 			p.work(300)
 			p.primary.Tick()
 			before := p.primary.Stats()
-			p.primary.remote[topology.Replica{Member: 2, IncarnationID: 2}].link.Load().fail(net.ErrClosed)
+			p.primary.findRemote(2).link.Load().fail(net.ErrClosed)
 			p.workUntil("a new link to resume", func() bool {
 				return p.primary.Stats().Resumed > before.Resumed && p.synced()
 			})
@@ -372,4 +423,107 @@ func (p *pair) HandleSeals(func(context.Context, topology.IncarnationID, uint64)
 type replicaCatalog struct{ Catalog }
 
 func (replicaCatalog) HandleSeals(func(context.Context, topology.IncarnationID, uint64) (uint64, uint64, error)) {
+}
+
+// place makes the replica hold exactly the given shards.
+func (p *pair) place(wanted ...int) {
+	p.change(func(topo *topology.Topology) {
+		for i := range topo.Assignments {
+			if a := &topo.Assignments[i]; slices.Contains(wanted, i) {
+				a.Wanted = topology.MemberSet{2}
+			} else {
+				a.Wanted, a.InSync = topology.MemberSet{}, topology.MemberSet{1}
+			}
+		}
+	})
+}
+
+// heldShards returns the shards that the replica holds once it has applied the log.
+func (p *pair) heldShards() []uint32 {
+	p.node.Log.Flush()
+	r := p.primary.findRemote(2)
+	if r == nil || r.link.Load() == nil {
+		return nil
+	}
+	response, _ := r.link.Load().request(p.t.Context(), requestCommittedInventory)
+	return slices.Sorted(maps.Keys(response.GetEpochs()))
+}
+
+// TestReplicaOfSomeShards changes the shards of a replica at random, while transactions span all shards and links
+// break. The replica must end up with exactly its shards, and none of them may have missed a change.
+func TestReplicaOfSomeShards(t *testing.T) {
+	for seed := range uint64(6) {
+		p := newPair(t, seed)
+		for range 12 {
+			p.place(p.node.Rand.Perm(shards)[:1+p.node.Rand.IntN(shards-1)]...)
+			p.work(200)
+			if p.node.Rand.IntN(2) == 0 {
+				p.workUntil("the replica to be in sync", p.synced)
+			}
+			if l := p.primary.findRemote(2).link.Load(); l != nil && p.node.Rand.IntN(3) == 0 {
+				l.fail(net.ErrClosed)
+			}
+		}
+		p.place(0, 2)
+		p.workUntil("the replica to hold its shards", func() bool {
+			return p.synced() && slices.Equal(p.heldShards(), []uint32{0, 2})
+		})
+		p.work(1000)
+		p.node.ResolveAll(false)
+		p.awaitCommit()
+		state, err := p.replica.TestingTakeReplica(1)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for n, s := range state.Shards {
+			if diff := p.node.Clients[n].Engine.KS.FirstDifference(s.KS, math.MaxInt); diff != "" {
+				t.Errorf("seed %d, shard %d: %s", seed, n, diff)
+			}
+		}
+		state.Close()
+	}
+}
+
+// TestOtherShardsAreNotSent verifies that a replica acknowledges the changes to other shards without receiving them.
+func TestOtherShardsAreNotSent(t *testing.T) {
+	p := newPair(t, 1)
+	p.place(1)
+	p.workUntil("the replica to be in sync", p.synced)
+	p.node.ResolveAll(false)
+	p.awaitCommit()
+	l, value := p.primary.findRemote(2).link.Load(), strings.Repeat("x", 1<<20)
+	before, _ := l.ackedBytes()
+	p.node.Shards[0].TestingCall(func(*engine.Engine) { p.node.Clients[0].DoArgs("SET", "large", value) })
+	p.awaitCommit()
+	if after, _ := l.ackedBytes(); after-before > 1000 || l.ackedPosition() != p.node.Log.Last() {
+		t.Errorf("the replica has received %d bytes, and is at %d of %d", after-before, l.ackedPosition(),
+			p.node.Log.Last())
+	}
+}
+
+// TestPrimarySurvivesPanic verifies that after a panic in the actor of a remote replica, the catalog drops the replica
+// before a new link brings it back.
+func TestPrimarySurvivesPanic(t *testing.T) {
+	p := newPair(t, 1)
+	p.primary.ApplyTopology(p.topo.Load())
+	p.workUntil("the replica to be in sync", p.synced)
+	p.primary.findRemote(2).post(func() []primary.Action { panic("injected") })
+	p.workUntil("the replica to be in sync again", func() bool { return p.links.Load() > 1 && p.synced() })
+	p.awaitCommit()
+	p.mu.Lock()
+	dropped := p.committedAtRemoval != 0
+	p.mu.Unlock()
+	if !dropped {
+		t.Error("the replica was never dropped")
+	}
+	p.promoteAndCompare()
+}
+
+func TestSyncSlotsKeepOneForRepairs(t *testing.T) {
+	var slots syncSlots
+	got := []bool{slots.acquire(1, false), slots.acquire(2, false), slots.acquire(2, true), slots.acquire(3, true)}
+	slots.release(1)
+	if got = append(got, slots.acquire(3, true)); !slices.Equal(got, []bool{true, false, true, false, true}) {
+		t.Errorf("got %v", got)
+	}
 }

@@ -2,7 +2,6 @@ package replication
 
 import (
 	"cmp"
-	"context"
 	"slices"
 
 	"github.com/troupedb/troupe/actors/topology"
@@ -61,16 +60,5 @@ func (mgr *Manager) collectStale(topo *topology.Topology, shards []int) {
 			case <-mgr.ctx.Done():
 			}
 		}
-	}
-}
-
-// forgetStale removes a replica that lacks memory from the stale members of this node's shards, so that it frees its
-// old copies. After an error, the next attempt to sync the replica repeats the call.
-func (r *remoteReplica) forgetStale(ctx context.Context) {
-	if topo := r.mgr.opts.Topology.Load(); !topo.HasStaleCopy(topo.Self, r.id.Member) {
-		return
-	}
-	if err := r.mgr.opts.Catalog.DropReplica(ctx, r.id, false, false); err != nil {
-		r.mgr.opts.Logger.Debug("cannot release stale replica yet", "replica", r.member.Name, "error", err)
 	}
 }

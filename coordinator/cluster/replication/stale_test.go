@@ -72,7 +72,7 @@ func TestStaleCopyIsFreed(t *testing.T) {
 	f.reassign(a, 1, 2, 3)
 	l := connect(t, 1, f.node.Log, f.replica)
 	f.node.ResolveAll(true)
-	if err := mirror.FullSync(t.Context(), f.node.Shards[0], l, nil); err != nil {
+	if err := mirror.FullSync(t.Context(), f.node.Shards[0], l, nil, false); err != nil {
 		t.Fatal(err)
 	}
 	f.awaitCommit()

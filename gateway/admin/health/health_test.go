@@ -154,11 +154,11 @@ func TestGracefulRestart(t *testing.T) {
 			topo.Members = append(topo.Members, m)
 		}
 		topo.Members[1].State, topo.Members[1].Restarting = state, true
-		topo.Members[2].InSync[0] = topology.Replica{Member: 1, IncarnationID: 1}
+		topo.Members[2].InSync = []topology.Replica{{Member: 1, IncarnationID: 1}}
 		topo.Assignments = []topology.Assignment{
-			{Primary: 1, InSync: topology.MemberSet{1}},
-			{Primary: 3, InSync: topology.MemberSet{3}, PreferredPrimary: 2},
-			{Primary: 3, InSync: topology.MemberSet{3, 1}},
+			{Primary: 1, InSync: topology.MemberSet{1}, Wanted: topology.MemberSet{2}},
+			{Primary: 3, InSync: topology.MemberSet{3}, Wanted: topology.MemberSet{2}, PreferredPrimary: 2},
+			{Primary: 3, InSync: topology.MemberSet{3, 1}, Wanted: topology.MemberSet{1}},
 		}
 		st := control.StatusOf(topo)
 		for _, n := range st.Nodes {
@@ -168,7 +168,7 @@ func TestGracefulRestart(t *testing.T) {
 		}
 		findings := Evaluate(&Cluster{Status: st, Nodes: []stats.NodeReport{{Vitals: stats.Vitals{ReplaceAfter: 90}}}})
 		if len(findings) != 1 || findings[0].Name != "node_restarting" ||
-			!strings.Contains(findings[0].Detail, "down for 90 s (replace-after). Until then, 3 shards are under") {
+			!strings.Contains(findings[0].Detail, "down for 90 s (replace-after). Until then, 2 shards are under") {
 			t.Errorf("%s: %+v", state, findings)
 		}
 	}

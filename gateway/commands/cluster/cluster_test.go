@@ -190,11 +190,12 @@ func TestReplicaCounts(t *testing.T) {
 		for i := range topo.Members {
 			topo.Members[i].IncarnationID = topology.IncarnationID(i + 1)
 		}
-		topo.Members[0].InSync[0] = topology.Replica{Member: 2, IncarnationID: 2}
-		topo.Members[1].InSync[0] = topology.Replica{Member: 1, IncarnationID: 1}
+		topo.Members[0].InSync = []topology.Replica{{Member: 2, IncarnationID: 2}}
+		topo.Members[1].InSync = []topology.Replica{{Member: 1, IncarnationID: 1}}
 		for i := range topo.Assignments {
 			topo.Assignments[i].InSync = topology.NewMemberSet(topo.Assignments[i].Primary, 1, 2)
 		}
+		topo.Assignments[3].InSync = topology.MemberSet{3}
 	})
 	c, clusterMode := servertest.Dial(t, node), servertest.DialAt(t, node.ClusterModeAddr())
 	c.Expect("ROLE", `["master" :0 [["10.0.0.2" "6380" "0"]]]`)
@@ -217,7 +218,9 @@ func TestReplicaCounts(t *testing.T) {
 	for node.Server.Stats.Blocked.Load() == 0 {
 		time.Sleep(time.Millisecond)
 	}
-	applyChange(func(topo *topology.Topology) { topo.Assignments[3].Primary = 1 })
+	applyChange(func(topo *topology.Topology) {
+		topo.Assignments[3].Primary, topo.Assignments[3].InSync = 1, topology.MemberSet{1, 2}
+	})
 	if got := <-waiting; got != ":1" {
 		t.Errorf("WAIT: %s", got)
 	}

@@ -62,7 +62,7 @@ func (h *handlers) role(s *session.Session, r *session.LocalCall) {
 	}
 }
 
-// inSyncReplicas returns the members that hold an in-sync replica of all of this node's shards.
+// inSyncReplicas returns the members that hold in-sync replicas of this node's shards.
 func inSyncReplicas(s *session.Session) []*topology.Member {
 	topo := s.Server.Topology.Load()
 	return topo.InSyncReplicas(topo.Self)

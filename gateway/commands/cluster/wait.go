@@ -67,7 +67,7 @@ func (h *handlers) wait(s *session.Session, r *session.LocalCall) {
 	count := func() int64 {
 		topo := s.Server.Topology.Load()
 		if s.Port.ClusterMode {
-			return int64(len(topo.InSyncReplicas(topo.Self)) + downstreamAcks())
+			return int64(topo.ReplicaCount(topo.Self, nil) + downstreamAcks())
 		}
 		return int64(topo.FaultTolerance() + downstreamAcks())
 	}

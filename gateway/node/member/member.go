@@ -65,6 +65,11 @@ func (m *Member) MaxMemory() int64 { return m.opts.Shards.Config().MaxMemory }
 // Stall implements cluster.Reporter.
 func (m *Member) Stall() cluster.Stall { return m.opts.Watchdog.Stall() }
 
+// UnusableReplicas implements cluster.Reporter.
+func (m *Member) UnusableReplicas() []topology.MemberNumber {
+	return m.opts.Replication.UnusableReplicas()
+}
+
 // DurableOffset implements cluster.Reporter.
 func (m *Member) DurableOffset() uint64 {
 	if m.opts.Journal == nil {

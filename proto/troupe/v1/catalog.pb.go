@@ -47,6 +47,7 @@ type CatalogEntry struct {
 	//	*CatalogEntry_Balance
 	//	*CatalogEntry_ReplicaAdd
 	//	*CatalogEntry_ReplicaDrop
+	//	*CatalogEntry_PlaceReplicas
 	//	*CatalogEntry_Failover
 	//	*CatalogEntry_RaiseVersion
 	//	*CatalogEntry_GracefulRestart
@@ -278,6 +279,15 @@ func (x *CatalogEntry) GetReplicaDrop() *CatalogReplicaDrop {
 	return nil
 }
 
+func (x *CatalogEntry) GetPlaceReplicas() *CatalogPlaceReplicas {
+	if x != nil {
+		if x, ok := x.Change.(*CatalogEntry_PlaceReplicas); ok {
+			return x.PlaceReplicas
+		}
+	}
+	return nil
+}
+
 func (x *CatalogEntry) GetFailover() *CatalogFailover {
 	if x != nil {
 		if x, ok := x.Change.(*CatalogEntry_Failover); ok {
@@ -457,6 +467,10 @@ type CatalogEntry_ReplicaDrop struct {
 	ReplicaDrop *CatalogReplicaDrop `protobuf:"bytes,19,opt,name=replica_drop,json=replicaDrop,proto3,oneof"`
 }
 
+type CatalogEntry_PlaceReplicas struct {
+	PlaceReplicas *CatalogPlaceReplicas `protobuf:"bytes,20,opt,name=place_replicas,json=placeReplicas,proto3,oneof"`
+}
+
 type CatalogEntry_Failover struct {
 	Failover *CatalogFailover `protobuf:"bytes,21,opt,name=failover,proto3,oneof"`
 }
@@ -538,6 +552,8 @@ func (*CatalogEntry_Balance) isCatalogEntry_Change() {}
 func (*CatalogEntry_ReplicaAdd) isCatalogEntry_Change() {}
 
 func (*CatalogEntry_ReplicaDrop) isCatalogEntry_Change() {}
+
+func (*CatalogEntry_PlaceReplicas) isCatalogEntry_Change() {}
 
 func (*CatalogEntry_Failover) isCatalogEntry_Change() {}
 
@@ -1589,6 +1605,8 @@ type CatalogMoveBegin struct {
 	To []byte `protobuf:"bytes,3,opt,name=to,proto3" json:"to,omitempty"`
 	// If it is not 0, only the slots from this one onward move, and they become a new shard.
 	SplitAt uint32 `protobuf:"varint,4,opt,name=split_at,json=splitAt,proto3" json:"split_at,omitempty"`
+	// The numbers of the members that become the replicas of the shard, or of the new shard, at the target.
+	Replicas []uint32 `protobuf:"varint,5,rep,packed,name=replicas,proto3" json:"replicas,omitempty"`
 	// Why the shard moves, for display only. It is 0 if an operator requested the move.
 	Reason        uint32 `protobuf:"varint,50,opt,name=reason,proto3" json:"reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1651,6 +1669,13 @@ func (x *CatalogMoveBegin) GetSplitAt() uint32 {
 		return x.SplitAt
 	}
 	return 0
+}
+
+func (x *CatalogMoveBegin) GetReplicas() []uint32 {
+	if x != nil {
+		return x.Replicas
+	}
+	return nil
 }
 
 func (x *CatalogMoveBegin) GetReason() uint32 {
@@ -2359,8 +2384,115 @@ func (x *CatalogIncarnation) GetIncarnation() uint64 {
 	return 0
 }
 
-// CatalogReplicaAdd adds a replica to a primary's in-sync set. The replica holds the primary's whole log, and the
-// primary commits nothing without it from now on. The entry is repeated when the replica has gained shards.
+// CatalogPlaceReplicas chooses the replicas that shards should have. Their primaries then sync those replicas.
+type CatalogPlaceReplicas struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Placements    []*CatalogPlacement    `protobuf:"bytes,1,rep,name=placements,proto3" json:"placements,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CatalogPlaceReplicas) Reset() {
+	*x = CatalogPlaceReplicas{}
+	mi := &file_troupe_v1_catalog_proto_msgTypes[30]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CatalogPlaceReplicas) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CatalogPlaceReplicas) ProtoMessage() {}
+
+func (x *CatalogPlaceReplicas) ProtoReflect() protoreflect.Message {
+	mi := &file_troupe_v1_catalog_proto_msgTypes[30]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CatalogPlaceReplicas.ProtoReflect.Descriptor instead.
+func (*CatalogPlaceReplicas) Descriptor() ([]byte, []int) {
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{30}
+}
+
+func (x *CatalogPlaceReplicas) GetPlacements() []*CatalogPlacement {
+	if x != nil {
+		return x.Placements
+	}
+	return nil
+}
+
+// CatalogPlacement names the wanted replicas of one shard. It is ignored if the shard's epoch has changed.
+type CatalogPlacement struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Shard uint32                 `protobuf:"varint,1,opt,name=shard,proto3" json:"shard,omitempty"`
+	Epoch uint64                 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	// Member numbers.
+	Replicas      []uint32 `protobuf:"varint,3,rep,packed,name=replicas,proto3" json:"replicas,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CatalogPlacement) Reset() {
+	*x = CatalogPlacement{}
+	mi := &file_troupe_v1_catalog_proto_msgTypes[31]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CatalogPlacement) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CatalogPlacement) ProtoMessage() {}
+
+func (x *CatalogPlacement) ProtoReflect() protoreflect.Message {
+	mi := &file_troupe_v1_catalog_proto_msgTypes[31]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CatalogPlacement.ProtoReflect.Descriptor instead.
+func (*CatalogPlacement) Descriptor() ([]byte, []int) {
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{31}
+}
+
+func (x *CatalogPlacement) GetShard() uint32 {
+	if x != nil {
+		return x.Shard
+	}
+	return 0
+}
+
+func (x *CatalogPlacement) GetEpoch() uint64 {
+	if x != nil {
+		return x.Epoch
+	}
+	return 0
+}
+
+func (x *CatalogPlacement) GetReplicas() []uint32 {
+	if x != nil {
+		return x.Replicas
+	}
+	return nil
+}
+
+// CatalogReplicaAdd lists a replica of a primary's log. The replica has stored every committed position, and the primary
+// commits nothing without it from now on. The entry is repeated when the replica has gained shards.
 type CatalogReplicaAdd struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Primary *CatalogIncarnation    `protobuf:"bytes,1,opt,name=primary,proto3" json:"primary,omitempty"`
@@ -2375,7 +2507,7 @@ type CatalogReplicaAdd struct {
 
 func (x *CatalogReplicaAdd) Reset() {
 	*x = CatalogReplicaAdd{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[30]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2387,7 +2519,7 @@ func (x *CatalogReplicaAdd) String() string {
 func (*CatalogReplicaAdd) ProtoMessage() {}
 
 func (x *CatalogReplicaAdd) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[30]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2400,7 +2532,7 @@ func (x *CatalogReplicaAdd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogReplicaAdd.ProtoReflect.Descriptor instead.
 func (*CatalogReplicaAdd) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{30}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *CatalogReplicaAdd) GetPrimary() *CatalogIncarnation {
@@ -2431,7 +2563,8 @@ func (x *CatalogReplicaAdd) GetShards() []*CatalogStoredShard {
 	return nil
 }
 
-// CatalogReplicaDrop removes a replica from a primary's in-sync set. The replica may miss writes from now on.
+// CatalogReplicaDrop removes a replica from the in-sync sets of a primary's log and of all its shards. The replica may
+// miss writes from now on.
 type CatalogReplicaDrop struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Primary *CatalogIncarnation    `protobuf:"bytes,1,opt,name=primary,proto3" json:"primary,omitempty"`
@@ -2442,14 +2575,16 @@ type CatalogReplicaDrop struct {
 	// The primary cannot reach any other member. The leader then decides whether to fail it over instead.
 	Isolated bool `protobuf:"varint,4,opt,name=isolated,proto3" json:"isolated,omitempty"`
 	// The replica keeps its data, so it can be promoted as a last resort if the primary's data is lost.
-	Retained      bool `protobuf:"varint,5,opt,name=retained,proto3" json:"retained,omitempty"`
+	Retained bool `protobuf:"varint,5,opt,name=retained,proto3" json:"retained,omitempty"`
+	// The primary believes that no shard needs the replica. The entry is refused if that is no longer true.
+	Idle          bool `protobuf:"varint,6,opt,name=idle,proto3" json:"idle,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CatalogReplicaDrop) Reset() {
 	*x = CatalogReplicaDrop{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[31]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2461,7 +2596,7 @@ func (x *CatalogReplicaDrop) String() string {
 func (*CatalogReplicaDrop) ProtoMessage() {}
 
 func (x *CatalogReplicaDrop) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[31]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2474,7 +2609,7 @@ func (x *CatalogReplicaDrop) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogReplicaDrop.ProtoReflect.Descriptor instead.
 func (*CatalogReplicaDrop) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{31}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *CatalogReplicaDrop) GetPrimary() *CatalogIncarnation {
@@ -2512,24 +2647,32 @@ func (x *CatalogReplicaDrop) GetRetained() bool {
 	return false
 }
 
-// CatalogFailover is the entry of a failover. It ends the log of a primary that can no longer serve, and promotes one
-// of its replicas.
+func (x *CatalogReplicaDrop) GetIdle() bool {
+	if x != nil {
+		return x.Idle
+	}
+	return false
+}
+
+// CatalogFailover is the entry of a failover. It ends the log of a primary that can no longer serve, and promotes a
+// replica for each of its shards.
 type CatalogFailover struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The primary that is replaced. It may still be running, unless ended is set.
-	Primary   *CatalogIncarnation `protobuf:"bytes,1,opt,name=primary,proto3" json:"primary,omitempty"`
-	Candidate *CatalogIncarnation `protobuf:"bytes,2,opt,name=candidate,proto3" json:"candidate,omitempty"`
-	At        int64               `protobuf:"varint,3,opt,name=at,proto3" json:"at,omitempty"`
-	Keys      []*CatalogKeys      `protobuf:"bytes,4,rep,name=keys,proto3" json:"keys,omitempty"`
+	Primary *CatalogIncarnation `protobuf:"bytes,1,opt,name=primary,proto3" json:"primary,omitempty"`
+	// The replicas that the leader wants to promote, best first. There is at least one.
+	Candidates []*CatalogIncarnation `protobuf:"bytes,2,rep,name=candidates,proto3" json:"candidates,omitempty"`
+	At         int64                 `protobuf:"varint,3,opt,name=at,proto3" json:"at,omitempty"`
+	Keys       []*CatalogKeys        `protobuf:"bytes,4,rep,name=keys,proto3" json:"keys,omitempty"`
 	// The primary is known to have stopped, so its member need not be declared down first.
 	Ended bool `protobuf:"varint,5,opt,name=ended,proto3" json:"ended,omitempty"`
 	// How long the primary had been unresponsive. It is 0 if unknown.
 	UnresponsiveMillis int64 `protobuf:"varint,6,opt,name=unresponsive_millis,json=unresponsiveMillis,proto3" json:"unresponsive_millis,omitempty"`
-	// The log has not been sealed, so there are no reporters and no cut. The candidate applies everything that it has.
-	// Only such an entry can promote a replica that is not in sync.
+	// The log has not been sealed, so there are no reporters and no cut. The first candidate applies everything that
+	// it has. Only such an entry can name a candidate that is not in sync.
 	LastResort bool `protobuf:"varint,7,opt,name=last_resort,json=lastResort,proto3" json:"last_resort,omitempty"`
-	// The primary may still hold its catalog lease. The entry is rejected unless the candidate is an in-sync replica that
-	// holds all of the primary's shards, because only such a replica can keep the primary from serving them.
+	// The primary may still hold its catalog lease. The entry is rejected unless the candidates are in-sync replicas that
+	// together hold all of the primary's shards, because only such replicas can keep the primary from serving them.
 	Early bool `protobuf:"varint,8,opt,name=early,proto3" json:"early,omitempty"`
 	// The primary asks for an early failover because its disk has failed. The entry is rejected unless the cluster can
 	// spare the member.
@@ -2539,15 +2682,17 @@ type CatalogFailover struct {
 	LogVersion uint64 `protobuf:"varint,10,opt,name=log_version,json=logVersion,proto3" json:"log_version,omitempty"`
 	// The position at which the log ends, which is the lowest stored position that was reported.
 	Cut uint64 `protobuf:"varint,11,opt,name=cut,proto3" json:"cut,omitempty"`
-	// The incarnation IDs of the in-sync replicas that have reported. They must include the candidate.
-	Reporters     []uint32 `protobuf:"varint,12,rep,packed,name=reporters,proto3" json:"reporters,omitempty"`
+	// The incarnation IDs of the in-sync replicas that have reported.
+	Reporters []uint32 `protobuf:"varint,12,rep,packed,name=reporters,proto3" json:"reporters,omitempty"`
+	// The primary's data is known to be gone, so the failover may proceed although no candidate holds some of its shards.
+	Partial       bool `protobuf:"varint,13,opt,name=partial,proto3" json:"partial,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CatalogFailover) Reset() {
 	*x = CatalogFailover{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[32]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2559,7 +2704,7 @@ func (x *CatalogFailover) String() string {
 func (*CatalogFailover) ProtoMessage() {}
 
 func (x *CatalogFailover) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[32]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2572,7 +2717,7 @@ func (x *CatalogFailover) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogFailover.ProtoReflect.Descriptor instead.
 func (*CatalogFailover) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{32}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *CatalogFailover) GetPrimary() *CatalogIncarnation {
@@ -2582,9 +2727,9 @@ func (x *CatalogFailover) GetPrimary() *CatalogIncarnation {
 	return nil
 }
 
-func (x *CatalogFailover) GetCandidate() *CatalogIncarnation {
+func (x *CatalogFailover) GetCandidates() []*CatalogIncarnation {
 	if x != nil {
-		return x.Candidate
+		return x.Candidates
 	}
 	return nil
 }
@@ -2659,6 +2804,13 @@ func (x *CatalogFailover) GetReporters() []uint32 {
 	return nil
 }
 
+func (x *CatalogFailover) GetPartial() bool {
+	if x != nil {
+		return x.Partial
+	}
+	return false
+}
+
 // CatalogRaiseVersion activates a new cluster version. It lists the incarnations of all members, each of which supports
 // that version.
 type CatalogRaiseVersion struct {
@@ -2671,7 +2823,7 @@ type CatalogRaiseVersion struct {
 
 func (x *CatalogRaiseVersion) Reset() {
 	*x = CatalogRaiseVersion{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[33]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2683,7 +2835,7 @@ func (x *CatalogRaiseVersion) String() string {
 func (*CatalogRaiseVersion) ProtoMessage() {}
 
 func (x *CatalogRaiseVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[33]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2696,7 +2848,7 @@ func (x *CatalogRaiseVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogRaiseVersion.ProtoReflect.Descriptor instead.
 func (*CatalogRaiseVersion) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{33}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *CatalogRaiseVersion) GetClusterVersion() uint32 {
@@ -2730,7 +2882,7 @@ type CatalogGracefulRestart struct {
 
 func (x *CatalogGracefulRestart) Reset() {
 	*x = CatalogGracefulRestart{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[34]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2742,7 +2894,7 @@ func (x *CatalogGracefulRestart) String() string {
 func (*CatalogGracefulRestart) ProtoMessage() {}
 
 func (x *CatalogGracefulRestart) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[34]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2755,7 +2907,7 @@ func (x *CatalogGracefulRestart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogGracefulRestart.ProtoReflect.Descriptor instead.
 func (*CatalogGracefulRestart) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{34}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *CatalogGracefulRestart) GetIncarnation() *CatalogIncarnation {
@@ -2799,7 +2951,7 @@ type CatalogStop struct {
 
 func (x *CatalogStop) Reset() {
 	*x = CatalogStop{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[35]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2811,7 +2963,7 @@ func (x *CatalogStop) String() string {
 func (*CatalogStop) ProtoMessage() {}
 
 func (x *CatalogStop) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[35]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2824,7 +2976,7 @@ func (x *CatalogStop) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogStop.ProtoReflect.Descriptor instead.
 func (*CatalogStop) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{35}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *CatalogStop) GetIncarnation() *CatalogIncarnation {
@@ -2860,7 +3012,7 @@ type CatalogSwitchover struct {
 
 func (x *CatalogSwitchover) Reset() {
 	*x = CatalogSwitchover{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[36]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2872,7 +3024,7 @@ func (x *CatalogSwitchover) String() string {
 func (*CatalogSwitchover) ProtoMessage() {}
 
 func (x *CatalogSwitchover) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[36]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2885,7 +3037,7 @@ func (x *CatalogSwitchover) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogSwitchover.ProtoReflect.Descriptor instead.
 func (*CatalogSwitchover) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{36}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *CatalogSwitchover) GetPrimary() *CatalogIncarnation {
@@ -2941,7 +3093,7 @@ type CatalogKeys struct {
 
 func (x *CatalogKeys) Reset() {
 	*x = CatalogKeys{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[37]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2953,7 +3105,7 @@ func (x *CatalogKeys) String() string {
 func (*CatalogKeys) ProtoMessage() {}
 
 func (x *CatalogKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[37]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2966,7 +3118,7 @@ func (x *CatalogKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogKeys.ProtoReflect.Descriptor instead.
 func (*CatalogKeys) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{37}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *CatalogKeys) GetShard() uint32 {
@@ -2995,7 +3147,7 @@ type CatalogPrimary struct {
 
 func (x *CatalogPrimary) Reset() {
 	*x = CatalogPrimary{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[38]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3007,7 +3159,7 @@ func (x *CatalogPrimary) String() string {
 func (*CatalogPrimary) ProtoMessage() {}
 
 func (x *CatalogPrimary) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[38]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3020,7 +3172,7 @@ func (x *CatalogPrimary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogPrimary.ProtoReflect.Descriptor instead.
 func (*CatalogPrimary) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{38}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *CatalogPrimary) GetShard() uint32 {
@@ -3096,7 +3248,7 @@ type CatalogMember struct {
 
 func (x *CatalogMember) Reset() {
 	*x = CatalogMember{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[39]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3108,7 +3260,7 @@ func (x *CatalogMember) String() string {
 func (*CatalogMember) ProtoMessage() {}
 
 func (x *CatalogMember) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[39]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3121,7 +3273,7 @@ func (x *CatalogMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogMember.ProtoReflect.Descriptor instead.
 func (*CatalogMember) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{39}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *CatalogMember) GetId() []byte {
@@ -3369,7 +3521,7 @@ type CatalogAnnounced struct {
 
 func (x *CatalogAnnounced) Reset() {
 	*x = CatalogAnnounced{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[40]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3381,7 +3533,7 @@ func (x *CatalogAnnounced) String() string {
 func (*CatalogAnnounced) ProtoMessage() {}
 
 func (x *CatalogAnnounced) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[40]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3394,7 +3546,7 @@ func (x *CatalogAnnounced) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogAnnounced.ProtoReflect.Descriptor instead.
 func (*CatalogAnnounced) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{40}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *CatalogAnnounced) GetIp() []byte {
@@ -3443,7 +3595,7 @@ type CatalogReplica struct {
 
 func (x *CatalogReplica) Reset() {
 	*x = CatalogReplica{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[41]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3455,7 +3607,7 @@ func (x *CatalogReplica) String() string {
 func (*CatalogReplica) ProtoMessage() {}
 
 func (x *CatalogReplica) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[41]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3468,7 +3620,7 @@ func (x *CatalogReplica) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogReplica.ProtoReflect.Descriptor instead.
 func (*CatalogReplica) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{41}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *CatalogReplica) GetMember() uint32 {
@@ -3516,16 +3668,21 @@ type CatalogShard struct {
 	BaseLog      uint32 `protobuf:"varint,20,opt,name=base_log,json=baseLog,proto3" json:"base_log,omitempty"`
 	BasePosition uint64 `protobuf:"varint,21,opt,name=base_position,json=basePosition,proto3" json:"base_position,omitempty"`
 	// The member numbers of the in-sync set, of its inherited replicas, and of the stale members.
-	InSync        []uint32 `protobuf:"varint,22,rep,packed,name=in_sync,json=inSync,proto3" json:"in_sync,omitempty"`
-	Inherited     []uint32 `protobuf:"varint,23,rep,packed,name=inherited,proto3" json:"inherited,omitempty"`
-	Stale         []uint32 `protobuf:"varint,24,rep,packed,name=stale,proto3" json:"stale,omitempty"`
+	InSync    []uint32 `protobuf:"varint,22,rep,packed,name=in_sync,json=inSync,proto3" json:"in_sync,omitempty"`
+	Inherited []uint32 `protobuf:"varint,23,rep,packed,name=inherited,proto3" json:"inherited,omitempty"`
+	Stale     []uint32 `protobuf:"varint,24,rep,packed,name=stale,proto3" json:"stale,omitempty"`
+	// The member numbers of the inherited replicas that the primary has yet to link to.
+	Unlinked []uint32 `protobuf:"varint,25,rep,packed,name=unlinked,proto3" json:"unlinked,omitempty"`
+	// The member numbers of the replicas that the shard should have, and of those at the target of the move in progress.
+	Wanted        []uint32 `protobuf:"varint,26,rep,packed,name=wanted,proto3" json:"wanted,omitempty"`
+	MoveReplicas  []uint32 `protobuf:"varint,27,rep,packed,name=move_replicas,json=moveReplicas,proto3" json:"move_replicas,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CatalogShard) Reset() {
 	*x = CatalogShard{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[42]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3537,7 +3694,7 @@ func (x *CatalogShard) String() string {
 func (*CatalogShard) ProtoMessage() {}
 
 func (x *CatalogShard) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[42]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3550,7 +3707,7 @@ func (x *CatalogShard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogShard.ProtoReflect.Descriptor instead.
 func (*CatalogShard) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{42}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *CatalogShard) GetPrimary() uint32 {
@@ -3700,6 +3857,27 @@ func (x *CatalogShard) GetStale() []uint32 {
 	return nil
 }
 
+func (x *CatalogShard) GetUnlinked() []uint32 {
+	if x != nil {
+		return x.Unlinked
+	}
+	return nil
+}
+
+func (x *CatalogShard) GetWanted() []uint32 {
+	if x != nil {
+		return x.Wanted
+	}
+	return nil
+}
+
+func (x *CatalogShard) GetMoveReplicas() []uint32 {
+	if x != nil {
+		return x.MoveReplicas
+	}
+	return nil
+}
+
 // CatalogSnapshot is the complete state of the catalog. Repeated fields have a deterministic order.
 type CatalogSnapshot struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -3749,7 +3927,7 @@ type CatalogSnapshot struct {
 
 func (x *CatalogSnapshot) Reset() {
 	*x = CatalogSnapshot{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[43]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3761,7 +3939,7 @@ func (x *CatalogSnapshot) String() string {
 func (*CatalogSnapshot) ProtoMessage() {}
 
 func (x *CatalogSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[43]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3774,7 +3952,7 @@ func (x *CatalogSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogSnapshot.ProtoReflect.Descriptor instead.
 func (*CatalogSnapshot) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{43}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *CatalogSnapshot) GetApplied() uint64 {
@@ -3988,7 +4166,7 @@ type CatalogLoss struct {
 
 func (x *CatalogLoss) Reset() {
 	*x = CatalogLoss{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[44]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4000,7 +4178,7 @@ func (x *CatalogLoss) String() string {
 func (*CatalogLoss) ProtoMessage() {}
 
 func (x *CatalogLoss) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[44]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4013,7 +4191,7 @@ func (x *CatalogLoss) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogLoss.ProtoReflect.Descriptor instead.
 func (*CatalogLoss) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{44}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *CatalogLoss) GetId() uint64 {
@@ -4068,7 +4246,7 @@ type CatalogAcknowledgeLoss struct {
 
 func (x *CatalogAcknowledgeLoss) Reset() {
 	*x = CatalogAcknowledgeLoss{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[45]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4080,7 +4258,7 @@ func (x *CatalogAcknowledgeLoss) String() string {
 func (*CatalogAcknowledgeLoss) ProtoMessage() {}
 
 func (x *CatalogAcknowledgeLoss) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[45]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4093,7 +4271,7 @@ func (x *CatalogAcknowledgeLoss) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogAcknowledgeLoss.ProtoReflect.Descriptor instead.
 func (*CatalogAcknowledgeLoss) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{45}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *CatalogAcknowledgeLoss) GetThrough() uint64 {
@@ -4122,7 +4300,7 @@ type CatalogFailoverEvent struct {
 
 func (x *CatalogFailoverEvent) Reset() {
 	*x = CatalogFailoverEvent{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[46]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4134,7 +4312,7 @@ func (x *CatalogFailoverEvent) String() string {
 func (*CatalogFailoverEvent) ProtoMessage() {}
 
 func (x *CatalogFailoverEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[46]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4147,7 +4325,7 @@ func (x *CatalogFailoverEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogFailoverEvent.ProtoReflect.Descriptor instead.
 func (*CatalogFailoverEvent) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{46}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *CatalogFailoverEvent) GetFrom() uint32 {
@@ -4221,7 +4399,7 @@ type CatalogPreviousIncarnation struct {
 
 func (x *CatalogPreviousIncarnation) Reset() {
 	*x = CatalogPreviousIncarnation{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[47]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4233,7 +4411,7 @@ func (x *CatalogPreviousIncarnation) String() string {
 func (*CatalogPreviousIncarnation) ProtoMessage() {}
 
 func (x *CatalogPreviousIncarnation) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[47]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4246,7 +4424,7 @@ func (x *CatalogPreviousIncarnation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogPreviousIncarnation.ProtoReflect.Descriptor instead.
 func (*CatalogPreviousIncarnation) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{47}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *CatalogPreviousIncarnation) GetIncarnationId() uint32 {
@@ -4281,7 +4459,7 @@ var File_troupe_v1_catalog_proto protoreflect.FileDescriptor
 
 const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\n" +
-	"\x17troupe/v1/catalog.proto\x12\ttroupe.v1\"\xd2\x0e\n" +
+	"\x17troupe/v1/catalog.proto\x12\ttroupe.v1\"\x9c\x0f\n" +
 	"\fCatalogEntry\x12\x18\n" +
 	"\arequest\x18\x01 \x01(\x04R\arequest\x12;\n" +
 	"\tbootstrap\x18\x02 \x01(\v2\x1b.troupe.v1.CatalogBootstrapH\x00R\tbootstrap\x12,\n" +
@@ -4308,7 +4486,8 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\abalance\x18\x11 \x01(\v2\x19.troupe.v1.CatalogBalanceH\x00R\abalance\x12?\n" +
 	"\vreplica_add\x18\x12 \x01(\v2\x1c.troupe.v1.CatalogReplicaAddH\x00R\n" +
 	"replicaAdd\x12B\n" +
-	"\freplica_drop\x18\x13 \x01(\v2\x1d.troupe.v1.CatalogReplicaDropH\x00R\vreplicaDrop\x128\n" +
+	"\freplica_drop\x18\x13 \x01(\v2\x1d.troupe.v1.CatalogReplicaDropH\x00R\vreplicaDrop\x12H\n" +
+	"\x0eplace_replicas\x18\x14 \x01(\v2\x1f.troupe.v1.CatalogPlaceReplicasH\x00R\rplaceReplicas\x128\n" +
 	"\bfailover\x18\x15 \x01(\v2\x1a.troupe.v1.CatalogFailoverH\x00R\bfailover\x12E\n" +
 	"\rraise_version\x18\x16 \x01(\v2\x1e.troupe.v1.CatalogRaiseVersionH\x00R\fraiseVersion\x12N\n" +
 	"\x10graceful_restart\x18\x17 \x01(\v2!.troupe.v1.CatalogGracefulRestartH\x00R\x0fgracefulRestart\x12>\n" +
@@ -4393,12 +4572,13 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x0e\n" +
 	"\x02at\x18\x02 \x01(\x03R\x02at\x12*\n" +
 	"\x04keys\x18\x03 \x03(\v2\x16.troupe.v1.CatalogKeysR\x04keys\x127\n" +
-	"\tprimaries\x18\x04 \x03(\v2\x19.troupe.v1.CatalogPrimaryR\tprimaries\"\x81\x01\n" +
+	"\tprimaries\x18\x04 \x03(\v2\x19.troupe.v1.CatalogPrimaryR\tprimaries\"\x9d\x01\n" +
 	"\x10CatalogMoveBegin\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x0e\n" +
 	"\x02to\x18\x03 \x01(\fR\x02to\x12\x19\n" +
-	"\bsplit_at\x18\x04 \x01(\rR\asplitAt\x12\x16\n" +
+	"\bsplit_at\x18\x04 \x01(\rR\asplitAt\x12\x1a\n" +
+	"\breplicas\x18\x05 \x03(\rR\breplicas\x12\x16\n" +
 	"\x06reason\x182 \x01(\rR\x06reason\"=\n" +
 	"\x11CatalogMoveCommit\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x12\n" +
@@ -4439,23 +4619,34 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\x06paused\x18\x01 \x01(\bR\x06paused\"F\n" +
 	"\x12CatalogIncarnation\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12 \n" +
-	"\vincarnation\x18\x02 \x01(\x04R\vincarnation\"\xdd\x01\n" +
+	"\vincarnation\x18\x02 \x01(\x04R\vincarnation\"S\n" +
+	"\x14CatalogPlaceReplicas\x12;\n" +
+	"\n" +
+	"placements\x18\x01 \x03(\v2\x1b.troupe.v1.CatalogPlacementR\n" +
+	"placements\"Z\n" +
+	"\x10CatalogPlacement\x12\x14\n" +
+	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x14\n" +
+	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x1a\n" +
+	"\breplicas\x18\x03 \x03(\rR\breplicas\"\xdd\x01\n" +
 	"\x11CatalogReplicaAdd\x127\n" +
 	"\aprimary\x18\x01 \x01(\v2\x1d.troupe.v1.CatalogIncarnationR\aprimary\x127\n" +
 	"\areplica\x18\x02 \x01(\v2\x1d.troupe.v1.CatalogIncarnationR\areplica\x12\x1f\n" +
 	"\vlog_version\x18\x03 \x01(\x04R\n" +
 	"logVersion\x125\n" +
-	"\x06shards\x18\x04 \x03(\v2\x1d.troupe.v1.CatalogStoredShardR\x06shards\"\xdf\x01\n" +
+	"\x06shards\x18\x04 \x03(\v2\x1d.troupe.v1.CatalogStoredShardR\x06shards\"\xf3\x01\n" +
 	"\x12CatalogReplicaDrop\x127\n" +
 	"\aprimary\x18\x01 \x01(\v2\x1d.troupe.v1.CatalogIncarnationR\aprimary\x127\n" +
 	"\areplica\x18\x02 \x01(\v2\x1d.troupe.v1.CatalogIncarnationR\areplica\x12\x1f\n" +
 	"\vlog_version\x18\x03 \x01(\x04R\n" +
 	"logVersion\x12\x1a\n" +
 	"\bisolated\x18\x04 \x01(\bR\bisolated\x12\x1a\n" +
-	"\bretained\x18\x05 \x01(\bR\bretained\"\xad\x03\n" +
+	"\bretained\x18\x05 \x01(\bR\bretained\x12\x12\n" +
+	"\x04idle\x18\x06 \x01(\bR\x04idle\"\xc9\x03\n" +
 	"\x0fCatalogFailover\x127\n" +
-	"\aprimary\x18\x01 \x01(\v2\x1d.troupe.v1.CatalogIncarnationR\aprimary\x12;\n" +
-	"\tcandidate\x18\x02 \x01(\v2\x1d.troupe.v1.CatalogIncarnationR\tcandidate\x12\x0e\n" +
+	"\aprimary\x18\x01 \x01(\v2\x1d.troupe.v1.CatalogIncarnationR\aprimary\x12=\n" +
+	"\n" +
+	"candidates\x18\x02 \x03(\v2\x1d.troupe.v1.CatalogIncarnationR\n" +
+	"candidates\x12\x0e\n" +
 	"\x02at\x18\x03 \x01(\x03R\x02at\x12*\n" +
 	"\x04keys\x18\x04 \x03(\v2\x16.troupe.v1.CatalogKeysR\x04keys\x12\x14\n" +
 	"\x05ended\x18\x05 \x01(\bR\x05ended\x12/\n" +
@@ -4468,7 +4659,8 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	" \x01(\x04R\n" +
 	"logVersion\x12\x10\n" +
 	"\x03cut\x18\v \x01(\x04R\x03cut\x12\x1c\n" +
-	"\treporters\x18\f \x03(\rR\treporters\"w\n" +
+	"\treporters\x18\f \x03(\rR\treporters\x12\x18\n" +
+	"\apartial\x18\r \x01(\bR\apartial\"w\n" +
 	"\x13CatalogRaiseVersion\x12'\n" +
 	"\x0fcluster_version\x18\x01 \x01(\rR\x0eclusterVersion\x127\n" +
 	"\amembers\x18\x02 \x03(\v2\x1d.troupe.v1.CatalogIncarnationR\amembers\"\x9e\x01\n" +
@@ -4547,7 +4739,7 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\btls_port\x18\x05 \x01(\rR\atlsPort\"O\n" +
 	"\x0eCatalogReplica\x12\x16\n" +
 	"\x06member\x18\x01 \x01(\rR\x06member\x12%\n" +
-	"\x0eincarnation_id\x18\x02 \x01(\rR\rincarnationId\"\xe3\x04\n" +
+	"\x0eincarnation_id\x18\x02 \x01(\rR\rincarnationId\"\xbc\x05\n" +
 	"\fCatalogShard\x12\x18\n" +
 	"\aprimary\x18\x01 \x01(\rR\aprimary\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x1f\n" +
@@ -4575,7 +4767,10 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\rbase_position\x18\x15 \x01(\x04R\fbasePosition\x12\x17\n" +
 	"\ain_sync\x18\x16 \x03(\rR\x06inSync\x12\x1c\n" +
 	"\tinherited\x18\x17 \x03(\rR\tinherited\x12\x14\n" +
-	"\x05stale\x18\x18 \x03(\rR\x05stale\"\xa9\t\n" +
+	"\x05stale\x18\x18 \x03(\rR\x05stale\x12\x1a\n" +
+	"\bunlinked\x18\x19 \x03(\rR\bunlinked\x12\x16\n" +
+	"\x06wanted\x18\x1a \x03(\rR\x06wanted\x12#\n" +
+	"\rmove_replicas\x18\x1b \x03(\rR\fmoveReplicas\"\xa9\t\n" +
 	"\x0fCatalogSnapshot\x12\x18\n" +
 	"\aapplied\x18\x01 \x01(\x04R\aapplied\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x12\n" +
@@ -4649,7 +4844,7 @@ func file_troupe_v1_catalog_proto_rawDescGZIP() []byte {
 	return file_troupe_v1_catalog_proto_rawDescData
 }
 
-var file_troupe_v1_catalog_proto_msgTypes = make([]protoimpl.MessageInfo, 48)
+var file_troupe_v1_catalog_proto_msgTypes = make([]protoimpl.MessageInfo, 50)
 var file_troupe_v1_catalog_proto_goTypes = []any{
 	(*CatalogEntry)(nil),               // 0: troupe.v1.CatalogEntry
 	(*CatalogBootstrap)(nil),           // 1: troupe.v1.CatalogBootstrap
@@ -4681,24 +4876,26 @@ var file_troupe_v1_catalog_proto_goTypes = []any{
 	(*CatalogFunction)(nil),            // 27: troupe.v1.CatalogFunction
 	(*CatalogBalance)(nil),             // 28: troupe.v1.CatalogBalance
 	(*CatalogIncarnation)(nil),         // 29: troupe.v1.CatalogIncarnation
-	(*CatalogReplicaAdd)(nil),          // 30: troupe.v1.CatalogReplicaAdd
-	(*CatalogReplicaDrop)(nil),         // 31: troupe.v1.CatalogReplicaDrop
-	(*CatalogFailover)(nil),            // 32: troupe.v1.CatalogFailover
-	(*CatalogRaiseVersion)(nil),        // 33: troupe.v1.CatalogRaiseVersion
-	(*CatalogGracefulRestart)(nil),     // 34: troupe.v1.CatalogGracefulRestart
-	(*CatalogStop)(nil),                // 35: troupe.v1.CatalogStop
-	(*CatalogSwitchover)(nil),          // 36: troupe.v1.CatalogSwitchover
-	(*CatalogKeys)(nil),                // 37: troupe.v1.CatalogKeys
-	(*CatalogPrimary)(nil),             // 38: troupe.v1.CatalogPrimary
-	(*CatalogMember)(nil),              // 39: troupe.v1.CatalogMember
-	(*CatalogAnnounced)(nil),           // 40: troupe.v1.CatalogAnnounced
-	(*CatalogReplica)(nil),             // 41: troupe.v1.CatalogReplica
-	(*CatalogShard)(nil),               // 42: troupe.v1.CatalogShard
-	(*CatalogSnapshot)(nil),            // 43: troupe.v1.CatalogSnapshot
-	(*CatalogLoss)(nil),                // 44: troupe.v1.CatalogLoss
-	(*CatalogAcknowledgeLoss)(nil),     // 45: troupe.v1.CatalogAcknowledgeLoss
-	(*CatalogFailoverEvent)(nil),       // 46: troupe.v1.CatalogFailoverEvent
-	(*CatalogPreviousIncarnation)(nil), // 47: troupe.v1.CatalogPreviousIncarnation
+	(*CatalogPlaceReplicas)(nil),       // 30: troupe.v1.CatalogPlaceReplicas
+	(*CatalogPlacement)(nil),           // 31: troupe.v1.CatalogPlacement
+	(*CatalogReplicaAdd)(nil),          // 32: troupe.v1.CatalogReplicaAdd
+	(*CatalogReplicaDrop)(nil),         // 33: troupe.v1.CatalogReplicaDrop
+	(*CatalogFailover)(nil),            // 34: troupe.v1.CatalogFailover
+	(*CatalogRaiseVersion)(nil),        // 35: troupe.v1.CatalogRaiseVersion
+	(*CatalogGracefulRestart)(nil),     // 36: troupe.v1.CatalogGracefulRestart
+	(*CatalogStop)(nil),                // 37: troupe.v1.CatalogStop
+	(*CatalogSwitchover)(nil),          // 38: troupe.v1.CatalogSwitchover
+	(*CatalogKeys)(nil),                // 39: troupe.v1.CatalogKeys
+	(*CatalogPrimary)(nil),             // 40: troupe.v1.CatalogPrimary
+	(*CatalogMember)(nil),              // 41: troupe.v1.CatalogMember
+	(*CatalogAnnounced)(nil),           // 42: troupe.v1.CatalogAnnounced
+	(*CatalogReplica)(nil),             // 43: troupe.v1.CatalogReplica
+	(*CatalogShard)(nil),               // 44: troupe.v1.CatalogShard
+	(*CatalogSnapshot)(nil),            // 45: troupe.v1.CatalogSnapshot
+	(*CatalogLoss)(nil),                // 46: troupe.v1.CatalogLoss
+	(*CatalogAcknowledgeLoss)(nil),     // 47: troupe.v1.CatalogAcknowledgeLoss
+	(*CatalogFailoverEvent)(nil),       // 48: troupe.v1.CatalogFailoverEvent
+	(*CatalogPreviousIncarnation)(nil), // 49: troupe.v1.CatalogPreviousIncarnation
 }
 var file_troupe_v1_catalog_proto_depIdxs = []int32{
 	1,  // 0: troupe.v1.CatalogEntry.bootstrap:type_name -> troupe.v1.CatalogBootstrap
@@ -4718,67 +4915,69 @@ var file_troupe_v1_catalog_proto_depIdxs = []int32{
 	23, // 14: troupe.v1.CatalogEntry.script_flush:type_name -> troupe.v1.CatalogScriptFlush
 	24, // 15: troupe.v1.CatalogEntry.function_swap:type_name -> troupe.v1.CatalogFunctionSwap
 	28, // 16: troupe.v1.CatalogEntry.balance:type_name -> troupe.v1.CatalogBalance
-	30, // 17: troupe.v1.CatalogEntry.replica_add:type_name -> troupe.v1.CatalogReplicaAdd
-	31, // 18: troupe.v1.CatalogEntry.replica_drop:type_name -> troupe.v1.CatalogReplicaDrop
-	32, // 19: troupe.v1.CatalogEntry.failover:type_name -> troupe.v1.CatalogFailover
-	33, // 20: troupe.v1.CatalogEntry.raise_version:type_name -> troupe.v1.CatalogRaiseVersion
-	34, // 21: troupe.v1.CatalogEntry.graceful_restart:type_name -> troupe.v1.CatalogGracefulRestart
-	36, // 22: troupe.v1.CatalogEntry.switchover:type_name -> troupe.v1.CatalogSwitchover
-	5,  // 23: troupe.v1.CatalogEntry.recovery_point:type_name -> troupe.v1.CatalogRecoveryPoint
-	8,  // 24: troupe.v1.CatalogEntry.rollback:type_name -> troupe.v1.CatalogRollback
-	20, // 25: troupe.v1.CatalogEntry.settings_swap:type_name -> troupe.v1.CatalogSettingsSwap
-	45, // 26: troupe.v1.CatalogEntry.acknowledge_loss:type_name -> troupe.v1.CatalogAcknowledgeLoss
-	2,  // 27: troupe.v1.CatalogEntry.key_patterns:type_name -> troupe.v1.CatalogKeyPatterns
-	35, // 28: troupe.v1.CatalogEntry.stop:type_name -> troupe.v1.CatalogStop
-	7,  // 29: troupe.v1.CatalogEntry.durable_offsets:type_name -> troupe.v1.CatalogDurableOffsets
-	39, // 30: troupe.v1.CatalogBootstrap.member:type_name -> troupe.v1.CatalogMember
-	21, // 31: troupe.v1.CatalogBootstrap.settings:type_name -> troupe.v1.CatalogSetting
-	39, // 32: troupe.v1.CatalogJoin.member:type_name -> troupe.v1.CatalogMember
-	37, // 33: troupe.v1.CatalogJoin.keys:type_name -> troupe.v1.CatalogKeys
-	9,  // 34: troupe.v1.CatalogJoin.stored_shards:type_name -> troupe.v1.CatalogStoredShard
-	6,  // 35: troupe.v1.CatalogJoin.replica_logs:type_name -> troupe.v1.CatalogPosition
-	9,  // 36: troupe.v1.CatalogJoin.copies:type_name -> troupe.v1.CatalogStoredShard
-	6,  // 37: troupe.v1.CatalogRecoveryPoint.positions:type_name -> troupe.v1.CatalogPosition
-	6,  // 38: troupe.v1.CatalogDurableOffsets.offsets:type_name -> troupe.v1.CatalogPosition
-	37, // 39: troupe.v1.CatalogDown.keys:type_name -> troupe.v1.CatalogKeys
-	37, // 40: troupe.v1.CatalogRemove.keys:type_name -> troupe.v1.CatalogKeys
-	38, // 41: troupe.v1.CatalogRemove.primaries:type_name -> troupe.v1.CatalogPrimary
-	21, // 42: troupe.v1.CatalogSettings.settings:type_name -> troupe.v1.CatalogSetting
-	21, // 43: troupe.v1.CatalogSettingsSwap.claims:type_name -> troupe.v1.CatalogSetting
-	21, // 44: troupe.v1.CatalogSettingsSwap.settings:type_name -> troupe.v1.CatalogSetting
-	26, // 45: troupe.v1.CatalogFunctionSwap.libraries:type_name -> troupe.v1.CatalogLibrary
-	26, // 46: troupe.v1.CatalogFunctions.libraries:type_name -> troupe.v1.CatalogLibrary
-	27, // 47: troupe.v1.CatalogLibrary.functions:type_name -> troupe.v1.CatalogFunction
-	29, // 48: troupe.v1.CatalogReplicaAdd.primary:type_name -> troupe.v1.CatalogIncarnation
-	29, // 49: troupe.v1.CatalogReplicaAdd.replica:type_name -> troupe.v1.CatalogIncarnation
-	9,  // 50: troupe.v1.CatalogReplicaAdd.shards:type_name -> troupe.v1.CatalogStoredShard
-	29, // 51: troupe.v1.CatalogReplicaDrop.primary:type_name -> troupe.v1.CatalogIncarnation
-	29, // 52: troupe.v1.CatalogReplicaDrop.replica:type_name -> troupe.v1.CatalogIncarnation
-	29, // 53: troupe.v1.CatalogFailover.primary:type_name -> troupe.v1.CatalogIncarnation
-	29, // 54: troupe.v1.CatalogFailover.candidate:type_name -> troupe.v1.CatalogIncarnation
-	37, // 55: troupe.v1.CatalogFailover.keys:type_name -> troupe.v1.CatalogKeys
-	29, // 56: troupe.v1.CatalogRaiseVersion.members:type_name -> troupe.v1.CatalogIncarnation
-	29, // 57: troupe.v1.CatalogGracefulRestart.incarnation:type_name -> troupe.v1.CatalogIncarnation
-	29, // 58: troupe.v1.CatalogStop.incarnation:type_name -> troupe.v1.CatalogIncarnation
-	29, // 59: troupe.v1.CatalogSwitchover.primary:type_name -> troupe.v1.CatalogIncarnation
-	29, // 60: troupe.v1.CatalogSwitchover.to:type_name -> troupe.v1.CatalogIncarnation
-	9,  // 61: troupe.v1.CatalogSwitchover.shards:type_name -> troupe.v1.CatalogStoredShard
-	40, // 62: troupe.v1.CatalogMember.announced:type_name -> troupe.v1.CatalogAnnounced
-	41, // 63: troupe.v1.CatalogMember.in_sync:type_name -> troupe.v1.CatalogReplica
-	39, // 64: troupe.v1.CatalogSnapshot.members:type_name -> troupe.v1.CatalogMember
-	42, // 65: troupe.v1.CatalogSnapshot.shards:type_name -> troupe.v1.CatalogShard
-	21, // 66: troupe.v1.CatalogSnapshot.settings:type_name -> troupe.v1.CatalogSetting
-	25, // 67: troupe.v1.CatalogSnapshot.functions:type_name -> troupe.v1.CatalogFunctions
-	47, // 68: troupe.v1.CatalogSnapshot.previous_incarnations:type_name -> troupe.v1.CatalogPreviousIncarnation
-	46, // 69: troupe.v1.CatalogSnapshot.failovers:type_name -> troupe.v1.CatalogFailoverEvent
-	5,  // 70: troupe.v1.CatalogSnapshot.recovery_point:type_name -> troupe.v1.CatalogRecoveryPoint
-	42, // 71: troupe.v1.CatalogSnapshot.recovery_point_shards:type_name -> troupe.v1.CatalogShard
-	44, // 72: troupe.v1.CatalogSnapshot.losses:type_name -> troupe.v1.CatalogLoss
-	73, // [73:73] is the sub-list for method output_type
-	73, // [73:73] is the sub-list for method input_type
-	73, // [73:73] is the sub-list for extension type_name
-	73, // [73:73] is the sub-list for extension extendee
-	0,  // [0:73] is the sub-list for field type_name
+	32, // 17: troupe.v1.CatalogEntry.replica_add:type_name -> troupe.v1.CatalogReplicaAdd
+	33, // 18: troupe.v1.CatalogEntry.replica_drop:type_name -> troupe.v1.CatalogReplicaDrop
+	30, // 19: troupe.v1.CatalogEntry.place_replicas:type_name -> troupe.v1.CatalogPlaceReplicas
+	34, // 20: troupe.v1.CatalogEntry.failover:type_name -> troupe.v1.CatalogFailover
+	35, // 21: troupe.v1.CatalogEntry.raise_version:type_name -> troupe.v1.CatalogRaiseVersion
+	36, // 22: troupe.v1.CatalogEntry.graceful_restart:type_name -> troupe.v1.CatalogGracefulRestart
+	38, // 23: troupe.v1.CatalogEntry.switchover:type_name -> troupe.v1.CatalogSwitchover
+	5,  // 24: troupe.v1.CatalogEntry.recovery_point:type_name -> troupe.v1.CatalogRecoveryPoint
+	8,  // 25: troupe.v1.CatalogEntry.rollback:type_name -> troupe.v1.CatalogRollback
+	20, // 26: troupe.v1.CatalogEntry.settings_swap:type_name -> troupe.v1.CatalogSettingsSwap
+	47, // 27: troupe.v1.CatalogEntry.acknowledge_loss:type_name -> troupe.v1.CatalogAcknowledgeLoss
+	2,  // 28: troupe.v1.CatalogEntry.key_patterns:type_name -> troupe.v1.CatalogKeyPatterns
+	37, // 29: troupe.v1.CatalogEntry.stop:type_name -> troupe.v1.CatalogStop
+	7,  // 30: troupe.v1.CatalogEntry.durable_offsets:type_name -> troupe.v1.CatalogDurableOffsets
+	41, // 31: troupe.v1.CatalogBootstrap.member:type_name -> troupe.v1.CatalogMember
+	21, // 32: troupe.v1.CatalogBootstrap.settings:type_name -> troupe.v1.CatalogSetting
+	41, // 33: troupe.v1.CatalogJoin.member:type_name -> troupe.v1.CatalogMember
+	39, // 34: troupe.v1.CatalogJoin.keys:type_name -> troupe.v1.CatalogKeys
+	9,  // 35: troupe.v1.CatalogJoin.stored_shards:type_name -> troupe.v1.CatalogStoredShard
+	6,  // 36: troupe.v1.CatalogJoin.replica_logs:type_name -> troupe.v1.CatalogPosition
+	9,  // 37: troupe.v1.CatalogJoin.copies:type_name -> troupe.v1.CatalogStoredShard
+	6,  // 38: troupe.v1.CatalogRecoveryPoint.positions:type_name -> troupe.v1.CatalogPosition
+	6,  // 39: troupe.v1.CatalogDurableOffsets.offsets:type_name -> troupe.v1.CatalogPosition
+	39, // 40: troupe.v1.CatalogDown.keys:type_name -> troupe.v1.CatalogKeys
+	39, // 41: troupe.v1.CatalogRemove.keys:type_name -> troupe.v1.CatalogKeys
+	40, // 42: troupe.v1.CatalogRemove.primaries:type_name -> troupe.v1.CatalogPrimary
+	21, // 43: troupe.v1.CatalogSettings.settings:type_name -> troupe.v1.CatalogSetting
+	21, // 44: troupe.v1.CatalogSettingsSwap.claims:type_name -> troupe.v1.CatalogSetting
+	21, // 45: troupe.v1.CatalogSettingsSwap.settings:type_name -> troupe.v1.CatalogSetting
+	26, // 46: troupe.v1.CatalogFunctionSwap.libraries:type_name -> troupe.v1.CatalogLibrary
+	26, // 47: troupe.v1.CatalogFunctions.libraries:type_name -> troupe.v1.CatalogLibrary
+	27, // 48: troupe.v1.CatalogLibrary.functions:type_name -> troupe.v1.CatalogFunction
+	31, // 49: troupe.v1.CatalogPlaceReplicas.placements:type_name -> troupe.v1.CatalogPlacement
+	29, // 50: troupe.v1.CatalogReplicaAdd.primary:type_name -> troupe.v1.CatalogIncarnation
+	29, // 51: troupe.v1.CatalogReplicaAdd.replica:type_name -> troupe.v1.CatalogIncarnation
+	9,  // 52: troupe.v1.CatalogReplicaAdd.shards:type_name -> troupe.v1.CatalogStoredShard
+	29, // 53: troupe.v1.CatalogReplicaDrop.primary:type_name -> troupe.v1.CatalogIncarnation
+	29, // 54: troupe.v1.CatalogReplicaDrop.replica:type_name -> troupe.v1.CatalogIncarnation
+	29, // 55: troupe.v1.CatalogFailover.primary:type_name -> troupe.v1.CatalogIncarnation
+	29, // 56: troupe.v1.CatalogFailover.candidates:type_name -> troupe.v1.CatalogIncarnation
+	39, // 57: troupe.v1.CatalogFailover.keys:type_name -> troupe.v1.CatalogKeys
+	29, // 58: troupe.v1.CatalogRaiseVersion.members:type_name -> troupe.v1.CatalogIncarnation
+	29, // 59: troupe.v1.CatalogGracefulRestart.incarnation:type_name -> troupe.v1.CatalogIncarnation
+	29, // 60: troupe.v1.CatalogStop.incarnation:type_name -> troupe.v1.CatalogIncarnation
+	29, // 61: troupe.v1.CatalogSwitchover.primary:type_name -> troupe.v1.CatalogIncarnation
+	29, // 62: troupe.v1.CatalogSwitchover.to:type_name -> troupe.v1.CatalogIncarnation
+	9,  // 63: troupe.v1.CatalogSwitchover.shards:type_name -> troupe.v1.CatalogStoredShard
+	42, // 64: troupe.v1.CatalogMember.announced:type_name -> troupe.v1.CatalogAnnounced
+	43, // 65: troupe.v1.CatalogMember.in_sync:type_name -> troupe.v1.CatalogReplica
+	41, // 66: troupe.v1.CatalogSnapshot.members:type_name -> troupe.v1.CatalogMember
+	44, // 67: troupe.v1.CatalogSnapshot.shards:type_name -> troupe.v1.CatalogShard
+	21, // 68: troupe.v1.CatalogSnapshot.settings:type_name -> troupe.v1.CatalogSetting
+	25, // 69: troupe.v1.CatalogSnapshot.functions:type_name -> troupe.v1.CatalogFunctions
+	49, // 70: troupe.v1.CatalogSnapshot.previous_incarnations:type_name -> troupe.v1.CatalogPreviousIncarnation
+	48, // 71: troupe.v1.CatalogSnapshot.failovers:type_name -> troupe.v1.CatalogFailoverEvent
+	5,  // 72: troupe.v1.CatalogSnapshot.recovery_point:type_name -> troupe.v1.CatalogRecoveryPoint
+	44, // 73: troupe.v1.CatalogSnapshot.recovery_point_shards:type_name -> troupe.v1.CatalogShard
+	46, // 74: troupe.v1.CatalogSnapshot.losses:type_name -> troupe.v1.CatalogLoss
+	75, // [75:75] is the sub-list for method output_type
+	75, // [75:75] is the sub-list for method input_type
+	75, // [75:75] is the sub-list for extension type_name
+	75, // [75:75] is the sub-list for extension extendee
+	0,  // [0:75] is the sub-list for field type_name
 }
 
 func init() { file_troupe_v1_catalog_proto_init() }
@@ -4806,6 +5005,7 @@ func file_troupe_v1_catalog_proto_init() {
 		(*CatalogEntry_Balance)(nil),
 		(*CatalogEntry_ReplicaAdd)(nil),
 		(*CatalogEntry_ReplicaDrop)(nil),
+		(*CatalogEntry_PlaceReplicas)(nil),
 		(*CatalogEntry_Failover)(nil),
 		(*CatalogEntry_RaiseVersion)(nil),
 		(*CatalogEntry_GracefulRestart)(nil),
@@ -4824,7 +5024,7 @@ func file_troupe_v1_catalog_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_troupe_v1_catalog_proto_rawDesc), len(file_troupe_v1_catalog_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   48,
+			NumMessages:   50,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

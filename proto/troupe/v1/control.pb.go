@@ -236,8 +236,10 @@ type Heartbeat struct {
 	Stall             []byte          `protobuf:"bytes,6,opt,name=stall,proto3" json:"stall,omitempty"`
 	StallTimedOut     bool            `protobuf:"varint,7,opt,name=stall_timed_out,json=stallTimedOut,proto3" json:"stall_timed_out,omitempty"`
 	DurableOffset     uint64          `protobuf:"varint,8,opt,name=durable_offset,json=durableOffset,proto3" json:"durable_offset,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// The members that the node has recently been unable to use as replicas, because they are unreachable or full.
+	UnusableReplicas []uint32 `protobuf:"varint,9,rep,packed,name=unusable_replicas,json=unusableReplicas,proto3" json:"unusable_replicas,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *Heartbeat) Reset() {
@@ -324,6 +326,13 @@ func (x *Heartbeat) GetDurableOffset() uint64 {
 		return x.DurableOffset
 	}
 	return 0
+}
+
+func (x *Heartbeat) GetUnusableReplicas() []uint32 {
+	if x != nil {
+		return x.UnusableReplicas
+	}
+	return nil
 }
 
 // ShardLoad is a catalog.ShardLoad.
@@ -1394,7 +1403,7 @@ const file_troupe_v1_control_proto_rawDesc = "" +
 	"\vRaftMessage\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\x04R\x04from\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\x04R\x02to\x12\x18\n" +
-	"\amessage\x18\x03 \x01(\fR\amessage\"\xb6\x02\n" +
+	"\amessage\x18\x03 \x01(\fR\amessage\"\xe3\x02\n" +
 	"\tHeartbeat\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12\x1d\n" +
 	"\n" +
@@ -1404,7 +1413,8 @@ const file_troupe_v1_control_proto_rawDesc = "" +
 	"\x13max_cluster_version\x18\x05 \x01(\rR\x11maxClusterVersion\x12\x14\n" +
 	"\x05stall\x18\x06 \x01(\fR\x05stall\x12&\n" +
 	"\x0fstall_timed_out\x18\a \x01(\bR\rstallTimedOut\x12%\n" +
-	"\x0edurable_offset\x18\b \x01(\x04R\rdurableOffset\"\xd1\x01\n" +
+	"\x0edurable_offset\x18\b \x01(\x04R\rdurableOffset\x12+\n" +
+	"\x11unusable_replicas\x18\t \x03(\rR\x10unusableReplicas\"\xd1\x01\n" +
 	"\tShardLoad\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x12\n" +
 	"\x04keys\x18\x02 \x01(\x03R\x04keys\x12\x12\n" +

@@ -25,20 +25,21 @@ type ReplicaRequest_Kind int32
 
 const (
 	ReplicaRequest_KIND_UNSPECIFIED ReplicaRequest_Kind = 0
-	// Asks for the position at which the replica can resume. The primary then continues from there, or resets the
-	// replica.
+	// Asks for the position at which the replica can resume, and for the shards of which it has any data. The primary
+	// then continues from there, or resets the replica.
 	ReplicaRequest_KIND_POSITION ReplicaRequest_Kind = 1
 	// Asks for the shards that the replica holds, once it has applied all earlier frames.
 	ReplicaRequest_KIND_INVENTORY ReplicaRequest_Kind = 2
-	// Asks how much more data the replica's node can hold.
-	ReplicaRequest_KIND_HEADROOM ReplicaRequest_Kind = 3
+	// Asks for permission to send a snapshot. The permission lasts until the next KIND_INVENTORY.
+	ReplicaRequest_KIND_FULL_SYNC ReplicaRequest_Kind = 3
 	// Tells a replica that is short of memory to give up its data. It closes the link instead of responding.
 	ReplicaRequest_KIND_FREE ReplicaRequest_Kind = 4
-	// Asks for the epoch of the last topology that the replica's node has applied.
-	ReplicaRequest_KIND_TOPOLOGY_EPOCH ReplicaRequest_Kind = 5
+	// Asks the replica to respond once its node has applied the topology with topology_epoch.
+	ReplicaRequest_KIND_AWAIT_TOPOLOGY ReplicaRequest_Kind = 5
 	// Asks whether the replica's disk could take over the primary's shards.
 	ReplicaRequest_KIND_DISK_TROUBLE ReplicaRequest_Kind = 6
-	// Like KIND_INVENTORY, but waits only for the frames that were committed when the request was sent.
+	// Like KIND_INVENTORY, but waits only for the frames that were committed when the request was sent. It may be
+	// sent during a snapshot.
 	ReplicaRequest_KIND_COMMITTED_INVENTORY ReplicaRequest_Kind = 7
 	// Tells a replica that it is about to be reset, so that it keeps the shards that the catalog lists it for.
 	ReplicaRequest_KIND_RELEASE ReplicaRequest_Kind = 8
@@ -50,9 +51,9 @@ var (
 		0: "KIND_UNSPECIFIED",
 		1: "KIND_POSITION",
 		2: "KIND_INVENTORY",
-		3: "KIND_HEADROOM",
+		3: "KIND_FULL_SYNC",
 		4: "KIND_FREE",
-		5: "KIND_TOPOLOGY_EPOCH",
+		5: "KIND_AWAIT_TOPOLOGY",
 		6: "KIND_DISK_TROUBLE",
 		7: "KIND_COMMITTED_INVENTORY",
 		8: "KIND_RELEASE",
@@ -61,9 +62,9 @@ var (
 		"KIND_UNSPECIFIED":         0,
 		"KIND_POSITION":            1,
 		"KIND_INVENTORY":           2,
-		"KIND_HEADROOM":            3,
+		"KIND_FULL_SYNC":           3,
 		"KIND_FREE":                4,
-		"KIND_TOPOLOGY_EPOCH":      5,
+		"KIND_AWAIT_TOPOLOGY":      5,
 		"KIND_DISK_TROUBLE":        6,
 		"KIND_COMMITTED_INVENTORY": 7,
 		"KIND_RELEASE":             8,
@@ -102,6 +103,10 @@ func (ReplicaRequest_Kind) EnumDescriptor() ([]byte, []int) {
 type ReplicaRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Kind          ReplicaRequest_Kind    `protobuf:"varint,1,opt,name=kind,proto3,enum=troupe.v1.ReplicaRequest_Kind" json:"kind,omitempty"`
+	TopologyEpoch uint64                 `protobuf:"varint,2,opt,name=topology_epoch,json=topologyEpoch,proto3" json:"topology_epoch,omitempty"`
+	// For KIND_FULL_SYNC, whether the shard has fewer copies than it should, and how much memory the replica needs.
+	Repair        bool  `protobuf:"varint,3,opt,name=repair,proto3" json:"repair,omitempty"`
+	Bytes         int64 `protobuf:"varint,4,opt,name=bytes,proto3" json:"bytes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -143,6 +148,27 @@ func (x *ReplicaRequest) GetKind() ReplicaRequest_Kind {
 	return ReplicaRequest_KIND_UNSPECIFIED
 }
 
+func (x *ReplicaRequest) GetTopologyEpoch() uint64 {
+	if x != nil {
+		return x.TopologyEpoch
+	}
+	return 0
+}
+
+func (x *ReplicaRequest) GetRepair() bool {
+	if x != nil {
+		return x.Repair
+	}
+	return false
+}
+
+func (x *ReplicaRequest) GetBytes() int64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
 // ReplicaResponse responds to a ReplicaRequest. Only the fields that the request asks for are set.
 type ReplicaResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -150,10 +176,12 @@ type ReplicaResponse struct {
 	Position uint64 `protobuf:"varint,1,opt,name=position,proto3" json:"position,omitempty"`
 	// The epochs of the complete shards, by shard number.
 	Epochs map[uint32]uint64 `protobuf:"bytes,2,rep,name=epochs,proto3" json:"epochs,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
-	// The shards that are still moving to the primary.
-	Importing     []uint32 `protobuf:"varint,3,rep,packed,name=importing,proto3" json:"importing,omitempty"`
-	HeadroomBytes int64    `protobuf:"varint,4,opt,name=headroom_bytes,json=headroomBytes,proto3" json:"headroom_bytes,omitempty"`
-	TopologyEpoch uint64   `protobuf:"varint,5,opt,name=topology_epoch,json=topologyEpoch,proto3" json:"topology_epoch,omitempty"`
+	// The shards that the replica has, or may have once it has applied what it has stored.
+	Shards []uint32 `protobuf:"varint,3,rep,packed,name=shards,proto3" json:"shards,omitempty"`
+	// The replica's node lacks the memory for a full sync.
+	Full bool `protobuf:"varint,4,opt,name=full,proto3" json:"full,omitempty"`
+	// The replica's node is receiving too many snapshots to accept another.
+	Busy bool `protobuf:"varint,5,opt,name=busy,proto3" json:"busy,omitempty"`
 	// The disk is full or failing.
 	DiskTrouble   bool `protobuf:"varint,6,opt,name=disk_trouble,json=diskTrouble,proto3" json:"disk_trouble,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -204,25 +232,25 @@ func (x *ReplicaResponse) GetEpochs() map[uint32]uint64 {
 	return nil
 }
 
-func (x *ReplicaResponse) GetImporting() []uint32 {
+func (x *ReplicaResponse) GetShards() []uint32 {
 	if x != nil {
-		return x.Importing
+		return x.Shards
 	}
 	return nil
 }
 
-func (x *ReplicaResponse) GetHeadroomBytes() int64 {
+func (x *ReplicaResponse) GetFull() bool {
 	if x != nil {
-		return x.HeadroomBytes
+		return x.Full
 	}
-	return 0
+	return false
 }
 
-func (x *ReplicaResponse) GetTopologyEpoch() uint64 {
+func (x *ReplicaResponse) GetBusy() bool {
 	if x != nil {
-		return x.TopologyEpoch
+		return x.Busy
 	}
-	return 0
+	return false
 }
 
 func (x *ReplicaResponse) GetDiskTrouble() bool {
@@ -236,25 +264,28 @@ var File_troupe_v1_replication_proto protoreflect.FileDescriptor
 
 const file_troupe_v1_replication_proto_rawDesc = "" +
 	"\n" +
-	"\x1btroupe/v1/replication.proto\x12\ttroupe.v1\"\x8c\x02\n" +
+	"\x1btroupe/v1/replication.proto\x12\ttroupe.v1\"\xe2\x02\n" +
 	"\x0eReplicaRequest\x122\n" +
-	"\x04kind\x18\x01 \x01(\x0e2\x1e.troupe.v1.ReplicaRequest.KindR\x04kind\"\xc5\x01\n" +
+	"\x04kind\x18\x01 \x01(\x0e2\x1e.troupe.v1.ReplicaRequest.KindR\x04kind\x12%\n" +
+	"\x0etopology_epoch\x18\x02 \x01(\x04R\rtopologyEpoch\x12\x16\n" +
+	"\x06repair\x18\x03 \x01(\bR\x06repair\x12\x14\n" +
+	"\x05bytes\x18\x04 \x01(\x03R\x05bytes\"\xc6\x01\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rKIND_POSITION\x10\x01\x12\x12\n" +
-	"\x0eKIND_INVENTORY\x10\x02\x12\x11\n" +
-	"\rKIND_HEADROOM\x10\x03\x12\r\n" +
+	"\x0eKIND_INVENTORY\x10\x02\x12\x12\n" +
+	"\x0eKIND_FULL_SYNC\x10\x03\x12\r\n" +
 	"\tKIND_FREE\x10\x04\x12\x17\n" +
-	"\x13KIND_TOPOLOGY_EPOCH\x10\x05\x12\x15\n" +
+	"\x13KIND_AWAIT_TOPOLOGY\x10\x05\x12\x15\n" +
 	"\x11KIND_DISK_TROUBLE\x10\x06\x12\x1c\n" +
 	"\x18KIND_COMMITTED_INVENTORY\x10\a\x12\x10\n" +
-	"\fKIND_RELEASE\x10\b\"\xb7\x02\n" +
+	"\fKIND_RELEASE\x10\b\"\x8b\x02\n" +
 	"\x0fReplicaResponse\x12\x1a\n" +
 	"\bposition\x18\x01 \x01(\x04R\bposition\x12>\n" +
-	"\x06epochs\x18\x02 \x03(\v2&.troupe.v1.ReplicaResponse.EpochsEntryR\x06epochs\x12\x1c\n" +
-	"\timporting\x18\x03 \x03(\rR\timporting\x12%\n" +
-	"\x0eheadroom_bytes\x18\x04 \x01(\x03R\rheadroomBytes\x12%\n" +
-	"\x0etopology_epoch\x18\x05 \x01(\x04R\rtopologyEpoch\x12!\n" +
+	"\x06epochs\x18\x02 \x03(\v2&.troupe.v1.ReplicaResponse.EpochsEntryR\x06epochs\x12\x16\n" +
+	"\x06shards\x18\x03 \x03(\rR\x06shards\x12\x12\n" +
+	"\x04full\x18\x04 \x01(\bR\x04full\x12\x12\n" +
+	"\x04busy\x18\x05 \x01(\bR\x04busy\x12!\n" +
 	"\fdisk_trouble\x18\x06 \x01(\bR\vdiskTrouble\x1a9\n" +
 	"\vEpochsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\rR\x03key\x12\x14\n" +

@@ -41,6 +41,9 @@ const (
 	MoveFinished
 	// MoveAborted records that the latest move will never commit. The part's epoch field holds the move number.
 	MoveAborted
+	// ReplicaRemoved tells the replica on one member to free a shard; see Filter. The part's epoch field holds the
+	// member's number. The record means nothing to the primary.
+	ReplicaRemoved
 	numKinds
 )
 
@@ -76,12 +79,12 @@ func (p *Part) append(b []byte) []byte {
 
 var errRecord = errors.New("changelog: malformed record")
 
-// FindOpenedOrClosed returns the offsets at which the first Opened or Closed record in records starts and ends. Both
-// are len(records) if there is none.
+// FindOpenedOrClosed returns the offsets at which the first Opened, Closed or ReplicaRemoved record in records starts
+// and ends. Both are len(records) if there is none.
 func FindOpenedOrClosed(records []byte) (start, end int) {
 	for ; start+recordHeaderSize <= len(records); start = end {
 		end = start + 4 + int(binary.LittleEndian.Uint32(records[start:]))
-		if kind := Kind(records[start+4]); kind == Opened || kind == Closed {
+		if kind := Kind(records[start+4]); kind == Opened || kind == Closed || kind == ReplicaRemoved {
 			return start, min(end, len(records))
 		}
 	}

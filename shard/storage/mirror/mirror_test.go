@@ -123,7 +123,7 @@ func TestMirror(t *testing.T) {
 		}
 		for _, h := range n.Shards {
 			work(100)
-			if err := mirror.FullSync(t.Context(), h, l, load); err != nil {
+			if err := mirror.FullSync(t.Context(), h, l, load, false); err != nil {
 				t.Fatal(err)
 			}
 		}

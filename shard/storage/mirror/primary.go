@@ -16,12 +16,13 @@ type Link interface {
 }
 
 // FullSync sends a snapshot of one of this node's shards to a mirror, while the shard keeps serving. The node's
-// records must already be going to the mirror over the same link. commandCount is used as
-// shard.SnapshotOptions.CommandCount. The error is shard.ErrShardMoved or comes from ctx or the link.
-func FullSync(ctx context.Context, h *shard.Handle, link Link, commandCount func() uint64) error {
+// records must already be going to the mirror over the same link. See shard.SnapshotOptions for commandCount and
+// urgent. The error is shard.ErrShardMoved or comes from ctx or the link.
+func FullSync(ctx context.Context, h *shard.Handle, link Link, commandCount func() uint64, urgent bool) error {
 	var buf []byte
 	return h.Snapshot(ctx, shard.SnapshotOptions{
 		CommandCount: commandCount,
+		Urgent:       urgent,
 		Begin:        func(state shard.State) error { return link.Send(SnapshotBeginFrame(h.Index, state)) },
 		Write: func(ops []byte) error {
 			buf = AppendSnapshotData(buf[:0], h.Index, ops)

@@ -34,11 +34,11 @@ func TestSplit(t *testing.T) {
 		n.Narrow(0, 10_000)
 		work()
 		return 0
-	})
+	}, false)
 	if !errors.Is(err, shard.ErrShardMoved) {
 		t.Fatalf("a full sync across a split returned %v, want ErrShardMoved", err)
 	}
-	if err := mirror.FullSync(t.Context(), n.Shards[0], link, nil); err != nil {
+	if err := mirror.FullSync(t.Context(), n.Shards[0], link, nil, false); err != nil {
 		t.Fatal(err)
 	}
 	work()

@@ -56,7 +56,7 @@ func newFollower(t *testing.T, seed uint64) *follower {
 		return 0
 	}
 	for _, h := range f.primary.Shards {
-		if err := mirror.FullSync(t.Context(), h, f, finishSagas); err != nil {
+		if err := mirror.FullSync(t.Context(), h, f, finishSagas, false); err != nil {
 			t.Fatal(err)
 		}
 		f.primary.write(20)
@@ -310,6 +310,22 @@ func TestRollbackOfReplica(t *testing.T) {
 	for range 2 { // The second start has to find the limit in the journal.
 		f.losePower()
 		f.expectAt(limit)
+		f.limits = nil
+	}
+}
+
+// TestRollbackAmongOmittedRecords verifies that a replica ends exactly at a limit that lies between two of its entries.
+// Its report would otherwise cut the log before the recovery point.
+func TestRollbackAmongOmittedRecords(t *testing.T) {
+	f := newFollower(t, 1)
+	last := f.primary.write(50)
+	f.receive(persist.Records, last+1000, nil)
+	f.limits = map[topology.IncarnationID]uint64{followedLog: last + 400}
+	for range 2 {
+		f.losePower()
+		if stored := f.replica().Stored; stored != last+400 {
+			t.Errorf("the replica ends at %d, want %d", stored, last+400)
+		}
 		f.limits = nil
 	}
 }

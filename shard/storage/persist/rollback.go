@@ -77,7 +77,10 @@ func (l *loader) admit(e *Entry, offset uint64) (bool, error) {
 	}
 	l.pastLimit[e.Log] = true
 	if e.start() >= limit {
-		return false, nil
+		// If the limit falls among records that the primary has omitted, the replica has still reached it.
+		r := l.copies.Replicas[e.Log]
+		e.Payload, e.Position = nil, limit
+		return e.Kind == Records && r != nil && r.Stored != 0 && r.Stored < limit, nil
 	}
 	e.Payload, e.Position = e.Payload[:limit-e.start()], limit
 	return true, nil

@@ -353,6 +353,12 @@ func (r *Replay) applyPart(kind changelog.Kind, p *changelog.Part, position uint
 		}
 	case changelog.MoveAborted:
 		r.AbortMove(p.Shard)
+	case changelog.ReplicaRemoved:
+		if r.partial { // The primary's own journal has the records for all of its replicas.
+			r.AbortMove(p.Shard)
+			r.drop(p.Shard, &s.data)
+			s.missing = true
+		}
 	}
 	return nil
 }
@@ -463,7 +469,7 @@ func (r *Replay) applyClosed(s *shard, p *changelog.Part) error {
 		}
 	}
 	r.drop(p.Shard, &s.data)
-	s.missing, s.changesWithoutData = false, false
+	s.missing, s.changesWithoutData = r.partial, false // A replica may not be told that the shard has returned.
 	return err
 }
 

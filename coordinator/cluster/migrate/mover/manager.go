@@ -130,7 +130,9 @@ func (m *Manager) ApplyTopology(topo *topology.Topology) {
 	for i, a := range topo.Assignments {
 		update := assignmentUpdate{Assignment: a, peerShard: i}
 		if a.MoveTarget != 0 {
-			update.isSource, update.isTarget = a.Primary == topo.Self, a.MoveTarget == topo.Self
+			// The source needs the shard to be open, and the target's replicas must receive the move from its start.
+			update.isSource = a.Primary == topo.Self && !a.AwaitsLinks()
+			update.isTarget = a.MoveTarget == topo.Self && topo.UnlinkedMoveReplicas(&a).Len() == 0
 		}
 		if a.SplitAt != 0 {
 			ofChild = assignmentUpdate{Assignment: a, isTarget: update.isTarget, peerShard: i}
