@@ -28,6 +28,7 @@ type primary struct {
 	home        *Home
 	participant *Participant
 	log         []byte   // all operations since the shard was last empty
+	lastLogged  int      // the offset in log of the last operations
 	applied     []string // the changes that have been committed since then
 	former      *primary // the primary of the previous epoch, which keeps running
 }
@@ -88,6 +89,7 @@ type testCluster struct {
 	sagas    []ID     // the transaction of each saga; saga IDs start at 1
 	sent     [][]byte // all messages so far, encoded; message numbers start at 1
 	inFlight []int    // the messages that have been neither delivered nor dropped
+	staleLog []byte   // see the command fork
 	output   []string
 }
 
@@ -112,7 +114,7 @@ func (c *testCluster) perform(p *primary, prefix string, f func(out *Actions)) {
 	f(&out)
 	prefix += formatShards([]ShardEpoch{p.self})
 	if len(out.Log) > 0 {
-		p.log = append(p.log, out.Log...)
+		p.lastLogged, p.log = len(p.log), append(p.log, out.Log...)
 		c.printf("%s logs, and now has %s", prefix, formatTables(p.tables))
 	}
 	for _, update := range out.Updates {

@@ -131,11 +131,15 @@ func (h *Home) forgetAcked(out *Actions) {
 		if unacked := h.deliveries[id].unacked; invariants.Enabled && len(unacked) > 0 {
 			panic(fmt.Sprintf("txn: I7: transaction %v is forgotten before %v have acknowledged it", id, unacked))
 		}
-		delete(h.deliveries, id)
-		h.tables.deleteDecision(id)
-		out.Log = appendID(append(out.Log, opForget), id)
+		h.forget(id, out)
 	}
 	h.acked = h.acked[:0]
+}
+
+func (h *Home) forget(id ID, out *Actions) {
+	delete(h.deliveries, id)
+	h.tables.deleteDecision(id)
+	out.Log = appendID(append(out.Log, opForget), id)
 }
 
 // AnswerAsk sends a Status without changing the tables, so a sealed shard can use it instead of Step. A sealed home
@@ -171,6 +175,9 @@ func (h *Home) Tick(sealed bool, out *Actions) {
 	if !sealed {
 		h.forgetAcked(out)
 		h.tickSweep(out)
+	}
+	if !h.canPresumeAbort() { // The sweep may revoke a decision.
+		return
 	}
 	for _, id := range sortedIDs(h.deliveries) {
 		d := h.deliveries[id]

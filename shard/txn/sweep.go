@@ -1,7 +1,5 @@
 package txn
 
-import "slices"
-
 // sweep rebuilds the committed table of a home that has lost data. Such a home cannot presume abort, because it may
 // have lost a decision that some participants have already applied. It asks every shard which of the home's
 // transactions are prepared or done there, and decides them again in a way that keeps the surviving shards in agreement
@@ -62,7 +60,8 @@ func (h *Home) recordReport(m *Message, out *Actions) {
 }
 
 // completeSweep commits the transactions that may have been committed before the loss. All others are aborted as soon
-// as the home answers an Ask again.
+// as the home answers an Ask again. That includes the decisions that the home still has, because a stale copy can have
+// one that never committed, and that a later primary has presumed to be aborted.
 func (h *Home) completeSweep(out *Actions) {
 	s := h.sweep
 	preparedAt := map[ID][]ShardEpoch{}
@@ -71,9 +70,13 @@ func (h *Home) completeSweep(out *Actions) {
 			preparedAt[id] = append(preparedAt[id], ShardEpoch{Shard: shard, Epoch: s.reports[shard].epoch})
 		}
 	}
+	decided := sortedIDs(h.tables.committed)
+	for _, id := range decided {
+		h.forget(id, out)
+	}
+	h.acked = h.acked[:0]
 	for _, id := range sortedIDs(preparedAt) {
-		_, known := h.tables.committed[id]
-		if !known && s.mustCommit(id, s.reports[preparedAt[id][0].Shard].prepared[id]) {
+		if s.mustCommit(id, s.reports[preparedAt[id][0].Shard].prepared[id], contains(decided, id)) {
 			h.commit(id, preparedAt[id], out)
 		}
 	}
@@ -82,20 +85,31 @@ func (h *Home) completeSweep(out *Actions) {
 	h.sweep = nil
 }
 
-// mustCommit reports whether some participant has applied a transaction, or all participants that have lost no data
-// have prepared it. In the second case the client may have received OK.
-func (s *sweep) mustCommit(id ID, participants []ShardEpoch) bool {
-	participants = slices.DeleteFunc(slices.Clone(participants), func(p ShardEpoch) bool {
-		return s.reports[p.Shard] == nil // Only a corrupt entry can name a shard that does not exist.
-	})
-	if slices.ContainsFunc(participants, func(p ShardEpoch) bool { return s.reports[p.Shard].done[id] }) {
-		return true
+// mustCommit reports whether a transaction that is prepared somewhere must commit. wasDecided is set if the home still
+// had its decision.
+//
+// The participants that have lost no data decide, if any of them is still prepared: the transaction commits if one has
+// applied it, or if all have prepared it, in which case the client may have received OK. Otherwise the outcome concerns
+// only participants that have lost data, and any sign of a commit counts.
+func (s *sweep) mustCommit(id ID, participants []ShardEpoch, wasDecided bool) bool {
+	var survivors, prepared int
+	survivorDone, anyDone := false, false
+	for _, p := range participants {
+		r := s.reports[p.Shard]
+		if r == nil { // Only a corrupt entry can name a shard that does not exist.
+			continue
+		}
+		anyDone = anyDone || r.done[id]
+		if p.Epoch < r.lostBefore {
+			continue
+		}
+		survivors, survivorDone = survivors+1, survivorDone || r.done[id]
+		if _, ok := r.prepared[id]; ok {
+			prepared++
+		}
 	}
-	survivors := slices.DeleteFunc(participants, func(p ShardEpoch) bool {
-		return p.Epoch < s.reports[p.Shard].lostBefore
-	})
-	return len(survivors) > 0 && !slices.ContainsFunc(survivors, func(p ShardEpoch) bool {
-		_, prepared := s.reports[p.Shard].prepared[id]
-		return !prepared
-	})
+	if prepared == 0 {
+		return wasDecided || anyDone
+	}
+	return survivorDone || prepared == survivors
 }

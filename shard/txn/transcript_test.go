@@ -30,6 +30,8 @@ var rewrite = flag.Bool("rewrite", false, "regenerate the expected output in the
 //	drop                            loses the messages in flight, although they can still be delivered by number
 //	failover SHARD                  opens the shard in a new epoch, from its log
 //	lose SHARD [unaware=SHARDS]     opens the shard empty; the unaware shards do not apply that catalog entry yet
+//	fork SHARD                      keeps the shard as a stale copy, and fails over without its last record
+//	promote-stale SHARD             opens the shard from that copy, which counts as a loss
 //	learn SHARD                     makes a shard apply the latest catalog state
 //	replicate                       lets all shards fail over
 //	tables                          prints every shard's tables and applied changes
@@ -120,6 +122,8 @@ var commands = map[string]func(c *testCluster, a args){
 	"drop":          func(c *testCluster, _ args) { c.inFlight = nil },
 	"failover":      func(c *testCluster, a args) { c.reopen(a.numbers(0)[0], c.shard(a, 0).log) },
 	"lose":          (*testCluster).lose,
+	"fork":          (*testCluster).fork,
+	"promote-stale": (*testCluster).promoteStale,
 	"learn":         func(c *testCluster, a args) { c.shard(a, 0).catalog = c.catalog },
 	"replicate":     (*testCluster).replicate,
 	"tables":        (*testCluster).printTables,
@@ -241,10 +245,20 @@ func (c *testCluster) answerSealed(a args) {
 	c.perform(p, "", func(out *Actions) { p.home.AnswerAsk(&ask, out) })
 }
 
-func (c *testCluster) lose(a args) {
+func (c *testCluster) fork(a args) {
+	p := c.shard(a, 0)
+	c.staleLog = p.log
+	c.reopen(p.self.Shard, p.log[:p.lastLogged])
+}
+
+func (c *testCluster) promoteStale(a args) { c.loseAllBut(a, c.staleLog) }
+
+func (c *testCluster) lose(a args) { c.loseAllBut(a, nil) }
+
+func (c *testCluster) loseAllBut(a args, log []byte) {
 	lost := c.shard(a, 0).self
 	c.catalog.lostBefore[lost.Shard] = lost.Epoch + 1
-	c.reopen(lost.Shard, nil)
+	c.reopen(lost.Shard, log)
 	for shard, p := range c.shards {
 		if !slices.Contains(a.option("unaware"), shard) {
 			p.catalog = c.catalog
