@@ -44,18 +44,47 @@ func (t *Topology) FaultTolerance() int {
 	return tolerance
 }
 
+// SyncingReplicas returns the wanted replicas of a shard that are receiving it, or are about to. A member that is down
+// or in a graceful restart neither sends nor receives a shard.
+func (t *Topology) SyncingReplicas(a *Assignment) MemberSet {
+	isActive := func(n MemberNumber) bool {
+		m := t.Member(n)
+		return m != nil && m.State != Down && !m.Restarting
+	}
+	running := t.RunningReplicas(a)
+	return a.Wanted.Filter(func(n MemberNumber) bool {
+		return !running.Contains(n) && isActive(a.Primary) && isActive(n)
+	})
+}
+
+// ReplicaTarget returns the number of replicas that each shard should have now: as many as the replication factor
+// requires and the members that are up can provide, but at least one. It is 0 if replication is off, or if the cluster
+// has only one data node.
+func (t *Topology) ReplicaTarget() int {
+	dataNodes, up := 0, 0
+	for i := range t.Members {
+		if !t.Members[i].Witness {
+			dataNodes++
+		}
+		if t.Members[i].AcceptsShards() {
+			up++
+		}
+	}
+	if t.ReplicationFactor < 2 || dataNodes < 2 {
+		return 0
+	}
+	return max(1, min(t.ReplicationFactor, up)-1)
+}
+
+// LacksReplicas reports whether operators should regard a shard as under-replicated. Unlike
+// Assignment.IsUnderReplicated, it includes the replicas that are down or have no place. target is the ReplicaTarget.
+func (t *Topology) LacksReplicas(a *Assignment, target int) bool {
+	return target > 0 && (a.IsUnderReplicated() || t.RunningReplicas(a).Len() < target)
+}
+
 // InSyncReplicas returns the replicas of member n that are not down, have not restarted, and lack none of the shards
 // that they should hold. Each holds at least one of n's shards, but need not hold them all.
-func (t *Topology) InSyncReplicas(n MemberNumber) []*Member {
-	return t.completeReplicas(n, (*Member).HasInSyncReplica)
-}
-
-// RestoredReplicas is like InSyncReplicas, but returns the restored replicas of member n.
-func (t *Topology) RestoredReplicas(n MemberNumber) []*Member {
-	return t.completeReplicas(n, (*Member).HasRestoredReplica)
-}
-
-func (t *Topology) completeReplicas(n MemberNumber, include func(primary, replica *Member) bool) (replicas []*Member) {
+func (t *Topology) InSyncReplicas(n MemberNumber) (replicas []*Member) {
 	m := t.Member(n)
 	if m == nil {
 		return nil
@@ -64,7 +93,7 @@ func (t *Topology) completeReplicas(n MemberNumber, include func(primary, replic
 		lacksShard := func(a Assignment) bool {
 			return a.Primary == n && a.Wanted.Contains(ref.Member) && !a.InSync.Contains(ref.Member)
 		}
-		if replica := t.Member(ref.Member); replica != nil && include(m, replica) && replica.State != Down &&
+		if replica := t.Member(ref.Member); replica != nil && m.HasInSyncReplica(replica) && replica.State != Down &&
 			t.HoldsShardOf(n, ref.Member) && !slices.ContainsFunc(t.Assignments, lacksShard) {
 			replicas = append(replicas, replica)
 		}

@@ -224,14 +224,9 @@ func TestWatchAcrossFailover(t *testing.T) {
 
 // missingReplicas describes the first missing replica in st. It returns "" if the cluster is fully replicated.
 func missingReplicas(st *control.ClusterStatus) string {
-	for i := range st.Nodes {
-		if n := &st.Nodes[i]; !n.Witness && (len(n.InSync) < st.ReplicationFactor-1 || len(n.Syncing) > 0) {
-			return fmt.Sprintf("%s has in-sync replicas %v and syncing replicas %v", n.Name, n.InSync, n.Syncing)
-		}
-	}
 	for i := range st.Shards {
-		if st.Shards[i].UnderReplicated {
-			return fmt.Sprintf("shard %d is under-replicated", i)
+		if s := &st.Shards[i]; s.UnderReplicated || len(s.InSync) < st.ReplicationFactor-1 || len(s.Syncing) > 0 {
+			return fmt.Sprintf("shard %d has in-sync replicas %v and syncing replicas %v", i, s.InSync, s.Syncing)
 		}
 	}
 	return ""

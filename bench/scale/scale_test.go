@@ -100,22 +100,21 @@ func TestCheckSettled(t *testing.T) {
 			st.Nodes = append(st.Nodes,
 				control.NodeStatus{Number: topology.MemberNumber(i + 1), ClientPort: i + 1, State: state})
 		}
-		st.Nodes[0].InSync, st.Nodes[1].InSync = []topology.MemberNumber{2}, []topology.MemberNumber{1}
+		st.Shards[0].InSync = []topology.MemberNumber{2}
 		return st
 	}
 	if err := checkSettled(recovered(), running); err != nil {
 		t.Fatal(err)
 	}
 	for want, change := range map[string]func(*control.ClusterStatus){
-		"no quorum":                   func(st *control.ClusterStatus) { st.Quorum = false },
-		"has not been detected":       func(st *control.ClusterStatus) { st.Nodes[2].State = "up" },
-		"only 1 of 2 nodes":           func(st *control.ClusterStatus) { st.Nodes = st.Nodes[:1] },
-		"shard 0 is unavailable":      func(st *control.ClusterStatus) { st.Shards[0].Primary = 3 },
-		"under-replicated":            func(st *control.ClusterStatus) { st.Shards[0].UnderReplicated = true },
-		"1 shards are moving":         func(st *control.ClusterStatus) { st.Moves = make([]control.MoveStatus, 1) },
-		"1 more will move":            func(st *control.ClusterStatus) { st.Planned = make([]control.PlannedMove, 1) },
-		"127.0.0.1:1 are not in sync": func(st *control.ClusterStatus) { st.Nodes[0].InSync[0] = 3 },
-		"127.0.0.1:2 are not in sync": func(st *control.ClusterStatus) { st.Nodes[1].Syncing = st.Nodes[1].InSync },
+		"no quorum":              func(st *control.ClusterStatus) { st.Quorum = false },
+		"has not been detected":  func(st *control.ClusterStatus) { st.Nodes[2].State = "up" },
+		"only 1 of 2 nodes":      func(st *control.ClusterStatus) { st.Nodes = st.Nodes[:1] },
+		"shard 0 is unavailable": func(st *control.ClusterStatus) { st.Shards[0].Primary = 3 },
+		"under-replicated":       func(st *control.ClusterStatus) { st.Shards[0].UnderReplicated = true },
+		"1 shards are moving":    func(st *control.ClusterStatus) { st.Moves = make([]control.MoveStatus, 1) },
+		"1 more will move":       func(st *control.ClusterStatus) { st.Planned = make([]control.PlannedMove, 1) },
+		"are not in sync":        func(st *control.ClusterStatus) { st.Shards[0].Syncing = st.Shards[0].InSync },
 	} {
 		st := recovered()
 		change(st)

@@ -88,11 +88,9 @@ func checkSettled(st *control.ClusterStatus, running []target.Endpoint) error {
 	if len(st.Moves)+len(st.Planned) > 0 {
 		return fmt.Errorf("%d shards are moving and %d more will move", len(st.Moves), len(st.Planned))
 	}
-	wanted := min(st.ReplicationFactor, len(up)) - 1
-	for _, n := range st.Nodes {
-		replicas := slices.DeleteFunc(slices.Clone(n.InSync), func(r topology.MemberNumber) bool { return !up[r] })
-		if up[n.Number] && (len(replicas) < wanted || len(n.Syncing) > 0) {
-			return fmt.Errorf("the replicas of the node at %s are not in sync", target.ClientAddr(&n))
+	for _, s := range st.Shards {
+		if len(s.Syncing) > 0 {
+			return fmt.Errorf("the replicas of shard %d are not in sync", s.Shard)
 		}
 	}
 	return nil

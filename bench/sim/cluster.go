@@ -230,13 +230,13 @@ func (c *cluster) checkSettled(status *control.ClusterStatus) error {
 		if n.State != "up" || n.Restarting {
 			return fmt.Errorf("%s is %s (restarting: %t)", n.Name, n.State, n.Restarting)
 		}
-		if n.Shards > 0 && (len(n.InSync) < replicas || len(n.Syncing) > 0) {
-			return fmt.Errorf("%s has %d replicas in sync and %d syncing", n.Name, len(n.InSync), len(n.Syncing))
-		}
 	}
 	for _, s := range status.Shards {
 		if !s.Up || s.UnderReplicated && replicas > 0 {
 			return fmt.Errorf("shard %d is down or under-replicated", s.Shard)
+		}
+		if len(s.InSync) < replicas || len(s.Syncing) > 0 {
+			return fmt.Errorf("shard %d has %d replicas in sync and %d syncing", s.Shard, len(s.InSync), len(s.Syncing))
 		}
 	}
 	if i := slices.IndexFunc(status.Links, func(l control.PeerLink) bool { return !l.Up }); i >= 0 {

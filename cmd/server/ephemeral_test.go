@@ -50,8 +50,10 @@ func awaitSettled(t *testing.T, c *redis.Client, n int) (st *control.ClusterStat
 		st = status(t, c)
 		return len(st.Nodes) == n && len(st.Moves) == 0 && len(st.Voters) >= n-1 &&
 			!slices.ContainsFunc(st.Nodes, func(node control.NodeStatus) bool {
-				return node.Shards != len(st.Shards)/n || len(node.Syncing) > 0 ||
-					len(node.InSync) != st.ReplicationFactor-1
+				return node.Shards != len(st.Shards)/n || len(node.Syncing) > 0
+			}) &&
+			!slices.ContainsFunc(st.Shards, func(s control.ShardStatus) bool {
+				return len(s.InSync) != st.ReplicationFactor-1
 			})
 	})
 	return st

@@ -189,47 +189,39 @@ func removeNode(c *cobra.Command, node *nodeClient, nodeArg string, confirmer *c
 		args[2] = n.ID // unlike a name or address, the ID cannot be reassigned
 	}
 	result := "It held no keys."
-	confirm := func(warning string) error {
-		return confirmer.confirm(c, strings.TrimSpace(warning+"\n"+st.BeforeRemoval(n)))
-	}
-	if n != nil && (n.Shards == 0 || n.StoredAt != 0) && len(st.DependentsOf(n)) > 0 {
-		if err := confirm("Removing node " + nodeName(n) + " can lose the keys of another node."); err != nil {
-			return err
+	if n != nil && n.State == topology.Down.String() {
+		if loss := st.RemovalLoss(n); loss != "" {
+			if err := confirmer.confirm(c, strings.TrimSpace(loss+"\n"+st.BeforeRemoval(n))); err != nil {
+				return err
+			}
+			args = append(args, "YES")
 		}
-		args = append(args, "YES")
-	}
-	if n != nil && n.StoredAt != 0 && n.Shards > 0 {
-		result = fmt.Sprintf("Node %s is taking over its %s from an on-disk replica.",
-			nameOf(st, n.StoredAt), plural(n.Shards, "shard"))
-	} else if n != nil && n.State == topology.Down.String() && n.Shards > 0 && n.StaleAt != 0 {
-		warning := "Node %s is down, and only a stale replica on %s remains. Removing the node permanently loses its " +
-			"latest writes."
-		if err := confirm(fmt.Sprintf(warning, nodeName(n), nameOf(st, n.StaleAt))); err != nil {
-			return err
-		}
-		args = append(args, "YES")
-		result = fmt.Sprintf("Node %s is taking over its %s from a stale replica.",
-			nameOf(st, n.StaleAt), plural(n.Shards, "shard"))
-	} else if n != nil && n.State == topology.Down.String() && n.Shards > 0 {
-		keys := cmp.Or(n.Keys, control.Unknown) // The node may have stored its first keys after its last report.
-		warning := "Node %s is down with %s and %s that no other node has.\n" +
-			"Removing it permanently loses this data, even if the node comes back."
-		if n.OnDisk {
-			warning = "Node %s is down with %s and %s on its disk, and no replica has all of them.\n" +
-				"Removing it abandons that disk: if the node comes back, it moves its files aside and the cluster " +
-				"never reads them."
-		}
-		if err := confirm(fmt.Sprintf(warning, nodeName(n), plural(n.Shards, "shard"), formatKeys(keys))); err != nil {
-			return err
-		}
-		args = append(args, "YES")
-		result = "Its shards that no replica has are restarting empty on other nodes."
+		result = cmp.Or(describeTakeover(st, n), result)
 	}
 	if _, err := node.call(args...); err != nil {
 		return err
 	}
 	fmt.Fprintf(c.OutOrStdout(), "Node %s was removed. %s\n", nodeArg, result)
 	return nil
+}
+
+// describeTakeover says what becomes of the shards of a node that has been removed. It returns "" if there are none.
+func describeTakeover(st *control.ClusterStatus, n *control.NodeStatus) string {
+	f := st.FallbackOf(n)
+	var sentences []string
+	add := func(kind string, copies control.Copies) {
+		if copies.Shards > 0 {
+			sentences = append(sentences,
+				fmt.Sprintf("%s on %s takes over %s.", kind, copies.Names(), n.ShareOfShards(copies.Shards)))
+		}
+	}
+	add("An in-sync replica", f.InSync)
+	add("An on-disk replica", f.Restored)
+	add("A stale replica", f.Stale)
+	if f.Empty > 0 {
+		sentences = append(sentences, "Its shards that no replica has are restarting empty on other nodes.")
+	}
+	return strings.Join(sentences, " ")
 }
 
 // formatKeys formats a number of keys, which may be control.Unknown.

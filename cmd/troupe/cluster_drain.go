@@ -204,28 +204,12 @@ func awaitDrain(ctx context.Context, node *nodeClient, id string, out io.Writer)
 	}
 }
 
-// awaitingReplicas returns the names of the primaries that still need the drained node. A primary needs it if the
-// remaining nodes could provide more in-sync replicas than they do now, or if the primary is down and its data may
-// survive only on the drained node.
+// awaitingReplicas returns the names of the primaries that still need the drained node.
 func awaitingReplicas(st *control.ClusterStatus, drained *control.NodeStatus) (names []string) {
-	remaining := remainingNodes(st, drained.ID)
-	wanted := min(st.ReplicationFactor, len(remaining)) - 1
-	for _, n := range sortedNodes(st.Nodes) {
-		inSync := 0
-		for i := range remaining {
-			if slices.Contains(n.InSync, remaining[i].Number) {
-				inSync++
-			}
-		}
-		incomplete := wanted > 0 && slices.ContainsFunc(st.Shards, func(s control.ShardStatus) bool {
-			return s.Primary == n.Number && s.UnderReplicated
-		})
-		lastCopy := n.State == topology.Down.String() &&
-			(slices.Contains(n.InSync, drained.Number) || n.StoredAt == drained.Number || n.StaleAt == drained.Number)
-		if n.Shards > 0 && (inSync < wanted || incomplete || lastCopy) {
-			names = append(names, nodeName(n))
-		}
+	for _, n := range st.AwaitingReplicas(drained) {
+		names = append(names, nodeName(n))
 	}
+	slices.Sort(names)
 	return names
 }
 

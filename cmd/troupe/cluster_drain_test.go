@@ -13,14 +13,14 @@ import (
 
 // afterDrain returns the status of a cluster in which n3 has been drained, and n1 and n2 replicate each other.
 func afterDrain() *control.ClusterStatus {
-	st := &control.ClusterStatus{Shards: []control.ShardStatus{{Primary: 1}, {Primary: 2}}}
+	st := &control.ClusterStatus{Shards: []control.ShardStatus{{Primary: 1, Up: true}, {Primary: 2, Up: true}}}
 	st.ReplicationFactor = 2
 	for i := 1; i <= 3; i++ {
 		st.Nodes = append(st.Nodes,
 			control.NodeStatus{Number: topology.MemberNumber(i), ID: testID(i), Name: fmt.Sprint("n", i), State: "up"})
 	}
-	st.Nodes[0].Shards, st.Nodes[0].InSync = 1, []topology.MemberNumber{2}
-	st.Nodes[1].Shards, st.Nodes[1].InSync = 1, []topology.MemberNumber{1}
+	st.Nodes[0].Shards, st.Shards[0].InSync = 1, []topology.MemberNumber{2}
+	st.Nodes[1].Shards, st.Shards[1].InSync = 1, []topology.MemberNumber{1}
 	st.Nodes[2].State = "leaving"
 	return st
 }
@@ -33,13 +33,21 @@ func TestDrainResult(t *testing.T) {
 	}{
 		"replicated": {func(*control.ClusterStatus) {}, "can be stopped without data loss"},
 		"holds the only in-sync replica": {
-			func(st *control.ClusterStatus) { st.Nodes[1].InSync[0] = 3 }, keepRunning,
+			func(st *control.ClusterStatus) { st.Shards[1].InSync[0] = 3 }, keepRunning,
 		},
 		"moved shard not replicated": {
 			func(st *control.ClusterStatus) { st.Shards[1].UnderReplicated = true }, keepRunning,
 		},
 		"holds the data of a failed node": {
-			func(st *control.ClusterStatus) { st.Nodes[1].State, st.Nodes[1].StoredAt = "down", 3 }, keepRunning,
+			func(st *control.ClusterStatus) {
+				st.Nodes[1].State, st.Shards[1].Up, st.Shards[1].Restored = "down", false, []topology.MemberNumber{3}
+			}, keepRunning,
+		},
+		"holds the only in-sync replica of one shard of several": {
+			func(st *control.ClusterStatus) {
+				st.Shards = append(st.Shards, st.Shards[1])
+				st.Shards[2].InSync = []topology.MemberNumber{3}
+			}, keepRunning,
 		},
 		"too few nodes": {
 			func(st *control.ClusterStatus) { st.ReplicationFactor = 3 }, "2 nodes left for a replication factor of 3",

@@ -141,6 +141,7 @@ func (v *statusView) printNodes(w io.Writer, st *control.ClusterStatus, reports 
 	}
 	fmt.Fprintf(w, "\nNODE\tADDRESS%s\tSHARDS\tKEYS%s\tSTATE\n", zoneColumn("ZONE"), replicasColumn("REPLICAS"))
 	listed, omitted := v.selectNodes(st, reports)
+	cluster := &health.Cluster{Status: st, Nodes: reports}
 	for _, n := range listed {
 		state := nodeState(st, n, now)
 		if n.State == topology.Down.String() || n.State == control.Unreachable {
@@ -169,41 +170,69 @@ func (v *statusView) printNodes(w io.Writer, st *control.ClusterStatus, reports 
 			state += ", this node"
 		}
 		fmt.Fprintf(w, "%s\t%s%s\t%d\t%s%s\t%s\n", nodeName(n), nodeAddress(n), zoneColumn(n.Zone), n.Shards,
-			formatCount(n.Keys), replicasColumn(replicaList(st, reports, n)), state)
+			formatCount(n.Keys), replicasColumn(replicaList(cluster, shardsOf(st, n)...)), state)
 	}
 	summarizeNodes(w, omitted)
 }
 
-// replicaList names a node's in-sync replicas, the replicas that are still syncing and, if the node is down, its
-// on-disk replica. A syncing replica is a replacement if the node already has enough in-sync replicas. A node without
-// shards has nothing to replicate, so its list is empty.
-func replicaList(st *control.ClusterStatus, reports []stats.NodeReport, n *control.NodeStatus) string {
-	if n.Shards == 0 {
-		return ""
+// replicaList names the replicas of some shards of one primary. It notes those that are still syncing, those that have
+// only a part of the shards and, if the shards are unavailable, those that have restarted with a copy. A syncing
+// replica is a replacement if the shards that it receives already have enough replicas.
+func replicaList(c *health.Cluster, shards ...*control.ShardStatus) string {
+	var inSync, restored, syncing, repairing []topology.MemberNumber
+	held := map[topology.MemberNumber]int{}
+	for _, s := range shards {
+		inSync, syncing = append(inSync, s.InSync...), append(syncing, s.Syncing...)
+		for _, n := range s.InSync {
+			held[n]++
+		}
+		if s.UnderReplicated {
+			repairing = append(repairing, s.Syncing...)
+		}
+		if !s.Up {
+			restored = append(restored, s.Restored...)
+		}
 	}
 	var names []string
-	for _, replica := range n.InSync {
-		names = append(names, nameOf(st, replica))
-	}
-	until := ""
-	if n.SyncETA != 0 {
-		until = " until about " + time.UnixMilli(n.SyncETA).Format(time.TimeOnly)
-	}
-	cluster := health.Cluster{Status: st, Nodes: reports}
-	for _, replica := range n.Syncing {
-		note := "syncing" + until
-		if cluster.ReplicaMayNotFit(n.Number, replica) {
-			note = "waiting, may not fit"
+	for _, n := range slices.Compact(slices.Sorted(slices.Values(slices.Concat(inSync, restored, syncing)))) {
+		var notes []string
+		if held[n] > 0 && held[n] < len(shards) {
+			notes = append(notes, strconv.Itoa(held[n]))
 		}
-		if len(n.InSync) >= st.ReplicationFactor-1 {
-			note = "replacement, " + note
+		if slices.Contains(syncing, n) {
+			notes = append(notes, syncNote(c, shards[0].Primary, n, slices.Contains(repairing, n)))
+		} else if slices.Contains(restored, n) {
+			notes = append(notes, "on disk")
 		}
-		names = append(names, nameOf(st, replica)+" ("+note+")")
-	}
-	if n.StoredAt != 0 && n.State == topology.Down.String() {
-		names = append(names, nameOf(st, n.StoredAt)+" (on disk)")
+		name := nameOf(c.Status, n)
+		if len(notes) > 0 {
+			name += " (" + strings.Join(notes, ", ") + ")"
+		}
+		names = append(names, name)
 	}
 	return strings.Join(names, ", ")
+}
+
+// syncNote describes the full sync from a primary to a replica.
+func syncNote(c *health.Cluster, primary, replica topology.MemberNumber, isRepair bool) string {
+	note := "syncing"
+	if c.ReplicaMayNotFit(primary, replica) {
+		note = "waiting, may not fit"
+	}
+	if !isRepair {
+		note = "replacement, " + note
+	}
+	return note
+}
+
+// shardsOf returns the shards whose primary is n.
+func shardsOf(st *control.ClusterStatus, n *control.NodeStatus) (shards []*control.ShardStatus) {
+	for i := range st.Shards {
+		if st.Shards[i].Primary == n.Number {
+			shards = append(shards, &st.Shards[i])
+		}
+	}
+	return shards
 }
 
 // eventDisplayPeriod is how long a failover or a split stays in the status output.
@@ -244,6 +273,9 @@ func sortedNodes(nodes []control.NodeStatus) (sorted []*control.NodeStatus) {
 // A node that has finished draining is shown as drained.
 func nodeState(st *control.ClusterStatus, n *control.NodeStatus, now time.Time) string {
 	if n.State == topology.Leaving.String() && !n.Restarting && st.Drained(n) {
+		if len(st.AwaitingReplicas(n)) > 0 {
+			return "drained, do not stop yet"
+		}
 		return "drained"
 	}
 	if n.State == topology.Up.String() || n.Since == 0 {
@@ -309,6 +341,7 @@ func showShards(w io.Writer, st *control.ClusterStatus, reports []stats.NodeRepo
 		return "\t" + orDash(text)
 	}
 	fmt.Fprintf(w, "\nSHARD\tSLOTS\tNODE%s\tEPOCH\tKEYS\tSTATE\n", replicasColumn("REPLICAS"))
+	cluster := &health.Cluster{Status: st, Nodes: reports}
 	for i := 0; i < len(st.Shards); {
 		first, last := &st.Shards[i], &st.Shards[i]
 		keys, epoch := first.Keys, first.Epoch
@@ -326,28 +359,14 @@ func showShards(w io.Writer, st *control.ClusterStatus, reports []stats.NodeRepo
 		}
 		fmt.Fprintf(w, "%s\t%d-%d\t%s%s\t%d\t%s\t%s\n",
 			shards, first.FirstSlot, last.LastSlot, nameOf(st, first.Primary),
-			replicasColumn(shardReplicas(st, reports, first)), epoch, formatCount(keys), shardState(st, first, now))
+			replicasColumn(replicaList(cluster, first)), epoch, formatCount(keys), shardState(st, first, now))
 	}
 }
 
 func sameShardState(a, b *control.ShardStatus) bool {
 	return a.Primary == b.Primary && a.Up == b.Up && a.UnderReplicated == b.UnderReplicated && a.To == 0 &&
-		b.To == 0 && a.LostAt == b.LostAt && (a.Keys < 0) == (b.Keys < 0)
-}
-
-// shardReplicas lists a shard's replicas. If the shard is under-replicated after a failover, every replica is shown as
-// syncing.
-func shardReplicas(st *control.ClusterStatus, reports []stats.NodeReport, s *control.ShardStatus) string {
-	n := st.Node(s.Primary)
-	switch {
-	case n == nil:
-		return ""
-	case !s.UnderReplicated:
-		return replicaList(st, reports, n)
-	}
-	syncing := *n
-	syncing.InSync, syncing.Syncing = nil, slices.Concat(n.InSync, n.Syncing)
-	return replicaList(st, reports, &syncing)
+		b.To == 0 && a.LostAt == b.LostAt && (a.Keys < 0) == (b.Keys < 0) && slices.Equal(a.InSync, b.InSync) &&
+		slices.Equal(a.Syncing, b.Syncing) && slices.Equal(a.Restored, b.Restored)
 }
 
 func shardState(st *control.ClusterStatus, s *control.ShardStatus, now time.Time) string {

@@ -20,8 +20,8 @@ func (v *statusView) selectNodes(
 ) (listed, omitted []*control.NodeStatus) {
 	for _, n := range sortedNodes(st.Nodes) {
 		ordinary := n.State == topology.Up.String() && n.Stall == "" && !n.BadDisk && !n.Restarting && n.Shards > 0 &&
-			len(n.Syncing) == 0 && len(n.InSync) >= st.ReplicationFactor-1 && !lacksReport(n, reports) &&
-			!st.Ephemeral(n)
+			len(n.Syncing) == 0 && !lacksReport(n, reports) && !st.Ephemeral(n) &&
+			!slices.ContainsFunc(shardsOf(st, n), func(s *control.ShardStatus) bool { return s.UnderReplicated })
 		if ordinary && n.Number != st.Self && len(st.Nodes) > maxListedNodes && !v.allNodes {
 			omitted = append(omitted, n)
 		} else {

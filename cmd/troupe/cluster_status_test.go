@@ -15,10 +15,11 @@ import (
 func TestNodeTableExplainsReplicas(t *testing.T) {
 	st := threeNodeStatus()
 	st.ReplicationFactor, st.Nodes[2].State = 2, topology.Up.String()
-	st.Nodes[0].InSync, st.Nodes[0].Syncing = []topology.MemberNumber{3}, []topology.MemberNumber{2}
+	st.Shards[0].InSync, st.Shards[0].Syncing = []topology.MemberNumber{3}, []topology.MemberNumber{2}
+	st.Shards[1].InSync = []topology.MemberNumber{2}
 	for maxMemory, want := range map[int64]string{
-		200: "node-3, node-2 (replacement, syncing)",
-		100: "node-3, node-2 (replacement, waiting, may not fit)",
+		200: "node-2 (1, replacement, syncing), node-3 (1)",
+		100: "node-2 (1, replacement, waiting, may not fit), node-3 (1)",
 	} {
 		reports := []stats.NodeReport{{Number: 1, Shards: []stats.Shard{{Bytes: 80}}}, {Number: 2}}
 		reports[1].Vitals.Memory.MaxMemory = maxMemory

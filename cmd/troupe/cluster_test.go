@@ -108,8 +108,8 @@ func TestStatusShowsDataOnDisk(t *testing.T) {
 func TestStatusShowsReplicas(t *testing.T) {
 	st := threeNodeStatus()
 	st.ReplicationFactor = 2
-	st.Nodes[0].InSync, st.Nodes[1].Syncing = []topology.MemberNumber{2}, []topology.MemberNumber{1}
-	st.Shards[1].UnderReplicated = true
+	st.Shards[0].InSync, st.Shards[1].InSync = []topology.MemberNumber{2}, []topology.MemberNumber{2}
+	st.Shards[2].UnderReplicated, st.Shards[2].Syncing = true, []topology.MemberNumber{1}
 	st.Failovers = []control.FailoverStatus{
 		{From: 2, To: 1, At: testTime - 48*3_600_000, Shards: 9},
 		{FromName: "removed", ToName: "node-1", At: testTime - 60_000, UnresponsiveMillis: 2600, Shards: 1},
@@ -122,7 +122,7 @@ func TestStatusShowsReplicas(t *testing.T) {
 		"KEYS       REPLICAS          STATE\n", "1,234,567  node-2            up, this node\n",
 		"10         node-1 (syncing)  leaving", "187,497    -  ",
 		"\n\n60 s ago: node-1 took over 1 shard from removed, which had been unresponsive for 2.6 s\n\nCluster",
-		"up, under-replicated\n",
+		"up, under-replicated, moving",
 		"SLOTS        NODE    REPLICAS          EPOCH",
 	} {
 		if !strings.Contains(out.String(), want) {
@@ -135,7 +135,7 @@ func TestStatusShowsReplicas(t *testing.T) {
 func TestNodeTableUsesReports(t *testing.T) {
 	st := threeNodeStatus()
 	st.ReplicationFactor, st.Voters = 2, []topology.MemberNumber{1}
-	st.Nodes[0].InSync, st.Nodes[1].InSync = []topology.MemberNumber{2}, []topology.MemberNumber{1}
+	st.Shards[0].InSync, st.Shards[1].InSync = []topology.MemberNumber{2}, []topology.MemberNumber{2}
 	st.Nodes[1].Shards = 0
 	reports := []stats.NodeReport{
 		{Number: 1, Shards: []stats.Shard{{Shard: 0, Keys: 40}, {Shard: 1, Keys: 2}}},
@@ -360,8 +360,8 @@ func TestClusterErrors(t *testing.T) {
 		{"rebalance", port, "the catalog has no leader now"},
 		{"drain node-9", port, "unknown or ambiguous node 'node-9'"},
 		{"drain node-3", port, "node node-3 is down and cannot be drained"},
-		{"remove node-3", port, "Node node-3 is down with 1 shard and 187,497 keys that no other node has.\n" +
-			"Removing it permanently loses this data"},
+		{"remove node-3", port, "Removing node node-3 permanently loses all keys in its 1 shard, which no running " +
+			"node has (187497 at the last count)."},
 		{"remove node-1", port, "can be removed only when it is down"},
 		{"stop", port, "no log in a --dir: node-1, node-2, node-3. To keep the keys, send SIGTERM"},
 		{"stop --yes", isolatedPort, "stop it with SHUTDOWN"},

@@ -1,7 +1,6 @@
 package control
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -185,39 +184,30 @@ type NodeData struct {
 	Restarting bool `json:"restarting"`
 	// BadDisk is true if the node is stopping or has stopped because its disk is full or failing.
 	BadDisk bool `json:"bad_disk"`
-	// InSync lists the nodes that hold a replica of all of this node's shards. Syncing lists those that are receiving a
-	// full sync.
+	// Syncing lists the nodes that are receiving any of this node's shards, and InSync the other nodes that replicate
+	// any. Their number says nothing about safety, because each may hold only some of the shards; see ShardReplicas.
 	InSync  []topology.MemberNumber `json:"in_sync"`
 	Syncing []topology.MemberNumber `json:"syncing"`
 	// SyncETA is the estimated completion time of those full syncs, or 0 if unknown.
 	SyncETA int64 `json:"sync_eta"`
-	// StoredAt is a node that has restarted with an in-sync replica of all of this node's shards, or 0 if there is
-	// none.
-	// It is promoted if this node stays down, returns without its data, or is removed.
-	StoredAt topology.MemberNumber `json:"stored_at"`
-	// DownReplicas lists the nodes that are down, but whose disks held an in-sync replica of this node's shards.
-	DownReplicas []topology.MemberNumber `json:"down_replicas,omitempty"`
-	// StaleAt is a node whose stale replica is promoted if this node's data is discarded. It is 0 if there is none, or
-	// if any shard would restart empty.
-	StaleAt topology.MemberNumber `json:"stale_at"`
 }
 
 // ShardStatus describes one shard.
 type ShardStatus struct {
-	Shard           int                   `json:"shard"`
-	FirstSlot       int                   `json:"first_slot"`
-	LastSlot        int                   `json:"last_slot"`
-	Primary         topology.MemberNumber `json:"primary"` // 0 if the shard is unassigned
-	Epoch           uint64                `json:"epoch"`
-	Up              bool                  `json:"up"`               // the shard is being served
-	Keys            int64                 `json:"keys"`             // total over all databases; may be Unknown
-	LostAt          int64                 `json:"lost_at"`          // time of the shard's most recent data loss
-	LostKeys        int64                 `json:"lost_keys"`        // approximate number of keys lost then
-	To              topology.MemberNumber `json:"to"`               // destination of the current move or split, or 0
-	SplitAt         int                   `json:"split_at"`         // as in MoveStatus
-	UnderReplicated bool                  `json:"under_replicated"` // the primary's replicas do not hold this shard yet
+	Shard     int                   `json:"shard"`
+	FirstSlot int                   `json:"first_slot"`
+	LastSlot  int                   `json:"last_slot"`
+	Primary   topology.MemberNumber `json:"primary"` // 0 if the shard is unassigned
+	Epoch     uint64                `json:"epoch"`
+	Up        bool                  `json:"up"`        // the shard is being served
+	Keys      int64                 `json:"keys"`      // total over all databases; may be Unknown
+	LostAt    int64                 `json:"lost_at"`   // time of the shard's most recent data loss
+	LostKeys  int64                 `json:"lost_keys"` // approximate number of keys lost then
+	To        topology.MemberNumber `json:"to"`        // destination of the current move or split, or 0
+	SplitAt   int                   `json:"split_at"`  // as in MoveStatus
 	// ReturnsTo is the node that handed the shard off for a graceful restart and will get it back, or 0.
 	ReturnsTo topology.MemberNumber `json:"returns_to"`
+	ShardReplicas
 }
 
 // MoveStatus describes the progress of a shard move or split. Its totals grow while clients write to the shard.
@@ -285,8 +275,7 @@ func StatusOf(topo *topology.Topology) *ClusterStatus {
 	for i, loss := range topo.Losses {
 		st.Losses[i] = LossStatusOf(loss)
 	}
-	dataNodes := slices.DeleteFunc(slices.Clone(topo.Members), func(m topology.Member) bool { return m.Witness })
-	canReplicate := topo.ReplicationFactor > 1 && len(dataNodes) > 1
+	target, syncing := topo.ReplicaTarget(), map[topology.MemberNumber][]topology.MemberNumber{}
 	shardCounts := map[topology.MemberNumber]int{}
 	for i, assignment := range topo.Assignments {
 		first, count := topo.Range(i)
@@ -296,9 +285,10 @@ func StatusOf(topo *topology.Topology) *ClusterStatus {
 			Epoch: assignment.Epoch,
 			Up:    primary != nil && primary.State != topology.Down, Keys: Unknown,
 			LostAt: assignment.LostAt, LostKeys: assignment.LostKeys, To: assignment.MoveTarget,
-			ReturnsTo:       assignment.PreferredPrimary,
-			UnderReplicated: canReplicate && topo.IsUnderReplicated(i), SplitAt: assignment.SplitAt,
+			ReturnsTo: assignment.PreferredPrimary, SplitAt: assignment.SplitAt,
+			ShardReplicas: shardReplicasOf(topo, &assignment, target),
 		}
+		syncing[assignment.Primary] = appendNew(syncing[assignment.Primary], st.Shards[i].Syncing...)
 		shardCounts[assignment.Primary]++
 		if assignment.MoveTarget != 0 {
 			st.Moves = append(st.Moves, MoveStatus{
@@ -318,61 +308,13 @@ func StatusOf(topo *topology.Topology) *ClusterStatus {
 			NodeData: NodeData{Shards: shardCounts[m.Number], Keys: Unknown, OnDisk: m.DiskID != 0, Witness: m.Witness,
 				Restarting: m.Restarting, BadDisk: m.BadDisk},
 		}
-		st.Nodes[i].InSync, st.Nodes[i].Syncing = replicasOf(topo, m)
-		st.Nodes[i].DownReplicas = downReplicasOf(topo, m)
-		st.Nodes[i].StaleAt = staleAt(topo, m)
-		if restored := topo.RestoredReplicas(m.Number); len(restored) > 0 {
-			st.Nodes[i].StoredAt = restored[0].Number
+		n := &st.Nodes[i]
+		n.InSync, n.Syncing = []topology.MemberNumber{}, append([]topology.MemberNumber{}, syncing[m.Number]...)
+		for _, replica := range topo.InSyncReplicas(m.Number) {
+			n.InSync = append(n.InSync, replica.Number)
 		}
 	}
 	return st
-}
-
-// staleAt returns NodeData.StaleAt for m.
-func staleAt(topo *topology.Topology, m *topology.Member) (first topology.MemberNumber) {
-	isRunning := func(n topology.MemberNumber) bool { return n != m.Number && topo.Member(n).State != topology.Down }
-	for i := range topo.Assignments {
-		if a := &topo.Assignments[i]; a.Primary == m.Number && a.InSync.Filter(isRunning).Len() == 0 {
-			stale := a.Stale.Filter(isRunning)
-			if stale.Len() == 0 {
-				return 0
-			}
-			first = cmp.Or(first, stale[0])
-		}
-	}
-	return first
-}
-
-// downReplicasOf returns NodeData.DownReplicas for m.
-func downReplicasOf(topo *topology.Topology, m *topology.Member) (down []topology.MemberNumber) {
-	for i := range topo.Members {
-		other := &topo.Members[i]
-		if other.State == topology.Down && other.DiskID != 0 && m.InSyncReplicaOn(other.Number).Member != 0 {
-			down = append(down, other.Number)
-		}
-	}
-	return down
-}
-
-// replicasOf returns the in-sync replicas of m, and the members that are receiving a full sync from m.
-func replicasOf(topo *topology.Topology, m *topology.Member) (inSync, syncing []topology.MemberNumber) {
-	inSync, syncing = []topology.MemberNumber{}, []topology.MemberNumber{}
-	for _, replica := range topo.InSyncReplicas(m.Number) {
-		inSync = append(inSync, replica.Number)
-	}
-	if m.State == topology.Down || m.Restarting {
-		return inSync, syncing
-	}
-	for i := range topo.Assignments {
-		a := &topo.Assignments[i]
-		for _, n := range a.Wanted.Members() { // A replica in a graceful restart receives nothing.
-			if a.Primary == m.Number && !topo.RunningReplicas(a).Contains(n) && !slices.Contains(syncing, n) &&
-				!topo.Member(n).Restarting && topo.Member(n).State != topology.Down {
-				syncing = append(syncing, n)
-			}
-		}
-	}
-	return inSync, syncing
 }
 
 // Unreachable is the state of a node that does not respond but that the catalog has not marked as down, either because
@@ -408,8 +350,8 @@ func (st *ClusterStatus) ApplyLocalView(quorum bool, unresponsive func(topology.
 	}
 }
 
-// Drained reports whether a draining node can be stopped by any means without affecting the cluster. That is the case
-// once it holds no shards and is not a voter.
+// Drained reports whether a draining node serves no shards and is not a voter. Its replicas may still be needed; see
+// AwaitingReplicas.
 func (st *ClusterStatus) Drained(n *NodeStatus) bool {
 	return n.Shards == 0 && !slices.Contains(st.Voters, n.Number)
 }
@@ -433,39 +375,6 @@ func (st *ClusterStatus) StopWarning() string {
 	}
 	return "Stopping the cluster can lose the keys on the nodes that have no log in a --dir: " +
 		strings.Join(names, ", ") + ". " + advice
-}
-
-// BeforeRemoval returns the sentences that say what could keep the data that the removal of n, which is down, would
-// lose. It returns "" if nothing could.
-func (st *ClusterStatus) BeforeRemoval(n *NodeStatus) string {
-	var advice []string
-	if names := st.DependentsOf(n); len(names) > 0 {
-		advice = append(advice, "The disk of "+n.Name+" may have the last replica of the data of "+
-			strings.Join(names, ", ")+", and the removal discards it.")
-	}
-	if n.OnDisk {
-		advice = append(advice, "Restart "+n.Name+" instead, which recovers all of its data.")
-	}
-	for _, number := range n.DownReplicas {
-		if replica := st.Node(number); replica != nil {
-			advice = append(advice,
-				"Do not remove it before you have restarted "+replica.Name+", whose disk may have a replica.")
-		}
-	}
-	return strings.Join(advice, " ")
-}
-
-// DependentsOf returns the names of the nodes whose shards are unavailable, and of which n, which is down, may have the
-// only remaining replica on its disk. Removing n discards that replica.
-func (st *ClusterStatus) DependentsOf(n *NodeStatus) (names []string) {
-	for i := range st.Nodes {
-		other := &st.Nodes[i]
-		if other.State == topology.Down.String() && other.Shards > 0 && other.StoredAt == 0 &&
-			slices.Contains(other.DownReplicas, n.Number) {
-			names = append(names, other.Name)
-		}
-	}
-	return names
 }
 
 // Ephemeral reports whether n is a data node that keeps nothing on disk, in a cluster where other data nodes do.

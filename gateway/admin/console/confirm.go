@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/gateway/admin/health"
 	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/keyspace"
@@ -129,9 +128,11 @@ func removalQuestion(st *control.ClusterStatus, name string) *question {
 		return q
 	}
 	q.Detail = "Its data directory can never be used again. "
-	if n.Shards > 0 && n.StoredAt == 0 {
-		q.Title = fmt.Sprintf("Permanently remove %s, and lose the keys of its %s?", name,
-			health.Plural(fmt.Sprint(n.Shards), "shard"))
+	if f := st.FallbackOf(n); f.AtRisk() > 0 {
+		q.Title = fmt.Sprintf("Permanently remove %s, and lose the keys of %s?", name, n.ShareOfShards(f.AtRisk()))
+	}
+	if loss := st.RemovalLoss(n); loss != "" {
+		q.Detail += loss + " "
 	}
 	q.Detail += cmp.Or(st.BeforeRemoval(n), restartAdvice)
 	return q

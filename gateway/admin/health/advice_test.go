@@ -24,8 +24,8 @@ func withoutShards(st *control.ClusterStatus, number topology.MemberNumber, stat
 // replicateEverywhere raises the replication factor of a three-node cluster to 3.
 func replicateEverywhere(st *control.ClusterStatus) {
 	st.ReplicationFactor = 3
-	for i := range st.Nodes {
-		st.Nodes[i].InSync = append(st.Nodes[i].InSync, topology.MemberNumber((i+2)%3+1))
+	for _, n := range st.Nodes {
+		setReplicas(st, n.Number, replicas{InSync: members{n.Number%3 + 1, (n.Number+1)%3 + 1}})
 	}
 }
 
@@ -39,7 +39,7 @@ func addWitnesses(st *control.ClusterStatus, zones ...string) {
 
 // oversizedReplica chooses the third node as a replica of the first, whose shards do not fit there.
 func oversizedReplica(c *Cluster) {
-	c.Status.Nodes[0].Syncing, c.Nodes[0].Shards[0].Bytes = []topology.MemberNumber{3}, 56
+	c.Status.Shards[0].Syncing, c.Nodes[0].Shards[0].Bytes = []topology.MemberNumber{3}, 56
 	c.Nodes[2].Vitals.Memory.MaxMemory = 100
 	c.Nodes[2].History = stats.Series{Step: 1, Samples: []stats.Sample{{Values: stats.Values{stats.Memory: 40}}}}
 }
@@ -55,11 +55,12 @@ func TestAdviceFitsTheSituation(t *testing.T) {
 		"all but one node drained": {func(_ *Cluster, st *control.ClusterStatus) {
 			withoutShards(st, 1, topology.Leaving)
 			withoutShards(st, 2, topology.Leaving)
-			st.Nodes[2].InSync, st.Voters = nil, []topology.MemberNumber{3}
+			st.Voters = []topology.MemberNumber{3}
+			setReplicas(st, 3, replicas{})
 		}, []string{"warn: The replication factor is 2, but only 1 node", "a and b are leaving"}, "healthy"},
 		"drained node holds a needed replica": {func(_ *Cluster, st *control.ClusterStatus) {
 			withoutShards(st, 1, topology.Leaving)
-			st.Nodes[2].Syncing, st.Voters = []topology.MemberNumber{2}, []topology.MemberNumber{3}
+			st.Shards[2].Syncing, st.Voters = members{2}, members{3}
 		}, []string{"Do not stop a yet"}, "safe to stop"},
 		"replication factor above the node count": {func(_ *Cluster, st *control.ClusterStatus) {
 			st.ReplicationFactor = 5
@@ -68,7 +69,8 @@ func TestAdviceFitsTheSituation(t *testing.T) {
 			withoutShards(st, 1, topology.Down)
 			withoutShards(st, 2, topology.Down)
 			st.Nodes, st.Voters = st.Nodes[2:], []topology.MemberNumber{3}
-			st.Nodes[0].InSync = nil
+			st.Shards = st.Shards[2:3]
+			st.Shards[0].InSync = nil
 		}, []string{"ok: The cluster is healthy."}, "warn"},
 		"two nodes": {func(_ *Cluster, st *control.ClusterStatus) {
 			withoutShards(st, 1, topology.Down)
@@ -95,12 +97,13 @@ func TestAdviceFitsTheSituation(t *testing.T) {
 		"a zone is down": {func(_ *Cluster, st *control.ClusterStatus) {
 			withoutShards(st, 1, topology.Down)
 			withoutShards(st, 2, topology.Down)
-			st.Nodes[0].Zone, st.Nodes[1].Zone, st.Nodes[2].InSync = "x", "x", nil
+			st.Nodes[0].Zone, st.Nodes[1].Zone = "x", "x"
+			setReplicas(st, 3, replicas{})
 		}, []string{"a and b are down. No node in zone x is up.", "\nRemove a: `", "\nRemove b: `",
 			"No other node is up to hold a replica"}, "maxmemory"},
 		"a node is down and replicas are missing": {func(_ *Cluster, st *control.ClusterStatus) {
 			withoutShards(st, 1, topology.Down)
-			st.Nodes[2].InSync = nil
+			setReplicas(st, 3, replicas{})
 		}, []string{"a is down. All data is available. 8 shards are under-replicated."}, reassurance},
 		"two graceful shutdowns in different zones": {func(_ *Cluster, st *control.ClusterStatus) {
 			withoutShards(st, 1, topology.Down)
@@ -114,11 +117,12 @@ func TestAdviceFitsTheSituation(t *testing.T) {
 		"the only node for a replica is waiting for its disk": {func(_ *Cluster, st *control.ClusterStatus) {
 			withoutShards(st, 1, topology.Down)
 			withoutShards(st, 2, topology.Leaving)
-			st.Nodes[0].BadDisk, st.Nodes[2].InSync = true, nil
+			st.Nodes[0].BadDisk = true
+			setReplicas(st, 3, replicas{})
 		}, []string{"hold a replica. Free up space on the disk of a"}, "Restart a"},
 		"a new node has no data": {func(_ *Cluster, st *control.ClusterStatus) {
 			withoutShards(st, 1, topology.Up)
-			st.Nodes[2].InSync = []topology.MemberNumber{2}
+			setReplicas(st, 3, replicas{InSync: members{2}})
 		}, []string{"1 node is still empty"}, "warn"},
 		"time since the last heartbeat, after a failover": {func(c *Cluster, st *control.ClusterStatus) {
 			withoutShards(st, 1, topology.Down)
@@ -150,30 +154,34 @@ func TestAdviceFitsTheSituation(t *testing.T) {
 			c.Nodes[1].Vitals.DiskFull, c.Nodes[1].Vitals.LogStalled = true, true
 		}, []string{"b is refusing writes", "Free up space"}, "cluster drain"},
 		"missing replica does not fit": {func(c *Cluster, st *control.ClusterStatus) {
+			setReplicas(st, 1, replicas{})
 			oversizedReplica(c)
-			st.Nodes[0].InSync = nil
 		}, []string{"do not fit within maxmemory on c"}, "is automatic"},
 		"replacement replica does not fit": {func(c *Cluster, _ *control.ClusterStatus) {
 			oversizedReplica(c)
-		}, []string{"warn: A replica of a may not fit on c."}, "under-replicated"},
+		}, []string{"warn: A replacement replica may not fit on c."}, "under-replicated"},
 		"large replica is being sent": {func(c *Cluster, _ *control.ClusterStatus) {
 			oversizedReplica(c)
 			c.Nodes[0].Jobs = []stats.Job{{Name: "Full sync"}}
 		}, []string{"still syncing"}, "fit"},
 		"replica on a node that has just failed": {func(c *Cluster, st *control.ClusterStatus) {
-			st.Nodes[1].InSync, c.Nodes = nil, c.Nodes[:2]
+			c.Nodes = c.Nodes[:2]
+			setReplicas(st, 2, replicas{})
 			c.Nodes[0].Vitals.Memory.MaxMemory = 1 << 30
 		}, []string{"served by b", "no recent report from c"}, "maxmemory"},
 		"replica on a full disk": {func(c *Cluster, st *control.ClusterStatus) {
-			st.Nodes[1].InSync, c.Nodes[2].Vitals.DiskFull = nil, true
+			c.Nodes[2].Vitals.DiskFull = true
+			setReplicas(st, 2, replicas{})
 		}, []string{"Free up disk space on c"}, "maxmemory"},
 		"replica may not fit": {func(c *Cluster, st *control.ClusterStatus) {
-			st.Nodes[1].InSync, c.Nodes[2].Vitals.Memory.MaxMemory = nil, 1<<30
+			c.Nodes[2].Vitals.Memory.MaxMemory = 1 << 30
+			setReplicas(st, 2, replicas{})
 		}, []string{"raise maxmemory"}, "disk"},
 		"primary is down and has no replica": {func(_ *Cluster, st *control.ClusterStatus) {
 			failSecondNode(st)
-			st.Nodes[1].State, st.Nodes[1].OnDisk, st.Nodes[1].InSync = topology.Down.String(), true, nil
-		}, []string{"without a time limit. Restart b:", "removing it can empty its 4 shards", "Remove b and lose the"},
+			st.Nodes[1].State, st.Nodes[1].OnDisk = topology.Down.String(), true
+			setReplicas(st, 2, replicas{})
+		}, []string{"without a time limit. Restart b:", "removing it empties its 4 shards", "Remove b and lose all"},
 			reassurance},
 		"one node is not persistent": {func(_ *Cluster, st *control.ClusterStatus) {
 			st.Nodes[0].OnDisk, st.Nodes[2].OnDisk = true, true
@@ -184,27 +192,29 @@ func TestAdviceFitsTheSituation(t *testing.T) {
 		}, []string{reassurance}, "persistent"},
 		"a node that is not persistent has a replica on disk": {func(c *Cluster, st *control.ClusterStatus) {
 			failSecondNode(st)
-			st.Nodes[1].State, st.Nodes[1].InSync, st.Nodes[1].StoredAt = topology.Down.String(), nil, 3
+			st.Nodes[1].State = topology.Down.String()
+			setReplicas(st, 2, replicas{Restored: members{3}})
 			st.Nodes[0].OnDisk, st.Nodes[2].OnDisk = true, true
 			st.Nodes[2].Since, c.Nodes[0].Vitals.ReplaceAfter = c.Now-18_000, 60
-		}, []string{"c has restarted", "takes over in about 42", "No data is lost", "`troupe cluster remove b`"},
+		}, []string{"restarted on c", "take over in about 42", "No data is lost", "`troupe cluster remove b`"},
 			"limit"},
 		"a node that is not persistent has a replica on a stopped node": {func(_ *Cluster, st *control.ClusterStatus) {
 			failSecondNode(st)
-			st.Nodes[1].State, st.Nodes[1].InSync = topology.Down.String(), nil
-			st.Nodes[1].DownReplicas = []topology.MemberNumber{3}
+			st.Nodes[1].State = topology.Down.String()
+			setReplicas(st, 2, replicas{Down: members{3}})
 		}, []string{"First restart c"}, "cluster remove"},
 		"a persistent node has a replica on a stopped node": {func(_ *Cluster, st *control.ClusterStatus) {
 			failSecondNode(st)
-			st.Nodes[1].State, st.Nodes[1].InSync, st.Nodes[1].OnDisk = topology.Down.String(), nil, true
-			st.Nodes[1].DownReplicas = []topology.MemberNumber{3}
+			st.Nodes[1].State, st.Nodes[1].OnDisk = topology.Down.String(), true
+			setReplicas(st, 2, replicas{Down: members{3}})
 		}, []string{"Restart b", "First restart c"}, "cluster remove"},
 		"a stopped node has the last replica of another": {func(_ *Cluster, st *control.ClusterStatus) {
 			failSecondNode(st)
 			for _, n := range []*control.NodeStatus{&st.Nodes[1], &st.Nodes[2]} {
-				n.State, n.InSync, n.OnDisk = topology.Down.String(), nil, true
+				n.State, n.OnDisk = topology.Down.String(), true
 			}
-			st.Nodes[1].DownReplicas, st.Nodes[2].StoredAt = []topology.MemberNumber{3}, 1
+			setReplicas(st, 2, replicas{Down: members{3}})
+			setReplicas(st, 3, replicas{Restored: members{1}})
 		}, []string{"Only if the disk of c is lost", "its replica of b"}, "No data is lost"},
 		"the quorum lacks a node that is not persistent": {func(_ *Cluster, st *control.ClusterStatus) {
 			st.Quorum, st.Nodes[1].State, st.Nodes[2].State = false, control.Unreachable, control.Unreachable
@@ -212,14 +222,16 @@ func TestAdviceFitsTheSituation(t *testing.T) {
 		}, []string{"Start them", "cannot vote after a restart"}, reassurance},
 		"a primary waits for its replica": {func(c *Cluster, st *control.ClusterStatus) {
 			failSecondNode(st)
-			st.Nodes[1].State, st.Nodes[1].InSync = topology.Down.String(), nil
+			st.Nodes[1].State = topology.Down.String()
+			setReplicas(st, 2, replicas{})
 			st.Waiting = []control.WaitStatus{{Node: "b", Shards: 1, Since: c.Now - 600_000, Advice: "Start c."}}
 		}, []string{"critical: b is waiting to join the cluster. Start c. It has waited 10 min.", "b has restarted"},
 			"cluster remove"},
 		"the only other node is not persistent and has shards": {func(_ *Cluster, st *control.ClusterStatus) {
 			withoutShards(st, 1, topology.Leaving)
 			failSecondNode(st)
-			st.Nodes[0].State, st.Nodes[2].InSync = topology.Down.String(), nil
+			st.Nodes[0].State = topology.Down.String()
+			setReplicas(st, 3, replicas{})
 		}, []string{"Restart a, or add a node"}, "Restart a and b"},
 		"shards restarted empty": {func(_ *Cluster, st *control.ClusterStatus) {
 			st.Losses = []control.LossStatus{{ID: 1, At: 7, Shards: 3}}

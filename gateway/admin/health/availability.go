@@ -177,7 +177,7 @@ func dataSummary(c *Cluster) (text string) {
 	if checkUnavailableShards(c) == nil {
 		text = " All data is available."
 	}
-	if count, _ := underReplicated(c.Status, func(*control.NodeStatus) bool { return true }); count > 0 {
+	if count := len(underReplicated(c.Status)); count > 0 {
 		text += " " + countIs(count, "shard") + " under-replicated."
 	}
 	return text
@@ -211,7 +211,7 @@ func checkRestartingNodes(c *Cluster) *Finding {
 		f.Detail += fmt.Sprintf(" Re-replication starts once a node has been down for %d s (replace-after).",
 			c.Nodes[0].Vitals.ReplaceAfter)
 	}
-	if count, _ := underReplicated(st, func(*control.NodeStatus) bool { return true }); count > 0 {
+	if count := len(underReplicated(st)); count > 0 {
 		f.Detail += fmt.Sprintf(" Until then, %s under-replicated, so do not stop another node.",
 			countIs(count, "shard"))
 	}

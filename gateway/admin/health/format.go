@@ -100,17 +100,6 @@ func leavingNodes(st *control.ClusterStatus) []*control.NodeStatus {
 	})
 }
 
-// promotionCandidates returns the names of n's reachable in-sync replicas as an English list, or "" if there are none.
-func promotionCandidates(st *control.ClusterStatus, n *control.NodeStatus) string {
-	var candidates []*control.NodeStatus
-	for _, number := range n.InSync {
-		if c := st.Node(number); c != nil && c.State != control.Unreachable {
-			candidates = append(candidates, c)
-		}
-	}
-	return joinNames(candidates)
-}
-
 // unresponsiveTime says how long a node has been unresponsive, or returns "" if that is unknown or under a second. If
 // its last heartbeat is unknown, the time at which it was marked down gives only a lower bound.
 func unresponsiveTime(c *Cluster, n *control.NodeStatus) string {

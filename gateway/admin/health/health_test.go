@@ -23,11 +23,26 @@ func threeNodeStatus(replicationFactor int) *control.ClusterStatus {
 			Number: topology.MemberNumber(i + 1), Name: name, State: "up", NodeData: control.NodeData{Shards: 4},
 		}
 		if replicationFactor > 1 {
-			n.InSync = []topology.MemberNumber{topology.MemberNumber((i+1)%3 + 1)}
+			setReplicas(st, n.Number, replicas{InSync: members{n.Number%3 + 1}})
 		}
 		st.Nodes = append(st.Nodes, n)
 	}
 	return st
+}
+
+type (
+	members  = []topology.MemberNumber
+	replicas = control.ShardReplicas
+)
+
+// setReplicas gives all shards of a primary the same replicas.
+func setReplicas(st *control.ClusterStatus, primary topology.MemberNumber, r replicas) {
+	r.UnderReplicated = len(r.InSync) < st.ReplicationFactor-1
+	for i := range st.Shards {
+		if st.Shards[i].Primary == primary {
+			st.Shards[i].ShardReplicas = r
+		}
+	}
 }
 
 // reporting returns a cluster in which every node that is up has reported that it has no problems.
@@ -73,7 +88,7 @@ func TestEvaluate(t *testing.T) {
 			st.Voters = []topology.MemberNumber{1, 2}
 		}, OK, []string{"until more nodes become voters"}, ""},
 		"replacement replica syncing": {2, func(st *control.ClusterStatus) {
-			st.Nodes[0].Syncing = []topology.MemberNumber{3}
+			st.Shards[0].Syncing = members{3}
 		}, OK, []string{"still syncing"}, ""},
 		"second replica missing": {3, func(*control.ClusterStatus) {}, Warn,
 			[]string{"12 shards are under-replicated", "fewer than the replication factor"}, ""},
@@ -89,7 +104,7 @@ func TestEvaluate(t *testing.T) {
 		"replication off": {1, func(*control.ClusterStatus) {}, OK,
 			[]string{"but replication is off"}, "CONFIG SET replication-factor 2"},
 		"failed with a replica": {2, failSecondNode, Critical, []string{"4 of 12 shards are unavailable",
-			"b stopped responding 2 s ago", "c has an in-sync replica and will take over", "No action is needed"}, ""},
+			"b stopped responding 2 s ago", "in-sync replicas on c will take over", "No action is needed"}, ""},
 		"failed without a replica": {1, failSecondNode, Critical, []string{"4 of 12 shards", "has no replica"},
 			"TROUPE REMOVE b"},
 		"failed with data on disk": {1, func(st *control.ClusterStatus) {
@@ -113,7 +128,7 @@ func TestEvaluate(t *testing.T) {
 			st.Shards = st.Shards[:2]
 		}, Warn, []string{"1 of 3 nodes cannot be the primary", "auto-split"}, ""},
 		"replica missing": {2, func(st *control.ClusterStatus) {
-			st.Nodes[0].InSync = nil
+			setReplicas(st, 1, replicas{})
 		}, Warn, []string{"4 shards are under-replicated", "Re-replication is automatic"}, ""},
 		"no quorum": {2, func(st *control.ClusterStatus) {
 			failSecondNode(st)

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/shard/data"
 )
@@ -28,14 +29,14 @@ func checkOutOfMemory(c *Cluster) *Finding {
 // do not report that directly, so this is an estimate: the primary is not running a full sync, and the missing shards,
 // with the margin of an eighth that a full sync requires, would take the replica's node over maxmemory.
 func (c *Cluster) ReplicaMayNotFit(primary, replica topology.MemberNumber) bool {
-	n, source, target := c.Status.Node(primary), c.report(primary), c.report(replica)
-	if n == nil || source == nil || target == nil || target.Vitals.Memory.MaxMemory == 0 ||
+	source, target := c.report(primary), c.report(replica)
+	if source == nil || target == nil || target.Vitals.Memory.MaxMemory == 0 ||
 		slices.ContainsFunc(source.Jobs, func(j stats.Job) bool { return j.Name == "Full sync" }) {
 		return false
 	}
-	syncing, inSync, missing := slices.Contains(n.Syncing, replica), slices.Contains(n.InSync, replica), int64(0)
+	missing := int64(0)
 	for _, s := range source.Shards {
-		if syncing || inSync && s.Shard < len(c.Status.Shards) && c.Status.Shards[s.Shard].UnderReplicated {
+		if s.Shard < len(c.Status.Shards) && slices.Contains(c.Status.Shards[s.Shard].Syncing, replica) {
 			missing += s.Bytes
 		}
 	}
@@ -44,22 +45,29 @@ func (c *Cluster) ReplicaMayNotFit(primary, replica topology.MemberNumber) bool 
 		int64(last.Values[stats.Memory])+missing+missing/8 > target.Vitals.Memory.MaxMemory
 }
 
+// crowdedReplicas returns the nodes that should receive any of the given shards, but appear to be waiting for memory.
+func (c *Cluster) crowdedReplicas(shards []*control.ShardStatus) []*control.NodeStatus {
+	return selectNodes(c.Status, func(n *control.NodeStatus) bool {
+		return slices.ContainsFunc(shards, func(s *control.ShardStatus) bool {
+			return slices.Contains(s.Syncing, n.Number) && c.ReplicaMayNotFit(s.Primary, n.Number)
+		})
+	})
+}
+
 // checkMemoryPressure reports nodes that are running out of memory, or that lack the memory for a replacement replica.
 func checkMemoryPressure(c *Cluster) *Finding {
 	found := perNode(checkMemory)(c)
-	for _, n := range upDataNodes(c.Status) {
-		if n.Shards == 0 || len(n.InSync) < c.Status.ReplicationFactor-1 {
-			continue // If replicas are missing, checkUnderReplicated reports the cause.
+	var replacing []*control.ShardStatus // If replicas are missing, checkUnderReplicated reports the cause.
+	for i := range c.Status.Shards {
+		if s := &c.Status.Shards[i]; len(s.Syncing) > 0 && !s.UnderReplicated {
+			replacing = append(replacing, s)
 		}
-		for _, replica := range n.Syncing {
-			// A cache eventually evicts keys to accept the replica.
-			if c.ReplicaMayNotFit(n.Number, replica) && !c.report(replica).Vitals.Evicts {
-				found = found.merge(warning("memory",
-					fmt.Sprintf("A replica of %s may not fit on %s.", DisplayName(n), NameOf(c.Status, replica)),
-					"The previous replica is kept until its replacement is in sync. It does not count toward "+
-						"maxmemory, so the node that holds it can use more than maxmemory. Raise maxmemory, or "+
-						"delete keys.").about(c.Status.Node(replica)))
-			}
+	}
+	for _, n := range c.crowdedReplicas(replacing) {
+		if !c.report(n.Number).Vitals.Evicts { // A cache eventually evicts keys to accept the replica.
+			found = found.merge(warning("memory", "A replacement replica may not fit on "+DisplayName(n)+".",
+				"The previous replica is kept until its replacement is in sync. Raise maxmemory, or delete keys.",
+			).about(n))
 		}
 	}
 	return found

@@ -27,7 +27,7 @@ func TestPartitions(t *testing.T) {
 		"unreachable from the queried node": {unreachable{1: {2: 9000}}, failSecondNode, "network_partition",
 			"a has been unable to reach b"},
 		"replica missing": {unreachable{1: {2: 9000}}, func(st *control.ClusterStatus) {
-			st.Nodes[0].InSync = nil
+			setReplicas(st, 1, replicas{})
 		}, "network_partition", "cannot sync a replica"},
 		"too brief":            {unreachable{1: {2: 1000}}, noChange, "healthy", ""},
 		"node may have failed": {unreachable{1: {2: 1000}}, failSecondNode, "shards_unavailable", ""},

@@ -9,59 +9,51 @@ import (
 	"github.com/troupedb/troupe/gateway/stats"
 )
 
-// underReplicated counts the available shards that lack replicas, and returns their primaries. A shard lacks replicas
-// if it has no in-sync replica, if it has fewer than the replication factor requires and the nodes that are up could
-// provide, or if its replicas have not received it since a failover. A shard is counted only if include returns true
-// for its primary.
-func underReplicated(
-	st *control.ClusterStatus, include func(primary *control.NodeStatus) bool,
-) (shards int, primaries []*control.NodeStatus) {
-	if st.ReplicationFactor < 2 {
-		return 0, nil
-	}
-	wanted := max(1, min(st.ReplicationFactor, len(upDataNodes(st)))-1)
+// underReplicated returns the available shards that lack replicas.
+func underReplicated(st *control.ClusterStatus) (shards []*control.ShardStatus) {
 	for i := range st.Shards {
-		s := &st.Shards[i]
-		if n := st.Node(s.Primary); n != nil && include(n) && s.Up && (len(n.InSync) < wanted || s.UnderReplicated) {
-			if shards++; !slices.Contains(primaries, n) {
-				primaries = append(primaries, n)
-			}
+		if s := &st.Shards[i]; s.Up && s.UnderReplicated {
+			shards = append(shards, s)
 		}
 	}
-	return shards, primaries
+	return shards
+}
+
+// primariesOf returns the nodes that serve the given shards.
+func primariesOf(st *control.ClusterStatus, shards []*control.ShardStatus) []*control.NodeStatus {
+	return selectNodes(st, func(n *control.NodeStatus) bool {
+		return slices.ContainsFunc(shards, func(s *control.ShardStatus) bool { return s.Primary == n.Number })
+	})
 }
 
 // checkUnderReplicated reports shards that lack in-sync replicas. Two cases are reported elsewhere: shards that are
 // waiting for a node to restart (checkRestartingNodes), and a cluster without a second node (checkNodeCount).
 func checkUnderReplicated(c *Cluster) *Finding {
 	st := c.Status
-	restartPending := slices.ContainsFunc(st.Nodes, func(n control.NodeStatus) bool { return n.Restarting })
-	count, primaries := underReplicated(st, func(primary *control.NodeStatus) bool {
-		return !restartPending || len(primary.Syncing) > 0
-	})
-	if count == 0 || dataNodeCount(st)-len(leavingNodes(st)) < 2 {
+	shards := underReplicated(st)
+	if slices.ContainsFunc(st.Nodes, func(n control.NodeStatus) bool { return n.Restarting }) {
+		shards = slices.DeleteFunc(shards, func(s *control.ShardStatus) bool { return len(s.Syncing) == 0 })
+	}
+	if len(shards) == 0 || dataNodeCount(st)-len(leavingNodes(st)) < 2 {
 		return nil
 	}
-	risk := "If their primary failed now, they could become unavailable or lose writes."
-	if !slices.ContainsFunc(primaries, func(n *control.NodeStatus) bool { return len(n.InSync) == 0 }) &&
-		!slices.ContainsFunc(st.Shards, func(s control.ShardStatus) bool { return s.UnderReplicated }) {
-		risk = "They have an in-sync replica, but fewer than the replication factor requires."
+	risk := "They have an in-sync replica, but fewer than the replication factor requires."
+	if st.ReplicationFactor < 3 ||
+		slices.ContainsFunc(shards, func(s *control.ShardStatus) bool { return len(s.InSync) == 0 }) {
+		risk = "If their primary failed now, they could become unavailable or lose writes."
 	}
-	return warning("under_replicated", countIs(count, "shard")+" under-replicated.",
-		"They are served by "+joinNames(primaries)+". "+risk+" "+replicationAdvice(c)).about(primaries...)
+	primaries := primariesOf(st, shards)
+	return warning("under_replicated", countIs(len(shards), "shard")+" under-replicated.",
+		"They are served by "+namesOrCount(primaries)+". "+risk+" "+replicationAdvice(c, shards)).about(primaries...)
 }
 
 // replicationAdvice names the most likely cause of under-replication, and says what to do about it.
-func replicationAdvice(c *Cluster) string {
+func replicationAdvice(c *Cluster, shards []*control.ShardStatus) string {
 	const automatic = "Re-replication is automatic; do not stop any node until it finishes."
 	st := c.Status
 	fullDisks := c.nodesReporting(func(v *stats.Vitals) bool { return v.DiskFull })
 	limited := c.nodesReporting(func(v *stats.Vitals) bool { return v.Memory.MaxMemory > 0 })
-	tooSmall := selectNodes(st, func(replica *control.NodeStatus) bool {
-		return slices.ContainsFunc(st.Nodes, func(primary control.NodeStatus) bool {
-			return c.ReplicaMayNotFit(primary.Number, replica.Number)
-		})
-	})
+	tooSmall := c.crowdedReplicas(shards)
 	switch failed, unreported := unresponsiveNodes(st), c.unreportedNodes(); {
 	case len(c.partitions()) > 0:
 		return "A primary cannot sync a replica that it cannot reach; do not stop any node until the partition is " +

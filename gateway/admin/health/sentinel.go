@@ -30,13 +30,10 @@ func SentinelEvents(before, after *topology.Topology) (messages []Message) {
 		if prev.State != topology.Down && m.State == topology.Down {
 			publish(m, "+sdown", "+odown")
 		}
-		for _, failover := range after.Failovers {
-			if to := after.Member(failover.To); failover.From == m.Number && to != nil &&
-				!slices.Contains(before.Failovers, failover) {
-				publish(prev, "+failover-end")
-				messages = append(messages, Message{"+switch-master",
-					fmt.Sprintf("%s %s %d %s %d", prev.Name, prev.Host, prev.ClientPort, to.Host, to.ClientPort)})
-			}
+		if to := mainSuccessor(before, after, m.Number); to != nil {
+			publish(prev, "+failover-end")
+			messages = append(messages, Message{"+switch-master",
+				fmt.Sprintf("%s %s %d %s %d", prev.Name, prev.Host, prev.ClientPort, to.Host, to.ClientPort)})
 		}
 		if restarted(prev, m) {
 			publish(m, "+reboot")
@@ -46,4 +43,17 @@ func SentinelEvents(before, after *topology.Topology) (messages []Message) {
 		}
 	}
 	return messages
+}
+
+// mainSuccessor returns the member that has taken over the most shards of a failed member between two topologies, or
+// nil if there was no such failover. Sentinel's clients expect a single new master, and any node can serve them.
+func mainSuccessor(before, after *topology.Topology, failed topology.MemberNumber) (successor *topology.Member) {
+	most := -1
+	for _, failover := range after.Failovers {
+		if to := after.Member(failover.To); failover.From == failed && to != nil && failover.Shards > most &&
+			!slices.Contains(before.Failovers, failover) {
+			successor, most = to, failover.Shards
+		}
+	}
+	return successor
 }

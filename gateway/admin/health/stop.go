@@ -131,21 +131,16 @@ func nodeObstacle(c *Cluster) string {
 // shardObstacle returns the reason why some shards might not survive the loss of a node, or "" if there is none.
 func shardObstacle(c *Cluster) string {
 	st := c.Status
-	count, primaries := underReplicated(st, func(*control.NodeStatus) bool { return true })
-	lacksRoom := func(n *control.NodeStatus) bool {
-		return slices.ContainsFunc(n.Syncing, func(replica topology.MemberNumber) bool {
-			return c.ReplicaMayNotFit(n.Number, replica)
-		})
-	}
+	lacking := underReplicated(st)
 	switch {
 	case slices.ContainsFunc(st.Shards, func(s control.ShardStatus) bool { return !s.Up }):
 		return "Some shards are unavailable"
-	case slices.ContainsFunc(primaries, lacksRoom):
+	case len(c.crowdedReplicas(lacking)) > 0:
 		return "A replica may not fit within maxmemory, so re-replication is waiting. Delete keys, raise maxmemory " +
 			"or add a node"
-	case count > 0:
+	case len(lacking) > 0:
 		return fmt.Sprintf("Re-replication is in progress for %s of %s",
-			Plural(strconv.Itoa(count), "shard"), joinNames(primaries))
+			Plural(strconv.Itoa(len(lacking)), "shard"), namesOrCount(primariesOf(st, lacking)))
 	case slices.ContainsFunc(st.Shards, func(s control.ShardStatus) bool { return s.ReturnsTo != 0 }):
 		return "Shards are returning to a node that has restarted"
 	case len(st.Moves) > 0:

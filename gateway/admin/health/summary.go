@@ -34,7 +34,7 @@ func healthyFinding(c *Cluster) Finding {
 		f.Summary = "The cluster is healthy, but replication is off."
 		f.Detail = shards + " available. If a node fails, its keys become unavailable or are lost."
 		f.withAction("Enable replication", "CONFIG SET replication-factor 2")
-	case slices.ContainsFunc(st.Nodes, func(n control.NodeStatus) bool { return len(n.Syncing) > 0 }):
+	case slices.ContainsFunc(st.Shards, func(s control.ShardStatus) bool { return len(s.Syncing) > 0 }):
 		f.Summary, f.Detail = available, replicated+" New replicas are still syncing."
 	case voter != nil && len(st.Nodes) > 2:
 		f.Summary = available
@@ -65,9 +65,9 @@ func healthyFinding(c *Cluster) Finding {
 // voters limit that number. It is at most two, because there are at most five voters.
 func faultTolerance(st *control.ClusterStatus) string {
 	const one = " Any one node can fail without data loss."
-	hasOneReplica := func(n control.NodeStatus) bool { return n.Shards > 0 && len(n.InSync) < 2 }
+	hasOneReplica := func(s control.ShardStatus) bool { return len(s.InSync) < 2 }
 	switch spareVoters := (len(st.Voters) - 1) / 2; {
-	case st.ReplicationFactor < 3 || slices.ContainsFunc(st.Nodes, hasOneReplica):
+	case st.ReplicationFactor < 3 || slices.ContainsFunc(st.Shards, hasOneReplica):
 		return one
 	case spareVoters < 2:
 		return fmt.Sprintf("%s Two failures would leave a copy of every key, but could lose quorum, because the "+
@@ -79,8 +79,8 @@ func faultTolerance(st *control.ClusterStatus) string {
 // nodesWithData returns the nodes that are up and hold a shard, either as its primary or as an in-sync replica.
 func nodesWithData(st *control.ClusterStatus) []*control.NodeStatus {
 	return slices.DeleteFunc(upDataNodes(st), func(n *control.NodeStatus) bool {
-		return n.Shards == 0 && !slices.ContainsFunc(st.Nodes, func(primary control.NodeStatus) bool {
-			return primary.Shards > 0 && slices.Contains(primary.InSync, n.Number)
+		return n.Shards == 0 && !slices.ContainsFunc(st.Shards, func(s control.ShardStatus) bool {
+			return slices.Contains(s.InSync, n.Number)
 		})
 	})
 }
@@ -89,11 +89,8 @@ func nodesWithData(st *control.ClusterStatus) []*control.NodeStatus {
 func drainMessage(st *control.ClusterStatus) string {
 	var safe, needed []*control.NodeStatus
 	for _, n := range leavingNodes(st) {
-		awaitsReplacement := func(primary control.NodeStatus) bool {
-			return primary.Shards > 0 && slices.Contains(primary.InSync, n.Number) && len(primary.Syncing) > 0
-		}
 		switch {
-		case n.Shards == 0 && slices.ContainsFunc(st.Nodes, awaitsReplacement):
+		case n.Shards == 0 && len(st.AwaitingReplicas(n)) > 0:
 			needed = append(needed, n)
 		case st.Drained(n):
 			safe = append(safe, n)
@@ -105,7 +102,7 @@ func drainMessage(st *control.ClusterStatus) string {
 	}
 	if len(needed) > 0 {
 		sentences = append(sentences,
-			"Do not stop "+joinNames(needed)+" yet: the replicas there are needed until new ones have synced.")
+			"Do not stop "+joinNames(needed)+" yet: some shards are not fully replicated on the other nodes.")
 	}
 	return strings.Join(sentences, " ")
 }

@@ -23,8 +23,10 @@ func (c *failoverCounter) observe(topo *topology.Topology) int {
 	if topo.Epoch < c.epoch {
 		return c.total
 	}
-	for _, failover := range topo.Failovers {
-		if !slices.Contains(c.seen, failover) {
+	for i, failover := range topo.Failovers {
+		// A failover has one record for each node that took over shards.
+		isSame := func(other topology.Failover) bool { return other.From == failover.From && other.At == failover.At }
+		if !slices.ContainsFunc(c.seen, isSame) && !slices.ContainsFunc(topo.Failovers[:i], isSame) {
 			c.total++
 		}
 	}

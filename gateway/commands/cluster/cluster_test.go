@@ -249,9 +249,9 @@ func TestClusterForget(t *testing.T) {
 	c.Expect("CLUSTER FORGET "+nodeID(1), "-ERR I tried hard but I can't forget myself...")
 	c.Match("CLUSTER FORGET "+nodeID(2), "^-ERR node node-2 is up and can be removed only when it is down")
 	c.Match("CLUSTER FORGET "+nodeID(3),
-		"^-ERR node node-3 had an unknown number of keys in 1 shards, which will be permanently lost")
+		"^-ERR removing node node-3 permanently loses all keys in its 1 shard, which no running node has\\. ")
 	f.setKeyCounts(map[topology.MemberNumber]int64{3: 0}) // The count may be out of date.
-	c.Match("CLUSTER FORGET "+nodeID(3), "^-ERR node node-3 had an unknown number of keys")
+	c.Match("CLUSTER FORGET "+nodeID(3), "^-ERR removing node node-3 permanently loses all keys")
 	failedOver := *f.topology()
 	failedOver.Epoch, failedOver.Assignments = failedOver.Epoch+1, slices.Clone(failedOver.Assignments)
 	failedOver.Assignments[3].Primary = 2
@@ -277,7 +277,7 @@ func TestTroupeSubcommands(t *testing.T) {
 		{"TROUPE DRAIN 10.0.0.1:6379", `\+OK`, "drain 1"},
 		{"TROUPE DRAIN 222", "-ERR unknown or ambiguous node '222': the known nodes are node-1, node-2, node-3", ""},
 		{"TROUPE DRAIN node-3", "-ERR node node-3 is down and cannot be drained", ""},
-		{"TROUPE REMOVE node-3", "-ERR node node-3 had 187497 keys in 1 shards, .*, run TROUPE REMOVE node-3 YES",
+		{"TROUPE REMOVE node-3", "-ERR removing node node-3 .*187497.*, run TROUPE REMOVE node-3 YES",
 			""},
 		{"TROUPE REMOVE node-3 NO", "-ERR syntax error", ""},
 		{"TROUPE REMOVE node-3 yes", `\+OK`, "remove 3"},

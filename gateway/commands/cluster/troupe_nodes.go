@@ -65,8 +65,7 @@ func removeNode(s *session.Session, r *session.LocalCall, m *topology.Member, co
 		if !confirmed {
 			if st, err := c.Status(ctx); err != nil {
 				return err
-			} else if n := st.Node(m.Number); n != nil &&
-				(n.Shards > 0 && n.StoredAt == 0 || len(st.DependentsOf(n)) > 0) {
+			} else if n := st.Node(m.Number); n != nil && st.RemovalLoss(n) != "" {
 				return errUnconfirmedLoss(st, n)
 			}
 		}
@@ -77,21 +76,8 @@ func removeNode(s *session.Session, r *session.LocalCall, m *topology.Member, co
 // errUnconfirmedLoss returns an error that explains what removing the node would lose, and how to confirm the removal.
 func errUnconfirmedLoss(st *control.ClusterStatus, n *control.NodeStatus) reply.Error {
 	advice := strings.TrimSpace(st.BeforeRemoval(n) + " To confirm the removal, run TROUPE REMOVE " + n.Name + " YES")
-	if n.Shards == 0 || n.StoredAt != 0 {
-		return reply.Error(fmt.Sprintf("ERR the keys of another node may be permanently lost if node %s is removed. %s",
-			n.Name, advice))
-	}
-	if n.StaleAt != 0 {
-		return reply.Error(fmt.Sprintf("ERR only a stale replica of node %s is left, so removing it permanently "+
-			"loses its latest writes. %s", n.Name, advice))
-	}
-	verb := "had"
-	if n.OnDisk {
-		verb = "has persisted"
-	}
-	keys := cmp.Or(n.Keys, control.Unknown) // The node may have stored its first keys after its last report.
-	return reply.Error(fmt.Sprintf("ERR node %s %s %s keys in %d shards, which will be permanently lost if it is "+
-		"removed. %s", n.Name, verb, formatKeyCount(keys), n.Shards, advice))
+	loss := st.RemovalLoss(n)
+	return reply.Error("ERR " + strings.ToLower(loss[:1]) + loss[1:] + " " + advice)
 }
 
 // troupeRecover implements TROUPE RECOVER. If data may be lost, the client must confirm with YES.
