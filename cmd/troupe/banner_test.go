@@ -19,6 +19,7 @@ func TestBanner(t *testing.T) {
 	out.await(t, "Troupe is listening on 0.0.0.0:"+ports[0]+" with 16 shards.\n")
 	out.await(t, "redis-cli -h 127.0.0.1 -p "+ports[0]+"\n")
 	out.await(t, "port "+ports[1]+" for cluster-mode clients\n")
+	out.await(t, "remote clients are refused (protected mode)")
 	stop()
 	if err := <-done; err != nil {
 		t.Error(err)

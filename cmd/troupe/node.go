@@ -326,7 +326,8 @@ func printBanner(w io.Writer, node *server.Node, cfg *server.Config) {
 	if warning := node.PersistenceWarning(); warning != "" {
 		fmt.Fprintf(w, "  %s\n", wrapForTerminal(warning, w))
 	}
-	if node.Server.Admission.Limits().Users.NoAuthRequired() && l.Remote && !requiresClientCert {
+	limits := node.Server.Admission.Limits()
+	if limits.ProtectedMode && limits.Users.NoAuthRequired() && l.Remote && !requiresClientCert {
 		fmt.Fprintln(w, "  No password is set, so remote clients are refused (protected mode). Set one with CONFIG "+
 			"SET requirepass.")
 	}
