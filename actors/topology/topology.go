@@ -35,6 +35,9 @@ const DefaultRebalanceOps = 20_000
 // MaxReplicationFactor is the maximum number of nodes that store a shard, including its primary.
 const MaxReplicationFactor = 5
 
+// MaxReplicaSpread is the maximum of the replica-spread setting.
+const MaxReplicaSpread = 16
+
 // Replica identifies an incarnation that follows a primary's log, and holds the data of some or all of its shards.
 type Replica struct {
 	Member        MemberNumber

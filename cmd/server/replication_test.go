@@ -14,7 +14,6 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/cmd/server"
-	"github.com/troupedb/troupe/coordinator/cluster/placement"
 	"github.com/troupedb/troupe/shard/engine"
 )
 
@@ -111,7 +110,8 @@ func TestReplicasNeedMemoryHeadroom(t *testing.T) {
 		}
 		return slices.Max(owned[1:])-slices.Min(owned[1:]) <= 1
 	})
-	next := placement.Replicas(topo.Members, topo.Self, 1)[0]
+	isLocal := func(a topology.Assignment) bool { return a.Primary == topo.Self }
+	next := topo.Assignments[slices.IndexFunc(topo.Assignments, isLocal)].Wanted[0]
 	replicaMemory := nodes[slices.IndexFunc(nodes, func(node *server.Node) bool {
 		return node.Coordinator.Shards.Topology.Load().Self == next
 	})].Coordinator.Shards.Memory

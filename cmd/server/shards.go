@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -20,6 +21,7 @@ import (
 	"github.com/troupedb/troupe/coordinator/shardtable"
 	"github.com/troupedb/troupe/gateway/admin/health"
 	"github.com/troupedb/troupe/gateway/audit"
+	"github.com/troupedb/troupe/gateway/commands/info"
 	"github.com/troupedb/troupe/gateway/config"
 	"github.com/troupedb/troupe/gateway/eventloop"
 	"github.com/troupedb/troupe/gateway/node/member"
@@ -123,8 +125,8 @@ func (n *Node) assembleMember(cfg *Config, libraries *functions.Store) *memberPa
 	n.movers = n.newMovers(n.cluster, m.replication)
 	m.Member = member.New(n.cluster, member.Options{
 		Clock: env.Clock, Topology: env.Topology, Shards: env.Shards, Lease: n.Server.Lease, Samples: n.Server.Samples,
-		Target: n.Server.Target,
-		Peers:  n.peers, Replication: m.replication, Recovery: m.recovery, Moves: n.movers, Functions: libraries,
+		Target: n.Server.Target, Memory: cmp.Or(n.Memory.ContainerLimit(), info.MachineBytes()),
+		Peers: n.peers, Replication: m.replication, Recovery: m.recovery, Moves: n.movers, Functions: libraries,
 		Journal: n.storage.Journal(), Watchdog: n.Watchdog, JoinCommand: func() string { return n.joinCommand(c) },
 	})
 	m.handoff = &lifecycle.Member{Cluster: n.cluster, Replication: m.replication, Persistent: c.Dir != ""}

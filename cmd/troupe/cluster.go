@@ -153,6 +153,15 @@ func previewRebalance(node *nodeClient, out io.Writer) error {
 				m.Shard, nameOf(st, m.From), m.SplitAt, nameOf(st, m.To), health.MoveReason(m.Reason))
 			continue
 		}
+		if m.From == m.To {
+			var names []string
+			for _, n := range m.Replicas {
+				names = append(names, nameOf(st, n))
+			}
+			fmt.Fprintf(out, "Shard %d on %s would be replicated to %s: %s.\n",
+				m.Shard, nameOf(st, m.From), cmp.Or(strings.Join(names, ", "), "no node"), health.MoveReason(m.Reason))
+			continue
+		}
 		fmt.Fprintf(out, "Shard %d would move from %s to %s: %s.\n",
 			m.Shard, nameOf(st, m.From), nameOf(st, m.To), health.MoveReason(m.Reason))
 	}

@@ -1,8 +1,8 @@
 package main
 
 import (
-	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -13,7 +13,6 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/bench/terminal"
 	"github.com/troupedb/troupe/gateway/control"
-	"github.com/troupedb/troupe/gateway/stats"
 )
 
 const (
@@ -77,22 +76,8 @@ func (d *drainer) drain(
 		}
 		ids = append(ids, n.ID)
 	}
-	// A drain that has already begun is only awaited, because refusing it would not stop it.
-	if slices.ContainsFunc(nodes, func(n *control.NodeStatus) bool { return !isDraining(n) && !n.Witness }) {
-		switch err := d.checkMemory(st, ids); {
-		case err != nil && !d.force:
-			return fmt.Errorf("nothing was drained, because %w. To drain anyway, pass --force, or "+
-				"forceShrink=true to the chart; the remaining nodes may then evict keys, refuse writes or run out "+
-				"of memory", err)
-		case err != nil:
-			fmt.Fprintln(out, wrapForTerminal(fmt.Sprintf("Warning: %v.", err), out))
-		}
-	}
-	// Start all drains before waiting, so that no shard moves to a node that is also leaving.
-	for _, id := range ids {
-		if _, err := d.node.call("TROUPE", "DRAIN", id); err != nil {
-			return err
-		}
+	if err := d.begin(ids); err != nil {
+		return err
 	}
 	if remaining := len(remainingNodes(st, ids...)); remaining < st.ReplicationFactor {
 		warning := fmt.Sprintf("Warning: the drain leaves %s for a replication factor of %d, so all shards will be "+
@@ -107,13 +92,21 @@ func (d *drainer) drain(
 	return nil
 }
 
-// checkMemory returns an error unless the data is known to fit on the nodes that remain without the given ones.
-func (d *drainer) checkMemory(st *control.ClusterStatus, drainedIDs []string) error {
-	reports, err := fetchStats(d.node, time.Now())
-	if err != nil {
-		return fmt.Errorf("the memory of the nodes could not be checked (%w)", err)
+// begin starts all drains with one command, so that the cluster checks them together for room.
+func (d *drainer) begin(ids []string) error {
+	args := append([]string{"TROUPE", "DRAIN"}, ids...)
+	if d.force {
+		args = append(args, "FORCE")
 	}
-	return checkFit(st, reports, drainedIDs)
+	_, err := d.node.call(args...)
+	if err == nil {
+		return nil
+	}
+	if reason, refused := strings.CutSuffix(err.Error(), control.ForceDrainAdvice); refused {
+		return errors.New(reason + "To drain anyway, pass --force, or forceShrink=true to the chart; the remaining " +
+			"nodes may then evict keys, refuse writes or run out of memory")
+	}
+	return err
 }
 
 // isDraining reports whether n is draining or drained, as opposed to restarting.
@@ -126,39 +119,6 @@ func remainingNodes(st *control.ClusterStatus, drainedIDs ...string) []control.N
 	return slices.DeleteFunc(slices.Clone(st.Nodes), func(n control.NodeStatus) bool {
 		return n.State != topology.Up.String() || n.Witness || slices.Contains(drainedIDs, n.ID)
 	})
-}
-
-// checkFit implements checkMemory. Every node receives an equal share of the data, so the smallest limit decides.
-func checkFit(st *control.ClusterStatus, reports []stats.NodeReport, drainedIDs []string) error {
-	remaining := remainingNodes(st, drainedIDs...)
-	if len(remaining) == 0 {
-		return nil // The catalog refuses the drain, and says why.
-	}
-	var data, limit int64
-	var smallest string
-	for _, n := range sortedNodes(st.Nodes) {
-		remains := slices.ContainsFunc(remaining, func(r control.NodeStatus) bool { return r.Number == n.Number })
-		i := slices.IndexFunc(reports, func(r stats.NodeReport) bool { return r.Number == int(n.Number) })
-		if i < 0 && (remains || n.Shards > 0) {
-			return fmt.Errorf("the memory of %s could not be checked: the node does not respond", nodeName(n))
-		} else if i < 0 {
-			continue
-		}
-		for _, shard := range reports[i].Shards {
-			data += shard.Bytes
-		}
-		own := cmp.Or(reports[i].MemoryLimit, reports[i].MachineMemory)
-		if remains && own > 0 && (limit == 0 || own < limit) {
-			smallest, limit = nodeName(n), own
-		}
-	}
-	share := data * int64(min(st.ReplicationFactor, len(remaining))) / int64(len(remaining))
-	share += share / 8 // A full sync requires this margin.
-	if limit > 0 && share > limit {
-		return fmt.Errorf("the keys and their replicas need about %s on each remaining node, but %s has only %s. "+
-			"Add a node, or raise maxmemory", formatBytes(float64(share)), smallest, formatBytes(float64(limit)))
-	}
-	return nil
 }
 
 // awaitDrain shows the progress of a drain until the node is empty and its replicas have been replaced. It returns an

@@ -8,7 +8,6 @@ import (
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/control"
-	"github.com/troupedb/troupe/gateway/stats"
 )
 
 // afterDrain returns the status of a cluster in which n3 has been drained, and n1 and n2 replicate each other.
@@ -58,28 +57,6 @@ func TestDrainResult(t *testing.T) {
 		got, err := drainResult(st, &st.Nodes[2])
 		if !strings.Contains(fmt.Sprint(got, err), c.want) || (err != nil) != (c.want == keepRunning) {
 			t.Errorf("%s: got %q and the error %v, want %q", name, got, err, c.want)
-		}
-	}
-}
-
-func TestCheckFit(t *testing.T) {
-	for name, c := range map[string]struct {
-		limitsMB []int64 // of the nodes that report, each of which serves 2 MB
-		want     string
-	}{
-		"fits":                    {[]int64{8, 8, 1}, "<nil>"},
-		"too small":               {[]int64{5, 5, 5}, "but n1 has only"},
-		"no room for a full sync": {[]int64{6, 6, 6}, "but n1 has only"},
-		"only the total fits":     {[]int64{60, 4, 60}, "but n2 has only"},
-		"no report":               {[]int64{8}, "the memory of n2 could not be checked"},
-	} {
-		var reports []stats.NodeReport
-		for i, limit := range c.limitsMB {
-			reports = append(reports,
-				stats.NodeReport{Number: i + 1, MemoryLimit: limit << 20, Shards: []stats.Shard{{Bytes: 2 << 20}}})
-		}
-		if err := checkFit(afterDrain(), reports, []string{testID(3)}); !strings.Contains(fmt.Sprint(err), c.want) {
-			t.Errorf("%s: got %v, want %q", name, err, c.want)
 		}
 	}
 }

@@ -249,8 +249,11 @@ func (f *fakeCluster) Status(context.Context) (*control.ClusterStatus, error) {
 	return &copied, nil
 }
 func (f *fakeCluster) Rebalance(context.Context) (int, error) { return 3, f.record("rebalance") }
-func (f *fakeCluster) Drain(_ context.Context, n topology.MemberNumber) error {
-	return f.record("drain %d", n)
+func (f *fakeCluster) Drain(_ context.Context, _ bool, nodes ...topology.MemberNumber) (err error) {
+	for _, n := range nodes {
+		err = f.record("drain %d", n)
+	}
+	return err
 }
 func (f *fakeCluster) Remove(_ context.Context, n topology.MemberNumber) error {
 	return f.record("remove %d", n)

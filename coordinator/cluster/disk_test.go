@@ -440,11 +440,12 @@ func TestLeaveKeepsShardsThatDoNotFit(t *testing.T) {
 	g := newDurableGroup(t, 2)
 	g.autoCommitMoves()
 	n := g.nodes[1]
-	if err := n.SetSettings(testContext(t), "maxmemory", fmt.Sprint(100*catalog.LoadUnit)); err != nil {
+	if err := n.SetSettings(testContext(t), "replication-factor", "1"); err != nil {
 		t.Fatal(err)
 	}
 	for _, m := range g.nodes {
 		m.mu.Lock()
+		m.resources.MaxMemory = 100
 		for i, p := range m.Topology().Assignments {
 			if p.Primary == m.Topology().Self {
 				m.loads = append(m.loads, catalog.ShardLoad{Shard: i, Keys: 1, Load: 15})

@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"errors"
+	"slices"
 	"testing"
 
 	"github.com/troupedb/troupe/actors/topology"
@@ -41,6 +42,10 @@ func startBalanced(t *testing.T) *group {
 	if err := g.nodes[0].SetSettings(testContext(t), "replication-factor", "3"); err != nil {
 		t.Fatal(err)
 	}
+	g.waitAll("the placement of the replicas", func(n *node) bool {
+		lacksReplica := func(a topology.Assignment) bool { return a.Wanted.Len() < 2 }
+		return !slices.ContainsFunc(n.Topology().Assignments, lacksReplica)
+	})
 	return g
 }
 

@@ -105,6 +105,7 @@ type node struct {
 	settings   map[string]string
 	suspected  map[topology.MemberNumber]bool
 	loads      []catalog.ShardLoad
+	resources  catalog.Resources
 	moves      []Move
 	superseded bool
 	// onSeal, if it is not nil, replaces the default response to a Seal, which is position 0.
@@ -365,11 +366,16 @@ var testSlots, _ = topology.NewSlots(
 
 // These methods implement Reporter.
 
-func (n *node) MaxMemory() int64      { return 0 }
 func (n *node) Stall() Stall          { return Stall{} }
 func (n *node) DurableOffset() uint64 { return 0 }
 
 func (n *node) UnusableReplicas() []topology.MemberNumber { return nil }
+
+func (n *node) Resources() catalog.Resources {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.resources
+}
 
 func (n *node) ShardLoads() []catalog.ShardLoad {
 	n.mu.Lock()

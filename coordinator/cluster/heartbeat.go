@@ -76,7 +76,7 @@ func (hs *heartbeatSender) send(seq uint64, stalled bool) {
 	}
 	h := heartbeat{seq: seq, maxClusterVersion: catalog.ClusterVersion}
 	if node := hs.self.serving.Load(); node != nil {
-		h.loads, h.moves, h.maxMemory = node.ShardLoads(), node.MoveProgress(), node.MaxMemory()
+		h.loads, h.moves, h.resources = node.ShardLoads(), node.MoveProgress(), node.Resources()
 		h.durableOffset, h.unusableReplicas = node.DurableOffset(), node.UnusableReplicas()
 		h.stall = Stall{Description: node.Stall().Description, TimedOut: stalled}
 	}

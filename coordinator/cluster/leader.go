@@ -195,7 +195,7 @@ func (l *leader) tick() {
 			if l.rebalanceRequested.Swap(false) {
 				l.controller.Rebalance(v.Now)
 			}
-			actions = append(l.controller.Decide(s, v), l.controller.PlaceReplicas(s, v)...)
+			actions = l.controller.Decide(s, v)
 			l.checkStranded(s, v)
 		})
 	})

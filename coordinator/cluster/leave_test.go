@@ -124,7 +124,7 @@ func TestDrain(t *testing.T) {
 	t.Parallel()
 	g := startCluster(t, 3)
 	g.autoCommitMoves()
-	if err := g.nodes[2].Drain(testContext(t), 1); err != nil {
+	if err := g.nodes[2].Drain(testContext(t), false, 1); err != nil {
 		t.Fatal(err)
 	}
 	g.waitAll("the drain to finish", func(n *node) bool {

@@ -97,7 +97,7 @@ func truncate(text string, limit int) []byte { return []byte(text[:min(len(text)
 // heartbeat is a node's lease request and status report.
 type heartbeat struct {
 	seq               uint64
-	maxMemory         int64
+	resources         catalog.Resources
 	loads             []catalog.ShardLoad
 	moves             []Move
 	maxClusterVersion uint32 // the sender's catalog.ClusterVersion
@@ -108,9 +108,10 @@ type heartbeat struct {
 
 func (h *heartbeat) encode() []byte {
 	m := &troupev1.Heartbeat{
-		Sequence: h.seq, MaxMemory: h.maxMemory, Moves: encodeMoves(h.moves), MaxClusterVersion: h.maxClusterVersion,
+		Sequence: h.seq, Moves: encodeMoves(h.moves), MaxClusterVersion: h.maxClusterVersion,
 		Stall: truncate(h.stall.Description, maxStallText), StallTimedOut: h.stall.TimedOut,
-		DurableOffset: h.durableOffset,
+		DurableOffset: h.durableOffset, MaxMemory: h.resources.MaxMemory, Memory: h.resources.Memory,
+		Evicts: h.resources.Evicts, DiskFull: h.resources.DiskFull,
 	}
 	for _, n := range h.unusableReplicas {
 		m.UnusableReplicas = append(m.UnusableReplicas, uint32(n))
@@ -128,7 +129,10 @@ func parseHeartbeat(b []byte) (heartbeat, error) {
 	var m troupev1.Heartbeat
 	v := validator{troupev1.Decode(b, &m)}
 	h := heartbeat{
-		seq: m.Sequence, maxMemory: max(0, m.MaxMemory), moves: v.moves(m.Moves),
+		seq: m.Sequence, moves: v.moves(m.Moves),
+		resources: catalog.Resources{
+			MaxMemory: max(0, m.MaxMemory), Memory: max(0, m.Memory), Evicts: m.Evicts, DiskFull: m.DiskFull,
+		},
 		maxClusterVersion: uint32(v.below(m.MaxClusterVersion, 1<<16)),
 		stall:             Stall{v.text(m.Stall, maxStallText), m.StallTimedOut}, durableOffset: m.DurableOffset,
 	}
@@ -193,6 +197,11 @@ func encodeResult(r catalog.Result) []byte {
 	if r.Wait != nil {
 		m.Wait = encodeJoinWait(r.Wait)
 	}
+	if s := r.Shortage; s != nil {
+		m.Shortage = &troupev1.Shortage{
+			Node: truncate(s.Node, catalog.MaxText), Needed: s.Needed, Limit: s.Limit, DiskFull: s.DiskFull,
+		}
+	}
 	return troupev1.Encode(m)
 }
 
@@ -214,6 +223,12 @@ func parseResult(b []byte) (catalog.Result, error) {
 	}
 	if m.Wait != nil {
 		r.Wait = new(v.joinWait(m.Wait))
+	}
+	if s := m.Shortage; s != nil {
+		r.Shortage = &catalog.Shortage{
+			Node: v.text(s.Node, catalog.MaxText), Needed: v.count(s.Needed), Limit: v.count(s.Limit),
+			DiskFull: s.DiskFull,
+		}
 	}
 	return r, v.err
 }
@@ -249,8 +264,13 @@ func (r *Report) encode() []byte {
 			&troupev1.HeartbeatAge{Member: uint32(h.Member), Age: h.Age, Stall: truncate(h.Stall, maxStallText)})
 	}
 	for _, p := range r.Plan {
+		var replicas []uint32
+		for _, n := range p.Replicas.Members() {
+			replicas = append(replicas, uint32(n))
+		}
 		m.Plan = append(m.Plan, &troupev1.PlannedMove{
-			Shard: uint32(p.Shard), From: uint32(p.From), To: uint32(p.To), Reason: uint32(p.Reason),
+			Replicas: replicas,
+			Shard:    uint32(p.Shard), From: uint32(p.From), To: uint32(p.To), Reason: uint32(p.Reason),
 			SplitAt: uint32(p.SplitAt),
 		})
 	}
@@ -275,8 +295,14 @@ func parseReport(b []byte) (Report, error) {
 		r.Heartbeats = append(r.Heartbeats, age)
 	}
 	for _, p := range m.Plan {
+		var replicas topology.MemberSet
+		v.require(len(p.Replicas) < topology.MaxReplicationFactor)
+		for _, n := range p.Replicas {
+			replicas = replicas.With(v.member(n))
+		}
 		r.Plan = append(r.Plan, placement.Move{
-			Shard: v.below(p.Shard, catalog.MaxShards), From: v.member(p.From), To: v.member(p.To),
+			Replicas: replicas,
+			Shard:    v.below(p.Shard, catalog.MaxShards), From: v.member(p.From), To: v.member(p.To),
 			Reason: placement.Reason(v.below(p.Reason, 1<<8)), SplitAt: v.below(p.SplitAt, topology.SlotCount),
 		})
 	}

@@ -15,7 +15,8 @@ import (
 func TestMessages(t *testing.T) {
 	moves := []Move{{Shard: 1023, ID: 1 << 63, Phase: "tail", Age: 5, Keys: 6, Bytes: 1 << 50, KeysLeft: 0}, {}}
 	h := heartbeat{
-		1 << 63, 1 << 30, []catalog.ShardLoad{
+		1 << 63, catalog.Resources{MaxMemory: 1 << 30, Memory: 1 << 40, Evicts: true, DiskFull: true},
+		[]catalog.ShardLoad{
 			{Load: 7, OpsPerSec: 900, Epoch: 3, Hot: true, DataMedian: 5, OpsMedian: 16383},
 			{Shard: 1023, Keys: 1 << 40},
 		}, moves,
@@ -53,7 +54,10 @@ func TestBadMessages(t *testing.T) {
 		"report":    func(b []byte) error { _, err := parseReport(b); return err },
 	}
 	move := []Move{{Shard: 3, ID: 4, Phase: "copy", Age: 300, Keys: 5, Bytes: 6, KeysLeft: 7}}
-	h := heartbeat{300, 9, []catalog.ShardLoad{{Shard: 1, Keys: 300, Load: 2}}, move, 300, Stall{}, 300, nil}
+	h := heartbeat{
+		300, catalog.Resources{MaxMemory: 9}, []catalog.ShardLoad{{Shard: 1, Keys: 300, Load: 2}},
+		move, 300, Stall{}, 300, nil,
+	}
 	report := Report{[]HeartbeatAge{{1, 300, ""}}, []int64{1, 300}, move, nil, nil}
 	encoded := map[string][]byte{
 		"heartbeat": h.encode(), "ack": (&heartbeatAck{300, catalog.Ack, 7}).encode(), "report": report.encode(),

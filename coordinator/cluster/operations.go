@@ -19,14 +19,25 @@ func (c *Cluster) Propose(ctx context.Context, e *catalog.Entry) (catalog.Result
 // lost.
 func (c *Cluster) Recover(ctx context.Context) error { return c.recoverer.run(ctx) }
 
-// Drain starts moving all of member n's shards to other members.
-func (c *Cluster) Drain(ctx context.Context, n topology.MemberNumber) error {
-	id, err := c.store.memberID(n)
-	if err != nil {
-		return err
+// Drain starts moving all shards and replicas of the given members to other members. Unless force is set, it changes
+// nothing and returns a *catalog.Shortage if they would not fit there.
+func (c *Cluster) Drain(ctx context.Context, force bool, members ...topology.MemberNumber) (err error) {
+	ids := make([]string, len(members))
+	for i, n := range members {
+		if ids[i], err = c.store.memberID(n); err != nil {
+			return err
+		}
 	}
-	_, err = c.Propose(ctx, catalog.NewLeaving(id, c.opts.Clock.UnixMilli()))
-	return err
+	for i, id := range ids {
+		e := catalog.NewDrain(id, c.opts.Clock.UnixMilli(), force, ids[i+1:]...)
+		if i > 0 && !force { // The first entry has been checked for all of them.
+			e = catalog.NewLeaving(id, c.opts.Clock.UnixMilli())
+		}
+		if _, err = c.Propose(ctx, e); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // Remove removes a down member from the cluster. The member's shards fail over to a replica if there is one, and
@@ -60,56 +71,41 @@ func (c *Cluster) Remove(ctx context.Context, n topology.MemberNumber) error {
 	}
 }
 
-// Move starts moving a shard.
+// Move starts moving a shard. The leader chooses its replicas, and returns a *catalog.Shortage if it does not fit.
 func (c *Cluster) Move(ctx context.Context, shard int, to topology.MemberNumber) error {
-	id, err := c.store.memberID(to)
-	if err != nil {
-		return err
-	}
-	return c.beginMove(ctx, func(s *catalog.State) (*catalog.Entry, error) { return newMove(s, shard, 0, id) })
+	return c.beginMove(ctx, shard, to, false)
 }
 
 // Split starts moving the upper half of a shard's slots to a new shard on member to, which may be the shard's primary.
-// If to is 0, it chooses the member with the fewest slots. It returns once the split has begun.
-// A catalog.Refusal says why the shard cannot be split.
+// If to is 0, the leader chooses the member with the fewest slots for its capacity. Split returns once the split has
+// begun. A catalog.Refusal says why the shard cannot be split.
 func (c *Cluster) Split(ctx context.Context, shard int, to topology.MemberNumber) error {
-	return c.beginMove(ctx, func(s *catalog.State) (*catalog.Entry, error) {
-		at, err := s.MiddleSlot(shard)
-		if err != nil {
-			return nil, err
-		}
-		target := s.ByNumber(to)
-		if to == 0 {
-			c.reports.withLoads(func(loads *catalog.Loads) { target = s.SplitTarget(shard, at, loads) })
-		}
-		if target == nil {
-			return nil, errUnknownMember
-		}
-		return newMove(s, shard, at, target.ID)
-	})
+	return c.beginMove(ctx, shard, to, true)
 }
 
-// beginMove proposes the entry that build returns.
-func (c *Cluster) beginMove(ctx context.Context, build func(*catalog.State) (*catalog.Entry, error)) (err error) {
+func (c *Cluster) beginMove(ctx context.Context, shard int, to topology.MemberNumber, split bool) (err error) {
+	var targetID string
+	if to != 0 || !split {
+		if targetID, err = c.store.memberID(to); err != nil {
+			return err
+		}
+	}
 	var e *catalog.Entry
-	c.store.read(func(s *catalog.State) { e, err = build(s) })
+	c.store.read(func(s *catalog.State) {
+		at := 0
+		if shard < 0 || shard >= s.Shards() {
+			err = catalog.UnknownShard
+		} else if split {
+			at, err = s.MiddleSlot(shard)
+		}
+		if err == nil {
+			e = catalog.NewSplitBegin(shard, s.Assignment(shard).Epoch, at, targetID)
+		}
+	})
 	if err == nil {
 		_, err = c.Propose(ctx, e)
 	}
 	return err
-}
-
-// newMove returns the entry that starts moving a shard to the member with the given ID. If splitAt is not 0, only the
-// slots from there onward move.
-func newMove(s *catalog.State, shard, splitAt int, id string) (*catalog.Entry, error) {
-	to := s.ByID(id)
-	switch {
-	case shard < 0 || shard >= s.Shards():
-		return nil, catalog.UnknownShard
-	case to == nil:
-		return nil, catalog.UnknownMember
-	}
-	return catalog.NewSplitBegin(shard, s.Assignment(shard).Epoch, splitAt, id, s.ReplicasAt(to, nil).Members()...), nil
 }
 
 // EndMove commits or aborts a move. It returns nil once the catalog has applied the decision. It returns

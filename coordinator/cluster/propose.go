@@ -100,6 +100,9 @@ func (p *proposer) proposeLocally(ctx context.Context, e *catalog.Entry) (catalo
 	if refused := p.checkPersistence(e.GetJoin()); refused != catalog.Accepted {
 		return catalog.Result{Refused: refused}, nil
 	}
+	if short := p.reports.checkRoom(e); short != nil {
+		return catalog.Result{Refused: catalog.TargetFull, Shortage: short}, nil
+	}
 	prerequisite, screened := p.reports.screenProposal(e)
 	if prerequisite != nil {
 		refused, err := p.proposePrerequisite(ctx, prerequisite, e.GetRemove() != nil)

@@ -88,7 +88,7 @@ func (rs *reports) record(s *catalog.State, from transport.From, h *heartbeat) {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
 	rs.loads.Report(s, from.ID, from.Incarnation, h.loads)
-	rs.loads.ReportMaxMemory(m.Number, h.maxMemory)
+	rs.loads.ReportResources(m.Number, h.resources)
 	rs.loads.ReportUnusable(m.Number, h.unusableReplicas)
 	if len(rs.heartbeats) > len(s.Members())+topology.MaxMembers {
 		maps.DeleteFunc(rs.heartbeats, func(id string, _ lastHeartbeat) bool { return s.ByID(id) == nil })
@@ -141,9 +141,7 @@ func (rs *reports) reportWithPlan(ctx context.Context) (r Report, complete bool)
 	if plan == nil {
 		return r, false
 	}
-	rs.store.read(func(s *catalog.State) {
-		rs.withLoads(func(loads *catalog.Loads) { r.Plan = s.PlannedMoves(plan, loads) })
-	})
+	r.Plan = plan.Moves()
 	return r, true
 }
 
@@ -248,6 +246,18 @@ func (rs *reports) addKeyCounts(join *troupev1.CatalogJoin) {
 	})
 }
 
+// checkRoom runs catalog.State.RoomCheck for e on the leader, which may complete e.
+func (rs *reports) checkRoom(e *catalog.Entry) *catalog.Shortage {
+	var check func() *catalog.Shortage
+	rs.store.read(func(s *catalog.State) {
+		rs.withLoads(func(loads *catalog.Loads) { check = s.RoomCheck(e, loads) })
+	})
+	if check == nil {
+		return nil
+	}
+	return check()
+}
+
 // screenProposal checks e on the leader before it is proposed. It returns the entry that must be applied first, if any,
 // and a result that says whether e is refused. If e drops a replica, it also starts or stops withholding the primary's
 // lease (see reports.partitioned).
@@ -258,9 +268,6 @@ func (rs *reports) screenProposal(e *catalog.Entry) (prerequisite *catalog.Entry
 		v := rs.view(&consensus.Status{})
 		if prerequisite, r.Wait = rs.waiting.Screen(s, e, v); r.Wait != nil {
 			r.Refused = catalog.AwaitingPeers
-		}
-		if s.SplitExceedsMemory(e, v.Loads) {
-			r.Refused = catalog.TargetFull
 		}
 		if prerequisite != nil || r.Refused != catalog.Accepted {
 			return

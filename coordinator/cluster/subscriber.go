@@ -47,8 +47,8 @@ var ErrSuperseded = errors.New("this incarnation has been superseded")
 // Reporter supplies what a running node tells the leader in its heartbeats. Its methods must not block, and calls may
 // overlap.
 type Reporter interface {
-	// MaxMemory returns this node's maxmemory in bytes, or 0 if it has no limit.
-	MaxMemory() int64
+	// Resources returns this node's room for data.
+	Resources() catalog.Resources
 	// ShardLoads returns the loads of this node's shards.
 	ShardLoads() []catalog.ShardLoad
 	// MoveProgress returns the progress of this node's outgoing shard moves and full syncs.

@@ -70,7 +70,7 @@ const DefaultStallTimeout = 20
 
 // CatalogOnly lists the settings that only the catalog uses. A value given at startup takes effect only on the node
 // that bootstraps the cluster.
-var CatalogOnly = []string{"replace-after", "rebalance-min-ops", "auto-split", "auto-split-size"}
+var CatalogOnly = []string{"replica-spread", "replace-after", "rebalance-min-ops", "auto-split", "auto-split-size"}
 
 // Defaults returns the default values of the named settings, as alternating names and values.
 func Defaults(names []string) (pairs []string) {
@@ -351,6 +351,9 @@ var parameters = slices.Concat([]parameter{
 	{name: "replication-factor", kind: integer{min: 1, max: topology.MaxReplicationFactor},
 		defaultValue: strconv.Itoa(topology.DefaultReplicationFactor),
 		doc:          "The number of nodes that store each key, including the primary, from 1 to 5."},
+	{name: "replica-spread", kind: integer{max: topology.MaxReplicaSpread}, defaultValue: "0",
+		doc: "The number of nodes that share the replicas of one node's shards, up to 16; it is at least " +
+			"replication-factor minus one. More nodes repair a failure sooner, but every write waits for all of them."},
 	{name: "replace-after", kind: integer{max: math.MaxInt32},
 		defaultValue: strconv.Itoa(topology.DefaultReplaceAfter),
 		doc: "Seconds to wait for a stopped node that has a data directory before its data is re-replicated " +
@@ -364,7 +367,7 @@ var parameters = slices.Concat([]parameter{
 		doc: "The difference between nodes, in commands per second, at which shards move; 0 means never."},
 	{name: "auto-split", kind: boolean{}, defaultValue: "yes",
 		doc: "Whether shards split automatically when they are too large, too busy, or too few to balance the nodes."},
-	{name: "auto-split-size", kind: integer{min: catalog.LoadUnit, max: math.MaxInt64, memory: true},
+	{name: "auto-split-size", kind: integer{min: catalog.MinSplitSize, max: math.MaxInt64, memory: true},
 		defaultValue: strconv.FormatInt(catalog.DefaultSplitSize, 10),
 		doc:          "The size in bytes at which a shard splits automatically; at least 1mb."},
 	{name: "min-replicas-to-write", alias: "min-slaves-to-write", kind: anyInt, defaultValue: "0",

@@ -19,9 +19,9 @@ type Cluster interface {
 
 	// Rebalance starts the moves that spread the shards evenly, and returns the number of moves.
 	Rebalance(ctx context.Context) (moves int, err error)
-	// Drain starts moving all shards off a member. It returns once the catalog has committed the request. Use Status to
-	// follow its progress.
-	Drain(ctx context.Context, node topology.MemberNumber) error
+	// Drain starts moving all shards off the given members. It returns once the catalog has committed the request. Use
+	// Status to follow its progress. Unless force is set, it fails with a *catalog.Shortage if the data would not fit.
+	Drain(ctx context.Context, force bool, nodes ...topology.MemberNumber) error
 	// Remove removes a member that is down. Any data that existed only in that member's memory is lost.
 	Remove(ctx context.Context, node topology.MemberNumber) error
 	// Move starts moving a shard to another node.
@@ -102,3 +102,6 @@ type Recoverer interface {
 	// those replicas have are lost.
 	Resume(ctx context.Context, name string) error
 }
+
+// ForceDrainAdvice ends the error with which TROUPE DRAIN refuses a drain that would not fit.
+const ForceDrainAdvice = "To drain anyway, add FORCE to the command"

@@ -218,7 +218,8 @@ type MoveStatus struct {
 	To    topology.MemberNumber `json:"to"`
 	// SplitAt is 0 unless the move is a split. The slots from SplitAt onward then form a new shard on To.
 	SplitAt int `json:"split_at"`
-	// "evacuate", "slot_count", "data_size", "command_load", "shard_size", "shard_load", or "" for a manual move.
+	// "evacuate", "slot_count", "data_size", "command_load", "shard_size", "shard_load", "repair", "layout", or ""
+	// for a manual move.
 	Reason    string `json:"reason"`
 	Phase     string `json:"phase"`
 	Started   int64  `json:"started"`
@@ -236,6 +237,8 @@ type PlannedMove struct {
 	Reason string                `json:"reason"` // as in MoveStatus
 	// SplitAt is the first slot of the new shard if the move is a split, and 0 otherwise.
 	SplitAt int `json:"split_at"`
+	// Replicas lists the shard's replicas afterwards. Only they change if From equals To and the move is not a split.
+	Replicas []topology.MemberNumber `json:"replicas"`
 }
 
 // MoveReason returns the reason for a shard's latest move, in the format of MoveStatus.Reason.

@@ -35,11 +35,6 @@ const (
 const (
 	// MaxVoters limits the number of Raft voters, to keep the quorum small. Five voters tolerate two failures.
 	MaxVoters = 5
-	// MaxMoves limits concurrent shard moves. More would slow clients down without finishing sooner.
-	MaxMoves = 4
-	// minSizeImbalance is how much the data sizes of two members may differ before shards are moved, in LoadUnits. A
-	// smaller difference is not worth a move, which briefly blocks clients.
-	minSizeImbalance = 64 << 20 / LoadUnit
 	// maxLearnerLag is how many entries a learner may be behind and still be promoted to voter.
 	maxLearnerLag = 64
 )
@@ -181,7 +176,7 @@ func (c *Controller) Decide(s *State, v View) (actions []Action) {
 	actions = append(actions, c.restartActions(s, v)...)
 	actions = append(actions, raiseVersionActions(s, v)...)
 	actions = append(actions, c.abortPatternChange(s, v)...)
-	actions = append(actions, c.abortMoves(s, v)...)
+	actions = append(actions, c.abortMoves(s)...)
 	actions = append(actions, c.followPlan(s, v)...)
 	return slices.DeleteFunc(actions, func(a Action) bool { return c.suppressRepeat(a, v.Now) })
 }
@@ -222,10 +217,7 @@ func (c *Controller) observe(s *State, v View) {
 	trackSince(c.upSince, up, v.Now)
 	trackSince(c.nonMemberSince, nonMember, v.Now)
 	maps.DeleteFunc(c.issuedAt, func(_ string, at int64) bool { return v.Now-at >= reproposeInterval })
-	c.proposedMoves = slices.DeleteFunc(c.proposedMoves, func(move proposedMove) bool {
-		return v.Now-move.at >= reproposeInterval || s.shards[move.shard].Epoch != move.epoch ||
-			s.shards[move.shard].MoveTarget != 0
-	})
+	c.proposedMoves = slices.DeleteFunc(c.proposedMoves, func(m proposedMove) bool { return !m.isPending(s, v.Now) })
 }
 
 // trackSince updates since so that it holds, for each active key, the time at which the key became active.

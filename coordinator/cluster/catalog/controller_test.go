@@ -121,6 +121,7 @@ func TestVoters(t *testing.T) {
 		}
 		// Pause balancing, so that only configuration changes are expected.
 		apply(NewBalance(true))
+		apply(NewSettings("replication-factor", "1"))
 		controller, raft := NewController(0), parseRaftGroup("a", c.raft)
 		alive := func(memberID string) bool { return !strings.Contains(c.down, memberID[:1]) }
 		controller.Decide(s, View{Raft: raft, Alive: alive})
@@ -207,6 +208,7 @@ func TestVoterTimeouts(t *testing.T) {
 
 func TestMovesBegin(t *testing.T) {
 	s, apply := bootstrapped(t, 8, "a", "b")
+	apply(NewSettings("replication-factor", "1"))
 	controller, raft := NewController(0), parseRaftGroup("a", "a-b")
 	var loads Loads
 	expectAt := func(now int64, want string) []Action {
@@ -227,53 +229,85 @@ func TestMovesBegin(t *testing.T) {
 	}
 	expectAt(0, "")
 	expectAt(settleTime-1, "")
-	// Only one shard at a time moves between two members.
-	begin := expectAt(settleTime, "move shard 0 at epoch 1 from member 1 to member 2: slot_count")
+	// A member sends two shards at a time.
+	moves := func(reason string, shardsAndTargets ...int) string {
+		var texts []string
+		for pair := range slices.Chunk(shardsAndTargets, 2) {
+			texts = append(texts,
+				fmt.Sprintf("move shard %d at epoch 1 from member 1 to member %d: %s", pair[0], pair[1], reason))
+		}
+		return strings.Join(texts, "; ")
+	}
+	applyAll := func(actions []Action) {
+		for _, a := range actions {
+			apply(a.(Propose).Entry)
+		}
+	}
+	begin := expectAt(settleTime, moves("slot_count", 0, 2, 1, 2))
 	expectAt(settleTime+1, "")
-	apply(begin[0].(Propose).Entry)
+	applyAll(begin)
 	expectAt(settleTime+reproposeInterval, "")
 	commit(0)
-	begin = expectAt(settleTime+reproposeInterval+1, "move shard 1 at epoch 1 from member 1 to member 2: slot_count")
-	apply(begin[0].(Propose).Entry)
+	applyAll(expectAt(settleTime+reproposeInterval+1, moves("slot_count", 2, 2)))
 	// A third member receives its share after settleTime.
 	apply(NewJoin(testMember("c", 1, 'c'), nil, 1))
+	commit(1)
 	raft = parseRaftGroup("a", "a-b.c")
 	expectAt(10_000, "")
 	expectAt(10_000+settleTime-1, "")
-	begin = expectAt(10_000+settleTime, "move shard 2 at epoch 1 from member 1 to member 3: slot_count")
-	apply(begin[0].(Propose).Entry)
+	applyAll(expectAt(10_000+settleTime, moves("slot_count", 3, 3)))
 	// The target fails.
 	apply(NewDown(s.ByID(id("c")), 0, nil, 1))
-	abort := expectAt(14_000, fmt.Sprintf("abort move %d of shard 2", s.Assignment(2).MoveID))
-	apply(abort[0].(Propose).Entry)
+	applyAll(expectAt(14_000, fmt.Sprintf("abort move %d of shard 3", s.Assignment(3).MoveID)))
 	expectAt(14_001, "")
 	// Draining starts immediately, even while balancing is paused.
-	commit(1)
+	commit(2)
 	apply(NewUp(s.ByID(id("c")), 0, 1))
 	apply(NewBalance(true))
 	apply(NewLeaving(id("a"), 1))
-	begin = expectAt(15_000,
-		"move shard 2 at epoch 1 from member 1 to member 3: evacuate; move shard 4 at epoch 1 from "+
-			"member 1 to member 2: evacuate")
-	for _, a := range begin {
-		apply(a.(Propose).Entry)
-	}
+	applyAll(expectAt(15_000, moves("evacuate", 3, 3, 4, 3)))
 	expectAt(15_001, "")
 	// When the drain is cancelled, moves in progress continue but no new ones start.
 	apply(NewStay(id("a"), 1))
 	expectAt(15_002, "")
-	commit(2)
-	commit(4)
+	commit(3)
+	apply(NewMoveAbort(4, s.Assignment(4).MoveID))
 	expectAt(30_000, "")
 	apply(NewBalance(false))
-	begin = expectAt(30_001, "move shard 3 at epoch 1 from member 1 to member 3: slot_count")
-	apply(begin[0].(Propose).Entry)
-	commit(3)
+	applyAll(expectAt(30_001, moves("slot_count", 4, 3)))
+	commit(4)
 	expectAt(30_002, "") // a has 3 shards, b has 3 and c has 2.
 	// A member that is not alive in gossip receives no shards.
 	apply(NewJoin(testMember("d", 1, 'd'), nil, 1))
 	expectAt(40_000, "")
 	expectAt(50_000, "")
+}
+
+// TestRepairsBeginAtOnce verifies that replicas are placed and replaced without delay, even while balancing is paused.
+func TestRepairsBeginAtOnce(t *testing.T) {
+	s, apply := bootstrapped(t, 2, "a", "b", "c")
+	apply(NewBalance(true))
+	controller, loads := NewController(0), &Loads{}
+	expectWanted := func(when string, want topology.MemberNumber) {
+		t.Helper()
+		for _, a := range decideMoves(controller, s, View{Loads: loads}) {
+			apply(a.(Propose).Entry)
+		}
+		controller.observe(s, View{})
+		if a, b := s.Assignment(0).Wanted, s.Assignment(1).Wanted; a != topology.NewMemberSet(want) || b != a {
+			t.Errorf("%s: the wanted replicas are %v and %v", when, a.Members(), b.Members())
+		}
+	}
+	expectWanted("at first", 2)
+	loads.ReportUnusable(1, []topology.MemberNumber{2})
+	expectWanted("once b is unusable", 3)
+	loads.ReportUnusable(1, nil)
+	expectWanted("once b is usable again", 3)
+	apply(NewGracefulRestart(s.ByID(id("c")), false, 1))
+	expectWanted("while c restarts", 3)
+	apply(NewGracefulRestart(s.ByID(id("c")), true, 1))
+	apply(NewDown(s.ByID(id("c")), 0, nil, 1))
+	expectWanted("once c is down", 2)
 }
 
 func TestControllerIsIdleBeforeBootstrap(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/bench/slowtest"
+	"github.com/troupedb/troupe/coordinator/cluster/placement"
 )
 
 // clusterWorld simulates a whole cluster around one catalog. Processes start, crash, restart with or without their Raft
@@ -50,7 +51,7 @@ func newClusterWorld(t *testing.T, seed uint64) *clusterWorld {
 	w.start()
 	shards := 1 + w.rng.IntN(40)
 	for range shards {
-		w.weights = append(w.weights, minSizeImbalance*w.rng.Int64N(100)*int64(seed%2)) // Even seeds have no data.
+		w.weights = append(w.weights, 64<<20*w.rng.Int64N(100)*int64(seed%2)) // Even seeds have no data.
 	}
 	first := w.nodes[0]
 	w.apply(NewBootstrap(id("c"), "", topology.EvenSlots(shards),
@@ -217,6 +218,9 @@ func (w *clusterWorld) runProcesses() {
 			if m.Leaving && w.now%1000 == 0 && w.s.ShardCount(m.Number) == 0 && !w.isVoter(p.m.RaftID) {
 				w.propose(NewLeft(p.m.ID)) // as a real node does when it shuts down
 			}
+			if w.now%500 == 0 {
+				w.syncReplicas(m)
+			}
 			for i := range w.s.Shards() {
 				load := ShardLoad{Shard: i, Load: w.weights[i], Epoch: w.s.Assignment(i).Epoch}
 				w.loads.Report(w.s, p.m.ID, p.m.Incarnation, []ShardLoad{load})
@@ -232,6 +236,26 @@ func (w *clusterWorld) runProcesses() {
 				w.propose(prerequisite)
 			}
 			w.propose(join)
+		}
+	}
+}
+
+// syncReplicas proposes to add the replicas that m's shards, and those that are moving to m, should have.
+func (w *clusterWorld) syncReplicas(m *Member) {
+	for _, replica := range w.s.Members() {
+		var shards []topology.StoredShard
+		needed := false
+		for i := range w.s.Shards() {
+			a := w.s.Assignment(i)
+			if a.Primary == m.Number && a.Wanted.Contains(replica.Number) {
+				shards = append(shards, topology.StoredShard{Shard: i, Epoch: a.Epoch})
+				needed = needed || !a.IsConfirmedOn(replica.Number)
+			}
+			needed = needed || a.MoveTarget == m.Number && a.MoveReplicas.Contains(replica.Number) &&
+				!m.HasInSyncReplica(&replica.Member)
+		}
+		if needed {
+			w.propose(NewReplicaAdd(m, replica.incarnationRef(), shards))
 		}
 	}
 }
@@ -337,19 +361,15 @@ func (w *clusterWorld) finishMoves() {
 }
 
 func (w *clusterWorld) checkMoves() {
-	total, pairs := 0, map[[2]topology.MemberNumber]bool{}
+	sent, received := map[topology.MemberNumber]int{}, map[topology.MemberNumber]int{}
 	for i := range w.s.Shards() {
-		if assignment := w.s.Assignment(i); assignment.MoveTarget != 0 {
-			total++
-			pair := [2]topology.MemberNumber{assignment.Primary, assignment.MoveTarget}
-			if pairs[pair] {
-				w.t.Fatalf("two moves from %d to %d", assignment.Primary, assignment.MoveTarget)
+		if a := w.s.Assignment(i); a.MoveTarget != 0 {
+			sent[a.Primary]++
+			received[a.MoveTarget]++
+			if max(sent[a.Primary], received[a.MoveTarget]) > placement.MaxTransfers {
+				w.t.Fatalf("too many moves from %d or to %d", a.Primary, a.MoveTarget)
 			}
-			pairs[pair] = true
 		}
-	}
-	if total > MaxMoves {
-		w.t.Fatalf("%d concurrent moves", total)
 	}
 }
 
@@ -468,10 +488,18 @@ func (w *clusterWorld) checkConverged(seed uint64) {
 		owned := w.s.ShardCount(m.Number)
 		minShards, maxShards = min(minShards, owned), max(maxShards, owned)
 	}
-	if plan := w.s.PlannedMoves(ComputePlan(w.s.PlanInput(&w.loads)), &w.loads); len(plan) > 0 {
+	if plan := ComputePlan(w.s.PlanInput(&w.loads)).Moves(); len(plan) > 0 {
 		t.Errorf("seed %d: moves remain: %v", seed, plan)
 	}
-	if maxShards-minShards > 1 && slices.Max(w.weights) == 0 && !w.splits {
+	// If the zones differ in size, some members hold more replicas than others, and make up for that by serving less.
+	zoneSizes, even := map[string]int{}, maxShards-minShards <= 1
+	for _, m := range w.s.placementCluster(nil).Members {
+		zoneSizes[m.Zone]++
+	}
+	if sizes := slices.Sorted(maps.Values(zoneSizes)); w.s.ReplicationFactor() > 1 && sizes[0] != slices.Max(sizes) {
+		even = maxShards <= 1+w.s.Shards()*5/4/int(w.s.dataNodes())
+	}
+	if !even && slices.Max(w.weights) == 0 && !w.splits {
 		t.Errorf("seed %d: members have between %d and %d shards", seed, minShards, maxShards)
 	}
 	for i := range w.s.Shards() {

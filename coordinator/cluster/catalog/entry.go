@@ -101,55 +101,24 @@ func (s *State) NewRemove(id string, keys []KeyCount, at int64) (*Entry, error) 
 	case m.State != topology.Down:
 		return nil, NotDown
 	}
-	shards, members := make([]placement.Shard, len(s.shards)), s.placementMembers()
-	for i := range s.shards {
-		p := &s.shards[i]
-		shards[i] = s.placementShard(i, nil)
-		if p.MoveTarget != 0 && p.MoveTarget != m.Number && p.SplitAt == 0 {
-			shards[i].Primary = p.MoveTarget
-		}
-		if p.Primary == m.Number {
-			shards[i].Primary = 0
+	c := s.placementCluster(nil)
+	c.Members = slices.DeleteFunc(c.Members, func(p placement.Member) bool { return p.Number == m.Number })
+	for i := range c.Shards {
+		sh := &c.Shards[i]
+		sh.Pinned = s.shards[i].Primary != m.Number
+		if !sh.Pinned {
+			sh.Primary, sh.Source = m.Number, 0
 		}
 	}
-	members = slices.DeleteFunc(members, func(p placement.Member) bool { return p.Number == m.Number })
 	e := &troupev1.CatalogRemove{Id: []byte(id), At: at, Keys: encodeKeys(keys)}
-	for _, move := range placement.Plan(shards, members, 0) {
-		if move.From == 0 {
-			e.Primaries = append(e.Primaries, &troupev1.CatalogPrimary{
-				Shard: uint32(move.Shard), To: []byte(s.ByNumber(move.To).ID),
-			})
-		}
+	for _, move := range slices.Concat(c.Repair()...) {
+		e.Primaries = append(e.Primaries,
+			&troupev1.CatalogPrimary{Shard: uint32(move.Shard), To: []byte(s.ByNumber(move.To).ID)})
 	}
 	if len(e.Primaries) < s.ShardCount(m.Number) {
 		return nil, NoEligibleMember
 	}
 	return &Entry{Change: &troupev1.CatalogEntry_Remove{Remove: e}}, nil
-}
-
-// placementShard returns shard i in the form that placement.Plan expects. loads may be nil.
-func (s *State) placementShard(i int, loads *Loads) placement.Shard {
-	first, count := s.slots.Range(i)
-	return placement.Shard{
-		Primary: s.shards[i].Primary, FirstSlot: first, Slots: int64(count),
-		Load: loads.Load(i), OpsPerSec: loads.opsPerSec(i),
-	}
-}
-
-// placementMembers returns the members in the form that placement.Plan expects.
-func (s *State) placementMembers() []placement.Member {
-	var members []placement.Member
-	for i := range s.members {
-		m := &s.members[i]
-		p := placement.Member{Number: m.Number, Zone: m.Zone, State: m.State, Persistent: m.DiskID != 0}
-		if m.Restarting { // A restarting member hands off its own shards by switchover.
-			p.State = topology.Down
-		}
-		if !m.Witness {
-			members = append(members, p)
-		}
-	}
-	return members
 }
 
 // NewMoveBegin returns an entry that starts moving a shard to the member targetID, provided that the shard is still at

@@ -2,9 +2,9 @@ package catalog
 
 import (
 	"maps"
+	"slices"
 
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/coordinator/cluster/placement"
 )
 
 // failedMoveMemory is how long a draining member avoids a target to which a move has failed, in milliseconds.
@@ -36,26 +36,13 @@ func (h *moveHistory) observe(s *State, v View) {
 	}
 }
 
-func (h *moveHistory) failed(r route) bool {
-	_, ok := h.failedAt[r]
-	return ok
-}
-
-// target returns the destination of a planned move. If the source is draining and a recent move from it to m.To has
-// failed, target chooses the eligible member with the fewest slots instead, provided that there is one.
-func (h *moveHistory) target(s *State, v View, m placement.Move) topology.MemberNumber {
-	if m.Reason != placement.Evacuate || !h.failed(route{m.From, m.To}) {
-		return m.To
-	}
-	best, from, planned := m.To, s.ByNumber(m.From), s.ByNumber(m.To)
-	for i := range s.members {
-		other := &s.members[i]
-		usable := other.AcceptsShards() && v.alive(other) && v.Loads.fits(s, m.Shard, 0, other) &&
-			!h.failed(route{m.From, other.Number}) &&
-			(planned.DiskID == 0 || placement.MayHandOff(&from.Member, &other.Member))
-		if usable && (best == m.To || s.slotCount(other.Number) < s.slotCount(best)) {
-			best = other.Number
+// failedTargets returns the members to which a move from the given member has recently failed, in order.
+func (h *moveHistory) failedTargets(from topology.MemberNumber) (targets []topology.MemberNumber) {
+	for r := range h.failedAt {
+		if r.from == from {
+			targets = append(targets, r.to)
 		}
 	}
-	return best
+	slices.Sort(targets)
+	return targets
 }

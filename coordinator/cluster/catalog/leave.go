@@ -13,12 +13,12 @@ func (s *State) applyLeaving(e *troupev1.CatalogLeaving) Result {
 	switch {
 	case m == nil:
 		return refuse(UnknownMember)
-	case m.Leaving:
+	case m.Leaving && (m.forced || !e.GetForce()):
 		return unchanged()
 	case s.find(func(o *Member) bool { return o != m && o.AcceptsShards() }) == nil:
 		return refuse(NoEligibleMember)
 	}
-	m.Leaving = true
+	m.Leaving, m.forced = true, e.GetForce()
 	m.setState(m.State == topology.Down, e.GetAt(), s.epoch+1)
 	return changed()
 }
@@ -31,7 +31,7 @@ func (s *State) applyStay(e *troupev1.CatalogStay) Result {
 	case !m.Leaving:
 		return unchanged()
 	}
-	m.Leaving = false
+	m.Leaving, m.forced = false, false
 	m.setState(m.State == topology.Down, e.GetAt(), s.epoch+1)
 	return changed()
 }

@@ -1,21 +1,16 @@
 package catalog
 
 import (
-	"math"
 	"slices"
-	"strconv"
 
 	"github.com/troupedb/troupe/actors/topology"
 )
-
-// LoadUnit is the unit of shard load, in bytes of memory.
-const LoadUnit = 1 << 20
 
 // ShardLoad is a shard's size and traffic, as its primary reports them in a heartbeat.
 type ShardLoad struct {
 	Shard int
 	Keys  int64
-	// Load is the memory used by the shard's records, in LoadUnits.
+	// Load is the memory used by the shard's records, in bytes.
 	Load int64
 	// OpsPerSec is the shard's recent rate of commands.
 	OpsPerSec int64
@@ -27,11 +22,22 @@ type ShardLoad struct {
 	DataMedian, OpsMedian int
 }
 
+// Resources is a member's room for data, as it reports it in a heartbeat. Sizes are in bytes.
+type Resources struct {
+	// MaxMemory is the member's maxmemory, which may come from its own flags, or 0 if it has none.
+	MaxMemory int64
+	// Memory is the memory limit of its container or else its machine's memory, or 0 if that is unknown.
+	Memory int64
+	// Evicts is set if it has an eviction policy.
+	Evicts   bool
+	DiskFull bool
+}
+
 // Loads holds the latest load reports for all shards, on the leader. The zero value is empty. Loads are not part of the
 // replicated state, because they go out of date quickly.
 type Loads struct {
 	shards    []loadReport
-	maxMemory map[topology.MemberNumber]int64                   // in bytes
+	resources map[topology.MemberNumber]Resources
 	unusable  map[topology.MemberNumber][]topology.MemberNumber // by primary
 }
 
@@ -59,12 +65,20 @@ func (l *Loads) Report(s *State, id string, incarnation uint64, loads []ShardLoa
 	}
 }
 
-// ReportMaxMemory records a member's maxmemory in bytes, which may come from its own flags. Zero means no limit.
-func (l *Loads) ReportMaxMemory(n topology.MemberNumber, bytes int64) {
-	if l.maxMemory == nil {
-		l.maxMemory = map[topology.MemberNumber]int64{}
+// ReportResources records a member's resources.
+func (l *Loads) ReportResources(n topology.MemberNumber, r Resources) {
+	if l.resources == nil {
+		l.resources = map[topology.MemberNumber]Resources{}
 	}
-	l.maxMemory[n] = bytes
+	l.resources[n] = r
+}
+
+// resourcesOf returns the resources of member n, or the zero value if they are unknown.
+func (l *Loads) resourcesOf(n topology.MemberNumber) Resources {
+	if l == nil {
+		return Resources{}
+	}
+	return l.resources[n]
 }
 
 // ReportUnusable records the members that a primary has recently been unable to use as replicas.
@@ -75,23 +89,12 @@ func (l *Loads) ReportUnusable(primary topology.MemberNumber, replicas []topolog
 	l.unusable[primary] = replicas
 }
 
-// Avoids reports whether a primary has reported that it cannot use member n as a replica. l may be nil.
-func (l *Loads) Avoids(primary, n topology.MemberNumber) bool {
-	return l != nil && slices.Contains(l.unusable[primary], n)
-}
-
-// limit returns a member's maxmemory in LoadUnits. Unless the cluster has that setting, only splits are limited,
-// because refusing a move can keep a node from draining.
-func (l *Loads) limit(s *State, m *Member, forSplit bool) int64 {
-	text, set := s.Setting("maxmemory")
-	bytes, _ := strconv.ParseInt(text, 10, 64) // validated by CONFIG SET
-	if !set && forSplit && l != nil {
-		bytes = l.maxMemory[m.Number]
+// unusableBy returns the members that a primary cannot use as replicas. The slice is never changed.
+func (l *Loads) unusableBy(primary topology.MemberNumber) []topology.MemberNumber {
+	if l == nil {
+		return nil
 	}
-	if bytes <= 0 {
-		return math.MaxInt64
-	}
-	return bytes / LoadUnit
+	return l.unusable[primary]
 }
 
 // Load returns a shard's load, or 0 if it is unknown.
@@ -116,50 +119,6 @@ func (l *Loads) current(s *State, shard int) (load ShardLoad, ok bool) {
 		return ShardLoad{}, false
 	}
 	return l.shards[shard].ShardLoad, true
-}
-
-// fits reports whether a shard would fit within a member's maxmemory, based on the known loads. The shards that are
-// moving to the member count too. If splitAt is not 0, only the slots from there onward must fit. They need room even
-// on the shard's own primary, which holds them twice until the split commits.
-func (l *Loads) fits(s *State, shard, splitAt int, target *Member) bool {
-	load := l.movingLoad(s, shard, splitAt)
-	for i := range s.shards {
-		if s.shards[i].Primary == target.Number {
-			load += l.Load(i)
-		}
-		if s.shards[i].MoveTarget == target.Number {
-			load += l.movingLoad(s, i, s.shards[i].SplitAt)
-		}
-	}
-	return load <= l.limit(s, target, splitAt != 0) && (splitAt == 0 || l.childFits(s, shard, splitAt, target))
-}
-
-// childFits reports whether the members that gain data in a split stay within their maxmemory, which covers
-// their replicas too. They are the target and its replicas, unless they already hold the parent.
-func (l *Loads) childFits(s *State, parent, splitAt int, target *Member) bool {
-	holds := func(m, primary *Member) bool {
-		return m.Number == primary.Number || primary.HasInSyncReplica(&m.Member)
-	}
-	return s.find(func(m *Member) bool {
-		if !holds(m, target) || holds(m, s.ByNumber(s.shards[parent].Primary)) {
-			return false
-		}
-		load := l.movingLoad(s, parent, splitAt)
-		for i := range s.shards {
-			if holds(m, s.ByNumber(s.shards[i].Primary)) {
-				load += l.Load(i)
-			}
-		}
-		return load > l.limit(s, m, true)
-	}) == nil
-}
-
-// movingLoad estimates the load that a move of the shard transfers. splitAt is 0 unless the move is a split.
-func (l *Loads) movingLoad(s *State, shard, splitAt int) int64 {
-	if splitAt == 0 {
-		return l.Load(shard)
-	}
-	return s.upperShare(shard, splitAt, l.Load(shard))
 }
 
 // Keys returns the key counts that member n's current incarnation has reported for its shards. For a shard that has

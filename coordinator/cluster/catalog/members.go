@@ -122,6 +122,7 @@ func (s *State) rejoin(m *Member, next Member, e *troupev1.CatalogJoin) Result {
 		}
 		next.Status, next.Leaving, next.livenessEpoch, next.IncarnationID, next.InSync =
 			m.Status, m.Leaving, m.livenessEpoch, m.IncarnationID, m.InSync
+		next.forced = m.forced
 		if reflect.DeepEqual(next.Member, m.Member) && next.RaftID == m.RaftID {
 			return Result{Number: m.Number}
 		}

@@ -4,6 +4,7 @@ import (
 	"reflect"
 	"slices"
 
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/cluster/placement"
 )
 
@@ -12,6 +13,7 @@ const (
 	// materialSizePercent is well below the imbalance that placement tolerates, because the errors of a member's shards
 	// can add up.
 	materialSizePercent = 2
+	materialSizeBytes   = 32 << 10 // must be exceeded too
 	// materialOpsPercent and materialOpsPerSec must both be exceeded, because even steady traffic fluctuates.
 	materialOpsPercent = 10
 	materialOpsPerSec  = 100
@@ -20,9 +22,9 @@ const (
 // PlanInput holds everything that a Plan depends on. It is immutable and shares no memory with the State, so any
 // goroutine may use it. The shards' measurements are estimates, and everything else is called the layout.
 type PlanInput struct {
-	shards    []placement.Shard
-	members   []placement.Member
-	minOps    int64 // the setting rebalance-min-ops
+	cluster   placement.Cluster
+	evicting  []topology.MemberNumber // the members that evict keys at their limits
+	minOps    int64                   // the setting rebalance-min-ops
 	autoSplit bool
 	// reported is set if every shard has been reported since it last changed. It is part of the layout so that no split
 	// is based on earlier reports.
@@ -31,21 +33,38 @@ type PlanInput struct {
 
 // Plan holds the moves and splits that are worth making. It is immutable.
 type Plan struct {
-	input         *PlanInput
-	moves, splits []placement.Move
+	input  *PlanInput
+	steps  []placement.Step
+	splits []placement.Move
 }
 
 // ComputePlan is a pure function. It is slow in a large cluster, so it must not run under a lock that leases need.
 func ComputePlan(in *PlanInput) *Plan {
-	p := &Plan{input: in, moves: placement.Plan(in.shards, in.members, minSizeImbalance)}
-	if len(p.moves) == 0 && in.minOps > 0 {
-		p.moves = placement.PlanOpsBalance(in.shards, in.members, minSizeImbalance, in.minOps)
+	// A member that evicts keys is always full, and makes room for whatever it must hold.
+	c := in.cluster
+	c.Members = slices.Clone(c.Members)
+	for i := range c.Members {
+		if slices.Contains(in.evicting, c.Members[i].Number) {
+			c.Members[i].Limit = 0
+		}
 	}
-	if in.autoSplit {
-		p.splits = placement.PlanSplits(in.shards, in.members, minSizeImbalance)
+	p := &Plan{input: in, steps: c.Repair()}
+	if len(p.steps) > 0 {
+		return p
+	}
+	p.steps = c.Balance()
+	balanced := len(p.steps) == 0
+	if balanced && in.minOps > 0 {
+		p.steps = c.BalanceOps(in.minOps)
+	}
+	if in.autoSplit { // No keys are evicted for a split, so it respects all limits.
+		p.splits = in.cluster.Splits(balanced)
 	}
 	return p
 }
+
+// Moves returns the moves of p's steps, followed by its splits.
+func (p *Plan) Moves() []placement.Move { return append(slices.Concat(p.steps...), p.splits...) }
 
 // Covers reports whether in differs so little from p's input that it needs no plan of its own. p may be nil.
 func (p *Plan) Covers(in *PlanInput) bool { return p.matchesLayout(in) && p.matchesMeasurements(in) }
@@ -58,9 +77,9 @@ func (p *Plan) matchesLayout(in *PlanInput) bool {
 // layout returns a copy of in without the measurements.
 func (in *PlanInput) layout() PlanInput {
 	layout := *in
-	layout.shards = slices.Clone(in.shards)
-	for i := range layout.shards {
-		sh := &layout.shards[i]
+	layout.cluster.Shards = slices.Clone(in.cluster.Shards)
+	for i := range layout.cluster.Shards {
+		sh := &layout.cluster.Shards[i]
 		sh.Load, sh.OpsPerSec, sh.Oversized, sh.Hot, sh.DataMedian, sh.OpsMedian = 0, 0, false, false, 0, 0
 	}
 	return layout
@@ -70,13 +89,13 @@ func (in *PlanInput) layout() PlanInput {
 // samples, so their exact values count only for a shard that is about to be split.
 func (p *Plan) matchesMeasurements(in *PlanInput) bool {
 	for _, m := range p.splits {
-		if a, b := &p.input.shards[m.Shard], &in.shards[m.Shard]; a.DataMedian != b.DataMedian ||
+		if a, b := &p.input.cluster.Shards[m.Shard], &in.cluster.Shards[m.Shard]; a.DataMedian != b.DataMedian ||
 			a.OpsMedian != b.OpsMedian {
 			return false
 		}
 	}
-	return slices.EqualFunc(p.input.shards, in.shards, func(a, b placement.Shard) bool {
-		return isNear(a.Load, b.Load, materialSizePercent, 0) &&
+	return slices.EqualFunc(p.input.cluster.Shards, in.cluster.Shards, func(a, b placement.Shard) bool {
+		return isNear(a.Load, b.Load, materialSizePercent, materialSizeBytes) &&
 			isNear(a.OpsPerSec, b.OpsPerSec, materialOpsPercent, materialOpsPerSec) &&
 			a.Oversized == b.Oversized && a.Hot == b.Hot &&
 			(a.DataMedian == 0) == (b.DataMedian == 0) && (!a.Hot || (a.OpsMedian == 0) == (b.OpsMedian == 0))

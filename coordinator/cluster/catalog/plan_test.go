@@ -32,7 +32,7 @@ func (b *balanceTest) reportShard2(change func(*ShardLoad)) {
 	for i := range b.s.Shards() {
 		a := b.s.Assignment(i)
 		first, _ := b.s.Slots().Range(i)
-		load := ShardLoad{Shard: i, Epoch: a.Epoch, Load: 500, OpsPerSec: 5000, DataMedian: first + 7}
+		load := ShardLoad{Shard: i, Epoch: a.Epoch, Load: 500 << 20, OpsPerSec: 5000, DataMedian: first + 7}
 		if i == 2 {
 			change(&load)
 		}
@@ -49,10 +49,10 @@ func TestOnlyChangesArePlanned(t *testing.T) {
 		"nothing":              {},
 		"unrelated setting":    {entry: NewSettings("timeout", "5")},
 		"script":               {entry: NewScriptLoad([]byte("return 1"))},
-		"slightly more data":   {load: func(l *ShardLoad) { l.Load = 509 }},
+		"slightly more data":   {load: func(l *ShardLoad) { l.Load = 509 << 20 }},
 		"slightly fewer calls": {load: func(l *ShardLoad) { l.OpsPerSec = 4600 }},
 		"another sample":       {load: func(l *ShardLoad) { l.DataMedian++; l.OpsMedian = l.DataMedian }},
-		"more data":            {load: func(l *ShardLoad) { l.Load = 520 }, planned: true},
+		"more data":            {load: func(l *ShardLoad) { l.Load = 520 << 20 }, planned: true},
 		"fewer calls":          {load: func(l *ShardLoad) { l.OpsPerSec = 4000 }, planned: true},
 		"hot":                  {load: func(l *ShardLoad) { l.Hot = true }, planned: true},
 		"no median":            {load: func(l *ShardLoad) { l.DataMedian = 0 }, planned: true},
@@ -111,7 +111,8 @@ func TestChangingLoadsDoNotStarveDrain(t *testing.T) {
 	_, request := r.decide(0)
 	r.report(200, 200, 200, 200)
 	r.controller.SetPlan(ComputePlan(request), settleTime)
-	const want = "move shard 0 at epoch 2 from member 2 to member 1: evacuate"
+	const want = "move shard 0 at epoch 2 from member 2 to member 1: evacuate; " +
+		"move shard 1 at epoch 2 from member 2 to member 1: evacuate"
 	if actions, _ := r.decide(settleTime); actions != want {
 		t.Errorf("got %q, want %q", actions, want)
 	}

@@ -15,6 +15,7 @@ type balanceTest struct {
 // newBalanceTest returns a balanceTest with four shards: 0 and 1 on b, and 2 and 3 on a.
 func newBalanceTest(t *testing.T) *balanceTest {
 	s, apply := bootstrapped(t, 4, "a", "b")
+	apply(NewSettings("replication-factor", "1"))
 	for i := range 2 {
 		apply(NewMoveBegin(i, 1, id("b")))
 		apply(NewMoveCommit(i, s.Assignment(i).MoveID))
@@ -31,7 +32,7 @@ func sized(shard int, keys, load int64) ShardLoad {
 func (b *balanceTest) report(sizes ...int64) {
 	for i, n := range sizes {
 		b.loads.Report(b.s, b.s.ByNumber(b.s.Assignment(i).Primary).ID, 1,
-			[]ShardLoad{sized(i, n, n<<20/LoadUnit)})
+			[]ShardLoad{sized(i, n, n<<20)})
 	}
 }
 
@@ -131,17 +132,18 @@ func TestSmallImbalanceIsTolerated(t *testing.T) {
 	r := newBalanceTest(t)
 	r.report(1, 1, 33, 33) // a difference of 64 MiB, nearly twice the mean
 	r.expectNoActions(0, 2*loadMoveInterval)
-	r.report(1, 1, 33, 34)
+	r.report(1, 1, 150, 150)
 	r.expectActions(2*loadMoveInterval, "")
 	r.expectActions(2*loadMoveInterval+sizeImbalanceTime,
-		"move shard 2 at epoch 1 from member 1 to member 2: data_size")
+		"move shard 2 at epoch 1 from member 1 to member 2: data_size; move shard 0 at epoch 2 from member 2 to "+
+			"member 1: data_size")
 }
 
 // reportOps reports equal-sized shards with the given rates, in thousands of commands per second.
 func (b *balanceTest) reportOps(rates ...int64) {
 	for i, n := range rates {
 		b.loads.Report(b.s, b.s.ByNumber(b.s.Assignment(i).Primary).ID, 1,
-			[]ShardLoad{{Shard: i, Load: 500, OpsPerSec: 1000 * n}})
+			[]ShardLoad{{Shard: i, Load: 500 << 20, OpsPerSec: 1000 * n}})
 	}
 }
 

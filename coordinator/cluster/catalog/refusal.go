@@ -109,7 +109,7 @@ var refusals = [numRefusals]string{
 	Splitting:          "another shard is being split: retry when that split has finished",
 	HandoffPending:     "shard is about to change nodes because of a drain or a restart: retry when that has finished",
 	NotReplicated:      "shard is not fully replicated: retry when its replicas are in sync",
-	TargetFull:         "target node or its replica lacks the memory: choose another node or raise maxmemory",
+	TargetFull:         "a node has no room for the data",
 	NoReport:           "replica to be promoted has not reported its position in the sealed log",
 	ClusterStopping:    "the cluster is stopping",
 	ReplicaUnavailable: "the replica that holds the member's data is stopping or down: retry when it is up again",
@@ -142,12 +142,17 @@ type Result struct {
 	Limits []LogPosition
 	// Wait is set if the leader has refused a join because it must wait for other nodes; see WaitingJoins.
 	Wait *JoinWait
+	// Shortage is set if the leader has refused the entry with TargetFull.
+	Shortage *Shortage
 }
 
 // Err returns the refusal as an error, or nil if the entry was accepted.
 func (r Result) Err() error {
 	if r.Refused == Accepted {
 		return nil
+	}
+	if r.Shortage != nil {
+		return r.Shortage
 	}
 	return r.Refused
 }

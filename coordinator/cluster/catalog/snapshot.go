@@ -49,6 +49,7 @@ func (m *Member) encode() *troupev1.CatalogMember {
 		DiskId: m.DiskID, LogVersion: m.LogVersion, Restarting: m.Restarting, Witness: m.Witness,
 		Announced: encodeAnnounced(m.Announced), RollbackTo: m.RollbackTo, ConsolePort: uint32(m.ConsolePort),
 		DurableOffset: m.durableOffset, BadDisk: m.BadDisk, StopPhase: uint32(m.Stop), LostTailAt: m.lostTailAt,
+		Forced: m.forced,
 	}
 	for _, replica := range m.InSync {
 		e.InSync = append(e.InSync,
@@ -94,7 +95,7 @@ func (s *State) Restore(data []byte) error {
 		m.livenessEpoch, m.IncarnationID, m.LogVersion =
 			v.GetLivenessEpoch(), topology.IncarnationID(v.GetIncarnationId()), v.GetLogVersion()
 		m.RollbackTo, m.lostTailAt = v.GetRollbackTo(), v.GetLostTailAt()
-		m.BadDisk, m.Stop = v.GetBadDisk(), topology.StopPhase(v.GetStopPhase())
+		m.BadDisk, m.Stop, m.forced = v.GetBadDisk(), topology.StopPhase(v.GetStopPhase()), v.GetForced()
 		if m.InSync, ok = decodeReplicas(v.GetInSync()); !ok {
 			return errors.New("restore catalog: invalid replica set")
 		}

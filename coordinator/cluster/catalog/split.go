@@ -11,7 +11,7 @@ import (
 
 // NewSplitBegin returns an entry that starts moving a shard's slots from at onward to a new shard on the member
 // targetID, provided that the shard is still at the given epoch. The given members become the new shard's replicas.
-// NewMoveCommit or NewMoveAbort ends the split.
+// The leader chooses what an operator leaves out; see RoomCheck. NewMoveCommit or NewMoveAbort ends the split.
 func NewSplitBegin(shard int, epoch uint64, at int, targetID string, replicas ...topology.MemberNumber) *Entry {
 	e := NewMoveBegin(shard, epoch, targetID, replicas...)
 	e.GetMoveBegin().SplitAt = uint32(at)
@@ -107,35 +107,4 @@ func (s *State) commitSplit(i int) Result {
 	s.slots, s.shards = slots.WithKeyPatterns(s.slots.KeyPatterns()), append(s.shards, child)
 	s.voidRecoveryPoint() // A rollback cannot undo a split, because shards never merge.
 	return changed()
-}
-
-// SplitTarget returns the member that should receive a shard's slots from at onward: the suitable member with the
-// fewest other slots. The shard's primary wins ties, and is the result if no other member is suitable.
-func (s *State) SplitTarget(shard, at int, loads *Loads) *Member {
-	slots := map[topology.MemberNumber]int{}
-	for i := range s.shards {
-		first, count := s.slots.Range(i)
-		if i == shard {
-			count = at - first
-		}
-		slots[s.shards[i].Primary] += count
-	}
-	primary := s.ByNumber(s.shards[shard].Primary)
-	best := primary
-	for i := range s.members {
-		if m := &s.members[i]; m.AcceptsShards() && slots[m.Number] < slots[best.Number] &&
-			loads.fits(s, shard, at, m) {
-			best = m
-		}
-	}
-	return best
-}
-
-// SplitExceedsMemory reports whether e begins a split whose child would not fit within its target's maxmemory. The
-// leader checks this before it proposes e, because loads are not part of the replicated state.
-func (s *State) SplitExceedsMemory(e *Entry, loads *Loads) bool {
-	begin := e.GetMoveBegin()
-	i, at, target := int(begin.GetShard()), int(begin.GetSplitAt()), s.ByID(string(begin.GetTo()))
-	return target != nil && i < len(s.shards) && s.divides(i, at) && s.shards[i].MoveTarget == 0 &&
-		!loads.fits(s, i, at, target)
 }

@@ -2,14 +2,17 @@ package catalog
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 
 	"github.com/troupedb/troupe/coordinator/cluster/placement"
 )
 
-// DefaultSplitSize is the default of the auto-split-size setting, in bytes. A shard of this size moves within seconds.
-const DefaultSplitSize = 2 << 30
+// The default and the least value of the auto-split-size setting, in bytes. A shard of the default size moves within
+// seconds.
+const (
+	DefaultSplitSize = 2 << 30
+	MinSplitSize     = 1 << 20
+)
 
 // Delays before automatic splits, in milliseconds. They are longer than those of moves, because splits are permanent.
 const (
@@ -94,43 +97,27 @@ func (t *splitTimers) recordAttempt(shard int, epoch uint64, now int64) {
 }
 
 // dataNodes returns the number of members that are not witnesses.
-func (s *State) dataNodes() uint32 { return uint32(len(s.placementMembers())) }
-
-// fittingSplits returns the splits that have room, if necessary on another member than the planned one.
-func (s *State) fittingSplits(splits []placement.Move, loads *Loads) (plan []placement.Move) {
-	for _, m := range splits {
-		fits := func(to *Member) bool {
-			return to != nil && to.AcceptsShards() && loads.fits(s, m.Shard, m.SplitAt, to)
-		}
-		if fits(s.ByNumber(m.To)) {
-			plan = append(plan, m)
-		} else if to := s.find(fits); to != nil && (m.Reason == placement.Oversized || m.Reason == placement.Hot) {
-			m.To = to.Number
-			plan = append(plan, m)
+func (s *State) dataNodes() (count uint32) {
+	for i := range s.members {
+		if !s.members[i].Witness {
+			count++
 		}
 	}
-	return plan
+	return count
 }
 
 // beginSplit proposes the most urgent split that is due, provided that the cluster is steady, nothing is moving, and
 // all shards have been reported since they last changed.
-func (c *Controller) beginSplit(s *State, v View, p *Plan, active *activeMoves) []Action {
-	plan := s.fittingSplits(p.splits, v.Loads)
-	c.splits.observePlan(s, plan, v.Now)
-	if len(plan) == 0 || s.paused || active.total > 0 || !p.input.reported || !s.steady(v) {
+func (c *Controller) beginSplit(s *State, v View, p *Plan) []Action {
+	c.splits.observePlan(s, p.splits, v.Now)
+	if len(p.splits) == 0 || s.paused || c.isMoving(s) || !p.input.reported || !s.steady(v) {
 		return nil
 	}
-	for _, m := range plan {
-		to, epoch := s.ByNumber(m.To), s.shards[m.Shard].Epoch
-		if !c.splits.due(s, m, v.Now) || s.checkSplit(m.Shard, m.SplitAt) != Accepted {
-			continue
+	for _, m := range p.splits {
+		if c.splits.due(s, m, v.Now) && s.checkSplit(m.Shard, m.SplitAt) == Accepted {
+			c.splits.recordAttempt(m.Shard, s.shards[m.Shard].Epoch, v.Now)
+			return []Action{c.proposeMove(s, m, v.Now)}
 		}
-		c.splits.recordAttempt(m.Shard, epoch, v.Now)
-		c.proposedMoves = append(c.proposedMoves, proposedMove{m.Shard, epoch, m.From, v.Now}) // The parent stays.
-		entry := NewSplitBegin(m.Shard, epoch, m.SplitAt, to.ID, s.ReplicasAt(to, v.Loads).Members()...)
-		entry.GetMoveBegin().Reason = uint32(m.Reason)
-		return []Action{Propose{entry, fmt.Sprintf("split shard %d at slot %d from member %d to member %d: %s",
-			m.Shard, m.SplitAt, m.From, m.To, m.Reason)}}
 	}
 	return nil
 }

@@ -13,11 +13,13 @@ type policyTest struct {
 	apply      func(*Entry) Result
 	controller *Controller
 	load       ShardLoad
+	maxMemory  int64
 	now        int64
 }
 
 func newPolicyTest(t *testing.T, load ShardLoad, members ...string) *policyTest {
 	s, apply := bootstrapped(t, 1, members...)
+	apply(NewSettings("replication-factor", "1"))
 	return &policyTest{s: s, apply: apply, controller: NewController(0), load: load}
 }
 
@@ -26,12 +28,13 @@ func (p *policyTest) next() string {
 	var loads Loads
 	p.load.Epoch = 1
 	loads.Report(p.s, id("a"), 1, []ShardLoad{p.load})
+	loads.ReportResources(1, Resources{MaxMemory: p.maxMemory})
 	for began := p.now; p.now-began < 2*shrunkSettleTime; p.now += 1000 {
 		v := View{Now: p.now, Loads: &loads}
 		p.controller.observe(p.s, v)
 		p.controller.splits.observe(p.s, v.Now)
-		in, active := p.s.planInput(&loads, p.controller.proposedMoves)
-		if actions := p.controller.beginSplit(p.s, v, ComputePlan(in), active); len(actions) > 0 {
+		in := p.s.planInput(&loads, p.controller.proposedMoves, &p.controller.moves)
+		if actions := p.controller.beginSplit(p.s, v, ComputePlan(in)); len(actions) > 0 {
 			p.apply(actions[0].(Propose).Entry)
 			a := p.s.Assignment(0)
 			return fmt.Sprintf("%ds: %d to %d, %v",
@@ -42,20 +45,21 @@ func (p *policyTest) next() string {
 }
 
 func TestSplitPolicy(t *testing.T) {
-	large := ShardLoad{Load: 2048, DataMedian: 7}
+	large := ShardLoad{Load: 2048 << 20, DataMedian: 7}
 	b, c := testMember("b", 1, 'b'), testMember("c", 1, 'c')
 	joinB, joinC := NewJoin(b, nil, 1), NewJoin(c, nil, 1)
 	for name, test := range map[string]struct {
-		load    ShardLoad
-		entries []*Entry
-		want    string
+		load      ShardLoad
+		entries   []*Entry
+		maxMemory int64
+		want      string
 	}{
-		"small and idle": {load: ShardLoad{Load: 2047, DataMedian: 7, OpsMedian: 9}},
+		"small and idle": {load: ShardLoad{Load: 2047 << 20, DataMedian: 7, OpsMedian: 9}},
 		"large":          {load: large, want: "10s: 7 to 1, shard_size"},
 		"hot":            {load: ShardLoad{Hot: true, OpsMedian: 9}, want: "30s: 9 to 1, shard_load"},
-		"one heavy slot": {load: ShardLoad{Load: 9000, Hot: true}},
+		"one heavy slot": {load: ShardLoad{Load: 9000 << 20, Hot: true}},
 		"higher limit":   {load: large, entries: []*Entry{NewSettings("auto-split-size", "3000000000")}},
-		"no memory":      {load: large, entries: []*Entry{NewSettings("maxmemory", "3000000000")}},
+		"no memory":      {load: large, maxMemory: 3000000000},
 		"off":            {load: large, entries: []*Entry{NewSettings("auto-split", "no")}},
 		"paused":         {load: large, entries: []*Entry{NewBalance(true)}},
 		"join":           {entries: []*Entry{joinB}, want: "10s: 8192 to 2, slot_count"},
@@ -67,6 +71,7 @@ func TestSplitPolicy(t *testing.T) {
 		},
 	} {
 		p := newPolicyTest(t, test.load, "a")
+		p.maxMemory = test.maxMemory
 		for _, e := range test.entries {
 			p.apply(e)
 		}
@@ -87,7 +92,7 @@ func TestAbortedSplitsBackOff(t *testing.T) {
 }
 
 func TestReportFromBeforeSplitIsIgnored(t *testing.T) {
-	p := newPolicyTest(t, ShardLoad{Load: 4000, DataMedian: 7}, "a")
+	p := newPolicyTest(t, ShardLoad{Load: 4000 << 20, DataMedian: 7}, "a")
 	p.apply(NewMoveCommit(0, p.apply(NewSplitBegin(0, 1, 100, id("a"))).Move))
 	if got := p.next(); got != "" {
 		t.Error(got)

@@ -2,7 +2,6 @@ package catalog
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 	"testing"
 
@@ -74,21 +73,6 @@ func TestSplitRefusals(t *testing.T) {
 	}
 }
 
-func TestSplitNeedsMemory(t *testing.T) {
-	s, apply := bootstrapped(t, 1, "a", "b")
-	apply(NewSettings("maxmemory", fmt.Sprint(100*LoadUnit)))
-	var loads Loads
-	loads.Report(s, id("a"), 1, []ShardLoad{{Load: 80}, {Shard: 1, Load: 40}}) // Shard 1 is newer than s.
-	for target, want := range map[string]bool{"a": true, "b": false} {
-		if got := s.SplitExceedsMemory(NewSplitBegin(0, 1, 8192, id(target)), &loads); got != want {
-			t.Errorf("target %s: exceeds memory = %v", target, got)
-		}
-	}
-	if got := s.SplitTarget(0, 8192, &loads); got.ID != id("b") {
-		t.Errorf("the chosen target is %s", got.Name)
-	}
-}
-
 // TestRestartWithStoredChild verifies that the catalog decides whether a child on a restarted member's disk counts.
 func TestRestartWithStoredChild(t *testing.T) {
 	for _, committed := range []bool{false, true} {
@@ -146,23 +130,6 @@ func TestSplitAbortsIfChildWouldBeAtRisk(t *testing.T) {
 		apply(NewMoveCommit(0, move))
 		if s.Shards() != 1 || s.splitting() >= 0 {
 			t.Errorf("%s: the split was not aborted", name)
-		}
-	}
-}
-
-func TestSplitNeedsMemoryBesideReplicas(t *testing.T) {
-	s, apply := bootstrapped(t, 2, "a", "b", "c")
-	apply(NewMoveCommit(1, apply(NewMoveBegin(1, 1, id("b"))).Move))
-	addReplicas(t, s, apply, "ab bc ca")
-	var loads Loads
-	for _, m := range s.Members() {
-		loads.ReportMaxMemory(m.Number, 100*LoadUnit)
-	}
-	loads.Report(s, id("a"), 1, []ShardLoad{{Load: 40}})
-	loads.Report(s, id("b"), 1, []ShardLoad{{Shard: 1, Load: 90}})
-	for target, want := range map[string]bool{"a": false, "c": true} {
-		if got := s.SplitExceedsMemory(NewSplitBegin(0, 1, 4096, id(target)), &loads); got != want {
-			t.Errorf("to %s: exceeds memory = %t, want %t", target, got, want)
 		}
 	}
 }

@@ -14,6 +14,7 @@ type Member struct {
 	RaftID uint64
 	// Leaving is set if the member was asked to leave. It remains set while the member is down.
 	Leaving          bool
+	forced           bool     // an operator has ordered the member to leave even if its shards do not fit elsewhere
 	livenessEpoch    uint64   // the epoch at which the member last went down or came up
 	pastIncarnations []uint64 // oldest first
 	durableOffset    uint64   // the member's journal was once durable up to this offset

@@ -1,21 +1,18 @@
-// Package placement decides which member should be the primary of each shard, and which members should be its replicas.
-// Plan is a pure function from members and shards to the moves that are worth making. Its result does not depend on the
-// order of the members.
+// Package placement decides which members should hold each shard, as its primary and as its replicas. Its functions are
+// pure, and no safety property depends on their results. docs/internals/placement.md explains the design.
 //
-// Plan's goals, in order of priority, are:
+// One cost function ranks all placements. Its parts, in order of priority, are:
 //
-//  1. A member that is leaving or has been removed has no shards.
-//  2. No member's data (its load) exceeds the mean by more than a tenth, unless the difference is too small to justify
-//     a move.
-//  3. The members that are up have about the same number of slots. Slots predict future data and traffic.
-//  4. If the slots do not divide evenly, the remainder is spread across zones in proportion to their sizes.
-//  5. If one member handles many more commands than another, they swap shards (see PlanOpsBalance), unless that would
-//     violate an earlier goal.
+//  1. Flaws: each shard has all its copies, on members that its primary can reach, on disks if its primary has one, and
+//     in different zones.
+//  2. Crowding: no member is close to its memory limit.
+//  3. Surplus links: the replicas of a primary's shards are on at most Cluster.Spread members.
+//  4. Imbalance: each member serves and holds a share of the shards in proportion to its capacity.
 //
-// Balancing always ends: a move or swap for goal 2 reduces the members' excess data, and a move for goal 3 evens out
-// their slots without adding to that excess.
+// Cluster.Repair fills the places that have become vacant, and chooses the cheapest member for each. Cluster.Balance
+// returns steps that lower the cost by more than the price of the copying, so it always ends. Cluster.Splits divides
+// the shards that are too large, too busy, or too coarse to balance, and Cluster.BalanceOps evens out the traffic among
+// the placements that Balance leaves alone. Cluster.Startable says which steps may begin now.
 //
-// PlanSplits divides shards that are too large or too busy, or too coarse for moves to meet goals 2 and 3.
-//
-// A member that is down keeps its shards, because it cannot send their data.
+// A member that is down keeps the shards that it serves, because it cannot send their data.
 package placement

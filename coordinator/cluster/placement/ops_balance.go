@@ -8,68 +8,69 @@ import (
 // opsTolerance sets the tolerated difference between two members' command rates, which is 1/opsTolerance of the mean.
 const opsTolerance = 4
 
-// Limits on the search for a swap.
+// Limits on the search for an exchange.
 const (
 	maxBusyNodes  = 4 // busiest nodes to consider
 	maxCandidates = 8 // shards to consider on each node
-	maxSwapTries  = 8 // swaps to check against Plan
+	maxSwapTries  = 8 // exchanges to check against Balance, for each busy node
 )
 
-// PlanOpsBalance returns a swap of two shards that shifts traffic from a busy member to the least busy member, or nil
-// if no swap helps. minOpsDiff is the difference in commands per second that is always tolerated.
+// BalanceOps returns an exchange of two shards that shifts traffic from a busy member to the least busy member, or nil
+// if none helps. minDiff is the difference in commands per second that is always tolerated.
 //
-// It should be called only when Plan, given minLoadDiff, finds no moves. It rejects any swap that would make Plan find
-// moves, because the two functions would otherwise undo each other's work forever.
-func PlanOpsBalance(shards []Shard, members []Member, minLoadDiff, minOpsDiff int64) []Move {
-	p := newPlanner(shards, members, minLoadDiff)
-	if len(p.nodes) < 2 {
+// It should be called only when Balance finds no steps. It rejects any exchange after which Balance would find some, or
+// that would justify a split, because they would otherwise undo each other's work forever.
+func (c Cluster) BalanceOps(minDiff int64) []Step {
+	p := newBalancer(c)
+	movable := p.movable()
+	nodes := slices.DeleteFunc(slices.Clone(p.leastServing), func(n *node) bool { return len(movable[n]) == 0 })
+	if len(nodes) < 2 {
 		return nil
 	}
-	slices.SortFunc(p.nodes, func(a, b *node) int { return byOps(b, a) })
-	idle, slack := p.nodes[len(p.nodes)-1], max(minOpsDiff, p.mean.opsPerSec/opsTolerance)
-	for _, busy := range p.nodes[:min(len(p.nodes), maxBusyNodes)] {
-		if busy.opsPerSec-idle.opsPerSec <= slack {
+	slices.SortStableFunc(nodes, func(a, b *node) int { return byOps(b, a) })
+	idle, slack := nodes[len(nodes)-1], max(minDiff, p.total.opsPerSec/int64(len(nodes))/opsTolerance)
+	for _, busy := range nodes[:min(len(nodes), maxBusyNodes)] {
+		gap := busy.served.opsPerSec - idle.served.opsPerSec
+		if gap <= slack {
 			break
 		}
-		for _, s := range p.candidateSwaps(busy, idle, max(1, slack/2)) {
-			after := slices.Clone(shards)
-			after[s.give].Primary, after[s.take].Primary = idle.Number, busy.Number
-			if len(Plan(after, members, minLoadDiff)) == 0 && p.keepsSlotLimit(s, busy, idle) {
-				p.move(s.give, busy, idle, Busy)
-				p.move(s.take, idle, busy, Busy)
-				return p.moves
+		for _, changes := range p.trafficExchanges(movable[busy], movable[idle], gap, max(1, slack/2)) {
+			step := Step{changes[0].move(Busy), changes[1].move(Busy)}
+			if newBalancer(c.after(step)).isBalanced() {
+				return []Step{step}
 			}
 		}
 	}
 	return nil
 }
 
-// swap is an exchange of two shards. gap is the resulting difference between the two nodes' command rates.
-type swap struct {
-	give, take int
-	gap        int64
+func byOps(a, b *node) int { return cmp.Compare(a.served.opsPerSec, b.served.opsPerSec) }
+
+// isBalanced reports whether no step lowers the cost.
+func (p *planner) isBalanced() bool {
+	movable := p.movable()
+	for _, n := range slices.Backward(p.leastServing) {
+		if p.bestStep(n, movable).cost.isGain() {
+			return false
+		}
+	}
+	return true
 }
 
-// keepsSlotLimit reports whether a swap avoids pushing either node beyond the slot limit, which would cause a split.
-func (p *planner) keepsSlotLimit(s swap, busy, idle *node) bool {
-	shift := p.shards[s.give].Slots - p.shards[s.take].Slots
-	return max(busy.slots-shift, idle.slots+shift) <= max(p.slotLimit(), busy.slots+1, idle.slots+1)
-}
-
-// candidateSwaps returns swaps that reduce the difference in command rates by at least gain, best first.
-func (p *planner) candidateSwaps(busy, idle *node, gain int64) (swaps []swap) {
-	byRate := func(a, b int) int { return cmp.Compare(p.shards[a].OpsPerSec, p.shards[b].OpsPerSec) }
-	gives, takes := p.lightestFirst(busy), p.lightestFirst(idle)
+// trafficExchanges returns exchanges that reduce the gap between two nodes' command rates by at least gain, best first.
+func (p *planner) trafficExchanges(gives, takes []*shard, gap, gain int64) (exchanges [][]change) {
+	byRate := func(a, b *shard) int { return cmp.Compare(a.opsPerSec, b.opsPerSec) }
 	slices.SortStableFunc(gives, byRate)
 	slices.SortStableFunc(takes, byRate)
-	gap := busy.opsPerSec - idle.opsPerSec
+	newGap := func(e []change) int64 { return distance(gap, 2*(e[0].opsPerSec-e[1].opsPerSec)) }
 	for _, give := range gives[max(0, len(gives)-maxCandidates):] {
 		for _, take := range takes[:min(len(takes), maxCandidates)] {
-			if newGap := distance(gap, 2*(p.shards[give].OpsPerSec-p.shards[take].OpsPerSec)); newGap <= gap-gain {
-				swaps = append(swaps, swap{give, take, newGap})
+			e := exchange(give, take)
+			if newGap(e) <= gap-gain && p.mayExchange(give, take) && p.difference(p.misfit, e...)[imbalance] < 1 {
+				exchanges = append(exchanges, e)
 			}
 		}
 	}
-	slices.SortStableFunc(swaps, func(a, b swap) int { return cmp.Compare(a.gap, b.gap) })
-	return swaps[:min(len(swaps), maxSwapTries)]
+	slices.SortStableFunc(exchanges, func(a, b []change) int { return cmp.Compare(newGap(a), newGap(b)) })
+	return exchanges[:min(len(exchanges), maxSwapTries)]
 }

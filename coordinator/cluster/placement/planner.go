@@ -7,166 +7,259 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 )
 
-// weight is the sum of the slots, loads and command rates of some shards.
-type weight struct{ slots, load, opsPerSec int64 }
+const (
+	// maxLoad caps a shard's load and command rate, so that sums over all shards cannot overflow.
+	maxLoad = 1 << 48
+	// expectedGrowth is how much more data each member is expected to serve in the future, spread evenly over the
+	// slots. It makes slots decide the placement while there is little data.
+	expectedGrowth = 320 << 20
+	// growthDivisor limits the expected growth to a fraction of the cluster's capacity, so that data decides the
+	// placement before a small cluster is full.
+	growthDivisor = 4
+)
 
-// add adds s to w, or subtracts it if sign is -1.
-func (w *weight) add(s Shard, sign int64) {
-	w.slots += sign * s.Slots
-	w.load += sign * s.Load
-	w.opsPerSec += sign * s.OpsPerSec
+// size measures a shard, or several together. The weight is the load plus the growth that is expected of the slots.
+type size struct{ slots, load, weight, opsPerSec int64 }
+
+// add adds other to s, or subtracts it if sign is -1.
+func (s *size) add(other size, sign int64) {
+	s.slots += sign * other.slots
+	s.load += sign * other.load
+	s.weight += sign * other.weight
+	s.opsPerSec += sign * other.opsPerSec
 }
 
-// node is a member that can receive shards.
+// node is a member, with the shards that it has in the plan.
 type node struct {
 	Member
-	weight
-	zone    *zone
-	movable []int // the shards that are not pinned and have not moved in this plan, in ascending order
-	// Within one plan, a node either gives or receives shards, except in a swap. A move is therefore still an
-	// improvement if earlier moves of the plan are skipped.
-	gave, received bool
+	// share is the weight that the node should serve, in proportion to its capacity. It is 0 unless the node stays.
+	share        float64
+	served, held size   // the shards of which it is the primary, and those of which it has any copy
+	links        []link // to the nodes that stay
+	// reserved is the load of every shard that the node holds now or at any point of the plan. It never falls, because
+	// an old copy is freed only once its replacement is in sync.
+	reserved int64
+	// leastFlaws is the number of flaws that the node's shards cannot avoid, or -1 if that is not known yet.
+	leastFlaws int
 }
 
-// zone sums up the members of a zone that are up.
-type zone struct{ members, slots int64 }
-
-// add adds the weight of s to n and its zone, or subtracts it if sign is -1.
-func (n *node) add(s Shard, sign int64) {
-	n.weight.add(s, sign)
-	n.zone.slots += sign * s.Slots
+// link sums up the shards that a primary replicates to one node.
+type link struct {
+	to *node
+	size
 }
 
-// bySlots orders nodes by their slots, then by their zones' slots per member, and then by load.
-func bySlots(a, b *node) int {
-	return cmp.Or(cmp.Compare(a.slots, b.slots),
-		cmp.Compare(a.zone.slots*b.zone.members, b.zone.slots*a.zone.members), byLoad(a, b))
+// stays reports whether the node keeps its shards.
+func (n *node) stays() bool { return n.State == topology.Up || n.Restarting }
+
+// accepts reports whether the node may be given more.
+func (n *node) accepts() bool { return n.State == topology.Up && !n.Restarting && !n.DiskFull }
+
+// avoids reports whether n cannot send data to other. A restarting node is expected to be unreachable for a while.
+func (n *node) avoids(other *node) bool {
+	return slices.Contains(n.Avoid, other.Number) && !other.Restarting
 }
 
-func persistentFirst(a, b *node) int {
-	switch {
-	case a.Persistent == b.Persistent:
-		return 0
-	case a.Persistent:
-		return -1
+// addToLink adds a shard to the link to a replica, or subtracts it if sign is -1. A link without shards is removed.
+func (n *node) addToLink(to *node, s size, sign int64) {
+	i := slices.IndexFunc(n.links, func(l link) bool { return l.to == to })
+	if i < 0 { // The links are sorted, so that the plan does not depend on which changes have been tried and undone.
+		i, _ = slices.BinarySearchFunc(n.links, to, func(l link, to *node) int { return byNumber(l.to, to) })
+		n.links = slices.Insert(n.links, i, link{to: to})
 	}
-	return 1
+	n.links[i].add(s, sign)
+	if n.links[i].slots == 0 {
+		n.links = slices.Delete(n.links, i, i+1)
+	}
 }
 
-func byLoad(a, b *node) int {
-	return cmp.Or(cmp.Compare(a.load, b.load), cmp.Compare(a.Number, b.Number))
+func byNumber(a, b *node) int { return cmp.Compare(a.Number, b.Number) }
+
+// layout lists the nodes that hold a shard, beginning with its primary. A layout is never changed in place.
+type layout []*node
+
+func (l layout) primary() *node   { return l[0] }
+func (l layout) replicas() layout { return l[1:] }
+func (l layout) has(n *node) bool { return slices.Contains(l, n) }
+
+func (l layout) with(n *node) layout { return append(slices.Clip(l), n) }
+
+func (l layout) without(n *node) layout {
+	return slices.DeleteFunc(slices.Clone(l), func(other *node) bool { return other == n })
 }
 
-func byOps(a, b *node) int { return cmp.Or(cmp.Compare(a.opsPerSec, b.opsPerSec), bySlots(a, b)) }
+func (l layout) numbers() (set topology.MemberSet) {
+	for i, n := range l {
+		set[i] = n.Number
+	}
+	return set
+}
 
-// planner holds a cluster as it will be after the moves that have been planned so far.
+// add adds a shard to the sums of the layout's nodes, or subtracts it if sign is -1.
+func (l layout) add(s size, sign int64) {
+	l.primary().served.add(s, sign)
+	for _, n := range l {
+		n.held.add(s, sign)
+		if n != l.primary() && n.stays() {
+			l.primary().addToLink(n, s, sign)
+		}
+	}
+}
+
+// shard is a Shard, with its layout in the plan.
+type shard struct {
+	Shard
+	size
+	index int
+	at    layout
+}
+
+// isOn reports whether n has reserved memory for the shard.
+func (s *shard) isOn(n *node) bool { return s.at.has(n) || s.Holders.Contains(n.Number) }
+
+// change gives a shard a new layout.
+type change struct {
+	*shard
+	to layout
+}
+
+// planner holds a cluster as it will be after the steps that have been planned so far.
 type planner struct {
-	shards     []Shard
-	nodes      []*node
-	unassigned []Move // the shards that need a new primary, largest first, so that smaller ones can fill the gaps
-	mean       weight // per node, including the unassigned shards
-	minDiff    int64  // see Plan
-	moves      []Move
-	// persistent holds the members that have a disk, in any state.
-	persistent map[topology.MemberNumber]bool
+	shards []*shard
+	nodes  map[topology.MemberNumber]*node
+	// leastServing and leastHolding list the nodes that stay, beginning with those that are furthest below their share.
+	leastServing, leastHolding []*node
+
+	total  size // of all shards, counting each once
+	copies int  // the replication factor, or the number of nodes that stay if that is lower
+	spread int
+	zones  int // the number of zones with a node that stays
+	// maxFill is the fraction of its limit up to which a node is given data.
+	maxFill float64
+	trials  int // how many changes have been evaluated
 }
 
-func newPlanner(shards []Shard, members []Member, minDiff int64) *planner {
-	p := &planner{shards: slices.Clone(shards), minDiff: minDiff, persistent: map[topology.MemberNumber]bool{}}
-	nodes, states := p.addNodes(members), map[topology.MemberNumber]topology.State{}
-	for _, m := range members {
-		if states[m.Number] = m.State; m.Persistent {
-			p.persistent[m.Number] = true
+func newPlanner(c Cluster, maxFill float64) *planner {
+	p := &planner{nodes: make(map[topology.MemberNumber]*node, len(c.Members)), maxFill: maxFill}
+	zones := map[string]bool{}
+	for _, m := range c.Members {
+		n := &node{Member: m, leastFlaws: -1}
+		p.nodes[m.Number] = n
+		if n.stays() {
+			p.leastServing, zones[m.Zone] = append(p.leastServing, n), true
 		}
 	}
-	var total weight
-	for i := range p.shards {
-		s := &p.shards[i]
-		s.Load, s.OpsPerSec = min(max(s.Load, 0), maxLoad), min(max(s.OpsPerSec, 0), maxLoad)
-		switch state, known := states[s.Primary]; {
-		case !known:
-			p.unassigned = append(p.unassigned, Move{Shard: i, From: s.Primary, Reason: Orphan})
-		case state == topology.Up:
-			n := nodes[s.Primary]
-			n.add(*s, 1)
-			if !s.Pinned {
-				n.movable = append(n.movable, i)
-			}
-		case state == topology.Down || s.Pinned:
-			continue
-		default:
-			p.unassigned = append(p.unassigned, Move{Shard: i, From: s.Primary, Reason: Evacuate})
-		}
-		total.add(*s, 1)
+	slices.SortFunc(p.leastServing, byNumber)
+	p.leastHolding, p.zones = slices.Clone(p.leastServing), len(zones)
+	p.copies = max(1, min(c.Factor, len(p.leastServing)))
+	p.spread = max(p.copies-1, min(c.Spread, len(p.leastServing)-1))
+
+	capacities, totalCapacity := p.capacities()
+	growth := min(expectedGrowth*float64(len(capacities)), totalCapacity/float64(p.copies)/growthDivisor)
+	for i, s := range c.Shards {
+		p.addShard(i, s, max(1, int64(growth/topology.SlotCount)))
 	}
-	slices.SortStableFunc(p.unassigned, func(a, b Move) int {
-		x, y := p.shards[a.Shard], p.shards[b.Shard]
-		return cmp.Or(cmp.Compare(a.Reason, b.Reason), cmp.Compare(y.Load, x.Load), cmp.Compare(y.Slots, x.Slots))
-	})
-	n := int64(max(1, len(p.nodes)))
-	p.mean = weight{total.slots / n, total.load / n, total.opsPerSec / n}
+	for i, n := range p.leastServing {
+		n.share = float64(p.total.weight) * capacities[i] / totalCapacity
+	}
+	p.rank()
 	return p
 }
 
-// addNodes creates a node for each member that is up, and returns the nodes by number.
-func (p *planner) addNodes(members []Member) map[topology.MemberNumber]*node {
-	nodes, zones := map[topology.MemberNumber]*node{}, map[string]*zone{}
-	for _, m := range members {
-		if m.State != topology.Up {
-			continue
+// capacities returns the capacities of the nodes in leastServing. One that is unknown counts as the mean of the others.
+func (p *planner) capacities() (capacities []float64, total float64) {
+	var sum, known float64
+	for _, n := range p.leastServing {
+		if n.Capacity > 0 {
+			sum, known = sum+float64(n.Capacity), known+1
 		}
-		if zones[m.Zone] == nil {
-			zones[m.Zone] = &zone{}
+	}
+	mean := float64(maxLoad)
+	if known > 0 {
+		mean = sum / known
+	}
+	for _, n := range p.leastServing {
+		capacities = append(capacities, cmp.Or(float64(n.Capacity), mean))
+	}
+	return capacities, mean * float64(len(capacities))
+}
+
+func (p *planner) addShard(index int, in Shard, growthPerSlot int64) {
+	load := min(max(in.Load, 0), maxLoad)
+	s := &shard{Shard: in, index: index}
+	s.size = size{in.Slots, load, load + in.Slots*growthPerSlot, min(max(in.OpsPerSec, 0), maxLoad)}
+	for _, number := range append([]topology.MemberNumber{in.Primary}, in.Replicas.Without(in.Primary).Members()...) {
+		s.at = append(s.at, p.node(number))
+	}
+	for _, number := range in.Holders.With(in.members().Members()...).Members() {
+		p.node(number).reserved += load
+	}
+	s.at.add(s.size, 1)
+	p.total.add(s.size, 1)
+	p.shards = append(p.shards, s)
+}
+
+// removed is the state of a node that is not a member.
+const removed = topology.Down + 1
+
+// node returns the node with the given number, which need not be a member.
+func (p *planner) node(number topology.MemberNumber) *node {
+	if p.nodes[number] == nil {
+		p.nodes[number] = &node{Member: Member{Number: number, State: removed, Forced: true}}
+	}
+	return p.nodes[number]
+}
+
+// rank sorts leastServing and leastHolding. It counts half of an average shard more for each node, so that a node that
+// is too small for any shard does not come first.
+func (p *planner) rank() {
+	half := p.total.weight / int64(max(1, 2*len(p.shards)))
+	compare := func(a, b *node, x, y size) int {
+		return cmp.Compare(float64(x.weight+half)*b.share, float64(y.weight+half)*a.share)
+	}
+	sortAgain(p.leastServing, func(a, b *node) int { return compare(a, b, a.served, b.served) })
+	sortAgain(p.leastHolding, func(a, b *node) int { return compare(a, b, a.held, b.held) })
+}
+
+// sortAgain is a stable sort that is fast if few nodes are out of order, as after one step.
+func sortAgain(nodes []*node, compare func(a, b *node) int) {
+	for i := 1; i < len(nodes); i++ {
+		for j := i; j > 0 && compare(nodes[j-1], nodes[j]) > 0; j-- {
+			nodes[j-1], nodes[j] = nodes[j], nodes[j-1]
 		}
-		zones[m.Zone].members++
-		nodes[m.Number] = &node{Member: m, zone: zones[m.Zone]}
-		p.nodes = append(p.nodes, nodes[m.Number])
 	}
-	return nodes
 }
 
-// loadLimit returns the load above which a node has too much data. It does not depend on where the shards are.
-func (p *planner) loadLimit() int64 { return p.mean.load + max(p.minDiff/2, p.mean.load/tolerance) }
+// hasRoom reports whether n may be given shards with the given load.
+func (p *planner) hasRoom(n *node, load int64) bool {
+	return n.accepts() && (n.Limit == 0 || float64(n.reserved+load) <= p.maxFill*float64(n.Limit))
+}
 
-// overflow returns by how much s would take n beyond the load limit. It is 0 for an empty shard.
-func (p *planner) overflow(s Shard, n *node) int64 {
-	if s.Load == 0 {
-		return 0
+// mayHold reports whether n may have a copy of s in a new layout.
+func (p *planner) mayHold(n *node, s *shard) bool {
+	return n.stays() && s.isOn(n) || p.hasRoom(n, s.load)
+}
+
+// commit makes the changes part of the plan, and returns them as a step.
+func (p *planner) commit(reason Reason, changes ...change) (step Step) {
+	for _, c := range changes {
+		step = append(step, c.move(reason))
+		for _, n := range c.to {
+			if !c.isOn(n) {
+				n.reserved += c.load
+			}
+		}
+		c.at.add(c.size, -1)
+		c.to.add(c.size, 1)
+		c.at, c.Holders = c.to, c.to.numbers()
 	}
-	return max(0, n.load+s.Load-p.loadLimit())
+	p.rank()
+	return step
 }
 
-// place assigns an unassigned shard to the node with the fewest slots, among those that have the most room for it. It
-// prefers nodes with a disk. A shard that is on a disk waits for such a node, unless no other member has one.
-func (p *planner) place(m Move) {
-	s, candidates := p.shards[m.Shard], p.nodes
-	if p.persistent[m.From] && len(p.persistent) > 1 {
-		candidates = slices.DeleteFunc(slices.Clone(candidates), func(n *node) bool { return !n.Persistent })
+func (c change) move(reason Reason) Move {
+	return Move{
+		Shard: c.index, From: c.at.primary().Number, To: c.to.primary().Number, Replicas: c.to.replicas().numbers(),
+		Reason: reason,
 	}
-	if len(candidates) == 0 {
-		return
-	}
-	to := slices.MinFunc(candidates, func(a, b *node) int {
-		return cmp.Or(cmp.Compare(p.overflow(s, a), p.overflow(s, b)), persistentFirst(a, b), bySlots(a, b))
-	})
-	to.add(s, 1)
-	m.To, to.received = to.Number, true
-	p.moves = append(p.moves, m)
 }
-
-func (p *planner) move(shard int, from, to *node, reason Reason) {
-	from.movable = slices.DeleteFunc(from.movable, func(i int) bool { return i == shard })
-	from.add(p.shards[shard], -1)
-	to.add(p.shards[shard], 1)
-	from.gave, to.received = true, true
-	p.moves = append(p.moves, Move{Shard: shard, From: from.Number, To: to.Number, Reason: reason})
-}
-
-// lightestFirst returns n's movable shards in order of load.
-func (p *planner) lightestFirst(n *node) []int {
-	return slices.SortedStableFunc(slices.Values(n.movable), func(a, b int) int {
-		return cmp.Compare(p.shards[a].Load, p.shards[b].Load)
-	})
-}
-
-func distance(a, b int64) int64 { return max(a-b, b-a) }

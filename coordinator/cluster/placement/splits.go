@@ -11,109 +11,146 @@ const (
 	// maxShardsForHeat is the number of shards from which hot shards no longer split. Shards never merge, so a hot spot
 	// that keeps changing could otherwise use up the shards that the cluster needs in order to grow.
 	maxShardsForHeat = topology.MaxShards / 2
-	// A split for balance must transfer at least 1/minPiece of a node's share.
+	// A split for balance must transfer at least 1/minPiece of the average node's share.
 	minPiece = 32
 )
 
-// PlanSplits returns the splits that are worth making, most urgent first. They are alternatives: after making one, the
-// caller must plan again. minDiff is as in Plan.
+// Splits returns the splits that are worth making, most urgent first. They are alternatives: after making one, the
+// caller must plan again.
 //
 // A split cannot be undone, so there are none unless all members are up. A split for balance also requires that no
-// shard is pinned and that Plan finds no moves.
-func PlanSplits(shards []Shard, members []Member, minDiff int64) []Move {
-	p := newPlanner(shards, members, minDiff)
-	if len(p.nodes) == 0 || len(p.nodes) < len(members) || len(shards) >= topology.MaxShards {
+// shard is pinned or moving, and that the caller sets balanced because Balance finds no steps.
+func (c Cluster) Splits(balanced bool) (splits []Move) {
+	if len(c.Members) == 0 || len(c.Shards) >= topology.MaxShards ||
+		slices.ContainsFunc(c.Members, func(m Member) bool { return m.State != topology.Up || m.Restarting }) {
 		return nil
 	}
-	for _, n := range p.nodes {
-		for _, i := range n.movable {
-			p.splitIfExcessive(i, n)
+	p := newPlanner(c, 1)
+	steady := balanced
+	for _, s := range p.shards {
+		if s.Pinned || s.Source != 0 {
+			steady = false
+		} else if split, ok := p.halve(s); ok {
+			splits = append(splits, split)
 		}
 	}
-	slices.SortFunc(p.moves, func(a, b Move) int {
-		return cmp.Or(cmp.Compare(a.Reason, b.Reason), cmp.Compare(shards[b.Shard].Load, shards[a.Shard].Load),
-			cmp.Compare(a.Shard, b.Shard))
+	slices.SortStableFunc(splits, func(a, b Move) int {
+		return cmp.Or(cmp.Compare(a.Reason, b.Reason), cmp.Compare(c.Shards[b.Shard].Load, c.Shards[a.Shard].Load))
 	})
-	pinned := slices.ContainsFunc(shards, func(s Shard) bool { return s.Pinned })
-	if !pinned && len(Plan(shards, members, minDiff)) == 0 && !p.splitForSlots() {
-		p.splitForData()
+	if steady {
+		splits = append(splits, newBalancer(c).splitsForBalance()...)
 	}
-	return p.moves
+	return splits
 }
 
-func (p *planner) split(shard, at int, from, to *node, reason Reason) {
-	p.moves = append(p.moves, Move{Shard: shard, From: from.Number, To: to.Number, Reason: reason, SplitAt: at})
+// child returns the part of s from the given slot onward, assuming that it has 1/parts of the data and the traffic. The
+// child begins in the layout of s, as part of which the nodes already count it, but no node has a copy of it.
+func (s *shard) child(at int, parts int64) *shard {
+	slots, growthPerSlot := int64(s.FirstSlot-at)+s.slots, (s.weight-s.load)/s.slots
+	return &shard{
+		Shard: Shard{FirstSlot: at}, index: s.index, at: s.at,
+		size: size{slots, s.load / parts, s.load/parts + slots*growthPerSlot, s.opsPerSec / parts},
+	}
 }
 
-// splitIfExcessive plans to halve shard i if it is oversized or hot. The child stays on the same node, unless moving it
-// improves the balance and it would not be moved back.
-func (p *planner) splitIfExcessive(i int, from *node) {
-	switch s := p.shards[i]; {
+// split returns the move that creates the child of a change.
+func (c change) split(reason Reason) Move {
+	m := c.move(reason)
+	m.SplitAt = c.FirstSlot
+	return m
+}
+
+// considerTargets considers other primaries for a child. The target needs room even if it holds the parent, because it
+// has those slots twice until the split commits.
+func (p *planner) considerTargets(best *choice, child *shard) {
+	for _, n := range p.primaryCandidates(child, func(n *node) bool {
+		return p.hasRoom(n, child.load) && p.mayShift(child, n)
+	}) {
+		p.consider(best, p.moveTo(child, n))
+	}
+}
+
+// halve splits s if it is oversized or hot, and the child has room somewhere. A busy child goes to the least busy node
+// if that evens out the traffic. Any other child stays where it is, unless another place is cheaper.
+func (p *planner) halve(s *shard) (_ Move, ok bool) {
+	var child *shard
+	var reason Reason
+	switch {
 	case s.Oversized && s.DataMedian != 0:
-		to := slices.MinFunc(p.nodes, byLoad)
-		if !narrows(from.load-to.load, s.Load/2) || p.wouldReturn(s, s.DataMedian, from, to) {
-			to = from
-		}
-		p.split(i, s.DataMedian, from, to, Oversized)
+		child, reason = s.child(s.DataMedian, 2), Oversized
 	case s.Hot && s.OpsMedian != 0 && len(p.shards) < maxShardsForHeat:
-		to := slices.MinFunc(p.nodes, byOps)
-		if !narrows(from.opsPerSec-to.opsPerSec, s.OpsPerSec/2) || p.wouldReturn(s, s.OpsMedian, from, to) {
-			to = from
+		child, reason = s.child(s.OpsMedian, 2), Hot
+	default:
+		return Move{}, false
+	}
+	from, idle := s.at.primary(), slices.MinFunc(p.leastServing, byOps)
+	if reason == Hot && p.isBusy(child) && p.hasRoom(idle, child.load) && !from.avoids(idle) &&
+		3*(from.served.opsPerSec-idle.served.opsPerSec) >= 4*child.opsPerSec {
+		if c := p.moveTo(child, idle); p.flaws(c.to) <= p.flaws(c.at) {
+			return c.split(reason), true
 		}
-		p.split(i, s.OpsMedian, from, to, Hot)
 	}
+	var best choice
+	if p.hasRoom(from, child.load) {
+		best.changes = []change{{child, s.at}}
+	}
+	p.considerTargets(&best, child)
+	if best.changes == nil || len(best.changes[0].to) < len(s.at) {
+		return Move{}, false
+	}
+	return best.changes[0].split(reason), true
 }
 
-// wouldReturn reports whether evening out the slots could move the child of s back to from, if s were halved at the
-// given slot and to received the child.
-func (p *planner) wouldReturn(s Shard, at int, from, to *node) bool {
-	child := Shard{Slots: s.Slots - int64(at-s.FirstSlot), Load: s.Load / 2, OpsPerSec: s.OpsPerSec / 2}
-	source, target := *from, *to
-	source.weight.add(child, -1)
-	target.weight.add(child, 1)
-	return p.evensSlots(child, &target, &source)
+// misfit returns by how much n is further from its share than is worth a split to correct: more than the tolerance
+// above it, or below half of it. The tolerance is half as large again for data, so that random differences do not split
+// shards whose slots are balanced.
+func (p *planner) misfit(n *node) cost {
+	limit := n.share * (1 + tolerance + tolerance/2*float64(p.total.load)/float64(p.total.weight))
+	served, held := float64(n.served.weight), float64(n.held.weight)/float64(p.copies)
+	return cost{imbalance: max(0, served-limit) + max(0, held-limit) + max(0, n.share/2-max(served, held))}
 }
 
-// slotLimit returns the number of slots above which a node justifies a split.
-func (p *planner) slotLimit() int64 { return p.mean.slots + max(1, p.mean.slots/tolerance) }
-
-// splitForSlots plans to give part of a shard of the node with the most slots to the node with the fewest, and reports
-// whether it did. The first must be above the slot limit, or the second must have less than half of its share.
-func (p *planner) splitForSlots() bool {
-	from, to := slices.MaxFunc(p.nodes, bySlots), slices.MinFunc(p.nodes, bySlots)
-	if from.slots <= p.slotLimit() && to.slots >= p.mean.slots/2 || to.load > from.load+p.minDiff/2 {
-		return false
+// splitsForBalance returns the splits that lower both the cost and the misfit, best first, and at most one per shard.
+func (p *planner) splitsForBalance() (splits []Move) {
+	if !slices.ContainsFunc(p.leastServing, func(n *node) bool { return p.misfit(n) != cost{} }) {
+		return nil
 	}
-	narrowestFirst := slices.SortedStableFunc(slices.Values(from.movable), func(a, b int) int {
-		return cmp.Compare(p.shards[a].Slots, p.shards[b].Slots)
-	})
-	for _, i := range narrowestFirst {
-		s := p.shards[i]
-		for parts := int64(2); s.Slots/parts > p.mean.slots/minPiece; parts *= 2 {
-			child := Shard{Slots: s.Slots / parts, Load: s.Load / parts, OpsPerSec: s.OpsPerSec / parts}
-			if p.evensSlots(child, from, to) {
-				p.split(i, s.FirstSlot+int(s.Slots-child.Slots), from, to, Even)
-				return true
+	var gains []choice
+	for _, s := range p.shards {
+		var best choice
+		for _, child := range p.pieces(s) {
+			var c choice
+			p.considerTargets(&c, child)
+			if c.cost.compare(best.cost) < 0 && p.difference(p.misfit, c.changes...)[imbalance] < -1 {
+				best = c
 			}
 		}
+		if best.changes != nil {
+			gains = append(gains, best)
+		}
 	}
-	return false
+	slices.SortStableFunc(gains, func(a, b choice) int { return a.cost.compare(b.cost) })
+	for _, g := range gains {
+		reason := Load
+		if p.evensSlots(g.changes) {
+			reason = Even
+		}
+		splits = append(splits, g.changes[0].split(reason))
+	}
+	return splits
 }
 
-// splitForData plans to give half of a shard of a node with too much data to the node with the least. It tolerates half
-// as much excess again as a move does, so that random differences do not split shards whose slots are balanced.
-func (p *planner) splitForData() {
-	slices.SortFunc(p.nodes, byLoad)
-	to, limit := p.nodes[0], p.loadLimit()+(p.loadLimit()-p.mean.load)/2
-	for _, from := range slices.Backward(p.nodes) {
-		if from.load <= limit || from.load-to.load <= p.loadSlack() {
-			return
-		}
-		for _, i := range p.lightestFirst(from) {
-			if s := p.shards[i]; s.DataMedian != 0 && s.Load > p.loadSlack()/2 && narrows(from.load-to.load, s.Load/2) {
-				p.split(i, s.DataMedian, from, to, Load)
-				return
-			}
-		}
+// pieces returns the children that s could give up: its upper half, its upper quarter, and so on. The halves have equal
+// slots unless most of the shard's weight is data. Such a shard has no pieces if its data cannot be divided.
+func (p *planner) pieces(s *shard) (children []*shard) {
+	end := s.FirstSlot + int(s.slots)
+	slots := int(s.slots / 2)
+	if 2*s.load > s.weight {
+		slots = end - cmp.Or(s.DataMedian, end)
 	}
+	for parts := int64(2); slots > 0 && float64(s.weight/parts) > p.meanShare()/minPiece; parts *= 2 {
+		children = append(children, s.child(end-slots, parts))
+		slots /= 2
+	}
+	return children
 }

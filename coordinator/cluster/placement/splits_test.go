@@ -3,93 +3,32 @@ package placement
 import (
 	"fmt"
 	"math/rand/v2"
-	"slices"
 	"testing"
 
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/bench/slowtest"
 	"pgregory.net/rapid"
 )
 
-// model is a cluster whose slots have fixed loads. It carries out plans at once.
-type model struct {
-	t       rapid.TB
-	shards  []Shard
-	members []Member
-	below   []int64 // the total load of the slots below each slot
-	moved   int64   // slots transferred so far
-}
-
-const modelMinDiff = 1000
-
-func newModel(t rapid.TB, shards int, load func(slot int) int64) *model {
-	m := &model{t: t, members: upMembers(""), below: []int64{0}}
-	for slot := range topology.SlotCount {
-		m.below = append(m.below, m.below[slot]+load(slot))
-	}
-	for i := range shards {
-		m.shards = append(m.shards, m.shard(1, i*topology.SlotCount/shards, (i+1)*topology.SlotCount/shards))
-	}
-	return m
-}
-
-func (m *model) shard(primary topology.MemberNumber, first, end int) Shard {
-	if first >= end {
-		m.t.Fatalf("a split has produced the range from %d to %d", first, end)
-	}
-	s := Shard{Primary: primary, FirstSlot: first, Slots: int64(end - first), Load: m.below[end] - m.below[first]}
-	if at, _ := slices.BinarySearch(m.below, m.below[first]+s.Load/2); first < at && at < end {
-		s.DataMedian = at
-	}
-	return s
-}
-
-// resize changes the number of members, and moves and splits shards until nothing is planned.
-func (m *model) resize(members int) {
-	m.members = upMembers(make([]string, members)...)
-	for range 10_000 {
-		if moves := Plan(m.shards, m.members, modelMinDiff); len(moves) > 0 {
-			for _, move := range moves {
-				m.moved += m.shards[move.Shard].Slots
-			}
-			m.shards = apply(m.shards, moves)
-			continue
-		}
-		splits := PlanSplits(m.shards, m.members, modelMinDiff)
-		if len(splits) == 0 {
-			return
-		}
-		split, parent := splits[0], m.shards[splits[0].Shard]
-		child := m.shard(split.To, split.SplitAt, parent.FirstSlot+int(parent.Slots))
-		m.shards[split.Shard] = m.shard(split.From, parent.FirstSlot, split.SplitAt)
-		m.shards, m.moved = append(m.shards, child), m.moved+child.Slots
-	}
-	m.t.Fatalf("%d members do not settle", members)
-}
-
-// extremes returns the slots of the emptiest and the fullest member, as multiples of the mean.
-func (m *model) extremes() (emptiest, fullest float64) {
-	nodes, mean := newPlanner(m.shards, m.members, 0).nodes, topology.SlotCount/float64(len(m.members))
-	return float64(slices.MinFunc(nodes, bySlots).slots) / mean, float64(slices.MaxFunc(nodes, bySlots).slots) / mean
-}
-
-func noLoad(int) int64 { return 0 }
-
 func TestGrowthOneNodeAtATime(t *testing.T) {
+	slowtest.Skip(t)
 	r := rand.New(rand.NewPCG(1, 1))
-	for _, load := range []func(int) int64{noLoad, func(int) int64 { return 900 + r.Int64N(200) }} {
-		m, least := newModel(t, 16, load), 0.0
-		for n := 2; n <= 100; n++ {
-			m.resize(n)
-			least += topology.SlotCount / float64(n)
-			emptiest, fullest := m.extremes()
-			moved := float64(m.moved) / least
-			text := fmt.Sprintf("%d nodes: %d shards, %.2f to %.2f of the mean, %.2f of the least transfer",
-				n, len(m.shards), emptiest, fullest, moved)
-			if fullest > 1.15 || emptiest < 0.49 || len(m.shards) > max(100, 5*n) || n == 24 && len(m.shards) > 100 ||
-				moved > 1.5 {
-				t.Error(text)
-			} else if 48%n == 0 || n == 100 {
-				t.Log(text)
+	for factor, maxCopied := range map[int]float64{1: 1.5, 2: 1.9} {
+		for _, perSlot := range []int64{0, 16 * mb} {
+			m, least := newModel(t, 16, factor), 0.0
+			m.fill(func(int) int64 { return perSlot * (900 + r.Int64N(200)) / 1000 })
+			for n := 2; n <= 48; n++ {
+				m.Members = inZones(n)
+				least += topology.SlotCount * float64(factor) / float64(n)
+				emptiest, fullest := m.settle().extremes(served)
+				copied := float64(m.copied) / least
+				text := fmt.Sprintf("factor %d, %d nodes: %d shards, %.2f to %.2f of the mean, copied %.2f",
+					factor, n, len(m.Shards), emptiest, fullest, copied)
+				if fullest > 1.16 || emptiest < 0.49 || len(m.Shards) > max(100, 5*n) || copied > maxCopied {
+					t.Error(text)
+				} else if n%24 == 0 {
+					t.Log(text)
+				}
 			}
 		}
 	}
@@ -97,65 +36,77 @@ func TestGrowthOneNodeAtATime(t *testing.T) {
 
 func TestGrowthAtOnce(t *testing.T) {
 	for _, shards := range []int{1, 5, 16} {
-		for _, n := range []int{3, 17, 24, 100} {
-			m := newModel(t, shards, noLoad)
-			m.resize(n)
-			if _, fullest := m.extremes(); fullest > 1.1 || len(m.shards) > shards+4*n {
-				t.Errorf("from %d shards: %d shards on %d nodes, fullest %.2f", shards, len(m.shards), n, fullest)
+		for _, n := range []int{3, 17, 24} {
+			m := newModel(t, shards, 2, inZones(n)...).settle()
+			if _, fullest := m.extremes(served); fullest > 1.15 || len(m.Shards) > shards+4*n {
+				t.Errorf("from %d shards: %d shards on %d nodes, fullest %.2f", shards, len(m.Shards), n, fullest)
 			}
 		}
 	}
 }
 
-// TestRepeatedResizingReusesShards verifies that splits become rare: a thousand changes of size cause about sixty.
+// TestRepeatedResizingReusesShards verifies that splits become rare.
 func TestRepeatedResizingReusesShards(t *testing.T) {
-	m, r := newModel(t, 16, noLoad), rand.New(rand.NewPCG(1, 1))
-	for range 1000 {
-		m.resize(3 + r.IntN(10))
+	slowtest.Skip(t)
+	m, r := newModel(t, 16, 2), rand.New(rand.NewPCG(1, 1))
+	for range 300 {
+		m.Members = inZones(3 + r.IntN(10))
+		m.settle()
 	}
-	t.Logf("%d shards", len(m.shards))
-	if len(m.shards) > 80 {
-		t.Error("too many shards for at most 12 nodes")
+	if len(m.Shards) > 80 {
+		t.Errorf("%d shards are too many for at most 12 nodes", len(m.Shards))
 	}
 }
 
-// TestSkewedDataSettles verifies that splits for slots and for data do not keep provoking each other.
+// TestSkewedDataSettles verifies that splits and moves do not keep provoking each other.
 func TestSkewedDataSettles(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		loads := rapid.SliceOfN(rapid.SampledFrom([]int64{0, 0, 1, 10, 1000}), 1, 40).Draw(t, "loads")
-		m := newModel(t, 16, func(slot int) int64 { return loads[slot*len(loads)/topology.SlotCount] })
-		n := rapid.IntRange(2, 12).Draw(t, "members")
-		m.resize(n)
-		if len(m.shards) > 16+8*n {
-			t.Fatalf("%d shards on %d nodes", len(m.shards), n)
+		m := newModel(t, 16, rapid.IntRange(1, 3).Draw(t, "factor"), drawMembers(t, 8)...)
+		m.fill(func(slot int) int64 { return loads[slot*len(loads)/topology.SlotCount] << 14 }).settle()
+		if len(m.Shards) > 16+8*len(m.Members) {
+			t.Fatalf("%d shards on %d nodes", len(m.Shards), len(m.Members))
 		}
 	})
 }
 
-// TestHotHalvesStayApart verifies that evening out the slots does not bring the halves of a hot shard together again.
-func TestHotHalvesStayApart(t *testing.T) {
-	shards := []Shard{
-		{Primary: 1, Slots: 50, OpsPerSec: 50_000}, {Primary: 2, Slots: 50, OpsPerSec: 50_000},
-		{Primary: 1, Slots: 700}, {Primary: 2, Slots: 800},
+func TestSmallNodeGetsASmallShard(t *testing.T) {
+	m := newModel(t, 4, 2, limited(100, 1000, 1000)...).settle()
+	if least, most := m.extremes(held); least < 0.25 || most > 1.1 {
+		t.Errorf("the members hold %.2f to %.2f of their shares", least, most)
 	}
-	if moves := Plan(shards, upMembers("", ""), 0); len(moves) > 0 {
-		t.Errorf("unexpected moves: %v", moves)
+	if m = newModel(t, 4, 2, limited(1, 1000, 1000)...).settle(); len(m.Shards) != 4 {
+		t.Errorf("a negligible member has caused %d splits", len(m.Shards)-4)
 	}
 }
 
-// TestChildStaysIfItWouldMoveBack verifies that the child of an oversized shard is not copied to a node with less data
-// if evening out the slots would then return it.
-func TestChildStaysIfItWouldMoveBack(t *testing.T) {
-	for _, c := range []struct {
-		minDiff int64
-		want    topology.MemberNumber
-	}{{minDiff: 64, want: 1}, {minDiff: 0, want: 2}} {
-		shards := []Shard{
-			{Primary: 1, Slots: 800, Load: 10, Oversized: true, DataMedian: 400},
-			{Primary: 2, FirstSlot: 800, Slots: 800},
-		}
-		if got := PlanSplits(shards, upMembers("", ""), c.minDiff); len(got) == 0 || got[0].To != c.want {
-			t.Errorf("tolerating a difference of %d: got %v, want a child on member %d", c.minDiff, got, c.want)
+// TestHotHalvesStayApart verifies that evening out the slots does not bring the halves of a hot shard together again.
+func TestHotHalvesStayApart(t *testing.T) {
+	c := Cluster{Members: inZones(2), Shards: []Shard{
+		{Primary: 1, Slots: 50, OpsPerSec: 50_000}, {Primary: 2, Slots: 50, OpsPerSec: 50_000},
+		{Primary: 1, Slots: 700}, {Primary: 2, Slots: 800},
+	}}
+	if after := c.after(c.Balance()...); after.Shards[0].Primary == after.Shards[1].Primary {
+		t.Errorf("unexpected steps: %v", c.Balance())
+	}
+}
+
+func TestChildOfOversizedShard(t *testing.T) {
+	for name, c := range map[string]struct {
+		load, limit int64
+		want        topology.MemberNumber
+	}{
+		"stays if it would move back": {10 * mb, 0, 1},
+		"moves if data dominates":     {10 << 30, 0, 2},
+		"moves if it has no room":     {10 * mb, 12 * mb, 2},
+	} {
+		cluster := Cluster{Members: inZones(2), Shards: []Shard{
+			{Primary: 1, Slots: 8192, Load: c.load, Oversized: true, DataMedian: 4096},
+			{Primary: 2, FirstSlot: 8192, Slots: 8192},
+		}}
+		cluster.Members[0].Limit = c.limit
+		if got := cluster.Splits(false); len(got) == 0 || got[0].To != c.want || got[0].SplitAt != 4096 {
+			t.Errorf("%s: got %v", name, got)
 		}
 	}
 }

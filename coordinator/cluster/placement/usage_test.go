@@ -9,7 +9,9 @@ import (
 func TestUsageAndHeadroom(t *testing.T) {
 	const half = topology.SlotCount / 2
 	c := Cluster{
-		Members: []Member{{Number: 1, Capacity: 100}, {Number: 2, Capacity: 200}, {Number: 3, Capacity: 50}, {Number: 4}},
+		Members: []Member{
+			{Number: 1, Capacity: 100}, {Number: 2, Capacity: 200}, {Number: 3, Capacity: 50}, {Number: 4},
+		},
 		Shards: []Shard{
 			{Primary: 1, Replicas: topology.NewMemberSet(2), Slots: half, Load: 10},
 			{Primary: 2, Replicas: topology.NewMemberSet(3), FirstSlot: half, Slots: half, Load: 20},

@@ -73,7 +73,7 @@ func movesOf(st *control.ClusterStatus) (jobs []stats.Job) {
 	for _, m := range st.Planned {
 		// Skip planned splits and load-balancing moves, which happen only if the imbalance persists.
 		if (m.Reason == "evacuate" || m.Reason == "slot_count") && m.Shard < len(st.Shards) &&
-			st.Shards[m.Shard].To == 0 && m.SplitAt == 0 {
+			st.Shards[m.Shard].To == 0 && m.SplitAt == 0 && m.From != m.To {
 			add(m.Reason, m.From, 0, st.Shards[m.Shard].Keys)
 		}
 	}

@@ -162,6 +162,8 @@ var moveReasons = map[string]string{
 	"slot_count":   "evening out the number of slots per node",
 	"data_size":    "evening out data size",
 	"command_load": "evening out command load",
+	"repair":       "restoring the replication factor",
+	"layout":       "spreading the copies over zones, disks and replica-spread nodes",
 	"shard_size":   "the shard is too large",
 	"shard_load":   "the shard is too busy",
 }

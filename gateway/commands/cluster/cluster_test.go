@@ -15,6 +15,7 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/cmd/server"
 	"github.com/troupedb/troupe/cmd/server/servertest"
+	"github.com/troupedb/troupe/coordinator/cluster/catalog"
 	"github.com/troupedb/troupe/gateway/commands"
 	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/control/controltest"
@@ -73,8 +74,11 @@ func (f *fakeCluster) Status(context.Context) (*control.ClusterStatus, error) {
 	return st, f.err
 }
 func (f *fakeCluster) Rebalance(context.Context) (int, error) { return 3, f.record("rebalance") }
-func (f *fakeCluster) Drain(_ context.Context, n topology.MemberNumber) error {
-	return f.record("drain %d", n)
+func (f *fakeCluster) Drain(_ context.Context, force bool, nodes ...topology.MemberNumber) error {
+	if len(nodes) > 1 && !force {
+		return &catalog.Shortage{Node: "node-4", Needed: 3 << 20, Limit: 2 << 20}
+	}
+	return f.record("drain %d", nodes[len(nodes)-1])
 }
 func (f *fakeCluster) Remove(_ context.Context, n topology.MemberNumber) error {
 	return f.record("remove %d", n)
@@ -273,6 +277,8 @@ func TestTroupeSubcommands(t *testing.T) {
 		{"TROUPE REBALANCE", ":3", "rebalance"},
 		{"TROUPE DRAIN node-2", `\+OK`, "drain 2"},
 		{"TROUPE DRAIN " + nodeID(2), `\+OK`, "drain 2"},
+		{"TROUPE DRAIN node-1 node-2", "-ERR nothing was drained, because node node-4 would need 3.0 MiB.*FORCE", ""},
+		{"TROUPE DRAIN node-1 node-2 FORCE", `\+OK`, "drain 2"},
 		{"TROUPE DRAIN 2222", `\+OK`, "drain 2"},
 		{"TROUPE DRAIN 10.0.0.1:6379", `\+OK`, "drain 1"},
 		{"TROUPE DRAIN 222", "-ERR unknown or ambiguous node '222': the known nodes are node-1, node-2, node-3", ""},

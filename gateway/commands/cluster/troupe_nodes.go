@@ -3,12 +3,14 @@ package cluster
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"strconv"
 	"strings"
 
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/coordinator/cluster/catalog"
 	"github.com/troupedb/troupe/gateway/commands/internal/handler"
 	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/redisync"
@@ -16,17 +18,34 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
+// troupeDrain implements TROUPE DRAIN. A drain that would not fit on the remaining nodes needs FORCE.
 func (h *handlers) troupeDrain(s *session.Session, r *session.LocalCall) {
-	v := h.newClusterView(s)
-	m := v.memberFromArg(r, 2)
-	switch {
-	case m == nil:
-	case m.State == topology.Down:
-		r.Out.Error(s.Server.Suggest(reply.Error(fmt.Sprintf("ERR node %s is down and cannot be drained: "+
-			"`troupe cluster status` says whether to restart or remove it", displayName(m)))))
-	default:
-		runClusterChange(s, r, func(ctx context.Context, c control.Cluster) error { return c.Drain(ctx, m.Number) })
+	v, end := h.newClusterView(s), len(r.Args)
+	force := end > 3 && handler.ArgIs(r, end-1, "force")
+	if force {
+		end--
 	}
+	var members []topology.MemberNumber
+	for i := 2; i < end; i++ {
+		m := v.memberFromArg(r, i)
+		if m == nil {
+			return
+		}
+		if m.State == topology.Down {
+			r.Out.Error(s.Server.Suggest(reply.Error(fmt.Sprintf("ERR node %s is down and cannot be drained: "+
+				"`troupe cluster status` says whether to restart or remove it", displayName(m)))))
+			return
+		}
+		members = append(members, m.Number)
+	}
+	runClusterChange(s, r, func(ctx context.Context, c control.Cluster) error {
+		err := c.Drain(ctx, force, members...)
+		if errors.Is(err, catalog.TargetFull) {
+			return reply.Error(fmt.Sprintf("ERR nothing was drained, because %v. Add a node, or give the remaining "+
+				"nodes more room. %s", err, control.ForceDrainAdvice))
+		}
+		return err
+	})
 }
 
 func (h *handlers) troupeRemove(s *session.Session, r *session.LocalCall) {

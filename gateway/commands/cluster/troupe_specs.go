@@ -48,7 +48,7 @@ var troupeDrainSpec = command.Spec{
 	Since:      version.First,
 	Summary:    "Moves all shards off a node",
 	Complexity: "O(1) plus O(N) in the background, where N is the number of keys on the node",
-	Arity:      3,
+	Arity:      -3,
 	Flags:      troupeFlags,
 	Route:      command.RouteLocal,
 	Args: []command.Arg{

@@ -39,6 +39,8 @@ type Options struct {
 	Functions   *functions.Store
 	Watchdog    *watchdog.Watchdog
 	Journal     *persist.Store // nil if the node has none
+	// Memory is the memory limit of the container, or else the memory of the machine, in bytes.
+	Memory int64
 	// Target returns the connection options for the commands that warnings suggest.
 	Target func() suggest.Target
 	// JoinCommand returns the command that adds a node to the cluster, or "" if the node is isolated.
@@ -59,8 +61,14 @@ func New(c *cluster.Cluster, o Options) *Member {
 	return &Member{Cluster: c, opts: o}
 }
 
-// MaxMemory implements cluster.Reporter.
-func (m *Member) MaxMemory() int64 { return m.opts.Shards.Config().MaxMemory }
+// Resources implements cluster.Reporter.
+func (m *Member) Resources() catalog.Resources {
+	config := m.opts.Shards.Config()
+	return catalog.Resources{
+		MaxMemory: config.MaxMemory, Memory: m.opts.Memory, Evicts: config.Policy != keyspace.NoEviction,
+		DiskFull: m.opts.Journal != nil && m.opts.Journal.Full(),
+	}
+}
 
 // Stall implements cluster.Reporter.
 func (m *Member) Stall() cluster.Stall { return m.opts.Watchdog.Stall() }
@@ -87,7 +95,7 @@ func (m *Member) ShardLoads() (loads []catalog.ShardLoad) {
 			epoch := topo.Assignments[i].Epoch
 			points := h.SplitPoints(epoch)
 			loads = append(loads, catalog.ShardLoad{
-				Shard: i, Keys: h.Stats().Keys.Load(), Load: h.Stats().Used.Load() / catalog.LoadUnit,
+				Shard: i, Keys: h.Stats().Keys.Load(), Load: h.Stats().Used.Load(),
 				OpsPerSec: int64(m.opts.Samples.ShardRates.Rate(i)), Epoch: epoch, Hot: h.Hot(),
 				DataMedian: points.ByBytes.Median(), OpsMedian: points.ByCommands.Median(),
 			})

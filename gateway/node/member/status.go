@@ -82,8 +82,10 @@ func addReport(st *control.ClusterStatus, r *cluster.Report, now int64) {
 		if m.Shard >= len(st.Shards) { // The leader has seen a split that this node has not.
 			continue
 		}
-		st.Planned = append(st.Planned,
-			control.PlannedMove{Shard: m.Shard, From: m.From, To: m.To, Reason: m.Reason.String(), SplitAt: m.SplitAt})
+		st.Planned = append(st.Planned, control.PlannedMove{
+			Shard: m.Shard, From: m.From, To: m.To, Reason: m.Reason.String(), SplitAt: m.SplitAt,
+			Replicas: m.Replicas.Members(),
+		})
 	}
 	for _, move := range r.Moves {
 		// An ID of 0 marks a full sync rather than a shard move. Its end is extrapolated from its speed so far.

@@ -1377,9 +1377,13 @@ func (x *CatalogUp) GetLivenessEpoch() uint64 {
 
 // CatalogLeaving starts draining a member. The member leaves the cluster once its shards have moved away.
 type CatalogLeaving struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            []byte                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	At            int64                  `protobuf:"varint,2,opt,name=at,proto3" json:"at,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Id    []byte                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	At    int64                  `protobuf:"varint,2,opt,name=at,proto3" json:"at,omitempty"`
+	// The member's shards move even if no other member has room for them.
+	Force bool `protobuf:"varint,3,opt,name=force,proto3" json:"force,omitempty"`
+	// The IDs of the members whose data must fit on the others. The leader checks that before it proposes the entry.
+	Checked       [][]byte `protobuf:"bytes,4,rep,name=checked,proto3" json:"checked,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1426,6 +1430,20 @@ func (x *CatalogLeaving) GetAt() int64 {
 		return x.At
 	}
 	return 0
+}
+
+func (x *CatalogLeaving) GetForce() bool {
+	if x != nil {
+		return x.Force
+	}
+	return false
+}
+
+func (x *CatalogLeaving) GetChecked() [][]byte {
+	if x != nil {
+		return x.Checked
+	}
+	return nil
 }
 
 // CatalogStay cancels CatalogLeaving.
@@ -1607,7 +1625,7 @@ type CatalogMoveBegin struct {
 	SplitAt uint32 `protobuf:"varint,4,opt,name=split_at,json=splitAt,proto3" json:"split_at,omitempty"`
 	// The numbers of the members that become the replicas of the shard, or of the new shard, at the target.
 	Replicas []uint32 `protobuf:"varint,5,rep,packed,name=replicas,proto3" json:"replicas,omitempty"`
-	// Why the shard moves, for display only. It is 0 if an operator requested the move.
+	// Why the shard moves. It is 0 if an operator requested the move.
 	Reason        uint32 `protobuf:"varint,50,opt,name=reason,proto3" json:"reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2491,8 +2509,8 @@ func (x *CatalogPlacement) GetReplicas() []uint32 {
 	return nil
 }
 
-// CatalogReplicaAdd lists a replica of a primary's log. The replica has stored every committed position, and the primary
-// commits nothing without it from now on. The entry is repeated when the replica has gained shards.
+// CatalogReplicaAdd lists a replica of a primary's log. The replica has stored every committed position, and the
+// primary commits nothing without it from now on. The entry is repeated when the replica has gained shards.
 type CatalogReplicaAdd struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Primary *CatalogIncarnation    `protobuf:"bytes,1,opt,name=primary,proto3" json:"primary,omitempty"`
@@ -3206,8 +3224,10 @@ type CatalogMember struct {
 	// The catalog assigns number, leaving, down, since, past_incarnations and liveness_epoch. They appear in snapshots.
 	Number  uint32 `protobuf:"varint,11,opt,name=number,proto3" json:"number,omitempty"`
 	Leaving bool   `protobuf:"varint,12,opt,name=leaving,proto3" json:"leaving,omitempty"`
-	Down    bool   `protobuf:"varint,13,opt,name=down,proto3" json:"down,omitempty"`
-	Since   int64  `protobuf:"varint,14,opt,name=since,proto3" json:"since,omitempty"`
+	// The member is leaving by force; see CatalogLeaving.
+	Forced bool  `protobuf:"varint,70,opt,name=forced,proto3" json:"forced,omitempty"`
+	Down   bool  `protobuf:"varint,13,opt,name=down,proto3" json:"down,omitempty"`
+	Since  int64 `protobuf:"varint,14,opt,name=since,proto3" json:"since,omitempty"`
 	// Earlier incarnations, oldest first.
 	PastIncarnations []uint64 `protobuf:"varint,15,rep,packed,name=past_incarnations,json=pastIncarnations,proto3" json:"past_incarnations,omitempty"`
 	LivenessEpoch    uint64   `protobuf:"varint,16,opt,name=liveness_epoch,json=livenessEpoch,proto3" json:"liveness_epoch,omitempty"`
@@ -3356,6 +3376,13 @@ func (x *CatalogMember) GetNumber() uint32 {
 func (x *CatalogMember) GetLeaving() bool {
 	if x != nil {
 		return x.Leaving
+	}
+	return false
+}
+
+func (x *CatalogMember) GetForced() bool {
+	if x != nil {
+		return x.Forced
 	}
 	return false
 }
@@ -4559,10 +4586,12 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\vincarnation\x18\x02 \x01(\x04R\vincarnation\x12\x12\n" +
 	"\x04term\x18\x03 \x01(\x04R\x04term\x12\x0e\n" +
 	"\x02at\x18\x04 \x01(\x03R\x02at\x12%\n" +
-	"\x0eliveness_epoch\x18\x05 \x01(\x04R\rlivenessEpoch\"0\n" +
+	"\x0eliveness_epoch\x18\x05 \x01(\x04R\rlivenessEpoch\"`\n" +
 	"\x0eCatalogLeaving\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x0e\n" +
-	"\x02at\x18\x02 \x01(\x03R\x02at\"-\n" +
+	"\x02at\x18\x02 \x01(\x03R\x02at\x12\x14\n" +
+	"\x05force\x18\x03 \x01(\bR\x05force\x12\x18\n" +
+	"\achecked\x18\x04 \x03(\fR\achecked\"-\n" +
 	"\vCatalogStay\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x0e\n" +
 	"\x02at\x18\x02 \x01(\x03R\x02at\"\x1d\n" +
@@ -4685,7 +4714,7 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\x04keys\x18\x02 \x01(\x03R\x04keys\"6\n" +
 	"\x0eCatalogPrimary\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x0e\n" +
-	"\x02to\x18\x02 \x01(\fR\x02to\"\xbd\b\n" +
+	"\x02to\x18\x02 \x01(\fR\x02to\"\xd5\b\n" +
 	"\rCatalogMember\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\fR\x04name\x12\x12\n" +
@@ -4702,7 +4731,8 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\araft_id\x18\n" +
 	" \x01(\x04R\x06raftId\x12\x16\n" +
 	"\x06number\x18\v \x01(\rR\x06number\x12\x18\n" +
-	"\aleaving\x18\f \x01(\bR\aleaving\x12\x12\n" +
+	"\aleaving\x18\f \x01(\bR\aleaving\x12\x16\n" +
+	"\x06forced\x18F \x01(\bR\x06forced\x12\x12\n" +
 	"\x04down\x18\r \x01(\bR\x04down\x12\x14\n" +
 	"\x05since\x18\x0e \x01(\x03R\x05since\x12+\n" +
 	"\x11past_incarnations\x18\x0f \x03(\x04R\x10pastIncarnations\x12%\n" +

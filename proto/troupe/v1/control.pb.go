@@ -238,8 +238,12 @@ type Heartbeat struct {
 	DurableOffset     uint64          `protobuf:"varint,8,opt,name=durable_offset,json=durableOffset,proto3" json:"durable_offset,omitempty"`
 	// The members that the node has recently been unable to use as replicas, because they are unreachable or full.
 	UnusableReplicas []uint32 `protobuf:"varint,9,rep,packed,name=unusable_replicas,json=unusableReplicas,proto3" json:"unusable_replicas,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// These fields and max_memory are a catalog.Resources.
+	Memory        int64 `protobuf:"varint,20,opt,name=memory,proto3" json:"memory,omitempty"`
+	Evicts        bool  `protobuf:"varint,21,opt,name=evicts,proto3" json:"evicts,omitempty"`
+	DiskFull      bool  `protobuf:"varint,22,opt,name=disk_full,json=diskFull,proto3" json:"disk_full,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Heartbeat) Reset() {
@@ -335,12 +339,33 @@ func (x *Heartbeat) GetUnusableReplicas() []uint32 {
 	return nil
 }
 
+func (x *Heartbeat) GetMemory() int64 {
+	if x != nil {
+		return x.Memory
+	}
+	return 0
+}
+
+func (x *Heartbeat) GetEvicts() bool {
+	if x != nil {
+		return x.Evicts
+	}
+	return false
+}
+
+func (x *Heartbeat) GetDiskFull() bool {
+	if x != nil {
+		return x.DiskFull
+	}
+	return false
+}
+
 // ShardLoad is a catalog.ShardLoad.
 type ShardLoad struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Shard         uint32                 `protobuf:"varint,1,opt,name=shard,proto3" json:"shard,omitempty"`
 	Keys          int64                  `protobuf:"varint,2,opt,name=keys,proto3" json:"keys,omitempty"`
-	Load          int64                  `protobuf:"varint,3,opt,name=load,proto3" json:"load,omitempty"`
+	Load          int64                  `protobuf:"varint,9,opt,name=load,proto3" json:"load,omitempty"`
 	OpsPerSec     int64                  `protobuf:"varint,4,opt,name=ops_per_sec,json=opsPerSec,proto3" json:"ops_per_sec,omitempty"`
 	Epoch         uint64                 `protobuf:"varint,5,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	Hot           bool                   `protobuf:"varint,6,opt,name=hot,proto3" json:"hot,omitempty"`
@@ -601,7 +626,8 @@ type ProposalResult struct {
 	Limits  []*CatalogPosition     `protobuf:"bytes,5,rep,name=limits,proto3" json:"limits,omitempty"`
 	Wait    *JoinWait              `protobuf:"bytes,6,opt,name=wait,proto3" json:"wait,omitempty"`
 	// Nothing was proposed, because the recipient is not the leader and cannot forward the entry.
-	NoLeader      bool `protobuf:"varint,7,opt,name=no_leader,json=noLeader,proto3" json:"no_leader,omitempty"`
+	NoLeader      bool      `protobuf:"varint,7,opt,name=no_leader,json=noLeader,proto3" json:"no_leader,omitempty"`
+	Shortage      *Shortage `protobuf:"bytes,8,opt,name=shortage,proto3" json:"shortage,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -685,6 +711,82 @@ func (x *ProposalResult) GetNoLeader() bool {
 	return false
 }
 
+func (x *ProposalResult) GetShortage() *Shortage {
+	if x != nil {
+		return x.Shortage
+	}
+	return nil
+}
+
+// Shortage is a catalog.Shortage.
+type Shortage struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Node          []byte                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	Needed        int64                  `protobuf:"varint,2,opt,name=needed,proto3" json:"needed,omitempty"`
+	Limit         int64                  `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"`
+	DiskFull      bool                   `protobuf:"varint,4,opt,name=disk_full,json=diskFull,proto3" json:"disk_full,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Shortage) Reset() {
+	*x = Shortage{}
+	mi := &file_troupe_v1_control_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Shortage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Shortage) ProtoMessage() {}
+
+func (x *Shortage) ProtoReflect() protoreflect.Message {
+	mi := &file_troupe_v1_control_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Shortage.ProtoReflect.Descriptor instead.
+func (*Shortage) Descriptor() ([]byte, []int) {
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *Shortage) GetNode() []byte {
+	if x != nil {
+		return x.Node
+	}
+	return nil
+}
+
+func (x *Shortage) GetNeeded() int64 {
+	if x != nil {
+		return x.Needed
+	}
+	return 0
+}
+
+func (x *Shortage) GetLimit() int64 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
+}
+
+func (x *Shortage) GetDiskFull() bool {
+	if x != nil {
+		return x.DiskFull
+	}
+	return false
+}
+
 // JoinWait is a catalog.JoinWait.
 type JoinWait struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -700,7 +802,7 @@ type JoinWait struct {
 
 func (x *JoinWait) Reset() {
 	*x = JoinWait{}
-	mi := &file_troupe_v1_control_proto_msgTypes[7]
+	mi := &file_troupe_v1_control_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -712,7 +814,7 @@ func (x *JoinWait) String() string {
 func (*JoinWait) ProtoMessage() {}
 
 func (x *JoinWait) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_control_proto_msgTypes[7]
+	mi := &file_troupe_v1_control_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -725,7 +827,7 @@ func (x *JoinWait) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinWait.ProtoReflect.Descriptor instead.
 func (*JoinWait) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_control_proto_rawDescGZIP(), []int{7}
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *JoinWait) GetNode() []byte {
@@ -784,7 +886,7 @@ type LeaderReport struct {
 
 func (x *LeaderReport) Reset() {
 	*x = LeaderReport{}
-	mi := &file_troupe_v1_control_proto_msgTypes[8]
+	mi := &file_troupe_v1_control_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -796,7 +898,7 @@ func (x *LeaderReport) String() string {
 func (*LeaderReport) ProtoMessage() {}
 
 func (x *LeaderReport) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_control_proto_msgTypes[8]
+	mi := &file_troupe_v1_control_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -809,7 +911,7 @@ func (x *LeaderReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaderReport.ProtoReflect.Descriptor instead.
 func (*LeaderReport) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_control_proto_rawDescGZIP(), []int{8}
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *LeaderReport) GetHeartbeats() []*HeartbeatAge {
@@ -859,7 +961,7 @@ type HeartbeatAge struct {
 
 func (x *HeartbeatAge) Reset() {
 	*x = HeartbeatAge{}
-	mi := &file_troupe_v1_control_proto_msgTypes[9]
+	mi := &file_troupe_v1_control_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -871,7 +973,7 @@ func (x *HeartbeatAge) String() string {
 func (*HeartbeatAge) ProtoMessage() {}
 
 func (x *HeartbeatAge) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_control_proto_msgTypes[9]
+	mi := &file_troupe_v1_control_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -884,7 +986,7 @@ func (x *HeartbeatAge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeartbeatAge.ProtoReflect.Descriptor instead.
 func (*HeartbeatAge) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_control_proto_rawDescGZIP(), []int{9}
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *HeartbeatAge) GetMember() uint32 {
@@ -916,13 +1018,14 @@ type PlannedMove struct {
 	To            uint32                 `protobuf:"varint,3,opt,name=to,proto3" json:"to,omitempty"`
 	Reason        uint32                 `protobuf:"varint,4,opt,name=reason,proto3" json:"reason,omitempty"`
 	SplitAt       uint32                 `protobuf:"varint,5,opt,name=split_at,json=splitAt,proto3" json:"split_at,omitempty"`
+	Replicas      []uint32               `protobuf:"varint,6,rep,packed,name=replicas,proto3" json:"replicas,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *PlannedMove) Reset() {
 	*x = PlannedMove{}
-	mi := &file_troupe_v1_control_proto_msgTypes[10]
+	mi := &file_troupe_v1_control_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -934,7 +1037,7 @@ func (x *PlannedMove) String() string {
 func (*PlannedMove) ProtoMessage() {}
 
 func (x *PlannedMove) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_control_proto_msgTypes[10]
+	mi := &file_troupe_v1_control_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -947,7 +1050,7 @@ func (x *PlannedMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlannedMove.ProtoReflect.Descriptor instead.
 func (*PlannedMove) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_control_proto_rawDescGZIP(), []int{10}
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *PlannedMove) GetShard() uint32 {
@@ -985,6 +1088,13 @@ func (x *PlannedMove) GetSplitAt() uint32 {
 	return 0
 }
 
+func (x *PlannedMove) GetReplicas() []uint32 {
+	if x != nil {
+		return x.Replicas
+	}
+	return nil
+}
+
 // Suspicion tells the leader the incarnation ID of a primary with which a replica has lost contact.
 type Suspicion struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -995,7 +1105,7 @@ type Suspicion struct {
 
 func (x *Suspicion) Reset() {
 	*x = Suspicion{}
-	mi := &file_troupe_v1_control_proto_msgTypes[11]
+	mi := &file_troupe_v1_control_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1007,7 +1117,7 @@ func (x *Suspicion) String() string {
 func (*Suspicion) ProtoMessage() {}
 
 func (x *Suspicion) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_control_proto_msgTypes[11]
+	mi := &file_troupe_v1_control_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1020,7 +1130,7 @@ func (x *Suspicion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Suspicion.ProtoReflect.Descriptor instead.
 func (*Suspicion) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_control_proto_rawDescGZIP(), []int{11}
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Suspicion) GetPrimary() uint32 {
@@ -1040,7 +1150,7 @@ type IncarnationResponse struct {
 
 func (x *IncarnationResponse) Reset() {
 	*x = IncarnationResponse{}
-	mi := &file_troupe_v1_control_proto_msgTypes[12]
+	mi := &file_troupe_v1_control_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1052,7 +1162,7 @@ func (x *IncarnationResponse) String() string {
 func (*IncarnationResponse) ProtoMessage() {}
 
 func (x *IncarnationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_control_proto_msgTypes[12]
+	mi := &file_troupe_v1_control_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1065,7 +1175,7 @@ func (x *IncarnationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IncarnationResponse.ProtoReflect.Descriptor instead.
 func (*IncarnationResponse) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_control_proto_rawDescGZIP(), []int{12}
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *IncarnationResponse) GetIncarnation() uint64 {
@@ -1087,7 +1197,7 @@ type LogPositionResponse struct {
 
 func (x *LogPositionResponse) Reset() {
 	*x = LogPositionResponse{}
-	mi := &file_troupe_v1_control_proto_msgTypes[13]
+	mi := &file_troupe_v1_control_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1099,7 +1209,7 @@ func (x *LogPositionResponse) String() string {
 func (*LogPositionResponse) ProtoMessage() {}
 
 func (x *LogPositionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_control_proto_msgTypes[13]
+	mi := &file_troupe_v1_control_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1112,7 +1222,7 @@ func (x *LogPositionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogPositionResponse.ProtoReflect.Descriptor instead.
 func (*LogPositionResponse) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_control_proto_rawDescGZIP(), []int{13}
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *LogPositionResponse) GetRecoveries() uint64 {
@@ -1147,7 +1257,7 @@ type MembershipResponse struct {
 
 func (x *MembershipResponse) Reset() {
 	*x = MembershipResponse{}
-	mi := &file_troupe_v1_control_proto_msgTypes[14]
+	mi := &file_troupe_v1_control_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1159,7 +1269,7 @@ func (x *MembershipResponse) String() string {
 func (*MembershipResponse) ProtoMessage() {}
 
 func (x *MembershipResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_control_proto_msgTypes[14]
+	mi := &file_troupe_v1_control_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1172,7 +1282,7 @@ func (x *MembershipResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembershipResponse.ProtoReflect.Descriptor instead.
 func (*MembershipResponse) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_control_proto_rawDescGZIP(), []int{14}
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *MembershipResponse) GetIsMember() bool {
@@ -1203,7 +1313,7 @@ type RecoveryPointRequest struct {
 
 func (x *RecoveryPointRequest) Reset() {
 	*x = RecoveryPointRequest{}
-	mi := &file_troupe_v1_control_proto_msgTypes[15]
+	mi := &file_troupe_v1_control_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1215,7 +1325,7 @@ func (x *RecoveryPointRequest) String() string {
 func (*RecoveryPointRequest) ProtoMessage() {}
 
 func (x *RecoveryPointRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_control_proto_msgTypes[15]
+	mi := &file_troupe_v1_control_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1228,7 +1338,7 @@ func (x *RecoveryPointRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoveryPointRequest.ProtoReflect.Descriptor instead.
 func (*RecoveryPointRequest) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_control_proto_rawDescGZIP(), []int{15}
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *RecoveryPointRequest) GetStep() uint32 {
@@ -1279,7 +1389,7 @@ type RecoveryPointResponse struct {
 
 func (x *RecoveryPointResponse) Reset() {
 	*x = RecoveryPointResponse{}
-	mi := &file_troupe_v1_control_proto_msgTypes[16]
+	mi := &file_troupe_v1_control_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1291,7 +1401,7 @@ func (x *RecoveryPointResponse) String() string {
 func (*RecoveryPointResponse) ProtoMessage() {}
 
 func (x *RecoveryPointResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_control_proto_msgTypes[16]
+	mi := &file_troupe_v1_control_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1304,7 +1414,7 @@ func (x *RecoveryPointResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoveryPointResponse.ProtoReflect.Descriptor instead.
 func (*RecoveryPointResponse) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_control_proto_rawDescGZIP(), []int{16}
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *RecoveryPointResponse) GetPosition() uint64 {
@@ -1345,7 +1455,7 @@ type KeyCounts struct {
 
 func (x *KeyCounts) Reset() {
 	*x = KeyCounts{}
-	mi := &file_troupe_v1_control_proto_msgTypes[17]
+	mi := &file_troupe_v1_control_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1357,7 +1467,7 @@ func (x *KeyCounts) String() string {
 func (*KeyCounts) ProtoMessage() {}
 
 func (x *KeyCounts) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_control_proto_msgTypes[17]
+	mi := &file_troupe_v1_control_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1370,7 +1480,7 @@ func (x *KeyCounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyCounts.ProtoReflect.Descriptor instead.
 func (*KeyCounts) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_control_proto_rawDescGZIP(), []int{17}
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *KeyCounts) GetShards() []*CatalogKeys {
@@ -1403,7 +1513,7 @@ const file_troupe_v1_control_proto_rawDesc = "" +
 	"\vRaftMessage\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\x04R\x04from\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\x04R\x02to\x12\x18\n" +
-	"\amessage\x18\x03 \x01(\fR\amessage\"\xe3\x02\n" +
+	"\amessage\x18\x03 \x01(\fR\amessage\"\xb0\x03\n" +
 	"\tHeartbeat\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12\x1d\n" +
 	"\n" +
@@ -1414,18 +1524,21 @@ const file_troupe_v1_control_proto_rawDesc = "" +
 	"\x05stall\x18\x06 \x01(\fR\x05stall\x12&\n" +
 	"\x0fstall_timed_out\x18\a \x01(\bR\rstallTimedOut\x12%\n" +
 	"\x0edurable_offset\x18\b \x01(\x04R\rdurableOffset\x12+\n" +
-	"\x11unusable_replicas\x18\t \x03(\rR\x10unusableReplicas\"\xd1\x01\n" +
+	"\x11unusable_replicas\x18\t \x03(\rR\x10unusableReplicas\x12\x16\n" +
+	"\x06memory\x18\x14 \x01(\x03R\x06memory\x12\x16\n" +
+	"\x06evicts\x18\x15 \x01(\bR\x06evicts\x12\x1b\n" +
+	"\tdisk_full\x18\x16 \x01(\bR\bdiskFull\"\xd7\x01\n" +
 	"\tShardLoad\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x12\n" +
 	"\x04keys\x18\x02 \x01(\x03R\x04keys\x12\x12\n" +
-	"\x04load\x18\x03 \x01(\x03R\x04load\x12\x1e\n" +
+	"\x04load\x18\t \x01(\x03R\x04load\x12\x1e\n" +
 	"\vops_per_sec\x18\x04 \x01(\x03R\topsPerSec\x12\x14\n" +
 	"\x05epoch\x18\x05 \x01(\x04R\x05epoch\x12\x10\n" +
 	"\x03hot\x18\x06 \x01(\bR\x03hot\x12\x1f\n" +
 	"\vdata_median\x18\a \x01(\rR\n" +
 	"dataMedian\x12\x1d\n" +
 	"\n" +
-	"ops_median\x18\b \x01(\rR\topsMedian\"\xa3\x01\n" +
+	"ops_median\x18\b \x01(\rR\topsMedianJ\x04\b\x03\x10\x04\"\xa3\x01\n" +
 	"\fMoveProgress\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x04R\x02id\x12\x14\n" +
@@ -1437,7 +1550,7 @@ const file_troupe_v1_control_proto_rawDesc = "" +
 	"\fHeartbeatAck\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12\x1a\n" +
 	"\bresponse\x18\x02 \x01(\rR\bresponse\x12\x14\n" +
-	"\x05epoch\x18\x03 \x01(\x04R\x05epoch\"\xe6\x01\n" +
+	"\x05epoch\x18\x03 \x01(\x04R\x05epoch\"\x97\x02\n" +
 	"\x0eProposalResult\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x18\n" +
 	"\arefusal\x18\x02 \x01(\rR\arefusal\x12\x16\n" +
@@ -1445,7 +1558,13 @@ const file_troupe_v1_control_proto_rawDesc = "" +
 	"\x04move\x18\x04 \x01(\x04R\x04move\x122\n" +
 	"\x06limits\x18\x05 \x03(\v2\x1a.troupe.v1.CatalogPositionR\x06limits\x12'\n" +
 	"\x04wait\x18\x06 \x01(\v2\x13.troupe.v1.JoinWaitR\x04wait\x12\x1b\n" +
-	"\tno_leader\x18\a \x01(\bR\bnoLeader\"\x98\x01\n" +
+	"\tno_leader\x18\a \x01(\bR\bnoLeader\x12/\n" +
+	"\bshortage\x18\b \x01(\v2\x13.troupe.v1.ShortageR\bshortage\"i\n" +
+	"\bShortage\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\fR\x04node\x12\x16\n" +
+	"\x06needed\x18\x02 \x01(\x03R\x06needed\x12\x14\n" +
+	"\x05limit\x18\x03 \x01(\x03R\x05limit\x12\x1b\n" +
+	"\tdisk_full\x18\x04 \x01(\bR\bdiskFull\"\x98\x01\n" +
 	"\bJoinWait\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\fR\x04node\x12\x16\n" +
 	"\x06shards\x18\x02 \x01(\rR\x06shards\x12\x16\n" +
@@ -1464,13 +1583,14 @@ const file_troupe_v1_control_proto_rawDesc = "" +
 	"\fHeartbeatAge\x12\x16\n" +
 	"\x06member\x18\x01 \x01(\rR\x06member\x12\x10\n" +
 	"\x03age\x18\x02 \x01(\x03R\x03age\x12\x14\n" +
-	"\x05stall\x18\x03 \x01(\fR\x05stall\"z\n" +
+	"\x05stall\x18\x03 \x01(\fR\x05stall\"\x96\x01\n" +
 	"\vPlannedMove\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\rR\x04from\x12\x0e\n" +
 	"\x02to\x18\x03 \x01(\rR\x02to\x12\x16\n" +
 	"\x06reason\x18\x04 \x01(\rR\x06reason\x12\x19\n" +
-	"\bsplit_at\x18\x05 \x01(\rR\asplitAt\"%\n" +
+	"\bsplit_at\x18\x05 \x01(\rR\asplitAt\x12\x1a\n" +
+	"\breplicas\x18\x06 \x03(\rR\breplicas\"%\n" +
 	"\tSuspicion\x12\x18\n" +
 	"\aprimary\x18\x01 \x01(\rR\aprimary\"7\n" +
 	"\x13IncarnationResponse\x12 \n" +
@@ -1512,7 +1632,7 @@ func file_troupe_v1_control_proto_rawDescGZIP() []byte {
 	return file_troupe_v1_control_proto_rawDescData
 }
 
-var file_troupe_v1_control_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
+var file_troupe_v1_control_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
 var file_troupe_v1_control_proto_goTypes = []any{
 	(*Envelope)(nil),              // 0: troupe.v1.Envelope
 	(*RaftMessage)(nil),           // 1: troupe.v1.RaftMessage
@@ -1521,37 +1641,39 @@ var file_troupe_v1_control_proto_goTypes = []any{
 	(*MoveProgress)(nil),          // 4: troupe.v1.MoveProgress
 	(*HeartbeatAck)(nil),          // 5: troupe.v1.HeartbeatAck
 	(*ProposalResult)(nil),        // 6: troupe.v1.ProposalResult
-	(*JoinWait)(nil),              // 7: troupe.v1.JoinWait
-	(*LeaderReport)(nil),          // 8: troupe.v1.LeaderReport
-	(*HeartbeatAge)(nil),          // 9: troupe.v1.HeartbeatAge
-	(*PlannedMove)(nil),           // 10: troupe.v1.PlannedMove
-	(*Suspicion)(nil),             // 11: troupe.v1.Suspicion
-	(*IncarnationResponse)(nil),   // 12: troupe.v1.IncarnationResponse
-	(*LogPositionResponse)(nil),   // 13: troupe.v1.LogPositionResponse
-	(*MembershipResponse)(nil),    // 14: troupe.v1.MembershipResponse
-	(*RecoveryPointRequest)(nil),  // 15: troupe.v1.RecoveryPointRequest
-	(*RecoveryPointResponse)(nil), // 16: troupe.v1.RecoveryPointResponse
-	(*KeyCounts)(nil),             // 17: troupe.v1.KeyCounts
-	(*CatalogPosition)(nil),       // 18: troupe.v1.CatalogPosition
-	(*CatalogRecoveryPoint)(nil),  // 19: troupe.v1.CatalogRecoveryPoint
-	(*CatalogKeys)(nil),           // 20: troupe.v1.CatalogKeys
+	(*Shortage)(nil),              // 7: troupe.v1.Shortage
+	(*JoinWait)(nil),              // 8: troupe.v1.JoinWait
+	(*LeaderReport)(nil),          // 9: troupe.v1.LeaderReport
+	(*HeartbeatAge)(nil),          // 10: troupe.v1.HeartbeatAge
+	(*PlannedMove)(nil),           // 11: troupe.v1.PlannedMove
+	(*Suspicion)(nil),             // 12: troupe.v1.Suspicion
+	(*IncarnationResponse)(nil),   // 13: troupe.v1.IncarnationResponse
+	(*LogPositionResponse)(nil),   // 14: troupe.v1.LogPositionResponse
+	(*MembershipResponse)(nil),    // 15: troupe.v1.MembershipResponse
+	(*RecoveryPointRequest)(nil),  // 16: troupe.v1.RecoveryPointRequest
+	(*RecoveryPointResponse)(nil), // 17: troupe.v1.RecoveryPointResponse
+	(*KeyCounts)(nil),             // 18: troupe.v1.KeyCounts
+	(*CatalogPosition)(nil),       // 19: troupe.v1.CatalogPosition
+	(*CatalogRecoveryPoint)(nil),  // 20: troupe.v1.CatalogRecoveryPoint
+	(*CatalogKeys)(nil),           // 21: troupe.v1.CatalogKeys
 }
 var file_troupe_v1_control_proto_depIdxs = []int32{
 	3,  // 0: troupe.v1.Heartbeat.loads:type_name -> troupe.v1.ShardLoad
 	4,  // 1: troupe.v1.Heartbeat.moves:type_name -> troupe.v1.MoveProgress
-	18, // 2: troupe.v1.ProposalResult.limits:type_name -> troupe.v1.CatalogPosition
-	7,  // 3: troupe.v1.ProposalResult.wait:type_name -> troupe.v1.JoinWait
-	9,  // 4: troupe.v1.LeaderReport.heartbeats:type_name -> troupe.v1.HeartbeatAge
-	4,  // 5: troupe.v1.LeaderReport.moves:type_name -> troupe.v1.MoveProgress
-	10, // 6: troupe.v1.LeaderReport.plan:type_name -> troupe.v1.PlannedMove
-	7,  // 7: troupe.v1.LeaderReport.waits:type_name -> troupe.v1.JoinWait
-	19, // 8: troupe.v1.RecoveryPointRequest.point:type_name -> troupe.v1.CatalogRecoveryPoint
-	20, // 9: troupe.v1.KeyCounts.shards:type_name -> troupe.v1.CatalogKeys
-	10, // [10:10] is the sub-list for method output_type
-	10, // [10:10] is the sub-list for method input_type
-	10, // [10:10] is the sub-list for extension type_name
-	10, // [10:10] is the sub-list for extension extendee
-	0,  // [0:10] is the sub-list for field type_name
+	19, // 2: troupe.v1.ProposalResult.limits:type_name -> troupe.v1.CatalogPosition
+	8,  // 3: troupe.v1.ProposalResult.wait:type_name -> troupe.v1.JoinWait
+	7,  // 4: troupe.v1.ProposalResult.shortage:type_name -> troupe.v1.Shortage
+	10, // 5: troupe.v1.LeaderReport.heartbeats:type_name -> troupe.v1.HeartbeatAge
+	4,  // 6: troupe.v1.LeaderReport.moves:type_name -> troupe.v1.MoveProgress
+	11, // 7: troupe.v1.LeaderReport.plan:type_name -> troupe.v1.PlannedMove
+	8,  // 8: troupe.v1.LeaderReport.waits:type_name -> troupe.v1.JoinWait
+	20, // 9: troupe.v1.RecoveryPointRequest.point:type_name -> troupe.v1.CatalogRecoveryPoint
+	21, // 10: troupe.v1.KeyCounts.shards:type_name -> troupe.v1.CatalogKeys
+	11, // [11:11] is the sub-list for method output_type
+	11, // [11:11] is the sub-list for method input_type
+	11, // [11:11] is the sub-list for extension type_name
+	11, // [11:11] is the sub-list for extension extendee
+	0,  // [0:11] is the sub-list for field type_name
 }
 
 func init() { file_troupe_v1_control_proto_init() }
@@ -1566,7 +1688,7 @@ func file_troupe_v1_control_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_troupe_v1_control_proto_rawDesc), len(file_troupe_v1_control_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   18,
+			NumMessages:   19,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

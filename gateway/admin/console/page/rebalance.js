@@ -19,7 +19,7 @@ const transferredFraction = ({ slots: [first, last] }, move) =>
 
 // shardsAfter returns the shards as they would be after the running and planned moves and splits.
 const shardsAfter = (shards, planned) => shards.flatMap((shard, i) => {
-  const move = planned.find(move => move.shard == i) || shard, moved = transferredFraction(shard, move)
+  const move = planned.findLast(move => move.shard == i) || shard, moved = transferredFraction(shard, move)
   const part = (primary, fraction) => ({ primary, bytes: shard.bytes * fraction, rate: shard.rate * fraction })
   return move.split_at ? [part(shard.primary, 1 - moved), part(move.to, moved)] : part(move.to || shard.primary, 1)
 })
@@ -59,14 +59,17 @@ function NodeChanges() {
 
 function PlannedMoves() {
   const { nodes, shards, planned } = view.value, nameOf = number => nodes.find(node => node.number == number)?.name
+  const describe = ({ from, to, split_at, replicas }) => from == to && !split_at ?
+    `Replicas → ${replicas.map(nameOf).join(', ') || 'none'}` :
+    `${nameOf(from)} → ${nameOf(to)}${split_at ? ' (split)' : ''}`
   return html`
     <table>
       <thead><tr><th><b>Shard</b></th><th>Move</th><th class="right wide-only">Keys</th><th>Reason</th></tr></thead>
       <tbody>
-        ${planned.map(move => html`
-          <tr key=${move.shard}>
+        ${planned.map((move, i) => html`
+          <tr key=${i}>
             <td>${move.shard}</td>
-            <td>${nameOf(move.from)} → ${nameOf(move.to)}${move.split_at > 0 && ' (split)'}</td>
+            <td>${describe(move)}</td>
             <td class="right wide-only">${formatCount(shards[move.shard].keys)}</td>
             <td class="wrap">${move.reason}</td>
           </tr>`)}

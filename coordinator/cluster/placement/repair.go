@@ -1,0 +1,94 @@
+package placement
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/troupedb/troupe/actors/topology"
+)
+
+// Repair returns the moves that cannot wait: those that give a primary to the shards of leaving and removed members,
+// and then those that replace missing, down, leaving and avoided replicas, for the shards with the fewest copies
+// first. It changes no other place, and the caller may skip any of the moves.
+func (c Cluster) Repair() (steps []Step) {
+	p := newPlanner(c, 1)
+	shards := slices.DeleteFunc(slices.Clone(p.shards), func(s *shard) bool { return s.Pinned || s.Source != 0 })
+	slices.SortStableFunc(shards, func(a, b *shard) int { // Large shards go first, and small ones fill the gaps.
+		return cmp.Or(cmp.Compare(p.runningCopies(a), p.runningCopies(b)), cmp.Compare(b.weight, a.weight))
+	})
+	for _, s := range shards {
+		if primary := s.at.primary(); !primary.stays() && primary.State != topology.Down {
+			steps = append(steps, p.evacuate(s))
+		}
+	}
+	for _, s := range shards {
+		if s.at.primary().Number == s.Primary && s.at.primary().State < topology.Down {
+			steps = append(steps, p.repairReplicas(s))
+		}
+	}
+	return slices.DeleteFunc(steps, func(s Step) bool { return s == nil })
+}
+
+// runningCopies counts the current copies of s on members that are not down.
+func (p *planner) runningCopies(s *shard) int {
+	return s.Holders.Filter(func(n topology.MemberNumber) bool { return p.node(n).State < topology.Down }).Len()
+}
+
+// The drawbacks of a target for an evacuation. Each outweighs the earlier ones.
+const (
+	noDisk = 1 << iota
+	unreachable
+	noRoom
+)
+
+// evacuate gives s another primary with as few drawbacks as possible, or returns nil if there is none. A shard that is
+// on a disk waits for a node with a disk, unless no other member has one, because the whole cluster may be stopping.
+func (p *planner) evacuate(s *shard) Step {
+	from := s.at.primary()
+	needsDisk := from.Persistent && p.hasOtherDisk(from)
+	for tolerated := 0; tolerated < noRoom || from.Forced && tolerated < 2*noRoom; tolerated++ {
+		eligible := func(n *node) bool {
+			return n.State == topology.Up && !n.Restarting &&
+				(n.Persistent || !needsDisk && tolerated&noDisk != 0) &&
+				(!from.avoids(n) || tolerated&unreachable != 0) && (p.mayServe(n, s) || tolerated&noRoom != 0)
+		}
+		var best choice
+		for _, n := range p.primaryCandidates(s, eligible) {
+			p.consider(&best, p.moveTo(s, n))
+		}
+		if best.changes != nil && from.State == removed {
+			return p.commit(Orphan, best.changes...)
+		} else if best.changes != nil {
+			return p.commit(Evacuate, best.changes...)
+		}
+	}
+	return nil
+}
+
+func (p *planner) hasOtherDisk(than *node) bool {
+	for _, n := range p.nodes {
+		if n != than && n.Persistent {
+			return true
+		}
+	}
+	return false
+}
+
+// repairReplicas keeps as many of the usable replicas of s as it needs, and adds the rest. It returns nil if that
+// changes nothing.
+func (p *planner) repairReplicas(s *shard) Step {
+	primary := s.at.primary()
+	l := p.extend(s, layout{primary}, func(s *shard, l layout) layout {
+		return slices.DeleteFunc(slices.Clone(s.at), func(n *node) bool {
+			return l.has(n) || !n.stays() || primary.avoids(n)
+		})
+	})
+	l = p.extend(s, l, p.replicaCandidates)
+	lost := slices.ContainsFunc(s.at.replicas(), func(n *node) bool { return !n.stays() })
+	excess := len(s.at) > p.copies && primary.stays()
+	improved := p.allFlaws(l)/avoided < p.allFlaws(s.at)/avoided // It has more copies, or fewer of them are avoided.
+	if !lost && !excess && !improved {
+		return nil
+	}
+	return p.commit(Repair, change{s, l})
+}
