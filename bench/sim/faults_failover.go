@@ -153,7 +153,7 @@ func crashReplicaDuringProbe(c *cluster) {
 	if !ok {
 		return
 	}
-	primary := l.replicaOf(l.leader())
+	primary := c.apartFromLeader(l)
 	replica := l.replicaOf(primary)
 	c.isolateNode(primary)
 	time.Sleep(450 * time.Millisecond)

@@ -78,10 +78,7 @@ func loseQuorumDuringShutdown(c *cluster) {
 	if !ok {
 		return
 	}
-	nodes := c.shuffled()
-	stopping := nodes[slices.IndexFunc(nodes, func(m *machine) bool {
-		return m != l.leader() && l.replicaOf(m) != l.leader()
-	})]
+	nodes, stopping := c.shuffled(), c.apartFromLeader(l)
 	replica := l.replicaOf(stopping)
 	others := slices.DeleteFunc(nodes, func(m *machine) bool { return m == stopping || m == replica })
 	resume := c.pause(replica) // This delays the proposal of the switchover.

@@ -115,6 +115,14 @@ func (l layout) node(m *machine) control.NodeStatus {
 // replicaOf returns an in-sync replica of a node.
 func (l layout) replicaOf(m *machine) *machine { return l.machines[l.node(m).InSync[0]] }
 
+// apartFromLeader returns a primary that is not the catalog's leader, and whose replica is not the leader either.
+func (c *cluster) apartFromLeader(l layout) *machine {
+	nodes := c.shuffled()
+	return nodes[slices.IndexFunc(nodes, func(m *machine) bool {
+		return m != l.leader() && len(l.node(m).InSync) > 0 && l.replicaOf(m) != l.leader()
+	})]
+}
+
 // shardOn returns the first shard of a node.
 func (l layout) shardOn(m *machine) control.ShardStatus {
 	shards := l.status.Shards

@@ -549,6 +549,19 @@ var baseScenarios = []*Scenario{
 		faultCount: 1,
 	},
 	{
+		Name: "small-node", Nodes: []int{3}, ReplicationFactor: 2, maxMemory: []string{"16mb", "200mb", "200mb"},
+		faults: []fault{fillUnequalNodes}, workloads: onlyPipelines, clients: 2, faultCount: 1,
+	},
+	{
+		Name: "drained-nodes-stop", Nodes: []int{8}, ReplicationFactor: 2,
+		zones:  []string{"a", "b", "c", "a", "b", "c", "a", "b"},
+		faults: []fault{stopDrainedNodes}, workloads: onlyPipelines, clients: 2, faultCount: 1,
+	},
+	{
+		Name: "restart-in-place", Nodes: []int{4, 5}, ReplicationFactor: 2, Sync: "everysec",
+		faults: []fault{restartInPlace}, workloads: onlyPipelines, clients: 2, faultCount: 1,
+	},
+	{
 		Name: "full-coverage", Nodes: []int{5}, ReplicationFactor: 2, Sync: "everysec",
 		faults: []fault{loseFullCoverage}, clients: 4, faultCount: 1,
 	},

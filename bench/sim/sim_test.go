@@ -47,6 +47,7 @@ var everyday = []string{
 	"in-doubt", "lost-homes", "late-decisions", "late-writes", "pipelines", "strict-pipelines", "replica-reads",
 	"expiry-with-clock-skew", "replaced-functions",
 	// Planned changes
+	"small-node", "drained-nodes-stop", "restart-in-place",
 	"moves", "safe-shutdown", "staggered-shutdowns", "crashes-during-switchovers", "replaced-primaries",
 	"key-pattern-changes", "splits", "splits-and-crashes", "splits-in-doubt", "splits-and-blackouts",
 	// Disks and power failures
