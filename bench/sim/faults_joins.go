@@ -130,7 +130,7 @@ func restoreOldDirectoryBesidePowerLoss(c *cluster) {
 	if !ok {
 		return
 	}
-	restored := l.machines[l.status.Shards[0].Primary]
+	restored := c.unpairedPrimary(l)
 	old := restored.disk.AfterProcessExit()
 	c.writeProbes(l)
 	c.crash(restored)

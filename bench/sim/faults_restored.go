@@ -3,7 +3,6 @@ package sim
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 )
 
@@ -15,12 +14,7 @@ func (c *cluster) withProbes() (l layout, primary *machine, ok bool) {
 		return l, nil, false
 	}
 	c.writeProbes(l)
-	nodes := slices.DeleteFunc(c.shuffled(), func(m *machine) bool { return l.node(m).Shards == 0 })
-	// Two nodes may be each other's replicas, but some faults need the replica's own replica to be a third node.
-	i := slices.IndexFunc(nodes, func(m *machine) bool {
-		return len(l.node(m).InSync) > 0 && !slices.Contains(l.node(l.replicaOf(m)).InSync, l.node(m).Number)
-	})
-	return l, nodes[max(0, i)], true
+	return l, c.unpairedPrimary(l), true
 }
 
 // withShortWait makes the cluster promote a restored replica after the shortest possible wait.

@@ -115,6 +115,15 @@ func (l layout) node(m *machine) control.NodeStatus {
 // replicaOf returns an in-sync replica of a node.
 func (l layout) replicaOf(m *machine) *machine { return l.machines[l.node(m).InSync[0]] }
 
+// unpairedPrimary returns a primary that does not hold the replica of its own replica, if there is one. Two nodes may
+// be each other's replicas, and a fault that strikes both would then affect the shards of both.
+func (c *cluster) unpairedPrimary(l layout) *machine {
+	nodes := slices.DeleteFunc(c.shuffled(), func(m *machine) bool { return l.node(m).Shards == 0 })
+	return nodes[max(0, slices.IndexFunc(nodes, func(m *machine) bool {
+		return len(l.node(m).InSync) > 0 && !slices.Contains(l.node(l.replicaOf(m)).InSync, l.node(m).Number)
+	}))]
+}
+
 // apartFromLeader returns a primary that is not the catalog's leader, and whose replica is not the leader either.
 func (c *cluster) apartFromLeader(l layout) *machine {
 	nodes := c.shuffled()
