@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -73,7 +74,7 @@ func newCluster(o Options, j *journal) *cluster {
 	r := rand.New(rand.NewPCG(o.Seed, 0))
 	s := o.Scenario
 	c := &cluster{scenario: s, runNode: o.RunNode, journal: j, random: r}
-	c.slots = unevenSlots(o.Seed, pick(r, []int{5, 8, 16}))
+	c.slots = unevenSlots(o.Seed, cmp.Or(s.shards, pick(r, []int{5, 8, 16})))
 	if s.autoSplit {
 		c.slots = topology.EvenSlots(1)
 	}

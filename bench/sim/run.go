@@ -64,6 +64,9 @@ func Run(o Options) error {
 		time.Sleep(c.between(0, 100*time.Millisecond))
 		c.restart(m)
 	}
+	if c.scenario.spread != 0 && c.settle() {
+		c.setSpread(c.scenario.spread)
+	}
 	if c.settle() && c.rebalance() {
 		if err := c.runWorkload(o); err != nil {
 			c.journal.fail(err)

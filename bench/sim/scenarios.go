@@ -35,8 +35,8 @@ type Scenario struct {
 	zones, maxMemory []string
 	// restoresOldCopy is like MayLoseLogTails, for a node that returns with an older copy of its directory.
 	restoresOldCopy bool
-	// faultCount and clients override the defaults if they are not 0.
-	faultCount, clients int
+	// faultCount, clients, the initial number of shards and replica-spread override the defaults if they are not 0.
+	faultCount, clients, shards, spread int
 }
 
 // fault injects a fault into a healthy cluster, and returns once it has repaired the cause.
@@ -76,11 +76,19 @@ var Scenarios = withStandby(backupScenarios,
 	"crashes", "partitions", "moves", "stalls", "witness", "restarts", "coordinator-crashes", "in-doubt",
 	"splits-and-crashes", "splits-on-disk", "key-pattern-changes-and-crashes", "blackouts", "lost-shards")
 
-var backupScenarios = withBackups(baseScenarios,
+var backupScenarios = withBackups(spreadScenarios,
 	"crashes", "partitions", "moves", "stalls", "witness", "disks", "restarts", "replication-factor-3",
 	"coordinator-crashes", "in-doubt", "partitions-in-turn", "crashes-during-switchovers", "splits-and-crashes",
 	"splits-on-disk", "splits-in-doubt", "key-pattern-changes-and-crashes", "restarts-during-checkpoints", "blackouts",
-	"lost-shards", "lost-quorum")
+	"lost-shards", "lost-quorum", "spread-crashes", "spread-restarts", "spread-replaced-replicas")
+
+var spreadScenarios = withSpread(baseScenarios,
+	"crashes", "partitions", "moves", "stalls", "disks", "restarts", "power-loss", "unreplicated", "two-failures",
+	"any-two-failures", "failures-while-linking", "failovers-with-slow-replica", "crashes-during-switchovers",
+	"crash-during-restart", "coordinator-crashes", "uncommitted-tails", "splits-and-crashes", "splits-on-disk",
+	"blackouts", "blackouts-after-moves", "blackouts-after-failovers", "blackouts-after-failovers-factor-3",
+	"blackout-without-return", "power-loss-after-failovers", "power-loss-during-checkpoints", "reboot-among-crashes",
+	"disk-lost-in-power-loss", "bad-disk", "replaced-replicas", "blackouts-while-replacing")
 
 var baseScenarios = []*Scenario{
 	{Name: "crashes", Nodes: []int{3, 4}, ReplicationFactor: 2, faults: crashes},
@@ -220,6 +228,40 @@ var baseScenarios = []*Scenario{
 	{
 		Name: "two-failures", Nodes: []int{5}, ReplicationFactor: 3,
 		faults: []fault{crashTwo, onSlowLinks(crashTwo), splitInTwo},
+	},
+	{
+		Name: "any-two-failures", Nodes: []int{6}, ReplicationFactor: 3, Sync: "everysec", faultCount: 1,
+		faults: []fault{failAnyTwo}, workloads: onlyPipelines, clients: 2,
+	},
+	{
+		Name: "failures-while-linking", Nodes: []int{5}, ReplicationFactor: 3, Sync: "everysec", faultCount: 1,
+		faults: []fault{failWhileLinking}, clients: 6,
+	},
+	{
+		Name: "failover-spreads", Nodes: []int{5}, ReplicationFactor: 2, Sync: "everysec", shards: 20, spread: 4,
+		faults: []fault{expectSpreadFailover}, workloads: onlyPipelines, clients: 2, faultCount: 1,
+	},
+	{
+		Name: "failover-spreads-factor-3", Nodes: []int{5}, ReplicationFactor: 3, Sync: "everysec", shards: 20,
+		faults: []fault{expectSpreadFailover}, workloads: onlyPipelines, clients: 2, faultCount: 1,
+	},
+	{
+		Name: "parallel-repair", Nodes: []int{9}, ReplicationFactor: 2, shards: 36,
+		faults: []fault{expectParallelRepair}, workloads: onlyPipelines, clients: 2, faultCount: 1,
+	},
+	{
+		Name: "replaced-replicas", Nodes: []int{4}, ReplicationFactor: 2, Sync: "always", shards: 16, faultCount: 2,
+		faults: []fault{whileReplacingReplicas(anyOf(
+			crashOne, onSlowLinks(crashOne), powerLossAll, resetConnections, gracefulRestart, withCheckpoints(crashAll),
+		))},
+	},
+	{
+		Name: "blackouts-while-replacing", Nodes: []int{4}, ReplicationFactor: 2, Sync: "everysec", shards: 16,
+		faults: []fault{
+			whileReplacingReplicas((*cluster).cutAllPower),
+			withCheckpoints(whileReplacingReplicas((*cluster).cutAllPower)),
+		},
+		faultCount: 1,
 	},
 	{
 		Name: "crash-during-restart", Nodes: []int{5}, ReplicationFactor: 3, Sync: "everysec",

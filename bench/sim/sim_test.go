@@ -42,12 +42,13 @@ var everyday = []string{
 	// Crashes, stalls and partitions
 	"crashes", "coordinator-crashes", "staggered-crashes", "two-failures", "dead-candidate", "failovers-in-turn",
 	"stalls", "read-across-stall", "partitions", "one-way-node", "failed-link", "lost-quorum", "witness",
-	"replication-factor-3", "factor-1-in-memory", "lost-shards", "zone-outage",
+	"replication-factor-3", "factor-1-in-memory", "lost-shards", "zone-outage", "any-two-failures",
+	"failures-while-linking", "failover-spreads", "parallel-repair", "spread-crashes",
 	// Transactions, pipelines, reads and expiry
 	"in-doubt", "lost-homes", "late-decisions", "late-writes", "pipelines", "strict-pipelines", "replica-reads",
 	"expiry-with-clock-skew", "replaced-functions",
 	// Planned changes
-	"small-node", "drained-nodes-stop", "restart-in-place",
+	"small-node", "drained-nodes-stop", "restart-in-place", "replaced-replicas",
 	"moves", "safe-shutdown", "staggered-shutdowns", "crashes-during-switchovers", "replaced-primaries",
 	"key-pattern-changes", "splits", "splits-and-crashes", "splits-in-doubt", "splits-and-blackouts",
 	// Disks and power failures

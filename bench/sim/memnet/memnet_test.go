@@ -197,3 +197,19 @@ func TestCutDropsPackets(t *testing.T) {
 		}
 	})
 }
+
+func TestBandwidthDelaysLargeWrites(t *testing.T) {
+	withPair(t, func(p *pair) {
+		const size = 2 * maxUnqueuedBytes
+		p.b.SetBandwidth(size)
+		began := time.Now() // The clock is virtual.
+		for range 2 {
+			p.write(p.client, string(make([]byte, size)))
+		}
+		_, err := io.ReadFull(p.server, make([]byte, 2*size))
+		p.expect(err, nil)
+		if took := time.Since(began).Round(time.Second); took != 2*time.Second {
+			t.Errorf("the transfer took %v, want 2s", took)
+		}
+	})
+}

@@ -40,6 +40,10 @@ type Host struct {
 	off      bool
 	process  *Process // nil if no process is running
 	lastPort uint16   // the most recent ephemeral port
+	// bandwidth is in bytes per second for each direction, or 0 if it is unlimited. sentUntil and receivedUntil are the
+	// times until which the two directions are occupied.
+	bandwidth                int
+	sentUntil, receivedUntil time.Time
 }
 
 // AddHost adds a host that has power but no process.
@@ -53,6 +57,31 @@ func (n *Net) AddHost(ip netip.Addr) *Host {
 
 // IP returns the host's address.
 func (h *Host) IP() netip.Addr { return h.ip }
+
+// SetBandwidth limits the bytes per second that the host's connections send in total, and those that they receive. Zero
+// removes the limit.
+func (h *Host) SetBandwidth(bytesPerSecond int) {
+	h.net.mu.Lock()
+	defer h.net.mu.Unlock()
+	h.bandwidth = bytesPerSecond
+}
+
+// maxUnqueuedBytes is the size of the largest write that does not wait for a host's bandwidth. Connections share a real
+// link fairly, so a heartbeat does not wait for the bulk data of another connection.
+const maxUnqueuedBytes = 8 << 10
+
+// transferTime returns how long the hosts' bandwidths delay a write of the given size.
+func transferTime(from, to *Host, size int) time.Duration {
+	occupy := func(until *time.Time, bandwidth int) time.Duration {
+		if bandwidth == 0 || size <= maxUnqueuedBytes {
+			return 0
+		}
+		wait := max(time.Until(*until), 0) + time.Duration(size)*time.Second/time.Duration(bandwidth)
+		*until = time.Now().Add(wait)
+		return wait
+	}
+	return max(occupy(&from.sentUntil, from.bandwidth), occupy(&to.receivedUntil, to.bandwidth))
+}
 
 // Cut drops all packets from one host to another until Repair is called. The other direction is unaffected.
 func (n *Net) Cut(from, to *Host) {

@@ -45,7 +45,7 @@ type sender struct {
 }
 
 func (c *conn) send(data []byte) {
-	transit := c.net.transitTime(c.host(), c.peer.host())
+	transit := c.net.transitTime(c.host(), c.peer.host()) + transferTime(c.host(), c.peer.host(), len(data))
 	c.queue = append(c.queue, segment{data, time.Now().Add(transit), c.process.paused})
 	c.queuedBytes += len(data)
 	if len(c.queue) == 1 {

@@ -14,8 +14,8 @@ type (
 		// which the log has opened shards.
 		ReplayBacklog bool
 	}
-	// Disconnect closes the link's connection, and cancels every action but Drop and ProposeSwitchover. If commits wait
-	// for the replica, they continue to do so.
+	// Disconnect closes the link's connection, and cancels every action but Drop and those of a switchover. If commits
+	// wait for the replica, they continue to do so.
 	Disconnect struct{ Cause error }
 	// Detach gives up a disconnected link, so that commits no longer wait for it.
 	Detach struct{}
