@@ -100,7 +100,10 @@ func (p *proposer) proposeLocally(ctx context.Context, e *catalog.Entry) (catalo
 	if refused := p.checkPersistence(e.GetJoin()); refused != catalog.Accepted {
 		return catalog.Result{Refused: refused}, nil
 	}
-	if short := p.reports.checkRoom(e); short != nil {
+	switch short, err := p.reports.checkRoom(e); {
+	case err != nil:
+		return catalog.Result{}, err
+	case short != nil:
 		return catalog.Result{Refused: catalog.TargetFull, Shortage: short}, nil
 	}
 	prerequisite, screened := p.reports.screenProposal(e)

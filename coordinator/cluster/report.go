@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"sync"
@@ -246,16 +247,26 @@ func (rs *reports) addKeyCounts(join *troupev1.CatalogJoin) {
 	})
 }
 
-// checkRoom runs catalog.State.RoomCheck for e on the leader, which may complete e.
-func (rs *reports) checkRoom(e *catalog.Entry) *catalog.Shortage {
+var errLoadsUnknown = errors.New("the catalog's leader has not heard from every node yet")
+
+// checkRoom runs catalog.State.RoomCheck for e on the leader, which may complete e. It returns errLoadsUnknown if the
+// check could pass merely because a new leader lacks the sizes of some shards.
+func (rs *reports) checkRoom(e *catalog.Entry) (*catalog.Shortage, error) {
 	var check func() *catalog.Shortage
+	var known bool
 	rs.store.read(func(s *catalog.State) {
-		rs.withLoads(func(loads *catalog.Loads) { check = s.RoomCheck(e, loads) })
+		rs.mu.Lock()
+		defer rs.mu.Unlock()
+		v := rs.view(&consensus.Status{})
+		check, known = s.RoomCheck(e, v.Loads), s.HasRecentLoads(v)
 	})
-	if check == nil {
-		return nil
+	switch {
+	case check == nil:
+		return nil, nil
+	case !known:
+		return nil, errLoadsUnknown
 	}
-	return check()
+	return check(), nil
 }
 
 // screenProposal checks e on the leader before it is proposed. It returns the entry that must be applied first, if any,

@@ -76,6 +76,11 @@ func (s *State) RoomCheck(e *Entry, loads *Loads) func() *Shortage {
 	}
 }
 
+// HasRecentLoads reports whether every data node that is not down has just sent its loads, which RoomCheck relies on.
+func (s *State) HasRecentLoads(v View) bool {
+	return s.find(func(m *Member) bool { return !m.Witness && m.State != topology.Down && !v.responsive(m) }) == nil
+}
+
 func (s *State) moveCheck(e *troupev1.CatalogMoveBegin, loads *Loads) func() *Shortage {
 	i, at := int(e.GetShard()), int(e.GetSplitAt())
 	if i >= len(s.shards) || at != 0 && !s.divides(i, at) {

@@ -59,6 +59,19 @@ func TestRoomCheck(t *testing.T) {
 	}
 }
 
+func TestHasRecentLoads(t *testing.T) {
+	s, _, _ := newRoomTest(t)
+	silent := s.ByID(id("c"))
+	v := View{LastHeartbeat: func(m *Member) (HeartbeatInfo, bool) { return HeartbeatInfo{}, m != silent }}
+	if s.HasRecentLoads(v) {
+		t.Error("the loads count as known although a member has sent none")
+	}
+	silent.State = topology.Down
+	if !s.HasRecentLoads(v) {
+		t.Error("the leader waits for the loads of a member that is down")
+	}
+}
+
 func evacuates(s *State, loads *Loads) bool {
 	return slices.ContainsFunc(ComputePlan(s.PlanInput(loads)).Moves(), func(m placement.Move) bool {
 		return m.Reason == placement.Evacuate
