@@ -309,7 +309,7 @@ func TestConsoleScreenshot(t *testing.T) {
 //nolint:lll // The lines of a raw string literal cannot be wrapped.
 const manyNodesScript = `(async () => {
 	const { view } = await import('/state.js'), one = view.value.nodes[0]
-	const nodes = Array.from({ length: 100 }, (_, i) => ({ ...one, number: i + 1, name: 'node-' + (i + 1), in_sync: [(i + 1) % 100 + 1] }))
+	const nodes = Array.from({ length: 100 }, (_, i) => ({ ...one, number: i + 1, name: 'node-' + (i + 1) }))
 	const shards = () => Array.from({ length: 1024 }, (_, i) => ({ slots: [16 * i, 16 * i + 15], primary: i % 100 + 1, up: true, keys: 100, bytes: 1e6 * Math.random(), rate: 100 * Math.random() }))
 	const drawn = () => new Promise(done => requestAnimationFrame(() => setTimeout(done)))
 	view.value = { ...view.value, nodes, shards: shards() }

@@ -50,6 +50,7 @@ func (v *statusView) render(
 	}
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	v.printNodes(t, st, nodes, now)
+	showSyncs(t, st, now)
 	showBackup(t, st, nodes)
 	v.showOverrides(t, st, nodes)
 	showKeyPatterns(t, st)
@@ -173,66 +174,6 @@ func (v *statusView) printNodes(w io.Writer, st *control.ClusterStatus, reports 
 			formatCount(n.Keys), replicasColumn(replicaList(cluster, shardsOf(st, n)...)), state)
 	}
 	summarizeNodes(w, omitted)
-}
-
-// replicaList names the replicas of some shards of one primary. It notes those that are still syncing, those that have
-// only a part of the shards and, if the shards are unavailable, those that have restarted with a copy. A syncing
-// replica is a replacement if the shards that it receives already have enough replicas.
-func replicaList(c *health.Cluster, shards ...*control.ShardStatus) string {
-	var inSync, restored, syncing, repairing []topology.MemberNumber
-	held := map[topology.MemberNumber]int{}
-	for _, s := range shards {
-		inSync, syncing = append(inSync, s.InSync...), append(syncing, s.Syncing...)
-		for _, n := range s.InSync {
-			held[n]++
-		}
-		if s.UnderReplicated {
-			repairing = append(repairing, s.Syncing...)
-		}
-		if !s.Up {
-			restored = append(restored, s.Restored...)
-		}
-	}
-	var names []string
-	for _, n := range slices.Compact(slices.Sorted(slices.Values(slices.Concat(inSync, restored, syncing)))) {
-		var notes []string
-		if held[n] > 0 && held[n] < len(shards) {
-			notes = append(notes, strconv.Itoa(held[n]))
-		}
-		if slices.Contains(syncing, n) {
-			notes = append(notes, syncNote(c, shards[0].Primary, n, slices.Contains(repairing, n)))
-		} else if slices.Contains(restored, n) {
-			notes = append(notes, "on disk")
-		}
-		name := nameOf(c.Status, n)
-		if len(notes) > 0 {
-			name += " (" + strings.Join(notes, ", ") + ")"
-		}
-		names = append(names, name)
-	}
-	return strings.Join(names, ", ")
-}
-
-// syncNote describes the full sync from a primary to a replica.
-func syncNote(c *health.Cluster, primary, replica topology.MemberNumber, isRepair bool) string {
-	note := "syncing"
-	if c.ReplicaMayNotFit(primary, replica) {
-		note = "waiting, may not fit"
-	}
-	if !isRepair {
-		note = "replacement, " + note
-	}
-	return note
-}
-
-// shardsOf returns the shards whose primary is n.
-func shardsOf(st *control.ClusterStatus, n *control.NodeStatus) (shards []*control.ShardStatus) {
-	for i := range st.Shards {
-		if st.Shards[i].Primary == n.Number {
-			shards = append(shards, &st.Shards[i])
-		}
-	}
-	return shards
 }
 
 // eventDisplayPeriod is how long a failover or a split stays in the status output.

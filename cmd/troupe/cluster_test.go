@@ -110,6 +110,7 @@ func TestStatusShowsReplicas(t *testing.T) {
 	st.ReplicationFactor = 2
 	st.Shards[0].InSync, st.Shards[1].InSync = []topology.MemberNumber{2}, []topology.MemberNumber{2}
 	st.Shards[2].UnderReplicated, st.Shards[2].Syncing = true, []topology.MemberNumber{1}
+	st.Sync = control.SyncProgress{Repairing: 1, ETA: testTime + 12_000}
 	st.Failovers = []control.FailoverStatus{
 		{From: 2, To: 1, At: testTime - 48*3_600_000, Shards: 9},
 		{FromName: "removed", ToName: "node-1", At: testTime - 60_000, UnresponsiveMillis: 2600, Shards: 1},
@@ -123,6 +124,7 @@ func TestStatusShowsReplicas(t *testing.T) {
 		"10         node-1 (syncing)  leaving", "187,497    -  ",
 		"\n\n60 s ago: node-1 took over 1 shard from removed, which had been unresponsive for 2.6 s\n\nCluster",
 		"up, under-replicated, moving",
+		"\nRepair: 3 of 4 shards are fully replicated, with 1 left to copy. About 12 s left.\n",
 		"SLOTS        NODE    REPLICAS          EPOCH",
 	} {
 		if !strings.Contains(out.String(), want) {

@@ -112,3 +112,15 @@ func TestRemoval(t *testing.T) {
 		}
 	}
 }
+
+func TestSyncProgress(t *testing.T) {
+	missing, replaced := topology.Assignment{Wanted: set{up1}}, topology.Assignment{InSync: set{up1}, Wanted: set{up2}}
+	st := statusWith(topology.Up, heldBy(up1), missing, missing, replaced)
+	// The primary of this shard has not reported yet.
+	st.Shards[2].Primary, st.Shards[2].Keys = up2, 500
+	st.EstimateSyncs([]SyncReport{{Shard: 1, Millis: 1000, KeysSent: 100, KeysLeft: 300}}, 0)
+	want := SyncProgress{Repairing: 2, Replacing: 1, ETA: 8000}
+	if st.Sync != want || st.Nodes[0].SyncETA != 3000 || st.FullyReplicated() != 2 {
+		t.Errorf("got %+v, and %d for the primary; want %+v", st.Sync, st.Nodes[0].SyncETA, want)
+	}
+}

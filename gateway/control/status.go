@@ -99,6 +99,7 @@ type ReplicationStatus struct {
 	// Target number of nodes per shard, including the primary.
 	ReplicationFactor int              `json:"replication_factor"`
 	Failovers         []FailoverStatus `json:"failovers"` // recent failovers, oldest first
+	Sync              SyncProgress     `json:"sync"`
 }
 
 // FailoverStatus describes a failover from one node to another.
@@ -293,6 +294,7 @@ func StatusOf(topo *topology.Topology) *ClusterStatus {
 		}
 		syncing[assignment.Primary] = appendNew(syncing[assignment.Primary], st.Shards[i].Syncing...)
 		shardCounts[assignment.Primary]++
+		st.Sync.count(&st.Shards[i])
 		if assignment.MoveTarget != 0 {
 			st.Moves = append(st.Moves, MoveStatus{
 				ID: assignment.MoveID, Shard: i, From: assignment.Primary, To: assignment.MoveTarget,

@@ -80,6 +80,25 @@ func movesOf(st *control.ClusterStatus) (jobs []stats.Job) {
 	return jobs
 }
 
+// replicationTasks returns the tasks that summarize the full syncs of all nodes. They never count as stalled, because
+// one shard can take long, and each node's own job shows whether it makes progress.
+func (t *taskTracker) replicationTasks(st *control.ClusterStatus, now time.Time) []task {
+	jobs := slices.DeleteFunc([]stats.Job{
+		{Name: "Repair", Reason: "Copying under-replicated shards to new replicas", Left: int64(st.Sync.Repairing)},
+		{Name: "Move replicas", Reason: "The old replicas stay until the new ones are in sync",
+			Left: int64(st.Sync.Replacing)},
+	}, func(j stats.Job) bool { return j.Left == 0 })
+	tasks, _ := t.update(jobs, now)
+	for i, j := range jobs {
+		p := t.jobs[j.Name+j.Reason]
+		tasks[i].Progress = fmt.Sprintf("%d of %s", p.total-p.left, health.Plural(fmt.Sprint(p.total), "shard"))
+		if st.Sync.ETA != 0 {
+			tasks[i].SecondsLeft = max(time.UnixMilli(st.Sync.ETA).Sub(now).Seconds(), 1)
+		}
+	}
+	return tasks
+}
+
 func jobReason(code string) string {
 	reason := health.MoveReason(code)
 	return strings.ToUpper(reason[:1]) + reason[1:]

@@ -47,3 +47,15 @@ func TestOnlyRunningSplitIsTask(t *testing.T) {
 		t.Errorf("got %+v", jobs)
 	}
 }
+
+func TestRepairTask(t *testing.T) {
+	var tracker taskTracker
+	st, now := &control.ClusterStatus{}, time.UnixMilli(1_000_000)
+	st.Sync.Repairing = 8
+	tracker.replicationTasks(st, now)
+	st.Sync.Repairing, st.Sync.ETA = 6, now.Add(10*time.Second).UnixMilli()
+	got := tracker.replicationTasks(st, now.Add(time.Second))
+	if len(got) != 1 || got[0].Name != "Repair" || got[0].Progress != "2 of 8 shards" || got[0].SecondsLeft != 9 {
+		t.Errorf("got %+v", got)
+	}
+}

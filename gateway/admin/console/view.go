@@ -56,20 +56,18 @@ func commandsFor(t suggest.Target, st *control.ClusterStatus) shellCommands {
 
 // nodeView combines the catalog's information about a node with the node's own report.
 type nodeView struct {
-	Number   topology.MemberNumber   `json:"number"`
-	Name     string                  `json:"name"`
-	Zone     string                  `json:"zone"`
-	State    string                  `json:"state"`
-	Since    int64                   `json:"since"`
-	Address  string                  `json:"address"`   // client address
-	Console  string                  `json:"console"`   // URL of its console, or "" if it has none
-	IsLeader bool                    `json:"is_leader"` // whether it is the catalog leader
-	IsVoter  bool                    `json:"is_voter"`
-	Witness  bool                    `json:"witness"`
-	OnDisk   bool                    `json:"on_disk"` // whether it persists its data
-	Shards   int                     `json:"shards"`
-	InSync   []topology.MemberNumber `json:"in_sync"`
-	Syncing  []topology.MemberNumber `json:"syncing"`
+	Number   topology.MemberNumber `json:"number"`
+	Name     string                `json:"name"`
+	Zone     string                `json:"zone"`
+	State    string                `json:"state"`
+	Since    int64                 `json:"since"`
+	Address  string                `json:"address"`   // client address
+	Console  string                `json:"console"`   // URL of its console, or "" if it has none
+	IsLeader bool                  `json:"is_leader"` // whether it is the catalog leader
+	IsVoter  bool                  `json:"is_voter"`
+	Witness  bool                  `json:"witness"`
+	OnDisk   bool                  `json:"on_disk"` // whether it persists its data
+	Shards   int                   `json:"shards"`
 	nodeReport
 }
 
@@ -87,8 +85,7 @@ type nodeReport struct {
 	CertExpiry    int64   `json:"cert_expiry"` // Unix milliseconds, or 0 without TLS
 }
 
-// shardView describes one shard. Replicas are tracked per node, so a shard's replicas are listed in its primary's
-// nodeView.
+// shardView describes one shard.
 type shardView struct {
 	Slots   [2]int                `json:"slots"` // the first and the last slot
 	Primary topology.MemberNumber `json:"primary"`
@@ -98,6 +95,7 @@ type shardView struct {
 	Keys    int64                 `json:"keys"`
 	Bytes   int64                 `json:"bytes"`
 	Rate    int64                 `json:"rate"` // commands per second
+	control.ShardReplicas
 }
 
 // secondStats holds one second of each metric under its name in stats.MetricNames. It also has the latency percentiles
@@ -178,9 +176,11 @@ func (w *watcher) buildView(st *control.ClusterStatus, now time.Time) *view {
 		s := &v.Shards[i]
 		s.Slots = [2]int{st.Shards[i].FirstSlot, st.Shards[i].LastSlot}
 		s.Primary, s.Up, s.To, s.SplitAt = st.Shards[i].Primary, st.Shards[i].Up, st.Shards[i].To, st.Shards[i].SplitAt
+		s.ShardReplicas = st.Shards[i].ShardReplicas
 	}
 	v.Baseline, v.Backup = clusterBaseline(c.Nodes), c.Backup()
 	v.Tasks, c.Stalled = w.tasks.update(jobsOf(st, c.Nodes), now)
+	v.Tasks = append(w.syncs.replicationTasks(st, now), v.Tasks...)
 	v.StopAdvice[0], v.StopAdvice[1] = health.StopAdvice(&c)
 	v.Second, v.Findings, v.Hot = newSecondStats(&total), health.Evaluate(&c), health.HotKeys(c.Nodes)
 	if reason := w.cfg.Loading.Err(); reason != "" && v.Findings[0].Level == health.Unused {
@@ -219,7 +219,7 @@ func newNodeView(st *control.ClusterStatus, m *control.NodeStatus) nodeView {
 	n := nodeView{
 		Number: m.Number, Name: health.DisplayName(m), Zone: m.Zone, State: m.DisplayState(), Since: m.Since,
 		IsLeader: m.Number == st.Leader, Witness: m.Witness, OnDisk: m.OnDisk,
-		Shards: m.Shards, InSync: m.InSync, Syncing: m.Syncing,
+		Shards:     m.Shards,
 		nodeReport: nodeReport{Age: -1, Second: newSecondStats(nil)},
 	}
 	if m.Host != "" {

@@ -48,6 +48,7 @@ type watcher struct {
 	reports map[topology.MemberNumber]*statsReport
 	pending map[topology.MemberNumber]chan struct{} // closed when the node's outstanding request ends
 	tasks   taskTracker
+	syncs   taskTracker // for replicationTasks
 }
 
 // statsReport is a node's latest stats.

@@ -341,3 +341,29 @@ func TestFindingsNameTheirNodes(t *testing.T) {
 		t.Errorf("the nodes of each finding: %v", got)
 	}
 }
+
+func TestJournalRecordsChangesOfReplicas(t *testing.T) {
+	type set = topology.MemberSet
+	full := func(n topology.MemberNumber) topology.Assignment {
+		return topology.Assignment{Primary: 1, InSync: set{1, n}, Wanted: set{n}}
+	}
+	missing := topology.Assignment{Primary: 1, InSync: set{1}, Wanted: set{2}}
+	nodes := []topology.Member{{Number: 1, Name: "a"}, {Number: 2, Name: "b"}, {Number: 3, Name: "c"}}
+	var j Journal
+	for i, shards := range [][]topology.Assignment{
+		{full(3), full(3)}, {missing, full(3)}, {full(2), missing}, {full(2), full(2)}, {full(3), full(2)},
+		{full(3), full(3)},
+	} {
+		topo := &topology.Topology{Epoch: uint64(i), ReplicationFactor: 2, Members: nodes, Assignments: shards}
+		j.Observe(topo, int64(1000*i))
+	}
+	var got []string
+	for _, e := range j.All() {
+		got = append(got, e.Message)
+	}
+	const want = "2 replicas moved to c; Repair of 2 shards finished after 2 s; Repair started: copying " +
+		"under-replicated shards to new replicas"
+	if s := strings.Join(got, "; "); s != want {
+		t.Errorf("got  %s\nwant %s", s, want)
+	}
+}

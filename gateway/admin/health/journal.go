@@ -11,10 +11,11 @@ import (
 
 // Event is something that happened in the cluster.
 type Event struct {
-	At      int64  `json:"at"`              // Unix milliseconds
-	Message string `json:"message"`         // a sentence without the final period
-	Label   string `json:"label,omitempty"` // text for a chart marker, or "" for no marker
-	move    shardMove
+	At       int64  `json:"at"`              // Unix milliseconds
+	Message  string `json:"message"`         // a sentence without the final period
+	Label    string `json:"label,omitempty"` // text for a chart marker, or "" for no marker
+	move     shardMove
+	replicas *replicaMoves
 }
 
 // IsLoadBalancing reports whether the event is an automatic shard move to even out data size or load, rather than a
@@ -38,6 +39,7 @@ type Journal struct {
 	previous *topology.Topology
 	events   []Event // oldest first
 	added    []Event // events added by the current call to Observe
+	repair   *repair // nil unless one is in progress
 }
 
 // shardMove is a group of shards that moved between two nodes for the same reason.
@@ -83,6 +85,8 @@ func (j *Journal) Observe(topo *topology.Topology, now int64, known ...control.S
 		}
 	}
 	j.recordMoves(before, topo, now)
+	j.recordReplacements(before, topo, now)
+	j.recordRepair(topo, now)
 	j.recordSplits(control.SplitsBetween(before, topo, now), known)
 	if before.ReplicationFactor != topo.ReplicationFactor {
 		j.add(Event{At: now, Message: fmt.Sprintf("Replication factor changed to %d", topo.ReplicationFactor)})

@@ -103,6 +103,8 @@ var troupeMetrics = []metric{
 	{"troupe_replication_factor", "replication_factor", gauge, "Configured replication factor, including the primary"},
 	{"troupe_replicas_in_sync", "replicas_in_sync", gauge,
 		"Minimum number of in-sync nodes holding any key, including the primary"},
+	{"troupe_shards_under_replicated", "shards_under_replicated", gauge, "Shards of the cluster that lack a replica"},
+	{"troupe_shards_syncing", "shards_syncing", gauge, "Shards of the cluster that are being copied to a new replica"},
 	{"troupe_commands_inline", "commands_inline_total", counter, "Single-key commands that ran on an event loop"},
 	{"troupe_sagas_coordinated", "sagas_total", counter, "Multi-shard commands that ran through a coordinator"},
 	{"troupe_time_restarts", "time_restarts_total", counter,

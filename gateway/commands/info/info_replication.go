@@ -39,6 +39,16 @@ func replicationSection(w *infoReport) {
 		w.fields("troupe_has_recovery_point", hasRecoveryPoint, "troupe_replica_reads", st.ReplicaReads)
 	}
 	writeStandbyFields(w)
+	target, underReplicated, syncing := topo.ReplicaTarget(), 0, 0
+	for i := range topo.Assignments {
+		if topo.LacksReplicas(&topo.Assignments[i], target) {
+			underReplicated++
+		}
+		if topo.SyncingReplicas(&topo.Assignments[i]).Len() > 0 {
+			syncing++
+		}
+	}
+	w.fields("troupe_shards_under_replicated", underReplicated, "troupe_shards_syncing", syncing)
 	w.fields(
 		"master_failover_state", "no-failover", "troupe_replication_factor", topo.ReplicationFactor,
 		"troupe_replicas_in_sync", topo.FaultTolerance()+1, // counts the primary, as the replication factor does

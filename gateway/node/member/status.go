@@ -87,12 +87,11 @@ func addReport(st *control.ClusterStatus, r *cluster.Report, now int64) {
 			Replicas: m.Replicas.Members(),
 		})
 	}
+	var syncs []control.SyncReport
 	for _, move := range r.Moves {
-		// An ID of 0 marks a full sync rather than a shard move. Its end is extrapolated from its speed so far.
-		if move.ID == 0 && move.Keys > 0 && move.Shard < len(st.Shards) {
-			if n := st.Node(st.Shards[move.Shard].Primary); n != nil && len(n.Syncing) > 0 {
-				n.SyncETA = max(n.SyncETA, now+move.Age*move.KeysLeft/move.Keys)
-			}
+		if move.ID == 0 { // a full sync rather than a shard move
+			syncs = append(syncs,
+				control.SyncReport{Shard: move.Shard, Millis: move.Age, KeysSent: move.Keys, KeysLeft: move.KeysLeft})
 		}
 		for i := range st.Moves {
 			if dst := &st.Moves[i]; dst.ID == move.ID {
@@ -101,6 +100,7 @@ func addReport(st *control.ClusterStatus, r *cluster.Report, now int64) {
 			}
 		}
 	}
+	st.EstimateSyncs(syncs, now)
 }
 
 // nodeKeyCount returns the number of keys in the shards of node n, or control.Unknown if any shard's count is unknown.

@@ -19,6 +19,7 @@ let selectionPinned = false // A click pins the selection, so that it survives t
 
 export const isResponsive = node => ['up', 'leaving', 'stopping'].includes(node.state)
 const nodeByNumber = number => view.value.nodes.find(node => node.number == number)
+export const namesOf = numbers => numbers.map(number => nodeByNumber(number)?.name).join(', ')
 const cpuFraction = node => node.last_second.cpu / (node.processors || 1)
 
 // shardStyles returns the squareGrid styles for primaries and replicas. They are relative to all of the shards.
@@ -29,6 +30,7 @@ function shardStyles(shards) {
   return {
     primary: shard => [!shard.up ? 'unavailable' : shard.to ? 'moving' : 'load-' + load(shard), size(shard)],
     replica: shard => ['replica', size(shard)],
+    syncing: shard => ['moving', size(shard)],
   }
 }
 
@@ -86,11 +88,13 @@ export function NodeActions({ node }) {
 }
 
 function NodeCard({ node, styles }) {
-  const { nodes, shards, replication_factor: replicationFactor } = view.value, stats = node.last_second
+  const { shards, replication_factor: replicationFactor } = view.value, stats = node.last_second
   const down = !isResponsive(node)
-  const shardsOf = primaries => [...shards.keys()].filter(i => primaries.some(p => p.number == shards[i].primary))
-  const served = shardsOf([node]), replicated = shardsOf(nodes.filter(other => other.in_sync.includes(node.number)))
-  const syncingFrom = nodes.filter(other => other.syncing.includes(node.number)).map(other => other.name).join(', ')
+  const select = matches => [...shards.keys()].filter(i => matches(shards[i]))
+  const served = select(shard => shard.primary == node.number)
+  const isSyncing = shard => shard.syncing.includes(node.number)
+  const replicated = select(shard => shard.in_sync.includes(node.number)), syncing = select(isSyncing)
+  const lacking = served.filter(i => shards[i].under_replicated).length
   return html`
     <div class=${'card' + (down || node.age > STALE_MILLIS ? ' stale' : '')} id=${'node-' + node.number}>
       <h3>
@@ -110,27 +114,33 @@ function NodeCard({ node, styles }) {
       <div class="actions">
         <a class="button safe" href=${nodeURL(node.name)}>Details</a><${NodeActions} node=${node}/>
       </div>
-      <h4>Primary for ${plural(served.length, 'shard')}${down && served.length > 0 && ' (unavailable)'}</h4>
+      <h4>
+        Primary for ${plural(served.length, 'shard')}${down && served.length > 0 && ' (unavailable)'}
+        ${!down && lacking > 0 && html`, <b class="text-warn">${lacking} under-replicated</b>`}
+      </h4>
       <${ShardGrid} numbers=${served} styleOf=${styles.primary}/>
       ${replicationFactor > 1 && !down && !node.witness && html`
         <h4>
           ${replicated.length ? `Replica for ${plural(replicated.length, 'shard')}` : 'Not a replica for other nodes'}
-          ${syncingFrom && html`, <b class="text-warn">syncing from ${syncingFrom}</b>`}
+          ${syncing.length > 0 && html`, <b class="text-warn">receiving ${syncing.length}</b>`}
         </h4>
-        <${ShardGrid} numbers=${replicated} styleOf=${styles.replica}/>`}
+        <${ShardGrid} numbers=${[...replicated, ...syncing]}
+            styleOf=${shard => isSyncing(shard) ? styles.syncing(shard) : styles.replica(shard)}/>`}
     </div>`
 }
 
 function ShardCard() {
   const { shards, nodes } = view.value
   const number = Math.min(selectedShard.value, shards.length - 1), shard = shards[number] // The node may lag a split.
-  const primary = nodeByNumber(shard.primary), replicas = primary?.in_sync.map(n => nodeByNumber(n)?.name).join(', ')
+  const primary = nodeByNumber(shard.primary), replicas = namesOf(shard.in_sync)
   return html`
     <div class="card minor">
       <h3>Shard ${number}<span class="muted">slots ${shard.slots[0]} to ${shard.slots[1]}</span></h3>
       <p>
         ${shard.up ? `Primary: ${primary?.name}` : `Unavailable: ${primary?.name || 'its primary'} is not responding`}
         ${replicas ? `. Replicas: ${replicas}.` : '. No replicas.'}
+        ${shard.syncing.length > 0 && ` Syncing to ${namesOf(shard.syncing)}.`}
+        ${shard.under_replicated && html` <b class="text-warn">Under-replicated.</b>`}
       </p>
       <p class="muted">${plural(shard.keys, 'key')}, ${formatBytes(shard.bytes)}, ${formatRate(shard.rate)}/s</p>
       ${shard.to && html`

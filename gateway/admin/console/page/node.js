@@ -4,7 +4,7 @@ import { useEffect } from 'preact/hooks'
 import { html } from './html.js'
 import { view, screenArgument, chartedNode, getJSON } from './state.js'
 import { Charts } from './charts.js'
-import { NodeActions, isResponsive } from './cluster.js'
+import { NodeActions, isResponsive, namesOf } from './cluster.js'
 import { Details, EventRow, ScreenHeader, usePolling } from './components.js'
 import { formatBytes, formatDateTime, formatPercent, formatSeconds, formatTimeOrDate, plural } from './format.js'
 
@@ -29,16 +29,22 @@ function describeDisk(node) {
   return node.on_disk ? 'not measured yet' : 'none; the data is in memory only'
 }
 
+// describeReplicas names the nodes that replicate a node's shards, and says how many of them each holds.
+function describeReplicas(node) {
+  const replicas = view.value.shards.filter(shard => shard.primary == node.number).flatMap(shard => shard.in_sync)
+  const describe = number => `${namesOf([number])} (${plural(replicas.filter(n => n == number).length, 'shard')})`
+  return [...new Set(replicas)].map(describe).join(', ')
+}
+
 function detailsOf(node) {
-  const { at, nodes } = view.value
-  const replicas = node.in_sync.map(number => nodes.find(other => other.number == number)?.name).join(', ')
+  const { at } = view.value
   const roles = [node.is_leader && 'catalog leader', node.is_voter && 'voter', node.witness && 'witness']
   const known = [
     ['Address', node.address],
     ['Zone', node.zone],
     ['Roles', roles.filter(Boolean).join(', ')],
     ['Primary for', plural(node.shards, 'shard')],
-    ['Replicated to', node.shards > 0 && (replicas || 'no other node')],
+    ['Replicated to', node.shards > 0 && (describeReplicas(node) || 'no other node')],
   ]
   if (node.age < 0) return known
   return [
