@@ -55,6 +55,10 @@ func TestShrinkChecksMemory(t *testing.T) {
 		t.Fatalf("n3 is %s after a shrink that was refused", state)
 	}
 	first.mustDo("CONFIG", "SET", "maxmemory", "32mb")
+	eventually(t, "the nodes to report their new capacity", func() bool {
+		st := first.mustStatus()
+		return memberOf(st, "n1").Capacity == 32<<20 && memberOf(st, "n2").Capacity == 32<<20
+	})
 	first.expectCLI("shrink 2", 0, "n3 is empty and can be stopped")
 }
 

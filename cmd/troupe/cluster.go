@@ -109,7 +109,7 @@ func rebalanceCommand(node *nodeClient) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "rebalance",
 		Short: "Spread the shards evenly across the nodes",
-		Long: "Starts a rebalance now. It evens out the number of slots per node first, then data size, then " +
+		Long: "Starts a rebalance now. It gives each node a share in proportion to its memory, then evens out " +
 			"command load, and splits shards if moves are not enough.\n" +
 			"The cluster also rebalances automatically when it has been uneven for a while.",
 		Args: cobra.NoArgs,

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -140,7 +141,8 @@ func (v *statusView) printNodes(w io.Writer, st *control.ClusterStatus, reports 
 		}
 		return "\t" + orDash(text)
 	}
-	fmt.Fprintf(w, "\nNODE\tADDRESS%s\tSHARDS\tKEYS%s\tSTATE\n", zoneColumn("ZONE"), replicasColumn("REPLICAS"))
+	fmt.Fprintf(w, "\nNODE\tADDRESS%s\tSHARDS\tKEYS\tMEMORY%s\tSTATE\n",
+		zoneColumn("ZONE"), replicasColumn("REPLICAS"))
 	listed, omitted := v.selectNodes(st, reports)
 	cluster := &health.Cluster{Status: st, Nodes: reports}
 	for _, n := range listed {
@@ -170,10 +172,13 @@ func (v *statusView) printNodes(w io.Writer, st *control.ClusterStatus, reports 
 		if n.Number == st.Self && len(st.Nodes) > 1 {
 			state += ", this node"
 		}
-		fmt.Fprintf(w, "%s\t%s%s\t%d\t%s%s\t%s\n", nodeName(n), nodeAddress(n), zoneColumn(n.Zone), n.Shards,
-			formatCount(n.Keys), replicasColumn(replicaList(cluster, shardsOf(st, n)...)), state)
+		fmt.Fprintf(w, "%s\t%s%s\t%d\t%s\t%s%s\t%s\n", nodeName(n), nodeAddress(n), zoneColumn(n.Zone), n.Shards,
+			formatCount(n.Keys), formatUsage(n), replicasColumn(replicaList(cluster, shardsOf(st, n)...)), state)
 	}
 	summarizeNodes(w, omitted)
+	if headroom := health.DescribeHeadroom(st); headroom != "" {
+		fmt.Fprintf(w, "\n%s\n", headroom)
+	}
 }
 
 // eventDisplayPeriod is how long a failover or a split stays in the status output.
@@ -198,17 +203,17 @@ func showFailovers(w io.Writer, st *control.ClusterStatus, now time.Time) {
 	}
 }
 
-// sortedNodes returns the nodes sorted by name, with shorter names first, so that node-2 precedes node-10.
+// sortedNodes returns the nodes sorted by name.
 func sortedNodes(nodes []control.NodeStatus) (sorted []*control.NodeStatus) {
 	for i := range nodes {
 		sorted = append(sorted, &nodes[i])
 	}
-	slices.SortFunc(sorted, func(a, b *control.NodeStatus) int {
-		nameA, nameB := nodeName(a), nodeName(b)
-		return cmp.Or(cmp.Compare(len(nameA), len(nameB)), cmp.Compare(nameA, nameB))
-	})
+	slices.SortFunc(sorted, func(a, b *control.NodeStatus) int { return compareNames(nodeName(a), nodeName(b)) })
 	return sorted
 }
+
+// compareNames puts shorter names first, so that node-2 precedes node-10.
+func compareNames(a, b string) int { return cmp.Or(cmp.Compare(len(a), len(b)), cmp.Compare(a, b)) }
 
 // nodeState formats a node's state. For a node that is not up, it adds how long the node has been in that state.
 // A node that has finished draining is shown as drained.
@@ -305,9 +310,8 @@ func showShards(w io.Writer, st *control.ClusterStatus, reports []stats.NodeRepo
 }
 
 func sameShardState(a, b *control.ShardStatus) bool {
-	return a.Primary == b.Primary && a.Up == b.Up && a.UnderReplicated == b.UnderReplicated && a.To == 0 &&
-		b.To == 0 && a.LostAt == b.LostAt && (a.Keys < 0) == (b.Keys < 0) && slices.Equal(a.InSync, b.InSync) &&
-		slices.Equal(a.Syncing, b.Syncing) && slices.Equal(a.Restored, b.Restored)
+	return a.Primary == b.Primary && a.Up == b.Up && a.To == 0 && b.To == 0 && a.LostAt == b.LostAt &&
+		(a.Keys < 0) == (b.Keys < 0) && reflect.DeepEqual(a.ShardReplicas, b.ShardReplicas)
 }
 
 func shardState(st *control.ClusterStatus, s *control.ShardStatus, now time.Time) string {
@@ -317,6 +321,9 @@ func shardState(st *control.ClusterStatus, s *control.ShardStatus, now time.Time
 	}
 	if s.UnderReplicated {
 		state += ", under-replicated"
+	}
+	if s.NoRoom {
+		state += ", no room for a replica"
 	}
 	if s.SplitAt != 0 {
 		state += fmt.Sprintf(", splitting off slots %d-%d to %s", s.SplitAt, s.LastSlot, nameOf(st, s.To))

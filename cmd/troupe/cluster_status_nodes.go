@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"io"
+	"math"
 	"slices"
 
 	"github.com/troupedb/troupe/actors/topology"
@@ -31,6 +32,22 @@ func (v *statusView) selectNodes(
 	return listed, omitted
 }
 
+// formatUsage compares the size of a node's shards and replicas with its capacity.
+func formatUsage(n *control.NodeStatus) string {
+	if n.Capacity == 0 || n.State == topology.Down.String() {
+		return "-"
+	}
+	return fmt.Sprintf("%d%% of %s", percentFull(n), formatBytes(float64(n.Capacity)))
+}
+
+// percentFull returns how much of its capacity a node uses, or control.Unknown.
+func percentFull(n *control.NodeStatus) int64 {
+	if n.Capacity == 0 {
+		return control.Unknown
+	}
+	return int64(math.Round(100 * float64(n.Bytes) / float64(n.Capacity)))
+}
+
 // lacksReport reports whether n should be among the nodes that have reported, but is not.
 func lacksReport(n *control.NodeStatus, reports []stats.NodeReport) bool {
 	return n.State == topology.Up.String() && !n.Witness && len(reports) > 0 &&
@@ -42,12 +59,17 @@ func summarizeNodes(w io.Writer, nodes []*control.NodeStatus) {
 	if len(nodes) == 0 {
 		return
 	}
-	var shards, keys []int64
+	var shards, keys, full []int64
 	for _, n := range nodes {
 		shards, keys = append(shards, int64(n.Shards)), append(keys, n.Keys)
+		full = append(full, percentFull(n))
 	}
-	fmt.Fprintf(w, "Also up: %s with %s shards and %s keys each. Add --nodes to list them.\n",
-		plural(len(nodes), "node"), formatSpread(shards), formatSpread(keys))
+	usage := ""
+	if !slices.Contains(full, control.Unknown) {
+		usage = ", " + formatSpread(full) + "% full"
+	}
+	fmt.Fprintf(w, "Also up: %s with %s shards and %s keys each%s. Add --nodes to list them.\n",
+		plural(len(nodes), "node"), formatSpread(shards), formatSpread(keys), usage)
 }
 
 // formatSpread formats the lowest and the highest of some counts, which may be control.Unknown.

@@ -51,8 +51,12 @@ func replicaList(c *health.Cluster, shards ...*control.ShardStatus) string {
 			restored = append(restored, s.Restored...)
 		}
 	}
+	replicas := slices.Compact(slices.Sorted(slices.Values(slices.Concat(inSync, restored, syncing))))
+	slices.SortFunc(replicas, func(a, b topology.MemberNumber) int {
+		return compareNames(nameOf(c.Status, a), nameOf(c.Status, b))
+	})
 	var names []string
-	for _, n := range slices.Compact(slices.Sorted(slices.Values(slices.Concat(inSync, restored, syncing)))) {
+	for _, n := range replicas {
 		var notes []string
 		if held[n] > 0 && held[n] < len(shards) {
 			notes = append(notes, strconv.Itoa(held[n]))

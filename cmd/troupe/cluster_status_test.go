@@ -26,7 +26,7 @@ func TestNodeTableExplainsReplicas(t *testing.T) {
 		reports[1].History.Samples = []stats.Sample{{Values: stats.Values{stats.Memory: 40}}}
 		var out strings.Builder
 		new(statusView).printNodes(&out, st, reports, time.UnixMilli(testTime))
-		if !strings.Contains(out.String(), want) || !strings.HasSuffix(out.String(), "up, no recent report\n") {
+		if !strings.Contains(out.String(), want) || !strings.Contains(out.String(), "up, no recent report\n") {
 			t.Errorf("want %q, and no recent report from node-3:\n%s", want, out.String())
 		}
 	}

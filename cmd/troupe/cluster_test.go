@@ -50,6 +50,7 @@ func threeNodeStatus() *control.ClusterStatus {
 	st.Shards[0].Keys, st.Shards[1].Keys, st.Shards[2].Keys = 1_234_000, 567, 10
 	st.Moves[0].KeysSent, st.Moves[0].KeysLeft, st.Moves[0].Bytes, st.Moves[0].Phase = 450, 550, 3<<20, "copying"
 	st.Planned = []control.PlannedMove{{Shard: 1, From: 1, To: 2, Reason: "command_load"}}
+	st.Nodes[0].Bytes, st.Nodes[0].Capacity, st.Headroom = 1e9, 4e9, &control.Headroom{Bytes: 6e9, FirstFull: 1}
 	st.Links = []control.PeerLink{{Peer: 2, Up: true}, {Peer: 3}}
 	return st
 }
@@ -58,9 +59,11 @@ const wantStatus = "1 of 4 shards are unavailable.\nnode-3 stopped responding 5 
 	"without a time limit. Its data has no replica and is not on disk, so restarting or removing it empties its " +
 	"1 shard.\n" +
 	"Remove node-3 and lose all keys in its 1 shard: `troupe cluster remove node-3`.\n\n" +
-	"NODE    ADDRESS        ZONE  SHARDS  KEYS       STATE\nnode-1  10.0.0.1:6379  b     2       1,234,567  up, this " +
-	"node\nnode-2  10.0.0.2:6380  c     1       10         leaving for 60 min\n" +
-	"node-3  10.0.0.3:6381  d     1       187,497    down for 60 min\n\n" +
+	"NODE    ADDRESS        ZONE  SHARDS  KEYS       MEMORY       STATE\n" +
+	"node-1  10.0.0.1:6379  b     2       1,234,567  25% of 4 GB  up, this node\n" +
+	"node-2  10.0.0.2:6380  c     1       10         -            leaving for 60 min\n" +
+	"node-3  10.0.0.3:6381  d     1       187,497    -            down for 60 min\n\n" +
+	"The cluster has room for about 6 GB more data before node-1 is full.\n\n" +
 	"MOVE     FROM    TO      PROGRESS             KEYS LEFT  REASON\n" +
 	"shard 2  node-2  node-1  [#####-------]  45%  550        requested by an operator\n"
 
@@ -120,8 +123,8 @@ func TestStatusShowsReplicas(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, want := range []string{
-		"KEYS       REPLICAS          STATE\n", "1,234,567  node-2            up, this node\n",
-		"10         node-1 (syncing)  leaving", "187,497    -  ",
+		"MEMORY       REPLICAS          STATE\n", "4 GB  node-2            up, this node\n",
+		"-            node-1 (syncing)  leaving", "187,497    -  ",
 		"\n\n60 s ago: node-1 took over 1 shard from removed, which had been unresponsive for 2.6 s\n\nCluster",
 		"up, under-replicated, moving",
 		"\nRepair: 3 of 4 shards are fully replicated, with 1 left to copy. About 12 s left.\n",
@@ -146,7 +149,7 @@ func TestNodeTableUsesReports(t *testing.T) {
 	updateKeyCounts(st, reports)
 	var out strings.Builder
 	new(statusView).printNodes(&out, st, reports, time.UnixMilli(testTime))
-	for _, want := range []string{"\t2\t42\tnode-2\tup", "\t0\t0\t-\tdrained\n", "\t187,497\t"} {
+	for _, want := range []string{"\t2\t42\t25% of 4 GB\tnode-2\tup", "\t0\t0\t-\t-\tdrained\n", "\t187,497\t"} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("%q is missing:\n%s", want, out.String())
 		}

@@ -135,11 +135,4 @@ func (t *top) showCommands(w io.Writer, nodes []stats.NodeReport, now time.Time)
 }
 
 // formatBytes formats a size with a decimal unit.
-func formatBytes(n float64) string {
-	units := []string{"B", "KB", "MB", "GB", "TB"}
-	i := 0
-	for ; n >= 999.5 && i < len(units)-1; i++ {
-		n /= 1000
-	}
-	return fmt.Sprintf("%.3g %s", n, units[i])
-}
+func formatBytes(n float64) string { return health.FormatBytes(n) }

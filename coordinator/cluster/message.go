@@ -277,6 +277,10 @@ func (r *Report) encode() []byte {
 	for i := range r.Waits {
 		m.Waits = append(m.Waits, encodeJoinWait(&r.Waits[i]))
 	}
+	for _, u := range r.Usage.Members {
+		m.Usage = append(m.Usage, &troupev1.MemberUsage{Member: uint32(u.Member), Bytes: u.Bytes, Capacity: u.Capacity})
+	}
+	m.Headroom, m.FirstFull = r.Usage.Headroom, uint32(r.Usage.FirstFull)
 	return troupev1.Encode(m)
 }
 
@@ -308,6 +312,15 @@ func parseReport(b []byte) (Report, error) {
 	}
 	for _, w := range m.Waits {
 		r.Waits = append(r.Waits, v.joinWait(w))
+	}
+	v.require(len(m.Usage) <= topology.MaxMembers && m.Headroom >= 0)
+	for _, u := range m.Usage {
+		v.require(u.Bytes >= 0 && u.Capacity >= 0)
+		r.Usage.Members = append(r.Usage.Members,
+			catalog.MemberUsage{Member: v.member(u.Member), Bytes: u.Bytes, Capacity: u.Capacity})
+	}
+	if m.FirstFull != 0 {
+		r.Usage.Headroom, r.Usage.FirstFull = m.Headroom, v.member(m.FirstFull)
 	}
 	return r, v.err
 }

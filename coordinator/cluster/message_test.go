@@ -38,7 +38,8 @@ func TestMessages(t *testing.T) {
 		t.Errorf("round trip returned %+v, %v", got, err)
 	}
 	report := Report{[]HeartbeatAge{{1, 0, ""}, {1023, 1 << 30, "shard 1"}}, []int64{Unknown, 0, 1 << 40}, moves,
-		[]placement.Move{{Shard: 1023, From: 1, To: 1023, Reason: placement.Hot, SplitAt: 9}}, []catalog.JoinWait{wait}}
+		[]placement.Move{{Shard: 1023, From: 1, To: 1023, Reason: placement.Hot, SplitAt: 9}}, []catalog.JoinWait{wait},
+		catalog.Usage{Members: []catalog.MemberUsage{{Member: 2, Bytes: 3, Capacity: 9}}, Headroom: 5, FirstFull: 2}}
 	if got, err := parseReport(report.encode()); err != nil || !reflect.DeepEqual(got, report) {
 		t.Errorf("round trip returned %+v, %v", got, err)
 	}
@@ -58,7 +59,7 @@ func TestBadMessages(t *testing.T) {
 		300, catalog.Resources{MaxMemory: 9}, []catalog.ShardLoad{{Shard: 1, Keys: 300, Load: 2}},
 		move, 300, Stall{}, 300, nil,
 	}
-	report := Report{[]HeartbeatAge{{1, 300, ""}}, []int64{1, 300}, move, nil, nil}
+	report := Report{[]HeartbeatAge{{1, 300, ""}}, []int64{1, 300}, move, nil, nil, catalog.Usage{}}
 	encoded := map[string][]byte{
 		"heartbeat": h.encode(), "ack": (&heartbeatAck{300, catalog.Ack, 7}).encode(), "report": report.encode(),
 		"result": encodeResult(catalog.Result{Epoch: 300, Number: 300, Move: 300}),

@@ -30,6 +30,7 @@ type Report struct {
 	Moves      []Move
 	Plan       []placement.Move   // the additional moves that a rebalance would make
 	Waits      []catalog.JoinWait // the joins that are waiting for other nodes
+	Usage      catalog.Usage
 }
 
 // HeartbeatAge is the age of a member's last heartbeat, in milliseconds.
@@ -142,7 +143,7 @@ func (rs *reports) reportWithPlan(ctx context.Context) (r Report, complete bool)
 	if plan == nil {
 		return r, false
 	}
-	r.Plan = plan.Moves()
+	r.Plan, r.Usage = plan.Moves(), in.Usage()
 	return r, true
 }
 

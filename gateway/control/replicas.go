@@ -20,6 +20,8 @@ type ShardReplicas struct {
 	// that are up could provide. A replica that is being replaced still counts. It is never set if replication is off
 	// or the cluster has one data node.
 	UnderReplicated bool `json:"under_replicated"`
+	// NoRoom is set if the shard stays under-replicated because no node has the memory or disk space for a replica.
+	NoRoom bool `json:"no_room,omitempty"`
 	// Restored lists the nodes that have restarted with an in-sync replica. One of them is promoted if the primary
 	// stays down, returns without its data, or is removed.
 	Restored []topology.MemberNumber `json:"restored,omitempty"`

@@ -11,7 +11,7 @@ import (
 
 type set = topology.MemberSet
 
-// The members of statusWith, other than the primary, which has the number 1.
+// The members of topologyWith, other than the primary, which has the number 1.
 const (
 	up1 = iota + 2
 	up2
@@ -20,9 +20,9 @@ const (
 	drained
 )
 
-// statusWith returns the status of a cluster at factor 2 whose shards all belong to the node a, which is in the given
+// topologyWith returns a cluster at factor 2 whose shards all belong to the node a, which is in the given
 // state. The assignments list only the replicas.
-func statusWith(state topology.State, shards ...topology.Assignment) *ClusterStatus {
+func topologyWith(state topology.State, shards ...topology.Assignment) *topology.Topology {
 	topo := &topology.Topology{Slots: topology.EvenSlots(len(shards)), ReplicationFactor: 2}
 	for i, name := range []string{"a", "up1", "up2", "restarted", "down", "drained"} {
 		m := topology.Member{Number: topology.MemberNumber(i + 1), Name: name}
@@ -39,7 +39,11 @@ func statusWith(state topology.State, shards ...topology.Assignment) *ClusterSta
 		a.Primary, a.InSync = 1, set{1}.With(a.InSync.Members()...)
 		topo.Assignments = append(topo.Assignments, a)
 	}
-	return StatusOf(topo)
+	return topo
+}
+
+func statusWith(state topology.State, shards ...topology.Assignment) *ClusterStatus {
+	return StatusOf(topologyWith(state, shards...))
 }
 
 func heldBy(n topology.MemberNumber) topology.Assignment {
@@ -122,5 +126,18 @@ func TestSyncProgress(t *testing.T) {
 	want := SyncProgress{Repairing: 2, Replacing: 1, ETA: 8000}
 	if st.Sync != want || st.Nodes[0].SyncETA != 3000 || st.FullyReplicated() != 2 {
 		t.Errorf("got %+v, and %d for the primary; want %+v", st.Sync, st.Nodes[0].SyncETA, want)
+	}
+}
+
+func TestMarkUnplaced(t *testing.T) {
+	topo := topologyWith(topology.Up, heldBy(up1), topology.Assignment{Wanted: set{up1}}, heldBy(down),
+		topology.Assignment{}, topology.Assignment{})
+	st := StatusOf(topo)
+	st.Planned = []PlannedMove{{Shard: 3, Reason: "repair"}}
+	st.MarkUnplaced(topo)
+	for i, s := range st.Shards {
+		if s.NoRoom != (i == 4) {
+			t.Errorf("shard %d: %+v", i, s.ShardReplicas)
+		}
 	}
 }

@@ -43,6 +43,8 @@ type ClusterStatus struct {
 	Losses []LossStatus `json:"losses"`
 	// Waiting lists the nodes that are running, but whose joins must wait for other nodes.
 	Waiting []WaitStatus `json:"waiting,omitempty"`
+	// Headroom is nil if the catalog's leader has not responded, or does not know the capacity of every node.
+	Headroom *Headroom `json:"headroom,omitempty"`
 	// Backup is the responding node's view of continuous backup. Only TROUPE STATUS sets it, if backups are on.
 	Backup *stats.Backup `json:"backup,omitempty"`
 	// Standby is the responding node's view of a standby. Only TROUPE STATUS sets it, if the cluster is one.
@@ -178,6 +180,10 @@ type NodeData struct {
 	Shards int   `json:"shards"`
 	Keys   int64 `json:"keys"`    // may be Unknown
 	OnDisk bool  `json:"on_disk"` // the data is persisted and survives a restart
+	// Bytes is the size of its shards and replicas, including those that are arriving. Capacity is its maxmemory, or
+	// else the memory of its container or machine. Both are 0 if they are unknown.
+	Bytes    int64 `json:"bytes"`
+	Capacity int64 `json:"capacity"`
 	// Witness is true if the member only votes and never holds data.
 	Witness bool `json:"witness"`
 	// Restarting is true during a graceful restart. The node is expected back, so its replicas are not re-created

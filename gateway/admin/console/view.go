@@ -34,7 +34,9 @@ type view struct {
 	ReplicationFactor int                   `json:"replication_factor"`
 	Limit             int64                 `json:"memory_limit"` // total memory limit of all nodes, in bytes
 	Backup            *stats.Backup         `json:"backup"`       // nil if backups are off
-	Commands          shellCommands         `json:"commands"`
+	// Headroom says how much more data the cluster can hold. It is empty if that is unknown.
+	Headroom string        `json:"headroom"`
+	Commands shellCommands `json:"commands"`
 }
 
 // shellCommands holds the command lines that the console suggests. A field is empty if its command does not apply to
@@ -68,6 +70,8 @@ type nodeView struct {
 	Witness  bool                  `json:"witness"`
 	OnDisk   bool                  `json:"on_disk"` // whether it persists its data
 	Shards   int                   `json:"shards"`
+	Bytes    int64                 `json:"bytes"` // see control.NodeData
+	Capacity int64                 `json:"capacity"`
 	nodeReport
 }
 
@@ -129,7 +133,7 @@ func newSecondStats(sample *stats.Sample) secondStats {
 func (w *watcher) buildView(st *control.ClusterStatus, now time.Time) *view {
 	v := &view{
 		At: now.UnixMilli(), Cluster: st.Name, ReplicationFactor: st.ReplicationFactor, Events: w.journal.Latest(),
-		Shards: make([]shardView, len(st.Shards)), Planned: plannedMoves(st),
+		Shards: make([]shardView, len(st.Shards)), Planned: plannedMoves(st), Headroom: health.DescribeHeadroom(st),
 	}
 	c := health.Cluster{Status: st, Now: v.At, Target: w.cfg.Target()}
 	v.Commands = commandsFor(c.Target, st)
@@ -219,7 +223,7 @@ func newNodeView(st *control.ClusterStatus, m *control.NodeStatus) nodeView {
 	n := nodeView{
 		Number: m.Number, Name: health.DisplayName(m), Zone: m.Zone, State: m.DisplayState(), Since: m.Since,
 		IsLeader: m.Number == st.Leader, Witness: m.Witness, OnDisk: m.OnDisk,
-		Shards:     m.Shards,
+		Shards: m.Shards, Bytes: m.Bytes, Capacity: m.Capacity,
 		nodeReport: nodeReport{Age: -1, Second: newSecondStats(nil)},
 	}
 	if m.Host != "" {

@@ -173,10 +173,9 @@ func TestAdviceFitsTheSituation(t *testing.T) {
 			c.Nodes[2].Vitals.DiskFull = true
 			setReplicas(st, 2, replicas{})
 		}, []string{"Free up disk space on c"}, "maxmemory"},
-		"replica may not fit": {func(c *Cluster, st *control.ClusterStatus) {
-			c.Nodes[2].Vitals.Memory.MaxMemory = 1 << 30
-			setReplicas(st, 2, replicas{})
-		}, []string{"raise maxmemory"}, "disk"},
+		"no node has room for a replica": {func(_ *Cluster, st *control.ClusterStatus) {
+			setReplicas(st, 2, replicas{NoRoom: true})
+		}, []string{"No node has room for the missing replicas of 4 shards", "raise maxmemory"}, "is automatic"},
 		"primary is down and has no replica": {func(_ *Cluster, st *control.ClusterStatus) {
 			failSecondNode(st)
 			st.Nodes[1].State, st.Nodes[1].OnDisk = topology.Down.String(), true

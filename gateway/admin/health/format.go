@@ -159,7 +159,7 @@ var moveReasons = map[string]string{
 	"evacuate":     "a node is leaving",
 	"restart":      "a node is restarting",
 	"switchback":   "moving back after a restart",
-	"slot_count":   "evening out the number of slots per node",
+	"slot_count":   "giving each node its share of the slots",
 	"data_size":    "evening out data size",
 	"command_load": "evening out command load",
 	"repair":       "restoring the replication factor",
@@ -170,3 +170,13 @@ var moveReasons = map[string]string{
 
 // MoveReason describes why a shard moves, as a sentence fragment. code is a reason code from control.MoveStatus.
 func MoveReason(code string) string { return cmp.Or(moveReasons[code], "requested by an operator") }
+
+// FormatBytes formats a size with three digits, in powers of 1,000.
+func FormatBytes(n float64) string {
+	units := []string{"B", "KB", "MB", "GB", "TB"}
+	i := 0
+	for ; n >= 999.5 && i < len(units)-1; i++ {
+		n /= 1000
+	}
+	return fmt.Sprintf("%.3g %s", n, units[i])
+}

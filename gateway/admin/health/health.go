@@ -150,7 +150,7 @@ var checks = []func(*Cluster) *Finding{
 	perNode(checkClients), perNode(checkOutputBuffers), perNode(checkDiskUsage), perNode(checkFsyncTime),
 	perNode(checkCertificate), perNode(checkLargeKey), checkStalledTasks, perNode(checkPanics), checkShardCount,
 	checkClocks, checkVersions, checkImport, checkStandby, perNode(checkHandshakes), perNode(checkCredentials),
-	checkRotation, checkHotSlot, perNode(checkLargeSlot), checkKeyPattern, checkMemoryLimits, checkZones, checkSettings,
+	checkRotation, checkHotSlot, perNode(checkLargeSlot), checkKeyPattern, checkZones, checkSettings,
 }
 
 // report returns the stats of a node, or nil if it has not reported recently.

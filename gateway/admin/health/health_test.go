@@ -299,7 +299,7 @@ func TestJournal(t *testing.T) {
 		got = append(got, e.Message)
 	}
 	want := "a took over 3 shards from b, which had been unresponsive for 2.6 s; b went down; 3 shards moved from a " +
-		"to b: evening out the number of slots per node"
+		"to b: giving each node its share of the slots"
 	if s := strings.Join(got, "; "); s != want {
 		t.Errorf("got  %s\nwant %s", s, want)
 	}

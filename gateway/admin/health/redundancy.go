@@ -52,7 +52,6 @@ func replicationAdvice(c *Cluster, shards []*control.ShardStatus) string {
 	const automatic = "Re-replication is automatic; do not stop any node until it finishes."
 	st := c.Status
 	fullDisks := c.nodesReporting(func(v *stats.Vitals) bool { return v.DiskFull })
-	limited := c.nodesReporting(func(v *stats.Vitals) bool { return v.Memory.MaxMemory > 0 })
 	tooSmall := c.crowdedReplicas(shards)
 	switch failed, unreported := unresponsiveNodes(st), c.unreportedNodes(); {
 	case len(c.partitions()) > 0:
@@ -65,18 +64,16 @@ func replicationAdvice(c *Cluster, shards []*control.ShardStatus) string {
 	case len(fullDisks) > 0:
 		return "Free up disk space on " + joinNames(fullDisks) + ", and do not stop any node until re-replication " +
 			"finishes."
+	case withoutRoom(shards) > 0:
+		return "No node has room for the missing replicas of " + Plural(strconv.Itoa(withoutRoom(shards)), "shard") +
+			". " + restartOrAdd(failed) + " Alternatively, raise maxmemory or delete keys. Do not stop any node " +
+			"until re-replication finishes."
 	case len(tooSmall) > 0:
 		return "Re-replication is waiting, probably because the replicas do not fit within maxmemory on " +
 			joinNames(tooSmall) + ". " + restartOrAdd(failed) + " Alternatively, raise maxmemory. Do not stop any " +
 			"node until re-replication finishes."
-	case len(failed) > 0 && len(limited) > 0:
-		return namesAre(failed) + " not responding. " + automatic + " If this persists, the replicas may not fit " +
-			"within maxmemory on the remaining nodes."
 	case len(failed) > 0:
 		return namesAre(failed) + " not responding. " + automatic
-	case len(limited) > 0:
-		return automatic + " A replica is created only on a node where it fits within maxmemory, so if this " +
-			"persists, raise maxmemory or add a node."
 	}
 	return automatic
 }

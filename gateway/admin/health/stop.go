@@ -135,6 +135,8 @@ func shardObstacle(c *Cluster) string {
 	switch {
 	case slices.ContainsFunc(st.Shards, func(s control.ShardStatus) bool { return !s.Up }):
 		return "Some shards are unavailable"
+	case withoutRoom(lacking) > 0:
+		return "No node has room for the missing replicas. Delete keys, raise maxmemory or add a node"
 	case len(c.crowdedReplicas(lacking)) > 0:
 		return "A replica may not fit within maxmemory, so re-replication is waiting. Delete keys, raise maxmemory " +
 			"or add a node"

@@ -36,6 +36,7 @@ func TestCheckStop(t *testing.T) {
 		{"Losing a would lose quorum", NotYetSafe, func(c *Cluster) { c.Status.Voters = []topology.MemberNumber{1} }},
 		{"4 shards of c", NotYetSafe, func(c *Cluster) { setReplicas(c.Status, 3, replicas{}) }},
 		{"1 shard of a", NotYetSafe, func(c *Cluster) { c.Status.Shards[0].UnderReplicated = true }},
+		{"No node has room", NotYetSafe, func(c *Cluster) { setReplicas(c.Status, 3, replicas{NoRoom: true}) }},
 		{"12 shards", NotYetSafe, func(c *Cluster) { c.Status = threeNodeStatus(3) }},
 		{"are returning", NotYetSafe, func(c *Cluster) { c.Status.Shards[0].ReturnsTo = 2 }},
 		{"are moving", NotYetSafe, func(c *Cluster) { c.Status.Moves = []control.MoveStatus{{}} }},

@@ -1,47 +1,12 @@
 package health
 
 import (
-	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/stats"
 )
-
-// evenMemoryRatio is the lowest ratio of two memory limits that counts as even. Machines of one type differ a little.
-const evenMemoryRatio = 0.9
-
-// checkMemoryLimits reports data nodes whose memory limits differ. Every node receives an equal share of the data, so
-// the memory beyond the smallest limit is never used.
-func checkMemoryLimits(c *Cluster) *Finding {
-	var limits []int64
-	groups := c.groupNodes(func(report *stats.NodeReport) string {
-		limit := cmp.Or(report.MemoryLimit, report.MachineMemory)
-		limits = append(limits, limit)
-		return formatMemory(limit)
-	})
-	if len(groups) < 2 || slices.Min(limits) == 0 ||
-		float64(slices.Min(limits)) >= evenMemoryRatio*float64(slices.Max(limits)) {
-		return nil
-	}
-	nodes := int64(len(upDataNodes(c.Status)))
-	capacity := slices.Min(limits) * nodes / min(nodes, int64(max(1, c.Status.ReplicationFactor)))
-	return warning("uneven_memory",
-		"The nodes' memory limits differ, so the cluster can hold only about "+formatMemory(capacity)+" of data.",
-		"The limits are "+describeGroups(groups)+". Every node receives an equal share of the keys and replicas, so "+
-			"the smallest one is full while the others still have room. Give all nodes the same maxmemory and the "+
-			"same amount of memory, or drain the smallest.")
-}
-
-// formatMemory formats a number of bytes in the units of maxmemory, which are powers of 1,024.
-func formatMemory(bytes int64) string {
-	if bytes >= 1000<<20 {
-		return fmt.Sprintf("%.1f GiB", float64(bytes)/(1<<30))
-	}
-	return fmt.Sprintf("%.3g MiB", float64(bytes)/(1<<20))
-}
 
 // checkZones reports a cluster in which only some nodes have a zone. Witnesses count, because voters are spread over
 // the zones too.

@@ -18,9 +18,14 @@ import (
 // Status implements control.Cluster. The details that members report in their heartbeats come from the catalog leader,
 // and are missing if the leader does not respond.
 func (m *Member) Status(ctx context.Context) (*control.ClusterStatus, error) {
-	r, _ := m.Report(ctx)
-	st := control.StatusOf(m.Topology())
+	epoch := m.Topology().Epoch
+	r, complete := m.Report(ctx)
+	topo := m.Topology()
+	st := control.StatusOf(topo)
 	addReport(st, &r, m.opts.Clock.UnixMilli())
+	if complete && topo.Epoch == epoch { // The plan may predate a later change.
+		st.MarkUnplaced(topo)
+	}
 	if self := st.Node(st.Self); self != nil {
 		self.Stall = m.opts.Watchdog.Stall().Description
 	}
@@ -77,6 +82,14 @@ func addReport(st *control.ClusterStatus, r *cluster.Report, now int64) {
 	}
 	for i := range st.Nodes {
 		st.Nodes[i].Keys = nodeKeyCount(st, st.Nodes[i].Number)
+	}
+	for _, u := range r.Usage.Members {
+		if n := st.Node(u.Member); n != nil {
+			n.Bytes, n.Capacity = u.Bytes, u.Capacity
+		}
+	}
+	if r.Usage.FirstFull != 0 {
+		st.Headroom = &control.Headroom{Bytes: r.Usage.Headroom, FirstFull: r.Usage.FirstFull}
 	}
 	for _, m := range r.Plan {
 		if m.Shard >= len(st.Shards) { // The leader has seen a split that this node has not.

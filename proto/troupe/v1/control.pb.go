@@ -874,12 +874,16 @@ func (x *JoinWait) GetLimit() int64 {
 
 // LeaderReport is a cluster.Report.
 type LeaderReport struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Heartbeats    []*HeartbeatAge        `protobuf:"bytes,1,rep,name=heartbeats,proto3" json:"heartbeats,omitempty"`
-	Keys          []int64                `protobuf:"zigzag64,2,rep,packed,name=keys,proto3" json:"keys,omitempty"`
-	Moves         []*MoveProgress        `protobuf:"bytes,3,rep,name=moves,proto3" json:"moves,omitempty"`
-	Plan          []*PlannedMove         `protobuf:"bytes,4,rep,name=plan,proto3" json:"plan,omitempty"`
-	Waits         []*JoinWait            `protobuf:"bytes,5,rep,name=waits,proto3" json:"waits,omitempty"`
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Heartbeats []*HeartbeatAge        `protobuf:"bytes,1,rep,name=heartbeats,proto3" json:"heartbeats,omitempty"`
+	Keys       []int64                `protobuf:"zigzag64,2,rep,packed,name=keys,proto3" json:"keys,omitempty"`
+	Moves      []*MoveProgress        `protobuf:"bytes,3,rep,name=moves,proto3" json:"moves,omitempty"`
+	Plan       []*PlannedMove         `protobuf:"bytes,4,rep,name=plan,proto3" json:"plan,omitempty"`
+	Waits      []*JoinWait            `protobuf:"bytes,5,rep,name=waits,proto3" json:"waits,omitempty"`
+	// These fields are a catalog.Usage.
+	Usage         []*MemberUsage `protobuf:"bytes,6,rep,name=usage,proto3" json:"usage,omitempty"`
+	Headroom      int64          `protobuf:"varint,7,opt,name=headroom,proto3" json:"headroom,omitempty"`
+	FirstFull     uint32         `protobuf:"varint,8,opt,name=first_full,json=firstFull,proto3" json:"first_full,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -949,6 +953,88 @@ func (x *LeaderReport) GetWaits() []*JoinWait {
 	return nil
 }
 
+func (x *LeaderReport) GetUsage() []*MemberUsage {
+	if x != nil {
+		return x.Usage
+	}
+	return nil
+}
+
+func (x *LeaderReport) GetHeadroom() int64 {
+	if x != nil {
+		return x.Headroom
+	}
+	return 0
+}
+
+func (x *LeaderReport) GetFirstFull() uint32 {
+	if x != nil {
+		return x.FirstFull
+	}
+	return 0
+}
+
+// MemberUsage is a catalog.MemberUsage.
+type MemberUsage struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Member        uint32                 `protobuf:"varint,1,opt,name=member,proto3" json:"member,omitempty"`
+	Bytes         int64                  `protobuf:"varint,2,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	Capacity      int64                  `protobuf:"varint,3,opt,name=capacity,proto3" json:"capacity,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MemberUsage) Reset() {
+	*x = MemberUsage{}
+	mi := &file_troupe_v1_control_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MemberUsage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MemberUsage) ProtoMessage() {}
+
+func (x *MemberUsage) ProtoReflect() protoreflect.Message {
+	mi := &file_troupe_v1_control_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MemberUsage.ProtoReflect.Descriptor instead.
+func (*MemberUsage) Descriptor() ([]byte, []int) {
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *MemberUsage) GetMember() uint32 {
+	if x != nil {
+		return x.Member
+	}
+	return 0
+}
+
+func (x *MemberUsage) GetBytes() int64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
+func (x *MemberUsage) GetCapacity() int64 {
+	if x != nil {
+		return x.Capacity
+	}
+	return 0
+}
+
 // HeartbeatAge is the age of a member's last heartbeat.
 type HeartbeatAge struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -961,7 +1047,7 @@ type HeartbeatAge struct {
 
 func (x *HeartbeatAge) Reset() {
 	*x = HeartbeatAge{}
-	mi := &file_troupe_v1_control_proto_msgTypes[10]
+	mi := &file_troupe_v1_control_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -973,7 +1059,7 @@ func (x *HeartbeatAge) String() string {
 func (*HeartbeatAge) ProtoMessage() {}
 
 func (x *HeartbeatAge) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_control_proto_msgTypes[10]
+	mi := &file_troupe_v1_control_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -986,7 +1072,7 @@ func (x *HeartbeatAge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeartbeatAge.ProtoReflect.Descriptor instead.
 func (*HeartbeatAge) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_control_proto_rawDescGZIP(), []int{10}
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *HeartbeatAge) GetMember() uint32 {
@@ -1025,7 +1111,7 @@ type PlannedMove struct {
 
 func (x *PlannedMove) Reset() {
 	*x = PlannedMove{}
-	mi := &file_troupe_v1_control_proto_msgTypes[11]
+	mi := &file_troupe_v1_control_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1037,7 +1123,7 @@ func (x *PlannedMove) String() string {
 func (*PlannedMove) ProtoMessage() {}
 
 func (x *PlannedMove) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_control_proto_msgTypes[11]
+	mi := &file_troupe_v1_control_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1050,7 +1136,7 @@ func (x *PlannedMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlannedMove.ProtoReflect.Descriptor instead.
 func (*PlannedMove) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_control_proto_rawDescGZIP(), []int{11}
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *PlannedMove) GetShard() uint32 {
@@ -1105,7 +1191,7 @@ type Suspicion struct {
 
 func (x *Suspicion) Reset() {
 	*x = Suspicion{}
-	mi := &file_troupe_v1_control_proto_msgTypes[12]
+	mi := &file_troupe_v1_control_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1117,7 +1203,7 @@ func (x *Suspicion) String() string {
 func (*Suspicion) ProtoMessage() {}
 
 func (x *Suspicion) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_control_proto_msgTypes[12]
+	mi := &file_troupe_v1_control_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1130,7 +1216,7 @@ func (x *Suspicion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Suspicion.ProtoReflect.Descriptor instead.
 func (*Suspicion) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_control_proto_rawDescGZIP(), []int{12}
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Suspicion) GetPrimary() uint32 {
@@ -1150,7 +1236,7 @@ type IncarnationResponse struct {
 
 func (x *IncarnationResponse) Reset() {
 	*x = IncarnationResponse{}
-	mi := &file_troupe_v1_control_proto_msgTypes[13]
+	mi := &file_troupe_v1_control_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1162,7 +1248,7 @@ func (x *IncarnationResponse) String() string {
 func (*IncarnationResponse) ProtoMessage() {}
 
 func (x *IncarnationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_control_proto_msgTypes[13]
+	mi := &file_troupe_v1_control_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1175,7 +1261,7 @@ func (x *IncarnationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IncarnationResponse.ProtoReflect.Descriptor instead.
 func (*IncarnationResponse) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_control_proto_rawDescGZIP(), []int{13}
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *IncarnationResponse) GetIncarnation() uint64 {
@@ -1197,7 +1283,7 @@ type LogPositionResponse struct {
 
 func (x *LogPositionResponse) Reset() {
 	*x = LogPositionResponse{}
-	mi := &file_troupe_v1_control_proto_msgTypes[14]
+	mi := &file_troupe_v1_control_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1209,7 +1295,7 @@ func (x *LogPositionResponse) String() string {
 func (*LogPositionResponse) ProtoMessage() {}
 
 func (x *LogPositionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_control_proto_msgTypes[14]
+	mi := &file_troupe_v1_control_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1222,7 +1308,7 @@ func (x *LogPositionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogPositionResponse.ProtoReflect.Descriptor instead.
 func (*LogPositionResponse) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_control_proto_rawDescGZIP(), []int{14}
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *LogPositionResponse) GetRecoveries() uint64 {
@@ -1257,7 +1343,7 @@ type MembershipResponse struct {
 
 func (x *MembershipResponse) Reset() {
 	*x = MembershipResponse{}
-	mi := &file_troupe_v1_control_proto_msgTypes[15]
+	mi := &file_troupe_v1_control_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1269,7 +1355,7 @@ func (x *MembershipResponse) String() string {
 func (*MembershipResponse) ProtoMessage() {}
 
 func (x *MembershipResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_control_proto_msgTypes[15]
+	mi := &file_troupe_v1_control_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1282,7 +1368,7 @@ func (x *MembershipResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembershipResponse.ProtoReflect.Descriptor instead.
 func (*MembershipResponse) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_control_proto_rawDescGZIP(), []int{15}
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *MembershipResponse) GetIsMember() bool {
@@ -1313,7 +1399,7 @@ type RecoveryPointRequest struct {
 
 func (x *RecoveryPointRequest) Reset() {
 	*x = RecoveryPointRequest{}
-	mi := &file_troupe_v1_control_proto_msgTypes[16]
+	mi := &file_troupe_v1_control_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1325,7 +1411,7 @@ func (x *RecoveryPointRequest) String() string {
 func (*RecoveryPointRequest) ProtoMessage() {}
 
 func (x *RecoveryPointRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_control_proto_msgTypes[16]
+	mi := &file_troupe_v1_control_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1338,7 +1424,7 @@ func (x *RecoveryPointRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoveryPointRequest.ProtoReflect.Descriptor instead.
 func (*RecoveryPointRequest) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_control_proto_rawDescGZIP(), []int{16}
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *RecoveryPointRequest) GetStep() uint32 {
@@ -1389,7 +1475,7 @@ type RecoveryPointResponse struct {
 
 func (x *RecoveryPointResponse) Reset() {
 	*x = RecoveryPointResponse{}
-	mi := &file_troupe_v1_control_proto_msgTypes[17]
+	mi := &file_troupe_v1_control_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1401,7 +1487,7 @@ func (x *RecoveryPointResponse) String() string {
 func (*RecoveryPointResponse) ProtoMessage() {}
 
 func (x *RecoveryPointResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_control_proto_msgTypes[17]
+	mi := &file_troupe_v1_control_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1414,7 +1500,7 @@ func (x *RecoveryPointResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoveryPointResponse.ProtoReflect.Descriptor instead.
 func (*RecoveryPointResponse) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_control_proto_rawDescGZIP(), []int{17}
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *RecoveryPointResponse) GetPosition() uint64 {
@@ -1455,7 +1541,7 @@ type KeyCounts struct {
 
 func (x *KeyCounts) Reset() {
 	*x = KeyCounts{}
-	mi := &file_troupe_v1_control_proto_msgTypes[18]
+	mi := &file_troupe_v1_control_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1467,7 +1553,7 @@ func (x *KeyCounts) String() string {
 func (*KeyCounts) ProtoMessage() {}
 
 func (x *KeyCounts) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_control_proto_msgTypes[18]
+	mi := &file_troupe_v1_control_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1480,7 +1566,7 @@ func (x *KeyCounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyCounts.ProtoReflect.Descriptor instead.
 func (*KeyCounts) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_control_proto_rawDescGZIP(), []int{18}
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *KeyCounts) GetShards() []*CatalogKeys {
@@ -1571,7 +1657,7 @@ const file_troupe_v1_control_proto_rawDesc = "" +
 	"\x06reason\x18\x03 \x01(\rR\x06reason\x12\x18\n" +
 	"\aawaited\x18\x04 \x03(\fR\aawaited\x12\x18\n" +
 	"\aelapsed\x18\x05 \x01(\x03R\aelapsed\x12\x14\n" +
-	"\x05limit\x18\x06 \x01(\x03R\x05limit\"\xe1\x01\n" +
+	"\x05limit\x18\x06 \x01(\x03R\x05limit\"\xca\x02\n" +
 	"\fLeaderReport\x127\n" +
 	"\n" +
 	"heartbeats\x18\x01 \x03(\v2\x17.troupe.v1.HeartbeatAgeR\n" +
@@ -1579,7 +1665,15 @@ const file_troupe_v1_control_proto_rawDesc = "" +
 	"\x04keys\x18\x02 \x03(\x12R\x04keys\x12-\n" +
 	"\x05moves\x18\x03 \x03(\v2\x17.troupe.v1.MoveProgressR\x05moves\x12*\n" +
 	"\x04plan\x18\x04 \x03(\v2\x16.troupe.v1.PlannedMoveR\x04plan\x12)\n" +
-	"\x05waits\x18\x05 \x03(\v2\x13.troupe.v1.JoinWaitR\x05waits\"N\n" +
+	"\x05waits\x18\x05 \x03(\v2\x13.troupe.v1.JoinWaitR\x05waits\x12,\n" +
+	"\x05usage\x18\x06 \x03(\v2\x16.troupe.v1.MemberUsageR\x05usage\x12\x1a\n" +
+	"\bheadroom\x18\a \x01(\x03R\bheadroom\x12\x1d\n" +
+	"\n" +
+	"first_full\x18\b \x01(\rR\tfirstFull\"W\n" +
+	"\vMemberUsage\x12\x16\n" +
+	"\x06member\x18\x01 \x01(\rR\x06member\x12\x14\n" +
+	"\x05bytes\x18\x02 \x01(\x03R\x05bytes\x12\x1a\n" +
+	"\bcapacity\x18\x03 \x01(\x03R\bcapacity\"N\n" +
 	"\fHeartbeatAge\x12\x16\n" +
 	"\x06member\x18\x01 \x01(\rR\x06member\x12\x10\n" +
 	"\x03age\x18\x02 \x01(\x03R\x03age\x12\x14\n" +
@@ -1632,7 +1726,7 @@ func file_troupe_v1_control_proto_rawDescGZIP() []byte {
 	return file_troupe_v1_control_proto_rawDescData
 }
 
-var file_troupe_v1_control_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
+var file_troupe_v1_control_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
 var file_troupe_v1_control_proto_goTypes = []any{
 	(*Envelope)(nil),              // 0: troupe.v1.Envelope
 	(*RaftMessage)(nil),           // 1: troupe.v1.RaftMessage
@@ -1644,36 +1738,38 @@ var file_troupe_v1_control_proto_goTypes = []any{
 	(*Shortage)(nil),              // 7: troupe.v1.Shortage
 	(*JoinWait)(nil),              // 8: troupe.v1.JoinWait
 	(*LeaderReport)(nil),          // 9: troupe.v1.LeaderReport
-	(*HeartbeatAge)(nil),          // 10: troupe.v1.HeartbeatAge
-	(*PlannedMove)(nil),           // 11: troupe.v1.PlannedMove
-	(*Suspicion)(nil),             // 12: troupe.v1.Suspicion
-	(*IncarnationResponse)(nil),   // 13: troupe.v1.IncarnationResponse
-	(*LogPositionResponse)(nil),   // 14: troupe.v1.LogPositionResponse
-	(*MembershipResponse)(nil),    // 15: troupe.v1.MembershipResponse
-	(*RecoveryPointRequest)(nil),  // 16: troupe.v1.RecoveryPointRequest
-	(*RecoveryPointResponse)(nil), // 17: troupe.v1.RecoveryPointResponse
-	(*KeyCounts)(nil),             // 18: troupe.v1.KeyCounts
-	(*CatalogPosition)(nil),       // 19: troupe.v1.CatalogPosition
-	(*CatalogRecoveryPoint)(nil),  // 20: troupe.v1.CatalogRecoveryPoint
-	(*CatalogKeys)(nil),           // 21: troupe.v1.CatalogKeys
+	(*MemberUsage)(nil),           // 10: troupe.v1.MemberUsage
+	(*HeartbeatAge)(nil),          // 11: troupe.v1.HeartbeatAge
+	(*PlannedMove)(nil),           // 12: troupe.v1.PlannedMove
+	(*Suspicion)(nil),             // 13: troupe.v1.Suspicion
+	(*IncarnationResponse)(nil),   // 14: troupe.v1.IncarnationResponse
+	(*LogPositionResponse)(nil),   // 15: troupe.v1.LogPositionResponse
+	(*MembershipResponse)(nil),    // 16: troupe.v1.MembershipResponse
+	(*RecoveryPointRequest)(nil),  // 17: troupe.v1.RecoveryPointRequest
+	(*RecoveryPointResponse)(nil), // 18: troupe.v1.RecoveryPointResponse
+	(*KeyCounts)(nil),             // 19: troupe.v1.KeyCounts
+	(*CatalogPosition)(nil),       // 20: troupe.v1.CatalogPosition
+	(*CatalogRecoveryPoint)(nil),  // 21: troupe.v1.CatalogRecoveryPoint
+	(*CatalogKeys)(nil),           // 22: troupe.v1.CatalogKeys
 }
 var file_troupe_v1_control_proto_depIdxs = []int32{
 	3,  // 0: troupe.v1.Heartbeat.loads:type_name -> troupe.v1.ShardLoad
 	4,  // 1: troupe.v1.Heartbeat.moves:type_name -> troupe.v1.MoveProgress
-	19, // 2: troupe.v1.ProposalResult.limits:type_name -> troupe.v1.CatalogPosition
+	20, // 2: troupe.v1.ProposalResult.limits:type_name -> troupe.v1.CatalogPosition
 	8,  // 3: troupe.v1.ProposalResult.wait:type_name -> troupe.v1.JoinWait
 	7,  // 4: troupe.v1.ProposalResult.shortage:type_name -> troupe.v1.Shortage
-	10, // 5: troupe.v1.LeaderReport.heartbeats:type_name -> troupe.v1.HeartbeatAge
+	11, // 5: troupe.v1.LeaderReport.heartbeats:type_name -> troupe.v1.HeartbeatAge
 	4,  // 6: troupe.v1.LeaderReport.moves:type_name -> troupe.v1.MoveProgress
-	11, // 7: troupe.v1.LeaderReport.plan:type_name -> troupe.v1.PlannedMove
+	12, // 7: troupe.v1.LeaderReport.plan:type_name -> troupe.v1.PlannedMove
 	8,  // 8: troupe.v1.LeaderReport.waits:type_name -> troupe.v1.JoinWait
-	20, // 9: troupe.v1.RecoveryPointRequest.point:type_name -> troupe.v1.CatalogRecoveryPoint
-	21, // 10: troupe.v1.KeyCounts.shards:type_name -> troupe.v1.CatalogKeys
-	11, // [11:11] is the sub-list for method output_type
-	11, // [11:11] is the sub-list for method input_type
-	11, // [11:11] is the sub-list for extension type_name
-	11, // [11:11] is the sub-list for extension extendee
-	0,  // [0:11] is the sub-list for field type_name
+	10, // 9: troupe.v1.LeaderReport.usage:type_name -> troupe.v1.MemberUsage
+	21, // 10: troupe.v1.RecoveryPointRequest.point:type_name -> troupe.v1.CatalogRecoveryPoint
+	22, // 11: troupe.v1.KeyCounts.shards:type_name -> troupe.v1.CatalogKeys
+	12, // [12:12] is the sub-list for method output_type
+	12, // [12:12] is the sub-list for method input_type
+	12, // [12:12] is the sub-list for extension type_name
+	12, // [12:12] is the sub-list for extension extendee
+	0,  // [0:12] is the sub-list for field type_name
 }
 
 func init() { file_troupe_v1_control_proto_init() }
@@ -1688,7 +1784,7 @@ func file_troupe_v1_control_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_troupe_v1_control_proto_rawDesc), len(file_troupe_v1_control_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   19,
+			NumMessages:   20,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -87,6 +87,14 @@ export function NodeActions({ node }) {
     <${CommandButton} command=${'TROUPE DRAIN ' + name}>Drain…<//>`
 }
 
+// describeShare compares a node's part of the cluster's data with its part of the capacity of the nodes that are up.
+export function describeShare(node) {
+  const { nodes } = view.value, capacity = sumOf(nodes.filter(other => other.state == 'up'), 'capacity')
+  if (node.state != 'up' || !node.capacity) return ''
+  const data = formatPercent(node.bytes / (sumOf(nodes, 'bytes') || 1))
+  return `${data} of data, ${formatPercent(node.capacity / capacity)} of capacity`
+}
+
 function NodeCard({ node, styles }) {
   const { shards, replication_factor: replicationFactor } = view.value, stats = node.last_second
   const down = !isResponsive(node)
@@ -108,6 +116,8 @@ function NodeCard({ node, styles }) {
         <span class="muted">Memory</span>
         <span><b>${formatBytes(stats.memory)}</b> of ${formatBytes(node.memory_limit)}</span>
         <${ProgressBar} fraction=${stats.memory / (node.memory_limit || 1)}/>
+        <span class="muted">Share</span>
+        <span class="wide">${describeShare(node) || '–'}</span>
         <span class="muted">Load</span>
         <span><b>${formatRate(stats.commands)}</b>/s</span>
       </div>
@@ -121,7 +131,8 @@ function NodeCard({ node, styles }) {
       <${ShardGrid} numbers=${served} styleOf=${styles.primary}/>
       ${replicationFactor > 1 && !down && !node.witness && html`
         <h4>
-          ${replicated.length ? `Replica for ${plural(replicated.length, 'shard')}` : 'Not a replica for other nodes'}
+          ${replicated.length + syncing.length ? `Replica for ${plural(replicated.length, 'shard')}` :
+            'Not a replica for other nodes'}
           ${syncing.length > 0 && html`, <b class="text-warn">receiving ${syncing.length}</b>`}
         </h4>
         <${ShardGrid} numbers=${[...replicated, ...syncing]}
@@ -141,6 +152,7 @@ function ShardCard() {
         ${replicas ? `. Replicas: ${replicas}.` : '. No replicas.'}
         ${shard.syncing.length > 0 && ` Syncing to ${namesOf(shard.syncing)}.`}
         ${shard.under_replicated && html` <b class="text-warn">Under-replicated.</b>`}
+        ${shard.no_room && ' No node has room for a replica.'}
       </p>
       <p class="muted">${plural(shard.keys, 'key')}, ${formatBytes(shard.bytes)}, ${formatRate(shard.rate)}/s</p>
       ${shard.to && html`
@@ -171,9 +183,10 @@ function CatalogCard() {
     </div>`
 }
 
-const BalanceCard = ({ planned }) => html`
+const BalanceCard = ({ planned, headroom }) => html`
   <div class="card minor">
-    <h3>Balance</h3>
+    <h3>Capacity and balance</h3>
+    ${headroom && html`<p>${headroom}</p>`}
     <p>${planned.length ? `A rebalance would ${describePlan(planned)}.` : 'The shards are balanced.'}</p>
     <p class="muted">Shards stay available while they move or split.</p>
     <div class="actions"><${RebalanceLink}/></div>
@@ -205,7 +218,8 @@ function NodeThumbnails({ nodes, styles }) {
 }
 
 export function Cluster() {
-  const { nodes, shards, planned, commands, stop_advice: [advice, reason] } = view.value, styles = shardStyles(shards)
+  const { nodes, shards, planned, headroom, commands, stop_advice: [advice, reason] } = view.value
+  const styles = shardStyles(shards)
   const exact = nodes.filter(node => node.name == screenArgument.value) // node-1 must not also select node-10.
   const matching = exact.length ? exact : nodes.filter(node => node.name.includes(screenArgument.value))
   const shown = matching.length ? matching : nodes, compact = shown.length > MAX_DETAILED_NODES
@@ -215,6 +229,9 @@ export function Cluster() {
       <div class="columns" style=${{ gridTemplateColumns: `repeat(${shown.length > 3 ? 4 : 3}, 1fr)` }}>
         ${shown.map(node => html`<${NodeCard} key=${node.number} node=${node} styles=${styles}/>`)}
       </div>
-      <div class="columns thirds"><${ShardCard}/><${CatalogCard}/><${BalanceCard} planned=${planned}/></div>`}
+      <div class="columns thirds">
+        <${ShardCard}/><${CatalogCard}/><${BalanceCard} planned=${planned} headroom=${headroom}/>
+      </div>`}
+    ${compact && headroom && html`<p class="padded">${headroom}</p>`}
     ${commands.join && html`<p class="muted padded">Add a node: <code>${commands.join}</code></p>`}`
 }

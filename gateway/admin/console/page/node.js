@@ -4,7 +4,7 @@ import { useEffect } from 'preact/hooks'
 import { html } from './html.js'
 import { view, screenArgument, chartedNode, getJSON } from './state.js'
 import { Charts } from './charts.js'
-import { NodeActions, isResponsive, namesOf } from './cluster.js'
+import { NodeActions, describeShare, isResponsive, namesOf } from './cluster.js'
 import { Details, EventRow, ScreenHeader, usePolling } from './components.js'
 import { formatBytes, formatDateTime, formatPercent, formatSeconds, formatTimeOrDate, plural } from './format.js'
 
@@ -43,6 +43,7 @@ function detailsOf(node) {
     ['Address', node.address],
     ['Zone', node.zone],
     ['Roles', roles.filter(Boolean).join(', ')],
+    ['Share', describeShare(node)],
     ['Primary for', plural(node.shards, 'shard')],
     ['Replicated to', node.shards > 0 && (describeReplicas(node) || 'no other node')],
   ]
