@@ -43,14 +43,15 @@ func expectRefusal(t *testing.T, cfg server.Config, want string) {
 	}
 }
 
-// awaitSettled waits until the shards are spread over n nodes and replicated.
+// awaitSettled waits until the shards are spread over n nodes and replicated. The nodes need not serve equally many,
+// because one without a disk holds no replicas of the others.
 func awaitSettled(t *testing.T, c *redis.Client, n int) (st *control.ClusterStatus) {
 	t.Helper()
 	eventually(t, "the cluster to settle", func() bool {
 		st = status(t, c)
-		return len(st.Nodes) == n && len(st.Moves) == 0 && len(st.Voters) >= n-1 &&
+		return len(st.Nodes) == n && len(st.Moves) == 0 && len(st.Planned) == 0 && len(st.Voters) >= n-1 &&
 			!slices.ContainsFunc(st.Nodes, func(node control.NodeStatus) bool {
-				return node.Shards != len(st.Shards)/n || len(node.Syncing) > 0
+				return node.Shards == 0 || len(node.Syncing) > 0
 			}) &&
 			!slices.ContainsFunc(st.Shards, func(s control.ShardStatus) bool {
 				return len(s.InSync) != st.ReplicationFactor-1

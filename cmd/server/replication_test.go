@@ -14,6 +14,7 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/bench/slowtest"
 	"github.com/troupedb/troupe/cmd/server"
+	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/shard/engine"
 )
 
@@ -99,62 +100,57 @@ func TestReplicasCountTowardMaxMemory(t *testing.T) {
 func TestReplicasNeedMemoryHeadroom(t *testing.T) {
 	slowtest.Nightly(t)
 	t.Parallel()
-	nodes, clients := startCluster(t, 3)
 	const mb = 1 << 20
-	c, topo := clients[0], nodes[0].Coordinator.Shards.Topology.Load()
-	eventually(t, "the shards to be balanced", func() bool {
-		var owned [4]int
-		topo = nodes[0].Coordinator.Shards.Topology.Load()
-		for _, a := range topo.Assignments {
-			owned[a.Primary]++
-		}
-		return slices.Max(owned[1:])-slices.Min(owned[1:]) <= 1
+	configs := bootstrapConfigs(t, 2)
+	configs[0].Settings["maxmemory"], configs[1].Settings["maxmemory"] = "1gb", "60mb"
+	nodes, clients := joinAll(t, configs)
+	defer stopTogether(nodes, true)
+	c, small := clients[0], nodes[1].Coordinator.Shards.Memory
+	expect(t, c, "OK", "CONFIG", "SET", "replication-factor", 1)
+	assignment := func(tag string) topology.Assignment {
+		return nodes[0].Coordinator.Shards.Topology.Load().Assignments[nodes[0].ShardOf(tag)]
+	}
+	var tag string
+	attempts := 0
+	eventually(t, "a shard that stays on the large node alone", func() bool {
+		tag, attempts = fmt.Sprint("{", attempts, "}"), attempts+1
+		st, a := status(t, c), assignment(tag)
+		return len(st.Moves)+len(st.Planned) == 0 && a.InSync.Len() == 1 &&
+			a.Primary == nodes[0].Coordinator.Shards.Topology.Load().Self
 	})
-	isLocal := func(a topology.Assignment) bool { return a.Primary == topo.Self }
-	next := topo.Assignments[slices.IndexFunc(topo.Assignments, isLocal)].Wanted[0]
-	replicaMemory := nodes[slices.IndexFunc(nodes, func(node *server.Node) bool {
-		return node.Coordinator.Shards.Topology.Load().Self == next
-	})].Coordinator.Shards.Memory
-	key := func(primary topology.MemberNumber, i int) string {
-		for tag := 0; ; tag++ {
-			if k := fmt.Sprint("{", tag, "}",
-				i); topo.Assignments[nodes[0].ShardOf(k)].Primary == primary {
-				return k
-			}
-		}
+	replicated := func() bool { return assignment(tag).InSync.Len() > 1 }
+	keys := 0
+	grow := func() {
+		expect(t, c, "1048576", "SETRANGE", fmt.Sprint(tag, keys), mb-1, "x")
+		keys++
 	}
-	write := func(primary topology.MemberNumber, i int) {
-		expect(t, c, "1048576", "SETRANGE", key(primary, i), mb-1, "x")
+	for keys < 100 {
+		grow()
 	}
-	replicated := func(n topology.MemberNumber) bool {
-		return nodes[0].Coordinator.Shards.Topology.Load().Member(n).InSync[0].Member != 0
-	}
-	expect(t, c, "OK", "CONFIG", "SET", "replication-factor", 1, "maxmemory", replicaMemory.Used()+160*mb)
-	eventually(t, "the replicas to be removed", func() bool { return !replicated(topo.Self) && !replicated(next) })
-	for i := range 100 {
-		write(topo.Self, i)
-		write(next, i)
-	}
+	eventually(t, "the leader to know the size", func() bool {
+		return status(t, c).Shards[nodes[0].ShardOf(tag)].Keys == int64(keys)
+	})
 	expect(t, c, "OK", "CONFIG", "SET", "replication-factor", 2)
-	eventually(t, "the second node's own shards to be replicated", func() bool { return replicated(next) })
-	if replicated(topo.Self) || replicaMemory.Replicas.Load() > mb {
-		t.Fatalf("a replica of %d bytes was created without enough memory", replicaMemory.Replicas.Load())
-	}
-	keys := 100
-	for ; keys > 10; keys-- {
-		expect(t, c, "1", "DEL", key(topo.Self, keys-1))
-	}
-	eventually(t, "the replica to be created once it fits", func() bool { return replicated(topo.Self) })
-	eventually(t, "the replica to be dropped", func() bool {
-		if keys < 140 {
-			write(topo.Self, keys)
-			keys++
-		}
-		return !replicated(topo.Self)
+	eventually(t, "the empty shards to be replicated", func() bool {
+		return !slices.ContainsFunc(status(t, c).Shards, func(s control.ShardStatus) bool {
+			return s.UnderReplicated && s.Keys == 0
+		})
 	})
-	eventually(t, "the replica to be freed", func() bool { return replicaMemory.Replicas.Load() < mb })
-	write(topo.Self, 0)
-	write(next, 0)
+	if replicated() || small.Replicas.Load() > mb {
+		t.Fatalf("a replica of %d bytes was created without enough memory", small.Replicas.Load())
+	}
+	for ; keys > 10; keys-- {
+		expect(t, c, "1", "DEL", fmt.Sprint(tag, keys-1))
+	}
+	eventually(t, "the replica to be created once it fits", replicated)
+	eventually(t, "the replica to be dropped", func() bool {
+		if keys < 200 {
+			grow()
+		}
+		return !replicated()
+	})
+	eventually(t, "the replica to be freed", func() bool { return small.Replicas.Load() < mb })
+	grow()
 }
 
 // TestSupersededPrimaryKeepsReplicaIntact covers a paused primary that learns of its failover before the promotion
