@@ -21,21 +21,28 @@ const maxFullSyncs = 2
 // syncSlots limits the full syncs in one direction. The zero value has all slots free. It is safe for concurrent use.
 type syncSlots struct {
 	mu      sync.Mutex
-	holders map[any]bool
+	holders map[any]int64 // the memory that the snapshots on each link will need, in bytes
 }
 
-// acquire gives a slot to a link, and reports whether there was one. The last slot is kept for a repair.
-func (s *syncSlots) acquire(link any, repair bool) bool {
+// acquire gives a slot to a link, and reports whether there was one. The last slot is kept for a repair. If the link's
+// snapshots need memory, headroom must suffice for them and for those of the other links.
+func (s *syncSlots) acquire(link any, repair bool, bytes, headroom int64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.holders, link)
 	if free := maxFullSyncs - len(s.holders); free == 0 || free == 1 && !repair {
 		return false
 	}
-	if s.holders == nil {
-		s.holders = map[any]bool{}
+	for _, reserved := range s.holders {
+		headroom -= reserved
 	}
-	s.holders[link] = true
+	if bytes > max(headroom, 0) {
+		return false
+	}
+	if s.holders == nil {
+		s.holders = map[any]int64{}
+	}
+	s.holders[link] = bytes
 	return true
 }
 
@@ -135,7 +142,7 @@ type syncProgress struct {
 // send carries out a primary.Send. Cancelling snapshotCtx ends the snapshot without affecting the link.
 func (r *remoteReplica) send(ctx, snapshotCtx context.Context, l *replicaLink, shards []primary.Shard) error {
 	next, mgr := shards[0], r.mgr
-	if !mgr.outgoing.acquire(l, next.Repair) {
+	if !mgr.outgoing.acquire(l, next.Repair, 0, 0) {
 		return primary.ErrBusy
 	}
 	defer mgr.outgoing.release(l)

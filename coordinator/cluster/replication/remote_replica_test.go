@@ -521,9 +521,19 @@ func TestPrimarySurvivesPanic(t *testing.T) {
 
 func TestSyncSlotsKeepOneForRepairs(t *testing.T) {
 	var slots syncSlots
-	got := []bool{slots.acquire(1, false), slots.acquire(2, false), slots.acquire(2, true), slots.acquire(3, true)}
+	acquire := func(link int, repair bool) bool { return slots.acquire(link, repair, 0, 0) }
+	got := []bool{acquire(1, false), acquire(2, false), acquire(2, true), acquire(3, true)}
 	slots.release(1)
-	if got = append(got, slots.acquire(3, true)); !slices.Equal(got, []bool{true, false, true, false, true}) {
+	got = append(got, acquire(3, true))
+	if !slices.Equal(got, []bool{true, false, true, false, true}) {
+		t.Errorf("got %v", got)
+	}
+}
+
+func TestSyncSlotsDoNotPromiseMemoryTwice(t *testing.T) {
+	var slots syncSlots
+	got := []bool{slots.acquire(1, true, 100, 160), slots.acquire(2, true, 100, 160), slots.acquire(2, true, 60, 160)}
+	if !slices.Equal(got, []bool{true, false, true}) {
 		t.Errorf("got %v", got)
 	}
 }

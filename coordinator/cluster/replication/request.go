@@ -86,8 +86,9 @@ func (r *localReplica) serve(encoded []byte, link *inboundLink) error {
 			response.Epochs[uint32(n)] = epoch
 		}
 	case requestFullSync:
-		response.Full = request.GetBytes() > 0 && request.GetBytes() > r.mgr.opts.Memory.Headroom()
-		response.Busy = !response.Full && !r.admitFullSync(link, request.GetRepair())
+		headroom := r.mgr.opts.Memory.Headroom()
+		response.Full = request.GetBytes() > max(headroom, 0)
+		response.Busy = !response.Full && !r.admitFullSync(link, request, headroom)
 	case requestAwaitTopology:
 		link.awaitedEpoch.Store(max(request.GetTopologyEpoch(), 1))
 		link.respondIfApplied(r.mgr.topologyEpoch())
@@ -106,10 +107,11 @@ func (r *localReplica) serve(encoded []byte, link *inboundLink) error {
 }
 
 // admitFullSync reports whether the primary may send a snapshot over link.
-func (r *localReplica) admitFullSync(link *inboundLink, repair bool) bool {
+func (r *localReplica) admitFullSync(link *inboundLink, request *troupev1.ReplicaRequest, headroom int64) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.link == link && !r.disconnectedFor(0) && r.mgr.incoming.acquire(link, repair)
+	return r.link == link && !r.disconnectedFor(0) &&
+		r.mgr.incoming.acquire(link, request.GetRepair(), request.GetBytes(), headroom)
 }
 
 // presentShards returns the shards of which the replica has any data, or may have once it has applied its queue. The
