@@ -55,14 +55,13 @@ func (s *State) findMove(i uint32, move uint64) (*shard, Refusal) {
 }
 
 // applyMoveCommit makes the move's target the shard's primary. The target holds all of the data, so the source does not
-// need to be up. It aborts the move instead if the shard would have fewer replicas, unless the source is leaving.
+// need to be up. It aborts the move instead if the shard would have too few replicas.
 func (s *State) applyMoveCommit(e *troupev1.CatalogMoveCommit) Result {
 	sh, refused := s.findMove(e.GetShard(), e.GetMove())
 	switch {
 	case refused != Accepted:
 		return refuse(refused)
-	case s.arrivedOn(sh).Len() < min(sh.InSync.Len(), s.ReplicationFactor())-1 &&
-		s.ByNumber(sh.Primary).State != topology.Leaving:
+	case s.arrivedOn(sh).Len() < s.replicasNeededToCommit(sh):
 		sh.endMove()
 		return changed()
 	case sh.SplitAt != 0:
@@ -92,4 +91,28 @@ func (s *State) applyMoveAbort(e *troupev1.CatalogMoveAbort) Result {
 // arrivedOn returns the replicas that have the data of a completed move.
 func (s *State) arrivedOn(sh *shard) topology.MemberSet {
 	return sh.MoveReplicas.Filter(s.ByNumber(sh.MoveTarget).waitsFor)
+}
+
+// replicasToKeep returns how many replicas a move must give sh, so that it does not lose a copy.
+func (s *State) replicasToKeep(sh *shard) int { return min(sh.InSync.Len(), s.ReplicationFactor()) - 1 }
+
+// replicasNeededToCommit is replicasToKeep, unless the source is leaving and the move has named fewer replicas from the
+// start, because the remaining members are too few or too full.
+func (s *State) replicasNeededToCommit(sh *shard) int {
+	if s.ByNumber(sh.Primary).State == topology.Leaving {
+		return min(s.replicasToKeep(sh), sh.MoveReplicas.Len())
+	}
+	return s.replicasToKeep(sh)
+}
+
+// loseMoveReplica records that member n misses some of the data of the move of sh, if it is one of its replicas. That
+// aborts the move if the shard would lose a copy.
+func (s *State) loseMoveReplica(sh *shard, n topology.MemberNumber) {
+	if !sh.MoveReplicas.Contains(n) {
+		return
+	}
+	sh.MoveReplicas = sh.MoveReplicas.Without(n)
+	if sh.MoveReplicas.Len() < s.replicasToKeep(sh) {
+		sh.endMove()
+	}
 }

@@ -177,7 +177,7 @@ func (s *State) dropReplica(primary *Member, n topology.MemberNumber) {
 			sh.Unlinked = sh.Unlinked.Without(n)
 		}
 		if sh.MoveTarget == primary.Number {
-			sh.MoveReplicas = sh.MoveReplicas.Without(n)
+			s.loseMoveReplica(sh, n)
 		}
 	}
 }
@@ -196,7 +196,8 @@ func (s *State) dropReplicasOn(n topology.MemberNumber) {
 func (s *State) abandonLinksTo(n topology.MemberNumber) {
 	for i := range s.shards {
 		sh := &s.shards[i]
-		sh.Unlinked, sh.MoveReplicas = sh.Unlinked.Without(n), sh.MoveReplicas.Without(n)
+		sh.Unlinked = sh.Unlinked.Without(n)
+		s.loseMoveReplica(sh, n)
 	}
 }
 

@@ -110,7 +110,11 @@ func (s *State) pruneSets() {
 		if sh.InSync.Len() >= factor {
 			sh.Stale = topology.MemberSet{}
 		}
-		sh.MoveReplicas = sh.MoveReplicas.Filter(s.isNotDown)
+		for _, n := range sh.MoveReplicas.Members() {
+			if !s.isNotDown(n) {
+				s.loseMoveReplica(sh, n)
+			}
+		}
 	}
 }
 

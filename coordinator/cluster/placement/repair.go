@@ -54,7 +54,11 @@ func (p *planner) evacuate(s *shard) Step {
 		}
 		var best choice
 		for _, n := range p.primaryCandidates(s, eligible) {
-			p.consider(&best, p.moveTo(s, n))
+			move := p.moveTo(s, n)
+			if tolerated&unreachable != 0 { // A replica that the target cannot use would abort the move again.
+				move.to = slices.DeleteFunc(move.to, n.avoids)
+			}
+			p.consider(&best, move)
 		}
 		if best.changes != nil && from.State == removed {
 			return p.commit(Orphan, best.changes...)

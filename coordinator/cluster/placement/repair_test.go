@@ -57,6 +57,11 @@ func TestRepair(t *testing.T) {
 		"no room":            {func(c *Cluster) { c.Factor, c.Members[2].Limit, c.Members[3].Limit = 3, mb, mb }, ""},
 		"no room to leave":   {func(c *Cluster) { leaveWithoutRoom(c, false) }, ""},
 		"forced to leave":    {func(c *Cluster) { leaveWithoutRoom(c, true) }, "0 [2]"},
+		"no link works": {func(c *Cluster) {
+			c.Members = c.Members[:3]
+			c.Members[0].State, c.Members[0].Avoid = leaving, members{2, 3}
+			c.Members[1].Avoid, c.Members[2].Avoid = members{3}, members{2}
+		}, "0 [2]"},
 		"replica with a disk": {func(c *Cluster) {
 			c.Factor, c.Members[0].Persistent, c.Members[3].Persistent, c.Members[2].Zone = 3, true, true, "b"
 		}, "0 [1 2 4]"},
