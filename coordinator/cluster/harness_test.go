@@ -371,6 +371,8 @@ func (n *node) DurableOffset() uint64 { return 0 }
 
 func (n *node) UnusableReplicas() []topology.MemberNumber { return nil }
 
+func (n *node) FailoverPending() bool { return false }
+
 func (n *node) Resources() catalog.Resources {
 	n.mu.Lock()
 	defer n.mu.Unlock()

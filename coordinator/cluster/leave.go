@@ -130,7 +130,7 @@ func (l *leaver) view() *leaveView {
 	}
 	v.leasedUntil = v.now.Add(c.lease.remaining())
 	if node := c.self.serving.Load(); node != nil {
-		v.moves = node.MoveProgress()
+		v.moves, v.failoverPending = node.MoveProgress(), node.FailoverPending()
 	}
 	return v
 }

@@ -48,11 +48,16 @@ type leaveView struct {
 	isVoter     bool
 	leasedUntil time.Time // in the past if the node has no valid lease
 	moves       []Move
+	// failoverPending is set if the node may have the last copy of a failed primary's shard.
+	failoverPending bool
 	// alive and left report what gossip knows about a node ID.
 	alive, left func(id string) bool
 }
 
 func (v *leaveView) hasShards() bool { return v.topo.Self != 0 && shardCount(v.topo, v.topo.Self) > 0 }
+
+// hasData reports whether the cluster would lose a shard if the node were removed now.
+func (v *leaveView) hasData() bool { return v.hasShards() || v.failoverPending }
 
 // leaveMachine decides the steps of one leave. It is deterministic. Its driver starts the operation of each state that
 // the machine enters, if the state has one, and passes the result to finish. At most one operation runs at a time,
@@ -93,6 +98,8 @@ func (m *leaveMachine) finish(err error, v *leaveView) {
 		m.state = leaveDraining
 	case m.state == leaveStaying:
 		m.state, m.markEpoch = leaveMarking, v.topo.Epoch
+	case m.state == leaveDisconnecting && v.hasData(): // A primary has failed in the meantime.
+		m.state = leaveDraining
 	case m.state == leaveDisconnecting:
 		m.state = leaveRemoving
 	}
@@ -106,7 +113,7 @@ func (m *leaveMachine) observe(v *leaveView) (next time.Time) {
 		return next
 	case m.state == leaveRefused && v.topo.Epoch != m.markEpoch:
 		m.state, m.markEpoch = leaveMarking, v.topo.Epoch
-	case m.state == leaveDraining && !v.hasShards() && !v.isVoter:
+	case m.state == leaveDraining && !v.hasData() && !v.isVoter:
 		m.state = leaveDisconnecting
 	case m.state == leaveDraining && m.savesData && mustStay(v.topo):
 		m.state = leaveStaying

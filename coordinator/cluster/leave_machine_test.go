@@ -45,6 +45,9 @@ func TestLeaveStates(t *testing.T) {
 		{"marked again", finish(nil), leaveDraining},
 		{"the shard has moved", func() { v.topo.Assignments[0].Primary = 2 }, leaveDraining},
 		{"the vote has moved", func() { v.isVoter = false }, leaveDisconnecting},
+		{"the new primary has failed", func() { v.failoverPending = true }, leaveDisconnecting},
+		{"the clients have finished too late", finish(nil), leaveDraining},
+		{"the primary was alive after all", func() { v.failoverPending = false }, leaveDisconnecting},
 		{"the clients have finished", finish(nil), leaveRemoving},
 		{"removed by an earlier attempt", finish(catalog.UnknownMember), leaveEnded},
 	} {

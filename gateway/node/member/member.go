@@ -78,6 +78,9 @@ func (m *Member) UnusableReplicas() []topology.MemberNumber {
 	return m.opts.Replication.UnusableReplicas()
 }
 
+// FailoverPending implements cluster.Reporter.
+func (m *Member) FailoverPending() bool { return m.opts.Replication.FailoverPending() }
+
 // DurableOffset implements cluster.Reporter.
 func (m *Member) DurableOffset() uint64 {
 	if m.opts.Journal == nil {
