@@ -11,7 +11,7 @@ import (
 // The leader checks an operator's drain, move or split for room before it proposes the entry, because loads are not
 // part of the replicated state.
 
-// drainMargin is the inverse of the margin that the data needs on each member after a drain. A full sync requires it.
+// drainMargin is the inverse of the margin that the data needs on each member after a drain.
 const drainMargin = 8
 
 // Shortage is the reason for the refusal TargetFull, with its numbers. It implements error.

@@ -21,11 +21,11 @@ const maxFullSyncs = 2
 // syncSlots limits the full syncs in one direction. The zero value has all slots free. It is safe for concurrent use.
 type syncSlots struct {
 	mu      sync.Mutex
-	holders map[any]int64 // the memory that the snapshots on each link will need, in bytes
+	holders map[any]int64 // the memory that the snapshot on each link will need, in bytes
 }
 
 // acquire gives a slot to a link, and reports whether there was one. The last slot is kept for a repair. If the link's
-// snapshots need memory, headroom must suffice for them and for those of the other links.
+// snapshot needs memory, headroom must suffice for it and for those of the other links.
 func (s *syncSlots) acquire(link any, repair bool, bytes, headroom int64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -146,7 +146,7 @@ func (r *remoteReplica) send(ctx, snapshotCtx context.Context, l *replicaLink, s
 		return primary.ErrBusy
 	}
 	defer mgr.outgoing.release(l)
-	if err := r.requestFullSync(ctx, l, shards); err != nil {
+	if err := r.requestFullSync(ctx, l, next); err != nil {
 		return err
 	}
 	progress, h, began := r.startProgress(shards), mgr.opts.Shards.Get(next.Number), time.Now()
@@ -172,15 +172,12 @@ func (r *remoteReplica) send(ctx, snapshotCtx context.Context, l *replicaLink, s
 	return nil
 }
 
-// requestFullSync asks the replica for permission to send the first of the given shards. It returns primary.ErrFull
-// unless the replica has room for all of them, and for an eighth more. Those that it has held as their primary do not
-// count.
-func (r *remoteReplica) requestFullSync(ctx context.Context, l *replicaLink, shards []primary.Shard) error {
-	request := &troupev1.ReplicaRequest{Kind: requestFullSync, Repair: shards[0].Repair}
-	for _, s := range shards {
-		if !s.Preferred {
-			request.Bytes += max(r.mgr.opts.Shards.Get(s.Number).UsedMemory()*9/8, 1)
-		}
+// requestFullSync asks the replica for permission to send a shard. It returns primary.ErrFull unless the replica has
+// room for it and for an eighth more, or has held it as its primary.
+func (r *remoteReplica) requestFullSync(ctx context.Context, l *replicaLink, s primary.Shard) error {
+	request := &troupev1.ReplicaRequest{Kind: requestFullSync, Repair: s.Repair}
+	if !s.Preferred {
+		request.Bytes = max(r.mgr.opts.Shards.Get(s.Number).UsedMemory()*9/8, 1)
 	}
 	if request.Bytes > 0 && !r.mgr.opts.Memory.HasHeadroom(r.id.Member) {
 		return primary.ErrFull

@@ -27,7 +27,7 @@ func checkOutOfMemory(c *Cluster) *Finding {
 
 // ReplicaMayNotFit reports whether a replica that lacks shards of the primary appears to be waiting for memory. Nodes
 // do not report that directly, so this is an estimate: the primary is not running a full sync, and the missing shards,
-// with the margin of an eighth that a full sync requires, would take the replica's node over maxmemory.
+// with a margin of an eighth, would take the replica's node over maxmemory.
 func (c *Cluster) ReplicaMayNotFit(primary, replica topology.MemberNumber) bool {
 	source, target := c.report(primary), c.report(replica)
 	if source == nil || target == nil || target.Vitals.Memory.MaxMemory == 0 ||

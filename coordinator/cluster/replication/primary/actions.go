@@ -46,8 +46,7 @@ type (
 	// Inspect asks the replica which of the given shards it holds, once it has applied everything that was sent. The
 	// replica also discards any incomplete snapshot. The result goes to OnInspected.
 	Inspect struct{ Shards []Shard }
-	// Send sends a snapshot of the first shard. The others are missing too, and must also fit. The result goes to
-	// OnSent.
+	// Send sends a snapshot of the first shard. The others are missing too. The result goes to OnSent.
 	Send struct{ Shards []Shard }
 	// CancelSend ends the running Send early.
 	CancelSend struct{}
