@@ -13,8 +13,8 @@ const (
 	// settleTime is how long membership must be stable before shards are moved to even out the slots. Several nodes
 	// that start in quick succession then cause a single round of moves, and a quick restart causes none.
 	settleTime = 3000
-	// loadMoveInterval is the minimum time between rounds of load-balancing moves, so that the reported loads reflect
-	// the previous round.
+	// loadMoveInterval is how long moves that balance traffic wait after any move for load, so that the reported
+	// command rates reflect it.
 	loadMoveInterval = 60_000
 	// sizeImbalanceTime is how long data sizes must be continuously unbalanced before shards are moved. Members report
 	// at different times, seconds apart, so sizes can appear unbalanced while data is being deleted and rewritten.

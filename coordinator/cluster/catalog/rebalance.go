@@ -129,17 +129,18 @@ func (c *Controller) trackImbalance(plan []placement.Step, now int64) {
 }
 
 // mayBegin reports whether a step for the given reason may start now. Drains and repairs start immediately. Other steps
-// wait until membership has been stable for settleTime. Those that balance loads also require a sustained imbalance,
-// and begin in rounds, while nothing else is moving.
+// wait until membership has been stable for settleTime. Those that balance loads also require a sustained imbalance.
+// Traffic is balanced in rounds, while nothing else is moving, because it must be measured again after a move.
 func (c *Controller) mayBegin(reason placement.Reason, s *State, v View, moving bool) bool {
 	switch settled := !s.paused && v.Now-c.membersChangedAt >= settleTime; reason {
 	case placement.Evacuate, placement.Repair:
 		return true
 	case placement.Even, placement.Layout:
 		return settled && s.splitting() < 0 // The plan does not know where the slots of a split will end up.
-	case placement.Load, placement.Busy:
-		sustained := v.Now-c.imbalancedSince >= opsImbalanceTime ||
-			reason == placement.Load && v.Now-c.imbalancedSince >= sizeImbalanceTime
+	case placement.Load:
+		return settled && s.splitting() < 0 && v.Now-c.imbalancedSince >= sizeImbalanceTime
+	case placement.Busy:
+		sustained := v.Now-c.imbalancedSince >= opsImbalanceTime
 		return settled && !moving && sustained && (!c.movedForLoad || v.Now-c.lastLoadMoveAt >= loadMoveInterval)
 	}
 	return false // placement.Orphan cannot occur, because every shard in the catalog has a primary.

@@ -56,7 +56,7 @@ func (b *balanceTest) expectNoActions(from, until int64) {
 	}
 }
 
-func TestLoadMovesArePairedAndRateLimited(t *testing.T) {
+func TestSizeMovesArePairedAndContinue(t *testing.T) {
 	r := newBalanceTest(t)
 	r.report(100, 100, 900, 900)
 	r.expectActions(0, "")
@@ -69,9 +69,7 @@ func TestLoadMovesArePairedAndRateLimited(t *testing.T) {
 	r.apply(NewMoveCommit(0, r.s.Assignment(0).MoveID))
 	r.report(900, 100, 100, 900)
 	r.expectActions(sizeImbalanceTime+3, "")
-	r.expectActions(sizeImbalanceTime+loadMoveInterval-1, "")
-	r.controller.Rebalance(sizeImbalanceTime + loadMoveInterval - 1)
-	r.expectActions(sizeImbalanceTime+loadMoveInterval-1,
+	r.expectActions(2*sizeImbalanceTime+3,
 		"move shard 0 at epoch 3 from member 1 to member 2: data_size; move shard "+
 			"1 at epoch 2 from member 2 to member 1: data_size")
 }
