@@ -116,6 +116,10 @@ func nodeObstacle(c *Cluster) string {
 			return name + " cannot write to its disk"
 		}
 	}
+	if rejected := c.nodesReporting(func(v *stats.Vitals) bool { return len(v.Rejections) > 0 }); len(rejected) > 0 {
+		return "A handshake from " + DisplayName(rejected[0]) + " fails, so a node that restarts may be unable to " +
+			"rejoin. Give every node the current certificates and cluster secret"
+	}
 	if cutOff := c.nodesReporting(func(v *stats.Vitals) bool { return len(v.Unreachable) > 0 }); len(cutOff) > 0 {
 		return DisplayName(cutOff[0]) + " cannot reach all other nodes"
 	}

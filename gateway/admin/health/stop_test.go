@@ -32,6 +32,9 @@ func TestCheckStop(t *testing.T) {
 		{"c does not respond", NotYetSafe, func(c *Cluster) { c.Nodes = c.Nodes[:2] }},
 		{"a cannot write", NotYetSafe, func(c *Cluster) { c.Nodes[0].Vitals.DiskFull = true }},
 		{"a cannot reach", NotYetSafe, func(c *Cluster) { c.Nodes[0].Vitals.Unreachable = map[int]int64{2: 1} }},
+		{"A handshake from a fails", NotYetSafe, func(c *Cluster) {
+			c.Nodes[0].Vitals.Rejections = map[int]string{2: "unknown certificate authority"}
+		}},
 		{"has just changed", NotYetSafe, func(c *Cluster) { c.Nodes[2].Epoch++ }},
 		{"Losing a would lose quorum", NotYetSafe, func(c *Cluster) { c.Status.Voters = []topology.MemberNumber{1} }},
 		{"4 shards of c", NotYetSafe, func(c *Cluster) { setReplicas(c.Status, 3, replicas{}) }},
