@@ -100,7 +100,7 @@ func TestStatusShowsDataOnDisk(t *testing.T) {
 	if err := (&statusView{}).show(&out, st, time.UnixMilli(testTime)); err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"Restart node-3: its data is on its disk", "down for 60 min, data on disk\n"} {
+	for _, want := range []string{"Restart node-3 with its own --dir", "down for 60 min, data on disk\n"} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("%q is missing:\n%s", want, out.String())
 		}

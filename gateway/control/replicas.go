@@ -186,7 +186,8 @@ func (st *ClusterStatus) BeforeRemoval(n *NodeStatus) string {
 			strings.Join(names, ", ")+", and the removal discards it.")
 	}
 	if n.OnDisk {
-		advice = append(advice, "Restart "+n.Name+" instead, which recovers all of its data.")
+		advice = append(advice, "Restart "+n.Name+" with its own --dir instead, which recovers its data if that "+
+			"directory is intact. A node that was started with an empty --dir recovers nothing.")
 	}
 	for _, replica := range st.FallbackOf(n).Down {
 		advice = append(advice,

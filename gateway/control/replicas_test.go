@@ -106,7 +106,7 @@ func TestRemoval(t *testing.T) {
 			t.Errorf("%s: got %q, want %q", name, got, tc.wantLoss)
 		}
 		advice := st.BeforeRemoval(st.Node(1))
-		if !strings.Contains(advice, "Restart a instead") ||
+		if !strings.Contains(advice, "Restart a with its own --dir instead") ||
 			strings.Contains(advice, "before you have restarted down") != tc.needed {
 			t.Errorf("%s: the advice is %q", name, advice)
 		}

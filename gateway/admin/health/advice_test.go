@@ -180,7 +180,7 @@ func TestAdviceFitsTheSituation(t *testing.T) {
 			failSecondNode(st)
 			st.Nodes[1].State, st.Nodes[1].OnDisk = topology.Down.String(), true
 			setReplicas(st, 2, replicas{})
-		}, []string{"without a time limit. Restart b:", "removing it empties its 4 shards", "Remove b and lose all"},
+		}, []string{"without a time limit. Restart b ", "removing it empties its 4 shards", "Remove b and lose all"},
 			reassurance},
 		"one node is not persistent": {func(_ *Cluster, st *control.ClusterStatus) {
 			st.Nodes[0].OnDisk, st.Nodes[2].OnDisk = true, true

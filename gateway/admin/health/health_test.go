@@ -110,7 +110,7 @@ func TestEvaluate(t *testing.T) {
 		"failed with data on disk": {1, func(st *control.ClusterStatus) {
 			failSecondNode(st)
 			st.Nodes[1].OnDisk = true
-		}, Critical, []string{"Restart b: its data is on its disk", "empties its 4 shards"}, "TROUPE REMOVE b"},
+		}, Critical, []string{"b with its own --dir", "an empty --dir", "empties its 4 shards"}, "TROUPE REMOVE b"},
 		"failed together with its replica": {2, func(st *control.ClusterStatus) {
 			failSecondNode(st)
 			st.Nodes[2].State = control.Unreachable

@@ -130,6 +130,8 @@ func waitWithoutReplica(st *control.ClusterStatus, n *control.NodeStatus, f *con
 	return wait
 }
 
+// restartAdvice promises nothing, because the cluster knows only that n had its data on disk when it last responded.
 func restartAdvice(n *control.NodeStatus) string {
-	return "Restart " + DisplayName(n) + ": its data is on its disk and will be recovered."
+	return "Restart " + DisplayName(n) + " with its own --dir, which recovers its data if that directory is intact. " +
+		"If it is already running with an empty --dir, it waits for its name and recovers nothing; see its log."
 }
