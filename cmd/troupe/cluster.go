@@ -197,7 +197,7 @@ func removeNode(c *cobra.Command, node *nodeClient, nodeArg string, confirmer *c
 		nodeArg = nodeName(n)
 		args[2] = n.ID // unlike a name or address, the ID cannot be reassigned
 	}
-	result := "It held no keys."
+	result := "It was not the primary of any shard."
 	if n != nil && n.State == topology.Down.String() {
 		if loss := st.RemovalLoss(n); loss != "" {
 			if err := confirmer.confirm(c, strings.TrimSpace(loss+"\n"+st.BeforeRemoval(n))); err != nil {

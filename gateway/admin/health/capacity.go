@@ -14,10 +14,12 @@ func DescribeHeadroom(st *control.ClusterStatus) string {
 		return "The cluster has no room for the missing replicas of " + Plural(strconv.Itoa(count), "shard") + "."
 	}
 	switch room := st.Headroom; {
-	case room == nil:
+	case room == nil || st.Node(room.FirstFull) == nil:
 		return ""
 	case room.Bytes == 0:
-		return NameOf(st, room.FirstFull) + " is full."
+		return namesAre(selectNodes(st, func(n *control.NodeStatus) bool {
+			return n.Number == room.FirstFull || n.Capacity > 0 && n.Bytes >= n.Capacity
+		})) + " full, so the cluster has no room for more data."
 	default:
 		return fmt.Sprintf("The cluster has room for about %s more data before %s is full.",
 			FormatBytes(float64(room.Bytes)), NameOf(st, room.FirstFull))

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/stats"
 )
 
@@ -34,5 +35,14 @@ func TestMemoryFindingsNameTheConsequence(t *testing.T) {
 		if !strings.Contains(f.Summary, tc.wantSummary) || !strings.Contains(f.Detail, tc.wantDetail) {
 			t.Errorf("%+v: got %q %q, want %q and %q", tc.memory, f.Summary, f.Detail, tc.wantSummary, tc.wantDetail)
 		}
+	}
+}
+
+func TestHeadroomNamesEveryFullNode(t *testing.T) {
+	st := threeNodeStatus(2)
+	st.Headroom = &control.Headroom{FirstFull: 1}
+	st.Nodes[2].Bytes, st.Nodes[2].Capacity = 100, 100
+	if got := DescribeHeadroom(st); !strings.HasPrefix(got, "a and c are full") {
+		t.Errorf("got %q", got)
 	}
 }

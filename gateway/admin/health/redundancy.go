@@ -37,14 +37,18 @@ func checkUnderReplicated(c *Cluster) *Finding {
 	if len(shards) == 0 || dataNodeCount(st)-len(leavingNodes(st)) < 2 {
 		return nil
 	}
-	risk := "They have an in-sync replica, but fewer than the replication factor requires."
+	are, have, failure := "They are", "They have", "If their primary failed now, they"
+	if len(shards) == 1 {
+		are, have, failure = "It is", "It has", "If its primary failed now, it"
+	}
+	risk := have + " an in-sync replica, but fewer than the replication factor requires."
 	if st.ReplicationFactor < 3 ||
 		slices.ContainsFunc(shards, func(s *control.ShardStatus) bool { return len(s.InSync) == 0 }) {
-		risk = "If their primary failed now, they could become unavailable or lose writes."
+		risk = failure + " could become unavailable or lose writes."
 	}
 	primaries := primariesOf(st, shards)
 	return warning("under_replicated", countIs(len(shards), "shard")+" under-replicated.",
-		"They are served by "+namesOrCount(primaries)+". "+risk+" "+replicationAdvice(c, shards)).about(primaries...)
+		are+" served by "+namesOrCount(primaries)+". "+risk+" "+replicationAdvice(c, shards)).about(primaries...)
 }
 
 // replicationAdvice names the most likely cause of under-replication, and says what to do about it.
