@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/bench/terminal"
+	"github.com/troupedb/troupe/gateway/admin/health"
 	"github.com/troupedb/troupe/gateway/control"
 )
 
@@ -148,7 +149,12 @@ func awaitDrain(ctx context.Context, node *nodeClient, id string, out io.Writer)
 			return p.finish(fmt.Errorf("node %s is no longer draining, because it has restarted or a part of the "+
 				"cluster is unreachable; see `troupe cluster status`", nodeName(n)))
 		case draining && st.Drained(n) && (stalled || len(awaitingReplicas(st, n)) == 0):
-			result, err := drainResult(st, n)
+			reports, err := fetchStats(node, time.Now())
+			if err != nil {
+				return p.finish(fmt.Errorf("node %s is empty, but it is unknown whether it runs an import: %w",
+					nodeName(n), err))
+			}
+			result, err := drainResult(&health.Cluster{Status: st, Nodes: reports}, n)
 			if err != nil {
 				return p.finish(err)
 			}
@@ -174,7 +180,12 @@ func awaitingReplicas(st *control.ClusterStatus, drained *control.NodeStatus) (n
 }
 
 // drainResult returns the message for an empty node that can be stopped, and an error if the node is still needed.
-func drainResult(st *control.ClusterStatus, n *control.NodeStatus) (string, error) {
+func drainResult(c *health.Cluster, n *control.NodeStatus) (string, error) {
+	st := c.Status
+	if c.RunsImport(n) {
+		return "", fmt.Errorf("node %s is empty, but do not stop it yet: it runs the import, which would stall. "+
+			"Finish or stop the import (see `troupe import status`), and run this command again", nodeName(n))
+	}
 	if names := awaitingReplicas(st, n); len(names) > 0 {
 		return "", fmt.Errorf("node %s is empty, but do not stop it yet: the shards of %s are not fully replicated "+
 			"on the remaining nodes. See `troupe cluster status` for the cause, and run this command again once it "+

@@ -7,7 +7,9 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/gateway/admin/health"
 	"github.com/troupedb/troupe/gateway/control"
+	"github.com/troupedb/troupe/gateway/stats"
 )
 
 // afterDrain returns the status of a cluster in which n3 has been drained, and n1 and n2 replicate each other.
@@ -54,10 +56,19 @@ func TestDrainResult(t *testing.T) {
 	} {
 		st := afterDrain()
 		c.change(st)
-		got, err := drainResult(st, &st.Nodes[2])
+		got, err := drainResult(&health.Cluster{Status: st}, &st.Nodes[2])
 		if !strings.Contains(fmt.Sprint(got, err), c.want) || (err != nil) != (c.want == keepRunning) {
 			t.Errorf("%s: got %q and the error %v, want %q", name, got, err, c.want)
 		}
+	}
+}
+
+func TestDrainOfImportingNode(t *testing.T) {
+	c := &health.Cluster{Status: afterDrain(), Nodes: []stats.NodeReport{{Number: 3}}}
+	c.Nodes[0].Vitals.Import = &stats.Import{Local: true}
+	got, err := drainResult(c, c.Status.Node(3))
+	if err == nil || !strings.Contains(err.Error(), "it runs the import") {
+		t.Errorf("got %q and the error %v", got, err)
 	}
 }
 

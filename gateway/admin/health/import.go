@@ -1,6 +1,15 @@
 package health
 
-import "github.com/troupedb/troupe/gateway/stats"
+import (
+	"github.com/troupedb/troupe/gateway/control"
+	"github.com/troupedb/troupe/gateway/stats"
+)
+
+// RunsImport reports whether n runs an import. An import cannot move to another node, so it stalls if n stops.
+func (c *Cluster) RunsImport(n *control.NodeStatus) bool {
+	report := c.report(n.Number)
+	return report != nil && report.Vitals.Import != nil && report.Vitals.Import.Local
+}
 
 // currentImport returns the import in progress, or nil if there is none. It prefers the report from the node that is
 // running the import.

@@ -62,7 +62,7 @@ func CheckStop(c *Cluster) StopCheck {
 // StopAdvice is like CheckStop, but speaks of the drained nodes if there are any, because those are about to be
 // stopped.
 func StopAdvice(c *Cluster) (summary, reason string) {
-	if message := drainMessage(c.Status); message != "" {
+	if message := drainMessage(c); message != "" {
 		return message, "The other nodes serve all keys"
 	}
 	check := CheckStop(c)

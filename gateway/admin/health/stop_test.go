@@ -6,6 +6,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/control"
+	"github.com/troupedb/troupe/gateway/stats"
 )
 
 func TestCheckStop(t *testing.T) {
@@ -56,6 +57,19 @@ func TestCheckStop(t *testing.T) {
 		test.change(c)
 		if got := CheckStop(c); got.Verdict != test.verdict || !strings.Contains(got.String(), test.want) {
 			t.Errorf("got %d (%s), want %d (%s)", got.Verdict, got, test.verdict, test.want)
+		}
+	}
+}
+
+func TestDrainedNodeIsNeededForItsImport(t *testing.T) {
+	st := threeNodeStatus(2)
+	st.Nodes = append(st.Nodes, control.NodeStatus{Number: 4, Name: "d", State: "leaving"})
+	c := reporting(st)
+	c.Nodes = append(c.Nodes, stats.NodeReport{Number: 4})
+	for local, want := range map[bool]string{false: "d is drained and safe to stop", true: "Do not stop d yet"} {
+		c.report(4).Vitals.Import = &stats.Import{Local: local}
+		if got, _ := StopAdvice(c); !strings.HasPrefix(got, want) {
+			t.Errorf("got %q, want %q", got, want)
 		}
 	}
 }

@@ -21,8 +21,8 @@ func healthyFinding(c *Cluster) Finding {
 	}
 	f := Finding{Name: "healthy", Level: OK, Summary: "The cluster is healthy. No action is needed."}
 	switch voter, zone, crowded := quorumCriticalNode(st), quorumCriticalZone(st), zoneLimitingVoters(st); {
-	case drainMessage(st) != "":
-		f.Summary, f.Detail = available, drainMessage(st)+" "+shards+" served by the other nodes."
+	case drainMessage(c) != "":
+		f.Summary, f.Detail = available, drainMessage(c)+" "+shards+" served by the other nodes."
 	case dataNodeCount(st) < 2 && c.totalKeys() == 0 && len(c.Nodes) > 0:
 		return Finding{Name: "empty", Level: Unused, Summary: "The cluster is ready and empty.",
 			Detail: "Connect with any Redis client. A single node has no redundancy; start a second node to enable " +
@@ -86,12 +86,15 @@ func nodesWithData(st *control.ClusterStatus) []*control.NodeStatus {
 }
 
 // drainMessage says which drained nodes are safe to stop and which are not yet. It returns "" if no node is drained.
-func drainMessage(st *control.ClusterStatus) string {
-	var safe, needed []*control.NodeStatus
+func drainMessage(c *Cluster) string {
+	st := c.Status
+	var safe, needed, importing []*control.NodeStatus
 	for _, n := range leavingNodes(st) {
 		switch {
 		case n.Shards == 0 && len(st.AwaitingReplicas(n)) > 0:
 			needed = append(needed, n)
+		case st.Drained(n) && c.RunsImport(n):
+			importing = append(importing, n)
 		case st.Drained(n):
 			safe = append(safe, n)
 		}
@@ -103,6 +106,9 @@ func drainMessage(st *control.ClusterStatus) string {
 	if len(needed) > 0 {
 		sentences = append(sentences,
 			"Do not stop "+joinNames(needed)+" yet: some shards are not fully replicated on the other nodes.")
+	}
+	if len(importing) > 0 {
+		sentences = append(sentences, "Do not stop "+joinNames(importing)+" yet: it runs the import.")
 	}
 	return strings.Join(sentences, " ")
 }
