@@ -51,7 +51,7 @@ func (v *statusView) render(
 	}
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	v.printNodes(t, st, nodes, now)
-	showSyncs(t, st, now)
+	showSyncs(t, &health.Cluster{Status: st, Nodes: nodes}, now)
 	showBackup(t, st, nodes)
 	v.showOverrides(t, st, nodes)
 	showKeyPatterns(t, st)

@@ -14,7 +14,8 @@ import (
 )
 
 // showSyncs writes the progress of a repair, and of the replacement of replicas.
-func showSyncs(w io.Writer, st *control.ClusterStatus, now time.Time) {
+func showSyncs(w io.Writer, c *health.Cluster, now time.Time) {
+	st := c.Status
 	var sentences []string
 	if st.Sync.Repairing > 0 {
 		sentences = append(sentences, fmt.Sprintf("Repair: %d of %d shards are fully replicated, with %d left to copy.",
@@ -26,7 +27,7 @@ func showSyncs(w io.Writer, st *control.ClusterStatus, now time.Time) {
 	if len(sentences) == 0 {
 		return
 	}
-	if st.Sync.ETA != 0 {
+	if st.Sync.ETA != 0 && !c.SyncWaitsForMemory() {
 		left := max(time.UnixMilli(st.Sync.ETA).Sub(now), time.Second)
 		sentences = append(sentences, "About "+health.FormatSeconds(int64(left.Seconds()))+" left.")
 	}

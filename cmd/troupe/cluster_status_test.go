@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/gateway/admin/health"
 	"github.com/troupedb/troupe/gateway/stats"
 )
 
@@ -17,6 +18,7 @@ func TestNodeTableExplainsReplicas(t *testing.T) {
 	st.ReplicationFactor, st.Nodes[2].State = 2, topology.Up.String()
 	st.Shards[0].InSync, st.Shards[0].Syncing = []topology.MemberNumber{3}, []topology.MemberNumber{2}
 	st.Shards[1].InSync = []topology.MemberNumber{2}
+	st.Sync.Replacing, st.Sync.ETA = 1, testTime+5000
 	for maxMemory, want := range map[int64]string{
 		200: "node-2 (1, replacement, syncing), node-3 (1)",
 		100: "node-2 (1, replacement, waiting, may not fit), node-3 (1)",
@@ -26,6 +28,10 @@ func TestNodeTableExplainsReplicas(t *testing.T) {
 		reports[1].History.Samples = []stats.Sample{{Values: stats.Values{stats.Memory: 40}}}
 		var out strings.Builder
 		new(statusView).printNodes(&out, st, reports, time.UnixMilli(testTime))
+		showSyncs(&out, &health.Cluster{Status: st, Nodes: reports}, time.UnixMilli(testTime))
+		if strings.Contains(out.String(), "About 5 s left") == strings.Contains(want, "waiting") {
+			t.Errorf("want an estimate only if no replica is waiting:\n%s", out.String())
+		}
 		if !strings.Contains(out.String(), want) || !strings.Contains(out.String(), "up, no recent report\n") {
 			t.Errorf("want %q, and no recent report from node-3:\n%s", want, out.String())
 		}

@@ -82,7 +82,8 @@ func movesOf(st *control.ClusterStatus) (jobs []stats.Job) {
 
 // replicationTasks returns the tasks that summarize the full syncs of all nodes. They never count as stalled, because
 // one shard can take long, and each node's own job shows whether it makes progress.
-func (t *taskTracker) replicationTasks(st *control.ClusterStatus, now time.Time) []task {
+func (t *taskTracker) replicationTasks(c *health.Cluster, now time.Time) []task {
+	st := c.Status
 	jobs := slices.DeleteFunc([]stats.Job{
 		{Name: "Repair", Reason: "Copying under-replicated shards to new replicas", Left: int64(st.Sync.Repairing)},
 		{Name: "Move replicas", Reason: "The old replicas stay until the new ones are in sync",
@@ -92,7 +93,9 @@ func (t *taskTracker) replicationTasks(st *control.ClusterStatus, now time.Time)
 	for i, j := range jobs {
 		p := t.jobs[j.Name+j.Reason]
 		tasks[i].Progress = fmt.Sprintf("%d of %s", p.total-p.left, health.Plural(fmt.Sprint(p.total), "shard"))
-		if st.Sync.ETA != 0 {
+		if c.SyncWaitsForMemory() {
+			tasks[i].SecondsLeft = -1
+		} else if st.Sync.ETA != 0 {
 			tasks[i].SecondsLeft = max(time.UnixMilli(st.Sync.ETA).Sub(now).Seconds(), 1)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/gateway/admin/health"
 	"github.com/troupedb/troupe/gateway/control"
 )
 
@@ -52,10 +53,17 @@ func TestRepairTask(t *testing.T) {
 	var tracker taskTracker
 	st, now := &control.ClusterStatus{}, time.UnixMilli(1_000_000)
 	st.Sync.Repairing = 8
-	tracker.replicationTasks(st, now)
+	c := &health.Cluster{Status: st}
+	tracker.replicationTasks(c, now)
 	st.Sync.Repairing, st.Sync.ETA = 6, now.Add(10*time.Second).UnixMilli()
-	got := tracker.replicationTasks(st, now.Add(time.Second))
+	got := tracker.replicationTasks(c, now.Add(time.Second))
 	if len(got) != 1 || got[0].Name != "Repair" || got[0].Progress != "2 of 8 shards" || got[0].SecondsLeft != 9 {
 		t.Errorf("got %+v", got)
+	}
+	st.Shards = make([]control.ShardStatus, 1)
+	st.Shards[0].NoRoom = true
+	got = tracker.replicationTasks(c, now.Add(2*time.Second))
+	if got[0].SecondsLeft != -1 {
+		t.Errorf("a repair that waits for memory has an estimate: %+v", got)
 	}
 }

@@ -184,7 +184,7 @@ func (w *watcher) buildView(st *control.ClusterStatus, now time.Time) *view {
 	}
 	v.Baseline, v.Backup = clusterBaseline(c.Nodes), c.Backup()
 	v.Tasks, c.Stalled = w.tasks.update(jobsOf(st, c.Nodes), now)
-	v.Tasks = append(w.syncs.replicationTasks(st, now), v.Tasks...)
+	v.Tasks = append(w.syncs.replicationTasks(&c, now), v.Tasks...)
 	v.StopAdvice[0], v.StopAdvice[1] = health.StopAdvice(&c)
 	v.Second, v.Findings, v.Hot = newSecondStats(&total), health.Evaluate(&c), health.HotKeys(c.Nodes)
 	if reason := w.cfg.Loading.Err(); reason != "" && v.Findings[0].Level == health.Unused {

@@ -54,6 +54,16 @@ func (c *Cluster) crowdedReplicas(shards []*control.ShardStatus) []*control.Node
 	})
 }
 
+// SyncWaitsForMemory reports whether some shard appears to lack a new replica because no memory is free for it. Nobody
+// can say then when the full syncs will end.
+func (c *Cluster) SyncWaitsForMemory() bool {
+	return slices.ContainsFunc(c.Status.Shards, func(s control.ShardStatus) bool {
+		return s.NoRoom || slices.ContainsFunc(s.Syncing, func(replica topology.MemberNumber) bool {
+			return c.ReplicaMayNotFit(s.Primary, replica)
+		})
+	})
+}
+
 // checkMemoryPressure reports nodes that are running out of memory, or that lack the memory for a replacement replica.
 func checkMemoryPressure(c *Cluster) *Finding {
 	found := perNode(checkMemory)(c)
