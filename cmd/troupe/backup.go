@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -40,6 +41,10 @@ func backupCommand() *cobra.Command {
 			switch {
 			case len(args) == 0:
 				return &usageError{c, "backup: expected FILE or a command"}
+			case len(args) == 1 && slices.Contains(guessedBackupCommands, args[0]):
+				return fmt.Errorf("backup: %q is not a command; `troupe cluster status` shows the state of "+
+					"continuous backup, and `troupe backup --help` lists the commands. To save the cluster to a file "+
+					"with this name, pass ./%[1]s", args[0])
 			case len(args) > 1 || isMistypedCommand(args[0]):
 				return argsError(c, args)
 			case isArchiveURL(args[0]):
@@ -55,6 +60,12 @@ func backupCommand() *cobra.Command {
 	node.addFlags(cmd.Flags())
 	cmd.AddCommand(backupListCommand(), backupVerifyCommand())
 	return cmd
+}
+
+// guessedBackupCommands holds words that a user is likely to try as subcommands of `troupe backup`. They are refused as
+// file names, because the user would unknowingly write all keys to the current directory.
+var guessedBackupCommands = []string{
+	"status", "info", "show", "check", "help", "start", "stop", "cancel", "enable", "disable", "create", "restore",
 }
 
 // isMistypedCommand reports whether the argument of `troupe backup` is more likely a subcommand than a file.

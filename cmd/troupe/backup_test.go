@@ -25,6 +25,8 @@ func TestBackupFile(t *testing.T) {
 	expectText(t, "not a regular file", "backup", os.DevNull, "--port", node.port)
 	expectText(t, "did you mean `troupe backup verify`", "backup", "verfy", dir)
 	expectText(t, "did you mean `troupe backup list`", "backup", "lst", "--port", node.port)
+	t.Chdir(dir)
+	expectText(t, "`troupe cluster status ", "backup", "status", "--port", node.port)
 	expectText(t, "rejected the password", "backup", file, "--port", node.port, "--pass", "wrong")
 	if entries, err := os.ReadDir(dir); err != nil || len(entries) != 1 {
 		t.Errorf("the directory has %v (%v)", entries, err)
