@@ -155,6 +155,10 @@ const maxClockDifference = time.Minute
 
 // printRange says which times an archive can be restored to.
 func (r *importRun) printRange(h *restore.History) {
+	if h.Incomplete != nil {
+		r.printf("WARNING: %s.", h.Incomplete)
+		return
+	}
 	age := time.Since(h.Newest().Time)
 	r.printf("Restorable from %s to %s (%s ago).", restore.FormatTime(h.Oldest().Time),
 		restore.FormatTime(h.Newest().Time), formatDuration(max(age, 0)))
@@ -222,6 +226,9 @@ func backupListCommand() *cobra.Command {
 			h, err := r.openArchive(args[0])
 			if err != nil {
 				return printable(err)
+			}
+			if h.Incomplete != nil {
+				return fmt.Errorf("%w. Run `troupe backup verify` to see whether anything can be restored", h.Incomplete)
 			}
 			r.printRange(h)
 			return printable(r.printEvents(h, time.Time{}, limit, "raise --events to see them"))

@@ -191,3 +191,14 @@ func TestDamagedArchive(t *testing.T) {
 	target.restore("is corrupt", dir, "--replace", "--yes")
 	target.expect("2", "INCR", "kept")
 }
+
+func TestListOfStrayPoints(t *testing.T) {
+	dir := t.TempDir()
+	if err := os.CopyFS(filepath.Join(dir, "points"), os.DirFS("testdata/archive-v1/points")); err != nil {
+		t.Fatal(err)
+	}
+	out, err := runCommand(t.Context(), "backup", "list", dir)
+	if err == nil || !strings.Contains(err.Error(), "not a complete archive") || strings.Contains(out, "Restorable") {
+		t.Errorf("got %q and %v", out, err)
+	}
+}

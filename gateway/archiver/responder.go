@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"path/filepath"
 	"slices"
 	"sync"
 	"time"
@@ -348,14 +349,15 @@ func (r *responder) confirm(ctx context.Context, current *round) error {
 	return nil
 }
 
-// verifyInterval is how often a node checks that it sees the archive. A shared directory can be unmounted at any time,
-// and the node would then write to its own disk.
+// verifyInterval is how often a node checks that it sees an archive in a bucket, where each request has a price. It
+// checks a directory in every round, because that can be unmounted at any time, and the node would then write to its
+// own disk.
 const verifyInterval = 10 * time.Second
 
 func (r *responder) verifyTarget(ctx context.Context, t *target) error {
 	now := r.svc.opts.Clock.Elapsed()
 	r.mu.Lock()
-	fresh := t.verifiedAt != 0 && now-t.verifiedAt < verifyInterval
+	fresh := !filepath.IsAbs(t.url) && t.verifiedAt != 0 && now-t.verifiedAt < verifyInterval
 	r.mu.Unlock()
 	if fresh {
 		return nil

@@ -86,12 +86,12 @@ func TestArchiveDisappears(t *testing.T) {
 		f := startSimulated(t, store)
 		f.Expect("SET k 1", "+OK")
 		f.awaitKey("k")
-		for range 2 { // The node writes to the empty store until it next verifies the archive's ID.
-			for _, name := range store.Names() {
-				_ = store.Delete(t.Context(), name) // A store in memory does not fail.
-			}
-			time.Sleep(time.Minute)
+		synctest.Wait()
+		for _, name := range store.Names() {
+			_ = store.Delete(t.Context(), name) // A store in memory does not fail.
 		}
+		f.Expect("SET k 2", "+OK")
+		time.Sleep(2 * time.Minute)
 		if st := f.node.Archiver.Status(); st.Condition != rounds.Failing || len(store.Names()) > 0 {
 			t.Fatalf("the status is %+v, and the store has %q", st, store.Names())
 		}

@@ -76,7 +76,9 @@ func (c *Console) readArchive(ctx context.Context) (*archiveView, error) {
 	}
 	events, err := h.Events(ctx, time.Time{}, maxArchiveEvents)
 	v := &archiveView{Oldest: h.Oldest().Time, Newest: h.Newest().Time, Events: events.List}
-	if len(h.Damaged) > 0 {
+	if h.Incomplete != nil {
+		v.Damage = h.Incomplete.Error()
+	} else if len(h.Damaged) > 0 {
 		v.Damage = restore.Printable(h.Damaged[0].Error())
 	} else if events.Damaged != nil {
 		v.Damage = restore.Printable(events.Damaged.Error())

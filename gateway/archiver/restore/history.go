@@ -25,6 +25,9 @@ type History struct {
 	Latest *archive.Manifest
 	// Damaged holds the errors of the manifests after Latest, newest first.
 	Damaged []*archive.ObjectError
+	// Incomplete is not nil if the archive's ID is missing. Latest may then describe objects that are elsewhere. Open
+	// still succeeds, because a restore does not need the ID.
+	Incomplete error
 }
 
 // maxDamagedManifests is the number of damaged manifests that a search skips before it gives up.
@@ -32,6 +35,9 @@ const maxDamagedManifests = 1000
 
 // ErrNoArchive means that a store has neither a manifest nor an archive's ID.
 var ErrNoArchive = errors.New("there is no archive at this location")
+
+var errIncomplete = errors.New(`this is not a complete archive, because "troupe-archive" is missing; the archive may ` +
+	"have been moved, unmounted or deleted while the cluster was writing to it")
 
 // Open finds the newest intact manifest in a store. It fails if there is none, or if no point is restorable.
 func Open(ctx context.Context, store objectstore.Store) (*History, error) {
@@ -50,13 +56,16 @@ func Open(ctx context.Context, store objectstore.Store) (*History, error) {
 		}
 		h.Damaged = append(h.Damaged, damage)
 	}
+	if _, err := h.archive.ID(ctx); errors.Is(err, fs.ErrNotExist) {
+		h.Incomplete = errIncomplete
+	}
 	if h.Latest != nil && h.Oldest().Number > 0 {
 		return h, nil
 	}
 	if len(h.Damaged) > 0 {
 		return nil, fmt.Errorf("no intact restore point was found: %w", h.Damaged[0])
 	}
-	if _, err := h.archive.ID(ctx); h.Latest == nil && errors.Is(err, fs.ErrNotExist) {
+	if h.Latest == nil && h.Incomplete != nil {
 		return nil, ErrNoArchive
 	}
 	return nil, fmt.Errorf("the archive has %w yet, because its first base backups have not finished",

@@ -143,7 +143,8 @@ func (a *Archive) createIfEmpty(ctx context.Context) error {
 		return err
 	}
 	if len(names) > 0 && names[len(names)-1] != idName { // Another node may have just created the archive.
-		return fmt.Errorf("the location is neither empty nor an archive: it contains %q but no %q", names[0], idName)
+		return fmt.Errorf("the location is neither empty nor an archive: it contains %q but no %q; move its "+
+			"contents away, or choose another location", names[0], idName)
 	}
 	if err := a.createID(ctx, rand.Uint64()); !errors.Is(err, fs.ErrExist) {
 		return err
