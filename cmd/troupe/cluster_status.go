@@ -93,6 +93,10 @@ func showBackup(w io.Writer, st *control.ClusterStatus, reports []stats.NodeRepo
 	if b == nil {
 		return
 	}
+	if cluster.BackupUnknown(b) {
+		fmt.Fprintln(w, "\nThe state of backups is unknown without quorum. `troupe backup list` still works.")
+		return
+	}
 	if b.State == stats.BackupFenced && st.Standby != nil {
 		fmt.Fprintf(w, "\nBackups to %s begin about a minute after this standby is promoted.\n", b.URL)
 		return

@@ -34,6 +34,8 @@ type view struct {
 	ReplicationFactor int                   `json:"replication_factor"`
 	Limit             int64                 `json:"memory_limit"` // total memory limit of all nodes, in bytes
 	Backup            *stats.Backup         `json:"backup"`       // nil if backups are off
+	// BackupUnknown is true if Backup must not be shown, because the nodes cannot know the state of backups.
+	BackupUnknown bool `json:"backup_unknown"`
 	// Headroom says how much more data the cluster can hold. It is empty if that is unknown.
 	Headroom string        `json:"headroom"`
 	Commands shellCommands `json:"commands"`
@@ -183,6 +185,7 @@ func (w *watcher) buildView(st *control.ClusterStatus, now time.Time) *view {
 		s.ShardReplicas = st.Shards[i].ShardReplicas
 	}
 	v.Baseline, v.Backup = clusterBaseline(c.Nodes), c.Backup()
+	v.BackupUnknown = len(c.Nodes) == 0 || c.BackupUnknown(v.Backup)
 	v.Tasks, c.Stalled = w.tasks.update(jobsOf(st, c.Nodes), now)
 	v.Tasks = append(w.syncs.replicationTasks(&c, now), v.Tasks...)
 	v.StopAdvice[0], v.StopAdvice[1] = health.StopAdvice(&c)

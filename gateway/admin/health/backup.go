@@ -26,6 +26,12 @@ func (c *Cluster) Backup() *stats.Backup {
 	return c.withNodeReason(*best)
 }
 
+// BackupUnknown reports whether b, which may be nil, says nothing about the cluster's backups. A node that has started
+// without quorum has not heard of any restore point, and may not know that backups are on.
+func (c *Cluster) BackupUnknown(b *stats.Backup) bool {
+	return !c.Status.Quorum && (b == nil || b.Point == 0)
+}
+
 // withNodeReason adds to b what only one node knows, such as why its base backup has failed.
 func (c *Cluster) withNodeReason(b stats.Backup) *stats.Backup {
 	for i := range c.Nodes {
@@ -42,7 +48,7 @@ func (c *Cluster) withNodeReason(b stats.Backup) *stats.Backup {
 // checkBackup reports backups that have stopped. A fenced cluster is usually behind too, but raises only one alert.
 func checkBackup(c *Cluster) *Finding {
 	b := c.Backup()
-	if b == nil {
+	if b == nil || c.BackupUnknown(b) {
 		return nil
 	}
 	age := FormatSeconds(b.AgeMillis / 1000)

@@ -89,7 +89,13 @@ function summarize(backup) {
 }
 
 export function Backups() {
-  const { backup } = view.value
+  const { backup, backup_unknown: unknown } = view.value
+  if (unknown) {
+    return html`
+      <${ScreenHeader} summary="The state of backups is unknown."
+        hint="The command troupe backup list reads an archive without the cluster"/>
+      <${AuditLog}/>`
+  }
   const hint = backup ? `Backups are ${backup.state}${backup.reason ? ': ' + backup.reason : ''}` :
     'With a directory or an S3 bucket, the cluster can be restored to any point in time'
   return html`

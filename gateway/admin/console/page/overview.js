@@ -92,6 +92,7 @@ const TaskSummary = ({ task }) => html`
   </div>`
 
 function BackupSummary({ backup }) {
+  if (view.value.backup_unknown) return html`<p class="muted">The state of backups is unknown.</p>`
   if (!backup) return html`<p class="muted">Backups are off. Set <code>backup-url</code> to turn them on.</p>`
   const { url, state, reason, point, age_ms } = backup
   return html`
