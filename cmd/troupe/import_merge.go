@@ -41,6 +41,8 @@ const verifyProgressKeys = 100_000
 var errMergeSource = errors.New("only RDB files can be merged into a cluster; an AOF or a server can only replace " +
 	"all keys")
 
+var errClusterFull = errors.New("the cluster has reached maxmemory")
+
 // mergeFlags holds the flags of `troupe import` that select a merge.
 type mergeFlags struct {
 	merge, overwrite bool
@@ -112,7 +114,11 @@ func (r *importRun) mergeFiles(paths []string, flags mergeFlags, confirm func() 
 	}
 	m.began, m.evictedBefore = time.Now(), m.evictedKeys()
 	for _, path := range paths {
-		if err := m.load(path); err != nil {
+		switch err := m.load(path); {
+		case errors.Is(err, errClusterFull):
+			return fmt.Errorf("%w\nThe merge is incomplete. Raise maxmemory, add nodes or delete keys, and then run "+
+				"the same command again", err)
+		case err != nil:
 			return fmt.Errorf("%w\nThe merge is incomplete. Run the same command again to finish it", err)
 		}
 	}
@@ -199,6 +205,8 @@ func (m *mergeRun) load(path string) error {
 		}
 		if _, err := m.node.call(args...); err == nil {
 			m.libraries++
+		} else if strings.HasPrefix(err.Error(), "OOM ") {
+			return fmt.Errorf("cannot load a function library of %s: %w", path, errClusterFull)
 		} else if m.overwrite || !strings.HasSuffix(err.Error(), "already exists") {
 			return fmt.Errorf("cannot load a function library of %s: %w", path, err)
 		}
@@ -238,6 +246,8 @@ func (m *mergeRun) flush() error {
 	conn := m.node.conn
 	defer context.AfterFunc(m.ctx, func() { _ = conn.Close() })()
 	sendErr := conn.SendRaw(m.batch) // After a failure, the node may still have replied with the reason.
+
+	var refused []string
 	for _, key := range m.pending {
 		switch v, err := conn.Read(replyTimeout); {
 		case err != nil:
@@ -247,15 +257,46 @@ func (m *mergeRun) flush() error {
 			m.written++
 		case strings.HasPrefix(string(v.Text), "BUSYKEY "):
 			m.kept++
+		case strings.HasPrefix(string(v.Text), "OOM "):
+			refused = append(refused, key)
 		default:
 			return fmt.Errorf("cannot restore the key %s: %w",
 				client.Quote([]byte(key)), m.node.explainError(string(v.Text)))
 		}
 	}
+	if err := m.keepExisting(refused); err != nil {
+		return cmp.Or(context.Cause(m.ctx), err)
+	}
 	m.batch, m.pending = m.batch[:0], m.pending[:0]
 	done := m.written + m.kept
 	m.progress(fmt.Sprintf("Merged %s of %s.%s", formatCount(done), formatKeys(m.total),
 		timeLeft(m.began, done, m.total)))
+	return nil
+}
+
+// keepExisting counts the keys that were refused for lack of memory as kept, and fails if one of them had to be
+// written. A full node refuses RESTORE before it checks whether the key exists.
+func (m *mergeRun) keepExisting(refused []string) error {
+	if len(refused) == 0 {
+		return nil
+	}
+	var batch []byte
+	for _, key := range refused {
+		batch = append(batch, client.Command([]byte("EXISTS"), []byte(key))...)
+	}
+	if err := m.node.conn.SendRaw(batch); err != nil {
+		return err
+	}
+	for _, key := range refused {
+		v, err := m.node.conn.Read(replyTimeout)
+		if err != nil {
+			return err
+		}
+		if m.overwrite || string(v.Text) != "1" {
+			return fmt.Errorf("cannot restore the key %s: %w", client.Quote([]byte(key)), errClusterFull)
+		}
+		m.kept++
+	}
 	return nil
 }
 

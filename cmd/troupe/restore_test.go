@@ -202,3 +202,19 @@ func TestListOfStrayPoints(t *testing.T) {
 		t.Errorf("got %q and %v", out, err)
 	}
 }
+
+func TestRestoreIntoFullCluster(t *testing.T) {
+	node, file := newTestNode(t, 2, nil), filepath.Join(t.TempDir(), "dump.rdb")
+	node.expect("", "EVAL", "for i = 1, 200 do redis.call('SET', i, string.rep('x', 100000)) end", "0")
+	expectText(t, "Saved 200 keys", "backup", file, "--port", node.port)
+	node.expect("OK", "CONFIG", "SET", "maxmemory", "10mb", "maxmemory-policy", "noeviction")
+	for began := time.Now(); time.Since(began) < testTimeout; time.Sleep(10 * time.Millisecond) {
+		if _, err := node.conn.call("SET", "probe", "1"); err != nil {
+			break
+		}
+	}
+	node.restore("200 keys already existed", file, "--merge")
+	node.restore("Raise maxmemory", file, "--overwrite", "--yes")
+	node.expect("1", "DEL", "7")
+	node.restore(`"7": the cluster has reached maxmemory`, file, "--merge")
+}
