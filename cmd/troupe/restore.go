@@ -290,6 +290,11 @@ func (r *restoreRun) load(path string) error {
 		check = confirmed
 	}
 	st, err := r.loadFiles([]string{path}, confirmed, check)
+	if err != nil && strings.Contains(err.Error(), "does not fit within maxmemory") { // It arrives as text.
+		return fmt.Errorf("%w\nA restore needs free memory on every node, so even the backup of a full cluster may "+
+			"not fit that cluster. Raise the limit with CONFIG SET maxmemory until the restore has finished, or pass "+
+			"--merge instead to add as many missing keys as fit", err)
+	}
 	if err == nil {
 		r.printf("Restored %s in %s.", formatKeys(st.Keys), formatDuration(time.Since(began)))
 	}

@@ -217,4 +217,5 @@ func TestRestoreIntoFullCluster(t *testing.T) {
 	node.restore("Raise maxmemory", file, "--overwrite", "--yes")
 	node.expect("1", "DEL", "7")
 	node.restore(`"7": the cluster has reached maxmemory`, file, "--merge")
+	newTestNode(t, 2, map[string]string{"maxmemory": "1mb"}).restore("Raise the limit with CONFIG SET", file)
 }
