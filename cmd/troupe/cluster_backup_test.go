@@ -98,3 +98,13 @@ func TestBackupStateWithoutQuorum(t *testing.T) {
 		}
 	}
 }
+
+func TestUnsetChecksBackupURL(t *testing.T) {
+	node := servertest.Start(t, func(cfg *server.Config) {
+		cfg.Settings = map[string]string{"backup-url": "/dev/null/archive"}
+	})
+	c := servertest.Dial(t, node)
+	c.Expect("CONFIG SET backup-url "+t.TempDir(), "+OK")
+	node.Server.Membership.SetJoined(&fakeCluster{st: &control.ClusterStatus{}})
+	c.Match("TROUPE UNSET backup-url", "^-ERR backup-url cannot be unset.* /dev/null/archive")
+}

@@ -3,9 +3,11 @@ package configcmd
 import (
 	"cmp"
 	"context"
+	"slices"
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/commands/internal/handler"
+	"github.com/troupedb/troupe/gateway/config"
 	"github.com/troupedb/troupe/gateway/peer"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/version"
@@ -29,21 +31,49 @@ var TroupeUnsetSpec = command.Spec{
 	},
 }
 
-// troupeUnset implements TROUPE UNSET. Like CONFIG SET, it replies once all nodes have applied the change.
+// troupeUnset implements TROUPE UNSET. Like CONFIG SET, it changes backup-url only to a store that is usable.
 func (h *handlers) troupeUnset(s *session.Session, r *session.LocalCall) {
 	names, invalid := h.settings.Removable(r.Args[2:])
 	for _, name := range names {
 		invalid = cmp.Or(invalid, checkBackupAccess(s, name))
 	}
-	catalog := s.Server.Membership.Cluster()
 	switch {
 	case invalid != "":
 		r.Out.Error(invalid)
 		return
-	case catalog == nil:
+	case s.Server.Membership.Cluster() == nil:
 		r.Out.Error("ERR this node is isolated, so CONFIG SET lasts only until it restarts")
 		return
 	}
+	url := h.ownBackupURL()
+	if url == "" || !slices.Contains(names, config.BackupURL) {
+		h.unset(s, r, names)
+		return
+	}
+	check := func(done func(any)) { go func() { done(h.backups.CheckURL(url)) }() }
+	r.Async(s, check, func(r *session.LocalCall, v any) {
+		if err, failed := v.(error); failed {
+			r.Out.Error(reply.Error("ERR backup-url cannot be unset, because this node's own value is unusable: " +
+				handler.OneLine([]byte(url+": "+err.Error()))))
+			return
+		}
+		h.unset(s, r, names)
+	})
+}
+
+// ownBackupURL returns the backup-url from this node's flags or file, or "" if that value is already in force.
+func (h *handlers) ownBackupURL() string {
+	for _, o := range h.settings.Origins() {
+		if o.Name == config.BackupURL && o.Own != o.Value {
+			return o.Own
+		}
+	}
+	return ""
+}
+
+// unset removes overrides from the catalog, and replies once all nodes have applied the change.
+func (h *handlers) unset(s *session.Session, r *session.LocalCall, names []string) {
+	catalog := s.Server.Membership.Cluster()
 	unset := func(ctx context.Context) error { return catalog.UnsetSettings(ctx, names...) }
 	handler.RunCatalogOp(s, r, handler.CatalogTimeout, unset, func(r *session.LocalCall, err error) {
 		if err != nil {
