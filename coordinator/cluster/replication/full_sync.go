@@ -147,6 +147,9 @@ func (r *remoteReplica) send(ctx, snapshotCtx context.Context, l *replicaLink, s
 	}
 	defer mgr.outgoing.release(l)
 	if err := r.requestFullSync(ctx, l, next); err != nil {
+		if errors.Is(err, primary.ErrFull) { // The speed so far does not say when the sync will end.
+			r.progress.Store(nil)
+		}
 		return err
 	}
 	progress, h, began := r.startProgress(shards), mgr.opts.Shards.Get(next.Number), time.Now()

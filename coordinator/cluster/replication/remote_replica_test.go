@@ -537,3 +537,25 @@ func TestSyncSlotsDoNotPromiseMemoryTwice(t *testing.T) {
 		t.Errorf("got %v", got)
 	}
 }
+
+// A full sync that waits for memory must not be extrapolated as if it were still sending.
+func TestFullSyncWithoutMemoryReportsNoProgress(t *testing.T) {
+	var source atomic.Pointer[Manager]
+	hasSentOne := func() bool { return source.Load() != nil && source.Load().counters.fullSyncs.Load() > 0 }
+	var refused atomic.Bool
+	p := newPair(t, 1, func(o *Options) {
+		o.Memory.Headroom = func() int64 {
+			if hasSentOne() {
+				refused.Store(true)
+				return 0
+			}
+			return math.MaxInt64
+		}
+	})
+	source.Store(p.primary)
+	p.work(1000)
+	p.primary.ApplyTopology(p.topo.Load())
+	p.workUntil("the progress to be withdrawn", func() bool {
+		return refused.Load() && len(p.primary.SyncProgress()) == 0
+	})
+}
