@@ -18,6 +18,9 @@ const (
 	// stuckLeaveTimeout is how long a leave may make no progress, although the catalog works and moves may be running.
 	// It does not apply to a node that has shards but no disk, because that node would lose data by giving up.
 	stuckLeaveTimeout = 30 * time.Second
+	// replacementTimeout is how long a node without shards or a disk waits for the replicas that it holds to be
+	// replaced. It is long enough for a failover, in case their primary has just failed.
+	replacementTimeout = 5 * time.Second
 	// successorGrace is how long a node continues once no member is worth waiting for. When all members leave at once,
 	// that lets the proposals in flight finish.
 	successorGrace = 100 * time.Millisecond
@@ -59,6 +62,16 @@ func (v *leaveView) hasShards() bool { return v.topo.Self != 0 && shardCount(v.t
 // hasData reports whether the cluster would lose a shard if the node were removed now.
 func (v *leaveView) hasData() bool { return v.hasShards() || v.failoverPending }
 
+// isBeingReplaced reports whether the node holds a replica of a primary that stays, and another member is about to
+// take its place.
+func (v *leaveView) isBeingReplaced() bool {
+	return slices.ContainsFunc(v.topo.Assignments, func(a topology.Assignment) bool {
+		isPending := func(n topology.MemberNumber) bool { return n == v.topo.Self || !a.InSync.Contains(n) }
+		return a.InSync.Contains(v.topo.Self) && v.topo.Member(a.Primary).State == topology.Up &&
+			a.Wanted.Filter(isPending).Len() > 0
+	})
+}
+
 // leaveMachine decides the steps of one leave. It is deterministic. Its driver starts the operation of each state that
 // the machine enters, if the state has one, and passes the result to finish. At most one operation runs at a time,
 // because a state with an operation ends only through finish or by giving up.
@@ -73,6 +86,7 @@ type leaveMachine struct {
 	began       time.Time
 	leasedUntil time.Time
 	idleSince   time.Time // since when the node has had shards while none was moving; zero otherwise
+	emptySince  time.Time // since when the node has been draining without shards; zero otherwise
 	aloneSince  time.Time // since when no member has been worth waiting for; zero otherwise
 	progress    leaveProgress
 }
@@ -108,12 +122,14 @@ func (m *leaveMachine) finish(err error, v *leaveView) {
 // observe advances the machine. The driver must call it again when the catalog, Raft's status or gossip changes, and at
 // the latest at the returned time.
 func (m *leaveMachine) observe(v *leaveView) (next time.Time) {
+	m.emptySince = heldSince(m.emptySince, m.state == leaveDraining && !v.hasShards(), v.now)
+	awaitsReplacement := !m.hasDisk && v.isBeingReplaced() && v.now.Sub(m.emptySince) < replacementTimeout
 	switch {
 	case m.state == leaveEnded:
 		return next
 	case m.state == leaveRefused && v.topo.Epoch != m.markEpoch:
 		m.state, m.markEpoch = leaveMarking, v.topo.Epoch
-	case m.state == leaveDraining && !v.hasData() && !v.isVoter:
+	case m.state == leaveDraining && !v.hasData() && !v.isVoter && !awaitsReplacement:
 		m.state = leaveDisconnecting
 	case m.state == leaveDraining && m.savesData && mustStay(v.topo):
 		m.state = leaveStaying

@@ -59,6 +59,29 @@ func TestLeaveStates(t *testing.T) {
 	}
 }
 
+// A node without a disk must not leave at once with a replica, because its primary may just have failed.
+func TestLeaveWaitsForReplacement(t *testing.T) {
+	for name, event := range map[string]func(*leaveView){
+		"replaced":  func(v *leaveView) { v.topo.Assignments[0].InSync = topology.NewMemberSet(2, 3) },
+		"timed out": func(v *leaveView) { v.now = v.now.Add(replacementTimeout) },
+	} {
+		v := leavingView()
+		v.isVoter = false
+		v.topo.Assignments[0] = topology.Assignment{
+			Primary: 2, InSync: topology.NewMemberSet(2, 1), Wanted: topology.NewMemberSet(3),
+		}
+		m := newLeaveMachine(false, false, v)
+		m.finish(nil, v)
+		m.observe(v)
+		before := m.state
+		event(v)
+		m.observe(v)
+		if before != leaveDraining || m.state != leaveDisconnecting {
+			t.Errorf("%s: state %d, and then %d", name, before, m.state)
+		}
+	}
+}
+
 // TestLeaveDeadlines verifies when the state machine gives up. It calls observe only at the times that the state
 // machine requests.
 func TestLeaveDeadlines(t *testing.T) {

@@ -59,7 +59,8 @@ type Reporter interface {
 	DurableOffset() uint64
 	// UnusableReplicas returns the members that this node has recently found to be unreachable or full.
 	UnusableReplicas() []topology.MemberNumber
-	// FailoverPending reports whether this node has the only replica of a shard whose primary appears to have failed.
+	// FailoverPending reports whether this node may have the last replica of a shard whose primary appears to have
+	// failed.
 	FailoverPending() bool
 }
 

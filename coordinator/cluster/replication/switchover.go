@@ -161,14 +161,15 @@ func (mgr *Manager) HealthyReplicas() (healthy []topology.MemberNumber, err erro
 	return healthy, nil
 }
 
-// FailoverPending reports whether this node may be about to be promoted, because it is the only in-sync replica of a
-// shard whose primary appears to have failed.
+// FailoverPending reports whether this node may be about to be promoted, because a shard's primary appears to have
+// failed, and any other in-sync replica of the shard is leaving or down.
 func (mgr *Manager) FailoverPending() bool {
 	topo := mgr.opts.Topology.Load()
+	isSelfOrStays := func(n topology.MemberNumber) bool { return n == topo.Self || topo.Member(n).State == topology.Up }
 	return slices.ContainsFunc(mgr.inSyncReplicas(topo), func(replica *localReplica) bool {
 		n := replica.primary.Member
 		hasOnlyThisReplica := func(a topology.Assignment) bool {
-			return a.Primary == n && topo.RunningReplicas(&a) == topology.NewMemberSet(topo.Self)
+			return a.Primary == n && topo.RunningReplicas(&a).Filter(isSelfOrStays) == topology.NewMemberSet(topo.Self)
 		}
 		return (replica.disconnectedFor(0) || mgr.opts.Suspected(n) || topo.Member(n).State == topology.Down) &&
 			topo.CanFailOver(n) && slices.ContainsFunc(topo.Assignments, hasOnlyThisReplica)
