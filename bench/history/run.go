@@ -165,7 +165,13 @@ func (r *Run) Finish(ctx context.Context) (*History, error) {
 const maxExtraTurns = 100
 
 // awaitProgress gives every workload a chance to complete a write, so that a run does not fail merely for being short.
+// It leaves half of the time for the final reads, because a workload whose keys were lost may never write again.
 func (r *Run) awaitProgress(ctx context.Context) {
+	if deadline, ok := ctx.Deadline(); ok {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, time.Until(deadline)/2)
+		defer cancel()
+	}
 	for _, name := range r.options.Workloads {
 		p := r.progress[name]
 		limit := p.turns.Load() + maxExtraTurns
