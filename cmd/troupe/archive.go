@@ -228,7 +228,8 @@ func backupListCommand() *cobra.Command {
 				return printable(err)
 			}
 			if h.Incomplete != nil {
-				return fmt.Errorf("%w. Run `troupe backup verify` to see whether anything can be restored", h.Incomplete)
+				return fmt.Errorf("%w. Run `troupe backup verify` to see whether anything can be restored",
+					h.Incomplete)
 			}
 			r.printRange(h)
 			return printable(r.printEvents(h, time.Time{}, limit, "raise --events to see them"))
