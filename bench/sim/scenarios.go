@@ -386,7 +386,8 @@ var baseScenarios = []*Scenario{
 		clients: 2, faultCount: 1,
 	},
 	{
-		Name: "disk-lost-after-failover", Nodes: []int{3, 4}, ReplicationFactor: 3, Sync: "everysec",
+		// With more nodes, the promoted node's link to the other replica can be newer than the recovery point.
+		Name: "disk-lost-after-failover", Nodes: []int{3}, ReplicationFactor: 3, Sync: "everysec",
 		faults: []fault{losePromotedDiskInBlackout}, faultCount: 1,
 	},
 	{
