@@ -1,10 +1,14 @@
 package main
 
 import (
+	"bufio"
+	"bytes"
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"slices"
 	"strings"
@@ -29,9 +33,9 @@ func backupCommand() *cobra.Command {
 		Use:   "backup FILE",
 		Short: "Save the cluster to an RDB file, or inspect a continuous backup",
 		Long: "Saves the keys and functions of all nodes at one point in time to the local RDB file FILE, which " +
-			"redis-server can read. The cluster stays online. An existing file is replaced only once the new one " +
-			"has been verified. The node that you connect to needs free disk space for twice the size of the " +
-			"data.\n\n" +
+			"redis-server can read. The cluster stays online. An existing RDB file is replaced only once the new " +
+			"one has been verified, and never loses its keys to an empty backup. The node that you connect to needs " +
+			"free disk space for twice the size of the data.\n\n" +
 			"For regular backups, give the nodes --backup-url instead. They then back up continuously, and the " +
 			"commands below inspect their archive.",
 		Example: "  troupe backup dump.rdb\n  troupe backup list /mnt/backups",
@@ -87,6 +91,9 @@ func (b *backupRun) run(path string) error {
 		if err == nil {
 			keys, err = copyRDB(file, snapshot)
 		}
+		if err == nil {
+			err = checkReplaceable(path, keys)
+		}
 		return cmp.Or(b.ctx.Err(), err)
 	}); err != nil {
 		b.clearProgress()
@@ -131,6 +138,34 @@ func (b *backupRun) requestSnapshot() (_ io.Reader, err error) {
 		return nil, snapshotError(b.node.addr(), b.st, err)
 	}
 	return io.TeeReader(file, &downloadProgress{b.progress, time.Now(), 0, size}), nil
+}
+
+// checkReplaceable returns an error if replacing the file at path with a backup of the given number of keys is probably
+// a mistake, such as typing `backup` for `restore` on a new cluster.
+func checkReplaceable(path string, keys int) error {
+	old, err := os.Open(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	defer old.Close()
+	r := bufio.NewReader(old)
+	start, _ := r.Peek(len("VALKEY")) // A shorter file is judged by what it has.
+	switch {
+	case len(start) == 0:
+		return nil
+	case !bytes.HasPrefix(start, []byte("REDIS")) && string(start) != "VALKEY":
+		return fmt.Errorf("%s exists and is not an RDB file; choose another name, or delete it first",
+			terminal.Quote(path))
+	case keys > 0:
+		return nil
+	}
+	if oldKeys, err := copyRDB(io.Discard, r); err == nil && oldKeys == 0 {
+		return nil
+	}
+	return fmt.Errorf("the cluster is empty, so %s was not replaced; to load that file, use `troupe restore`, and to "+
+		"replace it, delete it first", terminal.Quote(path))
 }
 
 // copyRDB copies an RDB file and returns its number of keys. It fails unless the whole file can be decoded.

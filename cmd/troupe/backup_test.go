@@ -34,7 +34,14 @@ func TestBackupFile(t *testing.T) {
 	node.restore("the cluster is not empty", file)
 	node.expect("1", "DEL", "a")
 	node.restore("Added 1 key", file, "--merge")
-	newTestNode(t, 3, nil).restore("Restored 2 keys", file)
+	empty := newTestNode(t, 3, nil)
+	expectText(t, "the cluster is empty", "backup", file, "--port", empty.port)
+	empty.restore("Restored 2 keys", file)
+	other := filepath.Join(dir, "identity")
+	if err := os.WriteFile(other, []byte("something else"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	expectText(t, "is not an RDB file", "backup", other, "--port", node.port)
 }
 
 func TestSnapshotErrorAdvice(t *testing.T) {
