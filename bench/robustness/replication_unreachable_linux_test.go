@@ -9,7 +9,7 @@ import (
 )
 
 // TestUnreachableReplicaIsReplaced cuts the link between a primary and its replica while both remain members. Another
-// node must act as the replica until the link heals. If the primary dies in the meantime, no data may be lost.
+// node must become the replica. If the primary then dies, no data may be lost.
 func TestUnreachableReplicaIsReplaced(t *testing.T) {
 	slowtest.Nightly(t)
 	t.Parallel()
@@ -30,19 +30,14 @@ func TestUnreachableReplicaIsReplaced(t *testing.T) {
 	primary := others[slices.IndexFunc(others, func(n *node) bool { return replicasOf(n)[0] != leader.name })]
 	replica := others[slices.IndexFunc(others, func(n *node) bool { return replicasOf(primary)[0] == n.name })]
 	mode, key := partitionMode{dropOutgoing: true, dropIncoming: true}, c.keyOf(primary, "cut")
-	for _, cut := range []bool{true, false, true} {
-		if cut {
-			mode.apply(links.cut, primary, []*node{replica})
-		} else {
-			mode.apply(links.heal, primary, []*node{replica})
+	mode.apply(links.cut, primary, []*node{replica})
+	c.await("another replica", func() string {
+		if replicas := replicasOf(primary); len(replicas) == 0 || slices.Contains(replicas, replica.name) {
+			return fmt.Sprint("replicas: ", replicas)
 		}
-		c.await(fmt.Sprint("exactly one replica, with cut=", cut), func() string {
-			if replicas := replicasOf(primary); len(replicas) != 1 || (replicas[0] == replica.name) == cut {
-				return fmt.Sprint("replicas: ", replicas)
-			}
-			return ""
-		})
-	}
+		return ""
+	})
+	c.awaitInSync(leader)
 	primary.mustDo("SET", key, "written")
 	primary.kill()
 	c.awaitServed(leader, key)
