@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -94,6 +95,13 @@ func bootstrapConfigs(t testing.TB, n int) (configs []server.Config) {
 		configs = append(configs, cfg)
 	}
 	return configs
+}
+
+// isPlaced reports whether every shard has its final primary and replicas.
+func isPlaced(st *control.ClusterStatus) bool {
+	return len(st.Moves)+len(st.Planned) == 0 && !slices.ContainsFunc(st.Shards, func(s control.ShardStatus) bool {
+		return len(s.Syncing) > 0
+	})
 }
 
 func status(t testing.TB, c *redis.Client) *control.ClusterStatus {

@@ -169,6 +169,7 @@ func TestMaintenanceEvictsNothing(t *testing.T) {
 	}
 	c := clients[0]
 	awaitBalanced(t, nodes[0], 3)
+	eventually(t, "the replicas to be placed", func() bool { return isPlaced(status(t, c)) })
 	setKeys(t, c, keys, 1000)
 	var peak int64
 	eventually(t, "the replicas to be counted", func() bool {

@@ -74,7 +74,7 @@ func startObserved(t *testing.T, n, replicationFactor int) *observedCluster {
 				return false
 			}
 		}
-		return len(st.Nodes) == n && len(st.Voters) == n && len(st.Moves) == 0
+		return len(st.Nodes) == n && len(st.Voters) == n && isPlaced(st)
 	})
 	return c
 }
@@ -169,7 +169,12 @@ func TestStaleReplicaIsPreferredToNothing(t *testing.T) {
 			replica := c.index(c.topologyOf(primary).LocalMember().InSync[0].Member)
 			keys := c.fill(primary)
 
-			resume := sync.OnceFunc(c.nodes[replica].BlockReplication())
+			// The third node is blocked too, because it would otherwise become the new replica at once.
+			resumeFirst, resumeLast := c.nodes[0].BlockReplication(), c.nodes[2].BlockReplication()
+			resume := sync.OnceFunc(func() {
+				resumeFirst()
+				resumeLast()
+			})
 			defer resume()
 			expect(t, c.clients[primary], "OK", "SET", keys[0], "acknowledged after the replica was dropped")
 			c.stops[primary]()
