@@ -228,7 +228,7 @@ func backupListCommand() *cobra.Command {
 				return printable(err)
 			}
 			if h.Incomplete != nil {
-				return fmt.Errorf("%w. Run `troupe backup verify` to see whether anything can be restored",
+				return fmt.Errorf("%w. Run `troupe backup verify URL` to see what can be restored",
 					h.Incomplete)
 			}
 			r.printRange(h)

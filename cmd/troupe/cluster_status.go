@@ -94,7 +94,7 @@ func showBackup(w io.Writer, st *control.ClusterStatus, reports []stats.NodeRepo
 		return
 	}
 	if cluster.BackupUnknown(b) {
-		fmt.Fprintln(w, "\nThe state of backups is unknown without quorum. `troupe backup list` still works.")
+		fmt.Fprintln(w, "\nThe state of backups is unknown without quorum. `troupe backup list URL` still works.")
 		return
 	}
 	if b.State == stats.BackupFenced && st.Standby != nil {
