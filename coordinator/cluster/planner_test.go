@@ -67,7 +67,7 @@ func TestLeasesAreGrantedWhilePlanIsBlocked(t *testing.T) {
 	}
 	g.waitRenewals(follower, 3)
 
-	release() // The blocked plan lacks the follower, so the leader needs another one.
+	release() // The blocked plan lacks the follower, so the leader must plan again.
 	g.waitMove(leader)
 }
 

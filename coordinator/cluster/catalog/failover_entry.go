@@ -232,7 +232,7 @@ func (s *State) reassignShard(sh *shard, f failover, losses *shardLosses) {
 		}
 	}
 	promoted := s.bestSuccessor(sh, f, successors)
-	s.changePrimary(sh, promoted, s.heirs(promoted, successors))
+	s.changePrimary(sh, promoted, s.retainedReplicas(promoted, successors))
 }
 
 // applyFailover gives all shards of a failed incarnation to other members.
@@ -264,9 +264,9 @@ func (s *State) applyFailover(e *troupev1.CatalogFailover) Result {
 	}
 	s.recordShardLosses(losses)
 	// A stale replica may have missed records, so it does not count as holding the primary's data.
-	heirs := append(slices.Sorted(maps.Keys(received)), f.candidates[0].Number)
-	if i := slices.IndexFunc(heirs, failed.waitsFor); i >= 0 {
-		s.transferPrevious(failed, heirs[i])
+	newPrimaries := append(slices.Sorted(maps.Keys(received)), f.candidates[0].Number)
+	if i := slices.IndexFunc(newPrimaries, failed.waitsFor); i >= 0 {
+		s.transferPrevious(failed, newPrimaries[i])
 	} else {
 		s.dropPrevious(failed.Number)
 	}

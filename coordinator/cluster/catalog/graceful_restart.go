@@ -112,7 +112,7 @@ func (s *State) applySwitchover(e *troupev1.CatalogSwitchover) Result {
 		if sh.MoveTarget == target.Number && sh.SplitAt == 0 && !e.GetTemporary() {
 			sh.Wanted = sh.MoveReplicas
 		}
-		sh.inheritSet(target, s.heirs(target, s.copyHolders(sh, primary)))
+		sh.inheritSet(target, s.retainedReplicas(target, s.copyHolders(sh, primary)))
 		sh.Epoch++
 		sh.PreferredPrimary = 0
 		sh.endMove()

@@ -41,9 +41,9 @@ func (sh *shard) inheritSet(primary *Member, holders topology.MemberSet) {
 	sh.Stale = former.Filter(func(n topology.MemberNumber) bool { return !sh.InSync.Contains(n) })
 }
 
-// heirs returns the holders of a copy that can stay in its set when primary takes over. That excludes a holder whose
-// earlier incarnation primary still waits for, because primary is about to drop that member.
-func (s *State) heirs(primary *Member, holders topology.MemberSet) topology.MemberSet {
+// retainedReplicas returns the holders of a shard that can stay in its in-sync set under a new primary. A holder is
+// excluded if the new primary still lists an earlier incarnation of it, because the primary is about to drop it.
+func (s *State) retainedReplicas(primary *Member, holders topology.MemberSet) topology.MemberSet {
 	return holders.Filter(func(n topology.MemberNumber) bool {
 		return !primary.HasRestoredReplica(&s.ByNumber(n).Member)
 	})

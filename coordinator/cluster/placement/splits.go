@@ -70,8 +70,9 @@ func (p *planner) considerTargets(best *choice, child *shard) {
 	}
 }
 
-// halve splits s if it is oversized or hot, and the child has room somewhere. A busy child goes to the least busy node
-// if that evens out the traffic. Any other child stays where it is, unless another place is cheaper.
+// halve splits s if it is oversized or hot, and some node has room for the new shard. The new half of a hot shard goes
+// to the least busy node if that evens out the traffic. Otherwise it stays on the nodes of s, unless a different layout
+// has a lower cost.
 func (p *planner) halve(s *shard) (_ Move, ok bool) {
 	var child *shard
 	var reason Reason
