@@ -57,7 +57,7 @@ func (n *node) accepts() bool { return n.State == topology.Up && !n.Restarting &
 
 // avoids reports whether n cannot send data to other. A restarting node is expected to be unreachable for a while.
 func (n *node) avoids(other *node) bool {
-	return slices.Contains(n.Avoid, other.Number) && !other.Restarting
+	return other != n && slices.Contains(n.Avoid, other.Number) && !other.Restarting
 }
 
 // addToLink adds a shard to the link to a replica, or subtracts it if sign is -1. A link without shards is removed.

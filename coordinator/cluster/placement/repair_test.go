@@ -199,3 +199,14 @@ func TestStartable(t *testing.T) {
 		t.Errorf("a drain waits for a repair: %s", got)
 	}
 }
+
+// TestEvacuationToMemberThatAvoidsItself verifies that a member's Avoid cannot remove it from its own layout.
+func TestEvacuationToMemberThatAvoidsItself(t *testing.T) {
+	m := newModel(t, 1, 1, inZones(2)...)
+	m.Members[0].State = topology.Leaving
+	m.Members[0].Avoid = []topology.MemberNumber{2}
+	m.Members[1].Avoid = []topology.MemberNumber{2}
+	if m.balance(); m.Shards[0].Primary != 2 {
+		t.Errorf("the layout is %s", m.describe())
+	}
+}
