@@ -10,8 +10,9 @@ import (
 
 // Controller timings, in milliseconds on the leader's monotonic clock.
 const (
-	// settleTime is how long membership must be stable before shards are moved to even out the slots. Several nodes
-	// that start in quick succession then cause a single round of moves, and a quick restart causes none.
+	// settleTime is how long the members and their capacities must be stable before shards are moved to even out the
+	// slots. Several nodes that start in quick succession then cause a single round of moves. A quick restart causes
+	// none, and neither does a new maxmemory, which the members report at different times.
 	settleTime = 3000
 	// loadMoveInterval is how long moves that balance traffic wait after any move for load, so that the reported
 	// command rates reflect it.
@@ -119,6 +120,8 @@ func (t Transfer) String() string { return fmt.Sprint("transfer leadership to ",
 type Controller struct {
 	members          []memberState
 	membersChangedAt int64
+	capacities       []int64 // of the members, in bytes
+	settledAt        int64   // when the members and their capacities will have been stable for settleTime
 	lastLoadMoveAt   int64
 	movedForLoad     bool
 	imbalancedSince  int64 // when the plan first contained load-balancing moves; valid if imbalanced is set
@@ -147,7 +150,8 @@ type memberState struct {
 // NewController returns a Controller for a leader whose term starts at now.
 func NewController(now int64) *Controller {
 	return &Controller{
-		membersChangedAt: now, downSince: map[uint64]int64{}, upSince: map[uint64]int64{},
+		membersChangedAt: now, settledAt: now + settleTime,
+		downSince: map[uint64]int64{}, upSince: map[uint64]int64{},
 		nonMemberSince: map[uint64]int64{}, issuedAt: map[string]int64{},
 		moves:  moveHistory{running: map[int]route{}, failedAt: map[route]int64{}},
 		splits: splitTimers{stableSince: now, attempts: map[int]splitAttempt{}},
@@ -191,7 +195,7 @@ func (c *Controller) SetPlan(p *Plan, now int64) { c.plan, c.plannedAt = p, now 
 // Rebalance lets the balancing moves and splits of the next plan start without the usual delays.
 func (c *Controller) Rebalance(now int64) {
 	c.plan = nil
-	c.membersChangedAt = now - settleTime
+	c.settledAt = now
 	c.movedForLoad = false
 	c.imbalanced, c.imbalancedSince = true, now-opsImbalanceTime
 	c.splits.expire(now)
@@ -199,15 +203,19 @@ func (c *Controller) Rebalance(now int64) {
 
 // observe updates the controller's timers from the current state.
 func (c *Controller) observe(s *State, v View) {
-	members := make([]memberState, len(s.members))
+	members, capacities := make([]memberState, len(s.members)), make([]int64, len(s.members))
 	down, up := map[uint64]bool{}, map[uint64]bool{}
 	for i := range s.members {
 		m := &s.members[i]
 		members[i] = memberState{m.Number, m.Incarnation, m.State, m.Zone}
+		capacities[i] = v.Loads.resourcesOf(m.Number).capacity()
 		down[m.RaftID], up[m.Incarnation] = m.State == topology.Down, m.State != topology.Down
 	}
 	if !slices.Equal(members, c.members) {
-		c.members, c.membersChangedAt, c.splits.stableSince = members, v.Now, v.Now
+		c.membersChangedAt = v.Now
+	}
+	if !slices.Equal(members, c.members) || !slices.Equal(capacities, c.capacities) {
+		c.members, c.capacities, c.settledAt, c.splits.stableSince = members, capacities, v.Now+settleTime, v.Now
 	}
 	nonMember := map[uint64]bool{}
 	for _, p := range v.Raft.Peers {

@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/troupedb/troupe/actors/topology"
@@ -32,6 +33,9 @@ type Resources struct {
 	Evicts   bool
 	DiskFull bool
 }
+
+// capacity returns the memory that the member has for data, or 0 if that is unknown.
+func (r Resources) capacity() int64 { return cmp.Or(r.MaxMemory, r.Memory) }
 
 // Loads holds the latest load reports for all shards, on the leader. The zero value is empty. Loads are not part of the
 // replicated state, because they go out of date quickly.

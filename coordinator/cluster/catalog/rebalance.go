@@ -132,7 +132,7 @@ func (c *Controller) trackImbalance(plan []placement.Step, now int64) {
 // wait until membership has been stable for settleTime. Those that balance loads also require a sustained imbalance.
 // Traffic is balanced in rounds, while nothing else is moving, because it must be measured again after a move.
 func (c *Controller) mayBegin(reason placement.Reason, s *State, v View, moving bool) bool {
-	switch settled := !s.paused && v.Now-c.membersChangedAt >= settleTime; reason {
+	switch settled := !s.paused && v.Now >= c.settledAt; reason {
 	case placement.Evacuate, placement.Repair:
 		return true
 	case placement.Even, placement.Layout:

@@ -164,3 +164,20 @@ func TestMovesForCommandRate(t *testing.T) {
 	r.reportOps(1, 1, 50, 50)
 	r.expectNoActions(0, 2*loadMoveInterval)
 }
+
+// TestNewMaxMemoryMovesNothing verifies that no shard moves while only some of the members have reported a new
+// maxmemory, and that shards do move if the capacities stay unequal.
+func TestNewMaxMemoryMovesNothing(t *testing.T) {
+	r := newBalanceTest(t)
+	r.loads.ReportResources(1, Resources{Memory: 4 << 30})
+	r.loads.ReportResources(2, Resources{Memory: 4 << 30})
+	r.expectNoActions(0, 10_000)
+	r.loads.ReportResources(1, Resources{Memory: 4 << 30, MaxMemory: 1 << 30})
+	r.expectNoActions(10_000, 11_000)
+	r.loads.ReportResources(2, Resources{Memory: 4 << 30, MaxMemory: 1 << 30})
+	r.expectNoActions(11_000, 20_000)
+
+	r.loads.ReportResources(2, Resources{Memory: 4 << 30, MaxMemory: 3 << 30})
+	r.expectNoActions(20_000, 20_000+settleTime)
+	r.expectActions(20_000+settleTime, "move shard 2 at epoch 1 from member 1 to member 2: slot_count")
+}
