@@ -212,7 +212,14 @@ func TestMaintenanceEvictsNothing(t *testing.T) {
 
 	fourth[0].Stop()
 	eventually(t, "the failover", func() bool { return do(t, c, "DBSIZE") == fmt.Sprint(keys) })
-	awaitBalanced(t, nodes[0], 3)
+	eventually(t, "the repair", func() bool { // The nodes are too full to reach an exact balance.
+		topo := nodes[0].Coordinator.Shards.Topology.Load()
+		return isPlaced(status(t, c)) && !slices.ContainsFunc(topo.Assignments, func(a topology.Assignment) bool {
+			return a.InSync.Len() != 2 || slices.ContainsFunc(a.InSync.Members(), func(n topology.MemberNumber) bool {
+				return topo.Member(n).Name == "n4"
+			})
+		})
+	})
 	check("after the failover", 600)
 
 	expect(t, c, "OK", "CONFIG", "RESETSTAT")

@@ -1,7 +1,6 @@
 package catalog
 
 import (
-	"cmp"
 	"slices"
 	"strconv"
 
@@ -20,7 +19,7 @@ func (s *State) placementCluster(loads *Loads) placement.Cluster {
 		c.Members = append(c.Members, placement.Member{
 			Number: m.Number, Zone: m.Zone, State: m.State, Restarting: m.Restarting, Persistent: m.DiskID != 0,
 			Forced:   m.forced || m.DiskID == 0, // A member with a disk can keep a shard even if it shuts down.
-			Capacity: cmp.Or(r.MaxMemory, r.Memory), Limit: r.MaxMemory, DiskFull: r.DiskFull,
+			Capacity: r.capacity(), Limit: r.MaxMemory, Evicts: r.Evicts, DiskFull: r.DiskFull,
 			Avoid: loads.unusableBy(m.Number),
 		})
 	}
@@ -64,9 +63,6 @@ func (s *State) planInput(loads *Loads, proposed []proposedMove, history *moveHi
 		m := &in.cluster.Members[i]
 		if m.State == topology.Leaving && !m.Restarting {
 			m.Avoid = slices.Concat(m.Avoid, history.failedTargets(m.Number))
-		}
-		if loads.resourcesOf(m.Number).Evicts {
-			in.evicting = append(in.evicting, m.Number)
 		}
 	}
 	for _, m := range proposed {

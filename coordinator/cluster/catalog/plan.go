@@ -4,7 +4,6 @@ import (
 	"reflect"
 	"slices"
 
-	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/cluster/placement"
 )
 
@@ -23,8 +22,7 @@ const (
 // goroutine may use it. The shards' measurements are estimates, and everything else is called the layout.
 type PlanInput struct {
 	cluster   placement.Cluster
-	evicting  []topology.MemberNumber // the members that evict keys at their limits
-	minOps    int64                   // the setting rebalance-min-ops
+	minOps    int64 // the setting rebalance-min-ops
 	autoSplit bool
 	// reported is set if every shard has been reported since it last changed. It is part of the layout so that no split
 	// is based on earlier reports.
@@ -40,14 +38,7 @@ type Plan struct {
 
 // ComputePlan is a pure function. It is slow in a large cluster, so it must not run under a lock that leases need.
 func ComputePlan(in *PlanInput) *Plan {
-	// A member that evicts keys is always full, and makes room for whatever it must hold.
 	c := in.cluster
-	c.Members = slices.Clone(c.Members)
-	for i := range c.Members {
-		if slices.Contains(in.evicting, c.Members[i].Number) {
-			c.Members[i].Limit = 0
-		}
-	}
 	p := &Plan{input: in, steps: c.Repair()}
 	if len(p.steps) > 0 {
 		return p
@@ -57,8 +48,8 @@ func ComputePlan(in *PlanInput) *Plan {
 	if balanced && in.minOps > 0 {
 		p.steps = c.BalanceOps(in.minOps)
 	}
-	if in.autoSplit { // No keys are evicted for a split, so it respects all limits.
-		p.splits = in.cluster.Splits(balanced)
+	if in.autoSplit {
+		p.splits = c.Splits(balanced)
 	}
 	return p
 }

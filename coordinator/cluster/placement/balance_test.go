@@ -35,6 +35,7 @@ func drawCluster(t *rapid.T) *model {
 		n.Persistent, n.DiskFull = !rarely.Draw(t, "diskless"), rarely.Draw(t, "disk full")
 		n.Forced = rarely.Draw(t, "forced")
 		n.Limit = n.Capacity * rapid.Int64Range(0, 1).Draw(t, "limited")
+		n.Evicts = rarely.Draw(t, "evicts")
 		n.Avoid = rapid.SliceOfN(number, 0, 2).Draw(t, "avoid")
 	}
 	for i := range m.Shards {
@@ -49,7 +50,7 @@ func drawCluster(t *rapid.T) *model {
 
 // totalCost computes the cost of a placement from scratch.
 func totalCost(c Cluster) (sum cost) {
-	p := newBalancer(c)
+	p := newBalancer(c.allowingEviction(crowdedFill))
 	for _, n := range p.leastServing {
 		sum = sum.plus(p.nodeCost(n), 1)
 	}
@@ -115,7 +116,7 @@ func TestPlansAreValid(t *testing.T) {
 					}
 					n := m.Members[number-1]
 					used[number] += s.Load
-					lacksRoom := n.DiskFull || n.Limit > 0 && used[number] > n.Limit
+					lacksRoom := n.DiskFull || n.Limit > 0 && !n.Evicts && used[number] > n.Limit
 					if n.State != topology.Up || lacksRoom && !(forced && number == move.To) {
 						t.Fatalf("%+v gives %d bytes to %+v", move, s.Load, n)
 					}
@@ -275,5 +276,46 @@ func TestOpsBalanceEnds(t *testing.T) {
 	})
 	if exchanges == 0 {
 		t.Error("traffic was never balanced")
+	}
+}
+
+// TestJoinOfCacheNode verifies that a cache is balanced after a join, and that this evicts no keys unless the cache was
+// full before.
+func TestJoinOfCacheNode(t *testing.T) {
+	for shards := 12; shards <= 32; shards++ {
+		joinCache(t, shards, 85)
+		joinCache(t, shards, 100)
+	}
+}
+
+// joinCache adds a fourth member to a cache whose fullest member has used the given percentage of its limit.
+func joinCache(t *testing.T, shards int, percent float64) {
+	members := limited(100, 100, 100, 100)
+	for i := range members {
+		members[i].Evicts = true
+	}
+	m := newModel(t, shards, 2, members[:3]...).balance()
+	_, fullest := m.extremes(held)
+	m.store(int64(percent * mb * 3 / 2 / fullest))
+	m.Members = members
+	for steps := m.Balance(); len(steps) > 0; steps = m.Balance() {
+		used := map[topology.MemberNumber]int64{} // The old copies remain until all steps have finished.
+		for n, u := range m.Usage() {
+			used[n] = u.Bytes()
+		}
+		for _, move := range slices.Concat(steps...) {
+			for _, n := range move.Replicas.With(move.To).Members() {
+				if s := m.Shards[move.Shard]; !s.Holders.Contains(n) {
+					used[n] += s.Load
+				}
+				if percent < 100 && used[n] > 100*mb {
+					t.Fatalf("with %d shards, %+v fills a member to %d bytes", shards, move, used[n])
+				}
+			}
+			m.run([]Step{{move}})
+		}
+	}
+	if _, most := m.extremes(held); most > 1.2 {
+		t.Errorf("with %d shards at %v %%, a member holds %.2f times its share", shards, percent, most)
 	}
 }

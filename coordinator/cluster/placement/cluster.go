@@ -33,6 +33,8 @@ type Member struct {
 	Capacity int64
 	// Limit is the amount of data beyond which the member refuses writes and replicas, or 0 if there is none.
 	Limit int64
+	// Evicts is set if the member evicts keys at its limit instead.
+	Evicts bool
 	// DiskFull is set if the member cannot store more on its disk.
 	DiskFull bool
 	// Avoid lists the members that this member has recently been unable to send data to.
@@ -77,6 +79,19 @@ func (c Cluster) after(steps ...Step) Cluster {
 		s := &c.Shards[m.Shard]
 		s.Primary, s.Replicas = m.To, m.Replicas
 		s.Holders, s.Stale = s.members(), topology.MemberSet{}
+	}
+	return c
+}
+
+// allowingEviction returns the cluster without the limits of the members that evict keys and have used at least the
+// given fraction of their limit.
+func (c Cluster) allowingEviction(minFill float64) Cluster {
+	usage := c.Usage()
+	c.Members = slices.Clone(c.Members)
+	for i := range c.Members {
+		if m := &c.Members[i]; m.Evicts && float64(usage[m.Number].Bytes()) >= minFill*float64(m.Limit) {
+			m.Limit = 0
+		}
 	}
 	return c
 }

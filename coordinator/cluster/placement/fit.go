@@ -20,7 +20,9 @@ type Shortage struct {
 func (c Cluster) CheckDrain(drained ...topology.MemberNumber) *Shortage {
 	c.Members, c.Shards = slices.Clone(c.Members), slices.Clone(c.Shards)
 	for i := range c.Members {
-		if m := &c.Members[i]; slices.Contains(drained, m.Number) {
+		m := &c.Members[i]
+		m.Evicts = false // A drain that needs evictions does not fit.
+		if slices.Contains(drained, m.Number) {
 			m.State, m.Restarting, m.Forced = topology.Leaving, false, false
 		}
 	}

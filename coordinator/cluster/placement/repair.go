@@ -10,7 +10,17 @@ import (
 // Repair returns the moves that cannot wait: those that give a primary to the shards of leaving and removed members,
 // and then those that replace missing, down, leaving and avoided replicas, for the shards with the fewest copies
 // first. It changes no other place, and the caller may skip any of the moves.
-func (c Cluster) Repair() (steps []Step) {
+//
+// If nothing fits within the limits, it returns the moves for which members must evict keys.
+func (c Cluster) Repair() []Step {
+	steps := c.repairWithinLimits()
+	if len(steps) == 0 && slices.ContainsFunc(c.Members, func(m Member) bool { return m.Evicts }) {
+		return c.allowingEviction(0).repairWithinLimits()
+	}
+	return steps
+}
+
+func (c Cluster) repairWithinLimits() (steps []Step) {
 	p := newPlanner(c, 1)
 	shards := slices.DeleteFunc(slices.Clone(p.shards), func(s *shard) bool { return s.Pinned || s.Source != 0 })
 	slices.SortStableFunc(shards, func(a, b *shard) int { // Large shards go first, and small ones fill the gaps.

@@ -210,3 +210,18 @@ func TestEvacuationToMemberThatAvoidsItself(t *testing.T) {
 		t.Errorf("the layout is %s", m.describe())
 	}
 }
+
+// TestRepairPrefersRoomToEviction verifies that the replica of a cache goes to a member with room, even in a worse
+// zone, and to a full member if there is none.
+func TestRepairPrefersRoomToEviction(t *testing.T) {
+	for limit, want := range map[int64]topology.MemberSet{100: set(3), 10: set(2)} {
+		m := newModel(t, 1, 2, limited(100, 40, limit)...).store(50 * mb)
+		m.Members[1].Zone = "b"
+		for i := range m.Members {
+			m.Members[i].Evicts = true
+		}
+		if m.run(m.Repair()); m.Shards[0].Replicas != want {
+			t.Errorf("with a limit of %d MiB, the layout is %s", limit, m.describe())
+		}
+	}
+}

@@ -18,6 +18,8 @@ const (
 // Splits returns the splits that are worth making, most urgent first. They are alternatives: after making one, the
 // caller must plan again.
 //
+// No keys are evicted for a split, so it respects all limits.
+//
 // A split cannot be undone, so there are none unless all members are up. A split for balance also requires that no
 // shard is pinned or moving, and that the caller sets balanced because Balance finds no steps.
 func (c Cluster) Splits(balanced bool) (splits []Move) {
