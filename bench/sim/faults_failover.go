@@ -167,6 +167,9 @@ func crashReplicaDuringProbe(c *cluster) {
 // crashPrimaryAndSuccessor delays the link from a primary to one of its two replicas by a second, and crashes the
 // primary while their logs differ. It crashes the promoted replica right after the failover, when only the other
 // replica has the shards. That replica must hold exactly the same part of the first log.
+//
+// A primary that leads the catalog can fail the slow replica over. The promoted replica is then spared, because a third
+// failure exceeds the guarantee.
 func crashPrimaryAndSuccessor(c *cluster) {
 	l, ok := c.balancedLayout()
 	if !ok {
@@ -183,12 +186,23 @@ func crashPrimaryAndSuccessor(c *cluster) {
 	if successor == nil {
 		return
 	}
-	time.Sleep(c.between(0, 600*time.Millisecond)) // The successor may or may not have opened the shards by then.
-	c.kill(successor)
+	crashed := []*machine{primary}
+	if l.leader() != primary || !c.hasFailedSince(l, slow) {
+		time.Sleep(c.between(0, 600*time.Millisecond)) // The successor may or may not have opened the shards by then.
+		c.kill(successor)
+		crashed = append(crashed, successor)
+	}
 	c.outage()
 	c.repairLinks()
-	c.restart(primary)
-	c.restart(successor)
+	for _, m := range crashed {
+		c.restart(m)
+	}
+}
+
+// hasFailedSince reports whether a node has been failed over since l was observed.
+func (c *cluster) hasFailedSince(l layout, m *machine) bool {
+	current, ok := c.currentLayout()
+	return !ok || current.node(m).State == "down" || current.node(m).Incarnation != l.node(m).Incarnation
 }
 
 // awaitSuccessor waits until a shard has another primary than in l, and returns it. It returns nil if the run has
