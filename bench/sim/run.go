@@ -180,7 +180,7 @@ func (c *cluster) checkHistory(h *history.History) {
 	case err != nil:
 		c.journal.fail(fmt.Errorf("read the final status: %w", err))
 	case len(status.Losses) == 0 || len(c.rollbacks) > 0 && onlyLosses(status, topology.LossPowerFailure):
-	case c.scenario.MayLoseLogTails && onlyLosses(status, topology.LossPowerFailure),
+	case c.scenario.MayLoseLogTails && onlyLostTails(status),
 		c.scenario.restoresOldCopy && onlyLosses(status, topology.LossDamagedStore),
 		c.scenario.restoresOldCopy && c.scenario.MayLoseData && hasLoss(status, topology.LossDamagedStore):
 		return
@@ -213,6 +213,18 @@ func onlyLosses(status *control.ClusterStatus, kind topology.LossKind) bool {
 		}
 	}
 	return true
+}
+
+// onlyLostTails reports whether all reported losses come from nodes that have joined after a power failure. If such a
+// node has running replicas for only some of its shards, it keeps the others, and its join also reports the promotion.
+func onlyLostTails(status *control.ClusterStatus) bool {
+	return !slices.ContainsFunc(status.Losses, func(loss control.LossStatus) bool {
+		isPromotion := loss.Kind == topology.LossStaleReplica.String()
+		return !slices.ContainsFunc(status.Losses, func(cause control.LossStatus) bool {
+			return cause.Kind == topology.LossPowerFailure.String() &&
+				(cause == loss || isPromotion && cause.Node == loss.Node && cause.At == loss.At)
+		})
+	})
 }
 
 func saveHistory(h *history.History, path string) error {
