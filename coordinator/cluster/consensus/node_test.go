@@ -454,3 +454,33 @@ func TestLogIsBoundedInBytes(t *testing.T) {
 		}
 	}
 }
+
+// TestReadAcrossElection verifies that a follower's read does not wait for a retry after a new leader has taken over.
+func TestReadAcrossElection(t *testing.T) {
+	w := newFaultFreeWorld(t, 3)
+	for range 10 {
+		old := w.leader()
+		old.crash()
+		var follower *node
+		w.runUntil("a follower of a new leader", func() bool {
+			for _, n := range w.nodes {
+				if l := w.leader(); l != nil && n != l && n != old && n.raft.Status().Leader == l.raft.Status().ID {
+					follower = n
+				}
+			}
+			return follower != nil
+		})
+		follower.read()
+		follower.processReady()
+		for i := 0; len(follower.pending) > 0; i++ { // No node's clock advances.
+			if i > 1000 {
+				t.Fatal("the read needs a retry")
+			}
+			w.deliver()
+			w.leader().processReady()
+			follower.processReady()
+		}
+		old.start(false)
+		w.commitEntries(1)
+	}
+}

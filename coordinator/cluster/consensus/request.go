@@ -142,10 +142,11 @@ func (n *RaftMember) ReadIndex() (ticket uint64, err error) {
 
 // requestReadIndex sends a ReadIndex request if reads are waiting and no request is in flight. A leader must first
 // apply an entry from its own term (see settled). Otherwise, on a restarted sole voter, raft would respond immediately
-// with a commit index that may omit entries acknowledged before the restart.
+// with a commit index that may omit entries acknowledged before the restart. A follower waits for such an entry too,
+// because a new leader drops the request until then, and it would be repeated only after an election timeout.
 func (n *RaftMember) requestReadIndex() {
 	q := &n.reads
-	if len(q.waiting) == 0 || len(q.inFlight) > 0 || n.lead == 0 || n.isLeader() && !n.settled() {
+	if len(q.waiting) == 0 || len(q.inFlight) > 0 || n.lead == 0 || n.appliedTerm != n.term {
 		return
 	}
 	q.inFlight, q.waiting = q.waiting, nil
