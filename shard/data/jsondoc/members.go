@@ -1,0 +1,143 @@
+package jsondoc
+
+import (
+	"bytes"
+	"slices"
+)
+
+// maxScannedMembers is the number of members up to which comparing all names is faster than a hash table.
+const maxScannedMembers = 16
+
+// members is an object in a form that can be searched and changed quickly.
+type members struct {
+	list  []member
+	index map[string]int // into list; nil while the list is short
+}
+
+type member struct {
+	name  []byte
+	value Value
+	patch Value // is merged into value if it is not null; see Builder.Merge
+}
+
+// membersOf returns the members of v, or none if v is not an object. If a name is repeated, it keeps its first position
+// and gets its last value.
+func membersOf(v Value) (m members) {
+	if v.Kind() != Object {
+		return m
+	}
+	m.list = make([]member, 0, v.Len())
+	for c := v.Children(); c.Next(); {
+		m.add(c.Name).value = c.Value
+	}
+	return m
+}
+
+// find returns the index of the member with the given name, or -1.
+func (m *members) find(name []byte) int {
+	if m.index == nil {
+		return slices.IndexFunc(m.list, func(other member) bool { return bytes.Equal(other.name, name) })
+	}
+	if i, ok := m.index[string(name)]; ok {
+		return i
+	}
+	return -1
+}
+
+// add returns the member with the given name, which it appends as null if there is none.
+func (m *members) add(name []byte) *member {
+	if i := m.find(name); i >= 0 {
+		return &m.list[i]
+	}
+	m.list = append(m.list, member{name: name})
+	if m.index != nil {
+		m.index[string(name)] = len(m.list) - 1
+	} else if len(m.list) > maxScannedMembers {
+		m.index = make(map[string]int, cap(m.list))
+		for i := range m.list {
+			m.index[string(m.list[i].name)] = i
+		}
+	}
+	return &m.list[len(m.list)-1]
+}
+
+// remove replaces the member with the given name, if there is one, by the last member.
+func (m *members) remove(name []byte) {
+	i, last := m.find(name), len(m.list)-1
+	if i < 0 {
+		return
+	}
+	if m.index != nil {
+		m.index[string(m.list[last].name)] = i
+		delete(m.index, string(name))
+	}
+	m.list[i], m.list = m.list[last], m.list[:last]
+}
+
+// object appends the members as an object.
+func (b *Builder) object(m members) {
+	start := b.Begin()
+	for _, member := range m.list {
+		b.String(member.name)
+		if member.patch.Kind() == Null {
+			b.Value(member.value)
+		} else {
+			b.Merge(member.value, member.patch)
+		}
+	}
+	b.EndObject(start, len(m.list))
+}
+
+// Merge appends the result of applying a merge patch to target, as RFC 7386 defines it.
+func (b *Builder) Merge(target, patch Value) {
+	if patch.Kind() != Object {
+		b.Value(patch)
+		return
+	}
+	m := membersOf(target)
+	for c := patch.Children(); c.Next(); {
+		if c.Value.Kind() == Null {
+			m.remove(c.Name)
+		} else {
+			m.add(c.Name).patch = c.Value
+		}
+	}
+	b.object(m)
+}
+
+// WithMember appends a copy of object with one more member. The object must not have that name.
+func (b *Builder) WithMember(object Value, name []byte, v Value) {
+	start := b.Begin()
+	b.Buf = append(b.Buf, object.Children().rest...)
+	b.String(name)
+	b.Value(v)
+	b.EndObject(start, object.Len()+1)
+}
+
+// endUntrustedObject is like EndObject for an object that may repeat a name.
+func (b *Builder) endUntrustedObject(start, count int) {
+	b.EndObject(start, count)
+	if hasRepeatedName(Root(b.Buf[start:])) {
+		b.object(membersOf(b.take(start)))
+	}
+}
+
+func hasRepeatedName(object Value) bool {
+	if object.Len() > maxScannedMembers {
+		names := make(map[string]struct{}, object.Len())
+		for c := object.Children(); c.Next(); {
+			names[string(c.Name)] = struct{}{}
+		}
+		return len(names) < object.Len()
+	}
+	names := make([][]byte, 0, maxScannedMembers)
+	for c := object.Children(); c.Next(); {
+		for _, name := range names {
+			if bytes.Equal(name, c.Name) {
+				return true
+			}
+		}
+		names = append(names, c.Name)
+	}
+	return false
+}

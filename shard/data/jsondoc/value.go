@@ -1,0 +1,270 @@
+package jsondoc
+
+import (
+	"encoding/binary"
+	"math"
+	"math/big"
+)
+
+const (
+	// MaxDepth is how many containers may be nested in each other. It is the limit of RedisJSON.
+	MaxDepth = 127
+	// MaxBytes limits the size of a document, so that its offsets fit in 32 bits.
+	MaxBytes = 1 << 30
+)
+
+// Kind is the type of a JSON value.
+type Kind byte
+
+// The kinds of value.
+const (
+	Null Kind = iota
+	Bool
+	Integer
+	Float
+	String
+	Array
+	Object
+)
+
+// The tags are stored in logs and checkpoints, so they must never change.
+const (
+	tagNull = iota
+	tagFalse
+	tagTrue
+	tagInt
+	tagUint
+	tagFloat
+	tagString
+
+	tagArray       = 0x20 // plus a Format
+	tagObject      = 0x28
+	tagSmallInt    = 0x40 // plus the number
+	tagShortString = 0x80 // plus the length
+
+	wideFlag   = 0x10 // is set in the tag of a container whose size and count take four bytes each
+	formatMask = 0x07
+
+	maxSmallInt    = tagShortString - tagSmallInt - 1
+	maxShortString = math.MaxUint8 - tagShortString
+)
+
+// The sizes of headers, including the tag.
+const (
+	narrowHeaderBytes = 3
+	wideHeaderBytes   = 9
+	stringHeaderBytes = 5
+)
+
+// Value is a view of one value in a document. It is valid as long as the document's bytes are. The zero Value is a null
+// that belongs to no document.
+type Value struct {
+	data   []byte // the whole entry, or only the number if format is not Mixed
+	offset uint32 // of data in the document, which identifies the value
+	format Format // of the array that contains the value
+	depth  uint8
+	// isElement is set if the value is a child of an array.
+	isElement bool
+}
+
+// Root returns the outermost value of a document, which must be valid; see Valid.
+func Root(document []byte) Value { return Value{data: document} }
+
+// Size returns the number of bytes that v takes in its document.
+func (v Value) Size() int { return len(v.data) }
+
+// Depth returns the number of containers around v.
+func (v Value) Depth() int { return int(v.depth) }
+
+// IsElement reports whether v is a child of an array.
+func (v Value) IsElement() bool { return v.isElement }
+
+// Contains reports whether other, which must be from the same document, is v or is nested in v.
+func (v Value) Contains(other Value) bool {
+	return other.offset >= v.offset && int(other.offset-v.offset) < len(v.data)
+}
+
+var scalarKinds = [...]Kind{
+	tagNull: Null, tagFalse: Bool, tagTrue: Bool, tagInt: Integer, tagUint: Integer, tagFloat: Float, tagString: String,
+}
+
+// Kind returns the type of v.
+func (v Value) Kind() Kind {
+	if v.format != Mixed {
+		return Float
+	}
+	if len(v.data) == 0 {
+		return Null
+	}
+	switch tag := v.data[0]; {
+	case tag >= tagShortString:
+		return String
+	case tag >= tagSmallInt:
+		return Integer
+	case tag&^wideFlag == tagObject:
+		return Object
+	case tag >= tagArray:
+		return Array
+	default:
+		return scalarKinds[tag]
+	}
+}
+
+// IsContainer reports whether v is an array or an object.
+func (v Value) IsContainer() bool { return v.Kind() >= Array }
+
+// IsNumber reports whether v is an integer or a float.
+func (v Value) IsNumber() bool { return v.Kind() == Integer || v.Kind() == Float }
+
+// Bool returns the value of a boolean.
+func (v Value) Bool() bool { return v.data[0] == tagTrue }
+
+// Int returns the value of an integer. ok is false if v is of another kind, or above the range of int64.
+func (v Value) Int() (n int64, ok bool) {
+	switch {
+	case v.Kind() != Integer || v.data[0] == tagUint:
+		return 0, false
+	case v.data[0] == tagInt:
+		n, _ = binary.Varint(v.data[1:])
+		return n, true
+	}
+	return int64(v.data[0] - tagSmallInt), true
+}
+
+// uint returns the value of an integer that is above the range of int64.
+func (v Value) uint() uint64 { return binary.LittleEndian.Uint64(v.data[1:]) }
+
+// BigInt returns the value of an integer.
+func (v Value) BigInt() *big.Int {
+	if n, ok := v.Int(); ok {
+		return big.NewInt(n)
+	}
+	return new(big.Int).SetUint64(v.uint())
+}
+
+// Float returns the value of a number. A large integer is rounded.
+func (v Value) Float() float64 {
+	switch {
+	case v.format != Mixed:
+		return v.format.decode(v.data)
+	case v.data[0] == tagFloat:
+		return Float64.decode(v.data[1:])
+	case v.data[0] == tagUint:
+		return float64(v.uint())
+	}
+	n, _ := v.Int()
+	return float64(n)
+}
+
+// Text returns the bytes of a string, without escapes.
+func (v Value) Text() []byte {
+	if v.data[0] == tagString {
+		return v.data[stringHeaderBytes:]
+	}
+	return v.data[1:]
+}
+
+// Len returns the number of children of a container, and 0 for any other value.
+func (v Value) Len() int {
+	switch {
+	case !v.IsContainer():
+		return 0
+	case v.data[0]&wideFlag != 0:
+		return int(binary.LittleEndian.Uint32(v.data[5:]))
+	}
+	return int(v.data[2])
+}
+
+// Format returns the format of an array's elements. For any other value, it returns that of the array around it.
+func (v Value) Format() Format {
+	if v.Kind() == Array {
+		return Format(v.data[0] & formatMask)
+	}
+	return v.format
+}
+
+// entrySize returns the size of the entry with which b begins.
+func entrySize(b []byte) int {
+	switch tag := b[0]; {
+	case tag >= tagShortString:
+		return 1 + int(tag-tagShortString)
+	case tag >= tagSmallInt, tag <= tagTrue:
+		return 1
+	case tag >= tagArray|wideFlag:
+		return wideHeaderBytes + int(binary.LittleEndian.Uint32(b[1:]))
+	case tag >= tagArray:
+		return narrowHeaderBytes + int(b[1])
+	case tag == tagString:
+		return stringHeaderBytes + int(binary.LittleEndian.Uint32(b[1:]))
+	case tag == tagInt:
+		_, n := binary.Uvarint(b[1:])
+		return 1 + n
+	}
+	return 1 + Float64.width()
+}
+
+// Cursor visits the children of a container in order.
+type Cursor struct {
+	Name  []byte // of the current member; nil in an array
+	Value Value  // the current child
+
+	rest     []byte
+	end      uint32 // the offset at which the container ends
+	isObject bool
+}
+
+// Children returns a Cursor that is before the first child of v. A value that is not a container has no children.
+func (v Value) Children() Cursor {
+	if !v.IsContainer() {
+		return Cursor{}
+	}
+	header := narrowHeaderBytes
+	if v.data[0]&wideFlag != 0 {
+		header = wideHeaderBytes
+	}
+	isObject := v.data[0]&^wideFlag == tagObject
+	return Cursor{
+		Value: Value{format: Format(v.data[0] & formatMask), depth: v.depth + 1, isElement: !isObject},
+		rest:  v.data[header:], end: v.offset + uint32(len(v.data)), isObject: isObject,
+	}
+}
+
+// Next advances to the next child, and reports whether there is one.
+func (c *Cursor) Next() bool {
+	if len(c.rest) == 0 {
+		return false
+	}
+	if c.isObject {
+		size := entrySize(c.rest)
+		c.Name, c.rest = Value{data: c.rest[:size]}.Text(), c.rest[size:]
+	}
+	size := c.Value.format.width()
+	if size == 0 {
+		size = entrySize(c.rest)
+	}
+	c.Value.data, c.Value.offset, c.rest = c.rest[:size], c.end-uint32(len(c.rest)), c.rest[size:]
+	return true
+}
+
+// Skip passes over n children, which must exist. It returns how many it has had to read for that.
+func (c *Cursor) Skip(n int) (read int) {
+	if width := c.Value.format.width(); width != 0 {
+		c.rest = c.rest[n*width:]
+		return 0
+	}
+	for range n {
+		c.Next()
+	}
+	return n
+}
+
+// Height returns how many containers are nested in each other within v, including v itself.
+func (v Value) Height() (height int) {
+	if !v.IsContainer() {
+		return 0
+	}
+	for c := v.Children(); v.Format() == Mixed && c.Next(); {
+		height = max(height, c.Value.Height())
+	}
+	return height + 1
+}

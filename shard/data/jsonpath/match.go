@@ -1,0 +1,130 @@
+package jsonpath
+
+import (
+	"bytes"
+	"errors"
+
+	"github.com/troupedb/troupe/shard/data/jsondoc"
+)
+
+// ErrTooComplex means that a path needs more work than its Matcher allows.
+var ErrTooComplex = errors.New("the path needs too much work for this document")
+
+// A path can match the same value any number of times, so a short one can ask for exponential work. One unit of work is
+// about one visit of a value.
+const (
+	matchWork    = 4  // A match costs more than a visit, so that the work also bounds their memory.
+	bytesPerWork = 16 // of values that are compared
+)
+
+// Matcher finds the matches of paths. It can be reused.
+type Matcher struct {
+	// Work is the work that remains. Find subtracts from it.
+	Work int
+	// found holds the matches so far, followed by those of the operands that are being evaluated.
+	found []jsondoc.Value
+	used  int // the greatest length that found has had
+}
+
+// Find returns the matches of p in the document root, in the order of RedisJSON. They may repeat or contain each other.
+// The result is valid until the next call, and the caller may change it. The only error is ErrTooComplex.
+func (m *Matcher) Find(p *Path, root jsondoc.Value) ([]jsondoc.Value, error) {
+	m.found = m.found[:0]
+	m.follow(p.steps, root, root)
+	if m.Work < 0 {
+		return nil, ErrTooComplex
+	}
+	return m.found, nil
+}
+
+// maxReusedMatches is the greatest number of matches whose memory Reset keeps.
+const maxReusedMatches = 1024
+
+// Reset drops the references to documents.
+func (m *Matcher) Reset() {
+	if cap(m.found) > maxReusedMatches {
+		m.found = nil
+	}
+	clear(m.found[:min(m.used, cap(m.found))])
+	m.used = 0
+}
+
+// spend reports whether n more units of work are allowed.
+func (m *Matcher) spend(n int) bool {
+	m.Work -= n
+	return m.Work >= 0
+}
+
+// follow appends the matches of the steps from v on. root is the value for which "$" stands in a filter.
+func (m *Matcher) follow(steps []step, v, root jsondoc.Value) {
+	if len(steps) == 0 {
+		if m.spend(matchWork) {
+			m.found = append(m.found, v)
+			m.used = max(m.used, len(m.found))
+		}
+		return
+	}
+	if !m.spend(1) || !v.IsContainer() { // Even the step descendants is followed by one that needs children.
+		return
+	}
+	switch s, rest := &steps[0], steps[1:]; s.kind {
+	case byName:
+		m.followName(s.name, rest, v, root)
+	case byNames:
+		for _, name := range s.names {
+			m.followName(name, rest, v, root)
+		}
+	case byIndexes:
+		for _, index := range s.numbers {
+			first := position(index, v.Len())
+			m.followSlice(first, min(first+1, v.Len()), 1, rest, v, root)
+		}
+	case bySlice:
+		m.followSlice(position(s.numbers[0], v.Len()), position(s.numbers[1], v.Len()), s.numbers[2], rest, v, root)
+	case descendants:
+		m.follow(rest, v, root)
+		m.followChildren(nil, steps, v, root)
+	default:
+		m.followChildren(s.filter, rest, v, root)
+	}
+}
+
+func (m *Matcher) followName(name []byte, steps []step, v, root jsondoc.Value) {
+	if !m.spend(1) || v.Kind() != jsondoc.Object {
+		return
+	}
+	for c := v.Children(); c.Next() && m.spend(1+min(len(name), len(c.Name))/bytesPerWork); {
+		if bytes.Equal(c.Name, name) {
+			m.follow(steps, c.Value, root)
+			return
+		}
+	}
+}
+
+// position converts an index that may be negative or out of range to one from 0 to length.
+func position(index, length int) int {
+	if index < 0 {
+		return max(0, length+index)
+	}
+	return min(index, length)
+}
+
+func (m *Matcher) followSlice(start, end, stride int, steps []step, v, root jsondoc.Value) {
+	if !m.spend(1) || v.Kind() != jsondoc.Array {
+		return
+	}
+	c, stride := v.Children(), min(stride, max(1, end))
+	for i, gap := start, start; i < end && m.spend(c.Skip(gap)); i, gap = i+stride, stride-1 {
+		c.Next()
+		m.follow(steps, c.Value, root)
+	}
+}
+
+// followChildren follows the steps from each child of v that satisfies f, or from all of them if f is nil.
+func (m *Matcher) followChildren(f filter, steps []step, v, root jsondoc.Value) {
+	for c := v.Children(); m.Work >= 0 && c.Next(); {
+		if f == nil || m.satisfies(f, c.Value, root) {
+			m.follow(steps, c.Value, root)
+		}
+	}
+}
