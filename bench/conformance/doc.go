@@ -10,6 +10,9 @@
 // The oracle is Redis 8.8.0, which TROUPE_REDIS8_SERVER names. The exception is the "valkey" group, which covers
 // what only Valkey has, and is recorded from Valkey 9.1, which TROUPE_VALKEY_SERVER names.
 //
+// The cases in testdata-modules are recorded from Redis with the modules that TROUPE_REDIS8_MODULES lists. No package
+// contains them, so CI compares Troupe only with the golden files, on one node and on three.
+//
 // A normal run compares a Troupe process with the golden files. The nightly tier also checks the files against a live
 // redis-server, so that they cannot go stale. With TROUPE_REQUIRE_REDIS=1, a missing redis-server is a failure.
 // Set TROUPE_TARGET=host:port to test a running server instead of a new Troupe process.

@@ -47,7 +47,7 @@ var interpreterProbes = []string{
 func TestLuaResultsAreTheSameEverywhere(t *testing.T) {
 	const casesPerLibrary = 100
 	dirs := []string{t.TempDir(), t.TempDir()}
-	nodes, clients := startLuaCluster(t, dirs)
+	nodes, clients := startNodes(t, dirs)
 	var inputs []luaCase
 	for _, code := range slices.Concat(interpreterProbes, luaRegressions) {
 		inputs = append(inputs, luaCase{code: code})
@@ -78,7 +78,7 @@ func TestLuaResultsAreTheSameEverywhere(t *testing.T) {
 	for _, node := range nodes {
 		node.Kill()
 	}
-	_, clients = startLuaCluster(t, dirs)
+	_, clients = startNodes(t, dirs)
 	compare("after")
 }
 
@@ -89,8 +89,8 @@ type recordedLuaCase struct {
 	want           any
 }
 
-// startLuaCluster starts one node for each data directory, and waits until all of them serve.
-func startLuaCluster(t *testing.T, dirs []string) (nodes []*target.Server, clients []*redis.Client) {
+// startNodes starts one node of a cluster for each data directory, and waits until all of them serve.
+func startNodes(t *testing.T, dirs []string, args ...string) (nodes []*target.Server, clients []*redis.Client) {
 	ports, err := freeport.Find(len(dirs))
 	if err != nil {
 		t.Fatal(err)
@@ -100,10 +100,10 @@ func startLuaCluster(t *testing.T, dirs []string) (nodes []*target.Server, clien
 		seeds = append(seeds, fmt.Sprint("127.0.0.1:", port))
 	}
 	for i, dir := range dirs {
-		node := target.Start(t, target.Options{Args: []string{
+		node := target.Start(t, target.Options{Args: append([]string{
 			"--isolated=false", "--dir", dir, "--name", fmt.Sprint("node", i), "--gossip-port", strconv.Itoa(ports[i]),
 			"--join", strings.Join(seeds, ","), "--bootstrap-expect", strconv.Itoa(len(dirs)),
-		}})
+		}, args...)})
 		t.Cleanup(node.Kill)
 		c := redis.NewClient(&redis.Options{Addr: node.Addr, Protocol: 2, MaxRetries: -1, ReadTimeout: 2 * time.Minute})
 		t.Cleanup(func() { c.Close() })

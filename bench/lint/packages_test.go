@@ -58,6 +58,7 @@ var purePackages = []string{
 	"shard/types/geo",
 	"shard/types/hash",
 	"shard/types/hyperloglog",
+	"shard/types/json",
 	"shard/types/list",
 	"shard/types/sample",
 	"shard/types/scan",

@@ -15,6 +15,7 @@ func Commands() []saga.Command {
 		genericCommands,
 		geoCommands,
 		hyperloglogCommands,
+		jsonCommands,
 		dumpCommands,
 		readCommands,
 		setCommands,

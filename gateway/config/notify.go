@@ -7,10 +7,6 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// notifyModule is the class of module events, "d". Troupe has no modules, but it accepts and reports the class because
-// clients set it.
-const notifyModule engine.Class = 1 << 31
-
 // eventLetter is a letter of notify-keyspace-events.
 type eventLetter struct {
 	letter rune
@@ -21,7 +17,7 @@ type eventLetter struct {
 var eventLetters = []eventLetter{
 	{'g', engine.NotifyGeneric}, {'$', engine.NotifyString}, {'l', engine.NotifyList}, {'s', engine.NotifySet},
 	{'h', engine.NotifyHash}, {'z', engine.NotifyZSet}, {'x', engine.NotifyExpired}, {'e', engine.NotifyEvicted},
-	{'t', engine.NotifyStream}, {'d', notifyModule}, {'a', engine.NotifyArray},
+	{'t', engine.NotifyStream}, {'d', engine.NotifyModule}, {'a', engine.NotifyArray},
 	{'n', engine.NotifyNew}, {'o', engine.NotifyOverwritten}, {'c', engine.NotifyTypeChanged},
 	{'K', engine.NotifyKeyspace}, {'E', engine.NotifyKeyevent}, {'m', engine.NotifyMiss},
 	{'S', engine.NotifySubkeyspace}, {'T', engine.NotifySubkeyevent}, {'I', engine.NotifySubkeyspaceItem},

@@ -4,11 +4,11 @@ package command
 var categoryNames = [...]string{
 	"keyspace", "read", "write", "set", "sortedset", "list", "hash", "string", "array",
 	"bitmap", "hyperloglog", "geo", "stream", "pubsub", "admin", "fast", "slow",
-	"blocking", "dangerous", "connection", "transaction", "scripting",
+	"blocking", "dangerous", "connection", "transaction", "scripting", "json",
 }
 
 // CategoryNames returns the names of all ACL categories in Redis's order, without the '@'.
-func CategoryNames() []string { return categoryNames[:] }
+func CategoryNames() []string { return (^hiddenCategories()).AppendNames(nil) }
 
 // AppendNames appends the names of the categories in c to dst, without the '@'.
 func (c Category) AppendNames(dst []string) []string {
@@ -25,7 +25,7 @@ func (c Category) AppendNames(dst []string) []string {
 func ParseCategory(name []byte) Category {
 	for i, known := range categoryNames {
 		if equalFold(name, known) {
-			return 1 << i
+			return 1 << i &^ hiddenCategories()
 		}
 	}
 	return 0

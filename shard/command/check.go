@@ -19,6 +19,9 @@ func (s *Spec) check(container *Spec) error {
 	if s.Flags&Write != 0 && s.Flags&ReadOnly != 0 {
 		return errors.New("is both write and readonly")
 	}
+	if (s.Flags&Module != 0) != (s.Module != nil) {
+		return errors.New("needs both a module and the flag module, or neither")
+	}
 	if err := s.checkRoute(); err != nil {
 		return err
 	}

@@ -44,7 +44,7 @@ func listFilter(args [][]byte) (matches func(*Info) bool, ok bool) {
 	filterType, wanted := args[1], args[2]
 	switch {
 	case equalFold(filterType, "module"):
-		return func(info *Info) bool { return info.Flags&Module != 0 && string(wanted) == ModuleName }, true
+		return func(info *Info) bool { return info.Module != nil && string(wanted) == info.Module.Name }, true
 	case equalFold(filterType, "aclcat"):
 		cat := ParseCategory(wanted)
 		return func(info *Info) bool { return info.cats&cat != 0 }, true

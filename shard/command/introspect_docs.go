@@ -38,8 +38,8 @@ func (i *Info) writeDocs(w *reply.Writer) {
 	writeText(w, "since", i.Since)
 	writeText(w, "group", string(i.Group))
 	writeText(w, "complexity", i.Complexity)
-	if i.Flags&Module != 0 {
-		writeText(w, "module", ModuleName)
+	if i.Module != nil {
+		writeText(w, "module", i.Module.Name)
 	}
 	if flags := i.docFlags(); len(flags) > 0 {
 		w.BulkString("doc_flags")

@@ -2,9 +2,57 @@ package command
 
 import (
 	"bytes"
+	"sync/atomic"
 
 	"github.com/troupedb/troupe/shard/reply"
 )
+
+// ModuleSpec describes a module of Redis whose commands are built into Troupe. Clients look for it in MODULE LIST.
+type ModuleSpec struct {
+	Name       string
+	Version    int      // as Redis 8.8 reports it
+	Categories Category // the ACL categories that it adds
+	UpperCase  bool     // COMMAND and errors show the names of its commands in upper case
+	// Unfinished hides the module unless EnablePreview has been called. Clients take one known command to mean that the
+	// whole module is there.
+	Unfinished bool
+}
+
+// The modules.
+var (
+	VectorSetModule = &ModuleSpec{Name: "vectorset", Version: 1, UpperCase: true}
+	JSONModule      = &ModuleSpec{Name: "ReJSON", Version: 80800, Categories: CatJSON, Unfinished: true}
+
+	modules = []*ModuleSpec{VectorSetModule, JSONModule}
+)
+
+var preview atomic.Bool
+
+// EnablePreview reveals the unfinished modules in the whole process. It must be called before any node starts.
+func EnablePreview() { preview.Store(true) }
+
+// IsHidden reports whether m's commands, categories and RDB formats must be treated as unknown. m may be nil.
+func (m *ModuleSpec) IsHidden() bool { return m != nil && m.Unfinished && !preview.Load() }
+
+// Modules returns the modules that are not hidden.
+func Modules() (visible []*ModuleSpec) {
+	for _, m := range modules {
+		if !m.IsHidden() {
+			visible = append(visible, m)
+		}
+	}
+	return visible
+}
+
+// hiddenCategories returns the categories of the hidden modules.
+func hiddenCategories() (hidden Category) {
+	for _, m := range modules {
+		if m.IsHidden() {
+			hidden |= m.Categories
+		}
+	}
+	return hidden
+}
 
 // missingModules maps the command prefixes of the modules that ship with Redis 8 to what those modules provide.
 var missingModules = map[string]string{
@@ -17,7 +65,7 @@ var missingModules = map[string]string{
 // modules that ship with Redis 8 and that Troupe lacks. Otherwise it returns "". The name is case-insensitive.
 func MissingModule(name []byte) string {
 	prefix, _, dotted := bytes.Cut(name[:min(len(name), maxName)], []byte{'.'})
-	if !dotted {
+	if !dotted || equalFold(prefix, "json") && !JSONModule.IsHidden() {
 		return ""
 	}
 	return missingModules[string(bytes.ToLower(prefix))]

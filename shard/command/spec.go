@@ -9,10 +9,11 @@ type Spec struct {
 	// leave it 0, because their nodes share one table. The table then assigns a number above all others.
 	Number     uint16
 	Group      Group
-	Since      string // Redis version that introduced the command
-	Summary    string // one line, for COMMAND DOCS
-	Complexity string // for COMMAND DOCS
-	Arity      int    // number of arguments including the name; if negative, the minimum
+	Module     *ModuleSpec // the module that has the command in Redis, if any; it requires the Module flag
+	Since      string      // Redis version that introduced the command
+	Summary    string      // one line, for COMMAND DOCS
+	Complexity string      // for COMMAND DOCS
+	Arity      int         // number of arguments including the name; if negative, the minimum
 	Flags      Flag
 	ACL        Category // in addition to those implied by Flags; see Spec.Categories
 	Keys       []KeySpec
@@ -38,10 +39,6 @@ type Change struct {
 	Since       string // Redis version
 	Description string
 }
-
-// ModuleName is the name of the only module, to which every command with the Module flag belongs. Redis implements
-// vector sets as a built-in module, so clients look for them under this name.
-const ModuleName = "vectorset"
 
 // Group is the documentation group of a command, as COMMAND DOCS names it.
 type Group string
@@ -268,4 +265,5 @@ const (
 	CatConnection
 	CatTransaction
 	CatScripting
+	CatJSON
 )

@@ -98,6 +98,7 @@ const (
 	NotifySubkeyevent                        // T
 	NotifySubkeyspaceItem                    // I
 	NotifySubkeyspaceEvent                   // V
+	NotifyModule                             // d
 )
 
 // notifySubkeys holds the classes that select the channels for events about the fields of a hash.

@@ -62,10 +62,10 @@ func contentCell(t byte, content []byte) sizeCell {
 	}
 }
 
-// packedLen returns the number of elements in a small collection.
+// packedLen returns the number of elements in a small collection, or 0 for a kind that has no bins of its own.
 func packedLen(kind Kind, content []byte) int {
 	switch {
-	case len(content) <= listpack.Start:
+	case kind > Hash, len(content) <= listpack.Start:
 		return 0
 	case kind == Set && IsIntset(content):
 		return intset.Set(content).Len()

@@ -9,6 +9,7 @@ import (
 	"github.com/troupedb/troupe/shard/types/array"
 	"github.com/troupedb/troupe/shard/types/datatype"
 	"github.com/troupedb/troupe/shard/types/hash"
+	"github.com/troupedb/troupe/shard/types/json"
 	"github.com/troupedb/troupe/shard/types/list"
 	"github.com/troupedb/troupe/shard/types/set"
 	"github.com/troupedb/troupe/shard/types/str"
@@ -26,6 +27,7 @@ var byKind = [keyspace.MaxKinds]*datatype.Descriptor{
 	keyspace.Hash:      &hash.Type,
 	keyspace.Stream:    &stream.Type,
 	array.Kind:         &array.Type,
+	json.Kind:          &json.Type,
 	vectorset.Kind:     &vectorset.Type,
 }
 

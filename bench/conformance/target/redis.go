@@ -3,6 +3,7 @@ package target
 import (
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
@@ -39,6 +40,23 @@ const (
 func StartRedis8(t testing.TB, args ...string) *Server {
 	t.Helper()
 	return StartServer(t, serverFromEnv(t, Redis8Env, "8.8"), args...)
+}
+
+// ModulesEnv names the variable that lists the files of RedisJSON and RedisBloom 8.8.0, separated like PATH.
+const ModulesEnv = "TROUPE_REDIS8_MODULES"
+
+// StartRedis8WithModules is like StartRedis8, and loads the modules in ModulesEnv. If there are none, it skips the test
+// even in CI, because no package contains them.
+func StartRedis8WithModules(t testing.TB, args ...string) *Server {
+	t.Helper()
+	modules := filepath.SplitList(os.Getenv(ModulesEnv))
+	if len(modules) == 0 {
+		t.Skip(ModulesEnv + " is not set")
+	}
+	for _, module := range modules {
+		args = append(args, "--loadmodule", module)
+	}
+	return StartRedis8(t, args...)
 }
 
 // StartValkey runs the Valkey 9.1 binary at TROUPE_VALKEY_SERVER, with the same options as StartRedis.

@@ -118,5 +118,7 @@ func moduleHelp(_ *session.Session, r *session.LocalCall) { handler.WriteHelp(r,
 func moduleList(_ *session.Session, r *session.LocalCall) { handler.WriteModules(r.Out) }
 
 func modulesSection(w *infoReport) {
-	w.field("module", fmt.Sprintf("name=%s,ver=%d", command.ModuleName, handler.ModuleVersion))
+	for _, m := range command.Modules() {
+		w.field("module", fmt.Sprintf("name=%s,ver=%d", m.Name, m.Version))
+	}
 }

@@ -26,6 +26,9 @@ func isUnsupported(rule string) bool {
 		return false
 	}
 	name := strings.ToLower(rule[1:])
+	if category, ok := strings.CutPrefix(name, "@"); ok && command.ParseCategory([]byte(category)) != 0 {
+		return false // Its module is being previewed.
+	}
 	return slices.Contains(unsupportedCommands, name) || command.MissingModule([]byte(name)) != ""
 }
 

@@ -68,6 +68,9 @@ func specOf(info, docs Value) *command.Spec {
 	for _, flag := range info.Elems[infoFlags].Elems {
 		spec.Flags |= flagByName(flag.Text, command.Flag.AppendNames)
 	}
+	if spec.Flags&command.Module != 0 {
+		spec.Module = command.VectorSetModule // The recorded server has no other module.
+	}
 	for _, cat := range info.Elems[infoCategories].Elems {
 		spec.ACL |= command.ParseCategory([]byte(cat.Text[1:]))
 	}

@@ -55,6 +55,7 @@ var rules = map[string]rule{
 	"~set":          {emit: renamedTo("MSET", 2, feed.Mergeable)},
 	"~setex":        {emit: emitString},
 	"~setrawstring": {emit: renamedTo("SET", 2, feed.Plain)},
+	"~jsonset":      {emit: func(c *call) { c.Add(feed.Plain, c.key.DB, "JSON.SET", c.args[1:]...) }},
 	"~del":          {emit: renamedTo("DEL", 1, feed.Mergeable)},
 	"~rename":       {emit: renamedTo("RENAME", 2, feed.Plain)},
 	"~move":         {emit: renamedTo("MOVE", 2, feed.Plain)},

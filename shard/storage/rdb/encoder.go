@@ -104,8 +104,8 @@ func (e *Encoder) appendType(dst []byte, ks *keyspace.Keyspace, r data.Ref) []by
 	t := types.Of(ks.Kind(r))
 	rdbType := t.RDB.Type(e.Target, ks, r)
 	if e.Target == codec.Redis {
-		e.version = max(e.version, versionOf(rdbType))
-	} else if f := valkeyFormats[rdbType].Format; f != nil && f.Version <= e.Target.Version() {
+		e.version = max(e.version, redisFormats.find(t, rdbType).Version)
+	} else if f := valkeyFormats.find(t, rdbType); f != nil && f.Version <= e.Target.Version() {
 		e.version = max(e.version, f.Version)
 	} else if e.err == nil {
 		e.err = fmt.Errorf("%v %w the %s at key %.100q", e.Target, ErrIncompatible, t.Name,

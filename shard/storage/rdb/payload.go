@@ -19,7 +19,7 @@ var ErrFooter = errors.New("invalid payload version or checksum")
 func AppendFooter(value []byte) []byte {
 	version := Version
 	if len(value) > 0 { // A payload of function libraries can be empty.
-		version = versionOf(value[0])
+		version = versionOf(value)
 	}
 	value = binary.LittleEndian.AppendUint16(value, uint16(version))
 	return binary.LittleEndian.AppendUint64(value, codec.Checksum(0, value))
@@ -63,7 +63,7 @@ func ReadPayload(
 	switch {
 	case d.Err() != nil:
 	case empty:
-		d.Fail("empty %s", formats[rdbType].typeName)
+		d.Fail("empty %s", formats.byType[rdbType].dataType.Name)
 	case len(d.Rest()) > 0:
 		d.Fail("unexpected bytes after the value")
 	}

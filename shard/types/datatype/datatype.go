@@ -3,17 +3,23 @@
 package datatype
 
 import (
+	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/data"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/storage/rdb/codec"
 )
 
+// ModuleRedisType is the Descriptor.RedisType of every module's values.
+const ModuleRedisType = 5
+
 // Descriptor holds everything that code outside a data type's package needs to know about the type. The memory of a
 // value needs no entry: a small value is measured by its record, and a large one by keyspace.Object.MemBytes.
 type Descriptor struct {
-	// Name is the reply of TYPE, in lower case.
+	// Name is the reply of TYPE.
 	Name string
+	// Module is the module that has the type in Redis, if any.
+	Module *command.ModuleSpec
 	// Commands lists the type's commands and steps.
 	Commands []engine.Command
 	// Maker rebuilds values from a log, a replication stream, a shard move or an RDB file. Strings need none.

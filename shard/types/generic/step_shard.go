@@ -1,6 +1,8 @@
 package generic
 
 import (
+	"strings"
+
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/data"
 	"github.com/troupedb/troupe/shard/data/glob"
@@ -94,18 +96,7 @@ func stepScan(c *engine.Ctx) {
 // sameType reports whether name is the name of kind. Like SCAN, it ignores case.
 func sameType(name []byte, kind keyspace.Kind) bool {
 	kindName := types.Of(kind).Name
-	if len(name) != len(kindName) {
-		return false
-	}
-	for i, b := range name {
-		if 'A' <= b && b <= 'Z' {
-			b += 'a' - 'A'
-		}
-		if b != kindName[i] {
-			return false
-		}
-	}
-	return true
+	return len(name) == len(kindName) && strings.EqualFold(string(name), kindName)
 }
 
 // ~randomkey [KEEP] replies with a random key from the database, or with null if the database is empty. KEEP is as in

@@ -19,7 +19,7 @@ import (
 // IDs are not 0, and both ends of an edge list it. Troupe writes version 0, for which Redis finds the farthest
 // neighbors itself.
 const (
-	moduleID = 0xbde72da2bb1eb400 // "vectorset", version 0
+	moduleName = "vectorset"
 
 	flagProjection = 1
 	flagAttributes = 2
@@ -36,7 +36,7 @@ const (
 )
 
 var rdbCodec = codec.Codec{
-	Formats:   []codec.Format{{Type: codec.TypeModule, Version: rdbVersion, Read: readRDB}},
+	Formats:   []codec.Format{{Type: codec.TypeModule, Module: moduleName, Version: rdbVersion, Read: readRDB}},
 	TypeOf:    codec.Always(codec.TypeModule),
 	Write:     writeRDB,
 	WriteMore: writeElements,
@@ -51,7 +51,7 @@ func writeRDB(e *codec.Encoder, dst []byte, ks *keyspace.Keyspace, r data.Ref) (
 		flags |= flagAttributes
 	}
 	g := &s.graph
-	dst = codec.AppendLength(dst, moduleID)
+	dst = codec.AppendModuleID(dst, moduleName, 0)
 	dst = appendNumbers(dst, g.Space.Dim, g.Len(), g.M<<mShift|int(g.Space.Quantization), flags)
 	if s.projection != nil {
 		dst = e.ModuleText(appendNumbers(dst, s.inputDim), s.projection)

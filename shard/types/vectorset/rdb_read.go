@@ -38,7 +38,8 @@ type rdbReader struct {
 }
 
 func readRDB(d *codec.Decoder) {
-	if !d.ExpectModule(moduleID) {
+	if d.ModuleVersion != 0 {
+		d.FailModuleVersion()
 		return
 	}
 	r := rdbReader{Decoder: d, ids: map[uint64]uint32{}, nameHashes: map[xxh3.Uint128]struct{}{}}

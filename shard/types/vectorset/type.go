@@ -14,10 +14,11 @@ const Kind keyspace.Kind = 7
 // Type describes vector sets.
 var Type = datatype.Descriptor{
 	Name:      "vectorset",
+	Module:    command.VectorSetModule,
 	Commands:  Commands,
 	Maker:     keyspace.Maker{Table: func(ks *keyspace.Keyspace) keyspace.NamedObject { return newSet(ks) }},
 	RDB:       rdbCodec,
-	RedisType: 5, // the type of every module's values
+	RedisType: datatype.ModuleRedisType,
 	Digest:    digest,
 }
 

@@ -15,6 +15,7 @@ var vaddSpec = command.Spec{
 	Name:       "vadd",
 	Number:     708,
 	Group:      command.GroupModule,
+	Module:     command.VectorSetModule,
 	Since:      "8.0.0",
 	Summary:    "Adds an element to a vector set, or replaces its vector",
 	Complexity: "O(log(N)), where N is the number of elements",

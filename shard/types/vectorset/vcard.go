@@ -9,6 +9,7 @@ var vcardSpec = command.Spec{
 	Name:       "vcard",
 	Number:     709,
 	Group:      command.GroupModule,
+	Module:     command.VectorSetModule,
 	Since:      "8.0.0",
 	Summary:    "Returns the number of elements in a vector set",
 	Complexity: "O(1)",

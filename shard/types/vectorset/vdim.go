@@ -10,6 +10,7 @@ var vdimSpec = command.Spec{
 	Name:       "vdim",
 	Number:     710,
 	Group:      command.GroupModule,
+	Module:     command.VectorSetModule,
 	Since:      "8.0.0",
 	Summary:    "Returns the dimension of the vectors that a vector set stores",
 	Complexity: "O(1)",

@@ -12,6 +12,7 @@ var vembSpec = command.Spec{
 	Name:       "vemb",
 	Number:     711,
 	Group:      command.GroupModule,
+	Module:     command.VectorSetModule,
 	Since:      "8.0.0",
 	Summary:    "Returns the vector of an element of a vector set",
 	Complexity: "O(D), where D is the dimension",

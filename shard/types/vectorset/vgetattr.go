@@ -10,6 +10,7 @@ var vgetattrSpec = command.Spec{
 	Name:       "vgetattr",
 	Number:     712,
 	Group:      command.GroupModule,
+	Module:     command.VectorSetModule,
 	Since:      "8.0.0",
 	Summary:    "Returns the attributes of an element of a vector set",
 	Complexity: "O(1)",

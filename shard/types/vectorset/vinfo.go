@@ -9,6 +9,7 @@ var vinfoSpec = command.Spec{
 	Name:       "vinfo",
 	Number:     713,
 	Group:      command.GroupModule,
+	Module:     command.VectorSetModule,
 	Since:      "8.0.0",
 	Summary:    "Describes the settings and the size of a vector set",
 	Complexity: "O(1)",

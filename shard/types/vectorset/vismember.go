@@ -10,6 +10,7 @@ var vismemberSpec = command.Spec{
 	Name:       "vismember",
 	Number:     714,
 	Group:      command.GroupModule,
+	Module:     command.VectorSetModule,
 	Since:      "8.2.0",
 	Summary:    "Reports whether a vector set has an element",
 	Complexity: "O(1)",

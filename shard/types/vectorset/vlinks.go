@@ -10,6 +10,7 @@ var vlinksSpec = command.Spec{
 	Name:       "vlinks",
 	Number:     715,
 	Group:      command.GroupModule,
+	Module:     command.VectorSetModule,
 	Since:      "8.0.0",
 	Summary:    "Returns the neighbors of an element in each layer of the index of a vector set",
 	Complexity: "O(M), where M is the number of neighbors",

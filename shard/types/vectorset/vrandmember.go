@@ -14,6 +14,7 @@ var vrandmemberSpec = command.Spec{
 	Name:       "vrandmember",
 	Number:     716,
 	Group:      command.GroupModule,
+	Module:     command.VectorSetModule,
 	Since:      "8.0.0",
 	Summary:    "Returns random elements of a vector set",
 	Complexity: "O(N), where N is the number of elements returned",

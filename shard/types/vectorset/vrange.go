@@ -12,6 +12,7 @@ var vrangeSpec = command.Spec{
 	Name:       "vrange",
 	Number:     717,
 	Group:      command.GroupModule,
+	Module:     command.VectorSetModule,
 	Since:      "8.4.0",
 	Summary:    "Returns the elements of a vector set whose names are in a lexicographical range",
 	Complexity: "O(log(N)+M), where N is the number of elements and M is the number returned",

@@ -9,6 +9,7 @@ var vremSpec = command.Spec{
 	Name:       "vrem",
 	Number:     718,
 	Group:      command.GroupModule,
+	Module:     command.VectorSetModule,
 	Since:      "8.0.0",
 	Summary:    "Removes an element from a vector set",
 	Complexity: "O(log(N)+M^2), where N is the number of elements and M is the number of neighbors",

@@ -9,6 +9,7 @@ var vsetattrSpec = command.Spec{
 	Name:       "vsetattr",
 	Number:     719,
 	Group:      command.GroupModule,
+	Module:     command.VectorSetModule,
 	Since:      "8.0.0",
 	Summary:    "Sets or removes the attributes of an element of a vector set",
 	Complexity: "O(1)",

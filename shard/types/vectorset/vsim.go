@@ -18,6 +18,7 @@ var vsimSpec = command.Spec{
 	Name:       "vsim",
 	Number:     720,
 	Group:      command.GroupModule,
+	Module:     command.VectorSetModule,
 	Since:      "8.0.0",
 	Summary:    "Returns the elements of a vector set that are most similar to a vector or an element",
 	Complexity: "O(log(N)), where N is the number of elements, or O(N) with TRUTH",

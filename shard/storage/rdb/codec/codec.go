@@ -35,6 +35,9 @@ func (c *Codec) Type(target Target, ks *keyspace.Keyspace, r data.Ref) byte {
 type Format struct {
 	// Type is the byte that precedes the key and the value.
 	Type byte
+	// Module is the name in the ID of a value whose Type is TypeModule. Read is called after that ID, and finds the
+	// version of the module's encoding in Decoder.ModuleVersion.
+	Module string
 	// Version is the first RDB version that has the format. Redis and Valkey assign different meanings to the types
 	// that are newer than LastShared.
 	Version int

@@ -25,6 +25,8 @@ type Decoder struct {
 	// Strict enables duplicate detection in large collections. By default only small ones are checked here, and the
 	// rest are left to keyspace.Import.
 	Strict bool
+	// ModuleVersion is the version in the ID of the current value, if that belongs to a module.
+	ModuleVersion int
 
 	kind     keyspace.Kind
 	typeName string

@@ -1,5 +1,7 @@
 package codec
 
+import "strings"
+
 // TypeModule is the RDB type of a value that belongs to a module. The value consists of the module's ID, any number of
 // tagged items, and ModuleEnd.
 const TypeModule = 7
@@ -14,22 +16,37 @@ const (
 	ModuleString
 )
 
-// ModuleName extracts the name from a module ID, which consists of nine 6-bit characters followed by a version.
+// A module ID consists of a name of nine 6-bit characters, followed by the version of the module's encoding.
+const (
+	moduleLetters     = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
+	moduleVersionBits = 10
+)
+
+// ModuleName extracts the name from a module ID.
 func ModuleName(id uint64) string {
-	const letters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
 	var name [9]byte
 	for i := range name {
-		name[i] = letters[id>>(58-6*i)&63]
+		name[i] = moduleLetters[id>>(58-6*i)&63]
 	}
 	return string(name[:])
 }
 
-// ExpectModule reads a module ID and reports whether it is the given one. If it is not, reading fails.
-func (d *Decoder) ExpectModule(want uint64) bool {
-	if id := d.Length(); id != want {
-		d.FailModule(id)
+// ModuleVersion extracts the version from a module ID.
+func ModuleVersion(id uint64) int { return int(id & (1<<moduleVersionBits - 1)) }
+
+// AppendModuleID appends the ID with which the value of a module begins.
+func AppendModuleID(dst []byte, name string, version int) []byte {
+	var id uint64
+	for _, letter := range []byte(name) {
+		id = id<<6 | uint64(strings.IndexByte(moduleLetters, letter))
 	}
-	return d.err == nil
+	return AppendLength(dst, id<<moduleVersionBits|uint64(version))
+}
+
+// FailModuleVersion ends the read at a value whose module is known, but whose encoding is not.
+func (d *Decoder) FailModuleVersion() {
+	d.Fail("a value of the type %s in version %d of its encoding, which %w",
+		d.typeName, d.ModuleVersion, ErrUnsupported)
 }
 
 // FailModule ends the read at a value of a module that Troupe does not know.

@@ -1,0 +1,168 @@
+package json_test
+
+import (
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/troupedb/troupe/bench/conformance/target"
+	"github.com/troupedb/troupe/bench/redistest"
+	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/enginetest"
+	"github.com/troupedb/troupe/shard/keyspace"
+	"github.com/troupedb/troupe/shard/reply"
+	"github.com/troupedb/troupe/shard/types/json"
+)
+
+func TestMain(m *testing.M) {
+	command.EnablePreview()
+	os.Exit(m.Run())
+}
+
+var makers = &keyspace.Makers{json.Kind: json.Type.Maker}
+
+func raw(h *enginetest.Harness, args ...string) string {
+	converted := make([][]byte, len(args))
+	for i, arg := range args {
+		converted[i] = []byte(arg)
+	}
+	return string(h.Raw(converted))
+}
+
+// TestRandomCommandsMatchRedis compares each reply, and the document after it, with those of RedisJSON.
+func TestRandomCommandsMatchRedis(t *testing.T) {
+	const commands = 40_000
+	conn := redistest.Dial(t, target.StartRedis8WithModules(t).Addr)
+	g, h := newGenerator(1), enginetest.New(t, json.Commands)
+	for i := 0; i < commands && !t.Failed(); i++ {
+		if i == commands/2 {
+			conn.Raw("HELLO", "3")
+			h.Proto = reply.RESP3
+		}
+		document, args := g.document(), g.command()
+		conn.Raw(document...)
+		raw(h, document...)
+		got, want := raw(h, args...), string(conn.Raw(args...))
+		gotAfter, wantAfter := raw(h, "JSON.GET", "k"), string(conn.Raw("JSON.GET", "k"))
+		if !differsOnPurpose(args, got, want) && (got != want || gotAfter != wantAfter) {
+			t.Errorf("%s on %s:\n got %q, leaving %q\nwant %q, leaving %q",
+				args, document[3], got, gotAfter, want, wantAfter)
+		}
+	}
+}
+
+// differsOnPurpose reports whether a command has met a defect of RedisJSON that Troupe does not reproduce.
+func differsOnPurpose(args []string, got, want string) bool {
+	switch {
+	case got == want && strings.HasPrefix(want, "-"): // It keeps the changes to the matches before the one that fails.
+		return true
+	case strings.HasPrefix(want, "-ERR bad object type"): // Some commands cannot change an array that has only numbers.
+		return true
+	case args[0] == "JSON.DEL" && strings.Count(args[2], "..") > 1: // It deletes a repeated index twice.
+		return true
+	}
+	// It changes an outer match first, and then looks for the inner ones in the result.
+	return strings.Contains(args[2], "..") && slices.Contains([]string{"JSON.CLEAR", "JSON.MERGE"}, args[0])
+}
+
+// TestRollbackAndReplication checks that batches of random commands are undone exactly, and copied exactly, and that a
+// command that fails changes nothing.
+func TestRollbackAndReplication(t *testing.T) {
+	g, h, replica := newGenerator(2), enginetest.New(t, json.Commands), enginetest.New(t, json.Commands)
+	recorder, imp := keyspace.NewRecorder(h.Engine.KS), keyspace.NewImport(replica.Engine.KS, makers)
+	recorder.MinPatchBytes = 1
+	for range 2000 {
+		before := h.Snapshot()
+		h.Journal = &keyspace.Journal{}
+		if g.IntN(4) == 0 {
+			h.DoArgs(g.document()...)
+		}
+		for range g.IntN(6) {
+			document, args := h.Snapshot(), g.command()
+			if strings.HasPrefix(raw(h, args...), "-") && h.Snapshot() != document {
+				t.Fatalf("%q has failed, but has changed the document", args)
+			}
+		}
+		if g.IntN(3) > 0 {
+			h.Engine.KS.Commit(h.Journal)
+		} else {
+			h.Engine.KS.Rollback(h.Journal)
+			if after := h.Snapshot(); after != before {
+				t.Fatalf("after a rollback:\n got %s\nwant %s", after, before)
+			}
+		}
+		if err := imp.Apply(recorder.Drain()); err != nil {
+			t.Fatal(err)
+		}
+		imp.Finish()
+		if got, want := replica.Snapshot(), h.Snapshot(); got != want {
+			t.Fatalf("the replica differs:\n got %s\nwant %s", got, want)
+		}
+	}
+}
+
+func TestSmallChangeLogsLittle(t *testing.T) {
+	h := enginetest.New(t, json.Commands)
+	h.DoArgs("JSON.SET", "k", "$", "["+strings.Repeat(`{"n":1,"s":"some text"},`, 2000)+"0]")
+	recorder := keyspace.NewRecorder(h.Engine.KS)
+	recorder.MinPatchBytes = keyspace.MinPatchBytes
+	recorder.Drain()
+	h.DoArgs("JSON.NUMINCRBY", "k", "$[1000].n", "1000")
+	if logged := len(recorder.Drain()); logged == 0 || logged > 512 {
+		t.Errorf("the change takes %d bytes", logged)
+	}
+}
+
+// TestCostlyRequestsAreRefused sends short requests whose work or result is out of all proportion to the document.
+func TestCostlyRequestsAreRefused(t *testing.T) {
+	const tooComplex, tooLarge = "too much work", "would exceed"
+	h := enginetest.New(t, json.Commands)
+	h.Config.MaxBulkLen = 1 << 20
+	h.DoArgs("JSON.SET", "deep", "$", strings.Repeat("[0,", 120)+"0"+strings.Repeat("]", 120))
+	h.DoArgs("JSON.SET", "wide", "$", `[["`+strings.Repeat("x", 100_000)+`"],`+strings.Repeat("1,", 10_000)+"1]")
+	before, often := h.Snapshot(), "$["+strings.Repeat("0,", 10_000)+"0]"
+	for _, c := range []struct {
+		args []string
+		want string
+	}{
+		{[]string{"JSON.GET", "deep", "$" + strings.Repeat("..*", 12)}, tooComplex},
+		{[]string{"JSON.DEL", "deep", "$" + strings.Repeat("[?(@..", 12) + "a" + strings.Repeat(")]", 12)}, tooComplex},
+		{[]string{"JSON.GET", "deep", "$[?" + strings.Repeat("(", 1<<20)}, "nested too deeply"},
+		{[]string{"JSON.GET", "deep", "$" + strings.Repeat(".a", 1<<20)}, "too long"},
+		{[]string{"JSON.GET", "wide", often}, tooComplex},
+		{[]string{"JSON.ARRINDEX", "wide", often, "1"}, tooComplex},
+		{[]string{"JSON.GET", "wide", `$[0][?(@=~"(x{30}){30}y")]`}, tooComplex},
+		{[]string{"JSON.GET", "wide", "$[?(@==$[*]&&$[*]>$[*])]"}, tooComplex},
+		{[]string{"JSON.ARRAPPEND", "wide", often, "1"}, tooLarge},
+		{[]string{"JSON.SET", "wide", "$[*]", `"` + strings.Repeat("y", 1000) + `"`}, tooLarge},
+	} {
+		if got := raw(h, c.args...); !strings.Contains(got, c.want) {
+			t.Errorf("%.60q: got %.100q, want an error with %q", c.args, got, c.want)
+		}
+	}
+	if h.Snapshot() != before {
+		t.Error("a document has changed")
+	}
+}
+
+// FuzzCommand applies any path and value to any document. The stored form must stay valid.
+func FuzzCommand(f *testing.F) {
+	g := newGenerator(3)
+	for seed := range uint64(50) {
+		f.Add(seed, g.value(3), g.path(), g.value(2))
+	}
+	f.Fuzz(func(t *testing.T, seed uint64, document, path, value string) {
+		h, args := enginetest.New(t, json.Commands), newGenerator(seed).command()
+		h.Config.MaxBulkLen = 1 << 20
+		if args[2] = path; len(args) > 3 {
+			args[3] = value
+		}
+		raw(h, "JSON.SET", "k", "$", document)
+		raw(h, args...)
+		exists := h.Engine.KS.Len(0) > 0
+		if exists && !json.Type.Maker.Packed(h.Engine.KS.Arena.Val(h.Record("k"))) {
+			t.Fatal("the document is invalid")
+		}
+	})
+}
