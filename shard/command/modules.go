@@ -22,8 +22,11 @@ type ModuleSpec struct {
 var (
 	VectorSetModule = &ModuleSpec{Name: "vectorset", Version: 1, UpperCase: true}
 	JSONModule      = &ModuleSpec{Name: "ReJSON", Version: 80800, Categories: CatJSON, Unfinished: true}
+	BloomModule     = &ModuleSpec{
+		Name: "bf", Version: 80800, Categories: CatBloom | CatCuckoo | CatCMS | CatTopK | CatTDigest, Unfinished: true,
+	}
 
-	modules = []*ModuleSpec{VectorSetModule, JSONModule}
+	modules = []*ModuleSpec{VectorSetModule, JSONModule, BloomModule}
 )
 
 var preview atomic.Bool
@@ -61,14 +64,24 @@ var missingModules = map[string]string{
 	"topk": "top-k lists", "ts": "time series",
 }
 
+// previewModules maps the prefixes that are missing only while their module is hidden to that module.
+var previewModules = map[string]*ModuleSpec{
+	"json": JSONModule,
+	"bf":   BloomModule, "cf": BloomModule, "cms": BloomModule, "tdigest": BloomModule, "topk": BloomModule,
+}
+
 // MissingModule returns the feature, such as "JSON documents", to which a command belongs if it is in one of the
 // modules that ship with Redis 8 and that Troupe lacks. Otherwise it returns "". The name is case-insensitive.
 func MissingModule(name []byte) string {
 	prefix, _, dotted := bytes.Cut(name[:min(len(name), maxName)], []byte{'.'})
-	if !dotted || equalFold(prefix, "json") && !JSONModule.IsHidden() {
+	if !dotted {
 		return ""
 	}
-	return missingModules[string(bytes.ToLower(prefix))]
+	lower := string(bytes.ToLower(prefix))
+	if m := previewModules[lower]; m != nil && !m.IsHidden() {
+		return ""
+	}
+	return missingModules[lower]
 }
 
 // unknownCommand returns Redis's error for an unknown command, which clients recognize by its beginning. If Redis does

@@ -266,4 +266,9 @@ const (
 	CatTransaction
 	CatScripting
 	CatJSON
+	CatBloom
+	CatCuckoo
+	CatCMS
+	CatTopK
+	CatTDigest
 )

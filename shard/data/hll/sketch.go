@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"errors"
 	"math/bits"
+
+	"github.com/troupedb/troupe/shard/data/murmur"
 )
 
 const (
@@ -11,6 +13,7 @@ const (
 	registers = 1 << indexBits
 	hashBits  = 64 - indexBits // hash bits in which zeros are counted
 	maxCount  = hashBits + 1
+	hashSeed  = 0xadc83b19 // as in Redis
 
 	headerSize = 16
 	encodingAt = 4
@@ -66,26 +69,6 @@ func InvalidateCount(h []byte) { h[staleAt] |= staleBit }
 // RegisterFor returns the index of the register that an element maps to, and the value that adding the element raises
 // the register to.
 func RegisterFor(element []byte) (index int, value uint8) {
-	h := hash(element)
+	h := murmur.Hash64A(element, hashSeed)
 	return int(h & (registers - 1)), uint8(bits.TrailingZeros64(h>>indexBits|1<<hashBits)) + 1
-}
-
-// hash is MurmurHash64A with Redis's seed.
-func hash(b []byte) uint64 {
-	const m, r, seed = 0xc6a4a7935bd1e995, 47, 0xadc83b19
-	h := seed ^ uint64(len(b))*m
-	for ; len(b) >= 8; b = b[8:] {
-		k := binary.LittleEndian.Uint64(b) * m
-		k ^= k >> r
-		h = (h ^ k*m) * m
-	}
-	if len(b) > 0 {
-		for i, c := range b {
-			h ^= uint64(c) << (8 * i)
-		}
-		h *= m
-	}
-	h ^= h >> r
-	h *= m
-	return h ^ h>>r
 }
