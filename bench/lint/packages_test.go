@@ -53,6 +53,7 @@ var purePackages = []string{
 	"shard/types",
 	"shard/types/array",
 	"shard/types/bitmap",
+	"shard/types/bytevalue",
 	"shard/types/datatype",
 	"shard/types/generic",
 	"shard/types/geo",

@@ -219,6 +219,9 @@ func (t *trackingTable) Packed(k *keyspace.Key, _ []byte) { t.invalidate(k.Name)
 // Bytes implements keyspace.Observer.
 func (t *trackingTable) Bytes(k *keyspace.Key, _, _ int) { t.invalidate(k.Name) }
 
+// Resized implements keyspace.Observer.
+func (t *trackingTable) Resized(k *keyspace.Key, _ int) { t.invalidate(k.Name) }
+
 // Renamed implements keyspace.Observer.
 func (t *trackingTable) Renamed(from, to *keyspace.Key) {
 	t.invalidate(from.Name)

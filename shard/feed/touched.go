@@ -66,6 +66,9 @@ func (t *Touched) Expiry(k *keyspace.Key) { t.Key(k) }
 // Bytes implements keyspace.Observer.
 func (t *Touched) Bytes(k *keyspace.Key, _, _ int) { t.Key(k) }
 
+// Resized implements keyspace.Observer.
+func (t *Touched) Resized(k *keyspace.Key, _ int) { t.Key(k) }
+
 // Element implements keyspace.Observer.
 func (t *Touched) Element(k *keyspace.Key, _ keyspace.TableObject, _ uint64, _ []byte) { t.Key(k) }
 

@@ -61,7 +61,17 @@ func (e *Entry) open(ops []byte, kind Kind, fill int, fresh byte) []byte {
 	return ops
 }
 
-// AppendBytes appends an operation that extends the open string, whose current length is offset.
+// AppendByteValue is like AppendLarge for an empty byte value if fresh is set, and otherwise like AppendMore.
+func (e *Entry) AppendByteValue(ops []byte, kind Kind, fresh bool) []byte {
+	ops = e.appendHeader(ops, opOpen, tag(kind, formBytes))
+	if fresh {
+		return append(ops, 1)
+	}
+	return append(ops, 0)
+}
+
+// AppendBytes appends an operation that writes part into the open string or byte value. offset must not exceed its
+// length.
 func AppendBytes(ops []byte, offset int, part []byte) []byte {
 	return appendText(binary.AppendUvarint(append(ops, opBytes), uint64(offset)), part)
 }

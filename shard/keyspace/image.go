@@ -17,7 +17,7 @@ func (ks *Keyspace) PutImage(k *Key, makers *Makers, image []byte, expiry int64)
 	a, ok := formOf(image[0])
 	a.expiry = expiry
 	var content []byte
-	if a.kind == String || a.form == formPacked {
+	if a.inRecord() {
 		content = imp.in.byteString()
 	}
 	if !ok || imp.putValue(k, a, content) == 0 || len(imp.in.rest) > 0 {

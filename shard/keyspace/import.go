@@ -15,9 +15,9 @@ import (
 // must start out empty and have the same slots and seed as the source. An Import's changes are reported to journals and
 // observers like any others.
 //
-// The operations come from the network and are not trusted: memory is allocated only for data that has been received,
-// and an announced length reserves only addresses. After an error caused by malformed operations, the keyspace must not
-// be used.
+// The operations come from the network and are not trusted: memory is allocated only for data that has been received
+// and for the zeros of a byte value, and an announced length reserves only addresses. After an error caused by
+// malformed operations, the keyspace must not be used.
 type Import struct {
 	ks      *Keyspace
 	makers  *Makers
@@ -38,6 +38,7 @@ type openValue struct {
 	key   Key // owns the memory of its name, which the next open value reuses
 	table NamedObject
 	list  ListObject
+	bytes bool // It is a byte value.
 	valid bool
 }
 
@@ -133,6 +134,8 @@ func (imp *Import) applyOp(op byte) bool {
 		return imp.element(op)
 	case imp.current.list != nil:
 		return imp.item(op)
+	case imp.current.bytes && op != opReserve:
+		return imp.byteValuePart(op)
 	}
 	return imp.stringPart(op)
 }
@@ -232,6 +235,11 @@ type attributes struct {
 	clock  uint32
 }
 
+// inRecord reports whether the value is one byte string in its key's record, as opposed to an Object.
+func (a attributes) inRecord() bool {
+	return a.kind == String || a.form == formPacked || a.form == formBytes
+}
+
 func (imp *Import) attributes() (a attributes, ok bool) {
 	a, ok = formOf(imp.in.byte())
 	expiry := imp.in.number()
@@ -245,7 +253,7 @@ func formOf(t byte) (a attributes, ok bool) {
 	if a.kind == String {
 		return a, a.form <= Edited
 	}
-	return a, a.form <= formElements || a.kind == Hash && a.form == formFields
+	return a, a.form <= formElements || a.kind == Hash && a.form == formFields || a.form == formBytes
 }
 
 // pendingPut is an opPut that has been read but not applied yet.
@@ -270,7 +278,7 @@ func (imp *Import) put() bool {
 			return false
 		}
 		p.key.PrefetchTable(imp.ks)
-		hasContent := p.kind == String || p.form == formPacked
+		hasContent := p.inRecord()
 		if hasContent {
 			p.content = imp.in.byteString()
 		}
@@ -307,6 +315,8 @@ func (imp *Import) putValue(k *Key, a attributes, content []byte) data.Ref {
 		return 0
 	case a.kind == String:
 		return imp.putString(k, a, content)
+	case a.form == formBytes:
+		return imp.putByteValue(k, a, content)
 	case a.form == formPacked:
 		if packed := imp.makers[a.kind].Packed; packed == nil || !packed(content) {
 			return 0
@@ -351,6 +361,16 @@ func (imp *Import) putString(k *Key, a attributes, val []byte) data.Ref {
 	r := imp.ks.put(k, imp.ks.lookup(k), t, len(val), contentCell(t, val), a.expiry)
 	bulk.Copy(imp.ks.Arena.Val(r), val)
 	return r
+}
+
+func (imp *Import) putByteValue(k *Key, a attributes, content []byte) data.Ref {
+	if imp.makers[a.kind].Bytes == nil {
+		return 0
+	}
+	v := imp.ks.PutByteValue(k, imp.ks.lookup(k), a.kind, len(content), a.expiry)
+	bulk.Copy(v.val, content)
+	imp.noteBytes(v.ref)
+	return v.ref
 }
 
 // intBytes is the stored size of an integer-encoded string.

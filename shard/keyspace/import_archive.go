@@ -19,6 +19,9 @@ type archivedInput struct {
 	// memoryLimit applies to the arena's footprint, after each operation.
 	memoryLimit int64
 	exceeded    bool // An operation was refused, because decoding it would have exceeded memoryLimit.
+	// padding is the number of zeros that byte values have received under a journal, which retains those that later
+	// operations remove.
+	padding int64
 	// suspect is set once the operations have left a value inconsistent. Later ones may have completed it.
 	suspect bool
 }
@@ -63,7 +66,7 @@ func (imp *Import) FinishArchived() (err error) {
 	for n := range ks.dbs {
 		for i := range ks.dbs[n].tables {
 			ks.dbs[n].tables[i].Walk(ks.Arena, func(r data.Ref) {
-				if o, ok := ks.Object(r).(ConsistentObject); ok && !o.Consistent() {
+				if o, ok := ks.Object(r).(ConsistentObject); ok && !o.Consistent() || imp.hasInvalidBytes(r) {
 					err = fmt.Errorf("%w: the parts of %.100q do not fit together", errMalformed, ks.Arena.Key(r))
 				}
 			})
@@ -104,6 +107,30 @@ func (imp *Import) noteParts(t NamedObject) {
 			a.suspect = true
 		}
 	}
+}
+
+// noteBytes is like noteParts for the byte value in record r.
+func (imp *Import) noteBytes(r data.Ref) {
+	if a := imp.archived; a != nil && !a.suspect {
+		a.suspect = imp.hasInvalidBytes(r)
+	}
+}
+
+func (imp *Import) hasInvalidBytes(r data.Ref) bool {
+	return imp.ks.IsByteValue(r) && !imp.makers[imp.ks.Kind(r)].Bytes(imp.ks.Arena.Val(r))
+}
+
+// mayPad accounts for n more zeros in a byte value, and reports whether they are within the memory limit.
+func (imp *Import) mayPad(n int) bool {
+	a := imp.archived
+	if a == nil || n <= 0 {
+		return true
+	}
+	if imp.ks.journal != nil {
+		a.padding += int64(n)
+	}
+	a.exceeded = max(a.padding, imp.ks.Arena.Footprint()+int64(n)) > a.memoryLimit
+	return !a.exceeded
 }
 
 // mayCopy accounts for a copy of the value in record r, and reports whether it is within the budget.

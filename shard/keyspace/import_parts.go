@@ -26,7 +26,7 @@ func (imp *Import) open() bool {
 	if maker.List != nil {
 		fill = imp.fill()
 	}
-	if imp.in.failed || a.kind != String && maker.List == nil && maker.Table == nil {
+	if imp.in.failed || a.kind != String && !maker.canOpen(a.form) {
 		return false
 	}
 	r := imp.ks.lookup(k)
@@ -41,12 +41,22 @@ func (imp *Import) open() bool {
 	return imp.setCurrent(r, a)
 }
 
+// canOpen reports whether m can create an empty value of the given form.
+func (m *Maker) canOpen(form byte) bool {
+	if form == formBytes {
+		return m.Bytes != nil
+	}
+	return m.List != nil || m.Table != nil
+}
+
 // create sets the key to an empty value.
 func (imp *Import) create(k *Key, a attributes, maker *Maker, fill int) {
 	imp.keys++
 	switch {
 	case a.kind == String:
 		imp.ks.PutString(k, 0, a.form, 0, a.expiry)
+	case a.form == formBytes:
+		imp.ks.PutByteValue(k, 0, a.kind, 0, a.expiry)
 	case maker.List != nil:
 		imp.ks.PutObject(k, 0, maker.List(fill), a.expiry)
 	default:
@@ -81,7 +91,8 @@ func (imp *Import) setCurrent(r data.Ref, a attributes) bool {
 	o := imp.ks.Object(r) // nil for a small collection
 	imp.current.list, _ = o.(ListObject)
 	imp.current.table, _ = o.(NamedObject)
-	return o != nil
+	imp.current.bytes = a.form == formBytes
+	return o != nil || imp.current.bytes
 }
 
 // closeCurrent ends the operations on the open value. If the value has no elements, its key is removed; a later opOpen
@@ -97,7 +108,10 @@ func (imp *Import) closeCurrent() {
 		}
 	}
 	imp.noteParts(v.table)
-	v.list, v.table, v.valid = nil, nil, false
+	if v.bytes && imp.archived != nil {
+		imp.noteBytes(imp.ks.lookup(&v.key))
+	}
+	v.list, v.table, v.bytes, v.valid = nil, nil, false, false
 }
 
 func (imp *Import) stringPart(op byte) bool {
@@ -114,6 +128,32 @@ func (imp *Import) stringPart(op byte) bool {
 	t, to := imp.ks.Arena.Tag(r), from+len(part)
 	bulk.Copy(imp.ks.EditString(&imp.current.key, r, from, to)[from:], part)
 	imp.ks.Arena.SetTag(imp.ks.lookup(&imp.current.key), t)
+	return true
+}
+
+func (imp *Import) byteValuePart(op byte) bool {
+	v := imp.ks.ByteValue(&imp.current.key, imp.ks.lookup(&imp.current.key))
+	if op == opResize {
+		n := imp.in.index(MaxByteValue)
+		if imp.in.failed || !imp.mayPad(n-len(v.val)) {
+			return false
+		}
+		v.Resize(n)
+		return true
+	}
+	from, part := imp.in.index(len(v.val)), imp.in.byteString()
+	to := from + len(part)
+	if op != opBytes || imp.in.failed || to > MaxByteValue {
+		return false
+	}
+	if to <= len(v.val) {
+		v.Edit(from, to)
+	} else { // Undoing the growth removes the new bytes, so the journal need not save them.
+		v.Edit(from, len(v.val))
+		v.Resize(to)
+		imp.ks.notifyBytes(v.key, from, to)
+	}
+	bulk.Copy(v.val[from:], part)
 	return true
 }
 

@@ -33,7 +33,7 @@ type undoEntry struct {
 	offset  int // offset of the name in Journal.bytes; the value follows it
 	nameLen int32
 	valLen  int32
-	clock   uint32 // the access clock, or an index into elements or funcs
+	clock   uint32 // the access clock, an index into elements or funcs, or an offset in a byte value
 	slot    uint16
 	db      uint8
 	tag     byte
@@ -47,6 +47,8 @@ const (
 	undoKey     undoKind = iota // restores a key
 	undoElement                 // restores an element of elements[clock]
 	undoFunc                    // calls funcs[clock]
+	undoBytes                   // restores the part of a byte value that starts at offset clock
+	undoResize                  // is like undoBytes, and makes the value end after that part
 )
 
 // SetJournal records subsequent changes in j. A nil j stops journaling.
@@ -75,6 +77,8 @@ func (ks *Keyspace) Rollback(j *Journal) {
 			j.funcs[u.clock]()
 		case u.kind == undoKey:
 			ks.restore(u, j)
+		case u.kind == undoBytes, u.kind == undoResize:
+			ks.restoreBytes(u, j)
 		case u.existed:
 			name, val := j.nameAndValue(u)
 			putElement(j.elements[u.clock], name, val, uint64(u.expiry))

@@ -32,8 +32,8 @@ const (
 // MaxKinds is the number of kinds that a record's tag can distinguish.
 const MaxKinds = 1 << kindBits
 
-// String encodings, which are stored in a record's tag. Small collections are also tagged Raw. Large values have the
-// separate encoding named linked.
+// String encodings, which are stored in a record's tag. Small collections are also tagged Raw. Byte values are
+// tagged Edited, and large values have the separate encoding named linked.
 const (
 	Raw    byte = iota
 	Int         // the value is 8 bytes, a little-endian int64

@@ -33,10 +33,10 @@ func (ks *Keyspace) ExtendString(k *Key, r data.Ref, part []byte) {
 	copy(ks.resizeString(k, r, from+len(part))[from:], part)
 }
 
-// shareString returns a reference to the string in record r, which the caller must release. ok is false if the value
-// is not in an extent, or is a collection, which would be modified in place; see EditPacked.
+// shareString returns a reference to the string or byte value in record r, which the caller must release. ok is false
+// if the value is not in an extent, or is a collection, which would be modified in place; see EditPacked.
 func (ks *Keyspace) shareString(r data.Ref) (v data.SharedValue, ok bool) {
-	if ks.Kind(r) != String {
+	if ks.Kind(r) != String && !ks.IsByteValue(r) {
 		return v, false
 	}
 	return ks.Arena.Share(r)
@@ -45,7 +45,7 @@ func (ks *Keyspace) shareString(r data.Ref) (v data.SharedValue, ok bool) {
 // insertShared is like insert for a string that shares v.
 func (ks *Keyspace) insertShared(k *Key, t byte, v data.SharedValue, expiry int64) data.Ref {
 	n := len(v.Bytes())
-	empty := ks.insert(k, t, 0, cellOf(String, n), expiry)
+	empty := ks.insert(k, t, 0, contentCell(t, v.Bytes()), expiry)
 	r := ks.Arena.SetShared(empty, v, n)
 	ks.updateRef(k, empty, r, expiry != 0)
 	return r

@@ -21,8 +21,11 @@ type Observer interface {
 	Packed(k *Key, before []byte)
 	// Expiry reports that the key's expiry is about to change.
 	Expiry(k *Key)
-	// Bytes reports that the bytes [from, to) of the key's string are about to be changed or appended.
+	// Bytes reports that the bytes [from, to) of the key's string or byte value are about to be changed or appended.
 	Bytes(k *Key, from, to int)
+	// Resized reports that the key's byte value is about to be truncated or padded with zeros. kept is the smaller of
+	// its old and new lengths.
+	Resized(k *Key, kept int)
 	// Renamed reports that a key's value and expiry are about to move to another key, which does not exist.
 	Renamed(from, to *Key)
 	// Element reports that an element of the key's large value is about to be added, changed or removed. h is the hash

@@ -24,7 +24,7 @@ const (
 	// for a list, its ListObject.Fill. It opens the key: subsequent operations from opBytes to opReplace, as well as
 	// opCount and opField, apply to its value.
 	opOpen    = 5
-	opBytes   = 6  // string: offset, bytes
+	opBytes   = 6  // string or byte value: offset, bytes
 	opElement = 8  // table: name, value
 	opDrop    = 9  // table: name
 	opItem    = 10 // list: element to append
@@ -50,6 +50,8 @@ const (
 	opBacklog = 23
 	// opStandbyPosition is followed by the argument of Keyspace.SetStandbyPosition.
 	opStandbyPosition = 24
+	// opResize is followed by the new length of the open byte value, which is truncated or padded with zeros.
+	opResize = 25
 )
 
 // AppendStaged appends an operation that makes an Import apply the result of txn.Tables.Staged.
@@ -71,6 +73,7 @@ const (
 	formPacked   = iota // a small collection, as stored in its record
 	formElements        // the elements of a table or a list
 	formFields          // like formElements, with an expiry after each element
+	formBytes           // a byte value
 )
 
 // emptyDB stands for an empty database in opDatabases.
@@ -98,6 +101,9 @@ type ListObject interface {
 type Maker struct {
 	// Packed reports whether bytes from the network are a valid small collection of this kind.
 	Packed func(content []byte) bool
+	// Bytes is set if the values of this kind are byte values, and reports whether commands can safely use one. It is
+	// called after each change that comes from an archive, so it should examine only the value's structure.
+	Bytes func(content []byte) bool
 	// Table and List create an empty large value.
 	Table func(ks *Keyspace) NamedObject
 	List  func(fill int) ListObject

@@ -22,7 +22,9 @@ func (ks *Keyspace) isLinked(r data.Ref) bool {
 }
 
 // IsPacked reports whether the value in record r is a small collection. If so, Arena.Val returns its bytes.
-func (ks *Keyspace) IsPacked(r data.Ref) bool { return ks.Kind(r) != String && !ks.isLinked(r) }
+func (ks *Keyspace) IsPacked(r data.Ref) bool {
+	return ks.Kind(r) != String && ks.Arena.Tag(r)&^expiringTag>>kindBits == Raw
+}
 
 // IsIntset reports whether the content of a small set is an intset, as opposed to a listpack. Both start with a 32-bit
 // number, which is the width of an intset's elements, or the size of a listpack. The width is 2, 4 or 8, whereas a

@@ -35,7 +35,7 @@ func TestParseKnowsEveryOperation(t *testing.T) {
 		opDatabases: {string(identityMapping[:])},
 		opDelete:    {key},
 		opPut: {
-			attributes(String, Raw) + text, attributes(Set, formPacked) + text,
+			attributes(String, Raw) + text, attributes(Set, formPacked) + text, attributes(9, formBytes) + text,
 			attributes(List, formElements) + "\x05\x02" + text + text,
 			attributes(Hash, formElements) + "\x01" + text + text,
 			attributes(Hash, formFields) + "\x01" + text + text + "\x09",
@@ -46,7 +46,7 @@ func TestParseKnowsEveryOperation(t *testing.T) {
 		opElement: {text + text}, opField: {text + text + "\x09"}, opDrop: {text}, opItem: {text},
 		opCount: {"\x07"}, opReserve: {"\x07"}, opRename: {key + key}, opExpire: {key + "\x09"},
 		opTxns: {text}, opKeyPatterns: {text}, opBacklog: {text}, opStaged: {"\x01\x02"},
-		opStandbyPosition: {text},
+		opStandbyPosition: {text}, opResize: {"\x07"},
 	}
 	var op Op
 	for code, name := range declaredOps(t) {

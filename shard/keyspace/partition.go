@@ -130,7 +130,7 @@ func (r *opReader) skipAttributes() attributes {
 
 // skipContent reads the output of appendContent.
 func (r *opReader) skipContent(a attributes) {
-	if a.kind == String || a.form == formPacked {
+	if a.inRecord() {
 		r.byteString()
 		return
 	}
@@ -174,7 +174,7 @@ func (r *opReader) skipValueArguments(code byte) {
 		r.number()
 	case opItem, opDrop:
 		r.byteString()
-	case opCount, opReserve:
+	case opCount, opReserve, opResize:
 		r.number()
 	case opRemove:
 		r.number()

@@ -50,7 +50,9 @@ type keyChanges struct {
 	key       Key // owns the memory of its name
 	fullValue bool
 	expiry    bool
-	ranges    byteRanges // the changed parts of a string
+	ranges    byteRanges // the changed parts of a string or byte value
+	resized   bool       // the length of a byte value has changed
+	kept      int        // the shortest length that it has had, if resized is set
 	before    span       // range of Recorder.oldValues that holds the old small collection, if it will be patched
 	elements  nameQueue  // changed elements of a table
 	edits     []byte     // encoded operations on a list
@@ -293,6 +295,13 @@ func (r *Recorder) Bytes(k *Key, from, to int) {
 	r.pendingBytes += partOverheadBytes
 }
 
+// Resized implements Observer.
+func (r *Recorder) Resized(k *Key, kept int) {
+	if t := r.touch(k); !t.resized || kept < t.kept {
+		t.resized, t.kept = true, kept
+	}
+}
+
 // Renamed implements Observer. While the backlog is on, every operation must stay within one slot, because an archive
 // can be read with any division of the slots into shards.
 func (r *Recorder) Renamed(from, to *Key) {
@@ -395,6 +404,8 @@ func (r *Recorder) write(t *keyChanges) {
 	case ref == 0:
 		r.appendHeader(opDelete, &t.key)
 	case r.postpone != nil && r.postpone(t, ref):
+	case t.fullValue && ks.IsByteValue(ref):
+		r.putSparse(&t.key, ref)
 	case t.fullValue, t.object != nil && ks.Object(ref) != t.object, len(t.ranges) > 0 && ks.IsInt(ref),
 		t.before.to > 0 && !ks.IsPacked(ref):
 		if val := ks.Arena.Val(ref); r.mayBorrow && len(val) >= largeStringBytes && ks.Kind(ref) == String {
@@ -406,7 +417,7 @@ func (r *Recorder) write(t *keyChanges) {
 	case t.before.to > 0:
 		r.appendHeader(opPatch, &t.key)
 		r.ops = appendPatch(ks.appendAttributes(r.ops, ref), r.oldValues[t.before.from:t.before.to], ks.Arena.Val(ref))
-	case t.object == nil && len(t.ranges) == 0:
+	case t.object == nil && len(t.ranges) == 0 && !t.resized:
 		r.appendHeader(opExpire, &t.key)
 		r.ops = binary.AppendUvarint(r.ops, uint64(ks.Arena.Expiry(ref)))
 	default:
@@ -414,7 +425,7 @@ func (r *Recorder) write(t *keyChanges) {
 	}
 }
 
-// writeParts writes the changed elements of a large value, or the changed byte ranges of a string.
+// writeParts writes the changed elements of a large value, or the changed byte ranges of any other value.
 func (r *Recorder) writeParts(t *keyChanges, ref data.Ref) {
 	ks := r.ks
 	r.open(&t.key, ref, 0)
@@ -437,9 +448,13 @@ func (r *Recorder) writeParts(t *keyChanges, ref data.Ref) {
 			r.ops = binary.AppendUvarint(append(r.ops, opReserve), uint64(min(n, maxText)))
 		}
 		val := ks.Arena.Val(ref)
+		if t.resized {
+			r.resize(t.kept)
+			r.resize(len(val))
+		}
 		for _, s := range t.ranges.merged() {
-			r.ops = binary.AppendUvarint(append(r.ops, opBytes), uint64(s.from))
-			r.ops = appendText(r.ops, val[min(s.from, len(val)):min(s.to, len(val))])
+			from := min(s.from, len(val))
+			r.ops = AppendBytes(r.ops, from, val[from:min(s.to, len(val))])
 		}
 	}
 }

@@ -59,6 +59,17 @@ func (s scanObserver) Bytes(k *Key, from, to int) {
 	s.changes.Bytes(k, from, to)
 }
 
+// Resized implements Observer.
+func (s scanObserver) Resized(k *Key, kept int) {
+	switch {
+	case !s.mustRecord(k):
+	case !s.inValue(k):
+		s.changes.Resized(k, kept)
+	case kept < s.value.offset:
+		s.Key(k)
+	}
+}
+
 // Renamed implements Observer. The copy can replay the rename only if it already has the key's current value.
 func (s scanObserver) Renamed(from, to *Key) {
 	s.changes.writePending() // may add keys to cursor.pending, which affects mustRecord

@@ -72,6 +72,9 @@ func (s *SnapshotScan) readPiece(ref data.Ref, end int) (hasMore bool) {
 		val := s.ks.Arena.Val(ref)
 		part := val[vc.offset:min(vc.offset+largeValueBytes, len(val))]
 		r.ops = appendText(binary.AppendUvarint(append(r.ops, opBytes), uint64(vc.offset)), part)
+		if vc.offset == 0 && s.ks.IsByteValue(ref) {
+			r.ops = binary.AppendUvarint(append(r.ops, opReserve), uint64(len(val)))
+		}
 		vc.offset += len(part)
 		hasMore = vc.offset < len(val)
 	}

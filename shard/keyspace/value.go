@@ -95,6 +95,8 @@ func (ks *Keyspace) form(r data.Ref) byte {
 		return ks.Arena.Tag(r)
 	case ks.IsPacked(r):
 		return tag(kind, formPacked)
+	case ks.IsByteValue(r):
+		return tag(kind, formBytes)
 	case ks.HasExpiringFields(r):
 		return tag(kind, formFields)
 	default:

@@ -7,7 +7,8 @@ import (
 )
 
 // ~smallimage <key> <elements> <bytes> is like ~image for a value within the given limits. For a larger collection it
-// replies with the element count, and for a longer string with an array of its length and its expiry.
+// replies with the element count, for a longer byte value with its length, and for a longer string with an array of its
+// length and its expiry.
 var stepSmallImageSpec = keyStep(464, "~smallimage", 4, command.ReadOnly, command.RO|command.Access)
 
 func stepSmallImage(c *engine.Ctx) {
@@ -16,6 +17,8 @@ func stepSmallImage(c *engine.Ctx) {
 		c.Out.Null()
 	case c.KS.Object(r) != nil && int64(c.KS.Object(r).Len()) > intArg(c, 2):
 		c.Out.Int(int64(c.KS.Object(r).Len()))
+	case c.KS.IsByteValue(r) && int64(len(c.KS.Arena.Val(r))) > intArg(c, 3):
+		c.Out.Int(int64(len(c.KS.Arena.Val(r))))
 	case c.KS.Kind(r) == keyspace.String && int64(len(c.KS.Arena.Val(r))) > intArg(c, 3):
 		c.Out.Array(2)
 		c.Out.Int(int64(len(c.KS.Arena.Val(r))))

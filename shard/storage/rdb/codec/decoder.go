@@ -31,6 +31,7 @@ type Decoder struct {
 	kind     keyspace.Kind
 	typeName string
 	empty    bool
+	isBytes  bool   // The current value is a byte value.
 	name     []byte // see ElementName
 	collection
 }
@@ -50,7 +51,7 @@ func NewPayloadDecoder(payload []byte, limit int64, atomic bool) *Decoder {
 // Value reads a value of the given kind in format f. typeName is used in errors. empty reports whether the value is a
 // collection with no elements, for which there are no operations.
 func (d *Decoder) Value(kind keyspace.Kind, typeName string, f *Format) (empty bool) {
-	d.kind, d.typeName, d.empty, d.expiring = kind, typeName, false, false
+	d.kind, d.typeName, d.empty, d.expiring, d.isBytes = kind, typeName, false, false, false
 	f.Read(d)
 	if cap(d.value) > MaxRetainedBuffer {
 		d.value = nil
@@ -62,7 +63,24 @@ func (d *Decoder) Value(kind keyspace.Kind, typeName string, f *Format) (empty b
 func (d *Decoder) Open() { d.Ops = d.AppendLarge(d.Ops, d.kind, d.Config.ListMaxSize) }
 
 // Reopen starts a new batch in ops, which continues the current value.
-func (d *Decoder) Reopen(ops []byte) { d.Ops = d.AppendMore(ops, d.kind, d.Config.ListMaxSize) }
+func (d *Decoder) Reopen(ops []byte) {
+	if d.isBytes {
+		d.Ops = d.AppendByteValue(ops, d.kind, false)
+	} else {
+		d.Ops = d.AppendMore(ops, d.kind, d.Config.ListMaxSize)
+	}
+}
+
+// PutByteValue makes a copy of val the current value. It does not charge the budget.
+func (d *Decoder) PutByteValue(val []byte) {
+	d.Ops, d.isBytes = d.AppendByteValue(d.Ops, d.kind, true), true
+	for at := 0; at < len(val); at += BatchBytes {
+		if at > 0 {
+			d.Flush()
+		}
+		d.Ops = keyspace.AppendBytes(d.Ops, at, val[at:min(len(val), at+BatchBytes)])
+	}
+}
 
 // Put adds an element to the value that Open has started. name and val are the arguments of keyspace.NamedObject.Put.
 // The element of a list is name. Put does not charge the budget.

@@ -31,7 +31,7 @@ func (e *Encoder) LargestBuffer() int { return max(cap(e.Pack), cap(e.compressBu
 // Cursor tracks the progress of encoding a large value. The value must not change until it is fully encoded.
 type Cursor struct {
 	KS     *keyspace.Keyspace
-	Text   []byte          // the value, if it is a string
+	Text   []byte          // the value, if it is a string or a byte value
 	Object keyspace.Object // the value, if it is a collection
 	Pos    uint64          // defined by the Codec; it starts at 0 and stays below 1<<63 - 1
 }

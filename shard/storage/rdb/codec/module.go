@@ -1,6 +1,9 @@
 package codec
 
-import "strings"
+import (
+	"math"
+	"strings"
+)
 
 // TypeModule is the RDB type of a value that belongs to a module. The value consists of the module's ID, any number of
 // tagged items, and ModuleEnd.
@@ -58,6 +61,12 @@ func (d *Decoder) FailModule(id uint64) {
 func (d *Decoder) ModuleNumber() uint64 {
 	d.expectTag(ModuleUnsigned)
 	return d.Length()
+}
+
+// ModuleDouble reads an item that must be a double.
+func (d *Decoder) ModuleDouble() float64 {
+	d.expectTag(ModuleDouble)
+	return math.Float64frombits(d.Uint64())
 }
 
 // ModuleText reads an item that must be a string.

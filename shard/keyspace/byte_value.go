@@ -1,0 +1,122 @@
+package keyspace
+
+import (
+	"encoding/binary"
+
+	"github.com/troupedb/troupe/shard/data"
+)
+
+// MaxByteValue is the largest length of a byte value.
+const MaxByteValue = maxText
+
+// ByteValue gives access to a byte value: a value of a kind other than String that is one byte string and is edited in
+// place, such as a Bloom filter. The journal and the observers receive only the edited ranges and the changes in
+// length. A ByteValue is valid until its key is changed in any other way.
+//
+// The record of a byte value has the encoding Edited. Its extent is shared only with a journal that has removed the key
+// or is restoring it, so an edit never has to copy the value.
+type ByteValue struct {
+	ks  *Keyspace
+	key *Key
+	ref data.Ref
+	val []byte
+}
+
+// IsByteValue reports whether record r holds a byte value.
+func (ks *Keyspace) IsByteValue(r data.Ref) bool {
+	return ks.Kind(r) != String && ks.Arena.Tag(r)>>kindBits == Edited
+}
+
+// ByteValue returns the key's byte value, which is in record r. The result retains k.
+func (ks *Keyspace) ByteValue(k *Key, r data.Ref) ByteValue {
+	return ByteValue{ks: ks, key: k, ref: r, val: ks.Arena.Val(r)}
+}
+
+// PutByteValue sets the key, whose current record is r, to a byte value of n zeros.
+func (ks *Keyspace) PutByteValue(k *Key, r data.Ref, kind Kind, n int, expiry int64) ByteValue {
+	v := ks.ByteValue(k, ks.put(k, r, tag(kind, Edited), n, otherKinds, expiry))
+	clear(v.val)
+	return v
+}
+
+// Exists reports whether v refers to a value, as opposed to being the zero ByteValue.
+func (v *ByteValue) Exists() bool { return v.ref != 0 }
+
+// Bytes returns the value for reading. The slice shows later edits, and is valid until Resize.
+func (v *ByteValue) Bytes() []byte { return v.val }
+
+// Edit returns the bytes [from, to) of the value, which the current command may then modify.
+func (v *ByteValue) Edit(from, to int) []byte {
+	if v.ks.observed {
+		v.willEdit(from, to)
+	}
+	return v.val[from:to:to]
+}
+
+func (v *ByteValue) willEdit(from, to int) {
+	v.addUndo(undoBytes, from, v.val[from:to])
+	v.ks.notifyBytes(v.key, from, to)
+}
+
+// Resize truncates the value to n bytes, or pads it with zeros. n must not exceed MaxByteValue.
+func (v *ByteValue) Resize(n int) {
+	ks, oldLen := v.ks, len(v.val)
+	if n == oldLen {
+		return
+	}
+	kept := min(n, oldLen)
+	v.addUndo(undoResize, kept, v.val[kept:])
+	ks.notify(func(o Observer, k *Key) { o.Resized(k, kept) }, v.key)
+	newRef := ks.Arena.Resize(v.ref, n)
+	ks.updateRef(v.key, v.ref, newRef, ks.Arena.Expiry(newRef) != 0)
+	v.ref, v.val = newRef, ks.Arena.Val(newRef)
+	clear(v.val[kept:])
+}
+
+// addUndo saves the bytes that start at the given offset, if there is a journal.
+func (v *ByteValue) addUndo(kind undoKind, offset int, saved []byte) {
+	if j, k := v.ks.journal, v.key; j != nil {
+		j.add(undoEntry{kind: kind, hash: k.Hash, slot: k.Slot, db: k.DB, clock: uint32(offset)}, k.Name, saved)
+	}
+}
+
+// restoreBytes applies an entry that addUndo has made.
+func (ks *Keyspace) restoreBytes(u *undoEntry, j *Journal) {
+	name, saved := j.nameAndValue(u)
+	k := &Key{Name: name, Hash: u.hash, Slot: u.slot, DB: u.db}
+	v, from, to := ks.ByteValue(k, ks.lookup(k)), int(u.clock), int(u.clock)+len(saved)
+	if u.kind == undoResize {
+		v.Resize(to)
+	}
+	copy(v.Edit(from, to), saved)
+}
+
+// zeroBlockBytes is the unit in which putSparse leaves out zeros.
+const zeroBlockBytes = 64
+
+// putSparse is like put for a byte value. It leaves out the zeros, of which a new value mostly consists.
+func (w *writer) putSparse(k *Key, ref data.Ref) {
+	val := w.ks.Arena.Val(ref)
+	w.open(k, ref, 1)
+	w.resize(len(val))
+	for from := skipBlocks(val, 0, true); from < len(val); {
+		to := skipBlocks(val, from, false)
+		w.ops = AppendBytes(w.ops, from, val[from:to])
+		from = skipBlocks(val, to, true)
+	}
+}
+
+// skipBlocks returns the end of the run of blocks at the given offset that are all zero, or that are not.
+func skipBlocks(val []byte, offset int, zero bool) int {
+	var zeros [zeroBlockBytes]byte
+	for offset < len(val) {
+		block := val[offset:min(offset+zeroBlockBytes, len(val))]
+		if (string(block) == string(zeros[:len(block)])) != zero {
+			break
+		}
+		offset += len(block)
+	}
+	return offset
+}
+
+func (w *writer) resize(n int) { w.ops = binary.AppendUvarint(append(w.ops, opResize), uint64(n)) }
