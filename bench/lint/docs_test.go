@@ -67,6 +67,8 @@ func TestDocumentedNamesExist(t *testing.T) {
 		case sourcePath.MatchString(name):
 			_, err := os.Stat(filepath.Join(root, name))
 			return err == nil
+		case name == strings.ToUpper(name): // It is a command, such as JSON.GET.
+			return true
 		case qualifiedName.MatchString(name) && !dataFile.MatchString(name):
 			parts := strings.Split(name, ".")
 			return names[strings.Join(parts[:2], ".")] && names[strings.Join(parts[len(parts)-2:], ".")]

@@ -206,7 +206,8 @@ func TestEvacuationToMemberThatAvoidsItself(t *testing.T) {
 	m.Members[0].State = topology.Leaving
 	m.Members[0].Avoid = []topology.MemberNumber{2}
 	m.Members[1].Avoid = []topology.MemberNumber{2}
-	if m.balance(); m.Shards[0].Primary != 2 {
+	m.balance()
+	if m.Shards[0].Primary != 2 {
 		t.Errorf("the layout is %s", m.describe())
 	}
 }
@@ -220,7 +221,8 @@ func TestRepairPrefersRoomToEviction(t *testing.T) {
 		for i := range m.Members {
 			m.Members[i].Evicts = true
 		}
-		if m.run(m.Repair()); m.Shards[0].Replicas != want {
+		m.run(m.Repair())
+		if m.Shards[0].Replicas != want {
 			t.Errorf("with a limit of %d MiB, the layout is %s", limit, m.describe())
 		}
 	}

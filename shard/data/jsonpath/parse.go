@@ -57,7 +57,8 @@ func (p *Path) Parse(text []byte) error {
 		p.steps = append(p.steps, in.child())
 	}
 	p.steps = in.steps(p.steps)
-	if in.peek(); in.pos < len(text) {
+	in.peek()
+	if in.pos < len(text) {
 		in.expected("'.', '[' or the end")
 	}
 	if in.err != nil {
