@@ -1,10 +1,12 @@
 package conformance
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
 	"github.com/troupedb/troupe/bench/conformance/target"
+	"github.com/troupedb/troupe/bench/redistest"
 )
 
 // modulesTestdata holds the cases that are recorded from a redis-server with modules.
@@ -28,10 +30,34 @@ func TestTargetEqualsModulesGolden(t *testing.T) {
 	t.Run("one node", func(t *testing.T) {
 		Run(t, NewPool(target.Start(t, target.Options{Args: moduleArgs, Shadows: true}).Addr), moduleFiles(t))
 	})
+	t.Run("paged documents", func(t *testing.T) {
+		args := append([]string{"--json-max-packed-bytes", "32"}, moduleArgs...)
+		Run(t, NewPool(target.Start(t, target.Options{Args: args, Shadows: true}).Addr), moduleFiles(t))
+	})
 	t.Run("three nodes", func(t *testing.T) {
 		nodes, _ := startNodes(t, make([]string, 3), moduleArgs...)
 		Run(t, NewPool(nodes[1].Addr), moduleFiles(t))
 	})
+}
+
+// TestLongJSONReads runs reads that are too slow for an event loop.
+func TestLongJSONReads(t *testing.T) {
+	const items = 50_000
+	conn := redistest.Dial(t, target.Start(t, target.Options{Args: moduleArgs}).Addr)
+	document := "[" + strings.Repeat(`{"n":1,"s":"some text"},`, items) + "0]"
+	conn.Raw("JSON.SET", "k", "$", document)
+	bulk := func(text string) string { return fmt.Sprintf("$%d\r\n%s\r\n", len(text), text) }
+	for line, want := range map[string]string{
+		"JSON.GET k":               bulk(document),
+		"JSON.GET k $":             bulk("[" + document + "]"),
+		"JSON.GET k $[*]":          bulk(document),
+		"JSON.MGET k .":            "*1\r\n" + bulk(document),
+		"JSON.DEBUG MEMORY k $..n": fmt.Sprintf("*%d\r\n", items) + strings.Repeat(":1\r\n", items),
+	} {
+		if got := string(conn.Raw(strings.Fields(line)...)); got != want {
+			t.Errorf("%s: got %.80q, want %.80q", line, got, want)
+		}
+	}
 }
 
 func TestModulesGoldenEqualsLiveRedis(t *testing.T) {

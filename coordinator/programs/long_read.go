@@ -1,6 +1,7 @@
 package programs
 
 import (
+	"bytes"
 	"encoding/binary"
 	"strings"
 
@@ -24,16 +25,39 @@ var readCommands = []saga.Command{{Spec: &longReadSpec, Run: longRead, SharesLoc
 
 func longRead(t *saga.Tx) {
 	t.Mode().RestartIfOnEventLoop()
-	chunk := reply.Writer{Proto: t.Out.Proto}
 	limit := num.AppendInt(nil, int64(t.Env().Chunks.PerStep))
 	args := append([][]byte{nil, t.Args[1], zero, limit, []byte(strings.ToLower(string(t.Args[0])))}, t.Args[1:]...)
-	for next := uint64(1); next != 0; {
-		chunk.Buf = nil
-		steps := []saga.Step{{Cmd: t.Find(engine.ReadSlice), Args: args, Key: 1}}
-		t.DoIn(&chunk, steps)
-		next = binary.LittleEndian.Uint64(steps[0].Reply)
-		t.Out.Raw(steps[0].Reply[engine.SliceHeaderSize:])
-		args[2] = num.AppendInt(nil, int64(next))
+	part, more := readSlice(t, args)
+	if text, isText := bytes.CutPrefix(part, []byte(engine.UnsizedBulk)); isText {
+		joinText(t, args, text, more)
+		return
 	}
-	t.Out.Errs += chunk.Errs
+	t.Out.Raw(part)
+	for more {
+		part, more = readSlice(t, args)
+		t.Out.Raw(part)
+	}
+}
+
+// joinText replies with a string that begins with first, and continues with the remaining parts.
+func joinText(t *saga.Tx, args [][]byte, first []byte, more bool) {
+	parts, size := [][]byte{first}, len(first)
+	for more {
+		var part []byte
+		part, more = readSlice(t, args)
+		parts, size = append(parts, part), size+len(part)
+		t.CheckReplyLimit(size - int(t.Env().Shards.Config().MaxBulkLen)) // A reply may exceed its limit by one value.
+	}
+	t.Out.Bulk(bytes.Join(parts, nil))
+}
+
+// readSlice runs the step engine.ReadSlice, and advances the cursor in its arguments.
+func readSlice(t *saga.Tx, args [][]byte) (part []byte, more bool) {
+	out := reply.Writer{Proto: t.Out.Proto}
+	steps := []saga.Step{{Cmd: t.Find(engine.ReadSlice), Args: args, Key: 1}}
+	t.DoIn(&out, steps)
+	t.Out.Errs += out.Errs
+	next := binary.LittleEndian.Uint64(steps[0].Reply)
+	args[2] = num.AppendInt(nil, int64(next))
+	return steps[0].Reply[engine.SliceHeaderSize:], next != 0
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/cluster/catalog"
+	"github.com/troupedb/troupe/shard/data/jsondoc"
 	"github.com/troupedb/troupe/shard/types/stream"
 )
 
@@ -263,6 +264,9 @@ var parameters = slices.Concat([]parameter{
 		doc: "The size in bytes at which a stream starts a new block of entries."},
 	{name: "stream-node-max-entries", kind: anyLong, defaultValue: "100",
 		doc: "The number of entries at which a stream starts a new block."},
+	{name: "json-max-packed-bytes", kind: integer{min: jsondoc.MinPageBytes, max: 1 << 20, memory: true},
+		defaultValue: "65536",
+		doc:          "The size in bytes beyond which a JSON document is divided into pages, so that a change does not copy it."},
 	{name: "hll-sparse-max-bytes", kind: anyBytes, defaultValue: "3000",
 		doc: "The size in bytes beyond which a HyperLogLog changes from the sparse to the dense encoding."},
 

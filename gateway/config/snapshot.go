@@ -139,6 +139,7 @@ func (s *Store) engine() *engine.Config {
 		ZSetMaxEntries:     int(s.number("zset-max-listpack-entries")),
 		ZSetMaxValue:       int(s.number("zset-max-listpack-value")),
 		HLLSparseMax:       int(s.number("hll-sparse-max-bytes")),
+		JSONMaxPacked:      int(s.number("json-max-packed-bytes")),
 		StreamDedupSeconds: s.number("stream-idmp-duration"),
 		StreamDedupSize:    s.number("stream-idmp-maxsize"),
 		StreamMaxEntries:   int(s.number("stream-node-max-entries")),

@@ -171,7 +171,7 @@ func (rt *Router) RunSingle(info *command.Info, args [][]byte, db int, client en
 		rt.ReplaceWithError(out, start, reply.ErrInternal)
 	case req.Refused:
 		rt.holdCurrent(keyCommand{info, db, keySlot, args, client})
-	case req.Waits && req.OverBudget && info.Flags&command.ReadOnly != 0:
+	case req.Waits && req.OverBudget && info.Flags&command.ReadOnly != 0 && key == 1: // LongRead has no subcommands.
 		rt.UnlockShard()
 		return false
 	case req.Waits:

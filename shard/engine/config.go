@@ -15,6 +15,7 @@ type Config struct {
 	ZSetMaxEntries   int   // zset-max-listpack-entries
 	ZSetMaxValue     int   // zset-max-listpack-value, bytes
 	HLLSparseMax     int   // hll-sparse-max-bytes
+	JSONMaxPacked    int   // json-max-packed-bytes
 	StreamMaxEntries int   // stream-node-max-entries; 0 means no limit
 	StreamMaxBytes   int   // stream-node-max-bytes; 0 means no limit
 	Notify           Class // notify-keyspace-events
@@ -65,6 +66,7 @@ func DefaultConfig() *Config {
 		SetMaxIntset:   512,
 		TrackedKeys:    1_000_000,
 		HLLSparseMax:   3000,
+		JSONMaxPacked:  64 << 10,
 		ZSetMaxEntries: 128, ZSetMaxValue: 64,
 		StreamMaxEntries: 100, StreamMaxBytes: 4096,
 		StreamDedupSeconds: 100, StreamDedupSize: 100,

@@ -15,6 +15,10 @@ type Slice struct {
 	Next        uint64 // cursor of the next part; 0 if there is none
 }
 
+// UnsizedBulk begins the first part of a reply that is a single string of unknown length. The parts then hold only the
+// bytes of that string, and whoever joins them adds the header and the line break.
+const UnsizedBulk = "$?\r\n"
+
 // IsFirst reports whether this is the first part, which includes the reply's header.
 func (s *Slice) IsFirst() bool { return s == nil || s.From == 0 }
 

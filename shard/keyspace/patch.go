@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 
+	"github.com/troupedb/troupe/shard/data"
 	"github.com/zeebo/xxh3"
 )
 
@@ -153,19 +154,27 @@ func (imp *Import) patch() bool {
 	return true
 }
 
-// ReportRepacked is called when ks replaces old and holds the same values. It reports a change for each small
-// collection whose encoding differs between the two, including those that are small in only one of them. Observers need
-// to know, because later patches depend on the exact encoding.
+// ReportRepacked is called when ks replaces old and holds the same values. It reports a change for each value whose
+// encoding differs between the two. Observers need to know, because later patches and parts depend on the exact
+// encoding.
 func ReportRepacked(old, ks *Keyspace) {
 	for db := range ks.dbs {
 		for _, k := range ks.allKeys(db) {
 			var oldKey Key
 			old.KeyInSlot(&oldKey, db, k.Slot, k.Name)
 			oldRef, newRef := old.lookup(&oldKey), ks.lookup(&k)
-			if oldRef == 0 || old.IsPacked(oldRef) != ks.IsPacked(newRef) ||
-				ks.IsPacked(newRef) && !bytes.Equal(old.Arena.Val(oldRef), ks.Arena.Val(newRef)) {
+			if oldRef == 0 || !sameEncoding(old, ks, oldRef, newRef) {
 				ks.notify(Observer.Key, &k)
 			}
 		}
 	}
+}
+
+// sameEncoding compares the encodings of two records that hold the same value.
+func sameEncoding(old, ks *Keyspace, oldRef, newRef data.Ref) bool {
+	if old.IsPacked(oldRef) != ks.IsPacked(newRef) {
+		return false
+	}
+	_, hasParts := ks.Object(newRef).(OrderedObject)
+	return !hasParts && !ks.IsPacked(newRef) || old.sameValue(ks, oldRef, newRef)
 }

@@ -10,7 +10,12 @@ import (
 //
 // A container is built by calling Begin, appending its children, and calling EndArray or EndObject. A member of an
 // object is a String followed by its value.
-type Builder struct{ Buf []byte }
+type Builder struct {
+	Buf []byte
+	// pages is set while an Editor changes a paged document. References are then copied as they are, and large
+	// containers become drafts. Otherwise, the result is packed.
+	pages *Pages
+}
 
 // Null appends null.
 func (b *Builder) Null() { b.Buf = append(b.Buf, tagNull) }
@@ -72,17 +77,60 @@ func (b *Builder) Value(v Value) {
 		b.Float(v.Float())
 	case len(v.data) == 0:
 		b.Null()
+	case v.IsPaged() && b.pages == nil:
+		b.pack(v)
 	default:
 		b.Buf = append(b.Buf, v.data...)
 	}
 }
 
-// Elements appends copies of the elements of array with the indexes [from, to).
-func (b *Builder) Elements(array Value, from, to int) {
-	c := array.Children()
+// pack appends the content of a paged value.
+func (b *Builder) pack(v Value) {
+	if v.Kind() == String {
+		b.String(v.Text())
+		return
+	}
+	start := b.Begin()
+	b.copyChildren(v.Children(), 0, v.Len())
+	b.endLike(v, start, v.Len())
+}
+
+// Children appends copies of a container's children with the indexes [from, to), including the names of members.
+func (b *Builder) Children(container Value, from, to int) {
+	if container.IsPaged() && b.pages != nil {
+		b.shareChildren(container.wholeRun(), from, to)
+	} else {
+		b.copyChildren(container.Children(), from, to)
+	}
+}
+
+// shareChildren is like Children for those in r. It refers to the pages that are entirely within the range.
+func (b *Builder) shareChildren(r run, from, to int) {
+	switch from, to := max(from, r.first), min(to, r.end()); {
+	case from >= to:
+	case to-from == r.count():
+		b.Buf = r.appendAs(b.Buf, tagRun)
+	case r.level() == leafLevel:
+		b.copyChildren(r.children(), from-r.first, to-r.first)
+	default:
+		for part := range r.parts() {
+			b.shareChildren(part, from, to)
+		}
+	}
+}
+
+func (b *Builder) copyChildren(c Cursor, from, to int) {
 	c.Skip(from)
+	if rest := c.rest; c.tree == nil && c.Value.format == Mixed {
+		c.Skip(to - from)
+		b.Buf = append(b.Buf, rest[:len(rest)-len(c.rest)]...)
+		return
+	}
 	for range to - from {
 		c.Next()
+		if c.isObject {
+			b.String(c.Name)
+		}
 		b.Value(c.Value)
 	}
 }
@@ -94,29 +142,83 @@ func (b *Builder) Begin() (start int) {
 }
 
 // EndObject ends an object with count members, whose names must be distinct.
-func (b *Builder) EndObject(start, count int) { b.end(tagObject, start, count) }
+func (b *Builder) EndObject(start, count int) {
+	if b.needsPages(start) {
+		b.endPaged(tagObject, start)
+	} else {
+		b.end(tagObject, start, count)
+	}
+}
 
 // EndArray ends an array with count elements. If they are all floats, they are stored in the preferred format, or in
 // the next wider one that changes none of them. A preference for Mixed stands for Float64.
 func (b *Builder) EndArray(start, count int, preferred Format) {
+	if b.needsPages(start) {
+		b.endPaged(tagArray+byte(preferred), start)
+		return
+	}
 	body := b.Buf[start+wideHeaderBytes:]
-	format := floatFormat(body, count, cmp.Or(preferred, Float64))
+	format := floatFormat(body, preferred)
 	if format != Mixed {
-		b.Buf = b.Buf[:start+wideHeaderBytes]
-		for i := 0; i < len(body); i += floatEntryBytes { // The output never overtakes the input.
-			b.Buf = format.append(b.Buf, Float64.decode(body[i+1:]))
-		}
+		b.Buf = appendWithoutTags(b.Buf[:start+wideHeaderBytes], body, format) // The output never overtakes the input.
 	}
 	b.end(tagArray+byte(format), start, count)
 }
 
+// endLike ends a container that has the kind and the preferred format of original.
+func (b *Builder) endLike(original Value, start, count int) {
+	if original.Kind() == Object {
+		b.EndObject(start, count)
+	} else {
+		b.EndArray(start, count, original.Format())
+	}
+}
+
+func (b *Builder) needsPages(start int) bool {
+	return b.pages != nil && b.pages.needsPages(b.Buf[start+wideHeaderBytes:])
+}
+
+// endPaged moves the body of a container to drafts, and leaves a reference in its place.
+func (b *Builder) endPaged(layout byte, start int) {
+	b.Buf = b.pages.draftContainer(layout, b.Buf[start+wideHeaderBytes:]).appendAs(b.Buf[:start], tagReference)
+}
+
+// Written returns the number of bytes in Buf and in drafts.
+func (b *Builder) Written() int {
+	if b.pages == nil {
+		return len(b.Buf)
+	}
+	return len(b.Buf) + b.pages.draftBytes
+}
+
 const floatEntryBytes = 9
 
-// floatFormat returns the narrowest format, from the given one on, that can hold the count entries in body.
-func floatFormat(body []byte, count int, format Format) Format {
-	if count == 0 || len(body) != count*floatEntryBytes {
+// appendWithoutTags appends entries that are all floats of the given format, as the body of an array with that format.
+func appendWithoutTags(dst, entries []byte, format Format) []byte {
+	for i := 0; i < len(entries); i += floatEntryBytes {
+		dst = format.append(dst, Float64.decode(entries[i+1:]))
+	}
+	return dst
+}
+
+// withTags returns the body of a container as entries. It returns body itself if the format is Mixed.
+func withTags(body []byte, format Format) []byte {
+	if format == Mixed {
+		return body
+	}
+	b := Builder{Buf: make([]byte, 0, len(body)/format.width()*floatEntryBytes)}
+	for i := 0; i < len(body); i += format.width() {
+		b.Float(format.decode(body[i:]))
+	}
+	return b.Buf
+}
+
+// floatFormat returns the format for an array that has the entries in body; see EndArray.
+func floatFormat(body []byte, preferred Format) Format {
+	if len(body) == 0 {
 		return Mixed
 	}
+	format := cmp.Or(preferred, Float64)
 	for i := 0; i < len(body); i += floatEntryBytes {
 		if body[i] != tagFloat {
 			return Mixed
@@ -144,7 +246,7 @@ func (b *Builder) end(tag byte, start, count int) {
 
 // take removes the entry that begins at start and ends Buf, and returns a copy of it.
 func (b *Builder) take(start int) Value {
-	v := Root(append([]byte(nil), b.Buf[start:]...))
+	v := Value{data: append([]byte(nil), b.Buf[start:]...), pages: b.pages}
 	b.Buf = b.Buf[:start]
 	return v
 }

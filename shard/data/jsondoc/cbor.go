@@ -218,7 +218,12 @@ func appendCBORContainer(dst []byte, v Value) []byte {
 	c := v.Children()
 	switch {
 	case v.Format() != Mixed:
-		return appendCBORString(appendCBORHead(dst, cborTag, cborFloatTags[v.Format()]), cborBytes, c.rest)
+		format := v.Format()
+		dst = appendCBORHead(appendCBORHead(dst, cborTag, cborFloatTags[format]), cborBytes, uint64(v.Len()*format.width()))
+		for c.Next() {
+			dst = format.append(dst, c.Value.Float())
+		}
+		return dst
 	case c.isObject:
 		dst = appendCBORHead(dst, cborMap, uint64(v.Len()))
 	default:
@@ -253,7 +258,7 @@ func appendCBORHead(dst []byte, major byte, n uint64) []byte {
 // HasNarrowArray reports whether v contains an array whose Format is narrower than Float64, which text cannot express.
 func (v Value) HasNarrowArray() bool {
 	if format := v.Format(); format != Mixed {
-		return format != Float64
+		return format.isNarrow()
 	}
 	for c := v.Children(); c.Next(); {
 		if c.Value.IsContainer() && c.Value.HasNarrowArray() {

@@ -1,7 +1,8 @@
-// Package jsondoc stores a JSON document as one byte string, and parses, prints and edits that form.
+// Package jsondoc stores, parses, prints and edits JSON documents. A small document is packed into one byte string. A
+// large one is divided into Pages, which use the same encoding. Value and Editor work on both forms.
 //
-// A document is one entry. An entry begins with a tag, and a container then gives the size of its body and the number
-// of its children, so a reader can skip it without looking inside:
+// A packed document is one entry. An entry begins with a tag, and a container then gives the size of its body and the
+// number of its children, so a reader can skip it without looking inside:
 //
 //	null, false, true      tag
 //	integer from 0 to 63   tag, which includes the number

@@ -11,28 +11,40 @@ import (
 // ErrTooLarge means that a document, or the text of one, would exceed its limit.
 var ErrTooLarge = errors.New("the JSON document is too large")
 
+// ErrTooRepetitive means that the targets of an edit repeat or contain each other too often.
+var ErrTooRepetitive = errors.New("the edit changes the same values too often")
+
 // Change appends exactly one value to b, which replaces v. i is the index of v among the targets of Editor.Apply.
 type Change func(b *Builder, i int, v Value) error
 
 // Editor builds a changed copy of a document in Buf. The original is never changed, so an edit that fails has no
-// effect. An Editor can be reused.
+// effect. If the document is paged, so may the copy be, and it then shares the unchanged pages; see Pages.Commit. An
+// Editor can be reused.
 type Editor struct {
 	Builder
-	// Limit is the greatest size of the result in bytes. It also limits what nested or repeated targets copy again.
+	// Limit is the greatest size of the result in bytes.
 	Limit int
 
-	pending  []target // sorted by offset
-	all      []target // the memory of pending
-	change   Change   // nil while deleting
-	recopied int
+	pending   []target // sorted by offset
+	all       []target // the memory of pending
+	change    Change   // nil while deleting
+	mayRepeat int      // the bytes that may still be changed a second time
 }
+
+// Targets that repeat or contain each other make an edit process the same bytes again. It may do that with
+// baseRepeatedBytes, and with the size of the document times maxRepetitions.
+const (
+	baseRepeatedBytes = 8 << 20
+	maxRepetitions    = 8
+)
 
 type target struct{ offset, index uint32 }
 
 // Apply replaces each of the targets, which are values within root. A target is changed after those that it contains,
-// and once for each time that it is listed. Apply returns the first error of change, or ErrTooLarge.
+// and once for each time that it is listed. Apply returns the first error of change, ErrTooLarge or ErrTooRepetitive.
 func (e *Editor) Apply(root Value, targets []Value, change Change) error {
-	e.Buf, e.all, e.change, e.recopied = e.Buf[:0], e.all[:0], change, 0
+	e.Buf, e.pages, e.all, e.change = e.Buf[:0], root.pages, e.all[:0], change
+	e.mayRepeat = baseRepeatedBytes + maxRepetitions*root.Size()
 	for i, v := range targets {
 		e.all = append(e.all, target{v.offset, uint32(i)})
 	}
@@ -41,7 +53,10 @@ func (e *Editor) Apply(root Value, targets []Value, change Change) error {
 	})
 	e.pending = e.all
 	err := e.rewrite(root)
-	e.change = nil
+	e.change, e.pages = nil, nil
+	if err == nil && Root(e.Buf).Size() > e.Limit {
+		return ErrTooLarge
+	}
 	return err
 }
 
@@ -71,11 +86,6 @@ func Outermost(values []Value) []Value {
 	return kept
 }
 
-// hasTargetIn reports whether the next target is v or is within v.
-func (e *Editor) hasTargetIn(v Value) bool {
-	return len(e.pending) > 0 && v.Contains(Value{offset: e.pending[0].offset})
-}
-
 // takeTargets removes the targets that are v itself from those that are pending, and returns them.
 func (e *Editor) takeTargets(v Value) (own []target) {
 	n := 0
@@ -89,8 +99,8 @@ func (e *Editor) takeTargets(v Value) (own []target) {
 // rewrite appends v with its changes.
 func (e *Editor) rewrite(v Value) error {
 	own, start := e.takeTargets(v), len(e.Buf)
-	if e.hasTargetIn(v) {
-		if err := e.rewriteChildren(v); err != nil {
+	if e.hasTargetBefore(v.offset + uint32(v.Size())) {
+		if err := e.rewriteContainer(v); err != nil {
 			return err
 		}
 	} else if len(own) == 0 {
@@ -99,48 +109,89 @@ func (e *Editor) rewrite(v Value) error {
 	for _, t := range own {
 		if len(e.Buf) > start { // The change applies to the result of the earlier ones.
 			v.data, v.format = e.take(start).data, Mixed
-			e.recopied += v.Size()
+			e.mayRepeat -= v.Size()
 		}
 		if err := e.change(&e.Builder, int(t.index), v); err != nil {
 			return err
 		}
-		if e.recopied > e.Limit {
-			return ErrTooLarge
+		if e.mayRepeat < 0 {
+			return ErrTooRepetitive
 		}
 	}
-	if len(e.Buf) > e.Limit {
+	if e.Written() > 2*e.Limit { // Apply checks the exact limit, which does not count references and unused drafts.
 		return ErrTooLarge
 	}
 	return nil
 }
 
-func (e *Editor) rewriteChildren(v Value) error {
-	start, count, c := e.Begin(), v.Len(), v.Children()
-	var deletedNames [][]byte
-	for (e.hasTargetIn(v) || v.Format() != Mixed) && c.Next() {
-		isDeleted := e.change == nil && len(e.takeTargets(c.Value)) > 0
-		if c.isObject {
-			e.String(c.Name)
+// deletions notes the children that an edit deletes from one container. Elements are omitted at once. Members are
+// removed afterwards, because others take their places.
+type deletions struct {
+	elements int
+	names    [][]byte
+}
+
+func (e *Editor) rewriteContainer(v Value) (err error) {
+	var deleted deletions
+	start := e.Begin()
+	if v.IsPaged() {
+		err = e.rewriteRun(v.wholeRun(), &deleted)
+	} else {
+		c := v.Children()
+		err = e.rewriteChildren(&c, v.offset+uint32(len(v.data)), &deleted)
+	}
+	if err == nil {
+		e.endLike(v, start, v.Len()-deleted.elements)
+		e.removeMembers(start, deleted.names)
+	}
+	return err
+}
+
+func (e *Editor) hasTargetBefore(offset uint32) bool {
+	return len(e.pending) > 0 && e.pending[0].offset < offset
+}
+
+// rewriteRun appends the children in r with their changes. It refers to the pages that have no target.
+func (e *Editor) rewriteRun(r run, deleted *deletions) error {
+	switch end := r.offset + r.size(); {
+	case !e.hasTargetBefore(end):
+		e.Buf = r.appendAs(e.Buf, tagRun)
+		return nil
+	case r.level() == leafLevel:
+		c := r.children()
+		return e.rewriteChildren(&c, end, deleted)
+	}
+	for part := range r.parts() {
+		if err := e.rewriteRun(part, deleted); err != nil {
+			return err
 		}
+	}
+	return nil
+}
+
+// rewriteChildren appends the children of a packed container or a leaf, which ends at the given offset.
+func (e *Editor) rewriteChildren(c *Cursor, end uint32, deleted *deletions) error {
+	unchanged := c.rest // begins with the children that have been passed, but not appended yet
+	for e.hasTargetBefore(end) && c.Next() {
+		if !e.hasTargetBefore(c.offset) {
+			continue
+		}
+		before := unchanged[:len(unchanged)-len(c.rest)-len(c.Value.data)] // It includes the name of a member.
+		e.Buf, unchanged = append(e.Buf, withTags(before, c.Value.format)...), c.rest
+		isDeleted := e.change == nil && len(e.takeTargets(c.Value)) > 0
 		switch {
 		case isDeleted && c.isObject:
-			deletedNames = append(deletedNames, c.Name)
+			deleted.names = append(deleted.names, c.Name)
 			e.Null()
 		case isDeleted:
-			count--
+			deleted.elements++
 		default:
 			if err := e.rewrite(c.Value); err != nil {
 				return err
 			}
 		}
 	}
-	e.Buf = append(e.Buf, c.rest...)
-	if c.isObject {
-		e.EndObject(start, count)
-		e.removeMembers(start, deletedNames)
-	} else {
-		e.EndArray(start, count, v.Format())
-	}
+	e.Buf = append(e.Buf, withTags(unchanged, c.Value.format)...)
 	return nil
 }
 
@@ -149,7 +200,7 @@ func (e *Editor) removeMembers(start int, names [][]byte) {
 	if len(names) == 0 {
 		return
 	}
-	m := membersOf(e.take(start))
+	m := membersFor(e.take(start), names, len(names))
 	slices.SortFunc(names, compareNames)
 	for _, name := range names {
 		m.remove(name)

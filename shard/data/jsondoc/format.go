@@ -23,6 +23,12 @@ var formatWidths = [formatMask + 1]int{Float16: 2, BFloat16: 2, Float32: 4, Floa
 // width returns the size of an element, or 0 if that varies.
 func (f Format) width() int { return formatWidths[f&formatMask] }
 
+// formatOf returns the format in the layout of a container. That of an object is Mixed.
+func formatOf(layout byte) Format { return Format(layout & formatMask) }
+
+// isNarrow reports whether f has fewer numbers than Float64.
+func (f Format) isNarrow() bool { return f != Mixed && f != Float64 }
+
 // String returns the name that RedisJSON's errors use.
 func (f Format) String() string { return [...]string{"mixed", "F16", "BF16", "F32", "F64"}[f] }
 

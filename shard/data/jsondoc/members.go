@@ -18,6 +18,8 @@ type member struct {
 	name  []byte
 	value Value
 	patch Value // is merged into value if it is not null; see Builder.Merge
+	// run is set instead of the other fields if the item stands for members that stay in their pages; see membersFor.
+	run reference
 }
 
 // membersOf returns the members of v, or none if v is not an object. If a name is repeated, it keeps its first position
@@ -31,6 +33,66 @@ func membersOf(v Value) (m members) {
 		m.add(c.Name).value = c.Value
 	}
 	return m
+}
+
+// maxFilteredNames is the number of names up to which asking a branch's filter is faster than reading its leaves.
+const maxFilteredNames = 64
+
+// membersFor is like membersOf for a change that concerns only the given names, and removes at most the given number of
+// them. Of a paged object, it lists only the leaves that have those names or the members that will take their places.
+func membersFor(v Value, names [][]byte, removals int) members {
+	if !v.IsPaged() || v.Kind() != Object {
+		return membersOf(v)
+	}
+	l := memberLoader{members: members{index: map[string]int{}}, firstMoved: v.Len() - removals}
+	for _, name := range names {
+		l.wanted.add(name)
+		l.hashes = append(l.hashes, hashName(name))
+	}
+	l.load(v.wholeRun())
+	return l.members
+}
+
+// memberLoader is the state of membersFor.
+type memberLoader struct {
+	members
+	wanted     members
+	hashes     []uint64 // of the wanted names
+	firstMoved int      // the index of the first member that may take the place of another
+}
+
+// load lists the members in r, or r itself if none of them is needed.
+func (l *memberLoader) load(r run) {
+	items, names := len(l.list), len(l.index)
+	switch {
+	case r.end() <= l.firstMoved && !l.mayHaveWanted(r):
+	case r.level() == leafLevel:
+		for c := r.children(); c.Next(); {
+			l.add(c.Name).value = c.Value
+		}
+	default:
+		for part := range r.parts() {
+			l.load(part)
+		}
+	}
+	if len(l.index) == names {
+		l.list = append(l.list[:items], member{run: r.reference})
+	}
+}
+
+func (l *memberLoader) mayHaveWanted(r run) bool {
+	switch {
+	case r.level() == leafLevel:
+		for c := r.children(); c.Next(); {
+			if l.wanted.find(c.Name) >= 0 {
+				return true
+			}
+		}
+		return false
+	case r.level() == filterLevel && len(l.hashes) <= maxFilteredNames:
+		return slices.ContainsFunc(l.hashes, r.filter(new(int)).mayHave)
+	}
+	return true
 }
 
 // find returns the index of the member with the given name, or -1.
@@ -78,6 +140,10 @@ func (m *members) remove(name []byte) {
 func (b *Builder) object(m members) {
 	start := b.Begin()
 	for _, member := range m.list {
+		if member.run != nil { // The object is then paged, and EndObject counts its members itself.
+			b.Buf = member.run.appendAs(b.Buf, tagRun)
+			continue
+		}
 		b.String(member.name)
 		if member.patch.Kind() == Null {
 			b.Value(member.value)
@@ -94,7 +160,15 @@ func (b *Builder) Merge(target, patch Value) {
 		b.Value(patch)
 		return
 	}
-	m := membersOf(target)
+	var names [][]byte
+	removals := 0
+	for c := patch.Children(); target.IsPaged() && c.Next(); {
+		names = append(names, c.Name)
+		if c.Value.Kind() == Null {
+			removals++
+		}
+	}
+	m := membersFor(target, names, removals)
 	for c := patch.Children(); c.Next(); {
 		if c.Value.Kind() == Null {
 			m.remove(c.Name)
@@ -108,7 +182,7 @@ func (b *Builder) Merge(target, patch Value) {
 // WithMember appends a copy of object with one more member. The object must not have that name.
 func (b *Builder) WithMember(object Value, name []byte, v Value) {
 	start := b.Begin()
-	b.Buf = append(b.Buf, object.Children().rest...)
+	b.Children(object, 0, object.Len())
 	b.String(name)
 	b.Value(v)
 	b.EndObject(start, object.Len()+1)

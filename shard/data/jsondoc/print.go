@@ -15,6 +15,9 @@ type Style struct {
 	Space   []byte // follows the colon after a name
 }
 
+// Size returns the number of bytes in the parts of s.
+func (s *Style) Size() int { return len(s.Indent) + len(s.Newline) + len(s.Space) }
+
 // Printer appends JSON text to Buf, in the same way as RedisJSON.
 type Printer struct {
 	Buf []byte
@@ -109,13 +112,61 @@ func (p *Printer) array(v Value) {
 	p.Open('[')
 	for c := v.Children(); !p.Exceeded() && c.Next(); {
 		p.Element()
-		if format := c.Value.format; format == Mixed {
-			p.Value(c.Value)
-		} else {
-			p.Buf = appendFloat(p.Buf, c.Value.Float(), format)
-		}
+		p.child(c.Value)
 	}
 	p.Close(']')
+}
+
+// child prints a value within its container, where a float has only the digits that the array's format needs.
+func (p *Printer) child(v Value) {
+	if v.format == Mixed {
+		p.Value(v)
+	} else {
+		p.Buf = appendFloat(p.Buf, v.Float(), v.format)
+	}
+}
+
+// Part prints the text for about size bytes of a paged container, and returns the position at which the next part
+// begins, or 0 after the last one. from is 0 for the first part. Each part needs a new Printer without a Style, and the
+// document must not change between them.
+func (p *Printer) Part(container Value, from uint32, size int) (next uint32) {
+	return p.part(container, from, max(from, container.offset)+uint32(size))
+}
+
+// part prints the values within v that begin at the offsets [from, to), and closes the containers that they complete.
+func (p *Printer) part(v Value, from, to uint32) (next uint32) {
+	if !v.IsPaged() || !v.IsContainer() {
+		p.child(v)
+		return 0
+	}
+	c, brackets := v.Children(), "[]"
+	if c.isObject {
+		brackets = "{}"
+	}
+	if from <= v.offset {
+		p.Open(brackets[0])
+	} else {
+		c.seek(func(r run) bool { return from < r.offset+r.size() })
+	}
+	for c.Next() {
+		p.isEmpty = c.index == 1
+		switch {
+		case c.offset <= from:
+			continue
+		case c.Value.offset >= to:
+			return c.Value.offset
+		case c.Value.offset < from: // An earlier part has begun this child.
+		case c.isObject:
+			p.Member(c.Name)
+		default:
+			p.Element()
+		}
+		if next = p.part(c.Value, from, to); next != 0 {
+			return next
+		}
+	}
+	p.Close(brackets[1])
+	return 0
 }
 
 func (p *Printer) string(text []byte) {

@@ -36,6 +36,8 @@ const (
 	tagUint
 	tagFloat
 	tagString
+	tagReference // see reference
+	tagRun
 
 	tagArray       = 0x20 // plus a Format
 	tagObject      = 0x28
@@ -60,18 +62,37 @@ const (
 // that belongs to no document.
 type Value struct {
 	data   []byte // the whole entry, or only the number if format is not Mixed
-	offset uint32 // of data in the document, which identifies the value
+	pages  *Pages // nil in a packed document
+	offset uint32 // identifies the value; it counts the bytes before it as Size does
 	format Format // of the array that contains the value
 	depth  uint8
 	// isElement is set if the value is a child of an array.
 	isElement bool
 }
 
-// Root returns the outermost value of a document, which must be valid; see Valid.
+// Root returns the outermost value of a packed document, which must be valid; see Valid.
 func Root(document []byte) Value { return Value{data: document} }
 
-// Size returns the number of bytes that v takes in its document.
-func (v Value) Size() int { return len(v.data) }
+// IsPaged reports whether the content of v is in pages of its own.
+func (v Value) IsPaged() bool {
+	return len(v.data) == referenceBytes && v.data[0] == tagReference // A float without a tag is shorter.
+}
+
+// Size returns the number of bytes that v takes in its document, without those that only connect pages.
+func (v Value) Size() int {
+	if v.IsPaged() {
+		return wideHeaderBytes + int(reference(v.data).size())
+	}
+	return len(v.data)
+}
+
+// layout returns the tag of a container without wideFlag, even if the container is paged.
+func (v Value) layout() byte {
+	if v.data[0] == tagReference {
+		return reference(v.data).layout()
+	}
+	return v.data[0] &^ wideFlag
+}
 
 // Depth returns the number of containers around v.
 func (v Value) Depth() int { return int(v.depth) }
@@ -81,7 +102,7 @@ func (v Value) IsElement() bool { return v.isElement }
 
 // Contains reports whether other, which must be from the same document, is v or is nested in v.
 func (v Value) Contains(other Value) bool {
-	return other.offset >= v.offset && int(other.offset-v.offset) < len(v.data)
+	return other.offset >= v.offset && int(other.offset-v.offset) < v.Size()
 }
 
 var scalarKinds = [...]Kind{
@@ -96,7 +117,11 @@ func (v Value) Kind() Kind {
 	if len(v.data) == 0 {
 		return Null
 	}
-	switch tag := v.data[0]; {
+	tag := v.data[0]
+	if tag == tagReference {
+		tag = v.data[1]
+	}
+	switch {
 	case tag >= tagShortString:
 		return String
 	case tag >= tagSmallInt:
@@ -158,10 +183,17 @@ func (v Value) Float() float64 {
 
 // Text returns the bytes of a string, without escapes.
 func (v Value) Text() []byte {
-	if v.data[0] == tagString {
-		return v.data[stringHeaderBytes:]
+	if v.IsPaged() {
+		return v.pages.page(reference(v.data).id())[1:]
 	}
-	return v.data[1:]
+	return packedText(v.data)
+}
+
+func packedText(entry []byte) []byte {
+	if entry[0] == tagString {
+		return entry[stringHeaderBytes:]
+	}
+	return entry[1:]
 }
 
 // Len returns the number of children of a container, and 0 for any other value.
@@ -169,6 +201,8 @@ func (v Value) Len() int {
 	switch {
 	case !v.IsContainer():
 		return 0
+	case v.IsPaged():
+		return reference(v.data).count()
 	case v.data[0]&wideFlag != 0:
 		return int(binary.LittleEndian.Uint32(v.data[5:]))
 	}
@@ -178,7 +212,7 @@ func (v Value) Len() int {
 // Format returns the format of an array's elements. For any other value, it returns that of the array around it.
 func (v Value) Format() Format {
 	if v.Kind() == Array {
-		return Format(v.data[0] & formatMask)
+		return formatOf(v.layout())
 	}
 	return v.format
 }
@@ -199,63 +233,10 @@ func entrySize(b []byte) int {
 	case tag == tagInt:
 		_, n := binary.Uvarint(b[1:])
 		return 1 + n
+	case tag >= tagReference:
+		return referenceBytes
 	}
 	return 1 + Float64.width()
-}
-
-// Cursor visits the children of a container in order.
-type Cursor struct {
-	Name  []byte // of the current member; nil in an array
-	Value Value  // the current child
-
-	rest     []byte
-	end      uint32 // the offset at which the container ends
-	isObject bool
-}
-
-// Children returns a Cursor that is before the first child of v. A value that is not a container has no children.
-func (v Value) Children() Cursor {
-	if !v.IsContainer() {
-		return Cursor{}
-	}
-	header := narrowHeaderBytes
-	if v.data[0]&wideFlag != 0 {
-		header = wideHeaderBytes
-	}
-	isObject := v.data[0]&^wideFlag == tagObject
-	return Cursor{
-		Value: Value{format: Format(v.data[0] & formatMask), depth: v.depth + 1, isElement: !isObject},
-		rest:  v.data[header:], end: v.offset + uint32(len(v.data)), isObject: isObject,
-	}
-}
-
-// Next advances to the next child, and reports whether there is one.
-func (c *Cursor) Next() bool {
-	if len(c.rest) == 0 {
-		return false
-	}
-	if c.isObject {
-		size := entrySize(c.rest)
-		c.Name, c.rest = Value{data: c.rest[:size]}.Text(), c.rest[size:]
-	}
-	size := c.Value.format.width()
-	if size == 0 {
-		size = entrySize(c.rest)
-	}
-	c.Value.data, c.Value.offset, c.rest = c.rest[:size], c.end-uint32(len(c.rest)), c.rest[size:]
-	return true
-}
-
-// Skip passes over n children, which must exist. It returns how many it has had to read for that.
-func (c *Cursor) Skip(n int) (read int) {
-	if width := c.Value.format.width(); width != 0 {
-		c.rest = c.rest[n*width:]
-		return 0
-	}
-	for range n {
-		c.Next()
-	}
-	return n
 }
 
 // Height returns how many containers are nested in each other within v, including v itself.
@@ -263,7 +244,10 @@ func (v Value) Height() (height int) {
 	if !v.IsContainer() {
 		return 0
 	}
-	for c := v.Children(); v.Format() == Mixed && c.Next(); {
+	if v.IsPaged() {
+		return reference(v.data).height()
+	}
+	for c := v.Children(); c.Value.format == Mixed && c.Next(); {
 		height = max(height, c.Value.Height())
 	}
 	return height + 1

@@ -1,7 +1,6 @@
 package jsonpath
 
 import (
-	"bytes"
 	"errors"
 
 	"github.com/troupedb/troupe/shard/data/jsondoc"
@@ -16,6 +15,9 @@ const (
 	matchWork    = 4  // A match costs more than a visit, so that the work also bounds their memory.
 	bytesPerWork = 16 // of values that are compared
 )
+
+// MaxMatches limits the matches of one path, which take 40 bytes each.
+const MaxMatches = 1 << 22
 
 // Matcher finds the matches of paths. It can be reused.
 type Matcher struct {
@@ -58,6 +60,9 @@ func (m *Matcher) spend(n int) bool {
 // follow appends the matches of the steps from v on. root is the value for which "$" stands in a filter.
 func (m *Matcher) follow(steps []step, v, root jsondoc.Value) {
 	if len(steps) == 0 {
+		if len(m.found) == MaxMatches {
+			m.Work = -1
+		}
 		if m.spend(matchWork) {
 			m.found = append(m.found, v)
 			m.used = max(m.used, len(m.found))
@@ -93,11 +98,8 @@ func (m *Matcher) followName(name []byte, steps []step, v, root jsondoc.Value) {
 	if !m.spend(1) || v.Kind() != jsondoc.Object {
 		return
 	}
-	for c := v.Children(); c.Next() && m.spend(1+min(len(name), len(c.Name))/bytesPerWork); {
-		if bytes.Equal(c.Name, name) {
-			m.follow(steps, c.Value, root)
-			return
-		}
+	if member, found := v.Member(name, &m.Work); found {
+		m.follow(steps, member, root)
 	}
 }
 

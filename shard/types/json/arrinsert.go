@@ -94,9 +94,9 @@ func (c *call) insert(u *update, values [][]byte, position func(length int64) in
 			return errTooDeep
 		}
 		start := document.Begin()
-		document.Elements(array, 0, int(at))
+		document.Children(array, 0, int(at))
 		document.Buf = append(document.Buf, c.input.Buf...)
-		document.Elements(array, int(at), array.Len())
+		document.Children(array, int(at), array.Len())
 		document.EndArray(start, length, array.Format())
 		result.Int(int64(length))
 		return nil

@@ -59,10 +59,10 @@ func arrpop(c *call) error {
 			return nil
 		}
 		at, start := clampIndex(index, array.Len()), document.Begin()
-		document.Elements(array, 0, at)
-		document.Elements(array, at+1, array.Len())
+		document.Children(array, 0, at)
+		document.Children(array, at+1, array.Len())
 		document.EndArray(start, array.Len()-1, array.Format())
-		result.Elements(array, at, at+1)
+		result.Children(array, at, at+1)
 		return nil
 	}, func(c *call, v jsondoc.Value) { c.writeAs(format, v) })
 }

@@ -45,7 +45,7 @@ func arrtrim(c *call) error {
 			to = from
 		}
 		begin := document.Begin()
-		document.Elements(array, from, to)
+		document.Children(array, from, to)
 		document.EndArray(begin, to-from, array.Format())
 		result.Int(int64(to - from))
 		return nil

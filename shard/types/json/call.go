@@ -28,8 +28,10 @@ const (
 // call is one execution of a command. Its buffers are reused by later calls.
 type call struct {
 	*engine.Ctx
-	ref  data.Ref      // the key's record, or 0 if it does not exist
-	root jsondoc.Value // the document, until it is stored
+	ref   data.Ref       // the key's record, or 0 if it does not exist
+	root  jsondoc.Value  // the document, until it is stored
+	size  int            // of the document before the command, in bytes
+	paged *pagedDocument // nil unless the document is paged
 
 	path    jsonpath.Path
 	pathErr error // is reported only once the path is needed, because a missing key takes precedence
@@ -49,7 +51,7 @@ func handler(run func(*call) error) engine.Handler {
 		defer c.release()
 		c.Ctx, c.isQuick, c.matcher.Work = ctx, true, quickWork
 		c.editor.Limit = int(min(ctx.Cfg.MaxBulkLen, jsondoc.MaxBytes))
-		if err := run(c); err != nil && !errors.Is(err, errAbandoned) {
+		if err := run(c); err != nil && !errors.Is(err, errAbandoned) && !errors.Is(err, errReplied) {
 			ctx.Out.Error(errorReply(err))
 		}
 	}
@@ -57,7 +59,11 @@ func handler(run func(*call) error) engine.Handler {
 
 // release drops the references to the key and the arguments, and the buffers that are too large to keep.
 func (c *call) release() {
-	c.Ctx, c.ref, c.root, c.pathErr = nil, 0, jsondoc.Value{}, nil
+	if c.paged != nil {
+		c.paged.pages.DiscardDrafts()
+		c.paged.charge() // Even a read can add filters.
+	}
+	c.Ctx, c.ref, c.root, c.size, c.paged, c.pathErr = nil, 0, jsondoc.Value{}, 0, nil, nil
 	c.path.Reset()
 	c.matcher.Reset()
 	c.editor.Trim(engine.MaxScratchBytes)
@@ -96,8 +102,12 @@ func (c *call) open(pathIndex int) error {
 	if c.KS.Kind(c.ref) != Kind {
 		return errWrongType
 	}
-	c.root = jsondoc.Root(c.KS.Arena.Val(c.ref))
-	return c.charge(c.root.Size())
+	c.root, c.paged = documentOf(c.KS, c.ref)
+	c.size = c.root.Size()
+	if c.paged != nil {
+		c.paged.pages.PageBytes = pageBytes(c.Cfg)
+	}
+	return nil
 }
 
 // openExisting is like open for a key that must exist.
@@ -141,7 +151,7 @@ func (c *call) search(p *jsonpath.Path) ([]jsondoc.Value, error) {
 
 // allowFullWork raises the matcher's work from quickWork to the command's limit.
 func (c *call) allowFullWork() error {
-	c.isQuick, c.matcher.Work = false, baseWork+workPerByte*c.root.Size()
+	c.isQuick, c.matcher.Work = false, baseWork+workPerByte*c.size
 	return c.charge(math.MaxInt)
 }
 
@@ -187,13 +197,25 @@ func (c *call) integer(i int, absent int64) (int64, error) {
 
 // store replaces the document, which keeps its expiry, and publishes the event. c.root is invalid afterwards.
 func (c *call) store(document []byte, event string) {
-	if c.ref == 0 {
-		c.KS.PutPacked(&c.Key, 0, Kind, document, 0)
-	} else {
+	switch {
+	case jsondoc.Root(document).IsPaged():
+		c.paged.pages.Commit(document)
+	case len(document) > c.Cfg.JSONMaxPacked:
+		c.KS.PutObject(&c.Key, c.ref, divide(c.KS, c.Cfg, document), c.expiry())
+	case c.ref == 0 || c.paged != nil:
+		c.KS.PutPacked(&c.Key, c.ref, Kind, document, c.expiry())
+	default:
 		c.KS.EditPacked(&c.Key, c.ref)
 		c.KS.StorePacked(&c.Key, c.ref, document)
 	}
 	c.Changed(engine.NotifyModule, event)
+}
+
+func (c *call) expiry() int64 {
+	if c.ref == 0 {
+		return 0
+	}
+	return c.KS.Expiry(c.ref)
 }
 
 // fitsIn reports whether a value of the given height may be nested within depth containers.

@@ -34,6 +34,9 @@ const (
 // errAbandoned ends a command without a reply, so that it runs again off the event loop; see engine.Ctx.ExceedsBudget.
 var errAbandoned = errors.New("json: the command is too slow for an event loop")
 
+// errReplied ends a command to which the engine has already replied with an error.
+var errReplied = errors.New("json: the command has been refused")
+
 // errExpected is the error for a value that is not of the named type.
 func errExpected(typeName string) error {
 	return commandError("WRONGTYPE wrong type of path value - expected " + typeName)
@@ -52,7 +55,7 @@ func errorReply(err error) reply.Error {
 	switch {
 	case errors.Is(err, jsondoc.ErrTooLarge):
 		err = errTooLarge
-	case errors.Is(err, jsonpath.ErrTooComplex):
+	case errors.Is(err, jsonpath.ErrTooComplex), errors.Is(err, jsondoc.ErrTooRepetitive):
 		err = errTooComplex
 	}
 	return reply.Error(err.Error())

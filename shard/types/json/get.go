@@ -1,12 +1,14 @@
 package json
 
 import (
+	"math"
 	"slices"
 	"unicode/utf8"
 
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/data/jsondoc"
 	"github.com/troupedb/troupe/shard/data/jsonpath"
+	"github.com/troupedb/troupe/shard/engine"
 )
 
 var getSpec = command.Spec{
@@ -102,6 +104,10 @@ func (c *call) styleOption(i int) *[]byte {
 // getText replies with the text of the first match of a legacy path, or with that of all matches of a JSONPath.
 func (c *call) getText() error {
 	matches, err := c.read(true)
+	if err == nil && c.canSlice(matches) {
+		c.writeSlice(matches[0])
+		return nil
+	}
 	if err == nil {
 		err = printMatches(c.beginText(), matches, c.path.Legacy)
 	}
@@ -109,6 +115,29 @@ func (c *call) getText() error {
 		c.endText()
 	}
 	return err
+}
+
+// canSlice reports whether the text of the matches is written in parts. Each part evaluates the path again, so the path
+// must be cheap.
+func (c *call) canSlice(matches []jsondoc.Value) bool {
+	return c.Slice != nil && c.path.IsStatic() && c.printer.Style.Size() == 0 &&
+		len(matches) == 1 && matches[0].IsPaged() && matches[0].IsContainer()
+}
+
+// writeSlice writes the part of a container's text that c.Slice requests.
+func (c *call) writeSlice(container jsondoc.Value) {
+	p := jsondoc.Printer{Buf: c.Out.Buf, Limit: math.MaxInt}
+	if c.Slice.IsFirst() {
+		p.Buf = append(p.Buf, engine.UnsizedBulk...)
+		if !c.path.Legacy {
+			p.Open('[')
+		}
+	}
+	c.Slice.Next = uint64(p.Part(container, uint32(c.Slice.From), c.Slice.MaxElements*bytesPerRead))
+	if c.Slice.Next == 0 && !c.path.Legacy {
+		p.Close(']')
+	}
+	c.Out.Buf = p.Buf
 }
 
 func printMatches(p *jsondoc.Printer, matches []jsondoc.Value, legacy bool) error {

@@ -9,6 +9,7 @@ import (
 	"github.com/troupedb/troupe/bench/conformance/target"
 	"github.com/troupedb/troupe/bench/redistest"
 	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/data/jsondoc"
 	"github.com/troupedb/troupe/shard/enginetest"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/reply"
@@ -69,9 +70,14 @@ func differsOnPurpose(args []string, got, want string) bool {
 // TestRollbackAndReplication checks that batches of random commands are undone exactly, and copied exactly, and that a
 // command that fails changes nothing.
 func TestRollbackAndReplication(t *testing.T) {
+	t.Run("packed", func(t *testing.T) { testRollbackAndReplication(t, 1<<20) })
+	t.Run("paged", func(t *testing.T) { testRollbackAndReplication(t, jsondoc.MinPageBytes) })
+}
+
+func testRollbackAndReplication(t *testing.T, maxPacked int) {
 	g, h, replica := newGenerator(2), enginetest.New(t, json.Commands), enginetest.New(t, json.Commands)
 	recorder, imp := keyspace.NewRecorder(h.Engine.KS), keyspace.NewImport(replica.Engine.KS, makers)
-	recorder.MinPatchBytes = 1
+	recorder.MinPatchBytes, h.Config.JSONMaxPacked = 1, maxPacked
 	for range 2000 {
 		before := h.Snapshot()
 		h.Journal = &keyspace.Journal{}
@@ -130,11 +136,12 @@ func TestCostlyRequestsAreRefused(t *testing.T) {
 		{[]string{"JSON.DEL", "deep", "$" + strings.Repeat("[?(@..", 12) + "a" + strings.Repeat(")]", 12)}, tooComplex},
 		{[]string{"JSON.GET", "deep", "$[?" + strings.Repeat("(", 1<<20)}, "nested too deeply"},
 		{[]string{"JSON.GET", "deep", "$" + strings.Repeat(".a", 1<<20)}, "too long"},
+		{[]string{"JSON.GET", "deep", "INDENT", strings.Repeat(" ", 10_000)}, string(reply.ErrTooLarge)},
 		{[]string{"JSON.GET", "wide", often}, tooComplex},
 		{[]string{"JSON.ARRINDEX", "wide", often, "1"}, tooComplex},
 		{[]string{"JSON.GET", "wide", `$[0][?(@=~"(x{30}){30}y")]`}, tooComplex},
 		{[]string{"JSON.GET", "wide", "$[?(@==$[*]&&$[*]>$[*])]"}, tooComplex},
-		{[]string{"JSON.ARRAPPEND", "wide", often, "1"}, tooLarge},
+		{[]string{"JSON.ARRAPPEND", "wide", often, "1"}, tooComplex},
 		{[]string{"JSON.SET", "wide", "$[*]", `"` + strings.Repeat("y", 1000) + `"`}, tooLarge},
 	} {
 		if got := raw(h, c.args...); !strings.Contains(got, c.want) {
@@ -146,23 +153,19 @@ func TestCostlyRequestsAreRefused(t *testing.T) {
 	}
 }
 
-// FuzzCommand applies any path and value to any document. The stored form must stay valid.
+// FuzzCommand applies any path and value to any document. Both forms must give the same results.
 func FuzzCommand(f *testing.F) {
 	g := newGenerator(3)
 	for seed := range uint64(50) {
 		f.Add(seed, g.value(3), g.path(), g.value(2))
 	}
 	f.Fuzz(func(t *testing.T, seed uint64, document, path, value string) {
-		h, args := enginetest.New(t, json.Commands), newGenerator(seed).command()
-		h.Config.MaxBulkLen = 1 << 20
-		if args[2] = path; len(args) > 3 {
+		both, args := newBothForms(t, jsondoc.MinPageBytes), newGenerator(seed).command()
+		args[2] = path
+		if len(args) > 3 {
 			args[3] = value
 		}
-		raw(h, "JSON.SET", "k", "$", document)
-		raw(h, args...)
-		exists := h.Engine.KS.Len(0) > 0
-		if exists && !json.Type.Maker.Packed(h.Engine.KS.Arena.Val(h.Record("k"))) {
-			t.Fatal("the document is invalid")
-		}
+		both.do("JSON.SET", "k", "$", document)
+		both.do(args...)
 	})
 }

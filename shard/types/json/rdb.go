@@ -27,7 +27,7 @@ var rdbCodec = codec.Codec{
 }
 
 func writeRDB(e *codec.Encoder, dst []byte, ks *keyspace.Keyspace, r data.Ref) (out []byte, more bool) {
-	root := jsondoc.Root(ks.Arena.Val(r))
+	root, _ := documentOf(ks, r)
 	if root.HasNarrowArray() {
 		dst = e.ModuleText(codec.AppendModuleID(dst, typeName, cborVersion), jsondoc.AppendCBOR(nil, root))
 	} else {
@@ -53,8 +53,16 @@ func readRDB(d *codec.Decoder) {
 		d.Fail("invalid JSON document: %v", err)
 	case d.Length() != codec.ModuleEnd:
 		d.Fail("unexpected items after a JSON document")
-	case d.Charge(len(document), len(document)):
+	case !d.Charge(len(document), len(document)):
+	case len(document) <= d.Config.JSONMaxPacked:
 		d.Ops = d.AppendPacked(d.Ops, Kind, document)
+	default:
+		pages := jsondoc.Pages{PageBytes: pageBytes(d.Config)}
+		pages.Commit(document)
+		d.Open()
+		for id, page := range pages.From(0) {
+			d.Put(appendPartName(nil, id), page)
+		}
 	}
 }
 

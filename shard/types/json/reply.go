@@ -30,9 +30,17 @@ func parseReplyFormat(arg []byte, textual replyFormat) (replyFormat, error) {
 	return "", errReplyFormat
 }
 
+// A text may have baseTextBytes, and textPerByte for each byte of the document. Only white space or repeated matches
+// can make it longer.
+const (
+	baseTextBytes = 16 << 20
+	textPerByte   = 32
+)
+
 // beginText returns the printer for the next text of the reply, which endText writes.
 func (c *call) beginText() *jsondoc.Printer {
-	c.printer.Buf, c.printer.Limit = c.printer.Buf[:0], jsondoc.MaxBytes
+	c.printer.Buf = c.printer.Buf[:0]
+	c.printer.Limit = min(baseTextBytes+textPerByte*c.size, jsondoc.MaxBytes)
 	return &c.printer
 }
 

@@ -13,15 +13,21 @@ import (
 // Kind is the kind of a JSON document. It is encoded in operations, and so must never change.
 const Kind keyspace.Kind = 8
 
-const typeName = "ReJSON-RL"
+const (
+	typeName = "ReJSON-RL"
+	encoding = "raw" // Redis reports it for the values of all modules.
+)
 
 // Type describes JSON documents.
 var Type = datatype.Descriptor{
-	Name:           typeName,
-	Module:         command.JSONModule,
-	Commands:       Commands,
-	Maker:          keyspace.Maker{Packed: jsondoc.Valid},
-	PackedEncoding: datatype.Named("raw"),
+	Name:     typeName,
+	Module:   command.JSONModule,
+	Commands: Commands,
+	Maker: keyspace.Maker{
+		Packed: jsondoc.Valid,
+		Table:  func(ks *keyspace.Keyspace) keyspace.NamedObject { return newPagedDocument(ks) },
+	},
+	PackedEncoding: datatype.Named(encoding),
 	RDB:            rdbCodec,
 	RedisType:      datatype.ModuleRedisType,
 	// Redis leaves a document out of its digest, which would hide any difference between two copies.

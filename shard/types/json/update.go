@@ -80,16 +80,21 @@ func (c *call) apply(u *update, single bool, f change) (last int, err error) {
 	return last, err
 }
 
-// edit builds the changed document in c.editor.Buf. Each change is charged with the bytes that it writes.
+// edit builds the changed document in c.editor.Buf. It is charged with the whole document, because an edit can free or
+// convert most of it. A path can also multiply a value, so what is written beyond the document and the arguments needs
+// free memory.
 func (c *call) edit(targets []jsondoc.Value, f jsondoc.Change) error {
-	written := 0
+	if err := c.charge(c.size); err != nil {
+		return err
+	}
 	return c.editor.Apply(c.root, targets, func(document *jsondoc.Builder, i int, v jsondoc.Value) error {
-		from := len(document.Buf)
 		if err := f(document, i, v); err != nil {
 			return err
 		}
-		written += len(document.Buf) - from
-		return c.charge(written)
+		if len(targets) > 1 && !c.MayPad(document.Written()-c.size-len(c.input.Buf)) {
+			return errReplied
+		}
+		return c.charge(document.Written())
 	})
 }
 
