@@ -60,6 +60,23 @@ func TestLongJSONReads(t *testing.T) {
 	}
 }
 
+// TestJSONMSetIsRolledBack sets values that exceed the limit of a document only together.
+func TestJSONMSetIsRolledBack(t *testing.T) {
+	nodes, _ := startNodes(t, make([]string, 2), append([]string{"--proto-max-bulk-len", "1mb"}, moduleArgs...)...)
+	conn, value := redistest.Dial(t, nodes[0].Addr), `"`+strings.Repeat("x", 600_000)+`"`
+	for _, key := range strings.Fields("a b c d") {
+		conn.Raw("JSON.SET", key, "$", "{}")
+		mset := []string{"JSON.MSET", "other", "$", "1", key, "$.x", value, key, "$.y", value}
+		script := append([]string{"EVAL", "return redis.pcall(unpack(ARGV))", "2", "other", key}, mset...)
+		for _, args := range [][]string{mset, script} {
+			got := string(conn.Raw(args...)) + string(conn.Raw("JSON.MGET", "other", key, "."))
+			if !strings.HasSuffix(got, "had no effect\r\n*2\r\n$-1\r\n$2\r\n{}\r\n") {
+				t.Errorf("%s on %s: got %.200q", args[0], key, got)
+			}
+		}
+	}
+}
+
 func TestModulesGoldenEqualsLiveRedis(t *testing.T) {
 	checkGoldenFiles(t, moduleFiles(t), 1, func(t *testing.T, _ startFunc) string {
 		return target.StartRedis8WithModules(t, "--enable-debug-command", "yes").Addr

@@ -138,9 +138,13 @@ func jsonMset(t *saga.Tx) {
 		sets = append(sets, saga.Step{Cmd: t.Find(json.SetStep), Args: args, Key: 1})
 	}
 	t.Do(sets)
-	if !replyWithFirstError(t, sets) { // A step fails only if several values for one key exceed a limit together.
-		t.Out.OK()
+	for i := range sets {
+		// A step that has passed its check fails only if several values exceed a limit together.
+		if v, _ := reply.Parse(sets[i].Reply); v.IsError() {
+			t.AbortForRoom()
+		}
 	}
+	t.Out.OK()
 }
 
 // replyWithFirstError replies with the first error among the replies of the steps, and reports whether there is one.

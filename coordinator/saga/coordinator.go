@@ -320,6 +320,8 @@ func (c *Coordinator) finish() {
 	switch r := c.run; {
 	case r.tooLarge:
 		c.failTooLarge()
+	case r.noRoom:
+		c.fail(ErrNoRoom)
 	case r.escalated, r.diverged:
 		c.attempt.Abort(commit.Restarted)
 	case c.time.isOutdated(): // The program may have read the clock since its last round.

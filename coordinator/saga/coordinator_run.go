@@ -36,6 +36,7 @@ type run struct {
 	diverged     bool // It was stopped and must run again without a workspace.
 
 	tooLarge bool // It was stopped because it exceeded the reply limit.
+	noRoom   bool // It has called Tx.AbortForRoom.
 
 	steps     []Step        // the steps that the run is waiting for
 	dest      *reply.Writer // receives their replies
@@ -89,6 +90,8 @@ func (e *Env) resetRun(r *run, call *Call, slots *topology.Slots, onEventLoop, w
 				r.escalated = true
 			case any(tooLarge{}):
 				r.tooLarge = true
+			case any(noRoom{}):
+				r.noRoom = true
 			case any(diverged{}):
 				r.diverged = true
 			default:

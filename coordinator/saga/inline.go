@@ -210,7 +210,7 @@ func (r *Runner) run(call *Call) (ok bool) {
 		call.Out.EndLimit()
 		r.txn.Rollback()
 		switch p := recover(); p.(type) {
-		case nil, escalate:
+		case nil, escalate, noRoom: // The last is rare, so a coordinator repeats the call and reports it.
 			r.tooLarge = false
 		case tooLarge:
 			r.tooLarge = true

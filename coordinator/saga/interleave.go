@@ -56,6 +56,9 @@ func runInterleaved(t *Tx) {
 		if call.duplicateOf >= 0 {
 			call.run = list[call.duplicateOf].run
 		}
+		if call.run.noRoom { // Its changes can be undone only with those of the batch.
+			t.AbortForRoom()
+		}
 		if call.run.escalated || call.run.tooLarge {
 			batch.Ends = append(batch.Ends, RunSeparately)
 			continue

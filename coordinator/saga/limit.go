@@ -12,6 +12,13 @@ import (
 // tooLarge is the panic value that unwinds a program that has exceeded the reply limit.
 type tooLarge struct{}
 
+// noRoom is the panic value of Tx.AbortForRoom.
+type noRoom struct{}
+
+// AbortForRoom rolls back the saga, including any transaction or script around the program, and replies with ErrNoRoom.
+// It is for a program that has already changed a key when a later step exceeds a limit on memory.
+func (*Tx) AbortForRoom() { panic(noRoom{}) }
+
 // ReplyLimit returns the maximum size of the running program's reply in bytes, or 0 if there is no limit.
 func (t *Tx) ReplyLimit() int { return t.env.Shards.Config().ReplyLimit(t.Call.Limits) }
 

@@ -12,7 +12,7 @@ var arrindexSpec = command.Spec{
 	Module:     command.JSONModule,
 	Since:      "1.0.0",
 	Summary:    "Returns the first index of a value in the JSON arrays at a path",
-	Complexity: "O(N), where N is the size of the document",
+	Complexity: pathComplexity,
 	Arity:      -4,
 	Flags:      command.ReadOnly | command.Module,
 	ACL:        ReadCategories,

@@ -13,7 +13,7 @@ var arrpopSpec = command.Spec{
 	Module:     command.JSONModule,
 	Since:      "1.0.0",
 	Summary:    "Removes and returns one element of each JSON array at a path",
-	Complexity: "O(N), where N is the size of the document",
+	Complexity: pathComplexity,
 	Arity:      -2,
 	Flags:      command.Write | command.Module,
 	ACL:        WriteCategories,

@@ -12,7 +12,7 @@ var arrtrimSpec = command.Spec{
 	Module:     command.JSONModule,
 	Since:      "1.0.0",
 	Summary:    "Trims the JSON arrays at a path to a range of their elements",
-	Complexity: "O(N), where N is the size of the document",
+	Complexity: pathComplexity,
 	Arity:      5,
 	Flags:      command.Write | command.Module,
 	ACL:        WriteCategories,

@@ -14,7 +14,7 @@ var clearSpec = command.Spec{
 	Module:     command.JSONModule,
 	Since:      "2.0.0",
 	Summary:    "Empties the JSON arrays and objects at a path, and sets its numbers to 0",
-	Complexity: "O(N), where N is the size of the document",
+	Complexity: pathComplexity,
 	Arity:      -2,
 	Flags:      command.Write | command.Module,
 	ACL:        WriteCategories,

@@ -13,7 +13,7 @@ var DebugMemorySpec = command.Spec{
 	Module:     command.JSONModule,
 	Since:      "1.0.0",
 	Summary:    "Returns the sizes in bytes of the JSON values at a path",
-	Complexity: "O(N), where N is the size of the document",
+	Complexity: pathComplexity,
 	Arity:      -3,
 	Flags:      command.ReadOnly | command.Module,
 	ACL:        ReadCategories,

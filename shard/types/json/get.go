@@ -18,7 +18,7 @@ var getSpec = command.Spec{
 	Module:     command.JSONModule,
 	Since:      "1.0.0",
 	Summary:    "Returns the JSON values at one or more paths",
-	Complexity: "O(N), where N is the size of the document",
+	Complexity: pathComplexity,
 	Arity:      -2,
 	Flags:      command.ReadOnly | command.Module,
 	ACL:        ReadCategories,

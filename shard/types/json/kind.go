@@ -12,7 +12,7 @@ var typeSpec = command.Spec{
 	Module:     command.JSONModule,
 	Since:      "1.0.0",
 	Summary:    "Returns the types of the JSON values at a path",
-	Complexity: "O(N), where N is the size of the document",
+	Complexity: pathComplexity,
 	Arity:      -2,
 	Flags:      command.ReadOnly | command.Module,
 	ACL:        ReadCategories,

@@ -12,7 +12,7 @@ var mergeSpec = command.Spec{
 	Module:     command.JSONModule,
 	Since:      "2.6.0",
 	Summary:    "Applies a merge patch to the JSON values at a path",
-	Complexity: "O(N+M), where N is the size of the document and M is the size of the new values",
+	Complexity: valueComplexity,
 	Arity:      -4,
 	Flags:      command.Write | command.DenyOOM | command.Module,
 	ACL:        WriteCategories,

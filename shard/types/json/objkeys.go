@@ -12,7 +12,7 @@ var objkeysSpec = command.Spec{
 	Module:     command.JSONModule,
 	Since:      "1.0.0",
 	Summary:    "Returns the names of the members of the JSON objects at a path",
-	Complexity: "O(N), where N is the size of the document",
+	Complexity: pathComplexity,
 	Arity:      -2,
 	Flags:      command.ReadOnly | command.Module,
 	ACL:        ReadCategories,

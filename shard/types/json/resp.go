@@ -14,7 +14,7 @@ var respSpec = command.Spec{
 	Module:     command.JSONModule,
 	Since:      "1.0.0",
 	Summary:    "Returns the JSON values at a path as nested RESP arrays",
-	Complexity: "O(N), where N is the size of the document",
+	Complexity: pathComplexity,
 	Arity:      -2,
 	Flags:      command.ReadOnly | command.Module,
 	ACL:        ReadCategories,

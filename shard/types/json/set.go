@@ -16,7 +16,7 @@ var setSpec = command.Spec{
 	Module:     command.JSONModule,
 	Since:      "1.0.0",
 	Summary:    "Sets or adds the JSON value at a path",
-	Complexity: "O(N+M), where N is the size of the document and M is the size of the new values",
+	Complexity: valueComplexity,
 	Arity:      -4,
 	Flags:      command.Write | command.DenyOOM | command.Module,
 	ACL:        WriteCategories,

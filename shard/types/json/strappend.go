@@ -14,7 +14,7 @@ var strappendSpec = command.Spec{
 	Module:     command.JSONModule,
 	Since:      "1.0.0",
 	Summary:    "Appends to the JSON strings at a path",
-	Complexity: "O(N+M), where N is the size of the document and M is the size of the new values",
+	Complexity: valueComplexity,
 	Arity:      -3,
 	Flags:      command.Write | command.DenyOOM | command.Module,
 	ACL:        WriteCategories,

@@ -12,7 +12,7 @@ var toggleSpec = command.Spec{
 	Module:     command.JSONModule,
 	Since:      "2.0.0",
 	Summary:    "Negates the JSON booleans at a path",
-	Complexity: "O(N), where N is the size of the document",
+	Complexity: pathComplexity,
 	Arity:      3,
 	Flags:      command.Write | command.Module,
 	ACL:        WriteCategories,

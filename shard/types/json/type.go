@@ -70,6 +70,12 @@ const (
 	WriteCategories = command.CatWrite | command.CatJSON
 )
 
+// The complexities of the commands that have only a path, and of those that also have values.
+const (
+	pathComplexity  = "O(N), where N is the size of the values that the path visits"
+	valueComplexity = "O(N+M), where N is the size of the values that the path visits and M is that of the new ones"
+)
+
 // The parts that the specs have in common.
 var (
 	readKey  = command.Key1(command.RO | command.Access)
