@@ -176,5 +176,5 @@ func sameEncoding(old, ks *Keyspace, oldRef, newRef data.Ref) bool {
 		return false
 	}
 	_, hasParts := ks.Object(newRef).(OrderedObject)
-	return !hasParts && !ks.IsPacked(newRef) || old.sameValue(ks, oldRef, newRef)
+	return !hasParts && !ks.IsPacked(newRef) && !ks.IsByteValue(newRef) || old.sameValue(ks, oldRef, newRef)
 }

@@ -1,6 +1,9 @@
 package bytevalue
 
 import (
+	"encoding/binary"
+	"math"
+
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
@@ -44,13 +47,17 @@ func Descriptor(t *Type) datatype.Descriptor {
 			WriteMore: t.writeMoreRDB,
 		},
 		RedisType: datatype.ModuleRedisType,
-		Digest:    digest,
+		Digest:    t.digest,
 	}
 }
 
-// digest covers the whole value. Redis leaves it out, which would hide any difference between two copies.
-func digest(d *datatype.Digest, read datatype.Reader) {
-	const expiryBytes = 8 // precede the value in an image
+// digest covers the whole value. Redis leaves it out, which would hide any difference between two copies. It hashes the
+// RDB form, because the layout in memory need not survive a reload.
+func (t *Type) digest(d *datatype.Digest, read datatype.Reader) {
+	const prefixBytes = 9 // In an image, the expiry and the form precede the value's length.
 	image, _ := reply.Parse(read("~image"))
-	d.Mix(image.Bulk[min(expiryBytes, len(image.Bulk)):])
+	_, lengthBytes := binary.Uvarint(image.Bulk[prefixBytes:])
+	value := codec.Cursor{Text: image.Bulk[prefixBytes+lengthBytes:]}
+	encoded, _ := t.writeMoreRDB(&codec.Encoder{NoCompression: true}, nil, &value, math.MaxInt)
+	d.Mix(encoded)
 }
