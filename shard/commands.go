@@ -10,6 +10,7 @@ import (
 	"github.com/troupedb/troupe/shard/types/generic"
 	"github.com/troupedb/troupe/shard/types/geo"
 	"github.com/troupedb/troupe/shard/types/hyperloglog"
+	"github.com/troupedb/troupe/shard/types/sketch"
 	"github.com/troupedb/troupe/shard/types/sort"
 )
 
@@ -21,6 +22,7 @@ func Commands() []engine.Command {
 		generic.Commands(Makers()),
 		geo.Commands,
 		hyperloglog.Commands,
+		sketch.Commands,
 		sort.Commands,
 	)
 	for _, t := range types.All() {

@@ -19,6 +19,7 @@ func Commands() []saga.Command {
 		dumpCommands,
 		readCommands,
 		setCommands,
+		sketchCommands,
 		sortCommands,
 		streamCommands,
 		stringCommands,

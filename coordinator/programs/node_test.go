@@ -89,7 +89,7 @@ func newLocalNode(t testing.TB, shards int) *localNode {
 		specs = append(specs, c.Spec)
 	}
 	shardSpecs := enginetest.Specs(shard.Commands())
-	table, err := command.NewTable(shardSpecs, topLevel(specs), []*command.Spec{&selectSpec})
+	table, err := command.NewTable(topLevel(slices.Concat(shardSpecs, specs)), []*command.Spec{&selectSpec})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -98,11 +98,11 @@ func newLocalNode(t testing.TB, shards int) *localNode {
 	return n
 }
 
-// topLevel returns the specs that are not subcommands of a shard command.
+// topLevel returns the specs that are not subcommands of another one.
 func topLevel(specs []*command.Spec) (top []*command.Spec) {
 	for _, spec := range specs {
-		contained := slices.ContainsFunc(shard.Commands(), func(c engine.Command) bool {
-			return slices.Contains(c.Spec.Subs, spec)
+		contained := slices.ContainsFunc(specs, func(container *command.Spec) bool {
+			return slices.Contains(container.Subs, spec)
 		})
 		if !contained {
 			top = append(top, spec)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/types/array"
+	"github.com/troupedb/troupe/shard/types/cms"
 	"github.com/troupedb/troupe/shard/types/datatype"
 	"github.com/troupedb/troupe/shard/types/hash"
 	"github.com/troupedb/troupe/shard/types/json"
@@ -14,6 +15,8 @@ import (
 	"github.com/troupedb/troupe/shard/types/set"
 	"github.com/troupedb/troupe/shard/types/str"
 	"github.com/troupedb/troupe/shard/types/stream"
+	"github.com/troupedb/troupe/shard/types/tdigest"
+	"github.com/troupedb/troupe/shard/types/topk"
 	"github.com/troupedb/troupe/shard/types/vectorset"
 	"github.com/troupedb/troupe/shard/types/zset"
 )
@@ -29,6 +32,9 @@ var byKind = [keyspace.MaxKinds]*datatype.Descriptor{
 	array.Kind:         &array.Type,
 	json.Kind:          &json.Type,
 	vectorset.Kind:     &vectorset.Type,
+	cms.Kind:           &cms.Type,
+	topk.Kind:          &topk.Type,
+	tdigest.Kind:       &tdigest.Type,
 }
 
 // Of returns the type of the values of the given kind, or nil if there is none.

@@ -75,6 +75,7 @@ var rules = map[string]rule{
 	"~importchunk": {emit: afterImportChunk, always: true},
 	"~putchunk":    {emit: afterStringChunk},
 	"~putpinned":   {emit: afterStringChunk},
+	"~sketchwrite": {emit: afterSketchChunk},
 	"~load":        {emit: afterLoad, always: true},
 }
 
@@ -249,6 +250,13 @@ func afterImportChunk(c *call) {
 func afterStringChunk(c *call) {
 	if size, to := c.args[2], c.args[6]; slices.Equal(size, to) {
 		emitString(c)
+	}
+}
+
+// afterSketchChunk sends the result of a merge once no bytes remain to be written.
+func afterSketchChunk(c *call) {
+	if remaining := c.args[4]; string(remaining) == "0" {
+		emitWholeKey(c)
 	}
 }
 

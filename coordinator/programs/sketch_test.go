@@ -1,0 +1,85 @@
+package programs
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/types/sketch"
+	"github.com/troupedb/troupe/shard/types/tdigest"
+)
+
+// newSketchNode returns a node with the count-min sketches a and b and the t-digests c and d.
+func newSketchNode(t *testing.T, bytesPerStep int) *largeNode {
+	command.EnablePreview()
+	n := newLargeNode(t)
+	n.env.Chunks.BytesPerStep = bytesPerStep
+	for _, line := range []string{"CMS.INITBYDIM a 31 3", "CMS.INITBYDIM b 31 3", "TDIGEST.CREATE c", "TDIGEST.CREATE d"} {
+		n.expect(line, "+OK")
+	}
+	for i := range 20 {
+		n.do(fmt.Sprint("CMS.INCRBY a ", i, " 3"))
+		n.do(fmt.Sprint("CMS.INCRBY b ", i*i, " 5"))
+		n.do(fmt.Sprint("TDIGEST.ADD c ", i))
+		n.do(fmt.Sprint("TDIGEST.ADD d ", i*i))
+	}
+	return n
+}
+
+func (n *largeNode) sketches() string {
+	return string(slices.Concat(n.value(0, "a"), n.value(0, "b"), n.value(0, "c"), n.value(0, "d")))
+}
+
+var sketchMerges = []string{
+	"CMS.MERGE a 3 b a b WEIGHTS 1 2 3", "TDIGEST.MERGE c 2 d c COMPRESSION 150",
+	"CMS.MERGE a 2 a b WEIGHTS 9 -1", // Some counters would be negative.
+	"EVAL redis.call('CMS.MERGE','a',2,'a','b') return redis.call('TDIGEST.MERGE','c',1,'d')",
+}
+
+func TestSketchMergesInChunks(t *testing.T) {
+	for _, line := range sketchMerges {
+		whole := newSketchNode(t, testChunk)
+		want := whole.doIn("inline", line)
+		for _, mode := range largeModes {
+			n := newSketchNode(t, 70)
+			if got := n.doIn(mode, line); got != want || n.sketches() != whole.sketches() {
+				t.Errorf("%s, %s: got %s, want %s and the same values", line, mode, got, want)
+			}
+		}
+	}
+}
+
+// TestSketchMergesAreAtomic fails each round of a merge in turn.
+func TestSketchMergesAreAtomic(t *testing.T) {
+	for _, line := range sketchMerges[:2] {
+		n, merged := newSketchNode(t, 70), newSketchNode(t, 70)
+		merged.expect(line, "+OK")
+		before := n.sketches()
+		for failing, got := 1, ""; got != "+OK"; failing++ {
+			if n.sketches() != before || failing > 100 {
+				t.Fatalf("%s: failing round %d yields %s, and has left a change or never ends", line, failing-1, got)
+			}
+			rounds := 0
+			n.failRound = func(*engine.SagaRequest) bool {
+				rounds++
+				return rounds >= failing
+			}
+			got = n.doIn("remote", line)
+		}
+		if n.sketches() != merged.sketches() {
+			t.Errorf("%s has the wrong result", line)
+		}
+	}
+}
+
+func TestCostlySketchMergesAreRefused(t *testing.T) {
+	n := newSketchNode(t, testChunk)
+	n.do("CMS.INITBYDIM wide 100000 1")
+	n.expect("CMS.MERGE wide 5000"+strings.Repeat(" wide", 5000), "-"+string(errRepeatedInputs))
+	n.expect("TDIGEST.MERGE c 5000"+strings.Repeat(" d", 5000)+" COMPRESSION 80000", "-"+string(sketch.ErrTooMuchWork))
+	n.config.MaxBulkLen = 1 << 20
+	n.expect("TDIGEST.MERGE c 1 d COMPRESSION 80000", "-"+string(tdigest.ErrResultTooLarge))
+}
