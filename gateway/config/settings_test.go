@@ -189,6 +189,10 @@ func candidateValues(p *parameter) []string {
 		return []string{map[string]string{"yes": "no", "no": "yes"}[p.defaultValue]}
 	case integer:
 		return []string{fmt.Sprint(max(k.min, 0)), fmt.Sprint(min(k.max, 2000000))}
+	case filterInteger:
+		return []string{fmt.Sprint(k.max)}
+	case errorRate:
+		return []string{"0.1"}
 	case enum:
 		return slices.Clone(k)
 	case bytesOrPercent:

@@ -146,6 +146,8 @@ func (s *Store) engine() *engine.Config {
 		StreamMaxBytes:     int(s.number("stream-node-max-bytes")),
 		TrackedKeys:        s.number("tracking-table-max-keys"),
 		Notify:             engine.Class(s.number("notify-keyspace-events")),
+		Bloom:              s.bloom(),
+		Cuckoo:             s.cuckoo(),
 		LazyFree: engine.LazyFree{
 			Expire: s.number("lazyfree-lazy-expire") != 0, Eviction: s.number("lazyfree-lazy-eviction") != 0,
 			ServerDel: s.number("lazyfree-lazy-server-del") != 0,

@@ -281,6 +281,9 @@ func (s *Store) previewPairs(pairs [][]byte) ([]*parameter, map[*parameter]value
 	if name, reason := s.checkCapacity(values); reason != "" {
 		return nil, nil, SetError(name, reason)
 	}
+	if name, reason := s.checkCuckoo(changes, values); reason != "" {
+		return nil, nil, SetError(name, reason)
+	}
 	if name, reason := s.validateTLS(changes, values); reason != "" {
 		return nil, nil, SetError(name, reason)
 	}

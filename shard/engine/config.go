@@ -26,12 +26,30 @@ type Config struct {
 	keyspace.AccessPolicy // maxmemory-policy, lfu-log-factor, lfu-decay-time
 	Eviction
 	LazyFree LazyFree
+	Bloom    BloomConfig
+	Cuckoo   CuckooConfig
 	// NestedScansKeepExpired makes SCAN and RANDOMKEY skip expired keys without removing them when they run in a
 	// transaction or script. It is the opposite of lazyexpire-nested-arbitrary-keys.
 	NestedScansKeepExpired bool
 	// Standby is set while the cluster follows a backup archive. No read may then change a value, because the archive's
 	// changes apply to exact bytes. It implies HasUpstream.
 	Standby bool
+}
+
+// BloomConfig holds the parameters of a Bloom filter whose command does not give any.
+type BloomConfig struct {
+	ErrorRate float64 // bf-error-rate
+	Capacity  int64   // bf-initial-size
+	Expansion int64   // bf-expansion-factor
+}
+
+// CuckooConfig holds the same for a cuckoo filter, and the number of tables at which a filter refuses new items.
+type CuckooConfig struct {
+	Capacity   int64 // cf-initial-size
+	BucketSize int64 // cf-bucket-size
+	Iterations int64 // cf-max-iterations
+	Expansion  int64 // cf-expansion-factor
+	MaxTables  int64 // cf-max-expansions
 }
 
 // LazyFree selects the deletions that are sent to downstream servers as UNLINK instead of DEL.
@@ -72,6 +90,8 @@ func DefaultConfig() *Config {
 		StreamDedupSeconds: 100, StreamDedupSize: 100,
 		AccessPolicy: keyspace.DefaultAccessPolicy(),
 		Eviction:     Eviction{Samples: 5, Tenacity: 10},
+		Bloom:        BloomConfig{ErrorRate: 0.01, Capacity: 100, Expansion: 2},
+		Cuckoo:       CuckooConfig{Capacity: 1024, BucketSize: 2, Iterations: 20, Expansion: 1, MaxTables: 32},
 	}
 }
 

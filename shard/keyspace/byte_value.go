@@ -11,7 +11,7 @@ const MaxByteValue = maxText
 
 // ByteValue gives access to a byte value: a value of a kind other than String that is one byte string and is edited in
 // place, such as a Bloom filter. The journal and the observers receive only the edited ranges and the changes in
-// length. A ByteValue is valid until its key is changed in any other way.
+// length. A ByteValue is valid until the command ends or its key is changed in any other way.
 //
 // The record of a byte value has the encoding Edited. Its extent is shared only with a journal that has removed the key
 // or is restoring it, so an edit never has to copy the value.
@@ -20,6 +20,8 @@ type ByteValue struct {
 	key *Key
 	ref data.Ref
 	val []byte
+	// The first reported bytes have been reported as a whole, and edits is the number of ranges reported since then.
+	reported, edits int
 }
 
 // IsByteValue reports whether record r holds a byte value.
@@ -53,7 +55,22 @@ func (v *ByteValue) Edit(from, to int) []byte {
 	return v.val[from:to:to]
 }
 
+// Tracking a range takes about editOverheadBytes of memory. Once a command's ranges take more than the value itself
+// plus minEdits ranges, the whole value is reported instead of any further ones.
+const (
+	editOverheadBytes = 64
+	minEdits          = 64
+)
+
 func (v *ByteValue) willEdit(from, to int) {
+	if to <= v.reported {
+		return
+	}
+	v.edits++
+	if v.edits > minEdits+len(v.val)/editOverheadBytes {
+		from, to = v.reported, len(v.val)
+		v.reported, v.edits = to, 0
+	}
 	v.addUndo(undoBytes, from, v.val[from:to])
 	v.ks.notifyBytes(v.key, from, to)
 }
@@ -65,6 +82,7 @@ func (v *ByteValue) Resize(n int) {
 		return
 	}
 	kept := min(n, oldLen)
+	v.reported = min(v.reported, kept)
 	v.addUndo(undoResize, kept, v.val[kept:])
 	ks.notify(func(o Observer, k *Key) { o.Resized(k, kept) }, v.key)
 	newRef := ks.Arena.Resize(v.ref, n)

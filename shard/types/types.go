@@ -7,7 +7,9 @@ import (
 
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/types/array"
+	"github.com/troupedb/troupe/shard/types/bloom"
 	"github.com/troupedb/troupe/shard/types/cms"
+	"github.com/troupedb/troupe/shard/types/cuckoo"
 	"github.com/troupedb/troupe/shard/types/datatype"
 	"github.com/troupedb/troupe/shard/types/hash"
 	"github.com/troupedb/troupe/shard/types/json"
@@ -30,6 +32,8 @@ var byKind = [keyspace.MaxKinds]*datatype.Descriptor{
 	keyspace.Hash:      &hash.Type,
 	keyspace.Stream:    &stream.Type,
 	array.Kind:         &array.Type,
+	bloom.Kind:         &bloom.Type,
+	cuckoo.Kind:        &cuckoo.Type,
 	json.Kind:          &json.Type,
 	vectorset.Kind:     &vectorset.Type,
 	cms.Kind:           &cms.Type,

@@ -19,14 +19,16 @@ import (
 // call is a command that has just run.
 type call struct {
 	*feed.Shard
+	ctx   *engine.Ctx
 	ks    *keyspace.Keyspace
 	name  string   // upper case, without the subcommand
 	args  [][]byte // in a saga step, args[0] is arbitrary
 	key   keyspace.Key
 	reply []byte
 	lazy  engine.LazyFree
-	// priorExpiry is the key's expiry before the command, or 0 if it had none. See rule.needsPriorExpiry.
+	// priorExpiry is the key's expiry before the command, or 0 if it had none. See rule.needsPrior.
 	priorExpiry int64
+	existed     bool // The key existed before the command. See rule.needsPrior.
 }
 
 // rule determines which commands are emitted for a call that has changed data.
@@ -36,8 +38,10 @@ type rule struct {
 	detailed bool
 	// always means that emit is called even if nothing has changed.
 	always bool
-	// needsPriorExpiry means that emit reads call.priorExpiry.
-	needsPriorExpiry bool
+	// needsPrior means that emit reads call.priorExpiry or call.existed.
+	needsPrior bool
+	// handlesErrors means that emit is also called if the reply to a change contains errors.
+	handlesErrors bool
 }
 
 // Handlers returns a copy of plain in which the handlers report their changes to the shard's feed. plain is indexed by
@@ -51,7 +55,7 @@ func Handlers(table *command.Table, plain []engine.Handler) []engine.Handler {
 			wrapped[info.ID] = func(ctx *engine.Ctx) {
 				*scratch = call{
 					Shard: ctx.Engine().Feed(), ks: ctx.KS, name: name, args: ctx.Args, key: ctx.Key,
-					lazy: ctx.Cfg.LazyFree,
+					lazy: ctx.Cfg.LazyFree, ctx: ctx,
 				}
 				scratch.run(ctx, run, &r)
 				*scratch = call{}
@@ -91,8 +95,8 @@ func versionWith(release string) int {
 func (c *call) run(ctx *engine.Ctx, run engine.Handler, r *rule) {
 	c.CheckPropagated()
 	c.Detailed = r.detailed
-	if r.needsPriorExpiry && c.record() != 0 && !c.ks.IsExpired(&c.key) {
-		c.priorExpiry = c.ks.Expiry(c.record())
+	if r.needsPrior && c.record() != 0 && !c.ks.IsExpired(&c.key) {
+		c.existed, c.priorExpiry = true, c.ks.Expiry(c.record())
 	}
 	start, errs, changes := len(ctx.Out.Buf), ctx.Out.Errs, ctx.Engine().Changes
 	run(ctx)
@@ -101,7 +105,7 @@ func (c *call) run(ctx *engine.Ctx, run engine.Handler, r *rule) {
 	switch failed := ctx.Out.Errs > errs; {
 	case ctx.Out.Exceeded(): // the reply is incomplete, and the saga will be rolled back
 	case c.Count == 0 && (failed || !isWrite):
-	case failed: // the command failed after a partial change
+	case failed && !r.handlesErrors: // the command failed after a partial change
 		c.Keys = append(c.Keys, c.key)
 		emitChangedKeys(c)
 	default:

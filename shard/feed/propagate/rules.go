@@ -10,6 +10,8 @@ import (
 	"github.com/troupedb/troupe/shard/feed"
 	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/storage/rdb/codec"
+	"github.com/troupedb/troupe/shard/types/bloom"
+	"github.com/troupedb/troupe/shard/types/cuckoo"
 	"github.com/troupedb/troupe/shard/types/hash"
 	"github.com/troupedb/troupe/shard/types/set"
 	"github.com/troupedb/troupe/shard/types/str"
@@ -26,7 +28,7 @@ var rules = map[string]rule{
 	"getdel":       {emit: renamedTo("DEL", 1, feed.Plain)},
 	"delex":        {emit: renamedTo("DEL", 1, feed.Plain)},
 	"delifeq":      {emit: renamedTo("DEL", 1, feed.Plain)},
-	"increx":       {emit: emitIncrement, needsPriorExpiry: true},
+	"increx":       {emit: emitIncrement, needsPrior: true},
 	"getex":        {emit: emitExpiry},
 	"expire":       {emit: emitExpiry},
 	"pexpire":      {emit: emitExpiry},
@@ -51,6 +53,18 @@ var rules = map[string]rule{
 	"xautoclaim":   {emit: emitDeliveries, detailed: true},
 	"~xreadgroup":  {emit: emitDeliveries, detailed: true},
 	"~xserve":      {emit: emitDeliveries, detailed: true},
+
+	"bf.reserve":  {emit: bloomFilter.emitCreation},
+	"bf.add":      bloomFilter.adds(allArgs),
+	"bf.madd":     bloomFilter.adds(allArgs),
+	"bf.insert":   bloomFilter.adds(bloom.InsertItems),
+	"cf.reserve":  {emit: cuckooFilter.emitCreation},
+	"cf.add":      cuckooFilter.adds(allArgs),
+	"cf.addnx":    cuckooFilter.adds(allArgs),
+	"cf.insert":   cuckooFilter.adds(cuckoo.InsertItems),
+	"cf.insertnx": cuckooFilter.adds(cuckoo.InsertItems),
+	"cf.del":      {emit: emitCompacting},
+	"cf.compact":  {emit: emitCompacting},
 
 	"~set":          {emit: renamedTo("MSET", 2, feed.Mergeable)},
 	"~setex":        {emit: emitString},

@@ -1,0 +1,38 @@
+package bloom
+
+import (
+	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/types/filter"
+)
+
+var mexistsSpec = command.Spec{
+	Name:       "bf.mexists",
+	Number:     786,
+	Group:      command.GroupModule,
+	Module:     command.BloomModule,
+	Since:      "1.0.0",
+	Summary:    "Tests which of several items a Bloom filter may contain",
+	Complexity: "O(N*K) for N items, where K is the number of hashes in all layers",
+	Arity:      -3,
+	Flags:      command.ReadOnly | command.Module | command.Fast,
+	ACL:        command.CatRead | command.CatBloom,
+	Keys:       filter.ReadKey,
+	Route:      command.RouteSingle,
+	Args:       []command.Arg{filter.KeyArg, filter.ItemsArg},
+}
+
+func mexists(c *engine.Ctx) {
+	ch, ok := findForLookup(c)
+	if !ok {
+		return
+	}
+	items := c.Args[2:]
+	work := filter.NewWork(len(items))
+	c.Out.Array(len(items))
+	for _, item := range items {
+		if work.AllowsItem(c) {
+			c.Out.Bool(ch != nil && ch.contains(ch.hash(item), &work))
+		}
+	}
+}
