@@ -16,7 +16,9 @@ func TestSketchesBeyondRedisBloom(t *testing.T) {
 	t.Run("ACLs check every key of a merge", func(t *testing.T) {
 		do("ACL SETUSER merger on nopass ~dst %R~src +@cms +@tdigest")
 		for _, merge := range []string{"CMS.MERGE ", "TDIGEST.MERGE "} {
-			for args, allowed := range map[string]bool{"dst 1 src": true, "dst 2 src other": false, "src 1 dst": false} {
+			for args, allowed := range map[string]bool{
+				"dst 1 src": true, "dst 2 src other": false, "src 1 dst": false,
+			} {
 				if got := do("ACL DRYRUN merger " + merge + args); (got == "+OK") != allowed {
 					t.Errorf("%s%s: %s", merge, args, got)
 				}

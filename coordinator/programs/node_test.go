@@ -89,26 +89,13 @@ func newLocalNode(t testing.TB, shards int) *localNode {
 		specs = append(specs, c.Spec)
 	}
 	shardSpecs := enginetest.Specs(shard.Commands())
-	table, err := command.NewTable(topLevel(slices.Concat(shardSpecs, specs)), []*command.Spec{&selectSpec})
+	table, err := command.NewTable(topLevelSpecs(slices.Concat(shardSpecs, specs)), []*command.Spec{&selectSpec})
 	if err != nil {
 		t.Fatal(err)
 	}
 	n.env, n.engines = openShards(t, table, shards, n.config, (*localEffects)(n))
 	n.runner = n.env.NewRunner()
 	return n
-}
-
-// topLevel returns the specs that are not subcommands of another one.
-func topLevel(specs []*command.Spec) (top []*command.Spec) {
-	for _, spec := range specs {
-		contained := slices.ContainsFunc(specs, func(container *command.Spec) bool {
-			return slices.Contains(container.Subs, spec)
-		})
-		if !contained {
-			top = append(top, spec)
-		}
-	}
-	return top
 }
 
 // do runs a line of space-separated arguments, in which "" denotes an empty argument. It returns the reply with line

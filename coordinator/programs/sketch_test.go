@@ -17,7 +17,9 @@ func newSketchNode(t *testing.T, bytesPerStep int) *largeNode {
 	command.EnablePreview()
 	n := newLargeNode(t)
 	n.env.Chunks.BytesPerStep = bytesPerStep
-	for _, line := range []string{"CMS.INITBYDIM a 31 3", "CMS.INITBYDIM b 31 3", "TDIGEST.CREATE c", "TDIGEST.CREATE d"} {
+	for _, line := range []string{
+		"CMS.INITBYDIM a 31 3", "CMS.INITBYDIM b 31 3", "TDIGEST.CREATE c", "TDIGEST.CREATE d",
+	} {
 		n.expect(line, "+OK")
 	}
 	for i := range 20 {

@@ -26,6 +26,25 @@ func MaxGrowth(name []byte) int { return 2*len(name) + 1 }
 
 func (s *Sketch) name(in slot) []byte { return s.bytes[in.offset:][:in.length] }
 
+// hasValidSlots reports whether the slots lie after offset start, do not overlap, and hold terminated names.
+func (s *Sketch) hasValidSlots(start int) bool {
+	var slots []slot
+	for i := range int(s.K) {
+		if e := s.entry(i); e != (entry{}) {
+			slots = append(slots, e.slot)
+		}
+	}
+	slices.SortFunc(slots, func(a, b slot) int { return cmp.Compare(a.offset, b.offset) })
+	for _, in := range slots {
+		from, to := int(in.offset), int(in.offset)+int(in.capacity)
+		if from < start || to > len(s.bytes) || in.length >= in.capacity || s.bytes[from+int(in.length)] != 0 {
+			return false
+		}
+		start = to
+	}
+	return true
+}
+
 // storeName writes a name to the given slot or to a new one, and returns that slot.
 func (s *Sketch) storeName(value Value, in slot, name []byte) slot {
 	in.length = uint32(len(name))

@@ -93,19 +93,7 @@ func Valid(b []byte) bool {
 	}
 	s := Open(b)
 	namesAt, ok := s.Size()
-	if !ok || len(b) < namesAt {
-		return false
-	}
-	free := len(b) - namesAt
-	for i := range int(s.K) {
-		e := s.entry(i)
-		from, to := int(e.offset), int(e.offset)+int(e.capacity)
-		if e != (entry{}) && (from < namesAt || to > len(b) || e.length >= e.capacity || b[from+int(e.length)] != 0) {
-			return false
-		}
-		free -= to - from
-	}
-	return free >= 0
+	return ok && len(b) >= namesAt && s.hasValidSlots(namesAt)
 }
 
 // Table returns the encoded buckets.
