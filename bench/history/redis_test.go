@@ -17,9 +17,15 @@ type faultyConn struct {
 	net.Conn
 	writes *atomic.Int64
 	fault  func(conn net.Conn, request []byte)
+	// from, unless it is empty, is replaced with to in every second write.
+	from, to string
 }
 
 func (c faultyConn) Write(b []byte) (int, error) {
+	if c.from != "" && rand.IntN(2) == 0 {
+		_, err := c.Conn.Write([]byte(strings.ReplaceAll(string(b), c.from, c.to)))
+		return len(b), err
+	}
 	n, err := c.Conn.Write(b)
 	if c.writes.Add(1) > setUpWrites && c.fault != nil && rand.IntN(20) == 0 {
 		c.fault(c.Conn, b)
@@ -33,14 +39,20 @@ const setUpWrites = 10
 // runOnRedis runs all workloads against redis-server until the clients have sent the given number of requests.
 func runOnRedis(t *testing.T, addr string, requests int64, fault func(net.Conn, []byte)) *History {
 	t.Helper()
+	return runWorkloads(t, addr, CoreWorkloads(), requests, faultyConn{fault: fault})
+}
+
+// runWorkloads is like runOnRedis for any server and workloads. Each connection has the faults of model.
+func runWorkloads(t *testing.T, addr string, workloads []Workload, requests int64, model faultyConn) *History {
+	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	var writes atomic.Int64
 	run, err := Start(ctx, Options{Seed: rand.Uint64(), Addrs: []string{addr}, Clients: 24, ThinkTime: time.Millisecond,
-		Workloads: AllWorkloads(),
+		Workloads: workloads,
 		Dial: func(ctx context.Context, addr string) (net.Conn, error) {
 			conn, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
-			return faultyConn{conn, &writes, fault}, err
+			return faultyConn{conn, &writes, model.fault, model.from, model.to}, err
 		}})
 	if err != nil {
 		t.Fatal(err)

@@ -17,6 +17,7 @@ type request struct {
 	decode    decoder // applies to the reply to the last command
 	guards    []*Op   // see Op.guards
 	dependsOn string  // see Op.dependsOn
+	mayFail   bool    // decode accepts an error, which a script must therefore catch
 }
 
 // A decoder stores what a reply shows in the steps of its request. It reports whether the reply has the right shape.
@@ -33,6 +34,28 @@ func command(s step, decode func(client.Value, *step) bool, args ...string) requ
 // plain returns a request whose reply tells the checker nothing, and must be of the given kind.
 func plain(kind byte, args ...string) request {
 	return request{commands: [][]string{args}, decode: func(v client.Value, _ []step) bool { return v.Kind == kind }}
+}
+
+// orFailsWith also accepts an error that contains text. That error shows what the given reads say, so they then replace
+// the request's steps.
+func (r request) orFailsWith(text string, reads ...step) request {
+	decode := r.decode
+	r.mayFail = true
+	r.decode = func(v client.Value, steps []step) bool {
+		if !isErrorWith(v, text) {
+			return decode(v, steps)
+		}
+		for i := range steps {
+			steps[i] = reads[i]
+			steps[i].observed = true
+		}
+		return true
+	}
+	return r
+}
+
+func isErrorWith(v client.Value, text string) bool {
+	return v.Kind == client.Error && strings.Contains(string(v.Text), text)
 }
 
 func appendTo(key, value string) request {
@@ -162,7 +185,11 @@ func script(style scriptStyle, parts ...request) request {
 				call = append(call, fmt.Sprintf("KEYS[%d]", len(keys)))
 			}
 		}
-		statement, result := "redis.call("+strings.Join(call, ",")+")", "0"
+		function := "redis.call("
+		if p.mayFail {
+			function = "redis.pcall("
+		}
+		statement, result := function+strings.Join(call, ",")+")", "0"
 		if style.discardWrites && (len(p.steps) == 0 || p.steps[0].writes()) {
 			parts[i].decode = func(v client.Value, _ []step) bool { return v.Kind == client.Int }
 		} else {

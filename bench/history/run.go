@@ -25,7 +25,7 @@ type Options struct {
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
 	// Clients is the number of concurrent clients. The default is 12.
 	Clients int
-	// Workloads lists the workloads among which every client chooses. The default is all except AllShards.
+	// Workloads lists the workloads among which every client chooses. The default is DefaultWorkloads.
 	Workloads []Workload
 	// ThinkTime is the mean time between a client's operations. The default is 10 ms.
 	ThinkTime time.Duration
@@ -40,7 +40,7 @@ func (o Options) withDefaults() Options {
 		}
 	}
 	if len(o.Workloads) == 0 {
-		o.Workloads = defaultWorkloads()
+		o.Workloads = DefaultWorkloads()
 	}
 	o.Clients = cmp.Or(o.Clients, 12)
 	o.ThinkTime = cmp.Or(o.ThinkTime, 10*time.Millisecond)
@@ -53,7 +53,6 @@ type Run struct {
 	options      Options
 	began        time.Time
 	sequence     atomic.Int64               // orders calls and returns
-	appends      [activeLists]atomic.Int64  // see session.activeList
 	expiryWrites [expiryGroups]atomic.Int64 // see session.expiringGroup
 	progress     map[Workload]*progress
 	sessions     []*session
@@ -63,8 +62,9 @@ type Run struct {
 
 // progress counts what the clients have achieved in one workload.
 type progress struct {
-	turns atomic.Int64
-	wrote atomic.Bool
+	turns   atomic.Int64
+	wrote   atomic.Bool
+	appends [activeLists]atomic.Int64 // see session.activeList
 }
 
 // Start creates the initial data and starts the clients, which run until Finish or Stop is called. ctx limits only the

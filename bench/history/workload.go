@@ -44,7 +44,16 @@ const (
 	PubSub Workload = "pubsub"
 	// AllShards runs FLUSHDB, SWAPDB, KEYS, DBSIZE and SCAN in databases 1 to 3, whose contents it replaces.
 	AllShards Workload = "all-shards"
+	// Documents is like ListAppend with an array in each of several JSON documents, of which one is larger than 64 KiB.
+	Documents Workload = "documents"
+	// JSONRegisters is like Registers with JSON.MSET and JSON.MGET. Some of the writes fail, and must change nothing.
+	JSONRegisters Workload = "json-registers"
+	// Sketches uses the five probabilistic types as exact counters, and increments some of them by merging.
+	Sketches Workload = "sketches"
 )
+
+// ModuleKeyPrefix is the prefix of every key that ModuleWorkloads create.
+const ModuleKeyPrefix = "module-"
 
 // A generator produces the operations of a workload.
 type generator struct {
@@ -75,13 +84,23 @@ var workloads = map[Workload]generator{
 	ConsumerGroups: {turn: consumerGroupsTurn, setUp: createGroups, audit: auditGroups},
 	PubSub:         {turn: publishTurn},
 	AllShards:      {turn: allShardsTurn, setUp: createGenerations, audit: auditGenerations},
+	Documents:      {turn: documentsTurn, read: readDocument},
+	JSONRegisters:  {turn: jsonRegistersTurn, read: readJSONValue},
+	Sketches:       {turn: sketchesTurn, read: readSketch},
 }
 
-// AllWorkloads returns every workload, in alphabetical order.
-func AllWorkloads() []Workload { return slices.Sorted(maps.Keys(workloads)) }
+// ModuleWorkloads returns the workloads for which redis-server needs RedisJSON and RedisBloom.
+func ModuleWorkloads() []Workload { return []Workload{Documents, JSONRegisters, Sketches} }
 
-// defaultWorkloads omits AllShards, because its commands stop a client whenever any shard is unavailable. Few other
-// operations would then run during a fault.
-func defaultWorkloads() []Workload {
-	return slices.DeleteFunc(AllWorkloads(), func(w Workload) bool { return w == AllShards })
+// CoreWorkloads returns every workload except ModuleWorkloads, in alphabetical order.
+func CoreWorkloads() []Workload {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(workloads)), func(w Workload) bool {
+		return slices.Contains(ModuleWorkloads(), w)
+	})
+}
+
+// DefaultWorkloads is CoreWorkloads without AllShards, whose commands stop a client whenever any shard is unavailable.
+// Few other operations would then run during a fault.
+func DefaultWorkloads() []Workload {
+	return slices.DeleteFunc(CoreWorkloads(), func(w Workload) bool { return w == AllShards })
 }

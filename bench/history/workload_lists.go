@@ -62,8 +62,14 @@ func (s *session) activeList(keyKind string, appends int64) string {
 
 // activeListAt is like activeList for the list with index i.
 func (s *session) activeListAt(i int, keyKind string, appends int64) string {
-	generation := s.run.appends[i].Add(appends) / maxListLength
-	return s.key(keyKind, generation*activeLists+int64(i))
+	key, _ := s.activePosition(i, keyKind, appends)
+	return key
+}
+
+// activePosition is like activeListAt, and also returns a number below maxListLength that each append to a key changes.
+func (s *session) activePosition(i int, keyKind string, appends int64) (key string, position int) {
+	n := s.run.progress[s.workload].appends[i].Add(appends)
+	return s.key(keyKind, n/maxListLength*activeLists+int64(i)), int(n % maxListLength)
 }
 
 const (
@@ -121,7 +127,7 @@ func (s *session) failingAppends(n int) []request {
 }
 
 func decodeDuplicateID(v client.Value, _ []step) bool {
-	return v.Kind == client.Error && strings.Contains(string(v.Text), duplicateIDError)
+	return isErrorWith(v, duplicateIDError)
 }
 
 const (
@@ -166,19 +172,22 @@ func registerGroup(key string) string {
 	return group
 }
 
-func (s *session) mset(keys []string) request {
-	value := s.unique()
-	var steps []step
+// groupWrite returns the steps that write a unique value to a group of registers and to new receipts.
+func (s *session) groupWrite(keys []string, receiptKind, value string) (steps []step) {
 	for _, key := range keys {
 		steps = append(steps, step{kind: stepSet, key: key, value: value})
 	}
 	for i := range receipts {
-		key := s.key("receipt", fmt.Sprintf("%s.%d", value, i))
+		key := s.key(receiptKind, fmt.Sprintf("%s.%d", value, i))
 		steps = append(steps, step{kind: stepCreate, key: key, value: value})
 	}
-	args := []string{"MSET"}
+	return steps
+}
+
+func (s *session) mset(keys []string) request {
+	steps, args := s.groupWrite(keys, "receipt", s.unique()), []string{"MSET"}
 	for _, st := range steps {
-		args = append(args, st.key, value)
+		args = append(args, st.key, st.value)
 	}
 	r := plain(client.Simple, args...)
 	if s.oneIn(4) {

@@ -6,14 +6,19 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
+	"github.com/troupedb/troupe/bench/history"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/data"
+	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/storage/archive"
 	"github.com/troupedb/troupe/shard/storage/objectstore/objectstoretest"
+	"github.com/troupedb/troupe/shard/storage/rdb"
 )
 
 // checkedPoints is the number of random restore points that a run with backups restores.
@@ -114,18 +119,24 @@ func (c *cluster) awaitFinalPoint(a *archive.Archive) (number uint64, ok bool) {
 	return number, ok
 }
 
-// liveLedger reads the ledger's keys from the cluster.
+// liveLedger reads the ledger's keys from the cluster. It adds the payloads of the keys of history.ModuleWorkloads, so
+// that a comparison with a restore point covers their types.
 func (c *cluster) liveLedger() (map[string]string, error) {
 	client := c.connect(c.dataNodes()[0])
 	defer client.close()
 	names, err := client.do("KEYS", "*")
-	mget := []string{"MGET"}
+	keys, mget := map[string]string{}, []string{"MGET"}
 	for _, name := range names.Elems {
-		if isLedgerKey(string(name.Text)) {
-			mget = append(mget, string(name.Text))
+		if key := string(name.Text); isLedgerKey(key) {
+			mget = append(mget, key)
+		} else if strings.HasPrefix(key, history.ModuleKeyPrefix) {
+			payload, err := client.do("DUMP", key)
+			if err != nil {
+				return nil, err
+			}
+			keys[key] = string(payload.Text)
 		}
 	}
-	keys := map[string]string{}
 	if err != nil || len(mget) == 1 {
 		return keys, err
 	}
@@ -136,13 +147,14 @@ func (c *cluster) liveLedger() (map[string]string, error) {
 	return keys, err
 }
 
-// restoreLedger returns the ledger's keys at a restore point.
+// restoreLedger is like liveLedger for a restore point.
 func restoreLedger(a *archive.Archive, m *archive.Manifest) (map[string]string, error) {
 	ctx, keys := context.Background(), map[string]string{}
 	point, err := a.Download(ctx, m, archive.DownloadOptions{File: &objectstoretest.File{}})
 	if err != nil {
 		return nil, err
 	}
+	var encoder rdb.Encoder
 	for i := range m.Ranges {
 		ks, err := point.Rebuild(ctx, i, shard.Makers())
 		if err != nil {
@@ -150,6 +162,8 @@ func restoreLedger(a *archive.Archive, m *archive.Manifest) (map[string]string, 
 		}
 		ks.Walk(0, func(r data.Ref) {
 			switch name, value := string(ks.Arena.Key(r)), ks.Arena.Val(r); {
+			case strings.HasPrefix(name, history.ModuleKeyPrefix):
+				keys[name] = payloadOf(&encoder, ks, r)
 			case !isLedgerKey(name):
 			case ks.IsInt(r):
 				keys[name] = strconv.FormatInt(int64(binary.LittleEndian.Uint64(value)), 10)
@@ -160,4 +174,14 @@ func restoreLedger(a *archive.Archive, m *archive.Manifest) (map[string]string, 
 		ks.Close()
 	}
 	return keys, nil
+}
+
+// payloadOf returns the reply of DUMP for record r.
+func payloadOf(e *rdb.Encoder, ks *keyspace.Keyspace, r data.Ref) string {
+	e.Reset()
+	value, rest := e.Value(nil, ks, r)
+	for hasMore := rest != nil; hasMore; {
+		value, hasMore = e.More(value, rest, math.MaxInt32)
+	}
+	return string(rdb.AppendFooter(value))
 }

@@ -80,10 +80,7 @@ func Run(o Options) error {
 func (c *cluster) runWorkload(o Options) error {
 	options := history.Options{
 		Seed: o.Seed, Dial: c.clients.Dial, ThinkTime: thinkTime, Timeout: clientTimeout,
-		Clients: cmp.Or(c.scenario.clients, defaultClients), Workloads: c.scenario.workloads,
-	}
-	if c.scenario.allShards {
-		options.Workloads = history.AllWorkloads()
+		Clients: cmp.Or(c.scenario.clients, defaultClients), Workloads: c.scenario.chooseWorkloads(),
 	}
 	if c.scenario.strictOrder {
 		c.insist(c.running()[0], "CONFIG", "SET", "pipeline-order", "strict")

@@ -39,6 +39,27 @@ type Scenario struct {
 	faultCount, clients, shards, spread int
 }
 
+// chooseWorkloads returns the workloads of the scenario's clients.
+func (s *Scenario) chooseWorkloads() []history.Workload {
+	switch {
+	case s.workloads != nil:
+		return s.workloads
+	case s.allShards:
+		return append(history.CoreWorkloads(), history.ModuleWorkloads()...)
+	}
+	return append(history.DefaultWorkloads(), history.ModuleWorkloads()...)
+}
+
+// withModules adds a variant of each named scenario, whose clients use only JSON and the probabilistic types.
+func withModules(scenarios []*Scenario, names ...string) []*Scenario {
+	for _, name := range names {
+		s := *scenarios[slices.IndexFunc(scenarios, func(s *Scenario) bool { return s.Name == name })]
+		s.Name, s.workloads = "modules-"+name, history.ModuleWorkloads()
+		scenarios = append(scenarios, &s)
+	}
+	return scenarios
+}
+
 // fault injects a fault into a healthy cluster, and returns once it has repaired the cause.
 type fault func(*cluster)
 
@@ -72,7 +93,11 @@ var (
 )
 
 // Scenarios lists all scenarios.
-var Scenarios = withStandby(backupScenarios,
+var Scenarios = withModules(standbyScenarios,
+	"crashes", "partitions", "moves", "coordinator-crashes", "restarts", "power-loss", "blackouts",
+	"splits-and-crashes", "backups-splits-on-disk", "standby-crashes")
+
+var standbyScenarios = withStandby(backupScenarios,
 	"crashes", "partitions", "moves", "stalls", "witness", "restarts", "coordinator-crashes", "in-doubt",
 	"splits-and-crashes", "splits-on-disk", "key-pattern-changes-and-crashes", "blackouts", "lost-shards")
 

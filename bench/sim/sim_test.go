@@ -18,6 +18,7 @@ import (
 	"github.com/troupedb/troupe/bench/reaper"
 	"github.com/troupedb/troupe/bench/sim"
 	"github.com/troupedb/troupe/bench/slowtest"
+	"github.com/troupedb/troupe/shard/command"
 )
 
 var (
@@ -130,6 +131,7 @@ func TestChild(t *testing.T) {
 	if i < 0 {
 		t.Skip("runs only as a child of TestScenarios")
 	}
+	command.EnablePreview()
 	finished := false
 	defer func() {
 		if finished {

@@ -22,7 +22,7 @@ func TestHistoryOfOneNode(t *testing.T) {
 	cfg := servertest.Config(t)
 	cfg.ColdKeys = -1 // enables prefetching even with few keys
 	node, _ := startNode(t, cfg)
-	checkHistory(t, history.AllWorkloads(), history.CheckOptions{}, node)
+	checkHistory(t, history.CoreWorkloads(), history.CheckOptions{}, node)
 }
 
 // TestHistoryOfCluster gives one of three nodes a single event loop, which then runs replication too.
