@@ -8,6 +8,7 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/snapshot/dump"
 	"github.com/troupedb/troupe/shard"
+	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/storage/rdb/codec"
 )
@@ -25,6 +26,8 @@ type Snapshot struct {
 	Keys *dump.Spool
 	// Version is the RDB version that the last call of WriteRDB has required, or 0.
 	Version int
+	// Modules holds the modules that the same call has required.
+	Modules command.ModuleSet
 
 	svc    *Service
 	covers *dump.SlotSet   // the slots of a partial snapshot, or nil if the snapshot has all shards
@@ -96,7 +99,7 @@ func (s *Snapshot) WriteRDB(ctx context.Context, out io.Writer, o WriteOptions) 
 			return 0, err
 		}
 	}
-	s.Version = w.Version()
+	s.Version, s.Modules = w.Version(), w.Modules()
 	return w.Keys(), w.Close()
 }
 

@@ -44,7 +44,7 @@ const (
 	AllShards
 	removal     // deletes what has expired or been evicted; removals alone need no MULTI
 	undone      // the command was rolled back and is skipped
-	requirement // not a command; its only argument holds the two versions of a Requirement, a byte each
+	requirement // not a command; its arguments hold a Requirement's two versions, a byte each, and its modules
 )
 
 type entry struct {

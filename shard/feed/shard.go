@@ -4,6 +4,7 @@ import (
 	"errors"
 	"math"
 
+	spec "github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
@@ -49,16 +50,19 @@ func (s *Shard) Add(flag Flag, db uint8, name string, args ...[]byte) {
 	}
 }
 
-// Requirement holds the RDB versions that Redis and Valkey must be able to read in order to apply a change. The zero
-// value allows every server.
-type Requirement struct{ Redis, Valkey int }
+// Requirement holds the RDB versions that Redis and Valkey must be able to read in order to apply a change, and the
+// modules that they must have. The zero value allows every server.
+type Requirement struct {
+	Redis, Valkey int
+	Modules       spec.ModuleSet
+}
 
 // Never is the version in a Requirement that no release meets.
 const Never = math.MaxUint8
 
 // Require records which servers can apply the current change. See Merger.Required.
 func (s *Shard) Require(r Requirement) {
-	s.Add(requirement, 0, "", []byte{byte(r.Redis), byte(r.Valkey)})
+	s.Add(requirement, 0, "", []byte{byte(r.Redis), byte(r.Valkey)}, []byte{byte(r.Modules)})
 }
 
 // RequireVersion is like Require for a change that Valkey cannot apply.

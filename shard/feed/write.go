@@ -6,6 +6,7 @@ import (
 	"errors"
 	"slices"
 
+	spec "github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/data/num"
 	"github.com/troupedb/troupe/shard/reply"
 )
@@ -38,16 +39,23 @@ func (w *writer) transaction(list []command) {
 	}
 }
 
-// takeRequirements removes the requirements from list and records the highest versions among them.
+// takeRequirements removes the requirements from list and records what they need together.
 func (w *writer) takeRequirements(list []command) []command {
 	return slices.DeleteFunc(list, func(c command) bool {
 		if c.flag != requirement {
 			return false
 		}
 		_, _, args := splitCommand(c.text)
-		if versions, _ := reply.Parse(args); len(versions.Bulk) == 2 {
+		versions, rest := reply.Parse(args)
+		if len(versions.Bulk) == 2 {
 			w.required.Redis = max(w.required.Redis, int(versions.Bulk[0]))
 			w.required.Valkey = max(w.required.Valkey, int(versions.Bulk[1]))
+		}
+		if len(rest) == 0 { // Earlier versions of Troupe send no modules.
+			return true
+		}
+		if modules, _ := reply.Parse(rest); len(modules.Bulk) == 1 {
+			w.required.Modules |= spec.ModuleSet(modules.Bulk[0])
 		}
 		return true
 	})

@@ -17,6 +17,7 @@ import (
 	"github.com/troupedb/troupe/gateway/redisync"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/snapshot"
+	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/storage/rdb"
 	"github.com/troupedb/troupe/shard/storage/rdb/codec"
 	"github.com/troupedb/troupe/shard/storage/vfs"
@@ -56,6 +57,7 @@ type follower struct {
 	hasAcked  atomic.Bool
 	// snapshotVersion is the RDB version of the snapshot that was written for this connection, or 0.
 	snapshotVersion int
+	snapshotModules command.ModuleSet // the modules whose values are in that snapshot
 }
 
 // register turns a session into a follower. If possible, it resumes the stream with the given ID at the given offset.
@@ -130,6 +132,10 @@ func (f *follower) serve(resumed bool, offset int64) {
 func (f *follower) logFailure(err error) {
 	log, disconnected := f.exporter.log, errors.Is(err, errDisconnected)
 	switch {
+	case disconnected && f.mayHaveRefusedSnapshot() && f.snapshotModules != 0:
+		log.Warn("downstream server did not load its snapshot; it may lack a module or be too old for the data",
+			"downstream", f.address(), "modules", f.snapshotModules.String(),
+			"needs", rdb.FirstRelease(f.snapshotVersion))
 	case disconnected && f.mayHaveRefusedSnapshot():
 		log.Warn("downstream server did not load its snapshot; upgrade it if it is too old for the data",
 			"downstream", f.address(), "needs", rdb.FirstRelease(f.snapshotVersion))
@@ -144,11 +150,11 @@ func (f *follower) logFailure(err error) {
 	}
 }
 
-// mayHaveRefusedSnapshot reports whether the follower is a Redis server that may be too old for its snapshot, and has
-// not acknowledged it.
+// mayHaveRefusedSnapshot reports whether the follower has not acknowledged a snapshot for which it may be too old or
+// lack a module.
 func (f *follower) mayHaveRefusedSnapshot() bool {
-	return f.stream != nil && f.stream.guard != nil && f.link.Target == codec.Redis &&
-		f.snapshotVersion > rdb.Version && !f.hasAcked.Load()
+	mayBeTooOld := f.link.Target == codec.Redis && f.snapshotVersion > rdb.Version
+	return f.stream != nil && f.stream.guard != nil && (mayBeTooOld || f.snapshotModules != 0) && !f.hasAcked.Load()
 }
 
 // host returns the follower's host, as it has announced it or else as its connection shows it.
@@ -234,8 +240,8 @@ func (f *follower) writeSnapshot(file vfs.Handle) (err error) {
 	if _, err = snap.WriteRDB(f.ctx, file, opts); err != nil || f.stream == nil {
 		return err
 	}
-	f.snapshotVersion = snap.Version
-	return f.stream.guard.prove(snap.Version)
+	f.snapshotVersion, f.snapshotModules = snap.Version, snap.Modules
+	return f.stream.guard.prove(snap.Version, snap.Modules)
 }
 
 // runStream feeds a stream until the stream ends. Meanwhile the stream is registered under its replication ID, so that

@@ -6,6 +6,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/invariants"
 	"github.com/troupedb/troupe/gateway/redisync"
+	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/feed"
 	"github.com/troupedb/troupe/shard/storage/rdb"
 	"github.com/troupedb/troupe/shard/storage/rdb/codec"
@@ -18,6 +19,9 @@ import (
 // command needs more, the stream ends before that command, and the follower's next snapshot has the required version.
 // A server that is new enough resyncs once, and an older one refuses the snapshot.
 //
+// No server announces its modules, so it has proved to have only those whose values were in its snapshot. The stream
+// likewise ends before a command of any other module, whose key is then in the next snapshot.
+//
 // A nil versionGuard allows every command.
 type versionGuard struct {
 	target codec.Target
@@ -25,6 +29,8 @@ type versionGuard struct {
 	mu       sync.Mutex
 	required int // the RDB version that the commands so far need
 	proved   int // the RDB version that the follower reads, or 0 until its snapshot has been written
+
+	requiredModules, provedModules command.ModuleSet
 }
 
 // newVersionGuard returns the guard for a follower's stream. An import needs none, and neither does a follower that has
@@ -36,34 +42,37 @@ func newVersionGuard(f *follower) *versionGuard {
 	return &versionGuard{target: f.link.Target}
 }
 
-// require records what the stream's commands need. It returns a versionError if the follower may not meet that.
+// require records what the stream's commands need. It returns an error if the follower may not meet that.
 func (g *versionGuard) require(r feed.Requirement) error {
 	if g == nil {
 		return nil
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.required = r.Redis
+	g.required, g.requiredModules = r.Redis, r.Modules
 	if g.target != codec.Redis {
 		g.required = r.Valkey
 	}
 	return g.check()
 }
 
-// prove records the version of the follower's snapshot. It returns a versionError if the commands already need more.
-func (g *versionGuard) prove(version int) error {
+// prove records what the follower's snapshot needs. It returns an error if the commands already need more.
+func (g *versionGuard) prove(version int, modules command.ModuleSet) error {
 	if g == nil {
 		return nil
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.proved = max(version, g.target.Version())
+	g.proved, g.provedModules = max(version, g.target.Version()), modules
 	return g.check()
 }
 
 func (g *versionGuard) check() error {
 	if g.proved != 0 && g.required > g.proved {
 		return versionError{g.target, g.required}
+	}
+	if missing := g.requiredModules &^ g.provedModules; g.proved != 0 && missing != 0 {
+		return fmt.Errorf("a client used the module %v, which the server may not have", missing)
 	}
 	return nil
 }

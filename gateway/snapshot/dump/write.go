@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/data"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/storage/rdb"
@@ -124,6 +125,9 @@ func (w *Writer) flush() error {
 
 // Version returns the RDB version that the keys so far and MinVersion require.
 func (w *Writer) Version() int { return max(w.encoder.Version(), w.MinVersion) }
+
+// Modules returns the modules that the keys so far require.
+func (w *Writer) Modules() command.ModuleSet { return w.encoder.Modules() }
 
 // Close writes the end of the RDB file.
 func (w *Writer) Close() error { return w.file.Close(w.Version()) }

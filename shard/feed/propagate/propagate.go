@@ -52,6 +52,9 @@ func Handlers(table *command.Table, plain []engine.Handler) []engine.Handler {
 		if run := plain[info.ID]; run != nil && info.Flags&command.ReadOnly == 0 {
 			name, _, _ := strings.Cut(strings.ToUpper(info.FullName), "|")
 			r := ruleOf(info)
+			if modules := info.Module.AsSet(); modules != 0 {
+				r.emit = inModules(modules, r.emit)
+			}
 			wrapped[info.ID] = func(ctx *engine.Ctx) {
 				*scratch = call{
 					Shard: ctx.Engine().Feed(), ks: ctx.KS, name: name, args: ctx.Args, key: ctx.Key,
@@ -156,6 +159,9 @@ func emitRestore(c *call, options ...[]byte) {
 	}
 	if e.Version() > rdb.Version {
 		c.RequireVersion(e.Version())
+	}
+	if e.Modules() != 0 {
+		c.Require(feed.Requirement{Modules: e.Modules()})
 	}
 	args := append([][]byte{formatInt(c.ks.Expiry(r)), rdb.AppendFooter(value)}, options...)
 	if c.ks.Expiry(r) != 0 && !slices.ContainsFunc(options, isKeyword("ABSTTL")) {

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/troupedb/troupe/shard/argbuf"
+	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/data"
 	"github.com/troupedb/troupe/shard/data/num"
 	"github.com/troupedb/troupe/shard/feed"
@@ -69,7 +70,7 @@ var rules = map[string]rule{
 	"~set":          {emit: renamedTo("MSET", 2, feed.Mergeable)},
 	"~setex":        {emit: emitString},
 	"~setrawstring": {emit: renamedTo("SET", 2, feed.Plain)},
-	"~jsonset":      {emit: func(c *call) { c.Add(feed.Plain, c.key.DB, "JSON.SET", c.args[1:]...) }},
+	"~jsonset":      {emit: inModules(command.JSONModule.AsSet(), emitJSONSet)},
 	"~del":          {emit: renamedTo("DEL", 1, feed.Mergeable)},
 	"~rename":       {emit: renamedTo("RENAME", 2, feed.Plain)},
 	"~move":         {emit: renamedTo("MOVE", 2, feed.Plain)},
@@ -97,6 +98,16 @@ var rules = map[string]rule{
 func renamedTo(name string, n int, flag feed.Flag) func(*call) {
 	return func(c *call) { c.Add(flag, c.key.DB, name, c.args[1:1+n]...) }
 }
+
+// inModules wraps the emit function for a command that only servers with the given modules know.
+func inModules(modules command.ModuleSet, emit func(*call)) func(*call) {
+	return func(c *call) {
+		c.Require(feed.Requirement{Modules: modules})
+		emit(c)
+	}
+}
+
+func emitJSONSet(c *call) { c.Add(feed.Plain, c.key.DB, "JSON.SET", c.args[1:]...) }
 
 // verbatimSince returns the emit function for a command that only servers with the given RDB version know.
 func verbatimSince(version int) func(*call) {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/data"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/storage/rdb/codec"
@@ -23,6 +24,7 @@ type Encoder struct {
 
 	values  codec.Encoder
 	version int
+	modules command.ModuleSet
 	err     error
 }
 
@@ -35,9 +37,12 @@ func (e *Encoder) Err() error { return e.err }
 // Version returns the oldest RDB version that can hold every value that the Encoder has begun.
 func (e *Encoder) Version() int { return max(Version, e.version) }
 
+// Modules returns the modules that a server needs in order to read every value that the Encoder has begun.
+func (e *Encoder) Modules() command.ModuleSet { return e.modules }
+
 // Reset makes the Encoder behave like a new one with the same options, but keeps its buffers.
 func (e *Encoder) Reset() {
-	e.version, e.err = 0, nil
+	e.version, e.modules, e.err = 0, 0, nil
 	e.values.Reset()
 }
 
@@ -102,6 +107,7 @@ func (e *Encoder) Value(dst []byte, ks *keyspace.Keyspace, r data.Ref) ([]byte, 
 // appendType appends the RDB type of the value in record r.
 func (e *Encoder) appendType(dst []byte, ks *keyspace.Keyspace, r data.Ref) []byte {
 	t := types.Of(ks.Kind(r))
+	e.modules |= t.Module.AsSet()
 	rdbType := t.RDB.Type(e.Target, ks, r)
 	if e.Target == codec.Redis {
 		e.version = max(e.version, redisFormats.find(t, rdbType).Version)
