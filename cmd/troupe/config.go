@@ -27,11 +27,20 @@ const fromFileAnnotation = "troupe_from_file"
 
 // unsafeToIgnore lists the unsupported directives that prevent startup, each with advice on what to do instead.
 var unsafeToIgnore = map[string]string{
-	"loadmodule": "Troupe does not support Redis modules; remove this line if no client needs the module",
+	"loadmodule": "Troupe cannot load modules, but has JSON and the probabilistic types built in; replace their " +
+		"arguments with settings such as bf-error-rate, and remove any other module that no client needs",
 	"rename-command": "commands cannot be renamed; deny them with an ACL rule instead, such as `user default on " +
 		">PASSWORD ~* &* +@all -flushall`",
 	"sentinel": "Troupe does not need Sentinel and serves Sentinel clients itself; use a redis-server " +
 		"configuration file instead",
+}
+
+// builtInModules lists the usual file names of the modules whose commands Troupe has.
+var builtInModules = []string{"rejson.so", "librejson.so", "redisbloom.so"}
+
+// loadsBuiltInModule reports whether d is a loadmodule line that is safe to ignore. A module's arguments would not be.
+func loadsBuiltInModule(d *conf.Directive) bool {
+	return d.Name == "loadmodule" && len(d.Args) == 1 && slices.Contains(builtInModules, filepath.Base(d.Args[0]))
 }
 
 // multiArgDirectives lists the directives that take several arguments although their flags are not list-valued.
@@ -87,6 +96,11 @@ func readConfig(flags *pflag.FlagSet, cfg *server.Config, path string) (notes []
 		return nil, err
 	}
 	for _, d := range directives {
+		if loadsBuiltInModule(&d) {
+			notes = append(notes, fmt.Sprintf("%s: %s is not loaded, because its commands are built in",
+				d.Location(), filepath.Base(d.Args[0])))
+			continue
+		}
 		if closest := closestArgs(d.Name, d.Args); !slices.Equal(closest, d.Args) {
 			original := d.Value()
 			d.Args = closest
