@@ -8,6 +8,7 @@ import { formatName, isTruncated, prefixPattern, preview } from './bytes.js'
 import { formatBytes, formatCount, plural } from './format.js'
 import { Choice, Failure, LinkButton, formatTTL, useAction } from './key-controls.js'
 import { confirmEdit, edit, scanKeys, withShrinkingCount } from './key-requests.js'
+import { typeLabel } from './key-value.js'
 import { sumOf } from './lists.js'
 
 const SCAN_COUNT = 250 // keys that one step examines
@@ -89,7 +90,7 @@ function startScan({ db, pattern, type }) {
 
 // A key without a TTL sorts after every key that has one.
 const SORT_VALUES = {
-  name: row => row.name, type: row => row.type ?? '', bytes: row => row.bytes ?? 0,
+  name: row => row.name, type: row => typeLabel(row.type) ?? '', bytes: row => row.bytes ?? 0,
   ttl: row => (row.ttl ?? -1) < 0 ? Infinity : row.ttl,
 }
 const compareNames = new Intl.Collator('en', { numeric: true }).compare
@@ -176,7 +177,7 @@ function KeyTable({ keys }) {
         ${rows.slice(0, limit).map(row => html`
           <tr key=${(row.members ? 'folder ' : 'key ') + row.name}>
             <td style=${{ '--depth': row.depth ?? 0 }}><${Name} ...${row}/></td>
-            <td>${row.type ?? '–'}</td>
+            <td>${typeLabel(row.type) ?? '–'}</td>
             <td>${row.bytes == null ? '–' : formatBytes(row.bytes)}</td>
             <td>${!row.members && formatTTL(row.ttl)}</td>
           </tr>`)}
@@ -221,8 +222,8 @@ function BulkDelete({ query }) {
     const count = await visit('counted', names => names.length)
     if (stopped.current || !count || !await confirmEdit({
       title: `Delete ${plural(count, 'key')} in database ${query.db}?`, action: 'Delete keys',
-      detail: `This deletes every ${query.type} key that matches ${preview(query.pattern)}, including any that are ` +
-        'created in the meantime, and cannot be undone.',
+      detail: `This deletes every ${typeLabel(query.type)} key that matches ${preview(query.pattern)}, ` +
+        'including any that are created in the meantime, and cannot be undone.',
     })) return
     try {
       await visit('deleted', async names => +(await edit(query, [['UNLINK', ...names]]))[0])

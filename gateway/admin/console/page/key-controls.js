@@ -51,7 +51,8 @@ export const Choice = ({ options, selected, onSelect }) => html`
   </span>`
 
 // Form has an input for each of the fields, which map labels to initial texts. It passes their texts to submit.
-export function Form({ fields, action, submit, onCancel }) {
+// safe is set if submit changes no data.
+export function Form({ fields, action, submit, onCancel, safe }) {
   const [error, run] = useAction(), form = useRef()
   useEffect(() => { if (onCancel) form.current.elements[0].focus() }, [])
   const onSubmit = event => {
@@ -63,7 +64,7 @@ export function Form({ fields, action, submit, onCancel }) {
       ${Object.entries(fields).map(([label, text]) => html`
         <label><span class="muted">${label}</span><input class="mono" name=${label} key=${text} defaultValue=${text}
           autocomplete="off" autocapitalize="none" spellcheck=${false}/></label>`)}
-      <button class="button">${action}</button>
+      <button class=${safe ? 'button safe' : 'button'}>${action}</button>
       ${onCancel && html`<${LinkButton} onClick=${onCancel}>Cancel<//>`}
       <${Failure} error=${error}/>
     </form>`

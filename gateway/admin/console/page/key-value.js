@@ -7,7 +7,9 @@ import { onEnter } from './components.js'
 import { formatName, fromText, isTruncated, parseName, prefixPattern, preview, toPattern } from './bytes.js'
 import { formatBytes, formatCount, plural } from './format.js'
 import { Choice, Failure, Form, LinkButton, Pager, Value, formatTTL, useAction, useLoad } from './key-controls.js'
+import { Document } from './key-json.js'
 import { confirmEdit, edit, read, readReplies, valueOf, withShrinkingCount } from './key-requests.js'
+import { SKETCHES, Sketch } from './key-sketches.js'
 import { ConsumerGroups } from './key-streams.js'
 import { COLLECTIONS, COORDINATES, TTLForm } from './key-types.js'
 import { MAX_VALUE_BYTES } from './value-formats.js'
@@ -15,7 +17,12 @@ import { MAX_VALUE_BYTES } from './value-formats.js'
 const PAGE_ELEMENTS = 100
 const PAGE_BYTES = 4 << 20 // A page has fewer elements if their average size would make it larger than this.
 
-export const TYPES = { string: { sizeCommand: 'STRLEN', unit: ['byte'] }, ...COLLECTIONS }
+export const TYPES = {
+  string: { sizeCommand: 'STRLEN', unit: ['byte'] }, ...COLLECTIONS, 'ReJSON-RL': { label: 'JSON' }, ...SKETCHES,
+}
+
+// typeLabel returns the name under which a reply of TYPE is shown.
+export const typeLabel = type => TYPES[type]?.label ?? type
 
 // openKey is {db, name, type, typeReply, size, bytes, ttl, encoding}. Its type is 'none' once it has been deleted, and
 // the fields after size are null if the user may not read them.
@@ -26,7 +33,7 @@ async function describeKey(db, name) {
     ['TYPE', name], ['MEMORY', 'USAGE', name], ['PTTL', name], ['OBJECT', 'ENCODING', name],
   ])
   const type = valueOf(typeReply), [bytes, ttl, encoding] = optional.map(reply => reply.value)
-  const size = type == 'none' ? 0 : +await read(db, TYPES[type].sizeCommand, name)
+  const sizeCommand = TYPES[type]?.sizeCommand, size = sizeCommand ? +await read(db, sizeCommand, name) : 0
   return { db, name, type, typeReply, size, bytes, ttl, encoding }
 }
 
@@ -178,29 +185,31 @@ const VIEWS = {
   string: { Value: StringValue },
   zset: { Scores: Elements, Coordinates: ({ of: key }) => html`<${Collection} of=${key} type=${COORDINATES}/>` },
   stream: { Entries: Elements, 'Consumer groups': ConsumerGroups },
+  'ReJSON-RL': { Document },
+  ...Object.fromEntries(Object.keys(SKETCHES).map(type => [type, { Sketch }])),
 }
 
 function Views({ of: key }) {
   const views = VIEWS[key.type] ?? { Elements }, names = Object.keys(views), [name, select] = useState(names[0])
   return html`
     ${names.length > 1 && html`<${Choice} options=${names} selected=${name} onSelect=${select}/>`}
-    <${views[name]} of=${key}/>`
+    <${views[name]} of=${key} change=${(commands, checks) => change(key, commands, checks)}/>`
 }
 
 export function KeyValue() {
   const key = openKey.value, { db, name } = key, type = TYPES[key.type]
   const [error, run] = useAction(), [settingTTL, setSettingTTL] = useState(false)
   const details = useLoad(async () => type?.describe?.(key), [key])
-  const size = type && plural(key.size, ...type.unit)
+  const size = type?.unit && plural(key.size, ...type.unit), label = typeLabel(key.type)
   const expiry = key.ttl && (key.ttl < 0 ? 'no TTL' : 'expires in ' + formatTTL(key.ttl))
   const facts = [
-    key.type, size, details.data, key.bytes && formatBytes(+key.bytes), key.encoding, expiry, 'database ' + db,
+    label, size, details.data, key.bytes && formatBytes(+key.bytes), key.encoding, expiry, 'database ' + db,
   ]
   const remove = async () => {
     if (await confirmEdit({
       title: `Delete the key ${preview(name)}?`, action: 'Delete key',
-      detail: `This deletes the ${key.type} and its ${size} from database ${db}, and cannot be undone. To keep it ` +
-        'for a while, set a TTL instead.',
+      detail: `This deletes the ${label}${size ? ' and its ' + size : ''} from database ${db}, and cannot be ` +
+        'undone. To keep it for a while, set a TTL instead.',
     })) await change(key, [['UNLINK', name]])
   }
   const saveTTL = async seconds => {

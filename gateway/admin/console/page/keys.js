@@ -8,7 +8,7 @@ import { parseName, toPattern } from './bytes.js'
 import { formatBytes, formatCount, formatPercent, formatSeconds, plural } from './format.js'
 import { KeyBrowser, forgetScan, updateScannedKey } from './key-browser.js'
 import { Failure, useLoad } from './key-controls.js'
-import { KeyValue, TYPES, loadKey, openKey } from './key-value.js'
+import { KeyValue, TYPES, loadKey, openKey, typeLabel } from './key-value.js'
 import { sumOf } from './lists.js'
 
 const DATABASES = 16
@@ -76,7 +76,7 @@ const Filters = ({ text }) => html`
       <select id="key-type" aria-label="Type" value=${typeFilter.value}
           onChange=${event => { typeFilter.value = event.target.value }}>
         <option value="">All types</option>
-        ${Object.keys(TYPES).map(type => html`<option value=${type}>${type}</option>`)}
+        ${Object.keys(TYPES).map(type => html`<option value=${type}>${typeLabel(type)}</option>`)}
       </select>`}
     <input id="key-search" class="filter" placeholder="Key, prefix or pattern such as user:*" key=${text}
       aria-label="Key, prefix or pattern" defaultValue=${text} onKeyDown=${onEnter(value => navigate('keys', value))}/>
