@@ -22,14 +22,21 @@ const (
 // startServers starts a redis-server and a Troupe cluster. It returns the redis-server's port and one cluster node's
 // port.
 func startServers(t *testing.T) (redis, troupe string) {
-	redis = target.StartRedis8(t, "--enable-debug-command", "yes").Addr
+	return portOf(target.StartRedis8(t, "--enable-debug-command", "yes").Addr), startCluster(t)
+}
+
+func portOf(addr string) string { return strings.TrimPrefix(addr, "127.0.0.1:") }
+
+// startCluster starts a Troupe cluster, and returns the port of one node.
+func startCluster(t *testing.T) string {
+	var troupe string
 	gossip, err := freeport.Find(nodes)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for i, port := range gossip {
 		flags := fmt.Sprintf("--isolated=false --enable-debug-command yes --console-port 0 --gossip-port %d "+
-			"--cluster apps%d --join 127.0.0.1:%[2]d", port, gossip[0])
+			"--preview --cluster apps%d --join 127.0.0.1:%[2]d", port, gossip[0])
 		if i == 0 {
 			flags += " --bootstrap-expect 1 --auto-split no" // A split would abort the suites' WATCH transactions.
 		}
@@ -42,7 +49,7 @@ func startServers(t *testing.T) (redis, troupe string) {
 			t.Fatal("the shards were not balanced across the nodes in time")
 		}
 	}
-	return strings.TrimPrefix(redis, "127.0.0.1:"), strings.TrimPrefix(troupe, "127.0.0.1:")
+	return portOf(troupe)
 }
 
 // clusterReady reports whether every node has its share of the shards and an in-sync replica.

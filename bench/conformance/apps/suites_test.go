@@ -12,6 +12,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/troupedb/troupe/bench/conformance/target"
 )
 
 var suites = flag.Bool("suites", false, "run the asynq and go-redis test suites, which take several minutes")
@@ -129,11 +131,45 @@ var goRedisKnownDifferences = map[string]string{
 const expectsNoReplicas = "the test expects no replicas, but the cluster replicates its keys"
 
 func TestGoRedis(t *testing.T) {
+	compareSuite(t, goRedisSuite(t, goRedisSpecs), 750, goRedisKnownDifferences)
+}
+
+// goRedisModuleSpecs selects the parts of go-redis's suite that need RedisJSON or RedisBloom, but not search.
+const goRedisModuleSpecs = `^go-redis (JSON Commands|Probabilistic commands)`
+
+// TestGoRedisModules requires that the specs pass, instead of comparing, because few machines have the modules.
+func TestGoRedisModules(t *testing.T) {
+	const minPassing = 100
+	run := goRedisSuite(t, goRedisModuleSpecs)
+	for name, start := range map[string]func(*testing.T) string{
+		"redis-server": func(t *testing.T) string { return portOf(target.StartRedis8WithModules(t).Addr) },
+		"one node": func(t *testing.T) string {
+			return portOf(target.Start(t, target.Options{Args: []string{"--preview"}}).Addr)
+		},
+		"three nodes": startCluster,
+	} {
+		t.Run(name, func(t *testing.T) {
+			all := run(start(t), nil)
+			for spec, failure := range all {
+				if failure != "" {
+					t.Errorf("%s: %s", spec, failure)
+				}
+			}
+			t.Logf("%d of %d specs pass", len(all.passed()), len(all))
+			if len(all.passed()) < minPassing {
+				t.Error("too few specs pass")
+			}
+		})
+	}
+}
+
+// goRedisSuite builds go-redis's tests, and returns the suite of the specs that match a regular expression.
+func goRedisSuite(t *testing.T, specs string) suite {
 	dir := fetchModule(t, "github.com/redis/go-redis/v9@v9.24.0")
 	patchPorts(t, dir)
 	goTool(t, dir, "test", "-vet=off", "-c", "-o", "suite", ".")
-	compareSuite(t, func(port string, names []string) results {
-		focus, file := goRedisSpecs, filepath.Join(t.TempDir(), "report.json")
+	return func(port string, names []string) results {
+		focus, file := specs, filepath.Join(t.TempDir(), "report.json")
 		if names != nil {
 			focus = "^go-redis " + anyOf(names)
 		}
@@ -147,7 +183,7 @@ func TestGoRedis(t *testing.T) {
 			t.Errorf("%v\n%s", err, out)
 		}
 		return all
-	}, 750, goRedisKnownDifferences)
+	}
 }
 
 // patchPorts makes go-redis's tests read their port from the environment. They hard-code 6379 in many places and would
