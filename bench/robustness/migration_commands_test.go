@@ -136,7 +136,7 @@ func featuresWhere(keep func(feature) bool) []feature {
 	return slices.DeleteFunc(slices.Clone(features), func(f feature) bool { return !keep(f) })
 }
 
-// TestMigrationUsesEveryWrite checks that no write command is missing from features.
+// TestMigrationUsesEveryWrite checks that no write command is missing from features and moduleWrites.
 func TestMigrationUsesEveryWrite(t *testing.T) {
 	t.Parallel()
 	used := map[string]bool{
@@ -146,8 +146,9 @@ func TestMigrationUsesEveryWrite(t *testing.T) {
 		"trimslots": true, "cluster|flushslot": true,
 		// Vector sets are approximate, so they have tests of their own, such as TestImportVectorSets.
 		"vadd": true, "vrem": true, "vsetattr": true,
+		"bf.loadchunk": true, "cf.loadchunk": true, // copyFilter uses them.
 	}
-	for _, f := range features {
+	for _, f := range append([]feature{{writes: moduleWrites}}, features...) {
 		for _, template := range f.templates() {
 			for line := range strings.SplitSeq(strings.ToLower(template), ";") {
 				words := append(strings.Fields(line), "")
@@ -156,7 +157,7 @@ func TestMigrationUsesEveryWrite(t *testing.T) {
 		}
 	}
 	writes := 0
-	for _, c := range mustDoAt(t, startNode(t).Addr, "COMMAND").Elems {
+	for _, c := range mustDoAt(t, startNode(t, "--preview").Addr, "COMMAND").Elems {
 		for _, info := range append(c.Elems[9].Elems, c) {
 			if !strings.Contains(quoteReply(info.Elems[2]), `"write"`) {
 				continue

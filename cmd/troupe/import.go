@@ -253,6 +253,11 @@ func (r *importRun) printWarnings(st *upstream.Status) {
 	if st.Warning != "" {
 		r.printf("%s", st.Warning)
 	}
+	if !st.Source.WithoutPSYNC {
+		for _, warning := range st.Source.ReplayWarnings {
+			r.printf("Warning: %s", warning)
+		}
+	}
 	if st.Conflict != "" {
 		r.printf("Warning: %s.", st.Conflict)
 	}
@@ -349,6 +354,9 @@ const replayAdvice = `The difference can return if the source's clients use one 
   ZREMRANGEBYLEX, and ZRANGESTORE with BYLEX, if scores are not all equal
   GEOSEARCHSTORE, and GEORADIUS and GEORADIUSBYMEMBER with STORE or STOREDIST, by the rounding of distances
   VADD to a set that was created with REDUCE, by the rounding of vectors
+  TOPK.ADD and TOPK.INCRBY, which are random
+  BF.* and CF.*, if the settings bf-* and cf-* differ, and CF.LOADCHUNK, whose data Redis does not replicate
+  JSON.NUMINCRBY, JSON.NUMMULTBY and JSON.NUMPOWBY in an array of floats, by rounding
   EVAL and EVALSHA, if a source before Redis 7.0 replicates scripts instead of their effects
 Suspend these commands until the switch, or accept the difference in their keys.`
 

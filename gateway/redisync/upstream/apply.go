@@ -138,7 +138,7 @@ func (a *applier) run(commands []byte, n int, transaction bool) error {
 func (a *applier) readReplies(n int, describe func(i int) string) (firstErr error) {
 	for i := range n {
 		switch err := reply.Skip(a.replies); {
-		case err == nil:
+		case err == nil, isReplicatedError(err):
 		case !isErrorReply(err):
 			a.conn.Close()
 			return cmp.Or(firstErr, fmt.Errorf("the local session for replicated commands was closed: %w", err))

@@ -15,8 +15,8 @@ import (
 )
 
 // A check reads every key from the source and from the cluster with ordinary client commands, so it shares no decoder
-// with the import that it verifies. It reads large values in pages, which keeps the source responsive. A single read
-// that is run on both sides is called a probe.
+// with the import that it verifies, except for count-min sketches. It reads large values in pages where it can, which
+// keeps the source responsive. A single read that is run on both sides is called a probe.
 //
 // The source keeps accepting writes, so a probe's two results can differ merely because they were read at different
 // times. In that case the check performs an exact read. The source executes the probe in a transaction that also
@@ -28,6 +28,8 @@ const (
 	maxDifferences = 1000
 	// probesPerBatch is the number of probes per round trip.
 	probesPerBatch = 500
+	// batchBytes limits the total size of the values that a batch of several probes reads whole.
+	batchBytes = probesPerBatch * pageBytes
 	// exactAttempts is how many exact reads must differ before a key is reported. One is not enough, because the read
 	// itself can make the source delete an expired key.
 	exactAttempts = 3
@@ -229,7 +231,7 @@ func (c *checker) compare(source int, queue []probe, deep bool) error {
 	// compared exactly in one page only, until the final comparison.
 	changing := map[string]bool{}
 	for len(queue) > 0 {
-		batch := queue[:min(len(queue), probesPerBatch)]
+		batch := nextBatch(queue)
 		queue = queue[len(batch):]
 		sourceReply, localReply, err := c.readAndRepair(source, batch, deep, copied)
 		if err != nil {
@@ -256,6 +258,20 @@ func (c *checker) compare(source int, queue []probe, deep bool) error {
 		}
 	}
 	return nil
+}
+
+// nextBatch returns the probes at the start of queue that fit in one round trip, and at least one.
+func nextBatch(queue []probe) []probe {
+	var size int64
+	for i, p := range queue {
+		if p.kind == probeModule {
+			size += p.length
+		}
+		if i == probesPerBatch || i > 0 && size > batchBytes {
+			return queue[:i]
+		}
+	}
+	return queue
 }
 
 func (c *checker) difference(p probe, sourceReply, localReply []client.Value) string {

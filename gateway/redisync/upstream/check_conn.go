@@ -116,11 +116,17 @@ func (c *checkConn) doOne(r request) (client.Value, error) {
 	return replies[0][0], nil
 }
 
+// dataErrors lists the starts of the errors that a probe gets if its key has been deleted or replaced.
+var dataErrors = []string{
+	"WRONGTYPE", "NOGROUP", "ERR no such key", "Existing key has wrong Redis type", "ERR not found",
+	"CMS: key does not exist", "TopK: key does not exist", "ERR T-Digest: key does not exist",
+}
+
 // checkErrors returns the first error reply that is unrelated to the data, such as a missing permission.
 func (c *checkConn) checkErrors(requests []request, replies []client.Value) error {
 	for i, v := range replies {
-		isDataError := hasErrorPrefix(v, "WRONGTYPE") || hasErrorPrefix(v, "NOGROUP") ||
-			hasErrorPrefix(v, "ERR no such key") || requests[i][0] == "FUNCTION" && isUnknownCommand(v)
+		isDataError := slices.ContainsFunc(dataErrors, func(start string) bool { return hasErrorPrefix(v, start) }) ||
+			requests[i][0] == "FUNCTION" && isUnknownCommand(v)
 		if v.Kind == client.Error && !isDataError {
 			return c.failure(requests[i], v)
 		}

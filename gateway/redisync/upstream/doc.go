@@ -8,7 +8,7 @@
 // One node runs the import as a job. The job receives and verifies the master's snapshot before it deletes any existing
 // data, and then sends the keys to their shards. After that, an applier passes the master's commands to a local
 // session, which routes and executes them like any client's commands. A failed command is never skipped: the job either
-// starts over or stops with an explanation.
+// starts over or stops with an explanation. The exceptions are the errors that RedisBloom replicates (modules.go).
 //
 // The operator finishes a live import in two steps. A check compares every key with the source (check.go). A switch
 // makes the source refuse writes and the cluster accept them (switch.go). It is unrelated to a switchover of shards

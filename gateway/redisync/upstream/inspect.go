@@ -57,7 +57,7 @@ func (d *dialer) inspect(ctx context.Context) (*sourceInfo, error) {
 	}
 	source := &sourceInfo{Source: Source{Address: d.url.Host}, isTroupe: isTroupe, replicas: listedReplicas(info)}
 	source.add(s.addr, info, d.srv.Table)
-	return source, nil
+	return source, source.checkReplay(s, info, d.settings)
 }
 
 // inspectCluster inspects each master of a Redis Cluster. The connections stay open until ctx is done.
@@ -74,6 +74,9 @@ func (d *dialer) inspectCluster(ctx context.Context, layout *clusterLayout) (*so
 			return nil, err
 		}
 		source.add(master.addr, info, d.srv.Table)
+		if err := source.checkReplay(s, info, d.settings); err != nil {
+			return nil, err
+		}
 	}
 	return source, nil
 }

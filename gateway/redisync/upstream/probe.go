@@ -33,6 +33,7 @@ const (
 	diffExpiry      = "has a different expiry"
 	diffFieldExpiry = "has a field with a different expiry"
 	diffUnlisted    = "is a vector set, which can be compared only with Redis 8.4 or later"
+	diffTopK        = "is a top-k list with other items or counts, which can happen by chance"
 	diffLibraries   = "the function libraries differ"
 )
 
@@ -53,6 +54,8 @@ const (
 	probeArray
 	probeVectorSet // one page of names
 	probeVectors   // the vectors and attributes of those names
+	probeSize      // the source's memory for a value of a module
+	probeModule    // see moduleReader
 	probeLibraries
 )
 
@@ -61,19 +64,23 @@ const (
 var probeKinds = map[string]probeKind{
 	"string": probeString, "list": probeList, "set": probeSet, "hash": probeHash, "zset": probeSortedSet,
 	"stream": probeStream, "array": probeArray, "vectorset": probeVectorSet,
+	typeJSON: probeSize, typeBloom: probeSize, typeCuckoo: probeSize, typeCountMin: probeSize, typeTopK: probeSize,
+	typeTDigest: probeSize,
 }
 
 // probe is one bounded read of a key. The source and the cluster must return the same result for it.
 type probe struct {
-	kind   probeKind
-	key    string
-	group  string   // the consumer group, for probePending
-	fields []string // for probeFieldExpiry and probeVectors
+	kind    probeKind
+	key     string
+	keyType string   // as TYPE reports it; empty for probeKey
+	group   string   // the consumer group, for probePending
+	fields  []string // for probeFieldExpiry and probeVectors
 	// cursor is the start of the page in a hash, set, stream or array. lastID is the stream's last ID or the array's
 	// last index, as of its first probe.
 	cursor, lastID string
 	// offset is the start of the page in a string, list or sorted set. length is the value's length as of its first
-	// probe. Paging stops at length or lastID, so that the check terminates even if the value keeps growing.
+	// probe. Paging stops at length or lastID, so that the check terminates even if the value keeps growing. For
+	// probeModule, length is the result of probeSize.
 	offset, length int64
 }
 
@@ -111,6 +118,10 @@ func (p probe) sourceRequests(relativeTTL bool) []request {
 			{"ARSCAN", k, cmp.Or(p.cursor, "0"), cmp.Or(p.lastID, maxArrayIndex), "LIMIT", count}}
 	case probeVectorSet, probeVectors:
 		return p.vectorRequests()
+	case probeSize:
+		return []request{{"MEMORY", "USAGE", k}}
+	case probeModule:
+		return moduleReaders[p.keyType].requests(k, p.cursor)
 	default:
 		return []request{{"FUNCTION", "LIST", "WITHCODE"}}
 	}
@@ -155,6 +166,9 @@ func (p probe) difference(sourceReply, localReply []client.Value, relativeTTL bo
 			return diffFieldExpiry
 		}
 	case !p.samePage(sourceReply, localReply):
+		if p.keyType == typeTopK {
+			return diffTopK
+		}
 		return diffValue
 	}
 	return ""
@@ -211,6 +225,10 @@ func (p probe) samePage(sourceReply, localReply []client.Value) bool {
 			slices.EqualFunc(sourceReply[1].Elems, localReply[1].Elems, func(a, b client.Value) bool {
 				return sameFields(a, b, "name", "last-delivered-id", "pending")
 			})
+	case probeSize: // Each server has its own representation.
+		return true
+	case probeModule:
+		return moduleReaders[p.keyType].same(sourceReply, localReply)
 	case probeVectors:
 		return slices.EqualFunc(sourceReply, localReply, sameVectorOrAttributes)
 	case probePending: // Redis replicates neither the time nor the count of a repeated delivery
@@ -254,7 +272,13 @@ func (p probe) next(sourceReply []client.Value, fieldExpiry bool) (probes []prob
 	hasNext := false
 	switch p.kind {
 	case probeKey:
-		p.kind, hasNext = probeKinds[string(sourceReply[0].Text)]
+		p.keyType = string(sourceReply[0].Text)
+		p.kind, hasNext = probeKinds[p.keyType]
+	case probeSize:
+		p.kind, p.length, hasNext = probeModule, replyInt(sourceReply[0]), true
+	case probeModule:
+		cursor := replyInt(replyElem(sourceReply[0], 0))
+		p.cursor, hasNext = itoa(cursor), moduleReaders[p.keyType].chunked && cursor != 0
 	case probeString, probeList, probeSortedSet:
 		step := int64(pageElements)
 		if p.kind == probeString {

@@ -204,7 +204,7 @@ func (c *checker) prepareRepair() error {
 
 // typesWithHiddenState lists the types whose probes do not read all of a value, such as a stream's consumers and their
 // delivery counts. Many changes to that state send no notification either, so a check copies every such key.
-var typesWithHiddenState = []string{"stream", "vectorset"}
+var typesWithHiddenState = []string{"stream", "vectorset", typeTopK, typeTDigest}
 
 // readAndRepair is like read, but copies each key that differs and then reads the batch again. It copies a key only if
 // that is not in copied, to which it adds the key. deep is as for compare.

@@ -71,6 +71,8 @@ type Source struct {
 	Memory  int64    `json:"memory"` // bytes
 	// UnsupportedCommands lists the commands that the source's clients have used and Troupe does not support.
 	UnsupportedCommands []string `json:"unsupported_commands"`
+	// ReplayWarnings says why the source's commands may have other effects in the cluster. It applies only with PSYNC.
+	ReplayWarnings []string `json:"replay_warnings,omitempty"`
 	// UnownedSlots is the number of slots of a Redis Cluster that no master serves.
 	UnownedSlots int `json:"unowned_slots,omitempty"`
 	// WithoutPSYNC is set once the source has refused PSYNC. The import then uses SCAN, DUMP and notifications.

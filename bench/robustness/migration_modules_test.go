@@ -1,0 +1,175 @@
+package robustness
+
+import (
+	"fmt"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/troupedb/troupe/bench/conformance/target"
+	"github.com/troupedb/troupe/gateway/client"
+)
+
+// moduleValues creates keys of JSON and the probabilistic types. Commands are separated by bars and line breaks.
+const moduleValues = `JSON.SET doc $ {"n":2,"f":0.1,"s":"é","b":true,"a":[1,2,3],"o":{"x":1,"y":2,"z":3},"c":[1]}
+JSON.SET narrow $ [0.1,2.5] FPHA FP16|EXPIREAT doc 9000000000
+BF.RESERVE bloom 0.01 4|BF.MADD bloom a b c d e f|CF.RESERVE cuckoo 8|CF.INSERT cuckoo ITEMS a a a a a b c
+CF.RESERVE cuckoo:empty 8|CMS.INITBYDIM cms 20 3|CMS.INCRBY cms a 5 b 7|TOPK.RESERVE topk 3 50 3 0.9
+TOPK.INCRBY topk a 9 b 5|TDIGEST.CREATE digest|TDIGEST.ADD digest 1 2.5 40|TDIGEST.CREATE digest:empty`
+
+// moduleWrites follows moduleValues, and uses every write command of those types. No two items of a top-k list share a
+// counter, so nothing is random. The commands on the keys *:full fail for an item, and Redis replicates them anyway.
+const moduleWrites = `JSON.SET doc $.new {"k":[]}|JSON.MSET doc $.new.k [7] doc:2 $ [null]|JSON.MERGE doc $.o {"w":4}
+JSON.DEL doc $.o.x|JSON.FORGET doc .o.y|JSON.CLEAR doc $.c|JSON.TOGGLE doc $.b|JSON.STRAPPEND doc $.s "x"
+JSON.NUMINCRBY doc $.f 0.2|JSON.NUMMULTBY doc $.n 3|JSON.NUMPOWBY doc $.n 2|JSON.ARRAPPEND doc $.a 4 "five"
+MULTI|JSON.ARRINSERT doc $.a 1 {}|JSON.ARRPOP doc $.a 2|JSON.ARRTRIM doc $.a 1 -1|BF.ADD bloom g|EXEC
+BF.MADD bloom h i j k l m n|BF.ADD bloom:default a|BF.INSERT bloom:2 CAPACITY 9 ERROR 0.001 ITEMS a b
+BF.RESERVE bloom:full 0.001 2 NONSCALING|BF.MADD bloom:full a b c|BF.ADD bloom:full d
+CF.ADD cuckoo:default a|CF.ADDNX cuckoo d|CF.INSERT cuckoo ITEMS e f g h i j|CF.INSERTNX cuckoo ITEMS a k
+CF.DEL cuckoo a|CF.DEL cuckoo b|CF.COMPACT cuckoo|CF.RESERVE cuckoo:2 16 BUCKETSIZE 4 EXPANSION 2
+CMS.INITBYDIM cms:2 20 3|CMS.INCRBY cms:2 c 1|CMS.MERGE cms:2 2 cms cms:2 WEIGHTS 2 3
+CMS.INITBYPROB cms:full 0.1 0.1|CMS.INCRBY cms:full a 4294967295 a 1 b 2
+TOPK.ADD topk c c|TOPK.RESERVE topk:full 1|TOPK.INCRBY topk:full a 2|TOPK.INCRBY topk:full a 100001
+TDIGEST.CREATE digest:2 COMPRESSION 50|TDIGEST.ADD digest:2 9|TDIGEST.RESET digest:2|TDIGEST.ADD digest:2 -3 8
+TDIGEST.MERGE digest:3 2 digest digest:2|COPY doc doc:3|RENAME bloom:2 bloom:3`
+
+func splitCommands(lines string) (commands [][]string) {
+	for _, line := range (&feature{writes: lines}).templates() {
+		commands = append(commands, strings.Fields(line))
+	}
+	return commands
+}
+
+// writeModules runs moduleValues or moduleWrites.
+func writeModules(t *testing.T, addr, lines string) {
+	t.Helper()
+	commands := splitCommands(lines)
+	replies, err := pipeline(dial(t, addr), commands...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i, v := range replies {
+		if v.Kind == client.Error && !strings.Contains(fmt.Sprint(commands[i]), ":full") {
+			t.Fatalf("%q: %s", commands[i], v.Text)
+		}
+	}
+}
+
+// copyFilter copies a filter with SCANDUMP and LOADCHUNK. prefix is BF or CF.
+func copyFilter(t *testing.T, addr, prefix, key string) {
+	for cursor := "0"; ; {
+		chunk := mustDoAt(t, addr, prefix+".SCANDUMP", key, cursor).Elems
+		if cursor = string(chunk[0].Text); cursor == "0" {
+			return
+		}
+		mustDoAt(t, addr, prefix+".LOADCHUNK", key+":copy", cursor, string(chunk[1].Text))
+	}
+}
+
+// fillLargeModules adds a paged document, and filters and a sketch that are too large for one batch.
+func fillLargeModules(t *testing.T, addr string) {
+	runLines(t, addr, `JSON.SET doc:large $ [`+strings.Repeat(`{"n":1,"s":"some-text"},`, 9000)+`0]|`+
+		"JSON.NUMINCRBY doc:large $[4000].n 5|BF.INSERT bloom:large CAPACITY 1000000 ITEMS a b|"+
+		"CF.INSERT cuckoo:large CAPACITY 1000000 ITEMS a b|CMS.INITBYDIM cms:large 90000 3|CMS.INCRBY cms:large a 1")
+}
+
+// moduleReads holds the commands that describe a key of each type.
+var moduleReads = map[string]string{
+	"ReJSON-RL": "JSON.GET @",
+	"MBbloom--": "BF.DEBUG @|BF.MEXISTS @ a b c d e f g h i j k l m n absent",
+	"MBbloomCF": "CF.DEBUG @|CF.COUNT @ a|CF.MEXISTS @ b c d e f g h i j k absent",
+	"CMSk-TYPE": "CMS.INFO @|CMS.QUERY @ a b c absent",
+	"TopK-TYPE": "TOPK.INFO @|TOPK.LIST @ WITHCOUNT|TOPK.COUNT @ a b c absent",
+	"TDIS-TYPE": "TDIGEST.BYRANK @ 0 1 2 3 4 5",
+}
+
+// readModules is like readAll for the types of moduleReads.
+func readModules(t *testing.T, addr string) map[string]string {
+	t.Helper()
+	all := map[string]string{}
+	for _, name := range mustDoAt(t, addr, "KEYS", "*").Elems {
+		key := string(name.Text)
+		reads := "PEXPIRETIME @|" + moduleReads[string(mustDoAt(t, addr, "TYPE", key).Text)]
+		for _, args := range splitCommands(strings.ReplaceAll(reads, "@", key)) {
+			all[key] += quoteReply(mustDoAt(t, addr, args...)) + "\n"
+		}
+	}
+	return all
+}
+
+// TestModuleTypesSurvive takes a value of each type through everything that copies or reloads it.
+func TestModuleTypesSurvive(t *testing.T) {
+	t.Parallel()
+	archive := t.TempDir()
+	c := startWithDirs(t, 2, "--preview", "--shards", "2", "--auto-split", "no", "--backup-url", archive,
+		"--backup-interval", "200ms")
+	a := c.nodes[0]
+	writeModules(t, a.addr(), moduleValues+"|"+moduleWrites)
+	copyFilter(t, a.addr(), "CF", "cuckoo")
+	fillLargeModules(t, a.addr())
+	want := readModules(t, a.addr())
+
+	c.awaitPoint(archive)
+	other := startCluster(t, 1, "--preview").nodes[0]
+	mustRun(t, other.cliCommand("restore", archive, "--yes"))
+	expectEntries(t, "restore", readModules(t, other.addr()), want)
+
+	other.mustDo("FLUSHALL")
+	a.mustDo("SAVE")
+	troupeImport(t, other.addr(), 0, "Imported", filepath.Join(a.dir, "dump.rdb"), "--yes")
+	expectEntries(t, "RDB file", readModules(t, other.addr()), want)
+
+	c.splitBothWays(0)
+	expectEntries(t, "split", readModules(t, a.addr()), want)
+
+	for _, n := range c.nodes {
+		n.kill()
+	}
+	c.start(c.nodes...)
+	c.awaitRejoined(a)
+	expectEntries(t, "restart", readModules(t, a.addr()), want)
+}
+
+// TestMigrationOfModules imports from a server with the real modules, and then makes that server follow the node.
+func TestMigrationOfModules(t *testing.T) {
+	t.Parallel()
+	server := target.StartRedis8WithModules(t, "--repl-diskless-sync-delay", "0").Addr
+	node := startNode(t, "--preview").Addr
+	writeModules(t, server, moduleValues)
+	fillLargeModules(t, server)
+	runLines(t, server, "ACL SETUSER scanner on >p ~* &* +@all -psync|CONFIG SET notify-keyspace-events EA")
+	troupeImport(t, node, 0, "refuses PSYNC", "redis://scanner:p@"+server, "--yes")
+	writeModules(t, server, moduleWrites)
+	troupeImport(t, node, 0, "are equal", "check")
+	expectEntries(t, "import without PSYNC", readModules(t, node), readModules(t, server))
+	troupeImport(t, node, 0, "", "stop")
+
+	writeModules(t, node, "FLUSHALL|"+moduleValues)
+	replicate(t, server, node)
+	id := infoField(t, server, "master_replid")
+	writeModules(t, node, moduleWrites)
+	fillLargeModules(t, node)
+	copyFilter(t, node, "BF", "bloom")
+	copyFilter(t, node, "CF", "cuckoo")
+	mustDoAt(t, node, "WAIT", "1", "0")
+	expectEntries(t, "replication", readModules(t, server), readModules(t, node))
+	if infoField(t, server, "master_replid") != id {
+		t.Error("the downstream server needed another full sync")
+	}
+}
+
+// TestDownstreamLacksModule checks that a server is not left to skip the commands of a module.
+func TestDownstreamLacksModule(t *testing.T) {
+	t.Parallel()
+	for write, module := range map[string]string{
+		"JSON.SET k $ 1": "ReJSON", "JSON.MSET k $ 1 other $ 2": "ReJSON", "BF.ADD k a": "bf",
+	} {
+		t.Run(write, func(t *testing.T) {
+			t.Parallel()
+			node, server := startNode(t, "--preview"), target.StartRedis8(t)
+			replicate(t, server.Addr, node.Addr)
+			runLines(t, node.Addr, write+"|SET after 1")
+			eventuallySlow(t, "a warning", func() bool { return strings.Contains(node.Log(), "modules="+module) })
+		})
+	}
+}

@@ -1,0 +1,208 @@
+package robustness
+
+import (
+	"flag"
+	"fmt"
+	"io"
+	"maps"
+	"net"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/troupedb/troupe/bench/conformance/target"
+	"github.com/troupedb/troupe/gateway/client"
+)
+
+var recordModules = flag.Bool("migration.record", false,
+	"record "+recordingFile+" from Redis with the modules in "+target.ModulesEnv)
+
+const (
+	// recordingFile has a quoted request and its quoted reply on each line.
+	recordingFile = "testdata/modules_source.txt"
+	// fullSync is the request whose reply is a snapshot of moduleValues, followed by the stream of moduleWrites.
+	fullSync = "PSYNC ? -1"
+)
+
+// TestImportOfModules imports and checks the recorded data of a server with RedisJSON and RedisBloom.
+func TestImportOfModules(t *testing.T) {
+	t.Parallel()
+	source, node := loadRecording(t), startNode(t, "--preview").Addr
+	addr := source.listen("")
+	if out := troupeImport(t, node, 0, "top-k lists", "redis://"+addr, "--yes"); strings.Contains(out, "settings") {
+		t.Errorf("equal settings caused a warning:\n%s", out)
+	}
+	troupeImport(t, node, 0, "are equal", "check")
+	expectEntries(t, "live import", readModules(t, node), readModules(t, addr))
+	troupeImport(t, node, 0, "", "stop")
+
+	// The changes to the cuckoo filter, the sketch and the digest leave their totals as they were.
+	addr = source.listen("JSON.NUMINCRBY doc $.f 0.000001|BF.ADD bloom z|TOPK.ADD topk a|" +
+		"DEL cuckoo:default|CF.ADD cuckoo:default z|DEL cms|CMS.INITBYDIM cms 20 3|CMS.INCRBY cms a 7 b 5|" +
+		"TDIGEST.RESET digest|TDIGEST.ADD digest 1 3 40|SET extra 1")
+	runLines(t, node, "CONFIG SET bf-error-rate 0.02")
+	troupeImport(t, node, 0, "`CONFIG SET bf-error-rate 0.01`", "redis://"+addr, "--yes")
+	awaitReply(t, node, "1", "EXISTS", "extra")
+	out := troupeImport(t, node, 1, "8 keys in", "check")
+	for _, key := range strings.Fields("doc bloom bloom:default topk cuckoo:default cms digest extra") {
+		if !strings.Contains(out, `"`+key+`"`) {
+			t.Errorf("the check did not report %s:\n%s", key, out)
+		}
+	}
+}
+
+// A recording stands in for a server whose data no longer changes, so that each request always has the same reply. No
+// package has the modules, so most machines cannot run that server.
+type recording struct {
+	t       *testing.T
+	mu      sync.Mutex
+	replies map[string]string // in RESP, by the words of the request
+	server  *client.Conn      // answers new requests; nil without -migration.record
+}
+
+func loadRecording(t *testing.T) *recording {
+	r := &recording{t: t, replies: map[string]string{}}
+	if *recordModules {
+		addr := target.StartRedis8WithModules(t, "--repl-diskless-sync", "no", "--repl-ping-replica-period", "999").Addr
+		r.replies[fullSync], r.server = recordFullSync(t, addr), dial(t, addr)
+		t.Cleanup(r.save)
+		return r
+	}
+	text, err := os.ReadFile(recordingFile)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for line := range strings.Lines(string(text)) {
+		var request, reply string
+		if _, err := fmt.Sscanf(line, "%q %q", &request, &reply); err != nil {
+			t.Fatal(err)
+		}
+		r.replies[request] = reply
+	}
+	return r
+}
+
+// recordFullSync writes to a server, and returns the bytes that it sends to a replica meanwhile.
+func recordFullSync(t *testing.T, addr string) string {
+	writeModules(t, addr, moduleValues)
+	socket, err := net.Dial("tcp", addr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer socket.Close()
+	var received lockedBuffer
+	go func() { _, _ = io.Copy(&received, socket) }()
+	fmt.Fprint(socket, fullSync, "\r\n")
+	eventually(t, "the snapshot", func() bool { return strings.Contains(received.String(), "REDIS") })
+	writeModules(t, addr, moduleWrites)
+	copyFilter(t, addr, "BF", "bloom")
+	runLines(t, addr, "SET last write")
+	eventually(t, "the stream", func() bool { return strings.HasSuffix(received.String(), "write\r\n") })
+	return received.String()
+}
+
+func (r *recording) save() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	var text []byte
+	for _, request := range slices.Sorted(maps.Keys(r.replies)) {
+		text = fmt.Appendf(text, "%q %+q\n", request, r.replies[request])
+	}
+	if err := os.WriteFile(recordingFile, text, 0o644); err != nil {
+		r.t.Error(err)
+	}
+}
+
+// listen serves the recording and returns its address. The replication stream ends with extraWrites, which the other
+// replies do not reflect.
+func (r *recording) listen(extraWrites string) string {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	r.t.Cleanup(func() { l.Close() })
+	var extra []byte
+	for _, args := range splitCommands(extraWrites) {
+		extra = client.AppendCommand(extra, args...)
+	}
+	go func() {
+		for socket, err := l.Accept(); err == nil; socket, err = l.Accept() {
+			go r.serve(socket, string(extra))
+		}
+	}()
+	return l.Addr().String()
+}
+
+func (r *recording) serve(socket net.Conn, extra string) {
+	defer socket.Close()
+	conn := client.NewConn(socket)
+	var queued []string // the replies for EXEC; nil outside a transaction
+	for v, err := conn.Read(syncTimeout); err == nil; v, err = conn.Read(syncTimeout) {
+		var args []string
+		for _, arg := range v.Elems {
+			args = append(args, string(arg.Text))
+		}
+		switch {
+		case args[0] == "PSYNC":
+			fmt.Fprint(socket, r.reply(args), extra)
+			_, _ = io.Copy(io.Discard, socket) // Acknowledgements have no reply.
+		case args[0] == "MULTI":
+			queued = []string{}
+			fmt.Fprint(socket, "+OK\r\n")
+		case args[0] == "EXEC":
+			fmt.Fprintf(socket, "*%d\r\n%s", len(queued), strings.Join(queued, ""))
+			queued = nil
+		case queued != nil:
+			queued = append(queued, r.reply(args))
+			fmt.Fprint(socket, "+QUEUED\r\n")
+		case args[0] == "SELECT":
+			fmt.Fprint(socket, "-ERR the recording has only one database\r\n")
+		default:
+			fmt.Fprint(socket, r.reply(args))
+		}
+	}
+}
+
+// recordedInfo matches the lines of INFO that the import needs. Most others describe the machine.
+var recordedInfo = regexp.MustCompile(`(?m)^(redis_version|role|master_repl|db0|cmdstat_topk).*\n`)
+
+func (r *recording) reply(args []string) string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	request := strings.Join(args, " ")
+	if reply, ok := r.replies[request]; ok {
+		return reply
+	}
+	if r.server == nil {
+		return fmt.Sprintf("-ERR %q has not been recorded; use -migration.record\r\n", request)
+	}
+	v, err := r.server.Do(waitTimeout, args...)
+	if err != nil {
+		return fmt.Sprintf("-ERR %v\r\n", err)
+	}
+	if args[0] == "INFO" {
+		v.Text = slices.Concat(recordedInfo.FindAll(v.Text, -1)...)
+	}
+	r.replies[request] = string(appendReply(nil, v))
+	return r.replies[request]
+}
+
+// appendReply encodes a reply in RESP2.
+func appendReply(dst []byte, v client.Value) []byte {
+	switch {
+	case v.Nil:
+		return fmt.Appendf(dst, "%c-1\r\n", v.Kind)
+	case v.Kind == client.Bulk:
+		return fmt.Appendf(dst, "$%d\r\n%s\r\n", len(v.Text), v.Text)
+	case v.Kind != client.Array:
+		return fmt.Appendf(dst, "%c%s\r\n", v.Kind, v.Text)
+	}
+	dst = fmt.Appendf(dst, "*%d\r\n", len(v.Elems))
+	for _, e := range v.Elems {
+		dst = appendReply(dst, e)
+	}
+	return dst
+}
