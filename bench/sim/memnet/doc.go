@@ -10,5 +10,5 @@
 //   - A host without power sends nothing. Once it is back, it resets the connections that it no longer knows.
 //   - A paused process neither reads nor sends, but its host still accepts connections and acknowledges data.
 //
-// Bandwidth is unlimited and there is no congestion control. Host names are not supported.
+// Bandwidth is unlimited by default, and there is no congestion control. Host names are not supported.
 package memnet
