@@ -40,7 +40,7 @@ func TestEveryCommandHasACase(t *testing.T) {
 		t.Skip("skipped with -rewrite")
 	}
 	specs := fetchCommandSpecs(t, <-configurations[0].targets(t, 1))
-	covered := coveredCommands(loadCases(t))
+	covered := coveredCommands(append(moduleFiles(t), loadCases(t)...))
 	for name, spec := range specs {
 		if len(spec.subcommands) == 0 && !covered[strings.ToLower(name)] && uncoveredCommands[name] == "" {
 			t.Errorf("%s has no differential case", name)

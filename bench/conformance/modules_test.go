@@ -12,7 +12,7 @@ import (
 // modulesTestdata holds the cases that are recorded from a redis-server with modules.
 const modulesTestdata = "testdata-modules"
 
-var moduleArgs = []string{"--preview", "--enable-debug-command", "yes"}
+var moduleArgs = []string{"--enable-debug-command", "yes"}
 
 func moduleFiles(t *testing.T) []*File {
 	t.Helper()
@@ -81,19 +81,4 @@ func TestModulesGoldenEqualsLiveRedis(t *testing.T) {
 	checkGoldenFiles(t, moduleFiles(t), 1, func(t *testing.T, _ startFunc) string {
 		return target.StartRedis8WithModules(t, "--enable-debug-command", "yes").Addr
 	})
-}
-
-// TestModuleCommandsHaveCases checks that --preview adds commands, and that a case sends each of them.
-func TestModuleCommandsHaveCases(t *testing.T) {
-	exposed := fetchCommandSpecs(t, target.Start(t, target.Options{}).Addr)
-	all := fetchCommandSpecs(t, target.Start(t, target.Options{Args: moduleArgs}).Addr)
-	if len(all) == len(exposed) {
-		t.Error("--preview adds no commands")
-	}
-	covered := coveredCommands(moduleFiles(t))
-	for name := range all {
-		if exposed[name].name == "" && !covered[strings.ToLower(name)] {
-			t.Errorf("%s has no differential case", name)
-		}
-	}
 }

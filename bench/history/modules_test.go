@@ -18,7 +18,7 @@ func TestRedisModulesHaveNoAnomalies(t *testing.T) {
 // TestDefectsInModulesAreDetected makes a node appear defective, by replacing text in some of the requests.
 func TestDefectsInModulesAreDetected(t *testing.T) {
 	t.Parallel()
-	addr := target.Start(t, target.Options{Args: []string{"--preview"}}).Addr
+	addr := target.Start(t, target.Options{}).Addr
 	for name, c := range map[string]struct {
 		workload Workload
 		from, to string

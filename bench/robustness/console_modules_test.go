@@ -12,7 +12,7 @@ import (
 
 func TestConsoleShowsDocuments(t *testing.T) {
 	t.Parallel()
-	a := startCluster(t, 1, "--preview").nodes[0]
+	a := startCluster(t, 1).nodes[0]
 	element, members := `"`+strings.Repeat("x", 5000)+`",`, []string{}
 	for i := range 20_000 {
 		members = append(members, fmt.Sprintf(`"member%d":"value"`, i))
@@ -49,7 +49,7 @@ func TestConsoleShowsDocuments(t *testing.T) {
 
 func TestConsoleShowsSketches(t *testing.T) {
 	t.Parallel()
-	a := startCluster(t, 1, "--preview").nodes[0]
+	a := startCluster(t, 1).nodes[0]
 	a.mustRun("BF.RESERVE bloom 0.01 5000 NONSCALING", "CF.ADD cuckoo a", "CMS.INITBYDIM cms 2000 5",
 		"TOPK.RESERVE topk 3", "TOPK.INCRBY topk apple 12", "TOPK.RESERVE long 1001", "TDIGEST.CREATE digest")
 	page := openTab(t, a.consoleURL())

@@ -12,7 +12,7 @@ import (
 func TestFiltersIgnoreDownstreamSettings(t *testing.T) {
 	t.Parallel()
 	downstream := target.StartRedis8WithModules(t, "--propagation-error-behavior", "panic").Addr
-	node := startNode(t, "--preview").Addr
+	node := startNode(t).Addr
 	runLines(t, downstream, "CONFIG SET bf-error-rate 0.1 bf-expansion-factor 0 cf-bucket-size 4 cf-initial-size 64")
 	runLines(t, node, "CONFIG SET proto-max-bulk-len 1mb|BF.ADD first x")
 	replicate(t, downstream, node)
@@ -37,7 +37,7 @@ func TestFiltersIgnoreDownstreamSettings(t *testing.T) {
 // recorded case for this, because RedisBloom refuses COPY and has no digest.
 func TestLargeFilterIsCopied(t *testing.T) {
 	t.Parallel()
-	node := startNode(t, append([]string{"--preview"}, withDebug...)...).Addr
+	node := startNode(t, withDebug...).Addr
 	digest := func(key string) string { return string(mustDoAt(t, node, "DEBUG", "DIGEST-VALUE", key).Elems[0].Text) }
 	runLines(t, node, "BF.INSERT a CAPACITY 4000000 ITEMS x y z|COPY a b|COPY b c|RENAME c d|BF.ADD b w|DEBUG RELOAD")
 	if a, b, d := digest("a"), digest("b"), digest("d"); a != d || a == b {

@@ -157,7 +157,7 @@ func TestMigrationUsesEveryWrite(t *testing.T) {
 		}
 	}
 	writes := 0
-	for _, c := range mustDoAt(t, startNode(t, "--preview").Addr, "COMMAND").Elems {
+	for _, c := range mustDoAt(t, startNode(t).Addr, "COMMAND").Elems {
 		for _, info := range append(c.Elems[9].Elems, c) {
 			if !strings.Contains(quoteReply(info.Elems[2]), `"write"`) {
 				continue

@@ -101,7 +101,7 @@ func readModules(t *testing.T, addr string) map[string]string {
 func TestModuleTypesSurvive(t *testing.T) {
 	t.Parallel()
 	archive := t.TempDir()
-	c := startWithDirs(t, 2, "--preview", "--shards", "2", "--auto-split", "no", "--backup-url", archive,
+	c := startWithDirs(t, 2, "--shards", "2", "--auto-split", "no", "--backup-url", archive,
 		"--backup-interval", "200ms")
 	a := c.nodes[0]
 	writeModules(t, a.addr(), moduleValues+"|"+moduleWrites)
@@ -110,7 +110,7 @@ func TestModuleTypesSurvive(t *testing.T) {
 	want := readModules(t, a.addr())
 
 	c.awaitPoint(archive)
-	other := startCluster(t, 1, "--preview").nodes[0]
+	other := startCluster(t, 1).nodes[0]
 	mustRun(t, other.cliCommand("restore", archive, "--yes"))
 	expectEntries(t, "restore", readModules(t, other.addr()), want)
 
@@ -134,7 +134,7 @@ func TestModuleTypesSurvive(t *testing.T) {
 func TestMigrationOfModules(t *testing.T) {
 	t.Parallel()
 	server := target.StartRedis8WithModules(t, "--repl-diskless-sync-delay", "0").Addr
-	node := startNode(t, "--preview").Addr
+	node := startNode(t).Addr
 	writeModules(t, server, moduleValues)
 	fillLargeModules(t, server)
 	runLines(t, server, "ACL SETUSER scanner on >p ~* &* +@all -psync|CONFIG SET notify-keyspace-events EA")
@@ -166,7 +166,7 @@ func TestDownstreamLacksModule(t *testing.T) {
 	} {
 		t.Run(write, func(t *testing.T) {
 			t.Parallel()
-			node, server := startNode(t, "--preview"), target.StartRedis8(t)
+			node, server := startNode(t), target.StartRedis8(t)
 			replicate(t, server.Addr, node.Addr)
 			runLines(t, node.Addr, write+"|SET after 1")
 			eventuallySlow(t, "a warning", func() bool { return strings.Contains(node.Log(), "modules="+module) })

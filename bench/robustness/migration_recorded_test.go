@@ -30,7 +30,7 @@ const (
 // TestImportOfModules imports and checks the recorded data of a server with RedisJSON and RedisBloom.
 func TestImportOfModules(t *testing.T) {
 	t.Parallel()
-	source, node := loadRecording(t), startNode(t, "--preview").Addr
+	source, node := loadRecording(t), startNode(t).Addr
 	addr := source.listen("")
 	if out := troupeImport(t, node, 0, "top-k lists", "redis://"+addr, "--yes"); strings.Contains(out, "settings") {
 		t.Errorf("equal settings caused a warning:\n%s", out)

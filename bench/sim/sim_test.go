@@ -18,7 +18,6 @@ import (
 	"github.com/troupedb/troupe/bench/reaper"
 	"github.com/troupedb/troupe/bench/sim"
 	"github.com/troupedb/troupe/bench/slowtest"
-	"github.com/troupedb/troupe/shard/command"
 )
 
 var (
@@ -131,7 +130,6 @@ func TestChild(t *testing.T) {
 	if i < 0 {
 		t.Skip("runs only as a child of TestScenarios")
 	}
-	command.EnablePreview()
 	finished := false
 	defer func() {
 		if finished {

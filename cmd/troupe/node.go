@@ -27,7 +27,6 @@ import (
 	"github.com/troupedb/troupe/gateway/node/gcpolicy"
 	"github.com/troupedb/troupe/gateway/node/memory"
 	"github.com/troupedb/troupe/gateway/stats"
-	"github.com/troupedb/troupe/shard/command"
 )
 
 const nodeHelp = "Starts a node and serves Redis clients until Ctrl-C or SIGTERM. On shutdown, the node hands off " +
@@ -83,14 +82,6 @@ func (n *nodeOptions) addFlags(f *pflag.FlagSet) {
 			"allkeys-lrm, allkeys-random, volatile-lru, volatile-lfu, volatile-lrm, volatile-random and volatile-ttl")
 	f.StringVar(&cfg.EnableDebug, "enable-debug-command", cfg.EnableDebug,
 		"`who` may use DEBUG: no, yes, or local (clients on this machine)")
-	f.BoolFunc("preview", "enable the commands of unfinished modules", func(value string) error {
-		enabled, err := strconv.ParseBool(value)
-		if enabled {
-			command.EnablePreview()
-		}
-		return err
-	})
-	f.Lookup("preview").Hidden = true
 	f.StringVar(&n.save, "save", config.DefaultSave,
 		"save points for dump.rdb, as pairs of `seconds changes`\n"+
 			"the file is in the working directory. The last node of a cluster also writes it on shutdown, and the "+

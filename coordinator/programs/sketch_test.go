@@ -6,7 +6,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/types/sketch"
 	"github.com/troupedb/troupe/shard/types/tdigest"
@@ -14,7 +13,6 @@ import (
 
 // newSketchNode returns a node with the count-min sketches a and b and the t-digests c and d.
 func newSketchNode(t *testing.T, bytesPerStep int) *largeNode {
-	command.EnablePreview()
 	n := newLargeNode(t)
 	n.env.Chunks.BytesPerStep = bytesPerStep
 	for _, line := range []string{

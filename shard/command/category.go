@@ -9,7 +9,7 @@ var categoryNames = [...]string{
 }
 
 // CategoryNames returns the names of all ACL categories in Redis's order, without the '@'.
-func CategoryNames() []string { return (^hiddenCategories()).AppendNames(nil) }
+func CategoryNames() []string { return categoryNames[:] }
 
 // AppendNames appends the names of the categories in c to dst, without the '@'.
 func (c Category) AppendNames(dst []string) []string {
@@ -26,7 +26,7 @@ func (c Category) AppendNames(dst []string) []string {
 func ParseCategory(name []byte) Category {
 	for i, known := range categoryNames {
 		if equalFold(name, known) {
-			return 1 << i &^ hiddenCategories()
+			return 1 << i
 		}
 	}
 	return 0

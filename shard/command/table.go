@@ -53,7 +53,6 @@ type Table struct {
 
 // NewTable builds a table from lists of specs. IDs are assigned in list order, with subcommands following their
 // container command. It returns an error that names the command if a name is declared twice or a spec is inconsistent.
-// It omits the commands of hidden modules.
 func NewTable(lists ...[]*Spec) (*Table, error) {
 	count := 0
 	for _, list := range lists {
@@ -62,9 +61,6 @@ func NewTable(lists ...[]*Spec) (*Table, error) {
 	t := &Table{names: newNameIndex(count), internal: map[string]*Info{}, byName: map[string]*Info{}}
 	for _, list := range lists {
 		for _, spec := range list {
-			if spec.Module.IsHidden() {
-				continue
-			}
 			if err := t.add(spec); err != nil {
 				return nil, err
 			}

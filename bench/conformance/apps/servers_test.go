@@ -36,7 +36,7 @@ func startCluster(t *testing.T) string {
 	}
 	for i, port := range gossip {
 		flags := fmt.Sprintf("--isolated=false --enable-debug-command yes --console-port 0 --gossip-port %d "+
-			"--preview --cluster apps%d --join 127.0.0.1:%[2]d", port, gossip[0])
+			"--cluster apps%d --join 127.0.0.1:%[2]d", port, gossip[0])
 		if i == 0 {
 			flags += " --bootstrap-expect 1 --auto-split no" // A split would abort the suites' WATCH transactions.
 		}

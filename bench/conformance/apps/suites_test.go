@@ -144,7 +144,7 @@ func TestGoRedisModules(t *testing.T) {
 	for name, start := range map[string]func(*testing.T) string{
 		"redis-server": func(t *testing.T) string { return portOf(target.StartRedis8WithModules(t).Addr) },
 		"one node": func(t *testing.T) string {
-			return portOf(target.Start(t, target.Options{Args: []string{"--preview"}}).Addr)
+			return portOf(target.Start(t, target.Options{}).Addr)
 		},
 		"three nodes": startCluster,
 	} {

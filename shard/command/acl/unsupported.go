@@ -14,7 +14,7 @@ const errDatabases ruleError = "Restricting a user to some databases is not supp
 // The names were taken from COMMAND LIST and ACL CAT on those servers. A command that Troupe has must never be listed,
 // because a rule that denies it would be skipped.
 var unsupportedCommands = strings.Fields(`
-	@bloom @cms @cuckoo @json @search @tdigest @timeseries @topk
+	@search @timeseries
 	client|capa client|import-source
 	cluster|cancelslotmigrations cluster|flushslot cluster|getslotmigrations cluster|migrateslots`)
 
@@ -26,9 +26,6 @@ func isUnsupported(rule string) bool {
 		return false
 	}
 	name := strings.ToLower(rule[1:])
-	if category, ok := strings.CutPrefix(name, "@"); ok && command.ParseCategory([]byte(category)) != 0 {
-		return false // Its module is being previewed.
-	}
 	return slices.Contains(unsupportedCommands, name) || command.MissingModule([]byte(name)) != ""
 }
 

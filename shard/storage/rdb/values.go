@@ -83,7 +83,7 @@ func (t *formatTable) read(d *codec.Decoder, rdbType byte) (empty bool) {
 	case rdbType == typeOldModule || rdbType == codec.TypeModule:
 		id := d.Length()
 		f, d.ModuleVersion = t.byModule[codec.ModuleName(id)], codec.ModuleVersion(id)
-		if rdbType == typeOldModule || f.Format == nil || f.dataType.Module.IsHidden() {
+		if rdbType == typeOldModule || f.Format == nil {
 			d.FailModule(id)
 			return false
 		}

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"fmt"
 	"math"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,7 +11,6 @@ import (
 
 	"github.com/troupedb/troupe/bench/conformance/target"
 	"github.com/troupedb/troupe/bench/redistest"
-	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/enginetest"
 	"github.com/troupedb/troupe/shard/keyspace"
@@ -20,11 +18,6 @@ import (
 	"github.com/troupedb/troupe/shard/types/bloom"
 	"github.com/troupedb/troupe/shard/types/cuckoo"
 )
-
-func TestMain(m *testing.M) {
-	command.EnablePreview()
-	os.Exit(m.Run())
-}
 
 var makers = &keyspace.Makers{bloom.Kind: bloom.Type.Maker, cuckoo.Kind: cuckoo.Type.Maker}
 

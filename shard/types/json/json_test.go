@@ -1,25 +1,18 @@
 package json_test
 
 import (
-	"os"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/troupedb/troupe/bench/conformance/target"
 	"github.com/troupedb/troupe/bench/redistest"
-	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/data/jsondoc"
 	"github.com/troupedb/troupe/shard/enginetest"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/types/json"
 )
-
-func TestMain(m *testing.M) {
-	command.EnablePreview()
-	os.Exit(m.Run())
-}
 
 var makers = &keyspace.Makers{json.Kind: json.Type.Maker}
 

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,7 +11,6 @@ import (
 
 	"github.com/troupedb/troupe/bench/conformance/target"
 	"github.com/troupedb/troupe/bench/redistest"
-	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/enginetest"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/reply"
@@ -21,11 +19,6 @@ import (
 	"github.com/troupedb/troupe/shard/types/tdigest"
 	"github.com/troupedb/troupe/shard/types/topk"
 )
-
-func TestMain(m *testing.M) {
-	command.EnablePreview()
-	os.Exit(m.Run())
-}
 
 var makers = &keyspace.Makers{cms.Kind: cms.Type.Maker, topk.Kind: topk.Type.Maker, tdigest.Kind: tdigest.Type.Maker}
 
