@@ -20,8 +20,8 @@ type ByteValue struct {
 	key *Key
 	ref data.Ref
 	val []byte
-	// The first reported bytes have been reported as a whole, and edits is the number of ranges reported since then.
-	reported, edits int
+	// The first reported bytes have been reported as a whole, and cost is the memory for the ranges since then.
+	reported, cost int
 }
 
 // IsByteValue reports whether record r holds a byte value.
@@ -55,21 +55,21 @@ func (v *ByteValue) Edit(from, to int) []byte {
 	return v.val[from:to:to]
 }
 
-// Tracking a range takes about editOverheadBytes of memory. Once a command's ranges take more than the value itself
-// plus minEdits ranges, the whole value is reported instead of any further ones.
+// Tracking a range takes about editOverheadBytes of memory, besides its content and the key. Once a command's ranges
+// take freeEditBytes more than the value itself, the whole value is reported instead of any further ones.
 const (
 	editOverheadBytes = 64
-	minEdits          = 64
+	freeEditBytes     = 16 << 10
 )
 
 func (v *ByteValue) willEdit(from, to int) {
 	if to <= v.reported {
 		return
 	}
-	v.edits++
-	if v.edits > minEdits+len(v.val)/editOverheadBytes {
+	v.cost += editOverheadBytes + len(v.key.Name) + to - from
+	if v.cost > freeEditBytes+len(v.val) {
 		from, to = v.reported, len(v.val)
-		v.reported, v.edits = to, 0
+		v.reported, v.cost = to, 0
 	}
 	v.addUndo(undoBytes, from, v.val[from:to])
 	v.ks.notifyBytes(v.key, from, to)

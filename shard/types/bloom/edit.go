@@ -142,6 +142,7 @@ func (e *editor) grow() bool {
 	}
 	le.PutUint32(e.edit(chainLayers, 4), uint32(ch.layerCount()+1))
 	e.newest = len(ch)
+	e.work.ChargeResize(e.c)
 	e.value.Resize(int(size))
 	s.writeTo(e.edit(e.newest, layerHeaderBytes))
 	return true

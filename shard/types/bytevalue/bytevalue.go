@@ -51,14 +51,5 @@ func Create(c *engine.Ctx, kind keyspace.Kind, size uint64, tooLarge reply.Error
 	return c.KS.PutByteValue(&c.Key, 0, kind, int(size), 0), true
 }
 
-// Grow pads v with zeros to size bytes. It returns false if Check has written an error instead.
-func Grow(c *engine.Ctx, v *keyspace.ByteValue, size uint64, tooLarge reply.Error) bool {
-	if !Check(c, len(v.Bytes()), size, tooLarge) {
-		return false
-	}
-	v.Resize(int(size))
-	return true
-}
-
 // Changed is like engine.Ctx.Changed, but publishes no keyspace event, because RedisBloom has none.
 func Changed(c *engine.Ctx) { c.Changed(0, "") }

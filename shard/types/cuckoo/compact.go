@@ -42,6 +42,7 @@ func (ch chain) compactionCost() int { return len(ch) * (ch.tableCount() - 1) * 
 func (e *editor) compact(thorough bool) {
 	for i := e.chain().tableCount() - 1; i > 0 && e.work >= 0; i-- {
 		if e.drain(i) && i == e.chain().tableCount()-1 {
+			e.work.ChargeResize(e.c)
 			e.value.Resize(e.chain().table(i).offset)
 			e.setField(headerTables, uint64(i))
 		} else if !thorough {

@@ -161,6 +161,7 @@ func (e *editor) addInNewTable(x entry) bool {
 		e.mayAbandon && e.c.ExceedsBudget(t.end()/bytevalue.BytesPerRead) {
 		return false
 	}
+	e.work.ChargeResize(e.c)
 	e.value.Resize(t.end())
 	e.setField(headerTables, uint64(tables+1))
 	e.swap(t.bucket(x.hash), x.fingerprint)

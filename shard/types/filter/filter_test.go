@@ -126,6 +126,15 @@ func TestManyItemsNeedFewJournalEntries(t *testing.T) {
 	}
 }
 
+func TestLongKeyIsNotJournaledForEachItem(t *testing.T) {
+	h, key := newHarness(t), strings.Repeat("k", 4<<20)
+	h.Journal = &keyspace.Journal{}
+	raw(h, withItems("CF.INSERT "+key+" CAPACITY 4 ITEMS", 200)...)
+	if n := h.Journal.Len(); n > 30 {
+		t.Errorf("the journal has %d entries", n)
+	}
+}
+
 func withItems(line string, n int) []string {
 	args := strings.Fields(line)
 	for i := range n {

@@ -38,3 +38,6 @@ func (w Work) AllowsItem(c *engine.Ctx) bool {
 	}
 	return w >= 0
 }
+
+// ChargeResize accounts for a change in the length of the filter, for which the journal and the log copy its key.
+func (w *Work) ChargeResize(c *engine.Ctx) { *w -= Work(len(c.Key.Name)) }
