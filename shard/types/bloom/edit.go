@@ -116,8 +116,11 @@ func (e *editor) add(item []byte) (full bool) {
 func (e *editor) set(h hash) {
 	l := e.layer()
 	table, used := l.table(), l.usedBits()
+	observed := e.c.KS.Observed()
 	for i := range uint64(l.hashes()) {
-		if bit := (h.start + i*h.step) % used; table[bit/8]&(1<<(bit%8)) == 0 {
+		if bit := (h.start + i*h.step) % used; !observed {
+			table[bit/8] |= 1 << (bit % 8) // Without a test of the bit, the cache misses overlap.
+		} else if table[bit/8]&(1<<(bit%8)) == 0 {
 			e.edit(e.newest+layerHeaderBytes+int(bit/8), 1)[0] |= 1 << (bit % 8)
 		}
 	}
