@@ -115,7 +115,7 @@ func mergeDigests(t *saga.Tx, sources []*storedSketch, compression int) (*centro
 	sorted := centroids + len(sources)*min(centroids, compression) // The result is compressed once for each source.
 	switch {
 	case compression > centroid.MaxCompression:
-		return nil, tdigest.ErrResultTooLarge
+		return nil, tdigest.CompressionLimitError(tdigest.ErrResultTooLarge, compression)
 	case sorted > maxSortedCentroids:
 		return nil, sketch.ErrTooMuchWork
 	}

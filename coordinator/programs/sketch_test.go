@@ -80,6 +80,8 @@ func TestCostlySketchMergesAreRefused(t *testing.T) {
 	n.do("CMS.INITBYDIM wide 100000 1")
 	n.expect("CMS.MERGE wide 5000"+strings.Repeat(" wide", 5000), "-"+string(errRepeatedInputs))
 	n.expect("TDIGEST.MERGE c 5000"+strings.Repeat(" d", 5000)+" COMPRESSION 80000", "-"+string(sketch.ErrTooMuchWork))
+	n.expect("TDIGEST.MERGE c 1 d COMPRESSION 80001",
+		"-"+string(tdigest.ErrResultTooLarge)+": compression must be at most 80000")
 	n.config.MaxBulkLen = 1 << 20
 	n.expect("TDIGEST.MERGE c 1 d COMPRESSION 80000", "-"+string(tdigest.ErrResultTooLarge))
 }

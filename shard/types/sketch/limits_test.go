@@ -64,12 +64,14 @@ func TestRefusedRequestsChangeNothing(t *testing.T) {
 		{"CMS.INCRBY deep" + strings.Repeat(" a 1", 1000), tooMuchWork},
 		{"CMS.QUERY deep " + name, tooMuchWork},
 		{"TOPK.RESERVE k 4294967295", tooLarge},
+		{"TOPK.RESERVE k 131073", "topk data structure: k must be at most 131072"},
 		{"TOPK.RESERVE k 1 4294967295 4294967295 1", tooLarge},
 		{"TOPK.QUERY long" + strings.Repeat(" a", 20000), tooMuchWork},
 		{"TOPK.INCRBY slow a 100000 b 100000", tooMuchWork},
 		{"TOPK.INCRBY slow a 1 b -1", "*2 -TopK: increment"},
 		{"TOPK.ADD slow a " + name, "would exceed"},
 		{"TDIGEST.CREATE k COMPRESSION 20000", "allocation failed"},
+		{"TDIGEST.CREATE k COMPRESSION 80001", "allocation failed: compression must be at most 80000"},
 		{"TDIGEST.CREATE k COMPRESSION 9223372036854775807", "allocation failed"},
 	} {
 		if got := h.Do(c.line); !strings.Contains(got, c.want) {

@@ -1,6 +1,9 @@
 package tdigest
 
 import (
+	"fmt"
+	"math"
+
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/data/centroid"
 	"github.com/troupedb/troupe/shard/data/num"
@@ -56,7 +59,7 @@ func create(c *engine.Ctx) {
 	case err != "":
 		c.Out.Error(err)
 	case compression > centroid.MaxCompression:
-		c.Out.Error(errTooLarge)
+		c.Out.Error(CompressionLimitError(errTooLarge, compression))
 	default:
 		h, header := centroid.Empty(compression), make([]byte, centroid.HeaderBytes)
 		h.Encode(header)
@@ -84,4 +87,13 @@ func ParseCompression(arg []byte) (compression int, err reply.Error) {
 	default:
 		return int(n), ""
 	}
+}
+
+// CompressionLimitError returns the error for a compression above centroid.MaxCompression. It adds the limit to
+// allocationErr, unless the digest would take hundreds of gigabytes, so that RedisBloom fails as well.
+func CompressionLimitError(allocationErr reply.Error, compression int) reply.Error {
+	if compression > math.MaxInt32 {
+		return allocationErr
+	}
+	return reply.Error(fmt.Sprintf("%s: compression must be at most %d", allocationErr, centroid.MaxCompression))
 }

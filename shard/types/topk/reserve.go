@@ -1,6 +1,7 @@
 package topk
 
 import (
+	"fmt"
 	"math"
 
 	"github.com/troupedb/troupe/shard/command"
@@ -44,6 +45,8 @@ const (
 	errTooLarge reply.Error = "ERR Insufficient memory to create topk data structure"
 )
 
+var errKLimit = reply.Error(fmt.Sprintf("%s: k must be at most %d", errTooLarge, heavykeeper.MaxK))
+
 // defaults holds the parameters that RedisBloom uses if only k is given.
 var defaults = heavykeeper.Params{Width: 8, Depth: 7, Decay: 0.9}
 
@@ -69,6 +72,8 @@ func reserve(c *engine.Ctx) {
 		c.Out.Error(errDepth)
 	case !decayOK || p.Decay <= 0 || p.Decay > 1:
 		c.Out.Error(errDecay)
+	case p.K > heavykeeper.MaxK:
+		c.Out.Error(errKLimit)
 	case !ok:
 		c.Out.Error(errTooLarge)
 	default:
