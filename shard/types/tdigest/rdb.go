@@ -75,6 +75,9 @@ func readDigest(d *codec.Decoder, digest *centroid.Digest) bool {
 	slices.Sort(means) // Rounding in RedisBloom can take a mean just past the next one.
 	for _, mean := range means {
 		weight := d.ModuleDouble()
+		if weight == 0 { // This remains of an only observation that RedisBloom has saved and loaded.
+			continue
+		}
 		if !(1 <= weight && weight < math.MaxInt64) {
 			return false
 		}
