@@ -2,7 +2,9 @@ package robustness
 
 import (
 	"fmt"
+	"net"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -72,6 +74,18 @@ func fillLargeModules(t *testing.T, addr string) {
 		"JSON.NUMINCRBY doc:large $[4000].n 5|BF.INSERT bloom:large CAPACITY 1000000 ITEMS a b|"+
 		"CF.INSERT cuckoo:large CAPACITY 1000000 ITEMS a b|CMS.INITBYDIM cms:large 90000 3|CMS.INCRBY cms:large a 1")
 }
+
+// fillSingleObservations adds t-digests with one observation, which RedisBloom leaves out when it saves them. It has
+// already lost the first observation of single:reloaded in that way.
+func fillSingleObservations(t *testing.T, addr string) {
+	runLines(t, addr, "TDIGEST.CREATE single:before|TDIGEST.ADD single:before 5|"+
+		"TDIGEST.CREATE single:grown|TDIGEST.ADD single:grown 5")
+	mustDoAt(t, addr, "RESTORE", "single:reloaded", "0", string(mustDoAt(t, addr, "DUMP", "single:before").Text))
+	runLines(t, addr, "TDIGEST.ADD single:reloaded 7")
+}
+
+// singleObservationWrites follows fillSingleObservations.
+const singleObservationWrites = "TDIGEST.CREATE single:during|TDIGEST.ADD single:during -5|TDIGEST.ADD single:grown 7 9"
 
 // moduleReads holds the commands that describe a key of each type.
 var moduleReads = map[string]string{
@@ -156,6 +170,54 @@ func TestMigrationOfModules(t *testing.T) {
 	if infoField(t, server, "master_replid") != id {
 		t.Error("the downstream server needed another full sync")
 	}
+}
+
+// TestSwitchWithModules switches from a server with the real modules, although some of its sketches reply differently.
+func TestSwitchWithModules(t *testing.T) {
+	t.Parallel()
+	for _, rule := range []string{"+psync", "-psync"} {
+		t.Run(rule, func(t *testing.T) {
+			t.Parallel()
+			server := target.StartRedis8WithModules(t, "--repl-diskless-sync-delay", "0").Addr
+			node := startNode(t).Addr
+			runLines(t, server, "CONFIG SET notify-keyspace-events EA|ACL SETUSER importer on >p ~* &* +@all "+rule)
+			writeModules(t, server, moduleValues+"|TOPK.RESERVE top 10")
+			fillSingleObservations(t, server)
+			troupeImport(t, node, 0, "", "redis://importer:p@"+server, "--yes")
+			writeModules(t, server, moduleWrites+"|"+singleObservationWrites)
+			add := []string{"TOPK.ADD", "top"}
+			for i := range 1000 {
+				add = append(add, strconv.Itoa(i*i%101))
+			}
+			mustDoAt(t, server, add...)
+			t.Log(troupeImport(t, node, 0, "are equal", "check"))
+			troupeImport(t, node, 0, "Switched", "switch")
+		})
+	}
+}
+
+// TestMergesGoDownstreamAsRestore replays a node's replication stream on a node that lacks the sources of the merges.
+func TestMergesGoDownstreamAsRestore(t *testing.T) {
+	t.Parallel()
+	node, other := startNode(t).Addr, startNode(t).Addr
+	// The count-min sketch is written in several steps, of which only the last may be sent.
+	runLines(t, node, "CMS.INITBYDIM a 600000 2|CMS.INCRBY a a 5 b 7|CMS.INITBYDIM cms 600000 2|"+
+		"EXPIREAT cms 9000000000|TDIGEST.CREATE b|TDIGEST.ADD b 1 2 3")
+	received := captureReplication(t, node)
+	writeModules(t, node, "MULTI|CMS.MERGE cms 1 a WEIGHTS 2|TDIGEST.MERGE digest 1 b|EXEC|DEL a b")
+	eventually(t, "the stream", func() bool { return strings.Contains(received.String(), "EXEC\r\n") })
+	_, stream, _ := strings.Cut(received.String(), "MULTI\r\n")
+	if n := strings.Count(stream, "RESTORE\r\n$3\r\ncms\r\n"); n != 1 {
+		t.Errorf("the count-min sketch was sent %d times", n)
+	}
+	socket, err := net.Dial("tcp", other)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer socket.Close()
+	fmt.Fprint(socket, "MULTI\r\n", stream)
+	awaitReply(t, other, "2", "EXISTS", "cms", "digest")
+	expectEntries(t, "replay", readModules(t, other), readModules(t, node))
 }
 
 // TestDownstreamLacksModule checks that a server is not left to skip the commands of a module.

@@ -35,12 +35,24 @@ func TestImportOfModules(t *testing.T) {
 	if out := troupeImport(t, node, 0, "top-k lists", "redis://"+addr, "--yes"); strings.Contains(out, "settings") {
 		t.Errorf("equal settings caused a warning:\n%s", out)
 	}
-	troupeImport(t, node, 0, "are equal", "check")
-	expectEntries(t, "live import", readModules(t, node), readModules(t, addr))
+	troupeImport(t, node, 0, "estimates in 1 of", "check") // single:reloaded
+	got, want := readModules(t, node), readModules(t, addr)
+	for _, key := range []string{"single:before", "single:during", "single:reloaded"} { // Redis cannot rank these.
+		delete(got, key)
+		delete(want, key)
+	}
+	expectEntries(t, "live import", got, want)
 	troupeImport(t, node, 0, "", "stop")
 
+	troupeImport(t, node, 0, "", "redis://"+source.listen("TOPK.INCRBY topk a 100"), "--yes")
+	eventually(t, "the extra write", func() bool {
+		return strings.Contains(quoteReply(mustDoAt(t, node, "TOPK.COUNT", "topk", "a")), "109")
+	})
+	troupeImport(t, node, 0, "is a top-k list with other items or counts", "check")
+	troupeImport(t, node, 0, "Switched", "switch")
+
 	// The changes to the cuckoo filter, the sketch and the digest leave their totals as they were.
-	addr = source.listen("JSON.NUMINCRBY doc $.f 0.000001|BF.ADD bloom z|TOPK.ADD topk a|" +
+	addr = source.listen("JSON.NUMINCRBY doc $.f 0.000001|BF.ADD bloom z|DEL topk|TOPK.RESERVE topk 4|" +
 		"DEL cuckoo:default|CF.ADD cuckoo:default z|DEL cms|CMS.INITBYDIM cms 20 3|CMS.INCRBY cms a 7 b 5|" +
 		"TDIGEST.RESET digest|TDIGEST.ADD digest 1 3 40|SET extra 1")
 	runLines(t, node, "CONFIG SET bf-error-rate 0.02")
@@ -88,20 +100,27 @@ func loadRecording(t *testing.T) *recording {
 // recordFullSync writes to a server, and returns the bytes that it sends to a replica meanwhile.
 func recordFullSync(t *testing.T, addr string) string {
 	writeModules(t, addr, moduleValues)
-	socket, err := net.Dial("tcp", addr)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer socket.Close()
-	var received lockedBuffer
-	go func() { _, _ = io.Copy(&received, socket) }()
-	fmt.Fprint(socket, fullSync, "\r\n")
-	eventually(t, "the snapshot", func() bool { return strings.Contains(received.String(), "REDIS") })
-	writeModules(t, addr, moduleWrites)
+	fillSingleObservations(t, addr)
+	received := captureReplication(t, addr)
+	writeModules(t, addr, moduleWrites+"|"+singleObservationWrites)
 	copyFilter(t, addr, "BF", "bloom")
 	runLines(t, addr, "SET last write")
 	eventually(t, "the stream", func() bool { return strings.HasSuffix(received.String(), "write\r\n") })
 	return received.String()
+}
+
+// captureReplication starts a full sync, and waits for the snapshot to begin. The buffer receives all that is sent.
+func captureReplication(t *testing.T, addr string) *lockedBuffer {
+	socket, err := net.Dial("tcp", addr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { socket.Close() })
+	received := &lockedBuffer{}
+	go func() { _, _ = io.Copy(received, socket) }()
+	fmt.Fprint(socket, fullSync, "\r\n")
+	eventually(t, "the snapshot", func() bool { return strings.Contains(received.String(), "REDIS") })
+	return received
 }
 
 func (r *recording) save() {

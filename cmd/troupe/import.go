@@ -79,8 +79,9 @@ func importCommand() *cobra.Command {
 		"Shows the progress of the import. Exits with an error if the import has failed.")
 	add("check", (*importRun).check, "Compare every key with the source",
 		"Reads every key, value and expiry from both the source and the cluster with ordinary read commands, while "+
-			"the source stays online. Exits with an error if any key differs. If the source refuses PSYNC, a key that "+
-			"differs is first copied again.")
+			"the source stays online. Exits with an error if any key differs, but only warns about unavoidable "+
+			"differences, such as the counts of a top-k list. If the source refuses PSYNC, a key that differs is "+
+			"first copied again.")
 	add("switch", (*importRun).switchWrites, "Stop writes on the source and accept them on the cluster",
 		"Pauses writes on the source, waits for the cluster to catch up, and makes the cluster writable. The source "+
 			"keeps its keys, but it and its replicas refuse writes from then on, so that no write is lost there. The "+
@@ -354,11 +355,11 @@ const replayAdvice = `The difference can return if the source's clients use one 
   ZREMRANGEBYLEX, and ZRANGESTORE with BYLEX, if scores are not all equal
   GEOSEARCHSTORE, and GEORADIUS and GEORADIUSBYMEMBER with STORE or STOREDIST, by the rounding of distances
   VADD to a set that was created with REDUCE, by the rounding of vectors
-  TOPK.ADD and TOPK.INCRBY, which are random
   BF.* and CF.*, if the settings bf-* and cf-* differ, and CF.LOADCHUNK, whose data Redis does not replicate
   JSON.NUMINCRBY, JSON.NUMMULTBY and JSON.NUMPOWBY in an array of floats, by rounding
+  JSON.*, with repeated or nested matches, with some filters, or if the command fails partway
   EVAL and EVALSHA, if a source before Redis 7.0 replicates scripts instead of their effects
-Suspend these commands until the switch, or accept the difference in their keys.`
+Suspend these commands until the switch.`
 
 func (r *importRun) check() error {
 	st, err := r.compare("CHECK")
@@ -372,8 +373,8 @@ func (r *importRun) check() error {
 	return nil
 }
 
-// compare starts a check with the given action of TROUPE IMPORT, and waits for it. It returns an error unless all keys
-// are equal.
+// compare starts a check with the given action of TROUPE IMPORT, and waits for it. It returns an error if a difference
+// prevents a switch.
 func (r *importRun) compare(action string) (upstream.Status, error) {
 	if _, err := r.call(action); err != nil {
 		return upstream.Status{}, err
@@ -408,8 +409,18 @@ func (r *importRun) compare(action string) (upstream.Status, error) {
 	case c.Copied > 0:
 		r.printf("Keys that were out of date, and have been copied again or deleted: %s.", formatCount(c.Copied))
 	}
-	r.printf("All %s keys are equal, including values and expiries.", formatCount(st.Check.Keys))
+	r.printPassedCheck(st.Check)
 	return st, nil
+}
+
+func (r *importRun) printPassedCheck(c *upstream.Check) {
+	if c.Tolerated == 0 {
+		r.printf("All %s keys are equal, including values and expiries.", formatCount(c.Keys))
+		return
+	}
+	r.printf("Warning: the estimates in %s of %s keys differ, which does not prevent the switch:\n  %s",
+		formatCount(c.Tolerated), formatCount(c.Keys), strings.Join(c.ToleratedExamples, "\n  "))
+	r.printf("All other keys are equal, including values and expiries.")
 }
 
 // switchWithoutPSYNC runs the final comparison and then the switch.

@@ -385,14 +385,19 @@ func (l *masterLink) waitForOffset(offset int64) error {
 
 // report records a key that differs.
 func (c *checker) report(p probe, difference string) error {
+	if difference == diffTopK || difference == diffLostObservation {
+		if c.result.Tolerated++; c.result.Tolerated <= maxExamples {
+			c.result.ToleratedExamples = append(c.result.ToleratedExamples, c.describeKey(p.key, difference))
+		}
+		return nil
+	}
 	example := difference
 	if p.kind != probeLibraries {
 		if c.differing[p.key] {
 			return nil
 		}
-		keySlot := slot.Of([]byte(p.key))
-		c.differing[p.key], c.slots[keySlot] = true, true
-		example = fmt.Sprintf("%.100q (database %d, slot %d) %s", p.key, c.db, keySlot, difference)
+		c.differing[p.key], c.slots[slot.Of([]byte(p.key))] = true, true
+		example = c.describeKey(p.key, difference)
 	}
 	c.result.Differences++
 	if len(c.result.Examples) < maxExamples {
@@ -402,4 +407,8 @@ func (c *checker) report(p probe, difference string) error {
 		return errTooManyDifferences
 	}
 	return nil
+}
+
+func (c *checker) describeKey(key, difference string) string {
+	return fmt.Sprintf("%.100q (database %d, slot %d) %s", key, c.db, slot.Of([]byte(key)), difference)
 }

@@ -33,8 +33,13 @@ const (
 	diffExpiry      = "has a different expiry"
 	diffFieldExpiry = "has a field with a different expiry"
 	diffUnlisted    = "is a vector set, which can be compared only with Redis 8.4 or later"
-	diffTopK        = "is a top-k list with other items or counts, which can happen by chance"
 	diffLibraries   = "the function libraries differ"
+)
+
+// The differences that an import cannot avoid. A check reports them as warnings, which do not prevent a switch.
+const (
+	diffTopK            = "is a top-k list with other items or counts, because its counters decay at random"
+	diffLostObservation = "is a t-digest with one observation fewer, which the source counts but lost in a reload"
 )
 
 // probeKind identifies what a probe reads.
@@ -166,12 +171,20 @@ func (p probe) difference(sourceReply, localReply []client.Value, relativeTTL bo
 			return diffFieldExpiry
 		}
 	case !p.samePage(sourceReply, localReply):
-		if p.keyType == typeTopK {
-			return diffTopK
-		}
-		return diffValue
+		return p.valueDifference(sourceReply, localReply)
 	}
 	return ""
+}
+
+// valueDifference describes two pages that are known to differ.
+func (p probe) valueDifference(sourceReply, localReply []client.Value) string {
+	switch {
+	case p.keyType == typeTopK && sameTopKParameters(sourceReply[0], localReply[0]):
+		return diffTopK
+	case p.keyType == typeTDigest && hasLostObservation(sourceReply, localReply):
+		return diffLostObservation
+	}
+	return diffValue
 }
 
 func keyDifference(sourceReply, localReply []client.Value, relativeTTL bool, now int64) string {

@@ -158,17 +158,39 @@ func countersIn(payload []byte) []byte {
 
 // sameTopK ignores the order of the items, which is unspecified if their counts are equal.
 func sameTopK(source, local []client.Value) bool {
-	return sameFields(source[0], local[0], "k", "width", "depth") &&
-		replyFloat(replyFields(source[0])["decay"]) == replyFloat(replyFields(local[0])["decay"]) &&
+	return sameTopKParameters(source[0], local[0]) &&
 		maps.EqualFunc(replyFields(source[1]), replyFields(local[1]), sameReply)
+}
+
+// sameTopKParameters compares two replies to TOPK.INFO.
+func sameTopKParameters(source, local client.Value) bool {
+	return sameFields(source, local, "k", "width", "depth") &&
+		replyFloat(replyFields(source)["decay"]) == replyFloat(replyFields(local)["decay"])
 }
 
 // sameTDigest compares what compression leaves unchanged. The centroids can differ, because Redis compresses a digest
 // whenever a client reads it, and does not replicate that.
 func sameTDigest(source, local []client.Value) bool {
+	return observations(source[0]) == observations(local[0]) && sameDistribution(source, local)
+}
+
+// hasLostObservation reports whether two t-digests differ only in that the source counts one more observation. If
+// RedisBloom saves and loads a digest with one observation, it loses the centroid but keeps the count.
+func hasLostObservation(source, local []client.Value) bool {
+	return observations(source[0]) == observations(local[0])+1 && sameDistribution(source, local)
+}
+
+// observations returns the count in a reply to TDIGEST.INFO.
+func observations(info client.Value) int64 { return replyInt(replyFields(info)["Observations"]) }
+
+// sameDistribution compares the compression, the extremes and the mean of two t-digests.
+func sameDistribution(source, local []client.Value) bool {
 	low, high, mean := replyFloat(source[1]), replyFloat(source[2]), replyFloat(source[3])
+	if observations(source[0]) == 1 { // RedisBloom reports NaN as the mean of one observation.
+		mean = low
+	}
 	// An empty digest replies with NaN, which cmp.Compare considers equal to itself.
-	return sameFields(source[0], local[0], "Compression", "Observations") &&
+	return sameFields(source[0], local[0], "Compression") &&
 		cmp.Compare(low, replyFloat(local[1])) == 0 && cmp.Compare(high, replyFloat(local[2])) == 0 &&
 		(sameReply(source[3], local[3]) || math.Abs(mean-replyFloat(local[3])) <= meanTolerance*max(-low, high))
 }

@@ -1,6 +1,7 @@
 package upstream
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/troupedb/troupe/gateway/client"
@@ -28,6 +29,39 @@ func TestSameDocument(t *testing.T) {
 		source, local := []client.Value{{Text: []byte(c.source)}}, []client.Value{{Text: []byte(c.local)}}
 		if got := sameDocument(source, local); got != c.want {
 			t.Errorf("%s and %s: got %v", c.source, c.local, got)
+		}
+	}
+}
+
+// parseReplies parses replies that are separated by bars. Each can be read as a string or as an array of its words.
+func parseReplies(text string) (replies []client.Value) {
+	for part := range strings.SplitSeq(text, "|") {
+		v := client.Value{Text: []byte(part)}
+		for word := range strings.FieldsSeq(part) {
+			v.Elems = append(v.Elems, client.Value{Text: []byte(word)})
+		}
+		replies = append(replies, v)
+	}
+	return replies
+}
+
+func TestSketchDifferences(t *testing.T) {
+	for _, c := range []struct{ keyType, source, local, want string }{
+		{typeTDigest, "Observations 1|5|5|nan", "Observations 1|5|5|5", ""},
+		{typeTDigest, "Observations 1|5|5|nan", "Observations 1|5|5|0", diffValue},
+		{typeTDigest, "Observations 1|5|5|nan", "Observations 1|6|6|6", diffValue},
+		{typeTDigest, "Observations 1|5|5|nan", "Observations 0|nan|nan|nan", diffValue},
+		{typeTDigest, "Observations 3|5|9|8", "Observations 2|5|9|8", diffLostObservation},
+		{typeTDigest, "Observations 3|5|9|8", "Observations 2|5|9|7", diffValue},
+		{typeTDigest, "Observations 4|5|9|8", "Observations 2|5|9|8", diffValue},
+		{typeTopK, "k 2|a 1 b 1", "k 2|b 1 a 1", ""},
+		{typeTopK, "k 2|a 1 b 1", "k 2|a 2 c 1", diffTopK},
+		{typeTopK, "k 2|a 1", "k 3|a 1", diffValue},
+		{typeTopK, "decay 0.9|a 1", "decay 0.8|a 2", diffValue},
+	} {
+		p := probe{kind: probeModule, keyType: c.keyType}
+		if got := p.difference(parseReplies(c.source), parseReplies(c.local), false, 0); got != c.want {
+			t.Errorf("%s and %s: got %q, want %q", c.source, c.local, got, c.want)
 		}
 	}
 }

@@ -90,6 +90,10 @@ type Check struct {
 	Slots       int      `json:"slots"`             // slots with differing keys
 	Partial     bool     `json:"partial,omitempty"` // the check stopped early, because too many keys differ
 	Examples    []string `json:"examples,omitempty"`
+	// Tolerated counts the keys whose difference an import cannot avoid. They are not included in Differences, and do
+	// not prevent a switch.
+	Tolerated         int64    `json:"tolerated,omitempty"`
+	ToleratedExamples []string `json:"tolerated_examples,omitempty"`
 }
 
 // Stats returns the progress of the import, or nil if there is none.
