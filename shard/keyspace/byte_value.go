@@ -93,9 +93,25 @@ func (v *ByteValue) Resize(n int) {
 
 // addUndo saves the bytes that start at the given offset, if there is a journal.
 func (v *ByteValue) addUndo(kind undoKind, offset int, saved []byte) {
-	if j, k := v.ks.journal, v.key; j != nil {
-		j.add(undoEntry{kind: kind, hash: k.Hash, slot: k.Slot, db: k.DB, clock: uint32(offset)}, k.Name, saved)
+	ks, k, j := v.ks, v.key, v.ks.journal
+	if j == nil {
+		return
 	}
+	j.editedBytes += len(k.Name) + len(saved)
+	if len(saved) >= largeUndo {
+		separate := &Journal{}
+		ks.AddUndo(func() { ks.restoreBytes(&separate.undo[0], separate) })
+		j = separate
+	}
+	j.add(undoEntry{kind: kind, hash: k.Hash, slot: k.Slot, db: k.DB, clock: uint32(offset)}, k.Name, saved)
+}
+
+// JournaledEditBytes returns the memory that the current journal, if any, holds to undo edits of byte values.
+func (ks *Keyspace) JournaledEditBytes() int {
+	if ks.journal == nil {
+		return 0
+	}
+	return ks.journal.editedBytes
 }
 
 // restoreBytes applies an entry that addUndo has made.
@@ -112,13 +128,14 @@ func (ks *Keyspace) restoreBytes(u *undoEntry, j *Journal) {
 // zeroBlockBytes is the unit in which putSparse leaves out zeros.
 const zeroBlockBytes = 64
 
-// putSparse is like put for a byte value. It leaves out the zeros, of which a new value mostly consists.
+// putSparse is like put for a byte value. It leaves out the zeros, of which a new value mostly consists. No part
+// but the last is shorter than the key, because applying a part can copy the key.
 func (w *writer) putSparse(k *Key, ref data.Ref) {
 	val := w.ks.Arena.Val(ref)
 	w.open(k, ref, 1)
 	w.resize(len(val))
 	for from := skipBlocks(val, 0, true); from < len(val); {
-		to := skipBlocks(val, from, false)
+		to := skipBlocks(val, min(from+len(k.Name), len(val)), false)
 		w.ops = AppendBytes(w.ops, from, val[from:to])
 		from = skipBlocks(val, to, true)
 	}

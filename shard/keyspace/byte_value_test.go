@@ -134,3 +134,37 @@ func TestForgedByteValuesInArchive(t *testing.T) {
 		}
 	}
 }
+
+func TestLongKeyIsNotCopiedForEachPartOfByteValue(t *testing.T) {
+	const size = 1 << 20
+	ks, k := keyspaceAndKey(t)
+	replica, _ := keyspaceAndKey(t)
+	ks.Key(k, 0, make([]byte, 10_000))
+	log := NewRecorder(ks)
+	v := ks.PutByteValue(k, 0, bytesKind, size, 0)
+	for at := 0; at < size; at += 4 * zeroBlockBytes {
+		v.Edit(at, at+1)[0] = 1
+	}
+	replica.SetJournal(&Journal{})
+	mustApply(t, replica, log.Drain())
+	mustEqual(t, "replica", ks, replica)
+	if n := replica.JournaledEditBytes(); n > 3*size {
+		t.Errorf("the journal holds %d bytes", n)
+	}
+}
+
+func TestLargeEditsAreJournaledSeparately(t *testing.T) {
+	ks, k := keyspaceAndKey(t)
+	v := ks.PutByteValue(k, 0, bytesKind, largeUndo, 0)
+	var j Journal
+	ks.SetJournal(&j)
+	v.Edit(0, largeUndo)[0] = 1
+	v.Resize(0)
+	if n := ks.JournaledEditBytes(); len(j.bytes) > 0 || n < 2*largeUndo {
+		t.Errorf("%d of %d bytes are in the shared buffer", len(j.bytes), n)
+	}
+	ks.Rollback(&j)
+	if !bytes.Equal(ks.Arena.Val(ks.lookup(k)), make([]byte, largeUndo)) || ks.JournaledEditBytes() != 0 {
+		t.Error("the rollback is incomplete")
+	}
+}

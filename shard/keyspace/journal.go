@@ -13,6 +13,7 @@ type Journal struct {
 	replaced    []garbage
 	shared      []data.SharedValue // previous contents of large strings
 	lastInserts *insertRun         // the most recent insertRun, or nil
+	editedBytes int                // see JournaledEditBytes
 	// created is the most recent large value created under this journal. Changes to its elements need no entries,
 	// because rolling back its key removes the whole value.
 	created Object
@@ -110,7 +111,7 @@ func (j *Journal) clear() {
 	for _, v := range j.shared {
 		v.Release()
 	}
-	j.created, j.shared = nil, nil
+	j.created, j.shared, j.editedBytes = nil, nil, 0
 	if cap(j.undo) > maxReusedEntries || cap(j.bytes) > maxReusedBytes {
 		*j = Journal{}
 		return

@@ -231,3 +231,20 @@ func TestSlowCommandsLeaveTheEventLoop(t *testing.T) {
 		}
 	}
 }
+
+func TestLongKeyIsNotJournaledForEachEdit(t *testing.T) {
+	key := strings.Repeat("k", 20_000)
+	bloom, cuckoo := newHarness(t), newHarness(t)
+	raw(bloom, "BF.RESERVE", key, "1e-300", "2000")
+	raw(cuckoo, "CF.INSERT", key, "CAPACITY", "65536", "ITEMS", "a", "a", "a", "a", "a")
+	cuckoo.Expect("CF.LOADCHUNK "+key+" 70000 "+strings.Repeat("x", 2000), "+OK")
+	for h, args := range map[*enginetest.Harness][]string{
+		bloom: withItems("BF.MADD "+key, 3), cuckoo: {"CF.COMPACT", key},
+	} {
+		h.Journal = &keyspace.Journal{}
+		raw(h, args...)
+		if n := h.Journal.Len(); n == 0 || n > 30 {
+			t.Errorf("%s makes %d journal entries", args[0], n)
+		}
+	}
+}
