@@ -56,6 +56,8 @@ func TestRefusedRequestsChangeNothing(t *testing.T) {
 	h.Do("CMS.INITBYDIM deep 1 100000")
 	h.Do("TOPK.RESERVE long 40000")
 	h.Do("TOPK.RESERVE slow 1 1 100 0.999999")
+	longKey := strings.Repeat("k", 200_000)
+	h.Do("TOPK.RESERVE " + longKey + " 1000")
 	h.Config.MaxMemory = 1
 	before, name := h.Snapshot(), strings.Repeat("x", 1<<20)
 	for _, c := range []struct{ line, want string }{
@@ -68,6 +70,7 @@ func TestRefusedRequestsChangeNothing(t *testing.T) {
 		{"TOPK.RESERVE k 1 4294967295 4294967295 1", tooLarge},
 		{"TOPK.QUERY long" + strings.Repeat(" a", 20000), tooMuchWork},
 		{"TOPK.INCRBY slow a 100000 b 100000", tooMuchWork},
+		{"TOPK.ADD " + longKey + strings.Repeat(" a", 1000), tooMuchWork},
 		{"TOPK.INCRBY slow a 1 b -1", "*2 -TopK: increment"},
 		{"TOPK.ADD slow a " + name, "would exceed"},
 		{"TDIGEST.CREATE k COMPRESSION 20000", "allocation failed"},

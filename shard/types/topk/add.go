@@ -59,6 +59,10 @@ const (
 // decayWork is the work of lowering a bucket's count once.
 const decayWork = 4
 
+// Any item can extend the list, for which the journal and the log copy the key. Each byte of the key beyond
+// freeKeyBytes therefore counts as work for each item.
+const freeKeyBytes = 256
+
 func add(c *engine.Ctx) { addItems(c, 1) }
 
 func incrby(c *engine.Ctx) {
@@ -108,6 +112,7 @@ func checkItems(c *engine.Ctx, val []byte, argsPerItem int) bool {
 		}
 		decays := int(p.Depth) * (p.MaxDecays(increment) - 1) // The first decay is part of the lookup.
 		work += lookupWork(p, item[0]) + min(max(decays, 0)*decayWork, sketch.MaxWork)
+		work += max(len(c.Key.Name)-freeKeyBytes, 0)
 		size += heavykeeper.MaxGrowth(item[0])
 	}
 	return bytevalue.Check(c, len(val), uint64(size), errFull) && sketch.MayWrite(c, work)

@@ -79,8 +79,7 @@ func readRDB(d *codec.Decoder) []byte {
 func readItems(d *codec.Decoder, val, heap []byte) []byte {
 	for i := range len(heap) / structBytes {
 		name, terminated := bytes.CutSuffix(d.ModuleText(), noName)
-		size := len(val) + len(name)
-		if !terminated || size >= keyspace.MaxByteValue || !d.CheckFits(size) {
+		if !terminated || !d.CheckFits(len(val)+len(name)) {
 			d.Fail("invalid name in a top-k list")
 			return nil
 		}
@@ -92,6 +91,9 @@ func readItems(d *codec.Decoder, val, heap []byte) []byte {
 		}
 		if len(name) > 0 || item.Fingerprint != 0 {
 			val = heavykeeper.AppendItem(val, i, item)
+		}
+		if len(val) > keyspace.MaxByteValue {
+			return nil
 		}
 	}
 	return val
