@@ -36,13 +36,14 @@ func loadchunk(c *engine.Ctx) {
 	}
 }
 
-// loadHeader creates a filter whose slots are empty.
+// loadHeader creates a filter whose slots are empty. It ignores cf-max-expansions, because one insertion of many items
+// can grow a filter beyond that. Both are as in RedisBloom.
 func loadHeader(c *engine.Ctx, header chain) {
 	switch size, ok := header.validSize(); {
 	case !filter.RequireMissing(c, Kind):
 	case len(header) != headerBytes:
 		c.Out.Error("Invalid header")
-	case !ok, int64(header.tableCount()) > c.Cfg.Cuckoo.MaxTables && !c.Cfg.HasUpstream():
+	case !ok:
 		c.Out.Error(errBadHeader)
 	default:
 		if v, ok := bytevalue.Create(c, Kind, uint64(size), errBadHeader); ok {

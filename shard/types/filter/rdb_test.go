@@ -2,6 +2,7 @@ package filter_test
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"slices"
 	"testing"
@@ -71,6 +72,29 @@ func TestLargeFiltersAreCopiedInPieces(t *testing.T) {
 	}
 }
 
+// TestExtremeFiltersCanBeLoaded also covers a filter that one command has grown beyond cf-max-expansions.
+func TestExtremeFiltersCanBeLoaded(t *testing.T) {
+	for create, add := range map[string]string{
+		"CF.RESERVE k 2 BUCKETSIZE 1 MAXITERATIONS 1":                     "CF.INSERT k ITEMS",
+		"CF.RESERVE k 510 BUCKETSIZE 255 MAXITERATIONS 65535 EXPANSION 2": "CF.INSERT k ITEMS",
+		"BF.RESERVE k 0.99 1 EXPANSION 1":                                 "BF.MADD k",
+		"BF.RESERVE k 1e-307 1 EXPANSION 1":                               "BF.MADD k",
+	} {
+		h, loaded := newHarness(t), newHarness(t)
+		log := keyspace.NewRecorder(h.Engine.KS)
+		h.Expect(create, "+OK")
+		raw(h, withItems(add, 1500)...)
+		archive := keyspace.NewArchiveImport(loaded.Engine.KS, makers, 1<<30)
+		err := errors.Join(archive.Apply(log.Drain()), archive.FinishArchived(), restore(t, loaded, "r", dump(h, "k")))
+		if err != nil {
+			t.Fatalf("%s: %v", create, err)
+		}
+		if want := value(h, "k"); !bytes.Equal(value(loaded, "k"), want) || !bytes.Equal(value(loaded, "r"), want) {
+			t.Errorf("%s: a copy differs", create)
+		}
+	}
+}
+
 // exercise runs random commands, which must leave both filters valid.
 func exercise(t testing.TB, h *enginetest.Harness, seed uint64) {
 	h.Config.MaxBulkLen = 1 << 16
@@ -128,4 +152,15 @@ func FuzzChunks(f *testing.F) {
 			}
 		}
 	})
+}
+
+func TestHeaderWithManyTablesCanBeLoaded(t *testing.T) {
+	h := newHarness(t)
+	h.Do("CF.RESERVE c 2 BUCKETSIZE 1 MAXITERATIONS 1")
+	raw(h, withItems("CF.INSERT c ITEMS", 200)...)
+	h.Expect("CF.ADD c x", "-Maximum expansions reached")
+	position, header := scandump(h, "c", "0")
+	if got := raw(h, "CF.LOADCHUNK", "copy", position, header); got != "+OK\r\n" {
+		t.Error(got)
+	}
 }
