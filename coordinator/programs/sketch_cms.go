@@ -9,6 +9,7 @@ import (
 	"github.com/troupedb/troupe/shard/data/num"
 	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/types/cms"
+	"github.com/troupedb/troupe/shard/types/sketch"
 )
 
 var cmsMergeSpec = command.Spec{
@@ -45,12 +46,8 @@ const (
 	errCMSOverflow    reply.Error = "CMS: MERGE overflow"
 )
 
-const (
-	// countersPerElementCost is the number of counters that can be summed in the time it takes to store a set element.
-	countersPerElementCost = 32
-	// maxRepeatedCounters limits the counters of the sources that CMS.MERGE names more than once.
-	maxRepeatedCounters = 1 << 28
-)
+// countersPerElementCost is the number of counters that can be merged in the time it takes to store a set element.
+const countersPerElementCost = 16
 
 // cmsTerm is a source of CMS.MERGE and its weight.
 type cmsTerm struct {
@@ -58,7 +55,6 @@ type cmsTerm struct {
 	weight int64
 }
 
-// cmsMerge stores nothing until the result is complete, because the last counter may still overflow.
 func cmsMerge(t *saga.Tx) reply.Error {
 	keys, weights, syntaxErr := parseCMSMerge(t.Args)
 	dst, sources := openSketches(t, keys, cms.Kind, cms.ErrNoKey)
@@ -69,18 +65,15 @@ func cmsMerge(t *saga.Tx) reply.Error {
 	if err != "" {
 		return err
 	}
-	counters := (dst.size - countmin.HeaderBytes) / countmin.CounterBytes
-	if (len(keys)-len(distinctKeys(keys)))*counters > maxRepeatedCounters {
-		return errRepeatedInputs
-	}
-	t.Mode().RestartIfLarge(len(terms) * counters / countersPerElementCost)
-	result := newLargeString(dst.size)
-	defer result.release()
-	if !sumTotals(result.bytes, terms) || !sumCounters(t, result.bytes, terms) {
+	header, totalOK := sumTotals(terms)
+	terms, weightsOK := combineRepeats(terms)
+	if !totalOK || !weightsOK {
 		return errCMSOverflow
 	}
-	writeSketch(t, dst.key, result.bytes)
-	return ""
+	t.Mode().RestartIfLarge(len(terms) * dst.size / countmin.CounterBytes / countersPerElementCost)
+	step := min(max(t.Env().Chunks.BytesPerStep, len(header)), dst.size) / countmin.CounterBytes
+	sum := cmsSum{header, terms, make(countmin.Sums, step), make([]byte, step*countmin.CounterBytes)}
+	return sum.store(t, dst)
 }
 
 // parseCMSMerge returns the source keys, and their weights if there are any.
@@ -123,34 +116,83 @@ func cmsTerms(dst countmin.Sketch, sources []*storedSketch, weights [][]byte) ([
 	return terms, ""
 }
 
-// sumTotals writes the header of the result. It returns false if the total is out of range.
-func sumTotals(result []byte, terms []cmsTerm) bool {
+// sumTotals returns the header of the result. ok is false if the total is out of range.
+func sumTotals(terms []cmsTerm) (header []byte, ok bool) {
 	var total countmin.Sum
 	for _, term := range terms {
 		if !total.Add(countmin.Sketch(term.head).Total(), term.weight) {
-			return false
+			return nil, false
 		}
 	}
 	first := countmin.Sketch(terms[0].head)
-	copy(result, countmin.Header(first.Width(), first.Depth(), uint64(total)))
-	return total >= 0
+	return countmin.Header(first.Width(), first.Depth(), uint64(total)), total >= 0
 }
 
-// sumCounters writes the counters of the result, one chunk at a time. It returns false if a counter is out of range.
-func sumCounters(t *saga.Tx, result []byte, terms []cmsTerm) bool {
-	sums := make(countmin.Sums, min(t.Env().Chunks.BytesPerStep, len(result))/countmin.CounterBytes)
-	for from, to := countmin.HeaderBytes, 0; from < len(result); from = to {
-		to = min(from+len(sums)*countmin.CounterBytes, len(result))
-		sums = sums[:(to-from)/countmin.CounterBytes]
-		clear(sums)
-		for _, term := range terms {
-			if !sums.Add(term.chunk(t, from, to), term.weight) {
-				return false
-			}
+// combineRepeats returns one term for each source, with the sum of its weights. ok is false if such a sum overflows.
+func combineRepeats(terms []cmsTerm) (combined []cmsTerm, ok bool) {
+	positions := map[*storedSketch]int{}
+	for _, term := range terms {
+		i, repeated := positions[term.storedSketch]
+		if !repeated {
+			positions[term.storedSketch] = len(combined)
+			combined = append(combined, term)
+			continue
 		}
-		if !sums.Encode(result[from:]) {
-			return false
+		weight := countmin.Sum(combined[i].weight)
+		if !weight.Add(1, term.weight) {
+			return nil, false
+		}
+		combined[i].weight = int64(weight)
+	}
+	return combined, true
+}
+
+// cmsSum computes the result of CMS.MERGE in the memory for one chunk.
+type cmsSum struct {
+	header []byte
+	terms  []cmsTerm
+	sums   countmin.Sums
+	buffer []byte
+}
+
+// chunk returns the part of the result that starts at offset from, or nil if one of its counters is out of range. The
+// slice is valid until the next call.
+func (s *cmsSum) chunk(t *saga.Tx, from int) []byte {
+	to := min(from+len(s.buffer), s.terms[0].size)
+	start := from // of the counters
+	if from == 0 {
+		start = copy(s.buffer, s.header)
+	}
+	sums := s.sums[:(to-start)/countmin.CounterBytes]
+	clear(sums)
+	for _, term := range s.terms {
+		if !sums.Add(term.chunk(t, start, to), term.weight) {
+			return nil
 		}
 	}
-	return true
+	if !sums.Encode(s.buffer[start-from:]) {
+		return nil
+	}
+	return s.buffer[:to-from]
+}
+
+// store overwrites dst, which may be a source. An overflow must change nothing, so store checks all chunks before it
+// writes any. It does that backward, which leaves the first chunk ready, and then computes the others again.
+func (s *cmsSum) store(t *saga.Tx, dst *storedSketch) reply.Error {
+	step := len(s.buffer)
+	for from := (dst.size - 1) / step * step; from >= 0; from -= step {
+		if s.chunk(t, from) == nil {
+			return errCMSOverflow
+		}
+	}
+	resp := runTransient(t, sketch.OverwriteStep, nil, dst.key, zero, s.buffer, intArg(dst.size-step))
+	if len(resp) > 0 {
+		refusal, _ := reply.Parse(resp)
+		return reply.Error(refusal.Bulk)
+	}
+	for from := step; from < dst.size; from += step {
+		chunk := s.chunk(t, from)
+		storeChunk(t, t.DB, sketch.WriteStep, nil, dst.key, intArg(from), chunk, intArg(dst.size-from-len(chunk)))
+	}
+	return ""
 }

@@ -2,6 +2,7 @@ package programs
 
 import (
 	"cmp"
+	"iter"
 	"slices"
 
 	"github.com/troupedb/troupe/coordinator/saga"
@@ -120,13 +121,37 @@ func mergeDigests(t *saga.Tx, sources []*storedSketch, compression int) (*centro
 		return nil, sketch.ErrTooMuchWork
 	}
 	t.Mode().RestartIfLarge(sorted)
-	result, decoded := &centroid.Digest{Header: centroid.Empty(compression)}, &centroid.Digest{}
-	for _, source := range sources {
-		h := centroid.DecodeHeader(source.head)
-		decoded.Decode(source.prefix(t, h.UsedBytes()))
-		if !result.Merge(decoded) {
+	result := &centroid.Digest{Header: centroid.Empty(compression)}
+	for source := range readDigests(t, sources) {
+		if !result.Merge(source) {
 			return nil, tdigest.ErrOverflow
 		}
 	}
 	return result, ""
+}
+
+// readDigests yields each source in compressed form. It reads and sorts a repeated source only once.
+func readDigests(t *saga.Tx, sources []*storedSketch) iter.Seq[*centroid.Digest] {
+	return func(yield func(*centroid.Digest) bool) {
+		uses, repeated := map[*storedSketch]int{}, map[*storedSketch]*centroid.Digest{}
+		for _, source := range sources {
+			uses[source]++
+		}
+		var scratch centroid.Digest
+		for _, source := range sources {
+			d := repeated[source]
+			if d == nil {
+				h := centroid.DecodeHeader(source.head)
+				d = &scratch
+				d.Decode(source.prefix(t, h.UsedBytes()))
+				d.Compress()
+				if uses[source] > 1 {
+					repeated[source] = &centroid.Digest{Header: d.Header, Centroids: slices.Clone(d.Centroids)}
+				}
+			}
+			if !yield(d) {
+				return
+			}
+		}
+	}
 }

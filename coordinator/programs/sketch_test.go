@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/types/sketch"
 	"github.com/troupedb/troupe/shard/types/tdigest"
 )
@@ -77,11 +78,48 @@ func TestSketchMergesAreAtomic(t *testing.T) {
 
 func TestCostlySketchMergesAreRefused(t *testing.T) {
 	n := newSketchNode(t, testChunk)
-	n.do("CMS.INITBYDIM wide 100000 1")
-	n.expect("CMS.MERGE wide 5000"+strings.Repeat(" wide", 5000), "-"+string(errRepeatedInputs))
 	n.expect("TDIGEST.MERGE c 5000"+strings.Repeat(" d", 5000)+" COMPRESSION 80000", "-"+string(sketch.ErrTooMuchWork))
 	n.expect("TDIGEST.MERGE c 1 d COMPRESSION 80001",
 		"-"+string(tdigest.ErrResultTooLarge)+": compression must be at most 80000")
 	n.config.MaxBulkLen = 1 << 20
 	n.expect("TDIGEST.MERGE c 1 d COMPRESSION 80000", "-"+string(tdigest.ErrResultTooLarge))
+}
+
+func TestRepeatedSketchesNeedNoMoreReads(t *testing.T) {
+	for command, source := range map[string]string{"CMS.MERGE a ": " b", "TDIGEST.MERGE c ": " d"} {
+		rounds := func(repeats int) (count int) {
+			n := newSketchNode(t, 70)
+			n.failRound = func(*engine.SagaRequest) bool {
+				count++
+				return false
+			}
+			if got := n.doIn("remote", fmt.Sprint(command, repeats, strings.Repeat(source, repeats))); got != "+OK" {
+				t.Fatal(got)
+			}
+			return count
+		}
+		if once, often := rounds(1), rounds(200); often > 3*once { // A digest of more observations is longer.
+			t.Errorf("%stakes %d rounds for one source, and %d if it is repeated", command, once, often)
+		}
+	}
+}
+
+func TestCountMinMergeAddsWeightsOfRepeatedSource(t *testing.T) {
+	n := newLargeNode(t)
+	n.do("CMS.INITBYDIM k 100000 1")
+	n.do("CMS.INCRBY k x 1")
+	n.expect("CMS.MERGE k 5000"+strings.Repeat(" k", 5000), "+OK")
+	n.expect("CMS.MERGE k 2 k k WEIGHTS -1 3", "+OK")
+	n.expect("CMS.QUERY k x", "*1 :10000")
+}
+
+func TestCountMinMergeNeedsMemoryForUndoing(t *testing.T) {
+	n := newLargeNode(t)
+	n.do("CMS.INITBYDIM k 3000000 1")
+	n.do("CMS.INCRBY k x 1")
+	n.config.MaxMemory = 1
+	if got := n.doIn("remote", "CMS.MERGE k 2 k k"); got != "-"+string(reply.ErrOOM) {
+		t.Errorf("got %s, want OOM", got)
+	}
+	n.expect("CMS.QUERY k x", "*1 :1")
 }

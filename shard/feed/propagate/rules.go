@@ -84,14 +84,15 @@ var rules = map[string]rule{
 	"~lrotate":      {emit: func(c *call) { c.emit("LMOVE", c.args[1:4]...) }},
 
 	// These steps build a large value incrementally. Sending the whole value after each one would take quadratic time.
-	"~lextend":     {emit: func(c *call) { c.emit("RPUSH", argbuf.Packed(c.args[2]).Args()...) }},
-	"~sextend":     {emit: extendSet},
-	"~zextend":     {emit: extendSortedSet},
-	"~importchunk": {emit: afterImportChunk, always: true},
-	"~putchunk":    {emit: afterStringChunk},
-	"~putpinned":   {emit: afterStringChunk},
-	"~sketchwrite": {emit: afterSketchChunk},
-	"~load":        {emit: afterLoad, always: true},
+	"~lextend":         {emit: func(c *call) { c.emit("RPUSH", argbuf.Packed(c.args[2]).Args()...) }},
+	"~sextend":         {emit: extendSet},
+	"~zextend":         {emit: extendSortedSet},
+	"~importchunk":     {emit: afterImportChunk, always: true},
+	"~putchunk":        {emit: afterStringChunk},
+	"~putpinned":       {emit: afterStringChunk},
+	"~sketchwrite":     {emit: afterSketchChunk},
+	"~sketchoverwrite": {emit: afterSketchChunk},
+	"~load":            {emit: afterLoad, always: true},
 }
 
 // renamedTo returns an emit function that propagates a command under another name, keeping its first n arguments.

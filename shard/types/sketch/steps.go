@@ -16,12 +16,16 @@ const (
 	// WriteStep has the arguments key, offset, bytes and the number of bytes that later steps will write. It overwrites
 	// a part of a value that the saga has opened or created, and writes no reply.
 	WriteStep = "~sketchwrite"
+	// OverwriteStep takes the place of the first WriteStep for a value that the saga has not created. If there is no
+	// memory to undo all of the writes, it changes nothing and replies with OOM.
+	OverwriteStep = "~sketchoverwrite"
 )
 
 // Commands lists the steps.
 var Commands = []engine.Command{
 	{Spec: &openStepSpec, Run: openStep},
 	{Spec: &writeStepSpec, Run: writeStep},
+	{Spec: &overwriteStepSpec, Run: overwriteStep},
 }
 
 var openStepSpec = command.Spec{
@@ -56,6 +60,21 @@ func writeStep(c *engine.Ctx) {
 		c.StageChanges()
 	} else {
 		bytevalue.Changed(c)
+	}
+}
+
+var overwriteStepSpec = command.Spec{
+	Name: OverwriteStep, Number: 840, Group: command.GroupModule, Module: command.BloomModule, Arity: 5,
+	Flags: command.Write | command.DenyOOM | command.Module | command.Internal,
+	Keys:  WriteKey, Route: command.RouteSingle,
+}
+
+// uncheckedUndoBytes is the amount that the merges of one transaction may overwrite without checking maxmemory.
+const uncheckedUndoBytes = 1 << 20
+
+func overwriteStep(c *engine.Ctx) {
+	if n := c.KS.JournaledEditBytes() + len(c.Args[3]) + intArg(c, 4); n <= uncheckedUndoBytes || c.MayPad(n) {
+		writeStep(c)
 	}
 }
 
