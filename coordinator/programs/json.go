@@ -1,6 +1,8 @@
 package programs
 
 import (
+	"slices"
+
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/reply"
@@ -94,7 +96,7 @@ var jsonMsetSpec = command.Spec{
 	ACL:        json.WriteCategories,
 	Keys: []command.KeySpec{{
 		Access: command.RW | command.Access | command.Update, Begin: command.Begin{Index: 1},
-		Find: command.Find{Last: -1, Step: jsonMsetWidth},
+		Find: command.Find{Last: -1, Step: json.MsetWidth},
 	}},
 	Route: command.RouteSaga,
 	Args: []command.Arg{
@@ -106,36 +108,33 @@ var jsonMsetSpec = command.Spec{
 	},
 }
 
-// jsonMsetWidth is the number of arguments for each value of JSON.MSET.
-const jsonMsetWidth = 3
-
-// jsonMset checks all values against the documents as they are, and only then sets them in order. As in RedisJSON, a
-// value is skipped if an earlier one has created or removed its place.
+// jsonMset checks all values against the documents as they are, and only then sets them, with one step for each key.
 func jsonMset(t *saga.Tx) {
-	if (len(t.Args)-1)%jsonMsetWidth != 0 {
+	if (len(t.Args)-1)%json.MsetWidth != 0 {
 		t.Out.Error(reply.WrongArity(t.Cmd.FullName))
 		return
 	}
-	checks := t.Steps(len(t.Args) / jsonMsetWidth)
+	checks := t.Steps(len(t.Args) / json.MsetWidth)
 	for i := range checks {
 		s := &checks[i]
-		s.Cmd, s.Args, s.Key = t.Find(json.CheckStep), t.Args[i*jsonMsetWidth:][:1+jsonMsetWidth], 1
+		s.Cmd, s.Args, s.Key = t.Find(json.CheckStep), t.Args[i*json.MsetWidth:][:1+json.MsetWidth], 1
 	}
 	t.Do(checks)
 	if replyWithFirstError(t, checks) {
 		return
 	}
-	sets := make([]saga.Step, 0, len(checks))
+	sets, stepOf := make([]saga.Step, 0, len(checks)), map[string]int{}
 	for _, check := range checks {
-		condition, _ := reply.Parse(check.Reply)
-		if condition.Null() {
-			continue
+		key := check.Args[1]
+		outcome, _ := reply.Parse(check.Reply)
+		switch i, hasStep := stepOf[string(key)]; {
+		case outcome.Null():
+		case hasStep:
+			sets[i].Args = append(sets[i].Args, check.Args[1:]...)
+		default:
+			stepOf[string(key)] = len(sets)
+			sets = append(sets, saga.Step{Cmd: t.Find(json.SetStep), Args: slices.Clip(check.Args), Key: 1})
 		}
-		args := check.Args
-		if len(condition.Bulk) > 0 {
-			args = t.StepArgs(nil, args[1], args[2], args[3], condition.Bulk)
-		}
-		sets = append(sets, saga.Step{Cmd: t.Find(json.SetStep), Args: args, Key: 1})
 	}
 	t.Do(sets)
 	for i := range sets {

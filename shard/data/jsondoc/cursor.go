@@ -88,6 +88,11 @@ func (c *Cursor) seekLeaf(index int) bool {
 	return true
 }
 
+// seekOffset moves c to the start of the leaf that contains an offset.
+func (c *Cursor) seekOffset(offset uint32) {
+	c.seek(func(r run) bool { return offset < r.offset+r.size() })
+}
+
 // seek moves c to the start of the first leaf that extends beyond some position. There must be such a leaf.
 func (c *Cursor) seek(extendsBeyond func(run) bool) {
 	r := run{reference: c.tree[:], pages: c.Value.pages, offset: c.start}

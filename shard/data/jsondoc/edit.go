@@ -246,10 +246,7 @@ func lastOf(v Value, targets []Value) Value {
 	var last Cursor
 	var within []Value
 	for c := v.Children(); len(targets) > 0 && c.Next(); {
-		n := 0
-		for n < len(targets) && c.Value.Contains(targets[n]) {
-			n++
-		}
+		n := countWithin(c.Value, targets)
 		if n > 0 && (within == nil || c.isObject && compareNames(c.Name, last.Name) > 0) {
 			last, within = c, targets[:n]
 		}

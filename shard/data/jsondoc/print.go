@@ -146,7 +146,7 @@ func (p *Printer) part(v Value, from, to uint32) (next uint32) {
 	if from <= v.offset {
 		p.Open(brackets[0])
 	} else {
-		c.seek(func(r run) bool { return from < r.offset+r.size() })
+		c.seekOffset(from)
 	}
 	for c.Next() {
 		p.isEmpty = c.index == 1

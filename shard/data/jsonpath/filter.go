@@ -2,8 +2,11 @@ package jsonpath
 
 import (
 	"bytes"
+	"errors"
 	"regexp"
 	"regexp/syntax"
+	"slices"
+	"strings"
 
 	"github.com/troupedb/troupe/shard/data/jsondoc"
 )
@@ -50,9 +53,23 @@ func (m *Matcher) evaluate(o *operand, v, root jsondoc.Value) {
 	case '@':
 		m.follow(o.steps, v, v) // As in RedisJSON, "$" stands for v in a filter within this operand.
 	case '$':
-		m.follow(o.steps, root, root)
+		m.evaluateFromRoot(o, root)
 	default:
 		m.follow(nil, o.constant, root)
+	}
+}
+
+func (m *Matcher) evaluateFromRoot(o *operand, root jsondoc.Value) {
+	if o.cachedIn == m.search {
+		for _, v := range o.cached {
+			m.follow(nil, v, root)
+		}
+		return
+	}
+	start := len(m.found)
+	m.follow(o.steps, root, root)
+	if root.Depth() == 0 && len(m.found) <= start+1 {
+		o.cached, o.cachedIn = slices.Clone(m.found[start:]), m.search
 	}
 }
 
@@ -67,9 +84,9 @@ func (m *Matcher) compare(c *condition, left, right jsondoc.Value) bool {
 		return false
 	case c.operator == "==" || c.operator == "!=":
 		return jsondoc.Equal(left, right)
-	case c.operator == "=~":
-		return c.left.origin != 0 && left.Kind() == jsondoc.String && right.Kind() == jsondoc.String &&
-			m.matchesPattern(c, left.Text(), right.Text())
+	case c.operator == "=~": // In RedisJSON 8.8, neither a constant text nor a pattern with an escape ever matches.
+		return c.left.origin != 0 && !c.right.isEscaped && left.Kind() == jsondoc.String &&
+			right.Kind() == jsondoc.String && m.matchesPattern(c, left.Text(), right.Text())
 	}
 	order, ok := jsondoc.Compare(left, right)
 	return ok && (order < 0 && c.operator[0] == '<' || order > 0 && c.operator[0] == '>' ||
@@ -108,6 +125,10 @@ func (m *Matcher) compile(pattern []byte) compiledPattern {
 		return compiledPattern{}
 	}
 	tree, err := syntax.Parse(string(pattern), syntax.Perl)
+	if isUnsupported(pattern, err) {
+		m.Work, m.err = -1, ErrPattern
+		return compiledPattern{}
+	}
 	if err != nil {
 		return compiledPattern{text: pattern, size: 1}
 	}
@@ -117,6 +138,18 @@ func (m *Matcher) compile(pattern []byte) compiledPattern {
 	}
 	compiled, _ := regexp.Compile(string(pattern)) // It has just been parsed.
 	return compiledPattern{pattern, compiled, size}
+}
+
+// classOperation finds an intersection or a difference of character classes.
+var classOperation = regexp.MustCompile(`\[[^]]+(&&|--|~~)[^]]`)
+
+// isUnsupported reports whether package regexp would reject or misread a pattern that RedisJSON may accept.
+func isUnsupported(pattern []byte, parseErr error) bool {
+	if err, ok := errors.AsType[*syntax.Error](parseErr); ok {
+		return err.Code == syntax.ErrInvalidRepeatSize ||
+			err.Code == syntax.ErrInvalidPerlOp && strings.ContainsAny(err.Expr, "xuR")
+	}
+	return classOperation.Match(pattern)
 }
 
 // instructions estimates the size of a compiled regular expression, in which counted repetitions are written out.

@@ -9,6 +9,10 @@ import (
 // ErrTooComplex means that a path needs more work than its Matcher allows.
 var ErrTooComplex = errors.New("the path needs too much work for this document")
 
+// ErrPattern means that a regular expression uses syntax that RedisJSON has and package regexp lacks.
+var ErrPattern = errors.New("the regular expression has a repetition above 1000, an operation on character classes " +
+	"or a flag that is not supported")
+
 // A path can match the same value any number of times, so a short one can ask for exponential work. One unit of work is
 // about one visit of a value.
 const (
@@ -26,15 +30,18 @@ type Matcher struct {
 	// found holds the matches so far, followed by those of the operands that are being evaluated.
 	found []jsondoc.Value
 	used  int // the greatest length that found has had
+
+	search uint64 // counts the calls of Find
+	err    error  // is the result of Find if Work is negative
 }
 
 // Find returns the matches of p in the document root, in the order of RedisJSON. They may repeat or contain each other.
-// The result is valid until the next call, and the caller may change it. The only error is ErrTooComplex.
+// The result is valid until the next call, and the caller may change it. The error is ErrTooComplex or ErrPattern.
 func (m *Matcher) Find(p *Path, root jsondoc.Value) ([]jsondoc.Value, error) {
-	m.found = m.found[:0]
+	m.found, m.search, m.err = m.found[:0], m.search+1, ErrTooComplex
 	m.follow(p.steps, root, root)
 	if m.Work < 0 {
-		return nil, ErrTooComplex
+		return nil, m.err
 	}
 	return m.found, nil
 }

@@ -1,6 +1,7 @@
 package jsonpath
 
 import (
+	"bytes"
 	"fmt"
 	"math"
 	"strconv"
@@ -299,7 +300,9 @@ func (p *parser) operand() operand {
 		}
 		return operand{origin: c, steps: p.steps(steps)}
 	case isQuote(c):
-		b.String(p.string())
+		text := p.string()
+		b.String(text)
+		return operand{constant: jsondoc.Root(b.Buf), isEscaped: bytes.ContainsAny(text, `\"'`)}
 	case p.atNumber():
 		p.number(&b)
 	case p.accept("true"), p.accept("false"):

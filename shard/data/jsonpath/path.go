@@ -44,9 +44,15 @@ type condition struct {
 
 // operand is a constant, or a path that begins with '@' or '$'.
 type operand struct {
-	origin   byte // 0 for a constant
-	steps    []step
-	constant jsondoc.Value
+	origin    byte // 0 for a constant
+	steps     []step
+	constant  jsondoc.Value
+	isEscaped bool // The constant is a string with a backslash or a quote.
+
+	// A path that begins at the document's root has the same match for every child that a filter tests. If there is at
+	// most one, it is kept for the duration of a search.
+	cached   []jsondoc.Value
+	cachedIn uint64 // see Matcher.search
 }
 
 // IsRoot reports whether p has no steps.

@@ -108,7 +108,7 @@ func inModules(modules command.ModuleSet, emit func(*call)) func(*call) {
 	}
 }
 
-func emitJSONSet(c *call) { c.Add(feed.Plain, c.key.DB, "JSON.SET", c.args[1:]...) }
+func emitJSONSet(c *call) { c.Add(feed.Plain, c.key.DB, "JSON.MSET", c.args[1:]...) }
 
 // verbatimSince returns the emit function for a command that only servers with the given RDB version know.
 func verbatimSince(version int) func(*call) {

@@ -21,6 +21,8 @@ const (
 	// conditions on every value.
 	baseWork    = 1 << 22
 	workPerByte = 16
+	// workPerArg lets a command have any number of simple paths.
+	workPerArg = 1 << 11
 	// bytesPerRead is how many bytes of a document or an argument count as one read; see engine.Ctx.ExceedsBudget.
 	bytesPerRead = 32
 )
@@ -59,11 +61,8 @@ func handler(run func(*call) error) engine.Handler {
 
 // release drops the references to the key and the arguments, and the buffers that are too large to keep.
 func (c *call) release() {
-	if c.paged != nil {
-		c.paged.pages.DiscardDrafts()
-		c.paged.charge() // Even a read can add filters.
-	}
-	c.Ctx, c.ref, c.root, c.size, c.paged, c.pathErr = nil, 0, jsondoc.Value{}, 0, nil, nil
+	c.unload()
+	c.Ctx, c.pathErr = nil, nil
 	c.path.Reset()
 	c.matcher.Reset()
 	c.editor.Trim(engine.MaxScratchBytes)
@@ -96,6 +95,21 @@ func (c *call) open(pathIndex int) error {
 	} else if err := c.setPath(c.Args[pathIndex]); err != nil {
 		return err
 	}
+	return c.load()
+}
+
+// unload drops the references to the document.
+func (c *call) unload() {
+	if c.paged != nil {
+		c.paged.pages.DiscardDrafts()
+		c.paged.charge() // Even a read can add filters.
+	}
+	c.ref, c.root, c.size, c.paged = 0, jsondoc.Value{}, 0, nil
+}
+
+// load looks up the key, which need not exist.
+func (c *call) load() error {
+	c.unload()
 	if c.ref = c.Find(); c.ref == 0 {
 		return nil
 	}
@@ -140,7 +154,7 @@ func (c *call) matches() ([]jsondoc.Value, error) {
 
 func (c *call) search(p *jsonpath.Path) ([]jsondoc.Value, error) {
 	found, err := c.matcher.Find(p, c.root)
-	if err != nil && c.isQuick {
+	if errors.Is(err, jsonpath.ErrTooComplex) && c.isQuick {
 		if err := c.allowFullWork(); err != nil {
 			return nil, err
 		}
@@ -149,9 +163,12 @@ func (c *call) search(p *jsonpath.Path) ([]jsondoc.Value, error) {
 	return found, err
 }
 
+// fullWork returns the command's limit.
+func (c *call) fullWork() int { return baseWork + workPerByte*c.size + workPerArg*len(c.Args) }
+
 // allowFullWork raises the matcher's work from quickWork to the command's limit.
 func (c *call) allowFullWork() error {
-	c.isQuick, c.matcher.Work = false, baseWork+workPerByte*c.size
+	c.isQuick, c.matcher.Work = false, c.fullWork()
 	return c.charge(math.MaxInt)
 }
 

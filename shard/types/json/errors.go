@@ -57,6 +57,8 @@ func errorReply(err error) reply.Error {
 		err = errTooLarge
 	case errors.Is(err, jsonpath.ErrTooComplex), errors.Is(err, jsondoc.ErrTooRepetitive):
 		err = errTooComplex
+	case errors.Is(err, jsonpath.ErrPattern):
+		err = commandError("ERR " + err.Error())
 	}
 	return reply.Error(err.Error())
 }

@@ -130,6 +130,9 @@ func TestCostlyRequestsAreRefused(t *testing.T) {
 		{[]string{"JSON.GET", "deep", "$[?" + strings.Repeat("(", 1<<20)}, "nested too deeply"},
 		{[]string{"JSON.GET", "deep", "$" + strings.Repeat(".a", 1<<20)}, "too long"},
 		{[]string{"JSON.GET", "deep", "INDENT", strings.Repeat(" ", 10_000)}, string(reply.ErrTooLarge)},
+		{[]string{"JSON.DEL", "wide", `$[0][?(@=~"x{2000}")]`}, "not supported"},
+		{[]string{"JSON.DEL", "wide", `$[0][?(@=~"(?x) x")]`}, "not supported"},
+		{[]string{"JSON.DEL", "wide", `$[0][?(@=~"[a-z&&[^a]]")]`}, "not supported"},
 		{[]string{"JSON.GET", "wide", often}, tooComplex},
 		{[]string{"JSON.ARRINDEX", "wide", often, "1"}, tooComplex},
 		{[]string{"JSON.GET", "wide", `$[0][?(@=~"(x{30}){30}y")]`}, tooComplex},
@@ -143,6 +146,34 @@ func TestCostlyRequestsAreRefused(t *testing.T) {
 	}
 	if h.Snapshot() != before {
 		t.Error("a document has changed")
+	}
+}
+
+func TestFilterFindsOperandFromRootOnce(t *testing.T) {
+	h := enginetest.New(t, json.Commands)
+	h.DoArgs("JSON.SET", "k", "$", "["+strings.Repeat("1,", 10_000)+`"x"]`)
+	h.Expect("JSON.GET k $[?(@==$[-1])]", `$5 ["x"]`)
+}
+
+// TestRandomMSetsMatchRedis sets several values in one paged document.
+func TestRandomMSetsMatchRedis(t *testing.T) {
+	conn := redistest.Dial(t, target.StartRedis8WithModules(t).Addr)
+	g, h := newGenerator(7), enginetest.New(t, json.Commands)
+	h.Config.JSONMaxPacked = jsondoc.MinPageBytes
+	for range 5000 {
+		document, args := g.document(), []string{json.SetStep}
+		conn.Raw(document...)
+		raw(h, document...)
+		for len(args) < 10 {
+			if path, value := g.path(), g.value(2); h.DoArgs(json.CheckStep, "k", path, value) == "+OK" {
+				args = append(args, "k", path, value)
+			}
+		}
+		raw(h, args...)
+		conn.Raw(append([]string{"JSON.MSET"}, args[1:]...)...)
+		if got, want := raw(h, "JSON.GET", "k"), string(conn.Raw("JSON.GET", "k")); got != want {
+			t.Fatalf("%s on %s:\n got %s\nwant %s", args, document[3], got, want)
+		}
 	}
 }
 
