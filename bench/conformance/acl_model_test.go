@@ -113,7 +113,7 @@ func TestACLModel(t *testing.T) {
 		}
 	}
 	slices.Sort(m.commands)
-	for _, c := range troupe("ACL", "CAT").Elems {
+	for _, c := range redis("ACL", "CAT").Elems {
 		m.categories = append(m.categories, string(c.Text))
 	}
 	outcomes := map[string]int{} // keyed by the last word of the reply

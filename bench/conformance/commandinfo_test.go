@@ -2,8 +2,10 @@ package conformance
 
 import (
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
+	"regexp"
 	"sort"
 	"strings"
 	"testing"
@@ -20,6 +22,14 @@ func commandInfoGolden(version string) string {
 // allowedInfoDifferences maps each command whose COMMAND INFO may differ from Redis's to the reason. Subcommands are
 // written as "config|get". An entry that no longer differs fails the test, so that the list cannot go stale.
 var allowedInfoDifferences = map[string]string{
+	"bf.debug":                "declares its arity",
+	"cf.compact":              "is a write",
+	"cf.debug":                "declares its arity",
+	"cms.merge":               "declares its sources",
+	"json.arrappend":          "declares its arity",
+	"json.debug|help":         "is a real subcommand",
+	"json.debug|memory":       "is a real subcommand",
+	"json.mget":               "declares all of its keys",
 	"sentinel":                "a Redis Sentinel command",
 	"troupe":                  "Troupe only",
 	"troupe|acknowledge-loss": "Troupe only",
@@ -197,6 +207,8 @@ func TestCommandInfoEqualsGolden(t *testing.T) {
 		}
 	}
 	got := fetchCommandSpecs(t, <-configurations[0].targets(t, 1))
+	maps.Copy(want, readCommandGolden(t, modulesVersion))
+	maps.Copy(got, moduleSpecs(got))
 	for name, spec := range got {
 		expected, known := want[name]
 		reason, allowed := allowedInfoDifferences[name]
@@ -215,22 +227,45 @@ func TestCommandInfoEqualsGolden(t *testing.T) {
 func TestCommandGoldenEqualsLiveRedis(t *testing.T) {
 	for _, version := range []string{target.Redis8Version, target.ValkeyVersion} {
 		t.Run(version, func(t *testing.T) {
-			start := oracles[version]
-			path := commandInfoGolden(version)
-			live := formatSpecs(version, fetchCommandSpecs(t, start(t, configurations[0].redisArgs...).Addr))
-			if *rewrite {
-				if err := os.WriteFile(path, []byte(live), 0o644); err != nil {
-					t.Fatal(err)
-				}
-				return
-			}
-			recorded, err := os.ReadFile(path)
-			if err != nil {
-				t.Fatal(err)
-			}
-			if live != string(recorded) {
-				t.Errorf("%s is stale: record it with -rewrite", path)
-			}
+			server := oracles[version](t, configurations[0].redisArgs...)
+			checkCommandGolden(t, version, fetchCommandSpecs(t, server.Addr))
 		})
 	}
+	t.Run(modulesVersion, func(t *testing.T) {
+		checkCommandGolden(t, modulesVersion, moduleSpecs(fetchCommandSpecs(t, target.StartRedis8WithModules(t).Addr)))
+	})
+}
+
+func checkCommandGolden(t *testing.T, version string, specs map[string]commandSpec) {
+	path, live := commandInfoGolden(version), formatSpecs(version, specs)
+	if *rewrite {
+		if err := os.WriteFile(path, []byte(live), 0o644); err != nil {
+			t.Fatal(err)
+		}
+		return
+	}
+	recorded, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if live != string(recorded) {
+		t.Errorf("%s is stale: record it with -rewrite", path)
+	}
+}
+
+const modulesVersion = target.Redis8Version + "-modules"
+
+var keySpecFlags = regexp.MustCompile(`flags=\S* `)
+
+// moduleSpecs returns the commands of RedisJSON and RedisBloom. It omits the flags of their keys, because the modules
+// do not declare which permissions those need.
+func moduleSpecs(all map[string]commandSpec) map[string]commandSpec {
+	specs := map[string]commandSpec{}
+	for name, spec := range all {
+		if strings.Contains(name, ".") {
+			spec.text = keySpecFlags.ReplaceAllString(spec.text, "")
+			specs[name] = spec
+		}
+	}
+	return specs
 }

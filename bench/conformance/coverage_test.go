@@ -84,7 +84,7 @@ func TestEveryOptionHasACase(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	covered := coveredOptions(loadCases(t))
+	covered := coveredOptions(append(moduleFiles(t), loadCases(t)...))
 	for i := range grammar {
 		c := &grammar[i]
 		if uncoveredCommands[strings.ReplaceAll(c.Name, " ", "|")] != "" {

@@ -41,12 +41,13 @@ func without(all, other []string) []string {
 }
 
 // TestCommandListsEqualLiveRedis compares COMMAND COUNT, COMMAND LIST and ACL CAT, apart from the commands that Redis
-// lacks. TestCommandInfoEqualsGolden checks that those are Valkey's or Troupe's own.
+// lacks. TestCommandInfoEqualsGolden checks that those are a module's, Valkey's or Troupe's own.
 func TestCommandListsEqualLiveRedis(t *testing.T) {
 	redis, troupe := redisAndTroupe(t)
 	names := func(v client.Value) []string { return strings.Fields(strings.ToLower(joinSorted(v))) }
 	inRedis, inTroupe := names(redis("COMMAND", "LIST")), names(troupe("COMMAND", "LIST"))
-	added := without(inTroupe, inRedis)
+	moduleCategories := []string{"bloom", "cms", "cuckoo", "json", "tdigest", "topk"}
+	added := append(without(inTroupe, inRedis), moduleCategories...)
 
 	queries := [][]string{{"COMMAND", "LIST"}, {"ACL", "CAT"}, {"COMMAND", "LIST", "FILTERBY", "PATTERN", "*s|*e*"}}
 	for _, category := range names(redis("ACL", "CAT")) {

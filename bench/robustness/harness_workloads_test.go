@@ -20,6 +20,7 @@ type workloadRun struct {
 func (c *cluster) startWorkloads(seed uint64) *workloadRun {
 	c.t.Helper()
 	options := history.Options{Seed: seed, ThinkTime: 5 * time.Millisecond, Timeout: clusterTimeout}
+	options.Workloads = append(history.DefaultWorkloads(), history.ModuleWorkloads()...)
 	// Without frequent probes, a client would wait long for a reply from a machine that has rebooted.
 	dialer := net.Dialer{KeepAliveConfig: net.KeepAliveConfig{
 		Enable: true, Idle: time.Second, Interval: time.Second, Count: int(clusterTimeout / time.Second),

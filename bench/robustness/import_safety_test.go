@@ -81,7 +81,7 @@ func TestFailedImportKeepsData(t *testing.T) {
 	for wantText, content := range map[string][]byte{
 		"ends too early":   intact[:len(intact)/2],
 		"checksum":         bytes.Replace(intact, []byte("key:2999"), []byte("key:299x"), 1),
-		"does not support": append(bytes.Clone(intact), client.Command([]byte("JSON.SET"), []byte("k"))...),
+		"does not support": append(bytes.Clone(intact), client.Command([]byte("TS.ADD"), []byte("k"))...),
 		"are distinct":     bytes.Repeat(intact, 2),
 		"WRONGTYPE":        append(bytes.Clone(intact), client.Command([]byte("LPOP"), []byte("key:1"))...),
 	} {

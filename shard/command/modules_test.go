@@ -11,10 +11,10 @@ func TestUnknownCommandNamesMissingModule(t *testing.T) {
 		t.Fatal(err)
 	}
 	for line, want := range map[string]string{
-		"JSON.SET k": "ERR unknown command 'JSON.SET', with args beginning with: 'k' " +
-			"(Troupe does not support JSON documents, and cannot load modules)",
+		"TS.ADD k": "ERR unknown command 'TS.ADD', with args beginning with: 'k' " +
+			"(Troupe does not support time series, and cannot load modules)",
 		"ft._list":  "ERR unknown command 'ft._list' (Troupe does not support search, and cannot load modules)",
-		"JSON":      "ERR unknown command 'JSON'",
+		"TS":        "ERR unknown command 'TS'",
 		"other.set": "ERR unknown command 'other.set'",
 	} {
 		if _, got := table.Resolve(bytes.Fields([]byte(line))); string(got) != want {

@@ -35,7 +35,7 @@ var examples = map[string]string{
 	"$.l[1].t[1:]":                      "[3.5]",
 	"$.l[?(@.n>=$.min&&@.s||@.n==1)].n": "[1,3]",
 	"$.l[?@.t[*]>3].n":                  "[2]",
-	`$.l[?@.s=~"^\\w\""].n`:             "[3]",
+	`$.l[?@.s=~"^a[^b]"].n`:             "[3]",
 }
 
 func TestMatches(t *testing.T) {
