@@ -18,6 +18,7 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/slot"
+	"github.com/troupedb/troupe/shard/types/json"
 )
 
 // Each line of testdata/agree.txt is a command, with arguments quoted as in Go where necessary. MULTI and EXEC enclose
@@ -234,6 +235,7 @@ var readers = map[keyspace.Kind][]string{
 	keyspace.Hash:      {"HGETALL", ""},
 	keyspace.SortedSet: {"ZRANGE", "", "0", "-1", "WITHSCORES"},
 	keyspace.Stream:    {"XRANGE", "", "-", "+"},
+	json.Kind:          {"JSON.GET", ""},
 }
 
 func (f *fixture) describe(e *engine.Engine, db int, key string) string {
@@ -241,6 +243,9 @@ func (f *fixture) describe(e *engine.Engine, db int, key string) string {
 	e.KS.Key(&k, db, []byte(key))
 	at := e.KS.Peek(&k)
 	kind, expiry := e.KS.Kind(at), e.KS.Expiry(at)
+	if e.KS.IsByteValue(at) {
+		return fmt.Sprintf("%d %q %v %d %x", db, key, kind, expiry, e.KS.Arena.Val(at))
+	}
 	argv := slices.Clone(readers[kind])
 	argv[1] = key
 	args, out := toArgs(argv), &reply.Writer{}

@@ -47,7 +47,9 @@ func TestLongJSONReads(t *testing.T) {
 	document := "[" + strings.Repeat(`{"n":1,"s":"some text"},`, items) + "0]"
 	conn.Raw("JSON.SET", "k", "$", document)
 	bulk := func(text string) string { return fmt.Sprintf("$%d\r\n%s\r\n", len(text), text) }
+	longPath := "JSON.MGET a b c " + strings.Repeat("x", 1<<20)
 	for line, want := range map[string]string{
+		longPath:                   "-ERR the path is too long for this many keys\r\n",
 		"JSON.GET k":               bulk(document),
 		"JSON.GET k $":             bulk("[" + document + "]"),
 		"JSON.GET k $[*]":          bulk(document),
@@ -55,7 +57,7 @@ func TestLongJSONReads(t *testing.T) {
 		"JSON.DEBUG MEMORY k $..n": fmt.Sprintf("*%d\r\n", items) + strings.Repeat(":1\r\n", items),
 	} {
 		if got := string(conn.Raw(strings.Fields(line)...)); got != want {
-			t.Errorf("%s: got %.80q, want %.80q", line, got, want)
+			t.Errorf("%.80s: got %.80q, want %.80q", line, got, want)
 		}
 	}
 }

@@ -10,38 +10,9 @@ import (
 )
 
 var jsonCommands = []saga.Command{
-	{Spec: &jsonDebugSpec},
-	{Spec: &jsonDebugHelpSpec, Run: jsonDebugHelp},
+	{Spec: &json.DebugHelpSpec, Run: jsonDebugHelp},
 	{Spec: &jsonMgetSpec, Plan: &saga.Plan{Steps: jsonMget, AppendReplies: true}},
 	{Spec: &jsonMsetSpec, Run: jsonMset},
-}
-
-var jsonDebugSpec = command.Spec{
-	Name:       "json.debug",
-	Number:     770,
-	Group:      command.GroupModule,
-	Module:     command.JSONModule,
-	Since:      "1.0.0",
-	Summary:    "Inspects JSON documents",
-	Complexity: "Depends on the subcommand",
-	Arity:      -2,
-	Flags:      command.ReadOnly | command.Module,
-	ACL:        json.ReadCategories,
-	Subs:       []*command.Spec{&jsonDebugHelpSpec, &json.DebugMemorySpec},
-}
-
-var jsonDebugHelpSpec = command.Spec{
-	Name:       "help",
-	Number:     771,
-	Group:      command.GroupModule,
-	Module:     command.JSONModule,
-	Since:      "1.0.0",
-	Summary:    "Describes the JSON.DEBUG subcommands",
-	Complexity: "O(1)",
-	Arity:      2,
-	Flags:      command.ReadOnly | command.Module,
-	ACL:        json.ReadCategories,
-	Route:      command.RouteSaga,
 }
 
 func jsonDebugHelp(t *saga.Tx) {
@@ -72,8 +43,21 @@ var jsonMgetSpec = command.Spec{
 	},
 }
 
+// Each step of JSON.MGET carries and parses the path. What a path has beyond ordinaryPathBytes may therefore add up to
+// only maxRepeatedPathBytes.
+const (
+	ordinaryPathBytes    = 256
+	maxRepeatedPathBytes = 1 << 20
+
+	errPathRepeated reply.Error = "ERR the path is too long for this many keys"
+)
+
 func jsonMget(t *saga.Tx) []saga.Step {
 	get, keys, path := t.Find(json.GetStep), t.Args[1:len(t.Args)-1], t.Args[len(t.Args)-1]
+	if (len(path)-ordinaryPathBytes)*(len(keys)-1) > maxRepeatedPathBytes {
+		t.Out.Error(errPathRepeated)
+		return nil
+	}
 	steps := t.Steps(len(keys))
 	for i := range steps {
 		s := &steps[i]

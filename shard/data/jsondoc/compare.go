@@ -52,14 +52,25 @@ func equal(a, b Value, strict bool) bool {
 		}
 		return true
 	case Object:
-		others := membersOf(b)
-		for c := a.Children(); c.Next(); {
-			if i := others.find(c.Name); i < 0 || !equal(c.Value, others.list[i].value, strict) {
-				return false
-			}
-		}
-		return true
+		return equalObjects(a, b, strict)
 	}
 	order, ok := Compare(a, b)
 	return ok && order == 0
+}
+
+// equalObjects compares two objects of equal length, in time proportional to the size of the smaller one.
+func equalObjects(small, large Value, strict bool) bool {
+	if small.Size() > large.Size() {
+		small, large = large, small
+	}
+	m := membersOf(small)
+	for c := large.Children(); c.Next(); {
+		if len(c.Name) > small.Size() {
+			return false
+		}
+		if i := m.find(c.Name); i < 0 || !equal(m.list[i].value, c.Value, strict) {
+			return false
+		}
+	}
+	return true
 }

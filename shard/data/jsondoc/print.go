@@ -2,7 +2,7 @@ package jsondoc
 
 import (
 	"bytes"
-	"fmt"
+	"encoding/hex"
 	"math"
 	"strconv"
 	"strings"
@@ -181,7 +181,7 @@ func (p *Printer) string(text []byte) {
 		if i := strings.IndexByte(escapedBytes, c); i >= 0 {
 			p.Buf = append(p.Buf, '\\', escapeLetters[i])
 		} else {
-			p.Buf = fmt.Appendf(p.Buf, `\u%04x`, c)
+			p.Buf = hex.AppendEncode(append(p.Buf, `\u00`...), []byte{c})
 		}
 		text = text[len(plain)+1:]
 	}

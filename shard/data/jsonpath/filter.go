@@ -7,6 +7,7 @@ import (
 	"regexp/syntax"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/troupedb/troupe/shard/data/jsondoc"
 )
@@ -98,6 +99,12 @@ const (
 	maxPatternBytes = 4096
 	// compileWork is the work of compiling one byte or one instruction of a regular expression.
 	compileWork = 32
+	// classWork is the work of parsing a Unicode class such as \pL, and foldWork that of finding the other case of one
+	// character in a range.
+	classWork = 1 << 15
+	foldWork  = 8
+	// runesPerInstruction is how many bounds of a character class take the memory of one instruction.
+	runesPerInstruction = 8
 )
 
 // compiledPattern is the last pattern that a condition has used.
@@ -121,7 +128,7 @@ func (m *Matcher) matchesPattern(c *condition, text, pattern []byte) bool {
 
 // compile returns the zero value if it runs out of work.
 func (m *Matcher) compile(pattern []byte) compiledPattern {
-	if !m.spend(compileWork * (1 + len(pattern))) {
+	if !m.spend(parseWork(pattern)) {
 		return compiledPattern{}
 	}
 	tree, err := syntax.Parse(string(pattern), syntax.Perl)
@@ -140,6 +147,29 @@ func (m *Matcher) compile(pattern []byte) compiledPattern {
 	return compiledPattern{pattern, compiled, size}
 }
 
+// parseWork estimates the work of parsing a regular expression. If that ignores case, the parser visits every
+// character of each range.
+func parseWork(pattern []byte) int {
+	classes := bytes.Count(pattern, []byte(`\p`)) + bytes.Count(pattern, []byte(`\P`))
+	work := compileWork*(1+len(pattern)) + classWork*classes
+	if !ignoresCase.Match(pattern) {
+		return work
+	}
+	for _, afterDash := range bytes.Split(pattern, []byte("-"))[1:] {
+		last, _ := utf8.DecodeRune(afterDash)
+		if bytes.HasPrefix(afterDash, []byte(`\x{`)) {
+			last = utf8.MaxRune
+		}
+		work += foldWork * int(min(last, lastCasedRune))
+	}
+	return work
+}
+
+// lastCasedRune is above every character that has another case.
+const lastCasedRune = 0x1ffff
+
+var ignoresCase = regexp.MustCompile(`\(\?[a-zA-Z]*i`)
+
 // classOperation finds an intersection or a difference of character classes.
 var classOperation = regexp.MustCompile(`\[[^]]+(&&|--|~~)[^]]`)
 
@@ -154,7 +184,7 @@ func isUnsupported(pattern []byte, parseErr error) bool {
 
 // instructions estimates the size of a compiled regular expression, in which counted repetitions are written out.
 func instructions(tree *syntax.Regexp) int {
-	n := 1
+	n := 1 + len(tree.Rune)/runesPerInstruction
 	if tree.Op == syntax.OpLiteral {
 		n = len(tree.Rune)
 	}

@@ -21,6 +21,8 @@ const (
 	// conditions on every value.
 	baseWork    = 1 << 22
 	workPerByte = 16
+	// stepWork replaces baseWork for each key of JSON.MGET and JSON.MSET, which takes only a few bytes to request.
+	stepWork = 1 << 13
 	// workPerArg lets a command have any number of simple paths.
 	workPerArg = 1 << 11
 	// bytesPerRead is how many bytes of a document or an argument count as one read; see engine.Ctx.ExceedsBudget.
@@ -35,10 +37,11 @@ type call struct {
 	size  int            // of the document before the command, in bytes
 	paged *pagedDocument // nil unless the document is paged
 
-	path    jsonpath.Path
-	pathErr error // is reported only once the path is needed, because a missing key takes precedence
-	matcher jsonpath.Matcher
-	isQuick bool // The matcher has only been given quickWork so far.
+	path     jsonpath.Path
+	pathErr  error // is reported only once the path is needed, because a missing key takes precedence
+	matcher  jsonpath.Matcher
+	isQuick  bool // The matcher has only been given quickWork so far.
+	baseWork int
 
 	input   jsondoc.Builder // the values among the arguments
 	editor  jsondoc.Editor
@@ -47,12 +50,17 @@ type call struct {
 }
 
 // handler adapts a command to the engine. run must return an error before it writes a reply or changes anything.
-func handler(run func(*call) error) engine.Handler {
+func handler(run func(*call) error) engine.Handler { return handlerWith(baseWork, run) }
+
+// stepHandler is like handler for a step of a command with several keys.
+func stepHandler(run func(*call) error) engine.Handler { return handlerWith(stepWork, run) }
+
+func handlerWith(work int, run func(*call) error) engine.Handler {
 	return func(ctx *engine.Ctx) {
 		c := engine.Scratch[call](ctx)
 		defer c.release()
-		c.Ctx, c.isQuick, c.matcher.Work = ctx, true, quickWork
-		c.editor.Limit = int(min(ctx.Cfg.MaxBulkLen, jsondoc.MaxBytes))
+		c.Ctx, c.baseWork, c.isQuick, c.matcher.Work = ctx, work, true, quickWork
+		c.editor.Limit = int(min(ctx.Cfg.MaxBulkLen, maxDocumentBytes))
 		if err := run(c); err != nil && !errors.Is(err, errAbandoned) && !errors.Is(err, errReplied) {
 			ctx.Out.Error(errorReply(err))
 		}
@@ -95,7 +103,9 @@ func (c *call) open(pathIndex int) error {
 	} else if err := c.setPath(c.Args[pathIndex]); err != nil {
 		return err
 	}
-	return c.load()
+	err := c.load()
+	c.matcher.Work = min(c.matcher.Work, c.fullWork())
+	return err
 }
 
 // unload drops the references to the document.
@@ -164,7 +174,7 @@ func (c *call) search(p *jsonpath.Path) ([]jsondoc.Value, error) {
 }
 
 // fullWork returns the command's limit.
-func (c *call) fullWork() int { return baseWork + workPerByte*c.size + workPerArg*len(c.Args) }
+func (c *call) fullWork() int { return c.baseWork + workPerByte*c.size + workPerArg*len(c.Args) }
 
 // allowFullWork raises the matcher's work from quickWork to the command's limit.
 func (c *call) allowFullWork() error {

@@ -5,8 +5,36 @@ import (
 	"github.com/troupedb/troupe/shard/data/jsondoc"
 )
 
-// DebugMemorySpec is JSON.DEBUG MEMORY. Package programs has its container.
-var DebugMemorySpec = command.Spec{
+var debugSpec = command.Spec{
+	Name:       "json.debug",
+	Number:     770,
+	Group:      command.GroupModule,
+	Module:     command.JSONModule,
+	Since:      "1.0.0",
+	Summary:    "Inspects JSON documents",
+	Complexity: "Depends on the subcommand",
+	Arity:      -2,
+	Flags:      command.ReadOnly | command.Module,
+	ACL:        ReadCategories,
+	Subs:       []*command.Spec{&DebugHelpSpec, &debugMemorySpec},
+}
+
+// DebugHelpSpec is the spec of JSON.DEBUG HELP. The command has no key, so its handler is in package programs.
+var DebugHelpSpec = command.Spec{
+	Name:       "help",
+	Number:     771,
+	Group:      command.GroupModule,
+	Module:     command.JSONModule,
+	Since:      "1.0.0",
+	Summary:    "Describes the JSON.DEBUG subcommands",
+	Complexity: "O(1)",
+	Arity:      2,
+	Flags:      command.ReadOnly | command.Module,
+	ACL:        ReadCategories,
+	Route:      command.RouteSaga,
+}
+
+var debugMemorySpec = command.Spec{
 	Name:       "memory",
 	Number:     772,
 	Group:      command.GroupModule,

@@ -187,11 +187,15 @@ func (c *call) getSeveral(paths [][]byte) error {
 
 // getExpanded replies with an array of matches for each path.
 func (c *call) getExpanded(paths [][]byte, format replyFormat) error {
-	all := make([][]jsondoc.Value, len(paths))
+	all, total := make([][]jsondoc.Value, len(paths)), 0
 	for i, path := range paths {
 		matches, _, err := c.matchesOf(path)
 		if err != nil {
 			return err
+		}
+		total += len(matches)
+		if total > jsonpath.MaxMatches {
+			return errTooComplex
 		}
 		all[i] = slices.Clone(matches)
 	}

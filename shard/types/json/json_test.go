@@ -120,6 +120,7 @@ func TestCostlyRequestsAreRefused(t *testing.T) {
 	h.Config.MaxBulkLen = 1 << 20
 	h.DoArgs("JSON.SET", "deep", "$", strings.Repeat("[0,", 120)+"0"+strings.Repeat("]", 120))
 	h.DoArgs("JSON.SET", "wide", "$", `[["`+strings.Repeat("x", 100_000)+`"],`+strings.Repeat("1,", 10_000)+"1]")
+	h.DoArgs("JSON.SET", "pattern", "$", `["^\\pL{990}$"]`)
 	before, often := h.Snapshot(), "$["+strings.Repeat("0,", 10_000)+"0]"
 	for _, c := range []struct {
 		args []string
@@ -133,6 +134,9 @@ func TestCostlyRequestsAreRefused(t *testing.T) {
 		{[]string{"JSON.DEL", "wide", `$[0][?(@=~"x{2000}")]`}, "not supported"},
 		{[]string{"JSON.DEL", "wide", `$[0][?(@=~"(?x) x")]`}, "not supported"},
 		{[]string{"JSON.DEL", "wide", `$[0][?(@=~"[a-z&&[^a]]")]`}, "not supported"},
+		{[]string{"JSON.GET", "wide", `$[0][?(@=~"(?i)[` + strings.Repeat("B-\U0001e942", 300) + `]")]`}, tooComplex},
+		{[]string{"JSON.GET", "pattern", "$[?(@=~@)]"}, tooComplex},
+		{[]string{json.GetStep, "deep", "$" + strings.Repeat("[1,1]", 16) + ".x"}, tooComplex},
 		{[]string{"JSON.GET", "wide", often}, tooComplex},
 		{[]string{"JSON.ARRINDEX", "wide", often, "1"}, tooComplex},
 		{[]string{"JSON.GET", "wide", `$[0][?(@=~"(x{30}){30}y")]`}, tooComplex},

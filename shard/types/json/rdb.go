@@ -1,7 +1,6 @@
 package json
 
 import (
-	"math"
 	"unicode/utf8"
 
 	"github.com/troupedb/troupe/shard/data"
@@ -11,13 +10,18 @@ import (
 )
 
 // RedisJSON stores a document as the value of a module that consists of one string. Troupe writes text, which more
-// servers can read, unless that would lose the format of an array.
+// servers can read, unless that would lose the format of an array or be too long.
 const (
 	textVersion = 3 // is written by Valkey, and by Redis up to 8.6
 	cborVersion = 4 // is written by Redis 8.8
 
 	// rdbVersion is the first RDB version with values of modules in their present form.
 	rdbVersion = 8
+
+	// Text can have six times the size of its document, so it is written only up to maxTextBytes. CBOR has at most
+	// twice that size, so a document within maxDocumentBytes can always be read again.
+	maxTextBytes     = 128 << 20
+	maxDocumentBytes = jsondoc.MaxBytes / 2
 )
 
 var rdbCodec = codec.Codec{
@@ -28,14 +32,19 @@ var rdbCodec = codec.Codec{
 
 func writeRDB(e *codec.Encoder, dst []byte, ks *keyspace.Keyspace, r data.Ref) (out []byte, more bool) {
 	root, _ := documentOf(ks, r)
-	if root.HasNarrowArray() {
-		dst = e.ModuleText(codec.AppendModuleID(dst, typeName, cborVersion), jsondoc.AppendCBOR(nil, root))
-	} else {
-		p := jsondoc.Printer{Buf: make([]byte, 0, 2*root.Size()), Limit: math.MaxInt}
+	encoded, version := encode(root)
+	return append(e.ModuleText(codec.AppendModuleID(dst, typeName, version), encoded), codec.ModuleEnd), false
+}
+
+func encode(root jsondoc.Value) (encoded []byte, version int) {
+	p := jsondoc.Printer{Buf: make([]byte, 0, root.Size()+root.Size()/2), Limit: maxTextBytes}
+	if root.Size() <= maxTextBytes && !root.HasNarrowArray() {
 		p.Value(root)
-		dst = e.ModuleText(codec.AppendModuleID(dst, typeName, textVersion), p.Buf)
+		if !p.Exceeded() {
+			return p.Buf, textVersion
+		}
 	}
-	return append(dst, codec.ModuleEnd), false
+	return jsondoc.AppendCBOR(p.Buf[:0], root), cborVersion
 }
 
 func readRDB(d *codec.Decoder) {
@@ -76,7 +85,9 @@ func decode(encoded []byte, version int) (document []byte, err error) {
 	default:
 		err = errNotUTF8
 	}
-	if len(b.Buf) > jsondoc.MaxBytes {
+	// A paged document within maxDocumentBytes can be somewhat larger when it is packed.
+	if len(b.Buf) > jsondoc.MaxBytes ||
+		len(b.Buf) > maxDocumentBytes && len(jsondoc.AppendCBOR(nil, jsondoc.Root(b.Buf))) > jsondoc.MaxBytes {
 		return nil, jsondoc.ErrTooLarge
 	}
 	return b.Buf, err

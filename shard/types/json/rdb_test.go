@@ -54,6 +54,16 @@ func TestRecordedPayload(t *testing.T) {
 	}
 }
 
+// TestLongTextIsSavedAsCBOR saves a document of 25 MB whose text has 150 MB.
+func TestLongTextIsSavedAsCBOR(t *testing.T) {
+	h := enginetest.New(t, json.Commands)
+	h.DoArgs("JSON.SET", "k", "$", "["+strings.Repeat("0,", 999)+"0]")
+	h.DoArgs("JSON.SET", "k", "$[*]", `"`+strings.Repeat(`\u0001`, 25_000)+`"`)
+	if size := len(dump(h)); size/1_000_000 != 25 {
+		t.Errorf("the value has %d bytes", size)
+	}
+}
+
 // TestPayloadsMatchRedis sets the same document on both servers, and gives each a copy of the other's.
 func TestPayloadsMatchRedis(t *testing.T) {
 	conn := redistest.Dial(t, target.StartRedis8WithModules(t).Addr)

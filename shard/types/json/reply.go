@@ -2,6 +2,7 @@ package json
 
 import (
 	"github.com/troupedb/troupe/shard/data/jsondoc"
+	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"
 )
 
@@ -30,9 +31,11 @@ func parseReplyFormat(arg []byte, textual replyFormat) (replyFormat, error) {
 	return "", errReplyFormat
 }
 
-// A text may have baseTextBytes, and textPerByte for each byte of the document. Only white space or repeated matches
-// can make it longer.
 const (
+	// plainTextPerByte is the most text that one byte of a document needs without white space.
+	plainTextPerByte = len(`\u0000`)
+	// White space and repeated matches may make a text as long as baseTextBytes, and textPerByte for each byte of the
+	// document, within the limit for replies.
 	baseTextBytes = 16 << 20
 	textPerByte   = 32
 )
@@ -40,7 +43,12 @@ const (
 // beginText returns the printer for the next text of the reply, which endText writes.
 func (c *call) beginText() *jsondoc.Printer {
 	c.printer.Buf = c.printer.Buf[:0]
-	c.printer.Limit = min(baseTextBytes+textPerByte*c.size, jsondoc.MaxBytes)
+	oneValue := c.size // A reply may exceed its limit by one value.
+	if c.printer.Style.Size() == 0 {
+		oneValue *= plainTextPerByte
+	}
+	limit := c.Cfg.ReplyLimit(engine.Normal) + oneValue
+	c.printer.Limit = min(baseTextBytes+textPerByte*c.size, limit, jsondoc.MaxBytes)
 	return &c.printer
 }
 
