@@ -112,6 +112,13 @@ func TestFailedImportKeepsData(t *testing.T) {
 	expectReply(t, node, "3000", "DBSIZE")
 }
 
+func TestImportWarnsAboutFiltersInAOF(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	writeFile(t, dir, "appendonly.aof", string(client.Command([]byte("BF.ADD"), []byte("k"), []byte("item"))))
+	troupeImport(t, startNode(t).Addr, 0, "bf-*", filepath.Join(dir, "appendonly.aof"), "--yes")
+}
+
 // TestImportNamesUnsupportedData checks that the error for an unsupported value names the key and the reason, and that
 // the existing data survives.
 func TestImportNamesUnsupportedData(t *testing.T) {

@@ -83,6 +83,7 @@ func (f *fileImport) verifyServer(s *serverFiles, in io.Reader) error {
 			if isStep, err := s.migrations.record(args); isStep {
 				return true, err
 			}
+			f.noteReplay(args[0])
 			return f.applier.checkAllowed(args)
 		},
 		apply: func(*batch) error { return nil },
