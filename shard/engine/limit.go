@@ -119,7 +119,7 @@ func (c *Ctx) MayPad(n int) bool {
 	}
 	if e.memory.node != nil {
 		e.reportMemory(1) // earlier commands of the same transaction have not been counted yet
-		if e.memory.node.Used()+int64(n) <= limit+max(limit/overshootDivisor, minOvershoot) {
+		if e.memory.node.Used()+int64(n+c.KS.JournaledBytes()) <= limit+max(limit/overshootDivisor, minOvershoot) {
 			return true
 		}
 	}

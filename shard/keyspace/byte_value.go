@@ -97,7 +97,7 @@ func (v *ByteValue) addUndo(kind undoKind, offset int, saved []byte) {
 	if j == nil {
 		return
 	}
-	j.editedBytes += len(k.Name) + len(saved)
+	j.savedBytes += len(k.Name) + len(saved)
 	if len(saved) >= largeUndo {
 		separate := &Journal{}
 		ks.AddUndo(func() { ks.restoreBytes(&separate.undo[0], separate) })
@@ -106,12 +106,13 @@ func (v *ByteValue) addUndo(kind undoKind, offset int, saved []byte) {
 	j.add(undoEntry{kind: kind, hash: k.Hash, slot: k.Slot, db: k.DB, clock: uint32(offset)}, k.Name, saved)
 }
 
-// JournaledEditBytes returns the memory that the current journal, if any, holds to undo edits of byte values.
-func (ks *Keyspace) JournaledEditBytes() int {
+// JournaledBytes returns the size of the replaced values and edited ranges that the current journal keeps. They do not
+// count toward the footprint.
+func (ks *Keyspace) JournaledBytes() int {
 	if ks.journal == nil {
 		return 0
 	}
-	return ks.journal.editedBytes
+	return ks.journal.savedBytes
 }
 
 // restoreBytes applies an entry that addUndo has made.

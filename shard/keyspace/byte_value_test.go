@@ -148,7 +148,7 @@ func TestLongKeyIsNotCopiedForEachPartOfByteValue(t *testing.T) {
 	replica.SetJournal(&Journal{})
 	mustApply(t, replica, log.Drain())
 	mustEqual(t, "replica", ks, replica)
-	if n := replica.JournaledEditBytes(); n > 3*size {
+	if n := replica.JournaledBytes(); n > 3*size {
 		t.Errorf("the journal holds %d bytes", n)
 	}
 }
@@ -160,11 +160,11 @@ func TestLargeEditsAreJournaledSeparately(t *testing.T) {
 	ks.SetJournal(&j)
 	v.Edit(0, largeUndo)[0] = 1
 	v.Resize(0)
-	if n := ks.JournaledEditBytes(); len(j.bytes) > 0 || n < 2*largeUndo {
+	if n := ks.JournaledBytes(); len(j.bytes) > 0 || n < 2*largeUndo {
 		t.Errorf("%d of %d bytes are in the shared buffer", len(j.bytes), n)
 	}
 	ks.Rollback(&j)
-	if !bytes.Equal(ks.Arena.Val(ks.lookup(k)), make([]byte, largeUndo)) || ks.JournaledEditBytes() != 0 {
+	if !bytes.Equal(ks.Arena.Val(ks.lookup(k)), make([]byte, largeUndo)) || ks.JournaledBytes() != 0 {
 		t.Error("the rollback is incomplete")
 	}
 }

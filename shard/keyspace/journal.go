@@ -13,7 +13,7 @@ type Journal struct {
 	replaced    []garbage
 	shared      []data.SharedValue // previous contents of large strings
 	lastInserts *insertRun         // the most recent insertRun, or nil
-	editedBytes int                // see JournaledEditBytes
+	savedBytes  int                // see JournaledBytes
 	// created is the most recent large value created under this journal. Changes to its elements need no entries,
 	// because rolling back its key removes the whole value.
 	created Object
@@ -111,7 +111,7 @@ func (j *Journal) clear() {
 	for _, v := range j.shared {
 		v.Release()
 	}
-	j.created, j.shared, j.editedBytes = nil, nil, 0
+	j.created, j.shared, j.savedBytes = nil, nil, 0
 	if cap(j.undo) > maxReusedEntries || cap(j.bytes) > maxReusedBytes {
 		*j = Journal{}
 		return
@@ -177,6 +177,7 @@ func (ks *Keyspace) journalKey(k *Key, r data.Ref) {
 	}
 	u.existed, u.expiry, u.tag, u.clock = true, ks.Arena.Expiry(r), ks.Arena.Tag(r), ks.Arena.Clock(r)
 	val := ks.Arena.Val(r)
+	ks.journal.savedBytes += len(val)
 	if len(val) < largeUndo {
 		ks.journal.add(u, k.Name, val)
 		return
@@ -228,6 +229,7 @@ func (ks *Keyspace) restore(u *undoEntry, j *Journal) {
 
 func (ks *Keyspace) journalObject(k *Key, r data.Ref) {
 	key, expiry, clock, o := k.clone(), ks.Arena.Expiry(r), ks.Arena.Clock(r), ks.Object(r)
+	ks.journal.savedBytes += int(o.link().heapBytes)
 	ks.AddUndo(func() {
 		ks.erase(&key)
 		ks.PutObject(&key, 0, o, expiry)

@@ -73,7 +73,7 @@ var overwriteStepSpec = command.Spec{
 const uncheckedUndoBytes = 1 << 20
 
 func overwriteStep(c *engine.Ctx) {
-	if n := c.KS.JournaledEditBytes() + len(c.Args[3]) + intArg(c, 4); n <= uncheckedUndoBytes || c.MayPad(n) {
+	if n := len(c.Args[3]) + intArg(c, 4); n+c.KS.JournaledBytes() <= uncheckedUndoBytes || c.MayPad(n) {
 		writeStep(c)
 	}
 }
