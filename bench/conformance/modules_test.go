@@ -48,7 +48,9 @@ func TestLongJSONReads(t *testing.T) {
 	conn.Raw("JSON.SET", "k", "$", document)
 	bulk := func(text string) string { return fmt.Sprintf("$%d\r\n%s\r\n", len(text), text) }
 	longPath := "JSON.MGET a b c " + strings.Repeat("x", 1<<20)
+	repeatedKey := "JSON.MGET " + strings.Repeat("k ", items) + "$..none"
 	for line, want := range map[string]string{
+		repeatedKey:                fmt.Sprintf("*%d\r\n", items) + strings.Repeat(bulk("[]"), items),
 		longPath:                   "-ERR the path is too long for this many keys\r\n",
 		"JSON.GET k":               bulk(document),
 		"JSON.GET k $":             bulk("[" + document + "]"),
@@ -59,6 +61,15 @@ func TestLongJSONReads(t *testing.T) {
 		if got := string(conn.Raw(strings.Fields(line)...)); got != want {
 			t.Errorf("%.80s: got %.80q, want %.80q", line, got, want)
 		}
+	}
+}
+
+// TestDeletedFiltersCountUntilCommit creates and deletes filters in one script, whose journal keeps all of them.
+func TestDeletedFiltersCountUntilCommit(t *testing.T) {
+	conn := redistest.Dial(t, target.Start(t, target.Options{Args: []string{"--maxmemory", "32mb"}}).Addr)
+	const script = "for i = 1, 20 do redis.call('CF.RESERVE', 'k', 8000000) redis.call('DEL', 'k') end"
+	if got := string(conn.Raw("EVAL", script, "1", "k")); !strings.Contains(got, "OOM") {
+		t.Errorf("got %q", got)
 	}
 }
 

@@ -1,6 +1,7 @@
 package programs
 
 import (
+	"bytes"
 	"slices"
 
 	"github.com/troupedb/troupe/coordinator/saga"
@@ -11,7 +12,10 @@ import (
 
 var jsonCommands = []saga.Command{
 	{Spec: &json.DebugHelpSpec, Run: jsonDebugHelp},
-	{Spec: &jsonMgetSpec, Plan: &saga.Plan{Steps: jsonMget, AppendReplies: true}},
+	{
+		Spec: &jsonMgetSpec, Run: jsonMget, SharesLocks: alwaysShared,
+		Plan: &saga.Plan{Fits: hasFewDistinctKeys, Steps: jsonMgetSteps, AppendReplies: true},
+	},
 	{Spec: &jsonMsetSpec, Run: jsonMset},
 }
 
@@ -52,8 +56,25 @@ const (
 	errPathRepeated reply.Error = "ERR the path is too long for this many keys"
 )
 
-func jsonMget(t *saga.Tx) []saga.Step {
-	get, keys, path := t.Find(json.GetStep), t.Args[1:len(t.Args)-1], t.Args[len(t.Args)-1]
+// maxComparedKeys is the number of keys up to which comparing all pairs is cheaper than a map.
+const maxComparedKeys = 32
+
+func hasFewDistinctKeys(c *saga.Call) bool {
+	keys := c.Args[1 : len(c.Args)-1]
+	for i, key := range keys {
+		isSame := func(other []byte) bool { return bytes.Equal(key, other) }
+		if i == maxComparedKeys || slices.ContainsFunc(keys[:i], isSame) {
+			return false
+		}
+	}
+	return true
+}
+
+func jsonMgetSteps(t *saga.Tx) []saga.Step { return beginJSONMget(t, t.Args[1:len(t.Args)-1]) }
+
+// beginJSONMget writes the header of the reply and returns a step for each key, or it writes an error and returns nil.
+func beginJSONMget(t *saga.Tx, keys [][]byte) []saga.Step {
+	get, path := t.Find(json.GetStep), t.Args[len(t.Args)-1]
 	if (len(path)-ordinaryPathBytes)*(len(keys)-1) > maxRepeatedPathBytes {
 		t.Out.Error(errPathRepeated)
 		return nil
@@ -63,8 +84,31 @@ func jsonMget(t *saga.Tx) []saga.Step {
 		s := &steps[i]
 		s.Cmd, s.Args, s.Key = get, t.StepArgs(nil, keys[i], path), 1
 	}
-	t.Out.Array(len(steps))
+	t.Out.Array(len(t.Args) - 2)
 	return steps
+}
+
+// jsonMget reads a repeated key only once, because each step may do work in proportion to its document.
+func jsonMget(t *saga.Tx) {
+	keys, stepOf := t.Args[1:len(t.Args)-1], map[string]int{}
+	var distinct [][]byte
+	for _, key := range keys {
+		if _, seen := stepOf[string(key)]; !seen {
+			stepOf[string(key)] = len(distinct)
+			distinct = append(distinct, key)
+		}
+	}
+	steps := beginJSONMget(t, distinct)
+	if steps == nil {
+		return
+	}
+	out := reply.Writer{Proto: t.Out.Proto}
+	out.Limit(t.ReplyLimit())
+	t.DoIn(&out, steps)
+	for _, key := range keys {
+		t.Out.Raw(steps[stepOf[string(key)]].Reply)
+	}
+	t.Out.Errs += out.Errs
 }
 
 var jsonMsetSpec = command.Spec{
@@ -98,27 +142,22 @@ func jsonMset(t *saga.Tx) {
 		t.Out.Error(reply.WrongArity(t.Cmd.FullName))
 		return
 	}
-	checks := t.Steps(len(t.Args) / json.MsetWidth)
-	for i := range checks {
-		s := &checks[i]
-		s.Cmd, s.Args, s.Key = t.Find(json.CheckStep), t.Args[i*json.MsetWidth:][:1+json.MsetWidth], 1
+	checks, stepOf := make([]saga.Step, 0, len(t.Args)/json.MsetWidth), map[string]int{}
+	for args := range slices.Chunk(t.Args[1:], json.MsetWidth) {
+		if i, seen := stepOf[string(args[0])]; seen {
+			checks[i].Args = append(checks[i].Args, args...)
+			continue
+		}
+		stepOf[string(args[0])] = len(checks)
+		checks = append(checks, saga.Step{Cmd: t.Find(json.CheckStep), Args: append([][]byte{nil}, args...), Key: 1})
 	}
 	t.Do(checks)
 	if replyWithFirstError(t, checks) {
 		return
 	}
-	sets, stepOf := make([]saga.Step, 0, len(checks)), map[string]int{}
-	for _, check := range checks {
-		key := check.Args[1]
-		outcome, _ := reply.Parse(check.Reply)
-		switch i, hasStep := stepOf[string(key)]; {
-		case outcome.Null():
-		case hasStep:
-			sets[i].Args = append(sets[i].Args, check.Args[1:]...)
-		default:
-			stepOf[string(key)] = len(sets)
-			sets = append(sets, saga.Step{Cmd: t.Find(json.SetStep), Args: slices.Clip(check.Args), Key: 1})
-		}
+	sets := make([]saga.Step, len(checks))
+	for i, check := range checks {
+		sets[i] = saga.Step{Cmd: t.Find(json.SetStep), Args: check.Args, Key: 1}
 	}
 	t.Do(sets)
 	for i := range sets {

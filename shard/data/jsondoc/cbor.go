@@ -219,7 +219,8 @@ func appendCBORContainer(dst []byte, v Value) []byte {
 	switch {
 	case v.Format() != Mixed:
 		format := v.Format()
-		dst = appendCBORHead(appendCBORHead(dst, cborTag, cborFloatTags[format]), cborBytes, uint64(v.Len()*format.width()))
+		dst = appendCBORHead(dst, cborTag, cborFloatTags[format])
+		dst = appendCBORHead(dst, cborBytes, uint64(v.Len()*format.width()))
 		for c.Next() {
 			dst = format.append(dst, c.Value.Float())
 		}

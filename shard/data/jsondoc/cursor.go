@@ -24,7 +24,7 @@ func (v Value) Children() (c Cursor) {
 		return c
 	}
 	c.isObject, c.offset = v.layout() == tagObject, v.offset+wideHeaderBytes
-	c.Value.pages, c.Value.format, c.Value.depth, c.Value.isElement = v.pages, formatOf(v.layout()), v.depth+1, !c.isObject
+	c.Value = Value{pages: v.pages, format: formatOf(v.layout()), depth: v.depth + 1, isElement: !c.isObject}
 	switch tag := v.data[0]; {
 	case tag == tagReference:
 		c.tree, c.start = (*[referenceBytes]byte)(v.data), c.offset

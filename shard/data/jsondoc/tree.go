@@ -81,7 +81,8 @@ func (t *treeBuilder) split(body []byte) (pieces []piece) {
 			pieces, from = append(pieces, pieceOf(entry)), at+len(entry)
 		} else if len(entry) > t.PageBytes {
 			cutAt(at)
-			pieces, from = append(pieces, piece{0, t.draftValue(Root(entry)).appendAs(nil, tagReference)}), at+len(entry)
+			child := t.draftValue(Root(entry)).appendAs(nil, tagReference)
+			pieces, from = append(pieces, piece{0, child}), at+len(entry)
 		}
 		at += len(entry)
 	}

@@ -119,7 +119,8 @@ func (pg page) isValidBranch() bool {
 	first := reference(pg)
 	for r := range slices.Chunk(reference(pg), referenceBytes) {
 		low, high := min(r.layout(), first.layout()), max(r.layout(), first.layout())
-		if r[0] != tagRun || r.level() != first.level() || low != high && (low != tagArray || high != low+byte(Float64)) {
+		areCompatible := low == high || low == tagArray && high == tagArray+byte(Float64)
+		if r[0] != tagRun || r.level() != first.level() || !areCompatible {
 			return false
 		}
 	}

@@ -99,6 +99,8 @@ const (
 	maxPatternBytes = 4096
 	// compileWork is the work of compiling one byte or one instruction of a regular expression.
 	compileWork = 32
+	// stepsPerWork applies to the worst case of a match, in which each byte of the text runs each instruction.
+	stepsPerWork = 4
 	// classWork is the work of parsing a Unicode class such as \pL, and foldWork that of finding the other case of one
 	// character in a range.
 	classWork = 1 << 15
@@ -123,7 +125,7 @@ func (m *Matcher) matchesPattern(c *condition, text, pattern []byte) bool {
 	if c.pattern.size == 0 || !bytes.Equal(pattern, c.pattern.text) {
 		c.pattern = m.compile(pattern)
 	}
-	return c.pattern.regexp != nil && m.spend(1+len(text)*c.pattern.size/bytesPerWork) && c.pattern.regexp.Match(text)
+	return c.pattern.regexp != nil && m.spend(1+len(text)*c.pattern.size/stepsPerWork) && c.pattern.regexp.Match(text)
 }
 
 // compile returns the zero value if it runs out of work.

@@ -21,7 +21,7 @@ const (
 )
 
 // MaxMatches limits the matches of one path, which take 40 bytes each.
-const MaxMatches = 1 << 22
+const MaxMatches = 1 << 21
 
 // Matcher finds the matches of paths. It can be reused.
 type Matcher struct {

@@ -22,9 +22,14 @@ const (
 	baseWork    = 1 << 22
 	workPerByte = 16
 	// stepWork replaces baseWork for each key of JSON.MGET and JSON.MSET, which takes only a few bytes to request.
-	stepWork = 1 << 13
+	stepWork = 1 << 12
 	// workPerArg lets a command have any number of simple paths.
 	workPerArg = 1 << 11
+	// maxWork takes about a second. Beyond it, a command may only do what reading its document twice takes.
+	maxWork = 1 << 26
+	// Reading or writing bytesPerWork is one unit of work, and changing a match is editWork.
+	bytesPerWork = 4
+	editWork     = 8
 	// bytesPerRead is how many bytes of a document or an argument count as one read; see engine.Ctx.ExceedsBudget.
 	bytesPerRead = 32
 )
@@ -174,7 +179,11 @@ func (c *call) search(p *jsonpath.Path) ([]jsondoc.Value, error) {
 }
 
 // fullWork returns the command's limit.
-func (c *call) fullWork() int { return c.baseWork + workPerByte*c.size + workPerArg*len(c.Args) }
+func (c *call) fullWork() int {
+	const usualArgs = 4
+	work := c.baseWork + workPerByte*c.size + workPerArg*max(0, len(c.Args)-usualArgs)
+	return min(work, maxWork+2*c.size/bytesPerWork)
+}
 
 // allowFullWork raises the matcher's work from quickWork to the command's limit.
 func (c *call) allowFullWork() error {

@@ -121,6 +121,8 @@ func TestCostlyRequestsAreRefused(t *testing.T) {
 	h.DoArgs("JSON.SET", "deep", "$", strings.Repeat("[0,", 120)+"0"+strings.Repeat("]", 120))
 	h.DoArgs("JSON.SET", "wide", "$", `[["`+strings.Repeat("x", 100_000)+`"],`+strings.Repeat("1,", 10_000)+"1]")
 	h.DoArgs("JSON.SET", "pattern", "$", `["^\\pL{990}$"]`)
+	h.DoArgs("JSON.SET", "objects", "$", "["+strings.Repeat("{},", 10_000)+"{}]")
+	multiplied := slices.Repeat([]string{"objects", "$[*]", `"` + strings.Repeat("y", 90) + `"`}, 100)
 	before, often := h.Snapshot(), "$["+strings.Repeat("0,", 10_000)+"0]"
 	for _, c := range []struct {
 		args []string
@@ -137,6 +139,9 @@ func TestCostlyRequestsAreRefused(t *testing.T) {
 		{[]string{"JSON.GET", "wide", `$[0][?(@=~"(?i)[` + strings.Repeat("B-\U0001e942", 300) + `]")]`}, tooComplex},
 		{[]string{"JSON.GET", "pattern", "$[?(@=~@)]"}, tooComplex},
 		{[]string{json.GetStep, "deep", "$" + strings.Repeat("[1,1]", 16) + ".x"}, tooComplex},
+		{[]string{"JSON.GET", "wide", `$[0][?(@=~"[xy]{300}z")]`}, tooComplex},
+		{[]string{"JSON.MERGE", "objects", "$[*]", `{"` + strings.Repeat("n", 1000) + `":null}`}, tooComplex},
+		{append([]string{json.CheckStep}, multiplied...), tooComplex},
 		{[]string{"JSON.GET", "wide", often}, tooComplex},
 		{[]string{"JSON.ARRINDEX", "wide", often, "1"}, tooComplex},
 		{[]string{"JSON.GET", "wide", `$[0][?(@=~"(x{30}){30}y")]`}, tooComplex},

@@ -36,7 +36,7 @@ func merge(c *call) error {
 
 // documentAfterMerge is like documentAfterSet. As in RedisJSON, a patch that becomes a new value keeps its nulls.
 func (c *call) documentAfterMerge() (document []byte, err error) {
-	patch, err := c.openWithValue(jsondoc.Mixed)
+	patch, err := c.openWithValue(2, jsondoc.Mixed)
 	switch {
 	case err != nil:
 		return nil, err
@@ -52,7 +52,7 @@ func (c *call) documentAfterMerge() (document []byte, err error) {
 	if len(matches) == 0 {
 		return c.addMember(patch, false)
 	}
-	if err := c.spend(len(matches) * patch.Size() / bytesPerRead); err != nil {
+	if err := c.spend((len(matches) - 1) * patch.Size()); err != nil {
 		return nil, err
 	}
 	return c.replace(matches, patch, func(b *jsondoc.Builder, target jsondoc.Value) { b.Merge(target, patch) })

@@ -72,7 +72,6 @@ func (c *call) read(content bool) ([]jsondoc.Value, error) {
 
 // spendOn accounts for the work of reading the values.
 func (c *call) spendOn(values []jsondoc.Value) error {
-	const bytesPerWork = 4
 	size := 0
 	for _, v := range values {
 		size += v.Size()

@@ -114,7 +114,7 @@ func (c *call) set(event string) error {
 	if err != nil {
 		return err
 	}
-	document, err := c.documentAfterSet(o)
+	document, err := c.documentAfterSet(2, o)
 	return c.finishSet(document, err, event)
 }
 
@@ -128,20 +128,20 @@ func (c *call) finishSet(document []byte, err error, event string) error {
 	return nil
 }
 
-// openWithValue opens the key for a command whose arguments begin with a key, a path and a value.
-func (c *call) openWithValue(floats jsondoc.Format) (v jsondoc.Value, err error) {
-	if err = c.open(2); err != nil {
+// openWithValue is like open, and also parses the value that follows the path.
+func (c *call) openWithValue(pathIndex int, floats jsondoc.Format) (v jsondoc.Value, err error) {
+	if err = c.open(pathIndex); err != nil {
 		return v, err
 	}
-	if v, err = c.parse(c.Args[3], floats); err == nil && v.Size() > c.editor.Limit {
+	if v, err = c.parse(c.Args[pathIndex+1], floats); err == nil && v.Size() > c.editor.Limit {
 		err = errTooLarge
 	}
 	return v, err
 }
 
 // documentAfterSet returns the document that results from setting the value, or nil if that changes nothing.
-func (c *call) documentAfterSet(o setOptions) (document []byte, err error) {
-	v, err := c.openWithValue(o.floats)
+func (c *call) documentAfterSet(pathIndex int, o setOptions) (document []byte, err error) {
+	v, err := c.openWithValue(pathIndex, o.floats)
 	switch {
 	case err != nil, c.ref == 0 && o.condition == ifExists, c.ref != 0 && c.isRoot() && o.condition == ifMissing:
 		return nil, err

@@ -12,7 +12,8 @@ import (
 const (
 	// GetStep has the arguments key and path. It is like JSON.GET, but replies with null instead of most errors.
 	GetStep = "~jsonget"
-	// CheckStep has the arguments key, path and value. It replies like JSON.SET, but changes nothing.
+	// CheckStep has the arguments of SetStep, and changes nothing. It replies with the first error that a value would
+	// get by itself, or else with OK.
 	CheckStep = "~jsoncheck"
 	// SetStep is a JSON.MSET whose keys are all the same, and whose values have passed CheckStep. If it fails or is
 	// abandoned, it may have set some of them, and relies on its saga being rolled back.
@@ -38,14 +39,16 @@ func getStep(c *call) error {
 }
 
 var checkStepSpec = command.Spec{
-	Name: CheckStep, Number: 776, Group: command.GroupModule, Module: command.JSONModule, Arity: 4,
+	Name: CheckStep, Number: 776, Group: command.GroupModule, Module: command.JSONModule, Arity: -4,
 	Flags: command.Write | command.Module | command.Internal, Keys: writeKey, Route: command.RouteSingle,
 }
 
 func checkStep(c *call) error {
-	document, err := c.documentAfterSet(setOptions{})
-	if err != nil || document == nil {
-		return c.nullOr(err)
+	for pathIndex := 2; pathIndex < len(c.Args); pathIndex += MsetWidth {
+		c.input.Buf = c.input.Buf[:0]
+		if _, err := c.documentAfterSet(pathIndex, setOptions{}); err != nil {
+			return err
+		}
 	}
 	c.Out.OK()
 	return nil

@@ -82,17 +82,28 @@ func (c *call) apply(u *update, single bool, f change) (last int, err error) {
 
 // edit builds the changed document in c.editor.Buf. It is charged with the whole document, because an edit can free or
 // convert most of it. A path can also multiply a value, so what is written beyond the document and the arguments needs
-// free memory.
+// free memory and counts as work.
 func (c *call) edit(targets []jsondoc.Value, f jsondoc.Change) error {
 	if err := c.charge(c.size); err != nil {
 		return err
 	}
+	if err := c.spend(editWork * len(targets)); err != nil {
+		return err
+	}
+	const copiedPerWork = 4 * bytesPerWork
+	spent := 0
 	return c.editor.Apply(c.root, targets, func(document *jsondoc.Builder, i int, v jsondoc.Value) error {
 		if err := f(document, i, v); err != nil {
 			return err
 		}
-		if len(targets) > 1 && !c.MayPad(document.Written()-c.size-len(c.input.Buf)) {
-			return errReplied
+		if extra := document.Written() - c.size - len(c.input.Buf); len(targets) > 1 && extra > 0 {
+			if !c.MayPad(extra) {
+				return errReplied
+			}
+			if err := c.spend(extra/copiedPerWork - spent); err != nil {
+				return err
+			}
+			spent = extra / copiedPerWork
 		}
 		return c.charge(document.Written())
 	})
