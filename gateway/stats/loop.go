@@ -24,9 +24,9 @@ type Loop struct {
 	totals  *Counters
 	metrics *CommandMetrics
 
-	fast       []bool        // result of isFast, indexed by command ID
-	byID       []loopCounter // indexed by command ID
-	touched    []int         // IDs of the non-zero counters
+	fast       []bool         // result of isFast, indexed by command ID
+	byID       []*loopCounter // indexed by command ID; see counterOf
+	touched    []int          // IDs of the non-zero counters
 	pending    []pendingSample
 	timed      []timedCall // individually timed calls that have not been added to metrics
 	free       []*Timing   // finished timings, kept for reuse
@@ -40,7 +40,7 @@ func NewLoop(totals *Counters, metrics *CommandMetrics) *Loop {
 	number := int(totals.loops.Add(1) - 1)
 	return &Loop{
 		Number: number, Thread: &totals.threads[number%MaxThreads],
-		totals: totals, metrics: metrics, fast: metrics.fast, byID: make([]loopCounter, len(metrics.byID)),
+		totals: totals, metrics: metrics, fast: metrics.fast, byID: make([]*loopCounter, len(metrics.byID)),
 	}
 }
 
@@ -130,9 +130,18 @@ func (l *Loop) pendingTiming(id int) *Timing {
 	return nil
 }
 
+// counterOf returns the counter of a command. It is allocated on first use, because the portable driver has a Loop for
+// each connection.
+func (l *Loop) counterOf(info *command.Info) *loopCounter {
+	if l.byID[info.ID] == nil {
+		l.byID[info.ID] = new(loopCounter)
+	}
+	return l.byID[info.ID]
+}
+
 // counter returns the counter of a command and marks it as touched.
 func (l *Loop) counter(info *command.Info) *loopCounter {
-	c := &l.byID[info.ID]
+	c := l.counterOf(info)
 	if c.calls|c.rejected|c.failed == 0 {
 		l.touched = append(l.touched, info.ID)
 	}
@@ -142,7 +151,7 @@ func (l *Loop) counter(info *command.Info) *loopCounter {
 // flushCommands adds the per-command counters to the totals and resets them.
 func (l *Loop) flushCommands(tracking bool) {
 	for _, id := range l.touched {
-		local, total := &l.byID[id], &l.metrics.byID[id]
+		local, total := l.byID[id], &l.metrics.byID[id]
 		took, batched := time.Duration(local.nanos), uint64(local.calls-local.timedIndividually)
 		if took == 0 {
 			took = total.average()

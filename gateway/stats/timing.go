@@ -41,7 +41,7 @@ func (l *Loop) ShouldTimeEveryCall(limits *SlowLimits, info *command.Info, args 
 }
 
 // AlreadySampled reports whether the command already has its timing sample for this iteration.
-func (l *Loop) AlreadySampled(info *command.Info) bool { return l.byID[info.ID].nanos > 0 }
+func (l *Loop) AlreadySampled(info *command.Info) bool { return l.counterOf(info).nanos > 0 }
 
 // StartTimer reads the clock at the start of a timed command.
 func (l *Loop) StartTimer() time.Time {
@@ -80,7 +80,7 @@ func (l *Loop) recycle(t *Timing) {
 // calls that are not timed individually. If pending is not nil, the reply has not arrived yet, and FinishTiming
 // supplies the duration later.
 func (l *Loop) RecordSample(info *command.Info, took time.Duration, pending *Timing) {
-	l.byID[info.ID].nanos = int64(took)
+	l.counterOf(info).nanos = int64(took)
 	if pending != nil {
 		pending.info = info
 		l.pending = append(l.pending, pendingSample{info.ID, pending})
@@ -95,7 +95,7 @@ func (l *Loop) RecordCall(limits *SlowLimits, info *command.Info, took time.Dura
 	} else if l.timed = append(l.timed, timedCall{info.ID, took}); len(l.timed) == maxTimedCalls {
 		l.flushTimed(limits.Tracking)
 	}
-	l.byID[info.ID].timedIndividually++
+	l.counterOf(info).timedIndividually++
 }
 
 // timedCall is the duration of one call.
