@@ -16,7 +16,7 @@ type Slice struct {
 }
 
 // UnsizedBulk begins the first part of a reply that is a single string of unknown length. The parts then hold only the
-// bytes of that string, and whoever joins them adds the header and the line break.
+// bytes of that string, and the coordinator adds the header and the line break.
 const UnsizedBulk = "$?\r\n"
 
 // IsFirst reports whether this is the first part, which includes the reply's header.

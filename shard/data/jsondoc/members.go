@@ -18,7 +18,7 @@ type member struct {
 	name  []byte
 	value Value
 	patch Value // is merged into value if it is not null; see Builder.Merge
-	// run is set instead of the other fields if the item stands for members that stay in their pages; see membersFor.
+	// run, if set, refers to consecutive unchanged members, and the other fields are unused; see membersFor.
 	run reference
 }
 

@@ -29,7 +29,7 @@ type Type struct {
 	Write func(w *Writer, val []byte)
 }
 
-// rdbVersion is the first RDB version with values of modules in their present form.
+// rdbVersion is the first RDB version that has codec.TypeModule.
 const rdbVersion = 8
 
 // Descriptor returns the type's descriptor.

@@ -15,7 +15,7 @@ const (
 	textVersion = 3 // is written by Valkey, and by Redis up to 8.6
 	cborVersion = 4 // is written by Redis 8.8
 
-	// rdbVersion is the first RDB version with values of modules in their present form.
+	// rdbVersion is the first RDB version that has codec.TypeModule.
 	rdbVersion = 8
 
 	// Text can have six times the size of its document, so it is written only up to maxTextBytes. CBOR has at most
