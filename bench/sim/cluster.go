@@ -84,9 +84,7 @@ func newCluster(o Options, j *journal) *cluster {
 	}
 	c.slots = c.slots.WithKeyPatterns(patterns)
 	latency := pick(r, []time.Duration{time.Millisecond, 4 * time.Millisecond, 10 * time.Millisecond})
-	c.net = memnet.New(o.Seed, latency)
-	// The addresses are on loopback, so that code that bypasses the simulated network cannot reach another machine.
-	c.clients = c.net.AddHost(netip.AddrFrom4([4]byte{127, 77, 1, 1})).Start()
+	c.createNetwork(o.Seed, latency)
 	if s.backups {
 		c.store = newStore(o.Seed)
 	}
@@ -102,6 +100,13 @@ func newCluster(o Options, j *journal) *cluster {
 	j.event("scenario %s, seed %d: %d data nodes, %d shards, %d shared loops, latency %v",
 		s.Name, o.Seed, nodes, c.slots.Shards(), c.sharedLoops, latency)
 	return c
+}
+
+// createNetwork creates a network with the given mean one-way latency, and the host of the clients.
+func (c *cluster) createNetwork(seed uint64, latency time.Duration) {
+	c.net = memnet.New(seed, latency)
+	// The addresses are on loopback, so that code that bypasses the simulated network cannot reach another machine.
+	c.clients = c.net.AddHost(netip.AddrFrom4([4]byte{127, 77, 1, 1})).Start()
 }
 
 func (c *cluster) addMachine() *machine {
@@ -127,6 +132,18 @@ func (c *cluster) addMachine() *machine {
 func (c *cluster) restart(m *machine) {
 	c.journal.event("start %s", m)
 	m.start(len(c.machines))
+}
+
+// startAll starts all nodes, and reports whether they have formed a balanced cluster.
+func (c *cluster) startAll() bool {
+	for _, m := range c.machines {
+		time.Sleep(c.between(0, 100*time.Millisecond))
+		c.restart(m)
+	}
+	if c.scenario.spread != 0 && c.settle() {
+		c.setSpread(c.scenario.spread)
+	}
+	return c.settle() && c.rebalance()
 }
 
 // stopAll kills all nodes and waits until their goroutines have ended.

@@ -49,31 +49,38 @@ type Options struct {
 // the history has anomalies, the cluster does not recover, or a node panics. It must be called in a testing/synctest
 // bubble. All nodes have stopped when it returns.
 func Run(o Options) error {
-	log, err := os.Create(filepath.Join(o.Dir, LogFile))
+	return simulate(o.Dir, func(j *journal) {
+		c := newCluster(o, j)
+		if c.startAll() {
+			if err := c.runWorkload(o); err != nil {
+				j.fail(err)
+			}
+		}
+		c.stopAll()
+	})
+}
+
+// startTime is the virtual time at which a simulation begins. A bubble's clock starts in 2000, which is before the
+// epoch of saga IDs. They would then be mere counters, and the node that has run the most sagas would stay last in
+// every lock queue.
+var startTime = time.Date(2026, time.January, 1, 0, 0, 0, 0, time.UTC)
+
+// simulate calls run at startTime with a journal whose files are in dir, and returns the journal's failures.
+func simulate(dir string, run func(*journal)) error {
+	log, err := os.Create(filepath.Join(dir, LogFile))
 	if err != nil {
 		return err
 	}
 	defer log.Close()
-	faults, err := os.Create(filepath.Join(o.Dir, FaultsFile))
+	faults, err := os.Create(filepath.Join(dir, FaultsFile))
 	if err != nil {
 		return err
 	}
 	defer faults.Close()
-	c := newCluster(o, &journal{began: time.Now(), log: log, faults: faults})
-	for _, m := range c.machines {
-		time.Sleep(c.between(0, 100*time.Millisecond))
-		c.restart(m)
-	}
-	if c.scenario.spread != 0 && c.settle() {
-		c.setSpread(c.scenario.spread)
-	}
-	if c.settle() && c.rebalance() {
-		if err := c.runWorkload(o); err != nil {
-			c.journal.fail(err)
-		}
-	}
-	c.stopAll()
-	return c.journal.err()
+	time.Sleep(time.Until(startTime))
+	j := &journal{began: time.Now(), log: log, faults: faults}
+	run(j)
+	return j.err()
 }
 
 // runWorkload runs the clients and the faults, and checks the history.
