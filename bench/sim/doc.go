@@ -12,6 +12,8 @@
 // anomaly, the cluster reports a loss of data that the scenario does not allow, a node logs a panic, or a node does not
 // stop. In a scenario with backups, random restore points must also show a state that the clients could have seen.
 //
+// A [Load] injects no faults. It measures the rate of an application with hot keys in virtual time.
+//
 // Goroutines cannot be killed or suspended, so two faults are approximations:
 //
 //   - A crash takes the network and the disk away from the node in one instant, and the node then stops in the

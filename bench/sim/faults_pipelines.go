@@ -31,7 +31,7 @@ func blackoutDuringPipelines(c *cluster) {
 			defer conn.close()
 			for n := 1; ; n++ {
 				push := slices.Concat(forms[i%len(forms)], []string{queue(i), strconv.Itoa(n)})
-				if conn.pipeline([]string{"SET", job(i), strconv.Itoa(n)}, push) != nil {
+				if _, err := conn.pipeline([]string{"SET", job(i), strconv.Itoa(n)}, push); err != nil {
 					return
 				}
 				time.Sleep(pause)

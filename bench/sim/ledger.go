@@ -78,7 +78,7 @@ func writeEntry(client conn, r *rand.Rand, writer, number int) (err error) {
 	case r.IntN(2) == 0:
 		_, err = client.do("EVAL", transferScript, "4", entry, receipt, from, to, amount)
 	default:
-		err = client.pipeline([]string{"MULTI"}, []string{"MSET", entry, "1", receipt, "1"},
+		_, err = client.pipeline([]string{"MULTI"}, []string{"MSET", entry, "1", receipt, "1"},
 			[]string{"DECRBY", from, amount}, []string{"INCRBY", to, amount})
 		if err == nil {
 			_, err = client.do("EXEC")

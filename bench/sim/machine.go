@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -50,6 +51,9 @@ type NodeConfig struct {
 	Store             objectstore.Store // holds the backup archive; nil if backups are off
 	// SharedLoops is the number of event loops that all connections share, or 0 if each has its own.
 	SharedLoops int
+	// IterationTime is the duration of an iteration of a shared event loop. If iterations took no time, the commands of
+	// different clients would never arrive in the same one.
+	IterationTime time.Duration
 	// Stall returns how long the calling part of the node must block before it continues, which is usually 0.
 	Stall func(Part) time.Duration
 	// Terminate is closed when the node must shut down gracefully, as it does after SIGTERM.
@@ -111,6 +115,7 @@ func (m *machine) start(expect int) {
 		Network: p.network, Disk: m.disk.Disk(), Clock: p.clock.Clock(),
 		Logger: c.journal.nodeLogger(ctx, m.name), Terminate: p.terminate,
 		SharedLoops: c.sharedLoops, Stall: p.beginStall,
+		IterationTime: cmp.Or(c.scenario.iterationTime, time.Millisecond),
 	}
 	for _, seed := range c.machines {
 		n.Join = append(n.Join, seed.addr(GossipPort))

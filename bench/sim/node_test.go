@@ -38,10 +38,6 @@ func runNode(ctx context.Context, n sim.NodeConfig) error {
 	return nil
 }
 
-// iterationTime is the duration of an iteration of a shared event loop. If iterations took no time, the commands of
-// different clients would never arrive in the same one.
-const iterationTime = time.Millisecond
-
 // stallHooks returns the hooks through which the simulation delays parts of the current node.
 func stallHooks(n sim.NodeConfig, current *atomic.Pointer[server.Node]) server.TestHooks {
 	return server.TestHooks{
@@ -49,7 +45,7 @@ func stallHooks(n sim.NodeConfig, current *atomic.Pointer[server.Node]) server.T
 		BeforeIteration: func() {
 			time.Sleep(n.Stall(sim.EventLoop))
 			if n.SharedLoops > 0 {
-				time.Sleep(iterationTime)
+				time.Sleep(n.IterationTime)
 			}
 		},
 		BeforeReplicationIteration: func() { time.Sleep(n.Stall(sim.ReplicationLoop)) },

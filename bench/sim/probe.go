@@ -46,10 +46,12 @@ func (c conn) do(args ...string) (client.Value, error) {
 	return v, err
 }
 
-// pipeline sends commands in one write and reads their replies. Only a failure of the connection is an error.
-func (c conn) pipeline(commands ...[]string) error {
+// pipeline sends commands in one write and returns a reply for each. Only a failure of the connection is an error, and
+// the missing replies are then zero values.
+func (c conn) pipeline(commands ...[]string) ([]client.Value, error) {
+	replies := make([]client.Value, len(commands))
 	if c.dialErr != nil {
-		return c.dialErr
+		return replies, c.dialErr
 	}
 	var w reply.Writer
 	for _, command := range commands {
@@ -60,9 +62,9 @@ func (c conn) pipeline(commands ...[]string) error {
 	}
 	err := c.client.SendRaw(w.Buf)
 	for i := 0; i < len(commands) && err == nil; i++ {
-		_, err = c.client.Read(commandTimeout)
+		replies[i], err = c.client.Read(commandTimeout)
 	}
-	return err
+	return replies, err
 }
 
 func (c conn) close() {

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"slices"
+	"time"
 
 	"github.com/troupedb/troupe/bench/history"
 )
@@ -37,6 +38,8 @@ type Scenario struct {
 	restoresOldCopy bool
 	// faultCount, clients, the initial number of shards and replica-spread override the defaults if they are not 0.
 	faultCount, clients, shards, spread int
+	// iterationTime is NodeConfig.IterationTime. The default is a millisecond.
+	iterationTime time.Duration
 }
 
 // chooseWorkloads returns the workloads of the scenario's clients.

@@ -21,18 +21,21 @@ import (
 )
 
 var (
-	firstSeed = flag.Uint64("seed", 1, "the first seed of each scenario")
-	seeds     = flag.Uint64("seeds", 1, "the number of seeds of each scenario")
+	firstSeed = flag.Uint64("seed", 1, "the first seed of each scenario and load")
+	seeds     = flag.Uint64("seeds", 1, "the number of seeds of each scenario and load")
 	splits    = flag.Bool("splits", false, "split shards in every run, instead of only in those with even seeds")
 	keep      = flag.Bool("keep", false, "keep the files of runs that pass")
 	outputDir = flag.String("out", os.TempDir(), "the `directory` in which each run gets a directory for its files")
 	hangAfter = flag.Duration("hang-after", 3*time.Minute, "the real time after which a run's goroutines are dumped")
 
-	childScenario = flag.String("child", "", "internal: run one seed of this `scenario` in this process")
+	child = flag.String("child", "", "internal: run one seed of the scenario or load with this `name` in this process")
 )
 
 // outputFile receives the output of a run's process, which includes the goroutines after a panic or a hang.
 const outputFile = "output.txt"
+
+// resultPrefix starts the line in which the process of a load prints its measurement.
+const resultPrefix = "result: "
 
 // maxReport limits how much of outputFile a failure prints.
 const maxReport = 3000
@@ -75,28 +78,48 @@ func TestScenarios(t *testing.T) {
 			if !slices.Contains(everyday, s.Name) {
 				slowtest.Nightly(t)
 			}
+			runSeeds(t, s.Name)
+		})
+	}
+}
+
+func TestLoads(t *testing.T) {
+	slowtest.Skip(t)
+	reaper.Start()
+	for _, l := range sim.Loads {
+		t.Run(l.Name, func(t *testing.T) { runSeeds(t, l.Name) })
+	}
+}
+
+// runSeeds runs a scenario or a load with each seed, in parallel.
+func runSeeds(t *testing.T, name string) {
+	t.Helper()
+	t.Parallel()
+	for seed := *firstSeed; seed < *firstSeed+*seeds; seed++ {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
-			for seed := *firstSeed; seed < *firstSeed+*seeds; seed++ {
-				t.Run(fmt.Sprint(seed), func(t *testing.T) {
-					t.Parallel()
-					runSeed(t, s, seed)
-				})
-			}
+			runSeed(t, name, seed)
 		})
 	}
 }
 
 // runSeed runs one seed in a process of its own. A panic or a hang then fails only that run, and no run depends on the
 // global state that an earlier one left in a library.
-func runSeed(t *testing.T, s *sim.Scenario, seed uint64) {
+func runSeed(t *testing.T, name string, seed uint64) {
 	t.Helper()
-	dir, err := os.MkdirTemp(*outputDir, fmt.Sprintf("troupe-sim-%s-%d-", s.Name, seed))
+	dir, err := os.MkdirTemp(*outputDir, fmt.Sprintf("troupe-sim-%s-%d-", name, seed))
 	if err != nil {
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), *hangAfter)
 	defer cancel()
-	output, runErr := childCommand(ctx, s, seed, dir).CombinedOutput()
+	test, _, _ := strings.Cut(t.Name(), "/")
+	output, runErr := childCommand(ctx, test, name, seed, dir).CombinedOutput()
+	for line := range strings.Lines(string(output)) {
+		if result, ok := strings.CutPrefix(line, resultPrefix); ok {
+			t.Logf("%s: %s", name, result)
+		}
+	}
 	if runErr == nil && !*keep {
 		_ = os.RemoveAll(dir)
 		return
@@ -105,16 +128,17 @@ func runSeed(t *testing.T, s *sim.Scenario, seed uint64) {
 		t.Error(err)
 	}
 	if runErr != nil {
-		t.Errorf("%v\n%s\nTo run this seed again:\n\tgo test ./bench/sim -run 'TestScenarios/^%s$' -seed %d -seeds 1 "+
-			"-splits=%t -count 10", runErr, output[:min(len(output), maxReport)], s.Name, seed, *splits)
+		t.Errorf("%v\n%s\nTo run this seed again:\n\tgo test ./bench/sim -run '%s/^%s$' -seed %d -seeds 1 "+
+			"-splits=%t -count 10", runErr, output[:min(len(output), maxReport)], test, name, seed, *splits)
 	}
 	t.Log("The history, the faults and the logs are in ", dir)
 }
 
-// childCommand returns the command that runs TestChild. When ctx is done, the process dumps its goroutines and exits.
-func childCommand(ctx context.Context, s *sim.Scenario, seed uint64, dir string) *exec.Cmd {
-	cmd := exec.CommandContext(ctx, os.Args[0], "-test.run=^TestChild$", "-child", s.Name, "-seed", fmt.Sprint(seed),
-		"-out", dir, fmt.Sprint("-splits=", *splits))
+// childCommand returns the command that runs the child of a test. When ctx is done, the process dumps its goroutines
+// and exits.
+func childCommand(ctx context.Context, test, name string, seed uint64, dir string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, os.Args[0], "-test.run", strings.Replace(test, "Test", "TestChildOf", 1),
+		"-child", name, "-seed", fmt.Sprint(seed), "-out", dir, fmt.Sprint("-splits=", *splits))
 	if coverDir := flag.Lookup("test.gocoverdir").Value.String(); coverDir != "" {
 		cmd.Args = append(cmd.Args, "-test.gocoverdir", coverDir)
 	}
@@ -124,12 +148,34 @@ func childCommand(ctx context.Context, s *sim.Scenario, seed uint64, dir string)
 	return cmd
 }
 
-// TestChild is the process that runSeed starts.
-func TestChild(t *testing.T) {
-	i := slices.IndexFunc(sim.Scenarios, func(s *sim.Scenario) bool { return s.Name == *childScenario })
+func TestChildOfScenarios(t *testing.T) {
+	i := slices.IndexFunc(sim.Scenarios, func(s *sim.Scenario) bool { return s.Name == *child })
 	if i < 0 {
 		t.Skip("runs only as a child of TestScenarios")
 	}
+	runInBubble(t, func() error {
+		return sim.Run(sim.Options{
+			Scenario: sim.Scenarios[i], Seed: *firstSeed, RunNode: runNode, Dir: *outputDir,
+			Splits: *splits || *firstSeed%2 == 0,
+		})
+	})
+}
+
+func TestChildOfLoads(t *testing.T) {
+	i := slices.IndexFunc(sim.Loads, func(l *sim.Load) bool { return l.Name == *child })
+	if i < 0 {
+		t.Skip("runs only as a child of TestLoads")
+	}
+	runInBubble(t, func() error {
+		result, err := sim.Loads[i].Run(*firstSeed, runNode, *outputDir)
+		fmt.Println(resultPrefix + result.String())
+		return err
+	})
+}
+
+// runInBubble runs a simulation in virtual time.
+func runInBubble(t *testing.T, run func() error) {
+	t.Helper()
 	finished := false
 	defer func() {
 		if finished {
@@ -137,11 +183,7 @@ func TestChild(t *testing.T) {
 		}
 	}()
 	synctest.Test(t, func(t *testing.T) {
-		err := sim.Run(sim.Options{
-			Scenario: sim.Scenarios[i], Seed: *firstSeed, RunNode: runNode, Dir: *outputDir,
-			Splits: *splits || *firstSeed%2 == 0,
-		})
-		if err != nil {
+		if err := run(); err != nil {
 			t.Error(err)
 		} else {
 			checkGoroutines(t)
