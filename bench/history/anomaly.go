@@ -17,6 +17,7 @@ const (
 	SkippedWrite      Kind = "skipped write"      // a script's write took effect although an earlier command failed
 	Duplicate         Kind = "duplicate"          // a write took effect twice, or an element was delivered twice
 	Garbage           Kind = "garbage"            // a value was read that nobody had written
+	LateWrite         Kind = "late write"         // an operation took effect after its reply
 	LostWrite         Kind = "lost write"         // an acknowledged or observed write is missing
 	Torn              Kind = "torn transaction"   // only a part of an operation took effect
 	IncompatibleOrder Kind = "incompatible order" // two replies disagree about the order of a key's writes

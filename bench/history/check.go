@@ -84,9 +84,11 @@ type txn struct {
 	steps   []step
 	// committed is set if the operation is done, or if its outcome is unknown and one of its writes has been read.
 	committed bool
+	// fenced is set if the reply was UNKNOWN, after which the operation can no longer take effect.
+	fenced bool
 }
 
-// returned returns the point in the real-time order by which the operation has taken effect, if it ever does.
+// returned returns the point in the real-time order by which the operation is known to have taken effect.
 func (t *txn) returned() int64 {
 	if t.outcome == Done {
 		return t.Return
@@ -94,9 +96,17 @@ func (t *txn) returned() int64 {
 	return math.MaxInt64
 }
 
+// settled returns the point in the real-time order by which the operation has taken effect, if it ever does.
+func (t *txn) settled() int64 {
+	if t.fenced {
+		return t.Return
+	}
+	return t.returned()
+}
+
 // forgetReply treats the operation as if its reply had never arrived.
 func (t *txn) forgetReply() {
-	t.outcome, t.committed = Unknown, false
+	t.outcome, t.committed, t.fenced = Unknown, false, false
 	t.steps = slices.Clone(t.steps)
 	for i := range t.steps {
 		t.steps[i].observed = false
@@ -118,6 +128,7 @@ func (c *checker) report(kind Kind, txns []*txn, format string, args ...any) {
 
 func (c *checker) add(op *Op) {
 	t := &txn{Op: op, outcome: op.Outcome, steps: op.steps, committed: op.Outcome == Done}
+	t.fenced = op.Outcome == Unknown && documentedErrors[errorCode(op.Error)] == Unknown
 	c.txns = append(c.txns, t)
 	if op.final {
 		c.final[op.Workload] = t

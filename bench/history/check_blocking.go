@@ -29,6 +29,7 @@ func (c *checker) checkQueues() {
 			}
 			location[value] = s.key
 			c.checkSource(final, s.key, value, pushes[value])
+			c.checkTakenInTime(moves[s.key].txn, pushes[value].txn)
 		}
 		if move, ok := moves[s.key]; ok {
 			c.checkMove(move, s.values, final)
@@ -38,6 +39,15 @@ func (c *checker) checkQueues() {
 		if a.kind == stepPush && a.txn.outcome == Done && location[a.value] == "" {
 			c.report(LostWrite, []*txn{a.txn, final}, "#%d pushed %s, but it is in no list", a.txn.ID, a.value)
 		}
+	}
+}
+
+// checkTakenInTime requires that an element was added before the operation that took it had settled. It does nothing
+// if either operation is nil.
+func (c *checker) checkTakenInTime(taker, adder *txn) {
+	if taker != nil && adder != nil && taker.settled() < adder.Call {
+		c.report(LateWrite, []*txn{taker, adder}, "#%d took an element that #%d added after that command's reply",
+			taker.ID, adder.ID)
 	}
 }
 
@@ -86,6 +96,7 @@ type group struct {
 	key       string
 	final     *txn
 	reads     map[string]access // by consumer
+	added     map[string]*txn   // the XADD of each value
 	delivered map[string]*txn   // the read that returned the entry
 	acked     map[string]*txn   // the XACK that removed the entry, or may have
 	pending   map[string]string // the entry's consumer in the final state
@@ -99,9 +110,9 @@ func (c *checker) checkGroups() {
 	if final == nil {
 		return
 	}
-	for _, accesses := range c.byKey(func(s *step) bool { return s.kind >= stepDeliver }) {
+	for _, accesses := range c.byKey(func(s *step) bool { return s.kind >= stepDeliver || s.kind == stepAddEntry }) {
 		g := &group{key: accesses[0].key, final: final, reads: map[string]access{}, delivered: map[string]*txn{},
-			acked: map[string]*txn{}, pending: map[string]string{}}
+			acked: map[string]*txn{}, pending: map[string]string{}, added: map[string]*txn{}}
 		for _, a := range accesses {
 			c.addToGroup(g, a)
 		}
@@ -115,6 +126,8 @@ func (c *checker) checkGroups() {
 
 func (c *checker) addToGroup(g *group, a access) {
 	switch {
+	case a.kind == stepAddEntry:
+		g.added[a.value] = a.txn
 	case a.kind == stepDeliver:
 		g.reads[a.value] = a
 		if a.observed && len(a.values) > 0 {
@@ -147,8 +160,9 @@ func (c *checker) checkDeliveries(g *group, accesses []access) {
 	passed, consumers := map[string]bool{}, map[string]bool{}
 	for _, entry := range g.entries[:end] {
 		passed[entry] = true
-		id, _, _ := strings.Cut(entry, "=")
+		id, value, _ := strings.Cut(entry, "=")
 		if consumer, ok := g.pending[id]; ok {
+			c.checkTakenInTime(g.reads[consumer].txn, g.added[value])
 			c.checkPending(g, id, consumers[consumer])
 			consumers[consumer] = true
 		} else if g.acked[id] == nil {

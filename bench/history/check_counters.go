@@ -31,6 +31,7 @@ func (c *checker) checkCounters() {
 		if len(skipped) > 0 {
 			c.checkNeverIncremented(skipped, known)
 		} else if c.checkIncrementsSurvive(writers, known) && c.checkIncrementsExplained(writers, known, uncertain) {
+			c.checkLateIncrements(writers, known, uncertain)
 			c.addDependencies(writers, known)
 		}
 	}
@@ -88,4 +89,20 @@ func (c *checker) checkIncrementsExplained(writers, known []versioned, uncertain
 		}
 	}
 	return true
+}
+
+// checkLateIncrements requires that a counter's growth after each operation is explained without the increments that
+// had received UNKNOWN before that operation was called.
+func (c *checker) checkLateIncrements(writers, known []versioned, uncertain []access) {
+	slices.SortFunc(uncertain, func(a, b access) int { return cmp.Compare(a.txn.settled(), b.txn.settled()) })
+	for _, k := range known {
+		last := known[len(known)-1]
+		acknowledged := countUpTo(writers, last.version) - countUpTo(writers, k.version)
+		settled := sort.Search(len(uncertain), func(i int) bool { return uncertain[i].txn.settled() > k.txn.Call })
+		if settled > 0 && last.version-k.version > acknowledged+len(uncertain)-settled {
+			c.report(LateWrite, []*txn{uncertain[settled-1].txn, k.txn, last.txn},
+				"%s grew from %d to %d, so an increment took effect after UNKNOWN", k.key, k.version, last.version)
+			return
+		}
+	}
 }

@@ -13,7 +13,7 @@ func (l *lifetime) from() int64 {
 	if l.first == nil {
 		return math.MinInt64
 	}
-	return l.first.returned()
+	return l.first.settled()
 }
 
 // checkRegisters checks the strings that are overwritten. Their values do not reveal the order of the writes, so each

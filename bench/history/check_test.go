@@ -28,6 +28,8 @@ func (b *builder) add(outcome Outcome, steps ...step) *Op {
 func (b *builder) done(steps ...step) *Op { return b.add(Done, steps...) }
 func (b *builder) end(steps ...step)      { b.done(steps...).final = true }
 
+func (b *builder) toldUnknown(steps ...step) { b.add(Unknown, steps...).Error = "UNKNOWN outcome" }
+
 func overlap(first, last *Op) { first.Return = last.Return }
 func second(n int) time.Time  { return time.Unix(int64(n), 0) }
 
@@ -138,6 +140,39 @@ var checkCases = []struct {
 		b.add(Unknown, app("x", "never"))
 		b.done(app("x", "a"), read("y", ""))
 		b.end(read("x", "a late"), read("y", "late"))
+	}},
+	{name: "writes happen before UNKNOWN or never", build: func(b *builder) {
+		b.toldUnknown(app("x", "a"), incr(0), put("g.0", "a"))
+		b.toldUnknown(app("x", "never"), incr(0), put("g.0", "never"))
+		b.done(app("x", "b"), count(1), get("g.0", "a"))
+		b.end(read("x", "a b"), count(1), get("g.0", "a"))
+	}},
+	{name: "append after UNKNOWN", want: Cycle, build: func(b *builder) {
+		b.toldUnknown(app("x", "late"))
+		b.done(read("x", ""), app("y", "a"))
+		b.end(read("x", "late"), read("y", "a"))
+	}},
+	{name: "MSET after UNKNOWN", want: StaleRead, build: func(b *builder) {
+		b.toldUnknown(put("g.0", "late"))
+		b.done(put("g.0", "a"))
+		b.end(get("g.0", "late"))
+	}},
+	{name: "increment after UNKNOWN", want: LateWrite, build: func(b *builder) {
+		b.toldUnknown(incr(0))
+		b.done(incr(1))
+		b.end(count(2))
+	}},
+	{name: "move after UNKNOWN", workload: Queues, want: LateWrite, build: func(b *builder) {
+		b.toldUnknown(move("u", ""))
+		b.done(push("q", "a"), push("q", "b"))
+		b.done(move("t", "b"))
+		b.end(holds("u", "a"), holds("t", "b"))
+	}},
+	{name: "delivery after UNKNOWN", workload: ConsumerGroups, want: LateWrite, build: func(b *builder) {
+		b.done(deliver("c", "1=a"))
+		b.toldUnknown(deliver("d", ""))
+		b.done(step{kind: stepAddEntry, key: "s", value: "b"})
+		b.end(append(groupState("1=c 2=d"), read("s", "b"))...)
 	}},
 	{name: "only timeouts", want: NoProgress, build: func(b *builder) { b.done(move("t", "")) }},
 	{name: "no final read", want: NoFinalState, build: func(b *builder) { b.done(app("x", "a")) }},

@@ -112,7 +112,7 @@ func (c *checker) checkMiss(read access, writes []access) {
 		}
 	}
 	explains := func(w access) bool {
-		mayBeLast := w.txn.outcome != NotExecuted && w.txn.Call < read.txn.Return && w.txn.returned() > latest.Call
+		mayBeLast := w.txn.outcome != NotExecuted && w.txn.Call < read.txn.Return && w.txn.settled() > latest.Call
 		return mayBeLast && !read.txn.End.Before(w.txn.Start.Add(w.ttl-c.tolerance()))
 	}
 	if latest != nil && !slices.ContainsFunc(writes, explains) {

@@ -6,8 +6,9 @@
 // [Run.Finish], which reads the final state through every node. [History.Check] returns the anomalies.
 //
 // Every operation has an [Outcome]. A [Done] operation took effect exactly once, between its call and its return. One
-// that was reported as not executed must have had no effect. One whose outcome is unknown may take effect at any time
-// after its call, at most once, and either entirely or not at all. Any other reply is itself an anomaly.
+// that was reported as not executed must have had no effect. One whose outcome is unknown takes effect at most once,
+// and either entirely or not at all. That must happen before the reply UNKNOWN, but may happen at any time after a
+// broken connection or a timeout. Any other reply is itself an anomaly.
 //
 // Most workloads only append unique elements to their keys, so that the final state shows the order of all writes and
 // no later write can hide an earlier mistake. The checker derives the dependencies between operations from that order,
