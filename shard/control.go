@@ -3,6 +3,7 @@ package shard
 import (
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
+	"github.com/troupedb/troupe/shard/locks"
 )
 
 // AttachCoordinators makes the shard send its saga responses to c. It blocks, and must precede the first task.
@@ -47,6 +48,12 @@ func (h *Handle) SyncBroadcastTracking(done func()) {
 // ResetCounters sets the shard's counters to zero. resets is the result of engine.NodeCounters.Reset.
 func (h *Handle) ResetCounters(resets uint64) {
 	h.runOrSend(func(e *engine.Engine) { e.ResetCounters(resets) })
+}
+
+// AfterLock calls f on the shard once the sagas that hold or await the lock on a key have ended, or RejectWaiters has
+// been called. It retains name.
+func (h *Handle) AfterLock(db int, name []byte, f func()) {
+	h.runOrSend(func(e *engine.Engine) { e.AfterLock(locks.KeyOf(db, name), f) })
 }
 
 // RejectWaiters rejects the commands that are waiting for key locks.

@@ -29,9 +29,10 @@ type InlineTxn struct {
 	writes   bool // the transaction may write, so its steps are journaled
 	// held lists the locked shards. Its spare capacity keeps their journals for reuse, so a transaction on n shards
 	// always uses the first n journals, which stay in the CPU cache.
-	held     []heldShard
-	position []uint16 // for each shard, one more than its index in held, or 0
-	scratch  engine.Ctx
+	held      []heldShard
+	position  []uint16 // for each shard, one more than its index in held, or 0
+	scratch   engine.Ctx
+	busyShard int // see BusyShard
 
 	replyPosition uint64        // the log position that the reply depends on; see reply.Writer.WaitForPosition
 	events        engine.Events // keyspace events, published in order once the changes are logged
@@ -65,6 +66,7 @@ func (t *InlineTxn) TryBegin(shards Set, writes bool) bool {
 		for ; word != 0; word &= word - 1 {
 			h := t.shards[w*64+bits.TrailingZeros64(word)]
 			if !h.TryLock() && !t.waitFor(h.mailbox.TryLockWait) {
+				t.busyShard = h.Index
 				t.End()
 				return false
 			}
@@ -73,6 +75,9 @@ func (t *InlineTxn) TryBegin(shards Set, writes bool) bool {
 	}
 	return true
 }
+
+// BusyShard returns the shard that the last failed TryBegin could not lock.
+func (t *InlineTxn) BusyShard() int { return t.busyShard }
 
 // waitFor calls lock, which waits for a busy shard, and meanwhile marks the transaction's shards as blocked.
 func (t *InlineTxn) waitFor(lock func() bool) (locked bool) {
@@ -168,6 +173,11 @@ func (t *InlineTxn) ShardBlocked(shard int) bool { return t.engine(shard).AnyLoc
 // KeyBlocked reports whether a saga's lock prevents the transaction from using a key at time now.
 func (t *InlineTxn) KeyBlocked(shard, db int, name []byte, now int64) bool {
 	return t.shards[shard].lockedEngine().MustWait(db, name, now, !t.writes)
+}
+
+// AwaitedBy is engine.Engine.AwaitedBy for one of the transaction's shards.
+func (t *InlineTxn) AwaitedBy(shard, db int, name []byte, match func(engine.SagaID) bool) bool {
+	return t.engine(shard).AwaitedBy(db, name, match)
 }
 
 // QueuePrefetch queues a key for the next Prefetch. It does nothing if the transaction does not hold the key's shard.

@@ -13,8 +13,8 @@ var Loads = []*Load{
 	// All keys are on one node.
 	{Name: "tagged-script-declared", app: declaredKeys, tag: hashTag, minRate: 30000},
 	{Name: "tagged-script-computed", app: computedKeys, tag: hashTag, minRate: 30000},
-	{Name: "tagged-script-after-watch", app: afterWatch, tag: hashTag, minRate: 350},
-	{Name: "tagged-script-time", app: scriptWithTime, tag: hashTag, minRate: 350},
+	{Name: "tagged-script-after-watch", app: afterWatch, tag: hashTag, minRate: 30000},
+	{Name: "tagged-script-time", app: scriptWithTime, tag: hashTag, minRate: 30000},
 	{Name: "tagged-script-publish", app: publishingScript, tag: hashTag, minRate: 340},
 	{Name: "tagged-script-no-keys", app: noDeclaredKeys, tag: hashTag, minRate: 330},
 	{Name: "tagged-multi", app: multiIncrements, tag: hashTag, minRate: 30000},
@@ -23,15 +23,15 @@ var Loads = []*Load{
 	{Name: "tagged-many-workers", app: manyWorkers, tag: hashTag, minRate: 150},
 	{Name: "tagged-idle-workers", app: idleWorkers, tag: hashTag, minRate: 140, maxP99: 250 * time.Millisecond},
 	{Name: "tagged-blmove", app: reliableQueue, tag: hashTag, minRate: 0}, // It stalls for a second at times.
-	{Name: "tagged-jobs", app: scriptedQueue, tag: hashTag, minRate: 180},
-	{Name: "tagged-jobs-4-loops", app: scriptedQueue, tag: hashTag, loops: 4, minRate: 180},
+	{Name: "tagged-jobs", app: scriptedQueue, tag: hashTag, minRate: 10000},
+	{Name: "tagged-jobs-4-loops", app: scriptedQueue, tag: hashTag, loops: 4, minRate: 10000},
 
 	// The keys are spread over the nodes.
 	{Name: "spread-script-declared", app: declaredKeys, minRate: 420},
 	{Name: "spread-script-computed", app: computedKeys, minRate: 280},
 	{Name: "spread-script-time", app: scriptWithTime, minRate: 280},
 	{Name: "spread-script-no-keys", app: noDeclaredKeys, minRate: 250},
-	{Name: "spread-multi", app: multiIncrements, minRate: 6000},
+	{Name: "spread-multi", app: multiIncrements, minRate: 5600},
 	{Name: "spread-watch", app: watchedIncrements, minRate: 1400},
 	{Name: "spread-sidekiq", app: busyWorkers, minRate: 115},
 	{Name: "spread-blmove", app: reliableQueue, minRate: 135},

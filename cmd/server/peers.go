@@ -21,8 +21,8 @@ func (n *Node) newPeerNetwork(
 	env := n.Coordinator.Env
 	opts := peer.Options{
 		Table: env.Table, Shards: env.Shards, Log: env.Log, Clock: env.Clock,
-		MaxInlineElements: env.Chunks.MaxInline, NewRunner: env.NewRunner,
-		Dialer: cfg.Network, Sagas: n.sagas, LoopOf: session.LoopOf, Logger: n.log,
+		MaxInlineElements: env.Chunks.MaxInline,
+		Dialer:            cfg.Network, Sagas: n.sagas, LoopOf: session.LoopOf, Logger: n.log,
 		Evict: controller.EvictAndCheckOOM, Fenced: lease.Fenced, OnPanic: counters.RecordPanic,
 		CheckCommand: func(flags command.Flag) reply.Error {
 			return controller.CheckWritable(controller.Limits(), flags)

@@ -32,6 +32,8 @@ const (
 
 	// After the following causes, the saga fails.
 
+	// NoLocalHome means that Config.LocalHome is set, and that no shard of this node can be the home.
+	NoLocalHome
 	// Unavailable means that a node is down or unreachable, a key is in doubt, or no shard can be the home.
 	Unavailable
 	// CallerFailed means that the caller has failed the saga.
@@ -40,7 +42,7 @@ const (
 	LeaseLost
 )
 
-func (c Cause) allowsRetry() bool { return c < Unavailable }
+func (c Cause) allowsRetry() bool { return c <= NotReady }
 
 // Cause returns the reason why the attempt has aborted.
 func (a *Attempt) Cause() Cause { return a.cause }

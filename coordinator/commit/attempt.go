@@ -29,6 +29,8 @@ type Config struct {
 	Now int64
 	// Timeouts is the result of Attempt.Timeouts for the saga's previous attempt, or 0.
 	Timeouts int
+	// LocalHome restricts the home to this node's shards, so that the attempt can commit only through this node's log.
+	LocalHome bool
 }
 
 // Attempt coordinates one run of a saga. It is not safe for concurrent use.

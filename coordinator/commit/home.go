@@ -51,6 +51,8 @@ func (a *Attempt) sharesHomeLog(n *node) bool { return n.member == a.topo.Self &
 // askNextHome asks the next candidate for a transaction ID. If all have refused, it aborts the attempt.
 func (a *Attempt) askNextHome() {
 	switch shard, ok := a.nextHomeCandidate(); {
+	case a.cfg.LocalHome && !(ok && a.topo.IsLocal(shard)):
+		a.Abort(NoLocalHome)
 	case ok:
 		a.home.shard, a.home.address = shard, primaryOf(a.topo, shard)
 		a.home.ask(beginDue)

@@ -167,7 +167,7 @@ var (
 	causeNames = map[Cause]string{
 		Restarted: "Restarted", Wounded: "Wounded", TimedOut: "TimedOut", ShardMoved: "ShardMoved",
 		StepFailed: "StepFailed", TooLarge: "TooLarge", NotReady: "NotReady", Unavailable: "Unavailable",
-		CallerFailed: "CallerFailed", LeaseLost: "LeaseLost",
+		CallerFailed: "CallerFailed", LeaseLost: "LeaseLost", NoLocalHome: "NoLocalHome",
 	}
 	actionNames = map[ActionKind]string{
 		Continue: "continue", Ready: "ready", ReportCommitted: "report committed", ReportFailed: "report failed",

@@ -177,7 +177,7 @@ func canBlock(t *saga.Tx) bool {
 	if t.Nested {
 		return false
 	}
-	t.Mode().RestartIfDelegated()
+	t.Mode().ReturnIfDelegated()
 	return t.Call.Block != nil
 }
 

@@ -34,8 +34,8 @@ func (c *scriptCaller) checkPermission(info *command.Info, args [][]byte) reply.
 	switch log := c.t.env.OnDenied; {
 	case denial.Reason == acl.Allowed:
 		return ""
-	case client == nil: // The client's own node runs the script again and logs the denial.
-		panic(script.Abort{Reason: &unwinding{escalate{}}})
+	case c.t.Call.Delegation != nil: // The client's own node runs the script again and logs the denial.
+		panic(script.Abort{Reason: &unwinding{needsClient{}}})
 	case len(c.t.deferred) < maxDenials: // Defer logging, because the script may be rolled back and run again.
 		c.t.Defer(func() { log(client, user, denial) })
 	}

@@ -175,8 +175,11 @@ func (c *Coordinator) HandleResponse(resp *engine.SagaResponse) {
 
 // Tick passes a tick to the attempt, or begins the attempt that was backing off. It must be called about every 100 ms.
 func (c *Coordinator) Tick() {
+	if c.call.Abandoned() {
+		c.attempt.Abort(commit.CallerFailed)
+	}
 	if c.phase == backingOff {
-		c.retry()
+		c.runAgain(commit.Retry)
 	} else {
 		c.attempt.Tick()
 	}
@@ -226,6 +229,7 @@ func (c *Coordinator) beginAttempt(timeouts int) {
 	c.phase, c.time, c.round = attempting, callTime{}, round{locations: c.round.locations[:0]}
 	c.attempt.Start(commit.Config{
 		Env: commitEnv{c.env}, Saga: c.id, Number: c.env.lastAttempt.Add(1), Now: c.call.Now, Timeouts: timeouts,
+		LocalHome: c.call.Delegation != nil,
 	})
 	slots := c.attempt.Topology().Slots
 	c.call.renewScope(c.attempt.Topology())
@@ -287,7 +291,7 @@ func (c *Coordinator) proceed() {
 		case commit.ReportCommitted:
 			c.reply()
 		case commit.ReportFailed:
-			c.replyWithError(cmp.Or(c.failure, ErrDown))
+			c.reportFailed()
 		case commit.ReportUnknown:
 			c.reportUnknown()
 		case commit.End:
@@ -322,7 +326,7 @@ func (c *Coordinator) finish() {
 		c.failTooLarge()
 	case r.noRoom:
 		c.fail(ErrNoRoom)
-	case r.escalated, r.diverged:
+	case r.escalated, r.diverged, r.needsClient:
 		c.attempt.Abort(commit.Restarted)
 	case c.time.isOutdated(): // The program may have read the clock since its last round.
 		c.restart()
@@ -347,10 +351,13 @@ func (c *Coordinator) commit() {
 	if complete && !c.run.finished {
 		c.run.next() // The run is a plan, which now writes its reply.
 	}
-	if complete && !c.run.out.Exceeded() {
-		c.attempt.Commit()
-	} else {
+	switch {
+	case !complete || c.run.out.Exceeded():
 		c.failTooLarge()
+	case c.call.Abandoned():
+		c.attempt.Abort(commit.CallerFailed)
+	default:
+		c.attempt.Commit()
 	}
 }
 
@@ -379,6 +386,9 @@ func (c *Coordinator) stop() {
 // commit.RetryLater.
 func (c *Coordinator) runAgain(kind commit.ActionKind) {
 	switch {
+	case c.mustReturn():
+		c.returnCall()
+		c.phase = ended
 	case c.run.escalated, c.run.diverged && c.call.Batch != nil:
 		// A batch of scripts cannot run without its workspace, so it is split instead of being retried.
 		c.phase = ended
@@ -413,6 +423,15 @@ func (c *Coordinator) reply() {
 	if !c.Replied() {
 		c.client = clientReplied
 		c.port.Reply(&c.run.out, c.run.tx.deferred)
+	}
+}
+
+// reportFailed ends a call whose attempt has aborted and will not be retried on this node.
+func (c *Coordinator) reportFailed() {
+	if c.failure == "" && c.mustReturn() {
+		c.returnCall()
+	} else {
+		c.replyWithError(cmp.Or(c.failure, ErrDown))
 	}
 }
 

@@ -35,8 +35,9 @@ type run struct {
 	readahead    readahead
 	diverged     bool // It was stopped and must run again without a workspace.
 
-	tooLarge bool // It was stopped because it exceeded the reply limit.
-	noRoom   bool // It has called Tx.AbortForRoom.
+	tooLarge    bool // It was stopped because it exceeded the reply limit.
+	noRoom      bool // It has called Tx.AbortForRoom.
+	needsClient bool // It was stopped by Mode.ReturnIfDelegated.
 
 	steps     []Step        // the steps that the run is waiting for
 	dest      *reply.Writer // receives their replies
@@ -92,6 +93,8 @@ func (e *Env) resetRun(r *run, call *Call, slots *topology.Slots, onEventLoop, w
 				r.tooLarge = true
 			case any(noRoom{}):
 				r.noRoom = true
+			case any(needsClient{}):
+				r.needsClient = true
 			case any(diverged{}):
 				r.diverged = true
 			default:
@@ -197,7 +200,7 @@ func (r *run) lockedShards(*Tx) []shard.View { return nil }
 // runLocal implements executor.
 func (r *run) runLocal(t *Tx, cmd *command.Info, args [][]byte) {
 	checkLimit(t.Out)
-	if t.scripted && cmd.Flags&command.Sessionless != 0 {
+	if t.Call.Delegation != nil || t.scripted && cmd.Flags&command.Sessionless != 0 {
 		t.Call.Local.RunLocal(cmd, args, &t.DB, t.Out, t)
 		return
 	}

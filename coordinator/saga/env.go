@@ -71,6 +71,8 @@ type Env struct {
 
 	// TimeRestarts counts the runs of calls that were rolled back because their time was outdated.
 	TimeRestarts atomic.Uint64
+	// RemoteRounds counts the rounds that this node's coordinators have sent, once for each other node.
+	RemoteRounds atomic.Uint64
 	contention   contention
 	runners      atomic.Uint32 // the number of calls to NewRunner
 

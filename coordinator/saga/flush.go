@@ -30,7 +30,6 @@ func (t *Tx) NoteFlush(dbs ...int) {
 	if t.env.BeginFlush == nil {
 		return
 	}
-	t.Mode().RestartIfDelegated()
 	r := t.flushes
 	if r == nil {
 		r = &flushReport{report: t.env.BeginFlush(t.Call)}

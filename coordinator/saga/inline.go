@@ -35,7 +35,6 @@ type Runner struct {
 	tooLarge  bool // The last call was rolled back because it exceeded the reply limit.
 	// lockedTooLate is set if the last attempt was rolled back because it could not add a shard to its footprint.
 	lockedTooLate bool
-	busy          bool // see FoundShardBusy
 
 	request engine.Request // the running step
 	views   []shard.View   // the result buffer of lockedShards
@@ -59,15 +58,11 @@ type escalate struct{}
 // RolledBack reports whether the call was rolled back. It is meaningful only after Inline has panicked.
 func (r *Runner) RolledBack() bool { return !r.committed }
 
-// FoundShardBusy reports whether the last call that Inline did not complete failed only because another goroutine was
-// using one of its shards.
-func (r *Runner) FoundShardBusy() bool { return r.busy }
-
 // Inline executes the call on the calling goroutine. It returns false, without any effect, if the call needs a
-// coordinator. A call that exceeds the reply limit is rolled back too, but Inline replies with an error and returns
-// true. A panic in the program propagates to the caller.
+// coordinator, has met an Obstacle or has been returned (see Delegation). A call that exceeds the reply limit is rolled
+// back too, but Inline replies with an error and returns true. A panic in the program propagates to the caller.
 func (r *Runner) Inline(call *Call) (done bool) {
-	r.committed, r.busy = false, false
+	r.committed, call.Obstacle = false, nil
 	if fastPath := r.env.registry.fastPaths[call.Cmd.ID]; fastPath != nil && fastPath(r.env, call) {
 		call.Out.WaitForPosition = max(call.Out.WaitForPosition, r.env.Log.ConfirmRead(), r.logEnd())
 		return true
@@ -110,7 +105,7 @@ func (r *Runner) attempt(call *Call) (done bool) {
 	writes := mayWrite(call)
 	r.time = callTime{}
 	if !r.begin(writes) {
-		r.busy = true
+		call.Obstacle = &Obstacle{Kind: BusyShard, Shard: r.txn.BusyShard()}
 		return false
 	}
 	defer r.txn.End()
@@ -119,7 +114,7 @@ func (r *Runner) attempt(call *Call) (done bool) {
 	}
 	r.prefetchFootprint()
 	r.chooseTime(call, writes)
-	if r.mustWait() {
+	if r.mustWait(call) {
 		return false
 	}
 	r.env.Log.HoldUnconfirmed(call.Out)
@@ -212,6 +207,8 @@ func (r *Runner) run(call *Call) (ok bool) {
 		switch p := recover(); p.(type) {
 		case nil, escalate, noRoom: // The last is rare, so a coordinator repeats the call and reports it.
 			r.tooLarge = false
+		case needsClient:
+			r.tooLarge, call.Delegation.Returned = false, true
 		case tooLarge:
 			r.tooLarge = true
 		default:
@@ -268,14 +265,14 @@ func (r *Runner) needsRemoteShard() bool {
 }
 
 // mustWait reports whether a saga has locked a key that the call needs.
-func (r *Runner) mustWait() (wait bool) {
+func (r *Runner) mustWait(call *Call) (wait bool) {
 	r.wholeShards.Each(func(i int) { wait = wait || r.txn.ShardBlocked(i) })
 	if wait {
 		return true
 	}
 	for i := range r.keys {
 		k := &r.keys[i]
-		if r.txn.KeyBlocked(k.shard, k.db, k.name, r.now) {
+		if r.meetsLock(call, k.shard, k.db, k.name) {
 			return true
 		}
 	}
@@ -384,7 +381,10 @@ func (r *Runner) step(t *Tx, s *Step, w *reply.Writer) (ran bool) {
 		return false
 	}
 	r.request.MaxElements = r.env.Chunks.MaxInline
-	return r.txn.Step(shardIndex, &r.request)
+	if ran = r.txn.Step(shardIndex, &r.request); !ran && s.Key > 0 {
+		r.meetsLock(t.Call, shardIndex, t.DB, s.Args[s.Key])
+	}
+	return ran
 }
 
 // lockedShards implements executor.
@@ -415,9 +415,6 @@ func (r *Runner) logEnd() uint64 {
 
 // runLocal implements executor.
 func (r *Runner) runLocal(t *Tx, cmd *command.Info, args [][]byte) {
-	if t.Call.Local == nil { // The client is connected to another node.
-		panic(escalate{})
-	}
 	checkLimit(t.Out)
 	t.Call.Local.RunLocal(cmd, args, &t.DB, t.Out, t)
 	if r.time.isOutdated() {

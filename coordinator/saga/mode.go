@@ -60,14 +60,6 @@ func (m Mode) RestartIfOnEventLoop() {
 	}
 }
 
-// RestartIfDelegated returns the call to its client's node. If it is running on another node, RestartIfDelegated does
-// not return: the program is rolled back, and the call is refused.
-func (m Mode) RestartIfDelegated() {
-	if m.t.Call.Delegated {
-		panic(escalate{})
-	}
-}
-
 // RestartIfInterleaved takes the program out of its interleaved batch. If the program is in one, RestartIfInterleaved
 // does not return: the program is stopped and runs again individually.
 func (m Mode) RestartIfInterleaved() {

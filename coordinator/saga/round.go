@@ -101,6 +101,9 @@ func (c *Coordinator) enlist(steps []Step, dest *reply.Writer) bool {
 
 // fillRound adds a node's share of the current round to the request for that node.
 func (c *Coordinator) fillRound(req *engine.SagaRequest, to topology.MemberNumber) {
+	if to != c.attempt.Topology().Self {
+		c.env.RemoteRounds.Add(1)
+	}
 	r := &c.round
 	req.Proto, req.ReadOnly, req.DiscardReplies, req.Limits = reply.RESP2, c.sharedLocks, r.dest == nil, c.limitClass()
 	if r.dest != nil {

@@ -93,7 +93,7 @@ type Call struct {
 	Out  *reply.Writer
 	// Client identifies the sender. Its ID is 0 if the sender is unknown.
 	Client engine.Client
-	// Sender is the user who sent the call, whether restricted or not. It is nil unless Local is set.
+	// Sender is the user who sent the call, whether restricted or not. It is nil without a local client.
 	Sender *acl.User
 	// Seed determines the random choices of the call's scripts. Every attempt must use the same seed. Otherwise the
 	// choices that need no second attempt, such as those of keys on this node, would be more likely than the others.
@@ -108,7 +108,7 @@ type Call struct {
 	NodeScope *topology.Topology
 	// OnSelect is called with the new database at the end of an EXEC in which a SELECT changed it.
 	OnSelect func(db int)
-	// Local runs connection-level commands.
+	// Local runs connection-level commands. For a delegated call, it is given only command.Sessionless ones.
 	Local Local
 	// Post runs a function asynchronously on the connection's goroutine, exactly once, even if the connection has
 	// closed. Only coordinated calls need it, for Local, Block and deferred functions.
@@ -116,8 +116,10 @@ type Call struct {
 	Policy
 	// Block is called when the program blocks. It is nil where blocking is not allowed, as in EXEC and scripts.
 	Block func(*Blocked)
-	// Delegated means that the client is connected to another node, which has sent the whole call here.
-	Delegated bool
+	// Delegation is nil unless the client is connected to another node.
+	Delegation *Delegation
+	// Obstacle is set by Runner.Inline. It is nil if the call has completed or needs a coordinator.
+	Obstacle *Obstacle
 	// Resumed is the previous wait of a call that is running again, and nil otherwise. A resumed call skips keys of the
 	// wrong type instead of failing, and keeps its places in the wait queues.
 	Resumed *Blocked
@@ -177,6 +179,9 @@ type Preparer interface {
 
 // runLocal runs a connection-level command. Any slow work (see Preparer) runs first, off the event loop.
 func (t *Tx) runLocal(cmd *command.Info, args [][]byte) {
+	if cmd.Flags&command.Sessionless == 0 {
+		t.Mode().ReturnIfDelegated()
+	}
 	if p, ok := t.Call.Local.(Preparer); ok {
 		if work := p.Preparation(cmd, args); work != nil {
 			t.Mode().RestartIfOnEventLoop()
@@ -409,6 +414,9 @@ func (t *Tx) Run(cmd *command.Info, args [][]byte) {
 
 // runNested runs another program within this one.
 func (t *Tx) runNested(cmd *command.Info, args [][]byte) {
+	if cmd.Route != command.RouteSaga || !cmd.HasKeys() { // INFO, KEYS and FLUSHDB, for example, depend on the client.
+		t.Mode().ReturnIfDelegated()
+	}
 	outerArgs, outerCmd, outerNested, outerSteps, scratchLen := t.Args, t.Cmd, t.Nested, t.steps, len(t.scratch.Buf)
 	t.Args, t.Cmd, t.Nested, t.steps, t.replyUnused = args, cmd, true, nil, false
 	t.env.registry.programs[cmd.ID](t)

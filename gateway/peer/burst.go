@@ -43,7 +43,7 @@ const (
 type burst struct {
 	number     uint64
 	lastUsed   int64        // Unix milliseconds
-	posted     int          // requests that are waiting at their shards
+	posted     int          // requests that are waiting at their shards, and retained calls
 	returned   bool         // a request has been returned to the sender unexecuted
 	replyBytes atomic.Int64 // in bytes; updated by shards as well as by the event loop
 }

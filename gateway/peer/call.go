@@ -4,63 +4,117 @@ import (
 	"slices"
 
 	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/data/bulk"
 	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/wire"
 )
 
-// If all keys of a multi-key command, script, transaction or blocking command are on the same remote node, it is sent
-// there as a single call. The remote node runs it inline, as it would for a local client, provided that it can lock all
-// the shards' mailboxes without waiting and the call does not block. Otherwise it refuses the call, and the client's
-// node coordinates a saga.
+// If all keys of a multi-key command, script, transaction or blocking command are on the same remote node, it is
+// delegated: it is sent there whole, and that node completes it. See docs/internals/delegation.md.
 
-// scriptCalls is the piggybacked message that reports which commands a script called.
-type scriptCalls struct {
-	record func([]saga.ScriptCall) // nil if the calls are counted on this node
-	topic  Topic
-	list   []byte
+// Owner completes the calls that arrive on the connections of one event loop.
+type Owner interface {
+	// Complete must either respond to the call or retain it before it returns.
+	Complete(d *DelegatedCall)
 }
 
-// maxRetainedScriptCalls is the largest scriptCalls buffer, in bytes, that is kept for reuse.
-const maxRetainedScriptCalls = 4 << 10
+const (
+	// maxRetainedCalls and maxRetainedBytes limit the number and the size of the calls that one connection has waiting.
+	maxRetainedCalls = 1 << 14
+	maxRetainedBytes = 64 << 20
+	// maxReusedCallBytes limits the buffers of a DelegatedCall that is kept for the connection's next call.
+	maxReusedCallBytes = 256 << 10
+)
 
-func (c *scriptCalls) clear() {
-	if c.list = c.list[:0]; cap(c.list) > maxRetainedScriptCalls {
-		c.list = nil
-	}
+// DelegatedCall is a call that another node has sent. It gets exactly one response, because Reply, Refuse and Defer do
+// nothing once one of them has been called. Unless stated otherwise, its methods must be called on its event loop.
+type DelegatedCall struct {
+	saga.Call
+
+	conn        *inboundConn
+	id          uint64
+	content     []byte // the content of its frame
+	burstID     wire.Burst
+	outOfMemory bool // eviction could not make room when the call arrived
+
+	retained  bool
+	burst     *burst // the burst whose ordered requests wait for the retained call, or nil
+	onAbandon func()
+
+	delegation  saga.Delegation
+	response    frameKind // 0 until it has been chosen
+	out         reply.Writer
+	scriptTopic Topic
+	scriptCalls []byte // the piggybacked message that lists the commands which the call's scripts have called
 }
 
-// handleCall runs a call, or refuses it if it cannot run immediately. The barrier generation at
-// the start of the frame applies only to single-key commands, and is skipped.
+// delegatedCalls is the state of an inbound connection's calls.
+type delegatedCalls struct {
+	spare         *DelegatedCall // reused until it is retained
+	retained      map[*DelegatedCall]struct{}
+	retainedBytes int
+	finished      []*DelegatedCall // their responses are written at the end of the iteration
+}
+
+// handleCall passes a call to the loop's Owner, unless this node must not run it.
 func (c *inboundConn) handleCall(f *frame) error {
-	_, content, ok := readUvarint(f.content, true)
+	r := &c.request
+	if err := c.parseCall(f.content, r); err != nil {
+		return err
+	}
+	d := c.newCall(f, r)
+	if !c.bursts.admit(r, c.now) {
+		d.Defer()
+		return nil
+	}
+	d.outOfMemory = c.net.Evict(nil)
+	switch reason := d.Admit(r.Cmd.Flags); {
+	case reason != "":
+		d.Out.Error(reason)
+		d.Reply()
+	case c.fenced, !c.hasScripts(r), r.User != nil && d.User == nil:
+		d.Refuse()
+	default:
+		c.loop.Owner.Complete(d)
+	}
+	return nil
+}
+
+// parseCall decodes the content of a call's frame. It skips the barrier generation at the start, which applies only to
+// single-key commands.
+func (c *inboundConn) parseCall(content []byte, r *wire.Request) error {
+	_, content, ok := readUvarint(content, true)
 	if !ok {
 		return errFrame
 	}
-	r := &c.request
-	if err := wire.ParseCall(content, c.net.Table, r); err != nil {
-		return err
+	return wire.ParseCall(content, c.net.Table, r)
+}
+
+// newCall returns the call for a request. It refers to the connection's input until it is retained.
+func (c *inboundConn) newCall(f *frame, r *wire.Request) *DelegatedCall {
+	if c.calls.spare == nil {
+		d := &DelegatedCall{conn: c}
+		d.Post = c.conn.PostLoop
+		d.Admit = func(flags command.Flag) reply.Error { return c.net.checkCommand(flags, d.outOfMemory) }
+		d.OnScriptCalls = func(calls []saga.ScriptCall) {
+			d.scriptTopic, d.scriptCalls = c.net.hooks.EncodeScriptCalls(d.scriptCalls, calls)
+		}
+		c.calls.spare = d
 	}
-	if !c.bursts.admit(r, c.now) {
-		c.writeFrame(kindDeferred, f.id, f.content)
-		return nil
+	d := c.calls.spare
+	d.id, d.content, d.burstID, d.response, d.scriptCalls = f.id, f.content, r.Burst, 0, d.scriptCalls[:0]
+	d.out = reply.Writer{Buf: d.out.Buf[:0], Proto: r.Proto}
+	d.delegation = saga.Delegation{Slot: r.Slot, Abandoned: &c.closed}
+	d.Call = saga.Call{
+		Cmd: r.Cmd, Args: r.Args, Queue: r.Queue, DB: r.DB, Client: r.Client, Limits: r.Limits, Seed: r.Seed,
+		Now: c.now, Out: &d.out, Delegation: &d.delegation,
+		Post: d.Post, Policy: saga.Policy{Admit: d.Admit, OnScriptCalls: d.OnScriptCalls},
 	}
-	w := &c.conn.W
-	w.Proto = r.Proto
-	start, bodyStart := 0, 0
-	w.Buf, start = beginFrame(w.Buf, kindReply, f.id)
-	bodyStart = len(w.Buf)
-	if reason := c.evictAndCheck(r.Cmd.Flags); reason != "" {
-		w.Error(reason)
-	} else if c.fenced || !c.hasScripts(r) || !c.runInline(r, bodyStart) {
-		w.Buf = w.Buf[:start]
-		c.scriptCalls.clear() // The scripts of a transaction have been rolled back.
-		c.bursts.markReturned(r.Burst, c.now)
-		c.writeFrame(kindRefused, f.id, f.content)
-		return nil
+	if r.User != nil {
+		d.User = c.net.User(string(r.User))
 	}
-	c.bursts.count(r.Burst, len(w.Buf)-bodyStart, c.now)
-	c.endFrame(start)
-	return nil
+	return d
 }
 
 // hasScripts reports whether this node has all scripts that a call names by their SHA1.
@@ -69,38 +123,131 @@ func (c *inboundConn) hasScripts(r *wire.Request) bool {
 	return has(r.Cmd, r.Args) && !slices.ContainsFunc(r.Queue, func(q saga.Queued) bool { return !has(q.Cmd, q.Args) })
 }
 
-// runInline runs a call on the event loop, and returns false if that is not possible. If the call panics, the error
-// reply says whether its changes were rolled back.
-func (c *inboundConn) runInline(r *wire.Request, bodyStart int) (done bool) {
-	defer func() {
-		if p := recover(); p != nil {
-			c.net.reportPanic(p)
-			reason := reply.ErrInternal
-			if c.loop.runner != nil && c.loop.runner.RolledBack() {
-				reason = saga.ErrRolledBack
-			}
-			c.conn.W.Buf = c.conn.W.Buf[:bodyStart]
-			c.conn.W.Error(reason)
-			done = true
-		}
-	}()
-	if sc := &c.scriptCalls; sc.record == nil && c.net.hooks.EncodeScriptCalls != nil {
-		sc.record = func(calls []saga.ScriptCall) { sc.topic, sc.list = c.net.hooks.EncodeScriptCalls(sc.list, calls) }
+// CanRetain reports whether the connection has room for another retained call.
+func (d *DelegatedCall) CanRetain() bool {
+	calls := &d.conn.calls
+	return len(calls.retained) < maxRetainedCalls && calls.retainedBytes+len(d.content) <= maxRetainedBytes
+}
+
+// FollowsWaitingRequest reports whether an earlier request of the client is still waiting on this node. The call should
+// then be deferred instead of waiting too, because flow control cannot limit the replies of concurrent calls.
+func (d *DelegatedCall) FollowsWaitingRequest() bool {
+	b := d.conn.bursts.find(d.burstID)
+	return b != nil && b.posted > 0
+}
+
+// Retain gives the call its own memory, so that it can get its response after Owner.Complete has returned. Until then,
+// the client's ordered requests are deferred and the connection cannot be fenced. If the connection closes in the
+// meantime, onAbandon is called on the event loop, and should bring about a response soon.
+func (d *DelegatedCall) Retain(onAbandon func()) {
+	c := d.conn
+	d.retained, d.onAbandon, d.content = true, onAbandon, slices.Clone(d.content)
+	var r wire.Request
+	if err := c.parseCall(d.content, &r); err != nil {
+		panic("peer: a call changed while it was copied") // The same bytes were parsed successfully before.
 	}
-	if c.admit == nil {
-		c.admit = c.checkCommand
+	d.Args, d.Queue = r.Args, r.Queue
+	if d.burst = c.bursts.track(d.burstID, c.now); d.burst != nil {
+		d.burst.posted++
 	}
-	policy := saga.Policy{Admit: c.admit, OnScriptCalls: c.scriptCalls.record}
-	if r.User != nil {
-		if policy.User = c.net.User(string(r.User)); policy.User == nil {
-			return false
-		}
+	if c.calls.retained == nil {
+		c.calls.retained = map[*DelegatedCall]struct{}{}
 	}
-	if c.loop.runner == nil {
-		c.loop.runner = c.net.NewRunner()
+	c.calls.spare, c.calls.retained[d] = nil, struct{}{}
+	c.calls.retainedBytes += len(d.content)
+	c.net.retainedCalls.Add(1)
+}
+
+// RetainedCalls returns the number of calls from other nodes that this node has yet to complete.
+func (n *Network) RetainedCalls() int64 { return n.retainedCalls.Load() }
+
+// Reply responds with the reply in d.Out.
+func (d *DelegatedCall) Reply() { d.respond(kindReply) }
+
+// Refuse returns a call that has had no effect, so that its client's node coordinates it.
+func (d *DelegatedCall) Refuse() { d.respond(kindRefused) }
+
+// Defer returns a call that has had no effect, so that its client's node routes it again.
+func (d *DelegatedCall) Defer() { d.respond(kindDeferred) }
+
+func (d *DelegatedCall) respond(k frameKind) {
+	if d.response != 0 {
+		return
 	}
-	return c.loop.runner.Inline(&saga.Call{
-		Cmd: r.Cmd, Args: r.Args, DB: r.DB, Now: c.now, Out: &c.conn.W, Policy: policy,
-		Client: r.Client, Limits: r.Limits, Seed: r.Seed, Queue: r.Queue, Delegated: true,
-	})
+	c := d.conn
+	if d.response = k; k == kindReply {
+		c.bursts.count(d.burstID, len(d.out.Buf), c.now)
+	} else {
+		c.bursts.markReturned(d.burstID, c.now)
+	}
+	if d.retained {
+		d.release()
+		return
+	}
+	d.write()
+	d.content, d.Args, d.Queue = nil, nil, nil
+	if cap(d.out.Buf)+cap(d.scriptCalls) > maxReusedCallBytes {
+		c.calls.spare = nil
+	}
+}
+
+// release undoes Retain, and schedules the response.
+func (d *DelegatedCall) release() {
+	c := d.conn
+	if d.burst != nil {
+		d.burst.posted--
+	}
+	delete(c.calls.retained, d)
+	c.calls.retainedBytes -= len(d.content)
+	c.net.retainedCalls.Add(-1)
+	c.allowFenceIfDone()
+	if c.calls.finished = append(c.calls.finished, d); len(c.calls.finished) == 1 {
+		c.loop.EmitLater(c)
+	}
+}
+
+// Emit implements Emitter by writing the responses to retained calls. They wait for the end of the log, because a saga
+// does not record the position on which its reply depends.
+func (c *inboundConn) Emit() {
+	finished := c.calls.finished
+	if c.calls.finished = nil; c.closed.Load() {
+		return
+	}
+	c.conn.BorrowBuffer()
+	for _, d := range finished {
+		c.conn.AwaitCommit()
+		d.write()
+	}
+	c.conn.Flush()
+}
+
+// write appends the response to the connection's output.
+func (d *DelegatedCall) write() {
+	c, w := d.conn, &d.conn.conn.W
+	w.WaitForPosition = max(w.WaitForPosition, d.out.WaitForPosition)
+	if d.response != kindReply {
+		c.writeFrame(d.response, d.id, d.content)
+		return
+	}
+	out, start := beginFrame(w.Buf, kindReply, d.id)
+	w.Buf = finishOrSplit(bulk.Append(out, d.out.Buf), start)
+	if len(d.scriptCalls) > 0 {
+		w.Buf = insertPiggyback(w.Buf, start, d.scriptTopic, d.scriptCalls)
+	}
+	c.gateFrames(start)
+}
+
+// abandonCalls tells the retained calls that their connection has closed.
+func (c *inboundConn) abandonCalls() {
+	for d := range c.calls.retained {
+		d.onAbandon()
+	}
+	c.allowFenceIfDone()
+}
+
+// allowFenceIfDone lets the fence of a closed connection succeed once none of its calls can commit any more.
+func (c *inboundConn) allowFenceIfDone() {
+	if c.closed.Load() && len(c.calls.retained) == 0 {
+		c.net.inbound.CompareAndDelete(c.id, c)
+	}
 }

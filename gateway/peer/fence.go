@@ -7,16 +7,15 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/gateway/eventloop"
 )
 
-// When a connection breaks, its requests may still be waiting in the other node's socket or shard mailboxes. A client
-// that was told UNKNOWN could then read a key, find no change, and repeat a write that takes effect after all. The
-// sender therefore fences the connection before it reports that outcome.
+// When a connection breaks, its requests may still be waiting in the other node's socket, mailboxes or lock queues. A
+// client that was told UNKNOWN could then read a key, find no change, and repeat a write that takes effect after all.
+// The sender therefore fences the connection before it reports that outcome.
 
 const (
 	// topicFence asks a node to close the inbound connection with the given ID. The response is fenceDone if that
-	// connection is already closed.
+	// connection is already closed, and all of its calls have ended.
 	topicFence Topic = 'F'
 	fenceDone        = "closed"
 
@@ -85,7 +84,7 @@ func (n *Network) handleFence(_ topology.MemberNumber, content []byte, respond f
 		return errFrame
 	}
 	if found, open := n.inbound.Load(binary.LittleEndian.Uint64(content)); open {
-		conn := found.(*eventloop.Conn)
+		conn := found.(*inboundConn).conn
 		conn.Post(conn.Close)
 		respond(nil)
 	} else {

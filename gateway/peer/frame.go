@@ -34,7 +34,7 @@ const (
 
 	kindPiggyback // from the accepting node; see Piggybacker
 
-	kindDeferred // from the accepting node: returns a request unexecuted because its burst has reached burstWindow
+	kindDeferred // from the accepting node: returns a request unexecuted; see ReplyHandler.Deferred
 
 	kindPart // in both directions: part of a frame that is larger than MaxFrame; see splitFrame
 

@@ -30,6 +30,7 @@ type inboundConn struct {
 	barriers    barriers
 	piggyback   piggybackState
 	acks        delayedAcks
+	calls       delegatedCalls
 
 	request      wire.Request
 	prefetched   prefetchBatch
@@ -43,10 +44,7 @@ type inboundConn struct {
 	now          int64         // start of the current call to Data, in Unix milliseconds
 	fenced       bool          // the node was fenced at that time
 	leased       bool          // the node had a read lease at that time
-	outOfMemory  bool          // eviction could not make room for the current request
 	served       uint64        // commands and saga requests served in the current call to Data
-	scriptCalls  scriptCalls
-	admit        func(command.Flag) reply.Error // checkCommand, bound once because that allocates
 }
 
 // peerRestarted reports whether the peer has a newer incarnation than the one that opened this connection. Any data
@@ -182,7 +180,7 @@ func (c *inboundConn) handleHello(f *frame) error {
 	if err == nil {
 		c.from, c.messages, c.barriers = h.number, c.net.sequenceOf(h), newBarriers(c.net.Shards.Len())
 		c.incarnation, c.id = h.incarnation, h.conn
-		c.net.inbound.Store(c.id, c.conn)
+		c.net.inbound.Store(c.id, c)
 		c.helloTimer.Stop()
 	}
 	return err
@@ -195,14 +193,15 @@ func (c *inboundConn) writeFrame(k frameKind, id uint64, content []byte) {
 	c.endFrame(start)
 }
 
-// endFrame completes the frame that begins at start, inserts any piggybacked messages before it, and passes the output
-// through the output gate.
+// endFrame completes the frame that begins at start, and calls gateFrames.
 func (c *inboundConn) endFrame(start int) {
 	c.conn.W.Buf = finishOrSplit(c.conn.W.Buf, start)
-	if sc := &c.scriptCalls; len(sc.list) > 0 {
-		c.conn.W.Buf = insertPiggyback(c.conn.W.Buf, start, sc.topic, sc.list)
-		sc.clear()
-	}
+	c.gateFrames(start)
+}
+
+// gateFrames inserts any piggybacked messages before the complete frames that begin at start, and passes all of them
+// through the output gate together.
+func (c *inboundConn) gateFrames(start int) {
 	if source := c.piggyback.active; source != nil {
 		if topic, content := source.Next(c.from); content != nil {
 			c.conn.W.Buf, c.piggyback.used = insertPiggyback(c.conn.W.Buf, start, topic, content), true
@@ -236,7 +235,8 @@ func (c *inboundConn) handleRequest(f *frame) error {
 	}
 	w := &c.conn.W
 	w.Proto = r.Proto
-	if reason := c.evictAndCheck(r.Cmd.Flags); reason != "" {
+	outOfMemory := c.net.Evict(c.locked)
+	if reason := c.net.checkCommand(r.Cmd.Flags, outOfMemory); reason != "" {
 		var start int
 		w.Buf, start = beginFrame(w.Buf, kindReply, f.id)
 		w.Error(reason)
@@ -285,19 +285,13 @@ func (c *inboundConn) handleRequest(f *frame) error {
 	return nil
 }
 
-// evictAndCheck makes room for a request, and returns the error if its command must not run.
-func (c *inboundConn) evictAndCheck(flags command.Flag) reply.Error {
-	c.outOfMemory = c.net.Evict(c.locked)
-	return c.checkCommand(flags)
-}
-
-// checkCommand returns the error for a command of the current request that must not run. It does not evict, because a
-// script calls it while it holds the mailbox locks that eviction would wait for.
-func (c *inboundConn) checkCommand(flags command.Flag) reply.Error {
-	if c.outOfMemory && flags&command.DenyOOM != 0 {
+// checkCommand returns the error for a command that must not run. It does not evict, because a script calls it while it
+// holds the mailbox locks that eviction would wait for.
+func (n *Network) checkCommand(flags command.Flag, outOfMemory bool) reply.Error {
+	if outOfMemory && flags&command.DenyOOM != 0 {
 		return reply.ErrOOM
 	}
-	return c.net.CheckCommand(flags)
+	return n.CheckCommand(flags)
 }
 
 // refuse returns a request to its sender without running it. The shard's barrier must have been raised for it.
@@ -465,8 +459,8 @@ func (c *inboundConn) handleKeyRemoval(f *frame) error {
 // Closed implements eventloop.Session.
 func (c *inboundConn) Closed() {
 	c.closed.Store(true)
-	c.net.inbound.CompareAndDelete(c.id, c.conn)
 	c.unlockShard()
+	c.abandonCalls()
 	c.large.Release()
 	c.helloTimer.Stop()
 	c.acks.discard()

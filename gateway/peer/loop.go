@@ -2,7 +2,6 @@ package peer
 
 import (
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/gateway/eventloop"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/txn"
@@ -28,6 +27,9 @@ type ReplyHandler interface {
 
 // Loop holds the peer connections of one event loop. It must only be used on that loop.
 type Loop struct {
+	// Owner must be set before the loop receives a call.
+	Owner Owner
+
 	net   *Network
 	conns map[topology.MemberNumber]*outboundConn
 	dirty []*outboundConn // connections with frames to send
@@ -38,7 +40,6 @@ type Loop struct {
 
 	txnMessage txn.Message         // reused to decode incoming messages of the commit protocol
 	response   engine.SagaResponse // reused to decode incoming saga responses
-	runner     *saga.Runner        // runs calls from other nodes; created on first use
 }
 
 // Emitter is an object with output to send at the end of an iteration.
@@ -70,7 +71,7 @@ func (l *Loop) Forward(
 }
 
 // Call forwards a multi-key command or a transaction whose keys are all on the given node. The arguments and result are
-// as for Forward. The remote node refuses the command if it cannot run it immediately.
+// as for Forward. The remote node refuses a call that only this node can run, and defers one whose keys have moved.
 func (l *Loop) Call(
 	to topology.MemberNumber, r *wire.Request, conn *eventloop.Conn, handler ReplyHandler, ticket uint64,
 ) bool {

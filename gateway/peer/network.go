@@ -54,9 +54,7 @@ type Options struct {
 	Clock  *clock.Clock
 	// MaxInlineElements limits the work of a command that runs on an event loop; see saga.ChunkLimits.
 	MaxInlineElements int
-	// NewRunner returns the runner with which an event loop executes the calls that peers delegate.
-	NewRunner func() *saga.Runner
-	Sagas     Sagas
+	Sagas             Sagas
 	// ShardCommands are the commands that run on shards, in addition to the built-in ones.
 	ShardCommands []engine.Command
 	// LoopOf returns the Loop that belongs to an event loop's worker.
@@ -89,8 +87,7 @@ type Hooks struct {
 	// HasScript reports whether this node has the script that a call needs. If not, it fetches the script for later
 	// calls.
 	HasScript func(cmd *command.Info, args [][]byte) bool
-	// EncodeScriptCalls appends to dst a message that tells the client's node which commands a script called. If it is
-	// nil, those commands are not reported.
+	// EncodeScriptCalls appends to dst a message that tells the client's node which commands a script called.
 	EncodeScriptCalls func(dst []byte, calls []saga.ScriptCall) (Topic, []byte)
 	// Piggybacker may be nil.
 	Piggybacker Piggybacker
@@ -107,6 +104,8 @@ type Network struct {
 	refusals refusalLogger
 	served   atomic.Uint64
 
+	retainedCalls atomic.Int64
+
 	ctx    context.Context
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
@@ -120,7 +119,7 @@ type Network struct {
 
 	listeners map[Topic]Listener      // set before any connections are opened
 	ungated   [math.MaxUint8 + 1]bool // by topic; see ListenUngated
-	inbound   sync.Map                // the open inbound connections, from hello.conn to *eventloop.Conn
+	inbound   sync.Map                // from hello.conn to *inboundConn, until a fence may succeed
 	queries   queryTable
 	messages  messageState
 }

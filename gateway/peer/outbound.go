@@ -37,7 +37,7 @@ type outboundConn struct {
 	flushes     uint64 // the number of calls to flush; see CombinedRead
 
 	dirty      bool // the connection is in loop.dirty
-	pending    requestRing
+	pending    requestTable
 	generation atomic.Uint64 // stamped on requests; see barrier
 	closed     bool
 	large      largeFrame

@@ -40,7 +40,7 @@ func (c *outboundConn) resetOutput() {
 // read-only and the same client has no later write to the same slot in flight. Such a write may have been executed, and
 // the retried read must not observe it. If a request depends on another in any other way, it is ordered (see
 // wire.Request.Ordered), and its sender must take that into account.
-func (c *outboundConn) retryableRequests(unanswered []unansweredRequest) map[uint64][]byte {
+func (c *outboundConn) retryableRequests(unanswered []pendingRequest) map[uint64][]byte {
 	if !c.midFrame && len(c.out) > 0 {
 		c.history.batches = append(c.history.batches, sentBatch{frames: c.out})
 	}

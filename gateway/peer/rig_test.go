@@ -169,8 +169,8 @@ func startNode(t testing.TB, o options) *node {
 	env := n.node.Env
 	po := Options{
 		Table: env.Table, Shards: env.Shards, Log: env.Log, Clock: env.Clock,
-		MaxInlineElements: env.Chunks.MaxInline, NewRunner: env.NewRunner,
-		Dialer: network.OS{}, Sagas: sagas, Logger: logger,
+		MaxInlineElements: env.Chunks.MaxInline,
+		Dialer:            network.OS{}, Sagas: sagas, Logger: logger,
 		LoopOf:       func(w any) *Loop { return w.(*nodeLoop).loop },
 		Evict:        func(*shard.Handle) bool { return false },
 		CheckCommand: func(command.Flag) reply.Error { return "" },

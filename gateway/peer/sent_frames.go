@@ -11,13 +11,15 @@ import (
 type sentFrames struct {
 	batches []sentBatch // oldest first
 	bytes   int
+	next    uint64   // requestTable.next when frames were last sent
+	sweepAt int      // the number of batches at which the completed ones are next removed
 	spare   [][]byte // at most maxSpareBatches
 }
 
 // sentBatch holds the frames that were sent in one flush.
 type sentBatch struct {
-	frames []byte
-	next   uint64 // requestRing.next when the batch was sent
+	frames   []byte
+	from, to uint64 // the IDs of its requests are in [from, to)
 }
 
 // maxSentBytes is how many bytes of sent frames a connection retains. Older requests cannot be retried.
@@ -29,22 +31,16 @@ const maxSpareBatches = 8
 
 // retain takes ownership of frames that were just sent, recycles completed batches, and returns a buffer for the next
 // frames.
-func (s *sentFrames) retain(frames []byte, pending *requestRing) []byte {
-	expired := 0
-	for ; expired < len(s.batches) && (s.batches[expired].next <= pending.first || s.bytes > maxSentBytes); expired++ {
-		b := s.batches[expired].frames
-		s.bytes -= len(b)
-		if cap(b) <= maxSentBytes/4 && len(s.spare) < maxSpareBatches {
-			s.spare = append(s.spare, b[:0])
-		} else {
-			bulk.Put(b)
-		}
+func (s *sentFrames) retain(frames []byte, pending *requestTable) []byte {
+	if len(s.batches) >= s.sweepAt || s.bytes > maxSentBytes || pending.len() == 0 {
+		s.sweep(pending)
 	}
-	s.batches = slices.Delete(s.batches, 0, expired)
+	from := s.next
+	s.next = pending.next
 	if pending.len() == 0 || len(frames) == 0 || len(frames) > maxSentBytes {
 		return frames[:0]
 	}
-	s.batches = append(s.batches, sentBatch{frames, pending.next})
+	s.batches = append(s.batches, sentBatch{frames, from, s.next})
 	s.bytes += len(frames)
 	last := len(s.spare) - 1
 	if last < 0 {
@@ -53,6 +49,31 @@ func (s *sentFrames) retain(frames []byte, pending *requestRing) []byte {
 	b := s.spare[last]
 	s.spare = slices.Delete(s.spare, last, last+1)
 	return b
+}
+
+// sweep recycles the completed batches. If the others exceed maxSentBytes, it also recycles the oldest of them, and
+// makes enough room that the next flush need not sweep again.
+func (s *sentFrames) sweep(pending *requestTable) {
+	s.recycleIf(func(b sentBatch) bool { return !pending.awaitsAny(b.from, b.to) })
+	if s.bytes > maxSentBytes {
+		s.recycleIf(func(sentBatch) bool { return s.bytes > maxSentBytes/8*7 })
+	}
+	s.sweepAt = len(s.batches) + len(s.batches)/4
+}
+
+func (s *sentFrames) recycleIf(expired func(sentBatch) bool) {
+	s.batches = slices.DeleteFunc(s.batches, func(b sentBatch) bool {
+		if !expired(b) {
+			return false
+		}
+		s.bytes -= len(b.frames)
+		if cap(b.frames) <= maxSentBytes/4 && len(s.spare) < maxSpareBatches {
+			s.spare = append(s.spare, b.frames[:0])
+		} else {
+			bulk.Put(b.frames)
+		}
+		return true
+	})
 }
 
 // requests returns the retained requests and calls whose ID is at least from, keyed by ID.

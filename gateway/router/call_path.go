@@ -19,7 +19,7 @@ const (
 	pathChained
 	// pathDBSize answers a cluster-wide DBSIZE together with those of the loop's other clients; see dbsize.go.
 	pathDBSize
-	// pathLoop makes the event loop coordinate the call, in a batch if batch.Batcher accepts it.
+	// pathLoop makes the event loop park the call or coordinate it, in a batch if batch.Batcher accepts it.
 	pathLoop
 	// pathActor gives the call back to the client, which passes it to Router.Submit.
 	pathActor
@@ -43,7 +43,7 @@ const (
 type callFacts struct {
 	position            position
 	canChain            bool // see Router.canChain
-	awaitsRecoveryPoint bool // see Router.awaitsRecoveryPoint
+	awaitsRecoveryPoint bool // see Loop.awaitsRecoveryPoint
 	// These record the paths that have failed.
 	triedInline, triedDelegation bool
 
@@ -109,7 +109,8 @@ func (rt *Router) routeCall(call *saga.Call, r *callRoute) callPath {
 		case pathUndecided:
 			rt.describe(call, r)
 		case pathInline:
-			if rt.runInline(call) {
+			rt.loop.assertNotFenced()
+			if rt.loop.runInline(call) {
 				return p
 			}
 			r.triedInline = true
@@ -127,7 +128,7 @@ func (rt *Router) describe(call *saga.Call, r *callRoute) {
 		if r.needsActor {
 			return // No other fact matters.
 		}
-		r.isDBSize, r.awaitsRecoveryPoint = rt.isClusterDBSize(call.Cmd), rt.awaitsRecoveryPoint(call.Cmd)
+		r.isDBSize, r.awaitsRecoveryPoint = rt.isClusterDBSize(call.Cmd), rt.loop.awaitsRecoveryPoint(call.Cmd)
 	}
 	r.topo = rt.topology()
 	r.access = rt.accessOfCall(r.topo, call)

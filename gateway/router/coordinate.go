@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/coordinator"
 	"github.com/troupedb/troupe/coordinator/batch"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/gateway/admission"
@@ -78,7 +79,7 @@ func (rt *Router) startHeldCall(c *heldCommand) bool {
 		return true
 	}
 	r := callRoute{callFacts: callFacts{
-		position: positionHeld, canChain: rt.canChain(call), awaitsRecoveryPoint: rt.awaitsRecoveryPoint(call.Cmd),
+		position: positionHeld, canChain: rt.canChain(call), awaitsRecoveryPoint: rt.loop.awaitsRecoveryPoint(call.Cmd),
 		triedDelegation: c.refused,
 	}}
 	p := rt.routeCall(call, &r)
@@ -107,24 +108,44 @@ func (rt *Router) startOnLoop(call *saga.Call, r *callRoute, ticket uint64) {
 	rt.coordinate(call, ticket)
 }
 
-// coordinate adds the call to a batch, or starts it as a separate saga.
+// coordinate parks the call, adds it to a batch, or starts it as a separate saga.
 func (rt *Router) coordinate(call *saga.Call, ticket uint64) {
 	l := rt.loop
+	pending := rt.replies.Find(ticket)
+	pending.FlushInvalidations = l.batchInvalidations(call)
+	rt.markRunning(pending)
+	if mayPark(call) { // Such a call must not join a batch, which might hold its locks across the network.
+		owned := call.Clone()
+		rt.park(owned, func() { (*driver)(rt).Done(ticket, owned.Out.Buf) }, func() { rt.drive(owned, ticket) })
+		return
+	}
 	if l.batcher == nil {
 		l.batcher = l.node.Sagas.NewBatcher()
 	}
 	l.wakeup.conn = rt.conn
-	l.sampleSpanning(call)
-	pending := rt.replies.Find(ticket)
-	pending.FlushInvalidations = l.batchInvalidations(call)
-	rt.markRunning(pending)
 	if l.batcher.Add((*driver)(rt), ticket, call) {
-		return
+		l.countCoordinated(call)
+	} else {
+		rt.drive(call, ticket)
 	}
+}
+
+// drive starts an in-flight call as a separate saga.
+func (rt *Router) drive(call *saga.Call, ticket uint64) {
 	if rt.post == nil {
 		rt.post = rt.poster.PostAlways
 	}
+	rt.loop.countCoordinated(call)
 	rt.node.Sagas.Drive((*driver)(rt), ticket, call, rt.post)
+}
+
+// submit starts a saga as Sagas.Submit does. An actor coordinates it if d is nil or the call could occupy the loop.
+func (l *Loop) submit(d coordinator.Driver, call *saga.Call, done func()) {
+	if l.peers == nil || !l.env.LoopSafe(call) {
+		d = nil
+	}
+	l.countCoordinated(call)
+	l.node.Sagas.Submit(d, call, done)
 }
 
 // canChain reports whether the call can run after all other commands of the wave, in the same batch. It then needs no
@@ -136,7 +157,7 @@ func (rt *Router) canChain(call *saga.Call) bool {
 
 // chain starts a call for which canChain has returned true.
 func (rt *Router) chain(call *saga.Call, ticket uint64) {
-	rt.loop.sampleSpanning(call)
+	rt.loop.countCoordinated(call)
 	rt.wave.chained++
 	rt.wave.addUnordered(rt.accessOfCall(rt.topo, call))
 	rt.markRunning(rt.replies.Find(ticket))
@@ -171,3 +192,28 @@ func (d *driver) Done(ticket uint64, out []byte) {
 
 // IsLoop implements coordinator.Driver.
 func (d *driver) IsLoop(loop any) bool { l, ok := loop.(*peer.Loop); return ok && l == d.loop.peers }
+
+// loopDriver is the driver of a saga whose client is connected to another node.
+type loopDriver struct {
+	loop *Loop
+	post func(func())
+}
+
+// SendRequest implements coordinator.Driver.
+func (d loopDriver) SendRequest(to topology.MemberNumber, req *engine.SagaRequest) bool {
+	return d.loop.peers.SendSagaRequest(to, req)
+}
+
+// SendMessage implements coordinator.Driver.
+func (d loopDriver) SendMessage(to topology.MemberNumber, m *txn.Message) bool {
+	return d.loop.peers.SendTxnMessage(to, m)
+}
+
+// Post implements coordinator.Driver.
+func (d loopDriver) Post(f func()) { d.post(f) }
+
+// Done implements coordinator.Driver. It is never called, because Sagas.Submit delivers the reply in the call.
+func (d loopDriver) Done(uint64, []byte) {}
+
+// IsLoop implements coordinator.Driver.
+func (d loopDriver) IsLoop(loop any) bool { return loop == d.loop.peers }

@@ -64,7 +64,7 @@ func (rt *Router) delegate(call *saga.Call, a *access, v verdict, ticket uint64)
 	r := &rt.loop.remote
 	*r = wire.Request{
 		Cmd: call.Cmd, DB: call.DB, Slot: a.slot, Args: call.Args, Queue: call.Queue, Client: call.Client,
-		Seed: call.Seed,
+		Seed: call.Seed, Limits: call.Limits,
 	}
 	if call.User != nil {
 		r.User = []byte(call.User.Name)

@@ -55,7 +55,7 @@ func (rt *Router) forward(primary topology.MemberNumber, c keyCommand) {
 	ticket := rt.begin(rt.client.CurrentCommand(), rt.topology())
 	a := rt.accessOf(c.cmd, c.args, c.slot)
 	v := rt.wave.admit(&a)
-	if v == mustWait || a.path != path(primary) || rt.awaitsRecoveryPoint(c.cmd) ||
+	if v == mustWait || a.path != path(primary) || rt.loop.awaitsRecoveryPoint(c.cmd) ||
 		rt.topo.LacksCommand(primary, c.cmd.Number) || !rt.sendKeyCommand(&c, &a, v, ticket) {
 		rt.holdKeyCommand(c, ticket)
 	}
@@ -79,7 +79,10 @@ func (rt *Router) sendKeyCommand(c *keyCommand, a *access, v verdict, ticket uin
 // to that node or the node is too slow.
 func (rt *Router) send(r *wire.Request, a *access, v verdict, ticket uint64) (sent bool) {
 	peers, to, pending := rt.loop.peers, topology.MemberNumber(a.path), rt.replies.Find(ticket)
-	r.Proto, r.Epoch, r.Limits = rt.conn.W.Proto, rt.topo.Assignments[rt.topo.Shard(r.Slot)].Epoch, pending.Limits
+	r.Proto, r.Epoch = rt.conn.W.Proto, rt.topo.Assignments[rt.topo.Shard(r.Slot)].Epoch
+	if pending.Limits == engine.Probation {
+		r.Limits = engine.Probation
+	}
 	alone, combined := rt.alone(), rt.combine(r, a, v, ticket)
 	if !alone && !combined {
 		r.Burst, r.Ordered = wire.Burst{Client: rt.client.ClientID(), Number: rt.waveNumber}, v == mayFollow
@@ -135,7 +138,8 @@ func (rt *Router) holdRefused(c heldCommand) {
 		rt.retry(c.ticket, c.keyCommand)
 		return
 	}
-	c.refused, rt.window = true, minWindow
+	c.refused = true
+	rt.node.Stats.ReturnedCalls.Add(1)
 	rt.held.resetBackoff()
 	rt.holdReturned(c)
 }
@@ -239,7 +243,7 @@ func (rt *Router) startHeldKeyCommand(c *keyCommand, ticket uint64) bool {
 	c.slot = slot.In(rt.topo.Slots, c.args[c.cmd.KeyPos]) // The key patterns may have changed.
 	a := rt.accessOf(c.cmd, c.args, c.slot)
 	v := rt.wave.admit(&a)
-	if v == mustWait || a.path != unordered && rt.awaitsRecoveryPoint(c.cmd) {
+	if v == mustWait || a.path != unordered && rt.loop.awaitsRecoveryPoint(c.cmd) {
 		return false
 	}
 	reason, started := rt.route(c, &a, v, ticket)

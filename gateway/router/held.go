@@ -24,9 +24,9 @@ const (
 	maxRetryDelay = 50 * time.Millisecond
 )
 
-// A refused call makes its node return the commands that follow it. If that happened to every call of a pipeline, the
-// traffic would grow with the square of its length. After a refusal, a wave is therefore limited to minWindow commands,
-// and the limit doubles with each wave.
+// A call that is returned or has to wait makes its node return the commands that follow it. If that happened to every
+// call of a pipeline, the traffic would grow with the square of its length. After a call has been returned, a wave is
+// therefore limited to minWindow commands, and the limit doubles with each wave.
 const (
 	minWindow = 2
 	maxWindow = replies.MaxInFlight
@@ -69,6 +69,9 @@ func (rt *Router) hold(c heldCommand) {
 func (rt *Router) holdReturned(c heldCommand) {
 	if pending := rt.replies.Find(c.ticket); pending != nil && !rt.poster.Closed() {
 		rt.wave.closed = true
+		if c.call != nil {
+			rt.window = minWindow
+		}
 		rt.markStopped(pending)
 		rt.hold(c)
 	}

@@ -50,6 +50,7 @@ func (n *Shared) NewLoop(counters *stats.Loop) *Loop {
 	l.dbSize.loop = l
 	if n.Peers != nil {
 		l.peers = n.Peers.NewLoop()
+		l.peers.Owner = (*owner)(l)
 	}
 	return l
 }

@@ -23,8 +23,8 @@ import (
 // for a recovery point, its new writes lie after that point. A write that depends on one of them could still reach
 // another node before that node's position, and a rollback would then keep only the later write. Commands that have run
 // inline are not recorded in the wave, so every write is taken to be dependent.
-func (rt *Router) awaitsRecoveryPoint(cmd *command.Info) bool {
-	return rt.env.Log.HoldsRecords() && !cmd.CannotWrite()
+func (l *Loop) awaitsRecoveryPoint(cmd *command.Info) bool {
+	return l.env.Log.HoldsRecords() && !cmd.CannotWrite()
 }
 
 // path is the way by which a command reaches its keys. A positive value is the number of the node to which the command

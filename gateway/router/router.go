@@ -228,13 +228,12 @@ func (rt *Router) RunCall(call *saga.Call, replyToClient bool) Outcome {
 	r.needsActor = !replyToClient
 	if replyToClient && rt.replies.Len() > 0 {
 		r.position, r.canChain = positionPipelined, rt.canChain(call)
-		r.awaitsRecoveryPoint = rt.awaitsRecoveryPoint(call.Cmd)
+		r.awaitsRecoveryPoint = rt.loop.awaitsRecoveryPoint(call.Cmd)
 	}
 	p := rt.routeCall(call, &r)
 	if p == pathInline {
 		return Completed
 	}
-	rt.node.Stats.CoordinatedSagas.Add(1)
 	switch p {
 	case pathActor:
 		return NeedsActor
@@ -243,9 +242,9 @@ func (rt *Router) RunCall(call *saga.Call, replyToClient bool) Outcome {
 		return InFlight
 	}
 	rt.putInFlight(call, &r, p)
-	if runner := rt.loop.runner; r.position == positionFirst && runner != nil && runner.FoundShardBusy() {
+	if r.position == positionFirst && call.Obstacle.Is(saga.BusyShard) {
 		// The rest of the pipeline can probably run inline once this call has completed, which costs much less than
-		// joining its batch.
+		// parking each of its calls.
 		rt.wave.closed = true
 	}
 	return InFlight
@@ -258,7 +257,7 @@ func (rt *Router) Submit(call *saga.Call, done func()) {
 	rt.AssertUnlocked()
 	call.Post = rt.poster.PostAlways
 	rt.conn.Pause()
-	if rt.awaitsRecoveryPoint(call.Cmd) {
+	if rt.loop.awaitsRecoveryPoint(call.Cmd) {
 		retry := func() {
 			call.Now = rt.loop.Now()
 			rt.Submit(call, done)
@@ -266,27 +265,31 @@ func (rt *Router) Submit(call *saga.Call, done func()) {
 		time.AfterFunc(minRetryDelay, func() { rt.poster.PostIfOpen(retry) })
 		return
 	}
-	rt.loop.sampleSpanning(call)
 	var loop coordinator.Driver
-	if call.Block != nil && rt.loop.peers != nil && rt.env.LoopSafe(call) {
+	if call.Block != nil {
 		loop = (*driver)(rt)
 	}
-	rt.node.Sagas.Submit(loop, call, func() { rt.poster.PostIfOpen(done) })
+	finish := func() { rt.poster.PostIfOpen(done) }
+	coordinate := func() { rt.loop.submit(loop, call, finish) }
+	if mayPark(call) {
+		rt.park(call, finish, coordinate)
+	} else {
+		coordinate()
+	}
 }
 
 // runInline tries to run the call on this goroutine and reports whether it completed. A panic in the program results in
 // an internal error reply.
-func (rt *Router) runInline(call *saga.Call) (done bool) {
-	rt.loop.assertNotFenced()
-	l, start := rt.loop, len(call.Out.Buf)
+func (l *Loop) runInline(call *saga.Call) (done bool) {
+	start := len(call.Out.Buf)
 	defer func() {
 		if p := recover(); p != nil {
-			rt.node.Stats.RecordPanic(p)
+			l.node.Stats.RecordPanic(p)
 			reason := reply.ErrInternal
 			if l.runner != nil && l.runner.RolledBack() {
 				reason = saga.ErrRolledBack
 			}
-			rt.ReplaceWithError(call.Out, start, reason)
+			replaceWithError(call.Out, start, reason)
 			done = true
 		}
 	}()
@@ -294,7 +297,7 @@ func (rt *Router) runInline(call *saga.Call) (done bool) {
 	if runner == nil {
 		runner = l.env.NewRunner()
 		runner.OnScriptCalls = l.countScriptCalls
-		if !rt.node.Loading.Active() { // a runner created while loading has no shards and must not be cached
+		if !l.node.Loading.Active() { // a runner created while loading has no shards and must not be cached
 			l.runner = runner
 		}
 	}
@@ -304,6 +307,10 @@ func (rt *Router) runInline(call *saga.Call) (done bool) {
 // ReplaceWithError discards the output that a failed handler wrote from offset start, and writes an error instead.
 func (rt *Router) ReplaceWithError(out *reply.Writer, start int, reason reply.Error) {
 	rt.UnlockShard()
+	replaceWithError(out, start, reason)
+}
+
+func replaceWithError(out *reply.Writer, start int, reason reply.Error) {
 	out.EndLimit()
 	out.Buf = out.Buf[:start]
 	out.Error(reason)

@@ -20,6 +20,8 @@ type Shared struct {
 	Tracker    Tracker // nil if client-side caching is unavailable
 	Stats      *stats.Counters
 	Handoffs   Handoffs
+	// Sessionless runs the connection-level commands of the calls that other nodes delegate.
+	Sessionless saga.Local
 }
 
 // Sagas runs calls as message-driven sagas.

@@ -10,9 +10,10 @@ import (
 	"github.com/troupedb/troupe/shard/slot"
 )
 
-// sampleSpanning records some of the calls whose declared keys are on several nodes, so that the console and a health
-// check can suggest a key pattern for them. Every path that can run such a call must call it.
-func (l *Loop) sampleSpanning(call *saga.Call) {
+// countCoordinated must be called for every call that is given to a coordinator. It also samples the calls whose
+// declared keys are on several nodes, so that the console and a health check can suggest a key pattern for them.
+func (l *Loop) countCoordinated(call *saga.Call) {
+	l.node.Stats.CoordinatedSagas.Add(1)
 	if rand.IntN(stats.SpanningSampleRatio) == 0 {
 		l.recordSpanning(call)
 	}

@@ -11,7 +11,8 @@ const (
 )
 
 // DrainClients closes all client connections and rejects new ones. It must be called before the node leaves the
-// cluster, because other nodes would abort any transaction that it started afterwards.
+// cluster, because other nodes would abort any transaction that it started afterwards. For the same reason, it also
+// waits for the calls that other nodes have delegated.
 //
 // An active connection is closed right after a reply, when the client is least likely to be sending a command that
 // would be lost. Only idle connections are closed between commands, and a client in a transaction gets extra time to
@@ -31,7 +32,7 @@ func (srv *Server) DrainClients() {
 				c.Conn.Post(func() { c.closeIfIdle(waited) })
 			}
 		}
-		if remaining == 0 {
+		if remaining == 0 && (srv.PeerNet == nil || srv.PeerNet.RetainedCalls() == 0) {
 			return
 		}
 	}

@@ -130,7 +130,7 @@ func NewServer(o Options) *Server {
 	}
 	srv.routing = router.Shared{
 		Env: env, Sagas: o.Sagas, Peers: o.PeerNet, Lease: o.Lease, Loading: o.Loading, Membership: o.Membership,
-		Tracker: o.Tracker, Stats: o.Stats,
+		Tracker: o.Tracker, Stats: o.Stats, Sessionless: &Session{Server: srv},
 	}
 	srv.Ports.init(srv, o.Ports)
 	srv.Register(Commands)
@@ -155,6 +155,9 @@ func (srv *Server) AllowDebugInScripts(allow bool) { srv.env.ScriptsDebug.Store(
 
 // TimeRestarts returns the counter of the calls that had to restart because their time was outdated.
 func (srv *Server) TimeRestarts() *atomic.Uint64 { return &srv.env.TimeRestarts }
+
+// RemoteRounds returns the counter of the rounds that this node's transactions have sent to other nodes.
+func (srv *Server) RemoteRounds() *atomic.Uint64 { return &srv.env.RemoteRounds }
 
 // newRunID returns 20 random bytes as hexadecimal digits.
 func newRunID() string {

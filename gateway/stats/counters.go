@@ -31,6 +31,9 @@ type Counters struct {
 	CombinedReads atomic.Uint64
 	// CoordinatedSagas counts the sagas that could not run inline and needed a coordinator.
 	CoordinatedSagas atomic.Uint64
+	// ParkedCalls counts the calls that waited on this node for a lock or a busy shard. ReturnedCalls counts those
+	// that this node had delegated, and then had to coordinate itself.
+	ParkedCalls, ReturnedCalls atomic.Uint64
 	// Spanning counts a sample of the calls whose keys are on several nodes.
 	Spanning SpanningCalls
 	// Live passes commands and messages to the live views of the console.
@@ -51,6 +54,7 @@ func (c *Counters) Reset() {
 		&c.Connections, &c.Rejected, &c.Commands, &c.Errors, &c.CommandsRunInline, &c.CoordinatedSagas,
 		&c.PostedCommands, &c.NetIn, &c.NetOut, &c.OutputDisconnects, &c.QueryDisconnects, &c.EvictedClients,
 		&c.Iterations, &c.IterationNanos, &c.Pipelines, &c.OverLimitMillis, &c.OverLimitStreakMillis, &c.CombinedReads,
+		&c.ParkedCalls, &c.ReturnedCalls,
 	} {
 		n.Store(0)
 	}

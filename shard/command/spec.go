@@ -102,8 +102,8 @@ const (
 	WhileSubscribed
 	// Debugging marks commands that require enable-debug-command.
 	Debugging
-	// Sessionless marks RouteLocal commands that a script may run on any goroutine, because they use no connection
-	// state.
+	// Sessionless marks RouteLocal commands that a script may run on any goroutine, and a delegated call on any node,
+	// because they use no connection state.
 	Sessionless
 	// BySHA marks commands that run the script whose SHA1 is their first argument.
 	BySHA

@@ -373,6 +373,22 @@ func (e *Engine) runAfterWait(r *Request) {
 	r.Done()
 }
 
+// AfterLock calls f when a command on the key would get its turn, or would be refused. That is at once unless the key
+// is locked. f must not use the shard.
+func (e *Engine) AfterLock(key locks.Key, f func()) {
+	if !e.branches.locks.Blocks(key) || e.branches.lockedInDoubt(key) {
+		f()
+		return
+	}
+	e.branches.locks.QueueCommand(key, f)
+}
+
+// AwaitedBy reports whether a saga for which match is true is near the head of the queue for a key's lock.
+func (e *Engine) AwaitedBy(db int, name []byte, match func(SagaID) bool) bool {
+	const limit = 256
+	return e.branches.locks.AwaitedBy(locks.KeyOf(db, name), limit, func(id uint64) bool { return match(SagaID(id)) })
+}
+
 // Locked reports whether a saga holds or is waiting for a lock on the key.
 func (e *Engine) Locked(db int, name []byte) bool {
 	return e.branches.locks.Len() > 0 && e.branches.locks.Blocks(locks.KeyOf(db, name))

@@ -413,6 +413,14 @@ func (t *Table) HasOlderWaiter(key Key, owner uint64) bool {
 	return older(t.allKeys.queue) || e != nil && older(e.queue)
 }
 
+// AwaitedBy reports whether a saga for which match is true is among the first limit waiters for an individual key.
+func (t *Table) AwaitedBy(key Key, limit int, match func(owner uint64) bool) bool {
+	e := t.find(key)
+	return e != nil && slices.ContainsFunc(e.queue[:min(limit, len(e.queue))], func(w Waiter) bool {
+		return w.Owner != 0 && match(w.Owner)
+	})
+}
+
 // WaitingFor returns the keys that owner is waiting for, or nil.
 func (t *Table) WaitingFor(owner uint64) []Key {
 	if t.waiting == 0 {

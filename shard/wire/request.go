@@ -23,7 +23,7 @@ type Request struct {
 	Client engine.Client
 	// User is the name of the user whose ACL rules the call must obey. If it is nil, the call is unrestricted.
 	User []byte
-	// Limits is engine.Normal or engine.Probation.
+	// Limits is engine.Normal or engine.Probation. For a command whose route is RouteSaga, it can be engine.Unlimited.
 	Limits engine.LimitClass
 	// Burst is the zero value unless the client pipelines its requests.
 	Burst Burst
@@ -103,10 +103,7 @@ func AppendRequest(dst []byte, r *Request) []byte {
 		dst = appendBytes(dst, r.User)
 	}
 	if r.Cmd.Route == command.RouteSaga {
-		dst = binary.AppendUvarint(binary.AppendUvarint(dst, r.Seed), uint64(len(r.Queue)))
-		for _, q := range r.Queue {
-			dst = appendArgs(binary.AppendUvarint(dst, uint64(q.Cmd.Number)), q.Args)
-		}
+		dst = appendCallFields(dst, r)
 	}
 	dst = binary.AppendUvarint(dst, r.Epoch)
 	dst = binary.AppendUvarint(dst, uint64(r.Slot))
@@ -114,6 +111,28 @@ func AppendRequest(dst []byte, r *Request) []byte {
 		dst = binary.LittleEndian.AppendUint16(dst, r.Readers)
 	}
 	return dst
+}
+
+// appendCallFields appends the fields that only a command whose route is RouteSaga has.
+func appendCallFields(dst []byte, r *Request) []byte {
+	dst = appendBool(dst, r.Limits == engine.Unlimited)
+	dst = binary.AppendUvarint(dst, r.Client.ID)
+	dst = binary.AppendUvarint(dst, r.Seed)
+	dst = binary.AppendUvarint(dst, uint64(len(r.Queue)))
+	for _, q := range r.Queue {
+		dst = appendArgs(binary.AppendUvarint(dst, uint64(q.Cmd.Number)), q.Args)
+	}
+	return dst
+}
+
+// callFields reads what appendCallFields has written.
+func (r *reader) callFields(req *Request, table *command.Table) {
+	if r.upTo(1) == 1 {
+		req.Limits = engine.Unlimited
+	}
+	req.Client.ID = r.uint()
+	req.Seed = r.uint()
+	req.Queue = r.queue(req.Queue, table)
 }
 
 // ParseRequest decodes a request for a single-key command into r, reusing the memory of r.Args. The caller must check
@@ -149,10 +168,11 @@ func ParseCall(b []byte, table *command.Table, r *Request) error {
 }
 
 // CanSendQueue reports whether a transaction may be sent as a Request. That is so if it consists of well-formed client
-// commands that act on keys.
+// commands that act on keys or need no session.
 func CanSendQueue(queue []command.Queued) bool {
 	return !slices.ContainsFunc(queue, func(q command.Queued) bool {
-		return q.Cmd.Route != command.RouteSingle && q.Cmd.Route != command.RouteSaga || !q.Cmd.HasKeys() ||
+		actsOnKeys := (q.Cmd.Route == command.RouteSingle || q.Cmd.Route == command.RouteSaga) && q.Cmd.HasKeys()
+		return !actsOnKeys && q.Cmd.Flags&command.Sessionless == 0 ||
 			q.Cmd.Flags&command.Internal != 0 || !q.Cmd.AcceptsArgCount(len(q.Args)) || q.Cmd.KeyPos >= len(q.Args)
 	})
 }
@@ -197,8 +217,7 @@ func parseRequest(b []byte, table *command.Table, r *Request) error {
 	}
 	r.Seed, r.Queue = 0, r.Queue[:0]
 	if r.Cmd.Route == command.RouteSaga {
-		r.Seed = in.uint()
-		r.Queue = in.queue(r.Queue, table)
+		in.callFields(r, table)
 	}
 	r.Epoch = in.uint()
 	r.Slot = uint16(in.upTo(slot.Count - 1))

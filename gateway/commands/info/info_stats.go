@@ -144,7 +144,8 @@ func statsSection(w *infoReport) {
 		"acl_access_denied_tls_cert", st.Denials[acl.DeniedCertificate].Load(),
 		"troupe_commands_inline", st.CommandsRunInline.Load(), "troupe_commands_posted", st.PostedCommands.Load(),
 		"troupe_sagas_coordinated", st.CoordinatedSagas.Load(), "troupe_reads_combined", st.CombinedReads.Load(),
-		"troupe_time_restarts", w.srv.TimeRestarts().Load(),
+		"troupe_time_restarts", w.srv.TimeRestarts().Load(), "troupe_remote_rounds", w.srv.RemoteRounds().Load(),
+		"troupe_calls_parked", st.ParkedCalls.Load(), "troupe_calls_returned", st.ReturnedCalls.Load(),
 		"troupe_watched_keys", w.portStats.Watched, "troupe_blocking_keys", w.portStats.Waiting,
 	)
 	writeLoopStats(w, rates)

@@ -6,10 +6,10 @@ import (
 	"pgregory.net/rapid"
 )
 
-// TestRequestRingMatchesModel compares the ring with a simple map-based model, for replies in any order.
-func TestRequestRingMatchesModel(t *testing.T) {
+// TestRequestTableMatchesModel compares the table with a simple map-based model, for replies in any order.
+func TestRequestTableMatchesModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		var ring requestRing
+		var table requestTable
 		inFlight := map[uint64]uint64{} // tickets by ID
 		var order []uint64              // IDs, oldest first
 		handler := &recorder{}
@@ -17,7 +17,7 @@ func TestRequestRingMatchesModel(t *testing.T) {
 			switch rapid.IntRange(0, 5).Draw(t, "step") {
 			case 0, 1, 2:
 				ticket := rapid.Uint64().Draw(t, "ticket")
-				id := ring.add(handler, ticket)
+				id := table.add(handler, ticket)
 				if _, known := inFlight[id]; known {
 					t.Fatalf("ID %d is already in use", id)
 				}
@@ -28,23 +28,22 @@ func TestRequestRingMatchesModel(t *testing.T) {
 					id := order[0]
 					order = order[1:]
 					if _, known := inFlight[id]; known {
-						checkRemove(t, &ring, inFlight, id)
+						checkRemove(t, &table, inFlight, id)
 						break
 					}
 				}
 			case 4: // a reply out of order
 				if len(order) > 0 {
-					checkRemove(t, &ring, inFlight, rapid.SampledFrom(order).Draw(t, "id"))
+					checkRemove(t, &table, inFlight, rapid.SampledFrom(order).Draw(t, "id"))
 				}
 			case 5: // an unknown ID
-				checkRemove(t, &ring, inFlight, rapid.Uint64().Draw(t, "unknown"))
+				checkRemove(t, &table, inFlight, rapid.Uint64().Draw(t, "unknown"))
 			}
-			if ring.len() < len(inFlight) || len(ring.ring) < ring.len() ||
-				len(ring.ring) > max(initialRingSize, 2*ring.len()+initialRingSize) && len(inFlight) > initialRingSize {
-				t.Fatalf("%d unanswered, length %d, capacity %d", len(inFlight), ring.len(), len(ring.ring))
+			if table.len() != len(inFlight) {
+				t.Fatalf("%d unanswered, length %d", len(inFlight), table.len())
 			}
 		}
-		left := ring.drain()
+		left := table.drain()
 		if len(left) != len(inFlight) {
 			t.Fatalf("drained %d requests, want %d", len(left), len(inFlight))
 		}
@@ -58,37 +57,56 @@ func TestRequestRingMatchesModel(t *testing.T) {
 				i++
 			}
 		}
-		if ring.len() != 0 || len(ring.drain()) != 0 {
-			t.Fatal("the ring is not empty after drain")
+		if table.len() != 0 || len(table.drain()) != 0 {
+			t.Fatal("the table is not empty after drain")
 		}
 	})
 }
 
-func checkRemove(t *rapid.T, ring *requestRing, inFlight map[uint64]uint64, id uint64) {
+func checkRemove(t *rapid.T, table *requestTable, inFlight map[uint64]uint64, id uint64) {
 	ticket, want := inFlight[id]
-	q, ok := ring.remove(id)
+	q, ok := table.remove(id)
 	if ok != want || ok && q.ticket != ticket {
 		t.Fatalf("remove(%d) = %v, %v; want %d, %v", id, q, ok, ticket, want)
 	}
 	delete(inFlight, id)
 }
 
-func TestRequestRingDoesNotAllocate(t *testing.T) {
-	var ring requestRing
+func TestRequestTableDoesNotAllocate(t *testing.T) {
+	var table requestTable
 	handler := &recorder{}
-	for range initialRingSize {
-		ring.add(handler, 1)
+	for range initialTableSize {
+		table.add(handler, 1)
 	}
-	for id := range uint64(initialRingSize) {
-		ring.remove(id)
+	for id := range uint64(initialTableSize) {
+		table.remove(id)
 	}
 	if n := testing.AllocsPerRun(100, func() {
-		first := ring.add(handler, 1)
-		second := ring.add(handler, 2)
-		ring.remove(second)
-		ring.remove(first)
+		first := table.add(handler, 1)
+		second := table.add(handler, 2)
+		table.remove(second)
+		table.remove(first)
 	}); n != 0 {
 		t.Errorf("%v allocations", n)
+	}
+}
+
+// One slow request must neither make the table grow nor keep the frames of later requests.
+func TestSlowRequestRetainsNoOthers(t *testing.T) {
+	var table requestTable
+	var history sentFrames
+	slow := table.add(&recorder{}, 0)
+	history.retain([]byte("slow"), &table)
+	for range 2 * maxInFlight {
+		id := table.add(&recorder{}, 0)
+		history.retain(make([]byte, 64), &table)
+		table.remove(id)
+	}
+	if cap(table.list) > 4*initialTableSize || len(history.batches) > 8 || string(history.batches[0].frames) != "slow" {
+		t.Errorf("the table has a capacity of %d, and %d batches are kept", cap(table.list), len(history.batches))
+	}
+	if _, ok := table.remove(slow); !ok {
+		t.Error("the slow request is missing")
 	}
 }
 

@@ -1,0 +1,51 @@
+package saga
+
+import (
+	"sync/atomic"
+
+	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/coordinator/commit"
+)
+
+// Delegation describes a call whose client is connected to another node. That node has sent the whole call here,
+// because this node is the owner of its keys.
+type Delegation struct {
+	// Slot is the slot of a key by which the client's node has chosen this node.
+	Slot uint16
+	// Abandoned becomes true when the client's node can no longer receive the outcome. The call then aborts unless it
+	// is already committing.
+	Abandoned *atomic.Bool
+	// Returned is set if the call has ended without any effect and must go back to its client's node. Its output must
+	// then be ignored.
+	Returned bool
+}
+
+// Moved reports whether another node owns the call's keys in topo.
+func (d *Delegation) Moved(topo *topology.Topology) bool { return !topo.IsLocal(topo.Shard(d.Slot)) }
+
+// Abandoned reports whether the call is delegated, and its client's node can no longer receive the outcome.
+func (c *Call) Abandoned() bool { return c.Delegation != nil && c.Delegation.Abandoned.Load() }
+
+// needsClient is the panic value that unwinds a delegated call which only its client's node can run.
+type needsClient struct{}
+
+// ReturnIfDelegated sends a delegated call back to its client's node. In that case it does not return, and the program
+// is rolled back.
+func (m Mode) ReturnIfDelegated() {
+	if m.t.Call.Delegation != nil {
+		panic(needsClient{})
+	}
+}
+
+// mustReturn reports whether a call whose attempt has aborted is delegated and cannot be completed by this node.
+func (c *Coordinator) mustReturn() bool {
+	d, cause := c.call.Delegation, c.attempt.Cause()
+	return d != nil && (c.run.needsClient || cause == commit.NoLocalHome || cause == commit.LeaseLost ||
+		d.Abandoned.Load() || d.Moved(c.env.Topology.Load()))
+}
+
+// returnCall ends a delegated call that has had no effect; see Delegation.Returned.
+func (c *Coordinator) returnCall() {
+	c.call.Delegation.Returned = true
+	c.replyWithError(ErrDown)
+}

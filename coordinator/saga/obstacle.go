@@ -1,0 +1,42 @@
+package saga
+
+import (
+	"slices"
+
+	"github.com/troupedb/troupe/shard/engine"
+)
+
+// Obstacle describes what has kept a call from running inline, if the call may do without a coordinator nevertheless.
+type Obstacle struct {
+	Kind  ObstacleKind
+	Shard int
+	// DB and Key are not set for a BusyShard. The Obstacle owns the memory of Key.
+	DB  int
+	Key []byte
+}
+
+// ObstacleKind classifies obstacles.
+type ObstacleKind uint8
+
+const (
+	// BusyShard means that another goroutine was using one of the call's shards.
+	BusyShard ObstacleKind = iota
+	// LockedKey means that a saga held or awaited the lock on one of the call's keys.
+	LockedKey
+)
+
+// Is reports whether the obstacle, which may be nil, is of the given kind.
+func (o *Obstacle) Is(kind ObstacleKind) bool { return o != nil && o.Kind == kind }
+
+// meetsLock reports whether a saga's lock prevents the call from using a key. That counts as an obstacle unless sagas
+// of other nodes are queueing for the key. It is then unlikely ever to be free, so the call must queue as a saga too.
+func (r *Runner) meetsLock(call *Call, shard, db int, name []byte) bool {
+	if !r.txn.KeyBlocked(shard, db, name, r.now) {
+		return false
+	}
+	self := r.env.Incarnation()
+	if !r.txn.AwaitedBy(shard, db, name, func(id engine.SagaID) bool { return IncarnationOf(id) != self }) {
+		call.Obstacle = &Obstacle{Kind: LockedKey, Shard: shard, DB: db, Key: slices.Clone(name)}
+	}
+	return true
+}

@@ -1,0 +1,76 @@
+package router
+
+import (
+	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/gateway/admission"
+)
+
+// A call whose keys are all on this node does not become a saga as soon as it meets a lock. A saga in a lock's queue
+// would keep the next calls from running inline too, and so would they, each at twenty times the cost. The call is
+// parked instead: it waits in that queue without taking the lock, and then tries to run inline again.
+
+// maxParks is how often a call is parked before it becomes a saga. A parked call loses its turn to the sagas behind it,
+// so it could otherwise starve.
+const maxParks = 2
+
+// mayPark reports whether a call that has just failed to run inline is likely to succeed after a wait.
+func mayPark(call *saga.Call) bool {
+	return call.Obstacle.Is(saga.LockedKey) || call.Obstacle.Is(saga.BusyShard)
+}
+
+// park runs a call inline once its obstacle has gone, and then calls done on the loop. The call must own its memory,
+// and post must run functions on the loop. If completed is false, the call has had no effect, and l.fenced is current.
+func (l *Loop) park(call *saga.Call, post func(func()), done func(completed bool)) {
+	l.node.Stats.ParkedCalls.Add(1)
+	(&parkedCall{loop: l, call: call, post: post, done: done}).wait()
+}
+
+type parkedCall struct {
+	loop  *Loop
+	call  *saga.Call
+	post  func(func())
+	done  func(completed bool)
+	parks int
+}
+
+func (p *parkedCall) wait() {
+	p.parks++
+	o, wake := p.call.Obstacle, func() { p.post(p.retry) }
+	if h := p.loop.env.Shards.Get(o.Shard); o.Kind == saga.LockedKey {
+		h.AfterLock(o.DB, o.Key, wake)
+	} else {
+		h.Ping(wake)
+	}
+}
+
+func (p *parkedCall) retry() {
+	l, call := p.loop, p.call
+	l.ExpireClock()
+	call.Now = l.Now()
+	if l.fenced || call.Abandoned() {
+		p.done(false)
+		return
+	}
+	completed := l.runInline(call)
+	if !completed && mayPark(call) && p.parks < maxParks {
+		p.wait()
+		return
+	}
+	p.done(completed)
+}
+
+// park parks a call of the client. It then calls completed if the call has a reply or has blocked, and coordinate if it
+// needs a saga.
+func (rt *Router) park(call *saga.Call, completed, coordinate func()) {
+	rt.loop.park(call, rt.conn.PostLoop, func(ran bool) {
+		switch {
+		case ran:
+			rt.poster.RunGuarded(completed)
+		case rt.loop.fenced:
+			call.Out.Error(admission.ErrFenced)
+			rt.poster.RunGuarded(completed)
+		default:
+			rt.poster.RunGuarded(coordinate)
+		}
+	})
+}
