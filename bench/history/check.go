@@ -59,6 +59,7 @@ func (h *History) Check(options CheckOptions) []Anomaly {
 	c.checkCounters()
 	c.checkTotals()
 	c.checkQueues()
+	c.checkPops()
 	c.checkRing()
 	c.checkGroups()
 	c.checkGenerations()
@@ -186,7 +187,7 @@ func (op *Op) showsProgress() bool {
 			return false
 		case stepPublish:
 			return s.version > 0
-		case stepMove:
+		case stepMove, stepPop:
 			return s.value != ""
 		case stepDeliver:
 			return len(s.values) > 0

@@ -12,6 +12,7 @@ func (c *checker) checkQueues() {
 		return
 	}
 	accesses := c.accesses(func(s *step) bool { return s.kind == stepPush || s.kind == stepMove })
+	accesses = slices.DeleteFunc(accesses, func(a access) bool { return a.txn.Workload != Queues })
 	pushes, moves := map[string]access{}, map[string]access{}
 	for _, a := range accesses {
 		if a.kind == stepPush {
@@ -38,6 +39,54 @@ func (c *checker) checkQueues() {
 	for _, a := range accesses {
 		if a.kind == stepPush && a.txn.outcome == Done && location[a.value] == "" {
 			c.report(LostWrite, []*txn{a.txn, final}, "#%d pushed %s, but it is in no list", a.txn.ID, a.value)
+		}
+	}
+}
+
+// checkPops requires that each element of the Pops workload was returned by one pop, or is still in its queue.
+func (c *checker) checkPops() {
+	final := c.final[Pops]
+	if final == nil || c.damaged[Pops] {
+		return
+	}
+	pushes := c.accesses(func(s *step) bool { return s.kind == stepPush })
+	sources, finders := map[string]access{}, map[string]*txn{}
+	for _, push := range pushes {
+		sources[push.value] = push
+	}
+	find := func(t *txn, key, value string) {
+		if other := finders[value]; other != nil {
+			c.report(Duplicate, []*txn{other, t}, "%s was pushed once, but #%d and #%d found it", value, other.ID, t.ID)
+		}
+		finders[value] = t
+		c.checkSource(t, key, value, sources[value])
+	}
+	var uncertain []*txn
+	for _, pop := range c.accesses(func(s *step) bool { return s.kind == stepPop }) {
+		if pop.txn.outcome == Unknown {
+			uncertain = append(uncertain, pop.txn)
+		} else if pop.value != "" {
+			find(pop.txn, pop.key, pop.value)
+		}
+	}
+	for _, s := range final.steps {
+		for _, value := range s.values {
+			find(final, s.key, value)
+		}
+	}
+	c.checkMissingElements(slices.DeleteFunc(pushes, func(push access) bool {
+		return push.txn.Workload != Pops || push.txn.outcome != Done || finders[push.value] != nil
+	}), uncertain)
+}
+
+// checkMissingElements requires for each push a different one of pops, whose outcomes are unknown, that can have taken
+// its element. It starts with the last push, because any pop that explains it would also explain an earlier one.
+func (c *checker) checkMissingElements(pushes []access, pops []*txn) {
+	for _, push := range slices.Backward(pushes) {
+		if i := slices.IndexFunc(pops, func(pop *txn) bool { return pop.settled() > push.txn.Call }); i >= 0 {
+			pops = slices.Delete(pops, i, i+1)
+		} else {
+			c.report(LostWrite, []*txn{push.txn}, "%s is in no list, but no pop can have taken it", push.value)
 		}
 	}
 }

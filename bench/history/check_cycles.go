@@ -82,7 +82,7 @@ func (c *checker) addPipelineOrder(t *txn) {
 		}
 		for _, e := range earlier.steps {
 			switch {
-			case e.kind == stepTime:
+			case e.kind == stepTime, e.kind == stepPublish:
 			case slices.ContainsFunc(t.steps, func(s step) bool { return s.key == e.key }):
 				c.graph.add(earlier.ID, t.ID, pipelined, e.key)
 			case pushes && e.kind == stepAppend && !e.push:

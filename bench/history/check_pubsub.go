@@ -20,6 +20,9 @@ func (c *checker) checkSubscriptions(subscriptions []*Subscription) {
 				c.report(AbortedRead, []*txn{published[i].txn}, "%v received %s, which was refused", sub, value)
 			default:
 				arrivals, received[value] = append(arrivals, i), true
+				if c.options.Lost == nil && len(c.options.Rollbacks) == 0 {
+					published[i].txn.committed = true // A transaction's messages are sent after its commit.
+				}
 			}
 		}
 		c.checkMessageOrder(sub, published, arrivals)

@@ -42,6 +42,7 @@ func holds(key, values string) step   { return saw(stepContents, key, "", values
 func get(key, value string) step      { return saw(stepGet, key, value, "") }
 func last(key, value string) step     { return saw(stepLast, key, value, "") }
 func move(key, value string) step     { return saw(stepMove, key, value, "") }
+func pop(value string) step           { return saw(stepPop, "q", value, "") }
 func deliver(name, entry string) step { return saw(stepDeliver, "s", name, entry) }
 func incr(n int) step                 { return step{kind: stepIncrement, key: "n", version: n, observed: true} }
 func count(n int) step                { return step{kind: stepCount, key: "n", version: n, observed: true} }
@@ -173,6 +174,35 @@ var checkCases = []struct {
 		b.toldUnknown(deliver("d", ""))
 		b.done(step{kind: stepAddEntry, key: "s", value: "b"})
 		b.end(append(groupState("1=c 2=d"), read("s", "b"))...)
+	}},
+	{name: "an unknown pop takes an element", workload: Pops, build: func(b *builder) {
+		b.done(push("q", "a"), push("q", "b"), push("q", "c"))
+		b.toldUnknown(pop(""))
+		b.done(pop("b"))
+		b.end(holds("q", "c"))
+	}},
+	{name: "an unknown pop takes two elements", workload: Pops, want: LostWrite, build: func(b *builder) {
+		b.done(push("q", "a"), push("q", "b"), push("q", "c"))
+		b.add(Unknown, pop(""))
+		b.done(pop("c"))
+		b.end(holds("q", ""))
+	}},
+	{name: "pop after UNKNOWN", workload: Pops, want: LostWrite, build: func(b *builder) {
+		b.toldUnknown(pop(""))
+		b.done(push("q", "a"), push("q", "b"))
+		b.done(pop("b"))
+		b.end(holds("q", ""))
+	}},
+	{name: "a popped element remains", workload: Pops, want: Duplicate, build: func(b *builder) {
+		b.done(push("q", "a"))
+		b.done(pop("a"))
+		b.end(holds("q", "a"))
+	}},
+	{name: "a message of a lost transaction", want: LostWrite, build: func(b *builder) {
+		b.done(app("x", "a"))
+		b.add(Unknown, app("x", "b"), step{kind: stepPublish, value: "m"})
+		b.end(read("x", "a"))
+		b.Subscriptions = []*Subscription{{Messages: []string{"m"}}}
 	}},
 	{name: "only timeouts", want: NoProgress, build: func(b *builder) { b.done(move("t", "")) }},
 	{name: "no final read", want: NoFinalState, build: func(b *builder) { b.done(app("x", "a")) }},

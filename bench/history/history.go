@@ -165,6 +165,7 @@ const (
 	// Steps on lists from which elements are removed.
 	stepPush     // adds value
 	stepMove     // moves an element to key; the reply gives value, which is "" after a timeout
+	stepPop      // removes an element; the reply gives value, which is "" after a timeout
 	stepContents // the reply gives all values
 
 	// Steps on a whole database, whose number is in key.
@@ -189,7 +190,8 @@ func (s *step) appends() bool {
 
 func (s *step) writes() bool {
 	switch s.kind {
-	case stepIncrement, stepSet, stepSetExpiring, stepPush, stepMove, stepDeliver, stepAck, stepReplaceKeys:
+	case stepIncrement, stepSet, stepSetExpiring, stepPush, stepMove, stepPop, stepDeliver, stepAck,
+		stepReplaceKeys:
 		return true
 	default:
 		return s.appends()

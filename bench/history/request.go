@@ -160,6 +160,7 @@ func (r request) guardedBy(ops []*Op) request {
 // A scriptStyle selects among the ways to write a script, which the server executes differently.
 type scriptStyle struct {
 	computedKeys  bool // the script builds its keys from ARGV, so the server cannot lock them in advance
+	declareFirst  bool // the first key is declared even so, and the script may then turn out to need another node
 	discardWrites bool // the script ignores the replies to its writes, so the server may postpone them
 }
 
@@ -178,7 +179,7 @@ func script(style scriptStyle, parts ...request) request {
 			switch {
 			case position > 0:
 				call = append(call, argument(arg))
-			case style.computedKeys:
+			case style.computedKeys && (len(keys) > 0 || !style.declareFirst):
 				call = append(call, argument(arg[:1])+".."+argument(arg[1:]))
 			default:
 				keys = append(keys, arg)

@@ -27,6 +27,10 @@ type Options struct {
 	Clients int
 	// Workloads lists the workloads among which every client chooses. The default is DefaultWorkloads.
 	Workloads []Workload
+	// HotTag, if not empty, is a hash tag, with its braces, that most keys get. Most calls then need only one node, and
+	// meet the locks of the few that span nodes. Blocking commands also vary their timeouts, and with the workload
+	// PubSub, some transactions on lists publish a message.
+	HotTag string
 	// ThinkTime is the mean time between a client's operations. The default is 10 ms.
 	ThinkTime time.Duration
 	// Timeout is the time after which a client gives up on a reply and reconnects. The default is 15 s.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"math/rand/v2"
 	"net"
 	"time"
@@ -20,6 +21,9 @@ const (
 	// moves sooner if its node has refused a command.
 	moveOneIn             = 100
 	moveAfterRefusalOneIn = 4
+
+	// One in so many keys lacks Options.HotTag.
+	untaggedOneIn = 7
 )
 
 // A session is one client. It has at most one connection, and only one goroutine uses it.
@@ -175,7 +179,11 @@ func (s *session) unique() string {
 
 // key returns the name of one of the run's keys.
 func (s *session) key(name string, id any) string {
-	return fmt.Sprintf("%s:%v:%x", name, id, s.run.options.Seed)
+	key := fmt.Sprintf("%s:%v:%x", name, id, s.run.options.Seed)
+	if crc32.ChecksumIEEE([]byte(key))%untaggedOneIn == 0 {
+		return key
+	}
+	return key + s.run.options.HotTag
 }
 
 func (s *session) oneIn(n int) bool { return s.rand.IntN(n) == 0 }
@@ -183,7 +191,7 @@ func (s *session) oneIn(n int) bool { return s.rand.IntN(n) == 0 }
 func pick[T any](s *session, choices []T) T { return choices[s.rand.IntN(len(choices))] }
 
 func (s *session) scriptStyle() scriptStyle {
-	return scriptStyle{computedKeys: s.oneIn(2), discardWrites: s.oneIn(2)}
+	return scriptStyle{computedKeys: s.oneIn(2), declareFirst: s.oneIn(2), discardWrites: s.oneIn(2)}
 }
 
 // atomically combines single commands into a MULTI/EXEC block or a script, at random.

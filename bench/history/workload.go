@@ -36,6 +36,8 @@ const (
 	FailingScripts Workload = "failing-scripts"
 	// Queues pushes unique elements and takes them with BLMOVE, each time to a new list.
 	Queues Workload = "queues"
+	// Pops pushes unique elements and takes them with BLPOP.
+	Pops Workload = "pops"
 	// Ring circulates a fixed set of tokens among lists with BLMOVE, so that one move wakes the next.
 	Ring Workload = "ring"
 	// ConsumerGroups adds entries to streams, reads them in a consumer group and acknowledges most of them.
@@ -80,6 +82,7 @@ var workloads = map[Workload]generator{
 	Counters:       {turn: countersTurn, setUp: loadCounterLibrary},
 	FailingScripts: {turn: failingScriptsTurn, setUp: createSeenStreams},
 	Queues:         {turn: queuesTurn},
+	Pops:           {turn: popsTurn, read: readContents},
 	Ring:           {turn: ringTurn, setUp: createRing, audit: auditRing},
 	ConsumerGroups: {turn: consumerGroupsTurn, setUp: createGroups, audit: auditGroups},
 	PubSub:         {turn: publishTurn},

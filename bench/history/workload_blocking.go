@@ -2,6 +2,7 @@ package history
 
 import (
 	"context"
+	"fmt"
 	"strconv"
 	"strings"
 
@@ -15,13 +16,23 @@ const (
 	streams    = 2
 	groupName  = "group"
 
-	// The timeout of blocking commands, in the units that BLMOVE and XREADGROUP take.
-	blockSeconds      = "0.05"
-	blockMilliseconds = "50"
-
 	// maxPending is the count for XPENDING. It exceeds the number of entries that a run can add.
 	maxPending = "100000000"
 )
+
+// blockMillis returns the timeout of a blocking command. Those for hot keys surround 100 ms, and a few are long enough
+// to outlast a failover.
+func (s *session) blockMillis() int {
+	switch {
+	case s.run.options.HotTag == "":
+		return 50
+	case s.oneIn(20):
+		return 1500
+	}
+	return pick(s, []int{2, 20, 50, 98, 100, 105, 250})
+}
+
+func (s *session) blockSeconds() string { return fmt.Sprint(float64(s.blockMillis()) / 1000) }
 
 // queuesTurn pushes or takes an element. Takers outnumber pushers, so that they block. Each BLMOVE has its own
 // destination, so the final state shows what every BLMOVE did, whatever its client was told.
@@ -30,14 +41,33 @@ func queuesTurn(_ context.Context, s *session) {
 	s.sometimesPipelined(func() request {
 		id := s.unique()
 		if s.rand.IntN(9) < 4 {
-			return command(step{kind: stepPush, key: queue, value: id}, decodeCount, "RPUSH", queue, id)
+			return pushTo(queue, id)
 		}
-		return blockingMove(queue, s.key("taken", id))
+		return s.blockingMove(queue, s.key("taken", id))
 	})
 }
 
-func blockingMove(from, to string) request {
-	return command(step{kind: stepMove, key: to}, decodeValue, "BLMOVE", from, to, "LEFT", "RIGHT", blockSeconds)
+// popsTurn is like queuesTurn with BLPOP, on one queue or on both.
+func popsTurn(_ context.Context, s *session) {
+	order := s.rand.Perm(queues)
+	queue, other := s.key("popped", order[0]), s.key("popped", order[1])
+	s.sometimesPipelined(func() request {
+		if s.rand.IntN(9) < 4 {
+			return pushTo(queue, s.unique())
+		}
+		args := pick(s, [][]string{{"BLPOP", queue}, {"BLPOP", queue, other}})
+		return command(step{kind: stepPop, key: queue}, func(v client.Value, st *step) bool {
+			return v.Nil || len(v.Elems) == 2 && decodeValue(v.Elems[1], st)
+		}, append(args, s.blockSeconds())...)
+	})
+}
+
+func pushTo(queue, value string) request {
+	return command(step{kind: stepPush, key: queue, value: value}, decodeCount, "RPUSH", queue, value)
+}
+
+func (s *session) blockingMove(from, to string) request {
+	return command(step{kind: stepMove, key: to}, decodeValue, "BLMOVE", from, to, "LEFT", "RIGHT", s.blockSeconds())
 }
 
 func readContents(key string) request {
@@ -63,7 +93,7 @@ func ringTurn(_ context.Context, s *session) {
 		return
 	}
 	order := s.rand.Perm(ringLists)
-	s.do(blockingMove(s.key("ring", order[0]), s.key("ring", order[1])))
+	s.do(s.blockingMove(s.key("ring", order[0]), s.key("ring", order[1])))
 }
 
 func auditRing(s *session) []request {
@@ -92,9 +122,9 @@ func consumerGroupsTurn(_ context.Context, s *session) {
 		if s.rand.IntN(9) < 4 {
 			return s.addEntry(key)
 		}
-		consumer := s.unique()
+		consumer, timeout := s.unique(), strconv.Itoa(s.blockMillis())
 		read := command(step{kind: stepDeliver, key: key, value: consumer}, decodeDelivery,
-			"XREADGROUP", "GROUP", groupName, consumer, "COUNT", "1", "BLOCK", blockMilliseconds, "STREAMS", key, ">")
+			"XREADGROUP", "GROUP", groupName, consumer, "COUNT", "1", "BLOCK", timeout, "STREAMS", key, ">")
 		read.dependsOn = key
 		return read
 	})

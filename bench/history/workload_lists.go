@@ -52,7 +52,7 @@ func (c listType) transaction(s *session) request {
 	if len(parts) == 1 && s.oneIn(2) {
 		return parts[0]
 	}
-	return s.atomically(s.maybeWithTime(parts)...)
+	return s.atomically(s.maybeWithMessage(s.maybeWithTime(parts))...)
 }
 
 // activeList returns the key of a random active list, and counts the given number of appends against it.

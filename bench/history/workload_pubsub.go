@@ -3,6 +3,7 @@ package history
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -29,23 +30,32 @@ func (s *Subscription) String() string {
 
 func (s *session) channel() string { return s.key("channel", 0) }
 
+func (s *session) publish() request {
+	id := s.unique()
+	return command(step{kind: stepPublish, key: s.channel(), value: id}, decodeCount, "PUBLISH", s.channel(), id)
+}
+
+// maybeWithMessage sometimes adds PUBLISH to the commands of a transaction; see Options.HotTag.
+func (s *session) maybeWithMessage(parts []request) []request {
+	if o := &s.run.options; o.HotTag == "" || !slices.Contains(o.Workloads, PubSub) || !s.oneIn(3) {
+		return parts
+	}
+	return slices.Insert(parts, s.rand.IntN(len(parts)+1), s.publish())
+}
+
 // publishTurn publishes a few messages, each through a random node, as a client with a connection pool does.
 func publishTurn(ctx context.Context, s *session) {
-	publish := func() request {
-		id := s.unique()
-		return command(step{kind: stepPublish, key: s.channel(), value: id}, decodeCount, "PUBLISH", s.channel(), id)
-	}
 	for i := range 1 + s.rand.IntN(maxMessagesPerTurn) {
 		if i > 0 && s.connect(ctx, pick(s, s.run.options.Addrs)) != nil {
 			return
 		}
 		switch s.rand.IntN(3) {
 		case 0:
-			s.do(publish())
+			s.do(s.publish())
 		case 1:
-			s.pipeline(publish(), publish())
+			s.pipeline(s.publish(), s.publish())
 		default:
-			s.do(s.atomically(publish(), publish()))
+			s.do(s.atomically(s.publish(), s.publish()))
 		}
 	}
 }
