@@ -84,6 +84,10 @@ func newCluster(o Options, j *journal) *cluster {
 	}
 	c.slots = c.slots.WithKeyPatterns(patterns)
 	latency := pick(r, []time.Duration{time.Millisecond, 4 * time.Millisecond, 10 * time.Millisecond})
+	loops := sharedLoopsBySeed
+	if s.hotKeys {
+		latency, loops = hotLatency, hotLoopsBySeed
+	}
 	c.createNetwork(o.Seed, latency)
 	if s.backups {
 		c.store = newStore(o.Seed)
@@ -96,7 +100,7 @@ func newCluster(o Options, j *journal) *cluster {
 	for range s.Witnesses {
 		c.addMachine().witness = true
 	}
-	c.sharedLoops = sharedLoopsBySeed[o.Seed%uint64(len(sharedLoopsBySeed))]
+	c.sharedLoops = loops[o.Seed%uint64(len(loops))]
 	j.event("scenario %s, seed %d: %d data nodes, %d shards, %d shared loops, latency %v",
 		s.Name, o.Seed, nodes, c.slots.Shards(), c.sharedLoops, latency)
 	return c

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/gateway/control"
 )
 
 // splitRequest is a split that the operator is about to ask for.
@@ -28,9 +27,12 @@ func (c *cluster) chooseSplit() (r splitRequest, ok bool) {
 	if !ok {
 		return r, false
 	}
-	slot, shards := c.random.IntN(topology.SlotCount), l.status.Shards
-	i := slices.IndexFunc(shards, func(s control.ShardStatus) bool { return s.FirstSlot <= slot && slot <= s.LastSlot })
-	return splitRequest{l.machines[shards[i].Primary], pick(c.random, c.dataNodes()), i, len(shards)}, true
+	shard := l.shardOf(c.random.IntN(topology.SlotCount))
+	if c.scenario.hotKeys {
+		shard = l.shardOf(hotSlot)
+	}
+	target := pick(c.random, c.dataNodes())
+	return splitRequest{l.machines[shard.Primary], target, shard.Shard, len(l.status.Shards)}, true
 }
 
 // completeSplit splits a shard, and fails the run if no attempt succeeds.

@@ -31,6 +31,9 @@ const (
 // Computation takes no virtual time, so its rate shows for how many round trips a call occupies a key or a client.
 type Load struct {
 	Name string
+	// RealTime is set if the load looks for a race between event loops, which never run at once in virtual time. It must
+	// run on several threads and outside a bubble, and has no limits.
+	RealTime bool
 
 	app     application
 	tag     string        // the prefix of all keys
@@ -54,8 +57,8 @@ func (r LoadResult) String() string {
 }
 
 // Run starts a cluster and measures the load. It returns an error if a command fails, the final state is wrong, or the
-// result is outside the load's limits. It writes FaultsFile and LogFile to dir, and must be called in a
-// testing/synctest bubble. All nodes have stopped when it returns.
+// result is outside the load's limits. It writes FaultsFile and LogFile to dir. Unless RealTime is set, it must be
+// called in a testing/synctest bubble. All nodes have stopped when it returns.
 func (l *Load) Run(seed uint64, runNode RunNode, dir string) (result LoadResult, err error) {
 	err = simulate(dir, func(j *journal) {
 		nodes := cmp.Or(l.nodes, 3)
@@ -69,7 +72,7 @@ func (l *Load) Run(seed uint64, runNode RunNode, dir string) (result LoadResult,
 			c.addMachine()
 		}
 		if c.startAll() {
-			result = (&loadRun{cluster: c, tag: l.tag}).measure(l.app)
+			result = c.newLoadRun(l.tag, c.machines).measure(l.app)
 		}
 		c.stopAll()
 		if result.Rate < l.minRate {
@@ -86,27 +89,40 @@ func (l *Load) Run(seed uint64, runNode RunNode, dir string) (result LoadResult,
 type loadRun struct {
 	cluster *cluster
 	tag     string
+	via     []*machine  // the nodes to which the clients connect
 	admin   *loadClient // creates the initial state and reads the final one
 	clients sync.WaitGroup
 	running context.Context // ends when the clients must stop
+	stop    context.CancelFunc
 
 	mu        sync.Mutex
 	latencies []time.Duration // of all operations, in the order of their completion
 }
 
-func (r *loadRun) measure(app application) LoadResult {
-	running, stop := context.WithCancel(context.Background())
-	r.running, r.admin = running, r.connect(0)
+// newLoadRun returns a run without clients, which must end with a call to finish.
+func (c *cluster) newLoadRun(tag string, via []*machine) *loadRun {
+	r := &loadRun{cluster: c, tag: tag, via: via}
+	r.running, r.stop = context.WithCancel(context.Background())
+	r.admin = r.connect(0)
+	return r
+}
+
+// finish stops the clients and waits for their current commands. It then calls check, unless the run has failed.
+func (r *loadRun) finish(check func()) {
 	defer r.admin.conn.close()
-	check := app(r)
-	first := r.awaitOps(warmUpOps, warmUpTime)
-	began := time.Now()
-	result := LoadResult{Rate: float64(r.awaitOps(measuredOps, measuredTime)-first) / time.Since(began).Seconds()}
-	stop()
+	r.stop()
 	r.clients.Wait()
 	if !r.failed() {
 		check()
 	}
+}
+
+func (r *loadRun) measure(app application) LoadResult {
+	check := app(r)
+	first := r.awaitOps(warmUpOps, warmUpTime)
+	began := time.Now()
+	result := LoadResult{Rate: float64(r.awaitOps(measuredOps, measuredTime)-first) / time.Since(began).Seconds()}
+	r.finish(check)
 	// The operations that ended after the measurement count too, because a starved client completes no other.
 	if sorted := slices.Sorted(slices.Values(r.latencies[first:])); len(sorted) > 0 {
 		result.P50, result.P99 = sorted[len(sorted)/2], sorted[len(sorted)*99/100]
@@ -192,7 +208,7 @@ type loadClient struct {
 // connect connects to the node with index i, modulo the number of nodes.
 func (r *loadRun) connect(i int) *loadClient {
 	c := r.cluster
-	return &loadClient{r, c.connect(c.machines[i%len(c.machines)]), rand.New(rand.NewPCG(c.random.Uint64(), 0))}
+	return &loadClient{r, c.connect(r.via[i%len(r.via)]), rand.New(rand.NewPCG(c.random.Uint64(), 0))}
 }
 
 func (c *loadClient) do(args ...string) client.Value { return c.pipeline(args)[0] }

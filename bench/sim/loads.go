@@ -26,6 +26,16 @@ var Loads = []*Load{
 	{Name: "tagged-jobs", app: scriptedQueue, tag: hashTag, minRate: 10000},
 	{Name: "tagged-jobs-4-loops", app: scriptedQueue, tag: hashTag, loops: 4, minRate: 10000},
 
+	// Calls that share a key publish in the order of their commits.
+	{Name: "ordered-script-1-node", app: publishFromScript, nodes: 1, minRate: 80000},
+	{Name: "ordered-script-1-node-4-loops", app: publishFromScript, nodes: 1, loops: 4, RealTime: true},
+	{Name: "ordered-script-3-nodes", app: publishFromScript, minRate: 450},
+	{Name: "ordered-script-3-nodes-4-loops", app: publishFromScript, loops: 4, minRate: 450},
+	{Name: "ordered-multi-1-node", app: publishFromMulti, nodes: 1, minRate: 80000},
+	{Name: "ordered-multi-1-node-4-loops", app: publishFromMulti, nodes: 1, loops: 4, RealTime: true},
+	{Name: "ordered-multi-3-nodes", app: publishFromMulti, minRate: 450},
+	{Name: "ordered-multi-3-nodes-4-loops", app: publishFromMulti, loops: 4, minRate: 450},
+
 	// The keys are spread over the nodes.
 	{Name: "spread-script-declared", app: declaredKeys, minRate: 420},
 	{Name: "spread-script-computed", app: computedKeys, minRate: 280},

@@ -140,6 +140,12 @@ func (l layout) shardOn(m *machine) control.ShardStatus {
 	return shards[slices.IndexFunc(shards, func(s control.ShardStatus) bool { return l.machines[s.Primary] == m })]
 }
 
+// shardOf returns the shard that has a slot.
+func (l layout) shardOf(slot int) control.ShardStatus {
+	has := func(s control.ShardStatus) bool { return s.FirstSlot <= slot && slot <= s.LastSlot }
+	return l.status.Shards[slices.IndexFunc(l.status.Shards, has)]
+}
+
 // keyOn returns a key in the first shard of a node. No workload uses it.
 func (l layout) keyOn(m *machine) string { return keyIn(l.shardOn(m)) }
 

@@ -89,6 +89,9 @@ func (c *cluster) runWorkload(o Options) error {
 		Seed: o.Seed, Dial: c.clients.Dial, ThinkTime: thinkTime, Timeout: clientTimeout,
 		Clients: cmp.Or(c.scenario.clients, defaultClients), Workloads: c.scenario.chooseWorkloads(),
 	}
+	if c.scenario.hotKeys {
+		options.HotTag, options.ThinkTime = hashTag, hotThinkTime
+	}
 	if c.scenario.strictOrder {
 		c.insist(c.running()[0], "CONFIG", "SET", "pipeline-order", "strict")
 	}

@@ -26,6 +26,7 @@ type Scenario struct {
 	oneEphemeral bool               // the last data node has no data directory
 	allShards    bool               // the clients also run history.AllShards
 	workloads    []history.Workload // replaces the default workloads if it is not nil
+	hotKeys      bool               // most of the clients' keys have hashTag, and splits choose its shard
 	strictOrder  bool               // pipeline-order is strict
 	backups      bool               // see withBackups
 	standby      bool               // see withStandby
@@ -96,7 +97,7 @@ var (
 )
 
 // Scenarios lists all scenarios.
-var Scenarios = withModules(standbyScenarios,
+var Scenarios = withModules(slices.Concat(standbyScenarios, hotScenarios),
 	"crashes", "partitions", "moves", "coordinator-crashes", "restarts", "power-loss", "blackouts",
 	"splits-and-crashes", "backups-splits-on-disk", "standby-crashes")
 

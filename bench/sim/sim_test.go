@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"runtime/pprof"
 	"slices"
 	"strings"
@@ -50,6 +51,9 @@ var everyday = []string{
 	// Transactions, pipelines, reads and expiry
 	"in-doubt", "lost-homes", "late-decisions", "late-writes", "pipelines", "strict-pipelines", "replica-reads",
 	"expiry-with-clock-skew", "replaced-functions",
+	// Hot keys and blocked clients
+	"hot-calls-crashes", "hot-calls-resets", "hot-calls-moves", "hot-queues-partitions", "hot-queues-resets",
+	"late-calls", "late-pops", "waits-in-failover", "waits-on-hung-node", "waits-in-moves",
 	// Planned changes
 	"small-node", "drained-nodes-stop", "restart-in-place", "replaced-replicas",
 	"moves", "safe-shutdown", "staggered-shutdowns", "crashes-during-switchovers", "replaced-primaries",
@@ -87,7 +91,12 @@ func TestLoads(t *testing.T) {
 	slowtest.Skip(t)
 	reaper.Start()
 	for _, l := range sim.Loads {
-		t.Run(l.Name, func(t *testing.T) { runSeeds(t, l.Name) })
+		t.Run(l.Name, func(t *testing.T) {
+			if strings.HasPrefix(l.Name, "ordered-") && !strings.HasSuffix(l.Name, "-1-node") {
+				t.Skip("messages arrive in the order of the commits only on one node with one event loop")
+			}
+			runSeeds(t, l.Name)
+		})
 	}
 }
 
@@ -166,11 +175,19 @@ func TestChildOfLoads(t *testing.T) {
 	if i < 0 {
 		t.Skip("runs only as a child of TestLoads")
 	}
-	runInBubble(t, func() error {
+	run := func() error {
 		result, err := sim.Loads[i].Run(*firstSeed, runNode, *outputDir)
 		fmt.Println(resultPrefix + result.String())
 		return err
-	})
+	}
+	if !sim.Loads[i].RealTime {
+		runInBubble(t, run)
+		return
+	}
+	runtime.GOMAXPROCS(4)
+	if err := run(); err != nil {
+		t.Error(err)
+	}
 }
 
 // runInBubble runs a simulation in virtual time.

@@ -114,7 +114,12 @@ func (n *Net) SetDelay(from, to *Host, delay time.Duration) {
 
 // Reset resets both ends of the connections between two hosts, and discards the data that is in flight. If port is not
 // 0, it resets only the connections that have that port at one end.
-func (n *Net) Reset(a, b *Host, port uint16) {
+func (n *Net) Reset(a, b *Host, port uint16) { n.reset(a, b, port, true) }
+
+// ResetOneEnd is like Reset, but resets only the ends at a. b finds out when it next sends on such a connection.
+func (n *Net) ResetOneEnd(a, b *Host, port uint16) { n.reset(a, b, port, false) }
+
+func (n *Net) reset(a, b *Host, port uint16, bothEnds bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if a.process == nil {
@@ -123,7 +128,9 @@ func (n *Net) Reset(a, b *Host, port uint16) {
 	for _, c := range a.process.conns {
 		if c.peer.host() == b && (port == 0 || c.local.Port() == port || c.peer.local.Port() == port) {
 			c.fail(errReset)
-			c.peer.fail(errReset)
+			if bothEnds {
+				c.peer.fail(errReset)
+			}
 		}
 	}
 }
