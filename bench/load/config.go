@@ -26,6 +26,7 @@ const (
 	allTypes     = "types"    // the per-data-type workloads
 	allCommands  = "commands" // the workloads of less common commands
 	allScripts   = "scripts"  // the workloads of Lua scripts
+	allHotKeys   = "hot"      // the hot-key workloads
 )
 
 // Kinds of peers. In this package, a peer is a server that the target is compared with. It is written as KIND=PATH,
@@ -73,6 +74,8 @@ const (
 	maxTargetNodes = 32
 	// maxRate is far more than the steady-load driver can send.
 	maxRate = 10_000_000
+	// maxRTT stays well below the timeouts after which nodes suspect each other.
+	maxRTT = 50 * time.Millisecond
 )
 
 // Config describes a benchmark run. DefaultConfig returns the defaults of the corresponding flags.
@@ -94,6 +97,9 @@ type Config struct {
 	// Gateways is the number of the TargetNodes that clients connect to, or 0 for all of them. It also applies to a
 	// PeerTroupe. CPU time and memory are still summed over all nodes.
 	Gateways int
+	// RTT is the time that has been added to every round trip. The caller adds it, by running this process under
+	// delay.Run. The run fails if a server responds faster.
+	RTT time.Duration
 	// Launch describes how nodes are started. A PeerTroupe is started the same way, with a different program.
 	Launch target.Launch
 	// Username and Password are used to authenticate. An empty Password skips authentication, and an empty Username
@@ -103,13 +109,13 @@ type Config struct {
 	TargetPID int
 
 	// Workloads lists the workloads to run. Each element is a name returned by the Workloads function, "all" for the
-	// standard suite, or one of the groups "types", "commands" and "scripts". The memory workloads "fill" and "idle"
-	// always run first.
+	// standard suite, or one of the groups "types", "commands", "scripts" and "hot". The memory workloads "fill" and
+	// "idle" always run first, and the hot-key workloads last.
 	Workloads []string
 	// Commands lists single-command workloads in the syntax of workload.Custom. They run after Workloads.
 	Commands []string
 	// Pipelines lists the pipeline depths, that is, how many requests are sent before replies are read. Every workload
-	// runs at every depth.
+	// runs at every depth, except that the hot-key workloads do not pipeline.
 	Pipelines []int
 	// Keys is the number of distinct keys, fields or members.
 	Keys int
@@ -194,13 +200,23 @@ func DefaultConfig() Config {
 // Workloads returns the names of all individual workloads that Config.Workloads accepts.
 func Workloads() []string {
 	return slices.Concat(workload.Names(), workload.TypeNames(), workload.CommandNames(), workload.ScriptNames(),
-		[]string{MemoryFill, MemoryIdle})
+		hotKeyNames(), []string{MemoryFill, MemoryIdle})
 }
 
 // Validate returns all problems with the configuration. Each error names the flag and the values that it accepts.
 func (c *Config) Validate() error {
 	return errors.Join(c.validateTarget(), c.validatePeers(), c.validateLoad(), c.validateRounds(), c.validateWatch(),
-		c.validateMemory())
+		c.validateMemory(), c.validateHotKeys(), c.validateNetwork())
+}
+
+func (c *Config) validateNetwork() error {
+	switch {
+	case c.RTT < 0 || c.RTT > maxRTT:
+		return fmt.Errorf("--rtt %v: must be between 0 and %v", c.RTT, maxRTT)
+	case c.RTT > 0 && c.TargetNodes == 0:
+		return errors.New("--rtt requires --target-cluster, because a running server's links cannot be delayed")
+	}
+	return nil
 }
 
 func (c *Config) validateTarget() error {
@@ -330,7 +346,7 @@ func (c *Config) validateLoad() error {
 			errs = append(errs, fmt.Errorf("--command: %w", err))
 		}
 	}
-	known := append(Workloads(), allWorkloads, allTypes, allCommands, allScripts)
+	known := append(Workloads(), allWorkloads, allTypes, allCommands, allScripts, allHotKeys)
 	for _, name := range c.Workloads {
 		if !slices.ContainsFunc(known, func(k string) bool { return strings.EqualFold(k, name) }) {
 			errs = append(errs, fmt.Errorf("--workloads %q: expected any of %s", name, strings.Join(known, ", ")))
@@ -376,7 +392,7 @@ func (c *Config) validateMemory() error {
 }
 
 // plan returns the timed workloads in the given order without duplicates, and reports which memory workloads were
-// requested.
+// requested. It leaves out the hot-key workloads.
 func (c *Config) plan(shape workload.Shape) (timed []workload.Workload, fill, idle bool, err error) {
 	var names []string
 	for _, name := range c.Workloads {
@@ -391,6 +407,7 @@ func (c *Config) plan(shape workload.Shape) (timed []workload.Workload, fill, id
 			})...)
 		case allScripts:
 			names = append(names, workload.ScriptNames()...)
+		case allHotKeys:
 		case MemoryFill:
 			fill = true
 		case MemoryIdle:
@@ -400,7 +417,7 @@ func (c *Config) plan(shape workload.Shape) (timed []workload.Workload, fill, id
 		}
 	}
 	for i, name := range names {
-		if slices.Contains(names[:i], name) {
+		if slices.Contains(names[:i], name) || slices.Contains(hotKeyNames(), name) {
 			continue
 		}
 		w, err := workload.ByName(name, shape)

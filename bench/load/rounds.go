@@ -115,7 +115,7 @@ func closeAll(sessions []drive.Session) {
 	}
 }
 
-// measureRow measures one workload at one pipeline depth, alternating between the sides.
+// measureRow measures one workload at one pipeline depth.
 func (r *run) measureRow(ctx context.Context, w workload.Workload, pipeline int) error {
 	begin := time.Now()
 	sessions, err := r.openSessions(ctx, w, pipeline)
@@ -123,6 +123,19 @@ func (r *run) measureRow(ctx context.Context, w workload.Workload, pipeline int)
 		return err
 	}
 	defer closeAll(sessions)
+	row, err := r.measureRounds(ctx, sessions, w, pipeline)
+	if err != nil {
+		return err
+	}
+	r.noteBusyDriver(row)
+	r.addRow(row, begin)
+	return nil
+}
+
+// measureRounds runs all rounds of a row, alternating between the sides. Each side has one session.
+func (r *run) measureRounds(
+	ctx context.Context, sessions []drive.Session, w workload.Workload, pipeline int,
+) (report.Row, error) {
 	name := fmt.Sprintf("%s P=%d", w.Name, pipeline)
 	limit := drive.Limit{Requests: int64(r.cfg.Requests), Duration: r.cfg.Duration}
 	rounds := make([][]report.Round, len(r.sides))
@@ -134,7 +147,7 @@ func (r *run) measureRow(ctx context.Context, w workload.Workload, pipeline int)
 		for i, s := range r.sides {
 			round, err := r.measureRound(ctx, s, sessions[i], w, limit, label)
 			if err != nil {
-				return err
+				return report.Row{}, err
 			}
 			if n >= r.cfg.Warmup {
 				rounds[i] = append(rounds[i], round)
@@ -145,15 +158,13 @@ func (r *run) measureRow(ctx context.Context, w workload.Workload, pipeline int)
 	for i, s := range r.sides[1:] {
 		row.Add(s.Name, rounds[i+1])
 	}
-	r.report.Rows = append(r.report.Rows, row)
-	r.noteBusyDriver(row)
-	r.progress.step(time.Since(begin))
-	r.printRow(row)
-	return nil
+	return row, nil
 }
 
-// printRow reports a finished row as progress.
-func (r *run) printRow(row report.Row) {
+// addRow adds a row whose measurement started at begin to the report, and prints it as progress.
+func (r *run) addRow(row report.Row, begin time.Time) {
+	r.report.Rows = append(r.report.Rows, row)
+	r.progress.step(time.Since(begin))
 	line := fmt.Sprintf("%s%s P=%d: %.0f ops/s, CPU %.2f µs", r.progress.prefix(r.progress.done), row.Workload,
 		row.Pipeline, row.Target.Median.OpsPerSecond, row.Target.Median.CPUMicros)
 	for _, p := range row.Peers {

@@ -71,6 +71,7 @@ type side struct {
 	started   *target.Started // nil unless this run started the servers
 	slotAware bool
 	hashTags  bool
+	roundTrip time.Duration // measured without load
 }
 
 // waitForReplicas waits until the side's asynchronous replicas have caught up. It does nothing if this run did not
@@ -95,6 +96,9 @@ func (r *run) attach(ctx context.Context) error {
 			return err
 		}
 	}
+	if err := r.measureRoundTrips(); err != nil {
+		return err
+	}
 	r.report = report.Report{
 		Format:   report.FormatVersion,
 		Started:  time.Now(),
@@ -109,6 +113,19 @@ func (r *run) attach(ctx context.Context) error {
 		if len(s.Unreachable) > 0 {
 			r.note("CPU and memory exclude %v, which the %s lists as members but which are unreachable from here",
 				s.Unreachable, s.Name)
+		}
+	}
+	return nil
+}
+
+// measureRoundTrips measures the round trip to each side, and verifies that it includes Config.RTT.
+func (r *run) measureRoundTrips() (err error) {
+	for _, s := range r.sides {
+		if s.roundTrip, err = s.Servers[0].RoundTrip(); err != nil {
+			return err
+		}
+		if s.roundTrip < r.cfg.RTT {
+			return fmt.Errorf("--rtt %v is not in effect: the %s responds in %v", r.cfg.RTT, s.Name, s.roundTrip)
 		}
 	}
 	return nil
@@ -209,7 +226,7 @@ func requireEmpty(t *target.Group, flush bool) error {
 func describe(s *side) report.Server {
 	server := report.Server{
 		Name: s.Name, Addr: s.Addr(), Version: s.Version(),
-		PIDs: s.PIDs(), CPUSource: s.Source(), SlotAware: s.slotAware,
+		PIDs: s.PIDs(), CPUSource: s.Source(), SlotAware: s.slotAware, RoundTripMicros: micros(s.roundTrip),
 	}
 	if s.started != nil {
 		server.Replicas = s.started.Replicas
@@ -261,9 +278,15 @@ func (r *run) runAll(ctx context.Context) error {
 	if r.cfg.Requests > 0 {
 		estimate = 0
 	}
-	r.progress.plan(len(timed)*len(r.cfg.Pipelines), estimate)
+	hot := r.cfg.hotKeyWorkloads()
+	r.progress.plan(len(timed)*len(r.cfg.Pipelines)+len(hot), estimate)
 	for _, w := range timed {
 		if err := r.runWorkload(ctx, w); err != nil {
+			return err
+		}
+	}
+	for _, w := range hot {
+		if err := r.runHotKeys(ctx, w); err != nil {
 			return err
 		}
 	}

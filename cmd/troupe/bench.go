@@ -1,10 +1,12 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net"
 	"os"
+	"os/exec"
 	"slices"
 	"strconv"
 	"strings"
@@ -13,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"github.com/troupedb/troupe/bench/load"
+	"github.com/troupedb/troupe/bench/load/delay"
 	"github.com/troupedb/troupe/bench/load/target"
 	"github.com/troupedb/troupe/bench/load/workload"
 )
@@ -28,6 +31,10 @@ another Redis version or valkey-server. --peer replicated[=PATH] also gives it
 --peer-replicas replicas. --peer cluster[=PATH] starts a Redis Cluster of three
 primaries with that many replicas each, and --peer troupe=PATH starts another
 Troupe binary. Separate several peers with commas.
+
+--workloads hot makes the clients compete for a few keys, and checks the final
+state. Try it with --rtt, and with and without --hash-tags. These workloads
+ignore --pipelines, --keys, --skew, --value-size and --threads.
 
 --watch-latency instead sends a steady load and prints latency and errors every
 second, for observing a cluster during a failover or a rebalance.
@@ -48,6 +55,7 @@ func benchCommand() *cobra.Command {
 			"  troupe bench --command 'LRANGE mylist 0 9' --command DBSIZE --peer\n" +
 			"  troupe bench --target-cluster 1 --peer redis,redis=valkey-server\n" +
 			"  troupe bench --target-cluster 3 --slot-aware --hash-tags --peer cluster\n" +
+			"  troupe bench --target-cluster 3 --workloads hot --rtt 500us --peer\n" +
 			"  troupe bench --watch-latency --rate 5000 --duration 60s --out latency.json",
 		Args: func(cmd *cobra.Command, args []string) error { return parsePeerArgs(cmd.Flags(), &cfg, args) },
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -62,6 +70,9 @@ func benchCommand() *cobra.Command {
 			}
 			if err := cfg.Validate(); err != nil {
 				return err
+			}
+			if cfg.RTT > 0 && !delay.Active() {
+				return rerunWithDelay(cmd.Context(), cfg.Launch.Program, cfg.RTT)
 			}
 			return load.Run(cmd.Context(), cfg, cmd.OutOrStdout(), cmd.ErrOrStderr())
 		},
@@ -79,6 +90,22 @@ func benchCommand() *cobra.Command {
 	watchFlags(f, &cfg)
 	cmd.AddCommand(benchLoopsCommand())
 	return cmd
+}
+
+// rerunWithDelay runs this process's command line in a child process on a delayed network. The child prints its own
+// errors, and stops its servers when it is interrupted.
+func rerunWithDelay(ctx context.Context, program string, rtt time.Duration) error {
+	child := exec.CommandContext(ctx, program, os.Args[1:]...)
+	child.Stdin, child.Stdout, child.Stderr = os.Stdin, os.Stdout, os.Stderr
+	child.Cancel = func() error { return child.Process.Signal(os.Interrupt) }
+	err := delay.Run(child, rtt)
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok && exit.Exited() {
+		return exitCode(exit.ExitCode())
+	}
+	if err != nil {
+		return fmt.Errorf("--rtt %v: %w", rtt, err)
+	}
+	return nil
 }
 
 // watchDuration is the default --duration for --watch-latency.
@@ -158,11 +185,14 @@ func serverFlags(f *pflag.FlagSet, cfg *load.Config) {
 		"give the temporary Troupe nodes a --dir, so that they log every change; Redis peers never do")
 	f.IntVar(&cfg.Gateways, "gateways", cfg.Gateways,
 		"connect the clients to only `n` nodes of the temporary cluster; 0 uses all nodes")
+	f.DurationVar(&cfg.RTT, "rtt", cfg.RTT,
+		"add this round-trip `time`, such as 500us, to every link of the temporary cluster and the peers\n"+
+			"they run in a private network namespace, which needs Linux, root and iproute2")
 	f.IntVar(&cfg.TargetPID, "target-pid", cfg.TargetPID,
 		"process `id` of the server; by default it is taken from INFO")
 	f.BoolVar(&cfg.Flush, "flush", cfg.Flush, "delete all data on the server before each workload")
 	f.BoolVar(&cfg.KeepKeys, "keep", cfg.KeepKeys, "do not delete the benchmark's keys at the end")
-	setSection(f, "Target", "addrs", "target-cluster", "persist", "gateways", "target-pid", "flush", "keep")
+	setSection(f, "Target", "addrs", "target-cluster", "persist", "gateways", "rtt", "target-pid", "flush", "keep")
 }
 
 func peerFlags(f *pflag.FlagSet, cfg *load.Config) {
@@ -178,7 +208,8 @@ func peerFlags(f *pflag.FlagSet, cfg *load.Config) {
 func loadFlags(f *pflag.FlagSet, cfg *load.Config) {
 	f.StringSliceVar(&cfg.Workloads, "workloads", cfg.Workloads,
 		fmt.Sprintf("`names` of the workloads to run: all (GET to EVAL), types (HGET to BITOP), "+
-			"commands (RPOPLPUSH to BITOP-LARGE), scripts (LIMITER to SMALL-TABLES), or any of %s",
+			"commands (RPOPLPUSH to BITOP-LARGE), scripts (LIMITER to SMALL-TABLES), "+
+			"hot (HOT-INCR to HOT-BLMOVE), or any of %s",
 			strings.Join(load.Workloads(), ", ")))
 	f.StringArrayVar(&cfg.Commands, "command", cfg.Commands, fmt.Sprintf(
 		"benchmark a custom `command` instead, such as 'GETRANGE key:%s 0 9', where the placeholder is a random key "+

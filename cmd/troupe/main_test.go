@@ -18,8 +18,8 @@ import (
 const testTimeout = 60 * time.Second
 
 // runAsTroupeEnv is the environment variable that makes the test binary act as troupe, for tests that start child
-// processes.
-const runAsTroupeEnv = "TROUPE_TEST_AS_PROGRAM"
+// processes. It does not begin with TROUPE_, because a benchmark does not pass such variables to its nodes.
+const runAsTroupeEnv = "TEST_RUN_AS_TROUPE"
 
 func TestMain(m *testing.M) {
 	if os.Getenv(runAsTroupeEnv) != "" {

@@ -50,6 +50,8 @@ type Server struct {
 	CPUSource string `json:"cpu_source"`     // kernel, info or none
 	SlotAware bool   `json:"slot_aware,omitempty"`
 	Replicas  int    `json:"replicas,omitempty"` // per primary; known only for a cluster that the run started
+	// RoundTripMicros is the median latency of PING without load.
+	RoundTripMicros float64 `json:"round_trip_us,omitempty"`
 }
 
 // label returns the server's name, followed by its version unless the name already contains the version.
@@ -87,6 +89,8 @@ type Row struct {
 	Pipeline int        `json:"pipeline"`
 	Target   Side       `json:"target"`
 	Peers    []PeerSide `json:"peers,omitempty"`
+	// HotKeys marks a hot-key workload. Its final state was correct on every side.
+	HotKeys bool `json:"hot_keys,omitempty"`
 }
 
 // PeerSide holds a peer's results in one row, along with the target-to-peer ratios.

@@ -3,6 +3,7 @@ package report
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -32,16 +33,17 @@ func (r *Report) WriteTable(w io.Writer) error {
 	if r.Interrupted {
 		b.WriteString("interrupted: only finished measurements are shown\n")
 	}
-	if len(r.Rows) > 0 && len(r.Peers) == 0 {
-		b.WriteString("\n" + align(r.targetCells()))
-	}
-	for i := range r.Peers {
-		if len(r.Rows) > 0 {
-			b.WriteString("\n" + r.comparisonTable(i))
+	if rows := r.rows(false); len(rows) > 0 {
+		if len(r.Peers) == 0 {
+			b.WriteString("\n" + align(targetCells(rows)))
 		}
-	}
-	if len(r.Rows) > 0 {
+		for i := range r.Peers {
+			b.WriteString("\n" + r.comparisonTable(rows, i))
+		}
 		b.WriteString(tableLegend)
+	}
+	if rows := r.rows(true); len(rows) > 0 {
+		b.WriteString("\n" + align(r.hotKeyCells(rows)) + hotKeyLegend)
 	}
 	if len(r.Memory) > 0 {
 		b.WriteString("\n" + align(r.memoryCells()))
@@ -65,6 +67,14 @@ const (
 // tableLegend explains the abbreviated column headings.
 const tableLegend = "P: pipeline depth. Values are medians.\n"
 
+// hotKeyLegend follows the table of the hot-key workloads.
+const hotKeyLegend = "Values are medians. The final state of every server was correct.\n"
+
+// rows returns either the rows of the hot-key workloads or the other rows.
+func (r *Report) rows(hotKeys bool) []Row {
+	return slices.DeleteFunc(slices.Clone(r.Rows), func(row Row) bool { return row.HotKeys != hotKeys })
+}
+
 func (s Server) line() string {
 	line := s.Addr
 	if !strings.Contains(s.Name, s.Version) {
@@ -84,6 +94,9 @@ func (s Server) line() string {
 	if s.SlotAware {
 		line += ", slot-aware clients"
 	}
+	if s.RoundTripMicros > 0 {
+		line += ", round trip " + formatSignificant(s.RoundTripMicros/1000) + " ms"
+	}
 	switch s.CPUSource {
 	case "info":
 		line += " (CPU and memory from INFO, because the process is not on this machine)"
@@ -101,9 +114,9 @@ func (r Row) name() string {
 }
 
 // targetCells returns the table cells for a run without peers.
-func (r *Report) targetCells() [][]string {
+func targetCells(rows []Row) [][]string {
 	cells := [][]string{{"workload", "P", "ops/s", "CPU µs", "p50 ms", "p99 ms", "p99.9 ms", "RSS MiB"}}
-	for _, row := range r.Rows {
+	for _, row := range rows {
 		m := row.Target.Median
 		cells = append(cells, []string{
 			row.name(), fmt.Sprint(row.Pipeline), formatCount(m.OpsPerSecond), formatFixed(m.CPUMicros, 2),
@@ -114,13 +127,31 @@ func (r *Report) targetCells() [][]string {
 	return cells
 }
 
+// hotKeyCells gives each side a line of its own, which leaves room for the median latency.
+func (r *Report) hotKeyCells(rows []Row) [][]string {
+	cells := [][]string{{"workload", "side", "CPU µs", "p50 ms", "p99 ms", "ops/s", r.Target.Name + " / peer"}}
+	line := func(workload, side string, m Round, ratio string) {
+		cells = append(cells, []string{
+			workload, side, formatSignificant(m.CPUMicros), formatSignificant(m.P50Micros / 1000),
+			formatSignificant(m.P99Micros / 1000), formatCompact(m.OpsPerSecond), ratio,
+		})
+	}
+	for _, row := range rows {
+		line(row.name(), r.Target.Name, row.Target.Median, "")
+		for _, p := range row.Peers {
+			line("", p.Name, p.Median, formatFixed(p.Ratios.OpsPerSecond, 3))
+		}
+	}
+	return cells
+}
+
 // comparisonTable renders the target next to one peer. It shows three metrics for each side, followed by their ratios.
-func (r *Report) comparisonTable(peer int) string {
+func (r *Report) comparisonTable(rows []Row, peer int) string {
 	columns := []string{"ops/s", "CPU µs", "p99 ms"}
 	cells := [][]string{
 		append(append([]string{"workload", "P"}, append(columns, columns...)...), "ops/s", "CPU", "p99"),
 	}
-	for _, row := range r.Rows {
+	for _, row := range rows {
 		line := []string{row.name(), fmt.Sprint(row.Pipeline)}
 		p := row.Peers[peer]
 		for _, m := range []Round{row.Target.Median, p.Median} {

@@ -6,6 +6,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -162,6 +163,21 @@ func (s *Server) Ping(ctx context.Context) error {
 	defer c.conn.Close()
 	_, err = c.do("PING")
 	return err
+}
+
+// RoundTrip returns the median latency of a few PING commands.
+func (s *Server) RoundTrip() (time.Duration, error) {
+	const samples = 31
+	took := make([]time.Duration, samples)
+	for i := range took {
+		begin := time.Now()
+		if _, err := s.control.do("PING"); err != nil {
+			return 0, fmt.Errorf("measuring the round trip to %s: %w", s.Addr, err)
+		}
+		took[i] = time.Since(begin)
+	}
+	slices.Sort(took)
+	return took[samples/2], nil
 }
 
 // Meter is a reading of a server's CPU time.

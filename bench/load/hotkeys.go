@@ -1,0 +1,82 @@
+package load
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/troupedb/troupe/bench/load/drive"
+	"github.com/troupedb/troupe/bench/load/hotkey"
+	"github.com/troupedb/troupe/bench/load/workload"
+)
+
+func hotKeyNames() (names []string) {
+	for _, w := range hotkey.All() {
+		names = append(names, w.Name)
+	}
+	return names
+}
+
+// hotKeyWorkloads returns the selected hot-key workloads.
+func (c *Config) hotKeyWorkloads() (selected []hotkey.Workload) {
+	for _, w := range hotkey.All() {
+		if slices.ContainsFunc(c.Workloads, func(name string) bool {
+			return strings.EqualFold(name, w.Name) || strings.EqualFold(name, allHotKeys)
+		}) {
+			selected = append(selected, w)
+		}
+	}
+	return selected
+}
+
+func (c *Config) validateHotKeys() error {
+	hasCluster := slices.ContainsFunc(c.Peers, func(peer string) bool {
+		kind, _, _ := parsePeer(peer)
+		return kind == PeerCluster
+	})
+	var errs []error
+	if hot := c.hotKeyWorkloads(); len(hot) > 0 && (c.SlotAware || hasCluster || c.WatchLatency) {
+		errs = append(errs, fmt.Errorf("%s runs in rounds with ordinary clients, and cannot be combined with "+
+			"--slot-aware, --peer cluster or --watch-latency", hot[0].Name))
+	}
+	return errors.Join(errs...)
+}
+
+// runHotKeys measures a hot-key workload, and reports it only if the final state is correct on every side.
+func (r *run) runHotKeys(ctx context.Context, w hotkey.Workload) error {
+	begin := time.Now()
+	if err := r.flush(ctx); err != nil {
+		return err
+	}
+	var sessions []drive.Session
+	var checks []func() error
+	for _, s := range r.sides {
+		session, err := w.Open(ctx, hotkey.Options{
+			Endpoints: s.Endpoints, Clients: r.cfg.Clients, HashTag: s.hashTags, Seed: r.cfg.Seed,
+			Progress: &r.progress.requests,
+		})
+		if err != nil {
+			return fmt.Errorf("%s on the %s: %w", w.Name, s.Name, err)
+		}
+		defer session.Close()
+		sessions, checks = append(sessions, session), append(checks, session.Check)
+		if s == r.sides[0] {
+			r.sent = append(r.sent, sentCommand{append([]string{"DEL"}, session.Keys()...), r.cfg.shape()})
+		}
+	}
+	row, err := r.measureRounds(ctx, sessions, workload.Workload{Name: w.Name}, 1)
+	if err != nil {
+		return err
+	}
+	for i, check := range checks {
+		if err := check(); err != nil {
+			return fmt.Errorf("%s: checking the final state of the %s: %w", w.Name, r.sides[i].Name, err)
+		}
+	}
+	row.HotKeys = true
+	r.addRow(row, begin)
+	return nil
+}
