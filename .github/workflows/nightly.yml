@@ -14,7 +14,7 @@ jobs:
       fail-fast: false
       matrix:
         # The part "deployment" is missing, because it needs cgroup v1, which the hosted runners do not have.
-        part: [simulation, processes, slow, one_loop, race, scripts, suites, clients, packages]
+        part: [simulation, processes, slow, one_loop, race, scripts, suites, clients, applications, packages]
     runs-on: ubuntu-24.04
     timeout-minutes: 45
     container:

@@ -114,6 +114,8 @@ type Config struct {
 	Workloads []string
 	// Commands lists single-command workloads in the syntax of workload.Custom. They run after Workloads.
 	Commands []string
+	// Apps lists the paths of programs that run a job queue, as hotkey.App describes. They run last.
+	Apps []string
 	// Pipelines lists the pipeline depths, that is, how many requests are sent before replies are read. Every workload
 	// runs at every depth, except that the hot-key workloads do not pipeline.
 	Pipelines []int
@@ -338,7 +340,7 @@ func (c *Config) validateLoad() error {
 				"bytes at once; the limit is %d", p, c.ValueSize, sent, maxPipelineBytes))
 		}
 	}
-	if len(c.Workloads)+len(c.Commands) == 0 {
+	if len(c.Workloads)+len(c.Commands)+len(c.Apps) == 0 {
 		errs = append(errs, errors.New("--workloads: at least one name is required, such as all"))
 	}
 	for _, text := range c.Commands {

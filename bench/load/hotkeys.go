@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os/exec"
 	"slices"
 	"strings"
 	"time"
@@ -13,6 +14,9 @@ import (
 	"github.com/troupedb/troupe/bench/load/workload"
 )
 
+// minAppProcesses gives an application the same processes for one node as for three, so that the runs are comparable.
+const minAppProcesses = 3
+
 func hotKeyNames() (names []string) {
 	for _, w := range hotkey.All() {
 		names = append(names, w.Name)
@@ -20,7 +24,7 @@ func hotKeyNames() (names []string) {
 	return names
 }
 
-// hotKeyWorkloads returns the selected hot-key workloads.
+// hotKeyWorkloads returns the selected hot-key workloads, followed by the applications.
 func (c *Config) hotKeyWorkloads() (selected []hotkey.Workload) {
 	for _, w := range hotkey.All() {
 		if slices.ContainsFunc(c.Workloads, func(name string) bool {
@@ -28,6 +32,9 @@ func (c *Config) hotKeyWorkloads() (selected []hotkey.Workload) {
 		}) {
 			selected = append(selected, w)
 		}
+	}
+	for _, path := range c.Apps {
+		selected = append(selected, hotkey.App(path, max(c.TargetNodes, minAppProcesses)))
 	}
 	return selected
 }
@@ -41,6 +48,14 @@ func (c *Config) validateHotKeys() error {
 	if hot := c.hotKeyWorkloads(); len(hot) > 0 && (c.SlotAware || hasCluster || c.WatchLatency) {
 		errs = append(errs, fmt.Errorf("%s runs in rounds with ordinary clients, and cannot be combined with "+
 			"--slot-aware, --peer cluster or --watch-latency", hot[0].Name))
+	}
+	if len(c.Apps) > 0 && c.TargetNodes == 0 {
+		errs = append(errs, errors.New("--app requires --target-cluster, because an application leaves keys behind"))
+	}
+	for _, path := range c.Apps {
+		if _, err := exec.LookPath(path); err != nil {
+			errs = append(errs, fmt.Errorf("--app: %w", err))
+		}
 	}
 	return errors.Join(errs...)
 }

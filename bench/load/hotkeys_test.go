@@ -27,6 +27,7 @@ func TestUnsupportedCombinations(t *testing.T) {
 	for want, change := range map[string]func(*Config){
 		"ordinary clients":                func(c *Config) { c.Workloads, c.SlotAware = []string{"hot"}, true },
 		"--rtt requires --target-cluster": func(c *Config) { c.RTT = time.Millisecond },
+		"--app requires --target-cluster": func(c *Config) { c.Apps = []string{"cat"} },
 		"--rtt 1s: must be":               func(c *Config) { c.RTT = time.Second },
 	} {
 		c := tinyConfig("127.0.0.1:1")

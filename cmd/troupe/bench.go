@@ -65,7 +65,7 @@ func benchCommand() *cobra.Command {
 			if cfg.WatchLatency && !cmd.Flags().Changed("duration") {
 				cfg.Duration = watchDuration
 			}
-			if len(cfg.Commands) > 0 && !cmd.Flags().Changed("workloads") {
+			if len(cfg.Commands)+len(cfg.Apps) > 0 && !cmd.Flags().Changed("workloads") {
 				cfg.Workloads = nil
 			}
 			if err := cfg.Validate(); err != nil {
@@ -214,6 +214,9 @@ func loadFlags(f *pflag.FlagSet, cfg *load.Config) {
 	f.StringArrayVar(&cfg.Commands, "command", cfg.Commands, fmt.Sprintf(
 		"benchmark a custom `command` instead, such as 'GETRANGE key:%s 0 9', where the placeholder is a random key "+
 			"number; can be repeated", workload.KeyPlaceholder))
+	f.StringArrayVar(&cfg.Apps, "app", cfg.Apps,
+		"benchmark a `program` that runs a job queue instead, such as bench/load/apps/bullmq.js in Troupe's source; "+
+			"can be repeated")
 	f.IntSliceVar(&cfg.Pipelines, "pipelines", cfg.Pipelines, "pipeline depths: requests sent before replies are read")
 	f.IntVar(&cfg.Clients, "clients", cfg.Clients, "connections")
 	f.IntVar(&cfg.Keys, "keys", cfg.Keys, "number of distinct keys, fields or members")
@@ -227,8 +230,8 @@ func loadFlags(f *pflag.FlagSet, cfg *load.Config) {
 	f.BoolVar(&cfg.HashTags, "hash-tags", cfg.HashTags,
 		"give all keys of a request the same hash tag, as Redis Cluster requires")
 	f.IntVar(&cfg.Threads, "threads", cfg.Threads, "number of event loops that send the load")
-	setSection(f, "Load", "workloads", "command", "pipelines", "clients", "keys", "collections", "value-size", "skew",
-		"seed", "slot-aware", "hash-tags", "threads")
+	setSection(f, "Load", "workloads", "command", "app", "pipelines", "clients", "keys", "collections", "value-size",
+		"skew", "seed", "slot-aware", "hash-tags", "threads")
 }
 
 func roundFlags(f *pflag.FlagSet, cfg *load.Config) {

@@ -75,8 +75,9 @@ func (w Workload) Open(ctx context.Context, o Options) (*Session, error) {
 	}
 	s.ctx, s.fail = context.WithCancelCause(ctx)
 	if err := w.start(s); err != nil {
+		s.fail(err) // If a worker has failed first, its error is the cause.
 		s.Close()
-		return nil, err
+		return nil, context.Cause(s.ctx)
 	}
 	return s, nil
 }
