@@ -212,7 +212,7 @@ func (cs *Coordinators) Unwatch(watches []saga.Watch) {
 	}
 }
 
-// onKeyShard sends local to the key's shard if this node is its primary. Otherwise it calls remote, which sends a
+// onKeyShard applies local to the key's shard if this node is its primary. Otherwise it calls remote, which sends a
 // message to the primary. If that message is lost, the waiter or watch is cleaned up when the shard next uses it.
 func (cs *Coordinators) onKeyShard(name []byte, local shard.Message, remote func(topology.MemberNumber, int)) {
 	topo := cs.env.Topology.Load()
@@ -221,5 +221,5 @@ func (cs *Coordinators) onKeyShard(name []byte, local shard.Message, remote func
 		remote(primary, index)
 		return
 	}
-	cs.runtime.Send(index, local)
+	cs.env.Shards.Get(index).Apply(local)
 }

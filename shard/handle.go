@@ -72,6 +72,17 @@ func (h *Handle) Send(m Message) { h.root.Send(h.pid, m) }
 
 func (h *Handle) send(op operation) { h.Send(op) }
 
+// Apply processes m on the calling goroutine if it can lock the shard with TryLockWait, and posts m otherwise. A posted
+// message keeps the shard busy until another goroutine has been scheduled, so no command runs inline in the meantime.
+func (h *Handle) Apply(m Message) {
+	if !h.TryLockWait() {
+		h.Send(m)
+		return
+	}
+	h.mailbox.Invoke(m)
+	h.Unlock()
+}
+
 // runOrSend runs op on the calling goroutine if the shard is idle, and sends it as a message otherwise. Either way, op
 // runs before any later message from the same caller.
 func (h *Handle) runOrSend(op operation) {

@@ -92,9 +92,6 @@ func TestLoads(t *testing.T) {
 	reaper.Start()
 	for _, l := range sim.Loads {
 		t.Run(l.Name, func(t *testing.T) {
-			if strings.HasPrefix(l.Name, "ordered-") && !strings.HasSuffix(l.Name, "-1-node") {
-				t.Skip("messages arrive in the order of the commits only on one node with one event loop")
-			}
 			runSeeds(t, l.Name)
 		})
 	}

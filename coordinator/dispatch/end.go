@@ -11,6 +11,7 @@ type Release struct {
 	Saga     engine.SagaID
 	Attempt  uint64
 	Branches []engine.Work
+	OnCommit func() // see engine.SagaRequest.OnCommit
 
 	time  int64 // see engine.SagaRequest.Time
 	owner *attempt
@@ -46,7 +47,7 @@ func (t *Table) end(a *attempt, kind engine.TaskKind) *Release {
 func (t *Table) commit(req *engine.SagaRequest) *Release {
 	release := t.end(t.find(req.Saga, req.Attempt), engine.TaskCommit)
 	if release != nil {
-		release.time = req.Time
+		release.time, release.OnCommit = req.Time, req.OnCommit
 	}
 	return release
 }

@@ -279,6 +279,9 @@ func (c *Coordinator) proceed() {
 			fallthrough
 		case commit.SendRequest:
 			action.Request.Time = c.time.millis()
+			if action.Request.Kind == engine.RequestCommit && len(c.run.tx.onCommit) > 0 {
+				action.Request.OnCommit = c.run.tx.runOnCommit
+			}
 			c.attempt.Sent(c.port.SendRequest(action.To, action.Incarnation, action.Request))
 		case commit.SendMessage:
 			c.port.SendMessage(action.Message)
@@ -289,6 +292,7 @@ func (c *Coordinator) proceed() {
 		case commit.Stop:
 			c.stop()
 		case commit.ReportCommitted:
+			c.run.tx.runOnCommit()
 			c.reply()
 		case commit.ReportFailed:
 			c.reportFailed()

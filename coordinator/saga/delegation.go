@@ -18,6 +18,8 @@ type Delegation struct {
 	// Returned is set if the call has ended without any effect and must go back to its client's node. Its output must
 	// then be ignored.
 	Returned bool
+	// Messages delays the reply until the messages that the call has published have reached their subscribers' nodes.
+	Messages Latch
 }
 
 // Moved reports whether another node owns the call's keys in topo.

@@ -192,6 +192,7 @@ func (r *Runner) run(call *Call) (ok bool) {
 	t.env, t.slots, t.time, t.exec, t.random = r.env, r.slots, &r.time, r, *rng.New(call.Seed)
 	t.Call, t.Cmd, t.Args, t.DB, t.Out = call, call.Cmd, call.Args, call.DB, call.Out
 	t.Nested, t.deferred, t.deferredBytes, t.flushes, t.nextCommand = false, t.deferred[:0], 0, nil, Queued{}
+	t.onCommit = nil
 	t.scratch = reply.Writer{Buf: t.scratch.Buf[:0], Proto: reply.RESP2}
 	if cap(t.scratch.Buf) > maxScratchBytes {
 		t.scratch.Buf = nil
@@ -229,6 +230,7 @@ func (r *Runner) run(call *Call) (ok bool) {
 		}
 	}
 	r.txn.ServeBlocked()
+	t.runOnCommit()
 	for _, f := range t.deferred {
 		f()
 	}
@@ -361,6 +363,7 @@ func (r *Runner) step(t *Tx, s *Step, w *reply.Writer) (ran bool) {
 	}
 	// A computed key can lead to a shard that is not locked yet.
 	if !r.txn.Holds(shardIndex) && !r.addShard(t, shardIndex) {
+		r.noteIfFirstKeyIsRemote(t, s, shardIndex)
 		return false
 	}
 	r.request = engine.Request{

@@ -23,6 +23,8 @@ const (
 	BusyShard ObstacleKind = iota
 	// LockedKey means that a saga held or awaited the lock on one of the call's keys.
 	LockedKey
+	// RemoteKey means that the call declares no key, and that the first one that it has used is on another node.
+	RemoteKey
 )
 
 // Is reports whether the obstacle, which may be nil, is of the given kind.
@@ -39,4 +41,11 @@ func (r *Runner) meetsLock(call *Call, shard, db int, name []byte) bool {
 		call.Obstacle = &Obstacle{Kind: LockedKey, Shard: shard, DB: db, Key: slices.Clone(name)}
 	}
 	return true
+}
+
+// noteIfFirstKeyIsRemote records a RemoteKey if that is why a step could not add its shard.
+func (r *Runner) noteIfFirstKeyIsRemote(t *Tx, s *Step, shard int) {
+	if r.txn.Empty() && s.Key > 0 && s.Each == nil && r.env.Shards.Get(shard).RemotePrimary() != 0 {
+		t.Call.Obstacle = &Obstacle{Kind: RemoteKey, Shard: shard, DB: t.DB, Key: slices.Clone(s.Args[s.Key])}
+	}
 }

@@ -155,14 +155,7 @@ func (c *Call) includesShard(cmd *command.Info, shard int) bool {
 type Queued = command.Queued
 
 // Watch is a watched key and the version that its shard reported.
-type Watch struct {
-	DB      int
-	Key     []byte
-	Version int64
-	// KeyPatterns is the generation of the key patterns before the WATCH. In another generation the key may be on
-	// another shard, whose versions are unrelated.
-	KeyPatterns uint64
-}
+type Watch = command.Watch
 
 // Local runs connection-level commands (command.RouteLocal) for EXEC and scripts, on the connection's goroutine. The
 // argument db points to the database that the transaction or script has selected.
@@ -222,6 +215,7 @@ type Tx struct {
 	time  *callTime       // shared by the calls of a batch
 	exec  executor
 	buffers
+	onCommit      []func()
 	deferred      []func()
 	deferredBytes int               // see ReserveDeferred
 	beforeReply   func(done func()) // see HoldReply
@@ -430,6 +424,20 @@ func (t *Tx) Then(cmd *command.Info, args [][]byte) { t.nextCommand = Queued{Cmd
 
 // Defer schedules f to run once the saga has committed. It is for side effects that cannot be rolled back.
 func (t *Tx) Defer(f func()) { t.deferred = append(t.deferred, f) }
+
+// OnCommit is like Defer, but f runs on any goroutine, before the deferred functions, and must not block. If all of the
+// call's keys are on this node, f runs after the changes have been logged and before the locks are released. The
+// functions of conflicting calls then run in the order of their commits.
+func (t *Tx) OnCommit(f func()) { t.onCommit = append(t.onCommit, f) }
+
+// runOnCommit runs the functions that were passed to OnCommit, unless it has already done so.
+func (t *Tx) runOnCommit() {
+	list := t.onCommit
+	t.onCommit = nil
+	for _, f := range list {
+		f()
+	}
+}
 
 // ReserveDeferred accounts for n bytes that a deferred function will retain. It returns false if the total would exceed
 // the reply limit.

@@ -5,7 +5,7 @@ import "github.com/troupedb/troupe/shard/command"
 // Internal commands, prefixed with ~, that only the gateway calls.
 const (
 	ExecName  = command.ExecName
-	WatchName = "~watchkeys"
+	WatchName = command.WatchName
 )
 
 var watchCommands = []Command{{Spec: &watchKeysSpec, Run: watchKeys}}

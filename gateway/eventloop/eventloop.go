@@ -206,6 +206,9 @@ func (c *Conn) Paused() bool { return c.paused }
 // further input in the meantime.
 func (c *Conn) Cork() { c.corks++ }
 
+// Corked reports whether a call of Cork has not been undone yet.
+func (c *Conn) Corked() bool { return c.corks > 0 }
+
 // Uncork undoes one call of Cork. It may be called from any goroutine and never blocks.
 func (c *Conn) Uncork() {
 	c.PostLoop(func() {

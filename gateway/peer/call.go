@@ -108,7 +108,7 @@ func (c *inboundConn) newCall(f *frame, r *wire.Request) *DelegatedCall {
 	d.delegation = saga.Delegation{Slot: r.Slot, Abandoned: &c.closed}
 	d.Call = saga.Call{
 		Cmd: r.Cmd, Args: r.Args, Queue: r.Queue, DB: r.DB, Client: r.Client, Limits: r.Limits, Seed: r.Seed,
-		Now: c.now, Out: &d.out, Delegation: &d.delegation,
+		Watches: r.Watches, Now: c.now, Out: &d.out, Delegation: &d.delegation,
 		Post: d.Post, Policy: saga.Policy{Admit: d.Admit, OnScriptCalls: d.OnScriptCalls},
 	}
 	if r.User != nil {
@@ -146,7 +146,7 @@ func (d *DelegatedCall) Retain(onAbandon func()) {
 	if err := c.parseCall(d.content, &r); err != nil {
 		panic("peer: a call changed while it was copied") // The same bytes were parsed successfully before.
 	}
-	d.Args, d.Queue = r.Args, r.Queue
+	d.Args, d.Queue, d.Watches = r.Args, r.Queue, r.Watches
 	if d.burst = c.bursts.track(d.burstID, c.now); d.burst != nil {
 		d.burst.posted++
 	}
@@ -161,7 +161,7 @@ func (d *DelegatedCall) Retain(onAbandon func()) {
 // RetainedCalls returns the number of calls from other nodes that this node has yet to complete.
 func (n *Network) RetainedCalls() int64 { return n.retainedCalls.Load() }
 
-// Reply responds with the reply in d.Out.
+// Reply responds with the reply in d.Out, once the messages that the call has published have been acknowledged.
 func (d *DelegatedCall) Reply() { d.respond(kindReply) }
 
 // Refuse returns a call that has had no effect, so that its client's node coordinates it.
@@ -180,23 +180,35 @@ func (d *DelegatedCall) respond(k frameKind) {
 	} else {
 		c.bursts.markReturned(d.burstID, c.now)
 	}
-	if d.retained {
-		d.release()
-		return
+	awaitsMessages := d.delegation.Messages.Corked()
+	if awaitsMessages && !d.retained {
+		d.Retain(func() {})
 	}
-	d.write()
-	d.content, d.Args, d.Queue = nil, nil, nil
-	if cap(d.out.Buf)+cap(d.scriptCalls) > maxReusedCallBytes {
-		c.calls.spare = nil
+	if d.burst != nil {
+		d.burst.posted-- // Later calls need not wait for the messages, because theirs enter the same outboxes.
+	}
+	switch {
+	case awaitsMessages:
+		d.delegation.Messages.Await(func() { d.Post(d.release) })
+	case d.retained:
+		d.release()
+	default:
+		d.write()
+		d.recycle()
 	}
 }
 
-// release undoes Retain, and schedules the response.
+// recycle drops the references to the connection's input, and the call itself if it is too large to be reused.
+func (d *DelegatedCall) recycle() {
+	d.content, d.Args, d.Queue, d.Watches = nil, nil, nil, nil
+	if cap(d.out.Buf)+cap(d.scriptCalls) > maxReusedCallBytes {
+		d.conn.calls.spare = nil
+	}
+}
+
+// release removes a retained call from its connection, and schedules the response.
 func (d *DelegatedCall) release() {
 	c := d.conn
-	if d.burst != nil {
-		d.burst.posted--
-	}
 	delete(c.calls.retained, d)
 	c.calls.retainedBytes -= len(d.content)
 	c.net.retainedCalls.Add(-1)

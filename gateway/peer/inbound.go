@@ -337,7 +337,7 @@ func (n *Network) Served() uint64 { return n.served.Load() }
 // clearArgs drops a request's references to its arguments. It keeps the slices for the next request, unless they are
 // large.
 func clearArgs(r *wire.Request) {
-	r.Args = cleared(r.Args)
+	r.Args, r.Watches = cleared(r.Args), nil
 	if cap(r.Queue) > maxRetainedArgs {
 		r.Queue = nil
 	}
@@ -451,7 +451,7 @@ func (c *inboundConn) handleKeyRemoval(f *frame) error {
 	}
 	// If the nodes disagree about the key's shard, a split has dropped the waiter or the watch, or is about to.
 	if slot.ShardIn(c.net.Shards.Topology.Load().Slots, removal.key) == removal.shard {
-		c.net.Shards.Get(removal.shard).Send(removal.message(f.kind))
+		c.net.Shards.Get(removal.shard).Apply(removal.message(f.kind))
 	}
 	return nil
 }

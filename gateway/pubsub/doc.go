@@ -6,7 +6,8 @@
 // slow subscriber. A subscriber that exceeds client-output-buffer-limit is disconnected instead.
 //
 // Messages from one publisher stay in order. Messages from two publishers also stay in order, provided that the second
-// publishes after the first has received its reply.
+// publishes after the first has received its reply. A transaction or script whose keys are on one node publishes there
+// before it releases its locks, so the messages of such calls on one key are in the order of their commits.
 //
 // Shards emit keyspace events while they execute commands. The events are queued, and a background goroutine publishes
 // them. A command that publishes or subscribes flushes the queue first, so it is ordered after all earlier events.

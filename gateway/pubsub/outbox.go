@@ -49,12 +49,19 @@ type batch struct {
 	header         []byte // a batchHeader and drop notices; nil until the batch is first sent
 	content        []byte // the encoded messages
 	unawaitedBytes int
-	publishers     []*eventloop.Conn // each is corked once for this entry
+	publishers     []publisher // each is corked once for this entry
+}
+
+// publisher holds back replies until their messages have been acknowledged. It is a client's *eventloop.Conn, which
+// must be corked on its event loop, or the *saga.Latch of a transaction or script.
+type publisher interface {
+	Cork()
+	Uncork()
 }
 
 func (b *batch) releasePublishers() {
-	for _, conn := range b.publishers {
-		conn.Uncork()
+	for _, p := range b.publishers {
+		p.Uncork()
 	}
 	clear(b.publishers)
 	b.publishers = b.publishers[:0]
@@ -99,9 +106,9 @@ func (h *Hub) newOutbox(to topology.MemberNumber) *outbox {
 	return o
 }
 
-// send sends a message. If publisher is not nil, send must be called on its event loop, and its replies wait until the
-// peer has queued the message for its subscribers.
-func (o *outbox) send(m *message, publisher *eventloop.Conn) {
+// send sends a message. If publisher is not nil, its replies wait until the peer has queued the message for its
+// subscribers.
+func (o *outbox) send(m *message, publisher publisher) {
 	o.mu.Lock()
 	awaited := publisher != nil && !o.late && !o.hub.net.Suspected(o.to)
 	b := o.enqueue(m, awaited)
@@ -112,12 +119,12 @@ func (o *outbox) send(m *message, publisher *eventloop.Conn) {
 	}
 	inFlight := o.inFlight
 	o.mu.Unlock()
-	switch {
+	switch conn, onLoop := publisher.(*eventloop.Conn); {
 	case inFlight:
-	case corks: // The batch collects the other messages of the event loop's iteration first.
-		session.LoopOf(publisher.Worker()).EmitLater(o)
-	case !awaited:
+	case !awaited, !onLoop:
 		o.Emit()
+	case corks: // The batch collects the other messages of the event loop's iteration first.
+		session.LoopOf(conn.Worker()).EmitLater(o)
 	}
 }
 

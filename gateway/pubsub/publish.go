@@ -2,6 +2,7 @@ package pubsub
 
 import (
 	"bytes"
+	"strconv"
 	"strings"
 
 	"github.com/troupedb/troupe/coordinator/saga"
@@ -9,12 +10,13 @@ import (
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/argbuf"
 	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/feed"
 	"github.com/troupedb/troupe/shard/reply"
 )
 
 const publishFlags = command.PubSub | command.Loading | command.Stale | command.Fast | command.MayReplicate |
-	command.Enqueues
+	command.Enqueues | command.Sessionless
 
 var publishSpec = command.Spec{
 	Name:    "publish",
@@ -55,7 +57,7 @@ var spublishSpec = command.Spec{
 func (h *Hub) publishHandler(k kind, downstream *feed.Feed) session.LocalHandler {
 	return func(s *session.Session, r *session.LocalCall) {
 		name, payload := r.Args[1], r.Args[2]
-		if reason := h.checkPublish(k, name, payload, r.Tx); reason != "" && s.Link.Is(redisync.RoleUpstream) {
+		if reason := h.checkPublish(k, name, payload, r.Tx); reason != "" && isImported(s, r.Tx) {
 			r.Out.Int(0) // the message came from the upstream server, and an error would abort the import
 			return
 		} else if reason != "" {
@@ -72,17 +74,41 @@ func (h *Hub) publishHandler(k kind, downstream *feed.Feed) session.LocalHandler
 		n, mustSend := h.countReceivers(k, name)
 		r.Out.Int(int64(n))
 		if mustSend || s.Server.Stats.Live.Active() {
-			m := &message{kind: k, name: bytes.Clone(name), payload: bytes.Clone(payload)}
-			r.Tx.Defer(func() { h.publish(m, s) })
+			h.publishOnCommit(s, &message{kind: k, name: bytes.Clone(name), payload: bytes.Clone(payload)}, r.Tx)
 		}
 	}
+}
+
+// isImported reports whether a command comes from the upstream server. tx is its transaction or script, or nil.
+func isImported(s *session.Session, tx *saga.Tx) bool {
+	if tx != nil { // The session may be on another node.
+		return tx.Call.Limits == engine.Unlimited
+	}
+	return s.Link.Is(redisync.RoleUpstream)
+}
+
+// publishOnCommit publishes a message when its transaction or script commits, and makes the reply wait for it.
+func (h *Hub) publishOnCommit(s *session.Session, m *message, tx *saga.Tx) {
+	if d := tx.Call.Delegation; d != nil {
+		client := "id=" + strconv.FormatUint(tx.Call.Client.ID, 10) // Only the client's node knows its address.
+		tx.OnCommit(func() { h.publish(m, s.Server, client, &d.Messages) })
+		return
+	}
+	var sent saga.Latch
+	tx.OnCommit(func() { h.publish(m, s.Server, s.Conn.Remote, &sent) })
+	tx.Defer(func() {
+		if sent.Corked() && !s.Disconnected() {
+			s.Conn.Cork()
+			sent.Await(s.Conn.Uncork)
+		}
+	})
 }
 
 // publishAndReply publishes a message outside a transaction. A publisher that is itself subscribed receives earlier
 // messages before the reply, and its own message after it.
 func (h *Hub) publishAndReply(s *session.Session, m *message, out *reply.Writer) {
 	h.flushMessages(s)
-	n, steps := h.publish(m, s)
+	n, steps := h.publish(m, s.Server, s.Conn.Remote, s.Conn)
 	if steps >= yieldSteps { // Delay the reply, which yields the event loop to other clients and the watchdog.
 		s.ReplyLater()(func(out *reply.Writer) { out.Int(int64(n)) })
 		return

@@ -5,7 +5,6 @@ import (
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/admission"
-	"github.com/troupedb/troupe/gateway/eventloop"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"
@@ -23,26 +22,22 @@ const stackTargets = 8
 // stackMatches is the capacity of the stack-allocated buffer for matching patterns.
 const stackMatches = 8
 
-// publish sends a client's message to all subscribers; see send. It must be called on the session's event loop, unless
-// the connection has closed.
-func (h *Hub) publish(m *message, from *session.Session) (receivers, steps int) {
-	if live := &from.Server.Stats.Live; live.Active() {
+// publish sends a message from the given client to the live views and to all subscribers; see send.
+func (h *Hub) publish(m *message, srv *session.Server, client string, publisher publisher) (receivers, steps int) {
+	if live := &srv.Stats.Live; live.Active() {
 		subscribe := &psubscribeSpec
 		if m.kind == shardChannelKind {
 			subscribe = &ssubscribeSpec
 		}
-		live.Message(from.Conn.Remote, from.Server.Table.ByFullName([]byte(subscribe.Name)), m.name, m.payload)
+		live.Message(client, srv.Table.ByFullName([]byte(subscribe.Name)), m.name, m.payload)
 	}
 	h.flushEvents()
-	if from.Conn.Closing() {
-		return h.send(m, nil)
-	}
-	return h.send(m, from.Conn)
+	return h.send(m, publisher)
 }
 
 // send sends a message to the subscribers on all nodes. It returns their number and the steps spent on pattern
 // matching. The replies to publisher, which may be nil, wait until the message has reached those nodes.
-func (h *Hub) send(m *message, publisher *eventloop.Conn) (receivers, steps int) {
+func (h *Hub) send(m *message, publisher publisher) (receivers, steps int) {
 	var buf [stackTargets]target
 	h.mu.RLock()
 	defer h.mu.RUnlock()

@@ -52,7 +52,7 @@ type callFacts struct {
 	described  bool
 	needsActor bool // the event loop cannot coordinate the call, or its reply is not for the client
 	isDBSize   bool // see Router.isClusterDBSize
-	mustWait   bool // the call depends on a command of the wave that it cannot follow
+	mustWait   bool // the call depends on a command of the wave that it cannot follow, or on a message
 	delegable  bool // one other node has all of its keys, and may run it
 	remote     bool // it is known to have a key on another node
 	blocks     bool // it may block its client
@@ -114,6 +114,7 @@ func (rt *Router) routeCall(call *saga.Call, r *callRoute) callPath {
 				return p
 			}
 			r.triedInline = true
+			r.described = r.described && !call.Obstacle.Is(saga.RemoteKey)
 		default:
 			return p
 		}
@@ -137,5 +138,6 @@ func (rt *Router) describe(call *saga.Call, r *callRoute) {
 		a.path = unordered
 	}
 	r.verdict = rt.wave.admit(a)
-	r.mustWait, r.delegable, r.remote, r.blocks = r.verdict == mustWait, a.path != unordered, a.remote, a.blocks
+	r.mustWait = r.verdict == mustWait || rt.awaitsMessages(a)
+	r.delegable, r.remote, r.blocks = a.path != unordered, a.remote, a.blocks
 }

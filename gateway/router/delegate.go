@@ -14,7 +14,9 @@ func (rt *Router) accessOfCall(topo *topology.Topology, call *saga.Call) access 
 	a := access{keys: l.accessKeys[:0], call: true}
 	include := func(cmd *command.Info, args [][]byte) {
 		for _, k := range l.KeysOf(cmd, args) {
-			a.keys = append(a.keys, args[k.Pos])
+			if cmd.Route != command.RouteLocal { // Any node can publish to a shard channel.
+				a.keys = append(a.keys, args[k.Pos])
+			}
 		}
 		if a.effects&saga.Unbounded == 0 {
 			a.effects |= env.EffectsOf(cmd, args)
@@ -30,6 +32,12 @@ func (rt *Router) accessOfCall(topo *topology.Topology, call *saga.Call) access 
 	a.blocks = blocking != saga.NeverBlocks
 	if len(call.Queue) == 0 && !rt.isKeyspaceRead(call.Cmd, call.Args) {
 		include(call.Cmd, call.Args)
+	}
+	for _, w := range call.Watches {
+		a.keys = append(a.keys, w.Key)
+	}
+	if call.Obstacle.Is(saga.RemoteKey) { // The other keys of such a script are probably on the same node.
+		a.keys = append(a.keys, call.Obstacle.Key)
 	}
 	l.accessKeys = a.keys
 	if start, ok := env.StartSlot(call); ok { // SCAN is likely to read only the keys at its cursor.
@@ -47,34 +55,47 @@ func (rt *Router) accessOfCall(topo *topology.Topology, call *saga.Call) access 
 }
 
 // mayDelegate reports whether a call may be sent whole to the node that has its keys. That excludes internal commands
-// other than a transaction without watches, and all calls while the nodes run different versions.
+// other than EXEC and WATCH, and all calls while the nodes run different versions.
 func (rt *Router) mayDelegate(topo *topology.Topology, call *saga.Call) bool {
 	switch {
 	case topo.MixedVersions || !rt.client.MayDelegate():
 		return false
-	case len(call.Queue) > 0:
-		return len(call.Watches) == 0 && wire.CanSendQueue(call.Queue)
+	case len(call.Queue)+len(call.Watches) > 0:
+		return wire.CanSendQueue(call.Queue)
+	case call.Cmd.Name == saga.WatchName:
+		return true
 	}
 	return call.Cmd.Flags&command.Internal == 0 &&
 		(call.Cmd.Route == command.RouteSaga || rt.isKeyspaceRead(call.Cmd, call.Args))
 }
 
+// awaitsMessages reports whether a call must not be delegated yet, because it may publish messages that would overtake
+// the client's earlier ones.
+func (rt *Router) awaitsMessages(a *access) bool {
+	return a.path != unordered && a.effects&saga.Unbounded != 0 && rt.conn.Corked()
+}
+
 // delegate sends a whole call along its path, and reports whether it could. See peer.Loop.Call.
 func (rt *Router) delegate(call *saga.Call, a *access, v verdict, ticket uint64) bool {
-	r := &rt.loop.remote
-	*r = wire.Request{
-		Cmd: call.Cmd, DB: call.DB, Slot: a.slot, Args: call.Args, Queue: call.Queue, Client: call.Client,
-		Seed: call.Seed, Limits: call.Limits,
+	rt.loop.remote = requestFor(call, a)
+	return rt.send(&rt.loop.remote, a, v, ticket)
+}
+
+// requestFor returns the request that delegates a call, without its protocol version and epoch.
+func requestFor(call *saga.Call, a *access) wire.Request {
+	r := wire.Request{
+		Cmd: call.Cmd, DB: call.DB, Slot: a.slot, Args: call.Args, Queue: call.Queue, Watches: call.Watches,
+		Client: call.Client, Seed: call.Seed, Limits: call.Limits,
 	}
 	if call.User != nil {
 		r.User = []byte(call.User.Name)
 	}
-	return rt.send(r, a, v, ticket)
+	return r
 }
 
 // heldCall returns a call that another node has returned, as a held command. r must own its memory.
 func (rt *Router) heldCall(ticket uint64, r *wire.Request) heldCommand {
-	call := &saga.Call{Cmd: r.Cmd, Args: r.Args, Queue: r.Queue, DB: r.DB}
+	call := &saga.Call{Cmd: r.Cmd, Args: r.Args, Queue: r.Queue, Watches: r.Watches, DB: r.DB}
 	rt.client.PrepareCall(call, rt.newWriter())
 	call.Seed, call.Client.Tracks = r.Seed, r.Client.Tracks // CLIENT CACHING applied only while the call was read.
 	return heldCommand{ticket: ticket, call: call}

@@ -176,7 +176,8 @@ func (c *forwardedCommand) Unknown(ticket uint64, request []byte, fence *peer.Fe
 	rt := (*Router)(c)
 	switch pending := rt.replies.Find(ticket); {
 	case pending == nil || !pending.ReadOnly:
-		rt.failWhenFenced(ticket, fence)
+		rt.wave.closed = true // No command may start before the fence, because the write could overtake it.
+		rt.whenFenced(fence, func() { rt.fail(ticket, errOutcomeUnknown) })
 	case len(request) == 0 || ticket < rt.oldestResendable || rt.overtaken(ticket):
 		rt.poster.RunGuarded(func() { rt.fail(ticket, errNodeDown) })
 	default:
@@ -206,14 +207,13 @@ func (rt *Router) overtaken(ticket uint64) bool {
 	return false
 }
 
-// failWhenFenced replies UNKNOWN once the write can no longer take effect. If that cannot be ensured, it closes the
-// client's connection instead. No command starts in the meantime, because the write could overtake it.
-func (rt *Router) failWhenFenced(ticket uint64, fence *peer.Fence) {
-	rt.wave.closed = true
+// whenFenced calls reportUnknown once a write whose connection has broken can no longer take effect. If that cannot be
+// ensured, it closes the client's connection instead.
+func (rt *Router) whenFenced(fence *peer.Fence, reportUnknown func()) {
 	fence.Await(func(fenced bool) {
 		rt.poster.PostIfOpen(func() {
 			if fenced {
-				rt.fail(ticket, errOutcomeUnknown)
+				reportUnknown()
 			} else {
 				rt.conn.Close()
 			}

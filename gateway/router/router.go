@@ -2,11 +2,9 @@ package router
 
 import (
 	"fmt"
-	"time"
 
 	"github.com/troupedb/troupe/actors/invariants"
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/coordinator"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/gateway/admission"
 	"github.com/troupedb/troupe/gateway/eventloop"
@@ -248,34 +246,6 @@ func (rt *Router) RunCall(call *saga.Call, replyToClient bool) Outcome {
 		rt.wave.closed = true
 	}
 	return InFlight
-}
-
-// Submit pauses the connection and passes a call, which must own its memory, to a coordinator actor. If possible, a
-// blocking call is coordinated by the event loop instead, so that its first requests precede the loop's later commands.
-// When the reply is in call.Out or the call has blocked, done runs on the event loop, unless the connection has closed.
-func (rt *Router) Submit(call *saga.Call, done func()) {
-	rt.AssertUnlocked()
-	call.Post = rt.poster.PostAlways
-	rt.conn.Pause()
-	if rt.loop.awaitsRecoveryPoint(call.Cmd) {
-		retry := func() {
-			call.Now = rt.loop.Now()
-			rt.Submit(call, done)
-		}
-		time.AfterFunc(minRetryDelay, func() { rt.poster.PostIfOpen(retry) })
-		return
-	}
-	var loop coordinator.Driver
-	if call.Block != nil {
-		loop = (*driver)(rt)
-	}
-	finish := func() { rt.poster.PostIfOpen(done) }
-	coordinate := func() { rt.loop.submit(loop, call, finish) }
-	if mayPark(call) {
-		rt.park(call, finish, coordinate)
-	} else {
-		coordinate()
-	}
 }
 
 // runInline tries to run the call on this goroutine and reports whether it completed. A panic in the program results in

@@ -141,3 +141,68 @@ func TestParkedCallFollowsItsShard(t *testing.T) {
 	tc.expectNoRemoteRounds(0)
 	tc.expectNoRemoteRounds(1)
 }
+
+func TestOwnerChecksWatches(t *testing.T) {
+	eachDriver(t, func(t *testing.T, portable bool) {
+		tc := newTestCluster(t, 2, portable)
+		c, other, watched, key := tc.dial(0), tc.dial(1), keyInShard(1, 1), keyInShard(3, 1)
+		exec := func(command, want string) {
+			t.Helper()
+			c.expect("WATCH "+watched, "+OK")
+			other.expect("SET "+watched+" x", "+OK")
+			c.expect("MULTI", "+OK", command, "+QUEUED", "EXEC", "*[]")
+			c.expect("WATCH "+watched, "+OK", "MULTI", "+OK", command, "+QUEUED", "EXEC", want)
+		}
+		exec("INCR "+key, "*[:1]")
+
+		c.expect("WATCH "+watched, "+OK", "MULTI", "+OK", "INCR "+key, "+QUEUED")
+		unlock := tc.lockKey(key)
+		tc.awaitParked(1, func() { c.send(encodeCommand("EXEC")) })
+		other.expect("SET "+watched+" x", "+OK")
+		unlock()
+		if got := c.read(); got != "*[]" {
+			t.Errorf("a parked EXEC replied %q after its watched key had changed", got)
+		}
+		tc.expectNoRemoteRounds(0)
+
+		// The owner returns this transaction because of SELECT.
+		exec("EVAL redis.call('SELECT',0);"+incrScript+" 1 "+key, "*[:2]")
+		tc.await("the watches to end", func() bool { return other.info("troupe_watched_keys") == "0" })
+	})
+}
+
+func TestScriptWithoutKeysRunsOnOwner(t *testing.T) {
+	tc := newTestCluster(t, 3, false)
+	incr := func(node int) string { return "EVAL return(redis.call('INCR',ARGV[1])) 0 " + keyInShard(node, 1) }
+	tc.dial(0).expect(incr(1), ":1", incr(1), ":2", incr(0), ":1", incr(2), ":1", "GET "+keyInShard(2, 1), "$1")
+	tc.expectNoRemoteRounds(0)
+}
+
+// The messages of one client stay in order although different nodes send them.
+func TestOwnersPublishInOrder(t *testing.T) {
+	eachDriver(t, func(t *testing.T, portable bool) {
+		tc := newTestCluster(t, 3, portable)
+		subscribers := []*rawClient{tc.dial(0), tc.dial(1), tc.dial(2)}
+		for _, s := range subscribers {
+			s.do("SUBSCRIBE", "news")
+		}
+		const messages = 120
+		var pipeline []string
+		for i := range messages {
+			command := "EVAL return(redis.call('PUBLISH','news',ARGV[1])) 1 " + keyInShard(i%3, 1)
+			if i%4 == 0 {
+				command = "PUBLISH news"
+			}
+			pipeline = append(pipeline, fmt.Sprint(command, " ", i), ":3")
+		}
+		tc.dial(0).expect(pipeline...)
+		for _, s := range subscribers {
+			for i := range messages {
+				if got, want := s.read(), fmt.Sprintf("*[$message $news $%d]", i); got != want {
+					t.Fatalf("got %q, want %q", got, want)
+				}
+			}
+		}
+		tc.expectNoRemoteRounds(0)
+	})
+}

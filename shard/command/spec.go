@@ -119,6 +119,19 @@ const (
 // ExecName is the name of the internal command that runs the commands of a transaction.
 const ExecName = "~exec"
 
+// WatchName is the name of the internal command that implements WATCH.
+const WatchName = "~watchkeys"
+
+// Watch is a watched key and the version that its shard reported.
+type Watch struct {
+	DB      int
+	Key     []byte
+	Version int64
+	// KeyPatterns is the generation of the key patterns before the WATCH. In another generation the key may be on
+	// another shard, whose versions are unrelated.
+	KeyPatterns uint64
+}
+
 // Queued is one command between MULTI and EXEC.
 type Queued struct {
 	Cmd  *Info

@@ -53,6 +53,9 @@ type SagaRequest struct {
 	Timeouts int
 	// WillRetry, in a RequestAbort, means that the saga will run again.
 	WillRetry bool
+	// OnCommit, in a RequestCommit, is called after the saga's changes have been logged and before its locks are
+	// released. It may be nil, and is not sent to other nodes.
+	OnCommit func()
 }
 
 // RequestKind is the type of a SagaRequest.

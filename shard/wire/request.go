@@ -29,8 +29,9 @@ type Request struct {
 	Burst Burst
 	// Ordered means that the request may run only if all earlier requests of its burst on this connection have run.
 	Ordered bool
-	// Queue holds the commands of a transaction if Cmd is command.ExecName, and is empty otherwise.
-	Queue []command.Queued
+	// Queue and Watches describe a transaction if Cmd is command.ExecName, and are empty otherwise.
+	Queue   []command.Queued
+	Watches []command.Watch
 	// Readers is the number of clients' reads that the request stands for, or 0 if it is not a combined read.
 	Readers uint16
 	// Seed determines the random choices of a script. It is sent only for commands whose route is RouteSaga.
@@ -122,6 +123,11 @@ func appendCallFields(dst []byte, r *Request) []byte {
 	for _, q := range r.Queue {
 		dst = appendArgs(binary.AppendUvarint(dst, uint64(q.Cmd.Number)), q.Args)
 	}
+	dst = binary.AppendUvarint(dst, uint64(len(r.Watches)))
+	for _, w := range r.Watches {
+		dst = appendBytes(binary.AppendUvarint(dst, uint64(w.DB)), w.Key)
+		dst = binary.AppendUvarint(binary.AppendUvarint(dst, uint64(w.Version)), w.KeyPatterns)
+	}
 	return dst
 }
 
@@ -133,6 +139,11 @@ func (r *reader) callFields(req *Request, table *command.Table) {
 	req.Client.ID = r.uint()
 	req.Seed = r.uint()
 	req.Queue = r.queue(req.Queue, table)
+	for range r.count(4) {
+		req.Watches = append(req.Watches, command.Watch{
+			DB: r.upTo(keyspace.Databases - 1), Key: r.bytes(), Version: int64(r.uint()), KeyPatterns: r.uint(),
+		})
+	}
 }
 
 // ParseRequest decodes a request for a single-key command into r, reusing the memory of r.Args. The caller must check
@@ -154,14 +165,15 @@ func ParseCall(b []byte, table *command.Table, r *Request) error {
 	if err := parseRequest(b, table, r); err != nil {
 		return err
 	}
-	if len(r.Queue) > 0 {
+	if len(r.Queue)+len(r.Watches) > 0 {
 		if r.Cmd.Name != command.ExecName || !CanSendQueue(r.Queue) {
 			return ErrMalformed
 		}
 		return nil
 	}
 	isKeyspaceRead := r.Cmd.Route == command.RouteBroadcast && r.Cmd.Flags&command.ReadOnly != 0
-	if r.Cmd.Route != command.RouteSaga && !isKeyspaceRead || r.Cmd.Flags&command.Internal != 0 {
+	isInternal := r.Cmd.Flags&command.Internal != 0 && r.Cmd.Name != command.WatchName
+	if r.Cmd.Route != command.RouteSaga && !isKeyspaceRead || isInternal {
 		return ErrMalformed
 	}
 	return nil
@@ -215,7 +227,7 @@ func parseRequest(b []byte, table *command.Table, r *Request) error {
 			r.User = []byte{} // an empty name is valid, and differs from nil
 		}
 	}
-	r.Seed, r.Queue = 0, r.Queue[:0]
+	r.Seed, r.Queue, r.Watches = 0, r.Queue[:0], nil
 	if r.Cmd.Route == command.RouteSaga {
 		in.callFields(r, table)
 	}

@@ -36,6 +36,9 @@ func (s *stripe) release(r *dispatch.Release, now int64) {
 	if log := s.host.Log(); log != nil && r.Kind == engine.TaskCommit {
 		log.CommitSaga(changelog.Saga{ID: uint64(r.Saga), Attempt: r.Attempt})
 	}
+	if r.OnCommit != nil {
+		r.OnCommit()
+	}
 	prefetched := 0
 	for i := range r.Branches {
 		if i == prefetched {
