@@ -1,5 +1,7 @@
 package history
 
+import "slices"
+
 // checkSubscriptions checks that each subscriber received the published messages once, in order and completely.
 func (c *checker) checkSubscriptions(subscriptions []*Subscription) {
 	published := c.accesses(func(s *step) bool { return s.kind == stepPublish })
@@ -49,10 +51,20 @@ func (c *checker) checkMessageOrder(sub *Subscription, published []access, arriv
 	}
 }
 
-// mustArriveFirst reports whether a message of first must precede one that second sent later.
+// mustArriveFirst reports whether a message of first must precede one that second sent later. A publisher does not wait
+// for an unresponsive node, so during a failure that holds only for messages that one node sends.
 func (c *checker) mustArriveFirst(first, second *txn) bool {
-	return first == second || second.follows == first.Op ||
-		first.returned() < second.Call && (first.Addr == second.Addr || c.healthy(first))
+	sameSender := first.Addr == second.Addr && first.publishesOnOwnNode() && second.publishesOnOwnNode()
+	return first == second ||
+		(second.follows == first.Op || first.returned() < second.Call) && (sameSender || c.healthy(first))
+}
+
+// publishesOnOwnNode reports whether the node at op.Addr sends the operation's messages. A script, or a transaction
+// with keys, may publish on the node that has its keys instead.
+func (op *Op) publishesOnOwnNode() bool {
+	return !slices.ContainsFunc(op.Commands, func(args []string) bool {
+		return !slices.Contains([]string{"PUBLISH", "SPUBLISH", "MULTI", "EXEC"}, args[0])
+	})
 }
 
 func (c *checker) healthy(t *txn) bool { return c.options.Degraded == nil || !c.options.Degraded(t.Op) }
