@@ -408,7 +408,10 @@ func (e *entry) holders(dst []uint64, owner uint64) []uint64 {
 
 // HasOlderWaiter reports whether a saga older than owner is waiting for key.
 func (t *Table) HasOlderWaiter(key Key, owner uint64) bool {
-	older := func(q []Waiter) bool { return len(q) > 0 && q[0].Owner != 0 && q[0].Owner < owner }
+	older := func(q []Waiter) bool {
+		oldest := slices.IndexFunc(q, func(w Waiter) bool { return w.Owner != 0 }) // Commands can be ahead of it.
+		return oldest >= 0 && q[oldest].Owner < owner
+	}
 	e := t.find(key)
 	return older(t.allKeys.queue) || e != nil && older(e.queue)
 }

@@ -389,3 +389,14 @@ func TestNamesAreCopied(t *testing.T) {
 		t.Errorf("locking a key made %v allocations", n)
 	}
 }
+
+func TestOlderWaiterBehindCommand(t *testing.T) {
+	var table Table
+	key := Key{Name: "k"}
+	table.Acquire(key, 10)
+	table.QueueCommand(key, func() {})
+	table.Acquire(key, 20)
+	if !table.HasOlderWaiter(key, 30) || table.HasOlderWaiter(key, 15) {
+		t.Error("only sagas younger than 20 have an older waiter")
+	}
+}
