@@ -120,11 +120,13 @@ func (f *fixture) block(call *saga.Call, b *saga.Blocked) {
 	if b.Waiter.Serve == nil {
 		resumed := call.Clone()
 		resumed.Block = func(b *saga.Blocked) { f.block(resumed, b) }
-		b.Waiter.Handoff = f.sagas.Handoff(b.Waiter.Saga, resumed, func() {
-			if len(resumed.Out.Buf) > 0 {
-				f.served <- flattenReply(resumed.Out.Buf)
-			}
-		})
+		b.Waiter.Handoff = func(db int, key []byte) {
+			f.sagas.BeginHandoff(b.Waiter.Saga, resumed, db, key, func() {
+				if len(resumed.Out.Buf) > 0 {
+					f.served <- flattenReply(resumed.Out.Buf)
+				}
+			}).Coordinate()
+		}
 	}
 }
 

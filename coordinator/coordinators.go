@@ -20,9 +20,12 @@ type Coordinators struct {
 	peers      Peers
 	relays     atomic.Uint32 // the number of messages relayed; see pickRelay
 
-	mu      sync.Mutex
-	live    map[engine.SagaID]*instance
-	waiters map[engine.SagaID]*engine.Waiter // waiters of blocked calls; see RegisterWaiter
+	mu       sync.Mutex
+	live     map[engine.SagaID]*instance
+	waiters  map[engine.SagaID]*engine.Waiter         // waiters of blocked calls; see RegisterWaiter
+	expected map[engine.SagaID][]*engine.SagaResponse // the offers for each waiter that ExpectWaiter has announced
+
+	handoffs handoffQueue
 
 	instancePool sync.Pool // of *instance
 }
@@ -40,16 +43,7 @@ func (cs *Coordinators) Submit(driver Driver, call *saga.Call, done func()) {
 		cs.launch(inst)
 		return
 	}
-	cs.start(inst, nil)
-}
-
-// Handoff returns the engine.Waiter.Handoff callback for a blocked call. When one of the call's keys becomes ready, the
-// callback runs the call again as a saga with the given ID. done has the same meaning as in Submit.
-func (cs *Coordinators) Handoff(id engine.SagaID, call *saga.Call, done func()) func(db int, key []byte) {
-	return func(db int, key []byte) {
-		handoff := &saga.Handoff{DB: db, Key: slices.Clone(key)}
-		cs.start(&instance{coords: cs, id: id, call: call, done: done}, handoff)
-	}
+	cs.start(inst)
 }
 
 // Live returns the number of unfinished sagas that this node coordinates, plus the number that its dispatcher tracks.
@@ -88,8 +82,8 @@ func (cs *Coordinators) each(f func(*instance)) {
 	}
 }
 
-func (cs *Coordinators) start(inst *instance, handoff *saga.Handoff) {
-	inst.coordinator = *cs.env.NewCoordinator(inst.id, inst.call, inst, handoff)
+func (cs *Coordinators) start(inst *instance) {
+	inst.coordinator = *cs.env.NewCoordinator(inst.id, inst.call, inst, nil)
 	cs.register(inst)
 	cs.runtime.Spawn(inst)
 }

@@ -146,5 +146,5 @@ func (inst *instance) Escalate() {
 		done = func() { driver.Post(func() { driver.Done(ticket, call.Out.Buf) }) }
 	}
 	restarted := &instance{coords: inst.coords, id: inst.coords.env.NewID(call.Now), call: call, done: done}
-	inst.coords.start(restarted, nil)
+	inst.coords.start(restarted)
 }

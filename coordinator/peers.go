@@ -5,7 +5,6 @@ import (
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/engine"
-	"github.com/troupedb/troupe/shard/slot"
 	"github.com/troupedb/troupe/shard/txn"
 )
 
@@ -171,55 +170,4 @@ func (cs *Coordinators) deliver(id engine.SagaID, message any) bool {
 	}
 	inst.enqueue(message)
 	return true
-}
-
-// RegisterWaiter makes the waiter of a blocked call reachable from the shards of other nodes, until RemoveWaiter is
-// called.
-func (cs *Coordinators) RegisterWaiter(w *engine.Waiter) {
-	cs.mu.Lock()
-	cs.waiters[w.Saga] = w
-	cs.mu.Unlock()
-}
-
-// wakeWaiter hands a ready key on another node to its waiter. It returns false if the call is no longer blocked.
-func (cs *Coordinators) wakeWaiter(resp *engine.SagaResponse) bool {
-	cs.mu.Lock()
-	w := cs.waiters[resp.Saga]
-	cs.mu.Unlock()
-	if w == nil || w.Handoff == nil || !w.Claim() {
-		return false
-	}
-	w.Handoff(resp.DB, resp.Key)
-	return true
-}
-
-// RemoveWaiter removes a waiter from the wait queues of its keys, once its call is no longer blocked.
-func (cs *Coordinators) RemoveWaiter(w *engine.Waiter, db int, keys [][]byte) {
-	cs.mu.Lock()
-	delete(cs.waiters, w.Saga)
-	cs.mu.Unlock()
-	for _, name := range keys {
-		cs.onKeyShard(name, shard.RemoveWaiter{DB: db, Key: name, Waiter: w},
-			func(to topology.MemberNumber, shard int) { cs.peers.RemoveWaiter(to, shard, db, name, w.Saga) })
-	}
-}
-
-// Unwatch releases the given watches on their shards.
-func (cs *Coordinators) Unwatch(watches []saga.Watch) {
-	for _, w := range watches {
-		cs.onKeyShard(w.Key, shard.Unwatch{DB: w.DB, Key: w.Key},
-			func(to topology.MemberNumber, shard int) { cs.peers.Unwatch(to, shard, w.DB, w.Key) })
-	}
-}
-
-// onKeyShard applies local to the key's shard if this node is its primary. Otherwise it calls remote, which sends a
-// message to the primary. If that message is lost, the waiter or watch is cleaned up when the shard next uses it.
-func (cs *Coordinators) onKeyShard(name []byte, local shard.Message, remote func(topology.MemberNumber, int)) {
-	topo := cs.env.Topology.Load()
-	index := slot.ShardIn(topo.Slots, name)
-	if primary := topo.Assignments[index].Primary; primary != topo.Self {
-		remote(primary, index)
-		return
-	}
-	cs.env.Shards.Get(index).Apply(local)
 }

@@ -42,6 +42,7 @@ func New(env *saga.Env, rt Runtime) *Coordinators {
 	cs := &Coordinators{
 		env: env, runtime: rt,
 		live: map[engine.SagaID]*instance{}, waiters: map[engine.SagaID]*engine.Waiter{},
+		expected: map[engine.SagaID][]*engine.SagaResponse{},
 	}
 	cs.dispatcher = dispatcher.New(dispatchHost{rt, cs})
 	return cs

@@ -23,6 +23,9 @@ import (
 // a method that takes a shard number requires the transaction to have locked that shard. An InlineTxn can be reused,
 // but is not safe for concurrent use.
 type InlineTxn struct {
+	// Grant, if not 0, is the saga whose granted keys the transaction may use; see engine.Engine.Grantee.
+	Grant engine.SagaID
+
 	list     *List
 	shards   []*Handle // the contents of list when the transaction began
 	tracking *engine.Tracking
@@ -175,7 +178,13 @@ func (t *InlineTxn) ShardBlocked(shard int) bool { return t.engine(shard).AnyLoc
 
 // KeyBlocked reports whether a saga's lock prevents the transaction from using a key at time now.
 func (t *InlineTxn) KeyBlocked(shard, db int, name []byte, now int64) bool {
-	return t.shards[shard].lockedEngine().MustWait(db, name, now, !t.writes)
+	e := t.engine(shard)
+	return e.MustWait(db, name, now, !t.writes) && (t.Grant == 0 || e.Grantee(db, name) != t.Grant)
+}
+
+// HasRemoteWaiter is engine.Engine.HasRemoteWaiter for one of the transaction's shards.
+func (t *InlineTxn) HasRemoteWaiter(shard, db int, name []byte) bool {
+	return t.engine(shard).HasRemoteWaiter(db, name)
 }
 
 // AwaitedBy is engine.Engine.AwaitedBy for one of the transaction's shards.
@@ -197,7 +206,7 @@ func (t *InlineTxn) Prefetch() { t.prefetcher.Fetch() }
 // command exceeds r.MaxElements. For a command without a key, the caller must have checked ShardBlocked.
 func (t *InlineTxn) Step(shard int, r *engine.Request) (ran bool) {
 	e := t.engine(shard)
-	if r.Key > 0 && e.MustWait(r.DB, r.Args[r.Key], r.Now, !t.writes) {
+	if r.Key > 0 && t.KeyBlocked(shard, r.DB, r.Args[r.Key], r.Now) {
 		return false
 	}
 	var journal *keyspace.Journal

@@ -30,7 +30,8 @@ func (m *GuardedRequest) apply(e *engine.Engine) {
 	e.HandleMessage(&m.Request)
 }
 
-// DeclineOffer answers the offer of a key to a blocked saga whose coordinator cannot be reached.
+// DeclineOffer unlocks the key that was granted to a blocked call's saga, because its coordinator cannot be reached or
+// the call has run inline.
 type DeclineOffer struct {
 	Saga engine.SagaID
 	// MayReturn is set if the coordinator is only partitioned from this node. The offer is then withdrawn instead of

@@ -75,10 +75,13 @@ var (
 	idleWorkers = sidekiq(300, 50*time.Millisecond)
 )
 
+func busyMovers(r *loadRun) func() { return reliableQueue(r, loadClients-queueProducers) }
+func manyMovers(r *loadRun) func() { return reliableQueue(r, 300) }
+
 // reliableQueue has workers that take a job with BLMOVE, and then remove it from the list of active jobs.
-func reliableQueue(r *loadRun) func() {
+func reliableQueue(r *loadRun, workers int) func() {
 	q, waiting, active := &jobs{run: r}, r.tag+"waiting", r.tag+"active"
-	r.repeat(loadClients-queueProducers, func(c *loadClient) {
+	r.repeat(workers, func(c *loadClient) {
 		if v := c.do("BLMOVE", waiting, active, "RIGHT", "LEFT", workerTimeout); !v.Nil {
 			q.receive(v.Text)
 			r.expect("the reply to LREM", integer(c.do("LREM", active, "1", string(v.Text))), 1)

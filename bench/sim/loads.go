@@ -19,12 +19,13 @@ var Loads = []*Load{
 	{Name: "tagged-script-no-keys", app: noDeclaredKeys, tag: hashTag, minRate: 30000},
 	{Name: "tagged-multi", app: multiIncrements, tag: hashTag, minRate: 30000},
 	{Name: "tagged-watch", app: watchedIncrements, tag: hashTag, minRate: 13000},
-	{Name: "tagged-sidekiq", app: busyWorkers, tag: hashTag, minRate: 160},
-	{Name: "tagged-many-workers", app: manyWorkers, tag: hashTag, minRate: 150},
-	{Name: "tagged-idle-workers", app: idleWorkers, tag: hashTag, minRate: 140, maxP99: 250 * time.Millisecond},
-	{Name: "tagged-blmove", app: reliableQueue, tag: hashTag, minRate: 0}, // It stalls for a second at times.
-	{Name: "tagged-jobs", app: scriptedQueue, tag: hashTag, minRate: 10000},
-	{Name: "tagged-jobs-4-loops", app: scriptedQueue, tag: hashTag, loops: 4, minRate: 10000},
+	{Name: "tagged-sidekiq", app: busyWorkers, tag: hashTag, minRate: 7500},
+	{Name: "tagged-many-workers", app: manyWorkers, tag: hashTag, minRate: 5000},
+	{Name: "tagged-idle-workers", app: idleWorkers, tag: hashTag, minRate: 200, maxP99: 10 * time.Millisecond},
+	{Name: "tagged-blmove", app: busyMovers, tag: hashTag, minRate: 7500},
+	{Name: "tagged-blmove-many-workers", app: manyMovers, tag: hashTag, minRate: 5000},
+	{Name: "tagged-jobs", app: scriptedQueue, tag: hashTag, minRate: 12000},
+	{Name: "tagged-jobs-4-loops", app: scriptedQueue, tag: hashTag, loops: 4, minRate: 12000},
 
 	// Calls that share a key publish in the order of their commits.
 	{Name: "ordered-script-1-node", app: publishFromScript, nodes: 1, minRate: 80000},
@@ -44,7 +45,7 @@ var Loads = []*Load{
 	{Name: "spread-multi", app: multiIncrements, minRate: 5600},
 	{Name: "spread-watch", app: watchedIncrements, minRate: 11000},
 	{Name: "spread-sidekiq", app: busyWorkers, minRate: 115},
-	{Name: "spread-blmove", app: reliableQueue, minRate: 135},
+	{Name: "spread-blmove", app: busyMovers, minRate: 135},
 	{Name: "spread-jobs", app: scriptedQueue, minRate: 120},
 	{Name: "spread-script-after-one-node", app: afterOneNode, minRate: 280, maxP99: 250 * time.Millisecond},
 }

@@ -172,18 +172,13 @@ func (m *listMove) moveOrBlock(t *saga.Tx, i int) {
 }
 
 // canBlock reports whether a command that has found no data is allowed to block. Commands inside EXEC and scripts never
-// block. Only the client's node can block it, so canBlock does not return on any other node.
-func canBlock(t *saga.Tx) bool {
-	if t.Nested {
-		return false
-	}
-	t.Mode().ReturnIfDelegated()
-	return t.Call.Block != nil
-}
+// block.
+func canBlock(t *saga.Tx) bool { return !t.Nested && (t.Call.Block != nil || t.Call.Delegation != nil) }
 
 // blockOnKeys fills in b, adds its waiter to each key's wait queue and hands b to the gateway. b outlives the call, so
 // it must own all the memory that it refers to.
 func blockOnKeys(t *saga.Tx, keys [][]byte, b *saga.Blocked) {
+	t.Mode().RestartUnlessMayBlock(keys)
 	b.Keys, b.DB = cloneDistinctKeys(keys), t.DB
 	b.Waiter.Proto, b.Waiter.Saga = t.Out.Proto, t.Env().NewID(t.Call.Now)
 	null := reply.Writer{Proto: t.Out.Proto}

@@ -11,8 +11,8 @@ import (
 
 // streamCommands are the stream commands that take several keys or none.
 var streamCommands = []saga.Command{
-	{Spec: &xreadSpec, Run: xread, SharesLocks: xreadIsNonBlocking, Blocking: streamReadBlocking},
-	{Spec: &xreadgroupSpec, Run: xreadgroup, Blocking: streamReadBlocking},
+	{Spec: &xreadSpec, Run: xread, SharesLocks: xreadIsNonBlocking, MayBlock: streamReadMayBlock},
+	{Spec: &xreadgroupSpec, Run: xreadgroup, MayBlock: streamReadMayBlock},
 	{Spec: &stream.XgroupHelpSpec, Run: xgroupHelp},
 	{Spec: &stream.XinfoHelpSpec, Run: xinfoHelp},
 }
@@ -73,19 +73,13 @@ var xreadgroupSpec = command.Spec{
 	},
 }
 
-// streamReadBlocking returns when an XREAD or XREADGROUP blocks. It takes a key, group or consumer named "block"
-// for the option, which is harmless.
-func streamReadBlocking(args [][]byte) saga.Blocking {
-	switch {
-	case !slices.ContainsFunc(args[1:], func(arg []byte) bool { return engine.IsKeyword(arg, "BLOCK") }):
-		return saga.NeverBlocks
-	case string(args[len(args)-1]) == lastIDArg:
-		return saga.WaitsForNewData
-	}
-	return saga.BlocksIfEmpty
+// streamReadMayBlock reports whether an XREAD or XREADGROUP has the option BLOCK. It takes a key, group or consumer
+// named "block" for the option, which is harmless.
+func streamReadMayBlock(args [][]byte) bool {
+	return slices.ContainsFunc(args[1:], func(arg []byte) bool { return engine.IsKeyword(arg, "BLOCK") })
 }
 
-func xreadIsNonBlocking(args [][]byte) bool { return streamReadBlocking(args) == saga.NeverBlocks }
+func xreadIsNonBlocking(args [][]byte) bool { return !streamReadMayBlock(args) }
 
 func xread(t *saga.Tx) { readStreams(t, false) }
 

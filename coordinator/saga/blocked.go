@@ -1,6 +1,8 @@
 package saga
 
 import (
+	"slices"
+
 	"github.com/troupedb/troupe/shard/engine"
 )
 
@@ -24,4 +26,16 @@ type Blocked struct {
 	// Retry runs the command again, unless the client has received a reply in the meantime. The session sets it
 	// when it blocks the client. It is called when one of the waiter's shards has moved, or when RetryAfter has passed.
 	Retry func()
+}
+
+// RestartUnlessMayBlock must be called by a program that is about to block on the given keys. If the call cannot wait
+// where it is running, RestartUnlessMayBlock does not return, and the program is rolled back.
+func (m Mode) RestartUnlessMayBlock(keys [][]byte) {
+	call := m.t.Call
+	if call.Grant != 0 && !m.Coordinated() { // It may be running on the goroutine of the client that has woken it.
+		panic(escalate{})
+	}
+	if call.Block == nil || slices.ContainsFunc(keys, func(key []byte) bool { return !m.Local(key) }) {
+		m.ReturnIfDelegated()
+	}
 }

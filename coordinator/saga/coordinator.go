@@ -330,7 +330,9 @@ func (c *Coordinator) finish() {
 		c.failTooLarge()
 	case r.noRoom:
 		c.fail(ErrNoRoom)
-	case r.escalated, r.diverged, r.needsClient:
+	case r.needsClient:
+		c.attempt.Abort(commit.CallerFailed)
+	case r.escalated, r.diverged:
 		c.attempt.Abort(commit.Restarted)
 	case c.time.isOutdated(): // The program may have read the clock since its last round.
 		c.restart()
@@ -390,7 +392,7 @@ func (c *Coordinator) stop() {
 // commit.RetryLater.
 func (c *Coordinator) runAgain(kind commit.ActionKind) {
 	switch {
-	case c.mustReturn():
+	case c.mustReturn() && c.handoff == nil: // The key of a handoff serves no other waiter until the retry has ended.
 		c.returnCall()
 		c.phase = ended
 	case c.run.escalated, c.run.diverged && c.call.Batch != nil:
@@ -399,9 +401,9 @@ func (c *Coordinator) runAgain(kind commit.ActionKind) {
 		c.escalator.Escalate()
 	case c.client != clientWaiting: // The client is already blocked, and may even have been unblocked since.
 		c.run.out = reply.Writer{Proto: c.run.out.Proto}
+		c.run.blocked.Retry() // This comes first, because the reply would confirm the wait.
 		c.reply()
 		c.phase = ended
-		c.run.blocked.Retry()
 	case kind == commit.RetryLater:
 		c.phase = backingOff
 	default:

@@ -3,6 +3,7 @@ package saga
 import (
 	"sync/atomic"
 
+	"github.com/troupedb/troupe/actors/latch"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/commit"
 )
@@ -19,7 +20,7 @@ type Delegation struct {
 	// then be ignored.
 	Returned bool
 	// Messages delays the reply until the messages that the call has published have reached their subscribers' nodes.
-	Messages Latch
+	Messages latch.Latch
 }
 
 // Moved reports whether another node owns the call's keys in topo.

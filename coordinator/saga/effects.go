@@ -81,25 +81,11 @@ func (e *Env) usesOnlyDeclaredKeys(cmd *command.Info, site *script.CallSite) boo
 	return err == nil && len(keys) > 0
 }
 
-// Blocking is the condition under which a command blocks its client.
-type Blocking uint8
-
-const (
-	// NeverBlocks means that the command replies at once.
-	NeverBlocks Blocking = iota
-	// BlocksIfEmpty means that it blocks unless it finds data.
-	BlocksIfEmpty
-	// WaitsForNewData means that it asks for data that does not exist yet, and so is expected to block.
-	WaitsForNewData
-)
-
-// BlockingOf returns the condition under which a command blocks. No command blocks in a transaction or script.
-func (e *Env) BlockingOf(cmd *command.Info, args [][]byte) Blocking {
+// MayBlock reports whether a command blocks its client if it finds no data. None does in a transaction or script.
+func (e *Env) MayBlock(cmd *command.Info, args [][]byte) bool {
 	if cmd.Flags&command.Blocking == 0 {
-		return NeverBlocks
+		return false
 	}
-	if blocking := e.registry.commands[cmd.ID].Blocking; blocking != nil {
-		return blocking(args)
-	}
-	return BlocksIfEmpty
+	mayBlock := e.registry.commands[cmd.ID].MayBlock
+	return mayBlock == nil || mayBlock(args)
 }

@@ -62,7 +62,10 @@ func (r *Runner) RolledBack() bool { return !r.committed }
 // coordinator, has met an Obstacle or has been returned (see Delegation). A call that exceeds the reply limit is rolled
 // back too, but Inline replies with an error and returns true. A panic in the program propagates to the caller.
 func (r *Runner) Inline(call *Call) (done bool) {
-	r.committed, call.Obstacle = false, nil
+	r.committed, r.txn.Grant, call.Obstacle = false, call.Grant, nil
+	if call.Grant != 0 {
+		defer func() { r.endGrant(call, done) }()
+	}
 	if fastPath := r.env.registry.fastPaths[call.Cmd.ID]; fastPath != nil && fastPath(r.env, call) {
 		call.Out.WaitForPosition = max(call.Out.WaitForPosition, r.env.Log.ConfirmRead(), r.logEnd())
 		return true
@@ -86,6 +89,13 @@ func (r *Runner) Inline(call *Call) (done bool) {
 		}
 	}
 	return false
+}
+
+// endGrant unlocks the keys that were granted to a resumed call, unless its saga is going to need them.
+func (r *Runner) endGrant(call *Call, done bool) {
+	if done || r.committed {
+		r.shards.Each(func(i int) { r.env.Shards.Get(i).Apply(shard.DeclineOffer{Saga: call.Grant, Now: call.Now}) })
+	}
 }
 
 // maxInlineAttempts is how often a call with computed keys is run inline before it is left to a coordinator.

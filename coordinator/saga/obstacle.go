@@ -13,6 +13,8 @@ type Obstacle struct {
 	// DB and Key are not set for a BusyShard. The Obstacle owns the memory of Key.
 	DB  int
 	Key []byte
+	// BehindRemoteWaiter means that the call may block, and that a waiter of another node is queued on its LockedKey.
+	BehindRemoteWaiter bool
 }
 
 // ObstacleKind classifies obstacles.
@@ -38,7 +40,10 @@ func (r *Runner) meetsLock(call *Call, shard, db int, name []byte) bool {
 	}
 	self := r.env.Incarnation()
 	if !r.txn.AwaitedBy(shard, db, name, func(id engine.SagaID) bool { return IncarnationOf(id) != self }) {
-		call.Obstacle = &Obstacle{Kind: LockedKey, Shard: shard, DB: db, Key: slices.Clone(name)}
+		call.Obstacle = &Obstacle{
+			Kind: LockedKey, Shard: shard, DB: db, Key: slices.Clone(name),
+			BehindRemoteWaiter: call.Block != nil && r.txn.HasRemoteWaiter(shard, db, name),
+		}
 	}
 	return true
 }

@@ -52,8 +52,8 @@ type Command struct {
 	// SharesLocks, if not nil, reports whether the program is read-only and can share its locks. A Plan needs no
 	// SharesLocks, because its steps are known.
 	SharesLocks func(args [][]byte) bool
-	// Blocking is set for a command with the flag command.Blocking that does not always block if it finds no data.
-	Blocking func(args [][]byte) Blocking
+	// MayBlock is set for a command with the flag command.Blocking that does not always block if it finds no data.
+	MayBlock func(args [][]byte) bool
 }
 
 // Step is one engine command of a program.
@@ -123,6 +123,9 @@ type Call struct {
 	// Resumed is the previous wait of a call that is running again, and nil otherwise. A resumed call skips keys of the
 	// wrong type instead of failing, and keeps its places in the wait queues.
 	Resumed *Blocked
+	// Grant, if not 0, is the saga for which a shard has locked the key that has woken a resumed call. Runner.Inline
+	// uses that key, and unlocks it if the call completes.
+	Grant engine.SagaID
 	// Limits selects the reply limit. It is engine.Probation if the call was in flight at a node that failed.
 	Limits engine.LimitClass
 }

@@ -272,6 +272,7 @@ func (c *epollConn) flushAndRequeue() {
 	if c.closed {
 		return
 	}
+	c.reportHangup()
 	if c.abandoned() {
 		c.close()
 		return

@@ -136,6 +136,8 @@ type Conn struct {
 	// CloseOnHangup closes a paused connection as soon as its client hangs up. Otherwise a hangup is only handled after
 	// the connection has been resumed and its last reply sent.
 	CloseOnHangup bool
+	// OnHangup, if not nil, is called at least once if the client hangs up while the connection is paused.
+	OnHangup func()
 	// FinishInput keeps the connection open after its client has gone, until the session has processed all input that
 	// has arrived. The output is discarded in the meantime. Otherwise a reset or a failed write closes it at once.
 	FinishInput bool
@@ -270,8 +272,18 @@ func (c *Conn) inputBlocked(queued int) bool {
 	return c.paused || c.corks > 0 || c.closing || len(c.W.Buf)+queued >= SoftOutputLimit || c.overLimit()
 }
 
+// HungUp reports whether the client has stopped sending or has gone.
+func (c *Conn) HungUp() bool { return c.hangup || c.broken }
+
 // abandoned reports whether the connection must be closed because its client has hung up; see CloseOnHangup.
-func (c *Conn) abandoned() bool { return c.paused && c.CloseOnHangup && (c.hangup || c.broken) }
+func (c *Conn) abandoned() bool { return c.paused && c.CloseOnHangup && c.HungUp() }
+
+// reportHangup calls OnHangup if that is due.
+func (c *Conn) reportHangup() {
+	if c.OnHangup != nil && c.HungUp() {
+		c.OnHangup()
+	}
+}
 
 // clientHasGone reports whether the error of a write means that the connection has ended, so that reads will fail too
 // once they have returned the remaining input. That is not so if the node has run out of buffers, for example.

@@ -250,6 +250,7 @@ func (c *portableConn) process() {
 		}
 		c.flushAndMaybeClose()
 	}
+	c.reportHangup()
 	switch {
 	case c.closed:
 	case c.closing:
@@ -266,7 +267,8 @@ func (c *portableConn) process() {
 
 // bufferWhilePaused buffers the input of a paused connection, so that the reader can continue and detect a hangup.
 func (c *portableConn) bufferWhilePaused() {
-	if c.paused && c.CloseOnHangup && c.chunk != nil && c.target == nil && c.in.len() < readAhead {
+	awaitsHangup := c.CloseOnHangup || c.OnHangup != nil
+	if c.paused && awaitsHangup && c.chunk != nil && c.target == nil && c.in.len() < readAhead {
 		c.in.append(c.chunk)
 		c.unprocessed = true
 		c.releaseChunk()

@@ -6,6 +6,7 @@ import (
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/data/bulk"
+	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/wire"
 )
@@ -27,10 +28,11 @@ const (
 	maxReusedCallBytes = 256 << 10
 )
 
-// DelegatedCall is a call that another node has sent. It gets exactly one response, because Reply, Refuse and Defer do
-// nothing once one of them has been called. Unless stated otherwise, its methods must be called on its event loop.
+// DelegatedCall is a call that another node has sent. It gets exactly one response, because Reply, Refuse, Defer
+// and ReportBlocked do nothing once one of them has been called. Its methods must be called on its event loop.
 type DelegatedCall struct {
 	saga.Call
+	Waiter engine.SagaID // see wire.Request.Waiter
 
 	conn        *inboundConn
 	id          uint64
@@ -38,9 +40,9 @@ type DelegatedCall struct {
 	burstID     wire.Burst
 	outOfMemory bool // eviction could not make room when the call arrived
 
-	retained  bool
-	burst     *burst // the burst whose ordered requests wait for the retained call, or nil
-	onAbandon func()
+	retained    bool
+	burst       *burst // the burst whose ordered requests wait for the retained call, or nil
+	onInterrupt func()
 
 	delegation  saga.Delegation
 	response    frameKind // 0 until it has been chosen
@@ -54,7 +56,8 @@ type delegatedCalls struct {
 	spare         *DelegatedCall // reused until it is retained
 	retained      map[*DelegatedCall]struct{}
 	retainedBytes int
-	finished      []*DelegatedCall // their responses are written at the end of the iteration
+	waiters       map[engine.SagaID]*DelegatedCall // the retained calls that may block
+	finished      []*DelegatedCall                 // their responses are written at the end of the iteration
 }
 
 // handleCall passes a call to the loop's Owner, unless this node must not run it.
@@ -70,7 +73,7 @@ func (c *inboundConn) handleCall(f *frame) error {
 	}
 	d.outOfMemory = c.net.Evict(nil)
 	switch reason := d.Admit(r.Cmd.Flags); {
-	case reason != "":
+	case reason != "" && r.Grant == 0: // A call that has been woken was admitted before it blocked.
 		d.Out.Error(reason)
 		d.Reply()
 	case c.fenced, !c.hasScripts(r), r.User != nil && d.User == nil:
@@ -108,9 +111,10 @@ func (c *inboundConn) newCall(f *frame, r *wire.Request) *DelegatedCall {
 	d.delegation = saga.Delegation{Slot: r.Slot, Abandoned: &c.closed}
 	d.Call = saga.Call{
 		Cmd: r.Cmd, Args: r.Args, Queue: r.Queue, DB: r.DB, Client: r.Client, Limits: r.Limits, Seed: r.Seed,
-		Watches: r.Watches, Now: c.now, Out: &d.out, Delegation: &d.delegation,
+		Watches: r.Watches, Grant: r.Grant, Now: c.now, Out: &d.out, Delegation: &d.delegation,
 		Post: d.Post, Policy: saga.Policy{Admit: d.Admit, OnScriptCalls: d.OnScriptCalls},
 	}
+	d.Waiter = r.Waiter
 	if r.User != nil {
 		d.User = c.net.User(string(r.User))
 	}
@@ -137,25 +141,36 @@ func (d *DelegatedCall) FollowsWaitingRequest() bool {
 }
 
 // Retain gives the call its own memory, so that it can get its response after Owner.Complete has returned. Until then,
-// the client's ordered requests are deferred and the connection cannot be fenced. If the connection closes in the
-// meantime, onAbandon is called on the event loop, and should bring about a response soon.
-func (d *DelegatedCall) Retain(onAbandon func()) {
-	c := d.conn
-	d.retained, d.onAbandon, d.content = true, onAbandon, slices.Clone(d.content)
-	var r wire.Request
-	if err := c.parseCall(d.content, &r); err != nil {
-		panic("peer: a call changed while it was copied") // The same bytes were parsed successfully before.
+// the client's ordered requests are deferred and the connection cannot be fenced. onInterrupt is called on the event
+// loop if the connection closes, or if the call must stop waiting for data. Retain does nothing the second time.
+func (d *DelegatedCall) Retain(onInterrupt func()) {
+	if d.retained {
+		return
 	}
+	c := d.conn
+	d.retained, d.onInterrupt, d.content = true, onInterrupt, slices.Clone(d.content)
+	r := d.request()
 	d.Args, d.Queue, d.Watches = r.Args, r.Queue, r.Watches
 	if d.burst = c.bursts.track(d.burstID, c.now); d.burst != nil {
 		d.burst.posted++
 	}
 	if c.calls.retained == nil {
-		c.calls.retained = map[*DelegatedCall]struct{}{}
+		c.calls.retained, c.calls.waiters = map[*DelegatedCall]struct{}{}, map[engine.SagaID]*DelegatedCall{}
+	}
+	if d.Waiter != 0 {
+		c.calls.waiters[d.Waiter] = d
 	}
 	c.calls.spare, c.calls.retained[d] = nil, struct{}{}
 	c.calls.retainedBytes += len(d.content)
 	c.net.retainedCalls.Add(1)
+}
+
+// request decodes the call's frame again.
+func (d *DelegatedCall) request() (r wire.Request) {
+	if err := d.conn.parseCall(d.content, &r); err != nil {
+		panic("peer: a call has changed since it arrived")
+	}
+	return r
 }
 
 // RetainedCalls returns the number of calls from other nodes that this node has yet to complete.
@@ -181,7 +196,7 @@ func (d *DelegatedCall) respond(k frameKind) {
 		c.bursts.markReturned(d.burstID, c.now)
 	}
 	awaitsMessages := d.delegation.Messages.Corked()
-	if awaitsMessages && !d.retained {
+	if awaitsMessages {
 		d.Retain(func() {})
 	}
 	if d.burst != nil {
@@ -210,6 +225,7 @@ func (d *DelegatedCall) recycle() {
 func (d *DelegatedCall) release() {
 	c := d.conn
 	delete(c.calls.retained, d)
+	delete(c.calls.waiters, d.Waiter)
 	c.calls.retainedBytes -= len(d.content)
 	c.net.retainedCalls.Add(-1)
 	c.allowFenceIfDone()
@@ -237,11 +253,11 @@ func (c *inboundConn) Emit() {
 func (d *DelegatedCall) write() {
 	c, w := d.conn, &d.conn.conn.W
 	w.WaitForPosition = max(w.WaitForPosition, d.out.WaitForPosition)
-	if d.response != kindReply {
+	if d.response == kindRefused || d.response == kindDeferred {
 		c.writeFrame(d.response, d.id, d.content)
 		return
 	}
-	out, start := beginFrame(w.Buf, kindReply, d.id)
+	out, start := beginFrame(w.Buf, d.response, d.id)
 	w.Buf = finishOrSplit(bulk.Append(out, d.out.Buf), start)
 	if len(d.scriptCalls) > 0 {
 		w.Buf = insertPiggyback(w.Buf, start, d.scriptTopic, d.scriptCalls)
@@ -252,7 +268,7 @@ func (d *DelegatedCall) write() {
 // abandonCalls tells the retained calls that their connection has closed.
 func (c *inboundConn) abandonCalls() {
 	for d := range c.calls.retained {
-		d.onAbandon()
+		d.onInterrupt()
 	}
 	c.allowFenceIfDone()
 }

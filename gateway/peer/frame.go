@@ -40,6 +40,10 @@ const (
 
 	kindTxnMessage // in both directions: a txn.Message
 
+	kindBlocked   // from the accepting node: a wire.Blocked
+	kindInterrupt // from the dialing node: its ID is that of a waiter; see Loop.InterruptWait
+	kindOffer     // from the dialing node: a saga response that offers a key, and bypasses the output gate
+
 	kindEnd
 )
 

@@ -146,7 +146,10 @@ func (c *inboundConn) handleFrame(f *frame) error {
 	case kindKeyCounts:
 		c.handleKeyCounts(f)
 		return nil
-	case kindSagaResponse:
+	case kindInterrupt:
+		c.handleInterrupt(f)
+		return nil
+	case kindSagaResponse, kindOffer:
 		return c.net.handleSagaResponse(f.content, c.loop)
 	case kindTxnMessage:
 		return c.handleTxnMessage(f.content)
@@ -282,6 +285,10 @@ func (c *inboundConn) handleRequest(f *frame) error {
 	}
 	c.bursts.count(r.Burst, len(w.Buf)-bodyStart, c.now)
 	c.endFrame(start)
+	if r.Cmd.Flags&command.Write != 0 && c.net.sagas.HasHandoffs() {
+		c.unlockShard()
+		c.net.sagas.RunHandoffs()
+	}
 	return nil
 }
 

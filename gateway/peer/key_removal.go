@@ -53,7 +53,11 @@ func (n *Network) SendRequest(to topology.MemberNumber, req *engine.SagaRequest)
 
 // SendResponse implements coordinator.Peers.
 func (n *Network) SendResponse(to topology.MemberNumber, resp *engine.SagaResponse) bool {
-	return n.send(to, uint64(resp.Saga)>>sagaNodeBits, kindSagaResponse, wire.AppendSagaResponse(nil, resp))
+	k := kindSagaResponse
+	if resp.Kind == engine.ResponseKeyOffered { // It reveals nothing to a client, and its key is locked meanwhile.
+		k = kindOffer
+	}
+	return n.send(to, uint64(resp.Saga)>>sagaNodeBits, k, wire.AppendSagaResponse(nil, resp))
 }
 
 // sagaNodeBits is the number of low bits in a saga ID that identify its node. The remaining bits spread sagas across

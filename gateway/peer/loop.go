@@ -148,9 +148,9 @@ func (h crossLoopHandler) unpin() {
 	}
 }
 
-// post runs callback on the handler's loop.
+// post runs callback on the handler's loop, even if its client has disconnected.
 func (h crossLoopHandler) post(callback func()) {
-	h.conn.Post(func() {
+	h.conn.PostLoop(func() {
 		h.unpin()
 		callback()
 	})

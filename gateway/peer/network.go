@@ -42,6 +42,9 @@ type Sagas interface {
 	// HandleMessage processes a message of the commit protocol without retaining it. If it returns true, it has
 	// replaced the message with a response. now is in Unix milliseconds.
 	HandleMessage(m *txn.Message, now int64) (sendBack bool)
+	// HasHandoffs reports whether any blocked calls have been woken, and RunHandoffs runs them.
+	HasHandoffs() bool
+	RunHandoffs()
 }
 
 // Options configures a Network.

@@ -145,7 +145,7 @@ const maxRetainedOutput = 4 << 20
 func (c *outboundConn) writeFrame(k frameKind, id uint64, content []byte) {
 	out, start := beginFrame(c.out, k, id)
 	c.out = append(out, content...)
-	if k == kindQuery && c.net.isUngated(content) {
+	if k == kindOffer || k == kindInterrupt || k == kindQuery && c.net.isUngated(content) {
 		c.endUngatedFrame(start)
 		return
 	}
@@ -299,6 +299,8 @@ func (c *outboundConn) handleFrame(f *frame) error {
 		// Only the first refusal of a generation starts a new one; see barrier.
 		c.generation.CompareAndSwap(generation, generation+1)
 		q.handler.Refused(q.ticket, request)
+	case kindBlocked:
+		return c.handleBlocked(f)
 	case kindSagaResponse:
 		return c.net.handleSagaResponse(f.content, c.loop)
 	case kindTxnMessage:

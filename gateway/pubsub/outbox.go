@@ -53,7 +53,7 @@ type batch struct {
 }
 
 // publisher holds back replies until their messages have been acknowledged. It is a client's *eventloop.Conn, which
-// must be corked on its event loop, or the *saga.Latch of a transaction or script.
+// must be corked on its event loop, or the *latch.Latch of a transaction or script.
 type publisher interface {
 	Cork()
 	Uncork()

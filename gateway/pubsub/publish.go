@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/troupedb/troupe/actors/latch"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/gateway/redisync"
 	"github.com/troupedb/troupe/gateway/session"
@@ -94,7 +95,7 @@ func (h *Hub) publishOnCommit(s *session.Session, m *message, tx *saga.Tx) {
 		tx.OnCommit(func() { h.publish(m, s.Server, client, &d.Messages) })
 		return
 	}
-	var sent saga.Latch
+	var sent latch.Latch
 	tx.OnCommit(func() { h.publish(m, s.Server, s.Conn.Remote, &sent) })
 	tx.Defer(func() {
 		if sent.Corked() && !s.Disconnected() {

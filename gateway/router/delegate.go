@@ -28,8 +28,7 @@ func (rt *Router) accessOfCall(topo *topology.Topology, call *saga.Call) access 
 	for _, q := range call.Queue {
 		include(q.Cmd, q.Args)
 	}
-	blocking := env.BlockingOf(call.Cmd, call.Args)
-	a.blocks = blocking != saga.NeverBlocks
+	a.blocks = env.MayBlock(call.Cmd, call.Args)
 	if len(call.Queue) == 0 && !rt.isKeyspaceRead(call.Cmd, call.Args) {
 		include(call.Cmd, call.Args)
 	}
@@ -48,7 +47,7 @@ func (rt *Router) accessOfCall(topo *topology.Topology, call *saga.Call) access 
 		to := pathTo(topo, a.slot)
 		a.path, a.remote = a.path.join(to), a.remote || to != unordered
 	}
-	if a.path == noPath || blocking == saga.WaitsForNewData || !rt.mayDelegate(topo, call) {
+	if a.path == noPath || !rt.mayDelegate(topo, call) {
 		a.path = unordered
 	}
 	return a
@@ -77,8 +76,17 @@ func (rt *Router) awaitsMessages(a *access) bool {
 
 // delegate sends a whole call along its path, and reports whether it could. See peer.Loop.Call.
 func (rt *Router) delegate(call *saga.Call, a *access, v verdict, ticket uint64) bool {
-	rt.loop.remote = requestFor(call, a)
-	return rt.send(&rt.loop.remote, a, v, ticket)
+	r := &rt.loop.remote
+	*r = requestFor(call, a)
+	if !a.blocks || rt.client.Tracks() { // A client gets no invalidations while it has a call in flight.
+		return rt.send(r, a, v, ticket)
+	}
+	r.Waiter = rt.beginWait(topology.MemberNumber(a.path))
+	sent := rt.send(r, a, v, ticket)
+	if sent && (rt.wait.interrupted || rt.conn.HungUp()) {
+		rt.loop.peers.InterruptWait(rt.wait.owner, rt.wait.waiter)
+	}
+	return sent
 }
 
 // requestFor returns the request that delegates a call, without its protocol version and epoch.

@@ -123,6 +123,9 @@ func (c *forwardedCommand) Replied(ticket uint64, out []byte) {
 	rt := (*Router)(c)
 	if pending := rt.replies.Find(ticket); pending != nil {
 		pending.Answered = true
+		if rt.wait.waiter != 0 && pending.Cmd.Flags&command.Blocking != 0 {
+			rt.excludeWaitFromTiming(ticket)
+		}
 	}
 	rt.poster.RunGuarded(func() { rt.complete(ticket, out) })
 }
@@ -174,6 +177,7 @@ func (rt *Router) whenReturned(ticket uint64, request []byte, f func(heldCommand
 // unless it would then take effect after a command that depends on it.
 func (c *forwardedCommand) Unknown(ticket uint64, request []byte, fence *peer.Fence) {
 	rt := (*Router)(c)
+	rt.endWait() // The owner may have queued the waiter, so a later call must not reuse its ID.
 	switch pending := rt.replies.Find(ticket); {
 	case pending == nil || !pending.ReadOnly:
 		rt.wave.closed = true // No command may start before the fence, because the write could overtake it.

@@ -9,9 +9,9 @@ import (
 	"github.com/troupedb/troupe/shard/command"
 )
 
-// Handoffs tracks the blocked clients of this node to which a shard has handed a ready key, and whose commands are
-// being rerun as sagas. The client that made the key ready receives its reply only after those sagas end. As in Redis,
-// it therefore observes all the consequences of its command. Handoffs is safe for concurrent use.
+// Handoffs tracks the blocked calls to which a shard has handed a ready key, and which this node is running again. The
+// client that made the key ready receives its reply only after those calls end. As in Redis, it therefore observes all
+// the consequences of its command. Handoffs is safe for concurrent use.
 type Handoffs struct {
 	started atomic.Uint64
 
@@ -45,6 +45,13 @@ func (h *Handoffs) End(n uint64) {
 	for _, f := range due {
 		f()
 	}
+}
+
+// idle reports whether all handoffs have ended.
+func (h *Handoffs) idle() bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return len(h.active) == 0
 }
 
 // after calls f after two rounds of handoffs have ended: first those that have already started, and then those that
@@ -83,10 +90,14 @@ func (h *Handoffs) takeReady() (due []func()) {
 // deferReplyForHandoffs holds back a reply until the blocked clients that its command woke have been served. The
 // command must have run inline, and its reply begins at the given offset in the output.
 func (rt *Router) deferReplyForHandoffs(info *command.Info, start int) {
+	rt.UnlockShard()
+	rt.node.Sagas.RunHandoffs()
+	if rt.node.Handoffs.idle() {
+		return
+	}
 	out := rt.replies.Out()
 	reply := slices.Clone(out.Buf[start:])
 	out.Buf = out.Buf[:start]
-	rt.UnlockShard()
 	rt.completeAfterHandoffs(rt.begin(info, rt.topology()), reply)
 	rt.replies.PauseUntilDrained()
 }

@@ -38,6 +38,7 @@ type heldCommand struct {
 	keyCommand
 	call    *saga.Call // replaces keyCommand if it is not nil
 	refused bool       // the call must not be delegated again
+	wait    *Wait      // set if the call has blocked on its owner
 }
 
 // heldQueue holds a client's held commands.
@@ -168,6 +169,9 @@ func (rt *Router) startWave(q *heldQueue) {
 // startHeld starts or fails a held command. It returns false if the command must stay held.
 func (rt *Router) startHeld(c *heldCommand) bool {
 	switch {
+	case c.wait != nil: // All earlier commands have completed, because the call is a barrier.
+		rt.withdrawWait()
+		return true
 	case c.call != nil:
 		return rt.startHeldCall(c)
 	case c.cmd.Route != command.RouteLocal:

@@ -46,6 +46,7 @@ func (rt *Router) endWave() {
 // drained must be called when the client's last pending reply has been removed.
 func (rt *Router) drained() {
 	rt.loop.waiting--
+	rt.endWait()
 	rt.endWave()
 	rt.topo, rt.held, rt.keyspaceReads, rt.mayWithdraw = nil, nil, 0, false
 }

@@ -3,7 +3,9 @@ package router
 import (
 	"time"
 
+	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/gateway/peer"
+	"github.com/troupedb/troupe/shard/command/acl"
 )
 
 // owner is a Loop in its role of completing the calls that other nodes delegate. It implements peer.Owner.
@@ -13,14 +15,28 @@ type owner Loop
 func (o *owner) Complete(d *peer.DelegatedCall) {
 	l := (*Loop)(o)
 	d.Local = l.node.Sessionless
+	var c *ownedCall
+	switch {
+	case d.Grant != 0:
+		d.Resumed = &saga.Blocked{} // It has no positions, because the call cannot block here again.
+	case d.Waiter != 0 && d.CanRetain():
+		c = &ownedCall{DelegatedCall: d, loop: l, users: l.node.Admission.Limits().Users}
+		d.Block = c.block
+	}
 	completed := l.runInline(&d.Call)
 	switch {
+	case completed && c != nil:
+		c.finish()
 	case completed:
 		d.Reply()
+	case d.Grant != 0: // Waiting for another lock could deadlock, because only a saga can be wounded.
+		d.Refuse()
 	case d.Delegation.Returned, !d.CanRetain():
 		l.returnCall(d)
 	case d.FollowsWaitingRequest():
 		d.Defer()
+	case c != nil:
+		c.start()
 	default:
 		(&ownedCall{DelegatedCall: d, loop: l}).start()
 	}
@@ -35,16 +51,21 @@ func (l *Loop) returnCall(d *peer.DelegatedCall) {
 	}
 }
 
-// ownedCall is a delegated call that could not complete at once. Its methods run on its event loop.
+// ownedCall is a delegated call that may not complete at once. Its methods run on its event loop.
 type ownedCall struct {
 	*peer.DelegatedCall
 	loop        *Loop
 	coordinated bool // a saga is running the call
+
+	// These fields are for a call that may block.
+	users       *acl.Users  // the users at the time when the call arrived
+	wait        *directWait // nil until it has blocked
+	interrupted bool
 }
 
 // start continues a call that has failed to run inline.
 func (c *ownedCall) start() {
-	c.Retain(c.abandon)
+	c.Retain(c.interrupt)
 	if !mayPark(&c.Call) {
 		c.coordinate()
 		return
@@ -74,19 +95,27 @@ func (c *ownedCall) coordinate() {
 	}
 }
 
-// finish responds to a call whose program has ended.
+// finish is called when the call's program has ended, and has committed unless the call has failed.
 func (c *ownedCall) finish() {
-	if c.coordinated = false; c.Delegation.Returned {
+	c.coordinated = false
+	switch {
+	case c.wait != nil:
+		c.wait.start()
+	case c.Delegation.Returned:
 		c.loop.returnCall(c.DelegatedCall)
-	} else {
+	default:
 		c.Reply()
 	}
 }
 
-// abandon is called when the call's connection has closed. A parked call will never run, so it ends at once. A saga may
-// be committing, and otherwise aborts at its next tick.
-func (c *ownedCall) abandon() {
-	if !c.coordinated {
+// interrupt is called when the call must stop waiting for data, or when its connection has closed.
+func (c *ownedCall) interrupt() {
+	c.interrupted = true
+	switch {
+	case c.coordinated: // The saga may be committing. Otherwise it aborts at its next tick if it has been abandoned.
+	case c.wait != nil:
+		c.wait.handOver()
+	case c.Abandoned(): // It is parked and will never run.
 		c.Refuse()
 	}
 }

@@ -13,6 +13,10 @@ import (
 // so it could otherwise starve.
 const maxParks = 2
 
+// maxParkedMillis replaces maxParks for a blocking call whose key is being offered to remote waiters. They come first
+// anyway, and a saga would lock the call's other keys, which they probably need too.
+const maxParkedMillis = 1000
+
 // mayPark reports whether a call that has just failed to run inline is likely to succeed after a wait.
 func mayPark(call *saga.Call) bool {
 	return call.Obstacle.Is(saga.LockedKey) || call.Obstacle.Is(saga.BusyShard)
@@ -22,7 +26,7 @@ func mayPark(call *saga.Call) bool {
 // and post must run functions on the loop. If completed is false, the call has had no effect, and l.fenced is current.
 func (l *Loop) park(call *saga.Call, post func(func()), done func(completed bool)) {
 	l.node.Stats.ParkedCalls.Add(1)
-	(&parkedCall{loop: l, call: call, post: post, done: done}).wait()
+	(&parkedCall{loop: l, call: call, post: post, done: done, since: call.Now}).wait()
 }
 
 type parkedCall struct {
@@ -31,6 +35,7 @@ type parkedCall struct {
 	post  func(func())
 	done  func(completed bool)
 	parks int
+	since int64 // in Unix milliseconds
 }
 
 func (p *parkedCall) wait() {
@@ -52,11 +57,17 @@ func (p *parkedCall) retry() {
 		return
 	}
 	completed := l.runInline(call)
-	if !completed && mayPark(call) && p.parks < maxParks {
+	if !completed && p.mayParkAgain() {
 		p.wait()
 		return
 	}
 	p.done(completed)
+}
+
+func (p *parkedCall) mayParkAgain() bool {
+	call := p.call
+	return mayPark(call) &&
+		(p.parks < maxParks || call.Obstacle.BehindRemoteWaiter && call.Now-p.since < maxParkedMillis)
 }
 
 // park parks a call of the client. It then calls completed if the call has a reply or has blocked, and coordinate if it

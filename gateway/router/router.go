@@ -38,6 +38,8 @@ type Client interface {
 	// Block receives a withdrawn call that is likely to block, and must pass it to Router.Submit. timing is that of
 	// its pending reply. The client no longer has commands in flight, and must process rest before any further input.
 	Block(call *saga.Call, timing *stats.Timing, rest []Withdrawn)
+	// ContinueWait is like Block for a call that has already blocked on another node.
+	ContinueWait(call *saga.Call, w *Wait, timing *stats.Timing, rest []Withdrawn)
 	// ResumeWithdrawn receives a withdrawn part of the pipeline. The client no longer has commands in flight, and must
 	// resume its connection and process rest before any further input.
 	ResumeWithdrawn(rest []Withdrawn)
@@ -93,6 +95,7 @@ type Router struct {
 	keyspaceReads int  // how many of them were DBSIZE or SCAN
 	sagaBytes     int  // total size of the replies of sagas
 	mayWithdraw   bool // see MayWithdraw
+	wait          delegatedWait
 
 	post func(func()) // poster.PostAlways, cached for passing to sagas
 }
@@ -109,6 +112,7 @@ func (rt *Router) Init(o Options) {
 func (rt *Router) Close() {
 	if rt.replies.Len() > 0 {
 		rt.loop.waiting--
+		rt.abandonWait()
 	}
 }
 
@@ -271,7 +275,11 @@ func (l *Loop) runInline(call *saga.Call) (done bool) {
 			l.runner = runner
 		}
 	}
-	return runner.Inline(call)
+	handoffsBefore := l.node.Handoffs.started.Load()
+	if done = runner.Inline(call); l.node.Handoffs.started.Load() != handoffsBefore {
+		l.node.Sagas.RunHandoffs()
+	}
+	return done
 }
 
 // ReplaceWithError discards the output that a failed handler wrote from offset start, and writes an error instead.

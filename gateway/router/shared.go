@@ -7,6 +7,7 @@ import (
 	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/peer"
 	"github.com/troupedb/troupe/gateway/stats"
+	"github.com/troupedb/troupe/shard/engine"
 )
 
 // Shared holds what all routers of a node share. Its fields must not change once a Loop has been created.
@@ -14,6 +15,7 @@ type Shared struct {
 	Env        *saga.Env
 	Sagas      Sagas
 	Peers      *peer.Network // nil if the node never has peers
+	Admission  *admission.Controller
 	Lease      *admission.Lease
 	Loading    *admission.Loading
 	Membership *control.Membership
@@ -33,6 +35,13 @@ type Sagas interface {
 	Drive(d coordinator.Driver, ticket uint64, call *saga.Call, post func(func()))
 	// NewBatcher returns a batcher, which combines calls from one event loop into a single saga.
 	NewBatcher() *coordinator.Batcher
+
+	// The remaining methods serve blocked calls, and are described in package coordinator.
+	BeginHandoff(id engine.SagaID, call *saga.Call, db int, key []byte, done func()) *coordinator.Handoff
+	RunHandoffs()
+	ExpectWaiter(id engine.SagaID)
+	ForgetWaiter(id engine.SagaID)
+	RemoveWaiter(w *engine.Waiter, db int, keys [][]byte)
 }
 
 // Tracker sends invalidations to clients that use client-side caching.

@@ -25,6 +25,7 @@ type blockedCommand struct {
 	waitStart  int64      // when the client first blocked, in Unix milliseconds
 	began      time.Time  // start of the current wait; a rerun command may block again
 	queues     []waitQueue
+	remote     bool   // one of the queues is on another node
 	next       func() // called after the command has been rerun
 	claimed    atomic.Bool
 	timer      *time.Timer
@@ -43,39 +44,49 @@ type waitQueue struct {
 // blocked, in Unix milliseconds. block runs on the session's event loop while the saga still holds the key locks, so
 // the waiter cannot be served yet.
 func (s *Session) block(waitStart int64, call *saga.Call, block *saga.Blocked) {
-	env := s.Server.env
-	topo := env.Topology.Load() // a shard cannot move while a saga holds one of its keys
+	s.blockUnder(s.Server.Topology.Load(), waitStart, call, block) // A shard cannot move while a key of it is locked.
+}
+
+// blockUnder is block for a waiter that has been queued under the given topology.
+func (s *Session) blockUnder(topo *topology.Topology, waitStart int64, call *saga.Call, block *saga.Blocked) {
 	b := &blockedCommand{s: s, block: block, user: s.User, waitStart: waitStart, queues: waitQueuesOf(topo, block.Keys)}
+	b.remote = slices.ContainsFunc(b.queues, func(q waitQueue) bool { return !topo.IsLocal(q.shard) })
 	w := block.Waiter
 	w.Claim = b.claimToRerun
 	w.Done = func(out []byte) { b.reply(append([]byte(nil), out...)) }
 	block.Retry = func() { rerunBlocked([]*blockedCommand{b}) }
 	b.prepareRerun(call)
 	// A shard can neither see the keys of other nodes nor track a key for the client.
-	if b.hasRemoteKey(topo) || call.Client.Tracks {
+	if b.remote || call.Client.Tracks {
 		w.Serve = nil
 	}
 	if w.Serve == nil || len(block.Keys) > 1 {
-		b.enableHandoff()
-	}
-	if b.hasRemoteKey(topo) {
-		s.Server.Sagas.RegisterWaiter(w)
+		w.Handoff = b.handoff
 	}
 	if s.poster.Closed() {
-		b.cancel()
+		b.claim()
+		b.removeWaiter()
 		return
 	}
 	b.start()
-	if b.movedQueue(env.Topology.Load()) != nil { // TopologyChanged may have run before this command was visible
+	if how := s.current.unblock; how != notUnblocked {
+		s.Unblock(how == unblockedWithError)
+	}
+	if b.remote {
+		s.Server.Sagas.RegisterWaiter(w)
+	}
+	if b.movedQueue(s.Server.Topology.Load()) != nil { // TopologyChanged may have run before this command was visible
 		rerunBlocked([]*blockedCommand{b})
 	}
 }
 
-// enableHandoff lets a shard hand a ready key to a saga, which reruns the command; see router.Handoffs.
-func (b *blockedCommand) enableHandoff() {
-	srv, handoff := b.s.Server, uint64(0)
-	end := func() { srv.routing.Handoffs.End(handoff) }
-	begin := srv.Sagas.Handoff(b.block.Waiter.Saga, b.call, func() {
+// handoff implements engine.Waiter.Handoff by running the command again; see router.Handoffs.
+func (b *blockedCommand) handoff(db int, key []byte) {
+	s, srv := b.s, b.s.Server
+	number := srv.routing.Handoffs.Begin()
+	end := func() { srv.routing.Handoffs.End(number) }
+	b.call.Now = srv.env.Clock.UnixMilli()
+	h := srv.Sagas.BeginHandoff(b.block.Waiter.Saga, b.call, db, key, func() {
 		othersBlocked := srv.Stats.Blocked.Load() > 1
 		// A list move may wake another client when the shard of its destination commits. The handoff must last until
 		// then.
@@ -86,10 +97,10 @@ func (b *blockedCommand) enableHandoff() {
 			end()
 		}
 	})
-	b.block.Waiter.Handoff = func(db int, key []byte) {
-		handoff = srv.routing.Handoffs.Begin()
-		b.call.Now = srv.env.Clock.UnixMilli()
-		begin(db, key)
+	if b.remote {
+		s.Conn.PostLoop(func() { s.router.AcceptOffer(b.call, h) })
+	} else {
+		h.Schedule()
 	}
 }
 
@@ -106,7 +117,7 @@ func (b *blockedCommand) claimToRerun() bool {
 		return false
 	}
 	user := b.s.Server.Admission.Limits().Users.Current(b.user)
-	if user == b.user || !user.Restricted {
+	if !user.Restricted {
 		return true
 	}
 	denial := user.Check(b.call.Cmd, b.call.Args, new([]command.KeyPos))
@@ -123,12 +134,6 @@ func (b *blockedCommand) deny(user *acl.User, denial acl.Denial) {
 	var w reply.Writer
 	w.Error(reply.Error("NOPERM " + denial.Message(user.Name)))
 	b.s.replyAndResume(&w)
-}
-
-// hasRemoteKey reports whether one of the keys is on another node. In that case, the first shard to receive an element
-// notifies this node, which reruns the call as the waiter's saga.
-func (b *blockedCommand) hasRemoteKey(topo *topology.Topology) bool {
-	return slices.ContainsFunc(b.queues, func(q waitQueue) bool { return !topo.IsLocal(q.shard) })
 }
 
 // prepareRerun prepares the call to be rerun as a separate saga. If it blocks again, the client keeps waiting.
@@ -223,9 +228,14 @@ const errUnblocked reply.Error = "UNBLOCKED client unblocked via CLIENT UNBLOCK"
 // Unblock ends the client's blocked command, either as if it had timed out or with an error. It returns false if the
 // client is not blocked. It may be called from any goroutine.
 func (s *Session) Unblock(withError bool) bool {
+	mayBeWaiting := s.router.MayBeWaiting() // This is read first, because it stays true until the client is blocked.
 	s.shared.mu.Lock()
 	b := s.shared.blocked
 	s.shared.mu.Unlock()
+	if b == nil && mayBeWaiting {
+		s.poster.PostIfOpen(func() { s.unblockOnOwner(withError) })
+		return true
+	}
 	if b == nil || !b.claim() {
 		return false
 	}
@@ -237,6 +247,28 @@ func (s *Session) Unblock(withError bool) bool {
 	}
 	b.reply(out)
 	return true
+}
+
+// unblockRequest records a CLIENT UNBLOCK that has yet to take effect.
+type unblockRequest uint8
+
+const (
+	notUnblocked unblockRequest = iota
+	unblockedAsTimeout
+	unblockedWithError
+)
+
+// unblockOnOwner is Unblock for a call that may be waiting on another node. The client is unblocked when that node has
+// handed the wait over, unless the call has been served by then.
+func (s *Session) unblockOnOwner(withError bool) {
+	if !s.router.MayBeWaiting() {
+		s.Unblock(withError)
+		return
+	}
+	if s.current.unblock = unblockedAsTimeout; withError {
+		s.current.unblock = unblockedWithError
+	}
+	s.router.InterruptWait()
 }
 
 // afterQueued calls f once a shard has processed the messages sent to it so far, or immediately if the shard is idle.

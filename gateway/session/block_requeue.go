@@ -71,6 +71,9 @@ func rerunBlocked(waits []*blockedCommand) {
 // published in place of prev. It is cheap unless clients are blocked and a shard has moved or a node has gone down.
 func (srv *Server) TopologyChanged(prev, topo *topology.Topology) {
 	srv.DownPeersFencedIn() // This starts the wait for a node that has just been failed over.
+	if srv.PeerNet != nil && srv.PeerNet.RetainedCalls() > 0 && placementChanged(prev, topo) {
+		srv.PeerNet.InterruptWaits() // The clients' own nodes find out whether their queues have moved.
+	}
 	if srv.Stats.Blocked.Load() > 0 && placementChanged(prev, topo) {
 		requeueBlocked(srv.Clients.blocked(), func(b *blockedCommand) *waitQueue { return b.movedQueue(topo) })
 	}

@@ -100,7 +100,7 @@ func (s *Session) runCall(call *saga.Call, onReply func(out *reply.Writer)) {
 		out = &reply.Writer{Proto: s.Conn.W.Proto}
 	}
 	s.prepareCall(call, out)
-	if s.Server.env.BlockingOf(call.Cmd, call.Args) != saga.NeverBlocks {
+	if s.Server.env.MayBlock(call.Cmd, call.Args) {
 		call.Block = func(block *saga.Blocked) { s.block(call.Now, call, block) }
 	}
 	switch s.router.RunCall(call, onReply == nil) {
@@ -115,7 +115,7 @@ func (s *Session) runCall(call *saga.Call, onReply func(out *reply.Writer)) {
 // submit pauses the client and runs a prepared call, which must own its memory, as a message-driven saga.
 func (s *Session) submit(call *saga.Call, onReply func(out *reply.Writer)) {
 	s.FlushStats() // the call may be an INFO, which reads the counters
-	if s.Server.env.BlockingOf(call.Cmd, call.Args) != saga.NeverBlocks {
+	if s.Server.env.MayBlock(call.Cmd, call.Args) {
 		call.Block = func(block *saga.Blocked) { s.block(call.Now, call, block) }
 	}
 	s.router.Submit(call, func() { s.onCallReply(call.Out, onReply) })
@@ -220,7 +220,7 @@ func (s *Session) replyAndResume(out *reply.Writer) {
 // finishCommand completes the timing and MONITOR output of the command that the client was waiting for.
 func (s *Session) finishCommand() {
 	t := s.timing
-	s.timing = nil
+	s.timing, s.current.unblock = nil, notUnblocked
 	s.finishTiming(t)
 	if s.current.pendingMonitor != nil {
 		s.feedMonitors(s.DB, s.current.pendingMonitor)

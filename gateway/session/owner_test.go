@@ -90,7 +90,10 @@ func TestOwnerCompletesScripts(t *testing.T) {
 func TestOwnerReturnsScripts(t *testing.T) {
 	tc := newTestCluster(t, 3, false)
 	c, key, runs := tc.dial(0), keyInShard(1, 1), 0
-	c.expect("ACL SETUSER u on nopass ~* +@all -lpush", "+OK", "AUTH u x", "+OK")
+	for node := range 2 {
+		tc.dial(node).expect("ACL SETUSER u on nopass ~* +@all -lpush", "+OK")
+	}
+	c.expect("AUTH u x", "+OK")
 	for _, first := range []string{"", "redis.call('GET', ARGV[1])", "for i = 1, 2000000 do end"} {
 		for _, last := range []string{"'SELECT', 1", "'INFO'", "'DBSIZE'", "'LPUSH', KEYS[1], 1"} {
 			runs++

@@ -32,12 +32,24 @@ func (c *routerClient) StrictOrder() bool { return c.input.settings.StrictOrder 
 func (c *routerClient) HasMoreInput() bool { return !c.input.drained }
 
 func (c *routerClient) Block(call *saga.Call, timing *stats.Timing, rest []router.Withdrawn) {
-	s := (*Session)(c)
-	s.last, s.timing, s.input.withdrawn = call.Cmd, timing, append(rest, s.input.withdrawn...)
-	if len(s.input.withdrawn) > 0 {
-		s.Conn.Redeliver()
+	c.makeCurrent(call, timing, rest)
+	(*Session)(c).submit(call, nil)
+}
+
+func (c *routerClient) ContinueWait(call *saga.Call, w *router.Wait, timing *stats.Timing, rest []router.Withdrawn) {
+	c.makeCurrent(call, timing, rest)
+	(*Session)(c).blockUnder(w.Topology, w.Start, call, w.Blocked)
+	if w.Lost {
+		w.Blocked.Retry()
 	}
-	s.submit(call, nil)
+}
+
+// makeCurrent makes a withdrawn call the command that the client is waiting for.
+func (c *routerClient) makeCurrent(call *saga.Call, timing *stats.Timing, rest []router.Withdrawn) {
+	c.last, c.timing, c.input.withdrawn = call.Cmd, timing, append(rest, c.input.withdrawn...)
+	if len(c.input.withdrawn) > 0 {
+		c.Conn.Redeliver()
+	}
 }
 
 func (c *routerClient) ResumeWithdrawn(rest []router.Withdrawn) {
@@ -52,6 +64,9 @@ func (c *routerClient) PrepareCall(call *saga.Call, out *reply.Writer) {
 
 func (c *routerClient) RecordReply(pending *replies.Pending, out []byte) {
 	s := (*Session)(c)
+	if s.current.unblock != notUnblocked && pending.Cmd.Flags&command.Blocking != 0 {
+		s.current.unblock = notUnblocked
+	}
 	s.measureLateReply(pending.Cmd, pending.Timing, len(out))
 	s.finishTiming(pending.Timing)
 	if len(out) > 0 && out[0] == '-' {

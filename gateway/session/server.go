@@ -25,13 +25,8 @@ import (
 // Sagas runs calls as message-driven sagas, and manages the waiters and watches that they leave on shards.
 type Sagas interface {
 	router.Sagas
-	// Handoff returns a function that reruns a blocked call, as the saga with the given ID, when one of its keys
-	// becomes ready. done is called as in router.Sagas.Submit.
-	Handoff(id engine.SagaID, call *saga.Call, done func()) func(db int, key []byte)
-	// RegisterWaiter registers the waiter of a blocked call so that shards on other nodes can wake it. RemoveWaiter
-	// removes a waiter from the queues of its keys.
+	// RegisterWaiter registers the waiter of a blocked call so that shards on other nodes can wake it.
 	RegisterWaiter(w *engine.Waiter)
-	RemoveWaiter(w *engine.Waiter, db int, keys [][]byte)
 	// Unwatch removes watches from their shards.
 	Unwatch(watches []saga.Watch)
 }
@@ -130,7 +125,7 @@ func NewServer(o Options) *Server {
 	}
 	srv.routing = router.Shared{
 		Env: env, Sagas: o.Sagas, Peers: o.PeerNet, Lease: o.Lease, Loading: o.Loading, Membership: o.Membership,
-		Tracker: o.Tracker, Stats: o.Stats, Sessionless: &Session{Server: srv},
+		Admission: o.Admission, Tracker: o.Tracker, Stats: o.Stats, Sessionless: &Session{Server: srv},
 	}
 	srv.Ports.init(srv, o.Ports)
 	srv.Register(Commands)

@@ -53,6 +53,7 @@ type commandState struct {
 	scriptOOM      reply.Error // the error for script commands that add data, or "" if they are allowed
 	scriptsFetched bool        // peers have already been queried for the command's scripts
 	pendingMonitor [][]byte    // the EXEC to send to MONITOR clients once it has finished
+	unblock        unblockRequest
 }
 
 // ConnSettings holds the per-connection state that a client controls. RESET restores the defaults.

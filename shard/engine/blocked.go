@@ -94,7 +94,7 @@ func (b *blockedClients) removeRemote(k *keyspace.Key, saga SagaID) {
 		return
 	}
 	for _, w := range q.waiters {
-		if w.Remote && w.Saga == saga {
+		if current := w.current(); current.Remote && current.Saga == saga {
 			b.remove(k, w.Waiter)
 			return
 		}

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"slices"
 	"sync/atomic"
 
@@ -42,9 +43,20 @@ type Waiter struct {
 	Remote bool
 	// Done receives the reply of Serve. It is called once, after a successful Claim.
 	Done func(reply []byte)
+	// Successor, if not nil, returns the waiter that has taken this waiter's place in all of its queues, or nil if none
+	// has. Claim must fail from that moment on.
+	Successor func() *Waiter
 
 	// queues lists the queues that the waiter has entered on this node. Its shards may extend the list concurrently.
 	queues atomic.Pointer[queueList]
+}
+
+// current returns the waiter that has w's place now, which is w unless it has a successor.
+func (w *Waiter) current() *Waiter {
+	if w.Successor == nil {
+		return w
+	}
+	return cmp.Or(w.Successor(), w)
 }
 
 // queueList is an immutable linked list of queues.
@@ -118,6 +130,12 @@ func (e *Engine) RemoveWaiter(k *keyspace.Key, w *Waiter) { e.blocked.remove(k, 
 // RemoveSagaWaiter removes the remote waiter of the given saga from the key's queue.
 func (e *Engine) RemoveSagaWaiter(k *keyspace.Key, saga SagaID) { e.blocked.removeRemote(k, saga) }
 
+// HasRemoteWaiter reports whether any waiter in the key's queue belongs to another node.
+func (e *Engine) HasRemoteWaiter(db int, name []byte) bool {
+	q := e.blocked.queue(&keyspace.Key{DB: uint8(db), Name: name})
+	return q != nil && slices.ContainsFunc(q.waiters, func(w queuedWaiter) bool { return w.current().Remote })
+}
+
 // BlockedKeyCount returns the number of keys with blocked clients.
 func (e *Engine) BlockedKeyCount() int { return e.blocked.len() }
 
@@ -161,17 +179,20 @@ func (e *Engine) precedingSaga(k *keyspace.Key) (first *branch) {
 	if q == nil {
 		return nil
 	}
-	next := slices.IndexFunc(q.waiters, func(w queuedWaiter) bool { return e.branches.live.Get(w.Saga) == nil })
+	next := slices.IndexFunc(q.waiters, func(w queuedWaiter) bool {
+		return e.branches.live.Get(w.current().Saga) == nil
+	})
 	if next < 0 || q.waiters[next].Saga == 0 {
 		return nil
 	}
-	saga := q.waiters[next].Saga
+	saga := q.waiters[next].current().Saga
+	isNext := func(w queuedWaiter) bool { return w.current().Saga == saga }
 	for _, b := range e.branches.live.All() {
 		if len(b.recheck) == 0 || first != nil && first.saga < b.saga {
 			continue
 		}
 		other := e.blocked.queue(&b.recheck[0])
-		if other != nil && slices.ContainsFunc(other.waiters, func(w queuedWaiter) bool { return w.Saga == saga }) {
+		if other != nil && slices.ContainsFunc(other.waiters, isNext) {
 			first = b
 		}
 	}
@@ -185,10 +206,13 @@ func (e *Engine) serveKey(k *keyspace.Key) {
 		return
 	}
 	for i := 0; i < len(q.waiters); {
+		q.waiters[i].Waiter = q.waiters[i].current()
 		w := q.waiters[i]
 		switch e.serve(k, q, w) {
 		case served, alreadyClaimed:
-			e.RemoveWaiter(k, w.Waiter)
+			if w.current() == w.Waiter { // Otherwise it has just been replaced, and its successor is next.
+				e.RemoveWaiter(k, w.Waiter)
+			}
 		case notServable:
 			i++
 		case handedOver:
@@ -297,6 +321,21 @@ func (e *Engine) handOver(k *keyspace.Key, w queuedWaiter) serveResult {
 	w.Handoff(int(k.DB), k.Name)
 	e.branches.woundIfOlderWaits(w.Saga, lockOf(k))
 	return handedOver
+}
+
+// Grantee returns the waiter's saga to which a key has been handed over or offered, unless that saga has started.
+// Otherwise it returns 0. The waiter's command may use the key without its saga, and must then end the grant with a
+// TaskAbort.
+func (e *Engine) Grantee(db int, name []byte) SagaID {
+	bt := &e.branches
+	bt.scratch.holders = bt.locks.Holders(bt.scratch.holders[:0], locks.KeyOf(db, name), sealOwner)
+	if len(bt.scratch.holders) != 1 || e.frozen(name) || e.awaitsPoint() {
+		return 0
+	}
+	if b := bt.live.Get(SagaID(bt.scratch.holders[0])); b != nil && b.attempt == 0 && !b.prepared {
+		return b.saga
+	}
+	return 0
 }
 
 func lockOf(k *keyspace.Key) locks.Key { return locks.Key{DB: k.DB, Name: string(k.Name)} }

@@ -36,6 +36,11 @@ type Request struct {
 	Readers uint16
 	// Seed determines the random choices of a script. It is sent only for commands whose route is RouteSaga.
 	Seed uint64
+	// Waiter, if not 0, allows a blocking call to wait on the receiving node. It is the ID that the call's waiter gets
+	// when the sender takes it over; see Blocked.
+	Waiter engine.SagaID
+	// Grant, if not 0, means that a blocked call accepts the key that has been offered to the waiter with this ID.
+	Grant engine.SagaID
 }
 
 // Burst identifies a group of pipelined requests, which one client sends together without waiting for replies. It is
@@ -119,6 +124,7 @@ func appendCallFields(dst []byte, r *Request) []byte {
 	dst = appendBool(dst, r.Limits == engine.Unlimited)
 	dst = binary.AppendUvarint(dst, r.Client.ID)
 	dst = binary.AppendUvarint(dst, r.Seed)
+	dst = binary.AppendUvarint(binary.AppendUvarint(dst, uint64(r.Waiter)), uint64(r.Grant))
 	dst = binary.AppendUvarint(dst, uint64(len(r.Queue)))
 	for _, q := range r.Queue {
 		dst = appendArgs(binary.AppendUvarint(dst, uint64(q.Cmd.Number)), q.Args)
@@ -138,6 +144,7 @@ func (r *reader) callFields(req *Request, table *command.Table) {
 	}
 	req.Client.ID = r.uint()
 	req.Seed = r.uint()
+	req.Waiter, req.Grant = engine.SagaID(r.uint()), engine.SagaID(r.uint())
 	req.Queue = r.queue(req.Queue, table)
 	for range r.count(4) {
 		req.Watches = append(req.Watches, command.Watch{
@@ -227,7 +234,7 @@ func parseRequest(b []byte, table *command.Table, r *Request) error {
 			r.User = []byte{} // an empty name is valid, and differs from nil
 		}
 	}
-	r.Seed, r.Queue, r.Watches = 0, r.Queue[:0], nil
+	r.Seed, r.Waiter, r.Grant, r.Queue, r.Watches = 0, 0, 0, r.Queue[:0], nil
 	if r.Cmd.Route == command.RouteSaga {
 		in.callFields(r, table)
 	}

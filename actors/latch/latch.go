@@ -1,4 +1,5 @@
-package saga
+// Package latch lets a reply wait for events on other goroutines without blocking its own.
+package latch
 
 import "sync"
 
