@@ -97,7 +97,7 @@ func (c *checker) addPipelineOrder(t *txn) {
 // addRealTime orders every operation before those that were called after it settled. A chain of auxiliary nodes, one
 // for each return, needs only a linear number of edges for that.
 func (c *checker) addRealTime() {
-	done := slices.DeleteFunc(slices.Clone(c.txns), func(t *txn) bool { return !t.committed || t.settled() != t.Return })
+	done := slices.DeleteFunc(slices.Clone(c.txns), func(t *txn) bool { return !t.committed || t.settled() > t.Return })
 	sort.Slice(done, func(i, j int) bool { return done[i].Return < done[j].Return })
 	first := c.graph.addAuxiliary(len(done))
 	for i, t := range done {

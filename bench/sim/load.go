@@ -31,7 +31,7 @@ const (
 // Computation takes no virtual time, so its rate shows for how many round trips a call occupies a key or a client.
 type Load struct {
 	Name string
-	// RealTime is set if the load looks for a race between event loops, which never run at once in virtual time. It must
+	// RealTime is set if the load looks for a race between loops, which never run at once in virtual time. It must
 	// run on several threads and outside a bubble, and has no limits.
 	RealTime bool
 

@@ -109,7 +109,7 @@ redis.call('LPUSH', waiting, id)
 if redis.call('HEXISTS', config, 'paused') == 0 then redis.call('ZADD', marker, 0, 'ready') end
 emit('added', id)`
 
-	// nextJob finishes the job ARGV[2], if that is not empty. It returns the ID and the payload of the next job, if any.
+	// nextJob finishes the job ARGV[2], if that is not empty. It returns the ID and payload of the next job, if any.
 	nextJob = jobPrelude + `if ARGV[2] ~= '' then
   local job = ARGV[1] .. ARGV[2]
   assert(redis.call('EXISTS', job) == 1 and redis.call('GET', job .. ':lease'), 'the job has no lease')
