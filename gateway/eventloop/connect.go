@@ -7,7 +7,7 @@ import (
 
 // Connect returns an in-process connection to one of the driver's loops. It does not need a listener.
 func Connect(d Driver, open Opener) (net.Conn, error) {
-	client, server, err := SocketPair()
+	client, server, err := socketPair()
 	if err != nil {
 		return nil, err
 	}

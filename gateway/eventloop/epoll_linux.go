@@ -6,7 +6,6 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 	"unsafe"
 
@@ -133,30 +132,6 @@ func (d *Epoll) postFuncs() (funcs []PostFunc) {
 		funcs = append(funcs, l.post)
 	}
 	return funcs
-}
-
-// dupSocket returns a non-blocking duplicate of the socket's file descriptor.
-func dupSocket(sock any) (fd int, err error) {
-	s, ok := sock.(syscall.Conn)
-	if !ok {
-		return -1, fmt.Errorf("%T is not a socket", sock)
-	}
-	raw, err := s.SyscallConn()
-	if err != nil {
-		return -1, err
-	}
-	var dupErr error
-	if err := raw.Control(func(s uintptr) { fd, dupErr = unix.FcntlInt(s, unix.F_DUPFD_CLOEXEC, 0) }); err != nil {
-		return -1, err
-	}
-	if dupErr != nil {
-		return -1, dupErr
-	}
-	if err := unix.SetNonblock(fd, true); err != nil {
-		unix.Close(fd)
-		return -1, err
-	}
-	return fd, nil
 }
 
 // listener is a listening socket and the Opener for its connections.

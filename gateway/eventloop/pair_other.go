@@ -4,9 +4,9 @@ package eventloop
 
 import "net"
 
-// SocketPair returns the two ends of an in-memory pipe. This platform has no socketpair, but its driver can adopt any
+// socketPair returns the two ends of an in-memory pipe. This platform has no socketpair, but its driver can adopt any
 // net.Conn.
-func SocketPair() (a, b net.Conn, err error) {
+func socketPair() (a, b net.Conn, err error) {
 	a, b = net.Pipe()
 	return a, b, nil
 }

@@ -9,8 +9,8 @@ import (
 	"syscall"
 )
 
-// SocketPair returns two connected Unix sockets.
-func SocketPair() (a, b net.Conn, err error) {
+// socketPair returns two connected Unix sockets.
+func socketPair() (a, b net.Conn, err error) {
 	fds, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM, 0)
 	if err != nil {
 		return nil, nil, fmt.Errorf("socket pair: %w", err)

@@ -1,6 +1,7 @@
 package eventloop
 
 import (
+	"fmt"
 	"io"
 	"net"
 	"sync"
@@ -10,11 +11,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// SocketWriter lets any goroutine write to a connection that a driver reads from.
+// SocketWriter lets any goroutine write to a connection that a driver reads from. Calls to Write and TryWrite must
+// not be concurrent, and the connection's session must neither write to it nor detach it.
 type SocketWriter interface {
 	// Write blocks until everything has been written.
 	io.Writer
-	// TryWrite writes as much of b as the socket accepts without blocking.
+	// TryWrite writes a prefix of b without blocking. The next write must start with all of b[n:], because TLS may
+	// already have encrypted and sent some of those bytes.
 	TryWrite(b []byte) (n int, err error)
 	// Disconnect shuts the connection down, including for the driver that reads from it.
 	Disconnect()
@@ -26,36 +29,58 @@ type SocketWriter interface {
 	Unreachable() bool
 }
 
-// NewSocketWriter returns a writer for sock. Call it before a driver adopts the connection.
-func NewSocketWriter(sock net.Conn) SocketWriter {
+// NewSocketWriter returns a writer for sock, which the caller must release with Disconnect. Call it before a driver
+// adopts the connection, and after the TLS handshake if there is one. It fails if sock is closed or the process is out
+// of file descriptors.
+func NewSocketWriter(sock net.Conn) (SocketWriter, error) {
 	if v, ok := sock.(network.VirtualConn); ok {
-		return virtualWriter{v}
+		return virtualWriter{v}, nil
 	}
-	if s, ok := sock.(syscall.Conn); ok {
-		if raw, err := s.SyscallConn(); err == nil {
-			w := &fdWriter{underlying: underlyingConn(sock)}
-			controlErr := raw.Control(func(fd uintptr) { w.fd, err = unix.FcntlInt(fd, unix.F_DUPFD_CLOEXEC, 0) })
-			if controlErr == nil && err == nil {
-				return w
-			}
-		}
+	underlying := sock
+	encrypted, transport := asTLS(sock)
+	if encrypted != nil {
+		underlying = transport.Conn
 	}
-	return connWriter{sock}
+	if _, ok := underlying.(syscall.Conn); !ok {
+		return connWriter{sock}, nil
+	}
+	fd, err := dupSocket(underlying)
+	if err != nil {
+		return nil, fmt.Errorf("duplicate socket: %w", err)
+	}
+	w := &fdWriter{fd: fd}
+	if encrypted != nil {
+		w.tls = &tlsSender{conn: encrypted, tryWrite: w.tryWriteSocket}
+		transport.sender = w.tls
+	}
+	return w, nil
 }
 
-// underlyingConn returns the transport under an encrypted connection, or nil if sock is not encrypted.
-func underlyingConn(sock net.Conn) net.Conn {
-	encrypted, ok := sock.(interface{ NetConn() net.Conn })
+// dupSocket returns a non-blocking duplicate of the socket's file descriptor.
+func dupSocket(sock any) (fd int, err error) {
+	s, ok := sock.(syscall.Conn)
 	if !ok {
-		return nil
+		return -1, fmt.Errorf("%T is not a socket", sock)
 	}
-	if c, ok := encrypted.NetConn().(*swappableConn); ok {
-		return c.Conn
+	raw, err := s.SyscallConn()
+	if err != nil {
+		return -1, err
 	}
-	return encrypted.NetConn()
+	var dupErr error
+	if err := raw.Control(func(s uintptr) { fd, dupErr = unix.FcntlInt(s, unix.F_DUPFD_CLOEXEC, 0) }); err != nil {
+		return -1, err
+	}
+	if dupErr != nil {
+		return -1, dupErr
+	}
+	if err := unix.SetNonblock(fd, true); err != nil {
+		unix.Close(fd)
+		return -1, err
+	}
+	return fd, nil
 }
 
-// connWriter is the SocketWriter for a connection without a file descriptor, such as a tls.Conn.
+// connWriter is the SocketWriter for a connection without a file descriptor, which only Portable can adopt.
 type connWriter struct{ net.Conn }
 
 // TryWrite writes nothing, because a net.Conn offers no way to write without blocking.
@@ -63,30 +88,37 @@ func (connWriter) TryWrite([]byte) (int, error) { return 0, nil }
 
 func (w connWriter) Disconnect() { w.Close() }
 
-func (w connWriter) Retransmitting() bool { return checkSocket(underlyingConn(w.Conn), retransmitting) }
+func (connWriter) Retransmitting() bool { return false }
 
-func (w connWriter) Unreachable() bool { return checkSocket(underlyingConn(w.Conn), unreachable) }
-
-// checkSocket calls check with the descriptor of c and returns the result. It returns false if c is nil or closed, or
-// has no descriptor.
-func checkSocket(c net.Conn, check func(fd int) bool) (result bool) {
-	if c, ok := c.(syscall.Conn); ok {
-		if raw, err := c.SyscallConn(); err == nil {
-			_ = raw.Control(func(fd uintptr) { result = check(int(fd)) }) // fails if the connection is closed
-		}
-	}
-	return result
-}
+func (connWriter) Unreachable() bool { return false }
 
 // fdWriter is a SocketWriter that uses a duplicated descriptor. The descriptor is not registered with Go's network
 // poller, which would otherwise wake a thread for all input that the event loop already handles.
 type fdWriter struct {
-	mu         sync.RWMutex
-	fd         int      // 0 once closed
-	underlying net.Conn // see underlyingConn
+	tls *tlsSender // nil for a plaintext connection
+
+	mu sync.RWMutex
+	fd int // 0 once closed
 }
 
-func (w *fdWriter) TryWrite(b []byte) (n int, err error) {
+// TryWrite implements SocketWriter. It stops encrypting at maxWritePerIteration, because event loops call it, and a
+// fast reader may never let the socket fill up.
+func (w *fdWriter) TryWrite(b []byte) (written int, err error) {
+	if w.tls == nil {
+		return w.tryWriteSocket(b)
+	}
+	for written < min(len(b), maxWritePerIteration) {
+		n, err := w.tls.sendRecord(b[written:])
+		if n == 0 {
+			return written, err
+		}
+		written += n
+	}
+	return written, nil
+}
+
+// tryWriteSocket writes as much of b as the socket accepts without blocking, and does not encrypt it.
+func (w *fdWriter) tryWriteSocket(b []byte) (n int, err error) {
 	w.mu.RLock()
 	defer w.mu.RUnlock()
 	if w.fd == 0 {
@@ -124,12 +156,8 @@ func (w *fdWriter) Retransmitting() bool { return w.checkSocket(retransmitting) 
 
 func (w *fdWriter) Unreachable() bool { return w.checkSocket(unreachable) }
 
-// checkSocket calls check with the descriptor of the network socket and returns the result. It returns false if the
-// socket is closed.
+// checkSocket calls check with the descriptor and returns the result. It returns false if the socket is closed.
 func (w *fdWriter) checkSocket(check func(fd int) bool) bool {
-	if w.underlying != nil {
-		return checkSocket(w.underlying, check)
-	}
 	w.mu.RLock()
 	defer w.mu.RUnlock()
 	return w.fd != 0 && check(w.fd)

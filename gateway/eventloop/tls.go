@@ -13,7 +13,7 @@ import (
 )
 
 // TLS handshakes are slow and crypto/tls cannot suspend them, so each one runs on its own goroutine. A driver then
-// adopts the connection, and its event loop encrypts and decrypts inline (see tlsState).
+// adopts the connection, and its event loop encrypts and decrypts inline (see tlsState and tlsSender).
 
 const (
 	// handshakeTimeout is the time limit for a TLS handshake.
@@ -26,16 +26,37 @@ const (
 
 // swappableConn is the transport under a tls.Conn. It lets an event loop switch to a non-blocking transport after the
 // handshake.
-type swappableConn struct{ net.Conn }
+type swappableConn struct {
+	net.Conn
+	sender *tlsSender // if it is not nil, it takes the output instead of Conn
+}
+
+// Write implements net.Conn.
+func (c *swappableConn) Write(b []byte) (int, error) {
+	if c.sender != nil {
+		return c.sender.writeEncrypted(b)
+	}
+	return c.Conn.Write(b)
+}
+
+// asTLS returns a connection from TLSClient or TLSServerConn with its transport. Both are nil for any other connection.
+func asTLS(sock net.Conn) (*tls.Conn, *swappableConn) {
+	if conn, ok := sock.(*tls.Conn); ok {
+		if transport, ok := conn.NetConn().(*swappableConn); ok {
+			return conn, transport
+		}
+	}
+	return nil, nil
+}
 
 // TLSClient returns a client-side TLS connection that a driver can adopt after the handshake.
 func TLSClient(sock net.Conn, config *tls.Config) *tls.Conn {
-	return tls.Client(&swappableConn{sock}, config)
+	return tls.Client(&swappableConn{Conn: sock}, config)
 }
 
 // TLSServerConn returns a server-side TLS connection that a driver can adopt after the handshake.
 func TLSServerConn(sock net.Conn, config *tls.Config) *tls.Conn {
-	return tls.Server(&swappableConn{sock}, config)
+	return tls.Server(&swappableConn{Conn: sock}, config)
 }
 
 // TLSServer accepts TLS connections and hands them to a Driver. Its callbacks may be called from any goroutine.

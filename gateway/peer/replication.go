@@ -16,11 +16,7 @@ var errNoReplication = errors.New("replication is not enabled on this node")
 
 // DialReplica opens a replication link to a member. The caller owns the returned connection.
 func DialReplica(ctx context.Context, n *Network, m *topology.Member) (net.Conn, error) {
-	c, err := dialAndHandshake(ctx, n, m, kindReplicationHello, 0)
-	if err != nil {
-		return nil, err
-	}
-	return n.spliceTLS(c)
+	return dialAndHandshake(ctx, n, m, kindReplicationHello, 0)
 }
 
 // detachForReplication removes the connection from its event loop, sends the welcome, and passes the connection to
@@ -32,9 +28,6 @@ func (c *inboundConn) detachForReplication(h *hello) error {
 	}
 	from := *c.net.Shards.Topology.Load().ByID(h.id)
 	sock, err := c.conn.Detach()
-	if err == nil {
-		sock, err = c.net.spliceTLS(sock)
-	}
 	if err != nil {
 		return err
 	}

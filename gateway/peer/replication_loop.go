@@ -28,7 +28,7 @@ func NewReplicationLoop(start func(eventloop.Handler) eventloop.Driver) *Replica
 }
 
 // NewWriter implements replication.Network.
-func (*ReplicationLoop) NewWriter(sock net.Conn) replication.LinkWriter {
+func (*ReplicationLoop) NewWriter(sock net.Conn) (replication.LinkWriter, error) {
 	return eventloop.NewSocketWriter(sock)
 }
 

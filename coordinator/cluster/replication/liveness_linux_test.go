@@ -33,7 +33,7 @@ func TestUnreachableMachine(t *testing.T) {
 	defer remote.Close()
 	opts := p.primary.opts
 	opts.Network = NewTestNetwork(t, true)
-	l, replica := newTestLink(opts.Network.NewWriter(local)), &remoteReplica{mgr: New(opts)}
+	l, replica := newTestLink(newTestWriter(t, local)), &remoteReplica{mgr: New(opts)}
 	defer replica.mgr.Stop()
 	defer l.fail(errClosed)
 	replica.mgr.opts.Suspected, l.synchronous = neverSuspected, true

@@ -43,7 +43,7 @@ func TestAdaptiveTimeout(t *testing.T) {
 func TestUnsentIsBounded(t *testing.T) {
 	local, remote := net.Pipe()
 	defer remote.Close()
-	l, frame := newTestLink(NewTestNetwork(t, true).NewWriter(local)), make([]byte, 1<<20)
+	l, frame := newTestLink(newTestWriter(t, local)), make([]byte, 1<<20)
 	for sent := 0; l.cause() == nil; sent += len(frame) {
 		if sent > maxUnsent+len(frame) {
 			t.Fatalf("%d bytes are queued", sent)

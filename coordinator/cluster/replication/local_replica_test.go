@@ -30,12 +30,12 @@ func TestLongResponse(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer replicaConn.Close()
-	p, link := newPair(t, 1), newTestLink(NewTestNetwork(t, true).NewWriter(primaryConn))
+	p, link := newPair(t, 1), newTestLink(newTestWriter(t, primaryConn))
 	defer link.fail(errClosed)
 	if err := p.primary.opts.Network.Adopt(primaryConn, link); err != nil {
 		t.Fatal(err)
 	}
-	replica := &inboundLink{sock: &lockedWriter{LinkWriter: p.replica.opts.Network.NewWriter(replicaConn)}}
+	replica := &inboundLink{sock: &lockedWriter{LinkWriter: newTestWriter(t, replicaConn)}}
 	p.replica.attach(topology.Replica{}, replica)
 	go func() {
 		for replica.acknowledge() == nil {

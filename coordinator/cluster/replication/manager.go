@@ -373,20 +373,30 @@ func (mgr *Manager) forget(r *localReplica) {
 // primary, if there is one. That is safe because a primary only opens a new link after the catalog has removed the
 // replica from the in-sync set.
 func (mgr *Manager) Accept(from *topology.Member, sock net.Conn) {
-	l := newInboundLink(&lockedWriter{LinkWriter: mgr.opts.Network.NewWriter(sock)})
-	if !mgr.attach(topology.Replica{Member: from.Number, IncarnationID: from.IncarnationID}, l) {
+	if err := mgr.accept(from, sock); err != nil {
+		mgr.opts.Logger.Debug("cannot accept replication link", "primary", from.Name, "error", err)
 		sock.Close()
-		return
 	}
-	err := mgr.opts.EnableLog(mgr.ctx) // this node needs its own log in case it is promoted
+}
+
+func (mgr *Manager) accept(from *topology.Member, sock net.Conn) error {
+	w, err := mgr.opts.Network.NewWriter(sock)
+	if err != nil {
+		return err
+	}
+	l := newInboundLink(&lockedWriter{LinkWriter: w})
+	if !mgr.attach(topology.Replica{Member: from.Number, IncarnationID: from.IncarnationID}, l) {
+		w.Disconnect()
+		return errClosed
+	}
+	err = mgr.opts.EnableLog(mgr.ctx) // this node needs its own log in case it is promoted
 	if err == nil {
 		err = mgr.opts.Network.Adopt(sock, l)
 	}
 	if err != nil {
-		mgr.opts.Logger.Debug("cannot accept replication link", "primary", from.Name, "error", err)
 		l.OnClose(err)
-		sock.Close()
 	}
+	return err
 }
 
 // Peek calls f with this node's in-sync replica of a shard, to serve a read. It does not wait for the replica, and

@@ -9,19 +9,21 @@ import (
 // Network performs the I/O of replication links. It reads all links on a dedicated event loop, so that records and
 // acknowledgements are processed no matter how long a command runs. Writes bypass that loop.
 type Network interface {
-	// NewWriter returns the writer for sock. It must be called before Adopt.
-	NewWriter(sock net.Conn) LinkWriter
+	// NewWriter returns the writer for sock, which the caller must release with Disconnect. It must be called
+	// before Adopt.
+	NewWriter(sock net.Conn) (LinkWriter, error)
 	// Adopt passes the socket's input to r. It takes ownership of sock even if it returns an error.
 	Adopt(sock net.Conn, r LinkReader) error
 	// Close closes all adopted sockets, and waits until their readers have been notified.
 	Close()
 }
 
-// LinkWriter lets any goroutine write to a link.
+// LinkWriter lets any goroutine write to a link. Calls to Write and TryWrite must not be concurrent.
 type LinkWriter interface {
 	// Write blocks until everything has been written.
 	io.Writer
-	// TryWrite writes as much of b as the socket accepts without blocking.
+	// TryWrite writes a prefix of b without blocking. The next write must start with all of b[n:], because TLS may
+	// already have encrypted and sent some of those bytes.
 	TryWrite(b []byte) (n int, err error)
 	// Disconnect shuts the link down in both directions.
 	Disconnect()

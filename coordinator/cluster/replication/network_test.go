@@ -10,6 +10,7 @@ import (
 
 //nolint:gochecknoinits // The internal tests need this network, but importing it there would be a cycle.
 func init() {
+	replication.NewTestTLSClient = eventloop.TLSClient
 	replication.NewTestNetwork = func(t testing.TB, portable bool) replication.Network {
 		return peer.NewReplicationLoop(func(h eventloop.Handler) eventloop.Driver {
 			d, err := eventloop.New(eventloop.Options{Loops: 1, Portable: portable}, h, func() int { return 0 })

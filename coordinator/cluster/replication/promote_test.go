@@ -25,7 +25,7 @@ type failoverFixture struct {
 // connect streams an incarnation's log to a node, whose replica starts over.
 func connect(t *testing.T, primary topology.IncarnationID, log *changelog.Log, to *Manager) *replicaLink {
 	primaryConn, replicaConn := net.Pipe()
-	l := newLink(NewTestNetwork(t, true).NewWriter(primaryConn), 2, clock.System(), log.Committed)
+	l := newLink(newTestWriter(t, primaryConn), 2, clock.System(), log.Committed)
 	for n := range shards {
 		l.filter.Carry(n)
 	}

@@ -309,7 +309,12 @@ func (r *remoteReplica) connect(ctx context.Context, replayBacklog bool) error {
 	if err != nil {
 		return err
 	}
-	l := newLink(mgr.opts.Network.NewWriter(sock), r.id.Member, mgr.opts.Clock, mgr.commitPosition)
+	w, err := mgr.opts.Network.NewWriter(sock)
+	if err != nil {
+		sock.Close()
+		return err
+	}
+	l := newLink(w, r.id.Member, mgr.opts.Clock, mgr.commitPosition)
 	mgr.mu.Lock()
 	r.link.Store(l)
 	r.selectShards()
