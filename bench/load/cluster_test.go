@@ -20,7 +20,7 @@ import (
 func liveCluster(t *testing.T) *target.Started {
 	t.Helper()
 	redistest.Program(t, "redis-server")
-	c, err := target.StartCluster(context.Background(), "target", "redis-server", 0, 100)
+	c, err := target.StartCluster(context.Background(), "target", "redis-server", 0, 100, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

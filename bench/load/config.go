@@ -39,11 +39,21 @@ const (
 	PeerTroupe     = "troupe"     // another Troupe binary
 
 	defaultPeerBinary = "redis-server"
+
+	// plainPrefix before the kind exempts a peer from Config.Encrypt.
+	plainPrefix = "plain:"
+)
+
+// Values of Config.Encrypt.
+const (
+	EncryptNone    = "none"
+	EncryptServers = "servers" // the links between servers
+	EncryptAll     = "all"     // also the links of clients
 )
 
 // parsePeer splits an element of Config.Peers into its kind and its binary.
 func parsePeer(peer string) (kind, binary string, ok bool) {
-	kind, binary, hasPath := strings.Cut(peer, "=")
+	kind, binary, hasPath := strings.Cut(strings.TrimPrefix(peer, plainPrefix), "=")
 	if !hasPath && kind != PeerTroupe {
 		binary = defaultPeerBinary
 	}
@@ -100,6 +110,8 @@ type Config struct {
 	// RTT is the time that has been added to every round trip. The caller adds it, by running this process under
 	// delay.Run. The run fails if a server responds faster.
 	RTT time.Duration
+	// Encrypt selects the links that use TLS, in the target and in every peer that does not begin with "plain:".
+	Encrypt string
 	// Launch describes how nodes are started. A PeerTroupe is started the same way, with a different program.
 	Launch target.Launch
 	// Username and Password are used to authenticate. An empty Password skips authentication, and an empty Username
@@ -179,6 +191,7 @@ type Config struct {
 func DefaultConfig() Config {
 	return Config{
 		Addrs:         []string{"127.0.0.1:6379"},
+		Encrypt:       EncryptNone,
 		Workloads:     []string{"all"},
 		Pipelines:     []int{1, 16},
 		Keys:          1_000_000,
@@ -217,6 +230,12 @@ func (c *Config) validateNetwork() error {
 		return fmt.Errorf("--rtt %v: must be between 0 and %v", c.RTT, maxRTT)
 	case c.RTT > 0 && c.TargetNodes == 0:
 		return errors.New("--rtt requires --target-cluster, because a running server's links cannot be delayed")
+	case !slices.Contains([]string{EncryptNone, EncryptServers, EncryptAll}, c.Encrypt):
+		return fmt.Errorf("--encrypt %q: expected none, servers or all", c.Encrypt)
+	case c.Encrypt != EncryptNone && c.TargetNodes == 0:
+		return errors.New("--encrypt requires --target-cluster")
+	case c.Encrypt == EncryptAll && len(c.Apps) > 0:
+		return errors.New("--app connects without TLS; use --encrypt servers instead of all")
 	}
 	return nil
 }

@@ -28,6 +28,8 @@ func TestUnsupportedCombinations(t *testing.T) {
 		"ordinary clients":                func(c *Config) { c.Workloads, c.SlotAware = []string{"hot"}, true },
 		"--rtt requires --target-cluster": func(c *Config) { c.RTT = time.Millisecond },
 		"--app requires --target-cluster": func(c *Config) { c.Apps = []string{"cat"} },
+		"--encrypt requires":              func(c *Config) { c.Encrypt = EncryptAll },
+		"expected none, servers or all":   func(c *Config) { c.Encrypt = "yes" },
 		"--rtt 1s: must be":               func(c *Config) { c.RTT = time.Second },
 	} {
 		c := tinyConfig("127.0.0.1:1")

@@ -27,7 +27,7 @@ import (
 func liveTarget(t *testing.T) *target.Server {
 	t.Helper()
 	redistest.Program(t, "redis-server")
-	p, err := target.StartPeer(context.Background(), "peer", "redis-server", 100)
+	p, err := target.StartPeer(context.Background(), "peer", "redis-server", 100, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

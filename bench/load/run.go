@@ -7,6 +7,7 @@ import (
 	"io"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/troupedb/troupe/bench/load/report"
@@ -69,6 +70,7 @@ type run struct {
 type side struct {
 	*target.Group
 	started   *target.Started // nil unless this run started the servers
+	tls       *target.TLS
 	slotAware bool
 	hashTags  bool
 	roundTrip time.Duration // measured without load
@@ -83,7 +85,12 @@ func (s *side) waitForReplicas(ctx context.Context) error {
 	return s.started.WaitForReplicas(ctx)
 }
 
-func (r *run) attach(ctx context.Context) error {
+func (r *run) attach(ctx context.Context) (err error) {
+	if r.cfg.Encrypt != EncryptNone {
+		if r.cfg.Launch.TLS, err = target.NewTLS(r.cfg.Encrypt == EncryptAll); err != nil {
+			return err
+		}
+	}
 	c := r.cfg
 	if err := r.attachTarget(ctx); err != nil {
 		return err
@@ -134,7 +141,7 @@ func (r *run) measureRoundTrips() (err error) {
 // attachTarget adds the target as the first side. It starts the target's nodes if Config.TargetNodes is set.
 func (r *run) attachTarget(ctx context.Context) (err error) {
 	c := r.cfg
-	s := &side{slotAware: c.SlotAware, hashTags: c.HashTags}
+	s := &side{tls: c.Launch.TLS, slotAware: c.SlotAware, hashTags: c.HashTags}
 	if c.TargetNodes > 0 {
 		if s.started, err = c.startNodes(ctx, "target", c.TargetNodes); err != nil {
 			return err
@@ -168,15 +175,19 @@ func (r *run) startPeer(ctx context.Context, peer string) (err error) {
 	c := r.cfg
 	kind, binary, _ := parsePeer(peer)
 	maxClients := max(c.Clients, c.IdleClients) + spareClients
-	s := &side{hashTags: c.HashTags}
+	plain := strings.HasPrefix(peer, plainPrefix)
+	if plain {
+		c.Launch.TLS = nil
+	}
+	s := &side{tls: c.Launch.TLS, hashTags: c.HashTags}
 	switch kind {
 	case PeerRedis:
-		s.started, err = target.StartPeer(ctx, peer, binary, maxClients)
+		s.started, err = target.StartPeer(ctx, peer, binary, maxClients, s.tls)
 	case PeerReplicated:
-		s.started, err = target.StartReplicatedPeer(ctx, peer, binary, c.PeerReplicas, maxClients)
+		s.started, err = target.StartReplicatedPeer(ctx, peer, binary, c.PeerReplicas, maxClients, s.tls)
 	case PeerCluster:
 		s.slotAware, s.hashTags = true, true
-		s.started, err = target.StartCluster(ctx, peer, binary, c.PeerReplicas, maxClients)
+		s.started, err = target.StartCluster(ctx, peer, binary, c.PeerReplicas, maxClients, s.tls)
 	case PeerTroupe:
 		s.slotAware, c.Launch.Program = c.SlotAware, binary
 		s.started, err = c.startNodes(ctx, peer, len(r.sides[0].Servers))
@@ -191,6 +202,9 @@ func (r *run) startPeer(ctx context.Context, peer string) (err error) {
 		name += " " + kind
 	case PeerTroupe:
 		name = filepath.Base(binary)
+	}
+	if plain {
+		name = plainPrefix + name
 	}
 	s.Name = r.uniqueName(name)
 	r.sides = append(r.sides, s)
@@ -225,7 +239,7 @@ func requireEmpty(t *target.Group, flush bool) error {
 
 func describe(s *side) report.Server {
 	server := report.Server{
-		Name: s.Name, Addr: s.Addr(), Version: s.Version(),
+		Name: s.Name, Addr: s.Addr(), Version: s.Version(), TLS: s.tls.Links(),
 		PIDs: s.PIDs(), CPUSource: s.Source(), SlotAware: s.slotAware, RoundTripMicros: micros(s.roundTrip),
 	}
 	if s.started != nil {
@@ -252,7 +266,7 @@ func (r *run) detach() error {
 			errs = append(errs, s.started.Stop())
 		}
 	}
-	return errors.Join(errs...)
+	return errors.Join(append(errs, r.cfg.Launch.TLS.Close())...)
 }
 
 func (r *run) runAll(ctx context.Context) error {

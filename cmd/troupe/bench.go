@@ -188,11 +188,15 @@ func serverFlags(f *pflag.FlagSet, cfg *load.Config) {
 	f.DurationVar(&cfg.RTT, "rtt", cfg.RTT,
 		"add this round-trip `time`, such as 500us, to every link of the temporary cluster and the peers\n"+
 			"they run in a private network namespace, which needs Linux, root and iproute2")
+	f.StringVar(&cfg.Encrypt, "encrypt", cfg.Encrypt,
+		"`links` of the temporary cluster and the peers that use TLS: none, servers (only between them) or all\n"+
+			"the prefix plain: exempts a peer, as in --peer plain:troupe=PATH")
 	f.IntVar(&cfg.TargetPID, "target-pid", cfg.TargetPID,
 		"process `id` of the server; by default it is taken from INFO")
 	f.BoolVar(&cfg.Flush, "flush", cfg.Flush, "delete all data on the server before each workload")
 	f.BoolVar(&cfg.KeepKeys, "keep", cfg.KeepKeys, "do not delete the benchmark's keys at the end")
-	setSection(f, "Target", "addrs", "target-cluster", "persist", "gateways", "rtt", "target-pid", "flush", "keep")
+	setSection(f, "Target", "addrs", "target-cluster", "persist", "gateways", "rtt", "encrypt", "target-pid",
+		"flush", "keep")
 }
 
 func peerFlags(f *pflag.FlagSet, cfg *load.Config) {

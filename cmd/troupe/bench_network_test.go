@@ -42,3 +42,16 @@ func TestBenchFailsIfDelayIsUnavailable(t *testing.T) {
 		t.Errorf("error %v, output: %s", err, out)
 	}
 }
+
+// Every kind of peer must form its cluster and replicate with TLS, and slot-aware clients must find the right ports.
+func TestBenchEncrypt(t *testing.T) {
+	slowtest.Nightly(t)
+	redistest.Program(t, "redis-server")
+	for links, want := range map[string]string{"servers": "TLS between servers", "all": "TLS on all links"} {
+		out, err := runTinyBench(t, "--target-cluster 2 --workloads GET,SET --slot-aware --encrypt "+links+
+			" --peer replicated,cluster,plain:redis")
+		if err != nil || strings.Count(out, want) != 3 || strings.Contains(out, "unreachable") {
+			t.Errorf("--encrypt %s: error %v, output: %s", links, err, out)
+		}
+	}
+}

@@ -51,6 +51,9 @@ func (d Builtin) open(
 	if newLoop == nil {
 		newLoop = platformLoop
 	}
+	if r.endpoint(0).TLS != nil { // The epoll loop reads the sockets directly.
+		newLoop = newGoroutineLoop
+	}
 	s := &session{job: job}
 	threads := min(job.Threads, job.Clients)
 	for l := range threads {

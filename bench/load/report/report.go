@@ -50,6 +50,7 @@ type Server struct {
 	CPUSource string `json:"cpu_source"`     // kernel, info or none
 	SlotAware bool   `json:"slot_aware,omitempty"`
 	Replicas  int    `json:"replicas,omitempty"` // per primary; known only for a cluster that the run started
+	TLS       string `json:"tls,omitempty"`      // "between servers" or "on all links"
 	// RoundTripMicros is the median latency of PING without load.
 	RoundTripMicros float64 `json:"round_trip_us,omitempty"`
 }

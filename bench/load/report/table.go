@@ -94,6 +94,9 @@ func (s Server) line() string {
 	if s.SlotAware {
 		line += ", slot-aware clients"
 	}
+	if s.TLS != "" {
+		line += ", TLS " + s.TLS
+	}
 	if s.RoundTripMicros > 0 {
 		line += ", round trip " + formatSignificant(s.RoundTripMicros/1000) + " ms"
 	}

@@ -2,6 +2,7 @@ package target
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
@@ -20,15 +21,20 @@ const (
 
 // Endpoint holds the address of a server and the credentials for it.
 type Endpoint struct {
-	Addr     string // host:port
-	Username string // "" means the default user
-	Password string // "" skips authentication
+	Addr     string      // host:port
+	Username string      // "" means the default user
+	Password string      // "" skips authentication
+	TLS      *tls.Config // nil connects without TLS
 }
 
 // Dial connects and authenticates. Its errors include advice for the user.
 func (e Endpoint) Dial(ctx context.Context) (net.Conn, error) {
 	d := net.Dialer{Timeout: dialTimeout}
-	c, err := d.DialContext(ctx, "tcp", e.Addr)
+	dial := d.DialContext
+	if e.TLS != nil {
+		dial = (&tls.Dialer{NetDialer: &d, Config: e.TLS}).DialContext
+	}
+	c, err := dial(ctx, "tcp", e.Addr)
 	if err != nil {
 		return nil, fmt.Errorf("cannot connect to %s; start a server there, or select another with --host and --port "+
 			"or with --addrs (%w)", e.Addr, err)

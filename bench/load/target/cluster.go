@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"strconv"
 	"strings"
 	"time"
@@ -23,13 +22,13 @@ const (
 // StartCluster starts a Redis Cluster of three primaries without persistence, on free loopback ports, and gives each
 // primary the given number of replicas. It returns once every node reports that the cluster is ready and every replica
 // is in sync. Only the primaries receive load, but all processes are measured.
-func StartCluster(ctx context.Context, name, binary string, replicas, maxClients int) (*Started, error) {
+func StartCluster(ctx context.Context, name, binary string, replicas, maxClients int, t *TLS) (*Started, error) {
 	path, err := findRedis(binary)
 	if err != nil {
 		return nil, err
 	}
 	s := &Started{Replicas: replicas}
-	if err := s.startRedis(path, clusterPrimaries*(1+replicas), maxClients, true); err != nil {
+	if err := s.startRedis(path, clusterPrimaries*(1+replicas), maxClients, true, t); err != nil {
 		return nil, err
 	}
 	if err := s.formCluster(ctx, name); err != nil {
@@ -54,11 +53,7 @@ func (s *Started) formCluster(ctx context.Context, name string) error {
 			commands = [][]string{add, {"CLUSTER", "SET-CONFIG-EPOCH", strconv.Itoa(i + 1)}}
 		}
 		for _, other := range s.programs[:i] { // introducing every pair is much faster than waiting for gossip
-			host, port, err := net.SplitHostPort(other.addr)
-			if err != nil {
-				return fmt.Errorf("address %q: %w", other.addr, err)
-			}
-			commands = append(commands, []string{"CLUSTER", "MEET", host, port, other.busPort})
+			commands = append(commands, []string{"CLUSTER", "MEET", "127.0.0.1", other.replicationPort, other.busPort})
 		}
 		if err := p.runCommands(ctx, commands); err != nil {
 			return err
@@ -81,14 +76,14 @@ func (s *Started) formCluster(ctx context.Context, name string) error {
 
 // replicate makes p a replica of primary. The two nodes must already have met.
 func (p *program) replicate(ctx context.Context, primary *program) error {
-	c, err := Endpoint{Addr: primary.addr}.control(ctx)
+	c, err := primary.control(ctx)
 	if err != nil {
 		return err
 	}
 	defer c.conn.Close()
 	id, err := c.do("CLUSTER", "MYID")
 	if err != nil {
-		return fmt.Errorf("CLUSTER MYID at %s: %w", primary.addr, err)
+		return fmt.Errorf("CLUSTER MYID at %s: %w", primary.Addr, err)
 	}
 	return p.runCommands(ctx, [][]string{{"CLUSTER", "REPLICATE", id}})
 }
@@ -131,7 +126,7 @@ func (s *Started) WaitForReplicas(ctx context.Context) error {
 func (s *Started) waitForAgreement(ctx context.Context, primaries int, limit time.Duration) error {
 	for _, p := range s.programs {
 		err := p.await(ctx, limit, func(ctx context.Context) error {
-			c, addr, err := Endpoint{Addr: p.addr}.dialClusterMode(ctx)
+			c, addr, err := p.dialClusterMode(ctx)
 			if err != nil {
 				return err
 			}
@@ -141,11 +136,11 @@ func (s *Started) waitForAgreement(ctx context.Context, primaries int, limit tim
 				return err
 			}
 			if len(m.Nodes) != primaries {
-				return fmt.Errorf("%s reports %d primaries, expected %d", p.addr, len(m.Nodes), primaries)
+				return fmt.Errorf("%s reports %d primaries, expected %d", p.Addr, len(m.Nodes), primaries)
 			}
 			info, err := c.do("CLUSTER", "INFO")
 			if err == nil && !strings.Contains(info, "cluster_state:ok") {
-				err = fmt.Errorf("%s does not report cluster_state:ok", p.addr)
+				err = fmt.Errorf("%s does not report cluster_state:ok", p.Addr)
 			}
 			return err
 		})

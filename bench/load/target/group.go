@@ -46,7 +46,8 @@ func AttachGroup(ctx context.Context, name string, endpoints []Endpoint, pid int
 		return g, nil // the caller has chosen the process to measure
 	}
 	for _, addr := range others {
-		e := Endpoint{Addr: addr, Username: endpoints[0].Username, Password: endpoints[0].Password}
+		e := endpoints[0] // for the credentials
+		e.Addr = addr
 		if g.contains(addr) {
 			continue
 		}

@@ -196,7 +196,7 @@ func TestClusterLifecycle(t *testing.T) {
 	slowtest.Skip(t)
 	redistest.Program(t, "redis-server")
 	ctx := context.Background()
-	c, err := StartCluster(ctx, "cluster", "redis-server", 1, 50)
+	c, err := StartCluster(ctx, "cluster", "redis-server", 1, 50, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -240,9 +240,9 @@ func TestClusterLifecycle(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, p := range c.programs {
-		if conn, err := net.Dial("tcp", p.addr); err == nil {
+		if conn, err := net.Dial("tcp", p.Addr); err == nil {
 			conn.Close()
-			t.Errorf("%s still accepts connections", p.addr)
+			t.Errorf("%s still accepts connections", p.Addr)
 		}
 		if _, err := os.Stat(p.dir); err == nil {
 			t.Errorf("%s was not removed", p.dir)

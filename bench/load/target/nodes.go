@@ -18,6 +18,8 @@ type Launch struct {
 	// the node's own values, {join} to the comma-separated gossip addresses to contact, and {nodes} to the number of
 	// nodes that form the cluster, or to 0 for a node that joins later.
 	Args []string
+	// TLS, if not nil, adds Troupe's flags for TLS to Args.
+	TLS *TLS `json:"-"`
 }
 
 // nodeStartTimeout is the time allowed, per node, for the nodes to find each other and distribute the shards.
@@ -92,7 +94,7 @@ func (s *Started) waitForStableSlots(ctx context.Context, limit time.Duration) e
 	var since time.Time
 	return s.programs[0].await(ctx, limit, func(ctx context.Context) error {
 		for _, p := range s.programs {
-			m, err := Endpoint{Addr: p.addr}.Slots(ctx)
+			m, err := p.Slots(ctx)
 			if err != nil {
 				return err
 			}
@@ -141,5 +143,6 @@ func (l Launch) start(own nodePorts, seeds []nodePorts, expect int) (*program, e
 	for _, a := range l.Args {
 		args = append(args, replacer.Replace(a))
 	}
-	return start("node", loopback(own.client), dir, l.Program, args...)
+	args = append(args, l.TLS.troupeArgs(own.client)...)
+	return start("node", l.TLS.endpoint(own.client), dir, l.Program, args...)
 }

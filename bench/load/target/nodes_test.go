@@ -125,7 +125,7 @@ func TestStartNodesLifecycle(t *testing.T) {
 	}
 	join := ""
 	for i, p := range s.programs {
-		_, port, err := net.SplitHostPort(p.addr)
+		_, port, err := net.SplitHostPort(p.Addr)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -148,9 +148,9 @@ func TestStartNodesLifecycle(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, p := range s.programs {
-		if c, err := net.Dial("tcp", p.addr); err == nil {
+		if c, err := net.Dial("tcp", p.Addr); err == nil {
 			c.Close()
-			t.Errorf("%s still accepts connections", p.addr)
+			t.Errorf("%s still accepts connections", p.Addr)
 		}
 	}
 }

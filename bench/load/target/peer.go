@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"os/exec"
 	"strconv"
 )
@@ -33,7 +32,7 @@ func (s *Started) attach(ctx context.Context, name string) error {
 		if err := p.waitForPing(ctx); err != nil {
 			return err
 		}
-		endpoints = append(endpoints, Endpoint{Addr: p.addr})
+		endpoints = append(endpoints, p.Endpoint)
 	}
 	var err error
 	s.Group, err = AttachGroup(ctx, name, endpoints, 0)
@@ -42,13 +41,13 @@ func (s *Started) attach(ctx context.Context, name string) error {
 
 // StartPeer starts binary, which must accept the options of redis-server, and attaches to it. The server runs without
 // persistence, on a free loopback port and in its own temporary directory.
-func StartPeer(ctx context.Context, name, binary string, maxClients int) (*Started, error) {
+func StartPeer(ctx context.Context, name, binary string, maxClients int, t *TLS) (*Started, error) {
 	path, err := findRedis(binary)
 	if err != nil {
 		return nil, err
 	}
 	s := &Started{}
-	if err := s.startRedis(path, 1, maxClients, false); err != nil {
+	if err := s.startRedis(path, 1, maxClients, false, t); err != nil {
 		return nil, err
 	}
 	if err := s.attach(ctx, name); err != nil {
@@ -59,13 +58,13 @@ func StartPeer(ctx context.Context, name, binary string, maxClients int) (*Start
 
 // StartReplicatedPeer is like StartPeer, but also starts the given number of replicas and waits until they are in sync.
 // Only the primary receives load, but all processes are measured.
-func StartReplicatedPeer(ctx context.Context, name, binary string, replicas, maxClients int) (*Started, error) {
+func StartReplicatedPeer(ctx context.Context, name, binary string, replicas, maxClients int, t *TLS) (*Started, error) {
 	path, err := findRedis(binary)
 	if err != nil {
 		return nil, err
 	}
 	s := &Started{Replicas: replicas}
-	if err := s.startRedis(path, 1+replicas, maxClients, false); err != nil {
+	if err := s.startRedis(path, 1+replicas, maxClients, false, t); err != nil {
 		return nil, err
 	}
 	if err := s.followFirst(ctx, name); err != nil {
@@ -76,10 +75,6 @@ func StartReplicatedPeer(ctx context.Context, name, binary string, replicas, max
 
 // followFirst makes all other processes replicas of the first, and attaches to them.
 func (s *Started) followFirst(ctx context.Context, name string) error {
-	host, port, err := net.SplitHostPort(s.programs[0].addr)
-	if err != nil {
-		return err
-	}
 	command := []string{"CONFIG", "SET", "repl-diskless-sync-delay", "0"}
 	for _, p := range s.programs {
 		if err := p.waitForPing(ctx); err != nil {
@@ -88,7 +83,7 @@ func (s *Started) followFirst(ctx context.Context, name string) error {
 		if err := p.runCommands(ctx, [][]string{command}); err != nil {
 			return err
 		}
-		command = []string{"REPLICAOF", host, port}
+		command = []string{"REPLICAOF", "127.0.0.1", s.programs[0].replicationPort}
 	}
 	if err := s.attach(ctx, name); err != nil {
 		return err
@@ -107,13 +102,13 @@ func findRedis(binary string) (string, error) {
 }
 
 // startRedis starts n Redis servers. Cluster nodes also get a cluster bus port.
-func (s *Started) startRedis(path string, n, maxClients int, cluster bool) error {
-	ports, err := freePorts(2 * n)
+func (s *Started) startRedis(path string, n, maxClients int, cluster bool, t *TLS) error {
+	ports, err := freePorts(3 * n)
 	if err != nil {
 		return err
 	}
 	for i := range n {
-		port, bus := ports[2*i], ports[2*i+1]
+		port, bus, spare := ports[3*i], ports[3*i+1], ports[3*i+2]
 		dir, err := makeTempDir()
 		if err != nil {
 			return errors.Join(err, stopAll(s.programs))
@@ -123,11 +118,12 @@ func (s *Started) startRedis(path string, n, maxClients int, cluster bool) error
 		if cluster {
 			args = append(args, "--cluster-enabled", "yes", "--cluster-port", bus, "--repl-diskless-sync-delay", "0")
 		}
-		p, err := start("peer", loopback(port), dir, path, args...)
+		tlsArgs, replicationPort := t.redisArgs(port, spare)
+		p, err := start("peer", t.endpoint(port), dir, path, append(args, tlsArgs...)...)
 		if err != nil {
 			return errors.Join(err, stopAll(s.programs))
 		}
-		p.busPort = bus
+		p.replicationPort, p.busPort = replicationPort, bus
 		s.programs = append(s.programs, p)
 	}
 	return nil

@@ -30,13 +30,15 @@ const (
 
 // program is a child server process with its own temporary directory.
 type program struct {
-	kind    string // "node" or "peer", for error messages
-	addr    string // client address
-	busPort string // Redis Cluster bus port
-	cmd     *exec.Cmd
-	dir     string
-	output  bytes.Buffer
-	exited  chan struct{} // closed when the process has exited and output is complete
+	Endpoint // for clients
+
+	kind            string // "node" or "peer", for error messages
+	replicationPort string // the port that Redis replicas connect to
+	busPort         string // Redis Cluster bus port
+	cmd             *exec.Cmd
+	dir             string
+	output          bytes.Buffer
+	exited          chan struct{} // closed when the process has exited and output is complete
 }
 
 // makeTempDir creates a temporary directory for a program.
@@ -48,9 +50,9 @@ func makeTempDir() (string, error) {
 	return dir, nil
 }
 
-// start starts a server that will listen on addr. The returned program owns dir and removes it when stopped.
-func start(kind, addr, dir, path string, args ...string) (*program, error) {
-	p := &program{kind: kind, addr: addr, dir: dir, exited: make(chan struct{})}
+// start starts a server that will listen at e. The returned program owns dir and removes it when stopped.
+func start(kind string, e Endpoint, dir, path string, args ...string) (*program, error) {
+	p := &program{Endpoint: e, kind: kind, dir: dir, exited: make(chan struct{})}
 	p.cmd = exec.Command(path, args...)
 	p.cmd.Env = environment()
 	p.cmd.Stdout, p.cmd.Stderr = &p.output, &p.output
@@ -107,7 +109,7 @@ func (p *program) await(ctx context.Context, limit time.Duration, ready func(con
 // waitForPing waits until the process responds to PING.
 func (p *program) waitForPing(ctx context.Context) error {
 	return p.await(ctx, programStartTimeout, func(ctx context.Context) error {
-		c, err := Endpoint{Addr: p.addr}.control(ctx)
+		c, err := p.control(ctx)
 		if err != nil {
 			return err
 		}
@@ -119,14 +121,14 @@ func (p *program) waitForPing(ctx context.Context) error {
 
 // runCommands sends the commands in order, and fails at the first error.
 func (p *program) runCommands(ctx context.Context, commands [][]string) error {
-	c, err := Endpoint{Addr: p.addr}.control(ctx)
+	c, err := p.control(ctx)
 	if err != nil {
 		return err
 	}
 	defer c.conn.Close()
 	for _, args := range commands {
 		if _, err := c.do(args...); err != nil {
-			return fmt.Errorf("%s on the %s %s: %w", strings.Join(args[:2], " "), p.kind, p.addr, err)
+			return fmt.Errorf("%s on the %s %s: %w", strings.Join(args[:2], " "), p.kind, p.Addr, err)
 		}
 	}
 	return nil
@@ -151,7 +153,7 @@ func (p *program) stop() error {
 // kill ends the process with SIGKILL and removes its directory.
 func (p *program) kill() error {
 	if err := p.cmd.Process.Kill(); err != nil && !errors.Is(err, os.ErrProcessDone) {
-		return fmt.Errorf("killing the %s at %s (pid %d): %w", p.kind, p.addr, p.cmd.Process.Pid, err)
+		return fmt.Errorf("killing the %s at %s (pid %d): %w", p.kind, p.Addr, p.cmd.Process.Pid, err)
 	}
 	<-p.exited
 	return os.RemoveAll(p.dir)

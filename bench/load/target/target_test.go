@@ -42,7 +42,7 @@ func attach(t *testing.T, addr string, pid int) *Server {
 
 func TestPeerLifecycle(t *testing.T) {
 	redistest.Program(t, "redis-server")
-	p, err := StartPeer(context.Background(), "peer", "redis-server", 50)
+	p, err := StartPeer(context.Background(), "peer", "redis-server", 50, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -84,11 +84,11 @@ func TestPeerThatExitsEarlyShowsItsOutput(t *testing.T) {
 	if err := os.WriteFile(path, []byte("#!/bin/sh\necho bad luck\nexit 1\n"), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := StartPeer(context.Background(), "peer", path, 1); err == nil ||
+	if _, err := StartPeer(context.Background(), "peer", path, 1, nil); err == nil ||
 		!strings.Contains(err.Error(), "bad luck") {
 		t.Fatalf("got error %v, want one that includes the program's output", err)
 	}
-	_, err := StartPeer(context.Background(), "peer", "no-such-redis-server", 1)
+	_, err := StartPeer(context.Background(), "peer", "no-such-redis-server", 1, nil)
 	if err == nil || !strings.Contains(err.Error(), "apt-get install redis-server") {
 		t.Fatalf("got error %v, want one that contains \"apt-get install redis-server\"", err)
 	}

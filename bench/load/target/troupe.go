@@ -96,14 +96,14 @@ func (c *TroupeCluster) Close() error {
 }
 
 func (c *TroupeCluster) index(addr string) int {
-	return slices.IndexFunc(c.programs, func(p *program) bool { return p.addr == addr })
+	return slices.IndexFunc(c.programs, func(p *program) bool { return p.Addr == addr })
 }
 
 // Endpoints returns the client endpoints of the nodes that have not been killed, in the order in which they started.
 func (c *TroupeCluster) Endpoints() []Endpoint {
 	endpoints := make([]Endpoint, len(c.programs))
 	for i, p := range c.programs {
-		endpoints[i].Addr = p.addr
+		endpoints[i] = p.Endpoint
 	}
 	return endpoints
 }
@@ -120,7 +120,7 @@ func (c *TroupeCluster) Exited() error {
 		select {
 		case <-p.exited:
 			output := bytes.TrimSpace(p.output.Bytes())
-			return fmt.Errorf("the node at %s ended unexpectedly (%s: %v): %s", p.addr, p.cmd.Path, p.cmd.ProcessState,
+			return fmt.Errorf("the node at %s ended unexpectedly (%s: %v): %s", p.Addr, p.cmd.Path, p.cmd.ProcessState,
 				output[max(0, len(output)-maxQuotedOutput):])
 		default:
 		}
@@ -133,9 +133,9 @@ func (c *TroupeCluster) Exited() error {
 // has changed.
 func (c *TroupeCluster) Status(ctx context.Context) (*control.ClusterStatus, error) {
 	if c.index(c.leader) < 0 {
-		c.leader = c.programs[0].addr
+		c.leader = c.programs[0].Addr
 	}
-	conn, err := Endpoint{Addr: c.leader}.control(ctx)
+	conn, err := c.programs[c.index(c.leader)].control(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("the node at %s does not accept connections", c.leader)
 	}
