@@ -13,7 +13,7 @@ import (
 func testsAndScenarios(t *testing.T) map[string]bool {
 	names := map[string]bool{}
 	for _, s := range sources(t) {
-		if !s.isTest() && s.path != "bench/sim/scenarios.go" {
+		if !s.isTest() && s.dir() != "bench/sim" {
 			continue
 		}
 		for node := range ast.Preorder(s.file) {
@@ -21,6 +21,10 @@ func testsAndScenarios(t *testing.T) map[string]bool {
 			case *ast.FuncDecl:
 				if n.Recv == nil && strings.HasPrefix(n.Name.Name, "Test") {
 					names[n.Name.Name] = true
+				}
+			case *ast.CallExpr: // directed builds a scenario from its name.
+				if f, ok := n.Fun.(*ast.Ident); ok && f.Name == "directed" && !s.isTest() {
+					names[strings.Trim(n.Args[0].(*ast.BasicLit).Value, `"`)] = true
 				}
 			case *ast.KeyValueExpr:
 				key, isField := n.Key.(*ast.Ident)

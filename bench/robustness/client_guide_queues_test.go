@@ -91,7 +91,7 @@ func TestClientGuideQueues(t *testing.T) {
 		},
 		{
 			guideLibrary{"Sidekiq", "sidekiq.rb", []string{"sidekiq", "--version"}},
-			[][]string{{"queue:default", "queue:critical"}}, true,
+			[][]string{{"queue:default", "queue:critical", "queues"}}, true,
 		},
 		{
 			guideLibrary{"Celery", "celery.py", []string{"python3", "-c", "import celery, redis"}},

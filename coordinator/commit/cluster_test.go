@@ -12,6 +12,8 @@ import (
 
 // testCluster plays the caller of an Attempt and its Env, and stands in for the nodes.
 type testCluster struct {
+	localHome bool // see Config.LocalHome
+
 	attempt Attempt
 	topo    *topology.Topology
 	millis  int64
@@ -110,7 +112,7 @@ func (c *testCluster) proceed() {
 func (c *testCluster) start(timeouts int) {
 	c.number++
 	c.rounds, c.last = map[topology.MemberNumber]sentRound{}, Wait
-	c.attempt.Start(Config{Env: c, Saga: 1, Number: c.number, Timeouts: timeouts})
+	c.attempt.Start(Config{Env: c, Saga: 1, Number: c.number, Timeouts: timeouts, LocalHome: c.localHome})
 }
 
 func (c *testCluster) enlist(steps []int) {

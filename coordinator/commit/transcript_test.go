@@ -20,7 +20,7 @@ var rewrite = flag.Bool("rewrite", false, "regenerate the expected output in the
 // node 1, which has shard 0. Node 2 has shards 1 and 3, and node 3 has shard 2. Transactions are written as
 // home.epoch.seq, and shards in the output as shard@epoch. These commands play the caller:
 //
-//	start                      starts the first attempt of a new saga
+//	start [local-home]         starts the first attempt of a new saga
 //	retry                      starts the saga's next attempt
 //	run SHARDS                 runs a round with one step for each element of the list
 //	prepare [SHARDS] [writes]  starts the final round, with the given steps
@@ -122,7 +122,7 @@ func lookUp[T comparable](names map[T]string, word string) T {
 }
 
 var commands = map[string]func(c *testCluster, a args){
-	"start":   func(c *testCluster, _ args) { c.start(0) },
+	"start":   func(c *testCluster, a args) { c.localHome = a.has("local-home"); c.start(0) },
 	"retry":   func(c *testCluster, _ args) { c.start(c.attempt.Timeouts()) },
 	"run":     func(c *testCluster, a args) { c.enlist(a.shards()); c.attempt.Run() },
 	"prepare": func(c *testCluster, a args) { c.enlist(a.shards()); c.attempt.Prepare(a.has("writes")) },

@@ -122,8 +122,10 @@ func TestNoCallCommitsAfterUnknown(t *testing.T) {
 			if got := c.read(); !strings.HasPrefix(got, "-UNKNOWN") {
 				t.Fatalf("got %q", got)
 			}
+			if tc.nodes[1].Server.PeerNet.RetainedCalls() > 0 {
+				t.Error("the fence has not waited for the call")
+			}
 			unlock()
-			tc.await("the call to end", func() bool { return tc.nodes[1].Server.PeerNet.RetainedCalls() == 0 })
 			c.expect("MGET "+key+" "+locked, "*[nil nil]")
 		})
 	}
@@ -208,4 +210,34 @@ func TestOwnersPublishInOrder(t *testing.T) {
 		}
 		tc.expectNoRemoteRounds(0)
 	})
+}
+
+func TestSagasPublishInCommitOrder(t *testing.T) {
+	tc := newTestCluster(t, 2, false)
+	subscriber := tc.dial(0)
+	subscriber.do("SUBSCRIBE", "news")
+	// Every tenth call takes too long for an event loop, so the others queue behind its locks.
+	const script = `local n = redis.call('INCR', KEYS[1])
+		if n % 10 == 0 then for i = 1, 1100000 do end end
+		redis.call('PUBLISH', 'news', n)`
+	const clients, calls = 8, 25
+	for i := range clients {
+		tc.dial(i % 2).send(bytes.Repeat(encodeCommand("EVAL", script, "1", keyInShard(1, 1)), calls))
+	}
+	for i := range clients * calls {
+		if got, want := subscriber.read(), fmt.Sprintf("*[$message $news $%d]", i+1); got != want {
+			t.Fatalf("got %q, want %q", got, want)
+		}
+	}
+}
+
+func TestScriptOnOwnerIsKilledThroughThirdNode(t *testing.T) {
+	tc := newTestCluster(t, 3, false)
+	c, admin := tc.dial(0), tc.dial(2)
+	c.send(encodeCommand("EVAL", "redis.call('GET', KEYS[1]) while true do end", "1", keyInShard(1, 1)))
+	tc.await("SCRIPT KILL to find the script", func() bool { return admin.do("SCRIPT", "KILL") == "+OK" })
+	if got := c.read(); !strings.Contains(got, "Script killed by user") {
+		t.Errorf("got %q", got)
+	}
+	tc.expectNoRemoteRounds(0)
 }

@@ -1,6 +1,7 @@
 package wire_test
 
 import (
+	"bytes"
 	"errors"
 	"reflect"
 	"testing"
@@ -47,4 +48,28 @@ func TestTransactionsRoundTrip(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestBlockedRoundTrip(t *testing.T) {
+	table, err := command.NewTable([]*command.Spec{
+		{Name: "blpop", Number: 11, Group: command.GroupList, Arity: -3, Route: command.RouteSaga},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	args := bytes.Fields([]byte("blpop a b 5"))
+	want := &wire.Blocked{
+		Request: wire.Request{Cmd: table.Find("blpop"), Proto: 3, Epoch: 1, Args: args, Waiter: 9},
+		Keys:    args[1:3], Positions: []uint64{1 << 56, 2}, Epoch: 3, FailsIfDeleted: true,
+		Waited: 100, Timeout: 5000, RetryAfter: 7, TimedOut: []byte("_\r\n"),
+	}
+	encoded := wire.AppendBlocked(nil, want)
+	if got, err := wire.ParseBlocked(encoded, table); err != nil || !reflect.DeepEqual(got, want) {
+		t.Errorf("got %+v, %v", got, err)
+	}
+	for n := range encoded {
+		if _, err := wire.ParseBlocked(encoded[:n], table); !errors.Is(err, wire.ErrMalformed) {
+			t.Errorf("the first %d bytes: %v", n, err)
+		}
+	}
 }
