@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"log/slog"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -31,8 +32,8 @@ func TestTop(t *testing.T) {
 			_, err = c.Do(time.Second, "GET", "busy")
 		}
 	}()
-	// Commands appear only at the second refresh, because a rate needs two samples.
-	out := &triggerWriter{text: "GET ", onMatch: cancel}
+	// A command's rate and the hot keys both take a while to appear, and not always at the same refresh.
+	out := &triggerWriter{texts: []string{"GET ", "busy"}, onMatch: cancel}
 	cmd := rootCommand()
 	cmd.SetOut(out)
 	cmd.SetArgs([]string{"top", "--port", strconv.Itoa(node.Addr().Port)})
@@ -46,16 +47,16 @@ func TestTop(t *testing.T) {
 	}
 }
 
-// triggerWriter calls onMatch once its output contains text.
+// triggerWriter calls onMatch once its output contains all texts.
 type triggerWriter struct {
 	syncBuffer
-	text    string
+	texts   []string
 	onMatch func()
 }
 
 func (w *triggerWriter) Write(p []byte) (int, error) {
 	n, err := w.syncBuffer.Write(p)
-	if strings.Contains(w.String(), w.text) {
+	if !slices.ContainsFunc(w.texts, func(text string) bool { return !strings.Contains(w.String(), text) }) {
 		w.onMatch()
 	}
 	return n, err
