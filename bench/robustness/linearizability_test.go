@@ -61,7 +61,9 @@ func TestLinearizable(t *testing.T) {
 				t.Fatal(err)
 			}
 			checkHistories(t, s.Addr, shards, first, *histories)
-			if infoField(t, s.Addr, "troupe_sagas_coordinated") == "0" {
+			sagas := infoField(t, s.Addr, "troupe_sagas_coordinated")
+			t.Logf("%s sagas, %s parked calls", sagas, infoField(t, s.Addr, "troupe_calls_parked"))
+			if sagas == "0" {
 				t.Error("no saga took the message-based path")
 			}
 		})
@@ -178,6 +180,10 @@ func recordHistory(t *testing.T, addr string, shards int, seed uint64, f fault) 
 	for _, c := range clients {
 		wg.Go(c.run)
 	}
+	if f == nil && seed%2 == 0 {
+		wg.Go(func() { lockRepeatedly(t, addr, keys[:len(keys)/2+1]) })
+		wg.Go(func() { lockRepeatedly(t, addr, keys[len(keys)/2:]) })
+	}
 	wg.Wait()
 	var all []porcupine.Operation
 	for _, c := range clients {
@@ -190,6 +196,18 @@ func recordHistory(t *testing.T, addr string, shards int, seed uint64, f fault) 
 		t.Fatal(err)
 	}
 	return all
+}
+
+// lockRepeatedly runs scripts that change nothing, but hold locks on the keys because they are too slow to run inline.
+// Other calls are then parked, and some become sagas, which is otherwise rare on a single node.
+func lockRepeatedly(t *testing.T, addr string, keys []string) {
+	c := redis.NewClient(&redis.Options{Addr: addr, ReadTimeout: waitTimeout})
+	defer c.Close()
+	for range 5 {
+		if err := c.Eval(t.Context(), "for i = 1, 1100000 do end return 0", keys).Err(); err != nil {
+			t.Error(err)
+		}
+	}
 }
 
 // A historyClient records each operation that it sends, with its timing and its reply.
