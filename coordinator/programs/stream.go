@@ -11,7 +11,10 @@ import (
 
 // streamCommands are the stream commands that take several keys or none.
 var streamCommands = []saga.Command{
-	{Spec: &xreadSpec, Run: xread, SharesLocks: xreadIsNonBlocking, MayBlock: streamReadMayBlock},
+	{
+		Spec: &xreadSpec, Run: xread, SharesLocks: xreadIsNonBlocking, MayBlock: streamReadMayBlock,
+		KeepsTurn: xreadUsesLastID,
+	},
 	{Spec: &xreadgroupSpec, Run: xreadgroup, MayBlock: streamReadMayBlock},
 	{Spec: &stream.XgroupHelpSpec, Run: xgroupHelp},
 	{Spec: &stream.XinfoHelpSpec, Run: xinfoHelp},
@@ -77,6 +80,11 @@ var xreadgroupSpec = command.Spec{
 // named "block" for the option, which is harmless.
 func streamReadMayBlock(args [][]byte) bool {
 	return slices.ContainsFunc(args[1:], func(arg []byte) bool { return engine.IsKeyword(arg, "BLOCK") })
+}
+
+// xreadUsesLastID reports whether an XREAD would miss the entries of the commands that overtake it.
+func xreadUsesLastID(args [][]byte) bool {
+	return slices.ContainsFunc(args, func(arg []byte) bool { return string(arg) == lastIDArg })
 }
 
 func xreadIsNonBlocking(args [][]byte) bool { return !streamReadMayBlock(args) }

@@ -137,6 +137,9 @@ func (t *Tx) runScript(request script.Request) {
 	} else {
 		caller.running = t.env.ScriptTracker.begin(t.Call.Client.ID, t.wallTime(), functionCall(req.Function, t.Args))
 		defer t.env.endScript(caller.running)
+		if d := t.Call.Delegation; d != nil {
+			t.env.ScriptTracker.killIfAbandoned(caller.running, d)
+		}
 		req.Kill = &caller.running.kill
 	}
 	db, from := t.DB, len(t.Out.Buf)

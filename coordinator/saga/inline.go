@@ -115,7 +115,9 @@ func (r *Runner) attempt(call *Call) (done bool) {
 	writes := mayWrite(call)
 	r.time = callTime{}
 	if !r.begin(writes) {
-		call.Obstacle = &Obstacle{Kind: BusyShard, Shard: r.txn.BusyShard()}
+		if !r.keepsTurn(call) {
+			call.Obstacle = &Obstacle{Kind: BusyShard, Shard: r.txn.BusyShard()}
+		}
 		return false
 	}
 	defer r.txn.End()

@@ -39,13 +39,19 @@ func (r *Runner) meetsLock(call *Call, shard, db int, name []byte) bool {
 		return false
 	}
 	self := r.env.Incarnation()
-	if !r.txn.AwaitedBy(shard, db, name, func(id engine.SagaID) bool { return IncarnationOf(id) != self }) {
+	isRemote := func(id engine.SagaID) bool { return IncarnationOf(id) != self }
+	if !r.keepsTurn(call) && !r.txn.AwaitedBy(shard, db, name, isRemote) {
 		call.Obstacle = &Obstacle{
 			Kind: LockedKey, Shard: shard, DB: db, Key: slices.Clone(name),
 			BehindRemoteWaiter: call.Block != nil && r.txn.HasRemoteWaiter(shard, db, name),
 		}
 	}
 	return true
+}
+
+func (r *Runner) keepsTurn(call *Call) bool {
+	keepsTurn := r.env.registry.commands[call.Cmd.ID].KeepsTurn
+	return keepsTurn != nil && keepsTurn(call.Args)
 }
 
 // noteIfFirstKeyIsRemote records a RemoteKey if that is why a step could not add its shard.

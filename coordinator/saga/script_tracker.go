@@ -88,6 +88,8 @@ type runningScript struct {
 	wrote  bool          // It has called a write command.
 	slow   bool          // It has exceeded the busy threshold.
 	call   *FunctionCall // nil for EVAL
+	// abandoned, if not nil, tells Tick that the script will be rolled back, and can be killed even after a write.
+	abandoned *atomic.Bool
 
 	executed   int64 // execution time in milliseconds, as of measuredAt
 	measuredAt int64 // Unix milliseconds
@@ -140,6 +142,9 @@ func (st *ScriptTracker) Tick(now, threshold int64) (slow []SlowScript) {
 	for _, s := range st.list {
 		s.since = min(s.since, now) // The clock may have been set back.
 		s.measure(now)
+		if s.abandoned != nil && s.abandoned.Load() {
+			s.kill.Store(true)
+		}
 		wasSlow := s.slow
 		s.slow = threshold > 0 && s.executed >= threshold
 		if s.slow && !wasSlow {
@@ -151,6 +156,13 @@ func (st *ScriptTracker) Tick(now, threshold int64) (slow []SlowScript) {
 	})
 	st.updateBusy()
 	return slow
+}
+
+// killIfAbandoned makes Tick kill the script of a delegated call once its client's node has gone.
+func (st *ScriptTracker) killIfAbandoned(s *runningScript, d *Delegation) {
+	st.mu.Lock()
+	defer st.mu.Unlock()
+	s.abandoned = d.Abandoned
 }
 
 func (st *ScriptTracker) updateBusy() {

@@ -54,6 +54,9 @@ type Command struct {
 	SharesLocks func(args [][]byte) bool
 	// MayBlock is set for a command with the flag command.Blocking that does not always block if it finds no data.
 	MayBlock func(args [][]byte) bool
+	// KeepsTurn, if not nil, reports whether no later command may overtake the call while it waits for a lock or a
+	// shard. Such a call gets no Obstacle, and so queues as a saga.
+	KeepsTurn func(args [][]byte) bool
 }
 
 // Step is one engine command of a program.

@@ -81,7 +81,7 @@ func (rt *Router) delegate(call *saga.Call, a *access, v verdict, ticket uint64)
 	if !a.blocks || rt.client.Tracks() { // A client gets no invalidations while it has a call in flight.
 		return rt.send(r, a, v, ticket)
 	}
-	r.Waiter = rt.beginWait(topology.MemberNumber(a.path))
+	r.Waiter = rt.beginWait(topology.MemberNumber(a.path), ticket)
 	sent := rt.send(r, a, v, ticket)
 	if sent && (rt.wait.interrupted || rt.conn.HungUp()) {
 		rt.loop.peers.InterruptWait(rt.wait.owner, rt.wait.waiter)

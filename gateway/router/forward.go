@@ -228,11 +228,9 @@ func (rt *Router) whenFenced(fence *peer.Fence, reportUnknown func()) {
 // startProbation reports whether a read may be resent after the connection to its node broke, and restricts the read if
 // so. The read itself may have crashed the node, and must not do the same to the promoted replica. It is therefore
 // resent only once, under the limits of engine.Probation. A script is never resent, because those limits do not bound
-// its cost. The NoScript flag identifies scripts here, since they cannot call each other.
+// its cost.
 func startProbation(p *replies.Pending, c *heldCommand) bool {
-	isScript := func(q saga.Queued) bool { return q.Cmd.Flags&command.NoScript != 0 }
-	if p.Limits == engine.Probation || isScript(saga.Queued{Cmd: p.Cmd}) ||
-		c.call != nil && slices.ContainsFunc(c.call.Queue, isScript) {
+	if p.Limits == engine.Probation || c.call != nil && runsScript(c.call) {
 		return false
 	}
 	p.Limits = engine.Probation
@@ -240,6 +238,13 @@ func startProbation(p *replies.Pending, c *heldCommand) bool {
 		c.call.Limits = engine.Probation
 	}
 	return true
+}
+
+// runsScript reports whether a call is or queues a script. The NoScript flag identifies scripts here, because they
+// cannot call each other.
+func runsScript(call *saga.Call) bool {
+	isScript := func(q saga.Queued) bool { return q.Cmd.Flags&command.NoScript != 0 }
+	return isScript(saga.Queued{Cmd: call.Cmd}) || slices.ContainsFunc(call.Queue, isScript)
 }
 
 // startHeldKeyCommand is startHeld for a single-key command.

@@ -61,6 +61,9 @@ func (rt *Router) complete(ticket uint64, out []byte) {
 	if pending.Ordered {
 		rt.oldestResendable = max(rt.oldestResendable, ticket)
 	}
+	if ticket == rt.wait.lastTicket {
+		rt.endWait()
+	}
 	rt.client.RecordReply(pending, out)
 	if pending.FlushInvalidations != nil {
 		pending.FlushInvalidations()

@@ -1,6 +1,7 @@
 package router
 
 import (
+	"sync/atomic"
 	"time"
 
 	"github.com/troupedb/troupe/coordinator/saga"
@@ -55,12 +56,13 @@ func (l *Loop) returnCall(d *peer.DelegatedCall) {
 type ownedCall struct {
 	*peer.DelegatedCall
 	loop        *Loop
-	coordinated bool // a saga is running the call
+	parked      *parkedCall // nil unless it is parked
+	coordinated bool        // a saga is running the call
 
 	// These fields are for a call that may block.
 	users       *acl.Users  // the users at the time when the call arrived
 	wait        *directWait // nil until it has blocked
-	interrupted bool
+	interrupted atomic.Bool
 }
 
 // start continues a call that has failed to run inline.
@@ -70,7 +72,8 @@ func (c *ownedCall) start() {
 		c.coordinate()
 		return
 	}
-	c.loop.park(&c.Call, c.Post, func(completed bool) {
+	c.parked = c.loop.park(&c.Call, c.Post, func(completed bool) {
+		c.parked = nil
 		if completed {
 			c.finish()
 		} else {
@@ -85,7 +88,7 @@ func (c *ownedCall) coordinate() {
 	l.ExpireClock()
 	c.Now = l.Now()
 	switch {
-	case l.fenced, c.Abandoned(), c.Delegation.Returned, c.Delegation.Moved(l.env.Topology.Load()):
+	case l.fenced, c.interrupted.Load(), c.Delegation.Returned, c.Delegation.Moved(l.env.Topology.Load()):
 		l.returnCall(c.DelegatedCall)
 	case l.awaitsRecoveryPoint(c.Cmd):
 		time.AfterFunc(minRetryDelay, func() { c.Post(c.coordinate) })
@@ -110,12 +113,12 @@ func (c *ownedCall) finish() {
 
 // interrupt is called when the call must stop waiting for data, or when its connection has closed.
 func (c *ownedCall) interrupt() {
-	c.interrupted = true
+	c.interrupted.Store(true)
 	switch {
 	case c.coordinated: // The saga may be committing. Otherwise it aborts at its next tick if it has been abandoned.
 	case c.wait != nil:
 		c.wait.handOver()
-	case c.Abandoned(): // It is parked and will never run.
-		c.Refuse()
+	case c.parked != nil:
+		c.parked.cancel()
 	}
 }

@@ -42,15 +42,13 @@ func (c *ownedCall) block(b *saga.Blocked) {
 	c.Retain(c.interrupt)
 	w := &directWait{call: c, block: b, epoch: c.loop.env.Topology.Load().Epoch, began: time.Now()}
 	c.wait = w
-	if b.Args == nil {
-		b.Args = c.Args
-	}
 	b.Retry = func() {
 		if w.claim() {
 			c.Post(w.requeue)
 		}
 	}
-	b.Waiter.Claim, b.Waiter.Successor, b.Waiter.Handoff = w.claimToServe, w.currentSuccessor, w.rerun
+	b.Waiter.Claim, b.Waiter.Handoff = w.claimToServe, w.rerun
+	b.Waiter.Successor.Store(new(w.currentSuccessor))
 	b.Waiter.Done = func(out []byte) {
 		out = slices.Clone(out)
 		c.Post(func() { w.reply(out) })
@@ -62,7 +60,9 @@ func (w *directWait) start() {
 	c, timeout := w.call, w.block.Timeout
 	switch {
 	case w.state.Load() != waitQueued:
-	case c.interrupted, w.block.RetryAfter > 0:
+	case c.interrupted.Load(), w.block.RetryAfter > 0:
+		w.handOver()
+	case w.block.Args != nil: // The client's node needs them in order to miss no entry if this node fails.
 		w.handOver()
 	case timeout > 0 && timeout <= maxDirectWait.Milliseconds():
 		w.timer = time.AfterFunc(time.Duration(timeout)*time.Millisecond, func() {
@@ -75,13 +75,21 @@ func (w *directWait) start() {
 	}
 }
 
+// args returns the arguments with which the call runs again.
+func (w *directWait) args() [][]byte {
+	if w.block.Args != nil {
+		return w.block.Args
+	}
+	return w.call.Args
+}
+
 // claim reports whether the caller is the first to end the wait. It may be called on any goroutine.
 func (w *directWait) claim() bool { return w.state.CompareAndSwap(waitQueued, waitClaimed) }
 
-// claimToServe implements engine.Waiter.Claim. If any user has changed during the wait, the call goes back to its
-// client's node, which checks its permissions.
+// claimToServe implements engine.Waiter.Claim. If the client may have gone, or if any user has changed during the wait,
+// the call goes back to its client's node, which knows whether it may still be served.
 func (w *directWait) claimToServe() bool {
-	if c := w.call; c.Abandoned() || c.users != c.loop.node.Admission.Limits().Users {
+	if c := w.call; c.interrupted.Load() || c.users != c.loop.node.Admission.Limits().Users {
 		w.block.Retry()
 	}
 	return w.claim()
@@ -98,7 +106,7 @@ func (w *directWait) currentSuccessor() *engine.Waiter {
 // rerun implements engine.Waiter.Handoff. If the call has to block again, it is returned.
 func (w *directWait) rerun(db int, key []byte) {
 	node, call := w.call.loop.node, w.call.Call
-	call.Args, call.Resumed, call.Block = w.block.Args, w.block, nil
+	call.Args, call.Resumed, call.Block = w.args(), w.block, nil
 	call.Now, call.Out = node.Env.Clock.UnixMilli(), &reply.Writer{Proto: w.block.Waiter.Proto}
 	handoff := node.Handoffs.Begin()
 	node.Sagas.BeginHandoff(w.block.Waiter.Saga, &call, db, key, func() {
@@ -147,7 +155,7 @@ func (w *directWait) reportBlocked(epoch uint64) {
 	w.call.ReportBlocked(&wire.Blocked{
 		Keys: b.Keys, Positions: b.Positions, Epoch: epoch, FailsIfDeleted: b.Waiter.FailsIfDeleted,
 		Waited: time.Since(w.began).Milliseconds(), Timeout: b.Timeout, RetryAfter: b.RetryAfter, TimedOut: b.TimedOut,
-	}, b.Args)
+	}, w.args())
 }
 
 func (w *directWait) removeWaiter() {

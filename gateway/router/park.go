@@ -23,10 +23,12 @@ func mayPark(call *saga.Call) bool {
 }
 
 // park runs a call inline once its obstacle has gone, and then calls done on the loop. The call must own its memory,
-// and post must run functions on the loop. If completed is false, the call has had no effect, and l.fenced is current.
-func (l *Loop) park(call *saga.Call, post func(func()), done func(completed bool)) {
+// and post must run functions on the loop. If completed is false, the call has had no effect.
+func (l *Loop) park(call *saga.Call, post func(func()), done func(completed bool)) *parkedCall {
 	l.node.Stats.ParkedCalls.Add(1)
-	(&parkedCall{loop: l, call: call, post: post, done: done, since: call.Now}).wait()
+	p := &parkedCall{loop: l, call: call, post: post, done: done, since: call.Now}
+	p.wait()
+	return p
 }
 
 type parkedCall struct {
@@ -34,6 +36,7 @@ type parkedCall struct {
 	call  *saga.Call
 	post  func(func())
 	done  func(completed bool)
+	ended bool
 	parks int
 	since int64 // in Unix milliseconds
 }
@@ -49,19 +52,29 @@ func (p *parkedCall) wait() {
 }
 
 func (p *parkedCall) retry() {
+	if p.ended {
+		return
+	}
 	l, call := p.loop, p.call
 	l.ExpireClock()
 	call.Now = l.Now()
-	if l.fenced || call.Abandoned() {
-		p.done(false)
-		return
-	}
-	completed := l.runInline(call)
-	if !completed && p.mayParkAgain() {
+	completed := !l.fenced && l.runInline(call)
+	if !completed && !l.fenced && p.mayParkAgain() {
 		p.wait()
 		return
 	}
-	p.done(completed)
+	p.end(completed)
+}
+
+// cancel ends the wait without running the call, unless the wait has ended. It must be called when the client of a
+// blocking call goes away. Later commands can overtake a parked call, which would then take their elements.
+func (p *parkedCall) cancel() { p.end(false) }
+
+func (p *parkedCall) end(completed bool) {
+	if !p.ended {
+		p.ended = true
+		p.done(completed)
+	}
 }
 
 func (p *parkedCall) mayParkAgain() bool {
@@ -72,12 +85,12 @@ func (p *parkedCall) mayParkAgain() bool {
 
 // park parks a call of the client. It then calls completed if the call has a reply or has blocked, and coordinate if it
 // needs a saga.
-func (rt *Router) park(call *saga.Call, completed, coordinate func()) {
-	rt.loop.park(call, rt.conn.PostLoop, func(ran bool) {
+func (rt *Router) park(call *saga.Call, completed, coordinate func()) *parkedCall {
+	return rt.loop.park(call, rt.conn.PostLoop, func(ran bool) {
 		switch {
 		case ran:
 			rt.poster.RunGuarded(completed)
-		case rt.loop.fenced:
+		case rt.node.Lease.Fenced():
 			call.Out.Error(admission.ErrFenced)
 			rt.poster.RunGuarded(completed)
 		default:

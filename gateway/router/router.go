@@ -110,6 +110,9 @@ func (rt *Router) Init(o Options) {
 
 // Close must be called once when the connection has closed. The replies to in-flight commands are then discarded.
 func (rt *Router) Close() {
+	if stopWaiting := rt.conn.OnHangup; stopWaiting != nil {
+		stopWaiting()
+	}
 	if rt.replies.Len() > 0 {
 		rt.loop.waiting--
 		rt.abandonWait()

@@ -9,6 +9,7 @@ import (
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/gateway/admission"
 	"github.com/troupedb/troupe/gateway/peer"
+	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/wire"
 )
@@ -45,11 +46,29 @@ func (s *submittedCall) route() {
 		if !rt.sendAlone(topo, requestFor(call, &a), s) {
 			s.coordinate()
 		}
+	case mayPark(call) && call.Block != nil:
+		s.parkUntilHangup()
 	case mayPark(call):
 		rt.park(call, s.finish, s.coordinate)
 	default:
 		s.coordinate()
 	}
+}
+
+// parkUntilHangup parks a blocking call. A client that hangs up may still read its reply, so the call then queues as a
+// saga, ahead of any later push.
+func (s *submittedCall) parkUntilHangup() {
+	rt := s.rt
+	completed := func() {
+		rt.conn.OnHangup = nil
+		s.finish()
+	}
+	coordinate := func() {
+		if rt.conn.OnHangup = nil; !rt.poster.Closed() {
+			s.coordinate()
+		}
+	}
+	rt.conn.OnHangup = rt.park(s.call, completed, coordinate).cancel
 }
 
 // sendAlone sends a call that belongs to no wave to the primary of its slot, and reports whether it could.
@@ -119,11 +138,17 @@ func (s *submittedCall) Deferred(uint64, []byte) {
 	s.routeAfter(s.delay)
 }
 
-// Unknown implements peer.ReplyHandler. Only WATCH runs again, as a saga, which waits for a failover.
+// Unknown implements peer.ReplyHandler. WATCH and reads run again as sagas, which wait for a failover.
 func (s *submittedCall) Unknown(_ uint64, _ []byte, fence *peer.Fence) {
-	if s.call.Cmd.Name == saga.WatchName {
+	switch r := requestFor(s.call, &access{}); {
+	case s.call.Cmd.Name == saga.WatchName:
 		s.Refused(0, nil)
-	} else {
+	case !r.CannotWrite():
 		s.rt.whenFenced(fence, func() { s.fail(errOutcomeUnknown) })
+	case runsScript(s.call): // see startProbation
+		s.fail(errNodeDown)
+	default:
+		s.call.Limits = engine.Probation
+		s.Refused(0, nil)
 	}
 }

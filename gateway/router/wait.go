@@ -19,6 +19,7 @@ import (
 type delegatedWait struct {
 	waiter      engine.SagaID // 0 if there is no such call
 	owner       topology.MemberNumber
+	lastTicket  uint64 // of the last such call
 	interrupted bool
 	active      atomic.Bool // see MayBeWaiting
 }
@@ -34,15 +35,15 @@ type Wait struct {
 }
 
 // beginWait returns the waiter for a call that is about to be delegated and may block.
-func (rt *Router) beginWait(owner topology.MemberNumber) engine.SagaID {
+func (rt *Router) beginWait(owner topology.MemberNumber, ticket uint64) engine.SagaID {
 	w := &rt.wait
 	if w.waiter == 0 {
-		w.waiter, w.interrupted = rt.env.NewID(rt.loop.Now()), false
+		w.waiter, w.lastTicket, w.interrupted = rt.env.NewID(rt.loop.Now()), 0, false
 		w.active.Store(true)
 		rt.node.Sagas.ExpectWaiter(w.waiter)
 		rt.conn.OnHangup = rt.InterruptWait
 	}
-	w.owner = owner
+	w.owner, w.lastTicket = owner, max(w.lastTicket, ticket)
 	return w.waiter
 }
 
@@ -103,7 +104,6 @@ func (rt *Router) withdrawWait() {
 
 // abandonWait ends any wait of a client that has disconnected.
 func (rt *Router) abandonWait() {
-	rt.InterruptWait()
 	rt.endWait()
 	if q := rt.held; q != nil && len(q.list) > 0 && q.list[0].wait != nil {
 		b := q.list[0].wait.Blocked

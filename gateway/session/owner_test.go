@@ -241,3 +241,30 @@ func TestScriptOnOwnerIsKilledThroughThirdNode(t *testing.T) {
 	}
 	tc.expectNoRemoteRounds(0)
 }
+
+// SCRIPT KILL refuses a script that has written, and advises a shutdown. That must work on the client's node.
+func TestScriptOnOwnerEndsWithItsClientsNode(t *testing.T) {
+	tc := newTestCluster(t, 2, false)
+	key := keyInShard(1, 1)
+	tc.dial(0).send(encodeCommand("EVAL", "redis.call('INCR', KEYS[1]) while true do end", "1", key))
+	tc.await("the script to lock its key", func() bool { return tc.anyLocked(1, 1) })
+	tc.stop(0)
+	if got := tc.awaitValue(tc.dial(1), key); got != "nil" {
+		t.Errorf("got %q", got)
+	}
+}
+
+func TestReadOnlyTransactionSurvivesBrokenConnection(t *testing.T) {
+	tc := newTestCluster(t, 2, false)
+	c, key := tc.dial(0), keyInShard(1, 1)
+	c.expect("WATCH "+key, "+OK", "MULTI", "+OK", "GET "+key, "+QUEUED")
+	unlock := tc.lockKey(key)
+	tc.awaitParked(1, func() { c.expect("EXEC", "") })
+	tc.nodes[0].Server.PeerNet.Suspect(2, true)
+	tc.nodes[0].Server.PeerNet.Suspect(2, false)
+	tc.await("the owner to drop the call", func() bool { return tc.nodes[1].Server.PeerNet.RetainedCalls() == 0 })
+	unlock()
+	if got := c.read(); strings.HasPrefix(got, "-UNKNOWN") {
+		t.Errorf("got %q", got)
+	}
+}

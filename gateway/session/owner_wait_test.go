@@ -123,3 +123,58 @@ func TestWaitOnOwnerChecksPermissions(t *testing.T) {
 	}
 	admin.expect("LPOP "+key, "$x")
 }
+
+// A parked call has no place among the commands on its key, so it must not outlive its client.
+func TestParkedPopEndsWithItsClient(t *testing.T) {
+	eachDriver(t, func(t *testing.T, portable bool) {
+		tc := newTestCluster(t, 2, portable)
+		admin, key := tc.dial(1), keyInShard(1, 1)
+		for node := range 2 {
+			worker, unlock := tc.dial(node), tc.lockKey(key)
+			id := worker.do("CLIENT", "ID")[1:]
+			tc.awaitParked(1, func() { worker.expect("BLPOP "+key+" 0", "") })
+			admin.expect("CLIENT KILL ID "+id, ":1")
+			if _, err := worker.tryRead(); err == nil {
+				t.Fatal("the killed client got a reply")
+			}
+			tc.awaitWaiters(0)
+			posted := &tc.nodes[1].Server.Stats.PostedCommands
+			before := posted.Load()
+			admin.expect("RPUSH "+key+" x", "")
+			tc.await("the push to wait", func() bool { return posted.Load() > before })
+			unlock()
+			admin.read()
+			admin.expect("LPOP "+key, "$x")
+		}
+	})
+}
+
+// The ID $ refers to the moment at which the read arrived, even if it has to wait for a lock.
+func TestReadOfNewEntriesKeepsItsTurn(t *testing.T) {
+	tc := newTestCluster(t, 2, false)
+	for node := range 2 {
+		key := keyInShard(1, node)
+		reader, writer, unlock := tc.dial(node), tc.dial(1), tc.lockKey(key)
+		reader.expect("XREAD BLOCK 0 STREAMS "+key+" $", "")
+		tc.await("the read to queue for the lock", func() (queued bool) {
+			tc.nodes[1].Coordinator.Shards.Get(1).TestingCall(func(e *engine.Engine) {
+				queued = e.AwaitedBy(0, []byte(key), func(engine.SagaID) bool { return true })
+			})
+			return queued
+		})
+		writer.expect("XADD "+key+" 1 f v", "")
+		unlock()
+		if got := reader.read(); !strings.Contains(got, "1-0") {
+			t.Errorf("got %q", got)
+		}
+	}
+}
+
+func TestUnblockIgnoresFinishedCall(t *testing.T) {
+	tc := newTestCluster(t, 2, false)
+	c, list, locked := tc.dial(0), keyInShard(1, 1), keyInShard(1, 2)
+	id := c.do("CLIENT", "ID")[1:]
+	defer tc.lockKey(locked)()
+	c.expect("RPUSH "+list+" x", ":1", "BLPOP "+list+" 0", "*[$"+list+" $x]", "SET "+locked+" 1", "")
+	tc.dial(0).expect("CLIENT UNBLOCK "+id, ":0")
+}

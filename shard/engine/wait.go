@@ -44,8 +44,8 @@ type Waiter struct {
 	// Done receives the reply of Serve. It is called once, after a successful Claim.
 	Done func(reply []byte)
 	// Successor, if not nil, returns the waiter that has taken this waiter's place in all of its queues, or nil if none
-	// has. Claim must fail from that moment on.
-	Successor func() *Waiter
+	// has. Claim must fail from that moment on. Unlike the other callbacks, it is also used while a key is locked.
+	Successor atomic.Pointer[func() *Waiter]
 
 	// queues lists the queues that the waiter has entered on this node. Its shards may extend the list concurrently.
 	queues atomic.Pointer[queueList]
@@ -53,10 +53,10 @@ type Waiter struct {
 
 // current returns the waiter that has w's place now, which is w unless it has a successor.
 func (w *Waiter) current() *Waiter {
-	if w.Successor == nil {
-		return w
+	if successor := w.Successor.Load(); successor != nil {
+		return cmp.Or((*successor)(), w)
 	}
-	return cmp.Or(w.Successor(), w)
+	return w
 }
 
 // queueList is an immutable linked list of queues.
