@@ -61,13 +61,18 @@ func (cs *Coordinators) newInstance(call *saga.Call) *instance {
 	if !cs.env.UsesPlan(call) {
 		return &instance{call: call.Clone()}
 	}
-	inst, _ := cs.instancePool.Get().(*instance)
-	if inst == nil {
-		inst = &instance{}
-	}
+	inst := cs.pooledInstance()
 	call.CloneInto(&inst.ownCall, &inst.args, &inst.out)
 	inst.call = &inst.ownCall
 	return inst
+}
+
+// pooledInstance returns an empty instance.
+func (cs *Coordinators) pooledInstance() *instance {
+	if inst, ok := cs.instancePool.Get().(*instance); ok {
+		return inst
+	}
+	return &instance{}
 }
 
 // maxPooledBytes limits the argument buffer and the reply buffers of a pooled instance.

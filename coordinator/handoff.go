@@ -13,7 +13,7 @@ import (
 // overtakes the call. Exactly one of the methods Schedule, Coordinate and Finish must be called, on any goroutine.
 // Until then the saga counts as live, and collects the messages that arrive for it.
 type Handoff struct {
-	inst instance
+	inst *instance
 	key  saga.Handoff
 }
 
@@ -21,14 +21,15 @@ type Handoff struct {
 // engine.Waiter.Handoff, which supplies db and key. call and done are as in Submit.
 func (cs *Coordinators) BeginHandoff(id engine.SagaID, call *saga.Call, db int, key []byte, done func()) *Handoff {
 	call.Grant = id
-	h := &Handoff{instance{coords: cs, id: id, call: call, done: done}, saga.Handoff{DB: db, Key: slices.Clone(key)}}
-	cs.register(&h.inst)
-	return h
+	inst := cs.pooledInstance()
+	inst.coords, inst.id, inst.call, inst.done = cs, id, call, done
+	cs.register(inst)
+	return &Handoff{inst, saga.Handoff{DB: db, Key: slices.Clone(key)}}
 }
 
 // Coordinate runs the call as a saga in an actor.
 func (h *Handoff) Coordinate() {
-	inst := &h.inst
+	inst := h.inst
 	inst.coordinator = *inst.coords.env.NewCoordinator(inst.id, inst.call, inst, &h.key)
 	inst.coords.runtime.Spawn(inst)
 }
@@ -37,6 +38,9 @@ func (h *Handoff) Coordinate() {
 func (h *Handoff) Finish() {
 	h.inst.unregister()
 	h.inst.done()
+	pool := &h.inst.coords.instancePool
+	h.inst.reset()
+	pool.Put(h.inst)
 }
 
 // Schedule leaves the call to RunHandoffs. The goroutine that has made the key ready should call that once it has

@@ -179,7 +179,11 @@ func (t *InlineTxn) ShardBlocked(shard int) bool { return t.engine(shard).AnyLoc
 // KeyBlocked reports whether a saga's lock prevents the transaction from using a key at time now.
 func (t *InlineTxn) KeyBlocked(shard, db int, name []byte, now int64) bool {
 	e := t.engine(shard)
-	return e.MustWait(db, name, now, !t.writes) && (t.Grant == 0 || e.Grantee(db, name) != t.Grant)
+	return e.MustWait(db, name, now, !t.writes) && !t.hasGrant(e, db, name)
+}
+
+func (t *InlineTxn) hasGrant(e *engine.Engine, db int, name []byte) bool {
+	return t.Grant != 0 && e.Grantee(db, name) == t.Grant
 }
 
 // HasRemoteWaiter is engine.Engine.HasRemoteWaiter for one of the transaction's shards.
@@ -206,7 +210,7 @@ func (t *InlineTxn) Prefetch() { t.prefetcher.Fetch() }
 // command exceeds r.MaxElements. For a command without a key, the caller must have checked ShardBlocked.
 func (t *InlineTxn) Step(shard int, r *engine.Request) (ran bool) {
 	e := t.engine(shard)
-	if r.Key > 0 && t.KeyBlocked(shard, r.DB, r.Args[r.Key], r.Now) {
+	if r.Key > 0 && e.MustWait(r.DB, r.Args[r.Key], r.Now, !t.writes) && !t.hasGrant(e, r.DB, r.Args[r.Key]) {
 		return false
 	}
 	var journal *keyspace.Journal

@@ -104,7 +104,7 @@ func watchesUnchanged(t *Tx, watches []Watch) bool {
 		steps := t.Steps(n)
 		for i := range steps {
 			w := &watches[i]
-			steps[i] = Step{Cmd: cmd, Args: [][]byte{nil, w.Key, num.AppendInt(nil, w.Version)}, Key: 1}
+			steps[i] = Step{Cmd: cmd, Args: t.StepArgs(nil, w.Key, num.AppendInt(nil, w.Version)), Key: 1}
 		}
 		t.Do(steps)
 		if SumReplies(steps) < int64(n) {

@@ -27,7 +27,7 @@ func watchKeys(t *Tx) {
 	steps := t.Steps(len(t.Args) - 1)
 	watch := t.Find("~watch")
 	for i := range steps {
-		steps[i] = Step{Cmd: watch, Args: [][]byte{t.Args[0], t.Args[i+1]}, Key: 1}
+		steps[i] = Step{Cmd: watch, Args: t.StepArgs(t.Args[0], t.Args[i+1]), Key: 1}
 	}
 	t.Out.Array(len(steps))
 	t.DoAndReply(steps)

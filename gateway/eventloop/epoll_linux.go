@@ -268,6 +268,7 @@ func (l *loop) run() {
 func (l *loop) iterate(n int) {
 	for handled := 0; ; {
 		l.runPosted()
+		l.wakePending.Store(true) // Posts need no system call until the runPosted below.
 		for i := 0; i < n; {
 			if served := l.serveBatch(l.events[i:n]); served > 0 {
 				i += served

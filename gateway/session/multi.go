@@ -8,7 +8,6 @@ import (
 
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/gateway/redisync"
-	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/shard/argbuf"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/reply"
@@ -207,12 +206,13 @@ func exec(s *Session, r *LocalCall) {
 			s.countFailed(t.execCommands, out.Buf)
 		}
 		if s.input.settings.Slow.Enabled() {
-			s.finishTiming(&stats.Timing{
-				Start: start, Logged: logged, Args: s.input.settings.Slow.AppendLoggedQueue(nil, q.commands),
+			s.logIfSlow(logged, start, time.Since(start), func(dst argbuf.Packed) argbuf.Packed {
+				return s.input.settings.Slow.AppendLoggedQueue(dst, q.commands)
 			})
 		}
 		if len(postponedCmds) == 0 {
 			s.Conn.W.Raw(out.Buf)
+			s.w.recycleQueue(q)
 			return
 		}
 		t.splice(out.Buf, postponedCmds)
@@ -314,20 +314,30 @@ func (t *transaction) omitWatched(db int, args [][]byte) [][]byte {
 
 func (t *transaction) addWatch(w saga.Watch) {
 	if len(t.watches) == 0 {
-		t.watchBytes, t.watched = 0, map[watchedKey]struct{}{}
+		t.watchBytes = 0
 		t.s.Server.Stats.Watching.Add(1)
+	}
+	if t.watched == nil {
+		t.watched = map[watchedKey]struct{}{}
 	}
 	t.watched[watchedKey{w.DB, string(w.Key)}] = struct{}{}
 	t.watches = append(t.watches, w)
 	t.watchBytes += len(w.Key)
 }
 
+// maxReusedWatches limits the size of the map of watched keys that a client keeps for its next transaction.
+const maxReusedWatches = 8
+
 // forgetWatches clears the list of watches. The caller must remove them from their shards.
 func (t *transaction) forgetWatches() {
 	if len(t.watches) > 0 {
 		t.s.Server.Stats.Watching.Add(-1)
 	}
-	t.watches, t.watched = nil, nil
+	if len(t.watched) > maxReusedWatches {
+		t.watched = nil
+	}
+	clear(t.watched)
+	t.watches = nil
 }
 
 func unwatchAll(s *Session, r *LocalCall) {

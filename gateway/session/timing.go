@@ -55,7 +55,16 @@ func (s *Session) submitSlowlog(
 ) {
 	if t := s.pendingTiming(ticket, start); t != nil {
 		t.Logged, t.Args = info, appendArgs(t.Args[:0])
-	} else if limits := &s.Server.Admission.Limits().Slow; s.Server.Metrics.ObserveLatency(limits, took) {
+	} else {
+		s.logIfSlow(info, start, took, appendArgs)
+	}
+}
+
+// logIfSlow is submitSlowlog for a command that has completed.
+func (s *Session) logIfSlow(
+	info *command.Info, start time.Time, took time.Duration, appendArgs func(argbuf.Packed) argbuf.Packed,
+) {
+	if limits := &s.Server.Admission.Limits().Slow; s.Server.Metrics.ObserveLatency(limits, took) {
 		s.Server.Metrics.LogSlow(limits, s, info, start, took, appendArgs(nil))
 	}
 }
