@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -47,6 +48,40 @@ var resetBehindPop = onHotKeys(func(c *cluster, l hotLayout) {
 			if left := r.admin.do("LPOP", hotQueue); ok && left.Nil {
 				r.fail("%q returned %s, but took an element that was pushed later", pop, reply.Format())
 			}
+		}
+	}
+	r.finish(func() {})
+})
+
+// disconnectBehindCommit closes the connection of a pop while the owner's replica is stalled, so that the owner holds
+// back its answer to the cancellation. The pop must not take an element that is pushed in the meantime.
+var disconnectBehindCommit = onHotKeys(func(c *cluster, l hotLayout) {
+	const step = 30 * time.Millisecond // many round trips, but far less than it takes to drop a replica
+	bystanders := l.bystanders()
+	replica := l.others[slices.IndexFunc(l.others, func(m *machine) bool { return !slices.Contains(bystanders, m) })]
+	r := c.newLoadRun(hashTag, []*machine{l.owner})
+	for _, pop := range blockingPops(0) {
+		var pending sync.WaitGroup
+		send := func(m *machine, command ...string) (disconnect func()) {
+			conn := c.connect(m)
+			pending.Go(func() {
+				defer conn.close()
+				_, _ = conn.do(command...) // Only the final state of the queue is checked.
+			})
+			time.Sleep(step)
+			return conn.close
+		}
+		resume := c.pause(replica)
+		send(l.owner, "INCR", hashTag+"uncommitted")
+		disconnect := send(bystanders[0], pop...)
+		disconnect()
+		time.Sleep(step)
+		send(l.owner, "RPUSH", hotQueue, "element")
+		resume()
+		pending.Wait()
+		time.Sleep(oldWait)
+		if r.admin.do("LPOP", hotQueue).Nil {
+			r.fail("%q took an element that was pushed after its client had disconnected", pop)
 		}
 	}
 	r.finish(func() {})

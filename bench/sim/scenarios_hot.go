@@ -39,6 +39,7 @@ var hotScenarios = []*Scenario{
 
 	directed("late-calls", resetBehindLock),
 	directed("late-pops", resetBehindPop),
+	directed("waits-of-departed-clients", disconnectBehindCommit),
 	directed("waits-in-failover", failOwnerOfWaits),
 	directed("waits-on-hung-node", hangNodeOfWaits),
 	directed("waits-in-moves", amongWaits(relocateHotKeys)),

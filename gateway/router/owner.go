@@ -88,7 +88,7 @@ func (c *ownedCall) coordinate() {
 	l.ExpireClock()
 	c.Now = l.Now()
 	switch {
-	case l.fenced, c.interrupted.Load(), c.Delegation.Returned, c.Delegation.Moved(l.env.Topology.Load()):
+	case l.fenced, c.Abandoned(), c.Delegation.Returned, c.Delegation.Moved(l.env.Topology.Load()):
 		l.returnCall(c.DelegatedCall)
 	case l.awaitsRecoveryPoint(c.Cmd):
 		time.AfterFunc(minRetryDelay, func() { c.Post(c.coordinate) })
@@ -118,7 +118,7 @@ func (c *ownedCall) interrupt() {
 	case c.coordinated: // The saga may be committing. Otherwise it aborts at its next tick if it has been abandoned.
 	case c.wait != nil:
 		c.wait.handOver()
-	case c.parked != nil:
+	case c.parked != nil: // Unless it has been abandoned, it queues as a saga, ahead of any later push.
 		c.parked.cancel()
 	}
 }

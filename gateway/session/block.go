@@ -10,6 +10,7 @@ import (
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/command/acl"
+	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/slot"
 )
@@ -69,6 +70,9 @@ func (s *Session) blockUnder(topo *topology.Topology, waitStart int64, call *sag
 		return
 	}
 	b.start()
+	if s.Conn.HungUp() { // The connection is about to close, and a key may already have been offered.
+		b.claim()
+	}
 	if how := s.current.unblock; how != notUnblocked {
 		s.Unblock(how == unblockedWithError)
 	}
@@ -141,6 +145,9 @@ func (b *blockedCommand) prepareRerun(call *saga.Call) {
 	owned := call.Clone()
 	if b.block.Args != nil {
 		owned.Args = b.block.Args
+	}
+	if owned.Limits == engine.Probation { // The call has blocked, so it cannot have caused a failure.
+		owned.Limits = engine.Normal
 	}
 	owned.Post, owned.Resumed = b.s.poster.PostAlways, b.block
 	owned.Block = func(block *saga.Blocked) {

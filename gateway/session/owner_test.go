@@ -257,7 +257,7 @@ func TestScriptOnOwnerEndsWithItsClientsNode(t *testing.T) {
 func TestReadOnlyTransactionSurvivesBrokenConnection(t *testing.T) {
 	tc := newTestCluster(t, 2, false)
 	c, key := tc.dial(0), keyInShard(1, 1)
-	c.expect("WATCH "+key, "+OK", "MULTI", "+OK", "GET "+key, "+QUEUED")
+	c.expect("WATCH "+key, "+OK", "MULTI", "+OK", "GET "+key, "+QUEUED", "PING", "+QUEUED")
 	unlock := tc.lockKey(key)
 	tc.awaitParked(1, func() { c.expect("EXEC", "") })
 	tc.nodes[0].Server.PeerNet.Suspect(2, true)

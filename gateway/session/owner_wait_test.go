@@ -25,6 +25,17 @@ func (tc *testCluster) awaitSecondPhase(n int64) {
 	tc.await("the second phase", func() bool { return tc.nodes[0].Server.Stats.Blocked.Load() == n })
 }
 
+// awaitQueuedSaga waits until a saga is in the queue for the lock on a key of shard 1.
+func (tc *testCluster) awaitQueuedSaga(key string) {
+	tc.t.Helper()
+	tc.await("a saga to queue for the lock", func() (queued bool) {
+		tc.nodes[1].Coordinator.Shards.Get(1).TestingCall(func(e *engine.Engine) {
+			queued = e.AwaitedBy(0, []byte(key), func(engine.SagaID) bool { return true })
+		})
+		return queued
+	})
+}
+
 func TestWaitsOnOwner(t *testing.T) {
 	keys := strings.NewReplacer("KEY", keyInShard(1, 1), "OTHER", keyInShard(3, 1))
 	do := func(c *rawClient, command string) { c.do(strings.Fields(keys.Replace(command))...) }
@@ -137,7 +148,9 @@ func TestParkedPopEndsWithItsClient(t *testing.T) {
 			if _, err := worker.tryRead(); err == nil {
 				t.Fatal("the killed client got a reply")
 			}
-			tc.awaitWaiters(0)
+			if node == 0 { // The owner cannot know that the client will not read a reply.
+				tc.awaitQueuedSaga(key)
+			}
 			posted := &tc.nodes[1].Server.Stats.PostedCommands
 			before := posted.Load()
 			admin.expect("RPUSH "+key+" x", "")
@@ -156,12 +169,7 @@ func TestReadOfNewEntriesKeepsItsTurn(t *testing.T) {
 		key := keyInShard(1, node)
 		reader, writer, unlock := tc.dial(node), tc.dial(1), tc.lockKey(key)
 		reader.expect("XREAD BLOCK 0 STREAMS "+key+" $", "")
-		tc.await("the read to queue for the lock", func() (queued bool) {
-			tc.nodes[1].Coordinator.Shards.Get(1).TestingCall(func(e *engine.Engine) {
-				queued = e.AwaitedBy(0, []byte(key), func(engine.SagaID) bool { return true })
-			})
-			return queued
-		})
+		tc.awaitQueuedSaga(key)
 		writer.expect("XADD "+key+" 1 f v", "")
 		unlock()
 		if got := reader.read(); !strings.Contains(got, "1-0") {

@@ -198,10 +198,13 @@ func CanSendQueue(queue []command.Queued) bool {
 
 // CannotWrite reports whether the specs of the request's commands prove that it changes nothing.
 func (r *Request) CannotWrite() bool {
-	if len(r.Queue) == 0 {
+	if len(r.Queue)+len(r.Watches) == 0 {
 		return r.Cmd.CannotWrite()
 	}
-	return !slices.ContainsFunc(r.Queue, func(q command.Queued) bool { return !q.Cmd.CannotWrite() })
+	return !slices.ContainsFunc(r.Queue, func(q command.Queued) bool {
+		onlyReplies := q.Cmd.Flags&(command.Sessionless|command.MayReplicate) == command.Sessionless // as PING does
+		return !q.Cmd.CannotWrite() && !onlyReplies
+	})
 }
 
 func parseRequest(b []byte, table *command.Table, r *Request) error {
