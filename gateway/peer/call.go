@@ -38,7 +38,8 @@ type DelegatedCall struct {
 	id          uint64
 	content     []byte // the content of its frame
 	burstID     wire.Burst
-	outOfMemory bool // eviction could not make room when the call arrived
+	outOfMemory bool        // eviction could not make room when the call arrived
+	writeError  reply.Error // why the node rejected writes when the call arrived, or ""
 
 	retained    bool
 	burst       *burst // the burst whose ordered requests wait for the retained call, or nil
@@ -71,17 +72,31 @@ func (c *inboundConn) handleCall(f *frame) error {
 		d.Defer()
 		return nil
 	}
-	d.outOfMemory = c.net.Evict(nil)
+	d.outOfMemory, d.writeError = c.net.Evict(nil), c.net.CheckCommand(command.Write)
 	switch reason := d.Admit(r.Cmd.Flags); {
 	case reason != "" && r.Grant == 0: // A call that has been woken was admitted before it blocked.
 		d.Out.Error(reason)
 		d.Reply()
 	case c.fenced, !c.hasScripts(r), r.User != nil && d.User == nil:
 		d.Refuse()
+	case len(r.Queue) > 0 && d.writeError != "": // Its scripts would fail here, while its other writes succeed.
+		d.Refuse()
 	default:
 		c.loop.Owner.Complete(d)
 	}
 	return nil
+}
+
+// checkCommand returns an error if the call must not run a command with these flags. It uses the state of the node when
+// the call arrived, so that the answer cannot change in the middle of a transaction.
+func (d *DelegatedCall) checkCommand(flags command.Flag) reply.Error {
+	switch {
+	case d.outOfMemory && flags&command.DenyOOM != 0:
+		return reply.ErrOOM
+	case flags&command.Write != 0:
+		return d.writeError
+	}
+	return ""
 }
 
 // parseCall decodes the content of a call's frame. It skips the barrier generation at the start, which applies only to
@@ -99,7 +114,7 @@ func (c *inboundConn) newCall(f *frame, r *wire.Request) *DelegatedCall {
 	if c.calls.spare == nil {
 		d := &DelegatedCall{conn: c}
 		d.Post = c.conn.PostLoop
-		d.Admit = func(flags command.Flag) reply.Error { return c.net.checkCommand(flags, d.outOfMemory) }
+		d.Admit = d.checkCommand
 		d.OnScriptCalls = func(calls []saga.ScriptCall) {
 			d.scriptTopic, d.scriptCalls = c.net.hooks.EncodeScriptCalls(d.scriptCalls, calls)
 		}

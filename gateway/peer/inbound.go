@@ -292,8 +292,7 @@ func (c *inboundConn) handleRequest(f *frame) error {
 	return nil
 }
 
-// checkCommand returns the error for a command that must not run. It does not evict, because a script calls it while it
-// holds the mailbox locks that eviction would wait for.
+// checkCommand returns the error for a single-key command that must not run.
 func (n *Network) checkCommand(flags command.Flag, outOfMemory bool) reply.Error {
 	if outOfMemory && flags&command.DenyOOM != 0 {
 		return reply.ErrOOM

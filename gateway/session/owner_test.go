@@ -254,6 +254,20 @@ func TestScriptOnOwnerEndsWithItsClientsNode(t *testing.T) {
 	}
 }
 
+func TestTransactionIsAtomicWhenOwnersDiskIsFull(t *testing.T) {
+	tc := newTestCluster(t, 2, false)
+	c, key := tc.dial(0), keyInShard(1, 1)
+	script := "EVAL return(redis.call('INCR',KEYS[1])) 1 " + key
+	c.expect(script, ":1")
+	tc.nodes[1].Server.Admission.SetDiskFull(true)
+	c.expect("MULTI", "+OK", "INCR "+key, "+QUEUED", script, "+QUEUED")
+	result := c.do("EXEC")
+	tc.nodes[1].Server.Admission.SetDiskFull(false)
+	if c.do("INCRBY", key, "0") == ":2" {
+		t.Errorf("only one of two writes was applied: %q", result)
+	}
+}
+
 func TestReadOnlyTransactionSurvivesBrokenConnection(t *testing.T) {
 	tc := newTestCluster(t, 2, false)
 	c, key := tc.dial(0), keyInShard(1, 1)
