@@ -23,7 +23,7 @@ func (r *loadRun) checkCounter() {
 	r.expect("the counter", integer(r.admin.do("GET", r.counter())), r.completed())
 }
 
-// checkUsers requires that each operation has incremented the key of one user once.
+// checkUsers checks that the users' counters add up to the number of completed operations.
 func (r *loadRun) checkUsers() {
 	args, sum := []string{"MGET"}, 0
 	for i := range loadUsers {

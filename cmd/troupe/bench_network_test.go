@@ -28,7 +28,7 @@ func TestBenchHotKeysWithDelay(t *testing.T) {
 	redistest.Program(t, "redis-server")
 	out, err := runTinyBench(t, "--target-cluster 1 --rtt 2ms --workloads hot --peer")
 	if strings.Contains(out, delay.ErrUnavailable.Error()) {
-		t.Skip(out)
+		t.Skipf("this machine cannot add a delay; the nightly part \"applications\" requires one: %s", out)
 	}
 	if err != nil || strings.Count(out, "round trip") != 2 || !strings.Contains(out, "HOT-BLMOVE target") {
 		t.Errorf("error %v, output: %s", err, out)

@@ -126,7 +126,8 @@ func (w *directWait) reply(out []byte) {
 	w.call.Reply()
 }
 
-// requeue ends a claimed wait that has not been served. The client's node runs the call again, at its old positions.
+// requeue returns a call that was woken but not served to its client's node, which runs it again. If the call blocks
+// again, it keeps its place in the queue of each key.
 func (w *directWait) requeue() {
 	w.removeWaiter()
 	w.reportBlocked(0)

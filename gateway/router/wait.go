@@ -118,7 +118,8 @@ func (rt *Router) excludeWaitFromTiming(ticket uint64) {
 	if rt.held != nil {
 		end = rt.replies.NextTicket()
 	}
-	for now := time.Now(); ticket < end; ticket++ {
+	now := time.Now()
+	for ; ticket < end; ticket++ {
 		if t := rt.replies.Find(ticket).Timing; t != nil {
 			t.Blocked = now.Sub(t.Start)
 		}

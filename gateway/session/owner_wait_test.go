@@ -11,7 +11,7 @@ import (
 // In these tests, node 1 owns the keys. On a slow machine, a wait may reach its second phase before a test acts, so the
 // tests accept that too. The simulation controls the timing.
 
-// awaitWaiters waits until n clients of node 0 are waiting, in either phase.
+// awaitWaiters waits until n clients of node 0 are blocked, whether node 0 or the owner holds their calls.
 func (tc *testCluster) awaitWaiters(n int64) {
 	tc.t.Helper()
 	tc.await("the number of waiting clients", func() bool {
@@ -88,7 +88,7 @@ func TestWaitKeepsItsPlaceInSecondPhase(t *testing.T) {
 	}
 }
 
-// A client whose wait has been ended from outside takes no element.
+// A blocked client takes no element after it has disconnected, or has been killed or unblocked.
 func TestInterruptedWaits(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
 		tc := newTestCluster(t, 2, portable)
