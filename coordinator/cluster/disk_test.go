@@ -433,13 +433,16 @@ func TestRebuild(t *testing.T) {
 }
 
 // TestLeaveKeepsShardsThatDoNotFit verifies that a leaving node keeps the shards that would exceed the other nodes'
-// maxmemory.
+// maxmemory. The node is the leader, so the decision falls to a successor that has not received any loads yet.
 func TestLeaveKeepsShardsThatDoNotFit(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
 	g := newDurableGroup(t, 2)
 	g.autoCommitMoves()
-	n := g.nodes[1]
+	n, other := g.nodes[0], g.nodes[1]
+	if topo := n.Topology(); topo.Leader != topo.Self {
+		n, other = other, n
+	}
 	if err := n.SetSettings(testContext(t), "replication-factor", "1"); err != nil {
 		t.Fatal(err)
 	}
@@ -457,11 +460,15 @@ func TestLeaveKeepsShardsThatDoNotFit(t *testing.T) {
 		r, complete := n.Report(testContext(t))
 		return complete && !slices.Contains(r.Keys, Unknown)
 	})
+	g.wait("no wanted replicas", func() bool { // A member counts as having room for the replicas that it should hold.
+		hasReplicas := func(a topology.Assignment) bool { return a.Wanted.Len() > 0 }
+		return !slices.ContainsFunc(n.Topology().Assignments, hasReplicas)
+	})
 	if got, err := n.Leave(testContext(t), false, func() {}); got != ShardsRetained || err != nil {
 		t.Errorf("Leave returned %v, %v", got, err)
 	}
-	if n.ShardCount() == 0 || g.nodes[0].ShardCount() > 100/15 {
-		t.Errorf("the other node has %d shards, and the leaving node has %d", g.nodes[0].ShardCount(), n.ShardCount())
+	if n.ShardCount() == 0 || other.ShardCount() > 100/15 {
+		t.Errorf("the other node has %d shards, and the leaving node has %d", other.ShardCount(), n.ShardCount())
 	}
 }
 

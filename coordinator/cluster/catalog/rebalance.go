@@ -128,13 +128,16 @@ func (c *Controller) trackImbalance(plan []placement.Step, now int64) {
 	c.imbalanced = imbalanced
 }
 
-// mayBegin reports whether a step for the given reason may start now. Drains and repairs start immediately. Other steps
-// wait until membership has been stable for settleTime. Those that balance loads also require a sustained imbalance.
-// Traffic is balanced in rounds, while nothing else is moving, because it must be measured again after a move.
+// mayBegin reports whether a step for the given reason may start now. Repairs start immediately, and so do drains once
+// the leader knows what fits where. Other steps wait until membership has been stable for settleTime. Those that
+// balance loads also require a sustained imbalance. Traffic is balanced in rounds, while nothing else is moving,
+// because it must be measured again after a move.
 func (c *Controller) mayBegin(reason placement.Reason, s *State, v View, moving bool) bool {
 	switch settled := !s.paused && v.Now >= c.settledAt; reason {
-	case placement.Evacuate, placement.Repair:
+	case placement.Repair:
 		return true
+	case placement.Evacuate:
+		return s.hasHeardFromAll(v)
 	case placement.Even, placement.Layout:
 		return settled && s.splitting() < 0 // The plan does not know where the slots of a split will end up.
 	case placement.Load:

@@ -2,6 +2,7 @@ package catalog
 
 import (
 	"fmt"
+	"math"
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/cluster/placement"
@@ -79,6 +80,14 @@ func (s *State) RoomCheck(e *Entry, loads *Loads) func() *Shortage {
 // HasRecentLoads reports whether every data node that is not down has just sent its loads, which RoomCheck relies on.
 func (s *State) HasRecentLoads(v View) bool {
 	return s.find(func(m *Member) bool { return !m.Witness && m.State != topology.Down && !v.responsive(m) }) == nil
+}
+
+// hasHeardFromAll reports whether every data node that is not down has sent this leader a heartbeat. Until then, shards
+// can appear to be empty, and members to have no memory limit.
+func (s *State) hasHeardFromAll(v View) bool {
+	return s.find(func(m *Member) bool {
+		return !m.Witness && m.State != topology.Down && v.lastHeartbeat(m).Age == math.MaxInt64
+	}) == nil
 }
 
 func (s *State) moveCheck(e *troupev1.CatalogMoveBegin, loads *Loads) func() *Shortage {
