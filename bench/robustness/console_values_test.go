@@ -78,14 +78,6 @@ func (n *node) awaitReply(want string, args ...string) {
 	})
 }
 
-// mustRun runs commands whose arguments are separated by spaces.
-func (n *node) mustRun(lines ...string) {
-	n.c.t.Helper()
-	for _, line := range lines {
-		n.mustDo(strings.Fields(line)...)
-	}
-}
-
 func gzipped(t *testing.T, text string, repeats int) string {
 	t.Helper()
 	var out bytes.Buffer

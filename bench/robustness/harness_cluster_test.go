@@ -302,6 +302,14 @@ func (n *node) mustDo(args ...string) string {
 	return string(v.Text)
 }
 
+// mustRun runs commands whose arguments are separated by spaces.
+func (n *node) mustRun(lines ...string) {
+	n.c.t.Helper()
+	for _, line := range lines {
+		n.mustDo(strings.Fields(line)...)
+	}
+}
+
 // status returns the node's view of the cluster.
 func (n *node) status() (*control.ClusterStatus, error) {
 	v, err := n.do("TROUPE", "STATUS")

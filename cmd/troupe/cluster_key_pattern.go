@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/bench/terminal"
 	"github.com/troupedb/troupe/coordinator/cluster/catalog"
 	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/suggest"
@@ -21,7 +23,7 @@ func keyPatternCommand(node *nodeClient) *cobra.Command {
 		Short: "Manage the patterns that keep related keys on one shard",
 		Long: "The part of a key that a pattern matches acts as the key's hash tag. With bull:*:, all keys that " +
 			"begin with bull:mail: are on one shard, which makes scripts and transactions on them faster.\n" +
-			"A pattern can be added or removed only while no key matches it.",
+			"If keys match the pattern, stop the clients that use them, and pass --rename-keys.",
 		Example: "  troupe cluster key-pattern add 'bull:*:'",
 		Args:    cobra.NoArgs,
 		RunE:    func(c *cobra.Command, _ []string) error { return c.Help() },
@@ -53,20 +55,34 @@ func listKeyPatternsCommand(node *nodeClient) *cobra.Command {
 
 // changeKeyPatternCommand returns the command for one verb of TROUPE KEY-PATTERN. done formats its result.
 func changeKeyPatternCommand(node *nodeClient, verb, short, done string) *cobra.Command {
-	return &cobra.Command{
+	var renameKeys bool
+	cmd := &cobra.Command{
 		Use:   verb + " PATTERN",
 		Short: short,
 		Args:  cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			defer node.close()
 			node.extraReplyTime = keyPatternSearchTime
-			if _, err := node.call("TROUPE", "KEY-PATTERN", verb, args[0]); err != nil {
+			out := c.OutOrStdout()
+			pattern, err := topology.ParseKeyPattern(args[0])
+			if err != nil {
 				return err
 			}
-			fmt.Fprintf(c.OutOrStdout(), done, suggest.Quote(args[0]))
-			return nil
+			if renameKeys {
+				r := patternRename{node, pattern, verb, progressLine{w: out, isTerminal: terminal.IsTerminal(out)}}
+				err = r.progress.finish(r.run(c.Context()))
+			} else {
+				_, err = node.call("TROUPE", "KEY-PATTERN", verb, args[0])
+			}
+			if err == nil {
+				fmt.Fprintf(out, done, suggest.Quote(args[0]))
+			}
+			return err
 		},
 	}
+	cmd.Flags().BoolVar(&renameKeys, "rename-keys", false,
+		"give the matching keys temporary names during the change; stop the clients that use them first")
+	return cmd
 }
 
 func showKeyPatterns(w io.Writer, st *control.ClusterStatus) {

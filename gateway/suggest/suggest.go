@@ -9,6 +9,9 @@ import (
 	"strings"
 )
 
+// GuidesURL is the address of the directory with the guides for operators.
+const GuidesURL = "https://github.com/troupedb/troupe/blob/main/docs/operating/"
+
 // Target describes how a client reaches one node. The zero value adds no options.
 type Target struct {
 	Host   string

@@ -5,15 +5,25 @@ import (
 	"strings"
 
 	"github.com/troupedb/troupe/gateway/stats"
+	"github.com/troupedb/troupe/gateway/suggest"
 )
 
-// minSpanningRate is the number of calls per second from which a key pattern is worth an operator's attention.
-const minSpanningRate = 200
+// minSpanningRate is the number of calls per second from which a key pattern is worth an operator's attention. It is
+// low because contended calls are slow: at round trips of 1 ms, BullMQ may complete only 68 jobs a second.
+const minSpanningRate = 50
 
-// checkKeyPattern suggests a key pattern if many scripts or transactions span nodes on keys with a common prefix. The
-// finding has no action, because those keys exist and the command fails until they are gone.
+// checkKeyPattern suggests a key pattern if many scripts or transactions span nodes on keys with a common prefix.
 func checkKeyPattern(c *Cluster) *Finding {
-	var top stats.SuggestedPattern
+	top := c.suggestedPattern()
+	if top.Rate < minSpanningRate {
+		return nil
+	}
+	return warning("key_pattern", "Many scripts or transactions span nodes on keys with a common prefix.",
+		"They would be several times cheaper on one shard.").withPattern(top)
+}
+
+// suggestedPattern returns the key pattern that would keep the most calls together, or the zero value.
+func (c *Cluster) suggestedPattern() (top stats.SuggestedPattern) {
 	rates := map[string]float64{}
 	for i := range c.Nodes {
 		s := c.Nodes[i].Vitals.Spanning
@@ -21,16 +31,15 @@ func checkKeyPattern(c *Cluster) *Finding {
 			top = stats.SuggestedPattern{Pattern: s.Pattern, Rate: rates[s.Pattern]}
 		}
 	}
-	if top.Rate < minSpanningRate {
-		return nil
-	}
-	f := warning("key_pattern", "Many scripts or transactions span nodes on keys with a common prefix.",
-		fmt.Sprintf("About %s of them per second use keys that match %[2]s*. The key pattern %[2]s would keep each "+
-			"group of these keys on one shard, which makes the calls several times cheaper but limits each group to "+
-			"one core. A pattern can be added only while no key matches it. Stop the clients that use these keys, "+
-			"and run `troupe backup FILE`. Then delete the keys in all databases, run `%s`, and load them again with "+
-			"`troupe import --merge FILE`. That also brings back any other key that was deleted after the backup.",
-			FormatCount(int64(top.Rate)), top.Pattern, c.Target.Shell("TROUPE KEY-PATTERN ADD "+top.Pattern)))
-	f.Key, _, _ = strings.Cut(top.Pattern, "*")
+	return top
+}
+
+// withPattern adds the advice to add a key pattern. It is not an action, because the application must stop first.
+func (f *Finding) withPattern(s stats.SuggestedPattern) *Finding {
+	f.Detail += fmt.Sprintf(" The key pattern %s would keep the keys of about %s calls per second together, and limit "+
+		"each group of keys to one core. To add it, stop the clients that use these keys, and run "+
+		"`troupe cluster key-pattern add %s --rename-keys`. See %sscaling.md#add-a-pattern-to-existing-keys",
+		s.Pattern, FormatCount(int64(s.Rate)), suggest.Quote(s.Pattern), suggest.GuidesURL)
+	f.Key, _, _ = strings.Cut(s.Pattern, "*")
 	return f
 }

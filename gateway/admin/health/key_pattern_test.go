@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/gateway/stats"
-	"github.com/troupedb/troupe/gateway/suggest"
 )
 
 func TestKeyPatternIsSuggested(t *testing.T) {
@@ -19,16 +18,16 @@ func TestKeyPatternIsSuggested(t *testing.T) {
 		"bull:q:{a} bull:q:{b}":                  "",
 		"it's:q:a it's:q:b":                      "",
 	} {
-		c := &Cluster{Nodes: make([]stats.NodeReport, 2), Target: suggest.Target{Host: "127.0.0.1", Port: 7000}}
+		c := &Cluster{Nodes: make([]stats.NodeReport, 2)}
 		var calls stats.SpanningCalls
-		for range minSpanningRate * 40 / stats.SpanningSampleRatio {
+		for range 68 * 60 / 2 / stats.SpanningSampleRatio { // Two nodes share 68 calls a second.
 			calls.Add("eval", true, bytes.Fields([]byte(keys)), nil, now)
 		}
 		if c.Nodes[0].Vitals.Spanning = calls.Top(nil, now); checkKeyPattern(c) != nil {
 			t.Errorf("%s: the calls of one node are enough", keys)
 		}
 		c.Nodes[1].Vitals.Spanning = calls.Top(nil, now+minute)
-		command := "`troupe cluster key-pattern add " + want + " --host 127.0.0.1 --port 7000`"
+		command := "`troupe cluster key-pattern add " + want + " --rename-keys`"
 		if f := checkKeyPattern(c); (f == nil) != (want == "") || f != nil && !strings.Contains(f.Detail, command) {
 			t.Errorf("%s: got %+v, want the pattern %s", keys, f, want)
 		}

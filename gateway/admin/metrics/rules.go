@@ -5,13 +5,14 @@ import (
 	"io"
 
 	"github.com/troupedb/troupe/gateway/admin/health"
+	"github.com/troupedb/troupe/gateway/suggest"
 )
 
 // severities maps finding levels to the severity labels that Alertmanager routes conventionally use.
 var severities = map[health.Level]string{health.Warn: "warning", health.Critical: "critical"}
 
 // runbookURL is the page that has a section for each of the cluster's alerts.
-const runbookURL = "https://github.com/troupedb/troupe/blob/main/docs/operating/monitoring.md"
+const runbookURL = suggest.GuidesURL + "monitoring.md"
 
 // rule is a Prometheus alerting rule. section is the anchor of its advice at runbookURL.
 type rule struct{ name, query, duration, severity, summary, action, section string }

@@ -13,6 +13,7 @@ import (
 	"github.com/troupedb/troupe/gateway/commands/internal/handler"
 	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/suggest"
 	"github.com/troupedb/troupe/gateway/version"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/data/num"
@@ -178,14 +179,22 @@ func (c *patternChange) search(ctx context.Context, patterns *topology.KeyPatter
 				return err
 			}
 		case v.Bulk != nil:
-			return fmt.Errorf("key %.100q matches %s, and a key pattern can change only while no key matches it. "+
-				"Stop the clients that use these keys, and delete the keys that match %[2]s* in all databases",
-				v.Bulk, pattern)
+			return c.matchError(v.Bulk)
 		default:
 			from = v.Int
 		}
 	}
 	return nil
+}
+
+// matchError returns the error for a key that prevents the change.
+func (c *patternChange) matchError(key []byte) error {
+	remedy := "`troupe cluster key-pattern remove %s --rename-keys`"
+	if c.add {
+		remedy = "`troupe cluster key-pattern add %s --rename-keys`"
+	}
+	return fmt.Errorf("key %.100q matches %s, and a key pattern can change only while no key matches it. Stop the "+
+		"clients that use these keys, and run "+remedy, key, c.pattern, suggest.Quote(c.pattern))
 }
 
 // pause waits for patternPollInterval, or until ctx is done.
