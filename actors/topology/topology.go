@@ -279,6 +279,9 @@ type Topology struct {
 	Self        MemberNumber
 	Members     []Member     // sorted by number
 	Assignments []Assignment // indexed by shard
+	// Hub is 0 unless placement is dense. It is then the member that serves the most slots, which are all of them once
+	// the shards have gathered.
+	Hub MemberNumber
 	// MixedVersions is set if the members do not all support the same commands, as happens during a rolling upgrade.
 	MixedVersions bool
 	// LastIncarnationID is the most recently assigned IncarnationID.
@@ -360,6 +363,11 @@ func (t *Topology) LacksCommand(n MemberNumber, command uint16) bool {
 	}
 	m := t.Member(n)
 	return m != nil && !m.supportsCommand(command)
+}
+
+// AnyLacksCommand reports whether LacksCommand is true for some member.
+func (t *Topology) AnyLacksCommand(command uint16) bool {
+	return t.MixedVersions && slices.ContainsFunc(t.Members, func(m Member) bool { return !m.supportsCommand(command) })
 }
 
 func (m *Member) supportsCommand(command uint16) bool {

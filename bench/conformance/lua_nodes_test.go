@@ -103,6 +103,7 @@ func startNodes(t *testing.T, dirs []string, args ...string) (nodes []*target.Se
 		node := target.Start(t, target.Options{Args: append([]string{
 			"--isolated=false", "--dir", dir, "--name", fmt.Sprint("node", i), "--gossip-port", strconv.Itoa(ports[i]),
 			"--join", strings.Join(seeds, ","), "--bootstrap-expect", strconv.Itoa(len(dirs)),
+			"--placement", "sparse",
 		}, args...)})
 		t.Cleanup(node.Kill)
 		c := redis.NewClient(&redis.Options{Addr: node.Addr, Protocol: 2, MaxRetries: -1, ReadTimeout: 2 * time.Minute})

@@ -52,6 +52,7 @@ var unasserted = map[string]string{
 	"placement.md 2":         "it describes a pure function, which its tests check",
 	"placement.md 3":         "it describes a pure function, which its tests check",
 	"placement.md 4":         "it describes a pure function, which its tests check",
+	"placement.md 5":         "it describes a pure function, which its tests check",
 	"redis-replication.md 2": describesCode,
 	"redis-replication.md 4": spansProcesses,
 	"redis-replication.md 5": spansProcesses,

@@ -104,6 +104,8 @@ type Config struct {
 	TargetNodes int
 	// Persist gives those nodes, and those of a PeerTroupe, a log on disk.
 	Persist bool
+	// Placement is the setting placement of those nodes, and of those of a PeerTroupe.
+	Placement string
 	// Gateways is the number of the TargetNodes that clients connect to, or 0 for all of them. It also applies to a
 	// PeerTroupe. CPU time and memory are still summed over all nodes.
 	Gateways int
@@ -186,12 +188,16 @@ type Config struct {
 	Chart string
 }
 
+// placementSparse is the default of Config.Placement, so that a benchmark measures the work across nodes.
+const placementSparse = "sparse"
+
 // DefaultConfig returns a configuration that briefly measures each workload of the standard suite, without peers. The
 // key and client counts are typical of redis-benchmark runs.
 func DefaultConfig() Config {
 	return Config{
 		Addrs:         []string{"127.0.0.1:6379"},
 		Encrypt:       EncryptNone,
+		Placement:     placementSparse,
 		Workloads:     []string{"all"},
 		Pipelines:     []int{1, 16},
 		Keys:          1_000_000,
@@ -256,6 +262,9 @@ func (c *Config) validateTarget() error {
 	if c.TargetNodes < 0 || c.TargetNodes > maxTargetNodes {
 		errs = append(errs, fmt.Errorf("--target-cluster %d: must be between 1 and %d, or 0 to benchmark a "+
 			"running server", c.TargetNodes, maxTargetNodes))
+	}
+	if c.Placement != placementSparse && c.TargetNodes == 0 {
+		errs = append(errs, errors.New("--placement requires --target-cluster"))
 	}
 	if c.Persist && c.TargetNodes == 0 {
 		errs = append(errs, errors.New("--persist requires --target-cluster"))

@@ -27,6 +27,7 @@ func TestUnsupportedCombinations(t *testing.T) {
 	for want, change := range map[string]func(*Config){
 		"ordinary clients":                func(c *Config) { c.Workloads, c.SlotAware = []string{"hot"}, true },
 		"--rtt requires --target-cluster": func(c *Config) { c.RTT = time.Millisecond },
+		"--placement requires":            func(c *Config) { c.Placement = "dense" },
 		"--app requires --target-cluster": func(c *Config) { c.Apps = []string{"cat"} },
 		"--encrypt requires":              func(c *Config) { c.Encrypt = EncryptAll },
 		"expected none, servers or all":   func(c *Config) { c.Encrypt = "yes" },

@@ -166,6 +166,11 @@ func (c Config) startNodes(ctx context.Context, name string, n int) (*target.Sta
 	if err == nil && c.Gateways > 0 {
 		s.Endpoints = s.Endpoints[:c.Gateways]
 	}
+	if err == nil && c.Placement != placementSparse {
+		if err := s.SetPlacement(ctx, c.Placement); err != nil {
+			return nil, errors.Join(err, s.Stop())
+		}
+	}
 	return s, err
 }
 

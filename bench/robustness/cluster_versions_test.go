@@ -52,6 +52,13 @@ func TestMixedVersions(t *testing.T) {
 			"n"); got != fmt.Sprint(i+1) {
 			t.Errorf("EVAL: %s", got)
 		}
+		n.mustDo("CONFIG", "RESETSTAT")
+		for _, key := range []string{oldKey, nextKey} {
+			n.mustDo("EVAL", "return redis.call('SET', KEYS[1], 'e')", "1", key)
+		}
+		if !strings.Contains(n.mustDo("INFO", "stats"), "troupe_remote_rounds:0") {
+			t.Errorf("%s has not delegated a script", n.name)
+		}
 		n.mustDo("CLIENT", "LIST")
 		n.mustDo("DEL", oldKey, nextKey)
 	}
@@ -60,6 +67,8 @@ func TestMixedVersions(t *testing.T) {
 		{"NEXTSET", oldKey, "v"},
 		{"NEXTMSET", nextKey, "v", oldKey, "v"},
 		{"EVAL", script, "2", nextKey, oldKey},
+		{"EVAL", script, "2", oldKey, oldKey},
+		{"NEXTMSET", oldKey, "v", oldKey, "v"},
 		{"NEXTCOUNT"},
 		{"NEXTNODES"},
 	} {

@@ -47,6 +47,8 @@ type cluster struct {
 	expectedError string
 	// autoSplit leaves auto-split on. Most tests rely on the number of shards, so the default is to turn it off.
 	autoSplit bool
+	// placement is sparse by default, because most tests rely on transactions that span nodes.
+	placement string
 }
 
 // A node is one member of a test cluster, together with its current process.
@@ -144,6 +146,7 @@ func (n *node) args() []string {
 		"--peer-port", strconv.Itoa(n.peerPort), "--cluster", n.c.name, "--name", n.name, "--join",
 		strings.Join(n.c.seeds, ","),
 		"--console-port", strconv.Itoa(n.consolePort), "--log-level", "info",
+		"--placement", cmp.Or(n.c.placement, "sparse"),
 	}
 	if n.bootstraps {
 		args = append(args, "--bootstrap-expect", strconv.Itoa(len(n.c.seeds)))

@@ -46,6 +46,7 @@ type cluster struct {
 	store       *store             // nil unless the scenario has backups
 	isStandby   bool               // see standbyCluster
 	faultsBegan time.Time
+	observed    Observations
 	processes   sync.WaitGroup // includes crashed processes that are still stopping
 }
 

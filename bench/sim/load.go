@@ -41,6 +41,10 @@ type Load struct {
 	loops   int           // of each node; 1 by default
 	minRate float64       // in operations per virtual second
 	maxP99  time.Duration // 0 if there is no limit
+
+	placement string // sparse by default
+	factor    int    // the replication factor; 2 by default
+	after     fault  // precedes the clients, and gives the nodes disks; may be nil
 }
 
 // An application starts the clients of a load. It returns a function that checks the state once they have stopped.
@@ -63,15 +67,25 @@ func (l *Load) Run(seed uint64, runNode RunNode, dir string) (result LoadResult,
 	err = simulate(dir, func(j *journal) {
 		nodes := cmp.Or(l.nodes, 3)
 		c := &cluster{
-			scenario: &Scenario{ReplicationFactor: min(nodes, 2), iterationTime: loadIterationTime},
-			random:   rand.New(rand.NewPCG(seed, 0)), slots: topology.EvenSlots(loadShards),
+			scenario: &Scenario{
+				ReplicationFactor: cmp.Or(l.factor, min(nodes, 2)), placement: l.placement,
+				iterationTime: loadIterationTime,
+			},
+			random: rand.New(rand.NewPCG(seed, 0)), slots: topology.EvenSlots(loadShards),
 			runNode: runNode, journal: j, sharedLoops: cmp.Or(l.loops, 1),
+		}
+		if l.after != nil {
+			c.scenario.Sync = "everysec"
 		}
 		c.createNetwork(seed, loadRoundTrip/2)
 		for range nodes {
 			c.addMachine()
 		}
-		if c.startAll() {
+		if c.startAll() && l.after != nil {
+			l.after(c)
+			time.Sleep(redialTime)
+		}
+		if j.err() == nil {
 			result = c.newLoadRun(l.tag, c.machines).measure(l.app)
 		}
 		c.stopAll()

@@ -25,6 +25,7 @@ var Loads = []*Load{
 	{Name: "tagged-blmove", app: busyMovers, tag: hashTag, minRate: 7500},
 	{Name: "tagged-blmove-many-workers", app: manyMovers, tag: hashTag, minRate: 5000},
 	{Name: "tagged-jobs", app: scriptedQueue, tag: hashTag, minRate: 12000},
+	{Name: "tagged-jobs-factor-3", app: scriptedQueue, tag: hashTag, factor: 3, minRate: 12700},
 	{Name: "tagged-jobs-4-loops", app: scriptedQueue, tag: hashTag, loops: 4, minRate: 12000},
 
 	// Calls that share a key publish in the order of their commits.
@@ -36,6 +37,24 @@ var Loads = []*Load{
 	{Name: "ordered-multi-1-node-4-loops", app: publishFromMulti, nodes: 1, loops: 4, RealTime: true},
 	{Name: "ordered-multi-3-nodes", app: publishFromMulti, minRate: 16000},
 	{Name: "ordered-multi-3-nodes-4-loops", app: publishFromMulti, loops: 4, minRate: 16000},
+
+	// The keys have no hash tag, but all shards are on one node. The rates are at least 90 % of those with a hash tag.
+	{Name: "dense-script-declared", app: declaredKeys, placement: "dense", minRate: 30700},
+	{Name: "dense-script-computed", app: computedKeys, placement: "dense", minRate: 30700},
+	{Name: "dense-script-time", app: scriptWithTime, placement: "dense", minRate: 30700},
+	{Name: "dense-script-publish", app: publishingScript, placement: "dense", minRate: 30700},
+	{Name: "dense-script-no-keys", app: noDeclaredKeys, placement: "dense", minRate: 30700},
+	{Name: "dense-multi", app: multiIncrements, placement: "dense", minRate: 30700},
+	{Name: "dense-watch", app: watchedIncrements, placement: "dense", minRate: 13400},
+	{Name: "dense-sidekiq", app: busyWorkers, placement: "dense", minRate: 7900},
+	{Name: "dense-blmove", app: busyMovers, placement: "dense", minRate: 7900},
+	{Name: "dense-jobs", app: scriptedQueue, placement: "dense", minRate: 13000},
+	{Name: "dense-crash", app: scriptedQueue, placement: "dense", after: crashHub, minRate: 13000},
+	{Name: "dense-drain", app: scriptedQueue, placement: "dense", after: drainHub, minRate: 13000},
+	{Name: "dense-restart", app: scriptedQueue, placement: "dense", after: restartHub, minRate: 13000},
+	{Name: "dense-crash-factor-3", app: scriptedQueue, placement: "dense", factor: 3, after: crashHub, minRate: 12700},
+	{Name: "dense-drain-factor-3", app: scriptedQueue, placement: "dense", factor: 3, after: drainHub, minRate: 12700},
+	{Name: "dense-restart-factor-3", app: scriptedQueue, placement: "dense", factor: 3, after: restartHub, minRate: 12700},
 
 	// The keys are spread over the nodes.
 	{Name: "spread-script-declared", app: declaredKeys, minRate: 420},

@@ -43,6 +43,7 @@ type NodeConfig struct {
 	ReplicationFactor int
 	Witness           bool
 	AutoSplit         bool
+	Placement         string
 	Dir, Sync         string // both are empty if the node keeps nothing on disk
 	Network           network.Network
 	Disk              vfs.Disk
@@ -56,6 +57,8 @@ type NodeConfig struct {
 	IterationTime time.Duration
 	// Stall returns how long the calling part of the node must block before it continues, which is usually 0.
 	Stall func(Part) time.Duration
+	// Observed must be updated at every tick of the node.
+	Observed *Observations
 	// Terminate is closed when the node must shut down gracefully, as it does after SIGTERM.
 	Terminate <-chan struct{}
 }
@@ -115,6 +118,7 @@ func (m *machine) start(expect int) {
 		Network: p.network, Disk: m.disk.Disk(), Clock: p.clock.Clock(),
 		Logger: c.journal.nodeLogger(ctx, m.name), Terminate: p.terminate,
 		SharedLoops: c.sharedLoops, Stall: p.beginStall,
+		Placement: cmp.Or(c.scenario.placement, "sparse"), Observed: &c.observed,
 		IterationTime: cmp.Or(c.scenario.iterationTime, time.Millisecond),
 	}
 	for _, seed := range c.machines {

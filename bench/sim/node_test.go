@@ -51,11 +51,22 @@ func stallHooks(n sim.NodeConfig, current *atomic.Pointer[server.Node]) server.T
 		BeforeReplicationIteration: func() { time.Sleep(n.Stall(sim.ReplicationLoop)) },
 		BeforeTopology:             func() { time.Sleep(n.Stall(sim.CatalogWatcher)) },
 		AfterTick: func() {
+			if node := current.Load(); node != nil {
+				observe(node, n.Observed)
+			}
 			time.Sleep(n.Stall(sim.Maintenance))
 			if d := n.Stall(sim.Shard); d > 0 {
 				stallShard(current.Load(), d)
 			}
 		},
+	}
+}
+
+func observe(node *server.Node, o *sim.Observations) {
+	env := node.Coordinator.Env
+	o.TwoPhaseCommits.Add(env.TwoPhaseCommits.Swap(0))
+	if env.Topology.Load().Hub != 0 {
+		o.HasBeenDense.Store(true)
 	}
 }
 
@@ -94,7 +105,7 @@ func serverConfig(n sim.NodeConfig) (server.Config, error) {
 	cfg.ClusterModePort, cfg.MaxMemory = sim.ClusterModePort, n.MaxMemory
 	cfg.Loops, cfg.Portable = max(n.SharedLoops, 1), true
 	cfg.Dump = server.DumpConfig{Dir: n.Dir, Sync: n.Sync}
-	cfg.Settings = map[string]string{}
+	cfg.Settings = map[string]string{"placement": n.Placement}
 	if !n.AutoSplit {
 		cfg.Settings["auto-split"] = "no"
 	}

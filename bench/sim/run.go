@@ -115,7 +115,9 @@ func (c *cluster) runWorkload(o Options) error {
 		defer standby.stop()
 	}
 	c.faultsBegan = time.Now()
+	commits := c.observed.TwoPhaseCommits.Load()
 	c.injectFaults(o.Splits)
+	c.checkStillSparse(commits)
 	if standby != nil {
 		standby.faults.Wait()
 	}

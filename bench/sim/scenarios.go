@@ -27,6 +27,7 @@ type Scenario struct {
 	allShards    bool               // the clients also run history.AllShards
 	workloads    []history.Workload // replaces the default workloads if it is not nil
 	hotKeys      bool               // most of the clients' keys have hashTag, and splits choose its shard
+	placement    string             // the initial value of the setting; "" means that it is sparse for the whole run
 	strictOrder  bool               // pipeline-order is strict
 	backups      bool               // see withBackups
 	standby      bool               // see withStandby
@@ -97,9 +98,13 @@ var (
 )
 
 // Scenarios lists all scenarios.
-var Scenarios = withModules(slices.Concat(standbyScenarios, hotScenarios),
+var Scenarios = withModules(slices.Concat(denseScenarios, hotScenarios),
 	"crashes", "partitions", "moves", "coordinator-crashes", "restarts", "power-loss", "blackouts",
 	"splits-and-crashes", "backups-splits-on-disk", "standby-crashes")
+
+var denseScenarios = withDense(standbyScenarios,
+	"crashes", "partitions", "moves", "stalls", "witness", "disks", "restarts", "replication-factor-3", "power-loss",
+	"blackouts", "splits-on-disk", "spread-crashes", "backups-restarts", "standby-crashes")
 
 var standbyScenarios = withStandby(backupScenarios,
 	"crashes", "partitions", "moves", "stalls", "witness", "restarts", "coordinator-crashes", "in-doubt",

@@ -86,7 +86,8 @@ func bootstrapConfigs(t testing.TB, n int) (configs []server.Config) {
 	for i := range n {
 		cfg := servertest.Config(t)
 		cfg.Shards = 12
-		cfg.Settings = map[string]string{"auto-split": "no"} // Most tests rely on the number of shards.
+		// Most tests rely on the number of shards, and on transactions that span nodes.
+		cfg.Settings = map[string]string{"auto-split": "no", "placement": "sparse"}
 		cfg.Cluster = &server.ClusterConfig{
 			Name: fmt.Sprint("n", i+1), Cluster: strings.ReplaceAll(t.Name(), "/", "-"), Host: "127.0.0.1", Join: join,
 			Expect:     n,

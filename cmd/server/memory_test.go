@@ -286,6 +286,14 @@ func TestFullShardRefusesWrites(t *testing.T) {
 		w.expect("+OK", "-"+oom, "+OK")
 		expect(t, c, "4000", "STRLEN", "{full}0")
 		expect(t, c, "OK", "MSET", others[1], "v", others[2], "v")
+		rounds := infoInt(t, c, "troupe_remote_rounds")
+		for _, key := range others {
+			expect(t, c, "OK", "EVAL", "return redis.call('SET', KEYS[1], 'v')", 1, key)
+			expect(t, c, "1", "DEL", key)
+		}
+		if infoInt(t, c, "troupe_remote_rounds") != rounds {
+			t.Errorf("node %d has not delegated the scripts on the other shards", i)
+		}
 	}
 
 	for i := range keys / 2 {

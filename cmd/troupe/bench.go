@@ -183,6 +183,8 @@ func serverFlags(f *pflag.FlagSet, cfg *load.Config) {
 			"the variables TROUPE_SHARDS and TROUPE_REPLICATION_FACTOR apply to it")
 	f.BoolVar(&cfg.Persist, "persist", cfg.Persist,
 		"give the temporary Troupe nodes a --dir, so that they log every change; Redis peers never do")
+	f.StringVar(&cfg.Placement, "placement", cfg.Placement,
+		"`placement` of the temporary cluster's shards: sparse or dense")
 	f.IntVar(&cfg.Gateways, "gateways", cfg.Gateways,
 		"connect the clients to only `n` nodes of the temporary cluster; 0 uses all nodes")
 	f.DurationVar(&cfg.RTT, "rtt", cfg.RTT,
@@ -195,8 +197,8 @@ func serverFlags(f *pflag.FlagSet, cfg *load.Config) {
 		"process `id` of the server; by default it is taken from INFO")
 	f.BoolVar(&cfg.Flush, "flush", cfg.Flush, "delete all data on the server before each workload")
 	f.BoolVar(&cfg.KeepKeys, "keep", cfg.KeepKeys, "do not delete the benchmark's keys at the end")
-	setSection(f, "Target", "addrs", "target-cluster", "persist", "gateways", "rtt", "encrypt", "target-pid",
-		"flush", "keep")
+	setSection(f, "Target", "addrs", "target-cluster", "persist", "placement", "gateways", "rtt", "encrypt",
+		"target-pid", "flush", "keep")
 }
 
 func peerFlags(f *pflag.FlagSet, cfg *load.Config) {

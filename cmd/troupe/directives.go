@@ -134,7 +134,7 @@ var conditionalFlags = []struct {
 	{
 		names: []string{
 			"advertise", "tls-cert", "tls-key", "tls-ca", "tls-name", "insecure", "replace-after", "rebalance-min-ops",
-			"replica-spread", "cluster-secret", "cluster-secret-file",
+			"placement", "replica-spread", "cluster-secret", "cluster-secret-file",
 		},
 		reason:  "the node is isolated, so it is not part of a cluster",
 		applies: func(value func(string) string) bool { return value("isolated") != "true" },

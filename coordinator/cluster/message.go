@@ -281,13 +281,26 @@ func (r *Report) encode() []byte {
 		m.Usage = append(m.Usage, &troupev1.MemberUsage{Member: uint32(u.Member), Bytes: u.Bytes, Capacity: u.Capacity})
 	}
 	m.Headroom, m.FirstFull = r.Usage.Headroom, uint32(r.Usage.FirstFull)
+	d := &r.Density
+	m.Density = &troupev1.Density{
+		Cause: uint32(d.Cause), Data: d.Data, Capacity: d.Capacity, CanSpread: d.CanSpread, BusyPercent: d.BusyPercent,
+		LinkedPerSec: d.LinkedPerSec, WaitingPercent: d.WaitingPercent,
+	}
 	return troupev1.Encode(m)
+}
+
+func (v *validator) density(m *troupev1.Density) placement.Density {
+	return placement.Density{
+		Cause: placement.Cause(v.below(m.GetCause(), 1<<8)), Data: v.count(m.GetData()),
+		Capacity: max(0, m.GetCapacity()), CanSpread: m.GetCanSpread(), BusyPercent: v.count(m.GetBusyPercent()),
+		LinkedPerSec: v.count(m.GetLinkedPerSec()), WaitingPercent: v.count(m.GetWaitingPercent()),
+	}
 }
 
 func parseReport(b []byte) (Report, error) {
 	var m troupev1.LeaderReport
 	v := validator{troupev1.Decode(b, &m)}
-	r := Report{Keys: m.Keys, Moves: v.moves(m.Moves)}
+	r := Report{Keys: m.Keys, Moves: v.moves(m.Moves), Density: v.density(m.Density)}
 	v.require(len(m.Heartbeats) <= topology.MaxMembers && len(m.Waits) <= catalog.MaxMembers)
 	// A shard can have both a move and a split planned.
 	v.require(len(m.Keys) <= catalog.MaxShards && len(m.Plan) <= 2*catalog.MaxShards)

@@ -39,7 +39,11 @@ func TestMessages(t *testing.T) {
 	}
 	report := Report{[]HeartbeatAge{{1, 0, ""}, {1023, 1 << 30, "shard 1"}}, []int64{Unknown, 0, 1 << 40}, moves,
 		[]placement.Move{{Shard: 1023, From: 1, To: 1023, Reason: placement.Hot, SplitAt: 9}}, []catalog.JoinWait{wait},
-		catalog.Usage{Members: []catalog.MemberUsage{{Member: 2, Bytes: 3, Capacity: 9}}, Headroom: 5, FirstFull: 2}}
+		catalog.Usage{Members: []catalog.MemberUsage{{Member: 2, Bytes: 3, Capacity: 9}}, Headroom: 5, FirstFull: 2},
+		placement.Density{
+			Cause: placement.TooBusy, Data: 1, Capacity: 2, CanSpread: true, BusyPercent: 3, LinkedPerSec: 4,
+			WaitingPercent: 5,
+		}}
 	if got, err := parseReport(report.encode()); err != nil || !reflect.DeepEqual(got, report) {
 		t.Errorf("round trip returned %+v, %v", got, err)
 	}
@@ -59,7 +63,7 @@ func TestBadMessages(t *testing.T) {
 		300, catalog.Resources{MaxMemory: 9}, []catalog.ShardLoad{{Shard: 1, Keys: 300, Load: 2}},
 		move, 300, Stall{}, 300, nil,
 	}
-	report := Report{[]HeartbeatAge{{1, 300, ""}}, []int64{1, 300}, move, nil, nil, catalog.Usage{}}
+	report := Report{Heartbeats: []HeartbeatAge{{1, 300, ""}}, Keys: []int64{1, 300}, Moves: move}
 	encoded := map[string][]byte{
 		"heartbeat": h.encode(), "ack": (&heartbeatAck{300, catalog.Ack, 7}).encode(), "report": report.encode(),
 		"result": encodeResult(catalog.Result{Epoch: 300, Number: 300, Move: 300}),

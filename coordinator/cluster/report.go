@@ -31,6 +31,7 @@ type Report struct {
 	Plan       []placement.Move   // the additional moves that a rebalance would make
 	Waits      []catalog.JoinWait // the joins that are waiting for other nodes
 	Usage      catalog.Usage
+	Density    placement.Density
 }
 
 // HeartbeatAge is the age of a member's last heartbeat, in milliseconds.
@@ -143,7 +144,7 @@ func (rs *reports) reportWithPlan(ctx context.Context) (r Report, complete bool)
 	if plan == nil {
 		return r, false
 	}
-	r.Plan, r.Usage = plan.Moves(), in.Usage()
+	r.Plan, r.Usage, r.Density = plan.Moves(), in.Usage(), in.Density()
 	return r, true
 }
 

@@ -292,6 +292,9 @@ func (c *Coordinator) proceed() {
 		case commit.Stop:
 			c.stop()
 		case commit.ReportCommitted:
+			if c.UsesTwoPhaseCommit() {
+				c.env.TwoPhaseCommits.Add(1)
+			}
 			c.run.tx.runOnCommit()
 			c.reply()
 		case commit.ReportFailed:

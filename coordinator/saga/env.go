@@ -73,8 +73,10 @@ type Env struct {
 	TimeRestarts atomic.Uint64
 	// RemoteRounds counts the rounds that this node's coordinators have sent, once for each other node.
 	RemoteRounds atomic.Uint64
-	contention   contention
-	runners      atomic.Uint32 // the number of calls to NewRunner
+	// TwoPhaseCommits counts the sagas that this node has committed with two-phase commit.
+	TwoPhaseCommits atomic.Uint64
+	contention      contention
+	runners         atomic.Uint32 // the number of calls to NewRunner
 
 	// Saga numbering. These fields are written often, so they are kept away from the fields that commands read.
 	lastID      atomic.Uint64 // the latest saga ID, without the incarnation

@@ -270,6 +270,9 @@ func (c *scriptCaller) Overdue() bool {
 // Call implements script.Caller.
 func (c *scriptCaller) Call(args [][]byte, w *reply.Writer, wanted bool) {
 	info, err := c.resolve(args)
+	if info == nil && c.t.Call.Delegation != nil && c.t.env.Topology.Load().MixedVersions {
+		panic(script.Abort{Reason: &unwinding{needsClient{}}}) // The client's node may know the command.
+	}
 	if err != "" {
 		c.reject(info, err, w)
 		return

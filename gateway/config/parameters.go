@@ -71,7 +71,9 @@ const DefaultStallTimeout = 20
 
 // CatalogOnly lists the settings that only the catalog uses. A value given at startup takes effect only on the node
 // that bootstraps the cluster.
-var CatalogOnly = []string{"replica-spread", "replace-after", "rebalance-min-ops", "auto-split", "auto-split-size"}
+var CatalogOnly = []string{
+	"placement", "replica-spread", "replace-after", "rebalance-min-ops", "auto-split", "auto-split-size",
+}
 
 // Defaults returns the default values of the named settings, as alternating names and values.
 func Defaults(names []string) (pairs []string) {
@@ -367,6 +369,9 @@ var parameters = slices.Concat([]parameter{
 			"0 means that every failover waits for the primary's lease to expire."},
 	{name: "stall-timeout", kind: integer{max: math.MaxInt32}, defaultValue: strconv.Itoa(DefaultStallTimeout),
 		doc: "Seconds for which an event loop or shard may be blocked before its node fails over; 0 means never."},
+	{name: "placement", kind: enum{"dense", "sparse"}, defaultValue: "sparse",
+		doc: "Where the primaries of the shards are. With sparse, they are spread over all nodes. With dense, they " +
+			"are on one node, so that no transaction spans nodes, and all data must fit there."},
 	{name: "rebalance-min-ops", kind: anyLong, defaultValue: strconv.Itoa(topology.DefaultRebalanceOps),
 		doc: "The difference between nodes, in commands per second, at which shards move; 0 means never."},
 	{name: "auto-split", kind: boolean{}, defaultValue: "yes",

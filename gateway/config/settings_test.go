@@ -147,8 +147,8 @@ func TestCurrentValueIsAlwaysAccepted(t *testing.T) {
 // INFO, read them directly when needed.
 var readOnDemand = map[string]bool{"replication-factor": true, "replace-after": true, "alert-webhook": true,
 	"alert-silence": true, "rebalance-min-ops": true, "auto-split": true, "auto-split-size": true,
-	"replica-spread": true,
-	"stall-timeout":  true, "failover-timeout": true,
+	"replica-spread": true, "placement": true,
+	"stall-timeout": true, "failover-timeout": true,
 	"rdbcompression": true, "aof-load-truncated": true,
 	"shutdown-on-sigint": true, "shutdown-on-sigterm": true, "cluster-preferred-endpoint-type": true,
 	"sentinel-master-name":              true,

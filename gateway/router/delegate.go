@@ -1,6 +1,8 @@
 package router
 
 import (
+	"slices"
+
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/command"
@@ -54,10 +56,10 @@ func (rt *Router) accessOfCall(topo *topology.Topology, call *saga.Call) access 
 }
 
 // mayDelegate reports whether a call may be sent whole to the node that has its keys. That excludes internal commands
-// other than EXEC and WATCH, and all calls while the nodes run different versions.
+// other than EXEC and WATCH, and commands that some node lacks during an upgrade.
 func (rt *Router) mayDelegate(topo *topology.Topology, call *saga.Call) bool {
 	switch {
-	case topo.MixedVersions || !rt.client.MayDelegate():
+	case topo.MixedVersions && hasNewCommand(topo, call), !rt.client.MayDelegate(call):
 		return false
 	case len(call.Queue)+len(call.Watches) > 0:
 		return wire.CanSendQueue(call.Queue)
@@ -66,6 +68,11 @@ func (rt *Router) mayDelegate(topo *topology.Topology, call *saga.Call) bool {
 	}
 	return call.Cmd.Flags&command.Internal == 0 &&
 		(call.Cmd.Route == command.RouteSaga || rt.isKeyspaceRead(call.Cmd, call.Args))
+}
+
+func hasNewCommand(topo *topology.Topology, call *saga.Call) bool {
+	return topo.AnyLacksCommand(call.Cmd.Number) ||
+		slices.ContainsFunc(call.Queue, func(q saga.Queued) bool { return topo.AnyLacksCommand(q.Cmd.Number) })
 }
 
 // awaitsMessages reports whether a call must not be delegated yet, because it may publish messages that would overtake

@@ -30,7 +30,7 @@ type Client interface {
 	// Tracks reports whether the client uses client-side caching, in any mode.
 	Tracks() bool
 	// MayDelegate reports whether another node may run a whole call for the client.
-	MayDelegate() bool
+	MayDelegate(call *saga.Call) bool
 	// StrictOrder reports whether all of the client's commands must take effect in order.
 	StrictOrder() bool
 	// HasMoreInput reports whether another command may follow the current one without waiting for its reply.

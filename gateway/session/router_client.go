@@ -21,10 +21,11 @@ func (c *routerClient) MayReadReplica() bool { return c.ReadOnly && c.Tracking =
 
 func (c *routerClient) Tracks() bool { return c.Tracking != nil }
 
-// MayDelegate excludes sessions with restrictions that another node could not enforce on a script.
-func (c *routerClient) MayDelegate() bool {
+// MayDelegate excludes calls with restrictions that another node could not enforce on a script.
+func (c *routerClient) MayDelegate(call *saga.Call) bool {
 	s := (*Session)(c)
-	return !s.writesForbidden() && !s.upstreamDown() && s.input.settings.FullShards == nil && !s.lacksCoverage()
+	usesFullShard := s.input.settings.FullShards != nil && call.Admit != nil && call.Admit(command.DenyOOM) != ""
+	return !s.writesForbidden() && !s.upstreamDown() && !usesFullShard && !s.lacksCoverage()
 }
 
 func (c *routerClient) StrictOrder() bool { return c.input.settings.StrictOrder }

@@ -39,6 +39,7 @@ func startCluster(t *testing.T) string {
 			"--cluster apps%d --join 127.0.0.1:%[2]d", port, gossip[0])
 		if i == 0 {
 			flags += " --bootstrap-expect 1 --auto-split no" // A split would abort the suites' WATCH transactions.
+			flags += " --placement sparse"
 		}
 		node := target.Start(t, target.Options{Args: strings.Fields(flags)})
 		t.Cleanup(node.Kill) // skip the graceful handoff

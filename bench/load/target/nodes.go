@@ -57,6 +57,14 @@ func StartNodes(ctx context.Context, name string, l Launch, n int) (*Started, er
 	return s, nil
 }
 
+// SetPlacement changes the setting placement, which is sparse at first, and waits until no shard is moving.
+func (s *Started) SetPlacement(ctx context.Context, placement string) error {
+	if _, err := s.Servers[0].control.do("CONFIG", "SET", "placement", placement); err != nil {
+		return fmt.Errorf("setting the placement: %w", err)
+	}
+	return s.waitForStableSlots(ctx, nodeStartTimeout*time.Duration(len(s.programs)))
+}
+
 // waitForReplicationFactor waits until every shard has the configured number of in-sync replicas. Writes are cheaper
 // until then, which would skew the results. It does nothing for a program without a replication-factor setting.
 func (s *Started) waitForReplicationFactor(ctx context.Context) error {

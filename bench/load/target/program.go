@@ -69,8 +69,8 @@ func start(kind string, e Endpoint, dir, path string, args ...string) (*program,
 
 // environment returns the environment for a child server. It drops the TROUPE_* variables, so that the server is
 // configured by its command line. It keeps the replication factor and the shard count, because users vary them in
-// comparisons. Persistence is disabled through variables rather than flags, because another Troupe build may not accept
-// the same flags.
+// comparisons. Persistence and gathering are disabled through variables rather than flags, because another Troupe build
+// may not accept the same flags.
 func environment() []string {
 	var kept []string
 	for _, v := range os.Environ() {
@@ -79,7 +79,8 @@ func environment() []string {
 			kept = append(kept, v)
 		}
 	}
-	return append(kept, `TROUPE_SAVE=""`, "TROUPE_APPENDONLY=no", "TROUPE_CLUSTER_SECRET="+clusterSecret())
+	return append(kept, `TROUPE_SAVE=""`, "TROUPE_APPENDONLY=no", "TROUPE_PLACEMENT=sparse",
+		"TROUPE_CLUSTER_SECRET="+clusterSecret())
 }
 
 // clusterSecret is a random secret for the nodes that this process starts. It keeps them from joining the user's own

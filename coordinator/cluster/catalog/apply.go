@@ -25,6 +25,7 @@ func (s *State) Apply(index uint64, data []byte) Result {
 	if r.Changed {
 		s.epoch++
 		s.pruneSets()
+		s.skipSwitchbacks()
 		if invariants.Enabled {
 			if err := s.check(); err != nil {
 				panic(fmt.Sprintf("catalog: entry %d leaves an invalid state: %v", index, err))

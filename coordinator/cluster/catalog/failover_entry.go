@@ -199,14 +199,18 @@ func (s *State) successors(sh *shard, f failover) topology.MemberSet {
 }
 
 // bestSuccessor returns the successor that becomes the primary of sh. Among those that are equally suitable, it is the
-// one with the fewest slots, so that several members share the shards of the failed primary.
+// one with the fewest slots, so that several members share the shards of the failed primary. In a dense cluster, it
+// is the one with the most, so that they stay together.
 func (s *State) bestSuccessor(sh *shard, f failover, successors topology.MemberSet) *Member {
 	rank := func(n topology.MemberNumber) []int {
-		m := s.ByNumber(n)
+		m, slots := s.ByNumber(n), s.slotCount(n)
+		if s.isDense() {
+			slots = -slots
+		}
 		return []int{
 			boolToInt(!slices.Contains(f.candidates, m)), boolToInt(!f.failed.keptRunning(m)),
 			boolToInt(m.State != topology.Up), boolToInt(n != sh.PreferredPrimary), boolToInt(m.DiskID == 0),
-			s.slotCount(n), int(n),
+			slots, int(n),
 		}
 	}
 	return s.ByNumber(slices.MinFunc(successors.Members(), func(a, b topology.MemberNumber) int {

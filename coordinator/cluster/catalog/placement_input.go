@@ -10,7 +10,9 @@ import (
 
 // placementCluster describes the cluster to package placement. A member's limit is its maxmemory. loads may be nil.
 func (s *State) placementCluster(loads *Loads) placement.Cluster {
-	c := placement.Cluster{Factor: s.ReplicationFactor(), Spread: int(s.intSetting("replica-spread", 0))}
+	c := placement.Cluster{
+		Factor: s.ReplicationFactor(), Spread: int(s.intSetting("replica-spread", 0)), Dense: s.isDense(),
+	}
 	for i := range s.members {
 		m, r := &s.members[i], loads.resourcesOf(s.members[i].Number)
 		if m.Witness {

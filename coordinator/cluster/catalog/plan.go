@@ -43,9 +43,13 @@ func ComputePlan(in *PlanInput) *Plan {
 	if len(p.steps) > 0 {
 		return p
 	}
-	p.steps = c.Balance()
+	if c.Dense {
+		p.steps = c.Gather()
+	} else {
+		p.steps = c.Balance()
+	}
 	balanced := len(p.steps) == 0
-	if balanced && in.minOps > 0 {
+	if balanced && !c.Dense && in.minOps > 0 {
 		p.steps = c.BalanceOps(in.minOps)
 	}
 	if in.autoSplit {

@@ -138,7 +138,7 @@ func (c *Controller) mayBegin(reason placement.Reason, s *State, v View, moving 
 		return true
 	case placement.Evacuate:
 		return s.hasHeardFromAll(v)
-	case placement.Even, placement.Layout:
+	case placement.Even, placement.Layout, placement.Gather:
 		return settled && s.splitting() < 0 // The plan does not know where the slots of a split will end up.
 	case placement.Load:
 		return settled && s.splitting() < 0 && v.Now-c.imbalancedSince >= sizeImbalanceTime

@@ -112,7 +112,7 @@ func (s *State) Topology(self string, leader uint64, voters []uint64) *topology.
 	topo := &topology.Topology{
 		Slots: s.slots, Epoch: s.epoch, ClusterID: s.clusterID, ClusterName: s.clusterName,
 		LastIncarnationID: s.lastIncarnationID, PreviousIncarnations: s.previous, Failovers: s.failovers,
-		ReplicationFactor: s.ReplicationFactor(), ClusterVersion: s.clusterVersion, Losses: s.losses,
+		ReplicationFactor: s.ReplicationFactor(), ClusterVersion: s.clusterVersion, Losses: s.losses, Hub: s.hub(),
 		Members: make([]topology.Member, len(s.members)), Assignments: make([]topology.Assignment, len(s.shards)),
 	}
 	// An incarnation that was failed over never runs again, so its version must not restrict the other members.

@@ -59,6 +59,9 @@ func (p *planner) unavoidableFlaws(l layout) int {
 // links and the nodes that have a copy, and the shortlist unless the primary has to use a link and has a good one.
 func (p *planner) replicaCandidates(s *shard, l layout) (list layout) {
 	eligible := func(n *node) bool { return !l.has(n) && !list.has(n) && p.mayHold(n, s) }
+	if p.dense {
+		return p.densest(l, eligible)
+	}
 	hasGoodLink := false
 	for _, link := range l.primary().links {
 		if eligible(link.to) {
@@ -104,6 +107,9 @@ func (p *planner) moveTo(s *shard, n *node) change {
 // primaryCandidates returns the eligible nodes that are worth considering as the new primary of s: its replicas, and
 // the nodes that serve or hold the least.
 func (p *planner) primaryCandidates(s *shard, eligible func(*node) bool) (list layout) {
+	if p.dense {
+		return p.densest(nil, func(n *node) bool { return n != s.at.primary() && eligible(n) })
+	}
 	for _, nodes := range [...][]*node{s.at.replicas(), p.leastServing, p.leastHolding} {
 		found := 0
 		for _, n := range nodes {

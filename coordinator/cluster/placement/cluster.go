@@ -15,6 +15,8 @@ type Cluster struct {
 	Factor int
 	// Spread is the number of members that should hold the replicas of one primary's shards. It is at least Factor-1.
 	Spread int
+	// Dense is set if all shards should have the same layout. Spread then has no effect.
+	Dense bool
 }
 
 // Member describes a member that can hold shards.

@@ -74,8 +74,12 @@ func (c Cluster) PlanMove(index int, to topology.MemberNumber, splitAt int, chil
 }
 
 // SplitTarget returns the member that should receive the child of a split that an operator has requested: the one that
-// serves the fewest slots for its capacity, among those that have room. The shard's primary wins ties.
+// serves the fewest slots for its capacity, among those that have room. The shard's primary wins ties, and always
+// wins in a dense cluster.
 func (c Cluster) SplitTarget(index, splitAt int, childLoad int64) topology.MemberNumber {
+	if c.Dense {
+		return c.Shards[index].Primary
+	}
 	p := newPlanner(c, 1)
 	s := p.shards[index]
 	best := s.at.primary()

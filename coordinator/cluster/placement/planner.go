@@ -133,6 +133,7 @@ type planner struct {
 	total  size // of all shards, counting each once
 	copies int  // the replication factor, or the number of nodes that stay if that is lower
 	spread int
+	dense  bool
 	zones  int // the number of zones with a node that stays
 	// maxFill is the fraction of its limit up to which a node is given data.
 	maxFill float64
@@ -140,7 +141,7 @@ type planner struct {
 }
 
 func newPlanner(c Cluster, maxFill float64) *planner {
-	p := &planner{nodes: make(map[topology.MemberNumber]*node, len(c.Members)), maxFill: maxFill}
+	p := &planner{nodes: make(map[topology.MemberNumber]*node, len(c.Members)), maxFill: maxFill, dense: c.Dense}
 	zones := map[string]bool{}
 	for _, m := range c.Members {
 		n := &node{Member: m, leastFlaws: -1}

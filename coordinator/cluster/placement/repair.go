@@ -93,9 +93,13 @@ func (p *planner) hasOtherDisk(than *node) bool {
 func (p *planner) repairReplicas(s *shard) Step {
 	primary := s.at.primary()
 	l := p.extend(s, layout{primary}, func(s *shard, l layout) layout {
-		return slices.DeleteFunc(slices.Clone(s.at), func(n *node) bool {
+		usable := slices.DeleteFunc(slices.Clone(s.at), func(n *node) bool {
 			return l.has(n) || !n.stays() || primary.avoids(n)
 		})
+		if p.dense {
+			return p.densest(l, usable.has)
+		}
+		return usable
 	})
 	l = p.extend(s, l, p.replicaCandidates)
 	lost := slices.ContainsFunc(s.at.replicas(), func(n *node) bool { return !n.stays() })

@@ -22,13 +22,15 @@ const (
 //
 // A split cannot be undone, so there are none unless all members are up. A split for balance also requires that no
 // shard is pinned or moving, and that the caller sets balanced because Balance finds no steps.
+//
+// A dense cluster splits only for size, and in place. All of its shards look hot while scripts lock them together.
 func (c Cluster) Splits(balanced bool) (splits []Move) {
 	if len(c.Members) == 0 || len(c.Shards) >= topology.MaxShards ||
 		slices.ContainsFunc(c.Members, func(m Member) bool { return m.State != topology.Up || m.Restarting }) {
 		return nil
 	}
 	p := newPlanner(c, 1)
-	steady := balanced
+	steady := balanced && !c.Dense
 	for _, s := range p.shards {
 		if s.Pinned || s.Source != 0 {
 			steady = false
@@ -81,7 +83,7 @@ func (p *planner) halve(s *shard) (_ Move, ok bool) {
 	switch {
 	case s.Oversized && s.DataMedian != 0:
 		child, reason = s.child(s.DataMedian, 2), Oversized
-	case s.Hot && s.OpsMedian != 0 && len(p.shards) < maxShardsForHeat:
+	case s.Hot && !p.dense && s.OpsMedian != 0 && len(p.shards) < maxShardsForHeat:
 		child, reason = s.child(s.OpsMedian, 2), Hot
 	default:
 		return Move{}, false
@@ -97,7 +99,9 @@ func (p *planner) halve(s *shard) (_ Move, ok bool) {
 	if p.hasRoom(from, child.load) {
 		best.changes = []change{{child, s.at}}
 	}
-	p.considerTargets(&best, child)
+	if !p.dense {
+		p.considerTargets(&best, child)
+	}
 	if best.changes == nil || len(best.changes[0].to) < len(s.at) {
 		return Move{}, false
 	}

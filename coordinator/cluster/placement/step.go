@@ -16,10 +16,12 @@ const (
 	Hot                     // it uses too much of a CPU core; only for splits
 	Repair                  // it has too few or too many usable replicas
 	Layout                  // its copies are in the wrong zones or not on disks, or its primary has too many links
+	Gather                  // the cluster is dense, and it does not have the layout of the hub
 )
 
 var reasonNames = [...]string{
 	"orphan", "evacuate", "slot_count", "data_size", "command_load", "shard_size", "shard_load", "repair", "layout",
+	"gather",
 }
 
 // String returns the reason's machine-readable name, or "" for a reason that this version does not know.

@@ -81,7 +81,8 @@ func (mgr *Manager) awaitConfirmation(ctx context.Context, shards []int) {
 
 // switchoverTargets chooses a new primary for each shard, and returns the shards by new primary; see
 // Manager.Switchover. It prefers a member with a disk, and then one that already waits for the shard's other replicas,
-// because that member can open the shard at once. It spreads the shards evenly over members that are equally suitable.
+// because that member can open the shard at once. It spreads the shards evenly over members that are equally suitable,
+// unless the cluster is dense.
 func switchoverTargets(
 	topo *topology.Topology, among []topology.MemberNumber, shards []int,
 ) (map[topology.MemberNumber][]int, error) {
@@ -101,7 +102,11 @@ func switchoverTargets(
 			unlinked := replicas.Filter(func(other topology.MemberNumber) bool {
 				return m.InSyncReplicaOn(other).Member == 0
 			})
-			return []int{-int(min(m.DiskID, 1)), unlinked.Len(), len(targets[n]), int(n)}
+			assigned := len(targets[n])
+			if topo.Hub != 0 {
+				assigned = -assigned
+			}
+			return []int{-int(min(m.DiskID, 1)), unlinked.Len(), assigned, int(n)}
 		}
 		best := slices.MinFunc(candidates.Members(), func(a, b topology.MemberNumber) int {
 			return slices.Compare(rank(a), rank(b))

@@ -164,6 +164,7 @@ var moveReasons = map[string]string{
 	"command_load": "evening out command load",
 	"repair":       "restoring the replication factor",
 	"layout":       "spreading the copies over zones, disks and replica-spread nodes",
+	"gather":       "gathering the shards on one node",
 	"shard_size":   "the shard is too large",
 	"shard_load":   "the shard is too busy",
 }

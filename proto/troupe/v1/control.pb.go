@@ -884,6 +884,7 @@ type LeaderReport struct {
 	Usage         []*MemberUsage `protobuf:"bytes,6,rep,name=usage,proto3" json:"usage,omitempty"`
 	Headroom      int64          `protobuf:"varint,7,opt,name=headroom,proto3" json:"headroom,omitempty"`
 	FirstFull     uint32         `protobuf:"varint,8,opt,name=first_full,json=firstFull,proto3" json:"first_full,omitempty"`
+	Density       *Density       `protobuf:"bytes,9,opt,name=density,proto3" json:"density,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -974,6 +975,106 @@ func (x *LeaderReport) GetFirstFull() uint32 {
 	return 0
 }
 
+func (x *LeaderReport) GetDensity() *Density {
+	if x != nil {
+		return x.Density
+	}
+	return nil
+}
+
+// Density is a placement.Density.
+type Density struct {
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	Cause          uint32                 `protobuf:"varint,1,opt,name=cause,proto3" json:"cause,omitempty"`
+	Data           int64                  `protobuf:"varint,2,opt,name=data,proto3" json:"data,omitempty"`
+	Capacity       int64                  `protobuf:"varint,3,opt,name=capacity,proto3" json:"capacity,omitempty"`
+	CanSpread      bool                   `protobuf:"varint,4,opt,name=can_spread,json=canSpread,proto3" json:"can_spread,omitempty"`
+	BusyPercent    int64                  `protobuf:"varint,5,opt,name=busy_percent,json=busyPercent,proto3" json:"busy_percent,omitempty"`
+	LinkedPerSec   int64                  `protobuf:"varint,6,opt,name=linked_per_sec,json=linkedPerSec,proto3" json:"linked_per_sec,omitempty"`
+	WaitingPercent int64                  `protobuf:"varint,7,opt,name=waiting_percent,json=waitingPercent,proto3" json:"waiting_percent,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *Density) Reset() {
+	*x = Density{}
+	mi := &file_troupe_v1_control_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Density) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Density) ProtoMessage() {}
+
+func (x *Density) ProtoReflect() protoreflect.Message {
+	mi := &file_troupe_v1_control_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Density.ProtoReflect.Descriptor instead.
+func (*Density) Descriptor() ([]byte, []int) {
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *Density) GetCause() uint32 {
+	if x != nil {
+		return x.Cause
+	}
+	return 0
+}
+
+func (x *Density) GetData() int64 {
+	if x != nil {
+		return x.Data
+	}
+	return 0
+}
+
+func (x *Density) GetCapacity() int64 {
+	if x != nil {
+		return x.Capacity
+	}
+	return 0
+}
+
+func (x *Density) GetCanSpread() bool {
+	if x != nil {
+		return x.CanSpread
+	}
+	return false
+}
+
+func (x *Density) GetBusyPercent() int64 {
+	if x != nil {
+		return x.BusyPercent
+	}
+	return 0
+}
+
+func (x *Density) GetLinkedPerSec() int64 {
+	if x != nil {
+		return x.LinkedPerSec
+	}
+	return 0
+}
+
+func (x *Density) GetWaitingPercent() int64 {
+	if x != nil {
+		return x.WaitingPercent
+	}
+	return 0
+}
+
 // MemberUsage is a catalog.MemberUsage.
 type MemberUsage struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -986,7 +1087,7 @@ type MemberUsage struct {
 
 func (x *MemberUsage) Reset() {
 	*x = MemberUsage{}
-	mi := &file_troupe_v1_control_proto_msgTypes[10]
+	mi := &file_troupe_v1_control_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -998,7 +1099,7 @@ func (x *MemberUsage) String() string {
 func (*MemberUsage) ProtoMessage() {}
 
 func (x *MemberUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_control_proto_msgTypes[10]
+	mi := &file_troupe_v1_control_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1011,7 +1112,7 @@ func (x *MemberUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberUsage.ProtoReflect.Descriptor instead.
 func (*MemberUsage) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_control_proto_rawDescGZIP(), []int{10}
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *MemberUsage) GetMember() uint32 {
@@ -1047,7 +1148,7 @@ type HeartbeatAge struct {
 
 func (x *HeartbeatAge) Reset() {
 	*x = HeartbeatAge{}
-	mi := &file_troupe_v1_control_proto_msgTypes[11]
+	mi := &file_troupe_v1_control_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1059,7 +1160,7 @@ func (x *HeartbeatAge) String() string {
 func (*HeartbeatAge) ProtoMessage() {}
 
 func (x *HeartbeatAge) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_control_proto_msgTypes[11]
+	mi := &file_troupe_v1_control_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1072,7 +1173,7 @@ func (x *HeartbeatAge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeartbeatAge.ProtoReflect.Descriptor instead.
 func (*HeartbeatAge) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_control_proto_rawDescGZIP(), []int{11}
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *HeartbeatAge) GetMember() uint32 {
@@ -1111,7 +1212,7 @@ type PlannedMove struct {
 
 func (x *PlannedMove) Reset() {
 	*x = PlannedMove{}
-	mi := &file_troupe_v1_control_proto_msgTypes[12]
+	mi := &file_troupe_v1_control_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1123,7 +1224,7 @@ func (x *PlannedMove) String() string {
 func (*PlannedMove) ProtoMessage() {}
 
 func (x *PlannedMove) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_control_proto_msgTypes[12]
+	mi := &file_troupe_v1_control_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1136,7 +1237,7 @@ func (x *PlannedMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlannedMove.ProtoReflect.Descriptor instead.
 func (*PlannedMove) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_control_proto_rawDescGZIP(), []int{12}
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *PlannedMove) GetShard() uint32 {
@@ -1191,7 +1292,7 @@ type Suspicion struct {
 
 func (x *Suspicion) Reset() {
 	*x = Suspicion{}
-	mi := &file_troupe_v1_control_proto_msgTypes[13]
+	mi := &file_troupe_v1_control_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1203,7 +1304,7 @@ func (x *Suspicion) String() string {
 func (*Suspicion) ProtoMessage() {}
 
 func (x *Suspicion) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_control_proto_msgTypes[13]
+	mi := &file_troupe_v1_control_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1216,7 +1317,7 @@ func (x *Suspicion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Suspicion.ProtoReflect.Descriptor instead.
 func (*Suspicion) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_control_proto_rawDescGZIP(), []int{13}
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Suspicion) GetPrimary() uint32 {
@@ -1236,7 +1337,7 @@ type IncarnationResponse struct {
 
 func (x *IncarnationResponse) Reset() {
 	*x = IncarnationResponse{}
-	mi := &file_troupe_v1_control_proto_msgTypes[14]
+	mi := &file_troupe_v1_control_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1248,7 +1349,7 @@ func (x *IncarnationResponse) String() string {
 func (*IncarnationResponse) ProtoMessage() {}
 
 func (x *IncarnationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_control_proto_msgTypes[14]
+	mi := &file_troupe_v1_control_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1261,7 +1362,7 @@ func (x *IncarnationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IncarnationResponse.ProtoReflect.Descriptor instead.
 func (*IncarnationResponse) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_control_proto_rawDescGZIP(), []int{14}
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *IncarnationResponse) GetIncarnation() uint64 {
@@ -1283,7 +1384,7 @@ type LogPositionResponse struct {
 
 func (x *LogPositionResponse) Reset() {
 	*x = LogPositionResponse{}
-	mi := &file_troupe_v1_control_proto_msgTypes[15]
+	mi := &file_troupe_v1_control_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1295,7 +1396,7 @@ func (x *LogPositionResponse) String() string {
 func (*LogPositionResponse) ProtoMessage() {}
 
 func (x *LogPositionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_control_proto_msgTypes[15]
+	mi := &file_troupe_v1_control_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1308,7 +1409,7 @@ func (x *LogPositionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogPositionResponse.ProtoReflect.Descriptor instead.
 func (*LogPositionResponse) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_control_proto_rawDescGZIP(), []int{15}
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *LogPositionResponse) GetRecoveries() uint64 {
@@ -1343,7 +1444,7 @@ type MembershipResponse struct {
 
 func (x *MembershipResponse) Reset() {
 	*x = MembershipResponse{}
-	mi := &file_troupe_v1_control_proto_msgTypes[16]
+	mi := &file_troupe_v1_control_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1355,7 +1456,7 @@ func (x *MembershipResponse) String() string {
 func (*MembershipResponse) ProtoMessage() {}
 
 func (x *MembershipResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_control_proto_msgTypes[16]
+	mi := &file_troupe_v1_control_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1368,7 +1469,7 @@ func (x *MembershipResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembershipResponse.ProtoReflect.Descriptor instead.
 func (*MembershipResponse) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_control_proto_rawDescGZIP(), []int{16}
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *MembershipResponse) GetIsMember() bool {
@@ -1399,7 +1500,7 @@ type RecoveryPointRequest struct {
 
 func (x *RecoveryPointRequest) Reset() {
 	*x = RecoveryPointRequest{}
-	mi := &file_troupe_v1_control_proto_msgTypes[17]
+	mi := &file_troupe_v1_control_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1411,7 +1512,7 @@ func (x *RecoveryPointRequest) String() string {
 func (*RecoveryPointRequest) ProtoMessage() {}
 
 func (x *RecoveryPointRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_control_proto_msgTypes[17]
+	mi := &file_troupe_v1_control_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1424,7 +1525,7 @@ func (x *RecoveryPointRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoveryPointRequest.ProtoReflect.Descriptor instead.
 func (*RecoveryPointRequest) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_control_proto_rawDescGZIP(), []int{17}
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *RecoveryPointRequest) GetStep() uint32 {
@@ -1475,7 +1576,7 @@ type RecoveryPointResponse struct {
 
 func (x *RecoveryPointResponse) Reset() {
 	*x = RecoveryPointResponse{}
-	mi := &file_troupe_v1_control_proto_msgTypes[18]
+	mi := &file_troupe_v1_control_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1487,7 +1588,7 @@ func (x *RecoveryPointResponse) String() string {
 func (*RecoveryPointResponse) ProtoMessage() {}
 
 func (x *RecoveryPointResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_control_proto_msgTypes[18]
+	mi := &file_troupe_v1_control_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1500,7 +1601,7 @@ func (x *RecoveryPointResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoveryPointResponse.ProtoReflect.Descriptor instead.
 func (*RecoveryPointResponse) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_control_proto_rawDescGZIP(), []int{18}
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *RecoveryPointResponse) GetPosition() uint64 {
@@ -1541,7 +1642,7 @@ type KeyCounts struct {
 
 func (x *KeyCounts) Reset() {
 	*x = KeyCounts{}
-	mi := &file_troupe_v1_control_proto_msgTypes[19]
+	mi := &file_troupe_v1_control_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1553,7 +1654,7 @@ func (x *KeyCounts) String() string {
 func (*KeyCounts) ProtoMessage() {}
 
 func (x *KeyCounts) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_control_proto_msgTypes[19]
+	mi := &file_troupe_v1_control_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1566,7 +1667,7 @@ func (x *KeyCounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyCounts.ProtoReflect.Descriptor instead.
 func (*KeyCounts) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_control_proto_rawDescGZIP(), []int{19}
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *KeyCounts) GetShards() []*CatalogKeys {
@@ -1657,7 +1758,7 @@ const file_troupe_v1_control_proto_rawDesc = "" +
 	"\x06reason\x18\x03 \x01(\rR\x06reason\x12\x18\n" +
 	"\aawaited\x18\x04 \x03(\fR\aawaited\x12\x18\n" +
 	"\aelapsed\x18\x05 \x01(\x03R\aelapsed\x12\x14\n" +
-	"\x05limit\x18\x06 \x01(\x03R\x05limit\"\xca\x02\n" +
+	"\x05limit\x18\x06 \x01(\x03R\x05limit\"\xf8\x02\n" +
 	"\fLeaderReport\x127\n" +
 	"\n" +
 	"heartbeats\x18\x01 \x03(\v2\x17.troupe.v1.HeartbeatAgeR\n" +
@@ -1669,7 +1770,17 @@ const file_troupe_v1_control_proto_rawDesc = "" +
 	"\x05usage\x18\x06 \x03(\v2\x16.troupe.v1.MemberUsageR\x05usage\x12\x1a\n" +
 	"\bheadroom\x18\a \x01(\x03R\bheadroom\x12\x1d\n" +
 	"\n" +
-	"first_full\x18\b \x01(\rR\tfirstFull\"W\n" +
+	"first_full\x18\b \x01(\rR\tfirstFull\x12,\n" +
+	"\adensity\x18\t \x01(\v2\x12.troupe.v1.DensityR\adensity\"\xe0\x01\n" +
+	"\aDensity\x12\x14\n" +
+	"\x05cause\x18\x01 \x01(\rR\x05cause\x12\x12\n" +
+	"\x04data\x18\x02 \x01(\x03R\x04data\x12\x1a\n" +
+	"\bcapacity\x18\x03 \x01(\x03R\bcapacity\x12\x1d\n" +
+	"\n" +
+	"can_spread\x18\x04 \x01(\bR\tcanSpread\x12!\n" +
+	"\fbusy_percent\x18\x05 \x01(\x03R\vbusyPercent\x12$\n" +
+	"\x0elinked_per_sec\x18\x06 \x01(\x03R\flinkedPerSec\x12'\n" +
+	"\x0fwaiting_percent\x18\a \x01(\x03R\x0ewaitingPercent\"W\n" +
 	"\vMemberUsage\x12\x16\n" +
 	"\x06member\x18\x01 \x01(\rR\x06member\x12\x14\n" +
 	"\x05bytes\x18\x02 \x01(\x03R\x05bytes\x12\x1a\n" +
@@ -1726,7 +1837,7 @@ func file_troupe_v1_control_proto_rawDescGZIP() []byte {
 	return file_troupe_v1_control_proto_rawDescData
 }
 
-var file_troupe_v1_control_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
+var file_troupe_v1_control_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
 var file_troupe_v1_control_proto_goTypes = []any{
 	(*Envelope)(nil),              // 0: troupe.v1.Envelope
 	(*RaftMessage)(nil),           // 1: troupe.v1.RaftMessage
@@ -1738,38 +1849,40 @@ var file_troupe_v1_control_proto_goTypes = []any{
 	(*Shortage)(nil),              // 7: troupe.v1.Shortage
 	(*JoinWait)(nil),              // 8: troupe.v1.JoinWait
 	(*LeaderReport)(nil),          // 9: troupe.v1.LeaderReport
-	(*MemberUsage)(nil),           // 10: troupe.v1.MemberUsage
-	(*HeartbeatAge)(nil),          // 11: troupe.v1.HeartbeatAge
-	(*PlannedMove)(nil),           // 12: troupe.v1.PlannedMove
-	(*Suspicion)(nil),             // 13: troupe.v1.Suspicion
-	(*IncarnationResponse)(nil),   // 14: troupe.v1.IncarnationResponse
-	(*LogPositionResponse)(nil),   // 15: troupe.v1.LogPositionResponse
-	(*MembershipResponse)(nil),    // 16: troupe.v1.MembershipResponse
-	(*RecoveryPointRequest)(nil),  // 17: troupe.v1.RecoveryPointRequest
-	(*RecoveryPointResponse)(nil), // 18: troupe.v1.RecoveryPointResponse
-	(*KeyCounts)(nil),             // 19: troupe.v1.KeyCounts
-	(*CatalogPosition)(nil),       // 20: troupe.v1.CatalogPosition
-	(*CatalogRecoveryPoint)(nil),  // 21: troupe.v1.CatalogRecoveryPoint
-	(*CatalogKeys)(nil),           // 22: troupe.v1.CatalogKeys
+	(*Density)(nil),               // 10: troupe.v1.Density
+	(*MemberUsage)(nil),           // 11: troupe.v1.MemberUsage
+	(*HeartbeatAge)(nil),          // 12: troupe.v1.HeartbeatAge
+	(*PlannedMove)(nil),           // 13: troupe.v1.PlannedMove
+	(*Suspicion)(nil),             // 14: troupe.v1.Suspicion
+	(*IncarnationResponse)(nil),   // 15: troupe.v1.IncarnationResponse
+	(*LogPositionResponse)(nil),   // 16: troupe.v1.LogPositionResponse
+	(*MembershipResponse)(nil),    // 17: troupe.v1.MembershipResponse
+	(*RecoveryPointRequest)(nil),  // 18: troupe.v1.RecoveryPointRequest
+	(*RecoveryPointResponse)(nil), // 19: troupe.v1.RecoveryPointResponse
+	(*KeyCounts)(nil),             // 20: troupe.v1.KeyCounts
+	(*CatalogPosition)(nil),       // 21: troupe.v1.CatalogPosition
+	(*CatalogRecoveryPoint)(nil),  // 22: troupe.v1.CatalogRecoveryPoint
+	(*CatalogKeys)(nil),           // 23: troupe.v1.CatalogKeys
 }
 var file_troupe_v1_control_proto_depIdxs = []int32{
 	3,  // 0: troupe.v1.Heartbeat.loads:type_name -> troupe.v1.ShardLoad
 	4,  // 1: troupe.v1.Heartbeat.moves:type_name -> troupe.v1.MoveProgress
-	20, // 2: troupe.v1.ProposalResult.limits:type_name -> troupe.v1.CatalogPosition
+	21, // 2: troupe.v1.ProposalResult.limits:type_name -> troupe.v1.CatalogPosition
 	8,  // 3: troupe.v1.ProposalResult.wait:type_name -> troupe.v1.JoinWait
 	7,  // 4: troupe.v1.ProposalResult.shortage:type_name -> troupe.v1.Shortage
-	11, // 5: troupe.v1.LeaderReport.heartbeats:type_name -> troupe.v1.HeartbeatAge
+	12, // 5: troupe.v1.LeaderReport.heartbeats:type_name -> troupe.v1.HeartbeatAge
 	4,  // 6: troupe.v1.LeaderReport.moves:type_name -> troupe.v1.MoveProgress
-	12, // 7: troupe.v1.LeaderReport.plan:type_name -> troupe.v1.PlannedMove
+	13, // 7: troupe.v1.LeaderReport.plan:type_name -> troupe.v1.PlannedMove
 	8,  // 8: troupe.v1.LeaderReport.waits:type_name -> troupe.v1.JoinWait
-	10, // 9: troupe.v1.LeaderReport.usage:type_name -> troupe.v1.MemberUsage
-	21, // 10: troupe.v1.RecoveryPointRequest.point:type_name -> troupe.v1.CatalogRecoveryPoint
-	22, // 11: troupe.v1.KeyCounts.shards:type_name -> troupe.v1.CatalogKeys
-	12, // [12:12] is the sub-list for method output_type
-	12, // [12:12] is the sub-list for method input_type
-	12, // [12:12] is the sub-list for extension type_name
-	12, // [12:12] is the sub-list for extension extendee
-	0,  // [0:12] is the sub-list for field type_name
+	11, // 9: troupe.v1.LeaderReport.usage:type_name -> troupe.v1.MemberUsage
+	10, // 10: troupe.v1.LeaderReport.density:type_name -> troupe.v1.Density
+	22, // 11: troupe.v1.RecoveryPointRequest.point:type_name -> troupe.v1.CatalogRecoveryPoint
+	23, // 12: troupe.v1.KeyCounts.shards:type_name -> troupe.v1.CatalogKeys
+	13, // [13:13] is the sub-list for method output_type
+	13, // [13:13] is the sub-list for method input_type
+	13, // [13:13] is the sub-list for extension type_name
+	13, // [13:13] is the sub-list for extension extendee
+	0,  // [0:13] is the sub-list for field type_name
 }
 
 func init() { file_troupe_v1_control_proto_init() }
@@ -1784,7 +1897,7 @@ func file_troupe_v1_control_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_troupe_v1_control_proto_rawDesc), len(file_troupe_v1_control_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   20,
+			NumMessages:   21,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
