@@ -76,7 +76,7 @@ func TestClusterModeClients(t *testing.T) {
 			cl, nodes := startCluster(t, count), strconv.Itoa(count)
 			last := cl.nodes[count-1]
 			t.Run("redis-cli", func(t *testing.T) { checkRedisCLIClusterMode(t, cl) })
-			t.Run("go-redis", func(t *testing.T) { checkGoRedisClusterMode(t, cl) })
+			t.Run("go-redis", func(t *testing.T) { checkGoRedisClusterMode(t, cl, count) })
 			t.Run("ioredis", func(t *testing.T) {
 				runClientScript(t, "ioredis-cluster.js", last.clusterModeAddr(), nodes)
 			})
@@ -96,7 +96,7 @@ func TestClusterModeClients(t *testing.T) {
 }
 
 // checkGoRedisClusterMode exercises the Redis Cluster features of go-redis's ClusterClient.
-func checkGoRedisClusterMode(t *testing.T, cl *cluster) {
+func checkGoRedisClusterMode(t *testing.T, cl *cluster, primaries int) {
 	const keys = 300
 	c, seen := newClusterModeClient(t, cl.nodes[len(cl.nodes)-1])
 	ctx := testContext(t)
@@ -137,7 +137,7 @@ func checkGoRedisClusterMode(t *testing.T, cl *cluster) {
 		}
 		return it.Err()
 	})
-	if err != nil || int(masters.Load()) != len(cl.nodes) || scanned.Load() != keys {
+	if err != nil || int(masters.Load()) != primaries || scanned.Load() != keys {
 		t.Errorf("%d masters returned %d keys: %v", masters.Load(), scanned.Load(), err)
 	}
 	if n, err := c.DBSize(ctx).Result(); err != nil || n != keys {

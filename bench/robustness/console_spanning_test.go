@@ -4,10 +4,12 @@ package robustness
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/chromedp/chromedp"
+	"github.com/troupedb/troupe/bench/slowtest"
 )
 
 // sendSpanningCalls sends enough calls of several kinds for each kind to be sampled. They create no keys.
@@ -83,4 +85,26 @@ func TestConsoleSuggestsKeyPatterns(t *testing.T) {
 	if got := text(); strings.Count(got, "%") != 1 || !strings.Contains(got, "bull:*:*\tEVAL") {
 		t.Errorf("a restricted user must see only the row for bull:*, but sees:\n%s", got)
 	}
+}
+
+// TestConsoleExplainsDensePlacement checks that the console names a pattern for calls that run inline on the hub.
+func TestConsoleExplainsDensePlacement(t *testing.T) {
+	slowtest.Nightly(t)
+	t.Parallel()
+	c := startCluster(t, 3, "--shards", "16")
+	hub := c.gather()
+	for _, n := range slices.Repeat(c.nodes, 2) {
+		sendSpanningCalls(n)
+	}
+	page := openTab(t, hub.consoleURL())
+	page.awaitText(".sidebar", "Placement became dense")
+	page.open("cluster")
+	for _, want := range []string{"The hub, " + hub.name, "there is none on", "--rename-keys"} {
+		page.awaitText("#placement", want)
+	}
+	page.awaitText("#placement a[href$=existing-keys]", "the guide")
+	page.expectFitsPhone("#placement")
+	page.open("performance")
+	page.awaitText("#spanning", "will cost more if the cluster spreads")
+	page.awaitText("#spanning", "bull:*:*\tEVAL")
 }

@@ -43,7 +43,7 @@ func ageKeys(n *node) map[string]string {
 // TestKeyPatternForExistingKeys follows the guide, and makes the mistakes that an operator could make on the way.
 func TestKeyPatternForExistingKeys(t *testing.T) {
 	t.Parallel()
-	n, add := startCluster(t, 3).nodes[0], documentedPatternChange(t)
+	n, add := startCluster(t, 3, "--shards", "6").nodes[0], documentedPatternChange(t)
 	remove := strings.Replace(add, " add ", " remove ", 1)
 	n.mustRun("RPUSH bull:q:wait 1 2", "XADD bull:q:events 1-1 a b", "XGROUP CREATE bull:q:events g 0",
 		"SET bull:q:lock x EXAT 4102444800", "SET bull:q:id 2", "COPY bull:q:id bull:q:id DB 9", "HSET bull:q:1 a b",

@@ -110,7 +110,7 @@ func rebalanceCommand(node *nodeClient) *cobra.Command {
 		Use:   "rebalance",
 		Short: "Spread the shards evenly across the nodes",
 		Long: "Starts a rebalance now. It gives each node a share in proportion to its memory, then evens out " +
-			"command load, and splits shards if moves are not enough.\n" +
+			"command load, and splits shards if moves are not enough. A dense cluster gathers them instead.\n" +
 			"The cluster also rebalances automatically when it has been uneven for a while.",
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -124,7 +124,7 @@ func rebalanceCommand(node *nodeClient) *cobra.Command {
 			}
 			switch moves {
 			case "0":
-				fmt.Fprintln(c.OutOrStdout(), noMovesMessage)
+				fmt.Fprintln(c.OutOrStdout(), noMovesMessage(isDense(node)))
 			default:
 				fmt.Fprintf(c.OutOrStdout(),
 					"Shards to move: %s. Track progress with `troupe cluster status --watch`.\n", moves)
@@ -136,7 +136,18 @@ func rebalanceCommand(node *nodeClient) *cobra.Command {
 	return cmd
 }
 
-const noMovesMessage = "The cluster is balanced. No shards need to move."
+func noMovesMessage(dense bool) string {
+	if dense {
+		return "No shards will move, because the cluster is dense. `troupe cluster status` says why."
+	}
+	return "The cluster is balanced. No shards need to move."
+}
+
+// isDense reports whether the cluster is known to be dense.
+func isDense(node *nodeClient) bool {
+	st, err := node.status()
+	return err == nil && st.Placement.Hub != 0
+}
 
 // previewRebalance prints the moves that a rebalance would make.
 func previewRebalance(node *nodeClient, out io.Writer) error {
@@ -145,7 +156,7 @@ func previewRebalance(node *nodeClient, out io.Writer) error {
 		return err
 	}
 	if len(st.Planned) == 0 {
-		fmt.Fprintln(out, noMovesMessage)
+		fmt.Fprintln(out, noMovesMessage(st.Placement.Hub != 0))
 	}
 	for _, m := range st.Planned {
 		if m.SplitAt != 0 {
@@ -259,6 +270,9 @@ func moveCommand(node *nodeClient) *cobra.Command {
 			}
 			fmt.Fprintf(c.OutOrStdout(),
 				"Moving shard %s to %s. Track progress with `troupe cluster status --watch`.\n", args[0], args[1])
+			if isDense(node) {
+				fmt.Fprintln(c.OutOrStdout(), "The cluster is dense, so a shard that leaves the hub will move back.")
+			}
 			return nil
 		},
 	}

@@ -51,6 +51,7 @@ func (v *statusView) render(
 	}
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	v.printNodes(t, st, nodes, now)
+	v.showPlacement(t, st, nodes)
 	showSyncs(t, &health.Cluster{Status: st, Nodes: nodes}, now)
 	showBackup(t, st, nodes)
 	v.showOverrides(t, st, nodes)
@@ -83,6 +84,12 @@ func updateKeyCounts(st *control.ClusterStatus, reports []stats.NodeReport) {
 		if shards == n.Shards {
 			n.Keys = keys
 		}
+	}
+}
+
+func (v *statusView) showPlacement(w io.Writer, st *control.ClusterStatus, reports []stats.NodeReport) {
+	if f := health.ExplainPlacement(&health.Cluster{Status: st, Nodes: reports, Target: v.target}); f != nil {
+		fmt.Fprintf(w, "\n%s\n", wrapForTerminal(strings.TrimSpace(f.Summary+"\n"+f.Detail), v.out))
 	}
 }
 
@@ -166,6 +173,9 @@ func (v *statusView) printNodes(w io.Writer, st *control.ClusterStatus, reports 
 			state += ", " + v.style.Bad("disk full or failing")
 		} else if n.Restarting {
 			state += ", restart expected"
+		}
+		if n.Number == st.Placement.Hub && len(st.Nodes) > 1 {
+			state += ", hub"
 		}
 		if n.Witness {
 			state += ", witness"

@@ -20,7 +20,8 @@ func (v *statusView) selectNodes(
 	st *control.ClusterStatus, reports []stats.NodeReport,
 ) (listed, omitted []*control.NodeStatus) {
 	for _, n := range sortedNodes(st.Nodes) {
-		ordinary := n.State == topology.Up.String() && n.Stall == "" && !n.BadDisk && !n.Restarting && n.Shards > 0 &&
+		typical := (n.Shards > 0) == (st.Placement.Hub == 0) // In a dense cluster, only the hub has shards.
+		ordinary := n.State == topology.Up.String() && n.Stall == "" && !n.BadDisk && !n.Restarting && typical &&
 			len(n.Syncing) == 0 && !lacksReport(n, reports) && !st.Ephemeral(n) &&
 			!slices.ContainsFunc(shardsOf(st, n), func(s *control.ShardStatus) bool { return s.UnderReplicated })
 		if ordinary && n.Number != st.Self && len(st.Nodes) > maxListedNodes && !v.allNodes {

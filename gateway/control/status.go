@@ -44,7 +44,8 @@ type ClusterStatus struct {
 	// Waiting lists the nodes that are running, but whose joins must wait for other nodes.
 	Waiting []WaitStatus `json:"waiting,omitempty"`
 	// Headroom is nil if the catalog's leader has not responded, or does not know the capacity of every node.
-	Headroom *Headroom `json:"headroom,omitempty"`
+	Headroom  *Headroom       `json:"headroom,omitempty"`
+	Placement PlacementStatus `json:"placement"`
 	// Backup is the responding node's view of continuous backup. Only TROUPE STATUS sets it, if backups are on.
 	Backup *stats.Backup `json:"backup,omitempty"`
 	// Standby is the responding node's view of a standby. Only TROUPE STATUS sets it, if the cluster is one.
@@ -225,8 +226,8 @@ type MoveStatus struct {
 	To    topology.MemberNumber `json:"to"`
 	// SplitAt is 0 unless the move is a split. The slots from SplitAt onward then form a new shard on To.
 	SplitAt int `json:"split_at"`
-	// "evacuate", "slot_count", "data_size", "command_load", "shard_size", "shard_load", "repair", "layout", or ""
-	// for a manual move.
+	// "evacuate", "slot_count", "data_size", "command_load", "shard_size", "shard_load", "repair", "layout", "gather",
+	// or "" for a manual move.
 	Reason    string `json:"reason"`
 	Phase     string `json:"phase"`
 	Started   int64  `json:"started"`
@@ -268,7 +269,7 @@ type PeerLink struct {
 func StatusOf(topo *topology.Topology) *ClusterStatus {
 	st := &ClusterStatus{
 		ID: topo.ClusterID, Name: topo.ClusterName, Epoch: topo.Epoch, Self: topo.Self, Leader: topo.Leader,
-		Quorum: true,
+		Quorum: true, Placement: PlacementStatus{Hub: topo.Hub},
 		Voters: append([]topology.MemberNumber{}, topo.Voters...),
 		Nodes:  make([]NodeStatus, len(topo.Members)), Shards: make([]ShardStatus, len(topo.Assignments)),
 		Moves: []MoveStatus{}, Splits: []SplitStatus{}, Planned: []PlannedMove{}, Links: []PeerLink{},

@@ -282,6 +282,9 @@ func (l *Loop) runInline(call *saga.Call) (done bool) {
 	if done = runner.Inline(call); l.node.Handoffs.started.Load() != handoffsBefore {
 		l.node.Sagas.RunHandoffs()
 	}
+	if done {
+		l.sampleInline(call)
+	}
 	return done
 }
 

@@ -12,8 +12,6 @@ import (
 )
 
 const (
-	// SpanningSampleRatio is the number of calls that one sample of SpanningCalls stands for.
-	SpanningSampleRatio = 16
 	// spanningPeriodMillis is the period over which SpanningCalls computes a rate.
 	spanningPeriodMillis = 60_000
 	// maxSpanningGroups limits the groups with a pattern that are counted in one period, and separately those without
@@ -56,8 +54,8 @@ type SpanningRate struct {
 	Rate float64 `json:"rate"` // calls per second, over the last minute
 }
 
-// SpanningCalls counts the multi-key commands, scripts and transactions whose keys span nodes. The zero value is ready
-// to use, and it is safe for concurrent use.
+// SpanningCalls counts the multi-key commands, scripts and transactions whose keys span nodes, or would if the
+// cluster were not dense. The zero value is ready to use, and it is safe for concurrent use.
 type SpanningCalls struct {
 	mu                sync.Mutex
 	period            int64
@@ -71,9 +69,11 @@ type SuggestedPattern struct {
 	Rate    float64 `json:"rate"` // calls per second, over a minute
 }
 
-// Add records a sampled call of a command, whose keys span nodes under the given patterns. scripted is described in
-// SpanningGroup. now is in Unix milliseconds.
-func (s *SpanningCalls) Add(command string, scripted bool, keys [][]byte, patterns *topology.KeyPatterns, now int64) {
+// Add records a call of a command, whose keys span nodes under the given patterns, as a sample that stands for weight
+// calls. scripted is described in SpanningGroup. now is in Unix milliseconds.
+func (s *SpanningCalls) Add(
+	weight int, command string, scripted bool, keys [][]byte, patterns *topology.KeyPatterns, now int64,
+) {
 	g, kind := SpanningGroup{Command: command, Scripted: scripted, Prefixes: prefixesOf(keys)}, 0
 	g.Pattern, g.Obstacle = patternFor(keys, patterns)
 	if g.Pattern != "" {
@@ -89,7 +89,7 @@ func (s *SpanningCalls) Add(command string, scripted bool, keys [][]byte, patter
 	default:
 		g = SpanningGroup{Prefixes: AnyPrefix, Obstacle: obstacleUncounted}
 	}
-	s.current[g]++
+	s.current[g] += weight
 }
 
 // Rates returns the groups of the last minute, in no particular order. It omits those whose pattern has since become
@@ -109,7 +109,7 @@ func (s *SpanningCalls) Rates(patterns *topology.KeyPatterns, now int64) (rates 
 	}
 	for g, n := range samples {
 		if !patterns.Has(g.Pattern) {
-			rates = append(rates, SpanningRate{g, n * SpanningSampleRatio * 1000 / spanningPeriodMillis})
+			rates = append(rates, SpanningRate{g, n * 1000 / spanningPeriodMillis})
 		}
 	}
 	return rates

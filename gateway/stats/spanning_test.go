@@ -28,7 +28,7 @@ func TestSpanningGroups(t *testing.T) {
 		"deep:x:a:key deep:x:b:key":   {Prefixes: "deep:*", Obstacle: obstacleShadowed},
 	} {
 		var calls SpanningCalls
-		calls.Add("", false, bytes.Fields([]byte(keys)), inForce, 0)
+		calls.Add(1, "", false, bytes.Fields([]byte(keys)), inForce, 0)
 		if got := calls.Rates(inForce, 0); len(got) != 1 || got[0].SpanningGroup != want {
 			t.Errorf("%q: got %+v, want %+v", keys, got, want)
 		}
@@ -45,12 +45,12 @@ func TestSpanningGroups(t *testing.T) {
 // TestSpanningRates checks that the groups are limited without losing calls or suggestions, that rates decay, and that
 // a group disappears once its pattern is in force.
 func TestSpanningRates(t *testing.T) {
-	const samples = 600
+	const samples, weight = 600, 16
 	var calls SpanningCalls
 	for i := range samples - 1 {
-		calls.Add("mget", false, bytes.Fields(fmt.Appendf(nil, "a%d:x b:x", i)), nil, 0)
+		calls.Add(weight, "mget", false, bytes.Fields(fmt.Appendf(nil, "a%d:x b:x", i)), nil, 0)
 	}
-	calls.Add("eval", true, bytes.Fields([]byte("bull:q:a bull:q:b")), nil, 0)
+	calls.Add(weight, "eval", true, bytes.Fields([]byte("bull:q:a bull:q:b")), nil, 0)
 	added, err := topology.NewKeyPatterns("bull:*:")
 	if err != nil {
 		t.Fatal(err)
@@ -62,7 +62,7 @@ func TestSpanningRates(t *testing.T) {
 	for _, r := range rates {
 		total += r.Rate
 	}
-	if want := samples * SpanningSampleRatio / 60 / 2; len(rates) != maxSpanningGroups+2 || int(total+0.5) != want {
+	if want := samples * weight / 60 / 2; len(rates) != maxSpanningGroups+2 || int(total+0.5) != want {
 		t.Errorf("half a minute later, %d groups have %v calls per second, want %d", len(rates), total, want)
 	}
 }

@@ -33,16 +33,23 @@ func redactView(u *acl.User, text []byte) []byte {
 	var v view
 	_ = json.Unmarshal(text, &v) // text was marshaled from a view
 	v.Hot = readableKeys(u, v.Hot)
-	for i, f := range v.Findings {
-		if f.Key != "" && !u.MayRead([]byte(f.Key)) {
-			v.Findings[i] = health.Finding{Name: f.Name, Level: f.Level, Summary: f.Summary,
-				Detail: "The key is hidden, because your user may not read it."}
-		} else if f.Name == "import" { // the detail may quote a key or a command from the source
-			v.Findings[i].Detail = "Details are shown only to users who may read all keys."
-		}
+	for i := range v.Findings {
+		redactFinding(u, &v.Findings[i])
+	}
+	if v.Placement != nil {
+		redactFinding(u, v.Placement)
 	}
 	text, _ = json.Marshal(&v)
 	return text
+}
+
+func redactFinding(u *acl.User, f *health.Finding) {
+	if f.Key != "" && !u.MayRead([]byte(f.Key)) {
+		*f = health.Finding{Name: f.Name, Level: f.Level, Summary: f.Summary,
+			Detail: "The key is hidden, because your user may not read it."}
+	} else if f.Name == "import" { // the detail may quote a key or a command from the source
+		f.Detail = "Details are shown only to users who may read all keys."
+	}
 }
 
 // allowedKeylessCommands lists the commands without key arguments that a restricted user, one who may not read all

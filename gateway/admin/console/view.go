@@ -39,6 +39,9 @@ type view struct {
 	// Headroom says how much more data the cluster can hold. It is empty if that is unknown.
 	Headroom string        `json:"headroom"`
 	Commands shellCommands `json:"commands"`
+	// Placement is the result of health.ExplainPlacement. Hub is 0 if the cluster is sparse.
+	Placement *health.Finding       `json:"placement"`
+	Hub       topology.MemberNumber `json:"hub"`
 }
 
 // shellCommands holds the command lines that the console suggests. A field is empty if its command does not apply to
@@ -188,6 +191,7 @@ func (w *watcher) buildView(st *control.ClusterStatus, now time.Time) *view {
 	v.BackupUnknown = len(c.Nodes) == 0 || c.BackupUnknown(v.Backup)
 	v.Tasks, c.Stalled = w.tasks.update(jobsOf(st, c.Nodes), now)
 	v.Tasks = append(w.syncs.replicationTasks(&c, now), v.Tasks...)
+	v.Placement, v.Hub = health.ExplainPlacement(&c), st.Placement.Hub
 	v.StopAdvice[0], v.StopAdvice[1] = health.StopAdvice(&c)
 	v.Second, v.Findings, v.Hot = newSecondStats(&total), health.Evaluate(&c), health.HotKeys(c.Nodes)
 	if reason := w.cfg.Loading.Err(); reason != "" && v.Findings[0].Level == health.Unused {

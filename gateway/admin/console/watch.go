@@ -35,13 +35,14 @@ const (
 
 // watcher polls all nodes for stats: every second while a console is open, and periodically for alerts.
 type watcher struct {
-	cfg          *Config
-	statsCommand *command.Info
-	journal      health.Journal
-	alerts       alertState
-	state        serviceState  // as last recorded in journal
-	sampledUsers *acl.Users    // the users at the last sample of sampleUsers
-	done         chan struct{} // closed when run has returned
+	cfg             *Config
+	statsCommand    *command.Info
+	journal         health.Journal
+	alerts          alertState
+	state           serviceState // as last recorded in journal
+	loggedPlacement health.Finding
+	sampledUsers    *acl.Users    // the users at the last sample of sampleUsers
+	done            chan struct{} // closed when run has returned
 
 	mu      sync.Mutex
 	viewers map[chan []byte]bool
@@ -178,8 +179,21 @@ func (w *watcher) checkAlerts(ctx context.Context, topo *topology.Topology, due 
 	case due.pollForAlerts:
 		w.pollNodes(w.cfg.Clock.Now())
 	case due.evaluateAlerts:
-		notifyAlerts(w.alerts.update(w.currentView(ctx).Findings, w.cfg.Clock.Now(), mayRaise), topo.ClusterName,
+		v := w.currentView(ctx)
+		w.logPlacement(v.Placement)
+		notifyAlerts(w.alerts.update(v.Findings, w.cfg.Clock.Now(), mayRaise), topo.ClusterName,
 			w.cfg.Settings.Value("alert-webhook"), w.cfg.Network, w.cfg.Log)
+	}
+}
+
+// logPlacement logs the explanation of the placement if it has advice, and its reason or empty nodes have changed.
+func (w *watcher) logPlacement(f *health.Finding) {
+	if f == nil || f.Detail == "" {
+		return
+	}
+	if last := &w.loggedPlacement; f.Summary != last.Summary || !slices.Equal(f.Nodes, last.Nodes) {
+		*last = *f
+		w.cfg.Log.Warn("placement status", "summary", f.Summary, "detail", f.Detail)
 	}
 }
 

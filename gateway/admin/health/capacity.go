@@ -16,6 +16,9 @@ func DescribeHeadroom(st *control.ClusterStatus) string {
 	switch room := st.Headroom; {
 	case room == nil || st.Node(room.FirstFull) == nil:
 		return ""
+	case st.Placement.SpreadsAt() > 0:
+		return fmt.Sprintf("The hub has room for about %s more data before the shards spread.",
+			FormatBytes(float64(max(0, st.Placement.SpreadsAt()-st.Placement.Bytes))))
 	case room.Bytes == 0:
 		return namesAre(selectNodes(st, func(n *control.NodeStatus) bool {
 			return n.Number == room.FirstFull || n.Capacity > 0 && n.Bytes >= n.Capacity

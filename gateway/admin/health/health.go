@@ -91,7 +91,7 @@ func Evaluate(c *Cluster) []Finding {
 	}
 	for i := range findings {
 		f := &findings[i]
-		f.Detail = c.Target.Complete(f.Detail)
+		f.Detail = c.Target.Complete(f.Detail) + denseCaveat(&c.Status.Placement, f.Name)
 		slices.Sort(f.Nodes)
 		f.Nodes = slices.Compact(f.Nodes)
 		for j := range f.Actions {
@@ -146,7 +146,8 @@ var checks = []func(*Cluster) *Finding{
 	checkOutOfMemory, perNode(checkMinReplicas), perNode(checkShardCapacity), checkDownNodes, checkRestartingNodes,
 	perNode(checkAdministrator), perNode(checkConfiguredUsers),
 	checkUnderReplicated, checkNodeCount, checkEphemeralNodes, perNode(checkLastSave),
-	checkBackup, checkUnloadedSnapshots, checkMemoryPressure, checkHotKey, checkHotShard, perNode(checkLatency),
+	checkBackup, checkUnloadedSnapshots, checkHubMemory, checkMemoryPressure,
+	checkHubLoad, checkHotKey, checkHotShard, perNode(checkLatency),
 	perNode(checkClients), perNode(checkOutputBuffers), perNode(checkDiskUsage), perNode(checkFsyncTime),
 	perNode(checkCertificate), perNode(checkLargeKey), checkStalledTasks, perNode(checkPanics), checkShardCount,
 	checkClocks, checkVersions, checkImport, checkStandby, perNode(checkHandshakes), perNode(checkCredentials),

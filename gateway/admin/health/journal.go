@@ -84,6 +84,7 @@ func (j *Journal) Observe(topo *topology.Topology, now int64, known ...control.S
 			})
 		}
 	}
+	j.recordPlacement(before, topo, now)
 	j.recordMoves(before, topo, now)
 	j.recordReplacements(before, topo, now)
 	j.recordRepair(topo, now)
@@ -92,6 +93,15 @@ func (j *Journal) Observe(topo *topology.Topology, now int64, known ...control.S
 		j.add(Event{At: now, Message: fmt.Sprintf("Replication factor changed to %d", topo.ReplicationFactor)})
 	}
 	return j.added
+}
+
+func (j *Journal) recordPlacement(before, after *topology.Topology, now int64) {
+	switch {
+	case before.Hub == 0 && after.Hub != 0:
+		j.add(Event{At: now, Message: "Placement became dense: the shards gather on one node", Label: "dense"})
+	case before.Hub != 0 && after.Hub == 0:
+		j.add(Event{At: now, Message: "Placement became sparse: the shards spread over all nodes", Label: "sparse"})
+	}
 }
 
 // describeChange describes what happened to a member, or returns "" if nothing did.

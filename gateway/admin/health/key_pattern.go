@@ -15,7 +15,7 @@ const minSpanningRate = 50
 // checkKeyPattern suggests a key pattern if many scripts or transactions span nodes on keys with a common prefix.
 func checkKeyPattern(c *Cluster) *Finding {
 	top := c.suggestedPattern()
-	if top.Rate < minSpanningRate {
+	if top.Rate < minSpanningRate || c.Status.Placement.Hub != 0 {
 		return nil
 	}
 	return warning("key_pattern", "Many scripts or transactions span nodes on keys with a common prefix.",
@@ -36,9 +36,10 @@ func (c *Cluster) suggestedPattern() (top stats.SuggestedPattern) {
 
 // withPattern adds the advice to add a key pattern. It is not an action, because the application must stop first.
 func (f *Finding) withPattern(s stats.SuggestedPattern) *Finding {
-	f.Detail += fmt.Sprintf(" The key pattern %s would keep the keys of about %s calls per second together, and limit "+
-		"each group of keys to one core. To add it, stop the clients that use these keys, and run "+
-		"`troupe cluster key-pattern add %s --rename-keys`. See %sscaling.md#add-a-pattern-to-existing-keys",
+	f.Detail += fmt.Sprintf(" With the key pattern %s, about %s calls per second would each stay on one shard, "+
+		"whatever the placement, but each group of keys could use only one core. To add it, stop the clients that "+
+		"use these keys, and run `troupe cluster key-pattern add %s --rename-keys`. "+
+		"See %sscaling.md#add-a-pattern-to-existing-keys",
 		s.Pattern, FormatCount(int64(s.Rate)), suggest.Quote(s.Pattern), suggest.GuidesURL)
 	f.Key, _, _ = strings.Cut(s.Pattern, "*")
 	return f

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/troupedb/troupe/gateway/control"
 	"github.com/troupedb/troupe/gateway/stats"
 )
 
@@ -18,11 +19,9 @@ func TestKeyPatternIsSuggested(t *testing.T) {
 		"bull:q:{a} bull:q:{b}":                  "",
 		"it's:q:a it's:q:b":                      "",
 	} {
-		c := &Cluster{Nodes: make([]stats.NodeReport, 2)}
+		c := &Cluster{Status: &control.ClusterStatus{}, Nodes: make([]stats.NodeReport, 2)}
 		var calls stats.SpanningCalls
-		for range 68 * 60 / 2 / stats.SpanningSampleRatio { // Two nodes share 68 calls a second.
-			calls.Add("eval", true, bytes.Fields([]byte(keys)), nil, now)
-		}
+		calls.Add(68*60/2, "eval", true, bytes.Fields([]byte(keys)), nil, now) // Two nodes share 68 calls a second.
 		if c.Nodes[0].Vitals.Spanning = calls.Top(nil, now); checkKeyPattern(c) != nil {
 			t.Errorf("%s: the calls of one node are enough", keys)
 		}

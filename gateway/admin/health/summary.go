@@ -16,7 +16,7 @@ func healthyFinding(c *Cluster) Finding {
 	st := c.Status
 	shards, nodes := countIs(len(st.Shards), "shard"), len(nodesWithData(st))
 	replicated := fmt.Sprintf("%s available, with a replication factor of %d.", shards, st.ReplicationFactor)
-	if empty := dataNodeCount(st) - nodes; empty > 0 {
+	if empty := dataNodeCount(st) - nodes; empty > 0 && st.Placement.Hub == 0 {
 		replicated += " " + countIs(empty, "node") + " still empty."
 	}
 	f := Finding{Name: "healthy", Level: OK, Summary: "The cluster is healthy. No action is needed."}

@@ -105,6 +105,7 @@ var troupeMetrics = []metric{
 		"Minimum number of in-sync nodes holding any key, including the primary"},
 	{"troupe_shards_under_replicated", "shards_under_replicated", gauge, "Shards of the cluster that lack a replica"},
 	{"troupe_shards_syncing", "shards_syncing", gauge, "Shards of the cluster that are being copied to a new replica"},
+	{"troupe_placement_dense", "placement_dense", gauge, "1 if the cluster keeps all primaries on one node"},
 	{"troupe_commands_inline", "commands_inline_total", counter, "Single-key commands that ran on an event loop"},
 	{"troupe_sagas_coordinated", "sagas_total", counter, "Multi-shard commands that ran through a coordinator"},
 	{"troupe_remote_rounds", "remote_rounds_total", counter,

@@ -49,6 +49,7 @@ func replicationSection(w *infoReport) {
 		}
 	}
 	w.fields("troupe_shards_under_replicated", underReplicated, "troupe_shards_syncing", syncing)
+	w.fields("troupe_placement_dense", min(int(topo.Hub), 1))
 	w.fields(
 		"master_failover_state", "no-failover", "troupe_replication_factor", topo.ReplicationFactor,
 		"troupe_replicas_in_sync", topo.FaultTolerance()+1, // counts the primary, as the replication factor does

@@ -88,6 +88,7 @@ func addReport(st *control.ClusterStatus, r *cluster.Report, now int64) {
 			n.Bytes, n.Capacity = u.Bytes, u.Capacity
 		}
 	}
+	st.Placement.SetDensity(r.Density)
 	if r.Usage.FirstFull != 0 {
 		st.Headroom = &control.Headroom{Bytes: r.Usage.Headroom, FirstFull: r.Usage.FirstFull}
 	}

@@ -4,7 +4,7 @@ import { html } from './html.js'
 import { view, screenArgument } from './state.js'
 import { CommandButton, PrefillButton } from './command-line.js'
 import { RebalanceLink, describePlan } from './rebalance.js'
-import { ProgressBar, ScreenHeader, nodeURL, squareGrid } from './components.js'
+import { ProgressBar, Prose, ScreenHeader, nodeURL, squareGrid } from './components.js'
 import { formatBytes, formatPercent, formatRate, formatSeconds, plural, quoteArgument } from './format.js'
 import { sumOf } from './lists.js'
 
@@ -187,7 +187,8 @@ const BalanceCard = ({ planned, headroom }) => html`
   <div class="card minor">
     <h3>Capacity and balance</h3>
     ${headroom && html`<p>${headroom}</p>`}
-    <p>${planned.length ? `A rebalance would ${describePlan(planned)}.` : 'The shards are balanced.'}</p>
+    ${planned.length ? html`<p>A rebalance would ${describePlan(planned)}.</p>` :
+      !view.value.hub && html`<p>The shards are balanced.</p>`}
     <p class="muted">Shards stay available while they move or split.</p>
     <div class="actions"><${RebalanceLink}/></div>
   </div>`
@@ -218,13 +219,17 @@ function NodeThumbnails({ nodes, styles }) {
 }
 
 export function Cluster() {
-  const { nodes, shards, planned, headroom, commands, stop_advice: [advice, reason] } = view.value
+  const { nodes, shards, planned, headroom, placement, commands, stop_advice: [advice, reason] } = view.value
   const styles = shardStyles(shards)
   const exact = nodes.filter(node => node.name == screenArgument.value) // node-1 must not also select node-10.
   const matching = exact.length ? exact : nodes.filter(node => node.name.includes(screenArgument.value))
   const shown = matching.length ? matching : nodes, compact = shown.length > MAX_DETAILED_NODES
   return html`
     <${ScreenHeader} summary=${advice} hint=${compact ? 'Busiest nodes first' : reason}><${Legend}/><//>
+    ${placement && html`
+      <p id="placement" class="padded">
+        <b>${placement.summary}</b> <span class="muted"><${Prose} text=${placement.detail}/></span>
+      </p>`}
     ${compact ? html`<${NodeThumbnails} nodes=${shown} styles=${styles}/>` : html`
       <div class="columns" style=${{ gridTemplateColumns: `repeat(${shown.length > 3 ? 4 : 3}, 1fr)` }}>
         ${shown.map(node => html`<${NodeCard} key=${node.number} node=${node} styles=${styles}/>`)}

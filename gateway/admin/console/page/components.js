@@ -40,8 +40,14 @@ export const FilterInput = ({ placeholder, filter }) => html`
   <input class="filter" placeholder=${placeholder} aria-label="Filter" value=${filter.value}
     onInput=${event => { filter.value = event.target.value }}/>`
 
+// Only Troupe's own guides become links, because a message can quote a key that looks like any address.
+const GUIDE_URL = /(https:\/\/github\.com\/troupedb\/troupe\/blob\/main\/docs\/operating\/\w+\.md#[\w-]+)/
+const linkGuides = text => text.split(GUIDE_URL).map((part, i) => i % 2 ?
+  html`<a href=${part} target="_blank" rel="noreferrer"><u>the guide</u></a>.` : part)
+
 // Prose shows a message from a node, in which commands are enclosed in backticks.
-export const Prose = ({ text }) => text.split('`').map((part, i) => i % 2 ? html`<code>${part}</code>` : part)
+export const Prose = ({ text }) =>
+  text.split('`').map((part, i) => i % 2 ? html`<code>${part}</code>` : linkGuides(part))
 
 export const KeyLink = ({ name, children }) => html`
   <a class="mono key-link" href=${'#keys/' + encodeURIComponent(name)}>${children || name}</a>`

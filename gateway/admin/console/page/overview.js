@@ -10,6 +10,7 @@ import { sumOf } from './lists.js'
 
 const MAX_DETAILED_NODES = 4 // In a larger cluster, each square of the shard map is a node.
 const MAX_LINKED_NODES = 3
+const PATTERN_ALERTS = ['key_pattern', 'hub_memory', 'hub_busy'] // Their key is only a prefix.
 const LABEL_CHARACTER_PIXELS = 7.5
 
 // fittedGrid draws a grid with the largest square size at which capacity squares fit into the width.
@@ -64,7 +65,8 @@ export function FindingActions({ finding }) {
       ${nodes.slice(0, MAX_LINKED_NODES).map(node => html`
         <a class="button safe" href=${nodeURL(node)}>Inspect ${node}</a>`)}
       ${actions.map(({ label, redis }) => html`<${CommandButton} command=${redis}>${label}<//><code>${redis}</code>`)}
-      ${key && html`<a class="button safe" href=${'#keys/' + encodeURIComponent(key)}>Open key</a>`}
+      ${key && !PATTERN_ALERTS.includes(name) && html`
+        <a class="button safe" href=${'#keys/' + encodeURIComponent(key)}>Open key</a>`}
       ${(level == 'warn' || silenced) && html`
         <button data-command=${`CONFIG SET alert-silence ${name}:UNIX-TIME`}
             onClick=${() => silenceAlert(name, silenced ? 0 : 3600)}>
@@ -124,7 +126,7 @@ function GettingStarted() {
 }
 
 export function Overview() {
-  const { findings, tasks, events, backup } = view.value
+  const { findings, tasks, events, backup, placement } = view.value
   if (findings[0].level == 'unused') return html`<${GettingStarted}/>`
   return html`
     <div class="overview">
@@ -138,6 +140,7 @@ export function Overview() {
         ${!tasks.length && html`<p class="muted">No tasks are running.</p>`}
         <h3><a href="#backups">Backups</a></h3>
         <${BackupSummary} backup=${backup}/>
+        ${placement?.detail && html`<h3><a href="#cluster">Placement</a></h3><p class="muted">${placement.summary}</p>`}
         <h3>Recent events</h3>
         ${events.map(event => html`<${EventRow} time=${formatTimeOrDate(event.at)} message=${event.message}/>`)}
         ${!events.length && html`<p class="muted">No events.</p>`}

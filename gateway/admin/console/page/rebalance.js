@@ -78,7 +78,7 @@ function PlannedMoves() {
 }
 
 export function RebalancePreview() {
-  const { shards, planned } = view.value
+  const { shards, planned, hub } = view.value
   const bytesOf = move => shards[move.shard].bytes * transferredFraction(shards[move.shard], move)
   const bytes = planned.reduce((sum, move) => sum + bytesOf(move), 0)
   return html`
@@ -86,7 +86,9 @@ export function RebalancePreview() {
       <${ScreenHeader} summary=${`A rebalance would ${describePlan(planned)} (${formatBytes(bytes)}).`}
           hint="Shards stay available while they move. This happens automatically if the imbalance persists">
         <${CommandButton} command="TROUPE REBALANCE">Rebalance now<//>
-      <//>` : html`
+      <//>` : hub ? html`
+      <${ScreenHeader} summary="No shards will move, because the cluster is dense."
+        hint="The Cluster screen says why"/>` : html`
       <${ScreenHeader} summary="The shards are balanced."
         hint="No move would significantly improve the balance of slots, memory or load"/>`}
     <div class="columns halves"><${NodeChanges}/>${planned.length > 0 && html`<${PlannedMoves}/>`}</div>`

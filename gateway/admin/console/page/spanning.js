@@ -1,7 +1,7 @@
 // The commands whose keys span nodes, with the key patterns that would keep those keys together.
 import { useSignal } from '@preact/signals'
 import { html } from './html.js'
-import { getJSON } from './state.js'
+import { getJSON, view } from './state.js'
 import { PrefillButton } from './command-line.js'
 import { InlineBar, usePolling } from './components.js'
 import { formatPercent, formatRate, plural } from './format.js'
@@ -53,11 +53,12 @@ const Groups = ({ groups, total }) => html`
 
 function Report({ groups, restricted, partial }) {
   const total = sumOf(groups, 'rate')
+  const cost = view.value.hub ? 'will cost more if the cluster spreads, because their keys are on several shards' :
+    'cost more, because their keys are on several nodes'
   return html`
     <p class="muted">
-      ${groups.length ? 'These calls cost more, because their keys are on several nodes. Rates are averages of the ' +
-        'last minute, estimated from a sample, and shares are of all such calls.' :
-        'No call in the last minute’s sample had keys on several nodes.'}
+      ${groups.length ? `These calls ${cost}. Rates are averages of the last minute, estimated from a sample, and ` +
+        'shares are of all such calls.' : 'No call in the last minute’s sample had keys on several nodes.'}
       ${restricted && ' Only prefixes that you may read are included.'}
       ${partial && html`<span class="text-warn"> A node did not respond, so its calls are missing.</span>`}
     </p>
@@ -66,7 +67,8 @@ function Report({ groups, restricted, partial }) {
       <p class="muted">Not shown: ${plural(groups.length - MAX_ROWS, 'row')} with fewer calls.</p>`}
     ${groups.some(group => group.pattern) && html`
       <p class="muted">
-        A pattern can be added only while no key matches it. It limits each group of keys to one shard and one core.
+        A pattern limits each group of keys to one shard and one core. If its keys exist, stop their clients and
+        run <code>troupe cluster key-pattern add PATTERN --rename-keys</code>.
       </p>`}`
 }
 
@@ -82,7 +84,7 @@ export function SpanningCommands() {
   })
   return html`
     <section id="spanning" class="spaced">
-      <h3>Commands that span nodes</h3>
+      <h3>Commands that span ${view.value.hub ? 'shards' : 'nodes'}</h3>
       ${failure.value && html`<p class="text-warn">This list could not be updated: ${failure.value}</p>`}
       ${report.value && html`<${Report} ...${report.value}/>`}
     </section>`
