@@ -81,7 +81,9 @@ func (inst *instance) replyToBatch(out []byte) {
 	switch {
 	case !inst.coordinator.Failed() && !reply.Is(out, errAbandoned):
 		inst.batch.Reply(out)
-	case saga.HadNoEffect(out) && !inst.fenced:
+	case saga.HadNoEffect(out) && inst.fenced:
+		inst.batch.Reject(out)
+	case saga.HadNoEffect(out):
 		inst.batch.Split()
 	default:
 		inst.batch.Fail(out)
@@ -91,7 +93,10 @@ func (inst *instance) replyToBatch(out []byte) {
 // endBatch tells the batch that its saga has ended. referenced means that something still refers to the instance.
 func (inst *instance) endBatch(referenced bool) {
 	b, rt := inst.batch, inst.coords.runtime
-	ending := batch.Ending{Now: rt.Now(), Reusable: !referenced, Memory: inst.coordinator.Memory()}
+	ending := batch.Ending{
+		Now: rt.Now(), SpannedNodes: inst.coordinator.SpansNodes(), Waited: inst.coordinator.HasWaited(),
+		Reusable: !referenced, Memory: inst.coordinator.Memory(),
+	}
 	if log := rt.Log(); log != nil && inst.coordinator.UsesTwoPhaseCommit() {
 		ending.Position = log.Last()
 	}

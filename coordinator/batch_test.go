@@ -2,8 +2,10 @@ package coordinator
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -144,6 +146,36 @@ func TestReusedScriptBatchesMatchSequential(t *testing.T) {
 		if got := b.runBatched(batcher, calls...); !slices.Equal(got, want) || a.dump() != b.dump() {
 			t.Fatalf("round %d: got replies %q\n want %q\n or the states differ", round, got, want)
 		}
+	}
+}
+
+// Scripts whose keys depend on each other's writes share a few rehearsals, and each of their commands counts once.
+func TestRehearsedBatchMatchesSequential(t *testing.T) {
+	scripts := []string{
+		"return redis.call('LLEN', KEYS[1])",
+		"local id = redis.call('INCR', 'ids') redis.call('HSET', id, 'next', -id) redis.call('LPUSH', KEYS[1], id)",
+		"local id = redis.call('RPOP', KEYS[1]) return redis.call('INCRBY', redis.call('HGET', id, 'next'), id)",
+		"return redis.call('GET', 'ids') + redis.call('TTL', KEYS[1])",
+	}
+	a, b := newFixture(t, 5), newFixture(t, 5)
+	batcher, random := b.newBatcher(batch.MaxCalls), rand.New(rand.NewPCG(1, 2))
+	var surplus atomic.Int64
+	a.node.Env.OnScriptCalls = func(calls []saga.ScriptCall) { surplus.Add(-int64(len(calls))) }
+	b.node.Env.OnScriptCalls = func(calls []saga.ScriptCall) { surplus.Add(int64(len(calls))) }
+	const batches = 20
+	for range batches {
+		var want []string
+		var calls []*saga.Call
+		for range 30 {
+			argv := []string{"EVAL", scripts[random.IntN(len(scripts))], "1", "queue"}
+			want, calls = append(want, a.submit(a.call(argv))), append(calls, b.call(argv))
+		}
+		if got := b.runBatched(batcher, calls...); !slices.Equal(got, want) || a.dump() != b.dump() {
+			t.Fatalf("got replies %q\n want %q\n or the states differ", got, want)
+		}
+	}
+	if n := b.node.Env.Rehearsals.Load(); n == 0 || n > 4*batches || surplus.Load() != 0 {
+		t.Errorf("%d rehearsals have counted %d commands too many", n, surplus.Load())
 	}
 }
 

@@ -126,15 +126,6 @@ func (cs *Coordinators) HandleResponseOn(loop any, resp *engine.SagaResponse) {
 	cs.HandleResponse(resp)
 }
 
-// replyToDriver passes the reply to the driver. It must be called on the loop.
-func (inst *instance) replyToDriver(driver Driver, out []byte) {
-	if inst.batch != nil {
-		inst.replyToBatch(out)
-	} else {
-		driver.Done(inst.ticket, out)
-	}
-}
-
 // OnEventLoop implements saga.Escalator.
 func (inst *instance) OnEventLoop() bool { return inst.driver != nil }
 

@@ -171,8 +171,15 @@ func (inst *instance) Blocked(b *saga.Blocked) { inst.blocked = b }
 
 // Reply implements saga.Port.
 func (inst *instance) Reply(out *reply.Writer, deferred []func()) {
+	if inst.batch != nil { // It runs on the event loop of its clients, so the functions need not be posted.
+		defer inst.replyToBatch(out.Buf)
+		for _, f := range deferred {
+			f()
+		}
+		return
+	}
 	if inst.done == nil && len(deferred) == 0 {
-		inst.replyToDriver(inst.driver, out.Buf)
+		inst.driver.Done(inst.ticket, out.Buf)
 		return
 	}
 	if b := inst.blocked; b == nil {

@@ -106,9 +106,6 @@ func (t *InlineTxn) hold(h *Handle) {
 	t.position[h.Index] = uint16(n + 1)
 }
 
-// Empty reports whether the transaction has locked no shard.
-func (t *InlineTxn) Empty() bool { return len(t.held) == 0 }
-
 // Holds reports whether the transaction has locked a shard.
 func (t *InlineTxn) Holds(shard int) bool { return t.position[shard] != 0 }
 

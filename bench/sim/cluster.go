@@ -89,6 +89,9 @@ func newCluster(o Options, j *journal) *cluster {
 	if s.hotKeys {
 		latency, loops = hotLatency, hotLoopsBySeed
 	}
+	if s.contended {
+		latency, loops = contendedLatency, []int{1, 1, 2}
+	}
 	c.createNetwork(o.Seed, latency)
 	if s.backups {
 		c.store = newStore(o.Seed)

@@ -12,6 +12,7 @@ import (
 // Observations is what the nodes of a cluster report to the simulation directly, so that it survives their crashes.
 type Observations struct {
 	TwoPhaseCommits atomic.Uint64
+	GroupedCalls    atomic.Uint64
 	HasBeenDense    atomic.Bool
 }
 

@@ -18,6 +18,11 @@ func (r *loadRun) user(i int) string { return fmt.Sprint(r.tag, "user:", i) }
 
 func (c *loadClient) anyUser() string { return c.run.user(c.random.IntN(loadUsers)) }
 
+// popularUser chooses a user with a Zipf distribution.
+func (c *loadClient) popularUser() string {
+	return c.run.user(int(rand.NewZipf(c.random, 1.01, 1, loadUsers-1).Uint64()))
+}
+
 // checkCounter requires that each operation has incremented the counter once.
 func (r *loadRun) checkCounter() {
 	r.expect("the counter", integer(r.admin.do("GET", r.counter())), r.completed())
@@ -108,11 +113,64 @@ func afterOneNode(r *loadRun) func() {
 // transactions that commit count.
 func watchedIncrements(r *loadRun) func() {
 	r.repeat(loadClients, func(c *loadClient) {
-		began, key := time.Now(), r.user(int(rand.NewZipf(c.random, 1.01, 1, loadUsers-1).Uint64()))
+		began, key := time.Now(), c.popularUser()
 		value := integer(c.pipeline([]string{"WATCH", key}, []string{"GET", key})[1])
 		if !c.multi([]string{"SET", key, strconv.Itoa(value + 1)}).Nil {
 			r.complete(began)
 		}
 	})
 	return r.checkUsers
+}
+
+// transfers takes one unit from a popular user and gives two to another, in a script that declares the given number
+// of their keys.
+func transfers(declared int) application {
+	return func(r *loadRun) func() {
+		sha := r.loadScript(`redis.call('SET', ARGV[1], (redis.call('GET', ARGV[1]) or 0) - 1)
+redis.call('SET', ARGV[2], (redis.call('GET', ARGV[2]) or 0) + 2)`)
+		r.repeatTimed(loadClients, func(c *loadClient) {
+			users := []string{c.popularUser(), c.popularUser()}
+			c.evalSHA(sha, users[:declared], users...)
+		})
+		return r.checkUsers
+	}
+}
+
+// holdKeyScript keeps its declared key locked for hundreds of round trips.
+const holdKeyScript = "for i = 1, 500 do local _ = redis.call('SPOP', 'none' .. i) end"
+
+// afterStall is multiIncrements after the counter has been locked for a long time.
+func afterStall(r *loadRun) func() {
+	check := multiIncrements(r)
+	r.admin.do("EVAL", holdKeyScript, "1", r.counter())
+	return check
+}
+
+// besideHotKey measures calls on unrelated keys, while others run the same script on a hot key that stalls once.
+func besideHotKey(r *loadRun) func() {
+	sha := r.loadScript(countOrder)
+	order := func(c *loadClient, keys ...string) { c.evalSHA(sha, keys, keys...) }
+	r.repeat(loadClients/2, func(c *loadClient) { order(c, "hot", c.anyUser()) })
+	time.Sleep(100 * time.Millisecond)
+	r.repeatTimed(len(r.via), func(c *loadClient) { order(c, fmt.Sprint(c.random.Int()), fmt.Sprint(c.random.Int())) })
+	r.spawn(1, func(c *loadClient) { c.do("EVAL", holdKeyScript, "1", "hot") })
+	return func() {}
+}
+
+// besideLoop measures a reader of unrelated keys, while a script sets expiries on all users and a client writes them.
+func besideLoop(r *loadRun) func() {
+	sha := r.loadScript(`for i = 0, ARGV[2] - 1 do
+  redis.call('SET', ARGV[1] .. i, (redis.call('GET', ARGV[1] .. i) or 0) + 1)
+  redis.call('EXPIRE', ARGV[1] .. i, 1000)
+end`)
+	r.repeat(1, func(c *loadClient) {
+		began := time.Now()
+		c.evalSHA(sha, nil, r.tag+"user:", strconv.Itoa(loadUsers))
+		if took := time.Since(began); took > 20*loadRoundTrip {
+			r.fail("the loop took %v", took)
+		}
+	})
+	r.repeat(1, func(c *loadClient) { c.do("INCR", c.anyUser()) })
+	r.repeatTimed(loadClients/4, func(c *loadClient) { c.do("GET", fmt.Sprint(c.random.Int())) })
+	return func() {}
 }

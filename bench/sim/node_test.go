@@ -64,6 +64,7 @@ func stallHooks(n sim.NodeConfig, current *atomic.Pointer[server.Node]) server.T
 
 func observe(node *server.Node, o *sim.Observations) {
 	env := node.Coordinator.Env
+	o.GroupedCalls.Add(env.GroupedCalls.Swap(0))
 	o.TwoPhaseCommits.Add(env.TwoPhaseCommits.Swap(0))
 	if env.Topology.Load().Hub != 0 {
 		o.HasBeenDense.Store(true)

@@ -92,6 +92,9 @@ func (c *cluster) runWorkload(o Options) error {
 	if c.scenario.hotKeys {
 		options.HotTag, options.ThinkTime = hashTag, hotThinkTime
 	}
+	if c.scenario.contended {
+		options.ThinkTime = hotThinkTime
+	}
 	if c.scenario.strictOrder {
 		c.insist(c.running()[0], "CONFIG", "SET", "pipeline-order", "strict")
 	}

@@ -27,6 +27,7 @@ type Scenario struct {
 	allShards    bool               // the clients also run history.AllShards
 	workloads    []history.Workload // replaces the default workloads if it is not nil
 	hotKeys      bool               // most of the clients' keys have hashTag, and splits choose its shard
+	contended    bool               // many clients of each event loop compete for keys on all nodes
 	placement    string             // the initial value of the setting; "" means that it is sparse for the whole run
 	strictOrder  bool               // pipeline-order is strict
 	backups      bool               // see withBackups

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"errors"
 	"time"
 
 	"github.com/troupedb/troupe/bench/history"
@@ -12,6 +13,9 @@ const (
 	hotLatency   = time.Millisecond
 	hotThinkTime = 25 * time.Millisecond
 )
+
+// contendedLatency makes calls that span nodes last long enough to overlap.
+const contendedLatency = 4 * time.Millisecond
 
 // hotLoopsBySeed replaces sharedLoopsBySeed with hot keys, where it matters more that clients share a peer connection.
 var hotLoopsBySeed = []int{0, 4, 1, 1, 4}
@@ -37,6 +41,11 @@ var hotScenarios = []*Scenario{
 	hot("queues-resets", hotQueues, resetOwner),
 	hot("queues-moves", hotQueues, relocateHotKeys, restartOwner, crashDuringHotMove),
 
+	grouped("crashes", crashOne, pause, stallOne),
+	grouped("partitions", isolate, isolateOneWay, cutOneLink),
+	grouped("resets", resetOwner),
+	grouped("moves", relocateHotKeys, restartOwner, crashDuringHotMove),
+
 	directed("late-calls", resetBehindLock),
 	directed("late-pops", resetBehindPop),
 	directed("waits-of-departed-clients", disconnectBehindCommit),
@@ -53,6 +62,27 @@ func hot(name string, workloads []history.Workload, faults ...fault) *Scenario {
 	return &Scenario{
 		Name: "hot-" + name, Nodes: []int{3}, ReplicationFactor: 2, Sync: "always", hotKeys: true, shards: 5,
 		workloads: workloads, clients: 12, faults: []fault{f, onSlowLinks(f)}, faultCount: 1,
+	}
+}
+
+// grouped returns a scenario whose hot keys have no hash tag. It injects one of the faults while their calls are being
+// delegated to one coordinator, and share its batches.
+func grouped(name string, faults ...fault) *Scenario {
+	inject := func(c *cluster) {
+		before, deadline := c.observed.GroupedCalls.Load(), time.Now().Add(settleTimeout)
+		for c.observed.GroupedCalls.Load() == before && time.Now().Before(deadline) {
+			time.Sleep(hotThinkTime)
+		}
+		if c.observed.GroupedCalls.Load() == before {
+			c.journal.fail(errors.New("no key has been found hot"))
+		}
+		anyOf(faults...)(c)
+		c.journal.event("%d calls have run in the batches of hot keys", c.observed.GroupedCalls.Load()-before)
+	}
+	return &Scenario{
+		Name: "grouped-" + name, Nodes: []int{3}, ReplicationFactor: 2, Sync: "always", contended: true, shards: 5,
+		workloads: []history.Workload{history.ListAppend, history.Transfers, history.PubSub}, clients: 36,
+		faults: []fault{inject}, faultCount: 1,
 	}
 }
 

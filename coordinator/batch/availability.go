@@ -15,6 +15,7 @@ const maxKeptKeyPositions = 1024
 // shardAvailability decides whether a call may join a batch. A call that needs an unavailable shard must run by itself,
 // because it would delay or fail the batch's other calls. Each event loop has its own shardAvailability.
 type shardAvailability struct {
+	env         *saga.Env
 	unavailable func(*topology.Member) bool // Host.Unavailable
 
 	topo      *topology.Topology
@@ -23,12 +24,15 @@ type shardAvailability struct {
 }
 
 // allows reports whether all shards that a call needs are available, as far as this node knows.
-func (a *shardAvailability) allows(topo *topology.Topology, call *saga.Call) bool {
-	if topo != a.topo {
+func (a *shardAvailability) allows(call *saga.Call) bool {
+	if topo := a.env.Topology.Load(); topo != a.topo {
 		a.update(topo)
 	}
 	if !slices.ContainsFunc(a.primaries, a.unavailable) {
 		return true
+	}
+	if _, isScript := a.env.ScriptKeys(call); isScript && a.env.EffectsOf(call.Cmd, call.Args)&saga.Unbounded != 0 {
+		return false
 	}
 	if len(call.Queue) == 0 {
 		return a.allowsCommand(call.Cmd, call.Args)

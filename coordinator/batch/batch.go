@@ -16,8 +16,8 @@ const (
 	MaxCallBytes = 16 << 10
 	// maxBytes is the soft limit on the size of a batch's arguments or replies.
 	maxBytes = 256 << 10
-	// A batch of scripts is full once it has maxScriptKeys keys or maxScriptBytes of arguments, because all of its
-	// writes must fit into one workspace.
+	// A batch of scripts is full once it has maxScriptBytes of arguments, so that its writes fit into one round. Unless
+	// it belongs to a group, it is also limited to maxScriptKeys, which keeps it from conflicting with most others.
 	maxScriptKeys  = 256
 	maxScriptBytes = saga.MaxWorkspaceBytes / 2
 )
@@ -52,6 +52,7 @@ func (b *Batch[C]) open(q *queue[C], call *saga.Call) {
 	b.queue, b.keys, b.declaredKeys = q, b.keys[:0], 0
 	b.out = reply.Writer{Buf: b.out.Buf[:0], Proto: call.Out.Proto}
 	b.call = b.calls.Reset(env, call.DB, call.Now, &b.out)
+	b.calls.Hot = q.serial
 	switch q.kind {
 	case programReads, programWrites:
 		b.calls.SetInterleaved()
@@ -76,7 +77,7 @@ func (b *Batch[C]) fits(call *saga.Call) bool {
 		first := &b.calls.Calls[0]
 		return first.Cmd == call.Cmd && slices.EqualFunc(first.Args[1:], call.Args[1:], bytes.Equal)
 	case scriptCalls:
-		return b.declaredKeys < maxScriptKeys && b.args.Size() < maxScriptBytes
+		return (b.declaredKeys < maxScriptKeys || b.queue.serial) && b.args.Size() < maxScriptBytes
 	}
 	return true
 }
@@ -87,8 +88,10 @@ func (b *Batch[C]) add(m member[C], call *saga.Call) {
 	case programWrites:
 		b.keys = b.keys.add(call)
 	case scriptCalls:
-		b.declaredKeys += b.batcher.env.ScriptKeys(call)
+		keys, _ := b.batcher.env.ScriptKeys(call)
+		b.declaredKeys += keys
 	}
+	b.calls.Delegated = b.calls.Delegated || call.Delegation != nil
 	n := len(b.calls.Calls)
 	b.calls.Calls = slices.Grow(b.calls.Calls, 1)[:n+1] // This reuses the Queue of the element's previous call.
 	// The calls can share the batch's writer, because it is still empty and all calls use the same protocol version.
@@ -113,6 +116,9 @@ func (b *Batch[C]) Reply(out []byte) {
 		m.client.Done(m.ticket, out[from:to:to])
 		from = to
 	}
+	if b.queue.serial {
+		b.batcher.env.GroupedCalls.Add(uint64(len(b.members)))
+	}
 	b.queue.adjustLimit(len(b.members), len(out), b.batcher.env.Shards.Len())
 }
 
@@ -121,6 +127,16 @@ func (b *Batch[C]) Fail(errorReply []byte) {
 	for _, m := range b.members {
 		m.client.Done(m.ticket, errorReply)
 	}
+}
+
+// Reject is like Fail for a batch that has had no effect. It returns the delegated calls to their clients' nodes.
+func (b *Batch[C]) Reject(errorReply []byte) {
+	for i := range b.calls.Calls {
+		if d := b.calls.Calls[i].Delegation; d != nil {
+			d.Returned = true
+		}
+	}
+	b.Fail(errorReply)
 }
 
 // Split runs each call by itself. The batch must have had no effect (B2).
@@ -140,7 +156,11 @@ func (b *Batch[C]) Split() {
 // batched for a while.
 func (b *Batch[C]) Escalate() {
 	if calls := b.calls.Calls; b.queue.kind == scriptCalls {
-		*b.batcher.unbatchable.counter(&calls[min(len(b.calls.Ends), len(calls)-1)]) = unbatchedCalls
+		remaining := b.batcher.unbatchable.counter(&calls[min(len(b.calls.Ends), len(calls)-1)])
+		*remaining = unbatchedCalls
+		if b.queue.serial {
+			*remaining = unbatchedHotCalls
+		}
 	}
 	b.Split()
 }
@@ -173,6 +193,8 @@ func (b *Batch[C]) nextCallOf(client C, from int) int {
 // Ending describes the end of a batch's saga.
 type Ending struct {
 	Now int64 // in Unix milliseconds
+	// SpannedNodes means that the saga has locked keys on another node, and Waited that it has had to wait for a lock.
+	SpannedNodes, Waited bool
 	// Position is the log position of the decision if the saga used two-phase commit, and 0 otherwise.
 	Position uint64
 	// Reusable means that nothing refers to the Saga any more. Memory is the size of its buffers in bytes.
@@ -183,6 +205,9 @@ type Ending struct {
 // End tells the Batcher that the batch's saga has ended.
 func (b *Batch[C]) End(e Ending) {
 	b.queue.end(b, e.Now, e.Position)
+	if e.SpannedNodes && b.queue.kind.formsGroups() {
+		b.batcher.hot.sample(b, e)
+	}
 	free := &b.batcher.free
 	memory := e.Memory + b.calls.Memory() + b.args.Size()
 	if !e.Reusable || b.pinned || len(*free) >= maxFreeBatches || memory > maxFreeBytes {

@@ -29,8 +29,8 @@ type Host[C Client] interface {
 
 // Saga executes a batch.
 type Saga interface {
-	// Start runs the batch's Call. The saga then calls one of the batch's methods Reply, Fail and Split, and finally
-	// End. It may do so before Start returns.
+	// Start runs the batch's Call. The saga then calls one of the batch's methods Reply, Fail, Reject and Split,
+	// and finally End. It may do so before Start returns.
 	Start()
 	// WaitsForLocks reports whether the saga is waiting for another saga's locks, and Contended whether it is in
 	// conflict with another saga in any way.
@@ -45,6 +45,7 @@ type Batcher[C Client] struct {
 	env    *saga.Env
 	host   Host[C]
 	queues [numKinds]queue[C]
+	hot    hotKeys[C]
 	free   []*Batch[C]
 
 	lastHash    uint64 // the argument hash of the most recent repeatable call
@@ -55,7 +56,8 @@ type Batcher[C Client] struct {
 // New returns an empty Batcher. The first batch of each kind holds at most initialCalls calls. After that, the limit
 // follows the size of the replies; see MaxCalls.
 func New[C Client](env *saga.Env, host Host[C], initialCalls int) *Batcher[C] {
-	b := &Batcher[C]{env: env, host: host, shards: shardAvailability{unavailable: host.Unavailable}}
+	b := &Batcher[C]{env: env, host: host, shards: shardAvailability{env: env, unavailable: host.Unavailable}}
+	b.hot.samples = map[uint64]keySample[C]{}
 	for k := range numKinds {
 		b.queues[k] = queue[C]{kind: k, maxCalls: initialCalls, committed: host.Committed}
 	}
@@ -66,11 +68,13 @@ func New[C Client](env *saga.Env, host Host[C], initialCalls int) *Batcher[C] {
 // nothing and returns false.
 func (b *Batcher[C]) Add(client C, ticket uint64, call *saga.Call) bool {
 	k := b.kindOf(call)
-	if k == unbatched || argBytes(call) > MaxCallBytes || call.Limits == engine.Probation ||
-		!b.shards.allows(b.env.Topology.Load(), call) {
+	if k == unbatched || !b.accepts(call) || call.Delegation != nil && !k.formsGroups() {
 		return false
 	}
 	q := &b.queues[k]
+	if g := b.hot.groupOf(k, call); g != nil {
+		q = &g.queue
+	}
 	if q.collecting != nil && !q.collecting.fits(call) {
 		q.full, q.collecting = append(q.full, q.collecting), nil
 	}
@@ -81,10 +85,41 @@ func (b *Batcher[C]) Add(client C, ticket uint64, call *saga.Call) bool {
 	return true
 }
 
+// accepts reports whether the call can share a batch without endangering the others.
+func (b *Batcher[C]) accepts(call *saga.Call) bool {
+	return argBytes(call) <= MaxCallBytes && call.Limits != engine.Probation && b.shards.allows(call)
+}
+
+// HotKey reports whether Add would put the call in a group, and returns the key that the group uses most. If all nodes
+// send such calls to the owner of that key, they share its batches instead of waiting for each other's. b may be nil.
+func (b *Batcher[C]) HotKey(call *saga.Call) (key []byte, ok bool) {
+	if b == nil || len(b.hot.groups) == 0 || !b.accepts(call) {
+		return nil, false
+	}
+	if g := b.hot.groupOf(b.groupKind(call), call); g != nil {
+		return g.hottest, g.hottest != nil
+	}
+	return nil, false
+}
+
+// allQueues yields the queue of each kind, and then that of each group.
+func (b *Batcher[C]) allQueues(yield func(*queue[C]) bool) {
+	for k := range b.queues {
+		if !yield(&b.queues[k]) {
+			return
+		}
+	}
+	for i := 0; i < len(b.hot.groups); i++ { // A batch that ends at once may change the groups.
+		if !yield(&b.hot.groups[i].queue) {
+			return
+		}
+	}
+}
+
 // Pending reports whether any batch is waiting for StartReady or Reject.
 func (b *Batcher[C]) Pending() bool {
-	for k := range b.queues {
-		if b.queues[k].collecting != nil {
+	for q := range b.allQueues {
+		if q.collecting != nil {
 			return true
 		}
 	}
@@ -94,18 +129,18 @@ func (b *Batcher[C]) Pending() bool {
 // StartReady starts the batches that are ready to run. It must be called at the end of each event loop iteration, and
 // at least every MaxDelayMillis while Pending reports true. now is in Unix milliseconds.
 func (b *Batcher[C]) StartReady(now int64) {
-	for k := range b.queues {
-		b.queues[k].startReady(now)
+	for q := range b.allQueues {
+		q.startReady(now)
 	}
 }
 
 // Reject replies with an error to all calls that have not started. It is called when the node is no longer allowed to
 // serve clients.
 func (b *Batcher[C]) Reject(reason reply.Error) {
-	for k := range b.queues {
-		for _, batch := range b.queues[k].takeAll() {
+	for q := range b.allQueues {
+		for _, batch := range q.takeAll() {
 			batch.out.Error(reason)
-			batch.Fail(batch.out.Buf)
+			batch.Reject(batch.out.Buf)
 		}
 	}
 }

@@ -2,9 +2,9 @@
 // ones are in progress form a batch, which runs as a single saga, so that they share their messages, their locks and
 // one commit decision (group commit).
 //
-// A Batcher decides which calls go together (kind.go), when a batch starts (queue.go), and what becomes of its calls
-// when it has finished or failed (batch.go). It has no clock and runs no sagas itself; its Host does. The programs that
-// execute a batch's calls are in package saga.
+// A Batcher decides which calls go together (kind.go and hot.go), when a batch starts (queue.go), and what becomes
+// of its calls when it has finished or failed (batch.go). It has no clock and runs no sagas itself; its Host does. The
+// programs that execute a batch's calls are in package saga.
 //
 // # Invariants
 //

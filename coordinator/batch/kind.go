@@ -18,10 +18,24 @@ const (
 	programReads              // read-only calls that run a saga.Program
 	programWrites             // write calls that run a saga.Program and do not conflict with each other
 	repeatedCalls             // calls with identical arguments
-	scriptCalls               // scripts that use only their declared keys
+	scriptCalls               // scripts and functions
 	numKinds
 	unbatched = numKinds
 )
+
+// formsGroups reports whether the calls of this kind that use a hot key are batched apart from the others.
+func (k kind) formsGroups() bool { return k == planWrites || k == scriptCalls }
+
+// groupKind returns the kind of group that the call can join, or unbatched. Unlike kindOf, it changes nothing.
+func (b *Batcher[C]) groupKind(call *saga.Call) kind {
+	if ok, readOnly := b.env.CanBatch(call); ok && !readOnly {
+		return planWrites
+	}
+	if _, ok := b.env.ScriptKeys(call); ok && *b.unbatchable.counter(call) == 0 && !b.env.Monitored.Load() {
+		return scriptCalls
+	}
+	return unbatched
+}
 
 // kindOf returns the kind of batch that the call can join, or unbatched.
 func (b *Batcher[C]) kindOf(call *saga.Call) kind {
@@ -31,7 +45,7 @@ func (b *Batcher[C]) kindOf(call *saga.Call) kind {
 		}
 		return planWrites
 	}
-	if b.env.ScriptKeys(call) > 0 {
+	if _, ok := b.env.ScriptKeys(call); ok {
 		if remaining := b.unbatchable.counter(call); *remaining > 0 {
 			*remaining--
 			return unbatched
@@ -120,6 +134,9 @@ type unbatchableScripts [256]uint16
 // unbatchedCalls is the value to which a script's counter is set after a split. For a script that can never be batched,
 // it limits the cost of failed batches to a few percent.
 const unbatchedCalls = 4096
+
+// unbatchedHotCalls replaces unbatchedCalls for the batch of a group, whose calls are many times slower by themselves.
+const unbatchedHotCalls = 16
 
 func (u *unbatchableScripts) counter(call *saga.Call) *uint16 {
 	return &u[uint8(xxh3.Hash(call.Args[1]))]

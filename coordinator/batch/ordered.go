@@ -11,29 +11,36 @@ import (
 // result is valid only until the loop runs anything else. Before calling AddOrdered, the caller must check that none of
 // the client's other pending calls use the same keys.
 func (b *Batcher[C]) CanAddOrdered(client C, call *saga.Call) bool {
-	k := b.orderedKind(call)
+	batch := b.collectingFor(client, b.orderedKind(call))
+	return batch != nil && batch.fits(call) && b.accepts(call)
+}
+
+// collectingFor returns the batch of the given kind that has a call of the client and accepts more, or nil.
+func (b *Batcher[C]) collectingFor(client C, k kind) *Batch[C] {
 	if k == unbatched {
-		return false
+		return nil
 	}
-	batch := b.queues[k].collecting
-	return batch != nil && batch.fits(call) && batch.nextCallOf(client, 0) >= 0 &&
-		b.shards.allows(b.env.Topology.Load(), call)
+	for q := range b.allQueues {
+		if q.kind == k && q.collecting != nil && q.collecting.nextCallOf(client, 0) >= 0 {
+			return q.collecting
+		}
+	}
+	return nil
 }
 
 // AddOrdered appends the call to the batch that holds the client's previous call. CanAddOrdered must have just returned
 // true for it.
 func (b *Batcher[C]) AddOrdered(client C, ticket uint64, call *saga.Call) {
-	b.queues[b.orderedKind(call)].collecting.add(member[C]{client, ticket}, call)
+	b.collectingFor(client, b.orderedKind(call)).add(member[C]{client, ticket}, call)
 }
 
 // orderedKind returns the kind of batch in which the call can run after its client's earlier calls, or unbatched if
 // there is none.
 func (b *Batcher[C]) orderedKind(call *saga.Call) kind {
-	switch {
-	case argBytes(call) > MaxCallBytes:
+	switch _, isScript := b.env.ScriptKeys(call); {
 	case b.env.CanRepeat(call):
 		return repeatedCalls
-	case b.env.ScriptKeys(call) > 0 && *b.unbatchable.counter(call) == 0:
+	case isScript && *b.unbatchable.counter(call) == 0:
 		return scriptCalls
 	}
 	return unbatched

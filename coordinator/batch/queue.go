@@ -33,6 +33,7 @@ const (
 // queue holds the batches of one kind.
 type queue[C Client] struct {
 	kind      kind
+	serial    bool          // The queue is that of a group, and runs one batch at a time.
 	maxCalls  int           // the size limit of the next batch
 	committed func() uint64 // Host.Committed
 
@@ -56,7 +57,6 @@ type gatedBatch struct {
 // startReady starts the batches that are ready to run.
 func (q *queue[C]) startReady(now int64) {
 	for q.collecting != nil {
-		q.refresh(now)
 		b := q.takeReady(now)
 		if b == nil {
 			return
@@ -74,7 +74,14 @@ func (q *queue[C]) startReady(now int64) {
 }
 
 // takeReady removes and returns the next batch, or returns nil if it should not start yet.
-func (q *queue[C]) takeReady(now int64) (b *Batch[C]) {
+func (q *queue[C]) takeReady(now int64) *Batch[C] {
+	if q.serial {
+		if len(q.running) > 0 {
+			return nil
+		}
+		return q.takeOldest()
+	}
+	q.refresh(now)
 	batches, calls := q.load()
 	switch {
 	case len(q.full) > 0 && q.kind == planWrites && q.contended() && !overdue(q.lastEnded, now):
@@ -83,13 +90,22 @@ func (q *queue[C]) takeReady(now int64) (b *Batch[C]) {
 		// finishing. If none has finished recently, they are stuck and must not block the rest.
 	case len(q.full) > 0 && (calls+len(q.full[0].members) <= maxRunningCalls ||
 		overdue(q.full[0].call.Now, now) && !q.congested(now)):
-		b = q.full[0]
-		q.full = slices.Delete(q.full, 0, 1)
+		return q.takeOldest()
 	case len(q.full) > 0, batches >= maxRunning, q.repeats[q.collecting.hash] >= maxRunning:
 	case calls+len(q.collecting.members) > maxRunningCalls:
 	case calls <= lightLoadCalls, len(q.collecting.members) >= min(2*calls, q.maxCalls):
-		b, q.collecting = q.collecting, nil
+		return q.takeOldest()
 	}
+	return nil
+}
+
+func (q *queue[C]) takeOldest() (b *Batch[C]) {
+	if len(q.full) == 0 {
+		b, q.collecting = q.collecting, nil
+		return b
+	}
+	b = q.full[0]
+	q.full = slices.Delete(q.full, 0, 1)
 	return b
 }
 
@@ -163,7 +179,7 @@ func (q *queue[C]) end(b *Batch[C], now int64, position uint64) {
 	}
 	if i := slices.Index(q.running, b); i >= 0 {
 		q.running = slices.Delete(q.running, i, i+1)
-		if position != 0 {
+		if position != 0 && !q.serial {
 			q.gated = append(q.gated, gatedBatch{position: position, started: b.call.Now, calls: len(b.members)})
 		}
 	}

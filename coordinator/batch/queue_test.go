@@ -152,3 +152,32 @@ func TestWaitingBatchesDelayOnlyRepeats(t *testing.T) {
 		}
 	}
 }
+
+// The batches of a hot key wait for each other for as long as it takes, so that they stay large after a stall.
+func TestGroupRunsOneBatchAtATime(t *testing.T) {
+	q := newTestQueue(scriptCalls)
+	q.serial, q.waitsForLocks = true, true
+	if !q.iterate(1, 0) || q.iterate(MaxCalls+1, 100*MaxDelayMillis) || len(q.started) != 1 {
+		t.Fatalf("%d batches have started", len(q.started))
+	}
+	q.end(q.started[0], q.now, 7)
+	if q.iterate(0, 0) || len(q.started) != 2 || len(q.started[1].members) != MaxCalls {
+		t.Error("want only the full batch to have started")
+	}
+}
+
+func TestKeyIsHotOnlyIfClientsOverlap(t *testing.T) {
+	for _, test := range []struct {
+		clients, interval int64 // a call takes 5 ms
+		want              bool
+	}{{2, 3, true}, {1, 3, false}, {2, 6, false}} {
+		h, isHot := hotKeys[testClient]{samples: map[uint64]keySample[testClient]{}}, false
+		for i := range int64(minOverlaps + 1) {
+			began := 1000 + i*test.interval
+			isHot = h.isHot(1, testClient(i%test.clients), began, began+5)
+		}
+		if isHot != test.want {
+			t.Errorf("%+v: got %t", test, isHot)
+		}
+	}
+}

@@ -55,7 +55,8 @@ func words(line string) (args [][]byte) {
 }
 
 func TestEqualExpiriesVanishTogether(t *testing.T) {
-	const getThenMGet = "return {redis.call('GET', 'a'), redis.call('MGET', 'b', 'c')}"
+	// After a write on a shard, the script cannot rehearse, and fetches its keys as it reads them.
+	const getThenMGet = writeOnShard + "return {redis.call('GET', 'a'), redis.call('MGET', 'b', 'c')}"
 	for _, test := range []struct {
 		name     string
 		delay    int64
@@ -68,7 +69,7 @@ func TestEqualExpiriesVanishTogether(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			n := newTimedNode(t)
 			n.do("MSETEX 3 a 1 b 1 c 1 PX 2000")
-			n.before(2, func() { n.pass(test.delay) })
+			n.before(3, func() { n.pass(test.delay) })
 			n.expectCall(evalArgs(getThenMGet, "0"), test.want, test.restarts)
 		})
 	}
@@ -213,6 +214,6 @@ func TestExpiryAfterLockingFirst(t *testing.T) {
 			n.engines[slot.ShardIn(n.env.Topology.Load().Slots, []byte("a"))].Advance(n.now + 100)
 		}
 	}
-	n.expectCall(evalArgs("local d = redis.call('GET', 'd') return redis.call('MGET', KEYS[1], KEYS[2])",
+	n.expectCall(evalArgs("local d = redis.call('SRANDMEMBER', 'd') return redis.call('MGET', KEYS[1], KEYS[2])",
 		"3", "a", "b", "c"), "*2 $-1 $-1", 1)
 }

@@ -1,6 +1,7 @@
 package programs
 
 import (
+	"bytes"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -177,7 +178,7 @@ func TestWorkspaceRoundTrips(t *testing.T) {
 		}},
 		{"uses a later reply", "redis.call('SET', 'x', '1') redis.call('SET', 'y', '2') return redis.call('GET', 'x')",
 			[]string{
-				"run 3", "run 3", "prepare 0", "commit 0", "reply",
+				"run 3", "run 1", "prepare 2", "commit 0", "reply",
 			}},
 		{"deferred call fails", "redis.call('LPUSH', 'x', '1') redis.call('DECR', KEYS[1])", []string{
 			"run 3", "prepare 2", "abort 0", "run 1", "reply", "commit 0",
@@ -290,6 +291,9 @@ func compareWorkspaces(t *testing.T, shards int) {
 			keys[j] = names[rng.IntN(len(names))]
 		}
 		args := randomScript(rng, keys)
+		if i%3 == 0 { // The script declares no key, and so has to rehearse.
+			args[1], args[2] = bytes.ReplaceAll(args[1], []byte("KEYS["), []byte("ARGV[")), []byte("0")
+		}
 		a.events, b.events = nil, nil
 		lb := a.runRemote(engine.SagaID(i+1), args)
 		if want := b.run(args); lb.reply != want {

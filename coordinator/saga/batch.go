@@ -14,6 +14,11 @@ type Batch struct {
 	Calls []Call // all of one kind; see CanBatch, CanInterleave, CanRepeat and ScriptKeys
 	// Ends holds the end offset of each call's reply within the saga's reply, or RunSeparately.
 	Ends []int
+	// Hot means that the calls are known to conflict, so that they would not finish sooner as separate sagas.
+	Hot bool
+	// Delegated must be set if one of the calls has a Delegation.
+	Delegated bool
+	counted   int // the number of scripts whose commands have been counted in the statistics
 
 	interleave  bool // The calls run programs instead of plans.
 	interleaved []interleavedCall
@@ -67,7 +72,8 @@ func isPlanBatch(call *Call) bool { return !call.Batch.interleave }
 // Reset empties the batch and returns the call that will execute it. All calls in a batch must use the same database
 // and RESP version.
 func (b *Batch) Reset(e *Env, db int, now int64, out *reply.Writer) Call {
-	b.Calls, b.interleave = b.Calls[:0], false
+	b.Calls, b.counted = b.Calls[:0], 0
+	b.interleave, b.Hot, b.Delegated = false, false, false
 	return Call{Cmd: e.registry.batchCmd, DB: db, Now: now, Out: out, Batch: b}
 }
 

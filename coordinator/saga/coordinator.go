@@ -59,6 +59,8 @@ type Coordinator struct {
 	phase       phase
 	client      clientState
 	failure     reply.Error // the error with which the coordinator has given up on the call, or ""
+	waited      bool        // see HasWaited
+	spansNodes  bool        // see SpansNodes
 	wounds      int         // see Wounds
 	noWorkspace bool        // A workspace diverged from the shards, so later attempts run without one.
 	// largeInput is set once an attempt has exceeded the reply limit in a round that only fetched the program's input.
@@ -155,6 +157,12 @@ func (c *Coordinator) Contended() bool { return c.phase == attempting && c.attem
 // Wounds returns how many of the saga's attempts have aborted in favour of an older saga and have been retried.
 func (c *Coordinator) Wounds() int { return c.wounds }
 
+// HasWaited reports whether any attempt has waited for another saga's locks.
+func (c *Coordinator) HasWaited() bool { return c.waited }
+
+// SpansNodes reports whether any attempt has sent a round to another node.
+func (c *Coordinator) SpansNodes() bool { return c.spansNodes }
+
 // UsesTwoPhaseCommit reports whether the latest attempt has been given a transaction ID.
 func (c *Coordinator) UsesTwoPhaseCommit() bool {
 	return c.phase != notStarted && !c.attempt.ID().IsZero()
@@ -229,7 +237,7 @@ func (c *Coordinator) beginAttempt(timeouts int) {
 	c.phase, c.time, c.round = attempting, callTime{}, round{locations: c.round.locations[:0]}
 	c.attempt.Start(commit.Config{
 		Env: commitEnv{c.env}, Saga: c.id, Number: c.env.lastAttempt.Add(1), Now: c.call.Now, Timeouts: timeouts,
-		LocalHome: c.call.Delegation != nil,
+		LocalHome: c.call.isDelegated(),
 	})
 	slots := c.attempt.Topology().Slots
 	c.call.renewScope(c.attempt.Topology())
@@ -252,7 +260,7 @@ func (c *Coordinator) beginProgram(slots *topology.Slots) {
 		c.env.NewWorkspace != nil && spec.Workspace && c.handoff == nil && !c.noWorkspace)
 	c.run.topo, c.sharedLocks = c.attempt.Topology(), c.env.sharesLocks(c.call)
 	c.discoversKeys = c.env.IsDynamic(c.call) || spec.Workspace || spec.StartSlot != nil
-	c.run.memory = &c.script
+	c.run.memory, c.run.used = &c.script, &c.used
 	f := &c.footprint
 	f.collect(c.call, slots)
 	c.unlocked = knownLocks{keys: f.keys, wholeShards: f.wholeShards, handoff: c.handoff}
@@ -272,6 +280,7 @@ func (c *Coordinator) proceed() {
 	for c.phase == attempting {
 		switch action := c.attempt.Next(); action.Kind {
 		case commit.Wait:
+			c.waited = c.waited || c.attempt.WaitsForLocks()
 			c.run.pause()
 			return
 		case commit.SendRound:
@@ -329,6 +338,10 @@ func (c *Coordinator) advance() {
 // of the steps that were deferred to the final round.
 func (c *Coordinator) finish() {
 	switch r := c.run; {
+	case c.time.isOutdated(): // The program has run on, or has read the clock since its last round.
+		r.escalated = r.escalated && r.onEventLoop // An actor's script has only exceeded the limit for running on.
+		c.used.add(r.finalSteps, r.tx.DB)
+		c.restart()
 	case r.tooLarge:
 		c.failTooLarge()
 	case r.noRoom:
@@ -337,8 +350,6 @@ func (c *Coordinator) finish() {
 		c.attempt.Abort(commit.CallerFailed)
 	case r.escalated, r.diverged:
 		c.attempt.Abort(commit.Restarted)
-	case c.time.isOutdated(): // The program may have read the clock since its last round.
-		c.restart()
 	case r.undo:
 		c.fail(ErrRolledBack)
 	case r.blocked != nil && c.client != clientBlocked:

@@ -28,12 +28,16 @@ type run struct {
 	finalHasReply bool   // The final step's reply completes out. See Tx.DoLast.
 
 	useWorkspace bool // The program is a script that may use a workspace.
-	confined     bool // The run is a batch of scripts, and escalates if it needs another round.
+	independent  bool // The run is a batch of scripts that mostly have no keys in common.
 	loading      bool // Its round only copies keys into the workspace, and so does not need the call's time.
 	workspace    *workspace
 	memory       *scriptMemory // belongs to the coordinator
+	used         *usedKeys     // likewise
+	rehearsal    rehearsal
 	readahead    readahead
 	diverged     bool // It was stopped and must run again without a workspace.
+
+	outdatedRounds int // the rounds that have completed since its time was found outdated; see mayRunOn
 
 	tooLarge    bool // It was stopped because it exceeded the reply limit.
 	noRoom      bool // It has called Tx.AbortForRoom.
@@ -94,20 +98,21 @@ func (e *Env) resetRun(r *run, call *Call, slots *topology.Slots, onEventLoop, w
 			case any(noRoom{}):
 				r.noRoom = true
 			case any(needsClient{}):
-				r.needsClient = true
+				r.needsClient, r.escalated = call.Batch == nil, call.Batch != nil
 			case any(diverged{}):
 				r.diverged = true
 			default:
 				panic(p)
 			}
 		}()
-		defer r.endWorkspace()
+		defer r.closeWorkspace()
 		r.yield = yield
-		if withWorkspace {
+		if program := e.registry.programs[call.Cmd.ID]; withWorkspace {
 			growStack(0)
-			r.loadDeclaredKeys()
+			r.runInWorkspace(program)
+		} else {
+			program(&r.tx)
 		}
-		e.registry.programs[call.Cmd.ID](&r.tx)
 		checkLimit(&r.out)
 		r.deferPendingWrites()
 	})
@@ -176,11 +181,18 @@ func (r *run) stop() {
 
 // await suspends the program until the coordinator has run the pending steps or local call.
 func (r *run) await() {
-	if r.confined {
+	switch {
+	case r.rehearsal.active:
+		r.localCall = nil
+		panic(cannotRehearse{})
+	case r.useWorkspace && r.mustSplit():
 		panic(escalate{})
 	}
 	if !r.yield(struct{}{}) {
 		panic(abandoned{})
+	}
+	if r.useWorkspace {
+		r.rehearsal.noteRound(r.steps, r.tx.time)
 	}
 	r.steps, r.dest, r.localCall = nil, nil, nil
 }
@@ -188,7 +200,9 @@ func (r *run) await() {
 // do implements executor. The coordinator fills in the replies.
 func (r *run) do(t *Tx, steps []Step, w *reply.Writer) {
 	checkLimit(t.Out)
-	if len(steps) > 0 && !(r.useWorkspace && r.tryInWorkspace(t, steps, w)) {
+	if r.rehearsal.active {
+		r.rehearse(t, steps, w)
+	} else if len(steps) > 0 && !(r.useWorkspace && r.tryInWorkspace(t, steps, w)) {
 		r.runAtShards(t, steps, w)
 	}
 	checkLimit(w)

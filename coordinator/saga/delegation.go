@@ -1,6 +1,7 @@
 package saga
 
 import (
+	"slices"
 	"sync/atomic"
 
 	"github.com/troupedb/troupe/actors/latch"
@@ -26,8 +27,17 @@ type Delegation struct {
 // Moved reports whether another node owns the call's keys in topo.
 func (d *Delegation) Moved(topo *topology.Topology) bool { return !topo.IsLocal(topo.Shard(d.Slot)) }
 
-// Abandoned reports whether the call is delegated, and its client's node can no longer receive the outcome.
-func (c *Call) Abandoned() bool { return c.Delegation != nil && c.Delegation.Abandoned.Load() }
+// isDelegated reports whether the call, or one of the calls of its batch, is delegated.
+func (c *Call) isDelegated() bool { return c.Delegation != nil || c.Batch != nil && c.Batch.Delegated }
+
+// Abandoned reports whether the call is delegated, and its client's node can no longer receive the outcome. For a
+// batch, it reports whether that holds for any of its calls.
+func (c *Call) Abandoned() bool {
+	if c.Batch != nil && c.Batch.Delegated {
+		return slices.ContainsFunc(c.Batch.Calls, func(call Call) bool { return call.Abandoned() })
+	}
+	return c.Delegation != nil && c.Delegation.Abandoned.Load()
+}
 
 // needsClient is the panic value that unwinds a delegated call which only its client's node can run.
 type needsClient struct{}
@@ -43,12 +53,14 @@ func (m Mode) ReturnIfDelegated() {
 // mustReturn reports whether a call whose attempt has aborted is delegated and cannot be completed by this node.
 func (c *Coordinator) mustReturn() bool {
 	d, cause := c.call.Delegation, c.attempt.Cause()
-	return d != nil && (c.run.needsClient || cause == commit.NoLocalHome || cause == commit.LeaseLost ||
-		d.Abandoned.Load() || d.Moved(c.env.Topology.Load()))
+	return c.call.isDelegated() && (c.run.needsClient || cause == commit.NoLocalHome || cause == commit.LeaseLost ||
+		c.call.Abandoned() || d != nil && d.Moved(c.env.Topology.Load()))
 }
 
-// returnCall ends a delegated call that has had no effect; see Delegation.Returned.
+// returnCall ends a delegated call that has had no effect; see Delegation.Returned. The error makes a batch split.
 func (c *Coordinator) returnCall() {
-	c.call.Delegation.Returned = true
+	if d := c.call.Delegation; d != nil {
+		d.Returned = true
+	}
 	c.replyWithError(ErrDown)
 }

@@ -69,10 +69,7 @@ type Env struct {
 	// goroutine. It returns the function that receives the run's flushes, which is never called if the run aborts.
 	BeginFlush func(*Call) FlushReporter
 
-	// TimeRestarts counts the runs of calls that were rolled back because their time was outdated.
-	TimeRestarts atomic.Uint64
-	// RemoteRounds counts the rounds that this node's coordinators have sent, once for each other node.
-	RemoteRounds atomic.Uint64
+	Counters
 	// TwoPhaseCommits counts the sagas that this node has committed with two-phase commit.
 	TwoPhaseCommits atomic.Uint64
 	contention      contention
@@ -81,6 +78,25 @@ type Env struct {
 	// Saga numbering. These fields are written often, so they are kept away from the fields that commands read.
 	lastID      atomic.Uint64 // the latest saga ID, without the incarnation
 	lastAttempt atomic.Uint64 // the latest attempt number of any saga
+}
+
+// Counters holds the statistics of a node's sagas that INFO shows.
+type Counters struct {
+	// TimeRestarts counts the runs of calls that were rolled back because their time was outdated.
+	TimeRestarts atomic.Uint64
+	// RemoteRounds counts the rounds that this node's coordinators have sent, once for each other node.
+	RemoteRounds atomic.Uint64
+	// GroupedCalls counts the calls that have run in the batches of a hot key.
+	GroupedCalls atomic.Uint64
+	// Rehearsals counts the runs of scripts, or of batches of them, that have served only to find their keys.
+	Rehearsals atomic.Uint64
+}
+
+// Reset sets all counters to 0.
+func (c *Counters) Reset() {
+	for _, counter := range []*atomic.Uint64{&c.TimeRestarts, &c.RemoteRounds, &c.GroupedCalls, &c.Rehearsals} {
+		counter.Store(0)
+	}
 }
 
 // NewEnv returns an Env that binds the commands in the table to their programs.

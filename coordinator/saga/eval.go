@@ -106,7 +106,7 @@ func (t *Tx) beginScript(request *script.Request) script.Flags {
 	*req = *request
 	flags := declaredFlags(t.env.Scripts, req)
 	*caller = scriptCaller{calls: caller.calls[:0], t: t, readOnly: req.ReadOnly || flags&script.NoWrites != 0,
-		allowOOM: flags&script.AllowOOM != 0}
+		allowOOM: flags&script.AllowOOM != 0, startTick: t.env.ScriptTracker.ticks.Load()}
 	return flags
 }
 
@@ -124,16 +124,11 @@ func (t *Tx) runScript(request script.Request) {
 		}
 	}
 	req.Seed, req.Caller = t.random.Uint64(), caller
-	onCalls := t.env.OnScriptCalls
 	if r, isInline := t.exec.(*Runner); isInline {
 		req.Affinity = r.number
-		if r.OnScriptCalls != nil {
-			onCalls = r.OnScriptCalls
-		}
 	}
 	if t.exec.mustNotBlock() {
 		req.MaxSteps, req.OutOfSteps, req.OnEventLoop = inlineSteps, tooLong, true
-		caller.startTick = t.env.ScriptTracker.ticks.Load()
 	} else {
 		caller.running = t.env.ScriptTracker.begin(t.Call.Client.ID, t.wallTime(), functionCall(req.Function, t.Args))
 		defer t.env.endScript(caller.running)
@@ -141,6 +136,10 @@ func (t *Tx) runScript(request script.Request) {
 			t.env.ScriptTracker.killIfAbandoned(caller.running, d)
 		}
 		req.Kill = &caller.running.kill
+	}
+	r, coordinated := t.exec.(*run)
+	if coordinated {
+		r.beginScript(req)
 	}
 	db, from := t.DB, len(t.Out.Buf)
 	err := t.env.Scripts.Run(req, t.Out)
@@ -150,10 +149,20 @@ func (t *Tx) runScript(request script.Request) {
 	}
 	checkLimit(t.Out)
 	caller.clearPropagatedError(t.Out.Buf[from:])
-	if t.Call.OnScriptCalls != nil {
-		t.Call.OnScriptCalls(caller.calls)
-	} else if onCalls != nil {
-		onCalls(caller.calls)
+	if !coordinated || r.countsScript() {
+		t.countCalls(caller.calls)
+	}
+}
+
+// countCalls reports the commands that a script has called, for the statistics and for MONITOR.
+func (t *Tx) countCalls(calls []ScriptCall) {
+	switch r, isInline := t.exec.(*Runner); {
+	case t.Call.OnScriptCalls != nil:
+		t.Call.OnScriptCalls(calls)
+	case isInline && r.OnScriptCalls != nil:
+		r.OnScriptCalls(calls)
+	case t.env.OnScriptCalls != nil:
+		t.env.OnScriptCalls(calls)
 	}
 }
 
@@ -168,11 +177,18 @@ func (e *Env) endScript(s *runningScript) {
 // wallTime returns the wall-clock time in Unix milliseconds.
 func (t *Tx) wallTime() int64 { return t.env.Liveness.wallMicros(t.Call) / 1000 }
 
-// setWaiting tells the ScriptTracker whether the current script is waiting instead of executing. It does nothing if no
-// tracked script is running.
+// setWaiting records whether the current script, if there is one, is waiting instead of executing.
 func (t *Tx) setWaiting(waiting bool) {
-	if t.script != nil && t.script.caller.running != nil {
-		t.env.ScriptTracker.setWaiting(t.script.caller.running, waiting, t.wallTime())
+	if t.script == nil {
+		return
+	}
+	c, tick := &t.script.caller, t.env.ScriptTracker.ticks.Load()
+	if c.waiting {
+		c.startTick += tick - c.waitingSince
+	}
+	c.waiting, c.waitingSince = waiting, tick
+	if c.running != nil {
+		t.env.ScriptTracker.setWaiting(c.running, waiting, t.wallTime())
 	}
 }
 
@@ -259,12 +275,17 @@ type scriptCaller struct {
 	longKeys     longKeys
 	calls        []ScriptCall
 	monitorBytes int    // the size of the arguments saved in calls
-	startTick    uint64 // the tick at which the script started on the event loop
+	startTick    uint64 // the tick at which the script started, plus the ticks for which it has waited
+	waiting      bool
+	waitingSince uint64 // a tick
 }
 
 // Overdue implements script.Preemptor.
-func (c *scriptCaller) Overdue() bool {
-	return c.running == nil && c.t.env.ScriptTracker.ticks.Load()-c.startTick >= inlineTicks
+func (c *scriptCaller) Overdue() bool { return c.running == nil && c.isSlow() }
+
+// isSlow reports whether the script has executed for longer than it may on an event loop.
+func (c *scriptCaller) isSlow() bool {
+	return c.t.env.ScriptTracker.ticks.Load()-c.startTick >= inlineTicks
 }
 
 // Call implements script.Caller.

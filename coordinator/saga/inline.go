@@ -22,9 +22,10 @@ type Runner struct {
 
 	number uint32 // distinguishes the node's runners; see script.Request.Affinity
 	footprint
-	nextKey int             // the index in keys of the key that the next step probably has
-	tx      Tx              // the context passed to the program
-	txn     shard.InlineTxn // executes the program's steps
+	nextKey  int             // the index in keys of the key that the next step probably has
+	firstKey []byte          // see noteFirstKey
+	tx       Tx              // the context passed to the program
+	txn      shard.InlineTxn // executes the program's steps
 
 	time callTime
 	now  int64 // the node's clock when the time was chosen, in Unix milliseconds
@@ -73,6 +74,7 @@ func (r *Runner) Inline(call *Call) (done bool) {
 	topo := r.env.Topology.Load()
 	call.renewScope(topo)
 	r.collect(call, topo.Slots)
+	r.firstKey = r.firstKey[:0]
 	for attempts := 1; !r.needsRemoteShard(); attempts++ {
 		r.lockedTooLate = false
 		if done = r.attempt(call); done || !r.lockedTooLate && !r.time.isOutdated() || attempts == maxInlineAttempts {
@@ -133,6 +135,9 @@ func (r *Runner) attempt(call *Call) (done bool) {
 	start, errs := len(call.Out.Buf), call.Out.Errs
 	if !r.run(call) {
 		call.Out.Buf, call.Out.Errs = call.Out.Buf[:start], errs
+		if len(r.firstKey) > 0 {
+			call.FirstKey = bytes.Clone(r.firstKey)
+		}
 		if r.tooLarge {
 			call.Out.Error(call.Limits.LimitError())
 		}
@@ -374,9 +379,11 @@ func (r *Runner) step(t *Tx, s *Step, w *reply.Writer) (ran bool) {
 		shardIndex = r.slots.Shard(keySlot)
 	}
 	// A computed key can lead to a shard that is not locked yet.
-	if !r.txn.Holds(shardIndex) && !r.addShard(t, shardIndex) {
-		r.noteIfFirstKeyIsRemote(t, s, shardIndex)
-		return false
+	if !r.txn.Holds(shardIndex) {
+		r.noteFirstKey(s)
+		if !r.addShard(t, shardIndex) {
+			return false
+		}
 	}
 	r.request = engine.Request{
 		Cmd: s.Cmd, DB: t.DB, Slot: keySlot, Key: s.Key, Args: s.Args, Out: w, Now: r.now, Client: t.clientOf(s),

@@ -25,8 +25,6 @@ const (
 	BusyShard ObstacleKind = iota
 	// LockedKey means that a saga held or awaited the lock on one of the call's keys.
 	LockedKey
-	// RemoteKey means that the call declares no key, and that the first one that it has used is on another node.
-	RemoteKey
 )
 
 // Is reports whether the obstacle, which may be nil, is of the given kind.
@@ -54,9 +52,12 @@ func (r *Runner) keepsTurn(call *Call) bool {
 	return keepsTurn != nil && keepsTurn(call.Args)
 }
 
-// noteIfFirstKeyIsRemote records a RemoteKey if that is why a step could not add its shard.
-func (r *Runner) noteIfFirstKeyIsRemote(t *Tx, s *Step, shard int) {
-	if r.txn.Empty() && s.Key > 0 && s.Each == nil && r.env.Shards.Get(shard).RemotePrimary() != 0 {
-		t.Call.Obstacle = &Obstacle{Kind: RemoteKey, Shard: shard, DB: t.DB, Key: slices.Clone(s.Args[s.Key])}
+// maxFirstKeyBytes limits Call.FirstKey, and with that the buffer in which a Runner keeps it.
+const maxFirstKeyBytes = 4 << 10
+
+// noteFirstKey keeps the key of a step for Call.FirstKey, if the call has neither declared nor used another.
+func (r *Runner) noteFirstKey(s *Step) {
+	if len(r.keys)+len(r.firstKey) == 0 && s.Key > 0 && s.Each == nil && len(s.Args[s.Key]) <= maxFirstKeyBytes {
+		r.firstKey = append(r.firstKey, s.Args[s.Key]...)
 	}
 }

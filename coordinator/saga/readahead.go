@@ -10,7 +10,8 @@ import (
 
 // Scripts often fetch key names with SCAN or SMEMBERS and then access those keys one by one. Such keys are undeclared,
 // so each access would take a round trip. When a script accesses a key whose name appeared in an earlier reply, it will
-// probably access the following names next, so those keys are read ahead into the workspace.
+// probably access the following names next, so those keys are read ahead into the workspace. This serves the runs that
+// cannot rehearse, such as those of functions.
 
 const (
 	// minReadahead is the initial number of keys to read ahead. It grows up to maxReadahead as the script uses them.
@@ -26,8 +27,9 @@ type readahead struct {
 	window int // how many keys to fetch next time; 0 disables readahead
 }
 
-// noteReply remembers the reply to a script's command if it may contain key names.
+// noteReply ends a script's command. It remembers the reply if it may contain key names.
 func (r *run) noteReply(cmd *command.Info, reply []byte) {
+	r.rehearsal.midCommand = false
 	if r.useWorkspace && cmd.Flags&command.ReadOnly != 0 && len(reply) >= minHintBytes && len(reply) <= maxHintBytes &&
 		reply[0] == '*' {
 		r.readahead = readahead{reply: slices.Clone(reply), window: minReadahead}

@@ -10,14 +10,17 @@ import (
 )
 
 // A call whose time turns out to be outdated restarts. It then locks all keys of its earlier attempts before it chooses
-// a new time, so it restarts again only if it uses further keys.
+// a new time, so it restarts again only if it uses further keys. A script therefore runs on before it restarts, to find
+// the keys that it has not reached yet.
 
 const (
 	// maxTimeRestarts is the number of restarts after which a call locks all shards, and so cannot restart again.
 	maxTimeRestarts = 3
 	// maxUsedKeyBytes limits the size of the key names that a call remembers for a restart. A call that has used more
 	// locks all shards if it restarts.
-	maxUsedKeyBytes = 256 << 10
+	maxUsedKeyBytes = 4 << 20
+	// maxOutdatedRounds limits the rounds for which a script runs on. Its steps are limited like those of a rehearsal.
+	maxOutdatedRounds = 2048
 	// After a restart, the next lockFirstCalls calls of the same command lock their keys first as a precaution.
 	// The extra round costs about a fifth of a restart, so this pays off for hot keys and large batches.
 	lockFirstCalls = 8
@@ -60,13 +63,21 @@ func (u *usedKeys) add(steps []Step, db int) {
 	}
 }
 
-// addTo adds the keys to a footprint.
-func (u *usedKeys) addTo(f *footprint) {
+// all yields the name and the database of each key.
+func (u *usedKeys) all(yield func(name []byte, db int) bool) {
 	rest := u.names
 	for _, db := range u.dbs {
 		var name []byte
-		name, rest = rest.Next()
-		f.addKey(name, int(db))
+		if name, rest = rest.Next(); !yield(name, int(db)) {
+			return
+		}
+	}
+}
+
+// addTo adds the keys to a footprint.
+func (u *usedKeys) addTo(f *footprint) {
+	for name, db := range u.all {
+		f.addKey(name, db)
 	}
 	for _, i := range u.wholeShards {
 		f.wholeShards.Add(i)
@@ -85,12 +96,22 @@ func (c *Coordinator) checkTime() bool {
 	case timing.Ignored && c.run.useWorkspace: // The workspace runs at another time than that shard.
 		c.run.diverged = true
 		c.attempt.Abort(commit.Restarted)
-	case c.time.isOutdated():
-		c.restart()
-	default:
+	case !c.time.isOutdated():
 		return true
+	case c.mayRunOn():
+		c.run.outdatedRounds++
+		c.run.tx.discardScript()
+		return true
+	default:
+		c.restart()
 	}
 	return false
+}
+
+// mayRunOn reports whether an attempt whose time is outdated continues. It restarts when its run has ended.
+func (c *Coordinator) mayRunOn() bool {
+	r := c.run
+	return r.tx.script != nil && !r.finished && r.outdatedRounds < maxOutdatedRounds && !c.used.overflowed
 }
 
 // restart aborts an attempt whose time is outdated.
@@ -98,6 +119,10 @@ func (c *Coordinator) restart() {
 	// An attempt that has locked all shards first cannot be outdated (time.md, invariant 5).
 	if invariants.Enabled && c.restarts >= maxTimeRestarts {
 		panic("saga: a call restarts for its time although it has locked all shards")
+	}
+	if c.restarts > 0 && c.call.Batch != nil && c.run.useWorkspace {
+		c.fail(ErrDown) // This splits the batch, whose scripts would otherwise add up their restarts.
+		return
 	}
 	c.restarts, c.locksFirst = c.restarts+1, true
 	if !c.discoversKeys {

@@ -103,6 +103,7 @@ func (c *Coordinator) enlist(steps []Step, dest *reply.Writer) bool {
 func (c *Coordinator) fillRound(req *engine.SagaRequest, to topology.MemberNumber) {
 	if to != c.attempt.Topology().Self {
 		c.env.RemoteRounds.Add(1)
+		c.spansNodes = true
 	}
 	r := &c.round
 	req.Proto, req.ReadOnly, req.DiscardReplies, req.Limits = reply.RESP2, c.sharedLocks, r.dest == nil, c.limitClass()

@@ -67,5 +67,16 @@ func (t *Tx) NowMicros() int64 {
 }
 
 // KeepTime prevents any further restart of this attempt for its time, even if the call then has no single time. A
-// program calls it before an effect that cannot be rolled back.
-func (t *Tx) KeepTime() { t.time.final = true }
+// program calls it before an effect that cannot be rolled back. It does not return if the run is going to be discarded.
+func (t *Tx) KeepTime() {
+	switch r, coordinated := t.exec.(*run); {
+	case !coordinated:
+	case r.rehearsal.active:
+		panic(cannotRehearse{})
+	case r.outdatedRounds > 0:
+		panic(abandoned{})
+	default:
+		r.rehearsal.remaining = 0
+	}
+	t.time.final = true
+}

@@ -123,6 +123,9 @@ type Call struct {
 	Delegation *Delegation
 	// Obstacle is set by Runner.Inline. It is nil if the call has completed or needs a coordinator.
 	Obstacle *Obstacle
+	// FirstKey is the first key that a call without declared keys has used in Runner.Inline, if it has failed there.
+	// Its other keys are probably on the same node. The call owns the memory.
+	FirstKey []byte
 	// Resumed is the previous wait of a call that is running again, and nil otherwise. A resumed call skips keys of the
 	// wrong type instead of failing, and keeps its places in the wait queues.
 	Resumed *Blocked
@@ -463,7 +466,7 @@ func (t *Tx) HoldReply(beforeReply func(done func())) {
 		panic(escalate{})
 	}
 	t.beforeReply = beforeReply
-	t.Defer(func() {}) // A deferred function prevents batching, and Port.Reply then honors beforeReply.
+	t.Defer(func() {}) // Port.Reply honors beforeReply only if there is a deferred function.
 }
 
 // BeforeReply returns the function that the program passed to HoldReply, or nil. It is valid during a Port.Reply call

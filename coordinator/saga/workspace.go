@@ -15,8 +15,9 @@ import (
 
 // workspace is a private copy of a script's keys on the coordinator's node. It saves the script a round trip for each
 // command. The first round locks the declared keys and fetches their values, and the script then runs against the copy.
-// Other keys are fetched when the script first uses them. The script's writes are replayed on the shards in the final
-// round. They have the same results there, because the keys are locked and both run at the call's time.
+// Other keys are found by a rehearsal, or else fetched when the script first uses them. The script's writes are
+// replayed on the shards in the final round. They have the same results there, because the keys are locked and both
+// run at the call's time.
 //
 // Some commands must run on the shards instead: nondeterministic commands, whose results could differ, commands that
 // list a hash table, whose copy iterates differently, and commands on large values, which are not copied. Any pending
@@ -29,32 +30,13 @@ type workspace struct {
 	engine         *engine.Engine
 	journal        keyspace.Journal
 	keys           keyNames // the keys that were loaded; shardOnly takes precedence
+	copied         int      // how many keys of the scriptMemory have been added to keys or shardOnly
 	shardOnly      keyNames // keys that must be accessed on their shards
 	*pendingWrites          // part of the run's scriptMemory
 	executing      bool     // A command is running or has panicked.
 	request        engine.Request
 	putArgs        [4][]byte    // memory for put
 	putReply       reply.Writer // likewise
-}
-
-// scriptMemory holds the steps that a script with a workspace sends to the shards. It belongs to the coordinator,
-// because the final round needs the steps after the workspace has been closed. Each run overwrites those of the
-// previous one. Coordinator.Memory counts it, so that the owner of a coordinator can limit what it keeps.
-type scriptMemory struct {
-	writes pendingWrites
-
-	// The remaining fields are for run.loadKeys.
-	declared keyNames
-	steps    []Step
-	args     [][]byte
-	images   reply.Writer
-}
-
-// size returns the approximate size of the buffers in bytes.
-func (m *scriptMemory) size() int {
-	const indexEntryBytes = 32
-	return (cap(m.steps)+cap(m.writes.steps))*stepBytes + cap(m.args)*argbuf.SliceBytes + cap(m.images.Buf) +
-		cap(m.declared.list)*(argbuf.SliceBytes+indexEntryBytes) + m.writes.args.Memory() + cap(m.writes.replies.Buf)
 }
 
 // pendingWrites holds the writes that a script has made in its workspace but not yet on the shards.
@@ -76,11 +58,6 @@ type keyNames struct {
 }
 
 const (
-	// maxDeclaredKeys limits how many declared keys are loaded up front, and maxWorkspaceKeys limits the number of keys
-	// in a workspace. MaxWorkspaceValue is the approximate size limit of each value, in bytes.
-	maxDeclaredKeys   = 16
-	maxWorkspaceKeys  = 1024
-	MaxWorkspaceValue = 16 << 10
 	// maxWorkspaceSteps and MaxWorkspaceBytes limit the number of pending writes and the size of their arguments,
 	// because all of them are sent in one request.
 	maxWorkspaceSteps = 1024
@@ -147,9 +124,9 @@ func (n *keyNames) add(name []byte) {
 	}
 }
 
-// reset empties the set. It keeps the memory for up to maxWorkspaceKeys names.
+// reset empties the set. It keeps the memory for up to maxKeysPerFetch names.
 func (n *keyNames) reset() {
-	if len(n.list) > maxWorkspaceKeys {
+	if len(n.list) > maxKeysPerFetch {
 		*n = keyNames{}
 	} else if len(n.list) > maxDeclaredKeys {
 		clear(n.index)

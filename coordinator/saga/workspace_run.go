@@ -3,87 +3,14 @@ package saga
 import (
 	"bytes"
 	"slices"
-	"strconv"
 
 	"github.com/troupedb/troupe/shard/command"
-	"github.com/troupedb/troupe/shard/data/num"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"
-	"github.com/troupedb/troupe/shard/types/generic"
 )
 
 // diverged is the panic value that unwinds a script whose workspace may have given different replies than the shards.
 type diverged struct{}
-
-// loadDeclaredKeys opens a workspace with the declared keys of the script, or of all scripts in a batch.
-func (r *run) loadDeclaredKeys() {
-	calls := []Call{r.call}
-	if batch := r.call.Batch; batch != nil {
-		calls = batch.Calls
-	}
-	names := &r.memory.declared
-	names.reset()
-	for i := range calls {
-		for _, name := range declaredKeys(&calls[i]) {
-			if !names.contains(name) {
-				names.add(name)
-			}
-		}
-	}
-	if len(names.list) > 0 {
-		r.loadKeys(names.list)
-	}
-}
-
-// declaredKeys returns the keys that a script declares, or nil if there are too many for a workspace.
-func declaredKeys(call *Call) [][]byte {
-	n, ok := num.ParseInt(call.Args[2])
-	if rest := call.Args[3:]; ok && n >= 0 && n <= int64(min(len(rest), maxDeclaredKeys)) {
-		return rest[:n]
-	}
-	return nil
-}
-
-// maxImageBytes is MaxWorkspaceValue as an argument. It is never modified.
-var maxImageBytes = strconv.AppendInt(nil, MaxWorkspaceValue, 10)
-
-// loadKeys copies the named keys, which must not be loaded yet, into the workspace. Large keys are marked as shard-only
-// instead. So are keys that have expired by the call's time, because a shard may ignore that time.
-func (r *run) loadKeys(names [][]byte) {
-	t, m := &r.tx, r.memory
-	image := t.Find("~image")
-	m.steps, m.args = slices.Grow(m.steps[:0], len(names)), slices.Grow(m.args[:0], 3*len(names))
-	for _, name := range names {
-		m.args = append(m.args, nil, name, maxImageBytes)
-		m.steps = append(m.steps, Step{Cmd: image, Args: slices.Clip(m.args[len(m.args)-3:]), Key: 1})
-	}
-	steps, w := m.steps, &m.images
-	*w = reply.Writer{Proto: reply.RESP2, Buf: w.Buf[:0]}
-	r.steps, r.dest, r.loading = steps, w, true
-	r.await()
-	r.loading = false
-	ws := r.ensureWorkspace()
-	journalLen, changes := ws.journal.Len(), ws.engine.Changes
-	for i := range steps {
-		switch v, _ := reply.Parse(w.Buf[steps[i].from:steps[i].to]); {
-		case v.Null():
-			ws.keys.add(steps[i].Args[1])
-		case v.Kind == ':', hasExpired(v.Bulk, t.chooseTime()):
-			ws.shardOnly.add(steps[i].Args[1])
-		default:
-			ws.put(t, steps[i].Args[1], v.Bulk)
-		}
-	}
-	// Loading keys must not count as a change by the script; see effectiveWrites.
-	ws.baseJournalLen += ws.journal.Len() - journalLen
-	ws.baseChanges += ws.engine.Changes - changes
-}
-
-// hasExpired reports whether the key in a reply of ~image expires by the given time, in Unix milliseconds.
-func hasExpired(image []byte, at int64) bool {
-	expiry := generic.ImageExpiry(image)
-	return expiry != 0 && expiry <= at
-}
 
 // ensureWorkspace returns the script's workspace, and opens an empty one if there is none.
 func (r *run) ensureWorkspace() *workspace {
@@ -103,6 +30,11 @@ func (r *run) tryInWorkspace(t *Tx, steps []Step, w *reply.Writer) bool {
 	}
 	if r.workspace == nil || !r.workspace.canRun(t, steps) {
 		if r.postpone(t, steps, w) {
+			return true
+		}
+		if r.shouldRehearse(t, steps) {
+			r.beginRehearsal()
+			r.rehearse(t, steps, w)
 			return true
 		}
 		if !r.loadStepKeys(t, steps) || !r.workspace.canRun(t, steps) {
@@ -145,10 +77,15 @@ func (r *run) postpone(t *Tx, steps []Step, w *reply.Writer) bool {
 	if !ws.shardOnly.contains(postponed.Args[s.Key]) {
 		ws.shardOnly.add(bytes.Clone(postponed.Args[s.Key]))
 	}
+	s.replyOK(w)
+	return true
+}
+
+// replyOK answers a step that has not run, and whose reply the script ignores.
+func (s *Step) replyOK(w *reply.Writer) {
 	s.from = len(w.Buf)
 	w.OK()
 	s.to = len(w.Buf)
-	return true
 }
 
 // loadStepKeys loads the steps' keys into the workspace, along with other keys that the script will probably use next.
@@ -160,19 +97,22 @@ func (r *run) loadStepKeys(t *Tx, steps []Step) bool {
 		switch ws := r.workspace; {
 		case !steps[i].fitsWorkspace(t), ws != nil && ws.shardOnly.contains(name):
 			return false
-		case ws != nil && ws.keys.contains(name),
-			slices.ContainsFunc(names, func(n []byte) bool { return bytes.Equal(n, name) }):
-		default:
+		case ws == nil || !ws.keys.contains(name):
 			names = append(names, bytes.Clone(name))
 		}
 	}
 	if len(steps) == 1 {
 		names = append(names, r.readahead.predict(names[0], r.workspace)...)
 	}
-	if ws := r.workspace; ws != nil && len(ws.keys.list)+len(names) > maxWorkspaceKeys {
-		r.flushAndEndWorkspace()
+	if r.memory.isFull() {
+		r.flush()
+		r.endWorkspace()
 	}
-	r.loadKeys(names)
+	for _, name := range names {
+		r.memory.want(name)
+	}
+	r.fetchWantedKeys()
+	r.copyFetchedKeys()
 	if len(steps) == 1 && !r.workspace.holds(names[0]) {
 		// The key turned out to be shard-only, so stop reading ahead from this reply.
 		r.readahead.window = 0
@@ -239,13 +179,13 @@ func (r *run) flushWith(steps []Step, w *reply.Writer) {
 	ws.resetPending()
 }
 
-// flushAndEndWorkspace runs the pending writes on the shards and closes the workspace.
-func (r *run) flushAndEndWorkspace() {
-	r.flush()
-	r.endWorkspace()
+// endWorkspace closes the workspace, and forgets the values that were fetched for it.
+func (r *run) endWorkspace() {
+	r.closeWorkspace()
+	r.memory.forgetKeys()
 }
 
-func (r *run) endWorkspace() {
+func (r *run) closeWorkspace() {
 	if ws := r.workspace; ws != nil {
 		r.workspace = nil
 		r.tx.env.closeWorkspace(ws)

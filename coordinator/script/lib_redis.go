@@ -93,7 +93,7 @@ func (m *vm) redisLog(s *lua.State) int {
 	if level < 0 || level > logWarning {
 		raiseRedisError(s, "Invalid log level.")
 	}
-	if m.engine.opts.Log == nil {
+	if m.engine.opts.Log == nil || m.req.DiscardLog {
 		return 0
 	}
 	var text []byte

@@ -65,6 +65,8 @@ type Request struct {
 	// OnEventLoop forbids compiling a text longer than maxInlineCompile. Run returns an Abort instead, with OutOfSteps
 	// as the reason, so OutOfSteps must be set too.
 	OnEventLoop bool
+	// DiscardLog makes redis.log write nothing. The Caller may set it, MaxSteps and OutOfSteps during the run.
+	DiscardLog bool
 	// Affinity is any number that identifies the calling event loop. Requests with the same number use the same
 	// interpreter if it is idle, so that its memory stays in the cache of one core.
 	Affinity uint32

@@ -114,7 +114,7 @@ func (rt *Router) routeCall(call *saga.Call, r *callRoute) callPath {
 				return p
 			}
 			r.triedInline = true
-			r.described = r.described && !call.Obstacle.Is(saga.RemoteKey)
+			r.described = r.described && call.FirstKey == nil
 		default:
 			return p
 		}

@@ -8,7 +8,6 @@ import (
 	"github.com/troupedb/troupe/coordinator/batch"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/gateway/admission"
-	"github.com/troupedb/troupe/gateway/eventloop"
 	"github.com/troupedb/troupe/gateway/peer"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/engine"
@@ -34,15 +33,15 @@ func (l *Loop) tooManyCalls(info *command.Info) bool {
 // wakeupTimer ensures that an event loop runs another iteration within batch.MaxDelayMillis, even if it is
 // otherwise idle.
 type wakeupTimer struct {
-	conn  *eventloop.Conn // any connection of the loop, even a closed one
-	armed bool
+	driver coordinator.Driver // any driver of the loop, even that of a closed connection
+	armed  bool
 }
 
 func (t *wakeupTimer) arm() {
-	if conn := t.conn; !t.armed {
+	if d := t.driver; !t.armed {
 		t.armed = true
 		time.AfterFunc(batch.MaxDelayMillis*time.Millisecond, func() {
-			conn.PostLoop(func() { t.armed = false })
+			d.Post(func() { t.armed = false })
 		})
 	}
 }
@@ -114,24 +113,32 @@ func (rt *Router) coordinate(call *saga.Call, ticket uint64) {
 	pending := rt.replies.Find(ticket)
 	pending.FlushInvalidations = l.batchInvalidations(call)
 	rt.markRunning(pending)
-	if mayPark(call) { // Such a call must not join a batch, which might hold its locks across the network.
+	if l.shouldPark(call) {
 		owned := call.Clone()
 		rt.park(owned, func() { (*driver)(rt).Done(ticket, owned.Out.Buf) }, func() { rt.drive(owned, ticket) })
-		return
-	}
-	if l.batcher == nil {
-		l.batcher = l.node.Sagas.NewBatcher()
-	}
-	l.wakeup.conn = rt.conn
-	if l.batcher.Add((*driver)(rt), ticket, call) {
-		l.countCoordinated(call)
 	} else {
 		rt.drive(call, ticket)
 	}
 }
 
-// drive starts an in-flight call as a separate saga.
+// addToBatch adds a call that cannot run inline to a batch, and reports whether it could.
+func (l *Loop) addToBatch(d coordinator.Driver, ticket uint64, call *saga.Call) bool {
+	if l.batcher == nil {
+		l.batcher = l.node.Sagas.NewBatcher()
+	}
+	if !l.batcher.Add(d, ticket, call) {
+		return false
+	}
+	l.wakeup.driver = d
+	l.countCoordinated(call)
+	return true
+}
+
+// drive makes the event loop coordinate an in-flight call, in a batch if possible.
 func (rt *Router) drive(call *saga.Call, ticket uint64) {
+	if rt.loop.addToBatch((*driver)(rt), ticket, call) {
+		return
+	}
 	if rt.post == nil {
 		rt.post = rt.poster.PostAlways
 	}
@@ -192,28 +199,3 @@ func (d *driver) Done(ticket uint64, out []byte) {
 
 // IsLoop implements coordinator.Driver.
 func (d *driver) IsLoop(loop any) bool { l, ok := loop.(*peer.Loop); return ok && l == d.loop.peers }
-
-// loopDriver is the driver of a saga whose client is connected to another node.
-type loopDriver struct {
-	loop *Loop
-	post func(func())
-}
-
-// SendRequest implements coordinator.Driver.
-func (d loopDriver) SendRequest(to topology.MemberNumber, req *engine.SagaRequest) bool {
-	return d.loop.peers.SendSagaRequest(to, req)
-}
-
-// SendMessage implements coordinator.Driver.
-func (d loopDriver) SendMessage(to topology.MemberNumber, m *txn.Message) bool {
-	return d.loop.peers.SendTxnMessage(to, m)
-}
-
-// Post implements coordinator.Driver.
-func (d loopDriver) Post(f func()) { d.post(f) }
-
-// Done implements coordinator.Driver. It is never called, because Sagas.Submit delivers the reply in the call.
-func (d loopDriver) Done(uint64, []byte) {}
-
-// IsLoop implements coordinator.Driver.
-func (d loopDriver) IsLoop(loop any) bool { return loop == d.loop.peers }

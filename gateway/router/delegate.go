@@ -24,7 +24,8 @@ func (rt *Router) accessOfCall(topo *topology.Topology, call *saga.Call) access 
 			a.effects |= env.EffectsOf(cmd, args)
 		}
 	}
-	if rt.replies.Len() == 0 && !rt.client.HasMoreInput() {
+	alone := rt.replies.Len() == 0 && !rt.client.HasMoreInput()
+	if alone {
 		a.effects = saga.Unbounded // Nothing precedes or follows the call, so there is no need to compile a script.
 	}
 	for _, q := range call.Queue {
@@ -37,8 +38,8 @@ func (rt *Router) accessOfCall(topo *topology.Topology, call *saga.Call) access 
 	for _, w := range call.Watches {
 		a.keys = append(a.keys, w.Key)
 	}
-	if call.Obstacle.Is(saga.RemoteKey) { // The other keys of such a script are probably on the same node.
-		a.keys = append(a.keys, call.Obstacle.Key)
+	if call.FirstKey != nil {
+		a.keys = append(a.keys, call.FirstKey)
 	}
 	l.accessKeys = a.keys
 	if start, ok := env.StartSlot(call); ok { // SCAN is likely to read only the keys at its cursor.
@@ -48,6 +49,13 @@ func (rt *Router) accessOfCall(topo *topology.Topology, call *saga.Call) access 
 		a.slot = slot.In(topo.Slots, a.keys[i])
 		to := pathTo(topo, a.slot)
 		a.path, a.remote = a.path.join(to), a.remote || to != unordered
+	}
+	// The calls of a pipeline stay here, because they can share one batch. Another node would take them one at a time.
+	if alone && (a.path == unordered || call.FirstKey != nil) {
+		if key, isHot := l.batcher.HotKey(call); isHot {
+			a.slot = slot.In(topo.Slots, key)
+			a.path = pathTo(topo, a.slot)
+		}
 	}
 	if a.path == noPath || !rt.mayDelegate(topo, call) {
 		a.path = unordered

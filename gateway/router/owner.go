@@ -4,9 +4,12 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/gateway/peer"
 	"github.com/troupedb/troupe/shard/command/acl"
+	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/txn"
 )
 
 // owner is a Loop in its role of completing the calls that other nodes delegate. It implements peer.Owner.
@@ -68,7 +71,7 @@ type ownedCall struct {
 // start continues a call that has failed to run inline.
 func (c *ownedCall) start() {
 	c.Retain(c.interrupt)
-	if !mayPark(&c.Call) {
+	if !c.loop.shouldPark(&c.Call) {
 		c.coordinate()
 		return
 	}
@@ -82,7 +85,7 @@ func (c *ownedCall) start() {
 	})
 }
 
-// coordinate runs the call as a saga. It never joins a batch, which might hold its locks across the network.
+// coordinate runs the call as a saga, in a batch if possible.
 func (c *ownedCall) coordinate() {
 	l := c.loop
 	l.ExpireClock()
@@ -94,7 +97,9 @@ func (c *ownedCall) coordinate() {
 		time.AfterFunc(minRetryDelay, func() { c.Post(c.coordinate) })
 	default:
 		c.coordinated = true
-		l.submit(loopDriver{l, c.Post}, &c.Call, func() { c.Post(c.finish) })
+		if d := (*ownerDriver)(c); !l.addToBatch(d, 0, &c.Call) {
+			l.submit(d, &c.Call, func() { c.Post(c.finish) })
+		}
 	}
 }
 
@@ -122,3 +127,28 @@ func (c *ownedCall) interrupt() {
 		c.parked.cancel()
 	}
 }
+
+// ownerDriver is the driver of a saga whose client is connected to another node.
+type ownerDriver ownedCall
+
+// SendRequest implements coordinator.Driver.
+func (d *ownerDriver) SendRequest(to topology.MemberNumber, req *engine.SagaRequest) bool {
+	return d.loop.peers.SendSagaRequest(to, req)
+}
+
+// SendMessage implements coordinator.Driver.
+func (d *ownerDriver) SendMessage(to topology.MemberNumber, m *txn.Message) bool {
+	return d.loop.peers.SendTxnMessage(to, m)
+}
+
+// Post implements coordinator.Driver.
+func (d *ownerDriver) Post(f func()) { d.Call.Post(f) }
+
+// Done implements coordinator.Driver.
+func (d *ownerDriver) Done(_ uint64, out []byte) {
+	d.Out.Raw(out)
+	(*ownedCall)(d).finish()
+}
+
+// IsLoop implements coordinator.Driver.
+func (d *ownerDriver) IsLoop(loop any) bool { return loop == d.loop.peers }

@@ -22,6 +22,15 @@ func mayPark(call *saga.Call) bool {
 	return call.Obstacle.Is(saga.LockedKey) || call.Obstacle.Is(saga.BusyShard)
 }
 
+// shouldPark is like mayPark, but excludes a call on a hot key. Batches keep that key locked, so the call joins one.
+func (l *Loop) shouldPark(call *saga.Call) bool {
+	if !mayPark(call) {
+		return false
+	}
+	_, isHot := l.batcher.HotKey(call)
+	return !isHot
+}
+
 // park runs a call inline once its obstacle has gone, and then calls done on the loop. The call must own its memory,
 // and post must run functions on the loop. If completed is false, the call has had no effect.
 func (l *Loop) park(call *saga.Call, post func(func()), done func(completed bool)) *parkedCall {

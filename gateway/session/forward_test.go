@@ -348,6 +348,9 @@ func TestForwardingDoesNotAllocate(t *testing.T) {
 		c.do("SET", keyInShard(1, 1), "value")
 		out := make([]byte, 64)
 		roundTrip := func() {
+			if err := c.SetDeadline(time.Now().Add(time.Minute)); err != nil {
+				t.Fatal(err)
+			}
 			if _, err := c.Write(in); err != nil {
 				t.Fatal(err)
 			}

@@ -148,11 +148,8 @@ func (srv *Server) RegisterPrograms(commands []saga.Command) { srv.env.Register(
 // AllowDebugInScripts sets whether scripts may call DEBUG.
 func (srv *Server) AllowDebugInScripts(allow bool) { srv.env.ScriptsDebug.Store(allow) }
 
-// TimeRestarts returns the counter of the calls that had to restart because their time was outdated.
-func (srv *Server) TimeRestarts() *atomic.Uint64 { return &srv.env.TimeRestarts }
-
-// RemoteRounds returns the counter of the rounds that this node's transactions have sent to other nodes.
-func (srv *Server) RemoteRounds() *atomic.Uint64 { return &srv.env.RemoteRounds }
+// SagaCounters returns the statistics of this node's transactions.
+func (srv *Server) SagaCounters() *saga.Counters { return &srv.env.Counters }
 
 // newRunID returns 20 random bytes as hexadecimal digits.
 func newRunID() string {

@@ -162,8 +162,7 @@ func (h *handlers) configResetstatForPeer(srv *session.Server, _ [][]byte, w *re
 
 func (h *handlers) resetLocalStats(srv *session.Server) {
 	srv.Stats.Reset()
-	srv.TimeRestarts().Store(0)
-	srv.RemoteRounds().Store(0)
+	srv.SagaCounters().Reset()
 	srv.Metrics.Reset()
 	srv.Scripts.ResetStats()
 	srv.Shards.ResetCounters()

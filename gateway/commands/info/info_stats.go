@@ -108,6 +108,7 @@ func okOrErr(ok bool) string {
 }
 
 func statsSection(w *infoReport) {
+	sagas := w.srv.SagaCounters()
 	_, downstream := w.node.Exporter.Status()
 	st, rates, repl := w.srv.Stats, w.srv.Samples.Throughput(), replicationStats(w.srv)
 	channels, patterns, shardChannels := 0, 0, 0
@@ -144,7 +145,8 @@ func statsSection(w *infoReport) {
 		"acl_access_denied_tls_cert", st.Denials[acl.DeniedCertificate].Load(),
 		"troupe_commands_inline", st.CommandsRunInline.Load(), "troupe_commands_posted", st.PostedCommands.Load(),
 		"troupe_sagas_coordinated", st.CoordinatedSagas.Load(), "troupe_reads_combined", st.CombinedReads.Load(),
-		"troupe_time_restarts", w.srv.TimeRestarts().Load(), "troupe_remote_rounds", w.srv.RemoteRounds().Load(),
+		"troupe_time_restarts", sagas.TimeRestarts.Load(), "troupe_remote_rounds", sagas.RemoteRounds.Load(),
+		"troupe_calls_grouped", sagas.GroupedCalls.Load(), "troupe_script_rehearsals", sagas.Rehearsals.Load(),
 		"troupe_calls_parked", st.ParkedCalls.Load(), "troupe_calls_returned", st.ReturnedCalls.Load(),
 		"troupe_watched_keys", w.portStats.Watched, "troupe_blocking_keys", w.portStats.Waiting,
 	)

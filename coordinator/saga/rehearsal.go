@@ -1,0 +1,159 @@
+package saga
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/troupedb/troupe/coordinator/script"
+	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/reply"
+)
+
+// Fetching each undeclared key when a script first reads it would take a round for every key. At the first such key,
+// the run therefore turns into a rehearsal: the script, and the rest of its batch, continue in the workspace as if all
+// keys outside it were missing. The results are discarded, the keys that were asked for are fetched in one round, and
+// the program starts again. A run that finds all of its keys in the workspace is the real one.
+//
+// Invariant: a rehearsal decides only which keys are locked and fetched. It sends no step to a shard, and its replies,
+// writes, messages, log lines and statistics are discarded. A function never sees one, because it can keep variables.
+
+const (
+	// maxRehearsals limits the rehearsals of an attempt. Each finds the keys that depend on the values fetched before.
+	// BullMQ needs three to finish a job and take the next.
+	maxRehearsals = 5
+	// maxRepeatedRounds is how many rounds a program may have taken before a rehearsal, which makes it repeat them.
+	maxRepeatedRounds = 4
+)
+
+// rehearsal is the state that lets a script's run start again.
+type rehearsal struct {
+	active    bool
+	exhausted bool // A script has exceeded a limit in a rehearsal, so the rest of its batch is not rehearsed.
+	remaining int  // how many more may begin; 0 once the run has had an effect outside its workspace
+	rounds    int  // the rounds since the program last started
+	// midCommand is set if the script's current command has taken a round. The rest of that command must not be
+	// rehearsed, because it relies on what it has seen on the shards.
+	midCommand bool
+	// time is the call's time as of the last round. A time that no round has carried can be chosen again, after all
+	// keys have been locked.
+	time   callTime
+	killed bool // SCRIPT KILL has ended a rehearsal, and must end the real run too.
+}
+
+// cannotRehearse is the panic value that ends the rehearsal of one script.
+type cannotRehearse struct{}
+
+// runInWorkspace runs the program of a script or a batch of scripts, after as many rehearsals as it needs.
+func (r *run) runInWorkspace(program Program) {
+	t, m := &r.tx, r.memory
+	m.forgetKeys()
+	r.wantKnownKeys()
+	r.rehearsal = rehearsal{remaining: maxRehearsals, time: *t.time}
+	for initial := *t; ; {
+		r.fetchWantedKeys()
+		r.rehearsal.rounds, r.rehearsal.midCommand = 0, false
+		r.copyFetchedKeys()
+		r.runOrRehearse(program)
+		if !r.rehearsal.active {
+			return
+		}
+		if kill := t.script.req.Kill; kill != nil && kill.Load() {
+			r.rehearsal.killed, r.rehearsal.remaining = true, 0
+		}
+		r.closeWorkspace()
+		r.rehearsal.active, r.readahead = false, readahead{}
+		r.out = reply.Writer{Proto: r.out.Proto, Buf: r.out.Buf[:0]}
+		initial.script = t.script
+		*t = initial
+		*t.time = r.rehearsal.time
+		r.out.Limit(t.ReplyLimit())
+	}
+}
+
+// runOrRehearse runs a program. If it has become a rehearsal, whatever would have stopped the run ends only the
+// program, because it may be due to the missing keys.
+func (r *run) runOrRehearse(program Program) {
+	defer func() {
+		if !r.rehearsal.active {
+			return
+		}
+		switch p := recover(); p {
+		case nil, any(cannotRehearse{}), any(needsClient{}):
+		case any(escalate{}), any(tooLarge{}), any(noRoom{}): // Another rehearsal would be as expensive.
+			r.rehearsal.remaining, r.rehearsal.exhausted = 0, true
+		default:
+			panic(p)
+		}
+	}()
+	program(&r.tx)
+}
+
+// shouldRehearse reports whether the steps read a key that could be fetched, and the run may become a rehearsal.
+func (r *run) shouldRehearse(t *Tx, steps []Step) bool {
+	h := &r.rehearsal
+	return h.remaining > 0 && h.rounds <= maxRepeatedRounds && !h.midCommand &&
+		!t.script.caller.isSlow() && !r.memory.isFull() &&
+		slices.ContainsFunc(steps, func(s Step) bool { return r.isMissing(t, &s) })
+}
+
+func (r *run) beginRehearsal() {
+	r.rehearsal.active = true
+	r.rehearsal.remaining--
+	r.tx.env.Rehearsals.Add(1)
+	r.tx.discardScript()
+}
+
+// noteRound records that a round or a local call with the given steps has completed.
+func (h *rehearsal) noteRound(steps []Step, time *callTime) {
+	h.rounds, h.midCommand, h.time = h.rounds+1, true, *time
+	if h.remaining > 0 && !readOnlySteps(steps) {
+		h.remaining = 0
+	}
+}
+
+// discardScript limits the steps of the running script and silences it, because its results will be discarded.
+func (t *Tx) discardScript() {
+	req := &t.script.req
+	req.MaxSteps, req.OutOfSteps, req.DiscardLog = inlineSteps, tooLong, true
+}
+
+// isMissing reports whether the script needs the reply to a step, whose key it has not asked to fetch yet.
+func (r *run) isMissing(t *Tx, s *Step) bool {
+	return !s.ReplyUnused && s.fitsWorkspace(t) && !r.memory.keys.contains(s.Args[s.Key])
+}
+
+// rehearse runs steps in the workspace, whether or not it has their keys.
+func (r *run) rehearse(t *Tx, steps []Step, w *reply.Writer) {
+	ws := r.ensureWorkspace()
+	for i := range steps {
+		s := &steps[i]
+		switch {
+		case !s.isSingleKey(t),
+			s.Cmd.Flags&(command.Internal|command.Blocking) != 0 && !t.env.registry.workspaceSafe[s.Cmd.ID]:
+			panic(cannotRehearse{})
+		case r.memory.isFull(), ws.engine.KS.Arena.Resident() > 4*maxFetchedBytes:
+			panic(tooLarge{})
+		case r.isMissing(t, s):
+			r.memory.want(bytes.Clone(s.Args[s.Key]))
+		}
+		if s.ReplyUnused && !s.fitsWorkspace(t) { // For example, nothing depends on the XADD of an event.
+			s.replyOK(w)
+		} else {
+			ws.step(t, s, w)
+		}
+	}
+}
+
+// beginScript adjusts the request of a script that is about to run.
+func (r *run) beginScript(req *script.Request) {
+	switch {
+	case r.rehearsal.active && req.Function != nil:
+		panic(cannotRehearse{})
+	case r.rehearsal.active:
+		r.tx.discardScript()
+	case req.Function != nil: // Running it again would change its variables twice.
+		r.rehearsal.remaining = 0
+	case r.rehearsal.killed:
+		req.Kill.Store(true)
+	}
+}
