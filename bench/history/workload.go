@@ -16,6 +16,8 @@ const (
 	ListAppend Workload = "list-append"
 	// ArrayAppend is like ListAppend, but inserts into arrays.
 	ArrayAppend Workload = "array-append"
+	// HotList is like ListAppend, but nearly all of its calls also use one key, and few of them are pipelined.
+	HotList Workload = "hot-list"
 	// Pipelines appends to arrays and lists and reads them, in deep pipelines of commands, transactions and scripts.
 	Pipelines Workload = "pipelines"
 	// Registers overwrites groups of strings with MSET and reads them with MGET.
@@ -72,6 +74,7 @@ type generator struct {
 var workloads = map[Workload]generator{
 	ListAppend:     {turn: plainLists.turn},
 	ArrayAppend:    {turn: arrayLists.turn, read: readArray},
+	HotList:        {turn: hotListTurn},
 	Pipelines:      {turn: pipelinesTurn, read: readJobOrQueue},
 	Registers:      {turn: registersTurn},
 	ExpiringFields: {turn: expiringFieldsTurn, audit: auditExpiries},
@@ -103,7 +106,7 @@ func CoreWorkloads() []Workload {
 }
 
 // DefaultWorkloads is CoreWorkloads without AllShards, whose commands stop a client whenever any shard is unavailable.
-// Few other operations would then run during a fault.
+// Few other operations would then run during a fault. It also omits HotList, which needs many clients to itself.
 func DefaultWorkloads() []Workload {
-	return slices.DeleteFunc(CoreWorkloads(), func(w Workload) bool { return w == AllShards })
+	return slices.DeleteFunc(CoreWorkloads(), func(w Workload) bool { return w == AllShards || w == HotList })
 }

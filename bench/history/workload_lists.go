@@ -55,6 +55,29 @@ func (c listType) transaction(s *session) request {
 	return s.atomically(s.maybeWithMessage(s.maybeWithTime(parts))...)
 }
 
+// hotListTurn keeps to either scripts or transactions during a run, because the server batches them separately.
+func hotListTurn(_ context.Context, s *session) {
+	const keyKind = "hot-list"
+	call := func() request {
+		parts := s.maybeWithMessage([]request{
+			readList(s.key(keyKind, "shared")), appendTo(s.activeList(keyKind, 1), s.unique()),
+			readList(s.activeList(keyKind, 0)), appendTo(s.activeList(keyKind, 1), s.unique()),
+		})
+		if s.run.options.Seed%4 == 0 {
+			return multi(parts...)
+		}
+		return script(s.scriptStyle(), s.maybeWithTime(parts)...)
+	}
+	switch {
+	case s.oneIn(20):
+		s.pipeline(call(), call(), call())
+	case s.oneIn(10):
+		s.pipeline(readList(s.activeList(keyKind, 0)))
+	default:
+		s.pipeline(call())
+	}
+}
+
 // activeList returns the key of a random active list, and counts the given number of appends against it.
 func (s *session) activeList(keyKind string, appends int64) string {
 	return s.activeListAt(s.rand.IntN(activeLists), keyKind, appends)

@@ -51,7 +51,8 @@ func (s *Scenario) chooseWorkloads() []history.Workload {
 	case s.workloads != nil:
 		return s.workloads
 	case s.allShards:
-		return append(history.CoreWorkloads(), history.ModuleWorkloads()...)
+		return slices.Concat(
+			[]history.Workload{history.AllShards}, history.DefaultWorkloads(), history.ModuleWorkloads())
 	}
 	return append(history.DefaultWorkloads(), history.ModuleWorkloads()...)
 }

@@ -15,7 +15,7 @@ const (
 )
 
 // contendedLatency makes calls that span nodes last long enough to overlap.
-const contendedLatency = 4 * time.Millisecond
+const contendedLatency = 2 * time.Millisecond
 
 // hotLoopsBySeed replaces sharedLoopsBySeed with hot keys, where it matters more that clients share a peer connection.
 var hotLoopsBySeed = []int{0, 4, 1, 1, 4}
@@ -69,19 +69,20 @@ func hot(name string, workloads []history.Workload, faults ...fault) *Scenario {
 // delegated to one coordinator, and share its batches.
 func grouped(name string, faults ...fault) *Scenario {
 	inject := func(c *cluster) {
-		before, deadline := c.observed.GroupedCalls.Load(), time.Now().Add(settleTimeout)
-		for c.observed.GroupedCalls.Load() == before && time.Now().Before(deadline) {
+		const warmUpCalls = 100
+		goal, deadline := c.observed.GroupedCalls.Load()+warmUpCalls, time.Now().Add(settleTimeout)
+		for c.observed.GroupedCalls.Load() < goal {
 			time.Sleep(hotThinkTime)
-		}
-		if c.observed.GroupedCalls.Load() == before {
-			c.journal.fail(errors.New("no key has been found hot"))
+			if time.Now().After(deadline) {
+				c.journal.fail(errors.New("the calls on the hot key do not share batches"))
+				return
+			}
 		}
 		anyOf(faults...)(c)
-		c.journal.event("%d calls have run in the batches of hot keys", c.observed.GroupedCalls.Load()-before)
 	}
 	return &Scenario{
 		Name: "grouped-" + name, Nodes: []int{3}, ReplicationFactor: 2, Sync: "always", contended: true, shards: 5,
-		workloads: []history.Workload{history.ListAppend, history.Transfers, history.PubSub}, clients: 36,
+		workloads: []history.Workload{history.HotList, history.PubSub}, clients: 24,
 		faults: []fault{inject}, faultCount: 1,
 	}
 }
