@@ -5,7 +5,7 @@ import (
 	"github.com/troupedb/troupe/coordinator/saga"
 )
 
-// callPath is a way to run a call. docs/internals/transactions.md has the measured gain of each.
+// callPath is a way to run a call. docs/internals/calls.md explains how a call gets from one to the next.
 type callPath uint8
 
 const (
@@ -53,7 +53,7 @@ type callFacts struct {
 	needsActor bool // the event loop cannot coordinate the call, or its reply is not for the client
 	isDBSize   bool // see Router.isClusterDBSize
 	mustWait   bool // the call depends on a command of the wave that it cannot follow, or on a message
-	delegable  bool // one other node has all of its keys, and may run it
+	delegable  bool // one other node has all of its keys or the hottest key of its group, and may run it
 	remote     bool // it is known to have a key on another node
 	blocks     bool // it may block its client
 }

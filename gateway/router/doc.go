@@ -11,7 +11,7 @@
 //   - Any other call is a saga. The event loop coordinates it, in a batch if possible, unless the call could occupy the
 //     loop for too long. Such a call goes to a coordinator actor.
 //
-// choosePath makes that choice for every call.
+// docs/internals/calls.md follows a call through these paths, beginning with choosePath.
 //
 // Commands that do not run inline are in flight. Those of one client start in waves, each of which takes about one
 // round trip. order.go defines which commands may share a wave, and held.go keeps a command that may not until
