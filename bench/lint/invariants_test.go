@@ -31,6 +31,8 @@ var unasserted = map[string]string{
 	"backup.md 7":            oneCondition,
 	"backup.md 8":            describesCode,
 	"backup.md 9":            spansProcesses,
+	"calls.md 1":             spansProcesses,
+	"calls.md 4":             spansProcesses,
 	"delegation.md 1":        spansProcesses,
 	"delegation.md 2":        oneCondition,
 	"delegation.md 3":        oneCondition,

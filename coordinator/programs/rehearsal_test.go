@@ -8,9 +8,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/coordinator/script"
 	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/slot"
 )
 
 // writeOnShard is a statement that cannot run in a workspace, and that ends a script's chance to rehearse.
@@ -109,4 +111,34 @@ func TestOutdatedScriptIsBounded(t *testing.T) {
 	n.before(3, func() { n.pass(100) })
 	n.expectCall(evalArgs(writeOnShard+"local a, b = redis.call('PTTL', 'a'), redis.call('PTTL', 'b') "+
 		"while a ~= b do end return a", "0"), ":-2", 1)
+}
+
+// The values that a script fetches are not its reply, however many of them one round has.
+func TestFetchIsExemptFromReplyLimit(t *testing.T) {
+	n := newLocalNode(t, 1)
+	for i := range 100 {
+		n.do(fmt.Sprint("SET ", i, " ", strings.Repeat("x", 1000)))
+	}
+	config := *engine.DefaultConfig()
+	config.MaxReply = 10_000
+	n.engines[0].SetConfig(&config)
+	const sum = "local n = 0 for i = 0, 99 do n = n + redis.call('STRLEN', i) end return n"
+	if got := n.runRemote(1, evalArgs(sum, "0")).reply; got != ":100000" {
+		t.Errorf("got %s", got)
+	}
+}
+
+func TestRehearsalSkipsUnavailableKeys(t *testing.T) {
+	n := newLocalNode(t, 8)
+	n.do("SET a 1")
+	topo := *n.env.Topology.Load()
+	topo.Members = append(slices.Clip(topo.Members), topology.Member{Number: 2})
+	topo.Member(2).State = topology.Down
+	topo.Assignments = slices.Clone(topo.Assignments)
+	topo.Assignments[slot.ShardIn(topo.Slots, []byte("b"))].Primary = 2
+	n.env.Topology = topology.NewStore(&topo)
+	const either = "return redis.call('GET', 'a') or redis.call('GET', 'b')"
+	if got := n.runCoordinated(1, evalArgs(either, "0")).reply; got != "$1 1" {
+		t.Errorf("got %s", got)
+	}
 }

@@ -67,7 +67,7 @@ func (c *Coordinator) mayExceedLimit() bool {
 // limitClass returns the limit class for the current round. It checks for an exemption only if an earlier attempt
 // exceeded the limit, because that is rare and the check allocates.
 func (c *Coordinator) limitClass() engine.LimitClass {
-	if c.largeInput && c.mayExceedLimit() {
+	if c.run.loading || c.largeInput && c.mayExceedLimit() { // A fetch has its own limit; see maxKeysPerFetch.
 		return engine.Unlimited
 	}
 	return c.call.Limits

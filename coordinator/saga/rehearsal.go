@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"slices"
 
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/script"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/reply"
@@ -117,9 +118,14 @@ func (t *Tx) discardScript() {
 	req.MaxSteps, req.OutOfSteps, req.DiscardLog = inlineSteps, tooLong, true
 }
 
-// isMissing reports whether the script needs the reply to a step, whose key it has not asked to fetch yet.
+// isMissing reports whether the script needs the reply to a step, whose key it has not asked to fetch yet. It excludes
+// a key whose primary is down, because the call must not fail for a key that only a rehearsal reads.
 func (r *run) isMissing(t *Tx, s *Step) bool {
-	return !s.ReplyUnused && s.fitsWorkspace(t) && !r.memory.keys.contains(s.Args[s.Key])
+	if s.ReplyUnused || !s.fitsWorkspace(t) || r.memory.keys.contains(s.Args[s.Key]) {
+		return false
+	}
+	primary := r.topo.Member(r.topo.Assignments[t.ShardOf(s.Args[s.Key])].Primary)
+	return primary != nil && primary.State != topology.Down
 }
 
 // rehearse runs steps in the workspace, whether or not it has their keys.
@@ -146,13 +152,14 @@ func (r *run) rehearse(t *Tx, steps []Step, w *reply.Writer) {
 
 // beginScript adjusts the request of a script that is about to run.
 func (r *run) beginScript(req *script.Request) {
+	if req.Function != nil && !r.rehearsal.active { // Running it again would change its variables twice.
+		r.rehearsal.remaining = 0
+	}
 	switch {
 	case r.rehearsal.active && req.Function != nil:
 		panic(cannotRehearse{})
-	case r.rehearsal.active:
+	case r.rehearsal.active, r.outdatedRounds > 0:
 		r.tx.discardScript()
-	case req.Function != nil: // Running it again would change its variables twice.
-		r.rehearsal.remaining = 0
 	case r.rehearsal.killed:
 		req.Kill.Store(true)
 	}

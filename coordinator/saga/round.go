@@ -3,6 +3,7 @@ package saga
 import (
 	"slices"
 
+	"github.com/troupedb/troupe/actors/invariants"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/command"
@@ -74,6 +75,10 @@ func (c *Coordinator) runFinalRound() {
 // enlist makes steps the current round, and enlists their shards in the attempt. It fails the call and returns false if
 // a node does not support its step's command.
 func (c *Coordinator) enlist(steps []Step, dest *reply.Writer) bool {
+	// Nothing that a rehearsal does may reach a shard (calls.md, invariant 3).
+	if invariants.Enabled && c.run.rehearsal.active {
+		panic("saga: a rehearsal has started a round")
+	}
 	if hasUnsupportedSteps(c.attempt.Topology(), steps) {
 		c.fail(ErrUnsupported)
 		return false

@@ -3,6 +3,7 @@ package router
 import (
 	"slices"
 
+	"github.com/troupedb/troupe/actors/invariants"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/command"
@@ -106,6 +107,10 @@ func (rt *Router) delegate(call *saga.Call, a *access, v verdict, ticket uint64)
 
 // requestFor returns the request that delegates a call, without its protocol version and epoch.
 func requestFor(call *saga.Call, a *access) wire.Request {
+	// An owner does not pass a call on (calls.md, invariant 2).
+	if invariants.Enabled && call.Delegation != nil {
+		panic("router: a delegated call is delegated again")
+	}
 	r := wire.Request{
 		Cmd: call.Cmd, DB: call.DB, Slot: a.slot, Args: call.Args, Queue: call.Queue, Watches: call.Watches,
 		Client: call.Client, Seed: call.Seed, Limits: call.Limits,
