@@ -282,6 +282,8 @@ type Topology struct {
 	// Hub is 0 unless placement is dense. It is then the member that serves the most slots, which are all of them once
 	// the shards have gathered.
 	Hub MemberNumber
+	// SpreadsForMemory is set while shards are leaving a hub that is nearly full. Copying is then not paced.
+	SpreadsForMemory bool
 	// MixedVersions is set if the members do not all support the same commands, as happens during a rolling upgrade.
 	MixedVersions bool
 	// LastIncarnationID is the most recently assigned IncarnationID.

@@ -17,6 +17,10 @@ import (
 // minAppProcesses gives an application the same processes for one node as for three, so that the runs are comparable.
 const minAppProcesses = 3
 
+// gatherTime is how long a cluster with automatic placement gets to adapt to a workload. Warm-up rounds cannot replace
+// it, because they alternate between the sides, and a cluster gathers only under uninterrupted contention.
+const gatherTime = 15 * time.Second
+
 func hotKeyNames() (names []string) {
 	for _, w := range hotkey.All() {
 		names = append(names, w.Name)
@@ -80,6 +84,13 @@ func (r *run) runHotKeys(ctx context.Context, w hotkey.Workload) error {
 		sessions, checks = append(sessions, session), append(checks, session.Check)
 		if s == r.sides[0] {
 			r.sent = append(r.sent, sentCommand{append([]string{"DEL"}, session.Keys()...), r.cfg.shape()})
+		}
+	}
+	if r.cfg.Placement == "auto" {
+		_, err := r.measureRound(ctx, r.sides[0], sessions[0], workload.Workload{Name: w.Name},
+			drive.Limit{Duration: gatherTime}, w.Name+" warming up")
+		if err != nil {
+			return err
 		}
 	}
 	row, err := r.measureRounds(ctx, sessions, workload.Workload{Name: w.Name}, 1)

@@ -5,15 +5,17 @@ import (
 	"fmt"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"github.com/troupedb/troupe/gateway/control"
 )
 
 // Observations is what the nodes of a cluster report to the simulation directly, so that it survives their crashes.
 type Observations struct {
-	TwoPhaseCommits atomic.Uint64
-	GroupedCalls    atomic.Uint64
-	HasBeenDense    atomic.Bool
+	TwoPhaseCommits    atomic.Uint64
+	GroupedCalls       atomic.Uint64
+	HasBeenDense       atomic.Bool
+	HasSpreadForMemory atomic.Bool
 }
 
 // checkStillSparse fails a run that has stopped testing transactions across nodes. commitsBefore is the number of
@@ -45,6 +47,29 @@ func (l layout) hub() *machine {
 		return nil
 	}
 	return l.machines[first]
+}
+
+// gatherTime is how long a contended cluster may take to gather.
+const gatherTime = 15 * time.Second
+
+// expectPlacement fails the run unless the shards gather within gatherTime, or, if dense is false, if they begin to.
+func (c *cluster) expectPlacement(dense bool) {
+	for began := time.Now(); time.Since(began) < gatherTime; time.Sleep(50 * time.Millisecond) {
+		if !c.observed.HasBeenDense.Load() {
+			continue
+		}
+		if !dense {
+			c.journal.fail(errors.New("the shards have gathered"))
+			return
+		}
+		if l, ok := c.currentLayout(); !ok || l.hub() != nil {
+			c.journal.event("gathered after %v", time.Since(began))
+			return
+		}
+	}
+	if dense {
+		c.journal.fail(fmt.Errorf("the shards have not gathered within %v", gatherTime))
+	}
 }
 
 // awaitNextHub waits until a node has no shards. They must all have gone to one node, which it returns.

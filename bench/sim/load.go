@@ -42,9 +42,10 @@ type Load struct {
 	minRate float64       // in operations per virtual second
 	maxP99  time.Duration // 0 if there is no limit
 
-	placement string // sparse by default
-	factor    int    // the replication factor; 2 by default
-	after     fault  // precedes the clients, and gives the nodes disks; may be nil
+	placement   string // sparse by default
+	staysSparse bool   // the shards must not gather although placement is auto
+	factor      int    // the replication factor; 2 by default
+	after       fault  // precedes the clients, and gives the nodes disks; may be nil
 }
 
 // An application starts the clients of a load. It returns a function that checks the state once they have stopped.
@@ -86,7 +87,12 @@ func (l *Load) Run(seed uint64, runNode RunNode, dir string) (result LoadResult,
 			time.Sleep(redialTime)
 		}
 		if j.err() == nil {
-			result = c.newLoadRun(l.tag, c.machines).measure(l.app)
+			r := c.newLoadRun(l.tag, c.machines)
+			check := l.app(r)
+			if l.placement == "auto" {
+				c.expectPlacement(!l.staysSparse)
+			}
+			result = r.measure(check)
 		}
 		c.stopAll()
 		if result.Rate < l.minRate {
@@ -131,8 +137,7 @@ func (r *loadRun) finish(check func()) {
 	}
 }
 
-func (r *loadRun) measure(app application) LoadResult {
-	check := app(r)
+func (r *loadRun) measure(check func()) LoadResult {
 	first := r.awaitOps(warmUpOps, warmUpTime)
 	began := time.Now()
 	result := LoadResult{Rate: float64(r.awaitOps(measuredOps, measuredTime)-first) / time.Since(began).Seconds()}

@@ -57,6 +57,16 @@ var Loads = []*Load{
 	{Name: "dense-restart-factor-3", app: scriptedQueue, placement: "dense", factor: 3, after: restartHub,
 		minRate: 12700},
 
+	// With the default settings, a contended cluster reaches the same rates within gatherTime.
+	{Name: "auto-script-no-keys", app: noDeclaredKeys, placement: "auto", minRate: 30700},
+	{Name: "auto-multi", app: multiIncrements, placement: "auto", minRate: 30700},
+	{Name: "auto-sidekiq", app: busyWorkers, placement: "auto", minRate: 7900},
+	{Name: "auto-blmove", app: busyMovers, placement: "auto", minRate: 7900},
+	{Name: "auto-jobs", app: scriptedQueue, placement: "auto", minRate: 13000},
+	{Name: "auto-lone-loop", app: loneLoop, placement: "auto", minRate: 500},
+	{Name: "auto-cache", app: cache, placement: "auto", staysSparse: true},
+	{Name: "auto-allkeys", app: evictingAllKeys(busyMovers), placement: "auto", staysSparse: true},
+
 	// The keys are spread over the nodes.
 	{Name: "spread-script-declared", app: declaredKeys, minRate: 8000},
 	{Name: "spread-script-computed", app: computedKeys, minRate: 8000},

@@ -69,6 +69,9 @@ func observe(node *server.Node, o *sim.Observations) {
 	if env.Topology.Load().Hub != 0 {
 		o.HasBeenDense.Store(true)
 	}
+	if env.Topology.Load().SpreadsForMemory {
+		o.HasSpreadForMemory.Store(true)
+	}
 }
 
 // stallShard blocks one of the shards that a node serves.

@@ -54,7 +54,7 @@ var everyday = []string{
 	// Hot keys and blocked clients
 	"hot-calls-crashes", "hot-calls-resets", "hot-calls-moves", "hot-queues-partitions", "hot-queues-resets",
 	"late-calls", "late-pops", "waits-in-failover", "waits-on-hung-node", "waits-in-moves",
-	"waits-of-departed-clients", "grouped-resets", "dense-restarts",
+	"waits-of-departed-clients", "grouped-resets", "dense-restarts", "gather-backups", "gather-by-policy",
 	// Planned changes
 	"small-node", "drained-nodes-stop", "restart-in-place", "replaced-replicas",
 	"moves", "safe-shutdown", "staggered-shutdowns", "crashes-during-switchovers", "replaced-primaries",

@@ -38,6 +38,7 @@ func (n *Node) tick(at time.Time, seq int) {
 		replicas.Collect(gateway.TickInterval / 4)
 		n.Memory.SetBacklog(replicas.Tick())
 		n.reportSuspects(m)
+		m.SampleTraffic(eventloop.Working(n.driver))
 		n.memoryReporter.Observe(at)
 	}
 	if seq%ticksPerSecond == 0 {

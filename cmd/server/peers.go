@@ -79,6 +79,7 @@ func (n *Node) newMovers(committer mover.Committer, switcher mover.Switcher) *mo
 		Shards: n.Coordinator.Shards.List(), Peers: movePeers{n.peers}, Disk: n.storage, Log: n.storage.Log(),
 		Committer: committer, Switcher: switcher, Clock: n.Coordinator.Env.Clock,
 		CommandCount: n.CommandCount, OnPanic: n.Server.Stats.RecordPanic, Logger: n.log,
+		Topology:         n.Coordinator.Env.Topology,
 		PromotionPending: func() bool { return n.member() != nil && n.member().recovery.PromotionPending() },
 	})
 	n.peers.Listen(topicMove, func(from topology.MemberNumber, frame []byte, _ func([]byte)) error {

@@ -125,7 +125,7 @@ func (n *Node) assembleMember(cfg *Config, libraries *functions.Store) *memberPa
 	n.movers = n.newMovers(n.cluster, m.replication)
 	m.Member = member.New(n.cluster, member.Options{
 		Clock: env.Clock, Topology: env.Topology, Shards: env.Shards, Lease: n.Server.Lease, Samples: n.Server.Samples,
-		Target: n.Server.Target, Memory: cmp.Or(n.Memory.ContainerLimit(), info.MachineBytes()),
+		Target: n.Server.Target, Memory: cmp.Or(n.Memory.ContainerLimit(), info.MachineBytes()), Linked: &env.Linked,
 		Peers: n.peers, Replication: m.replication, Recovery: m.recovery, Moves: n.movers, Functions: libraries,
 		Journal: n.storage.Journal(), Watchdog: n.Watchdog, JoinCommand: func() string { return n.joinCommand(c) },
 	})

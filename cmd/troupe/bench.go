@@ -184,7 +184,8 @@ func serverFlags(f *pflag.FlagSet, cfg *load.Config) {
 	f.BoolVar(&cfg.Persist, "persist", cfg.Persist,
 		"give the temporary Troupe nodes a --dir, so that they log every change; Redis peers never do")
 	f.StringVar(&cfg.Placement, "placement", cfg.Placement,
-		"`placement` of the temporary cluster's shards: sparse or dense")
+		"`placement` of the temporary cluster's shards: sparse, dense or auto\n"+
+			"with auto, each hot-key workload or application first runs for 15s, so that the shards can gather")
 	f.IntVar(&cfg.Gateways, "gateways", cfg.Gateways,
 		"connect the clients to only `n` nodes of the temporary cluster; 0 uses all nodes")
 	f.DurationVar(&cfg.RTT, "rtt", cfg.RTT,

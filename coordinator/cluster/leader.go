@@ -9,6 +9,7 @@ import (
 	"github.com/troupedb/troupe/actors/transport"
 	"github.com/troupedb/troupe/coordinator/cluster/catalog"
 	"github.com/troupedb/troupe/coordinator/cluster/consensus"
+	"github.com/troupedb/troupe/coordinator/cluster/placement"
 )
 
 const (
@@ -196,6 +197,7 @@ func (l *leader) tick() {
 				l.controller.Rebalance(v.Now)
 			}
 			actions = l.controller.Decide(s, v)
+			l.reports.density = l.controller.Density()
 			l.checkStranded(s, v)
 		})
 	})
@@ -256,6 +258,9 @@ func (l *leader) execute(a catalog.Action) {
 	switch a := a.(type) {
 	case catalog.Propose:
 		l.propose(a.Entry)
+	case catalog.ChangeMode:
+		l.logModeChange(a)
+		l.propose(catalog.NewPlacementMode(a.To))
 	case catalog.ConfChange:
 		l.changeConf(a)
 	case catalog.Transfer:
@@ -266,6 +271,20 @@ func (l *leader) execute(a catalog.Action) {
 				l.opts.Logger.Debug("leadership transfer failed", "error", err)
 			}
 		})
+	}
+}
+
+// logModeChange logs that the cluster is about to gather or spread, if it is.
+func (l *leader) logModeChange(a catalog.ChangeMode) {
+	d := a.Density
+	log := l.opts.Logger.With("placement_reason", d.Cause.String(), "data_bytes", d.Data, "hub_capacity", d.Capacity,
+		"hub_busy_percent", d.BusyPercent, "linked_calls_per_sec", d.LinkedPerSec,
+		"waiting_calls", float64(d.WaitingPercent)/100)
+	switch {
+	case a.To == placement.ModeDense:
+		log.Warn("placement is now dense: gathering all shards on one node, so that no transaction spans nodes")
+	case a.From == placement.ModeDense:
+		log.Warn("placement is now sparse: spreading the shards; transactions on hot keys will become slower")
 	}
 }
 

@@ -111,7 +111,8 @@ func (h *heartbeat) encode() []byte {
 		Sequence: h.seq, Moves: encodeMoves(h.moves), MaxClusterVersion: h.maxClusterVersion,
 		Stall: truncate(h.stall.Description, maxStallText), StallTimedOut: h.stall.TimedOut,
 		DurableOffset: h.durableOffset, MaxMemory: h.resources.MaxMemory, Memory: h.resources.Memory,
-		Evicts: h.resources.Evicts, DiskFull: h.resources.DiskFull,
+		Evicts: h.resources.Evicts, DiskFull: h.resources.DiskFull, EvictsAllKeys: h.resources.EvictsAllKeys,
+		Traffic: encodeTraffic(h.resources.Traffic),
 	}
 	for _, n := range h.unusableReplicas {
 		m.UnusableReplicas = append(m.UnusableReplicas, uint32(n))
@@ -132,6 +133,7 @@ func parseHeartbeat(b []byte) (heartbeat, error) {
 		seq: m.Sequence, moves: v.moves(m.Moves),
 		resources: catalog.Resources{
 			MaxMemory: max(0, m.MaxMemory), Memory: max(0, m.Memory), Evicts: m.Evicts, DiskFull: m.DiskFull,
+			EvictsAllKeys: m.EvictsAllKeys, Traffic: decodeTraffic(m.Traffic),
 		},
 		maxClusterVersion: uint32(v.below(m.MaxClusterVersion, 1<<16)),
 		stall:             Stall{v.text(m.Stall, maxStallText), m.StallTimedOut}, durableOffset: m.DurableOffset,
@@ -149,6 +151,22 @@ func parseHeartbeat(b []byte) (heartbeat, error) {
 		})
 	}
 	return h, v.err
+}
+
+func encodeTraffic(t placement.Traffic) *troupev1.Traffic {
+	return &troupev1.Traffic{
+		CommandsPerSec: uint32(t.CommandsPerSec), LinkedPerSec: uint32(t.LinkedPerSec),
+		WaitingPercent: uint32(t.WaitingPercent), LongPercent: uint32(t.LongPercent),
+		Loops: uint32(t.Loops), BusyPercent: uint32(t.BusyPercent),
+	}
+}
+
+func decodeTraffic(m *troupev1.Traffic) placement.Traffic {
+	return placement.Traffic{
+		CommandsPerSec: int64(m.GetCommandsPerSec()), LinkedPerSec: int64(m.GetLinkedPerSec()),
+		WaitingPercent: int64(m.GetWaitingPercent()), LongPercent: int64(m.GetLongPercent()),
+		Loops: int64(m.GetLoops()), BusyPercent: int64(m.GetBusyPercent()),
+	}
 }
 
 func encodeMoves(moves []Move) (encoded []*troupev1.MoveProgress) {

@@ -70,6 +70,7 @@ type reports struct {
 	// incarnations, so that they fail over to their replicas.
 	partitioned map[string]uint64
 	waiting     catalog.WaitingJoins
+	density     placement.Density // from the controller
 }
 
 // lastHeartbeat is a member's most recent heartbeat.
@@ -144,7 +145,7 @@ func (rs *reports) reportWithPlan(ctx context.Context) (r Report, complete bool)
 	if plan == nil {
 		return r, false
 	}
-	r.Plan, r.Usage, r.Density = plan.Moves(), in.Usage(), in.Density()
+	r.Plan, r.Usage = plan.Moves(), in.Usage()
 	return r, true
 }
 
@@ -154,7 +155,7 @@ func (rs *reports) leaderReport() (r Report) {
 		rs.mu.Lock()
 		defer rs.mu.Unlock()
 		r.Keys = slices.Repeat([]int64{Unknown}, s.Shards())
-		r.Waits = rs.waiting.Waits(s, rs.opts.leaseNow())
+		r.Waits, r.Density = rs.waiting.Waits(s, rs.opts.leaseNow()), rs.density
 		for _, m := range s.Members() {
 			for _, k := range rs.loads.Keys(s, m.Number) {
 				r.Keys[k.Shard] = k.Keys

@@ -47,7 +47,7 @@ var ErrSuperseded = errors.New("this incarnation has been superseded")
 // Reporter supplies what a running node tells the leader in its heartbeats. Its methods must not block, and calls may
 // overlap.
 type Reporter interface {
-	// Resources returns this node's room for data.
+	// Resources returns this node's room for data and its traffic.
 	Resources() catalog.Resources
 	// ShardLoads returns the loads of this node's shards.
 	ShardLoads() []catalog.ShardLoad

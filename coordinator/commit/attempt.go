@@ -76,6 +76,9 @@ func (a *Attempt) Topology() *topology.Topology { return a.topo }
 // ID returns the attempt's transaction ID, which is zero unless it has asked for votes.
 func (a *Attempt) ID() txn.ID { return a.id }
 
+// Nodes returns the number of nodes whose shards have been enlisted.
+func (a *Attempt) Nodes() int { return len(a.nodes) }
+
 // Run starts a round on the nodes of the shards that have been enlisted since the previous round.
 func (a *Attempt) Run() { a.startRound(running) }
 

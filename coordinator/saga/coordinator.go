@@ -55,6 +55,7 @@ type Coordinator struct {
 	call      *Call
 	id        engine.SagaID
 	handoff   *Handoff
+	tally     sagaTally
 
 	phase       phase
 	client      clientState
@@ -183,6 +184,7 @@ func (c *Coordinator) HandleResponse(resp *engine.SagaResponse) {
 
 // Tick passes a tick to the attempt, or begins the attempt that was backing off. It must be called about every 100 ms.
 func (c *Coordinator) Tick() {
+	c.countTime()
 	if c.call.Abandoned() {
 		c.attempt.Abort(commit.CallerFailed)
 	}
@@ -301,9 +303,7 @@ func (c *Coordinator) proceed() {
 		case commit.Stop:
 			c.stop()
 		case commit.ReportCommitted:
-			if c.UsesTwoPhaseCommit() {
-				c.env.TwoPhaseCommits.Add(1)
-			}
+			c.countCommit()
 			c.run.tx.runOnCommit()
 			c.reply()
 		case commit.ReportFailed:

@@ -72,6 +72,7 @@ type Env struct {
 	Counters
 	// TwoPhaseCommits counts the sagas that this node has committed with two-phase commit.
 	TwoPhaseCommits atomic.Uint64
+	Linked          LinkedCalls
 	contention      contention
 	runners         atomic.Uint32 // the number of calls to NewRunner
 

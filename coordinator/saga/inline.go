@@ -39,6 +39,7 @@ type Runner struct {
 
 	request engine.Request // the running step
 	views   []shard.View   // the result buffer of lockedShards
+	tally   inlineTally
 }
 
 // NewRunner returns a Runner for use by one goroutine.
@@ -238,6 +239,7 @@ func (r *Runner) run(call *Call) (ok bool) {
 	checkLimit(call.Out)
 	call.Out.EndLimit()
 	r.committed = true
+	r.countLinked(call)
 	r.txn.Commit(call.Out)
 	// After an EXEC, serve blocked clients in command order, so that each is served from the key that became ready
 	// first.
@@ -373,6 +375,7 @@ func (r *Runner) prefetch(t *Tx, steps []Step) {
 
 // step runs one step. It returns false if the step cannot run inline.
 func (r *Runner) step(t *Tx, s *Step, w *reply.Writer) (ran bool) {
+	r.tally.steps++
 	shardIndex, keySlot := s.Shard, uint16(0)
 	if s.Key > 0 && s.Each == nil {
 		keySlot = r.slotOf(s.Args[s.Key])

@@ -11,6 +11,7 @@ type registry struct {
 	fastPaths     []func(*Env, *Call) bool // see Command.FastPath
 	commands      []Command
 	workspaceSafe []bool        // see isWorkspaceSafe
+	mayLink       []bool        // see LinkedCalls
 	batchCmd      *command.Info // nil if it is not in the table
 	repeatCmd     *command.Info // nil if it is not in the table
 }
@@ -24,9 +25,10 @@ func newRegistry(table *command.Table, commands []Command) registry {
 		fastPaths:     make([]func(*Env, *Call) bool, table.Len()),
 		commands:      make([]Command, table.Len()),
 		workspaceSafe: make([]bool, table.Len()),
+		mayLink:       make([]bool, table.Len()),
 	}
 	for _, info := range table.All() {
-		r.workspaceSafe[info.ID] = isWorkspaceSafe(info)
+		r.workspaceSafe[info.ID], r.mayLink[info.ID] = isWorkspaceSafe(info), mayLink(info)
 	}
 	r.batchCmd, r.repeatCmd = table.Named(batchName), table.Named(repeatName)
 	r.bind(table, commands)

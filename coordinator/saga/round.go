@@ -83,6 +83,8 @@ func (c *Coordinator) enlist(steps []Step, dest *reply.Writer) bool {
 		c.fail(ErrUnsupported)
 		return false
 	}
+	c.tally.steps += int64(len(steps))
+	c.tally.rounds++
 	r := &c.round
 	*r = round{steps: steps, dest: dest, locations: slices.Grow(r.locations[:0], len(steps)), known: c.unlocked}
 	c.unlocked = knownLocks{}

@@ -369,9 +369,10 @@ var parameters = slices.Concat([]parameter{
 			"0 means that every failover waits for the primary's lease to expire."},
 	{name: "stall-timeout", kind: integer{max: math.MaxInt32}, defaultValue: strconv.Itoa(DefaultStallTimeout),
 		doc: "Seconds for which an event loop or shard may be blocked before its node fails over; 0 means never."},
-	{name: "placement", kind: enum{"dense", "sparse"}, defaultValue: "sparse",
+	{name: "placement", kind: enum{"auto", "dense", "sparse"}, defaultValue: "auto",
 		doc: "Where the primaries of the shards are. With sparse, they are spread over all nodes. With dense, they " +
-			"are on one node, so that no transaction spans nodes, and all data must fit there."},
+			"are on one node, so that no transaction spans nodes, and all data must fit there. With auto, they " +
+			"gather on one node when transactions contend, and spread again before it is full."},
 	{name: "rebalance-min-ops", kind: anyLong, defaultValue: strconv.Itoa(topology.DefaultRebalanceOps),
 		doc: "The difference between nodes, in commands per second, at which shards move; 0 means never."},
 	{name: "auto-split", kind: boolean{}, defaultValue: "yes",

@@ -166,6 +166,7 @@ type loop struct {
 	stopping       bool
 	yielder        yielder
 	activity       activity
+	working        atomic.Bool // an iteration is running
 	batch          readBatch
 	// serving is the connection whose session is running, and closesInProgress counts the calls to close that have not
 	// returned. Together they show where a panic happened.
@@ -256,11 +257,23 @@ func (l *loop) stop() { l.post(func() { l.stopping = true }) }
 // run runs iterations until the loop is stopped.
 func (l *loop) run() {
 	for !l.stopping {
-		l.iterateAsOuter(l.Wait())
+		n := l.Wait()
+		l.working.Store(true)
+		l.iterateAsOuter(n)
+		l.working.Store(false)
 	}
 	l.step()
 	l.shutdown()
 	l.driver.wg.Done()
+}
+
+func (d *Epoll) working() (working, loops int) {
+	for _, l := range d.loops {
+		if l.working.Load() {
+			working++
+		}
+	}
+	return working, len(d.loops)
 }
 
 // iterate runs one iteration. It handles the first n events, and any further events that pollMore finds. Posted

@@ -344,3 +344,12 @@ func Loops(d Driver) []PostFunc {
 	}
 	return nil
 }
+
+// Working returns how many event loops a driver has, and how many of them are not waiting for events at this instant.
+// Both are 0 unless the driver uses epoll.
+func Working(d Driver) (working, loops int) {
+	if epoll, ok := d.(interface{ working() (int, int) }); ok {
+		return epoll.working()
+	}
+	return 0, 0
+}

@@ -20,8 +20,8 @@ import (
 
 // shownAttrs lists the log attributes whose text is always a name of a node, an address, a path or a constant.
 var shownAttrs = strings.Fields(`action actor addr address alert at change client dir directory downstream file from
-	kind master missing modified name node nodes outcome part peer primary remote replica replicas restore_to setting
-	severity source status stop_with to transaction`)
+	kind master missing modified name node nodes outcome part peer placement_reason primary remote replica replicas
+	restore_to setting severity source status stop_with to transaction`)
 
 // shownMessages lists the log messages whose attributes are all shown, because their errors and details describe only
 // the state of the cluster.

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/coordinator/cluster/placement"
 )
 
 // check verifies the state's invariants. Every entry must preserve them, and a snapshot is checked before it is used.
@@ -27,6 +28,8 @@ func (s *State) check() error {
 		return fmt.Errorf("%d slot ranges for %d shards", s.slots.Shards(), len(s.shards))
 	case len(s.pointShards) > 0 && len(s.pointShards) != len(s.shards):
 		return errors.New("recovery point predates a split")
+	case s.mode >= placement.NumModes:
+		return errors.New("invalid placement mode")
 	case len(s.settings) > MaxSettings || len(s.scripts) > MaxScripts:
 		return fmt.Errorf("invalid size: %d settings, %d scripts", len(s.settings), len(s.scripts))
 	case max(s.settingsEpoch, s.scriptsEpoch, s.flushEpoch) > s.epoch:

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/coordinator/cluster/placement"
 )
 
 // Controller timings, in milliseconds on the leader's monotonic clock.
@@ -79,7 +80,7 @@ type Peer struct {
 	Match  uint64
 }
 
-// Action is a step that the caller must perform: a Propose, ConfChange or Transfer.
+// Action is a step that the caller must perform: a Propose, ChangeMode, ConfChange or Transfer.
 type Action interface{ String() string }
 
 // Propose asks the caller to propose an entry.
@@ -134,6 +135,8 @@ type Controller struct {
 	moves            moveHistory
 	splits           splitTimers
 	patternChange    patternChange
+	policy           placement.Policy
+	density          placement.Density
 	plan             *Plan      // nil if there is none, or if it was out of date
 	plannedAt        int64      // when plan arrived
 	planRequest      *PlanInput // see PlanRequest
@@ -181,7 +184,9 @@ func (c *Controller) Decide(s *State, v View) (actions []Action) {
 	actions = append(actions, raiseVersionActions(s, v)...)
 	actions = append(actions, c.abortPatternChange(s, v)...)
 	actions = append(actions, c.abortMoves(s)...)
-	actions = append(actions, c.followPlan(s, v)...)
+	in := s.planInput(v.Loads, c.proposedMoves, &c.moves)
+	actions = append(actions, c.chooseMode(s, v, in.cluster.Room())...)
+	actions = append(actions, c.followPlan(s, v, in)...)
 	return slices.DeleteFunc(actions, func(a Action) bool { return c.suppressRepeat(a, v.Now) })
 }
 

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/coordinator/cluster/placement"
 )
 
 // ShardLoad is a shard's size and traffic, as its primary reports them in a heartbeat.
@@ -23,15 +24,16 @@ type ShardLoad struct {
 	DataMedian, OpsMedian int
 }
 
-// Resources is a member's room for data, as it reports it in a heartbeat. Sizes are in bytes.
+// Resources is a member's room for data and its traffic, as it reports them in a heartbeat. Sizes are in bytes.
 type Resources struct {
 	// MaxMemory is the member's maxmemory, which may come from its own flags, or 0 if it has none.
 	MaxMemory int64
 	// Memory is the memory limit of its container or else its machine's memory, or 0 if that is unknown.
 	Memory int64
-	// Evicts is set if it has an eviction policy.
-	Evicts   bool
-	DiskFull bool
+	// Evicts is set if it has an eviction policy, and EvictsAllKeys if that is an allkeys policy.
+	Evicts, EvictsAllKeys bool
+	DiskFull              bool
+	Traffic               placement.Traffic
 }
 
 // capacity returns the memory that the member has for data, or 0 if that is unknown.

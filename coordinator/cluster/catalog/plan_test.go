@@ -18,7 +18,7 @@ func decideWithPlan(c *Controller, s *State, v View) []Action {
 // decideMoves is like decideWithPlan, but only begins moves and splits.
 func decideMoves(c *Controller, s *State, v View) []Action {
 	c.SetPlan(ComputePlan(s.PlanInput(v.Loads)), v.Now)
-	return c.followPlan(s, v)
+	return c.followPlan(s, v, s.planInput(v.Loads, c.proposedMoves, &c.moves))
 }
 
 // decide runs the controller without a planner, and returns its actions and its request for a plan.

@@ -40,8 +40,7 @@ func (s *State) mustAbortMove(sh *shard) bool {
 }
 
 // followPlan begins the steps or the split of the current plan. If there is no such plan, it requests one.
-func (c *Controller) followPlan(s *State, v View) []Action {
-	in := s.planInput(v.Loads, c.proposedMoves, &c.moves)
+func (c *Controller) followPlan(s *State, v View, in *PlanInput) []Action {
 	if !c.plan.matchesLayout(in) || v.Now-c.plannedAt >= replanInterval && !c.plan.matchesMeasurements(in) {
 		c.plan, c.planRequest = nil, in
 		return nil
@@ -141,7 +140,8 @@ func (c *Controller) mayBegin(reason placement.Reason, s *State, v View, moving 
 	case placement.Even, placement.Layout, placement.Gather:
 		return settled && s.splitting() < 0 // The plan does not know where the slots of a split will end up.
 	case placement.Load:
-		return settled && s.splitting() < 0 && v.Now-c.imbalancedSince >= sizeImbalanceTime
+		isDue := v.Now-c.imbalancedSince >= sizeImbalanceTime || s.mode == placement.ModeSpreadForMemory
+		return settled && s.splitting() < 0 && isDue
 	case placement.Busy:
 		sustained := v.Now-c.imbalancedSince >= opsImbalanceTime
 		return settled && !moving && sustained && (!c.movedForLoad || v.Now-c.lastLoadMoveAt >= loadMoveInterval)

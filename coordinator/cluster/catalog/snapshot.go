@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/coordinator/cluster/placement"
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
 
@@ -20,6 +21,7 @@ func (s *State) Snapshot() []byte {
 		SettingsEpoch: s.settingsEpoch, ScriptsEpoch: s.scriptsEpoch, FlushEpoch: s.flushEpoch, Paused: s.paused,
 		Functions: s.functions, PeakDataNodes: s.peakDataNodes, ReplicatedEpoch: s.replicatedEpoch,
 		Origin: []byte(s.origin), Recoveries: s.recoveries, ClusterVersion: s.clusterVersion,
+		PlacementMode: uint32(s.mode),
 	}
 	s.incarnationHistory.encode(e)
 	s.encodeLosses(e)
@@ -73,7 +75,7 @@ func (s *State) Restore(data []byte) error {
 		clusterID: string(e.GetClusterId()), clusterName: string(e.GetCluster()),
 		paused: e.GetPaused(), origin: string(e.GetOrigin()), recoveries: e.GetRecoveries(),
 		clusterVersion: e.GetClusterVersion(), peakDataNodes: e.GetPeakDataNodes(),
-		replicatedEpoch: e.GetReplicatedEpoch(),
+		replicatedEpoch: e.GetReplicatedEpoch(), mode: placement.Mode(e.GetPlacementMode()),
 	}
 	next.settingsEpoch, next.scriptsEpoch, next.flushEpoch =
 		e.GetSettingsEpoch(), e.GetScriptsEpoch(), e.GetFlushEpoch()

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/coordinator/cluster/placement"
 )
 
 // Member extends topology.Member with state that only the catalog needs.
@@ -48,6 +49,7 @@ type State struct {
 	sharedConfig
 	lossLog
 	paused bool
+	mode   placement.Mode
 	// peakDataNodes is the largest number of data nodes that a join has resulted in.
 	peakDataNodes uint32
 	// clusterVersion is the cluster version in force. See ClusterVersion.
@@ -112,7 +114,8 @@ func (s *State) Topology(self string, leader uint64, voters []uint64) *topology.
 	topo := &topology.Topology{
 		Slots: s.slots, Epoch: s.epoch, ClusterID: s.clusterID, ClusterName: s.clusterName,
 		LastIncarnationID: s.lastIncarnationID, PreviousIncarnations: s.previous, Failovers: s.failovers,
-		ReplicationFactor: s.ReplicationFactor(), ClusterVersion: s.clusterVersion, Losses: s.losses, Hub: s.hub(),
+		ReplicationFactor: s.ReplicationFactor(), ClusterVersion: s.clusterVersion, Losses: s.losses,
+		Hub: s.hub(), SpreadsForMemory: s.mode == placement.ModeSpreadForMemory,
 		Members: make([]topology.Member, len(s.members)), Assignments: make([]topology.Assignment, len(s.shards)),
 	}
 	// An incarnation that was failed over never runs again, so its version must not restrict the other members.

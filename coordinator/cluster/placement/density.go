@@ -1,5 +1,7 @@
 package placement
 
+import "github.com/troupedb/troupe/actors/topology"
+
 // The thresholds of automatic placement for Density.Data, as percentages of Density.Capacity.
 const (
 	GatherPercent = 60 // A cluster with more data does not gather.
@@ -59,20 +61,33 @@ func (c Cause) String() string {
 	return causeNames[c]
 }
 
-// Density returns the cluster's density.
-func (c Cluster) Density() Density {
+// Room says whether a cluster's data fits on the hub that it has or would have.
+type Room struct {
+	Hub topology.MemberNumber
+	// Data, Capacity and CanSpread are as in Density.
+	Data, Capacity int64
+	CanSpread      bool
+	// Fits is set if the hub and its replicas have all shards, or have room for them.
+	Fits bool
+}
+
+// fills reports whether the data has reached the given percentage of the capacity.
+func (r Room) fills(percent float64) bool {
+	return r.Capacity > 0 && 100*float64(r.Data) >= percent*float64(r.Capacity)
+}
+
+// Room returns the room on the cluster's hub.
+func (c Cluster) Room() Room {
 	p := newBalancer(c)
-	d := Density{Cause: SetSparse, Data: p.total.load, CanSpread: len(p.leastServing) > p.copies}
 	target := p.hubLayout()
+	r := Room{
+		Hub: target.numbers()[0], Data: p.total.load, CanSpread: len(p.leastServing) > p.copies,
+		Fits: p.canGatherOn(target),
+	}
 	for _, n := range target {
-		if capacity := n.hubCapacity(); capacity > 0 && (d.Capacity == 0 || capacity < d.Capacity) {
-			d.Capacity = capacity
+		if capacity := n.hubCapacity(); capacity > 0 && (r.Capacity == 0 || capacity < r.Capacity) {
+			r.Capacity = capacity
 		}
 	}
-	if c.Dense && p.canGatherOn(target) {
-		d.Cause = SetDense
-	} else if c.Dense {
-		d.Cause = NoRoom
-	}
-	return d
+	return r
 }

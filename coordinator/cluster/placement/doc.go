@@ -14,7 +14,8 @@
 // the shards that are too large, too busy, or too coarse to balance, and Cluster.BalanceOps evens out the traffic among
 // the placements that Balance leaves alone. Cluster.Startable says which steps may begin now.
 //
-// In a dense cluster, Cluster.Gather replaces balancing, and gives all shards the same layout.
+// In a dense cluster, Cluster.Gather replaces balancing, and gives all shards the same layout. A Policy decides when a
+// cluster is dense.
 //
 // A member that is down keeps the shards that it serves, because it cannot send their data.
 package placement

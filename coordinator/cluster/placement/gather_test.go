@@ -66,16 +66,16 @@ func TestGatherNeedsRoom(t *testing.T) {
 	for i := range m.Members {
 		m.Members[i].Evicts = true
 	}
-	if before := m.describe(); m.gather().describe() != before || m.Density().Cause != NoRoom {
-		t.Errorf("data that does not fit has the layouts %s and the cause %q", m.describe(), m.Density().Cause)
+	if before := m.describe(); m.gather().describe() != before || m.Room().Fits {
+		t.Errorf("data that does not fit has the layouts %s and the room %+v", m.describe(), m.Room())
 	}
 }
 
 func TestFullHubKeepsItsShards(t *testing.T) {
 	m := newModel(t, 16, 2, limited(100, 100)...).gather().store(100 * mb)
 	m.Members = limited(100, 100, 500)
-	if before := m.describe(); m.gather().describe() != before || m.Density().Cause == NoRoom {
-		t.Errorf("the layouts are %s, and the cause is %q", m.describe(), m.Density().Cause)
+	if before := m.describe(); m.gather().describe() != before || !m.Room().Fits {
+		t.Errorf("the layouts are %s, and the room is %+v", m.describe(), m.Room())
 	}
 }
 

@@ -155,7 +155,10 @@ func (r *remoteReplica) send(ctx, snapshotCtx context.Context, l *replicaLink, s
 	progress, h, began := r.startProgress(shards), mgr.opts.Shards.Get(next.Number), time.Now()
 	l.withFilter(func(f *changelog.Filter) { f.Carry(next.Number) })
 	replicaCommands := uint64(0)
-	commandCount := func() uint64 { // The count rises while either node serves clients.
+	commandCount := func() uint64 { // The count rises while either node serves clients, which paces the sync.
+		if mgr.opts.Topology.Load().SpreadsForMemory {
+			return 0
+		}
 		if l.isReplicaBusy() {
 			replicaCommands++
 		}

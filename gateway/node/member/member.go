@@ -4,6 +4,7 @@ package member
 
 import (
 	"context"
+	"strings"
 
 	"github.com/troupedb/troupe/actors/clock"
 	"github.com/troupedb/troupe/actors/topology"
@@ -13,6 +14,7 @@ import (
 	"github.com/troupedb/troupe/coordinator/cluster/migrate/mover"
 	"github.com/troupedb/troupe/coordinator/cluster/recovery"
 	"github.com/troupedb/troupe/coordinator/cluster/replication"
+	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/coordinator/script"
 	"github.com/troupedb/troupe/coordinator/shardtable"
 	"github.com/troupedb/troupe/gateway/admission"
@@ -32,6 +34,7 @@ type Options struct {
 	Shards      *shardtable.Table
 	Lease       *admission.Lease
 	Samples     *stats.Sampler
+	Linked      *saga.LinkedCalls
 	Peers       *peer.Network
 	Replication *replication.Manager
 	Recovery    *recovery.Driver
@@ -50,8 +53,9 @@ type Options struct {
 // Member implements cluster.Reporter and control.Cluster.
 type Member struct {
 	*cluster.Cluster
-	opts   Options
-	splits control.SplitHistory
+	opts    Options
+	splits  control.SplitHistory
+	traffic trafficMeter
 }
 
 var _ control.Cluster = (*Member)(nil)
@@ -66,7 +70,8 @@ func (m *Member) Resources() catalog.Resources {
 	config := m.opts.Shards.Config()
 	return catalog.Resources{
 		MaxMemory: config.MaxMemory, Memory: m.opts.Memory, Evicts: config.Policy != keyspace.NoEviction,
-		DiskFull: m.opts.Journal != nil && m.opts.Journal.Full(),
+		DiskFull: m.opts.Journal != nil && m.opts.Journal.Full(), Traffic: m.traffic.read(),
+		EvictsAllKeys: strings.HasPrefix(config.Policy.String(), "allkeys"),
 	}
 }
 

@@ -58,6 +58,7 @@ type CatalogEntry struct {
 	//	*CatalogEntry_AcknowledgeLoss
 	//	*CatalogEntry_KeyPatterns
 	//	*CatalogEntry_Stop
+	//	*CatalogEntry_PlacementMode
 	//	*CatalogEntry_DurableOffsets
 	Change        isCatalogEntry_Change `protobuf_oneof:"change"`
 	unknownFields protoimpl.UnknownFields
@@ -378,6 +379,15 @@ func (x *CatalogEntry) GetStop() *CatalogStop {
 	return nil
 }
 
+func (x *CatalogEntry) GetPlacementMode() *CatalogPlacementMode {
+	if x != nil {
+		if x, ok := x.Change.(*CatalogEntry_PlacementMode); ok {
+			return x.PlacementMode
+		}
+	}
+	return nil
+}
+
 func (x *CatalogEntry) GetDurableOffsets() *CatalogDurableOffsets {
 	if x != nil {
 		if x, ok := x.Change.(*CatalogEntry_DurableOffsets); ok {
@@ -511,6 +521,10 @@ type CatalogEntry_Stop struct {
 	Stop *CatalogStop `protobuf:"bytes,27,opt,name=stop,proto3,oneof"`
 }
 
+type CatalogEntry_PlacementMode struct {
+	PlacementMode *CatalogPlacementMode `protobuf:"bytes,28,opt,name=placement_mode,json=placementMode,proto3,oneof"`
+}
+
 type CatalogEntry_DurableOffsets struct {
 	DurableOffsets *CatalogDurableOffsets `protobuf:"bytes,42,opt,name=durable_offsets,json=durableOffsets,proto3,oneof"`
 }
@@ -574,6 +588,8 @@ func (*CatalogEntry_AcknowledgeLoss) isCatalogEntry_Change() {}
 func (*CatalogEntry_KeyPatterns) isCatalogEntry_Change() {}
 
 func (*CatalogEntry_Stop) isCatalogEntry_Change() {}
+
+func (*CatalogEntry_PlacementMode) isCatalogEntry_Change() {}
 
 func (*CatalogEntry_DurableOffsets) isCatalogEntry_Change() {}
 
@@ -2304,6 +2320,51 @@ func (x *CatalogFunction) GetFlags() uint32 {
 	return 0
 }
 
+// CatalogPlacementMode sets the placement.Mode.
+type CatalogPlacementMode struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Mode          uint32                 `protobuf:"varint,1,opt,name=mode,proto3" json:"mode,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CatalogPlacementMode) Reset() {
+	*x = CatalogPlacementMode{}
+	mi := &file_troupe_v1_catalog_proto_msgTypes[28]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CatalogPlacementMode) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CatalogPlacementMode) ProtoMessage() {}
+
+func (x *CatalogPlacementMode) ProtoReflect() protoreflect.Message {
+	mi := &file_troupe_v1_catalog_proto_msgTypes[28]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CatalogPlacementMode.ProtoReflect.Descriptor instead.
+func (*CatalogPlacementMode) Descriptor() ([]byte, []int) {
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{28}
+}
+
+func (x *CatalogPlacementMode) GetMode() uint32 {
+	if x != nil {
+		return x.Mode
+	}
+	return 0
+}
+
 // CatalogBalance pauses or resumes automatic rebalancing.
 type CatalogBalance struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2314,7 +2375,7 @@ type CatalogBalance struct {
 
 func (x *CatalogBalance) Reset() {
 	*x = CatalogBalance{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[28]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2326,7 +2387,7 @@ func (x *CatalogBalance) String() string {
 func (*CatalogBalance) ProtoMessage() {}
 
 func (x *CatalogBalance) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[28]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2339,7 +2400,7 @@ func (x *CatalogBalance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogBalance.ProtoReflect.Descriptor instead.
 func (*CatalogBalance) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{28}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *CatalogBalance) GetPaused() bool {
@@ -2360,7 +2421,7 @@ type CatalogIncarnation struct {
 
 func (x *CatalogIncarnation) Reset() {
 	*x = CatalogIncarnation{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[29]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2372,7 +2433,7 @@ func (x *CatalogIncarnation) String() string {
 func (*CatalogIncarnation) ProtoMessage() {}
 
 func (x *CatalogIncarnation) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[29]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2385,7 +2446,7 @@ func (x *CatalogIncarnation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogIncarnation.ProtoReflect.Descriptor instead.
 func (*CatalogIncarnation) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{29}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *CatalogIncarnation) GetId() []byte {
@@ -2412,7 +2473,7 @@ type CatalogPlaceReplicas struct {
 
 func (x *CatalogPlaceReplicas) Reset() {
 	*x = CatalogPlaceReplicas{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[30]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2424,7 +2485,7 @@ func (x *CatalogPlaceReplicas) String() string {
 func (*CatalogPlaceReplicas) ProtoMessage() {}
 
 func (x *CatalogPlaceReplicas) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[30]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2437,7 +2498,7 @@ func (x *CatalogPlaceReplicas) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogPlaceReplicas.ProtoReflect.Descriptor instead.
 func (*CatalogPlaceReplicas) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{30}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *CatalogPlaceReplicas) GetPlacements() []*CatalogPlacement {
@@ -2460,7 +2521,7 @@ type CatalogPlacement struct {
 
 func (x *CatalogPlacement) Reset() {
 	*x = CatalogPlacement{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[31]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2472,7 +2533,7 @@ func (x *CatalogPlacement) String() string {
 func (*CatalogPlacement) ProtoMessage() {}
 
 func (x *CatalogPlacement) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[31]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2485,7 +2546,7 @@ func (x *CatalogPlacement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogPlacement.ProtoReflect.Descriptor instead.
 func (*CatalogPlacement) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{31}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *CatalogPlacement) GetShard() uint32 {
@@ -2525,7 +2586,7 @@ type CatalogReplicaAdd struct {
 
 func (x *CatalogReplicaAdd) Reset() {
 	*x = CatalogReplicaAdd{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[32]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2537,7 +2598,7 @@ func (x *CatalogReplicaAdd) String() string {
 func (*CatalogReplicaAdd) ProtoMessage() {}
 
 func (x *CatalogReplicaAdd) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[32]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2550,7 +2611,7 @@ func (x *CatalogReplicaAdd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogReplicaAdd.ProtoReflect.Descriptor instead.
 func (*CatalogReplicaAdd) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{32}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *CatalogReplicaAdd) GetPrimary() *CatalogIncarnation {
@@ -2602,7 +2663,7 @@ type CatalogReplicaDrop struct {
 
 func (x *CatalogReplicaDrop) Reset() {
 	*x = CatalogReplicaDrop{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[33]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2614,7 +2675,7 @@ func (x *CatalogReplicaDrop) String() string {
 func (*CatalogReplicaDrop) ProtoMessage() {}
 
 func (x *CatalogReplicaDrop) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[33]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2627,7 +2688,7 @@ func (x *CatalogReplicaDrop) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogReplicaDrop.ProtoReflect.Descriptor instead.
 func (*CatalogReplicaDrop) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{33}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *CatalogReplicaDrop) GetPrimary() *CatalogIncarnation {
@@ -2710,7 +2771,7 @@ type CatalogFailover struct {
 
 func (x *CatalogFailover) Reset() {
 	*x = CatalogFailover{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[34]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2722,7 +2783,7 @@ func (x *CatalogFailover) String() string {
 func (*CatalogFailover) ProtoMessage() {}
 
 func (x *CatalogFailover) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[34]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2735,7 +2796,7 @@ func (x *CatalogFailover) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogFailover.ProtoReflect.Descriptor instead.
 func (*CatalogFailover) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{34}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *CatalogFailover) GetPrimary() *CatalogIncarnation {
@@ -2841,7 +2902,7 @@ type CatalogRaiseVersion struct {
 
 func (x *CatalogRaiseVersion) Reset() {
 	*x = CatalogRaiseVersion{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[35]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2853,7 +2914,7 @@ func (x *CatalogRaiseVersion) String() string {
 func (*CatalogRaiseVersion) ProtoMessage() {}
 
 func (x *CatalogRaiseVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[35]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2866,7 +2927,7 @@ func (x *CatalogRaiseVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogRaiseVersion.ProtoReflect.Descriptor instead.
 func (*CatalogRaiseVersion) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{35}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *CatalogRaiseVersion) GetClusterVersion() uint32 {
@@ -2900,7 +2961,7 @@ type CatalogGracefulRestart struct {
 
 func (x *CatalogGracefulRestart) Reset() {
 	*x = CatalogGracefulRestart{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[36]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2912,7 +2973,7 @@ func (x *CatalogGracefulRestart) String() string {
 func (*CatalogGracefulRestart) ProtoMessage() {}
 
 func (x *CatalogGracefulRestart) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[36]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2925,7 +2986,7 @@ func (x *CatalogGracefulRestart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogGracefulRestart.ProtoReflect.Descriptor instead.
 func (*CatalogGracefulRestart) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{36}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *CatalogGracefulRestart) GetIncarnation() *CatalogIncarnation {
@@ -2969,7 +3030,7 @@ type CatalogStop struct {
 
 func (x *CatalogStop) Reset() {
 	*x = CatalogStop{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[37]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2981,7 +3042,7 @@ func (x *CatalogStop) String() string {
 func (*CatalogStop) ProtoMessage() {}
 
 func (x *CatalogStop) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[37]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2994,7 +3055,7 @@ func (x *CatalogStop) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogStop.ProtoReflect.Descriptor instead.
 func (*CatalogStop) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{37}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *CatalogStop) GetIncarnation() *CatalogIncarnation {
@@ -3030,7 +3091,7 @@ type CatalogSwitchover struct {
 
 func (x *CatalogSwitchover) Reset() {
 	*x = CatalogSwitchover{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[38]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3042,7 +3103,7 @@ func (x *CatalogSwitchover) String() string {
 func (*CatalogSwitchover) ProtoMessage() {}
 
 func (x *CatalogSwitchover) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[38]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3055,7 +3116,7 @@ func (x *CatalogSwitchover) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogSwitchover.ProtoReflect.Descriptor instead.
 func (*CatalogSwitchover) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{38}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *CatalogSwitchover) GetPrimary() *CatalogIncarnation {
@@ -3111,7 +3172,7 @@ type CatalogKeys struct {
 
 func (x *CatalogKeys) Reset() {
 	*x = CatalogKeys{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[39]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3123,7 +3184,7 @@ func (x *CatalogKeys) String() string {
 func (*CatalogKeys) ProtoMessage() {}
 
 func (x *CatalogKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[39]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3136,7 +3197,7 @@ func (x *CatalogKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogKeys.ProtoReflect.Descriptor instead.
 func (*CatalogKeys) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{39}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *CatalogKeys) GetShard() uint32 {
@@ -3165,7 +3226,7 @@ type CatalogPrimary struct {
 
 func (x *CatalogPrimary) Reset() {
 	*x = CatalogPrimary{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[40]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3177,7 +3238,7 @@ func (x *CatalogPrimary) String() string {
 func (*CatalogPrimary) ProtoMessage() {}
 
 func (x *CatalogPrimary) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[40]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3190,7 +3251,7 @@ func (x *CatalogPrimary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogPrimary.ProtoReflect.Descriptor instead.
 func (*CatalogPrimary) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{40}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *CatalogPrimary) GetShard() uint32 {
@@ -3268,7 +3329,7 @@ type CatalogMember struct {
 
 func (x *CatalogMember) Reset() {
 	*x = CatalogMember{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[41]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3280,7 +3341,7 @@ func (x *CatalogMember) String() string {
 func (*CatalogMember) ProtoMessage() {}
 
 func (x *CatalogMember) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[41]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3293,7 +3354,7 @@ func (x *CatalogMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogMember.ProtoReflect.Descriptor instead.
 func (*CatalogMember) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{41}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *CatalogMember) GetId() []byte {
@@ -3548,7 +3609,7 @@ type CatalogAnnounced struct {
 
 func (x *CatalogAnnounced) Reset() {
 	*x = CatalogAnnounced{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[42]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3560,7 +3621,7 @@ func (x *CatalogAnnounced) String() string {
 func (*CatalogAnnounced) ProtoMessage() {}
 
 func (x *CatalogAnnounced) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[42]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3573,7 +3634,7 @@ func (x *CatalogAnnounced) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogAnnounced.ProtoReflect.Descriptor instead.
 func (*CatalogAnnounced) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{42}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *CatalogAnnounced) GetIp() []byte {
@@ -3622,7 +3683,7 @@ type CatalogReplica struct {
 
 func (x *CatalogReplica) Reset() {
 	*x = CatalogReplica{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[43]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3634,7 +3695,7 @@ func (x *CatalogReplica) String() string {
 func (*CatalogReplica) ProtoMessage() {}
 
 func (x *CatalogReplica) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[43]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3647,7 +3708,7 @@ func (x *CatalogReplica) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogReplica.ProtoReflect.Descriptor instead.
 func (*CatalogReplica) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{43}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *CatalogReplica) GetMember() uint32 {
@@ -3709,7 +3770,7 @@ type CatalogShard struct {
 
 func (x *CatalogShard) Reset() {
 	*x = CatalogShard{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[44]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3721,7 +3782,7 @@ func (x *CatalogShard) String() string {
 func (*CatalogShard) ProtoMessage() {}
 
 func (x *CatalogShard) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[44]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3734,7 +3795,7 @@ func (x *CatalogShard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogShard.ProtoReflect.Descriptor instead.
 func (*CatalogShard) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{44}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *CatalogShard) GetPrimary() uint32 {
@@ -3948,13 +4009,15 @@ type CatalogSnapshot struct {
 	KeyPatterns []byte `protobuf:"bytes,24,opt,name=key_patterns,json=keyPatterns,proto3" json:"key_patterns,omitempty"`
 	// The last epoch in which a replica was reported to have gained a shard or joined an in-sync set.
 	ReplicatedEpoch uint64 `protobuf:"varint,25,opt,name=replicated_epoch,json=replicatedEpoch,proto3" json:"replicated_epoch,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// A placement.Mode.
+	PlacementMode uint32 `protobuf:"varint,26,opt,name=placement_mode,json=placementMode,proto3" json:"placement_mode,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CatalogSnapshot) Reset() {
 	*x = CatalogSnapshot{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[45]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3966,7 +4029,7 @@ func (x *CatalogSnapshot) String() string {
 func (*CatalogSnapshot) ProtoMessage() {}
 
 func (x *CatalogSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[45]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3979,7 +4042,7 @@ func (x *CatalogSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogSnapshot.ProtoReflect.Descriptor instead.
 func (*CatalogSnapshot) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{45}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *CatalogSnapshot) GetApplied() uint64 {
@@ -4178,6 +4241,13 @@ func (x *CatalogSnapshot) GetReplicatedEpoch() uint64 {
 	return 0
 }
 
+func (x *CatalogSnapshot) GetPlacementMode() uint32 {
+	if x != nil {
+		return x.PlacementMode
+	}
+	return 0
+}
+
 // CatalogLoss is the encoding of a topology.Loss.
 type CatalogLoss struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -4193,7 +4263,7 @@ type CatalogLoss struct {
 
 func (x *CatalogLoss) Reset() {
 	*x = CatalogLoss{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[46]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4205,7 +4275,7 @@ func (x *CatalogLoss) String() string {
 func (*CatalogLoss) ProtoMessage() {}
 
 func (x *CatalogLoss) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[46]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4218,7 +4288,7 @@ func (x *CatalogLoss) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogLoss.ProtoReflect.Descriptor instead.
 func (*CatalogLoss) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{46}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *CatalogLoss) GetId() uint64 {
@@ -4273,7 +4343,7 @@ type CatalogAcknowledgeLoss struct {
 
 func (x *CatalogAcknowledgeLoss) Reset() {
 	*x = CatalogAcknowledgeLoss{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[47]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4285,7 +4355,7 @@ func (x *CatalogAcknowledgeLoss) String() string {
 func (*CatalogAcknowledgeLoss) ProtoMessage() {}
 
 func (x *CatalogAcknowledgeLoss) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[47]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4298,7 +4368,7 @@ func (x *CatalogAcknowledgeLoss) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogAcknowledgeLoss.ProtoReflect.Descriptor instead.
 func (*CatalogAcknowledgeLoss) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{47}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *CatalogAcknowledgeLoss) GetThrough() uint64 {
@@ -4327,7 +4397,7 @@ type CatalogFailoverEvent struct {
 
 func (x *CatalogFailoverEvent) Reset() {
 	*x = CatalogFailoverEvent{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[48]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4339,7 +4409,7 @@ func (x *CatalogFailoverEvent) String() string {
 func (*CatalogFailoverEvent) ProtoMessage() {}
 
 func (x *CatalogFailoverEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[48]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4352,7 +4422,7 @@ func (x *CatalogFailoverEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogFailoverEvent.ProtoReflect.Descriptor instead.
 func (*CatalogFailoverEvent) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{48}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *CatalogFailoverEvent) GetFrom() uint32 {
@@ -4426,7 +4496,7 @@ type CatalogPreviousIncarnation struct {
 
 func (x *CatalogPreviousIncarnation) Reset() {
 	*x = CatalogPreviousIncarnation{}
-	mi := &file_troupe_v1_catalog_proto_msgTypes[49]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4438,7 +4508,7 @@ func (x *CatalogPreviousIncarnation) String() string {
 func (*CatalogPreviousIncarnation) ProtoMessage() {}
 
 func (x *CatalogPreviousIncarnation) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_catalog_proto_msgTypes[49]
+	mi := &file_troupe_v1_catalog_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4451,7 +4521,7 @@ func (x *CatalogPreviousIncarnation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogPreviousIncarnation.ProtoReflect.Descriptor instead.
 func (*CatalogPreviousIncarnation) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{49}
+	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *CatalogPreviousIncarnation) GetIncarnationId() uint32 {
@@ -4486,7 +4556,7 @@ var File_troupe_v1_catalog_proto protoreflect.FileDescriptor
 
 const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\n" +
-	"\x17troupe/v1/catalog.proto\x12\ttroupe.v1\"\x9c\x0f\n" +
+	"\x17troupe/v1/catalog.proto\x12\ttroupe.v1\"\xe6\x0f\n" +
 	"\fCatalogEntry\x12\x18\n" +
 	"\arequest\x18\x01 \x01(\x04R\arequest\x12;\n" +
 	"\tbootstrap\x18\x02 \x01(\v2\x1b.troupe.v1.CatalogBootstrapH\x00R\tbootstrap\x12,\n" +
@@ -4526,7 +4596,8 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\rsettings_swap\x18< \x01(\v2\x1e.troupe.v1.CatalogSettingsSwapH\x00R\fsettingsSwap\x12N\n" +
 	"\x10acknowledge_loss\x18\x19 \x01(\v2!.troupe.v1.CatalogAcknowledgeLossH\x00R\x0facknowledgeLoss\x12B\n" +
 	"\fkey_patterns\x18\x1a \x01(\v2\x1d.troupe.v1.CatalogKeyPatternsH\x00R\vkeyPatterns\x12,\n" +
-	"\x04stop\x18\x1b \x01(\v2\x16.troupe.v1.CatalogStopH\x00R\x04stop\x12K\n" +
+	"\x04stop\x18\x1b \x01(\v2\x16.troupe.v1.CatalogStopH\x00R\x04stop\x12H\n" +
+	"\x0eplacement_mode\x18\x1c \x01(\v2\x1f.troupe.v1.CatalogPlacementModeH\x00R\rplacementMode\x12K\n" +
 	"\x0fdurable_offsets\x18* \x01(\v2 .troupe.v1.CatalogDurableOffsetsH\x00R\x0edurableOffsetsB\b\n" +
 	"\x06change\"\x88\x02\n" +
 	"\x10CatalogBootstrap\x12\x1d\n" +
@@ -4643,7 +4714,9 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\fR\x04name\x12'\n" +
 	"\x0fhas_description\x18\x02 \x01(\bR\x0ehasDescription\x12 \n" +
 	"\vdescription\x18\x03 \x01(\fR\vdescription\x12\x14\n" +
-	"\x05flags\x18\x04 \x01(\rR\x05flags\"(\n" +
+	"\x05flags\x18\x04 \x01(\rR\x05flags\"*\n" +
+	"\x14CatalogPlacementMode\x12\x12\n" +
+	"\x04mode\x18\x01 \x01(\rR\x04mode\"(\n" +
 	"\x0eCatalogBalance\x12\x16\n" +
 	"\x06paused\x18\x01 \x01(\bR\x06paused\"F\n" +
 	"\x12CatalogIncarnation\x12\x0e\n" +
@@ -4800,7 +4873,7 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\x05stale\x18\x18 \x03(\rR\x05stale\x12\x1a\n" +
 	"\bunlinked\x18\x19 \x03(\rR\bunlinked\x12\x16\n" +
 	"\x06wanted\x18\x1a \x03(\rR\x06wanted\x12#\n" +
-	"\rmove_replicas\x18\x1b \x03(\rR\fmoveReplicas\"\xa9\t\n" +
+	"\rmove_replicas\x18\x1b \x03(\rR\fmoveReplicas\"\xd0\t\n" +
 	"\x0fCatalogSnapshot\x12\x18\n" +
 	"\aapplied\x18\x01 \x01(\x04R\aapplied\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x12\n" +
@@ -4835,7 +4908,8 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"firstSlots\x12&\n" +
 	"\x0fpeak_data_nodes\x18\x17 \x01(\rR\rpeakDataNodes\x12!\n" +
 	"\fkey_patterns\x18\x18 \x01(\fR\vkeyPatterns\x12)\n" +
-	"\x10replicated_epoch\x18\x19 \x01(\x04R\x0freplicatedEpoch\"\x81\x01\n" +
+	"\x10replicated_epoch\x18\x19 \x01(\x04R\x0freplicatedEpoch\x12%\n" +
+	"\x0eplacement_mode\x18\x1a \x01(\rR\rplacementMode\"\x81\x01\n" +
 	"\vCatalogLoss\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\rR\x04kind\x12\x0e\n" +
@@ -4874,7 +4948,7 @@ func file_troupe_v1_catalog_proto_rawDescGZIP() []byte {
 	return file_troupe_v1_catalog_proto_rawDescData
 }
 
-var file_troupe_v1_catalog_proto_msgTypes = make([]protoimpl.MessageInfo, 50)
+var file_troupe_v1_catalog_proto_msgTypes = make([]protoimpl.MessageInfo, 51)
 var file_troupe_v1_catalog_proto_goTypes = []any{
 	(*CatalogEntry)(nil),               // 0: troupe.v1.CatalogEntry
 	(*CatalogBootstrap)(nil),           // 1: troupe.v1.CatalogBootstrap
@@ -4904,28 +4978,29 @@ var file_troupe_v1_catalog_proto_goTypes = []any{
 	(*CatalogFunctions)(nil),           // 25: troupe.v1.CatalogFunctions
 	(*CatalogLibrary)(nil),             // 26: troupe.v1.CatalogLibrary
 	(*CatalogFunction)(nil),            // 27: troupe.v1.CatalogFunction
-	(*CatalogBalance)(nil),             // 28: troupe.v1.CatalogBalance
-	(*CatalogIncarnation)(nil),         // 29: troupe.v1.CatalogIncarnation
-	(*CatalogPlaceReplicas)(nil),       // 30: troupe.v1.CatalogPlaceReplicas
-	(*CatalogPlacement)(nil),           // 31: troupe.v1.CatalogPlacement
-	(*CatalogReplicaAdd)(nil),          // 32: troupe.v1.CatalogReplicaAdd
-	(*CatalogReplicaDrop)(nil),         // 33: troupe.v1.CatalogReplicaDrop
-	(*CatalogFailover)(nil),            // 34: troupe.v1.CatalogFailover
-	(*CatalogRaiseVersion)(nil),        // 35: troupe.v1.CatalogRaiseVersion
-	(*CatalogGracefulRestart)(nil),     // 36: troupe.v1.CatalogGracefulRestart
-	(*CatalogStop)(nil),                // 37: troupe.v1.CatalogStop
-	(*CatalogSwitchover)(nil),          // 38: troupe.v1.CatalogSwitchover
-	(*CatalogKeys)(nil),                // 39: troupe.v1.CatalogKeys
-	(*CatalogPrimary)(nil),             // 40: troupe.v1.CatalogPrimary
-	(*CatalogMember)(nil),              // 41: troupe.v1.CatalogMember
-	(*CatalogAnnounced)(nil),           // 42: troupe.v1.CatalogAnnounced
-	(*CatalogReplica)(nil),             // 43: troupe.v1.CatalogReplica
-	(*CatalogShard)(nil),               // 44: troupe.v1.CatalogShard
-	(*CatalogSnapshot)(nil),            // 45: troupe.v1.CatalogSnapshot
-	(*CatalogLoss)(nil),                // 46: troupe.v1.CatalogLoss
-	(*CatalogAcknowledgeLoss)(nil),     // 47: troupe.v1.CatalogAcknowledgeLoss
-	(*CatalogFailoverEvent)(nil),       // 48: troupe.v1.CatalogFailoverEvent
-	(*CatalogPreviousIncarnation)(nil), // 49: troupe.v1.CatalogPreviousIncarnation
+	(*CatalogPlacementMode)(nil),       // 28: troupe.v1.CatalogPlacementMode
+	(*CatalogBalance)(nil),             // 29: troupe.v1.CatalogBalance
+	(*CatalogIncarnation)(nil),         // 30: troupe.v1.CatalogIncarnation
+	(*CatalogPlaceReplicas)(nil),       // 31: troupe.v1.CatalogPlaceReplicas
+	(*CatalogPlacement)(nil),           // 32: troupe.v1.CatalogPlacement
+	(*CatalogReplicaAdd)(nil),          // 33: troupe.v1.CatalogReplicaAdd
+	(*CatalogReplicaDrop)(nil),         // 34: troupe.v1.CatalogReplicaDrop
+	(*CatalogFailover)(nil),            // 35: troupe.v1.CatalogFailover
+	(*CatalogRaiseVersion)(nil),        // 36: troupe.v1.CatalogRaiseVersion
+	(*CatalogGracefulRestart)(nil),     // 37: troupe.v1.CatalogGracefulRestart
+	(*CatalogStop)(nil),                // 38: troupe.v1.CatalogStop
+	(*CatalogSwitchover)(nil),          // 39: troupe.v1.CatalogSwitchover
+	(*CatalogKeys)(nil),                // 40: troupe.v1.CatalogKeys
+	(*CatalogPrimary)(nil),             // 41: troupe.v1.CatalogPrimary
+	(*CatalogMember)(nil),              // 42: troupe.v1.CatalogMember
+	(*CatalogAnnounced)(nil),           // 43: troupe.v1.CatalogAnnounced
+	(*CatalogReplica)(nil),             // 44: troupe.v1.CatalogReplica
+	(*CatalogShard)(nil),               // 45: troupe.v1.CatalogShard
+	(*CatalogSnapshot)(nil),            // 46: troupe.v1.CatalogSnapshot
+	(*CatalogLoss)(nil),                // 47: troupe.v1.CatalogLoss
+	(*CatalogAcknowledgeLoss)(nil),     // 48: troupe.v1.CatalogAcknowledgeLoss
+	(*CatalogFailoverEvent)(nil),       // 49: troupe.v1.CatalogFailoverEvent
+	(*CatalogPreviousIncarnation)(nil), // 50: troupe.v1.CatalogPreviousIncarnation
 }
 var file_troupe_v1_catalog_proto_depIdxs = []int32{
 	1,  // 0: troupe.v1.CatalogEntry.bootstrap:type_name -> troupe.v1.CatalogBootstrap
@@ -4944,70 +5019,71 @@ var file_troupe_v1_catalog_proto_depIdxs = []int32{
 	22, // 13: troupe.v1.CatalogEntry.script_load:type_name -> troupe.v1.CatalogScriptLoad
 	23, // 14: troupe.v1.CatalogEntry.script_flush:type_name -> troupe.v1.CatalogScriptFlush
 	24, // 15: troupe.v1.CatalogEntry.function_swap:type_name -> troupe.v1.CatalogFunctionSwap
-	28, // 16: troupe.v1.CatalogEntry.balance:type_name -> troupe.v1.CatalogBalance
-	32, // 17: troupe.v1.CatalogEntry.replica_add:type_name -> troupe.v1.CatalogReplicaAdd
-	33, // 18: troupe.v1.CatalogEntry.replica_drop:type_name -> troupe.v1.CatalogReplicaDrop
-	30, // 19: troupe.v1.CatalogEntry.place_replicas:type_name -> troupe.v1.CatalogPlaceReplicas
-	34, // 20: troupe.v1.CatalogEntry.failover:type_name -> troupe.v1.CatalogFailover
-	35, // 21: troupe.v1.CatalogEntry.raise_version:type_name -> troupe.v1.CatalogRaiseVersion
-	36, // 22: troupe.v1.CatalogEntry.graceful_restart:type_name -> troupe.v1.CatalogGracefulRestart
-	38, // 23: troupe.v1.CatalogEntry.switchover:type_name -> troupe.v1.CatalogSwitchover
+	29, // 16: troupe.v1.CatalogEntry.balance:type_name -> troupe.v1.CatalogBalance
+	33, // 17: troupe.v1.CatalogEntry.replica_add:type_name -> troupe.v1.CatalogReplicaAdd
+	34, // 18: troupe.v1.CatalogEntry.replica_drop:type_name -> troupe.v1.CatalogReplicaDrop
+	31, // 19: troupe.v1.CatalogEntry.place_replicas:type_name -> troupe.v1.CatalogPlaceReplicas
+	35, // 20: troupe.v1.CatalogEntry.failover:type_name -> troupe.v1.CatalogFailover
+	36, // 21: troupe.v1.CatalogEntry.raise_version:type_name -> troupe.v1.CatalogRaiseVersion
+	37, // 22: troupe.v1.CatalogEntry.graceful_restart:type_name -> troupe.v1.CatalogGracefulRestart
+	39, // 23: troupe.v1.CatalogEntry.switchover:type_name -> troupe.v1.CatalogSwitchover
 	5,  // 24: troupe.v1.CatalogEntry.recovery_point:type_name -> troupe.v1.CatalogRecoveryPoint
 	8,  // 25: troupe.v1.CatalogEntry.rollback:type_name -> troupe.v1.CatalogRollback
 	20, // 26: troupe.v1.CatalogEntry.settings_swap:type_name -> troupe.v1.CatalogSettingsSwap
-	47, // 27: troupe.v1.CatalogEntry.acknowledge_loss:type_name -> troupe.v1.CatalogAcknowledgeLoss
+	48, // 27: troupe.v1.CatalogEntry.acknowledge_loss:type_name -> troupe.v1.CatalogAcknowledgeLoss
 	2,  // 28: troupe.v1.CatalogEntry.key_patterns:type_name -> troupe.v1.CatalogKeyPatterns
-	37, // 29: troupe.v1.CatalogEntry.stop:type_name -> troupe.v1.CatalogStop
-	7,  // 30: troupe.v1.CatalogEntry.durable_offsets:type_name -> troupe.v1.CatalogDurableOffsets
-	41, // 31: troupe.v1.CatalogBootstrap.member:type_name -> troupe.v1.CatalogMember
-	21, // 32: troupe.v1.CatalogBootstrap.settings:type_name -> troupe.v1.CatalogSetting
-	41, // 33: troupe.v1.CatalogJoin.member:type_name -> troupe.v1.CatalogMember
-	39, // 34: troupe.v1.CatalogJoin.keys:type_name -> troupe.v1.CatalogKeys
-	9,  // 35: troupe.v1.CatalogJoin.stored_shards:type_name -> troupe.v1.CatalogStoredShard
-	6,  // 36: troupe.v1.CatalogJoin.replica_logs:type_name -> troupe.v1.CatalogPosition
-	9,  // 37: troupe.v1.CatalogJoin.copies:type_name -> troupe.v1.CatalogStoredShard
-	6,  // 38: troupe.v1.CatalogRecoveryPoint.positions:type_name -> troupe.v1.CatalogPosition
-	6,  // 39: troupe.v1.CatalogDurableOffsets.offsets:type_name -> troupe.v1.CatalogPosition
-	39, // 40: troupe.v1.CatalogDown.keys:type_name -> troupe.v1.CatalogKeys
-	39, // 41: troupe.v1.CatalogRemove.keys:type_name -> troupe.v1.CatalogKeys
-	40, // 42: troupe.v1.CatalogRemove.primaries:type_name -> troupe.v1.CatalogPrimary
-	21, // 43: troupe.v1.CatalogSettings.settings:type_name -> troupe.v1.CatalogSetting
-	21, // 44: troupe.v1.CatalogSettingsSwap.claims:type_name -> troupe.v1.CatalogSetting
-	21, // 45: troupe.v1.CatalogSettingsSwap.settings:type_name -> troupe.v1.CatalogSetting
-	26, // 46: troupe.v1.CatalogFunctionSwap.libraries:type_name -> troupe.v1.CatalogLibrary
-	26, // 47: troupe.v1.CatalogFunctions.libraries:type_name -> troupe.v1.CatalogLibrary
-	27, // 48: troupe.v1.CatalogLibrary.functions:type_name -> troupe.v1.CatalogFunction
-	31, // 49: troupe.v1.CatalogPlaceReplicas.placements:type_name -> troupe.v1.CatalogPlacement
-	29, // 50: troupe.v1.CatalogReplicaAdd.primary:type_name -> troupe.v1.CatalogIncarnation
-	29, // 51: troupe.v1.CatalogReplicaAdd.replica:type_name -> troupe.v1.CatalogIncarnation
-	9,  // 52: troupe.v1.CatalogReplicaAdd.shards:type_name -> troupe.v1.CatalogStoredShard
-	29, // 53: troupe.v1.CatalogReplicaDrop.primary:type_name -> troupe.v1.CatalogIncarnation
-	29, // 54: troupe.v1.CatalogReplicaDrop.replica:type_name -> troupe.v1.CatalogIncarnation
-	29, // 55: troupe.v1.CatalogFailover.primary:type_name -> troupe.v1.CatalogIncarnation
-	29, // 56: troupe.v1.CatalogFailover.candidates:type_name -> troupe.v1.CatalogIncarnation
-	39, // 57: troupe.v1.CatalogFailover.keys:type_name -> troupe.v1.CatalogKeys
-	29, // 58: troupe.v1.CatalogRaiseVersion.members:type_name -> troupe.v1.CatalogIncarnation
-	29, // 59: troupe.v1.CatalogGracefulRestart.incarnation:type_name -> troupe.v1.CatalogIncarnation
-	29, // 60: troupe.v1.CatalogStop.incarnation:type_name -> troupe.v1.CatalogIncarnation
-	29, // 61: troupe.v1.CatalogSwitchover.primary:type_name -> troupe.v1.CatalogIncarnation
-	29, // 62: troupe.v1.CatalogSwitchover.to:type_name -> troupe.v1.CatalogIncarnation
-	9,  // 63: troupe.v1.CatalogSwitchover.shards:type_name -> troupe.v1.CatalogStoredShard
-	42, // 64: troupe.v1.CatalogMember.announced:type_name -> troupe.v1.CatalogAnnounced
-	43, // 65: troupe.v1.CatalogMember.in_sync:type_name -> troupe.v1.CatalogReplica
-	41, // 66: troupe.v1.CatalogSnapshot.members:type_name -> troupe.v1.CatalogMember
-	44, // 67: troupe.v1.CatalogSnapshot.shards:type_name -> troupe.v1.CatalogShard
-	21, // 68: troupe.v1.CatalogSnapshot.settings:type_name -> troupe.v1.CatalogSetting
-	25, // 69: troupe.v1.CatalogSnapshot.functions:type_name -> troupe.v1.CatalogFunctions
-	49, // 70: troupe.v1.CatalogSnapshot.previous_incarnations:type_name -> troupe.v1.CatalogPreviousIncarnation
-	48, // 71: troupe.v1.CatalogSnapshot.failovers:type_name -> troupe.v1.CatalogFailoverEvent
-	5,  // 72: troupe.v1.CatalogSnapshot.recovery_point:type_name -> troupe.v1.CatalogRecoveryPoint
-	44, // 73: troupe.v1.CatalogSnapshot.recovery_point_shards:type_name -> troupe.v1.CatalogShard
-	46, // 74: troupe.v1.CatalogSnapshot.losses:type_name -> troupe.v1.CatalogLoss
-	75, // [75:75] is the sub-list for method output_type
-	75, // [75:75] is the sub-list for method input_type
-	75, // [75:75] is the sub-list for extension type_name
-	75, // [75:75] is the sub-list for extension extendee
-	0,  // [0:75] is the sub-list for field type_name
+	38, // 29: troupe.v1.CatalogEntry.stop:type_name -> troupe.v1.CatalogStop
+	28, // 30: troupe.v1.CatalogEntry.placement_mode:type_name -> troupe.v1.CatalogPlacementMode
+	7,  // 31: troupe.v1.CatalogEntry.durable_offsets:type_name -> troupe.v1.CatalogDurableOffsets
+	42, // 32: troupe.v1.CatalogBootstrap.member:type_name -> troupe.v1.CatalogMember
+	21, // 33: troupe.v1.CatalogBootstrap.settings:type_name -> troupe.v1.CatalogSetting
+	42, // 34: troupe.v1.CatalogJoin.member:type_name -> troupe.v1.CatalogMember
+	40, // 35: troupe.v1.CatalogJoin.keys:type_name -> troupe.v1.CatalogKeys
+	9,  // 36: troupe.v1.CatalogJoin.stored_shards:type_name -> troupe.v1.CatalogStoredShard
+	6,  // 37: troupe.v1.CatalogJoin.replica_logs:type_name -> troupe.v1.CatalogPosition
+	9,  // 38: troupe.v1.CatalogJoin.copies:type_name -> troupe.v1.CatalogStoredShard
+	6,  // 39: troupe.v1.CatalogRecoveryPoint.positions:type_name -> troupe.v1.CatalogPosition
+	6,  // 40: troupe.v1.CatalogDurableOffsets.offsets:type_name -> troupe.v1.CatalogPosition
+	40, // 41: troupe.v1.CatalogDown.keys:type_name -> troupe.v1.CatalogKeys
+	40, // 42: troupe.v1.CatalogRemove.keys:type_name -> troupe.v1.CatalogKeys
+	41, // 43: troupe.v1.CatalogRemove.primaries:type_name -> troupe.v1.CatalogPrimary
+	21, // 44: troupe.v1.CatalogSettings.settings:type_name -> troupe.v1.CatalogSetting
+	21, // 45: troupe.v1.CatalogSettingsSwap.claims:type_name -> troupe.v1.CatalogSetting
+	21, // 46: troupe.v1.CatalogSettingsSwap.settings:type_name -> troupe.v1.CatalogSetting
+	26, // 47: troupe.v1.CatalogFunctionSwap.libraries:type_name -> troupe.v1.CatalogLibrary
+	26, // 48: troupe.v1.CatalogFunctions.libraries:type_name -> troupe.v1.CatalogLibrary
+	27, // 49: troupe.v1.CatalogLibrary.functions:type_name -> troupe.v1.CatalogFunction
+	32, // 50: troupe.v1.CatalogPlaceReplicas.placements:type_name -> troupe.v1.CatalogPlacement
+	30, // 51: troupe.v1.CatalogReplicaAdd.primary:type_name -> troupe.v1.CatalogIncarnation
+	30, // 52: troupe.v1.CatalogReplicaAdd.replica:type_name -> troupe.v1.CatalogIncarnation
+	9,  // 53: troupe.v1.CatalogReplicaAdd.shards:type_name -> troupe.v1.CatalogStoredShard
+	30, // 54: troupe.v1.CatalogReplicaDrop.primary:type_name -> troupe.v1.CatalogIncarnation
+	30, // 55: troupe.v1.CatalogReplicaDrop.replica:type_name -> troupe.v1.CatalogIncarnation
+	30, // 56: troupe.v1.CatalogFailover.primary:type_name -> troupe.v1.CatalogIncarnation
+	30, // 57: troupe.v1.CatalogFailover.candidates:type_name -> troupe.v1.CatalogIncarnation
+	40, // 58: troupe.v1.CatalogFailover.keys:type_name -> troupe.v1.CatalogKeys
+	30, // 59: troupe.v1.CatalogRaiseVersion.members:type_name -> troupe.v1.CatalogIncarnation
+	30, // 60: troupe.v1.CatalogGracefulRestart.incarnation:type_name -> troupe.v1.CatalogIncarnation
+	30, // 61: troupe.v1.CatalogStop.incarnation:type_name -> troupe.v1.CatalogIncarnation
+	30, // 62: troupe.v1.CatalogSwitchover.primary:type_name -> troupe.v1.CatalogIncarnation
+	30, // 63: troupe.v1.CatalogSwitchover.to:type_name -> troupe.v1.CatalogIncarnation
+	9,  // 64: troupe.v1.CatalogSwitchover.shards:type_name -> troupe.v1.CatalogStoredShard
+	43, // 65: troupe.v1.CatalogMember.announced:type_name -> troupe.v1.CatalogAnnounced
+	44, // 66: troupe.v1.CatalogMember.in_sync:type_name -> troupe.v1.CatalogReplica
+	42, // 67: troupe.v1.CatalogSnapshot.members:type_name -> troupe.v1.CatalogMember
+	45, // 68: troupe.v1.CatalogSnapshot.shards:type_name -> troupe.v1.CatalogShard
+	21, // 69: troupe.v1.CatalogSnapshot.settings:type_name -> troupe.v1.CatalogSetting
+	25, // 70: troupe.v1.CatalogSnapshot.functions:type_name -> troupe.v1.CatalogFunctions
+	50, // 71: troupe.v1.CatalogSnapshot.previous_incarnations:type_name -> troupe.v1.CatalogPreviousIncarnation
+	49, // 72: troupe.v1.CatalogSnapshot.failovers:type_name -> troupe.v1.CatalogFailoverEvent
+	5,  // 73: troupe.v1.CatalogSnapshot.recovery_point:type_name -> troupe.v1.CatalogRecoveryPoint
+	45, // 74: troupe.v1.CatalogSnapshot.recovery_point_shards:type_name -> troupe.v1.CatalogShard
+	47, // 75: troupe.v1.CatalogSnapshot.losses:type_name -> troupe.v1.CatalogLoss
+	76, // [76:76] is the sub-list for method output_type
+	76, // [76:76] is the sub-list for method input_type
+	76, // [76:76] is the sub-list for extension type_name
+	76, // [76:76] is the sub-list for extension extendee
+	0,  // [0:76] is the sub-list for field type_name
 }
 
 func init() { file_troupe_v1_catalog_proto_init() }
@@ -5046,6 +5122,7 @@ func file_troupe_v1_catalog_proto_init() {
 		(*CatalogEntry_AcknowledgeLoss)(nil),
 		(*CatalogEntry_KeyPatterns)(nil),
 		(*CatalogEntry_Stop)(nil),
+		(*CatalogEntry_PlacementMode)(nil),
 		(*CatalogEntry_DurableOffsets)(nil),
 	}
 	type x struct{}
@@ -5054,7 +5131,7 @@ func file_troupe_v1_catalog_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_troupe_v1_catalog_proto_rawDesc), len(file_troupe_v1_catalog_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   50,
+			NumMessages:   51,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

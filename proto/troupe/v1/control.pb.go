@@ -239,9 +239,11 @@ type Heartbeat struct {
 	// The members that the node has recently been unable to use as replicas, because they are unreachable or full.
 	UnusableReplicas []uint32 `protobuf:"varint,9,rep,packed,name=unusable_replicas,json=unusableReplicas,proto3" json:"unusable_replicas,omitempty"`
 	// These fields and max_memory are a catalog.Resources.
-	Memory        int64 `protobuf:"varint,20,opt,name=memory,proto3" json:"memory,omitempty"`
-	Evicts        bool  `protobuf:"varint,21,opt,name=evicts,proto3" json:"evicts,omitempty"`
-	DiskFull      bool  `protobuf:"varint,22,opt,name=disk_full,json=diskFull,proto3" json:"disk_full,omitempty"`
+	Memory        int64    `protobuf:"varint,20,opt,name=memory,proto3" json:"memory,omitempty"`
+	Evicts        bool     `protobuf:"varint,21,opt,name=evicts,proto3" json:"evicts,omitempty"`
+	DiskFull      bool     `protobuf:"varint,22,opt,name=disk_full,json=diskFull,proto3" json:"disk_full,omitempty"`
+	EvictsAllKeys bool     `protobuf:"varint,23,opt,name=evicts_all_keys,json=evictsAllKeys,proto3" json:"evicts_all_keys,omitempty"`
+	Traffic       *Traffic `protobuf:"bytes,24,opt,name=traffic,proto3" json:"traffic,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -360,6 +362,105 @@ func (x *Heartbeat) GetDiskFull() bool {
 	return false
 }
 
+func (x *Heartbeat) GetEvictsAllKeys() bool {
+	if x != nil {
+		return x.EvictsAllKeys
+	}
+	return false
+}
+
+func (x *Heartbeat) GetTraffic() *Traffic {
+	if x != nil {
+		return x.Traffic
+	}
+	return nil
+}
+
+// Traffic is a placement.Traffic.
+type Traffic struct {
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	CommandsPerSec uint32                 `protobuf:"varint,1,opt,name=commands_per_sec,json=commandsPerSec,proto3" json:"commands_per_sec,omitempty"`
+	LinkedPerSec   uint32                 `protobuf:"varint,2,opt,name=linked_per_sec,json=linkedPerSec,proto3" json:"linked_per_sec,omitempty"`
+	WaitingPercent uint32                 `protobuf:"varint,3,opt,name=waiting_percent,json=waitingPercent,proto3" json:"waiting_percent,omitempty"`
+	LongPercent    uint32                 `protobuf:"varint,4,opt,name=long_percent,json=longPercent,proto3" json:"long_percent,omitempty"`
+	Loops          uint32                 `protobuf:"varint,5,opt,name=loops,proto3" json:"loops,omitempty"`
+	BusyPercent    uint32                 `protobuf:"varint,6,opt,name=busy_percent,json=busyPercent,proto3" json:"busy_percent,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *Traffic) Reset() {
+	*x = Traffic{}
+	mi := &file_troupe_v1_control_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Traffic) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Traffic) ProtoMessage() {}
+
+func (x *Traffic) ProtoReflect() protoreflect.Message {
+	mi := &file_troupe_v1_control_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Traffic.ProtoReflect.Descriptor instead.
+func (*Traffic) Descriptor() ([]byte, []int) {
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *Traffic) GetCommandsPerSec() uint32 {
+	if x != nil {
+		return x.CommandsPerSec
+	}
+	return 0
+}
+
+func (x *Traffic) GetLinkedPerSec() uint32 {
+	if x != nil {
+		return x.LinkedPerSec
+	}
+	return 0
+}
+
+func (x *Traffic) GetWaitingPercent() uint32 {
+	if x != nil {
+		return x.WaitingPercent
+	}
+	return 0
+}
+
+func (x *Traffic) GetLongPercent() uint32 {
+	if x != nil {
+		return x.LongPercent
+	}
+	return 0
+}
+
+func (x *Traffic) GetLoops() uint32 {
+	if x != nil {
+		return x.Loops
+	}
+	return 0
+}
+
+func (x *Traffic) GetBusyPercent() uint32 {
+	if x != nil {
+		return x.BusyPercent
+	}
+	return 0
+}
+
 // ShardLoad is a catalog.ShardLoad.
 type ShardLoad struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -377,7 +478,7 @@ type ShardLoad struct {
 
 func (x *ShardLoad) Reset() {
 	*x = ShardLoad{}
-	mi := &file_troupe_v1_control_proto_msgTypes[3]
+	mi := &file_troupe_v1_control_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -389,7 +490,7 @@ func (x *ShardLoad) String() string {
 func (*ShardLoad) ProtoMessage() {}
 
 func (x *ShardLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_control_proto_msgTypes[3]
+	mi := &file_troupe_v1_control_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -402,7 +503,7 @@ func (x *ShardLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardLoad.ProtoReflect.Descriptor instead.
 func (*ShardLoad) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_control_proto_rawDescGZIP(), []int{3}
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *ShardLoad) GetShard() uint32 {
@@ -477,7 +578,7 @@ type MoveProgress struct {
 
 func (x *MoveProgress) Reset() {
 	*x = MoveProgress{}
-	mi := &file_troupe_v1_control_proto_msgTypes[4]
+	mi := &file_troupe_v1_control_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -489,7 +590,7 @@ func (x *MoveProgress) String() string {
 func (*MoveProgress) ProtoMessage() {}
 
 func (x *MoveProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_control_proto_msgTypes[4]
+	mi := &file_troupe_v1_control_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -502,7 +603,7 @@ func (x *MoveProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveProgress.ProtoReflect.Descriptor instead.
 func (*MoveProgress) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_control_proto_rawDescGZIP(), []int{4}
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *MoveProgress) GetShard() uint32 {
@@ -567,7 +668,7 @@ type HeartbeatAck struct {
 
 func (x *HeartbeatAck) Reset() {
 	*x = HeartbeatAck{}
-	mi := &file_troupe_v1_control_proto_msgTypes[5]
+	mi := &file_troupe_v1_control_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -579,7 +680,7 @@ func (x *HeartbeatAck) String() string {
 func (*HeartbeatAck) ProtoMessage() {}
 
 func (x *HeartbeatAck) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_control_proto_msgTypes[5]
+	mi := &file_troupe_v1_control_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -592,7 +693,7 @@ func (x *HeartbeatAck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeartbeatAck.ProtoReflect.Descriptor instead.
 func (*HeartbeatAck) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_control_proto_rawDescGZIP(), []int{5}
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *HeartbeatAck) GetSequence() uint64 {
@@ -634,7 +735,7 @@ type ProposalResult struct {
 
 func (x *ProposalResult) Reset() {
 	*x = ProposalResult{}
-	mi := &file_troupe_v1_control_proto_msgTypes[6]
+	mi := &file_troupe_v1_control_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -646,7 +747,7 @@ func (x *ProposalResult) String() string {
 func (*ProposalResult) ProtoMessage() {}
 
 func (x *ProposalResult) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_control_proto_msgTypes[6]
+	mi := &file_troupe_v1_control_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -659,7 +760,7 @@ func (x *ProposalResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposalResult.ProtoReflect.Descriptor instead.
 func (*ProposalResult) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_control_proto_rawDescGZIP(), []int{6}
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ProposalResult) GetEpoch() uint64 {
@@ -731,7 +832,7 @@ type Shortage struct {
 
 func (x *Shortage) Reset() {
 	*x = Shortage{}
-	mi := &file_troupe_v1_control_proto_msgTypes[7]
+	mi := &file_troupe_v1_control_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -743,7 +844,7 @@ func (x *Shortage) String() string {
 func (*Shortage) ProtoMessage() {}
 
 func (x *Shortage) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_control_proto_msgTypes[7]
+	mi := &file_troupe_v1_control_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -756,7 +857,7 @@ func (x *Shortage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Shortage.ProtoReflect.Descriptor instead.
 func (*Shortage) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_control_proto_rawDescGZIP(), []int{7}
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Shortage) GetNode() []byte {
@@ -802,7 +903,7 @@ type JoinWait struct {
 
 func (x *JoinWait) Reset() {
 	*x = JoinWait{}
-	mi := &file_troupe_v1_control_proto_msgTypes[8]
+	mi := &file_troupe_v1_control_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -814,7 +915,7 @@ func (x *JoinWait) String() string {
 func (*JoinWait) ProtoMessage() {}
 
 func (x *JoinWait) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_control_proto_msgTypes[8]
+	mi := &file_troupe_v1_control_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -827,7 +928,7 @@ func (x *JoinWait) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinWait.ProtoReflect.Descriptor instead.
 func (*JoinWait) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_control_proto_rawDescGZIP(), []int{8}
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *JoinWait) GetNode() []byte {
@@ -891,7 +992,7 @@ type LeaderReport struct {
 
 func (x *LeaderReport) Reset() {
 	*x = LeaderReport{}
-	mi := &file_troupe_v1_control_proto_msgTypes[9]
+	mi := &file_troupe_v1_control_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -903,7 +1004,7 @@ func (x *LeaderReport) String() string {
 func (*LeaderReport) ProtoMessage() {}
 
 func (x *LeaderReport) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_control_proto_msgTypes[9]
+	mi := &file_troupe_v1_control_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -916,7 +1017,7 @@ func (x *LeaderReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaderReport.ProtoReflect.Descriptor instead.
 func (*LeaderReport) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_control_proto_rawDescGZIP(), []int{9}
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *LeaderReport) GetHeartbeats() []*HeartbeatAge {
@@ -998,7 +1099,7 @@ type Density struct {
 
 func (x *Density) Reset() {
 	*x = Density{}
-	mi := &file_troupe_v1_control_proto_msgTypes[10]
+	mi := &file_troupe_v1_control_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1010,7 +1111,7 @@ func (x *Density) String() string {
 func (*Density) ProtoMessage() {}
 
 func (x *Density) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_control_proto_msgTypes[10]
+	mi := &file_troupe_v1_control_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1023,7 +1124,7 @@ func (x *Density) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Density.ProtoReflect.Descriptor instead.
 func (*Density) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_control_proto_rawDescGZIP(), []int{10}
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Density) GetCause() uint32 {
@@ -1087,7 +1188,7 @@ type MemberUsage struct {
 
 func (x *MemberUsage) Reset() {
 	*x = MemberUsage{}
-	mi := &file_troupe_v1_control_proto_msgTypes[11]
+	mi := &file_troupe_v1_control_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1099,7 +1200,7 @@ func (x *MemberUsage) String() string {
 func (*MemberUsage) ProtoMessage() {}
 
 func (x *MemberUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_control_proto_msgTypes[11]
+	mi := &file_troupe_v1_control_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1112,7 +1213,7 @@ func (x *MemberUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberUsage.ProtoReflect.Descriptor instead.
 func (*MemberUsage) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_control_proto_rawDescGZIP(), []int{11}
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *MemberUsage) GetMember() uint32 {
@@ -1148,7 +1249,7 @@ type HeartbeatAge struct {
 
 func (x *HeartbeatAge) Reset() {
 	*x = HeartbeatAge{}
-	mi := &file_troupe_v1_control_proto_msgTypes[12]
+	mi := &file_troupe_v1_control_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1160,7 +1261,7 @@ func (x *HeartbeatAge) String() string {
 func (*HeartbeatAge) ProtoMessage() {}
 
 func (x *HeartbeatAge) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_control_proto_msgTypes[12]
+	mi := &file_troupe_v1_control_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1173,7 +1274,7 @@ func (x *HeartbeatAge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeartbeatAge.ProtoReflect.Descriptor instead.
 func (*HeartbeatAge) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_control_proto_rawDescGZIP(), []int{12}
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *HeartbeatAge) GetMember() uint32 {
@@ -1212,7 +1313,7 @@ type PlannedMove struct {
 
 func (x *PlannedMove) Reset() {
 	*x = PlannedMove{}
-	mi := &file_troupe_v1_control_proto_msgTypes[13]
+	mi := &file_troupe_v1_control_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1224,7 +1325,7 @@ func (x *PlannedMove) String() string {
 func (*PlannedMove) ProtoMessage() {}
 
 func (x *PlannedMove) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_control_proto_msgTypes[13]
+	mi := &file_troupe_v1_control_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1237,7 +1338,7 @@ func (x *PlannedMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlannedMove.ProtoReflect.Descriptor instead.
 func (*PlannedMove) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_control_proto_rawDescGZIP(), []int{13}
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *PlannedMove) GetShard() uint32 {
@@ -1292,7 +1393,7 @@ type Suspicion struct {
 
 func (x *Suspicion) Reset() {
 	*x = Suspicion{}
-	mi := &file_troupe_v1_control_proto_msgTypes[14]
+	mi := &file_troupe_v1_control_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1304,7 +1405,7 @@ func (x *Suspicion) String() string {
 func (*Suspicion) ProtoMessage() {}
 
 func (x *Suspicion) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_control_proto_msgTypes[14]
+	mi := &file_troupe_v1_control_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1317,7 +1418,7 @@ func (x *Suspicion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Suspicion.ProtoReflect.Descriptor instead.
 func (*Suspicion) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_control_proto_rawDescGZIP(), []int{14}
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Suspicion) GetPrimary() uint32 {
@@ -1337,7 +1438,7 @@ type IncarnationResponse struct {
 
 func (x *IncarnationResponse) Reset() {
 	*x = IncarnationResponse{}
-	mi := &file_troupe_v1_control_proto_msgTypes[15]
+	mi := &file_troupe_v1_control_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1349,7 +1450,7 @@ func (x *IncarnationResponse) String() string {
 func (*IncarnationResponse) ProtoMessage() {}
 
 func (x *IncarnationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_control_proto_msgTypes[15]
+	mi := &file_troupe_v1_control_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1362,7 +1463,7 @@ func (x *IncarnationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IncarnationResponse.ProtoReflect.Descriptor instead.
 func (*IncarnationResponse) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_control_proto_rawDescGZIP(), []int{15}
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *IncarnationResponse) GetIncarnation() uint64 {
@@ -1384,7 +1485,7 @@ type LogPositionResponse struct {
 
 func (x *LogPositionResponse) Reset() {
 	*x = LogPositionResponse{}
-	mi := &file_troupe_v1_control_proto_msgTypes[16]
+	mi := &file_troupe_v1_control_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1396,7 +1497,7 @@ func (x *LogPositionResponse) String() string {
 func (*LogPositionResponse) ProtoMessage() {}
 
 func (x *LogPositionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_control_proto_msgTypes[16]
+	mi := &file_troupe_v1_control_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1409,7 +1510,7 @@ func (x *LogPositionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogPositionResponse.ProtoReflect.Descriptor instead.
 func (*LogPositionResponse) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_control_proto_rawDescGZIP(), []int{16}
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *LogPositionResponse) GetRecoveries() uint64 {
@@ -1444,7 +1545,7 @@ type MembershipResponse struct {
 
 func (x *MembershipResponse) Reset() {
 	*x = MembershipResponse{}
-	mi := &file_troupe_v1_control_proto_msgTypes[17]
+	mi := &file_troupe_v1_control_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1456,7 +1557,7 @@ func (x *MembershipResponse) String() string {
 func (*MembershipResponse) ProtoMessage() {}
 
 func (x *MembershipResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_control_proto_msgTypes[17]
+	mi := &file_troupe_v1_control_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1469,7 +1570,7 @@ func (x *MembershipResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembershipResponse.ProtoReflect.Descriptor instead.
 func (*MembershipResponse) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_control_proto_rawDescGZIP(), []int{17}
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *MembershipResponse) GetIsMember() bool {
@@ -1500,7 +1601,7 @@ type RecoveryPointRequest struct {
 
 func (x *RecoveryPointRequest) Reset() {
 	*x = RecoveryPointRequest{}
-	mi := &file_troupe_v1_control_proto_msgTypes[18]
+	mi := &file_troupe_v1_control_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1512,7 +1613,7 @@ func (x *RecoveryPointRequest) String() string {
 func (*RecoveryPointRequest) ProtoMessage() {}
 
 func (x *RecoveryPointRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_control_proto_msgTypes[18]
+	mi := &file_troupe_v1_control_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1525,7 +1626,7 @@ func (x *RecoveryPointRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoveryPointRequest.ProtoReflect.Descriptor instead.
 func (*RecoveryPointRequest) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_control_proto_rawDescGZIP(), []int{18}
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *RecoveryPointRequest) GetStep() uint32 {
@@ -1576,7 +1677,7 @@ type RecoveryPointResponse struct {
 
 func (x *RecoveryPointResponse) Reset() {
 	*x = RecoveryPointResponse{}
-	mi := &file_troupe_v1_control_proto_msgTypes[19]
+	mi := &file_troupe_v1_control_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1588,7 +1689,7 @@ func (x *RecoveryPointResponse) String() string {
 func (*RecoveryPointResponse) ProtoMessage() {}
 
 func (x *RecoveryPointResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_control_proto_msgTypes[19]
+	mi := &file_troupe_v1_control_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1601,7 +1702,7 @@ func (x *RecoveryPointResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoveryPointResponse.ProtoReflect.Descriptor instead.
 func (*RecoveryPointResponse) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_control_proto_rawDescGZIP(), []int{19}
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *RecoveryPointResponse) GetPosition() uint64 {
@@ -1642,7 +1743,7 @@ type KeyCounts struct {
 
 func (x *KeyCounts) Reset() {
 	*x = KeyCounts{}
-	mi := &file_troupe_v1_control_proto_msgTypes[20]
+	mi := &file_troupe_v1_control_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1654,7 +1755,7 @@ func (x *KeyCounts) String() string {
 func (*KeyCounts) ProtoMessage() {}
 
 func (x *KeyCounts) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_v1_control_proto_msgTypes[20]
+	mi := &file_troupe_v1_control_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1667,7 +1768,7 @@ func (x *KeyCounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyCounts.ProtoReflect.Descriptor instead.
 func (*KeyCounts) Descriptor() ([]byte, []int) {
-	return file_troupe_v1_control_proto_rawDescGZIP(), []int{20}
+	return file_troupe_v1_control_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *KeyCounts) GetShards() []*CatalogKeys {
@@ -1700,7 +1801,7 @@ const file_troupe_v1_control_proto_rawDesc = "" +
 	"\vRaftMessage\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\x04R\x04from\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\x04R\x02to\x12\x18\n" +
-	"\amessage\x18\x03 \x01(\fR\amessage\"\xb0\x03\n" +
+	"\amessage\x18\x03 \x01(\fR\amessage\"\x86\x04\n" +
 	"\tHeartbeat\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12\x1d\n" +
 	"\n" +
@@ -1714,7 +1815,16 @@ const file_troupe_v1_control_proto_rawDesc = "" +
 	"\x11unusable_replicas\x18\t \x03(\rR\x10unusableReplicas\x12\x16\n" +
 	"\x06memory\x18\x14 \x01(\x03R\x06memory\x12\x16\n" +
 	"\x06evicts\x18\x15 \x01(\bR\x06evicts\x12\x1b\n" +
-	"\tdisk_full\x18\x16 \x01(\bR\bdiskFull\"\xd7\x01\n" +
+	"\tdisk_full\x18\x16 \x01(\bR\bdiskFull\x12&\n" +
+	"\x0fevicts_all_keys\x18\x17 \x01(\bR\revictsAllKeys\x12,\n" +
+	"\atraffic\x18\x18 \x01(\v2\x12.troupe.v1.TrafficR\atraffic\"\xde\x01\n" +
+	"\aTraffic\x12(\n" +
+	"\x10commands_per_sec\x18\x01 \x01(\rR\x0ecommandsPerSec\x12$\n" +
+	"\x0elinked_per_sec\x18\x02 \x01(\rR\flinkedPerSec\x12'\n" +
+	"\x0fwaiting_percent\x18\x03 \x01(\rR\x0ewaitingPercent\x12!\n" +
+	"\flong_percent\x18\x04 \x01(\rR\vlongPercent\x12\x14\n" +
+	"\x05loops\x18\x05 \x01(\rR\x05loops\x12!\n" +
+	"\fbusy_percent\x18\x06 \x01(\rR\vbusyPercent\"\xd7\x01\n" +
 	"\tShardLoad\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x12\n" +
 	"\x04keys\x18\x02 \x01(\x03R\x04keys\x12\x12\n" +
@@ -1837,52 +1947,54 @@ func file_troupe_v1_control_proto_rawDescGZIP() []byte {
 	return file_troupe_v1_control_proto_rawDescData
 }
 
-var file_troupe_v1_control_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
+var file_troupe_v1_control_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
 var file_troupe_v1_control_proto_goTypes = []any{
 	(*Envelope)(nil),              // 0: troupe.v1.Envelope
 	(*RaftMessage)(nil),           // 1: troupe.v1.RaftMessage
 	(*Heartbeat)(nil),             // 2: troupe.v1.Heartbeat
-	(*ShardLoad)(nil),             // 3: troupe.v1.ShardLoad
-	(*MoveProgress)(nil),          // 4: troupe.v1.MoveProgress
-	(*HeartbeatAck)(nil),          // 5: troupe.v1.HeartbeatAck
-	(*ProposalResult)(nil),        // 6: troupe.v1.ProposalResult
-	(*Shortage)(nil),              // 7: troupe.v1.Shortage
-	(*JoinWait)(nil),              // 8: troupe.v1.JoinWait
-	(*LeaderReport)(nil),          // 9: troupe.v1.LeaderReport
-	(*Density)(nil),               // 10: troupe.v1.Density
-	(*MemberUsage)(nil),           // 11: troupe.v1.MemberUsage
-	(*HeartbeatAge)(nil),          // 12: troupe.v1.HeartbeatAge
-	(*PlannedMove)(nil),           // 13: troupe.v1.PlannedMove
-	(*Suspicion)(nil),             // 14: troupe.v1.Suspicion
-	(*IncarnationResponse)(nil),   // 15: troupe.v1.IncarnationResponse
-	(*LogPositionResponse)(nil),   // 16: troupe.v1.LogPositionResponse
-	(*MembershipResponse)(nil),    // 17: troupe.v1.MembershipResponse
-	(*RecoveryPointRequest)(nil),  // 18: troupe.v1.RecoveryPointRequest
-	(*RecoveryPointResponse)(nil), // 19: troupe.v1.RecoveryPointResponse
-	(*KeyCounts)(nil),             // 20: troupe.v1.KeyCounts
-	(*CatalogPosition)(nil),       // 21: troupe.v1.CatalogPosition
-	(*CatalogRecoveryPoint)(nil),  // 22: troupe.v1.CatalogRecoveryPoint
-	(*CatalogKeys)(nil),           // 23: troupe.v1.CatalogKeys
+	(*Traffic)(nil),               // 3: troupe.v1.Traffic
+	(*ShardLoad)(nil),             // 4: troupe.v1.ShardLoad
+	(*MoveProgress)(nil),          // 5: troupe.v1.MoveProgress
+	(*HeartbeatAck)(nil),          // 6: troupe.v1.HeartbeatAck
+	(*ProposalResult)(nil),        // 7: troupe.v1.ProposalResult
+	(*Shortage)(nil),              // 8: troupe.v1.Shortage
+	(*JoinWait)(nil),              // 9: troupe.v1.JoinWait
+	(*LeaderReport)(nil),          // 10: troupe.v1.LeaderReport
+	(*Density)(nil),               // 11: troupe.v1.Density
+	(*MemberUsage)(nil),           // 12: troupe.v1.MemberUsage
+	(*HeartbeatAge)(nil),          // 13: troupe.v1.HeartbeatAge
+	(*PlannedMove)(nil),           // 14: troupe.v1.PlannedMove
+	(*Suspicion)(nil),             // 15: troupe.v1.Suspicion
+	(*IncarnationResponse)(nil),   // 16: troupe.v1.IncarnationResponse
+	(*LogPositionResponse)(nil),   // 17: troupe.v1.LogPositionResponse
+	(*MembershipResponse)(nil),    // 18: troupe.v1.MembershipResponse
+	(*RecoveryPointRequest)(nil),  // 19: troupe.v1.RecoveryPointRequest
+	(*RecoveryPointResponse)(nil), // 20: troupe.v1.RecoveryPointResponse
+	(*KeyCounts)(nil),             // 21: troupe.v1.KeyCounts
+	(*CatalogPosition)(nil),       // 22: troupe.v1.CatalogPosition
+	(*CatalogRecoveryPoint)(nil),  // 23: troupe.v1.CatalogRecoveryPoint
+	(*CatalogKeys)(nil),           // 24: troupe.v1.CatalogKeys
 }
 var file_troupe_v1_control_proto_depIdxs = []int32{
-	3,  // 0: troupe.v1.Heartbeat.loads:type_name -> troupe.v1.ShardLoad
-	4,  // 1: troupe.v1.Heartbeat.moves:type_name -> troupe.v1.MoveProgress
-	21, // 2: troupe.v1.ProposalResult.limits:type_name -> troupe.v1.CatalogPosition
-	8,  // 3: troupe.v1.ProposalResult.wait:type_name -> troupe.v1.JoinWait
-	7,  // 4: troupe.v1.ProposalResult.shortage:type_name -> troupe.v1.Shortage
-	12, // 5: troupe.v1.LeaderReport.heartbeats:type_name -> troupe.v1.HeartbeatAge
-	4,  // 6: troupe.v1.LeaderReport.moves:type_name -> troupe.v1.MoveProgress
-	13, // 7: troupe.v1.LeaderReport.plan:type_name -> troupe.v1.PlannedMove
-	8,  // 8: troupe.v1.LeaderReport.waits:type_name -> troupe.v1.JoinWait
-	11, // 9: troupe.v1.LeaderReport.usage:type_name -> troupe.v1.MemberUsage
-	10, // 10: troupe.v1.LeaderReport.density:type_name -> troupe.v1.Density
-	22, // 11: troupe.v1.RecoveryPointRequest.point:type_name -> troupe.v1.CatalogRecoveryPoint
-	23, // 12: troupe.v1.KeyCounts.shards:type_name -> troupe.v1.CatalogKeys
-	13, // [13:13] is the sub-list for method output_type
-	13, // [13:13] is the sub-list for method input_type
-	13, // [13:13] is the sub-list for extension type_name
-	13, // [13:13] is the sub-list for extension extendee
-	0,  // [0:13] is the sub-list for field type_name
+	4,  // 0: troupe.v1.Heartbeat.loads:type_name -> troupe.v1.ShardLoad
+	5,  // 1: troupe.v1.Heartbeat.moves:type_name -> troupe.v1.MoveProgress
+	3,  // 2: troupe.v1.Heartbeat.traffic:type_name -> troupe.v1.Traffic
+	22, // 3: troupe.v1.ProposalResult.limits:type_name -> troupe.v1.CatalogPosition
+	9,  // 4: troupe.v1.ProposalResult.wait:type_name -> troupe.v1.JoinWait
+	8,  // 5: troupe.v1.ProposalResult.shortage:type_name -> troupe.v1.Shortage
+	13, // 6: troupe.v1.LeaderReport.heartbeats:type_name -> troupe.v1.HeartbeatAge
+	5,  // 7: troupe.v1.LeaderReport.moves:type_name -> troupe.v1.MoveProgress
+	14, // 8: troupe.v1.LeaderReport.plan:type_name -> troupe.v1.PlannedMove
+	9,  // 9: troupe.v1.LeaderReport.waits:type_name -> troupe.v1.JoinWait
+	12, // 10: troupe.v1.LeaderReport.usage:type_name -> troupe.v1.MemberUsage
+	11, // 11: troupe.v1.LeaderReport.density:type_name -> troupe.v1.Density
+	23, // 12: troupe.v1.RecoveryPointRequest.point:type_name -> troupe.v1.CatalogRecoveryPoint
+	24, // 13: troupe.v1.KeyCounts.shards:type_name -> troupe.v1.CatalogKeys
+	14, // [14:14] is the sub-list for method output_type
+	14, // [14:14] is the sub-list for method input_type
+	14, // [14:14] is the sub-list for extension type_name
+	14, // [14:14] is the sub-list for extension extendee
+	0,  // [0:14] is the sub-list for field type_name
 }
 
 func init() { file_troupe_v1_control_proto_init() }
@@ -1897,7 +2009,7 @@ func file_troupe_v1_control_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_troupe_v1_control_proto_rawDesc), len(file_troupe_v1_control_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   21,
+			NumMessages:   22,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -49,6 +49,7 @@ type Disk interface {
 // Options holds the dependencies of a Manager.
 type Options struct {
 	Shards    *shard.List
+	Topology  *topology.Store
 	Peers     Peers
 	Disk      Disk
 	Log       *changelog.Log // may be nil

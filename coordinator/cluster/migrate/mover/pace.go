@@ -13,7 +13,8 @@ import (
 //
 // While neither node is serving commands, chunks are sent as fast as possible. Otherwise they are sent one at a time,
 // each followed by a pause. Pauses are skipped while there is a large backlog of changes to keys that were already
-// sent, because clients would have to wait for that backlog at the end of the move.
+// sent, because clients would have to wait for that backlog at the end of the move. They are also skipped while the
+// cluster spreads for memory, because the hub may otherwise fill up first.
 type pacer struct {
 	pending          *migrate.ExportChunk // the request waiting to run, or nil
 	requestedAt      time.Time            // when the last chunk was requested; zero if none is in flight
@@ -77,12 +78,13 @@ func (m *mover) mayExport() bool {
 		return false
 	}
 	p.recentCommands += m.commandDelta()
-	backlogged := m.handle.Stats().ExportPendingBytes.Load() > migrate.SealBelow
+	urgent := m.handle.Stats().ExportPendingBytes.Load() > migrate.SealBelow ||
+		m.opts.Topology.Load().SpreadsForMemory
 	limit := 1
-	if p.recentCommands == 0 || backlogged {
+	if p.recentCommands == 0 || urgent {
 		limit = maxIdleChunks
 	}
-	return m.source.Status().Unacked < limit && (backlogged || !time.Now().Before(p.pausedUntil))
+	return m.source.Status().Unacked < limit && (urgent || !time.Now().Before(p.pausedUntil))
 }
 
 // pauseIfAcked starts a pause once all chunks have been acknowledged.
