@@ -257,10 +257,7 @@ func (l *loop) stop() { l.post(func() { l.stopping = true }) }
 // run runs iterations until the loop is stopped.
 func (l *loop) run() {
 	for !l.stopping {
-		n := l.Wait()
-		l.working.Store(true)
-		l.iterateAsOuter(n)
-		l.working.Store(false)
+		l.iterateAsOuter(l.Wait())
 	}
 	l.step()
 	l.shutdown()

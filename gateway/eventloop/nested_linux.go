@@ -40,10 +40,12 @@ func (l *loop) step() {
 	}
 }
 
-// iterateAsOuter is like iterate, but lets a nested loop detect that the iteration has stalled.
+// iterateAsOuter is like iterate, but shows the iteration to Working, and lets a nested loop detect that it stalls.
 func (l *loop) iterateAsOuter(n int) {
 	l.step()
+	l.working.Store(true)
 	l.iterate(n)
+	l.working.Store(false)
 	l.step()
 }
 
