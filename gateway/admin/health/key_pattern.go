@@ -19,7 +19,8 @@ func checkKeyPattern(c *Cluster) *Finding {
 		return nil
 	}
 	return warning("key_pattern", "Many scripts or transactions span nodes on keys with a common prefix.",
-		"They would be several times cheaper on one shard.").withPattern(top)
+		"There are about "+FormatCount(int64(top.Rate))+" per second, and they would be several times cheaper on one "+
+			"shard.").withPattern(top.Pattern)
 }
 
 // suggestedPattern returns the key pattern that would keep the most calls together, or the zero value.
@@ -35,12 +36,11 @@ func (c *Cluster) suggestedPattern() (top stats.SuggestedPattern) {
 }
 
 // withPattern adds the advice to add a key pattern. It is not an action, because the application must stop first.
-func (f *Finding) withPattern(s stats.SuggestedPattern) *Finding {
-	f.Detail += fmt.Sprintf(" With the key pattern %s, about %s calls per second would each stay on one shard, "+
-		"whatever the placement, but each group of keys could use only one core. To add it, stop the clients that "+
-		"use these keys, and run `troupe cluster key-pattern add %s --rename-keys`. "+
-		"See %sscaling.md#add-a-pattern-to-existing-keys",
-		s.Pattern, FormatCount(int64(s.Rate)), suggest.Quote(s.Pattern), suggest.GuidesURL)
-	f.Key, _, _ = strings.Cut(s.Pattern, "*")
+func (f *Finding) withPattern(pattern string) *Finding {
+	f.Detail += fmt.Sprintf(" The key pattern %s would keep the calls on its keys fast in a sparse cluster, by "+
+		"putting each group of them on one shard and one core. To add it, stop the clients that use these keys, and "+
+		"run `troupe cluster key-pattern add %s --rename-keys`. See %sscaling.md#add-a-pattern-to-existing-keys",
+		pattern, suggest.Quote(pattern), suggest.GuidesURL)
+	f.Key, _, _ = strings.Cut(pattern, "*")
 	return f
 }

@@ -103,7 +103,7 @@ func slowdown(p *control.PlacementStatus) string {
 // advisePattern adds the advice that keeps calls fast in a sparse cluster.
 func (c *Cluster) advisePattern(f *Finding) *Finding {
 	if top := c.suggestedPattern(); top.Rate >= 1 {
-		return f.withPattern(top)
+		return f.withPattern(top.Pattern)
 	}
 	f.Detail += " A key pattern or a hash tag keeps related keys on one node in a sparse cluster. See " +
 		suggest.GuidesURL + "scaling.md#keep-related-keys-together"
