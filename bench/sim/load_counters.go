@@ -174,3 +174,18 @@ end`)
 	r.repeatTimed(loadClients/4, func(c *loadClient) { c.do("GET", fmt.Sprint(c.random.Int())) })
 	return func() {}
 }
+
+// mixedClients runs a script on the same key names in two databases, with both versions of RESP.
+func mixedClients(r *loadRun) func() {
+	sha := r.loadScript(countOrder)
+	r.spawn(loadClients, func(c *loadClient) {
+		c.do("HELLO", strconv.Itoa(2+c.random.IntN(2)))
+		c.do("SELECT", strconv.Itoa(c.random.IntN(2)))
+		for r.running.Err() == nil && !r.failed() {
+			began, keys := time.Now(), []string{r.counter(), c.anyUser()}
+			c.evalSHA(sha, keys, keys...)
+			r.complete(began)
+		}
+	})
+	return func() {}
+}

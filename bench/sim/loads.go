@@ -83,6 +83,9 @@ var Loads = []*Load{
 	{Name: "spread-watch", app: watchedIncrements, minRate: 11000},
 	{Name: "spread-sidekiq", app: busyWorkers, minRate: 115},
 	{Name: "spread-blmove", app: busyMovers, minRate: 135},
+	{Name: "spread-jobs-4-loops", app: scriptedQueue, loops: 4, minRate: 500},
+	{Name: "spread-script-16-loops", app: declaredKeys, loops: 16, minRate: 1000},
+	{Name: "spread-mixed-clients", app: mixedClients, minRate: 7000},
 	{Name: "spread-jobs", app: scriptedQueue, minRate: 1500},
 	{Name: "spread-script-after-one-node", app: afterOneNode, minRate: 8000, maxP99: 25 * time.Millisecond},
 }

@@ -15,8 +15,8 @@ import (
 // collects the next one for as long as that takes. Calls outside the group do not wait for it.
 
 const (
-	// A key is hot once minOverlaps of its calls have each been in flight together with that of another client, in
-	// batches that span nodes. They must occur among maxSampledKeys keys, so that random keys are never found hot.
+	// A key is hot once minOverlaps of its calls in batches that span nodes have each overlapped with that of another
+	// client. They must occur among maxSampledKeys keys, so that random keys are never found hot.
 	minOverlaps    = 3
 	maxSampledKeys = 128
 	// maxKeysPerSample limits the work of sampling one batch.
@@ -63,10 +63,16 @@ type hashedKey struct {
 	hash uint64
 }
 
-// keySample describes the latest sampled call on a key.
+// sampledCall is a call that has ended.
+type sampledCall[C Client] struct {
+	client           C
+	beganAt, endedAt int64 // in Unix milliseconds
+	waited           bool  // for another transaction's lock
+}
+
+// keySample describes the sampled calls on a key.
 type keySample[C Client] struct {
-	client   C
-	endedAt  int64 // in Unix milliseconds
+	latest   sampledCall[C]
 	overlaps int
 }
 
@@ -85,24 +91,25 @@ type hotKeys[C Client] struct {
 func (h *hotKeys[C]) keysOf(k kind, call *saga.Call) (keys []hashedKey, declared bool) {
 	clear(h.keys)
 	h.keys = h.keys[:0]
-	h.addKeys(call.Cmd, call.Args)
+	seed := uint64(call.DB)<<8 | uint64(call.Out.Proto) // Calls that differ in these cannot share a batch.
+	h.addKeys(call.Cmd, call.Args, seed)
 	for _, q := range call.Queue {
-		h.addKeys(q.Cmd, q.Args)
+		h.addKeys(q.Cmd, q.Args, seed)
 	}
 	if len(h.keys) > 0 || k != scriptCalls {
 		return h.keys, true
 	}
 	if call.FirstKey != nil {
-		h.keys = append(h.keys, hashedKey{call.FirstKey, xxh3.Hash(call.FirstKey)})
+		h.keys = append(h.keys, hashedKey{call.FirstKey, xxh3.HashSeed(call.FirstKey, seed)})
 	}
-	h.keys = append(h.keys, hashedKey{hash: xxh3.Hash(call.Args[1])})
+	h.keys = append(h.keys, hashedKey{hash: xxh3.HashSeed(call.Args[1], seed)})
 	return h.keys, false
 }
 
-func (h *hotKeys[C]) addKeys(cmd *command.Info, args [][]byte) {
+func (h *hotKeys[C]) addKeys(cmd *command.Info, args [][]byte, seed uint64) {
 	h.positions, _ = command.Keys(cmd, args, h.positions[:0]) // On error, the call uses no keys.
 	for _, p := range h.positions {
-		h.keys = append(h.keys, hashedKey{args[p.Pos], xxh3.Hash(args[p.Pos])})
+		h.keys = append(h.keys, hashedKey{args[p.Pos], xxh3.HashSeed(args[p.Pos], seed)})
 	}
 }
 
@@ -145,8 +152,9 @@ func (h *hotKeys[C]) dropExpired(now int64) {
 
 // sample looks for hot keys in a batch that has spanned nodes and has just ended.
 func (h *hotKeys[C]) sample(b *Batch[C], e Ending) {
-	// A batch of few calls rarely waits unless it has a hot key, which need not be among those that are known here.
-	hasUnknownHotKey := e.Waited && len(b.members) <= lightLoadCalls
+	// A batch of few calls rarely waits unless it has a hot key. The other calls on that key may be those of other
+	// event loops, and a script need not have declared it.
+	waited := e.Waited && len(b.members) <= lightLoadCalls
 	if len(h.samples) >= maxSampledKeys {
 		clear(h.samples)
 	}
@@ -156,8 +164,9 @@ func (h *hotKeys[C]) sample(b *Batch[C], e Ending) {
 		if !declared && b.queue.serial {
 			continue // The script may span nodes only because its group has kept it from the owner of its first key.
 		}
+		sampled := sampledCall[C]{b.members[i].client, call.Now, e.Now, waited}
 		for _, key := range keys[:min(len(keys), budget)] {
-			if (key.name != nil || hasUnknownHotKey) && h.isHot(key.hash, b.members[i].client, call.Now, e.Now) {
+			if (key.name != nil || waited) && h.isHot(key.hash, sampled) {
 				h.startGroup(b.queue, key, e.Now)
 				return
 			}
@@ -166,21 +175,23 @@ func (h *hotKeys[C]) sample(b *Batch[C], e Ending) {
 	}
 }
 
-// isHot records a call that was in flight between the given times, and reports whether that makes its key hot.
-func (h *hotKeys[C]) isHot(hash uint64, client C, beganAt, endedAt int64) bool {
-	s := h.samples[hash]
+// isHot records a call on a key, and reports whether that makes the key hot.
+func (h *hotKeys[C]) isHot(hash uint64, call sampledCall[C]) bool {
+	s, known := h.samples[hash]
 	switch {
-	case beganAt > s.endedAt:
-		s.overlaps = 0
-	case s.client != client:
+	case !known, call == s.latest:
+	case call.waited, call.beganAt <= s.latest.endedAt && call.client != s.latest.client:
 		s.overlaps++
+	case call.beganAt > s.latest.endedAt:
+		s.overlaps = 0
 	}
-	if s.overlaps == minOverlaps {
+	isHot := s.overlaps == minOverlaps
+	if isHot {
 		clear(h.samples) // The other keys of these calls will join the same group.
-		return true
+		s.overlaps--     // One more overlap prolongs the group, or starts it again.
 	}
-	h.samples[hash] = keySample[C]{client, endedAt, s.overlaps}
-	return false
+	h.samples[hash] = keySample[C]{call, s.overlaps}
+	return isHot
 }
 
 // startGroup starts or prolongs the group of a key that has been found hot in a batch of q.

@@ -169,12 +169,12 @@ func TestGroupRunsOneBatchAtATime(t *testing.T) {
 func TestKeyIsHotOnlyIfClientsOverlap(t *testing.T) {
 	for _, test := range []struct {
 		clients, interval int64 // a call takes 5 ms
-		want              bool
-	}{{2, 3, true}, {1, 3, false}, {2, 6, false}} {
+		waited, want      bool
+	}{{2, 3, false, true}, {1, 3, false, false}, {2, 6, false, false}, {1, 6, true, true}} {
 		h, isHot := hotKeys[testClient]{samples: map[uint64]keySample[testClient]{}}, false
 		for i := range int64(minOverlaps + 1) {
 			began := 1000 + i*test.interval
-			isHot = h.isHot(1, testClient(i%test.clients), began, began+5)
+			isHot = h.isHot(1, sampledCall[testClient]{testClient(i % test.clients), began, began + 5, test.waited})
 		}
 		if isHot != test.want {
 			t.Errorf("%+v: got %t", test, isHot)
