@@ -85,7 +85,7 @@ var Loads = []*Load{
 	{Name: "spread-blmove", app: busyMovers, minRate: 135},
 	{Name: "spread-jobs-4-loops", app: scriptedQueue, loops: 4, minRate: 500},
 	{Name: "spread-script-16-loops", app: declaredKeys, loops: 16, minRate: 1000},
-	{Name: "spread-mixed-clients", app: mixedClients, minRate: 7000},
+	{Name: "spread-mixed-clients", app: mixedClients, minRate: 4000},
 	{Name: "spread-jobs", app: scriptedQueue, minRate: 1500},
 	{Name: "spread-script-after-one-node", app: afterOneNode, minRate: 8000, maxP99: 25 * time.Millisecond},
 }

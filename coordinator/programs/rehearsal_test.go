@@ -141,4 +141,8 @@ func TestRehearsalSkipsUnavailableKeys(t *testing.T) {
 	if got := n.runCoordinated(1, evalArgs(either, "0")).reply; got != "$1 1" {
 		t.Errorf("got %s", got)
 	}
+	n.do("DEL a")
+	if got := n.runCoordinated(2, evalArgs(either, "0")).reply; !strings.HasPrefix(got, "-CLUSTERDOWN") {
+		t.Errorf("got %s although the script needs the key", got)
+	}
 }

@@ -31,8 +31,11 @@ type loopback struct {
 }
 
 func (lb *loopback) SendRequest(
-	_ topology.MemberNumber, _ topology.IncarnationID, req *engine.SagaRequest,
+	to topology.MemberNumber, _ topology.IncarnationID, req *engine.SagaRequest,
 ) *engine.SagaResponse {
+	if lb.n.env.Topology.Load().Member(to).State == topology.Down {
+		return &engine.SagaResponse{Kind: engine.ResponseDown, Round: req.Round}
+	}
 	kind, steps := map[engine.RequestKind]string{engine.RequestRun: "run", engine.RequestCommit: "commit",
 		engine.RequestAbort: "abort"}[req.Kind], 0
 	if req.Kind == engine.RequestRun && !req.Txn.IsZero() {

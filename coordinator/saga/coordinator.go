@@ -63,6 +63,7 @@ type Coordinator struct {
 	waited      bool        // see HasWaited
 	spansNodes  bool        // see SpansNodes
 	wounds      int         // see Wounds
+	caution     int         // see cautionFactor
 	noWorkspace bool        // A workspace diverged from the shards, so later attempts run without one.
 	// largeInput is set once an attempt has exceeded the reply limit in a round that only fetched the program's input.
 	// Later attempts exempt such rounds from the limit.
@@ -188,6 +189,7 @@ func (c *Coordinator) Tick() {
 	if c.call.Abandoned() {
 		c.attempt.Abort(commit.CallerFailed)
 	}
+	c.abortIfSpeculationWaits()
 	if c.phase == backingOff {
 		c.runAgain(commit.Retry)
 	} else {
@@ -209,6 +211,9 @@ func (c *Coordinator) HandleLeaseLoss() {
 		c.replyWithError(ErrDown)
 		c.phase = ended
 		return
+	}
+	if c.failedSpeculatively() {
+		c.replyWithError(ErrDown)
 	}
 	c.attempt.HandleLeaseLoss()
 	c.proceed()
@@ -262,7 +267,10 @@ func (c *Coordinator) beginProgram(slots *topology.Slots) {
 		c.env.NewWorkspace != nil && spec.Workspace && c.handoff == nil && !c.noWorkspace)
 	c.run.topo, c.sharedLocks = c.attempt.Topology(), c.env.sharesLocks(c.call)
 	c.discoversKeys = c.env.IsDynamic(c.call) || spec.Workspace || spec.StartSlot != nil
-	c.run.memory, c.run.used = &c.script, &c.used
+	c.run.memory, c.run.rehearsal.caution = &c.script, c.caution
+	if c.locksFirst {
+		c.run.used = c.used
+	}
 	f := &c.footprint
 	f.collect(c.call, slots)
 	c.unlocked = knownLocks{keys: f.keys, wholeShards: f.wholeShards, handoff: c.handoff}
@@ -271,6 +279,8 @@ func (c *Coordinator) beginProgram(slots *topology.Slots) {
 func (c *Coordinator) retry() {
 	if c.attempt.Cause() == commit.Wounded {
 		c.wounds++
+	} else if c.run.rehearsal.speculative {
+		c.caution = max(1, c.caution) * cautionFactor
 	}
 	c.noteFailedNodes()
 	c.noWorkspace = c.noWorkspace || c.run.diverged
@@ -311,7 +321,7 @@ func (c *Coordinator) proceed() {
 		case commit.ReportUnknown:
 			c.reportUnknown()
 		case commit.End:
-			c.phase = ended
+			c.end()
 		case commit.Retry, commit.RetryLater:
 			c.runAgain(action.Kind)
 		}
@@ -448,11 +458,25 @@ func (c *Coordinator) reply() {
 
 // reportFailed ends a call whose attempt has aborted and will not be retried on this node.
 func (c *Coordinator) reportFailed() {
-	if c.failure == "" && c.mustReturn() {
+	switch {
+	case c.failedSpeculatively(): // See end.
+	case c.failure == "" && c.mustReturn():
 		c.returnCall()
-	} else {
+	default:
 		c.replyWithError(cmp.Or(c.failure, ErrDown))
 	}
+}
+
+// end ends the coordinator once its attempt has ended, unless reportFailed has left the call to be retried.
+func (c *Coordinator) end() {
+	if !c.Replied() && c.failedSpeculatively() {
+		c.runAgain(commit.Retry)
+		return
+	}
+	if !c.Replied() { // The attempt has found another reason to fail in the meantime.
+		c.reportFailed()
+	}
+	c.phase = ended
 }
 
 // replyWithError replies to the client with an error, unless it already has a reply.

@@ -32,7 +32,7 @@ type run struct {
 	loading      bool // Its round only copies keys into the workspace, and so does not need the call's time.
 	workspace    *workspace
 	memory       *scriptMemory // belongs to the coordinator
-	used         *usedKeys     // likewise
+	used         usedKeys      // the keys of earlier attempts, which a restart has locked first
 	rehearsal    rehearsal
 	readahead    readahead
 	diverged     bool // It was stopped and must run again without a workspace.

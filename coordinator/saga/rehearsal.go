@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"slices"
 
-	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/coordinator/commit"
 	"github.com/troupedb/troupe/coordinator/script"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/reply"
@@ -24,6 +24,12 @@ const (
 	maxRehearsals = 5
 	// maxRepeatedRounds is how many rounds a program may have taken before a rehearsal, which makes it repeat them.
 	maxRepeatedRounds = 4
+
+	// The real run may not read all keys that a rehearsal has asked for, so the call must not depend on them. If their
+	// fetch fails, or waits for locks during maxSpeculativeTicks, the call is retried. It then fetches cautionFactor
+	// keys as it reads them before it rehearses, and cautionFactor times as many after each further such retry.
+	maxSpeculativeTicks = 2
+	cautionFactor       = 8
 )
 
 // rehearsal is the state that lets a script's run start again.
@@ -32,6 +38,11 @@ type rehearsal struct {
 	exhausted bool // A script has exceeded a limit in a rehearsal, so the rest of its batch is not rehearsed.
 	remaining int  // how many more may begin; 0 once the run has had an effect outside its workspace
 	rounds    int  // the rounds since the program last started
+	fetches   int  // how many of them have fetched keys, and need not be repeated
+	caution   int  // how many more fetches must precede a rehearsal
+	// speculative is set while the keys that a rehearsal has asked for are being fetched, unless there is only one.
+	speculative bool
+	waitedTicks int // in speculative fetches
 	// midCommand is set if the script's current command has taken a round. The rest of that command must not be
 	// rehearsed, because it relies on what it has seen on the shards.
 	midCommand bool
@@ -46,27 +57,27 @@ type cannotRehearse struct{}
 
 // runInWorkspace runs the program of a script or a batch of scripts, after as many rehearsals as it needs.
 func (r *run) runInWorkspace(program Program) {
-	t, m := &r.tx, r.memory
+	t, m, h := &r.tx, r.memory, &r.rehearsal
 	m.forgetKeys()
 	r.wantKnownKeys()
-	r.rehearsal = rehearsal{remaining: maxRehearsals, time: *t.time}
+	h.remaining, h.time = maxRehearsals, *t.time
 	for initial := *t; ; {
 		r.fetchWantedKeys()
-		r.rehearsal.rounds, r.rehearsal.midCommand = 0, false
+		h.rounds, h.fetches, h.midCommand, h.speculative = 0, 0, false, false
 		r.copyFetchedKeys()
 		r.runOrRehearse(program)
-		if !r.rehearsal.active {
+		if !h.active {
 			return
 		}
 		if kill := t.script.req.Kill; kill != nil && kill.Load() {
-			r.rehearsal.killed, r.rehearsal.remaining = true, 0
+			h.killed, h.remaining = true, 0
 		}
 		r.closeWorkspace()
-		r.rehearsal.active, r.readahead = false, readahead{}
+		h.active, h.speculative, r.readahead = false, len(m.keys.list)-len(m.offsets) > 1, readahead{}
 		r.out = reply.Writer{Proto: r.out.Proto, Buf: r.out.Buf[:0]}
 		initial.script = t.script
 		*t = initial
-		*t.time = r.rehearsal.time
+		*t.time = h.time
 		r.out.Limit(t.ReplyLimit())
 	}
 }
@@ -92,7 +103,7 @@ func (r *run) runOrRehearse(program Program) {
 // shouldRehearse reports whether the steps read a key that could be fetched, and the run may become a rehearsal.
 func (r *run) shouldRehearse(t *Tx, steps []Step) bool {
 	h := &r.rehearsal
-	return h.remaining > 0 && h.rounds <= maxRepeatedRounds && !h.midCommand &&
+	return h.remaining > 0 && h.caution <= 0 && h.rounds-h.fetches <= maxRepeatedRounds && !h.midCommand &&
 		!t.script.caller.isSlow() && !r.memory.isFull() &&
 		slices.ContainsFunc(steps, func(s Step) bool { return r.isMissing(t, &s) })
 }
@@ -118,14 +129,9 @@ func (t *Tx) discardScript() {
 	req.MaxSteps, req.OutOfSteps, req.DiscardLog = inlineSteps, tooLong, true
 }
 
-// isMissing reports whether the script needs the reply to a step, whose key it has not asked to fetch yet. It excludes
-// a key whose primary is down, because the call must not fail for a key that only a rehearsal reads.
+// isMissing reports whether the script needs the reply to a step, whose key it has not asked to fetch yet.
 func (r *run) isMissing(t *Tx, s *Step) bool {
-	if s.ReplyUnused || !s.fitsWorkspace(t) || r.memory.keys.contains(s.Args[s.Key]) {
-		return false
-	}
-	primary := r.topo.Member(r.topo.Assignments[t.ShardOf(s.Args[s.Key])].Primary)
-	return primary != nil && primary.State != topology.Down
+	return !s.ReplyUnused && s.fitsWorkspace(t) && !r.memory.keys.contains(s.Args[s.Key])
 }
 
 // rehearse runs steps in the workspace, whether or not it has their keys.
@@ -163,4 +169,20 @@ func (r *run) beginScript(req *script.Request) {
 	case r.rehearsal.killed:
 		req.Kill.Store(true)
 	}
+}
+
+// abortIfSpeculationWaits is called at each tick; see maxSpeculativeTicks.
+func (c *Coordinator) abortIfSpeculationWaits() {
+	if !c.WaitsForLocks() || !c.run.rehearsal.speculative {
+		return
+	}
+	c.run.rehearsal.waitedTicks++
+	if c.run.rehearsal.waitedTicks == maxSpeculativeTicks {
+		c.attempt.Abort(commit.Restarted)
+	}
+}
+
+// failedSpeculatively reports whether the attempt has failed for a key that the call may not need.
+func (c *Coordinator) failedSpeculatively() bool {
+	return c.phase == attempting && c.run.rehearsal.speculative && c.attempt.Cause() == commit.Unavailable
 }

@@ -64,7 +64,7 @@ func (m *scriptMemory) want(name []byte) {
 	}
 }
 
-// wantKnownKeys asks for the keys that the run's scripts declare, and for those that its earlier attempts have used.
+// wantKnownKeys asks for the keys that the run's scripts declare, and for those that a restart has locked.
 func (r *run) wantKnownKeys() {
 	calls, batch := []Call{r.call}, r.call.Batch
 	if batch != nil {

@@ -113,6 +113,8 @@ func (r *run) loadStepKeys(t *Tx, steps []Step) bool {
 	}
 	r.fetchWantedKeys()
 	r.copyFetchedKeys()
+	r.rehearsal.fetches++
+	r.rehearsal.caution--
 	if len(steps) == 1 && !r.workspace.holds(names[0]) {
 		// The key turned out to be shard-only, so stop reading ahead from this reply.
 		r.readahead.window = 0

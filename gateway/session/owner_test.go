@@ -68,6 +68,17 @@ func TestOwnerWaitsForLocks(t *testing.T) {
 	})
 }
 
+func TestScriptDoesNotWaitForKeyOfItsRehearsal(t *testing.T) {
+	tc := newTestCluster(t, 2, false)
+	c, local, first, fallback := tc.dial(0), keyInShard(0, 1), keyInShard(1, 1), keyInShard(1, 2)
+	c.expect("SET "+first+" 7", "+OK")
+	defer tc.lockKey(fallback)()
+	const either = "return tonumber(redis.call('GET', ARGV[1]) or redis.call('GET', ARGV[2]))"
+	if got := c.do("EVAL", either, "1", local, first, fallback); got != ":7" {
+		t.Errorf("got %q", got)
+	}
+}
+
 func TestOwnerCompletesScripts(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
 		tc := newTestCluster(t, 3, portable)
