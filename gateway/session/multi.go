@@ -129,7 +129,8 @@ func (t *transaction) canPipeline(info *command.Info, args [][]byte) bool {
 		return false
 	}
 	for _, c := range q.commands {
-		if c.Cmd.Route == command.RouteLocal || !s.hasScriptFor(c.Cmd, c.Args) {
+		needsSession := c.Cmd.Route == command.RouteLocal && c.Cmd.Flags&command.Sessionless == 0
+		if needsSession || !s.hasScriptFor(c.Cmd, c.Args) {
 			return false
 		}
 	}
