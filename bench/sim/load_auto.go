@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -34,4 +35,14 @@ func loneLoop(r *loadRun) func() {
 	sha := r.loadScript("for i = 1, 150 do redis.call('SET', 'k' .. i, (redis.call('GET', 'k' .. i) or 0) + 1) end")
 	r.repeatTimed(1, func(c *loadClient) { c.evalSHA(sha, nil) })
 	return func() { r.expect("the last key", integer(r.admin.do("GET", "k150")), r.completed()) }
+}
+
+// bulkProducer has one client, which pipelines short scripts on the same keys. One of them is too large to be copied.
+func bulkProducer(r *loadRun) func() {
+	const depth = 40
+	r.admin.do("SETRANGE", "a", "20000", "x")
+	sha := r.loadScript("for i = 2, 4 do redis.call('INCR', KEYS[i]) end return redis.call('STRLEN', KEYS[1])")
+	calls := slices.Repeat([][]string{{"EVALSHA", sha, "4", "a", "b", "c", "d"}}, depth)
+	r.repeatTimed(1, func(c *loadClient) { c.pipeline(calls...) })
+	return func() { r.expect("the counter", integer(r.admin.do("GET", "b")), depth*r.completed()) }
 }

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -53,4 +54,13 @@ func (r *loadRun) publishInOrder(publish func(c *loadClient, message string) int
 			s.conn.close()
 		}
 	}
+}
+
+// pipelinedPublishers has one client on each node, which pipelines transactions that publish, as a worker with one
+// connection does to finish its jobs.
+func pipelinedPublishers(r *loadRun) func() {
+	const depth = 8
+	finish := transaction([]string{"INCR", r.counter()}, []string{"PUBLISH", "updates", "done"})
+	r.repeatTimed(len(r.via), func(c *loadClient) { c.pipeline(slices.Repeat(finish, depth)...) })
+	return func() { r.expect("the counter", integer(r.admin.do("GET", r.counter())), depth*r.completed()) }
 }

@@ -18,6 +18,7 @@ var Loads = []*Load{
 	{Name: "tagged-script-publish", app: publishingScript, tag: hashTag, minRate: 30000},
 	{Name: "tagged-script-no-keys", app: noDeclaredKeys, tag: hashTag, minRate: 30000},
 	{Name: "tagged-multi", app: multiIncrements, tag: hashTag, minRate: 30000},
+	{Name: "tagged-multi-publish-pipelined", app: pipelinedPublishers, tag: hashTag, maxP99: 5 * time.Millisecond},
 	{Name: "tagged-watch", app: watchedIncrements, tag: hashTag, minRate: 13000},
 	{Name: "tagged-sidekiq", app: busyWorkers, tag: hashTag, minRate: 7500},
 	{Name: "tagged-many-workers", app: manyWorkers, tag: hashTag, minRate: 5000},
@@ -64,6 +65,7 @@ var Loads = []*Load{
 	{Name: "auto-blmove", app: busyMovers, placement: "auto", minRate: 7900},
 	{Name: "auto-jobs", app: scriptedQueue, placement: "auto", minRate: 13000},
 	{Name: "auto-lone-loop", app: loneLoop, placement: "auto", minRate: 500},
+	{Name: "auto-bulk-producer", app: bulkProducer, placement: "auto", minRate: 500},
 	{Name: "auto-cache", app: cache, placement: "auto", staysSparse: true},
 	{Name: "auto-allkeys", app: evictingAllKeys(busyMovers), placement: "auto", staysSparse: true},
 

@@ -100,7 +100,11 @@ func (c *Coordinator) countCommit() {
 func (c *Coordinator) countTime() {
 	t, batch := &c.tally, c.call.Batch
 	isHot := batch != nil && batch.Hot
-	isLong := t.rounds >= longCallRounds && c.stepsPerCall() >= longCallSteps
+	steps := c.stepsPerCall()
+	if c.run.useWorkspace && !c.run.independent && !isHot { // A pipeline of scripts on the same keys is like one call.
+		steps = t.steps
+	}
+	isLong := t.rounds >= longCallRounds && steps >= longCallSteps
 	if !isHot && !isLong && !c.waited || c.attempt.Nodes() < 2 || c.Replied() {
 		return
 	}
@@ -112,7 +116,7 @@ func (c *Coordinator) countTime() {
 	})
 	switch t.countedUntil = now; {
 	case isLong:
-		c.env.Linked.LongMillis.Add(total)
+		c.env.Linked.LongMillis.Add(longest)
 	case isHot:
 		c.env.Linked.WaitingMillis.Add(total)
 	default:

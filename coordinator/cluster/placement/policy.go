@@ -64,7 +64,33 @@ type Observation struct {
 
 // Policy decides whether a cluster is dense or sparse. Its only state is how long conditions have lasted, so a new
 // leader, which starts with the zero value, can only delay a change.
-type Policy struct{ contended, overloaded, unlinked, spread streak }
+type Policy struct {
+	contended                    contention
+	overloaded, unlinked, spread streak
+}
+
+// calmDivisor is how many milliseconds without contention cancel one with it. Bursts therefore add up if they take more
+// than about a tenth of the time.
+const calmDivisor = 10
+
+// contention measures for how long a cluster has recently been contended.
+type contention struct {
+	holds      bool
+	observedAt int64
+	level      int64 // in milliseconds times calmDivisor
+}
+
+// lasts records whether the cluster is contended now, and reports whether it is and has been for contendedTime.
+func (c *contention) lasts(holds bool, now int64) bool {
+	const full = contendedTime * calmDivisor
+	if elapsed := now - c.observedAt; c.holds {
+		c.level = min(full, c.level+elapsed*calmDivisor)
+	} else {
+		c.level = max(0, c.level-elapsed)
+	}
+	c.holds, c.observedAt = holds, now
+	return holds && c.level == full
+}
 
 // streak measures how long a condition has held without interruption.
 type streak struct {
@@ -93,7 +119,7 @@ func (p *Policy) Decide(o Observation) (Mode, Density) {
 }
 
 func (p *Policy) decide(o Observation) (Mode, Cause) {
-	contended := p.contended.lasts(o.isContended() && !o.Degraded, o.Now, contendedTime)
+	contended := p.contended.lasts(o.isContended() && !o.Degraded, o.Now)
 	overloaded := p.overloaded.lasts(o.Mode == ModeDense && o.BusyPercent >= OverloadPercent, o.Now, overloadedTime)
 	unlinked := p.unlinked.lasts(o.LinkedPerSec < spreadLinkedPerSec, o.Now, overloadedTime)
 	hasRested := p.spread.lasts(o.Mode > ModeDense, o.Now, staySparseTime) && !o.Rebalancing

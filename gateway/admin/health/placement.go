@@ -50,6 +50,9 @@ func ExplainPlacement(c *Cluster) *Finding {
 	case p.Is(placement.TooLarge, placement.SpreadForMemory):
 		f.Detail = fmt.Sprintf("%s The shards gather on one node only below %d%%, so raise maxmemory if you can.",
 			describeHubFill(p), placement.GatherPercent)
+	case p.Is(placement.EvictsAllKeys):
+		f.Detail = "Transactions on hot keys are slow while they span nodes. If the memory of one node is enough " +
+			"for the cache, set placement to dense."
 	default:
 		f.Detail = "Transactions on hot keys are slow while they span nodes."
 	}
