@@ -17,8 +17,8 @@ import (
 // minAppProcesses gives an application the same processes for one node as for three, so that the runs are comparable.
 const minAppProcesses = 3
 
-// gatherTime is how long a cluster with automatic placement gets to adapt to a workload. Warm-up rounds cannot replace
-// it, because they alternate between the sides, and a cluster gathers only under uninterrupted contention.
+// gatherTime is how long a cluster with automatic placement gets to adapt to a workload. The peers get it too,
+// because an application becomes faster as its runtime compiles it.
 const gatherTime = 15 * time.Second
 
 func hotKeyNames() (names []string) {
@@ -86,8 +86,8 @@ func (r *run) runHotKeys(ctx context.Context, w hotkey.Workload) error {
 			r.sent = append(r.sent, sentCommand{append([]string{"DEL"}, session.Keys()...), r.cfg.shape()})
 		}
 	}
-	if r.cfg.Placement == "auto" {
-		_, err := r.measureRound(ctx, r.sides[0], sessions[0], workload.Workload{Name: w.Name},
+	for i := 0; i < len(sessions) && r.cfg.Placement == "auto"; i++ {
+		_, err := r.measureRound(ctx, r.sides[i], sessions[i], workload.Workload{Name: w.Name},
 			drive.Limit{Duration: gatherTime}, w.Name+" warming up")
 		if err != nil {
 			return err
