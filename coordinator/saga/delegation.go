@@ -7,6 +7,7 @@ import (
 	"github.com/troupedb/troupe/actors/latch"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/commit"
+	"github.com/troupedb/troupe/shard/engine"
 )
 
 // Delegation describes a call whose client is connected to another node. That node has sent the whole call here,
@@ -54,7 +55,14 @@ func (m Mode) ReturnIfDelegated() {
 func (c *Coordinator) mustReturn() bool {
 	d, cause := c.call.Delegation, c.attempt.Cause()
 	return c.call.isDelegated() && (c.run.needsClient || cause == commit.NoLocalHome || cause == commit.LeaseLost ||
-		c.call.Abandoned() || d != nil && d.Moved(c.env.Topology.Load()))
+		c.cannotReachOtherNode() || c.call.Abandoned() || d != nil && d.Moved(c.env.Topology.Load()))
+}
+
+// cannotReachOtherNode reports whether the attempt has aborted because of a node that the client's node may be able to
+// reach. It excludes a call that may have crashed that node, because its probation would not travel back with it.
+func (c *Coordinator) cannotReachOtherNode() bool {
+	return c.attempt.Cause() == commit.Unavailable && c.spansNodes &&
+		c.call.Limits != engine.Probation && !c.attempt.MayHaveCrashedNode()
 }
 
 // returnCall ends a delegated call that has had no effect; see Delegation.Returned. The error makes a batch split.

@@ -79,6 +79,12 @@ func TestScriptDoesNotWaitForKeyOfItsRehearsal(t *testing.T) {
 	}
 }
 
+func TestOwnerReturnsCallThatNeedsUnreachableNode(t *testing.T) {
+	tc := newTestCluster(t, 3, false)
+	tc.setState(2, topology.Down, 1)
+	tc.dial(0).expect("EVAL return(redis.call('INCR',ARGV[1])) 1 "+keyInShard(1, 1)+" "+keyInShard(2, 1), ":1")
+}
+
 func TestOwnerCompletesScripts(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
 		tc := newTestCluster(t, 3, portable)
