@@ -126,7 +126,9 @@ func (l *Loop) addToBatch(d coordinator.Driver, ticket uint64, call *saga.Call) 
 	if l.batcher == nil {
 		l.batcher = l.node.Sagas.NewBatcher()
 	}
-	if !l.batcher.Add(d, ticket, call) {
+	// A call that merely keeps meeting locks on this node would only wait longer in a batch. A script joins one
+	// anyway, because it may span nodes, and only batches find hot keys.
+	if l.shouldPark(call) && !l.env.IsDynamic(call) || !l.batcher.Add(d, ticket, call) {
 		return false
 	}
 	l.wakeup.driver = d
