@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"errors"
 	"fmt"
 	"regexp"
 	"strconv"
@@ -33,7 +34,9 @@ func (c *cluster) rebalance() bool {
 	c.request(via, "TROUPE", "REBALANCE")
 	return c.retry("the shards to be balanced", func() error {
 		status, err := c.status(via)
-		if err == nil && len(status.Planned)+len(status.Moves) > 0 {
+		if err == nil && status.Placement.Reason == "" {
+			err = errors.New("the leader has not reported its plan")
+		} else if err == nil && len(status.Planned)+len(status.Moves) > 0 {
 			err = fmt.Errorf("%d moves are planned and %d are running", len(status.Planned), len(status.Moves))
 		}
 		return err
