@@ -20,7 +20,6 @@ import (
 
 const (
 	// maxRehearsals limits the rehearsals of an attempt. Each finds the keys that depend on the values fetched before.
-	// BullMQ needs three to finish a job and take the next.
 	maxRehearsals = 5
 	// maxRepeatedRounds is how many rounds a program may have taken before a rehearsal, which makes it repeat them.
 	maxRepeatedRounds = 4
@@ -123,7 +122,8 @@ func (h *rehearsal) noteRound(steps []Step, time *callTime) {
 	}
 }
 
-// discardScript limits the steps of the running script and silences it, because its results will be discarded.
+// discardScript marks the running script as one whose results will be discarded. It disables redis.log, and limits the
+// Lua steps, because a script that sees an inconsistent state may never end.
 func (t *Tx) discardScript() {
 	req := &t.script.req
 	req.MaxSteps, req.OutOfSteps, req.DiscardLog = inlineSteps, tooLong, true

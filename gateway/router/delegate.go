@@ -51,7 +51,8 @@ func (rt *Router) accessOfCall(topo *topology.Topology, call *saga.Call) access 
 		to := pathTo(topo, a.slot)
 		a.path, a.remote = a.path.join(to), a.remote || to != unordered
 	}
-	// The calls of a pipeline stay here, because they can share one batch. Another node would take them one at a time.
+	// A call on a hot key goes to the owner of that key, which batches the calls of all nodes. Pipelined calls stay
+	// here, because they can share one batch, whereas the owner would run them one at a time.
 	if alone && (a.path == unordered || call.FirstKey != nil) {
 		if key, isHot := l.batcher.HotKey(call); isHot {
 			a.slot = slot.In(topo.Slots, key)

@@ -6,7 +6,8 @@
 //     another node. It is retried if the shard moves or fails over in the meantime. Identical reads of a hot key
 //     share one forwarded request.
 //   - A multi-shard call, a transaction or a blocking command whose keys are all on one other node is delegated to that
-//     node, its owner, which completes it; see owner.go.
+//     node, its owner, which completes it; see owner.go. A call that spans nodes may be delegated to the owner of a hot
+//     key, so that the calls on that key share batches.
 //   - A call whose keys are all on this node is parked if it meets a lock, and then runs inline; see park.go.
 //   - Any other call is a saga. The event loop coordinates it, in a batch if possible, unless the call could occupy the
 //     loop for too long. Such a call goes to a coordinator actor.

@@ -17,7 +17,7 @@ const (
 
 // The durations of automatic placement, in milliseconds.
 const (
-	contendedTime  = 5000    // before a cluster gathers
+	contendedTime  = 5000    // in total, before a cluster gathers; see calmDivisor
 	overloadedTime = 30_000  // before it spreads for load
 	staySparseTime = 600_000 // after it has spread
 )
